@@ -11,9 +11,9 @@ int main(int argc, char **argv)
 	struct local_admin local = { .address = NULL };
 	struct ctl ctl = { .out_file = stdout,
 			   .err_file = stderr,
-			   .door.local = &local,
-			   .ask = ask_admin,
-			   .patience_ms = 10000 };
+			   .api.local = &local,
+			   .send = api_send,
+			   .wait_ms = 10000 };
 
 	buf_init(&ctl.out, COMMAND_MAX_OUTPUT_BYTES);
 	buf_init(&ctl.err, COMMAND_MAX_OUTPUT_BYTES);

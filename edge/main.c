@@ -7,26 +7,26 @@
 #include "edge/control/control.h"
 #include "edge/log/variables.h"
 
-static int read_plan(const char *path, struct buf *errors, void **ret_plan)
+static int read_edge_config(const char *path, struct buf *errors, void **ret_config)
 {
-	struct edge_plan *plan = NULL;
-	int r = edge_plan_read(path, NULL, errors, &plan);
+	struct edge_config *config = NULL;
+	int r = edge_config_read(path, NULL, errors, &config);
 
-	*ret_plan = plan;
+	*ret_config = config;
 	return r;
 }
 
-static const struct log_section *log_of(const void *plan)
+static const struct log_section *edge_log_section(const void *config)
 {
-	return &((const struct edge_plan *)plan)->edge->log;
+	return &((const struct edge_config *)config)->edge->log;
 }
 
-static void unref_plan(void *plan)
+static void unref_edge_config(void *config)
 {
-	edge_plan_unref(plan);
+	edge_config_unref(config);
 }
 
-static enum process_exit serve(const struct program_start *start)
+static enum process_exit run_edge(const struct program_start *start)
 {
 	return daemon_main(&edge_daemon_ops, start);
 }
@@ -37,11 +37,11 @@ int main(int argc, char **argv)
 		.name = "meridian-edge",
 		.section = &edge_section,
 		.variables = edge_vars,
-		.read = read_plan,
-		.log = log_of,
-		.unref = unref_plan,
-		.serve = serve,
+		.read = read_edge_config,
+		.log = edge_log_section,
+		.unref = unref_edge_config,
+		.serve = run_edge,
 	};
 
-	return program_main(&program, argc, argv);
+	return cli_main(&program, argc, argv);
 }

@@ -10,37 +10,37 @@
 
 enum { DNSTAP_END_MS = 2000 };
 
-static int read_plan(const char *path, struct buf *errors, void **ret_plan)
+static int read_gtm_config(const char *path, struct buf *errors, void **ret_config)
 {
-	struct gtm_plan *plan = NULL;
-	int r = gtm_plan_read(path, NULL, errors, &plan);
+	struct gtm_config *config = NULL;
+	int r = gtm_config_read(path, NULL, errors, &config);
 
-	*ret_plan = plan;
+	*ret_config = config;
 	return r;
 }
 
 /* Compares the configuration with the edges that this GTM last saved. */
-static void check_plan(const void *arg, const char *path, struct buf *warnings)
+static void check_gtm_config(const void *arg, const char *path, struct buf *warnings)
 {
-	const struct gtm_plan *plan = arg;
+	const struct gtm_config *config = arg;
 	struct view *view =
-		plan->gtm->cluster.set ? remembered_view_read(&plan->gtm->cluster.conf) : NULL;
+		config->gtm->cluster.set ? member_cache_read_view(&config->gtm->cluster.conf) : NULL;
 
-	steer_warnings_print(&plan->steering.conf, view, path, warnings);
+	steer_warnings_print(&config->steering.conf, view, path, warnings);
 	view_unref(view);
 }
 
-static const struct log_section *log_of(const void *plan)
+static const struct log_section *gtm_log_section(const void *config)
 {
-	return &((const struct gtm_plan *)plan)->gtm->log;
+	return &((const struct gtm_config *)config)->gtm->log;
 }
 
-static void unref_plan(void *plan)
+static void unref_gtm_config(void *config)
 {
-	gtm_plan_unref(plan);
+	gtm_config_unref(config);
 }
 
-static enum process_exit serve(const struct program_start *start)
+static enum process_exit run_gtm(const struct program_start *start)
 {
 	return daemon_main(&gtm_daemon_ops, start);
 }
@@ -50,14 +50,14 @@ int main(int argc, char **argv)
 	static const struct program program = {
 		.name = "meridian-gtm",
 		.section = &gtm_section,
-		.read = read_plan,
-		.check = check_plan,
-		.log = log_of,
-		.unref = unref_plan,
-		.serve = serve,
+		.read = read_gtm_config,
+		.check = check_gtm_config,
+		.log = gtm_log_section,
+		.unref = unref_gtm_config,
+		.serve = run_gtm,
 	};
 
-	int status = program_main(&program, argc, argv);
-	dnstap_wait_for_ends(DNSTAP_END_MS);
+	int status = cli_main(&program, argc, argv);
+	dnstap_wait_closed(DNSTAP_END_MS);
 	return status;
 }

@@ -11,46 +11,46 @@
 enum {
 	WORK_US = 2000, /* the inbox's time budget in one loop iteration */
 	LATE_US = 5000, /* a longer iteration is counted as late */
-	REFUSED_SAY_MS = 5000,
-	REJECT_SAY_MS = 10000,
+	REFUSED_LOG_MS = 5000,
+	REJECT_LOG_MS = 10000,
 	REJECT_MANY = 100, /* routine rejections in that time that cause a log line */
 	ALONE_FIRST_MS = 10000,
-	ALONE_SAY_MS = 60000,
+	ALONE_LOG_MS = 60000,
 	SECOND_MS = 1000,
 };
 
-static void count(struct cluster *cluster, enum cluster_metric which, uint64_t n)
+static void agent_count(struct cluster *cluster, enum cluster_metric which, uint64_t n)
 {
 	metric_add(cluster->agent.metrics.block, which, n);
 }
 
 /* ---- timing of loop iterations ---- */
 
-static void on_turn_end(void *arg)
+static void on_agent_iteration_end(void *arg)
 {
 	struct cluster *cluster = OBJ_CAST(struct cluster, arg, CLUSTER_KIND);
 	int64_t took_us = mono_diff_us(mono_read(), loop_now(cluster->thread.loop));
 
-	cluster->in_turn = false;
-	metric_observe_us(cluster->agent.metrics.block, CLUSTER_METRIC_TURN_TIME,
+	cluster->is_timing = false;
+	metric_observe_us(cluster->agent.metrics.block, CLUSTER_METRIC_ITERATION_TIME,
 			  (uint64_t)MAX(took_us, INT64_C(0)));
 	if (took_us > LATE_US)
-		count(cluster, CLUSTER_METRIC_TURNS_LATE, 1);
+		agent_count(cluster, CLUSTER_METRIC_SLOW_ITERATIONS, 1);
 }
 
-static struct cluster *drive_enter(void *arg)
+static struct cluster *cluster_enter(void *arg)
 {
 	struct cluster *cluster = OBJ_CAST(struct cluster, arg, CLUSTER_KIND);
 
-	if (!cluster->in_turn)
-		loop_defer(cluster->thread.loop, &cluster->turn_task);
-	cluster->in_turn = true;
+	if (!cluster->is_timing)
+		loop_defer(cluster->thread.loop, &cluster->timing_task);
+	cluster->is_timing = true;
 	return cluster;
 }
 
 struct agent *agent_enter(void *arg)
 {
-	return &drive_enter(cluster_of(OBJ_CAST(struct agent, arg, AGENT_KIND)))->agent;
+	return &cluster_enter(cluster_of(OBJ_CAST(struct agent, arg, AGENT_KIND)))->agent;
 }
 
 /* ---- membership actions ---- */
@@ -64,12 +64,12 @@ void agent_send_unfiltered(struct agent *agent, const struct member_id *to, cons
 	MUST(len <= SWIM_MAX_STREAM_BYTES);
 	int r = len == 0 ? err_new(-EMSGSIZE)
 		: via == SWIM_UDP
-			? links_send(cluster->links, loop_now(agent->loop), to, addr, plain)
+			? udp_sessions_send(cluster->links, loop_now(agent->loop), to, addr, plain)
 			: tcp_send(cluster->tcp, to, addr, plain);
-	if (r < 0 || r == LINKS_DROPPED)
-		count(cluster, CLUSTER_METRIC_SEND_FAILURES, 1);
+	if (r < 0 || r == UDP_DROPPED)
+		agent_count(cluster, CLUSTER_METRIC_SEND_FAILURES, 1);
 	else
-		count(cluster, CLUSTER_METRIC_MESSAGES_OUT, 1);
+		agent_count(cluster, CLUSTER_METRIC_MESSAGES_OUT, 1);
 }
 
 void agent_send(struct agent *agent, const struct member_id *to, const struct addr *addr,
@@ -77,35 +77,35 @@ void agent_send(struct agent *agent, const struct member_id *to, const struct ad
 {
 	const struct cluster *cluster = cluster_of(agent);
 
-	if (!cluster->cut.is_mute || !agent_is_partitioned_from(cluster, to))
+	if (!cluster->partition.drops_outbound || !agent_is_partitioned_from(cluster, to))
 		agent_send_unfiltered(agent, to, addr, via, len);
 }
 
-static void send_one(struct agent *agent, const struct swim_send *send)
+static void send_swim_message(struct agent *agent, const struct swim_send *send)
 {
 	size_t max = send->via == SWIM_UDP ? (size_t)SWIM_MAX_DATAGRAM_BYTES
 					   : (size_t)SWIM_MAX_STREAM_BYTES;
-	size_t len = wire_encode(&agent->out, &send->message, agent->send_buf, max);
+	size_t len = swim_encode(&agent->out, &send->message, agent->send_buf, max);
 
 	agent_send(agent, send->to_known ? &send->to : NULL, &send->addr, send->via, len);
 }
 
-static void keep_lines(struct cluster *cluster, const struct swim_actions *actions)
+static void keep_tcp_conns(struct cluster *cluster, const struct swim_actions *actions)
 {
-	struct tcp_keep keep[GROUPS_MAX_KEPT];
+	struct tcp_watch keep[GROUPS_MAX_WATCHED];
 
-	_Static_assert((int)GROUPS_MAX_KEPT <= (int)TCP_MAX_KEPT,
+	_Static_assert((int)GROUPS_MAX_WATCHED <= (int)TCP_MAX_WATCHED,
 		       "tcp keeps all that the core asks for");
-	for (size_t i = 0; i < actions->n_keep; i++)
-		keep[i] = (struct tcp_keep){ actions->keep[i].id, actions->keep[i].addr };
-	tcp_keep(cluster->tcp, keep, actions->n_keep);
+	for (size_t i = 0; i < actions->n_watched; i++)
+		keep[i] = (struct tcp_watch){ actions->watched[i].id, actions->watched[i].addr };
+	tcp_set_watched(cluster->tcp, keep, actions->n_watched);
 }
 
 const struct certificate *agent_certificate(const struct agent *agent, const struct member_id *id)
 {
 	const struct member *member = groups_member(agent->groups, id);
 
-	return member ? proof_certificate(member->key) : NULL;
+	return member ? fact_key_certificate(member->key) : NULL;
 }
 
 const struct certificate *agent_tcp_certificate(struct agent *agent, const struct member_id *id)
@@ -115,18 +115,18 @@ const struct certificate *agent_tcp_certificate(struct agent *agent, const struc
 
 void agent_disconnect(struct agent *agent, const struct member_id *id)
 {
-	links_forget(cluster_of(agent)->links, id);
+	udp_sessions_forget(cluster_of(agent)->links, id);
 	tcp_forget(cluster_of(agent)->tcp, id);
 }
 
-static void note_change(struct cluster *cluster, uint32_t group, const struct swim_change *change)
+static void on_member_change(struct cluster *cluster, uint32_t group, const struct swim_change *change)
 {
 	const struct member *member = groups_member(cluster->agent.groups, &change->id);
 	const struct certificate *certificate = agent_certificate(&cluster->agent, &change->id);
 
 	/* A member that comes back has lost the session, so the next packet starts a handshake. */
 	if (!member || !member_is_live(member->state))
-		links_forget(cluster->links, &change->id);
+		udp_sessions_forget(cluster->links, &change->id);
 	/* TCP backoff would keep the connection silent for minutes after a partition heals. */
 	if (member && member->state == MEMBER_DEAD && change->from != MEMBER_DEAD &&
 	    !change->is_new)
@@ -138,7 +138,7 @@ static void note_change(struct cluster *cluster, uint32_t group, const struct sw
 		 kv_str("group", group == SWIM_WAN ? "wan" : "region"));
 }
 
-static void say_clash(struct cluster *cluster)
+static void log_identity_clash(struct cluster *cluster)
 {
 	LOG_ERROR("cluster.identity_clash", kv_str("identity", cluster->agent.conf->identity),
 		  kv_str("do",
@@ -147,7 +147,7 @@ static void say_clash(struct cluster *cluster)
 
 static void publish_view(struct cluster *cluster)
 {
-	const struct subscriber *subscriber;
+	const struct view_subscriber *subscriber;
 
 	CHANNELS_CALL(cluster, before_view);
 	struct view *view = view_build(cluster);
@@ -158,14 +158,14 @@ static void publish_view(struct cluster *cluster)
 	cluster->agent.view = view;
 	cluster->view_due = false;
 	CHANNELS_CALL(cluster, members_changed);
-	count(cluster, CLUSTER_METRIC_VIEWS, 1);
+	agent_count(cluster, CLUSTER_METRIC_VIEWS, 1);
 	SLIST_FOREACH(subscriber, &cluster->subscribers, entry)
-	(void)view_give(view, subscriber);
+	(void)view_post(view, subscriber);
 }
 
 static void on_view_timer(void *arg)
 {
-	struct cluster *cluster = drive_enter(arg);
+	struct cluster *cluster = cluster_enter(arg);
 	size_t n_members = cluster->agent.view ? cluster->agent.view->n_members : 0;
 
 	loop_timer_set(&cluster->view_timer,
@@ -193,7 +193,7 @@ void agent_evictions_changed(struct agent *agent)
 	agent_view_changed(agent);
 }
 
-static void on_act(void *arg, const struct swim_actions *actions)
+static void on_swim_actions(void *arg, const struct swim_actions *actions)
 {
 	struct cluster *cluster = OBJ_CAST(struct cluster, arg, CLUSTER_KIND);
 
@@ -202,28 +202,28 @@ static void on_act(void *arg, const struct swim_actions *actions)
 		LOG_ERROR("cluster.incarnation_unsaved",
 			  kv_str("file", cluster->agent.identity->incarnation_path));
 	for (size_t i = 0; i < actions->n_sends; i++)
-		send_one(&cluster->agent, &actions->sends[i]);
-	if (actions->keep_changed)
-		keep_lines(cluster, actions);
+		send_swim_message(&cluster->agent, &actions->sends[i]);
+	if (actions->watched_changed)
+		keep_tcp_conns(cluster, actions);
 	for (size_t i = 0; i < actions->n_changes; i++)
-		note_change(cluster, actions->group, &actions->changes[i]);
+		on_member_change(cluster, actions->group, &actions->changes[i]);
 	if (actions->identity_clash)
-		say_clash(cluster);
+		log_identity_clash(cluster);
 	if (actions->view_changed)
 		agent_view_changed(&cluster->agent);
 }
 
 /* A message is overdue three probe periods after the next probe. on_transport_tick() counts the
  * time down, so that a stall of this process does not look like silence of the other members. */
-static void reset_deaf_timer(struct cluster *cluster)
+static void reset_isolation_timer(struct cluster *cluster)
 {
 	enum { OVERDUE_PERIODS = 3 };
 	const struct swim *wan = groups_swim(cluster->agent.groups, LEVEL_WAN);
-	int64_t period_ms = cluster->groups_conf.numbers[LEVEL_WAN].probe_period_ms;
+	int64_t period_ms = cluster->groups_conf.timing[LEVEL_WAN].probe_period_ms;
 	int64_t probe_in_ms =
 		wan ? mono_diff_ms(swim_next_probe_at(wan), loop_now(cluster->thread.loop)) : 0;
 
-	cluster->deaf_in_ms = MAX(probe_in_ms, period_ms) + OVERDUE_PERIODS * period_ms;
+	cluster->isolated_in_ms = MAX(probe_in_ms, period_ms) + OVERDUE_PERIODS * period_ms;
 }
 
 void agent_step(struct agent *agent, const struct swim_event *event)
@@ -233,12 +233,12 @@ void agent_step(struct agent *agent, const struct swim_event *event)
 	loop_timer_set(&cluster->swim_timer,
 		       groups_step(agent->groups, loop_now(agent->loop), event));
 	if (event->kind == SWIM_RECEIVED)
-		reset_deaf_timer(cluster);
+		reset_isolation_timer(cluster);
 }
 
 bool agent_is_isolated(const struct cluster *cluster)
 {
-	return cluster->deaf_in_ms <= 0;
+	return cluster->isolated_in_ms <= 0;
 }
 
 void agent_publish(struct agent *agent, uint32_t key, struct span bytes)
@@ -251,80 +251,80 @@ void agent_publish(struct agent *agent, uint32_t key, struct span bytes)
 /* ---- receiving ---- */
 
 /* Networks duplicate packets and members restart, so these are logged only in large numbers. */
-static bool is_routine(enum reject why)
+static bool reject_is_routine(enum reject reason)
 {
-	return why == REJECT_REPLAYED || why == REJECT_NO_SESSION || why == REJECT_UNASKED ||
-	       why == REJECT_OURSELVES;
+	return reason == REJECT_REPLAYED || reason == REJECT_NO_SESSION || reason == REJECT_UNSOLICITED ||
+	       reason == REJECT_OWN_ID;
 }
 
 /* Allows one log line for each reason in each interval. */
-static bool is_worth_a_line(struct cluster *cluster, enum reject why)
+static bool should_log_reject(struct cluster *cluster, enum reject reason)
 {
-	struct rejections *seen = &cluster->rejections[why];
+	struct rejections *seen = &cluster->rejections[reason];
 	mono_t now = loop_now(cluster->thread.loop);
 
 	if (!mono_before(now, seen->until))
-		*seen = (struct rejections){ .until = mono_add_ms(now, REJECT_SAY_MS) };
-	return ++seen->n == (is_routine(why) ? REJECT_MANY : 1);
+		*seen = (struct rejections){ .until = mono_add_ms(now, REJECT_LOG_MS) };
+	return ++seen->n == (reject_is_routine(reason) ? REJECT_MANY : 1);
 }
 
-static void on_rejected(void *arg, const struct addr *from, enum reject why)
+static void on_gossip_rejected(void *arg, const struct addr *from, enum reject reason)
 {
-	struct cluster *cluster = drive_enter(arg);
+	struct cluster *cluster = cluster_enter(arg);
 
-	cluster_metrics_rejected(&cluster->agent.metrics, why);
-	if (is_worth_a_line(cluster, why))
+	cluster_metrics_rejected(&cluster->agent.metrics, reason);
+	if (should_log_reject(cluster, reason))
 		LOG_WARN("cluster.rejected", kv_addr("from", from),
-			 kv_str("reason", reject_word(why)));
+			 kv_str("reason", reject_name(reason)));
 }
 
-static const char *refusal_text(enum seal_hint why)
+static const char *refusal_text(enum envelope_hint reason)
 {
-	switch (why) {
-	case SEAL_HINT_GROUP:
+	switch (reason) {
+	case ENVELOPE_HINT_GROUP:
 		return "it belongs to another cluster: copy that cluster's cluster.keys here, and "
 		       "admit this member to it";
-	case SEAL_HINT_SECRET:
+	case ENVELOPE_HINT_SECRET:
 		return "the keyrings share no secret: replace this member's keyring with "
 		       "cluster.keys from a working member's identity directory (no restart is "
 		       "needed)";
-	case SEAL_HINT_VERSION:
+	case ENVELOPE_HINT_VERSION:
 		return "the members share no protocol version: upgrade the older one, one release "
 		       "at a time";
-	case SEAL_HINT_CERTIFICATE:
+	case ENVELOPE_HINT_CERTIFICATE:
 		return "this member's certificate is invalid or evicted: check both clocks, then "
 		       "admit the member again with meridianctl cluster admit";
 	}
 	UNREACHABLE();
 }
 
-static void on_refused(void *arg, const struct addr *by, enum seal_hint why)
+static void on_handshake_refused(void *arg, const struct addr *by, enum envelope_hint reason)
 {
-	struct cluster *cluster = drive_enter(arg);
+	struct cluster *cluster = cluster_enter(arg);
 	mono_t now = loop_now(cluster->thread.loop);
 
-	if (mono_before(now, cluster->refused_at))
+	if (mono_before(now, cluster->refused_log_at))
 		return;
-	cluster->refused_at = mono_add_ms(now, REFUSED_SAY_MS);
+	cluster->refused_log_at = mono_add_ms(now, REFUSED_LOG_MS);
 	LOG_ERROR("cluster.refused", kv_addr("by", by),
-		  kv_str("keyring", cluster->agent.conf->keyring), kv_str("do", refusal_text(why)));
+		  kv_str("keyring", cluster->agent.conf->keyring), kv_str("do", refusal_text(reason)));
 }
 
-static void on_met(void *arg, const struct proven_member *other, const struct addr *addr)
+static void on_gossip_session(void *arg, const struct verified_member *other, const struct addr *addr)
 {
-	struct cluster *cluster = drive_enter(arg);
+	struct cluster *cluster = cluster_enter(arg);
 
-	cluster->has_met = true;
-	count(cluster, CLUSTER_METRIC_SESSIONS, 1);
+	cluster->had_session = true;
+	agent_count(cluster, CLUSTER_METRIC_SESSIONS, 1);
 	LOG_DEBUG("cluster.session", kv_str("member", other->certificate.name),
 		  kv_addr("addr", addr));
 }
 
 /* Removes the facts that their owner's roles do not allow, before gossip can forward them. */
-static void drop_disallowed(struct cluster *cluster, struct door *door,
+static void drop_disallowed_facts(struct cluster *cluster, struct pb_decoder *decoder,
 			    struct swim_message *message, const struct addr *from)
 {
-	struct swim_fact *allowed = door_take(door, message->n_facts, sizeof(*allowed));
+	struct swim_fact *allowed = pb_alloc(decoder, message->n_facts, sizeof(*allowed));
 	size_t n = 0;
 
 	for (size_t i = 0; allowed && i < message->n_facts; i++) {
@@ -332,8 +332,8 @@ static void drop_disallowed(struct cluster *cluster, struct door *door,
 		const struct certificate *certificate =
 			agent_certificate(&cluster->agent, &fact->owner);
 
-		if (certificate && !content_allowed(fact->key, certificate->roles))
-			on_rejected(cluster, from, REJECT_FACT);
+		if (certificate && !fact_is_allowed(fact->key, certificate->roles))
+			on_gossip_rejected(cluster, from, REJECT_FACT);
 		else
 			allowed[n++] = *fact;
 	}
@@ -356,33 +356,33 @@ static bool offer_to_channels(struct cluster *cluster, const struct member_id *f
 }
 
 /* Returns false if the message went to a channel, or was dropped or rejected. */
-static bool decode(struct cluster *cluster, struct door *door, const struct member_id *from,
+static bool decode_gossip(struct cluster *cluster, struct pb_decoder *decoder, const struct member_id *from,
 		   const struct addr *addr, struct span plain, struct swim_message *message)
 {
-	int r = wire_decode(door, plain, message);
+	int r = swim_decode(decoder, plain, message);
 
-	if (cluster->cut.is_deaf && agent_is_partitioned_from(cluster, from)) {
+	if (cluster->partition.drops_inbound && agent_is_partitioned_from(cluster, from)) {
 		(void)offer_to_channels(cluster, from, addr, plain, true);
 		return false;
 	}
-	if (r == WIRE_UNKNOWN && offer_to_channels(cluster, from, addr, plain, false))
+	if (r == CODEC_UNKNOWN && offer_to_channels(cluster, from, addr, plain, false))
 		return false;
-	if (r != WIRE_OK) {
-		on_rejected(cluster, addr, REJECT_CONTENT);
+	if (r != CODEC_OK) {
+		on_gossip_rejected(cluster, addr, REJECT_CONTENT);
 		return false;
 	}
-	drop_disallowed(cluster, door, message, addr);
-	count(cluster, CLUSTER_METRIC_MESSAGES_IN, 1);
+	drop_disallowed_facts(cluster, decoder, message, addr);
+	agent_count(cluster, CLUSTER_METRIC_MESSAGES_IN, 1);
 	return true;
 }
 
-static void on_datagram_message(void *arg, const struct member_id *from, const struct addr *addr,
+static void on_udp_message(void *arg, const struct member_id *from, const struct addr *addr,
 				struct span plain)
 {
-	struct cluster *cluster = drive_enter(arg);
+	struct cluster *cluster = cluster_enter(arg);
 	struct swim_message message;
 
-	if (!decode(cluster, &cluster->agent.in, from, addr, plain, &message))
+	if (!decode_gossip(cluster, &cluster->agent.in, from, addr, plain, &message))
 		return;
 	const struct swim_event event = { .kind = SWIM_RECEIVED,
 					  .from = *from,
@@ -392,30 +392,30 @@ static void on_datagram_message(void *arg, const struct member_id *from, const s
 	agent_step(&cluster->agent, &event);
 }
 
-static void on_datagram(void *arg, const struct addr *from, struct span packet, int64_t waited_ms)
+static void on_gossip_datagram(void *arg, const struct addr *from, struct span packet, int64_t waited_ms)
 {
-	struct cluster *cluster = drive_enter(arg);
+	struct cluster *cluster = cluster_enter(arg);
 
-	count(cluster, CLUSTER_METRIC_PACKETS_IN, 1);
-	count(cluster, CLUSTER_METRIC_BYTES_IN, packet.len);
-	if (links_is_overdue(packet, waited_ms)) {
-		on_rejected(cluster, from, REJECT_BUSY);
+	agent_count(cluster, CLUSTER_METRIC_PACKETS_IN, 1);
+	agent_count(cluster, CLUSTER_METRIC_BYTES_IN, packet.len);
+	if (udp_hello_is_overdue(packet, waited_ms)) {
+		on_gossip_rejected(cluster, from, REJECT_BUSY);
 		return;
 	}
-	links_receive(cluster->links, loop_now(cluster->thread.loop),
+	udp_sessions_receive(cluster->links, loop_now(cluster->thread.loop),
 		      loop_wall_s(cluster->thread.loop), from, packet);
 }
 
-static void send_packet(void *arg, const struct addr *to, struct span packet)
+static void send_gossip_packet(void *arg, const struct addr *to, struct span packet)
 {
-	struct cluster *cluster = drive_enter(arg);
+	struct cluster *cluster = cluster_enter(arg);
 
-	if (udp_send(cluster->udp, to, packet) < 0) {
-		count(cluster, CLUSTER_METRIC_SEND_FAILURES, 1);
+	if (cluster_udp_send(cluster->udp, to, packet) < 0) {
+		agent_count(cluster, CLUSTER_METRIC_SEND_FAILURES, 1);
 		return;
 	}
-	count(cluster, CLUSTER_METRIC_PACKETS_OUT, 1);
-	count(cluster, CLUSTER_METRIC_BYTES_OUT, packet.len);
+	agent_count(cluster, CLUSTER_METRIC_PACKETS_OUT, 1);
+	agent_count(cluster, CLUSTER_METRIC_BYTES_OUT, packet.len);
 }
 
 /* ---- the queue of TCP messages ---- */
@@ -427,31 +427,31 @@ static void inbox_drop_first(struct cluster *cluster)
 	STAILQ_REMOVE_HEAD(&cluster->inbox, entry);
 	MUST(cluster->n_inbox > 0);
 	cluster->n_inbox--;
-	door_fini(&item->door);
+	pb_decoder_fini(&item->decoder);
 	free(item);
 }
 
-static void on_line_message(void *arg, const struct member_id *from, const struct addr *addr,
+static void on_tcp_message(void *arg, const struct member_id *from, const struct addr *addr,
 			    struct span plain)
 {
-	struct cluster *cluster = drive_enter(arg);
+	struct cluster *cluster = cluster_enter(arg);
 	struct inbox_item *item =
 		cluster->n_inbox < CLUSTER_MAX_INBOX ? calloc(1, sizeof(*item)) : NULL;
 
 	if (!item) {
-		on_rejected(cluster, addr, REJECT_BUSY);
+		on_gossip_rejected(cluster, addr, REJECT_BUSY);
 		return;
 	}
 	item->from = *from;
 	item->addr = *addr;
-	door_init(&item->door, plain.len);
-	if (decode(cluster, &item->door, from, addr, plain, &item->message)) {
+	pb_decoder_init(&item->decoder, plain.len);
+	if (decode_gossip(cluster, &item->decoder, from, addr, plain, &item->message)) {
 		STAILQ_INSERT_TAIL(&cluster->inbox, item, entry);
 		cluster->n_inbox++;
 		loop_defer(cluster->thread.loop, &cluster->work_task);
 		return;
 	}
-	door_fini(&item->door);
+	pb_decoder_fini(&item->decoder);
 	free(item);
 }
 
@@ -474,10 +474,10 @@ static void inbox_step(struct cluster *cluster)
 		inbox_drop_first(cluster);
 }
 
-static void tell_evidence(struct cluster *cluster)
+static void apply_conn_evidence(struct cluster *cluster)
 {
 	size_t n = cluster->n_evidence;
-	struct evidence evidence[CLUSTER_MAX_EVIDENCE];
+	struct conn_evidence evidence[CLUSTER_MAX_EVIDENCE];
 
 	memcpy(evidence, cluster->evidence, n * sizeof(evidence[0]));
 	cluster->n_evidence = 0;
@@ -490,12 +490,12 @@ static void tell_evidence(struct cluster *cluster)
 	}
 }
 
-static void on_work(void *arg)
+static void on_inbox_task(void *arg)
 {
-	struct cluster *cluster = drive_enter(arg);
+	struct cluster *cluster = cluster_enter(arg);
 	mono_t begun = mono_read();
 
-	tell_evidence(cluster);
+	apply_conn_evidence(cluster);
 	while (!STAILQ_EMPTY(&cluster->inbox) && mono_diff_us(mono_read(), begun) < WORK_US)
 		inbox_step(cluster);
 	if (!STAILQ_EMPTY(&cluster->inbox) || cluster->n_evidence > 0)
@@ -504,18 +504,18 @@ static void on_work(void *arg)
 
 /* This can be called during a membership step, so the evidence waits for the end of the iteration.
  */
-static void on_lost(void *arg, const struct member_id *id, const struct addr *addr,
-		    enum tcp_loss why)
+static void on_tcp_conn_lost(void *arg, const struct member_id *id, const struct addr *addr,
+		    enum tcp_loss reason)
 {
-	struct cluster *cluster = drive_enter(arg);
+	struct cluster *cluster = cluster_enter(arg);
 
-	count(cluster, CLUSTER_METRIC_CONNS_LOST, 1);
-	if (why == TCP_REJECTED || cluster->n_evidence == CLUSTER_MAX_EVIDENCE)
+	agent_count(cluster, CLUSTER_METRIC_CONNS_LOST, 1);
+	if (reason == TCP_REJECTED || cluster->n_evidence == CLUSTER_MAX_EVIDENCE)
 		return;
-	cluster->evidence[cluster->n_evidence++] = (struct evidence){
+	cluster->evidence[cluster->n_evidence++] = (struct conn_evidence){
 		.id = *id,
 		.addr = *addr,
-		.what = why == TCP_REFUSED ? SWIM_REFUSED : SWIM_LINE_LOST,
+		.what = reason == TCP_REFUSED ? SWIM_REFUSED : SWIM_CONN_LOST,
 	};
 	loop_defer(cluster->thread.loop, &cluster->work_task);
 }
@@ -526,79 +526,79 @@ static void on_swim_timer(void *arg)
 {
 	const struct swim_event event = { .kind = SWIM_TICK };
 
-	agent_step(&drive_enter(arg)->agent, &event);
+	agent_step(&cluster_enter(arg)->agent, &event);
 }
 
-static void on_tick(void *arg)
+static void on_transport_tick(void *arg)
 {
-	struct cluster *cluster = drive_enter(arg);
+	struct cluster *cluster = cluster_enter(arg);
 	mono_t now = loop_now(cluster->thread.loop);
 
-	loop_timer_set(&cluster->tick_timer, mono_add_ms(now, LINKS_TICK_MS));
-	cluster->deaf_in_ms -= LINKS_TICK_MS;
-	links_tick(cluster->links, now);
+	loop_timer_set(&cluster->tick_timer, mono_add_ms(now, UDP_SESSION_TICK_MS));
+	cluster->isolated_in_ms -= UDP_SESSION_TICK_MS;
+	udp_sessions_tick(cluster->links, now);
 	tcp_tick(cluster->tcp);
 }
 
-static void count_members(struct cluster *cluster)
+static void update_member_gauges(struct cluster *cluster)
 {
 	int64_t n[MEMBER_LEFT + 1] = { 0 };
 	const struct view *view = cluster->agent.view;
 
 	for (size_t i = 0; view && i < view->n_members; i++)
-		n[view->members[i].state] += !view->members[i].remembered;
+		n[view->members[i].state] += !view->members[i].is_cached;
 	for (int state = MEMBER_ALIVE; state <= MEMBER_LEFT; state++)
 		metric_set(cluster->agent.metrics.block,
 			   (size_t)CLUSTER_METRIC_MEMBERS_ALIVE + (size_t)state, n[state]);
 }
 
-static void say_post(struct cluster *cluster)
+static void log_gossip_role(struct cluster *cluster)
 {
-	enum member_post post = groups_post(cluster->agent.groups);
-	size_t n_untold = groups_n_untold(cluster->agent.groups);
+	enum gossip_role role = groups_role(cluster->agent.groups);
+	size_t n_omitted = groups_n_omitted(cluster->agent.groups);
 
-	if (post != cluster->post)
-		LOG_INFO("cluster.post", kv_str("from", member_post_name(cluster->post)),
-			 kv_str("to", member_post_name(post)));
-	if (n_untold > cluster->n_untold)
-		LOG_ERROR("cluster.roster_full", kv_uint("edges", n_untold),
+	if (role != cluster->gossip_role)
+		LOG_INFO("cluster.post", kv_str("from", gossip_role_name(cluster->gossip_role)),
+			 kv_str("to", gossip_role_name(role)));
+	if (n_omitted > cluster->n_omitted)
+		LOG_ERROR("cluster.roster_full", kv_uint("edges", n_omitted),
 			  kv_str("do", "split the region"));
-	cluster->post = post;
-	cluster->n_untold = n_untold;
+	cluster->gossip_role = role;
+	cluster->n_omitted = n_omitted;
 }
 
-static void say_when_alone(struct cluster *cluster)
+static void warn_if_alone(struct cluster *cluster)
 {
 	mono_t now = loop_now(cluster->thread.loop);
 
-	if (cluster->has_met || cluster->agent.conf->n_join == 0 ||
+	if (cluster->had_session || cluster->agent.conf->n_join == 0 ||
 	    mono_diff_ms(now, cluster->started_at) < ALONE_FIRST_MS ||
-	    mono_before(now, cluster->alone_at))
+	    mono_before(now, cluster->alone_log_at))
 		return;
-	cluster->alone_at = mono_add_ms(now, ALONE_SAY_MS);
+	cluster->alone_log_at = mono_add_ms(now, ALONE_LOG_MS);
 	LOG_WARN("cluster.alone", kv_uint("seeds", cluster->agent.conf->n_join),
 		 kv_str("first", cluster->agent.conf->join[0]),
 		 kv_str("do", "check cluster.join, the firewall (UDP and TCP) and the keyring"));
 }
 
-static void on_second(void *arg)
+static void on_agent_second(void *arg)
 {
-	struct cluster *cluster = drive_enter(arg);
+	struct cluster *cluster = cluster_enter(arg);
 
 	loop_timer_set(&cluster->second_timer,
 		       mono_add_ms(loop_now(cluster->thread.loop), SECOND_MS));
-	cluster_metrics_take(&cluster->agent.metrics, cluster->agent.groups);
-	say_post(cluster);
-	count_members(cluster);
-	say_when_alone(cluster);
+	cluster_metrics_add_swim(&cluster->agent.metrics, cluster->agent.groups);
+	log_gossip_role(cluster);
+	update_member_gauges(cluster);
+	warn_if_alone(cluster);
 	CHANNELS_CALL(cluster, every_second);
-	if (cluster->agent.view && cluster->agent.view->is_deaf != agent_is_isolated(cluster))
+	if (cluster->agent.view && cluster->agent.view->is_isolated != agent_is_isolated(cluster))
 		agent_view_changed(&cluster->agent);
 }
 
 static void on_seeds(const struct addr *addrs, size_t n, void *arg)
 {
-	struct cluster *cluster = drive_enter(arg);
+	struct cluster *cluster = cluster_enter(arg);
 	const struct swim_event event = { .kind = SWIM_SEEDS, .seeds = addrs, .n_seeds = n };
 
 	_Static_assert((int)SEEDS_MAX_ADDRS <= (int)SWIM_MAX_SEEDS, "the core takes all seeds");
@@ -610,23 +610,23 @@ static void on_seeds(const struct addr *addrs, size_t n, void *arg)
 
 /* ---- start and stop ---- */
 
-static const struct udp_out udp_out = { .received = on_datagram };
-static const struct links_out links_out = {
-	.send = send_packet,
-	.deliver = on_datagram_message,
-	.met = on_met,
-	.refused = on_refused,
-	.rejected = on_rejected,
+static const struct udp_ops udp_out = { .received = on_gossip_datagram };
+static const struct udp_sessions_ops links_out = {
+	.send = send_gossip_packet,
+	.deliver = on_udp_message,
+	.established = on_gossip_session,
+	.refused = on_handshake_refused,
+	.rejected = on_gossip_rejected,
 };
-static const struct tcp_out tcp_out = {
-	.deliver = on_line_message,
-	.met = on_met,
-	.lost = on_lost,
-	.refused = on_refused,
-	.rejected = on_rejected,
+static const struct tcp_ops tcp_out = {
+	.deliver = on_tcp_message,
+	.established = on_gossip_session,
+	.lost = on_tcp_conn_lost,
+	.refused = on_handshake_refused,
+	.rejected = on_gossip_rejected,
 };
 
-static struct swim_self drive_self(const struct cluster *cluster)
+static struct swim_self agent_swim_self(const struct cluster *cluster)
 {
 	return (struct swim_self){
 		.id = cluster->agent.identity->certificate.id,
@@ -639,48 +639,48 @@ static struct swim_self drive_self(const struct cluster *cluster)
 int agent_new_swim(struct agent *agent, const struct swim_env *env, struct swim **ret_swim)
 {
 	const struct cluster *cluster = cluster_of(agent);
-	const struct swim_self self = drive_self(cluster);
+	const struct swim_self self = agent_swim_self(cluster);
 
 	return err_pass(
-		swim_new(&cluster->groups_conf.numbers[LEVEL_WAN], env, &self, 1, ret_swim));
+		swim_new(&cluster->groups_conf.timing[LEVEL_WAN], env, &self, 1, ret_swim));
 }
 
-static bool is_evicted(void *arg, const struct member_id *id)
+static bool agent_has_evicted(void *arg, const struct member_id *id)
 {
 	return evictions_has(&OBJ_CAST(struct cluster, arg, CLUSTER_KIND)->agent.evictions, id);
 }
 
-static int start_core(struct cluster *cluster)
+static int start_membership(struct cluster *cluster)
 {
 	struct groups_conf *conf = &cluster->groups_conf;
-	const struct swim_self self = drive_self(cluster);
+	const struct swim_self self = agent_swim_self(cluster);
 	uint64_t seed;
 	int r = crypto_random(&seed, sizeof(seed));
 
 	if (r < 0)
 		return err_pass(r);
-	proof_init(&cluster->proof, cluster->agent.identity, cluster->thread.loop);
-	*conf = (struct groups_conf){ .env = &cluster->proof.env,
-				      .certificate = proof_certificate,
-				      .act = on_act,
-				      .is_evicted = is_evicted,
+	fact_signer_init(&cluster->signer, cluster->agent.identity, cluster->thread.loop);
+	*conf = (struct groups_conf){ .env = &cluster->signer.env,
+				      .certificate = fact_key_certificate,
+				      .act = on_swim_actions,
+				      .is_evicted = agent_has_evicted,
 				      .arg = cluster,
 				      .role = cluster->agent.role };
-	if (timing_resolve(&cluster->agent.conf->timing, &conf->numbers[LEVEL_WAN]))
+	if (timing_resolve(&cluster->agent.conf->timing, &conf->timing[LEVEL_WAN]))
 		return err_new(-EINVAL);
-	conf->numbers[LEVEL_REGION] = timing_in_region(&cluster->agent.conf->timing);
+	conf->timing[LEVEL_REGION] = timing_in_region(&cluster->agent.conf->timing);
 	return err_pass(groups_new(conf, &self, seed, &cluster->agent.groups));
 }
 
 static int start_transport(struct cluster *cluster)
 {
 	struct loop *loop = cluster->thread.loop;
-	int r = udp_new(loop, cluster->udp_fd, &udp_out, cluster, &cluster->udp);
+	int r = cluster_udp_new(loop, cluster->udp_fd, &udp_out, cluster, &cluster->udp);
 
 	if (r == 0)
-		r = links_new(&cluster->self, &links_out, cluster, &cluster->links);
+		r = udp_sessions_new(&cluster->self, &links_out, cluster, &cluster->links);
 	if (r == 0)
-		r = tcp_new(loop, &cluster->self, cluster->tcp_fd, &tcp_out, cluster,
+		r = cluster_tcp_new(loop, &cluster->self, cluster->tcp_fd, &tcp_out, cluster,
 			    &cluster->tcp);
 	if (r == 0)
 		r = seeds_new(loop, cluster->agent.conf->join, cluster->agent.conf->n_join,
@@ -696,19 +696,19 @@ int agent_start(struct cluster *cluster, const struct cluster_start *start)
 
 	agent->loop = loop;
 	agent->mailbox = &cluster->thread.mailbox;
-	agent->signer = &cluster->proof.env;
+	agent->signer = &cluster->signer.env;
 	STAILQ_INIT(&cluster->inbox);
-	door_init(&agent->in, SWIM_MAX_DATAGRAM_BYTES + CONTENT_MAX_BYTES);
-	door_init(&agent->out, SWIM_MAX_STREAM_BYTES);
+	pb_decoder_init(&agent->in, SWIM_MAX_DATAGRAM_BYTES + FACT_MAX_BYTES);
+	pb_decoder_init(&agent->out, SWIM_MAX_STREAM_BYTES);
 	loop_timer_init(&cluster->swim_timer, loop, on_swim_timer, cluster);
-	loop_timer_init(&cluster->tick_timer, loop, on_tick, cluster);
-	loop_timer_init(&cluster->second_timer, loop, on_second, cluster);
+	loop_timer_init(&cluster->tick_timer, loop, on_transport_tick, cluster);
+	loop_timer_init(&cluster->second_timer, loop, on_agent_second, cluster);
 	loop_timer_init(&cluster->view_timer, loop, on_view_timer, cluster);
-	cluster->work_task = (struct loop_task){ .fn = on_work, .arg = cluster };
-	cluster->turn_task = (struct loop_task){ .fn = on_turn_end, .arg = cluster };
-	cluster->started_at = cluster->refused_at = cluster->alone_at = now;
+	cluster->work_task = (struct loop_task){ .fn = on_inbox_task, .arg = cluster };
+	cluster->timing_task = (struct loop_task){ .fn = on_agent_iteration_end, .arg = cluster };
+	cluster->started_at = cluster->refused_log_at = cluster->alone_log_at = now;
 	agent->send_buf = malloc(SWIM_MAX_STREAM_BYTES);
-	int r = agent->send_buf ? start_core(cluster) : err_new(-ENOMEM);
+	int r = agent->send_buf ? start_membership(cluster) : err_new(-ENOMEM);
 	if (r == 0)
 		r = start_transport(cluster);
 	if (r < 0)
@@ -735,15 +735,15 @@ void agent_stop(struct cluster *cluster)
 	loop_undefer(cluster->thread.loop, &cluster->work_task);
 	CHANNELS_CALL(cluster, stop);
 	seeds_free(cluster->seeds);
-	tcp_free(cluster->tcp);
-	links_free(cluster->links);
-	udp_free(cluster->udp);
+	cluster_tcp_free(cluster->tcp);
+	udp_sessions_free(cluster->links);
+	cluster_udp_free(cluster->udp);
 	CHANNELS_CALL(cluster, finish);
 	groups_free(cluster->agent.groups);
-	loop_undefer(cluster->thread.loop, &cluster->turn_task);
+	loop_undefer(cluster->thread.loop, &cluster->timing_task);
 	while (cluster->n_inbox > 0)
 		inbox_drop_first(cluster);
-	door_fini(&cluster->agent.in);
-	door_fini(&cluster->agent.out);
+	pb_decoder_fini(&cluster->agent.in);
+	pb_decoder_fini(&cluster->agent.out);
 	free(cluster->agent.send_buf);
 }

@@ -6,7 +6,7 @@
 #include "cluster/agent/cluster_priv.h"
 #include "core/base/error.h"
 
-bool names_have(const char *names, struct span name)
+bool name_list_contains(const char *names, struct span name)
 {
 	struct span rest = span_str(names), one;
 
@@ -21,8 +21,8 @@ bool agent_is_partitioned_from(const struct cluster *cluster, const struct membe
 {
 	const struct certificate *certificate = id ? agent_certificate(&cluster->agent, id) : NULL;
 
-	return !cluster->cut.regions[0] || !certificate ||
-	       names_have(cluster->cut.regions, span_str(certificate->region));
+	return !cluster->partition.regions[0] || !certificate ||
+	       name_list_contains(cluster->partition.regions, span_str(certificate->region));
 }
 
 static void on_partition_change(struct agent *agent, const void *args, struct span bytes)
@@ -30,11 +30,11 @@ static void on_partition_change(struct agent *agent, const void *args, struct sp
 	struct cluster *cluster = cluster_of(agent_enter(agent));
 
 	(void)bytes;
-	cluster->cut = *(const struct cluster_cut *)args;
-	tcp_hang_up(cluster->tcp, cluster->cut.hangs_up);
+	cluster->partition = *(const struct cluster_partition *)args;
+	tcp_set_offline(cluster->tcp, cluster->partition.closes_tcp);
 }
 
-int cluster_cut(struct cluster *cluster, const struct cluster_cut *cut)
+int cluster_set_partition(struct cluster *cluster, const struct cluster_partition *partition)
 {
-	return err_pass(agent_post(cluster, on_partition_change, AGENT_ARGS(*cut), SPAN_NONE));
+	return err_pass(agent_post(cluster, on_partition_change, AGENT_ARGS(*partition), SPAN_NONE));
 }

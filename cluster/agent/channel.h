@@ -43,7 +43,7 @@ struct agent {
 	const struct swim *cached_members; /* views include those that gossip lacks; may be NULL */
 
 	struct cluster_metrics metrics;
-	struct door in, out; /* scratch memory for decoding and encoding one message */
+	struct pb_decoder in, out; /* scratch memory for decoding and encoding one message */
 	uint8_t *send_buf;   /* SWIM_MAX_STREAM_BYTES */
 	void *channel_states[CLUSTER_MAX_CHANNELS]; /* for CHANNEL_STATE() */
 };

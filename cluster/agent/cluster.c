@@ -19,7 +19,7 @@ enum {
 
 /* ---- start ---- */
 
-static int wrong(const char *what, const char *reason)
+static int log_cannot_start(const char *what, const char *reason)
 {
 	LOG_ERROR("cluster.cannot_start", kv_str("what", what), kv_str("reason", reason));
 	return err_new(-EINVAL);
@@ -32,21 +32,21 @@ static int open_identity(struct cluster *cluster)
 	int r = keyring_load(agent->conf->keyring, &agent->keyring, reterr);
 
 	if (r < 0) {
-		(void)wrong(agent->conf->keyring, reterr);
+		(void)log_cannot_start(agent->conf->keyring, reterr);
 		return err_pass(r);
 	}
 	r = identity_open(agent->conf->identity, &agent->keyring, time(NULL), &agent->identity,
 			  reterr);
 	if (r < 0) {
-		(void)wrong(agent->conf->identity, reterr);
+		(void)log_cannot_start(agent->conf->identity, reterr);
 		return err_pass(r);
 	}
 	cluster->self =
 		(struct handshake_self){ &agent->keyring, agent->identity, &agent->evictions };
-	memcpy(cluster->authority, agent->keyring.cluster_public, CRYPTO_KEY_BYTES);
+	memcpy(cluster->ca_key, agent->keyring.cluster_public, CRYPTO_KEY_BYTES);
 	if (!node_matches_certificate(agent->node, agent->role, &agent->identity->certificate,
 				      reterr))
-		return wrong(agent->conf->identity, reterr);
+		return log_cannot_start(agent->conf->identity, reterr);
 	return 0;
 }
 
@@ -66,9 +66,9 @@ static int load_channels(struct cluster *cluster)
 	return err_pass(r);
 }
 
-static struct sock_wish socket_wish(enum sock_type type, const struct addr *addr)
+static struct sock_request gossip_socket_spec(enum sock_type type, const struct addr *addr)
 {
-	return (struct sock_wish){
+	return (struct sock_request){
 		.purpose = "gossip",
 		.type = type,
 		.addr = *addr,
@@ -79,30 +79,30 @@ static struct sock_wish socket_wish(enum sock_type type, const struct addr *addr
 
 /* UDP and TCP use the same port. With port 0, the kernel picks the UDP port, which may be taken for
  * TCP, so the bind is retried. */
-static int open_sockets(struct cluster *cluster, struct sock_registry *socks)
+static int open_gossip_sockets(struct cluster *cluster, struct sock_registry *socks)
 {
 	const struct cluster_conf *conf = cluster->agent.conf;
 	bool chosen = addr_port(&conf->listen) == 0;
-	struct sock_wish wish;
+	struct sock_request spec;
 	struct addr listen = conf->listen, bound, tcp_bound;
 	int r = 0;
 
 	if (addr_is_dual_stack(&listen)) /* a member gossips in one address family */
 		listen = addr_any(conf->advertise.any.sa_family, addr_port(&listen));
 	for (int tries = chosen ? MAX_PORT_TRIES : 1; tries > 0; tries--) {
-		wish = socket_wish(SOCK_TYPE_DATAGRAM, &listen);
-		r = sock_get(socks, &wish, &cluster->udp_fd, &bound);
+		spec = gossip_socket_spec(SOCK_TYPE_DATAGRAM, &listen);
+		r = sock_get(socks, &spec, &cluster->udp_fd, &bound);
 		if (r < 0)
 			break;
-		wish = socket_wish(SOCK_TYPE_STREAM, &bound);
-		r = sock_get(socks, &wish, &cluster->tcp_fd, &tcp_bound);
+		spec = gossip_socket_spec(SOCK_TYPE_STREAM, &bound);
+		r = sock_get(socks, &spec, &cluster->tcp_fd, &tcp_bound);
 		if (r != -EADDRINUSE)
 			break;
 		if (tries > 1)
-			sock_give_up(socks, cluster->udp_fd);
+			sock_close(socks, cluster->udp_fd);
 	}
 	if (r < 0) {
-		sock_error_log(&wish, r);
+		sock_error_log(&spec, r);
 		return err_pass(r);
 	}
 	cluster->addr = conf->advertise.len != 0 ? conf->advertise : bound;
@@ -111,7 +111,7 @@ static int open_sockets(struct cluster *cluster, struct sock_registry *socks)
 
 static void cluster_free(struct cluster *cluster)
 {
-	struct subscriber *subscriber;
+	struct view_subscriber *subscriber;
 
 	loop_thread_stop(&cluster->thread);
 	loop_thread_fini(&cluster->thread);
@@ -128,17 +128,17 @@ static void cluster_free(struct cluster *cluster)
 	OBJ_FREE(cluster);
 }
 
-static void on_end(void *arg)
+static void on_cluster_thread_end(void *arg)
 {
 	agent_stop(OBJ_CAST(struct cluster, arg, CLUSTER_KIND));
 }
 
-static int start_thread(struct cluster *cluster, const struct cluster_start *start)
+static int start_cluster_thread(struct cluster *cluster, const struct cluster_start *start)
 {
 	int r = cluster_metrics_init(&cluster->agent.metrics);
 
 	if (r == 0)
-		r = loop_thread_init(&cluster->thread, "cluster", on_end, cluster);
+		r = loop_thread_init(&cluster->thread, "cluster", on_cluster_thread_end, cluster);
 	if (r == 0)
 		r = agent_start(cluster, start);
 	if (r == 0 && start->ret_view)
@@ -163,9 +163,9 @@ int cluster_start(const struct cluster_start *start, struct cluster **ret_cluste
 	if (r == 0)
 		r = load_channels(cluster);
 	if (r == 0)
-		r = open_sockets(cluster, start->socks);
+		r = open_gossip_sockets(cluster, start->socks);
 	if (r == 0)
-		r = start_thread(cluster, start);
+		r = start_cluster_thread(cluster, start);
 	if (r < 0) {
 		cluster_free(cluster);
 		return err_pass(r);
@@ -179,63 +179,63 @@ int cluster_start(const struct cluster_start *start, struct cluster **ret_cluste
 
 /* ---- stop, and subscriptions ---- */
 
-struct order {
+struct cluster_stop_request {
 	struct mail mail;
 	struct cluster *cluster;
 	bool leave;
 	struct loop_timer timer;
 };
 
-static void on_left(void *arg)
+static void on_leave_timer(void *arg)
 {
 	loop_stop(OBJ_CAST(struct cluster, arg, CLUSTER_KIND)->thread.loop);
 }
 
-static void on_stop_mail(struct mail *mail, bool dropped)
+static void on_cluster_stop_mail(struct mail *mail, bool dropped)
 {
-	struct order *order = CONTAINER_OF(mail, struct order, mail);
+	struct cluster_stop_request *request = CONTAINER_OF(mail, struct cluster_stop_request, mail);
 	const struct swim_event event = { .kind = SWIM_LEAVE };
-	struct cluster *cluster = order->cluster;
+	struct cluster *cluster = request->cluster;
 
 	if (dropped)
 		return;
-	if (!order->leave || groups_alone(cluster->agent.groups)) {
+	if (!request->leave || groups_alone(cluster->agent.groups)) {
 		loop_stop(cluster->thread.loop);
 		return;
 	}
 	cluster->agent.leaving = true;
 	agent_step(&cluster->agent, &event);
-	loop_timer_init(&order->timer, cluster->thread.loop, on_left, cluster);
-	loop_timer_set(&order->timer, mono_add_ms(loop_now(cluster->thread.loop), LEAVE_MS));
+	loop_timer_init(&request->timer, cluster->thread.loop, on_leave_timer, cluster);
+	loop_timer_set(&request->timer, mono_add_ms(loop_now(cluster->thread.loop), LEAVE_MS));
 }
 
-static void end_thread(struct cluster *cluster, bool leave)
+static void end_cluster_thread(struct cluster *cluster, bool leave)
 {
-	struct order order = { .cluster = cluster, .leave = leave };
+	struct cluster_stop_request request = { .cluster = cluster, .leave = leave };
 
 	if (!cluster)
 		return;
 	MUST(cluster->kind == CLUSTER_KIND);
-	order.mail.fn = on_stop_mail;
-	mailbox_post(&cluster->thread.mailbox, &order.mail);
+	request.mail.fn = on_cluster_stop_mail;
+	mailbox_post(&cluster->thread.mailbox, &request.mail);
 	loop_thread_join(&cluster->thread);
-	loop_timer_stop(&order.timer);
+	loop_timer_stop(&request.timer);
 	cluster_free(cluster);
 }
 
 void cluster_stop(struct cluster *cluster)
 {
-	end_thread(cluster, true);
+	end_cluster_thread(cluster, true);
 }
 
 void cluster_hand_over(struct cluster *cluster)
 {
-	end_thread(cluster, false);
+	end_cluster_thread(cluster, false);
 }
 
 static void on_subscribe_mail(struct mail *mail, bool dropped)
 {
-	struct subscriber *subscriber = CONTAINER_OF(mail, struct subscriber, mail);
+	struct view_subscriber *subscriber = CONTAINER_OF(mail, struct view_subscriber, mail);
 	struct cluster *cluster = subscriber->cluster;
 
 	if (dropped) {
@@ -244,18 +244,18 @@ static void on_subscribe_mail(struct mail *mail, bool dropped)
 	}
 	SLIST_INSERT_HEAD(&cluster->subscribers, subscriber, entry);
 	if (cluster->agent.view)
-		(void)view_give(cluster->agent.view, subscriber);
+		(void)view_post(cluster->agent.view, subscriber);
 }
 
 int cluster_subscribe(struct cluster *cluster, struct mailbox *mailbox, cluster_view_fn fn,
 		      void *arg)
 {
-	struct subscriber *subscriber = malloc(sizeof(*subscriber));
+	struct view_subscriber *subscriber = malloc(sizeof(*subscriber));
 
 	if (!subscriber)
 		return err_new(-ENOMEM);
 	*subscriber =
-		(struct subscriber){ .cluster = cluster, .mailbox = mailbox, .fn = fn, .arg = arg };
+		(struct view_subscriber){ .cluster = cluster, .mailbox = mailbox, .fn = fn, .arg = arg };
 	subscriber->mail.fn = on_subscribe_mail;
 	mailbox_post(&cluster->thread.mailbox, &subscriber->mail);
 	return 0;

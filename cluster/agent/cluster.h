@@ -19,27 +19,27 @@ struct cluster;
 enum cluster_event { CLUSTER_PURGE = 1 /* for edges; docs/internals/gossip.md */ };
 
 /* One event to apply, in its issuer's order. Applying it twice must be harmless. */
-struct cluster_todo {
+struct cluster_task {
 	/* If set, a purge may have been missed: first mark the whole cache for revalidation. The
 	 * value is a one-word reason. */
-	const char *doubt;
+	const char *revalidate;
 	/* 0: there is no event; with a token, cluster_issue() could not issue it. */
 	uint64_t number;
-	uint64_t after;         /* the number of the issuer's previous applied event */
-	struct member_id owner; /* may be this member */
+	uint64_t previous;         /* the number of the issuer's previous applied event */
+	struct member_id issuer; /* may be this member */
 	uint32_t kind;          /* enum cluster_event */
 	struct span bytes;      /* borrowed for the call */
 	void *token;            /* from cluster_issue() */
 };
 struct cluster_position {
-	struct member_id owner;
+	struct member_id issuer;
 	uint64_t number;
 };
-struct cluster_doer {
+struct cluster_event_handler {
 	struct mailbox *mailbox; /* open until cluster_stop() has returned */
 	/* Runs in the mailbox's thread. Each call needs one cluster_done(), unless it reports a
 	 * failed cluster_issue(). */
-	void (*fn)(const struct cluster_todo *todo, void *arg);
+	void (*fn)(const struct cluster_task *task, void *arg);
 	void *arg;
 	/* The saved position in each issuer's events. Borrowed during cluster_start(). */
 	const struct cluster_position *positions;
@@ -55,7 +55,7 @@ enum { CLUSTER_SECRETS = 3, CLUSTER_SECRET_BYTES = 32 };
 struct cluster_secrets {
 	uint8_t keys[CLUSTER_SECRETS][CLUSTER_SECRET_BYTES];
 };
-struct cluster_keeper {
+struct secrets_subscriber {
 	struct mailbox *mailbox; /* open until cluster_stop() has returned */
 	/* Runs in the mailbox's thread for the first keys and each change. They are then wiped. */
 	void (*fn)(const struct cluster_secrets *secrets, void *arg);
@@ -66,7 +66,7 @@ struct cluster_keeper {
 /* ---- client latency ---- */
 
 /* Receives all of the edges' measurements, and then the changes. See docs/internals/steering.md. */
-struct cluster_surveyor {
+struct rtt_subscriber {
 	struct mailbox *mailbox; /* open until cluster_stop() has returned */
 	/* Runs in the mailbox's thread, with borrowed arguments. `region` is from the sender's
 	 * certificate, and the rows are as digest_unpack() returns them. A row may arrive twice. */
@@ -78,20 +78,20 @@ struct cluster_surveyor {
 /* ---- direct messages ---- */
 
 /* An encrypted message from one member to another, over TCP. It may be lost. */
-struct letter {
+struct direct_msg {
 	struct member_id peer; /* the recipient or the sender */
 	struct addr addr;
 	struct span bytes;
 };
 struct certificate; /* cluster/identity/certificate.h */
-struct cluster_reader {
+struct direct_msg_handler {
 	struct mailbox *mailbox; /* open until cluster_stop() has returned */
 	/* Runs in the mailbox's thread, with borrowed arguments. */
-	void (*fn)(const struct letter *letter, const struct certificate *from, void *arg);
+	void (*fn)(const struct direct_msg *msg, const struct certificate *from, void *arg);
 	void *arg;
 };
 /* The message is copied, and must not be empty. Any thread. Errors: -ENOMEM. */
-int cluster_send_letter(struct cluster *cluster, const struct letter *letter);
+int cluster_send_direct(struct cluster *cluster, const struct direct_msg *msg);
 
 struct cluster_start {
 	const struct node_conf *node;       /* borrowed until cluster_stop() */
@@ -101,10 +101,10 @@ struct cluster_start {
 	struct public_ports ports;          /* until cluster_report_ports() */
 	bool is_draining;                   /* until cluster_report_drain() */
 	struct sock_registry *socks;
-	const struct cluster_doer *doer;         /* NULL: none */
-	const struct cluster_keeper *keeper;     /* NULL: none */
-	const struct cluster_surveyor *surveyor; /* NULL: none */
-	struct cluster_reader reader;            /* fn NULL: none */
+	const struct cluster_event_handler *event_handler;         /* NULL: none */
+	const struct secrets_subscriber *secrets_subscriber;     /* NULL: none */
+	const struct rtt_subscriber *rtt_subscriber; /* NULL: none */
+	struct direct_msg_handler direct_handler;            /* fn NULL: none */
 	/* If not NULL, receives a reference to the first view (the member cache) or NULL, even if
 	 * the start then fails. */
 	struct view **ret_view;
@@ -149,7 +149,7 @@ int cluster_report_load(struct cluster *cluster, const struct load_report *all,
 int cluster_report_ports(struct cluster *cluster, const struct public_ports *ports);
 int cluster_report_drain(struct cluster *cluster, bool draining);
 /* Errors: also -EINVAL, above GOSSIP_RECORD_MAX_BYTES. */
-int cluster_report_note(struct cluster *cluster, enum note note, struct span bytes);
+int cluster_report_record(struct cluster *cluster, enum record_kind kind, struct span bytes);
 
 /* Adds an edge's measurements, for the RTT subscribers; n > 0. Any thread. Errors: -ENOMEM. */
 int cluster_report_rtts(struct cluster *cluster, const struct rtt_sample *samples, size_t n);
@@ -167,7 +167,7 @@ int cluster_evict(struct cluster *cluster, struct span list);
 enum { CLUSTER_EVENT_BYTES = 4224 };
 int cluster_issue(struct cluster *cluster, enum cluster_event kind, struct span bytes, void *token);
 /* Reports that a task was applied and saved (`r` is 0), or that it must be delivered again. */
-int cluster_done(struct cluster *cluster, const struct member_id *owner, uint64_t number, int r);
+int cluster_done(struct cluster *cluster, const struct member_id *issuer, uint64_t number, int r);
 
 /* Returns {"self":…, "members":[…]} for the admin API. The caller owns it. */
 json_t *view_to_json(const struct view *view);

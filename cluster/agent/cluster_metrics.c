@@ -35,7 +35,7 @@ int cluster_metrics_init(struct cluster_metrics *metrics)
 	for (int i = 0; r == 0 && i < N_REJECTS; i++) {
 		char labels[64];
 
-		snprintf(labels, sizeof(labels), "reason=\"%s\"", reject_word((enum reject)i));
+		snprintf(labels, sizeof(labels), "reason=\"%s\"", reject_name((enum reject)i));
 		r = metric_block_new(&reject_def, 1, labels, &metrics->rejects[i]);
 	}
 	if (r < 0)
@@ -51,9 +51,9 @@ void cluster_metrics_fini(struct cluster_metrics *metrics)
 	*metrics = (struct cluster_metrics){ .block = NULL };
 }
 
-void cluster_metrics_rejected(struct cluster_metrics *metrics, enum reject why)
+void cluster_metrics_rejected(struct cluster_metrics *metrics, enum reject reason)
 {
-	metric_add(metrics->rejects[why], 0, 1);
+	metric_add(metrics->rejects[reason], 0, 1);
 }
 
 /* Once per process; the counters show whether it continues. */
@@ -72,7 +72,7 @@ static void warn_of_first_drop(enum swim_counter counter)
 			 kv_uint("limit", SWIM_MAX_MEMBERS));
 }
 
-void cluster_metrics_take(struct cluster_metrics *metrics, const struct groups *groups)
+void cluster_metrics_add_swim(struct cluster_metrics *metrics, const struct groups *groups)
 {
 	for (int i = 0; i < SWIM_N_COUNTERS; i++) {
 		uint64_t now = groups_counter(groups, (enum swim_counter)i);

@@ -27,6 +27,6 @@ struct cluster_metrics {
 /* Any thread; afterwards only the cluster thread uses the metrics. Errors: -ENOMEM. */
 int cluster_metrics_init(struct cluster_metrics *metrics);
 void cluster_metrics_fini(struct cluster_metrics *metrics); /* a zeroed one is fine */
-void cluster_metrics_rejected(struct cluster_metrics *metrics, enum reject why);
+void cluster_metrics_rejected(struct cluster_metrics *metrics, enum reject reason);
 /* Adds what the SWIM counters have gained since the last call. */
-void cluster_metrics_take(struct cluster_metrics *metrics, const struct groups *groups);
+void cluster_metrics_add_swim(struct cluster_metrics *metrics, const struct groups *groups);

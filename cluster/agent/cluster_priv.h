@@ -28,19 +28,19 @@ struct inbox_item {
 	STAILQ_ENTRY(inbox_item) entry;
 	struct member_id from;
 	struct addr addr;
-	struct door door;
+	struct pb_decoder decoder;
 	struct swim_message message; /* in the decoder's memory */
-	struct swim_rest rest;
+	struct swim_piece_cursor rest;
 };
 
-struct evidence {
+struct conn_evidence {
 	struct member_id id;
 	struct addr addr;
 	enum swim_evidence what;
 };
 
-struct subscriber {
-	SLIST_ENTRY(subscriber) entry;
+struct view_subscriber {
+	SLIST_ENTRY(view_subscriber) entry;
 	struct mail mail; /* carries the subscription to the cluster thread */
 	struct cluster *cluster;
 	struct mailbox *mailbox; /* borrowed */
@@ -56,39 +56,39 @@ struct cluster {
 	int udp_fd, tcp_fd; /* owned by the socket registry */
 	struct addr addr;   /* the advertised address */
 
-	uint8_t authority[CRYPTO_KEY_BYTES]; /* the CA's public key, for other threads */
+	uint8_t ca_key[CRYPTO_KEY_BYTES]; /* the CA's public key, for other threads */
 	struct handshake_self self;
-	struct proof proof;
+	struct fact_signer signer;
 	struct groups_conf groups_conf;
-	enum member_post post; /* as last logged */
-	size_t n_untold;       /* as last logged */
-	struct udp *udp;
-	struct links *links;
-	struct tcp *tcp;
+	enum gossip_role gossip_role; /* as last logged */
+	size_t n_omitted;       /* as last logged */
+	struct cluster_udp *udp;
+	struct udp_sessions *links;
+	struct cluster_tcp *tcp;
 	struct seeds *seeds;
 
 	struct loop_timer swim_timer, tick_timer, second_timer, view_timer;
-	struct loop_task work_task, turn_task;
-	bool in_turn; /* timing_task is scheduled */
+	struct loop_task work_task, timing_task;
+	bool is_timing; /* timing_task is scheduled */
 	STAILQ_HEAD(, inbox_item) inbox;
 	size_t n_inbox;
-	struct evidence evidence[CLUSTER_MAX_EVIDENCE];
+	struct conn_evidence evidence[CLUSTER_MAX_EVIDENCE];
 	size_t n_evidence;
 
-	SLIST_HEAD(, subscriber) subscribers;
+	SLIST_HEAD(, view_subscriber) subscribers;
 	uint64_t view_number;
 	bool view_due;
 	bool has_warned_of_old_members;
 
-	mono_t started_at, refused_at, alone_at;
-	int64_t deaf_in_ms; /* running time left until silence counts as isolation */
+	mono_t started_at, refused_log_at, alone_log_at;
+	int64_t isolated_in_ms; /* running time left until silence counts as isolation */
 	struct rejections {
 		mono_t until; /* the count restarts then */
 		unsigned n;
 	} rejections[N_REJECTS];
-	bool has_met;      /* a session with any member was established */
+	bool had_session;      /* a session with any member was established */
 	bool is_only_seed; /* `join` names only this member */
-	struct cluster_cut cut;
+	struct cluster_partition partition;
 };
 
 static inline struct cluster *cluster_of(struct agent *agent)
@@ -120,4 +120,4 @@ bool agent_is_partitioned_from(const struct cluster *cluster, const struct membe
 /* Returns NULL when out of memory. */
 struct view *view_build(struct cluster *cluster);
 /* Posts a new reference to one subscriber. Errors: -ENOMEM. */
-int view_give(struct view *view, const struct subscriber *to);
+int view_post(struct view *view, const struct view_subscriber *to);

@@ -20,21 +20,21 @@ void edge_tls_name(const struct member_id *id, const char *region, char ret_name
 	snprintf(ret_name, EDGE_TLS_NAME_MAX, "%s.%s", hex, region);
 }
 
-static void *judge(const struct tls_shown *shown)
+static void *verify_edge_peer(const struct tls_member_peer *presented)
 {
 	char name[EDGE_TLS_NAME_MAX];
-	struct verify_key *authority;
+	struct verify_key *ca_key;
 	struct certificate seen;
 
-	if (verify_key_new(shown->authority, &authority) < 0)
+	if (verify_key_new(presented->ca_key, &ca_key) < 0)
 		return NULL;
-	int r = certificate_check(authority, shown->voucher, time(NULL), &seen);
-	verify_key_free(authority);
+	int r = certificate_check(ca_key, presented->member_cert, time(NULL), &seen);
+	verify_key_free(ca_key);
 	if (r != CERTIFICATE_OK || !(seen.roles & ROLE_EDGE) ||
-	    memcmp(seen.public_key, shown->key, CRYPTO_KEY_BYTES) != 0)
+	    memcmp(seen.public_key, presented->key, CRYPTO_KEY_BYTES) != 0)
 		return NULL;
 	edge_tls_name(&seen.id, seen.region, name);
-	if (shown->expected && strcmp(shown->expected, name) != 0)
+	if (presented->expected && strcmp(presented->expected, name) != 0)
 		return NULL;
 	struct edge_peer *peer = malloc(sizeof(*peer));
 	if (!peer)
@@ -46,13 +46,13 @@ static void *judge(const struct tls_shown *shown)
 
 int edge_tls_new(const struct cluster *cluster, bool is_server, struct tls_context **ret_tls)
 {
-	const struct tls_vouch_conf conf = {
+	const struct tls_member_conf conf = {
 		.is_server = is_server,
 		.key = cluster->agent.identity->key,
-		.voucher = identity_certificate(cluster->agent.identity),
-		.authority = cluster->authority,
-		.judge = judge,
+		.member_cert = identity_certificate(cluster->agent.identity),
+		.ca_key = cluster->ca_key,
+		.verify = verify_edge_peer,
 	};
 
-	return err_pass(tls_vouch_new(&conf, ret_tls));
+	return err_pass(tls_member_new(&conf, ret_tls));
 }

@@ -17,19 +17,19 @@ struct member_key {
 	struct certificate certificate;
 };
 
-static int sign(void *arg, struct span bytes, uint8_t ret_signature[SWIM_SIGNATURE_BYTES])
+static int sign_as_member(void *arg, struct span bytes, uint8_t ret_signature[SWIM_SIGNATURE_BYTES])
 {
-	const struct proof *proof = arg;
+	const struct fact_signer *signer = arg;
 
-	return err_pass(sign_make(proof->identity->key, bytes, ret_signature));
+	return err_pass(crypto_sign(signer->identity->key, bytes, ret_signature));
 }
 
-static void *key_open(void *arg, const struct member_id *id, struct span certificate)
+static void *member_key_open(void *arg, const struct member_id *id, struct span certificate)
 {
-	const struct proof *proof = arg;
+	const struct fact_signer *signer = arg;
 	struct certificate seen;
-	int64_t wall_s = loop_wall_s(proof->loop);
-	int outcome = certificate_check(proof->identity->authority, certificate, wall_s, &seen);
+	int64_t wall_s = loop_wall_s(signer->loop);
+	int outcome = certificate_check(signer->identity->ca, certificate, wall_s, &seen);
 
 	certificate_warn_of_dates(outcome, &seen, wall_s);
 	if (outcome != CERTIFICATE_OK || !member_id_equal(id, &seen.id))
@@ -45,7 +45,7 @@ static void *key_open(void *arg, const struct member_id *id, struct span certifi
 	return key;
 }
 
-static void key_close(void *arg, void *opened)
+static void member_key_close(void *arg, void *opened)
 {
 	struct member_key *key = OBJ_CAST(struct member_key, opened, MEMBER_KEY_KIND);
 
@@ -54,28 +54,28 @@ static void key_close(void *arg, void *opened)
 	OBJ_FREE(key);
 }
 
-static bool verify(void *arg, void *opened, struct span bytes,
+static bool verify_member_signature(void *arg, void *opened, struct span bytes,
 		   const uint8_t signature[SWIM_SIGNATURE_BYTES])
 {
 	const struct member_key *key = OBJ_CAST(struct member_key, opened, MEMBER_KEY_KIND);
 
 	(void)arg;
-	return verify_check(key->key, bytes, span_of(signature, SWIM_SIGNATURE_BYTES));
+	return crypto_verify(key->key, bytes, span_of(signature, SWIM_SIGNATURE_BYTES));
 }
 
-void proof_init(struct proof *proof, const struct identity *identity, struct loop *loop)
+void fact_signer_init(struct fact_signer *signer, const struct identity *identity, struct loop *loop)
 {
-	*proof = (struct proof){ .identity = identity, .loop = loop };
-	proof->env = (struct swim_env){ .arg = proof,
-					.sign = sign,
-					.key_open = key_open,
-					.key_close = key_close,
-					.verify = verify,
-					.is_urgent = content_is_urgent,
-					.is_bulk = content_is_roster };
+	*signer = (struct fact_signer){ .identity = identity, .loop = loop };
+	signer->env = (struct swim_env){ .arg = signer,
+					.sign = sign_as_member,
+					.key_open = member_key_open,
+					.key_close = member_key_close,
+					.verify = verify_member_signature,
+					.is_urgent = fact_is_urgent,
+					.is_bulk = fact_is_summary };
 }
 
-const struct certificate *proof_certificate(void *key)
+const struct certificate *fact_key_certificate(void *key)
 {
 	return &OBJ_CAST(struct member_key, key, MEMBER_KEY_KIND)->certificate;
 }

@@ -8,12 +8,12 @@
 #include "cluster/identity/identity.h"
 #include "cluster/swim/swim.h"
 
-struct proof {
+struct fact_signer {
 	const struct identity *identity; /* borrowed */
 	struct loop *loop;               /* borrowed: for the wall time */
 	struct swim_env env;
 };
 
-void proof_init(struct proof *proof, const struct identity *identity, struct loop *loop);
+void fact_signer_init(struct fact_signer *signer, const struct identity *identity, struct loop *loop);
 /* Returns the certificate of a key that `env` has opened. It is borrowed from that key. */
-const struct certificate *proof_certificate(void *key);
+const struct certificate *fact_key_certificate(void *key);

@@ -7,7 +7,7 @@
 #include "core/base/error.h"
 #include "core/log/log.h"
 
-static void keep_node(struct view_member *edge, const struct view_member *before)
+static void keep_node_fact(struct view_member *edge, const struct view_member *before)
 {
 	memcpy(edge->addresses, before->addresses, sizeof(edge->addresses));
 	edge->n_addresses = before->n_addresses;
@@ -17,7 +17,7 @@ static void keep_node(struct view_member *edge, const struct view_member *before
 }
 
 /* While an edge's report is incomplete, the services that it lacks keep their previous state. */
-static void bridge_services(const struct view *last, struct view *view, struct view_member *edge)
+static void keep_missing_services(const struct view *last, struct view *view, struct view_member *edge)
 {
 	if (!edge->services_incomplete || !member_is_known_live(edge))
 		return;
@@ -49,17 +49,17 @@ static void bridge_services(const struct view *last, struct view *view, struct v
 
 /* The first fact of an edge's new process invalidates all its earlier facts, and their replacements
  * arrive one by one. Until then the previous view's values apply, as the edge is still serving. */
-static void bridge_succession(const struct agent *agent, struct view_member *edge)
+static void keep_facts_across_upgrade(const struct agent *agent, struct view_member *edge)
 {
-	if (!(edge->roles & ROLE_EDGE) || edge->is_told || !member_is_known_live(edge))
+	if (!(edge->roles & ROLE_EDGE) || edge->is_indirect || !member_is_known_live(edge))
 		return;
 	const struct view_member *before = view_member_by_id(agent->view, &edge->id);
 	const struct member *member = groups_member(agent->groups, &edge->id);
-	if (!member || !before || before->is_told || !member_is_known_live(before))
+	if (!member || !before || before->is_indirect || !member_is_known_live(before))
 		return;
-	if (!facts_find(&member->facts, CONTENT_NODE))
-		keep_node(edge, before);
-	if (!facts_find(&member->facts, CONTENT_DRAIN))
+	if (!facts_find(&member->facts, FACT_NODE))
+		keep_node_fact(edge, before);
+	if (!facts_find(&member->facts, FACT_DRAIN))
 		edge->draining = before->draining;
 }
 
@@ -70,7 +70,7 @@ static void warn_of_old_members(struct cluster *cluster, const struct view *view
 
 	for (size_t i = 0; !large && i < view->n_members; i++) {
 		if (member_is_known_live(&view->members[i]) &&
-		    view->members[i].n_services > CONTENT_MAX_SERVICES)
+		    view->members[i].n_services > FACT_MAX_SERVICES)
 			large = &view->members[i];
 	}
 	for (size_t i = 0; large && !old && i < view->n_members; i++) {
@@ -88,7 +88,7 @@ static void warn_of_old_members(struct cluster *cluster, const struct view *view
 				"an edge and cannot steer the others; upgrade that member"),
 			 kv_str("member", old->name), kv_str("edge", large->name),
 			 kv_uint("services", large->n_services),
-			 kv_uint("limit", CONTENT_MAX_SERVICES));
+			 kv_uint("limit", FACT_MAX_SERVICES));
 	cluster->has_warned_of_old_members = old != NULL;
 }
 
@@ -106,13 +106,13 @@ struct view *view_build(struct cluster *cluster)
 		return NULL;
 	}
 	for (size_t i = 0; agent->view && i < view->n_members; i++) {
-		bridge_succession(agent, &view->members[i]);
-		bridge_services(agent->view, view, &view->members[i]);
+		keep_facts_across_upgrade(agent, &view->members[i]);
+		keep_missing_services(agent->view, view, &view->members[i]);
 	}
 	warn_of_old_members(cluster, view);
 	if ((agent->conf->n_join == 0 || cluster->is_only_seed) && groups_alone(agent->groups))
 		view->is_joining = false; /* there is no other member to join */
-	view->is_deaf = agent_is_isolated(cluster);
+	view->is_isolated = agent_is_isolated(cluster);
 	view->number = ++cluster->view_number;
 	return view;
 }
@@ -124,7 +124,7 @@ struct view_mail {
 	void *arg;
 };
 
-static void on_view_mail(struct mail *mail, bool dropped)
+static void on_cluster_view_mail(struct mail *mail, bool dropped)
 {
 	struct view_mail *view_mail = CONTAINER_OF(mail, struct view_mail, mail);
 
@@ -135,13 +135,13 @@ static void on_view_mail(struct mail *mail, bool dropped)
 	free(view_mail);
 }
 
-int view_give(struct view *view, const struct subscriber *to)
+int view_post(struct view *view, const struct view_subscriber *to)
 {
 	struct view_mail *mail = calloc(1, sizeof(*mail));
 
 	if (!mail)
 		return err_new(-ENOMEM);
-	mail->mail.fn = on_view_mail;
+	mail->mail.fn = on_cluster_view_mail;
 	mail->view = view_ref(view);
 	mail->fn = to->fn;
 	mail->arg = to->arg;

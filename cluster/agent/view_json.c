@@ -9,14 +9,14 @@
 
 enum { ID_TEXT_MAX = 2 * MEMBER_ID_BYTES + 1 };
 
-static const char *id_text(const struct member_id *id, char text[ID_TEXT_MAX])
+static const char *view_id_text(const struct member_id *id, char text[ID_TEXT_MAX])
 {
 	for (size_t i = 0; i < MEMBER_ID_BYTES; i++)
 		snprintf(text + 2 * i, 3, "%02x", id->bytes[i]);
 	return text;
 }
 
-static json_t *services_json(const struct view_member *member)
+static json_t *member_services_json(const struct view_member *member)
 {
 	json_t *list = json_array();
 
@@ -30,7 +30,7 @@ static json_t *services_json(const struct view_member *member)
 		if (service->capacity_rps != 0)
 			json_object_set_new(row, "capacity_rps",
 					    json_integer(service->capacity_rps));
-		if (!member->is_told)
+		if (!member->is_indirect)
 			json_object_update_new(row, json_pack("{s:i, s:i, s:i}", "share_pct",
 							      (int)service->share_pct, "origins",
 							      (int)service->n_origins, "origins_up",
@@ -40,7 +40,7 @@ static json_t *services_json(const struct view_member *member)
 	return list;
 }
 
-static json_t *addresses_json(const struct view_member *member)
+static json_t *member_addresses_json(const struct view_member *member)
 {
 	json_t *list = json_array();
 	char text[IP_TEXT_MAX];
@@ -50,7 +50,7 @@ static json_t *addresses_json(const struct view_member *member)
 	return list;
 }
 
-static json_t *roles_json(unsigned roles)
+static json_t *member_roles_json(unsigned roles)
 {
 	json_t *list = json_array();
 
@@ -66,22 +66,22 @@ static json_t *member_json(const struct view_member *member)
 	char id[ID_TEXT_MAX], gossip[ADDR_TEXT_MAX];
 	json_t *json = json_pack(
 		"{s:s, s:s, s:s, s:o, s:s, s:I, s:s, s:o, s:s, s:b}", "id",
-		id_text(&member->id, id), "name", member->name, "region", member->region, "roles",
-		roles_json(member->roles), "state", member_state_name(member->state), "incarnation",
+		view_id_text(&member->id, id), "name", member->name, "region", member->region, "roles",
+		member_roles_json(member->roles), "state", member_state_name(member->state), "incarnation",
 		(json_int_t)member->incarnation, "gossip", addr_text(&member->gossip_addr, gossip),
-		"addresses", addresses_json(member), "version", member->version, "draining",
+		"addresses", member_addresses_json(member), "version", member->version, "draining",
 		member->draining);
 
 	if (!json)
 		return NULL;
 	if (member_is_stale(member))
 		json_object_set_new(json, "stale", json_true());
-	if (member->remembered)
+	if (member->is_cached)
 		json_object_set_new(json, "remembered", json_true());
-	if (member->post != POST_NONE)
-		json_object_set_new(json, "post", json_string(member_post_name(member->post)));
-	if (member->is_told)
-		json_object_set_new(json, "told_by", json_string(id_text(&member->told_by, id)));
+	if (member->gossip_role != GOSSIP_WAN_ONLY)
+		json_object_set_new(json, "post", json_string(gossip_role_name(member->gossip_role)));
+	if (member->is_indirect)
+		json_object_set_new(json, "told_by", json_string(view_id_text(&member->reporter, id)));
 	if (member->load_is_share)
 		json_object_set_new(json, "load_is_share", json_true());
 	if (member->has_location)
@@ -93,7 +93,7 @@ static json_t *member_json(const struct view_member *member)
 	json_object_set_new(json, "open_connections", json_integer(member->open_connections));
 	if (member->busy_permille != 0)
 		json_object_set_new(json, "busy_permille", json_integer(member->busy_permille));
-	json_object_set_new(json, "services", services_json(member));
+	json_object_set_new(json, "services", member_services_json(member));
 	return json;
 }
 
@@ -104,7 +104,7 @@ json_t *view_to_json(const struct view *view)
 
 	for (size_t i = 0; i < view->n_members; i++)
 		json_array_append_new(members, member_json(&view->members[i]));
-	return json_pack("{s:s, s:I, s:b, s:o}", "self", id_text(&view->self, id), "number",
+	return json_pack("{s:s, s:I, s:b, s:o}", "self", view_id_text(&view->self, id), "number",
 			 (json_int_t)view->number, "regional", view->is_regional, "members",
 			 members);
 }

@@ -15,37 +15,37 @@ static atomic_size_t unread_bytes;
 
 extern const struct cluster_channel direct_channel;
 struct direct_channel {
-	struct cluster_reader reader;
+	struct direct_msg_handler handler;
 };
 
-static void on_out(struct agent *agent, const void *args, struct span bytes)
+static void on_direct_send(struct agent *agent, const void *args, struct span bytes)
 {
-	const struct letter *letter = args;
+	const struct direct_msg *msg = args;
 
-	agent_send_unfiltered(agent_enter(agent), &letter->peer, &letter->addr, SWIM_TCP,
-			      letter_encode(bytes, agent->send_buf, SWIM_MAX_STREAM_BYTES));
+	agent_send_unfiltered(agent_enter(agent), &msg->peer, &msg->addr, SWIM_TCP,
+			      direct_msg_encode(bytes, agent->send_buf, SWIM_MAX_STREAM_BYTES));
 }
 
-int cluster_send_letter(struct cluster *cluster, const struct letter *letter)
+int cluster_send_direct(struct cluster *cluster, const struct direct_msg *msg)
 {
-	return err_pass(agent_post(cluster, on_out, AGENT_ARGS(*letter), letter->bytes));
+	return err_pass(agent_post(cluster, on_direct_send, AGENT_ARGS(*msg), msg->bytes));
 }
 
-struct letter_mail {
+struct direct_msg_mail {
 	struct mail mail;
-	struct letter letter;
-	struct cluster_reader reader;
+	struct direct_msg msg;
+	struct direct_msg_handler handler;
 	struct certificate from;
 	uint8_t bytes[];
 };
 
-static void on_in(struct mail *mail, bool dropped)
+static void on_direct_mail(struct mail *mail, bool dropped)
 {
-	struct letter_mail *in = CONTAINER_OF(mail, struct letter_mail, mail);
+	struct direct_msg_mail *in = CONTAINER_OF(mail, struct direct_msg_mail, mail);
 
-	unread_bytes -= sizeof(*in) + in->letter.bytes.len;
+	unread_bytes -= sizeof(*in) + in->msg.bytes.len;
 	if (!dropped)
-		in->reader.fn(&in->letter, &in->from, in->reader.arg);
+		in->handler.fn(&in->msg, &in->from, in->handler.arg);
 	free(in);
 }
 
@@ -54,31 +54,31 @@ static bool direct_channel_receive(struct agent *agent, const struct member_id *
 {
 	struct direct_channel *channel = CHANNEL_STATE(agent, direct_channel);
 	const struct certificate *certificate = agent_tcp_certificate(agent, from);
-	struct letter letter = { .peer = *from, .addr = *addr };
+	struct direct_msg msg = { .peer = *from, .addr = *addr };
 
-	if (!certificate || letter_decode(&agent->in, plain, &letter.bytes) != WIRE_OK)
+	if (!certificate || direct_msg_decode(&agent->in, plain, &msg.bytes) != CODEC_OK)
 		return false;
 	metric_add(agent->metrics.block, CLUSTER_METRIC_MESSAGES_IN, 1);
-	struct letter_mail *in = channel->reader.fn && unread_bytes < MAX_UNREAD_BYTES
-					 ? calloc(1, sizeof(*in) + letter.bytes.len)
+	struct direct_msg_mail *in = channel->handler.fn && unread_bytes < MAX_UNREAD_BYTES
+					 ? calloc(1, sizeof(*in) + msg.bytes.len)
 					 : NULL;
 	if (!in) {
 		cluster_metrics_rejected(&agent->metrics, REJECT_BUSY);
 		return true;
 	}
-	in->mail.fn = on_in;
-	in->letter = letter;
-	in->letter.bytes.at = memcpy(in->bytes, letter.bytes.at, letter.bytes.len);
-	in->reader = channel->reader;
+	in->mail.fn = on_direct_mail;
+	in->msg = msg;
+	in->msg.bytes.at = memcpy(in->bytes, msg.bytes.at, msg.bytes.len);
+	in->handler = channel->handler;
 	in->from = *certificate;
-	unread_bytes += sizeof(*in) + letter.bytes.len;
-	mailbox_post(channel->reader.mailbox, &in->mail);
+	unread_bytes += sizeof(*in) + msg.bytes.len;
+	mailbox_post(channel->handler.mailbox, &in->mail);
 	return true;
 }
 
 static int direct_channel_start(struct agent *agent, const struct cluster_start *start)
 {
-	CHANNEL_STATE(agent, direct_channel)->reader = start->reader;
+	CHANNEL_STATE(agent, direct_channel)->handler = start->direct_handler;
 	return 0;
 }
 

@@ -15,7 +15,7 @@
 
 extern const struct cluster_channel event_channel;
 struct event_channel {
-	struct cluster_doer doer; /* constant; fn NULL: this member handles no events */
+	struct cluster_event_handler handler; /* constant; fn NULL: this member handles no events */
 	struct events *events;    /* NULL without a handler */
 	struct events_conf conf;
 	struct events_env env;
@@ -27,70 +27,70 @@ static bool step_events(struct agent *agent, const struct events_event *event);
 
 /* ---- delivery to the handler ---- */
 
-struct todo_mail {
+struct task_mail {
 	struct mail mail;
-	const struct cluster_doer *doer;
-	struct cluster_todo todo;
+	const struct cluster_event_handler *handler;
+	struct cluster_task task;
 	uint8_t bytes[];
 };
 
-static void on_todo(struct mail *mail, bool dropped)
+static void on_task_mail(struct mail *mail, bool dropped)
 {
-	struct todo_mail *todo_mail = CONTAINER_OF(mail, struct todo_mail, mail);
+	struct task_mail *task_mail = CONTAINER_OF(mail, struct task_mail, mail);
 
 	if (!dropped)
-		todo_mail->doer->fn(&todo_mail->todo, todo_mail->doer->arg);
-	free(todo_mail);
+		task_mail->handler->fn(&task_mail->task, task_mail->handler->arg);
+	free(task_mail);
 }
 
-static int give(struct agent *agent, const struct cluster_todo *todo)
+static int queue_handler_task(struct agent *agent, const struct cluster_task *task)
 {
-	const struct cluster_doer *doer = &CHANNEL_STATE(agent, event_channel)->doer;
-	struct todo_mail *mail = calloc(1, sizeof(*mail) + todo->bytes.len);
+	const struct cluster_event_handler *handler = &CHANNEL_STATE(agent, event_channel)->handler;
+	struct task_mail *mail = calloc(1, sizeof(*mail) + task->bytes.len);
 
 	if (!mail)
 		return err_new(-ENOMEM);
-	*mail = (struct todo_mail){ .mail.fn = on_todo, .doer = doer, .todo = *todo };
-	if (todo->bytes.len)
-		memcpy(mail->bytes, todo->bytes.at, todo->bytes.len);
-	mail->todo.bytes = span_of(mail->bytes, todo->bytes.len);
-	mailbox_post(doer->mailbox, &mail->mail);
+	*mail = (struct task_mail){ .mail.fn = on_task_mail, .handler = handler, .task = *task };
+	if (task->bytes.len)
+		memcpy(mail->bytes, task->bytes.at, task->bytes.len);
+	mail->task.bytes = span_of(mail->bytes, task->bytes.len);
+	mailbox_post(handler->mailbox, &mail->mail);
 	return 0;
 }
 
-static int give_one(struct agent *agent, const struct events_todo *said)
+static int deliver_task(struct agent *agent, const struct events_task *due)
 {
-	const struct signed_event *event = said->event;
-	struct cluster_todo todo = {
-		.doubt = said->doubt ? events_doubt_name(said->doubt) : NULL,
-		.after = said->after,
-		.token = said->token,
+	const struct signed_event *event = due->event;
+	struct cluster_task task = {
+		.revalidate = due->revalidate ? events_revalidate_name(due->revalidate) : NULL,
+		.previous = due->after,
+		.token = due->token,
 	};
 
 	if (event) {
-		todo.number = event->number;
-		todo.owner = event->owner;
-		todo.kind = event->kind;
-		todo.bytes = event->bytes;
+		task.number = event->number;
+		task.issuer = event->issuer;
+		task.kind = event->kind;
+		task.bytes = event->bytes;
 	}
 	metric_add(agent->metrics.block, CLUSTER_METRIC_EVENTS_IN, event != NULL);
-	metric_add(agent->metrics.block, CLUSTER_METRIC_REVALIDATIONS, said->doubt != 0);
-	return err_pass(give(agent, &todo));
+	metric_add(agent->metrics.block, CLUSTER_METRIC_REVALIDATIONS, due->revalidate != 0);
+	return err_pass(queue_handler_task(agent, &task));
 }
 
 /* A task that cannot be posted counts as failed, and the tasks after it are not posted. */
-static void give_all(struct agent *agent, const struct events_actions *actions)
+static void deliver_tasks(struct agent *agent, const struct events_actions *actions)
 {
 	struct events_event failed = { .kind = EVENTS_FAILED };
 	bool all = true;
 
-	for (size_t i = 0; all && i < actions->n_todo; i++) {
-		const struct events_todo *todo = &actions->todo[i];
+	for (size_t i = 0; all && i < actions->n_tasks; i++) {
+		const struct events_task *task = &actions->tasks[i];
 
-		all = give_one(agent, todo) == 0;
-		if (!all && todo->event) {
-			failed.owner = todo->event->owner;
-			failed.number = todo->event->number;
+		all = deliver_task(agent, task) == 0;
+		if (!all && task->event) {
+			failed.issuer = task->event->issuer;
+			failed.number = task->event->number;
 		}
 	}
 	if (!all)
@@ -100,21 +100,21 @@ static void give_all(struct agent *agent, const struct events_actions *actions)
 /* ---- protocol steps ---- */
 
 /* `issued` NULL: rewrites the whole journal. */
-static void write_down(struct agent *agent, const struct signed_event *issued)
+static void journal_own_events(struct agent *agent, const struct signed_event *issued)
 {
 	struct event_channel *channel = CHANNEL_STATE(agent, event_channel);
 	uint64_t number = issued ? issued->number : events_newest(channel->events);
-	bool is_whole = !issued || journal_wants_all(channel->journal);
+	bool is_rewrite = !issued || journal_needs_rewrite(channel->journal);
 	const struct signed_event *event;
 	struct buf records;
 
 	buf_init(&records, JOURNAL_MAX_BYTES);
-	if (!is_whole)
+	if (!is_rewrite)
 		journal_put(&records, &agent->out, issued);
-	for (size_t i = 0; is_whole && (event = events_own(channel->events, i)); i++)
+	for (size_t i = 0; is_rewrite && (event = events_local(channel->events, i)); i++)
 		journal_put(&records, &agent->out, event);
 	metric_add(agent->metrics.block, CLUSTER_METRIC_EVENTS_ISSUED, issued != NULL);
-	if (journal_write(channel->journal, &records, is_whole, number) < 0)
+	if (journal_write(channel->journal, &records, is_rewrite, number) < 0)
 		LOG_ERROR("cluster.event_unsaved", kv_uint("number", number));
 }
 
@@ -123,10 +123,10 @@ static void event_channel_every_second(struct agent *agent)
 	struct event_channel *channel = CHANNEL_STATE(agent, event_channel);
 
 	if (channel->journal && journal_can_recover(channel->journal))
-		write_down(agent, NULL);
+		journal_own_events(agent, NULL);
 }
 
-static void send_one(struct agent *agent, const struct events_send *send)
+static void send_events_message(struct agent *agent, const struct events_send *send)
 {
 	size_t max = send->by_tcp ? (size_t)SWIM_MAX_STREAM_BYTES : (size_t)SWIM_MAX_DATAGRAM_BYTES;
 	size_t len = events_encode(&agent->out, &send->message, agent->send_buf, max);
@@ -145,14 +145,14 @@ static bool step_events(struct agent *agent, const struct events_event *event)
 	MUST(channel->events);
 	events_step(channel->events, loop_now(agent->loop), event, &actions);
 	if (actions.issued)
-		write_down(agent, actions.issued);
+		journal_own_events(agent, actions.issued);
 	for (size_t i = 0; i < actions.n_sends; i++)
-		send_one(agent, &actions.sends[i]);
+		send_events_message(agent, &actions.sends[i]);
 	loop_timer_set(&channel->timer, actions.next_at);
 	if (actions.confirmed)
 		agent_view_changed(agent);
 	bool issued = event->kind != EVENTS_ISSUE || actions.issued;
-	give_all(agent, &actions); /* it may step again */
+	deliver_tasks(agent, &actions); /* it may step again */
 	return issued;
 }
 
@@ -162,7 +162,7 @@ static bool event_channel_receive(struct agent *agent, const struct member_id *f
 	struct event_channel *channel = CHANNEL_STATE(agent, event_channel);
 	struct events_message message;
 
-	if (!channel->events || events_decode(&agent->in, plain, &message) != WIRE_OK)
+	if (!channel->events || events_decode(&agent->in, plain, &message) != CODEC_OK)
 		return false;
 	const struct events_event event = {
 		.kind = EVENTS_RECEIVED, .from = *from, .addr = *addr, .message = &message
@@ -172,14 +172,14 @@ static bool event_channel_receive(struct agent *agent, const struct member_id *f
 	return true;
 }
 
-static void on_timer(void *arg)
+static void on_events_timer(void *arg)
 {
 	const struct events_event event = { .kind = EVENTS_TICK };
 
 	step_events(agent_enter(arg), &event);
 }
 
-static void on_written(void *arg, uint64_t number)
+static void on_journal_written(void *arg, uint64_t number)
 {
 	const struct events_event event = { .kind = EVENTS_WRITTEN, .number = number };
 
@@ -195,34 +195,34 @@ static void on_posted_event(struct agent *agent, const void *args, struct span b
 
 	event.bytes = bytes;
 	if (!step_events(agent, &event) &&
-	    give(agent, &(struct cluster_todo){ .token = event.token }) < 0)
+	    queue_handler_task(agent, &(struct cluster_task){ .token = event.token }) < 0)
 		LOG_ERROR("cluster.event_refused", kv_err(-ENOMEM));
 }
 
 int cluster_issue(struct cluster *cluster, enum cluster_event kind, struct span bytes, void *token)
 {
-	const struct events_event event = { .kind = EVENTS_ISSUE, .what = kind, .token = token };
+	const struct events_event event = { .kind = EVENTS_ISSUE, .event_kind = kind, .token = token };
 
 	_Static_assert((int)CLUSTER_EVENT_BYTES == (int)EVENT_MAX_BYTES, "the core takes them");
 	MUST(bytes.len <= CLUSTER_EVENT_BYTES);
-	MUST(CHANNEL_STATE(cluster_agent(cluster), event_channel)->doer.fn);
+	MUST(CHANNEL_STATE(cluster_agent(cluster), event_channel)->handler.fn);
 	return err_pass(agent_post(cluster, on_posted_event, AGENT_ARGS(event), bytes));
 }
 
-int cluster_done(struct cluster *cluster, const struct member_id *owner, uint64_t number, int r)
+int cluster_done(struct cluster *cluster, const struct member_id *issuer, uint64_t number, int r)
 {
 	const struct events_event event = { .kind = r < 0 ? EVENTS_FAILED : EVENTS_DONE,
-					    .owner = *owner,
+					    .issuer = *issuer,
 					    .number = number };
 
-	MUST(CHANNEL_STATE(cluster_agent(cluster), event_channel)->doer.fn);
+	MUST(CHANNEL_STATE(cluster_agent(cluster), event_channel)->handler.fn);
 	return err_pass(agent_post(cluster, on_posted_event, AGENT_ARGS(event), SPAN_NONE));
 }
 
 /* ---- members and signatures ---- */
 
 /* Two regions claim the member. One of them is wrong, so neither may acknowledge for it. */
-static bool is_disputed(const struct view *view, size_t i)
+static bool member_is_disputed(const struct view *view, size_t i)
 {
 	const struct member_id *id = &view->members[i].id;
 
@@ -235,7 +235,7 @@ static void event_channel_members_changed(struct agent *agent)
 	struct event_channel *channel = CHANNEL_STATE(agent, event_channel);
 	const struct view *view = agent->view;
 	struct events_event event = { .kind = EVENTS_MEMBERS,
-				      .post = groups_post(agent->groups),
+				      .role = groups_role(agent->groups),
 				      .is_incomplete = view->is_incomplete || view->is_joining };
 	CLEANUP(free_drop)
 	struct events_member *members = calloc(view->n_members + 1, sizeof(*members));
@@ -252,10 +252,10 @@ static void event_channel_members_changed(struct agent *agent)
 			.addr = member->gossip_addr,
 			.is_live = member_is_live(member->state),
 			.has_left = member->state == MEMBER_LEFT,
-			.is_far = strcmp(member->region, agent->node->region) != 0,
-			.post = member->post,
-			.is_told = member->is_told,
-			.told_by = is_disputed(view, i) ? member->id : member->told_by,
+			.is_remote = strcmp(member->region, agent->node->region) != 0,
+			.role = member->gossip_role,
+			.is_indirect = member->is_indirect,
+			.reporter = member_is_disputed(view, i) ? member->id : member->reporter,
 		};
 	}
 	event.members = members;
@@ -270,31 +270,31 @@ static void event_channel_fill_view(struct agent *agent, struct view *view)
 		return;
 	for (size_t i = 0; i < view->n_members; i++)
 		view->members[i].confirmed = events_confirmed(events, &view->members[i].id);
-	view->beyond = *events_beyond(events);
+	view->remote_acks = *events_remote_acks(events);
 }
 
 /* Only edges may issue events, so that a compromised GTM cannot purge their caches. */
-static bool verify(void *arg, const struct signed_event *event, struct span bytes)
+static bool verify_event(void *arg, const struct signed_event *event, struct span bytes)
 {
 	struct agent *agent = OBJ_CAST(struct agent, arg, AGENT_KIND);
 	const struct swim_env *env = agent->signer;
-	const struct member *owner = groups_member(agent->groups, &event->owner);
-	bool is_known = owner && (event->certificate.len == 0 ||
-				  span_eq(event->certificate, owner->alive.certificate));
+	const struct member *issuer = groups_member(agent->groups, &event->issuer);
+	bool is_known = issuer && (event->certificate.len == 0 ||
+				  span_eq(event->certificate, issuer->alive.certificate));
 	void *key =
-		is_known ? owner->key : env->key_open(env->arg, &event->owner, event->certificate);
+		is_known ? issuer->key : env->key_open(env->arg, &event->issuer, event->certificate);
 
 	if (!key)
 		return false;
-	bool is_his = (proof_certificate(key)->roles & ROLE_EDGE) != 0 &&
-		      !evictions_has(&agent->evictions, &event->owner) &&
+	bool is_valid = (fact_key_certificate(key)->roles & ROLE_EDGE) != 0 &&
+		      !evictions_has(&agent->evictions, &event->issuer) &&
 		      env->verify(env->arg, key, bytes, event->signature);
 	if (!is_known)
 		env->key_close(env->arg, key);
-	return is_his;
+	return is_valid;
 }
 
-static void name(void *arg, const struct member_id *id, struct view_laggard *laggard)
+static void name_laggard(void *arg, const struct member_id *id, struct view_laggard *laggard)
 {
 	const struct agent *agent = OBJ_CAST(struct agent, arg, AGENT_KIND);
 	const struct view_member *member = view_member_by_id(agent->view, id);
@@ -304,7 +304,7 @@ static void name(void *arg, const struct member_id *id, struct view_laggard *lag
 		 member ? member->region : "unknown");
 }
 
-static int sign(void *arg, struct span bytes, uint8_t ret_signature[EVENT_SIGNATURE_BYTES])
+static int sign_event(void *arg, struct span bytes, uint8_t ret_signature[EVENT_SIGNATURE_BYTES])
 {
 	struct agent *agent = OBJ_CAST(struct agent, arg, AGENT_KIND);
 
@@ -313,33 +313,33 @@ static int sign(void *arg, struct span bytes, uint8_t ret_signature[EVENT_SIGNAT
 
 /* ---- start and stop ---- */
 
-static void on_recalled(void *arg, const struct signed_event *event)
+static void on_journal_event(void *arg, const struct signed_event *event)
 {
 	struct agent *agent = OBJ_CAST(struct agent, arg, AGENT_KIND);
 
 	/* The directory may have held another identity before, whose events are ignored. */
-	if (member_id_equal(&event->owner, &agent->identity->certificate.id))
-		(void)events_recall(CHANNEL_STATE(agent, event_channel)->events, event);
+	if (member_id_equal(&event->issuer, &agent->identity->certificate.id))
+		(void)events_restore_local(CHANNEL_STATE(agent, event_channel)->events, event);
 }
 
-static int core_new(struct agent *agent, struct event_channel *channel)
+static int start_events(struct agent *agent, struct event_channel *channel)
 {
 	const struct events_self self = { .id = agent->identity->certificate.id,
-					  .least_number = (uint64_t)wall_read_us(),
+					  .min_number = (uint64_t)wall_read_us(),
 					  .certificate = identity_certificate(agent->identity) };
 	uint64_t seed;
 	int r = crypto_random(&seed, sizeof(seed));
 
-	channel->conf = events_conf_usual;
-	channel->conf.window_ms = channel->doer.keep_ms;
-	channel->conf.strict_ms = channel->doer.strict_ms;
+	channel->conf = events_conf_default;
+	channel->conf.window_ms = channel->handler.keep_ms;
+	channel->conf.strict_ms = channel->handler.strict_ms;
 	channel->env =
-		(struct events_env){ .arg = agent, .sign = sign, .verify = verify, .name = name };
+		(struct events_env){ .arg = agent, .sign = sign_event, .verify = verify_event, .name = name_laggard };
 	if (r == 0)
 		r = events_new(&channel->conf, &channel->env, &self, seed, &channel->events);
-	for (size_t i = 0; r == 0 && i < channel->doer.n_positions; i++)
-		r = events_restore(channel->events, &channel->doer.positions[i].owner,
-				   channel->doer.positions[i].number);
+	for (size_t i = 0; r == 0 && i < channel->handler.n_positions; i++)
+		r = events_restore(channel->events, &channel->handler.positions[i].issuer,
+				   channel->handler.positions[i].number);
 	return err_pass(r);
 }
 
@@ -347,19 +347,19 @@ static int event_channel_start(struct agent *agent, const struct cluster_start *
 {
 	struct event_channel *channel = CHANNEL_STATE(agent, event_channel);
 	const struct journal_out out = { .mailbox = agent->mailbox,
-					 .written = on_written,
+					 .written = on_journal_written,
 					 .arg = agent };
 
-	if (!start->doer || !start->doer->fn)
+	if (!start->event_handler || !start->event_handler->fn)
 		return 0;
-	channel->doer = *start->doer;
-	loop_timer_init(&channel->timer, agent->loop, on_timer, agent);
-	int r = core_new(agent, channel);
+	channel->handler = *start->event_handler;
+	loop_timer_init(&channel->timer, agent->loop, on_events_timer, agent);
+	int r = start_events(agent, channel);
 	if (r == 0)
-		r = journal_open(agent->conf->identity, on_recalled, agent, &out,
+		r = journal_open(agent->conf->identity, on_journal_event, agent, &out,
 				 &channel->journal);
-	channel->doer.positions = NULL; /* they were borrowed */
-	channel->doer.n_positions = 0;
+	channel->handler.positions = NULL; /* they were borrowed */
+	channel->handler.n_positions = 0;
 	return err_pass(r);
 }
 

@@ -17,13 +17,13 @@
 
 #define JOURNAL_KIND OBJ_KIND('j', 'r', 'n', 'l')
 
-enum { LONG_BYTES = 16 * 1024 * 1024, RECORD_MAX_BYTES = EVENT_MAX_BYTES + 512 };
+enum { COMPACT_BYTES = 16 * 1024 * 1024, RECORD_MAX_BYTES = EVENT_MAX_BYTES + 512 };
 
-struct record {
+struct journal_record {
 	uint64_t checksum;
 	uint32_t len, version;
 };
-_Static_assert(sizeof(struct record) == 16, "a record has no holes");
+_Static_assert(sizeof(struct journal_record) == 16, "a record has no holes");
 enum { RECORD_VERSION = 1 };
 
 struct journal {
@@ -33,9 +33,9 @@ struct journal {
 	struct loop_thread thread;
 	/* The cluster thread's: */
 	size_t n_bytes; /* the file's size after all pending writes */
-	size_t long_bytes;
+	size_t compact_bytes;
 	/* Atomic: a write failed, and the file was emptied. */
-	bool is_cut;
+	bool is_truncated;
 	bool lacks_space; /* atomic: the last write failed on a full or read-only disk */
 	/* The writer thread's, once it runs: */
 	int fd;
@@ -45,25 +45,25 @@ struct journal {
 };
 
 /* Carries records to the writer thread, and returns as the completion. */
-struct order {
+struct journal_batch {
 	struct mail mail;
 	struct journal *journal;
 	struct journal_out out;
 	struct buf records;
-	bool is_whole;
+	bool is_rewrite;
 	uint64_t number;
 };
 
 /* ---- records ---- */
 
-void journal_put(struct buf *out, struct door *door, const struct signed_event *event)
+void journal_put(struct buf *out, struct pb_decoder *decoder, const struct signed_event *event)
 {
 	const struct events_message message = { .kind = EVENTS_PUSH,
 						.events = event,
 						.n_events = 1 };
 	uint8_t bytes[RECORD_MAX_BYTES];
-	size_t len = events_encode(door, &message, bytes, sizeof(bytes));
-	struct record record = { .len = (uint32_t)len, .version = RECORD_VERSION };
+	size_t len = events_encode(decoder, &message, bytes, sizeof(bytes));
+	struct journal_record record = { .len = (uint32_t)len, .version = RECORD_VERSION };
 
 	record.checksum = hash_fixed(span_of(bytes, len), RECORD_VERSION);
 	buf_add(out, span_of(&record, sizeof(record)));
@@ -72,9 +72,9 @@ void journal_put(struct buf *out, struct door *door, const struct signed_event *
 }
 
 /* Takes one record of any version from `rest`. Returns false if it is damaged, as after a crash. */
-static bool record_cut(struct span *rest, uint32_t *ret_version, struct span *ret_bytes)
+static bool journal_next_record(struct span *rest, uint32_t *ret_version, struct span *ret_bytes)
 {
-	struct record record;
+	struct journal_record record;
 
 	if (rest->len < sizeof(record))
 		return false;
@@ -91,12 +91,12 @@ static bool record_cut(struct span *rest, uint32_t *ret_version, struct span *re
 	return true;
 }
 
-static uint32_t newest_version(struct span file)
+static uint32_t journal_newest_version(struct span file)
 {
 	uint32_t newest = RECORD_VERSION, version;
 	struct span bytes;
 
-	while (record_cut(&file, &version, &bytes))
+	while (journal_next_record(&file, &version, &bytes))
 		newest = MAX(newest, version);
 	return newest;
 }
@@ -108,22 +108,22 @@ size_t journal_read(struct span file, void (*fn)(void *arg, const struct signed_
 	struct span rest = file, bytes;
 	size_t n_bytes = 0;
 	uint32_t version;
-	struct door door;
+	struct pb_decoder decoder;
 
-	door_init(&door, RECORD_MAX_BYTES);
-	while (record_cut(&rest, &version, &bytes) && version == RECORD_VERSION) {
-		int outcome = events_decode(&door, bytes, &message);
-		if (outcome == WIRE_OK && message.n_events == 1)
+	pb_decoder_init(&decoder, RECORD_MAX_BYTES);
+	while (journal_next_record(&rest, &version, &bytes) && version == RECORD_VERSION) {
+		int outcome = events_decode(&decoder, bytes, &message);
+		if (outcome == CODEC_OK && message.n_events == 1)
 			fn(arg, &message.events[0]);
-		else if (outcome != WIRE_UNKNOWN)
+		else if (outcome != CODEC_UNKNOWN)
 			break;
 		n_bytes = file.len - rest.len;
 	}
-	door_fini(&door);
+	pb_decoder_fini(&decoder);
 	return n_bytes;
 }
 
-static int file_load(struct journal *journal,
+static int journal_load(struct journal *journal,
 		     void (*fn)(void *arg, const struct signed_event *event), void *arg)
 {
 	struct buf all;
@@ -131,7 +131,7 @@ static int file_load(struct journal *journal,
 	buf_init(&all, JOURNAL_MAX_BYTES);
 	int r = format_read(&format_plain, journal->path, &all);
 	if (r == 0)
-		r = format_check_version(journal->path, newest_version(buf_span(&all)));
+		r = format_check_version(journal->path, journal_newest_version(buf_span(&all)));
 	if (r == 0)
 		journal->n_bytes = journal_read(buf_span(&all), fn, arg);
 	if (r == 0 && journal->fd >= 0 && journal->n_bytes < all.len &&
@@ -143,7 +143,7 @@ static int file_load(struct journal *journal,
 
 /* ---- the writer thread ---- */
 
-static int file_renew(struct journal *journal, struct span records)
+static int journal_rewrite(struct journal *journal, struct span records)
 {
 	int r = small_file_write(journal->path, records, 0600);
 
@@ -157,23 +157,23 @@ static int file_renew(struct journal *journal, struct span records)
 	return 0;
 }
 
-static void on_word(struct mail *mail, bool dropped)
+static void on_journal_batch_done(struct mail *mail, bool dropped)
 {
-	struct order *order = CONTAINER_OF(mail, struct order, mail);
+	struct journal_batch *batch = CONTAINER_OF(mail, struct journal_batch, mail);
 
 	if (!dropped)
-		order->out.written(order->out.arg, order->number);
-	free(order);
+		batch->out.written(batch->out.arg, batch->number);
+	free(batch);
 }
 
 /* Purges continue without a disk. A gap in the file would go unnoticed, but an empty file shows the
  * next process that its history is lost, and all edges then revalidate their caches. */
-static void file_cut(struct journal *journal)
+static void journal_truncate(struct journal *journal)
 {
 	bool is_empty =
 		truncate(journal->path, 0) == 0 ? fdatasync(journal->fd) == 0 : errno == ENOENT;
 
-	if (!__atomic_exchange_n(&journal->is_cut, true, __ATOMIC_RELEASE))
+	if (!__atomic_exchange_n(&journal->is_truncated, true, __ATOMIC_RELEASE))
 		LOG_ERROR("cluster.events_unsaved", kv_str("file", journal->path),
 			  kv_err(journal->r),
 			  kv_str("then", is_empty ? "after a restart, this edge's next purge makes "
@@ -181,7 +181,7 @@ static void file_cut(struct journal *journal)
 						  : "after a restart a purge may be missed"));
 }
 
-static void on_turn_end(void *arg)
+static void journal_sync(void *arg)
 {
 	struct journal *journal = OBJ_CAST(struct journal, arg, JOURNAL_KIND);
 	struct mail *mail;
@@ -189,43 +189,43 @@ static void on_turn_end(void *arg)
 	if (journal->r == 0 && fdatasync(journal->fd) < 0)
 		journal->r = err_new(-errno);
 	if (journal->r < 0)
-		file_cut(journal);
+		journal_truncate(journal);
 	__atomic_store_n(&journal->lacks_space, storage_is_unwritable(journal->r),
 			 __ATOMIC_RELEASE);
 	while ((mail = STAILQ_FIRST(&journal->written))) {
 		STAILQ_REMOVE_HEAD(&journal->written, link);
-		mail->fn = on_word;
-		mailbox_post(CONTAINER_OF(mail, struct order, mail)->out.mailbox, mail);
+		mail->fn = on_journal_batch_done;
+		mailbox_post(CONTAINER_OF(mail, struct journal_batch, mail)->out.mailbox, mail);
 	}
 }
 
-static int order_write(struct journal *journal, const struct order *order)
+static int journal_write_batch(struct journal *journal, const struct journal_batch *batch)
 {
-	if (order->records.failed)
+	if (batch->records.failed)
 		return err_new(-ENOMEM);
-	if (order->is_whole)
-		return err_pass(file_renew(journal, buf_span(&order->records)));
+	if (batch->is_rewrite)
+		return err_pass(journal_rewrite(journal, buf_span(&batch->records)));
 	return journal->r < 0 ? journal->r
-			      : err_pass(fd_write_all(journal->fd, buf_span(&order->records)));
+			      : err_pass(fd_write_all(journal->fd, buf_span(&batch->records)));
 }
 
 /* The mailbox closes only after the thread has ended, and nothing is posted after that. */
-static void on_order(struct mail *mail, bool dropped)
+static void on_journal_batch(struct mail *mail, bool dropped)
 {
-	struct order *order = CONTAINER_OF(mail, struct order, mail);
-	struct journal *journal = order->journal;
+	struct journal_batch *batch = CONTAINER_OF(mail, struct journal_batch, mail);
+	struct journal *journal = batch->journal;
 
 	MUST(!dropped);
-	journal->r = order_write(journal, order);
-	buf_fini(&order->records);
-	STAILQ_INSERT_TAIL(&journal->written, &order->mail, link);
+	journal->r = journal_write_batch(journal, batch);
+	buf_fini(&batch->records);
+	STAILQ_INSERT_TAIL(&journal->written, &batch->mail, link);
 	loop_defer(journal->thread.loop, &journal->task);
 }
 
 /* ---- the cluster thread ---- */
 
 /* Purge numbers start at the clock, so they are not reused even if none of them is saved. */
-static int file_open(struct journal *journal)
+static int journal_open_file(struct journal *journal)
 {
 	journal->fd = open(journal->path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
 	int r = journal->fd < 0 ? err_new(-errno) : 0;
@@ -234,11 +234,11 @@ static int file_open(struct journal *journal)
 		return r;
 	LOG_WARN("cluster.events_unsaved", kv_str("file", journal->path), kv_err(r));
 	journal->r = r;
-	journal->is_cut = journal->lacks_space = true;
+	journal->is_truncated = journal->lacks_space = true;
 	return 0;
 }
 
-int journal_open(const char *folder, void (*fn)(void *arg, const struct signed_event *event),
+int journal_open(const char *dir, void (*fn)(void *arg, const struct signed_event *event),
 		 void *arg, const struct journal_out *out, struct journal **ret_journal)
 {
 	struct journal *journal = OBJ_NEW(struct journal, JOURNAL_KIND);
@@ -248,17 +248,17 @@ int journal_open(const char *folder, void (*fn)(void *arg, const struct signed_e
 		return err_new(-ENOMEM);
 	journal->out = *out;
 	journal->fd = -1;
-	journal->long_bytes = LONG_BYTES;
+	journal->compact_bytes = COMPACT_BYTES;
 	STAILQ_INIT(&journal->written);
-	journal->task = (struct loop_task){ .fn = on_turn_end, .arg = journal };
-	int r = small_file_path(folder, JOURNAL_FILE, path);
+	journal->task = (struct loop_task){ .fn = journal_sync, .arg = journal };
+	int r = small_file_path(dir, JOURNAL_FILE, path);
 	journal->path = r == 0 ? strdup(path) : NULL;
 	if (r == 0 && !journal->path)
 		r = err_new(-ENOMEM);
 	if (r == 0)
-		r = file_open(journal);
+		r = journal_open_file(journal);
 	if (r == 0)
-		r = file_load(journal, fn, arg);
+		r = journal_load(journal, fn, arg);
 	if (r == 0)
 		r = loop_thread_init(&journal->thread, "events", NULL, NULL);
 	if (r == 0)
@@ -284,10 +284,10 @@ void journal_close(struct journal *journal)
 	OBJ_FREE(journal);
 }
 
-bool journal_wants_all(const struct journal *journal)
+bool journal_needs_rewrite(const struct journal *journal)
 {
-	return journal->n_bytes > journal->long_bytes ||
-	       __atomic_load_n(&journal->is_cut, __ATOMIC_ACQUIRE);
+	return journal->n_bytes > journal->compact_bytes ||
+	       __atomic_load_n(&journal->is_truncated, __ATOMIC_ACQUIRE);
 }
 
 bool journal_can_recover(const struct journal *journal)
@@ -296,28 +296,28 @@ bool journal_can_recover(const struct journal *journal)
 	       storage_has_space(journal->path);
 }
 
-int journal_write(struct journal *journal, struct buf *records, bool is_whole, uint64_t number)
+int journal_write(struct journal *journal, struct buf *records, bool is_rewrite, uint64_t number)
 {
-	struct order *order = calloc(1, sizeof(*order));
+	struct journal_batch *batch = calloc(1, sizeof(*batch));
 
 	MUST(journal->kind == JOURNAL_KIND);
-	if (!order) {
+	if (!batch) {
 		buf_fini(records);
 		return err_new(-ENOMEM);
 	}
-	*order = (struct order){ .mail = { .fn = on_order },
+	*batch = (struct journal_batch){ .mail = { .fn = on_journal_batch },
 				 .journal = journal,
 				 .out = journal->out,
 				 .records = *records,
-				 .is_whole = is_whole,
+				 .is_rewrite = is_rewrite,
 				 .number = number };
-	if (is_whole) {
+	if (is_rewrite) {
 		journal->n_bytes = 0;
-		journal->long_bytes = MAX(2 * records->len, (size_t)LONG_BYTES);
-		__atomic_store_n(&journal->is_cut, false, __ATOMIC_RELEASE);
+		journal->compact_bytes = MAX(2 * records->len, (size_t)COMPACT_BYTES);
+		__atomic_store_n(&journal->is_truncated, false, __ATOMIC_RELEASE);
 		__atomic_store_n(&journal->lacks_space, false, __ATOMIC_RELEASE);
 	}
 	journal->n_bytes += records->len;
-	mailbox_post(&journal->thread.mailbox, &order->mail);
+	mailbox_post(&journal->thread.mailbox, &batch->mail);
 	return 0;
 }

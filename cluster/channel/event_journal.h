@@ -29,7 +29,7 @@ struct journal_out {
 /* Calls fn with each saved event, in order and borrowed. A record that a crash cut short was never
  * sent, and is dropped. A full or read-only disk is only logged. Errors: -ENOMEM, -FORMAT_ENEWER,
  * and file errors. */
-int journal_open(const char *folder, void (*fn)(void *arg, const struct signed_event *event),
+int journal_open(const char *dir, void (*fn)(void *arg, const struct signed_event *event),
 		 void *arg, const struct journal_out *out, struct journal **ret_journal);
 /* Completes all pending writes. NULL is fine. */
 void journal_close(struct journal *journal);
@@ -39,11 +39,11 @@ void journal_close(struct journal *journal);
 size_t journal_read(struct span file, void (*fn)(void *arg, const struct signed_event *event),
 		    void *arg);
 /* Whether the file needs a rewrite with the retained events: it is too long, or a write failed. */
-bool journal_wants_all(const struct journal *journal);
+bool journal_needs_rewrite(const struct journal *journal);
 /* Its disk was full or read-only, and has space now. */
 bool journal_can_recover(const struct journal *journal);
 /* Appends the record of one event. */
-void journal_put(struct buf *out, struct door *door, const struct signed_event *event);
+void journal_put(struct buf *out, struct pb_decoder *decoder, const struct signed_event *event);
 /* Takes ownership of `records`. With `is_rewrite`, they replace the file. Errors: -ENOMEM; nothing
  * is then written, and written() is not called. */
-int journal_write(struct journal *journal, struct buf *records, bool is_whole, uint64_t number);
+int journal_write(struct journal *journal, struct buf *records, bool is_rewrite, uint64_t number);

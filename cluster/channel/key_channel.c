@@ -18,19 +18,19 @@
 enum {
 	/* No member misses this many changes; such a jump tries to exhaust the revisions. */
 	MAX_REVISIONS_AHEAD = 65536,
-	SECONDS_A_DAY = 86400,
-	ENDS_SOON_S = 14 * SECONDS_A_DAY,
+	SECONDS_PER_DAY = 86400,
+	EXPIRY_WARNING_S = 14 * SECONDS_PER_DAY,
 };
 
 extern const struct cluster_channel key_channel;
 struct key_channel {
-	struct file_age keyring_age; /* of the configured file */
+	struct file_stamps keyring_age; /* of the configured file */
 	int64_t keyring_saves_ns;    /* the rate limiter's state */
 	bool keyring_unsaved;
-	mono_t certificate_said_at;
+	mono_t expiry_log_at;
 };
 
-static void save(const struct agent *agent, const char *name, struct span bytes)
+static void save_identity_file(const struct agent *agent, const char *name, struct span bytes)
 {
 	char path[SMALL_FILE_PATH_MAX];
 	int r = small_file_path(agent->conf->identity, name, path);
@@ -48,31 +48,31 @@ static void save_keyring(const struct agent *agent)
 
 	buf_init(&text, KEYRING_MAX_BYTES);
 	keyring_print(&agent->keyring, &text);
-	save(agent, IDENTITY_KEYRING_FILE, buf_span(&text));
+	save_identity_file(agent, IDENTITY_KEYRING_FILE, buf_span(&text));
 	crypto_wipe(text.at, text.len);
 	buf_fini(&text);
 }
 
 /* ---- the keyring ---- */
 
-static void say_keyring(struct agent *agent)
+static void publish_keyring(struct agent *agent)
 {
-	uint8_t bytes[CONTENT_MAX_BYTES];
-	size_t len = content_pack_keyring(&agent->keyring, bytes);
+	uint8_t bytes[FACT_MAX_BYTES];
+	size_t len = fact_pack_keyring(&agent->keyring, bytes);
 
-	agent_publish(agent, CONTENT_KEYRING, span_of(bytes, len));
+	agent_publish(agent, FACT_KEYRING, span_of(bytes, len));
 }
 
-static void take_keyring(struct agent *agent, const struct keyring *newer, const char *from)
+static void adopt_keyring(struct agent *agent, const struct keyring *newer, const char *from)
 {
-	struct keyring *ours = &agent->keyring;
+	struct keyring *local = &agent->keyring;
 
-	memcpy(ours->secrets, newer->secrets, sizeof(ours->secrets));
-	ours->n_secrets = newer->n_secrets;
-	ours->in_use = newer->in_use;
-	ours->revision = newer->revision;
-	LOG_INFO("cluster.keyring", kv_uint("revision", ours->revision),
-		 kv_uint("secrets", ours->n_secrets), kv_uint("in_use", keyring_nth(ours, 0)->id),
+	memcpy(local->secrets, newer->secrets, sizeof(local->secrets));
+	local->n_secrets = newer->n_secrets;
+	local->in_use = newer->in_use;
+	local->revision = newer->revision;
+	LOG_INFO("cluster.keyring", kv_uint("revision", local->revision),
+		 kv_uint("secrets", local->n_secrets), kv_uint("in_use", keyring_nth(local, 0)->id),
 		 kv_str("from", from));
 }
 
@@ -81,30 +81,30 @@ static void take_keyring(struct agent *agent, const struct keyring *newer, const
 static void save_keyring_soon(struct agent *agent)
 {
 	struct key_channel *channel = CHANNEL_STATE(agent, key_channel);
-	static const struct limit_rate rate = { .interval_ns = 1000000000, .burst = 20 };
+	static const struct gcra_rate rate = { .interval_ns = 1000000000, .burst = 20 };
 
 	channel->keyring_unsaved =
-		!limit_rate_take(&rate, loop_now(agent->loop), &channel->keyring_saves_ns).passes;
+		!gcra_take(&rate, loop_now(agent->loop), &channel->keyring_saves_ns).passes;
 	if (!channel->keyring_unsaved)
 		save_keyring(agent);
 }
 
 static void change_keyring(struct agent *agent, const struct keyring *newer, const char *from)
 {
-	take_keyring(agent, newer, from);
+	adopt_keyring(agent, newer, from);
 	save_keyring_soon(agent);
-	say_keyring(agent);
+	publish_keyring(agent);
 }
 
 /* A file that was edited by hand keeps the previous revision, which is then raised here. */
-static bool is_later_file(const struct keyring *ours, struct keyring *file)
+static bool keyring_file_is_newer(const struct keyring *local, struct keyring *file)
 {
-	if (file->revision == ours->revision && keyring_compare(ours, file) != 0)
+	if (file->revision == local->revision && keyring_compare(local, file) != 0)
 		file->revision++;
-	return keyring_compare(ours, file) < 0;
+	return keyring_compare(local, file) < 0;
 }
 
-static void read_file_again(struct agent *agent)
+static void reload_keyring_file(struct agent *agent)
 {
 	char reterr[KEYRING_ERROR_MAX] = "";
 	struct keyring file;
@@ -120,7 +120,7 @@ static void read_file_again(struct agent *agent)
 			"cluster.keyring_unusable", kv_str("file", path),
 			kv_str("reason",
 			       "it belongs to another cluster; changing clusters needs a restart"));
-	else if (is_later_file(&agent->keyring, &file))
+	else if (keyring_file_is_newer(&agent->keyring, &file))
 		change_keyring(agent, &file, path);
 	else if (keyring_compare(&agent->keyring, &file) != 0)
 		LOG_WARN(
@@ -132,35 +132,35 @@ static void read_file_again(struct agent *agent)
 }
 
 /* Returns the member's fact, or an empty span if it is missing or equals this member's. */
-static struct span other_words(const struct agent *agent, const struct member *member, uint32_t key)
+static struct span differing_fact(const struct agent *agent, const struct member *member, uint32_t key)
 {
-	struct span theirs = facts_bytes(&member->facts, key);
+	struct span remote = facts_bytes(&member->facts, key);
 
-	return span_eq(theirs, facts_bytes(&groups_me(agent->groups)->facts, key)) ? SPAN_NONE
-										   : theirs;
+	return span_eq(remote, facts_bytes(&groups_me(agent->groups)->facts, key)) ? SPAN_NONE
+										   : remote;
 }
 
-static void look_at_keyring(struct agent *agent, const struct member *member)
+static void check_peer_keyring(struct agent *agent, const struct member *member)
 {
-	struct span said = other_words(agent, member, CONTENT_KEYRING);
-	struct keyring theirs;
+	struct span fact = differing_fact(agent, member, FACT_KEYRING);
+	struct keyring remote;
 
-	if (said.len == 0 || !content_unpack_keyring(&agent->in, said, &theirs) ||
-	    keyring_compare(&agent->keyring, &theirs) >= 0)
+	if (fact.len == 0 || !fact_unpack_keyring(&agent->in, fact, &remote) ||
+	    keyring_compare(&agent->keyring, &remote) >= 0)
 		return;
-	if (theirs.revision - agent->keyring.revision <= MAX_REVISIONS_AHEAD)
-		change_keyring(agent, &theirs, proof_certificate(member->key)->name);
+	if (remote.revision - agent->keyring.revision <= MAX_REVISIONS_AHEAD)
+		change_keyring(agent, &remote, fact_key_certificate(member->key)->name);
 }
 
 /* ---- evictions ---- */
 
-static void say_evictions(struct agent *agent)
+static void publish_evictions(struct agent *agent)
 {
 	if (agent->evictions.number > 0)
-		agent_publish(agent, CONTENT_EVICTIONS, evictions_bytes(&agent->evictions));
+		agent_publish(agent, FACT_EVICTIONS, evictions_bytes(&agent->evictions));
 }
 
-static void cut_off(struct agent *agent, const struct member_id *id)
+static void disconnect_evicted(struct agent *agent, const struct member_id *id)
 {
 	const struct certificate *certificate = agent_certificate(agent, id);
 
@@ -174,29 +174,29 @@ static void cut_off(struct agent *agent, const struct member_id *id)
 	LOG_WARN("cluster.evicted", kv_str("member", certificate ? certificate->name : "unknown"));
 }
 
-static void take_evictions(struct agent *agent, const struct evictions *newer)
+static void adopt_evictions(struct agent *agent, const struct evictions *newer)
 {
 	struct evictions before = agent->evictions;
 
 	MUST(newer->number > before.number); /* the list never goes back */
 	agent->evictions = *newer;
-	save(agent, IDENTITY_EVICTIONS_FILE, evictions_bytes(newer));
+	save_identity_file(agent, IDENTITY_EVICTIONS_FILE, evictions_bytes(newer));
 	for (size_t i = 0; i < newer->n; i++) {
 		if (!evictions_has(&before, &newer->ids[i]))
-			cut_off(agent, &newer->ids[i]);
+			disconnect_evicted(agent, &newer->ids[i]);
 	}
-	say_evictions(agent);
+	publish_evictions(agent);
 	agent_evictions_changed(agent);
 }
 
-static void look_at_evictions(struct agent *agent, const struct member *member)
+static void check_peer_evictions(struct agent *agent, const struct member *member)
 {
-	struct span said = other_words(agent, member, CONTENT_EVICTIONS);
-	struct evictions theirs;
+	struct span fact = differing_fact(agent, member, FACT_EVICTIONS);
+	struct evictions remote;
 
-	if (said.len > 0 &&
-	    evictions_read(agent->identity->authority, said, agent->evictions.number, &theirs))
-		take_evictions(agent, &theirs);
+	if (fact.len > 0 &&
+	    evictions_read(agent->identity->ca, fact, agent->evictions.number, &remote))
+		adopt_evictions(agent, &remote);
 }
 
 /* ---- hooks ---- */
@@ -213,8 +213,8 @@ static void load_learned_keyring(struct agent *agent)
 		LOG_WARN("cluster.keyring_unusable", kv_str("file", path),
 			 kv_str("reason", reterr));
 	if (r == 0 && memcmp(learned.cluster_public, file->cluster_public, CRYPTO_KEY_BYTES) == 0 &&
-	    !is_later_file(&learned, file))
-		take_keyring(agent, &learned, path);
+	    !keyring_file_is_newer(&learned, file))
+		adopt_keyring(agent, &learned, path);
 	else
 		save_keyring(agent);
 }
@@ -230,7 +230,7 @@ static int load_evictions(struct agent *agent)
 		r = state_file_load(&state_plain, path, &bytes);
 	/* Another cluster's list is ignored; the other members will supply the right one. */
 	if (r == 0 &&
-	    !evictions_read(agent->identity->authority, buf_span(&bytes), 0, &agent->evictions))
+	    !evictions_read(agent->identity->ca, buf_span(&bytes), 0, &agent->evictions))
 		LOG_WARN("cluster.evictions_unusable", kv_str("file", path));
 	buf_fini(&bytes);
 	if (r == 0 || r == -ENOENT)
@@ -242,9 +242,9 @@ static int load_evictions(struct agent *agent)
 
 static int key_channel_load(struct agent *agent)
 {
-	struct file_age *age = &CHANNEL_STATE(agent, key_channel)->keyring_age;
+	struct file_stamps *age = &CHANNEL_STATE(agent, key_channel)->keyring_age;
 
-	age->taken = age->seen = hash_file_stamp(agent->conf->keyring, 0);
+	age->loaded = age->seen = hash_file_stamp(agent->conf->keyring, 0);
 	load_learned_keyring(agent);
 	return err_pass(load_evictions(agent));
 }
@@ -252,15 +252,15 @@ static int key_channel_load(struct agent *agent)
 static int key_channel_start(struct agent *agent, const struct cluster_start *start)
 {
 	(void)start;
-	say_keyring(agent);
-	say_evictions(agent);
+	publish_keyring(agent);
+	publish_evictions(agent);
 	return 0;
 }
 
 /* Adopting a fact publishes it, which may change the member list, so the list is fetched each time.
  */
-static void look_at_all(struct agent *agent, enum level level,
-			void (*look)(struct agent *agent, const struct member *member))
+static void check_all_peers(struct agent *agent, enum group_level level,
+			void (*check)(struct agent *agent, const struct member *member))
 {
 	for (size_t i = 0;; i++) {
 		const struct swim *swim = groups_swim(agent->groups, level);
@@ -270,15 +270,15 @@ static void look_at_all(struct agent *agent, enum level level,
 		if (i >= n)
 			return;
 		if (!members[i]->is_self && !evictions_has(&agent->evictions, &members[i]->id))
-			look(agent, members[i]);
+			check(agent, members[i]);
 	}
 }
 
 static void key_channel_before_view(struct agent *agent)
 {
-	for (enum level level = 0; level < N_LEVELS; level++) {
-		look_at_all(agent, level, look_at_evictions);
-		look_at_all(agent, level, look_at_keyring);
+	for (enum group_level level = 0; level < N_LEVELS; level++) {
+		check_all_peers(agent, level, check_peer_evictions);
+		check_all_peers(agent, level, check_peer_keyring);
 	}
 }
 
@@ -296,12 +296,12 @@ static void key_channel_fill_view(struct agent *agent, struct view *view)
 		(void)crypto_sha256(span_of(secret->bytes, CRYPTO_KEY_BYTES), hash);
 		view->secrets[i].id = secret->id;
 		view->secrets[i].in_use = i == keyring->in_use;
-		hex_write(span_of(hash, 4), view->secrets[i].mark);
+		hex_write(span_of(hash, 4), view->secrets[i].fingerprint);
 	}
 }
 
 /* All sessions end when the certificate expires, so the operator is warned in advance. */
-static void watch_certificate(struct agent *agent, struct key_channel *channel)
+static void check_member_cert_expiry(struct agent *agent, struct key_channel *channel)
 {
 	mono_t now = loop_now(agent->loop);
 	int64_t left_s = agent->identity->certificate.not_after_s - loop_wall_s(agent->loop);
@@ -309,11 +309,11 @@ static void watch_certificate(struct agent *agent, struct key_channel *channel)
 	left_s = MAX(left_s, INT64_C(0));
 	metric_set(agent->metrics.block, CLUSTER_METRIC_CERT_EXPIRY,
 		   agent->identity->certificate.not_after_s);
-	if (left_s > ENDS_SOON_S || mono_before(now, channel->certificate_said_at))
+	if (left_s > EXPIRY_WARNING_S || mono_before(now, channel->expiry_log_at))
 		return;
-	channel->certificate_said_at = mono_add_ms(now, (int64_t)SECONDS_A_DAY * 1000);
+	channel->expiry_log_at = mono_add_ms(now, (int64_t)SECONDS_PER_DAY * 1000);
 	LOG_WARN("cluster.certificate_ends", kv_str("identity", agent->conf->identity),
-		 kv_uint("days_left", (uint64_t)left_s / SECONDS_A_DAY),
+		 kv_uint("days_left", (uint64_t)left_s / SECONDS_PER_DAY),
 		 kv_str("do", "run meridianctl cluster admit with the same directory, then restart "
 			      "this member"));
 }
@@ -321,15 +321,15 @@ static void watch_certificate(struct agent *agent, struct key_channel *channel)
 static void key_channel_every_second(struct agent *agent)
 {
 	struct key_channel *channel = CHANNEL_STATE(agent, key_channel);
-	struct file_age *age = &channel->keyring_age;
+	struct file_stamps *age = &channel->keyring_age;
 
-	watch_certificate(agent, channel);
+	check_member_cert_expiry(agent, channel);
 	if (channel->keyring_unsaved)
 		save_keyring_soon(agent);
-	if (file_news(age, hash_file_stamp(agent->conf->keyring, 0)) != FILE_NEWS_READY)
+	if (file_change_of(age, hash_file_stamp(agent->conf->keyring, 0)) != FILE_CHANGED)
 		return;
-	age->taken = age->seen;
-	read_file_again(agent);
+	age->loaded = age->seen;
+	reload_keyring_file(agent);
 }
 
 /* ---- operator commands ---- */
@@ -339,7 +339,7 @@ struct keyring_command {
 	uint8_t id;
 };
 
-static int apply_change(struct keyring *keyring, enum keyring_change change, uint8_t id)
+static int apply_keyring_change(struct keyring *keyring, enum keyring_change change, uint8_t id)
 {
 	switch (change) {
 	case KEYRING_INSTALL:
@@ -352,7 +352,7 @@ static int apply_change(struct keyring *keyring, enum keyring_change change, uin
 	UNREACHABLE();
 }
 
-static const char *change_problem(int r)
+static const char *keyring_change_error(int r)
 {
 	switch (-r) {
 	case ENOSPC:
@@ -374,14 +374,14 @@ static void on_keyring_command(struct agent *agent, const void *args, struct spa
 {
 	const struct keyring_command *command = args;
 	struct keyring changed = agent->keyring;
-	int r = apply_change(&changed, command->change, command->id);
+	int r = apply_keyring_change(&changed, command->change, command->id);
 
 	(void)bytes;
 	if (r == 0)
 		change_keyring(agent, &changed, "an operator");
 	else
 		LOG_WARN("cluster.keyring_unchanged", kv_uint("secret", command->id),
-			 kv_str("error", change_problem(r)),
+			 kv_str("error", keyring_change_error(r)),
 			 kv_str("msg", "the keyring was not changed; see meridianctl keyring"));
 	crypto_wipe(&changed, sizeof(changed));
 }
@@ -400,7 +400,7 @@ static void on_eviction_list(struct agent *agent, const void *args, struct span 
 
 	(void)bytes;
 	if (list->number > agent->evictions.number)
-		take_evictions(agent, list);
+		adopt_evictions(agent, list);
 	else if (!span_eq(evictions_bytes(list), evictions_bytes(&agent->evictions)))
 		LOG_ERROR("cluster.evictions_old", kv_uint("number", list->number),
 			  kv_uint("ours", agent->evictions.number),
@@ -412,7 +412,7 @@ int cluster_evict(struct cluster *cluster, struct span list)
 {
 	struct evictions evictions = { .n = 0 };
 
-	if (!evictions_read(cluster_agent(cluster)->identity->authority, list, 0, &evictions))
+	if (!evictions_read(cluster_agent(cluster)->identity->ca, list, 0, &evictions))
 		return err_new(-EINVAL);
 	return err_pass(agent_post(cluster, on_eviction_list, AGENT_ARGS(evictions), SPAN_NONE));
 }

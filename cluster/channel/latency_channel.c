@@ -11,26 +11,26 @@
 extern const struct cluster_channel latency_channel;
 struct latency_channel {
 	struct rtt_table *rtts;           /* only on an edge */
-	struct cluster_surveyor surveyor; /* fn NULL: there is none */
-	struct feed *feed;                /* NULL with neither a table nor a subscriber */
+	struct rtt_subscriber subscriber; /* fn NULL: there is none */
+	struct rtt_feed *feed;                /* NULL with neither a table nor a subscriber */
 	struct loop_timer timer;
 };
 
-static void on_timer(void *arg)
+static void on_rtt_feed_timer(void *arg)
 {
 	struct agent *agent = agent_enter(arg);
 	struct latency_channel *channel = CHANNEL_STATE(agent, latency_channel);
 
-	loop_timer_set(&channel->timer, feed_run(channel->feed, loop_now(agent->loop)));
+	loop_timer_set(&channel->timer, rtt_feed_run(channel->feed, loop_now(agent->loop)));
 }
 
 /* ---- into the table ---- */
 
-static void find_news(struct agent *agent, struct rtt_table *rtts)
+static void collect_rtt_changes(struct agent *agent, struct rtt_table *rtts)
 {
 	struct digest_row row;
 
-	while (rtt_table_next_news(rtts, loop_now(agent->loop), &row))
+	while (rtt_table_next_change(rtts, loop_now(agent->loop), &row))
 		metric_add(agent->metrics.block, CLUSTER_METRIC_RTT_CHANGES, 1);
 	metric_set(agent->metrics.block, CLUSTER_METRIC_LATENCY_NETS,
 		   (int64_t)rtt_table_n_nets(rtts));
@@ -44,7 +44,7 @@ static void on_rtt_samples(struct agent *agent, const void *args, struct span by
 	(void)args;
 	for (size_t i = 0; i < bytes.len / sizeof(*samples); i++)
 		rtt_table_add(rtts, samples[i].net, samples[i].rtt_us, loop_now(agent->loop));
-	find_news(agent, rtts);
+	collect_rtt_changes(agent, rtts);
 }
 
 int cluster_report_rtts(struct cluster *cluster, const struct rtt_sample *samples, size_t n)
@@ -58,14 +58,14 @@ int cluster_report_rtts(struct cluster *cluster, const struct rtt_sample *sample
 
 struct rows_mail {
 	struct mail mail;
-	struct cluster_surveyor to; /* a copy: the cluster may have ended meanwhile */
+	struct rtt_subscriber to; /* a copy: the cluster may have ended meanwhile */
 	char region[CERTIFICATE_NAME_MAX];
 	struct member_id from;
 	size_t n;
 	struct digest_row rows[];
 };
 
-static void on_rows_mail(struct mail *mail, bool dropped)
+static void on_rtt_rows_mail(struct mail *mail, bool dropped)
 {
 	struct rows_mail *batch = CONTAINER_OF(mail, struct rows_mail, mail);
 
@@ -74,7 +74,7 @@ static void on_rows_mail(struct mail *mail, bool dropped)
 	free(batch);
 }
 
-static void give(struct agent *agent, const struct member_id *from, const struct digest_row *rows,
+static void deliver_rtt_rows(struct agent *agent, const struct member_id *from, const struct digest_row *rows,
 		 size_t n)
 {
 	struct latency_channel *channel = CHANNEL_STATE(agent, latency_channel);
@@ -84,16 +84,16 @@ static void give(struct agent *agent, const struct member_id *from, const struct
 	if (!batch)
 		return; /* a network that still has clients is reported again within the hour */
 	*batch = (struct rows_mail){
-		.mail.fn = on_rows_mail, .to = channel->surveyor, .from = *from, .n = n
+		.mail.fn = on_rtt_rows_mail, .to = channel->subscriber, .from = *from, .n = n
 	};
 	memcpy(batch->region, certificate->region, sizeof(batch->region));
 	memcpy(batch->rows, rows, n * sizeof(*rows));
-	mailbox_post(channel->surveyor.mailbox, &batch->mail);
+	mailbox_post(channel->subscriber.mailbox, &batch->mail);
 }
 
 /* ---- the feed's callbacks, and hooks ---- */
 
-static void on_take(void *arg, const struct member_id *from, const struct digest_row *rows,
+static void on_rtt_feed_rows(void *arg, const struct member_id *from, const struct digest_row *rows,
 		    size_t n)
 {
 	struct agent *agent = OBJ_CAST(struct agent, arg, AGENT_KIND);
@@ -101,15 +101,15 @@ static void on_take(void *arg, const struct member_id *from, const struct digest
 
 	metric_add(agent->metrics.block, CLUSTER_METRIC_LATENCY_ROWS_IN, n);
 	if (!channel->rtts) {
-		give(agent, from, rows, n);
+		deliver_rtt_rows(agent, from, rows, n);
 		return;
 	}
 	for (size_t i = 0; i < n; i++)
 		rtt_table_merge(channel->rtts, &rows[i], loop_now(agent->loop));
-	find_news(agent, channel->rtts);
+	collect_rtt_changes(agent, channel->rtts);
 }
 
-static void on_send(void *arg, const struct member_id *to, const struct feed_message *message)
+static void on_rtt_feed_send(void *arg, const struct member_id *to, const struct rtt_feed_message *message)
 {
 	struct agent *agent = OBJ_CAST(struct agent, arg, AGENT_KIND);
 	const struct member *member = groups_member(agent->groups, to);
@@ -118,10 +118,10 @@ static void on_send(void *arg, const struct member_id *to, const struct feed_mes
 		return;
 	metric_add(agent->metrics.block, CLUSTER_METRIC_LATENCY_BYTES_OUT, message->rows.len);
 	agent_send(agent, to, &member->alive.addr, SWIM_TCP,
-		   feed_encode(message, agent->send_buf, SWIM_MAX_STREAM_BYTES));
+		   rtt_feed_encode(message, agent->send_buf, SWIM_MAX_STREAM_BYTES));
 }
 
-static bool takes_part(void *arg, const struct member_id *id)
+static bool supports_rtt_feed(void *arg, const struct member_id *id)
 {
 	const struct agent *agent = OBJ_CAST(struct agent, arg, AGENT_KIND);
 	const struct member *member = groups_member(agent->groups, id);
@@ -133,16 +133,16 @@ static bool latency_channel_receive(struct agent *agent, const struct member_id 
 				    const struct addr *addr, struct span plain)
 {
 	struct latency_channel *channel = CHANNEL_STATE(agent, latency_channel);
-	struct feed_message message;
+	struct rtt_feed_message message;
 
 	(void)addr;
-	if (feed_decode(&agent->in, plain, &message) != WIRE_OK)
+	if (rtt_feed_decode(&agent->in, plain, &message) != CODEC_OK)
 		return false;
 	metric_add(agent->metrics.block, CLUSTER_METRIC_MESSAGES_IN, 1);
 	if (!channel->feed)
 		return true;
 	loop_timer_set(&channel->timer, loop_now(agent->loop));
-	return feed_hear(channel->feed, from, &message, loop_now(agent->loop));
+	return rtt_feed_receive(channel->feed, from, &message, loop_now(agent->loop));
 }
 
 static void latency_channel_members_changed(struct agent *agent)
@@ -151,32 +151,32 @@ static void latency_channel_members_changed(struct agent *agent)
 
 	if (!channel->feed)
 		return;
-	feed_set_view(channel->feed, agent->view);
+	rtt_feed_set_view(channel->feed, agent->view);
 	loop_timer_set(&channel->timer, loop_now(agent->loop));
 }
 
 static int latency_channel_start(struct agent *agent, const struct cluster_start *start)
 {
 	struct latency_channel *channel = CHANNEL_STATE(agent, latency_channel);
-	struct feed_conf conf = { .bytes_per_s = agent->conf->latency_bytes_per_s,
-				  .takes_part = takes_part,
-				  .send = on_send,
-				  .take = on_take,
+	struct rtt_feed_conf conf = { .bytes_per_s = agent->conf->latency_bytes_per_s,
+				  .is_supported = supports_rtt_feed,
+				  .send = on_rtt_feed_send,
+				  .on_rows = on_rtt_feed_rows,
 				  .arg = agent };
 	uint64_t seed;
 
-	if (start->surveyor)
-		channel->surveyor = *start->surveyor;
-	if (agent->role != ROLE_EDGE && !channel->surveyor.fn)
+	if (start->rtt_subscriber)
+		channel->subscriber = *start->rtt_subscriber;
+	if (agent->role != ROLE_EDGE && !channel->subscriber.fn)
 		return 0;
-	loop_timer_init(&channel->timer, agent->loop, on_timer, agent);
+	loop_timer_init(&channel->timer, agent->loop, on_rtt_feed_timer, agent);
 	int r = crypto_random(&seed, sizeof(seed));
 	if (r == 0)
-		r = crypto_random(&conf.life, sizeof(conf.life));
+		r = crypto_random(&conf.epoch, sizeof(conf.epoch));
 	if (r == 0 && agent->role == ROLE_EDGE)
 		r = rtt_table_new(RTT_TABLE_EDGE_BYTES, seed, &channel->rtts);
 	conf.table = channel->rtts;
-	return r < 0 ? err_pass(r) : err_pass(feed_new(&conf, &channel->feed));
+	return r < 0 ? err_pass(r) : err_pass(rtt_feed_new(&conf, &channel->feed));
 }
 
 static void latency_channel_stop(struct agent *agent)
@@ -184,7 +184,7 @@ static void latency_channel_stop(struct agent *agent)
 	struct latency_channel *channel = CHANNEL_STATE(agent, latency_channel);
 
 	loop_timer_stop(&channel->timer);
-	feed_free(TAKE(channel->feed));
+	rtt_feed_free(TAKE(channel->feed));
 	rtt_table_free(TAKE(channel->rtts));
 }
 

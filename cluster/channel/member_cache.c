@@ -23,29 +23,29 @@
 
 enum {
 	SAVE_MS = 30000,
-	SOON_MS = 2000, /* the least time between two saves, plus for each member: */
-	SOON_MEMBER_MS = 10,
-	TELL_MS = 10000,        /* the longest that gossip needs to report all members */
+	MIN_SAVE_MS = 2000, /* the least time between two saves, plus for each member: */
+	MIN_SAVE_MEMBER_MS = 10,
+	CONFIRM_MS = 10000,        /* the longest that gossip needs to report all members */
 	REPORT_WAIT_MS = 10000, /* the longest delay of a save for a restarted edge's report */
 	MAX_FILE_BYTES = 64 * 1024 * 1024,
 	MAX_MEMBERS = 16384, /* that --check reads */
-	FACTS_A_MESSAGE = SWIM_MAX_STREAM_BYTES / SWIM_MAX_FACT_BYTES - 1,
+	FACTS_PER_MESSAGE = SWIM_MAX_STREAM_BYTES / SWIM_MAX_FACT_BYTES - 1,
 };
 
 extern const struct cluster_channel member_cache;
 struct member_cache {
-	struct swim *past; /* the file's members; NULL: there was no file, or it has expired */
-	struct swim_env past_env;
-	size_t n_recalls;
-	mono_t past_until, saved_at;
+	struct swim *cached; /* the file's members; NULL: there was no file, or it has expired */
+	struct swim_env cached_env;
+	size_t n_join_attempts;
+	mono_t cached_until, saved_at;
 	mono_t all_reported_at; /* the last time that no edge's report was missing */
-	uint64_t saved_stamp;
+	uint64_t saved_hash;
 	bool is_saving;
-	struct errands *errands;
+	struct thread_pool *pool;
 };
 
-struct saving {
-	struct errand errand;
+struct member_cache_save {
+	struct job job;
 	struct member_cache *cache;
 	char path[SMALL_FILE_PATH_MAX];
 	struct buf bytes;
@@ -53,9 +53,9 @@ struct saving {
 
 /* ---- saving ---- */
 
-static void add_message(struct agent *agent, const struct swim_message *message, struct buf *out)
+static void member_cache_add_message(struct agent *agent, const struct swim_message *message, struct buf *out)
 {
-	size_t len = wire_encode(&agent->out, message, agent->send_buf, SWIM_MAX_STREAM_BYTES);
+	size_t len = swim_encode(&agent->out, message, agent->send_buf, SWIM_MAX_STREAM_BYTES);
 	uint32_t prefix = (uint32_t)len;
 
 	if (len == 0)
@@ -64,9 +64,9 @@ static void add_message(struct agent *agent, const struct swim_message *message,
 	buf_add(out, span_of(agent->send_buf, len));
 }
 
-static void add_member(struct agent *agent, const struct member *member, struct buf *out)
+static void member_cache_add_member(struct agent *agent, const struct member *member, struct buf *out)
 {
-	struct swim_fact facts[FACTS_A_MESSAGE];
+	struct swim_fact facts[FACTS_PER_MESSAGE];
 	size_t next = 0;
 
 	do {
@@ -76,59 +76,59 @@ static void add_member(struct agent *agent, const struct member *member, struct 
 						.facts = facts };
 
 		while (next < member->facts.n && message.n_facts < ARRAY_LEN(facts))
-			facts[message.n_facts++] = member->facts.all[next++]->said;
-		add_message(agent, &message, out);
+			facts[message.n_facts++] = member->facts.all[next++]->record;
+		member_cache_add_message(agent, &message, out);
 	} while (next < member->facts.n);
 }
 
-static struct saving *saving_new(struct agent *agent)
+static struct member_cache_save *member_cache_save_new(struct agent *agent)
 {
-	struct saving *saving = calloc(1, sizeof(*saving));
-	enum level level = groups_post(agent->groups) == POST_WARD ? LEVEL_REGION : LEVEL_WAN;
+	struct member_cache_save *save = calloc(1, sizeof(*save));
+	enum group_level level = groups_role(agent->groups) == GOSSIP_LOCAL ? LEVEL_REGION : LEVEL_WAN;
 	size_t n;
 	const struct member *const *all = swim_members(groups_swim(agent->groups, level), &n);
 
-	if (!saving)
+	if (!save)
 		return NULL;
-	buf_init(&saving->bytes, MAX_FILE_BYTES);
+	buf_init(&save->bytes, MAX_FILE_BYTES);
 	for (size_t i = 0; i < n; i++)
 		if (!all[i]->is_self && member_is_live(all[i]->state))
-			add_member(agent, all[i], &saving->bytes);
-	if (saving->bytes.failed ||
-	    small_file_path(agent->conf->identity, "remembered", saving->path) < 0) {
-		buf_fini(&saving->bytes);
-		free(saving);
+			member_cache_add_member(agent, all[i], &save->bytes);
+	if (save->bytes.failed ||
+	    small_file_path(agent->conf->identity, "remembered", save->path) < 0) {
+		buf_fini(&save->bytes);
+		free(save);
 		return NULL;
 	}
-	return saving;
+	return save;
 }
 
-static void saving_free(struct saving *saving)
+static void member_cache_save_free(struct member_cache_save *save)
 {
-	buf_fini(&saving->bytes);
-	free(saving);
+	buf_fini(&save->bytes);
+	free(save);
 }
 
-static void write_file(struct errand *errand)
+static void member_cache_write(struct job *job)
 {
-	struct saving *saving = CONTAINER_OF(errand, struct saving, errand);
+	struct member_cache_save *save = CONTAINER_OF(job, struct member_cache_save, job);
 
-	int r = state_file_save(&state_plain_cache, saving->path, buf_span(&saving->bytes));
+	int r = state_file_save(&state_plain_cache, save->path, buf_span(&save->bytes));
 	if (r < 0)
-		LOG_WARN("cluster.unsaved", kv_str("file", saving->path), kv_err(r),
+		LOG_WARN("cluster.unsaved", kv_str("file", save->path), kv_err(r),
 			 kv_str("do", "check the disk and the directory's permissions"));
 }
 
-static void on_written(struct mail *mail, bool dropped)
+static void on_member_cache_written(struct mail *mail, bool dropped)
 {
-	struct saving *saving = CONTAINER_OF(mail, struct saving, errand.mail);
+	struct member_cache_save *save = CONTAINER_OF(mail, struct member_cache_save, job.mail);
 
 	if (!dropped)
-		saving->cache->is_saving = false;
-	saving_free(saving);
+		save->cache->is_saving = false;
+	member_cache_save_free(save);
 }
 
-static bool knows_an_edge(const struct view *view)
+static bool view_has_live_edge(const struct view *view)
 {
 	for (size_t i = 0; view && i < view->n_members; i++) {
 		if ((view->members[i].roles & ROLE_EDGE) && member_is_live(view->members[i].state))
@@ -144,10 +144,10 @@ static bool is_report_missing(const struct agent *agent)
 	for (size_t i = 0; agent->view && i < agent->view->n_members; i++) {
 		const struct view_member *edge = &agent->view->members[i];
 
-		if (edge->is_told && edge->services_incomplete && edge->n_services &&
+		if (edge->is_indirect && edge->services_incomplete && edge->n_services &&
 		    member_is_live(edge->state))
 			return true;
-		if (!edge->n_services || edge->is_told)
+		if (!edge->n_services || edge->is_indirect)
 			continue;
 		const struct member *member = groups_member(agent->groups, &edge->id);
 		if (member && !member->is_self && member_is_live(member->state) &&
@@ -169,50 +169,50 @@ static bool waits_for_report(struct agent *agent, struct member_cache *channel)
 }
 
 /* A member that is isolated, or has received nothing yet, knows less than the file. */
-static bool knows_more(const struct agent *agent)
+static bool view_supersedes_cache(const struct agent *agent)
 {
 	return !agent->cached_members && !groups_alone(agent->groups) &&
-	       knows_an_edge(agent->view) && !agent->view->is_deaf;
+	       view_has_live_edge(agent->view) && !agent->view->is_isolated;
 }
 
 /* Hashes the state without which the next process would steer clients wrongly. */
-static uint64_t news_stamp(const struct view *view)
+static uint64_t hash_steering_state(const struct view *view)
 {
-	uint64_t stamp = 0;
+	uint64_t hash = 0;
 
 	for (size_t i = 0; i < view->n_members; i++) {
 		const struct view_member *member = &view->members[i];
 
 		if (!member_is_live(member->state))
 			continue;
-		stamp = hash_fixed(span_of(member->id.bytes, MEMBER_ID_BYTES),
-				   stamp + member->draining);
-		stamp = hash_fixed(member->notes[NOTE_RESCUE], stamp);
+		hash = hash_fixed(span_of(member->id.bytes, MEMBER_ID_BYTES),
+				   hash + member->draining);
+		hash = hash_fixed(member->records[RECORD_RESCUE_TARGETS], hash);
 		for (size_t k = 0; k < member->n_services; k++)
-			stamp = hash_fixed(span_str(member->services[k].name),
-					   stamp + member->services[k].health);
+			hash = hash_fixed(span_str(member->services[k].name),
+					   hash + member->services[k].health);
 	}
-	return stamp;
+	return hash;
 }
 
-static void save(struct agent *agent, struct member_cache *channel)
+static void member_cache_save_async(struct agent *agent, struct member_cache *channel)
 {
-	struct saving *saving = saving_new(agent);
+	struct member_cache_save *save = member_cache_save_new(agent);
 
-	if (!saving)
+	if (!save)
 		return;
-	saving->errand.run = write_file;
-	saving->errand.mail.fn = on_written;
-	saving->cache = channel;
-	channel->is_saving = errands_send(channel->errands, &saving->errand) == 0;
+	save->job.run = member_cache_write;
+	save->job.mail.fn = on_member_cache_written;
+	save->cache = channel;
+	channel->is_saving = thread_pool_submit(channel->pool, &save->job) == 0;
 	if (!channel->is_saving)
-		saving_free(saving);
+		member_cache_save_free(save);
 }
 
 /* ---- loading ---- */
 
 /* Signatures are not verified: write access to the directory also exposes the private key. */
-static bool trust(void *arg, void *key, struct span bytes,
+static bool accept_any_signature(void *arg, void *key, struct span bytes,
 		  const uint8_t signature[SWIM_SIGNATURE_BYTES])
 {
 	(void)arg;
@@ -222,7 +222,7 @@ static bool trust(void *arg, void *key, struct span bytes,
 	return true;
 }
 
-static bool next_message(struct span *file, struct span *ret_message)
+static bool next_cached_message(struct span *file, struct span *ret_message)
 {
 	uint32_t len;
 
@@ -236,12 +236,12 @@ static bool next_message(struct span *file, struct span *ret_message)
 	return true;
 }
 
-static void recall(struct agent *agent, struct swim *past, struct span bytes)
+static void load_cached_message(struct agent *agent, struct swim *cached, struct span bytes)
 {
 	struct swim_message message;
 	struct swim_actions actions;
 
-	if (wire_decode(&agent->out, bytes, &message) != WIRE_OK ||
+	if (swim_decode(&agent->out, bytes, &message) != CODEC_OK ||
 	    message.kind != SWIM_SYNC_DATA || message.n_claims != 1)
 		return;
 	const struct swim_event event = { .kind = SWIM_RECEIVED,
@@ -249,7 +249,7 @@ static void recall(struct agent *agent, struct swim *past, struct span bytes)
 					  .addr = message.claims[0].addr,
 					  .via = SWIM_TCP,
 					  .message = &message };
-	swim_step(past, loop_now(agent->loop), &event, &actions);
+	swim_step(cached, loop_now(agent->loop), &event, &actions);
 }
 
 /* A missing or unusable file is not an error. */
@@ -260,33 +260,33 @@ static int member_cache_start(struct agent *agent, const struct cluster_start *s
 	struct buf file;
 
 	(void)start;
-	channel->past_env = *agent->signer;
-	channel->past_env.verify = trust;
+	channel->cached_env = *agent->signer;
+	channel->cached_env.verify = accept_any_signature;
 	buf_init(&file, MAX_FILE_BYTES);
 	if (small_file_path(agent->conf->identity, "remembered", path) == 0 &&
 	    state_file_load(&state_plain_cache, path, &file) == 0 &&
-	    agent_new_swim(agent, &channel->past_env, &channel->past) == 0) {
-		for (struct span rest = buf_span(&file), bytes; next_message(&rest, &bytes);)
-			recall(agent, channel->past, bytes);
+	    agent_new_swim(agent, &channel->cached_env, &channel->cached) == 0) {
+		for (struct span rest = buf_span(&file), bytes; next_cached_message(&rest, &bytes);)
+			load_cached_message(agent, channel->cached, bytes);
 	}
 	buf_fini(&file);
-	agent->cached_members = channel->past;
-	if (channel->past && swim_n_live(channel->past) > 1)
-		LOG_INFO("cluster.remembered", kv_uint("members", swim_n_live(channel->past) - 1));
-	return err_pass(errands_new(agent->mailbox, &channel->errands));
+	agent->cached_members = channel->cached;
+	if (channel->cached && swim_n_live(channel->cached) > 1)
+		LOG_INFO("cluster.remembered", kv_uint("members", swim_n_live(channel->cached) - 1));
+	return err_pass(thread_pool_new(agent->mailbox, &channel->pool));
 }
 
 /* ---- expiry and periodic saves ---- */
 
 /* Tries the cached members round robin, because the seeds in `join` may be gone. */
-static void call_one(struct agent *agent, struct member_cache *channel)
+static void contact_cached_member(struct agent *agent, struct member_cache *channel)
 {
 	size_t n;
-	const struct member *const *all = swim_members(channel->past, &n);
+	const struct member *const *all = swim_members(channel->cached, &n);
 
 	agent_step(agent,
-		   &(struct swim_event){ .kind = SWIM_CALL,
-					 .addr = all[channel->n_recalls++ % n]->alive.addr });
+		   &(struct swim_event){ .kind = SWIM_JOIN,
+					 .addr = all[channel->n_join_attempts++ % n]->alive.addr });
 }
 
 static void member_cache_every_second(struct agent *agent)
@@ -294,40 +294,40 @@ static void member_cache_every_second(struct agent *agent)
 	struct member_cache *channel = CHANNEL_STATE(agent, member_cache);
 	mono_t now = loop_now(agent->loop);
 
-	if (channel->past && groups_alone(agent->groups)) {
-		channel->past_until = mono_add_ms(now, TELL_MS);
-		call_one(agent, channel);
-	} else if (channel->past && !mono_before(now, channel->past_until)) {
+	if (channel->cached && groups_alone(agent->groups)) {
+		channel->cached_until = mono_add_ms(now, CONFIRM_MS);
+		contact_cached_member(agent, channel);
+	} else if (channel->cached && !mono_before(now, channel->cached_until)) {
 		agent->cached_members = NULL;
-		swim_free(TAKE(channel->past));
+		swim_free(TAKE(channel->cached));
 		agent_view_changed(agent);
 	}
 	if (waits_for_report(agent, channel))
 		return;
 	int64_t age_ms = mono_diff_ms(now, channel->saved_at);
-	if (channel->is_saving || !knows_more(agent) ||
-	    age_ms < SOON_MS + SOON_MEMBER_MS * (int64_t)agent->view->n_members)
+	if (channel->is_saving || !view_supersedes_cache(agent) ||
+	    age_ms < MIN_SAVE_MS + MIN_SAVE_MEMBER_MS * (int64_t)agent->view->n_members)
 		return;
-	uint64_t stamp = news_stamp(agent->view);
-	if (stamp == channel->saved_stamp && age_ms < SAVE_MS)
+	uint64_t hash = hash_steering_state(agent->view);
+	if (hash == channel->saved_hash && age_ms < SAVE_MS)
 		return;
-	channel->saved_stamp = stamp;
+	channel->saved_hash = hash;
 	channel->saved_at = now;
-	save(agent, channel);
+	member_cache_save_async(agent, channel);
 }
 
 static void member_cache_finish(struct agent *agent)
 {
 	struct member_cache *channel = CHANNEL_STATE(agent, member_cache);
-	bool may_save = knows_more(agent) && !waits_for_report(agent, channel);
-	struct saving *saving = may_save ? saving_new(agent) : NULL;
+	bool may_save = view_supersedes_cache(agent) && !waits_for_report(agent, channel);
+	struct member_cache_save *save = may_save ? member_cache_save_new(agent) : NULL;
 
-	errands_free(channel->errands);
-	if (saving) {
-		write_file(&saving->errand);
-		saving_free(saving);
+	thread_pool_free(channel->pool);
+	if (save) {
+		member_cache_write(&save->job);
+		member_cache_save_free(save);
 	}
-	swim_free(channel->past);
+	swim_free(channel->cached);
 }
 
 const struct cluster_channel member_cache = {
@@ -339,21 +339,21 @@ const struct cluster_channel member_cache = {
 
 /* ---- reading for --check ---- */
 
-struct reader {
-	struct verify_key *authority; /* owned */
-	struct door messages, facts;
+struct member_cache_reader {
+	struct verify_key *ca_key; /* owned */
+	struct pb_decoder message_decoder, fact_decoder;
 	struct view *view;
-	struct view_service services[CONTENT_MAX_SERVICES]; /* of the last member */
+	struct view_service services[FACT_MAX_SERVICES]; /* of the last member */
 	size_t n_services;
 };
 
-static int compare_services(const void *a, const void *b)
+static int compare_cached_services(const void *a, const void *b)
 {
 	return strcmp(((const struct view_service *)a)->name,
 		      ((const struct view_service *)b)->name);
 }
 
-static void end_member(struct reader *reader)
+static void end_cached_member(struct member_cache_reader *reader)
 {
 	size_t n = reader->n_services;
 	struct view_service *services = n ? view_services(reader->view, n) : NULL;
@@ -365,13 +365,13 @@ static void end_member(struct reader *reader)
 	struct view_member *member = &reader->view->members[reader->view->n_members - 1];
 
 	memcpy(services, reader->services, n * sizeof(*services));
-	qsort(services, n, sizeof(*services), compare_services);
+	qsort(services, n, sizeof(*services), compare_cached_services);
 	member->services = services;
 	member->n_services = n;
 }
 
 /* Returns the last member, or a new one after it, or NULL if its certificate is invalid. */
-static struct view_member *member_of(struct reader *reader, const struct swim_claim *claim)
+static struct view_member *cached_member_of(struct member_cache_reader *reader, const struct swim_claim *claim)
 {
 	struct view *view = reader->view;
 	struct certificate certificate;
@@ -379,65 +379,65 @@ static struct view_member *member_of(struct reader *reader, const struct swim_cl
 
 	if (n && member_id_equal(&view->members[n - 1].id, &claim->subject))
 		return &view->members[n - 1];
-	end_member(reader);
-	if (certificate_check(reader->authority, claim->certificate, time(NULL), &certificate) !=
+	end_cached_member(reader);
+	if (certificate_check(reader->ca_key, claim->certificate, time(NULL), &certificate) !=
 	    CERTIFICATE_OK)
 		return NULL;
 	view->members[n] = (struct view_member){ .id = claim->subject,
 						 .name = view_str(view, certificate.name),
 						 .region = view_str(view, certificate.region),
 						 .roles = certificate.roles,
-						 .remembered = true };
+						 .is_cached = true };
 	if (!view->members[n].name || !view->members[n].region)
 		return NULL;
 	return &view->members[view->n_members++];
 }
 
-static void read_fact(struct reader *reader, struct view_member *member,
+static void read_cached_fact(struct member_cache_reader *reader, struct view_member *member,
 		      const struct swim_fact *fact)
 {
-	struct content_node node;
+	struct node_fact node;
 	size_t n;
 
 	/* The summaries of large regions are not read. */
-	reader->view->is_incomplete |= content_is_roster(fact->key) && fact->bytes.len;
-	if (fact->key == CONTENT_NODE && content_unpack_node(&reader->facts, fact->bytes, &node)) {
+	reader->view->is_incomplete |= fact_is_summary(fact->key) && fact->bytes.len;
+	if (fact->key == FACT_NODE && fact_unpack_node(&reader->fact_decoder, fact->bytes, &node)) {
 		memcpy(member->addresses, node.addresses, sizeof(member->addresses));
 		member->n_addresses = node.n_addresses;
 		member->version = view_str(reader->view, node.version);
 	}
-	if (content_is_services(fact->key) &&
-	    reader->n_services + CONTENT_PAGE_SERVICES <= ARRAY_LEN(reader->services) &&
-	    content_unpack_services(&reader->facts, fact->bytes, reader->view,
+	if (fact_is_services(fact->key) &&
+	    reader->n_services + FACT_PAGE_SERVICES <= ARRAY_LEN(reader->services) &&
+	    fact_unpack_services(&reader->fact_decoder, fact->bytes, reader->view,
 				    reader->services + reader->n_services, &n))
 		reader->n_services += n;
 }
 
-static void read_members(struct reader *reader, struct span file)
+static void read_cached_members(struct member_cache_reader *reader, struct span file)
 {
 	struct swim_message message;
 	struct span bytes;
 	size_t max = 0;
 
-	for (struct span rest = file; max < MAX_MEMBERS && next_message(&rest, &bytes);)
+	for (struct span rest = file; max < MAX_MEMBERS && next_cached_message(&rest, &bytes);)
 		max++;
 	reader->view = view_new(max);
 	if (!reader->view)
 		return;
 	reader->view->n_members = 0;
-	for (size_t i = 0; i < max && next_message(&file, &bytes); i++) {
-		if (wire_decode(&reader->messages, bytes, &message) != WIRE_OK ||
+	for (size_t i = 0; i < max && next_cached_message(&file, &bytes); i++) {
+		if (swim_decode(&reader->message_decoder, bytes, &message) != CODEC_OK ||
 		    message.n_claims != 1)
 			continue;
-		struct view_member *member = member_of(reader, &message.claims[0]);
+		struct view_member *member = cached_member_of(reader, &message.claims[0]);
 
 		for (size_t k = 0; member && k < message.n_facts; k++)
-			read_fact(reader, member, &message.facts[k]);
+			read_cached_fact(reader, member, &message.facts[k]);
 	}
-	end_member(reader);
+	end_cached_member(reader);
 }
 
-static bool read_authority(const char *keyring_path, struct verify_key **ret_key)
+static bool read_keyring_ca_key(const char *keyring_path, struct verify_key **ret_key)
 {
 	char error[KEYRING_ERROR_MAX];
 	struct keyring keyring;
@@ -448,23 +448,23 @@ static bool read_authority(const char *keyring_path, struct verify_key **ret_key
 	return is_read;
 }
 
-struct view *remembered_view_read(const struct cluster_conf *conf)
+struct view *member_cache_read_view(const struct cluster_conf *conf)
 {
-	CLEANUP(free_drop) struct reader *reader = calloc(1, sizeof(*reader));
+	CLEANUP(free_drop) struct member_cache_reader *reader = calloc(1, sizeof(*reader));
 	CLEANUP(buf_fini) struct buf file;
 	char path[SMALL_FILE_PATH_MAX];
 
 	buf_init(&file, MAX_FILE_BYTES);
 	if (!reader || small_file_path(conf->identity, "remembered", path) < 0 ||
-	    small_file_check_plain(path) < 0 ||
+	    small_file_check_regular(path) < 0 ||
 	    state_file_load(&state_plain_cache, path, &file) < 0 ||
-	    !read_authority(conf->keyring, &reader->authority))
+	    !read_keyring_ca_key(conf->keyring, &reader->ca_key))
 		return NULL;
-	door_init(&reader->messages, SWIM_MAX_STREAM_BYTES);
-	door_init(&reader->facts, CONTENT_MAX_BYTES);
-	read_members(reader, buf_span(&file));
-	door_fini(&reader->messages);
-	door_fini(&reader->facts);
-	verify_key_free(reader->authority);
+	pb_decoder_init(&reader->message_decoder, SWIM_MAX_STREAM_BYTES);
+	pb_decoder_init(&reader->fact_decoder, FACT_MAX_BYTES);
+	read_cached_members(reader, buf_span(&file));
+	pb_decoder_fini(&reader->message_decoder);
+	pb_decoder_fini(&reader->fact_decoder);
+	verify_key_free(reader->ca_key);
 	return reader->view;
 }

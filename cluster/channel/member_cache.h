@@ -9,4 +9,4 @@
 
 /* Members have only their name, region, roles, addresses, version and services. The caller owns one
  * reference. NULL: nothing is saved, or it cannot be read. */
-struct view *remembered_view_read(const struct cluster_conf *conf);
+struct view *member_cache_read_view(const struct cluster_conf *conf);

@@ -30,7 +30,7 @@ static void on_fact_report(struct agent *agent, const void *args, struct span by
 		return;
 	/* Empty the pages that only the previous report had. */
 	for (unsigned page = report->n_pages; page < channel->n_service_pages; page++)
-		agent_publish(agent, CONTENT_SERVICES + page, SPAN_NONE);
+		agent_publish(agent, FACT_SERVICES + page, SPAN_NONE);
 	channel->n_service_pages = report->n_pages;
 }
 
@@ -42,12 +42,12 @@ static int send_fact_report(struct cluster *cluster, uint32_t key, struct span b
 	return err_pass(agent_post(cluster, on_fact_report, AGENT_ARGS(report), bytes));
 }
 
-/* Writes at most CONTENT_MAX_BYTES to `at`. Any thread. */
+/* Writes at most FACT_MAX_BYTES to `at`. Any thread. */
 static struct span pack_node_fact(const struct agent *agent, const struct public_ports *ports,
 				  uint8_t *at)
 {
 	const struct node_conf *conf = agent->node;
-	struct content_node node = { .has_location = conf->location.set,
+	struct node_fact node = { .has_location = conf->location.set,
 				     .latitude = conf->location.latitude,
 				     .longitude = conf->location.longitude,
 				     .capacity_rps = conf->capacity.requests_per_second,
@@ -59,7 +59,7 @@ static struct span pack_node_fact(const struct agent *agent, const struct public
 	node.n_addresses = MIN(conf->n_addresses, (size_t)MEMBER_MAX_ADDRESSES);
 	if (node.n_addresses > 0)
 		memcpy(node.addresses, conf->addresses, node.n_addresses * sizeof(struct addr));
-	return span_of(at, content_pack_node(&node, at));
+	return span_of(at, fact_pack_node(&node, at));
 }
 
 int cluster_report_services(struct cluster *cluster, const struct service_report *services,
@@ -79,7 +79,7 @@ int cluster_report_services(struct cluster *cluster, const struct service_report
 						 .capacity_rps = services[i].capacity_rps };
 	int r = service_pages_pack(rows, n, &pages);
 	for (unsigned page = 0; r == 0 && page < pages.n; page++)
-		r = send_fact_report(cluster, CONTENT_SERVICES + page, buf_span(&pages.pages[page]),
+		r = send_fact_report(cluster, FACT_SERVICES + page, buf_span(&pages.pages[page]),
 				     page + 1 == pages.n ? pages.n : 0);
 	service_pages_fini(&pages);
 	return err_pass(r);
@@ -88,41 +88,41 @@ int cluster_report_services(struct cluster *cluster, const struct service_report
 int cluster_report_load(struct cluster *cluster, const struct load_report *all,
 			const struct service_load *services, size_t n)
 {
-	struct content_load load = { .requests_per_second = all->requests_per_second,
+	struct load_fact load = { .requests_per_second = all->requests_per_second,
 				     .open_connections = all->open_connections,
 				     .busy_permille = all->busy_permille,
 				     .traffic = all->traffic };
-	uint8_t bytes[CONTENT_MAX_BYTES];
+	uint8_t bytes[FACT_MAX_BYTES];
 
 	if (all->errors)
 		load.errors = *all->errors;
 	for (size_t i = 0; i < n; i++)
-		content_add_service_load(&load, services[i].name, services[i].requests_per_second);
-	return send_fact_report(cluster, CONTENT_LOAD,
-				span_of(bytes, content_pack_load(&load, bytes)), 0);
+		load_fact_add_service(&load, services[i].name, services[i].requests_per_second);
+	return send_fact_report(cluster, FACT_LOAD,
+				span_of(bytes, fact_pack_load(&load, bytes)), 0);
 }
 
 int cluster_report_ports(struct cluster *cluster, const struct public_ports *ports)
 {
-	uint8_t bytes[CONTENT_MAX_BYTES];
+	uint8_t bytes[FACT_MAX_BYTES];
 
-	return send_fact_report(cluster, CONTENT_NODE,
+	return send_fact_report(cluster, FACT_NODE,
 				pack_node_fact(cluster_agent(cluster), ports, bytes), 0);
 }
 
-int cluster_report_note(struct cluster *cluster, enum note note, struct span bytes)
+int cluster_report_record(struct cluster *cluster, enum record_kind kind, struct span bytes)
 {
-	if (bytes.len > NOTE_MAX_BYTES)
+	if (bytes.len > GOSSIP_RECORD_MAX_BYTES)
 		return err_new(-EINVAL);
-	return send_fact_report(cluster, CONTENT_NOTES + note, bytes, 0);
+	return send_fact_report(cluster, FACT_RECORDS + kind, bytes, 0);
 }
 
 static int report_channel_start(struct agent *agent, const struct cluster_start *start)
 {
-	uint8_t bytes[CONTENT_MAX_BYTES];
+	uint8_t bytes[FACT_MAX_BYTES];
 
 	CHANNEL_STATE(agent, report_channel)->rescue_addr = start->rescue_addr;
-	agent_publish(agent, CONTENT_NODE, pack_node_fact(agent, &start->ports, bytes));
+	agent_publish(agent, FACT_NODE, pack_node_fact(agent, &start->ports, bytes));
 	return 0;
 }
 

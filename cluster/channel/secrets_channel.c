@@ -11,44 +11,44 @@
 
 extern const struct cluster_channel secrets_channel;
 struct secrets_channel {
-	struct cluster_keeper keeper;
+	struct secrets_subscriber subscriber;
 	struct secrets *secrets; /* NULL without a subscriber */
 	struct loop_timer timer;
 };
 
 struct ring_mail {
 	struct mail mail;
-	const struct cluster_keeper *keeper;
+	const struct secrets_subscriber *subscriber;
 	struct cluster_secrets secrets;
 };
 
-static void on_ring(struct mail *mail, bool dropped)
+static void on_secrets_mail(struct mail *mail, bool dropped)
 {
 	struct ring_mail *ring_mail = CONTAINER_OF(mail, struct ring_mail, mail);
 
 	if (!dropped)
-		ring_mail->keeper->fn(&ring_mail->secrets, ring_mail->keeper->arg);
+		ring_mail->subscriber->fn(&ring_mail->secrets, ring_mail->subscriber->arg);
 	crypto_wipe(&ring_mail->secrets, sizeof(ring_mail->secrets));
 	free(ring_mail);
 }
 
-static void give(const struct agent *agent, const struct secrets_channel *channel)
+static void deliver_secrets(const struct agent *agent, const struct secrets_channel *channel)
 {
 	const struct secrets_ring *ring = secrets_ring(channel->secrets);
 	struct ring_mail *mail = calloc(1, sizeof(*mail));
 
 	_Static_assert(sizeof(mail->secrets.keys) == sizeof(ring->keys), "they are the same");
 	LOG_INFO("cluster.secrets", kv_uint("version", ring->version),
-		 kv_bool("ours", member_id_equal(&ring->maker, &agent->identity->certificate.id)));
+		 kv_bool("ours", member_id_equal(&ring->generator, &agent->identity->certificate.id)));
 	if (!mail)
 		return; /* the subscriber gets the next ring */
-	mail->mail.fn = on_ring;
-	mail->keeper = &channel->keeper;
+	mail->mail.fn = on_secrets_mail;
+	mail->subscriber = &channel->subscriber;
 	memcpy(mail->secrets.keys, ring->keys, sizeof(ring->keys));
-	mailbox_post(channel->keeper.mailbox, &mail->mail);
+	mailbox_post(channel->subscriber.mailbox, &mail->mail);
 }
 
-static void step(struct agent *agent, const struct secrets_event *event)
+static void step_secrets(struct agent *agent, const struct secrets_event *event)
 {
 	struct secrets_channel *channel = CHANNEL_STATE(agent, secrets_channel);
 	struct secrets_actions actions;
@@ -62,14 +62,14 @@ static void step(struct agent *agent, const struct secrets_event *event)
 	}
 	loop_timer_set(&channel->timer, actions.next_at);
 	if (actions.changed)
-		give(agent, channel);
+		deliver_secrets(agent, channel);
 }
 
-static void on_timer(void *arg)
+static void on_secrets_timer(void *arg)
 {
 	const struct secrets_event event = { .kind = SECRETS_TICK };
 
-	step(agent_enter(arg), &event);
+	step_secrets(agent_enter(arg), &event);
 }
 
 /* Accepts a ring only for this member's role, and from a member whose certificate has that role. */
@@ -81,14 +81,14 @@ static bool secrets_channel_receive(struct agent *agent, const struct member_id 
 	enum member_role role;
 	struct secrets_ring ring;
 
-	if (secrets_decode(&agent->in, plain, &role, &ring) != WIRE_OK)
+	if (secrets_decode(&agent->in, plain, &role, &ring) != CODEC_OK)
 		return false;
 	const struct secrets_event event = { .kind = SECRETS_RECEIVED,
 					     .from = { .id = *from, .addr = *addr },
 					     .ring = &ring };
 	if (channel->secrets && role == agent->role && certificate &&
 	    (certificate->roles & (unsigned)role) != 0)
-		step(agent, &event);
+		step_secrets(agent, &event);
 	crypto_wipe(&ring, sizeof(ring));
 	return true;
 }
@@ -96,7 +96,7 @@ static bool secrets_channel_receive(struct agent *agent, const struct member_id 
 static void secrets_channel_evictions_changed(struct agent *agent)
 {
 	if (CHANNEL_STATE(agent, secrets_channel)->secrets)
-		step(agent, &(struct secrets_event){ .kind = SECRETS_BETRAYED });
+		step_secrets(agent, &(struct secrets_event){ .kind = SECRETS_EVICTED });
 }
 
 static void secrets_channel_members_changed(struct agent *agent)
@@ -104,7 +104,7 @@ static void secrets_channel_members_changed(struct agent *agent)
 	struct secrets_channel *channel = CHANNEL_STATE(agent, secrets_channel);
 	const struct view *view = agent->view;
 	struct secrets_event event = { .kind = SECRETS_MEMBERS,
-				       .post = groups_post(agent->groups) };
+				       .role = groups_role(agent->groups) };
 	CLEANUP(free_drop)
 	struct secrets_member *members = calloc(view->n_members + 1, sizeof(*members));
 
@@ -114,13 +114,13 @@ static void secrets_channel_members_changed(struct agent *agent)
 		const struct view_member *member = &view->members[i];
 
 		if ((member->roles & (unsigned)agent->role) && member_is_live(member->state) &&
-		    !member->is_told && !member_id_equal(&member->id, &view->self))
+		    !member->is_indirect && !member_id_equal(&member->id, &view->self))
 			members[event.n_members++] =
 				(struct secrets_member){ member->id, member->gossip_addr,
-							 member->post == POST_WARD };
+							 member->gossip_role == GOSSIP_LOCAL };
 	}
 	event.members = members;
-	step(agent, &event);
+	step_secrets(agent, &event);
 }
 
 static int secrets_channel_start(struct agent *agent, const struct cluster_start *start)
@@ -128,13 +128,13 @@ static int secrets_channel_start(struct agent *agent, const struct cluster_start
 	struct secrets_channel *channel = CHANNEL_STATE(agent, secrets_channel);
 	uint64_t seed;
 
-	if (!start->keeper || !start->keeper->fn)
+	if (!start->secrets_subscriber || !start->secrets_subscriber->fn)
 		return 0;
 	const struct secrets_conf conf = { .self = agent->identity->certificate.id,
-					   .rotation_ms = start->keeper->rotation_ms,
+					   .rotation_ms = start->secrets_subscriber->rotation_ms,
 					   .random = crypto_random };
-	channel->keeper = *start->keeper;
-	loop_timer_init(&channel->timer, agent->loop, on_timer, agent);
+	channel->subscriber = *start->secrets_subscriber;
+	loop_timer_init(&channel->timer, agent->loop, on_secrets_timer, agent);
 	int r = crypto_random(&seed, sizeof(seed));
 	return r < 0 ? err_pass(r) : err_pass(secrets_new(&conf, seed, &channel->secrets));
 }

@@ -25,18 +25,18 @@ struct stale_channel {
 	bool has_stale_members;      /* in agent->view */
 };
 
-static void publish(struct agent *agent)
+static void publish_drain_fact(struct agent *agent)
 {
 	struct stale_channel *channel = CHANNEL_STATE(agent, stale_channel);
-	uint8_t bytes[CONTENT_MAX_BYTES];
+	uint8_t bytes[FACT_MAX_BYTES];
 	enum staleness staleness = channel->watch.staleness;
 
 	if (staleness == REPORT_WITHDRAWN && channel->is_draining)
 		staleness = REPORT_STALE;
-	size_t len = content_pack_drain(channel->is_draining || staleness == REPORT_WITHDRAWN,
+	size_t len = fact_pack_drain(channel->is_draining || staleness == REPORT_WITHDRAWN,
 					staleness, bytes);
 	if (!agent->leaving)
-		agent_publish(agent, CONTENT_DRAIN, span_of(bytes, len));
+		agent_publish(agent, FACT_DRAIN, span_of(bytes, len));
 }
 
 /* ---- drains ---- */
@@ -45,7 +45,7 @@ static void on_drain_change(struct agent *agent, const void *args, struct span b
 {
 	(void)bytes;
 	CHANNEL_STATE(agent, stale_channel)->is_draining = *(const bool *)args;
-	publish(agent);
+	publish_drain_fact(agent);
 }
 
 int cluster_report_drain(struct cluster *cluster, bool draining)
@@ -98,7 +98,7 @@ static void stale_channel_every_second(struct agent *agent)
 	if (before < REPORT_STALE && channel->watch.staleness >= REPORT_STALE)
 		metric_add(agent->metrics.block, CLUSTER_METRIC_STALLS, 1);
 	if (channel->watch.staleness != before)
-		publish(agent);
+		publish_drain_fact(agent);
 }
 
 static int stale_channel_start(struct agent *agent, const struct cluster_start *start)
@@ -106,8 +106,8 @@ static int stale_channel_start(struct agent *agent, const struct cluster_start *
 	struct stale_channel *channel = CHANNEL_STATE(agent, stale_channel);
 
 	channel->is_draining = start->is_draining;
-	channel->control = start->reader.fn ? start->reader.mailbox : NULL;
-	publish(agent);
+	channel->control = start->direct_handler.fn ? start->direct_handler.mailbox : NULL;
+	publish_drain_fact(agent);
 	return 0;
 }
 
@@ -121,7 +121,7 @@ static void stale_channel_stop(struct agent *agent)
 
 /* ---- views ---- */
 
-static void log_change(const struct view_member *member, const struct view_member *before)
+static void log_staleness_change(const struct view_member *member, const struct view_member *before)
 {
 	bool was_stale = before && member_is_stale(before);
 
@@ -148,7 +148,7 @@ static void stale_channel_fill_view(struct agent *agent, struct view *view)
 
 		n_stale += member_is_stale(member);
 		if (agent->view && (member_is_stale(member) || channel->has_stale_members))
-			log_change(member, view_member_by_id(agent->view, &member->id));
+			log_staleness_change(member, view_member_by_id(agent->view, &member->id));
 	}
 	channel->has_stale_members = n_stale > 0;
 	metric_set(agent->metrics.block, CLUSTER_METRIC_MEMBERS_STALE, n_stale);

@@ -10,36 +10,36 @@
 #include "core/base/obj.h"
 #include "proto/cluster.pb-c.h"
 
-bool content_is_urgent(uint32_t key)
+bool fact_is_urgent(uint32_t key)
 {
-	return key == CONTENT_DRAIN || key == CONTENT_POST || content_is_services(key) ||
-	       key == CONTENT_NOTES + NOTE_SIGHTS || key == CONTENT_NOTES + NOTE_ORDERS ||
-	       key == CONTENT_NOTES + NOTE_DRILLS || key == CONTENT_NOTES + NOTE_REACH;
+	return key == FACT_DRAIN || key == FACT_ROLE || fact_is_services(key) ||
+	       key == FACT_RECORDS + RECORD_PROBE_RESULTS || key == FACT_RECORDS + RECORD_OVERRIDES ||
+	       key == FACT_RECORDS + RECORD_DRILLS || key == FACT_RECORDS + RECORD_REACH;
 }
 
-bool content_allowed(uint32_t key, unsigned roles)
+bool fact_is_allowed(uint32_t key, unsigned roles)
 {
-	bool is_of_edges = key == CONTENT_LOAD || key == CONTENT_POST || content_is_services(key) ||
-			   content_is_roster(key);
+	bool is_edge_only = key == FACT_LOAD || key == FACT_ROLE || fact_is_services(key) ||
+			   fact_is_summary(key);
 
-	if (key == CONTENT_NOTES + NOTE_ACME || key == CONTENT_NOTES + NOTE_REACH)
+	if (key == FACT_RECORDS + RECORD_ACME || key == FACT_RECORDS + RECORD_REACH)
 		return true;
-	if (key == CONTENT_NOTES + NOTE_WAYS)
+	if (key == FACT_RECORDS + RECORD_RESCUE_ROUTES)
 		return (roles & ROLE_EDGE) != 0;
-	if (content_is_note(key))
-		return key == CONTENT_NOTES + NOTE_SIGHTS || (roles & ROLE_GTM) != 0;
-	return !is_of_edges || (roles & ROLE_EDGE) != 0;
+	if (fact_is_record(key))
+		return key == FACT_RECORDS + RECORD_PROBE_RESULTS || (roles & ROLE_GTM) != 0;
+	return !is_edge_only || (roles & ROLE_EDGE) != 0;
 }
 
-size_t content_pack_node(const struct content_node *node, uint8_t *at)
+size_t fact_pack_node(const struct node_fact *node, uint8_t *at)
 {
 	Meridian__NodeFact fact = MERIDIAN__NODE_FACT__INIT;
 	ProtobufCBinaryData addresses[MEMBER_MAX_ADDRESSES];
-	uint8_t rescue[DOOR_ADDR_BYTES], ports[3 * MAX_PUBLIC_PORTS];
+	uint8_t rescue[PB_ADDR_BYTES], ports[3 * MAX_PUBLIC_PORTS];
 
 	MUST(node->n_addresses <= MEMBER_MAX_ADDRESSES);
 	for (size_t i = 0; i < node->n_addresses; i++)
-		addresses[i] = door_lend(addr_ip(&node->addresses[i]));
+		addresses[i] = pb_borrow(addr_ip(&node->addresses[i]));
 	fact.addresses = addresses;
 	fact.n_addresses = node->n_addresses;
 	fact.has_latitude = fact.has_longitude = node->has_location;
@@ -49,17 +49,17 @@ size_t content_pack_node(const struct content_node *node, uint8_t *at)
 	fact.capacity_rps = node->capacity_rps;
 	fact.has_rescue_addr = node->rescue_addr.len != 0;
 	if (fact.has_rescue_addr)
-		fact.rescue_addr = door_lend_addr(&node->rescue_addr, rescue);
+		fact.rescue_addr = pb_borrow_addr(&node->rescue_addr, rescue);
 	for (size_t i = 0; i < node->ports.n; i++) {
 		ports[3 * i] = (uint8_t)(node->ports.at[i].port >> 8);
 		ports[3 * i + 1] = (uint8_t)node->ports.at[i].port;
 		ports[3 * i + 2] = node->ports.at[i].addresses;
 	}
 	fact.has_public_ports = node->ports.is_published;
-	fact.public_ports = door_lend(span_of(ports, 3 * (size_t)node->ports.n));
+	fact.public_ports = pb_borrow(span_of(ports, 3 * (size_t)node->ports.n));
 	fact.has_version = true;
-	fact.version = door_lend(span_str(node->version));
-	return door_pack(&fact.base, at, CONTENT_MAX_BYTES);
+	fact.version = pb_borrow(span_str(node->version));
+	return pb_pack(&fact.base, at, FACT_MAX_BYTES);
 }
 
 static bool location_ok(const Meridian__NodeFact *fact)
@@ -71,24 +71,24 @@ static bool location_ok(const Meridian__NodeFact *fact)
 	       fabs(fact->longitude) <= 180;
 }
 
-bool content_unpack_node(struct door *door, struct span bytes, struct content_node *ret_node)
+bool fact_unpack_node(struct pb_decoder *decoder, struct span bytes, struct node_fact *ret_node)
 {
 	const Meridian__NodeFact *fact =
-		(void *)door_unpack(door, &meridian__node_fact__descriptor, bytes);
-	struct content_node node = { .n_addresses = 0 };
+		(void *)pb_unpack(decoder, &meridian__node_fact__descriptor, bytes);
+	struct node_fact node = { .n_addresses = 0 };
 
 	if (!fact || !location_ok(fact) || fact->n_addresses > MEMBER_MAX_ADDRESSES ||
-	    !door_read_text(fact->version, node.version, sizeof(node.version)))
+	    !pb_read_text(fact->version, node.version, sizeof(node.version)))
 		return false;
 	for (size_t i = 0; i < fact->n_addresses; i++) {
-		node.addresses[i] = addr_from_ip(door_bytes(&fact->addresses[i]), 0);
+		node.addresses[i] = addr_from_ip(pb_span(&fact->addresses[i]), 0);
 		if (node.addresses[i].len == 0)
 			return false;
 	}
-	if (fact->has_rescue_addr && !door_read_addr(fact->rescue_addr, &node.rescue_addr))
+	if (fact->has_rescue_addr && !pb_read_addr(fact->rescue_addr, &node.rescue_addr))
 		return false;
 	node.ports.is_published = fact->has_public_ports;
-	for (struct span left = door_bytes(&fact->public_ports);
+	for (struct span left = pb_span(&fact->public_ports);
 	     left.len >= 3 && node.ports.n < MAX_PUBLIC_PORTS; left = span_from(left, 3))
 		node.ports.at[node.ports.n++] =
 			(struct public_port){ (uint16_t)(left.at[0] << 8 | left.at[1]),
@@ -102,19 +102,19 @@ bool content_unpack_node(struct door *door, struct span bytes, struct content_no
 	return true;
 }
 
-size_t content_pack_services(const struct view_service *services, size_t n, uint8_t *at)
+size_t fact_pack_services(const struct view_service *services, size_t n, uint8_t *at)
 {
-	Meridian__ServiceRow rows[CONTENT_PAGE_SERVICES];
-	Meridian__ServiceRow *pointers[CONTENT_PAGE_SERVICES];
+	Meridian__ServiceRow rows[FACT_PAGE_SERVICES];
+	Meridian__ServiceRow *pointers[FACT_PAGE_SERVICES];
 	Meridian__ServicesFact fact = MERIDIAN__SERVICES_FACT__INIT;
 
-	if (n > CONTENT_PAGE_SERVICES)
+	if (n > FACT_PAGE_SERVICES)
 		return 0;
 	for (size_t i = 0; i < n; i++) {
 		const struct view_service *service = &services[i];
 
 		meridian__service_row__init(&rows[i]);
-		rows[i].name = door_lend(span_str(service->name));
+		rows[i].name = pb_borrow(span_str(service->name));
 		rows[i].health = (uint32_t)service->health;
 		rows[i].share_pct = service->share_pct;
 		rows[i].n_origins = service->n_origins;
@@ -125,28 +125,28 @@ size_t content_pack_services(const struct view_service *services, size_t n, uint
 	}
 	fact.services = pointers;
 	fact.n_services = n;
-	return door_pack(&fact.base, at, CONTENT_MAX_BYTES);
+	return pb_pack(&fact.base, at, FACT_MAX_BYTES);
 }
 
-static bool row_ok(const Meridian__ServiceRow *row)
+static bool service_row_ok(const Meridian__ServiceRow *row)
 {
 	return row->name.len > 0 && row->health <= HEALTH_DOWN && row->share_pct <= 100 &&
 	       row->n_origins <= UINT16_MAX && row->n_origins_up <= row->n_origins;
 }
 
-bool content_unpack_services(struct door *door, struct span bytes, struct view *view,
+bool fact_unpack_services(struct pb_decoder *decoder, struct span bytes, struct view *view,
 			     struct view_service *services, size_t *ret_n)
 {
 	const Meridian__ServicesFact *fact =
-		(void *)door_unpack(door, &meridian__services_fact__descriptor, bytes);
+		(void *)pb_unpack(decoder, &meridian__services_fact__descriptor, bytes);
 
-	if (!fact || fact->n_services > CONTENT_PAGE_SERVICES)
+	if (!fact || fact->n_services > FACT_PAGE_SERVICES)
 		return false;
 	for (size_t i = 0; i < fact->n_services; i++) {
 		const Meridian__ServiceRow *row = fact->services[i];
-		char name[CONTENT_NAME_MAX + 1];
+		char name[FACT_NAME_MAX + 1];
 
-		if (!row_ok(row) || !door_read_text(row->name, name, sizeof(name)))
+		if (!service_row_ok(row) || !pb_read_text(row->name, name, sizeof(name)))
 			return false;
 		services[i] = (struct view_service){
 			.name = view_str(view, name),
@@ -163,64 +163,64 @@ bool content_unpack_services(struct door *door, struct span bytes, struct view *
 	return true;
 }
 
-static void add_up(uint32_t *sum, uint32_t more)
+static void add_u32_saturating(uint32_t *sum, uint32_t more)
 {
 	*sum += MIN(more, UINT32_MAX - *sum);
 }
 
-static size_t place_of(const struct content_load *load, uint32_t mark)
+static size_t service_load_index(const struct load_fact *load, uint32_t key)
 {
 	size_t at = 0;
 
-	while (at < load->n_services && load->services[at] != mark)
+	while (at < load->n_services && load->services[at] != key)
 		at++;
 	return at;
 }
 
-static void add_service(struct content_load *load, uint32_t mark, uint32_t rps)
+static void add_service_rps(struct load_fact *load, uint32_t key, uint32_t rps)
 {
-	size_t at = place_of(load, mark), least = 0;
+	size_t at = service_load_index(load, key), least = 0;
 
 	if (at < load->n_services) {
-		add_up(&load->services_rps[at], rps);
+		add_u32_saturating(&load->services_rps[at], rps);
 		return;
 	}
 	for (size_t i = 0; i < load->n_services; i++)
 		least = load->services_rps[i] < load->services_rps[least] ? i : least;
-	bool is_full = load->n_services == CONTENT_LOAD_SERVICES;
+	bool is_full = load->n_services == FACT_LOAD_SERVICES;
 	if (rps <= (is_full ? load->services_rps[least] : 0))
 		return;
 	at = is_full ? least : load->n_services++;
-	load->services[at] = mark;
+	load->services[at] = key;
 	load->services_rps[at] = rps;
 }
 
-void content_add_service_load(struct content_load *load, const char *service, uint32_t rps)
+void load_fact_add_service(struct load_fact *load, const char *service, uint32_t rps)
 {
-	add_service(load, error_service_key(service), rps);
+	add_service_rps(load, error_service_key(service), rps);
 }
 
-size_t content_find_service_load(const struct content_load *load, const char *service)
+size_t load_fact_find_service(const struct load_fact *load, const char *service)
 {
-	return load->n_services > 0 ? place_of(load, error_service_key(service)) : 0;
+	return load->n_services > 0 ? service_load_index(load, error_service_key(service)) : 0;
 }
 
-void content_add_load(struct content_load *sum, const struct content_load *more)
+void load_fact_add(struct load_fact *sum, const struct load_fact *more)
 {
-	add_up(&sum->requests_per_second, more->requests_per_second);
-	add_up(&sum->open_connections, more->open_connections);
+	add_u32_saturating(&sum->requests_per_second, more->requests_per_second);
+	add_u32_saturating(&sum->open_connections, more->open_connections);
 	traffic_add(&sum->traffic, &more->traffic);
 	error_report_add(&sum->errors, &more->errors);
 	for (size_t i = 0; i < more->n_services; i++)
-		add_service(sum, more->services[i], more->services_rps[i]);
+		add_service_rps(sum, more->services[i], more->services_rps[i]);
 }
 
-struct errors_wire {
+struct packed_errors {
 	Meridian__ErrorReport message;
 	Meridian__ErrorCounts rows[ERROR_MAX_SERVICES], *pointers[ERROR_MAX_SERVICES];
 };
 
-static void write_row(const struct error_counts *counts, Meridian__ErrorCounts *row)
+static void encode_error_counts(const struct error_counts *counts, Meridian__ErrorCounts *row)
 {
 	meridian__error_counts__init(row);
 	row->service = counts->service;
@@ -228,11 +228,11 @@ static void write_row(const struct error_counts *counts, Meridian__ErrorCounts *
 	row->requests = counts->all.requests;
 	row->failures = counts->all.failures;
 	row->network = counts->worst_network.key;
-	row->network_requests = counts->worst_network.tally.requests;
-	row->network_failures = counts->worst_network.tally.failures;
+	row->network_requests = counts->worst_network.count.requests;
+	row->network_failures = counts->worst_network.count.failures;
 	row->path = counts->worst_path.key;
-	row->path_requests = counts->worst_path.tally.requests;
-	row->path_failures = counts->worst_path.tally.failures;
+	row->path_requests = counts->worst_path.count.requests;
+	row->path_failures = counts->worst_path.count.failures;
 	row->other_requests = counts->other_paths.requests;
 	row->other_failures = counts->other_paths.failures;
 	row->networks = counts->networks;
@@ -240,8 +240,8 @@ static void write_row(const struct error_counts *counts, Meridian__ErrorCounts *
 }
 
 /* The message lives in `storage`. Returns NULL if the report is not present. */
-static Meridian__ErrorReport *errors_wire_write(const struct error_report *report,
-						struct errors_wire *storage)
+static Meridian__ErrorReport *encode_error_report(const struct error_report *report,
+						struct packed_errors *storage)
 {
 	if (!report->is_present)
 		return NULL;
@@ -250,14 +250,14 @@ static Meridian__ErrorReport *errors_wire_write(const struct error_report *repor
 	storage->message.n_services = report->n_rows;
 	storage->message.services = storage->pointers;
 	for (size_t i = 0; i < report->n_rows; i++) {
-		write_row(&report->rows[i], &storage->rows[i]);
+		encode_error_counts(&report->rows[i], &storage->rows[i]);
 		storage->pointers[i] = &storage->rows[i];
 	}
 	return &storage->message;
 }
 
 /* `report` must be zeroed. `message` may be NULL. Returns false if it is invalid. */
-static bool errors_wire_read(const Meridian__ErrorReport *message, struct error_report *report)
+static bool decode_error_report(const Meridian__ErrorReport *message, struct error_report *report)
 {
 	if (!message)
 		return true;
@@ -284,36 +284,36 @@ static bool errors_wire_read(const Meridian__ErrorReport *message, struct error_
 	return true;
 }
 
-size_t content_pack_load(const struct content_load *load, uint8_t *at)
+size_t fact_pack_load(const struct load_fact *load, uint8_t *at)
 {
 	Meridian__LoadFact fact = MERIDIAN__LOAD_FACT__INIT;
-	struct content_load lent = *load;
-	struct errors_wire errors;
+	struct load_fact copy = *load;
+	struct packed_errors errors;
 
 	fact.requests_per_second = load->requests_per_second;
 	fact.open_connections = load->open_connections;
 	fact.has_busy_permille = load->busy_permille != 0;
 	fact.busy_permille = load->busy_permille;
-	fact.n_services = fact.n_services_rps = lent.n_services;
-	fact.services = lent.services;
-	fact.services_rps = lent.services_rps;
-	fact.traffic = lent.traffic.counts;
+	fact.n_services = fact.n_services_rps = copy.n_services;
+	fact.services = copy.services;
+	fact.services_rps = copy.services_rps;
+	fact.traffic = copy.traffic.counts;
 	fact.n_traffic = N_TRAFFIC_COUNTS;
 	while (fact.n_traffic > 0 && fact.traffic[fact.n_traffic - 1] == 0)
 		fact.n_traffic--;
-	fact.errors = errors_wire_write(&load->errors, &errors);
-	return door_pack(&fact.base, at, CONTENT_MAX_BYTES);
+	fact.errors = encode_error_report(&load->errors, &errors);
+	return pb_pack(&fact.base, at, FACT_MAX_BYTES);
 }
 
-bool content_unpack_load(struct door *door, struct span bytes, struct content_load *ret_load)
+bool fact_unpack_load(struct pb_decoder *decoder, struct span bytes, struct load_fact *ret_load)
 {
 	const Meridian__LoadFact *fact =
-		(void *)door_unpack(door, &meridian__load_fact__descriptor, bytes);
+		(void *)pb_unpack(decoder, &meridian__load_fact__descriptor, bytes);
 
-	if (!fact || fact->n_services > CONTENT_LOAD_SERVICES ||
+	if (!fact || fact->n_services > FACT_LOAD_SERVICES ||
 	    fact->n_services_rps != fact->n_services)
 		return false;
-	*ret_load = (struct content_load){ .requests_per_second = fact->requests_per_second,
+	*ret_load = (struct load_fact){ .requests_per_second = fact->requests_per_second,
 					   .open_connections = fact->open_connections,
 					   .n_services = (uint32_t)fact->n_services };
 	ret_load->busy_permille = MIN(fact->busy_permille, (uint32_t)MEMBER_MAX_BUSY_PERMILLE);
@@ -323,24 +323,24 @@ bool content_unpack_load(struct door *door, struct span bytes, struct content_lo
 	}
 	for (size_t i = 0; i < fact->n_traffic && i < N_TRAFFIC_COUNTS; i++)
 		ret_load->traffic.counts[i] = fact->traffic[i];
-	return errors_wire_read(fact->errors, &ret_load->errors);
+	return decode_error_report(fact->errors, &ret_load->errors);
 }
 
-size_t content_pack_drain(bool draining, enum staleness staleness, uint8_t *at)
+size_t fact_pack_drain(bool draining, enum staleness staleness, uint8_t *at)
 {
 	Meridian__DrainFact fact = MERIDIAN__DRAIN_FACT__INIT;
 
 	fact.draining = draining;
 	fact.has_staleness = staleness != REPORT_FRESH;
 	fact.staleness = staleness;
-	return door_pack(&fact.base, at, CONTENT_MAX_BYTES);
+	return pb_pack(&fact.base, at, FACT_MAX_BYTES);
 }
 
-bool content_unpack_drain(struct door *door, struct span bytes, bool *ret_draining,
+bool fact_unpack_drain(struct pb_decoder *decoder, struct span bytes, bool *ret_draining,
 			  enum staleness *ret_staleness)
 {
 	const Meridian__DrainFact *fact =
-		(void *)door_unpack(door, &meridian__drain_fact__descriptor, bytes);
+		(void *)pb_unpack(decoder, &meridian__drain_fact__descriptor, bytes);
 
 	if (!fact)
 		return false;
@@ -351,7 +351,7 @@ bool content_unpack_drain(struct door *door, struct span bytes, bool *ret_draini
 
 enum { SECRET_BYTES = 1 + CRYPTO_KEY_BYTES };
 
-size_t content_pack_keyring(const struct keyring *keyring, uint8_t *at)
+size_t fact_pack_keyring(const struct keyring *keyring, uint8_t *at)
 {
 	Meridian__KeyringFact fact = MERIDIAN__KEYRING_FACT__INIT;
 	uint8_t bytes[KEYRING_MAX_SECRETS][SECRET_BYTES];
@@ -361,27 +361,27 @@ size_t content_pack_keyring(const struct keyring *keyring, uint8_t *at)
 	for (size_t i = 0; i < keyring->n_secrets; i++) {
 		bytes[i][0] = keyring->secrets[i].id;
 		memcpy(bytes[i] + 1, keyring->secrets[i].bytes, CRYPTO_KEY_BYTES);
-		secrets[i] = door_lend(span_of(bytes[i], SECRET_BYTES));
+		secrets[i] = pb_borrow(span_of(bytes[i], SECRET_BYTES));
 	}
 	fact.revision = keyring->revision;
 	fact.use = keyring_nth(keyring, 0)->id;
 	fact.secrets = secrets;
 	fact.n_secrets = keyring->n_secrets;
-	size_t len = door_pack(&fact.base, at, CONTENT_MAX_BYTES);
+	size_t len = pb_pack(&fact.base, at, FACT_MAX_BYTES);
 	crypto_wipe(bytes, sizeof(bytes));
 	return len;
 }
 
-bool content_unpack_keyring(struct door *door, struct span bytes, struct keyring *ret_keyring)
+bool fact_unpack_keyring(struct pb_decoder *decoder, struct span bytes, struct keyring *ret_keyring)
 {
 	const Meridian__KeyringFact *fact =
-		(void *)door_unpack(door, &meridian__keyring_fact__descriptor, bytes);
+		(void *)pb_unpack(decoder, &meridian__keyring_fact__descriptor, bytes);
 
 	if (!fact || fact->n_secrets > KEYRING_MAX_SECRETS || fact->use > UINT8_MAX)
 		return false;
 	struct keyring keyring = { .revision = fact->revision };
 	for (size_t i = 0; i < fact->n_secrets; i++) {
-		struct span secret = door_bytes(&fact->secrets[i]);
+		struct span secret = pb_span(&fact->secrets[i]);
 
 		if (secret.len != SECRET_BYTES || secret.at[0] == 0 ||
 		    keyring_find(&keyring, secret.at[0]))

@@ -11,30 +11,30 @@ size_t secrets_encode(enum member_role role, const struct secrets_ring *ring, ui
 
 	secrets.role = role;
 	secrets.version = ring->version;
-	secrets.maker = door_lend_id(&ring->maker);
-	secrets.keys = door_lend(span_of(ring->keys, sizeof(ring->keys)));
+	secrets.maker = pb_borrow_id(&ring->generator);
+	secrets.keys = pb_borrow(span_of(ring->keys, sizeof(ring->keys)));
 	to.kind = SECRETS_MESSAGE;
 	to.secrets = &secrets;
-	return door_pack(&to.base, at, max);
+	return pb_pack(&to.base, at, max);
 }
 
-int secrets_decode(struct door *door, struct span bytes, enum member_role *ret_role,
+int secrets_decode(struct pb_decoder *decoder, struct span bytes, enum member_role *ret_role,
 		   struct secrets_ring *ret_ring)
 {
 	const Meridian__Message *from =
-		(void *)door_unpack(door, &meridian__message__descriptor, bytes);
+		(void *)pb_unpack(decoder, &meridian__message__descriptor, bytes);
 
 	if (!from)
-		return WIRE_MALFORMED;
+		return CODEC_MALFORMED;
 	if (from->kind != SECRETS_MESSAGE)
-		return WIRE_UNKNOWN;
+		return CODEC_UNKNOWN;
 	const Meridian__Secrets *secrets = from->secrets;
 	if (!secrets || (secrets->role != ROLE_EDGE && secrets->role != ROLE_GTM) ||
 	    secrets->version > INT64_MAX || secrets->keys.len != sizeof(ret_ring->keys) ||
-	    !door_read_id(secrets->maker, &ret_ring->maker))
-		return WIRE_MALFORMED;
+	    !pb_read_id(secrets->maker, &ret_ring->generator))
+		return CODEC_MALFORMED;
 	*ret_role = (enum member_role)secrets->role;
 	ret_ring->version = secrets->version;
 	memcpy(ret_ring->keys, secrets->keys.data, sizeof(ret_ring->keys));
-	return WIRE_OK;
+	return CODEC_OK;
 }

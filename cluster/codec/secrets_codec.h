@@ -11,7 +11,7 @@
 enum { SECRETS_MESSAGE = 40 /* the message kind */ };
 
 /* Returns enum codec_outcome. *ret_role is the role that shares the secrets. */
-int secrets_decode(struct door *door, struct span bytes, enum member_role *ret_role,
+int secrets_decode(struct pb_decoder *decoder, struct span bytes, enum member_role *ret_role,
 		   struct secrets_ring *ret_ring);
 /* Returns the length, or 0 if it exceeds `max`. */
 size_t secrets_encode(enum member_role role, const struct secrets_ring *ring, uint8_t *at,

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * service_codec: an edge's service health report, encoded as up to CONTENT_MAX_PAGES facts.
+ * service_codec: an edge's service health report, encoded as up to FACT_MAX_PAGES facts.
  *
- * The first CONTENT_MAX_SERVICES services are plain rows, which every release reads. The others
+ * The first FACT_MAX_SERVICES services are plain rows, which every release reads. The others
  * are compressed into a field of the same pages that release 0.1.0 ignores, so a large report
  * needs no further fact keys. Pages arrive one by one. Each page of a multi-page report starts with
  * the same layout stamp, which changes when the list of services changes. One thread at a time.
@@ -14,7 +14,7 @@
 #include "cluster/swim/fact_table.h"
 
 struct service_pages {
-	struct buf pages[CONTENT_MAX_PAGES];
+	struct buf pages[FACT_MAX_PAGES];
 	unsigned n;
 };
 
@@ -28,5 +28,5 @@ void service_pages_fini(struct service_pages *pages);
 bool service_pages_are_complete(const struct facts *facts);
 /* Sets the services of `out`, sorted and allocated in `view`. Invalid rows are left out. False:
  * out of memory. */
-bool service_pages_unpack(struct door *door, const struct facts *facts, struct view *view,
+bool service_pages_unpack(struct pb_decoder *decoder, const struct facts *facts, struct view *view,
 			  struct view_member *out);

@@ -9,18 +9,18 @@
 #include "cluster/codec/fact_codec.h"
 
 enum {
-	ROSTER_MAX_ROWS = 128,
-	ROSTER_MAX_NODE_BYTES = 256,
-	ROSTER_NO_SERVICE = 255,
+	SUMMARY_MAX_ROWS = 128,
+	SUMMARY_MAX_NODE_BYTES = 256,
+	SUMMARY_NO_SERVICE = 255,
 };
 
 /* Fingerprints of a keyring's secrets, to check whether another member has the same ones. */
-struct roster_secrets {
-	uint8_t marks[KEYRING_MAX_SECRETS][4];
+struct summary_secrets {
+	uint8_t fingerprints[KEYRING_MAX_SECRETS][4];
 	size_t n;
 };
 
-struct roster_row {
+struct summary_row {
 	struct member_id id;
 	char name[VIEW_NAME_MAX];
 	enum member_state state;
@@ -31,11 +31,11 @@ struct roster_row {
 	const uint8_t
 		*health; /* per service of the page: enum health_state or SUMMARY_NO_SERVICE */
 	uint32_t *capacities_rps; /* per service; NULL: none has a capacity */
-	struct roster_secrets secrets;
+	struct summary_secrets secrets;
 };
 
 /* Edges with the same values for the services of a slice. */
-struct roster_group {
+struct summary_group {
 	struct member_id *ids;
 	size_t n_ids;
 	const uint8_t *health;    /* as in a row */
@@ -43,27 +43,27 @@ struct roster_group {
 };
 
 /* Some of the region's services, at all of its edges (cluster/groups/summary_shards.c). */
-struct roster_slice {
+struct summary_slice {
 	const char **services; /* in ascending order */
 	size_t n_services;
-	struct roster_group *groups;
+	struct summary_group *groups;
 	size_t n_groups;
 };
 
-struct roster {
+struct summary_fact {
 	const char **services; /* ascending; at most FACT_MAX_SERVICES */
 	size_t n_services;
-	struct roster_row *rows;
+	struct summary_row *rows;
 	size_t n_rows;
 	/* The key of the next page with rows, in a ring, so that a missing page shows. 0: unset. */
 	uint32_t next_key;
 	/* If set, the rows' services are in the slices of all pages. `services` then is empty, or
 	 * holds those that fit while a member of release 0.1.0 is alive. */
-	const struct roster_slice *slice;
+	const struct summary_slice *slice;
 };
 
 /* Returns the length, or 0 if over `max` or out of memory. Uses the decoder as scratch space. */
-size_t roster_pack(struct door *door, const struct roster *roster, uint8_t *at, size_t max);
+size_t summary_pack(struct pb_decoder *decoder, const struct summary_fact *page, uint8_t *at, size_t max);
 /* The result lives in `arena`. Returns false if the bytes are invalid or the arena is full. */
-bool roster_unpack(struct door *door, struct span bytes, struct arena *arena,
-		   struct roster *ret_roster);
+bool summary_unpack(struct pb_decoder *decoder, struct span bytes, struct arena *arena,
+		   struct summary_fact *ret_page);

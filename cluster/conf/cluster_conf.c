@@ -114,48 +114,48 @@ void node_section_check(struct conf *conf, const struct node_conf *node)
 	const struct node_metric *metric = &node->capacity.metric;
 
 	if (metric->set && !metric->name == !metric->file)
-		conf_fault(conf, metric, "expected either `name` or `file`");
+		conf_error(conf, metric, "expected either `name` or `file`");
 	if (metric->labels && !metric->name)
-		conf_fault(conf, &metric->labels,
+		conf_error(conf, &metric->labels,
 			   "`labels` has no effect without `name`: set `name`, or remove `labels`");
 	if (node->name && !certificate_name_ok(span_str(node->name)))
-		conf_fault(conf, &node->name,
+		conf_error(conf, &node->name,
 			   "invalid member name '%s': expected 1 to 63 characters from a-z, 0-9, "
 			   "'-', '_' and '.'",
 			   node->name);
 	if (node->region && !certificate_name_ok(span_str(node->region)))
-		conf_fault(conf, &node->region,
+		conf_error(conf, &node->region,
 			   "invalid region name '%s': expected 1 to 63 characters from a-z, 0-9, "
 			   "'-', '_' and '.'",
 			   node->region);
 }
 
-static void check_address(struct conf *conf, const struct addr *addr)
+static void check_gossip_address(struct conf *conf, const struct addr *addr)
 {
 	if (addr->len != 0 && addr_ip(addr).len == 0)
-		conf_fault(conf, addr, "gossip needs an IP address and a port, not a unix socket");
+		conf_error(conf, addr, "gossip needs an IP address and a port, not a unix socket");
 }
 
 void cluster_section_check(struct conf *conf, const struct cluster_conf *cluster)
 {
-	struct swim_conf numbers;
-	const char *wrong = timing_resolve(&cluster->timing, &numbers);
+	struct swim_conf timing;
+	const char *conflict = timing_resolve(&cluster->timing, &timing);
 
-	if (wrong)
-		conf_fault(conf, &cluster->timing,
+	if (conflict)
+		conf_error(conf, &cluster->timing,
 			   "`%s` conflicts with the other timing values: `probe_timeout_max` must "
 			   "be at least `probe_timeout_min`",
-			   wrong);
-	check_address(conf, &cluster->listen);
-	check_address(conf, &cluster->advertise);
+			   conflict);
+	check_gossip_address(conf, &cluster->listen);
+	check_gossip_address(conf, &cluster->advertise);
 	if (cluster->listen.len != 0 && addr_is_any(&cluster->listen) &&
 	    cluster->advertise.len == 0)
-		conf_fault(conf, &cluster->listen,
+		conf_error(conf, &cluster->listen,
 			   "other members cannot connect to a wildcard address: give a specific IP "
 			   "address, or set `advertise`");
 	if (cluster->advertise.len != 0 &&
 	    (addr_is_any(&cluster->advertise) || addr_port(&cluster->advertise) == 0))
-		conf_fault(conf, &cluster->advertise,
+		conf_error(conf, &cluster->advertise,
 			   "expected the specific IP address and non-zero port at which other "
 			   "members reach this one");
 }

@@ -43,17 +43,17 @@ const char *timing_resolve(const struct cluster_timing *timing, struct swim_conf
 #undef DURATION
 #undef COUNT
 #undef SIZE
-	return swim_conf_wrong(ret_conf);
+	return swim_conf_invalid_key(ret_conf);
 }
 /* clang-format on */
 
 struct swim_conf timing_in_region(const struct cluster_timing *timing)
 {
-	struct cluster_timing near = *timing;
+	struct cluster_timing regional = *timing;
 	struct swim_conf conf;
 
-	near.preset = TIMING_LAN;
-	if (timing_resolve(&near, &conf)) /* the overrides are valid only with the other preset */
+	regional.preset = TIMING_LAN;
+	if (timing_resolve(&regional, &conf)) /* the overrides are valid only with the other preset */
 		(void)timing_resolve(timing, &conf);
 	return conf;
 }

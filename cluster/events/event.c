@@ -6,14 +6,14 @@
 
 #include "core/base/must.h"
 
-static bool event_ok(const struct signed_event *event)
+static bool event_is_valid(const struct signed_event *event)
 {
-	return event->number && event->number <= INT64_MAX && event->after < event->number &&
+	return event->number && event->number <= INT64_MAX && event->previous < event->number &&
 	       event->bytes.len <= EVENT_MAX_BYTES &&
 	       event->certificate.len <= EVENT_MAX_CERTIFICATE_BYTES;
 }
 
-static bool report_ok(const struct view_report *report)
+static bool ack_report_is_valid(const struct view_ack_report *report)
 {
 	return report && report->n_lagging <= report->n_edges &&
 	       report->n_laggards <= report->n_lagging && report->n_laggards <= VIEW_MAX_LAGGARDS;
@@ -21,10 +21,10 @@ static bool report_ok(const struct view_report *report)
 
 bool events_message_ok(const struct events_message *message)
 {
-	if (message->n_rows > EVENTS_MAX_ROWS || message->n_events > EVENTS_MAX_CARRIED ||
+	if (message->n_rows > EVENTS_MAX_ROWS || message->n_events > EVENTS_MAX_BATCH ||
 	    (message->n_events && message->kind != EVENTS_PUSH))
 		return false;
-	if (message->kind == EVENTS_REPORT ? !report_ok(message->report)
+	if (message->kind == EVENTS_REPORT ? !ack_report_is_valid(message->report)
 					   : message->kind >= EVENTS_POLL && message->n_rows == 0)
 		return false;
 	for (size_t i = 0; i < message->n_rows; i++) {
@@ -32,13 +32,13 @@ bool events_message_ok(const struct events_message *message)
 			return false;
 	}
 	for (size_t i = 0; i < message->n_events; i++) {
-		if (!event_ok(&message->events[i]))
+		if (!event_is_valid(&message->events[i]))
 			return false;
 	}
 	return true;
 }
 
-static uint8_t *put_uint(uint8_t *at, uint64_t value, size_t n_bytes)
+static uint8_t *put_big_endian(uint8_t *at, uint64_t value, size_t n_bytes)
 {
 	for (size_t i = n_bytes; i-- > 0;)
 		*at++ = (uint8_t)(value >> (8 * i));
@@ -47,15 +47,15 @@ static uint8_t *put_uint(uint8_t *at, uint64_t value, size_t n_bytes)
 
 size_t event_signed_bytes(const struct signed_event *event, uint8_t at[EVENT_SIGNED_MAX])
 {
-	static const char what[] = "meridian event 1";
-	uint8_t *end = at + sizeof(what) - 1;
+	static const char domain[] = "meridian event 1";
+	uint8_t *end = at + sizeof(domain) - 1;
 
 	MUST(event->bytes.len <= EVENT_MAX_BYTES);
-	memcpy(at, what, sizeof(what) - 1);
-	memcpy(end, event->owner.bytes, MEMBER_ID_BYTES);
-	end = put_uint(end + MEMBER_ID_BYTES, event->number, 8);
-	end = put_uint(end, event->after, 8);
-	end = put_uint(end, event->kind, 4);
+	memcpy(at, domain, sizeof(domain) - 1);
+	memcpy(end, event->issuer.bytes, MEMBER_ID_BYTES);
+	end = put_big_endian(end + MEMBER_ID_BYTES, event->number, 8);
+	end = put_big_endian(end, event->previous, 8);
+	end = put_big_endian(end, event->kind, 4);
 	if (event->bytes.len)
 		memcpy(end, event->bytes.at, event->bytes.len);
 	return (size_t)(end - at) + event->bytes.len;

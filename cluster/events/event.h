@@ -17,7 +17,7 @@ enum {
 	EVENT_SIGNED_MAX = 64 + EVENT_MAX_BYTES,
 
 	EVENTS_MAX_ROWS = 44,    /* fits one datagram */
-	EVENTS_MAX_CARRIED = 32, /* 32 signatures take 3 ms to verify */
+	EVENTS_MAX_BATCH = 32, /* 32 signatures take 3 ms to verify */
 
 	/* Upper bounds on encoded sizes, which decide what fits a datagram. */
 	EVENTS_HEAD_BYTES = 16,
@@ -27,9 +27,9 @@ enum {
 };
 
 struct signed_event {
-	struct member_id owner;
+	struct member_id issuer;
 	uint64_t number; /* from 1 to INT64_MAX */
-	uint64_t after;  /* the issuer's previous number; 0: none, or its log was lost */
+	uint64_t previous;  /* the issuer's previous number; 0: none, or its log was lost */
 	uint32_t kind;   /* the operation; opaque here, like the bytes */
 	struct span bytes;
 	uint8_t signature[EVENT_SIGNATURE_BYTES]; /* the issuer's, over event_signed_bytes() */
@@ -39,15 +39,15 @@ struct signed_event {
 enum events_message_kind {
 	EVENTS_PUSH = 32,      /* events; a row means that the sender has none up to that number */
 	EVENTS_POSITIONS = 33, /* rows: the last event applied from each issuer */
-	EVENTS_WANT = 34,      /* rows: requests the events after these; answered with PUSH */
+	EVENTS_FETCH = 34,      /* rows: requests the events after these; answered with PUSH */
 	/* Acknowledgements across groups. The first row identifies the event. */
 	EVENTS_POLL = 35,   /* requests the recipient's position for that issuer */
-	EVENTS_TALLY = 36,  /* further rows: the position of each member */
+	EVENTS_ACKS = 36,  /* further rows: the position of each member */
 	EVENTS_REPORT = 37, /* a summary of other regions' acks, for a local member; no rows */
 };
 
 struct events_row {
-	struct member_id owner;
+	struct member_id issuer;
 	uint64_t number;
 };
 
@@ -59,8 +59,8 @@ struct events_message {
 	const struct signed_event *events; /* borrowed; PUSH only */
 	size_t n_events;
 	/* POSITIONS: 1 + the time since contact with another region; 0: none is known. */
-	uint32_t far_silence_ms;
-	const struct view_report *report; /* borrowed; REPORT only */
+	uint32_t remote_silence_ms;
+	const struct view_ack_report *report; /* borrowed; REPORT only */
 };
 
 /* Checks the limits above. The decoder calls this before the state machine sees a message. */

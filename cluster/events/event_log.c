@@ -7,9 +7,9 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 
-static size_t kept_bytes(const struct kept_event *kept)
+static size_t stored_event_bytes(const struct stored_event *stored)
 {
-	return sizeof(*kept) + kept->said.bytes.len + kept->said.certificate.len;
+	return sizeof(*stored) + stored->event.bytes.len + stored->event.certificate.len;
 }
 
 void event_log_fini(struct event_log *log)
@@ -20,25 +20,25 @@ void event_log_fini(struct event_log *log)
 	*log = (struct event_log){ 0 };
 }
 
-struct kept_event *event_log_newest(const struct event_log *log)
+struct stored_event *event_log_newest(const struct event_log *log)
 {
 	return event_log_count(log) ? log->all[log->end - 1] : NULL;
 }
 
-struct kept_event *event_log_oldest(const struct event_log *log)
+struct stored_event *event_log_oldest(const struct event_log *log)
 {
 	return event_log_count(log) ? log->all[log->first] : NULL;
 }
 
 /* Returns the index of the first event with a higher number, or `end`. */
-static size_t place_behind(const struct event_log *log, uint64_t number)
+static size_t index_after(const struct event_log *log, uint64_t number)
 {
 	size_t low = log->first, high = log->end;
 
 	while (low < high) {
 		size_t middle = low + (high - low) / 2;
 
-		if (log->all[middle]->said.number <= number)
+		if (log->all[middle]->event.number <= number)
 			low = middle + 1;
 		else
 			high = middle;
@@ -46,30 +46,30 @@ static size_t place_behind(const struct event_log *log, uint64_t number)
 	return low;
 }
 
-struct kept_event *event_log_behind(const struct event_log *log, uint64_t number)
+struct stored_event *event_log_after(const struct event_log *log, uint64_t number)
 {
-	size_t at = place_behind(log, number);
+	size_t at = index_after(log, number);
 
 	return at < log->end ? log->all[at] : NULL;
 }
 
 /* Makes space for one more event at the end, reusing the space freed at the front. */
-static int room_make(struct event_log *log)
+static int event_log_reserve(struct event_log *log)
 {
 	size_t n = event_log_count(log);
 
 	if (log->end < log->cap)
 		return 0;
 	if (log->first > log->cap / 2) {
-		memmove(log->all, log->all + log->first, n * sizeof(struct kept_event *));
+		memmove(log->all, log->all + log->first, n * sizeof(struct stored_event *));
 	} else {
 		size_t cap = MAX(2 * log->cap, (size_t)16);
-		struct kept_event **all = calloc(cap, sizeof(struct kept_event *));
+		struct stored_event **all = calloc(cap, sizeof(struct stored_event *));
 
 		if (!all)
 			return err_new(-ENOMEM);
 		if (n)
-			memcpy(all, log->all + log->first, n * sizeof(struct kept_event *));
+			memcpy(all, log->all + log->first, n * sizeof(struct stored_event *));
 		free(log->all);
 		log->all = all;
 		log->cap = cap;
@@ -79,7 +79,7 @@ static int room_make(struct event_log *log)
 	return 0;
 }
 
-static struct span copy_to(uint8_t *at, struct span bytes)
+static struct span copy_event_bytes(uint8_t *at, struct span bytes)
 {
 	if (bytes.len)
 		memcpy(at, bytes.at, bytes.len);
@@ -87,36 +87,36 @@ static struct span copy_to(uint8_t *at, struct span bytes)
 }
 
 int event_log_put(struct event_log *log, const struct signed_event *event, mono_t now,
-		  struct kept_event **ret_kept)
+		  struct stored_event **ret_stored)
 {
-	size_t at = place_behind(log, event->number);
+	size_t at = index_after(log, event->number);
 
-	if (at > log->first && log->all[at - 1]->said.number == event->number) {
-		*ret_kept = log->all[at - 1];
+	if (at > log->first && log->all[at - 1]->event.number == event->number) {
+		*ret_stored = log->all[at - 1];
 		return 0;
 	}
-	int r = room_make(log);
-	struct kept_event *kept =
-		r == 0 ? malloc(sizeof(*kept) + event->bytes.len + event->certificate.len) : NULL;
-	if (!kept)
+	int r = event_log_reserve(log);
+	struct stored_event *stored =
+		r == 0 ? malloc(sizeof(*stored) + event->bytes.len + event->certificate.len) : NULL;
+	if (!stored)
 		return err_new(-ENOMEM);
-	*kept = (struct kept_event){ .said = *event, .at = now };
-	kept->said.bytes = copy_to(kept->bytes, event->bytes);
-	kept->said.certificate = copy_to(kept->bytes + event->bytes.len, event->certificate);
+	*stored = (struct stored_event){ .event = *event, .stored_at = now };
+	stored->event.bytes = copy_event_bytes(stored->bytes, event->bytes);
+	stored->event.certificate = copy_event_bytes(stored->bytes + event->bytes.len, event->certificate);
 
-	at = place_behind(log, event->number); /* the array may have been compacted */
-	memmove(&log->all[at + 1], &log->all[at], (log->end - at) * sizeof(struct kept_event *));
-	log->all[at] = kept;
+	at = index_after(log, event->number); /* the array may have been compacted */
+	memmove(&log->all[at + 1], &log->all[at], (log->end - at) * sizeof(struct stored_event *));
+	log->all[at] = stored;
 	log->end++;
-	log->n_bytes += kept_bytes(kept);
-	*ret_kept = kept;
+	log->n_bytes += stored_event_bytes(stored);
+	*ret_stored = stored;
 	return 0;
 }
 
 void event_log_drop_oldest(struct event_log *log)
 {
 	MUST(event_log_count(log));
-	struct kept_event *kept = log->all[log->first++];
-	log->n_bytes -= kept_bytes(kept);
-	free(kept);
+	struct stored_event *stored = log->all[log->first++];
+	log->n_bytes -= stored_event_bytes(stored);
+	free(stored);
 }

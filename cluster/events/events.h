@@ -17,16 +17,16 @@
 #include "core/base/clock.h"
 
 struct events_conf {
-	uint32_t exchange_ms;             /* interval between position comparisons with one peer */
-	uint32_t nudge_ms, nudge_most_ms; /* backoff for peers that have not acked */
-	uint32_t want_ms;                 /* interval between requests for missing events */
-	uint32_t patience_ms;             /* after this, missing events count as lost */
+	uint32_t sync_ms;             /* interval between position comparisons with one peer */
+	uint32_t resend_ms, resend_max_ms; /* backoff for peers that have not acked */
+	uint32_t fetch_retry_ms;                 /* interval between requests for missing events */
+	uint32_t fetch_timeout_ms;             /* after this, missing events count as lost */
 	uint32_t retry_ms;                /* delay after a failed task */
 	int64_t window_ms;                /* how long events are kept */
 	size_t max_events, max_bytes;     /* per issuer; for all issuers */
 	uint32_t strict_ms; /* revalidate after this long without other regions; 0: never */
 };
-extern const struct events_conf events_conf_usual;
+extern const struct events_conf events_conf_default;
 
 /* Pure functions, which must not call back into this module. */
 struct events_env {
@@ -43,7 +43,7 @@ struct events_self {
 	struct member_id id;
 	/* The lowest number that this process may issue: the wall-clock time in microseconds, so
 	 * that no number repeats even after the disk was lost. */
-	uint64_t least_number;
+	uint64_t min_number;
 	struct span certificate; /* borrowed until events_free() */
 };
 
@@ -55,18 +55,18 @@ int events_new(const struct events_conf *conf, const struct events_env *env,
 void events_free(struct events *events); /* accepts NULL */
 /* Before the first step, these restore an issuer's saved position and a local event from the
  * journal. Errors: -ENOMEM. */
-int events_restore(struct events *events, const struct member_id *owner, uint64_t done);
-int events_recall(struct events *events, const struct signed_event *event);
+int events_restore(struct events *events, const struct member_id *issuer, uint64_t done);
+int events_restore_local(struct events *events, const struct signed_event *event);
 
 struct events_member {
 	struct member_id id;
 	struct addr addr;
 	bool is_live;
 	bool has_left; /* its ack is not awaited; its events still apply */
-	bool is_far;   /* in another region */
-	enum member_post post;
-	bool is_told; /* in no group with this member: reached through `reporter` */
-	struct member_id told_by;
+	bool is_remote;   /* in another region */
+	enum gossip_role role;
+	bool is_indirect; /* in no group with this member: reached through `reporter` */
+	struct member_id reporter;
 };
 
 enum events_event_kind {
@@ -86,26 +86,26 @@ struct events_event {
 	const struct events_message *message; /* RECEIVED; events_message_ok() */
 	const struct events_member *members;  /* MEMBERS; sorted by id */
 	size_t n_members;
-	enum member_post post;  /* MEMBERS: this member's */
+	enum gossip_role role;  /* MEMBERS: this member's */
 	bool is_incomplete;     /* MEMBERS: more members exist that are not known yet */
-	uint32_t what;          /* ISSUE */
+	uint32_t event_kind;          /* ISSUE */
 	struct span bytes;      /* ISSUE: at most EVENT_MAX_BYTES */
 	void *token;            /* ISSUE: returned in the event's task */
-	struct member_id owner; /* DONE, FAILED: as in the task */
+	struct member_id issuer; /* DONE, FAILED: as in the task */
 	uint64_t number;
 };
 
 /* The reason why the whole cache must be revalidated. */
-enum events_doubt {
-	EVENTS_SURE = 0,
+enum events_revalidate {
+	EVENTS_NO_GAP = 0,
 	EVENTS_BEHIND = 1,   /* no member still has the missed events */
 	EVENTS_UNPROVEN = 2, /* the issuer lost its log, so its last events are unknown */
 	EVENTS_ISOLATED = 3, /* strict mode: no contact with other regions */
 };
-const char *events_doubt_name(enum events_doubt doubt);
+const char *events_revalidate_name(enum events_revalidate reason);
 
-struct events_todo {
-	enum events_doubt doubt;          /* unless NO_GAP: first revalidate everything */
+struct events_task {
+	enum events_revalidate revalidate;          /* unless NO_GAP: first revalidate everything */
 	const struct signed_event *event; /* NULL: only revalidate; report issuer and number as 0 */
 	uint64_t after; /* the issuer's previous position, as the handler saved it */
 	void *token;
@@ -124,8 +124,8 @@ struct events_actions {
 	const struct signed_event *issued; /* a local event for the journal; NULL: none */
 	const struct events_send *sends;
 	size_t n_sends;
-	const struct events_todo *todo; /* in this order */
-	size_t n_todo;
+	const struct events_task *tasks; /* in this order */
+	size_t n_tasks;
 	bool confirmed; /* an ack for a local event arrived: see events_confirmed() */
 };
 
@@ -138,8 +138,8 @@ uint64_t events_newest(const struct events *events);
 /* Returns the highest local event number that the member has acknowledged. */
 uint64_t events_confirmed(const struct events *events, const struct member_id *member);
 /* Returns the acks of other regions, as reported to this local member. Borrowed. */
-const struct view_report *events_beyond(const struct events *events);
+const struct view_ack_report *events_remote_acks(const struct events *events);
 /* Returns the number of the last event applied from the issuer. */
-uint64_t events_done(const struct events *events, const struct member_id *owner);
+uint64_t events_done(const struct events *events, const struct member_id *issuer);
 /* Returns the i-th stored local event, or NULL past the end. Used to rewrite the journal. */
-const struct signed_event *events_own(const struct events *events, size_t i);
+const struct signed_event *events_local(const struct events *events, size_t i);

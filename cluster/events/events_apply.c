@@ -6,58 +6,58 @@
  */
 #include "cluster/events/events_priv.h"
 
-enum { WANT_FIRST_MS = 20 /* datagrams may be reordered */ };
+enum { FETCH_DELAY_MS = 20 /* datagrams may be reordered */ };
 
 /* ---- dispatch ---- */
 
-static void todo_add(struct events *events, const struct events_todo *todo)
+static void add_event_task(struct events *events, const struct events_task *task)
 {
-	MUST(events->n_todo < MAX_TODO);
-	events->todo[events->n_todo++] = *todo;
+	MUST(events->n_tasks < MAX_TASKS);
+	events->tasks[events->n_tasks++] = *task;
 }
 
 /* The last slot is reserved for a revalidation without an event. */
-static bool has_room(const struct events *events)
+static bool has_task_space(const struct events *events)
 {
-	return events->n_todo + 1 < MAX_TODO;
+	return events->n_tasks + 1 < MAX_TASKS;
 }
 
-static void give(struct events *events, struct owner *owner, struct kept_event *kept,
-		 enum events_doubt doubt)
+static void dispatch_event(struct events *events, struct event_issuer *issuer, struct stored_event *stored,
+		 enum events_revalidate reason)
 {
-	const struct events_todo todo = { .doubt = doubt,
-					  .event = &kept->said,
-					  .after = owner->given,
-					  .token = TAKE(kept->token) };
+	const struct events_task task = { .revalidate = reason,
+					  .event = &stored->event,
+					  .after = issuer->dispatched,
+					  .token = TAKE(stored->token) };
 
-	todo_add(events, &todo);
-	owner->given = kept->said.number;
-	owner->reached = MAX(owner->reached, owner->given);
-	owner->behind_since = MONO_NEVER;
-	owner->n_ahead++;
+	add_event_task(events, &task);
+	issuer->dispatched = stored->event.number;
+	issuer->contiguous = MAX(issuer->contiguous, issuer->dispatched);
+	issuer->behind_since = MONO_NEVER;
+	issuer->n_dispatched++;
 }
 
 /* No local event is skipped, because a caller may be waiting for it. */
-static void give_doubted(struct events *events, struct owner *owner, struct kept_event *next,
-			 enum events_doubt doubt)
+static void dispatch_after_gap(struct events *events, struct event_issuer *issuer, struct stored_event *next,
+			 enum events_revalidate reason)
 {
-	bool is_ours = owner == &events->owners[0];
+	bool is_local = issuer == &events->issuers[0];
 
-	give(events, owner, is_ours ? next : event_log_newest(&owner->log), doubt);
+	dispatch_event(events, issuer, is_local ? next : event_log_newest(&issuer->log), reason);
 }
 
-static void give_due(struct events *events, struct owner *owner)
+static void dispatch_ready_events(struct events *events, struct event_issuer *issuer)
 {
-	struct kept_event *next;
+	struct stored_event *next;
 
-	while (has_room(events) && owner->n_ahead < MAX_AHEAD &&
-	       (next = event_log_behind(&owner->log, owner->given))) {
-		if (next->said.after == owner->given)
-			give(events, owner, next, EVENTS_SURE);
-		else if (next->said.after < owner->given)
-			give_doubted(events, owner, next, EVENTS_UNPROVEN);
-		else if (next->said.after <= owner->lost)
-			give_doubted(events, owner, next, EVENTS_BEHIND);
+	while (has_task_space(events) && issuer->n_dispatched < MAX_DISPATCHED &&
+	       (next = event_log_after(&issuer->log, issuer->dispatched))) {
+		if (next->event.previous == issuer->dispatched)
+			dispatch_event(events, issuer, next, EVENTS_NO_GAP);
+		else if (next->event.previous < issuer->dispatched)
+			dispatch_after_gap(events, issuer, next, EVENTS_UNPROVEN);
+		else if (next->event.previous <= issuer->lost)
+			dispatch_after_gap(events, issuer, next, EVENTS_BEHIND);
 		else
 			return;
 	}
@@ -66,161 +66,161 @@ static void give_due(struct events *events, struct owner *owner)
 /* ---- gaps ---- */
 
 /* Sets *ret_next to the first event after the gap, if there is one. */
-static bool is_behind(struct owner *owner, const struct kept_event **ret_next)
+static bool has_event_gap(struct event_issuer *issuer, const struct stored_event **ret_next)
 {
-	const struct kept_event *next;
+	const struct stored_event *next;
 
-	while ((next = event_log_behind(&owner->log, owner->reached)) &&
-	       next->said.after <= owner->reached)
-		owner->reached = next->said.number;
+	while ((next = event_log_after(&issuer->log, issuer->contiguous)) &&
+	       next->event.previous <= issuer->contiguous)
+		issuer->contiguous = next->event.number;
 	*ret_next = next;
-	return next || owner->told > owner->reached;
+	return next || issuer->advertised > issuer->contiguous;
 }
 
-static void doubt(struct events *events, enum events_doubt why)
+static void request_revalidation(struct events *events, enum events_revalidate reason)
 {
-	events->doubt = why;
-	events->doubt_at = events->now;
+	events->revalidate = reason;
+	events->revalidate_at = events->now;
 }
 
 /* An advertised event that no peer can supply may have purged anything. */
-static void lose(struct events *events, struct owner *owner, const struct kept_event *next)
+static void give_up_on_gap(struct events *events, struct event_issuer *issuer, const struct stored_event *next)
 {
 	if (next) {
-		owner->lost = MAX(owner->lost, next->said.after);
+		issuer->lost = MAX(issuer->lost, next->event.previous);
 		return;
 	}
-	if (owner->told > owner->settled)
-		doubt(events, EVENTS_BEHIND);
-	owner->settled = owner->told; /* the position still needs the event */
+	if (issuer->advertised > issuer->written_off)
+		request_revalidation(events, EVENTS_BEHIND);
+	issuer->written_off = issuer->advertised; /* the position still needs the event */
 }
 
 /* Rotates between the issuer, the peer that advertised the event, and a random peer. */
-static const struct peer *whom_to_ask(struct events *events, const struct owner *owner)
+static const struct event_peer *pick_fetch_peer(struct events *events, const struct event_issuer *issuer)
 {
-	const struct peer *peer = NULL;
+	const struct event_peer *peer = NULL;
 
-	if (owner->n_wants % 3 < 2)
-		peer = events_peer(events, owner->n_wants % 3 ? &owner->teller : &owner->id);
-	return is_at_hand(peer) ? peer : events_draw(events, NULL);
+	if (issuer->n_fetches % 3 < 2)
+		peer = events_peer(events, issuer->n_fetches % 3 ? &issuer->advertiser : &issuer->id);
+	return peer_is_reachable(peer) ? peer : events_random_peer(events, NULL);
 }
 
-static void want(struct events *events, struct owner *owner)
+static void fetch_missing_events(struct events *events, struct event_issuer *issuer)
 {
-	const struct peer *peer = whom_to_ask(events, owner);
+	const struct event_peer *peer = pick_fetch_peer(events, issuer);
 
-	bool settled = owner->told <= owner->settled;
+	bool written_off = issuer->advertised <= issuer->written_off;
 
-	owner->n_wants++;
-	owner->want_at =
-		mono_add_ms(events->now, (int64_t)events->conf->want_ms * (settled ? 8 : 1));
+	issuer->n_fetches++;
+	issuer->fetch_at =
+		mono_add_ms(events->now, (int64_t)events->conf->fetch_retry_ms * (written_off ? 8 : 1));
 	if (peer)
-		talk_want(events, peer, owner);
+		events_fetch(events, peer, issuer);
 }
 
-static mono_t look_for_missing(struct events *events, struct owner *owner)
+static mono_t repair_event_gap(struct events *events, struct event_issuer *issuer)
 {
-	const struct kept_event *next;
+	const struct stored_event *next;
 
-	if (!is_behind(owner, &next)) {
-		owner->behind_since = MONO_NEVER;
+	if (!has_event_gap(issuer, &next)) {
+		issuer->behind_since = MONO_NEVER;
 		return MONO_NEVER;
 	}
-	if (owner->behind_since.ns == MONO_NEVER.ns) {
-		owner->behind_since = events->now;
-		owner->want_at = mono_add_ms(events->now, WANT_FIRST_MS);
-		owner->n_wants = 0;
+	if (issuer->behind_since.ns == MONO_NEVER.ns) {
+		issuer->behind_since = events->now;
+		issuer->fetch_at = mono_add_ms(events->now, FETCH_DELAY_MS);
+		issuer->n_fetches = 0;
 	}
-	mono_t until = mono_add_ms(owner->behind_since, events->conf->patience_ms);
-	if (is_due(events, until)) {
-		lose(events, owner, next);
-		give_due(events, owner);
-		owner->behind_since = MONO_NEVER;
+	mono_t until = mono_add_ms(issuer->behind_since, events->conf->fetch_timeout_ms);
+	if (events_is_due(events, until)) {
+		give_up_on_gap(events, issuer, next);
+		dispatch_ready_events(events, issuer);
+		issuer->behind_since = MONO_NEVER;
 		return mono_add_ms(events->now, 1);
 	}
-	if (is_due(events, owner->want_at))
-		want(events, owner);
-	return mono_min(until, owner->want_at);
+	if (events_is_due(events, issuer->fetch_at))
+		fetch_missing_events(events, issuer);
+	return mono_min(until, issuer->fetch_at);
 }
 
 /* ---- step ---- */
 
-mono_t do_watch(struct events *events)
+mono_t events_check_isolation(struct events *events)
 {
 	uint32_t strict_ms = events->conf->strict_ms;
 
-	if (!strict_ms || (!events->has_far && !events->told_of_far))
+	if (!strict_ms || (!events->has_remote && !events->knows_of_remote))
 		return MONO_NEVER;
-	events->sure_at = mono_max(events->sure_at, events->heard_far_at);
-	if (is_due(events, mono_add_ms(events->sure_at, strict_ms))) {
-		doubt(events, EVENTS_ISOLATED);
-		events->sure_at = events->now; /* repeats every strict_ms */
+	events->validated_at = mono_max(events->validated_at, events->remote_contact_at);
+	if (events_is_due(events, mono_add_ms(events->validated_at, strict_ms))) {
+		request_revalidation(events, EVENTS_ISOLATED);
+		events->validated_at = events->now; /* repeats every strict_ms */
 	}
-	return mono_add_ms(events->sure_at, strict_ms);
+	return mono_add_ms(events->validated_at, strict_ms);
 }
 
-static mono_t give_doubt(struct events *events)
+static mono_t dispatch_revalidation(struct events *events)
 {
-	const struct events_todo todo = { .doubt = events->doubt };
+	const struct events_task task = { .revalidate = events->revalidate };
 
-	if (events->doubt == EVENTS_SURE)
+	if (events->revalidate == EVENTS_NO_GAP)
 		return MONO_NEVER;
-	if (is_due(events, events->doubt_at)) {
-		todo_add(events, &todo);
-		events->doubt_at = MONO_NEVER; /* until the handler reports the result */
+	if (events_is_due(events, events->revalidate_at)) {
+		add_event_task(events, &task);
+		events->revalidate_at = MONO_NEVER; /* until the handler reports the result */
 	}
-	return events->doubt_at;
+	return events->revalidate_at;
 }
 
-static mono_t run_owner(struct events *events, struct owner *owner)
+static mono_t run_issuer(struct events *events, struct event_issuer *issuer)
 {
-	if (!is_due(events, owner->retry_at))
-		return owner->retry_at;
-	give_due(events, owner);
-	return look_for_missing(events, owner);
+	if (!events_is_due(events, issuer->retry_at))
+		return issuer->retry_at;
+	dispatch_ready_events(events, issuer);
+	return repair_event_gap(events, issuer);
 }
 
-mono_t do_run(struct events *events)
+mono_t events_apply_run(struct events *events)
 {
 	mono_t next_at = MONO_NEVER;
 
-	for (size_t i = 0; i < events->n_owners; i++)
-		next_at = mono_min(next_at, run_owner(events, &events->owners[i]));
-	if (!has_room(events))
+	for (size_t i = 0; i < events->n_issuers; i++)
+		next_at = mono_min(next_at, run_issuer(events, &events->issuers[i]));
+	if (!has_task_space(events))
 		next_at = mono_add_ms(events->now, 1);
-	return mono_min(next_at, give_doubt(events));
+	return mono_min(next_at, dispatch_revalidation(events));
 }
 
-void do_done(struct events *events, const struct events_event *event)
+void events_on_done(struct events *events, const struct events_event *event)
 {
-	struct owner *owner = events_owner(events, &event->owner);
+	struct event_issuer *issuer = events_issuer(events, &event->issuer);
 
 	if (event->number == 0) {
-		events->doubt = EVENTS_SURE;
+		events->revalidate = EVENTS_NO_GAP;
 		return;
 	}
-	if (!owner || event->number <= owner->done || event->number > owner->given)
+	if (!issuer || event->number <= issuer->done || event->number > issuer->dispatched)
 		return;
-	owner->done = event->number;
-	if (owner->n_ahead)
-		owner->n_ahead--;
-	owner->confirms = true;
-	events->confirmed |= owner == &events->owners[0];
+	issuer->done = event->number;
+	if (issuer->n_dispatched)
+		issuer->n_dispatched--;
+	issuer->owes_ack = true;
+	events->confirmed |= issuer == &events->issuers[0];
 }
 
-void do_failed(struct events *events, const struct events_event *event)
+void events_on_failed(struct events *events, const struct events_event *event)
 {
-	struct owner *owner = events_owner(events, &event->owner);
+	struct event_issuer *issuer = events_issuer(events, &event->issuer);
 	mono_t retry_at = mono_add_ms(events->now, events->conf->retry_ms);
 
 	if (event->number == 0) {
-		events->doubt = events->doubt ? events->doubt : EVENTS_BEHIND;
-		events->doubt_at = retry_at;
+		events->revalidate = events->revalidate ? events->revalidate : EVENTS_BEHIND;
+		events->revalidate_at = retry_at;
 		return;
 	}
-	if (!owner || event->number > owner->given)
+	if (!issuer || event->number > issuer->dispatched)
 		return;
-	owner->given = owner->done;
-	owner->n_ahead = 0;
-	owner->retry_at = retry_at;
+	issuer->dispatched = issuer->done;
+	issuer->n_dispatched = 0;
+	issuer->retry_at = retry_at;
 }

@@ -18,15 +18,15 @@
 #include "cluster/swim/swim.h"
 
 enum {
-	GROUPS_REPRESENTATIVES = 5,
-	GROUPS_SPEAKERS = 2,
-	GROUPS_MAX_KEPT = 2 * SWIM_MAX_KEPT,
+	GROUPS_GATEWAYS = 5,
+	GROUPS_REPORTERS = 2,
+	GROUPS_MAX_WATCHED = 2 * SWIM_MAX_WATCHED,
 };
 
-enum level { LEVEL_WAN, LEVEL_REGION, N_LEVELS };
+enum group_level { LEVEL_WAN, LEVEL_REGION, N_LEVELS };
 
 struct groups_conf {
-	struct swim_conf numbers[N_LEVELS];
+	struct swim_conf timing[N_LEVELS];
 	const struct swim_env *env;
 	/* Returns the parsed certificate behind a key of `env`. */
 	const struct certificate *(*certificate)(void *key);
@@ -51,18 +51,18 @@ mono_t groups_step(struct groups *groups, mono_t now, const struct swim_event *e
 /* Builds a view from both groups and the reporters' summaries, without evicted members. `cached` is
  * NULL, or a saved WAN group that supplies the members not seen since the start. The caller owns
  * the result. NULL: out of memory. */
-struct view *groups_view(struct groups *groups, const struct swim *past);
+struct view *groups_view(struct groups *groups, const struct swim *cached);
 /* Whether the edge's current process has reported its addresses, drain state and services. */
 bool groups_edge_has_reported(const struct member *member);
 
 /* Borrowed until the next step. NULL: this member is not in that group, or the id is unknown. */
-const struct swim *groups_swim(const struct groups *groups, enum level level);
+const struct swim *groups_swim(const struct groups *groups, enum group_level level);
 const struct member *groups_member(const struct groups *groups, const struct member_id *id);
 const struct member *groups_me(const struct groups *groups);
 
-enum member_post groups_post(const struct groups *groups);
+enum gossip_role groups_role(const struct groups *groups);
 bool groups_alone(const struct groups *groups);
 /* Returns how many of the region's edges do not fit the summary that this reporter publishes. */
-size_t groups_n_untold(const struct groups *groups);
+size_t groups_n_omitted(const struct groups *groups);
 /* Sums over all groups, including those that this member has left. */
 uint64_t groups_counter(const struct groups *groups, enum swim_counter counter);

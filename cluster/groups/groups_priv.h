@@ -16,21 +16,21 @@
 enum { GROUPS_SCRATCH_BYTES = 64 * 1024 * 1024 };
 
 /* This member's state in one group. */
-struct group {
+struct gossip_group {
 	struct swim *swim; /* NULL: not joined */
 	mono_t due_at;
 	mono_t met_at;    /* first contact with another member; NEVER: none yet */
 	bool is_settled;  /* the member list is believed complete */
 	mono_t leaves_at; /* when an announced leave completes; NEVER: not leaving */
 	mono_t follow_at; /* earliest time to follow the next redirect to it */
-	struct swim_keep_line kept[SWIM_MAX_KEPT];
-	size_t n_kept;
+	struct swim_watched watched[SWIM_MAX_WATCHED];
+	size_t n_watched;
 };
 
 /* The load of one edge of this region, or a region's total from its reporter. */
-struct heard_load {
+struct load_entry {
 	struct member_id from;
-	struct content_load load;
+	struct load_fact load;
 	mono_t at;
 	UT_hash_handle hh;
 };
@@ -44,10 +44,10 @@ struct groups {
 	struct swim_env region_env; /* admits only the region's edges */
 	struct rng rng;
 	mono_t now;
-	struct group in[N_LEVELS];
+	struct gossip_group in[N_LEVELS];
 	bool leaving;
 	uint64_t past_counters[SWIM_N_COUNTERS];
-	struct door door;
+	struct pb_decoder decoder;
 
 	/* merged_view.c */
 	mono_t view_ends_at; /* when the last view expires */
@@ -56,26 +56,26 @@ struct groups {
 	struct addr seeds[SWIM_MAX_SEEDS];
 	size_t n_seeds;
 	bool is_newcomer;
-	mono_t referred_at;  /* the first redirect; NEVER: none */
-	struct addr way_out; /* the member of another region that the reporter named last */
-	mono_t call_at;
+	mono_t redirected_at;  /* the first redirect; NEVER: none */
+	struct addr remote_peer; /* the member of another region that the reporter named last */
+	mono_t join_at;
 
 	/* gateway_role.c */
-	enum member_post post;
+	enum gossip_role role;
 	mono_t review_at, reviewed_at;
-	mono_t needed_at, needed_to_speak_at;           /* when the rank last required the role */
-	struct member_id first[GROUPS_REPRESENTATIVES]; /* the best-ranked live edges */
+	mono_t needed_at, needed_as_reporter_at;           /* when the rank last required the role */
+	struct member_id first[GROUPS_GATEWAYS]; /* the best-ranked live edges */
 	size_t n_first;
-	struct swim_claim farewell; /* for the WAN group; incarnation 0: none */
+	struct swim_claim leave_claim; /* for the WAN group; incarnation 0: none */
 
 	/* summary.c */
 	bool region_changed;
 	mono_t summary_at;
-	struct said_page {
+	struct summary_page_state {
 		uint64_t sum; /* of the hashes of the page's members */
 		uint32_t next_key;
-		size_t n_untold;
-	} pages[CONTENT_ROSTER_PAGES];
+		size_t n_omitted;
+	} pages[FACT_SUMMARY_PAGES];
 	bool is_sliced;       /* the pages carry slices (summary_shards.c) */
 	bool has_old_readers; /* when the pages were drafted */
 
@@ -87,81 +87,81 @@ struct groups {
 	struct cached_services *service_cache;
 
 	/* load_report.c */
-	struct content_load load; /* this member's */
-	struct heard_load *loads, *totals;
+	struct load_fact load; /* this member's */
+	struct load_entry *loads, *totals;
 	mono_t load_at, sums_from;
-	size_t next_told;
+	size_t next_recipient;
 };
 
 static inline bool groups_due(const struct groups *groups, mono_t at)
 {
 	return !mono_before(groups->now, at);
 }
-static inline const struct certificate *certificate_of(const struct groups *groups,
+static inline const struct certificate *member_certificate(const struct groups *groups,
 						       const struct member *member)
 {
 	return groups->conf->certificate(member->key);
 }
-static inline bool is_evicted(const struct groups *groups, const struct member_id *id)
+static inline bool groups_is_evicted(const struct groups *groups, const struct member_id *id)
 {
 	return groups->conf->is_evicted && groups->conf->is_evicted(groups->conf->arg, id);
 }
-static inline uint32_t group_of(const char *region)
+static inline uint32_t region_group_id(const char *region)
 {
 	return (uint32_t)hash_fixed(span_str(region), 0) | 1; /* never SWIM_WAN */
 }
-static inline bool is_edge_of(const struct certificate *certificate, const char *region)
+static inline bool is_edge_in_region(const struct certificate *certificate, const char *region)
 {
 	return (certificate->roles & ROLE_EDGE) && strcmp(certificate->region, region) == 0;
 }
 
 /* groups.c. A group that is not joined has no members, and a step in it does nothing. */
-const struct member *const *group_members(const struct groups *groups, enum level level,
+const struct member *const *group_members(const struct groups *groups, enum group_level level,
 					  size_t *ret_n);
-const struct member *group_find(const struct groups *groups, enum level level,
+const struct member *group_find(const struct groups *groups, enum group_level level,
 				const struct member_id *id);
-size_t group_n_live(const struct groups *groups, enum level level);
-void group_step(struct groups *groups, enum level level, const struct swim_event *event);
-void group_publish(struct groups *groups, enum level level, uint32_t key, struct span bytes);
+size_t group_n_live(const struct groups *groups, enum group_level level);
+void group_step(struct groups *groups, enum group_level level, const struct swim_event *event);
+void group_publish(struct groups *groups, enum group_level level, uint32_t key, struct span bytes);
 /* Joins the group and republishes the local facts from the other one. False: out of memory. */
-bool group_enter(struct groups *groups, enum level level);
-void group_end(struct groups *groups, enum level level); /* sends no leave claim */
+bool group_enter(struct groups *groups, enum group_level level);
+void group_end(struct groups *groups, enum group_level level); /* sends no leave claim */
 void groups_send(struct groups *groups, const struct member_id *to, const struct addr *addr,
 		 enum swim_transport via, const struct swim_message *message);
 void groups_view_changed(struct groups *groups);
 
 /* join_redirect.c: how a member finds its group. */
-void refer_set_seeds(struct groups *groups, const struct swim_event *event);
-void refer_call_seeds(struct groups *groups, bool as_newcomer);
+void join_set_seeds(struct groups *groups, const struct swim_event *event);
+void join_contact_seeds(struct groups *groups, bool as_newcomer);
 /* Handles a message for the WAN group. True: it must not be passed to that group. */
-bool refer_away(struct groups *groups, const struct swim_event *event);
-void refer_follow(struct groups *groups, const struct swim_message *message);
-mono_t refer_run(struct groups *groups);
+bool join_redirect(struct groups *groups, const struct swim_event *event);
+void join_follow_redirect(struct groups *groups, const struct swim_message *message);
+mono_t join_redirect_run(struct groups *groups);
 
 /* gateway_role.c: selects the region's gateways and reporters. */
-uint64_t post_rank(const struct member_id *id); /* the lowest comes first */
-enum member_post post_of(const struct member *member);
+uint64_t gateway_rank(const struct member_id *id); /* the lowest comes first */
+enum gossip_role gateway_role_of(const struct member *member);
 /* Returns the region's best-ranked reporter, or NULL if there is currently none. */
-const struct member *post_speaker(const struct groups *groups);
-void post_review_soon(struct groups *groups);
-mono_t post_run(struct groups *groups);
+const struct member *gateway_first_reporter(const struct groups *groups);
+void gateway_review_soon(struct groups *groups);
+mono_t gateway_role_run(struct groups *groups);
 
 /* summary.c: publishes the region's summary. */
 mono_t summary_run(struct groups *groups);
 
 /* service_push.c. Call service_push_mark() before a fact is published. */
-void push_note_page(struct groups *groups, uint32_t key, struct span bytes);
-mono_t push_run(struct groups *groups);
+void service_push_mark(struct groups *groups, uint32_t key, struct span bytes);
+mono_t service_push_run(struct groups *groups);
 
 /* summary_shards.c: service health in the summary of a region with many services. False: out of
  * memory. */
 enum { SLICES_MAX_EDGES = 1024 };
 /* The slices borrow names from `edges`. `ret_n_truncated`: live edges whose report did not fit. */
 bool slices_build(const struct view *edges, struct arena *arena,
-		  struct roster_slice ret_slices[CONTENT_ROSTER_PAGES], size_t *ret_n_truncated);
+		  struct summary_slice ret_slices[FACT_SUMMARY_PAGES], size_t *ret_n_truncated);
 /* The slices of one reporter. */
 struct slice_index {
-	const struct roster_slice *slices[CONTENT_ROSTER_PAGES]; /* NULL: not received */
+	const struct summary_slice *slices[FACT_SUMMARY_PAGES]; /* NULL: not received */
 	struct slice_column *columns;                            /* all services, by name */
 	size_t n_columns;
 };
@@ -171,23 +171,23 @@ bool slices_index(struct slice_index *index, struct arena *arena, struct view *v
 bool slices_describe(const struct slice_index *index, struct view *view, struct view_member *out);
 
 /* load_report.c: the load of a large region. */
-void load_publish(struct groups *groups, struct span bytes);
-void load_on_load(struct groups *groups, const struct swim_event *event);
-void load_on_total(struct groups *groups, const struct swim_event *event);
-void load_share_out(const struct groups *groups, struct view *view);
-void load_fini(struct groups *groups);
-mono_t load_run(struct groups *groups);
+void load_report_publish(struct groups *groups, struct span bytes);
+void load_report_on_load(struct groups *groups, const struct swim_event *event);
+void load_report_on_total(struct groups *groups, const struct swim_event *event);
+void load_report_distribute(const struct groups *groups, struct view *view);
+void load_report_fini(struct groups *groups);
+mono_t load_report_run(struct groups *groups);
 
 /* merged_view.c */
-mono_t census_run(struct groups *groups);
+mono_t merged_view_run(struct groups *groups);
 
 /* member_view.c: decodes facts. Invalid facts, and those that the member's role may not publish,
  * are ignored. Strings belong to the view. False: out of memory. */
-bool describe_member(struct groups *groups, const struct member *member, struct view *view,
+bool member_view_from_facts(struct groups *groups, const struct member *member, struct view *view,
 		     struct view_member *out);
 /* The service names in `summary` must already belong to the view. */
-bool describe_row(struct groups *groups, const struct roster *roster, const struct roster_row *row,
+bool member_view_from_row(struct groups *groups, const struct summary_fact *summary, const struct summary_row *row,
 		  struct view *view, struct view_member *out);
-struct roster_secrets describe_secrets(struct groups *groups, const struct member *member);
+struct summary_secrets member_view_secrets(struct groups *groups, const struct member *member);
 /* Drops the reports that were not used since the last sweep, or all. */
 void service_cache_sweep(struct groups *groups, bool drop_all);

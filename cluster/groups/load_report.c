@@ -9,29 +9,29 @@
 enum {
 	PERIOD_MS = 1000,
 	GATHER_MS = 3000, /* until a new reporter has every edge's load */
-	FORGET_MS = 120000,
-	N_TOLD_IN_TURN = 5, /* members other than GTMs only display the total */
+	LOAD_EXPIRY_MS = 120000,
+	N_ROTATING_RECIPIENTS = 5, /* members other than GTMs only display the total */
 	MAX_LOAD_BYTES = SWIM_MAX_DATAGRAM_BYTES - 128, /* the rest is for the enclosing message */
 };
 
-static bool is_large(const struct groups *groups)
+static bool is_large_region(const struct groups *groups)
 {
-	return group_n_live(groups, LEVEL_REGION) > GROUPS_REPRESENTATIVES;
+	return group_n_live(groups, LEVEL_REGION) > GROUPS_GATEWAYS;
 }
 
 /* ---- received loads ---- */
 
-static struct heard_load *find(struct heard_load *table, const struct member_id *from)
+static struct load_entry *find_load_entry(struct load_entry *table, const struct member_id *from)
 {
-	struct heard_load *heard;
+	struct load_entry *entry;
 
-	TABLE_FIND(table, span_of(from->bytes, MEMBER_ID_BYTES), heard);
-	return heard;
+	TABLE_FIND(table, span_of(from->bytes, MEMBER_ID_BYTES), entry);
+	return entry;
 }
 
-static bool is_same(const struct content_load *a, const struct content_load *b)
+static bool load_equal(const struct load_fact *a, const struct load_fact *b)
 {
-	return memcmp(a, b, offsetof(struct content_load, traffic) + sizeof(a->traffic)) == 0 &&
+	return memcmp(a, b, offsetof(struct load_fact, traffic) + sizeof(a->traffic)) == 0 &&
 	       a->errors.is_present == b->errors.is_present &&
 	       a->errors.is_truncated == b->errors.is_truncated &&
 	       a->errors.n_rows == b->errors.n_rows &&
@@ -40,56 +40,56 @@ static bool is_same(const struct content_load *a, const struct content_load *b)
 }
 
 /* True: the load has changed. */
-static bool note(struct groups *groups, struct heard_load **table, const struct member_id *from,
-		 const struct content_load *load)
+static bool store_load(struct groups *groups, struct load_entry **table, const struct member_id *from,
+		 const struct load_fact *load)
 {
-	struct heard_load *heard = find(*table, from);
-	bool is_news = !heard || !is_same(&heard->load, load);
+	struct load_entry *entry = find_load_entry(*table, from);
+	bool changed = !entry || !load_equal(&entry->load, load);
 
-	if (!heard) {
-		heard = calloc(1, sizeof(*heard));
-		if (!heard)
+	if (!entry) {
+		entry = calloc(1, sizeof(*entry));
+		if (!entry)
 			return false;
-		heard->from = *from;
-		if (!TABLE_ADD(*table, span_of(heard->from.bytes, MEMBER_ID_BYTES), heard)) {
-			free(heard);
+		entry->from = *from;
+		if (!TABLE_ADD(*table, span_of(entry->from.bytes, MEMBER_ID_BYTES), entry)) {
+			free(entry);
 			return false;
 		}
 	}
-	heard->load = *load;
-	heard->at = groups->now;
-	return is_news;
+	entry->load = *load;
+	entry->at = groups->now;
+	return changed;
 }
 
-static void forget_before(struct heard_load **table, mono_t at)
+static void expire_loads(struct load_entry **table, mono_t at)
 {
-	struct heard_load *heard, *next;
+	struct load_entry *entry, *next;
 
-	TABLE_FOREACH (*table, heard, next) {
-		if (!mono_before(heard->at, at))
+	TABLE_FOREACH (*table, entry, next) {
+		if (!mono_before(entry->at, at))
 			continue;
 		/* The analyser assumes that a non-empty table may have no first item. */
-		TABLE_DELETE(*table, heard); /* NOLINT(clang-analyzer-core.NullDereference) */
-		free(heard);
+		TABLE_DELETE(*table, entry); /* NOLINT(clang-analyzer-core.NullDereference) */
+		free(entry);
 	}
 }
 
-void load_fini(struct groups *groups)
+void load_report_fini(struct groups *groups)
 {
-	forget_before(&groups->loads, MONO_NEVER);
-	forget_before(&groups->totals, MONO_NEVER);
+	expire_loads(&groups->loads, MONO_NEVER);
+	expire_loads(&groups->totals, MONO_NEVER);
 }
 
 /* ---- messages ---- */
 
-static void say(struct groups *groups, const struct member *to, struct swim_message message,
-		const struct content_load *load)
+static void send_load(struct groups *groups, const struct member *to, struct swim_message message,
+		const struct load_fact *load)
 {
-	uint8_t bytes[CONTENT_MAX_BYTES];
-	struct content_load sent = *load;
+	uint8_t bytes[FACT_MAX_BYTES];
+	struct load_fact sent = *load;
 	size_t len;
 
-	while ((len = content_pack_load(&sent, bytes)) > MAX_LOAD_BYTES && sent.errors.n_rows) {
+	while ((len = fact_pack_load(&sent, bytes)) > MAX_LOAD_BYTES && sent.errors.n_rows) {
 		sent.errors.n_rows -= 1 + sent.errors.n_rows / 8;
 		sent.errors.is_truncated = true;
 	}
@@ -97,40 +97,40 @@ static void say(struct groups *groups, const struct member *to, struct swim_mess
 	groups_send(groups, &to->id, &to->alive.addr, SWIM_UDP, &message);
 }
 
-void load_publish(struct groups *groups, struct span bytes)
+void load_report_publish(struct groups *groups, struct span bytes)
 {
-	if (!content_unpack_load(&groups->door, bytes, &groups->load))
+	if (!fact_unpack_load(&groups->decoder, bytes, &groups->load))
 		return;
-	for (enum level level = 0; !is_large(groups) && level < N_LEVELS; level++)
-		group_publish(groups, level, CONTENT_LOAD, bytes);
+	for (enum group_level level = 0; !is_large_region(groups) && level < N_LEVELS; level++)
+		group_publish(groups, level, FACT_LOAD, bytes);
 }
 
-void load_on_load(struct groups *groups, const struct swim_event *event)
+void load_report_on_load(struct groups *groups, const struct swim_event *event)
 {
 	const struct member *from = group_find(groups, LEVEL_REGION, &event->from);
-	const struct heard_load *total = find(groups->totals, &groups->self.id);
+	const struct load_entry *total = find_load_entry(groups->totals, &groups->self.id);
 	const struct swim_message answer = { .kind = SWIM_TOTAL,
 					     .group = groups->region_group,
-					     .addr = groups->way_out };
-	struct content_load load;
+					     .addr = groups->remote_peer };
+	struct load_fact load;
 
-	if (!from || !content_unpack_load(&groups->door, event->message->load, &load))
+	if (!from || !fact_unpack_load(&groups->decoder, event->message->load, &load))
 		return;
-	(void)note(groups, &groups->loads, &from->id, &load);
+	(void)store_load(groups, &groups->loads, &from->id, &load);
 	if (total && mono_diff_ms(groups->now, total->at) < GATHER_MS)
-		say(groups, from, answer, &total->load);
+		send_load(groups, from, answer, &total->load);
 }
 
-void load_on_total(struct groups *groups, const struct swim_event *event)
+void load_report_on_total(struct groups *groups, const struct swim_event *event)
 {
 	const struct member *from = groups_member(groups, &event->from);
-	struct content_load load;
+	struct load_fact load;
 
-	if (!from || !content_unpack_load(&groups->door, event->message->load, &load))
+	if (!from || !fact_unpack_load(&groups->decoder, event->message->load, &load))
 		return;
-	if (from == post_speaker(groups) && event->message->addr.len != 0)
-		groups->way_out = event->message->addr;
-	if (note(groups, &groups->totals, &from->id, &load))
+	if (from == gateway_first_reporter(groups) && event->message->addr.len != 0)
+		groups->remote_peer = event->message->addr;
+	if (store_load(groups, &groups->totals, &from->id, &load))
 		groups_view_changed(groups);
 }
 
@@ -139,7 +139,7 @@ struct busy_mean {
 	uint64_t sum, weight;
 };
 
-static void add_busy(struct busy_mean *mean, const struct content_load *load)
+static void add_utilization(struct busy_mean *mean, const struct load_fact *load)
 {
 	uint64_t weight = (uint64_t)load->requests_per_second + load->open_connections + 1;
 
@@ -147,197 +147,197 @@ static void add_busy(struct busy_mean *mean, const struct content_load *load)
 	mean->weight += load->busy_permille > 0 ? weight : 0;
 }
 
-static struct content_load sum_up(const struct groups *groups)
+static struct load_fact sum_region_load(const struct groups *groups)
 {
-	struct content_load total = groups->load;
+	struct load_fact total = groups->load;
 	struct busy_mean busy = { 0 };
-	struct heard_load *heard, *next;
+	struct load_entry *entry, *next;
 
-	add_busy(&busy, &groups->load);
-	TABLE_FOREACH (groups->loads, heard, next) {
-		const struct member *member = group_find(groups, LEVEL_REGION, &heard->from);
+	add_utilization(&busy, &groups->load);
+	TABLE_FOREACH (groups->loads, entry, next) {
+		const struct member *member = group_find(groups, LEVEL_REGION, &entry->from);
 
 		if (!member || !member_is_live(member->state))
 			continue;
-		content_add_load(&total, &heard->load);
-		add_busy(&busy, &heard->load);
+		load_fact_add(&total, &entry->load);
+		add_utilization(&busy, &entry->load);
 	}
 	total.busy_permille = busy.weight > 0 ? (uint32_t)(busy.sum / busy.weight) : 0;
 	return total;
 }
 
-static void tell_total(struct groups *groups)
+static void send_region_load(struct groups *groups)
 {
-	const struct content_load total = sum_up(groups);
+	const struct load_fact total = sum_region_load(groups);
 	size_t n;
 	const struct member *const *all = group_members(groups, LEVEL_WAN, &n);
 
-	if (note(groups, &groups->totals, &groups->self.id, &total))
+	if (store_load(groups, &groups->totals, &groups->self.id, &total))
 		groups_view_changed(groups);
-	for (size_t i = 0, first = groups->next_told, n_told = 0; i < n; i++) {
+	for (size_t i = 0, first = groups->next_recipient, n_seen = 0; i < n; i++) {
 		const struct member *member = all[(first + i) % n];
-		const struct certificate *certificate = certificate_of(groups, member);
+		const struct certificate *certificate = member_certificate(groups, member);
 
-		if (!member_is_live(member->state) || is_edge_of(certificate, groups->region))
+		if (!member_is_live(member->state) || is_edge_in_region(certificate, groups->region))
 			continue;
-		if (n_told++ < N_TOLD_IN_TURN) {
-			groups->next_told = first + i + 1;
-			groups->way_out = member->alive.addr;
+		if (n_seen++ < N_ROTATING_RECIPIENTS) {
+			groups->next_recipient = first + i + 1;
+			groups->remote_peer = member->alive.addr;
 		} else if (!(certificate->roles & ROLE_GTM)) {
 			continue;
 		}
-		say(groups, member, (struct swim_message){ .kind = SWIM_TOTAL }, &total);
+		send_load(groups, member, (struct swim_message){ .kind = SWIM_TOTAL }, &total);
 	}
 }
 
-mono_t load_run(struct groups *groups)
+mono_t load_report_run(struct groups *groups)
 {
-	if (!is_large(groups) && !groups->totals && !groups->loads)
+	if (!is_large_region(groups) && !groups->totals && !groups->loads)
 		return MONO_NEVER;
 	if (!groups_due(groups, groups->load_at))
 		return groups->load_at;
 	groups->load_at = mono_add_ms(groups->now, PERIOD_MS);
-	forget_before(&groups->loads, mono_add_ms(groups->now, -FORGET_MS));
-	forget_before(&groups->totals, mono_add_ms(groups->now, -FORGET_MS));
+	expire_loads(&groups->loads, mono_add_ms(groups->now, -LOAD_EXPIRY_MS));
+	expire_loads(&groups->totals, mono_add_ms(groups->now, -LOAD_EXPIRY_MS));
 
-	const struct member *speaker = is_large(groups) ? post_speaker(groups) : NULL;
-	bool we_sum = speaker && speaker->is_self;
+	const struct member *reporter = is_large_region(groups) ? gateway_first_reporter(groups) : NULL;
+	bool sums_here = reporter && reporter->is_self;
 	groups->sums_from =
-		we_sum ? mono_min(groups->sums_from, mono_add_ms(groups->now, GATHER_MS))
+		sums_here ? mono_min(groups->sums_from, mono_add_ms(groups->now, GATHER_MS))
 		       : MONO_NEVER;
-	if (speaker && !we_sum)
-		say(groups, speaker,
+	if (reporter && !sums_here)
+		send_load(groups, reporter,
 		    (struct swim_message){ .kind = SWIM_LOAD, .group = groups->region_group },
 		    &groups->load);
 	if (groups_due(groups, groups->sums_from))
-		tell_total(groups);
+		send_region_load(groups);
 	return groups->load_at;
 }
 
 /* ---- views ---- */
 
-static bool carries(const struct view_member *member, const char *region)
+static bool is_live_edge_of(const struct view_member *member, const char *region)
 {
 	return (member->roles & ROLE_EDGE) && member_is_live(member->state) &&
 	       strcmp(member->region, region) == 0;
 }
 
 /* One of a region's totals, while it is distributed among the edges. */
-struct pot {
+struct load_pool {
 	uint32_t left;
 	uint64_t capacity_left; /* of the edges that have no share yet */
 };
 
 /* Applies one pass of the distribution to an edge with this capacity and value. */
-typedef void (*pot_fn)(struct pot *pot, uint64_t capacity, uint32_t *its);
+typedef void (*load_pool_fn)(struct load_pool *pool, uint64_t capacity, uint32_t *value);
 
-/* NOLINTNEXTLINE(readability-non-const-parameter): it is a pot_fn */
-static void take_known(struct pot *pot, uint64_t capacity, uint32_t *its)
+/* NOLINTNEXTLINE(readability-non-const-parameter): it is a load_pool_fn */
+static void subtract_known_load(struct load_pool *pool, uint64_t capacity, uint32_t *value)
 {
 	(void)capacity;
-	pot->left -= MIN(pot->left, *its);
+	pool->left -= MIN(pool->left, *value);
 }
 
-static void queue_up(struct pot *pot, uint64_t capacity, uint32_t *its)
+static void add_pool_capacity(struct load_pool *pool, uint64_t capacity, uint32_t *value)
 {
-	pot->capacity_left += capacity;
-	*its = 0;
+	pool->capacity_left += capacity;
+	*value = 0;
 }
 
 /* Divides the remainder by the remaining capacity, so that the shares add up exactly. */
-static void take_part(struct pot *pot, uint64_t capacity, uint32_t *its)
+static void assign_load_share(struct load_pool *pool, uint64_t capacity, uint32_t *value)
 {
-	*its = (uint32_t)(pot->left * capacity / MAX(pot->capacity_left, capacity));
-	pot->left -= *its;
-	pot->capacity_left -= capacity;
+	*value = (uint32_t)(pool->left * capacity / MAX(pool->capacity_left, capacity));
+	pool->left -= *value;
+	pool->capacity_left -= capacity;
 }
 
-struct pots {
-	const struct content_load *total;
-	struct pot requests, connections;
+struct load_pools {
+	const struct load_fact *total;
+	struct load_pool requests, connections;
 	/* indexed like `total`, plus an empty one */
-	struct pot services[CONTENT_LOAD_SERVICES + 1];
+	struct load_pool services[FACT_LOAD_SERVICES + 1];
 };
 
-static void at_each_pot(struct pots *pots, struct view_member *member, pot_fn fn)
+static void for_each_load_pool(struct load_pools *pools, struct view_member *member, load_pool_fn fn)
 {
 	uint64_t capacity = MAX(member->capacity_rps, 1U);
 
-	fn(&pots->requests, capacity, &member->load_rps);
-	fn(&pots->connections, capacity, &member->open_connections);
+	fn(&pools->requests, capacity, &member->load_rps);
+	fn(&pools->connections, capacity, &member->open_connections);
 	for (size_t i = 0; i < member->n_services; i++) {
 		struct view_service *service = &member->services[i];
 
-		fn(&pots->services[content_find_service_load(pots->total, service->name)], capacity,
+		fn(&pools->services[load_fact_find_service(pools->total, service->name)], capacity,
 		   &service->load_rps);
 	}
 }
 
 /* This member keeps its exact load. `edges` is scratch space for all members. */
-static void share_out(struct view *view, const char *region, const struct content_load *total,
+static void distribute_region_load(struct view *view, const char *region, const struct load_fact *total,
 		      struct view_member **edges)
 {
 	const struct view_member *self = view_member_by_id(view, &view->self);
-	struct pots pots = { .total = total,
+	struct load_pools pools = { .total = total,
 			     .requests.left = total->requests_per_second,
 			     .connections.left = total->open_connections };
 	size_t n = 0;
 
 	for (size_t i = 0; i < view->n_members; i++) {
-		if (carries(&view->members[i], region))
+		if (is_live_edge_of(&view->members[i], region))
 			edges[n++] = &view->members[i];
 	}
-	if (n <= GROUPS_REPRESENTATIVES)
+	if (n <= GROUPS_GATEWAYS)
 		return;
 	for (size_t i = 0; i < total->n_services; i++)
-		pots.services[i].left = total->services_rps[i];
+		pools.services[i].left = total->services_rps[i];
 	for (size_t i = 0; i < n; i++)
-		at_each_pot(&pots, edges[i], edges[i] == self ? take_known : queue_up);
+		for_each_load_pool(&pools, edges[i], edges[i] == self ? subtract_known_load : add_pool_capacity);
 	for (size_t i = 0; i < n; i++) {
 		edges[i]->traffic = i == 0 ? total->traffic : (struct traffic){ 0 };
 		edges[i]->errors = i == 0 ? view_errors(view, &total->errors) : NULL;
 		edges[i]->load_is_share = edges[i] != self;
 		if (!edges[i]->load_is_share)
 			continue;
-		at_each_pot(&pots, edges[i], take_part);
+		for_each_load_pool(&pools, edges[i], assign_load_share);
 		edges[i]->busy_permille = total->busy_permille;
 	}
 }
 
 /* NULL: the sender is unknown or not an edge. */
-static const char *region_of(const struct groups *groups, const struct heard_load *total)
+static const char *load_sender_region(const struct groups *groups, const struct load_entry *total)
 {
 	const struct member *from = groups_member(groups, &total->from);
-	const struct certificate *certificate = from ? certificate_of(groups, from) : NULL;
+	const struct certificate *certificate = from ? member_certificate(groups, from) : NULL;
 
 	return certificate && (certificate->roles & ROLE_EDGE) ? certificate->region : NULL;
 }
 
-static bool is_latest(const struct groups *groups, const struct heard_load *total,
+static bool is_latest_total(const struct groups *groups, const struct load_entry *total,
 		      const char *region)
 {
-	struct heard_load *other, *next;
+	struct load_entry *other, *next;
 
 	TABLE_FOREACH (groups->totals, other, next) {
-		const char *its =
-			mono_before(total->at, other->at) ? region_of(groups, other) : NULL;
+		const char *value =
+			mono_before(total->at, other->at) ? load_sender_region(groups, other) : NULL;
 
-		if (its && strcmp(its, region) == 0)
+		if (value && strcmp(value, region) == 0)
 			return false;
 	}
 	return true;
 }
 
-void load_share_out(const struct groups *groups, struct view *view)
+void load_report_distribute(const struct groups *groups, struct view *view)
 {
 	CLEANUP(free_drop)
 	struct view_member **edges = calloc(view->n_members + 1, sizeof(struct view_member *));
-	struct heard_load *total, *next;
+	struct load_entry *total, *next;
 
 	TABLE_FOREACH (groups->totals, total, next) {
-		const char *region = region_of(groups, total);
+		const char *region = load_sender_region(groups, total);
 
-		if (edges && region && is_latest(groups, total, region))
-			share_out(view, region, &total->load, edges);
+		if (edges && region && is_latest_total(groups, total, region))
+			distribute_region_load(view, region, &total->load, edges);
 	}
 }

@@ -17,16 +17,16 @@ struct cached_services {
 	UT_hash_handle hh;
 };
 
-static uint64_t key_of(const struct facts *facts)
+static uint64_t service_report_key(const struct facts *facts)
 {
-	uint64_t hashes[CONTENT_MAX_PAGES];
+	uint64_t hashes[FACT_MAX_PAGES];
 
-	for (uint32_t page = 0; page < CONTENT_MAX_PAGES; page++)
-		hashes[page] = hash_keyed(facts_bytes(facts, CONTENT_SERVICES + page));
+	for (uint32_t page = 0; page < FACT_MAX_PAGES; page++)
+		hashes[page] = hash_keyed(facts_bytes(facts, FACT_SERVICES + page));
 	return hash_keyed(span_of(hashes, sizeof(hashes)));
 }
 
-static struct cached_services *find(const struct groups *groups, uint64_t key)
+static struct cached_services *find_cached_services(const struct groups *groups, uint64_t key)
 {
 	struct cached_services *entry;
 
@@ -35,10 +35,10 @@ static struct cached_services *find(const struct groups *groups, uint64_t key)
 }
 
 /* NULL: out of memory. */
-static struct cached_services *find_or_decode(struct groups *groups, const struct facts *facts)
+static struct cached_services *find_or_decode_services(struct groups *groups, const struct facts *facts)
 {
-	uint64_t key = key_of(facts);
-	struct cached_services *entry = find(groups, key);
+	uint64_t key = service_report_key(facts);
+	struct cached_services *entry = find_cached_services(groups, key);
 
 	if (entry)
 		return entry;
@@ -48,7 +48,7 @@ static struct cached_services *find_or_decode(struct groups *groups, const struc
 	entry->key = key;
 	entry->decoded = view_new(1);
 	if (entry->decoded &&
-	    service_pages_unpack(&groups->door, facts, entry->decoded, entry->decoded->members) &&
+	    service_pages_unpack(&groups->decoder, facts, entry->decoded, entry->decoded->members) &&
 	    TABLE_ADD(groups->service_cache, span_of(&entry->key, sizeof(key)), entry))
 		return entry;
 	view_unref(entry->decoded);
@@ -60,13 +60,13 @@ static struct cached_services *find_or_decode(struct groups *groups, const struc
 static bool service_cache_describe(struct groups *groups, const struct member *member,
 				   struct view *view, struct view_member *out)
 {
-	if (!content_allowed(CONTENT_SERVICES, out->roles))
+	if (!fact_is_allowed(FACT_SERVICES, out->roles))
 		return true;
 	out->services_incomplete = !service_pages_are_complete(&member->facts);
-	if (facts_bytes(&member->facts, CONTENT_SERVICES + 1).len == 0)
-		return service_pages_unpack(&groups->door, &member->facts, view, out);
+	if (facts_bytes(&member->facts, FACT_SERVICES + 1).len == 0)
+		return service_pages_unpack(&groups->decoder, &member->facts, view, out);
 
-	struct cached_services *entry = find_or_decode(groups, &member->facts);
+	struct cached_services *entry = find_or_decode_services(groups, &member->facts);
 	if (!entry || !view_hold(view, entry->decoded))
 		return false;
 	const struct view_member *decoded = entry->decoded->members;
@@ -94,13 +94,13 @@ void service_cache_sweep(struct groups *groups, bool drop_all)
 	}
 }
 
-static void add_node(struct door *door, struct span bytes, struct view *view,
+static void decode_node_fact(struct pb_decoder *decoder, struct span bytes, struct view *view,
 		     struct view_member *out)
 {
-	struct content_node node;
+	struct node_fact node;
 
 	out->version = "";
-	if (bytes.len == 0 || !content_unpack_node(door, bytes, &node))
+	if (bytes.len == 0 || !fact_unpack_node(decoder, bytes, &node))
 		return;
 	out->has_location = node.has_location;
 	out->latitude = node.latitude;
@@ -115,14 +115,14 @@ static void add_node(struct door *door, struct span bytes, struct view *view,
 		out->version = version;
 }
 
-static void add_load(struct groups *groups, const struct member *member, struct view *view,
+static void decode_load_fact(struct groups *groups, const struct member *member, struct view *view,
 		     struct view_member *out)
 {
-	struct content_load load = groups->load;
+	struct load_fact load = groups->load;
 
-	if (!content_allowed(CONTENT_LOAD, out->roles) ||
+	if (!fact_is_allowed(FACT_LOAD, out->roles) ||
 	    (!member->is_self &&
-	     !content_unpack_load(&groups->door, facts_bytes(&member->facts, CONTENT_LOAD), &load)))
+	     !fact_unpack_load(&groups->decoder, facts_bytes(&member->facts, FACT_LOAD), &load)))
 		return;
 	out->load_rps = load.requests_per_second;
 	out->open_connections = load.open_connections;
@@ -130,25 +130,25 @@ static void add_load(struct groups *groups, const struct member *member, struct 
 	out->traffic = load.traffic;
 	out->errors = view_errors(view, &load.errors);
 	for (size_t i = 0; i < out->n_services; i++) {
-		size_t at = content_find_service_load(&load, out->services[i].name);
+		size_t at = load_fact_find_service(&load, out->services[i].name);
 
 		out->services[i].load_rps = at < load.n_services ? load.services_rps[at] : 0;
 	}
 }
 
-static void add_notes(const struct member *member, struct view *view, struct view_member *out)
+static void copy_member_records(const struct member *member, struct view *view, struct view_member *out)
 {
-	for (uint32_t note = 0; note < N_NOTES; note++) {
-		if (content_allowed(CONTENT_NOTES + note, out->roles))
-			out->notes[note] =
-				view_bytes(view, facts_bytes(&member->facts, CONTENT_NOTES + note));
+	for (uint32_t record = 0; record < N_RECORD_KINDS; record++) {
+		if (fact_is_allowed(FACT_RECORDS + record, out->roles))
+			out->records[record] =
+				view_bytes(view, facts_bytes(&member->facts, FACT_RECORDS + record));
 	}
 }
 
-bool describe_member(struct groups *groups, const struct member *member, struct view *view,
+bool member_view_from_facts(struct groups *groups, const struct member *member, struct view *view,
 		     struct view_member *out)
 {
-	const struct certificate *certificate = certificate_of(groups, member);
+	const struct certificate *certificate = member_certificate(groups, member);
 
 	out->id = member->id;
 	out->state = member->state;
@@ -158,17 +158,17 @@ bool describe_member(struct groups *groups, const struct member *member, struct 
 	out->name = view_str(view, certificate->name);
 	out->region = view_str(view, certificate->region);
 	out->roles = certificate->roles;
-	add_node(&groups->door, facts_bytes(&member->facts, CONTENT_NODE), view, out);
+	decode_node_fact(&groups->decoder, facts_bytes(&member->facts, FACT_NODE), view, out);
 	if (!service_cache_describe(groups, member, view, out))
 		return false;
-	add_load(groups, member, view, out);
-	add_notes(member, view, out);
-	(void)content_unpack_drain(&groups->door, facts_bytes(&member->facts, CONTENT_DRAIN),
+	decode_load_fact(groups, member, view, out);
+	copy_member_records(member, view, out);
+	(void)fact_unpack_drain(&groups->decoder, facts_bytes(&member->facts, FACT_DRAIN),
 				   &out->draining, &out->staleness);
 	return out->name && out->region;
 }
 
-bool describe_row(struct groups *groups, const struct roster *roster, const struct roster_row *row,
+bool member_view_from_row(struct groups *groups, const struct summary_fact *summary, const struct summary_row *row,
 		  struct view *view, struct view_member *out)
 {
 	out->id = row->id;
@@ -177,12 +177,12 @@ bool describe_row(struct groups *groups, const struct roster *roster, const stru
 	out->roles = ROLE_EDGE;
 	out->draining = row->draining;
 	out->staleness = row->staleness;
-	add_node(&groups->door, row->node, view, out);
-	out->services = view_services(view, roster->n_services);
-	for (size_t i = 0; out->services && i < roster->n_services; i++) {
-		if (row->health[i] != ROSTER_NO_SERVICE)
+	decode_node_fact(&groups->decoder, row->node, view, out);
+	out->services = view_services(view, summary->n_services);
+	for (size_t i = 0; out->services && i < summary->n_services; i++) {
+		if (row->health[i] != SUMMARY_NO_SERVICE)
 			out->services[out->n_services++] = (struct view_service){
-				.name = roster->services[i],
+				.name = summary->services[i],
 				.health = (enum health_state)row->health[i],
 				.capacity_rps = row->capacities_rps ? row->capacities_rps[i] : 0,
 			};
@@ -191,12 +191,12 @@ bool describe_row(struct groups *groups, const struct roster *roster, const stru
 }
 
 /* Only members, which have the secrets anyway, see these fingerprints. */
-struct roster_secrets describe_secrets(struct groups *groups, const struct member *member)
+struct summary_secrets member_view_secrets(struct groups *groups, const struct member *member)
 {
-	struct roster_secrets secrets = { .n = 0 };
+	struct summary_secrets secrets = { .n = 0 };
 	struct keyring keyring;
 
-	if (!content_unpack_keyring(&groups->door, facts_bytes(&member->facts, CONTENT_KEYRING),
+	if (!fact_unpack_keyring(&groups->decoder, facts_bytes(&member->facts, FACT_KEYRING),
 				    &keyring))
 		return secrets;
 	for (; secrets.n < keyring.n_secrets; secrets.n++) {
@@ -204,7 +204,7 @@ struct roster_secrets describe_secrets(struct groups *groups, const struct membe
 		uint32_t mark = htonl(
 			(uint32_t)hash_fixed(span_of(secret->bytes, CRYPTO_KEY_BYTES), secret->id));
 
-		memcpy(secrets.marks[secrets.n], &mark, sizeof(mark));
+		memcpy(secrets.fingerprints[secrets.n], &mark, sizeof(mark));
 	}
 	crypto_wipe(&keyring, sizeof(keyring));
 	return secrets;

@@ -8,99 +8,99 @@
 
 enum {
 	SUCCESSION_MS = 10000, /* the longest wait for a new reporter */
-	NEW_LIFE_MS = 3000,    /* from a restarted member's alive claim to its new facts */
+	RESTART_GRACE_MS = 3000,    /* from a restarted member's alive claim to its new facts */
 };
 
 /* Best first. Each side of a partitioned region reports the other as dead, so live sources win. */
-enum standing {
-	LIVES_NEAR,
-	LIVES_FAR,
-	GONE_NEAR,
-	TOLD_LIVE,
-	ARRIVES_FAR, /* live, but its facts have not all arrived */
-	TOLD_GONE,
-	DEAD_FAR,
-	TOLD_LATELY,   /* from a reporter that has just gone, in a live region */
-	TOLD_LONG_AGO, /* no reporter covers the member, so it counts as dead */
-	LEFT_FAR,      /* includes an edge that only gave up the gateway role */
+enum source_rank {
+	REGION_LIVE,
+	WAN_LIVE,
+	REGION_GONE,
+	SUMMARY_LIVE,
+	WAN_JOINING, /* live, but its facts have not all arrived */
+	SUMMARY_GONE,
+	WAN_DEAD,
+	SUMMARY_RECENT,   /* from a reporter that has just gone, in a live region */
+	SUMMARY_EXPIRED, /* no reporter covers the member, so it counts as dead */
+	WAN_LEFT,      /* includes an edge that only gave up the gateway role */
 };
 
-struct page {
-	struct roster roster;
+struct received_page {
+	struct summary_fact summary;
 	struct slice_index *slices; /* shared by the pages of one reporter */
 	const char *region;         /* copied into the view with the service names; NULL: not yet */
 };
 
-struct word {
+struct view_source {
 	struct member_id id;
 	const char *region;
-	bool remembered;
-	enum standing standing;
+	bool is_cached;
+	enum source_rank rank;
 	const struct member *member; /* the member itself, or its reporter */
-	struct page *page;           /* NULL: the member itself */
-	const struct roster_row *row;
+	struct received_page *page;           /* NULL: the member itself */
+	const struct summary_row *row;
 };
 
-struct census {
+struct view_merge {
 	struct groups *groups;
 	struct arena arena;
-	struct buf words;
-	bool remembered; /* applies to the sources that are added next */
+	struct buf sources;
+	bool is_cached; /* applies to the sources that are added next */
 	bool is_incomplete;
-	struct roster_secrets ours;
+	struct summary_secrets local_secrets;
 };
 
 /* ---- collecting sources ---- */
 
-static void add(struct census *census, struct word word)
+static void add_view_source(struct view_merge *merge, struct view_source source)
 {
-	word.id = word.row ? word.row->id : word.member->id;
-	word.region = certificate_of(census->groups, word.member)->region;
-	word.remembered = census->remembered;
-	if (!is_evicted(census->groups, &word.id))
-		buf_add(&census->words, span_of(&word, sizeof(word)));
+	source.id = source.row ? source.row->id : source.member->id;
+	source.region = member_certificate(merge->groups, source.member)->region;
+	source.is_cached = merge->is_cached;
+	if (!groups_is_evicted(merge->groups, &source.id))
+		buf_add(&merge->sources, span_of(&source, sizeof(source)));
 }
 
 /* A reporter cannot list a member that is known to be in another region, or not an edge. */
-static bool may_tell(const struct groups *groups, const struct member *speaker,
-		     const struct roster_row *row)
+static bool may_report_row(const struct groups *groups, const struct member *reporter,
+		     const struct summary_row *row)
 {
 	const struct member *known = groups_member(groups, &row->id);
 
 	return !known ||
-	       is_edge_of(certificate_of(groups, known), certificate_of(groups, speaker)->region);
+	       is_edge_in_region(member_certificate(groups, known), member_certificate(groups, reporter)->region);
 }
 
 /* False: the reporter's next page has not arrived. */
-static bool add_page(struct census *census, const struct member *speaker, uint32_t key,
-		     struct slice_index *slices, enum standing standing)
+static bool add_summary_page(struct view_merge *merge, const struct member *reporter, uint32_t key,
+		     struct slice_index *slices, enum source_rank rank)
 {
-	struct page *page = ARENA_NEW(&census->arena, struct page);
+	struct received_page *page = ARENA_NEW(&merge->arena, struct received_page);
 
 	if (!page || !slices ||
-	    !roster_unpack(&census->groups->door, facts_bytes(&speaker->facts, key), &census->arena,
-			   &page->roster))
+	    !summary_unpack(&merge->groups->decoder, facts_bytes(&reporter->facts, key), &merge->arena,
+			   &page->summary))
 		return true;
 	page->slices = slices;
-	slices->slices[key - CONTENT_ROSTER] = page->roster.slice;
-	for (size_t i = 0; i < page->roster.n_rows; i++) {
-		const struct roster_row *row = &page->roster.rows[i];
-		bool is_gone = standing == TOLD_LIVE && !member_is_live(row->state);
+	slices->slices[key - FACT_SUMMARY] = page->summary.slice;
+	for (size_t i = 0; i < page->summary.n_rows; i++) {
+		const struct summary_row *row = &page->summary.rows[i];
+		bool is_gone = rank == SUMMARY_LIVE && !member_is_live(row->state);
 
-		if (standing != TOLD_LIVE && member_id_equal(&row->id, &speaker->id))
+		if (rank != SUMMARY_LIVE && member_id_equal(&row->id, &reporter->id))
 			continue; /* the WAN group has the reporter's real state */
-		if (may_tell(census->groups, speaker, row))
-			add(census, (struct word){ .standing = is_gone ? TOLD_GONE : standing,
-						   .member = speaker,
+		if (may_report_row(merge->groups, reporter, row))
+			add_view_source(merge, (struct view_source){ .rank = is_gone ? SUMMARY_GONE : rank,
+						   .member = reporter,
 						   .page = page,
 						   .row = row });
 	}
-	return page->roster.next_key == 0 ||
-	       facts_bytes(&speaker->facts, page->roster.next_key).len > 0;
+	return page->summary.next_key == 0 ||
+	       facts_bytes(&reporter->facts, page->summary.next_key).len > 0;
 }
 
 /* Also schedules a new view for the end of the period. */
-static bool is_within(struct groups *groups, mono_t from, int64_t ms)
+static bool is_within_grace(struct groups *groups, mono_t from, int64_t ms)
 {
 	mono_t until = mono_add_ms(from, ms);
 
@@ -111,32 +111,32 @@ static bool is_within(struct groups *groups, mono_t from, int64_t ms)
 }
 
 /* A restarted member's alive claim may arrive while its facts are still the old process's. */
-static bool is_present(struct groups *groups, const struct member *member)
+static bool is_live_and_current(struct groups *groups, const struct member *member)
 {
 	return member_is_live(member->state) &&
 	       (member->facts.generation != member->past_generation ||
-		!is_within(groups, member->revived_at, NEW_LIFE_MS));
+		!is_within_grace(groups, member->revived_at, RESTART_GRACE_MS));
 }
 
-static bool has_roster(const struct member *member)
+static bool has_summary(const struct member *member)
 {
 	for (size_t i = 0; i < member->facts.n; i++) {
-		const struct swim_fact *fact = &member->facts.all[i]->said;
+		const struct swim_fact *fact = &member->facts.all[i]->record;
 
-		if (content_is_roster(fact->key) && fact->bytes.len > 0)
+		if (fact_is_summary(fact->key) && fact->bytes.len > 0)
 			return true;
 	}
 	return false;
 }
 
-static bool goes_before(const struct member *a, const struct member *b)
+static bool gateway_precedes(const struct member *a, const struct member *b)
 {
-	return has_roster(a) != has_roster(b) ? has_roster(a)
-					      : post_rank(&a->id) < post_rank(&b->id);
+	return has_summary(a) != has_summary(b) ? has_summary(a)
+					      : gateway_rank(&a->id) < gateway_rank(&b->id);
 }
 
 /* Returns the best-ranked live gateway, preferring those with a summary. NULL: none is live. */
-static const struct member *first_representative(struct groups *groups, const struct swim *wan,
+static const struct member *first_gateway(struct groups *groups, const struct swim *wan,
 						 const char *region)
 {
 	const struct member *first = NULL;
@@ -144,10 +144,10 @@ static const struct member *first_representative(struct groups *groups, const st
 	const struct member *const *all = swim_members(wan, &n);
 
 	for (size_t i = 0; i < n; i++) {
-		if (is_present(groups, all[i]) &&
-		    is_edge_of(certificate_of(groups, all[i]), region) &&
-		    post_of(all[i]) >= POST_REPRESENTS && !is_evicted(groups, &all[i]->id) &&
-		    (!first || goes_before(all[i], first)))
+		if (is_live_and_current(groups, all[i]) &&
+		    is_edge_in_region(member_certificate(groups, all[i]), region) &&
+		    gateway_role_of(all[i]) >= GOSSIP_GATEWAY && !groups_is_evicted(groups, &all[i]->id) &&
+		    (!first || gateway_precedes(all[i], first)))
 			first = all[i];
 	}
 	return first;
@@ -156,45 +156,45 @@ static const struct member *first_representative(struct groups *groups, const st
 static bool is_of_another_group(const struct groups *groups, const struct certificate *certificate)
 {
 	return (certificate->roles & ROLE_EDGE) &&
-	       (groups->post == POST_NONE || !is_edge_of(certificate, groups->region));
+	       (groups->role == GOSSIP_WAN_ONLY || !is_edge_in_region(certificate, groups->region));
 }
 
-static enum standing roster_standing(struct groups *groups, const struct member *speaker,
-				     bool region_lives)
+static enum source_rank summary_source_rank(struct groups *groups, const struct member *reporter,
+				     bool region_is_live)
 {
-	if (is_evicted(groups, &speaker->id))
-		return TOLD_LATELY;
-	if (is_present(groups, speaker))
-		return TOLD_LIVE;
-	bool lately = region_lives && !member_is_live(speaker->state) &&
-		      is_within(groups, speaker->since, SUCCESSION_MS);
-	return lately ? TOLD_LATELY : TOLD_LONG_AGO;
+	if (groups_is_evicted(groups, &reporter->id))
+		return SUMMARY_RECENT;
+	if (is_live_and_current(groups, reporter))
+		return SUMMARY_LIVE;
+	bool is_recent = region_is_live && !member_is_live(reporter->state) &&
+		      is_within_grace(groups, reporter->since, SUCCESSION_MS);
+	return is_recent ? SUMMARY_RECENT : SUMMARY_EXPIRED;
 }
 
-static void add_roster(struct census *census, const struct swim *wan, const struct member *speaker)
+static void add_summary_sources(struct view_merge *merge, const struct swim *wan, const struct member *reporter)
 {
-	struct groups *groups = census->groups;
-	const struct certificate *certificate = certificate_of(groups, speaker);
+	struct groups *groups = merge->groups;
+	const struct certificate *certificate = member_certificate(groups, reporter);
 
 	if (!is_of_another_group(groups, certificate) ||
-	    (!has_roster(speaker) && post_of(speaker) < POST_REPRESENTS))
+	    (!has_summary(reporter) && gateway_role_of(reporter) < GOSSIP_GATEWAY))
 		return;
-	const struct member *first = first_representative(groups, wan, certificate->region);
-	bool awaits_word = first && !has_roster(first);
-	enum standing standing = roster_standing(groups, speaker, first != NULL);
+	const struct member *first = first_gateway(groups, wan, certificate->region);
+	bool awaits_summary = first && !has_summary(first);
+	enum source_rank rank = summary_source_rank(groups, reporter, first != NULL);
 
-	census->is_incomplete |= awaits_word && !census->remembered;
+	merge->is_incomplete |= awaits_summary && !merge->is_cached;
 	/* An evicted reporter's summary is used only until its successor publishes one. */
-	if (is_evicted(groups, &speaker->id) && !(awaits_word && member_is_live(speaker->state)))
+	if (groups_is_evicted(groups, &reporter->id) && !(awaits_summary && member_is_live(reporter->state)))
 		return;
-	struct slice_index *slices = ARENA_NEW(&census->arena, struct slice_index);
-	for (uint32_t key = CONTENT_ROSTER; content_is_roster(key); key++) {
-		struct span bytes = facts_bytes(&speaker->facts, key);
-		bool is_echo = first && first != speaker &&
+	struct slice_index *slices = ARENA_NEW(&merge->arena, struct slice_index);
+	for (uint32_t key = FACT_SUMMARY; fact_is_summary(key); key++) {
+		struct span bytes = facts_bytes(&reporter->facts, key);
+		bool is_echo = first && first != reporter &&
 			       span_eq(bytes, facts_bytes(&first->facts, key));
 
-		if (bytes.len > 0 && !is_echo && !add_page(census, speaker, key, slices, standing))
-			census->is_incomplete |= speaker == first && !census->remembered;
+		if (bytes.len > 0 && !is_echo && !add_summary_page(merge, reporter, key, slices, rank))
+			merge->is_incomplete |= reporter == first && !merge->is_cached;
 	}
 }
 
@@ -202,120 +202,120 @@ bool groups_edge_has_reported(const struct member *member)
 {
 	const struct facts *facts = &member->facts;
 
-	return facts_find(facts, CONTENT_NODE) && facts_find(facts, CONTENT_DRAIN) &&
+	return facts_find(facts, FACT_NODE) && facts_find(facts, FACT_DRAIN) &&
 	       service_pages_are_complete(facts);
 }
 
-static enum standing far_standing(struct groups *groups, const struct member *member)
+static enum source_rank wan_source_rank(struct groups *groups, const struct member *member)
 {
 	if (!member_is_live(member->state))
-		return member->state == MEMBER_DEAD ? DEAD_FAR : LEFT_FAR;
-	return groups_edge_has_reported(member) && is_present(groups, member) ? LIVES_FAR
-									      : ARRIVES_FAR;
+		return member->state == MEMBER_DEAD ? WAN_DEAD : WAN_LEFT;
+	return groups_edge_has_reported(member) && is_live_and_current(groups, member) ? WAN_LIVE
+									      : WAN_JOINING;
 }
 
-static void add_wan(struct census *census, const struct swim *wan)
+static void add_wan_sources(struct view_merge *merge, const struct swim *wan)
 {
 	size_t n = 0;
 	const struct member *const *all = wan ? swim_members(wan, &n) : NULL;
 
 	for (size_t i = 0; i < n; i++) {
-		add(census, (struct word){ .standing = far_standing(census->groups, all[i]),
+		add_view_source(merge, (struct view_source){ .rank = wan_source_rank(merge->groups, all[i]),
 					   .member = all[i] });
-		add_roster(census, wan, all[i]);
+		add_summary_sources(merge, wan, all[i]);
 	}
 }
 
-static void add_region(struct census *census)
+static void add_region_sources(struct view_merge *merge)
 {
 	size_t n;
-	const struct member *const *all = group_members(census->groups, LEVEL_REGION, &n);
+	const struct member *const *all = group_members(merge->groups, LEVEL_REGION, &n);
 
 	for (size_t i = 0; i < n; i++)
-		add(census, (struct word){ .standing = member_is_live(all[i]->state) ? LIVES_NEAR
-										     : GONE_NEAR,
+		add_view_source(merge, (struct view_source){ .rank = member_is_live(all[i]->state) ? REGION_LIVE
+										     : REGION_GONE,
 					   .member = all[i] });
 }
 
 /* ---- choosing sources ---- */
 
 /* A member reported in two regions appears twice, so a false report cannot remove it from one. */
-static int compare_subjects(const struct word *x, const struct word *y)
+static int compare_subjects(const struct view_source *x, const struct view_source *y)
 {
 	int order = memcmp(x->id.bytes, y->id.bytes, MEMBER_ID_BYTES);
 
 	return order != 0 ? order : strcmp(x->region, y->region);
 }
 
-static int compare_words(const void *a, const void *b)
+static int compare_view_sources(const void *a, const void *b)
 {
-	const struct word *x = a, *y = b;
+	const struct view_source *x = a, *y = b;
 	int order = compare_subjects(x, y);
 
 	if (order != 0)
 		return order;
-	if (x->remembered != y->remembered)
-		return x->remembered - y->remembered;
-	if (x->standing != y->standing)
-		return (int)x->standing - (int)y->standing;
-	uint64_t x_rank = post_rank(&x->member->id), y_rank = post_rank(&y->member->id);
+	if (x->is_cached != y->is_cached)
+		return x->is_cached - y->is_cached;
+	if (x->rank != y->rank)
+		return (int)x->rank - (int)y->rank;
+	uint64_t x_rank = gateway_rank(&x->member->id), y_rank = gateway_rank(&y->member->id);
 	return x_rank < y_rank ? -1 : x_rank > y_rank;
 }
 
 /* The alive claim arrives before the services. Until then, the cached services apply. */
-static bool stands_in(const struct word *word, const struct word *best)
+static bool cached_source_wins(const struct view_source *source, const struct view_source *best)
 {
-	return best->standing == ARRIVES_FAR && word->remembered && word->standing == LIVES_FAR;
+	return best->rank == WAN_JOINING && source->is_cached && source->rank == WAN_LIVE;
 }
 
-static size_t keep_best(struct word *words, size_t n_words)
+static size_t keep_best_sources(struct view_source *sources, size_t n_sources)
 {
 	size_t n = 0;
 
-	if (n_words > 0)
-		qsort(words, n_words, sizeof(*words), compare_words);
-	for (size_t i = 0; i < n_words; i++) {
-		if (n == 0 || compare_subjects(&words[n - 1], &words[i]) != 0)
-			words[n++] = words[i];
-		else if (stands_in(&words[i], &words[n - 1]))
-			words[n - 1] = words[i];
+	if (n_sources > 0)
+		qsort(sources, n_sources, sizeof(*sources), compare_view_sources);
+	for (size_t i = 0; i < n_sources; i++) {
+		if (n == 0 || compare_subjects(&sources[n - 1], &sources[i]) != 0)
+			sources[n++] = sources[i];
+		else if (cached_source_wins(&sources[i], &sources[n - 1]))
+			sources[n - 1] = sources[i];
 	}
 	return n;
 }
 
 /* ---- filling the view ---- */
 
-static uint8_t secrets_held(const struct roster_secrets *ours, const struct roster_secrets *theirs)
+static uint8_t secrets_held(const struct summary_secrets *local, const struct summary_secrets *remote)
 {
 	unsigned held = 0;
 
-	for (size_t i = 0; i < ours->n; i++) {
-		for (size_t k = 0; k < theirs->n; k++)
-			held |= (unsigned)(memcmp(ours->marks[i], theirs->marks[k],
-						  sizeof(ours->marks[i])) == 0)
+	for (size_t i = 0; i < local->n; i++) {
+		for (size_t k = 0; k < remote->n; k++)
+			held |= (unsigned)(memcmp(local->fingerprints[i], remote->fingerprints[k],
+						  sizeof(local->fingerprints[i])) == 0)
 				<< i;
 	}
 	return (uint8_t)held;
 }
 
-static bool show_himself(struct census *census, const struct word *word, struct view *view,
+static bool fill_from_facts(struct view_merge *merge, const struct view_source *source, struct view *view,
 			 struct view_member *out)
 {
-	const struct roster_secrets theirs = describe_secrets(census->groups, word->member);
-	bool is_near = word->standing == LIVES_NEAR || word->standing == GONE_NEAR;
+	const struct summary_secrets remote = member_view_secrets(merge->groups, source->member);
+	bool is_regional = source->rank == REGION_LIVE || source->rank == REGION_GONE;
 
-	out->has_secrets = secrets_held(&census->ours, &theirs);
-	out->post = MAX(post_of(word->member), is_near ? POST_WARD : POST_NONE);
-	return describe_member(census->groups, word->member, view, out);
+	out->has_secrets = secrets_held(&merge->local_secrets, &remote);
+	out->gossip_role = MAX(gateway_role_of(source->member), is_regional ? GOSSIP_LOCAL : GOSSIP_WAN_ONLY);
+	return member_view_from_facts(merge->groups, source->member, view, out);
 }
 
-static bool copy_names(struct page *page, const char *region, struct view *view)
+static bool copy_summary_names(struct received_page *page, const char *region, struct view *view)
 {
-	if (page->roster.slice)
-		page->roster.n_services = 0; /* the slices have them */
-	for (size_t i = 0; i < page->roster.n_services; i++) {
-		page->roster.services[i] = view_str(view, page->roster.services[i]);
-		if (!page->roster.services[i])
+	if (page->summary.slice)
+		page->summary.n_services = 0; /* the slices have them */
+	for (size_t i = 0; i < page->summary.n_services; i++) {
+		page->summary.services[i] = view_str(view, page->summary.services[i]);
+		if (!page->summary.services[i])
 			return false;
 	}
 	page->region = view_str(view, region);
@@ -323,87 +323,87 @@ static bool copy_names(struct page *page, const char *region, struct view *view)
 }
 
 /* Also reads the pages that add_summary_sources() skipped as copies of another reporter's. */
-static bool index_slices(struct census *census, const struct member *speaker,
+static bool index_slices(struct view_merge *merge, const struct member *reporter,
 			 struct slice_index *index, struct view *view)
 {
-	for (uint32_t i = 0; i < CONTENT_ROSTER_PAGES; i++) {
-		struct roster roster;
+	for (uint32_t i = 0; i < FACT_SUMMARY_PAGES; i++) {
+		struct summary_fact summary;
 
 		if (!index->slices[i] &&
-		    roster_unpack(&census->groups->door,
-				  facts_bytes(&speaker->facts, CONTENT_ROSTER + i), &census->arena,
-				  &roster))
-			index->slices[i] = roster.slice;
+		    summary_unpack(&merge->groups->decoder,
+				  facts_bytes(&reporter->facts, FACT_SUMMARY + i), &merge->arena,
+				  &summary))
+			index->slices[i] = summary.slice;
 	}
-	return slices_index(index, &census->arena, view);
+	return slices_index(index, &merge->arena, view);
 }
 
-static bool show_told(struct census *census, const struct word *word, struct view *view,
+static bool fill_from_summary(struct view_merge *merge, const struct view_source *source, struct view *view,
 		      struct view_member *out)
 {
-	bool is_orphan = word->standing == TOLD_LONG_AGO && member_is_live(word->row->state);
+	bool is_orphan = source->rank == SUMMARY_EXPIRED && member_is_live(source->row->state);
 
-	if (!word->page->region && !copy_names(word->page, word->region, view))
+	if (!source->page->region && !copy_summary_names(source->page, source->region, view))
 		return false;
-	out->region = word->page->region;
-	out->state = is_orphan ? MEMBER_DEAD : word->row->state;
-	out->post = POST_WARD;
-	out->is_told = true;
-	out->told_by = word->member->id;
-	out->has_secrets = secrets_held(&census->ours, &word->row->secrets);
-	if (!describe_row(census->groups, &word->page->roster, word->row, view, out))
+	out->region = source->page->region;
+	out->state = is_orphan ? MEMBER_DEAD : source->row->state;
+	out->gossip_role = GOSSIP_LOCAL;
+	out->is_indirect = true;
+	out->reporter = source->member->id;
+	out->has_secrets = secrets_held(&merge->local_secrets, &source->row->secrets);
+	if (!member_view_from_row(merge->groups, &source->page->summary, source->row, view, out))
 		return false;
-	if (!word->page->roster.slice)
+	if (!source->page->summary.slice)
 		return true;
-	struct slice_index *slices = word->page->slices;
-	return (slices->columns || index_slices(census, word->member, slices, view)) &&
+	struct slice_index *slices = source->page->slices;
+	return (slices->columns || index_slices(merge, source->member, slices, view)) &&
 	       slices_describe(slices, view, out);
 }
 
-static struct view *show_all(struct census *census)
+static struct view *build_merged_view(struct view_merge *merge)
 {
-	struct word *words = (void *)census->words.at;
-	size_t n = keep_best(words, census->words.len / sizeof(*words));
+	struct view_source *sources = (void *)merge->sources.at;
+	size_t n = keep_best_sources(sources, merge->sources.len / sizeof(*sources));
 	struct view *view = view_new(n);
 
 	for (size_t i = 0; view && i < n; i++) {
-		view->members[i].remembered = words[i].remembered;
-		if (!(words[i].page ? show_told : show_himself)(census, &words[i], view,
+		view->members[i].is_cached = sources[i].is_cached;
+		if (!(sources[i].page ? fill_from_summary : fill_from_facts)(merge, &sources[i], view,
 								&view->members[i]))
 			view_unref(TAKE(view));
 	}
 	return view;
 }
 
-struct view *groups_view(struct groups *groups, const struct swim *past)
+struct view *groups_view(struct groups *groups, const struct swim *cached)
 {
-	struct census census = { .groups = groups,
-				 .ours = describe_secrets(groups, groups_me(groups)) };
+	struct view_merge merge = { .groups = groups,
+				 .local_secrets = member_view_secrets(groups, groups_me(groups)) };
 
-	arena_init(&census.arena, GROUPS_SCRATCH_BYTES);
-	buf_init(&census.words, GROUPS_SCRATCH_BYTES);
-	if (groups->post != POST_NONE)
-		add_region(&census);
-	if (groups->post != POST_WARD) {
-		add_wan(&census, groups->in[LEVEL_WAN].swim);
-		census.remembered = true;
-		add_wan(&census, past);
+	arena_init(&merge.arena, GROUPS_SCRATCH_BYTES);
+	buf_init(&merge.sources, GROUPS_SCRATCH_BYTES);
+	if (groups->role != GOSSIP_WAN_ONLY)
+		add_region_sources(&merge);
+	if (groups->role != GOSSIP_LOCAL) {
+		add_wan_sources(&merge, groups->in[LEVEL_WAN].swim);
+		merge.is_cached = true;
+		add_wan_sources(&merge, cached);
 	}
-	struct view *view = census.words.failed ? NULL : show_all(&census);
+	struct view *view = merge.sources.failed ? NULL : build_merged_view(&merge);
 	service_cache_sweep(groups, false);
-	buf_fini(&census.words);
-	arena_fini(&census.arena);
+	buf_fini(&merge.sources);
+	arena_fini(&merge.arena);
 	if (!view)
 		return NULL;
 	view->self = groups->self.id;
-	view->is_incomplete = census.is_incomplete;
-	view->is_regional = groups->post == POST_WARD;
+	view->is_incomplete = merge.is_incomplete;
+	view->is_regional = groups->role == GOSSIP_LOCAL;
 	view->is_joining = !view->is_regional && !groups->in[LEVEL_WAN].is_settled;
-	load_share_out(groups, view);
+	load_report_distribute(groups, view);
 	return view;
 }
 
-mono_t census_run(struct groups *groups)
+mono_t merged_view_run(struct groups *groups)
 {
 	if (groups_due(groups, groups->view_ends_at)) {
 		groups->view_ends_at = MONO_NEVER;

@@ -8,40 +8,40 @@
 
 enum { BATCH_MS = 20 }; /* the pages of one report go in one message */
 
-void push_note_page(struct groups *groups, uint32_t key, struct span bytes)
+void service_push_mark(struct groups *groups, uint32_t key, struct span bytes)
 {
-	if (!content_is_services(key) ||
+	if (!fact_is_services(key) ||
 	    SWIM_HEAD_BYTES + SWIM_FACT_BYTES + bytes.len <= SWIM_MAX_DATAGRAM_BYTES ||
 	    span_eq(facts_bytes(&groups_me(groups)->facts, key), bytes))
 		return;
 	if (groups->pages_to_push == 0)
 		groups->push_at = mono_add_ms(groups->now, BATCH_MS);
-	groups->pages_to_push |= 1U << (key - CONTENT_SERVICES);
+	groups->pages_to_push |= 1U << (key - FACT_SERVICES);
 }
 
-static bool is_recipient(const struct groups *groups, enum level level, const struct member *member)
+static bool is_push_recipient(const struct groups *groups, enum group_level level, const struct member *member)
 {
 	if (member->is_self || !member_is_live(member->state))
 		return false;
-	return level == LEVEL_WAN ? (certificate_of(groups, member)->roles & ROLE_GTM) != 0
-				  : post_of(member) == POST_SPEAKS;
+	return level == LEVEL_WAN ? (member_certificate(groups, member)->roles & ROLE_GTM) != 0
+				  : gateway_role_of(member) == GOSSIP_REPORTER;
 }
 
-static void send_to_all(struct groups *groups, enum level level, const struct swim_message *message)
+static void push_to_recipients(struct groups *groups, enum group_level level, const struct swim_message *message)
 {
 	size_t n;
 	const struct member *const *all = group_members(groups, level, &n);
 
 	for (size_t i = 0; message->n_facts > 0 && i < n; i++) {
-		if (is_recipient(groups, level, all[i]))
+		if (is_push_recipient(groups, level, all[i]))
 			groups_send(groups, &all[i]->id, &all[i]->alive.addr, SWIM_TCP, message);
 	}
 }
 
-static void push_in_group(struct groups *groups, enum level level)
+static void push_in_group(struct groups *groups, enum group_level level)
 {
-	const struct facts *ours = &swim_me(groups->in[level].swim)->facts;
-	struct swim_fact facts[CONTENT_MAX_PAGES];
+	const struct facts *local = &swim_me(groups->in[level].swim)->facts;
+	struct swim_fact facts[FACT_MAX_PAGES];
 	struct swim_message message = {
 		.kind = SWIM_GOSSIP,
 		.group = level == LEVEL_WAN ? SWIM_WAN : groups->region_group,
@@ -49,29 +49,29 @@ static void push_in_group(struct groups *groups, enum level level)
 	};
 	size_t n_bytes = SWIM_HEAD_BYTES;
 
-	for (uint32_t page = 0; page < CONTENT_MAX_PAGES; page++) {
-		const struct fact *fact = facts_find(ours, CONTENT_SERVICES + page);
+	for (uint32_t page = 0; page < FACT_MAX_PAGES; page++) {
+		const struct fact *fact = facts_find(local, FACT_SERVICES + page);
 
 		if (!fact || !(groups->pages_to_push >> page & 1))
 			continue;
-		if (n_bytes + swim_fact_bytes(&fact->said) > SWIM_MAX_STREAM_BYTES) {
-			send_to_all(groups, level, &message);
+		if (n_bytes + swim_fact_bytes(&fact->record) > SWIM_MAX_STREAM_BYTES) {
+			push_to_recipients(groups, level, &message);
 			message.n_facts = 0;
 			n_bytes = SWIM_HEAD_BYTES;
 		}
-		facts[message.n_facts++] = fact->said;
-		n_bytes += swim_fact_bytes(&fact->said);
+		facts[message.n_facts++] = fact->record;
+		n_bytes += swim_fact_bytes(&fact->record);
 	}
-	send_to_all(groups, level, &message);
+	push_to_recipients(groups, level, &message);
 }
 
-mono_t push_run(struct groups *groups)
+mono_t service_push_run(struct groups *groups)
 {
 	if (groups->pages_to_push == 0)
 		return MONO_NEVER;
 	if (!groups_due(groups, groups->push_at))
 		return groups->push_at;
-	for (enum level level = 0; level < N_LEVELS; level++) {
+	for (enum group_level level = 0; level < N_LEVELS; level++) {
 		if (groups->in[level].swim)
 			push_in_group(groups, level);
 	}

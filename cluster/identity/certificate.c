@@ -50,7 +50,7 @@ static bool roles_ok(unsigned roles)
 	return roles != 0 && (roles & ~(unsigned)(ROLE_EDGE | ROLE_GTM)) == 0;
 }
 
-static struct span signed_bytes(struct span body, uint8_t at[SIGNED_MAX_BYTES])
+static struct span cert_signing_input(struct span body, uint8_t at[SIGNED_MAX_BYTES])
 {
 	size_t n = sizeof(certificate_domain) - 1;
 
@@ -61,7 +61,7 @@ static struct span signed_bytes(struct span body, uint8_t at[SIGNED_MAX_BYTES])
 	return span_of(at, n + body.len);
 }
 
-int certificate_issue(const struct sign_key *authority, const struct certificate *certificate,
+int certificate_issue(const struct sign_key *ca, const struct certificate *certificate,
 		      uint8_t ret_bytes[CERTIFICATE_MAX_BYTES], size_t *ret_len)
 {
 	Meridian__CertificateBody body = MERIDIAN__CERTIFICATE_BODY__INIT;
@@ -72,22 +72,22 @@ int certificate_issue(const struct sign_key *authority, const struct certificate
 	if (!certificate_name_ok(span_str(certificate->name)) ||
 	    !certificate_name_ok(span_str(certificate->region)) || !roles_ok(certificate->roles))
 		return err_new(-EINVAL);
-	body.public_key = door_lend(span_of(certificate->public_key, CRYPTO_KEY_BYTES));
-	body.name = door_lend(span_str(certificate->name));
-	body.region = door_lend(span_str(certificate->region));
+	body.public_key = pb_borrow(span_of(certificate->public_key, CRYPTO_KEY_BYTES));
+	body.name = pb_borrow(span_str(certificate->name));
+	body.region = pb_borrow(span_str(certificate->region));
 	body.roles = certificate->roles;
 	body.not_before_s = certificate->not_before_s;
 	body.not_after_s = certificate->not_after_s;
 	body.serial = certificate->serial;
-	size_t body_len = door_pack(&body.base, packed, sizeof(packed));
+	size_t body_len = pb_pack(&body.base, packed, sizeof(packed));
 	if (body_len == 0)
 		return err_new(-EINVAL);
-	int r = sign_make(authority, signed_bytes(span_of(packed, body_len), to_sign), signature);
+	int r = crypto_sign(ca, cert_signing_input(span_of(packed, body_len), to_sign), signature);
 	if (r < 0)
 		return err_pass(r);
-	outer.body = door_lend(span_of(packed, body_len));
-	outer.signature = door_lend(span_of(signature, sizeof(signature)));
-	size_t len = door_pack(&outer.base, ret_bytes, CERTIFICATE_MAX_BYTES);
+	outer.body = pb_borrow(span_of(packed, body_len));
+	outer.signature = pb_borrow(span_of(signature, sizeof(signature)));
+	size_t len = pb_pack(&outer.base, ret_bytes, CERTIFICATE_MAX_BYTES);
 	if (len == 0)
 		return err_new(-EINVAL);
 	*ret_len = len;
@@ -113,7 +113,7 @@ const char *certificate_outcome_text(enum certificate_outcome outcome)
 
 enum { TIME_TEXT_BYTES = 32 };
 
-static const char *time_text(int64_t wall_s, char text[TIME_TEXT_BYTES])
+static const char *format_cert_time(int64_t wall_s, char text[TIME_TEXT_BYTES])
 {
 	const time_t at = wall_s;
 	struct tm tm;
@@ -134,12 +134,12 @@ const char *certificate_problem(enum certificate_outcome outcome,
 			 "the member certificate is not valid until %s, but this host's clock says "
 			 "%s; "
 			 "check NTP here and on the host that issued it",
-			 time_text(certificate->not_before_s, limit), time_text(wall_s, now));
+			 format_cert_time(certificate->not_before_s, limit), format_cert_time(wall_s, now));
 	else if (outcome == CERTIFICATE_EXPIRED)
 		snprintf(ret_text, CERTIFICATE_PROBLEM_BYTES,
 			 "the member certificate expired at %s, and this host's clock says %s; "
 			 "check NTP, or renew the certificate with meridianctl cluster admit",
-			 time_text(certificate->not_after_s, limit), time_text(wall_s, now));
+			 format_cert_time(certificate->not_after_s, limit), format_cert_time(wall_s, now));
 	else
 		snprintf(ret_text, CERTIFICATE_PROBLEM_BYTES,
 			 "the member certificate is %s; check cluster.keyring, or issue a new "
@@ -160,9 +160,9 @@ void certificate_warn_of_dates(int outcome, const struct certificate *certificat
 							   certificate, wall_s, text)));
 }
 
-static bool copy_body(const Meridian__CertificateBody *body, struct certificate *certificate)
+static bool decode_cert_body(const Meridian__CertificateBody *body, struct certificate *certificate)
 {
-	struct span name = door_bytes(&body->name), region = door_bytes(&body->region);
+	struct span name = pb_span(&body->name), region = pb_span(&body->region);
 
 	if (body->public_key.len != CRYPTO_KEY_BYTES || !certificate_name_ok(name) ||
 	    !certificate_name_ok(region) || !roles_ok(body->roles))
@@ -179,7 +179,7 @@ static bool copy_body(const Meridian__CertificateBody *body, struct certificate 
 	return true;
 }
 
-static int check_times(const struct certificate *certificate, int64_t wall_s)
+static int check_cert_dates(const struct certificate *certificate, int64_t wall_s)
 {
 	if (wall_s > certificate->not_after_s)
 		return CERTIFICATE_EXPIRED;
@@ -189,43 +189,43 @@ static int check_times(const struct certificate *certificate, int64_t wall_s)
 	return CERTIFICATE_OK;
 }
 
-static int check_with(struct door *door, const struct verify_key *authority, struct span bytes,
+static int verify_cert_bytes(struct pb_decoder *decoder, const struct verify_key *ca, struct span bytes,
 		      struct certificate *certificate)
 {
 	uint8_t packed[CERTIFICATE_MAX_BYTES], to_sign[SIGNED_MAX_BYTES];
 	const Meridian__Certificate *outer =
-		(void *)door_unpack(door, &meridian__certificate__descriptor, bytes);
+		(void *)pb_unpack(decoder, &meridian__certificate__descriptor, bytes);
 
 	if (!outer || outer->body.len > sizeof(packed) || outer->body.len == 0)
 		return CERTIFICATE_MALFORMED;
 	struct span body_bytes = span_of(packed, outer->body.len);
 	memcpy(packed, outer->body.data, outer->body.len);
-	if (!verify_check(authority, signed_bytes(body_bytes, to_sign),
-			  door_bytes(&outer->signature)))
+	if (!crypto_verify(ca, cert_signing_input(body_bytes, to_sign),
+			  pb_span(&outer->signature)))
 		return CERTIFICATE_FORGED;
 	const Meridian__CertificateBody *body =
-		(void *)door_unpack(door, &meridian__certificate_body__descriptor, body_bytes);
-	if (!body || !copy_body(body, certificate))
+		(void *)pb_unpack(decoder, &meridian__certificate_body__descriptor, body_bytes);
+	if (!body || !decode_cert_body(body, certificate))
 		return CERTIFICATE_MALFORMED;
 	return CERTIFICATE_OK;
 }
 
-int certificate_check(const struct verify_key *authority, struct span bytes, int64_t wall_s,
+int certificate_check(const struct verify_key *ca, struct span bytes, int64_t wall_s,
 		      struct certificate *ret_certificate)
 {
 	struct certificate certificate;
-	struct door door;
+	struct pb_decoder decoder;
 
 	if (bytes.len == 0 || bytes.len > CERTIFICATE_MAX_BYTES)
 		return CERTIFICATE_MALFORMED;
-	door_init(&door, CERTIFICATE_MAX_BYTES);
-	int r = check_with(&door, authority, bytes, &certificate);
-	door_fini(&door);
+	pb_decoder_init(&decoder, CERTIFICATE_MAX_BYTES);
+	int r = verify_cert_bytes(&decoder, ca, bytes, &certificate);
+	pb_decoder_fini(&decoder);
 	if (r != CERTIFICATE_OK)
 		return r;
 	r = member_id_of(certificate.public_key, &certificate.id);
 	if (r < 0)
 		return err_pass(r);
 	*ret_certificate = certificate;
-	return check_times(&certificate, wall_s);
+	return check_cert_dates(&certificate, wall_s);
 }

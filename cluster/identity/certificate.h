@@ -33,7 +33,7 @@ int member_id_of(const uint8_t public_key[CRYPTO_KEY_BYTES], struct member_id *r
 bool certificate_name_ok(struct span name);
 
 /* Encodes and signs. Errors: -EINVAL (invalid name, region or roles). */
-int certificate_issue(const struct sign_key *authority, const struct certificate *certificate,
+int certificate_issue(const struct sign_key *ca, const struct certificate *certificate,
 		      uint8_t ret_bytes[CERTIFICATE_MAX_BYTES], size_t *ret_len);
 
 enum certificate_outcome {
@@ -46,7 +46,7 @@ enum certificate_outcome {
 const char *certificate_outcome_text(enum certificate_outcome outcome);
 /* Parses and verifies an untrusted certificate. *ret_certificate is set with CERTIFICATE_OK,
  * EXPIRED and EARLY. Errors: -EIO, -ENOMEM. */
-int certificate_check(const struct verify_key *authority, struct span bytes, int64_t wall_s,
+int certificate_check(const struct verify_key *ca, struct span bytes, int64_t wall_s,
 		      struct certificate *ret_certificate);
 /* The cause and the remedy of an outcome other than CERTIFICATE_OK, with both times if the dates
  * are the cause. Returns ret_text. */

@@ -14,65 +14,65 @@
 #include "core/state/state_file.h"
 
 enum {
-	SECONDS_A_DAY = 86400,
+	SECONDS_PER_DAY = 86400,
 	MAX_DAYS = 36500,
 	BACKDATE_S =
 		3600, /* for slow clocks; release 0.1.0 tolerates only five minutes by itself */
 };
 
-static int fault(char *reterr, const char *folder, const char *name, int r)
+static int ca_file_error(char *reterr, const char *dir, const char *name, int r)
 {
-	snprintf(reterr, IDENTITY_ERROR_MAX, "%s/%s: %s", folder, name,
+	snprintf(reterr, IDENTITY_ERROR_MAX, "%s/%s: %s", dir, name,
 		 r == -EINVAL ? "the file is damaged or belongs to another cluster; restore it "
 				"from a backup"
 			      : err_text(r));
 	return r;
 }
 
-static int make_one(const char *folder, char *reterr)
+static int ca_mkdir(const char *dir, char *reterr)
 {
-	if (mkdir(folder, 0700) < 0 && errno != EEXIST) {
+	if (mkdir(dir, 0700) < 0 && errno != EEXIST) {
 		int r = -errno;
 
-		snprintf(reterr, IDENTITY_ERROR_MAX, "%.400s: %s", folder, err_text(r));
+		snprintf(reterr, IDENTITY_ERROR_MAX, "%.400s: %s", dir, err_text(r));
 		return err_new(r);
 	}
 	return 0;
 }
 
 /* Also creates the parent directories. */
-static int make_folder(const char *folder, char *reterr)
+static int ca_mkdir_parents(const char *dir, char *reterr)
 {
 	char path[SMALL_FILE_PATH_MAX];
 
-	if (strlen(folder) >= sizeof(path))
+	if (strlen(dir) >= sizeof(path))
 		return err_new(-ENAMETOOLONG);
-	for (size_t i = 1; folder[0] != '\0' && folder[i] != '\0'; i++) {
-		if (folder[i] != '/' || folder[i - 1] == '/')
+	for (size_t i = 1; dir[0] != '\0' && dir[i] != '\0'; i++) {
+		if (dir[i] != '/' || dir[i - 1] == '/')
 			continue;
-		memcpy(path, folder, i);
+		memcpy(path, dir, i);
 		path[i] = '\0';
-		int r = make_one(path, reterr);
+		int r = ca_mkdir(path, reterr);
 		if (r < 0)
 			return err_pass(r);
 	}
-	return make_one(folder, reterr);
+	return ca_mkdir(dir, reterr);
 }
 
-static int write_part(const char *folder, const char *name, struct span bytes, mode_t mode,
+static int write_ca_file(const char *dir, const char *name, struct span bytes, mode_t mode,
 		      char *reterr)
 {
 	char path[SMALL_FILE_PATH_MAX];
 	const struct state_file file = { .format = identity_file_kind(name)->format, .mode = mode };
-	int r = small_file_path(folder, name, path);
+	int r = small_file_path(dir, name, path);
 
 	if (r == 0)
 		r = state_file_save(&file, path, bytes);
-	return r < 0 ? fault(reterr, folder, name, err_pass(r)) : 0;
+	return r < 0 ? ca_file_error(reterr, dir, name, err_pass(r)) : 0;
 }
 
 /* A private key is never overwritten: -EEXIST. */
-static int make_key(const char *folder, const char *name, uint8_t ret_seed[CRYPTO_KEY_BYTES],
+static int create_key_file(const char *dir, const char *name, uint8_t ret_seed[CRYPTO_KEY_BYTES],
 		    char *reterr)
 {
 	char path[SMALL_FILE_PATH_MAX], text[2 * CRYPTO_KEY_BYTES + 2];
@@ -82,21 +82,21 @@ static int make_key(const char *folder, const char *name, uint8_t ret_seed[CRYPT
 		return err_pass(r);
 	hex_write(span_of(ret_seed, CRYPTO_KEY_BYTES), text);
 	text[sizeof(text) - 2] = '\n';
-	r = small_file_path(folder, name, path);
+	r = small_file_path(dir, name, path);
 	if (r == 0)
 		r = state_file_create(&state_plain, path, span_of(text, sizeof(text) - 1));
 	crypto_wipe(text, sizeof(text));
-	return r < 0 ? fault(reterr, folder, name, err_pass(r)) : 0;
+	return r < 0 ? ca_file_error(reterr, dir, name, err_pass(r)) : 0;
 }
 
-static int read_seed(const char *folder, const char *name, uint8_t ret_seed[CRYPTO_KEY_BYTES],
+static int read_key_file(const char *dir, const char *name, uint8_t ret_seed[CRYPTO_KEY_BYTES],
 		     char *reterr)
 {
 	char path[SMALL_FILE_PATH_MAX];
 	struct buf buf;
 
 	buf_init(&buf, 2 * CRYPTO_KEY_BYTES + 1);
-	int r = small_file_path(folder, name, path);
+	int r = small_file_path(dir, name, path);
 	if (r == 0)
 		r = state_file_load(&state_plain, path, &buf);
 	struct span text = buf_span(&buf);
@@ -106,10 +106,10 @@ static int read_seed(const char *folder, const char *name, uint8_t ret_seed[CRYP
 	if (buf.len > 0)
 		crypto_wipe(buf.at, buf.len);
 	buf_fini(&buf);
-	return r < 0 ? fault(reterr, folder, name, err_pass(r)) : 0;
+	return r < 0 ? ca_file_error(reterr, dir, name, err_pass(r)) : 0;
 }
 
-static int make_keyring(const char *folder, const uint8_t seed[CRYPTO_KEY_BYTES], char *reterr)
+static int create_keyring_file(const char *dir, const uint8_t seed[CRYPTO_KEY_BYTES], char *reterr)
 {
 	struct keyring keyring = { .n_secrets = 1 };
 	struct sign_key *key = NULL;
@@ -127,7 +127,7 @@ static int make_keyring(const char *folder, const uint8_t seed[CRYPTO_KEY_BYTES]
 	buf_init(&text, KEYRING_MAX_BYTES);
 	keyring_print(&keyring, &text);
 	r = text.failed ? err_new(-ENOMEM)
-			: write_part(folder, AUTHORITY_KEYRING_FILE, buf_span(&text), 0600, reterr);
+			: write_ca_file(dir, CA_KEYRING_FILE, buf_span(&text), 0600, reterr);
 	if (text.len > 0)
 		crypto_wipe(text.at, text.len);
 	buf_fini(&text);
@@ -135,28 +135,28 @@ static int make_keyring(const char *folder, const uint8_t seed[CRYPTO_KEY_BYTES]
 	return r < 0 ? err_pass(r) : 0;
 }
 
-int authority_init(const char *folder, char *reterr)
+int ca_init(const char *dir, char *reterr)
 {
 	uint8_t seed[CRYPTO_KEY_BYTES] = { 0 };
-	int r = make_folder(folder, reterr);
+	int r = ca_mkdir_parents(dir, reterr);
 
 	if (r == 0)
-		r = make_key(folder, AUTHORITY_KEY_FILE, seed, reterr);
+		r = create_key_file(dir, CA_KEY_FILE, seed, reterr);
 	if (r == 0)
-		r = make_keyring(folder, seed, reterr);
+		r = create_keyring_file(dir, seed, reterr);
 	crypto_wipe(seed, sizeof(seed));
 	return r < 0 ? err_pass(r) : 0;
 }
 
-static int next_serial(const char *folder, uint64_t *ret_serial, char *reterr)
+static int next_serial(const char *dir, uint64_t *ret_serial, char *reterr)
 {
 	char path[SMALL_FILE_PATH_MAX], text[32];
 	uint64_t serial = 0;
 	struct buf buf;
 
-	int r = small_file_path(folder, AUTHORITY_SERIAL_FILE, path);
+	int r = small_file_path(dir, CA_SERIAL_FILE, path);
 	if (r < 0)
-		return fault(reterr, folder, AUTHORITY_SERIAL_FILE, err_pass(r));
+		return ca_file_error(reterr, dir, CA_SERIAL_FILE, err_pass(r));
 	buf_init(&buf, 32);
 	r = state_file_load(&state_plain, path, &buf);
 	struct span number = span_first(buf_span(&buf), buf.len > 0 ? buf.len - 1 : 0);
@@ -166,21 +166,21 @@ static int next_serial(const char *folder, uint64_t *ret_serial, char *reterr)
 		r = err_new(-EINVAL);
 	buf_fini(&buf);
 	if (r < 0)
-		return fault(reterr, folder, AUTHORITY_SERIAL_FILE, err_pass(r));
+		return ca_file_error(reterr, dir, CA_SERIAL_FILE, err_pass(r));
 	*ret_serial = ++serial;
 	int n = snprintf(text, sizeof(text), "%llu\n", (unsigned long long)serial);
-	return write_part(folder, AUTHORITY_SERIAL_FILE, span_of(text, (size_t)n), 0600, reterr);
+	return write_ca_file(dir, CA_SERIAL_FILE, span_of(text, (size_t)n), 0600, reterr);
 }
 
-static int check_admission(const struct admission *admission, char *reterr)
+static int check_cert_request(const struct cert_request *request, char *reterr)
 {
 	const char *text = NULL;
 
-	if (!certificate_name_ok(span_str(admission->name)))
+	if (!certificate_name_ok(span_str(request->name)))
 		text = "a name is 1 to 63 of a-z, 0-9, '-', '_' and '.'";
-	else if (!certificate_name_ok(span_str(admission->region)))
+	else if (!certificate_name_ok(span_str(request->region)))
 		text = "a region is 1 to 63 of a-z, 0-9, '-', '_' and '.'";
-	else if (admission->days < 1 || admission->days > MAX_DAYS)
+	else if (request->days < 1 || request->days > MAX_DAYS)
 		text = "a certificate must be valid for 1 to 36500 days";
 	if (!text)
 		return 0;
@@ -188,14 +188,14 @@ static int check_admission(const struct admission *admission, char *reterr)
 	return err_new(-EINVAL);
 }
 
-static int member_public_key(const char *folder, uint8_t ret_public[CRYPTO_KEY_BYTES], char *reterr)
+static int member_public_key(const char *dir, uint8_t ret_public[CRYPTO_KEY_BYTES], char *reterr)
 {
 	uint8_t seed[CRYPTO_KEY_BYTES] = { 0 };
 	struct sign_key *key = NULL;
-	int r = make_key(folder, IDENTITY_KEY_FILE, seed, reterr);
+	int r = create_key_file(dir, IDENTITY_KEY_FILE, seed, reterr);
 
 	if (r == -EEXIST)
-		r = read_seed(folder, IDENTITY_KEY_FILE, seed, reterr);
+		r = read_key_file(dir, IDENTITY_KEY_FILE, seed, reterr);
 	if (r == 0)
 		r = sign_key_new(seed, &key);
 	crypto_wipe(seed, sizeof(seed));
@@ -206,10 +206,10 @@ static int member_public_key(const char *folder, uint8_t ret_public[CRYPTO_KEY_B
 	return 0;
 }
 
-static int open_key(const char *folder, struct sign_key **ret_key, char *reterr)
+static int load_ca_key(const char *dir, struct sign_key **ret_key, char *reterr)
 {
 	uint8_t seed[CRYPTO_KEY_BYTES] = { 0 };
-	int r = read_seed(folder, AUTHORITY_KEY_FILE, seed, reterr);
+	int r = read_key_file(dir, CA_KEY_FILE, seed, reterr);
 
 	if (r == 0)
 		r = sign_key_new(seed, ret_key);
@@ -217,95 +217,95 @@ static int open_key(const char *folder, struct sign_key **ret_key, char *reterr)
 	return r < 0 ? err_pass(r) : 0;
 }
 
-static int issue(const char *folder, const char *member_folder,
+static int issue_member_cert(const char *dir, const char *member_dir,
 		 const struct certificate *certificate, char *reterr)
 {
 	uint8_t bytes[CERTIFICATE_MAX_BYTES];
-	struct sign_key *authority = NULL;
+	struct sign_key *ca = NULL;
 	size_t len = 0;
-	int r = open_key(folder, &authority, reterr);
+	int r = load_ca_key(dir, &ca, reterr);
 
 	if (r == 0)
-		r = certificate_issue(authority, certificate, bytes, &len);
-	sign_key_free(authority);
+		r = certificate_issue(ca, certificate, bytes, &len);
+	sign_key_free(ca);
 	if (r < 0)
 		return err_pass(r);
-	return write_part(member_folder, IDENTITY_CERTIFICATE_FILE, span_of(bytes, len), 0644,
+	return write_ca_file(member_dir, IDENTITY_CERTIFICATE_FILE, span_of(bytes, len), 0644,
 			  reterr);
 }
 
-int authority_admit(const char *folder, const char *member_folder,
-		    const struct admission *admission, struct member_id *ret_id, char *reterr)
+int ca_admit(const char *dir, const char *member_dir,
+		    const struct cert_request *request, struct member_id *ret_id, char *reterr)
 {
 	struct certificate certificate = {
-		.roles = admission->roles,
-		.not_before_s = admission->not_before_s - BACKDATE_S,
-		.not_after_s = admission->not_before_s + admission->days * SECONDS_A_DAY,
+		.roles = request->roles,
+		.not_before_s = request->not_before_s - BACKDATE_S,
+		.not_after_s = request->not_before_s + request->days * SECONDS_PER_DAY,
 	};
-	int r = check_admission(admission, reterr);
+	int r = check_cert_request(request, reterr);
 
 	if (r < 0)
 		return err_pass(r);
-	snprintf(reterr, IDENTITY_ERROR_MAX, "%s: the member cannot be admitted", member_folder);
-	snprintf(certificate.name, sizeof(certificate.name), "%s", admission->name);
-	snprintf(certificate.region, sizeof(certificate.region), "%s", admission->region);
-	r = next_serial(folder, &certificate.serial, reterr);
+	snprintf(reterr, IDENTITY_ERROR_MAX, "%s: the member cannot be admitted", member_dir);
+	snprintf(certificate.name, sizeof(certificate.name), "%s", request->name);
+	snprintf(certificate.region, sizeof(certificate.region), "%s", request->region);
+	r = next_serial(dir, &certificate.serial, reterr);
 	if (r == 0)
-		r = make_folder(member_folder, reterr);
+		r = ca_mkdir_parents(member_dir, reterr);
 	if (r == 0)
-		r = member_public_key(member_folder, certificate.public_key, reterr);
+		r = member_public_key(member_dir, certificate.public_key, reterr);
 	if (r == 0)
-		r = issue(folder, member_folder, &certificate, reterr);
+		r = issue_member_cert(dir, member_dir, &certificate, reterr);
 	if (r < 0)
 		return err_pass(r);
 	return member_id_of(certificate.public_key, ret_id);
 }
 
-static int read_evictions(const char *folder, const struct sign_key *key,
+static int load_ca_evictions(const char *dir, const struct sign_key *key,
 			  struct evictions *ret_evictions, char *reterr)
 {
 	uint8_t public_key[CRYPTO_KEY_BYTES];
 	char path[SMALL_FILE_PATH_MAX];
-	struct verify_key *authority;
+	struct verify_key *ca;
 	struct buf bytes;
 
 	sign_key_public(key, public_key);
-	int r = verify_key_new(public_key, &authority);
+	int r = verify_key_new(public_key, &ca);
 	if (r < 0)
 		return err_pass(r);
 	buf_init(&bytes, EVICTIONS_MAX_BYTES);
-	r = small_file_path(folder, AUTHORITY_EVICTIONS_FILE, path);
+	r = small_file_path(dir, CA_EVICTIONS_FILE, path);
 	if (r == 0)
 		r = state_file_load(&state_plain, path, &bytes);
-	if (r == 0 && !evictions_read(authority, buf_span(&bytes), 0, ret_evictions))
+	if (r == 0 && !evictions_read(ca, buf_span(&bytes), 0, ret_evictions))
 		r = err_new(-EINVAL);
 	buf_fini(&bytes);
-	verify_key_free(authority);
+	verify_key_free(ca);
 	if (r == -ENOENT) /* no eviction yet */
 		return 0;
-	return r < 0 ? fault(reterr, folder, AUTHORITY_EVICTIONS_FILE, err_pass(r)) : 0;
+	return r < 0 ? ca_file_error(reterr, dir, CA_EVICTIONS_FILE, err_pass(r)) : 0;
 }
 
-int authority_evict(const char *folder, const struct member_id *id, struct evictions *ret_evictions,
+int ca_evict(const char *dir, const struct member_id *id, struct evictions *ret_evictions,
 		    char *reterr)
 {
 	struct evictions evictions = { .number = 0 };
 	struct sign_key *key = NULL;
-	int r = open_key(folder, &key, reterr);
+	int r = load_ca_key(dir, &key, reterr);
 
 	if (r == 0)
-		r = read_evictions(folder, key, &evictions, reterr);
+		r = load_ca_evictions(dir, key, &evictions, reterr);
 	if (r == 0)
 		r = evictions_add(&evictions, key, id);
 	sign_key_free(key);
 	if (r == 0)
-		r = write_part(folder, AUTHORITY_EVICTIONS_FILE, evictions_bytes(&evictions), 0600,
+		r = write_ca_file(dir, CA_EVICTIONS_FILE, evictions_bytes(&evictions), 0600,
 			       reterr);
 	else if (r == -ENOSPC)
 		snprintf(reterr, IDENTITY_ERROR_MAX,
-			 "%.300s/" AUTHORITY_EVICTIONS_FILE
+			 "%.300s/" CA_EVICTIONS_FILE
 			 ": the list holds its maximum of %zu members; create a new cluster key",
-			 folder, (size_t)evictions.n);
+			 dir, (size_t)evictions.n);
 	if (r < 0 && r != -EEXIST)
 		return err_pass(r);
 	*ret_evictions = evictions;

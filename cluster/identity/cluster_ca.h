@@ -15,17 +15,17 @@
 #include "cluster/identity/evictions.h"
 #include "cluster/identity/identity.h"
 
-#define AUTHORITY_KEY_FILE       "cluster.key"
-#define AUTHORITY_KEYRING_FILE   "cluster.keys"
-#define AUTHORITY_SERIAL_FILE    "serial"
-#define AUTHORITY_EVICTIONS_FILE "evictions"
+#define CA_KEY_FILE       "cluster.key"
+#define CA_KEYRING_FILE   "cluster.keys"
+#define CA_SERIAL_FILE    "serial"
+#define CA_EVICTIONS_FILE "evictions"
 
-enum { AUTHORITY_DEFAULT_DAYS = 3650 };
+enum { CA_DEFAULT_DAYS = 3650 };
 
 /* Creates a CA, and its directory if needed. Returns -EEXIST if that already holds a CA key. */
-int authority_init(const char *folder, char *reterr);
+int ca_init(const char *dir, char *reterr);
 
-struct admission {
+struct cert_request {
 	const char *name;
 	const char *region;
 	unsigned roles;
@@ -34,10 +34,10 @@ struct admission {
 };
 /* Issues a certificate into `member_dir`. Creates the member's key unless it exists, so a renewal
  * keeps the member ID. Errors: -EINVAL, -ENOENT, -EACCES, … */
-int authority_admit(const char *folder, const char *member_folder,
-		    const struct admission *admission, struct member_id *ret_id, char *reterr);
+int ca_admit(const char *dir, const char *member_dir,
+		    const struct cert_request *request, struct member_id *ret_id, char *reterr);
 
 /* Adds the member to the eviction list and returns the list. A member that is already on it is no
  * error, so that an undelivered list can be sent again. Errors: -ENOSPC, -ENOENT, -EACCES, … */
-int authority_evict(const char *folder, const struct member_id *id, struct evictions *ret_evictions,
+int ca_evict(const char *dir, const struct member_id *id, struct evictions *ret_evictions,
 		    char *reterr);

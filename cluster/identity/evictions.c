@@ -14,10 +14,10 @@ enum { SIGNED_MAX_BYTES = sizeof(evictions_domain) - 1 + EVICTIONS_MAX_BYTES };
 
 bool evictions_has(const struct evictions *evictions, const struct member_id *id)
 {
-	return member_ids_have(span_of(evictions->ids, evictions->n * MEMBER_ID_BYTES), id);
+	return member_ids_contain(span_of(evictions->ids, evictions->n * MEMBER_ID_BYTES), id);
 }
 
-static struct span signed_bytes(struct span body, uint8_t at[SIGNED_MAX_BYTES])
+static struct span evictions_signing_input(struct span body, uint8_t at[SIGNED_MAX_BYTES])
 {
 	size_t n = sizeof(evictions_domain) - 1;
 
@@ -27,7 +27,7 @@ static struct span signed_bytes(struct span body, uint8_t at[SIGNED_MAX_BYTES])
 	return span_of(at, n + body.len);
 }
 
-static int seal(struct evictions *evictions, const struct sign_key *authority)
+static int sign_evictions(struct evictions *evictions, const struct sign_key *ca)
 {
 	Meridian__EvictionsBody body = MERIDIAN__EVICTIONS_BODY__INIT;
 	Meridian__Evictions outer = MERIDIAN__EVICTIONS__INIT;
@@ -35,19 +35,19 @@ static int seal(struct evictions *evictions, const struct sign_key *authority)
 	uint8_t signature[CRYPTO_SIGNATURE_BYTES];
 
 	body.number = evictions->number;
-	body.members = door_lend(span_of(evictions->ids, evictions->n * MEMBER_ID_BYTES));
-	struct span bytes = span_of(packed, door_pack(&body.base, packed, sizeof(packed)));
-	int r = sign_make(authority, signed_bytes(bytes, to_sign), signature);
+	body.members = pb_borrow(span_of(evictions->ids, evictions->n * MEMBER_ID_BYTES));
+	struct span bytes = span_of(packed, pb_pack(&body.base, packed, sizeof(packed)));
+	int r = crypto_sign(ca, evictions_signing_input(bytes, to_sign), signature);
 	if (r < 0)
 		return err_pass(r);
-	outer.body = door_lend(bytes);
-	outer.signature = door_lend(span_of(signature, sizeof(signature)));
-	evictions->len = door_pack(&outer.base, evictions->bytes, sizeof(evictions->bytes));
+	outer.body = pb_borrow(bytes);
+	outer.signature = pb_borrow(span_of(signature, sizeof(signature)));
+	evictions->len = pb_pack(&outer.base, evictions->bytes, sizeof(evictions->bytes));
 	MUST(evictions->len > 0);
 	return 0;
 }
 
-int evictions_add(struct evictions *evictions, const struct sign_key *authority,
+int evictions_add(struct evictions *evictions, const struct sign_key *ca,
 		  const struct member_id *id)
 {
 	if (evictions_has(evictions, id))
@@ -56,13 +56,13 @@ int evictions_add(struct evictions *evictions, const struct sign_key *authority,
 		return err_new(-ENOSPC);
 	evictions->ids[evictions->n++] = *id;
 	evictions->number++;
-	return err_pass(seal(evictions, authority));
+	return err_pass(sign_evictions(evictions, ca));
 }
 
-static bool read_body(struct door *door, struct span bytes, struct evictions *evictions)
+static bool decode_evictions_body(struct pb_decoder *decoder, struct span bytes, struct evictions *evictions)
 {
 	const Meridian__EvictionsBody *body =
-		(void *)door_unpack(door, &meridian__evictions_body__descriptor, bytes);
+		(void *)pb_unpack(decoder, &meridian__evictions_body__descriptor, bytes);
 
 	if (!body || body->members.len % MEMBER_ID_BYTES != 0 ||
 	    body->members.len > sizeof(evictions->ids))
@@ -75,13 +75,13 @@ static bool read_body(struct door *door, struct span bytes, struct evictions *ev
 }
 
 /* Checks the number first, because old lists arrive often and signature checks are expensive. */
-static bool read_with(struct door *door, const struct verify_key *authority, uint64_t known,
+static bool verify_evictions(struct pb_decoder *decoder, const struct verify_key *ca, uint64_t known,
 		      struct evictions *evictions)
 {
 	uint8_t packed[EVICTIONS_MAX_BYTES], to_sign[SIGNED_MAX_BYTES];
 	uint8_t signature[CRYPTO_SIGNATURE_BYTES];
-	const Meridian__Evictions *outer = (void *)door_unpack(
-		door, &meridian__evictions__descriptor, evictions_bytes(evictions));
+	const Meridian__Evictions *outer = (void *)pb_unpack(
+		decoder, &meridian__evictions__descriptor, evictions_bytes(evictions));
 
 	if (!outer || outer->body.len == 0 || outer->body.len > sizeof(packed) ||
 	    outer->signature.len != sizeof(signature))
@@ -89,23 +89,23 @@ static bool read_with(struct door *door, const struct verify_key *authority, uin
 	struct span body = span_of(packed, outer->body.len);
 	memcpy(packed, outer->body.data, outer->body.len);
 	memcpy(signature, outer->signature.data, sizeof(signature));
-	return read_body(door, body, evictions) && evictions->number > known &&
-	       verify_check(authority, signed_bytes(body, to_sign),
+	return decode_evictions_body(decoder, body, evictions) && evictions->number > known &&
+	       crypto_verify(ca, evictions_signing_input(body, to_sign),
 			    span_of(signature, sizeof(signature)));
 }
 
-bool evictions_read(const struct verify_key *authority, struct span bytes, uint64_t known,
+bool evictions_read(const struct verify_key *ca, struct span bytes, uint64_t known,
 		    struct evictions *ret_evictions)
 {
 	struct evictions evictions = { .len = bytes.len };
-	struct door door;
+	struct pb_decoder decoder;
 
 	if (bytes.len == 0 || bytes.len > EVICTIONS_MAX_BYTES)
 		return false;
 	memcpy(evictions.bytes, bytes.at, bytes.len);
-	door_init(&door, EVICTIONS_MAX_BYTES);
-	bool good = read_with(&door, authority, known, &evictions);
-	door_fini(&door);
+	pb_decoder_init(&decoder, EVICTIONS_MAX_BYTES);
+	bool good = verify_evictions(&decoder, ca, known, &evictions);
+	pb_decoder_fini(&decoder);
 	if (good)
 		*ret_evictions = evictions;
 	return good;

@@ -27,8 +27,8 @@ static inline struct span evictions_bytes(const struct evictions *evictions)
 }
 bool evictions_has(const struct evictions *evictions, const struct member_id *id);
 /* Adds a member and signs the list again. Errors: -EEXIST, -ENOSPC, -EIO, -ENOMEM. */
-int evictions_add(struct evictions *evictions, const struct sign_key *authority,
+int evictions_add(struct evictions *evictions, const struct sign_key *ca,
 		  const struct member_id *id);
 /* Returns false if the list is malformed, not newer than `known`, or not signed by this key. */
-bool evictions_read(const struct verify_key *authority, struct span bytes, uint64_t known,
+bool evictions_read(const struct verify_key *ca, struct span bytes, uint64_t known,
 		    struct evictions *ret_evictions);

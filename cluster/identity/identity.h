@@ -34,7 +34,7 @@ const struct state_file *identity_file_kind(const char *name);
 struct identity {
 	uint32_t kind;
 	struct sign_key *key;         /* owned */
-	struct verify_key *authority; /* owned: the CA's public key */
+	struct verify_key *ca; /* owned: the CA's public key */
 	struct certificate certificate;
 	uint8_t certificate_bytes[CERTIFICATE_MAX_BYTES];
 	size_t certificate_len;
@@ -45,10 +45,10 @@ struct identity {
 
 /* Loads the directory, verifies it against the keyring, and starts a new incarnation. `reterr`
  * (IDENTITY_ERROR_MAX) names the file and the remedy. Errors: -EINVAL, -ENOENT, -EPERM, … */
-int identity_open(const char *folder, const struct keyring *keyring, int64_t wall_s,
+int identity_open(const char *dir, const struct keyring *keyring, int64_t wall_s,
 		  struct identity **ret_identity, char *reterr);
 /* Makes the checks of identity_open(), but writes nothing. */
-int identity_check(const char *folder, const struct keyring *keyring, int64_t wall_s,
+int identity_check(const char *dir, const struct keyring *keyring, int64_t wall_s,
 		   struct certificate *ret_certificate, char *reterr);
 void identity_close(struct identity *identity); /* NULL is fine */
 

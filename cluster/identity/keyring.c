@@ -11,7 +11,7 @@
 #include "core/base/small_file.h"
 #include "core/state/state_file.h"
 
-struct reading {
+struct keyring_parser {
 	struct keyring keyring;
 	bool has_cluster, has_use, has_revision;
 	uint8_t use;
@@ -19,106 +19,106 @@ struct reading {
 	char *reterr;
 };
 
-static int fault(const struct reading *reading, const char *text)
+static int keyring_error(const struct keyring_parser *parser, const char *text)
 {
-	snprintf(reading->reterr, KEYRING_ERROR_MAX, "line %u: %s", reading->line, text);
+	snprintf(parser->reterr, KEYRING_ERROR_MAX, "line %u: %s", parser->line, text);
 	return err_new(-EINVAL);
 }
 
-static int read_id(const struct reading *reading, struct span word, uint8_t *ret_id)
+static int parse_secret_id(const struct keyring_parser *parser, struct span token, uint8_t *ret_id)
 {
 	uint64_t id;
 
-	if (!span_to_u64(word, UINT8_MAX, &id) || id == 0)
-		return fault(reading, "expected a number from 1 to 255");
+	if (!span_to_u64(token, UINT8_MAX, &id) || id == 0)
+		return keyring_error(parser, "expected a number from 1 to 255");
 	*ret_id = (uint8_t)id;
 	return 0;
 }
 
-static int read_cluster(struct reading *reading, struct span value)
+static int parse_cluster_line(struct keyring_parser *parser, struct span value)
 {
-	if (reading->has_cluster)
-		return fault(reading, "a second `cluster`");
-	if (!hex_read(value, reading->keyring.cluster_public, CRYPTO_KEY_BYTES))
-		return fault(reading, "expected `cluster` and 64 hexadecimal digits");
-	reading->has_cluster = true;
+	if (parser->has_cluster)
+		return keyring_error(parser, "a second `cluster`");
+	if (!hex_read(value, parser->keyring.cluster_public, CRYPTO_KEY_BYTES))
+		return keyring_error(parser, "expected `cluster` and 64 hexadecimal digits");
+	parser->has_cluster = true;
 	return 0;
 }
 
-static int read_secret(struct reading *reading, struct span value)
+static int parse_secret_line(struct keyring_parser *parser, struct span value)
 {
-	struct keyring *keyring = &reading->keyring;
-	struct span id_word = SPAN_NONE;
+	struct keyring *keyring = &parser->keyring;
+	struct span id_token = SPAN_NONE;
 	uint8_t id = 0;
 
-	if (!span_cut(&value, ' ', &id_word))
-		return fault(reading, "expected `secret`, a number and 64 hexadecimal digits");
-	int r = read_id(reading, id_word, &id);
+	if (!span_cut(&value, ' ', &id_token))
+		return keyring_error(parser, "expected `secret`, a number and 64 hexadecimal digits");
+	int r = parse_secret_id(parser, id_token, &id);
 	if (r < 0)
 		return err_pass(r);
 	if (keyring_find(keyring, id))
-		return fault(reading, "another secret has that number");
+		return keyring_error(parser, "another secret has that number");
 	if (keyring->n_secrets == KEYRING_MAX_SECRETS)
-		return fault(reading, "more than 8 secrets");
+		return keyring_error(parser, "more than 8 secrets");
 	struct keyring_secret *secret = &keyring->secrets[keyring->n_secrets];
 	if (!hex_read(span_trim(value), secret->bytes, CRYPTO_KEY_BYTES))
-		return fault(reading, "expected 64 hexadecimal digits after the number");
+		return keyring_error(parser, "expected 64 hexadecimal digits after the number");
 	secret->id = id;
 	keyring->n_secrets++;
 	return 0;
 }
 
-static int read_use(struct reading *reading, struct span value)
+static int parse_use_line(struct keyring_parser *parser, struct span value)
 {
-	if (reading->has_use)
-		return fault(reading, "a second `use`");
-	reading->has_use = true;
-	return read_id(reading, value, &reading->use);
+	if (parser->has_use)
+		return keyring_error(parser, "a second `use`");
+	parser->has_use = true;
+	return parse_secret_id(parser, value, &parser->use);
 }
 
-static int read_revision(struct reading *reading, struct span value)
+static int parse_revision_line(struct keyring_parser *parser, struct span value)
 {
-	if (reading->has_revision)
-		return fault(reading, "a second `revision`");
-	reading->has_revision = true;
-	if (!span_to_u64(value, UINT64_MAX / 2, &reading->keyring.revision))
-		return fault(reading, "expected a number");
+	if (parser->has_revision)
+		return keyring_error(parser, "a second `revision`");
+	parser->has_revision = true;
+	if (!span_to_u64(value, UINT64_MAX / 2, &parser->keyring.revision))
+		return keyring_error(parser, "expected a number");
 	return 0;
 }
 
-static int read_line(struct reading *reading, struct span line)
+static int parse_keyring_line(struct keyring_parser *parser, struct span line)
 {
-	struct span word = SPAN_NONE;
+	struct span token = SPAN_NONE;
 
 	line = span_trim(span_first(line, span_find(line, '#')));
 	if (line.len == 0)
 		return 0;
-	(void)span_cut(&line, ' ', &word);
+	(void)span_cut(&line, ' ', &token);
 	line = span_trim(line);
-	if (span_eq(word, SPAN_LIT("cluster")))
-		return read_cluster(reading, line);
-	if (span_eq(word, SPAN_LIT("secret")))
-		return read_secret(reading, line);
-	if (span_eq(word, SPAN_LIT("use")))
-		return read_use(reading, line);
-	if (span_eq(word, SPAN_LIT("revision")))
-		return read_revision(reading, line);
+	if (span_eq(token, SPAN_LIT("cluster")))
+		return parse_cluster_line(parser, line);
+	if (span_eq(token, SPAN_LIT("secret")))
+		return parse_secret_line(parser, line);
+	if (span_eq(token, SPAN_LIT("use")))
+		return parse_use_line(parser, line);
+	if (span_eq(token, SPAN_LIT("revision")))
+		return parse_revision_line(parser, line);
 	return 0; /* a keyword of a later release */
 }
 
-static int finish(struct reading *reading)
+static int finish_keyring(struct keyring_parser *parser)
 {
-	struct keyring *keyring = &reading->keyring;
+	struct keyring *keyring = &parser->keyring;
 
-	if (!reading->has_cluster)
-		return fault(reading, "the file has no `cluster` line");
+	if (!parser->has_cluster)
+		return keyring_error(parser, "the file has no `cluster` line");
 	if (keyring->n_secrets == 0)
-		return fault(reading, "the file has no `secret` line");
-	if (!reading->has_use)
-		return fault(reading, "the file has no `use` line");
-	const struct keyring_secret *used = keyring_find(keyring, reading->use);
+		return keyring_error(parser, "the file has no `secret` line");
+	if (!parser->has_use)
+		return keyring_error(parser, "the file has no `use` line");
+	const struct keyring_secret *used = keyring_find(keyring, parser->use);
 	if (!used)
-		return fault(reading, "`use` names a secret that does not exist");
+		return keyring_error(parser, "`use` names a secret that does not exist");
 	keyring->in_use = (size_t)(used - keyring->secrets);
 	return keyring_derive(keyring);
 }
@@ -127,35 +127,35 @@ int keyring_parse(
 	struct span text, struct keyring *ret_keyring,
 	char *reterr) /* NOLINT(readability-non-const-parameter): written through the reading */
 {
-	struct reading reading = { .reterr = reterr };
+	struct keyring_parser parser = { .reterr = reterr };
 	struct span line;
 	int r = 0;
 
 	if (text.len > KEYRING_MAX_BYTES) {
-		r = fault(&reading, "the file is longer than 8 KiB");
+		r = keyring_error(&parser, "the file is longer than 8 KiB");
 	} else {
 		while (r == 0 && span_cut(&text, '\n', &line)) {
-			reading.line++;
-			r = read_line(&reading, line);
+			parser.line++;
+			r = parse_keyring_line(&parser, line);
 		}
 	}
 	if (r == 0)
-		r = finish(&reading);
+		r = finish_keyring(&parser);
 	if (r == 0)
-		*ret_keyring = reading.keyring;
-	crypto_wipe(&reading.keyring, sizeof(reading.keyring));
+		*ret_keyring = parser.keyring;
+	crypto_wipe(&parser.keyring, sizeof(parser.keyring));
 	return r < 0 ? err_pass(r) : 0;
 }
 
-static uint64_t file_version(struct span start)
+static uint64_t keyring_file_version(struct span start)
 {
 	return format_number_in_line(start, "version ");
 }
 
-static const struct format keyring_format = { file_version, FORMAT_PEEK_BYTES };
+static const struct format keyring_format = { keyring_file_version, FORMAT_PEEK_BYTES };
 const struct state_file keyring_state_file = { .format = &keyring_format, .mode = 0600 };
 
-static int read_private(const char *path, struct buf *buf, char *reterr)
+static int read_keyring_file(const char *path, struct buf *buf, char *reterr)
 {
 	int r = small_file_check_private(path);
 
@@ -180,7 +180,7 @@ int keyring_load(const char *path, struct keyring *ret_keyring, char *reterr)
 	struct buf buf;
 
 	buf_init(&buf, KEYRING_MAX_BYTES);
-	int r = read_private(path, &buf, reterr);
+	int r = read_keyring_file(path, &buf, reterr);
 	if (r == 0)
 		r = keyring_parse(buf_span(&buf), ret_keyring, reterr);
 	if (buf.len > 0)

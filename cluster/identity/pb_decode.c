@@ -8,79 +8,79 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 
-static void *take_piece(void *arg, size_t size)
+static void *pb_arena_alloc(void *arg, size_t size)
 {
-	struct door *door = arg;
+	struct pb_decoder *decoder = arg;
 
-	return arena_take(&door->arena, MAX(size, (size_t)1));
+	return arena_take(&decoder->arena, MAX(size, (size_t)1));
 }
 
-static void give_piece(void *arg, void *piece)
+static void pb_arena_free(void *arg, void *ptr)
 {
 	(void)arg;
-	(void)piece;
+	(void)ptr;
 }
 
-void door_init(struct door *door, size_t max_bytes)
+void pb_decoder_init(struct pb_decoder *decoder, size_t max_bytes)
 {
-	*door = (struct door){ .allocator = { .alloc = take_piece, .free = give_piece } };
-	door->allocator.allocator_data = door;
-	arena_init(&door->arena, max_bytes * DOOR_COST_FACTOR + DOOR_COST_BASE);
+	*decoder = (struct pb_decoder){ .allocator = { .alloc = pb_arena_alloc, .free = pb_arena_free } };
+	decoder->allocator.allocator_data = decoder;
+	arena_init(&decoder->arena, max_bytes * PB_COST_FACTOR + PB_COST_BASE);
 }
 
-void door_fini(struct door *door)
+void pb_decoder_fini(struct pb_decoder *decoder)
 {
-	arena_fini(&door->arena);
+	arena_fini(&decoder->arena);
 }
 
-ProtobufCMessage *door_unpack(struct door *door, const ProtobufCMessageDescriptor *schema,
+ProtobufCMessage *pb_unpack(struct pb_decoder *decoder, const ProtobufCMessageDescriptor *schema,
 			      struct span bytes)
 {
-	MUST(door->allocator.allocator_data == door);
-	arena_empty(&door->arena);
-	return protobuf_c_message_unpack(schema, &door->allocator, bytes.len, bytes.at);
+	MUST(decoder->allocator.allocator_data == decoder);
+	arena_reset(&decoder->arena);
+	return protobuf_c_message_unpack(schema, &decoder->allocator, bytes.len, bytes.at);
 }
 
-void *door_take(struct door *door, size_t n, size_t size)
+void *pb_alloc(struct pb_decoder *decoder, size_t n, size_t size)
 {
 	size_t len;
 
 	if (__builtin_mul_overflow(n, size, &len))
 		return NULL;
-	void *at = arena_take(&door->arena, MAX(len, (size_t)1));
+	void *at = arena_take(&decoder->arena, MAX(len, (size_t)1));
 	if (at)
 		memset(at, 0, len);
 	return at;
 }
 
-void door_empty(struct door *door)
+void pb_reset(struct pb_decoder *decoder)
 {
-	arena_empty(&door->arena);
+	arena_reset(&decoder->arena);
 }
 
-size_t door_pack(const ProtobufCMessage *message, uint8_t *at, size_t max)
+size_t pb_pack(const ProtobufCMessage *message, uint8_t *at, size_t max)
 {
 	size_t len = protobuf_c_message_get_packed_size(message);
 
 	return len > max ? 0 : protobuf_c_message_pack(message, at);
 }
 
-int door_pack_note(const ProtobufCMessage *message, struct buf *out)
+int pb_pack_record(const ProtobufCMessage *message, struct buf *out)
 {
 	size_t len = protobuf_c_message_get_packed_size(message);
 
-	if (len > NOTE_MAX_BYTES || len > out->max_bytes - out->len)
+	if (len > GOSSIP_RECORD_MAX_BYTES || len > out->max_bytes - out->len)
 		return -EMSGSIZE;
 	if (len == 0)
 		return 0;
-	uint8_t *at = buf_room(out, len);
+	uint8_t *at = buf_reserve(out, len);
 	if (!at)
 		return err_new(-ENOMEM);
 	buf_grew(out, protobuf_c_message_pack(message, at));
 	return 0;
 }
 
-ProtobufCBinaryData door_lend_addr(const struct addr *addr, uint8_t *at)
+ProtobufCBinaryData pb_borrow_addr(const struct addr *addr, uint8_t *at)
 {
 	struct span ip = addr_ip(addr);
 	uint16_t port = addr_port(addr);
@@ -89,12 +89,12 @@ ProtobufCBinaryData door_lend_addr(const struct addr *addr, uint8_t *at)
 	memcpy(at, ip.at, ip.len);
 	at[ip.len] = (uint8_t)(port >> 8);
 	at[ip.len + 1] = (uint8_t)port;
-	return door_lend(span_of(at, ip.len + 2));
+	return pb_borrow(span_of(at, ip.len + 2));
 }
 
-bool door_read_addr(ProtobufCBinaryData from, struct addr *ret_addr)
+bool pb_read_addr(ProtobufCBinaryData from, struct addr *ret_addr)
 {
-	if (from.len != 6 && from.len != DOOR_ADDR_BYTES)
+	if (from.len != 6 && from.len != PB_ADDR_BYTES)
 		return false;
 	size_t n = from.len - 2;
 	uint16_t port = (uint16_t)(from.data[n] << 8 | from.data[n + 1]);
@@ -102,7 +102,7 @@ bool door_read_addr(ProtobufCBinaryData from, struct addr *ret_addr)
 	return ret_addr->len != 0;
 }
 
-bool door_read_text(ProtobufCBinaryData from, char *ret_text, size_t size)
+bool pb_read_text(ProtobufCBinaryData from, char *ret_text, size_t size)
 {
 	if (from.len >= size)
 		return false;
@@ -119,5 +119,5 @@ const char *pb_copy_text(ProtobufCBinaryData from, size_t max_bytes, struct aren
 {
 	char *text = from.len <= max_bytes ? (char *)arena_take_bytes(arena, from.len + 1) : NULL;
 
-	return text && door_read_text(from, text, from.len + 1) ? text : NULL;
+	return text && pb_read_text(from, text, from.len + 1) ? text : NULL;
 }

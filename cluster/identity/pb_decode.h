@@ -13,43 +13,43 @@
 #include "core/base/buf.h"
 
 /* An unpacked message is larger than its encoding, because of pointers, headers and arrays. */
-enum { DOOR_COST_FACTOR = 24, DOOR_COST_BASE = 4096 };
+enum { PB_COST_FACTOR = 24, PB_COST_BASE = 4096 };
 
-struct door {
+struct pb_decoder {
 	ProtobufCAllocator allocator;
 	struct arena arena;
 };
 
 /* `max_bytes` is the size of the largest packet to decode. */
-void door_init(struct door *door, size_t max_bytes);
-void door_fini(struct door *door);
+void pb_decoder_init(struct pb_decoder *decoder, size_t max_bytes);
+void pb_decoder_fini(struct pb_decoder *decoder);
 /* Invalidates the previous message. Returns NULL if the bytes violate the schema or exceed the cap.
  * The decoder owns the result: never free it. */
-ProtobufCMessage *door_unpack(struct door *door, const ProtobufCMessageDescriptor *schema,
+ProtobufCMessage *pb_unpack(struct pb_decoder *decoder, const ProtobufCMessageDescriptor *schema,
 			      struct span bytes);
 /* Returns zeroed memory, valid until the next pb_unpack() or pb_reset(); NULL at the cap. */
-void *door_take(struct door *door, size_t n, size_t size);
-void door_empty(struct door *door);
+void *pb_alloc(struct pb_decoder *decoder, size_t n, size_t size);
+void pb_reset(struct pb_decoder *decoder);
 
 /* Returns the packed size, or 0 without writing anything if it exceeds `max`. */
-size_t door_pack(const ProtobufCMessage *message, uint8_t *at, size_t max);
+size_t pb_pack(const ProtobufCMessage *message, uint8_t *at, size_t max);
 /* Appends to `out`. Errors: -ENOMEM, -EMSGSIZE (too large for `out` or for a record). */
-int door_pack_note(const ProtobufCMessage *message, struct buf *out);
+int pb_pack_record(const ProtobufCMessage *message, struct buf *out);
 
-static inline struct span door_bytes(const ProtobufCBinaryData *bytes)
+static inline struct span pb_span(const ProtobufCBinaryData *bytes)
 {
 	return span_of(bytes->data, bytes->len);
 }
 /* Only for packing: it casts const away, because protobuf-c's structs have none. */
-static inline ProtobufCBinaryData door_lend(struct span bytes)
+static inline ProtobufCBinaryData pb_borrow(struct span bytes)
 {
 	return (ProtobufCBinaryData){ .len = bytes.len, .data = (uint8_t *)(uintptr_t)bytes.at };
 }
-static inline ProtobufCBinaryData door_lend_id(const struct member_id *id)
+static inline ProtobufCBinaryData pb_borrow_id(const struct member_id *id)
 {
-	return door_lend(span_of(id->bytes, MEMBER_ID_BYTES));
+	return pb_borrow(span_of(id->bytes, MEMBER_ID_BYTES));
 }
-static inline bool door_read_id(ProtobufCBinaryData from, struct member_id *ret_id)
+static inline bool pb_read_id(ProtobufCBinaryData from, struct member_id *ret_id)
 {
 	if (from.len != MEMBER_ID_BYTES)
 		return false;
@@ -58,10 +58,10 @@ static inline bool door_read_id(ProtobufCBinaryData from, struct member_id *ret_
 }
 
 /* An address is 4 or 16 bytes, then 2 of port. `at` has PB_ADDR_BYTES and backs the result. */
-enum { DOOR_ADDR_BYTES = 18 };
-ProtobufCBinaryData door_lend_addr(const struct addr *addr, uint8_t *at);
-bool door_read_addr(ProtobufCBinaryData from, struct addr *ret_addr);
+enum { PB_ADDR_BYTES = 18 };
+ProtobufCBinaryData pb_borrow_addr(const struct addr *addr, uint8_t *at);
+bool pb_read_addr(ProtobufCBinaryData from, struct addr *ret_addr);
 /* Accepts printable ASCII that fits `size` with its NUL. On failure `ret_text` is undefined. */
-bool door_read_text(ProtobufCBinaryData from, char *ret_text, size_t size);
+bool pb_read_text(ProtobufCBinaryData from, char *ret_text, size_t size);
 /* Copies printable ASCII into `arena`. Returns NULL if it is invalid, too long or out of memory. */
 const char *pb_copy_text(ProtobufCBinaryData from, size_t max_bytes, struct arena *arena);

@@ -59,7 +59,7 @@ struct rtt_sample {
 };
 
 /* The highest sample count in a row, and the number of recent samples behind its median. */
-enum { DIGEST_MOST_SAMPLES = 128, DIGEST_MEDIAN_OF = 23 };
+enum { DIGEST_MAX_SAMPLES = 128, DIGEST_MEDIAN_OF = 23 };
 
 struct digest_row {
 	net_key net;

@@ -30,10 +30,10 @@ size_t rtt_table_n_nets(const struct rtt_table *table);
 
 /* Returns the next row that has changed since it was last returned: its median moved by two steps,
  * its samples doubled, or it has a new sample after an hour. Returns false if there is none. */
-bool rtt_table_next_news(struct rtt_table *table, mono_t now, struct digest_row *ret_row);
+bool rtt_table_next_change(struct rtt_table *table, mono_t now, struct digest_row *ret_row);
 
 /* A reader's position; the table keeps no reader state. Zero is the start. Any value is safe. */
-struct rtt_bookmark {
+struct rtt_cursor {
 	uint32_t known;   /* the reader has everything up to this version */
 	uint32_t reading; /* ... and up to this one in the slots before `slot` */
 	uint32_t slot;    /* 0: the reader has reached the end */
@@ -41,5 +41,5 @@ struct rtt_bookmark {
 
 /* Copies at most `max` (not 0) rows that rtt_table_next_change() has returned since the cursor, as
  * they were then except for their age. Advances the cursor, and returns the number of rows. */
-size_t rtt_table_read(struct rtt_table *table, struct rtt_bookmark *mark, mono_t now, size_t max,
+size_t rtt_table_read(struct rtt_table *table, struct rtt_cursor *cursor, mono_t now, size_t max,
 		      struct digest_row *ret_rows);

@@ -21,31 +21,31 @@ uint32_t error_service_key(const char *service)
 
 enum group_by { BY_NETWORK, BY_PATH, BY_PATTERN };
 
-static uint32_t key_of(const struct error_sample *sample, enum group_by by)
+static uint32_t sample_key(const struct error_sample *sample, enum group_by by)
 {
 	if (by == BY_NETWORK)
 		return sample->network;
 	return by == BY_PATH ? sample->path : sample->pattern;
 }
 
-static int compare_keys(const void *a, const void *b, void *by)
+static int compare_sample_keys(const void *a, const void *b, void *by)
 {
-	uint32_t x = key_of(a, *(enum group_by *)by), y = key_of(b, *(enum group_by *)by);
+	uint32_t x = sample_key(a, *(enum group_by *)by), y = sample_key(b, *(enum group_by *)by);
 
 	return (x > y) - (x < y);
 }
 
-static struct error_group find_worst(struct error_sample *samples, size_t n, enum group_by by)
+static struct error_group find_worst_group(struct error_sample *samples, size_t n, enum group_by by)
 {
 	struct error_group worst = { 0 }, group = { 0 };
 
-	qsort_r(samples, n, sizeof(*samples), compare_keys, &by);
+	qsort_r(samples, n, sizeof(*samples), compare_sample_keys, &by);
 	for (size_t i = 0; i < n; i++) {
-		if (key_of(&samples[i], by) != group.key)
-			group = (struct error_group){ .key = key_of(&samples[i], by) };
-		group.tally.requests++;
-		group.tally.failures += samples[i].failed;
-		if (group.key == worst.key || group.tally.failures > worst.tally.failures)
+		if (sample_key(&samples[i], by) != group.key)
+			group = (struct error_group){ .key = sample_key(&samples[i], by) };
+		group.count.requests++;
+		group.count.failures += samples[i].failed;
+		if (group.key == worst.key || group.count.failures > worst.count.failures)
 			worst = group;
 	}
 	return worst;
@@ -55,13 +55,13 @@ static struct error_group find_worst(struct error_sample *samples, size_t n, enu
 static bool count_paths(struct error_sample *samples, size_t n, enum group_by by,
 			struct error_counts *counts)
 {
-	const struct error_tally *worst = &counts->worst_path.tally;
-	struct error_tally *others = &counts->other_paths;
+	const struct error_ratio *worst = &counts->worst_path.count;
+	struct error_ratio *others = &counts->other_paths;
 
-	counts->worst_path = find_worst(samples, n, by);
-	*others = (struct error_tally){ 0 };
+	counts->worst_path = find_worst_group(samples, n, by);
+	*others = (struct error_ratio){ 0 };
 	for (size_t i = 0; i < n; i++) {
-		if (!samples[i].path || key_of(&samples[i], by) == counts->worst_path.key ||
+		if (!samples[i].path || sample_key(&samples[i], by) == counts->worst_path.key ||
 		    (samples[i].failed && samples[i].network == counts->worst_network.key))
 			continue;
 		others->requests++;
@@ -84,7 +84,7 @@ struct error_counts error_counts_of(struct error_sample *samples, size_t n)
 	}
 	if (!counts.all.failures)
 		return counts;
-	counts.worst_network = find_worst(samples, n, BY_NETWORK);
+	counts.worst_network = find_worst_group(samples, n, BY_NETWORK);
 
 	/* /orders/1 and /orders/2 count as one path if that accounts for more of the failures. */
 	struct error_counts by_pattern = counts;
@@ -94,7 +94,7 @@ struct error_counts error_counts_of(struct error_sample *samples, size_t n)
 		       : counts;
 }
 
-static bool is_part_of(struct error_tally part, struct error_tally all)
+static bool is_subset_count(struct error_ratio part, struct error_ratio all)
 {
 	return part.failures <= part.requests && part.requests <= all.requests &&
 	       part.failures <= all.failures;
@@ -102,47 +102,47 @@ static bool is_part_of(struct error_tally part, struct error_tally all)
 
 bool error_counts_valid(const struct error_counts *counts)
 {
-	const struct error_tally most = { MAX_REQUESTS, MAX_REQUESTS };
+	const struct error_ratio max = { MAX_REQUESTS, MAX_REQUESTS };
 
-	return is_part_of(counts->all, most) && is_part_of(counts->other_paths, most) &&
-	       is_part_of(counts->worst_network.tally, counts->all) &&
-	       is_part_of(counts->worst_path.tally, counts->all) &&
+	return is_subset_count(counts->all, max) && is_subset_count(counts->other_paths, max) &&
+	       is_subset_count(counts->worst_network.count, counts->all) &&
+	       is_subset_count(counts->worst_path.count, counts->all) &&
 	       counts->load_rps <= MAX_REQUESTS && !(counts->failed_networks & ~counts->networks);
 }
 
 /* ---- sums ----------------------------------------------------------------------------------- */
 
-static void add_tally(struct error_tally *sum, struct error_tally more)
+static void add_error_ratio(struct error_ratio *sum, struct error_ratio more)
 {
 	sum->requests += more.requests;
 	sum->failures += more.failures;
 }
 
 /* Returns the counts of the group that is no longer the worst. */
-static struct error_tally add_group(struct error_group *worst, struct error_group more)
+static struct error_ratio merge_worst_group(struct error_group *worst, struct error_group more)
 {
-	struct error_tally lesser = { 0 };
+	struct error_ratio lesser = { 0 };
 
 	if (worst->key == more.key) {
-		add_tally(&worst->tally, more.tally);
-	} else if (more.tally.failures > worst->tally.failures) {
-		lesser = worst->tally;
+		add_error_ratio(&worst->count, more.count);
+	} else if (more.count.failures > worst->count.failures) {
+		lesser = worst->count;
 		*worst = more;
 	} else {
-		lesser = more.tally;
+		lesser = more.count;
 	}
 	return lesser;
 }
 
-static void add_counts(struct error_counts *counts, const struct error_counts *more)
+static void add_error_counts(struct error_counts *counts, const struct error_counts *more)
 {
 	struct error_counts sum = *counts;
 
 	sum.load_rps += more->load_rps;
-	add_tally(&sum.all, more->all);
-	(void)add_group(&sum.worst_network, more->worst_network);
-	add_tally(&sum.other_paths, add_group(&sum.worst_path, more->worst_path));
-	add_tally(&sum.other_paths, more->other_paths);
+	add_error_ratio(&sum.all, more->all);
+	(void)merge_worst_group(&sum.worst_network, more->worst_network);
+	add_error_ratio(&sum.other_paths, merge_worst_group(&sum.worst_path, more->worst_path));
+	add_error_ratio(&sum.other_paths, more->other_paths);
 	sum.networks |= more->networks;
 	sum.failed_networks |= more->failed_networks;
 	if (error_counts_valid(&sum))
@@ -165,7 +165,7 @@ void error_report_add_row(struct error_report *report, const struct error_counts
 	size_t at = ERROR_MAX_SERVICES - 1;
 
 	if (found) {
-		add_counts(&row, counts);
+		add_error_counts(&row, counts);
 		at = (size_t)(found - report->rows);
 	} else if (report->n_rows < ERROR_MAX_SERVICES) {
 		at = report->n_rows++;

@@ -20,21 +20,21 @@ struct error_sample {
 	bool failed;
 };
 
-struct error_tally {
+struct error_ratio {
 	uint32_t requests, failures;
 };
 
 struct error_group {
 	uint32_t key;
-	struct error_tally tally;
+	struct error_ratio count;
 };
 
 struct error_counts {
 	uint32_t service;  /* error_service_key() */
 	uint32_t load_rps; /* of the edges that contributed; the others had no failure */
-	struct error_tally all;
+	struct error_ratio all;
 	struct error_group worst_network, worst_path;
-	struct error_tally other_paths;     /* without the failures of the worst network */
+	struct error_ratio other_paths;     /* without the failures of the worst network */
 	uint64_t networks, failed_networks; /* bitmaps, by hash */
 };
 

@@ -9,16 +9,16 @@
 
 struct cluster;
 
-enum { CUT_REGIONS_BYTES = 1024 };
+enum { PARTITION_REGIONS_BYTES = 1024 };
 
-struct cluster_cut { /* all zeros: no partition */
-	bool is_deaf, is_mute;
-	bool hangs_up;                   /* closes TCP connections, as a crashed process does */
-	char regions[CUT_REGIONS_BYTES]; /* the far side, as "a,b"; "": all members */
+struct cluster_partition { /* all zeros: no partition */
+	bool drops_inbound, drops_outbound;
+	bool closes_tcp;                   /* closes TCP connections, as a crashed process does */
+	char regions[PARTITION_REGIONS_BYTES]; /* the far side, as "a,b"; "": all members */
 };
 
 /* Replaces the previous partition. Any thread. Errors: -ENOMEM. */
-int cluster_cut(struct cluster *cluster, const struct cluster_cut *cut);
+int cluster_set_partition(struct cluster *cluster, const struct cluster_partition *cut);
 
 /* `names` is a comma-separated list. */
-bool names_have(const char *names, struct span name);
+bool name_list_contains(const char *names, struct span name);

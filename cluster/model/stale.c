@@ -11,19 +11,19 @@
 
 enum { MAX_EDGES_PER_FRESH = 3 };
 
-static bool is_working(const struct view_service *service)
+static bool service_is_working(const struct view_service *service)
 {
 	return service->health == HEALTH_UP || service->health == HEALTH_DEGRADED;
 }
 
 /* ---- this member ---- */
 
-static bool is_replaced(const struct view_member *self)
+static bool is_marked_down_as_stale(const struct view_member *self)
 {
 	bool any = false;
 
 	for (size_t i = 0; self && i < self->n_services; i++) {
-		if (is_working(&self->services[i]))
+		if (service_is_working(&self->services[i]))
 			return false;
 		any |= self->services[i].is_stale;
 	}
@@ -36,7 +36,7 @@ void stale_watch_step(struct stale_watch *watch, bool is_answered, const struct 
 	watch->n_answered =
 		is_answered ? MIN(watch->n_answered + 1, (unsigned)STALE_FRESH_AFTER) : 0;
 	if (watch->n_missed == STALE_AFTER)
-		watch->staleness = is_replaced(self) ? REPORT_WITHDRAWN : REPORT_STALE;
+		watch->staleness = is_marked_down_as_stale(self) ? REPORT_WITHDRAWN : REPORT_STALE;
 	else if (watch->n_answered == STALE_FRESH_AFTER)
 		watch->staleness = REPORT_FRESH;
 	else if (watch->n_missed >= STALE_LATE_AFTER || watch->staleness != REPORT_FRESH)
@@ -46,77 +46,77 @@ void stale_watch_step(struct stale_watch *watch, bool is_answered, const struct 
 /* ---- views ---- */
 
 /* The edges at which one service works. */
-struct tally {
+struct service_freshness {
 	UT_hash_handle hh;
 	size_t n_edges, n_fresh;
 };
 
-static bool takes_clients(const struct view_member *member)
+static bool edge_takes_clients(const struct view_member *member)
 {
 	return member_is_known_live(member) && !member->draining;
 }
 
-static struct tally *tally_find(struct tally *table, const char *service)
+static struct service_freshness *freshness_find(struct service_freshness *table, const char *service)
 {
-	struct tally *tally;
+	struct service_freshness *freshness;
 
-	TABLE_FIND(table, span_str(service), tally);
-	return tally;
+	TABLE_FIND(table, span_str(service), freshness);
+	return freshness;
 }
 
 /* NULL: out of memory. */
-static struct tally *tally_get(struct tally **table, const char *service)
+static struct service_freshness *freshness_get(struct service_freshness **table, const char *service)
 {
-	struct tally *tally = tally_find(*table, service);
+	struct service_freshness *freshness = freshness_find(*table, service);
 
-	if (tally)
-		return tally;
-	tally = calloc(1, sizeof(*tally));
-	if (tally && !TABLE_ADD(*table, span_str(service), tally))
-		free(TAKE(tally));
-	return tally;
+	if (freshness)
+		return freshness;
+	freshness = calloc(1, sizeof(*freshness));
+	if (freshness && !TABLE_ADD(*table, span_str(service), freshness))
+		free(TAKE(freshness));
+	return freshness;
 }
 
-static void count_services(struct tally **table, const struct view_member *edge)
+static void count_fresh_services(struct service_freshness **table, const struct view_member *edge)
 {
-	for (size_t i = 0; takes_clients(edge) && i < edge->n_services; i++) {
+	for (size_t i = 0; edge_takes_clients(edge) && i < edge->n_services; i++) {
 		const struct view_service *service = &edge->services[i];
-		struct tally *tally = is_working(service) ? tally_get(table, service->name) : NULL;
+		struct service_freshness *freshness = service_is_working(service) ? freshness_get(table, service->name) : NULL;
 
-		if (!tally)
+		if (!freshness)
 			continue;
-		tally->n_edges++;
-		tally->n_fresh += edge->staleness == REPORT_FRESH;
+		freshness->n_edges++;
+		freshness->n_fresh += edge->staleness == REPORT_FRESH;
 	}
 }
 
-static void mark_services(struct tally *table, struct view_member *edge)
+static void mark_stale_services(struct service_freshness *table, struct view_member *edge)
 {
 	for (size_t i = 0; i < edge->n_services; i++) {
 		struct view_service *service = &edge->services[i];
-		const struct tally *tally = tally_find(table, service->name);
+		const struct service_freshness *freshness = freshness_find(table, service->name);
 
-		if (!tally || !is_working(service) ||
-		    tally->n_fresh * MAX_EDGES_PER_FRESH < tally->n_edges)
+		if (!freshness || !service_is_working(service) ||
+		    freshness->n_fresh * MAX_EDGES_PER_FRESH < freshness->n_edges)
 			continue;
 		service->health = HEALTH_DOWN;
 		service->is_stale = true;
 	}
 }
 
-static void mark_all_services(struct view *view)
+static void mark_all_stale_services(struct view *view)
 {
-	struct tally *table = NULL, *tally, *next;
+	struct service_freshness *table = NULL, *freshness, *next;
 
 	for (size_t i = 0; i < view->n_members; i++)
-		count_services(&table, &view->members[i]);
+		count_fresh_services(&table, &view->members[i]);
 	for (size_t i = 0; i < view->n_members; i++) {
 		if (member_is_stale(&view->members[i]))
-			mark_services(table, &view->members[i]);
+			mark_stale_services(table, &view->members[i]);
 	}
-	TABLE_FOREACH (table, tally, next) {
-		TABLE_DELETE(table, tally);
-		free(tally);
+	TABLE_FOREACH (table, freshness, next) {
+		TABLE_DELETE(table, freshness);
+		free(freshness);
 	}
 }
 
@@ -132,12 +132,12 @@ void stale_apply(struct view *view)
 		if (!member_is_stale(member))
 			continue;
 		any = true;
-		member->notes[NOTE_SIGHTS] = SPAN_NONE;
+		member->records[RECORD_PROBE_RESULTS] = SPAN_NONE;
 		if (member->roles & ROLE_EDGE)
-			member->notes[NOTE_REACH] = SPAN_NONE;
-		member->notes[NOTE_RESCUE] = SPAN_NONE;
-		member->notes[NOTE_WAYS] = SPAN_NONE;
+			member->records[RECORD_REACH] = SPAN_NONE;
+		member->records[RECORD_RESCUE_TARGETS] = SPAN_NONE;
+		member->records[RECORD_RESCUE_ROUTES] = SPAN_NONE;
 	}
 	if (any)
-		mark_all_services(view);
+		mark_all_stale_services(view);
 }

@@ -20,26 +20,26 @@ struct held_view {
 	struct view *view;
 };
 
-struct view_whole {
+struct view_storage {
 	struct view view;
 	struct arena arena;
 	struct held_view *held;
 	struct view_member members[];
 };
 
-static struct view_whole *whole_of(struct view *view)
+static struct view_storage *view_storage_of(struct view *view)
 {
-	return CONTAINER_OF(view, struct view_whole, view);
+	return CONTAINER_OF(view, struct view_storage, view);
 }
 
 static void free_view(struct snapshot *snapshot)
 {
-	struct view_whole *whole = whole_of(CONTAINER_OF(snapshot, struct view, snapshot));
+	struct view_storage *storage = view_storage_of(CONTAINER_OF(snapshot, struct view, snapshot));
 
-	for (const struct held_view *held = whole->held; held; held = held->next)
+	for (const struct held_view *held = storage->held; held; held = held->next)
 		view_unref(held->view);
-	arena_fini(&whole->arena);
-	free(whole);
+	arena_fini(&storage->arena);
+	free(storage);
 }
 
 struct view *view_new(size_t n_members)
@@ -47,19 +47,19 @@ struct view *view_new(size_t n_members)
 	size_t len;
 
 	if (__builtin_mul_overflow(n_members, sizeof(struct view_member), &len) ||
-	    __builtin_add_overflow(len, sizeof(struct view_whole), &len))
+	    __builtin_add_overflow(len, sizeof(struct view_storage), &len))
 		return NULL;
-	struct view_whole *whole = calloc(1, len);
-	if (!whole)
+	struct view_storage *storage = calloc(1, len);
+	if (!storage)
 		return NULL;
-	snapshot_init(&whole->view.snapshot, free_view);
-	arena_init(&whole->arena, VIEW_MAX_BYTES);
-	whole->view.members = whole->members;
-	whole->view.n_members = n_members;
-	return &whole->view;
+	snapshot_init(&storage->view.snapshot, free_view);
+	arena_init(&storage->arena, VIEW_MAX_BYTES);
+	storage->view.members = storage->members;
+	storage->view.n_members = n_members;
+	return &storage->view;
 }
 
-bool member_ids_have(struct span ids, const struct member_id *id)
+bool member_ids_contain(struct span ids, const struct member_id *id)
 {
 	for (; ids.len; ids = span_from(ids, MEMBER_ID_BYTES)) {
 		if (span_starts(ids, span_of(id->bytes, MEMBER_ID_BYTES)))
@@ -70,12 +70,12 @@ bool member_ids_have(struct span ids, const struct member_id *id)
 
 const char *view_str(struct view *view, const char *s)
 {
-	return arena_copy_str(&whole_of(view)->arena, span_str(s));
+	return arena_copy_str(&view_storage_of(view)->arena, span_str(s));
 }
 
 struct span view_bytes(struct view *view, struct span bytes)
 {
-	return bytes.len ? arena_copy(&whole_of(view)->arena, bytes) : SPAN_NONE;
+	return bytes.len ? arena_copy(&view_storage_of(view)->arena, bytes) : SPAN_NONE;
 }
 
 struct view_service *view_services(struct view *view, size_t n)
@@ -84,7 +84,7 @@ struct view_service *view_services(struct view *view, size_t n)
 
 	if (__builtin_mul_overflow(n, sizeof(struct view_service), &len))
 		return NULL;
-	struct view_service *services = arena_take(&whole_of(view)->arena, MAX(len, (size_t)1));
+	struct view_service *services = arena_take(&view_storage_of(view)->arena, MAX(len, (size_t)1));
 	if (services)
 		memset(services, 0, len);
 	return services;
@@ -98,7 +98,7 @@ const struct error_report *view_errors(struct view *view, const struct error_rep
 		return NULL;
 	if (!report->n_rows && !report->is_truncated)
 		return &no_failures;
-	struct error_report *copy = arena_take(&whole_of(view)->arena, sizeof(*copy));
+	struct error_report *copy = arena_take(&view_storage_of(view)->arena, sizeof(*copy));
 	if (copy)
 		*copy = *report;
 	return copy;
@@ -106,17 +106,17 @@ const struct error_report *view_errors(struct view *view, const struct error_rep
 
 bool view_hold(struct view *view, struct view *other)
 {
-	struct view_whole *whole = whole_of(view);
-	struct held_view *held = ARENA_NEW(&whole->arena, struct held_view);
+	struct view_storage *storage = view_storage_of(view);
+	struct held_view *held = ARENA_NEW(&storage->arena, struct held_view);
 
 	if (held) {
-		*held = (struct held_view){ whole->held, view_ref(other) };
-		whole->held = held;
+		*held = (struct held_view){ storage->held, view_ref(other) };
+		storage->held = held;
 	}
 	return held != NULL;
 }
 
-static int compare_id(const void *a, const void *b)
+static int compare_view_member_id(const void *a, const void *b)
 {
 	const struct member_id *id = a;
 	const struct view_member *member = b;
@@ -128,10 +128,10 @@ const struct view_member *view_member_by_id(const struct view *view, const struc
 {
 	return view->n_members == 0 ? NULL
 				    : bsearch(id, view->members, view->n_members,
-					      sizeof(view->members[0]), compare_id);
+					      sizeof(view->members[0]), compare_view_member_id);
 }
 
-static int compare_name(const void *a, const void *b)
+static int compare_view_service_name(const void *a, const void *b)
 {
 	const struct view_service *service = b;
 
@@ -142,7 +142,7 @@ const struct view_service *view_service_by_name(const struct view_member *member
 {
 	return member->n_services == 0 ? NULL
 				       : bsearch(name, member->services, member->n_services,
-						 sizeof(member->services[0]), compare_name);
+						 sizeof(member->services[0]), compare_view_service_name);
 }
 
 const char *member_state_name(enum member_state state)
@@ -160,16 +160,16 @@ const char *member_state_name(enum member_state state)
 	UNREACHABLE();
 }
 
-const char *member_post_name(enum member_post post)
+const char *gossip_role_name(enum gossip_role role)
 {
-	switch (post) {
-	case POST_NONE:
+	switch (role) {
+	case GOSSIP_WAN_ONLY:
 		return "none";
-	case POST_WARD:
+	case GOSSIP_LOCAL:
 		return "ward";
-	case POST_REPRESENTS:
+	case GOSSIP_GATEWAY:
 		return "representative";
-	case POST_SPEAKS:
+	case GOSSIP_REPORTER:
 		return "speaker";
 	}
 	UNREACHABLE();

@@ -19,13 +19,13 @@ static inline bool member_is_live(enum member_state state)
 }
 
 /* A member's role in its region (docs/internals/gossip.md). The values are on the wire. */
-enum member_post {
-	POST_NONE = 0,       /* a GTM, or an edge of a small region */
-	POST_WARD = 1,       /* only in its region's group */
-	POST_REPRESENTS = 2, /* in both groups */
-	POST_SPEAKS = 3,     /* a gateway that publishes the region's summary */
+enum gossip_role {
+	GOSSIP_WAN_ONLY = 0,       /* a GTM, or an edge of a small region */
+	GOSSIP_LOCAL = 1,       /* only in its region's group */
+	GOSSIP_GATEWAY = 2, /* in both groups */
+	GOSSIP_REPORTER = 3,     /* a gateway that publishes the region's summary */
 };
-const char *member_post_name(enum member_post post); /* as in JSON: "ward" … */
+const char *gossip_role_name(enum gossip_role role); /* as in JSON: "ward" … */
 
 enum { MEMBER_ID_BYTES = 8, MEMBER_MAX_ADDRESSES = 8, MEMBER_MAX_BUSY_PERMILLE = 100000 };
 
@@ -39,7 +39,7 @@ static inline bool member_id_equal(const struct member_id *a, const struct membe
 {
 	return memcmp(a->bytes, b->bytes, MEMBER_ID_BYTES) == 0;
 }
-bool member_ids_have(struct span ids, const struct member_id *id); /* packed ids */
+bool member_ids_contain(struct span ids, const struct member_id *id); /* packed ids */
 
 enum health_state { HEALTH_UNKNOWN, HEALTH_UP, HEALTH_DEGRADED, HEALTH_DOWN };
 const char *health_state_name(enum health_state state);
@@ -66,25 +66,25 @@ struct view_service {
 
 /* The records that members gossip. The cluster carries them as opaque bytes, and cluster/records
  * decodes them. Only GTMs publish a record, unless stated otherwise. */
-enum note {
-	NOTE_SIGHTS, /* any member's: its probes of other regions */
-	NOTE_ASKS,   /* what to probe */
-	NOTE_RESCUE, /* where a region forwards what it cannot serve */
-	NOTE_GATES,  /* the share of its clients that each region gets */
-	NOTE_ORDERS, /* operators' overrides */
-	NOTE_WAYS,   /* a reporter's: where its local members forward requests */
-	NOTE_DRILLS, /* drills, and the incident flag */
-	NOTE_ACME,   /* any member's: wanted and held certificates, and challenges */
-	NOTE_REACH,  /* any member's: per-address probes; a GTM's also requests them */
-	N_NOTES,
+enum record_kind {
+	RECORD_PROBE_RESULTS, /* any member's: its probes of other regions */
+	RECORD_PROBE_REQUESTS,   /* what to probe */
+	RECORD_RESCUE_TARGETS, /* where a region forwards what it cannot serve */
+	RECORD_ADMISSION,  /* the share of its clients that each region gets */
+	RECORD_OVERRIDES, /* operators' overrides */
+	RECORD_RESCUE_ROUTES,   /* a reporter's: where its local members forward requests */
+	RECORD_DRILLS, /* drills, and the incident flag */
+	RECORD_ACME,   /* any member's: wanted and held certificates, and challenges */
+	RECORD_REACH,  /* any member's: per-address probes; a GTM's also requests them */
+	N_RECORD_KINDS,
 };
-enum { NOTE_MAX_BYTES = 32 * 1024 };
+enum { GOSSIP_RECORD_MAX_BYTES = 32 * 1024 };
 
 /* Identifies a group secret to operators. A view never contains the secret itself. */
 struct view_secret {
 	uint8_t id;
 	bool in_use;
-	char mark[9]; /* the start of its hash */
+	char fingerprint[9]; /* the start of its hash */
 };
 enum { VIEW_MAX_SECRETS = 8 };
 
@@ -97,12 +97,12 @@ struct view_member {
 	unsigned roles;
 	enum member_state state;
 	bool was_refused; /* dead because its host refused connections, not by timeout */
-	bool remembered;  /* from the member cache, and not confirmed by gossip yet */
-	enum member_post post;
+	bool is_cached;  /* from the member cache, and not confirmed by gossip yet */
+	enum gossip_role gossip_role;
 	/* The member is known only from the region summary of `reporter`. It has no incarnation,
 	 * and its services have only health, load and capacity. */
-	bool is_told;
-	struct member_id told_by;
+	bool is_indirect;
+	struct member_id reporter;
 	uint64_t incarnation;
 	struct addr gossip_addr;
 	struct addr rescue_addr; /* where it accepts rescued requests; len 0: nowhere */
@@ -127,14 +127,14 @@ struct view_member {
 	struct view_service *services; /* sorted by name */
 	size_t n_services;
 	bool services_incomplete;   /* part of its report has not arrived yet */
-	struct span notes[N_NOTES]; /* empty: not published */
+	struct span records[N_RECORD_KINDS]; /* empty: not published */
 	uint8_t has_secrets;        /* bit i: it has the view's i-th secret */
 };
 
 /* True if the member is live according to gossip, not just the member cache. */
 static inline bool member_is_known_live(const struct view_member *member)
 {
-	return member_is_live(member->state) && !member->remembered;
+	return member_is_live(member->state) && !member->is_cached;
 }
 
 static inline bool member_is_stale(const struct view_member *member)
@@ -145,7 +145,7 @@ static inline bool member_is_stale(const struct view_member *member)
 enum { VIEW_NAME_MAX = 64, VIEW_MAX_LAGGARDS = 6 };
 
 /* Other regions' acknowledgements of a local member's events (cluster_issue()). */
-struct view_report {
+struct view_ack_report {
 	uint64_t number; /* the event; 0: no report has arrived */
 	uint32_t n_edges, n_lagging;
 	struct view_laggard {
@@ -164,8 +164,8 @@ struct view {
 	bool is_regional;   /* a local member's view: it lists only the edges of its region */
 	bool is_incomplete; /* a large region's summary has not fully arrived */
 	bool is_joining;    /* this member is new in the WAN group, or alone: more may exist */
-	bool is_deaf;       /* nothing is being received, so members listed as dead may be live */
-	struct view_report beyond;
+	bool is_isolated;       /* nothing is being received, so members listed as dead may be live */
+	struct view_ack_report remote_acks;
 	struct span evicted; /* packed ids */
 	uint64_t keyring_revision;
 	struct view_secret secrets[VIEW_MAX_SECRETS];

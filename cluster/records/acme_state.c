@@ -46,231 +46,231 @@ bool acme_region_is_among(const char *region, const char *const *regions, size_t
 
 /* ---- encoding ---- */
 
-struct rows {
-	Meridian__AcmeStanding standings[ACME_MAX_CERTIFICATES],
-		*to_standings[ACME_MAX_CERTIFICATES];
+struct packed_acme_rows {
+	Meridian__AcmeStanding statuses[ACME_MAX_CERTIFICATES],
+		*to_statuses[ACME_MAX_CERTIFICATES];
 	Meridian__AcmeChallenge challenges[ACME_MAX_CHALLENGES],
 		*to_challenges[ACME_MAX_CHALLENGES];
 };
 
-static void standings_lend(const struct acme_note *note, struct rows *rows)
+static void encode_acme_statuses(const struct acme_record *record, struct packed_acme_rows *rows)
 {
 	size_t n_problems = 0;
 
-	MUST(note->n_standings <= ACME_MAX_CERTIFICATES);
-	for (size_t i = 0; i < note->n_standings; i++) {
-		const struct acme_standing *from = &note->standings[i];
-		Meridian__AcmeStanding *row = rows->to_standings[i] = &rows->standings[i];
+	MUST(record->n_statuses <= ACME_MAX_CERTIFICATES);
+	for (size_t i = 0; i < record->n_statuses; i++) {
+		const struct acme_status *from = &record->statuses[i];
+		Meridian__AcmeStanding *row = rows->to_statuses[i] = &rows->statuses[i];
 		meridian__acme_standing__init(row);
 		row->id = from->id;
-		row->edition = (uint64_t)from->edition;
+		row->edition = (uint64_t)from->version;
 		row->n_failures = from->n_failures;
 		row->retry_at_s = (uint64_t)from->retry_at_s;
 		row->is_ordering = from->is_ordering;
-		bool is_told = from->n_failures && n_problems++ < MAX_PROBLEMS;
-		row->problem = door_lend(is_told ? span_str(from->problem) : SPAN_LIT(""));
+		bool has_problem = from->n_failures && n_problems++ < MAX_PROBLEMS;
+		row->problem = pb_borrow(has_problem ? span_str(from->problem) : SPAN_LIT(""));
 	}
 }
 
-static void challenges_lend(const struct acme_note *note, struct rows *rows)
+static void encode_acme_challenges(const struct acme_record *record, struct packed_acme_rows *rows)
 {
-	MUST(note->n_challenges <= ACME_MAX_CHALLENGES);
-	for (size_t i = 0; i < note->n_challenges; i++) {
-		const struct acme_challenge *from = &note->challenges[i];
+	MUST(record->n_challenges <= ACME_MAX_CHALLENGES);
+	for (size_t i = 0; i < record->n_challenges; i++) {
+		const struct acme_challenge *from = &record->challenges[i];
 		Meridian__AcmeChallenge *row = rows->to_challenges[i] = &rows->challenges[i];
 		meridian__acme_challenge__init(row);
 		row->id = from->id;
 		row->kind = from->kind;
-		row->word = from->word;
-		row->host = door_lend(span_str(from->host));
-		row->answer = door_lend(span_str(from->answer));
+		row->word = from->state;
+		row->host = pb_borrow(span_str(from->host));
+		row->answer = pb_borrow(span_str(from->answer));
 	}
 }
 
-int acme_note_pack(const struct acme_note *note, struct buf *out)
+int acme_record_pack(const struct acme_record *record, struct buf *out)
 {
 	Meridian__AcmeNote to = MERIDIAN__ACME_NOTE__INIT;
 
-	if (note->n_standings == 0 && note->n_challenges == 0)
+	if (record->n_statuses == 0 && record->n_challenges == 0)
 		return 0;
-	CLEANUP(free_drop) struct rows *rows = malloc(sizeof(*rows));
+	CLEANUP(free_drop) struct packed_acme_rows *rows = malloc(sizeof(*rows));
 	if (!rows)
 		return err_new(-ENOMEM);
-	standings_lend(note, rows);
-	challenges_lend(note, rows);
-	to.lock = door_lend(note->lock.len ? note->lock : SPAN_LIT(""));
-	to.standings = rows->to_standings;
-	to.n_standings = note->n_standings;
+	encode_acme_statuses(record, rows);
+	encode_acme_challenges(record, rows);
+	to.lock = pb_borrow(record->public_key.len ? record->public_key : SPAN_LIT(""));
+	to.standings = rows->to_statuses;
+	to.n_standings = record->n_statuses;
 	to.challenges = rows->to_challenges;
-	to.n_challenges = note->n_challenges;
-	while (to.n_challenges && meridian__acme_note__get_packed_size(&to) > NOTE_MAX_BYTES)
+	to.n_challenges = record->n_challenges;
+	while (to.n_challenges && meridian__acme_note__get_packed_size(&to) > GOSSIP_RECORD_MAX_BYTES)
 		to.n_challenges--;
-	return door_pack_note(&to.base, out);
+	return pb_pack_record(&to.base, out);
 }
 
 /* ---- decoding ---- */
 
-struct hearing {
+struct acme_reader {
 	struct arena texts;
-	struct buf standings, challenges; /* arrays of structs */
+	struct buf statuses, challenges; /* arrays of structs */
 	bool failed;
 };
 
-static const char *text_keep(struct hearing *hearing, struct span text)
+static const char *copy_acme_text(struct acme_reader *reader, struct span text)
 {
-	const char *kept = text.len ? arena_copy_str(&hearing->texts, text) : "";
+	const char *copy = text.len ? arena_copy_str(&reader->texts, text) : "";
 
-	hearing->failed |= !kept;
-	return kept;
+	reader->failed |= !copy;
+	return copy;
 }
 
-static void standings_hear(struct hearing *hearing, const struct view_member *member,
-			   const Meridian__AcmeNote *note)
+static void decode_acme_statuses(struct acme_reader *reader, const struct view_member *member,
+			   const Meridian__AcmeNote *record)
 {
 	char problem[ACME_PROBLEM_TEXT];
 
-	if (!(member->roles & ROLE_EDGE) || note->lock.len != CRYPTO_KEY_BYTES)
+	if (!(member->roles & ROLE_EDGE) || record->lock.len != CRYPTO_KEY_BYTES)
 		return;
-	const char *lock = text_keep(hearing, door_bytes(&note->lock));
-	for (size_t i = 0; i < MIN(note->n_standings, (size_t)ACME_MAX_CERTIFICATES); i++) {
-		const Meridian__AcmeStanding *row = note->standings[i];
-		if (!door_read_text(row->problem, problem, sizeof(problem)))
+	const char *public_key = copy_acme_text(reader, pb_span(&record->lock));
+	for (size_t i = 0; i < MIN(record->n_standings, (size_t)ACME_MAX_CERTIFICATES); i++) {
+		const Meridian__AcmeStanding *row = record->standings[i];
+		if (!pb_read_text(row->problem, problem, sizeof(problem)))
 			problem[0] = '\0';
-		const struct acme_standing standing = {
+		const struct acme_status status = {
 			.id = row->id,
-			.edition = (int64_t)MIN(row->edition, MAX_TIME),
+			.version = (int64_t)MIN(row->edition, MAX_TIME),
 			.n_failures = MIN(row->n_failures, (uint32_t)ACME_MAX_FAILURES),
 			.retry_at_s = (int64_t)MIN(row->retry_at_s, MAX_TIME),
 			.is_ordering = row->is_ordering,
-			.problem = text_keep(hearing, span_str(problem)),
+			.problem = copy_acme_text(reader, span_str(problem)),
 			.member = member,
-			.lock = (const uint8_t *)lock,
+			.public_key = (const uint8_t *)public_key,
 		};
-		buf_add(&hearing->standings, span_of(&standing, sizeof(standing)));
+		buf_add(&reader->statuses, span_of(&status, sizeof(status)));
 	}
 }
 
 /* Only an edge may request challenges, and only for one order at a time. */
-static void challenges_hear(struct hearing *hearing, const struct view_member *member,
-			    const Meridian__AcmeNote *note)
+static void decode_acme_challenges(struct acme_reader *reader, const struct view_member *member,
+			    const Meridian__AcmeNote *record)
 {
 	char host[ACME_HOST_TEXT], answer[ACME_ANSWER_TEXT];
-	size_t n_asked = 0, max_asked = member->roles & ROLE_EDGE ? ACME_MAX_HOSTS : 0;
+	size_t n_requested = 0, max_requested = member->roles & ROLE_EDGE ? ACME_MAX_HOSTS : 0;
 
-	for (size_t i = 0; i < MIN(note->n_challenges, (size_t)ACME_MAX_CHALLENGES); i++) {
-		const Meridian__AcmeChallenge *row = note->challenges[i];
+	for (size_t i = 0; i < MIN(record->n_challenges, (size_t)ACME_MAX_CHALLENGES); i++) {
+		const Meridian__AcmeChallenge *row = record->challenges[i];
 		if (row->kind > ACME_HTTP_01 || row->word > ACME_FOREIGN ||
-		    !door_read_text(row->host, host, sizeof(host)) || !acme_is_host(host) ||
-		    !door_read_text(row->answer, answer, sizeof(answer)) || !acme_is_answer(answer))
+		    !pb_read_text(row->host, host, sizeof(host)) || !acme_is_host(host) ||
+		    !pb_read_text(row->answer, answer, sizeof(answer)) || !acme_is_answer(answer))
 			continue;
-		if (row->word == ACME_ASKED && ++n_asked > max_asked)
+		if (row->word == ACME_REQUESTED && ++n_requested > max_requested)
 			continue;
 		const struct acme_challenge challenge = {
 			.id = row->id,
 			.kind = (enum acme_kind)row->kind,
-			.word = (enum acme_word)row->word,
-			.host = text_keep(hearing, span_str(host)),
-			.answer = text_keep(hearing, span_str(answer)),
+			.state = (enum acme_challenge_state)row->word,
+			.host = copy_acme_text(reader, span_str(host)),
+			.answer = copy_acme_text(reader, span_str(answer)),
 			.member = member,
 		};
-		buf_add(&hearing->challenges, span_of(&challenge, sizeof(challenge)));
+		buf_add(&reader->challenges, span_of(&challenge, sizeof(challenge)));
 	}
 }
 
-static bool is_heard(const struct view *view, const struct view_member *member)
+static bool has_peer_acme_record(const struct view *view, const struct view_member *member)
 {
-	return member->notes[NOTE_ACME].len && member_is_known_live(member) &&
+	return member->records[RECORD_ACME].len && member_is_known_live(member) &&
 	       !member_id_equal(&member->id, &view->self);
 }
 
-static void view_hear(struct hearing *hearing, const struct view *view)
+static void decode_acme_records(struct acme_reader *reader, const struct view *view)
 {
-	CLEANUP(door_fini) struct door door;
+	CLEANUP(pb_decoder_fini) struct pb_decoder decoder;
 
-	door_init(&door, NOTE_MAX_BYTES);
+	pb_decoder_init(&decoder, GOSSIP_RECORD_MAX_BYTES);
 	for (size_t i = 0; i < view->n_members; i++) {
 		const struct view_member *member = &view->members[i];
-		if (!is_heard(view, member))
+		if (!has_peer_acme_record(view, member))
 			continue;
-		const Meridian__AcmeNote *note = (void *)door_unpack(
-			&door, &meridian__acme_note__descriptor, member->notes[NOTE_ACME]);
-		if (note) {
-			standings_hear(hearing, member, note);
-			challenges_hear(hearing, member, note);
+		const Meridian__AcmeNote *record = (void *)pb_unpack(
+			&decoder, &meridian__acme_note__descriptor, member->records[RECORD_ACME]);
+		if (record) {
+			decode_acme_statuses(reader, member, record);
+			decode_acme_challenges(reader, member, record);
 		}
 	}
 }
 
-static uint64_t stamp_of(const struct view *view)
+static uint64_t hash_acme_records(const struct view *view)
 {
-	uint64_t stamp = 0;
+	uint64_t hash = 0;
 
 	for (size_t i = 0; i < view->n_members; i++) {
 		const struct view_member *member = &view->members[i];
-		if (!is_heard(view, member))
+		if (!has_peer_acme_record(view, member))
 			continue;
-		stamp = hash_fixed(span_of(member->id.bytes, MEMBER_ID_BYTES),
-				   stamp + member->post);
-		stamp = hash_fixed(member->notes[NOTE_ACME], stamp);
+		hash = hash_fixed(span_of(member->id.bytes, MEMBER_ID_BYTES),
+				   hash + member->gossip_role);
+		hash = hash_fixed(member->records[RECORD_ACME], hash);
 	}
-	return stamp;
+	return hash;
 }
 
-static int compare_standings(const void *a, const void *b)
+static int compare_acme_statuses(const void *a, const void *b)
 {
-	const struct acme_standing *x = a, *y = b;
+	const struct acme_status *x = a, *y = b;
 
 	return (x->id > y->id) - (x->id < y->id);
 }
 
-void acme_board_fini(struct acme_board *board)
+void acme_registry_fini(struct acme_registry *registry)
 {
-	view_unref(board->view);
-	arena_fini(&board->texts);
-	free(board->standings);
-	free(board->challenges);
-	*board = (struct acme_board){ 0 };
+	view_unref(registry->view);
+	arena_fini(&registry->texts);
+	free(registry->statuses);
+	free(registry->challenges);
+	*registry = (struct acme_registry){ 0 };
 }
 
-bool acme_board_read(struct acme_board *board, struct view *view)
+bool acme_registry_read(struct acme_registry *registry, struct view *view)
 {
-	struct hearing hearing = { .failed = false };
-	uint64_t stamp = stamp_of(view);
+	struct acme_reader reader = { .failed = false };
+	uint64_t hash = hash_acme_records(view);
 
-	if (stamp == board->stamp)
+	if (hash == registry->hash)
 		return false;
-	arena_init(&hearing.texts, SIZE_MAX); /* each member's part is bounded */
-	buf_init(&hearing.standings, SIZE_MAX);
-	buf_init(&hearing.challenges, SIZE_MAX);
-	view_hear(&hearing, view);
-	struct acme_board fresh = {
+	arena_init(&reader.texts, SIZE_MAX); /* each member's part is bounded */
+	buf_init(&reader.statuses, SIZE_MAX);
+	buf_init(&reader.challenges, SIZE_MAX);
+	decode_acme_records(&reader, view);
+	struct acme_registry updated = {
 		.view = view_ref(view),
-		.stamp = stamp,
-		.texts = hearing.texts,
-		.standings = (void *)hearing.standings.at,
-		.n_standings = hearing.standings.len / sizeof(struct acme_standing),
-		.challenges = (void *)hearing.challenges.at,
-		.n_challenges = hearing.challenges.len / sizeof(struct acme_challenge),
+		.hash = hash,
+		.texts = reader.texts,
+		.statuses = (void *)reader.statuses.at,
+		.n_statuses = reader.statuses.len / sizeof(struct acme_status),
+		.challenges = (void *)reader.challenges.at,
+		.n_challenges = reader.challenges.len / sizeof(struct acme_challenge),
 	};
-	if (hearing.failed || hearing.standings.failed || hearing.challenges.failed) {
-		acme_board_fini(&fresh);
+	if (reader.failed || reader.statuses.failed || reader.challenges.failed) {
+		acme_registry_fini(&updated);
 		return false;
 	}
-	if (fresh.n_standings)
-		qsort(fresh.standings, fresh.n_standings, sizeof(*fresh.standings),
-		      compare_standings);
-	acme_board_fini(board);
-	*board = fresh;
+	if (updated.n_statuses)
+		qsort(updated.statuses, updated.n_statuses, sizeof(*updated.statuses),
+		      compare_acme_statuses);
+	acme_registry_fini(registry);
+	*registry = updated;
 	return true;
 }
 
-size_t acme_board_find(const struct acme_board *board, uint64_t id)
+size_t acme_registry_find(const struct acme_registry *registry, uint64_t id)
 {
-	size_t first = 0, end = board->n_standings;
+	size_t first = 0, end = registry->n_statuses;
 
 	while (first < end) {
 		size_t middle = first + (end - first) / 2;
-		if (board->standings[middle].id < id)
+		if (registry->statuses[middle].id < id)
 			first = middle + 1;
 		else
 			end = middle;
@@ -278,14 +278,14 @@ size_t acme_board_find(const struct acme_board *board, uint64_t id)
 	return first;
 }
 
-enum acme_word acme_board_word(const struct acme_board *board, const struct member_id *who,
+enum acme_challenge_state acme_registry_state(const struct acme_registry *registry, const struct member_id *member_id,
 			       const struct acme_challenge *challenge)
 {
-	for (size_t i = 0; i < board->n_challenges; i++) {
-		const struct acme_challenge *said = &board->challenges[i];
-		if (member_id_equal(&said->member->id, who) &&
-		    acme_challenge_is_same(said, challenge))
-			return said->word;
+	for (size_t i = 0; i < registry->n_challenges; i++) {
+		const struct acme_challenge *entry = &registry->challenges[i];
+		if (member_id_equal(&entry->member->id, member_id) &&
+		    acme_challenge_is_same(entry, challenge))
+			return entry->state;
 	}
-	return ACME_ASKED;
+	return ACME_REQUESTED;
 }

@@ -19,9 +19,9 @@ enum {
 	OUTCOME_MASK = 0x0f,
 	FLAG_HAS_WORKED = 0x10,
 	FLAG_CONFIRMED = 0x20,
-	NOTE_HEAD_BYTES = 16, /* tags and lengths */
+	RECORD_HEADER_BYTES = 16, /* tags and lengths */
 };
-_Static_assert(NOTE_HEAD_BYTES + REACH_MAX_RESULTS * RESULT_BYTES <= NOTE_MAX_BYTES,
+_Static_assert(RECORD_HEADER_BYTES + REACH_MAX_RESULTS * RESULT_BYTES <= GOSSIP_RECORD_MAX_BYTES,
 	       "all results of an edge fit its note");
 
 const char *reach_outcome_text(enum reach_outcome outcome)
@@ -40,18 +40,18 @@ const char *reach_outcome_text(enum reach_outcome outcome)
 
 /* ---- encoding a request --------------------------------------------------------------------- */
 
-static Meridian__ReachRegion *put_region(struct door *door, const struct reach_region *region)
+static Meridian__ReachRegion *encode_reach_region(struct pb_decoder *decoder, const struct reach_region *region)
 {
-	Meridian__ReachRegion *to = door_take(door, 1, sizeof(*to));
+	Meridian__ReachRegion *to = pb_alloc(decoder, 1, sizeof(*to));
 	size_t n = region->n_prefixes;
 	ProtobufCBinaryData *lists =
-		door_take(door, n + region->n_static_addresses, sizeof(*lists));
-	uint8_t *bytes = door_take(door, n, sizeof(struct prefix));
+		pb_alloc(decoder, n + region->n_static_addresses, sizeof(*lists));
+	uint8_t *bytes = pb_alloc(decoder, n, sizeof(struct prefix));
 
 	if (!to || !lists || !bytes)
 		return NULL;
 	meridian__reach_region__init(to);
-	to->name = door_lend(span_str(region->name));
+	to->name = pb_borrow(span_str(region->name));
 	to->has_default_static_probe = region->has_default_static_probe;
 	to->prefixes = lists;
 	to->static_addresses = lists + n;
@@ -60,22 +60,22 @@ static Meridian__ReachRegion *put_region(struct door *door, const struct reach_r
 
 		memcpy(bytes, prefix->ip, prefix->len);
 		bytes[prefix->len] = prefix->bits;
-		to->prefixes[to->n_prefixes++] = door_lend(span_of(bytes, prefix->len + 1U));
+		to->prefixes[to->n_prefixes++] = pb_borrow(span_of(bytes, prefix->len + 1U));
 	}
 	for (size_t i = 0; i < region->n_static_addresses; i++)
 		to->static_addresses[to->n_static_addresses++] =
-			door_lend(addr_ip(&region->static_addresses[i]));
+			pb_borrow(addr_ip(&region->static_addresses[i]));
 	return to;
 }
 
-static Meridian__ReachCheck *put_check(struct door *door, const struct reach_check *check)
+static Meridian__ReachCheck *encode_reach_check(struct pb_decoder *decoder, const struct reach_check *check)
 {
-	Meridian__ReachCheck *to = door_take(door, 1, sizeof(*to));
+	Meridian__ReachCheck *to = pb_alloc(decoder, 1, sizeof(*to));
 
 	if (!to)
 		return NULL;
 	meridian__reach_check__init(to);
-	to->service = door_lend(span_str(check->service));
+	to->service = pb_borrow(span_str(check->service));
 	to->port = check->port;
 	to->is_http = check->is_http;
 	to->interval_ms = check->interval_ms;
@@ -91,27 +91,27 @@ int reach_request_pack(const struct reach_request *request, struct buf *out)
 	Meridian__ReachRegion *regions[REACH_MAX_REGIONS];
 	Meridian__ReachCheck *checks[REACH_MAX_CHECKS];
 	uint32_t ports[MAX_PUBLIC_PORTS];
-	CLEANUP(door_fini) struct door door;
-	bool fits = true;
+	CLEANUP(pb_decoder_fini) struct pb_decoder decoder;
+	bool ok = true;
 
-	door_init(&door, NOTE_MAX_BYTES);
-	for (; fits && to.n_regions < request->n_regions; to.n_regions++)
-		fits = (regions[to.n_regions] = put_region(&door, &request->regions[to.n_regions]));
-	for (; fits && to.n_checks < request->n_checks; to.n_checks++)
-		fits = (checks[to.n_checks] = put_check(&door, &request->checks[to.n_checks]));
+	pb_decoder_init(&decoder, GOSSIP_RECORD_MAX_BYTES);
+	for (; ok && to.n_regions < request->n_regions; to.n_regions++)
+		ok = (regions[to.n_regions] = encode_reach_region(&decoder, &request->regions[to.n_regions]));
+	for (; ok && to.n_checks < request->n_checks; to.n_checks++)
+		ok = (checks[to.n_checks] = encode_reach_check(&decoder, &request->checks[to.n_checks]));
 	for (; to.n_default_ports < request->n_default_ports; to.n_default_ports++)
 		ports[to.n_default_ports] = request->default_ports[to.n_default_ports];
 	to.regions = regions;
 	to.checks = checks;
 	to.default_ports = ports;
-	if (!fits || meridian__reach_request__get_packed_size(&to) > REACH_MAX_REQUEST_BYTES)
+	if (!ok || meridian__reach_request__get_packed_size(&to) > REACH_MAX_REQUEST_BYTES)
 		return err_new(-EMSGSIZE);
-	return err_pass(door_pack_note(&to.base, out));
+	return err_pass(pb_pack_record(&to.base, out));
 }
 
 /* ---- decoding a request --------------------------------------------------------------------- */
 
-static bool get_region(const Meridian__ReachRegion *from, struct arena *arena,
+static bool decode_reach_region(const Meridian__ReachRegion *from, struct arena *arena,
 		       struct reach_region *region)
 {
 	struct prefix *prefixes = arena_take(arena, (from->n_prefixes + 1) * sizeof(*prefixes));
@@ -119,7 +119,7 @@ static bool get_region(const Meridian__ReachRegion *from, struct arena *arena,
 	bool ok = prefixes && addrs;
 
 	for (size_t i = 0; ok && i < from->n_prefixes; i++) {
-		struct span bytes = door_bytes(&from->prefixes[i]);
+		struct span bytes = pb_span(&from->prefixes[i]);
 		const struct addr addr =
 			addr_from_ip(span_of(bytes.at, bytes.len ? bytes.len - 1 : 0), 0);
 
@@ -128,7 +128,7 @@ static bool get_region(const Meridian__ReachRegion *from, struct arena *arena,
 			prefixes[i] = prefix_of(&addr, bytes.at[bytes.len - 1]);
 	}
 	for (size_t i = 0; ok && i < from->n_static_addresses; i++) {
-		addrs[i] = addr_from_ip(door_bytes(&from->static_addresses[i]), 0);
+		addrs[i] = addr_from_ip(pb_span(&from->static_addresses[i]), 0);
 		ok = addrs[i].len != 0;
 	}
 	*region = (struct reach_region){
@@ -142,16 +142,16 @@ static bool get_region(const Meridian__ReachRegion *from, struct arena *arena,
 	return ok && region->name;
 }
 
-static bool is_port(uint32_t port)
+static bool is_probe_port(uint32_t port)
 {
 	return port > 0 && port <= UINT16_MAX;
 }
 
-static bool get_check(const Meridian__ReachCheck *from, struct arena *arena,
+static bool decode_reach_check(const Meridian__ReachCheck *from, struct arena *arena,
 		      struct reach_check *check)
 {
 	*check = (struct reach_check){
-		.service = pb_copy_text(from->service, CONTENT_NAME_MAX, arena),
+		.service = pb_copy_text(from->service, FACT_NAME_MAX, arena),
 		.port = (uint16_t)from->port,
 		.is_http = from->is_http,
 		.interval_ms = from->interval_ms,
@@ -159,59 +159,59 @@ static bool get_check(const Meridian__ReachCheck *from, struct arena *arena,
 		.n_vantage_points = from->n_vantage_points,
 		.regions = from->regions,
 	};
-	return check->service && is_port(from->port) &&
-	       MIN(from->interval_ms, from->timeout_ms) >= ASK_MIN_MS &&
-	       MAX(from->interval_ms, from->timeout_ms) <= ASK_MAX_MS &&
-	       from->n_vantage_points <= ASK_MAX_VANTAGE_POINTS;
+	return check->service && is_probe_port(from->port) &&
+	       MIN(from->interval_ms, from->timeout_ms) >= PROBE_MIN_MS &&
+	       MAX(from->interval_ms, from->timeout_ms) <= PROBE_MAX_MS &&
+	       from->n_vantage_points <= PROBE_MAX_VANTAGE_POINTS;
 }
 
 const struct reach_request *reach_request_read(struct span bytes, struct arena *arena)
 {
-	CLEANUP(door_fini) struct door door;
+	CLEANUP(pb_decoder_fini) struct pb_decoder decoder;
 
-	door_init(&door, NOTE_MAX_BYTES);
+	pb_decoder_init(&decoder, GOSSIP_RECORD_MAX_BYTES);
 	if (bytes.len == 0 || bytes.len > REACH_MAX_REQUEST_BYTES)
 		return NULL;
 	const Meridian__ReachRequest *from =
-		(void *)door_unpack(&door, &meridian__reach_request__descriptor, bytes);
+		(void *)pb_unpack(&decoder, &meridian__reach_request__descriptor, bytes);
 	struct reach_request *request = ARENA_NEW(arena, struct reach_request);
 	bool ok = from && request && from->n_regions <= REACH_MAX_REGIONS &&
 		  from->n_checks <= REACH_MAX_CHECKS && from->n_default_ports <= MAX_PUBLIC_PORTS;
 
 	for (size_t i = 0; ok && i < from->n_regions; i++)
-		ok = get_region(from->regions[i], arena, &request->regions[request->n_regions++]);
+		ok = decode_reach_region(from->regions[i], arena, &request->regions[request->n_regions++]);
 	for (size_t i = 0; ok && i < from->n_default_ports; i++) {
-		ok = is_port(from->default_ports[i]);
+		ok = is_probe_port(from->default_ports[i]);
 		request->default_ports[request->n_default_ports++] =
 			(uint16_t)from->default_ports[i];
 	}
 	/* An invalid check does not stop the others. */
 	for (size_t i = 0; ok && i < from->n_checks; i++)
 		request->n_checks +=
-			get_check(from->checks[i], arena, &request->checks[request->n_checks]);
+			decode_reach_check(from->checks[i], arena, &request->checks[request->n_checks]);
 	return ok ? request : NULL;
 }
 
 /* ---- the record ---- */
 
-static int compare_results(const void *a, const void *b)
+static int compare_reach_results(const void *a, const void *b)
 {
 	const struct reach_result *x = a, *y = b;
 
 	return (x->key > y->key) - (x->key < y->key);
 }
 
-int reach_note_pack(bool has_ipv6, struct span request, struct reach_result *results, size_t n,
+int reach_record_pack(bool has_ipv6, struct span request, struct reach_result *results, size_t n,
 		    struct buf *out)
 {
-	Meridian__ReachNote note = MERIDIAN__REACH_NOTE__INIT;
+	Meridian__ReachNote record = MERIDIAN__REACH_NOTE__INIT;
 	CLEANUP(buf_fini) struct buf bytes;
 
-	buf_init(&bytes, NOTE_MAX_BYTES);
+	buf_init(&bytes, GOSSIP_RECORD_MAX_BYTES);
 	MUST(request.len <= REACH_MAX_REQUEST_BYTES);
-	size_t n_packed = MIN(n, (NOTE_MAX_BYTES - NOTE_HEAD_BYTES - request.len) / RESULT_BYTES);
+	size_t n_packed = MIN(n, (GOSSIP_RECORD_MAX_BYTES - RECORD_HEADER_BYTES - request.len) / RESULT_BYTES);
 	if (n_packed > 0)
-		qsort(results, n_packed, sizeof(*results), compare_results);
+		qsort(results, n_packed, sizeof(*results), compare_reach_results);
 	for (size_t i = 0; i < n_packed; i++) {
 		for (int shift = 8 * (KEY_BYTES - 1); shift >= 0; shift -= 8)
 			buf_add_byte(&bytes, (uint8_t)(results[i].key >> shift));
@@ -219,32 +219,32 @@ int reach_note_pack(bool has_ipv6, struct span request, struct reach_result *res
 					       (results[i].has_worked ? FLAG_HAS_WORKED : 0) |
 					       (results[i].is_confirmed ? FLAG_CONFIRMED : 0)));
 	}
-	note.has_ipv6 = has_ipv6;
-	note.has_request = request.len > 0;
-	note.request = door_lend(request);
-	note.has_results = bytes.len > 0;
-	note.results = door_lend(buf_span(&bytes));
-	int r = bytes.failed ? err_new(-ENOMEM) : door_pack_note(&note.base, out);
+	record.has_ipv6 = has_ipv6;
+	record.has_request = request.len > 0;
+	record.request = pb_borrow(request);
+	record.has_results = bytes.len > 0;
+	record.results = pb_borrow(buf_span(&bytes));
+	int r = bytes.failed ? err_new(-ENOMEM) : pb_pack_record(&record.base, out);
 	return r < 0 ? err_pass(r) : (int)(n - n_packed);
 }
 
-bool reach_note_read(struct span bytes, struct arena *arena, struct reach_note *ret_note)
+bool reach_record_read(struct span bytes, struct arena *arena, struct reach_record *ret_record)
 {
-	CLEANUP(door_fini) struct door door;
+	CLEANUP(pb_decoder_fini) struct pb_decoder decoder;
 
-	door_init(&door, NOTE_MAX_BYTES);
-	if (bytes.len == 0 || bytes.len > NOTE_MAX_BYTES)
+	pb_decoder_init(&decoder, GOSSIP_RECORD_MAX_BYTES);
+	if (bytes.len == 0 || bytes.len > GOSSIP_RECORD_MAX_BYTES)
 		return false;
 	const Meridian__ReachNote *from =
-		(void *)door_unpack(&door, &meridian__reach_note__descriptor, bytes);
+		(void *)pb_unpack(&decoder, &meridian__reach_note__descriptor, bytes);
 	if (!from)
 		return false;
-	const struct reach_note note = { from->has_ipv6,
-					 arena_copy(arena, door_bytes(&from->request)),
-					 arena_copy(arena, door_bytes(&from->results)) };
-	if (!note.request.at || !note.results.at)
+	const struct reach_record record = { from->has_ipv6,
+					 arena_copy(arena, pb_span(&from->request)),
+					 arena_copy(arena, pb_span(&from->results)) };
+	if (!record.request.at || !record.results.at)
 		return false;
-	*ret_note = note;
+	*ret_record = record;
 	return true;
 }
 
@@ -252,7 +252,7 @@ void reach_results_each(struct span results, reach_result_fn fn, void *arg)
 {
 	struct cursor cursor = cursor_over(results);
 
-	for (uint64_t least_key = 0;;) {
+	for (uint64_t min_key = 0;;) {
 		uint64_t key = cursor_uint(&cursor, KEY_BYTES);
 		uint8_t flags = cursor_u8(&cursor);
 		const struct reach_result result = { key, flags & OUTCOME_MASK,
@@ -261,16 +261,16 @@ void reach_results_each(struct span results, reach_result_fn fn, void *arg)
 
 		if (cursor.failed)
 			return;
-		if (key < least_key || result.outcome >= N_REACH_OUTCOMES)
+		if (key < min_key || result.outcome >= N_REACH_OUTCOMES)
 			continue;
-		least_key = key + 1;
+		min_key = key + 1;
 		fn(&result, arg);
 	}
 }
 
 /* ---- targets ------- */
 
-struct walk {
+struct target_walk {
 	const struct reach_request *request;
 	reach_target_fn fn;
 	void *arg;
@@ -284,7 +284,7 @@ uint64_t reach_key(const struct addr *addr, const char *service)
 	return (service ? hash_fixed(span_str(service), hash) : hash) >> 24;
 }
 
-static void visit(const struct walk *walk, struct reach_target *target, uint16_t port)
+static void emit_reach_target(const struct target_walk *walk, struct reach_target *target, uint16_t port)
 {
 	addr_set_port(&target->addr, port);
 	target->key = reach_key(&target->addr, target->check ? target->check->service : NULL);
@@ -293,7 +293,7 @@ static void visit(const struct walk *walk, struct reach_target *target, uint16_t
 }
 
 /* `nth` is the address's index at its edge. */
-static void visit_default(const struct walk *walk, struct reach_target target, size_t nth)
+static void emit_default_targets(const struct target_walk *walk, struct reach_target target, size_t nth)
 {
 	const struct reach_request *request = walk->request;
 	const struct public_ports *ports = target.edge ? &target.edge->ports : NULL;
@@ -301,16 +301,16 @@ static void visit_default(const struct walk *walk, struct reach_target target, s
 	target.is_first_port = true;
 	if (!ports || !ports->is_published) {
 		for (size_t i = 0; i < request->n_default_ports; i++)
-			visit(walk, &target, request->default_ports[i]);
+			emit_reach_target(walk, &target, request->default_ports[i]);
 		return;
 	}
 	for (size_t i = 0; request->n_default_ports && i < ports->n; i++) {
 		if (ports->at[i].port && (ports->at[i].addresses >> nth & 1))
-			visit(walk, &target, ports->at[i].port);
+			emit_reach_target(walk, &target, ports->at[i].port);
 	}
 }
 
-static bool is_published(const struct public_ports *ports, uint16_t port, size_t nth)
+static bool port_is_published(const struct public_ports *ports, uint16_t port, size_t nth)
 {
 	for (size_t i = 0; i < ports->n; i++) {
 		if (ports->at[i].port == port)
@@ -319,7 +319,7 @@ static bool is_published(const struct public_ports *ports, uint16_t port, size_t
 	return false;
 }
 
-static void visit_checks(struct walk *walk, struct reach_target target, size_t nth)
+static void emit_check_targets(struct target_walk *walk, struct reach_target target, size_t nth)
 {
 	bool is_probed = target.is_probed;
 
@@ -337,15 +337,15 @@ static void visit_checks(struct walk *walk, struct reach_target target, size_t n
 							 service->health == HEALTH_DEGRADED);
 			target.has_default_probe =
 				walk->request->n_default_ports &&
-				is_published(&target.edge->ports, target.check->port, nth);
+				port_is_published(&target.edge->ports, target.check->port, nth);
 		}
 		if (walk->n_check_targets++ >= REACH_MAX_CHECK_TARGETS)
 			return;
-		visit(walk, &target, target.check->port);
+		emit_reach_target(walk, &target, target.check->port);
 	}
 }
 
-static void visit_edge(struct walk *walk, const struct view_member *edge)
+static void emit_edge_targets(struct target_walk *walk, const struct view_member *edge)
 {
 	const struct reach_request *request = walk->request;
 	struct reach_target target = { .edge = edge,
@@ -360,15 +360,15 @@ static void visit_edge(struct walk *walk, const struct view_member *edge)
 		target.addr = edge->addresses[i];
 		if (!prefixes_have(region->prefixes, region->n_prefixes, &target.addr))
 			continue;
-		visit_default(walk, target, i);
-		visit_checks(walk, target, i);
+		emit_default_targets(walk, target, i);
+		emit_check_targets(walk, target, i);
 	}
 }
 
 bool reach_targets_each(const struct reach_request *request, const struct view *view, size_t first,
 			reach_target_fn fn, void *arg)
 {
-	struct walk walk = { request, fn, arg, 0 };
+	struct target_walk walk = { request, fn, arg, 0 };
 
 	for (size_t i = 0; i < request->n_regions; i++) {
 		for (size_t k = 0; k < request->regions[i].n_static_addresses; k++) {
@@ -379,15 +379,15 @@ bool reach_targets_each(const struct reach_request *request, const struct view *
 			};
 
 			if (request->regions[i].has_default_static_probe)
-				visit_default(&walk, target, 0);
-			visit_checks(&walk, target, 0);
+				emit_default_targets(&walk, target, 0);
+			emit_check_targets(&walk, target, 0);
 		}
 	}
 	for (size_t i = 0; i < view->n_members; i++) {
 		const struct view_member *member = &view->members[(first + i) % view->n_members];
 
 		if ((member->roles & ROLE_EDGE) && member->state != MEMBER_LEFT)
-			visit_edge(&walk, member);
+			emit_edge_targets(&walk, member);
 	}
 	return walk.n_check_targets <= REACH_MAX_CHECK_TARGETS;
 }

@@ -107,17 +107,17 @@ struct reach_result {
 	bool is_confirmed;
 };
 
-struct reach_note {
+struct reach_record {
 	bool has_ipv6;
 	struct span request, results;
 };
 
 /* Appends to `out`. Results that do not fit beside the request are left out, the last first; the
  * others are sorted in place. Returns the number left out. Errors: -ENOMEM. */
-int reach_note_pack(bool has_ipv6, struct span request, struct reach_result *results, size_t n,
+int reach_record_pack(bool has_ipv6, struct span request, struct reach_result *results, size_t n,
 		    struct buf *out);
 /* The spans are in `arena`. False: the member has no valid record, and so runs no such probes. */
-bool reach_note_read(struct span bytes, struct arena *arena, struct reach_note *ret_note);
+bool reach_record_read(struct span bytes, struct arena *arena, struct reach_record *ret_record);
 /* Calls fn for each result of a record. No key repeats: a member has one vote. */
 typedef void (*reach_result_fn)(const struct reach_result *result, void *arg);
 void reach_results_each(struct span results, reach_result_fn fn, void *arg);

@@ -15,131 +15,131 @@
 
 enum { SCRATCH_BYTES = 1024 * 1024 };
 
-bool ask_host_ok(const char *host)
+bool probe_host_ok(const char *host)
 {
 	size_t len = strspn(host, LETTERS_AND_DIGITS "-._");
 
-	return len > 0 && len <= ASK_MAX_HOST_BYTES && !host[len];
+	return len > 0 && len <= PROBE_MAX_HOST_BYTES && !host[len];
 }
 
 /* RFC 3986 3.3, 3.4 */
-bool ask_path_ok(const char *path)
+bool probe_path_ok(const char *path)
 {
 	size_t len = strspn(path, LETTERS_AND_DIGITS "-._~%!$&'()*+,;=:@/?");
 
-	return path[0] == '/' && len <= ASK_MAX_PATH_BYTES && !path[len];
+	return path[0] == '/' && len <= PROBE_MAX_PATH_BYTES && !path[len];
 }
 
 /* ---- encoding ---- */
 
-static bool is_same_target(const Meridian__AskTarget *said, const struct ask_target *target)
+static bool is_same_probe_target(const Meridian__AskTarget *packed, const struct probe_target *target)
 {
-	bool same = said->n_addresses == target->n_addresses &&
-		    span_eq(door_bytes(&said->region), span_str(target->region));
+	bool same = packed->n_addresses == target->n_addresses &&
+		    span_eq(pb_span(&packed->region), span_str(target->region));
 
 	for (size_t i = 0; same && i < target->n_addresses; i++)
-		same = span_eq(door_bytes(&said->addresses[i]), addr_ip(&target->addresses[i]));
+		same = span_eq(pb_span(&packed->addresses[i]), addr_ip(&target->addresses[i]));
 	return same;
 }
 
-static bool put_target(struct door *door, const struct ask_target *target, Meridian__AsksNote *note,
-		       Meridian__Ask *ask)
+static bool encode_probe_target(struct pb_decoder *decoder, const struct probe_target *target, Meridian__AsksNote *record,
+		       Meridian__Ask *request)
 {
 	uint32_t at = 0;
 
-	while (at < note->n_targets && !is_same_target(note->targets[at], target))
+	while (at < record->n_targets && !is_same_probe_target(record->targets[at], target))
 		at++;
-	ask->targets[ask->n_targets++] = at;
-	if (at < note->n_targets)
+	request->targets[request->n_targets++] = at;
+	if (at < record->n_targets)
 		return true;
-	Meridian__AskTarget *to = door_take(door, 1, sizeof(*to));
-	ProtobufCBinaryData *addresses = door_take(door, target->n_addresses, sizeof(*addresses));
+	Meridian__AskTarget *to = pb_alloc(decoder, 1, sizeof(*to));
+	ProtobufCBinaryData *addresses = pb_alloc(decoder, target->n_addresses, sizeof(*addresses));
 	if (!to || !addresses)
 		return false;
 	meridian__ask_target__init(to);
-	to->region = door_lend(span_str(target->region));
+	to->region = pb_borrow(span_str(target->region));
 	to->addresses = addresses;
 	for (size_t i = 0; i < target->n_addresses; i++)
-		addresses[to->n_addresses++] = door_lend(addr_ip(&target->addresses[i]));
-	note->targets[note->n_targets++] = to;
+		addresses[to->n_addresses++] = pb_borrow(addr_ip(&target->addresses[i]));
+	record->targets[record->n_targets++] = to;
 	return true;
 }
 
-static uint32_t put_authorities(struct span pem, Meridian__AsksNote *note)
+static uint32_t intern_probe_ca(struct span pem, Meridian__AsksNote *record)
 {
 	uint32_t at = 0;
 
-	while (at < note->n_authorities && !span_eq(door_bytes(&note->authorities[at]), pem))
+	while (at < record->n_authorities && !span_eq(pb_span(&record->authorities[at]), pem))
 		at++;
-	if (at == note->n_authorities)
-		note->authorities[note->n_authorities++] = door_lend(pem);
+	if (at == record->n_authorities)
+		record->authorities[record->n_authorities++] = pb_borrow(pem);
 	return at;
 }
 
-static bool put_ask(struct door *door, const struct ask *ask, Meridian__AsksNote *note)
+static bool encode_probe_request(struct pb_decoder *decoder, const struct probe_request *request, Meridian__AsksNote *record)
 {
-	Meridian__Ask *to = door_take(door, 1, sizeof(*to));
+	Meridian__Ask *to = pb_alloc(decoder, 1, sizeof(*to));
 
-	MUST(ask->n_targets <= ASK_MAX_TARGETS);
+	MUST(request->n_targets <= PROBE_MAX_TARGETS);
 	if (!to)
 		return false;
 	meridian__ask__init(to);
-	note->asks[note->n_asks++] = to;
-	to->service = door_lend(span_str(ask->service));
-	to->host = door_lend(span_str(ask->host));
-	to->path = door_lend(span_str(ask->path));
-	to->port = ask->port;
-	to->tls = ask->tls;
-	to->verify = ask->verify;
-	to->authorities = put_authorities(ask->ca_pem, note);
-	to->interval_ms = ask->interval_ms;
-	to->timeout_ms = ask->timeout_ms;
-	to->n_vantage_points = ask->n_vantage_points;
-	to->statuses = door_take(door, ask->n_statuses, sizeof(*to->statuses));
-	to->targets = door_take(door, ask->n_targets, sizeof(*to->targets));
+	record->asks[record->n_asks++] = to;
+	to->service = pb_borrow(span_str(request->service));
+	to->host = pb_borrow(span_str(request->host));
+	to->path = pb_borrow(span_str(request->path));
+	to->port = request->port;
+	to->tls = request->tls;
+	to->verify = request->verify;
+	to->authorities = intern_probe_ca(request->ca_pem, record);
+	to->interval_ms = request->interval_ms;
+	to->timeout_ms = request->timeout_ms;
+	to->n_vantage_points = request->n_vantage_points;
+	to->statuses = pb_alloc(decoder, request->n_statuses, sizeof(*to->statuses));
+	to->targets = pb_alloc(decoder, request->n_targets, sizeof(*to->targets));
 
-	bool whole = to->statuses && to->targets;
-	for (size_t i = 0; whole && i < ask->n_statuses; i++)
-		to->statuses[to->n_statuses++] = door_lend(span_str(ask->statuses[i]));
-	for (size_t i = 0; whole && i < ask->n_targets; i++)
-		whole = put_target(door, ask->targets[i], note, to);
-	return whole;
+	bool ok = to->statuses && to->targets;
+	for (size_t i = 0; ok && i < request->n_statuses; i++)
+		to->statuses[to->n_statuses++] = pb_borrow(span_str(request->statuses[i]));
+	for (size_t i = 0; ok && i < request->n_targets; i++)
+		ok = encode_probe_target(decoder, request->targets[i], record, to);
+	return ok;
 }
 
-int asks_pack(const struct ask *asks, size_t n, struct buf *out)
+int probe_requests_pack(const struct probe_request *requests, size_t n, struct buf *out)
 {
-	Meridian__AsksNote note = MERIDIAN__ASKS_NOTE__INIT;
-	CLEANUP(door_fini) struct door door;
+	Meridian__AsksNote record = MERIDIAN__ASKS_NOTE__INIT;
+	CLEANUP(pb_decoder_fini) struct pb_decoder decoder;
 
-	door_init(&door, SCRATCH_BYTES);
-	note.asks = door_take(&door, n, sizeof(Meridian__Ask *));
-	note.targets = door_take(&door, n, ASK_MAX_TARGETS * sizeof(Meridian__AskTarget *));
-	note.authorities = door_take(&door, n, sizeof(*note.authorities));
+	pb_decoder_init(&decoder, SCRATCH_BYTES);
+	record.asks = pb_alloc(&decoder, n, sizeof(Meridian__Ask *));
+	record.targets = pb_alloc(&decoder, n, PROBE_MAX_TARGETS * sizeof(Meridian__AskTarget *));
+	record.authorities = pb_alloc(&decoder, n, sizeof(*record.authorities));
 
-	bool whole = note.asks && note.targets && note.authorities;
-	for (size_t i = 0; whole && i < n; i++)
-		whole = put_ask(&door, &asks[i], &note);
-	return whole ? door_pack_note(&note.base, out) : err_new(-ENOMEM);
+	bool ok = record.asks && record.targets && record.authorities;
+	for (size_t i = 0; ok && i < n; i++)
+		ok = encode_probe_request(&decoder, &requests[i], &record);
+	return ok ? pb_pack_record(&record.base, out) : err_new(-ENOMEM);
 }
 
 /* ---- decoding ---- */
 
 /* The record's tables. Their entries live in the arena. */
-struct tables {
-	const struct ask_target **targets; /* a NULL entry is an invalid target */
-	struct span *authorities;
-	size_t n_targets, n_authorities;
+struct request_tables {
+	const struct probe_target **targets; /* a NULL entry is an invalid target */
+	struct span *cas;
+	size_t n_targets, n_cas;
 };
 
-static const struct ask_target *get_target(const Meridian__AskTarget *from, struct arena *arena)
+static const struct probe_target *decode_probe_target(const Meridian__AskTarget *from, struct arena *arena)
 {
-	if (from->n_addresses == 0 || from->n_addresses > ASK_MAX_ADDRESSES)
+	if (from->n_addresses == 0 || from->n_addresses > PROBE_MAX_ADDRESSES)
 		return NULL;
-	struct ask_target *target = ARENA_NEW(arena, struct ask_target);
+	struct probe_target *target = ARENA_NEW(arena, struct probe_target);
 	if (!target)
 		return NULL;
 	for (size_t i = 0; i < from->n_addresses; i++) {
-		target->addresses[i] = addr_from_ip(door_bytes(&from->addresses[i]), 0);
+		target->addresses[i] = addr_from_ip(pb_span(&from->addresses[i]), 0);
 		if (target->addresses[i].len == 0)
 			return NULL;
 	}
@@ -148,7 +148,7 @@ static const struct ask_target *get_target(const Meridian__AskTarget *from, stru
 	return target->region ? target : NULL;
 }
 
-static const char *const *get_statuses(const Meridian__Ask *from, struct arena *arena)
+static const char *const *decode_probe_statuses(const Meridian__Ask *from, struct arena *arena)
 {
 	const char **statuses = arena_take(arena, (from->n_statuses + 1) * sizeof(*statuses));
 	struct status_range range;
@@ -161,32 +161,32 @@ static const char *const *get_statuses(const Meridian__Ask *from, struct arena *
 	return statuses;
 }
 
-static bool numbers_ok(const Meridian__Ask *from, const struct tables *tables)
+static bool probe_limits_ok(const Meridian__Ask *from, const struct request_tables *tables)
 {
 	return from->port > 0 && from->port <= UINT16_MAX &&
-	       MIN(from->interval_ms, from->timeout_ms) >= ASK_MIN_MS &&
-	       MAX(from->interval_ms, from->timeout_ms) <= ASK_MAX_MS &&
-	       from->n_vantage_points <= ASK_MAX_VANTAGE_POINTS &&
-	       from->n_statuses <= ASK_MAX_STATUSES && from->n_targets <= ASK_MAX_TARGETS &&
-	       from->authorities < tables->n_authorities;
+	       MIN(from->interval_ms, from->timeout_ms) >= PROBE_MIN_MS &&
+	       MAX(from->interval_ms, from->timeout_ms) <= PROBE_MAX_MS &&
+	       from->n_vantage_points <= PROBE_MAX_VANTAGE_POINTS &&
+	       from->n_statuses <= PROBE_MAX_STATUSES && from->n_targets <= PROBE_MAX_TARGETS &&
+	       from->authorities < tables->n_cas;
 }
 
-static const struct ask *get_ask(const Meridian__Ask *from, const struct tables *tables,
+static const struct probe_request *decode_probe_request(const Meridian__Ask *from, const struct request_tables *tables,
 				 struct arena *arena)
 {
-	struct ask *ask = numbers_ok(from, tables) ? arena_take(arena, sizeof(*ask)) : NULL;
+	struct probe_request *request = probe_limits_ok(from, tables) ? arena_take(arena, sizeof(*request)) : NULL;
 
-	if (!ask)
+	if (!request)
 		return NULL;
-	*ask = (struct ask){
-		.service = pb_copy_text(from->service, CONTENT_NAME_MAX, arena),
-		.host = pb_copy_text(from->host, ASK_MAX_HOST_BYTES, arena),
-		.path = pb_copy_text(from->path, ASK_MAX_PATH_BYTES, arena),
+	*request = (struct probe_request){
+		.service = pb_copy_text(from->service, FACT_NAME_MAX, arena),
+		.host = pb_copy_text(from->host, PROBE_MAX_HOST_BYTES, arena),
+		.path = pb_copy_text(from->path, PROBE_MAX_PATH_BYTES, arena),
 		.port = (uint16_t)from->port,
 		.tls = from->tls,
 		.verify = from->verify,
-		.ca_pem = tables->authorities[from->authorities],
-		.statuses = get_statuses(from, arena),
+		.ca_pem = tables->cas[from->authorities],
+		.statuses = decode_probe_statuses(from, arena),
 		.n_statuses = from->n_statuses,
 		.interval_ms = from->interval_ms,
 		.timeout_ms = from->timeout_ms,
@@ -194,38 +194,38 @@ static const struct ask *get_ask(const Meridian__Ask *from, const struct tables 
 	};
 	for (size_t i = 0; i < from->n_targets; i++) {
 		if (from->targets[i] < tables->n_targets && tables->targets[from->targets[i]])
-			ask->targets[ask->n_targets++] = tables->targets[from->targets[i]];
+			request->targets[request->n_targets++] = tables->targets[from->targets[i]];
 	}
-	bool whole = ask->service && ask->host && ask->path && ask->ca_pem.at && ask->statuses;
-	return whole && ask_host_ok(ask->host) && ask_path_ok(ask->path) ? ask : NULL;
+	bool ok = request->service && request->host && request->path && request->ca_pem.at && request->statuses;
+	return ok && probe_host_ok(request->host) && probe_path_ok(request->path) ? request : NULL;
 }
 
-void asks_read(struct span note, struct arena *arena, ask_fn fn, void *arg)
+void probe_requests_read(struct span record, struct arena *arena, probe_request_fn fn, void *arg)
 {
-	CLEANUP(door_fini) struct door door;
+	CLEANUP(pb_decoder_fini) struct pb_decoder decoder;
 
-	door_init(&door, NOTE_MAX_BYTES);
-	if (note.len == 0 || note.len > NOTE_MAX_BYTES)
+	pb_decoder_init(&decoder, GOSSIP_RECORD_MAX_BYTES);
+	if (record.len == 0 || record.len > GOSSIP_RECORD_MAX_BYTES)
 		return;
 	const Meridian__AsksNote *from =
-		(void *)door_unpack(&door, &meridian__asks_note__descriptor, note);
+		(void *)pb_unpack(&decoder, &meridian__asks_note__descriptor, record);
 	if (!from)
 		return;
-	struct tables tables = {
-		.targets = door_take(&door, from->n_targets, sizeof(const struct ask_target *)),
-		.authorities = door_take(&door, from->n_authorities, sizeof(struct span)),
+	struct request_tables tables = {
+		.targets = pb_alloc(&decoder, from->n_targets, sizeof(const struct probe_target *)),
+		.cas = pb_alloc(&decoder, from->n_authorities, sizeof(struct span)),
 	};
-	if (!tables.targets || !tables.authorities)
+	if (!tables.targets || !tables.cas)
 		return;
 	for (size_t i = 0; i < from->n_targets; i++)
-		tables.targets[tables.n_targets++] = get_target(from->targets[i], arena);
+		tables.targets[tables.n_targets++] = decode_probe_target(from->targets[i], arena);
 	for (size_t i = 0; i < from->n_authorities; i++)
-		tables.authorities[tables.n_authorities++] =
-			arena_copy(arena, door_bytes(&from->authorities[i]));
+		tables.cas[tables.n_cas++] =
+			arena_copy(arena, pb_span(&from->authorities[i]));
 	for (size_t i = 0; i < from->n_asks; i++) {
-		const struct ask *ask = get_ask(from->asks[i], &tables, arena);
+		const struct probe_request *request = decode_probe_request(from->asks[i], &tables, arena);
 
-		if (ask)
-			fn(ask, arg);
+		if (request)
+			fn(request, arg);
 	}
 }

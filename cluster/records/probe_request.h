@@ -10,24 +10,24 @@
 #include "core/base/buf.h"
 
 enum {
-	ASK_MAX_ADDRESSES = 6,
-	ASK_MAX_TARGETS = 64,
-	ASK_MAX_STATUSES = 16,
-	ASK_MAX_HOST_BYTES = 253,
-	ASK_MAX_PATH_BYTES = 512,
-	ASK_MAX_VANTAGE_POINTS = 32,
-	ASK_MIN_MS = 100, /* of interval and timeout */
-	ASK_MAX_MS = 60000,
+	PROBE_MAX_ADDRESSES = 6,
+	PROBE_MAX_TARGETS = 64,
+	PROBE_MAX_STATUSES = 16,
+	PROBE_MAX_HOST_BYTES = 253,
+	PROBE_MAX_PATH_BYTES = 512,
+	PROBE_MAX_VANTAGE_POINTS = 32,
+	PROBE_MIN_MS = 100, /* of interval and timeout */
+	PROBE_MAX_MS = 60000,
 };
 
-struct ask_target {
+struct probe_target {
 	const char *region;
-	struct addr addresses[ASK_MAX_ADDRESSES]; /* at least one; port 0 */
+	struct addr addresses[PROBE_MAX_ADDRESSES]; /* at least one; port 0 */
 	size_t n_addresses;
 };
 
 /* The probe of one service, in all its regions. */
-struct ask {
+struct probe_request {
 	const char *service, *host, *path;
 	uint16_t port;
 	bool tls, verify;
@@ -36,18 +36,18 @@ struct ask {
 	const char *const *statuses;
 	size_t n_statuses;
 	uint32_t interval_ms, timeout_ms, n_vantage_points;
-	const struct ask_target *targets[ASK_MAX_TARGETS];
+	const struct probe_target *targets[PROBE_MAX_TARGETS];
 	size_t n_targets;
 };
 
 /* True if the text is safe in a URL without escaping. */
-bool ask_host_ok(const char *host);
-bool ask_path_ok(const char *path);
+bool probe_host_ok(const char *host);
+bool probe_path_ok(const char *path);
 
 /* Appends a GTM's record to `out`. Errors: -ENOMEM, -EMSGSIZE. */
-int asks_pack(const struct ask *asks, size_t n, struct buf *out);
+int probe_requests_pack(const struct probe_request *requests, size_t n, struct buf *out);
 
 /* Calls fn for each valid request of a record. Requests live in `arena`, and are skipped if it is
  * full. */
-typedef void (*ask_fn)(const struct ask *ask, void *arg);
-void asks_read(struct span note, struct arena *arena, ask_fn fn, void *arg);
+typedef void (*probe_request_fn)(const struct probe_request *request, void *arg);
+void probe_requests_read(struct span record, struct arena *arena, probe_request_fn fn, void *arg);

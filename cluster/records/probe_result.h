@@ -8,17 +8,17 @@
 #include "cluster/model/view.h"
 #include "core/base/buf.h"
 
-enum { SIGHT_MOST_FAILED = 3 };
+enum { PROBE_MAX_FAILED = 3 };
 
-struct sight {
+struct probe_result {
 	const char *service, *region;
 	uint32_t n_failed; /* consecutive failures, at most PROBE_MAX_FAILED; 0: passing */
 };
 
 /* Appends a member's record to `out`. Errors: -ENOMEM, -EMSGSIZE. */
-int sights_pack(const struct sight *sights, size_t n, struct buf *out);
+int probe_results_pack(const struct probe_result *results, size_t n, struct buf *out);
 
 /* Calls fn for each result; an invalid record has none. Duplicates of a service and region are
  * dropped, so a member has one vote. The strings are valid during the call. */
-typedef void (*sight_fn)(const struct sight *sight, void *arg);
-void sights_read(struct span note, sight_fn fn, void *arg);
+typedef void (*probe_result_fn)(const struct probe_result *result, void *arg);
+void probe_results_read(struct span record, probe_result_fn fn, void *arg);

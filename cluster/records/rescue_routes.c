@@ -22,26 +22,26 @@ enum {
 	SCRATCH_BYTES = 16 * 1024 * 1024,
 };
 
-static int compare_ranks(const void *a, const void *b, void *seed)
+static int compare_edge_ranks(const void *a, const void *b, void *seed)
 {
-	const struct ways_edge *x = a, *y = b;
+	const struct rescue_edge *x = a, *y = b;
 	uint64_t x_rank = hash_fixed(span_of(x->id.bytes, MEMBER_ID_BYTES), *(uint64_t *)seed);
 	uint64_t y_rank = hash_fixed(span_of(y->id.bytes, MEMBER_ID_BYTES), *(uint64_t *)seed);
 
 	return x_rank < y_rank ? -1 : x_rank > y_rank;
 }
 
-void ways_narrow(struct ways_region *region, size_t max_edges, uint64_t seed)
+void rescue_region_subset(struct rescue_region *region, size_t max_edges, uint64_t seed)
 {
 	if (region->n_edges <= max_edges)
 		return;
-	qsort_r(region->edges, region->n_edges, sizeof(*region->edges), compare_ranks, &seed);
+	qsort_r(region->edges, region->n_edges, sizeof(*region->edges), compare_edge_ranks, &seed);
 	region->n_edges = max_edges;
 }
 
 /* ---- decoding ---- */
 
-static bool read_region(struct cursor *c, struct arena *arena, struct ways_region *region)
+static bool decode_rescue_region(struct cursor *c, struct arena *arena, struct rescue_region *region)
 {
 	struct span name = cursor_bytes(c, span_find(c->rest, 0) + 1);
 
@@ -62,39 +62,39 @@ static bool read_region(struct cursor *c, struct arena *arena, struct ways_regio
 	return region->edges != NULL;
 }
 
-bool ways_unpack(struct span bytes, const char *region, struct arena *arena, struct ways *ret_ways)
+bool rescue_routes_unpack(struct span bytes, const char *region, struct arena *arena, struct rescue_routes *ret_routes)
 {
 	struct cursor c = cursor_over(bytes);
-	struct ways ways = { .n_regions = cursor_u8(&c) };
+	struct rescue_routes routes = { .n_regions = cursor_u8(&c) };
 
-	ways.regions = arena_take(arena, (ways.n_regions + 1) * sizeof(*ways.regions));
-	for (size_t i = 0; i < ways.n_regions; i++) {
-		if (!ways.regions || !read_region(&c, arena, &ways.regions[i]))
+	routes.regions = arena_take(arena, (routes.n_regions + 1) * sizeof(*routes.regions));
+	for (size_t i = 0; i < routes.n_regions; i++) {
+		if (!routes.regions || !decode_rescue_region(&c, arena, &routes.regions[i]))
 			return false;
 	}
-	ways.note = c.rest;
-	if (!rescue_unpack(ways.note, region, arena, &ways.rows, &ways.n_rows))
+	routes.record = c.rest;
+	if (!rescue_unpack(routes.record, region, arena, &routes.rows, &routes.n_rows))
 		return false;
-	*ret_ways = ways;
+	*ret_routes = routes;
 	return true;
 }
 
 /* ---- routes from this member's view ---- */
 
-struct search {
+struct route_search {
 	const struct view *view;
 	const char *home;
 	struct arena arena;
-	const struct view_member **free; /* unused space for the member lists */
-	struct place {
+	const struct view_member **next_free; /* unused space for the member lists */
+	struct region_edges {
 		const char *name;
 		const struct view_member **members; /* those that accept rescued requests */
 		size_t n;
-	} places[MAX_REGIONS];
-	size_t n_places;
+	} regions[MAX_REGIONS];
+	size_t n_regions;
 };
 
-static bool takes_requests(const struct view_member *member)
+static bool accepts_rescues(const struct view_member *member)
 {
 	if (!(member->roles & ROLE_EDGE) || !member_is_live(member->state) || member->draining ||
 	    member->rescue_addr.len == 0)
@@ -107,30 +107,30 @@ static bool takes_requests(const struct view_member *member)
 }
 
 /* Finds or adds a region. Returns NULL if there are too many, or the name is too long. */
-static const struct place *place_of(struct search *search, const char *region)
+static const struct region_edges *region_edges_of(struct route_search *search, const char *region)
 {
-	for (size_t i = 0; i < search->n_places; i++) {
-		if (strcmp(search->places[i].name, region) == 0)
-			return &search->places[i];
+	for (size_t i = 0; i < search->n_regions; i++) {
+		if (strcmp(search->regions[i].name, region) == 0)
+			return &search->regions[i];
 	}
-	if (search->n_places == MAX_REGIONS || strlen(region) >= VIEW_NAME_MAX)
+	if (search->n_regions == MAX_REGIONS || strlen(region) >= VIEW_NAME_MAX)
 		return NULL;
-	struct place *place = &search->places[search->n_places++];
-	*place = (struct place){ .name = region, .members = search->free };
+	struct region_edges *edges = &search->regions[search->n_regions++];
+	*edges = (struct region_edges){ .name = region, .members = search->next_free };
 	for (size_t i = 0; i < search->view->n_members; i++) {
 		const struct view_member *member = &search->view->members[i];
 
-		if (strcmp(member->region, region) == 0 && takes_requests(member))
-			place->members[place->n++] = member;
+		if (strcmp(member->region, region) == 0 && accepts_rescues(member))
+			edges->members[edges->n++] = member;
 	}
-	search->free += place->n;
-	return place;
+	search->next_free += edges->n;
+	return edges;
 }
 
-static bool serves(const struct place *place, const char *name)
+static bool region_has_service_up(const struct region_edges *edges, const char *name)
 {
-	for (size_t i = 0; place && i < place->n; i++) {
-		const struct view_service *service = view_service_by_name(place->members[i], name);
+	for (size_t i = 0; edges && i < edges->n; i++) {
+		const struct view_service *service = view_service_by_name(edges->members[i], name);
 
 		if (service && service->health != HEALTH_DOWN)
 			return true;
@@ -138,7 +138,7 @@ static bool serves(const struct place *place, const char *name)
 	return false;
 }
 
-static void check_row(struct search *search, struct rescue_row *row)
+static void drop_down_targets(struct route_search *search, struct rescue_row *row)
 {
 	size_t n = 0;
 
@@ -146,27 +146,27 @@ static void check_row(struct search *search, struct rescue_row *row)
 		const char *region = row->targets[i].region;
 
 		if (strcmp(region, search->home) != 0 &&
-		    serves(place_of(search, region), row->service))
+		    region_has_service_up(region_edges_of(search, region), row->service))
 			row->targets[n++] = row->targets[i];
 	}
 	row->n_targets = n;
 }
 
-static void put_place(struct search *search, const struct place *place, size_t max_edges,
+static void encode_rescue_region(struct route_search *search, const struct region_edges *edges, size_t max_edges,
 		      struct buf *out)
 {
-	struct ways_region region = { .n_edges = place->n };
+	struct rescue_region region = { .n_edges = edges->n };
 
-	region.edges = arena_take(&search->arena, (place->n + 1) * sizeof(*region.edges));
+	region.edges = arena_take(&search->arena, (edges->n + 1) * sizeof(*region.edges));
 	if (!region.edges) {
 		out->failed = true;
 		return;
 	}
-	for (size_t i = 0; i < place->n; i++)
+	for (size_t i = 0; i < edges->n; i++)
 		region.edges[i] =
-			(struct ways_edge){ place->members[i]->id, place->members[i]->rescue_addr };
-	ways_narrow(&region, max_edges, hash_fixed(span_str(search->home), 0));
-	buf_add(out, span_of(place->name, strlen(place->name) + 1));
+			(struct rescue_edge){ edges->members[i]->id, edges->members[i]->rescue_addr };
+	rescue_region_subset(&region, max_edges, hash_fixed(span_str(search->home), 0));
+	buf_add(out, span_of(edges->name, strlen(edges->name) + 1));
 	buf_add_u16(out, region.n_edges);
 	for (size_t i = 0; i < region.n_edges; i++) {
 		struct span ip = addr_ip(&region.edges[i].addr);
@@ -179,118 +179,118 @@ static void put_place(struct search *search, const struct place *place, size_t m
 }
 
 /* The regions share the space that the rows leave. */
-static int put_all(struct search *search, struct span note, struct buf *out)
+static int encode_rescue_routes(struct route_search *search, struct span record, struct buf *out)
 {
-	size_t each_bytes = (NOTE_MAX_BYTES - note.len) / MAX(search->n_places, (size_t)1);
+	size_t each_bytes = (GOSSIP_RECORD_MAX_BYTES - record.len) / MAX(search->n_regions, (size_t)1);
 
 	if (each_bytes < MAX_REGION_BYTES + MAX_EDGE_BYTES)
 		return err_new(-EMSGSIZE);
 	size_t max_edges = MIN((each_bytes - MAX_REGION_BYTES) / MAX_EDGE_BYTES, (size_t)MAX_EDGES);
-	buf_add_byte(out, (uint8_t)search->n_places);
-	for (size_t i = 0; i < search->n_places; i++)
-		put_place(search, &search->places[i], max_edges, out);
-	buf_add(out, note);
+	buf_add_byte(out, (uint8_t)search->n_regions);
+	for (size_t i = 0; i < search->n_regions; i++)
+		encode_rescue_region(search, &search->regions[i], max_edges, out);
+	buf_add(out, record);
 	return 0;
 }
 
-static void hear(struct buf *heard, struct span note)
+static void replace_record(struct buf *buf, struct span record)
 {
-	buf_empty(heard);
-	buf_add(heard, note);
+	buf_reset(buf);
+	buf_add(buf, record);
 }
 
 /* Uses the record of a dead GTM only if no record is cached. */
-static void listen_to_gtms(struct search *search, struct buf *heard)
+static void cache_gtm_targets(struct route_search *search, struct buf *last_targets)
 {
 	for (size_t i = 0; i < search->view->n_members; i++) {
 		const struct view_member *member = &search->view->members[i];
-		bool lives = member_is_known_live(member);
-		struct span note = member->notes[NOTE_RESCUE];
+		bool is_live = member_is_known_live(member);
+		struct span record = member->records[RECORD_RESCUE_TARGETS];
 		struct rescue_row *rows;
 		size_t n;
 
-		if (!note.len || (!lives && heard->len) ||
-		    !rescue_unpack(note, search->home, &search->arena, &rows, &n))
+		if (!record.len || (!is_live && last_targets->len) ||
+		    !rescue_unpack(record, search->home, &search->arena, &rows, &n))
 			continue;
-		hear(heard, note);
-		if (lives)
+		replace_record(last_targets, record);
+		if (is_live)
 			return;
 	}
 }
 
 /* Leaves space for the edges. A GTM whose record is full lists the most urgent rows first. */
-static int pack_rows(const struct search *search, const struct rescue_row *rows, size_t n,
-		     struct buf *note)
+static int pack_rescue_rows(const struct route_search *search, const struct rescue_row *rows, size_t n,
+		     struct buf *record)
 {
 	size_t edges_bytes =
-		MIN(search->n_places * (MAX_REGION_BYTES + RESERVED_EDGES * MAX_EDGE_BYTES),
-		    (size_t)NOTE_MAX_BYTES / 2);
+		MIN(search->n_regions * (MAX_REGION_BYTES + RESERVED_EDGES * MAX_EDGE_BYTES),
+		    (size_t)GOSSIP_RECORD_MAX_BYTES / 2);
 	int r;
 
-	while ((r = rescue_pack(rows, n, note)) == 0 && note->len + edges_bytes > NOTE_MAX_BYTES) {
-		buf_empty(note);
+	while ((r = rescue_pack(rows, n, record)) == 0 && record->len + edges_bytes > GOSSIP_RECORD_MAX_BYTES) {
+		buf_reset(record);
 		n -= 1 + n / 64;
 	}
 	return err_pass(r);
 }
 
-static int find_ourselves(struct search *search, struct buf *heard, struct buf *out)
+static int routes_from_view(struct route_search *search, struct buf *last_targets, struct buf *out)
 {
 	struct rescue_row *rows = NULL;
-	struct buf note;
+	struct buf record;
 	size_t n = 0;
 
-	listen_to_gtms(search, heard);
-	search->free = arena_take(&search->arena,
+	cache_gtm_targets(search, last_targets);
+	search->next_free = arena_take(&search->arena,
 				  search->view->n_members * sizeof(const struct view_member *));
-	if (!search->free || (heard->len && !rescue_unpack(buf_span(heard), search->home,
+	if (!search->next_free || (last_targets->len && !rescue_unpack(buf_span(last_targets), search->home,
 							   &search->arena, &rows, &n)))
 		return err_new(-ENOMEM);
-	(void)place_of(search, search->home);
+	(void)region_edges_of(search, search->home);
 	for (size_t i = 0; i < n; i++)
-		check_row(search, &rows[i]);
-	buf_init(&note, NOTE_MAX_BYTES);
-	int r = pack_rows(search, rows, n, &note);
+		drop_down_targets(search, &rows[i]);
+	buf_init(&record, GOSSIP_RECORD_MAX_BYTES);
+	int r = pack_rescue_rows(search, rows, n, &record);
 	if (r == 0)
-		r = put_all(search, buf_span(&note), out);
-	buf_fini(&note);
+		r = encode_rescue_routes(search, buf_span(&record), out);
+	buf_fini(&record);
 	return err_pass(r);
 }
 
 /* ---- routes from a reporter ---- */
 
-static void listen_to_speakers(struct search *search, struct buf *heard, struct buf *out)
+static void routes_from_reporter(struct route_search *search, struct buf *last_targets, struct buf *out)
 {
 	for (size_t i = 0; i < search->view->n_members; i++) {
 		const struct view_member *member = &search->view->members[i];
-		struct ways ways;
+		struct rescue_routes routes;
 
-		if (member->post != POST_SPEAKS || !member_is_live(member->state) ||
-		    !ways_unpack(member->notes[NOTE_WAYS], search->home, &search->arena, &ways))
+		if (member->gossip_role != GOSSIP_REPORTER || !member_is_live(member->state) ||
+		    !rescue_routes_unpack(member->records[RECORD_RESCUE_ROUTES], search->home, &search->arena, &routes))
 			continue;
-		if (ways.n_rows == 0 && heard->len)
+		if (routes.n_rows == 0 && last_targets->len)
 			continue; /* it has just started, and has no GTM record yet */
-		hear(out, member->notes[NOTE_WAYS]);
-		if (ways.n_rows > 0) {
-			hear(heard, ways.note); /* in case of promotion to reporter */
+		replace_record(out, member->records[RECORD_RESCUE_ROUTES]);
+		if (routes.n_rows > 0) {
+			replace_record(last_targets, routes.record); /* in case of promotion to reporter */
 			return;
 		}
 	}
 }
 
-int ways_find(const struct view *view, struct buf *heard, struct buf *out)
+int rescue_routes_find(const struct view *view, struct buf *last_targets, struct buf *out)
 {
 	const struct view_member *self = view_member_by_id(view, &view->self);
 	int r = 0;
 
 	if (!self)
 		return 0;
-	struct search search = { .view = view, .home = self->region };
+	struct route_search search = { .view = view, .home = self->region };
 	arena_init(&search.arena, SCRATCH_BYTES);
 	if (view->is_regional)
-		listen_to_speakers(&search, heard, out);
+		routes_from_reporter(&search, last_targets, out);
 	else
-		r = find_ourselves(&search, heard, out);
+		r = routes_from_view(&search, last_targets, out);
 	arena_fini(&search.arena);
-	return r == 0 && (out->failed || heard->failed) ? err_new(-ENOMEM) : err_pass(r);
+	return r == 0 && (out->failed || last_targets->failed) ? err_new(-ENOMEM) : err_pass(r);
 }

@@ -8,29 +8,29 @@
 
 #include "cluster/records/rescue_targets.h"
 
-struct ways_edge {
+struct rescue_edge {
 	struct member_id id;
 	struct addr addr;
 };
 
-struct ways {
+struct rescue_routes {
 	struct rescue_row *rows;
 	size_t n_rows;
-	struct ways_region {
+	struct rescue_region {
 		const char *name;
-		struct ways_edge *edges;
+		struct rescue_edge *edges;
 		size_t n_edges;
 	} * regions; /* includes the local region */
 	size_t n_regions;
-	struct span note; /* the packed rows */
+	struct span record; /* the packed rows */
 };
 
 /* Packs this member's routes into the empty `out`, which stays empty for a local member without a
  * reporter's record. `last_targets` caches the latest GTM record between calls, and applies while
  * no GTM is alive. Both buffers need GOSSIP_RECORD_MAX_BYTES. Errors: -ENOMEM, -EMSGSIZE. */
-int ways_find(const struct view *view, struct buf *heard, struct buf *out);
+int rescue_routes_find(const struct view *view, struct buf *last_targets, struct buf *out);
 /* The result is in `arena`; names point into `bytes`. False: invalid bytes, or a full arena. */
-bool ways_unpack(struct span bytes, const char *region, struct arena *arena, struct ways *ret_ways);
+bool rescue_routes_unpack(struct span bytes, const char *region, struct arena *arena, struct rescue_routes *ret_routes);
 /* Keeps at most `max_edges`, chosen by rendezvous hashing: the subset depends on the seed, and
  * changes little when edges come and go. */
-void ways_narrow(struct ways_region *region, size_t max_edges, uint64_t seed);
+void rescue_region_subset(struct rescue_region *region, size_t max_edges, uint64_t seed);

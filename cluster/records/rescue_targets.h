@@ -15,9 +15,9 @@ enum { RESCUE_MAX_TARGETS = 3, RESCUE_FORWARD_ALL = 31 };
 struct rescue_row {
 	const char *service, *region;
 	bool is_drained; /* an operator drained the region, so it must serve no request itself */
-	struct rescue_target {
+	struct rescue_row_target {
 		const char *region;
-		uint32_t room_rps;     /* shared by all edges of the forwarding region */
+		uint32_t spare_rps;     /* shared by all edges of the forwarding region */
 	} targets[RESCUE_MAX_TARGETS]; /* best first */
 	size_t n_targets;
 	/* While requests fail: forward this many of RESCUE_FORWARD_ALL without trying an origin. */
@@ -30,5 +30,5 @@ struct rescue_row {
 int rescue_pack(const struct rescue_row *rows, size_t n, struct buf *out);
 /* Decodes one region's rows into `arena`; their names point into the record. Returns false if the
  * record is invalid or the arena is full. */
-bool rescue_unpack(struct span note, const char *region, struct arena *arena,
+bool rescue_unpack(struct span record, const char *region, struct arena *arena,
 		   struct rescue_row **ret_rows, size_t *ret_n);

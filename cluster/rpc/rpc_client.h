@@ -10,13 +10,13 @@
 #include "cluster/agent/cluster.h"
 #include "core/admin/admin.h"
 
-enum { CALL_TIMEOUT_MS = 5000 };
+enum { RPC_TIMEOUT_MS = 5000 };
 
-struct calls;
-struct call;
+struct rpc;
+struct rpc_call;
 
 /* Everything is borrowed until rpc_free(). */
-struct calls_setup {
+struct rpc_conf {
 	struct loop *loop;
 	struct admin *admin; /* only until it closes, which must be before rpc_free() */
 	const struct node_conf *node;
@@ -27,20 +27,20 @@ struct calls_setup {
 	struct view *const *view;
 };
 /* Errors: -ENOMEM, -EIO. */
-int calls_new(const struct calls_setup *setup, struct calls **ret_calls);
-void calls_free(struct calls *calls); /* runs no callbacks; NULL is fine */
-const struct calls_setup *calls_home(const struct calls *calls);
+int rpc_new(const struct rpc_conf *conf, struct rpc **ret_rpc);
+void rpc_free(struct rpc *rpc); /* runs no callbacks; NULL is fine */
+const struct rpc_conf *rpc_get_conf(const struct rpc *rpc);
 /* The callback for struct direct_msg_handler. */
-void calls_read(const struct letter *letter, const struct certificate *from, void *calls);
+void rpc_receive(const struct direct_msg *msg, const struct certificate *from, void *rpc);
 
 /* A member that has called this one. It can be called back even if the view lacks it. */
-struct call_peer {
+struct rpc_peer {
 	char name[VIEW_NAME_MAX];
 	struct member_id id;
 	struct addr addr;
 };
 
-struct call_request {
+struct rpc_request {
 	/* A member's name, or "@gtm" or "@edge": this member if it has the role, else a live one.
 	 * An edge that gossips only in its region reads from unknown members through its reporter,
 	 * which sees the responses. The target gives such a request no member's permissions. */
@@ -48,18 +48,18 @@ struct call_request {
 	enum admin_method method;
 	const char *target; /* "/path?query" */
 	struct span body;
-	const struct call_peer *peer; /* the member `at`; NULL: look it up in the view */
+	const struct rpc_peer *peer; /* the member `at`; NULL: look it up in the view */
 };
-struct call_answer {
+struct rpc_response {
 	int status; /* the route's, or 502 (unreachable) or 504 (timeout) with {"error": …} */
 	struct span body; /* borrowed for the call */
 	bool is_json, is_routine;
 };
-typedef void (*call_fn)(const struct call_answer *answer, void *arg);
+typedef void (*rpc_fn)(const struct rpc_response *response, void *arg);
 
 /* Copies the request. fn runs once, in a later loop iteration, unless the call is cancelled; a
  * local route also runs later. Errors: -ENOMEM, -EMSGSIZE, -EBUSY (thousands of calls are pending).
  */
-int call_start(struct calls *calls, const struct call_request *request, call_fn fn, void *arg,
-	       struct call **ret_call);
-void call_cancel(struct call *call); /* only before its fn starts; NULL is fine */
+int rpc_call_start(struct rpc *rpc, const struct rpc_request *request, rpc_fn fn, void *arg,
+	       struct rpc_call **ret_call);
+void rpc_call_cancel(struct rpc_call *call); /* only before its fn starts; NULL is fine */

@@ -8,31 +8,31 @@
 #include "cluster/identity/certificate.h"
 #include "cluster/rpc/rpc_client.h"
 
-#define CALLS_KIND OBJ_KIND('c', 'a', 'l', 'l')
+#define RPC_KIND OBJ_KIND('c', 'a', 'l', 'l')
 
-enum { CALLS_MAX_DEBTORS = 16 };
+enum { RPC_MAX_DEBTS = 16 };
 
-struct calls {
+struct rpc {
 	uint32_t kind;
-	struct calls_setup home; /* its admin is NULL once closed */
+	struct rpc_conf conf; /* its admin is NULL once closed */
 	struct certificate self; /* for local calls: name, region and role; the id is zero */
-	LIST_HEAD(, call) waiting;
-	size_t n_waiting;
+	LIST_HEAD(, rpc_call) pending;
+	size_t n_pending;
 	uint64_t next_number;
-	mono_t owed_until; /* when the time spent serving calls is paid off */
-	struct debtor {
+	mono_t debt_until; /* when the time spent serving calls is paid off */
+	struct rpc_debt {
 		struct member_id id;
-		mono_t owed_until;    /* the same, for all messages of this member */
-	} debtors[CALLS_MAX_DEBTORS]; /* the members that used the most time */
+		mono_t debt_until;    /* the same, for all messages of this member */
+	} debts[RPC_MAX_DEBTS]; /* the members that used the most time */
 };
 
-bool calls_mean_us(const struct calls *calls, const char *at);
+bool rpc_targets_self(const struct rpc *rpc, const char *at);
 /* Like rpc_call_start(), for another caller. fn always runs, at the latest in rpc_on_admin_close().
  */
-int call_pass_on(struct calls *calls, const struct call_request *request,
-		 const struct admin_caller *caller, call_fn fn, void *arg);
-void calls_hang_up(void *calls);
-void calls_take_answer(struct calls *calls, const struct member_id *from,
-		       const struct call_message *answer);
+int rpc_call_forward(struct rpc *rpc, const struct rpc_request *request,
+		 const struct admin_caller *caller, rpc_fn fn, void *arg);
+void rpc_on_admin_close(void *rpc);
+void rpc_on_response(struct rpc *rpc, const struct member_id *from,
+		       const struct rpc_message *response);
 
-bool calls_relay(struct admin_request *request, const char *at, void *calls);
+bool rpc_relay(struct admin_request *request, const char *at, void *rpc);

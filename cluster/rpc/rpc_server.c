@@ -10,137 +10,137 @@
 #include "core/log/log.h"
 
 enum {
-	MAX_OWED_MS = 2000,
+	MAX_DEBT_MS = 2000,
 	/* higher, so that a heavy reader gets a 503 and can still write */
-	MAX_OWED_BY_ONE_MS = 3000,
+	MAX_MEMBER_DEBT_MS = 3000,
 };
 
 /* ---- from an operator ---- */
 
-static void say_answer(struct admin_request *request, void *arg)
+static void write_relayed_response(struct admin_request *request, void *arg)
 {
-	const struct call_answer *answer = arg;
+	const struct rpc_response *response = arg;
 
-	request->status = answer->status;
+	request->status = response->status;
 	/* The body comes from another member, so it never gets a type that a browser would execute.
 	 */
-	request->content_type = answer->is_json ? "application/json" : NULL;
-	request->is_routine = answer->is_routine;
-	buf_add(request->out, answer->body);
+	request->content_type = response->is_json ? "application/json" : NULL;
+	request->skips_audit = response->is_routine;
+	buf_add(request->out, response->body);
 }
 
-static void on_relayed(const struct call_answer *answer, void *later)
+static void on_relayed_response(const struct rpc_response *response, void *later)
 {
-	struct call_answer copy = *answer;
+	struct rpc_response copy = *response;
 
-	admin_answer(later, say_answer, &copy);
+	admin_complete(later, write_relayed_response, &copy);
 }
 
-static const struct call_answer *failure(int r)
+static const struct rpc_response *rpc_error_response(int r)
 {
 	static const char large[] = "{\"error\":\"too large to forward between members; connect to "
 				    "that member's own admin endpoint\"}";
 	static const char busy[] = "{\"error\":\"too many requests between members; try again\"}";
-	static const struct call_answer answers[] = {
+	static const struct rpc_response responses[] = {
 		{ 503, { (const uint8_t *)busy, sizeof(busy) - 1 }, true, false },
 		{ 502, { (const uint8_t *)large, sizeof(large) - 1 }, true, false },
 	};
 
-	return &answers[r == -EMSGSIZE];
+	return &responses[r == -EMSGSIZE];
 }
 
-bool calls_relay(struct admin_request *request, const char *at, void *arg)
+bool rpc_relay(struct admin_request *request, const char *at, void *arg)
 {
-	struct calls *calls = OBJ_CAST(struct calls, arg, CALLS_KIND);
-	const struct call_request call = { at, request->method, request->target,
+	struct rpc *rpc = OBJ_CAST(struct rpc, arg, RPC_KIND);
+	const struct rpc_request call = { at, request->method, request->target,
 					   .body = request->body };
 
-	if (calls_mean_us(calls, at))
+	if (rpc_targets_self(rpc, at))
 		return false;
-	struct admin_later *later = admin_later(request);
+	struct admin_deferred *later = admin_defer(request);
 	if (!later) {
 		admin_fail(request, 500, "out of memory");
 		return true;
 	}
-	int r = call_pass_on(calls, &call, &request->caller, on_relayed, later);
+	int r = rpc_call_forward(rpc, &call, &request->caller, on_relayed_response, later);
 	if (r < 0)
-		on_relayed(failure(r), later);
+		on_relayed_response(rpc_error_response(r), later);
 	return true;
 }
 
 /* ---- from a member ---- */
 
-struct way_back {
-	struct calls *calls;
+struct rpc_return_route {
+	struct rpc *rpc;
 	uint64_t number;
-	struct letter letter;
-	bool is_ours;
+	struct direct_msg msg;
+	bool is_local;
 };
 
-static int send_back(struct way_back *way, const struct call_answer *answer)
+static int rpc_send_response(struct rpc_return_route *route, const struct rpc_response *response)
 {
-	const struct call_message message = { .number = way->number,
-					      .status = answer->status,
-					      .body = answer->body,
-					      .is_json = answer->is_json,
-					      .is_routine = answer->is_routine };
-	struct cluster *cluster = *way->calls->home.cluster;
+	const struct rpc_message message = { .number = route->number,
+					      .status = response->status,
+					      .body = response->body,
+					      .is_json = response->is_json,
+					      .is_routine = response->is_routine };
+	struct cluster *cluster = *route->rpc->conf.cluster;
 	CLEANUP(buf_fini) struct buf bytes;
 
-	buf_init(&bytes, LETTER_MAX_BYTES);
-	if (!way->calls->home.admin)
+	buf_init(&bytes, DIRECT_MSG_MAX_BYTES);
+	if (!route->rpc->conf.admin)
 		return 0; /* the program is shutting down */
-	if (way->is_ours) {
-		calls_take_answer(way->calls, &way->letter.peer, &message);
+	if (route->is_local) {
+		rpc_on_response(route->rpc, &route->msg.peer, &message);
 		return 0;
 	}
-	int r = call_encode(&message, &bytes);
-	way->letter.bytes = buf_span(&bytes);
-	return err_pass(r == 0 && cluster ? cluster_send_letter(cluster, &way->letter) : r);
+	int r = rpc_encode(&message, &bytes);
+	route->msg.bytes = buf_span(&bytes);
+	return err_pass(r == 0 && cluster ? cluster_send_direct(cluster, &route->msg) : r);
 }
 
 /* Frees `route`. */
-static void on_answer(const struct call_answer *answer, void *way)
+static void rpc_respond(const struct rpc_response *response, void *route)
 {
-	int r = send_back(way, answer);
+	int r = rpc_send_response(route, response);
 
 	if (r < 0)
-		(void)send_back(way, failure(r));
-	free(way);
+		(void)rpc_send_response(route, rpc_error_response(r));
+	free(route);
 }
 
-static void on_served(struct admin_request *request, void *way)
+static void on_rpc_served(struct admin_request *request, void *route)
 {
 	bool is_json = span_eq(span_str(request->content_type), SPAN_LIT("application/json"));
 
-	on_answer(&(struct call_answer){ request->status, buf_span(request->out), is_json,
-					 request->is_routine },
-		  way);
+	rpc_respond(&(struct rpc_response){ request->status, buf_span(request->out), is_json,
+					 request->skips_audit },
+		  route);
 }
 
-static void serve(struct way_back *way, const struct certificate *from,
-		  const struct call_message *message)
+static void rpc_serve(struct rpc_return_route *route, const struct certificate *from,
+		  const struct rpc_message *message)
 {
-	bool for_itself = !message->who[0];
-	char who[ADMIN_WHO_MAX];
+	bool for_itself = !message->actor[0];
+	char caller_name[ADMIN_ACTOR_MAX];
 
-	snprintf(who, sizeof(who), "%.180s%s%s", message->who, for_itself ? "" : " through ",
+	snprintf(caller_name, sizeof(caller_name), "%.180s%s%s", message->actor, for_itself ? "" : " through ",
 		 from->name);
-	if (message->onward[0]) { /* it gets none of this member's permissions */
-		const struct call_request call = { .at = message->onward,
+	if (message->forward_to[0]) { /* it gets none of this member's permissions */
+		const struct rpc_request call = { .at = message->forward_to,
 						   .method = ADMIN_GET,
 						   .target = message->target };
-		int r = call_pass_on(way->calls, &call, &(struct admin_caller){ .who = who },
-				     on_answer, way);
+		int r = rpc_call_forward(route->rpc, &call, &(struct admin_caller){ .actor = caller_name },
+				     rpc_respond, route);
 
 		if (r < 0)
-			on_answer(failure(r), way);
+			rpc_respond(rpc_error_response(r), route);
 		return;
 	}
-	struct call_peer peer = { .id = from->id, .addr = message->sender };
+	struct rpc_peer peer = { .id = from->id, .addr = message->sender };
 	snprintf(peer.name, sizeof(peer.name), "%s", from->name);
 	const struct admin_request request = {
-		.caller = { .who = who,
+		.caller = { .actor = caller_name,
 			    .may_change = message->may_change,
 			    .roles = from->roles,
 			    .peer = peer.addr.len ? &peer : NULL,
@@ -149,77 +149,77 @@ static void serve(struct way_back *way, const struct certificate *from,
 		.method = message->method,
 		.target = message->target,
 		.body = message->body,
-		.reply = on_served,
-		.reply_arg = way,
+		.reply = on_rpc_served,
+		.reply_arg = route,
 	};
-	admin_serve(way->calls->home.admin, &request);
+	admin_serve(route->rpc->conf.admin, &request);
 }
 
 /* Reads get at most half of this thread's time, which also runs health checks or steering. */
-static bool has_time(const struct calls *calls, const struct call_message *message)
+static bool rpc_has_budget(const struct rpc *rpc, const struct rpc_message *message)
 {
 	return message->method != ADMIN_GET ||
-	       mono_diff_ms(calls->owed_until, mono_read()) < MAX_OWED_MS;
+	       mono_diff_ms(rpc->debt_until, mono_read()) < MAX_DEBT_MS;
 }
 
-static void owe(mono_t *until, mono_t began)
+static void rpc_add_debt(mono_t *until, mono_t began)
 {
 	until->ns = mono_max(*until, began).ns + 2 * (mono_read().ns - began.ns);
 }
 
-static void read_letter(struct calls *calls, const struct letter *letter,
+static void rpc_handle_message(struct rpc *rpc, const struct direct_msg *msg,
 			const struct certificate *from)
 {
-	CLEANUP(door_fini) struct door door;
-	struct call_message message;
+	CLEANUP(pb_decoder_fini) struct pb_decoder decoder;
+	struct rpc_message message;
 	mono_t began = mono_read();
 
-	door_init(&door, LETTER_MAX_BYTES);
-	if (!calls->home.admin || !call_decode(&door, letter->bytes, &message))
+	pb_decoder_init(&decoder, DIRECT_MSG_MAX_BYTES);
+	if (!rpc->conf.admin || !rpc_decode(&decoder, msg->bytes, &message))
 		return;
 	if (!message.method) {
-		calls_take_answer(calls, &letter->peer, &message);
+		rpc_on_response(rpc, &msg->peer, &message);
 		return;
 	}
-	struct way_back *way = malloc(sizeof(*way));
-	if (!way)
+	struct rpc_return_route *route = malloc(sizeof(*route));
+	if (!route)
 		return;
-	*way = (struct way_back){ calls, message.number, *letter, from == &calls->self };
-	if (!has_time(calls, &message)) {
-		on_answer(failure(-EBUSY), way);
+	*route = (struct rpc_return_route){ rpc, message.number, *msg, from == &rpc->self };
+	if (!rpc_has_budget(rpc, &message)) {
+		rpc_respond(rpc_error_response(-EBUSY), route);
 		return;
 	}
-	serve(way, from, &message);
-	owe(&calls->owed_until, began);
+	rpc_serve(route, from, &message);
+	rpc_add_debt(&rpc->debt_until, began);
 }
 
 /* A new member replaces the one with the smallest debt. */
-static struct debtor *debtor_of(struct calls *calls, const struct member_id *id)
+static struct rpc_debt *rpc_debt_of(struct rpc *rpc, const struct member_id *id)
 {
-	struct debtor *least = &calls->debtors[0];
+	struct rpc_debt *least = &rpc->debts[0];
 
-	for (size_t i = 0; i < ARRAY_LEN(calls->debtors); i++) {
-		if (member_id_equal(&calls->debtors[i].id, id))
-			return &calls->debtors[i];
-		if (mono_before(calls->debtors[i].owed_until, least->owed_until))
-			least = &calls->debtors[i];
+	for (size_t i = 0; i < ARRAY_LEN(rpc->debts); i++) {
+		if (member_id_equal(&rpc->debts[i].id, id))
+			return &rpc->debts[i];
+		if (mono_before(rpc->debts[i].debt_until, least->debt_until))
+			least = &rpc->debts[i];
 	}
-	*least = (struct debtor){ .id = *id };
+	*least = (struct rpc_debt){ .id = *id };
 	return least;
 }
 
 /* A small message can take milliseconds before it turns out to be refused or unsolicited. Each
  * member therefore gets at most half of the thread's time, whatever it sends. */
-void calls_read(const struct letter *letter, const struct certificate *from, void *arg)
+void rpc_receive(const struct direct_msg *msg, const struct certificate *from, void *arg)
 {
-	struct calls *calls = OBJ_CAST(struct calls, arg, CALLS_KIND);
-	struct debtor *debtor = debtor_of(calls, &letter->peer);
+	struct rpc *rpc = OBJ_CAST(struct rpc, arg, RPC_KIND);
+	struct rpc_debt *debt = rpc_debt_of(rpc, &msg->peer);
 	mono_t began = mono_read();
 
-	if (from != &calls->self && mono_diff_ms(debtor->owed_until, began) >= MAX_OWED_BY_ONE_MS) {
+	if (from != &rpc->self && mono_diff_ms(debt->debt_until, began) >= MAX_MEMBER_DEBT_MS) {
 		LOG_WARN("cluster.calls_dropped", kv_str("member", from->name));
 		return;
 	}
-	read_letter(calls, letter, from);
-	owe(&debtor->owed_until, began);
+	rpc_handle_message(rpc, msg, from);
+	rpc_add_debt(&debt->debt_until, began);
 }

@@ -17,11 +17,11 @@
 
 enum {
 	FIRST_MS = 2000,   /* until a member without a ring generates the first */
-	TURN_MS = 3000,    /* added for each member that ranks earlier */
-	COMPARE_MS = 5000, /* between exchanges with a random member */
-	RENEW_MS = 5000,   /* until all know of an eviction, so that none sends it the new keys */
-	ASK_MS = 250,      /* without a ring: one lost datagram must not suggest that none exists */
-	MAX_GREETED = 4,   /* new members that get the ring in one step */
+	STAGGER_MS = 3000,    /* added for each member that ranks earlier */
+	SYNC_MS = 5000, /* between exchanges with a random member */
+	REKEY_MS = 5000,   /* until all know of an eviction, so that none sends it the new keys */
+	FAST_SYNC_MS = 250,      /* without a ring: one lost datagram must not suggest that none exists */
+	MAX_EAGER_SYNCS = 4,   /* new members that get the ring in one step */
 };
 
 struct secrets {
@@ -31,11 +31,11 @@ struct secrets {
 	mono_t now;
 	bool started;
 	struct secrets_ring ring;
-	mono_t changed_at, compare_at, betrayed_at;
-	bool betrayed;
+	mono_t changed_at, sync_at, evicted_at;
+	bool is_compromised;
 	struct secrets_member *members; /* owned */
 	size_t n_members;
-	enum member_post post;
+	enum gossip_role role;
 	struct secrets_member sends[SECRETS_MAX_SENDS];
 	size_t n_sends;
 	bool changed;
@@ -67,39 +67,39 @@ const struct secrets_ring *secrets_ring(const struct secrets *secrets)
 	return &secrets->ring;
 }
 
-static int compare(const struct secrets_ring *a, const struct secrets_ring *b)
+static int compare_rings(const struct secrets_ring *a, const struct secrets_ring *b)
 {
 	if (a->version != b->version)
 		return a->version < b->version ? -1 : 1;
-	int order = memcmp(a->maker.bytes, b->maker.bytes, MEMBER_ID_BYTES);
+	int order = memcmp(a->generator.bytes, b->generator.bytes, MEMBER_ID_BYTES);
 	return order != 0 ? order : memcmp(a->keys, b->keys, sizeof(a->keys));
 }
 
-static void tell(struct secrets *secrets, const struct secrets_member *member)
+static void queue_ring_send(struct secrets *secrets, const struct secrets_member *member)
 {
 	if (secrets->n_sends < SECRETS_MAX_SENDS)
 		secrets->sends[secrets->n_sends++] = *member;
 }
 
 /* Whether `next` keeps a key of `old` in use, because its generator did not know of an eviction. */
-static bool goes_on(const struct secrets_ring *old, const struct secrets_ring *next)
+static bool ring_continues(const struct secrets_ring *old, const struct secrets_ring *next)
 {
 	bool known = false;
 
 	for (size_t i = 0; i < SECRETS_KEYS; i++)
-		known |= memcmp(next->keys[SECRETS_NOW], old->keys[i], SECRETS_KEY_BYTES) == 0;
+		known |= memcmp(next->keys[SECRETS_CURRENT], old->keys[i], SECRETS_KEY_BYTES) == 0;
 	return known;
 }
 
-static void take(struct secrets *secrets, const struct secrets_ring *ring)
+static void adopt_ring(struct secrets *secrets, const struct secrets_ring *ring)
 {
-	secrets->betrayed &= goes_on(&secrets->ring, ring);
+	secrets->is_compromised &= ring_continues(&secrets->ring, ring);
 	secrets->ring = *ring;
 	secrets->changed_at = secrets->now;
 	secrets->changed = true;
 }
 
-static bool was_there(const struct secrets *secrets, const struct member_id *id)
+static bool secrets_has_member(const struct secrets *secrets, const struct member_id *id)
 {
 	for (size_t i = 0; i < secrets->n_members; i++) {
 		if (member_id_equal(&secrets->members[i].id, id))
@@ -109,74 +109,74 @@ static bool was_there(const struct secrets *secrets, const struct member_id *id)
 }
 
 /* Sends the ring to a few new members at once. They reply if theirs is newer. */
-static void members_take(struct secrets *secrets, const struct secrets_event *event)
+static void secrets_set_members(struct secrets *secrets, const struct secrets_event *event)
 {
-	size_t size = event->n_members * sizeof(struct secrets_member), n_greeted = 0;
+	size_t size = event->n_members * sizeof(struct secrets_member), n_synced = 0;
 	struct secrets_member *members = calloc(event->n_members + 1, sizeof(*members));
 
 	if (!members)
 		return; /* the next change tries again */
 	if (size)
 		memcpy(members, event->members, size);
-	for (size_t i = 0; i < event->n_members && n_greeted < MAX_GREETED; i++) {
-		if (!was_there(secrets, &members[i].id)) {
-			tell(secrets, &members[i]);
-			n_greeted++;
+	for (size_t i = 0; i < event->n_members && n_synced < MAX_EAGER_SYNCS; i++) {
+		if (!secrets_has_member(secrets, &members[i].id)) {
+			queue_ring_send(secrets, &members[i]);
+			n_synced++;
 		}
 	}
 	free(secrets->members);
 	secrets->members = members;
 	secrets->n_members = event->n_members;
-	secrets->post = event->post;
+	secrets->role = event->role;
 }
 
 /* The generator sent the ring to all members that it knows, which excludes region-local ones. */
-static void take_and_pass_on(struct secrets *secrets, const struct secrets_ring *ring)
+static void adopt_and_relay_ring(struct secrets *secrets, const struct secrets_ring *ring)
 {
-	take(secrets, ring);
-	for (size_t i = 0; secrets->post == POST_SPEAKS && i < secrets->n_members; i++) {
-		if (secrets->members[i].is_ward)
-			tell(secrets, &secrets->members[i]);
+	adopt_ring(secrets, ring);
+	for (size_t i = 0; secrets->role == GOSSIP_REPORTER && i < secrets->n_members; i++) {
+		if (secrets->members[i].is_local_member)
+			queue_ring_send(secrets, &secrets->members[i]);
 	}
 }
 
-static void apply(struct secrets *secrets, const struct secrets_event *event)
+static void secrets_handle_event(struct secrets *secrets, const struct secrets_event *event)
 {
 	switch (event->kind) {
 	case SECRETS_TICK:
 		return;
 	case SECRETS_RECEIVED: {
-		int order = compare(event->ring, &secrets->ring);
+		int order = compare_rings(event->ring, &secrets->ring);
 
 		if (event->ring->version > secrets->ring.version + MAX_AHEAD)
 			return;
 		if (order > 0)
-			take_and_pass_on(secrets, event->ring);
+			adopt_and_relay_ring(secrets, event->ring);
 		else if (order < 0)
-			tell(secrets, &event->from);
+			queue_ring_send(secrets, &event->from);
 		return;
 	}
 	case SECRETS_MEMBERS:
-		members_take(secrets, event);
+		secrets_set_members(secrets, event);
 		return;
-	case SECRETS_BETRAYED:
-		secrets->betrayed = secrets->ring.version > 0;
-		secrets->betrayed_at = secrets->now;
+	case SECRETS_EVICTED:
+		secrets->is_compromised = secrets->ring.version > 0;
+		secrets->evicted_at = secrets->now;
 		return;
 	}
 	UNREACHABLE();
 }
 
 /* Counts the members that would generate a ring before this one. Region-local members rank last. */
-static size_t turn(const struct secrets *secrets)
+static size_t secrets_rank(const struct secrets *secrets)
 {
 	size_t n = 0;
 
 	for (size_t i = 0; i < secrets->n_members; i++) {
 		const struct secrets_member *member = &secrets->members[i];
 
-		if (member->is_ward != (secrets->post == POST_WARD))
-			n += !member->is_ward;
+		if (member->is_local_member != (secrets->role == GOSSIP_LOCAL))
+			n += !member->is_local_member;
 		else
 			n += memcmp(member->id.bytes, secrets->conf.self.bytes, MEMBER_ID_BYTES) <
 			     0;
@@ -184,45 +184,45 @@ static size_t turn(const struct secrets *secrets)
 	return n;
 }
 
-static void make(struct secrets *secrets)
+static void generate_ring(struct secrets *secrets)
 {
 	const struct secrets_ring *old = &secrets->ring;
-	struct secrets_ring ring = { .version = old->version + 1, .maker = secrets->conf.self };
+	struct secrets_ring ring = { .version = old->version + 1, .generator = secrets->conf.self };
 
 	if (secrets->conf.random(ring.keys, sizeof(ring.keys)) < 0 || ring.version > INT64_MAX) {
 		secrets->changed_at = secrets->now; /* retry later */
 		return;
 	}
-	if (old->version && !secrets->betrayed) {
-		memcpy(ring.keys[SECRETS_NOW], old->keys[SECRETS_NEXT], SECRETS_KEY_BYTES);
-		memcpy(ring.keys[SECRETS_BEFORE], old->keys[SECRETS_NOW], SECRETS_KEY_BYTES);
+	if (old->version && !secrets->is_compromised) {
+		memcpy(ring.keys[SECRETS_CURRENT], old->keys[SECRETS_NEXT], SECRETS_KEY_BYTES);
+		memcpy(ring.keys[SECRETS_PREVIOUS], old->keys[SECRETS_CURRENT], SECRETS_KEY_BYTES);
 	}
-	take(secrets, &ring);
+	adopt_ring(secrets, &ring);
 	crypto_wipe(&ring, sizeof(ring));
 	for (size_t i = 0; i < secrets->n_members; i++)
-		tell(secrets, &secrets->members[i]);
+		queue_ring_send(secrets, &secrets->members[i]);
 }
 
-static mono_t run(struct secrets *secrets)
+static mono_t secrets_run_timers(struct secrets *secrets)
 {
-	int64_t wait_ms = secrets->betrayed       ? RENEW_MS
+	int64_t wait_ms = secrets->is_compromised       ? REKEY_MS
 			  : secrets->ring.version ? secrets->conf.rotation_ms
 						  : FIRST_MS;
-	mono_t make_at = mono_add_ms(secrets->betrayed ? secrets->betrayed_at : secrets->changed_at,
-				     wait_ms + (int64_t)turn(secrets) * TURN_MS);
+	mono_t generate_at = mono_add_ms(secrets->is_compromised ? secrets->evicted_at : secrets->changed_at,
+				     wait_ms + (int64_t)secrets_rank(secrets) * STAGGER_MS);
 
-	if (!mono_before(secrets->now, make_at)) {
-		make(secrets);
-		make_at = mono_add_ms(secrets->now, secrets->conf.rotation_ms);
+	if (!mono_before(secrets->now, generate_at)) {
+		generate_ring(secrets);
+		generate_at = mono_add_ms(secrets->now, secrets->conf.rotation_ms);
 	}
-	if (!mono_before(secrets->now, secrets->compare_at)) {
+	if (!mono_before(secrets->now, secrets->sync_at)) {
 		if (secrets->n_members)
-			tell(secrets,
+			queue_ring_send(secrets,
 			     &secrets->members[rng_below(&secrets->rng, secrets->n_members)]);
-		secrets->compare_at =
-			mono_add_ms(secrets->now, secrets->ring.version ? COMPARE_MS : ASK_MS);
+		secrets->sync_at =
+			mono_add_ms(secrets->now, secrets->ring.version ? SYNC_MS : FAST_SYNC_MS);
 	}
-	return mono_min(make_at, secrets->compare_at);
+	return mono_min(generate_at, secrets->sync_at);
 }
 
 void secrets_step(struct secrets *secrets, mono_t now, const struct secrets_event *event,
@@ -233,10 +233,10 @@ void secrets_step(struct secrets *secrets, mono_t now, const struct secrets_even
 	secrets->n_sends = 0;
 	secrets->changed = false;
 	if (!secrets->started)
-		secrets->changed_at = secrets->compare_at = now;
+		secrets->changed_at = secrets->sync_at = now;
 	secrets->started = true;
-	apply(secrets, event);
-	mono_t next_at = run(secrets);
+	secrets_handle_event(secrets, event);
+	mono_t next_at = secrets_run_timers(secrets);
 	*ret_actions = (struct secrets_actions){ .next_at = next_at,
 						 .sends = secrets->sends,
 						 .n_sends = secrets->n_sends,

@@ -14,13 +14,13 @@
 
 enum { SECRETS_KEYS = 3, SECRETS_KEY_BYTES = 32 };
 
-enum secrets_key { SECRETS_NOW, SECRETS_NEXT, SECRETS_BEFORE };
+enum secrets_key { SECRETS_CURRENT, SECRETS_NEXT, SECRETS_PREVIOUS };
 
 /* The greater ring by (version, generator, keys) wins, because a restarted member may generate a
  * different ring with the same version. */
 struct secrets_ring {
 	uint64_t version; /* 0: none; at most INT64_MAX */
-	struct member_id maker;
+	struct member_id generator;
 	uint8_t keys[SECRETS_KEYS][SECRETS_KEY_BYTES]; /* by enum secrets_key */
 };
 
@@ -39,14 +39,14 @@ void secrets_free(struct secrets *secrets); /* wiped; NULL is fine */
 struct secrets_member {
 	struct member_id id;
 	struct addr addr;
-	bool is_ward; /* gossips only in this region (cluster/groups) */
+	bool is_local_member; /* gossips only in this region (cluster/groups) */
 };
 
 enum secrets_event_kind {
 	SECRETS_TICK,
 	SECRETS_RECEIVED, /* a ring, from a member of the same role */
 	SECRETS_MEMBERS,  /* the other live members of the role; replaces the previous list */
-	SECRETS_BETRAYED, /* a member that may have the keys was evicted: replace them all soon */
+	SECRETS_EVICTED, /* a member that may have the keys was evicted: replace them all soon */
 };
 
 struct secrets_event {
@@ -55,7 +55,7 @@ struct secrets_event {
 	const struct secrets_ring *ring;      /* RECEIVED */
 	const struct secrets_member *members; /* MEMBERS */
 	size_t n_members;
-	enum member_post post; /* MEMBERS: this member's */
+	enum gossip_role role; /* MEMBERS: this member's */
 };
 
 enum { SECRETS_MAX_SENDS = 4096 };

@@ -7,79 +7,79 @@
 
 #include "core/base/must.h"
 
-void spread_init(struct spread *spread)
+void broadcast_init(struct broadcast_queue *queue)
 {
-	for (size_t i = 0; i < SPREAD_MAX_TIMES; i++)
-		TAILQ_INIT(&spread->by_times[i]);
-	spread->n = 0;
+	for (size_t i = 0; i < BROADCAST_MAX_TRANSMITS; i++)
+		TAILQ_INIT(&queue->by_transmits[i]);
+	queue->n = 0;
 }
 
-void spread_add(struct spread *spread, struct spread_item *item)
+void broadcast_add(struct broadcast_queue *queue, struct broadcast *item)
 {
-	spread_remove(item);
-	item->in = spread;
+	broadcast_remove(item);
+	item->queue = queue;
 	item->n_sent = 0;
-	TAILQ_INSERT_HEAD(&spread->by_times[0], item, entry);
-	spread->n++;
+	TAILQ_INSERT_HEAD(&queue->by_transmits[0], item, entry);
+	queue->n++;
 }
 
-void spread_skip(struct spread_item *item, size_t times)
+void broadcast_skip(struct broadcast *item, size_t n_transmits)
 {
-	MUST(item->in && times < SPREAD_MAX_TIMES);
-	TAILQ_REMOVE(&item->in->by_times[item->n_sent], item, entry);
-	item->n_sent = (uint8_t)times;
-	TAILQ_INSERT_HEAD(&item->in->by_times[times], item, entry);
+	MUST(item->queue && n_transmits < BROADCAST_MAX_TRANSMITS);
+	TAILQ_REMOVE(&item->queue->by_transmits[item->n_sent], item, entry);
+	item->n_sent = (uint8_t)n_transmits;
+	TAILQ_INSERT_HEAD(&item->queue->by_transmits[n_transmits], item, entry);
 }
 
-void spread_remove(struct spread_item *item)
+void broadcast_remove(struct broadcast *item)
 {
-	if (!item->in)
+	if (!item->queue)
 		return;
-	MUST(item->in->n > 0);
-	TAILQ_REMOVE(&item->in->by_times[item->n_sent], item, entry);
-	item->in->n--;
-	item->in = NULL;
+	MUST(item->queue->n > 0);
+	TAILQ_REMOVE(&item->queue->by_transmits[item->n_sent], item, entry);
+	item->queue->n--;
+	item->queue = NULL;
 }
 
 /* Sent items wait in `sent`, so that one pass does not offer them twice. */
-static void take_sent(struct spread *spread, struct spread_list *sent, size_t times)
+static void requeue_sent_broadcasts(struct broadcast_queue *queue, struct broadcast_list *sent, size_t n_transmits)
 {
-	struct spread_item *item, *next;
+	struct broadcast *item, *next;
 
 	TAILQ_FOREACH_SAFE (item, sent, entry, next) {
 		TAILQ_REMOVE(sent, item, entry);
 		item->n_sent++;
-		if (item->n_sent >= times || item->n_sent >= SPREAD_MAX_TIMES) {
-			item->in = NULL;
-			spread->n--;
+		if (item->n_sent >= n_transmits || item->n_sent >= BROADCAST_MAX_TRANSMITS) {
+			item->queue = NULL;
+			queue->n--;
 			continue;
 		}
-		TAILQ_INSERT_TAIL(&spread->by_times[item->n_sent], item, entry);
+		TAILQ_INSERT_TAIL(&queue->by_transmits[item->n_sent], item, entry);
 	}
 }
 
-void spread_visit(struct spread *spread, size_t times, size_t max_looked, spread_fn fn, void *arg)
+void broadcast_select(struct broadcast_queue *queue, size_t n_transmits, size_t max_scanned, broadcast_fn fn, void *arg)
 {
-	enum spread_verdict verdict = SPREAD_SKIPPED;
-	struct spread_list sent = TAILQ_HEAD_INITIALIZER(sent);
-	size_t n_left = spread->n;
+	enum broadcast_result result = BROADCAST_SKIPPED;
+	struct broadcast_list sent = TAILQ_HEAD_INITIALIZER(sent);
+	size_t n_left = queue->n;
 
-	for (size_t i = 0; i < SPREAD_MAX_TIMES && n_left && verdict != SPREAD_FULL; i++) {
-		struct spread_item *item, *next;
+	for (size_t i = 0; i < BROADCAST_MAX_TRANSMITS && n_left && result != BROADCAST_FULL; i++) {
+		struct broadcast *item, *next;
 
-		TAILQ_FOREACH_SAFE (item, &spread->by_times[i], entry, next) {
+		TAILQ_FOREACH_SAFE (item, &queue->by_transmits[i], entry, next) {
 			n_left--;
-			if (max_looked-- == 0)
-				verdict = SPREAD_FULL;
+			if (max_scanned-- == 0)
+				result = BROADCAST_FULL;
 			else
-				verdict = fn(arg, item);
-			if (verdict == SPREAD_FULL)
+				result = fn(arg, item);
+			if (result == BROADCAST_FULL)
 				break;
-			if (verdict == SPREAD_SKIPPED)
+			if (result == BROADCAST_SKIPPED)
 				continue;
-			TAILQ_REMOVE(&spread->by_times[i], item, entry);
+			TAILQ_REMOVE(&queue->by_transmits[i], item, entry);
 			TAILQ_INSERT_TAIL(&sent, item, entry);
 		}
 	}
-	take_sent(spread, &sent, times);
+	requeue_sent_broadcasts(queue, &sent, n_transmits);
 }

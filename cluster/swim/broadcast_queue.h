@@ -11,33 +11,33 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { SPREAD_MAX_TIMES = 64 };
+enum { BROADCAST_MAX_TRANSMITS = 64 };
 
-struct spread;
-struct spread_item {
-	TAILQ_ENTRY(spread_item) entry;
+struct broadcast_queue;
+struct broadcast {
+	TAILQ_ENTRY(broadcast) entry;
 	void *owner;  /* the struct member, or the fact's owner */
 	uint32_t key; /* of a fact */
 	bool is_fact;
-	struct spread *in; /* NULL: not queued */
+	struct broadcast_queue *queue; /* NULL: not queued */
 	uint8_t n_sent;    /* while queued */
 };
 
-TAILQ_HEAD(spread_list, spread_item);
-struct spread {
-	struct spread_list by_times[SPREAD_MAX_TIMES];
+TAILQ_HEAD(broadcast_list, broadcast);
+struct broadcast_queue {
+	struct broadcast_list by_transmits[BROADCAST_MAX_TRANSMITS];
 	size_t n;
 };
 
-void spread_init(struct spread *spread);
+void broadcast_init(struct broadcast_queue *queue);
 /* Puts the item at the front and resets its transmit count, even if it is already queued. */
-void spread_add(struct spread *spread, struct spread_item *item);
+void broadcast_add(struct broadcast_queue *queue, struct broadcast *item);
 /* Sets the transmit count of a queued item. */
-void spread_skip(struct spread_item *item, size_t times);
-void spread_remove(struct spread_item *item); /* it need not be queued */
+void broadcast_skip(struct broadcast *item, size_t n_transmits);
+void broadcast_remove(struct broadcast *item); /* it need not be queued */
 
 /* Offers up to `max_scanned` items to `fn`, in order. `fn` reports whether it sent the item or the
  * packet is full, and must not change the queue. An item is removed after `n_transmits` sends. */
-enum spread_verdict { SPREAD_SENT, SPREAD_SKIPPED, SPREAD_FULL };
-typedef enum spread_verdict (*spread_fn)(void *arg, struct spread_item *item);
-void spread_visit(struct spread *spread, size_t times, size_t max_looked, spread_fn fn, void *arg);
+enum broadcast_result { BROADCAST_SENT, BROADCAST_SKIPPED, BROADCAST_FULL };
+typedef enum broadcast_result (*broadcast_fn)(void *arg, struct broadcast *item);
+void broadcast_select(struct broadcast_queue *queue, size_t n_transmits, size_t max_scanned, broadcast_fn fn, void *arg);

@@ -8,7 +8,7 @@
 
 #include "core/base/obj.h"
 
-static uint64_t distance(const struct swim *swim, const struct member_id *id)
+static uint64_t ring_distance(const struct swim *swim, const struct member_id *id)
 {
 	uint64_t from = 0, to = 0;
 
@@ -20,12 +20,12 @@ static uint64_t distance(const struct swim *swim, const struct member_id *id)
 }
 
 /* Inserts into the sorted array. If that is full, the farthest member drops out. */
-static size_t insert(const struct swim *swim, struct member **nearest, size_t n, size_t max,
+static size_t insert_by_distance(const struct swim *swim, struct member **nearest, size_t n, size_t max,
 		     struct member *member)
 {
 	size_t at = n;
 
-	while (at > 0 && distance(swim, &nearest[at - 1]->id) > distance(swim, &member->id))
+	while (at > 0 && ring_distance(swim, &nearest[at - 1]->id) > ring_distance(swim, &member->id))
 		at--;
 	if (at >= max)
 		return n;
@@ -36,46 +36,46 @@ static size_t insert(const struct swim *swim, struct member **nearest, size_t n,
 	return n + 1;
 }
 
-static size_t choose(const struct swim *swim, struct swim_keep_line lines[SWIM_MAX_KEPT])
+static size_t choose_watched(const struct swim *swim, struct swim_watched watched[SWIM_MAX_WATCHED])
 {
-	struct member *nearest[SWIM_MAX_KEPT];
-	size_t n = 0, max = MIN(swim->conf->n_watched, (uint32_t)SWIM_MAX_KEPT);
+	struct member *nearest[SWIM_MAX_WATCHED];
+	size_t n = 0, max = MIN(swim->conf->n_watched, (uint32_t)SWIM_MAX_WATCHED);
 
 	if (swim->leaving || max == 0)
 		return 0;
 	for (size_t i = 0; i < swim->members.n_live; i++)
-		n = insert(swim, nearest, n, max, swim->members.live[i]);
+		n = insert_by_distance(swim, nearest, n, max, swim->members.live[i]);
 	for (size_t i = 0; i < n; i++)
-		lines[i] = (struct swim_keep_line){ nearest[i]->id, nearest[i]->alive.addr };
+		watched[i] = (struct swim_watched){ nearest[i]->id, nearest[i]->alive.addr };
 	return n;
 }
 
-static bool same_line(const struct swim_keep_line *a, const struct swim_keep_line *b)
+static bool watched_equal(const struct swim_watched *a, const struct swim_watched *b)
 {
 	return member_id_equal(&a->id, &b->id) && addr_eq(&a->addr, &b->addr);
 }
 
-void watch_note(struct swim *swim, const struct member *member)
+void crash_watch_on_change(struct swim *swim, const struct member *member)
 {
-	size_t n = swim->n_kept, max = MIN(swim->conf->n_watched, (uint32_t)SWIM_MAX_KEPT);
+	size_t n = swim->n_watched, max = MIN(swim->conf->n_watched, (uint32_t)SWIM_MAX_WATCHED);
 
 	swim->ring_changed |=
-		n < max || distance(swim, &member->id) <= distance(swim, &swim->kept[n - 1].id);
+		n < max || ring_distance(swim, &member->id) <= ring_distance(swim, &swim->watched[n - 1].id);
 }
 
-bool watch_run(struct swim *swim)
+bool crash_watch_run(struct swim *swim)
 {
 	if (!swim->ring_changed)
 		return false;
 	swim->ring_changed = false;
-	struct swim_keep_line lines[SWIM_MAX_KEPT] = { 0 };
-	size_t n = choose(swim, lines);
-	bool same = n == swim->n_kept;
+	struct swim_watched watched[SWIM_MAX_WATCHED] = { 0 };
+	size_t n = choose_watched(swim, watched);
+	bool same = n == swim->n_watched;
 	for (size_t i = 0; i < n && same; i++)
-		same = same_line(&lines[i], &swim->kept[i]);
+		same = watched_equal(&watched[i], &swim->watched[i]);
 	if (same)
 		return false;
-	memcpy(swim->kept, lines, sizeof(lines));
-	swim->n_kept = n;
+	memcpy(swim->watched, watched, sizeof(watched));
+	swim->n_watched = n;
 	return true;
 }

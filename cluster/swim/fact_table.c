@@ -24,7 +24,7 @@ bool fact_same(const struct swim_fact *a, const struct swim_fact *b)
 
 static void fact_free(struct fact *fact)
 {
-	spread_remove(&fact->item);
+	broadcast_remove(&fact->item);
 	free(fact->bytes);
 	free(fact);
 }
@@ -45,37 +45,37 @@ void facts_fini(struct facts *facts)
 }
 
 /* Returns the key's index, or its insertion point. */
-static size_t place_of(const struct facts *facts, uint32_t key)
+static size_t fact_index(const struct facts *facts, uint32_t key)
 {
 	size_t i = 0;
 
-	while (i < facts->n && facts->all[i]->said.key < key)
+	while (i < facts->n && facts->all[i]->record.key < key)
 		i++;
 	return i;
 }
 
 struct fact *facts_find(const struct facts *facts, uint32_t key)
 {
-	size_t i = place_of(facts, key);
+	size_t i = fact_index(facts, key);
 
-	return i < facts->n && facts->all[i]->said.key == key ? facts->all[i] : NULL;
+	return i < facts->n && facts->all[i]->record.key == key ? facts->all[i] : NULL;
 }
 
 struct span facts_bytes(const struct facts *facts, uint32_t key)
 {
 	const struct fact *fact = facts_find(facts, key);
 
-	return fact ? fact->said.bytes : SPAN_NONE;
+	return fact ? fact->record.bytes : SPAN_NONE;
 }
 
-enum facts_outcome facts_look(const struct facts *facts, const struct swim_fact *said)
+enum facts_outcome facts_classify(const struct facts *facts, const struct swim_fact *record)
 {
-	if (said->generation != facts->generation)
-		return said->generation < facts->generation ? FACTS_OLD : FACTS_NEW;
+	if (record->generation != facts->generation)
+		return record->generation < facts->generation ? FACTS_OLD : FACTS_NEW;
 
-	const struct fact *fact = facts_find(facts, said->key);
+	const struct fact *fact = facts_find(facts, record->key);
 	if (fact)
-		return fact_compare(said, &fact->said) > 0 ? FACTS_NEW : FACTS_OLD;
+		return fact_compare(record, &fact->record) > 0 ? FACTS_NEW : FACTS_OLD;
 	return facts->n < SWIM_MAX_FACTS ? FACTS_NEW : FACTS_FULL;
 }
 
@@ -90,7 +90,7 @@ static int fact_add(struct facts *facts, uint32_t key, struct fact **ret_fact)
 	if (!fact)
 		return err_new(-ENOMEM);
 
-	size_t at = place_of(facts, key);
+	size_t at = fact_index(facts, key);
 	MUST(facts->n < SWIM_MAX_FACTS);
 	memmove(&facts->all[at + 1], &facts->all[at], (facts->n - at) * sizeof(struct fact *));
 	facts->all[at] = fact;
@@ -99,33 +99,33 @@ static int fact_add(struct facts *facts, uint32_t key, struct fact **ret_fact)
 	return 0;
 }
 
-int facts_put(struct facts *facts, const struct swim_fact *said, struct fact **ret_fact)
+int facts_put(struct facts *facts, const struct swim_fact *record, struct fact **ret_fact)
 {
-	enum facts_outcome outcome = facts_look(facts, said);
+	enum facts_outcome outcome = facts_classify(facts, record);
 
 	if (outcome != FACTS_NEW)
 		return outcome;
 
-	CLEANUP(free_drop) uint8_t *bytes = malloc(MAX(said->bytes.len, (size_t)1));
+	CLEANUP(free_drop) uint8_t *bytes = malloc(MAX(record->bytes.len, (size_t)1));
 	if (!bytes)
 		return err_new(-ENOMEM);
-	if (said->bytes.len)
-		memcpy(bytes, said->bytes.at, said->bytes.len);
+	if (record->bytes.len)
+		memcpy(bytes, record->bytes.at, record->bytes.len);
 
-	if (said->generation > facts->generation)
+	if (record->generation > facts->generation)
 		facts_empty(facts);
-	struct fact *fact = facts_find(facts, said->key);
-	int r = fact ? 0 : fact_add(facts, said->key, &fact);
+	struct fact *fact = facts_find(facts, record->key);
+	int r = fact ? 0 : fact_add(facts, record->key, &fact);
 	if (r < 0)
 		return err_pass(r);
 
 	MUST(fact);
-	facts->generation = said->generation;
-	facts->n_bytes += said->bytes.len - fact->said.bytes.len;
+	facts->generation = record->generation;
+	facts->n_bytes += record->bytes.len - fact->record.bytes.len;
 	free(fact->bytes);
-	fact->said = *said;
+	fact->record = *record;
 	fact->bytes = TAKE(bytes);
-	fact->said.bytes = span_of(fact->bytes, said->bytes.len);
+	fact->record.bytes = span_of(fact->bytes, record->bytes.len);
 	*ret_fact = fact;
 	return FACTS_NEW;
 }

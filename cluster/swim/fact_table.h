@@ -11,10 +11,10 @@
 #include "cluster/swim/message.h"
 
 struct fact {
-	struct swim_fact said; /* record.bytes points to `bytes` */
+	struct swim_fact record; /* record.bytes points to `bytes` */
 	uint8_t *bytes;        /* owned */
 	uint32_t sync_stamp;   /* for anti_entropy.c */
-	struct spread_item item;
+	struct broadcast item;
 };
 
 struct facts {
@@ -40,7 +40,7 @@ enum facts_outcome {
 	FACTS_FULL = 2, /* the table has SWIM_MAX_FACTS keys */
 };
 /* Predicts the outcome of facts_put(), so that an old fact costs no signature check. */
-enum facts_outcome facts_look(const struct facts *facts, const struct swim_fact *said);
+enum facts_outcome facts_classify(const struct facts *facts, const struct swim_fact *record);
 /* Stores a copy and returns an enum facts_outcome. FACTS_NEW sets *ret_fact, whose address is
  * stable for the key within a generation. Errors: -ENOMEM. */
-int facts_put(struct facts *facts, const struct swim_fact *said, struct fact **ret_fact);
+int facts_put(struct facts *facts, const struct swim_fact *record, struct fact **ret_fact);

@@ -5,29 +5,29 @@
  */
 #include "cluster/swim/swim_priv.h"
 
-static void tell(struct swim *swim, const struct member *to, const struct member *about, bool whole)
+static void gossip_claims_to(struct swim *swim, const struct member *to, const struct member *about, bool with_alive)
 {
-	struct packet packet;
+	struct swim_packet packet;
 
 	packet_begin(&packet, swim, SWIM_GOSSIP, SWIM_UDP);
-	packet_add_member(&packet, about, whole);
+	packet_add_member(&packet, about, with_alive);
 	packet_send(&packet, &to->id, &to->alive.addr);
 }
 
 void gossip_urgent(struct swim *swim, struct member *about)
 {
-	struct member *told[MAX_URGENT];
-	size_t n = pick_live(swim, about, MAX_URGENT, told);
+	struct member *recipients[MAX_URGENT];
+	size_t n = swim_pick_live(swim, about, MAX_URGENT, recipients);
 
 	for (size_t i = 0; i < n; i++)
-		tell(swim, told[i], about, false);
+		gossip_claims_to(swim, recipients[i], about, false);
 	if (!about->is_self && about->state != MEMBER_ALIVE)
-		tell(swim, about, about, true);
+		gossip_claims_to(swim, about, about, true);
 }
 
-static bool may_answer(struct swim *swim, struct member *about)
+static bool gossip_may_answer(struct swim *swim, struct member *about)
 {
-	if (!due(swim, about->answer_at))
+	if (!swim_is_due(swim, about->answer_at))
 		return false;
 	about->answer_at = mono_add_ms(swim->now, ANSWER_SPACING_MS);
 	return true;
@@ -35,21 +35,21 @@ static bool may_answer(struct swim *swim, struct member *about)
 
 void gossip_answer(struct swim *swim, const struct swim_event *event, struct member *about)
 {
-	struct packet packet;
+	struct swim_packet packet;
 
-	if (!may_answer(swim, about))
+	if (!gossip_may_answer(swim, about))
 		return;
 	packet_begin(&packet, swim, SWIM_GOSSIP, event->via);
 	packet_add_member(&packet, about, true);
 	packet_send(&packet, &event->from, &event->addr);
 }
 
-void gossip_tell_accused(struct swim *swim, struct member *accused,
+void gossip_notify_accused(struct swim *swim, struct member *accused,
 			 const struct swim_claim *accusation)
 {
-	struct packet packet;
+	struct swim_packet packet;
 
-	if (!may_answer(swim, accused))
+	if (!gossip_may_answer(swim, accused))
 		return;
 	packet_begin(&packet, swim, SWIM_GOSSIP, SWIM_UDP);
 	packet_add_claim(&packet, accusation, accusation->age_s);
@@ -57,57 +57,57 @@ void gossip_tell_accused(struct swim *swim, struct member *accused,
 }
 
 /* The first fact always fits, because none exceeds SWIM_MAX_FACT_BYTES. */
-static enum spread_verdict add_big(void *arg, struct spread_item *item)
+static enum broadcast_result add_large_fact(void *arg, struct broadcast *item)
 {
-	struct packet *packet = arg;
+	struct swim_packet *packet = arg;
 	const struct member *member = item->owner;
 	const struct fact *fact = facts_find(&member->facts, item->key);
 
 	MUST(fact);
 	if (packet->used_bytes >= MIN_BIG_BYTES)
-		return SPREAD_FULL;
-	return packet_add_fact(packet, &fact->said) ? SPREAD_SENT : SPREAD_SKIPPED;
+		return BROADCAST_FULL;
+	return packet_add_fact(packet, &fact->record) ? BROADCAST_SENT : BROADCAST_SKIPPED;
 }
 
 /* Facts that fit no datagram go by TCP, to one member at a time, at a limited rate. */
-static void tell_big(struct swim *swim)
+static void gossip_large_facts(struct swim *swim)
 {
 	struct member *to;
-	struct packet packet;
+	struct swim_packet packet;
 
-	if (swim->spread_big.n == 0 || !due(swim, swim->big_at) ||
-	    pick_live(swim, NULL, 1, &to) == 0)
+	if (swim->tcp_queue.n == 0 || !swim_is_due(swim, swim->big_at) ||
+	    swim_pick_live(swim, NULL, 1, &to) == 0)
 		return;
 	packet_begin(&packet, swim, SWIM_GOSSIP, SWIM_TCP);
-	spread_visit(&swim->spread_big, swim_spread_times(swim->conf, swim_n_live(swim)),
-		     MAX_LOOKED, add_big, &packet);
+	broadcast_select(&swim->tcp_queue, swim_retransmit_limit(swim->conf, swim_n_live(swim)),
+		     MAX_SCANNED, add_large_fact, &packet);
 	packet_send(&packet, &to->id, &to->alive.addr);
 	swim->big_at = mono_add_ms(swim->now, (int64_t)(packet.used_bytes * (size_t)MS_PER_S /
 							swim->conf->big_bytes_per_s));
 }
 
-static size_t n_small(const struct swim *swim)
+static size_t n_udp_broadcasts(const struct swim *swim)
 {
-	return swim->spread_first.n + swim->spread.n;
+	return swim->urgent_queue.n + swim->queue.n;
 }
 
 /* Random selection sometimes misses a member, so an update also goes to the ring successor. */
-static void tell_some(struct swim *swim)
+static void gossip_round(struct swim *swim)
 {
-	struct member *told[16];
-	struct member *next = swim->has_news && swim->n_kept > 0
-				      ? members_find(&swim->members, &swim->kept[0].id)
+	struct member *recipients[16];
+	struct member *next = swim->has_updates && swim->n_watched > 0
+				      ? members_find(&swim->members, &swim->watched[0].id)
 				      : NULL;
 	size_t n = next != NULL;
 
-	told[0] = next;
-	n += pick_live(swim, next, swim->conf->gossip_fanout - n, told + n);
-	swim->has_news = false;
-	for (size_t i = 0; i < n && n_small(swim); i++) {
-		struct packet packet;
+	recipients[0] = next;
+	n += swim_pick_live(swim, next, swim->conf->gossip_fanout - n, recipients + n);
+	swim->has_updates = false;
+	for (size_t i = 0; i < n && n_udp_broadcasts(swim); i++) {
+		struct swim_packet packet;
 
 		packet_begin(&packet, swim, SWIM_GOSSIP, SWIM_UDP);
-		packet_send_full(&packet, told[i]);
+		packet_send_full(&packet, recipients[i]);
 	}
 }
 
@@ -115,17 +115,17 @@ void gossip_soon(struct swim *swim)
 {
 	mono_t at = mono_add_ms(swim->gossiped_at, swim->conf->gossip_period_ms / 5);
 
-	swim->has_news = true;
+	swim->has_updates = true;
 	swim->gossip_at = mono_min(swim->gossip_at, mono_max(at, swim->now));
 }
 
 mono_t gossip_run(struct swim *swim)
 {
-	if (swim->members.n_live == 0 || n_small(swim) + swim->spread_big.n == 0)
+	if (swim->members.n_live == 0 || n_udp_broadcasts(swim) + swim->tcp_queue.n == 0)
 		return MONO_NEVER;
-	if (due(swim, swim->gossip_at)) {
-		tell_some(swim);
-		tell_big(swim);
+	if (swim_is_due(swim, swim->gossip_at)) {
+		gossip_round(swim);
+		gossip_large_facts(swim);
 		swim->gossiped_at = swim->now;
 		swim->gossip_at = mono_add_ms(swim->now, swim->conf->gossip_period_ms);
 	}

@@ -9,7 +9,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 
-bool own_sign_claim(struct swim *swim, struct swim_claim *claim)
+bool swim_sign_claim(struct swim *swim, struct swim_claim *claim)
 {
 	uint8_t bytes[SWIM_SIGNED_CLAIM_MAX];
 	size_t len = claim_signed_bytes(claim, swim->group, bytes);
@@ -17,7 +17,7 @@ bool own_sign_claim(struct swim *swim, struct swim_claim *claim)
 	return swim->env->sign(swim->env->arg, span_of(bytes, len), claim->signature) == 0;
 }
 
-bool own_verify(struct swim *swim, void *key, const struct swim_claim *claim)
+bool swim_verify_claim(struct swim *swim, void *key, const struct swim_claim *claim)
 {
 	uint8_t bytes[SWIM_SIGNED_CLAIM_MAX];
 	size_t len = claim_signed_bytes(claim, swim->group, bytes);
@@ -33,22 +33,22 @@ static bool sign_fact(struct swim *swim, struct swim_fact *fact)
 	return swim->env->sign(swim->env->arg, span_of(at, len), fact->signature) == 0;
 }
 
-static bool say_alive(struct swim *swim)
+static bool broadcast_alive(struct swim *swim)
 {
 	struct member *me = swim->me;
 
 	me->alive.incarnation = me->incarnation;
 	me->alive_at = swim->now;
-	if (!own_sign_claim(swim, &me->alive))
+	if (!swim_sign_claim(swim, &me->alive))
 		return false;
-	spread_add(&swim->spread_first, &me->item);
-	roster_touch(swim, me);
+	broadcast_add(&swim->urgent_queue, &me->item);
+	member_list_rehash(swim, me);
 	return true;
 }
 
-int own_begin(struct swim *swim, const struct swim_self *self)
+int local_member_init(struct swim *swim, const struct swim_self *self)
 {
-	struct member *me = roster_add(swim, &self->id);
+	struct member *me = member_list_add(swim, &self->id);
 
 	if (!me)
 		return err_new(-ENOMEM);
@@ -70,9 +70,9 @@ int own_begin(struct swim *swim, const struct swim_self *self)
 	me->key = swim->env->key_open(swim->env->arg, &me->id, me->alive.certificate);
 	if (!me->key)
 		return err_new(-EINVAL);
-	roster_goto(swim, me, MEMBER_ALIVE, MONO_ZERO);
+	member_list_set_state(swim, me, MEMBER_ALIVE, MONO_ZERO);
 	me->incarnation = swim->generation = self->incarnation;
-	return say_alive(swim) ? 0 : err_new(-EIO);
+	return broadcast_alive(swim) ? 0 : err_new(-EIO);
 }
 
 /* The new incarnation is above `seen`. */
@@ -85,11 +85,11 @@ static void raise_incarnation(struct swim *swim, uint64_t seen)
 		return;
 	me->incarnation = seen + 1;
 	swim->incarnation_raised = true;
-	(void)say_alive(swim);
+	(void)broadcast_alive(swim);
 }
 
 /* Another process with this identity reached `seen`. Re-signs all facts, to supersede its ones. */
-static void begin_new_life(struct swim *swim, uint64_t seen)
+static void start_new_generation(struct swim *swim, uint64_t seen)
 {
 	struct facts *facts = &swim->me->facts;
 
@@ -99,11 +99,11 @@ static void begin_new_life(struct swim *swim, uint64_t seen)
 	for (size_t i = 0; i < facts->n; i++) {
 		struct fact *fact = facts->all[i];
 
-		fact->said.generation = swim->generation;
-		if (sign_fact(swim, &fact->said))
+		fact->record.generation = swim->generation;
+		if (sign_fact(swim, &fact->record))
 			facts_queue(swim, swim->me, fact);
 	}
-	roster_touch(swim, swim->me);
+	member_list_rehash(swim, swim->me);
 }
 
 /* One conflict means a lost disk or an upgrade. Repeated conflicts mean that a second member has
@@ -117,128 +117,128 @@ static void defend_identity(struct swim *swim, uint64_t seen)
 		return;
 	if (since_ms < CLASH_MEMORY_MS && mono_before(swim->clashes_count_from, swim->clash_at)) {
 		swim->identity_clash = true;
-		count(swim, SWIM_N_CLASHES);
+		swim_count(swim, SWIM_N_ID_CONFLICTS);
 	}
 	swim->clash_at = swim->now;
-	begin_new_life(swim, seen);
+	start_new_generation(swim, seen);
 	gossip_urgent(swim, swim->me);
 }
 
-static void on_alive(struct swim *swim, const struct swim_claim *claim)
+static void on_alive_about_self(struct swim *swim, const struct swim_claim *claim)
 {
 	const struct member *me = swim->me;
 
 	if (claim->incarnation < me->incarnation ||
 	    (claim->incarnation == me->incarnation &&
 	     memcmp(claim->signature, me->alive.signature, SWIM_SIGNATURE_BYTES) == 0)) {
-		count(swim, SWIM_N_CLAIMS_OLD);
+		swim_count(swim, SWIM_N_CLAIMS_OLD);
 		return;
 	}
-	if (!own_verify(swim, me->key, claim)) {
-		count(swim, SWIM_N_CLAIMS_FORGED);
+	if (!swim_verify_claim(swim, me->key, claim)) {
+		swim_count(swim, SWIM_N_CLAIMS_FORGED);
 		return;
 	}
 	defend_identity(swim, claim->incarnation);
 }
 
-static void on_left(struct swim *swim, const struct swim_claim *claim)
+static void on_left_about_self(struct swim *swim, const struct swim_claim *claim)
 {
 	if (claim->incarnation < swim->me->incarnation) {
-		count(swim, SWIM_N_CLAIMS_OLD);
-	} else if (!own_verify(swim, swim->me->key, claim)) {
-		count(swim, SWIM_N_CLAIMS_FORGED);
+		swim_count(swim, SWIM_N_CLAIMS_OLD);
+	} else if (!swim_verify_claim(swim, swim->me->key, claim)) {
+		swim_count(swim, SWIM_N_CLAIMS_FORGED);
 	} else {
-		begin_new_life(swim, claim->incarnation);
+		start_new_generation(swim, claim->incarnation);
 		gossip_urgent(swim, swim->me);
 	}
 }
 
-static void on_accused(struct swim *swim, const struct swim_claim *claim)
+static void refute_accusation(struct swim *swim, const struct swim_claim *claim)
 {
 	const struct member *signer = members_find(&swim->members, &claim->signer);
 
 	if (claim->incarnation < swim->me->incarnation) {
-		count(swim, SWIM_N_CLAIMS_OLD);
-		swim->misjudged = true;
+		swim_count(swim, SWIM_N_CLAIMS_OLD);
+		swim->refutation_unseen = true;
 	} else if (!signer || claim->incarnation > swim->me->incarnation) {
-		count(swim, SWIM_N_CLAIMS_UNKNOWN);
-	} else if (!own_verify(swim, signer->key, claim)) {
-		count(swim, SWIM_N_CLAIMS_FORGED);
+		swim_count(swim, SWIM_N_CLAIMS_UNKNOWN);
+	} else if (!swim_verify_claim(swim, signer->key, claim)) {
+		swim_count(swim, SWIM_N_CLAIMS_FORGED);
 	} else {
-		count(swim, SWIM_N_REFUTATIONS);
-		probe_ail(swim, 1);
+		swim_count(swim, SWIM_N_REFUTATIONS);
+		swim_raise_awareness(swim, 1);
 		/* After a lost disk, the dead claim may refer to the previous process, whose facts
 		 * must not survive. */
 		if (claim->kind == SWIM_DEAD)
-			begin_new_life(swim, claim->incarnation);
+			start_new_generation(swim, claim->incarnation);
 		else
 			raise_incarnation(swim, claim->incarnation);
 		gossip_urgent(swim, swim->me);
 	}
 }
 
-void own_on_claim(struct swim *swim, const struct swim_claim *claim)
+void local_member_on_claim(struct swim *swim, const struct swim_claim *claim)
 {
 	if (swim->leaving)
 		return;
 	switch (claim->kind) {
 	case SWIM_ALIVE:
-		on_alive(swim, claim);
+		on_alive_about_self(swim, claim);
 		return;
 	case SWIM_LEFT:
-		on_left(swim, claim);
+		on_left_about_self(swim, claim);
 		return;
 	case SWIM_SUSPECT:
 	case SWIM_DEAD:
-		on_accused(swim, claim);
+		refute_accusation(swim, claim);
 		return;
 	}
 	UNREACHABLE();
 }
 
-void own_on_fact(struct swim *swim, const struct swim_fact *said)
+void local_member_on_fact(struct swim *swim, const struct swim_fact *record)
 {
-	const struct fact *ours = facts_find(&swim->me->facts, said->key);
-	bool foreign = said->generation == swim->generation &&
-		       (!ours || said->version > ours->said.version ||
-			(said->version == ours->said.version && !fact_same(said, &ours->said)));
+	const struct fact *local = facts_find(&swim->me->facts, record->key);
+	bool foreign = record->generation == swim->generation &&
+		       (!local || record->version > local->record.version ||
+			(record->version == local->record.version && !fact_same(record, &local->record)));
 
-	if (swim->leaving || (said->generation <= swim->generation && !foreign)) {
-		count(swim, SWIM_N_FACTS_OLD);
-	} else if (!facts_verify(swim, swim->me, said)) {
-		count(swim, SWIM_N_FACTS_FORGED);
+	if (swim->leaving || (record->generation <= swim->generation && !foreign)) {
+		swim_count(swim, SWIM_N_FACTS_OLD);
+	} else if (!facts_verify(swim, swim->me, record)) {
+		swim_count(swim, SWIM_N_FACTS_FORGED);
 	} else {
-		defend_identity(swim, said->generation);
+		defend_identity(swim, record->generation);
 	}
 }
 
-void own_publish(struct swim *swim, uint32_t key, struct span bytes)
+void local_member_publish(struct swim *swim, uint32_t key, struct span bytes)
 {
 	struct member *me = swim->me;
 	struct fact *fact = facts_find(&me->facts, key);
 
-	if (fact && span_eq(fact->said.bytes, bytes))
+	if (fact && span_eq(fact->record.bytes, bytes))
 		return;
-	struct swim_fact said = {
+	struct swim_fact record = {
 		.owner = me->id,
 		.key = key,
 		.generation = swim->generation,
-		.version = fact ? fact->said.version + 1 : 1,
+		.version = fact ? fact->record.version + 1 : 1,
 		.bytes = bytes,
 	};
-	if (bytes.len > SWIM_MAX_FACT_BYTES || facts_look(&me->facts, &said) != FACTS_NEW) {
-		count(swim, SWIM_N_FACTS_FULL);
+	if (bytes.len > SWIM_MAX_FACT_BYTES || facts_classify(&me->facts, &record) != FACTS_NEW) {
+		swim_count(swim, SWIM_N_FACTS_FULL);
 		return;
 	}
-	if (!sign_fact(swim, &said) || facts_put(&me->facts, &said, &fact) < 0) {
-		count(swim, SWIM_N_NO_MEMORY);
+	if (!sign_fact(swim, &record) || facts_put(&me->facts, &record, &fact) < 0) {
+		swim_count(swim, SWIM_N_NO_MEMORY);
 		return;
 	}
 	facts_queue(swim, me, fact);
-	roster_touch(swim, me);
+	member_list_rehash(swim, me);
 }
 
-void own_leave(struct swim *swim)
+void local_member_leave(struct swim *swim)
 {
 	struct member *me = swim->me;
 	struct swim_claim left = {
@@ -248,15 +248,15 @@ void own_leave(struct swim *swim)
 		.incarnation = me->incarnation,
 	};
 
-	if (swim->leaving || !own_sign_claim(swim, &left))
+	if (swim->leaving || !swim_sign_claim(swim, &left))
 		return;
 	swim->leaving = true;
-	probe_cancel_all(swim);
+	swim_probe_cancel_all(swim);
 	me->against[0] = left;
 	me->n_against = 1;
-	roster_goto(swim, me, MEMBER_LEFT, swim->now);
+	member_list_set_state(swim, me, MEMBER_LEFT, swim->now);
 	swim->ring_changed = true;
-	spread_add(&swim->spread_first, &me->item);
-	roster_touch(swim, me);
+	broadcast_add(&swim->urgent_queue, &me->item);
+	member_list_rehash(swim, me);
 	gossip_urgent(swim, me);
 }

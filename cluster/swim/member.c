@@ -12,16 +12,16 @@
 #define BIT(state) (1u << (state))
 
 /* See docs/internals/fsm/member.dot. A new member starts in LEFT. */
-static const unsigned may_follow[] = {
+static const unsigned member_transitions[] = {
 	[MEMBER_ALIVE] = BIT(MEMBER_SUSPECT) | BIT(MEMBER_DEAD) | BIT(MEMBER_LEFT),
 	[MEMBER_SUSPECT] = BIT(MEMBER_ALIVE) | BIT(MEMBER_DEAD) | BIT(MEMBER_LEFT),
 	[MEMBER_DEAD] = BIT(MEMBER_ALIVE) | BIT(MEMBER_LEFT),
 	[MEMBER_LEFT] = BIT(MEMBER_ALIVE),
 };
 
-bool member_may_follow(enum member_state from, enum member_state to)
+bool member_transition_ok(enum member_state from, enum member_state to)
 {
-	return may_follow[from] & BIT(to);
+	return member_transitions[from] & BIT(to);
 }
 
 void members_init(struct members *members)
@@ -50,7 +50,7 @@ struct member *members_find(const struct members *members, const struct member_i
 	return member;
 }
 
-static bool grow(struct members *members)
+static bool grow_member_arrays(struct members *members)
 {
 	if (members->n_all < members->cap)
 		return true;
@@ -69,7 +69,7 @@ static bool grow(struct members *members)
 
 struct member *members_add(struct members *members, const struct member_id *id)
 {
-	if (members->n_all >= SWIM_MAX_MEMBERS || !grow(members))
+	if (members->n_all >= SWIM_MAX_MEMBERS || !grow_member_arrays(members))
 		return NULL;
 	struct member *member = calloc(1, sizeof(*member));
 	if (!member)
@@ -113,7 +113,7 @@ void members_remove(struct members *members, struct member *member)
 	LIST_REMOVE(member, by_bucket);
 	/* The analyser assumes that a non-empty table may have no first item. */
 	TABLE_DELETE(members->table, member); /* NOLINT(clang-analyzer-core.NullDereference) */
-	spread_remove(&member->item);
+	broadcast_remove(&member->item);
 	facts_fini(&member->facts);
 	free(member);
 }
@@ -133,11 +133,11 @@ static void gone_insert(struct members *members, struct member *member)
 		LIST_INSERT_HEAD(&members->gone, member, by_state);
 }
 
-void member_goto(struct members *members, struct member *member, enum member_state to, mono_t since)
+void member_set_state(struct members *members, struct member *member, enum member_state to, mono_t since)
 {
 	if (member->state == to)
 		return;
-	MUST(member_may_follow(member->state, to));
+	MUST(member_transition_ok(member->state, to));
 	if (member->state != MEMBER_ALIVE)
 		LIST_REMOVE(member, by_state);
 	member->state = to;

@@ -15,26 +15,26 @@ _Static_assert((int)SWIM_ALIVE == (int)MEMBER_ALIVE && (int)SWIM_SUSPECT == (int
 /* After a refutation, which adds exactly 1 to the incarnation while a restart adds more, the
  * accusers' confirmations are ignored for a while. Refused connections are exempt, and so are old
  * deaths, which indicate a partition. */
-static void take_credit(struct swim *swim, const struct member *member)
+static void distrust_accusers(struct swim *swim, const struct member *member)
 {
-	if (!is_live(member) && mono_diff_ms(swim->now, member->since) >= swim->conf->old_news_ms)
+	if (!swim_is_live(member) && mono_diff_ms(swim->now, member->since) >= swim->conf->old_news_ms)
 		return;
 	for (size_t i = 0; i < member->n_against; i++) {
 		const struct swim_claim *claim = &member->against[i];
 		struct member *signer = members_find(&swim->members, &claim->signer);
 
 		if (signer && !signer->is_self && !claim->refused)
-			signer->no_credit_until = mono_add_ms(swim->now, swim->conf->credit_ms);
+			signer->distrusted_until = mono_add_ms(swim->now, swim->conf->credit_ms);
 	}
 }
 
 /* A member that was not alive here may have been cut off. So may an unknown one, since an isolated
  * region selects its own gateways, unless this member is the new one. Its false accusations
  * circulate until they expire or, if it was only suspect, for about one suspicion timeout. */
-static void note_return(struct swim *swim, struct member *member)
+static void mark_returned(struct swim *swim, struct member *member)
 {
 	const struct swim_conf *conf = swim->conf;
-	uint32_t ms = is_live(member) ? conf->suspicion_min_ms * conf->suspicion_max_factor
+	uint32_t ms = swim_is_live(member) ? conf->suspicion_min_ms * conf->suspicion_max_factor
 				      : conf->old_news_ms;
 
 	if (member->incarnation || mono_diff_ms(swim->now, swim->me->since) >= conf->old_news_ms)
@@ -42,27 +42,27 @@ static void note_return(struct swim *swim, struct member *member)
 }
 
 /* The claim is verified and newer than the stored one. Takes ownership of `key`. */
-static void take_alive(struct swim *swim, struct member *member, const struct swim_claim *claim,
+static void accept_alive(struct swim *swim, struct member *member, const struct swim_claim *claim,
 		       void *key)
 {
-	bool is_news = !swim->catching_up || member->incarnation != 0;
+	bool is_update = !swim->catching_up || member->incarnation != 0;
 	bool is_refutation = claim->incarnation == member->incarnation + 1;
 
-	if (!is_live(member) && member->incarnation) {
-		count(swim, SWIM_N_REVIVALS);
+	if (!swim_is_live(member) && member->incarnation) {
+		swim_count(swim, SWIM_N_REJOINS);
 		member->revived_at = swim->now;
 		member->past_generation = is_refutation ? 0 : member->facts.generation;
 	}
 	if (member->state != MEMBER_ALIVE)
-		note_return(swim, member);
+		mark_returned(swim, member);
 	if (is_refutation)
-		take_credit(swim, member);
+		distrust_accusers(swim, member);
 	if (member->key && member->key != key)
 		swim->env->key_close(swim->env->arg, member->key);
-	if (is_live(member) && !addr_eq(&member->alive.addr, &claim->addr))
-		watch_note(swim, member);
+	if (swim_is_live(member) && !addr_eq(&member->alive.addr, &claim->addr))
+		crash_watch_on_change(swim, member);
 
-	roster_goto(swim, member, MEMBER_ALIVE, swim->now);
+	member_list_set_state(swim, member, MEMBER_ALIVE, swim->now);
 	member->key = key;
 	member->incarnation = claim->incarnation;
 	member->n_against = 0;
@@ -70,10 +70,10 @@ static void take_alive(struct swim *swim, struct member *member, const struct sw
 	memcpy(member->certificate, claim->certificate.at, claim->certificate.len);
 	member->alive = *claim;
 	member->alive.certificate = span_of(member->certificate, claim->certificate.len);
-	if (is_news)
-		spread_add(&swim->spread_first, &member->item);
-	roster_touch(swim, member);
-	count(swim, SWIM_N_CLAIMS_USED);
+	if (is_update)
+		broadcast_add(&swim->urgent_queue, &member->item);
+	member_list_rehash(swim, member);
+	swim_count(swim, SWIM_N_CLAIMS_USED);
 }
 
 /* Corrects a sender whose state is outdated, typically the subject itself after a restart. */
@@ -84,8 +84,8 @@ static void on_stale_alive(struct swim *swim, const struct swim_event *event,
 	bool differs = claim->incarnation < member->incarnation || member->state != MEMBER_ALIVE ||
 		       !addr_eq(&claim->addr, &member->alive.addr);
 
-	count(swim, SWIM_N_CLAIMS_OLD);
-	if (from_itself ? differs : !is_live(member))
+	swim_count(swim, SWIM_N_CLAIMS_OLD);
+	if (from_itself ? differs : !swim_is_live(member))
 		gossip_answer(swim, event, member);
 }
 
@@ -101,25 +101,25 @@ static void apply_alive(struct swim *swim, const struct swim_event *event,
 	bool same = member && member->key && span_eq(member->alive.certificate, claim->certificate);
 	void *key = same ? member->key
 			 : swim->env->key_open(swim->env->arg, &claim->subject, claim->certificate);
-	bool verified = own_verify(swim, key, claim);
-	bool was_gone = member && !is_live(member);
+	bool verified = swim_verify_claim(swim, key, claim);
+	bool was_gone = member && !swim_is_live(member);
 
 	if (!verified)
-		count(swim, SWIM_N_CLAIMS_FORGED);
+		swim_count(swim, SWIM_N_CLAIMS_FORGED);
 	else if (!member)
-		member = roster_add(swim, &claim->subject);
+		member = member_list_add(swim, &claim->subject);
 	if (!verified || !member) {
 		if (key && !same)
 			swim->env->key_close(swim->env->arg, key);
 		return;
 	}
-	take_alive(swim, member, claim, key);
+	accept_alive(swim, member, claim, key);
 	/* The member restarted or a partition is healing, so both sides sync immediately. */
 	if (was_gone && member_id_equal(&event->from, &claim->subject))
-		sync_want(swim, &member->id, &member->alive.addr);
+		sync_request(swim, &member->id, &member->alive.addr);
 }
 
-static const struct swim_claim *witness_beside(const struct member *member,
+static const struct swim_claim *other_accusation(const struct member *member,
 					       const struct member_id *signer)
 {
 	for (size_t i = 0; i < member->n_against; i++)
@@ -128,7 +128,7 @@ static const struct swim_claim *witness_beside(const struct member *member,
 	return NULL;
 }
 
-static size_t n_refused(const struct member *member)
+static size_t count_refusals(const struct member *member)
 {
 	size_t n = 0;
 
@@ -141,30 +141,30 @@ static size_t n_refused(const struct member *member)
  * can accept it immediately. That accusation comes first because it must be applied first. */
 static void set_death(struct member *member, const struct swim_claim *death)
 {
-	const struct swim_claim *witness = witness_beside(member, &death->signer);
-	struct swim_claim kept;
+	const struct swim_claim *witness = other_accusation(member, &death->signer);
+	struct swim_claim copy;
 
-	member->was_refused = n_refused(member) > 0;
+	member->was_refused = count_refusals(member) > 0;
 	member->n_against = 0;
 	if (witness) {
-		kept = *witness;
-		member->against[member->n_against++] = kept;
+		copy = *witness;
+		member->against[member->n_against++] = copy;
 	}
 	member->against[member->n_against++] = *death;
 }
 
-static void queue_change(struct swim *swim, struct member *member)
+static void broadcast_state_change(struct swim *swim, struct member *member)
 {
-	swim->has_news = true;
-	spread_add(&swim->spread_first, &member->item);
-	roster_touch(swim, member);
+	swim->has_updates = true;
+	broadcast_add(&swim->urgent_queue, &member->item);
+	member_list_rehash(swim, member);
 }
 
 /* An old tombstone is new only to a joining member, so it is not gossiped. */
-static void keep_quiet(struct swim *swim, struct member *member)
+static void skip_broadcast(struct swim *swim, struct member *member)
 {
-	spread_remove(&member->item);
-	roster_touch(swim, member);
+	broadcast_remove(&member->item);
+	member_list_rehash(swim, member);
 }
 
 /* Declares the member dead on this member's own evidence. */
@@ -177,51 +177,51 @@ static void declare_dead(struct swim *swim, struct member *member, bool at_once)
 		.incarnation = member->incarnation,
 	};
 
-	if (!own_sign_claim(swim, &claim)) {
+	if (!swim_sign_claim(swim, &claim)) {
 		member->suspect_until = mono_add_ms(swim->now, MS_PER_S);
 		return;
 	}
-	count(swim, SWIM_N_DEATHS);
+	swim_count(swim, SWIM_N_DEATHS);
 	set_death(member, &claim);
-	roster_goto(swim, member, MEMBER_DEAD, swim->now);
-	queue_change(swim, member);
+	member_list_set_state(swim, member, MEMBER_DEAD, swim->now);
+	broadcast_state_change(swim, member);
 	if (at_once)
 		gossip_urgent(swim, member);
 }
 
-void claims_bury(struct swim *swim, struct member *member)
+void claims_declare_dead(struct swim *swim, struct member *member)
 {
 	declare_dead(swim, member, true);
 }
 
-static uint32_t least_suspicion_ms(const struct swim *swim, const struct member *member)
+static uint32_t min_suspicion_ms(const struct swim *swim, const struct member *member)
 {
-	return swim_suspicion_min_ms(swim->conf, member->srtt_us, swim->missed) + leeway_ms(swim);
+	return swim_suspicion_min_ms(swim->conf, member->srtt_us, swim->loss_ratio) + swim_lag_margin_ms(swim);
 }
 
 static void set_suspect_until(struct swim *swim, struct member *member)
 {
 	const struct swim_conf *conf = swim->conf;
 	size_t n = swim_n_live(swim), n_others = n > 2 ? n - 2 : 0;
-	uint32_t least_ms = least_suspicion_ms(swim, member);
+	uint32_t min_ms = min_suspicion_ms(swim, member);
 
 	member->suspect_until = mono_add_ms(
 		member->since,
-		suspicion_ms(least_ms, least_ms * conf->suspicion_max_factor, member->n_against - 1,
+		swim_suspicion_ms(min_ms, min_ms * conf->suspicion_max_factor, member->n_against - 1,
 			     MIN(conf->suspicion_confirmations, n_others)));
 }
 
 /* Runs after an accusation was added, or upgraded to a refused connection. */
-static void suspect_more(struct swim *swim, struct member *member)
+static void on_new_accusation(struct swim *swim, struct member *member)
 {
 	size_t n_observers = MIN(swim->conf->refused_observers, swim_n_live(swim) - 1);
 
-	roster_goto(swim, member, MEMBER_SUSPECT, swim->now);
+	member_list_set_state(swim, member, MEMBER_SUSPECT, swim->now);
 	set_suspect_until(swim, member);
-	if (n_refused(member) >= n_observers)
+	if (count_refusals(member) >= n_observers)
 		declare_dead(swim, member, true);
 	else
-		queue_change(swim, member);
+		broadcast_state_change(swim, member);
 }
 
 static struct swim_claim *accusation_by(struct member *member, const struct member_id *signer)
@@ -232,7 +232,7 @@ static struct swim_claim *accusation_by(struct member *member, const struct memb
 	return NULL;
 }
 
-static bool is_news(struct member *member, const struct swim_claim *claim)
+static bool is_new_accusation(struct member *member, const struct swim_claim *claim)
 {
 	const struct swim_claim *old = accusation_by(member, &claim->signer);
 
@@ -240,9 +240,9 @@ static bool is_news(struct member *member, const struct swim_claim *claim)
 }
 
 /* Returns the signer's previous slot or a free one. NULL: the accusation adds nothing. */
-static struct swim_claim *place_for(struct member *member, const struct swim_claim *claim)
+static struct swim_claim *accusation_slot(struct member *member, const struct swim_claim *claim)
 {
-	if (!is_news(member, claim))
+	if (!is_new_accusation(member, claim))
 		return NULL;
 	struct swim_claim *old = accusation_by(member, &claim->signer);
 	return old ? old : &member->against[member->n_against++];
@@ -258,36 +258,36 @@ void claims_accuse(struct swim *swim, struct member *member, bool refused)
 		.refused = refused,
 	};
 
-	if (swim->leaving || !is_live(member) || member->is_self || !own_sign_claim(swim, &claim))
+	if (swim->leaving || !swim_is_live(member) || member->is_self || !swim_sign_claim(swim, &claim))
 		return;
-	if (!accusation_by(member, &swim->me->id) || !due(swim, member->in_vain_since))
-		member->in_vain_since = swim->now;
-	struct swim_claim *place = place_for(member, &claim);
+	if (!accusation_by(member, &swim->me->id) || !swim_is_due(swim, member->unanswered_since))
+		member->unanswered_since = swim->now;
+	struct swim_claim *place = accusation_slot(member, &claim);
 	if (!place)
 		return;
 	*place = claim;
-	count(swim, refused ? SWIM_N_REFUSED : SWIM_N_SUSPICIONS);
-	suspect_more(swim, member);
+	swim_count(swim, refused ? SWIM_N_REFUSED : SWIM_N_SUSPICIONS);
+	on_new_accusation(swim, member);
 	if (refused && member->state == MEMBER_SUSPECT)
 		gossip_urgent(swim, member);
 }
 
 /* About `confirm_members` members of the group probe a new suspect immediately. */
-static void confirm(struct swim *swim, struct member *member, bool by_tcp)
+static void confirm_suspicion(struct swim *swim, struct member *member, bool by_tcp)
 {
 	double share = (double)swim->conf->confirm_members / (double)swim_n_live(swim);
 
-	if (probe_missed(swim, member)) {
-		probe_accuse(swim, member);
+	if (swim_probe_missed(swim, member)) {
+		swim_probe_accuse(swim, member);
 		return;
 	}
-	if (rng_unit(&swim->rng) < share && is_live(member) &&
+	if (rng_unit(&swim->rng) < share && swim_is_live(member) &&
 	    !accusation_by(member, &swim->me->id))
-		probe_start(swim, member, false, by_tcp);
+		swim_probe_start(swim, member, false, by_tcp);
 }
 
 /* The age is the sender's and is not signed. A false age only gets the accused notified. */
-static bool is_old_news(const struct swim *swim, const struct swim_claim *claim)
+static bool claim_is_expired(const struct swim *swim, const struct swim_claim *claim)
 {
 	return claim->age_s >= swim->conf->old_news_ms / MS_PER_S;
 }
@@ -296,58 +296,58 @@ static void apply_suspect(struct swim *swim, const struct swim_claim *claim, str
 			  struct member *signer)
 {
 	bool was_alive = member->state == MEMBER_ALIVE;
-	bool old_news = is_old_news(swim, claim);
+	bool is_expired = claim_is_expired(swim, claim);
 
-	if (old_news || (!was_alive && mono_before(swim->now, signer->no_credit_until))) {
-		gossip_tell_accused(swim, member, claim);
-		count(swim, old_news ? SWIM_N_CLAIMS_OLD : SWIM_N_CLAIMS_NO_CREDIT);
+	if (is_expired || (!was_alive && mono_before(swim->now, signer->distrusted_until))) {
+		gossip_notify_accused(swim, member, claim);
+		swim_count(swim, is_expired ? SWIM_N_CLAIMS_OLD : SWIM_N_CLAIMS_NO_CREDIT);
 		return;
 	}
-	if (!is_news(member, claim)) {
-		count(swim, SWIM_N_CLAIMS_OLD);
+	if (!is_new_accusation(member, claim)) {
+		swim_count(swim, SWIM_N_CLAIMS_OLD);
 		return;
 	}
-	if (!own_verify(swim, signer->key, claim)) {
-		count(swim, SWIM_N_CLAIMS_FORGED);
+	if (!swim_verify_claim(swim, signer->key, claim)) {
+		swim_count(swim, SWIM_N_CLAIMS_FORGED);
 		return;
 	}
-	struct swim_claim *place = place_for(member, claim);
+	struct swim_claim *place = accusation_slot(member, claim);
 	MUST(place);
 	*place = *claim;
-	count(swim, SWIM_N_CLAIMS_USED);
-	suspect_more(swim, member);
+	swim_count(swim, SWIM_N_CLAIMS_USED);
+	on_new_accusation(swim, member);
 	if (was_alive || claim->refused)
-		confirm(swim, member, claim->refused);
+		confirm_suspicion(swim, member, claim->refused);
 }
 
 /* When a partition heals, each side brings false dead claims about the other. One accuser is
  * therefore not enough, and an expired claim does not count against a live member. The exception is
  * a member first seen in this same message, about which nothing better is known. */
-static bool death_is_believed(const struct swim *swim, const struct swim_claim *claim,
+static bool death_is_corroborated(const struct swim *swim, const struct swim_claim *claim,
 			      const struct member *member)
 {
 	bool is_new = member->met_in_step == swim->n_steps;
-	bool old_news = is_old_news(swim, claim);
+	bool is_expired = claim_is_expired(swim, claim);
 
 	if (is_new)
 		return true;
-	return !old_news && witness_beside(member, &claim->signer);
+	return !is_expired && other_accusation(member, &claim->signer);
 }
 
 static bool was_away(const struct swim *swim, const struct member_id *id)
 {
 	const struct member *member = members_find(&swim->members, id);
 
-	return !member || member->state != MEMBER_ALIVE || !due(swim, member->away_until);
+	return !member || member->state != MEMBER_ALIVE || !swim_is_due(swim, member->away_until);
 }
 
 /* All others look dead to a member that is cut off, and two such members corroborate each other. A
  * death therefore needs two accusers that were not recently away. Members whose absence went
  * unnoticed deliver suspicion and death together, whereas a real suspicion arrives well before. */
-static bool death_is_in_doubt(const struct swim *swim, const struct swim_claim *claim,
+static bool death_needs_probe(const struct swim *swim, const struct swim_claim *claim,
 			      struct member *member)
 {
-	if (member->met_in_step == swim->n_steps || n_refused(member) > 0 ||
+	if (member->met_in_step == swim->n_steps || count_refusals(member) > 0 ||
 	    accusation_by(member, &swim->me->id))
 		return false;
 	size_t n_present =
@@ -361,38 +361,38 @@ static bool death_is_in_doubt(const struct swim *swim, const struct swim_claim *
 static void apply_dead(struct swim *swim, const struct swim_claim *claim, struct member *member,
 		       const struct member *signer)
 {
-	bool old_news = is_old_news(swim, claim);
+	bool is_expired = claim_is_expired(swim, claim);
 
-	if (!own_verify(swim, signer->key, claim)) {
-		count(swim, SWIM_N_CLAIMS_FORGED);
+	if (!swim_verify_claim(swim, signer->key, claim)) {
+		swim_count(swim, SWIM_N_CLAIMS_FORGED);
 		return;
 	}
-	if (death_is_believed(swim, claim, member)) {
-		if (death_is_in_doubt(swim, claim, member)) {
-			probe_last(swim, member);
+	if (death_is_corroborated(swim, claim, member)) {
+		if (death_needs_probe(swim, claim, member)) {
+			swim_probe_final(swim, member);
 			return;
 		}
-		count(swim, SWIM_N_CLAIMS_USED);
+		swim_count(swim, SWIM_N_CLAIMS_USED);
 		set_death(member, claim);
-		roster_goto(swim, member, MEMBER_DEAD,
+		member_list_set_state(swim, member, MEMBER_DEAD,
 			    mono_add_ms(swim->now, -MS_PER_S * (int64_t)claim->age_s));
-		if (old_news)
-			keep_quiet(swim, member);
+		if (is_expired)
+			skip_broadcast(swim, member);
 		else
-			queue_change(swim, member);
+			broadcast_state_change(swim, member);
 		return;
 	}
 	/* The accused gets the chance to refute. If it cannot, local probes decide. */
-	gossip_tell_accused(swim, member, claim);
-	if (old_news || mono_before(swim->now, signer->no_credit_until)) {
-		count(swim, old_news ? SWIM_N_CLAIMS_OLD : SWIM_N_CLAIMS_NO_CREDIT);
+	gossip_notify_accused(swim, member, claim);
+	if (is_expired || mono_before(swim->now, signer->distrusted_until)) {
+		swim_count(swim, is_expired ? SWIM_N_CLAIMS_OLD : SWIM_N_CLAIMS_NO_CREDIT);
 		return;
 	}
-	struct swim_claim *place = place_for(member, claim);
+	struct swim_claim *place = accusation_slot(member, claim);
 	if (place) {
-		count(swim, SWIM_N_CLAIMS_USED);
+		swim_count(swim, SWIM_N_CLAIMS_USED);
 		*place = *claim;
-		suspect_more(swim, member);
+		on_new_accusation(swim, member);
 	}
 }
 
@@ -405,12 +405,12 @@ static void apply_accusation(struct swim *swim, const struct swim_event *event,
 	bool known = signer && signer->is_self && member && member->met_in_step != swim->n_steps;
 
 	if (!member || !signer) {
-		count(swim, SWIM_N_CLAIMS_UNKNOWN);
+		swim_count(swim, SWIM_N_CLAIMS_UNKNOWN);
 	} else if (claim->incarnation > member->incarnation) {
-		count(swim, SWIM_N_CLAIMS_UNKNOWN);
-		sync_want(swim, &event->from, &event->addr);
-	} else if (claim->incarnation < member->incarnation || !is_live(member) || known) {
-		count(swim, SWIM_N_CLAIMS_OLD);
+		swim_count(swim, SWIM_N_CLAIMS_UNKNOWN);
+		sync_request(swim, &event->from, &event->addr);
+	} else if (claim->incarnation < member->incarnation || !swim_is_live(member) || known) {
+		swim_count(swim, SWIM_N_CLAIMS_OLD);
 	} else if (claim->kind == SWIM_SUSPECT) {
 		apply_suspect(swim, claim, member, signer);
 	} else {
@@ -423,33 +423,33 @@ static void apply_left(struct swim *swim, const struct swim_claim *claim)
 	struct member *member = members_find(&swim->members, &claim->subject);
 
 	if (!member) {
-		count(swim, SWIM_N_CLAIMS_UNKNOWN);
+		swim_count(swim, SWIM_N_CLAIMS_UNKNOWN);
 		return;
 	}
 	if (claim->incarnation < member->incarnation + (member->state == MEMBER_LEFT)) {
-		count(swim, SWIM_N_CLAIMS_OLD);
+		swim_count(swim, SWIM_N_CLAIMS_OLD);
 		return;
 	}
-	if (!own_verify(swim, member->key, claim)) {
-		count(swim, SWIM_N_CLAIMS_FORGED);
+	if (!swim_verify_claim(swim, member->key, claim)) {
+		swim_count(swim, SWIM_N_CLAIMS_FORGED);
 		return;
 	}
-	count(swim, SWIM_N_CLAIMS_USED);
+	swim_count(swim, SWIM_N_CLAIMS_USED);
 	member->incarnation = claim->incarnation;
 	member->against[0] = *claim;
 	member->n_against = 1;
-	roster_goto(swim, member, MEMBER_LEFT,
+	member_list_set_state(swim, member, MEMBER_LEFT,
 		    mono_add_ms(swim->now, -MS_PER_S * (int64_t)claim->age_s));
-	if (is_old_news(swim, claim))
-		keep_quiet(swim, member);
+	if (claim_is_expired(swim, claim))
+		skip_broadcast(swim, member);
 	else
-		queue_change(swim, member);
+		broadcast_state_change(swim, member);
 }
 
 void claims_apply(struct swim *swim, const struct swim_event *event, const struct swim_claim *claim)
 {
 	if (member_id_equal(&claim->subject, &swim->me->id)) {
-		own_on_claim(swim, claim);
+		local_member_on_claim(swim, claim);
 		return;
 	}
 	switch (claim->kind) {
@@ -470,25 +470,25 @@ void claims_apply(struct swim *swim, const struct swim_event *event, const struc
 /* Only a member whose own probes have gone unanswered for a while declares the suspect dead. Any
  * other probes again, because it may have missed the refutation, and one probe is easily lost.
  * Recent contact also postpones the decision, because a refutation is probably on its way. */
-static void judge(struct swim *swim, struct member *member)
+static void on_suspicion_timeout(struct swim *swim, struct member *member)
 {
-	uint32_t least_ms = least_suspicion_ms(swim, member);
-	int64_t silent_ms = mono_diff_ms(swim->now, member->heard_at);
+	uint32_t min_ms = min_suspicion_ms(swim, member);
+	int64_t silent_ms = mono_diff_ms(swim->now, member->last_contact_at);
 
 	if (accusation_by(member, &swim->me->id) &&
-	    !mono_before(mono_add_ms(swim->now, -(int64_t)least_ms / 2), member->in_vain_since) &&
-	    silent_ms >= least_ms) {
+	    !mono_before(mono_add_ms(swim->now, -(int64_t)min_ms / 2), member->unanswered_since) &&
+	    silent_ms >= min_ms) {
 		declare_dead(swim, member, true);
 		return;
 	}
 	/* No slot is free for this member's accusation, and the others' dead claims have expired.
 	 */
-	if (member->n_against == MEMBER_MAX_ACCUSERS && silent_ms >= least_ms &&
+	if (member->n_against == MEMBER_MAX_ACCUSERS && silent_ms >= min_ms &&
 	    mono_diff_ms(swim->now, member->since) >= swim->conf->old_news_ms)
-		probe_last(swim, member);
+		swim_probe_final(swim, member);
 	else
-		probe_start(swim, member, false, false);
-	member->suspect_until = mono_add_ms(swim->now, least_ms);
+		swim_probe_start(swim, member, false, false);
+	member->suspect_until = mono_add_ms(swim->now, min_ms);
 }
 
 mono_t claims_run(struct swim *swim)
@@ -497,8 +497,8 @@ mono_t claims_run(struct swim *swim)
 	mono_t next_at = MONO_NEVER;
 
 	LIST_FOREACH_SAFE (member, &swim->members.suspects, by_state, next) {
-		if (!swim->leaving && due(swim, member->suspect_until))
-			judge(swim, member);
+		if (!swim->leaving && swim_is_due(swim, member->suspect_until))
+			on_suspicion_timeout(swim, member);
 		if (member->state == MEMBER_SUSPECT && !swim->leaving)
 			next_at = mono_min(next_at, member->suspect_until);
 	}

@@ -8,33 +8,33 @@
 #include "core/base/must.h"
 #include "core/base/obj.h"
 
-static size_t claims_in_piece(const struct swim_message *whole, size_t from)
+static size_t claims_in_piece(const struct swim_message *message, size_t from)
 {
 	enum { PIECE_CLAIMS = 4 };
-	size_t to = MIN(from + PIECE_CLAIMS, whole->n_claims);
+	size_t to = MIN(from + PIECE_CLAIMS, message->n_claims);
 
-	while (to < whole->n_claims &&
-	       memcmp(&whole->claims[to].subject, &whole->claims[to - 1].subject,
+	while (to < message->n_claims &&
+	       memcmp(&message->claims[to].subject, &message->claims[to - 1].subject,
 		      sizeof(struct member_id)) == 0)
 		to++;
 	return to - from;
 }
 
-bool swim_message_piece(const struct swim_message *whole, struct swim_rest *rest,
+bool swim_message_piece(const struct swim_message *message, struct swim_piece_cursor *rest,
 			struct swim_message *ret_piece)
 {
 	enum { PIECE_FACTS = 4 };
-	size_t n_facts = MIN(whole->n_facts - rest->next_fact, (size_t)PIECE_FACTS);
+	size_t n_facts = MIN(message->n_facts - rest->next_fact, (size_t)PIECE_FACTS);
 
-	*ret_piece = *whole;
-	ret_piece->claims = whole->claims + rest->next_claim;
+	*ret_piece = *message;
+	ret_piece->claims = message->claims + rest->next_claim;
 	ret_piece->n_claims =
-		rest->next_claim < whole->n_claims ? claims_in_piece(whole, rest->next_claim) : 0;
-	ret_piece->facts = whole->facts + rest->next_fact;
+		rest->next_claim < message->n_claims ? claims_in_piece(message, rest->next_claim) : 0;
+	ret_piece->facts = message->facts + rest->next_fact;
 	ret_piece->n_facts = ret_piece->n_claims > 0 ? 0 : n_facts;
 	rest->next_claim += ret_piece->n_claims;
 	rest->next_fact += ret_piece->n_facts;
-	return rest->next_claim < whole->n_claims || rest->next_fact < whole->n_facts;
+	return rest->next_claim < message->n_claims || rest->next_fact < message->n_facts;
 }
 
 const char *swim_kind_name(enum swim_kind kind)
@@ -54,7 +54,7 @@ const char *swim_kind_name(enum swim_kind kind)
 		return "sync_open";
 	case SWIM_SYNC_DATA:
 		return "sync_data";
-	case SWIM_REFER:
+	case SWIM_REDIRECT:
 		return "refer";
 	case SWIM_LOAD:
 		return "load";
@@ -134,11 +134,11 @@ bool swim_message_ok(const struct swim_message *message)
 {
 	if (message->kind < SWIM_PING || message->kind > SWIM_TOTAL)
 		return false;
-	if (message->kind == SWIM_REFER && addr_port(&message->addr) == 0)
+	if (message->kind == SWIM_REDIRECT && addr_port(&message->addr) == 0)
 		return false;
 	if ((message->kind == SWIM_SYNC_OPEN) != (message->hashes != NULL))
 		return false;
-	if (message->n_claims > SWIM_MAX_RIDERS || message->n_facts > SWIM_MAX_RIDERS)
+	if (message->n_claims > SWIM_MAX_PIGGYBACK || message->n_facts > SWIM_MAX_PIGGYBACK)
 		return false;
 	for (size_t i = 0; i < message->n_claims; i++)
 		if (!claim_ok(&message->claims[i]))
@@ -150,12 +150,12 @@ bool swim_message_ok(const struct swim_message *message)
 }
 
 /* Writes big-endian values into a buffer that is known to be large enough. */
-struct writer {
+struct signed_writer {
 	uint8_t *at;
 	size_t len, max;
 };
 
-static void put(struct writer *w, struct span bytes)
+static void put_signed_bytes(struct signed_writer *w, struct span bytes)
 {
 	MUST(bytes.len <= w->max - w->len);
 	if (bytes.len)
@@ -163,7 +163,7 @@ static void put(struct writer *w, struct span bytes)
 	w->len += bytes.len;
 }
 
-static void put_uint(struct writer *w, uint64_t value, size_t n_bytes)
+static void put_signed_uint(struct signed_writer *w, uint64_t value, size_t n_bytes)
 {
 	MUST(n_bytes <= w->max - w->len);
 	for (size_t i = n_bytes; i-- > 0;)
@@ -171,35 +171,35 @@ static void put_uint(struct writer *w, uint64_t value, size_t n_bytes)
 }
 
 /* The WAN group has no suffix, for compatibility with releases that had only one group. */
-static size_t end_with_group(struct writer *w, uint32_t group)
+static size_t end_with_group(struct signed_writer *w, uint32_t group)
 {
 	if (group != SWIM_WAN)
-		put_uint(w, group, 4);
+		put_signed_uint(w, group, 4);
 	return w->len;
 }
 
 size_t claim_signed_bytes(const struct swim_claim *claim, uint32_t group,
 			  uint8_t at[SWIM_SIGNED_CLAIM_MAX])
 {
-	static const char what[] = "meridian claim 1";
-	struct writer w = { .at = at, .len = sizeof(what) - 1, .max = SWIM_SIGNED_CLAIM_MAX };
+	static const char domain[] = "meridian claim 1";
+	struct signed_writer w = { .at = at, .len = sizeof(domain) - 1, .max = SWIM_SIGNED_CLAIM_MAX };
 
-	memcpy(at, what, sizeof(what) - 1);
-	put_uint(&w, claim->kind, 1);
-	put(&w, span_of(claim->subject.bytes, MEMBER_ID_BYTES));
-	put_uint(&w, claim->incarnation, 8);
-	put(&w, span_of(claim->signer.bytes, MEMBER_ID_BYTES));
-	put_uint(&w, claim->kind == SWIM_SUSPECT && claim->refused, 1);
+	memcpy(at, domain, sizeof(domain) - 1);
+	put_signed_uint(&w, claim->kind, 1);
+	put_signed_bytes(&w, span_of(claim->subject.bytes, MEMBER_ID_BYTES));
+	put_signed_uint(&w, claim->incarnation, 8);
+	put_signed_bytes(&w, span_of(claim->signer.bytes, MEMBER_ID_BYTES));
+	put_signed_uint(&w, claim->kind == SWIM_SUSPECT && claim->refused, 1);
 	if (claim->kind == SWIM_ALIVE) {
 		struct span ip = addr_ip(&claim->addr);
 
-		put_uint(&w, ip.len, 1);
-		put(&w, ip);
-		put_uint(&w, addr_port(&claim->addr), 2);
-		put_uint(&w, claim->protocol_min, 1);
-		put_uint(&w, claim->protocol_max, 1);
-		put_uint(&w, claim->certificate.len, 2);
-		put(&w, claim->certificate);
+		put_signed_uint(&w, ip.len, 1);
+		put_signed_bytes(&w, ip);
+		put_signed_uint(&w, addr_port(&claim->addr), 2);
+		put_signed_uint(&w, claim->protocol_min, 1);
+		put_signed_uint(&w, claim->protocol_max, 1);
+		put_signed_uint(&w, claim->certificate.len, 2);
+		put_signed_bytes(&w, claim->certificate);
 	}
 	return end_with_group(&w, group);
 }
@@ -207,15 +207,15 @@ size_t claim_signed_bytes(const struct swim_claim *claim, uint32_t group,
 size_t fact_signed_bytes(const struct swim_fact *fact, uint32_t group,
 			 uint8_t at[SWIM_SIGNED_FACT_MAX])
 {
-	static const char what[] = "meridian fact 1";
-	struct writer w = { .at = at, .len = sizeof(what) - 1, .max = SWIM_SIGNED_FACT_MAX };
+	static const char domain[] = "meridian fact 1";
+	struct signed_writer w = { .at = at, .len = sizeof(domain) - 1, .max = SWIM_SIGNED_FACT_MAX };
 
-	memcpy(at, what, sizeof(what) - 1);
-	put(&w, span_of(fact->owner.bytes, MEMBER_ID_BYTES));
-	put_uint(&w, fact->key, 4);
-	put_uint(&w, fact->generation, 8);
-	put_uint(&w, fact->version, 8);
-	put_uint(&w, fact->bytes.len, 4);
-	put(&w, fact->bytes);
+	memcpy(at, domain, sizeof(domain) - 1);
+	put_signed_bytes(&w, span_of(fact->owner.bytes, MEMBER_ID_BYTES));
+	put_signed_uint(&w, fact->key, 4);
+	put_signed_uint(&w, fact->generation, 8);
+	put_signed_uint(&w, fact->version, 8);
+	put_signed_uint(&w, fact->bytes.len, 4);
+	put_signed_bytes(&w, fact->bytes);
 	return end_with_group(&w, group);
 }

@@ -23,7 +23,7 @@ enum {
 	/* The encoded size before encryption: 1,232 bytes less 44 for the envelope. */
 	SWIM_MAX_DATAGRAM_BYTES = 1188,
 	SWIM_MAX_STREAM_BYTES = 256 * 1024,
-	SWIM_MAX_RIDERS = 4096, /* claims, and as many facts; the decoder rejects more */
+	SWIM_MAX_PIGGYBACK = 4096, /* claims, and as many facts; the decoder rejects more */
 
 	/* Upper bounds on encoded sizes, by which packets are filled. A unit test of cluster/codec
 	 * checks them. */
@@ -84,7 +84,7 @@ enum swim_kind {
 	SWIM_SYNC_OPEN = 6, /* the sender's hash of each bucket; by TCP */
 	SWIM_SYNC_DATA = 7, /* the sender's state in `buckets`; by TCP */
 	/* Handled by cluster/groups. These carry no piggybacked data and reach no group. */
-	SWIM_REFER = 8,  /* to a SYNC_OPEN: join `group` at `addr` instead */
+	SWIM_REDIRECT = 8,  /* to a SYNC_OPEN: join `group` at `addr` instead */
 	SWIM_LOAD = 9,   /* an edge's load, sent to its region's reporter */
 	SWIM_TOTAL = 10, /* a region's load; `addr`, if set, is a member of the WAN group */
 };
@@ -114,10 +114,10 @@ struct swim_message {
 
 /* Splits a large message into pieces, so that verifying many signatures does not delay probes. The
  * claims about one member stay together. Start with a zeroed `rest`. True: more pieces follow. */
-struct swim_rest {
+struct swim_piece_cursor {
 	size_t next_claim, next_fact;
 };
-bool swim_message_piece(const struct swim_message *whole, struct swim_rest *rest,
+bool swim_message_piece(const struct swim_message *message, struct swim_piece_cursor *rest,
 			struct swim_message *ret_piece);
 
 /* Upper bounds on the encoded size. */

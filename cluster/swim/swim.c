@@ -10,15 +10,15 @@
 #include "core/base/obj.h"
 
 enum {
-	LAG_LEAST_MS = 25, /* smaller timer delays are normal */
-	LAG_MOST_MS = 500,
+	LAG_MIN_MS = 25, /* smaller timer delays are normal */
+	LAG_MAX_MS = 500,
 	LAG_HALF_LIFE_MS = 5000,
 	/* a refutation takes handshakes and several loop iterations */
-	LEEWAY_LAGS = 16,
+	LAG_MARGIN_FACTOR = 16,
 };
 
 /* clang-format off */
-static const char *const counter_words[] = {
+static const char *const counter_labels[] = {
 #define X(name, word, help) [SWIM_N_##name] = (word),
 #include "cluster/swim/counters.def"
 #undef X
@@ -38,9 +38,9 @@ static void swim_drop(struct swim **swim)
 int swim_new(const struct swim_conf *conf, const struct swim_env *env, const struct swim_self *self,
 	     uint64_t seed, struct swim **ret_swim)
 {
-	if (swim_conf_wrong(conf))
+	if (swim_conf_invalid_key(conf))
 		return err_new(-EINVAL);
-	CLEANUP(swim_drop) struct swim *swim = OBJ_NEW(struct swim, SWIM_KIND_WORD);
+	CLEANUP(swim_drop) struct swim *swim = OBJ_NEW(struct swim, SWIM_KIND);
 	if (!swim)
 		return err_new(-ENOMEM);
 
@@ -49,9 +49,9 @@ int swim_new(const struct swim_conf *conf, const struct swim_env *env, const str
 	swim->group = self->group;
 	rng_seed(&swim->rng, seed);
 	members_init(&swim->members);
-	spread_init(&swim->spread_first);
-	spread_init(&swim->spread);
-	spread_init(&swim->spread_big);
+	broadcast_init(&swim->urgent_queue);
+	broadcast_init(&swim->queue);
+	broadcast_init(&swim->tcp_queue);
 	arena_init(&swim->arena, STEP_MAX_BYTES);
 	swim->next_seq = (uint32_t)rng_u64(&swim->rng);
 	swim->sends = calloc(MAX_SENDS, sizeof(struct swim_send));
@@ -59,7 +59,7 @@ int swim_new(const struct swim_conf *conf, const struct swim_env *env, const str
 	if (!swim->sends || !swim->changes)
 		return err_new(-ENOMEM);
 
-	int r = own_begin(swim, self);
+	int r = local_member_init(swim, self);
 	if (r < 0)
 		return err_pass(r);
 	*ret_swim = TAKE(swim);
@@ -71,7 +71,7 @@ void swim_free(struct swim *swim)
 	if (!swim)
 		return;
 	while (swim->members.n_all)
-		roster_remove(swim, swim->members.all[swim->members.n_all - 1]);
+		member_list_remove(swim, swim->members.all[swim->members.n_all - 1]);
 	members_fini(&swim->members);
 	arena_fini(&swim->arena);
 	free(swim->sends);
@@ -79,12 +79,12 @@ void swim_free(struct swim *swim)
 	OBJ_FREE(swim);
 }
 
-mono_t jittered(struct swim *swim, uint32_t ms)
+mono_t swim_jittered(struct swim *swim, uint32_t ms)
 {
 	return mono_add_us(swim->now, (int64_t)(ms * 1000.0 * (0.8 + 0.4 * rng_unit(&swim->rng))));
 }
 
-static bool among(struct member *const *members, size_t n, const struct member *member)
+static bool is_picked(struct member *const *members, size_t n, const struct member *member)
 {
 	for (size_t i = 0; i < n; i++)
 		if (members[i] == member)
@@ -92,7 +92,7 @@ static bool among(struct member *const *members, size_t n, const struct member *
 	return false;
 }
 
-size_t pick_live(struct swim *swim, const struct member *except, size_t n,
+size_t swim_pick_live(struct swim *swim, const struct member *except, size_t n,
 		 struct member *ret_members[])
 {
 	size_t n_live = swim->members.n_live, n_picked = 0;
@@ -106,43 +106,43 @@ size_t pick_live(struct swim *swim, const struct member *except, size_t n,
 	for (size_t tries = 0; tries < 8 * n && n_picked < n; tries++) {
 		struct member *member = swim->members.live[rng_below(&swim->rng, n_live)];
 
-		if (member != except && !among(ret_members, n_picked, member))
+		if (member != except && !is_picked(ret_members, n_picked, member))
 			ret_members[n_picked++] = member;
 	}
 	return n_picked;
 }
 
-static void on_received(struct swim *swim, const struct swim_event *event)
+static void swim_on_message(struct swim *swim, const struct swim_event *event)
 {
 	const struct swim_message *message = event->message;
 
 	MUST_SLOW(swim_message_ok(message));
-	swim->catching_up = message->kind == SWIM_SYNC_DATA && swim->n_hungry > 0;
+	swim->catching_up = message->kind == SWIM_SYNC_DATA && swim->n_fast_syncs > 0;
 	for (size_t i = 0; i < message->n_claims; i++)
 		claims_apply(swim, event, &message->claims[i]);
 	for (size_t i = 0; i < message->n_facts; i++)
 		facts_apply(swim, &message->facts[i]);
 	struct member *from = members_find(&swim->members, &event->from);
 	if (from)
-		from->heard_at = swim->now;
+		from->last_contact_at = swim->now;
 	else
-		sync_want(swim, &event->from, &event->addr);
+		sync_request(swim, &event->from, &event->addr);
 
 	switch (message->kind) {
 	case SWIM_PING:
-		probe_on_ping(swim, event);
+		swim_on_ping(swim, event);
 		return;
 	case SWIM_PING_REQ:
-		probe_on_ping_req(swim, event);
+		swim_on_ping_req(swim, event);
 		return;
 	case SWIM_ACK:
-		probe_on_ack(swim, event);
+		swim_on_ack(swim, event);
 		return;
 	case SWIM_NACK:
-		probe_on_nack(swim, event);
+		swim_on_nack(swim, event);
 		return;
 	case SWIM_GOSSIP:
-	case SWIM_REFER:
+	case SWIM_REDIRECT:
 	case SWIM_LOAD:
 	case SWIM_TOTAL:
 		return;
@@ -156,72 +156,72 @@ static void on_received(struct swim *swim, const struct swim_event *event)
 	UNREACHABLE();
 }
 
-static void apply(struct swim *swim, const struct swim_event *event)
+static void swim_handle_event(struct swim *swim, const struct swim_event *event)
 {
 	switch (event->kind) {
 	case SWIM_TICK:
 		return;
 	case SWIM_RECEIVED:
 		if (!member_id_equal(&event->from, &swim->me->id))
-			on_received(swim, event);
+			swim_on_message(swim, event);
 		return;
 	case SWIM_EVIDENCE:
-		probe_on_evidence(swim, event);
+		swim_on_evidence(swim, event);
 		return;
 	case SWIM_PUBLISH:
-		own_publish(swim, event->key, event->bytes);
+		local_member_publish(swim, event->key, event->bytes);
 		return;
 	case SWIM_SEEDS:
-		redial_set_seeds(swim, event->seeds, event->n_seeds);
+		reconnect_set_seeds(swim, event->seeds, event->n_seeds);
 		swim->is_newcomer = event->as_newcomer;
 		return;
-	case SWIM_CALL:
-		redial_call(swim, &event->addr);
+	case SWIM_JOIN:
+		reconnect_join(swim, &event->addr);
 		return;
 	case SWIM_LEAVE:
-		own_leave(swim);
+		local_member_leave(swim);
 		return;
 	}
 	UNREACHABLE();
 }
 
 /* This process was paused or starved, so silence during that time is no evidence against others. */
-static void wake_up(struct swim *swim, int64_t late_ms)
+static void recover_from_stall(struct swim *swim, int64_t late_ms)
 {
 	struct member *member;
 
-	probe_cancel_all(swim);
-	probe_ail(swim, swim->conf->max_awareness / 2);
+	swim_probe_cancel_all(swim);
+	swim_raise_awareness(swim, swim->conf->max_awareness / 2);
 	LIST_FOREACH (member, &swim->members.suspects, by_state) {
 		member->suspect_until = mono_add_ms(member->suspect_until, late_ms);
 		member->since = mono_add_ms(member->since, late_ms);
 	}
 }
 
-static uint32_t lag_ms(const struct swim *swim)
+static uint32_t decayed_lag_ms(const struct swim *swim)
 {
 	int64_t n_halvings = mono_diff_ms(swim->now, swim->lagged_at) / LAG_HALF_LIFE_MS;
 
 	return swim->lag_ms >> MIN(n_halvings, INT64_C(31));
 }
 
-uint32_t leeway_ms(const struct swim *swim)
+uint32_t swim_lag_margin_ms(const struct swim *swim)
 {
-	return LEEWAY_LAGS * lag_ms(swim);
+	return LAG_MARGIN_FACTOR * decayed_lag_ms(swim);
 }
 
-static void note_lag(struct swim *swim, int64_t late_ms)
+static void track_timer_lag(struct swim *swim, int64_t late_ms)
 {
 	if (late_ms >= swim->conf->probe_period_ms)
-		wake_up(swim, late_ms);
-	if (late_ms < LAG_LEAST_MS || late_ms < lag_ms(swim))
+		recover_from_stall(swim, late_ms);
+	if (late_ms < LAG_MIN_MS || late_ms < decayed_lag_ms(swim))
 		return;
-	swim->lag_ms = (uint32_t)MIN(late_ms, (int64_t)LAG_MOST_MS);
+	swim->lag_ms = (uint32_t)MIN(late_ms, (int64_t)LAG_MAX_MS);
 	swim->lagged_at = swim->now;
 }
 
 /* The time is unknown until the first step. */
-static void start_clocks(struct swim *swim)
+static void start_swim_timers(struct swim *swim)
 {
 	const struct swim_conf *conf = swim->conf;
 
@@ -232,21 +232,21 @@ static void start_clocks(struct swim *swim)
 	swim->gossip_at = swim->gossiped_at = swim->big_at = swim->want_sync_at = swim->redial_at =
 		swim->now;
 	swim->sweep_at = mono_add_ms(swim->now, SWEEP_PERIOD_MS);
-	swim->clashes_count_from = mono_add_ms(swim->now, CLASH_BIRTH_MS);
+	swim->clashes_count_from = mono_add_ms(swim->now, CLASH_STARTUP_MS);
 	swim->clash_at = mono_add_ms(swim->now, -CLASH_MEMORY_MS);
 	swim->me->since = swim->me->alive_at = swim->now;
 }
 
-static mono_t run(struct swim *swim)
+static mono_t swim_run_timers(struct swim *swim)
 {
 	/* Each call may create work for a later one, but never for an earlier one. */
 	mono_t next = claims_run(swim);
 
-	next = mono_min(next, probe_run(swim));
+	next = mono_min(next, swim_probe_run(swim));
 	next = mono_min(next, claims_run(swim)); /* probes may have added suspects */
 	next = mono_min(next, sync_run(swim));
-	next = mono_min(next, redial_run(swim));
-	next = mono_min(next, roster_run(swim));
+	next = mono_min(next, reconnect_run(swim));
+	next = mono_min(next, member_list_run(swim));
 	next = mono_min(next, gossip_run(swim));
 	MUST(mono_before(swim->now, next));
 	return next;
@@ -255,31 +255,31 @@ static mono_t run(struct swim *swim)
 void swim_step(struct swim *swim, mono_t now, const struct swim_event *event,
 	       struct swim_actions *ret_actions)
 {
-	MUST(swim->kind == SWIM_KIND_WORD && !mono_before(now, swim->now));
-	arena_empty(&swim->arena);
+	MUST(swim->kind == SWIM_KIND && !mono_before(now, swim->now));
+	arena_reset(&swim->arena);
 	swim->n_sends = swim->n_changes = 0;
 	swim->view_changed = swim->incarnation_raised = swim->identity_clash = false;
-	swim->misjudged = false;
+	swim->refutation_unseen = false;
 	swim->now = now;
 	swim->n_steps++;
 
 	if (!swim->started)
-		start_clocks(swim);
+		start_swim_timers(swim);
 	else if (mono_before(swim->due_at, now))
-		note_lag(swim, mono_diff_ms(now, swim->due_at));
+		track_timer_lag(swim, mono_diff_ms(now, swim->due_at));
 	swim->started = true;
-	apply(swim, event);
-	swim->due_at = run(swim);
-	bool keep_changed = watch_run(swim);
+	swim_handle_event(swim, event);
+	swim->due_at = swim_run_timers(swim);
+	bool keep_changed = crash_watch_run(swim);
 
 	*ret_actions = (struct swim_actions){
 		.group = swim->group,
 		.next_at = swim->due_at,
 		.incarnation_raised = swim->incarnation_raised,
 		.incarnation = swim->me->incarnation,
-		.keep_changed = keep_changed,
-		.keep = swim->kept,
-		.n_keep = swim->n_kept,
+		.watched_changed = keep_changed,
+		.watched = swim->watched,
+		.n_watched = swim->n_watched,
 		.sends = swim->sends,
 		.n_sends = swim->n_sends,
 		.changes = swim->changes,
@@ -312,7 +312,7 @@ size_t swim_n_live(const struct swim *swim)
 
 bool swim_is_settled(const struct swim *swim)
 {
-	return swim->members.n_live > 0 && swim->n_hungry == 0;
+	return swim->members.n_live > 0 && swim->n_fast_syncs == 0;
 }
 
 uint64_t swim_counter(const struct swim *swim, enum swim_counter counter)
@@ -320,9 +320,9 @@ uint64_t swim_counter(const struct swim *swim, enum swim_counter counter)
 	return swim->counters[counter];
 }
 
-const char *swim_counter_word(enum swim_counter counter)
+const char *swim_counter_label(enum swim_counter counter)
 {
-	return counter_words[counter];
+	return counter_labels[counter];
 }
 
 const char *swim_counter_help(enum swim_counter counter)

@@ -20,7 +20,7 @@
 
 enum {
 	SWIM_MAX_SEEDS = 64,
-	SWIM_MAX_KEPT = 8,
+	SWIM_MAX_WATCHED = 8,
 	SWIM_PROTOCOL_MIN = 1,
 	SWIM_PROTOCOL_GROUPS = 2,        /* regions may have their own groups */
 	SWIM_PROTOCOL_FEED = 3,          /* edges answer requests for their latency data */
@@ -72,13 +72,13 @@ enum swim_event_kind {
 	SWIM_EVIDENCE, /* a TCP connection was refused or lost */
 	SWIM_PUBLISH,  /* sets a local fact; unchanged bytes do nothing */
 	SWIM_SEEDS,    /* replaces the list of seeds */
-	SWIM_CALL,     /* contacts `addr` once, unless a live member has that address */
+	SWIM_JOIN,     /* contacts `addr` once, unless a live member has that address */
 	SWIM_LEAVE,    /* announces a leave; keep stepping for up to a second, then free */
 };
 
 enum swim_evidence {
 	SWIM_REFUSED,   /* nothing listens at the address: evidence of a crash */
-	SWIM_LINE_LOST, /* reset or closed: starts a probe */
+	SWIM_CONN_LOST, /* reset or closed: starts a probe */
 };
 
 struct swim_event {
@@ -110,7 +110,7 @@ struct swim_change {
 	enum member_state from, to;
 };
 
-struct swim_keep_line {
+struct swim_watched {
 	struct member_id id;
 	struct addr addr;
 };
@@ -129,9 +129,9 @@ struct swim_actions {
 
 	/* The complete set of TCP connections to keep open. When one ends, the caller reconnects
 	 * immediately and reports the outcome as SWIM_EVIDENCE. */
-	bool keep_changed;
-	const struct swim_keep_line *keep;
-	size_t n_keep;
+	bool watched_changed;
+	const struct swim_watched *watched;
+	size_t n_watched;
 
 	/* For logs, and truncated if there are too many. Views are built from swim_members(). */
 	const struct swim_change *changes;
@@ -165,7 +165,7 @@ enum swim_counter {
 };
 /* clang-format on */
 uint64_t swim_counter(const struct swim *swim, enum swim_counter counter);
-const char *swim_counter_word(enum swim_counter counter);
+const char *swim_counter_label(enum swim_counter counter);
 const char *swim_counter_help(enum swim_counter counter);
 /* Lifeguard's local health multiplier, which stretches timeouts. 0: healthy. */
 uint32_t swim_awareness(const struct swim *swim);

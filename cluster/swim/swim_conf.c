@@ -22,7 +22,7 @@ const struct swim_conf swim_conf_wan = {
 #undef X
 };
 
-const char *swim_conf_wrong(const struct swim_conf *conf)
+const char *swim_conf_invalid_key(const struct swim_conf *conf)
 {
 #define X(kind, key, field, least, most, ...) \
 	if (conf->field < (least) || conf->field > (most)) \
@@ -33,11 +33,11 @@ const char *swim_conf_wrong(const struct swim_conf *conf)
 }
 /* clang-format on */
 
-uint32_t swim_suspicion_min_ms(const struct swim_conf *conf, uint32_t srtt_us, double missed)
+uint32_t swim_suspicion_min_ms(const struct swim_conf *conf, uint32_t srtt_us, double loss_ratio)
 {
-	uint32_t least_ms = MAX(conf->suspicion_min_ms, srtt_us / 250); /* 4 RTTs, in ms */
+	uint32_t min_ms = MAX(conf->suspicion_min_ms, srtt_us / 250); /* 4 RTTs, in ms */
 
-	return (uint32_t)(least_ms * (1 + conf->suspicion_loss_factor * missed * missed));
+	return (uint32_t)(min_ms * (1 + conf->suspicion_loss_factor * loss_ratio * loss_ratio));
 }
 
 uint32_t swim_sync_period_ms(const struct swim_conf *conf, size_t n)
@@ -49,17 +49,17 @@ uint32_t swim_sync_period_ms(const struct swim_conf *conf, size_t n)
 	return conf->sync_period_ms * (1 + doublings);
 }
 
-uint32_t swim_spread_times(const struct swim_conf *conf, size_t n)
+uint32_t swim_retransmit_limit(const struct swim_conf *conf, size_t n)
 {
 	return (uint32_t)ceil(conf->spread_factor * log10((double)n + 1));
 }
 
 /* The first confirmation shortens it most: a second observer is the strongest evidence. */
-uint32_t suspicion_ms(uint32_t least_ms, uint32_t most_ms, size_t n_confirmed, size_t n_needed)
+uint32_t swim_suspicion_ms(uint32_t min_ms, uint32_t max_ms, size_t n_confirmed, size_t n_needed)
 {
-	MUST(least_ms <= most_ms);
+	MUST(min_ms <= max_ms);
 	if (n_confirmed >= n_needed)
-		return least_ms;
+		return min_ms;
 	double share = log((double)n_confirmed + 1) / log((double)n_needed + 1);
-	return most_ms - (uint32_t)((most_ms - least_ms) * share);
+	return max_ms - (uint32_t)((max_ms - min_ms) * share);
 }

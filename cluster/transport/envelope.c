@@ -5,7 +5,7 @@
 #include "core/base/error.h"
 #include "core/base/must.h"
 
-static void write_uint(uint8_t *at, uint64_t value, size_t n_bytes)
+static void write_envelope_uint(uint8_t *at, uint64_t value, size_t n_bytes)
 {
 	for (size_t i = n_bytes; i > 0; i--) {
 		at[i - 1] = (uint8_t)value;
@@ -13,63 +13,63 @@ static void write_uint(uint8_t *at, uint64_t value, size_t n_bytes)
 	}
 }
 
-static void nonce_of(uint64_t counter, uint8_t nonce[CRYPTO_NONCE_BYTES])
+static void counter_to_nonce(uint64_t counter, uint8_t nonce[CRYPTO_NONCE_BYTES])
 {
-	MUST(counter <= SEAL_MAX_COUNTER);
-	write_uint(nonce, counter, CRYPTO_NONCE_BYTES);
+	MUST(counter <= ENVELOPE_MAX_COUNTER);
+	write_envelope_uint(nonce, counter, CRYPTO_NONCE_BYTES);
 }
 
-static struct span header_of(struct span packet)
+static struct span envelope_header_bytes(struct span packet)
 {
-	return span_first(packet, SEAL_HEADER_BYTES);
+	return span_first(packet, ENVELOPE_HEADER_BYTES);
 }
 
-int seal_read_header(struct span packet, struct seal_header *ret_header)
+int envelope_read_header(struct span packet, struct envelope_header *ret_header)
 {
 	struct cursor cursor = cursor_over(packet);
 	uint8_t version_kind = cursor_u8(&cursor);
-	struct seal_header header = { .kind = (enum seal_kind)(version_kind & 15) };
+	struct envelope_header header = { .kind = (enum envelope_kind)(version_kind & 15) };
 
 	header.key_id = cursor_u8(&cursor);
 	struct span tag = cursor_bytes(&cursor, KEYRING_TAG_BYTES);
 	struct span sender = cursor_bytes(&cursor, MEMBER_ID_BYTES);
-	struct span session = cursor_bytes(&cursor, SEAL_SESSION_BYTES);
+	struct span session = cursor_bytes(&cursor, ENVELOPE_SESSION_BYTES);
 	header.counter = cursor_uint(&cursor, 6);
 	if (cursor.failed)
-		return SEAL_MALFORMED;
-	if (version_kind >> 4 != SEAL_VERSION)
-		return SEAL_OTHER_VERSION;
-	if (header.kind < SEAL_HELLO || header.kind > SEAL_HINT)
-		return SEAL_MALFORMED;
-	if (header.kind == SEAL_HINT ? cursor.rest.len != 0 : cursor.rest.len < CRYPTO_TAG_BYTES)
-		return SEAL_MALFORMED;
+		return ENVELOPE_MALFORMED;
+	if (version_kind >> 4 != ENVELOPE_VERSION)
+		return ENVELOPE_OTHER_VERSION;
+	if (header.kind < ENVELOPE_HELLO || header.kind > ENVELOPE_HINT)
+		return ENVELOPE_MALFORMED;
+	if (header.kind == ENVELOPE_HINT ? cursor.rest.len != 0 : cursor.rest.len < CRYPTO_TAG_BYTES)
+		return ENVELOPE_MALFORMED;
 	memcpy(header.group_tag, tag.at, tag.len);
 	memcpy(header.sender.bytes, sender.at, sender.len);
 	memcpy(header.session, session.at, session.len);
 	*ret_header = header;
-	return SEAL_OK;
+	return ENVELOPE_OK;
 }
 
-void seal_write_header(const struct seal_header *header, uint8_t at[SEAL_HEADER_BYTES])
+void envelope_write_header(const struct envelope_header *header, uint8_t at[ENVELOPE_HEADER_BYTES])
 {
-	at[0] = (uint8_t)(SEAL_VERSION << 4 | (int)header->kind);
+	at[0] = (uint8_t)(ENVELOPE_VERSION << 4 | (int)header->kind);
 	at[1] = header->key_id;
 	memcpy(at + 2, header->group_tag, KEYRING_TAG_BYTES);
 	memcpy(at + 6, header->sender.bytes, MEMBER_ID_BYTES);
-	memcpy(at + 14, header->session, SEAL_SESSION_BYTES);
-	write_uint(at + 22, header->counter, 6);
+	memcpy(at + 14, header->session, ENVELOPE_SESSION_BYTES);
+	write_envelope_uint(at + 22, header->counter, 6);
 }
 
 /* Derives the key for one packet kind, sender and session. */
-static int group_aead(const struct keyring_secret *secret, const struct seal_header *header,
+static int group_aead(const struct keyring_secret *secret, const struct envelope_header *header,
 		      struct aead **ret_aead)
 {
 	static const char info[] = "meridian group key 1";
-	uint8_t salt[1 + MEMBER_ID_BYTES + SEAL_SESSION_BYTES], key[CRYPTO_KEY_BYTES];
+	uint8_t salt[1 + MEMBER_ID_BYTES + ENVELOPE_SESSION_BYTES], key[CRYPTO_KEY_BYTES];
 
 	salt[0] = (uint8_t)header->kind;
 	memcpy(salt + 1, header->sender.bytes, MEMBER_ID_BYTES);
-	memcpy(salt + 1 + MEMBER_ID_BYTES, header->session, SEAL_SESSION_BYTES);
+	memcpy(salt + 1 + MEMBER_ID_BYTES, header->session, ENVELOPE_SESSION_BYTES);
 	int r = crypto_hkdf_sha256(span_of(secret->bytes, CRYPTO_KEY_BYTES),
 				   span_of(salt, sizeof(salt)), span_of(info, sizeof(info) - 1),
 				   key, sizeof(key));
@@ -79,7 +79,7 @@ static int group_aead(const struct keyring_secret *secret, const struct seal_hea
 	return r < 0 ? err_pass(r) : 0;
 }
 
-int seal_for_group(const struct keyring *keyring, const struct seal_header *header,
+int envelope_encrypt(const struct keyring *keyring, const struct envelope_header *header,
 		   struct span plain, uint8_t *at)
 {
 	const struct keyring_secret *secret = keyring_find(keyring, header->key_id);
@@ -91,63 +91,63 @@ int seal_for_group(const struct keyring *keyring, const struct seal_header *head
 	int r = group_aead(secret, header, &aead);
 	if (r < 0)
 		return err_pass(r);
-	seal_write_header(header, at);
-	nonce_of(header->counter, nonce);
-	r = aead_seal(aead, nonce, span_of(at, SEAL_HEADER_BYTES), plain, at + SEAL_HEADER_BYTES);
+	envelope_write_header(header, at);
+	counter_to_nonce(header->counter, nonce);
+	r = aead_seal(aead, nonce, span_of(at, ENVELOPE_HEADER_BYTES), plain, at + ENVELOPE_HEADER_BYTES);
 	aead_free(aead);
 	return r < 0 ? err_pass(r) : 0;
 }
 
-int seal_open_for_group(const struct keyring *keyring, const struct seal_header *header,
+int envelope_decrypt(const struct keyring *keyring, const struct envelope_header *header,
 			struct span packet, uint8_t *ret_plain)
 {
 	const struct keyring_secret *secret = keyring_find(keyring, header->key_id);
 	uint8_t nonce[CRYPTO_NONCE_BYTES];
 	struct aead *aead = NULL;
 
-	MUST(packet.len >= SEAL_OVERHEAD_BYTES);
+	MUST(packet.len >= ENVELOPE_OVERHEAD_BYTES);
 	if (memcmp(header->group_tag, keyring->group_tag, KEYRING_TAG_BYTES) != 0)
-		return SEAL_OTHER_GROUP;
+		return ENVELOPE_OTHER_GROUP;
 	if (!secret)
-		return SEAL_NO_SECRET;
+		return ENVELOPE_NO_SECRET;
 	int r = group_aead(secret, header, &aead);
 	if (r < 0)
 		return err_pass(r);
-	nonce_of(header->counter, nonce);
-	bool opened = aead_open(aead, nonce, header_of(packet),
-				span_from(packet, SEAL_HEADER_BYTES), ret_plain);
+	counter_to_nonce(header->counter, nonce);
+	bool ok = aead_open(aead, nonce, envelope_header_bytes(packet),
+				span_from(packet, ENVELOPE_HEADER_BYTES), ret_plain);
 	aead_free(aead);
-	return opened ? SEAL_OK : SEAL_BROKEN;
+	return ok ? ENVELOPE_OK : ENVELOPE_BROKEN;
 }
 
 bool replay_window_has(const struct replay_window *window, uint64_t counter)
 {
 	if (counter >= window->next)
 		return false;
-	if (window->next - counter > SEAL_REPLAY_WINDOW)
+	if (window->next - counter > ENVELOPE_REPLAY_WINDOW)
 		return true;
-	size_t bit = counter % SEAL_REPLAY_WINDOW;
+	size_t bit = counter % ENVELOPE_REPLAY_WINDOW;
 	return (window->bits[bit / 64] >> (bit % 64) & 1) != 0;
 }
 
 void replay_window_mark(struct replay_window *window, uint64_t counter)
 {
 	/* Clears the bits that the window slides over, all at once after a long jump. */
-	if (counter >= window->next && counter - window->next >= SEAL_REPLAY_WINDOW) {
+	if (counter >= window->next && counter - window->next >= ENVELOPE_REPLAY_WINDOW) {
 		memset(window->bits, 0, sizeof(window->bits));
 		window->next = counter;
 	}
 	while (window->next <= counter) {
-		size_t bit = window->next % SEAL_REPLAY_WINDOW;
+		size_t bit = window->next % ENVELOPE_REPLAY_WINDOW;
 
 		window->bits[bit / 64] &= ~(UINT64_C(1) << (bit % 64));
 		window->next++;
 	}
-	size_t bit = counter % SEAL_REPLAY_WINDOW;
+	size_t bit = counter % ENVELOPE_REPLAY_WINDOW;
 	window->bits[bit / 64] |= UINT64_C(1) << (bit % 64);
 }
 
-static int derive(const struct session_secret *secret, const struct member_id *from,
+static int derive_session_key(const struct session_secret *secret, const struct member_id *from,
 		  const struct member_id *to, struct aead **ret_aead)
 {
 	uint8_t info[2 * MEMBER_ID_BYTES], key[CRYPTO_KEY_BYTES];
@@ -163,64 +163,64 @@ static int derive(const struct session_secret *secret, const struct member_id *f
 	return r < 0 ? err_pass(r) : 0;
 }
 
-int session_init(struct session *session, struct session_secret *secret,
+int cluster_session_init(struct cluster_session *session, struct session_secret *secret,
 		 const struct member_id *self)
 {
 	bool initiated = memcmp(self->bytes, secret->initiator.bytes, MEMBER_ID_BYTES) == 0;
 
 	session->self = *self;
-	session->other = initiated ? secret->responder : secret->initiator;
-	MUST(memcmp(session->other.bytes, self->bytes, MEMBER_ID_BYTES) != 0);
+	session->peer = initiated ? secret->responder : secret->initiator;
+	MUST(memcmp(session->peer.bytes, self->bytes, MEMBER_ID_BYTES) != 0);
 	session->send = session->receive = NULL;
 	session->next_counter = 0;
 	session->window = (struct replay_window){ 0 };
-	int r = derive(secret, &session->self, &session->other, &session->send);
+	int r = derive_session_key(secret, &session->self, &session->peer, &session->send);
 	if (r == 0)
-		r = derive(secret, &session->other, &session->self, &session->receive);
+		r = derive_session_key(secret, &session->peer, &session->self, &session->receive);
 	crypto_wipe(secret->bytes, sizeof(secret->bytes));
 	if (r < 0)
-		session_fini(session);
+		cluster_session_fini(session);
 	return r < 0 ? err_pass(r) : 0;
 }
 
-void session_fini(struct session *session)
+void cluster_session_fini(struct cluster_session *session)
 {
 	aead_free(session->send);
 	aead_free(session->receive);
 	session->send = session->receive = NULL;
 }
 
-int session_seal(struct session *session, struct span plain, uint8_t *at)
+int session_encrypt(struct cluster_session *session, struct span plain, uint8_t *at)
 {
-	struct seal_header header = { .kind = SEAL_DATA, .key_id = session->key_id };
+	struct envelope_header header = { .kind = ENVELOPE_DATA, .key_id = session->key_id };
 	uint8_t nonce[CRYPTO_NONCE_BYTES];
 
 	MUST(session->send);
-	if (session->next_counter > SEAL_MAX_COUNTER)
+	if (session->next_counter > ENVELOPE_MAX_COUNTER)
 		return err_new(-EOVERFLOW);
 	memcpy(header.group_tag, session->group_tag, KEYRING_TAG_BYTES);
 	header.sender = session->self;
-	memcpy(header.session, session->id, SEAL_SESSION_BYTES);
+	memcpy(header.session, session->id, ENVELOPE_SESSION_BYTES);
 	header.counter = session->next_counter++;
-	seal_write_header(&header, at);
-	nonce_of(header.counter, nonce);
-	int r = aead_seal(session->send, nonce, span_of(at, SEAL_HEADER_BYTES), plain,
-			  at + SEAL_HEADER_BYTES);
+	envelope_write_header(&header, at);
+	counter_to_nonce(header.counter, nonce);
+	int r = aead_seal(session->send, nonce, span_of(at, ENVELOPE_HEADER_BYTES), plain,
+			  at + ENVELOPE_HEADER_BYTES);
 	return r < 0 ? err_pass(r) : 0;
 }
 
-int session_open(struct session *session, const struct seal_header *header, struct span packet,
+int session_decrypt(struct cluster_session *session, const struct envelope_header *header, struct span packet,
 		 uint8_t *ret_plain)
 {
 	uint8_t nonce[CRYPTO_NONCE_BYTES];
 
-	MUST(session->receive && packet.len >= SEAL_OVERHEAD_BYTES);
+	MUST(session->receive && packet.len >= ENVELOPE_OVERHEAD_BYTES);
 	if (replay_window_has(&session->window, header->counter))
-		return SEAL_REPLAYED;
-	nonce_of(header->counter, nonce);
-	if (!aead_open(session->receive, nonce, header_of(packet),
-		       span_from(packet, SEAL_HEADER_BYTES), ret_plain))
-		return SEAL_BROKEN;
+		return ENVELOPE_REPLAYED;
+	counter_to_nonce(header->counter, nonce);
+	if (!aead_open(session->receive, nonce, envelope_header_bytes(packet),
+		       span_from(packet, ENVELOPE_HEADER_BYTES), ret_plain))
+		return ENVELOPE_BROKEN;
 	replay_window_mark(&session->window, header->counter);
-	return SEAL_OK;
+	return ENVELOPE_OK;
 }

@@ -32,14 +32,14 @@ struct handshake_self {
 
 /* The initiator's state while it waits for the WELCOME. */
 struct handshake {
-	uint8_t session[SEAL_SESSION_BYTES];
+	uint8_t session[ENVELOPE_SESSION_BYTES];
 	uint8_t key_id;
 	uint8_t private_key[CRYPTO_KEY_BYTES];
 	uint8_t hello[HANDSHAKE_BYTES]; /* kept for retransmission */
 };
 
 /* Limits the HELLOs that are answered: each costs four curve operations, about 0.3 ms. */
-extern const struct limit_rate handshake_rate;
+extern const struct gcra_rate handshake_rate;
 
 enum handshake_outcome {
 	HANDSHAKE_OK = 0,
@@ -48,13 +48,13 @@ enum handshake_outcome {
 	HANDSHAKE_MALFORMED = 3,
 	HANDSHAKE_CERTIFICATE = 4,   /* not issued by this CA, expired or not valid yet */
 	HANDSHAKE_FORGED = 5,        /* the signature or sender does not match the certificate */
-	HANDSHAKE_OURSELVES = 6,     /* this member's identity: its own address, or a clone */
+	HANDSHAKE_SELF = 6,     /* this member's identity: its own address, or a clone */
 	HANDSHAKE_OTHER_SESSION = 7, /* a WELCOME that answers another HELLO */
 	HANDSHAKE_EVICTED = 8,
 	HANDSHAKE_OTHER_VERSION = 9, /* no protocol version in common */
 };
 /* The authenticated peer of a session. */
-struct proven_member {
+struct verified_member {
 	struct certificate certificate;
 	uint8_t certificate_bytes[CERTIFICATE_MAX_BYTES];
 	size_t certificate_len;
@@ -65,24 +65,24 @@ struct proven_member {
 int handshake_begin(const struct handshake_self *self, size_t nth, struct handshake *ret_handshake);
 /* Checks that the HELLO decrypts under a group secret. This costs 1% of an answer, so senders
  * without a secret cannot use up handshake_rate. Errors: -EIO, -ENOMEM. */
-int handshake_look(const struct handshake_self *self, struct span hello);
+int handshake_precheck(const struct handshake_self *self, struct span hello);
 /* Recently answered sessions, in slots indexed by session ID, so that a replayed HELLO is not
  * answered again. A zeroed cache is empty. */
-enum { GREETED_PLACES = 4096 };
-struct greeted {
-	uint8_t sessions[GREETED_PLACES][SEAL_SESSION_BYTES];
+enum { HELLO_CACHE_SLOTS = 4096 };
+struct hello_cache {
+	uint8_t sessions[HELLO_CACHE_SLOTS][ENVELOPE_SESSION_BYTES];
 };
-bool greeted_has(const struct greeted *greeted, const uint8_t session[SEAL_SESSION_BYTES]);
-void greeted_add(struct greeted *greeted, const uint8_t session[SEAL_SESSION_BYTES]);
+bool hello_cache_has(const struct hello_cache *cache, const uint8_t session[ENVELOPE_SESSION_BYTES]);
+void hello_cache_add(struct hello_cache *cache, const uint8_t session[ENVELOPE_SESSION_BYTES]);
 
 /* Answers a HELLO with a WELCOME. On HANDSHAKE_OK the caller owns the session. */
 int handshake_answer(const struct handshake_self *self, struct span hello, int64_t wall_s,
-		     uint8_t ret_welcome[HANDSHAKE_BYTES], struct session *ret_session,
-		     struct proven_member *ret_other);
-void handshake_write_hint(const struct handshake_self *self, const struct seal_header *hello,
-			  enum seal_hint hint, uint8_t ret_packet[SEAL_HEADER_BYTES]);
+		     uint8_t ret_welcome[HANDSHAKE_BYTES], struct cluster_session *ret_session,
+		     struct verified_member *ret_peer);
+void handshake_write_hint(const struct handshake_self *self, const struct envelope_header *hello,
+			  enum envelope_hint hint, uint8_t ret_packet[ENVELOPE_HEADER_BYTES]);
 /* Verifies the WELCOME. On HANDSHAKE_OK the caller owns the session. */
 int handshake_finish(const struct handshake_self *self, const struct handshake *handshake,
-		     struct span welcome, int64_t wall_s, struct session *ret_session,
-		     struct proven_member *ret_other);
+		     struct span welcome, int64_t wall_s, struct cluster_session *ret_session,
+		     struct verified_member *ret_peer);
 void handshake_wipe(struct handshake *handshake);

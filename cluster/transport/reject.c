@@ -3,35 +3,35 @@
 
 #include "core/base/must.h"
 
-const char *reject_word(enum reject reject)
+const char *reject_name(enum reject reject)
 {
 /* clang-format off */
 #define X(name, word, help) #word,
-	static const char *const words[] = {
+	static const char *const names[] = {
 #include "cluster/transport/rejects.def"
 	};
 #undef X
 	/* clang-format on */
 
 	MUST((int)reject >= 0 && reject < N_REJECTS);
-	return words[reject];
+	return names[reject];
 }
 
-enum reject reject_of_seal(int outcome)
+enum reject reject_of_envelope(int outcome)
 {
-	switch ((enum seal_outcome)outcome) {
-	case SEAL_OTHER_VERSION:
+	switch ((enum envelope_outcome)outcome) {
+	case ENVELOPE_OTHER_VERSION:
 		return REJECT_OTHER_VERSION;
-	case SEAL_OTHER_GROUP:
+	case ENVELOPE_OTHER_GROUP:
 		return REJECT_OTHER_GROUP;
-	case SEAL_NO_SECRET:
+	case ENVELOPE_NO_SECRET:
 		return REJECT_NO_SECRET;
-	case SEAL_BROKEN:
-		return REJECT_BROKEN;
-	case SEAL_REPLAYED:
+	case ENVELOPE_BROKEN:
+		return REJECT_BAD_TAG;
+	case ENVELOPE_REPLAYED:
 		return REJECT_REPLAYED;
-	case SEAL_OK:
-	case SEAL_MALFORMED:
+	case ENVELOPE_OK:
+	case ENVELOPE_MALFORMED:
 		break;
 	}
 	return REJECT_MALFORMED;
@@ -48,10 +48,10 @@ enum reject reject_of_handshake(int outcome)
 		return REJECT_CERTIFICATE;
 	case HANDSHAKE_FORGED:
 		return REJECT_FORGED;
-	case HANDSHAKE_OURSELVES:
-		return REJECT_OURSELVES;
+	case HANDSHAKE_SELF:
+		return REJECT_OWN_ID;
 	case HANDSHAKE_OTHER_SESSION:
-		return REJECT_UNASKED;
+		return REJECT_UNSOLICITED;
 	case HANDSHAKE_EVICTED:
 		return REJECT_EVICTED;
 	case HANDSHAKE_OTHER_VERSION:
@@ -66,12 +66,12 @@ enum reject reject_of_handshake(int outcome)
 int reject_hint(enum reject reject)
 {
 	if (reject == REJECT_OTHER_GROUP)
-		return SEAL_HINT_GROUP;
+		return ENVELOPE_HINT_GROUP;
 	if (reject == REJECT_NO_SECRET)
-		return SEAL_HINT_SECRET;
+		return ENVELOPE_HINT_SECRET;
 	if (reject == REJECT_OTHER_VERSION)
-		return SEAL_HINT_VERSION;
+		return ENVELOPE_HINT_VERSION;
 	if (reject == REJECT_CERTIFICATE || reject == REJECT_EVICTED)
-		return SEAL_HINT_CERTIFICATE;
+		return ENVELOPE_HINT_CERTIFICATE;
 	return 0;
 }

@@ -15,8 +15,8 @@ enum reject {
 #undef X
 /* clang-format on */
 
-const char *reject_word(enum reject reject);
-enum reject reject_of_seal(int outcome);      /* for a failure only */
+const char *reject_name(enum reject reject);
+enum reject reject_of_envelope(int outcome);      /* for a failure only */
 enum reject reject_of_handshake(int outcome); /* for a failure only */
 /* Returns the enum envelope_hint to send to the initiator, or 0 for none. */
 int reject_hint(enum reject reject);

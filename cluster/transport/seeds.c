@@ -16,7 +16,7 @@
 enum {
 	NAME_MAX_BYTES = 256,
 	RETRY_FIRST_MS = 1000,
-	RETRY_MOST_MS = 30000,
+	RETRY_MAX_MS = 30000,
 	REFRESH_MS = 60000,
 };
 
@@ -38,11 +38,11 @@ struct seeds {
 	size_t n_waiting;
 	size_t n_failed;
 	int64_t retry_ms;
-	struct addr addrs[SEEDS_MAX_ADDRS], told[SEEDS_MAX_ADDRS];
-	size_t n_addrs, n_told;
+	struct addr addrs[SEEDS_MAX_ADDRS], reported[SEEDS_MAX_ADDRS];
+	size_t n_addrs, n_reported;
 };
 
-static void add_addr(struct seeds *seeds, const struct addr *addr)
+static void add_seed_addr(struct seeds *seeds, const struct addr *addr)
 {
 	for (size_t i = 0; i < seeds->n_addrs; i++) {
 		if (addr_eq(&seeds->addrs[i], addr))
@@ -52,33 +52,33 @@ static void add_addr(struct seeds *seeds, const struct addr *addr)
 		seeds->addrs[seeds->n_addrs++] = *addr;
 }
 
-static bool has_changed(const struct seeds *seeds)
+static bool seeds_have_changed(const struct seeds *seeds)
 {
-	if (seeds->n_addrs != seeds->n_told)
+	if (seeds->n_addrs != seeds->n_reported)
 		return true;
 	for (size_t i = 0; i < seeds->n_addrs; i++) {
-		if (!addr_eq(&seeds->addrs[i], &seeds->told[i]))
+		if (!addr_eq(&seeds->addrs[i], &seeds->reported[i]))
 			return true;
 	}
 	return false;
 }
 
-static void finish(struct seeds *seeds)
+static void finish_seed_round(struct seeds *seeds)
 {
 	bool failed = seeds->n_failed > 0;
 	int64_t next_ms = failed ? seeds->retry_ms : (int64_t)REFRESH_MS;
 
 	seeds->retry_ms =
-		failed ? MIN(2 * seeds->retry_ms, (int64_t)RETRY_MOST_MS) : (int64_t)RETRY_FIRST_MS;
+		failed ? MIN(2 * seeds->retry_ms, (int64_t)RETRY_MAX_MS) : (int64_t)RETRY_FIRST_MS;
 	loop_timer_set(&seeds->timer, mono_add_ms(loop_now(seeds->loop), next_ms));
-	if (!has_changed(seeds))
+	if (!seeds_have_changed(seeds))
 		return;
-	memcpy(seeds->told, seeds->addrs, sizeof(seeds->told));
-	seeds->n_told = seeds->n_addrs;
-	seeds->fn(seeds->told, seeds->n_told, seeds->arg);
+	memcpy(seeds->reported, seeds->addrs, sizeof(seeds->reported));
+	seeds->n_reported = seeds->n_addrs;
+	seeds->fn(seeds->reported, seeds->n_reported, seeds->arg);
 }
 
-static void on_resolved(const struct resolved *resolved, void *arg)
+static void on_seed_resolved(const struct resolved *resolved, void *arg)
 {
 	struct seed *seed = arg;
 	struct seeds *seeds = OBJ_CAST(struct seeds, seed->seeds, SEEDS_KIND);
@@ -94,15 +94,15 @@ static void on_resolved(const struct resolved *resolved, void *arg)
 		struct addr addr = resolved->addrs[i];
 
 		addr_set_port(&addr, seed->port);
-		add_addr(seeds, &addr);
+		add_seed_addr(seeds, &addr);
 	}
 	MUST(seeds->n_waiting > 0);
 	if (--seeds->n_waiting == 0)
-		finish(seeds);
+		finish_seed_round(seeds);
 }
 
 /* The configuration check validates "host:port". Here an invalid one counts as a failed query. */
-static int ask(struct seeds *seeds, struct seed *seed)
+static int resolve_seed(struct seeds *seeds, struct seed *seed)
 {
 	const char *colon = strrchr(seed->text, ':');
 	char host[NAME_MAX_BYTES];
@@ -113,10 +113,10 @@ static int ask(struct seeds *seeds, struct seed *seed)
 		return err_new(-EINVAL);
 	snprintf(host, sizeof(host), "%.*s", (int)(colon - seed->text), seed->text);
 	seed->port = (uint16_t)port;
-	return err_pass(resolver_ask(seeds->resolver, host, on_resolved, seed));
+	return err_pass(resolver_query(seeds->resolver, host, on_seed_resolved, seed));
 }
 
-static void on_timer(void *arg)
+static void on_seeds_timer(void *arg)
 {
 	struct seeds *seeds = OBJ_CAST(struct seeds, arg, SEEDS_KIND);
 
@@ -126,17 +126,17 @@ static void on_timer(void *arg)
 		struct addr addr;
 
 		if (addr_parse(span_str(seeds->all[i].text), &addr)) {
-			add_addr(seeds, &addr);
+			add_seed_addr(seeds, &addr);
 			continue;
 		}
 		seeds->n_waiting++;
-		if (ask(seeds, &seeds->all[i]) < 0) {
+		if (resolve_seed(seeds, &seeds->all[i]) < 0) {
 			seeds->n_waiting--;
 			seeds->n_failed++;
 		}
 	}
 	if (--seeds->n_waiting == 0)
-		finish(seeds);
+		finish_seed_round(seeds);
 }
 
 int seeds_new(struct loop *loop, const char *const *join, size_t n_join, seeds_fn fn, void *arg,
@@ -160,7 +160,7 @@ int seeds_new(struct loop *loop, const char *const *join, size_t n_join, seeds_f
 	for (size_t i = 0; i < n_join; i++)
 		seeds->all[i] = (struct seed){ .seeds = seeds, .text = join[i] };
 	seeds->n = n_join;
-	loop_timer_init(&seeds->timer, loop, on_timer, seeds);
+	loop_timer_init(&seeds->timer, loop, on_seeds_timer, seeds);
 	loop_timer_set(&seeds->timer, loop_now(loop));
 	*ret_seeds = seeds;
 	return 0;

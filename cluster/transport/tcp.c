@@ -7,12 +7,12 @@
 #include "core/log/log.h"
 
 enum {
-	QUIET_MS = 60000, /* a watched connection then sends an empty frame */
-	ACCEPTS_A_TURN = 16,
-	REDIAL_MOST_MS = 5000,
+	KEEPALIVE_MS = 60000, /* a watched connection then sends an empty frame */
+	ACCEPT_BATCH = 16,
+	RECONNECT_MAX_MS = 5000,
 };
 
-static void dial_kept(struct tcp *tcp);
+static void connect_all_watched(struct cluster_tcp *tcp);
 
 const char *tcp_loss_name(enum tcp_loss loss)
 {
@@ -31,77 +31,77 @@ const char *tcp_loss_name(enum tcp_loss loss)
 	UNREACHABLE();
 }
 
-static void on_reaper(void *arg)
+static void reap_tcp_conns(void *arg)
 {
-	struct tcp *tcp = OBJ_CAST(struct tcp, arg, TCP_KIND);
-	struct tcp_line *line;
+	struct cluster_tcp *tcp = OBJ_CAST(struct cluster_tcp, arg, TCP_KIND);
+	struct tcp_conn *conn;
 
-	while ((line = TAILQ_FIRST(&tcp->ended))) {
-		TAILQ_REMOVE(&tcp->ended, line, entry);
-		line_free(line);
+	while ((conn = TAILQ_FIRST(&tcp->ended))) {
+		TAILQ_REMOVE(&tcp->ended, conn, entry);
+		tcp_conn_free(conn);
 	}
 	/* A closed watched connection reconnects at once, which shows whether the peer is dead. */
-	dial_kept(tcp);
+	connect_all_watched(tcp);
 }
 
 /* ---- accepting and connecting ---- */
 
 /* Compares IPv6 addresses by their /64, because one host can have all of it. */
-static bool same_net(const struct tcp_line *a, const struct tcp_line *b)
+static bool conns_share_network(const struct tcp_conn *a, const struct tcp_conn *b)
 {
 	return span_eq(span_first(addr_ip(&a->addr), 8), span_first(addr_ip(&b->addr), 8));
 }
 
 /* At the limit of unauthenticated connections, closes the oldest of the network that has the most.
  * A client that opens silent connections therefore only displaces its own. */
-static void make_room(struct tcp *tcp)
+static void evict_unverified_conn(struct cluster_tcp *tcp)
 {
-	struct tcp_line *strangers[TCP_MAX_STRANGERS], *line, *worst = NULL;
+	struct tcp_conn *unverified[TCP_MAX_UNVERIFIED], *conn, *worst = NULL;
 	size_t n = 0, most = 0;
 
-	TAILQ_FOREACH (line, &tcp->lines, entry) {
-		if (line_is_strange(line) && n < TCP_MAX_STRANGERS)
-			strangers[n++] = line;
+	TAILQ_FOREACH (conn, &tcp->conns, entry) {
+		if (tcp_conn_is_unverified(conn) && n < TCP_MAX_UNVERIFIED)
+			unverified[n++] = conn;
 	}
-	for (size_t i = 0; n == TCP_MAX_STRANGERS && i < n; i++) {
+	for (size_t i = 0; n == TCP_MAX_UNVERIFIED && i < n; i++) {
 		size_t n_same = 0;
 
 		for (size_t k = 0; k < n; k++)
-			n_same += same_net(strangers[i], strangers[k]);
+			n_same += conns_share_network(unverified[i], unverified[k]);
 		if (n_same > most) {
-			worst = strangers[i];
+			worst = unverified[i];
 			most = n_same;
 		}
 	}
 	if (worst)
-		line_reject(worst, REJECT_BUSY);
+		tcp_conn_reject(worst, REJECT_BUSY);
 }
 
-static void accepted(struct tcp *tcp, int fd, const struct addr *from)
+static void tcp_conn_accept(struct cluster_tcp *tcp, int fd, const struct addr *from)
 {
-	make_room(tcp);
-	if (tcp->n_lines >= TCP_MAX_LINES) {
-		tcp->out->rejected(tcp->arg, from, REJECT_BUSY);
+	evict_unverified_conn(tcp);
+	if (tcp->n_conns >= TCP_MAX_CONNS) {
+		tcp->ops->rejected(tcp->arg, from, REJECT_BUSY);
 		close(fd);
 		return;
 	}
-	struct tcp_line *line = line_new(tcp, from);
-	if (!line) {
+	struct tcp_conn *conn = tcp_conn_new(tcp, from);
+	if (!conn) {
 		close(fd);
 		return;
 	}
-	line->state = LINE_AWAIT;
-	if (conn_accept(tcp->loop, fd, from, NULL, &line_events, line, &line->conn) < 0)
-		line_close(line);
+	conn->state = TCP_AWAIT_HELLO;
+	if (conn_accept(tcp->loop, fd, from, NULL, &tcp_conn_events, conn, &conn->stream) < 0)
+		tcp_conn_close(conn);
 	else
-		line_watch(line);
+		tcp_conn_set_deadline(conn);
 }
 
-static void on_listener(void *arg)
+static void on_gossip_accept(void *arg)
 {
-	struct tcp *tcp = OBJ_CAST(struct tcp, arg, TCP_KIND);
+	struct cluster_tcp *tcp = OBJ_CAST(struct cluster_tcp, arg, TCP_KIND);
 
-	for (int i = 0; i < ACCEPTS_A_TURN; i++) {
+	for (int i = 0; i < ACCEPT_BATCH; i++) {
 		struct sockaddr_storage from;
 		socklen_t len = sizeof(from);
 		int fd = accept4(tcp->listener.fd, (struct sockaddr *)&from, &len,
@@ -115,211 +115,211 @@ static void on_listener(void *arg)
 			return;
 		}
 		struct addr addr = addr_from_sockaddr((struct sockaddr *)&from, len);
-		accepted(tcp, fd, &addr);
+		tcp_conn_accept(tcp, fd, &addr);
 	}
 }
 
-int tcp_dial(struct tcp *tcp, const struct member_id *to, const struct addr *addr,
-	     struct tcp_line **ret_line)
+int tcp_conn_connect(struct cluster_tcp *tcp, const struct member_id *to, const struct addr *addr,
+	     struct tcp_conn **ret_conn)
 {
 	struct conn_target target = { .addr = *addr };
 
-	if (tcp->n_lines >= TCP_MAX_LINES)
+	if (tcp->n_conns >= TCP_MAX_CONNS)
 		return err_new(-EBUSY);
-	struct tcp_line *line = line_new(tcp, addr);
-	if (!line)
+	struct tcp_conn *conn = tcp_conn_new(tcp, addr);
+	if (!conn)
 		return err_new(-ENOMEM);
-	line->dialled = true;
+	conn->is_outgoing = true;
 	if (to) {
-		line->id = *to;
-		line->knows_id = true;
+		conn->id = *to;
+		conn->knows_id = true;
 	}
-	int r = conn_connect(tcp->loop, &target, &line_events, line, &line->conn);
+	int r = conn_connect(tcp->loop, &target, &tcp_conn_events, conn, &conn->stream);
 	if (r < 0) {
-		line_close(line);
+		tcp_conn_close(conn);
 		return err_pass(r);
 	}
-	line_watch(line);
-	*ret_line = line;
+	tcp_conn_set_deadline(conn);
+	*ret_conn = conn;
 	return 0;
 }
 
 /* Prefers an open connection to one that is still connecting. */
-static struct tcp_line *line_with(struct tcp *tcp, const struct member_id *id)
+static struct tcp_conn *tcp_conn_by_id(struct cluster_tcp *tcp, const struct member_id *id)
 {
-	struct tcp_line *line, *best = NULL;
+	struct tcp_conn *conn, *best = NULL;
 
-	TAILQ_FOREACH (line, &tcp->lines, entry) {
-		if (line->knows_id && member_id_equal(&line->id, id) &&
-		    (!best || line->state == LINE_OPEN))
-			best = line;
+	TAILQ_FOREACH (conn, &tcp->conns, entry) {
+		if (conn->knows_id && member_id_equal(&conn->id, id) &&
+		    (!best || conn->state == TCP_OPEN))
+			best = conn;
 	}
 	return best;
 }
 
-static struct tcp_line *line_to(struct tcp *tcp, const struct addr *addr)
+static struct tcp_conn *tcp_conn_by_addr(struct cluster_tcp *tcp, const struct addr *addr)
 {
-	struct tcp_line *line;
+	struct tcp_conn *conn;
 
-	TAILQ_FOREACH (line, &tcp->lines, entry) {
-		if (line->dialled && addr_eq(&line->addr, addr))
-			return line;
+	TAILQ_FOREACH (conn, &tcp->conns, entry) {
+		if (conn->is_outgoing && addr_eq(&conn->addr, addr))
+			return conn;
 	}
 	return NULL;
 }
 
-int tcp_send(struct tcp *tcp, const struct member_id *to, const struct addr *addr,
+int tcp_send(struct cluster_tcp *tcp, const struct member_id *to, const struct addr *addr,
 	     struct span plain)
 {
-	struct tcp_line *line = to ? line_with(tcp, to) : line_to(tcp, addr);
+	struct tcp_conn *conn = to ? tcp_conn_by_id(tcp, to) : tcp_conn_by_addr(tcp, addr);
 	int r = 0;
 
 	MUST(tcp->kind == TCP_KIND);
 	if (plain.len > TCP_MAX_PLAIN_BYTES)
 		return err_new(-EMSGSIZE);
-	if (!line)
-		r = tcp_dial(tcp, to, addr, &line);
-	if (r < 0 || !line)
+	if (!conn)
+		r = tcp_conn_connect(tcp, to, addr, &conn);
+	if (r < 0 || !conn)
 		return err_pass(r);
-	return line_say(line, plain);
+	return tcp_conn_send(conn, plain);
 }
 
-const struct certificate *tcp_certificate(const struct tcp *tcp, const struct member_id *member)
+const struct certificate *tcp_certificate(const struct cluster_tcp *tcp, const struct member_id *member)
 {
-	const struct tcp_line *line;
+	const struct tcp_conn *conn;
 
-	TAILQ_FOREACH (line, &tcp->lines, entry) {
-		if (line->state == LINE_OPEN && member_id_equal(&line->id, member))
-			return &line->certificate;
+	TAILQ_FOREACH (conn, &tcp->conns, entry) {
+		if (conn->state == TCP_OPEN && member_id_equal(&conn->id, member))
+			return &conn->certificate;
 	}
 	return NULL;
 }
 
-void tcp_keep(struct tcp *tcp, const struct tcp_keep *keep, size_t n)
+void tcp_set_watched(struct cluster_tcp *tcp, const struct tcp_watch *peers, size_t n)
 {
-	struct kept old[TCP_MAX_KEPT];
-	size_t n_old = tcp->n_kept;
+	struct tcp_watch_state old[TCP_MAX_WATCHED];
+	size_t n_old = tcp->n_watched;
 
-	MUST(n <= TCP_MAX_KEPT);
-	memcpy(old, tcp->kept, sizeof(old));
+	MUST(n <= TCP_MAX_WATCHED);
+	memcpy(old, tcp->watched, sizeof(old));
 	for (size_t i = 0; i < n; i++) {
-		tcp->kept[i] = (struct kept){ .what = keep[i], .next_at = loop_now(tcp->loop) };
+		tcp->watched[i] = (struct tcp_watch_state){ .peer = peers[i], .next_at = loop_now(tcp->loop) };
 		for (size_t k = 0; k < n_old; k++) {
-			if (!member_id_equal(&old[k].what.id, &keep[i].id))
+			if (!member_id_equal(&old[k].peer.id, &peers[i].id))
 				continue;
-			tcp->kept[i].next_at = old[k].next_at;
-			tcp->kept[i].wait_ms = old[k].wait_ms;
+			tcp->watched[i].next_at = old[k].next_at;
+			tcp->watched[i].wait_ms = old[k].wait_ms;
 		}
 	}
-	tcp->n_kept = n;
-	struct tcp_line *line;
-	TAILQ_FOREACH (line, &tcp->lines, entry)
-		line->kept = false;
+	tcp->n_watched = n;
+	struct tcp_conn *conn;
+	TAILQ_FOREACH (conn, &tcp->conns, entry)
+		conn->is_watched = false;
 }
 
-static void keep_one(struct tcp *tcp, struct kept *kept)
+static void connect_watched(struct cluster_tcp *tcp, struct tcp_watch_state *watch)
 {
-	struct tcp_line *line = line_with(tcp, &kept->what.id);
+	struct tcp_conn *conn = tcp_conn_by_id(tcp, &watch->peer.id);
 
-	if (!line && mono_before(loop_now(tcp->loop), kept->next_at))
+	if (!conn && mono_before(loop_now(tcp->loop), watch->next_at))
 		return;
-	if (!line && tcp_dial(tcp, &kept->what.id, &kept->what.addr, &line) < 0) {
-		kept->next_at = mono_add_ms(loop_now(tcp->loop), REDIAL_MOST_MS);
+	if (!conn && tcp_conn_connect(tcp, &watch->peer.id, &watch->peer.addr, &conn) < 0) {
+		watch->next_at = mono_add_ms(loop_now(tcp->loop), RECONNECT_MAX_MS);
 		return;
 	}
-	line->kept = true;
-	if (line->state == LINE_OPEN)
-		kept->wait_ms = 0;
+	conn->is_watched = true;
+	if (conn->state == TCP_OPEN)
+		watch->wait_ms = 0;
 }
 
-static void dial_kept(struct tcp *tcp)
+static void connect_all_watched(struct cluster_tcp *tcp)
 {
-	for (size_t i = 0; !tcp->has_hung_up && i < tcp->n_kept; i++)
-		keep_one(tcp, &tcp->kept[i]);
+	for (size_t i = 0; !tcp->is_offline && i < tcp->n_watched; i++)
+		connect_watched(tcp, &tcp->watched[i]);
 }
 
-static void tend(struct tcp_line *line)
+static void tcp_conn_tick(struct tcp_conn *conn)
 {
-	mono_t now = loop_now(line->tcp->loop);
+	mono_t now = loop_now(conn->tcp->loop);
 
-	if (line->state != LINE_OPEN)
+	if (conn->state != TCP_OPEN)
 		return; /* the handshake deadline applies */
-	if (loop_wall_s(line->tcp->loop) > line->certificate.not_after_s) {
-		line_reject(line, REJECT_CERTIFICATE);
+	if (loop_wall_s(conn->tcp->loop) > conn->certificate.not_after_s) {
+		tcp_conn_reject(conn, REJECT_CERTIFICATE);
 		return;
 	}
-	if (mono_diff_ms(now, line->heard_at) > LINE_IDLE_MS &&
-	    mono_diff_ms(now, line->said_at) > LINE_IDLE_MS)
-		line_close(line);
-	else if (line->kept && mono_diff_ms(now, line->said_at) > QUIET_MS)
-		(void)line_say(line, SPAN_NONE);
+	if (mono_diff_ms(now, conn->received_at) > TCP_CONN_IDLE_MS &&
+	    mono_diff_ms(now, conn->sent_at) > TCP_CONN_IDLE_MS)
+		tcp_conn_close(conn);
+	else if (conn->is_watched && mono_diff_ms(now, conn->sent_at) > KEEPALIVE_MS)
+		(void)tcp_conn_send(conn, SPAN_NONE);
 }
 
-void tcp_forget(struct tcp *tcp, const struct member_id *member)
+void tcp_forget(struct cluster_tcp *tcp, const struct member_id *member)
 {
-	struct tcp_line *line, *next;
+	struct tcp_conn *conn, *next;
 
-	TAILQ_FOREACH_SAFE (line, &tcp->lines, entry, next) {
-		if (member_id_equal(&line->id, member))
-			line_close(line);
+	TAILQ_FOREACH_SAFE (conn, &tcp->conns, entry, next) {
+		if (member_id_equal(&conn->id, member))
+			tcp_conn_close(conn);
 	}
 }
 
-void tcp_hang_up(struct tcp *tcp, bool hangs_up)
+void tcp_set_offline(struct cluster_tcp *tcp, bool is_offline)
 {
-	struct tcp_line *line;
+	struct tcp_conn *conn;
 
-	while (hangs_up && !tcp->has_hung_up && (line = TAILQ_FIRST(&tcp->lines)))
-		line_close(line);
-	tcp->has_hung_up = hangs_up;
+	while (is_offline && !tcp->is_offline && (conn = TAILQ_FIRST(&tcp->conns)))
+		tcp_conn_close(conn);
+	tcp->is_offline = is_offline;
 }
 
-void tcp_tick(struct tcp *tcp)
+void tcp_tick(struct cluster_tcp *tcp)
 {
-	struct tcp_line *line, *next;
+	struct tcp_conn *conn, *next;
 
 	MUST(tcp->kind == TCP_KIND);
 	(void)loop_io_want(&tcp->listener, true, false);
-	dial_kept(tcp);
-	TAILQ_FOREACH_SAFE (line, &tcp->lines, entry, next)
-		tend(line);
+	connect_all_watched(tcp);
+	TAILQ_FOREACH_SAFE (conn, &tcp->conns, entry, next)
+		tcp_conn_tick(conn);
 }
 
-int tcp_new(struct loop *loop, const struct handshake_self *self, int listen_fd,
-	    const struct tcp_out *out, void *arg, struct tcp **ret_tcp)
+int cluster_tcp_new(struct loop *loop, const struct handshake_self *self, int listen_fd,
+	    const struct tcp_ops *ops, void *arg, struct cluster_tcp **ret_tcp)
 {
-	struct tcp *tcp = OBJ_NEW(struct tcp, TCP_KIND);
+	struct cluster_tcp *tcp = OBJ_NEW(struct cluster_tcp, TCP_KIND);
 
 	if (!tcp)
 		return err_new(-ENOMEM);
 	tcp->loop = loop;
 	tcp->self = self;
-	tcp->out = out;
+	tcp->ops = ops;
 	tcp->arg = arg;
-	TAILQ_INIT(&tcp->lines);
+	TAILQ_INIT(&tcp->conns);
 	TAILQ_INIT(&tcp->ended);
-	tcp->reaper = (struct loop_task){ .fn = on_reaper, .arg = tcp };
-	loop_io_init(&tcp->listener, loop, listen_fd, on_listener, NULL, tcp);
+	tcp->reaper = (struct loop_task){ .fn = reap_tcp_conns, .arg = tcp };
+	loop_io_init(&tcp->listener, loop, listen_fd, on_gossip_accept, NULL, tcp);
 	int r = loop_io_want(&tcp->listener, true, false);
 	if (r < 0) {
-		tcp_free(tcp);
+		cluster_tcp_free(tcp);
 		return err_pass(r);
 	}
 	*ret_tcp = tcp;
 	return 0;
 }
 
-void tcp_free(struct tcp *tcp)
+void cluster_tcp_free(struct cluster_tcp *tcp)
 {
-	struct tcp_line *line;
+	struct tcp_conn *conn;
 
 	if (!tcp)
 		return;
-	tcp->n_kept = 0;
+	tcp->n_watched = 0;
 	loop_io_stop(&tcp->listener);
-	while ((line = TAILQ_FIRST(&tcp->lines)))
-		line_close(line);
+	while ((conn = TAILQ_FIRST(&tcp->conns)))
+		tcp_conn_close(conn);
 	loop_undefer(tcp->loop, &tcp->reaper);
-	on_reaper(tcp);
+	reap_tcp_conns(tcp);
 	OBJ_FREE(tcp);
 }

@@ -15,9 +15,9 @@
 
 enum {
 	TCP_MAX_PLAIN_BYTES = SWIM_MAX_STREAM_BYTES, /* decrypts in well under 1 ms */
-	TCP_MAX_LINES = 1024,
-	TCP_MAX_STRANGERS = 64, /* accepted, but not yet authenticated */
-	TCP_MAX_KEPT = 16,
+	TCP_MAX_CONNS = 1024,
+	TCP_MAX_UNVERIFIED = 64, /* accepted, but not yet authenticated */
+	TCP_MAX_WATCHED = 16,
 	TCP_TICK_MS = 50,
 };
 
@@ -31,43 +31,43 @@ enum tcp_loss {
 const char *tcp_loss_name(enum tcp_loss loss);
 
 /* The callbacks, as in struct udp_sessions_ops. None may free the transport. */
-struct tcp_out {
+struct tcp_ops {
 	void (*deliver)(void *arg, const struct member_id *from, const struct addr *addr,
 			struct span plain);
-	void (*met)(void *arg, const struct proven_member *other, const struct addr *addr);
+	void (*established)(void *arg, const struct verified_member *peer, const struct addr *addr);
 	/* A connection to a known or expected member has ended. */
 	void (*lost)(void *arg, const struct member_id *id, const struct addr *addr,
-		     enum tcp_loss why);
-	void (*refused)(void *arg, const struct addr *by, enum seal_hint why);
-	void (*rejected)(void *arg, const struct addr *from, enum reject why);
+		     enum tcp_loss reason);
+	void (*refused)(void *arg, const struct addr *by, enum envelope_hint reason);
+	void (*rejected)(void *arg, const struct addr *from, enum reject reason);
 };
 
-struct tcp;
+struct cluster_tcp;
 
 /* The socket registry owns `listen_fd`. `self` and `ops` are borrowed. Errors: -ENOMEM. */
-int tcp_new(struct loop *loop, const struct handshake_self *self, int listen_fd,
-	    const struct tcp_out *out, void *arg, struct tcp **ret_tcp);
-void tcp_free(struct tcp *tcp); /* closes all connections without callbacks; NULL is fine */
+int cluster_tcp_new(struct loop *loop, const struct handshake_self *self, int listen_fd,
+	    const struct tcp_ops *ops, void *arg, struct cluster_tcp **ret_tcp);
+void cluster_tcp_free(struct cluster_tcp *tcp); /* closes all connections without callbacks; NULL is fine */
 
 /* Sends over a connection to the member, or opens one to `addr`. If `to` is NULL, any member at
  * `addr` will do, and an outgoing connection there is reused. Undeliverable data is dropped and
  * `lost` is called. Errors: -ENOMEM, -EMSGSIZE, -EBUSY (too many connections, or too much queued
  * data), and connect errors. */
-int tcp_send(struct tcp *tcp, const struct member_id *to, const struct addr *addr,
+int tcp_send(struct cluster_tcp *tcp, const struct member_id *to, const struct addr *addr,
 	     struct span plain);
 
 /* Returns the member's certificate from an open connection, whatever its group, or NULL. */
-const struct certificate *tcp_certificate(const struct tcp *tcp, const struct member_id *member);
+const struct certificate *tcp_certificate(const struct cluster_tcp *tcp, const struct member_id *member);
 
-struct tcp_keep {
+struct tcp_watch {
 	struct member_id id;
 	struct addr addr;
 };
 /* Replaces the set of watched members (at most TCP_MAX_WATCHED). */
-void tcp_keep(struct tcp *tcp, const struct tcp_keep *keep, size_t n);
+void tcp_set_watched(struct cluster_tcp *tcp, const struct tcp_watch *peers, size_t n);
 /* Closes all connections to the member, without callbacks. */
-void tcp_forget(struct tcp *tcp, const struct member_id *member);
+void tcp_forget(struct cluster_tcp *tcp, const struct member_id *member);
 /* True closes all connections without callbacks, and watches none until a call with false. */
-void tcp_hang_up(struct tcp *tcp, bool hangs_up);
+void tcp_set_offline(struct cluster_tcp *tcp, bool is_offline);
 /* Connects to watched members and closes idle connections. Call about every TCP_TICK_MS. */
-void tcp_tick(struct tcp *tcp);
+void tcp_tick(struct cluster_tcp *tcp);

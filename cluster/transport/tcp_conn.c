@@ -12,101 +12,101 @@
 
 enum {
 	FRAME_PREFIX_BYTES = 4,
-	FRAME_MAX_BYTES = SEAL_OVERHEAD_BYTES + TCP_MAX_PLAIN_BYTES,
+	FRAME_MAX_BYTES = ENVELOPE_OVERHEAD_BYTES + TCP_MAX_PLAIN_BYTES,
 	READ_BYTES = 16 * 1024,
-	READS_A_TURN = 16,
+	READ_BATCH = 16,
 	OUT_MAX_BYTES = 2 * (FRAME_PREFIX_BYTES + FRAME_MAX_BYTES),
 	SMALL_BUF_BYTES = 64 * 1024, /* an idle connection frees a larger buffer */
 	HANDSHAKE_MS = 3000,
 	FRAME_MS = 10000,                 /* to receive the rest of a frame */
-	UNUSED_MS = LINE_IDLE_MS - 10000, /* the peer's idle timer may fire first */
-	ANSWERS_A_TURN = 4,
-	MAX_OF_A_MEMBER = 8, /* accepted connections; two are usual */
-	REDIAL_FIRST_MS = 500,
-	REDIAL_MOST_MS = 5000,
+	UNUSED_MS = TCP_CONN_IDLE_MS - 10000, /* the peer's idle timer may fire first */
+	HELLO_BATCH = 4,
+	MAX_CONNS_PER_MEMBER = 8, /* accepted connections; two are usual */
+	RECONNECT_FIRST_MS = 500,
+	RECONNECT_MAX_MS = 5000,
 };
 
 /* ---- life cycle ---- */
 
-struct tcp_line *line_new(struct tcp *tcp, const struct addr *addr)
+struct tcp_conn *tcp_conn_new(struct cluster_tcp *tcp, const struct addr *addr)
 {
-	struct tcp_line *line = OBJ_NEW(struct tcp_line, LINE_KIND);
+	struct tcp_conn *conn = OBJ_NEW(struct tcp_conn, TCP_CONN_KIND);
 
-	if (!line)
+	if (!conn)
 		return NULL;
-	line->tcp = tcp;
-	line->addr = *addr;
-	line->said_at = line->heard_at = line->frame_at = loop_now(tcp->loop);
-	buf_init(&line->in, FRAME_PREFIX_BYTES + FRAME_MAX_BYTES + READ_BYTES);
-	buf_init(&line->out, OUT_MAX_BYTES);
-	buf_init(&line->waiting, OUT_MAX_BYTES);
-	TAILQ_INSERT_TAIL(&tcp->lines, line, entry);
-	tcp->n_lines++;
-	return line;
+	conn->tcp = tcp;
+	conn->addr = *addr;
+	conn->sent_at = conn->received_at = conn->frame_at = loop_now(tcp->loop);
+	buf_init(&conn->input, FRAME_PREFIX_BYTES + FRAME_MAX_BYTES + READ_BYTES);
+	buf_init(&conn->output, OUT_MAX_BYTES);
+	buf_init(&conn->queued, OUT_MAX_BYTES);
+	TAILQ_INSERT_TAIL(&tcp->conns, conn, entry);
+	tcp->n_conns++;
+	return conn;
 }
 
-void line_free(struct tcp_line *line)
+void tcp_conn_free(struct tcp_conn *conn)
 {
-	buf_fini(&line->in);
-	buf_fini(&line->out);
-	buf_fini(&line->waiting);
-	session_fini(&line->session);
-	handshake_wipe(&line->handshake);
-	free(line->other);
-	OBJ_FREE(line);
+	buf_fini(&conn->input);
+	buf_fini(&conn->output);
+	buf_fini(&conn->queued);
+	cluster_session_fini(&conn->session);
+	handshake_wipe(&conn->handshake);
+	free(conn->peer);
+	OBJ_FREE(conn);
 }
 
-void line_close(struct tcp_line *line)
+void tcp_conn_close(struct tcp_conn *conn)
 {
-	struct tcp *tcp = line->tcp;
+	struct cluster_tcp *tcp = conn->tcp;
 
-	MUST(line->state != LINE_ENDED);
-	line->state = LINE_ENDED;
-	conn_close(TAKE(line->conn));
-	TAILQ_REMOVE(&tcp->lines, line, entry);
-	tcp->n_lines--;
-	TAILQ_INSERT_TAIL(&tcp->ended, line, entry);
+	MUST(conn->state != TCP_ENDED);
+	conn->state = TCP_ENDED;
+	conn_close(TAKE(conn->stream));
+	TAILQ_REMOVE(&tcp->conns, conn, entry);
+	tcp->n_conns--;
+	TAILQ_INSERT_TAIL(&tcp->ended, conn, entry);
 	loop_defer(tcp->loop, &tcp->reaper);
 }
 
 /* One end closes an idle connection first. If the other end reported that as a loss, it would probe
  * over TCP, and no connection would ever expire. */
-static bool is_unused(const struct tcp_line *line)
+static bool tcp_conn_is_idle(const struct tcp_conn *conn)
 {
-	mono_t used_at = mono_max(line->said_at, line->heard_at);
+	mono_t used_at = mono_max(conn->sent_at, conn->received_at);
 
-	return !line->kept && mono_diff_ms(loop_now(line->tcp->loop), used_at) > UNUSED_MS;
+	return !conn->is_watched && mono_diff_ms(loop_now(conn->tcp->loop), used_at) > UNUSED_MS;
 }
 
-void line_end(struct tcp_line *line, enum tcp_loss why)
+void tcp_conn_end(struct tcp_conn *conn, enum tcp_loss reason)
 {
-	struct tcp *tcp = line->tcp;
+	struct cluster_tcp *tcp = conn->tcp;
 
-	line_close(line);
-	for (size_t i = 0; i < tcp->n_kept && line->kept; i++) {
-		struct kept *kept = &tcp->kept[i];
+	tcp_conn_close(conn);
+	for (size_t i = 0; i < tcp->n_watched && conn->is_watched; i++) {
+		struct tcp_watch_state *watch = &tcp->watched[i];
 
-		if (!member_id_equal(&kept->what.id, &line->id))
+		if (!member_id_equal(&watch->peer.id, &conn->id))
 			continue;
-		kept->wait_ms = why == TCP_CLOSED || why == TCP_RESET
+		watch->wait_ms = reason == TCP_CLOSED || reason == TCP_RESET
 					? 0
-					: MIN(MAX(2 * kept->wait_ms, (int64_t)REDIAL_FIRST_MS),
-					      (int64_t)REDIAL_MOST_MS);
-		kept->next_at = mono_add_ms(loop_now(tcp->loop), kept->wait_ms);
+					: MIN(MAX(2 * watch->wait_ms, (int64_t)RECONNECT_FIRST_MS),
+					      (int64_t)RECONNECT_MAX_MS);
+		watch->next_at = mono_add_ms(loop_now(tcp->loop), watch->wait_ms);
 	}
-	if (line->knows_id && !(why == TCP_CLOSED && is_unused(line)))
-		tcp->out->lost(tcp->arg, &line->id, &line->addr, why);
+	if (conn->knows_id && !(reason == TCP_CLOSED && tcp_conn_is_idle(conn)))
+		tcp->ops->lost(tcp->arg, &conn->id, &conn->addr, reason);
 }
 
-void line_reject(struct tcp_line *line, enum reject why)
+void tcp_conn_reject(struct tcp_conn *conn, enum reject reason)
 {
-	line->tcp->out->rejected(line->tcp->arg, &line->addr, why);
-	line_end(line, TCP_REJECTED);
+	conn->tcp->ops->rejected(conn->tcp->arg, &conn->addr, reason);
+	tcp_conn_end(conn, TCP_REJECTED);
 }
 
 /* ---- writing ---- */
 
-static void shrink(struct buf *buf)
+static void shrink_idle_buf(struct buf *buf)
 {
 	size_t max_bytes = buf->max_bytes;
 
@@ -116,28 +116,28 @@ static void shrink(struct buf *buf)
 	buf_init(buf, max_bytes);
 }
 
-static void line_flush(struct tcp_line *line)
+static void tcp_conn_flush(struct tcp_conn *conn)
 {
-	while (line->out.len > 0) {
-		struct iovec iov = { .iov_base = line->out.at, .iov_len = line->out.len };
+	while (conn->output.len > 0) {
+		struct iovec iov = { .iov_base = conn->output.at, .iov_len = conn->output.len };
 		size_t n = 0;
-		int r = conn_writev(line->conn, &iov, 1, &n);
+		int r = conn_writev(conn->stream, &iov, 1, &n);
 
 		if (r == CONN_BLOCKED)
 			break;
 		if (r != CONN_OK) {
-			line_end(line, strcmp(conn_reason(line->conn), "reset") == 0
+			tcp_conn_end(conn, strcmp(conn_reason(conn->stream), "reset") == 0
 					       ? TCP_RESET
 					       : TCP_TIMED_OUT);
 			return;
 		}
-		buf_drop_front(&line->out, n);
+		buf_drop_front(&conn->output, n);
 	}
-	shrink(&line->out);
-	conn_want(line->conn, true, line->out.len > 0);
+	shrink_idle_buf(&conn->output);
+	conn_want(conn->stream, true, conn->output.len > 0);
 }
 
-static void add_frame(struct buf *buf, struct span frame)
+static void add_tcp_frame(struct buf *buf, struct span frame)
 {
 	for (int shift = 24; shift >= 0; shift -= 8)
 		buf_add_byte(buf, (uint8_t)(frame.len >> shift));
@@ -145,274 +145,274 @@ static void add_frame(struct buf *buf, struct span frame)
 }
 
 /* The bytes stay in `out` until tcp_conn_flush(). */
-static int add_sealed(struct tcp_line *line, struct span plain)
+static int add_encrypted_frame(struct tcp_conn *conn, struct span plain)
 {
-	size_t len = SEAL_OVERHEAD_BYTES + plain.len;
-	size_t before = line->out.len;
+	size_t len = ENVELOPE_OVERHEAD_BYTES + plain.len;
+	size_t before = conn->output.len;
 	uint8_t prefix[FRAME_PREFIX_BYTES] = { (uint8_t)(len >> 24), (uint8_t)(len >> 16),
 					       (uint8_t)(len >> 8), (uint8_t)len };
 
-	MUST(line->state == LINE_OPEN && plain.len <= TCP_MAX_PLAIN_BYTES);
-	uint8_t *at = buf_room(&line->out, sizeof(prefix) + len);
+	MUST(conn->state == TCP_OPEN && plain.len <= TCP_MAX_PLAIN_BYTES);
+	uint8_t *at = buf_reserve(&conn->output, sizeof(prefix) + len);
 	if (!at) {
-		line->out.failed = false;
+		conn->output.failed = false;
 		return err_new(-EBUSY);
 	}
 	memcpy(at, prefix, sizeof(prefix));
-	int r = session_seal(&line->session, plain, at + sizeof(prefix));
+	int r = session_encrypt(&conn->session, plain, at + sizeof(prefix));
 	if (r < 0)
 		return err_pass(r);
-	buf_grew(&line->out, sizeof(prefix) + len);
-	MUST(line->out.len == before + sizeof(prefix) + len);
-	line->said_at = loop_now(line->tcp->loop);
+	buf_grew(&conn->output, sizeof(prefix) + len);
+	MUST(conn->output.len == before + sizeof(prefix) + len);
+	conn->sent_at = loop_now(conn->tcp->loop);
 	return 0;
 }
 
-int line_say(struct tcp_line *line, struct span plain)
+int tcp_conn_send(struct tcp_conn *conn, struct span plain)
 {
 	int r = 0;
 
-	if (line->state == LINE_OPEN) {
-		r = add_sealed(line, plain);
+	if (conn->state == TCP_OPEN) {
+		r = add_encrypted_frame(conn, plain);
 	} else {
-		add_frame(&line->waiting, plain);
-		if (line->waiting.failed)
+		add_tcp_frame(&conn->queued, plain);
+		if (conn->queued.failed)
 			r = err_new(-EBUSY);
-		line->waiting.failed = false;
+		conn->queued.failed = false;
 	}
-	if (r == 0 && line->state == LINE_OPEN)
-		line_flush(line);
+	if (r == 0 && conn->state == TCP_OPEN)
+		tcp_conn_flush(conn);
 	return r < 0 ? err_pass(r) : 0;
 }
 
 /* Closes a member's oldest connection beyond its limit, so that it cannot take all slots. */
-static void thin_out(const struct tcp_line *newest)
+static void limit_member_conns(const struct tcp_conn *newest)
 {
-	struct tcp_line *line, *oldest = NULL;
+	struct tcp_conn *conn, *oldest = NULL;
 	unsigned n = 0;
 
-	TAILQ_FOREACH (line, &newest->tcp->lines, entry) {
-		if (line->dialled || line->state != LINE_OPEN ||
-		    !member_id_equal(&line->id, &newest->id))
+	TAILQ_FOREACH (conn, &newest->tcp->conns, entry) {
+		if (conn->is_outgoing || conn->state != TCP_OPEN ||
+		    !member_id_equal(&conn->id, &newest->id))
 			continue;
 		if (!oldest)
-			oldest = line;
+			oldest = conn;
 		n++;
 	}
-	if (n > MAX_OF_A_MEMBER)
-		line_close(oldest);
+	if (n > MAX_CONNS_PER_MEMBER)
+		tcp_conn_close(oldest);
 }
 
 /* Encrypts the queued messages. If there are none, the initiator sends an empty frame, because the
  * responder waits for one to authenticate it. */
-static void line_opened(struct tcp_line *line, const struct proven_member *other)
+static void tcp_conn_established(struct tcp_conn *conn, const struct verified_member *peer)
 {
-	struct cursor cursor = cursor_over(buf_span(&line->waiting));
-	struct tcp *tcp = line->tcp;
+	struct cursor cursor = cursor_over(buf_span(&conn->queued));
+	struct cluster_tcp *tcp = conn->tcp;
 
-	if (line->dialled && cursor.rest.len == 0)
-		add_frame(&line->waiting, SPAN_NONE);
-	cursor = cursor_over(buf_span(&line->waiting));
-	line->state = LINE_OPEN;
-	line->id = other->certificate.id;
-	line->knows_id = true;
-	line->certificate = other->certificate;
-	tcp->out->met(tcp->arg, other, &line->addr);
-	if (!line->dialled)
-		thin_out(line);
+	if (conn->is_outgoing && cursor.rest.len == 0)
+		add_tcp_frame(&conn->queued, SPAN_NONE);
+	cursor = cursor_over(buf_span(&conn->queued));
+	conn->state = TCP_OPEN;
+	conn->id = peer->certificate.id;
+	conn->knows_id = true;
+	conn->certificate = peer->certificate;
+	tcp->ops->established(tcp->arg, peer, &conn->addr);
+	if (!conn->is_outgoing)
+		limit_member_conns(conn);
 	while (cursor.rest.len > 0) {
 		struct span plain = cursor_bytes(&cursor, cursor_u32(&cursor));
 
-		if (add_sealed(line, plain) < 0)
+		if (add_encrypted_frame(conn, plain) < 0)
 			break;
 	}
-	buf_empty(&line->waiting);
-	shrink(&line->waiting);
+	buf_reset(&conn->queued);
+	shrink_idle_buf(&conn->queued);
 }
 
 /* ---- reading ---- */
 
-static void refuse(struct tcp_line *line, const struct seal_header *header, int outcome)
+static void refuse_tcp_handshake(struct tcp_conn *conn, const struct envelope_header *header, int outcome)
 {
-	enum reject why = reject_of_handshake(outcome);
-	int hint = reject_hint(why);
+	enum reject reason = reject_of_handshake(outcome);
+	int hint = reject_hint(reason);
 
-	if (hint != 0 && header->kind == SEAL_HELLO) {
-		uint8_t packet[SEAL_HEADER_BYTES];
+	if (hint != 0 && header->kind == ENVELOPE_HELLO) {
+		uint8_t packet[ENVELOPE_HEADER_BYTES];
 
-		handshake_write_hint(line->tcp->self, header, (enum seal_hint)hint, packet);
-		add_frame(&line->out, span_of(packet, sizeof(packet)));
-		line_flush(line);
+		handshake_write_hint(conn->tcp->self, header, (enum envelope_hint)hint, packet);
+		add_tcp_frame(&conn->output, span_of(packet, sizeof(packet)));
+		tcp_conn_flush(conn);
 	}
-	if (line->state != LINE_ENDED)
-		line_reject(line, why);
+	if (conn->state != TCP_ENDED)
+		tcp_conn_reject(conn, reason);
 }
 
-static void on_hello(struct tcp_line *line, const struct seal_header *header, struct span packet)
+static void on_tcp_hello(struct tcp_conn *conn, const struct envelope_header *header, struct span packet)
 {
-	struct tcp *tcp = line->tcp;
+	struct cluster_tcp *tcp = conn->tcp;
 	uint8_t welcome[HANDSHAKE_BYTES];
-	int r = handshake_look(tcp->self, packet);
+	int r = handshake_precheck(tcp->self, packet);
 
-	if (r == HANDSHAKE_OK && greeted_has(&tcp->greeted, header->session)) {
-		line_reject(line, REJECT_REPLAYED);
+	if (r == HANDSHAKE_OK && hello_cache_has(&tcp->hello_cache, header->session)) {
+		tcp_conn_reject(conn, REJECT_REPLAYED);
 		return;
 	}
 	if (r == HANDSHAKE_OK &&
-	    !limit_rate_take(&handshake_rate, loop_now(tcp->loop), &tcp->answers_ns).passes) {
-		line_reject(line, REJECT_BUSY);
+	    !gcra_take(&handshake_rate, loop_now(tcp->loop), &tcp->answers_ns).passes) {
+		tcp_conn_reject(conn, REJECT_BUSY);
 		return;
 	}
-	line->other = malloc(sizeof(*line->other));
-	if (!line->other) {
-		line_close(line);
+	conn->peer = malloc(sizeof(*conn->peer));
+	if (!conn->peer) {
+		tcp_conn_close(conn);
 		return;
 	}
 	if (r == HANDSHAKE_OK)
 		r = handshake_answer(tcp->self, packet, loop_wall_s(tcp->loop), welcome,
-				     &line->session, line->other);
+				     &conn->session, conn->peer);
 	if (r != HANDSHAKE_OK) {
-		refuse(line, header, r);
+		refuse_tcp_handshake(conn, header, r);
 		return;
 	}
-	greeted_add(&tcp->greeted, header->session);
-	line->state = LINE_PROVE;
-	line->id = line->other->certificate.id;
-	add_frame(&line->out, span_of(welcome, sizeof(welcome)));
-	line_flush(line);
+	hello_cache_add(&tcp->hello_cache, header->session);
+	conn->state = TCP_AWAIT_DATA;
+	conn->id = conn->peer->certificate.id;
+	add_tcp_frame(&conn->output, span_of(welcome, sizeof(welcome)));
+	tcp_conn_flush(conn);
 }
 
-static void on_welcome(struct tcp_line *line, const struct seal_header *header, struct span packet)
+static void on_tcp_welcome(struct tcp_conn *conn, const struct envelope_header *header, struct span packet)
 {
-	struct proven_member other;
-	int r = handshake_finish(line->tcp->self, &line->handshake, packet,
-				 loop_wall_s(line->tcp->loop), &line->session, &other);
+	struct verified_member peer;
+	int r = handshake_finish(conn->tcp->self, &conn->handshake, packet,
+				 loop_wall_s(conn->tcp->loop), &conn->session, &peer);
 
 	if (r != HANDSHAKE_OK) {
-		refuse(line, header, r);
+		refuse_tcp_handshake(conn, header, r);
 		return;
 	}
-	handshake_wipe(&line->handshake);
-	if (line->knows_id && !member_id_equal(&line->id, &other.certificate.id)) {
-		line_end(line, TCP_REJECTED); /* another member has that address now */
+	handshake_wipe(&conn->handshake);
+	if (conn->knows_id && !member_id_equal(&conn->id, &peer.certificate.id)) {
+		tcp_conn_end(conn, TCP_REJECTED); /* another member has that address now */
 		return;
 	}
-	line_opened(line, &other);
-	line_flush(line);
+	tcp_conn_established(conn, &peer);
+	tcp_conn_flush(conn);
 }
 
 /* Reconnects with the next secret, which the peer may have, and moves the queued messages over. */
-static bool dial_otherwise(struct tcp_line *line)
+static bool reconnect_next_secret(struct tcp_conn *conn)
 {
-	struct tcp_line *next;
+	struct tcp_conn *next;
 
-	if (!keyring_nth(line->tcp->self->keyring, line->nth_secret + 1) ||
-	    tcp_dial(line->tcp, line->knows_id ? &line->id : NULL, &line->addr, &next) < 0)
+	if (!keyring_nth(conn->tcp->self->keyring, conn->nth_secret + 1) ||
+	    tcp_conn_connect(conn->tcp, conn->knows_id ? &conn->id : NULL, &conn->addr, &next) < 0)
 		return false;
-	struct buf waiting = next->waiting;
-	next->waiting = line->waiting;
-	line->waiting = waiting;
-	next->nth_secret = line->nth_secret + 1;
-	next->kept = line->kept;
-	line_close(line);
+	struct buf queued = next->queued;
+	next->queued = conn->queued;
+	conn->queued = queued;
+	next->nth_secret = conn->nth_secret + 1;
+	next->is_watched = conn->is_watched;
+	tcp_conn_close(conn);
 	return true;
 }
 
-static void on_hint(struct tcp_line *line, const struct seal_header *header)
+static void on_tcp_hint(struct tcp_conn *conn, const struct envelope_header *header)
 {
-	struct tcp *tcp = line->tcp;
+	struct cluster_tcp *tcp = conn->tcp;
 
-	if (memcmp(header->session, line->handshake.session, SEAL_SESSION_BYTES) != 0 ||
-	    header->key_id < SEAL_HINT_GROUP || header->key_id > SEAL_HINT_LAST) {
-		line_reject(line, REJECT_UNASKED);
+	if (memcmp(header->session, conn->handshake.session, ENVELOPE_SESSION_BYTES) != 0 ||
+	    header->key_id < ENVELOPE_HINT_GROUP || header->key_id > ENVELOPE_HINT_LAST) {
+		tcp_conn_reject(conn, REJECT_UNSOLICITED);
 		return;
 	}
-	if (header->key_id == SEAL_HINT_SECRET && dial_otherwise(line))
+	if (header->key_id == ENVELOPE_HINT_SECRET && reconnect_next_secret(conn))
 		return;
-	tcp->out->refused(tcp->arg, &line->addr, (enum seal_hint)header->key_id);
-	line_end(line, TCP_REJECTED);
+	tcp->ops->refused(tcp->arg, &conn->addr, (enum envelope_hint)header->key_id);
+	tcp_conn_end(conn, TCP_REJECTED);
 }
 
-static void on_data(struct tcp_line *line, const struct seal_header *header, struct span packet)
+static void on_tcp_data(struct tcp_conn *conn, const struct envelope_header *header, struct span packet)
 {
-	struct tcp *tcp = line->tcp;
-	size_t len = packet.len - SEAL_OVERHEAD_BYTES;
+	struct cluster_tcp *tcp = conn->tcp;
+	size_t len = packet.len - ENVELOPE_OVERHEAD_BYTES;
 
-	if (!member_id_equal(&header->sender, &line->id) ||
-	    memcmp(header->session, line->session.id, SEAL_SESSION_BYTES) != 0) {
-		line_reject(line, REJECT_NO_SESSION);
+	if (!member_id_equal(&header->sender, &conn->id) ||
+	    memcmp(header->session, conn->session.id, ENVELOPE_SESSION_BYTES) != 0) {
+		tcp_conn_reject(conn, REJECT_NO_SESSION);
 		return;
 	}
 	uint8_t *plain = malloc(MAX(len, (size_t)1));
 	if (!plain) {
-		line_end(line, TCP_TIMED_OUT);
+		tcp_conn_end(conn, TCP_TIMED_OUT);
 		return;
 	}
-	int r = session_open(&line->session, header, packet, plain);
-	if (r == SEAL_OK && line->state == LINE_PROVE)
-		line_opened(line, line->other);
-	if (r != SEAL_OK)
-		line_reject(line, reject_of_seal(r));
+	int r = session_decrypt(&conn->session, header, packet, plain);
+	if (r == ENVELOPE_OK && conn->state == TCP_AWAIT_DATA)
+		tcp_conn_established(conn, conn->peer);
+	if (r != ENVELOPE_OK)
+		tcp_conn_reject(conn, reject_of_envelope(r));
 	else if (len > 0) /* an empty frame is a keep-alive */
-		tcp->out->deliver(tcp->arg, &line->id, &line->addr, span_of(plain, len));
+		tcp->ops->deliver(tcp->arg, &conn->id, &conn->addr, span_of(plain, len));
 	free(plain);
 }
 
-static void on_frame(struct tcp_line *line, struct span packet)
+static void on_tcp_frame(struct tcp_conn *conn, struct span packet)
 {
-	struct seal_header header;
-	int r = seal_read_header(packet, &header);
+	struct envelope_header header;
+	int r = envelope_read_header(packet, &header);
 
-	line->heard_at = loop_now(line->tcp->loop);
-	if (r != SEAL_OK)
-		line_reject(line, reject_of_seal(r));
-	else if (line->state == LINE_AWAIT && header.kind == SEAL_HELLO)
-		on_hello(line, &header, packet);
-	else if (line->state == LINE_GREET && header.kind == SEAL_WELCOME)
-		on_welcome(line, &header, packet);
-	else if (line->state == LINE_GREET && header.kind == SEAL_HINT)
-		on_hint(line, &header);
-	else if (line->state >= LINE_PROVE && header.kind == SEAL_DATA)
-		on_data(line, &header, packet);
+	conn->received_at = loop_now(conn->tcp->loop);
+	if (r != ENVELOPE_OK)
+		tcp_conn_reject(conn, reject_of_envelope(r));
+	else if (conn->state == TCP_AWAIT_HELLO && header.kind == ENVELOPE_HELLO)
+		on_tcp_hello(conn, &header, packet);
+	else if (conn->state == TCP_AWAIT_WELCOME && header.kind == ENVELOPE_WELCOME)
+		on_tcp_welcome(conn, &header, packet);
+	else if (conn->state == TCP_AWAIT_WELCOME && header.kind == ENVELOPE_HINT)
+		on_tcp_hint(conn, &header);
+	else if (conn->state >= TCP_AWAIT_DATA && header.kind == ENVELOPE_DATA)
+		on_tcp_data(conn, &header, packet);
 	else
-		line_reject(line, REJECT_MALFORMED);
+		tcp_conn_reject(conn, REJECT_MALFORMED);
 }
 
-static void take_frames(struct tcp_line *line)
+static void parse_tcp_frames(struct tcp_conn *conn)
 {
-	while (line->state != LINE_ENDED) {
-		struct cursor cursor = cursor_over(buf_span(&line->in));
+	while (conn->state != TCP_ENDED) {
+		struct cursor cursor = cursor_over(buf_span(&conn->input));
 		size_t len = cursor_u32(&cursor);
-		size_t max = line->state >= LINE_PROVE ? (size_t)FRAME_MAX_BYTES
+		size_t max = conn->state >= TCP_AWAIT_DATA ? (size_t)FRAME_MAX_BYTES
 						       : (size_t)HANDSHAKE_BYTES;
 
 		if (cursor.failed)
 			break;
-		if (len > max || len < SEAL_HEADER_BYTES) {
-			line_reject(line, REJECT_MALFORMED);
+		if (len > max || len < ENVELOPE_HEADER_BYTES) {
+			tcp_conn_reject(conn, REJECT_MALFORMED);
 			break;
 		}
 		struct span packet = cursor_bytes(&cursor, len);
 		if (cursor.failed)
 			break;
-		on_frame(line, packet);
-		line->frame_at = loop_now(line->tcp->loop);
-		buf_drop_front(&line->in, FRAME_PREFIX_BYTES + len);
+		on_tcp_frame(conn, packet);
+		conn->frame_at = loop_now(conn->tcp->loop);
+		buf_drop_front(&conn->input, FRAME_PREFIX_BYTES + len);
 	}
-	shrink(&line->in);
+	shrink_idle_buf(&conn->input);
 }
 
-void line_watch(struct tcp_line *line)
+void tcp_conn_set_deadline(struct tcp_conn *conn)
 {
-	int64_t ms = line->state < LINE_PROVE ? HANDSHAKE_MS : FRAME_MS;
-	bool waits = line->state != LINE_OPEN || line->in.len > 0;
+	int64_t ms = conn->state < TCP_AWAIT_DATA ? HANDSHAKE_MS : FRAME_MS;
+	bool waits = conn->state != TCP_OPEN || conn->input.len > 0;
 
-	conn_set_deadline(line->conn, waits ? mono_add_ms(line->frame_at, ms) : MONO_NEVER);
+	conn_set_deadline(conn->stream, waits ? mono_add_ms(conn->frame_at, ms) : MONO_NEVER);
 }
 
-static enum tcp_loss loss_of(const struct conn *conn)
+static enum tcp_loss tcp_loss_of(const struct conn *stream)
 {
-	const char *reason = conn_reason(conn);
+	const char *reason = conn_reason(stream);
 
 	if (strcmp(reason, "refused") == 0)
 		return TCP_REFUSED;
@@ -420,92 +420,92 @@ static enum tcp_loss loss_of(const struct conn *conn)
 }
 
 /* A HELLO costs several curve operations, so each loop iteration answers only a few. */
-static bool may_answer(struct tcp *tcp)
+static bool take_hello_budget(struct cluster_tcp *tcp)
 {
 	mono_t now = loop_now(tcp->loop);
 
 	if (tcp->answered_at.ns != now.ns)
 		tcp->n_answered = 0;
 	tcp->answered_at = now;
-	return tcp->n_answered++ < ANSWERS_A_TURN;
+	return tcp->n_answered++ < HELLO_BATCH;
 }
 
-static void on_readable(struct conn *conn, void *arg)
+static void on_tcp_conn_readable(struct conn *stream, void *arg)
 {
-	struct tcp_line *line = OBJ_CAST(struct tcp_line, arg, LINE_KIND);
+	struct tcp_conn *conn = OBJ_CAST(struct tcp_conn, arg, TCP_CONN_KIND);
 
-	if (line->state == LINE_AWAIT && !may_answer(line->tcp))
+	if (conn->state == TCP_AWAIT_HELLO && !take_hello_budget(conn->tcp))
 		return;
-	for (int i = 0; i < READS_A_TURN && line->state != LINE_ENDED; i++) {
-		uint8_t *at = buf_room(&line->in, READ_BYTES);
+	for (int i = 0; i < READ_BATCH && conn->state != TCP_ENDED; i++) {
+		uint8_t *at = buf_reserve(&conn->input, READ_BYTES);
 		size_t n = 0;
 
 		if (!at) {
-			line_end(line, TCP_TIMED_OUT);
+			tcp_conn_end(conn, TCP_TIMED_OUT);
 			return;
 		}
-		int r = conn_read(conn, at, READ_BYTES, &n);
+		int r = conn_read(stream, at, READ_BYTES, &n);
 		if (r == CONN_BLOCKED)
 			break;
 		if (r != CONN_OK) {
-			line_end(line, r == CONN_EOF ? TCP_CLOSED : loss_of(conn));
+			tcp_conn_end(conn, r == CONN_EOF ? TCP_CLOSED : tcp_loss_of(stream));
 			return;
 		}
-		if (line->in.len == 0)
-			line->frame_at = loop_now(line->tcp->loop);
-		buf_grew(&line->in, n);
-		take_frames(line);
+		if (conn->input.len == 0)
+			conn->frame_at = loop_now(conn->tcp->loop);
+		buf_grew(&conn->input, n);
+		parse_tcp_frames(conn);
 	}
-	if (line->state != LINE_ENDED)
-		line_watch(line);
+	if (conn->state != TCP_ENDED)
+		tcp_conn_set_deadline(conn);
 }
 
-static void on_writable(struct conn *conn, void *arg)
+static void on_tcp_conn_writable(struct conn *stream, void *arg)
 {
-	struct tcp_line *line = OBJ_CAST(struct tcp_line, arg, LINE_KIND);
+	struct tcp_conn *conn = OBJ_CAST(struct tcp_conn, arg, TCP_CONN_KIND);
 
-	MUST(conn == line->conn);
-	line_flush(line);
+	MUST(stream == conn->stream);
+	tcp_conn_flush(conn);
 }
 
-static void on_deadline(struct conn *conn, void *arg)
+static void on_tcp_conn_deadline(struct conn *stream, void *arg)
 {
-	struct tcp_line *line = OBJ_CAST(struct tcp_line, arg, LINE_KIND);
+	struct tcp_conn *conn = OBJ_CAST(struct tcp_conn, arg, TCP_CONN_KIND);
 
-	MUST(conn == line->conn);
-	line_end(line, TCP_TIMED_OUT);
+	MUST(stream == conn->stream);
+	tcp_conn_end(conn, TCP_TIMED_OUT);
 }
 
-static void on_failed(struct conn *conn, void *arg)
+static void on_tcp_conn_failed(struct conn *stream, void *arg)
 {
-	struct tcp_line *line = OBJ_CAST(struct tcp_line, arg, LINE_KIND);
+	struct tcp_conn *conn = OBJ_CAST(struct tcp_conn, arg, TCP_CONN_KIND);
 
-	line_end(line, loss_of(conn));
+	tcp_conn_end(conn, tcp_loss_of(stream));
 }
 
-static void on_open(struct conn *conn, void *arg)
+static void on_tcp_conn_open(struct conn *stream, void *arg)
 {
-	struct tcp_line *line = OBJ_CAST(struct tcp_line, arg, LINE_KIND);
+	struct tcp_conn *conn = OBJ_CAST(struct tcp_conn, arg, TCP_CONN_KIND);
 
-	MUST(conn == line->conn);
-	line->frame_at = loop_now(line->tcp->loop);
-	if (line->dialled) {
-		MUST(line->state == LINE_DIAL);
-		if (handshake_begin(line->tcp->self, line->nth_secret, &line->handshake) < 0) {
-			line_end(line, TCP_TIMED_OUT);
+	MUST(stream == conn->stream);
+	conn->frame_at = loop_now(conn->tcp->loop);
+	if (conn->is_outgoing) {
+		MUST(conn->state == TCP_CONNECTING);
+		if (handshake_begin(conn->tcp->self, conn->nth_secret, &conn->handshake) < 0) {
+			tcp_conn_end(conn, TCP_TIMED_OUT);
 			return;
 		}
-		line->state = LINE_GREET;
-		add_frame(&line->out, span_of(line->handshake.hello, HANDSHAKE_BYTES));
+		conn->state = TCP_AWAIT_WELCOME;
+		add_tcp_frame(&conn->output, span_of(conn->handshake.hello, HANDSHAKE_BYTES));
 	}
-	line_watch(line);
-	line_flush(line);
+	tcp_conn_set_deadline(conn);
+	tcp_conn_flush(conn);
 }
 
-const struct conn_events line_events = {
-	.on_open = on_open,
-	.on_readable = on_readable,
-	.on_writable = on_writable,
-	.on_deadline = on_deadline,
-	.on_failed = on_failed,
+const struct conn_events tcp_conn_events = {
+	.on_open = on_tcp_conn_open,
+	.on_readable = on_tcp_conn_readable,
+	.on_writable = on_tcp_conn_writable,
+	.on_deadline = on_tcp_conn_deadline,
+	.on_failed = on_tcp_conn_failed,
 };

@@ -9,77 +9,77 @@
 #include "core/net/conn.h"
 
 #define TCP_KIND  OBJ_KIND('c', 't', 'c', 'p')
-#define LINE_KIND OBJ_KIND('l', 'i', 'n', 'e')
+#define TCP_CONN_KIND OBJ_KIND('l', 'i', 'n', 'e')
 
-enum { LINE_IDLE_MS = 180000 }; /* an idle connection is closed after this */
+enum { TCP_CONN_IDLE_MS = 180000 }; /* an idle connection is closed after this */
 
-enum line_state { LINE_DIAL, LINE_AWAIT, LINE_GREET, LINE_PROVE, LINE_OPEN, LINE_ENDED };
+enum tcp_conn_state { TCP_CONNECTING, TCP_AWAIT_HELLO, TCP_AWAIT_WELCOME, TCP_AWAIT_DATA, TCP_OPEN, TCP_ENDED };
 
-struct tcp_line {
+struct tcp_conn {
 	uint32_t kind;
-	TAILQ_ENTRY(tcp_line) entry;
-	struct tcp *tcp;
-	enum line_state state;
-	struct conn *conn; /* NULL once it has ended */
+	TAILQ_ENTRY(tcp_conn) entry;
+	struct cluster_tcp *tcp;
+	enum tcp_conn_state state;
+	struct conn *stream; /* NULL once it has ended */
 	struct addr addr;
-	bool dialled;
+	bool is_outgoing;
 	bool knows_id; /* `id` is authenticated or expected */
-	bool kept;
+	bool is_watched;
 	struct member_id id;            /* zeros: unknown */
 	struct certificate certificate; /* the peer's, once open */
 	struct handshake handshake;     /* outgoing only, until open */
 	size_t nth_secret;              /* the secret that the HELLO uses */
-	struct session session;
-	struct proven_member *other; /* owned; the peer, not trusted before its first data frame */
-	struct buf in, out;
-	struct buf waiting; /* length-prefixed messages, until open */
-	mono_t said_at, heard_at, frame_at;
+	struct cluster_session session;
+	struct verified_member *peer; /* owned; the peer, not trusted before its first data frame */
+	struct buf input, output;
+	struct buf queued; /* length-prefixed messages, until open */
+	mono_t sent_at, received_at, frame_at;
 };
 
-struct kept {
-	struct tcp_keep what;
+struct tcp_watch_state {
+	struct tcp_watch peer;
 	mono_t next_at;
 	int64_t wait_ms;
 };
 
-struct tcp {
+struct cluster_tcp {
 	uint32_t kind;
 	struct loop *loop;
 	const struct handshake_self *self;
-	const struct tcp_out *out;
+	const struct tcp_ops *ops;
 	void *arg;
 	struct loop_io listener;
-	bool has_hung_up;
+	bool is_offline;
 	struct loop_task reaper;
-	TAILQ_HEAD(line_list, tcp_line) lines, ended;
-	size_t n_lines;
-	struct kept kept[TCP_MAX_KEPT];
-	size_t n_kept;
+	TAILQ_HEAD(tcp_conn_list, tcp_conn) conns, ended;
+	size_t n_conns;
+	struct tcp_watch_state watched[TCP_MAX_WATCHED];
+	size_t n_watched;
 	mono_t answered_at; /* the loop iteration that n_answered counts */
 	unsigned n_answered;
-	struct greeted greeted;
-	int64_t answers_ns; /* state of limit_rate_take() */
+	struct hello_cache hello_cache;
+	int64_t answers_ns; /* state of gcra_take() */
 };
 
 /* True for an accepted connection that is not yet authenticated. */
-static inline bool line_is_strange(const struct tcp_line *line)
+static inline bool tcp_conn_is_unverified(const struct tcp_conn *conn)
 {
-	return line->state == LINE_AWAIT || line->state == LINE_PROVE;
+	return conn->state == TCP_AWAIT_HELLO || conn->state == TCP_AWAIT_DATA;
 }
 
 /* Starts connecting; `to` NULL accepts any member. Errors: -EBUSY, -ENOMEM, connect errors. */
-int tcp_dial(struct tcp *tcp, const struct member_id *to, const struct addr *addr,
-	     struct tcp_line **ret_line);
+int tcp_conn_connect(struct cluster_tcp *tcp, const struct member_id *to, const struct addr *addr,
+	     struct tcp_conn **ret_conn);
 /* Adds a connection in state TCP_CONNECTING; the caller sets `stream`. NULL: out of memory. */
-struct tcp_line *line_new(struct tcp *tcp, const struct addr *addr);
-void line_free(struct tcp_line *line);
+struct tcp_conn *tcp_conn_new(struct cluster_tcp *tcp, const struct addr *addr);
+void tcp_conn_free(struct tcp_conn *conn);
 /* The struct stays readable until the end of the loop iteration. */
-void line_close(struct tcp_line *line);
+void tcp_conn_close(struct tcp_conn *conn);
 /* Closes because of invalid input, and calls `rejected` and `lost`. */
-void line_reject(struct tcp_line *line, enum reject why);
+void tcp_conn_reject(struct tcp_conn *conn, enum reject reason);
 /* Closes, and calls `lost` if the peer is known. */
-void line_end(struct tcp_line *line, enum tcp_loss why);
+void tcp_conn_end(struct tcp_conn *conn, enum tcp_loss reason);
 /* Sends, or queues until the connection is open. Errors: -EBUSY, -EIO. */
-int line_say(struct tcp_line *line, struct span plain);
-void line_watch(struct tcp_line *line);
-extern const struct conn_events line_events;
+int tcp_conn_send(struct tcp_conn *conn, struct span plain);
+void tcp_conn_set_deadline(struct tcp_conn *conn);
+extern const struct conn_events tcp_conn_events;

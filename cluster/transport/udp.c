@@ -14,26 +14,26 @@
 
 enum {
 	BATCH = 16,
-	PACKETS_A_TURN = 64,
-	TURN_US = 2000,
-	SLOT_BYTES = SEAL_MAX_DATAGRAM_BYTES + 1, /* one more, to detect oversized packets */
+	ITERATION_PACKETS = 64,
+	ITERATION_US = 2000,
+	SLOT_BYTES = ENVELOPE_MAX_DATAGRAM_BYTES + 1, /* one more, to detect oversized packets */
 };
 
-struct udp {
+struct cluster_udp {
 	uint32_t kind;
 	struct loop_io io;
 	struct loop_task more; /* delivers the rest of a batch in the next iteration */
 	int n_read, next;
-	const struct udp_out *out;
+	const struct udp_ops *ops;
 	void *arg;
 	struct mmsghdr messages[BATCH];
 	struct iovec iov[BATCH];
 	struct sockaddr_storage from[BATCH];
-	_Alignas(struct cmsghdr) uint8_t stamps[BATCH][CMSG_SPACE(sizeof(struct timespec))];
+	_Alignas(struct cmsghdr) uint8_t timestamps[BATCH][CMSG_SPACE(sizeof(struct timespec))];
 	uint8_t bytes[BATCH][SLOT_BYTES];
 };
 
-static bool receive_batch(struct udp *udp)
+static bool receive_gossip_batch(struct cluster_udp *udp)
 {
 	for (int i = 0; i < BATCH; i++) {
 		udp->iov[i] = (struct iovec){ .iov_base = udp->bytes[i], .iov_len = SLOT_BYTES };
@@ -42,8 +42,8 @@ static bool receive_batch(struct udp *udp)
 					 .msg_namelen = sizeof(udp->from[i]),
 					 .msg_iov = &udp->iov[i],
 					 .msg_iovlen = 1,
-					 .msg_control = udp->stamps[i],
-					 .msg_controllen = sizeof(udp->stamps[i]) };
+					 .msg_control = udp->timestamps[i],
+					 .msg_controllen = sizeof(udp->timestamps[i]) };
 	}
 	int n = recvmmsg(udp->io.fd, udp->messages, BATCH, MSG_DONTWAIT, NULL);
 	/* Errors such as ECONNREFUSED are ICMP replies to earlier sends; probes detect those
@@ -55,59 +55,59 @@ static bool receive_batch(struct udp *udp)
 	return n > 0;
 }
 
-static int64_t waited_ms(const struct msghdr *message)
+static int64_t datagram_wait_ms(const struct msghdr *message)
 {
-	const struct cmsghdr *stamp = CMSG_FIRSTHDR(message);
-	struct timespec came, now;
+	const struct cmsghdr *timestamp = CMSG_FIRSTHDR(message);
+	struct timespec arrived, now;
 
-	if (!stamp || stamp->cmsg_level != SOL_SOCKET || stamp->cmsg_type != SCM_TIMESTAMPNS)
+	if (!timestamp || timestamp->cmsg_level != SOL_SOCKET || timestamp->cmsg_type != SCM_TIMESTAMPNS)
 		return 0;
-	memcpy(&came, CMSG_DATA(stamp), sizeof(came));
+	memcpy(&arrived, CMSG_DATA(timestamp), sizeof(arrived));
 	clock_gettime(CLOCK_REALTIME, &now);
-	return (now.tv_sec - came.tv_sec) * MS_PER_S + (now.tv_nsec - came.tv_nsec) / NS_PER_MS;
+	return (now.tv_sec - arrived.tv_sec) * MS_PER_S + (now.tv_nsec - arrived.tv_nsec) / NS_PER_MS;
 }
 
-static void hand_out(struct udp *udp)
+static void deliver_gossip_datagram(struct cluster_udp *udp)
 {
 	int i = udp->next++;
 	struct addr from = addr_from_sockaddr((struct sockaddr *)&udp->from[i],
 					      udp->messages[i].msg_hdr.msg_namelen);
 
 	if (from.len != 0)
-		udp->out->received(udp->arg, &from,
+		udp->ops->received(udp->arg, &from,
 				   span_of(udp->bytes[i], udp->messages[i].msg_len),
-				   waited_ms(&udp->messages[i].msg_hdr));
+				   datagram_wait_ms(&udp->messages[i].msg_hdr));
 }
 
-static void on_readable(void *arg)
+static void on_gossip_readable(void *arg)
 {
-	struct udp *udp = OBJ_CAST(struct udp, arg, UDP_KIND);
-	mono_t begun = mono_read();
+	struct cluster_udp *udp = OBJ_CAST(struct cluster_udp, arg, UDP_KIND);
+	mono_t handshake = mono_read();
 
-	for (int i = 0; i < PACKETS_A_TURN; i++) {
-		if (udp->next == udp->n_read && !receive_batch(udp))
+	for (int i = 0; i < ITERATION_PACKETS; i++) {
+		if (udp->next == udp->n_read && !receive_gossip_batch(udp))
 			return;
-		hand_out(udp);
-		if (mono_diff_us(mono_read(), begun) > TURN_US)
+		deliver_gossip_datagram(udp);
+		if (mono_diff_us(mono_read(), handshake) > ITERATION_US)
 			break;
 	}
 	if (udp->next < udp->n_read)
 		loop_defer(udp->io.loop, &udp->more);
 }
 
-int udp_new(struct loop *loop, int fd, const struct udp_out *out, void *arg, struct udp **ret_udp)
+int cluster_udp_new(struct loop *loop, int fd, const struct udp_ops *ops, void *arg, struct cluster_udp **ret_udp)
 {
 	const int on = 1;
 
 	if (setsockopt(fd, SOL_SOCKET, SO_TIMESTAMPNS, &on, sizeof(on)) < 0)
 		return err_new(-errno);
-	struct udp *udp = OBJ_NEW(struct udp, UDP_KIND);
+	struct cluster_udp *udp = OBJ_NEW(struct cluster_udp, UDP_KIND);
 	if (!udp)
 		return err_new(-ENOMEM);
-	udp->out = out;
+	udp->ops = ops;
 	udp->arg = arg;
-	udp->more = (struct loop_task){ .fn = on_readable, .arg = udp };
-	loop_io_init(&udp->io, loop, fd, on_readable, NULL, udp);
+	udp->more = (struct loop_task){ .fn = on_gossip_readable, .arg = udp };
+	loop_io_init(&udp->io, loop, fd, on_gossip_readable, NULL, udp);
 	int r = loop_io_want(&udp->io, true, false);
 	if (r < 0) {
 		OBJ_FREE(udp);
@@ -117,7 +117,7 @@ int udp_new(struct loop *loop, int fd, const struct udp_out *out, void *arg, str
 	return 0;
 }
 
-void udp_free(struct udp *udp)
+void cluster_udp_free(struct cluster_udp *udp)
 {
 	if (!udp)
 		return;
@@ -127,9 +127,9 @@ void udp_free(struct udp *udp)
 	OBJ_FREE(udp);
 }
 
-int udp_send(struct udp *udp, const struct addr *to, struct span packet)
+int cluster_udp_send(struct cluster_udp *udp, const struct addr *to, struct span packet)
 {
-	MUST(udp->kind == UDP_KIND && packet.len <= SEAL_MAX_DATAGRAM_BYTES);
+	MUST(udp->kind == UDP_KIND && packet.len <= ENVELOPE_MAX_DATAGRAM_BYTES);
 	ssize_t n = sendto(udp->io.fd, packet.at, packet.len, MSG_DONTWAIT | MSG_NOSIGNAL, &to->any,
 			   to->len);
 

@@ -8,9 +8,9 @@
 #include "core/base/addr.h"
 #include "core/event/loop.h"
 
-struct udp;
+struct cluster_udp;
 
-struct udp_out {
+struct udp_ops {
 	/* `packet` is valid during the call. An oversized one has a length above
 	 * ENVELOPE_MAX_DATAGRAM_BYTES. `waited_ms` is the time since its arrival by the wall clock,
 	 * so it is wrong if the clock was stepped meanwhile. */
@@ -19,7 +19,7 @@ struct udp_out {
 
 /* The socket registry owns `fd`, which is non-blocking and bound. Errors: -ENOMEM, setsockopt()'s.
  */
-int udp_new(struct loop *loop, int fd, const struct udp_out *out, void *arg, struct udp **ret_udp);
-void udp_free(struct udp *udp); /* NULL is fine */
+int cluster_udp_new(struct loop *loop, int fd, const struct udp_ops *ops, void *arg, struct cluster_udp **ret_udp);
+void cluster_udp_free(struct cluster_udp *udp); /* NULL is fine */
 /* Errors: -EAGAIN, -ENOBUFS, -ENETUNREACH, … */
-int udp_send(struct udp *udp, const struct addr *to, struct span packet);
+int cluster_udp_send(struct cluster_udp *udp, const struct addr *to, struct span packet);

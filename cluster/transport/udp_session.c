@@ -12,214 +12,214 @@
 #include "core/base/hash_table.h"
 #include "core/base/obj.h"
 
-#define LINKS_KIND OBJ_KIND('l', 'n', 'k', 's')
+#define UDP_SESSIONS_KIND OBJ_KIND('l', 'n', 'k', 's')
 
 enum {
 	ADDR_KEY_BYTES = 18,
-	RESET_PLAIN_BYTES = SEAL_SESSION_BYTES + 6, /* the session and a packet's counter */
-	RESET_BYTES = SEAL_OVERHEAD_BYTES + RESET_PLAIN_BYTES,
+	RESET_PLAIN_BYTES = ENVELOPE_SESSION_BYTES + 6, /* the session and a packet's counter */
+	RESET_BYTES = ENVELOPE_OVERHEAD_BYTES + RESET_PLAIN_BYTES,
 	HELLO_FIRST_WAIT_MS = 100, /* doubled with each try */
 	HELLO_MAX_TRIES = 5,
 	HELLO_OVERDUE_MS = 1000, /* all tries take 3.1 s, and the answer may queue as long again */
-	TWIN_MOVES = 5,
-	LINK_IDLE_MS = 10 * 60 * 1000,
+	CLONE_MOVES = 5,
+	UDP_SESSION_IDLE_MS = 10 * 60 * 1000,
 	PENDING_MS = 5000,
 	NS_PER_S = 1000000000,
 };
 
-struct queued {
-	STAILQ_ENTRY(queued) entry;
+struct queued_message {
+	STAILQ_ENTRY(queued_message) entry;
 	mono_t at;
 	size_t len;
 	uint8_t bytes[];
 };
 
-struct greeting {
+struct udp_handshake {
 	UT_hash_handle hh; /* by key */
 	uint8_t key[ADDR_KEY_BYTES];
 	struct addr addr;
 	struct member_id expected;
 	bool expects;
-	bool told; /* `refused` was called, which happens only once */
+	bool was_refused; /* `refused` was called, which happens only once */
 	struct handshake handshake;
 	size_t nth_secret; /* the secret that the HELLO uses */
 	unsigned n_tries;
 	mono_t next_at;
-	STAILQ_HEAD(, queued) queue;
+	STAILQ_HEAD(, queued_message) queue;
 	unsigned n_queued;
 };
 
-struct pending {
-	TAILQ_ENTRY(pending) entry; /* oldest first */
-	struct session session;
-	struct proven_member other;
+struct pending_session {
+	TAILQ_ENTRY(pending_session) entry; /* oldest first */
+	struct cluster_session session;
+	struct verified_member peer;
 	uint8_t welcome[HANDSHAKE_BYTES];
 	mono_t until;
 };
 
-struct link {
+struct udp_session {
 	UT_hash_handle hh; /* by id */
 	struct member_id id;
 	struct addr addr;           /* of the last send or handshake */
-	struct session now, before; /* `previous` is zeroed if there is none */
+	struct cluster_session current, previous; /* `previous` is zeroed if there is none */
 	int64_t not_after_s;
 	mono_t used_at;
-	struct addr heard_from; /* the last packet's source and session */
-	uint8_t heard_in[SEAL_SESSION_BYTES];
+	struct addr last_source; /* the last packet's source and session */
+	uint8_t last_session[ENVELOPE_SESSION_BYTES];
 	unsigned n_moves; /* times that both changed together */
 };
 
-struct links {
+struct udp_sessions {
 	uint32_t kind;
 	const struct handshake_self *self;
-	const struct links_out *out;
+	const struct udp_sessions_ops *ops;
 	void *arg;
-	struct link *links;
-	struct greeting *greetings;
-	TAILQ_HEAD(, pending) pending;
+	struct udp_session *by_id;
+	struct udp_handshake *handshakes;
+	TAILQ_HEAD(, pending_session) pending;
 	size_t n_pending;
-	uint8_t reset_session[SEAL_SESSION_BYTES]; /* random per process; selects the RESET key */
+	uint8_t reset_session[ENVELOPE_SESSION_BYTES]; /* random per process; selects the RESET key */
 	uint64_t reset_counter;
-	struct greeted greeted;
-	int64_t answers_ns, resets_ns, hints_ns; /* state of limit_rate_take() */
+	struct hello_cache hello_cache;
+	int64_t answers_ns, resets_ns, hints_ns; /* state of gcra_take() */
 };
 
-static void links_reject(struct links *links, const struct addr *from, enum reject why)
+static void udp_reject(struct udp_sessions *sessions, const struct addr *from, enum reject reason)
 {
-	links->out->rejected(links->arg, from, why);
+	sessions->ops->rejected(sessions->arg, from, reason);
 }
 
-int links_new(const struct handshake_self *self, const struct links_out *out, void *arg,
-	      struct links **ret_links)
+int udp_sessions_new(const struct handshake_self *self, const struct udp_sessions_ops *ops, void *arg,
+	      struct udp_sessions **ret_sessions)
 {
-	struct links *links = OBJ_NEW(struct links, LINKS_KIND);
+	struct udp_sessions *sessions = OBJ_NEW(struct udp_sessions, UDP_SESSIONS_KIND);
 
-	if (!links)
+	if (!sessions)
 		return err_new(-ENOMEM);
-	int r = crypto_random(links->reset_session, sizeof(links->reset_session));
+	int r = crypto_random(sessions->reset_session, sizeof(sessions->reset_session));
 	if (r < 0) {
-		OBJ_FREE(links);
+		OBJ_FREE(sessions);
 		return err_pass(r);
 	}
-	links->self = self;
-	links->out = out;
-	links->arg = arg;
-	TAILQ_INIT(&links->pending);
-	*ret_links = links;
+	sessions->self = self;
+	sessions->ops = ops;
+	sessions->arg = arg;
+	TAILQ_INIT(&sessions->pending);
+	*ret_sessions = sessions;
 	return 0;
 }
 
-static void link_drop(struct links *links, struct link *link)
+static void udp_session_drop(struct udp_sessions *sessions, struct udp_session *peer)
 {
-	TABLE_DELETE(links->links, link);
-	session_fini(&link->now);
-	session_fini(&link->before);
-	free(link);
+	TABLE_DELETE(sessions->by_id, peer);
+	cluster_session_fini(&peer->current);
+	cluster_session_fini(&peer->previous);
+	free(peer);
 }
 
-static void greeting_drop(struct links *links, struct greeting *greeting)
+static void udp_handshake_drop(struct udp_sessions *sessions, struct udp_handshake *attempt)
 {
-	struct queued *queued, *next;
+	struct queued_message *queued, *next;
 
-	TABLE_DELETE(links->greetings, greeting);
-	STAILQ_FOREACH_SAFE (queued, &greeting->queue, entry, next)
+	TABLE_DELETE(sessions->handshakes, attempt);
+	STAILQ_FOREACH_SAFE (queued, &attempt->queue, entry, next)
 		free(queued);
-	handshake_wipe(&greeting->handshake);
-	free(greeting);
+	handshake_wipe(&attempt->handshake);
+	free(attempt);
 }
 
-static void links_pending_drop(struct links *links, struct pending *pending)
+static void pending_session_drop(struct udp_sessions *sessions, struct pending_session *pending)
 {
-	TAILQ_REMOVE(&links->pending, pending, entry);
-	MUST(links->n_pending > 0);
-	links->n_pending--;
-	session_fini(&pending->session);
+	TAILQ_REMOVE(&sessions->pending, pending, entry);
+	MUST(sessions->n_pending > 0);
+	sessions->n_pending--;
+	cluster_session_fini(&pending->session);
 	free(pending);
 }
 
-void links_free(struct links *links)
+void udp_sessions_free(struct udp_sessions *sessions)
 {
-	struct link *link, *next_link;
-	struct greeting *greeting, *next_greeting;
+	struct udp_session *peer, *next_peer;
+	struct udp_handshake *attempt, *next_attempt;
 
-	if (!links)
+	if (!sessions)
 		return;
-	MUST(links->kind == LINKS_KIND);
-	TABLE_FOREACH (links->links, link, next_link)
-		link_drop(links, link);
-	TABLE_FOREACH (links->greetings, greeting, next_greeting)
-		greeting_drop(links, greeting);
-	while (!TAILQ_EMPTY(&links->pending))
-		links_pending_drop(links, TAILQ_FIRST(&links->pending));
-	OBJ_FREE(links);
+	MUST(sessions->kind == UDP_SESSIONS_KIND);
+	TABLE_FOREACH (sessions->by_id, peer, next_peer)
+		udp_session_drop(sessions, peer);
+	TABLE_FOREACH (sessions->handshakes, attempt, next_attempt)
+		udp_handshake_drop(sessions, attempt);
+	while (!TAILQ_EMPTY(&sessions->pending))
+		pending_session_drop(sessions, TAILQ_FIRST(&sessions->pending));
+	OBJ_FREE(sessions);
 }
 
-static struct link *link_find(struct links *links, const struct member_id *id)
+static struct udp_session *udp_session_find(struct udp_sessions *sessions, const struct member_id *id)
 {
-	struct link *link;
+	struct udp_session *peer;
 
-	TABLE_FIND(links->links, span_of(id->bytes, MEMBER_ID_BYTES), link);
-	return link;
+	TABLE_FIND(sessions->by_id, span_of(id->bytes, MEMBER_ID_BYTES), peer);
+	return peer;
 }
 
-static void make_room(struct links *links)
+static void evict_lru_session(struct udp_sessions *sessions)
 {
-	struct link *link, *next, *oldest = NULL;
+	struct udp_session *peer, *next, *oldest = NULL;
 
-	if (TABLE_COUNT(links->links) < LINKS_MAX)
+	if (TABLE_COUNT(sessions->by_id) < UDP_MAX_SESSIONS)
 		return;
-	TABLE_FOREACH (links->links, link, next) {
-		if (!oldest || mono_before(link->used_at, oldest->used_at))
-			oldest = link;
+	TABLE_FOREACH (sessions->by_id, peer, next) {
+		if (!oldest || mono_before(peer->used_at, oldest->used_at))
+			oldest = peer;
 	}
-	link_drop(links, oldest);
+	udp_session_drop(sessions, oldest);
 }
 
 /* Takes ownership of the session, even on failure. */
-static struct link *link_adopt(struct links *links, mono_t now, struct session *session,
-			       const struct proven_member *other, const struct addr *addr)
+static struct udp_session *udp_session_adopt(struct udp_sessions *sessions, mono_t now, struct cluster_session *session,
+			       const struct verified_member *member, const struct addr *addr)
 {
-	struct link *link = link_find(links, &session->other);
+	struct udp_session *peer = udp_session_find(sessions, &session->peer);
 
-	if (link) {
-		session_fini(&link->before);
-		link->before = link->now;
+	if (peer) {
+		cluster_session_fini(&peer->previous);
+		peer->previous = peer->current;
 	} else {
-		make_room(links);
-		link = calloc(1, sizeof(*link));
-		if (link)
-			link->id = session->other;
-		if (!link ||
-		    !TABLE_ADD(links->links, span_of(link->id.bytes, MEMBER_ID_BYTES), link)) {
-			free(link);
-			session_fini(session);
+		evict_lru_session(sessions);
+		peer = calloc(1, sizeof(*peer));
+		if (peer)
+			peer->id = session->peer;
+		if (!peer ||
+		    !TABLE_ADD(sessions->by_id, span_of(peer->id.bytes, MEMBER_ID_BYTES), peer)) {
+			free(peer);
+			cluster_session_fini(session);
 			return NULL;
 		}
 	}
-	link->now = *session;
-	*session = (struct session){ .key_id = 0 };
-	link->addr = *addr;
-	link->not_after_s = other->certificate.not_after_s;
-	link->used_at = now;
-	links->out->met(links->arg, other, addr);
-	return link;
+	peer->current = *session;
+	*session = (struct cluster_session){ .key_id = 0 };
+	peer->addr = *addr;
+	peer->not_after_s = member->certificate.not_after_s;
+	peer->used_at = now;
+	sessions->ops->established(sessions->arg, member, addr);
+	return peer;
 }
 
-static int link_send(struct links *links, struct link *link, const struct addr *addr,
+static int udp_session_send(struct udp_sessions *sessions, struct udp_session *peer, const struct addr *addr,
 		     struct span plain)
 {
-	uint8_t packet[SEAL_MAX_DATAGRAM_BYTES];
-	int r = session_seal(&link->now, plain, packet);
+	uint8_t packet[ENVELOPE_MAX_DATAGRAM_BYTES];
+	int r = session_encrypt(&peer->current, plain, packet);
 
 	if (r < 0)
 		return err_pass(r);
-	links->out->send(links->arg, addr, span_of(packet, SEAL_OVERHEAD_BYTES + plain.len));
+	sessions->ops->send(sessions->arg, addr, span_of(packet, ENVELOPE_OVERHEAD_BYTES + plain.len));
 	return 0;
 }
 
 /* ---- outgoing handshakes ---- */
 
-static void addr_key(const struct addr *addr, uint8_t key[ADDR_KEY_BYTES])
+static void udp_handshake_key(const struct addr *addr, uint8_t key[ADDR_KEY_BYTES])
 {
 	struct span ip = addr_ip(addr);
 	uint16_t port = addr_port(addr);
@@ -231,474 +231,474 @@ static void addr_key(const struct addr *addr, uint8_t key[ADDR_KEY_BYTES])
 	key[17] = (uint8_t)port;
 }
 
-static struct greeting *greeting_find(struct links *links, const struct addr *addr)
+static struct udp_handshake *udp_handshake_find(struct udp_sessions *sessions, const struct addr *addr)
 {
 	uint8_t key[ADDR_KEY_BYTES];
-	struct greeting *greeting;
+	struct udp_handshake *attempt;
 
-	addr_key(addr, key);
-	TABLE_FIND(links->greetings, span_of(key, sizeof(key)), greeting);
-	return greeting;
+	udp_handshake_key(addr, key);
+	TABLE_FIND(sessions->handshakes, span_of(key, sizeof(key)), attempt);
+	return attempt;
 }
 
-static void greet(struct links *links, struct greeting *greeting, mono_t now)
+static void send_udp_hello(struct udp_sessions *sessions, struct udp_handshake *attempt, mono_t now)
 {
-	greeting->next_at = mono_add_ms(now, (int64_t)HELLO_FIRST_WAIT_MS << greeting->n_tries);
-	greeting->n_tries++;
-	links->out->send(links->arg, &greeting->addr,
-			 span_of(greeting->handshake.hello, HANDSHAKE_BYTES));
+	attempt->next_at = mono_add_ms(now, (int64_t)HELLO_FIRST_WAIT_MS << attempt->n_tries);
+	attempt->n_tries++;
+	sessions->ops->send(sessions->arg, &attempt->addr,
+			 span_of(attempt->handshake.hello, HANDSHAKE_BYTES));
 }
 
-static int greeting_begin(struct links *links, mono_t now, const struct member_id *to,
-			  const struct addr *addr, struct greeting **ret_greeting)
+static int udp_handshake_start(struct udp_sessions *sessions, mono_t now, const struct member_id *to,
+			  const struct addr *addr, struct udp_handshake **ret_attempt)
 {
-	struct greeting *greeting = calloc(1, sizeof(*greeting));
+	struct udp_handshake *attempt = calloc(1, sizeof(*attempt));
 
-	if (!greeting)
+	if (!attempt)
 		return err_new(-ENOMEM);
-	STAILQ_INIT(&greeting->queue);
-	greeting->addr = *addr;
-	greeting->expects = to != NULL;
+	STAILQ_INIT(&attempt->queue);
+	attempt->addr = *addr;
+	attempt->expects = to != NULL;
 	if (to)
-		greeting->expected = *to;
-	addr_key(addr, greeting->key);
-	int r = handshake_begin(links->self, 0, &greeting->handshake);
+		attempt->expected = *to;
+	udp_handshake_key(addr, attempt->key);
+	int r = handshake_begin(sessions->self, 0, &attempt->handshake);
 	if (r == 0 &&
-	    !TABLE_ADD(links->greetings, span_of(greeting->key, ADDR_KEY_BYTES), greeting))
+	    !TABLE_ADD(sessions->handshakes, span_of(attempt->key, ADDR_KEY_BYTES), attempt))
 		r = err_new(-ENOMEM);
 	if (r < 0) {
-		free(greeting);
+		free(attempt);
 		return err_pass(r);
 	}
-	greet(links, greeting, now);
-	*ret_greeting = greeting;
+	send_udp_hello(sessions, attempt, now);
+	*ret_attempt = attempt;
 	return 0;
 }
 
-static int enqueue(struct greeting *greeting, mono_t now, struct span plain)
+static int queue_udp_message(struct udp_handshake *attempt, mono_t now, struct span plain)
 {
-	if (greeting->n_queued == LINKS_MAX_QUEUED)
-		return LINKS_DROPPED;
-	struct queued *queued = malloc(sizeof(*queued) + plain.len);
+	if (attempt->n_queued == UDP_MAX_QUEUED)
+		return UDP_DROPPED;
+	struct queued_message *queued = malloc(sizeof(*queued) + plain.len);
 	if (!queued)
 		return err_new(-ENOMEM);
 	queued->at = now;
 	queued->len = plain.len;
 	if (plain.len > 0)
 		memcpy(queued->bytes, plain.at, plain.len);
-	STAILQ_INSERT_TAIL(&greeting->queue, queued, entry);
-	greeting->n_queued++;
-	return LINKS_WAITING;
+	STAILQ_INSERT_TAIL(&attempt->queue, queued, entry);
+	attempt->n_queued++;
+	return UDP_QUEUED;
 }
 
-int links_send(struct links *links, mono_t now, const struct member_id *to, const struct addr *addr,
+int udp_sessions_send(struct udp_sessions *sessions, mono_t now, const struct member_id *to, const struct addr *addr,
 	       struct span plain)
 {
-	struct link *link = to ? link_find(links, to) : NULL;
+	struct udp_session *peer = to ? udp_session_find(sessions, to) : NULL;
 
-	MUST(links->kind == LINKS_KIND && plain.len <= SEAL_MAX_PLAIN_BYTES);
-	if (link) {
-		link->used_at = now;
-		link->addr = *addr;
-		int r = link_send(links, link, addr, plain);
+	MUST(sessions->kind == UDP_SESSIONS_KIND && plain.len <= ENVELOPE_MAX_PLAIN_BYTES);
+	if (peer) {
+		peer->used_at = now;
+		peer->addr = *addr;
+		int r = udp_session_send(sessions, peer, addr, plain);
 		if (r != -EOVERFLOW)
-			return r < 0 ? err_pass(r) : LINKS_SENT;
-		link_drop(links, link); /* its counter is used up */
+			return r < 0 ? err_pass(r) : UDP_SENT;
+		udp_session_drop(sessions, peer); /* its counter is used up */
 	}
-	struct greeting *greeting = greeting_find(links, addr);
-	if (!greeting) {
-		if (TABLE_COUNT(links->greetings) >= LINKS_MAX_GREETINGS)
-			return LINKS_DROPPED;
-		int r = greeting_begin(links, now, to, addr, &greeting);
+	struct udp_handshake *attempt = udp_handshake_find(sessions, addr);
+	if (!attempt) {
+		if (TABLE_COUNT(sessions->handshakes) >= UDP_MAX_HANDSHAKES)
+			return UDP_DROPPED;
+		int r = udp_handshake_start(sessions, now, to, addr, &attempt);
 		if (r < 0)
 			return err_pass(r);
-	} else if (to && !greeting->expects) {
-		greeting->expected = *to;
-		greeting->expects = true;
+	} else if (to && !attempt->expects) {
+		attempt->expected = *to;
+		attempt->expects = true;
 	}
-	return enqueue(greeting, now, plain);
+	return queue_udp_message(attempt, now, plain);
 }
 
-static void flush(struct links *links, struct greeting *greeting, struct link *link, mono_t now)
+static void flush_udp_queue(struct udp_sessions *sessions, struct udp_handshake *attempt, struct udp_session *peer, mono_t now)
 {
-	uint64_t first_counter = link->now.next_counter;
-	struct queued *queued;
+	uint64_t first_counter = peer->current.next_counter;
+	struct queued_message *queued;
 
-	if (greeting->expects && !member_id_equal(&greeting->expected, &link->id))
+	if (attempt->expects && !member_id_equal(&attempt->expected, &peer->id))
 		return; /* another member has that address now; the messages are not for it */
-	STAILQ_FOREACH (queued, &greeting->queue, entry) {
-		if (mono_diff_ms(now, queued->at) <= LINKS_QUEUED_MS)
-			(void)link_send(links, link, &greeting->addr,
+	STAILQ_FOREACH (queued, &attempt->queue, entry) {
+		if (mono_diff_ms(now, queued->at) <= UDP_QUEUE_TIMEOUT_MS)
+			(void)udp_session_send(sessions, peer, &attempt->addr,
 					span_of(queued->bytes, queued->len));
 	}
 	/* The responder drops a session that gets no data soon, and would reject the next message.
 	 */
-	if (link->now.next_counter == first_counter)
-		(void)link_send(links, link, &greeting->addr, SPAN_NONE);
+	if (peer->current.next_counter == first_counter)
+		(void)udp_session_send(sessions, peer, &attempt->addr, SPAN_NONE);
 }
 
-static struct greeting *greeting_of_session(struct links *links, const struct seal_header *header)
+static struct udp_handshake *udp_handshake_by_session(struct udp_sessions *sessions, const struct envelope_header *header)
 {
-	struct greeting *greeting, *next;
+	struct udp_handshake *attempt, *next;
 
-	TABLE_FOREACH (links->greetings, greeting, next) {
-		if (memcmp(greeting->handshake.session, header->session, SEAL_SESSION_BYTES) == 0)
-			return greeting;
+	TABLE_FOREACH (sessions->handshakes, attempt, next) {
+		if (memcmp(attempt->handshake.session, header->session, ENVELOPE_SESSION_BYTES) == 0)
+			return attempt;
 	}
 	return NULL;
 }
 
-static void on_welcome(struct links *links, mono_t now, int64_t wall_s, const struct addr *from,
-		       const struct seal_header *header, struct span packet)
+static void on_udp_welcome(struct udp_sessions *sessions, mono_t now, int64_t wall_s, const struct addr *from,
+		       const struct envelope_header *header, struct span packet)
 {
-	struct greeting *greeting = greeting_of_session(links, header);
-	struct proven_member other;
-	struct session session;
+	struct udp_handshake *attempt = udp_handshake_by_session(sessions, header);
+	struct verified_member member;
+	struct cluster_session session;
 
-	if (!greeting) {
-		links_reject(links, from, REJECT_UNASKED);
+	if (!attempt) {
+		udp_reject(sessions, from, REJECT_UNSOLICITED);
 		return;
 	}
-	int r = handshake_finish(links->self, &greeting->handshake, packet, wall_s, &session,
-				 &other);
+	int r = handshake_finish(sessions->self, &attempt->handshake, packet, wall_s, &session,
+				 &member);
 	if (r != HANDSHAKE_OK) {
 		if (r > 0)
-			links_reject(links, from, reject_of_handshake(r));
+			udp_reject(sessions, from, reject_of_handshake(r));
 		return;
 	}
-	struct link *link = link_adopt(links, now, &session, &other, &greeting->addr);
-	if (link)
-		flush(links, greeting, link, now);
-	greeting_drop(links, greeting);
+	struct udp_session *peer = udp_session_adopt(sessions, now, &session, &member, &attempt->addr);
+	if (peer)
+		flush_udp_queue(sessions, attempt, peer, now);
+	udp_handshake_drop(sessions, attempt);
 }
 
 /* Retries with the next secret: during key rotation or after a partition, the peer may have that
  * one but lack the one in use. */
-static bool greet_otherwise(struct links *links, mono_t now, struct greeting *greeting)
+static bool hello_next_secret(struct udp_sessions *sessions, mono_t now, struct udp_handshake *attempt)
 {
-	if (!keyring_nth(links->self->keyring, greeting->nth_secret + 1) ||
-	    handshake_begin(links->self, greeting->nth_secret + 1, &greeting->handshake) < 0)
+	if (!keyring_nth(sessions->self->keyring, attempt->nth_secret + 1) ||
+	    handshake_begin(sessions->self, attempt->nth_secret + 1, &attempt->handshake) < 0)
 		return false;
-	greeting->nth_secret++;
-	greeting->n_tries = 0;
-	greet(links, greeting, now);
+	attempt->nth_secret++;
+	attempt->n_tries = 0;
+	send_udp_hello(sessions, attempt, now);
 	return true;
 }
 
-static void on_hint(struct links *links, mono_t now, const struct addr *from,
-		    const struct seal_header *header)
+static void on_udp_hint(struct udp_sessions *sessions, mono_t now, const struct addr *from,
+		    const struct envelope_header *header)
 {
-	struct greeting *greeting = greeting_of_session(links, header);
+	struct udp_handshake *attempt = udp_handshake_by_session(sessions, header);
 
-	if (!greeting || header->key_id < SEAL_HINT_GROUP || header->key_id > SEAL_HINT_LAST) {
-		links_reject(links, from, REJECT_UNASKED);
+	if (!attempt || header->key_id < ENVELOPE_HINT_GROUP || header->key_id > ENVELOPE_HINT_LAST) {
+		udp_reject(sessions, from, REJECT_UNSOLICITED);
 		return;
 	}
-	if (header->key_id == SEAL_HINT_SECRET && greet_otherwise(links, now, greeting))
+	if (header->key_id == ENVELOPE_HINT_SECRET && hello_next_secret(sessions, now, attempt))
 		return;
-	if (!greeting->told)
-		links->out->refused(links->arg, &greeting->addr, (enum seal_hint)header->key_id);
-	greeting->told = true;
+	if (!attempt->was_refused)
+		sessions->ops->refused(sessions->arg, &attempt->addr, (enum envelope_hint)header->key_id);
+	attempt->was_refused = true;
 }
 
 /* True if the RESET names a recently sent packet, which a replayed one does not. */
-static bool reset_is_fresh(const struct link *link, const uint8_t plain[RESET_PLAIN_BYTES])
+static bool reset_is_recent(const struct udp_session *peer, const uint8_t plain[RESET_PLAIN_BYTES])
 {
 	uint64_t counter = 0;
 
 	for (size_t i = 0; i < 6; i++)
-		counter = counter << 8 | plain[SEAL_SESSION_BYTES + i];
-	return memcmp(plain, link->now.id, SEAL_SESSION_BYTES) == 0 &&
-	       counter < link->now.next_counter &&
-	       link->now.next_counter - counter <= SEAL_REPLAY_WINDOW;
+		counter = counter << 8 | plain[ENVELOPE_SESSION_BYTES + i];
+	return memcmp(plain, peer->current.id, ENVELOPE_SESSION_BYTES) == 0 &&
+	       counter < peer->current.next_counter &&
+	       peer->current.next_counter - counter <= ENVELOPE_REPLAY_WINDOW;
 }
 
-static void on_reset(struct links *links, mono_t now, const struct addr *from,
-		     const struct seal_header *header, struct span packet)
+static void on_udp_reset(struct udp_sessions *sessions, mono_t now, const struct addr *from,
+		     const struct envelope_header *header, struct span packet)
 {
-	struct link *link = link_find(links, &header->sender);
+	struct udp_session *peer = udp_session_find(sessions, &header->sender);
 	uint8_t plain[RESET_PLAIN_BYTES];
-	struct greeting *greeting;
+	struct udp_handshake *attempt;
 
-	if (packet.len != RESET_BYTES || !link) {
-		links_reject(links, from,
-			     packet.len != RESET_BYTES ? REJECT_MALFORMED : REJECT_UNASKED);
+	if (packet.len != RESET_BYTES || !peer) {
+		udp_reject(sessions, from,
+			     packet.len != RESET_BYTES ? REJECT_MALFORMED : REJECT_UNSOLICITED);
 		return;
 	}
-	int r = seal_open_for_group(links->self->keyring, header, packet, plain);
-	if (r != SEAL_OK) {
+	int r = envelope_decrypt(sessions->self->keyring, header, packet, plain);
+	if (r != ENVELOPE_OK) {
 		if (r > 0)
-			links_reject(links, from, reject_of_seal(r));
+			udp_reject(sessions, from, reject_of_envelope(r));
 		return;
 	}
-	if (!reset_is_fresh(link, plain)) {
-		links_reject(links, from, REJECT_REPLAYED);
+	if (!reset_is_recent(peer, plain)) {
+		udp_reject(sessions, from, REJECT_REPLAYED);
 		return;
 	}
 	/* Uses the known address, not the packet's source, because any host could have relayed it.
 	 */
-	if (!greeting_find(links, &link->addr) &&
-	    TABLE_COUNT(links->greetings) < LINKS_MAX_GREETINGS)
-		(void)greeting_begin(links, now, &link->id, &link->addr, &greeting);
+	if (!udp_handshake_find(sessions, &peer->addr) &&
+	    TABLE_COUNT(sessions->handshakes) < UDP_MAX_HANDSHAKES)
+		(void)udp_handshake_start(sessions, now, &peer->id, &peer->addr, &attempt);
 }
 
 /* ---- incoming handshakes ---- */
 
-static const struct limit_rate hint_rate = { .interval_ns = NS_PER_S / 20, .burst = 20 };
-static const struct limit_rate reset_rate = { .interval_ns = NS_PER_S / 200, .burst = 200 };
+static const struct gcra_rate hint_rate = { .interval_ns = NS_PER_S / 20, .burst = 20 };
+static const struct gcra_rate reset_rate = { .interval_ns = NS_PER_S / 200, .burst = 200 };
 
-static struct pending *links_pending_find(struct links *links, const struct seal_header *header)
+static struct pending_session *pending_session_find(struct udp_sessions *sessions, const struct envelope_header *header)
 {
-	struct pending *pending;
+	struct pending_session *pending;
 
-	TAILQ_FOREACH (pending, &links->pending, entry) {
-		if (memcmp(pending->session.id, header->session, SEAL_SESSION_BYTES) == 0 &&
-		    member_id_equal(&pending->session.other, &header->sender))
+	TAILQ_FOREACH (pending, &sessions->pending, entry) {
+		if (memcmp(pending->session.id, header->session, ENVELOPE_SESSION_BYTES) == 0 &&
+		    member_id_equal(&pending->session.peer, &header->sender))
 			return pending;
 	}
 	return NULL;
 }
 
-static void refuse_hello(struct links *links, mono_t now, const struct addr *from,
-			 const struct seal_header *header, int outcome)
+static void refuse_udp_hello(struct udp_sessions *sessions, mono_t now, const struct addr *from,
+			 const struct envelope_header *header, int outcome)
 {
-	enum reject why = reject_of_handshake(outcome);
-	int hint = reject_hint(why);
+	enum reject reason = reject_of_handshake(outcome);
+	int hint = reject_hint(reason);
 
-	links_reject(links, from, why);
-	if (hint != 0 && limit_rate_take(&hint_rate, now, &links->hints_ns).passes) {
-		uint8_t packet[SEAL_HEADER_BYTES];
+	udp_reject(sessions, from, reason);
+	if (hint != 0 && gcra_take(&hint_rate, now, &sessions->hints_ns).passes) {
+		uint8_t packet[ENVELOPE_HEADER_BYTES];
 
-		handshake_write_hint(links->self, header, (enum seal_hint)hint, packet);
-		links->out->send(links->arg, from, span_of(packet, sizeof(packet)));
+		handshake_write_hint(sessions->self, header, (enum envelope_hint)hint, packet);
+		sessions->ops->send(sessions->arg, from, span_of(packet, sizeof(packet)));
 	}
 }
 
 /* Decides whether a HELLO gets the expensive answer, cheapest check first. */
-static bool worth_an_answer(struct links *links, mono_t now, const struct addr *from,
-			    const struct seal_header *header, struct span packet)
+static bool admit_udp_hello(struct udp_sessions *sessions, mono_t now, const struct addr *from,
+			    const struct envelope_header *header, struct span packet)
 {
-	int look = handshake_look(links->self, packet);
+	int precheck = handshake_precheck(sessions->self, packet);
 
-	if (look > HANDSHAKE_OK)
-		refuse_hello(links, now, from, header, look);
-	else if (greeted_has(&links->greeted, header->session))
-		links_reject(links, from, REJECT_REPLAYED);
-	else if (look < 0 || !limit_rate_take(&handshake_rate, now, &links->answers_ns).passes)
-		links_reject(links, from, REJECT_BUSY);
+	if (precheck > HANDSHAKE_OK)
+		refuse_udp_hello(sessions, now, from, header, precheck);
+	else if (hello_cache_has(&sessions->hello_cache, header->session))
+		udp_reject(sessions, from, REJECT_REPLAYED);
+	else if (precheck < 0 || !gcra_take(&handshake_rate, now, &sessions->answers_ns).passes)
+		udp_reject(sessions, from, REJECT_BUSY);
 	else
 		return true;
 	return false;
 }
 
 /* Returns NULL if the HELLO is refused or memory is short. */
-static struct pending *answer(struct links *links, mono_t now, int64_t wall_s,
-			      const struct addr *from, const struct seal_header *header,
+static struct pending_session *pending_session_new(struct udp_sessions *sessions, mono_t now, int64_t wall_s,
+			      const struct addr *from, const struct envelope_header *header,
 			      struct span packet)
 {
-	struct pending *pending = calloc(1, sizeof(*pending));
+	struct pending_session *pending = calloc(1, sizeof(*pending));
 
 	if (!pending)
 		return NULL;
-	int r = handshake_answer(links->self, packet, wall_s, pending->welcome, &pending->session,
-				 &pending->other);
+	int r = handshake_answer(sessions->self, packet, wall_s, pending->welcome, &pending->session,
+				 &pending->peer);
 	if (r != HANDSHAKE_OK) {
 		free(pending);
 		if (r > 0)
-			refuse_hello(links, now, from, header, r);
+			refuse_udp_hello(sessions, now, from, header, r);
 		return NULL;
 	}
-	greeted_add(&links->greeted, header->session);
-	if (links->n_pending == LINKS_MAX_PENDING)
-		links_pending_drop(links, TAILQ_FIRST(&links->pending));
+	hello_cache_add(&sessions->hello_cache, header->session);
+	if (sessions->n_pending == UDP_MAX_PENDING)
+		pending_session_drop(sessions, TAILQ_FIRST(&sessions->pending));
 	pending->until = mono_add_ms(now, PENDING_MS);
-	TAILQ_INSERT_TAIL(&links->pending, pending, entry);
-	links->n_pending++;
+	TAILQ_INSERT_TAIL(&sessions->pending, pending, entry);
+	sessions->n_pending++;
 	return pending;
 }
 
 /* Answers an untrusted HELLO with a WELCOME, a hint or nothing. */
-static void links_answer_hello(struct links *links, mono_t now, int64_t wall_s,
-			       const struct addr *from, const struct seal_header *header,
+static void on_udp_hello(struct udp_sessions *sessions, mono_t now, int64_t wall_s,
+			       const struct addr *from, const struct envelope_header *header,
 			       struct span packet)
 {
-	struct pending *pending = links_pending_find(links, header);
+	struct pending_session *pending = pending_session_find(sessions, header);
 
 	if (packet.len != HANDSHAKE_BYTES) {
-		links_reject(links, from, REJECT_MALFORMED);
+		udp_reject(sessions, from, REJECT_MALFORMED);
 		return;
 	}
-	if (!pending && worth_an_answer(links, now, from, header, packet))
-		pending = answer(links, now, wall_s, from, header, packet);
+	if (!pending && admit_udp_hello(sessions, now, from, header, packet))
+		pending = pending_session_new(sessions, now, wall_s, from, header, packet);
 	if (pending)
-		links->out->send(links->arg, from, span_of(pending->welcome, HANDSHAKE_BYTES));
+		sessions->ops->send(sessions->arg, from, span_of(pending->welcome, HANDSHAKE_BYTES));
 }
 
 /* Reports an unknown session to a peer, which may have it from before this member's restart. */
-static void links_answer_reset(struct links *links, mono_t now, const struct addr *to,
-			       const struct seal_header *refused, size_t refused_len)
+static void send_udp_reset(struct udp_sessions *sessions, mono_t now, const struct addr *to,
+			       const struct envelope_header *refused, size_t refused_len)
 {
-	const struct keyring *keyring = links->self->keyring;
-	const struct keyring_secret *theirs = keyring_find(keyring, refused->key_id);
-	struct seal_header header = { .kind = SEAL_RESET,
-				      .key_id = theirs ? theirs->id : keyring_nth(keyring, 0)->id };
+	const struct keyring *keyring = sessions->self->keyring;
+	const struct keyring_secret *peer_secret = keyring_find(keyring, refused->key_id);
+	struct envelope_header header = { .kind = ENVELOPE_RESET,
+				      .key_id = peer_secret ? peer_secret->id : keyring_nth(keyring, 0)->id };
 	uint8_t plain[RESET_PLAIN_BYTES], packet[RESET_BYTES];
 
 	if (refused_len < sizeof(packet) ||
-	    !limit_rate_take(&reset_rate, now, &links->resets_ns).passes)
+	    !gcra_take(&reset_rate, now, &sessions->resets_ns).passes)
 		return;
 	memcpy(header.group_tag, keyring->group_tag, KEYRING_TAG_BYTES);
-	memcpy(header.session, links->reset_session, SEAL_SESSION_BYTES);
-	header.sender = links->self->identity->certificate.id;
-	header.counter = links->reset_counter++;
-	memcpy(plain, refused->session, SEAL_SESSION_BYTES);
+	memcpy(header.session, sessions->reset_session, ENVELOPE_SESSION_BYTES);
+	header.sender = sessions->self->identity->certificate.id;
+	header.counter = sessions->reset_counter++;
+	memcpy(plain, refused->session, ENVELOPE_SESSION_BYTES);
 	for (size_t i = 0; i < 6; i++)
-		plain[SEAL_SESSION_BYTES + i] = (uint8_t)(refused->counter >> (8 * (5 - i)));
-	if (seal_for_group(keyring, &header, span_of(plain, sizeof(plain)), packet) == 0)
-		links->out->send(links->arg, to, span_of(packet, sizeof(packet)));
+		plain[ENVELOPE_SESSION_BYTES + i] = (uint8_t)(refused->counter >> (8 * (5 - i)));
+	if (envelope_encrypt(keyring, &header, span_of(plain, sizeof(plain)), packet) == 0)
+		sessions->ops->send(sessions->arg, to, span_of(packet, sizeof(packet)));
 }
 
 /* --- data ----------------------------------------------------------------------------------- */
 
-static bool same_session(const struct session *session, const struct seal_header *header)
+static bool header_matches_session(const struct cluster_session *session, const struct envelope_header *header)
 {
-	return session->receive && memcmp(session->id, header->session, SEAL_SESSION_BYTES) == 0;
+	return session->receive && memcmp(session->id, header->session, ENVELOPE_SESSION_BYTES) == 0;
 }
 
-static int open_pending(struct links *links, mono_t now, const struct addr *from,
-			const struct seal_header *header, struct span packet, uint8_t *plain)
+static int decrypt_pending(struct udp_sessions *sessions, mono_t now, const struct addr *from,
+			const struct envelope_header *header, struct span packet, uint8_t *plain)
 {
-	struct pending *pending = links_pending_find(links, header);
+	struct pending_session *pending = pending_session_find(sessions, header);
 
 	if (!pending)
 		return -ENOENT;
-	int r = session_open(&pending->session, header, packet, plain);
-	if (r == SEAL_OK) {
-		(void)link_adopt(links, now, &pending->session, &pending->other, from);
-		links_pending_drop(links, pending);
+	int r = session_decrypt(&pending->session, header, packet, plain);
+	if (r == ENVELOPE_OK) {
+		(void)udp_session_adopt(sessions, now, &pending->session, &pending->peer, from);
+		pending_session_drop(sessions, pending);
 	}
 	return r;
 }
 
 /* Detects two hosts with one identity. A member that moves changes address and session once, but
  * clones alternate. They may never see each other, since both are answered in one session. */
-static bool shows_a_twin(struct link *link, const struct addr *from,
-			 const struct seal_header *header)
+static bool detect_cloned_identity(struct udp_session *peer, const struct addr *from,
+			 const struct envelope_header *header)
 {
-	bool has_moved = !addr_eq(&link->heard_from, from) &&
-			 memcmp(link->heard_in, header->session, SEAL_SESSION_BYTES) != 0;
+	bool has_moved = !addr_eq(&peer->last_source, from) &&
+			 memcmp(peer->last_session, header->session, ENVELOPE_SESSION_BYTES) != 0;
 
-	link->heard_from = *from;
-	memcpy(link->heard_in, header->session, SEAL_SESSION_BYTES);
-	return has_moved && ++link->n_moves % TWIN_MOVES == 0;
+	peer->last_source = *from;
+	memcpy(peer->last_session, header->session, ENVELOPE_SESSION_BYTES);
+	return has_moved && ++peer->n_moves % CLONE_MOVES == 0;
 }
 
-static void on_data(struct links *links, mono_t now, int64_t wall_s, const struct addr *from,
-		    const struct seal_header *header, struct span packet)
+static void on_udp_data(struct udp_sessions *sessions, mono_t now, int64_t wall_s, const struct addr *from,
+		    const struct envelope_header *header, struct span packet)
 {
-	struct link *link = link_find(links, &header->sender);
-	uint8_t plain[SEAL_MAX_PLAIN_BYTES];
+	struct udp_session *peer = udp_session_find(sessions, &header->sender);
+	uint8_t plain[ENVELOPE_MAX_PLAIN_BYTES];
 	int r;
 
-	if (link && wall_s > link->not_after_s) {
-		links_reject(links, from, REJECT_CERTIFICATE);
-		link_drop(links, link);
+	if (peer && wall_s > peer->not_after_s) {
+		udp_reject(sessions, from, REJECT_CERTIFICATE);
+		udp_session_drop(sessions, peer);
 		return;
 	}
-	if (link && same_session(&link->now, header))
-		r = session_open(&link->now, header, packet, plain);
-	else if (link && same_session(&link->before, header))
-		r = session_open(&link->before, header, packet, plain);
+	if (peer && header_matches_session(&peer->current, header))
+		r = session_decrypt(&peer->current, header, packet, plain);
+	else if (peer && header_matches_session(&peer->previous, header))
+		r = session_decrypt(&peer->previous, header, packet, plain);
 	else
-		r = open_pending(links, now, from, header, packet, plain);
+		r = decrypt_pending(sessions, now, from, header, packet, plain);
 	if (r == -ENOENT) {
-		links_reject(links, from, REJECT_NO_SESSION);
-		links_answer_reset(links, now, from, header, packet.len);
-	} else if (r != SEAL_OK) {
-		links_reject(links, from, reject_of_seal(r));
-	} else if (link && shows_a_twin(link, from, header)) {
-		links_reject(links, from, REJECT_TWIN);
+		udp_reject(sessions, from, REJECT_NO_SESSION);
+		send_udp_reset(sessions, now, from, header, packet.len);
+	} else if (r != ENVELOPE_OK) {
+		udp_reject(sessions, from, reject_of_envelope(r));
+	} else if (peer && detect_cloned_identity(peer, from, header)) {
+		udp_reject(sessions, from, REJECT_DUPLICATE_ID);
 	} else {
-		if (link)
-			link->used_at = now;
-		if (packet.len > SEAL_OVERHEAD_BYTES) /* an empty packet only authenticates */
-			links->out->deliver(links->arg, &header->sender, from,
-					    span_of(plain, packet.len - SEAL_OVERHEAD_BYTES));
+		if (peer)
+			peer->used_at = now;
+		if (packet.len > ENVELOPE_OVERHEAD_BYTES) /* an empty packet only authenticates */
+			sessions->ops->deliver(sessions->arg, &header->sender, from,
+					    span_of(plain, packet.len - ENVELOPE_OVERHEAD_BYTES));
 	}
 }
 
-bool links_is_overdue(struct span packet, int64_t waited_ms)
+bool udp_hello_is_overdue(struct span packet, int64_t waited_ms)
 {
-	struct seal_header header;
+	struct envelope_header header;
 
-	return waited_ms > HELLO_OVERDUE_MS && seal_read_header(packet, &header) == SEAL_OK &&
-	       header.kind == SEAL_HELLO;
+	return waited_ms > HELLO_OVERDUE_MS && envelope_read_header(packet, &header) == ENVELOPE_OK &&
+	       header.kind == ENVELOPE_HELLO;
 }
 
-void links_receive(struct links *links, mono_t now, int64_t wall_s, const struct addr *from,
+void udp_sessions_receive(struct udp_sessions *sessions, mono_t now, int64_t wall_s, const struct addr *from,
 		   struct span packet)
 {
-	struct seal_header header;
+	struct envelope_header header;
 
-	MUST(links->kind == LINKS_KIND);
-	int r = packet.len > SEAL_MAX_DATAGRAM_BYTES ? SEAL_MALFORMED
-						     : seal_read_header(packet, &header);
-	if (r != SEAL_OK) {
-		links_reject(links, from, reject_of_seal(r));
+	MUST(sessions->kind == UDP_SESSIONS_KIND);
+	int r = packet.len > ENVELOPE_MAX_DATAGRAM_BYTES ? ENVELOPE_MALFORMED
+						     : envelope_read_header(packet, &header);
+	if (r != ENVELOPE_OK) {
+		udp_reject(sessions, from, reject_of_envelope(r));
 		return;
 	}
 	switch (header.kind) {
-	case SEAL_HELLO:
-		links_answer_hello(links, now, wall_s, from, &header, packet);
+	case ENVELOPE_HELLO:
+		on_udp_hello(sessions, now, wall_s, from, &header, packet);
 		return;
-	case SEAL_WELCOME:
-		on_welcome(links, now, wall_s, from, &header, packet);
+	case ENVELOPE_WELCOME:
+		on_udp_welcome(sessions, now, wall_s, from, &header, packet);
 		return;
-	case SEAL_DATA:
-		on_data(links, now, wall_s, from, &header, packet);
+	case ENVELOPE_DATA:
+		on_udp_data(sessions, now, wall_s, from, &header, packet);
 		return;
-	case SEAL_RESET:
-		on_reset(links, now, from, &header, packet);
+	case ENVELOPE_RESET:
+		on_udp_reset(sessions, now, from, &header, packet);
 		return;
-	case SEAL_HINT:
-		on_hint(links, now, from, &header);
+	case ENVELOPE_HINT:
+		on_udp_hint(sessions, now, from, &header);
 		return;
 	}
 	UNREACHABLE();
 }
 
-void links_tick(struct links *links, mono_t now)
+void udp_sessions_tick(struct udp_sessions *sessions, mono_t now)
 {
-	struct greeting *greeting, *next_greeting;
-	struct link *link, *next_link;
+	struct udp_handshake *attempt, *next_attempt;
+	struct udp_session *peer, *next_peer;
 
-	MUST(links->kind == LINKS_KIND);
-	TABLE_FOREACH (links->greetings, greeting, next_greeting) {
-		if (mono_before(now, greeting->next_at))
+	MUST(sessions->kind == UDP_SESSIONS_KIND);
+	TABLE_FOREACH (sessions->handshakes, attempt, next_attempt) {
+		if (mono_before(now, attempt->next_at))
 			continue;
-		if (greeting->n_tries >= HELLO_MAX_TRIES)
-			greeting_drop(links, greeting);
+		if (attempt->n_tries >= HELLO_MAX_TRIES)
+			udp_handshake_drop(sessions, attempt);
 		else
-			greet(links, greeting, now);
+			send_udp_hello(sessions, attempt, now);
 	}
-	while (!TAILQ_EMPTY(&links->pending) &&
-	       mono_before(TAILQ_FIRST(&links->pending)->until, now))
-		links_pending_drop(links, TAILQ_FIRST(&links->pending));
-	TABLE_FOREACH (links->links, link, next_link) {
-		if (mono_diff_ms(now, link->used_at) > LINK_IDLE_MS)
-			link_drop(links, link);
+	while (!TAILQ_EMPTY(&sessions->pending) &&
+	       mono_before(TAILQ_FIRST(&sessions->pending)->until, now))
+		pending_session_drop(sessions, TAILQ_FIRST(&sessions->pending));
+	TABLE_FOREACH (sessions->by_id, peer, next_peer) {
+		if (mono_diff_ms(now, peer->used_at) > UDP_SESSION_IDLE_MS)
+			udp_session_drop(sessions, peer);
 	}
 }
 
-void links_forget(struct links *links, const struct member_id *member)
+void udp_sessions_forget(struct udp_sessions *sessions, const struct member_id *member)
 {
-	struct link *link = link_find(links, member);
-	struct pending *pending, *next;
+	struct udp_session *peer = udp_session_find(sessions, member);
+	struct pending_session *pending, *next;
 
-	if (link)
-		link_drop(links, link);
-	TAILQ_FOREACH_SAFE (pending, &links->pending, entry, next) {
-		if (member_id_equal(&pending->session.other, member))
-			links_pending_drop(links, pending);
+	if (peer)
+		udp_session_drop(sessions, peer);
+	TAILQ_FOREACH_SAFE (pending, &sessions->pending, entry, next) {
+		if (member_id_equal(&pending->session.peer, member))
+			pending_session_drop(sessions, pending);
 	}
 }

@@ -21,11 +21,11 @@
 #include "core/tls/tls_priv.h"
 
 enum {
-	MAX_HEAD_BYTES = 8 << 10,
+	MAX_HEADER_BYTES = 8 << 10,
 	MAX_OVERHEAD_BYTES = 64 << 10,
 	IDLE_S = 30,
 	SWEEP_MS = 500,
-	TLS_FRESH_MS = 10000,
+	TLS_RELOAD_MS = 10000,
 };
 
 /* ---- connections ---- */
@@ -37,7 +37,7 @@ static void bufferevent_drop(struct bufferevent **bev)
 }
 
 /* evhttp clears the callbacks when it closes a connection. */
-static bool conn_is_gone(struct bufferevent *bev)
+static bool admin_conn_is_closed(struct bufferevent *bev)
 {
 	bufferevent_event_cb on_event = NULL;
 
@@ -45,54 +45,54 @@ static bool conn_is_gone(struct bufferevent *bev)
 	return !on_event;
 }
 
-static void conns_sweep(struct admin_door *door)
+static void admin_conns_sweep(struct admin_listener *listener)
 {
 	unsigned n = 0;
 
-	for (unsigned i = 0; i < door->n_conns; i++) {
-		if (conn_is_gone(door->conns[i]))
-			bufferevent_decref(door->conns[i]);
+	for (unsigned i = 0; i < listener->n_conns; i++) {
+		if (admin_conn_is_closed(listener->conns[i]))
+			bufferevent_decref(listener->conns[i]);
 		else
-			door->conns[n++] = door->conns[i];
+			listener->conns[n++] = listener->conns[i];
 	}
-	door->n_conns = n;
+	listener->n_conns = n;
 	if (n)
-		loop_timer_set(&door->sweep, mono_add_ms(loop_now(door->admin->loop), SWEEP_MS));
+		loop_timer_set(&listener->sweep, mono_add_ms(loop_now(listener->admin->loop), SWEEP_MS));
 }
 
-static void on_sweep(void *arg)
+static void on_admin_sweep(void *arg)
 {
-	conns_sweep(arg);
+	admin_conns_sweep(arg);
 }
 
 /* Counts the last accepted connection, which has its socket by now. Over the limit it is shut down,
  * so that evhttp reads EOF in the next iteration and closes it. */
-static void conn_admit(struct admin_door *door)
+static void admin_conn_admit(struct admin_listener *listener)
 {
-	CLEANUP(bufferevent_drop) struct bufferevent *bev = TAKE(door->accepted);
+	CLEANUP(bufferevent_drop) struct bufferevent *bev = TAKE(listener->accepted);
 
 	if (!bev)
 		return;
-	if (door->n_conns == ADMIN_MAX_CONNS)
-		conns_sweep(door);
-	if (conn_is_gone(bev))
+	if (listener->n_conns == ADMIN_MAX_CONNS)
+		admin_conns_sweep(listener);
+	if (admin_conn_is_closed(bev))
 		return;
-	if (door->n_conns < ADMIN_MAX_CONNS) {
-		door->conns[door->n_conns++] = TAKE(bev);
-		loop_timer_set(&door->sweep, mono_add_ms(loop_now(door->admin->loop), SWEEP_MS));
+	if (listener->n_conns < ADMIN_MAX_CONNS) {
+		listener->conns[listener->n_conns++] = TAKE(bev);
+		loop_timer_set(&listener->sweep, mono_add_ms(loop_now(listener->admin->loop), SWEEP_MS));
 		return;
 	}
-	LOG_WARN("admin.full", kv_uint("connections", door->n_conns));
+	LOG_WARN("admin.full", kv_uint("connections", listener->n_conns));
 	shutdown(bufferevent_getfd(bev), SHUT_RDWR);
 }
 
-static void on_turn_end(void *arg)
+static void on_admin_admit(void *arg)
 {
-	conn_admit(arg);
+	admin_conn_admit(arg);
 }
 
 /* Rereads the TLS files periodically, so a renewed certificate or CRL needs no reload. */
-static int tls_renew(struct admin *admin)
+static int admin_tls_reload(struct admin *admin)
 {
 	const struct admin_tls_conf *conf = &admin->conf.tls;
 	const struct tls_server_conf server = { .certificate_file = conf->certificate,
@@ -104,9 +104,9 @@ static int tls_renew(struct admin *admin)
 	char reterr[TLS_ERROR_TEXT] = "";
 	struct tls_context *tls;
 
-	if (mono_before(loop_now(admin->loop), admin->tls_fresh_until))
+	if (mono_before(loop_now(admin->loop), admin->tls_reload_at))
 		return 0;
-	admin->tls_fresh_until = mono_add_ms(loop_now(admin->loop), TLS_FRESH_MS);
+	admin->tls_reload_at = mono_add_ms(loop_now(admin->loop), TLS_RELOAD_MS);
 	int r = tls_server_new(&server, &tls, reterr);
 	if (r < 0) {
 		LOG_ERROR("admin.tls", kv_str("reason", reterr));
@@ -117,9 +117,9 @@ static int tls_renew(struct admin *admin)
 	return 0;
 }
 
-static struct bufferevent *tls_accept(struct admin *admin, struct event_base *base)
+static struct bufferevent *admin_tls_accept(struct admin *admin, struct event_base *base)
 {
-	(void)tls_renew(admin); /* on failure the old context stays */
+	(void)admin_tls_reload(admin); /* on failure the old context stays */
 	SSL *ssl = tls_ssl_new(admin->tls, NULL);
 	if (!ssl)
 		return NULL;
@@ -130,7 +130,7 @@ static struct bufferevent *tls_accept(struct admin *admin, struct event_base *ba
 
 /* evhttp keeps reading while a response is pending, and buffers a chunk-size line without limit.
  * Any client could otherwise exhaust the memory. */
-static void limit_input(struct evbuffer *input, const struct evbuffer_cb_info *info, void *bev,
+static void admin_limit_input(struct evbuffer *input, const struct evbuffer_cb_info *info, void *bev,
 			size_t max_body_bytes)
 {
 	static const struct linger reset = { .l_onoff = 1 };
@@ -141,40 +141,40 @@ static void limit_input(struct evbuffer *input, const struct evbuffer_cb_info *i
 	shutdown(bufferevent_getfd(bev), SHUT_RDWR);
 }
 
-static void on_port_input(struct evbuffer *input, const struct evbuffer_cb_info *info, void *bev)
+static void on_admin_port_input(struct evbuffer *input, const struct evbuffer_cb_info *info, void *bev)
 {
-	limit_input(input, info, bev, ADMIN_MAX_BODY_BYTES);
+	admin_limit_input(input, info, bev, ADMIN_MAX_BODY_BYTES);
 }
 
-static void on_socket_input(struct evbuffer *input, const struct evbuffer_cb_info *info, void *bev)
+static void on_admin_socket_input(struct evbuffer *input, const struct evbuffer_cb_info *info, void *bev)
 {
-	limit_input(input, info, bev, ADMIN_MAX_SOCKET_BODY_BYTES);
+	admin_limit_input(input, info, bev, ADMIN_MAX_SOCKET_BODY_BYTES);
 }
 
 /* Creates the bufferevent of an accepted connection. evhttp sets its socket after this returns, so
  * a reference is held until then. NULL (out of memory) makes evhttp create its own, which is not
  * counted. */
-static struct bufferevent *on_accepted(struct event_base *base, void *arg)
+static struct bufferevent *on_admin_accepted(struct event_base *base, void *arg)
 {
-	struct admin_door *door = arg;
+	struct admin_listener *listener = arg;
 
-	conn_admit(door);
-	door->accepted = door->kind == ADMIN_DOOR_TLS
-				 ? tls_accept(door->admin, base)
+	admin_conn_admit(listener);
+	listener->accepted = listener->kind == ADMIN_VIA_TLS
+				 ? admin_tls_accept(listener->admin, base)
 				 : bufferevent_socket_new(base, -1, BEV_OPT_CLOSE_ON_FREE);
-	if (door->accepted) {
-		evbuffer_add_cb(bufferevent_get_input(door->accepted),
-				door->kind == ADMIN_DOOR_SOCKET ? on_socket_input : on_port_input,
-				door->accepted);
-		bufferevent_incref(door->accepted);
-		loop_defer(door->admin->loop, &door->turn_end);
+	if (listener->accepted) {
+		evbuffer_add_cb(bufferevent_get_input(listener->accepted),
+				listener->kind == ADMIN_VIA_SOCKET ? on_admin_socket_input : on_admin_port_input,
+				listener->accepted);
+		bufferevent_incref(listener->accepted);
+		loop_defer(listener->admin->loop, &listener->admit_task);
 	}
-	return door->accepted;
+	return listener->accepted;
 }
 
 /* ---- requests ---- */
 
-static unsigned method_of(const struct evhttp_request *req)
+static unsigned admin_method_of(const struct evhttp_request *req)
 {
 	unsigned command = evhttp_request_get_command(req);
 
@@ -207,7 +207,7 @@ void admin_add_headers(struct evhttp_request *req, const char *content_type)
 }
 
 /* evhttp keeps a pending request alive, even after its connection has closed. */
-static void request_answer(struct admin_request *request, void *arg)
+static void send_admin_response(struct admin_request *request, void *arg)
 {
 	struct evhttp_request *req = arg;
 	struct evkeyvalq *headers = evhttp_request_get_output_headers(req);
@@ -218,7 +218,7 @@ static void request_answer(struct admin_request *request, void *arg)
 	if (evhttp_request_get_command(req) == EVHTTP_REQ_HEAD) { /* evhttp would send the body */
 		snprintf(length, sizeof(length), "%zu", request->out->len);
 		evhttp_add_header(headers, "Content-Length", length);
-		buf_empty(request->out);
+		buf_reset(request->out);
 	}
 	if (!body || evbuffer_add(body, request->out->at, request->out->len) < 0)
 		evhttp_send_error(req, 500, NULL);
@@ -230,117 +230,117 @@ static void request_answer(struct admin_request *request, void *arg)
 
 /* evhttp closes the socket next, but the bufferevent lives until the next sweep. Its events must
  * not fire on a descriptor number that has been reused. */
-static void on_closed(struct evhttp_connection *conn, void *arg)
+static void on_admin_conn_closed(struct evhttp_connection *conn, void *arg)
 {
 	(void)arg;
 	bufferevent_disable(evhttp_connection_get_bufferevent(conn), EV_READ | EV_WRITE);
 }
 
-static void on_request(struct evhttp_request *req, void *arg)
+static void on_admin_request(struct evhttp_request *req, void *arg)
 {
-	const struct admin_door *door = arg;
+	const struct admin_listener *listener = arg;
 	struct evbuffer *body = evhttp_request_get_input_buffer(req);
 	size_t len = evbuffer_get_length(body);
-	char who[ADMIN_WHO_MAX];
+	char actor[ADMIN_ACTOR_MAX];
 	struct admin_request request = {
-		.method = (enum admin_method)method_of(req),
+		.method = (enum admin_method)admin_method_of(req),
 		.target = evhttp_request_get_uri(req),
 		.body = span_of(len ? evbuffer_pullup(body, -1) : (uint8_t *)"", len),
 		.http = req,
-		.admin = OBJ_CAST(struct admin, door->admin, ADMIN_KIND),
-		.reply = request_answer,
+		.admin = OBJ_CAST(struct admin, listener->admin, ADMIN_KIND),
+		.reply = send_admin_response,
 		.reply_arg = req,
 	};
 
-	evhttp_connection_set_closecb(evhttp_request_get_connection(req), on_closed, NULL);
-	const char *refusal = admin_admit(door, &request, who);
+	evhttp_connection_set_closecb(evhttp_request_get_connection(req), on_admin_conn_closed, NULL);
+	const char *refusal = admin_authorize(listener, &request, actor);
 	if (!request.body.at)
 		evhttp_send_error(req, 500, NULL);
 	else if (refusal)
 		admin_refuse(&request, refusal);
 	else
-		admin_serve(door->admin, &request);
+		admin_serve(listener->admin, &request);
 }
 
 const struct addr *admin_addr(const struct admin *admin)
 {
-	return &admin->doors[ADMIN_DOOR_PLAIN].addr;
+	return &admin->listeners[ADMIN_VIA_PLAIN].addr;
 }
 
 /* ---- opening ---- */
 
-static int door_bind(struct admin_door *door, struct event_base *base, int fd)
+static int admin_listener_bind(struct admin_listener *listener, struct event_base *base, int fd)
 {
 	/* No LEV_OPT_CLOSE_ON_FREE, because the registry owns the descriptor. No backlog, because
 	 * it is already listening. */
-	struct evconnlistener *listener =
+	struct evconnlistener *evlistener =
 		evconnlistener_new(base, NULL, NULL, LEV_OPT_CLOSE_ON_EXEC, 0, fd);
 
-	if (!listener)
+	if (!evlistener)
 		return err_new(-ENOMEM);
-	if (!evhttp_bind_listener(door->http, listener)) {
-		evconnlistener_free(listener);
+	if (!evhttp_bind_listener(listener->http, evlistener)) {
+		evconnlistener_free(evlistener);
 		return err_new(-ENOMEM);
 	}
 	return 0;
 }
 
-static int door_open(struct admin_door *door, struct sock_registry *socks, const struct addr *addr)
+static int admin_listener_open(struct admin_listener *listener, struct sock_registry *socks, const struct addr *addr)
 {
-	struct event_base *base = loop_base(door->admin->loop);
-	const struct sock_wish wish = {
+	struct event_base *base = loop_base(listener->admin->loop);
+	const struct sock_request wish = {
 		.purpose = "admin",
 		.type = SOCK_TYPE_STREAM,
 		.addr = *addr,
 	};
 	int fd;
-	int r = sock_get(socks, &wish, &fd, &door->addr);
+	int r = sock_get(socks, &wish, &fd, &listener->addr);
 
-	if (storage_is_unwritable(r) && door->kind == ADMIN_DOOR_SOCKET) {
+	if (storage_is_unwritable(r) && listener->kind == ADMIN_VIA_SOCKET) {
 		LOG_WARN("admin.socket", kv_str("path", addr->un.sun_path), kv_err(r),
 			 kv_str("msg",
 				"cannot create the admin socket; it is retried every second"));
-		loop_timer_set(&door->admin->socket_retry,
-			       mono_add_ms(loop_now(door->admin->loop), STORAGE_RETRY_MS));
+		loop_timer_set(&listener->admin->socket_retry,
+			       mono_add_ms(loop_now(listener->admin->loop), STORAGE_RETRY_MS));
 		return 0;
 	}
 	if (r < 0) {
 		sock_error_log(&wish, r);
 		return err_pass(r);
 	}
-	door->http = evhttp_new(base);
-	if (!door->http)
+	listener->http = evhttp_new(base);
+	if (!listener->http)
 		return err_new(-ENOMEM);
-	evhttp_set_max_headers_size(door->http, MAX_HEAD_BYTES);
-	evhttp_set_max_body_size(door->http, door->kind == ADMIN_DOOR_SOCKET
+	evhttp_set_max_headers_size(listener->http, MAX_HEADER_BYTES);
+	evhttp_set_max_body_size(listener->http, listener->kind == ADMIN_VIA_SOCKET
 						     ? ADMIN_MAX_SOCKET_BODY_BYTES
 						     : ADMIN_MAX_BODY_BYTES);
-	evhttp_set_timeout(door->http, IDLE_S);
-	evhttp_set_allowed_methods(door->http, EVHTTP_REQ_GET | EVHTTP_REQ_HEAD | EVHTTP_REQ_POST |
+	evhttp_set_timeout(listener->http, IDLE_S);
+	evhttp_set_allowed_methods(listener->http, EVHTTP_REQ_GET | EVHTTP_REQ_HEAD | EVHTTP_REQ_POST |
 						       EVHTTP_REQ_PUT | EVHTTP_REQ_DELETE);
-	evhttp_set_gencb(door->http, on_request, door);
-	evhttp_set_bevcb(door->http, on_accepted, door);
-	return err_pass(door_bind(door, base, fd));
+	evhttp_set_gencb(listener->http, on_admin_request, listener);
+	evhttp_set_bevcb(listener->http, on_admin_accepted, listener);
+	return err_pass(admin_listener_bind(listener, base, fd));
 }
 
-static int socket_open(struct admin *admin, struct sock_registry *socks, const char *path)
+static int admin_socket_open(struct admin *admin, struct sock_registry *socks, const char *path)
 {
 	struct addr addr = { .len = sizeof(addr.un), .un.sun_family = AF_UNIX };
 
 	if (strlen(path) >= sizeof(addr.un.sun_path))
 		return err_new(-ENAMETOOLONG);
 	memcpy(addr.un.sun_path, path, strlen(path));
-	return err_pass(door_open(&admin->doors[ADMIN_DOOR_SOCKET], socks, &addr));
+	return err_pass(admin_listener_open(&admin->listeners[ADMIN_VIA_SOCKET], socks, &addr));
 }
 
-static void on_socket_retry(void *arg)
+static void on_admin_socket_retry(void *arg)
 {
 	struct admin *admin = OBJ_CAST(struct admin, arg, ADMIN_KIND);
 
-	(void)socket_open(admin, admin->socks, admin->conf.socket); /* it logs its errors */
+	(void)admin_socket_open(admin, admin->socks, admin->conf.socket); /* it logs its errors */
 }
 
-static int files_open(struct admin *admin)
+static int admin_files_open(struct admin *admin)
 {
 	const struct admin_section *conf = &admin->conf;
 	int r = conf->token_file ? admin_token_read(admin, conf->token_file) : 0;
@@ -352,17 +352,17 @@ static int files_open(struct admin *admin)
 		LOG_ERROR("admin.audit", kv_str("file", conf->audit_log), kv_err(r));
 		return err_pass(r);
 	}
-	return conf->tls.set ? err_pass(tls_renew(admin)) : 0;
+	return conf->tls.set ? err_pass(admin_tls_reload(admin)) : 0;
 }
 
-static void door_close(struct admin_door *door)
+static void admin_listener_close(struct admin_listener *listener)
 {
-	conn_admit(door);
-	loop_undefer(door->admin->loop, &door->turn_end);
-	if (door->http)
-		evhttp_free(door->http);
-	conns_sweep(door); /* all are closed now */
-	loop_timer_stop(&door->sweep);
+	admin_conn_admit(listener);
+	loop_undefer(listener->admin->loop, &listener->admit_task);
+	if (listener->http)
+		evhttp_free(listener->http);
+	admin_conns_sweep(listener); /* all are closed now */
+	loop_timer_stop(&listener->sweep);
 }
 
 static void admin_drop(struct admin **admin)
@@ -380,24 +380,24 @@ int admin_open(struct loop *loop, struct sock_registry *socks, const struct admi
 	admin->loop = loop;
 	admin->conf = *conf;
 	admin->socks = socks;
-	loop_timer_init(&admin->socket_retry, loop, on_socket_retry, admin);
-	for (int kind = 0; kind < ADMIN_N_DOORS; kind++) {
-		struct admin_door *door = &admin->doors[kind];
+	loop_timer_init(&admin->socket_retry, loop, on_admin_socket_retry, admin);
+	for (int kind = 0; kind < ADMIN_N_LISTENERS; kind++) {
+		struct admin_listener *listener = &admin->listeners[kind];
 
-		*door = (struct admin_door){ .admin = admin,
-					     .kind = (enum admin_door_kind)kind,
-					     .turn_end = { .fn = on_turn_end, .arg = door } };
-		loop_timer_init(&door->sweep, loop, on_sweep, door);
+		*listener = (struct admin_listener){ .admin = admin,
+					     .kind = (enum admin_listener_kind)kind,
+					     .admit_task = { .fn = on_admin_admit, .arg = listener } };
+		loop_timer_init(&listener->sweep, loop, on_admin_sweep, listener);
 	}
-	int r = admin_pages_open(admin);
+	int r = admin_routes_open(admin);
 	if (r == 0)
-		r = files_open(admin);
+		r = admin_files_open(admin);
 	if (r == 0 && conf->listen.len)
-		r = door_open(&admin->doors[ADMIN_DOOR_PLAIN], socks, &conf->listen);
+		r = admin_listener_open(&admin->listeners[ADMIN_VIA_PLAIN], socks, &conf->listen);
 	if (r == 0 && conf->tls.set)
-		r = door_open(&admin->doors[ADMIN_DOOR_TLS], socks, &conf->tls.listen);
+		r = admin_listener_open(&admin->listeners[ADMIN_VIA_TLS], socks, &conf->tls.listen);
 	if (r == 0 && conf->socket)
-		r = socket_open(admin, socks, conf->socket);
+		r = admin_socket_open(admin, socks, conf->socket);
 	if (r < 0)
 		return err_pass(r);
 	*ret_admin = TAKE(admin);
@@ -410,9 +410,9 @@ void admin_close(struct admin *admin)
 		return;
 	MUST(admin->kind == ADMIN_KIND);
 	loop_timer_stop(&admin->socket_retry);
-	admin_pages_close(admin);
-	for (size_t i = 0; i < ADMIN_N_DOORS; i++)
-		door_close(&admin->doors[i]);
+	admin_routes_close(admin);
+	for (size_t i = 0; i < ADMIN_N_LISTENERS; i++)
+		admin_listener_close(&admin->listeners[i]);
 	audit_close(admin->audit);
 	tls_unref(admin->tls);
 	explicit_bzero(admin->token, sizeof(admin->token));

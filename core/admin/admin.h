@@ -29,12 +29,12 @@ const struct addr *admin_addr(const struct admin *admin);
 
 enum admin_method { ADMIN_GET = 1, ADMIN_POST = 2, ADMIN_PUT = 4, ADMIN_DELETE = 8 };
 
-enum { ADMIN_WHO_MAX = 256 };
+enum { ADMIN_ACTOR_MAX = 256 };
 /* Only the owner reaches the Unix socket, so it accepts a whole configuration file. */
 enum { ADMIN_MAX_BODY_BYTES = 1 << 20, ADMIN_MAX_SOCKET_BODY_BYTES = 8 << 20 };
 
 struct admin_caller {
-	const char *who; /* for logs: "uid 0 (says alice) through gtm-1"; printable ASCII */
+	const char *actor; /* for logs: "uid 0 (says alice) through gtm-1"; printable ASCII */
 	bool may_change;
 	bool is_at_socket; /* root or the daemon's user, which can read its files anyway */
 	unsigned roles;    /* of the member that forwarded the request; 0: from a local listener */
@@ -42,7 +42,7 @@ struct admin_caller {
 	const char *member, *region;
 	/* The member that sent a change, for an RPC back to it, or NULL. Borrowed while the handler
 	 * runs. */
-	const struct call_peer *peer;
+	const struct rpc_peer *peer;
 };
 
 struct admin_request;
@@ -57,8 +57,8 @@ struct admin_request {
 	struct buf *out;             /* the response body */
 	const char *content_type;    /* set by the handler; NULL: text/plain */
 	int status;                  /* set by the handler; default 200 */
-	bool is_routine;             /* set by the handler to keep a change out of the audit log */
-	struct admin_later *later;   /* set by admin_defer() */
+	bool skips_audit;             /* set by the handler to keep a change out of the audit log */
+	struct admin_deferred *deferred;   /* set by admin_defer() */
 	struct evhttp_request *http; /* NULL: not from a local listener */
 	struct admin *admin;
 	admin_fn reply; /* receives the response, once */
@@ -68,24 +68,24 @@ struct admin_request {
 /* Registers a handler for the exact `path`. POST, PUT and DELETE count as changes, and get 403
  * without write permission; GET of the same path needs only read permission. `help` is the route's
  * line in the index; "" hides it. */
-int admin_page(struct admin *admin, const char *path, unsigned methods, admin_fn fn, void *arg,
+int admin_route_add(struct admin *admin, const char *path, unsigned methods, admin_fn fn, void *arg,
 	       const char *help);
 /* Lets other members read the route. Those with one of `roles` may also make changes. */
-void admin_share(struct admin *admin, const char *path, unsigned roles);
+void admin_route_share(struct admin *admin, const char *path, unsigned roles);
 /* Returns a request header's value, or NULL if it is absent. */
 const char *admin_header(const struct admin_request *request, const char *name);
 /* Responds with `json`, and takes ownership of it. NULL gives a 500 (out of memory). */
-void admin_say(struct admin_request *request, json_t *json);
+void admin_reply_json(struct admin_request *request, json_t *json);
 /* Returns a decoded query parameter, or NULL if it is absent. */
 const char *admin_query(const struct admin_request *request, const char *name);
 /* Responds with the JSON object {"error": text}. */
 void admin_fail(struct admin_request *request, int status, const char *text);
 /* Defers the response, and discards what the handler has written. Call admin_complete() exactly
  * once. NULL: out of memory, and the handler must respond now. */
-struct admin_later *admin_later(struct admin_request *request);
+struct admin_deferred *admin_defer(struct admin_request *request);
 /* Calls `fn` to write the deferred response. It does not see the request's query, headers or body.
  * The client may have disconnected meanwhile. */
-void admin_answer(struct admin_later *later, admin_fn fn, void *arg);
+void admin_complete(struct admin_deferred *deferred, admin_fn fn, void *arg);
 /* Makes GET /healthz return 503 with this text. NULL restores 200 "ok". */
 void admin_set_unhealthy(struct admin *admin, const char *text);
 
@@ -93,11 +93,11 @@ void admin_set_unhealthy(struct admin *admin, const char *text);
 
 struct admin_relay {
 	/* Handles each request with `at` in its query. Returns false if `at` is this member. */
-	bool (*take)(struct admin_request *request, const char *at, void *arg);
+	bool (*forward)(struct admin_request *request, const char *at, void *arg);
 	void (*on_close)(void *arg); /* the last chance to respond */
 	void *arg;
 };
 void admin_set_relay(struct admin *admin, const struct admin_relay *relay); /* copied */
 /* Serves a request whose caller, target, method, body and reply are set. They are borrowed for the
  * call. `reply` runs now, later, or in admin_close(). */
-void admin_serve(struct admin *admin, const struct admin_request *asked);
+void admin_serve(struct admin *admin, const struct admin_request *original);

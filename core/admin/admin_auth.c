@@ -44,7 +44,7 @@ int admin_token_read(struct admin *admin, const char *path)
 	return 0;
 }
 
-static bool has_token(const struct admin *admin, struct evhttp_request *req)
+static bool has_admin_token(const struct admin *admin, struct evhttp_request *req)
 {
 	struct span value = span_str(
 		evhttp_find_header(evhttp_request_get_input_headers(req), "Authorization"));
@@ -58,7 +58,7 @@ static bool has_token(const struct admin *admin, struct evhttp_request *req)
 
 /* Prevents DNS rebinding: a web page can resolve its own name to 127.0.0.1, but the browser then
  * sends that name as Host. */
-static bool host_is_ours(struct evhttp_request *req)
+static bool host_is_ip_or_localhost(struct evhttp_request *req)
 {
 	struct span host =
 		span_str(evhttp_find_header(evhttp_request_get_input_headers(req), "Host"));
@@ -73,18 +73,18 @@ static bool host_is_ours(struct evhttp_request *req)
 	return span_ieq(span_first(host, span_find(host, ':')), SPAN_LIT("localhost"));
 }
 
-static struct bufferevent *conn_of(const struct admin_request *request)
+static struct bufferevent *request_bufferevent(const struct admin_request *request)
 {
 	return evhttp_connection_get_bufferevent(evhttp_request_get_connection(request->http));
 }
 
-static const char *admit_at_socket(struct admin_request *request, struct buf *who)
+static const char *authorize_at_socket(struct admin_request *request, struct buf *actor)
 {
 	struct ucred peer = { .uid = (uid_t)-1 };
 	socklen_t len = sizeof(peer);
 
-	(void)getsockopt(bufferevent_getfd(conn_of(request)), SOL_SOCKET, SO_PEERCRED, &peer, &len);
-	buf_printf(who, "uid %u", (unsigned)peer.uid);
+	(void)getsockopt(bufferevent_getfd(request_bufferevent(request)), SOL_SOCKET, SO_PEERCRED, &peer, &len);
+	buf_printf(actor, "uid %u", (unsigned)peer.uid);
 	request->caller.is_at_socket = true;
 	request->caller.may_change = peer.uid == 0 || peer.uid == geteuid();
 	return request->caller.may_change
@@ -92,7 +92,7 @@ static const char *admit_at_socket(struct admin_request *request, struct buf *wh
 		       : "only root and the daemon's own user may use this socket";
 }
 
-static bool has_certificate(const SSL *ssl, struct buf *who)
+static bool has_admin_certificate(const SSL *ssl, struct buf *actor)
 {
 	struct tls_peer peer;
 	struct arena arena;
@@ -100,30 +100,30 @@ static bool has_certificate(const SSL *ssl, struct buf *who)
 	arena_init(&arena, MAX_PEER_BYTES);
 	bool has = tls_peer_read(ssl, &arena, &peer);
 	if (has)
-		buf_add(who, span_first(peer.subject, ADMIN_WHO_MAX / 2));
+		buf_add(actor, span_first(peer.subject, ADMIN_ACTOR_MAX / 2));
 	arena_fini(&arena);
 	return has;
 }
 
 /* Prometheus and load balancers connect by host name. */
-static bool is_for_machines(const struct admin_request *request)
+static bool is_monitoring_path(const struct admin_request *request)
 {
 	return strcmp(request->target, "/metrics") == 0 || strcmp(request->target, "/healthz") == 0;
 }
 
-static const char *admit_at_port(struct admin_request *request, struct buf *who)
+static const char *authorize_at_port(struct admin_request *request, struct buf *actor)
 {
 	const struct admin_section *conf = &request->admin->conf;
-	const SSL *ssl = bufferevent_openssl_get_ssl(conn_of(request));
+	const SSL *ssl = bufferevent_openssl_get_ssl(request_bufferevent(request));
 	struct addr from = { .len = sizeof(from.v6) };
 	char text[ADDR_TEXT_MAX];
 
-	if (getpeername(bufferevent_getfd(conn_of(request)), &from.any, &from.len) < 0)
+	if (getpeername(bufferevent_getfd(request_bufferevent(request)), &from.any, &from.len) < 0)
 		return "the connection was closed";
-	bool is_here = addr_is_loopback(&from);
-	bool by_certificate = ssl && has_certificate(ssl, who);
-	bool by_token = (ssl || is_here) && has_token(request->admin, request->http);
-	buf_printf(who, "%s at %s",
+	bool is_local = addr_is_loopback(&from);
+	bool by_certificate = ssl && has_admin_certificate(ssl, actor);
+	bool by_token = (ssl || is_local) && has_admin_token(request->admin, request->http);
+	buf_printf(actor, "%s at %s",
 		   by_certificate ? ""
 		   : by_token     ? "token"
 				  : "anybody",
@@ -135,32 +135,32 @@ static const char *admit_at_port(struct admin_request *request, struct buf *who)
 	request->caller.may_change =
 		by_token || (by_certificate && !admin_header(request, "Origin"));
 
-	if (!by_token && !by_certificate && !is_here &&
+	if (!by_token && !by_certificate && !is_local &&
 	    !prefixes_have(conf->allow, conf->n_allow, &from))
 		return "this address is not in admin.allow";
-	if (!ssl && !host_is_ours(request->http) && (is_here || !is_for_machines(request)))
+	if (!ssl && !host_is_ip_or_localhost(request->http) && (is_local || !is_monitoring_path(request)))
 		return "the Host header must be an IP address or localhost";
 	if (request->method == ADMIN_GET || request->caller.may_change)
 		return NULL;
-	return ssl || is_here
+	return ssl || is_local
 		       ? "changes need the unix socket, the token or a client certificate"
 		       : "changes from other hosts need TLS; connect to the admin.tls endpoint";
 }
 
-const char *admin_admit(const struct admin_door *door, struct admin_request *request,
-			char who[ADMIN_WHO_MAX])
+const char *admin_authorize(const struct admin_listener *listener, struct admin_request *request,
+			char actor[ADMIN_ACTOR_MAX])
 {
 	const char *claimed = admin_header(request, "From"); /* RFC 9110 10.1.2 */
 	CLEANUP(buf_fini) struct buf text;
 
-	buf_init(&text, ADMIN_WHO_MAX - 1);
+	buf_init(&text, ADMIN_ACTOR_MAX - 1);
 	const char *refusal =
-		(door->kind == ADMIN_DOOR_SOCKET ? admit_at_socket : admit_at_port)(request, &text);
+		(listener->kind == ADMIN_VIA_SOCKET ? authorize_at_socket : authorize_at_port)(request, &text);
 	if (claimed)
 		buf_printf(&text, " (says %.32s)", claimed);
 	for (size_t i = 0; i < text.len; i++)
-		who[i] = (char)(text.at[i] >= ' ' && text.at[i] <= '~' ? text.at[i] : '?');
-	who[text.len] = '\0';
-	request->caller.who = who;
+		actor[i] = (char)(text.at[i] >= ' ' && text.at[i] <= '~' ? text.at[i] : '?');
+	actor[text.len] = '\0';
+	request->caller.actor = actor;
 	return refusal;
 }

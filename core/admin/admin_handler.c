@@ -12,8 +12,8 @@
 
 enum { MAX_ANSWER_BYTES = 64 << 20 };
 
-struct admin_page {
-	TAILQ_ENTRY(admin_page) link;
+struct admin_route {
+	TAILQ_ENTRY(admin_route) link;
 	char *path, *help; /* owned */
 	unsigned methods;
 	bool is_shared;
@@ -22,14 +22,14 @@ struct admin_page {
 	void *arg;
 };
 
-struct admin_later {
-	LIST_ENTRY(admin_later) link;
+struct admin_deferred {
+	LIST_ENTRY(admin_deferred) link;
 	struct admin_request request; /* what the response and the audit log need */
-	char who[ADMIN_WHO_MAX];
+	char actor[ADMIN_ACTOR_MAX];
 	char target[];
 };
 
-static const char *method_name(unsigned method)
+static const char *admin_method_name(unsigned method)
 {
 	return method == ADMIN_GET    ? "GET"
 	       : method == ADMIN_POST ? "POST"
@@ -39,43 +39,43 @@ static const char *method_name(unsigned method)
 
 /* ---- routes ---- */
 
-static struct admin_page *page_find(struct admin *admin, struct span path)
+static struct admin_route *admin_route_find(struct admin *admin, struct span path)
 {
-	struct admin_page *page;
+	struct admin_route *route;
 
-	TAILQ_FOREACH (page, &admin->pages, link) {
-		if (span_eq(span_str(page->path), path))
-			return page;
+	TAILQ_FOREACH (route, &admin->routes, link) {
+		if (span_eq(span_str(route->path), path))
+			return route;
 	}
 	return NULL;
 }
 
-static void page_free(struct admin_page *page)
+static void admin_route_free(struct admin_route *route)
 {
-	free(page->path);
-	free(page->help);
-	free(page);
+	free(route->path);
+	free(route->help);
+	free(route);
 }
 
-int admin_page(struct admin *admin, const char *path, unsigned methods, admin_fn fn, void *arg,
+int admin_route_add(struct admin *admin, const char *path, unsigned methods, admin_fn fn, void *arg,
 	       const char *help)
 {
-	MUST(admin->kind == ADMIN_KIND && path[0] == '/' && !page_find(admin, span_str(path)));
-	struct admin_page *page = calloc(1, sizeof(*page));
-	if (!page)
+	MUST(admin->kind == ADMIN_KIND && path[0] == '/' && !admin_route_find(admin, span_str(path)));
+	struct admin_route *route = calloc(1, sizeof(*route));
+	if (!route)
 		return err_new(-ENOMEM);
-	*page = (struct admin_page){
+	*route = (struct admin_route){
 		.path = strdup(path),
 		.help = strdup(help),
 		.methods = methods,
 		.fn = fn,
 		.arg = arg,
 	};
-	if (!page->path || !page->help) {
-		page_free(page);
+	if (!route->path || !route->help) {
+		admin_route_free(route);
 		return err_new(-ENOMEM);
 	}
-	TAILQ_INSERT_TAIL(&admin->pages, page, link);
+	TAILQ_INSERT_TAIL(&admin->routes, route, link);
 	return 0;
 }
 
@@ -90,13 +90,13 @@ void admin_set_unhealthy(struct admin *admin, const char *text)
 	admin->unhealthy = copy;
 }
 
-void admin_share(struct admin *admin, const char *path, unsigned roles)
+void admin_route_share(struct admin *admin, const char *path, unsigned roles)
 {
-	struct admin_page *page = page_find(admin, span_str(path));
+	struct admin_route *route = admin_route_find(admin, span_str(path));
 
-	MUST(page);
-	page->is_shared = true;
-	page->roles = roles;
+	MUST(route);
+	route->is_shared = true;
+	route->roles = roles;
 }
 
 void admin_set_relay(struct admin *admin, const struct admin_relay *relay)
@@ -110,7 +110,7 @@ void admin_fail(struct admin_request *request, int status, const char *text)
 {
 	CLEANUP(json_drop) json_t *json = json_object();
 
-	buf_empty(request->out);
+	buf_reset(request->out);
 	if (json && json_set_span(json, "error", span_str(text)) == 0)
 		json_into(request->out, json);
 	buf_add_str(request->out, "\n");
@@ -123,7 +123,7 @@ const char *admin_query(const struct admin_request *request, const char *name)
 	return request->query ? evhttp_find_header(request->query, name) : NULL;
 }
 
-void admin_say(struct admin_request *request, json_t *json)
+void admin_reply_json(struct admin_request *request, json_t *json)
 {
 	if (!json) {
 		admin_fail(request, 500, "out of memory");
@@ -135,51 +135,51 @@ void admin_say(struct admin_request *request, json_t *json)
 }
 
 /* Calls `fn`, then audits and sends the response, unless `fn` has deferred it. */
-static void run(const struct admin_request *asked, admin_fn fn, void *arg)
+static void run_admin_handler(const struct admin_request *original, admin_fn fn, void *arg)
 {
-	struct admin_request request = *asked;
+	struct admin_request request = *original;
 	CLEANUP(buf_fini) struct buf out;
 
 	buf_init(&out, MAX_ANSWER_BYTES);
 	request.out = &out;
 	request.status = 200;
 	fn(&request, arg);
-	if (request.later)
+	if (request.deferred)
 		return;
 	if (out.failed)
 		admin_fail(&request, 500,
 			   "the response is too large, or the member is out of memory");
-	if (request.method != ADMIN_GET && request.caller.may_change && !request.is_routine)
+	if (request.method != ADMIN_GET && request.caller.may_change && !request.skips_audit)
 		audit_add(request.admin->audit,
 			  &(struct audit_entry){ .at_s = loop_wall_s(request.admin->loop),
-						 .who = request.caller.who,
-						 .method = method_name(request.method),
+						 .actor = request.caller.actor,
+						 .method = admin_method_name(request.method),
 						 .target = request.target,
 						 .status = request.status });
 	request.reply(&request, request.reply_arg);
 }
 
 /* Refusals go to the rate-limited log. In the audit log, any client could fill the disk. */
-static void forbid(struct admin_request *request, const char *why)
+static void admin_forbid(struct admin_request *request, const char *reason)
 {
-	LOG_WARN("admin.refused", kv_str("who", request->caller.who),
-		 kv_str("method", method_name(request->method)),
+	LOG_WARN("admin.refused", kv_str("who", request->caller.actor),
+		 kv_str("method", admin_method_name(request->method)),
 		 kv_span("path",
 			 span_first(span_str(request->target), strcspn(request->target, "?"))));
-	admin_fail(request, 403, why);
+	admin_fail(request, 403, reason);
 }
 
-static void serve_refusal(struct admin_request *request, void *why)
+static void serve_refusal(struct admin_request *request, void *reason)
 {
-	forbid(request, *(const char **)why);
+	admin_forbid(request, *(const char **)reason);
 }
 
-void admin_refuse(const struct admin_request *asked, const char *why)
+void admin_refuse(const struct admin_request *original, const char *reason)
 {
-	run(asked, serve_refusal, &why);
+	run_admin_handler(original, serve_refusal, &reason);
 }
 
-static void page_serve(const struct admin_page *page, struct admin_request *request)
+static void admin_route_serve(const struct admin_route *route, struct admin_request *request)
 {
 	static const char not_shared[] = "this request cannot be forwarded between members; "
 					 "connect to that member's own admin endpoint";
@@ -187,28 +187,28 @@ static void page_serve(const struct admin_page *page, struct admin_request *requ
 		"the connected member's role may not make this change; connect to a GTM for "
 		"steering, drains and drills, or to an edge for purges";
 
-	if (!page)
+	if (!route)
 		admin_fail(request, 404, "no such route; GET / lists the routes");
-	else if (!(page->methods & request->method))
+	else if (!(route->methods & request->method))
 		admin_fail(request, 405,
 			   "method not allowed; GET / lists the routes and their methods");
-	else if (request->caller.roles && !page->is_shared)
-		forbid(request, not_shared);
+	else if (request->caller.roles && !route->is_shared)
+		admin_forbid(request, not_shared);
 	else if (request->method != ADMIN_GET && !request->caller.may_change)
-		forbid(request, not_by_role);
+		admin_forbid(request, not_by_role);
 	else
-		page->fn(request, page->arg);
+		route->fn(request, route->arg);
 }
 
-static void route(struct admin_request *request, void *arg)
+static void admin_dispatch(struct admin_request *request, void *arg)
 {
 	struct admin *admin = OBJ_CAST(struct admin, arg, ADMIN_KIND);
 	size_t path_len = strcspn(request->target, "?");
-	const struct admin_page *page = page_find(admin, span_of(request->target, path_len));
+	const struct admin_route *route = admin_route_find(admin, span_of(request->target, path_len));
 	struct evkeyvalq pairs = { 0 };
 
 	request->admin = admin;
-	if (request->caller.roles && !(page && (page->roles & request->caller.roles)))
+	if (request->caller.roles && !(route && (route->roles & request->caller.roles)))
 		request->caller.may_change = false;
 	if (request->target[path_len] &&
 	    evhttp_parse_query_str(request->target + path_len + 1, &pairs) < 0) {
@@ -216,46 +216,46 @@ static void route(struct admin_request *request, void *arg)
 		return;
 	}
 	request->query = &pairs;
-	const char *at = request->http && admin->relay.take ? admin_query(request, "at") : NULL;
-	if (!at || !admin->relay.take(request, at, admin->relay.arg))
-		page_serve(page, request);
+	const char *at = request->http && admin->relay.forward ? admin_query(request, "at") : NULL;
+	if (!at || !admin->relay.forward(request, at, admin->relay.arg))
+		admin_route_serve(route, request);
 	request->query = NULL;
 	evhttp_clear_headers(&pairs);
 }
 
-void admin_serve(struct admin *admin, const struct admin_request *asked)
+void admin_serve(struct admin *admin, const struct admin_request *original)
 {
-	run(asked, route, admin);
+	run_admin_handler(original, admin_dispatch, admin);
 }
 
-struct admin_later *admin_later(struct admin_request *request)
+struct admin_deferred *admin_defer(struct admin_request *request)
 {
 	size_t target_size = strlen(request->target) + 1;
-	struct admin_later *later = calloc(1, sizeof(*later) + target_size);
+	struct admin_deferred *deferred = calloc(1, sizeof(*deferred) + target_size);
 
-	if (!later)
+	if (!deferred)
 		return NULL;
-	memcpy(later->target, request->target, target_size);
-	memcpy(later->who, request->caller.who, strnlen(request->caller.who, ADMIN_WHO_MAX - 1));
-	later->request = (struct admin_request){
-		.caller = { .who = later->who, .may_change = request->caller.may_change },
-		.target = later->target,
+	memcpy(deferred->target, request->target, target_size);
+	memcpy(deferred->actor, request->caller.actor, strnlen(request->caller.actor, ADMIN_ACTOR_MAX - 1));
+	deferred->request = (struct admin_request){
+		.caller = { .actor = deferred->actor, .may_change = request->caller.may_change },
+		.target = deferred->target,
 		.method = request->method,
-		.is_routine = request->is_routine,
+		.skips_audit = request->skips_audit,
 		.admin = request->admin,
 		.reply = request->reply,
 		.reply_arg = request->reply_arg,
 	};
-	LIST_INSERT_HEAD(&request->admin->laters, later, link);
-	request->later = later;
-	return later;
+	LIST_INSERT_HEAD(&request->admin->deferred, deferred, link);
+	request->deferred = deferred;
+	return deferred;
 }
 
-void admin_answer(struct admin_later *later, admin_fn fn, void *arg)
+void admin_complete(struct admin_deferred *deferred, admin_fn fn, void *arg)
 {
-	LIST_REMOVE(later, link);
-	run(&later->request, fn, arg);
-	free(later);
+	LIST_REMOVE(deferred, link);
+	run_admin_handler(&deferred->request, fn, arg);
+	free(deferred);
 }
 
 /* ---- built-in routes ---- */
@@ -266,7 +266,7 @@ static void serve_metrics(struct admin_request *request, void *arg)
 
 	(void)arg;
 	if (accept && strstr(accept, "application/openmetrics-text")) {
-		metrics_render_open(request->out);
+		metrics_render_openmetrics(request->out);
 		request->content_type =
 			"application/openmetrics-text; version=1.0.0; charset=utf-8";
 		return;
@@ -275,7 +275,7 @@ static void serve_metrics(struct admin_request *request, void *arg)
 	request->content_type = "text/plain; version=0.0.4; charset=utf-8";
 }
 
-static void serve_health(struct admin_request *request, void *arg)
+static void serve_healthz(struct admin_request *request, void *arg)
 {
 	const struct admin *admin = OBJ_CAST(struct admin, arg, ADMIN_KIND);
 
@@ -283,16 +283,16 @@ static void serve_health(struct admin_request *request, void *arg)
 	request->status = admin->unhealthy ? 503 : 200;
 }
 
-static void serve_index(struct admin_request *request, void *arg)
+static void serve_route_index(struct admin_request *request, void *arg)
 {
 	const struct admin *admin = OBJ_CAST(struct admin, arg, ADMIN_KIND);
-	const struct admin_page *page;
+	const struct admin_route *route;
 
-	TAILQ_FOREACH (page, &admin->pages, link) {
+	TAILQ_FOREACH (route, &admin->routes, link) {
 		for (unsigned method = ADMIN_GET; method <= ADMIN_DELETE; method <<= 1) {
-			if ((page->methods & method) && page->help[0])
-				buf_printf(request->out, "%-6s %-24s %s\n", method_name(method),
-					   page->path, page->help);
+			if ((route->methods & method) && route->help[0])
+				buf_printf(request->out, "%-6s %-24s %s\n", admin_method_name(method),
+					   route->path, route->help);
 		}
 	}
 }
@@ -309,43 +309,43 @@ static void serve_audit(struct admin_request *request, void *arg)
 		admin_fail(request, 404,
 			   "admin.audit_log is not set; look for admin.change events in the log");
 	else
-		admin_say(request, json_pack("{s:o}", "changes", audit_latest(admin->audit)));
+		admin_reply_json(request, json_pack("{s:o}", "changes", audit_latest(admin->audit)));
 }
 
-static void serve_end(struct admin_request *request, void *arg)
+static void serve_shutdown(struct admin_request *request, void *arg)
 {
 	(void)arg;
 	admin_fail(request, 503, "the member is shutting down");
 }
 
-int admin_pages_open(struct admin *admin)
+int admin_routes_open(struct admin *admin)
 {
-	TAILQ_INIT(&admin->pages);
-	LIST_INIT(&admin->laters);
-	int r = admin_page(admin, "/", ADMIN_GET, serve_index, admin, "this list");
+	TAILQ_INIT(&admin->routes);
+	LIST_INIT(&admin->deferred);
+	int r = admin_route_add(admin, "/", ADMIN_GET, serve_route_index, admin, "this list");
 
 	if (r == 0)
-		r = admin_page(admin, "/healthz", ADMIN_GET, serve_health, admin,
+		r = admin_route_add(admin, "/healthz", ADMIN_GET, serve_healthz, admin,
 			       "health check: 200, or 503 while an edge is draining");
 	if (r == 0)
-		r = admin_page(admin, "/metrics", ADMIN_GET, serve_metrics, NULL,
+		r = admin_route_add(admin, "/metrics", ADMIN_GET, serve_metrics, NULL,
 			       "Prometheus metrics");
 	if (r == 0)
-		r = admin_page(admin, "/audit", ADMIN_GET, serve_audit, admin,
+		r = admin_route_add(admin, "/audit", ADMIN_GET, serve_audit, admin,
 			       "the latest entries of the audit log");
 	return err_pass(r);
 }
 
-void admin_pages_close(struct admin *admin)
+void admin_routes_close(struct admin *admin)
 {
-	struct admin_page *page, *next_page;
-	struct admin_later *later, *next_later;
+	struct admin_route *route, *next_route;
+	struct admin_deferred *deferred, *next_deferred;
 
-	if (admin->relay.take)
+	if (admin->relay.forward)
 		admin->relay.on_close(admin->relay.arg);
-	LIST_FOREACH_SAFE (later, &admin->laters, link, next_later)
-		admin_answer(later, serve_end, NULL);
-	TAILQ_FOREACH_SAFE (page, &admin->pages, link, next_page)
-		page_free(page);
+	LIST_FOREACH_SAFE (deferred, &admin->deferred, link, next_deferred)
+		admin_complete(deferred, serve_shutdown, NULL);
+	TAILQ_FOREACH_SAFE (route, &admin->routes, link, next_route)
+		admin_route_free(route);
 	free(admin->unhealthy);
 }

@@ -9,22 +9,22 @@
 #include "core/admin/admin.h"
 
 enum {
-	ADMIN_STREAM_MAX_READERS = 16,
-	ADMIN_STREAM_MAX_BACKLOG_BYTES = 256 << 10, /* a slower reader is dropped */
-	ADMIN_STREAM_HEARTBEAT_MS = 2000,
+	ADMIN_SSE_MAX_READERS = 16,
+	ADMIN_SSE_MAX_BACKLOG_BYTES = 256 << 10, /* a slower reader is dropped */
+	ADMIN_SSE_HEARTBEAT_MS = 2000,
 };
 
-struct admin_stream {
-	struct evhttp_request *readers[ADMIN_STREAM_MAX_READERS]; /* NULL: a free slot */
+struct admin_sse {
+	struct evhttp_request *readers[ADMIN_SSE_MAX_READERS]; /* NULL: a free slot */
 	struct loop_timer heartbeat;
 };
 
-void admin_stream_init(struct admin_stream *stream, struct loop *loop);
+void admin_sse_init(struct admin_sse *stream, struct loop *loop);
 /* Disconnects all readers. Call it before admin_close(); nothing else needs freeing. */
-void admin_stream_hang_up(struct admin_stream *stream);
+void admin_sse_disconnect(struct admin_sse *stream);
 
 /* Adds the client as a reader, or responds with 503. Only for routes that are not shared. */
-void admin_stream_join(struct admin_stream *stream, struct admin_request *request);
-bool admin_stream_is_read(const struct admin_stream *stream);
+void admin_sse_join(struct admin_sse *stream, struct admin_request *request);
+bool admin_sse_has_readers(const struct admin_sse *stream);
 /* Sends one event. `data` must be a single line. */
-void admin_stream_send(struct admin_stream *stream, struct span data);
+void admin_sse_send(struct admin_sse *stream, struct span data);

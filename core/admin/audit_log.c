@@ -30,7 +30,7 @@ struct audit {
 };
 
 /* An empty line gives an empty string. */
-static void hash_line(struct span line, char text[AUDIT_HASH_TEXT])
+static void audit_hash_line(struct span line, char text[AUDIT_HASH_TEXT])
 {
 	uint8_t hash[CRYPTO_HASH_BYTES];
 
@@ -39,18 +39,18 @@ static void hash_line(struct span line, char text[AUDIT_HASH_TEXT])
 		hex_write(span_of(hash, sizeof(hash)), text);
 }
 
-static json_t *line_parse(struct span line)
+static json_t *audit_parse_line(struct span line)
 {
-	char why[160];
+	char reason[160];
 
-	return json_from(line, TAIL_BYTES, why, sizeof(why));
+	return json_from(line, TAIL_BYTES, reason, sizeof(reason));
 }
 
 /* Initializes `tail`. Returns the file's length, or -errno. */
-static off_t tail_read(int fd, struct buf *tail)
+static off_t audit_read_tail(int fd, struct buf *tail)
 {
 	buf_init(tail, TAIL_BYTES);
-	uint8_t *at = buf_room(tail, TAIL_BYTES);
+	uint8_t *at = buf_reserve(tail, TAIL_BYTES);
 	if (!at)
 		return err_new(-ENOMEM);
 	off_t end = lseek(fd, 0, SEEK_END);
@@ -61,7 +61,7 @@ static off_t tail_read(int fd, struct buf *tail)
 	return end;
 }
 
-static void line_compose(const struct audit_entry *entry, const char *after, struct buf *out)
+static void audit_format_line(const struct audit_entry *entry, const char *after, struct buf *out)
 {
 	const time_t at = entry->at_s;
 	char when[32];
@@ -69,7 +69,7 @@ static void line_compose(const struct audit_entry *entry, const char *after, str
 
 	(void)strftime(when, sizeof(when), "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&at, &tm));
 	CLEANUP(json_drop)
-	json_t *line = json_pack("{s:s, s:s, s:s, s:s, s:i, s:s}", "time", when, "who", entry->who,
+	json_t *line = json_pack("{s:s, s:s, s:s, s:s, s:i, s:s}", "time", when, "who", entry->actor,
 				 "method", entry->method, "target", "", "status", entry->status,
 				 "after", after);
 	if (line && json_set_span(line, "target", span_str(entry->target)) == 0)
@@ -79,12 +79,12 @@ static void line_compose(const struct audit_entry *entry, const char *after, str
 }
 
 /* Skips lines torn by a power failure, which are not part of the chain. */
-static struct span last_link(struct span text)
+static struct span last_valid_line(struct span text)
 {
 	while (text.len) {
 		const uint8_t *before = memrchr(text.at, '\n', text.len);
 		struct span line = span_from(text, before ? (size_t)(before - text.at) + 1 : 0);
-		CLEANUP(json_drop) json_t *entry = line_parse(line);
+		CLEANUP(json_drop) json_t *entry = audit_parse_line(line);
 
 		if (entry)
 			return line;
@@ -101,19 +101,19 @@ static uint64_t first_entry_version(struct span start)
 
 const struct format audit_format = { first_entry_version, TAIL_BYTES };
 
-static int check_format(const struct audit *audit)
+static int audit_check_format(const struct audit *audit)
 {
 	CLEANUP(buf_fini) struct buf tail;
-	off_t end = tail_read(audit->fd, &tail);
+	off_t end = audit_read_tail(audit->fd, &tail);
 	int r = end < 0 ? (int)end : format_check(&audit_format, audit->path);
 
 	if (r == 0)
 		r = format_check_version(audit->path,
-					 first_entry_version(last_link(buf_span(&tail))));
+					 first_entry_version(last_valid_line(buf_span(&tail))));
 	return err_pass(r);
 }
 
-static int file_open(struct audit *audit)
+static int audit_open_file(struct audit *audit)
 {
 	if (audit->fd < 0)
 		audit->fd = open(audit->path, O_RDWR | O_APPEND | O_CREAT | O_NOFOLLOW | O_CLOEXEC,
@@ -129,7 +129,7 @@ int audit_open(const char *path, struct audit **ret_audit)
 		return err_new(-ENOMEM);
 	audit->path = path;
 	audit->fd = -1;
-	int r = path ? file_open(audit) : 0;
+	int r = path ? audit_open_file(audit) : 0;
 	if (storage_is_unwritable(r)) /* each entry tries again */
 		LOG_ERROR("admin.audit", kv_str("file", path), kv_err(r));
 	if (r == 0 || storage_is_unwritable(r))
@@ -139,7 +139,7 @@ int audit_open(const char *path, struct audit **ret_audit)
 		return err_pass(r);
 	}
 	if (audit->fd >= 0)
-		(void)check_format(audit); /* reports a newer file at startup */
+		(void)audit_check_format(audit); /* reports a newer file at startup */
 	*ret_audit = audit;
 	return 0;
 }
@@ -153,21 +153,21 @@ void audit_close(struct audit *audit)
 	free(audit);
 }
 
-static int append(int fd, const struct audit_entry *entry, char hash[AUDIT_HASH_TEXT])
+static int audit_append(int fd, const struct audit_entry *entry, char hash[AUDIT_HASH_TEXT])
 {
 	CLEANUP(buf_fini) struct buf text;
-	off_t end = tail_read(fd, &text);
+	off_t end = audit_read_tail(fd, &text);
 	struct span tail = buf_span(&text);
 
 	if (end < 0)
 		return err_pass((int)end);
 	bool is_torn = tail.len && !span_ends(tail, SPAN_LIT("\n"));
-	hash_line(last_link(tail), hash);
-	buf_empty(&text);
+	audit_hash_line(last_valid_line(tail), hash);
+	buf_reset(&text);
 	if (is_torn)
 		buf_add_byte(&text, '\n');
-	line_compose(entry, hash, &text);
-	hash_line(span_from(buf_span(&text), is_torn), hash);
+	audit_format_line(entry, hash, &text);
+	audit_hash_line(span_from(buf_span(&text), is_torn), hash);
 	buf_add_byte(&text, '\n');
 	int r = text.failed ? err_new(-ENOMEM) : fd_write_all(fd, buf_span(&text));
 	if (r < 0)
@@ -176,7 +176,7 @@ static int append(int fd, const struct audit_entry *entry, char hash[AUDIT_HASH_
 }
 
 /* During a binary upgrade the other process may hold the lock. The wait ends after 20 ms. */
-static void lock(int fd)
+static void audit_lock(int fd)
 {
 	static const struct timespec moment = { .tv_nsec = 1000000 };
 
@@ -186,7 +186,7 @@ static void lock(int fd)
 
 /* Automated purges and drill RPCs would push everything else out of the timeline, so those with the
  * same path, first query key and status share a subject. Returns 0 for any other change. */
-static uint64_t chore_of(const struct audit_entry *entry)
+static uint64_t timeline_subject_of(const struct audit_entry *entry)
 {
 	const struct span target = span_str(entry->target);
 
@@ -196,10 +196,10 @@ static uint64_t chore_of(const struct audit_entry *entry)
 }
 
 /* Bypasses the log's rate limit, or ten harmless changes could hide the eleventh. */
-static void vouch(const struct audit_entry *entry, const char *hash)
+static void log_audit_entry(const struct audit_entry *entry, const char *hash)
 {
-	struct log_site site = { .max_per_s = UINT32_MAX, .subject = chore_of(entry) };
-	const struct log_field fields[] = { kv_str("who", entry->who),
+	struct log_site site = { .max_per_s = UINT32_MAX, .subject = timeline_subject_of(entry) };
+	const struct log_field fields[] = { kv_str("who", entry->actor),
 					    kv_str("method", entry->method),
 					    kv_str("target", entry->target),
 					    kv_int("status", entry->status), kv_str("hash", hash) };
@@ -210,52 +210,52 @@ static void vouch(const struct audit_entry *entry, const char *hash)
 void audit_add(struct audit *audit, const struct audit_entry *entry)
 {
 	char hash[AUDIT_HASH_TEXT] = "-";
-	int r = audit->path ? file_open(audit) : 0;
+	int r = audit->path ? audit_open_file(audit) : 0;
 
 	if (audit->fd >= 0) {
-		lock(audit->fd);
-		r = check_format(audit);
+		audit_lock(audit->fd);
+		r = audit_check_format(audit);
 		if (r == 0)
-			r = append(audit->fd, entry, hash);
+			r = audit_append(audit->fd, entry, hash);
 		(void)flock(audit->fd, LOCK_UN);
 	}
 	if (r < 0) {
 		metric_add(audit->metrics, 0, 1);
 		LOG_ERROR("admin.audit", kv_str("file", audit->path), kv_err(r));
 	}
-	vouch(entry, r < 0 ? "-" : hash);
+	log_audit_entry(entry, r < 0 ? "-" : hash);
 }
 
 json_t *audit_latest(const struct audit *audit)
 {
 	CLEANUP(buf_fini) struct buf tail;
-	json_t *entries = tail_read(audit->fd, &tail) < 0 ? NULL : json_array();
+	json_t *entries = audit_read_tail(audit->fd, &tail) < 0 ? NULL : json_array();
 	struct span rest = buf_span(&tail), line;
 
 	while (rest.len && span_cut(&rest, '\n', &line))
-		json_array_append_new(entries, line_parse(line)); /* skips a partial line */
+		json_array_append_new(entries, audit_parse_line(line)); /* skips a partial line */
 	return entries;
 }
 
-struct audit_proof audit_verify(struct span text)
+struct audit_result audit_verify(struct span text)
 {
-	struct audit_proof proof = { .is_whole = false };
+	struct audit_result result = { .is_intact = false };
 	struct span line;
 
 	while (text.len && span_cut(&text, '\n', &line)) {
-		CLEANUP(json_drop) json_t *entry = line_parse(line);
+		CLEANUP(json_drop) json_t *entry = audit_parse_line(line);
 		const char *after = json_string_value(json_object_get(entry, "after"));
 
 		if (!entry) {
-			proof.n_torn++;
+			result.n_torn++;
 			continue;
 		}
-		proof.version = format_number_in_json(line, "version");
-		if (proof.version > FORMAT_VERSION || !after || strcmp(after, proof.last) != 0)
-			return proof;
-		hash_line(line, proof.last);
-		proof.n_lines++;
+		result.version = format_number_in_json(line, "version");
+		if (result.version > FORMAT_VERSION || !after || strcmp(after, result.last) != 0)
+			return result;
+		audit_hash_line(line, result.last);
+		result.n_lines++;
 	}
-	proof.is_whole = true;
-	return proof;
+	result.is_intact = true;
+	return result;
 }

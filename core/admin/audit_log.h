@@ -19,7 +19,7 @@ void audit_close(struct audit *audit); /* NULL is fine */
 
 struct audit_entry {
 	int64_t at_s;
-	const char *who, *method, *target;
+	const char *actor, *method, *target;
 	int status;
 };
 /* A failed write is only logged and counted, because a full disk must not prevent a drain. */
@@ -27,11 +27,11 @@ void audit_add(struct audit *audit, const struct audit_entry *entry);
 /* The entries in the file's last 128 KiB, oldest first. The caller owns it. NULL: unreadable. */
 json_t *audit_latest(const struct audit *audit);
 
-struct audit_proof {
-	bool is_whole;
+struct audit_result {
+	bool is_intact;
 	size_t n_lines;             /* correctly chained, from the first */
 	uint64_t version;           /* of the last entry examined; a newer one ends verification */
 	size_t n_torn;              /* unparsable lines between or after them */
 	char last[AUDIT_HASH_TEXT]; /* the hash of the last chained line */
 };
-struct audit_proof audit_verify(struct span text);
+struct audit_result audit_verify(struct span text);

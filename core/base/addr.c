@@ -299,12 +299,12 @@ struct prefix prefix_cut(struct prefix prefix, uint8_t bits)
 {
 	bits = (uint8_t)MIN(bits, prefix.len * 8);
 	prefix.bits = bits;
-	size_t whole = bits / 8;
+	size_t n_bytes = bits / 8;
 	if (bits % 8) {
-		prefix.ip[whole] &= (uint8_t)(0xff00 >> bits % 8);
-		whole++;
+		prefix.ip[n_bytes] &= (uint8_t)(0xff00 >> bits % 8);
+		n_bytes++;
 	}
-	memset(prefix.ip + whole, 0, sizeof(prefix.ip) - whole);
+	memset(prefix.ip + n_bytes, 0, sizeof(prefix.ip) - n_bytes);
 	return prefix;
 }
 
@@ -360,11 +360,11 @@ bool prefix_parse(struct span text, struct prefix *ret_prefix)
 
 static bool bits_eq(const uint8_t *a, const uint8_t *b, uint8_t bits)
 {
-	size_t whole = bits / 8;
+	size_t n_bytes = bits / 8;
 
-	if (memcmp(a, b, whole) != 0)
+	if (memcmp(a, b, n_bytes) != 0)
 		return false;
-	return bits % 8 == 0 || ((a[whole] ^ b[whole]) & (0xff00 >> bits % 8) & 0xff) == 0;
+	return bits % 8 == 0 || ((a[n_bytes] ^ b[n_bytes]) & (0xff00 >> bits % 8) & 0xff) == 0;
 }
 
 bool prefix_has(const struct prefix *prefix, const struct addr *addr)

@@ -19,7 +19,7 @@ struct arena_chunk {
 	_Alignas(max_align_t) uint8_t bytes[];
 };
 
-enum { USUAL_BYTES = CHUNK_BYTES - sizeof(struct arena_chunk) };
+enum { CHUNK_PAYLOAD_BYTES = CHUNK_BYTES - sizeof(struct arena_chunk) };
 
 void arena_init(struct arena *arena, size_t max_bytes)
 {
@@ -36,7 +36,7 @@ void arena_fini(struct arena *arena)
 }
 
 /* With slow checks, a use after arena_reset() reads garbage instead of plausible stale data. */
-static void chunk_spoil(struct arena_chunk *chunk)
+static void chunk_poison(struct arena_chunk *chunk)
 {
 #if defined(MERIDIAN_SLOW_CHECKS)
 	memset(chunk->bytes, 0xa5, chunk->len);
@@ -45,28 +45,28 @@ static void chunk_spoil(struct arena_chunk *chunk)
 #endif
 }
 
-void arena_empty(struct arena *arena)
+void arena_reset(struct arena *arena)
 {
-	struct arena_chunk *kept = NULL;
+	struct arena_chunk *reused = NULL;
 
 	for (struct arena_chunk *chunk = arena->chunks, *next; chunk; chunk = next) {
 		next = chunk->next;
-		if (!kept && chunk->len == USUAL_BYTES)
-			kept = chunk;
+		if (!reused && chunk->len == CHUNK_PAYLOAD_BYTES)
+			reused = chunk;
 		else
 			free(chunk);
 	}
 	arena_init(arena, arena->max_bytes);
-	if (kept) {
-		kept->next = NULL;
-		chunk_spoil(kept);
-		arena->chunks = kept;
-		arena->at = kept->bytes;
-		arena->end = kept->bytes + kept->len;
+	if (reused) {
+		reused->next = NULL;
+		chunk_poison(reused);
+		arena->chunks = reused;
+		arena->at = reused->bytes;
+		arena->end = reused->bytes + reused->len;
 	}
 }
 
-static struct arena_chunk *chunk_new(size_t len)
+static struct arena_chunk *arena_chunk_new(size_t len)
 {
 	size_t total;
 
@@ -81,7 +81,7 @@ static struct arena_chunk *chunk_new(size_t len)
 /* Starts a new chunk of the standard size. */
 static bool arena_extend(struct arena *arena)
 {
-	struct arena_chunk *chunk = chunk_new(USUAL_BYTES);
+	struct arena_chunk *chunk = arena_chunk_new(CHUNK_PAYLOAD_BYTES);
 
 	if (!chunk)
 		return false;
@@ -94,7 +94,7 @@ static bool arena_extend(struct arena *arena)
 
 static uint8_t *arena_take_large(struct arena *arena, size_t len)
 {
-	struct arena_chunk *chunk = chunk_new(len);
+	struct arena_chunk *chunk = arena_chunk_new(len);
 
 	if (!chunk)
 		return NULL;
@@ -110,7 +110,7 @@ static uint8_t *arena_take_large(struct arena *arena, size_t len)
 	return chunk->bytes;
 }
 
-static uint8_t *take(struct arena *arena, size_t len, size_t align)
+static uint8_t *arena_take_aligned(struct arena *arena, size_t len, size_t align)
 {
 	MUST(arena->used_bytes <= arena->max_bytes);
 	size_t left = (size_t)(arena->end - arena->at);
@@ -118,7 +118,7 @@ static uint8_t *take(struct arena *arena, size_t len, size_t align)
 
 	if (len > arena->max_bytes - arena->used_bytes)
 		return NULL;
-	if (len > USUAL_BYTES / 2 && len > left)
+	if (len > CHUNK_PAYLOAD_BYTES / 2 && len > left)
 		return arena_take_large(arena, len);
 	if (!arena->at || pad + len > left) {
 		if (!arena_extend(arena))
@@ -135,12 +135,12 @@ static uint8_t *take(struct arena *arena, size_t len, size_t align)
 
 void *arena_take(struct arena *arena, size_t len)
 {
-	return take(arena, len, ALIGN_BYTES);
+	return arena_take_aligned(arena, len, ALIGN_BYTES);
 }
 
 uint8_t *arena_take_bytes(struct arena *arena, size_t len)
 {
-	return take(arena, len, 1);
+	return arena_take_aligned(arena, len, 1);
 }
 
 struct span arena_copy(struct arena *arena, struct span bytes)

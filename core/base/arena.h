@@ -19,7 +19,7 @@ struct arena {
 void arena_init(struct arena *arena, size_t max_bytes);
 void arena_fini(struct arena *arena);
 /* Invalidates all allocations. One chunk is kept for reuse. */
-void arena_empty(struct arena *arena);
+void arena_reset(struct arena *arena);
 
 /* Aligned for any type, not zeroed; NULL when full or out of memory. */
 void *arena_take(struct arena *arena, size_t len);

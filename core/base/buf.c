@@ -26,7 +26,7 @@ void buf_fini(struct buf *buf)
 	buf_init(buf, buf->max_bytes);
 }
 
-void buf_empty(struct buf *buf)
+void buf_reset(struct buf *buf)
 {
 	buf->len = 0;
 	buf->failed = false;
@@ -49,7 +49,7 @@ static bool buf_extend(struct buf *buf, size_t need)
 	return true;
 }
 
-uint8_t *buf_room(struct buf *buf, size_t n)
+uint8_t *buf_reserve(struct buf *buf, size_t n)
 {
 	MUST(buf->len <= buf->max_bytes);
 	if (buf->failed)
@@ -70,7 +70,7 @@ void buf_grew(struct buf *buf, size_t n)
 
 void buf_add(struct buf *buf, struct span bytes)
 {
-	uint8_t *at = buf_room(buf, bytes.len);
+	uint8_t *at = buf_reserve(buf, bytes.len);
 
 	if (!at || bytes.len == 0)
 		return;
@@ -118,7 +118,7 @@ void buf_printf(struct buf *buf, const char *fmt, ...)
 	int len = vsnprintf(NULL, 0, fmt, args);
 	va_end(args);
 	MUST(len >= 0); /* a bad format string is a bug */
-	uint8_t *at = buf_room(buf, (size_t)len);
+	uint8_t *at = buf_reserve(buf, (size_t)len);
 	if (at) {
 		vsnprintf((char *)at, (size_t)len + 1, fmt, again);
 		buf_grew(buf, (size_t)len);

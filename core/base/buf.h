@@ -21,7 +21,7 @@ struct buf {
 void buf_init(struct buf *buf, size_t max_bytes);
 void buf_fini(struct buf *buf);
 /* Resets `len` and `failed`, and keeps the memory. */
-void buf_empty(struct buf *buf);
+void buf_reset(struct buf *buf);
 
 void buf_add(struct buf *buf, struct span bytes);
 void buf_add_str(struct buf *buf, const char *s);
@@ -32,7 +32,7 @@ void buf_add_percent(struct buf *buf, struct span bytes);
 __attribute__((format(printf, 2, 3))) void buf_printf(struct buf *buf, const char *fmt, ...);
 
 /* Reserves n bytes after `len`, or fails and returns NULL. Write them, then call buf_grew(). */
-uint8_t *buf_room(struct buf *buf, size_t n);
+uint8_t *buf_reserve(struct buf *buf, size_t n);
 void buf_grew(struct buf *buf, size_t n);
 void buf_drop_front(struct buf *buf, size_t n);
 

@@ -16,7 +16,7 @@ struct slab {
 };
 
 #define SLAB_KIND OBJ_KIND('s', 'l', 'a', 'b')
-enum { MAX_KEPT = 256 }; /* 4 MiB */
+enum { MAX_FREE_BLOCKS = 256 }; /* 4 MiB */
 
 void slice_owner_ref(struct slice_owner *owner)
 {
@@ -100,7 +100,7 @@ static void release_block(struct slice_owner *owner)
 
 	slab->n_out--;
 	slab->ran_short &= slab_is_tight(slab);
-	if (slab->n_free >= MAX_KEPT) {
+	if (slab->n_free >= MAX_FREE_BLOCKS) {
 		free(block);
 		return;
 	}
@@ -138,7 +138,7 @@ static struct slice *slice_at(struct chain *chain, unsigned i)
 
 /* True if the bytes extend the last slice, which already references their owner. The parameters are
  * not a struct, because copying a freshly built slice stalls on store forwarding. */
-static inline bool joined(struct chain *chain, const uint8_t *at, uint32_t len,
+static inline bool chain_extend_last(struct chain *chain, const uint8_t *at, uint32_t len,
 			  const struct slice_owner *owner)
 {
 	struct slice *last = chain->n ? slice_at(chain, chain->n - 1u) : NULL;
@@ -151,7 +151,7 @@ static inline bool joined(struct chain *chain, const uint8_t *at, uint32_t len,
 	return true;
 }
 
-static inline void append(struct chain *chain, const uint8_t *at, uint32_t len,
+static inline void chain_append_slice(struct chain *chain, const uint8_t *at, uint32_t len,
 			  struct slice_owner *owner)
 {
 	MUST(!chain_full(chain));
@@ -164,10 +164,10 @@ static inline void append(struct chain *chain, const uint8_t *at, uint32_t len,
 
 void chain_push(struct chain *chain, struct slice slice)
 {
-	if (slice.len == 0 || joined(chain, slice.at, slice.len, slice.owner))
+	if (slice.len == 0 || chain_extend_last(chain, slice.at, slice.len, slice.owner))
 		slice_owner_unref(slice.owner);
 	else
-		append(chain, slice.at, slice.len, slice.owner);
+		chain_append_slice(chain, slice.at, slice.len, slice.owner);
 }
 
 void chain_push_block(struct chain *chain, struct block *block, uint32_t from, uint32_t len)
@@ -175,13 +175,13 @@ void chain_push_block(struct chain *chain, struct block *block, uint32_t from, u
 	const uint8_t *at = block->bytes + from;
 
 	MUST(from <= block->len && len <= block->len - from);
-	if (len == 0 || joined(chain, at, len, &block->owner))
+	if (len == 0 || chain_extend_last(chain, at, len, &block->owner))
 		return;
 	slice_owner_ref(&block->owner);
-	append(chain, at, len, &block->owner);
+	chain_append_slice(chain, at, len, &block->owner);
 }
 
-static void pop_front(struct chain *chain)
+static void chain_pop_front(struct chain *chain)
 {
 	chain->first = (uint16_t)((chain->first + 1) % CHAIN_SLICES);
 	chain->n--;
@@ -200,7 +200,7 @@ size_t chain_move(struct chain *to, struct chain *from, size_t max_bytes)
 			front->at += part.len;
 			front->len -= part.len;
 		} else {
-			pop_front(from);
+			chain_pop_front(from);
 		}
 		from->bytes -= part.len;
 		moved += part.len;
@@ -244,7 +244,7 @@ void chain_drop(struct chain *chain, size_t n)
 		}
 		n -= front->len;
 		slice_owner_unref(front->owner);
-		pop_front(chain);
+		chain_pop_front(chain);
 	}
 }
 
@@ -292,18 +292,18 @@ static bool block_fill(struct chain *to, struct chain *from, struct slab *slab)
 	return true;
 }
 
-bool chain_squeeze(struct chain *chain, struct slab *slab)
+bool chain_compact(struct chain *chain, struct slab *slab)
 {
-	struct chain squeezed = { 0 };
+	struct chain compacted = { 0 };
 
-	while (!chain_empty(chain) && !chain_full(&squeezed)) {
-		if (!block_fill(&squeezed, chain, slab))
+	while (!chain_empty(chain) && !chain_full(&compacted)) {
+		if (!block_fill(&compacted, chain, slab))
 			break;
 	}
-	bool whole = chain_empty(chain);
+	bool is_complete = chain_empty(chain);
 	/* The bytes that were not copied follow those that were. */
-	chain_move(&squeezed, chain, SIZE_MAX);
+	chain_move(&compacted, chain, SIZE_MAX);
 	MUST(chain_empty(chain));
-	*chain = squeezed;
-	return whole;
+	*chain = compacted;
+	return is_complete;
 }

@@ -90,7 +90,7 @@ void chain_drop(struct chain *chain, size_t n);
 void chain_clear(struct chain *chain);
 /* Compacts the bytes into as few blocks as possible, so that short slices do not pin many blocks.
  * False if the slab ran out before all bytes were copied; no byte is lost. */
-bool chain_squeeze(struct chain *chain, struct slab *slab);
+bool chain_compact(struct chain *chain, struct slab *slab);
 /* Fills iov from the front; returns the number filled. */
 int chain_iov(const struct chain *chain, struct iovec *iov, int max_iov);
 /* The first slice's bytes; empty when the chain is. */

@@ -14,7 +14,7 @@
 enum { MAX_FILE_BYTES = 64 << 10 };
 
 /* A number on the first line of a file. 0: no such file, or `max` or `-1` for no limit. */
-static uint64_t read_number(const char *directory, const char *name, size_t column)
+static uint64_t read_cgroup_number(const char *directory, const char *name, size_t column)
 {
 	CLEANUP(buf_fini) struct buf text;
 	char path[SMALL_FILE_PATH_MAX];
@@ -35,8 +35,8 @@ static uint64_t read_number(const char *directory, const char *name, size_t colu
 
 static size_t quota_of(const char *directory, bool is_v2)
 {
-	uint64_t quota = read_number(directory, is_v2 ? "cpu.max" : "cpu.cfs_quota_us", 0);
-	uint64_t period = read_number(directory, is_v2 ? "cpu.max" : "cpu.cfs_period_us", is_v2);
+	uint64_t quota = read_cgroup_number(directory, is_v2 ? "cpu.max" : "cpu.cfs_quota_us", 0);
+	uint64_t period = read_cgroup_number(directory, is_v2 ? "cpu.max" : "cpu.cfs_period_us", is_v2);
 
 	return quota && period ? (quota + period - 1) / period : SIZE_MAX;
 }

@@ -58,7 +58,7 @@ static void methods_fetch(void)
 	methods.aes_256_gcm = EVP_CIPHER_fetch(NULL, "AES-256-GCM", NULL);
 }
 
-static void methods_need(void)
+static void methods_init_once(void)
 {
 	static pthread_once_t once = PTHREAD_ONCE_INIT;
 
@@ -99,7 +99,7 @@ int crypto_random(void *at, size_t len)
 
 int crypto_sha256(struct span bytes, uint8_t ret_hash[CRYPTO_HASH_BYTES])
 {
-	methods_need();
+	methods_init_once();
 	if (!methods.sha256 ||
 	    EVP_Digest(bytes.at, bytes.len, ret_hash, NULL, methods.sha256, NULL) != 1)
 		return err_new(-EIO);
@@ -108,7 +108,7 @@ int crypto_sha256(struct span bytes, uint8_t ret_hash[CRYPTO_HASH_BYTES])
 
 int crypto_sha1(struct span bytes, uint8_t ret_hash[CRYPTO_SHA1_BYTES])
 {
-	methods_need();
+	methods_init_once();
 	if (!methods.sha1 ||
 	    EVP_Digest(bytes.at, bytes.len, ret_hash, NULL, methods.sha1, NULL) != 1)
 		return err_new(-EIO);
@@ -118,11 +118,11 @@ int crypto_sha1(struct span bytes, uint8_t ret_hash[CRYPTO_SHA1_BYTES])
 int crypto_md5(const struct span *parts, size_t n_parts, uint8_t ret_hash[CRYPTO_MD5_BYTES])
 {
 	CLEANUP(md_ctx_drop) EVP_MD_CTX *ctx = EVP_MD_CTX_new();
-	bool good = ctx && EVP_DigestInit_ex(ctx, EVP_md5(), NULL) == 1;
+	bool ok = ctx && EVP_DigestInit_ex(ctx, EVP_md5(), NULL) == 1;
 
-	for (size_t i = 0; good && i < n_parts; i++)
-		good = EVP_DigestUpdate(ctx, parts[i].at, parts[i].len) == 1;
-	return good && EVP_DigestFinal_ex(ctx, ret_hash, NULL) == 1 ? 0 : err_new(-EIO);
+	for (size_t i = 0; ok && i < n_parts; i++)
+		ok = EVP_DigestUpdate(ctx, parts[i].at, parts[i].len) == 1;
+	return ok && EVP_DigestFinal_ex(ctx, ret_hash, NULL) == 1 ? 0 : err_new(-EIO);
 }
 
 void crypto_base64(struct span bytes, char *ret_text)
@@ -152,7 +152,7 @@ bool crypto_from_base64(struct span text, uint8_t *ret_bytes, size_t *ret_len)
 }
 
 /* 64 for an invalid digit. */
-static uint8_t url_digit(uint8_t byte)
+static uint8_t base64url_digit(uint8_t byte)
 {
 	if (byte >= 'A' && byte <= 'Z')
 		return (uint8_t)(byte - 'A');
@@ -171,7 +171,7 @@ bool crypto_from_base64url(struct span text, uint8_t *ret_bytes, size_t *ret_len
 	size_t len = 0;
 
 	for (size_t i = 0; i < text.len; i++) {
-		uint8_t digit = url_digit(text.at[i]);
+		uint8_t digit = base64url_digit(text.at[i]);
 		if (digit == 64)
 			return false;
 		bits = bits << 6 | digit;
@@ -211,7 +211,7 @@ int crypto_hkdf_sha256(struct span secret, struct span salt, struct span info, u
 {
 	char digest[] = "SHA256";
 
-	methods_need();
+	methods_init_once();
 	CLEANUP(kdf_ctx_drop)
 	EVP_KDF_CTX *ctx = methods.hkdf ? EVP_KDF_CTX_new(methods.hkdf) : NULL;
 	if (!ctx)
@@ -234,7 +234,7 @@ int crypto_hmac(const char *digest, struct span secret, const struct span *parts
 	char name[16]; /* OpenSSL needs it writable */
 	static const uint8_t nothing;
 
-	methods_need();
+	methods_init_once();
 	CLEANUP(mac_ctx_drop)
 	EVP_MAC_CTX *ctx = methods.hmac ? EVP_MAC_CTX_new(methods.hmac) : NULL;
 	snprintf(name, sizeof(name), "%s", digest);
@@ -242,11 +242,11 @@ int crypto_hmac(const char *digest, struct span secret, const struct span *parts
 		OSSL_PARAM_construct_utf8_string(OSSL_MAC_PARAM_DIGEST, name, 0),
 		OSSL_PARAM_construct_end(),
 	};
-	bool good = ctx &&
+	bool ok = ctx &&
 		    EVP_MAC_init(ctx, secret.len ? secret.at : &nothing, secret.len, params) == 1;
-	for (size_t i = 0; good && i < n_parts; i++)
-		good = EVP_MAC_update(ctx, parts[i].at, parts[i].len) == 1;
-	return good && EVP_MAC_final(ctx, ret_mac, ret_len, CRYPTO_MAX_MAC_BYTES) == 1
+	for (size_t i = 0; ok && i < n_parts; i++)
+		ok = EVP_MAC_update(ctx, parts[i].at, parts[i].len) == 1;
+	return ok && EVP_MAC_final(ctx, ret_mac, ret_len, CRYPTO_MAX_MAC_BYTES) == 1
 		       ? 0
 		       : err_new(-EIO);
 }
@@ -262,7 +262,7 @@ void crypto_wipe(void *at, size_t len)
 }
 
 /* Generates a raw key pair of EVP_PKEY_ED25519 or EVP_PKEY_X25519. ret_public may be NULL. */
-static int pair_generate(int type, uint8_t *ret_private, uint8_t *ret_public)
+static int key_pair_generate(int type, uint8_t *ret_private, uint8_t *ret_public)
 {
 	CLEANUP(pkey_ctx_drop) EVP_PKEY_CTX *ctx = EVP_PKEY_CTX_new_id(type, NULL);
 	CLEANUP(pkey_drop) EVP_PKEY *pkey = NULL;
@@ -281,7 +281,7 @@ static int pair_generate(int type, uint8_t *ret_private, uint8_t *ret_public)
 
 int sign_key_generate(uint8_t ret_seed[CRYPTO_KEY_BYTES])
 {
-	return pair_generate(EVP_PKEY_ED25519, ret_seed, NULL);
+	return key_pair_generate(EVP_PKEY_ED25519, ret_seed, NULL);
 }
 
 int sign_key_new(const uint8_t seed[CRYPTO_KEY_BYTES], struct sign_key **ret_key)
@@ -320,7 +320,7 @@ void sign_key_public(const struct sign_key *key, uint8_t ret_public[CRYPTO_KEY_B
 	memcpy(ret_public, key->public_key, CRYPTO_KEY_BYTES);
 }
 
-int sign_make(const struct sign_key *key, struct span bytes,
+int crypto_sign(const struct sign_key *key, struct span bytes,
 	      uint8_t ret_signature[CRYPTO_SIGNATURE_BYTES])
 {
 	size_t len = CRYPTO_SIGNATURE_BYTES;
@@ -361,7 +361,7 @@ void verify_key_free(struct verify_key *key)
 	OBJ_FREE(key);
 }
 
-bool verify_check(const struct verify_key *key, struct span bytes, struct span signature)
+bool crypto_verify(const struct verify_key *key, struct span bytes, struct span signature)
 {
 	MUST(key->kind == VERIFY_KEY_KIND);
 	CLEANUP(md_ctx_drop) EVP_MD_CTX *ctx = EVP_MD_CTX_new();
@@ -371,26 +371,26 @@ bool verify_check(const struct verify_key *key, struct span bytes, struct span s
 	       EVP_DigestVerify(ctx, signature.at, signature.len, bytes.at, bytes.len) == 1;
 }
 
-int exchange_generate(uint8_t ret_private[CRYPTO_KEY_BYTES], uint8_t ret_public[CRYPTO_KEY_BYTES])
+int x25519_generate(uint8_t ret_private[CRYPTO_KEY_BYTES], uint8_t ret_public[CRYPTO_KEY_BYTES])
 {
-	return pair_generate(EVP_PKEY_X25519, ret_private, ret_public);
+	return key_pair_generate(EVP_PKEY_X25519, ret_private, ret_public);
 }
 
 /* A public key of small order gives an all-zero secret. OpenSSL rejects it (RFC 7748 6.1). */
-int exchange_agree(const uint8_t private_key[CRYPTO_KEY_BYTES],
+int x25519_derive(const uint8_t private_key[CRYPTO_KEY_BYTES],
 		   const uint8_t public_key[CRYPTO_KEY_BYTES], uint8_t ret_secret[CRYPTO_KEY_BYTES])
 {
 	size_t len = CRYPTO_KEY_BYTES;
 	CLEANUP(pkey_drop)
-	EVP_PKEY *ours =
+	EVP_PKEY *local_key =
 		EVP_PKEY_new_raw_private_key(EVP_PKEY_X25519, NULL, private_key, CRYPTO_KEY_BYTES);
 	CLEANUP(pkey_drop)
-	EVP_PKEY *theirs =
+	EVP_PKEY *peer_key =
 		EVP_PKEY_new_raw_public_key(EVP_PKEY_X25519, NULL, public_key, CRYPTO_KEY_BYTES);
-	CLEANUP(pkey_ctx_drop) EVP_PKEY_CTX *ctx = ours ? EVP_PKEY_CTX_new(ours, NULL) : NULL;
+	CLEANUP(pkey_ctx_drop) EVP_PKEY_CTX *ctx = local_key ? EVP_PKEY_CTX_new(local_key, NULL) : NULL;
 
-	if (!ctx || !theirs || EVP_PKEY_derive_init(ctx) != 1 ||
-	    EVP_PKEY_derive_set_peer(ctx, theirs) != 1 ||
+	if (!ctx || !peer_key || EVP_PKEY_derive_init(ctx) != 1 ||
+	    EVP_PKEY_derive_set_peer(ctx, peer_key) != 1 ||
 	    EVP_PKEY_derive(ctx, ret_secret, &len) != 1 || len != CRYPTO_KEY_BYTES)
 		return err_new(-EIO);
 	return 0;
@@ -398,7 +398,7 @@ int exchange_agree(const uint8_t private_key[CRYPTO_KEY_BYTES],
 
 int aead_new(const uint8_t key[CRYPTO_KEY_BYTES], struct aead **ret_aead)
 {
-	methods_need();
+	methods_init_once();
 	if (!methods.aes_256_gcm)
 		return err_new(-EIO);
 	struct aead *aead = OBJ_NEW(struct aead, AEAD_KIND);

@@ -13,7 +13,7 @@ enum { CHAIN_TEXT_BYTES = 512, N_ERRNOS = EHWPOISON + 1, TEXT_BYTES = 128 };
 static _Thread_local char chain_text[CHAIN_TEXT_BYTES];
 
 #if defined(MERIDIAN_SLOW_CHECKS)
-int err_note(int r, const char *file, int line, int is_new)
+int err_trace(int r, const char *file, int line, int is_new)
 {
 	if (r >= 0) /* an outcome has no trace */
 		return r;
@@ -77,7 +77,7 @@ static const char *const explanations[N_ERRNOS] = {
 
 static char texts[N_ERRNOS][TEXT_BYTES];
 
-static void texts_compose(void)
+static void err_texts_init(void)
 {
 	for (int e = 0; e < N_ERRNOS; e++) {
 		const char *name = strerrordesc_np(e);
@@ -93,6 +93,6 @@ const char *err_text(int r)
 {
 	static pthread_once_t once = PTHREAD_ONCE_INIT;
 
-	pthread_once(&once, texts_compose);
+	pthread_once(&once, err_texts_init);
 	return r <= 0 && r > -N_ERRNOS ? texts[-r] : "unknown error";
 }

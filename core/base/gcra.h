@@ -8,23 +8,23 @@
 
 #include "core/base/clock.h"
 
-struct limit_rate {
+struct gcra_rate {
 	int64_t interval_ns; /* the sustained interval between requests */
 	uint32_t burst;      /* how many extra requests may arrive at once */
 };
 
-struct limit_verdict {
+struct gcra_result {
 	bool passes;
 	int64_t ns; /* passed: how early it was; refused: the wait until one would pass */
 };
 
 /* Counts one request, unless it is refused. */
-struct limit_verdict limit_rate_take(const struct limit_rate *rate, mono_t now,
+struct gcra_result gcra_take(const struct gcra_rate *rate, mono_t now,
 				     int64_t *full_at_ns);
 /* How many more requests would pass now. */
-uint32_t limit_rate_left(const struct limit_rate *rate, mono_t now, int64_t full_at_ns);
+uint32_t gcra_remaining(const struct gcra_rate *rate, mono_t now, int64_t full_at_ns);
 
 /* Bandwidth limit: queues `bytes` after all earlier ones, and returns the delay in ns until they
  * may be sent. The burst is one second's worth. bytes <= GCRA_MAX_SEND_BYTES, bytes_per_s > 0. */
-enum { LIMIT_MAX_PIECE = 1 << 30 };
-int64_t limit_rate_send(uint64_t bytes_per_s, uint64_t bytes, mono_t now, int64_t *full_at_ns);
+enum { GCRA_MAX_SEND_BYTES = 1 << 30 };
+int64_t gcra_send_delay(uint64_t bytes_per_s, uint64_t bytes, mono_t now, int64_t *full_at_ns);

@@ -17,7 +17,7 @@
 static uint8_t secret[XXH3_SECRET_DEFAULT_SIZE];
 static pthread_once_t secret_once = PTHREAD_ONCE_INIT;
 
-static void secret_draw(void)
+static void hash_secret_init(void)
 {
 	_Static_assert(sizeof(secret) <= 256, "getentropy gives no more at once");
 	MUST(getentropy(secret, sizeof(secret)) == 0);
@@ -25,7 +25,7 @@ static void secret_draw(void)
 
 uint64_t hash_keyed(struct span bytes)
 {
-	pthread_once(&secret_once, secret_draw);
+	pthread_once(&secret_once, hash_secret_init);
 	return XXH3_64bits_withSecret(bytes.at, bytes.len, secret, sizeof(secret));
 }
 
@@ -39,15 +39,15 @@ uint64_t hash_file_stamp(const char *path, uint64_t seed)
 	struct stat st;
 	struct {
 		uint64_t seed, inode, size, s, ns;
-	} facts = { .seed = seed };
+	} identity = { .seed = seed };
 
 	if (!path)
 		return seed;
 	if (stat(path, &st) == 0) {
-		facts.inode = st.st_ino;
-		facts.size = (uint64_t)st.st_size;
-		facts.s = (uint64_t)st.st_mtim.tv_sec;
-		facts.ns = (uint64_t)st.st_mtim.tv_nsec;
+		identity.inode = st.st_ino;
+		identity.size = (uint64_t)st.st_size;
+		identity.s = (uint64_t)st.st_mtim.tv_sec;
+		identity.ns = (uint64_t)st.st_mtim.tv_nsec;
 	}
-	return hash_fixed(span_of(&facts, sizeof(facts)), 0);
+	return hash_fixed(span_of(&identity, sizeof(identity)), 0);
 }

@@ -12,7 +12,7 @@ enum { MAX_LEVELS = 64, MIN_MEMORY_BYTES = 160 << 20, MEMORY_PER_BYTE = 20 };
 
 /* The length of the first UTF-8 character, or 0 if it is invalid (RFC 3629: overlong, a surrogate,
  * or past U+10FFFF). */
-static size_t utf8_len(struct span s)
+static size_t json_utf8_len(struct span s)
 {
 	uint8_t first = s.at[0];
 	size_t len = first < 0x80 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
@@ -35,7 +35,7 @@ static size_t utf8_len(struct span s)
 static void escape_into(struct buf *out, struct span value)
 {
 	while (value.len) {
-		size_t len = utf8_len(value);
+		size_t len = json_utf8_len(value);
 		if (len)
 			buf_add(out, span_first(value, len));
 		else
@@ -74,17 +74,17 @@ void json_into(struct buf *out, const json_t *json)
 		out->failed = true;
 }
 
-struct shape {
+struct json_shape {
 	unsigned depth;
 	size_t memory_bytes; /* an estimate of what jansson would allocate, without the text */
 };
 
 /* Measures by the punctuation outside strings. jansson allows 2048 levels, each a stack frame, and
  * has no memory limit. */
-static struct shape shape_of(struct span text)
+static struct json_shape json_measure(struct span text)
 {
 	enum { OBJECT_BYTES = 224, ARRAY_BYTES = 128, VALUE_BYTES = 64, KEY_BYTES = 64 };
-	struct shape shape = { 0 };
+	struct json_shape shape = { 0 };
 	unsigned depth = 0;
 	bool in_string = false;
 
@@ -118,7 +118,7 @@ json_t *json_from(struct span text, size_t max_bytes, char *reterr, size_t reter
 		snprintf(reterr, reterr_len, "longer than %zu bytes", max_bytes);
 		return NULL;
 	}
-	const struct shape shape = shape_of(text);
+	const struct json_shape shape = json_measure(text);
 	size_t max_memory = MAX((size_t)MIN_MEMORY_BYTES, MEMORY_PER_BYTE * text.len);
 
 	if (shape.memory_bytes > max_memory) {

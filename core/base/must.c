@@ -10,19 +10,19 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { MAX_FRAMES = 64, LAST_WORDS_BYTES = 512 };
+enum { MAX_FRAMES = 64, MESSAGE_BYTES = 512 };
 
 void must_failed(const char *cond, const char *file, int line, const char *func)
 {
-	char words[LAST_WORDS_BYTES];
+	char message[MESSAGE_BYTES];
 	void *frames[MAX_FRAMES];
-	int len = snprintf(words, sizeof(words), "MUST failed: %s at %s:%d in %s\n", cond, file,
+	int len = snprintf(message, sizeof(message), "MUST failed: %s at %s:%d in %s\n", cond, file,
 			   line, func);
 	size_t n_bytes = len < 0 ? 0 : (size_t)len;
 
-	if (n_bytes >= sizeof(words))
-		n_bytes = sizeof(words) - 1;
-	if (write(STDERR_FILENO, words, n_bytes) == (ssize_t)n_bytes)
+	if (n_bytes >= sizeof(message))
+		n_bytes = sizeof(message) - 1;
+	if (write(STDERR_FILENO, message, n_bytes) == (ssize_t)n_bytes)
 		backtrace_symbols_fd(frames, backtrace(frames, MAX_FRAMES), STDERR_FILENO);
 	abort();
 }

@@ -21,7 +21,7 @@ struct prefix_set {
 	size_t n, n_v4;
 };
 
-static ip_number number_of(struct span ip)
+static ip_number ip_to_number(struct span ip)
 {
 	ip_number number = 0;
 
@@ -31,7 +31,7 @@ static ip_number number_of(struct span ip)
 }
 
 /* A wide prefix sorts before those that it covers. */
-static int by_address(const void *a, const void *b)
+static int compare_prefixes(const void *a, const void *b)
 {
 	const struct prefix *left = a, *right = b;
 	int order = left->len - right->len;
@@ -41,7 +41,7 @@ static int by_address(const void *a, const void *b)
 	return order ? order : left->bits - right->bits;
 }
 
-static void set_fill(struct prefix_set *set, const struct prefix *sorted, size_t n)
+static void prefix_set_fill(struct prefix_set *set, const struct prefix *sorted, size_t n)
 {
 	const struct prefix *last = NULL;
 
@@ -49,7 +49,7 @@ static void set_fill(struct prefix_set *set, const struct prefix *sorted, size_t
 		if (last && prefix_covers(last, &sorted[i]))
 			continue;
 		last = &sorted[i];
-		set->from[set->n] = number_of(span_of(last->ip, last->len));
+		set->from[set->n] = ip_to_number(span_of(last->ip, last->len));
 		set->bits[set->n++] = last->bits;
 		set->n_v4 += last->len == 4;
 	}
@@ -70,8 +70,8 @@ int prefix_set_new(const struct prefix *prefixes, size_t n, struct prefix_set **
 	}
 	if (n)
 		memcpy(sorted, prefixes, n * sizeof(*sorted));
-	qsort(sorted, n, sizeof(*sorted), by_address);
-	set_fill(set, sorted, n);
+	qsort(sorted, n, sizeof(*sorted), compare_prefixes);
+	prefix_set_fill(set, sorted, n);
 	*ret_set = set;
 	return 0;
 }
@@ -88,7 +88,7 @@ void prefix_set_free(struct prefix_set *set)
 bool prefix_set_has(const struct prefix_set *set, const struct addr *addr)
 {
 	const struct span ip = addr_ip(addr);
-	const ip_number number = number_of(ip);
+	const ip_number number = ip_to_number(ip);
 	size_t at = ip.len == 4 ? 0 : set->n_v4;
 	size_t n = ip.len == 4 ? set->n_v4 : set->n - set->n_v4;
 

@@ -12,7 +12,7 @@
 enum { JUMP_BITS = 16, SMALL_JUMP_BITS = 8, SMALL_NODES = 2048, FIRST_NODES = 64, MAX_BITS = 128 };
 #define LEAF 0x80000000u
 
-struct node {
+struct prefix_node {
 	uint32_t child[2];
 };
 
@@ -23,7 +23,7 @@ struct jump {
 
 struct prefix_tree {
 	uint32_t kind;
-	struct node *nodes; /* owned */
+	struct prefix_node *nodes; /* owned */
 	size_t n_nodes, cap, max_nodes;
 	struct jump *jumps; /* owned; NULL until finished */
 	unsigned jump_bits;
@@ -58,14 +58,14 @@ prefix_part prefix_tree_leaf(uint32_t value)
 	return (prefix_part){ LEAF | value };
 }
 
-static int grow(struct prefix_tree *tree)
+static int prefix_tree_grow(struct prefix_tree *tree)
 {
 	if (tree->n_nodes < tree->cap)
 		return 0;
 	if (tree->n_nodes >= tree->max_nodes)
 		return err_new(-ENOBUFS);
 	size_t cap = MIN(tree->cap ? tree->cap * 2 : FIRST_NODES, tree->max_nodes);
-	struct node *nodes = reallocarray(tree->nodes, cap, sizeof(*nodes));
+	struct prefix_node *nodes = reallocarray(tree->nodes, cap, sizeof(*nodes));
 	if (!nodes)
 		return err_new(-ENOMEM);
 	tree->nodes = nodes;
@@ -81,10 +81,10 @@ int prefix_tree_join(struct prefix_tree *tree, prefix_part zero, prefix_part one
 		*ret_part = zero;
 		return 0;
 	}
-	int r = grow(tree);
+	int r = prefix_tree_grow(tree);
 	if (r < 0)
 		return err_pass(r);
-	tree->nodes[tree->n_nodes] = (struct node){ { zero.ref, one.ref } };
+	tree->nodes[tree->n_nodes] = (struct prefix_node){ { zero.ref, one.ref } };
 	*ret_part = (prefix_part){ (uint32_t)tree->n_nodes++ };
 	return 0;
 }
@@ -95,31 +95,31 @@ static unsigned bit_of(const uint8_t *key, unsigned depth)
 }
 
 /* NOLINTNEXTLINE(misc-no-recursion): no deeper than a key is long */
-static int repaint(struct prefix_tree *tree, const struct prefix_tree *from,
-		   const struct prefix_brush *brush, prefix_part *part)
+static int map_subtree(struct prefix_tree *tree, const struct prefix_tree *from,
+		   const struct prefix_mapper *mapper, prefix_part *part)
 {
 	if (part->ref & LEAF) {
-		*part = prefix_tree_leaf(brush->fn(part->ref & ~LEAF, brush->arg));
+		*part = prefix_tree_leaf(mapper->fn(part->ref & ~LEAF, mapper->arg));
 		return 0;
 	}
 	prefix_part zero = { from->nodes[part->ref].child[0] };
 	prefix_part one = { from->nodes[part->ref].child[1] };
-	int r = repaint(tree, from, brush, &zero);
+	int r = map_subtree(tree, from, mapper, &zero);
 	if (r == 0)
-		r = repaint(tree, from, brush, &one);
+		r = map_subtree(tree, from, mapper, &one);
 	return r == 0 ? prefix_tree_join(tree, zero, one, part) : r;
 }
 
 int prefix_tree_copy(struct prefix_tree *tree, const struct prefix_tree *from,
-		     struct prefix_brush brush, prefix_part *ret_part)
+		     struct prefix_mapper mapper, prefix_part *ret_part)
 {
 	MUST(from->jumps);
 	ret_part->ref = from->root;
-	return err_pass(repaint(tree, from, &brush, ret_part));
+	return err_pass(map_subtree(tree, from, &mapper, ret_part));
 }
 
 /* Makes `part` the child `bit` of `above`, and then sets `part` to the resulting subtree. */
-static int put_back(struct prefix_tree *tree, uint32_t above, unsigned bit, prefix_part *part)
+static int replace_child(struct prefix_tree *tree, uint32_t above, unsigned bit, prefix_part *part)
 {
 	if (above & LEAF) {
 		const prefix_part other = { above };
@@ -131,8 +131,8 @@ static int put_back(struct prefix_tree *tree, uint32_t above, unsigned bit, pref
 	return 0;
 }
 
-int prefix_tree_paint(struct prefix_tree *tree, prefix_part *root, const uint8_t *key,
-		      unsigned bits, struct prefix_brush brush)
+int prefix_tree_update(struct prefix_tree *tree, prefix_part *root, const uint8_t *key,
+		      unsigned bits, struct prefix_mapper mapper)
 {
 	uint32_t path[MAX_BITS];
 	prefix_part part = *root;
@@ -143,9 +143,9 @@ int prefix_tree_paint(struct prefix_tree *tree, prefix_part *root, const uint8_t
 		if (!(part.ref & LEAF))
 			part.ref = tree->nodes[part.ref].child[bit_of(key, depth)];
 	}
-	int r = repaint(tree, tree, &brush, &part);
+	int r = map_subtree(tree, tree, &mapper, &part);
 	while (r == 0 && bits-- > 0)
-		r = put_back(tree, path[bits], bit_of(key, bits), &part);
+		r = replace_child(tree, path[bits], bit_of(key, bits), &part);
 	if (r == 0)
 		*root = part;
 	return err_pass(r);

@@ -29,16 +29,16 @@ int prefix_tree_join(struct prefix_tree *tree, prefix_part zero, prefix_part one
 		     prefix_part *ret_part);
 
 /* Maps a leaf's value to its new value. */
-struct prefix_brush {
+struct prefix_mapper {
 	uint32_t (*fn)(uint32_t value, void *arg);
 	void *arg;
 };
 /* Copies a finished tree as a subtree of this one. Errors: as for prefix_tree_join(). */
 int prefix_tree_copy(struct prefix_tree *tree, const struct prefix_tree *from,
-		     struct prefix_brush brush, prefix_part *ret_part);
+		     struct prefix_mapper mapper, prefix_part *ret_part);
 /* Maps all leaves inside the prefix `key`/`bits`. `root` must not contain a subtree twice. */
-int prefix_tree_paint(struct prefix_tree *tree, prefix_part *root, const uint8_t *key,
-		      unsigned bits, struct prefix_brush brush);
+int prefix_tree_update(struct prefix_tree *tree, prefix_part *root, const uint8_t *key,
+		      unsigned bits, struct prefix_mapper mapper);
 
 /* Sets the root. The tree is then read-only. Errors: -ENOMEM. */
 int prefix_tree_finish(struct prefix_tree *tree, prefix_part root);

@@ -15,34 +15,34 @@
 #include "core/base/clock.h"
 #include "core/base/span.h"
 
-struct limit_table;
+struct rate_table;
 
 /* Takes 64 bytes per key. With n_keys in use, one new key in 4000 finds its set full. Returns one
  * reference. Any thread. Errors: -ENOMEM. */
-int limit_table_new(size_t n_keys, struct limit_table **ret_table);
-struct limit_table *limit_table_ref(struct limit_table *table);
-void limit_table_unref(struct limit_table *table); /* NULL is fine */
+int rate_table_new(size_t n_keys, struct rate_table **ret_table);
+struct rate_table *rate_table_ref(struct rate_table *table);
+void rate_table_unref(struct rate_table *table); /* NULL is fine */
 
-enum limit_find {
-	LIMIT_FOUND,  /* or a new key, whose number is `idle` */
-	LIMIT_FORGOT, /* a new key, which replaced one in use */
-	LIMIT_FULL,   /* a new key without a slot; no lock is held */
+enum rate_lookup {
+	RATE_FOUND,  /* or a new key, whose number is `idle` */
+	RATE_EVICTED, /* a new key, which replaced one in use */
+	RATE_FULL,   /* a new key without a slot; no lock is held */
 };
 
-struct limit_place {
-	struct limit_set *set;
+struct rate_slot {
+	struct rate_set *set;
 	int64_t *number; /* valid until rate_table_unlock() */
 };
 
 /* Finds or adds the key, and locks its set. A number up to `idle` marks a free slot.
  * `may_evict`: if no slot is free, the key replaces the one with the lowest number. */
-enum limit_find limit_table_enter(struct limit_table *table, struct span key, int64_t idle,
-				  bool forgets, struct limit_place *ret_place);
-void limit_table_leave(struct limit_place *place);
+enum rate_lookup rate_table_lock(struct rate_table *table, struct span key, int64_t idle,
+				  bool may_evict, struct rate_slot *ret_slot);
+void rate_table_unlock(struct rate_slot *slot);
 
 /* This edge's share of a regional limit, in thousandths; initially all of it. It follows the load
  * of the region's other edges, and is stored here to survive a reload. Any thread. */
-enum { LIMIT_WHOLE_SHARE = 1000 };
-void limit_table_set_share(struct limit_table *table, uint32_t share); /* at least 1 */
+enum { RATE_FULL_SHARE = 1000 };
+void rate_table_set_share(struct rate_table *table, uint32_t share); /* at least 1 */
 /* This edge's share of `limit`; at least 1. */
-uint64_t limit_table_part(const struct limit_table *table, uint64_t whole);
+uint64_t rate_table_scale(const struct rate_table *table, uint64_t limit);

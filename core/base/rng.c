@@ -9,7 +9,7 @@
 
 #include "core/base/must.h"
 
-static uint64_t rotated(uint64_t x, int n_bits)
+static uint64_t rng_rotl(uint64_t x, int n_bits)
 {
 	return x << n_bits | x >> (64 - n_bits);
 }
@@ -38,7 +38,7 @@ void rng_seed_os(struct rng *rng)
 uint64_t rng_u64(struct rng *rng)
 {
 	uint64_t *s = rng->s;
-	uint64_t result = rotated(s[1] * 5, 7) * 9;
+	uint64_t result = rng_rotl(s[1] * 5, 7) * 9;
 	uint64_t t = s[1] << 17;
 
 	s[2] ^= s[0];
@@ -46,7 +46,7 @@ uint64_t rng_u64(struct rng *rng)
 	s[1] ^= s[2];
 	s[0] ^= s[3];
 	s[2] ^= t;
-	s[3] = rotated(s[3], 45);
+	s[3] = rng_rotl(s[3], 45);
 	return result;
 }
 
@@ -54,12 +54,12 @@ uint64_t rng_u64(struct rng *rng)
 uint64_t rng_below(struct rng *rng, uint64_t below)
 {
 	MUST(below > 0);
-	uint64_t short_fall = -below % below;
+	uint64_t threshold = -below % below;
 	unsigned __int128 product;
 
 	do {
 		product = (unsigned __int128)rng_u64(rng) * below;
-	} while ((uint64_t)product < short_fall);
+	} while ((uint64_t)product < threshold);
 	return (uint64_t)(product >> 64);
 }
 

@@ -36,7 +36,7 @@ int small_file_read(const char *path, struct buf *buf)
 	}
 }
 
-enum how { REPLACE, REPLACE_SOON, CREATE };
+enum write_mode { REPLACE, REPLACE_NO_SYNC, CREATE };
 
 int fd_write_all(int fd, struct span bytes)
 {
@@ -53,25 +53,25 @@ int fd_write_all(int fd, struct span bytes)
 }
 
 /* A rename is durable only once the directory is synced. */
-static int sync_folder_of(const char *path)
+static int sync_parent_dir(const char *path)
 {
-	char folder[SMALL_FILE_PATH_MAX] = ".";
+	char dir[SMALL_FILE_PATH_MAX] = ".";
 	const char *slash = strrchr(path, '/');
 
 	if (slash == path)
 		slash++;
 	if (slash) {
-		memcpy(folder, path, (size_t)(slash - path));
-		folder[slash - path] = '\0';
+		memcpy(dir, path, (size_t)(slash - path));
+		dir[slash - path] = '\0';
 	}
-	CLEANUP(fd_drop) int fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	CLEANUP(fd_drop) int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (fd < 0 || fsync(fd) < 0)
 		return err_new(-errno);
 	return 0;
 }
 
 /* An existing file may be left from a crash, or be a symlink that would redirect root's write. */
-static int write_new(const char *path, struct span bytes, mode_t mode, enum how how)
+static int write_temp_file(const char *path, struct span bytes, mode_t mode, enum write_mode method)
 {
 	(void)unlink(path);
 	CLEANUP(fd_drop) int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
@@ -81,45 +81,45 @@ static int write_new(const char *path, struct span bytes, mode_t mode, enum how 
 	int r = fd_write_all(fd, bytes);
 	if (r < 0)
 		return err_pass(r);
-	if (fchmod(fd, mode) < 0 || (how != REPLACE_SOON && fsync(fd) < 0))
+	if (fchmod(fd, mode) < 0 || (method != REPLACE_NO_SYNC && fsync(fd) < 0))
 		return err_new(-errno);
 	return 0;
 }
 
-static int write_beside(const char *path, struct span bytes, mode_t mode, enum how how)
+static int write_atomically(const char *path, struct span bytes, mode_t mode, enum write_mode method)
 {
-	char beside[SMALL_FILE_PATH_MAX + 16];
+	char temp_path[SMALL_FILE_PATH_MAX + 16];
 	int r;
 
 	if (strlen(path) >= SMALL_FILE_PATH_MAX)
 		return err_new(-ENAMETOOLONG);
-	snprintf(beside, sizeof(beside), "%s.new%d", path, (int)getpid());
-	r = write_new(beside, bytes, mode, how);
-	if (r == 0 && how != CREATE)
-		r = rename(beside, path) < 0 ? -errno : 0;
+	snprintf(temp_path, sizeof(temp_path), "%s.new%d", path, (int)getpid());
+	r = write_temp_file(temp_path, bytes, mode, method);
+	if (r == 0 && method != CREATE)
+		r = rename(temp_path, path) < 0 ? -errno : 0;
 	else if (r == 0)
-		r = link(beside, path) < 0 ? -errno : 0;
-	if (r < 0 || how == CREATE)
-		(void)unlink(beside);
-	return r < 0 || how == REPLACE_SOON ? err_pass(r) : sync_folder_of(path);
+		r = link(temp_path, path) < 0 ? -errno : 0;
+	if (r < 0 || method == CREATE)
+		(void)unlink(temp_path);
+	return r < 0 || method == REPLACE_NO_SYNC ? err_pass(r) : sync_parent_dir(path);
 }
 
 int small_file_write(const char *path, struct span bytes, mode_t mode)
 {
-	return write_beside(path, bytes, mode, REPLACE);
+	return write_atomically(path, bytes, mode, REPLACE);
 }
 
-int small_file_write_soon(const char *path, struct span bytes, mode_t mode)
+int small_file_write_nosync(const char *path, struct span bytes, mode_t mode)
 {
-	return write_beside(path, bytes, mode, REPLACE_SOON);
+	return write_atomically(path, bytes, mode, REPLACE_NO_SYNC);
 }
 
 int small_file_create(const char *path, struct span bytes, mode_t mode)
 {
-	return write_beside(path, bytes, mode, CREATE);
+	return write_atomically(path, bytes, mode, CREATE);
 }
 
-int small_file_check_plain(const char *path)
+int small_file_check_regular(const char *path)
 {
 	struct stat st;
 
@@ -135,9 +135,9 @@ int small_file_check_private(const char *path)
 	return (st.st_mode & 027) != 0 ? err_new(-EPERM) : 0;
 }
 
-int small_file_path(const char *folder, const char *name, char *ret_path)
+int small_file_path(const char *dir, const char *name, char *ret_path)
 {
-	int n = snprintf(ret_path, SMALL_FILE_PATH_MAX, "%s/%s", folder, name);
+	int n = snprintf(ret_path, SMALL_FILE_PATH_MAX, "%s/%s", dir, name);
 
 	return n < 0 || n >= SMALL_FILE_PATH_MAX ? err_new(-ENAMETOOLONG) : 0;
 }
@@ -168,7 +168,7 @@ void hex_write(struct span bytes, char *text)
 }
 
 /* 16 for an invalid digit. */
-static unsigned digit_value(uint8_t c)
+static unsigned hex_digit_value(uint8_t c)
 {
 	if (c >= '0' && c <= '9')
 		return c - (unsigned)'0';
@@ -180,11 +180,11 @@ bool hex_read(struct span text, uint8_t *ret_bytes, size_t len)
 	if (text.len != 2 * len)
 		return false;
 	for (size_t i = 0; i < text.len; i++) {
-		if (digit_value(text.at[i]) > 15)
+		if (hex_digit_value(text.at[i]) > 15)
 			return false;
 	}
 	for (size_t i = 0; i < len; i++)
-		ret_bytes[i] = (uint8_t)(digit_value(text.at[2 * i]) << 4 |
-					 digit_value(text.at[2 * i + 1]));
+		ret_bytes[i] = (uint8_t)(hex_digit_value(text.at[2 * i]) << 4 |
+					 hex_digit_value(text.at[2 * i + 1]));
 	return true;
 }

@@ -16,13 +16,13 @@ int small_file_read(const char *path, struct buf *buf);
  * the umask. */
 int small_file_write(const char *path, struct span bytes, mode_t mode);
 /* As small_file_write(), but without fsync: after a power cut the file may be empty. */
-int small_file_write_soon(const char *path, struct span bytes, mode_t mode);
+int small_file_write_nosync(const char *path, struct span bytes, mode_t mode);
 /* As small_file_write(), but never replaces a file: -EEXIST. */
 int small_file_create(const char *path, struct span bytes, mode_t mode);
 /* Repeats write(2) until all bytes are written. On failure, a part may have been written. */
 int fd_write_all(int fd, struct span bytes);
 /* -ENOTSUP if the path exists but is not a regular file. Reading a pipe could block forever. */
-int small_file_check_plain(const char *path);
+int small_file_check_regular(const char *path);
 /* -EPERM if the file is group-writable, or if other users have any access. Other errors: -errno. */
 int small_file_check_private(const char *path);
 /* The message for that -EPERM, to follow the file's name. */
@@ -30,7 +30,7 @@ int small_file_check_private(const char *path);
 
 enum { SMALL_FILE_PATH_MAX = 1024 };
 /* Writes "dir/name" into `ret_path` (SMALL_FILE_PATH_MAX). Errors: -ENAMETOOLONG. */
-int small_file_path(const char *folder, const char *name, char *ret_path);
+int small_file_path(const char *dir, const char *name, char *ret_path);
 /* False if statvfs() shows that the file system for `path` is full or read-only. The directory need
  * not exist yet. */
 bool storage_has_space(const char *path);

@@ -17,7 +17,7 @@ static size_t authority_len(struct span text)
 	return i;
 }
 
-size_t url_user_len(struct span text)
+size_t url_userinfo_len(struct span text)
 {
 	size_t len = authority_len(text);
 
@@ -27,10 +27,10 @@ size_t url_user_len(struct span text)
 }
 
 /* In a truncated URL, the text after the colon may be a password rather than a port. */
-static size_t hidden_len(struct span text, bool is_cut)
+static size_t redacted_len(struct span text, bool is_cut)
 {
 	struct span authority = span_first(text, authority_len(text));
-	size_t len = url_user_len(text);
+	size_t len = url_userinfo_len(text);
 
 	if (len == 0 && span_find(authority, '@') == authority.len &&
 	    span_find(authority, ':') < authority.len &&
@@ -39,7 +39,7 @@ static size_t hidden_len(struct span text, bool is_cut)
 	return len;
 }
 
-size_t url_users_hide(char *text, size_t len, bool is_cut)
+size_t url_userinfo_redact(char *text, size_t len, bool is_cut)
 {
 	static const char before[] = "://", mask[] = "***";
 	char *at = text;
@@ -47,7 +47,7 @@ size_t url_users_hide(char *text, size_t len, bool is_cut)
 	while ((at = memmem(at, len - (size_t)(at - text), before, strlen(before)))) {
 		at += strlen(before);
 		size_t left = len - (size_t)(at - text);
-		size_t n_hidden = hidden_len(span_of(at, left), is_cut);
+		size_t n_hidden = redacted_len(span_of(at, left), is_cut);
 		size_t n_mask = MIN(n_hidden, strlen(mask));
 		memcpy(at, mask, n_mask);
 		memmove(at + n_mask, at + n_hidden, left - n_hidden);

@@ -7,9 +7,9 @@
 #include "core/base/span.h"
 
 /* `text` starts after "//". Returns the length of `user:password`, or 0 if there is none. */
-size_t url_user_len(struct span text);
+size_t url_userinfo_len(struct span text);
 
 /* Replaces the userinfo of every URL in the text with up to three stars. `is_cut`: the text was
  * truncated, so its last URL may lack the "@". Returns the new length, which is never greater. No
  * NUL is added. */
-size_t url_users_hide(char *text, size_t len, bool is_cut);
+size_t url_userinfo_redact(char *text, size_t len, bool is_cut);

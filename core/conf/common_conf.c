@@ -127,12 +127,12 @@ static void syslog_section_check(struct conf *conf, const struct syslog_conf *sy
 void log_section_check(struct conf *conf, const struct log_section *log)
 {
 	if (log->target == LOG_TARGET_FILE && !log->file)
-		conf_fault(conf, &log->target,
+		conf_error(conf, &log->target,
 			   "\"file\" is missing: it is required with `target: file`");
 	if (log->target != LOG_TARGET_FILE && log->file)
-		conf_fault(conf, &log->file, "a file is given, but \"target\" is not \"file\"");
+		conf_error(conf, &log->file, "a file is given, but \"target\" is not \"file\"");
 	if (log->target != LOG_TARGET_SYSLOG && log->syslog.set)
-		conf_fault(conf, &log->syslog,
+		conf_error(conf, &log->syslog,
 			   "a syslog server is given, but \"target\" is not \"syslog\"");
 	path_output_warn(conf, &log->file, "log");
 	syslog_section_check(conf, &log->syslog.conf);
@@ -146,7 +146,7 @@ int log_section_open(const struct log_section *log, const char *program)
 		.target = (enum log_target)log->target,
 		.file = log->file,
 		.syslog = log->syslog.conf,
-		.sink = &log_mail_sink,
+		.sink = &syslog_thread_sink,
 		.name = program,
 		.truncate_clients = log->truncate_addresses,
 	};
@@ -154,15 +154,15 @@ int log_section_open(const struct log_section *log, const char *program)
 	return err_pass(log_open(&conf));
 }
 
-static void listen_check(struct conf *conf, const struct addr *listen, bool may_be_any)
+static void admin_listen_check(struct conf *conf, const struct addr *listen, bool may_be_any)
 {
 	char text[ADDR_TEXT_MAX];
 
 	if (listen->any.sa_family == AF_UNIX)
-		conf_fault(conf, listen,
+		conf_error(conf, listen,
 			   "expected an IP address and port; \"socket\" takes a path");
 	else if (!may_be_any && !addr_is_loopback(listen))
-		conf_fault(
+		conf_error(
 			conf, listen,
 			"expected a loopback address such as 127.0.0.1:9100 or [::1]:9100, found "
 			"\"%s\"; to listen on other addresses, list the clients in `allow`",
@@ -192,13 +192,13 @@ void admin_section_check(struct conf *conf, const struct admin_section *admin)
 	if (!admin->set)
 		return;
 	if (admin->listen.len)
-		listen_check(conf, &admin->listen, admin->n_allow > 0);
+		admin_listen_check(conf, &admin->listen, admin->n_allow > 0);
 	if (admin->tls.listen.len)
-		listen_check(conf, &admin->tls.listen, true);
+		admin_listen_check(conf, &admin->tls.listen, true);
 	if (!admin->listen.len && !admin->socket && !admin->tls.set)
-		conf_fault(conf, admin, "neither \"listen\" nor \"socket\" is given");
+		conf_error(conf, admin, "neither \"listen\" nor \"socket\" is given");
 	if (admin->socket && strlen(admin->socket) > MAX_PATH_BYTES)
-		conf_fault(conf, &admin->socket,
+		conf_error(conf, &admin->socket,
 			   "longer than %d bytes, the limit for the path of a Unix socket: %s",
 			   MAX_PATH_BYTES, admin->socket);
 	admin_files_check(conf, admin);
@@ -208,6 +208,6 @@ void admin_section_check(struct conf *conf, const struct admin_section *admin)
 		conf_warn(conf, &admin->tls.client_crl,
 			  "`client_crl` has no effect without `client_ca`");
 	if (admin->token_file && !admin->listen.len && !admin->tls.set)
-		conf_fault(conf, &admin->token_file,
+		conf_error(conf, &admin->token_file,
 			   "`token_file` has no effect without `listen` or `tls`");
 }

@@ -20,7 +20,7 @@ static void conf_drop(struct conf **conf)
 
 /* The absolute directory, with no final slash except for the root. If it cannot be resolved, it is
  * returned as given. NULL: out of memory. */
-static char *folder_of(const char *path)
+static char *absolute_dir_of(const char *path)
 {
 	char given[PATH_MAX];
 	const char *slash = strrchr(path, '/');
@@ -41,9 +41,9 @@ static int conf_new(const char *name, const struct conf_section *section, struct
 	arena_init(&conf->arena, ARENA_BYTES);
 	snprintf(conf->file, sizeof(conf->file), "%s", name);
 	conf->section = section;
-	conf->folder = folder_of(name);
+	conf->dir = absolute_dir_of(name);
 	conf->root = conf_alloc(conf, section->struct_size);
-	if (!conf->folder || !conf->root)
+	if (!conf->dir || !conf->root)
 		return err_new(-ENOMEM);
 	conf_bind_defaults(conf, section, conf->root);
 	if (conf->no_memory)
@@ -59,8 +59,8 @@ void conf_free(struct conf *conf)
 		return;
 	MUST(conf->kind == CONF_KIND);
 	arena_fini(&conf->arena);
-	free(conf->places);
-	free(conf->folder);
+	free(conf->positions);
+	free(conf->dir);
 	OBJ_FREE(conf);
 }
 
@@ -76,7 +76,7 @@ const void *conf_root(const struct conf *conf)
 	return conf->root;
 }
 
-const void *conf_part(const struct conf *conf, const struct conf_section *section)
+const void *conf_section_get(const struct conf *conf, const struct conf_section *section)
 {
 	const struct conf_key *key = conf->section->keys;
 
@@ -101,7 +101,7 @@ static void conf_parse(struct conf *conf, struct span text, const struct conf_se
 {
 	if (text.len > CONF_MAX_BYTES) {
 		conf_error_add(conf, 0, 0, "larger than 8MiB");
-		conf->is_unread = true;
+		conf->is_unbound = true;
 		return;
 	}
 	conf->text = span_of(arena_copy_str(&conf->arena, text), text.len);
@@ -114,13 +114,13 @@ static void conf_parse(struct conf *conf, struct span text, const struct conf_se
 	if (conf_yaml_load(&yaml, conf->text))
 		conf_bind_document(conf, &yaml.document, section, root);
 	else
-		conf->is_unread = true;
+		conf->is_unbound = true;
 	conf->no_memory |= yaml.error.no_memory;
 	if (yaml.error.text[0])
 		conf_error_add(conf, yaml.error.line, yaml.error.column, "%s", yaml.error.text);
 }
 
-static int read_text(struct span text, const char *name, const struct conf_section *section,
+static int parse_conf_text(struct span text, const char *name, const struct conf_section *section,
 		     bool skips_unknown_keys, struct conf **ret_conf, void **ret_root)
 {
 	CLEANUP(conf_drop) struct conf *conf = NULL;
@@ -142,17 +142,17 @@ static int read_text(struct span text, const char *name, const struct conf_secti
 int conf_read_text(struct span text, const char *name, const struct conf_section *section,
 		   struct conf **ret_conf, void **ret_root)
 {
-	return err_pass(read_text(text, name, section, false, ret_conf, ret_root));
+	return err_pass(parse_conf_text(text, name, section, false, ret_conf, ret_root));
 }
 
 int conf_read_saved(struct span text, const char *name, const struct conf_section *section,
 		    struct conf **ret_conf, void **ret_root)
 {
-	return err_pass(read_text(text, name, section, true, ret_conf, ret_root));
+	return err_pass(parse_conf_text(text, name, section, true, ret_conf, ret_root));
 }
 
 /* Reads until EOF, or until the file is known to be too large. Errors: those of open and read. */
-static int file_read(const char *path, struct buf *text)
+static int read_conf_bytes(const char *path, struct buf *text)
 {
 	CLEANUP(fd_drop) int fd = open(path, O_RDONLY | O_CLOEXEC);
 	ssize_t n;
@@ -160,10 +160,10 @@ static int file_read(const char *path, struct buf *text)
 	if (fd < 0)
 		return -errno;
 	do {
-		uint8_t *room = buf_room(text, READ_BYTES);
-		if (!room)
+		uint8_t *space = buf_reserve(text, READ_BYTES);
+		if (!space)
 			return -ENOMEM;
-		n = read(fd, room, READ_BYTES);
+		n = read(fd, space, READ_BYTES);
 		if (n > 0)
 			buf_grew(text, (size_t)n);
 	} while ((n > 0 && text->len <= CONF_MAX_BYTES) || (n < 0 && errno == EINTR));
@@ -177,16 +177,16 @@ int conf_read_file(const char *path, const struct conf_section *section, struct 
 	int r;
 
 	buf_init(&text, CONF_MAX_BYTES + 2 * READ_BYTES);
-	r = file_read(path, &text);
+	r = read_conf_bytes(path, &text);
 	if (r == -ENOMEM) {
 		r = err_new(-ENOMEM);
 	} else if (r < 0) {
 		struct conf *conf = NULL;
-		const char *why = err_text(r);
+		const char *reason = err_text(r);
 		r = conf_new(path, section, &conf, ret_root);
 		if (r == 0) {
-			conf_error_add(conf, 0, 0, "cannot be read: %s", why);
-			conf->is_unread = true;
+			conf_error_add(conf, 0, 0, "cannot be read: %s", reason);
+			conf->is_unbound = true;
 			*ret_conf = conf;
 		}
 	} else {

@@ -73,7 +73,7 @@ struct conf_key {
 	size_t n_offset;     /* LIST, MAP: of the size_t count */
 	size_t set_offset;   /* of a bool that is set when the key was given; 0: none */
 	uint32_t max_items;  /* LIST, MAP; 0: 65536 */
-	bool one_will_do;    /* LIST: a mapping is one item, even if it has no known key */
+	bool allows_single;    /* LIST: a mapping is one item, even if it has no known key */
 	const char *help;
 };
 
@@ -153,7 +153,7 @@ const struct conf_error *conf_error_at(const struct conf *conf, size_t i);
  *
  * Adds an error at the position of a bound value. `value` is the address of the field or list item
  * in the bound struct. An absent key is reported at its section. */
-__attribute__((format(printf, 3, 4))) void conf_fault(struct conf *conf, const void *value,
+__attribute__((format(printf, 3, 4))) void conf_error(struct conf *conf, const void *value,
 						      const char *fmt, ...);
 /* As conf_error(), for a warning. The configuration stays valid. */
 __attribute__((format(printf, 3, 4))) void conf_warn(struct conf *conf, const void *value,
@@ -161,7 +161,7 @@ __attribute__((format(printf, 3, 4))) void conf_warn(struct conf *conf, const vo
 /* The line of a bound value; 0: not in the file. */
 unsigned conf_line(const struct conf *conf, const void *value);
 /* Whether the file sets this scalar or list. False for a default. */
-bool conf_is_given(const struct conf *conf, const void *value);
+bool conf_is_set(const struct conf *conf, const void *value);
 /* All errors as "file:line:column: text" lines, and a last line that counts them. */
 void conf_print_errors(const struct conf *conf, struct buf *out);
 /* All warnings as "file:line:column: warning: text" lines; nothing when there are none. */
@@ -174,7 +174,7 @@ void conf_each_path(const struct conf *conf, void (*fn)(const char *path));
 /* The root struct, for checks that need other sections. */
 const void *conf_root(const struct conf *conf);
 /* The struct of a top-level section, which the root must have. */
-const void *conf_part(const struct conf *conf, const struct conf_section *section);
+const void *conf_section_get(const struct conf *conf, const struct conf_section *section);
 /* Allocates zeroed memory that lives as long as the document. */
 void *conf_alloc(struct conf *conf, size_t len);
 

@@ -12,12 +12,12 @@
 #include "core/base/obj.h"
 
 /* A node and the position for its errors. A container is reported at its key. */
-struct spot {
+struct node_ref {
 	yaml_node_t *node;
 	yaml_mark_t mark;
 };
 
-static void bind_value(struct conf *conf, const struct conf_key *key, struct spot spot, void *base);
+static void bind_value(struct conf *conf, const struct conf_key *key, struct node_ref ref, void *base);
 
 /* YAML's null: an unquoted empty value, ~ or null. */
 static bool node_is_null(const yaml_node_t *node)
@@ -33,7 +33,7 @@ static bool node_is_null(const yaml_node_t *node)
 }
 
 /* Describes the node for an error message. `out` has CONF_QUOTE_BYTES. */
-static const char *node_found(const yaml_node_t *node, char *out)
+static const char *describe_node(const yaml_node_t *node, char *out)
 {
 	if (node_is_null(node))
 		return "nothing";
@@ -44,7 +44,7 @@ static const char *node_found(const yaml_node_t *node, char *out)
 	return conf_quote(conf_node_text(node), out);
 }
 
-__attribute__((format(printf, 3, 4))) static void fault_at(struct conf *conf, yaml_mark_t mark,
+__attribute__((format(printf, 3, 4))) static void bind_error(struct conf *conf, yaml_mark_t mark,
 							   const char *fmt, ...)
 {
 	char text[sizeof(((struct conf_error *)NULL)->text)];
@@ -58,14 +58,14 @@ __attribute__((format(printf, 3, 4))) static void fault_at(struct conf *conf, ya
 		conf->damaged[conf->n_damaged++] = conf->current;
 }
 
-static void fault_kind(struct conf *conf, struct spot spot, enum conf_type expected)
+static void report_wrong_type(struct conf *conf, struct node_ref ref, enum conf_type expected)
 {
 	char quote[CONF_QUOTE_BYTES];
 	bool is_address = expected == CONF_TYPE_ADDRESS || expected == CONF_TYPE_LISTEN;
-	bool needs_quotes = is_address && spot.node->type != YAML_SCALAR_NODE;
+	bool needs_quotes = is_address && ref.node->type != YAML_SCALAR_NODE;
 
-	fault_at(conf, spot.mark, "expected %s, found %s%s", conf_type_example(expected),
-		 node_found(spot.node, quote),
+	bind_error(conf, ref.mark, "expected %s, found %s%s", conf_type_example(expected),
+		 describe_node(ref.node, quote),
 		 needs_quotes ? "; write one address, and put it in quotes" : "");
 }
 
@@ -75,18 +75,18 @@ static bool is_referred_to(const struct conf *conf, const struct conf_key *key)
 	return strcmp(key->name, "name") == 0 || (key->section && conf->depth == 1);
 }
 
-static void note_unset(struct conf *conf, const struct conf_key *key)
+static void mark_key_unset(struct conf *conf, const struct conf_key *key)
 {
 	conf->lacks_names |= is_referred_to(conf, key);
 }
 
 /* False if binding must stop: the list of errors is full, or `more_bytes` would exceed the memory
  * limit, which is reported once. */
-static bool may_bind(struct conf *conf, struct spot spot, size_t more_bytes)
+static bool may_bind(struct conf *conf, struct node_ref ref, size_t more_bytes)
 {
 	if (!conf->is_too_large && conf->arena.used_bytes + more_bytes > CONF_MAX_BOUND_BYTES) {
 		conf->is_too_large = true;
-		fault_at(conf, spot.mark,
+		bind_error(conf, ref.mark,
 			 "the configuration needs more than %d MiB of memory, the limit for one "
 			 "file; use fewer list items or aliases",
 			 CONF_MAX_BOUND_BYTES >> 20);
@@ -94,7 +94,7 @@ static bool may_bind(struct conf *conf, struct spot spot, size_t more_bytes)
 	return !conf->is_too_large && !conf->errors.more && !conf->no_memory;
 }
 
-static yaml_node_t *node_at(struct conf *conf, int index)
+static yaml_node_t *doc_node(struct conf *conf, int index)
 {
 	yaml_node_t *node = yaml_document_get_node(conf->document, index);
 
@@ -124,7 +124,7 @@ void conf_bind_defaults(struct conf *conf, const struct conf_section *section, v
 }
 
 /* Lists the valid choices, and suggests the nearest. */
-static void fault_choice(struct conf *conf, const struct conf_key *key, struct spot spot)
+static void report_bad_choice(struct conf *conf, const struct conf_key *key, struct node_ref ref)
 {
 	const char *words[CONF_MAX_KEYS];
 	char quote[CONF_QUOTE_BYTES];
@@ -137,45 +137,45 @@ static void fault_choice(struct conf *conf, const struct conf_key *key, struct s
 		words[n] = key->choices[n].word;
 		buf_printf(&list, "%s%s", n ? ", " : "", words[n]);
 	}
-	if (spot.node->type == YAML_SCALAR_NODE)
+	if (ref.node->type == YAML_SCALAR_NODE)
 		snprintf(word, sizeof(word), "%.*s",
-			 SPAN_FMT(span_first(conf_node_text(spot.node), 63)));
-	const char *near = word[0] ? conf_nearest(word, words, n) : NULL;
-	fault_at(conf, spot.mark, "expected one of %.*s, found %s%s%s%s", SPAN_FMT(buf_span(&list)),
-		 node_found(spot.node, quote), near ? ": did you mean " : "", near ? near : "",
-		 near ? "?" : "");
+			 SPAN_FMT(span_first(conf_node_text(ref.node), 63)));
+	const char *nearest = word[0] ? conf_nearest(word, words, n) : NULL;
+	bind_error(conf, ref.mark, "expected one of %.*s, found %s%s%s%s", SPAN_FMT(buf_span(&list)),
+		 describe_node(ref.node, quote), nearest ? ": did you mean " : "", nearest ? nearest : "",
+		 nearest ? "?" : "");
 	buf_fini(&list);
 }
 
-static void fault_range(struct conf *conf, const struct conf_key *key, enum conf_type type,
-			struct spot spot)
+static void report_out_of_range(struct conf *conf, const struct conf_key *key, enum conf_type type,
+			struct node_ref ref)
 {
 	char quote[CONF_QUOTE_BYTES];
 	struct buf range;
 
 	buf_init(&range, 100);
 	conf_range_print(key, type, &range);
-	fault_at(conf, spot.mark, "expected %s %s: %.*s, found %s",
-		 type == CONF_TYPE_COUNT ? "an" : "a", conf_type_word(type),
-		 SPAN_FMT(buf_span(&range)), node_found(spot.node, quote));
+	bind_error(conf, ref.mark, "expected %s %s: %.*s, found %s",
+		 type == CONF_TYPE_COUNT ? "an" : "a", conf_type_name(type),
+		 SPAN_FMT(buf_span(&range)), describe_node(ref.node, quote));
 	buf_fini(&range);
 }
 
-static void fault_scalar(struct conf *conf, const struct conf_key *key, enum conf_type type,
-			 struct spot spot)
+static void report_bad_scalar(struct conf *conf, const struct conf_key *key, enum conf_type type,
+			 struct node_ref ref)
 {
-	note_unset(conf, key);
+	mark_key_unset(conf, key);
 	if (type == CONF_TYPE_CHOICE)
-		fault_choice(conf, key, spot);
+		report_bad_choice(conf, key, ref);
 	else if (type == CONF_TYPE_COUNT && key->has_range)
-		fault_range(conf, key, type, spot);
+		report_out_of_range(conf, key, type, ref);
 	else
-		fault_kind(conf, spot, type);
+		report_wrong_type(conf, ref, type);
 }
 
 /* Returns false after reporting an invalid value, and leaves `at` unchanged. */
 static bool bind_scalar(struct conf *conf, const struct conf_key *key, enum conf_type type,
-			struct spot spot, void *at)
+			struct node_ref ref, void *at)
 {
 	union {
 		const char *text;
@@ -186,32 +186,32 @@ static bool bind_scalar(struct conf *conf, const struct conf_key *key, enum conf
 	} value = { .text = NULL };
 
 	memset(&value, 0, sizeof(value));
-	if (spot.node->type != YAML_SCALAR_NODE || node_is_null(spot.node)) {
-		fault_scalar(conf, key, type, spot);
+	if (ref.node->type != YAML_SCALAR_NODE || node_is_null(ref.node)) {
+		report_bad_scalar(conf, key, type, ref);
 		return false;
 	}
-	struct span text = conf_node_text(spot.node);
+	struct span text = conf_node_text(ref.node);
 	if (span_find(text, 0) < text.len) {
-		fault_at(conf, spot.mark, "the string contains a NUL byte");
+		bind_error(conf, ref.mark, "the string contains a NUL byte");
 		return false;
 	}
 	if (span_starts(text, SPAN_LIT(CONF_HIDDEN))) {
-		fault_at(conf, spot.mark,
+		bind_error(conf, ref.mark,
 			 "this is the placeholder for a hidden secret; replace it with the secret");
 		return false;
 	}
 	if (!conf_scalar_parse(conf, key, type, text, &value)) {
-		fault_scalar(conf, key, type, spot);
+		report_bad_scalar(conf, key, type, ref);
 		return false;
 	}
 	if (!conf_scalar_in_range(key, type, &value)) {
-		fault_range(conf, key, type, spot);
+		report_out_of_range(conf, key, type, ref);
 		return false;
 	}
 	memcpy(at, &value, conf_scalar_size(type));
-	conf_place_add(conf, at, 1, spot.mark);
+	conf_pos_add(conf, at, 1, ref.mark);
 	if (!conf->no_memory)
-		conf->places[conf->n_places - 1].is_path = type == CONF_TYPE_PATH;
+		conf->positions[conf->n_positions - 1].is_path = type == CONF_TYPE_PATH;
 	return true;
 }
 
@@ -236,7 +236,7 @@ static const struct conf_key *conf_key_find(const struct conf_section *section, 
 }
 
 /* Initializes `list` with the section's keys, separated by commas. */
-static void list_keys(const struct conf_section *section, struct buf *list)
+static void list_section_keys(const struct conf_section *section, struct buf *list)
 {
 	buf_init(list, 400);
 	for (const struct conf_key *key = section->keys; key->type != CONF_TYPE_END; key++) {
@@ -246,22 +246,22 @@ static void list_keys(const struct conf_section *section, struct buf *list)
 	}
 }
 
-static void fault_not_section(struct conf *conf, const struct conf_section *section,
-			      struct spot spot)
+static void report_not_section(struct conf *conf, const struct conf_section *section,
+			      struct node_ref ref)
 {
 	char quote[CONF_QUOTE_BYTES];
 	struct buf list;
 
-	list_keys(section, &list);
-	fault_at(conf, spot.mark,
+	list_section_keys(section, &list);
+	bind_error(conf, ref.mark,
 		 "expected a section of keys and values, found %s; its keys are %.*s%s",
-		 node_found(spot.node, quote), SPAN_FMT(buf_span(&list)),
+		 describe_node(ref.node, quote), SPAN_FMT(buf_span(&list)),
 		 list.failed ? ", ..." : "");
 	buf_fini(&list);
 }
 
 /* Returns the key that was probably meant, or NULL. */
-static const struct conf_key *fault_unknown_key(struct conf *conf,
+static const struct conf_key *report_unknown_key(struct conf *conf,
 						const struct conf_section *section,
 						struct span name, yaml_mark_t mark)
 {
@@ -271,7 +271,7 @@ static const struct conf_key *fault_unknown_key(struct conf *conf,
 	size_t n = 0;
 	struct buf list;
 
-	list_keys(section, &list);
+	list_section_keys(section, &list);
 	for (const struct conf_key *key = section->keys; key->type != CONF_TYPE_END; key++) {
 		if (!key->name[0])
 			continue;
@@ -279,13 +279,13 @@ static const struct conf_key *fault_unknown_key(struct conf *conf,
 		words[n++] = key->name;
 	}
 	snprintf(word, sizeof(word), "%.*s", SPAN_FMT(span_first(name, 63)));
-	const char *near = conf_nearest(word, words, n);
-	const struct conf_key *meant = near ? conf_key_find(section, span_str(near)) : NULL;
+	const char *nearest = conf_nearest(word, words, n);
+	const struct conf_key *meant = nearest ? conf_key_find(section, span_str(nearest)) : NULL;
 	if (meant)
-		fault_at(conf, mark, "unknown key %s: did you mean \"%s\"?",
+		bind_error(conf, mark, "unknown key %s: did you mean \"%s\"?",
 			 conf_quote(name, quote), conf_key_name(section, meant));
 	else
-		fault_at(conf, mark, "unknown key %s: expected one of %.*s%s",
+		bind_error(conf, mark, "unknown key %s: expected one of %.*s%s",
 			 conf_quote(name, quote), SPAN_FMT(buf_span(&list)),
 			 list.failed ? ", ..." : "");
 	buf_fini(&list);
@@ -300,7 +300,7 @@ static bool pair_name(struct conf *conf, const yaml_node_t *key_node, struct spa
 		*ret_name = conf_node_text(key_node);
 		return true;
 	}
-	fault_at(conf, key_node->start_mark, "expected a key");
+	bind_error(conf, key_node->start_mark, "expected a key");
 	return false;
 }
 
@@ -310,60 +310,60 @@ static bool type_is_container(enum conf_type type)
 }
 
 /* A section being bound. `given_at[i]` is the line of its i-th key; 0: absent. */
-struct binding {
+struct section_binding {
 	const struct conf_section *section;
 	void *at;
-	size_t given_at[CONF_MAX_KEYS];
+	size_t key_lines[CONF_MAX_KEYS];
 	const yaml_node_pair_t *misspelt[CONF_MAX_KEYS]; /* an unknown key that resembles it */
 	bool merging; /* in a `<<` mapping, whose keys do not override those already set */
 };
 
-static void bind_pair(struct conf *conf, struct binding *binding, const yaml_node_pair_t *pair)
+static void bind_pair(struct conf *conf, struct section_binding *binding, const yaml_node_pair_t *pair)
 {
 	const struct conf_section *section = binding->section;
-	yaml_node_t *key_node = node_at(conf, pair->key);
-	struct spot spot = { .node = node_at(conf, pair->value), .mark = key_node->start_mark };
+	yaml_node_t *key_node = doc_node(conf, pair->key);
+	struct node_ref ref = { .node = doc_node(conf, pair->value), .mark = key_node->start_mark };
 	struct span name;
 
-	if (!may_bind(conf, spot, 0) || !pair_name(conf, key_node, &name))
+	if (!may_bind(conf, ref, 0) || !pair_name(conf, key_node, &name))
 		return;
 	const struct conf_key *key = conf_key_find(section, name);
 	if (!key) {
 		if (conf->skips_unknown_keys)
 			return;
-		key = fault_unknown_key(conf, section, name, key_node->start_mark);
+		key = report_unknown_key(conf, section, name, key_node->start_mark);
 		if (key)
 			binding->misspelt[key - section->keys] = pair;
 		conf->lacks_names |=
-			!key && conf->depth == 1 && spot.node->type != YAML_SCALAR_NODE;
+			!key && conf->depth == 1 && ref.node->type != YAML_SCALAR_NODE;
 		return;
 	}
-	size_t *given = &binding->given_at[key - section->keys];
+	size_t *given = &binding->key_lines[key - section->keys];
 	if (*given && binding->merging)
 		return;
 	if (*given) {
-		fault_at(conf, key_node->start_mark, "\"%s\" is given twice: first on line %zu",
+		bind_error(conf, key_node->start_mark, "\"%s\" is given twice: first on line %zu",
 			 conf_key_name(section, key), *given);
-		note_unset(conf, key);
+		mark_key_unset(conf, key);
 		return;
 	}
 	*given = key_node->start_mark.line + 1;
 	if (!type_is_container(key->type))
-		spot.mark = spot.node->start_mark;
-	bind_value(conf, key, spot, binding->at);
+		ref.mark = ref.node->start_mark;
+	bind_value(conf, key, ref, binding->at);
 }
 
 /* YAML's merge key: `<<: *other` supplies the keys that a section lacks. */
 static bool pair_is_merge(struct conf *conf, const yaml_node_pair_t *pair)
 {
-	const yaml_node_t *key = node_at(conf, pair->key);
+	const yaml_node_t *key = doc_node(conf, pair->key);
 
 	return key->type == YAML_SCALAR_NODE && key->data.scalar.style == YAML_PLAIN_SCALAR_STYLE &&
 	       span_eq(conf_node_text(key), SPAN_LIT("<<"));
 }
 
 /* Binds the mapping's own keys. Returns its merge pair, or NULL. */
-static const yaml_node_pair_t *bind_pairs(struct conf *conf, struct binding *binding,
+static const yaml_node_pair_t *bind_pairs(struct conf *conf, struct section_binding *binding,
 					  const yaml_node_t *node)
 {
 	const yaml_node_pair_t *merge = NULL;
@@ -380,38 +380,38 @@ static const yaml_node_pair_t *bind_pairs(struct conf *conf, struct binding *bin
 
 /* A key that the section does not have. If it was misspelt and others refer to it, its value is
  * bound anyway, so that they can be checked. */
-static void bind_absent(struct conf *conf, struct binding *binding, const struct conf_key *key,
+static void bind_absent(struct conf *conf, struct section_binding *binding, const struct conf_key *key,
 			yaml_mark_t mark)
 {
 	const yaml_node_pair_t *misspelt = binding->misspelt[key - binding->section->keys];
 
 	if (misspelt && is_referred_to(conf, key)) {
-		yaml_node_t *node = node_at(conf, misspelt->value);
+		yaml_node_t *node = doc_node(conf, misspelt->value);
 
-		bind_value(conf, key, (struct spot){ node, node->start_mark }, binding->at);
+		bind_value(conf, key, (struct node_ref){ node, node->start_mark }, binding->at);
 	} else if (!misspelt && key->required) {
-		const struct conf_place section = conf->current;
+		const struct conf_pos section = conf->current;
 
 		/* The keys that are present can still be checked. */
-		conf->current = (struct conf_place){ .at = section.at + key->offset, .len = 1 };
+		conf->current = (struct conf_pos){ .at = section.at + key->offset, .len = 1 };
 		conf->lacks_names |= strcmp(key->name, "name") == 0;
-		fault_at(conf, mark, "\"%s\" is missing: %s", conf_key_name(binding->section, key),
+		bind_error(conf, mark, "\"%s\" is missing: %s", conf_key_name(binding->section, key),
 			 key->help ? key->help : "it is required");
 		conf->current = section;
 	}
 }
 
-static void bind_mapping(struct conf *conf, const struct conf_section *section, struct spot spot,
+static void bind_mapping(struct conf *conf, const struct conf_section *section, struct node_ref ref,
 			 void *at)
 {
-	struct binding binding = { .section = section, .at = at };
-	const yaml_node_pair_t *merge = bind_pairs(conf, &binding, spot.node);
+	struct section_binding binding = { .section = section, .at = at };
+	const yaml_node_pair_t *merge = bind_pairs(conf, &binding, ref.node);
 
 	binding.merging = true;
 	while (merge) {
-		const yaml_node_t *other = node_at(conf, merge->value);
+		const yaml_node_t *other = doc_node(conf, merge->value);
 		if (other->type != YAML_MAPPING_NODE) {
-			fault_at(conf, node_at(conf, merge->key)->start_mark,
+			bind_error(conf, doc_node(conf, merge->key)->start_mark,
 				 "expected an alias of a mapping: \"<<: *name\", where "
 				 "\"&name\" is an earlier anchor");
 			break;
@@ -421,8 +421,8 @@ static void bind_mapping(struct conf *conf, const struct conf_section *section, 
 	if (conf->is_too_large)
 		return;
 	for (const struct conf_key *key = section->keys; key->type != CONF_TYPE_END; key++) {
-		if (key->name[0] && !binding.given_at[key - section->keys])
-			bind_absent(conf, &binding, key, spot.mark);
+		if (key->name[0] && !binding.key_lines[key - section->keys])
+			bind_absent(conf, &binding, key, ref.mark);
 	}
 }
 
@@ -448,50 +448,50 @@ const struct conf_key *conf_direct_key(const struct conf_section *section, const
 	return single || node->type != YAML_MAPPING_NODE ? key : NULL;
 }
 
-static void bind_struct(struct conf *conf, const struct conf_section *section, struct spot spot,
+static void bind_struct(struct conf *conf, const struct conf_section *section, struct node_ref ref,
 			void *at)
 {
-	const struct conf_key *direct = conf_direct_key(section, spot.node);
+	const struct conf_key *direct = conf_direct_key(section, ref.node);
 
-	conf_place_add(conf, at, section->struct_size, spot.mark);
+	conf_pos_add(conf, at, section->struct_size, ref.mark);
 	if (conf->depth >= CONF_MAX_DEPTH) {
-		fault_at(conf, spot.mark, "nested deeper than %d levels", CONF_MAX_DEPTH);
+		bind_error(conf, ref.mark, "nested deeper than %d levels", CONF_MAX_DEPTH);
 		return;
 	}
-	const struct conf_place outer = conf->current;
+	const struct conf_pos outer = conf->current;
 
-	conf->current = (struct conf_place){ .at = at, .len = section->struct_size };
+	conf->current = (struct conf_pos){ .at = at, .len = section->struct_size };
 	conf->depth++;
 	if (direct) {
-		bind_value(conf, direct, spot, at);
-	} else if (spot.node->type == YAML_MAPPING_NODE) {
-		bind_mapping(conf, section, spot, at);
+		bind_value(conf, direct, ref, at);
+	} else if (ref.node->type == YAML_MAPPING_NODE) {
+		bind_mapping(conf, section, ref, at);
 	} else {
-		fault_not_section(conf, section, spot);
+		report_not_section(conf, section, ref);
 		conf->lacks_names |= conf->depth <= 2 || conf_key_find(section, SPAN_LIT("name"));
 	}
 	conf->depth--;
 	conf->current = outer;
 }
 
-static size_t item_size(const struct conf_key *key)
+static size_t list_item_size(const struct conf_key *key)
 {
 	return key->section ? key->section->struct_size : conf_scalar_size(key->item);
 }
 
 /* Allocates the items of a list or map, and sets its field. NULL: nothing can be bound. */
-static uint8_t *items_new(struct conf *conf, const struct conf_key *key, struct spot spot,
+static uint8_t *alloc_list_items(struct conf *conf, const struct conf_key *key, struct node_ref ref,
 			  size_t n_items, void *base)
 {
 	uint32_t max = key->max_items ? key->max_items : 65536;
-	size_t size = item_size(key);
+	size_t size = list_item_size(key);
 
-	conf_place_add(conf, (uint8_t *)base + key->offset, 1, spot.mark);
+	conf_pos_add(conf, (uint8_t *)base + key->offset, 1, ref.mark);
 	if (n_items > max) {
-		fault_at(conf, spot.mark, "expected at most %u items, found %zu", max, n_items);
+		bind_error(conf, ref.mark, "expected at most %u items, found %zu", max, n_items);
 		return NULL;
 	}
-	if (n_items == 0 || !may_bind(conf, spot, n_items * size))
+	if (n_items == 0 || !may_bind(conf, ref, n_items * size))
 		return NULL;
 	uint8_t *items =
 		bind_alloc(conf, key->item == CONF_TYPE_LISTEN ? 2 * n_items : n_items, size);
@@ -510,69 +510,69 @@ static bool is_single_item(struct conf *conf, const struct conf_key *key, const 
 		       !strpbrk((const char *)text.at, ", \t\n") &&
 		       (!key->section || conf_direct_key(key->section, node));
 	}
-	if (!key->section || key->one_will_do)
-		return key->one_will_do;
+	if (!key->section || key->allows_single)
+		return key->allows_single;
 	const yaml_node_pair_t *first = node->data.mapping.pairs.start;
 
 	return first < node->data.mapping.pairs.top &&
-	       node_at(conf, first->key)->type == YAML_SCALAR_NODE &&
-	       conf_key_find(key->section, conf_node_text(node_at(conf, first->key)));
+	       doc_node(conf, first->key)->type == YAML_SCALAR_NODE &&
+	       conf_key_find(key->section, conf_node_text(doc_node(conf, first->key)));
 }
 
 /* Returns how many items it has written at `at`. */
-static size_t bind_item(struct conf *conf, const struct conf_key *key, struct spot spot, void *at)
+static size_t bind_item(struct conf *conf, const struct conf_key *key, struct node_ref ref, void *at)
 {
 	struct addr *addrs = at;
 
 	if (key->section) {
 		conf_bind_defaults(conf, key->section, at);
-		bind_struct(conf, key->section, spot, at);
+		bind_struct(conf, key->section, ref, at);
 		return 1;
 	}
-	if (!bind_scalar(conf, key, key->item, spot, at))
+	if (!bind_scalar(conf, key, key->item, ref, at))
 		return 0;
 	if (key->item != CONF_TYPE_LISTEN || !addr_is_dual_stack(&addrs[0]))
 		return 1;
 	addrs[0] = addr_any(AF_INET, addr_port(&addrs[0]));
 	addrs[1] = addr_any(AF_INET6, addr_port(&addrs[0]));
-	conf_place_add(conf, &addrs[1], 1, spot.mark);
+	conf_pos_add(conf, &addrs[1], 1, ref.mark);
 	return 2;
 }
 
-static void bind_list(struct conf *conf, const struct conf_key *key, struct spot spot, void *base)
+static void bind_list(struct conf *conf, const struct conf_key *key, struct node_ref ref, void *base)
 {
 	size_t *n = (size_t *)(void *)((uint8_t *)base + key->n_offset);
-	size_t size = item_size(key);
+	size_t size = list_item_size(key);
 	char quote[CONF_QUOTE_BYTES];
 	uint8_t *at;
 
-	if (spot.node->type == YAML_SEQUENCE_NODE) {
-		yaml_node_item_t *items = spot.node->data.sequence.items.start;
-		size_t n_items = (size_t)(spot.node->data.sequence.items.top - items);
+	if (ref.node->type == YAML_SEQUENCE_NODE) {
+		yaml_node_item_t *items = ref.node->data.sequence.items.start;
+		size_t n_items = (size_t)(ref.node->data.sequence.items.top - items);
 
-		at = items_new(conf, key, spot, n_items, base);
+		at = alloc_list_items(conf, key, ref, n_items, base);
 		for (size_t i = 0; at && i < n_items; i++) {
-			yaml_node_t *node = node_at(conf, items[i]);
-			struct spot item = { .node = node, .mark = node->start_mark };
+			yaml_node_t *node = doc_node(conf, items[i]);
+			struct node_ref item = { .node = node, .mark = node->start_mark };
 
 			if (!may_bind(conf, item, 0))
 				return;
 			*n += bind_item(conf, key, item, at + *n * size);
 		}
-	} else if (is_single_item(conf, key, spot.node)) {
-		at = items_new(conf, key, spot, 1, base);
-		*n = at ? bind_item(conf, key, spot, at) : 0;
+	} else if (is_single_item(conf, key, ref.node)) {
+		at = alloc_list_items(conf, key, ref, 1, base);
+		*n = at ? bind_item(conf, key, ref, at) : 0;
 	} else if (key->section && key->section->keys->name[0]) {
-		fault_at(conf, spot.mark,
+		bind_error(conf, ref.mark,
 			 "expected a list, found %s; write each item as \"- {%s: ...}\"",
-			 node_found(spot.node, quote), key->section->keys->name);
-		note_unset(conf, key);
+			 describe_node(ref.node, quote), key->section->keys->name);
+		mark_key_unset(conf, key);
 	} else {
-		fault_at(conf, spot.mark,
+		bind_error(conf, ref.mark,
 			 "expected a list, found %s; write [a, b], or begin each item's line with "
 			 "\"- \"",
-			 node_found(spot.node, quote));
-		note_unset(conf, key);
+			 describe_node(ref.node, quote));
+		mark_key_unset(conf, key);
 	}
 }
 
@@ -593,14 +593,14 @@ static int map_name_compare(const void *one, const void *two)
 	return order;
 }
 
-static void fault_doubles(struct conf *conf, struct map_name *names, size_t n)
+static void report_duplicates(struct conf *conf, struct map_name *names, size_t n)
 {
 	char quote[CONF_QUOTE_BYTES];
 
 	qsort(names, n, sizeof(*names), map_name_compare);
 	for (size_t i = 1; i < n; i++) {
 		if (span_eq(names[i].name, names[i - 1].name))
-			fault_at(conf, names[i].mark, "%s is given twice: first on line %zu",
+			bind_error(conf, names[i].mark, "%s is given twice: first on line %zu",
 				 conf_quote(names[i].name, quote), names[i - 1].mark.line + 1);
 	}
 }
@@ -609,8 +609,8 @@ static void fault_doubles(struct conf *conf, struct map_name *names, size_t n)
 static bool bind_map_item(struct conf *conf, const struct conf_section *section,
 			  const yaml_node_pair_t *pair, uint8_t *at, struct map_name *ret_name)
 {
-	yaml_node_t *key_node = node_at(conf, pair->key);
-	struct spot spot = { .node = node_at(conf, pair->value), .mark = key_node->start_mark };
+	yaml_node_t *key_node = doc_node(conf, pair->key);
+	struct node_ref ref = { .node = doc_node(conf, pair->value), .mark = key_node->start_mark };
 
 	if (!pair_name(conf, key_node, &ret_name->name))
 		return false;
@@ -620,31 +620,31 @@ static bool bind_map_item(struct conf *conf, const struct conf_section *section,
 		conf->no_memory = true;
 	conf_bind_defaults(conf, section, at);
 	memcpy(at + section->key_offset, &name, sizeof(name));
-	conf_place_add(conf, at + section->key_offset, 1, spot.mark);
-	if (spot.node->type == YAML_SCALAR_NODE)
-		spot.mark = spot.node->start_mark;
-	bind_struct(conf, section, spot, at);
+	conf_pos_add(conf, at + section->key_offset, 1, ref.mark);
+	if (ref.node->type == YAML_SCALAR_NODE)
+		ref.mark = ref.node->start_mark;
+	bind_struct(conf, section, ref, at);
 	return true;
 }
 
-static void bind_map(struct conf *conf, const struct conf_key *key, struct spot spot, void *base)
+static void bind_map(struct conf *conf, const struct conf_key *key, struct node_ref ref, void *base)
 {
 	size_t *n = (size_t *)(void *)((uint8_t *)base + key->n_offset);
 
 	MUST(key->section);
-	if (spot.node->type != YAML_MAPPING_NODE) {
-		fault_kind(conf, spot, CONF_TYPE_MAP);
-		note_unset(conf, key);
+	if (ref.node->type != YAML_MAPPING_NODE) {
+		report_wrong_type(conf, ref, CONF_TYPE_MAP);
+		mark_key_unset(conf, key);
 		return;
 	}
-	yaml_node_pair_t *pairs = spot.node->data.mapping.pairs.start;
-	size_t n_pairs = (size_t)(spot.node->data.mapping.pairs.top - pairs);
-	uint8_t *at = items_new(conf, key, spot, n_pairs, base);
+	yaml_node_pair_t *pairs = ref.node->data.mapping.pairs.start;
+	size_t n_pairs = (size_t)(ref.node->data.mapping.pairs.top - pairs);
+	uint8_t *at = alloc_list_items(conf, key, ref, n_pairs, base);
 	if (!at)
 		return;
 	struct map_name *names = bind_alloc(conf, n_pairs, sizeof(*names));
 	for (size_t i = 0; names && i < n_pairs; i++) {
-		if (!may_bind(conf, spot, 0))
+		if (!may_bind(conf, ref, 0))
 			break;
 		if (!bind_map_item(conf, key->section, &pairs[i], at, &names[*n]))
 			continue;
@@ -652,25 +652,25 @@ static void bind_map(struct conf *conf, const struct conf_key *key, struct spot 
 		(*n)++;
 	}
 	if (names)
-		fault_doubles(conf, names, *n);
+		report_duplicates(conf, names, *n);
 }
 
-static void bind_value(struct conf *conf, const struct conf_key *key, struct spot spot, void *base)
+static void bind_value(struct conf *conf, const struct conf_key *key, struct node_ref ref, void *base)
 {
 	void *at = (uint8_t *)base + key->offset;
 
-	if (!may_bind(conf, spot, 0))
+	if (!may_bind(conf, ref, 0))
 		return;
 	if (key->set_offset)
 		*(bool *)((uint8_t *)base + key->set_offset) = true;
 	if (key->type == CONF_TYPE_SECTION)
-		bind_struct(conf, key->section, spot, at);
+		bind_struct(conf, key->section, ref, at);
 	else if (key->type == CONF_TYPE_LIST)
-		bind_list(conf, key, spot, base);
+		bind_list(conf, key, ref, base);
 	else if (key->type == CONF_TYPE_MAP)
-		bind_map(conf, key, spot, base);
+		bind_map(conf, key, ref, base);
 	else
-		(void)bind_scalar(conf, key, key->type, spot, at);
+		(void)bind_scalar(conf, key, key->type, ref, at);
 }
 
 void conf_bind_document(struct conf *conf, yaml_document_t *document,
@@ -682,12 +682,12 @@ void conf_bind_document(struct conf *conf, yaml_document_t *document,
 	conf->document = document;
 	if (!node || node_is_null(node))
 		node = &nothing; /* an empty file: every required key is missing */
-	struct spot spot = { .node = node, .mark = node->start_mark };
-	bind_struct(conf, section, spot, root);
+	struct node_ref ref = { .node = node, .mark = node->start_mark };
+	bind_struct(conf, section, ref, root);
 	conf->document = NULL;
 	/* later checks must not see a partial result */
 	if (conf->is_too_large || conf->errors.more) {
-		conf->is_unread = true;
+		conf->is_unbound = true;
 		memset(root, 0, section->struct_size);
 		conf_bind_defaults(conf, section, root);
 	}

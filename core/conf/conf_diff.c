@@ -8,14 +8,14 @@
 
 enum { MAX_KEY_BYTES = 16 << 20 };
 
-struct diff {
+struct diff_state {
 	struct buf key; /* the current path; its `failed` records any failure */
 	json_t *changes;
 };
 
-static void compare(struct diff *diff, json_t *from, json_t *to);
+static void diff_values(struct diff_state *diff, json_t *from, json_t *to);
 
-static void note(struct diff *diff, json_t *from, json_t *to, bool is_order)
+static void diff_add_change(struct diff_state *diff, json_t *from, json_t *to, bool is_order)
 {
 	json_t *change = json_pack("{s:s, s:O*, s:O*, s:o*}", "key", buf_text(&diff->key), "from",
 				   from, "to", to, "order", is_order ? json_true() : NULL);
@@ -37,31 +37,31 @@ static json_t *names_in_both(json_t *object, const json_t *other)
 }
 
 /* An added or removed item is one change, whatever it contains. */
-static void compare_items(struct diff *diff, json_t *from, json_t *to)
+static void diff_items(struct diff_state *diff, json_t *from, json_t *to)
 {
 	if (from && to)
-		compare(diff, from, to);
+		diff_values(diff, from, to);
 	else
-		note(diff, from, to, false);
+		diff_add_change(diff, from, to, false);
 }
 
-static void compare_named(struct diff *diff, const char *name, json_t *from, json_t *to,
+static void diff_named(struct diff_state *diff, const char *name, json_t *from, json_t *to,
 			  bool is_item)
 {
 	size_t len = diff->key.len;
 
 	if (is_item) {
 		buf_printf(&diff->key, "[%s]", name);
-		compare_items(diff, from, to);
+		diff_items(diff, from, to);
 	} else {
 		buf_printf(&diff->key, "%s%s", len ? "." : "", name);
-		compare(diff, from, to);
+		diff_values(diff, from, to);
 	}
 	diff->key.len = len;
 }
 
 /* One of them may be NULL. */
-static void compare_objects(struct diff *diff, json_t *from, json_t *to, bool are_lists)
+static void diff_objects(struct diff_state *diff, json_t *from, json_t *to, bool are_lists)
 {
 	CLEANUP(json_drop) json_t *order_from = names_in_both(from, to);
 	CLEANUP(json_drop) json_t *order_to = names_in_both(to, from);
@@ -69,20 +69,20 @@ static void compare_objects(struct diff *diff, json_t *from, json_t *to, bool ar
 	json_t *value;
 
 	if (!json_equal(order_from, order_to))
-		note(diff, order_from, order_to, true);
+		diff_add_change(diff, order_from, order_to, true);
 	json_object_foreach(from, name, value)
 	{
-		compare_named(diff, name, value, json_object_get(to, name), are_lists);
+		diff_named(diff, name, value, json_object_get(to, name), are_lists);
 	}
 	json_object_foreach(to, name, value)
 	{
 		if (!json_object_get(from, name))
-			compare_named(diff, name, NULL, value, are_lists);
+			diff_named(diff, name, NULL, value, are_lists);
 	}
 }
 
 /* Indexes the items by name. NULL: not every item has a unique name. */
-static json_t *by_name(const json_t *list)
+static json_t *index_by_name(const json_t *list)
 {
 	CLEANUP(json_drop) json_t *named = json_object();
 	json_t *item;
@@ -95,7 +95,7 @@ static json_t *by_name(const json_t *list)
 	return json_object_size(named) == json_array_size(list) ? TAKE(named) : NULL;
 }
 
-static void compare_in_turn(struct diff *diff, const json_t *from, const json_t *to)
+static void diff_by_index(struct diff_state *diff, const json_t *from, const json_t *to)
 {
 	size_t n_from = json_array_size(from), n_to = json_array_size(to), len = diff->key.len;
 
@@ -106,48 +106,48 @@ static void compare_in_turn(struct diff *diff, const json_t *from, const json_t 
 	}
 	for (size_t i = 0; i < MAX(n_from, n_to); i++) {
 		buf_printf(&diff->key, "[%zu]", i);
-		compare_items(diff, i < n_from ? json_array_get(from, i) : NULL,
+		diff_items(diff, i < n_from ? json_array_get(from, i) : NULL,
 			      i < n_to ? json_array_get(to, i) : NULL);
 		diff->key.len = len;
 	}
 }
 
-static void compare_lists(struct diff *diff, const json_t *from, const json_t *to)
+static void diff_lists(struct diff_state *diff, const json_t *from, const json_t *to)
 {
-	CLEANUP(json_drop) json_t *named_from = by_name(from);
-	CLEANUP(json_drop) json_t *named_to = by_name(to);
+	CLEANUP(json_drop) json_t *named_from = index_by_name(from);
+	CLEANUP(json_drop) json_t *named_to = index_by_name(to);
 
 	if (named_from && named_to)
-		compare_objects(diff, named_from, named_to, true);
+		diff_objects(diff, named_from, named_to, true);
 	else
-		compare_in_turn(diff, from, to);
+		diff_by_index(diff, from, to);
 }
 
-static void compare(struct diff *diff, json_t *from, json_t *to)
+static void diff_values(struct diff_state *diff, json_t *from, json_t *to)
 {
-	bool are_alike = !from || !to || json_typeof(from) == json_typeof(to);
+	bool same_type = !from || !to || json_typeof(from) == json_typeof(to);
 
-	if (are_alike && (json_object_size(from) || json_object_size(to)))
-		compare_objects(diff, from, to, false);
-	else if (are_alike && (json_array_size(from) || json_array_size(to)))
-		compare_lists(diff, from, to);
+	if (same_type && (json_object_size(from) || json_object_size(to)))
+		diff_objects(diff, from, to, false);
+	else if (same_type && (json_array_size(from) || json_array_size(to)))
+		diff_lists(diff, from, to);
 	else if (!json_equal(from, to))
-		note(diff, from, to, false);
+		diff_add_change(diff, from, to, false);
 }
 
-json_t *diff_trees(json_t *from, json_t *to)
+json_t *conf_diff(json_t *from, json_t *to)
 {
-	struct diff diff = { .changes = json_array() };
+	struct diff_state diff = { .changes = json_array() };
 
 	buf_init(&diff.key, MAX_KEY_BYTES);
-	compare(&diff, from, to);
+	diff_values(&diff, from, to);
 	if (diff.key.failed)
 		json_decref(TAKE(diff.changes));
 	buf_fini(&diff.key);
 	return diff.changes;
 }
 
-bool diff_key_is_under(const char *key, const char *pattern)
+bool conf_diff_key_is_under(const char *key, const char *pattern)
 {
 	for (; *pattern; pattern++) {
 		if (*key++ != *pattern)
@@ -158,7 +158,7 @@ bool diff_key_is_under(const char *key, const char *pattern)
 	return !*key || *key == '.' || *key == '[';
 }
 
-char diff_sign(const json_t *change)
+char conf_diff_sign(const json_t *change)
 {
 	if (!json_object_get(change, "from"))
 		return '+';

@@ -9,8 +9,8 @@
 /* Returns an array of {"key": "pools[app].origins[1].weight", "from": …, "to": …}. An addition has
  * no "from", and a removal no "to". For a reordering, both are lists of names and "order" is true.
  * The caller owns the array. NULL: out of memory. */
-json_t *diff_trees(json_t *from, json_t *to);
+json_t *conf_diff(json_t *from, json_t *to);
 /* Whether `key` is `pattern` or lies below it. "[]" in the pattern matches any item. */
-bool diff_key_is_under(const char *key, const char *pattern);
+bool conf_diff_key_is_under(const char *key, const char *pattern);
 /* The sign of one change: '+' added, '-' removed, '~' modified. */
-char diff_sign(const json_t *change);
+char conf_diff_sign(const json_t *change);

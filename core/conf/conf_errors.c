@@ -15,12 +15,12 @@
 
 enum { MAX_WORD = 64, SWAP_ROWS = 3 };
 
-__attribute__((format(printf, 4, 0))) static void error_insert(const struct conf *conf,
+__attribute__((format(printf, 4, 0))) static void insert_conf_error(const struct conf *conf,
 							       struct conf_errors *errors,
-							       const struct conf_place *place,
+							       const struct conf_pos *pos,
 							       const char *fmt, va_list args)
 {
-	unsigned line = place ? place->line : 0, column = place ? place->column : 0;
+	unsigned line = pos ? pos->line : 0, column = pos ? pos->column : 0;
 	size_t i = errors->n;
 
 	if (errors->n == CONF_MAX_ERRORS) {
@@ -38,33 +38,33 @@ __attribute__((format(printf, 4, 0))) static void error_insert(const struct conf
 	int len = vsnprintf(error->text, sizeof(error->text), fmt, args);
 	/* Hides URL credentials, because errors have a wider audience than the file. */
 	bool is_cut = len >= (int)sizeof(error->text);
-	error->text[url_users_hide(error->text, strlen(error->text), is_cut)] = 0;
+	error->text[url_userinfo_redact(error->text, strlen(error->text), is_cut)] = 0;
 	errors->n++;
 }
 
 void conf_error_add(struct conf *conf, unsigned line, unsigned column, const char *fmt, ...)
 {
-	const struct conf_place place = { .line = line, .column = column };
+	const struct conf_pos pos = { .line = line, .column = column };
 	va_list args;
 
 	va_start(args, fmt);
-	error_insert(conf, &conf->errors, &place, fmt, args);
+	insert_conf_error(conf, &conf->errors, &pos, fmt, args);
 	va_end(args);
 }
 
-void conf_place_add(struct conf *conf, const void *at, size_t len, yaml_mark_t mark)
+void conf_pos_add(struct conf *conf, const void *at, size_t len, yaml_mark_t mark)
 {
-	if (conf->n_places == conf->cap_places) {
-		size_t cap = conf->cap_places ? conf->cap_places * 2 : 256;
-		struct conf_place *places = reallocarray(conf->places, cap, sizeof(*places));
-		if (!places) {
+	if (conf->n_positions == conf->cap_positions) {
+		size_t cap = conf->cap_positions ? conf->cap_positions * 2 : 256;
+		struct conf_pos *positions = reallocarray(conf->positions, cap, sizeof(*positions));
+		if (!positions) {
 			conf->no_memory = true;
 			return;
 		}
-		conf->places = places;
-		conf->cap_places = cap;
+		conf->positions = positions;
+		conf->cap_positions = cap;
 	}
-	conf->places[conf->n_places++] = (struct conf_place){
+	conf->positions[conf->n_positions++] = (struct conf_pos){
 		.at = at,
 		.len = len,
 		.line = (unsigned)mark.line + 1,
@@ -73,50 +73,50 @@ void conf_place_add(struct conf *conf, const void *at, size_t len, yaml_mark_t m
 }
 
 /* The smallest range that contains the address. On a tie the later, inner one wins. */
-static const struct conf_place *place_find(const struct conf *conf, const uint8_t *at)
+static const struct conf_pos *conf_pos_find(const struct conf *conf, const uint8_t *at)
 {
-	const struct conf_place *best = NULL;
+	const struct conf_pos *best = NULL;
 
-	for (size_t i = 0; i < conf->n_places; i++) {
-		const struct conf_place *place = &conf->places[i];
-		if (at >= place->at && (size_t)(at - place->at) < place->len &&
-		    (!best || place->len <= best->len))
-			best = place;
+	for (size_t i = 0; i < conf->n_positions; i++) {
+		const struct conf_pos *pos = &conf->positions[i];
+		if (at >= pos->at && (size_t)(at - pos->at) < pos->len &&
+		    (!best || pos->len <= best->len))
+			best = pos;
 	}
 	return best;
 }
 
 /* Skips the linear search, and returns NULL, if the list is full. */
-static const struct conf_place *error_place(const struct conf *conf,
+static const struct conf_pos *error_pos(const struct conf *conf,
 					    const struct conf_errors *errors, const void *value)
 {
-	return errors->n < CONF_MAX_ERRORS ? place_find(conf, value) : NULL;
+	return errors->n < CONF_MAX_ERRORS ? conf_pos_find(conf, value) : NULL;
 }
 
 /* Whether the value is in, or contains, a section that binding left incomplete. */
-static bool is_damaged(const struct conf *conf, const void *value)
+static bool in_damaged_section(const struct conf *conf, const void *value)
 {
-	const struct conf_place *place = conf->n_damaged ? place_find(conf, value) : NULL;
+	const struct conf_pos *pos = conf->n_damaged ? conf_pos_find(conf, value) : NULL;
 
-	for (size_t i = 0; place && i < conf->n_damaged; i++) {
-		const struct conf_place *section = &conf->damaged[i];
-		uintptr_t start = (uintptr_t)place->at, section_start = (uintptr_t)section->at;
+	for (size_t i = 0; pos && i < conf->n_damaged; i++) {
+		const struct conf_pos *section = &conf->damaged[i];
+		uintptr_t start = (uintptr_t)pos->at, section_start = (uintptr_t)section->at;
 
-		if (start < section_start + section->len && section_start < start + place->len)
+		if (start < section_start + section->len && section_start < start + pos->len)
 			return true;
 	}
-	return conf->is_unread || (conf->lacks_names && !(place && place->is_path));
+	return conf->is_unbound || (conf->lacks_names && !(pos && pos->is_path));
 }
 
-void conf_fault(struct conf *conf, const void *value, const char *fmt, ...)
+void conf_error(struct conf *conf, const void *value, const char *fmt, ...)
 {
 	va_list args;
 
 	MUST(conf->kind == CONF_KIND);
-	if (conf->errors.more || is_damaged(conf, value))
+	if (conf->errors.more || in_damaged_section(conf, value))
 		return;
 	va_start(args, fmt);
-	error_insert(conf, &conf->errors, error_place(conf, &conf->errors, value), fmt, args);
+	insert_conf_error(conf, &conf->errors, error_pos(conf, &conf->errors, value), fmt, args);
 	va_end(args);
 }
 
@@ -125,25 +125,25 @@ void conf_warn(struct conf *conf, const void *value, const char *fmt, ...)
 	va_list args;
 
 	MUST(conf->kind == CONF_KIND);
-	if (conf->warnings.more || is_damaged(conf, value))
+	if (conf->warnings.more || in_damaged_section(conf, value))
 		return;
 	va_start(args, fmt);
-	error_insert(conf, &conf->warnings, error_place(conf, &conf->warnings, value), fmt, args);
+	insert_conf_error(conf, &conf->warnings, error_pos(conf, &conf->warnings, value), fmt, args);
 	va_end(args);
 }
 
 unsigned conf_line(const struct conf *conf, const void *value)
 {
-	const struct conf_place *place = place_find(conf, value);
+	const struct conf_pos *pos = conf_pos_find(conf, value);
 
-	return place ? place->line : 0;
+	return pos ? pos->line : 0;
 }
 
-bool conf_is_given(const struct conf *conf, const void *value)
+bool conf_is_set(const struct conf *conf, const void *value)
 {
-	const struct conf_place *place = place_find(conf, value);
+	const struct conf_pos *pos = conf_pos_find(conf, value);
 
-	return place && place->at == value && place->len == 1;
+	return pos && pos->at == value && pos->len == 1;
 }
 
 size_t conf_n_errors(const struct conf *conf)
@@ -156,7 +156,7 @@ const struct conf_error *conf_error_at(const struct conf *conf, size_t i)
 	return i < conf->errors.n ? &conf->errors.at[i] : NULL;
 }
 
-static void errors_print(const struct conf_errors *errors, const char *word, struct buf *out)
+static void print_error_list(const struct conf_errors *errors, const char *word, struct buf *out)
 {
 	for (size_t i = 0; i < errors->n; i++) {
 		const struct conf_error *error = &errors->at[i];
@@ -170,14 +170,14 @@ static void errors_print(const struct conf_errors *errors, const char *word, str
 
 void conf_print_errors(const struct conf *conf, struct buf *out)
 {
-	errors_print(&conf->errors, "", out);
+	print_error_list(&conf->errors, "", out);
 	buf_printf(out, "%s: %zu error%s%s\n", conf->file, conf->errors.n,
 		   conf->errors.n == 1 ? "" : "s", conf->errors.more ? ", and more" : "");
 }
 
 void conf_print_warnings(const struct conf *conf, struct buf *out)
 {
-	errors_print(&conf->warnings, "warning: ", out);
+	print_error_list(&conf->warnings, "warning: ", out);
 	if (conf->warnings.more)
 		buf_printf(out, "%s: warning: and more\n", conf->file);
 }
@@ -209,12 +209,12 @@ const char *conf_quote(struct span text, char *out)
 }
 
 /* The current row of the edit distance matrix, and the two before it. */
-struct distance {
+struct edit_matrix {
 	const char *a, *b;
 	unsigned rows[SWAP_ROWS][MAX_WORD + 1];
 };
 
-static unsigned distance_cell(const struct distance *d, size_t i, size_t j)
+static unsigned distance_cell(const struct edit_matrix *d, size_t i, size_t j)
 {
 	const unsigned *row = d->rows[i % SWAP_ROWS];
 	const unsigned *above = d->rows[(i - 1) % SWAP_ROWS];
@@ -235,7 +235,7 @@ static unsigned distance_cell(const struct distance *d, size_t i, size_t j)
 /* The edit distance, counting a transposition as one edit. UINT_MAX for long words. */
 static unsigned conf_distance(const char *a, const char *b)
 {
-	struct distance d = { .a = a, .b = b };
+	struct edit_matrix d = { .a = a, .b = b };
 	size_t a_len = strlen(a);
 	size_t b_len = strlen(b);
 

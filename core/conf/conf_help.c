@@ -11,13 +11,13 @@
 
 enum { MAX_SECTIONS = 256 };
 
-struct reference {
+struct conf_reference {
 	const struct conf_section *sections[MAX_SECTIONS]; /* in the order of printing */
 	size_t n_sections;
 	struct buf *out;
 };
 
-static void section_note(struct reference *ref, const struct conf_section *section)
+static void queue_section(struct conf_reference *ref, const struct conf_section *section)
 {
 	for (size_t i = 0; i < ref->n_sections; i++) {
 		if (ref->sections[i] == section)
@@ -28,7 +28,7 @@ static void section_note(struct reference *ref, const struct conf_section *secti
 }
 
 /* Escapes `|`, which would end the table cell. */
-static void cell_print(struct buf *out, const char *text)
+static void print_markdown_cell(struct buf *out, const char *text)
 {
 	for (; text && *text; text++) {
 		if (*text == '|')
@@ -56,7 +56,7 @@ static void choices_print(struct buf *out, const struct conf_choice *choices)
 		buf_printf(out, "%s`%s`", i ? ", " : "", choices[i].word);
 }
 
-static void type_print(struct buf *out, const struct conf_key *key, enum conf_type type)
+static void print_value_type(struct buf *out, const struct conf_key *key, enum conf_type type)
 {
 	if (type == CONF_TYPE_SECTION) {
 		section_link(out, key->section);
@@ -66,7 +66,7 @@ static void type_print(struct buf *out, const struct conf_key *key, enum conf_ty
 		choices_print(out, key->choices);
 		return;
 	}
-	buf_add_str(out, conf_type_word(type));
+	buf_add_str(out, conf_type_name(type));
 	if (!key->has_range)
 		return;
 	buf_add_str(out, ", ");
@@ -77,12 +77,12 @@ static void key_type_print(struct buf *out, const struct conf_key *key)
 {
 	if (key->type == CONF_TYPE_LIST) {
 		buf_add_str(out, "list of ");
-		type_print(out, key, key->item);
+		print_value_type(out, key, key->item);
 	} else if (key->type == CONF_TYPE_MAP) {
 		buf_add_str(out, "map of ");
 		section_link(out, key->section);
 	} else {
-		type_print(out, key, key->type);
+		print_value_type(out, key, key->type);
 	}
 }
 
@@ -103,14 +103,14 @@ static void presets_print(struct buf *out, const struct conf_key *key)
 	}
 }
 
-static void key_print(struct reference *ref, const struct conf_section *section,
+static void print_key_row(struct conf_reference *ref, const struct conf_section *section,
 		      const struct conf_key *key)
 {
 	const char *name = conf_key_name(section, key);
 	struct buf *out = ref->out;
 
 	if (key->section)
-		section_note(ref, key->section);
+		queue_section(ref, key->section);
 	if (key->name[0])
 		buf_printf(out, "| `%s` | ", name);
 	else
@@ -124,13 +124,13 @@ static void key_print(struct reference *ref, const struct conf_section *section,
 	else if (key->presets)
 		presets_print(out, key);
 	buf_add_str(out, " | ");
-	cell_print(out, key->help);
+	print_markdown_cell(out, key->help);
 	if (name != key->name)
 		buf_printf(out, " Former name: `%s`.", key->name);
 	buf_add_str(out, " |\n");
 }
 
-static void section_print(struct reference *ref, const struct conf_section *section, bool is_root)
+static void print_section_table(struct conf_reference *ref, const struct conf_section *section, bool is_root)
 {
 	struct buf *out = ref->out;
 
@@ -139,14 +139,14 @@ static void section_print(struct reference *ref, const struct conf_section *sect
 		buf_printf(out, "%s\n\n", section->help);
 	buf_add_str(out, "| Key | Type | Default | Description |\n|---|---|---|---|\n");
 	for (const struct conf_key *key = section->keys; key->type != CONF_TYPE_END; key++)
-		key_print(ref, section, key);
+		print_key_row(ref, section, key);
 }
 
 void conf_print_reference(const struct conf_section *section, struct buf *out)
 {
-	struct reference ref = { .out = out };
+	struct conf_reference ref = { .out = out };
 
-	section_note(&ref, section);
+	queue_section(&ref, section);
 	for (size_t i = 0; i < ref.n_sections; i++) /* it grows as sections are printed */
-		section_print(&ref, ref.sections[i], i == 0);
+		print_section_table(&ref, ref.sections[i], i == 0);
 }

@@ -8,13 +8,13 @@
 #include "core/base/url_userinfo.h"
 #include "core/conf/conf_priv.h"
 
-struct walk {
+struct json_walk {
 	yaml_document_t *document;
 	const uint8_t *salt;
 	bool is_secret; /* strings in this subtree are hidden */
 };
 
-static json_t *value_tree(struct walk walk, const struct conf_key *key, const yaml_node_t *node);
+static json_t *value_to_json(struct json_walk walk, const struct conf_key *key, const yaml_node_t *node);
 
 /* Matches by name, so that a new key is safe by default. Headers, queries and the payload of a
  * health check can carry credentials. */
@@ -41,13 +41,13 @@ static bool has_url_user(const char *text)
 {
 	while ((text = strstr(text, "://"))) {
 		text += strlen("://");
-		if (url_user_len(span_str(text)))
+		if (url_userinfo_len(span_str(text)))
 			return true;
 	}
 	return false;
 }
 
-static json_t *scalar_tree(struct walk walk, const struct conf_key *key, const yaml_node_t *node)
+static json_t *scalar_to_json(struct json_walk walk, const struct conf_key *key, const yaml_node_t *node)
 {
 	enum conf_type type = key->type == CONF_TYPE_LIST ? key->item : key->type;
 	struct span text = conf_node_text(node);
@@ -63,106 +63,106 @@ static json_t *scalar_tree(struct walk walk, const struct conf_key *key, const y
 	return json_stringn((const char *)text.at, text.len);
 }
 
-static const yaml_node_t *node_at(struct walk walk, int index)
+static const yaml_node_t *walk_node(struct json_walk walk, int index)
 {
 	return yaml_document_get_node(walk.document, index);
 }
 
 /* Searches the mapping and those that it merges. NULL: absent. */
-static const yaml_node_t *value_of(struct walk walk, const yaml_node_t *mapping, const char *name,
+static const yaml_node_t *mapping_lookup(struct json_walk walk, const yaml_node_t *mapping, const char *name,
 				   const char *alias)
 {
 	while (mapping && mapping->type == YAML_MAPPING_NODE) {
 		const yaml_node_t *merged = NULL;
 		for (const yaml_node_pair_t *pair = mapping->data.mapping.pairs.start;
 		     pair < mapping->data.mapping.pairs.top; pair++) {
-			struct span key = conf_node_text(node_at(walk, pair->key));
+			struct span key = conf_node_text(walk_node(walk, pair->key));
 			if (span_eq(key, span_str(name)) || span_eq(key, span_str(alias)))
-				return node_at(walk, pair->value);
+				return walk_node(walk, pair->value);
 			if (span_eq(key, SPAN_LIT("<<")))
-				merged = node_at(walk, pair->value);
+				merged = walk_node(walk, pair->value);
 		}
 		mapping = merged;
 	}
 	return NULL;
 }
 
-static json_t *section_tree(struct walk walk, const struct conf_section *section,
+static json_t *section_to_json(struct json_walk walk, const struct conf_section *section,
 			    const yaml_node_t *node)
 {
 	const struct conf_key *key = conf_direct_key(section, node);
 
 	if (key && key->name[0])
-		return json_pack("{so}", key->name, value_tree(walk, key, node));
+		return json_pack("{so}", key->name, value_to_json(walk, key, node));
 	if (key)
-		return value_tree(walk, key, node);
+		return value_to_json(walk, key, node);
 	CLEANUP(json_drop) json_t *tree = json_object();
 	for (key = section->keys; key->type != CONF_TYPE_END; key++) {
 		const yaml_node_t *value =
-			value_of(walk, node, key->name, conf_key_name(section, key));
-		if (value && json_object_set_new(tree, key->name, value_tree(walk, key, value)) < 0)
+			mapping_lookup(walk, node, key->name, conf_key_name(section, key));
+		if (value && json_object_set_new(tree, key->name, value_to_json(walk, key, value)) < 0)
 			return NULL;
 	}
 	return TAKE(tree);
 }
 
-static json_t *item_tree(struct walk walk, const struct conf_key *key, const yaml_node_t *node)
+static json_t *item_to_json(struct json_walk walk, const struct conf_key *key, const yaml_node_t *node)
 {
 	walk.is_secret &= key->item == CONF_TYPE_SECTION; /* scalar lists hold only names */
-	return key->item == CONF_TYPE_SECTION ? section_tree(walk, key->section, node)
-					      : scalar_tree(walk, key, node);
+	return key->item == CONF_TYPE_SECTION ? section_to_json(walk, key->section, node)
+					      : scalar_to_json(walk, key, node);
 }
 
-static json_t *list_tree(struct walk walk, const struct conf_key *key, const yaml_node_t *node)
+static json_t *list_to_json(struct json_walk walk, const struct conf_key *key, const yaml_node_t *node)
 {
 	if (node->type != YAML_SEQUENCE_NODE)
-		return json_pack("[o]", item_tree(walk, key, node));
+		return json_pack("[o]", item_to_json(walk, key, node));
 	CLEANUP(json_drop) json_t *tree = json_array();
 	for (const yaml_node_item_t *at = node->data.sequence.items.start;
 	     at < node->data.sequence.items.top; at++) {
-		if (json_array_append_new(tree, item_tree(walk, key, node_at(walk, *at))) < 0)
+		if (json_array_append_new(tree, item_to_json(walk, key, walk_node(walk, *at))) < 0)
 			return NULL;
 	}
 	return TAKE(tree);
 }
 
-static json_t *map_tree(struct walk walk, const struct conf_key *key, const yaml_node_t *node)
+static json_t *map_to_json(struct json_walk walk, const struct conf_key *key, const yaml_node_t *node)
 {
 	CLEANUP(json_drop) json_t *tree = json_object();
 
 	for (const yaml_node_pair_t *pair = node->data.mapping.pairs.start;
 	     pair < node->data.mapping.pairs.top; pair++) {
-		const char *name = (const char *)node_at(walk, pair->key)->data.scalar.value;
-		json_t *item = section_tree(walk, key->section, node_at(walk, pair->value));
+		const char *name = (const char *)walk_node(walk, pair->key)->data.scalar.value;
+		json_t *item = section_to_json(walk, key->section, walk_node(walk, pair->value));
 		if (json_object_set_new(tree, name, item) < 0)
 			return NULL;
 	}
 	return TAKE(tree);
 }
 
-static json_t *value_tree(struct walk walk, const struct conf_key *key, const yaml_node_t *node)
+static json_t *value_to_json(struct json_walk walk, const struct conf_key *key, const yaml_node_t *node)
 {
 	walk.is_secret =
 		holds_secrets(key->name) || (walk.is_secret && strcmp(key->name, "name") != 0);
 	if (key->type == CONF_TYPE_SECTION)
-		return section_tree(walk, key->section, node);
+		return section_to_json(walk, key->section, node);
 	if (key->type == CONF_TYPE_LIST)
-		return list_tree(walk, key, node);
+		return list_to_json(walk, key, node);
 	if (key->type == CONF_TYPE_MAP)
-		return map_tree(walk, key, node);
+		return map_to_json(walk, key, node);
 	walk.is_secret |= has_url_query(key->name, conf_node_text(node));
-	return scalar_tree(walk, key, node);
+	return scalar_to_json(walk, key, node);
 }
 
-json_t *conf_tree(const struct conf *conf, const uint8_t salt[SIPHASH_KEY_BYTES])
+json_t *conf_to_json(const struct conf *conf, const uint8_t salt[SIPHASH_KEY_BYTES])
 {
 	CLEANUP(conf_yaml_fini) struct conf_yaml yaml;
-	const struct walk walk = { .document = &yaml.document, .salt = salt };
+	const struct json_walk walk = { .document = &yaml.document, .salt = salt };
 
 	MUST(conf_n_errors(conf) == 0);
 	if (!conf_yaml_load(&yaml, conf->text))
 		return NULL;
 	const yaml_node_t *root = yaml_document_get_root_node(&yaml.document);
 
-	return root ? section_tree(walk, conf->section, root) : json_object();
+	return root ? section_to_json(walk, conf->section, root) : json_object();
 }

@@ -11,4 +11,4 @@
 
 /* `conf` must have no errors. A possible secret is replaced by a short hash under `salt`, so that a
  * change still shows. The caller owns the result. NULL: out of memory. */
-json_t *conf_tree(const struct conf *conf, const uint8_t salt[SIPHASH_KEY_BYTES]);
+json_t *conf_to_json(const struct conf *conf, const uint8_t salt[SIPHASH_KEY_BYTES]);

@@ -21,7 +21,7 @@ enum {
 };
 
 /* The position in the file of the value bound at [at, at + len). */
-struct conf_place {
+struct conf_pos {
 	const uint8_t *at;
 	size_t len;
 	unsigned line, column;
@@ -45,22 +45,22 @@ struct conf {
 	void *root;                         /* the bound struct */
 	const struct conf_section *section; /* the root's table */
 	struct span text;                   /* the source, in the arena */
-	char *folder;                       /* of the file, absolute; paths are relative to it */
+	char *dir;                       /* of the file, absolute; paths are relative to it */
 	char file[sizeof(((struct conf_error *)NULL)->file)];
 	struct conf_errors errors, warnings;
-	struct conf_place *places; /* owned; inner after outer */
-	size_t n_places, cap_places;
+	struct conf_pos *positions; /* owned; inner after outer */
+	size_t n_positions, cap_positions;
 	struct conf_path *paths; /* all bound paths */
 	bool no_memory;          /* sticky: reading ends with -ENOMEM */
 	bool skips_unknown_keys;
-	bool is_unread;   /* nothing is bound, so later findings would mislead */
+	bool is_unbound;   /* nothing is bound, so later findings would mislead */
 	bool lacks_names; /* a referenced name may be missing: only findings about paths count */
-	struct conf_place damaged[CONF_MAX_ERRORS]; /* sections with an error from binding */
+	struct conf_pos damaged[CONF_MAX_ERRORS]; /* sections with an error from binding */
 	size_t n_damaged;
 	/* While binding: */
 	yaml_document_t *document;
 	unsigned depth;
-	struct conf_place current; /* the innermost section */
+	struct conf_pos current; /* the innermost section */
 	bool is_too_large;
 };
 
@@ -72,7 +72,7 @@ int conf_read_saved(struct span text, const char *name, const struct conf_sectio
 /* conf_errors.c */
 __attribute__((format(printf, 4, 5))) void conf_error_add(struct conf *conf, unsigned line,
 							  unsigned column, const char *fmt, ...);
-void conf_place_add(struct conf *conf, const void *at, size_t len, yaml_mark_t mark);
+void conf_pos_add(struct conf *conf, const void *at, size_t len, yaml_mark_t mark);
 /* Writes `text` quoted, shortened and escaped to `out` (CONF_QUOTE_BYTES), and returns `out`. */
 const char *conf_quote(struct span text, char *out);
 
@@ -86,7 +86,7 @@ size_t conf_scalar_size(enum conf_type type);
 /* Describes the type for an error message: "a duration such as 30s". Not for CHOICE. */
 const char *conf_type_example(enum conf_type type);
 /* The type's name in the reference: "duration". */
-const char *conf_type_word(enum conf_type type);
+const char *conf_type_name(enum conf_type type);
 /* "72h", "64KiB", "3": a value as it would be written in the file. */
 void conf_number_print(enum conf_type type, double value, struct buf *out);
 /* "1s to 10m"; nothing without a range. */

@@ -60,12 +60,12 @@ const char *conf_type_example(enum conf_type type)
 	return types[type].example;
 }
 
-const char *conf_type_word(enum conf_type type)
+const char *conf_type_name(enum conf_type type)
 {
 	return types[type].word;
 }
 
-static size_t skip_digits(struct span text, size_t at)
+static size_t skip_decimal_digits(struct span text, size_t at)
 {
 	while (at < text.len && isdigit(text.at[at]))
 		at++;
@@ -81,12 +81,12 @@ bool conf_parse_number(struct span text, double *ret_value)
 
 	if (text.len >= sizeof(copy))
 		return false;
-	at = skip_digits(text, at);
+	at = skip_decimal_digits(text, at);
 	if (at == from)
 		return false;
 	if (at < text.len && text.at[at] == '.') {
 		from = at + 1;
-		at = skip_digits(text, from);
+		at = skip_decimal_digits(text, from);
 		if (at == from)
 			return false;
 	}
@@ -94,7 +94,7 @@ bool conf_parse_number(struct span text, double *ret_value)
 		from = at + 1;
 		if (from < text.len && (text.at[from] == '-' || text.at[from] == '+'))
 			from++;
-		at = skip_digits(text, from);
+		at = skip_decimal_digits(text, from);
 		if (at == from)
 			return false;
 	}
@@ -109,7 +109,7 @@ bool conf_parse_number(struct span text, double *ret_value)
 	return true;
 }
 
-static bool bool_parse(struct span text, bool *ret_value)
+static bool parse_conf_bool(struct span text, bool *ret_value)
 {
 	static const char *const yes[] = { "yes", "on", "true" };
 	static const char *const no[] = { "no", "off", "false" };
@@ -124,7 +124,7 @@ static bool bool_parse(struct span text, bool *ret_value)
 	return false;
 }
 
-static bool count_parse(const struct conf_key *key, struct span text, uint32_t *ret_count)
+static bool parse_conf_count(const struct conf_key *key, struct span text, uint32_t *ret_count)
 {
 	uint64_t value;
 
@@ -136,7 +136,7 @@ static bool count_parse(const struct conf_key *key, struct span text, uint32_t *
 	return true;
 }
 
-static bool label_is_good(struct span label)
+static bool host_label_is_valid(struct span label)
 {
 	if (label.len == 0 || label.len > 63 || label.at[0] == '-' ||
 	    label.at[label.len - 1] == '-')
@@ -149,7 +149,7 @@ static bool label_is_good(struct span label)
 }
 
 /* A DNS name. One with a numeric last label is refused as a mistyped IPv4 address. */
-static bool host_is_good(struct span host)
+static bool conf_host_is_valid(struct span host)
 {
 	host.len -= span_ends(host, SPAN_LIT("."));
 	struct span rest = host;
@@ -158,13 +158,13 @@ static bool host_is_good(struct span host)
 	if (host.len == 0 || host.len > 253)
 		return false;
 	while (span_cut(&rest, '.', &label)) {
-		if (!label_is_good(label))
+		if (!host_label_is_valid(label))
 			return false;
 	}
-	return skip_digits(label, 0) < label.len;
+	return skip_decimal_digits(label, 0) < label.len;
 }
 
-static bool endpoint_is_good(struct span text)
+static bool conf_endpoint_is_valid(struct span text)
 {
 	struct addr addr;
 	uint64_t port = 0;
@@ -173,12 +173,12 @@ static bool endpoint_is_good(struct span text)
 	if (addr_parse(text, &addr))
 		return addr.any.sa_family != AF_UNIX && addr_port(&addr) > 0;
 	struct span digits = span_from(text, colon + 1);
-	return host_is_good(span_first(text, colon)) && digits.len <= 5 &&
+	return conf_host_is_valid(span_first(text, colon)) && digits.len <= 5 &&
 	       span_to_u64(digits, UINT16_MAX, &port) && port > 0;
 }
 
 /* As addr_parse(), and `localhost:PORT` is the IPv4 loopback address. */
-static bool address_parse(struct span text, struct addr *ret_addr)
+static bool parse_conf_address(struct span text, struct addr *ret_addr)
 {
 	const struct span localhost = SPAN_LIT("localhost:");
 	uint64_t port;
@@ -200,20 +200,20 @@ static bool ip_with_port_parse(struct span text, uint16_t port, struct addr *ret
 }
 
 /* `:443`, `*:443` and `443` are all addresses of the host. */
-static bool listen_parse(struct span text, struct addr *ret_addr)
+static bool parse_conf_listen(struct span text, struct addr *ret_addr)
 {
 	struct span digits = span_from(text, span_starts(text, SPAN_LIT("*:")));
 	uint64_t port;
 
 	digits = span_from(digits, span_starts(digits, SPAN_LIT(":")));
 	if (!span_to_u64(digits, UINT16_MAX, &port))
-		return address_parse(text, ret_addr);
+		return parse_conf_address(text, ret_addr);
 	*ret_addr = addr_all_interfaces((uint16_t)port);
 	return port > 0;
 }
 
 /* A TTL is conventionally in seconds, so it needs no unit. */
-static bool duration_parse(const struct conf_key *key, struct span text, int64_t *ret_ms)
+static bool parse_conf_duration(const struct conf_key *key, struct span text, int64_t *ret_ms)
 {
 	uint64_t seconds;
 
@@ -224,7 +224,7 @@ static bool duration_parse(const struct conf_key *key, struct span text, int64_t
 	return true;
 }
 
-static bool string_keep(struct conf *conf, struct span text, const char **ret_text)
+static bool store_conf_string(struct conf *conf, struct span text, const char **ret_text)
 {
 	const char *copy = arena_copy_str(&conf->arena, text);
 
@@ -234,17 +234,17 @@ static bool string_keep(struct conf *conf, struct span text, const char **ret_te
 	return true;
 }
 
-static bool path_keep(struct conf *conf, struct span text, const char **ret_path)
+static bool store_conf_path(struct conf *conf, struct span text, const char **ret_path)
 {
 	struct conf_path *item = arena_take(&conf->arena, sizeof(*item));
 
 	if (text.len == 0)
 		return false;
 	if (text.at[0] == '/')
-		string_keep(conf, text, ret_path);
+		store_conf_string(conf, text, ret_path);
 	else
-		*ret_path = arena_printf(&conf->arena, "%s%s%.*s", conf->folder,
-					 conf->folder[1] ? "/" : "", SPAN_FMT(text));
+		*ret_path = arena_printf(&conf->arena, "%s%s%.*s", conf->dir,
+					 conf->dir[1] ? "/" : "", SPAN_FMT(text));
 	if (!*ret_path || !item) {
 		conf->no_memory = true;
 		return true;
@@ -254,7 +254,7 @@ static bool path_keep(struct conf *conf, struct span text, const char **ret_path
 	return true;
 }
 
-static bool choice_parse(const struct conf_choice *choices, struct span text, int *ret_value)
+static bool parse_conf_choice(const struct conf_choice *choices, struct span text, int *ret_value)
 {
 	for (; choices->word; choices++) {
 		if (span_ieq(text, span_str(choices->word))) {
@@ -272,35 +272,35 @@ bool conf_scalar_parse(struct conf *conf, const struct conf_key *key, enum conf_
 		text.len -= span_str(key->suffix).len;
 	switch (type) {
 	case CONF_TYPE_STRING:
-		return string_keep(conf, text, at);
+		return store_conf_string(conf, text, at);
 	case CONF_TYPE_PATH:
-		return path_keep(conf, text, at);
+		return store_conf_path(conf, text, at);
 	case CONF_TYPE_BOOL:
-		return bool_parse(text, at);
+		return parse_conf_bool(text, at);
 	case CONF_TYPE_COUNT:
-		return count_parse(key, text, at);
+		return parse_conf_count(key, text, at);
 	case CONF_TYPE_REAL:
 		return conf_parse_number(text, at);
 	case CONF_TYPE_DURATION:
-		return duration_parse(key, text, at);
+		return parse_conf_duration(key, text, at);
 	case CONF_TYPE_SIZE:
 		return conf_parse_size(text, at);
 	case CONF_TYPE_RATE:
 		return conf_parse_rate(text, at);
 	case CONF_TYPE_ADDRESS:
-		return address_parse(text, at);
+		return parse_conf_address(text, at);
 	case CONF_TYPE_LISTEN:
-		return ip_with_port_parse(text, key->default_port, at) || listen_parse(text, at);
+		return ip_with_port_parse(text, key->default_port, at) || parse_conf_listen(text, at);
 	case CONF_TYPE_NAME_SERVER:
-		return ip_with_port_parse(text, DNS_PORT, at) || address_parse(text, at);
+		return ip_with_port_parse(text, DNS_PORT, at) || parse_conf_address(text, at);
 	case CONF_TYPE_IP:
 		return addr_parse_ip(text, at);
 	case CONF_TYPE_PREFIX:
 		return prefix_parse(text, at);
 	case CONF_TYPE_ENDPOINT:
-		return endpoint_is_good(text) && string_keep(conf, text, at);
+		return conf_endpoint_is_valid(text) && store_conf_string(conf, text, at);
 	case CONF_TYPE_CHOICE:
-		return choice_parse(key->choices, text, at);
+		return parse_conf_choice(key->choices, text, at);
 	case CONF_TYPE_END:
 	case CONF_TYPE_SECTION:
 	case CONF_TYPE_LIST:

@@ -7,9 +7,9 @@
 #include "core/conf/conf_yaml.h"
 
 /* These return the node's index; 0: out of memory. */
-static int node_add(yaml_document_t *document, json_t *json, bool in_one_line);
+static int add_yaml_node(yaml_document_t *document, json_t *json, bool in_one_line);
 
-static int text_add(yaml_document_t *document, const char *text)
+static int add_yaml_string(yaml_document_t *document, const char *text)
 {
 	if (!text)
 		return 0;
@@ -20,21 +20,21 @@ static int text_add(yaml_document_t *document, const char *text)
 						     : YAML_ANY_SCALAR_STYLE);
 }
 
-static int list_add(yaml_document_t *document, json_t *list, bool in_one_line)
+static int add_yaml_list(yaml_document_t *document, json_t *list, bool in_one_line)
 {
 	bool is_flat = in_one_line || !json_is_object(json_array_get(list, 0));
 	int node = yaml_document_add_sequence(
 		document, NULL, is_flat ? YAML_FLOW_SEQUENCE_STYLE : YAML_BLOCK_SEQUENCE_STYLE);
 
 	for (size_t i = 0; node && i < json_array_size(list); i++) {
-		int item = node_add(document, json_array_get(list, i), in_one_line);
+		int item = add_yaml_node(document, json_array_get(list, i), in_one_line);
 		if (!item || !yaml_document_append_sequence_item(document, node, item))
 			return 0;
 	}
 	return node;
 }
 
-static int mapping_add(yaml_document_t *document, json_t *object, bool in_one_line)
+static int add_yaml_mapping(yaml_document_t *document, json_t *object, bool in_one_line)
 {
 	int node = yaml_document_add_mapping(
 		document, NULL, in_one_line ? YAML_FLOW_MAPPING_STYLE : YAML_BLOCK_MAPPING_STYLE);
@@ -43,7 +43,7 @@ static int mapping_add(yaml_document_t *document, json_t *object, bool in_one_li
 
 	json_object_foreach(object, name, json)
 	{
-		int key = text_add(document, name), value = node_add(document, json, in_one_line);
+		int key = add_yaml_string(document, name), value = add_yaml_node(document, json, in_one_line);
 		if (!node || !key || !value ||
 		    !yaml_document_append_mapping_pair(document, node, key, value))
 			return 0;
@@ -51,31 +51,31 @@ static int mapping_add(yaml_document_t *document, json_t *object, bool in_one_li
 	return node;
 }
 
-static int node_add(yaml_document_t *document, json_t *json, bool in_one_line)
+static int add_yaml_node(yaml_document_t *document, json_t *json, bool in_one_line)
 {
 	if (json_is_object(json))
-		return mapping_add(document, json, in_one_line);
+		return add_yaml_mapping(document, json, in_one_line);
 	if (json_is_array(json))
-		return list_add(document, json, in_one_line);
+		return add_yaml_list(document, json, in_one_line);
 	if (json_is_string(json))
-		return text_add(document, json_string_value(json));
+		return add_yaml_string(document, json_string_value(json));
 	CLEANUP(free_drop) char *text = json_dumps(json, JSON_ENCODE_ANY);
-	return text_add(document, text);
+	return add_yaml_string(document, text);
 }
 
-static int on_bytes(void *out, unsigned char *bytes, size_t len)
+static int on_yaml_output(void *out, unsigned char *bytes, size_t len)
 {
 	buf_add(out, span_of(bytes, len));
 	return true;
 }
 
-static bool emit(yaml_emitter_t *emitter, json_t *json, bool in_one_line)
+static bool emit_yaml(yaml_emitter_t *emitter, json_t *json, bool in_one_line)
 {
 	yaml_document_t document;
 
 	if (!yaml_document_initialize(&document, NULL, NULL, NULL, true, true))
 		return false;
-	if (node_add(&document, json, in_one_line))
+	if (add_yaml_node(&document, json, in_one_line))
 		return yaml_emitter_dump(emitter, &document); /* which deletes it */
 	yaml_document_delete(&document);
 	return false;
@@ -89,10 +89,10 @@ void conf_text_print(struct buf *out, json_t *json, bool in_one_line)
 		out->failed = true;
 		return;
 	}
-	yaml_emitter_set_output(&emitter, on_bytes, out);
+	yaml_emitter_set_output(&emitter, on_yaml_output, out);
 	yaml_emitter_set_width(&emitter, -1);
 	yaml_emitter_set_unicode(&emitter, true);
-	if (!emit(&emitter, json, in_one_line))
+	if (!emit_yaml(&emitter, json, in_one_line))
 		out->failed = true;
 	yaml_emitter_delete(&emitter);
 }

@@ -13,7 +13,7 @@
 #include "core/base/small_file.h"
 #include "core/conf/conf_priv.h"
 
-static bool matches(const char *extended_glob, const char *text)
+static bool matches_extglob(const char *extended_glob, const char *text)
 {
 	return fnmatch(extended_glob, text, FNM_EXTMATCH) == 0;
 }
@@ -36,34 +36,34 @@ static struct span without_final_slashes(struct span path)
 	return path;
 }
 
-static bool is_missing(struct span directory)
+static bool dir_is_missing(struct span directory)
 {
 	/* systemd creates these when it starts the units in deploy/systemd. */
 	static const char of_units[] = "/@(run|var/run|var/lib|var/log)/meridian-@(edge|gtm)/";
 	char text[SMALL_FILE_PATH_MAX];
 
 	snprintf(text, sizeof(text), "%.*s/", SPAN_FMT(without_final_slashes(directory)));
-	if (matches(of_units, text) || strcmp(text, "/var/cache/meridian-edge/") == 0)
+	if (matches_extglob(of_units, text) || strcmp(text, "/var/cache/meridian-edge/") == 0)
 		return false;
 	return access(text, F_OK) < 0 && (errno == ENOENT || errno == ENOTDIR);
 }
 
-void path_parent_warn(struct conf *conf, const void *place, const char *path)
+void path_parent_warn(struct conf *conf, const void *pos, const char *path)
 {
 	struct span parent = without_final_slashes(span_str(path));
 
 	while (parent.len && !span_ends(parent, SPAN_LIT("/")))
 		parent.len--;
-	if (is_missing(parent))
-		conf_warn(conf, place,
+	if (dir_is_missing(parent))
+		conf_warn(conf, pos,
 			  "cannot create %s, because the directory %.*s does not exist: create the "
 			  "directory, or correct the path",
 			  path, SPAN_FMT(without_final_slashes(parent)));
 }
 
-void path_directory_warn(struct conf *conf, const char *const *path)
+void path_dir_warn(struct conf *conf, const char *const *path)
 {
-	if (*path && is_missing(span_str(*path)))
+	if (*path && dir_is_missing(span_str(*path)))
 		conf_warn(conf, path,
 			  "nothing can be saved in the directory %s, which does not exist: create "
 			  "it, or correct the path",
@@ -73,9 +73,9 @@ void path_directory_warn(struct conf *conf, const char *const *path)
 /* A relative path as it was written; else the whole path. */
 static const char *as_written(const struct conf *conf, const char *path)
 {
-	size_t len = without_final_slashes(span_str(conf->folder)).len;
+	size_t len = without_final_slashes(span_str(conf->dir)).len;
 
-	return strncmp(path, conf->folder, len) == 0 && path[len] == '/' ? path + len + 1 : path;
+	return strncmp(path, conf->dir, len) == 0 && path[len] == '/' ? path + len + 1 : path;
 }
 
 void path_output_warn(struct conf *conf, const char *const *path, const char *key)
@@ -91,12 +91,12 @@ void path_output_warn(struct conf *conf, const char *const *path, const char *ke
 	else if (word_means_on(word))
 		conf_warn(conf, path, "\"%s\" is not a keyword here, but the file %s: write a path",
 			  word, *path);
-	else if (matches("@(stdout|stderr|-)", word))
+	else if (matches_extglob("@(stdout|stderr|-)", word))
 		conf_warn(conf, path,
 			  "\"%s\" is not a keyword here, but the file %s: write /dev/%s; `log` and "
 			  "`access_log` use standard error by default",
 			  word, *path, word[0] == '-' ? "stdout" : word);
-	else if (matches("syslog?(:*)", word))
+	else if (matches_extglob("syslog?(:*)", word))
 		conf_warn(conf, path,
 			  "\"%s\" is not a keyword here, but the file %s: use `access_log.syslog` "
 			  "or `log.target: syslog`",

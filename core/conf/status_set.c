@@ -7,7 +7,7 @@
 #include "core/base/must.h"
 #include "core/conf/conf.h"
 
-static bool status_parse(struct span text, uint16_t *ret_status)
+static bool parse_status_code(struct span text, uint16_t *ret_status)
 {
 	uint64_t status;
 
@@ -27,11 +27,11 @@ bool status_range_parse(struct span text, struct status_range *ret_range)
 		range.first = (uint16_t)((text.at[0] - '0') * 100);
 		range.last = (uint16_t)(range.first + 99);
 	} else if (dash == text.len) {
-		if (!status_parse(text, &range.first))
+		if (!parse_status_code(text, &range.first))
 			return false;
 		range.last = range.first;
-	} else if (!status_parse(span_first(text, dash), &range.first) ||
-		   !status_parse(span_from(text, dash + 1), &range.last) ||
+	} else if (!parse_status_code(span_first(text, dash), &range.first) ||
+		   !parse_status_code(span_from(text, dash + 1), &range.last) ||
 		   range.first > range.last) {
 		return false;
 	}
@@ -66,13 +66,13 @@ struct status_set status_set_of(const char *const *ranges, size_t n_ranges)
 	return set;
 }
 
-void statuses_check(struct conf *conf, const char *const *statuses, size_t n)
+void status_ranges_check(struct conf *conf, const char *const *statuses, size_t n)
 {
 	struct status_range range;
 
 	for (size_t i = 0; i < n; i++) {
 		if (statuses[i] && !status_range_parse(span_str(statuses[i]), &range))
-			conf_fault(conf, &statuses[i],
+			conf_error(conf, &statuses[i],
 				   "expected a status such as \"200\", a range such as "
 				   "\"200-299\", or a class such as \"2xx\", between 100 and 599");
 	}

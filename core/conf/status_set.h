@@ -25,4 +25,4 @@ struct status_set status_set_of(const char *const *ranges, size_t n_ranges);
 
 struct conf;
 /* Adds a configuration error for each invalid range. */
-void statuses_check(struct conf *conf, const char *const *statuses, size_t n);
+void status_ranges_check(struct conf *conf, const char *const *statuses, size_t n);

@@ -28,7 +28,7 @@ struct var_template {
 	struct var_part *parts; /* follow this struct; their text follows them */
 };
 
-struct compiler {
+struct var_compiler {
 	const struct var_def *defs;
 	struct span rest; /* of the input */
 	uint8_t *text;    /* where the next byte of the parts' text goes */
@@ -46,7 +46,7 @@ void var_print_reference(const struct var_def *defs, struct buf *out)
 }
 
 /* Extends the last constant part, or starts a new one. */
-static void constant_add(struct compiler *c, uint8_t byte)
+static void constant_add(struct var_compiler *c, uint8_t byte)
 {
 	struct var_template *t = c->template;
 	struct var_part *last = t->n_parts ? &t->parts[t->n_parts - 1] : NULL;
@@ -66,7 +66,7 @@ static bool is_family(const struct var_def *def)
 }
 
 /* The definition of that name, else of the family with the longest prefix. */
-static const struct var_def *def_find(const struct var_def *defs, struct span name,
+static const struct var_def *var_def_find(const struct var_def *defs, struct span name,
 				      struct span *ret_rest)
 {
 	const struct var_def *family = NULL;
@@ -90,32 +90,32 @@ static const struct var_def *def_find(const struct var_def *defs, struct span na
 	return family;
 }
 
-static int fault_unknown(const struct compiler *c, const char *name)
+static int report_unknown_variable(const struct var_compiler *c, const char *name)
 {
 	const char *words[MAX_DEFS];
 	size_t n = 0;
 
 	for (; c->defs[n].name && n < MAX_DEFS; n++)
 		words[n] = c->defs[n].name;
-	const char *near = conf_nearest(name, words, n);
+	const char *nearest = conf_nearest(name, words, n);
 	snprintf(c->reterr, RETERR_BYTES, "unknown variable \"$%s\"%s%s%s", name,
-		 near ? ": did you mean \"$" : "", near ? near : "", near ? "\"?" : "");
+		 nearest ? ": did you mean \"$" : "", nearest ? nearest : "", nearest ? "\"?" : "");
 	return err_new(-EINVAL);
 }
 
-static bool is_name_byte(uint8_t byte, bool in_braces)
+static bool is_var_name_byte(uint8_t byte, bool in_braces)
 {
 	return isalnum(byte) || byte == '_' || (in_braces && byte == '-');
 }
 
 /* Consumes the `name` or `{name}` after a dollar sign, and stores it in lower case. */
-static int name_cut(struct compiler *c, char *name)
+static int consume_var_name(struct var_compiler *c, char *name)
 {
 	bool in_braces = c->rest.len && c->rest.at[0] == '{';
 	struct span in = span_from(c->rest, in_braces);
 	size_t len = 0;
 
-	while (len < in.len && is_name_byte(in.at[len], in_braces))
+	while (len < in.len && is_var_name_byte(in.at[len], in_braces))
 		len++;
 	if (in_braces && len == in.len) {
 		snprintf(c->reterr, RETERR_BYTES, "\"${\" has no closing \"}\"");
@@ -138,17 +138,17 @@ static int name_cut(struct compiler *c, char *name)
 	return 0;
 }
 
-static int variable_add(struct compiler *c)
+static int variable_add(struct var_compiler *c)
 {
 	char name[MAX_NAME];
 	struct span rest;
-	int r = name_cut(c, name);
+	int r = consume_var_name(c, name);
 
 	if (r < 0)
 		return err_pass(r);
-	const struct var_def *def = def_find(c->defs, span_str(name), &rest);
+	const struct var_def *def = var_def_find(c->defs, span_str(name), &rest);
 	if (!def)
-		return fault_unknown(c, name);
+		return report_unknown_variable(c, name);
 	memcpy(c->text, rest.at, rest.len);
 	c->template->parts[c->template->n_parts++] =
 		(struct var_part){ .def = def, .text = span_of(c->text, rest.len) };
@@ -156,7 +156,7 @@ static int variable_add(struct compiler *c)
 	return 0;
 }
 
-static int compile(struct compiler *c)
+static int compile_var_parts(struct var_compiler *c)
 {
 	while (c->rest.len) {
 		uint8_t byte = c->rest.at[0];
@@ -185,7 +185,7 @@ static size_t parts_bound(struct span text)
 	return 2 * n_dollars + 1;
 }
 
-static void template_drop(struct var_template **template)
+static void var_template_drop(struct var_template **template)
 {
 	var_free(*template);
 }
@@ -199,7 +199,7 @@ int var_compile(const struct var_def *defs, struct span text, struct var_templat
 		snprintf(reterr, RETERR_BYTES, "longer than %d bytes", MAX_TEXT);
 		return err_new(-EINVAL);
 	}
-	CLEANUP(template_drop)
+	CLEANUP(var_template_drop)
 	struct var_template *template = calloc(1, sizeof(*template) + parts_bytes + text.len);
 	if (!template) {
 		snprintf(reterr, RETERR_BYTES, "out of memory");
@@ -207,14 +207,14 @@ int var_compile(const struct var_def *defs, struct span text, struct var_templat
 	}
 	template->kind = VAR_TEMPLATE_KIND;
 	template->parts = (struct var_part *)(void *)(template + 1);
-	struct compiler c = {
+	struct var_compiler c = {
 		.defs = defs,
 		.rest = text,
 		.text = (uint8_t *)template->parts + parts_bytes,
 		.template = template,
 		.reterr = reterr,
 	};
-	int r = compile(&c);
+	int r = compile_var_parts(&c);
 	if (r < 0)
 		return err_pass(r);
 	*ret_template = TAKE(template);
@@ -255,7 +255,7 @@ void var_set_missing(struct var_template *template, const char *text)
 	template->missing = span_str(text);
 }
 
-static struct span part_value(const struct var_template *template, size_t i, void *subject,
+static struct span var_part_value(const struct var_template *template, size_t i, void *subject,
 			      struct arena *arena)
 {
 	const struct var_part *part = &template->parts[i];
@@ -274,7 +274,7 @@ struct span var_expand(const struct var_template *template, void *subject, struc
 
 	MUST(template->kind == VAR_TEMPLATE_KIND);
 	if (template->n_parts <= 1) {
-		all = template->n_parts ? part_value(template, 0, subject, arena) : SPAN_NONE;
+		all = template->n_parts ? var_part_value(template, 0, subject, arena) : SPAN_NONE;
 		return all.at ? all : SPAN_LIT(""); /* an empty value is not a failure */
 	}
 	/* Each getter is called once, because it may compute a new value on every call. */
@@ -282,7 +282,7 @@ struct span var_expand(const struct var_template *template, void *subject, struc
 	if (!values)
 		return SPAN_NONE;
 	for (size_t i = 0; i < template->n_parts; i++) {
-		values[i] = part_value(template, i, subject, arena);
+		values[i] = var_part_value(template, i, subject, arena);
 		len += values[i].len;
 	}
 	uint8_t *at = arena_take_bytes(arena, len ? len : 1);
@@ -302,5 +302,5 @@ void var_expand_into(const struct var_template *template, void *subject, struct 
 {
 	MUST(template->kind == VAR_TEMPLATE_KIND);
 	for (size_t i = 0; i < template->n_parts; i++)
-		buf_add(out, part_value(template, i, subject, arena));
+		buf_add(out, var_part_value(template, i, subject, arena));
 }

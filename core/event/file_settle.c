@@ -10,66 +10,66 @@
 #include "core/base/hash.h"
 #include "core/base/obj.h"
 
-void quiet_init(struct quiet *quiet)
+void file_settle_init(struct file_settle *settle)
 {
-	*quiet = (struct quiet){ .notify_fd = -1 };
+	*settle = (struct file_settle){ .notify_fd = -1 };
 }
 
-void quiet_fini(struct quiet *quiet)
+void file_settle_fini(struct file_settle *settle)
 {
-	fd_drop(&quiet->notify_fd);
+	fd_drop(&settle->notify_fd);
 }
 
 /* Returns n_written if the watch is not listed. */
-static size_t written_at(const struct quiet *quiet, int watch)
+static size_t find_written(const struct file_settle *settle, int watch)
 {
 	size_t i = 0;
 
-	while (i < quiet->n_written && quiet->written[i] != watch)
+	while (i < settle->n_written && settle->written[i] != watch)
 		i++;
 	return i;
 }
 
-static void hear(struct quiet *quiet, const struct inotify_event *event)
+static void track_inotify_event(struct file_settle *settle, const struct inotify_event *event)
 {
-	size_t i = written_at(quiet, event->wd);
+	size_t i = find_written(settle, event->wd);
 
-	if (i < quiet->n_written)
-		quiet->written[i] = quiet->written[--quiet->n_written];
+	if (i < settle->n_written)
+		settle->written[i] = settle->written[--settle->n_written];
 	if (event->mask & IN_Q_OVERFLOW)
-		quiet->n_written = 0;
-	else if (event->mask & IN_MODIFY && quiet->n_written < QUIET_MAX_WRITERS)
-		quiet->written[quiet->n_written++] = event->wd;
+		settle->n_written = 0;
+	else if (event->mask & IN_MODIFY && settle->n_written < SETTLE_MAX_WRITERS)
+		settle->written[settle->n_written++] = event->wd;
 }
 
-void quiet_begin(struct quiet *quiet)
+void file_settle_begin(struct file_settle *settle)
 {
 	struct inotify_event event; /* for a file, no name follows */
 
-	if (quiet->notify_fd < 0)
-		quiet->notify_fd = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
-	while (read(quiet->notify_fd, &event, sizeof(event)) > 0)
-		hear(quiet, &event);
-	quiet->stamp_before = quiet->stamp;
-	quiet->stamp = 0;
+	if (settle->notify_fd < 0)
+		settle->notify_fd = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
+	while (read(settle->notify_fd, &event, sizeof(event)) > 0)
+		track_inotify_event(settle, &event);
+	settle->stamp_before = settle->stamp;
+	settle->stamp = 0;
 }
 
-void quiet_see(struct quiet *quiet, const char *path)
+void file_settle_add(struct file_settle *settle, const char *path)
 {
-	int watch = inotify_add_watch(quiet->notify_fd, path, IN_MODIFY | IN_CLOSE_WRITE);
+	int watch = inotify_add_watch(settle->notify_fd, path, IN_MODIFY | IN_CLOSE_WRITE);
 
-	if (written_at(quiet, watch) < quiet->n_written)
-		quiet->n_same = 0;
-	quiet->stamp = hash_file_stamp(path, quiet->stamp);
+	if (find_written(settle, watch) < settle->n_written)
+		settle->n_same = 0;
+	settle->stamp = hash_file_stamp(path, settle->stamp);
 }
 
-bool quiet_has_news(struct quiet *quiet)
+bool file_settle_changed(struct file_settle *settle)
 {
-	quiet->n_same = quiet->stamp == quiet->stamp_before ? quiet->n_same + 1 : 0;
-	return quiet->n_same >= QUIET_LOOKS && quiet->stamp != quiet->stamp_taken;
+	settle->n_same = settle->stamp == settle->stamp_before ? settle->n_same + 1 : 0;
+	return settle->n_same >= SETTLE_POLLS && settle->stamp != settle->stamp_accepted;
 }
 
-void quiet_take(struct quiet *quiet)
+void file_settle_accept(struct file_settle *settle)
 {
-	quiet->stamp_taken = quiet->stamp;
+	settle->stamp_accepted = settle->stamp;
 }

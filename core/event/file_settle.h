@@ -10,21 +10,21 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { QUIET_LOOK_MS = 250, QUIET_LOOKS = 4, QUIET_MAX_WRITERS = 32 };
+enum { SETTLE_POLL_MS = 250, SETTLE_POLLS = 4, SETTLE_MAX_WRITERS = 32 };
 
-struct quiet {
+struct file_settle {
 	int notify_fd;                  /* -1: no inotify, so only polling applies */
-	int written[QUIET_MAX_WRITERS]; /* watches of files written but not yet closed */
+	int written[SETTLE_MAX_WRITERS]; /* watches of files written but not yet closed */
 	size_t n_written;
-	uint64_t stamp, stamp_before, stamp_taken;
+	uint64_t stamp, stamp_before, stamp_accepted;
 	unsigned n_same; /* polls without a change */
 };
 
-void quiet_init(struct quiet *quiet);
-void quiet_fini(struct quiet *quiet);
+void file_settle_init(struct file_settle *settle);
+void file_settle_fini(struct file_settle *settle);
 
 /* One poll: file_settle_begin(), file_settle_add() for each file, then one of the last two. */
-void quiet_begin(struct quiet *quiet);
-void quiet_see(struct quiet *quiet, const char *path);
-bool quiet_has_news(struct quiet *quiet);
-void quiet_take(struct quiet *quiet); /* makes the current state the baseline */
+void file_settle_begin(struct file_settle *settle);
+void file_settle_add(struct file_settle *settle, const char *path);
+bool file_settle_changed(struct file_settle *settle);
+void file_settle_accept(struct file_settle *settle); /* makes the current state the baseline */

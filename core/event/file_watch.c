@@ -16,12 +16,12 @@
 
 #define WATCH_KIND OBJ_KIND('f', 'w', 'c', 'h')
 
-enum { LOOK_MS = 2000, STEADY_MS = 50, MAX_UNSTEADY = 20 };
+enum { POLL_MS = 2000, STEADY_MS = 50, MAX_UNSTEADY = 20 };
 
 struct file_watch {
 	uint32_t kind;
 	struct loop *loop;
-	bool (*look)(void *arg);
+	bool (*check)(void *arg);
 	void *arg;
 	int notify_fd; /* -1: no inotify */
 	struct loop_io io;
@@ -29,20 +29,20 @@ struct file_watch {
 	bool soon; /* the timer is set to the short delay */
 };
 
-static void look_after(struct file_watch *watch, int64_t wait_ms)
+static void schedule_file_check(struct file_watch *watch, int64_t wait_ms)
 {
 	loop_timer_set(&watch->timer, mono_add_ms(loop_now(watch->loop), wait_ms));
 }
 
-static void on_timer(void *arg)
+static void on_file_watch_timer(void *arg)
 {
 	struct file_watch *watch = OBJ_CAST(struct file_watch, arg, WATCH_KIND);
 
-	watch->soon = watch->look(watch->arg);
-	look_after(watch, watch->soon ? STEADY_MS : LOOK_MS);
+	watch->soon = watch->check(watch->arg);
+	schedule_file_check(watch, watch->soon ? STEADY_MS : POLL_MS);
 }
 
-static void on_notified(void *arg)
+static void on_inotify_readable(void *arg)
 {
 	struct file_watch *watch = OBJ_CAST(struct file_watch, arg, WATCH_KIND);
 	char events[4096];
@@ -50,23 +50,23 @@ static void on_notified(void *arg)
 	while (read(watch->notify_fd, events, sizeof(events)) > 0)
 		; /* the callback finds what changed */
 	if (!watch->soon)
-		look_after(watch, STEADY_MS);
+		schedule_file_check(watch, STEADY_MS);
 	watch->soon = true;
 }
 
 /* Without inotify, the timer alone is enough. */
-static void notify_open(struct file_watch *watch)
+static void file_watch_open_inotify(struct file_watch *watch)
 {
 	watch->notify_fd = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
 	if (watch->notify_fd < 0) {
-		LOG_WARN("file.inotify", kv_err(-errno), kv_uint("looks_each_ms", LOOK_MS));
+		LOG_WARN("file.inotify", kv_err(-errno), kv_uint("looks_each_ms", POLL_MS));
 		return;
 	}
-	loop_io_init(&watch->io, watch->loop, watch->notify_fd, on_notified, NULL, watch);
+	loop_io_init(&watch->io, watch->loop, watch->notify_fd, on_inotify_readable, NULL, watch);
 	loop_io_want(&watch->io, true, false);
 }
 
-int file_watch_new(struct loop *loop, bool (*look)(void *arg), void *arg,
+int file_watch_new(struct loop *loop, bool (*check)(void *arg), void *arg,
 		   struct file_watch **ret_watch)
 {
 	struct file_watch *watch = OBJ_NEW(struct file_watch, WATCH_KIND);
@@ -74,11 +74,11 @@ int file_watch_new(struct loop *loop, bool (*look)(void *arg), void *arg,
 	if (!watch)
 		return err_new(-ENOMEM);
 	watch->loop = loop;
-	watch->look = look;
+	watch->check = check;
 	watch->arg = arg;
-	loop_timer_init(&watch->timer, loop, on_timer, watch);
-	notify_open(watch);
-	look_after(watch, LOOK_MS);
+	loop_timer_init(&watch->timer, loop, on_file_watch_timer, watch);
+	file_watch_open_inotify(watch);
+	schedule_file_check(watch, POLL_MS);
 	*ret_watch = watch;
 	return 0;
 }
@@ -98,26 +98,26 @@ void file_watch_path(struct file_watch *watch, const char *path)
 	const uint32_t mask =
 		IN_CLOSE_WRITE | IN_CREATE | IN_DELETE | IN_MOVED_FROM | IN_MOVED_TO | IN_ONLYDIR;
 	const char *slash = strrchr(path, '/');
-	char folder[PATH_MAX];
+	char dir[PATH_MAX];
 	struct stat st;
 
 	if (watch->notify_fd < 0)
 		return;
-	snprintf(folder, sizeof(folder), "%s", path);
-	if (slash && (stat(folder, &st) < 0 || !S_ISDIR(st.st_mode)))
-		folder[MAX(slash - path, 1)] = '\0';
-	(void)inotify_add_watch(watch->notify_fd, folder, mask);
+	snprintf(dir, sizeof(dir), "%s", path);
+	if (slash && (stat(dir, &st) < 0 || !S_ISDIR(st.st_mode)))
+		dir[MAX(slash - path, 1)] = '\0';
+	(void)inotify_add_watch(watch->notify_fd, dir, mask);
 }
 
-enum file_news file_news(struct file_age *age, uint64_t stamp)
+enum file_change file_change_of(struct file_stamps *stamps, uint64_t stamp)
 {
-	bool steady = !age->seen || stamp == age->seen || ++age->n_unsteady > MAX_UNSTEADY;
+	bool steady = !stamps->seen || stamp == stamps->seen || ++stamps->n_unsteady > MAX_UNSTEADY;
 
-	age->seen = stamp;
-	if (stamp == age->taken)
-		return FILE_NEWS_NONE;
+	stamps->seen = stamp;
+	if (stamp == stamps->loaded)
+		return FILE_UNCHANGED;
 	if (!steady)
-		return FILE_NEWS_UNSTEADY;
-	age->n_unsteady = 0;
-	return FILE_NEWS_READY;
+		return FILE_CHANGING;
+	stamps->n_unsteady = 0;
+	return FILE_CHANGED;
 }

@@ -124,7 +124,7 @@ static void timers_run(struct loop *loop)
 	loop->timers_run = false;
 }
 
-static void on_wake(evutil_socket_t fd, short what, void *arg)
+static void on_loop_wake(evutil_socket_t fd, short what, void *arg)
 {
 	struct loop *loop = OBJ_CAST(struct loop, arg, LOOP_KIND);
 
@@ -153,7 +153,7 @@ static bool wake_set(struct loop *loop, mono_t limit)
 
 /* ---- tasks ---- */
 
-static void task_add(struct loop *loop, struct loop_task *task, bool soon)
+static void loop_task_enqueue(struct loop *loop, struct loop_task *task, bool soon)
 {
 	if (task->queued)
 		return;
@@ -164,12 +164,12 @@ static void task_add(struct loop *loop, struct loop_task *task, bool soon)
 
 void loop_defer(struct loop *loop, struct loop_task *task)
 {
-	task_add(loop, task, false);
+	loop_task_enqueue(loop, task, false);
 }
 
 void loop_defer_soon(struct loop *loop, struct loop_task *task)
 {
-	task_add(loop, task, true);
+	loop_task_enqueue(loop, task, true);
 }
 
 void loop_undefer(struct loop *loop, struct loop_task *task)
@@ -219,7 +219,7 @@ void loop_io_init(struct loop_io *io, struct loop *loop, int fd, loop_fn on_read
 				.fd = fd };
 }
 
-static void on_event(evutil_socket_t fd, short what, void *arg)
+static void on_io_event(evutil_socket_t fd, short what, void *arg)
 {
 	struct loop_io *io = arg;
 	struct loop *loop = io->loop;
@@ -235,7 +235,7 @@ static void on_event(evutil_socket_t fd, short what, void *arg)
 	soon_run(loop);
 }
 
-static void io_forget(struct loop_io *io)
+static void loop_io_unregister(struct loop_io *io)
 {
 	if (!io->wanted)
 		return;
@@ -251,11 +251,11 @@ int loop_io_want(struct loop_io *io, bool read, bool write)
 	MUST(io->loop && (!read || io->on_readable) && (!write || io->on_writable));
 	if (wanted == io->wanted)
 		return 0;
-	io_forget(io);
+	loop_io_unregister(io);
 	if (!wanted)
 		return 0;
 	errno = 0;
-	if (event_assign(&io->ev, io->loop->base, io->fd, (short)(wanted | EV_PERSIST), on_event,
+	if (event_assign(&io->ev, io->loop->base, io->fd, (short)(wanted | EV_PERSIST), on_io_event,
 			 io) < 0 ||
 	    event_add(&io->ev, NULL) < 0)
 		return err_new(errno ? -errno : -ENOMEM);
@@ -268,7 +268,7 @@ void loop_io_stop(struct loop_io *io)
 {
 	if (!io->loop)
 		return;
-	io_forget(io);
+	loop_io_unregister(io);
 	if (io->loop->current == io)
 		io->loop->current = NULL;
 }
@@ -335,7 +335,7 @@ int loop_new(const char *name, struct loop **ret_loop)
 		return err_new(-ENOMEM);
 	}
 	snprintf(loop->name, sizeof(loop->name), "%s", name);
-	MUST(evtimer_assign(&loop->wake, loop->base, on_wake, loop) == 0);
+	MUST(evtimer_assign(&loop->wake, loop->base, on_loop_wake, loop) == 0);
 	loop->wake_at = MONO_NEVER;
 	loop->clock = &loop->turn;
 	RB_INIT(&loop->timers);
@@ -356,7 +356,7 @@ void loop_free(struct loop *loop)
 	OBJ_FREE(loop);
 }
 
-static int turn(struct loop *loop, mono_t limit)
+static int loop_run_once(struct loop *loop, mono_t limit)
 {
 	int flags = EVLOOP_ONCE | EVLOOP_NO_EXIT_ON_EMPTY;
 
@@ -384,7 +384,7 @@ int loop_run(struct loop *loop)
 		pthread_setname_np(pthread_self(), name);
 	}
 	while (r == 0 && !loop->stopping)
-		r = turn(loop, MONO_NEVER);
+		r = loop_run_once(loop, MONO_NEVER);
 	loop->stopping = false;
 	atomic_store(&loop->owner, 0);
 	return r < 0 ? err_pass(r) : 0;
@@ -397,7 +397,7 @@ void loop_stop(struct loop *loop)
 
 int loop_turn(struct loop *loop, int64_t max_wait_ms)
 {
-	int r = turn(loop, mono_add_ms(mono_read(), max_wait_ms));
+	int r = loop_run_once(loop, mono_add_ms(mono_read(), max_wait_ms));
 
 	return r < 0 ? err_pass(r) : 0;
 }

@@ -8,7 +8,7 @@
 #include "core/base/obj.h"
 #include "core/log/log.h"
 
-static void on_stop_mail(struct mail *mail, bool dropped)
+static void on_loop_stop_mail(struct mail *mail, bool dropped)
 {
 	(void)dropped;
 	loop_stop(CONTAINER_OF(mail, struct loop_thread, stop_mail)->loop);
@@ -19,7 +19,7 @@ int loop_thread_init(struct loop_thread *thread, const char *name, void (*on_end
 {
 	*thread = (struct loop_thread){ .on_end = on_end,
 					.arg = arg,
-					.stop_mail = { .fn = on_stop_mail } };
+					.stop_mail = { .fn = on_loop_stop_mail } };
 	int r = loop_new(name, &thread->loop);
 	if (r == 0)
 		r = mailbox_open(&thread->mailbox, thread->loop);
@@ -28,28 +28,28 @@ int loop_thread_init(struct loop_thread *thread, const char *name, void (*on_end
 	return err_pass(r);
 }
 
-static void end(struct loop_thread *thread)
+static void loop_thread_cleanup(struct loop_thread *thread)
 {
 	if (thread->on_end)
 		thread->on_end(thread->arg);
 	mailbox_close(&thread->mailbox);
 }
 
-static void *run(void *arg)
+static void *loop_thread_main(void *arg)
 {
 	struct loop_thread *thread = arg;
 	int r = loop_run(thread->loop);
 
 	if (r < 0)
 		LOG_ERROR("thread.loop", kv_str("thread", loop_name(thread->loop)), kv_err(r));
-	end(thread);
+	loop_thread_cleanup(thread);
 	return NULL;
 }
 
 int loop_thread_start(struct loop_thread *thread)
 {
 	MUST(thread->loop && !thread->started && !thread->ended);
-	int r = -pthread_create(&thread->thread, NULL, run, thread);
+	int r = -pthread_create(&thread->thread, NULL, loop_thread_main, thread);
 	thread->started = r == 0;
 	return r < 0 ? err_new(r) : 0;
 }
@@ -74,7 +74,7 @@ void loop_thread_stop(struct loop_thread *thread)
 		loop_thread_join(thread);
 	} else {
 		thread->ended = true;
-		end(thread);
+		loop_thread_cleanup(thread);
 	}
 }
 

@@ -13,7 +13,7 @@
 STAILQ_HEAD(mail_list, mail);
 
 /* Mails that are posted during the callbacks wait for the next turn. */
-static void on_mail(void *arg)
+static void on_mailbox_readable(void *arg)
 {
 	struct mailbox *mailbox = arg;
 	struct mail_list mails = STAILQ_HEAD_INITIALIZER(mails);
@@ -39,7 +39,7 @@ int mailbox_open(struct mailbox *mailbox, struct loop *loop)
 	*mailbox = (struct mailbox){ .loop = loop, .fd = fd };
 	pthread_mutex_init(&mailbox->lock, NULL);
 	STAILQ_INIT(&mailbox->queue);
-	loop_io_init(&mailbox->io, loop, fd, on_mail, NULL, mailbox);
+	loop_io_init(&mailbox->io, loop, fd, on_mailbox_readable, NULL, mailbox);
 	int r = loop_io_want(&mailbox->io, true, false);
 	if (r < 0) {
 		fd_drop(&mailbox->fd);

@@ -43,11 +43,11 @@ void snapshot_unref(struct snapshot *snapshot)
 
 static void on_snapshot_mail(struct mail *mail, bool dropped)
 {
-	struct snapshot_mail *carrier = CONTAINER_OF(mail, struct snapshot_mail, mail);
+	struct snapshot_mail *msg = CONTAINER_OF(mail, struct snapshot_mail, mail);
 
-	MUST(carrier->kind == SNAPSHOT_MAIL_KIND);
-	struct snapshot_mail copy = *carrier;
-	OBJ_FREE(carrier);
+	MUST(msg->kind == SNAPSHOT_MAIL_KIND);
+	struct snapshot_mail copy = *msg;
+	OBJ_FREE(msg);
 	if (dropped)
 		snapshot_unref(copy.snapshot);
 	else
@@ -57,16 +57,16 @@ static void on_snapshot_mail(struct mail *mail, bool dropped)
 int snapshot_post(struct mailbox *mailbox, struct snapshot *snapshot,
 		  void (*fn)(struct snapshot *snapshot, void *arg), void *arg)
 {
-	struct snapshot_mail *carrier = OBJ_NEW(struct snapshot_mail, SNAPSHOT_MAIL_KIND);
+	struct snapshot_mail *msg = OBJ_NEW(struct snapshot_mail, SNAPSHOT_MAIL_KIND);
 
-	if (!carrier) {
+	if (!msg) {
 		snapshot_unref(snapshot);
 		return err_new(-ENOMEM);
 	}
-	carrier->mail.fn = on_snapshot_mail;
-	carrier->snapshot = snapshot;
-	carrier->fn = fn;
-	carrier->arg = arg;
-	mailbox_post(mailbox, &carrier->mail);
+	msg->mail.fn = on_snapshot_mail;
+	msg->snapshot = snapshot;
+	msg->fn = fn;
+	msg->arg = arg;
+	mailbox_post(mailbox, &msg->mail);
 	return 0;
 }

@@ -7,4 +7,4 @@
 
 #include "core/log/log.h"
 
-extern const struct log_sink log_mail_sink;
+extern const struct log_sink syslog_thread_sink;

@@ -11,143 +11,143 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 
-#define ERRANDS_KIND OBJ_KIND('e', 'r', 'n', 'd')
+#define THREAD_POOL_KIND OBJ_KIND('e', 'r', 'n', 'd')
 
-enum { MAX_THREADS = 8, TOIL_NICE = 5, N_CLIENTS = 256 /* clients may share a slot */ };
+enum { MAX_THREADS = 8, CPU_POOL_NICE = 5, N_CLIENTS = 256 /* clients may share a slot */ };
 
-struct errands {
+struct thread_pool {
 	uint32_t kind;
 	struct mailbox *mailbox;
 	pthread_mutex_t lock;
 	pthread_cond_t wake;
-	TAILQ_HEAD(errand_queue, errand) queue;
-	uint64_t turn;                 /* of the job that started last */
-	uint64_t next_turn[N_CLIENTS]; /* the finish tag of each client's last job */
+	TAILQ_HEAD(job_queue, job) queue;
+	uint64_t start_tag;                 /* of the job that started last */
+	uint64_t next_tag[N_CLIENTS]; /* the finish tag of each client's last job */
 	size_t n_queued, n_idle;
 	bool stopping;
 	size_t max_threads;
-	bool toils;
+	bool is_cpu_pool;
 	pthread_t threads[MAX_THREADS]; /* used only by the submitting thread */
 	size_t n_threads;
 };
 
-int errands_new(struct mailbox *mailbox, struct errands **ret_errands)
+int thread_pool_new(struct mailbox *mailbox, struct thread_pool **ret_pool)
 {
-	struct errands *errands = OBJ_NEW(struct errands, ERRANDS_KIND);
+	struct thread_pool *pool = OBJ_NEW(struct thread_pool, THREAD_POOL_KIND);
 
-	if (!errands)
+	if (!pool)
 		return err_new(-ENOMEM);
-	errands->mailbox = mailbox;
-	pthread_mutex_init(&errands->lock, NULL);
-	pthread_cond_init(&errands->wake, NULL);
-	TAILQ_INIT(&errands->queue);
-	errands->max_threads = MAX_THREADS;
-	*ret_errands = errands;
+	pool->mailbox = mailbox;
+	pthread_mutex_init(&pool->lock, NULL);
+	pthread_cond_init(&pool->wake, NULL);
+	TAILQ_INIT(&pool->queue);
+	pool->max_threads = MAX_THREADS;
+	*ret_pool = pool;
 	return 0;
 }
 
-int errands_new_toil(struct mailbox *mailbox, struct errands **ret_errands)
+int thread_pool_new_cpu(struct mailbox *mailbox, struct thread_pool **ret_pool)
 {
-	int r = errands_new(mailbox, ret_errands);
+	int r = thread_pool_new(mailbox, ret_pool);
 
 	if (r < 0)
 		return err_pass(r);
-	(*ret_errands)->max_threads = 1;
-	(*ret_errands)->toils = true;
+	(*ret_pool)->max_threads = 1;
+	(*ret_pool)->is_cpu_pool = true;
 	return 0;
 }
 
 /* With the lock held. NULL: the pool is stopping. */
-static struct errand *next_wait(struct errands *errands)
+static struct job *wait_for_job(struct thread_pool *pool)
 {
-	struct errand *errand;
+	struct job *job;
 
-	errands->n_idle++;
-	while (!errands->stopping && TAILQ_EMPTY(&errands->queue))
-		pthread_cond_wait(&errands->wake, &errands->lock);
-	errands->n_idle--;
-	if (errands->stopping)
+	pool->n_idle++;
+	while (!pool->stopping && TAILQ_EMPTY(&pool->queue))
+		pthread_cond_wait(&pool->wake, &pool->lock);
+	pool->n_idle--;
+	if (pool->stopping)
 		return NULL;
-	errand = TAILQ_FIRST(&errands->queue);
-	TAILQ_REMOVE(&errands->queue, errand, link);
-	errands->n_queued--;
-	errands->turn = errand->turn;
-	return errand;
+	job = TAILQ_FIRST(&pool->queue);
+	TAILQ_REMOVE(&pool->queue, job, link);
+	pool->n_queued--;
+	pool->start_tag = job->start_tag;
+	return job;
 }
 
-static void *thread_run(void *arg)
+static void *thread_pool_main(void *arg)
 {
-	struct errands *errands = OBJ_CAST(struct errands, arg, ERRANDS_KIND);
-	struct errand *errand;
+	struct thread_pool *pool = OBJ_CAST(struct thread_pool, arg, THREAD_POOL_KIND);
+	struct job *job;
 
-	if (errands->toils) /* Linux has per-thread priorities */
-		(void)setpriority(PRIO_PROCESS, (id_t)gettid(), TOIL_NICE);
-	pthread_mutex_lock(&errands->lock);
-	while ((errand = next_wait(errands))) {
-		pthread_mutex_unlock(&errands->lock);
-		errand->run(errand);
-		mailbox_post(errands->mailbox, &errand->mail);
-		pthread_mutex_lock(&errands->lock);
+	if (pool->is_cpu_pool) /* Linux has per-thread priorities */
+		(void)setpriority(PRIO_PROCESS, (id_t)gettid(), CPU_POOL_NICE);
+	pthread_mutex_lock(&pool->lock);
+	while ((job = wait_for_job(pool))) {
+		pthread_mutex_unlock(&pool->lock);
+		job->run(job);
+		mailbox_post(pool->mailbox, &job->mail);
+		pthread_mutex_lock(&pool->lock);
 	}
-	pthread_mutex_unlock(&errands->lock);
+	pthread_mutex_unlock(&pool->lock);
 	return NULL;
 }
 
 /* With the lock held. */
-static void queue_add(struct errands *errands, struct errand *errand)
+static void job_enqueue(struct thread_pool *pool, struct job *job)
 {
-	uint64_t *next = &errands->next_turn[errand->client % N_CLIENTS];
-	struct errand *before = TAILQ_LAST(&errands->queue, errand_queue);
+	uint64_t *next = &pool->next_tag[job->client % N_CLIENTS];
+	struct job *before = TAILQ_LAST(&pool->queue, job_queue);
 
-	errand->turn = errands->turn;
-	if (errand->cost) {
-		errand->turn = MAX(errand->turn, *next);
-		*next = errand->turn + errand->cost;
+	job->start_tag = pool->start_tag;
+	if (job->cost) {
+		job->start_tag = MAX(job->start_tag, *next);
+		*next = job->start_tag + job->cost;
 	}
-	while (before && before->turn > errand->turn)
-		before = TAILQ_PREV(before, errand_queue, link);
+	while (before && before->start_tag > job->start_tag)
+		before = TAILQ_PREV(before, job_queue, link);
 	if (before)
-		TAILQ_INSERT_AFTER(&errands->queue, before, errand, link);
+		TAILQ_INSERT_AFTER(&pool->queue, before, job, link);
 	else
-		TAILQ_INSERT_HEAD(&errands->queue, errand, link);
-	errands->n_queued++;
+		TAILQ_INSERT_HEAD(&pool->queue, job, link);
+	pool->n_queued++;
 }
 
-int errands_send(struct errands *errands, struct errand *errand)
+int thread_pool_submit(struct thread_pool *pool, struct job *job)
 {
-	pthread_mutex_lock(&errands->lock);
+	pthread_mutex_lock(&pool->lock);
 	bool wanted =
-		errands->n_queued >= errands->n_idle && errands->n_threads < errands->max_threads;
-	pthread_mutex_unlock(&errands->lock);
+		pool->n_queued >= pool->n_idle && pool->n_threads < pool->max_threads;
+	pthread_mutex_unlock(&pool->lock);
 	if (wanted &&
-	    pthread_create(&errands->threads[errands->n_threads], NULL, thread_run, errands) == 0)
-		errands->n_threads++;
-	if (errands->n_threads == 0)
+	    pthread_create(&pool->threads[pool->n_threads], NULL, thread_pool_main, pool) == 0)
+		pool->n_threads++;
+	if (pool->n_threads == 0)
 		return err_new(-EAGAIN);
-	pthread_mutex_lock(&errands->lock);
-	queue_add(errands, errand);
-	pthread_cond_signal(&errands->wake);
-	pthread_mutex_unlock(&errands->lock);
+	pthread_mutex_lock(&pool->lock);
+	job_enqueue(pool, job);
+	pthread_cond_signal(&pool->wake);
+	pthread_mutex_unlock(&pool->lock);
 	return 0;
 }
 
-void errands_free(struct errands *errands)
+void thread_pool_free(struct thread_pool *pool)
 {
-	struct errand *errand;
+	struct job *job;
 
-	if (!errands)
+	if (!pool)
 		return;
-	pthread_mutex_lock(&errands->lock);
-	errands->stopping = true;
-	pthread_cond_broadcast(&errands->wake);
-	pthread_mutex_unlock(&errands->lock);
-	for (size_t i = 0; i < errands->n_threads; i++)
-		pthread_join(errands->threads[i], NULL);
-	while ((errand = TAILQ_FIRST(&errands->queue))) {
-		TAILQ_REMOVE(&errands->queue, errand, link);
-		errand->mail.fn(&errand->mail, true);
+	pthread_mutex_lock(&pool->lock);
+	pool->stopping = true;
+	pthread_cond_broadcast(&pool->wake);
+	pthread_mutex_unlock(&pool->lock);
+	for (size_t i = 0; i < pool->n_threads; i++)
+		pthread_join(pool->threads[i], NULL);
+	while ((job = TAILQ_FIRST(&pool->queue))) {
+		TAILQ_REMOVE(&pool->queue, job, link);
+		job->mail.fn(&job->mail, true);
 	}
-	pthread_cond_destroy(&errands->wake);
-	pthread_mutex_destroy(&errands->lock);
-	OBJ_FREE(errands);
+	pthread_cond_destroy(&pool->wake);
+	pthread_mutex_destroy(&pool->lock);
+	OBJ_FREE(pool);
 }

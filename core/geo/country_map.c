@@ -19,7 +19,7 @@ struct country_map {
 	bool has_countries;
 };
 
-static void map_free(struct snapshot *snapshot)
+static void country_map_destroy(struct snapshot *snapshot)
 {
 	struct country_map *map = CONTAINER_OF(snapshot, struct country_map, snapshot);
 
@@ -28,7 +28,7 @@ static void map_free(struct snapshot *snapshot)
 	free(map);
 }
 
-static uint64_t stamp_of(const struct geography_conf *conf)
+static uint64_t source_stamp(const struct geography_conf *conf)
 {
 	uint64_t stamp = hash_fixed(span_str(conf->database), 0);
 
@@ -37,7 +37,7 @@ static uint64_t stamp_of(const struct geography_conf *conf)
 	return hash_file_stamp(conf->database, stamp);
 }
 
-static int code_of(const struct geo_record *record, void *arg, uint32_t *ret_value)
+static int country_code_of_record(const struct geo_record *record, void *arg, uint32_t *ret_value)
 {
 	struct country_map *map = arg;
 
@@ -51,7 +51,7 @@ static int code_of(const struct geo_record *record, void *arg, uint32_t *ret_val
 	return 0;
 }
 
-static int fold(const struct geography_conf *conf, struct country_map *map, const char **ret_why)
+static int country_trees_build(const struct geography_conf *conf, struct country_map *map, const char **ret_why)
 {
 	CLEANUP(free_drop) const char **path = calloc(conf->n_country_path + 1, sizeof(*path));
 	struct geo_db *db;
@@ -64,29 +64,29 @@ static int fold(const struct geography_conf *conf, struct country_map *map, cons
 	if (r < 0)
 		return err_pass(r);
 	*ret_why = "it is damaged";
-	r = geo_db_fold(db, true, code_of, map, &map->v4);
+	r = geo_db_to_tree(db, true, country_code_of_record, map, &map->v4);
 	if (r == 0)
-		r = geo_db_fold(db, false, code_of, map, &map->v6);
+		r = geo_db_to_tree(db, false, country_code_of_record, map, &map->v6);
 	geo_db_close(db);
 	return err_pass(r);
 }
 
-int country_map_new(const struct geography_conf *conf, struct country_map *before,
+int country_map_new(const struct geography_conf *conf, struct country_map *previous,
 		    struct country_map **ret_map, const char **ret_why)
 {
-	uint64_t stamp = stamp_of(conf);
+	uint64_t stamp = source_stamp(conf);
 
-	if (before && before->stamp == stamp) {
-		snapshot_ref(&before->snapshot);
-		*ret_map = before;
+	if (previous && previous->stamp == stamp) {
+		snapshot_ref(&previous->snapshot);
+		*ret_map = previous;
 		return 0;
 	}
 	struct country_map *map = calloc(1, sizeof(*map));
 	if (!map)
 		return err_new(-ENOMEM);
-	snapshot_init(&map->snapshot, map_free);
+	snapshot_init(&map->snapshot, country_map_destroy);
 	map->stamp = stamp;
-	int r = fold(conf, map, ret_why);
+	int r = country_trees_build(conf, map, ret_why);
 	if (r < 0) {
 		country_map_unref(map);
 		return err_pass(r);

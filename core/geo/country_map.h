@@ -13,7 +13,7 @@ struct country_map;
 /* Returns one reference. It reuses `previous` (may be NULL) if the file and the country path are
  * unchanged; a conversion takes about 0.1 s. Errors: -ENOENT, -EINVAL, -ENOMEM; *ret_why is then a
  * static message. */
-int country_map_new(const struct geography_conf *conf, struct country_map *before,
+int country_map_new(const struct geography_conf *conf, struct country_map *previous,
 		    struct country_map **ret_map, const char **ret_why);
 void country_map_unref(struct country_map *map); /* NULL is fine */
 

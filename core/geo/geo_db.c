@@ -33,7 +33,7 @@ struct geo_db {
 
 /* Replaces the library's file mapping with a private copy. Otherwise overwriting the file would
  * change the data in use, and truncating it would raise SIGBUS. */
-static bool part_from_file(const MMDB_s *mmdb, const char *path)
+static bool mmdb_copy_mapping(const MMDB_s *mmdb, const char *path)
 {
 	CLEANUP(fd_drop) int fd = open(path, O_RDONLY | O_CLOEXEC);
 	size_t len = (size_t)mmdb->file_size;
@@ -45,7 +45,7 @@ static bool part_from_file(const MMDB_s *mmdb, const char *path)
 }
 
 /* False: out of memory. */
-static bool split_dotted(struct geo_db *db)
+static bool country_path_split(struct geo_db *db)
 {
 	const char *const *path = db->country_path;
 
@@ -70,13 +70,13 @@ int geo_db_open(const char *path, const char *const *country_path, struct geo_db
 		OBJ_FREE(db);
 		return err_new(status == MMDB_FILE_OPEN_ERROR ? -ENOENT : -EINVAL);
 	}
-	if (!part_from_file(&db->mmdb, path)) {
+	if (!mmdb_copy_mapping(&db->mmdb, path)) {
 		*ret_why = "the file could not be read completely";
 		geo_db_close(db);
 		return err_new(-EINVAL);
 	}
 	db->country_path = country_path;
-	if (!split_dotted(db)) {
+	if (!country_path_split(db)) {
 		*ret_why = "out of memory";
 		geo_db_close(db);
 		return err_new(-ENOMEM);
@@ -94,7 +94,7 @@ void geo_db_close(struct geo_db *db)
 	OBJ_FREE(db);
 }
 
-int64_t geo_db_made_s(const struct geo_db *db)
+int64_t geo_db_build_time_s(const struct geo_db *db)
 {
 	return (int64_t)MIN(db->mmdb.metadata.build_epoch, (uint64_t)INT64_MAX);
 }
@@ -117,16 +117,16 @@ static field_path coordinate_paths[][2] = {
 	{ { "lat" }, { "lon" } },
 };
 
-static bool read_value(MMDB_entry_s *entry, const char *const *path, MMDB_entry_data_s *ret_data)
+static bool mmdb_read_value(MMDB_entry_s *entry, const char *const *path, MMDB_entry_data_s *ret_data)
 {
 	return MMDB_aget_value(entry, ret_data, path) == MMDB_SUCCESS && ret_data->has_data;
 }
 
-static bool read_code(MMDB_entry_s *entry, const char *const *path, char ret_code[3])
+static bool mmdb_read_code(MMDB_entry_s *entry, const char *const *path, char ret_code[3])
 {
 	MMDB_entry_data_s data;
 
-	if (!read_value(entry, path, &data) || data.type != MMDB_DATA_TYPE_UTF8_STRING ||
+	if (!mmdb_read_value(entry, path, &data) || data.type != MMDB_DATA_TYPE_UTF8_STRING ||
 	    data.data_size != 2)
 		return false;
 	for (size_t i = 0; i < 2; i++)
@@ -134,7 +134,7 @@ static bool read_code(MMDB_entry_s *entry, const char *const *path, char ret_cod
 	return true;
 }
 
-static double parse_degrees(const char *at, size_t len)
+static double mmdb_parse_degrees(const char *at, size_t len)
 {
 	char text[32] = "", *end;
 
@@ -146,11 +146,11 @@ static double parse_degrees(const char *at, size_t len)
 }
 
 /* NAN: the field is missing, or is not a number. */
-static double read_degrees(MMDB_entry_s *entry, const char *const *path)
+static double mmdb_read_degrees(MMDB_entry_s *entry, const char *const *path)
 {
 	MMDB_entry_data_s data;
 
-	if (!read_value(entry, path, &data))
+	if (!mmdb_read_value(entry, path, &data))
 		return NAN;
 	switch (data.type) {
 	case MMDB_DATA_TYPE_DOUBLE:
@@ -164,17 +164,17 @@ static double read_degrees(MMDB_entry_s *entry, const char *const *path)
 	case MMDB_DATA_TYPE_UINT32:
 		return data.uint32;
 	case MMDB_DATA_TYPE_UTF8_STRING:
-		return parse_degrees(data.utf8_string, data.data_size);
+		return mmdb_parse_degrees(data.utf8_string, data.data_size);
 	default:
 		return NAN;
 	}
 }
 
 /* 0, 0 is in the Atlantic: it is a placeholder for an unknown location. */
-static bool read_coordinates(MMDB_entry_s *entry, field_path paths[2], struct geo_record *record)
+static bool mmdb_read_coordinates(MMDB_entry_s *entry, field_path paths[2], struct geo_record *record)
 {
-	double latitude = read_degrees(entry, paths[0]);
-	double longitude = isnan(latitude) ? NAN : read_degrees(entry, paths[1]);
+	double latitude = mmdb_read_degrees(entry, paths[0]);
+	double longitude = isnan(latitude) ? NAN : mmdb_read_degrees(entry, paths[1]);
 
 	if (!(fabs(latitude) <= 90 && fabs(longitude) <= 180) || (latitude == 0 && longitude == 0))
 		return false;
@@ -183,186 +183,186 @@ static bool read_coordinates(MMDB_entry_s *entry, field_path paths[2], struct ge
 	return true;
 }
 
-static void read_record(const struct geo_db *db, MMDB_entry_s entry, struct geo_record *record)
+static void mmdb_read_record(const struct geo_db *db, MMDB_entry_s entry, struct geo_record *record)
 {
 	*record = (struct geo_record){ 0 };
-	if (db->country_path && !read_code(&entry, db->country_path, record->country) && db->dotted)
-		read_code(&entry, db->dotted_keys, record->country);
+	if (db->country_path && !mmdb_read_code(&entry, db->country_path, record->country) && db->dotted)
+		mmdb_read_code(&entry, db->dotted_keys, record->country);
 	for (size_t i = 0; !db->country_path && !record->country[0] && i < ARRAY_LEN(country_paths);
 	     i++)
-		read_code(&entry, country_paths[i], record->country);
+		mmdb_read_code(&entry, country_paths[i], record->country);
 	for (size_t i = 0; !record->continent[0] && i < ARRAY_LEN(continent_paths); i++)
-		read_code(&entry, continent_paths[i], record->continent);
+		mmdb_read_code(&entry, continent_paths[i], record->continent);
 	for (size_t i = 0; !record->located && i < ARRAY_LEN(coordinate_paths); i++)
-		record->located = read_coordinates(&entry, coordinate_paths[i], record);
+		record->located = mmdb_read_coordinates(&entry, coordinate_paths[i], record);
 }
 
 /* ---- conversion to a prefix tree ---- */
 
-struct seen { /* the cached value of a record */
+struct mmdb_cached_record { /* the cached value of a record */
 	UT_hash_handle hh;
 	uint32_t offset;
 	uint32_t value;
 };
 
-struct frame {
+struct mmdb_walk_frame {
 	uint32_t node;
 	prefix_part zero;
-	uint8_t n_done; /* children started: 0, 1 or 2 */
+	uint8_t n_started; /* children started: 0, 1 or 2 */
 };
 
-struct fold {
+struct mmdb_walk {
 	const struct geo_db *db;
 	struct prefix_tree *tree;
 	geo_value_fn value;
 	void *arg;
-	struct seen *seen;
+	struct mmdb_cached_record *cache;
 	uint32_t skip_node; /* the IPv4 subtree inside an IPv6 tree; UINT32_MAX: none */
-	struct frame stack[MAX_DEPTH + 1];
+	struct mmdb_walk_frame stack[MAX_DEPTH + 1];
 	unsigned depth, max_depth;
 	size_t n_entered;
 	prefix_part result;
 	bool done;
 };
 
-static int remember(struct fold *fold, uint32_t offset, uint32_t value)
+static int mmdb_walk_cache(struct mmdb_walk *walk, uint32_t offset, uint32_t value)
 {
-	struct seen *seen = calloc(1, sizeof(*seen));
+	struct mmdb_cached_record *cached = calloc(1, sizeof(*cached));
 
-	if (!seen)
+	if (!cached)
 		return err_new(-ENOMEM);
-	seen->offset = offset;
-	seen->value = value;
-	if (!TABLE_ADD(fold->seen, span_of(&seen->offset, sizeof(seen->offset)), seen)) {
-		free(seen);
+	cached->offset = offset;
+	cached->value = value;
+	if (!TABLE_ADD(walk->cache, span_of(&cached->offset, sizeof(cached->offset)), cached)) {
+		free(cached);
 		return err_new(-ENOMEM);
 	}
 	return 0;
 }
 
-static int value_of(struct fold *fold, MMDB_entry_s entry, uint32_t *ret_value)
+static int mmdb_walk_value(struct mmdb_walk *walk, MMDB_entry_s entry, uint32_t *ret_value)
 {
-	struct seen *seen = NULL;
+	struct mmdb_cached_record *cached = NULL;
 
-	TABLE_FIND(fold->seen, span_of(&entry.offset, sizeof(entry.offset)), seen);
-	if (seen) {
-		*ret_value = seen->value;
+	TABLE_FIND(walk->cache, span_of(&entry.offset, sizeof(entry.offset)), cached);
+	if (cached) {
+		*ret_value = cached->value;
 		return 0;
 	}
 	struct geo_record record;
-	read_record(fold->db, entry, &record);
+	mmdb_read_record(walk->db, entry, &record);
 	uint32_t value = PREFIX_TREE_NONE;
-	int r = fold->value(&record, fold->arg, &value);
+	int r = walk->value(&record, walk->arg, &value);
 	if (r < 0)
 		return err_pass(r);
 
 	*ret_value = value;
-	return err_pass(remember(fold, entry.offset, value));
+	return err_pass(mmdb_walk_cache(walk, entry.offset, value));
 }
 
 /* Passes a finished subtree to its parent frame, and joins and pops every complete frame. */
-static int deliver(struct fold *fold, prefix_part part)
+static int mmdb_walk_ascend(struct mmdb_walk *walk, prefix_part part)
 {
-	while (fold->depth > 0) {
-		struct frame *top = &fold->stack[fold->depth - 1];
-		if (top->n_done == 1) {
+	while (walk->depth > 0) {
+		struct mmdb_walk_frame *top = &walk->stack[walk->depth - 1];
+		if (top->n_started == 1) {
 			top->zero = part;
 			return 0;
 		}
-		int r = prefix_tree_join(fold->tree, top->zero, part, &part);
+		int r = prefix_tree_join(walk->tree, top->zero, part, &part);
 		if (r < 0)
 			return err_pass(r);
-		fold->depth--;
+		walk->depth--;
 	}
-	fold->result = part;
-	fold->done = true;
+	walk->result = part;
+	walk->done = true;
 	return 0;
 }
 
-static int enter(struct fold *fold, uint64_t node)
+static int mmdb_walk_descend(struct mmdb_walk *walk, uint64_t node)
 {
-	if (node == fold->skip_node)
-		return deliver(fold, prefix_tree_leaf(PREFIX_TREE_NONE));
-	if (fold->depth >= fold->max_depth || ++fold->n_entered > MAX_TREE_NODES)
+	if (node == walk->skip_node)
+		return mmdb_walk_ascend(walk, prefix_tree_leaf(PREFIX_TREE_NONE));
+	if (walk->depth >= walk->max_depth || ++walk->n_entered > MAX_TREE_NODES)
 		return err_new(-EINVAL); /* a loop in a damaged file */
-	fold->stack[fold->depth++] = (struct frame){ .node = (uint32_t)node };
+	walk->stack[walk->depth++] = (struct mmdb_walk_frame){ .node = (uint32_t)node };
 	return 0;
 }
 
-static int take_record(struct fold *fold, uint8_t type, uint64_t record, MMDB_entry_s entry)
+static int mmdb_walk_child(struct mmdb_walk *walk, uint8_t type, uint64_t record, MMDB_entry_s entry)
 {
 	uint32_t value = PREFIX_TREE_NONE;
 	int r;
 
 	switch (type) {
 	case MMDB_RECORD_TYPE_SEARCH_NODE:
-		return enter(fold, record);
+		return mmdb_walk_descend(walk, record);
 	case MMDB_RECORD_TYPE_EMPTY:
-		return deliver(fold, prefix_tree_leaf(PREFIX_TREE_NONE));
+		return mmdb_walk_ascend(walk, prefix_tree_leaf(PREFIX_TREE_NONE));
 	case MMDB_RECORD_TYPE_DATA:
-		r = value_of(fold, entry, &value);
-		return r < 0 ? r : deliver(fold, prefix_tree_leaf(value));
+		r = mmdb_walk_value(walk, entry, &value);
+		return r < 0 ? r : mmdb_walk_ascend(walk, prefix_tree_leaf(value));
 	default:
 		return err_new(-EINVAL);
 	}
 }
 
-static int step(struct fold *fold)
+static int mmdb_walk_step(struct mmdb_walk *walk)
 {
-	struct frame *top = &fold->stack[fold->depth - 1];
+	struct mmdb_walk_frame *top = &walk->stack[walk->depth - 1];
 	MMDB_search_node_s node;
 
-	if (MMDB_read_node(&fold->db->mmdb, top->node, &node) != MMDB_SUCCESS)
+	if (MMDB_read_node(&walk->db->mmdb, top->node, &node) != MMDB_SUCCESS)
 		return err_new(-EINVAL);
-	if (top->n_done++ == 0)
-		return take_record(fold, node.left_record_type, node.left_record,
+	if (top->n_started++ == 0)
+		return mmdb_walk_child(walk, node.left_record_type, node.left_record,
 				   node.left_record_entry);
-	return take_record(fold, node.right_record_type, node.right_record,
+	return mmdb_walk_child(walk, node.right_record_type, node.right_record,
 			   node.right_record_entry);
 }
 
-static int start(struct fold *fold, bool v4)
+static int mmdb_walk_start(struct mmdb_walk *walk, bool v4)
 {
-	const MMDB_s *mmdb = &fold->db->mmdb;
+	const MMDB_s *mmdb = &walk->db->mmdb;
 	bool v4_only = mmdb->metadata.ip_version == 4;
 
-	fold->skip_node = UINT32_MAX;
-	fold->max_depth = v4 ? 32 : MAX_DEPTH;
+	walk->skip_node = UINT32_MAX;
+	walk->max_depth = v4 ? 32 : MAX_DEPTH;
 	if (v4)
-		return enter(fold, v4_only ? 0 : mmdb->ipv4_start_node.node_value);
+		return mmdb_walk_descend(walk, v4_only ? 0 : mmdb->ipv4_start_node.node_value);
 	if (v4_only)
-		return deliver(fold, prefix_tree_leaf(PREFIX_TREE_NONE));
-	fold->skip_node = mmdb->ipv4_start_node.node_value;
-	return enter(fold, 0);
+		return mmdb_walk_ascend(walk, prefix_tree_leaf(PREFIX_TREE_NONE));
+	walk->skip_node = mmdb->ipv4_start_node.node_value;
+	return mmdb_walk_descend(walk, 0);
 }
 
-int geo_db_fold(const struct geo_db *db, bool v4, geo_value_fn value, void *arg,
+int geo_db_to_tree(const struct geo_db *db, bool v4, geo_value_fn value, void *arg,
 		struct prefix_tree **ret_tree)
 {
-	struct fold *fold = calloc(1, sizeof(*fold));
-	if (!fold)
+	struct mmdb_walk *walk = calloc(1, sizeof(*walk));
+	if (!walk)
 		return err_new(-ENOMEM);
-	fold->db = db;
-	fold->value = value;
-	fold->arg = arg;
+	walk->db = db;
+	walk->value = value;
+	walk->arg = arg;
 
-	int r = prefix_tree_new(MAX_TREE_NODES, &fold->tree);
+	int r = prefix_tree_new(MAX_TREE_NODES, &walk->tree);
 	if (r == 0)
-		r = start(fold, v4);
-	while (r == 0 && !fold->done)
-		r = step(fold);
+		r = mmdb_walk_start(walk, v4);
+	while (r == 0 && !walk->done)
+		r = mmdb_walk_step(walk);
 	if (r == 0)
-		r = prefix_tree_finish(fold->tree, fold->result);
+		r = prefix_tree_finish(walk->tree, walk->result);
 	if (r == 0)
-		*ret_tree = TAKE(fold->tree);
+		*ret_tree = TAKE(walk->tree);
 
-	struct seen *seen, *next;
-	TABLE_FOREACH (fold->seen, seen, next) {
-		TABLE_DELETE(fold->seen, seen);
-		free(seen);
+	struct mmdb_cached_record *cached, *next;
+	TABLE_FOREACH (walk->cache, cached, next) {
+		TABLE_DELETE(walk->cache, cached);
+		free(cached);
 	}
-	prefix_tree_free(fold->tree);
-	free(fold);
+	prefix_tree_free(walk->tree);
+	free(walk);
 	return err_pass(r);
 }
 
@@ -376,6 +376,6 @@ bool geo_db_find(const struct geo_db *db, const struct addr *addr, struct geo_re
 	MMDB_lookup_result_s found = MMDB_lookup_sockaddr(&db->mmdb, &plain.any, &error);
 	if (error != MMDB_SUCCESS || !found.found_entry)
 		return false;
-	read_record(db, found.entry, ret_record);
+	mmdb_read_record(db, found.entry, ret_record);
 	return true;
 }

@@ -17,7 +17,7 @@ int geo_db_open(const char *path, const char *const *country_path, struct geo_db
 		const char **ret_why);
 void geo_db_close(struct geo_db *db); /* NULL is fine */
 /* The build time from the metadata, in Unix seconds. */
-int64_t geo_db_made_s(const struct geo_db *db);
+int64_t geo_db_build_time_s(const struct geo_db *db);
 
 struct geo_record {
 	char country[3];            /* ISO 3166-1, in capitals; "": none */
@@ -31,7 +31,7 @@ typedef int (*geo_value_fn)(const struct geo_record *record, void *arg, uint32_t
 
 /* Converts the IPv4 or IPv6 networks into a new, finished tree. Errors: those of value(), -EINVAL
  * (the database is damaged), -ENOMEM. */
-int geo_db_fold(const struct geo_db *db, bool v4, geo_value_fn value, void *arg,
+int geo_db_to_tree(const struct geo_db *db, bool v4, geo_value_fn value, void *arg,
 		struct prefix_tree **ret_tree);
 /* Returns false if the address has no record. */
 bool geo_db_find(const struct geo_db *db, const struct addr *addr, struct geo_record *ret_record);

@@ -16,13 +16,13 @@
 
 enum { MAX_TABLE_LINES = 200000, MAX_LINKS = 100000, TCP_LISTENING = 0x0a };
 
-static void file_drop(FILE **file)
+static void proc_file_drop(FILE **file)
 {
 	if (*file)
 		fclose(*file);
 }
 
-static void dir_drop(DIR **dir)
+static void proc_dir_drop(DIR **dir)
 {
 	if (*dir)
 		closedir(*dir);
@@ -30,7 +30,7 @@ static void dir_drop(DIR **dir)
 
 /* A line is `sl local:port remote:port state tx:rx tr:when retrans uid timeout inode …`, in hex
  * except for uid, timeout and inode. Returns false for another port or a non-listening socket. */
-static bool line_matches(char *line, unsigned port, bool is_stream, unsigned long *ret_inode)
+static bool proc_net_line_matches(char *line, unsigned port, bool is_stream, unsigned long *ret_inode)
 {
 	char *words[10], *rest = line, *word;
 	size_t n = 0;
@@ -49,25 +49,25 @@ static bool line_matches(char *line, unsigned port, bool is_stream, unsigned lon
 	return *ret_inode != 0;
 }
 
-static bool table_find(const char *path, unsigned port, bool is_stream, unsigned long *ret_inode)
+static bool proc_net_find_inode(const char *path, unsigned port, bool is_stream, unsigned long *ret_inode)
 {
 	char line[512];
-	CLEANUP(file_drop) FILE *file = fopen(path, "re");
+	CLEANUP(proc_file_drop) FILE *file = fopen(path, "re");
 
 	if (!file)
 		return false;
 	for (unsigned i = 0; i < MAX_TABLE_LINES && fgets(line, sizeof(line), file); i++)
-		if (line_matches(line, port, is_stream, ret_inode))
+		if (proc_net_line_matches(line, port, is_stream, ret_inode))
 			return true;
 	return false;
 }
 
-static bool process_has(const char *pid, const char *link, unsigned *n_links)
+static bool process_has_fd_link(const char *pid, const char *link, unsigned *n_links)
 {
 	char path[64], target[64];
 
 	snprintf(path, sizeof(path), "/proc/%.20s/fd", pid);
-	CLEANUP(dir_drop) DIR *dir = opendir(path);
+	CLEANUP(proc_dir_drop) DIR *dir = opendir(path);
 	if (!dir)
 		return false;
 	for (struct dirent *e = readdir(dir); e && *n_links < MAX_LINKS; e = readdir(dir)) {
@@ -82,38 +82,38 @@ static bool process_has(const char *pid, const char *link, unsigned *n_links)
 	return false;
 }
 
-static void holder_fill(int pid, struct sock_holder *holder)
+static void port_owner_read(int pid, struct port_owner *owner)
 {
 	char path[64];
 
-	*holder = (struct sock_holder){ .pid = pid, .name = "?" };
+	*owner = (struct port_owner){ .pid = pid, .name = "?" };
 	snprintf(path, sizeof(path), "/proc/%d/comm", pid);
-	CLEANUP(file_drop) FILE *file = fopen(path, "re");
-	if (file && fgets(holder->name, sizeof(holder->name), file))
-		holder->name[strcspn(holder->name, "\n")] = 0;
+	CLEANUP(proc_file_drop) FILE *file = fopen(path, "re");
+	if (file && fgets(owner->name, sizeof(owner->name), file))
+		owner->name[strcspn(owner->name, "\n")] = 0;
 }
 
-static bool inode_find(unsigned long inode, struct sock_holder *ret_holder)
+static bool port_owner_by_inode(unsigned long inode, struct port_owner *ret_owner)
 {
 	char link[64];
 	unsigned n_links = 0;
 
 	snprintf(link, sizeof(link), "socket:[%lu]", inode);
-	CLEANUP(dir_drop) DIR *dir = opendir("/proc");
+	CLEANUP(proc_dir_drop) DIR *dir = opendir("/proc");
 	if (!dir)
 		return false;
 	for (struct dirent *e = readdir(dir); e && n_links < MAX_LINKS; e = readdir(dir)) {
 		if (!isdigit((unsigned char)e->d_name[0]) ||
-		    !process_has(e->d_name, link, &n_links))
+		    !process_has_fd_link(e->d_name, link, &n_links))
 			continue;
-		holder_fill((int)strtol(e->d_name, NULL, 10), ret_holder);
+		port_owner_read((int)strtol(e->d_name, NULL, 10), ret_owner);
 		return true;
 	}
 	return false;
 }
 
 /* For a Unix socket, SO_PEERCRED names the listening process. */
-static bool unix_find(const struct addr *addr, struct sock_holder *ret_holder)
+static bool port_owner_of_unix(const struct addr *addr, struct port_owner *ret_owner)
 {
 	struct ucred peer;
 	socklen_t len = sizeof(peer);
@@ -123,11 +123,11 @@ static bool unix_find(const struct addr *addr, struct sock_holder *ret_holder)
 	if (fd < 0 || connect(fd, &addr->any, addr->len) != 0 ||
 	    getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) != 0)
 		return false;
-	holder_fill(peer.pid, ret_holder);
+	port_owner_read(peer.pid, ret_owner);
 	return true;
 }
 
-bool sock_holder_find(const struct addr *addr, enum sock_type type, struct sock_holder *ret_holder)
+bool port_owner_find(const struct addr *addr, enum sock_type type, struct port_owner *ret_owner)
 {
 	static const char *const tables[2][2] = {
 		[SOCK_TYPE_STREAM] = { "/proc/net/tcp", "/proc/net/tcp6" },
@@ -139,10 +139,10 @@ bool sock_holder_find(const struct addr *addr, enum sock_type type, struct sock_
 	if (addr->len == 0)
 		return false;
 	if (addr->any.sa_family == AF_UNIX)
-		return is_stream && unix_find(addr, ret_holder);
+		return is_stream && port_owner_of_unix(addr, ret_owner);
 	for (size_t i = 0; i < 2; i++)
-		if (table_find(tables[type][i], addr_port(addr), is_stream, &inode) &&
-		    inode_find(inode, ret_holder))
+		if (proc_net_find_inode(tables[type][i], addr_port(addr), is_stream, &inode) &&
+		    port_owner_by_inode(inode, ret_owner))
 			return true;
 	return false;
 }

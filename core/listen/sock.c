@@ -29,7 +29,7 @@ int sock_registry_new(struct sock_registry **ret_registry)
 		return err_new(-ENOMEM);
 	registry->owner = geteuid();
 	TAILQ_INIT(&registry->entries);
-	TAILQ_INIT(&registry->leaving);
+	TAILQ_INIT(&registry->removed);
 	*ret_registry = registry;
 	return 0;
 }
@@ -52,9 +52,9 @@ void sock_entries_close(struct sock_entries *entries)
 
 static void entry_unlink_file(const struct sock_registry *registry, const struct sock_entry *entry)
 {
-	if (!registry->given && entry->fact.bound.any.sa_family == AF_UNIX &&
-	    !sock_lent_find(registry, entry->fact.type, &entry->fact.bound))
-		unlink(entry->fact.bound.un.sun_path);
+	if (!registry->handed_over && entry->desc.bound.any.sa_family == AF_UNIX &&
+	    !sock_activated_find(registry, entry->desc.type, &entry->desc.bound))
+		unlink(entry->desc.bound.un.sun_path);
 }
 
 void sock_registry_free(struct sock_registry *registry)
@@ -67,23 +67,23 @@ void sock_registry_free(struct sock_registry *registry)
 	TAILQ_FOREACH (entry, &registry->entries, link)
 		entry_unlink_file(registry, entry);
 	sock_entries_close(&registry->entries);
-	sock_entries_close(&registry->leaving);
+	sock_entries_close(&registry->removed);
 	OBJ_FREE(registry);
 }
 
 /* Compares everything except the slot. */
-static bool same_group(const struct sock_fact *a, const struct sock_fact *b)
+static bool is_same_sock_group(const struct sock_desc *a, const struct sock_desc *b)
 {
 	return a->type == b->type && strcmp(a->purpose, b->purpose) == 0 &&
-	       addr_eq(&a->asked, &b->asked);
+	       addr_eq(&a->requested, &b->requested);
 }
 
-struct sock_entry *sock_find(const struct sock_entries *entries, const struct sock_fact *key)
+struct sock_entry *sock_find(const struct sock_entries *entries, const struct sock_desc *key)
 {
 	struct sock_entry *entry;
 
 	TAILQ_FOREACH (entry, entries, link)
-		if (entry->fact.slot == key->slot && same_group(&entry->fact, key))
+		if (entry->desc.slot == key->slot && is_same_sock_group(&entry->desc, key))
 			return entry;
 	return NULL;
 }
@@ -91,18 +91,18 @@ struct sock_entry *sock_find(const struct sock_entries *entries, const struct so
 /* ---- binding ----------------------------------------------------------------------------------
  */
 
-static int option_on(int fd, int level, int name)
+static int sock_option_enable(int fd, int level, int name)
 {
 	const int on = 1;
 
 	return setsockopt(fd, level, name, &on, sizeof(on)) == 0 ? 0 : err_new(-errno);
 }
 
-static int socket_new(const struct sock_fact *fact, int *ret_fd)
+static int sock_create(const struct sock_desc *desc, int *ret_fd)
 {
-	int type = fact->type == SOCK_TYPE_STREAM ? SOCK_STREAM : SOCK_DGRAM;
-	int family = fact->asked.any.sa_family;
-	const int v6_only = !addr_is_dual_stack(&fact->asked);
+	int type = desc->type == SOCK_TYPE_STREAM ? SOCK_STREAM : SOCK_DGRAM;
+	int family = desc->requested.any.sa_family;
+	const int v6_only = !addr_is_dual_stack(&desc->requested);
 	CLEANUP(fd_drop) int fd = socket(family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	int r = 0;
 
@@ -112,55 +112,55 @@ static int socket_new(const struct sock_fact *fact, int *ret_fd)
 	    setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &v6_only, sizeof(v6_only)) < 0)
 		r = err_new(-errno);
 	/* Allows binding despite TIME_WAIT. On UDP it would let other processes share the port. */
-	if (r == 0 && family != AF_UNIX && fact->type == SOCK_TYPE_STREAM)
-		r = option_on(fd, SOL_SOCKET, SO_REUSEADDR);
+	if (r == 0 && family != AF_UNIX && desc->type == SOCK_TYPE_STREAM)
+		r = sock_option_enable(fd, SOL_SOCKET, SO_REUSEADDR);
 	if (r < 0)
 		return err_pass(r);
 	*ret_fd = TAKE_FD(fd);
 	return 0;
 }
 
-static int bind_to(int fd, struct addr addr)
+static int sock_bind_addr(int fd, struct addr addr)
 {
 	if (addr_is_dual_stack(&addr))
 		addr = addr_any(AF_INET6, addr_port(&addr));
 	return bind(fd, &addr.any, addr.len) == 0 ? 0 : err_new(-errno);
 }
 
-static bool has_port(const struct sock_entries *entries, enum sock_type type,
+static bool entries_have_port(const struct sock_entries *entries, enum sock_type type,
 		     const struct addr *addr)
 {
 	const struct sock_entry *entry;
 
 	TAILQ_FOREACH (entry, entries, link)
-		if (entry->fact.type == type && addr_port(&entry->fact.bound) == addr_port(addr))
+		if (entry->desc.type == type && addr_port(&entry->desc.bound) == addr_port(addr))
 			return true;
 	return false;
 }
 
 /* SO_REUSEPORT would otherwise send some of a listener's clients to the admin port. */
-static bool serves_another_purpose(const struct sock_entry *entry, const struct sock_fact *fact)
+static bool serves_another_purpose(const struct sock_entry *entry, const struct sock_desc *desc)
 {
-	return entry->claimed && entry->fact.type == fact->type && addr_port(&fact->asked) &&
-	       addr_shares_socket(&entry->fact.bound, &fact->asked) &&
-	       strcmp(entry->fact.purpose, fact->purpose) != 0;
+	return entry->claimed && entry->desc.type == desc->type && addr_port(&desc->requested) &&
+	       addr_shares_socket(&entry->desc.bound, &desc->requested) &&
+	       strcmp(entry->desc.purpose, desc->purpose) != 0;
 }
 
 /* SO_REUSEPORT would share the port with a second instance that was started by mistake, so the
  * first slot tries a bind without it. The test is skipped if this process already has a socket on
  * the port, at any address. */
-static int stranger_check(const struct sock_registry *registry, const struct sock_fact *fact,
+static int port_check_unused(const struct sock_registry *registry, const struct sock_desc *desc,
 			  const struct addr *addr)
 {
 	CLEANUP(fd_drop) int fd = -1;
 
-	if (has_port(&registry->entries, fact->type, addr) ||
-	    has_port(&registry->leaving, fact->type, addr))
+	if (entries_have_port(&registry->entries, desc->type, addr) ||
+	    entries_have_port(&registry->removed, desc->type, addr))
 		return 0;
-	int r = socket_new(fact, &fd);
+	int r = sock_create(desc, &fd);
 	if (r < 0)
 		return err_pass(r);
-	return err_pass(bind_to(fd, *addr));
+	return err_pass(sock_bind_addr(fd, *addr));
 }
 
 /* Removes a Unix socket file on which no process listens. */
@@ -180,23 +180,23 @@ static int stale_file_remove(const struct addr *addr)
 	return unlink(addr->un.sun_path) == 0 ? 0 : err_new(-errno);
 }
 
-static int socket_tune(int fd, const struct sock_wish *wish)
+static int socket_tune(int fd, const struct sock_request *request)
 {
-	bool is_inet = wish->addr.any.sa_family != AF_UNIX;
+	bool is_inet = request->addr.any.sa_family != AF_UNIX;
 	/* Accepted connections inherit it, which saves each a system call. */
-	int r = is_inet && wish->type == SOCK_TYPE_STREAM ? option_on(fd, IPPROTO_TCP, TCP_NODELAY)
+	int r = is_inet && request->type == SOCK_TYPE_STREAM ? sock_option_enable(fd, IPPROTO_TCP, TCP_NODELAY)
 							  : 0;
 
 	if (r < 0)
 		return err_pass(r);
 	/* Without privileges the size is capped at net.core.rmem_max, which is not fatal. */
-	if (wish->receive_bytes && setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, &wish->receive_bytes,
-					      sizeof(wish->receive_bytes)) != 0)
-		setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &wish->receive_bytes,
-			   sizeof(wish->receive_bytes));
-	if (wish->send_bytes && setsockopt(fd, SOL_SOCKET, SO_SNDBUFFORCE, &wish->send_bytes,
-					   sizeof(wish->send_bytes)) != 0)
-		setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &wish->send_bytes, sizeof(wish->send_bytes));
+	if (request->receive_bytes && setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, &request->receive_bytes,
+					      sizeof(request->receive_bytes)) != 0)
+		setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &request->receive_bytes,
+			   sizeof(request->receive_bytes));
+	if (request->send_bytes && setsockopt(fd, SOL_SOCKET, SO_SNDBUFFORCE, &request->send_bytes,
+					   sizeof(request->send_bytes)) != 0)
+		setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &request->send_bytes, sizeof(request->send_bytes));
 	return 0;
 }
 
@@ -212,7 +212,7 @@ int sock_bound_read(int fd, struct addr *ret_addr)
 {
 	union {
 		struct sockaddr any;
-		struct sockaddr_storage room;
+		struct sockaddr_storage storage;
 	} sa;
 	socklen_t len = sizeof(sa);
 
@@ -225,20 +225,20 @@ int sock_bound_read(int fd, struct addr *ret_addr)
 }
 
 /* A slot binds to the address of its group, if another slot is already bound. */
-static struct addr group_addr(const struct sock_registry *registry, const struct sock_fact *fact)
+static struct addr group_addr(const struct sock_registry *registry, const struct sock_desc *desc)
 {
 	struct sock_entry *entry;
 
 	TAILQ_FOREACH (entry, &registry->entries, link)
-		if (same_group(&entry->fact, fact))
-			return entry->fact.bound;
-	return fact->asked;
+		if (is_same_sock_group(&entry->desc, desc))
+			return entry->desc.bound;
+	return desc->requested;
 }
 
-static int socket_bind(const struct sock_registry *registry, const struct sock_wish *wish,
-		       struct sock_fact *fact, int *ret_fd)
+static int socket_bind(const struct sock_registry *registry, const struct sock_request *request,
+		       struct sock_desc *desc, int *ret_fd)
 {
-	struct addr addr = group_addr(registry, fact);
+	struct addr addr = group_addr(registry, desc);
 	bool is_unix = addr.any.sa_family == AF_UNIX;
 	CLEANUP(fd_drop) int fd = -1;
 	int r = 0;
@@ -246,23 +246,23 @@ static int socket_bind(const struct sock_registry *registry, const struct sock_w
 	if (is_unix)
 		r = stale_file_remove(&addr);
 	else if (addr_port(&addr))
-		r = stranger_check(registry, fact, &addr);
+		r = port_check_unused(registry, desc, &addr);
 	if (r == 0)
-		r = socket_new(fact, &fd);
+		r = sock_create(desc, &fd);
 	if (r == 0 && !is_unix)
-		r = option_on(fd, SOL_SOCKET, SO_REUSEPORT);
+		r = sock_option_enable(fd, SOL_SOCKET, SO_REUSEPORT);
 	if (r == 0)
-		r = socket_tune(fd, wish);
+		r = socket_tune(fd, request);
 	if (r == 0)
-		r = bind_to(fd, addr);
+		r = sock_bind_addr(fd, addr);
 	if (r < 0)
 		return err_pass(r);
 	if (is_unix && registry->owner != geteuid() &&
 	    lchown(addr.un.sun_path, registry->owner, (gid_t)-1) != 0)
 		return err_new(-errno);
-	if (fact->type == SOCK_TYPE_STREAM && listen(fd, SOCK_BACKLOG) != 0)
+	if (desc->type == SOCK_TYPE_STREAM && listen(fd, SOCK_BACKLOG) != 0)
 		return err_new(-errno);
-	r = sock_bound_read(fd, &fact->bound);
+	r = sock_bound_read(fd, &desc->bound);
 	if (r < 0)
 		return err_pass(r);
 	*ret_fd = TAKE_FD(fd);
@@ -270,35 +270,35 @@ static int socket_bind(const struct sock_registry *registry, const struct sock_w
 }
 
 /* Duplicates the supervisor's socket if there is one, and otherwise binds a new one. */
-static int socket_open(const struct sock_registry *registry, const struct sock_wish *wish,
-		       struct sock_fact *fact, int *ret_fd)
+static int socket_open(const struct sock_registry *registry, const struct sock_request *request,
+		       struct sock_desc *desc, int *ret_fd)
 {
-	struct sock_entry *lent = sock_lent_find(registry, wish->type, &wish->addr), *entry;
+	struct sock_entry *activated = sock_activated_find(registry, request->type, &request->addr), *entry;
 
 	TAILQ_FOREACH (entry, &registry->entries, link)
-		if (entry != lent && serves_another_purpose(entry, fact))
+		if (entry != activated && serves_another_purpose(entry, desc))
 			return err_new(-EADDRINUSE);
-	if (!lent)
-		return err_pass(socket_bind(registry, wish, fact, ret_fd));
-	int r = socket_tune(lent->fd, wish);
+	if (!activated)
+		return err_pass(socket_bind(registry, request, desc, ret_fd));
+	int r = socket_tune(activated->fd, request);
 	if (r < 0)
 		return err_pass(r);
-	fact->bound = lent->fact.bound;
-	*ret_fd = fcntl(lent->fd, F_DUPFD_CLOEXEC, 0);
+	desc->bound = activated->desc.bound;
+	*ret_fd = fcntl(activated->fd, F_DUPFD_CLOEXEC, 0);
 	return *ret_fd < 0 ? err_new(-errno) : 0;
 }
 
-int sock_get(struct sock_registry *registry, const struct sock_wish *wish, int *ret_fd,
+int sock_get(struct sock_registry *registry, const struct sock_request *request, int *ret_fd,
 	     struct addr *ret_addr)
 {
-	struct sock_fact fact = { .type = wish->type, .slot = wish->slot, .asked = wish->addr };
-	size_t purpose_len = strlen(wish->purpose);
+	struct sock_desc desc = { .type = request->type, .slot = request->slot, .requested = request->addr };
+	size_t purpose_len = strlen(request->purpose);
 
-	MUST(registry->kind == REGISTRY_KIND && wish->addr.len);
+	MUST(registry->kind == REGISTRY_KIND && request->addr.len);
 	MUST(purpose_len > 0 && purpose_len <= SOCK_PURPOSE_MAX);
-	memcpy(fact.purpose, wish->purpose, purpose_len);
-	struct sock_entry *entry = sock_find(&registry->entries, &fact);
-	bool is_inherited = entry || sock_lent_find(registry, wish->type, &wish->addr);
+	memcpy(desc.purpose, request->purpose, purpose_len);
+	struct sock_entry *entry = sock_find(&registry->entries, &desc);
+	bool is_inherited = entry || sock_activated_find(registry, request->type, &request->addr);
 
 	if (!entry) {
 		if (registry->n_entries >= SOCK_SOCKETS_MAX)
@@ -306,27 +306,27 @@ int sock_get(struct sock_registry *registry, const struct sock_wish *wish, int *
 		entry = calloc(1, sizeof(*entry));
 		if (!entry)
 			return err_new(-ENOMEM);
-		int r = socket_open(registry, wish, &fact, &entry->fd);
+		int r = socket_open(registry, request, &desc, &entry->fd);
 		if (r < 0) {
 			free(entry);
 			return err_pass(r);
 		}
-		entry->fact = fact;
+		entry->desc = desc;
 		TAILQ_INSERT_TAIL(&registry->entries, entry, link);
 		registry->n_entries++;
 		registry->n_changes++;
 	}
 	/* This applies to inherited sockets too. Accepted connections inherit the option. */
-	if (wish->unsent_bytes)
-		setsockopt(entry->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &wish->unsent_bytes,
-			   sizeof(wish->unsent_bytes));
+	if (request->unsent_bytes)
+		setsockopt(entry->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &request->unsent_bytes,
+			   sizeof(request->unsent_bytes));
 	/* The previous process may have left an injected fault on the socket. */
-	int woken = !is_inherited || entry->claimed || entry->was_claimed ? 0 : sock_unpark(entry);
-	if (woken < 0)
-		return err_pass(woken);
+	int cleared = !is_inherited || entry->claimed || entry->was_claimed ? 0 : sock_fault_clear(entry);
+	if (cleared < 0)
+		return err_pass(cleared);
 	entry->claimed = true;
 	*ret_fd = entry->fd;
-	*ret_addr = entry->fact.bound;
+	*ret_addr = entry->desc.bound;
 	return 0;
 }
 
@@ -336,14 +336,14 @@ size_t sock_n_slots(const struct sock_registry *registry, const char *purpose)
 	size_t n = 0;
 
 	TAILQ_FOREACH (entry, &registry->entries, link)
-		if (strcmp(entry->fact.purpose, purpose) == 0)
-			n = MAX(n, (size_t)entry->fact.slot + 1);
+		if (strcmp(entry->desc.purpose, purpose) == 0)
+			n = MAX(n, (size_t)entry->desc.slot + 1);
 	return n;
 }
 
 /* ---- removing sockets ---- */
 
-static struct sock_entry *entry_of(const struct sock_entries *entries, int fd)
+static struct sock_entry *sock_find_by_fd(const struct sock_entries *entries, int fd)
 {
 	struct sock_entry *entry = TAILQ_FIRST(entries);
 
@@ -352,7 +352,7 @@ static struct sock_entry *entry_of(const struct sock_entries *entries, int fd)
 	return entry;
 }
 
-static void entry_move(struct sock_registry *registry, struct sock_entry *entry,
+static void sock_entry_move(struct sock_registry *registry, struct sock_entry *entry,
 		       struct sock_entries *to)
 {
 	entry_unlink_file(registry, entry);
@@ -362,13 +362,13 @@ static void entry_move(struct sock_registry *registry, struct sock_entry *entry,
 	registry->n_changes++;
 }
 
-void sock_give_up(struct sock_registry *registry, int fd)
+void sock_close(struct sock_registry *registry, int fd)
 {
 	struct sock_entries dropped = TAILQ_HEAD_INITIALIZER(dropped);
-	struct sock_entry *entry = entry_of(&sock_registry_check(registry)->entries, fd);
+	struct sock_entry *entry = sock_find_by_fd(&sock_registry_check(registry)->entries, fd);
 
 	if (entry)
-		entry_move(registry, entry, &dropped);
+		sock_entry_move(registry, entry, &dropped);
 	sock_entries_close(&dropped);
 }
 
@@ -379,9 +379,9 @@ static void unclaimed_move(struct sock_registry *registry, struct sock_entries *
 	MUST(registry->kind == REGISTRY_KIND);
 	TAILQ_FOREACH_SAFE (entry, &registry->entries, link, next) {
 		if (entry->claimed ||
-		    entry == sock_lent_find(registry, entry->fact.type, &entry->fact.bound))
+		    entry == sock_activated_find(registry, entry->desc.type, &entry->desc.bound))
 			continue;
-		entry_move(registry, entry, to);
+		sock_entry_move(registry, entry, to);
 	}
 }
 
@@ -391,27 +391,27 @@ void sock_drop_unclaimed(struct sock_registry *registry)
 
 	unclaimed_move(registry, &dropped);
 	sock_entries_close(&dropped);
-	sock_lent_warn_of_unused(registry);
+	sock_activated_warn_unused(registry);
 }
 
-void sock_review_begin(struct sock_registry *registry, const char *purpose)
+void sock_reload_begin(struct sock_registry *registry, const char *purpose)
 {
 	struct sock_entry *entry;
 
 	TAILQ_FOREACH (entry, &sock_registry_check(registry)->entries, link) {
 		entry->was_claimed = entry->claimed;
-		if (strcmp(entry->fact.purpose, purpose) == 0)
+		if (strcmp(entry->desc.purpose, purpose) == 0)
 			entry->claimed = false;
 	}
 }
 
-void sock_review_end(struct sock_registry *registry, bool is_taken)
+void sock_reload_end(struct sock_registry *registry, bool commit)
 {
 	struct sock_entry *entry;
 
-	if (is_taken) {
-		unclaimed_move(registry, &registry->leaving);
-		sock_lent_warn_of_unused(registry);
+	if (commit) {
+		unclaimed_move(registry, &registry->removed);
+		sock_activated_warn_unused(registry);
 		return;
 	}
 	TAILQ_FOREACH (entry, &registry->entries, link)
@@ -419,7 +419,7 @@ void sock_review_end(struct sock_registry *registry, bool is_taken)
 	sock_drop_unclaimed(registry);
 }
 
-void sock_take_no_more(int fd)
+void sock_drop_new_syns(int fd)
 {
 	/* Drops SYN without ACK and passes all else. The filter sees a segment from its TCP header
 	 * on. */
@@ -436,39 +436,39 @@ void sock_take_no_more(int fd)
 	setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof(program));
 }
 
-struct giving_back {
+struct sock_release_mail {
 	struct mail mail;
 	struct sock_registry *registry;
 	int fd;
 };
 
-static void on_given_back(struct mail *mail, bool dropped)
+static void on_sock_released(struct mail *mail, bool dropped)
 {
-	struct giving_back *giving = CONTAINER_OF(mail, struct giving_back, mail);
+	struct sock_release_mail *release = CONTAINER_OF(mail, struct sock_release_mail, mail);
 	struct sock_entry *entry =
-		dropped ? NULL : entry_of(&giving->registry->leaving, giving->fd);
+		dropped ? NULL : sock_find_by_fd(&release->registry->removed, release->fd);
 
 	if (entry) {
-		TAILQ_REMOVE(&giving->registry->leaving, entry, link);
+		TAILQ_REMOVE(&release->registry->removed, entry, link);
 		close(entry->fd);
 		free(entry);
 	}
-	free(giving);
+	free(release);
 }
 
-void sock_give_back(struct sock_registry *registry, struct mailbox *mailbox, int fd)
+void sock_release(struct sock_registry *registry, struct mailbox *mailbox, int fd)
 {
-	struct giving_back *giving = malloc(sizeof(*giving));
+	struct sock_release_mail *release = malloc(sizeof(*release));
 
-	if (!giving)
+	if (!release)
 		return;
-	*giving = (struct giving_back){ { .fn = on_given_back }, registry, fd };
-	mailbox_post(mailbox, &giving->mail);
+	*release = (struct sock_release_mail){ { .fn = on_sock_released }, registry, fd };
+	mailbox_post(mailbox, &release->mail);
 }
 
 /* ---- logging bind errors ---- */
 
-static const char *advice(int r)
+static const char *bind_error_advice(int r)
 {
 	switch (-r) {
 	case EADDRINUSE:
@@ -489,17 +489,17 @@ static const char *advice(int r)
 	}
 }
 
-void sock_error_log(const struct sock_wish *wish, int r)
+void sock_error_log(const struct sock_request *request, int r)
 {
-	struct sock_holder holder = { .pid = 0, .name = "unknown" };
+	struct port_owner owner = { .pid = 0, .name = "unknown" };
 
-	if (r == -EADDRINUSE && sock_holder_find(&wish->addr, wish->type, &holder))
-		LOG_ERROR("listen.failed", kv_str("purpose", wish->purpose),
-			  kv_str("type", wish->type == SOCK_TYPE_STREAM ? "stream" : "datagram"),
-			  kv_addr("address", &wish->addr), kv_err(r), kv_str("holder", holder.name),
-			  kv_int("holder_pid", holder.pid), kv_str("advice", advice(r)));
+	if (r == -EADDRINUSE && port_owner_find(&request->addr, request->type, &owner))
+		LOG_ERROR("listen.failed", kv_str("purpose", request->purpose),
+			  kv_str("type", request->type == SOCK_TYPE_STREAM ? "stream" : "datagram"),
+			  kv_addr("address", &request->addr), kv_err(r), kv_str("holder", owner.name),
+			  kv_int("holder_pid", owner.pid), kv_str("advice", bind_error_advice(r)));
 	else
-		LOG_ERROR("listen.failed", kv_str("purpose", wish->purpose),
-			  kv_str("type", wish->type == SOCK_TYPE_STREAM ? "stream" : "datagram"),
-			  kv_addr("address", &wish->addr), kv_err(r), kv_str("advice", advice(r)));
+		LOG_ERROR("listen.failed", kv_str("purpose", request->purpose),
+			  kv_str("type", request->type == SOCK_TYPE_STREAM ? "stream" : "datagram"),
+			  kv_addr("address", &request->addr), kv_err(r), kv_str("advice", bind_error_advice(r)));
 }

@@ -14,46 +14,46 @@
 
 enum { FIRST_FD = 3 };
 
-static struct sock_entry *find(const struct sock_registry *registry, enum sock_type type,
+static struct sock_entry *sock_find_by_addr(const struct sock_registry *registry, enum sock_type type,
 			       const struct addr *addr, bool is_original)
 {
 	struct sock_entry *entry;
 
 	TAILQ_FOREACH (entry, &registry->entries, link)
-		if ((strcmp(entry->fact.purpose, SOCK_LENT) == 0) == is_original &&
-		    entry->fact.type == type && addr_eq(&entry->fact.bound, addr))
+		if ((strcmp(entry->desc.purpose, SOCK_ACTIVATED) == 0) == is_original &&
+		    entry->desc.type == type && addr_eq(&entry->desc.bound, addr))
 			return entry;
 	return NULL;
 }
 
-struct sock_entry *sock_lent_find(const struct sock_registry *registry, enum sock_type type,
+struct sock_entry *sock_activated_find(const struct sock_registry *registry, enum sock_type type,
 				  const struct addr *addr)
 {
-	return find(registry, type, addr, true);
+	return sock_find_by_addr(registry, type, addr, true);
 }
 
-bool sock_is_lent(const struct sock_registry *registry, int fd)
+bool sock_is_activated(const struct sock_registry *registry, int fd)
 {
 	const struct sock_entry *entry;
 
 	TAILQ_FOREACH (entry, &registry->entries, link)
 		if (entry->fd == fd)
-			return sock_lent_find(registry, entry->fact.type, &entry->fact.bound);
+			return sock_activated_find(registry, entry->desc.type, &entry->desc.bound);
 	return false;
 }
 
-void sock_lent_warn_of_unused(const struct sock_registry *registry)
+void sock_activated_warn_unused(const struct sock_registry *registry)
 {
 	const struct sock_entry *entry;
 
 	TAILQ_FOREACH (entry, &registry->entries, link)
-		if (!entry->claimed && !find(registry, entry->fact.type, &entry->fact.bound, false))
-			LOG_WARN("listen.unused", kv_addr("address", &entry->fact.bound),
+		if (!entry->claimed && !sock_find_by_addr(registry, entry->desc.type, &entry->desc.bound, false))
+			LOG_WARN("listen.unused", kv_addr("address", &entry->desc.bound),
 				 kv_str("advice", "use the same address in the socket unit and in "
 						  "the configuration"));
 }
 
-static int option_of(int fd, int level, int name)
+static int activated_get_option(int fd, int level, int name)
 {
 	int value = 0;
 	socklen_t len = sizeof(value);
@@ -62,32 +62,32 @@ static int option_of(int fd, int level, int name)
 }
 
 /* Returns NULL, or advice if the socket is unusable. */
-static const char *fact_read(int fd, struct sock_fact *fact)
+static const char *activated_desc_read(int fd, struct sock_desc *desc)
 {
-	int type = option_of(fd, SOL_SOCKET, SO_TYPE);
+	int type = activated_get_option(fd, SOL_SOCKET, SO_TYPE);
 
-	if ((type != SOCK_STREAM && type != SOCK_DGRAM) || sock_bound_read(fd, &fact->bound) < 0 ||
-	    !fact->bound.len)
+	if ((type != SOCK_STREAM && type != SOCK_DGRAM) || sock_bound_read(fd, &desc->bound) < 0 ||
+	    !desc->bound.len)
 		return "use ListenStream= or ListenDatagram=, with an address or a path";
-	if (type == SOCK_STREAM && !option_of(fd, SOL_SOCKET, SO_ACCEPTCONN))
+	if (type == SOCK_STREAM && !activated_get_option(fd, SOL_SOCKET, SO_ACCEPTCONN))
 		return "the socket is not a listening socket: set Accept=no";
-	if (fact->bound.any.sa_family == AF_INET6 && !option_of(fd, IPPROTO_IPV6, IPV6_V6ONLY))
+	if (desc->bound.any.sa_family == AF_INET6 && !activated_get_option(fd, IPPROTO_IPV6, IPV6_V6ONLY))
 		return "set BindIPv6Only=ipv6-only, and give IPv4 a line of its own";
-	fact->type = type == SOCK_STREAM ? SOCK_TYPE_STREAM : SOCK_TYPE_DATAGRAM;
-	fact->asked = fact->bound;
+	desc->type = type == SOCK_STREAM ? SOCK_TYPE_STREAM : SOCK_TYPE_DATAGRAM;
+	desc->requested = desc->bound;
 	return NULL;
 }
 
-static int borrow(struct sock_registry *registry, int fd)
+static int activated_adopt(struct sock_registry *registry, int fd)
 {
-	struct sock_fact fact = { .purpose = SOCK_LENT };
-	const char *advice = fact_read(fd, &fact);
+	struct sock_desc desc = { .purpose = SOCK_ACTIVATED };
+	const char *advice = activated_desc_read(fd, &desc);
 
 	if (advice) {
 		LOG_ERROR("listen.lent", kv_int("descriptor", fd), kv_str("advice", advice));
 		return err_new(-EINVAL);
 	}
-	if (sock_find(&registry->entries, &fact)) { /* already inherited in an upgrade */
+	if (sock_find(&registry->entries, &desc)) { /* already inherited in an upgrade */
 		close(fd);
 		return 0;
 	}
@@ -96,13 +96,13 @@ static int borrow(struct sock_registry *registry, int fd)
 	struct sock_entry *entry = malloc(sizeof(*entry));
 	if (!entry)
 		return err_new(-ENOMEM);
-	*entry = (struct sock_entry){ .fact = fact, .fd = fd };
+	*entry = (struct sock_entry){ .desc = desc, .fd = fd };
 	TAILQ_INSERT_TAIL(&registry->entries, entry, link);
 	registry->n_entries++;
 	return 0;
 }
 
-int sock_borrow(struct sock_registry *registry)
+int sock_activation_adopt(struct sock_registry *registry)
 {
 	uint64_t n = MIN(env_number("LISTEN_FDS"), (uint64_t)SOCK_SOCKETS_MAX);
 	int r = 0;
@@ -110,6 +110,6 @@ int sock_borrow(struct sock_registry *registry)
 	if (env_number("LISTEN_PID") != (uint64_t)getpid())
 		return 0;
 	for (int i = 0; r == 0 && i < (int)n; i++)
-		r = borrow(sock_registry_check(registry), FIRST_FD + i);
+		r = activated_adopt(sock_registry_check(registry), FIRST_FD + i);
 	return err_pass(r);
 }

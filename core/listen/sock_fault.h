@@ -8,20 +8,20 @@
 
 #include "core/listen/sock.h"
 
-enum sock_parking {
-	SOCK_SERVES,
-	SOCK_REFUSES,            /* refuses new connections; drops datagrams */
-	SOCK_IS_DEAD,            /* also closes client connections */
-	SOCK_IS_DEAF,            /* drops all packets, on client connections too */
-	SOCK_BLACKHOLES_CLIENTS, /* the same, except for gossip and `exempt` */
+enum sock_fault {
+	SOCK_FAULT_NONE,
+	SOCK_FAULT_REFUSE,            /* refuses new connections; drops datagrams */
+	SOCK_FAULT_DOWN,            /* also closes client connections */
+	SOCK_FAULT_BLACKHOLE,            /* drops all packets, on client connections too */
+	SOCK_FAULT_BLACKHOLE_CLIENTS, /* the same, except for gossip and `exempt` */
 };
 
 /* A refusing socket is always readable, and accept() fails with EINVAL. The accepting thread then
  * pauses for this long. */
-enum { SOCK_PARKED_REST_MS = 100 };
+enum { SOCK_FAULT_PAUSE_MS = 100 };
 
 /* Continues after errors, and may be repeated. `exempt` is a listen address; its length may be 0.
  * Returns the kernel's last error; -EADDRINUSE means that another process has taken the port. */
-int sock_park(struct sock_registry *registry, enum sock_parking parking, const struct addr *spared);
+int sock_fault_set(struct sock_registry *registry, enum sock_fault fault, const struct addr *exempt);
 /* Drops `pct` percent of the purpose's datagrams at random. Errors: the kernel's. */
-int sock_lose(struct sock_registry *registry, const char *purpose, uint32_t pct);
+int sock_fault_set_loss(struct sock_registry *registry, const char *purpose, uint32_t pct);

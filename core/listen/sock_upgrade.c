@@ -22,7 +22,7 @@
 #include "core/state/state_file.h"
 
 #define OFFER_KIND OBJ_KIND('s', 'o', 'f', 'r')
-#define HEIR_KIND  OBJ_KIND('h', 'e', 'i', 'r')
+#define SUCCESSOR_KIND  OBJ_KIND('h', 'e', 'i', 'r')
 
 /* Between the last batch and READY, the successor loads its configuration and zones. */
 enum { READY_MS = 60 * 1000, SMALL_MESSAGE_MAX = 64 };
@@ -31,7 +31,7 @@ struct sock_offer {
 	uint32_t kind;
 	struct sock_registry *registry; /* borrowed */
 	struct loop *loop;
-	void (*on_taken)(void *arg), (*on_heir)(void *arg);
+	void (*on_upgraded)(void *arg), (*on_successor)(void *arg);
 	void *arg;
 	struct sockaddr_un path;
 	ino_t inode; /* of the socket file that this process created */
@@ -39,26 +39,26 @@ struct sock_offer {
 	struct loop_io io;
 	struct loop_timer retry; /* while the disk of the path is full or read-only */
 	/* The connected successor. */
-	int heir_fd; /* -1: none */
-	struct loop_io heir_io;
-	struct loop_timer heir_deadline;
+	int successor_fd; /* -1: none */
+	struct loop_io successor_io;
+	struct loop_timer successor_deadline;
 	size_t n_sent;
 	uint64_t n_changes; /* of the registry, when the successor connected */
 	bool all_sent;
 };
 
-struct sock_heir {
+struct sock_successor {
 	uint32_t kind;
 	int fd;
 };
 
 /* Space for the descriptors of one message. */
-union control {
+union fd_control {
 	struct cmsghdr header;
-	char room[CMSG_SPACE(SOCK_BATCH_MAX * sizeof(int))];
+	char storage[CMSG_SPACE(SOCK_BATCH_MAX * sizeof(int))];
 };
 
-static int path_addr(const char *path, struct sockaddr_un *ret_addr)
+static int upgrade_path_addr(const char *path, struct sockaddr_un *ret_addr)
 {
 	size_t len = strlen(path);
 	struct sockaddr_un addr = { .sun_family = AF_UNIX };
@@ -75,28 +75,28 @@ static int path_addr(const char *path, struct sockaddr_un *ret_addr)
 /* ---- the old process --------------------------------------------------------------------------
  */
 
-static void heir_drop(struct sock_offer *offer, const char *why)
+static void successor_disconnect(struct sock_offer *offer, const char *why)
 {
-	if (offer->heir_fd < 0)
+	if (offer->successor_fd < 0)
 		return;
-	loop_io_stop(&offer->heir_io);
-	loop_timer_stop(&offer->heir_deadline);
-	close(offer->heir_fd);
-	offer->heir_fd = -1;
+	loop_io_stop(&offer->successor_io);
+	loop_timer_stop(&offer->successor_deadline);
+	close(offer->successor_fd);
+	offer->successor_fd = -1;
 	loop_io_want(&offer->io, true, false);
 	if (why)
 		LOG_WARN("takeover.dropped", kv_str("reason", why));
 }
 
-static void on_heir_deadline(void *arg)
+static void on_successor_deadline(void *arg)
 {
-	heir_drop(OBJ_CAST(struct sock_offer, arg, OFFER_KIND), "stalled");
+	successor_disconnect(OBJ_CAST(struct sock_offer, arg, OFFER_KIND), "stalled");
 }
 
 bool sock_send_fds(int fd, struct iovec bytes, const int *fds, unsigned n_fds)
 {
 	size_t fds_bytes = n_fds * sizeof(int);
-	union control control = { .header = { .cmsg_len = CMSG_LEN(fds_bytes),
+	union fd_control control = { .header = { .cmsg_len = CMSG_LEN(fds_bytes),
 					      .cmsg_level = SOL_SOCKET,
 					      .cmsg_type = SCM_RIGHTS } };
 	const struct msghdr message = { .msg_iov = &bytes,
@@ -105,11 +105,11 @@ bool sock_send_fds(int fd, struct iovec bytes, const int *fds, unsigned n_fds)
 					.msg_controllen = n_fds ? CMSG_SPACE(fds_bytes) : 0 };
 
 	MUST(n_fds <= SOCK_BATCH_MAX);
-	memcpy(control.room + CMSG_LEN(0), fds, fds_bytes);
+	memcpy(control.storage + CMSG_LEN(0), fds, fds_bytes);
 	return sendmsg(fd, &message, MSG_NOSIGNAL | MSG_DONTWAIT) == (ssize_t)bytes.iov_len;
 }
 
-static struct sock_entry *entry_at(const struct sock_registry *registry, size_t at)
+static struct sock_entry *sock_entry_at(const struct sock_registry *registry, size_t at)
 {
 	struct sock_entry *entry = TAILQ_FIRST(&registry->entries);
 
@@ -123,7 +123,7 @@ static void next_batch_send(struct sock_offer *offer)
 	size_t n_left = offer->registry->n_entries - offer->n_sent;
 	struct sock_batch batch = { .n = (unsigned)MIN(n_left, SOCK_BATCH_MAX),
 				    .more = n_left > SOCK_BATCH_MAX };
-	struct sock_entry *entry = entry_at(offer->registry, offer->n_sent);
+	struct sock_entry *entry = sock_entry_at(offer->registry, offer->n_sent);
 	int fds[SOCK_BATCH_MAX];
 	struct buf text;
 
@@ -132,59 +132,59 @@ static void next_batch_send(struct sock_offer *offer)
 	for (unsigned i = 0; i < batch.n; i++, entry = TAILQ_NEXT(entry, link)) {
 		MUST(entry);
 		fds[i] = entry->fd;
-		sock_fact_write(&text, &entry->fact);
+		sock_desc_write(&text, &entry->desc);
 	}
 	bool sent =
 		!text.failed &&
-		sock_send_fds(offer->heir_fd, (struct iovec){ text.at, text.len }, fds, batch.n);
+		sock_send_fds(offer->successor_fd, (struct iovec){ text.at, text.len }, fds, batch.n);
 	buf_fini(&text);
 	if (!sent) {
-		heir_drop(offer, "cannot send");
+		successor_disconnect(offer, "cannot send");
 		return;
 	}
 	offer->n_sent += batch.n;
 	offer->all_sent = !batch.more;
-	loop_timer_set(&offer->heir_deadline,
-		       mono_add_ms(loop_now(offer->loop), batch.more ? SOCK_TALK_MS : READY_MS));
+	loop_timer_set(&offer->successor_deadline,
+		       mono_add_ms(loop_now(offer->loop), batch.more ? SOCK_UPGRADE_TIMEOUT_MS : READY_MS));
 }
 
-static void taken(struct sock_offer *offer)
+static void upgrade_complete(struct sock_offer *offer)
 {
-	offer->registry->given = true;
+	offer->registry->handed_over = true;
 	state_files_stop_retries();
-	heir_drop(offer, NULL);
+	successor_disconnect(offer, NULL);
 	loop_io_stop(&offer->io);
 	LOG_INFO("takeover.given", kv_uint("sockets", offer->registry->n_entries));
-	offer->on_taken(offer->arg);
+	offer->on_upgraded(offer->arg);
 }
 
-static void on_heir_readable(void *arg)
+static void on_successor_readable(void *arg)
 {
 	struct sock_offer *offer = OBJ_CAST(struct sock_offer, arg, OFFER_KIND);
 	uint8_t bytes[SMALL_MESSAGE_MAX];
 	enum sock_message type;
 
-	ssize_t n = recv(offer->heir_fd, bytes, sizeof(bytes), MSG_DONTWAIT);
+	ssize_t n = recv(offer->successor_fd, bytes, sizeof(bytes), MSG_DONTWAIT);
 	if (n < 0 && (errno == EAGAIN || errno == EINTR))
 		return;
 	if (n <= 0) {
-		heir_drop(offer, "the new process has exited");
+		successor_disconnect(offer, "the new process has exited");
 		return;
 	}
 	struct cursor c = cursor_over(span_of(bytes, (size_t)n));
 	if (!sock_message_read(&c, &type) || c.rest.len)
-		heir_drop(offer, "the peer does not use the upgrade protocol");
+		successor_disconnect(offer, "the peer does not use the upgrade protocol");
 	else if (offer->registry->n_changes != offer->n_changes)
-		heir_drop(offer, "the listening sockets changed during the upgrade");
-	else if (type == SOCK_MESSAGE_ASK && !offer->all_sent)
+		successor_disconnect(offer, "the listening sockets changed during the upgrade");
+	else if (type == SOCK_MESSAGE_REQUEST && !offer->all_sent)
 		next_batch_send(offer);
 	else if (type == SOCK_MESSAGE_READY && offer->all_sent)
-		taken(offer);
+		upgrade_complete(offer);
 	else
-		heir_drop(offer, "the new process sent an unexpected message");
+		successor_disconnect(offer, "the new process sent an unexpected message");
 }
 
-static bool peer_is_us(const struct sock_registry *registry, int fd)
+static bool peer_uid_is_trusted(const struct sock_registry *registry, int fd)
 {
 	struct ucred peer;
 	socklen_t len = sizeof(peer);
@@ -200,27 +200,27 @@ static void on_offer_readable(void *arg)
 
 	if (fd < 0)
 		return;
-	if (!peer_is_us(offer->registry, fd)) {
+	if (!peer_uid_is_trusted(offer->registry, fd)) {
 		LOG_WARN("takeover.refused", kv_str("reason", "another user"));
 		return;
 	}
-	loop_io_init(&offer->heir_io, offer->loop, fd, on_heir_readable, NULL, offer);
-	if (loop_io_want(&offer->heir_io, true, false) < 0) {
-		loop_io_stop(&offer->heir_io);
+	loop_io_init(&offer->successor_io, offer->loop, fd, on_successor_readable, NULL, offer);
+	if (loop_io_want(&offer->successor_io, true, false) < 0) {
+		loop_io_stop(&offer->successor_io);
 		return;
 	}
-	offer->heir_fd = TAKE_FD(fd);
+	offer->successor_fd = TAKE_FD(fd);
 	offer->n_sent = 0;
 	offer->all_sent = false;
 	offer->n_changes = offer->registry->n_changes;
-	loop_timer_set(&offer->heir_deadline, mono_add_ms(loop_now(offer->loop), SOCK_TALK_MS));
+	loop_timer_set(&offer->successor_deadline, mono_add_ms(loop_now(offer->loop), SOCK_UPGRADE_TIMEOUT_MS));
 	loop_io_want(&offer->io, false, false); /* other successors wait */
-	if (offer->on_heir)
-		offer->on_heir(offer->arg);
+	if (offer->on_successor)
+		offer->on_successor(offer->arg);
 }
 
 /* A file that is not a socket must not be replaced. */
-static bool is_free_for_a_socket(const char *path)
+static bool path_is_replaceable(const char *path)
 {
 	struct stat st;
 
@@ -228,29 +228,29 @@ static bool is_free_for_a_socket(const char *path)
 }
 
 /* Listens at `path`, replacing any socket there. */
-static int path_listen(const struct sockaddr_un *path, int *ret_fd, ino_t *ret_inode)
+static int upgrade_path_listen(const struct sockaddr_un *path, int *ret_fd, ino_t *ret_inode)
 {
-	struct sockaddr_un fresh = { .sun_family = AF_UNIX };
+	struct sockaddr_un temp = { .sun_family = AF_UNIX };
 	struct stat st;
 	CLEANUP(fd_drop)
 	int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
 	if (fd < 0)
 		return err_new(-errno);
-	int len = snprintf(fresh.sun_path, sizeof(fresh.sun_path), "%s.new", path->sun_path);
-	if (len < 0 || (size_t)len >= sizeof(fresh.sun_path))
+	int len = snprintf(temp.sun_path, sizeof(temp.sun_path), "%s.new", path->sun_path);
+	if (len < 0 || (size_t)len >= sizeof(temp.sun_path))
 		return err_new(-ENAMETOOLONG);
-	if (!is_free_for_a_socket(path->sun_path) || !is_free_for_a_socket(fresh.sun_path))
+	if (!path_is_replaceable(path->sun_path) || !path_is_replaceable(temp.sun_path))
 		return err_new(-EEXIST);
-	if (unlink(fresh.sun_path) != 0 && errno != ENOENT)
+	if (unlink(temp.sun_path) != 0 && errno != ENOENT)
 		return err_new(-errno);
-	if (bind(fd, (const struct sockaddr *)&fresh, sizeof(fresh)) != 0)
+	if (bind(fd, (const struct sockaddr *)&temp, sizeof(temp)) != 0)
 		return err_new(-errno);
 	/* No client can connect before listen(), so the mode is set in time. */
-	if (chmod(fresh.sun_path, S_IRUSR | S_IWUSR) != 0 || listen(fd, 4) != 0 ||
-	    stat(fresh.sun_path, &st) != 0 || rename(fresh.sun_path, path->sun_path) != 0) {
+	if (chmod(temp.sun_path, S_IRUSR | S_IWUSR) != 0 || listen(fd, 4) != 0 ||
+	    stat(temp.sun_path, &st) != 0 || rename(temp.sun_path, path->sun_path) != 0) {
 		int e = errno;
-		unlink(fresh.sun_path);
+		unlink(temp.sun_path);
 		return err_new(-e);
 	}
 	*ret_fd = TAKE_FD(fd);
@@ -261,11 +261,11 @@ static int path_listen(const struct sockaddr_un *path, int *ret_fd, ino_t *ret_i
 /* On a full or read-only disk the process serves without the socket, and tries again. */
 static int offer_listen(struct sock_offer *offer)
 {
-	int r = path_listen(&offer->path, &offer->fd, &offer->inode);
+	int r = upgrade_path_listen(&offer->path, &offer->fd, &offer->inode);
 
 	/* The previous process's socket may hold the last inode. */
 	if (storage_is_unwritable(r) && unlink(offer->path.sun_path) == 0)
-		r = path_listen(&offer->path, &offer->fd, &offer->inode);
+		r = upgrade_path_listen(&offer->path, &offer->fd, &offer->inode);
 	if (r == 0) {
 		loop_io_init(&offer->io, offer->loop, offer->fd, on_offer_readable, NULL, offer);
 		r = loop_io_want(&offer->io, true, false);
@@ -279,13 +279,13 @@ static int offer_listen(struct sock_offer *offer)
 	return 0;
 }
 
-static void on_retry(void *arg)
+static void on_offer_retry(void *arg)
 {
 	(void)offer_listen(OBJ_CAST(struct sock_offer, arg, OFFER_KIND)); /* it logs its errors */
 }
 
 int sock_offer_open(struct sock_registry *registry, struct loop *loop, const char *path,
-		    void (*on_taken)(void *arg), void *arg, struct sock_offer **ret_offer)
+		    void (*on_upgraded)(void *arg), void *arg, struct sock_offer **ret_offer)
 {
 	struct sock_offer *offer = OBJ_NEW(struct sock_offer, OFFER_KIND);
 
@@ -293,13 +293,13 @@ int sock_offer_open(struct sock_registry *registry, struct loop *loop, const cha
 		return err_new(-ENOMEM);
 	offer->registry = sock_registry_check(registry);
 	offer->loop = loop;
-	offer->on_taken = on_taken;
+	offer->on_upgraded = on_upgraded;
 	offer->arg = arg;
-	offer->heir_fd = -1;
+	offer->successor_fd = -1;
 	offer->fd = -1;
-	loop_timer_init(&offer->heir_deadline, loop, on_heir_deadline, offer);
-	loop_timer_init(&offer->retry, loop, on_retry, offer);
-	int r = path_addr(path, &offer->path);
+	loop_timer_init(&offer->successor_deadline, loop, on_successor_deadline, offer);
+	loop_timer_init(&offer->retry, loop, on_offer_retry, offer);
+	int r = upgrade_path_addr(path, &offer->path);
 	if (r == 0)
 		r = offer_listen(offer);
 	if (r < 0) {
@@ -310,14 +310,14 @@ int sock_offer_open(struct sock_registry *registry, struct loop *loop, const cha
 	return 0;
 }
 
-void sock_offer_on_heir(struct sock_offer *offer, void (*on_heir)(void *arg))
+void sock_offer_on_successor(struct sock_offer *offer, void (*on_successor)(void *arg))
 {
-	offer->on_heir = on_heir;
+	offer->on_successor = on_successor;
 }
 
-bool sock_offer_has_heir(const struct sock_offer *offer)
+bool sock_offer_has_successor(const struct sock_offer *offer)
 {
-	return offer && offer->heir_fd >= 0;
+	return offer && offer->successor_fd >= 0;
 }
 
 void sock_offer_close(struct sock_offer *offer)
@@ -327,13 +327,13 @@ void sock_offer_close(struct sock_offer *offer)
 	if (!offer)
 		return;
 	MUST(offer->kind == OFFER_KIND);
-	offer->registry->given |= sock_offer_has_heir(offer); /* it continues alone */
-	heir_drop(offer, NULL);
+	offer->registry->handed_over |= sock_offer_has_successor(offer); /* it continues alone */
+	successor_disconnect(offer, NULL);
 	loop_io_stop(&offer->io);
-	loop_timer_stop(&offer->heir_deadline);
+	loop_timer_stop(&offer->successor_deadline);
 	loop_timer_stop(&offer->retry);
 	fd_drop(&offer->fd);
-	if (!offer->registry->given && stat(offer->path.sun_path, &st) == 0 &&
+	if (!offer->registry->handed_over && stat(offer->path.sun_path, &st) == 0 &&
 	    st.st_ino == offer->inode)
 		unlink(offer->path.sun_path);
 	OBJ_FREE(offer);
@@ -344,7 +344,7 @@ void sock_offer_close(struct sock_offer *offer)
 
 struct batch_in {
 	struct sock_batch batch;
-	struct sock_fact *facts; /* SOCK_BATCH_MAX */
+	struct sock_desc *descs; /* SOCK_BATCH_MAX */
 	uint8_t *bytes;          /* SOCK_MESSAGE_MAX */
 	int fds[SOCK_BATCH_MAX];
 	unsigned n_fds;
@@ -354,11 +354,11 @@ static void batch_in_drop(struct batch_in *in)
 {
 	for (unsigned i = 0; i < in->n_fds; i++)
 		fd_drop(&in->fds[i]);
-	free(in->facts);
+	free(in->descs);
 	free(in->bytes);
 }
 
-static int message_send(int fd, enum sock_message type)
+static int upgrade_message_send(int fd, enum sock_message type)
 {
 	struct buf text;
 
@@ -382,10 +382,10 @@ static int readable_wait(int fd, mono_t until)
 	return n == 0 ? err_new(-ETIMEDOUT) : 0;
 }
 
-int sock_receive_fds(int fd, struct iovec room, int *fds, unsigned *n_fds)
+int sock_receive_fds(int fd, struct iovec buffer, int *fds, unsigned *n_fds)
 {
-	union control control = { 0 };
-	struct msghdr message = { .msg_iov = &room,
+	union fd_control control = { 0 };
+	struct msghdr message = { .msg_iov = &buffer,
 				  .msg_iovlen = 1,
 				  .msg_control = &control,
 				  .msg_controllen = CMSG_LEN(*n_fds * sizeof(int)) };
@@ -398,13 +398,13 @@ int sock_receive_fds(int fd, struct iovec room, int *fds, unsigned *n_fds)
 	/* No other control message is enabled, and the kernel merges all descriptors into one. */
 	if (control.header.cmsg_level == SOL_SOCKET && control.header.cmsg_type == SCM_RIGHTS)
 		*n_fds = (unsigned)((control.header.cmsg_len - CMSG_LEN(0)) / sizeof(int));
-	memcpy(fds, control.room + CMSG_LEN(0), *n_fds * sizeof(int));
+	memcpy(fds, control.storage + CMSG_LEN(0), *n_fds * sizeof(int));
 	if (message.msg_flags & MSG_CTRUNC)
 		return err_new(-EMFILE);
 	return message.msg_flags & MSG_TRUNC ? err_new(-EPROTO) : (int)n;
 }
 
-static int batch_receive(int fd, mono_t until, struct batch_in *in)
+static int sock_batch_receive(int fd, mono_t until, struct batch_in *in)
 {
 	int r = readable_wait(fd, until);
 
@@ -415,123 +415,123 @@ static int batch_receive(int fd, mono_t until, struct batch_in *in)
 			     &in->n_fds);
 	if (r < 0)
 		return err_pass(r);
-	if (!sock_batch_read(span_of(in->bytes, (size_t)r), &in->batch, in->facts) ||
+	if (!sock_batch_read(span_of(in->bytes, (size_t)r), &in->batch, in->descs) ||
 	    in->batch.n != in->n_fds)
 		return err_new(-EPROTO);
 	return 0;
 }
 
 /* Checks a description against what the kernel reports for the descriptor. */
-static bool fact_holds(int fd, const struct sock_fact *fact)
+static bool sock_desc_matches(int fd, const struct sock_desc *desc)
 {
 	struct addr bound;
 	int type = 0;
 	socklen_t len = sizeof(type);
 
 	if (getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &len) != 0 ||
-	    type != (fact->type == SOCK_TYPE_STREAM ? SOCK_STREAM : SOCK_DGRAM) ||
+	    type != (desc->type == SOCK_TYPE_STREAM ? SOCK_STREAM : SOCK_DGRAM) ||
 	    sock_bound_read(fd, &bound) < 0)
 		return false;
-	return addr_eq(&bound, &fact->bound) && addr_ip_eq(&bound, &fact->asked) &&
-	       (addr_port(&fact->asked) == 0 || addr_port(&fact->asked) == addr_port(&bound));
+	return addr_eq(&bound, &desc->bound) && addr_ip_eq(&bound, &desc->requested) &&
+	       (addr_port(&desc->requested) == 0 || addr_port(&desc->requested) == addr_port(&bound));
 }
 
-static int batch_keep(struct batch_in *in, const struct sock_registry *registry,
-		      struct sock_entries *kept, size_t *n_kept)
+static int sock_batch_adopt(struct batch_in *in, const struct sock_registry *registry,
+		      struct sock_entries *received, size_t *n_received)
 {
 	for (unsigned i = 0; i < in->batch.n; i++) {
-		const struct sock_fact *fact = &in->facts[i];
-		if (*n_kept >= SOCK_SOCKETS_MAX || !fact_holds(in->fds[i], fact) ||
-		    sock_find(kept, fact) || sock_find(&registry->entries, fact))
+		const struct sock_desc *desc = &in->descs[i];
+		if (*n_received >= SOCK_SOCKETS_MAX || !sock_desc_matches(in->fds[i], desc) ||
+		    sock_find(received, desc) || sock_find(&registry->entries, desc))
 			return err_new(-EPROTO);
 		struct sock_entry *entry = calloc(1, sizeof(*entry));
 		if (!entry)
 			return err_new(-ENOMEM);
-		entry->fact = *fact;
+		entry->desc = *desc;
 		entry->fd = TAKE_FD(in->fds[i]);
-		TAILQ_INSERT_TAIL(kept, entry, link);
-		(*n_kept)++;
+		TAILQ_INSERT_TAIL(received, entry, link);
+		(*n_received)++;
 	}
 	return 0;
 }
 
 /* Requests and receives one batch. Returns 1 if another follows. */
-static int batch_take(int fd, mono_t until, const struct sock_registry *registry,
-		      struct sock_entries *kept, size_t *n_kept)
+static int sock_batch_request(int fd, mono_t until, const struct sock_registry *registry,
+		      struct sock_entries *received, size_t *n_received)
 {
-	struct batch_in in = { .facts = calloc(SOCK_BATCH_MAX, sizeof(struct sock_fact)),
+	struct batch_in in = { .descs = calloc(SOCK_BATCH_MAX, sizeof(struct sock_desc)),
 			       .bytes = malloc(SOCK_MESSAGE_MAX) };
-	int r = in.facts && in.bytes ? 0 : err_new(-ENOMEM);
+	int r = in.descs && in.bytes ? 0 : err_new(-ENOMEM);
 
 	if (r == 0)
-		r = message_send(fd, SOCK_MESSAGE_ASK);
+		r = upgrade_message_send(fd, SOCK_MESSAGE_REQUEST);
 	if (r == 0)
-		r = batch_receive(fd, until, &in);
+		r = sock_batch_receive(fd, until, &in);
 	if (r == 0)
-		r = batch_keep(&in, registry, kept, n_kept);
+		r = sock_batch_adopt(&in, registry, received, n_received);
 	if (r == 0)
 		r = in.batch.more;
 	batch_in_drop(&in);
 	return r < 0 ? err_pass(r) : r;
 }
 
-int sock_take_over(struct sock_registry *registry, const char *path, struct sock_heir **ret_heir)
+int sock_inherit(struct sock_registry *registry, const char *path, struct sock_successor **ret_successor)
 {
-	struct sock_entries kept = TAILQ_HEAD_INITIALIZER(kept);
-	mono_t until = mono_add_ms(mono_read(), SOCK_TALK_MS);
+	struct sock_entries received = TAILQ_HEAD_INITIALIZER(received);
+	mono_t until = mono_add_ms(mono_read(), SOCK_UPGRADE_TIMEOUT_MS);
 	struct sockaddr_un addr;
-	size_t n_kept = 0;
+	size_t n_received = 0;
 	CLEANUP(fd_drop) int fd = -1;
 
 	sock_registry_check(registry);
-	int r = path_addr(path, &addr);
+	int r = upgrade_path_addr(path, &addr);
 	if (r < 0)
 		return err_pass(r);
 	fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	if (fd < 0)
 		return err_new(-errno);
 	if (connect(fd, (const struct sockaddr *)&addr, sizeof(addr)) != 0)
-		return errno == ENOENT || errno == ECONNREFUSED ? (int)SOCK_NOBODY
+		return errno == ENOENT || errno == ECONNREFUSED ? (int)SOCK_NO_OLD_PROCESS
 								: err_new(-errno);
-	if (!peer_is_us(registry, fd))
+	if (!peer_uid_is_trusted(registry, fd))
 		return err_new(-EPERM);
-	struct sock_heir *heir = OBJ_NEW(struct sock_heir, HEIR_KIND);
-	if (!heir)
+	struct sock_successor *successor = OBJ_NEW(struct sock_successor, SUCCESSOR_KIND);
+	if (!successor)
 		return err_new(-ENOMEM);
 	do
-		r = batch_take(fd, until, registry, &kept, &n_kept);
+		r = sock_batch_request(fd, until, registry, &received, &n_received);
 	while (r > 0);
 	if (r < 0) {
-		sock_entries_close(&kept);
-		OBJ_FREE(heir);
+		sock_entries_close(&received);
+		OBJ_FREE(successor);
 		return err_pass(r);
 	}
-	TAILQ_CONCAT(&registry->entries, &kept, link);
-	registry->n_entries += n_kept;
+	TAILQ_CONCAT(&registry->entries, &received, link);
+	registry->n_entries += n_received;
 	registry->n_changes++;
-	heir->fd = TAKE_FD(fd);
-	*ret_heir = heir;
-	return SOCK_TAKEN;
+	successor->fd = TAKE_FD(fd);
+	*ret_successor = successor;
+	return SOCK_INHERITED;
 }
 
-void sock_heir_ready(struct sock_heir *heir)
+void sock_successor_ready(struct sock_successor *successor)
 {
-	if (!heir)
+	if (!successor)
 		return;
-	MUST(heir->kind == HEIR_KIND);
-	int r = message_send(heir->fd, SOCK_MESSAGE_READY);
+	MUST(successor->kind == SUCCESSOR_KIND);
+	int r = upgrade_message_send(successor->fd, SOCK_MESSAGE_READY);
 	if (r < 0)
 		LOG_WARN("takeover.ready_unsaid", kv_err(r));
-	close(heir->fd);
-	OBJ_FREE(heir);
+	close(successor->fd);
+	OBJ_FREE(successor);
 }
 
-void sock_heir_give_up(struct sock_heir *heir, struct sock_registry *registry)
+void sock_successor_abort(struct sock_successor *successor, struct sock_registry *registry)
 {
-	if (!heir)
+	if (!successor)
 		return;
-	MUST(heir->kind == HEIR_KIND);
-	sock_registry_check(registry)->given = true;
-	close(heir->fd);
-	OBJ_FREE(heir);
+	MUST(successor->kind == SUCCESSOR_KIND);
+	sock_registry_check(registry)->handed_over = true;
+	close(successor->fd);
+	OBJ_FREE(successor);
 }

@@ -29,7 +29,7 @@ static void u32_write(struct buf *out, uint32_t value)
 }
 
 /* A length byte and the bytes. */
-static void short_write(struct buf *out, struct span bytes)
+static void short_bytes_write(struct buf *out, struct span bytes)
 {
 	MUST(bytes.len <= UINT8_MAX);
 	buf_add_byte(out, (uint8_t)bytes.len);
@@ -43,7 +43,7 @@ bool sock_message_read(struct cursor *c, enum sock_message *ret_type)
 	uint8_t type = cursor_u8(c);
 
 	if (c->failed || magic != WIRE_MAGIC || version != WIRE_VERSION ||
-	    type < SOCK_MESSAGE_ASK || type > SOCK_MESSAGE_READY)
+	    type < SOCK_MESSAGE_REQUEST || type > SOCK_MESSAGE_READY)
 		return false;
 	*ret_type = (enum sock_message)type;
 	return true;
@@ -64,7 +64,7 @@ void sock_batch_write(struct buf *out, struct sock_batch batch)
 	buf_add_byte(out, batch.more);
 }
 
-static void addr_write(struct buf *out, const struct addr *addr)
+static void sock_addr_encode(struct buf *out, const struct addr *addr)
 {
 	MUST(addr->len);
 	switch (addr->any.sa_family) {
@@ -79,12 +79,12 @@ static void addr_write(struct buf *out, const struct addr *addr)
 		break;
 	default:
 		buf_add_byte(out, WIRE_UNIX);
-		short_write(out, span_str(addr->un.sun_path));
+		short_bytes_write(out, span_str(addr->un.sun_path));
 	}
 	u16_write(out, addr_port(addr));
 }
 
-static bool path_read(struct cursor *c, struct addr *ret_addr)
+static bool sock_path_decode(struct cursor *c, struct addr *ret_addr)
 {
 	struct addr addr = { .len = sizeof(addr.un), .un.sun_family = AF_UNIX };
 	uint8_t len = cursor_u8(c);
@@ -98,7 +98,7 @@ static bool path_read(struct cursor *c, struct addr *ret_addr)
 	return true;
 }
 
-static bool addr_read(struct cursor *c, struct addr *ret_addr)
+static bool sock_addr_decode(struct cursor *c, struct addr *ret_addr)
 {
 	uint8_t family = cursor_u8(c);
 	struct addr addr;
@@ -113,7 +113,7 @@ static bool addr_read(struct cursor *c, struct addr *ret_addr)
 			addr.v6.sin6_scope_id = cursor_u32(c);
 		break;
 	case WIRE_UNIX:
-		if (!path_read(c, &addr))
+		if (!sock_path_decode(c, &addr))
 			return false;
 		break;
 	default:
@@ -125,18 +125,18 @@ static bool addr_read(struct cursor *c, struct addr *ret_addr)
 	return !c->failed && addr_port(&addr) == port; /* a path has no port */
 }
 
-void sock_fact_write(struct buf *out, const struct sock_fact *fact)
+void sock_desc_write(struct buf *out, const struct sock_desc *desc)
 {
-	short_write(out, span_str(fact->purpose));
-	buf_add_byte(out, (uint8_t)fact->type);
-	u32_write(out, fact->slot);
-	addr_write(out, &fact->asked);
-	addr_write(out, &fact->bound);
+	short_bytes_write(out, span_str(desc->purpose));
+	buf_add_byte(out, (uint8_t)desc->type);
+	u32_write(out, desc->slot);
+	sock_addr_encode(out, &desc->requested);
+	sock_addr_encode(out, &desc->bound);
 }
 
-static bool fact_read(struct cursor *c, struct sock_fact *ret_fact)
+static bool sock_desc_read(struct cursor *c, struct sock_desc *ret_desc)
 {
-	struct sock_fact fact = { .purpose = "" };
+	struct sock_desc desc = { .purpose = "" };
 	uint8_t len = cursor_u8(c);
 	struct span purpose = cursor_bytes(c, len);
 	uint8_t type = cursor_u8(c);
@@ -144,16 +144,16 @@ static bool fact_read(struct cursor *c, struct sock_fact *ret_fact)
 	if (c->failed || len == 0 || len > SOCK_PURPOSE_MAX || span_find(purpose, 0) < len ||
 	    type > SOCK_TYPE_DATAGRAM)
 		return false;
-	memcpy(fact.purpose, purpose.at, purpose.len);
-	fact.type = (enum sock_type)type;
-	fact.slot = cursor_u32(c);
-	if (!addr_read(c, &fact.asked) || !addr_read(c, &fact.bound))
+	memcpy(desc.purpose, purpose.at, purpose.len);
+	desc.type = (enum sock_type)type;
+	desc.slot = cursor_u32(c);
+	if (!sock_addr_decode(c, &desc.requested) || !sock_addr_decode(c, &desc.bound))
 		return false;
-	*ret_fact = fact;
+	*ret_desc = desc;
 	return true;
 }
 
-bool sock_batch_read(struct span message, struct sock_batch *ret_batch, struct sock_fact *facts)
+bool sock_batch_read(struct span message, struct sock_batch *ret_batch, struct sock_desc *descs)
 {
 	struct cursor c = cursor_over(message);
 	enum sock_message type;
@@ -166,7 +166,7 @@ bool sock_batch_read(struct span message, struct sock_batch *ret_batch, struct s
 	if (c.failed || n > SOCK_BATCH_MAX || more > 1 || (n == 0 && more))
 		return false;
 	for (unsigned i = 0; i < n; i++)
-		if (!fact_read(&c, &facts[i]))
+		if (!sock_desc_read(&c, &descs[i]))
 			return false;
 	if (c.rest.len)
 		return false;

@@ -33,7 +33,7 @@ enum {
 	MAX_LINES_PER_S = 10,
 };
 
-struct record {
+struct log_record {
 	enum log_level level;
 	const char *event;
 	const struct log_field *fields;
@@ -42,7 +42,7 @@ struct record {
 	uint32_t n_suppressed, n_lost;
 };
 
-struct line {
+struct log_line {
 	char at[LINE_BYTES];
 	size_t len;
 	size_t body; /* the offset of the event; syslog has its own time and level */
@@ -96,7 +96,7 @@ static enum syslog_severity syslog_severity(enum log_level level)
 
 /* ---- composing ---- */
 
-static void line_add(struct line *line, const char *text, size_t len)
+static void log_line_add(struct log_line *line, const char *text, size_t len)
 {
 	if (line->full || len > LINE_BYTES - TAIL_BYTES - line->len) {
 		line->full = true;
@@ -106,12 +106,12 @@ static void line_add(struct line *line, const char *text, size_t len)
 	line->len += len;
 }
 
-static void line_add_str(struct line *line, const char *text)
+static void line_add_str(struct log_line *line, const char *text)
 {
-	line_add(line, text, strlen(text));
+	log_line_add(line, text, strlen(text));
 }
 
-__attribute__((format(printf, 2, 3))) static void line_printf(struct line *line, const char *fmt,
+__attribute__((format(printf, 2, 3))) static void line_printf(struct log_line *line, const char *fmt,
 							      ...)
 {
 	char text[64];
@@ -121,12 +121,12 @@ __attribute__((format(printf, 2, 3))) static void line_printf(struct line *line,
 	int len = vsnprintf(text, sizeof(text), fmt, args);
 	va_end(args);
 	MUST(len >= 0 && (size_t)len < sizeof(text)); /* only numbers and times are printed */
-	line_add(line, text, (size_t)len);
+	log_line_add(line, text, (size_t)len);
 }
 
 /* The length of the first UTF-8 sequence, or 0 if it is invalid. C1 controls count as invalid,
  * because they can control a terminal. */
-static size_t utf8_len(struct span s)
+static size_t printable_utf8_len(struct span s)
 {
 	uint8_t first = s.at[0];
 	size_t len = first < 0x80 ? 1 : first < 0xc2 ? 0 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
@@ -144,7 +144,7 @@ static size_t utf8_len(struct span s)
 	return is_c1 || is_overlong || is_surrogate || is_past_end ? 0 : len;
 }
 
-static void line_add_escape(struct line *line, uint8_t byte)
+static void line_add_escape(struct log_line *line, uint8_t byte)
 {
 	switch (byte) {
 	case '\n':
@@ -178,26 +178,26 @@ static bool must_escape(uint8_t byte)
 	return byte < 0x20 || byte == 0x7f || byte == '"' || byte == '\\';
 }
 
-static void line_add_quoted(struct line *line, struct span value)
+static void line_add_quoted(struct log_line *line, struct span value)
 {
 	bool is_cut = value.len > VALUE_BYTES;
 
 	value = span_first(value, VALUE_BYTES);
 	line_add_str(line, "\"");
 	while (value.len) {
-		size_t len = utf8_len(value);
+		size_t len = printable_utf8_len(value);
 		if (len == 0 || must_escape(value.at[0])) {
 			line_add_escape(line, value.at[0]);
 			len = 1;
 		} else {
-			line_add(line, (const char *)value.at, len);
+			log_line_add(line, (const char *)value.at, len);
 		}
 		value = span_from(value, len);
 	}
 	line_add_str(line, is_cut ? "...\"" : "\"");
 }
 
-static bool is_plain(struct span value)
+static bool needs_no_quotes(struct span value)
 {
 	for (size_t i = 0; i < value.len; i++) {
 		uint8_t byte = value.at[i];
@@ -207,20 +207,20 @@ static bool is_plain(struct span value)
 	return value.len > 0 && value.len <= VALUE_BYTES;
 }
 
-static void line_add_text(struct line *line, struct span value)
+static void line_add_text(struct log_line *line, struct span value)
 {
 	size_t before = line->len;
 
 	if (!value.at)
 		line_add_str(line, line->json ? "null" : "-");
-	else if (!line->json && is_plain(value))
-		line_add(line, (const char *)value.at, value.len);
+	else if (!line->json && needs_no_quotes(value))
+		log_line_add(line, (const char *)value.at, value.len);
 	else
 		line_add_quoted(line, value);
-	line->len = before + url_users_hide(line->at + before, line->len - before, false);
+	line->len = before + url_userinfo_redact(line->at + before, line->len - before, false);
 }
 
-static void line_add_real(struct line *line, double value)
+static void line_add_real(struct log_line *line, double value)
 {
 	if (line->json && !isfinite(value))
 		line_add_str(line, "null");
@@ -228,14 +228,14 @@ static void line_add_real(struct line *line, double value)
 		line_printf(line, "%.9g", value);
 }
 
-static void line_add_addr(struct line *line, const struct addr *addr)
+static void line_add_addr(struct log_line *line, const struct addr *addr)
 {
 	char text[ADDR_TEXT_MAX];
 
 	line_add_text(line, addr ? span_str(addr_text(addr, text)) : SPAN_NONE);
 }
 
-static void line_add_client(struct line *line, const struct addr *addr)
+static void line_add_client(struct log_line *line, const struct addr *addr)
 {
 	char text[IP_TEXT_MAX];
 
@@ -247,7 +247,7 @@ static void line_add_client(struct line *line, const struct addr *addr)
 	line_add_text(line, span_str(addr_ip_text(&network, text)));
 }
 
-static void line_add_value(struct line *line, const struct log_field *field)
+static void line_add_value(struct log_line *line, const struct log_field *field)
 {
 	switch (field->type) {
 	case LOG_FIELD_END:
@@ -268,7 +268,7 @@ static void line_add_value(struct line *line, const struct log_field *field)
 		line_add_real(line, field->real);
 		return;
 	case LOG_FIELD_BOOL:
-		line_add_str(line, field->yes ? "true" : "false");
+		line_add_str(line, field->flag ? "true" : "false");
 		return;
 	case LOG_FIELD_ADDR:
 		line_add_addr(line, field->addr);
@@ -284,7 +284,7 @@ static void line_add_value(struct line *line, const struct log_field *field)
 }
 
 /* Adds the whole field or nothing. */
-static bool line_add_field(struct line *line, const struct log_field *field)
+static bool line_add_field(struct log_line *line, const struct log_field *field)
 {
 	size_t before = line->len;
 
@@ -300,14 +300,14 @@ static bool line_add_field(struct line *line, const struct log_field *field)
 }
 
 /* Omits a count of 0. */
-static bool line_add_count(struct line *line, const char *key, uint32_t n)
+static bool line_add_count(struct log_line *line, const char *key, uint32_t n)
 {
 	struct log_field field = kv_uint(key, n);
 
 	return n == 0 || line_add_field(line, &field);
 }
 
-static void line_begin(struct line *line, enum log_level level, const char *event)
+static void line_begin(struct log_line *line, enum log_level level, const char *event)
 {
 	struct timespec now;
 	struct tm tm;
@@ -326,7 +326,7 @@ static void line_begin(struct line *line, enum log_level level, const char *even
 	line_add_str(line, line->json ? "\"" : "");
 }
 
-static void line_end(struct line *line, bool is_truncated)
+static void log_line_end(struct log_line *line, bool is_truncated)
 {
 	char tail[TAIL_BYTES];
 	int len = snprintf(tail, sizeof(tail), "%s%s\n",
@@ -340,7 +340,7 @@ static void line_end(struct line *line, bool is_truncated)
 	line->len += (size_t)len;
 }
 
-static void line_compose(struct line *line, const struct record *record, enum log_format format)
+static void line_compose(struct log_line *line, const struct log_record *record, enum log_format format)
 {
 	bool is_truncated = false;
 
@@ -358,7 +358,7 @@ static void line_compose(struct line *line, const struct record *record, enum lo
 	}
 	is_truncated |= !line_add_count(line, "suppressed", record->n_suppressed);
 	is_truncated |= !line_add_count(line, "lost", record->n_lost);
-	line_end(line, is_truncated);
+	log_line_end(line, is_truncated);
 }
 
 /* ---- output ---- */
@@ -369,10 +369,10 @@ void log_lost(uint32_t n_lines)
 }
 
 /* The log file's disk is full or read-only: the line goes to standard error instead. */
-static void record_divert(struct record record, const char *path, int r)
+static void record_divert(struct log_record record, const char *path, int r)
 {
 	struct log_file fallback = { .fd = STDERR_FILENO };
-	struct line line;
+	struct log_line line;
 
 	/* This line is diverted too, but does not recurse further: it is a repeated disk error. */
 	LOG_ERROR("log.write", kv_str("file", path), kv_err(r),
@@ -384,7 +384,7 @@ static void record_divert(struct record record, const char *path, int r)
 	(void)log_file_write(&fallback, &rest);
 }
 
-static void line_send(const struct line *line, const struct record *record)
+static void line_send(const struct log_line *line, const struct log_record *record)
 {
 	struct span rest = span_of(line->at, line->len);
 	const struct log_sink *sink = atomic_load(&the_log.sink);
@@ -422,17 +422,17 @@ static bool site_admits(struct log_site *site, uint32_t *ret_n_suppressed)
 	return true;
 }
 
-static bool is_written(enum log_level level)
+static bool level_is_enabled(enum log_level level)
 {
 	return (int)level <= atomic_load_explicit(&the_log.level, memory_order_relaxed);
 }
 
 bool log_wants(enum log_level level)
 {
-	return is_written(level) || (level != LOG_LEVEL_DEBUG && timeline_is_open());
+	return level_is_enabled(level) || (level != LOG_LEVEL_DEBUG && timeline_is_open());
 }
 
-static uint64_t subject_of(const struct record *record)
+static uint64_t subject_of(const struct log_record *record)
 {
 	uint64_t subject = hash_fixed(span_str(record->event), 0);
 
@@ -443,9 +443,9 @@ static uint64_t subject_of(const struct record *record)
 	return subject;
 }
 
-static void tell_timeline(const struct log_site *site, const struct record *record)
+static void add_to_timeline(const struct log_site *site, const struct log_record *record)
 {
-	struct line line;
+	struct log_line line;
 
 	line_compose(&line, record, LOG_FORMAT_JSON);
 	timeline_add(record->event, site->subject ? site->subject : subject_of(record),
@@ -453,7 +453,7 @@ static void tell_timeline(const struct log_site *site, const struct record *reco
 }
 
 /* A full or read-only disk fails every write: it is reported once for each event and file. */
-static bool is_repeated_disk_error(const struct record *record)
+static bool is_repeated_disk_error(const struct log_record *record)
 {
 	for (size_t i = 0; i < record->n_fields; i++) {
 		const struct log_field *field = &record->fields[i];
@@ -467,11 +467,11 @@ static bool is_repeated_disk_error(const struct record *record)
 void log_write(struct log_site *site, enum log_level level, const char *event,
 	       const struct log_field *fields, size_t n_fields)
 {
-	struct record record = {
+	struct log_record record = {
 		.level = level, .event = event, .fields = fields, .n_fields = n_fields
 	};
 	char message[LOG_MESSAGE_BYTES];
-	struct line line;
+	struct log_line line;
 
 	if (is_repeated_disk_error(&record) || !site_admits(site, &record.n_suppressed))
 		return;
@@ -480,8 +480,8 @@ void log_write(struct log_site *site, enum log_level level, const char *event,
 		record.message = message[0] ? message : NULL;
 	}
 	if (timeline_wants(level, event))
-		tell_timeline(site, &record);
-	if (!is_written(level))
+		add_to_timeline(site, &record);
+	if (!level_is_enabled(level))
 		return;
 	record.n_lost = atomic_exchange(&the_log.n_lost, 0);
 	line_compose(&line, &record, atomic_load_explicit(&the_log.format, memory_order_relaxed));
@@ -491,7 +491,7 @@ void log_write(struct log_site *site, enum log_level level, const char *event,
 /* ---- opening ---- */
 
 /* Takes ownership of both. */
-static void file_set(struct log_file file, char *path)
+static void log_set_target(struct log_file file, char *path)
 {
 	pthread_mutex_lock(&the_log.lock);
 	struct log_file before = the_log.file;
@@ -505,7 +505,7 @@ static void file_set(struct log_file file, char *path)
 
 /* A NULL path selects standard error, which also gets the lines before the syslog thread starts and
  * after it stops. */
-static int file_open(const char *path, bool may_defer)
+static int log_open_target(const char *path, bool may_defer)
 {
 	CLEANUP(free_drop) char *copy = path ? strdup(path) : NULL;
 	struct log_file file;
@@ -518,7 +518,7 @@ static int file_open(const char *path, bool may_defer)
 		r = 0;
 	}
 	if (r == 0)
-		file_set(file, TAKE(copy));
+		log_set_target(file, TAKE(copy));
 	return err_pass(r);
 }
 
@@ -530,7 +530,7 @@ int log_open(const struct log_conf *conf)
 	int r = sink ? sink->open(&conf->syslog, conf->name) : 0;
 
 	if (r == 0)
-		r = file_open(conf->target == LOG_TARGET_FILE ? conf->file : NULL, true);
+		r = log_open_target(conf->target == LOG_TARGET_FILE ? conf->file : NULL, true);
 	if (r < 0)
 		return err_pass(r);
 	atomic_store(&the_log.level, (int)conf->level);
@@ -545,14 +545,14 @@ void log_set_level(enum log_level level)
 	atomic_store(&the_log.level, (int)level);
 }
 
-int log_give_file(uid_t uid, gid_t gid)
+int log_chown_file(uid_t uid, gid_t gid)
 {
 	int r = 0;
 
 	if (geteuid() != 0)
 		return 0;
 	pthread_mutex_lock(&the_log.lock);
-	if (the_log.path && the_log.file.is_plain && fchown(the_log.file.fd, uid, gid) < 0)
+	if (the_log.path && the_log.file.is_regular && fchown(the_log.file.fd, uid, gid) < 0)
 		r = -errno;
 	pthread_mutex_unlock(&the_log.lock);
 	return r < 0 ? err_new(r) : 0;
@@ -563,7 +563,7 @@ void log_reopen(void)
 	pthread_mutex_lock(&the_log.lock);
 	CLEANUP(free_drop) char *path = the_log.path ? strdup(the_log.path) : NULL;
 	pthread_mutex_unlock(&the_log.lock);
-	int r = path ? file_open(path, false) : 0;
+	int r = path ? log_open_target(path, false) : 0;
 	if (r < 0) /* goes to the old file, which is still open */
 		LOG_ERROR("log.reopen_failed", kv_str("file", path), kv_err(r));
 }
@@ -574,7 +574,7 @@ void log_close(void)
 	atomic_store(&the_log.format, LOG_FORMAT_TEXT);
 	atomic_store(&the_log.truncate_clients, false);
 	const struct log_sink *sink = atomic_exchange(&the_log.sink, NULL);
-	file_set((struct log_file){ .fd = STDERR_FILENO }, NULL);
+	log_set_target((struct log_file){ .fd = STDERR_FILENO }, NULL);
 	if (sink)
 		sink->close();
 	log_reminders_reset();

@@ -31,7 +31,7 @@ struct log_sink {
 	/* Copies the line, which itself reports `n_reported` lost lines. Any thread. A line that
 	 * cannot be sent is counted with log_lost(). */
 	void (*post)(enum syslog_severity severity, const char *event, struct span line,
-		     uint32_t n_told);
+		     uint32_t n_reported);
 	/* Returns when every line is sent, or the server has timed out. */
 	void (*close)(void);
 };
@@ -69,7 +69,7 @@ struct log_field {
 		int64_t i;
 		uint64_t u;
 		double real;
-		bool yes;
+		bool flag;
 		const struct addr *addr;
 	};
 };
@@ -96,7 +96,7 @@ static inline struct log_field kv_real(const char *key, double value)
 }
 static inline struct log_field kv_bool(const char *key, bool value)
 {
-	return (struct log_field){ .key = key, .type = LOG_FIELD_BOOL, .yes = value };
+	return (struct log_field){ .key = key, .type = LOG_FIELD_BOOL, .flag = value };
 }
 static inline struct log_field kv_addr(const char *key, const struct addr *value)
 {
@@ -127,7 +127,7 @@ struct log_site {
 int log_open(const struct log_conf *conf);
 /* Gives the log file to the user that must reopen it after a rotation. Call it as root, before
  * dropping privileges. Errors: -EPERM. */
-int log_give_file(uid_t uid, gid_t gid);
+int log_chown_file(uid_t uid, gid_t gid);
 void log_set_level(enum log_level level);
 void log_reopen(void); /* after a rotation; any thread, but not a signal handler */
 void log_close(void);

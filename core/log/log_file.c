@@ -18,7 +18,7 @@
 
 enum { FILE_MODE = 0640 };
 
-int log_file_open(const char *path, int64_t patience_ms, struct log_file *ret_file)
+int log_file_open(const char *path, int64_t timeout_ms, struct log_file *ret_file)
 {
 	const int flags = O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOCTTY | O_NONBLOCK;
 	int fd = path ? open(path, flags, FILE_MODE) : STDERR_FILENO;
@@ -26,14 +26,14 @@ int log_file_open(const char *path, int64_t patience_ms, struct log_file *ret_fi
 
 	if (fd < 0)
 		return err_new(-errno);
-	bool is_plain = fstat(fd, &stat) == 0 && S_ISREG(stat.st_mode);
-	*ret_file = (struct log_file){ .fd = fd, .patience_ms = patience_ms, .is_plain = is_plain };
+	bool is_regular = fstat(fd, &stat) == 0 && S_ISREG(stat.st_mode);
+	*ret_file = (struct log_file){ .fd = fd, .timeout_ms = timeout_ms, .is_regular = is_regular };
 	return 0;
 }
 
-struct log_file log_file_deferred(const char *path, int64_t patience_ms)
+struct log_file log_file_deferred(const char *path, int64_t timeout_ms)
 {
-	return (struct log_file){ .fd = -1, .deferred_path = path, .patience_ms = patience_ms };
+	return (struct log_file){ .fd = -1, .deferred_path = path, .timeout_ms = timeout_ms };
 }
 
 void log_file_close(struct log_file *file)
@@ -44,17 +44,17 @@ void log_file_close(struct log_file *file)
 	file->deferred_path = NULL;
 }
 
-static bool wait_writable(struct log_file *file, mono_t deadline)
+static bool log_file_wait(struct log_file *file, mono_t deadline)
 {
 	struct pollfd io = { .fd = file->fd, .events = POLLOUT };
 	int64_t ms = mono_diff_ms(deadline, mono_read());
 
-	file->given_up = poll(&io, 1, (int)MAX(ms, 0)) == 0;
-	return !file->given_up;
+	file->timed_out = poll(&io, 1, (int)MAX(ms, 0)) == 0;
+	return !file->timed_out;
 }
 
 /* At most PIPE_BUF bytes: the lines that fit, or else a part of the first. */
-static struct span piece_of(struct span lines)
+static struct span pipe_chunk_of(struct span lines)
 {
 	struct span piece = span_first(lines, PIPE_BUF);
 	const uint8_t *end = memrchr(piece.at, '\n', piece.len);
@@ -62,11 +62,11 @@ static struct span piece_of(struct span lines)
 	return end ? span_first(piece, (size_t)(end + 1 - piece.at)) : piece;
 }
 
-static int write_some(struct log_file *file, struct span *rest, mono_t deadline)
+static int log_file_write_some(struct log_file *file, struct span *rest, mono_t deadline)
 {
-	if (!file->is_plain && !wait_writable(file, deadline))
+	if (!file->is_regular && !log_file_wait(file, deadline))
 		return err_new(-EAGAIN);
-	struct span piece = file->is_plain ? *rest : piece_of(*rest);
+	struct span piece = file->is_regular ? *rest : pipe_chunk_of(*rest);
 	ssize_t n = write(file->fd, piece.at, piece.len);
 	if (n < 0)
 		return errno == EINTR || errno == EAGAIN ? 0 : err_new(-errno);
@@ -77,14 +77,14 @@ static int write_some(struct log_file *file, struct span *rest, mono_t deadline)
 
 int log_file_write(struct log_file *file, struct span *lines)
 {
-	mono_t deadline = mono_add_ms(mono_read(), file->given_up ? 0 : file->patience_ms);
+	mono_t deadline = mono_add_ms(mono_read(), file->timed_out ? 0 : file->timeout_ms);
 	struct span newline = file->is_cut ? SPAN_LIT("\n") : SPAN_NONE;
-	int r = file->deferred_path ? log_file_open(file->deferred_path, file->patience_ms, file)
+	int r = file->deferred_path ? log_file_open(file->deferred_path, file->timeout_ms, file)
 				    : 0;
 
 	while (r == 0 && newline.len)
-		r = write_some(file, &newline, deadline);
+		r = log_file_write_some(file, &newline, deadline);
 	while (r == 0 && lines->len)
-		r = write_some(file, lines, deadline);
+		r = log_file_write_some(file, lines, deadline);
 	return err_pass(r);
 }

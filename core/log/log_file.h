@@ -11,17 +11,17 @@
 struct log_file {
 	int fd;                    /* owned, except standard error; -1: none */
 	const char *deferred_path; /* borrowed; each write tries to open it; NULL: it is open */
-	int64_t patience_ms;
-	bool is_plain;
+	int64_t timeout_ms;
+	bool is_regular;
 	bool is_cut;   /* the last line was written only in part */
-	bool given_up; /* the last wait timed out */
+	bool timed_out; /* the last wait timed out */
 };
 
 /* A NULL path selects standard error. Creates a missing file. Errors: -errno; -ENXIO for a pipe
  * without a reader. */
-int log_file_open(const char *path, int64_t patience_ms, struct log_file *ret_file);
+int log_file_open(const char *path, int64_t timeout_ms, struct log_file *ret_file);
 /* For a file that cannot be opened yet, because its disk is full or read-only. */
-struct log_file log_file_deferred(const char *path, int64_t patience_ms);
+struct log_file log_file_deferred(const char *path, int64_t timeout_ms);
 void log_file_close(struct log_file *file);
 /* `lines` are complete lines with newlines. On return it holds the unwritten rest, which may start
  * in mid-line. Errors: -errno; -EAGAIN on a timeout. */

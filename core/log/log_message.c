@@ -13,7 +13,7 @@
 
 enum { REMINDER_MS = 10 * 60 * 1000, MAX_REMINDERS = 256 };
 
-static const struct row {
+static const struct message_row {
 	const char *event, *text;
 	bool is_summary;
 } rows[] = {
@@ -26,18 +26,18 @@ static const struct row {
 #undef SUMMARY
 };
 
-struct text {
+struct message_text {
 	char at[LOG_MESSAGE_BYTES];
 	size_t len;
 };
 
 /* This thread's last error line, for a summary that follows it. */
 static _Thread_local struct {
-	struct text text;
+	struct message_text text;
 	int r;
 } last_error;
 
-static void text_add(struct text *text, struct span more)
+static void message_add_span(struct message_text *text, struct span more)
 {
 	more = span_first(more, sizeof(text->at) - 1 - text->len);
 	if (more.len)
@@ -46,7 +46,7 @@ static void text_add(struct text *text, struct span more)
 	text->at[text->len] = '\0';
 }
 
-static const struct row *row_find(const char *event)
+static const struct message_row *message_row_find(const char *event)
 {
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		if (strcmp(rows[i].event, event) == 0)
@@ -55,12 +55,12 @@ static const struct row *row_find(const char *event)
 	return NULL;
 }
 
-struct fields {
+struct log_fields {
 	const struct log_field *all;
 	size_t n;
 };
 
-static const struct log_field *field_find(struct fields fields, struct span key)
+static const struct log_field *log_field_find(struct log_fields fields, struct span key)
 {
 	for (size_t i = 0; i < fields.n && fields.all[i].type != LOG_FIELD_END; i++) {
 		if (span_eq(span_str(fields.all[i].key), key))
@@ -70,34 +70,34 @@ static const struct log_field *field_find(struct fields fields, struct span key)
 }
 
 /* Empty unless the field is a string. */
-static struct span field_text(const struct log_field *field)
+static struct span log_field_text(const struct log_field *field)
 {
 	if (field && field->type == LOG_FIELD_STR)
 		return span_str(field->str);
 	return field && field->type == LOG_FIELD_SPAN ? field->span : SPAN_NONE;
 }
 
-static void text_add_expanded(struct text *text, struct span pattern, struct fields fields)
+static void message_add_expanded(struct message_text *text, struct span pattern, struct log_fields fields)
 {
 	char addr[ADDR_TEXT_MAX];
 	struct span part;
 
 	while (pattern.len && span_cut(&pattern, '{', &part)) {
-		text_add(text, part);
+		message_add_span(text, part);
 		if (!pattern.len || !span_cut(&pattern, '}', &part))
 			return;
-		const struct log_field *field = field_find(fields, part);
+		const struct log_field *field = log_field_find(fields, part);
 		if (field && field->type == LOG_FIELD_ADDR && field->addr)
-			text_add(text, span_str(addr_text(field->addr, addr)));
+			message_add_span(text, span_str(addr_text(field->addr, addr)));
 		else
-			text_add(text, field_text(field));
+			message_add_span(text, log_field_text(field));
 	}
 }
 
 /* Modules return -EINVAL for input that they reject, and give the real cause as `reason`. */
-static struct span cause_of(int r, struct fields fields)
+static struct span cause_of(int r, struct log_fields fields)
 {
-	struct span reason = field_text(field_find(fields, SPAN_LIT("reason")));
+	struct span reason = log_field_text(log_field_find(fields, SPAN_LIT("reason")));
 
 	if (r == -EINVAL && reason.len)
 		return span_first(reason, span_find(reason, '\n'));
@@ -115,30 +115,30 @@ static bool last_error_explains(int r)
 void log_message_compose(enum log_level level, const char *event, const struct log_field *fields,
 			 size_t n_fields, char ret_text[LOG_MESSAGE_BYTES])
 {
-	const struct fields all = { fields, n_fields };
-	const struct log_field *error = field_find(all, SPAN_LIT("error"));
-	struct span pattern = field_text(field_find(all, SPAN_LIT("msg")));
-	const struct row *row = pattern.len ? NULL : row_find(event);
+	const struct log_fields all = { fields, n_fields };
+	const struct log_field *error = log_field_find(all, SPAN_LIT("error"));
+	struct span pattern = log_field_text(log_field_find(all, SPAN_LIT("msg")));
+	const struct message_row *row = pattern.len ? NULL : message_row_find(event);
 	int r = error && error->type == LOG_FIELD_ERR ? (int)error->i : 0;
-	struct text text = { .len = 0 };
+	struct message_text text = { .len = 0 };
 
 	if (!pattern.len)
 		pattern = span_str(row ? row->text : r < 0 ? event : "");
 	size_t cut = span_find(pattern, ';');
 	if (row)
-		text_add_expanded(&text, span_first(pattern, cut), all);
+		message_add_expanded(&text, span_first(pattern, cut), all);
 	else
-		text_add(&text, span_first(pattern, cut));
+		message_add_span(&text, span_first(pattern, cut));
 	if (r < 0) {
-		text_add(&text, SPAN_LIT(": "));
-		text_add(&text, row && row->is_summary && last_error_explains(r)
+		message_add_span(&text, SPAN_LIT(": "));
+		message_add_span(&text, row && row->is_summary && last_error_explains(r)
 					? span_str(last_error.text.at)
 					: cause_of(r, all));
 	}
 	if (row)
-		text_add_expanded(&text, span_from(pattern, cut), all);
+		message_add_expanded(&text, span_from(pattern, cut), all);
 	else
-		text_add(&text, span_from(pattern, cut));
+		message_add_span(&text, span_from(pattern, cut));
 	if (level == LOG_LEVEL_ERROR) {
 		last_error.text = text;
 		last_error.r = r;

@@ -22,27 +22,27 @@
 
 enum {
 	HOST_BYTES = 256,
-	WHO_BYTES = 400,
+	IDENTITY_BYTES = 400,
 	ID_BYTES = 32,                          /* RFC 5424 6 */
-	HEAD_BYTES = 64 + WHO_BYTES + ID_BYTES, /* of a message */
-	MESSAGE_BYTES = HEAD_BYTES + SYSLOG_LINE_BYTES + 8 /* with framing */,
+	HEADER_BYTES = 64 + IDENTITY_BYTES + ID_BYTES, /* of a message */
+	MESSAGE_BYTES = HEADER_BYTES + SYSLOG_LINE_BYTES + 8 /* with framing */,
 	BATCH_BYTES = 64 * 1024,
 	BATCH_MESSAGES = 256,
 	RETRY_MS = 50,
-	VANISHED_MS = 10000, /* for unacknowledged TCP data */
+	USER_TIMEOUT_MS = 10000, /* for unacknowledged TCP data */
 };
 
-enum sent { SENT, SENT_NOT_NOW, SENT_BROKEN };
+enum send_result { SEND_OK, SEND_BLOCKED, SEND_FAILED };
 
 struct syslog {
 	uint32_t kind;
 	struct syslog_conf conf;
 	bool is_rfc5424, is_stream;
-	int64_t patience_ms;
-	char who[WHO_BYTES]; /* host, program and PID */
+	int64_t timeout_ms;
+	char identity[IDENTITY_BYTES]; /* host, program and PID */
 	int fd;              /* -1: none */
-	bool stands;
-	bool given_up;    /* sends do not wait until the server is back */
+	bool is_connected;
+	bool timed_out;    /* sends do not wait until the server is back */
 	mono_t deadline;  /* of the current call */
 	uint32_t n_lost;  /* in the current call */
 	uint32_t n, next; /* messages in the batch; the first unsent one */
@@ -62,25 +62,25 @@ bool syslog_conf_eq(const struct syslog_conf *a, const struct syslog_conf *b)
  */
 
 /* A local server adds the host name itself, and would read one as the program name. */
-static void who_write(struct syslog *syslog, const char *program, bool is_local)
+static void syslog_format_identity(struct syslog *syslog, const char *program, bool is_local)
 {
 	char host[HOST_BYTES] = "";
 
 	if (gethostname(host, sizeof(host) - 1) < 0 || !host[0])
 		snprintf(host, sizeof(host), "-");
 	if (syslog->is_rfc5424) {
-		snprintf(syslog->who, sizeof(syslog->who), "%s %.48s %d", host, program,
+		snprintf(syslog->identity, sizeof(syslog->identity), "%s %.48s %d", host, program,
 			 (int)getpid());
 		return;
 	}
 	host[strcspn(host, ".")] = '\0';
-	snprintf(syslog->who, sizeof(syslog->who), "%s%s%.48s[%d]:", is_local ? "" : host,
+	snprintf(syslog->identity, sizeof(syslog->identity), "%s%s%.48s[%d]:", is_local ? "" : host,
 		 is_local ? "" : " ", program, (int)getpid());
 }
 
 /* RFC 5424 6 or RFC 3164 4.1. */
-static size_t head_write(const struct syslog *syslog, enum syslog_severity severity, struct span id,
-			 char *head)
+static size_t syslog_format_header(const struct syslog *syslog, enum syslog_severity severity, struct span id,
+			 char *header)
 {
 	int priority = syslog->conf.facility << 3 | (int)severity;
 	struct timespec now;
@@ -93,18 +93,18 @@ static size_t head_write(const struct syslog *syslog, enum syslog_severity sever
 		gmtime_r(&now.tv_sec, &tm);
 		strftime(second, sizeof(second), "%Y-%m-%dT%H:%M:%S", &tm);
 		id = id.len ? span_first(id, ID_BYTES) : SPAN_LIT("-");
-		len = snprintf(head, HEAD_BYTES, "<%d>1 %s.%06ldZ %s %.*s - ", priority, second,
-			       now.tv_nsec / 1000, syslog->who, SPAN_FMT(id));
+		len = snprintf(header, HEADER_BYTES, "<%d>1 %s.%06ldZ %s %.*s - ", priority, second,
+			       now.tv_nsec / 1000, syslog->identity, SPAN_FMT(id));
 	} else {
 		localtime_r(&now.tv_sec, &tm);
 		strftime(second, sizeof(second), "%b %e %H:%M:%S", &tm);
-		len = snprintf(head, HEAD_BYTES, "<%d>%s %s ", priority, second, syslog->who);
+		len = snprintf(header, HEADER_BYTES, "<%d>%s %s ", priority, second, syslog->identity);
 	}
-	MUST(len > 0 && len < HEAD_BYTES);
+	MUST(len > 0 && len < HEADER_BYTES);
 	return (size_t)len;
 }
 
-static void batch_add(struct syslog *syslog, struct span bytes)
+static void syslog_batch_add(struct syslog *syslog, struct span bytes)
 {
 	size_t *end = &syslog->ends[syslog->n];
 
@@ -112,7 +112,7 @@ static void batch_add(struct syslog *syslog, struct span bytes)
 	*end += bytes.len;
 }
 
-static void message_add(struct syslog *syslog, struct span head, struct span line)
+static void message_add(struct syslog *syslog, struct span header, struct span line)
 {
 	bool has_length = syslog->is_stream && syslog->conf.framing == SYSLOG_FRAMING_LENGTH;
 	char length[16];
@@ -120,23 +120,23 @@ static void message_add(struct syslog *syslog, struct span head, struct span lin
 	line = span_first(line, SYSLOG_LINE_BYTES);
 	syslog->ends[syslog->n] = syslog->n ? syslog->ends[syslog->n - 1] : 0;
 	if (has_length) {
-		snprintf(length, sizeof(length), "%zu ", head.len + line.len);
-		batch_add(syslog, span_str(length));
+		snprintf(length, sizeof(length), "%zu ", header.len + line.len);
+		syslog_batch_add(syslog, span_str(length));
 	}
-	batch_add(syslog, head);
-	batch_add(syslog, line);
+	syslog_batch_add(syslog, header);
+	syslog_batch_add(syslog, line);
 	if (syslog->is_stream && !has_length)
-		batch_add(syslog, SPAN_LIT("\n"));
+		syslog_batch_add(syslog, SPAN_LIT("\n"));
 	syslog->n++;
 }
 
 /* ---- the socket --------------------------------------------------------------------------------
  */
 
-static void hang_up(struct syslog *syslog)
+static void syslog_disconnect(struct syslog *syslog)
 {
 	fd_drop(&syslog->fd);
-	syslog->stands = false;
+	syslog->is_connected = false;
 	if (syslog->has_rest && syslog->next == 0) {
 		syslog->next = 1;
 		syslog->n_lost++;
@@ -153,7 +153,7 @@ static int ms_left(const struct syslog *syslog)
 	return ms > 0 ? (int)ms : 0;
 }
 
-static bool wait_writable(const struct syslog *syslog)
+static bool syslog_wait_writable(const struct syslog *syslog)
 {
 	struct pollfd io = { .fd = syslog->fd, .events = POLLOUT };
 
@@ -161,24 +161,24 @@ static bool wait_writable(const struct syslog *syslog)
 }
 
 /* Sleeps before the next attempt. False if the deadline has passed. */
-static bool wait_some(const struct syslog *syslog)
+static bool syslog_backoff(const struct syslog *syslog)
 {
 	int ms = ms_left(syslog);
 
 	return ms > 0 && poll(NULL, 0, MIN(ms, RETRY_MS)) == 0;
 }
 
-static void stream_set(int fd, bool is_tcp)
+static void syslog_set_keepalive(int fd, bool is_tcp)
 {
-	const int on = 1, vanished_ms = VANISHED_MS;
+	const int on = 1, user_timeout_ms = USER_TIMEOUT_MS;
 
 	if (!is_tcp)
 		return;
 	(void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof(on));
-	(void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &vanished_ms, sizeof(vanished_ms));
+	(void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &user_timeout_ms, sizeof(user_timeout_ms));
 }
 
-static bool begin(struct syslog *syslog)
+static bool syslog_connect(struct syslog *syslog)
 {
 	const struct addr *server = &syslog->conf.server;
 	int family = server->any.sa_family;
@@ -187,33 +187,33 @@ static bool begin(struct syslog *syslog)
 	syslog->fd = socket(family, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	if (syslog->fd < 0)
 		return false;
-	stream_set(syslog->fd, syslog->is_stream && family != AF_UNIX);
+	syslog_set_keepalive(syslog->fd, syslog->is_stream && family != AF_UNIX);
 	if (connect(syslog->fd, &server->any, server->len) == 0)
-		syslog->stands = true;
-	return syslog->stands || errno == EINPROGRESS;
+		syslog->is_connected = true;
+	return syslog->is_connected || errno == EINPROGRESS;
 }
 
 /* A connect that is still in progress continues in the next call. */
-static enum sent reach(struct syslog *syslog)
+static enum send_result syslog_await_connect(struct syslog *syslog)
 {
 	int error = 0;
 	socklen_t len = sizeof(error);
 
-	if (syslog->fd < 0 && !begin(syslog))
-		return SENT_BROKEN;
-	if (syslog->stands)
-		return SENT;
-	if (!wait_writable(syslog))
-		return SENT_NOT_NOW;
+	if (syslog->fd < 0 && !syslog_connect(syslog))
+		return SEND_FAILED;
+	if (syslog->is_connected)
+		return SEND_OK;
+	if (!syslog_wait_writable(syslog))
+		return SEND_BLOCKED;
 	if (getsockopt(syslog->fd, SOL_SOCKET, SO_ERROR, &error, &len) < 0 || error)
-		return SENT_BROKEN;
-	syslog->stands = true;
-	return SENT;
+		return SEND_FAILED;
+	syslog->is_connected = true;
+	return SEND_OK;
 }
 
-static enum sent outcome_of(int error)
+static enum send_result send_result_of(int error)
 {
-	return error == EAGAIN || error == ENOBUFS ? SENT_NOT_NOW : SENT_BROKEN;
+	return error == EAGAIN || error == ENOBUFS ? SEND_BLOCKED : SEND_FAILED;
 }
 
 /* ---- sending -----------------------------------------------------------------------------------
@@ -228,61 +228,61 @@ static bool has_closed(const struct syslog *syslog)
 	return n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR);
 }
 
-static enum sent send_stream(struct syslog *syslog)
+static enum send_result send_stream(struct syslog *syslog)
 {
 	if (has_closed(syslog))
-		return SENT_BROKEN;
+		return SEND_FAILED;
 	ssize_t n = send(syslog->fd, syslog->batch + syslog->sent,
 			 syslog->ends[syslog->n - 1] - syslog->sent, MSG_DONTWAIT | MSG_NOSIGNAL);
 	if (n < 0)
-		return errno == EINTR ? SENT : outcome_of(errno);
+		return errno == EINTR ? SEND_OK : send_result_of(errno);
 	syslog->sent += (size_t)n;
 	while (syslog->next < syslog->n && syslog->ends[syslog->next] <= syslog->sent)
 		syslog->next++;
-	return SENT;
+	return SEND_OK;
 }
 
-static enum sent send_datagram(struct syslog *syslog)
+static enum send_result send_datagram(struct syslog *syslog)
 {
 	size_t end = syslog->ends[syslog->next];
 	ssize_t n = send(syslog->fd, syslog->batch + syslog->sent, end - syslog->sent,
 			 MSG_DONTWAIT | MSG_NOSIGNAL);
 
 	if (n < 0 && errno == EINTR)
-		return SENT;
+		return SEND_OK;
 	if (n < 0 && errno == ECONNREFUSED && syslog->conf.server.any.sa_family != AF_UNIX) {
 		syslog->n_lost++; /* the error is for the previous message */
-		return SENT;
+		return SEND_OK;
 	}
 	if (n < 0 && errno != EMSGSIZE)
-		return outcome_of(errno);
+		return send_result_of(errno);
 	syslog->n_lost += n < 0;
 	syslog->sent = end;
 	syslog->next++;
-	return SENT;
+	return SEND_OK;
 }
 
 /* False if the caller should give up. */
-static bool send_some(struct syslog *syslog)
+static bool syslog_send_some(struct syslog *syslog)
 {
-	enum sent sent = reach(syslog);
+	enum send_result result = syslog_await_connect(syslog);
 
-	if (sent == SENT)
-		sent = syslog->is_stream ? send_stream(syslog) : send_datagram(syslog);
-	switch (sent) {
-	case SENT:
+	if (result == SEND_OK)
+		result = syslog->is_stream ? send_stream(syslog) : send_datagram(syslog);
+	switch (result) {
+	case SEND_OK:
 		return true;
-	case SENT_NOT_NOW:
-		return syslog->stands && wait_writable(syslog);
-	case SENT_BROKEN:
-		hang_up(syslog);
-		return wait_some(syslog);
+	case SEND_BLOCKED:
+		return syslog->is_connected && syslog_wait_writable(syslog);
+	case SEND_FAILED:
+		syslog_disconnect(syslog);
+		return syslog_backoff(syslog);
 	}
 	UNREACHABLE();
 }
 
 /* Discards the unsent messages, except the rest of a partly sent one. */
-static void batch_end(struct syslog *syslog)
+static void syslog_batch_end(struct syslog *syslog)
 {
 	size_t begin = syslog->next ? syslog->ends[syslog->next - 1] : 0;
 
@@ -297,42 +297,42 @@ static void batch_end(struct syslog *syslog)
 	syslog->sent = 0;
 }
 
-static void batch_send(struct syslog *syslog)
+static void syslog_batch_send(struct syslog *syslog)
 {
 	if (syslog->n == 0)
 		return;
-	while (syslog->next < syslog->n && send_some(syslog))
+	while (syslog->next < syslog->n && syslog_send_some(syslog))
 		continue;
-	syslog->given_up = syslog->next < syslog->n;
-	batch_end(syslog);
+	syslog->timed_out = syslog->next < syslog->n;
+	syslog_batch_end(syslog);
 }
 
 uint32_t syslog_send(struct syslog *syslog, enum syslog_severity severity, struct span id,
 		     struct span lines)
 {
-	char head[HEAD_BYTES];
+	char header[HEADER_BYTES];
 	struct span line;
 
 	MUST(syslog->kind == SYSLOG_KIND);
-	size_t head_len = head_write(syslog, severity, id, head);
+	size_t header_len = syslog_format_header(syslog, severity, id, header);
 	syslog->n_lost = 0;
-	syslog->deadline = mono_add_ms(mono_read(), syslog->given_up ? 0 : syslog->patience_ms);
+	syslog->deadline = mono_add_ms(mono_read(), syslog->timed_out ? 0 : syslog->timeout_ms);
 	while (span_cut(&lines, '\n', &line)) {
 		if (line.len)
-			message_add(syslog, span_of(head, head_len), line);
+			message_add(syslog, span_of(header, header_len), line);
 		bool is_full =
 			syslog->n == BATCH_MESSAGES ||
 			(syslog->n && BATCH_BYTES - syslog->ends[syslog->n - 1] < MESSAGE_BYTES);
 		if (is_full)
-			batch_send(syslog);
+			syslog_batch_send(syslog);
 	}
-	batch_send(syslog);
+	syslog_batch_send(syslog);
 	return syslog->n_lost;
 }
 
 /* ---- life cycle ---- */
 
-int syslog_new(const struct syslog_conf *conf, const char *program, int64_t patience_ms,
+int syslog_new(const struct syslog_conf *conf, const char *program, int64_t timeout_ms,
 	       struct syslog **ret_syslog)
 {
 	struct syslog *syslog = OBJ_NEW(struct syslog, SYSLOG_KIND);
@@ -341,12 +341,12 @@ int syslog_new(const struct syslog_conf *conf, const char *program, int64_t pati
 	if (!syslog)
 		return err_new(-ENOMEM);
 	syslog->conf = *conf;
-	syslog->patience_ms = patience_ms;
+	syslog->timeout_ms = timeout_ms;
 	syslog->fd = -1;
 	syslog->is_stream = conf->transport == SYSLOG_TCP;
 	syslog->is_rfc5424 = conf->format == SYSLOG_FORMAT_RFC5424 ||
 			     (conf->format == SYSLOG_FORMAT_AUTO && !is_local);
-	who_write(syslog, program, is_local);
+	syslog_format_identity(syslog, program, is_local);
 	*ret_syslog = syslog;
 	return 0;
 }

@@ -26,7 +26,7 @@ struct syslog_conf {
 /* RFC 5424 6.2.1 */
 enum syslog_severity { SYSLOG_ERROR = 3, SYSLOG_WARNING = 4, SYSLOG_INFO = 6, SYSLOG_DEBUG = 7 };
 
-enum { SYSLOG_LINE_BYTES = 16 * 1024, /* longer lines are truncated */ SYSLOG_PATIENCE_MS = 3000 };
+enum { SYSLOG_LINE_BYTES = 16 * 1024, /* longer lines are truncated */ SYSLOG_TIMEOUT_MS = 3000 };
 
 struct syslog;
 
@@ -34,7 +34,7 @@ bool syslog_conf_eq(const struct syslog_conf *a, const struct syslog_conf *b);
 
 /* Does not connect yet. `timeout_ms` limits the wait for an absent or stalled server. Errors:
  * -ENOMEM. */
-int syslog_new(const struct syslog_conf *conf, const char *program, int64_t patience_ms,
+int syslog_new(const struct syslog_conf *conf, const char *program, int64_t timeout_ms,
 	       struct syslog **ret_syslog);
 void syslog_free(struct syslog *syslog); /* NULL is fine */
 /* Sends one message per line, with `id` as MSGID (RFC 5424 6.2.7). Returns the number known to be

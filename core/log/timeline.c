@@ -11,10 +11,10 @@
 
 #include <bsd/sys/queue.h>
 
-enum { RUN_GAP_US = 60 * 1000000, MAX_TEXT_BYTES = 2 * TIMELINE_MAX_BYTES };
+enum { MERGE_WINDOW_US = 60 * 1000000, MAX_TEXT_BYTES = 2 * TIMELINE_MAX_BYTES };
 
 /* Prefixes of event names. Every occurrence is kept. */
-static const char *const steps[] = {
+static const char *const kept_events[] = {
 	"acme.",
 	"certificates.",
 	"cluster.evicted",
@@ -42,10 +42,10 @@ static const char *const steps[] = {
 	"takeover.given",
 };
 /* Repeats of these are merged, as are those of other errors. A ramp logs a step every second. */
-static const char *const runs[] = { "admin.change", "cluster.alone", "steer.admits" };
+static const char *const merged_events[] = { "admin.change", "cluster.alone", "steer.admits" };
 
-struct entry {
-	TAILQ_ENTRY(entry) link;
+struct timeline_entry {
+	TAILQ_ENTRY(timeline_entry) link;
 	int64_t at_us;
 	uint64_t subject, n_times;
 	size_t len;
@@ -55,16 +55,16 @@ struct entry {
 static struct {
 	_Atomic bool is_open;
 	pthread_mutex_t lock; /* protects what follows */
-	TAILQ_HEAD(, entry) entries;
+	TAILQ_HEAD(, timeline_entry) entries;
 	size_t n, n_bytes;
 	int64_t last_us;
 } timeline = { .lock = PTHREAD_MUTEX_INITIALIZER,
 	       .entries = TAILQ_HEAD_INITIALIZER(timeline.entries) };
 
-static bool is_among(const char *event, const char *const *beginnings, size_t n)
+static bool event_has_prefix(const char *event, const char *const *prefixes, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
-		if (strncmp(event, beginnings[i], strlen(beginnings[i])) == 0)
+		if (strncmp(event, prefixes[i], strlen(prefixes[i])) == 0)
 			return true;
 	}
 	return false;
@@ -73,11 +73,11 @@ static bool is_among(const char *event, const char *const *beginnings, size_t n)
 bool timeline_wants(enum log_level level, const char *event)
 {
 	return timeline_is_open() && level != LOG_LEVEL_DEBUG &&
-	       (level == LOG_LEVEL_ERROR || is_among(event, steps, ARRAY_LEN(steps)) ||
-		is_among(event, runs, ARRAY_LEN(runs)));
+	       (level == LOG_LEVEL_ERROR || event_has_prefix(event, kept_events, ARRAY_LEN(kept_events)) ||
+		event_has_prefix(event, merged_events, ARRAY_LEN(merged_events)));
 }
 
-static void forget(struct entry *entry)
+static void timeline_remove(struct timeline_entry *entry)
 {
 	TAILQ_REMOVE(&timeline.entries, entry, link);
 	timeline.n--;
@@ -85,25 +85,25 @@ static void forget(struct entry *entry)
 	free(entry);
 }
 
-static void trim(size_t max)
+static void timeline_trim(size_t max)
 {
-	struct entry *entry, *next;
+	struct timeline_entry *entry, *next;
 
 	TAILQ_FOREACH_SAFE (entry, &timeline.entries, link, next) {
 		if (timeline.n <= max && timeline.n_bytes <= TIMELINE_MAX_BYTES)
 			return;
-		forget(entry);
+		timeline_remove(entry);
 	}
 }
 
-static void continue_run(struct entry *last)
+static void merge_repeats(struct timeline_entry *last)
 {
-	struct entry *entry;
+	struct timeline_entry *entry;
 
 	TAILQ_FOREACH (entry, &timeline.entries, link) {
-		if (entry->subject == last->subject && last->at_us - entry->at_us <= RUN_GAP_US) {
+		if (entry->subject == last->subject && last->at_us - entry->at_us <= MERGE_WINDOW_US) {
 			last->n_times += entry->n_times;
-			forget(entry);
+			timeline_remove(entry);
 			return;
 		}
 	}
@@ -111,27 +111,27 @@ static void continue_run(struct entry *last)
 
 void timeline_add(const char *event, uint64_t subject, struct span line, int64_t wall_us)
 {
-	struct entry *entry = malloc(sizeof(*entry) + line.len);
+	struct timeline_entry *entry = malloc(sizeof(*entry) + line.len);
 
 	if (!entry)
 		return;
-	*entry = (struct entry){ .subject = subject, .n_times = 1, .len = line.len };
+	*entry = (struct timeline_entry){ .subject = subject, .n_times = 1, .len = line.len };
 	memcpy(entry->line, line.at, line.len);
 	pthread_mutex_lock(&timeline.lock);
 	entry->at_us = timeline.last_us = MAX(wall_us, timeline.last_us + 1);
-	if (!is_among(event, steps, ARRAY_LEN(steps)))
-		continue_run(entry);
+	if (!event_has_prefix(event, kept_events, ARRAY_LEN(kept_events)))
+		merge_repeats(entry);
 	TAILQ_INSERT_TAIL(&timeline.entries, entry, link);
 	timeline.n++;
 	timeline.n_bytes += entry->len;
-	trim(TIMELINE_MAX_EVENTS);
+	timeline_trim(TIMELINE_MAX_EVENTS);
 	pthread_mutex_unlock(&timeline.lock);
 }
 
 /* One JSON object a line. */
 static void copy_lines(int64_t after_us, size_t max, struct buf *out)
 {
-	const struct entry *entry;
+	const struct timeline_entry *entry;
 
 	pthread_mutex_lock(&timeline.lock);
 	size_t n_left = timeline.n;
@@ -146,15 +146,15 @@ static void copy_lines(int64_t after_us, size_t max, struct buf *out)
 	pthread_mutex_unlock(&timeline.lock);
 }
 
-static json_t *event_of(struct span line)
+static json_t *timeline_parse_event(struct span line)
 {
-	static const char *const heads[] = { "level", "event" };
+	static const char *const top_keys[] = { "level", "event" };
 	json_t *event = json_loadb((const char *)line.at, line.len, 0, NULL);
 	json_t *fields = json_object_get(event, "fields");
 
-	for (size_t i = 0; i < ARRAY_LEN(heads); i++) {
-		json_object_set(event, heads[i], json_object_get(fields, heads[i]));
-		json_object_del(fields, heads[i]);
+	for (size_t i = 0; i < ARRAY_LEN(top_keys); i++) {
+		json_object_set(event, top_keys[i], json_object_get(fields, top_keys[i]));
+		json_object_del(fields, top_keys[i]);
 	}
 	json_object_del(fields, "ts");
 	return event;
@@ -170,7 +170,7 @@ json_t *timeline_to_json(int64_t after_us, size_t max)
 	for (struct span rest = buf_span(&text); rest.len > 0 && !text.failed;) {
 		size_t len = span_find(rest, '\n');
 
-		json_array_append_new(events, event_of(span_first(rest, len)));
+		json_array_append_new(events, timeline_parse_event(span_first(rest, len)));
 		rest = span_from(rest, len + 1);
 	}
 	return events;
@@ -190,7 +190,7 @@ void timeline_close(void)
 {
 	atomic_store(&timeline.is_open, false);
 	pthread_mutex_lock(&timeline.lock);
-	trim(0);
+	timeline_trim(0);
 	timeline.last_us = 0;
 	pthread_mutex_unlock(&timeline.lock);
 }

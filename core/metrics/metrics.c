@@ -18,7 +18,7 @@
 #include "core/metrics/metrics_priv.h"
 
 /* A group's key begins with the address of its table of definitions. */
-enum { CACHE_LINE_BYTES = 64, KEY_PLACE_BYTES = sizeof(uintptr_t) };
+enum { CACHE_LINE_BYTES = 64, KEY_POINTER_BYTES = sizeof(uintptr_t) };
 
 /* 1, 2, 5 per decade, and finer in the range of Internet round trips and latency objectives. */
 /* clang-format off */
@@ -112,7 +112,7 @@ void metric_move(struct metric_block *block, size_t which, int64_t delta)
 	cell_add(cell, (uint64_t)delta);
 }
 
-static size_t bucket_of(uint64_t us)
+static size_t histogram_bucket(uint64_t us)
 {
 	size_t bucket = 0;
 
@@ -126,7 +126,7 @@ void metric_observe_us(struct metric_block *block, size_t which, uint64_t us)
 	_Atomic uint64_t *cells = cell_at(block, which);
 
 	MUST(is_kind(block, which, METRIC_HISTOGRAM)); /* it writes more than one cell */
-	cell_add(&cells[bucket_of(us)], 1);
+	cell_add(&cells[histogram_bucket(us)], 1);
 	cell_add(&cells[SUM_CELL], us);
 }
 
@@ -136,7 +136,7 @@ struct metric_series metric_series_of(const struct metric_block *block, size_t w
 	return (struct metric_series){ block->group, which };
 }
 
-void metric_exemplify(struct metric_series series, const struct metric_exemplar *exemplar)
+void metric_set_exemplar(struct metric_series series, const struct metric_exemplar *exemplar)
 {
 	struct metric_group *group = series.group;
 
@@ -144,7 +144,7 @@ void metric_exemplify(struct metric_series series, const struct metric_exemplar 
 	if (!group->exemplars)
 		group->exemplars = calloc(group->n_cells, sizeof(*group->exemplars));
 	if (group->exemplars)
-		group->exemplars[group->cell_of[series.which] + bucket_of(exemplar->us)] =
+		group->exemplars[group->cell_of[series.which] + histogram_bucket(exemplar->us)] =
 			*exemplar;
 	pthread_mutex_unlock(&registry.lock);
 }
@@ -163,11 +163,11 @@ static void group_free(struct metric_group *group)
 
 static struct span group_key(const struct metric_group *group)
 {
-	return span_of(group->key, KEY_PLACE_BYTES + strlen(group->labels));
+	return span_of(group->key, KEY_POINTER_BYTES + strlen(group->labels));
 }
 
 /* Not yet in the table. NULL: out of memory. */
-static struct metric_group *group_new(const struct metric_def *defs, size_t n_defs,
+static struct metric_group *metric_group_new(const struct metric_def *defs, size_t n_defs,
 				      const char *labels)
 {
 	struct metric_group *group = calloc(1, sizeof(*group));
@@ -182,22 +182,22 @@ static struct metric_group *group_new(const struct metric_def *defs, size_t n_de
 		group->n_cells += kind_cells(defs[i].kind);
 	MUST(group->n_cells >= n_defs);
 	group->labels = strdup(labels);
-	group->key = malloc(KEY_PLACE_BYTES + text.len);
+	group->key = malloc(KEY_POINTER_BYTES + text.len);
 	group->cell_of = calloc(n_defs, sizeof(*group->cell_of));
 	group->retired = calloc(group->n_cells, sizeof(*group->retired));
 	if (!group->labels || !group->key || !group->cell_of || !group->retired) {
 		group_free(group);
 		return NULL;
 	}
-	uintptr_t place = (uintptr_t)defs;
-	memcpy(group->key, &place, KEY_PLACE_BYTES);
-	memcpy(group->key + KEY_PLACE_BYTES, text.at, text.len);
+	uintptr_t address = (uintptr_t)defs;
+	memcpy(group->key, &address, KEY_POINTER_BYTES);
+	memcpy(group->key + KEY_POINTER_BYTES, text.at, text.len);
 	for (size_t i = 1; i < n_defs; i++)
 		group->cell_of[i] = group->cell_of[i - 1] + (uint32_t)kind_cells(defs[i - 1].kind);
 	return group;
 }
 
-static bool group_list(struct metric_group *group)
+static bool metric_group_register(struct metric_group *group)
 {
 	return TABLE_ADD(registry.groups, group_key(group), group);
 }
@@ -206,12 +206,12 @@ static bool group_list(struct metric_group *group)
 static struct metric_group *group_get(const struct metric_def *defs, size_t n_defs,
 				      const char *labels)
 {
-	struct metric_group *group = group_new(defs, n_defs, labels), *found;
+	struct metric_group *group = metric_group_new(defs, n_defs, labels), *found;
 
 	if (!group)
 		return NULL;
 	TABLE_FIND(registry.groups, group_key(group), found);
-	if (!found && group_list(group))
+	if (!found && metric_group_register(group))
 		return group;
 	group_free(group);
 	return found;
@@ -338,7 +338,7 @@ static void series_add(const struct metric_group *group, size_t which, uint64_t 
 }
 
 /* Removes from the front of `wanted` the labels that occur in `labels`. */
-static void labels_tick_off(struct span labels, struct span *wanted)
+static void consume_matching_labels(struct span labels, struct span *wanted)
 {
 	struct span label;
 
@@ -348,13 +348,13 @@ static void labels_tick_off(struct span labels, struct span *wanted)
 	}
 }
 
-static bool series_is(const struct metric_group *group, size_t which, const char *name,
+static bool series_matches(const struct metric_group *group, size_t which, const char *name,
 		      struct span labels)
 {
 	if (!span_eq(def_name(&group->defs[which]), span_str(name)))
 		return false;
-	labels_tick_off(span_str(group->labels), &labels);
-	labels_tick_off(def_label(&group->defs[which]), &labels);
+	consume_matching_labels(span_str(group->labels), &labels);
+	consume_matching_labels(def_label(&group->defs[which]), &labels);
 	return labels.len == 0;
 }
 
@@ -368,7 +368,7 @@ static const struct metric_def *series_sum(const char *name, const char *labels,
 	pthread_mutex_lock(&registry.lock);
 	TABLE_FOREACH (registry.groups, group, next) {
 		for (size_t i = 0; i < group->n_defs; i++) {
-			if (!series_is(group, i, name, span_str(labels)))
+			if (!series_matches(group, i, name, span_str(labels)))
 				continue;
 			def = &group->defs[i];
 			series_add(group, i, cells);
@@ -412,7 +412,7 @@ bool metric_kind_of(const char *name, const char *labels, enum metric_kind *ret_
 	return def != NULL;
 }
 
-static void group_copy(const struct metric_group *group, struct metric_sheet *sheet)
+static void group_copy(const struct metric_group *group, struct metric_scrape *scrape)
 {
 	for (size_t i = 0; i < group->n_defs; i++) {
 		uint64_t cells[HISTOGRAM_CELLS] = { 0 };
@@ -420,19 +420,19 @@ static void group_copy(const struct metric_group *group, struct metric_sheet *sh
 		if (group->defs[i].kind == METRIC_GAUGE && LIST_EMPTY(&group->blocks))
 			continue; /* a gauge without blocks is absent, not 0 */
 		series_add(group, i, cells);
-		metric_sheet_add(sheet, &group->defs[i], group->labels, cells,
+		metric_scrape_add(scrape, &group->defs[i], group->labels, cells,
 				 group->exemplars ? group->exemplars + group->cell_of[i] : NULL);
 	}
 }
 
-void metrics_gather(struct metric_sheet *sheet)
+void metrics_gather(struct metric_scrape *scrape)
 {
 	struct metric_group *group, *next;
 
 	pthread_mutex_lock(&registry.lock);
 	TABLE_FOREACH (registry.groups, group, next)
-		group_copy(group, sheet);
+		group_copy(group, scrape);
 	pthread_mutex_unlock(&registry.lock);
 	for (const struct metric_source *source = registry.sources; source; source = source->next)
-		source->fn(sheet, source->arg);
+		source->fn(scrape, source->arg);
 }

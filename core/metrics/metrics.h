@@ -60,13 +60,13 @@ struct metric_exemplar {
 	int64_t wall_us; /* the time of the observation */
 };
 /* Replaces the exemplar of its bucket. Any thread that may wait for a lock. */
-void metric_exemplify(struct metric_series series, const struct metric_exemplar *exemplar);
+void metric_set_exemplar(struct metric_series series, const struct metric_exemplar *exemplar);
 
-struct metric_sheet;
+struct metric_scrape;
 
 /* Sources are added, called and removed only on the thread that renders. */
 struct metric_source {
-	void (*fn)(struct metric_sheet *sheet, void *arg);
+	void (*fn)(struct metric_scrape *scrape, void *arg);
 	void *arg;
 	struct metric_source *next;
 };
@@ -74,7 +74,7 @@ void metric_source_add(struct metric_source *source);    /* borrowed */
 void metric_source_remove(struct metric_source *source); /* safe if it was never added */
 
 /* Emits a counter or gauge from a source. `labels`: METRIC_LABELS("pool", name), or NULL. */
-void metric_say(struct metric_sheet *sheet, const struct metric_def *def, const char *const *labels,
+void metric_emit(struct metric_scrape *scrape, const struct metric_def *def, const char *const *labels,
 		double value);
 #define METRIC_LABELS(...) ((const char *const[]){ __VA_ARGS__, NULL })
 
@@ -91,6 +91,6 @@ bool metric_kind_of(const char *name, const char *labels, enum metric_kind *ret_
 /* Prometheus text format 0.0.4, sorted by name, HELP and TYPE once a name. */
 void metrics_render(struct buf *out);
 /* OpenMetrics 1.0, which includes exemplars. */
-void metrics_render_open(struct buf *out);
+void metrics_render_openmetrics(struct buf *out);
 /* Discards everything except live blocks: at process exit and between tests. */
 void metrics_reset(void);

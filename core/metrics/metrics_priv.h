@@ -31,7 +31,7 @@ static inline struct span def_label(const struct metric_def *def)
 }
 
 /* Copies the current values of all series. */
-void metrics_gather(struct metric_sheet *sheet);
+void metrics_gather(struct metric_scrape *scrape);
 /* Copies one series. `exemplars`: one per cell, or NULL. */
-void metric_sheet_add(struct metric_sheet *sheet, const struct metric_def *def, const char *labels,
+void metric_scrape_add(struct metric_scrape *scrape, const struct metric_def *def, const char *labels,
 		      const uint64_t *cells, const struct metric_exemplar *exemplars);

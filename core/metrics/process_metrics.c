@@ -27,7 +27,7 @@ static const struct metric_def defs[] = {
 };
 /* clang-format on */
 
-static void say_memory(struct metric_sheet *sheet)
+static void emit_resident_memory(struct metric_scrape *scrape)
 {
 	CLEANUP(buf_fini) struct buf file;
 	struct span mapped, resident;
@@ -39,49 +39,49 @@ static void say_memory(struct metric_sheet *sheet)
 	struct span rest = buf_span(&file);
 	if (span_cut(&rest, ' ', &mapped) && span_cut(&rest, ' ', &resident) &&
 	    span_to_u64(resident, UINT64_MAX, &n_pages))
-		metric_say(sheet, &defs[RESIDENT], NULL, (double)n_pages * getpagesize());
+		metric_emit(scrape, &defs[RESIDENT], NULL, (double)n_pages * getpagesize());
 }
 
 /* 0: unknown. Older kernels report no count, and listing a million would delay health checks. */
 static int64_t count_fds(void)
 {
-	struct stat about;
+	struct stat st;
 	int64_t n = -3; /* ".", ".." and the listing's own fd */
 
-	if (stat("/proc/self/fd", &about) == 0 && about.st_size > 0)
-		return about.st_size;
-	DIR *folder = opendir("/proc/self/fd");
-	if (!folder)
+	if (stat("/proc/self/fd", &st) == 0 && st.st_size > 0)
+		return st.st_size;
+	DIR *dir = opendir("/proc/self/fd");
+	if (!dir)
 		return 0;
-	while (n < MAX_LISTED_FDS && readdir(folder))
+	while (n < MAX_LISTED_FDS && readdir(dir))
 		n++;
-	closedir(folder);
+	closedir(dir);
 	return n < MAX_LISTED_FDS ? n : 0;
 }
 
-static void on_asked(struct metric_sheet *sheet, void *arg)
+static void emit_process_metrics(struct metric_scrape *scrape, void *arg)
 {
 	const struct process_metrics *metrics = arg;
 	int64_t n_fds = count_fds();
 	struct timespec cpu;
 	struct rlimit limit;
 
-	metric_say(sheet, &defs[BUILD],
+	metric_emit(scrape, &defs[BUILD],
 		   METRIC_LABELS("program", metrics->program, "version", MERIDIAN_VERSION), 1);
-	metric_say(sheet, &defs[STARTED], NULL, (double)metrics->started_s);
+	metric_emit(scrape, &defs[STARTED], NULL, (double)metrics->started_s);
 	if (clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &cpu) == 0)
-		metric_say(sheet, &defs[CPU], NULL, (double)cpu.tv_sec + (double)cpu.tv_nsec / 1e9);
+		metric_emit(scrape, &defs[CPU], NULL, (double)cpu.tv_sec + (double)cpu.tv_nsec / 1e9);
 	if (n_fds > 0)
-		metric_say(sheet, &defs[OPEN_FDS], NULL, (double)n_fds);
+		metric_emit(scrape, &defs[OPEN_FDS], NULL, (double)n_fds);
 	if (getrlimit(RLIMIT_NOFILE, &limit) == 0)
-		metric_say(sheet, &defs[MAX_FDS], NULL, (double)limit.rlim_cur);
-	say_memory(sheet);
+		metric_emit(scrape, &defs[MAX_FDS], NULL, (double)limit.rlim_cur);
+	emit_resident_memory(scrape);
 }
 
 void process_metrics_start(struct process_metrics *metrics, const char *program)
 {
 	*metrics = (struct process_metrics){
-		.source = { .fn = on_asked, .arg = metrics },
+		.source = { .fn = emit_process_metrics, .arg = metrics },
 		.program = program,
 		.started_s = time(NULL),
 	};

@@ -11,10 +11,10 @@
 #include "core/base/small_file.h"
 #include "core/metrics/metrics_priv.h"
 
-enum { MAX_SHEET_BYTES = 256 << 20, US_PER_S = 1000000 };
+enum { MAX_SCRAPE_BYTES = 256 << 20, US_PER_S = 1000000 };
 
 /* One series. Its data is in the scrape's arena. */
-struct row {
+struct scrape_row {
 	const struct metric_def *def;
 	const char *name, *labels;
 	double value;
@@ -22,47 +22,47 @@ struct row {
 	struct metric_exemplar *exemplars; /* NULL: none */
 };
 
-struct metric_sheet {
+struct metric_scrape {
 	struct arena arena;
 	struct buf rows; /* of struct scrape_row; `failed` if one is missing */
-	bool is_open;    /* for OpenMetrics */
+	bool openmetrics;    /* for OpenMetrics */
 };
 
 /* ---- collecting ---- */
 
-static void *sheet_keep(struct metric_sheet *sheet, const void *from, size_t n_bytes)
+static void *scrape_copy(struct metric_scrape *scrape, const void *from, size_t n_bytes)
 {
-	void *copy = arena_take(&sheet->arena, n_bytes);
+	void *copy = arena_take(&scrape->arena, n_bytes);
 
-	sheet->rows.failed |= !copy;
+	scrape->rows.failed |= !copy;
 	return copy ? memcpy(copy, from, n_bytes) : NULL;
 }
 
-static void row_add(struct metric_sheet *sheet, struct row row, const char *labels)
+static void row_add(struct metric_scrape *scrape, struct scrape_row row, const char *labels)
 {
-	struct span own = def_label(row.def);
+	struct span def_labels = def_label(row.def);
 
-	row.name = arena_copy_str(&sheet->arena, def_name(row.def));
-	row.labels = own.len ? arena_printf(&sheet->arena, "%s%s%.*s", labels, *labels ? "," : "",
-					    SPAN_FMT(own))
-			     : sheet_keep(sheet, labels, strlen(labels) + 1);
-	sheet->rows.failed |= !row.name || !row.labels;
-	buf_add(&sheet->rows, span_of(&row, sizeof(row)));
+	row.name = arena_copy_str(&scrape->arena, def_name(row.def));
+	row.labels = def_labels.len ? arena_printf(&scrape->arena, "%s%s%.*s", labels, *labels ? "," : "",
+					    SPAN_FMT(def_labels))
+			     : scrape_copy(scrape, labels, strlen(labels) + 1);
+	scrape->rows.failed |= !row.name || !row.labels;
+	buf_add(&scrape->rows, span_of(&row, sizeof(row)));
 }
 
-void metric_sheet_add(struct metric_sheet *sheet, const struct metric_def *def, const char *labels,
+void metric_scrape_add(struct metric_scrape *scrape, const struct metric_def *def, const char *labels,
 		      const uint64_t *cells, const struct metric_exemplar *exemplars)
 {
-	struct row row = { .def = def, .value = (double)(int64_t)cells[0] };
+	struct scrape_row row = { .def = def, .value = (double)(int64_t)cells[0] };
 
 	if (def->kind == METRIC_HISTOGRAM)
-		row.cells = sheet_keep(sheet, cells, HISTOGRAM_CELLS * sizeof(*cells));
-	if (row.cells && exemplars && sheet->is_open)
-		row.exemplars = sheet_keep(sheet, exemplars, HISTOGRAM_CELLS * sizeof(*exemplars));
-	row_add(sheet, row, labels);
+		row.cells = scrape_copy(scrape, cells, HISTOGRAM_CELLS * sizeof(*cells));
+	if (row.cells && exemplars && scrape->openmetrics)
+		row.exemplars = scrape_copy(scrape, exemplars, HISTOGRAM_CELLS * sizeof(*exemplars));
+	row_add(scrape, row, labels);
 }
 
-void metric_say(struct metric_sheet *sheet, const struct metric_def *def, const char *const *labels,
+void metric_emit(struct metric_scrape *scrape, const struct metric_def *def, const char *const *labels,
 		double value)
 {
 	CLEANUP(buf_fini) struct buf all;
@@ -73,19 +73,19 @@ void metric_say(struct metric_sheet *sheet, const struct metric_def *def, const 
 		metric_label(&all, labels[0], labels[1]);
 	const char *text = buf_text(&all);
 	if (text)
-		row_add(sheet, (struct row){ .def = def, .value = value }, text);
+		row_add(scrape, (struct scrape_row){ .def = def, .value = value }, text);
 }
 
 static int row_compare(const void *a, const void *b)
 {
-	const struct row *left = a, *right = b;
+	const struct scrape_row *left = a, *right = b;
 	int order = strcmp(left->name, right->name);
 
 	return order ? order : strcmp(left->labels, right->labels);
 }
 
 /* If two tables declare the same name, their series are merged. */
-static void row_merge(struct row *row, const struct row *same)
+static void row_merge(struct scrape_row *row, const struct scrape_row *same)
 {
 	MUST(row->def->kind == same->def->kind);
 	row->value += same->value;
@@ -109,18 +109,18 @@ static const char *kind_name(enum metric_kind kind)
 }
 
 /* For OpenMetrics, _total is a part of a counter's samples and not of its name. */
-static void print_family(struct buf *out, const struct row *row, bool is_open)
+static void print_family(struct buf *out, const struct scrape_row *row, bool openmetrics)
 {
 	struct span name = span_str(row->name), total = SPAN_LIT("_total");
 
-	if (is_open && span_ends(name, total))
+	if (openmetrics && span_ends(name, total))
 		name.len -= total.len;
 	buf_printf(out, "# HELP %.*s %s\n# TYPE %.*s %s\n", SPAN_FMT(name), row->def->help,
 		   SPAN_FMT(name), kind_name(row->def->kind));
 }
 
 /* Prints `name_suffix{labels} value`, without braces if there are no labels. */
-static void print_sample(struct buf *out, const struct row *row, const char *suffix, double value)
+static void print_sample(struct buf *out, const struct scrape_row *row, const char *suffix, double value)
 {
 	buf_printf(out, "%s%s", row->name, suffix);
 	if (*row->labels)
@@ -137,7 +137,7 @@ static void print_exemplar(struct buf *out, const struct metric_exemplar *exempl
 		   (double)exemplar->wall_us / US_PER_S);
 }
 
-static void print_histogram(struct buf *out, const struct row *row)
+static void print_histogram(struct buf *out, const struct scrape_row *row)
 {
 	uint64_t count = 0;
 
@@ -158,17 +158,17 @@ static void print_histogram(struct buf *out, const struct row *row)
 	print_sample(out, row, "_count", (double)count);
 }
 
-static void print_sheet(struct buf *out, struct metric_sheet *sheet)
+static void print_scrape(struct buf *out, struct metric_scrape *scrape)
 {
-	struct row *rows = (void *)sheet->rows.at;
-	size_t n = sheet->rows.len / sizeof(*rows);
+	struct scrape_row *rows = (void *)scrape->rows.at;
+	size_t n = scrape->rows.len / sizeof(*rows);
 
 	qsort(rows, n, sizeof(*rows), row_compare);
 	for (size_t i = 0, next; i < n; i = next) {
 		for (next = i + 1; next < n && row_compare(&rows[i], &rows[next]) == 0; next++)
 			row_merge(&rows[i], &rows[next]);
 		if (i == 0 || strcmp(rows[i - 1].name, rows[i].name) != 0)
-			print_family(out, &rows[i], sheet->is_open);
+			print_family(out, &rows[i], scrape->openmetrics);
 		if (rows[i].cells)
 			print_histogram(out, &rows[i]);
 		else
@@ -176,28 +176,28 @@ static void print_sheet(struct buf *out, struct metric_sheet *sheet)
 	}
 }
 
-static void render(struct buf *out, bool is_open)
+static void render_scrape(struct buf *out, bool openmetrics)
 {
-	struct metric_sheet sheet = { .is_open = is_open };
+	struct metric_scrape scrape = { .openmetrics = openmetrics };
 
-	arena_init(&sheet.arena, MAX_SHEET_BYTES);
-	buf_init(&sheet.rows, MAX_SHEET_BYTES);
-	metrics_gather(&sheet);
-	if (sheet.rows.failed)
+	arena_init(&scrape.arena, MAX_SCRAPE_BYTES);
+	buf_init(&scrape.rows, MAX_SCRAPE_BYTES);
+	metrics_gather(&scrape);
+	if (scrape.rows.failed)
 		out->failed = true;
-	else if (sheet.rows.len)
-		print_sheet(out, &sheet);
-	buf_fini(&sheet.rows);
-	arena_fini(&sheet.arena);
+	else if (scrape.rows.len)
+		print_scrape(out, &scrape);
+	buf_fini(&scrape.rows);
+	arena_fini(&scrape.arena);
 }
 
 void metrics_render(struct buf *out)
 {
-	render(out, false);
+	render_scrape(out, false);
 }
 
-void metrics_render_open(struct buf *out)
+void metrics_render_openmetrics(struct buf *out)
 {
-	render(out, true);
+	render_scrape(out, true);
 	buf_add_str(out, "# EOF\n");
 }

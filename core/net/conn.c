@@ -27,12 +27,12 @@ enum {
 /* Conns that their owners have closed. Each thread has one loop, and so one list. */
 static _Thread_local LIST_HEAD(, conn) lingering = LIST_HEAD_INITIALIZER(lingering);
 
-static void on_io_readable(void *arg);
-static void on_io_writable(void *arg);
-static void on_task(void *arg);
-static void on_timer(void *arg);
+static void on_conn_socket_readable(void *arg);
+static void on_conn_socket_writable(void *arg);
+static void on_conn_task(void *arg);
+static void on_conn_timer(void *arg);
 
-static const char *reason_of(int e)
+static const char *conn_errno_reason(int e)
 {
 	switch (e) {
 	case ECONNRESET:
@@ -49,33 +49,33 @@ static const char *reason_of(int e)
 
 /* ---- creating and closing ---- */
 
-static void owner_leave(struct conn *conn)
+static void conn_release_owner(struct conn *conn)
 {
 	_Atomic uint32_t *count = TAKE(conn->count);
 
 	conn_info_close(&conn->info);
 	if (count)
 		atomic_fetch_sub_explicit(count, 1, memory_order_relaxed);
-	crowd_leave(&conn->member);
+	conn_set_remove(&conn->set_entry);
 }
 
 static void conn_free(struct conn *conn)
 {
-	owner_leave(conn);
+	conn_release_owner(conn);
 	if (conn->state == STATE_LINGERING)
-		LIST_REMOVE(conn, lingerers);
+		LIST_REMOVE(conn, linger_link);
 	loop_io_stop(&conn->io);
 	loop_timer_stop(&conn->deadline);
 	loop_undefer(conn->loop, &conn->task);
-	if (conn->pipe)
-		tls_pipe_fini(conn->pipe);
+	if (conn->tls)
+		conn_tls_fini(conn->tls);
 	close(conn->fd);
 	free(conn->local);
 	free(conn->preamble);
 	OBJ_FREE(conn);
 }
 
-static bool preamble_keep(struct conn *conn, struct span text)
+static bool preamble_copy(struct conn *conn, struct span text)
 {
 	struct preamble *preamble = malloc(sizeof(*preamble));
 
@@ -92,8 +92,8 @@ static bool preamble_keep(struct conn *conn, struct span text)
 static struct conn *conn_new(struct loop *loop, int fd, const struct conn_target *target,
 			     const struct conn_events *events, void *arg)
 {
-	size_t pipe_bytes = target->tls ? sizeof(struct tls_pipe) : 0;
-	struct conn *conn = calloc(1, sizeof(*conn) + pipe_bytes);
+	size_t tls_bytes = target->tls ? sizeof(struct conn_tls) : 0;
+	struct conn *conn = calloc(1, sizeof(*conn) + tls_bytes);
 
 	if (!conn) {
 		close(fd);
@@ -107,34 +107,34 @@ static struct conn *conn_new(struct loop *loop, int fd, const struct conn_target
 	conn->info.ops = &conn_tcp_info_ops;
 	conn->info.remote = target->addr;
 	conn->info.is_tls = target->tls != NULL;
-	conn->task = (struct loop_task){ .fn = on_task, .arg = conn };
-	loop_io_init(&conn->io, loop, fd, on_io_readable, on_io_writable, conn);
-	loop_timer_init(&conn->deadline, loop, on_timer, conn);
-	if (target->preamble.len && !preamble_keep(conn, target->preamble)) {
+	conn->task = (struct loop_task){ .fn = on_conn_task, .arg = conn };
+	loop_io_init(&conn->io, loop, fd, on_conn_socket_readable, on_conn_socket_writable, conn);
+	loop_timer_init(&conn->deadline, loop, on_conn_timer, conn);
+	if (target->preamble.len && !preamble_copy(conn, target->preamble)) {
 		conn_free(conn);
 		return NULL;
 	}
 	if (!target->tls)
 		return conn;
-	conn->pipe = (struct tls_pipe *)(void *)(conn + 1);
-	if (tls_pipe_init(conn->pipe, loop, fd, target->tls, target->server_name) < 0) {
+	conn->tls = (struct conn_tls *)(void *)(conn + 1);
+	if (conn_tls_init(conn->tls, loop, fd, target->tls, target->server_name) < 0) {
 		conn_free(conn);
 		return NULL;
 	}
 	if (target->resume)
-		tls_pipe_resume(conn->pipe, target->resume);
+		conn_tls_resume(conn->tls, target->resume);
 	return conn;
 }
 
-static bool has_left(const struct conn *conn)
+static bool conn_has_backlog(const struct conn *conn)
 {
-	return conn->pipe && tls_pipe_has_left(conn->pipe);
+	return conn->tls && conn_tls_has_backlog(conn->tls);
 }
 
 /* Registers the events that the state and the owner need. */
-static int interest_update(struct conn *conn)
+static int conn_update_events(struct conn *conn)
 {
-	bool read = false, write = has_left(conn);
+	bool read = false, write = conn_has_backlog(conn);
 
 	switch (conn->state) {
 	case STATE_CONNECTING:
@@ -157,12 +157,12 @@ static int interest_update(struct conn *conn)
 }
 
 /* Enters the first state. If the loop has no memory for the event, frees conn and returns false. */
-static bool start(struct conn *conn, enum conn_state state)
+static bool conn_start(struct conn *conn, enum conn_state state)
 {
 	conn->state = state;
 	if (state == STATE_CONNECTED)
 		loop_defer(conn->loop, &conn->task);
-	if (interest_update(conn) == 0)
+	if (conn_update_events(conn) == 0)
 		return true;
 	conn_free(conn);
 	return false;
@@ -175,7 +175,7 @@ int conn_accept(struct loop *loop, int fd, const struct addr *from, struct tls_c
 	const struct conn_target target = { .addr = *from, .tls = tls };
 	struct conn *conn = conn_new(loop, fd, &target, events, arg);
 
-	if (!conn || !start(conn, tls ? STATE_HANDSHAKE : STATE_CONNECTED))
+	if (!conn || !conn_start(conn, tls ? STATE_HANDSHAKE : STATE_CONNECTED))
 		return err_new(-ENOMEM);
 	*ret_conn = conn;
 	return 0;
@@ -199,7 +199,7 @@ int conn_connect(struct loop *loop, const struct conn_target *target,
 		return err_new(-errno);
 
 	struct conn *conn = conn_new(loop, TAKE_FD(fd), target, events, arg);
-	if (!conn || !start(conn, at_once ? STATE_CONNECTED : STATE_CONNECTING))
+	if (!conn || !conn_start(conn, at_once ? STATE_CONNECTED : STATE_CONNECTING))
 		return err_new(-ENOMEM);
 	conn->count = target->count;
 	if (conn->count)
@@ -208,19 +208,19 @@ int conn_connect(struct loop *loop, const struct conn_target *target,
 	return 0;
 }
 
-static void linger(struct conn *conn, int64_t linger_ms)
+static void conn_linger(struct conn *conn, int64_t linger_ms)
 {
-	owner_leave(conn);
-	if (conn->pipe)
-		tls_pipe_end(conn->pipe); /* frees OpenSSL's 14 KB early */
-	if (!has_left(conn))
+	conn_release_owner(conn);
+	if (conn->tls)
+		conn_tls_end(conn->tls); /* frees OpenSSL's 14 KB early */
+	if (!conn_has_backlog(conn))
 		shutdown(conn->fd, SHUT_WR);
-	conn->finish_asked = true;
+	conn->fin_requested = true;
 	conn->state = STATE_LINGERING;
-	LIST_INSERT_HEAD(&lingering, conn, lingerers);
+	LIST_INSERT_HEAD(&lingering, conn, linger_link);
 	loop_undefer(conn->loop, &conn->task);
 	loop_timer_set(&conn->deadline, mono_add_ms(loop_now(conn->loop), linger_ms));
-	if (interest_update(conn) < 0)
+	if (conn_update_events(conn) < 0)
 		conn_free(conn);
 }
 
@@ -229,10 +229,10 @@ void conn_close(struct conn *conn)
 	if (!conn)
 		return;
 	MUST(conn->kind == CONN_KIND && conn->state != STATE_LINGERING);
-	if (conn->pipe && conn->state == STATE_OPEN) {
-		tls_pipe_finish(conn->pipe);
-		if (!conn->pipe->reason && has_left(conn)) {
-			linger(conn, CLOSE_DELIVERY_MS);
+	if (conn->tls && conn->state == STATE_OPEN) {
+		conn_tls_finish(conn->tls);
+		if (!conn->tls->reason && conn_has_backlog(conn)) {
+			conn_linger(conn, CLOSE_DELIVERY_MS);
 			return;
 		}
 	}
@@ -254,9 +254,9 @@ void conn_close_lingering(struct conn *conn, int64_t linger_ms)
 {
 	MUST(conn->kind == CONN_KIND && conn->state != STATE_LINGERING);
 	/* Lingering lets the peer read the alert of a failed handshake. */
-	bool is_refused = conn->state == STATE_FAILED && conn->pipe;
+	bool is_refused = conn->state == STATE_FAILED && conn->tls;
 	if (is_refused || (conn->state == STATE_OPEN && !conn_reason(conn)[0]))
-		linger(conn, linger_ms);
+		conn_linger(conn, linger_ms);
 	else
 		conn_close(conn);
 }
@@ -270,19 +270,19 @@ void conn_end_lingering(struct loop *loop)
 {
 	struct conn *conn, *next;
 
-	LIST_FOREACH_SAFE (conn, &lingering, lingerers, next)
+	LIST_FOREACH_SAFE (conn, &lingering, linger_link, next)
 		if (conn->loop == loop)
 			conn_free(conn);
 }
 
 /* MSG_TRUNC makes the kernel discard the input without a copy. */
-static void linger_drop(struct conn *conn)
+static void conn_discard_input(struct conn *conn)
 {
 	ssize_t n = recv(conn->fd, NULL, DROP_BYTES, MSG_TRUNC);
 
 	if (n > 0 || (n < 0 && (errno == EAGAIN || errno == EINTR)))
 		return;
-	if (n == 0 && has_left(conn)) {
+	if (n == 0 && conn_has_backlog(conn)) {
 		/* The peer has half-closed but may still read the backlog. */
 		if (loop_io_want(&conn->io, false, true) == 0)
 			return;
@@ -292,38 +292,38 @@ static void linger_drop(struct conn *conn)
 
 /* ---- connecting and the handshake ---- */
 
-static void fail(struct conn *conn, const char *reason)
+static void conn_fail_open(struct conn *conn, const char *reason)
 {
 	conn->reason = reason;
 	conn->state = STATE_FAILED;
-	interest_update(conn);
+	conn_update_events(conn);
 	conn->events->on_failed(conn, conn->arg);
 }
 
 /* The registered events stay until the owner calls conn_want(), usually for the same ones. */
-static void open_now(struct conn *conn)
+static void conn_enter_open(struct conn *conn)
 {
 	conn->state = STATE_OPEN;
-	if (has_left(conn) && interest_update(conn) < 0)
-		fail(conn, "out of memory");
+	if (conn_has_backlog(conn) && conn_update_events(conn) < 0)
+		conn_fail_open(conn, "out of memory");
 	else
 		conn->events->on_open(conn, conn->arg);
 }
 
-static void shake_hands(struct conn *conn)
+static void conn_handshake(struct conn *conn)
 {
-	MUST(conn->pipe);
-	switch ((enum conn_outcome)tls_pipe_handshake(conn->pipe)) {
+	MUST(conn->tls);
+	switch ((enum conn_outcome)conn_tls_handshake(conn->tls)) {
 	case CONN_OK:
-		open_now(conn);
+		conn_enter_open(conn);
 		return;
 	case CONN_BLOCKED:
-		if (interest_update(conn) < 0)
-			fail(conn, "out of memory");
+		if (conn_update_events(conn) < 0)
+			conn_fail_open(conn, "out of memory");
 		return;
 	case CONN_EOF:
 	case CONN_BROKEN:
-		fail(conn, conn->pipe->reason);
+		conn_fail_open(conn, conn->tls->reason);
 		return;
 	}
 	UNREACHABLE();
@@ -340,22 +340,22 @@ static bool preamble_send(struct conn *conn)
 	return sent;
 }
 
-static void tcp_stands(struct conn *conn)
+static void conn_on_established(struct conn *conn)
 {
 	conn->established = true;
 	if (!preamble_send(conn)) {
-		fail(conn, "could not send the PROXY header");
+		conn_fail_open(conn, "could not send the PROXY header");
 		return;
 	}
-	if (!conn->pipe) {
-		open_now(conn);
+	if (!conn->tls) {
+		conn_enter_open(conn);
 		return;
 	}
 	conn->state = STATE_HANDSHAKE;
-	shake_hands(conn);
+	conn_handshake(conn);
 }
 
-static void connect_done(struct conn *conn)
+static void conn_on_connect_done(struct conn *conn)
 {
 	int e = 0;
 	socklen_t len = sizeof(e);
@@ -363,38 +363,38 @@ static void connect_done(struct conn *conn)
 	if (getsockopt(conn->fd, SOL_SOCKET, SO_ERROR, &e, &len) != 0)
 		e = errno;
 	if (e)
-		fail(conn, reason_of(e));
+		conn_fail_open(conn, conn_errno_reason(e));
 	else
-		tcp_stands(conn);
+		conn_on_established(conn);
 }
 
 /* ---- event loop callbacks ---- */
 
 /* Unregisters an event that is left over from the handshake and that the owner does not want. */
-static void unwanted(struct conn *conn)
+static void conn_drop_stale_event(struct conn *conn)
 {
-	if (interest_update(conn) < 0)
+	if (conn_update_events(conn) < 0)
 		conn->reason = "out of memory";
 }
 
-static void on_io_readable(void *arg)
+static void on_conn_socket_readable(void *arg)
 {
 	struct conn *conn = OBJ_CAST(struct conn, arg, CONN_KIND);
 
-	if (conn->pipe)
-		tls_pipe_woken(conn->pipe);
+	if (conn->tls)
+		conn_tls_on_readable(conn->tls);
 	switch (conn->state) {
 	case STATE_HANDSHAKE:
-		shake_hands(conn);
+		conn_handshake(conn);
 		return;
 	case STATE_OPEN:
 		if (conn->want_read)
 			conn->events->on_readable(conn, conn->arg);
 		else
-			unwanted(conn);
+			conn_drop_stale_event(conn);
 		return;
 	case STATE_LINGERING:
-		linger_drop(conn);
+		conn_discard_input(conn);
 		return;
 	case STATE_CONNECTING:
 	case STATE_CONNECTED:
@@ -405,9 +405,9 @@ static void on_io_readable(void *arg)
 }
 
 /* Sends the TLS backlog. Returns false if the conn was freed or the caller has nothing to do. */
-static bool push_out(struct conn *conn)
+static bool conn_flush_backlog(struct conn *conn)
 {
-	int r = conn->pipe ? tls_pipe_flush(conn->pipe) : CONN_OK;
+	int r = conn->tls ? conn_tls_flush(conn->tls) : CONN_OK;
 
 	if (r == CONN_BLOCKED)
 		return false;
@@ -415,24 +415,24 @@ static bool push_out(struct conn *conn)
 		conn_free(conn);
 		return false;
 	}
-	if (r == CONN_OK && conn->finish_asked)
+	if (r == CONN_OK && conn->fin_requested)
 		shutdown(conn->fd, SHUT_WR);
-	if (interest_update(conn) == 0)
+	if (conn_update_events(conn) == 0)
 		return true;
 	if (conn->state == STATE_LINGERING)
 		conn_free(conn);
 	return false;
 }
 
-static void on_io_writable(void *arg)
+static void on_conn_socket_writable(void *arg)
 {
 	struct conn *conn = OBJ_CAST(struct conn, arg, CONN_KIND);
 
 	if (conn->state == STATE_CONNECTING) {
-		connect_done(conn);
+		conn_on_connect_done(conn);
 		return;
 	}
-	if (has_left(conn) && !push_out(conn))
+	if (conn_has_backlog(conn) && !conn_flush_backlog(conn))
 		return;
 	if (conn->state != STATE_OPEN)
 		return;
@@ -442,20 +442,20 @@ static void on_io_writable(void *arg)
 	else if (conn->want_read && conn_reason(conn)[0])
 		conn->events->on_readable(conn, conn->arg);
 	else
-		unwanted(conn);
+		conn_drop_stale_event(conn);
 }
 
-static void on_task(void *arg)
+static void on_conn_task(void *arg)
 {
 	struct conn *conn = OBJ_CAST(struct conn, arg, CONN_KIND);
 
 	if (conn->state == STATE_CONNECTED)
-		tcp_stands(conn);
-	else if (conn->state == STATE_OPEN && conn->want_read && tls_pipe_pending(conn->pipe))
+		conn_on_established(conn);
+	else if (conn->state == STATE_OPEN && conn->want_read && conn_tls_pending(conn->tls))
 		conn->events->on_readable(conn, conn->arg);
 }
 
-static void on_timer(void *arg)
+static void on_conn_timer(void *arg)
 {
 	struct conn *conn = OBJ_CAST(struct conn, arg, CONN_KIND);
 
@@ -467,13 +467,13 @@ static void on_timer(void *arg)
 
 /* ---- reading and writing ---- */
 
-static int broken(struct conn *conn, int e)
+static int conn_mark_broken(struct conn *conn, int e)
 {
-	conn->reason = reason_of(e);
+	conn->reason = conn_errno_reason(e);
 	return CONN_BROKEN;
 }
 
-static int read_outcome(struct conn *conn, ssize_t n, size_t *ret_n)
+static int conn_read_outcome(struct conn *conn, ssize_t n, size_t *ret_n)
 {
 	if (n > 0) {
 		*ret_n = (size_t)n;
@@ -483,21 +483,21 @@ static int read_outcome(struct conn *conn, ssize_t n, size_t *ret_n)
 		return CONN_EOF;
 	if (errno == EAGAIN || errno == EINTR)
 		return CONN_BLOCKED;
-	return broken(conn, errno);
+	return conn_mark_broken(conn, errno);
 }
 
 /* OpenSSL may have buffered data, for which the socket raises no event. */
-static void pending_defer(struct conn *conn)
+static void conn_defer_buffered(struct conn *conn)
 {
-	if (conn->want_read && tls_pipe_pending(conn->pipe))
+	if (conn->want_read && conn_tls_pending(conn->tls))
 		loop_defer(conn->loop, &conn->task);
 }
 
 static int read_tls(struct conn *conn, uint8_t *at, size_t len, size_t *ret_n)
 {
-	int r = tls_pipe_read(conn->pipe, at, len, ret_n);
+	int r = conn_tls_read(conn->tls, at, len, ret_n);
 
-	pending_defer(conn);
+	conn_defer_buffered(conn);
 	return r;
 }
 
@@ -507,9 +507,9 @@ int conn_read(struct conn *conn, uint8_t *at, size_t len, size_t *ret_n)
 	*ret_n = 0;
 	if (conn->reason && !conn->write_failed)
 		return CONN_BROKEN;
-	if (conn->pipe)
+	if (conn->tls)
 		return read_tls(conn, at, len, ret_n);
-	return read_outcome(conn, recv(conn->fd, at, len, 0), ret_n);
+	return conn_read_outcome(conn, recv(conn->fd, at, len, 0), ret_n);
 }
 
 static int readv_tls(struct conn *conn, const struct iovec *iov, int n_iov, size_t *ret_n)
@@ -517,16 +517,16 @@ static int readv_tls(struct conn *conn, const struct iovec *iov, int n_iov, size
 	size_t n = 0, got;
 
 	for (int i = 0; i < n_iov; i++) {
-		int r = tls_pipe_read(conn->pipe, iov[i].iov_base, iov[i].iov_len, &got);
+		int r = conn_tls_read(conn->tls, iov[i].iov_base, iov[i].iov_len, &got);
 		if (r != CONN_OK && n == 0)
 			return r;
 		if (r == CONN_EOF || r == CONN_BROKEN)
-			conn->pipe->ended_is_told = false; /* this call returns data */
+			conn->tls->end_is_reported = false; /* this call returns data */
 		n += got;
 		if (got < iov[i].iov_len)
 			break;
 	}
-	pending_defer(conn);
+	conn_defer_buffered(conn);
 	*ret_n = n;
 	return CONN_OK;
 }
@@ -537,17 +537,17 @@ int conn_readv(struct conn *conn, const struct iovec *iov, int n_iov, size_t *re
 	*ret_n = 0;
 	if (conn->reason && !conn->write_failed)
 		return CONN_BROKEN;
-	if (conn->pipe)
+	if (conn->tls)
 		return readv_tls(conn, iov, n_iov, ret_n);
-	return read_outcome(conn, readv(conn->fd, iov, n_iov), ret_n);
+	return conn_read_outcome(conn, readv(conn->fd, iov, n_iov), ret_n);
 }
 
 static int writev_tls(struct conn *conn, const struct iovec *iov, int n_iov, bool last,
 		      size_t *ret_n)
 {
-	int r = tls_pipe_writev(conn->pipe, iov, n_iov, last, ret_n);
+	int r = conn_tls_writev(conn->tls, iov, n_iov, last, ret_n);
 
-	if (has_left(conn) && interest_update(conn) < 0) {
+	if (conn_has_backlog(conn) && conn_update_events(conn) < 0) {
 		conn->reason = "out of memory";
 		*ret_n = 0;
 		return CONN_BROKEN;
@@ -555,7 +555,7 @@ static int writev_tls(struct conn *conn, const struct iovec *iov, int n_iov, boo
 	return r;
 }
 
-static int write_outcome(struct conn *conn, ssize_t n, size_t *ret_n)
+static int conn_write_outcome(struct conn *conn, ssize_t n, size_t *ret_n)
 {
 	if (n > 0) {
 		*ret_n = (size_t)n;
@@ -564,7 +564,7 @@ static int write_outcome(struct conn *conn, ssize_t n, size_t *ret_n)
 	if (n == 0 || errno == EAGAIN || errno == EINTR)
 		return CONN_BLOCKED;
 	conn->write_failed = true;
-	return broken(conn, errno);
+	return conn_mark_broken(conn, errno);
 }
 
 static int writev_plain(struct conn *conn, const struct iovec *iov, int n_iov, bool last,
@@ -580,39 +580,39 @@ static int writev_plain(struct conn *conn, const struct iovec *iov, int n_iov, b
 	ssize_t n = n_iov == 1 ? send(conn->fd, iov->iov_base, iov->iov_len, flags)
 			       : sendmsg(conn->fd, &message, flags);
 
-	return write_outcome(conn, n, ret_n);
+	return conn_write_outcome(conn, n, ret_n);
 }
 
-static int write_pieces(struct conn *conn, const struct iovec *iov, int n_iov, bool last,
+static int conn_write_iov(struct conn *conn, const struct iovec *iov, int n_iov, bool last,
 			size_t *ret_n)
 {
 	MUST(conn->kind == CONN_KIND && conn->state == STATE_OPEN && n_iov > 0);
 	*ret_n = 0;
 	if (conn->reason)
 		return CONN_BROKEN;
-	return conn->pipe ? writev_tls(conn, iov, n_iov, last, ret_n)
+	return conn->tls ? writev_tls(conn, iov, n_iov, last, ret_n)
 			  : writev_plain(conn, iov, n_iov, last, ret_n);
 }
 
 int conn_writev(struct conn *conn, const struct iovec *iov, int n_iov, size_t *ret_n)
 {
-	return write_pieces(conn, iov, n_iov, false, ret_n);
+	return conn_write_iov(conn, iov, n_iov, false, ret_n);
 }
 
 int conn_writev_last(struct conn *conn, const struct iovec *iov, int n_iov, size_t *ret_n)
 {
-	return write_pieces(conn, iov, n_iov, true, ret_n);
+	return conn_write_iov(conn, iov, n_iov, true, ret_n);
 }
 
 int conn_splice_in(struct conn *conn, struct splice_pipe *pipe, size_t max, size_t *ret_n)
 {
-	MUST(conn->kind == CONN_KIND && conn->state == STATE_OPEN && !conn->pipe && max);
+	MUST(conn->kind == CONN_KIND && conn->state == STATE_OPEN && !conn->tls && max);
 	*ret_n = 0;
 	if (conn->reason && !conn->write_failed)
 		return CONN_BROKEN;
 	ssize_t n = splice(conn->fd, NULL, pipe->in, NULL, MIN(max, pipe->max_bytes),
 			   SPLICE_F_MOVE | SPLICE_F_NONBLOCK);
-	int r = read_outcome(conn, n, ret_n);
+	int r = conn_read_outcome(conn, n, ret_n);
 	pipe->bytes += *ret_n;
 	return r;
 }
@@ -620,7 +620,7 @@ int conn_splice_in(struct conn *conn, struct splice_pipe *pipe, size_t max, size
 /* splice() has no MSG_NOSIGNAL; the process ignores SIGPIPE. */
 int conn_splice_out(struct conn *conn, struct splice_pipe *pipe, size_t *ret_n)
 {
-	MUST(conn->kind == CONN_KIND && conn->state == STATE_OPEN && !conn->pipe);
+	MUST(conn->kind == CONN_KIND && conn->state == STATE_OPEN && !conn->tls);
 	*ret_n = 0;
 	if (conn->reason)
 		return CONN_BROKEN;
@@ -628,7 +628,7 @@ int conn_splice_out(struct conn *conn, struct splice_pipe *pipe, size_t *ret_n)
 		return CONN_BLOCKED;
 	ssize_t n = splice(pipe->out, NULL, conn->fd, NULL, pipe->bytes,
 			   SPLICE_F_MOVE | SPLICE_F_NONBLOCK);
-	int r = write_outcome(conn, n, ret_n);
+	int r = conn_write_outcome(conn, n, ret_n);
 	MUST(*ret_n <= pipe->bytes);
 	pipe->bytes -= *ret_n;
 	return r;
@@ -661,12 +661,12 @@ enum conn_outcome conn_peer_state(const struct conn *conn)
 void conn_finish(struct conn *conn)
 {
 	MUST(conn->kind == CONN_KIND && conn->state == STATE_OPEN);
-	if (conn->finish_asked)
+	if (conn->fin_requested)
 		return;
-	conn->finish_asked = true;
-	if (conn->pipe)
-		tls_pipe_finish(conn->pipe);
-	if (!has_left(conn) || interest_update(conn) < 0)
+	conn->fin_requested = true;
+	if (conn->tls)
+		conn_tls_finish(conn->tls);
+	if (!conn_has_backlog(conn) || conn_update_events(conn) < 0)
 		shutdown(conn->fd, SHUT_WR);
 }
 
@@ -688,10 +688,10 @@ void conn_want(struct conn *conn, bool read, bool write)
 		return;
 	/* Without memory for the event there is no wake-up. The deadline or the next read or write
 	 * reports the failure. */
-	if (interest_update(conn) < 0)
+	if (conn_update_events(conn) < 0)
 		conn->reason = "out of memory";
-	if (conn->pipe)
-		pending_defer(conn);
+	if (conn->tls)
+		conn_defer_buffered(conn);
 }
 
 void conn_set_deadline(struct conn *conn, mono_t at)

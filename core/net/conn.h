@@ -26,9 +26,9 @@ enum conn_outcome {
 };
 
 /* Whether a conn can be evicted at the connection limit. Higher values are evicted first. */
-enum conn_ease {
-	CONN_STAYS,  /* must stay */
-	CONN_BEGINS, /* has sent part of a handshake or request, and would have to repeat it */
+enum conn_evictability {
+	CONN_BUSY,  /* must stay */
+	CONN_PARTIAL, /* has sent part of a handshake or request, and would have to repeat it */
 	CONN_IDLE,   /* loses nothing */
 };
 
@@ -43,10 +43,10 @@ struct conn_events {
 	void (*on_failed)(struct conn *conn, void *arg);
 	/* Reports whether the conn can be evicted (core/net/conn_limit.h). With `evict`, which
 	 * follows a positive answer, the owner closes it. NULL: never evicted. */
-	enum conn_ease (*on_crowded)(struct conn *conn, void *arg, bool leave);
+	enum conn_evictability (*on_evict)(struct conn *conn, void *arg, bool evict);
 	/* Sends a no-op message, so that the kernel measures a round trip. It must not close the
 	 * conn. False or NULL: the protocol cannot. */
-	bool (*on_nudge)(struct conn *conn, void *arg);
+	bool (*on_ping)(struct conn *conn, void *arg);
 };
 
 /* Takes ownership of fd, even on failure, and a reference to `tls` (NULL: no TLS). `events` must
@@ -56,9 +56,9 @@ int conn_accept(struct loop *loop, int fd, const struct addr *from, struct tls_c
 
 /* Adds the conn to `set` (may be NULL) until the owner closes it. `count` (may be NULL) already
  * includes the conn, and is decremented then. Errors: -ENOMEM (`count` is unchanged). */
-int conn_join(struct conn *conn, struct crowd *crowd, _Atomic uint32_t *count);
+int conn_track(struct conn *conn, struct conn_set *set, _Atomic uint32_t *count);
 /* For code that iterates over a conn_set. */
-struct crowd_member *conn_crowd_member(struct conn *conn);
+struct conn_set_entry *conn_get_set_entry(struct conn *conn);
 
 enum { CONN_PREAMBLE_BYTES = 107 };
 
@@ -127,7 +127,7 @@ int conn_set_local(struct conn *conn, const struct addr *local);
 bool conn_has_tls(const struct conn *conn);
 struct span conn_alpn(const struct conn *conn); /* empty: none negotiated */
 /* The expiry of the peer's certificate in Unix seconds; 0 if there is none. */
-int64_t conn_peer_until_s(const struct conn *conn);
+int64_t conn_peer_expiry_s(const struct conn *conn);
 const char *conn_reason(const struct conn *conn); /* of CONN_BROKEN and on_failed: "reset", … */
 /* In on_failed: true if TCP connected, so that the TLS handshake is what failed. */
 bool conn_is_established(const struct conn *conn);
@@ -135,15 +135,15 @@ bool conn_is_established(const struct conn *conn);
  * CONN_BROKEN after a reset, and otherwise CONN_OK. Not valid after conn_finish(). */
 enum conn_outcome conn_peer_state(const struct conn *conn);
 /* Written bytes that the peer has not acknowledged, which conn_reset() may lose. */
-size_t conn_unconfirmed(const struct conn *conn);
+size_t conn_unacked_bytes(const struct conn *conn);
 
 /* The kernel's TCP_INFO. */
 struct conn_rtt {
-	uint32_t least_us; /* over the last five minutes with traffic */
-	uint32_t smooth_us, deviation_us;
+	uint32_t min_us; /* over the last five minutes with traffic */
+	uint32_t smoothed_us, deviation_us;
 	uint32_t n_segments; /* data segments sent */
-	uint32_t quiet_ms;   /* since the last of them */
+	uint32_t idle_ms;   /* since the last of them */
 };
 /* Errors: -ENODATA (no sample yet), those of getsockopt(2). */
 int conn_rtt(const struct conn *conn, struct conn_rtt *ret_rtt);
-bool conn_nudge(struct conn *conn); /* calls on_ping */
+bool conn_ping(struct conn *conn); /* calls on_ping */

@@ -8,10 +8,10 @@
 
 static const struct conn_info_ops fixed_ops;
 
-static const struct conn_told *fixed_of(const struct conn_info *info)
+static const struct conn_info_fixed *fixed_of(const struct conn_info *info)
 {
 	MUST(info->ops == &fixed_ops);
-	return (const struct conn_told *)info;
+	return (const struct conn_info_fixed *)info;
 }
 
 static const struct addr *fixed_local_addr(const struct conn_info *info)
@@ -50,27 +50,27 @@ static const struct conn_info_ops fixed_ops = {
 	.peer_cert = fixed_peer_cert,
 };
 
-void conn_info_fixed_init(struct conn_told *fixed)
+void conn_info_fixed_init(struct conn_info_fixed *fixed)
 {
 	MUST(fixed->tls_version && fixed->tls_cipher && !fixed->info.attachment);
 	fixed->info.ops = &fixed_ops;
 	fixed->info.is_tls = fixed->tls_version[0] != '\0';
 }
 
-void conn_info_copy(const struct conn_info *info, struct arena *arena, struct conn_told *ret_fixed)
+void conn_info_copy(const struct conn_info *info, struct arena *arena, struct conn_info_fixed *ret_fixed)
 {
-	*ret_fixed = (struct conn_told){
+	*ret_fixed = (struct conn_info_fixed){
 		.info.remote = info->remote,
-		.local = *conn_local(info),
-		.tls_version = conn_tls_version(info),
-		.tls_cipher = conn_tls_cipher(info),
-		.server_name = conn_server_name(info),
+		.local = *conn_info_local_addr(info),
+		.tls_version = conn_info_tls_version(info),
+		.tls_cipher = conn_info_tls_cipher(info),
+		.server_name = conn_info_server_name(info),
 	};
-	(void)conn_peer(info, arena, &ret_fixed->peer);
+	(void)conn_info_peer_cert(info, arena, &ret_fixed->peer);
 	conn_info_fixed_init(ret_fixed);
 }
 
-void conn_attach(struct conn_info *info, struct conn_attachment *attachment)
+void conn_info_attach(struct conn_info *info, struct conn_attachment *attachment)
 {
 	/* Nothing would release an attachment of a closed or fixed conn_info. */
 	MUST(info->ops && info->ops != &fixed_ops && !info->attachment && attachment->on_closed);

@@ -38,7 +38,7 @@ struct conn_info_ops {
 
 /* A conn_info without a connection, which answers from stored values. It describes the client of a
  * rescued request, which is connected to another edge. The strings are borrowed. */
-struct conn_told {
+struct conn_info_fixed {
 	struct conn_info info;
 	struct addr local;
 	const char *tls_version, *tls_cipher; /* "" without TLS */
@@ -47,56 +47,56 @@ struct conn_told {
 };
 
 /* Makes `fixed->info` usable, after the caller has set info.remote and the other values. */
-void conn_info_fixed_init(struct conn_told *fixed);
+void conn_info_fixed_init(struct conn_info_fixed *fixed);
 /* Copies the values of `info`. The certificate's strings go into the arena. */
-void conn_info_copy(const struct conn_info *info, struct arena *arena, struct conn_told *ret_fixed);
+void conn_info_copy(const struct conn_info *info, struct arena *arena, struct conn_info_fixed *ret_fixed);
 
 /* A connection takes at most one attachment, and a fixed conn_info takes none. */
-void conn_attach(struct conn_info *info, struct conn_attachment *attachment);
+void conn_info_attach(struct conn_info *info, struct conn_attachment *attachment);
 /* Releases the attachment. The transport calls this when the owner closes the connection. */
 void conn_info_close(struct conn_info *info);
 
-static inline const struct addr *conn_from(const struct conn_info *info)
+static inline const struct addr *conn_info_remote_addr(const struct conn_info *info)
 {
 	return &info->remote;
 }
 /* Never NULL; the length is 0 if the lookup fails. */
-static inline const struct addr *conn_local(const struct conn_info *info)
+static inline const struct addr *conn_info_local_addr(const struct conn_info *info)
 {
 	return info->ops->local_addr(info);
 }
-static inline bool conn_is_tls(const struct conn_info *info)
+static inline bool conn_info_is_tls(const struct conn_info *info)
 {
 	return info->is_tls;
 }
 /* For example "TLSv1.3". The version and the cipher are "" without TLS. */
-static inline const char *conn_tls_version(const struct conn_info *info)
+static inline const char *conn_info_tls_version(const struct conn_info *info)
 {
 	return info->ops->tls_version(info);
 }
-static inline const char *conn_tls_cipher(const struct conn_info *info)
+static inline const char *conn_info_tls_cipher(const struct conn_info *info)
 {
 	return info->ops->tls_cipher(info);
 }
 /* The SNI name as the client sent it; empty if there is none. */
-static inline struct span conn_server_name(const struct conn_info *info)
+static inline struct span conn_info_server_name(const struct conn_info *info)
 {
 	return info->ops->server_name(info);
 }
 /* Reads the peer's verified certificate into the arena. Returns false if it presented none. */
-static inline bool conn_peer(const struct conn_info *info, struct arena *arena,
+static inline bool conn_info_peer_cert(const struct conn_info *info, struct arena *arena,
 			     struct tls_peer *ret_peer)
 {
 	return info->ops->peer_cert(info, arena, ret_peer);
 }
 /* The cluster member that the handshake authenticated (core/tls/tls_member.h), or NULL. */
-static inline const void *conn_vouched(const struct conn_info *info)
+static inline const void *conn_info_member(const struct conn_info *info)
 {
 	return info->is_tls && info->ops->member ? info->ops->member(info) : NULL;
 }
 /* Returns false for a misdirected request (RFC 9110 7.4): the client sent an SNI name, and the
  * certificate that was selected for that name does not cover `host`. */
-static inline bool conn_covers(const struct conn_info *info, struct span host)
+static inline bool conn_info_covers_host(const struct conn_info *info, struct span host)
 {
 	return !info->is_tls || !info->ops->covers_host || info->ops->covers_host(info, host);
 }

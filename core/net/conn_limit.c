@@ -14,126 +14,126 @@
 
 enum {
 	N_COUNTS = 1 << 20,
-	FIRST_ROOM = 64,
+	FIRST_CAPACITY = 64,
 	/* Sampling stops after MAX_SAMPLES conns, or MAX_FOUND evictable ones. If a quarter of the
 	 * conns are idle, it finds none once in 100 million times. */
-	MAX_ASKED = 64,
+	MAX_SAMPLES = 64,
 	MAX_FOUND = 16,
 };
 
-struct crowd_counts {
+struct conn_counts {
 	_Atomic uint32_t of[N_COUNTS];
 };
 
-int crowd_counts_new(struct crowd_counts **ret_counts)
+int conn_counts_new(struct conn_counts **ret_counts)
 {
 	*ret_counts = calloc(1, sizeof(**ret_counts));
 	return *ret_counts ? 0 : err_new(-ENOMEM);
 }
 
-void crowd_counts_free(struct crowd_counts *counts)
+void conn_counts_free(struct conn_counts *counts)
 {
 	free(counts);
 }
 
-_Atomic uint32_t *crowd_count_of(struct crowd_counts *counts, const struct prefix *client)
+_Atomic uint32_t *conn_counts_find(struct conn_counts *counts, const struct prefix *client)
 {
 	if (client->len == 0)
 		return NULL;
 	return &counts->of[hash_keyed(span_of(client->ip, client->len)) % N_COUNTS];
 }
 
-void crowd_init(struct crowd *crowd)
+void conn_set_init(struct conn_set *set)
 {
-	*crowd = (struct crowd){ 0 };
-	rng_seed_os(&crowd->rng);
+	*set = (struct conn_set){ 0 };
+	rng_seed_os(&set->rng);
 }
 
-void crowd_fini(struct crowd *crowd)
+void conn_set_fini(struct conn_set *set)
 {
-	MUST(crowd->n == 0);
-	free(crowd->conns);
-	crowd->conns = NULL;
-	crowd->room = 0;
+	MUST(set->n == 0);
+	free(set->conns);
+	set->conns = NULL;
+	set->capacity = 0;
 }
 
-int crowd_join(struct crowd *crowd, struct conn *conn)
+int conn_set_add(struct conn_set *set, struct conn *conn)
 {
-	struct crowd_member *member = conn_crowd_member(conn);
+	struct conn_set_entry *entry = conn_get_set_entry(conn);
 
-	MUST(!member->crowd);
-	if (crowd->n == crowd->room) {
-		uint32_t room = MAX(crowd->room * 2, (uint32_t)FIRST_ROOM);
-		struct conn **conns = reallocarray(crowd->conns, room, sizeof(struct conn *));
+	MUST(!entry->set);
+	if (set->n == set->capacity) {
+		uint32_t capacity = MAX(set->capacity * 2, (uint32_t)FIRST_CAPACITY);
+		struct conn **conns = reallocarray(set->conns, capacity, sizeof(struct conn *));
 		if (!conns)
 			return err_new(-ENOMEM);
-		crowd->conns = conns;
-		crowd->room = room;
+		set->conns = conns;
+		set->capacity = capacity;
 	}
-	*member = (struct crowd_member){ .crowd = crowd, .at = crowd->n };
-	crowd->conns[crowd->n++] = conn;
+	*entry = (struct conn_set_entry){ .set = set, .index = set->n };
+	set->conns[set->n++] = conn;
 	return 0;
 }
 
-void crowd_leave(struct crowd_member *member)
+void conn_set_remove(struct conn_set_entry *entry)
 {
-	struct crowd *crowd = TAKE(member->crowd);
+	struct conn_set *set = TAKE(entry->set);
 
-	if (!crowd)
+	if (!set)
 		return;
-	struct conn *last = crowd->conns[--crowd->n];
-	if (member->at == crowd->n)
+	struct conn *last = set->conns[--set->n];
+	if (entry->index == set->n)
 		return;
-	crowd->conns[member->at] = last;
-	conn_crowd_member(last)->at = member->at;
+	set->conns[entry->index] = last;
+	conn_get_set_entry(last)->index = entry->index;
 }
 
-int conn_join(struct conn *conn, struct crowd *crowd, _Atomic uint32_t *count)
+int conn_track(struct conn *conn, struct conn_set *set, _Atomic uint32_t *count)
 {
-	int r = crowd ? crowd_join(crowd, conn) : 0;
+	int r = set ? conn_set_add(set, conn) : 0;
 
 	if (r == 0)
 		conn->count = count;
 	return err_pass(r);
 }
 
-struct crowd_member *conn_crowd_member(struct conn *conn)
+struct conn_set_entry *conn_get_set_entry(struct conn *conn)
 {
-	return &conn->member;
+	return &conn->set_entry;
 }
 
-static enum conn_ease conn_ask_to_leave(struct conn *conn, bool leave)
+static enum conn_evictability conn_evict(struct conn *conn, bool evict)
 {
 	MUST(conn->kind == CONN_KIND && conn->state != STATE_LINGERING);
-	return conn->events->on_crowded ? conn->events->on_crowded(conn, conn->arg, leave)
-					: CONN_STAYS;
+	return conn->events->on_evict ? conn->events->on_evict(conn, conn->arg, evict)
+					: CONN_BUSY;
 }
 
-static uint32_t conn_n_alike(const struct conn *conn)
+static uint32_t conn_client_count(const struct conn *conn)
 {
 	return conn->count ? atomic_load_explicit(conn->count, memory_order_relaxed) : 1;
 }
 
-bool crowd_make_room(struct crowd *crowd, uint32_t n_own)
+bool conn_set_evict_one(struct conn_set *set, uint32_t min_client_conns)
 {
 	struct conn *best = NULL;
 	uint64_t best_rank = 0;
 	int n_found = 0;
 
-	for (int i = 0; crowd->n && i < MAX_ASKED && n_found < MAX_FOUND; i++) {
-		struct conn *conn = crowd->conns[rng_below(&crowd->rng, crowd->n)];
-		enum conn_ease ease = conn_ask_to_leave(conn, false);
-		uint32_t n_alike = conn_n_alike(conn);
-		if (ease == CONN_STAYS || n_alike < n_own)
+	for (int i = 0; set->n && i < MAX_SAMPLES && n_found < MAX_FOUND; i++) {
+		struct conn *conn = set->conns[rng_below(&set->rng, set->n)];
+		enum conn_evictability evictability = conn_evict(conn, false);
+		uint32_t n_client_conns = conn_client_count(conn);
+		if (evictability == CONN_BUSY || n_client_conns < min_client_conns)
 			continue;
 		n_found++;
-		uint64_t rank = (uint64_t)n_alike << 2 | ease;
+		uint64_t rank = (uint64_t)n_client_conns << 2 | evictability;
 		if (rank > best_rank) {
 			best = conn;
 			best_rank = rank;
 		}
 	}
 	if (best)
-		conn_ask_to_leave(best, true);
+		conn_evict(best, true);
 	return best != NULL;
 }

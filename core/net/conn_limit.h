@@ -21,36 +21,36 @@ struct conn;
 
 /* ---- connections per client: any thread ---- */
 
-struct crowd_counts;
+struct conn_counts;
 
 /* Reserves 4 MiB; only the pages that clients hash to become resident. Errors: -ENOMEM. */
-int crowd_counts_new(struct crowd_counts **ret_counts);
-void crowd_counts_free(struct crowd_counts *counts); /* NULL is fine */
+int conn_counts_new(struct conn_counts **ret_counts);
+void conn_counts_free(struct conn_counts *counts); /* NULL is fine */
 /* Returns the counter of a client prefix, or NULL for an empty prefix (a Unix socket). */
-_Atomic uint32_t *crowd_count_of(struct crowd_counts *counts, const struct prefix *client);
+_Atomic uint32_t *conn_counts_find(struct conn_counts *counts, const struct prefix *client);
 
 /* ---- the conns of one thread ---- */
 
 /* Embedded in the conn. */
-struct crowd_member {
-	struct crowd *crowd; /* NULL: not in a set */
-	uint32_t at;
+struct conn_set_entry {
+	struct conn_set *set; /* NULL: not in a set */
+	uint32_t index;
 	/* State of the RTT sampler. */
-	uint32_t time_at_s : 31; /* 0: never */
-	uint32_t is_nudged : 1;
+	uint32_t sample_at_s : 31; /* 0: never */
+	uint32_t is_pinged : 1;
 };
 
-struct crowd {
+struct conn_set {
 	struct conn **conns; /* in no order; owned */
-	uint32_t n, room;
+	uint32_t n, capacity;
 	struct rng rng;
 };
 
-void crowd_init(struct crowd *crowd);
-void crowd_fini(struct crowd *crowd); /* the set must be empty */
+void conn_set_init(struct conn_set *set);
+void conn_set_fini(struct conn_set *set); /* the set must be empty */
 /* Errors: -ENOMEM. */
-int crowd_join(struct crowd *crowd, struct conn *conn);
-void crowd_leave(struct crowd_member *member); /* does nothing if it is in no set */
+int conn_set_add(struct conn_set *set, struct conn *conn);
+void conn_set_remove(struct conn_set_entry *entry); /* does nothing if it is in no set */
 /* Evicts one conn whose client has at least `min_client_conns` connections. Returns false if the
  * sample has no such conn that is evictable. */
-bool crowd_make_room(struct crowd *crowd, uint32_t n_own);
+bool conn_set_evict_one(struct conn_set *set, uint32_t min_client_conns);

@@ -40,18 +40,18 @@ struct conn {
 	int fd; /* owned */
 	bool want_read, want_write;
 	bool write_failed; /* without TLS: received data can still be read */
-	bool finish_asked; /* send FIN once the backlog is flushed */
+	bool fin_requested; /* send FIN once the backlog is flushed */
 	bool established;
 	struct loop *loop;
-	struct tls_pipe *pipe; /* follows the conn in memory; NULL: no TLS */
+	struct conn_tls *tls; /* follows the conn in memory; NULL: no TLS */
 	const struct conn_events *events;
 	void *arg;
 	const char *reason;        /* static text */
 	struct addr *local;        /* owned; NULL: not looked up yet */
 	struct preamble *preamble; /* owned; NULL: none, or already sent */
 	_Atomic uint32_t *count;   /* borrowed; NULL: not counted */
-	struct crowd_member member;
-	LIST_ENTRY(conn) lingerers;
+	struct conn_set_entry set_entry;
+	LIST_ENTRY(conn) linger_link;
 	struct loop_io io;
 	struct loop_timer deadline;
 	struct loop_task task; /* on_open of an accepted conn; buffered TLS data */

@@ -49,7 +49,7 @@ const struct addr *conn_local_addr(struct conn *conn)
 	static const struct addr none;
 	union {
 		struct sockaddr any;
-		struct sockaddr_storage room;
+		struct sockaddr_storage storage;
 	} sa;
 	socklen_t len = sizeof(sa);
 
@@ -74,8 +74,8 @@ struct span conn_alpn(const struct conn *conn)
 	const uint8_t *at = NULL;
 	unsigned len = 0;
 
-	if (conn->pipe)
-		SSL_get0_alpn_selected(conn->pipe->ssl, &at, &len);
+	if (conn->tls)
+		SSL_get0_alpn_selected(conn->tls->ssl, &at, &len);
 	return span_of(at, len);
 }
 
@@ -84,9 +84,9 @@ bool conn_is_established(const struct conn *conn)
 	return conn->established;
 }
 
-int64_t conn_peer_until_s(const struct conn *conn)
+int64_t conn_peer_expiry_s(const struct conn *conn)
 {
-	return conn->pipe && conn->pipe->ssl ? tls_peer_until_s(conn->pipe->ssl) : 0;
+	return conn->tls && conn->tls->ssl ? tls_peer_expiry_s(conn->tls->ssl) : 0;
 }
 
 static const struct addr *tcp_info_local_addr(const struct conn_info *info)
@@ -96,17 +96,17 @@ static const struct addr *tcp_info_local_addr(const struct conn_info *info)
 
 static const char *tcp_info_tls_version(const struct conn_info *info)
 {
-	return info->is_tls ? SSL_get_version(conn_of_info(info)->pipe->ssl) : "";
+	return info->is_tls ? SSL_get_version(conn_of_info(info)->tls->ssl) : "";
 }
 
 static const char *tcp_info_tls_cipher(const struct conn_info *info)
 {
-	return info->is_tls ? SSL_get_cipher_name(conn_of_info(info)->pipe->ssl) : "";
+	return info->is_tls ? SSL_get_cipher_name(conn_of_info(info)->tls->ssl) : "";
 }
 
 static struct span tcp_info_server_name(const struct conn_info *info)
 {
-	const struct tls_pipe *tls = conn_of_info(info)->pipe;
+	const struct conn_tls *tls = conn_of_info(info)->tls;
 
 	return span_str(tls ? SSL_get_servername(tls->ssl, TLSEXT_NAMETYPE_host_name) : NULL);
 }
@@ -115,27 +115,27 @@ static bool tcp_info_peer_cert(const struct conn_info *info, struct arena *arena
 			       struct tls_peer *ret_peer)
 {
 	*ret_peer = (struct tls_peer){ .subject = SPAN_NONE };
-	return info->is_tls && tls_peer_read(conn_of_info(info)->pipe->ssl, arena, ret_peer);
+	return info->is_tls && tls_peer_read(conn_of_info(info)->tls->ssl, arena, ret_peer);
 }
 
 static const void *tcp_info_member(const struct conn_info *info)
 {
-	return tls_vouched(conn_of_info(info)->pipe->ssl);
+	return tls_member_of(conn_of_info(info)->tls->ssl);
 }
 
 static bool tcp_info_covers_host(const struct conn_info *info, struct span host)
 {
-	struct tls_pipe *tls = conn_of_info(info)->pipe;
+	struct conn_tls *tls = conn_of_info(info)->tls;
 
-	if (tls_ssl_asked(tls->ssl, host))
+	if (tls_ssl_sni_matches(tls->ssl, host))
 		return true;
-	if (tls->covered && span_eq(span_str(tls->covered), host))
+	if (tls->covered_host && span_eq(span_str(tls->covered_host), host))
 		return true;
 	if (!tls_ssl_covers(tls->ssl, host))
 		return false;
 	/* A client that coalesces connections repeats the host. Failing to cache it is harmless. */
-	free(tls->covered);
-	tls->covered = strndup((const char *)host.at, host.len);
+	free(tls->covered_host);
+	tls->covered_host = strndup((const char *)host.at, host.len);
 	return true;
 }
 
@@ -153,17 +153,17 @@ const char *conn_reason(const struct conn *conn)
 {
 	if (conn->reason)
 		return conn->reason;
-	return conn->pipe && conn->pipe->ended == CONN_BROKEN ? conn->pipe->reason : "";
+	return conn->tls && conn->tls->ended == CONN_BROKEN ? conn->tls->reason : "";
 }
 
-size_t conn_unconfirmed(const struct conn *conn)
+size_t conn_unacked_bytes(const struct conn *conn)
 {
 	int n = 0;
 
 	/* This works on Unix sockets too. If it fails, nothing is assumed to be pending. */
 	if (ioctl(conn->fd, SIOCOUTQ, &n) != 0 || n < 0)
 		n = 0;
-	return (size_t)n + (conn->pipe && tls_pipe_has_left(conn->pipe) ? 1 : 0);
+	return (size_t)n + (conn->tls && conn_tls_has_backlog(conn->tls) ? 1 : 0);
 }
 
 int conn_rtt(const struct conn *conn, struct conn_rtt *ret_rtt)
@@ -175,16 +175,16 @@ int conn_rtt(const struct conn *conn, struct conn_rtt *ret_rtt)
 		return err_new(-errno);
 	if (info.tcpi_min_rtt == UINT32_MAX || info.tcpi_rtt == 0)
 		return err_new(-ENODATA);
-	*ret_rtt = (struct conn_rtt){ .least_us = info.tcpi_min_rtt,
-				      .smooth_us = info.tcpi_rtt,
+	*ret_rtt = (struct conn_rtt){ .min_us = info.tcpi_min_rtt,
+				      .smoothed_us = info.tcpi_rtt,
 				      .deviation_us = info.tcpi_rttvar,
 				      .n_segments = info.tcpi_data_segs_out,
-				      .quiet_ms = info.tcpi_last_data_sent };
+				      .idle_ms = info.tcpi_last_data_sent };
 	return 0;
 }
 
-bool conn_nudge(struct conn *conn)
+bool conn_ping(struct conn *conn)
 {
 	MUST(conn->kind == CONN_KIND && conn->state != STATE_LINGERING);
-	return conn->events->on_nudge && conn->events->on_nudge(conn, conn->arg);
+	return conn->events->on_ping && conn->events->on_ping(conn, conn->arg);
 }

@@ -24,7 +24,7 @@
 enum {
 	RECORD_BYTES = 16384,
 	/* The most that any cipher adds to a record: header, explicit nonce, padding and tag. */
-	RECORD_SEALED_BYTES = RECORD_BYTES + 512,
+	RECORD_ENCRYPTED_BYTES = RECORD_BYTES + 512,
 	GATHERED_RECORDS = 4,
 	/* The peer can decrypt only whole records. During slow start (10 segments, doubling per
 	 * round trip) a full record would take several round trips; a small one fits in three
@@ -33,68 +33,68 @@ enum {
 	START_BYTES = 64 * 1024,
 	START_AGAIN_MS = 1000, /* the kernel also restarts slow start after a pause */
 	/* Beyond one call's records, only alerts and handshake messages are added. */
-	MAX_LEFT_BYTES = 256 * 1024,
+	MAX_BACKLOG_BYTES = 256 * 1024,
 };
 
 /* Per-thread buffers, used only within one call, so that idle conns hold no memory for them. */
 static _Thread_local struct {
-	size_t sealed_len;
+	size_t encrypted_len;
 	uint8_t plain[RECORD_BYTES];
-	uint8_t sealed[GATHERED_RECORDS * RECORD_SEALED_BYTES];
+	uint8_t encrypted[GATHERED_RECORDS * RECORD_ENCRYPTED_BYTES];
 } scratch;
 
-static int broken(struct tls_pipe *pipe, const char *reason)
+static int conn_tls_fail(struct conn_tls *tls, const char *reason)
 {
-	if (!pipe->reason)
-		pipe->reason = reason;
-	pipe->ended = CONN_BROKEN;
+	if (!tls->reason)
+		tls->reason = reason;
+	tls->ended = CONN_BROKEN;
 	return CONN_BROKEN;
 }
 
 /* Returns false if memory is short or the backlog would exceed its limit. */
-static bool left_keep(struct tls_pipe *pipe, const uint8_t *at, size_t len)
+static bool backlog_append(struct conn_tls *tls, const uint8_t *at, size_t len)
 {
-	size_t held = pipe->left_len - pipe->left_at;
+	size_t queued = tls->backlog_len - tls->backlog_at;
 
 	MUST(len > 0);
-	if (held + len > MAX_LEFT_BYTES)
+	if (queued + len > MAX_BACKLOG_BYTES)
 		return false;
-	if (pipe->left_at && held)
-		memmove(pipe->left, pipe->left + pipe->left_at, held);
-	pipe->left_at = 0;
-	pipe->left_len = held;
-	if (held + len > pipe->left_cap) {
-		uint8_t *grown = realloc(pipe->left, held + len);
+	if (tls->backlog_at && queued)
+		memmove(tls->backlog, tls->backlog + tls->backlog_at, queued);
+	tls->backlog_at = 0;
+	tls->backlog_len = queued;
+	if (queued + len > tls->backlog_cap) {
+		uint8_t *grown = realloc(tls->backlog, queued + len);
 		if (!grown)
 			return false;
-		pipe->left = grown;
-		pipe->left_cap = held + len;
+		tls->backlog = grown;
+		tls->backlog_cap = queued + len;
 	}
-	MUST(pipe->left);
-	memcpy(pipe->left + held, at, len);
-	pipe->left_len += len;
+	MUST(tls->backlog);
+	memcpy(tls->backlog + queued, at, len);
+	tls->backlog_len += len;
 	return true;
 }
 
-static void left_forget(struct tls_pipe *pipe)
+static void backlog_free(struct conn_tls *tls)
 {
-	free(pipe->left);
-	pipe->left = NULL;
-	pipe->left_at = pipe->left_len = pipe->left_cap = 0;
+	free(tls->backlog);
+	tls->backlog = NULL;
+	tls->backlog_at = tls->backlog_len = tls->backlog_cap = 0;
 }
 
 /* Returns CONN_OK, CONN_BLOCKED or CONN_BROKEN; *ret_n bytes were sent. */
-static int socket_send(struct tls_pipe *pipe, const uint8_t *at, size_t len, size_t *ret_n)
+static int conn_tls_send(struct conn_tls *tls, const uint8_t *at, size_t len, size_t *ret_n)
 {
 	*ret_n = 0;
 	while (*ret_n < len) {
-		ssize_t n = send(pipe->fd, at + *ret_n, len - *ret_n, MSG_NOSIGNAL);
+		ssize_t n = send(tls->fd, at + *ret_n, len - *ret_n, MSG_NOSIGNAL);
 		if (n < 0 && errno == EINTR)
 			continue;
 		if (n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK))
 			return CONN_BLOCKED;
 		if (n < 0)
-			return broken(pipe, strerrordesc_np(errno));
+			return conn_tls_fail(tls, strerrordesc_np(errno));
 		*ret_n += (size_t)n;
 		if (*ret_n < len)
 			return CONN_BLOCKED; /* the socket's buffer is full now */
@@ -102,360 +102,360 @@ static int socket_send(struct tls_pipe *pipe, const uint8_t *at, size_t len, siz
 	return CONN_OK;
 }
 
-int tls_pipe_flush(struct tls_pipe *pipe)
+int conn_tls_flush(struct conn_tls *tls)
 {
 	size_t n;
 
-	if (!tls_pipe_has_left(pipe))
+	if (!conn_tls_has_backlog(tls))
 		return CONN_OK;
-	int r = socket_send(pipe, pipe->left + pipe->left_at, pipe->left_len - pipe->left_at, &n);
-	pipe->left_at += n;
+	int r = conn_tls_send(tls, tls->backlog + tls->backlog_at, tls->backlog_len - tls->backlog_at, &n);
+	tls->backlog_at += n;
 	if (r != CONN_BLOCKED)
-		left_forget(pipe);
+		backlog_free(tls);
 	return r;
 }
 
 /* Sends the backlog, then the records of this call. */
-static int scratch_send(struct tls_pipe *pipe)
+static int scratch_send(struct conn_tls *tls)
 {
-	size_t n = 0, len = scratch.sealed_len;
+	size_t n = 0, len = scratch.encrypted_len;
 
-	scratch.sealed_len = 0;
+	scratch.encrypted_len = 0;
 	if (len == 0)
 		return CONN_OK;
-	pipe->held = false;
-	int r = tls_pipe_flush(pipe);
+	tls->delayed = false;
+	int r = conn_tls_flush(tls);
 	if (r == CONN_OK)
-		r = socket_send(pipe, scratch.sealed, len, &n);
-	if (r == CONN_BLOCKED && !left_keep(pipe, scratch.sealed + n, len - n))
-		return broken(pipe, "out of memory for pending output");
+		r = conn_tls_send(tls, scratch.encrypted, len, &n);
+	if (r == CONN_BLOCKED && !backlog_append(tls, scratch.encrypted + n, len - n))
+		return conn_tls_fail(tls, "out of memory for pending output");
 	return r;
 }
 
 /* Delays the records of this call until the next write. */
-static int scratch_hold(struct tls_pipe *pipe)
+static int scratch_delay(struct conn_tls *tls)
 {
-	size_t len = scratch.sealed_len;
+	size_t len = scratch.encrypted_len;
 
-	if (len == 0 || tls_pipe_has_left(pipe))
-		return scratch_send(pipe);
-	scratch.sealed_len = 0;
-	if (!left_keep(pipe, scratch.sealed, len))
-		return broken(pipe, "out of memory for pending output");
-	pipe->held = true;
+	if (len == 0 || conn_tls_has_backlog(tls))
+		return scratch_send(tls);
+	scratch.encrypted_len = 0;
+	if (!backlog_append(tls, scratch.encrypted, len))
+		return conn_tls_fail(tls, "out of memory for pending output");
+	tls->delayed = true;
 	return CONN_OK;
 }
 
 /* Puts the delayed records in front of those of this call. */
-static void held_take(struct tls_pipe *pipe)
+static void scratch_load_delayed(struct conn_tls *tls)
 {
-	if (!pipe->held)
+	if (!tls->delayed)
 		return;
-	MUST(pipe->left && scratch.sealed_len == 0 && pipe->left_at == 0 &&
-	     pipe->left_len <= sizeof(scratch.sealed));
-	memcpy(scratch.sealed, pipe->left, pipe->left_len);
-	scratch.sealed_len = pipe->left_len;
-	pipe->held = false;
-	left_forget(pipe);
+	MUST(tls->backlog && scratch.encrypted_len == 0 && tls->backlog_at == 0 &&
+	     tls->backlog_len <= sizeof(scratch.encrypted));
+	memcpy(scratch.encrypted, tls->backlog, tls->backlog_len);
+	scratch.encrypted_len = tls->backlog_len;
+	tls->delayed = false;
+	backlog_free(tls);
 }
 
 /* ---- the BIO ---- */
 
-static int pipe_bio_write(BIO *bio, const char *at, int len)
+static int conn_bio_write(BIO *bio, const char *at, int len)
 {
-	struct tls_pipe *pipe = BIO_get_data(bio);
-	size_t done = 0, whole = (size_t)len;
+	struct conn_tls *tls = BIO_get_data(bio);
+	size_t done = 0, total = (size_t)len;
 
 	BIO_clear_retry_flags(bio);
-	while (done < whole) {
-		size_t room = sizeof(scratch.sealed) - scratch.sealed_len;
-		size_t n = MIN(room, whole - done);
-		memcpy(scratch.sealed + scratch.sealed_len, at + done, n);
-		scratch.sealed_len += n;
+	while (done < total) {
+		size_t space = sizeof(scratch.encrypted) - scratch.encrypted_len;
+		size_t n = MIN(space, total - done);
+		memcpy(scratch.encrypted + scratch.encrypted_len, at + done, n);
+		scratch.encrypted_len += n;
 		done += n;
-		if (scratch.sealed_len == sizeof(scratch.sealed) &&
-		    scratch_send(pipe) == CONN_BROKEN)
+		if (scratch.encrypted_len == sizeof(scratch.encrypted) &&
+		    scratch_send(tls) == CONN_BROKEN)
 			return -1;
 	}
 	return len;
 }
 
-static int pipe_bio_read(BIO *bio, char *at, int len)
+static int conn_bio_read(BIO *bio, char *at, int len)
 {
-	struct tls_pipe *pipe = BIO_get_data(bio);
+	struct conn_tls *tls = BIO_get_data(bio);
 
 	BIO_clear_retry_flags(bio);
-	if (pipe->drained_at.ns == loop_now(pipe->loop).ns) {
+	if (tls->drained_at.ns == loop_now(tls->loop).ns) {
 		BIO_set_retry_read(bio);
 		return -1;
 	}
-	ssize_t n = recv(pipe->fd, at, (size_t)len, 0);
+	ssize_t n = recv(tls->fd, at, (size_t)len, 0);
 	if (n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR)) {
 		BIO_set_retry_read(bio);
 		return -1;
 	}
 	if (n < 0)
-		pipe->reason = errno == ECONNRESET ? "reset" : strerrordesc_np(errno);
+		tls->reason = errno == ECONNRESET ? "reset" : strerrordesc_np(errno);
 	else if (n == 0)
-		pipe->reason = "ended without close_notify";
+		tls->reason = "ended without close_notify";
 	else if (n < len)
-		pipe->drained_at = loop_now(pipe->loop);
+		tls->drained_at = loop_now(tls->loop);
 	return (int)n;
 }
 
-static long pipe_bio_ctrl(BIO *bio, int command, long number, void *pointer)
+static long conn_bio_ctrl(BIO *bio, int command, long number, void *pointer)
 {
 	(void)bio, (void)number, (void)pointer;
 	return command == BIO_CTRL_FLUSH || command == BIO_CTRL_DUP;
 }
 
-static BIO_METHOD *pipe_method;
+static BIO_METHOD *conn_bio_method;
 
-static void pipe_method_make(void)
+static void conn_bio_method_init(void)
 {
 	BIO_METHOD *method = BIO_meth_new(BIO_TYPE_SOURCE_SINK | BIO_get_new_index(), "tls_pipe");
 
 	if (!method)
 		return;
-	BIO_meth_set_write(method, pipe_bio_write);
-	BIO_meth_set_read(method, pipe_bio_read);
-	BIO_meth_set_ctrl(method, pipe_bio_ctrl);
-	pipe_method = method;
+	BIO_meth_set_write(method, conn_bio_write);
+	BIO_meth_set_read(method, conn_bio_read);
+	BIO_meth_set_ctrl(method, conn_bio_ctrl);
+	conn_bio_method = method;
 }
 
-static BIO *pipe_bio_new(struct tls_pipe *pipe)
+static BIO *conn_bio_new(struct conn_tls *tls)
 {
 	static pthread_once_t once = PTHREAD_ONCE_INIT;
 
-	pthread_once(&once, pipe_method_make);
-	BIO *bio = pipe_method ? BIO_new(pipe_method) : NULL;
+	pthread_once(&once, conn_bio_method_init);
+	BIO *bio = conn_bio_method ? BIO_new(conn_bio_method) : NULL;
 	if (!bio)
 		return NULL;
-	BIO_set_data(bio, pipe);
+	BIO_set_data(bio, tls);
 	BIO_set_init(bio, 1);
 	return bio;
 }
 
 /* ---- the interface for conn ---- */
 
-int tls_pipe_init(struct tls_pipe *pipe, struct loop *loop, int fd, struct tls_context *tls,
+int conn_tls_init(struct conn_tls *conn_tls, struct loop *loop, int fd, struct tls_context *tls,
 		  const char *server_name)
 {
-	pipe->loop = loop;
-	pipe->fd = fd;
-	pipe->drained_at = MONO_NEVER;
+	conn_tls->loop = loop;
+	conn_tls->fd = fd;
+	conn_tls->drained_at = MONO_NEVER;
 	SSL *ssl = tls_ssl_new(tls, server_name);
-	BIO *bio = ssl ? pipe_bio_new(pipe) : NULL;
+	BIO *bio = ssl ? conn_bio_new(conn_tls) : NULL;
 	if (!bio) {
 		SSL_free(ssl);
 		return err_new(-ENOMEM);
 	}
 	SSL_set_bio(ssl, bio, bio);
-	pipe->ssl = ssl;
+	conn_tls->ssl = ssl;
 	return 0;
 }
 
-void tls_pipe_fini(struct tls_pipe *pipe)
+void conn_tls_fini(struct conn_tls *tls)
 {
-	SSL_free(pipe->ssl);
-	pipe->ssl = NULL;
-	tls_resume_unref(pipe->resume);
-	pipe->resume = NULL;
-	free(pipe->covered);
-	pipe->covered = NULL;
-	left_forget(pipe);
+	SSL_free(tls->ssl);
+	tls->ssl = NULL;
+	tls_resume_unref(tls->resume);
+	tls->resume = NULL;
+	free(tls->covered_host);
+	tls->covered_host = NULL;
+	backlog_free(tls);
 }
 
-void tls_pipe_resume(struct tls_pipe *pipe, struct tls_resume *resume)
+void conn_tls_resume(struct conn_tls *tls, struct tls_resume *resume)
 {
-	MUST(!pipe->resume);
-	pipe->resume = tls_resume_ref(resume);
-	tls_resume_use(resume, pipe->ssl);
+	MUST(!tls->resume);
+	tls->resume = tls_resume_ref(resume);
+	tls_resume_use(resume, tls->ssl);
 }
 
 /* SSL_get_error() reads the thread's error queue, so errors left by other code would mislead it. */
-static void errors_forget(void)
+static void ssl_errors_clear(void)
 {
 	if (ERR_peek_error())
 		ERR_clear_error();
 }
 
 /* Returns the outcome of a failed operation. */
-static int outcome_of(struct tls_pipe *pipe, int result)
+static int ssl_error_outcome(struct conn_tls *tls, int result)
 {
-	switch (SSL_get_error(pipe->ssl, result)) {
+	switch (SSL_get_error(tls->ssl, result)) {
 	case SSL_ERROR_WANT_READ:
-		pipe->starved = true;
+		tls->wants_input = true;
 		return CONN_BLOCKED;
 	case SSL_ERROR_ZERO_RETURN:
-		pipe->ended = CONN_EOF;
+		tls->ended = CONN_EOF;
 		return CONN_EOF;
 	default: /* SSL_ERROR_SSL, SSL_ERROR_SYSCALL or a future code */
-		if (pipe->reason)
+		if (tls->reason)
 			ERR_clear_error(); /* the socket's error is clearer than "unexpected eof" */
-		return broken(pipe, tls_failure_text(pipe->ssl));
+		return conn_tls_fail(tls, tls_failure_text(tls->ssl));
 	}
 }
 
 /* Acknowledges the client's last flight now, not with the first response. A client without
  * TCP_NODELAY would otherwise delay its request by 40 ms or more. */
-static void acknowledge(const struct tls_pipe *pipe)
+static void send_quick_ack(const struct conn_tls *tls)
 {
 	int on = 1;
 
-	setsockopt(pipe->fd, IPPROTO_TCP, TCP_QUICKACK, &on, sizeof(on)); /* best effort */
+	setsockopt(tls->fd, IPPROTO_TCP, TCP_QUICKACK, &on, sizeof(on)); /* best effort */
 }
 
-int tls_pipe_handshake(struct tls_pipe *pipe)
+int conn_tls_handshake(struct conn_tls *tls)
 {
-	if (pipe->ended == CONN_BROKEN)
+	if (tls->ended == CONN_BROKEN)
 		return CONN_BROKEN;
-	errors_forget();
-	int result = SSL_do_handshake(pipe->ssl);
-	int r = result == 1 ? CONN_OK : outcome_of(pipe, result);
+	ssl_errors_clear();
+	int result = SSL_do_handshake(tls->ssl);
+	int r = result == 1 ? CONN_OK : ssl_error_outcome(tls, result);
 	/* A TLS 1.3 server's handshake ends with tickets, which the client does not wait for. */
-	bool tickets = r == CONN_OK && SSL_is_server(pipe->ssl) &&
-		       SSL_version(pipe->ssl) == TLS1_3_VERSION;
-	if ((tickets ? scratch_hold(pipe) : scratch_send(pipe)) == CONN_BROKEN)
+	bool tickets = r == CONN_OK && SSL_is_server(tls->ssl) &&
+		       SSL_version(tls->ssl) == TLS1_3_VERSION;
+	if ((tickets ? scratch_delay(tls) : scratch_send(tls)) == CONN_BROKEN)
 		return CONN_BROKEN;
-	if (tickets && !SSL_has_pending(pipe->ssl))
-		acknowledge(pipe);
-	return r == CONN_EOF ? broken(pipe, "closed during the handshake") : r;
+	if (tickets && !SSL_has_pending(tls->ssl))
+		send_quick_ack(tls);
+	return r == CONN_EOF ? conn_tls_fail(tls, "closed during the handshake") : r;
 }
 
-int tls_pipe_read(struct tls_pipe *pipe, uint8_t *at, size_t len, size_t *ret_n)
+int conn_tls_read(struct conn_tls *tls, uint8_t *at, size_t len, size_t *ret_n)
 {
 	size_t n = 0, got;
 
 	*ret_n = 0;
-	if (pipe->ended) {
-		pipe->ended_is_told = true;
-		return pipe->ended;
+	if (tls->ended) {
+		tls->end_is_reported = true;
+		return tls->ended;
 	}
-	errors_forget();
+	ssl_errors_clear();
 	while (n < len) {
-		int result = SSL_read_ex(pipe->ssl, at + n, len - n, &got);
+		int result = SSL_read_ex(tls->ssl, at + n, len - n, &got);
 		if (result != 1) {
-			int r = outcome_of(pipe, result);
+			int r = ssl_error_outcome(tls, result);
 			if (n == 0) {
-				pipe->ended_is_told = pipe->ended != 0;
-				scratch_send(pipe);
+				tls->end_is_reported = tls->ended != 0;
+				scratch_send(tls);
 				return r;
 			}
 			break;
 		}
 		n += got;
 	}
-	scratch_send(pipe); /* an alert, if any */
+	scratch_send(tls); /* an alert, if any */
 	*ret_n = n;
 	return CONN_OK;
 }
 
-struct pieces {
+struct iov_cursor {
 	const struct iovec *iov;
 	int n_iov;
 	size_t at; /* offset in the first element */
 };
 
-static void pieces_drop(struct pieces *pieces, size_t n)
+static void iov_cursor_skip(struct iov_cursor *cursor, size_t n)
 {
-	pieces->at += n;
-	while (pieces->n_iov && pieces->at >= pieces->iov->iov_len) {
-		pieces->at -= pieces->iov->iov_len;
-		pieces->iov++;
-		pieces->n_iov--;
+	cursor->at += n;
+	while (cursor->n_iov && cursor->at >= cursor->iov->iov_len) {
+		cursor->at -= cursor->iov->iov_len;
+		cursor->iov++;
+		cursor->n_iov--;
 	}
 }
 
 /* Returns the next record's plaintext: in place if one element holds it all, otherwise copied. */
-static struct span pieces_next(const struct pieces *from, size_t max_bytes)
+static struct span iov_cursor_peek(const struct iov_cursor *from, size_t max_bytes)
 {
-	struct pieces pieces = *from;
-	const struct iovec *first = pieces.iov;
-	size_t n = 0, first_left = first->iov_len - pieces.at;
+	struct iov_cursor cursor = *from;
+	const struct iovec *first = cursor.iov;
+	size_t n = 0, first_left = first->iov_len - cursor.at;
 
-	if (first_left >= max_bytes || pieces.n_iov == 1)
-		return span_of((const uint8_t *)first->iov_base + pieces.at,
+	if (first_left >= max_bytes || cursor.n_iov == 1)
+		return span_of((const uint8_t *)first->iov_base + cursor.at,
 			       MIN(first_left, max_bytes));
-	while (pieces.n_iov && n < max_bytes) {
-		size_t part = MIN(pieces.iov->iov_len - pieces.at, max_bytes - n);
-		memcpy(scratch.plain + n, (const uint8_t *)pieces.iov->iov_base + pieces.at, part);
+	while (cursor.n_iov && n < max_bytes) {
+		size_t part = MIN(cursor.iov->iov_len - cursor.at, max_bytes - n);
+		memcpy(scratch.plain + n, (const uint8_t *)cursor.iov->iov_base + cursor.at, part);
 		n += part;
-		pieces_drop(&pieces, part);
+		iov_cursor_skip(&cursor, part);
 	}
 	return span_of(scratch.plain, n);
 }
 
-static size_t record_size(const struct tls_pipe *pipe)
+static size_t next_record_size(const struct conn_tls *tls)
 {
-	return pipe->started_bytes < START_BYTES ? START_RECORD_BYTES : RECORD_BYTES;
+	return tls->slow_start_bytes < START_BYTES ? START_RECORD_BYTES : RECORD_BYTES;
 }
 
-static void start_again_after_a_pause(struct tls_pipe *pipe)
+static void record_size_reset_if_idle(struct conn_tls *tls)
 {
-	mono_t now = loop_now(pipe->loop);
+	mono_t now = loop_now(tls->loop);
 
-	if (mono_diff_ms(now, pipe->wrote_at) >= START_AGAIN_MS)
-		pipe->started_bytes = 0;
-	pipe->wrote_at = now;
+	if (mono_diff_ms(now, tls->wrote_at) >= START_AGAIN_MS)
+		tls->slow_start_bytes = 0;
+	tls->wrote_at = now;
 }
 
 /* SSL_write_ex() never has to be retried, because the BIO accepts everything. */
-int tls_pipe_writev(struct tls_pipe *pipe, const struct iovec *iov, int n_iov, bool last,
+int conn_tls_writev(struct conn_tls *tls, const struct iovec *iov, int n_iov, bool last,
 		    size_t *ret_n)
 {
-	struct pieces pieces = { iov, n_iov, 0 };
+	struct iov_cursor cursor = { iov, n_iov, 0 };
 	size_t n = 0, got;
 
 	*ret_n = 0;
-	if (pipe->ended == CONN_BROKEN)
+	if (tls->ended == CONN_BROKEN)
 		return CONN_BROKEN;
-	int r = tls_pipe_flush(pipe);
+	int r = conn_tls_flush(tls);
 	if (r != CONN_OK)
 		return r;
-	held_take(pipe);
-	errors_forget();
-	start_again_after_a_pause(pipe);
-	pieces_drop(&pieces, 0);
-	while (n < (size_t)GATHERED_RECORDS * RECORD_BYTES && pieces.n_iov) {
-		struct span record = pieces_next(&pieces, record_size(pipe));
-		int result = SSL_write_ex(pipe->ssl, record.at, record.len, &got);
+	scratch_load_delayed(tls);
+	ssl_errors_clear();
+	record_size_reset_if_idle(tls);
+	iov_cursor_skip(&cursor, 0);
+	while (n < (size_t)GATHERED_RECORDS * RECORD_BYTES && cursor.n_iov) {
+		struct span record = iov_cursor_peek(&cursor, next_record_size(tls));
+		int result = SSL_write_ex(tls->ssl, record.at, record.len, &got);
 		if (result != 1) {
-			r = outcome_of(pipe, result);
+			r = ssl_error_outcome(tls, result);
 			break;
 		}
 		n += got;
-		pipe->started_bytes += (uint32_t)MIN(got, START_BYTES - pipe->started_bytes);
-		pieces_drop(&pieces, got);
+		tls->slow_start_bytes += (uint32_t)MIN(got, START_BYTES - tls->slow_start_bytes);
+		iov_cursor_skip(&cursor, got);
 	}
-	bool held = last && pieces.n_iov == 0;
-	if ((held ? scratch_hold(pipe) : scratch_send(pipe)) == CONN_BROKEN || r == CONN_BROKEN)
+	bool delayed = last && cursor.n_iov == 0;
+	if ((delayed ? scratch_delay(tls) : scratch_send(tls)) == CONN_BROKEN || r == CONN_BROKEN)
 		return CONN_BROKEN;
 	*ret_n = n;
 	return n ? CONN_OK : CONN_BLOCKED;
 }
 
-void tls_pipe_finish(struct tls_pipe *pipe)
+void conn_tls_finish(struct conn_tls *tls)
 {
-	if (!pipe->ssl || pipe->ended == CONN_BROKEN || !SSL_is_init_finished(pipe->ssl))
+	if (!tls->ssl || tls->ended == CONN_BROKEN || !SSL_is_init_finished(tls->ssl))
 		return;
-	held_take(pipe);
-	errors_forget();
-	if (SSL_shutdown(pipe->ssl) < 0)
-		errors_forget();
-	scratch_send(pipe);
+	scratch_load_delayed(tls);
+	ssl_errors_clear();
+	if (SSL_shutdown(tls->ssl) < 0)
+		ssl_errors_clear();
+	scratch_send(tls);
 }
 
-void tls_pipe_end(struct tls_pipe *pipe)
+void conn_tls_end(struct conn_tls *tls)
 {
-	tls_pipe_finish(pipe);
-	SSL_free(pipe->ssl);
-	pipe->ssl = NULL;
+	conn_tls_finish(tls);
+	SSL_free(tls->ssl);
+	tls->ssl = NULL;
 }
 
-bool tls_pipe_pending(const struct tls_pipe *pipe)
+bool conn_tls_pending(const struct conn_tls *tls)
 {
-	if (pipe->ended)
-		return !pipe->ended_is_told;
-	return pipe->ssl && !pipe->starved && SSL_has_pending(pipe->ssl);
+	if (tls->ended)
+		return !tls->end_is_reported;
+	return tls->ssl && !tls->wants_input && SSL_has_pending(tls->ssl);
 }

@@ -10,55 +10,55 @@
 #include "core/event/loop.h"
 #include "core/tls/tls.h"
 
-struct tls_pipe {
+struct conn_tls {
 	struct ssl_st *ssl; /* owned; NULL after conn_tls_end() */
 	struct loop *loop;
 	int fd;       /* borrowed */
-	bool starved; /* OpenSSL needs more input than the socket had */
+	bool wants_input; /* OpenSSL needs more input than the socket had */
 	int ended;    /* how reading ended: CONN_EOF, CONN_BROKEN; 0: not yet */
-	bool ended_is_told;
+	bool end_is_reported;
 	const char *reason; /* static text */
 	mono_t drained_at;  /* the loop iteration in which recv() returned a short read */
 	/* Encrypted bytes that the socket did not accept: owned, [backlog_at, backlog_len). */
-	uint8_t *left;
-	size_t left_at, left_len, left_cap;
-	bool held; /* the backlog is delayed on purpose, and goes out with the next write */
-	uint32_t started_bytes; /* written since the start or the last pause; capped */
+	uint8_t *backlog;
+	size_t backlog_at, backlog_len, backlog_cap;
+	bool delayed; /* the backlog is delayed on purpose, and goes out with the next write */
+	uint32_t slow_start_bytes; /* written since the start or the last pause; capped */
 	mono_t wrote_at;
 	struct tls_resume *resume; /* a reference; NULL: none */
-	char *covered; /* owned; the last non-SNI host that the certificate covered, or NULL */
+	char *covered_host; /* owned; the last non-SNI host that the certificate covered, or NULL */
 };
 
 /* The struct must be zeroed. Errors: -ENOMEM. */
-int tls_pipe_init(struct tls_pipe *pipe, struct loop *loop, int fd, struct tls_context *tls,
+int conn_tls_init(struct conn_tls *conn_tls, struct loop *loop, int fd, struct tls_context *tls,
 		  const char *server_name);
-void tls_pipe_fini(struct tls_pipe *pipe);
+void conn_tls_fini(struct conn_tls *tls);
 /* Makes a client resume the session in `resume`, and store new sessions there. Takes a reference.
  * Call it before the handshake. */
-void tls_pipe_resume(struct tls_pipe *pipe, struct tls_resume *resume);
+void conn_tls_resume(struct conn_tls *tls, struct tls_resume *resume);
 
 /* Returns CONN_OK when complete, CONN_BLOCKED until the socket is readable, or CONN_BROKEN. */
-int tls_pipe_handshake(struct tls_pipe *pipe);
-int tls_pipe_read(struct tls_pipe *pipe, uint8_t *at, size_t len, size_t *ret_n);
+int conn_tls_handshake(struct conn_tls *tls);
+int conn_tls_read(struct conn_tls *tls, uint8_t *at, size_t len, size_t *ret_n);
 /* Accepted data may partly wait in the backlog, and no more is accepted until that is empty. With
  * `last`, conn_tls_finish() follows, and its close_notify is sent with the data. */
-int tls_pipe_writev(struct tls_pipe *pipe, const struct iovec *iov, int n_iov, bool last,
+int conn_tls_writev(struct conn_tls *tls, const struct iovec *iov, int n_iov, bool last,
 		    size_t *ret_n);
 /* Sends the backlog. CONN_OK: it is empty. CONN_BLOCKED: call again when writable. */
-int tls_pipe_flush(struct tls_pipe *pipe);
+int conn_tls_flush(struct conn_tls *tls);
 /* Sends close_notify; flush afterwards. */
-void tls_pipe_finish(struct tls_pipe *pipe);
+void conn_tls_finish(struct conn_tls *tls);
 /* Finishes and frees OpenSSL's state. Only a flush may follow. */
-void tls_pipe_end(struct tls_pipe *pipe);
+void conn_tls_end(struct conn_tls *tls);
 
-static inline void tls_pipe_woken(struct tls_pipe *pipe)
+static inline void conn_tls_on_readable(struct conn_tls *tls)
 {
-	pipe->starved = false;
-	pipe->drained_at = MONO_NEVER;
+	tls->wants_input = false;
+	tls->drained_at = MONO_NEVER;
 }
 /* True if a read would return data, EOF or an error without a socket event. */
-bool tls_pipe_pending(const struct tls_pipe *pipe);
-static inline bool tls_pipe_has_left(const struct tls_pipe *pipe)
+bool conn_tls_pending(const struct conn_tls *tls);
+static inline bool conn_tls_has_backlog(const struct conn_tls *tls)
 {
-	return pipe->left_at < pipe->left_len && !pipe->held;
+	return tls->backlog_at < tls->backlog_len && !tls->delayed;
 }

@@ -13,53 +13,53 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 
-#define FETCHER_KIND OBJ_KIND('f', 't', 'c', 'r')
-#define FETCH_KIND   OBJ_KIND('h', 'f', 't', 'c')
+#define HTTP_CLIENT_KIND OBJ_KIND('f', 't', 'c', 'r')
+#define HTTP_CALL_KIND   OBJ_KIND('h', 'f', 't', 'c')
 
 enum {
-	MAX_KEPT_CONNECTIONS = 32,
-	FIELD_NAME_TEXT = 128,
+	MAX_IDLE_CONNECTIONS = 32,
+	HEADER_NAME_TEXT = 128,
 	CONNECT_TIMEOUT_MS = 10000,
 	KEEPALIVE_S = 15,
 };
 
-struct http_fetch {
+struct http_call {
 	uint32_t kind;
-	TAILQ_ENTRY(http_fetch) link; /* in running or in finished */
-	struct fetcher *fetcher;
+	TAILQ_ENTRY(http_call) link; /* in running or in finished */
+	struct http_client *client;
 	CURL *easy; /* owned, as are the lists */
 	struct curl_slist *headers;
 	struct curl_slist *connect_to;
 	struct buf body;
-	char fields[FETCH_MAX_FIELDS][FIELD_NAME_TEXT]; /* names; "": unused */
-	fetch_piece_fn on_piece;                        /* NULL: the body is buffered */
-	fetch_fn fn;
+	char response_headers[HTTP_CALL_MAX_HEADERS][HEADER_NAME_TEXT]; /* names; "": unused */
+	http_call_chunk_fn on_chunk;                        /* NULL: the body is buffered */
+	http_call_fn fn;
 	void *arg;
 	CURLcode code; /* when finished */
 	bool is_finished;
-	bool cut_body;
-	bool is_cut; /* the rest of the body is not wanted */
+	bool truncate_body;
+	bool is_truncated; /* the rest of the body is not wanted */
 	char error[CURL_ERROR_SIZE];
 };
-TAILQ_HEAD(fetch_list, http_fetch);
+TAILQ_HEAD(http_call_list, http_call);
 
-struct fetch_socket {
-	LIST_ENTRY(fetch_socket) link;
-	struct fetcher *fetcher;
+struct http_client_socket {
+	LIST_ENTRY(http_client_socket) link;
+	struct http_client *client;
 	struct loop_io io;
 };
 
-struct fetcher {
+struct http_client {
 	uint32_t kind;
 	struct loop *loop;
 	CURLM *multi;
 	struct loop_timer timer;
 	struct loop_task task; /* completes the first finished request */
-	struct fetch_list running, finished;
-	LIST_HEAD(, fetch_socket) sockets;
+	struct http_call_list running, finished;
+	LIST_HEAD(, http_client_socket) sockets;
 };
 
-static void library_start(void)
+static void libcurl_init(void)
 {
 	curl_global_init(CURL_GLOBAL_DEFAULT);
 }
@@ -67,56 +67,56 @@ static void library_start(void)
 /* ---- libcurl and the loop ---------------------------------------------------------------------
  */
 
-static void finished_collect(struct fetcher *fetcher)
+static void http_client_collect(struct http_client *client)
 {
 	CURLMsg *message;
 	int n_left;
 
-	while ((message = curl_multi_info_read(fetcher->multi, &n_left))) {
+	while ((message = curl_multi_info_read(client->multi, &n_left))) {
 		char *private = NULL;
 		if (message->msg != CURLMSG_DONE)
 			continue;
 		CURLcode code = message->data.result;
 		curl_easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, &private);
-		struct http_fetch *fetch = OBJ_CAST(struct http_fetch, (void *)private, FETCH_KIND);
-		fetch->code = code;
-		fetch->is_finished = true;
-		curl_multi_remove_handle(fetcher->multi, fetch->easy);
-		TAILQ_REMOVE(&fetcher->running, fetch, link);
-		TAILQ_INSERT_TAIL(&fetcher->finished, fetch, link);
+		struct http_call *call = OBJ_CAST(struct http_call, (void *)private, HTTP_CALL_KIND);
+		call->code = code;
+		call->is_finished = true;
+		curl_multi_remove_handle(client->multi, call->easy);
+		TAILQ_REMOVE(&client->running, call, link);
+		TAILQ_INSERT_TAIL(&client->finished, call, link);
 	}
-	if (!TAILQ_EMPTY(&fetcher->finished))
-		loop_defer(fetcher->loop, &fetcher->task);
+	if (!TAILQ_EMPTY(&client->finished))
+		loop_defer(client->loop, &client->task);
 }
 
-static void act(struct fetcher *fetcher, curl_socket_t fd, int events)
+static void http_client_process(struct http_client *client, curl_socket_t fd, int events)
 {
 	int n_running;
 
-	curl_multi_socket_action(fetcher->multi, fd, events, &n_running);
-	finished_collect(fetcher);
+	curl_multi_socket_action(client->multi, fd, events, &n_running);
+	http_client_collect(client);
 }
 
-static void on_timer(void *arg)
+static void on_curl_timer(void *arg)
 {
-	act(OBJ_CAST(struct fetcher, arg, FETCHER_KIND), CURL_SOCKET_TIMEOUT, 0);
+	http_client_process(OBJ_CAST(struct http_client, arg, HTTP_CLIENT_KIND), CURL_SOCKET_TIMEOUT, 0);
 }
 
-static void on_readable(void *arg)
+static void on_curl_readable(void *arg)
 {
-	struct fetch_socket *sock = arg;
+	struct http_client_socket *sock = arg;
 
-	act(sock->fetcher, sock->io.fd, CURL_CSELECT_IN);
+	http_client_process(sock->client, sock->io.fd, CURL_CSELECT_IN);
 }
 
-static void on_writable(void *arg)
+static void on_curl_writable(void *arg)
 {
-	struct fetch_socket *sock = arg;
+	struct http_client_socket *sock = arg;
 
-	act(sock->fetcher, sock->io.fd, CURL_CSELECT_OUT);
+	http_client_process(sock->client, sock->io.fd, CURL_CSELECT_OUT);
 }
 
-static void socket_forget(struct fetch_socket *sock)
+static void http_client_socket_free(struct http_client_socket *sock)
 {
 	LIST_REMOVE(sock, link);
 	loop_io_stop(&sock->io);
@@ -124,67 +124,67 @@ static void socket_forget(struct fetch_socket *sock)
 }
 
 /* libcurl reports the events that it needs. `sock_arg` comes from curl_multi_assign(). */
-static int on_socket(CURL *easy, curl_socket_t fd, int what, void *arg, void *sock_arg)
+static int on_curl_socket(CURL *easy, curl_socket_t fd, int what, void *arg, void *sock_arg)
 {
-	struct fetcher *fetcher = OBJ_CAST(struct fetcher, arg, FETCHER_KIND);
-	struct fetch_socket *sock = sock_arg;
+	struct http_client *client = OBJ_CAST(struct http_client, arg, HTTP_CLIENT_KIND);
+	struct http_client_socket *sock = sock_arg;
 
 	(void)easy;
 	if (what == CURL_POLL_REMOVE) {
 		if (sock)
-			socket_forget(sock);
+			http_client_socket_free(sock);
 		return 0;
 	}
 	if (!sock) {
 		sock = calloc(1, sizeof(*sock));
 		if (!sock)
 			return -1;
-		sock->fetcher = fetcher;
-		loop_io_init(&sock->io, fetcher->loop, fd, on_readable, on_writable, sock);
-		LIST_INSERT_HEAD(&fetcher->sockets, sock, link);
-		curl_multi_assign(fetcher->multi, fd, sock);
+		sock->client = client;
+		loop_io_init(&sock->io, client->loop, fd, on_curl_readable, on_curl_writable, sock);
+		LIST_INSERT_HEAD(&client->sockets, sock, link);
+		curl_multi_assign(client->multi, fd, sock);
 	}
 	return loop_io_want(&sock->io, what & CURL_POLL_IN, what & CURL_POLL_OUT) < 0 ? -1 : 0;
 }
 
-static int on_timeout(CURLM *multi, long wait_ms, void *arg)
+static int on_curl_set_timer(CURLM *multi, long wait_ms, void *arg)
 {
-	struct fetcher *fetcher = OBJ_CAST(struct fetcher, arg, FETCHER_KIND);
+	struct http_client *client = OBJ_CAST(struct http_client, arg, HTTP_CLIENT_KIND);
 
 	(void)multi;
 	if (wait_ms < 0)
-		loop_timer_stop(&fetcher->timer);
+		loop_timer_stop(&client->timer);
 	else
-		loop_timer_set(&fetcher->timer, mono_add_ms(loop_now(fetcher->loop), wait_ms));
+		loop_timer_set(&client->timer, mono_add_ms(loop_now(client->loop), wait_ms));
 	return 0;
 }
 
 /* ---- completion ---- */
 
-static void fetch_free(struct http_fetch *fetch)
+static void http_call_free(struct http_call *call)
 {
-	struct fetcher *fetcher = fetch->fetcher;
+	struct http_client *client = call->client;
 
-	if (!fetch->is_finished) {
-		curl_multi_remove_handle(fetcher->multi, fetch->easy);
-		TAILQ_REMOVE(&fetcher->running, fetch, link);
+	if (!call->is_finished) {
+		curl_multi_remove_handle(client->multi, call->easy);
+		TAILQ_REMOVE(&client->running, call, link);
 	} else {
-		TAILQ_REMOVE(&fetcher->finished, fetch, link);
+		TAILQ_REMOVE(&client->finished, call, link);
 	}
-	curl_easy_cleanup(fetch->easy);
-	curl_slist_free_all(fetch->headers);
-	curl_slist_free_all(fetch->connect_to);
-	buf_fini(&fetch->body);
-	OBJ_FREE(fetch);
+	curl_easy_cleanup(call->easy);
+	curl_slist_free_all(call->headers);
+	curl_slist_free_all(call->connect_to);
+	buf_fini(&call->body);
+	OBJ_FREE(call);
 }
 
-static int error_of(const struct http_fetch *fetch)
+static int http_call_errno(const struct http_call *call)
 {
-	if (fetch->body.failed)
+	if (call->body.failed)
 		return -EMSGSIZE;
-	if (fetch->is_cut)
+	if (call->is_truncated)
 		return 0;
-	switch ((int)fetch->code) {
+	switch ((int)call->code) {
 	case CURLE_OK:
 		return 0;
 	case CURLE_OPERATION_TIMEDOUT:
@@ -206,26 +206,26 @@ static int error_of(const struct http_fetch *fetch)
 	}
 }
 
-static bool is_our_fault(const struct http_fetch *fetch)
+static bool http_call_is_local_error(const struct http_call *call)
 {
 	long error = 0; /* stays 0 if no socket could be created */
 
-	if (fetch->code != CURLE_COULDNT_CONNECT)
-		return fetch->code == CURLE_OUT_OF_MEMORY ||
-		       fetch->code == CURLE_SSL_CACERT_BADFILE ||
-		       fetch->code == CURLE_URL_MALFORMAT;
-	curl_easy_getinfo(fetch->easy, CURLINFO_OS_ERRNO, &error);
+	if (call->code != CURLE_COULDNT_CONNECT)
+		return call->code == CURLE_OUT_OF_MEMORY ||
+		       call->code == CURLE_SSL_CACERT_BADFILE ||
+		       call->code == CURLE_URL_MALFORMAT;
+	curl_easy_getinfo(call->easy, CURLINFO_OS_ERRNO, &error);
 	return error == 0 || error == EMFILE || error == ENFILE || error == EADDRNOTAVAIL ||
 	       error == ENOBUFS || error == ENOMEM;
 }
 
 /* Parses the leaf certificate's "Expire date" from libcurl's text form. */
-static int64_t certificate_until_s(const struct http_fetch *fetch)
+static int64_t http_call_cert_expiry_s(const struct http_call *call)
 {
 	static const char key[] = "Expire date:";
 	struct curl_certinfo *chain = NULL;
 
-	if (curl_easy_getinfo(fetch->easy, CURLINFO_CERTINFO, &chain) != CURLE_OK || !chain ||
+	if (curl_easy_getinfo(call->easy, CURLINFO_CERTINFO, &chain) != CURLE_OK || !chain ||
 	    chain->num_of_certs == 0)
 		return 0;
 	for (const struct curl_slist *line = chain->certinfo[0]; line; line = line->next) {
@@ -236,137 +236,137 @@ static int64_t certificate_until_s(const struct http_fetch *fetch)
 }
 
 /* Returns false if the header is absent. */
-static bool field_copy(const struct http_fetch *fetch, size_t i, char *value)
+static bool http_call_copy_header(const struct http_call *call, size_t i, char *value)
 {
 	struct curl_header *header;
 
-	if (!fetch->fields[i][0] ||
-	    curl_easy_header(fetch->easy, fetch->fields[i], 0, CURLH_HEADER | CURLH_TRAILER, -1,
+	if (!call->response_headers[i][0] ||
+	    curl_easy_header(call->easy, call->response_headers[i], 0, CURLH_HEADER | CURLH_TRAILER, -1,
 			     &header) != CURLHE_OK)
 		return false;
-	snprintf(value, FETCH_FIELD_TEXT, "%s", header->value);
+	snprintf(value, HTTP_CALL_HEADER_TEXT, "%s", header->value);
 	return true;
 }
 
-static void on_task(void *arg)
+static void on_http_call_finished(void *arg)
 {
-	struct fetcher *fetcher = OBJ_CAST(struct fetcher, arg, FETCHER_KIND);
-	struct http_fetch *fetch = TAILQ_FIRST(&fetcher->finished);
-	curl_off_t took_us = 0;
+	struct http_client *client = OBJ_CAST(struct http_client, arg, HTTP_CLIENT_KIND);
+	struct http_call *call = TAILQ_FIRST(&client->finished);
+	curl_off_t elapsed_us = 0;
 
-	if (!fetch)
+	if (!call)
 		return; /* it was cancelled */
-	struct fetch_response response = { .r = error_of(fetch), .body = buf_span(&fetch->body) };
+	struct http_call_response response = { .r = http_call_errno(call), .body = buf_span(&call->body) };
 	if (response.r < 0)
-		response.error = fetch->error[0] ? fetch->error : curl_easy_strerror(fetch->code);
+		response.error = call->error[0] ? call->error : curl_easy_strerror(call->code);
 	if (response.r == -EMSGSIZE)
 		response.error = "the body is longer than allowed";
-	curl_easy_getinfo(fetch->easy, CURLINFO_RESPONSE_CODE, &response.status);
-	curl_easy_getinfo(fetch->easy, CURLINFO_TOTAL_TIME_T, &took_us);
-	response.is_our_fault = is_our_fault(fetch);
-	response.took_us = (uint64_t)took_us;
-	response.certificate_until_s = certificate_until_s(fetch);
-	char values[FETCH_MAX_FIELDS][FETCH_FIELD_TEXT];
-	for (size_t i = 0; i < FETCH_MAX_FIELDS; i++)
-		response.fields[i] = field_copy(fetch, i, values[i]) ? values[i] : NULL;
+	curl_easy_getinfo(call->easy, CURLINFO_RESPONSE_CODE, &response.status);
+	curl_easy_getinfo(call->easy, CURLINFO_TOTAL_TIME_T, &elapsed_us);
+	response.is_local_error = http_call_is_local_error(call);
+	response.elapsed_us = (uint64_t)elapsed_us;
+	response.cert_expiry_s = http_call_cert_expiry_s(call);
+	char values[HTTP_CALL_MAX_HEADERS][HTTP_CALL_HEADER_TEXT];
+	for (size_t i = 0; i < HTTP_CALL_MAX_HEADERS; i++)
+		response.headers[i] = http_call_copy_header(call, i, values[i]) ? values[i] : NULL;
 
 	/* The request is freed before the callback, so that the callback cannot free it again. */
-	fetch_fn fn = fetch->fn;
-	void *fn_arg = fetch->arg;
-	struct buf body = fetch->body;
+	http_call_fn fn = call->fn;
+	void *fn_arg = call->arg;
+	struct buf body = call->body;
 	char error[CURL_ERROR_SIZE];
-	if (response.error == fetch->error) {
-		memcpy(error, fetch->error, sizeof(error));
+	if (response.error == call->error) {
+		memcpy(error, call->error, sizeof(error));
 		response.error = error;
 	}
-	buf_init(&fetch->body, 0);
-	fetch_free(fetch);
-	if (!TAILQ_EMPTY(&fetcher->finished))
-		loop_defer(fetcher->loop, &fetcher->task);
+	buf_init(&call->body, 0);
+	http_call_free(call);
+	if (!TAILQ_EMPTY(&client->finished))
+		loop_defer(client->loop, &client->task);
 	fn(&response, fn_arg);
 	buf_fini(&body);
 }
 
 /* ---- the client ---- */
 
-int fetcher_new(struct loop *loop, struct fetcher **ret_fetcher)
+int http_client_new(struct loop *loop, struct http_client **ret_client)
 {
 	static pthread_once_t once = PTHREAD_ONCE_INIT;
-	struct fetcher *fetcher = OBJ_NEW(struct fetcher, FETCHER_KIND);
+	struct http_client *client = OBJ_NEW(struct http_client, HTTP_CLIENT_KIND);
 
-	if (!fetcher)
+	if (!client)
 		return err_new(-ENOMEM);
-	pthread_once(&once, library_start);
-	fetcher->multi = curl_multi_init();
-	if (!fetcher->multi) {
-		OBJ_FREE(fetcher);
+	pthread_once(&once, libcurl_init);
+	client->multi = curl_multi_init();
+	if (!client->multi) {
+		OBJ_FREE(client);
 		return err_new(-ENOMEM);
 	}
-	fetcher->loop = loop;
-	TAILQ_INIT(&fetcher->running);
-	TAILQ_INIT(&fetcher->finished);
-	LIST_INIT(&fetcher->sockets);
-	loop_timer_init(&fetcher->timer, loop, on_timer, fetcher);
-	fetcher->task = (struct loop_task){ .fn = on_task, .arg = fetcher };
-	curl_multi_setopt(fetcher->multi, CURLMOPT_SOCKETFUNCTION, on_socket);
-	curl_multi_setopt(fetcher->multi, CURLMOPT_SOCKETDATA, fetcher);
-	curl_multi_setopt(fetcher->multi, CURLMOPT_TIMERFUNCTION, on_timeout);
-	curl_multi_setopt(fetcher->multi, CURLMOPT_TIMERDATA, fetcher);
-	curl_multi_setopt(fetcher->multi, CURLMOPT_MAXCONNECTS, (long)MAX_KEPT_CONNECTIONS);
-	*ret_fetcher = fetcher;
+	client->loop = loop;
+	TAILQ_INIT(&client->running);
+	TAILQ_INIT(&client->finished);
+	LIST_INIT(&client->sockets);
+	loop_timer_init(&client->timer, loop, on_curl_timer, client);
+	client->task = (struct loop_task){ .fn = on_http_call_finished, .arg = client };
+	curl_multi_setopt(client->multi, CURLMOPT_SOCKETFUNCTION, on_curl_socket);
+	curl_multi_setopt(client->multi, CURLMOPT_SOCKETDATA, client);
+	curl_multi_setopt(client->multi, CURLMOPT_TIMERFUNCTION, on_curl_set_timer);
+	curl_multi_setopt(client->multi, CURLMOPT_TIMERDATA, client);
+	curl_multi_setopt(client->multi, CURLMOPT_MAXCONNECTS, (long)MAX_IDLE_CONNECTIONS);
+	*ret_client = client;
 	return 0;
 }
 
-void fetcher_free(struct fetcher *fetcher)
+void http_client_free(struct http_client *client)
 {
-	struct http_fetch *fetch, *next;
-	struct fetch_socket *sock, *next_sock;
+	struct http_call *call, *next;
+	struct http_client_socket *sock, *next_sock;
 
-	if (!fetcher)
+	if (!client)
 		return;
-	MUST(fetcher->kind == FETCHER_KIND);
-	TAILQ_FOREACH_SAFE (fetch, &fetcher->running, link, next)
-		fetch_free(fetch);
-	TAILQ_FOREACH_SAFE (fetch, &fetcher->finished, link, next)
-		fetch_free(fetch);
-	curl_multi_cleanup(fetcher->multi);
-	LIST_FOREACH_SAFE (sock, &fetcher->sockets, link, next_sock)
-		socket_forget(sock);
-	loop_timer_stop(&fetcher->timer);
-	loop_undefer(fetcher->loop, &fetcher->task);
-	OBJ_FREE(fetcher);
+	MUST(client->kind == HTTP_CLIENT_KIND);
+	TAILQ_FOREACH_SAFE (call, &client->running, link, next)
+		http_call_free(call);
+	TAILQ_FOREACH_SAFE (call, &client->finished, link, next)
+		http_call_free(call);
+	curl_multi_cleanup(client->multi);
+	LIST_FOREACH_SAFE (sock, &client->sockets, link, next_sock)
+		http_client_socket_free(sock);
+	loop_timer_stop(&client->timer);
+	loop_undefer(client->loop, &client->task);
+	OBJ_FREE(client);
 }
 
 /* ---- one request ------------------------------------------------------------------------------
  */
 
-static bool piece_give(struct http_fetch *fetch, struct span piece)
+static bool http_call_deliver_chunk(struct http_call *call, struct span chunk)
 {
 	long status = 0;
 
-	curl_easy_getinfo(fetch->easy, CURLINFO_RESPONSE_CODE, &status);
-	fetch->is_cut = !fetch->on_piece(status, piece, fetch->arg);
-	return !fetch->is_cut;
+	curl_easy_getinfo(call->easy, CURLINFO_RESPONSE_CODE, &status);
+	call->is_truncated = !call->on_chunk(status, chunk, call->arg);
+	return !call->is_truncated;
 }
 
-static size_t on_body(char *at, size_t size, size_t n, void *arg)
+static size_t on_curl_body(char *at, size_t size, size_t n, void *arg)
 {
-	struct http_fetch *fetch = OBJ_CAST(struct http_fetch, arg, FETCH_KIND);
+	struct http_call *call = OBJ_CAST(struct http_call, arg, HTTP_CALL_KIND);
 
-	struct buf *body = &fetch->body;
-	struct span piece = span_of(at, size * n);
+	struct buf *body = &call->body;
+	struct span chunk = span_of(at, size * n);
 
-	if (fetch->on_piece)
-		return piece_give(fetch, piece) ? size * n : 0;
-	if (fetch->cut_body && piece.len > body->max_bytes - body->len) {
-		piece = span_first(piece, body->max_bytes - body->len);
-		fetch->is_cut = true;
+	if (call->on_chunk)
+		return http_call_deliver_chunk(call, chunk) ? size * n : 0;
+	if (call->truncate_body && chunk.len > body->max_bytes - body->len) {
+		chunk = span_first(chunk, body->max_bytes - body->len);
+		call->is_truncated = true;
 	}
-	buf_add(body, piece);
-	return body->failed || fetch->is_cut ? 0 : size * n; /* 0 ends the transfer */
+	buf_add(body, chunk);
+	return body->failed || call->is_truncated ? 0 : size * n; /* 0 ends the transfer */
 }
 
-static bool list_add(struct curl_slist **list, const char *text)
+static bool slist_append(struct curl_slist **list, const char *text)
 {
 	struct curl_slist *longer = curl_slist_append(*list, text);
 
@@ -375,30 +375,30 @@ static bool list_add(struct curl_slist **list, const char *text)
 	return longer != NULL;
 }
 
-static bool headers_set(struct http_fetch *fetch, const char *const *headers)
+static bool http_call_set_headers(struct http_call *call, const char *const *headers)
 {
-	bool ok = list_add(&fetch->headers, "Expect:"); /* no waiting for 100 Continue */
+	bool ok = slist_append(&call->headers, "Expect:"); /* no waiting for 100 Continue */
 
 	for (; ok && headers && *headers; headers++)
-		ok = list_add(&fetch->headers, *headers);
-	return ok && curl_easy_setopt(fetch->easy, CURLOPT_HTTPHEADER, fetch->headers) == CURLE_OK;
+		ok = slist_append(&call->headers, *headers);
+	return ok && curl_easy_setopt(call->easy, CURLOPT_HTTPHEADER, call->headers) == CURLE_OK;
 }
 
-static bool place_set(struct http_fetch *fetch, const struct fetch_request *request)
+static bool http_call_set_address(struct http_call *call, const struct http_call_request *request)
 {
 	char text[ADDR_TEXT_MAX], rule[ADDR_TEXT_MAX + 4];
 
-	if (request->unix_socket && curl_easy_setopt(fetch->easy, CURLOPT_UNIX_SOCKET_PATH,
+	if (request->unix_socket && curl_easy_setopt(call->easy, CURLOPT_UNIX_SOCKET_PATH,
 						     request->unix_socket) != CURLE_OK)
 		return false;
 	if (!request->connect_to)
 		return true;
 	snprintf(rule, sizeof(rule), "::%s", addr_text(request->connect_to, text));
-	return list_add(&fetch->connect_to, rule) &&
-	       curl_easy_setopt(fetch->easy, CURLOPT_CONNECT_TO, fetch->connect_to) == CURLE_OK;
+	return slist_append(&call->connect_to, rule) &&
+	       curl_easy_setopt(call->easy, CURLOPT_CONNECT_TO, call->connect_to) == CURLE_OK;
 }
 
-static bool method_set(CURL *easy, const struct fetch_request *request)
+static bool http_call_set_method(CURL *easy, const struct http_call_request *request)
 {
 	bool ok = true;
 
@@ -416,7 +416,7 @@ static bool method_set(CURL *easy, const struct fetch_request *request)
 	return ok;
 }
 
-static bool trust_set(CURL *easy, const struct fetch_request *request)
+static bool http_call_set_tls(CURL *easy, const struct http_call_request *request)
 {
 	long verify_host = request->insecure ? 0 : 2;
 	/* NOLINTNEXTLINE(performance-no-int-to-ptr): it only drops the const */
@@ -436,7 +436,7 @@ static bool trust_set(CURL *easy, const struct fetch_request *request)
 	    curl_easy_setopt(easy, CURLOPT_CAINFO, request->ca_file) != CURLE_OK)
 		return false;
 	/* libcurl does not cache the CA bundle while a CA directory is set. */
-	if (request->keep_authorities || pem.len > 0)
+	if (request->cache_ca_bundle || pem.len > 0)
 		curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
 	if (pem.len > 0 && curl_easy_setopt(easy, CURLOPT_CAINFO_BLOB, &pem) != CURLE_OK)
 		return false;
@@ -448,13 +448,13 @@ static bool trust_set(CURL *easy, const struct fetch_request *request)
 }
 
 /* A streamed response has an idle timeout instead of a total one. */
-static void times_set(CURL *easy, const struct fetch_request *request)
+static void http_call_set_timeouts(CURL *easy, const struct http_call_request *request)
 {
 	/* For every request, because a stream may reuse the connection that it opens. */
 	curl_easy_setopt(easy, CURLOPT_TCP_KEEPALIVE, 1L);
 	curl_easy_setopt(easy, CURLOPT_TCP_KEEPIDLE, (long)KEEPALIVE_S);
 	curl_easy_setopt(easy, CURLOPT_TCP_KEEPINTVL, (long)KEEPALIVE_S);
-	if (!request->on_piece) {
+	if (!request->on_chunk) {
 		curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, (long)request->timeout_ms);
 		return;
 	}
@@ -463,21 +463,21 @@ static void times_set(CURL *easy, const struct fetch_request *request)
 	curl_easy_setopt(easy, CURLOPT_LOW_SPEED_TIME, (long)(request->timeout_ms / MS_PER_S) + 1);
 }
 
-static bool request_set(struct http_fetch *fetch, const struct fetch_request *request)
+static bool http_call_configure(struct http_call *call, const struct http_call_request *request)
 {
-	CURL *easy = fetch->easy;
+	CURL *easy = call->easy;
 	long fresh = request->fresh_connection;
 
-	curl_easy_setopt(easy, CURLOPT_PRIVATE, (void *)fetch);
-	curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, fetch->error);
+	curl_easy_setopt(easy, CURLOPT_PRIVATE, (void *)call);
+	curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, call->error);
 	curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
-	curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_body);
-	curl_easy_setopt(easy, CURLOPT_WRITEDATA, (void *)fetch);
-	times_set(easy, request);
+	curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_curl_body);
+	curl_easy_setopt(easy, CURLOPT_WRITEDATA, (void *)call);
+	http_call_set_timeouts(easy, request);
 	curl_easy_setopt(easy, CURLOPT_FRESH_CONNECT, fresh);
 	curl_easy_setopt(easy, CURLOPT_FORBID_REUSE, fresh);
 	curl_easy_setopt(easy, CURLOPT_HAPROXYPROTOCOL, (long)request->proxy_header);
-	curl_easy_setopt(easy, CURLOPT_CERTINFO, (long)request->certificate);
+	curl_easy_setopt(easy, CURLOPT_CERTINFO, (long)request->want_cert_expiry);
 	if (request->http2)
 		curl_easy_setopt(easy, CURLOPT_HTTP_VERSION, CURL_HTTP_VERSION_2_PRIOR_KNOWLEDGE);
 	return curl_easy_setopt(easy, CURLOPT_URL, request->url) == CURLE_OK &&
@@ -485,39 +485,39 @@ static bool request_set(struct http_fetch *fetch, const struct fetch_request *re
 	       curl_easy_setopt(easy, CURLOPT_PROXY, "") == CURLE_OK &&
 	       curl_easy_setopt(easy, CURLOPT_USERAGENT, "meridian/" MERIDIAN_VERSION) ==
 		       CURLE_OK &&
-	       method_set(easy, request) && trust_set(easy, request) &&
-	       headers_set(fetch, request->headers) && place_set(fetch, request);
+	       http_call_set_method(easy, request) && http_call_set_tls(easy, request) &&
+	       http_call_set_headers(call, request->headers) && http_call_set_address(call, request);
 }
 
-int fetch_start(struct fetcher *fetcher, const struct fetch_request *request, fetch_fn fn,
-		void *arg, struct http_fetch **ret_fetch)
+int http_call_start(struct http_client *client, const struct http_call_request *request, http_call_fn fn,
+		void *arg, struct http_call **ret_call)
 {
-	MUST(fetcher->kind == FETCHER_KIND && request->timeout_ms > 0);
-	struct http_fetch *fetch = OBJ_NEW(struct http_fetch, FETCH_KIND);
-	if (!fetch)
+	MUST(client->kind == HTTP_CLIENT_KIND && request->timeout_ms > 0);
+	struct http_call *call = OBJ_NEW(struct http_call, HTTP_CALL_KIND);
+	if (!call)
 		return err_new(-ENOMEM);
 
-	fetch->fetcher = fetcher;
-	fetch->fn = fn;
-	fetch->arg = arg;
-	fetch->cut_body = request->cut_body;
-	fetch->on_piece = request->on_piece;
-	buf_init(&fetch->body, request->max_body_bytes);
-	for (size_t i = 0; i < FETCH_MAX_FIELDS && request->fields[i]; i++)
-		snprintf(fetch->fields[i], FIELD_NAME_TEXT, "%s", request->fields[i]);
-	TAILQ_INSERT_TAIL(&fetcher->running, fetch, link);
-	fetch->easy = curl_easy_init();
-	if (!fetch->easy || !request_set(fetch, request) ||
-	    curl_multi_add_handle(fetcher->multi, fetch->easy) != CURLM_OK) {
-		fetch_free(fetch);
+	call->client = client;
+	call->fn = fn;
+	call->arg = arg;
+	call->truncate_body = request->truncate_body;
+	call->on_chunk = request->on_chunk;
+	buf_init(&call->body, request->max_body_bytes);
+	for (size_t i = 0; i < HTTP_CALL_MAX_HEADERS && request->response_headers[i]; i++)
+		snprintf(call->response_headers[i], HEADER_NAME_TEXT, "%s", request->response_headers[i]);
+	TAILQ_INSERT_TAIL(&client->running, call, link);
+	call->easy = curl_easy_init();
+	if (!call->easy || !http_call_configure(call, request) ||
+	    curl_multi_add_handle(client->multi, call->easy) != CURLM_OK) {
+		http_call_free(call);
 		return err_new(-ENOMEM);
 	}
-	*ret_fetch = fetch;
+	*ret_call = call;
 	return 0;
 }
 
-void fetch_cancel(struct http_fetch *fetch)
+void http_call_cancel(struct http_call *call)
 {
-	MUST(fetch->kind == FETCH_KIND);
-	fetch_free(fetch);
+	MUST(call->kind == HTTP_CALL_KIND);
+	http_call_free(call);
 }

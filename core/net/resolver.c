@@ -18,14 +18,14 @@
 #include "core/base/obj.h"
 
 #define RESOLVER_KIND OBJ_KIND('r', 's', 'l', 'v')
-#define QUESTION_KIND OBJ_KIND('q', 's', 't', 'n')
+#define RESOLVER_QUERY_KIND OBJ_KIND('q', 's', 't', 'n')
 
 enum { TIMEOUT_MS = 2000, TRIES = 3, MIN_TTL_MS = 1000, EDNS_BYTES = 1232 };
 enum { TYPE_A = 1, TYPE_AAAA = 28, OPTION_SUBNET = 8, QUERY_BYTES = 512 };
 
-struct question {
+struct resolver_query {
 	uint32_t kind;
-	LIST_ENTRY(question) link;
+	LIST_ENTRY(resolver_query) link;
 	struct resolver *resolver;
 	resolver_fn fn; /* one of the three is set; none after resolver_cancel() */
 	resolver_srv_fn srv_fn;
@@ -53,19 +53,19 @@ struct resolver {
 	int64_t timeout_ms;
 	struct resolver *tcp; /* owned; NULL until resolver_over_tcp() */
 	struct loop_timer timer;
-	LIST_HEAD(, question) questions;
+	LIST_HEAD(, resolver_query) queries;
 	LIST_HEAD(, resolver_socket) sockets;
 };
 
-static void library_start(void)
+static void cares_init(void)
 {
 	ares_library_init(ARES_LIB_INIT_ALL);
 }
 
 /* c-ares gives only a relative timeout, so this runs after every call into it. */
-static void timer_update(struct resolver *resolver)
+static void resolver_update_timer(struct resolver *resolver)
 {
-	struct timeval room, *wait = ares_timeout(resolver->channel, NULL, &room);
+	struct timeval storage, *wait = ares_timeout(resolver->channel, NULL, &storage);
 
 	if (!wait) {
 		loop_timer_stop(&resolver->timer);
@@ -75,46 +75,46 @@ static void timer_update(struct resolver *resolver)
 	loop_timer_set(&resolver->timer, mono_add_us(loop_now(resolver->loop), us));
 }
 
-static void process(struct resolver *resolver, ares_socket_t readable, ares_socket_t writable)
+static void resolver_process(struct resolver *resolver, ares_socket_t readable, ares_socket_t writable)
 {
 	ares_process_fd(resolver->channel, readable, writable);
-	timer_update(resolver);
+	resolver_update_timer(resolver);
 }
 
-static void on_timer(void *arg)
+static void on_resolver_timer(void *arg)
 {
-	process(OBJ_CAST(struct resolver, arg, RESOLVER_KIND), ARES_SOCKET_BAD, ARES_SOCKET_BAD);
+	resolver_process(OBJ_CAST(struct resolver, arg, RESOLVER_KIND), ARES_SOCKET_BAD, ARES_SOCKET_BAD);
 }
 
-static void on_readable(void *arg)
-{
-	struct resolver_socket *sock = arg;
-
-	process(sock->resolver, sock->io.fd, ARES_SOCKET_BAD);
-}
-
-static void on_writable(void *arg)
+static void on_resolver_readable(void *arg)
 {
 	struct resolver_socket *sock = arg;
 
-	process(sock->resolver, ARES_SOCKET_BAD, sock->io.fd);
+	resolver_process(sock->resolver, sock->io.fd, ARES_SOCKET_BAD);
 }
 
-static void socket_forget(struct resolver_socket *sock)
+static void on_resolver_writable(void *arg)
+{
+	struct resolver_socket *sock = arg;
+
+	resolver_process(sock->resolver, ARES_SOCKET_BAD, sock->io.fd);
+}
+
+static void resolver_socket_free(struct resolver_socket *sock)
 {
 	LIST_REMOVE(sock, link);
 	loop_io_stop(&sock->io);
 	free(sock);
 }
 
-static struct resolver_socket *socket_new(struct resolver *resolver, int fd)
+static struct resolver_socket *resolver_socket_new(struct resolver *resolver, int fd)
 {
 	struct resolver_socket *sock = calloc(1, sizeof(*sock));
 
 	if (!sock)
 		return NULL; /* the query then times out */
 	sock->resolver = resolver;
-	loop_io_init(&sock->io, resolver->loop, fd, on_readable, on_writable, sock);
+	loop_io_init(&sock->io, resolver->loop, fd, on_resolver_readable, on_resolver_writable, sock);
 	LIST_INSERT_HEAD(&resolver->sockets, sock, link);
 	return sock;
 }
@@ -130,16 +130,16 @@ static void on_socket_state(void *arg, ares_socket_t fd, int readable, int writa
 			break;
 	if (!readable && !writable) {
 		if (sock)
-			socket_forget(sock);
+			resolver_socket_free(sock);
 		return;
 	}
 	if (!sock)
-		sock = socket_new(resolver, fd);
+		sock = resolver_socket_new(resolver, fd);
 	if (sock)
 		loop_io_want(&sock->io, readable, writable);
 }
 
-static int channel_open(struct resolver *resolver, const struct resolver_conf *conf, int flags)
+static int resolver_channel_open(struct resolver *resolver, const struct resolver_conf *conf, int flags)
 {
 	char lookups[] = "fb"; /* /etc/hosts, then DNS */
 	struct ares_options options = {
@@ -177,15 +177,15 @@ static int resolver_open(struct loop *loop, const struct resolver_conf *conf, in
 
 	if (!resolver)
 		return err_new(-ENOMEM);
-	pthread_once(&once, library_start);
+	pthread_once(&once, cares_init);
 	resolver->loop = loop;
-	LIST_INIT(&resolver->questions);
+	LIST_INIT(&resolver->queries);
 	LIST_INIT(&resolver->sockets);
-	loop_timer_init(&resolver->timer, loop, on_timer, resolver);
+	loop_timer_init(&resolver->timer, loop, on_resolver_timer, resolver);
 	resolver->servers = conf->servers ? strdup(conf->servers) : NULL;
 	resolver->timeout_ms = conf->timeout_ms;
 	int r = conf->servers && !resolver->servers ? err_new(-ENOMEM)
-						    : channel_open(resolver, conf, flags);
+						    : resolver_channel_open(resolver, conf, flags);
 	if (r < 0) {
 		free(resolver->servers);
 		OBJ_FREE(resolver);
@@ -211,24 +211,24 @@ struct resolver *resolver_over_tcp(struct resolver *resolver)
 	return resolver->tcp;
 }
 
-static void question_free(struct question *question)
+static void resolver_query_free(struct resolver_query *query)
 {
-	LIST_REMOVE(question, link);
-	loop_undefer(question->resolver->loop, &question->task);
-	free(question->srv.records);
-	buf_fini(&question->message);
-	buf_fini(&question->addrs);
-	OBJ_FREE(question);
+	LIST_REMOVE(query, link);
+	loop_undefer(query->resolver->loop, &query->task);
+	free(query->srv.records);
+	buf_fini(&query->message);
+	buf_fini(&query->addrs);
+	OBJ_FREE(query);
 }
 
 static void resolver_close(struct resolver *resolver)
 {
-	struct question *question, *next;
+	struct resolver_query *query, *next;
 
 	MUST(resolver->kind == RESOLVER_KIND);
 	ares_destroy(resolver->channel); /* completes the queries in flight, which defers them */
-	LIST_FOREACH_SAFE (question, &resolver->questions, link, next)
-		question_free(question);
+	LIST_FOREACH_SAFE (query, &resolver->queries, link, next)
+		resolver_query_free(query);
 	loop_timer_stop(&resolver->timer);
 	MUST(LIST_EMPTY(&resolver->sockets));
 	free(resolver->servers);
@@ -243,11 +243,11 @@ void resolver_free(struct resolver *resolver)
 		resolver_close(resolver);
 }
 
-static void addr_add(struct question *question, struct addr addr, uint32_t ttl_s)
+static void result_add_addr(struct resolver_query *query, struct addr addr, uint32_t ttl_s)
 {
 	addr_set_port(&addr, 0);
-	buf_add(&question->addrs, span_of(&addr, sizeof(addr)));
-	question->resolved.ttl_s = MIN(question->resolved.ttl_s, ttl_s);
+	buf_add(&query->addrs, span_of(&addr, sizeof(addr)));
+	query->resolved.ttl_s = MIN(query->resolved.ttl_s, ttl_s);
 }
 
 int resolver_compare_addrs(const void *a, const void *b)
@@ -260,14 +260,14 @@ int resolver_compare_addrs(const void *a, const void *b)
 }
 
 /* Name servers shuffle their answers, so the addresses are sorted before any is dropped. */
-static void addrs_finish(struct question *question)
+static void result_finish_addrs(struct resolver_query *query)
 {
-	struct resolved *resolved = &question->resolved;
-	struct addr *addrs = (void *)question->addrs.at;
-	size_t n = question->addrs.len / sizeof(*addrs);
+	struct resolved *resolved = &query->resolved;
+	struct addr *addrs = (void *)query->addrs.at;
+	size_t n = query->addrs.len / sizeof(*addrs);
 
-	if (resolved->r == 0 && (n == 0 || question->addrs.failed))
-		resolved->r = question->addrs.failed ? -ENOMEM : -ENOENT;
+	if (resolved->r == 0 && (n == 0 || query->addrs.failed))
+		resolved->r = query->addrs.failed ? -ENOMEM : -ENOENT;
 	if (resolved->r < 0) {
 		*resolved = (struct resolved){ .r = resolved->r };
 		return;
@@ -279,37 +279,37 @@ static void addrs_finish(struct question *question)
 	resolved->n_dropped = n - resolved->n_addrs;
 }
 
-static void on_told(void *arg)
+static void on_resolver_query_done(void *arg)
 {
-	struct question *question = OBJ_CAST(struct question, arg, QUESTION_KIND);
+	struct resolver_query *query = OBJ_CAST(struct resolver_query, arg, RESOLVER_QUERY_KIND);
 
-	LIST_REMOVE(question, link);
-	if (question->fn) {
-		addrs_finish(question);
-		question->fn(&question->resolved, question->arg);
+	LIST_REMOVE(query, link);
+	if (query->fn) {
+		result_finish_addrs(query);
+		query->fn(&query->resolved, query->arg);
 	}
-	if (question->srv_fn)
-		question->srv_fn(&question->srv, question->arg);
-	if (question->message_fn)
-		question->message_fn(&(struct resolved_message){ question->message_r,
-								 buf_span(&question->message) },
-				     question->arg);
-	free(question->srv.records);
-	buf_fini(&question->message);
-	buf_fini(&question->addrs);
-	OBJ_FREE(question);
+	if (query->srv_fn)
+		query->srv_fn(&query->srv, query->arg);
+	if (query->message_fn)
+		query->message_fn(&(struct resolved_message){ query->message_r,
+								 buf_span(&query->message) },
+				     query->arg);
+	free(query->srv.records);
+	buf_fini(&query->message);
+	buf_fini(&query->addrs);
+	OBJ_FREE(query);
 }
 
-static void addrs_add(struct question *question, const struct ares_addrinfo_node *nodes, int family)
+static void result_add_addrs(struct resolver_query *query, const struct ares_addrinfo_node *nodes, int family)
 {
 	for (; nodes; nodes = nodes->ai_next) {
 		if (nodes->ai_family == family)
-			addr_add(question, addr_from_sockaddr(nodes->ai_addr, nodes->ai_addrlen),
+			result_add_addr(query, addr_from_sockaddr(nodes->ai_addr, nodes->ai_addrlen),
 				 (uint32_t)MAX(nodes->ai_ttl, 0));
 	}
 }
 
-static int error_of(int status)
+static int cares_errno(int status)
 {
 	switch (status) {
 	case ARES_SUCCESS:
@@ -325,88 +325,88 @@ static int error_of(int status)
 	}
 }
 
-static void on_answer(void *arg, int status, int n_timeouts, struct ares_addrinfo *info)
+static void on_addrinfo_answer(void *arg, int status, int n_timeouts, struct ares_addrinfo *info)
 {
-	struct question *question = OBJ_CAST(struct question, arg, QUESTION_KIND);
-	struct resolved *resolved = &question->resolved;
+	struct resolver_query *query = OBJ_CAST(struct resolver_query, arg, RESOLVER_QUERY_KIND);
+	struct resolved *resolved = &query->resolved;
 
 	(void)n_timeouts;
-	resolved->r = error_of(status);
+	resolved->r = cares_errno(status);
 	if (info && status == ARES_SUCCESS) {
-		addrs_add(question, info->nodes, AF_INET);
-		addrs_add(question, info->nodes, AF_INET6);
+		result_add_addrs(query, info->nodes, AF_INET);
+		result_add_addrs(query, info->nodes, AF_INET6);
 	}
 	if (info)
 		ares_freeaddrinfo(info);
-	loop_defer(question->resolver->loop, &question->task);
+	loop_defer(query->resolver->loop, &query->task);
 }
 
-static struct question *question_new(struct resolver *resolver, void *arg)
+static struct resolver_query *resolver_query_new(struct resolver *resolver, void *arg)
 {
-	struct question *question = OBJ_NEW(struct question, QUESTION_KIND);
+	struct resolver_query *query = OBJ_NEW(struct resolver_query, RESOLVER_QUERY_KIND);
 
 	MUST(resolver->kind == RESOLVER_KIND);
-	if (!question)
+	if (!query)
 		return NULL;
-	question->resolver = resolver;
-	question->arg = arg;
-	question->task = (struct loop_task){ .fn = on_told, .arg = question };
-	question->resolved.ttl_s = UINT32_MAX;
-	buf_init(&question->addrs, SIZE_MAX / 2); /* bounded by the size of DNS messages */
-	buf_init(&question->message, UINT16_MAX);
-	LIST_INSERT_HEAD(&resolver->questions, question, link);
-	return question;
+	query->resolver = resolver;
+	query->arg = arg;
+	query->task = (struct loop_task){ .fn = on_resolver_query_done, .arg = query };
+	query->resolved.ttl_s = UINT32_MAX;
+	buf_init(&query->addrs, SIZE_MAX / 2); /* bounded by the size of DNS messages */
+	buf_init(&query->message, UINT16_MAX);
+	LIST_INSERT_HEAD(&resolver->queries, query, link);
+	return query;
 }
 
-int resolver_ask(struct resolver *resolver, const char *name, resolver_fn fn, void *arg)
+int resolver_query(struct resolver *resolver, const char *name, resolver_fn fn, void *arg)
 {
 	const struct ares_addrinfo_hints hints = {
 		.ai_family = AF_UNSPEC,
 		.ai_socktype = SOCK_STREAM,
 		.ai_flags = ARES_AI_NOSORT,
 	};
-	struct question *question = question_new(resolver, arg);
+	struct resolver_query *query = resolver_query_new(resolver, arg);
 	struct addr literal;
 
-	if (!question)
+	if (!query)
 		return err_new(-ENOMEM);
-	question->fn = fn;
+	query->fn = fn;
 	if (addr_parse_ip(span_str(name), &literal)) {
-		addr_add(question, literal, UINT32_MAX);
-		loop_defer(resolver->loop, &question->task);
+		result_add_addr(query, literal, UINT32_MAX);
+		loop_defer(resolver->loop, &query->task);
 		return 0;
 	}
-	ares_getaddrinfo(resolver->channel, name, NULL, &hints, on_answer, question);
-	timer_update(resolver);
+	ares_getaddrinfo(resolver->channel, name, NULL, &hints, on_addrinfo_answer, query);
+	resolver_update_timer(resolver);
 	return 0;
 }
 
-static void on_answer_for(void *arg, int status, int n_timeouts, unsigned char *message, int len)
+static void on_ecs_answer(void *arg, int status, int n_timeouts, unsigned char *message, int len)
 {
-	struct question *question = OBJ_CAST(struct question, arg, QUESTION_KIND);
-	struct resolved *resolved = &question->resolved;
+	struct resolver_query *query = OBJ_CAST(struct resolver_query, arg, RESOLVER_QUERY_KIND);
+	struct resolved *resolved = &query->resolved;
 	struct ares_addrttl v4[RESOLVER_MAX_ADDRS];
 	struct ares_addr6ttl v6[RESOLVER_MAX_ADDRS];
 	int n_v4 = RESOLVER_MAX_ADDRS, n_v6 = RESOLVER_MAX_ADDRS;
 
 	(void)n_timeouts;
-	resolved->r = error_of(status);
+	resolved->r = cares_errno(status);
 	if (resolved->r < 0 || ares_parse_a_reply(message, len, NULL, v4, &n_v4) != ARES_SUCCESS)
 		n_v4 = 0;
 	if (resolved->r < 0 || ares_parse_aaaa_reply(message, len, NULL, v6, &n_v6) != ARES_SUCCESS)
 		n_v6 = 0;
 	for (int i = 0; i < n_v4; i++)
-		addr_add(question, addr_from_ip(span_of(&v4[i].ipaddr, sizeof(v4[i].ipaddr)), 0),
+		result_add_addr(query, addr_from_ip(span_of(&v4[i].ipaddr, sizeof(v4[i].ipaddr)), 0),
 			 (uint32_t)MAX(v4[i].ttl, 0));
 	for (int i = 0; i < n_v6; i++)
-		addr_add(question, addr_from_ip(span_of(&v6[i].ip6addr, sizeof(v6[i].ip6addr)), 0),
+		result_add_addr(query, addr_from_ip(span_of(&v6[i].ip6addr, sizeof(v6[i].ip6addr)), 0),
 			 (uint32_t)MAX(v6[i].ttl, 0));
-	loop_defer(question->resolver->loop, &question->task);
+	loop_defer(query->resolver->loop, &query->task);
 }
 
 /* c-ares has no API for EDNS options. Its query ends with an empty OPT record, whose length is
  * rewritten here. */
-static int query_for(struct buf *query, const char *name, int family, const struct prefix *subnet)
+static int ecs_query_write(struct buf *query, const char *name, int family, const struct prefix *subnet)
 {
 	const struct span ip = span_of(subnet->ip, (subnet->bits + 7U) / 8);
 	unsigned char *bare;
@@ -433,32 +433,32 @@ static int query_for(struct buf *query, const char *name, int family, const stru
 	return query->failed ? err_new(-ENOMEM) : 0;
 }
 
-int resolver_ask_for(struct resolver *resolver, const char *name, int family,
+int resolver_query_ecs(struct resolver *resolver, const char *name, int family,
 		     const struct prefix *subnet, resolver_fn fn, void *arg)
 {
 	CLEANUP(buf_fini) struct buf query;
 
 	buf_init(&query, QUERY_BYTES);
-	int r = query_for(&query, name, family, subnet);
+	int r = ecs_query_write(&query, name, family, subnet);
 	if (r < 0)
 		return err_pass(r);
-	struct question *question = question_new(resolver, arg);
-	if (!question)
+	struct resolver_query *pending = resolver_query_new(resolver, arg);
+	if (!pending)
 		return err_new(-ENOMEM);
-	question->fn = fn;
-	ares_send(resolver->channel, query.at, (int)query.len, on_answer_for, question);
-	timer_update(resolver);
+	pending->fn = fn;
+	ares_send(resolver->channel, query.at, (int)query.len, on_ecs_answer, pending);
+	resolver_update_timer(resolver);
 	return 0;
 }
 
 static void on_srv_answer(void *arg, int status, int n_timeouts, unsigned char *message, int len)
 {
-	struct question *question = OBJ_CAST(struct question, arg, QUESTION_KIND);
-	struct resolved_srv *srv = &question->srv;
+	struct resolver_query *query = OBJ_CAST(struct resolver_query, arg, RESOLVER_QUERY_KIND);
+	struct resolved_srv *srv = &query->srv;
 	struct srv_answer answer = { .n_records = 0 };
 
 	(void)n_timeouts;
-	srv->r = error_of(status);
+	srv->r = cares_errno(status);
 	if (srv->r == 0)
 		srv->r = srv_parse(span_of(message, (size_t)len), &answer);
 	if (srv->r == 0 && answer.n_records == 0)
@@ -466,44 +466,44 @@ static void on_srv_answer(void *arg, int status, int n_timeouts, unsigned char *
 	srv->records = answer.records;
 	srv->n_records = answer.n_records;
 	srv->ttl_s = answer.ttl_s;
-	loop_defer(question->resolver->loop, &question->task);
+	loop_defer(query->resolver->loop, &query->task);
 }
 
-int resolver_ask_srv(struct resolver *resolver, const char *name, resolver_srv_fn fn, void *arg)
+int resolver_query_srv(struct resolver *resolver, const char *name, resolver_srv_fn fn, void *arg)
 {
-	struct question *question = question_new(resolver, arg);
+	struct resolver_query *query = resolver_query_new(resolver, arg);
 
-	if (!question)
+	if (!query)
 		return err_new(-ENOMEM);
-	question->srv_fn = fn;
-	ares_search(resolver->channel, name, SRV_CLASS, SRV_TYPE, on_srv_answer, question);
-	timer_update(resolver);
+	query->srv_fn = fn;
+	ares_search(resolver->channel, name, SRV_CLASS, SRV_TYPE, on_srv_answer, query);
+	resolver_update_timer(resolver);
 	return 0;
 }
 
-static void on_message(void *arg, int status, int n_timeouts, unsigned char *message, int len)
+static void on_raw_answer(void *arg, int status, int n_timeouts, unsigned char *message, int len)
 {
-	struct question *question = OBJ_CAST(struct question, arg, QUESTION_KIND);
+	struct resolver_query *query = OBJ_CAST(struct resolver_query, arg, RESOLVER_QUERY_KIND);
 
 	(void)n_timeouts;
-	question->message_r = error_of(status);
-	if (question->message_r == 0)
-		buf_add(&question->message, span_of(message, (size_t)len));
-	if (question->message.failed)
-		question->message_r = -ENOMEM;
-	loop_defer(question->resolver->loop, &question->task);
+	query->message_r = cares_errno(status);
+	if (query->message_r == 0)
+		buf_add(&query->message, span_of(message, (size_t)len));
+	if (query->message.failed)
+		query->message_r = -ENOMEM;
+	loop_defer(query->resolver->loop, &query->task);
 }
 
-int resolver_ask_message(struct resolver *resolver, const char *name, uint16_t type,
+int resolver_query_raw(struct resolver *resolver, const char *name, uint16_t type,
 			 resolver_message_fn fn, void *arg)
 {
-	struct question *question = question_new(resolver, arg);
+	struct resolver_query *query = resolver_query_new(resolver, arg);
 
-	if (!question)
+	if (!query)
 		return err_new(-ENOMEM);
-	question->message_fn = fn;
-	ares_query(resolver->channel, name, SRV_CLASS, type, on_message, question);
-	timer_update(resolver);
+	query->message_fn = fn;
+	ares_query(resolver->channel, name, SRV_CLASS, type, on_raw_answer, query);
+	resolver_update_timer(resolver);
 	return 0;
 }
 
@@ -512,17 +512,17 @@ int64_t resolver_ttl_ms(uint32_t ttl_s, int64_t max_ttl_ms)
 	return MAX(MIN_TTL_MS, MIN((int64_t)ttl_s * MS_PER_S, max_ttl_ms));
 }
 
-void resolver_forget(struct resolver *resolver, const void *arg)
+void resolver_cancel(struct resolver *resolver, const void *arg)
 {
-	struct question *question;
+	struct resolver_query *query;
 
 	for (; resolver; resolver = resolver->tcp) {
-		LIST_FOREACH (question, &resolver->questions, link) {
-			if (question->arg != arg)
+		LIST_FOREACH (query, &resolver->queries, link) {
+			if (query->arg != arg)
 				continue;
-			question->fn = NULL; /* c-ares holds the query until it ends */
-			question->srv_fn = NULL;
-			question->message_fn = NULL;
+			query->fn = NULL; /* c-ares holds the query until it ends */
+			query->srv_fn = NULL;
+			query->message_fn = NULL;
 		}
 	}
 }

@@ -39,11 +39,11 @@ int resolver_compare_addrs(const void *a, const void *b);
 
 /* Looks up A and AAAA, in /etc/hosts and then DNS. An IP literal resolves to itself with a TTL of
  * UINT32_MAX. fn runs once, in a later loop iteration. */
-int resolver_ask(struct resolver *resolver, const char *name, resolver_fn fn, void *arg);
+int resolver_query(struct resolver *resolver, const char *name, resolver_fn fn, void *arg);
 
 /* Looks up one family (AF_INET, AF_INET6) with `subnet` as the EDNS Client Subnet (RFC 7871; len 0:
  * no option). Uses no search list or hosts file. Errors: -ENOMEM, -EINVAL (invalid name). */
-int resolver_ask_for(struct resolver *resolver, const char *name, int family,
+int resolver_query_ecs(struct resolver *resolver, const char *name, int family,
 		     const struct prefix *subnet, resolver_fn fn, void *arg);
 
 struct resolved_srv {
@@ -55,7 +55,7 @@ struct resolved_srv {
 };
 typedef void (*resolver_srv_fn)(const struct resolved_srv *resolved, void *arg);
 /* Looks up SRV records, in DNS only. fn runs once, in a later loop iteration. */
-int resolver_ask_srv(struct resolver *resolver, const char *name, resolver_srv_fn fn, void *arg);
+int resolver_query_srv(struct resolver *resolver, const char *name, resolver_srv_fn fn, void *arg);
 
 struct resolved_message {
 	int r;               /* as for addresses */
@@ -63,10 +63,10 @@ struct resolved_message {
 };
 typedef void (*resolver_message_fn)(const struct resolved_message *resolved, void *arg);
 /* Looks up any record type, in DNS only. The caller parses the response. */
-int resolver_ask_message(struct resolver *resolver, const char *name, uint16_t type,
+int resolver_query_raw(struct resolver *resolver, const char *name, uint16_t type,
 			 resolver_message_fn fn, void *arg);
 
 /* Cancels the callbacks of all queries that were made with `arg`. */
-void resolver_forget(struct resolver *resolver, const void *arg);
+void resolver_cancel(struct resolver *resolver, const void *arg);
 /* How long to cache an answer: its TTL, capped at max_ttl_ms, but at least 1 s. */
 int64_t resolver_ttl_ms(uint32_t ttl_s, int64_t max_ttl_ms);

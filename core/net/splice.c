@@ -18,7 +18,7 @@
 
 struct splice_pool {
 	uint32_t kind;
-	size_t max_pipes, n_pipes, n_out;
+	size_t max_pipes, n_pipes, n_in_use;
 	bool refused; /* by the kernel */
 	SLIST_HEAD(, splice_pipe) spare;
 };
@@ -34,7 +34,7 @@ int splice_pool_new(size_t max_pipes, struct splice_pool **ret_pool)
 	return 0;
 }
 
-static void pipe_close(struct splice_pipe *pipe)
+static void splice_pipe_close(struct splice_pipe *pipe)
 {
 	pipe->pool->n_pipes--;
 	pipe->pool->refused = false;
@@ -43,12 +43,12 @@ static void pipe_close(struct splice_pipe *pipe)
 	free(pipe);
 }
 
-static void spare_close(struct splice_pool *pool)
+static void splice_close_spare(struct splice_pool *pool)
 {
 	struct splice_pipe *pipe = SLIST_FIRST(&pool->spare);
 
 	SLIST_REMOVE_HEAD(&pool->spare, spare);
-	pipe_close(pipe);
+	splice_pipe_close(pipe);
 }
 
 void splice_pool_set_max(struct splice_pool *pool, size_t max_pipes)
@@ -56,28 +56,28 @@ void splice_pool_set_max(struct splice_pool *pool, size_t max_pipes)
 	pool->max_pipes = max_pipes;
 	pool->refused = false;
 	while (pool->n_pipes > max_pipes && !SLIST_EMPTY(&pool->spare))
-		spare_close(pool);
+		splice_close_spare(pool);
 }
 
 void splice_pool_free(struct splice_pool *pool)
 {
 	if (!pool)
 		return;
-	MUST(pool->kind == POOL_KIND && pool->n_out == 0);
+	MUST(pool->kind == POOL_KIND && pool->n_in_use == 0);
 	while (!SLIST_EMPTY(&pool->spare))
-		spare_close(pool);
+		splice_close_spare(pool);
 	OBJ_FREE(pool);
 }
 
-size_t splice_pool_n_out(const struct splice_pool *pool)
+size_t splice_pool_n_in_use(const struct splice_pool *pool)
 {
-	return pool->n_out;
+	return pool->n_in_use;
 }
 
 /* Returns the new size, or 0 if the kernel grants too little. */
-static size_t pipe_grow(int fd)
+static size_t splice_pipe_grow(int fd)
 {
-	for (int bytes = SPLICE_PIPE_BYTES; bytes >= SPLICE_LEAST_BYTES; bytes /= 2) {
+	for (int bytes = SPLICE_PIPE_BYTES; bytes >= SPLICE_MIN_BYTES; bytes /= 2) {
 		int got = fcntl(fd, F_SETPIPE_SZ, bytes);
 		if (got >= bytes)
 			return (size_t)got;
@@ -85,7 +85,7 @@ static size_t pipe_grow(int fd)
 	return 0;
 }
 
-static struct splice_pipe *pipe_open(struct splice_pool *pool)
+static struct splice_pipe *splice_pipe_open(struct splice_pool *pool)
 {
 	struct splice_pipe *pipe = calloc(1, sizeof(*pipe));
 	int fds[2];
@@ -96,14 +96,14 @@ static struct splice_pipe *pipe_open(struct splice_pool *pool)
 	}
 	*pipe = (struct splice_pipe){ .pool = pool, .in = fds[1], .out = fds[0] };
 	pool->n_pipes++;
-	pipe->max_bytes = pipe_grow(pipe->in);
+	pipe->max_bytes = splice_pipe_grow(pipe->in);
 	if (pipe->max_bytes)
 		return pipe;
-	pipe_close(pipe);
+	splice_pipe_close(pipe);
 	return NULL;
 }
 
-struct splice_pipe *splice_take(struct splice_pool *pool)
+struct splice_pipe *splice_acquire(struct splice_pool *pool)
 {
 	struct splice_pipe *pipe = SLIST_FIRST(&pool->spare);
 
@@ -111,23 +111,23 @@ struct splice_pipe *splice_take(struct splice_pool *pool)
 	if (pipe) {
 		SLIST_REMOVE_HEAD(&pool->spare, spare);
 	} else if (pool->n_pipes < pool->max_pipes && !pool->refused) {
-		pipe = pipe_open(pool);
+		pipe = splice_pipe_open(pool);
 		pool->refused = !pipe;
 	}
 	if (pipe)
-		pool->n_out++;
+		pool->n_in_use++;
 	return pipe;
 }
 
-void splice_give(struct splice_pipe *pipe)
+void splice_release(struct splice_pipe *pipe)
 {
 	if (!pipe)
 		return;
 	struct splice_pool *pool = pipe->pool;
-	MUST(pool->kind == POOL_KIND && pool->n_out > 0);
-	pool->n_out--;
+	MUST(pool->kind == POOL_KIND && pool->n_in_use > 0);
+	pool->n_in_use--;
 	if (pipe->bytes || pool->n_pipes > pool->max_pipes)
-		pipe_close(pipe);
+		splice_pipe_close(pipe);
 	else
 		SLIST_INSERT_HEAD(&pool->spare, pipe, spare);
 }

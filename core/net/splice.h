@@ -17,7 +17,7 @@
 enum {
 	SPLICE_PIPE_BYTES = 1 << 20,
 	/* The smallest size that is accepted from the kernel; a smaller pipe gains nothing. */
-	SPLICE_LEAST_BYTES = 256 << 10,
+	SPLICE_MIN_BYTES = 256 << 10,
 };
 
 struct splice_pool;
@@ -35,9 +35,9 @@ int splice_pool_new(size_t max_pipes, struct splice_pool **ret_pool);
 void splice_pool_free(struct splice_pool *pool); /* NULL is fine; no pipe may be in use */
 /* 0 disables splicing. Pipes in use stay open until they are released. */
 void splice_pool_set_max(struct splice_pool *pool, size_t max_pipes);
-size_t splice_pool_n_out(const struct splice_pool *pool);
+size_t splice_pool_n_in_use(const struct splice_pool *pool);
 
 /* Returns an empty pipe, or NULL at the limit or if the kernel grants no large pipe. */
-struct splice_pipe *splice_take(struct splice_pool *pool);
+struct splice_pipe *splice_acquire(struct splice_pool *pool);
 /* A pipe that still holds data is closed, and the data is lost. NULL is fine. */
-void splice_give(struct splice_pipe *pipe);
+void splice_release(struct splice_pipe *pipe);

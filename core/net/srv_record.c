@@ -14,14 +14,14 @@
 
 enum { MIN_RECORD_BYTES = 11 }; /* the root name and 10 bytes of header */
 
-struct record_head {
+struct srv_rr_header {
 	uint16_t type, class;
 	uint32_t ttl_s;
 	uint16_t len;
 };
 
 /* Skips the name if `ret_name` is NULL. */
-static void name_read(struct cursor *c, struct span message, char *ret_name)
+static void srv_read_name(struct cursor *c, struct span message, char *ret_name)
 {
 	char *name = NULL;
 	long len;
@@ -39,11 +39,11 @@ static void name_read(struct cursor *c, struct span message, char *ret_name)
 	ares_free_string(name);
 }
 
-static struct record_head record_head_read(struct cursor *c, struct span message)
+static struct srv_rr_header srv_read_rr_header(struct cursor *c, struct span message)
 {
-	struct record_head head;
+	struct srv_rr_header head;
 
-	name_read(c, message, NULL);
+	srv_read_name(c, message, NULL);
 	head.type = cursor_u16(c);
 	head.class = cursor_u16(c);
 	head.ttl_s = cursor_u32(c);
@@ -52,7 +52,7 @@ static struct record_head record_head_read(struct cursor *c, struct span message
 }
 
 /* The target is later embedded in text, where an escape or a colon would change the meaning. */
-static bool is_host_name(const char *target)
+static bool srv_is_host_name(const char *target)
 {
 	for (; *target; target++) {
 		if (!isalnum((unsigned char)*target) && !strchr("-._", *target))
@@ -61,7 +61,7 @@ static bool is_host_name(const char *target)
 	return true;
 }
 
-static void record_read(struct cursor *c, struct span message, size_t len,
+static void srv_read_record(struct cursor *c, struct span message, size_t len,
 			struct srv_record *ret_record)
 {
 	size_t end = cursor_offset(c) + len;
@@ -69,19 +69,19 @@ static void record_read(struct cursor *c, struct span message, size_t len,
 	ret_record->priority = cursor_u16(c);
 	ret_record->weight = cursor_u16(c);
 	ret_record->port = cursor_u16(c);
-	name_read(c, message, ret_record->target);
-	c->failed |= cursor_offset(c) != end || !is_host_name(ret_record->target);
+	srv_read_name(c, message, ret_record->target);
+	c->failed |= cursor_offset(c) != end || !srv_is_host_name(ret_record->target);
 }
 
-static void records_read(struct cursor *c, struct span message, size_t n, struct srv_answer *answer)
+static void srv_read_records(struct cursor *c, struct span message, size_t n, struct srv_answer *answer)
 {
 	for (size_t i = 0; i < n && !c->failed; i++) {
-		struct record_head head = record_head_read(c, message);
+		struct srv_rr_header head = srv_read_rr_header(c, message);
 		if (head.type != SRV_TYPE || head.class != SRV_CLASS) {
 			cursor_skip(c, head.len);
 			continue;
 		}
-		record_read(c, message, head.len, &answer->records[answer->n_records++]);
+		srv_read_record(c, message, head.len, &answer->records[answer->n_records++]);
 		answer->ttl_s = answer->n_records > 1 ? MIN(answer->ttl_s, head.ttl_s) : head.ttl_s;
 	}
 }
@@ -95,7 +95,7 @@ int srv_parse(struct span message, struct srv_answer *ret_answer)
 	size_t n_questions = cursor_u16(&c), n_answers = cursor_u16(&c);
 	cursor_skip(&c, 4);
 	for (size_t i = 0; i < n_questions && !c.failed; i++) {
-		name_read(&c, message, NULL);
+		srv_read_name(&c, message, NULL);
 		cursor_skip(&c, 4);
 	}
 	if (c.failed || n_answers > c.rest.len / MIN_RECORD_BYTES + 1)
@@ -103,7 +103,7 @@ int srv_parse(struct span message, struct srv_answer *ret_answer)
 	answer.records = calloc(n_answers + 1, sizeof(*answer.records));
 	if (!answer.records)
 		return err_new(-ENOMEM);
-	records_read(&c, message, n_answers, &answer);
+	srv_read_records(&c, message, n_answers, &answer);
 	if (c.failed) {
 		free(answer.records);
 		return err_new(-EPROTO);

@@ -16,13 +16,13 @@
 
 enum { MAX_TEXT_BYTES = 4 << 20, MAX_FD = 1 << 20 };
 
-struct options {
+struct cli_options {
 	const char *path;
 	bool check, reload, print_help;
 	int ready_fd;
 };
 
-static void print_usage(const struct program *program, FILE *to)
+static void print_daemon_usage(const struct program *program, FILE *to)
 {
 	fprintf(to,
 		"usage: %1$s [--ready-fd N] FILE\n"
@@ -32,9 +32,9 @@ static void print_usage(const struct program *program, FILE *to)
 		program->name);
 }
 
-static void print_help(const struct program *program)
+static void print_daemon_help(const struct program *program)
 {
-	print_usage(program, stdout);
+	print_daemon_usage(program, stdout);
 	printf("\nRuns in the foreground with the configuration file FILE.\n\n"
 	       "  --check              Validate FILE, print all errors and warnings, and exit.\n"
 	       "  --reload             Reload the running process that uses FILE, and wait for\n"
@@ -47,15 +47,15 @@ static void print_help(const struct program *program)
 	       program->name);
 }
 
-static bool usage_error(const struct program *program, int *ret_exit)
+static bool daemon_usage_error(const struct program *program, int *ret_exit)
 {
-	print_usage(program, stderr);
+	print_daemon_usage(program, stderr);
 	*ret_exit = PROCESS_EXIT_USAGE;
 	return false;
 }
 
 /* getopt_long() has already reported the error. */
-static void suggest_option(const char *word, const struct option *known)
+static void suggest_daemon_option(const char *word, const struct option *known)
 {
 	enum { MAX_OPTIONS = 8, MAX_NAME_BYTES = 64 };
 	const char *names[MAX_OPTIONS];
@@ -71,14 +71,14 @@ static void suggest_option(const char *word, const struct option *known)
 		fprintf(stderr, "did you mean --%s?\n", nearest);
 }
 
-static bool said_all(int *ret_exit)
+static bool set_exit_ok(int *ret_exit)
 {
 	*ret_exit = PROCESS_EXIT_OK;
 	return false;
 }
 
 /* False: *ret_exit is the exit status. */
-static bool read_option(const struct program *program, int c, struct options *options,
+static bool parse_daemon_option(const struct program *program, int c, struct cli_options *options,
 			int *ret_exit)
 {
 	uint64_t fd = 0;
@@ -95,22 +95,22 @@ static bool read_option(const struct program *program, int c, struct options *op
 		return true;
 	case 'r':
 		if (!span_to_u64(span_str(optarg), MAX_FD, &fd))
-			return usage_error(program, ret_exit);
+			return daemon_usage_error(program, ret_exit);
 		options->ready_fd = (int)fd;
 		return true;
 	case 'v':
 		printf("%s %s\n", program->name, MERIDIAN_VERSION);
-		return said_all(ret_exit);
+		return set_exit_ok(ret_exit);
 	case 'h':
-		print_help(program);
-		return said_all(ret_exit);
+		print_daemon_help(program);
+		return set_exit_ok(ret_exit);
 	default:
-		return usage_error(program, ret_exit);
+		return daemon_usage_error(program, ret_exit);
 	}
 }
 
-static bool read_options(const struct program *program, int argc, char **argv,
-			 struct options *options, int *ret_exit)
+static bool parse_daemon_options(const struct program *program, int argc, char **argv,
+			 struct cli_options *options, int *ret_exit)
 {
 	static const struct option known[] = {
 		{ "check", no_argument, NULL, 'c' },
@@ -125,17 +125,17 @@ static bool read_options(const struct program *program, int argc, char **argv,
 
 	while ((c = getopt_long(argc, argv, "h", known, NULL)) != -1) {
 		if (c == '?' && optopt == 0) /* an unknown long option */
-			suggest_option(argv[optind - 1], known);
-		if (!read_option(program, c, options, ret_exit))
+			suggest_daemon_option(argv[optind - 1], known);
+		if (!parse_daemon_option(program, c, options, ret_exit))
 			return false;
 	}
 	options->path = optind + 1 == argc ? argv[optind] : NULL;
 	if (!options->path && !options->print_help)
-		return usage_error(program, ret_exit);
+		return daemon_usage_error(program, ret_exit);
 	return true;
 }
 
-static int print_reference(const struct program *program)
+static int print_config_help(const struct program *program)
 {
 	struct buf text;
 
@@ -149,36 +149,36 @@ static int print_reference(const struct program *program)
 }
 
 /* NULL: *ret_exit is the exit status. */
-static void *read_plan(const struct program *program, const struct options *options, int *ret_exit)
+static void *load_startup_config(const struct program *program, const struct cli_options *options, int *ret_exit)
 {
 	const char *path = options->path;
-	void *plan = NULL;
+	void *config = NULL;
 	struct buf errors;
 
 	buf_init(&errors, MAX_TEXT_BYTES);
-	int r = program->read(path, &errors, &plan);
-	if (plan && options->check && program->check)
-		program->check(plan, path, &errors);
+	int r = program->read(path, &errors, &config);
+	if (config && options->check && program->check)
+		program->check(config, path, &errors);
 	if (r >= 0)
 		fputs(buf_text(&errors), stderr);
-	if (plan && options->check)
+	if (config && options->check)
 		printf("%s: the configuration is valid%s\n", path,
 		       errors.len ? ", but see the warnings above" : "");
-	if (r == PROGRAM_WRONG) {
+	if (r == PROGRAM_CONFIG_INVALID) {
 		*ret_exit = PROCESS_EXIT_CONFIG;
 	} else if (r < 0) {
 		LOG_ERROR("config.read", kv_str("file", path), kv_err(r));
 		*ret_exit = PROCESS_EXIT_FAILED;
 	}
 	buf_fini(&errors);
-	return plan;
+	return config;
 }
 
-static int serve(const struct program *program, const struct options *options, void *plan)
+static int run_program(const struct program *program, const struct cli_options *options, void *config)
 {
-	const struct log_section *log = program->log(plan);
+	const struct log_section *log = program->log(config);
 	struct program_start start = { .path = options->path,
-				       .plan = plan,
+				       .config = config,
 				       .ready_fd = options->ready_fd };
 	int status = PROCESS_EXIT_FAILED;
 	CLEANUP(process_metrics_stop) struct process_metrics metrics;
@@ -197,28 +197,28 @@ static int serve(const struct program *program, const struct options *options, v
 	return status;
 }
 
-int program_main(const struct program *program, int argc, char **argv)
+int cli_main(const struct program *program, int argc, char **argv)
 {
-	struct options options = { .ready_fd = -1 };
+	struct cli_options options = { .ready_fd = -1 };
 	int status = PROCESS_EXIT_OK;
 
-	if (!read_options(program, argc, argv, &options, &status))
+	if (!parse_daemon_options(program, argc, argv, &options, &status))
 		return status;
 	if (options.print_help)
-		return print_reference(program);
+		return print_config_help(program);
 	if (options.reload && !options.check)
-		return (int)renew(program->section, options.path);
-	rights_set_core_dumps(false); /* keys are read next; process.core_dumps applies later */
+		return (int)upgrade_or_reload(program->section, options.path);
+	privileges_set_core_dumps(false); /* keys are read next; process.core_dumps applies later */
 	struct watchdog_startup startup = { 0 };
 	if (!options.check)
 		watchdog_startup_begin(&startup);
-	void *plan = read_plan(program, &options, &status);
+	void *config = load_startup_config(program, &options, &status);
 	watchdog_startup_end(&startup);
-	if (!plan)
+	if (!config)
 		return status;
 	if (!options.check)
-		status = serve(program, &options, plan);
-	program->unref(plan);
+		status = run_program(program, &options, config);
+	program->unref(config);
 	metrics_reset();
 	log_close();
 	return status;

@@ -17,13 +17,13 @@
 struct program_start {
 	struct loop *loop;
 	const char *path; /* of the configuration; for reloads */
-	void *plan;       /* from read(); the program takes its own reference */
+	void *config;       /* from read(); the program takes its own reference */
 	int ready_fd;     /* -1: none */
 };
 
 enum program_read_outcome {
-	PROGRAM_READ = 0,  /* `errors` has the warnings, one per line */
-	PROGRAM_WRONG = 1, /* `errors` has the errors, one per line */
+	PROGRAM_CONFIG_OK = 0,  /* `errors` has the warnings, one per line */
+	PROGRAM_CONFIG_INVALID = 1, /* `errors` has the errors, one per line */
 };
 
 struct program {
@@ -31,14 +31,14 @@ struct program {
 	const struct conf_section *section;
 	const struct var_def *variables; /* allowed in its values; NULL: none */
 	/* Reads the file and all that it names. Returns a program_read_outcome, or -errno. */
-	int (*read)(const char *path, struct buf *errors, void **ret_plan);
+	int (*read)(const char *path, struct buf *errors, void **ret_config);
 	/* With --check only: adds warnings about a valid file, one per line. May be NULL. */
-	void (*check)(const void *plan, const char *path, struct buf *warnings);
-	const struct log_section *(*log)(const void *plan);
-	void (*unref)(void *plan);
+	void (*check)(const void *config, const char *path, struct buf *warnings);
+	const struct log_section *(*log)(const void *config);
+	void (*unref)(void *config);
 	/* Serves until the process ends, and returns the exit status. */
 	enum process_exit (*serve)(const struct program_start *start);
 };
 
 /* The whole of main(). */
-int program_main(const struct program *program, int argc, char **argv);
+int cli_main(const struct program *program, int argc, char **argv);

@@ -18,62 +18,62 @@
 
 enum { PASSWD_BYTES = 16 * 1024 };
 
-int rights_user_find(const char *name, struct rights_user *ret_user)
+int privileges_user_find(const char *name, struct process_user *ret_user)
 {
 	char text[PASSWD_BYTES];
 	struct passwd entry, *found = NULL;
 
 	if (!name) {
-		*ret_user = (struct rights_user){ .uid = geteuid(), .gid = getegid() };
+		*ret_user = (struct process_user){ .uid = geteuid(), .gid = getegid() };
 		return 0;
 	}
 	int r = getpwnam_r(name, &entry, text, sizeof(text), &found);
 	if (!found)
 		return err_new(r > 0 ? -r : -ENOENT);
-	*ret_user = (struct rights_user){ .name = name, .uid = entry.pw_uid, .gid = entry.pw_gid };
+	*ret_user = (struct process_user){ .name = name, .uid = entry.pw_uid, .gid = entry.pw_gid };
 	return 0;
 }
 
 /* Drops this thread's capabilities, except the one for binding ports such as 53 and 443. */
-static int keep_bind_alone(void)
+static int keep_only_bind_cap(void)
 {
-	struct __user_cap_header_struct head = { .version = _LINUX_CAPABILITY_VERSION_3 };
+	struct __user_cap_header_struct header = { .version = _LINUX_CAPABILITY_VERSION_3 };
 	struct __user_cap_data_struct caps[_LINUX_CAPABILITY_U32S_3] = { 0 };
 
-	if (syscall(SYS_capget, &head, caps) < 0)
+	if (syscall(SYS_capget, &header, caps) < 0)
 		return err_new(-errno);
-	uint32_t kept = caps[0].permitted & (uint32_t)CAP_TO_MASK(CAP_NET_BIND_SERVICE);
+	uint32_t bind_cap = caps[0].permitted & (uint32_t)CAP_TO_MASK(CAP_NET_BIND_SERVICE);
 	memset(caps, 0, sizeof(caps));
-	caps[0].permitted = caps[0].effective = kept;
-	if (syscall(SYS_capset, &head, caps) < 0)
+	caps[0].permitted = caps[0].effective = bind_cap;
+	if (syscall(SYS_capset, &header, caps) < 0)
 		return err_new(-errno);
 	return 0;
 }
 
-static int change_to(const struct rights_user *user)
+static int switch_user(const struct process_user *user)
 {
 	if (prctl(PR_SET_KEEPCAPS, 1, 0, 0, 0) < 0 || initgroups(user->name, user->gid) < 0 ||
 	    setresgid(user->gid, user->gid, user->gid) < 0 ||
 	    setresuid(user->uid, user->uid, user->uid) < 0 ||
 	    prctl(PR_SET_KEEPCAPS, 0, 0, 0, 0) < 0)
 		return err_new(-errno);
-	int r = keep_bind_alone();
+	int r = keep_only_bind_cap();
 	if (r < 0)
 		return err_pass(r);
 	MUST(geteuid() == user->uid && (user->uid == 0 || setuid(0) < 0));
 	return 0;
 }
 
-int rights_become(const struct rights_user *user)
+int privileges_drop(const struct process_user *user)
 {
-	int r = user->uid != geteuid() ? change_to(user) : 0;
+	int r = user->uid != geteuid() ? switch_user(user) : 0;
 
 	if (r < 0)
 		return err_pass(r);
 	return prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) < 0 ? err_new(-errno) : 0;
 }
 
-void rights_set_core_dumps(bool allowed)
+void privileges_set_core_dumps(bool allowed)
 {
 	struct rlimit limit;
 

@@ -7,17 +7,17 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-struct rights_user {
+struct process_user {
 	const char *name; /* borrowed; NULL: the current user */
 	uid_t uid;
 	gid_t gid;
 };
 
 /* Looks up a user; NULL: the current one. Errors: -ENOENT (no such user), those of getpwnam_r(). */
-int rights_user_find(const char *name, struct rights_user *ret_user);
+int privileges_user_find(const char *name, struct process_user *ret_user);
 /* Switches permanently to the user and its groups, keeping only CAP_NET_BIND_SERVICE if it is held.
  * Sets no_new_privs, which is all that happens for the current user. Errors: -EPERM. */
-int rights_become(const struct rights_user *user);
+int privileges_drop(const struct process_user *user);
 /* Allows or forbids core dumps, which would expose keys. Forbidding them also blocks ptrace by the
  * same user. Call it again after privileges_drop(). */
-void rights_set_core_dumps(bool allowed);
+void privileges_set_core_dumps(bool allowed);

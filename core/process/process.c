@@ -45,7 +45,7 @@ struct process {
 	struct loop_io io;
 	struct loop_io refused; /* the sandbox's descriptor, once it exists */
 	int fd;                 /* signalfd */
-	bool is_asked_to_stop;
+	bool stop_requested;
 	char *pid_file; /* owned; NULL: none written */
 };
 
@@ -54,14 +54,14 @@ struct process {
 static void process_on_signal(struct process *process, uint32_t signal)
 {
 	void *arg = process->handlers.arg;
-	bool at_once = process->is_asked_to_stop;
+	bool at_once = process->stop_requested;
 
 	LOG_INFO("process.signal", kv_str("signal", sigabbrev_np((int)signal)));
 	switch (signal) {
 	case SIGTERM:
 	case SIGINT:
 	case SIGQUIT:
-		process->is_asked_to_stop = true;
+		process->stop_requested = true;
 		process->handlers.on_stop(arg, at_once);
 		return;
 	case SIGHUP:
@@ -82,7 +82,7 @@ static void process_on_signal(struct process *process, uint32_t signal)
 }
 
 /* Reads one signal per iteration, as a handler may free the process. The fd stays readable. */
-static void on_signal(void *arg)
+static void on_signalfd(void *arg)
 {
 	struct process *process = OBJ_CAST(struct process, arg, PROCESS_KIND);
 	struct signalfd_siginfo info;
@@ -105,7 +105,7 @@ static void on_refused_call(void *arg, const struct sandbox_refusal *refusal)
 					   "log` only logs such calls"));
 }
 
-static void on_refused(void *arg)
+static void on_sandbox_readable(void *arg)
 {
 	sandbox_read_refused(on_refused_call, OBJ_CAST(struct process, arg, PROCESS_KIND));
 }
@@ -142,7 +142,7 @@ int process_new(struct loop *loop, const struct process_handlers *handlers,
 	process->fd = signalfd(-1, &signals, SFD_NONBLOCK | SFD_CLOEXEC);
 	if (process->fd < 0)
 		return err_new(-errno);
-	loop_io_init(&process->io, loop, process->fd, on_signal, NULL, process);
+	loop_io_init(&process->io, loop, process->fd, on_signalfd, NULL, process);
 	r = loop_io_want(&process->io, true, false);
 	if (r < 0)
 		return err_pass(r);
@@ -159,12 +159,12 @@ int process_new(struct loop *loop, const struct process_handlers *handlers,
 /* Removes the file only if it has this PID, because a successor may have replaced it. */
 static void pid_file_remove(const char *path)
 {
-	char mine[PID_TEXT_BYTES], found[PID_TEXT_BYTES];
+	char expected[PID_TEXT_BYTES], found[PID_TEXT_BYTES];
 	CLEANUP(fd_drop) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-	int len = snprintf(mine, sizeof(mine), "%d\n", (int)getpid());
+	int len = snprintf(expected, sizeof(expected), "%d\n", (int)getpid());
 	ssize_t n = fd < 0 ? -1 : read(fd, found, sizeof(found));
 
-	if (n == len && memcmp(mine, found, (size_t)len) == 0)
+	if (n == len && memcmp(expected, found, (size_t)len) == 0)
 		(void)unlink(path); /* may fail after root is dropped */
 }
 
@@ -173,7 +173,7 @@ void process_free(struct process *process)
 	if (!process)
 		return;
 	if (sandbox_fd() >= 0) /* reports calls blocked during shutdown */
-		on_refused(process);
+		on_sandbox_readable(process);
 	loop_io_stop(&process->refused);
 	loop_io_stop(&process->io);
 	fd_drop(&process->fd);
@@ -234,15 +234,15 @@ void process_notify(const char *state)
 		LOG_WARN("process.notify_failed", kv_str("socket", name), kv_err(-errno));
 }
 
-void process_succeed(struct sock_heir *heir)
+void process_finish_upgrade(struct sock_successor *successor)
 {
 	char state[PID_TEXT_BYTES];
 
-	if (!heir)
+	if (!successor)
 		return;
 	snprintf(state, sizeof(state), "MAINPID=%d", (int)getpid());
 	process_notify(state);
-	sock_heir_ready(heir);
+	sock_successor_ready(successor);
 }
 
 void process_ready(int ready_fd)
@@ -265,10 +265,10 @@ static int pid_file_write(const char *path)
 	char text[PID_TEXT_BYTES];
 	struct span pid =
 		span_of(text, (size_t)snprintf(text, sizeof(text), "%d\n", (int)getpid()));
-	int r = small_file_write_soon(path, pid, PID_FILE_MODE);
+	int r = small_file_write_nosync(path, pid, PID_FILE_MODE);
 
 	if (storage_is_unwritable(r) && unlink(path) == 0)
-		r = small_file_write_soon(path, pid, PID_FILE_MODE);
+		r = small_file_write_nosync(path, pid, PID_FILE_MODE);
 	if (!storage_is_unwritable(r))
 		return err_pass(r);
 	LOG_WARN("process.pid_file", kv_str("file", path), kv_err(r));
@@ -292,9 +292,9 @@ int process_pid_file(struct process *process, const char *path)
 
 /* ---- sockets and privileges ---- */
 
-static int user_find(const struct process_section *section, struct rights_user *ret_user)
+static int find_process_user(const struct process_section *section, struct process_user *ret_user)
 {
-	int r = rights_user_find(section->user, ret_user);
+	int r = privileges_user_find(section->user, ret_user);
 
 	if (r < 0)
 		LOG_ERROR("process.user", kv_str("user", section->user),
@@ -303,10 +303,10 @@ static int user_find(const struct process_section *section, struct rights_user *
 }
 
 int process_sockets(const struct process_section *section, struct sock_registry **ret_socks,
-		    struct sock_heir **ret_heir)
+		    struct sock_successor **ret_successor)
 {
-	struct rights_user user;
-	int r = user_find(section, &user);
+	struct process_user user;
+	int r = find_process_user(section, &user);
 
 	if (r == 0)
 		r = sock_registry_new(ret_socks);
@@ -314,10 +314,10 @@ int process_sockets(const struct process_section *section, struct sock_registry 
 		return err_pass(r);
 	sock_set_owner(*ret_socks, user.uid);
 	if (section->takeover)
-		r = sock_take_over(*ret_socks, section->takeover, ret_heir);
+		r = sock_inherit(*ret_socks, section->takeover, ret_successor);
 	if (r < 0)
 		LOG_ERROR("takeover.failed", kv_str("path", section->takeover), kv_err(r));
-	return err_pass(r < 0 ? r : sock_borrow(*ret_socks));
+	return err_pass(r < 0 ? r : sock_activation_adopt(*ret_socks));
 }
 
 /* A missing filter is not fatal, because some containers do not support seccomp. */
@@ -331,20 +331,20 @@ static int sandbox_start(struct process *process, const struct process_section *
 				"use a kernel with seccomp, or set `process.sandbox: off`"));
 	if (sandbox_fd() < 0)
 		return 0;
-	loop_io_init(&process->refused, process->loop, sandbox_fd(), on_refused, NULL, process);
+	loop_io_init(&process->refused, process->loop, sandbox_fd(), on_sandbox_readable, NULL, process);
 	return err_pass(loop_io_want(&process->refused, true, false));
 }
 
-static int become(const struct process_section *section)
+static int become_process_user(const struct process_section *section)
 {
-	struct rights_user user;
-	int r = user_find(section, &user);
+	struct process_user user;
+	int r = find_process_user(section, &user);
 
 	if (r < 0)
 		return err_pass(r);
-	r = log_give_file(user.uid, user.gid);
+	r = log_chown_file(user.uid, user.gid);
 	if (r == 0)
-		r = rights_become(&user);
+		r = privileges_drop(&user);
 	if (r < 0)
 		LOG_ERROR("process.user", kv_str("user", section->user), kv_err(r));
 	else if (user.uid == 0)
@@ -353,7 +353,7 @@ static int become(const struct process_section *section)
 }
 
 /* Runs after privileges are dropped. A missing file is not reported. */
-static void readable_check(const char *path)
+static void warn_if_unreadable(const char *path)
 {
 	struct stat stat_;
 	int r = stat(path, &stat_);
@@ -366,7 +366,7 @@ static void readable_check(const char *path)
 					  "(750 for a directory)"));
 }
 
-int process_settle(struct process *process, const struct process_section *section,
+int process_confine(struct process *process, const struct process_section *section,
 		   const struct conf *conf)
 {
 	int r = process_pid_file(process, section->pid_file);
@@ -375,11 +375,11 @@ int process_settle(struct process *process, const struct process_section *sectio
 		LOG_ERROR("process.pid_file", kv_str("file", section->pid_file), kv_err(r));
 		return err_pass(r);
 	}
-	r = become(section);
+	r = become_process_user(section);
 	if (r < 0)
 		return err_pass(r);
-	conf_each_path(conf, readable_check);
-	rights_set_core_dumps(section->core_dumps);
+	conf_each_path(conf, warn_if_unreadable);
+	privileges_set_core_dumps(section->core_dumps);
 	return err_pass(sandbox_start(process, section));
 }
 

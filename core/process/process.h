@@ -47,7 +47,7 @@ uint64_t process_raise_fd_limit(void);
 size_t process_n_workers(uint32_t configured, size_t n_slots);
 /* Completes a binary upgrade: sends MAINPID to the supervisor, and only then lets the old process
  * stop. Frees `successor`. NULL is fine. */
-void process_succeed(struct sock_heir *heir);
+void process_finish_upgrade(struct sock_successor *successor);
 /* Reports readiness: sends READY=1 and MAINPID if NOTIFY_SOCKET is set, and writes "ready" and a
  * newline to the --ready-fd descriptor (-1: none), which it then closes. */
 void process_ready(int ready_fd);
@@ -57,10 +57,10 @@ int process_pid_file(struct process *process, const char *path);
 /* Creates the registry of listening sockets. If a process answers at process.upgrade_socket, its
  * sockets are inherited and *ret_successor is set to the connection. Failures are logged. */
 int process_sockets(const struct process_section *section, struct sock_registry **ret_socks,
-		    struct sock_heir **ret_heir);
+		    struct sock_successor **ret_successor);
 /* Call it once everything that needs root is open. Writes the PID file, switches to process.user,
  * restricts core dumps and enters the seccomp sandbox, all irreversibly. Blocked system calls are
  * then logged and counted. It logs failures, and each file in `conf` that a reload could no longer
  * read. */
-int process_settle(struct process *process, const struct process_section *section,
+int process_confine(struct process *process, const struct process_section *section,
 		   const struct conf *conf);

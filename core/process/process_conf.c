@@ -33,15 +33,15 @@ const struct conf_section process_section = {
 void process_section_check(struct conf *conf, const struct process_section *process)
 {
 	enum { MAX_PATH_BYTES = sizeof(((struct sockaddr_un *)0)->sun_path) - 1 };
-	struct rights_user user;
+	struct process_user user;
 
 	if (process->takeover && strlen(process->takeover) > MAX_PATH_BYTES)
-		conf_fault(conf, &process->takeover,
+		conf_error(conf, &process->takeover,
 			   "longer than %d bytes, the limit for the path of a Unix socket: %s",
 			   MAX_PATH_BYTES, process->takeover);
 	path_output_warn(conf, &process->pid_file, "pid_file");
 	path_output_warn(conf, &process->takeover, "upgrade_socket");
-	if (process->user && rights_user_find(process->user, &user) == -ENOENT)
+	if (process->user && privileges_user_find(process->user, &user) == -ENOENT)
 		conf_warn(conf, &process->user, "cannot start as user \"%s\", which does not exist",
 			  process->user);
 }

@@ -28,9 +28,9 @@
 #include "core/base/obj.h"
 
 /* MAX_CALLS: the kernel numbers calls from 0, and adds about five a year. */
-enum { MAX_CALLS = 1024, YOUNG_CALLS = 64, NAME_BYTES = 32 };
+enum { MAX_CALLS = 1024, NEWER_CALLS = 64, NAME_BYTES = 32 };
 
-struct call {
+struct syscall_rule {
 	const char *name;
 	int refusal; /* errno; 0: allowed */
 	bool has_condition;
@@ -38,7 +38,7 @@ struct call {
 };
 
 /* clang-format off */
-static const struct call calls[] = {
+static const struct syscall_rule calls[] = {
 #define CALL(name_) { .name = #name_ },
 #define CALL_IF(name_, arg_, mask_, value_) \
 	{ .name = #name_, .has_condition = true, \
@@ -64,12 +64,12 @@ static const struct call calls[] = {
 static struct {
 	int fd;
 	_Atomic uint32_t refused[MAX_CALLS + 1]; /* by number; the last counts higher ones */
-	bool is_told[MAX_CALLS + 1];             /* main thread only */
+	bool is_reported[MAX_CALLS + 1];             /* main thread only */
 } the_sandbox = { .fd = -1 };
 
 /* ---- blocked calls ---- */
 
-static void result_set(ucontext_t *context, int64_t result)
+static void set_syscall_result(ucontext_t *context, int64_t result)
 {
 #if defined(__x86_64__)
 	context->uc_mcontext.gregs[REG_RAX] = result;
@@ -80,7 +80,7 @@ static void result_set(ucontext_t *context, int64_t result)
 #endif
 }
 
-static void on_refused(int signal, siginfo_t *info, void *context)
+static void on_sigsys(int signal, siginfo_t *info, void *context)
 {
 	static const uint64_t one = 1;
 	int saved_errno = errno;
@@ -90,7 +90,7 @@ static void on_refused(int signal, siginfo_t *info, void *context)
 	atomic_fetch_add_explicit(&the_sandbox.refused[MIN(call, MAX_CALLS)], 1,
 				  memory_order_relaxed);
 	(void)!write(the_sandbox.fd, &one, sizeof(one));
-	result_set(context, -EPERM);
+	set_syscall_result(context, -EPERM);
 	errno = saved_errno;
 }
 
@@ -118,22 +118,22 @@ void sandbox_read_refused(void (*on_refused_call)(void *arg, const struct sandbo
 		const struct sandbox_refusal refusal = {
 			.call = name ? name : number,
 			.times = times,
-			.is_first = !the_sandbox.is_told[i],
+			.is_first = !the_sandbox.is_reported[i],
 		};
-		the_sandbox.is_told[i] = true;
+		the_sandbox.is_reported[i] = true;
 		on_refused_call(arg, &refusal);
 	}
 }
 
 /* ---- the filter ---- */
 
-static void filter_drop(scmp_filter_ctx *filter)
+static void sandbox_filter_drop(scmp_filter_ctx *filter)
 {
 	if (*filter)
 		seccomp_release(*filter);
 }
 
-static int call_add(scmp_filter_ctx filter, const struct call *call, bool is_enforced)
+static int add_syscall_rule(scmp_filter_ctx filter, const struct syscall_rule *call, bool is_enforced)
 {
 	int number = seccomp_syscall_resolve_name(call->name);
 	uint32_t action = call->refusal && is_enforced ? SCMP_ACT_ERRNO((uint32_t)call->refusal)
@@ -147,7 +147,7 @@ static int call_add(scmp_filter_ctx filter, const struct call *call, bool is_enf
 
 /* A future glibc may use calls that are newer than libseccomp and the allowlist. They fail with
  * ENOSYS, as on an older kernel. */
-static int young_calls_add(scmp_filter_ctx filter)
+static int add_enosys_rules(scmp_filter_ctx filter)
 {
 	int first = 0, r = 0;
 
@@ -157,21 +157,21 @@ static int young_calls_add(scmp_filter_ctx filter)
 		if (name)
 			first = i + 1;
 	}
-	for (int i = first; r == 0 && i < first + YOUNG_CALLS; i++)
+	for (int i = first; r == 0 && i < first + NEWER_CALLS; i++)
 		r = seccomp_rule_add(filter, SCMP_ACT_ERRNO(ENOSYS), i, 0);
 	return r;
 }
 
-static int filter_load(bool is_enforced)
+static int sandbox_filter_load(bool is_enforced)
 {
-	CLEANUP(filter_drop)
+	CLEANUP(sandbox_filter_drop)
 	scmp_filter_ctx filter = seccomp_init(is_enforced ? SCMP_ACT_TRAP : SCMP_ACT_LOG);
 	int r = filter ? 0 : -ENOMEM;
 
 	for (size_t i = 0; r == 0 && i < ARRAY_LEN(calls); i++)
-		r = call_add(filter, &calls[i], is_enforced);
+		r = add_syscall_rule(filter, &calls[i], is_enforced);
 	if (r == 0 && is_enforced)
-		r = young_calls_add(filter);
+		r = add_enosys_rules(filter);
 	/* The programs never make 32-bit calls. */
 	if (r == 0)
 		r = seccomp_attr_set(filter, SCMP_FLTATR_ACT_BADARCH, SCMP_ACT_KILL_PROCESS);
@@ -188,9 +188,9 @@ static int filter_load(bool is_enforced)
 	return r < 0 ? err_new(r) : 0;
 }
 
-static int handler_set(void)
+static int install_sigsys_handler(void)
 {
-	struct sigaction action = { .sa_sigaction = on_refused,
+	struct sigaction action = { .sa_sigaction = on_sigsys,
 				    .sa_flags = SA_SIGINFO | SA_RESTART };
 
 	the_sandbox.fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
@@ -205,9 +205,9 @@ int sandbox_enter(enum sandbox_mode mode)
 
 	if (mode == SANDBOX_OFF || the_sandbox.fd >= 0)
 		return 0;
-	int r = is_enforced ? handler_set() : 0;
+	int r = is_enforced ? install_sigsys_handler() : 0;
 	if (r == 0)
-		r = filter_load(is_enforced);
+		r = sandbox_filter_load(is_enforced);
 	if (r < 0)
 		fd_drop(&the_sandbox.fd);
 	return err_pass(r);

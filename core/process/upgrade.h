@@ -12,6 +12,6 @@
 #include "core/process/process.h"
 
 /* Blocks until it is done. A failure is printed, and leaves the old process serving. */
-enum process_exit renew(const struct conf_section *section, const char *path);
+enum process_exit upgrade_or_reload(const struct conf_section *section, const char *path);
 /* Identifies the version of the executable file that this process was started from. */
-uint64_t renew_program_stamp(void);
+uint64_t upgrade_exe_version(void);

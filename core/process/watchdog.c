@@ -12,23 +12,23 @@
 #include "core/log/log.h"
 #include "core/process/process.h"
 
-enum { ROUNDS_A_TIMEOUT = 4, USEC_PER_MS = 1000, STUCK_ROUNDS = 2 };
+enum { ROUNDS_PER_TIMEOUT = 4, USEC_PER_MS = 1000, STUCK_ROUNDS = 2 };
 
-struct watched {
-	SLIST_ENTRY(watched) link;
+struct watched_thread {
+	SLIST_ENTRY(watched_thread) link;
 	struct mailbox *mailbox;
 	struct mail mail;
 	_Atomic bool is_unread;
 	unsigned n_missed; /* consecutive rounds */
 };
 
-static void on_mail(struct mail *mail, bool dropped)
+static void on_watchdog_ping(struct mail *mail, bool dropped)
 {
-	atomic_store(&CONTAINER_OF(mail, struct watched, mail)->is_unread, dropped);
+	atomic_store(&CONTAINER_OF(mail, struct watched_thread, mail)->is_unread, dropped);
 }
 
 /* Returns false if the previous ping is still unread. */
-static bool mail_again(struct watched *watched)
+static bool ping_thread(struct watched_thread *watched)
 {
 	if (!atomic_exchange(&watched->is_unread, true)) {
 		watched->n_missed = 0;
@@ -42,55 +42,55 @@ static bool mail_again(struct watched *watched)
 	return false;
 }
 
-static void on_round(void *arg)
+static void on_watchdog_round(void *arg)
 {
-	struct watchdog *dog = arg;
-	struct watched *watched;
+	struct watchdog *watchdog = arg;
+	struct watched_thread *watched;
 	bool all_live = true;
 
-	SLIST_FOREACH(watched, &dog->watched, link)
-	all_live &= mail_again(watched);
+	SLIST_FOREACH(watched, &watchdog->watched, link)
+	all_live &= ping_thread(watched);
 	if (all_live)
 		process_notify("WATCHDOG=1");
-	loop_timer_set(&dog->timer, mono_add_ms(loop_now(dog->loop), dog->period_ms));
+	loop_timer_set(&watchdog->timer, mono_add_ms(loop_now(watchdog->loop), watchdog->period_ms));
 }
 
-void watchdog_start(struct watchdog *dog, struct loop *loop)
+void watchdog_start(struct watchdog *watchdog, struct loop *loop)
 {
 	uint64_t timeout_ms = env_number("WATCHDOG_USEC") / USEC_PER_MS;
 	uint64_t pid = env_number("WATCHDOG_PID");
 
 	if (!timeout_ms || (pid && pid != (uint64_t)getpid()))
 		return;
-	dog->loop = loop;
-	dog->period_ms = (int64_t)MIN(timeout_ms, (uint64_t)INT32_MAX) / ROUNDS_A_TIMEOUT + 1;
-	loop_timer_init(&dog->timer, loop, on_round, dog);
-	on_round(dog);
+	watchdog->loop = loop;
+	watchdog->period_ms = (int64_t)MIN(timeout_ms, (uint64_t)INT32_MAX) / ROUNDS_PER_TIMEOUT + 1;
+	loop_timer_init(&watchdog->timer, loop, on_watchdog_round, watchdog);
+	on_watchdog_round(watchdog);
 }
 
-int watchdog_watch(struct watchdog *dog, struct mailbox *mailbox)
+int watchdog_watch(struct watchdog *watchdog, struct mailbox *mailbox)
 {
-	struct watched *watched = calloc(1, sizeof(*watched));
+	struct watched_thread *watched = calloc(1, sizeof(*watched));
 
 	if (!watched)
 		return err_new(-ENOMEM);
 	watched->mailbox = mailbox;
-	watched->mail.fn = on_mail;
-	SLIST_INSERT_HEAD(&dog->watched, watched, link);
+	watched->mail.fn = on_watchdog_ping;
+	SLIST_INSERT_HEAD(&watchdog->watched, watched, link);
 	return 0;
 }
 
-void watchdog_stop(struct watchdog *dog)
+void watchdog_stop(struct watchdog *watchdog)
 {
-	loop_timer_stop(&dog->timer);
+	loop_timer_stop(&watchdog->timer);
 }
 
-void watchdog_fini(struct watchdog *dog)
+void watchdog_fini(struct watchdog *watchdog)
 {
-	struct watched *watched, *next;
+	struct watched_thread *watched, *next;
 
-	watchdog_stop(dog);
-	SLIST_FOREACH_SAFE(watched, &dog->watched, link, next)
+	watchdog_stop(watchdog);
+	SLIST_FOREACH_SAFE(watched, &watchdog->watched, link, next)
 	free(watched);
 }
 
@@ -100,13 +100,13 @@ void watchdog_startup_begin(struct watchdog_startup *startup)
 	if (!env_number("WATCHDOG_USEC") ||
 	    loop_thread_init(&startup->thread, "startup", NULL, NULL) < 0)
 		return;
-	watchdog_start(&startup->dog, startup->thread.loop);
+	watchdog_start(&startup->watchdog, startup->thread.loop);
 	(void)loop_thread_start(&startup->thread);
 }
 
 void watchdog_startup_end(struct watchdog_startup *startup)
 {
 	loop_thread_stop(&startup->thread);
-	watchdog_stop(&startup->dog);
+	watchdog_stop(&startup->watchdog);
 	loop_thread_fini(&startup->thread);
 }

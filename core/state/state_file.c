@@ -31,8 +31,8 @@ const struct state_file state_plain = { .format = &format_plain, .mode = 0600 },
 
 /* ---- retries --------------------------------------------------------------------------------- */
 
-struct pending {
-	LIST_ENTRY(pending) link;
+struct pending_save {
+	LIST_ENTRY(pending_save) link;
 	const struct format *format;
 	char path[SMALL_FILE_PATH_MAX];
 	mode_t mode;
@@ -45,17 +45,17 @@ static struct {
 	pthread_cond_t stopped;
 	bool is_started, has_thread;
 	pthread_t thread;
-	LIST_HEAD(, pending) files;
+	LIST_HEAD(, pending_save) files;
 } retries = { .lock = PTHREAD_MUTEX_INITIALIZER, .stopped = PTHREAD_COND_INITIALIZER };
 
-static void pending_free(struct pending *file)
+static void pending_save_free(struct pending_save *file)
 {
 	LIST_REMOVE(file, link);
 	explicit_bzero(file->bytes, file->len); /* it may be a keyring */
 	free(file);
 }
 
-static void retry_save(struct pending *file)
+static void retry_save(struct pending_save *file)
 {
 	if (!storage_has_space(file->path))
 		return;
@@ -69,14 +69,14 @@ static void retry_save(struct pending *file)
 			  kv_str("msg", "the retried write failed; it is not retried again"));
 	else
 		LOG_INFO("storage.saved", kv_str("file", file->path));
-	pending_free(file);
+	pending_save_free(file);
 	if (LIST_EMPTY(&retries.files))
 		log_reminders_reset(); /* the next outage is reported at once */
 }
 
 static void *save_retry_thread(void *arg)
 {
-	struct pending *file, *next;
+	struct pending_save *file, *next;
 	struct timespec until;
 
 	(void)arg;
@@ -94,13 +94,13 @@ static void *save_retry_thread(void *arg)
 
 void state_files_stop_retries(void)
 {
-	struct pending *file, *next;
+	struct pending_save *file, *next;
 
 	pthread_mutex_lock(&retries.lock);
 	bool has_thread = retries.has_thread;
 	retries.is_started = retries.has_thread = false;
 	LIST_FOREACH_SAFE (file, &retries.files, link, next)
-		pending_free(file);
+		pending_save_free(file);
 	pthread_cond_signal(&retries.stopped);
 	pthread_mutex_unlock(&retries.lock);
 	if (has_thread)
@@ -110,24 +110,24 @@ void state_files_stop_retries(void)
 /* Before each write or removal, so that a retry cannot undo it. */
 static void save_retry_cancel(const char *path)
 {
-	struct pending *file, *next;
+	struct pending_save *file, *next;
 
 	pthread_mutex_lock(&retries.lock);
 	LIST_FOREACH_SAFE (file, &retries.files, link, next) {
 		if (strcmp(file->path, path) == 0)
-			pending_free(file);
+			pending_save_free(file);
 	}
 	pthread_mutex_unlock(&retries.lock);
 }
 
 void state_file_retry(const struct state_file *kind, const char *path, struct span bytes)
 {
-	struct pending *file = malloc(sizeof(*file) + bytes.len);
+	struct pending_save *file = malloc(sizeof(*file) + bytes.len);
 
 	MUST(!kind->no_retry);
 	if (!file)
 		return;
-	*file = (struct pending){ .format = kind->format, .mode = kind->mode, .len = bytes.len };
+	*file = (struct pending_save){ .format = kind->format, .mode = kind->mode, .len = bytes.len };
 	snprintf(file->path, sizeof(file->path), "%s", path);
 	if (bytes.len)
 		memcpy(file->bytes, bytes.at, bytes.len);
@@ -135,7 +135,7 @@ void state_file_retry(const struct state_file *kind, const char *path, struct sp
 	pthread_mutex_lock(&retries.lock);
 	LIST_INSERT_HEAD(&retries.files, file, link);
 	if (!retries.is_started || strlen(path) >= sizeof(file->path))
-		pending_free(file);
+		pending_save_free(file);
 	else if (!retries.has_thread)
 		retries.has_thread =
 			pthread_create(&retries.thread, NULL, save_retry_thread, NULL) == 0;
@@ -155,7 +155,7 @@ int state_file_save(const struct state_file *file, const char *path, struct span
 	save_retry_cancel(path);
 	int r = format_check(file->format, path);
 	if (r == 0 && file->no_sync)
-		r = small_file_write_soon(path, bytes, file->mode);
+		r = small_file_write_nosync(path, bytes, file->mode);
 	else if (r == 0)
 		r = small_file_write(path, bytes, file->mode);
 	if (storage_is_unwritable(r) && !file->no_retry)

@@ -23,7 +23,7 @@
 #include "core/base/obj.h"
 #include "core/tls/tls_priv.h"
 
-static void context_on_free(void *parent, void *pointer, CRYPTO_EX_DATA *ad, int index, long argl,
+static void on_tls_context_free(void *parent, void *pointer, CRYPTO_EX_DATA *ad, int index, long argl,
 			    void *argp)
 {
 	struct tls_context *tls = pointer;
@@ -43,16 +43,16 @@ static void context_on_free(void *parent, void *pointer, CRYPTO_EX_DATA *ad, int
 
 static int context_index;
 
-static void context_index_make(void)
+static void context_ex_index_init(void)
 {
-	context_index = SSL_CTX_get_ex_new_index(0, NULL, NULL, NULL, context_on_free);
+	context_index = SSL_CTX_get_ex_new_index(0, NULL, NULL, NULL, on_tls_context_free);
 }
 
-static int context_slot(void)
+static int context_ex_index(void)
 {
 	static pthread_once_t once = PTHREAD_ONCE_INIT;
 
-	pthread_once(&once, context_index_make);
+	pthread_once(&once, context_ex_index_init);
 	return context_index;
 }
 
@@ -72,13 +72,13 @@ const char *tls_failure_text(const SSL *ssl)
 	return text ? text : "TLS failed";
 }
 
-int tls_refuse(char *reterr, const char *file, const char *why, int r)
+int tls_error(char *reterr, const char *file, const char *why, int r)
 {
 	snprintf(reterr, TLS_ERROR_TEXT, "%.160s: %s", file ? file : "TLS", why);
 	return err_new(r);
 }
 
-int tls_refuse_ssl(char *reterr, const char *file, const char *what)
+int tls_error_from_ssl(char *reterr, const char *file, const char *what)
 {
 	char why[TLS_ERROR_TEXT];
 
@@ -86,29 +86,29 @@ int tls_refuse_ssl(char *reterr, const char *file, const char *what)
 		 tls_failure_text(NULL));
 	const char *cause = file ? tls_diagnose_encoding(file) : NULL;
 	ERR_clear_error();
-	return tls_refuse(reterr, file, cause ? cause : why, -EINVAL);
+	return tls_error(reterr, file, cause ? cause : why, -EINVAL);
 }
 
-static int key_refuse(char *reterr, const char *certificate_file, const char *key_file)
+static int tls_key_error(char *reterr, const char *certificate_file, const char *key_file)
 {
-	int r = tls_refuse_ssl(reterr, key_file, "cannot use the private key");
+	int r = tls_error_from_ssl(reterr, key_file, "cannot use the private key");
 	bool is_chain = false;
 	const char *cause = tls_diagnose_key(certificate_file, key_file, &is_chain);
 
 	ERR_clear_error();
-	return cause ? tls_refuse(reterr, is_chain ? certificate_file : key_file, cause, r) : r;
+	return cause ? tls_error(reterr, is_chain ? certificate_file : key_file, cause, r) : r;
 }
 
-int tls_file_need(const char *file, char *reterr)
+int tls_file_check(const char *file, char *reterr)
 {
 	struct stat st;
 
 	if (stat(file, &st) != 0 || access(file, R_OK) != 0) {
 		int e = errno;
-		return tls_refuse(reterr, file, err_text(-e), -e);
+		return tls_error(reterr, file, err_text(-e), -e);
 	}
 	if (!S_ISREG(st.st_mode)) /* opening a FIFO could block forever */
-		return tls_refuse(reterr, file, "not a regular file", -EINVAL);
+		return tls_error(reterr, file, "not a regular file", -EINVAL);
 	return 0;
 }
 
@@ -138,7 +138,7 @@ int tls_key_log(const char *file)
 }
 
 /* A line is one write, so the lines of several threads do not mix. */
-static void on_key(const SSL *ssl, const char *line)
+static void on_key_log_line(const SSL *ssl, const char *line)
 {
 	char *text = NULL;
 	int len = asprintf(&text, "%s\n", line);
@@ -153,7 +153,7 @@ static void on_key(const SSL *ssl, const char *line)
 	free(text);
 }
 
-static void context_tune(SSL_CTX *ctx)
+static void tls_context_set_defaults(SSL_CTX *ctx)
 {
 	SSL_CTX_set_options(ctx, SSL_OP_NO_COMPRESSION | SSL_OP_NO_RENEGOTIATION);
 	SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ENABLE_PARTIAL_WRITE |
@@ -161,7 +161,7 @@ static void context_tune(SSL_CTX *ctx)
 	SSL_CTX_set_read_ahead(ctx, 1);
 	SSL_CTX_set_default_passwd_cb(ctx, no_password);
 	if (key_log_fd >= 0)
-		SSL_CTX_set_keylog_callback(ctx, on_key);
+		SSL_CTX_set_keylog_callback(ctx, on_key_log_line);
 }
 
 int tls_context_new(const SSL_METHOD *method, struct span alpn, SSL_CTX **ret_ctx)
@@ -177,37 +177,37 @@ int tls_context_new(const SSL_METHOD *method, struct span alpn, SSL_CTX **ret_ct
 	pthread_mutex_init(&tls->lock, NULL);
 	if (alpn.len)
 		memcpy(tls->alpn, alpn.at, alpn.len);
-	if (SSL_CTX_set_ex_data(ctx, context_slot(), tls) != 1) {
+	if (SSL_CTX_set_ex_data(ctx, context_ex_index(), tls) != 1) {
 		OBJ_FREE(tls);
 		return err_new(-ENOMEM);
 	}
-	context_tune(ctx);
+	tls_context_set_defaults(ctx);
 	*ret_ctx = TAKE(ctx);
 	return 0;
 }
 
 struct tls_context *tls_context_of(const SSL_CTX *ctx)
 {
-	return OBJ_CAST(struct tls_context, SSL_CTX_get_ex_data(ctx, context_slot()), TLS_KIND);
+	return OBJ_CAST(struct tls_context, SSL_CTX_get_ex_data(ctx, context_ex_index()), TLS_KIND);
 }
 
 int tls_certificate_load(SSL_CTX *ctx, const char *certificate_file, const char *key_file,
 			 char *reterr)
 {
 	const char *key = key_file ? key_file : certificate_file;
-	int r = tls_file_need(certificate_file, reterr);
+	int r = tls_file_check(certificate_file, reterr);
 
 	if (r == 0)
-		r = tls_file_need(key, reterr);
+		r = tls_file_check(key, reterr);
 	if (r < 0)
 		return err_pass(r);
 	if (SSL_CTX_use_certificate_chain_file(ctx, certificate_file) != 1)
-		return tls_refuse_ssl(reterr, certificate_file, "no certificate in PEM form");
+		return tls_error_from_ssl(reterr, certificate_file, "no certificate in PEM form");
 	const X509 *leaf = SSL_CTX_get0_certificate(ctx);
 	/* This also checks the key against the certificate of the same key type. */
 	if (SSL_CTX_use_PrivateKey_file(ctx, key, SSL_FILETYPE_PEM) != 1 ||
 	    SSL_CTX_check_private_key(ctx) != 1 || SSL_CTX_get0_certificate(ctx) != leaf)
-		return key_refuse(reterr, certificate_file, key);
+		return tls_key_error(reterr, certificate_file, key);
 	tls_diagnose_dates(leaf, certificate_file);
 	return 0;
 }
@@ -215,27 +215,27 @@ int tls_certificate_load(SSL_CTX *ctx, const char *certificate_file, const char 
 int tls_client_new(const struct tls_client_conf *conf, struct tls_context **ret_tls, char *reterr)
 {
 	CLEANUP(tls_ctx_drop) SSL_CTX *ctx = NULL;
-	const char *about = conf->ca_file ? conf->ca_file : "system's certificates";
+	const char *source = conf->ca_file ? conf->ca_file : "system's certificates";
 
 	int r = tls_context_new(TLS_client_method(), SPAN_NONE, &ctx);
 	if (r < 0)
-		return tls_refuse(reterr, about, err_text(r), r);
+		return tls_error(reterr, source, err_text(r), r);
 	SSL_CTX_set_min_proto_version(ctx, conf->min_version ? conf->min_version : TLS1_2_VERSION);
 	if (conf->max_version)
 		SSL_CTX_set_max_proto_version(ctx, conf->max_version);
 	tls_resume_allow(ctx);
 	if (conf->alpn_len &&
 	    SSL_CTX_set_alpn_protos(ctx, conf->alpn, (unsigned)conf->alpn_len) != 0)
-		return tls_refuse(reterr, about, err_text(-ENOMEM), err_new(-ENOMEM));
+		return tls_error(reterr, source, err_text(-ENOMEM), err_new(-ENOMEM));
 	SSL_CTX_set_verify(ctx, conf->insecure ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, NULL);
 	if (conf->ca_file) {
-		r = tls_file_need(conf->ca_file, reterr);
+		r = tls_file_check(conf->ca_file, reterr);
 		if (r < 0)
 			return err_pass(r);
 		if (SSL_CTX_load_verify_file(ctx, conf->ca_file) != 1)
-			return tls_refuse_ssl(reterr, conf->ca_file, "no certificates in PEM form");
+			return tls_error_from_ssl(reterr, conf->ca_file, "no certificates in PEM form");
 	} else if (!conf->insecure && SSL_CTX_set_default_verify_paths(ctx) != 1) {
-		return tls_refuse_ssl(reterr, about, "not found");
+		return tls_error_from_ssl(reterr, source, "not found");
 	}
 	if (conf->certificate_file) {
 		r = tls_certificate_load(ctx, conf->certificate_file, conf->key_file, reterr);
@@ -260,7 +260,7 @@ void tls_unref(struct tls_context *tls)
 	SSL_CTX_free(tls->ctx);
 }
 
-static bool ssl_expect(SSL *ssl, const char *server_name)
+static bool ssl_set_peer_name(SSL *ssl, const char *server_name)
 {
 	struct addr ip;
 
@@ -288,7 +288,7 @@ SSL *tls_ssl_new(struct tls_context *tls, const char *server_name)
 	}
 	SSL_set_connect_state(ssl);
 	MUST(server_name);
-	if (!ssl_expect(ssl, server_name)) {
+	if (!ssl_set_peer_name(ssl, server_name)) {
 		SSL_free(ssl);
 		return NULL;
 	}

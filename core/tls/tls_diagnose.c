@@ -52,7 +52,7 @@ static int on_passphrase(char *at, int size, int for_writing, void *arg)
 }
 
 /* The position of the key's certificate in the file, from 1; 0 if there is none. */
-static unsigned position_of(const EVP_PKEY *key, const char *certificate_file)
+static unsigned key_cert_position(const EVP_PKEY *key, const char *certificate_file)
 {
 	CLEANUP(bio_drop) BIO *bio = BIO_new_file(certificate_file, "rb");
 	bool is_encrypted = false;
@@ -96,7 +96,7 @@ const char *tls_diagnose_key(const char *certificate_file, const char *key_file,
 				: "no private key in PEM form; the file needs a complete PRIVATE "
 				  "KEY block";
 	}
-	size_t position = position_of(key, certificate_file);
+	size_t position = key_cert_position(key, certificate_file);
 	EVP_PKEY_free(key);
 	*ret_is_chain = position > 1;
 	return by_position[MIN(position, ARRAY_LEN(by_position) - 1)];

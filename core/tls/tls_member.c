@@ -13,77 +13,77 @@
 
 /* ---- verifying the peer ---- */
 
-static _Atomic int vouched_index = -1;
+static _Atomic int member_ex_index = -1;
 
-static void vouched_on_free(void *parent, void *pointer, CRYPTO_EX_DATA *ad, int index, long argl,
+static void on_member_ex_free(void *parent, void *pointer, CRYPTO_EX_DATA *ad, int index, long argl,
 			    void *argp)
 {
 	(void)parent, (void)ad, (void)index, (void)argl, (void)argp;
 	free(pointer);
 }
 
-static void vouched_index_make(void)
+static void member_ex_index_init(void)
 {
-	vouched_index = SSL_get_ex_new_index(0, NULL, NULL, NULL, vouched_on_free);
+	member_ex_index = SSL_get_ex_new_index(0, NULL, NULL, NULL, on_member_ex_free);
 }
 
-const void *tls_vouched(const SSL *ssl)
+const void *tls_member_of(const SSL *ssl)
 {
-	int index = vouched_index;
+	int index = member_ex_index;
 
 	return index < 0 ? NULL : SSL_get_ex_data(ssl, index);
 }
 
-static bool shown_read(X509 *certificate, struct tls_shown *shown)
+static bool member_peer_read(X509 *certificate, struct tls_member_peer *peer)
 {
 	const EVP_PKEY *key = X509_get0_pubkey(certificate);
 	const ASN1_OCTET_STRING *data = X509_get0_subject_key_id(certificate);
-	size_t len = sizeof(shown->key);
+	size_t len = sizeof(peer->key);
 
 	if (!data || !key || EVP_PKEY_get_id(key) != EVP_PKEY_ED25519 ||
-	    EVP_PKEY_get_raw_public_key(key, shown->key, &len) != 1)
+	    EVP_PKEY_get_raw_public_key(key, peer->key, &len) != 1)
 		return false;
-	shown->voucher = span_of(ASN1_STRING_get0_data(data), (size_t)ASN1_STRING_length(data));
+	peer->member_cert = span_of(ASN1_STRING_get0_data(data), (size_t)ASN1_STRING_length(data));
 	return true;
 }
 
-static int on_verify(X509_STORE_CTX *store, void *arg)
+static int on_member_verify(X509_STORE_CTX *store, void *arg)
 {
 	const struct tls_context *tls = OBJ_CAST(struct tls_context, arg, TLS_KIND);
 	SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
-	struct tls_shown shown = { .authority = tls->authority };
-	void *vouched = NULL;
+	struct tls_member_peer peer = { .ca_key = tls->ca_key };
+	void *member = NULL;
 
 	if (!tls->is_server)
-		shown.expected = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name) ?: "";
-	if (!tls_vouched(ssl) && shown_read(X509_STORE_CTX_get0_cert(store), &shown))
-		vouched = tls->judge(&shown);
-	if (vouched && SSL_set_ex_data(ssl, vouched_index, vouched) == 1)
+		peer.expected = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name) ?: "";
+	if (!tls_member_of(ssl) && member_peer_read(X509_STORE_CTX_get0_cert(store), &peer))
+		member = tls->verify(&peer);
+	if (member && SSL_set_ex_data(ssl, member_ex_index, member) == 1)
 		return 1;
-	free(vouched);
+	free(member);
 	X509_STORE_CTX_set_error(store, X509_V_ERR_CERT_REJECTED);
 	return 0;
 }
 
 /* ---- the local certificate ---- */
 
-static bool voucher_add(X509 *certificate, struct span voucher)
+static bool x509_add_member_cert(X509 *certificate, struct span member_cert)
 {
 	ASN1_OCTET_STRING *data = ASN1_OCTET_STRING_new();
-	bool done = data && ASN1_OCTET_STRING_set(data, voucher.at, (int)voucher.len) == 1 &&
+	bool done = data && ASN1_OCTET_STRING_set(data, member_cert.at, (int)member_cert.len) == 1 &&
 		    X509_add1_ext_i2d(certificate, NID_subject_key_identifier, data, 0, 0) == 1;
 
 	ASN1_OCTET_STRING_free(data);
 	return done;
 }
 
-static bool certificate_use(SSL_CTX *ctx, EVP_PKEY *key, struct span voucher)
+static bool self_signed_cert_use(SSL_CTX *ctx, EVP_PKEY *key, struct span member_cert)
 {
 	X509 *certificate = X509_new();
 	bool done = certificate && X509_set_version(certificate, X509_VERSION_3) == 1 &&
 		    ASN1_TIME_set(X509_getm_notBefore(certificate), 0) &&
 		    ASN1_TIME_set(X509_getm_notAfter(certificate), 0) &&
-		    X509_set_pubkey(certificate, key) == 1 && voucher_add(certificate, voucher) &&
+		    X509_set_pubkey(certificate, key) == 1 && x509_add_member_cert(certificate, member_cert) &&
 		    X509_sign(certificate, key, NULL) > 0 &&
 		    SSL_CTX_use_cert_and_key(ctx, certificate, key, NULL, 1) == 1;
 
@@ -91,29 +91,29 @@ static bool certificate_use(SSL_CTX *ctx, EVP_PKEY *key, struct span voucher)
 	return done;
 }
 
-int tls_vouch_new(const struct tls_vouch_conf *conf, struct tls_context **ret_tls)
+int tls_member_new(const struct tls_member_conf *conf, struct tls_context **ret_tls)
 {
 	static pthread_once_t once = PTHREAD_ONCE_INIT;
 	const struct span alpn = SPAN_LIT("\x02h2");
 	CLEANUP(tls_ctx_drop) SSL_CTX *ctx = NULL;
 
-	pthread_once(&once, vouched_index_make);
+	pthread_once(&once, member_ex_index_init);
 	int r = tls_context_new(conf->is_server ? TLS_server_method() : TLS_client_method(), alpn,
 				&ctx);
 	if (r < 0)
 		return err_pass(r);
 	struct tls_context *tls = tls_context_of(ctx);
 	tls->is_server = conf->is_server;
-	tls->judge = conf->judge;
-	memcpy(tls->authority, conf->authority, sizeof(tls->authority));
+	tls->verify = conf->verify;
+	memcpy(tls->ca_key, conf->ca_key, sizeof(tls->ca_key));
 	SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
-	SSL_CTX_set_cert_verify_callback(ctx, on_verify, tls);
+	SSL_CTX_set_cert_verify_callback(ctx, on_member_verify, tls);
 	SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
 	SSL_CTX_set_num_tickets(ctx, 0);
-	SSL_CTX_set_alpn_select_cb(ctx, tls_alpn_choose, NULL);
-	if (vouched_index < 0 || SSL_CTX_set_min_proto_version(ctx, TLS1_3_VERSION) != 1 ||
+	SSL_CTX_set_alpn_select_cb(ctx, tls_alpn_select, NULL);
+	if (member_ex_index < 0 || SSL_CTX_set_min_proto_version(ctx, TLS1_3_VERSION) != 1 ||
 	    SSL_CTX_set_alpn_protos(ctx, alpn.at, (unsigned)alpn.len) != 0 ||
-	    !certificate_use(ctx, sign_key_pkey(conf->key), conf->voucher)) {
+	    !self_signed_cert_use(ctx, sign_key_pkey(conf->key), conf->member_cert)) {
 		ERR_clear_error();
 		return err_new(-EIO);
 	}

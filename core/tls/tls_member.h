@@ -9,21 +9,21 @@
 #include "core/base/crypto.h"
 #include "core/tls/tls.h"
 
-struct tls_shown {
-	const uint8_t *authority; /* from tls_member_conf */
+struct tls_member_peer {
+	const uint8_t *ca_key; /* from tls_member_conf */
 	uint8_t key[CRYPTO_KEY_BYTES];
-	struct span voucher;
+	struct span member_cert;
 	const char *expected; /* conn_target.server_name; NULL on the server side */
 };
 /* Runs on the connection's thread. Returns malloc()ed data for conn_info_member(); NULL rejects. */
-typedef void *(*tls_vouch_fn)(const struct tls_shown *shown);
+typedef void *(*tls_member_verify_fn)(const struct tls_member_peer *peer);
 
-struct tls_vouch_conf {
+struct tls_member_conf {
 	bool is_server;
 	const struct sign_key *key;
-	struct span voucher;
-	const uint8_t *authority; /* CRYPTO_KEY_BYTES, for `verify` */
-	tls_vouch_fn judge;
+	struct span member_cert;
+	const uint8_t *ca_key; /* CRYPTO_KEY_BYTES, for `verify` */
+	tls_member_verify_fn verify;
 };
 /* Nothing is borrowed. Errors: -ENOMEM, -EIO. */
-int tls_vouch_new(const struct tls_vouch_conf *conf, struct tls_context **ret_tls);
+int tls_member_new(const struct tls_member_conf *conf, struct tls_context **ret_tls);

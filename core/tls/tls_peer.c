@@ -10,7 +10,7 @@
 
 #include "core/base/crypto.h"
 
-static struct span name_text(const X509_NAME *name, struct arena *arena)
+static struct span x509_name_text(const X509_NAME *name, struct arena *arena)
 {
 	BIO *bio = BIO_new(BIO_s_mem());
 	struct span text = SPAN_NONE;
@@ -24,7 +24,7 @@ static struct span name_text(const X509_NAME *name, struct arena *arena)
 	return text;
 }
 
-static struct span hex(struct span bytes, struct arena *arena)
+static struct span hex_in_arena(struct span bytes, struct arena *arena)
 {
 	static const char digits[] = "0123456789abcdef";
 	uint8_t *out = arena_take_bytes(arena, bytes.len * 2);
@@ -38,7 +38,7 @@ static struct span hex(struct span bytes, struct arena *arena)
 	return span_of(out, bytes.len * 2);
 }
 
-static void der_read(const X509 *certificate, struct arena *arena, struct tls_peer *peer)
+static void peer_cert_read_der(const X509 *certificate, struct arena *arena, struct tls_peer *peer)
 {
 	uint8_t hash[CRYPTO_HASH_BYTES];
 	uint8_t *der = NULL;
@@ -48,7 +48,7 @@ static void der_read(const X509 *certificate, struct arena *arena, struct tls_pe
 		return;
 	struct span bytes = span_of(der, (size_t)len);
 	if (crypto_sha256(bytes, hash) == 0)
-		peer->fingerprint = hex(span_of(hash, sizeof(hash)), arena);
+		peer->fingerprint = hex_in_arena(span_of(hash, sizeof(hash)), arena);
 	size_t n = 4 * ((bytes.len + 2) / 3);
 	uint8_t *text = arena_take_bytes(arena, n + 1);
 	if (text) {
@@ -66,15 +66,15 @@ bool tls_peer_read(const SSL *ssl, struct arena *arena, struct tls_peer *ret_pee
 	if (!certificate)
 		return false;
 	const ASN1_INTEGER *serial = X509_get0_serialNumber(certificate);
-	ret_peer->subject = name_text(X509_get_subject_name(certificate), arena);
-	ret_peer->issuer = name_text(X509_get_issuer_name(certificate), arena);
-	ret_peer->serial = hex(
+	ret_peer->subject = x509_name_text(X509_get_subject_name(certificate), arena);
+	ret_peer->issuer = x509_name_text(X509_get_issuer_name(certificate), arena);
+	ret_peer->serial = hex_in_arena(
 		span_of(ASN1_STRING_get0_data(serial), (size_t)ASN1_STRING_length(serial)), arena);
-	der_read(certificate, arena, ret_peer);
+	peer_cert_read_der(certificate, arena, ret_peer);
 	return true;
 }
 
-int64_t tls_peer_until_s(const SSL *ssl)
+int64_t tls_peer_expiry_s(const SSL *ssl)
 {
 	const X509 *certificate = SSL_get0_peer_certificate(ssl);
 	struct tm tm;
@@ -85,11 +85,11 @@ int64_t tls_peer_until_s(const SSL *ssl)
 }
 
 /* A client without SNI got the default certificate, and may request any host. */
-bool tls_ssl_asked(const SSL *ssl, struct span host)
+bool tls_ssl_sni_matches(const SSL *ssl, struct span host)
 {
-	const char *asked = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
+	const char *sni = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
 
-	return !asked || host.len == 0 || span_ieq(span_str(asked), host);
+	return !sni || host.len == 0 || span_ieq(span_str(sni), host);
 }
 
 /* A client whose SNI name no certificate covers also got the default certificate, and may request
@@ -97,10 +97,10 @@ bool tls_ssl_asked(const SSL *ssl, struct span host)
 bool tls_ssl_covers(const SSL *ssl, struct span host)
 {
 	const struct tls_context *tls = tls_context_of(SSL_get_SSL_CTX(ssl));
-	const char *asked = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
+	const char *sni = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
 	char name[TLS_NAME_MAX + 1];
 
-	if (!asked || !tls_server_covers(tls, asked))
+	if (!sni || !tls_server_covers(tls, sni))
 		return true;
 	if (host.len > 2 && host.at[0] == '[') /* an IPv6 literal */
 		host = span_of(host.at + 1, host.len - 2);

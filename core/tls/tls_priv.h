@@ -34,8 +34,8 @@ struct tls_context {
 	struct tls_tickets *tickets; /* a reference; NULL: OpenSSL's own keys */
 	struct tls_certificate certificates[TLS_MAX_CERTIFICATES];
 	size_t n_certificates;
-	tls_vouch_fn judge; /* NULL: X.509 verification */
-	uint8_t authority[CRYPTO_KEY_BYTES];
+	tls_member_verify_fn verify; /* NULL: X.509 verification */
+	uint8_t ca_key[CRYPTO_KEY_BYTES];
 	pthread_mutex_t lock;
 	size_t alpn_len;
 	uint8_t alpn[];
@@ -47,9 +47,9 @@ struct tls_context *tls_context_of(const SSL_CTX *ctx);
 int tls_certificate_load(SSL_CTX *ctx, const char *certificate_file, const char *key_file,
 			 char *reterr);
 /* Sets reterr to "FILE: why" and returns r. */
-int tls_refuse(char *reterr, const char *file, const char *why, int r);
-int tls_refuse_ssl(char *reterr, const char *file, const char *what); /* -EINVAL */
-int tls_file_need(const char *file, char *reterr);                    /* a readable regular file */
+int tls_error(char *reterr, const char *file, const char *why, int r);
+int tls_error_from_ssl(char *reterr, const char *file, const char *what); /* -EINVAL */
+int tls_file_check(const char *file, char *reterr);                    /* a readable regular file */
 static inline void tls_ctx_drop(SSL_CTX **ctx)
 {
 	SSL_CTX_free(*ctx);
@@ -61,14 +61,14 @@ SSL *tls_ssl_new(struct tls_context *tls, const char *server_name);
 /* As conn_info_peer_cert(). */
 bool tls_peer_read(const SSL *ssl, struct arena *arena, struct tls_peer *ret_peer);
 /* As conn_info_member(). */
-const void *tls_vouched(const SSL *ssl);
+const void *tls_member_of(const SSL *ssl);
 /* For SSL_CTX_set_alpn_select_cb(): selects from the context's list. */
-int tls_alpn_choose(SSL *ssl, const uint8_t **ret_out, uint8_t *ret_len, const uint8_t *in,
+int tls_alpn_select(SSL *ssl, const uint8_t **ret_out, uint8_t *ret_len, const uint8_t *in,
 		    unsigned in_len, void *arg);
 /* As conn_peer_expiry_s(). */
-int64_t tls_peer_until_s(const SSL *ssl);
+int64_t tls_peer_expiry_s(const SSL *ssl);
 /* The two steps of conn_info_covers_host(): a cheap SNI comparison, then the certificate. */
-bool tls_ssl_asked(const SSL *ssl, struct span host);
+bool tls_ssl_sni_matches(const SSL *ssl, struct span host);
 bool tls_ssl_covers(const SSL *ssl, struct span host);
 /* Makes a client context store each session in the tls_resume of its connection. */
 void tls_resume_allow(SSL_CTX *ctx);

@@ -50,7 +50,7 @@ bool tls_resume_has(const struct tls_resume *resume)
 }
 
 /* Receives a new session (in TLS 1.3, after the handshake). Returning 1 takes ownership. */
-static int on_session(SSL *ssl, SSL_SESSION *session)
+static int on_new_tls_session(SSL *ssl, SSL_SESSION *session)
 {
 	struct tls_resume *resume = SSL_get_app_data(ssl);
 
@@ -65,7 +65,7 @@ static int on_session(SSL *ssl, SSL_SESSION *session)
 void tls_resume_allow(SSL_CTX *ctx)
 {
 	SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_CLIENT | SSL_SESS_CACHE_NO_INTERNAL);
-	SSL_CTX_sess_set_new_cb(ctx, on_session);
+	SSL_CTX_sess_set_new_cb(ctx, on_new_tls_session);
 }
 
 void tls_resume_use(struct tls_resume *resume, SSL *ssl)

@@ -33,12 +33,12 @@ static const char intermediate_ciphers[] =
 
 /* AES-128 is the cheapest with hardware support. A client without it lists ChaCha20 first and gets
  * that (SSL_OP_PRIORITIZE_CHACHA), so the server can keep its own order. */
-static const char usual_suites[] =
+static const char default_suites[] =
 	"TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256";
 
 /* RFC 7301 3.2: no common protocol is a fatal no_application_protocol. The context is looked up
  * from the connection: SNI may have changed it. */
-int tls_alpn_choose(SSL *ssl, const uint8_t **ret_out, uint8_t *ret_len, const uint8_t *in,
+int tls_alpn_select(SSL *ssl, const uint8_t **ret_out, uint8_t *ret_len, const uint8_t *in,
 		    unsigned in_len, void *arg)
 {
 	const struct tls_context *tls = tls_context_of(SSL_get_SSL_CTX(ssl));
@@ -55,8 +55,8 @@ int tls_alpn_choose(SSL *ssl, const uint8_t **ret_out, uint8_t *ret_len, const u
 /* ---- tickets -----------------------------------------------------------------------------------
  */
 
-static int cipher_begin(EVP_CIPHER_CTX *cipher, EVP_MAC_CTX *mac, const struct tls_ticket_key *key,
-			const uint8_t *iv, int seal)
+static int ticket_cipher_init(EVP_CIPHER_CTX *cipher, EVP_MAC_CTX *mac, const struct tls_ticket_key *key,
+			const uint8_t *iv, int encrypt)
 {
 	char digest[] = "SHA256";
 	union {
@@ -70,27 +70,27 @@ static int cipher_begin(EVP_CIPHER_CTX *cipher, EVP_MAC_CTX *mac, const struct t
 		OSSL_PARAM_construct_end(),
 	};
 
-	return EVP_CipherInit_ex(cipher, EVP_aes_256_cbc(), NULL, key->aes, iv, seal) == 1 &&
+	return EVP_CipherInit_ex(cipher, EVP_aes_256_cbc(), NULL, key->aes, iv, encrypt) == 1 &&
 	       EVP_MAC_CTX_set_params(mac, params) == 1;
 }
 
 /* Returns, as OpenSSL requires: 0 unknown key, -1 error, 1 success, 2 success and renew the ticket.
  */
-static int on_ticket(SSL *ssl, uint8_t *name, uint8_t *iv, EVP_CIPHER_CTX *cipher, EVP_MAC_CTX *mac,
-		     int seal)
+static int on_session_ticket(SSL *ssl, uint8_t *name, uint8_t *iv, EVP_CIPHER_CTX *cipher, EVP_MAC_CTX *mac,
+		     int encrypt)
 {
 	const struct tls_context *tls = tls_context_of(SSL_get_SSL_CTX(ssl));
 	struct tls_ticket_key key;
 	bool old = false;
 
-	if (!tls->tickets || !tls_tickets_find(tls->tickets, seal ? NULL : name, &key, &old))
+	if (!tls->tickets || !tls_tickets_find(tls->tickets, encrypt ? NULL : name, &key, &old))
 		return 0;
-	if (seal) {
+	if (encrypt) {
 		memcpy(name, key.name, sizeof(key.name));
 		if (crypto_random(iv, EVP_MAX_IV_LENGTH) < 0)
 			return -1;
 	}
-	int done = cipher_begin(cipher, mac, &key, iv, seal);
+	int done = ticket_cipher_init(cipher, mac, &key, iv, encrypt);
 	crypto_wipe(&key, sizeof(key));
 	if (!done)
 		return -1;
@@ -98,15 +98,15 @@ static int on_ticket(SSL *ssl, uint8_t *name, uint8_t *iv, EVP_CIPHER_CTX *ciphe
 	return old || SSL_version(ssl) == TLS1_3_VERSION ? 2 : 1;
 }
 
-static void file_add(struct buf *text, const char *file)
+static void policy_add_file(struct buf *text, const char *file)
 {
 	BIO *bio = file ? BIO_new_file(file, "r") : NULL;
-	uint8_t *room;
+	uint8_t *space;
 	int n;
 
 	buf_add_byte(text, '|');
-	while (bio && (room = buf_room(text, READ_BYTES)) &&
-	       (n = BIO_read(bio, room, READ_BYTES)) > 0)
+	while (bio && (space = buf_reserve(text, READ_BYTES)) &&
+	       (n = BIO_read(bio, space, READ_BYTES)) > 0)
 		buf_grew(text, (size_t)n);
 	BIO_free(bio);
 }
@@ -121,7 +121,7 @@ static void policy_add_name(struct span name, void *arg)
 
 /* Sets the session ID context, which must match for OpenSSL to resume a session. A resumed session
  * is not verified again, so the digest covers everything that verified it. */
-static int policy_set(const struct tls_context *tls, const struct tls_server_conf *conf)
+static int session_id_context_set(const struct tls_context *tls, const struct tls_server_conf *conf)
 {
 	uint8_t digest[CRYPTO_HASH_BYTES];
 	struct buf text;
@@ -129,8 +129,8 @@ static int policy_set(const struct tls_context *tls, const struct tls_server_con
 	buf_init(&text, MAX_POLICY_BYTES);
 	buf_printf(&text, "%s|%d|%d", conf->policy ? conf->policy : "", conf->client_required,
 		   conf->client_depth);
-	file_add(&text, conf->client_ca_file);
-	file_add(&text, conf->client_crl_file);
+	policy_add_file(&text, conf->client_ca_file);
+	policy_add_file(&text, conf->client_crl_file);
 	tls_server_names(tls, policy_add_name, &text);
 	int r = text.failed ? err_new(-ENOMEM) : crypto_sha256(buf_span(&text), digest);
 	buf_fini(&text);
@@ -139,7 +139,7 @@ static int policy_set(const struct tls_context *tls, const struct tls_server_con
 	return err_pass(r);
 }
 
-static void sessions_set(SSL_CTX *ctx, const struct tls_server_conf *conf)
+static void tls_sessions_configure(SSL_CTX *ctx, const struct tls_server_conf *conf)
 {
 	struct tls_context *tls = tls_context_of(ctx);
 	int64_t timeout_s =
@@ -154,7 +154,7 @@ static void sessions_set(SSL_CTX *ctx, const struct tls_server_conf *conf)
 	if (!conf->tickets)
 		return;
 	tls->tickets = tls_tickets_ref(conf->tickets);
-	SSL_CTX_set_tlsext_ticket_key_evp_cb(ctx, on_ticket);
+	SSL_CTX_set_tlsext_ticket_key_evp_cb(ctx, on_session_ticket);
 }
 
 /* ---- client certificates ---- */
@@ -163,29 +163,29 @@ static int crl_load(SSL_CTX *ctx, const char *file, char *reterr)
 {
 	X509_STORE *store = SSL_CTX_get_cert_store(ctx);
 	X509_LOOKUP *lookup = X509_STORE_add_lookup(store, X509_LOOKUP_file());
-	int r = tls_file_need(file, reterr);
+	int r = tls_file_check(file, reterr);
 
 	if (r < 0)
 		return err_pass(r);
 	if (!lookup || X509_load_crl_file(lookup, file, X509_FILETYPE_PEM) < 1)
-		return tls_refuse_ssl(reterr, file, "no revocation list in PEM form");
+		return tls_error_from_ssl(reterr, file, "no revocation list in PEM form");
 	X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK);
 	return 0;
 }
 
-static int client_set(SSL_CTX *ctx, const struct tls_server_conf *conf, char *reterr)
+static int client_auth_configure(SSL_CTX *ctx, const struct tls_server_conf *conf, char *reterr)
 {
 	int mode = SSL_VERIFY_PEER | (conf->client_required ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0);
 
 	if (!conf->client_ca_file)
 		return 0;
-	int r = tls_file_need(conf->client_ca_file, reterr);
+	int r = tls_file_check(conf->client_ca_file, reterr);
 	if (r < 0)
 		return err_pass(r);
 	STACK_OF(X509_NAME) *names = SSL_load_client_CA_file(conf->client_ca_file);
 	if (!names || SSL_CTX_load_verify_file(ctx, conf->client_ca_file) != 1) {
 		sk_X509_NAME_pop_free(names, X509_NAME_free);
-		return tls_refuse_ssl(reterr, conf->client_ca_file, "no certificates in PEM form");
+		return tls_error_from_ssl(reterr, conf->client_ca_file, "no certificates in PEM form");
 	}
 	SSL_CTX_set_client_CA_list(ctx, names);
 	SSL_CTX_set_verify(ctx, mode, NULL);
@@ -212,7 +212,7 @@ static uint8_t *staple_copy(struct tls_context *tls, struct tls_certificate *cer
 }
 
 /* The client requested OCSP status. The certificate has been selected by now. */
-static int on_status(SSL *ssl, void *arg)
+static int on_ocsp_status(SSL *ssl, void *arg)
 {
 	struct tls_context *tls = tls_context_of(SSL_get_SSL_CTX(ssl));
 	const X509 *leaf = SSL_get_certificate(ssl);
@@ -252,7 +252,7 @@ static bool has_weak_cipher(const SSL_CTX *ctx)
 #define CLASSICAL_GROUPS "X25519:P-256:P-384"
 
 /* False if this OpenSSL does not have one of the groups. */
-static bool groups_set(SSL_CTX *ctx, const char *groups)
+static bool tls_groups_set(SSL_CTX *ctx, const char *groups)
 {
 	char list[256];
 
@@ -263,30 +263,30 @@ static bool groups_set(SSL_CTX *ctx, const char *groups)
 	return false;
 }
 
-static int ciphers_set(SSL_CTX *ctx, const struct tls_server_conf *conf, char *reterr)
+static int tls_ciphers_set(SSL_CTX *ctx, const struct tls_server_conf *conf, char *reterr)
 {
 	const char *ciphers = conf->ciphers ? conf->ciphers : intermediate_ciphers;
-	const char *suites = conf->cipher_suites ? conf->cipher_suites : usual_suites;
+	const char *suites = conf->cipher_suites ? conf->cipher_suites : default_suites;
 	const char *groups = conf->groups ? conf->groups : CLASSICAL_GROUPS;
 
 	if (SSL_CTX_set_min_proto_version(ctx, conf->min_version) != 1 ||
 	    SSL_CTX_set_max_proto_version(ctx, conf->max_version) != 1)
-		return tls_refuse(reterr, conf->certificate_file, "no such TLS version", -EINVAL);
+		return tls_error(reterr, conf->certificate_file, "no such TLS version", -EINVAL);
 	if (SSL_CTX_set_cipher_list(ctx, ciphers) != 1) {
 		ERR_clear_error();
-		return tls_refuse(reterr, ciphers, "no usable cipher in this list", -EINVAL);
+		return tls_error(reterr, ciphers, "no usable cipher in this list", -EINVAL);
 	}
 	if (has_weak_cipher(ctx))
-		return tls_refuse(reterr, ciphers,
+		return tls_error(reterr, ciphers,
 				  "has a cipher without encryption or authentication", -EINVAL);
 	if (SSL_CTX_set_ciphersuites(ctx, suites) != 1) {
 		ERR_clear_error();
-		return tls_refuse(reterr, suites, "not cipher suites of TLS 1.3", -EINVAL);
+		return tls_error(reterr, suites, "not cipher suites of TLS 1.3", -EINVAL);
 	}
-	if (!conf->groups && groups_set(ctx, "X25519MLKEM768:" CLASSICAL_GROUPS))
+	if (!conf->groups && tls_groups_set(ctx, "X25519MLKEM768:" CLASSICAL_GROUPS))
 		return 0;
-	if (!groups_set(ctx, groups))
-		return tls_refuse(reterr, groups, "not a list of groups", -EINVAL);
+	if (!tls_groups_set(ctx, groups))
+		return tls_error(reterr, groups, "not a list of groups", -EINVAL);
 	return 0;
 }
 
@@ -300,26 +300,26 @@ static int on_server_name(SSL *ssl, int *ret_alert, void *arg)
 								  : SSL_TLSEXT_ERR_NOACK;
 }
 
-static int server_set(SSL_CTX *ctx, const struct tls_server_conf *conf, char *reterr)
+static int tls_server_configure(SSL_CTX *ctx, const struct tls_server_conf *conf, char *reterr)
 {
-	int r = ciphers_set(ctx, conf, reterr);
+	int r = tls_ciphers_set(ctx, conf, reterr);
 
 	if (r < 0)
 		return err_pass(r);
-	sessions_set(ctx, conf);
+	tls_sessions_configure(ctx, conf);
 	SSL_CTX_set_options(ctx, SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
 	/* DHE uses a group that matches the key's strength. ECDHE is preferred. */
 	SSL_CTX_set_dh_auto(ctx, 1);
 	SSL_CTX_set_max_early_data(ctx, 0);
 	SSL_CTX_set_tlsext_servername_callback(ctx, on_server_name);
-	SSL_CTX_set_tlsext_status_cb(ctx, on_status);
+	SSL_CTX_set_tlsext_status_cb(ctx, on_ocsp_status);
 	if (conf->alpn_len)
-		SSL_CTX_set_alpn_select_cb(ctx, tls_alpn_choose, NULL);
-	return err_pass(client_set(ctx, conf, reterr));
+		SSL_CTX_set_alpn_select_cb(ctx, tls_alpn_select, NULL);
+	return err_pass(client_auth_configure(ctx, conf, reterr));
 }
 
 /* Searches the chain from the certificate file. */
-static X509 *issuer_find(SSL_CTX *ctx, X509 *leaf)
+static X509 *chain_find_issuer(SSL_CTX *ctx, X509 *leaf)
 {
 	STACK_OF(X509) *chain = NULL;
 
@@ -332,17 +332,17 @@ static X509 *issuer_find(SSL_CTX *ctx, X509 *leaf)
 	return NULL;
 }
 
-static int certificate_add(struct tls_context *tls, const char *certificate_file,
+static int tls_certificate_add(struct tls_context *tls, const char *certificate_file,
 			   const char *key_file, char *reterr)
 {
 	if (tls->n_certificates == TLS_MAX_CERTIFICATES)
-		return tls_refuse(reterr, certificate_file, "exceeds the limit on certificates",
+		return tls_error(reterr, certificate_file, "exceeds the limit on certificates",
 				  -EINVAL);
 	int r = tls_certificate_load(tls->ctx, certificate_file, key_file, reterr);
 	if (r < 0)
 		return err_pass(r);
 	X509 *leaf = SSL_CTX_get0_certificate(tls->ctx);
-	X509 *issuer = issuer_find(tls->ctx, leaf);
+	X509 *issuer = chain_find_issuer(tls->ctx, leaf);
 	X509_up_ref(leaf);
 	if (issuer)
 		X509_up_ref(issuer);
@@ -357,17 +357,17 @@ int tls_server_new(const struct tls_server_conf *conf, struct tls_context **ret_
 
 	int r = tls_context_new(TLS_server_method(), span_of(conf->alpn, conf->alpn_len), &ctx);
 	if (r < 0)
-		return tls_refuse(reterr, conf->certificate_file, err_text(r), r);
+		return tls_error(reterr, conf->certificate_file, err_text(r), r);
 	struct tls_context *tls = tls_context_of(ctx);
 	tls->is_server = true;
-	r = server_set(ctx, conf, reterr);
+	r = tls_server_configure(ctx, conf, reterr);
 	if (r == 0 && conf->certificate_file)
-		r = certificate_add(tls, conf->certificate_file, conf->key_file, reterr);
+		r = tls_certificate_add(tls, conf->certificate_file, conf->key_file, reterr);
 	if (r < 0)
 		return err_pass(r);
-	r = policy_set(tls, conf);
+	r = session_id_context_set(tls, conf);
 	if (r < 0)
-		return tls_refuse(reterr, conf->certificate_file, err_text(r), r);
+		return tls_error(reterr, conf->certificate_file, err_text(r), r);
 	*ret_tls = tls_context_of(TAKE(ctx));
 	return 0;
 }
@@ -376,7 +376,7 @@ int tls_server_add(struct tls_context *tls, const char *certificate_file, const 
 		   char *reterr)
 {
 	MUST(tls->kind == TLS_KIND && tls->is_server);
-	int r = certificate_add(tls, certificate_file, key_file, reterr);
+	int r = tls_certificate_add(tls, certificate_file, key_file, reterr);
 	return r < 0 ? err_pass(r) : 0;
 }
 
@@ -451,11 +451,11 @@ static bool sni_read(SSL *ssl, uint8_t name[TLS_NAME_MAX], size_t *ret_len)
 		return true;
 	struct cursor c = cursor_over(span_of(at, len));
 	uint16_t list_len = cursor_u16(&c);
-	bool whole = list_len == c.rest.len;
+	bool is_complete = list_len == c.rest.len;
 	uint8_t type = cursor_u8(&c);
 	uint16_t name_len = cursor_u16(&c);
 	struct span text = cursor_bytes(&c, name_len);
-	if (c.failed || !whole || type != TLSEXT_NAMETYPE_host_name || name_len == 0 ||
+	if (c.failed || !is_complete || type != TLSEXT_NAMETYPE_host_name || name_len == 0 ||
 	    name_len > TLS_NAME_MAX)
 		return false;
 	for (size_t i = 0; i < text.len; i++)
@@ -466,7 +466,7 @@ static bool sni_read(SSL *ssl, uint8_t name[TLS_NAME_MAX], size_t *ret_len)
 
 /* SSL_set_SSL_CTX() changes certificates, ALPN and ciphers, but a connection keeps its own copy of
  * the versions. */
-static bool context_change(SSL *ssl, const struct tls_context *to)
+static bool ssl_switch_context(SSL *ssl, const struct tls_context *to)
 {
 	return SSL_set_SSL_CTX(ssl, to->ctx) == to->ctx &&
 	       SSL_set_min_proto_version(ssl, (int)SSL_CTX_get_min_proto_version(to->ctx)) == 1 &&
@@ -489,7 +489,7 @@ static int on_client_hello(SSL *ssl, int *ret_alert, void *arg)
 		*ret_alert = SSL_AD_UNRECOGNIZED_NAME;
 		return SSL_CLIENT_HELLO_ERROR;
 	}
-	if (to != tls && !context_change(ssl, to)) {
+	if (to != tls && !ssl_switch_context(ssl, to)) {
 		*ret_alert = SSL_AD_INTERNAL_ERROR;
 		return SSL_CLIENT_HELLO_ERROR;
 	}
@@ -504,7 +504,7 @@ void tls_server_set_sni(struct tls_context *tls, tls_sni_fn fn, void *arg)
 	SSL_CTX_set_client_hello_cb(tls->ctx, fn ? on_client_hello : NULL, tls);
 }
 
-static void name_give(struct span text, void (*fn)(struct span name, void *arg), void *arg)
+static void cert_name_emit(struct span text, void (*fn)(struct span name, void *arg), void *arg)
 {
 	uint8_t name[TLS_NAME_MAX];
 
@@ -535,7 +535,7 @@ void tls_server_names(const struct tls_context *tls, void (*fn)(struct span name
 		if (name->type != GEN_DNS)
 			continue;
 		any = true;
-		name_give(asn1_span(name->d.dNSName), fn, arg);
+		cert_name_emit(asn1_span(name->d.dNSName), fn, arg);
 	}
 	GENERAL_NAMES_free(names);
 	if (any)
@@ -543,6 +543,6 @@ void tls_server_names(const struct tls_context *tls, void (*fn)(struct span name
 	const X509_NAME *subject = X509_get_subject_name(certificate);
 	int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
 	if (at >= 0)
-		name_give(asn1_span(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at))), fn,
+		cert_name_emit(asn1_span(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at))), fn,
 			  arg);
 }

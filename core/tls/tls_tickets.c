@@ -22,7 +22,7 @@ struct tls_tickets {
 	size_t n_keys;
 };
 
-static int key_make(struct tls_ticket_key *key)
+static int ticket_key_generate(struct tls_ticket_key *key)
 {
 	int r = crypto_random(key, sizeof(*key));
 
@@ -68,7 +68,7 @@ void tls_tickets_unref(struct tls_tickets *tickets)
 int tls_tickets_rotate(struct tls_tickets *tickets)
 {
 	struct tls_ticket_key key;
-	int r = key_make(&key);
+	int r = ticket_key_generate(&key);
 
 	if (r < 0)
 		return err_pass(r);

@@ -10,7 +10,7 @@
 
 enum { MAX_FILE_BYTES = 1 << 30 };
 
-static int print_changes(struct buf *out, const json_t *root)
+static int print_audit_changes(struct buf *out, const json_t *root)
 {
 	static const char *const headings[] = { "TIME", "CALLER", ">STATUS", "REQUEST" };
 	const json_t *changes = json_object_get(root, "changes");
@@ -30,7 +30,7 @@ static int print_changes(struct buf *out, const json_t *root)
 	return grid_finish(table, out);
 }
 
-static int verify(struct ctl *ctl, const char *file)
+static int verify_audit_log(struct ctl *ctl, const char *file)
 {
 	CLEANUP(buf_fini) struct buf text;
 
@@ -38,43 +38,43 @@ static int verify(struct ctl *ctl, const char *file)
 	int r = format_read(&audit_format, file, &text);
 	if (r < 0)
 		return command_fail(ctl, COMMAND_FAILED, "cannot read %s: %s", file, err_text(r));
-	const struct audit_proof proof = audit_verify(buf_span(&text));
-	r = format_check_version(file, proof.version);
+	const struct audit_result result = audit_verify(buf_span(&text));
+	r = format_check_version(file, result.version);
 	if (r < 0)
 		return command_fail(ctl, COMMAND_FAILED, "%s: %s", file, err_text(r));
 	CLEANUP(json_drop)
-	json_t *json = json_pack("{s:b, s:I, s:I, s:s}", "whole", proof.is_whole, "lines",
-				 (json_int_t)proof.n_lines, "torn", (json_int_t)proof.n_torn,
-				 "hash", proof.last);
+	json_t *json = json_pack("{s:b, s:I, s:I, s:s}", "whole", result.is_intact, "lines",
+				 (json_int_t)result.n_lines, "torn", (json_int_t)result.n_torn,
+				 "hash", result.last);
 	if (ctl->as_json)
 		command_print_json(ctl, json);
-	else if (proof.is_whole)
+	else if (result.is_intact)
 		buf_printf(&ctl->out, "%s: the hash chain is intact: %zu changes, last hash=%s\n",
-			   file, proof.n_lines, proof.last);
+			   file, result.n_lines, result.last);
 	else
 		buf_printf(&ctl->out,
 			   "%s:%zu: the hash chain is broken: this line or the one before it was "
 			   "altered, or lines between them were removed\n",
-			   file, proof.n_lines + proof.n_torn + 1);
-	if (proof.n_torn)
+			   file, result.n_lines + result.n_torn + 1);
+	if (result.n_torn)
 		return command_fail(
 			ctl, COMMAND_NO,
 			"%s: unreadable lines were skipped, which a power failure can cause: %zu",
-			file, proof.n_torn);
-	return proof.is_whole ? COMMAND_OK : COMMAND_NO;
+			file, result.n_torn);
+	return result.is_intact ? COMMAND_OK : COMMAND_NO;
 }
 
-static int run(struct ctl *ctl, int argc, char **argv)
+static int cmd_audit(struct ctl *ctl, int argc, char **argv)
 {
 	static const struct command_view view = {
-		print_changes, "the member has no audit log; set admin.audit_log"
+		print_audit_changes, "the member has no audit log; set admin.audit_log"
 	};
 
 	if (command_options(ctl, command_no_options, &argc, argv) != COMMAND_OK)
 		return COMMAND_USAGE;
 	if (argc == 3 && strcmp(argv[1], "verify") == 0)
-		return verify(ctl, argv[2]);
-	return argc == 1 ? command_show(ctl, &(struct ask){ .path = "/audit" }, &view)
+		return verify_audit_log(ctl, argv[2]);
+	return argc == 1 ? command_show(ctl, &(struct api_request){ .path = "/audit" }, &view)
 			 : command_usage(ctl);
 }
 
@@ -90,6 +90,6 @@ const struct command command_audit = {
 		  "the printed hash with that of the last admin.change event in the member's log: a "
 		  "difference means that the file was truncated or rewritten." }),
 	.local = LOCAL_NO_GUESS,
-	.run = run,
+	.run = cmd_audit,
 };
 /* clang-format on */

@@ -9,7 +9,7 @@
 
 enum { MINUTE_S = 60, HOUR_S = 3600, DAY_S = 86400 };
 
-static void cell_when(struct grid *table, long long at_s, long long now_s, const char *past)
+static void time_left_cell(struct grid *table, long long at_s, long long now_s, const char *past)
 {
 	if (at_s <= now_s)
 		grid_cell(table, "%s", past);
@@ -23,42 +23,42 @@ static void cell_when(struct grid *table, long long at_s, long long now_s, const
 		grid_cell(table, "in %llds", at_s - now_s);
 }
 
-static void add_served(struct grid *table, const json_t *row, long long now_s)
+static void served_cert_row(struct grid *table, const json_t *row, long long now_s)
 {
 	grid_cell(table, "%s", string_at(row, "name"));
-	cell_when(table, number_at(row, "expires_at"), now_s, "EXPIRED");
+	time_left_cell(table, number_at(row, "expires_at"), now_s, "EXPIRED");
 }
 
-static void add_acme(struct grid *table, const json_t *row, long long now_s)
+static void acme_cert_row(struct grid *table, const json_t *row, long long now_s)
 {
 	grid_cell(table, "%s", string_at(row, "name"));
 	grid_cell(table, "%s", string_at(row, "challenge"));
 	grid_cell(table, "%s", string_at(row, "state"));
-	cell_when(table, number_at(row, "expires_at"), now_s, "-");
+	time_left_cell(table, number_at(row, "expires_at"), now_s, "-");
 	grid_cell(table, "%lld/%lld", number_at(row, "edges_with_it"), number_at(row, "edges"));
 	grid_cell(table, "%lld", number_at(row, "failures"));
 	if (json_is_string(json_object_get(row, "ordering")))
 		grid_cell(table, "in progress on %s", string_at(row, "ordering"));
 	else
-		cell_when(table, number_at(row, "next_order_at"), now_s, "now");
+		time_left_cell(table, number_at(row, "next_order_at"), now_s, "now");
 }
 
-struct part {
+struct cert_table {
 	const char *key;
-	const char *headings[TABLE_MAX_COLUMNS];
+	const char *headings[GRID_MAX_COLUMNS];
 	size_t n_columns;
 	void (*add)(struct grid *table, const json_t *row, long long now_s);
 };
-static const struct part parts[] = {
-	{ "served", { "CERTIFICATE", "EXPIRES" }, 2, add_served },
+static const struct cert_table cert_tables[] = {
+	{ "served", { "CERTIFICATE", "EXPIRES" }, 2, served_cert_row },
 	{ "acme",
 	  { "ACME CERTIFICATE", "CHALLENGE", "STATE", "EXPIRES", ">ON EDGES", ">FAILURES",
 	    "NEXT ORDER" },
 	  7,
-	  add_acme },
+	  acme_cert_row },
 };
 
-static int print_part(struct buf *out, const json_t *root, const struct part *part)
+static int print_cert_table(struct buf *out, const json_t *root, const struct cert_table *part)
 {
 	const json_t *rows = json_object_get(root, part->key);
 	struct grid *table;
@@ -74,7 +74,7 @@ static int print_part(struct buf *out, const json_t *root, const struct part *pa
 	return grid_finish(table, out);
 }
 
-static int print_all(struct buf *out, const json_t *root)
+static int print_certificates(struct buf *out, const json_t *root)
 {
 	const json_t *acme = json_object_get(root, "acme");
 	size_t n = json_array_size(json_object_get(root, "served"));
@@ -82,8 +82,8 @@ static int print_all(struct buf *out, const json_t *root)
 
 	text_add_plain(out, string_at(root, "node"));
 	buf_printf(out, " serves %zu certificate%s\n", n, n == 1 ? "" : "s");
-	for (size_t i = 0; r == 0 && i < ARRAY_LEN(parts); i++)
-		r = print_part(out, root, &parts[i]);
+	for (size_t i = 0; r == 0 && i < ARRAY_LEN(cert_tables); i++)
+		r = print_cert_table(out, root, &cert_tables[i]);
 	for (size_t i = 0; i < json_array_size(acme); i++) {
 		const json_t *row = json_array_get(acme, i);
 		if (!json_is_string(json_object_get(row, "problem")))
@@ -95,35 +95,35 @@ static int print_all(struct buf *out, const json_t *root)
 	return err_pass(r);
 }
 
-static bool is_well(const json_t *root)
+static bool certificates_ok(const json_t *root)
 {
 	const json_t *served = json_object_get(root, "served"),
 		     *acme = json_object_get(root, "acme");
-	bool well = true;
+	bool healthy = true;
 
 	for (size_t i = 0; i < json_array_size(served); i++)
-		well &= number_at(json_array_get(served, i), "expires_at") > number_at(root, "now");
+		healthy &= number_at(json_array_get(served, i), "expires_at") > number_at(root, "now");
 	for (size_t i = 0; i < json_array_size(acme); i++)
-		well &= has_text(json_array_get(acme, i), "state", "valid");
-	return well;
+		healthy &= has_text(json_array_get(acme, i), "state", "valid");
+	return healthy;
 }
 
-static int show(struct ctl *ctl)
+static int show_certificates(struct ctl *ctl)
 {
 	CLEANUP(json_drop) json_t *root = NULL;
 	int status =
-		command_ask(ctl, &(struct ask){ .path = "/certificates", .at = "@edge" }, &root);
+		command_send(ctl, &(struct api_request){ .path = "/certificates", .at = "@edge" }, &root);
 
 	if (status != COMMAND_OK)
 		return status;
 	if (ctl->as_json)
 		command_print_json(ctl, root);
-	else if (print_all(&ctl->out, root) < 0)
+	else if (print_certificates(&ctl->out, root) < 0)
 		return command_fail(ctl, COMMAND_FAILED, "out of memory");
-	return is_well(root) ? COMMAND_OK : COMMAND_NO;
+	return certificates_ok(root) ? COMMAND_OK : COMMAND_NO;
 }
 
-static int renew(struct ctl *ctl, const char *name)
+static int request_renewal(struct ctl *ctl, const char *name)
 {
 	CLEANUP(buf_fini) struct buf path;
 
@@ -131,19 +131,19 @@ static int renew(struct ctl *ctl, const char *name)
 	buf_add_str(&path, "/certificates");
 	path_add(&path, "name", name);
 	return command_do(ctl,
-			  &(struct ask){ .path = buf_text(&path), .method = "POST", .at = "@edge" },
+			  &(struct api_request){ .path = buf_text(&path), .method = "POST", .at = "@edge" },
 			  "ordering %s; follow the progress with: meridianctl certificates", name);
 }
 
-static int run(struct ctl *ctl, int argc, char **argv)
+static int cmd_certificates(struct ctl *ctl, int argc, char **argv)
 {
 	if (command_options(ctl, command_no_options, &argc, argv) != COMMAND_OK)
 		return COMMAND_USAGE;
-	if (!ctl->door.at)
+	if (!ctl->api.at)
 		command_prefer(ctl, LOCAL_EDGE);
 	if (argc == 3 && strcmp(argv[1], "renew") == 0)
-		return renew(ctl, argv[2]);
-	return argc == 1 ? show(ctl) : command_usage(ctl);
+		return request_renewal(ctl, argv[2]);
+	return argc == 1 ? show_certificates(ctl) : command_usage(ctl);
 }
 
 /* clang-format off */
@@ -158,6 +158,6 @@ const struct command command_certificates = {
 		{ "renew NAME",
 		  "Orders an ACME certificate with a new key at once, even during the backoff after a "
 		  "failure. The order counts against the CA's rate limits." }),
-	.run = run,
+	.run = cmd_certificates,
 };
 /* clang-format on */

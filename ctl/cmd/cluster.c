@@ -12,38 +12,38 @@
 #include "ctl/lib/suggest.h"
 
 /* Takes ownership of `json`. */
-static int say_json(struct ctl *ctl, json_t *json)
+static int print_result(struct ctl *ctl, json_t *json)
 {
 	command_print_json(ctl, json);
 	json_decref(json);
 	return COMMAND_OK;
 }
 
-static int init(struct ctl *ctl, int argc, char **argv)
+static int cmd_cluster_init(struct ctl *ctl, int argc, char **argv)
 {
-	char reterr[IDENTITY_ERROR_MAX] = "";
+	char error[IDENTITY_ERROR_MAX] = "";
 
 	if (command_options(ctl, command_no_options, &argc, argv) != COMMAND_OK)
 		return COMMAND_USAGE;
 	if (argc != 2)
 		return command_usage(ctl);
-	if (authority_init(argv[1], reterr) < 0)
-		return command_fail(ctl, COMMAND_FAILED, "%s", reterr);
+	if (ca_init(argv[1], error) < 0)
+		return command_fail(ctl, COMMAND_FAILED, "%s", error);
 	if (ctl->as_json)
-		return say_json(ctl,
-				json_pack("{s:s+, s:s+}", "key", argv[1], "/" AUTHORITY_KEY_FILE,
-					  "keyring", argv[1], "/" AUTHORITY_KEYRING_FILE));
+		return print_result(ctl,
+				json_pack("{s:s+, s:s+}", "key", argv[1], "/" CA_KEY_FILE,
+					  "keyring", argv[1], "/" CA_KEYRING_FILE));
 	buf_printf(&ctl->out,
-		   "%s/" AUTHORITY_KEY_FILE
+		   "%s/" CA_KEY_FILE
 		   "   the cluster key: keep it off the members, and back it up\n"
-		   "%s/" AUTHORITY_KEYRING_FILE
+		   "%s/" CA_KEYRING_FILE
 		   "  the keyring: copy it to every member, with mode 0600\n",
 		   argv[1], argv[1]);
 	return COMMAND_OK;
 }
 
 /* Parses "edge", "gtm", or both with a comma. Returns 0 for anything else. */
-static unsigned roles_of(const char *text)
+static unsigned parse_role_list(const char *text)
 {
 	struct span rest = span_str(text), word;
 	unsigned roles = 0;
@@ -59,30 +59,30 @@ static unsigned roles_of(const char *text)
 	return roles;
 }
 
-static int do_admit(struct ctl *ctl, const char *folder, const char *out,
-		    const struct admission *admission)
+static int admit_member(struct ctl *ctl, const char *dir, const char *out,
+		    const struct cert_request *request)
 {
-	char reterr[IDENTITY_ERROR_MAX] = "", id_text[2 * MEMBER_ID_BYTES + 1];
+	char error[IDENTITY_ERROR_MAX] = "", id_text[2 * MEMBER_ID_BYTES + 1];
 	struct member_id id;
 
-	if (authority_admit(folder, out, admission, &id, reterr) < 0)
-		return command_fail(ctl, COMMAND_FAILED, "%s", reterr);
+	if (ca_admit(dir, out, request, &id, error) < 0)
+		return command_fail(ctl, COMMAND_FAILED, "%s", error);
 	hex_write(span_of(id.bytes, MEMBER_ID_BYTES), id_text);
 	if (ctl->as_json)
-		return say_json(ctl, json_pack("{s:s, s:s, s:s, s:I, s:s}", "id", id_text, "name",
-					       admission->name, "region", admission->region, "days",
-					       (json_int_t)admission->days, "identity", out));
+		return print_result(ctl, json_pack("{s:s, s:s, s:s, s:I, s:s}", "id", id_text, "name",
+					       request->name, "region", request->region, "days",
+					       (json_int_t)request->days, "identity", out));
 	buf_printf(&ctl->out, "%s admitted as %s in %s for %lld days: %s\n", id_text,
-		   admission->name, admission->region, (long long)admission->days, out);
+		   request->name, request->region, (long long)request->days, out);
 	return COMMAND_OK;
 }
 
-static int admit(struct ctl *ctl, int argc, char **argv)
+static int cmd_cluster_admit(struct ctl *ctl, int argc, char **argv)
 {
-	struct admission admission = { .not_before_s = time(NULL), .days = AUTHORITY_DEFAULT_DAYS };
+	struct cert_request request = { .not_before_s = time(NULL), .days = CA_DEFAULT_DAYS };
 	const char *role = NULL, *out = NULL, *days = NULL;
 	const struct command_option options[] = {
-		{ "name", &admission.name, NULL }, { "region", &admission.region, NULL },
+		{ "name", &request.name, NULL }, { "region", &request.region, NULL },
 		{ "role", &role, NULL },           { "out", &out, NULL },
 		{ "days", &days, NULL },           { .name = NULL },
 	};
@@ -90,32 +90,32 @@ static int admit(struct ctl *ctl, int argc, char **argv)
 
 	if (command_options(ctl, options, &argc, argv) != COMMAND_OK)
 		return COMMAND_USAGE;
-	if (argc != 2 || !admission.name || !admission.region || !role || !out)
+	if (argc != 2 || !request.name || !request.region || !role || !out)
 		return command_usage(ctl);
-	admission.roles = roles_of(role);
-	if (admission.roles == 0)
+	request.roles = parse_role_list(role);
+	if (request.roles == 0)
 		return command_fail(ctl, COMMAND_USAGE, "unknown role '%s'; expected edge or gtm",
 				    role);
 	if (days) {
 		if (!span_to_u64(span_str(days), 36500, &n_days) || n_days == 0)
 			return command_fail(ctl, COMMAND_USAGE, "--days: expected 1 to 36500");
-		admission.days = (int64_t)n_days;
+		request.days = (int64_t)n_days;
 	}
-	return do_admit(ctl, argv[1], out, &admission);
+	return admit_member(ctl, argv[1], out, &request);
 }
 
 /* Returns the number of members with this name. `ret_id` is the ID of the last one. */
-static size_t find_member(const json_t *status, const char *name, struct buf *ids,
+static size_t match_member_name(const json_t *status, const char *name, struct buf *ids,
 			  struct member_id *ret_id)
 {
 	const json_t *members = json_object_get(json_object_get(status, "view"), "members");
 	size_t n = 0;
 
 	JSON_EACH (member, members) {
-		const char *its_name = json_string_value(json_object_get(member, "name"));
+		const char *member_name = json_string_value(json_object_get(member, "name"));
 		const char *id = json_string_value(json_object_get(member, "id"));
 
-		if (!its_name || !id || strcmp(its_name, name) != 0 ||
+		if (!member_name || !id || strcmp(member_name, name) != 0 ||
 		    !hex_read(span_str(id), ret_id->bytes, MEMBER_ID_BYTES))
 			continue;
 		buf_printf(ids, " %s", id);
@@ -125,25 +125,25 @@ static size_t find_member(const json_t *status, const char *name, struct buf *id
 }
 
 /* `name` is a member ID in hex, or a member name, which is looked up in /status. */
-static int identify(struct ctl *ctl, const char *name, struct member_id *ret_id)
+static int resolve_member_id(struct ctl *ctl, const char *name, struct member_id *ret_id)
 {
 	json_t *status = NULL;
 	struct buf ids;
 
 	if (hex_read(span_str(name), ret_id->bytes, MEMBER_ID_BYTES))
 		return COMMAND_OK;
-	int asked = command_ask(ctl, &(struct ask){ .path = "/status" }, &status);
-	if (asked != COMMAND_OK)
-		return asked;
+	int result = command_send(ctl, &(struct api_request){ .path = "/status" }, &status);
+	if (result != COMMAND_OK)
+		return result;
 	buf_init(&ids, 4096);
-	size_t n = find_member(status, name, &ids, ret_id);
+	size_t n = match_member_name(status, name, &ids, ret_id);
 	const json_t *view = json_object_get(status, "view");
 	CLEANUP(json_drop) json_t *names = names_in(json_object_get(view, "members"), "name");
 	if (n == 0 && (flag_at(view, "regional") || !suggest_if_near(ctl, "member", name, names)))
 		(void)command_fail(ctl, COMMAND_FAILED,
 				   "%s knows no member '%s'; connect to a GTM, or give the id that "
 				   "`cluster admit` printed",
-				   ask_address(&ctl->door), name);
+				   api_address(&ctl->api), name);
 	else if (n > 1)
 		(void)command_fail(ctl, COMMAND_FAILED,
 				   "%zu members are named '%s'; give one of these ids:%s", n, name,
@@ -153,24 +153,24 @@ static int identify(struct ctl *ctl, const char *name, struct member_id *ret_id)
 	return n == 1 ? COMMAND_OK : COMMAND_FAILED;
 }
 
-static int evict(struct ctl *ctl, int argc, char **argv)
+static int cmd_cluster_evict(struct ctl *ctl, int argc, char **argv)
 {
-	char reterr[IDENTITY_ERROR_MAX] = "";
+	char error[IDENTITY_ERROR_MAX] = "";
 	struct evictions evictions;
 	struct member_id id;
 
 	if (command_options(ctl, command_no_options, &argc, argv) != COMMAND_OK)
 		return COMMAND_USAGE;
-	int status = argc == 3 ? identify(ctl, argv[2], &id) : command_usage(ctl);
+	int status = argc == 3 ? resolve_member_id(ctl, argv[2], &id) : command_usage(ctl);
 	if (status != COMMAND_OK)
 		return status;
-	if (authority_evict(argv[1], &id, &evictions, reterr) < 0)
-		return command_fail(ctl, COMMAND_FAILED, "%s", reterr);
-	const struct ask ask = { .path = "/evictions",
+	if (ca_evict(argv[1], &id, &evictions, error) < 0)
+		return command_fail(ctl, COMMAND_FAILED, "%s", error);
+	const struct api_request req = { .path = "/evictions",
 				 .method = "POST",
 				 .body = evictions_bytes(&evictions) };
 	status = command_do(
-		ctl, &ask,
+		ctl, &req,
 		"%s is evicted, and all members now ignore it.\nIt still has the cluster's "
 		"secrets. Rotate them, starting with: meridianctl keyring install",
 		argv[2]);
@@ -181,16 +181,16 @@ static int evict(struct ctl *ctl, int argc, char **argv)
 	return COMMAND_OK;
 }
 
-static int run(struct ctl *ctl, int argc, char **argv)
+static int cmd_cluster(struct ctl *ctl, int argc, char **argv)
 {
 	const char *what = argc > 1 ? argv[1] : "";
 
 	if (strcmp(what, "init") == 0)
-		return init(ctl, argc - 1, argv + 1);
+		return cmd_cluster_init(ctl, argc - 1, argv + 1);
 	if (strcmp(what, "admit") == 0)
-		return admit(ctl, argc - 1, argv + 1);
+		return cmd_cluster_admit(ctl, argc - 1, argv + 1);
 	if (strcmp(what, "evict") == 0)
-		return evict(ctl, argc - 1, argv + 1);
+		return cmd_cluster_evict(ctl, argc - 1, argv + 1);
 	return command_usage(ctl);
 }
 
@@ -221,6 +221,6 @@ const struct command command_cluster = {
 		  "of this directory." },
 		{ "--days N",
 		  "How long the certificate is valid, from 1 to 36500 days. The default is 3650." }),
-	.run = run,
+	.run = cmd_cluster,
 };
 /* clang-format on */

@@ -7,7 +7,7 @@
 #include "ctl/lib/command.h"
 #include "ctl/lib/table.h"
 
-static void add_zone(struct grid *table, struct buf *records, const json_t *zone)
+static void zone_key_rows(struct grid *table, struct buf *records, const json_t *zone)
 {
 	JSON_EACH (key, json_object_get(zone, "keys")) {
 		grid_cell(table, "%s", string_at(zone, "name"));
@@ -35,7 +35,7 @@ static void add_zone(struct grid *table, struct buf *records, const json_t *zone
 	buf_printf(records, " %lld\n", (long long)json_integer_value(awaited));
 }
 
-static int print_zones(struct buf *out, const json_t *root)
+static int print_signed_zones(struct buf *out, const json_t *root)
 {
 	static const char *const headings[] = { "ZONE",  ">KEY TAG",  "ALGORITHM",
 						"SIGNS", "NEXT STEP", "SIGNED UNTIL" };
@@ -50,7 +50,7 @@ static int print_zones(struct buf *out, const json_t *root)
 		return err_pass(r);
 	buf_init(&records, COMMAND_MAX_OUTPUT_BYTES);
 	JSON_EACH (zone, zones)
-		add_zone(table, &records, zone);
+		zone_key_rows(table, &records, zone);
 	r = grid_finish(table, out);
 	if (records.len)
 		buf_add_str(out, "\nDS records for the parent zones:\n");
@@ -60,10 +60,10 @@ static int print_zones(struct buf *out, const json_t *root)
 }
 
 static const struct command_view zones_view = {
-	print_zones, "the response lists no zones; check that this member is a GTM"
+	print_signed_zones, "the response lists no zones; check that this member is a GTM"
 };
 
-static int say_ds_seen(struct ctl *ctl, const char *zone, const char *key)
+static int send_ds_seen(struct ctl *ctl, const char *zone, const char *key)
 {
 	CLEANUP(buf_fini) struct buf path;
 
@@ -71,20 +71,20 @@ static int say_ds_seen(struct ctl *ctl, const char *zone, const char *key)
 	buf_add_str(&path, "/dnssec/ds-seen");
 	path_add(&path, "zone", zone);
 	path_add(&path, "key", key);
-	return command_do(ctl, &(struct ask){ .path = buf_text(&path), .method = "POST" },
+	return command_do(ctl, &(struct api_request){ .path = buf_text(&path), .method = "POST" },
 			  "confirmed: the old key is retired once its DS record has expired from "
 			  "resolvers' caches");
 }
 
-static int run(struct ctl *ctl, int argc, char **argv)
+static int cmd_dnssec(struct ctl *ctl, int argc, char **argv)
 {
 	if (command_options(ctl, command_no_options, &argc, argv) != COMMAND_OK)
 		return COMMAND_USAGE;
 	if (argc == 4 && strcmp(argv[1], "ds-seen") == 0)
-		return say_ds_seen(ctl, argv[2], argv[3]);
+		return send_ds_seen(ctl, argv[2], argv[3]);
 	if (argc != 1)
 		return command_usage(ctl);
-	return command_show(ctl, &(struct ask){ .path = "/dnssec", .at = "@gtm" }, &zones_view);
+	return command_show(ctl, &(struct api_request){ .path = "/dnssec", .at = "@gtm" }, &zones_view);
 }
 
 /* clang-format off */
@@ -98,6 +98,6 @@ const struct command command_dnssec = {
 		{ "ds-seen ZONE KEY",
 		  "Confirms that the parent zone publishes the DS record for the key tag KEY. A key "
 		  "rollover that waits for this then continues." }),
-	.run = run,
+	.run = cmd_dnssec,
 };
 /* clang-format on */

@@ -8,8 +8,8 @@
 #include "ctl/lib/suggest.h"
 #include "ctl/lib/table.h"
 
-struct wish {
-	struct override words;
+struct drain_args {
+	struct override spec;
 	const char *on; /* "1" or "0"; NULL: only list the drains */
 	const char *pool, *server;
 };
@@ -51,7 +51,7 @@ static int print_drains(struct buf *out, const json_t *root)
 	return 0;
 }
 
-static int tell_edge(struct ctl *ctl, const struct wish *wish, const char *edge)
+static int send_to_edge(struct ctl *ctl, const struct drain_args *args, const char *edge)
 {
 	static const struct command_view view = {
 		print_drains, "the response lists no drains; check that this member is an edge"
@@ -59,27 +59,27 @@ static int tell_edge(struct ctl *ctl, const struct wish *wish, const char *edge)
 	CLEANUP(buf_fini) struct buf path;
 	char done[512] = "";
 
-	if (ctl->command == &command_undrain && wish->pool)
-		snprintf(done, sizeof(done), "undrained origin %s in pool %s%s%s", wish->server,
-			 wish->pool, edge ? " on " : "", edge ? edge : "");
+	if (ctl->command == &command_undrain && args->pool)
+		snprintf(done, sizeof(done), "undrained origin %s in pool %s%s%s", args->server,
+			 args->pool, edge ? " on " : "", edge ? edge : "");
 	else if (ctl->command == &command_undrain)
 		snprintf(done, sizeof(done), "undrained %s", edge ? edge : "the edge");
 	buf_init(&path, COMMAND_MAX_PATH_BYTES);
 	buf_add_str(&path, "/drain");
-	path_add(&path, "on", wish->on);
-	path_add(&path, "pool", wish->pool);
-	path_add(&path, "server", wish->server);
-	path_add(&path, "for", wish->words.lasts);
-	path_add(&path, "reason", wish->words.reason);
+	path_add(&path, "on", args->on);
+	path_add(&path, "pool", args->pool);
+	path_add(&path, "server", args->server);
+	path_add(&path, "for", args->spec.duration);
+	path_add(&path, "reason", args->spec.reason);
 	return command_show_done(ctl,
-				 &(struct ask){ .path = buf_text(&path),
-						.method = wish->on ? "POST" : NULL,
+				 &(struct api_request){ .path = buf_text(&path),
+						.method = args->on ? "POST" : NULL,
 						.at = edge },
 				 &view, done);
 }
 
 /* A member with both roles may run as either daemon. */
-static bool is_edge(const json_t *member)
+static bool runs_as_edge(const json_t *member)
 {
 	const json_t *roles = json_object_get(member, "roles");
 
@@ -89,20 +89,20 @@ static bool is_edge(const json_t *member)
 }
 
 /* A failure on one edge does not stop the requests to the others. */
-static int tell_region(struct ctl *ctl, const struct wish *wish)
+static int send_to_region(struct ctl *ctl, const struct drain_args *args)
 {
 	CLEANUP(json_drop) json_t *root = NULL;
-	int status = command_ask(ctl, &(struct ask){ .path = "/status" }, &root);
+	int status = command_send(ctl, &(struct api_request){ .path = "/status" }, &root);
 	const json_t *members = json_object_get(json_object_get(root, "view"), "members");
 	CLEANUP(buf_fini) struct buf failed;
-	size_t n_told = 0;
+	size_t n_sent = 0;
 
 	buf_init(&failed, COMMAND_MAX_OUTPUT_BYTES);
 	for (size_t i = 0; i < json_array_size(members); i++) {
 		const json_t *member = json_array_get(members, i);
 		const char *name = string_at(member, "name");
 
-		if (!has_text(member, "region", wish->words.region) || !is_edge(member))
+		if (!has_text(member, "region", args->spec.region) || !runs_as_edge(member))
 			continue;
 		if (has_text(member, "state", "left")) {
 			command_warn(ctl,
@@ -111,49 +111,49 @@ static int tell_region(struct ctl *ctl, const struct wish *wish)
 				     name);
 			continue;
 		}
-		int its_status = tell_edge(ctl, wish, name);
-		if (its_status != COMMAND_OK) {
-			status = its_status;
+		int edge_status = send_to_edge(ctl, args, name);
+		if (edge_status != COMMAND_OK) {
+			status = edge_status;
 			buf_printf(&failed, "%s%s", failed.len ? ", " : "", name);
 		}
-		n_told++;
+		n_sent++;
 		if (!failed.len) /* so that an error that all edges share is printed once */
 			(void)command_flush(ctl);
 	}
 	if (failed.len)
 		command_warn(ctl, "the command failed on %.*s", SPAN_FMT(buf_span(&failed)));
-	if (status != COMMAND_OK || n_told > 0)
+	if (status != COMMAND_OK || n_sent > 0)
 		return status;
 	CLEANUP(json_drop) json_t *regions = names_in(members, "region");
 	if (flag_at(json_object_get(root, "view"), "regional") ||
-	    !suggest_if_near(ctl, "region", wish->words.region, regions))
-		command_warn(ctl, "%s knows no edge in region '%s'", ask_address(&ctl->door),
-			     wish->words.region);
+	    !suggest_if_near(ctl, "region", args->spec.region, regions))
+		command_warn(ctl, "%s knows no edge in region '%s'", api_address(&ctl->api),
+			     args->spec.region);
 	return COMMAND_FAILED;
 }
 
-static int tell_edges(struct ctl *ctl, const struct wish *wish, const char *edge)
+static int send_drain(struct ctl *ctl, const struct drain_args *args, const char *edge)
 {
-	if (wish->words.share || wish->words.ramp)
+	if (args->spec.share || args->spec.ramp)
 		return command_fail(
 			ctl, COMMAND_USAGE,
 			"--share and --ramp apply only to regions and services; to reduce traffic, "
 			"use `pool set --weight` for an origin, or node.capacity for an edge");
-	if (!edge && !wish->words.region && !ctl->door.at)
+	if (!edge && !args->spec.region && !ctl->api.at)
 		command_prefer(ctl, LOCAL_EDGE);
-	return wish->words.region ? tell_region(ctl, wish) : tell_edge(ctl, wish, edge);
+	return args->spec.region ? send_to_region(ctl, args) : send_to_edge(ctl, args, edge);
 }
 
 /* The GTMs hold the drains of regions and services. A NULL `region` lists all regions. */
-static int list(struct ctl *ctl, const char *region)
+static int list_drains(struct ctl *ctl, const char *region)
 {
-	int status = tell_edges(ctl, &(struct wish){ .words.region = region }, NULL);
+	int status = send_drain(ctl, &(struct drain_args){ .spec.region = region }, NULL);
 
 	if (ctl->as_json || (status != COMMAND_OK && !region))
 		return status;
-	ctl->door.at = NULL;
+	ctl->api.at = NULL;
 	CLEANUP(json_drop)
-	json_t *root = command_look_up(ctl, (struct ask){ .path = "/override", .at = "@gtm" });
+	json_t *root = command_try_get(ctl, (struct api_request){ .path = "/override", .at = "@gtm" });
 
 	if (!root && region && status == COMMAND_OK)
 		command_warn(
@@ -168,37 +168,37 @@ static int list(struct ctl *ctl, const char *region)
 	return status;
 }
 
-static int run(struct ctl *ctl, int argc, char **argv)
+static int cmd_drain(struct ctl *ctl, int argc, char **argv)
 {
 	bool on = ctl->command == &command_drain;
-	struct wish wish = { .words.kind = on ? "drain" : "clear", .on = on ? "1" : "0" };
-	struct override *words = &wish.words;
+	struct drain_args args = { .spec.kind = on ? "drain" : "clear", .on = on ? "1" : "0" };
+	struct override *spec = &args.spec;
 	const struct command_option options[] = {
-		{ "region", &words->region, NULL }, { "share", &words->share, NULL },
-		{ "for", &words->lasts, NULL },     { "ramp", &words->ramp, NULL },
-		{ "reason", &words->reason, NULL }, { .name = NULL },
+		{ "region", &spec->region, NULL }, { "share", &spec->share, NULL },
+		{ "for", &spec->duration, NULL },     { "ramp", &spec->ramp, NULL },
+		{ "reason", &spec->reason, NULL }, { .name = NULL },
 	};
 
 	if (command_options(ctl, options, &argc, argv) != COMMAND_OK)
 		return COMMAND_USAGE;
-	const char *what = argc > 1 && (on || !words->lasts) ? argv[1] : "";
-	if (strcmp(what, "region") == 0 && argc == 3 && !words->region) {
-		words->region = argv[2];
-		return override_give(ctl, words);
+	const char *what = argc > 1 && (on || !spec->duration) ? argv[1] : "";
+	if (strcmp(what, "region") == 0 && argc == 3 && !spec->region) {
+		spec->region = argv[2];
+		return override_send(ctl, spec);
 	}
-	if (strcmp(what, "service") == 0 && argc == 3 && words->region) {
-		words->service = argv[2];
-		return override_give(ctl, words);
+	if (strcmp(what, "service") == 0 && argc == 3 && spec->region) {
+		spec->service = argv[2];
+		return override_send(ctl, spec);
 	}
-	if (strcmp(what, "edge") == 0 && argc <= 3 && !words->region)
-		return tell_edges(ctl, &wish, argc == 3 ? argv[2] : NULL);
+	if (strcmp(what, "edge") == 0 && argc <= 3 && !spec->region)
+		return send_drain(ctl, &args, argc == 3 ? argv[2] : NULL);
 	if (strcmp(what, "origin") == 0 && argc == 4) {
-		wish.pool = argv[2];
-		wish.server = argv[3];
-		return tell_edges(ctl, &wish, NULL);
+		args.pool = argv[2];
+		args.server = argv[3];
+		return send_drain(ctl, &args, NULL);
 	}
 	if (strcmp(what, "list") == 0 && argc == 2 && on)
-		return list(ctl, words->region);
+		return list_drains(ctl, spec->region);
 	return command_usage(ctl);
 }
 
@@ -236,7 +236,7 @@ const struct command command_drain = {
 		  "once." },
 		{ "--reason TEXT",
 		  "A note for other operators and for the audit log." }),
-	.run = run,
+	.run = cmd_drain,
 };
 /* clang-format on */
 
@@ -262,6 +262,6 @@ const struct command command_undrain = {
 		  "once." },
 		{ "--reason TEXT",
 		  "A note for other operators and for the audit log." }),
-	.run = run,
+	.run = cmd_drain,
 };
 /* clang-format on */

@@ -9,54 +9,54 @@
 
 enum { MAX_MEMBERS = 100, US_PER_MS = 1000, US_PER_S = 1000000 };
 
-struct reading {
-	bool of_all;
+struct event_reader {
+	bool all_members;
 	int64_t since_us;
 	json_t *last_us; /* newest event time by member; "": the connected or --at member */
-	json_t *silent;  /* members already reported as unreachable */
-	json_t *news;    /* the events of this round */
+	json_t *unreachable;  /* members already reported as unreachable */
+	json_t *batch;    /* the events of this round */
 };
 
-static void path_for(const struct reading *reading, const char *at, struct buf *path)
+static void events_path(const struct event_reader *reader, const char *at, struct buf *path)
 {
-	long long last_us = number_at(reading->last_us, at);
+	long long last_us = number_at(reader->last_us, at);
 
 	buf_init(path, COMMAND_MAX_PATH_BYTES);
-	buf_printf(path, "/events?after=%lld", MAX(last_us, (long long)reading->since_us));
+	buf_printf(path, "/events?after=%lld", MAX(last_us, (long long)reader->since_us));
 }
 
 /* All members log membership changes, so only those of the first member are kept. */
-static void take(struct reading *reading, const char *at, const json_t *answer)
+static void collect_events(struct event_reader *reader, const char *at, const json_t *answer)
 {
 	JSON_EACH (event, json_object_get(answer, "events")) {
-		json_object_set(reading->last_us, at, json_object_get(event, "at_us"));
+		json_object_set(reader->last_us, at, json_object_get(event, "at_us"));
 		if (!at[0] || !has_text(event, "event", "cluster.member"))
-			json_array_append(reading->news, event);
+			json_array_append(reader->batch, event);
 	}
 }
 
 /* `first` names the member that was already queried. `at` may resolve to the same one. */
-static void ask_other(struct ctl *ctl, struct reading *reading, const char *at, const char *first)
+static void query_member_events(struct ctl *ctl, struct event_reader *reader, const char *at, const char *first)
 {
 	CLEANUP(buf_fini) struct buf path;
-	struct ask_answer answer;
+	struct api_response answer;
 
-	path_for(reading, at, &path);
-	ctl->ask(&ctl->door, &(struct ask){ .path = buf_text(&path), .at = at }, &answer);
+	events_path(reader, at, &path);
+	ctl->send(&ctl->api, &(struct api_request){ .path = buf_text(&path), .at = at }, &answer);
 	if (answer.r == 0 && strcmp(string_at(answer.json, "member"), first) != 0)
-		take(reading, at, answer.json);
-	if (answer.r < 0 && !is_standalone_error(&answer) && !flag_at(reading->silent, at)) {
+		collect_events(reader, at, answer.json);
+	if (answer.r < 0 && !is_standalone_error(&answer) && !flag_at(reader->unreachable, at)) {
 		command_warn(ctl, "cannot get the events of %s: %s", at[0] == '@' ? "a GTM" : at,
 			     answer.error);
 	}
-	json_object_set_new(reading->silent, at, json_boolean(answer.r < 0));
+	json_object_set_new(reader->unreachable, at, json_boolean(answer.r < 0));
 	json_decref(answer.json);
 }
 
-static int ask_all(struct ctl *ctl, struct reading *reading, const char *first)
+static int query_all_events(struct ctl *ctl, struct event_reader *reader, const char *first)
 {
 	CLEANUP(json_drop) json_t *root = NULL;
-	int status = command_ask(ctl, &(struct ask){ .path = "/status" }, &root);
+	int status = command_send(ctl, &(struct api_request){ .path = "/status" }, &root);
 	const json_t *members = json_object_get(json_object_get(root, "view"), "members");
 
 	if (json_array_size(members) > MAX_MEMBERS)
@@ -65,10 +65,10 @@ static int ask_all(struct ctl *ctl, struct reading *reading, const char *first)
 				    MAX_MEMBERS);
 	JSON_EACH (member, members) {
 		if (has_text(member, "state", "alive"))
-			ask_other(ctl, reading, string_at(member, "name"), first);
+			query_member_events(ctl, reader, string_at(member, "name"), first);
 	}
 	if (json_is_true(json_object_get(json_object_get(root, "view"), "regional")))
-		ask_other(ctl, reading, "@gtm", first);
+		query_member_events(ctl, reader, "@gtm", first);
 	return status;
 }
 
@@ -90,7 +90,7 @@ static const char *field_label(const char *key)
 	return key;
 }
 
-static void print_field(struct buf *line, const char *key, const json_t *value)
+static void print_event_field(struct buf *line, const char *key, const json_t *value)
 {
 	const char *text = json_string_value(value);
 	CLEANUP(free_drop)
@@ -120,7 +120,7 @@ static void print_event(struct ctl *ctl, const json_t *event)
 	json_object_foreach(json_object_get(event, "fields"), key, value)
 	{
 		if (strcmp(key, "hash") != 0) /* the audit log's hash chain */
-			print_field(&line, field_label(key), value);
+			print_event_field(&line, field_label(key), value);
 	}
 	if (number_at(event, "times"))
 		buf_printf(&line, " (last of %lld similar events)", number_at(event, "times"));
@@ -129,7 +129,7 @@ static void print_event(struct ctl *ctl, const json_t *event)
 	buf_add_byte(&ctl->out, '\n');
 }
 
-static int compare_times(const void *a, const void *b)
+static int compare_event_times(const void *a, const void *b)
 {
 	const json_t *const *x = a, *const *y = b;
 	long long x_us = number_at(*x, "at_us"), y_us = number_at(*y, "at_us");
@@ -137,40 +137,40 @@ static int compare_times(const void *a, const void *b)
 	return (x_us > y_us) - (x_us < y_us);
 }
 
-static int show(struct ctl *ctl, void *arg)
+static int show_events(struct ctl *ctl, void *arg)
 {
-	struct reading *reading = arg;
+	struct event_reader *reader = arg;
 	CLEANUP(json_drop) json_t *first = NULL;
 	CLEANUP(buf_fini) struct buf path;
 
-	path_for(reading, "", &path);
-	int status = command_ask(ctl, &(struct ask){ .path = buf_text(&path) }, &first);
+	events_path(reader, "", &path);
+	int status = command_send(ctl, &(struct api_request){ .path = buf_text(&path) }, &first);
 	if (status != COMMAND_OK)
 		return status;
-	take(reading, "", first);
-	if (reading->of_all)
-		status = ask_all(ctl, reading, string_at(first, "member"));
-	else if (!ctl->door.at)
-		ask_other(ctl, reading, "@gtm", string_at(first, "member"));
+	collect_events(reader, "", first);
+	if (reader->all_members)
+		status = query_all_events(ctl, reader, string_at(first, "member"));
+	else if (!ctl->api.at)
+		query_member_events(ctl, reader, "@gtm", string_at(first, "member"));
 
-	CLEANUP(json_drop) json_t *events = list_sorted(reading->news, compare_times);
+	CLEANUP(json_drop) json_t *events = list_sorted(reader->batch, compare_event_times);
 	for (size_t i = 0; i < json_array_size(events); i++)
 		(ctl->as_json ? command_print_json : print_event)(ctl, json_array_get(events, i));
-	json_array_clear(reading->news);
+	json_array_clear(reader->batch);
 	return status;
 }
 
-static int run(struct ctl *ctl, int argc, char **argv)
+static int cmd_events(struct ctl *ctl, int argc, char **argv)
 {
 	CLEANUP(json_drop)
-	json_t *last_us = json_object(), *silent = json_object(), *news = json_array();
-	struct reading reading = { .last_us = last_us, .silent = silent, .news = news };
+	json_t *last_us = json_object(), *unreachable = json_object(), *batch = json_array();
+	struct event_reader reader = { .last_us = last_us, .unreachable = unreachable, .batch = batch };
 	const char *since = NULL;
 	bool follows = false;
 	int64_t since_ms = 0;
 	const struct command_option options[] = {
 		{ "since", &since, NULL },
-		{ "all", NULL, &reading.of_all },
+		{ "all", NULL, &reader.all_members },
 		{ "follow", NULL, &follows },
 		{ .name = NULL },
 	};
@@ -184,9 +184,9 @@ static int run(struct ctl *ctl, int argc, char **argv)
 				    "--since: expected a duration with a unit, such as 15m");
 	int64_t now_ms = wall_read_us() / US_PER_MS;
 	if (since && since_ms < now_ms)
-		reading.since_us = (now_ms - since_ms) * US_PER_MS;
-	return follows ? watch_run(ctl, &(struct watch){ .round = show, .arg = &reading })
-		       : show(ctl, &reading);
+		reader.since_us = (now_ms - since_ms) * US_PER_MS;
+	return follows ? crash_watch_run(ctl, &(struct watch){ .round = show_events, .arg = &reader })
+		       : show_events(ctl, &reader);
 }
 
 /* clang-format off */
@@ -206,6 +206,6 @@ const struct command command_events = {
 		{ "--follow",
 		  "Keeps printing new events until interrupted." }),
 	.local = LOCAL_EITHER,
-	.run = run,
+	.run = cmd_events,
 };
 /* clang-format on */

@@ -9,7 +9,7 @@
 #include "ctl/lib/table.h"
 
 /* Without a region, the answer is the name's fallback, or SERVFAIL if that has no address. */
-static void print_answer(struct buf *out, const json_t *answer)
+static void print_dns_answer(struct buf *out, const json_t *answer)
 {
 	const json_t *addresses = json_object_get(answer, "addresses");
 	const char *region = json_string_value(json_object_get(answer, "region"));
@@ -50,7 +50,7 @@ static int print_explanation(struct buf *out, const json_t *root)
 	text_add_after(out, "\nClient:  ", string_at(root, "client"));
 	buf_add_byte(out, '\n');
 	if (json_is_object(json_object_get(root, "answer")))
-		print_answer(out, json_object_get(root, "answer"));
+		print_dns_answer(out, json_object_get(root, "answer"));
 	buf_add_byte(out, '\n');
 	JSON_EACH (step, json_object_get(root, "steps")) {
 		grid_cell(table, "%s", step_label(string_at(step, "step")));
@@ -63,7 +63,7 @@ static const struct command_view explanation_view = {
 	print_explanation, "the response has no explanation: is this a GTM?"
 };
 
-static bool is_client(const char *text)
+static bool is_ip_or_prefix(const char *text)
 {
 	struct prefix prefix;
 	struct addr addr;
@@ -72,7 +72,7 @@ static bool is_client(const char *text)
 	       (prefix_parse(span_str(text), &prefix) && prefix.bits > 0);
 }
 
-static int run(struct ctl *ctl, int argc, char **argv)
+static int cmd_explain(struct ctl *ctl, int argc, char **argv)
 {
 	const char *client = NULL;
 	const struct command_option options[] = { { "client", &client, NULL }, { .name = NULL } };
@@ -86,7 +86,7 @@ static int run(struct ctl *ctl, int argc, char **argv)
 				  "as 198.51.100.0/24");
 	if (argc != 2 || !client)
 		return command_usage(ctl);
-	if (!is_client(client))
+	if (!is_ip_or_prefix(client))
 		return command_fail(ctl, COMMAND_FAILED,
 				    "--client expects an IP address or prefix, such as "
 				    "198.51.100.0/24, not '%s'",
@@ -94,7 +94,7 @@ static int run(struct ctl *ctl, int argc, char **argv)
 	buf_add_str(&path, "/explain");
 	path_add(&path, "name", argv[1]);
 	path_add(&path, "client", client);
-	return command_show(ctl, &(struct ask){ .path = buf_text(&path), .at = "@gtm" },
+	return command_show(ctl, &(struct api_request){ .path = buf_text(&path), .at = "@gtm" },
 			    &explanation_view);
 }
 
@@ -107,6 +107,6 @@ const struct command command_explain = {
 		  "Shows the DNS answer that a client gets for a steered name, and each step of the decision: "
 		  "location, latency, ranking, health and capacity. PREFIX is the client's subnet, such as "
 		  "198.51.100.0/24, or the address of a resolver." }),
-	.run = run,
+	.run = cmd_explain,
 };
 /* clang-format on */

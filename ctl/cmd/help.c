@@ -25,14 +25,14 @@ static const struct command_form exits[] = {
 };
 
 /* The prefixes of a usage line and of each line of its help. */
-struct style {
+struct help_style {
 	const char *form, *line;
 };
-static const struct style terminal = { "  ", "      " }, roff = { ".TP\n.B ", "\\&" },
+static const struct help_style terminal = { "  ", "      " }, roff = { ".TP\n.B ", "\\&" },
 			  roff_option = { ".TP\n.I ", "\\&" };
 
 /* roff prints a bare '-' as a hyphen, which does not work when pasted into a shell. */
-static void print_line(struct buf *out, const struct style *style, struct span line)
+static void print_help_line(struct buf *out, const struct help_style *style, struct span line)
 {
 	for (size_t i = 0; i < line.len; i++) {
 		if (style != &terminal && line.at[i] == '-')
@@ -42,25 +42,25 @@ static void print_line(struct buf *out, const struct style *style, struct span l
 	buf_add_byte(out, '\n');
 }
 
-static void print_forms(struct buf *out, const struct style *style, const char *name,
+static void print_forms(struct buf *out, const struct help_style *style, const char *name,
 			const struct command_form *forms)
 {
 	for (; forms->usage; forms++) {
 		buf_printf(out, "%s%s%s", style->form, name, name[0] && forms->usage[0] ? " " : "");
-		print_line(out, style, span_str(forms->usage));
+		print_help_line(out, style, span_str(forms->usage));
 		for (struct span rest = span_str(forms->help); rest.len;) {
 			const uint8_t *space =
 				rest.len > WIDTH ? memrchr(rest.at, ' ', WIDTH) : NULL;
 			size_t len = space ? (size_t)(space - rest.at) : rest.len;
 
 			buf_add_str(out, style->line);
-			print_line(out, style, span_first(rest, len));
+			print_help_line(out, style, span_first(rest, len));
 			rest = span_trim(span_from(rest, len));
 		}
 	}
 }
 
-static int help(struct ctl *ctl, int argc, char **argv)
+static int cmd_help(struct ctl *ctl, int argc, char **argv)
 {
 	struct buf *out = &ctl->out;
 
@@ -86,7 +86,7 @@ static int help(struct ctl *ctl, int argc, char **argv)
 	return COMMAND_OK;
 }
 
-static int manual(struct ctl *ctl, int argc, char **argv)
+static int cmd_manual(struct ctl *ctl, int argc, char **argv)
 {
 	struct buf *out = &ctl->out;
 
@@ -126,7 +126,7 @@ const struct command command_help = {
 	.forms = COMMAND_FORMS(
 		{ "[COMMAND]",
 		  "Lists the commands, or describes one." }),
-	.run = help,
+	.run = cmd_help,
 };
 /* clang-format on */
 
@@ -137,6 +137,6 @@ const struct command command_manual = {
 	.forms = COMMAND_FORMS(
 		{ "",
 		  "Prints the manual page in roff format. Read it with: meridianctl manual | man -l -" }),
-	.run = manual,
+	.run = cmd_manual,
 };
 /* clang-format on */

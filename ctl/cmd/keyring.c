@@ -9,7 +9,7 @@
 #include "ctl/lib/command.h"
 #include "ctl/lib/table.h"
 
-static void add_missing(struct grid *table, const json_t *without)
+static void missing_members_cell(struct grid *table, const json_t *without)
 {
 	const json_t *member;
 	struct buf text;
@@ -43,7 +43,7 @@ static int print_secrets(struct buf *out, const json_t *root)
 		grid_cell(table, "%s", flag_at(secret, "in_use") ? "yes" : "-");
 		grid_cell(table, "%lld of %lld", number_at(secret, "members"),
 			  number_at(root, "members"));
-		add_missing(table, json_object_get(secret, "without"));
+		missing_members_cell(table, json_object_get(secret, "without"));
 	}
 	return grid_finish(table, out);
 }
@@ -75,7 +75,7 @@ static int print_removed(struct buf *out, const json_t *root)
 	return 0;
 }
 
-static const struct verb {
+static const struct keyring_verb {
 	const char *name;
 	const char *method;
 	const char *path;
@@ -88,7 +88,7 @@ static const struct verb {
 	{ "remove", "POST", "/keyring?remove=", true, { print_removed, NULL } },
 };
 
-static int run(struct ctl *ctl, int argc, char **argv)
+static int cmd_keyring(struct ctl *ctl, int argc, char **argv)
 {
 	bool force = false;
 	const struct command_option options[] = { { "force", NULL, &force }, { .name = NULL } };
@@ -99,7 +99,7 @@ static int run(struct ctl *ctl, int argc, char **argv)
 		return COMMAND_USAGE;
 	const char *word = argc > 1 ? argv[1] : "list";
 	for (size_t i = 0; i < ARRAY_LEN(verbs); i++) {
-		const struct verb *verb = &verbs[i];
+		const struct keyring_verb *verb = &verbs[i];
 
 		if (strcmp(word, verb->name) != 0 || argc > 2 + verb->has_id)
 			continue;
@@ -107,7 +107,7 @@ static int run(struct ctl *ctl, int argc, char **argv)
 			break;
 		snprintf(path, sizeof(path), "%s%.0llu%s", verb->path, (unsigned long long)id,
 			 force ? "&force=1" : "");
-		return command_show(ctl, &(struct ask){ .path = path, .method = verb->method },
+		return command_show(ctl, &(struct api_request){ .path = path, .method = verb->method },
 				    &verb->view);
 	}
 	return command_usage(ctl);
@@ -128,6 +128,6 @@ const struct command command_keyring = {
 	.options = COMMAND_FORMS(
 		{ "--force",
 		  "Makes the change even if it cuts members off." }),
-	.run = run,
+	.run = cmd_keyring,
 };
 /* clang-format on */

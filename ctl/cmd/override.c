@@ -118,9 +118,9 @@ static void warn_of_effects(struct ctl *ctl, const char *name)
 {
 	(void)command_flush(ctl);
 	CLEANUP(json_drop)
-	json_t *overview = command_look_up(ctl, (struct ask){ .path = "/overview", .at = "@gtm" });
+	json_t *overview = command_try_get(ctl, (struct api_request){ .path = "/overview", .at = "@gtm" });
 	CLEANUP(json_drop)
-	json_t *active = command_look_up(ctl, (struct ask){ .path = "/override", .at = "@gtm" });
+	json_t *active = command_try_get(ctl, (struct api_request){ .path = "/override", .at = "@gtm" });
 	const json_t *region = json_object_get(json_object_get(overview, "regions"), name);
 	const json_t *overrides = json_object_get(active, "overrides"), *service;
 	const char *key;
@@ -144,7 +144,7 @@ static void warn_of_effects(struct ctl *ctl, const char *name)
 	}
 }
 
-int override_give(struct ctl *ctl, const struct override *override)
+int override_send(struct ctl *ctl, const struct override *override)
 {
 	bool clears = strcmp(override->kind, "clear") == 0;
 	CLEANUP(buf_fini) struct buf path;
@@ -158,7 +158,7 @@ int override_give(struct ctl *ctl, const struct override *override)
 	path_add(&path, "kind", override->kind);
 	path_add(&path, "service", override->service);
 	path_add(&path, "share", override->share);
-	path_add(&path, "for", override->lasts);
+	path_add(&path, "for", override->duration);
 	path_add(&path, "ramp", override->ramp);
 	path_add(&path, "reason", override->reason);
 	if (clears)
@@ -167,24 +167,24 @@ int override_give(struct ctl *ctl, const struct override *override)
 			 override->service ? override->service : "",
 			 override->service ? " in " : "", override->region);
 	int status = command_show_done(
-		ctl, &(struct ask){ .path = buf_text(&path), .method = "POST", .at = "@gtm" },
+		ctl, &(struct api_request){ .path = buf_text(&path), .method = "POST", .at = "@gtm" },
 		&overrides_view, done);
 	if (status == COMMAND_OK && !clears)
 		warn_of_effects(ctl, override->region);
 	return status;
 }
 
-static int run(struct ctl *ctl, int argc, char **argv)
+static int cmd_override(struct ctl *ctl, int argc, char **argv)
 {
 	struct override override = { .region = NULL };
 	const struct command_option options[] = {
 		{ "service", &override.service, NULL }, { "share", &override.share, NULL },
-		{ "for", &override.lasts, NULL },       { "ramp", &override.ramp, NULL },
+		{ "for", &override.duration, NULL },       { "ramp", &override.ramp, NULL },
 		{ "reason", &override.reason, NULL },   { .name = NULL },
 	};
 
 	if (argc == 1)
-		return command_show(ctl, &(struct ask){ .path = "/override", .at = "@gtm" },
+		return command_show(ctl, &(struct api_request){ .path = "/override", .at = "@gtm" },
 				    &overrides_view);
 	if (command_options(ctl, options, &argc, argv) != COMMAND_OK)
 		return COMMAND_USAGE;
@@ -196,7 +196,7 @@ static int run(struct ctl *ctl, int argc, char **argv)
 	json_t *kinds = json_pack("{s:n, s:n, s:n, s:n}", "up", "down", "drain", "clear");
 	if (suggest_if_near(ctl, "subcommand", override.kind, kinds))
 		return COMMAND_FAILED; /* the same as when the GTM rejects the kind */
-	return override_give(ctl, &override);
+	return override_send(ctl, &override);
 }
 
 /* clang-format off */
@@ -223,6 +223,6 @@ const struct command command_override = {
 		  "once." },
 		{ "--reason TEXT",
 		  "A note for other operators and for the audit log." }),
-	.run = run,
+	.run = cmd_override,
 };
 /* clang-format on */

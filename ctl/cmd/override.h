@@ -8,7 +8,7 @@
 
 /* The arguments as typed. NULL: not given. */
 struct override {
-	const char *region, *kind, *service, *share, *lasts, *ramp, *reason;
+	const char *region, *kind, *service, *share, *duration, *ramp, *reason;
 };
 
 /* For an item of an `overrides` list: "draining", "drained", "forced up" and so on. */
@@ -17,4 +17,4 @@ const char *override_state(const json_t *override);
 void override_describe(struct buf *out, const json_t *override);
 
 /* Sends the override to a GTM, and prints all active ones. Returns enum command_exit. */
-int override_give(struct ctl *ctl, const struct override *override);
+int override_send(struct ctl *ctl, const struct override *override);

@@ -10,7 +10,7 @@
 typedef void (*rows_fn)(struct grid *table, const char *name, const json_t *item);
 
 /* Prints a table, calling `rows` for each key of the object `items`. */
-static int print_named(struct buf *out, const char *const *headings, size_t n_headings,
+static int print_keyed_table(struct buf *out, const char *const *headings, size_t n_headings,
 		       json_t *items, rows_fn rows)
 {
 	struct grid *table;
@@ -48,7 +48,7 @@ static json_t *regions_with_drains(const json_t *overview)
 	return regions;
 }
 
-static void region_begin(struct grid *table, const char *name, const json_t *region)
+static void region_name_cells(struct grid *table, const char *name, const json_t *region)
 {
 	grid_cell(table, "%.40s", name);
 	grid_cell(table, "%s", string_at(region, "state"));
@@ -59,7 +59,7 @@ static void region_row(struct grid *table, const char *name, const json_t *regio
 {
 	long long capacity_rps = number_at(region, "capacity_rps");
 
-	region_begin(table, name, region);
+	region_name_cells(table, name, region);
 	grid_cell(table, "%lld", number_at(region, "edges_draining"));
 	grid_cell(table, "%lld", number_at(region, "load_rps"));
 	if (capacity_rps > 0)
@@ -69,14 +69,14 @@ static void region_row(struct grid *table, const char *name, const json_t *regio
 	load_cell(table, number_at(region, "load_rps"), capacity_rps);
 }
 
-int glance_regions(struct buf *out, const json_t *overview)
+int overview_print_regions(struct buf *out, const json_t *overview)
 {
 	static const char *const headings[] = { "REGION",          "STATE",  ">EDGES UP",
 						">EDGES DRAINING", ">REQ/S", ">CAPACITY",
 						">UTILIZATION" };
 	CLEANUP(json_drop) json_t *rows = regions_with_drains(overview);
 
-	return print_named(out, headings, ARRAY_LEN(headings), rows, region_row);
+	return print_keyed_table(out, headings, ARRAY_LEN(headings), rows, region_row);
 }
 
 /* A missing measurement is shown as "-", not as zero. */
@@ -92,7 +92,7 @@ static void traffic_row(struct grid *table, const char *name, const json_t *regi
 {
 	const json_t *latency = json_object_get(region, "latency_us");
 
-	region_begin(table, name, region);
+	region_name_cells(table, name, region);
 	grid_cell(table, "%lld", number_at(region, "load_rps"));
 	load_cell(table, number_at(region, "load_rps"), number_at(region, "capacity_rps"));
 	grid_cell(table, "%lld", number_at(region, "connections"));
@@ -104,7 +104,7 @@ static void traffic_row(struct grid *table, const char *name, const json_t *regi
 	measure_cell(table, json_object_get(json_object_get(region, "rtt_us"), "p50"), 1e-3, "ms");
 }
 
-int glance_traffic(struct buf *out, const json_t *overview)
+int overview_print_traffic(struct buf *out, const json_t *overview)
 {
 	static const char *const headings[] = { "REGION",      "STATE",        ">EDGES UP",
 						">REQ/S",      ">UTILIZATION", ">CONNECTIONS",
@@ -113,10 +113,10 @@ int glance_traffic(struct buf *out, const json_t *overview)
 	CLEANUP(json_drop) json_t *rows = regions_with_drains(overview);
 
 	json_object_set(rows, "(all)", json_object_get(overview, "total"));
-	return print_named(out, headings, ARRAY_LEN(headings), rows, traffic_row);
+	return print_keyed_table(out, headings, ARRAY_LEN(headings), rows, traffic_row);
 }
 
-static void answer_rows(struct grid *table, const char *name, const json_t *service)
+static void flow_rows(struct grid *table, const char *name, const json_t *service)
 {
 	const json_t *names = json_object_get(service, "names");
 	const char *first = json_string_value(json_array_get(names, 0));
@@ -131,7 +131,7 @@ static void answer_rows(struct grid *table, const char *name, const json_t *serv
 	}
 }
 
-int glance_answers(struct buf *out, const json_t *overview)
+int overview_print_flows(struct buf *out, const json_t *overview)
 {
 	static const char *const headings[] = { "NAME", "SERVICE", "CLIENTS FROM", "SENT TO",
 						">SHARE" };
@@ -139,8 +139,8 @@ int glance_answers(struct buf *out, const json_t *overview)
 	if (!json_object_get(overview, "steered_by"))
 		return 0;
 	buf_add_byte(out, '\n');
-	int r = print_named(out, headings, ARRAY_LEN(headings),
-			    json_object_get(overview, "services"), answer_rows);
+	int r = print_keyed_table(out, headings, ARRAY_LEN(headings),
+			    json_object_get(overview, "services"), flow_rows);
 	if (number_at(overview, "services_left_out") > 0)
 		buf_printf(out, "... and %lld more services\n",
 			   number_at(overview, "services_left_out"));

@@ -6,12 +6,12 @@
 #include "ctl/lib/suggest.h"
 #include "ctl/lib/table.h"
 
-struct wish {
+struct pool_args {
 	const char *weight, *max_connections, *zone;
 	bool backup;
 };
 
-static const struct verb {
+static const struct pool_verb {
 	const char *name, *method, *query, *done;
 } verbs[] = {
 	{ "add", "POST", "", "was added" },
@@ -20,7 +20,7 @@ static const struct verb {
 	{ "remove", "DELETE", "", "was removed" },
 };
 
-static const char *state_of(const json_t *origin)
+static const char *origin_state_text(const json_t *origin)
 {
 	if (flag_at(origin, "draining"))
 		return "draining";
@@ -30,14 +30,14 @@ static const char *state_of(const json_t *origin)
 	return string_at(origin, "health");
 }
 
-static const char *reason_of(const json_t *origin)
+static const char *origin_reason_text(const json_t *origin)
 {
-	bool is_ejected = strcmp(state_of(origin), "ejected") == 0;
+	bool is_ejected = strcmp(origin_state_text(origin), "ejected") == 0;
 
 	return string_at(is_ejected ? json_object_get(origin, "ejected") : origin, "reason");
 }
 
-static const char *role_of(const json_t *origin)
+static const char *origin_role_text(const json_t *origin)
 {
 	if (has_text(origin, "tier", "far"))
 		return "primary, other zone";
@@ -52,11 +52,11 @@ static void origin_row(struct grid *table, const char *pool, const json_t *origi
 	grid_cell(table, "%.60s", string_at(origin, "server"));
 	grid_cell(table, "%.60s", string_at(origin, "address"));
 	grid_cell(table, "%.20s", string_at(origin, "by"));
-	grid_cell(table, "%s", role_of(origin));
-	grid_cell(table, "%s", state_of(origin));
+	grid_cell(table, "%s", origin_role_text(origin));
+	grid_cell(table, "%s", origin_state_text(origin));
 	grid_cell(table, "%lld", number_at(origin, "weight"));
 	grid_cell(table, "%lld", number_at(load, "in_hand"));
-	grid_cell(table, "%s", reason_of(origin));
+	grid_cell(table, "%s", origin_reason_text(origin));
 }
 
 static void removed_row(struct grid *table, const char *pool, const json_t *server)
@@ -94,24 +94,24 @@ static int pools_print(struct buf *out, const json_t *pools)
 	return grid_finish(table, out);
 }
 
-static void troubles_print(struct buf *out, const json_t *pools)
+static void print_discovery_errors(struct buf *out, const json_t *pools)
 {
 	JSON_EACH (pool, pools) {
-		const char *trouble = json_string_value(
+		const char *error = json_string_value(
 			json_object_get(json_object_get(pool, "discover"), "trouble"));
-		if (!trouble || !trouble[0])
+		if (!error || !error[0])
 			continue;
 		text_add_after(out, "\n", string_at(pool, "name"));
 		text_add_after(out,
-			       " may be out of date, because service discovery fails: ", trouble);
+			       " may be out of date, because service discovery fails: ", error);
 		buf_add_byte(out, '\n');
 	}
 }
 
-static int list(struct ctl *ctl, const char *pool)
+static int list_pools(struct ctl *ctl, const char *pool)
 {
 	CLEANUP(json_drop) json_t *pools = NULL;
-	int status = command_ask(ctl, &(struct ask){ .path = "/pools" }, &pools);
+	int status = command_send(ctl, &(struct api_request){ .path = "/pools" }, &pools);
 
 	if (status != COMMAND_OK)
 		return status;
@@ -130,11 +130,11 @@ static int list(struct ctl *ctl, const char *pool)
 		return COMMAND_OK;
 	if (pools_print(&ctl->out, pools) < 0)
 		return command_fail(ctl, COMMAND_FAILED, "out of memory");
-	troubles_print(&ctl->out, pools);
+	print_discovery_errors(&ctl->out, pools);
 	return COMMAND_OK;
 }
 
-static int change(struct ctl *ctl, const struct wish *wish, const struct verb *verb, char **argv)
+static int send_pool_change(struct ctl *ctl, const struct pool_args *args, const struct pool_verb *verb, char **argv)
 {
 	CLEANUP(buf_fini) struct buf path;
 
@@ -142,23 +142,23 @@ static int change(struct ctl *ctl, const struct wish *wish, const struct verb *v
 	buf_add_str(&path, "/pools");
 	path_add(&path, "pool", argv[2]);
 	path_add(&path, "server", argv[3]);
-	path_add(&path, "weight", wish->weight);
-	path_add(&path, "max_connections", wish->max_connections);
-	path_add(&path, "zone", wish->zone);
-	path_add(&path, "backup", wish->backup ? "true" : NULL);
+	path_add(&path, "weight", args->weight);
+	path_add(&path, "max_connections", args->max_connections);
+	path_add(&path, "zone", args->zone);
+	path_add(&path, "backup", args->backup ? "true" : NULL);
 	buf_add_str(&path, verb->query);
-	return command_do(ctl, &(struct ask){ .path = buf_text(&path), .method = verb->method },
+	return command_do(ctl, &(struct api_request){ .path = buf_text(&path), .method = verb->method },
 			  "pool %s: %s %s", argv[2], argv[3], verb->done);
 }
 
-static int run(struct ctl *ctl, int argc, char **argv)
+static int cmd_pool(struct ctl *ctl, int argc, char **argv)
 {
-	struct wish wish = { .weight = NULL };
+	struct pool_args args = { .weight = NULL };
 	const struct command_option options[] = {
-		{ "weight", &wish.weight, NULL },
-		{ "zone", &wish.zone, NULL },
-		{ "max-connections", &wish.max_connections, NULL },
-		{ "backup", NULL, &wish.backup },
+		{ "weight", &args.weight, NULL },
+		{ "zone", &args.zone, NULL },
+		{ "max-connections", &args.max_connections, NULL },
+		{ "backup", NULL, &args.backup },
 		{ .name = NULL },
 	};
 
@@ -166,13 +166,13 @@ static int run(struct ctl *ctl, int argc, char **argv)
 		return COMMAND_USAGE;
 	const char *word = argc > 1 ? argv[1] : "list";
 	if (strcmp(word, "list") == 0 && argc <= 3)
-		return list(ctl, argc == 3 ? argv[2] : NULL);
+		return list_pools(ctl, argc == 3 ? argv[2] : NULL);
 	if (strcmp(word, "save") == 0 && argc == 2)
-		return command_do(ctl, &(struct ask){ .path = "/pools/save", .method = "POST" },
+		return command_do(ctl, &(struct api_request){ .path = "/pools/save", .method = "POST" },
 				  "saved: the pool changes will survive a restart");
 	for (size_t i = 0; i < ARRAY_LEN(verbs); i++) {
 		if (strcmp(word, verbs[i].name) == 0 && argc == 4)
-			return change(ctl, &wish, &verbs[i], argv);
+			return send_pool_change(ctl, &args, &verbs[i], argv);
 	}
 	return command_usage(ctl);
 }
@@ -202,6 +202,6 @@ const struct command command_pool = {
 		{ "--backup",
 		  "Uses the origin only when no primary origin is available." }),
 	.local = LOCAL_EDGE,
-	.run = run,
+	.run = cmd_pool,
 };
 /* clang-format on */

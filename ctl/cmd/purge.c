@@ -10,38 +10,38 @@
 
 #include "core/base/clock.h"
 
-enum { LOOK_MS = 100 };
+enum { POLL_MS = 100 };
 
-struct wish {
+struct purge_args {
 	const char *url, *prefix, *tag, *source, *number;
 	bool all, soft, here, wait;
 };
 
-static unsigned n_said(const struct wish *wish)
+static unsigned n_selectors(const struct purge_args *args)
 {
-	return (wish->url != NULL) + (wish->prefix != NULL) + (wish->tag != NULL) + wish->all;
+	return (args->url != NULL) + (args->prefix != NULL) + (args->tag != NULL) + args->all;
 }
 
-static void path_compose(const struct wish *wish, struct buf *path)
+static void build_purge_path(const struct purge_args *args, struct buf *path)
 {
 	buf_add_str(path, "/purge");
-	path_add(path, "url", wish->url);
-	path_add(path, "prefix", wish->prefix);
-	path_add(path, "tag", wish->tag);
-	path_add(path, "all", wish->all ? "1" : NULL);
-	path_add(path, "soft", wish->soft ? "1" : NULL);
-	path_add(path, "source", wish->source);
-	path_add(path, "number", wish->number);
-	path_add(path, "here", wish->here ? "1" : NULL);
+	path_add(path, "url", args->url);
+	path_add(path, "prefix", args->prefix);
+	path_add(path, "tag", args->tag);
+	path_add(path, "all", args->all ? "1" : NULL);
+	path_add(path, "soft", args->soft ? "1" : NULL);
+	path_add(path, "source", args->source);
+	path_add(path, "number", args->number);
+	path_add(path, "here", args->here ? "1" : NULL);
 }
 
-static const char *outcome(const struct wish *wish, const json_t *answer)
+static const char *purge_outcome_text(const struct purge_args *args, const json_t *answer)
 {
 	if (flag_at(answer, "known"))
 		return "skipped: this purge number was already applied";
 	if (number_at(answer, "records") == 0)
 		return "nothing to purge: no cache store can hold a matching response";
-	return wish->soft ? "marked stale" : "purged";
+	return args->soft ? "marked stale" : "purged";
 }
 
 /* A row of the response is one edge, or `count` edges whose names the member does not know. */
@@ -52,14 +52,14 @@ static size_t n_edges_in(const json_t *row)
 	return count ? (size_t)json_integer_value(count) : 1;
 }
 
-struct progress {
+struct purge_progress {
 	size_t n, n_confirmed;
 	bool is_complete;
 };
 
-static struct progress progress_of(const json_t *answer)
+static struct purge_progress count_confirmed(const json_t *answer)
 {
-	struct progress progress = { .is_complete = true };
+	struct purge_progress progress = { .is_complete = true };
 
 	JSON_EACH (row, json_object_get(answer, "edges")) {
 		bool confirmed = flag_at(row, "confirmed");
@@ -71,7 +71,7 @@ static struct progress progress_of(const json_t *answer)
 	return progress;
 }
 
-static void print_laggards(struct buf *out, const json_t *answer)
+static void print_unconfirmed(struct buf *out, const json_t *answer)
 {
 	const json_t *edges = json_object_get(answer, "edges");
 	const char *before = "; not confirmed: ";
@@ -92,36 +92,36 @@ static void print_laggards(struct buf *out, const json_t *answer)
 }
 
 /* Polls until all edges have confirmed or the timeout expires. Updates `answer` in place. */
-static int wait_all(struct ctl *ctl, json_t *answer)
+static int wait_for_purge(struct ctl *ctl, json_t *answer)
 {
-	const struct timespec pause = { .tv_nsec = LOOK_MS * NS_PER_MS };
-	mono_t until = mono_add_ms(mono_read(), ctl->patience_ms);
+	const struct timespec pause = { .tv_nsec = POLL_MS * NS_PER_MS };
+	mono_t until = mono_add_ms(mono_read(), ctl->wait_ms);
 	char path[64];
 
 	snprintf(path, sizeof(path), "/purge?number=%lld", number_at(answer, "number"));
-	while (!progress_of(answer).is_complete) {
+	while (!count_confirmed(answer).is_complete) {
 		CLEANUP(json_drop) json_t *next = NULL;
 
 		nanosleep(&pause, NULL);
-		int status = command_ask(ctl, &(struct ask){ .path = path }, &next);
+		int status = command_send(ctl, &(struct api_request){ .path = path }, &next);
 		if (status != COMMAND_OK)
 			return status;
 		json_object_update(answer, next);
 		if (!mono_before(mono_read(), until))
 			break;
 	}
-	return progress_of(answer).is_complete ? COMMAND_OK : COMMAND_FAILED;
+	return count_confirmed(answer).is_complete ? COMMAND_OK : COMMAND_FAILED;
 }
 
-static void print_outcome(struct ctl *ctl, const struct wish *wish, const json_t *answer)
+static void print_purge_outcome(struct ctl *ctl, const struct purge_args *args, const json_t *answer)
 {
-	const struct progress progress = progress_of(answer);
+	const struct purge_progress progress = count_confirmed(answer);
 	size_t n = progress.n;
 
-	buf_printf(&ctl->out, "%s: %s", ask_address(&ctl->door), outcome(wish, answer));
-	if (n > 0 && wish->wait) {
+	buf_printf(&ctl->out, "%s: %s", api_address(&ctl->api), purge_outcome_text(args, answer));
+	if (n > 0 && args->wait) {
 		buf_printf(&ctl->out, "; confirmed %zu/%zu", progress.n_confirmed, n);
-		print_laggards(&ctl->out, answer);
+		print_unconfirmed(&ctl->out, answer);
 	} else if (n != json_array_size(json_object_get(answer, "edges"))) {
 		buf_add_str(&ctl->out, "; sent to the edges of all regions");
 	} else if (n > 1) {
@@ -130,24 +130,24 @@ static void print_outcome(struct ctl *ctl, const struct wish *wish, const json_t
 	buf_add_byte(&ctl->out, '\n');
 }
 
-static int purge(struct ctl *ctl, const struct wish *wish)
+static int send_purge(struct ctl *ctl, const struct purge_args *args)
 {
 	CLEANUP(json_drop) json_t *answer = NULL;
 	CLEANUP(buf_fini) struct buf path;
 
 	buf_init(&path, COMMAND_MAX_PATH_BYTES);
-	path_compose(wish, &path);
-	int status = command_ask(
-		ctl, &(struct ask){ .path = buf_text(&path), .method = "POST", .at = "@edge" },
+	build_purge_path(args, &path);
+	int status = command_send(
+		ctl, &(struct api_request){ .path = buf_text(&path), .method = "POST", .at = "@edge" },
 		&answer);
 	if (status != COMMAND_OK)
 		return status;
-	if (wish->wait)
-		status = wait_all(ctl, answer);
+	if (args->wait)
+		status = wait_for_purge(ctl, answer);
 	if (ctl->as_json)
 		command_print_json(ctl, answer);
 	else
-		print_outcome(ctl, wish, answer);
+		print_purge_outcome(ctl, args, answer);
 	return status;
 }
 
@@ -163,18 +163,18 @@ static unsigned n_subject_options(int argc, char **argv)
 	return n;
 }
 
-static int run(struct ctl *ctl, int argc, char **argv)
+static int cmd_purge(struct ctl *ctl, int argc, char **argv)
 {
-	struct wish wish = { .url = NULL };
+	struct purge_args args = { .url = NULL };
 	const struct command_option options[] = {
-		{ "prefix", &wish.prefix, NULL },
-		{ "tag", &wish.tag, NULL },
-		{ "all", NULL, &wish.all },
-		{ "soft", NULL, &wish.soft },
-		{ "source", &wish.source, NULL },
-		{ "number", &wish.number, NULL },
-		{ "here", NULL, &wish.here },
-		{ "wait", NULL, &wish.wait },
+		{ "prefix", &args.prefix, NULL },
+		{ "tag", &args.tag, NULL },
+		{ "all", NULL, &args.all },
+		{ "soft", NULL, &args.soft },
+		{ "source", &args.source, NULL },
+		{ "number", &args.number, NULL },
+		{ "here", NULL, &args.here },
+		{ "wait", NULL, &args.wait },
 		{ .name = NULL },
 	};
 
@@ -186,11 +186,11 @@ static int run(struct ctl *ctl, int argc, char **argv)
 		return command_fail(ctl, COMMAND_USAGE,
 				    "purge takes one --tag or --prefix; run it once for each");
 	if (argc == 2)
-		wish.url = argv[1];
-	if (argc > 2 || n_said(&wish) != 1 || !wish.source != !wish.number ||
-	    wish.wait + wish.here + (wish.source != NULL) > 1)
+		args.url = argv[1];
+	if (argc > 2 || n_selectors(&args) != 1 || !args.source != !args.number ||
+	    args.wait + args.here + (args.source != NULL) > 1)
 		return command_usage(ctl);
-	return purge(ctl, &wish);
+	return send_purge(ctl, &args);
 }
 
 /* clang-format off */
@@ -221,6 +221,6 @@ const struct command command_purge = {
 		  "Purges only the connected edge, as purge number N of this sender. A repeated number "
 		  "is ignored. A number is refused until the one before it has arrived." }),
 	.local = LOCAL_EDGE,
-	.run = run,
+	.run = cmd_purge,
 };
 /* clang-format on */

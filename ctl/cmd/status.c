@@ -8,7 +8,7 @@
 #include "ctl/cmd/status_problems.h"
 #include "ctl/lib/command.h"
 
-static bool is_alive(const json_t *member)
+static bool is_online(const json_t *member)
 {
 	return has_text(member, "state", "alive") || has_text(member, "state", "suspect");
 }
@@ -27,7 +27,7 @@ static const char *role_text(const json_t *member)
 /* A departed member's last report is not shown. "~" marks an estimate from the region's total. */
 static void count_cell(struct grid *table, const json_t *member, long long n)
 {
-	if (is_alive(member))
+	if (is_online(member))
 		grid_cell(table, "%s%lld", flag_at(member, "load_is_share") ? "~" : "", n);
 	else
 		grid_cell(table, "-");
@@ -44,9 +44,9 @@ static int print_members(struct buf *out, const json_t *members, const char *sel
 	if (r < 0)
 		return err_pass(r);
 	JSON_EACH (member, members) {
-		bool ours = has_text(member, "id", self);
+		bool is_self = has_text(member, "id", self);
 
-		grid_cell(table, "%.40s%s", string_at(member, "name"), ours ? " *" : "");
+		grid_cell(table, "%.40s%s", string_at(member, "name"), is_self ? " *" : "");
 		grid_cell(table, "%.24s", string_at(member, "region"));
 		grid_cell(table, "%s", role_text(member));
 		grid_cell(table, "%s%s%s%s", string_at(member, "state"),
@@ -56,7 +56,7 @@ static int print_members(struct buf *out, const json_t *members, const char *sel
 		grid_cell(table, "%s", string_at(member, "gossip"));
 		count_cell(table, member, number_at(member, "load_rps"));
 		load_cell(table, number_at(member, "load_rps"),
-			  is_alive(member) ? number_at(member, "capacity_rps") : 0);
+			  is_online(member) ? number_at(member, "capacity_rps") : 0);
 		count_cell(table, member, number_at(member, "open_connections"));
 		grid_cell(table, "%.16s", string_at(member, "version"));
 	}
@@ -85,8 +85,8 @@ static void service_row(struct grid *table, const json_t *member, const json_t *
 	grid_cell(table, "%.40s", string_at(service, "name"));
 	grid_cell(table, "%.24s", string_at(member, "region"));
 	grid_cell(table, "%.40s", string_at(member, "name"));
-	grid_cell(table, "%s", is_alive(member) ? string_at(service, "health") : "offline");
-	if (is_alive(member) && json_object_get(service, "origins")) {
+	grid_cell(table, "%s", is_online(member) ? string_at(service, "health") : "offline");
+	if (is_online(member) && json_object_get(service, "origins")) {
 		grid_cell(table, "%lld/%lld", number_at(service, "origins_up"),
 			  number_at(service, "origins"));
 		grid_cell(table, "%lld%%", number_at(service, "share_pct"));
@@ -151,7 +151,7 @@ static void print_rescue(struct buf *out, const json_t *requests)
 }
 
 /* Sorts by region and name for the reader. The view is sorted by ID. */
-static int compare_members(const void *a, const void *b)
+static int compare_member_rows(const void *a, const void *b)
 {
 	const json_t *const *x = a, *const *y = b;
 	int by_region = strcmp(string_at(*x, "region"), string_at(*y, "region"));
@@ -197,7 +197,7 @@ static int print_main_table(struct buf *out, json_t *root)
 
 	buf_add_byte(out, '\n');
 	if (json_object_get(root, "view") || !json_object_get(root, "services"))
-		return glance_regions(out, json_object_get(root, "overview"));
+		return overview_print_regions(out, json_object_get(root, "overview"));
 	CLEANUP(json_drop) json_t *edges = json_pack("[O]", root);
 	return print_items(out, headings, ARRAY_LEN(headings), edges, "services", standalone_row);
 }
@@ -205,7 +205,7 @@ static int print_main_table(struct buf *out, json_t *root)
 static int print_view(struct buf *out, const json_t *view)
 {
 	CLEANUP(json_drop)
-	json_t *members = list_sorted(json_object_get(view, "members"), compare_members);
+	json_t *members = list_sorted(json_object_get(view, "members"), compare_member_rows);
 
 	buf_add_byte(out, '\n');
 	int r = print_members(out, members, string_at(view, "self"));
@@ -221,7 +221,7 @@ static int print_details(struct buf *out, const json_t *root)
 	if (r == 0 && json_array_size(json_object_get(root, "steering")))
 		r = print_steering(out, json_object_get(root, "steering"));
 	if (r == 0)
-		r = glance_answers(out, json_object_get(root, "overview"));
+		r = overview_print_flows(out, json_object_get(root, "overview"));
 	print_rescue(out, json_object_get(json_object_get(root, "rescue"), "requests"));
 	return err_pass(r);
 }
@@ -272,24 +272,24 @@ static void add_reload_state(struct ctl *ctl, json_t *root)
 {
 	json_object_set_new(
 		root, "metrics",
-		command_look_up(ctl, (struct ask){ .path = "/metrics", .wants_text = true }));
+		command_try_get(ctl, (struct api_request){ .path = "/metrics", .wants_text = true }));
 	if (json_object_get(root, "pools"))
 		json_object_set_new(root, "timeline",
-				    command_look_up(ctl, (struct ask){ .path = "/events" }));
+				    command_try_get(ctl, (struct api_request){ .path = "/events" }));
 }
 
 /* If the overview is unavailable, the error is printed and the rest is still shown. */
-static int show(struct ctl *ctl, void *arg)
+static int show_status(struct ctl *ctl, void *arg)
 {
 	const bool *shows_all = arg;
 	CLEANUP(json_drop) json_t *root = NULL, *overview = NULL;
-	int status = command_ask(ctl, &(struct ask){ .path = "/status" }, &root);
+	int status = command_send(ctl, &(struct api_request){ .path = "/status" }, &root);
 
 	if (status != COMMAND_OK)
 		return status;
 	if (!ctl->as_json)
 		add_reload_state(ctl, root);
-	status = command_ask(ctl, &(struct ask){ .path = "/overview" }, &overview);
+	status = command_send(ctl, &(struct api_request){ .path = "/overview" }, &overview);
 	remove_edge_lists(overview);
 	json_object_set(root, "overview", overview);
 	if (ctl->as_json)
@@ -297,16 +297,16 @@ static int show(struct ctl *ctl, void *arg)
 	else if (!json_object_get(root, "view") && !json_object_get(root, "program"))
 		return command_fail(ctl, COMMAND_FAILED,
 				    "%s: the response is not the status of a Meridian member",
-				    ask_address(&ctl->door));
+				    api_address(&ctl->api));
 	else if (print_status(&ctl->out, root, *shows_all) < 0)
 		return command_fail(ctl, COMMAND_FAILED, "out of memory");
 	return status;
 }
 
-static int run(struct ctl *ctl, int argc, char **argv)
+static int cmd_status(struct ctl *ctl, int argc, char **argv)
 {
 	bool watches = false, shows_all = false;
-	struct watch watch = { .redraws = true, .round = show, .arg = &shows_all };
+	struct watch watch = { .redraws = true, .round = show_status, .arg = &shows_all };
 	const struct command_option options[] = {
 		{ "all", NULL, &shows_all },
 		{ "watch", NULL, &watches },
@@ -319,8 +319,8 @@ static int run(struct ctl *ctl, int argc, char **argv)
 		return COMMAND_USAGE;
 	if (argc != 1)
 		return command_usage(ctl);
-	return watches || watch.every || watch.count ? watch_run(ctl, &watch)
-						     : show(ctl, &shows_all);
+	return watches || watch.every || watch.count ? crash_watch_run(ctl, &watch)
+						     : show_status(ctl, &shows_all);
 }
 
 /* clang-format off */
@@ -346,6 +346,6 @@ const struct command command_status = {
 		{ "--count N",
 		  "Exits after N refreshes." }),
 	.local = LOCAL_EITHER,
-	.run = run,
+	.run = cmd_status,
 };
 /* clang-format on */

@@ -17,7 +17,7 @@ struct problems {
 	size_t n_of_kind, max_of_kind; /* of the kind that is being added */
 };
 
-__attribute__((format(printf, 2, 3))) static void add(struct problems *problems, const char *fmt,
+__attribute__((format(printf, 2, 3))) static void add_problem(struct problems *problems, const char *fmt,
 						      ...)
 {
 	char text[LINE_BYTES];
@@ -33,7 +33,7 @@ __attribute__((format(printf, 2, 3))) static void add(struct problems *problems,
 	buf_add_byte(&problems->lines, '\n');
 }
 
-static void end_kind(struct problems *problems, const char *kind)
+static void end_problem_kind(struct problems *problems, const char *kind)
 {
 	if (problems->n_of_kind > problems->max_of_kind)
 		buf_printf(&problems->lines,
@@ -42,16 +42,16 @@ static void end_kind(struct problems *problems, const char *kind)
 	problems->n_of_kind = 0;
 }
 
-static void add_override(struct problems *problems, const json_t *override)
+static void report_override(struct problems *problems, const json_t *override)
 {
 	CLEANUP(buf_fini) struct buf text;
 
 	buf_init(&text, LINE_BYTES);
 	override_describe(&text, override);
-	add(problems, "%.*s", SPAN_FMT(buf_span(&text)));
+	add_problem(problems, "%.*s", SPAN_FMT(buf_span(&text)));
 }
 
-static void add_notices(struct problems *problems, const json_t *overview)
+static void report_notices(struct problems *problems, const json_t *overview)
 {
 	const json_t *drills = json_object_get(overview, "drills"), *item;
 	const json_t *drill = json_object_get(drills, "drill");
@@ -60,33 +60,33 @@ static void add_notices(struct problems *problems, const json_t *overview)
 	size_t i;
 
 	if (json_is_object(incident))
-		add(problems, "An incident is open: %s", string_at(incident, "reason"));
+		add_problem(problems, "An incident is open: %s", string_at(incident, "reason"));
 	if (json_is_object(drill))
-		add(problems, "Drill %s is running, started by %s: %s of %s",
+		add_problem(problems, "Drill %s is running, started by %s: %s of %s",
 		    string_at(drill, "name"), string_at(drill, "owner"), string_at(drill, "fault"),
 		    string_at(drill, "target"));
 	json_object_foreach(json_object_get(overview, "services"), name, item)
 	{
 		if (flag_at(item, "fail_open"))
-			add(problems,
+			add_problem(problems,
 			    "Service %s is up in no region: DNS answers as if all were up (fail "
 			    "open)",
 			    name);
 	}
-	end_kind(problems, "services");
+	end_problem_kind(problems, "services");
 	json_array_foreach(json_object_get(overview, "overrides"), i, item)
-		add_override(problems, item);
-	end_kind(problems, "overrides");
+		report_override(problems, item);
+	end_problem_kind(problems, "overrides");
 	json_array_foreach(json_object_get(overview, "warnings"), i, item)
 	{
 		/* A standalone daemon is a valid setup. */
 		if (json_is_string(item) && !strstr(json_string_value(item), "is in no cluster"))
-			add(problems, "%s", json_string_value(item));
+			add_problem(problems, "%s", json_string_value(item));
 	}
-	end_kind(problems, "the cluster");
+	end_problem_kind(problems, "the cluster");
 }
 
-static const json_t *site_of(const json_t *service, const char *region)
+static const json_t *service_in_region(const json_t *service, const char *region)
 {
 	return json_object_get(json_object_get(service, "regions"), region);
 }
@@ -106,7 +106,7 @@ static bool is_uniform(json_t *services, const char *name, const json_t *region)
 
 	json_object_foreach(services, key, service)
 	{
-		const json_t *site = site_of(service, name);
+		const json_t *site = service_in_region(service, name);
 
 		n += site != NULL;
 		n_up += has_text(site, "state", "up");
@@ -115,7 +115,7 @@ static bool is_uniform(json_t *services, const char *name, const json_t *region)
 	return n_up == n || n_alike == n;
 }
 
-static void add_regions(struct problems *problems, const json_t *overview)
+static void report_regions(struct problems *problems, const json_t *overview)
 {
 	json_t *services = json_object_get(overview, "services");
 	const json_t *region, *service;
@@ -128,20 +128,20 @@ static void add_regions(struct problems *problems, const json_t *overview)
 		bool one_line = is_uniform(services, name, region);
 
 		if ((one_line || has_text(region, "state", "down")) && !is_overridden(region))
-			add(problems, "Region %s is %s: %s", name, string_at(region, "state"),
+			add_problem(problems, "Region %s is %s: %s", name, string_at(region, "state"),
 			    string_at(region, "why"));
 		if (one_line)
 			continue;
 		json_object_foreach(services, key, service)
 		{
-			const json_t *site = site_of(service, name);
+			const json_t *site = service_in_region(service, name);
 
 			if (site && !has_text(site, "state", "up") && !is_overridden(site))
-				add(problems, "Service %s is %s in region %s: %s", key,
+				add_problem(problems, "Service %s is %s in region %s: %s", key,
 				    string_at(site, "state"), name, string_at(site, "why"));
 		}
 	}
-	end_kind(problems, "regions");
+	end_problem_kind(problems, "regions");
 }
 
 /* Returns NULL if the member itself is healthy, or has left, which is deliberate. */
@@ -171,7 +171,7 @@ static int severity_of(const json_t *service)
 }
 
 /* One line for an edge, which names its worst service. */
-static void add_edge_services(struct problems *problems, const json_t *edge, const char *name)
+static void report_edge_services(struct problems *problems, const json_t *edge, const char *name)
 {
 	const json_t *worst = NULL;
 	char origins[80] = "", others[64] = "";
@@ -190,11 +190,11 @@ static void add_edge_services(struct problems *problems, const json_t *edge, con
 			 number_at(worst, "origins"));
 	if (n > 1)
 		snprintf(others, sizeof(others), " (%zu services affected)", n);
-	add(problems, "Edge %s reports service %s %s%s%s", name, string_at(worst, "name"),
+	add_problem(problems, "Edge %s reports service %s %s%s%s", name, string_at(worst, "name"),
 	    string_at(worst, "health"), origins, others);
 }
 
-static void add_members(struct problems *problems, const json_t *view, const json_t *overview)
+static void report_members(struct problems *problems, const json_t *view, const json_t *overview)
 {
 	const json_t *members = json_object_get(view, "members"), *state;
 	/* An edge of a large region has no GTM in its view. */
@@ -204,88 +204,88 @@ static void add_members(struct problems *problems, const json_t *view, const jso
 	json_object_foreach(gtms, name, state)
 	{
 		if (span_eq(span_str(json_string_value(state)), SPAN_LIT("dead")))
-			add(problems, "GTM %s is dead", name);
+			add_problem(problems, "GTM %s is dead", name);
 	}
 	JSON_EACH (member, members) {
 		if (member_problem(member))
-			add(problems, "%s %s in %s %s", has_role(member, "edge") ? "Edge" : "GTM",
+			add_problem(problems, "%s %s in %s %s", has_role(member, "edge") ? "Edge" : "GTM",
 			    string_at(member, "name"), string_at(member, "region"),
 			    member_problem(member));
 	}
-	end_kind(problems, "members");
+	end_problem_kind(problems, "members");
 	JSON_EACH (member, members) {
 		if (has_text(member, "state", "alive"))
-			add_edge_services(problems, member, string_at(member, "name"));
+			report_edge_services(problems, member, string_at(member, "name"));
 	}
-	end_kind(problems, "edges");
+	end_problem_kind(problems, "edges");
 }
 
 /* ---- the edge that answered ---- */
 
-static void add_origin(struct problems *problems, const char *pool, const json_t *origin)
+static void report_origin(struct problems *problems, const char *pool, const json_t *origin)
 {
 	const json_t *ejected = json_object_get(origin, "ejected");
 	const char *server = string_at(origin, "server");
 
 	if (has_text(origin, "health", "down"))
-		add(problems, "Origin %s in pool %s is down: %s", server, pool,
+		add_problem(problems, "Origin %s in pool %s is down: %s", server, pool,
 		    string_at(origin, "reason"));
 	else if (json_is_object(ejected))
-		add(problems, "Origin %s in pool %s is ejected: %s", server, pool,
+		add_problem(problems, "Origin %s in pool %s is ejected: %s", server, pool,
 		    string_at(ejected, "reason"));
 	else if (flag_at(origin, "draining"))
-		add(problems, "Origin %s in pool %s is draining", server, pool);
+		add_problem(problems, "Origin %s in pool %s is draining", server, pool);
 }
 
-static void add_pool(struct problems *problems, const json_t *pool)
+static void report_pool(struct problems *problems, const json_t *pool)
 {
 	const char *name = string_at(pool, "name");
 	const char *error =
 		json_string_value(json_object_get(json_object_get(pool, "discover"), "trouble"));
 
 	if (flag_at(pool, "panics"))
-		add(problems, "Pool %s is in panic mode: too few origins are up, so all are used",
+		add_problem(problems, "Pool %s is in panic mode: too few origins are up, so all are used",
 		    name);
 	if (number_at(pool, "unresolved") > 0)
-		add(problems, "Pool %s has server names that do not resolve: %lld", name,
+		add_problem(problems, "Pool %s has server names that do not resolve: %lld", name,
 		    number_at(pool, "unresolved"));
 	if (error && error[0])
-		add(problems, "Pool %s may be out of date, because service discovery fails: %s",
+		add_problem(problems, "Pool %s may be out of date, because service discovery fails: %s",
 		    name, error);
 }
 
-static void add_pools(struct problems *problems, const json_t *pools)
+static void report_pools(struct problems *problems, const json_t *pools)
 {
 	JSON_EACH (pool, pools)
-		add_pool(problems, pool);
-	end_kind(problems, "pools");
+		report_pool(problems, pool);
+	end_problem_kind(problems, "pools");
 	JSON_EACH (pool, pools) {
 		JSON_EACH (origin, json_object_get(pool, "origins"))
-			add_origin(problems, string_at(pool, "name"), origin);
+			report_origin(problems, string_at(pool, "name"), origin);
 	}
-	end_kind(problems, "origins");
+	end_problem_kind(problems, "origins");
 }
 
-static void add_certificates(struct problems *problems, const json_t *certificates)
+static void report_certificates(struct problems *problems, const json_t *certificates)
 {
 	JSON_EACH (row, json_object_get(certificates, "served")) {
 		if (number_at(row, "expires_at") <= number_at(certificates, "now"))
-			add(problems, "Certificate %s has expired", string_at(row, "name"));
+			add_problem(problems, "Certificate %s has expired", string_at(row, "name"));
 	}
 	JSON_EACH (row, json_object_get(certificates, "acme")) {
 		if (!has_text(row, "state", "valid"))
-			add(problems, "ACME certificate %s is %s: see meridianctl certificates",
+			add_problem(problems, "ACME certificate %s is %s: see meridianctl certificates",
 			    string_at(row, "name"), string_at(row, "state"));
 	}
-	end_kind(problems, "certificates");
+	end_problem_kind(problems, "certificates");
 }
 
-static void add_standalone(struct problems *problems, const json_t *status)
+static void report_standalone(struct problems *problems, const json_t *status)
 {
 	if (flag_at(status, "draining"))
-		add(problems, "Edge %s is draining", string_at(status, "node"));
-	add_edge_services(problems, status, string_at(status, "node"));
-	end_kind(problems, "edges");
+		add_problem(problems, "Edge %s is draining", string_at(status, "node"));
+	report_edge_services(problems, status, string_at(status, "node"));
+	end_problem_kind(problems, "edges");
 }
 
 /* ---- reloads of the member that answered ---- */
@@ -313,7 +313,7 @@ static const json_t *certificate_failure(const json_t *events)
 	return failure;
 }
 
-static void add_reloads(struct problems *problems, const json_t *status)
+static void report_reloads(struct problems *problems, const json_t *status)
 {
 	const char *node = string_at(status, "node"), *metrics = string_at(status, "metrics");
 	const json_t *failure =
@@ -321,25 +321,25 @@ static void add_reloads(struct problems *problems, const json_t *status)
 	long n_keys = metric_value(metrics, "\nmeridian_config_restart_needed ");
 
 	if (metric_value(metrics, "\nmeridian_config_last_reload_successful ") == 0)
-		add(problems,
+		add_problem(problems,
 		    "The last reload of %s failed, so it uses its previous configuration: see "
 		    "meridianctl events",
 		    node);
 	if (n_keys > 0)
-		add(problems,
+		add_problem(problems,
 		    "%s needs a restart or a binary upgrade to apply %ld changed key%s: see "
 		    "meridianctl events",
 		    node, n_keys, n_keys == 1 ? "" : "s");
 	if (failure)
-		add(problems,
+		add_problem(problems,
 		    "The last certificate reload of %s failed, so it uses its previous "
 		    "certificates: %s",
 		    node,
 		    string_at(failure, json_object_get(failure, "reason") ? "reason" : "error"));
-	end_kind(problems, "reloads");
+	end_problem_kind(problems, "reloads");
 }
 
-static void print_lines(struct buf *out, struct problems *problems)
+static void print_problem_lines(struct buf *out, struct problems *problems)
 {
 	buf_add(out, buf_span(&problems->lines));
 	out->failed |= problems->lines.failed;
@@ -353,22 +353,22 @@ void problems_print(struct buf *out, const json_t *status, const json_t *overvie
 
 	buf_init(&problems.lines, COMMAND_MAX_OUTPUT_BYTES);
 	if (!overview)
-		add(&problems, "The state of the regions is unknown: the request for it failed");
-	add_regions(&problems, overview);
-	add_notices(&problems, overview);
+		add_problem(&problems, "The state of the regions is unknown: the request for it failed");
+	report_regions(&problems, overview);
+	report_notices(&problems, overview);
 	if (view)
-		add_members(&problems, view, overview);
+		report_members(&problems, view, overview);
 	else
-		add_standalone(&problems, status);
-	add_reloads(&problems, status);
-	add_pools(&problems, json_object_get(status, "pools"));
-	add_certificates(&problems, json_object_get(status, "certificates"));
+		report_standalone(&problems, status);
+	report_reloads(&problems, status);
+	report_pools(&problems, json_object_get(status, "pools"));
+	report_certificates(&problems, json_object_get(status, "certificates"));
 	if (problems.n == 0)
 		buf_add_str(out, "OK: no problems found\n");
 	else
 		buf_printf(out, "ATTENTION: %zu problem%s\n", problems.n,
 			   problems.n == 1 ? "" : "s");
-	print_lines(out, &problems);
+	print_problem_lines(out, &problems);
 }
 
 void problems_print_notices(struct buf *out, const json_t *overview)
@@ -376,6 +376,6 @@ void problems_print_notices(struct buf *out, const json_t *overview)
 	struct problems problems = { .max_of_kind = MAX_OF_A_KIND };
 
 	buf_init(&problems.lines, COMMAND_MAX_OUTPUT_BYTES);
-	add_notices(&problems, overview);
-	print_lines(out, &problems);
+	report_notices(&problems, overview);
+	print_problem_lines(out, &problems);
 }

@@ -22,7 +22,7 @@ static int print_top(struct buf *out, const json_t *overview)
 	if (!json_is_object(json_object_get(overview, "regions")))
 		return err_new(-ENOENT);
 	int r = json_object_size(json_object_get(overview, "regions")) || !is_standalone(overview)
-			? glance_traffic(out, overview)
+			? overview_print_traffic(out, overview)
 			: 0;
 	if (is_standalone(overview))
 		buf_add_str(out, "This member is standalone, and top shows traffic only in a "
@@ -31,17 +31,17 @@ static int print_top(struct buf *out, const json_t *overview)
 	return err_pass(r);
 }
 
-static int show(struct ctl *ctl, void *arg)
+static int show_top(struct ctl *ctl, void *arg)
 {
 	static const struct command_view view = { print_top, "the response lists no regions" };
 
 	(void)arg;
-	return command_show(ctl, &(struct ask){ .path = "/overview" }, &view);
+	return command_show(ctl, &(struct api_request){ .path = "/overview" }, &view);
 }
 
-static int run(struct ctl *ctl, int argc, char **argv)
+static int cmd_top(struct ctl *ctl, int argc, char **argv)
 {
-	struct watch watch = { .redraws = true, .round = show };
+	struct watch watch = { .redraws = true, .round = show_top };
 	const struct command_option options[] = {
 		{ "every", &watch.every, NULL },
 		{ "count", &watch.count, NULL },
@@ -50,7 +50,7 @@ static int run(struct ctl *ctl, int argc, char **argv)
 
 	if (command_options(ctl, options, &argc, argv) != COMMAND_OK)
 		return COMMAND_USAGE;
-	return argc == 1 ? watch_run(ctl, &watch) : command_usage(ctl);
+	return argc == 1 ? crash_watch_run(ctl, &watch) : command_usage(ctl);
 }
 
 /* clang-format off */
@@ -68,6 +68,6 @@ const struct command command_top = {
 		{ "--count N",
 		  "Exits after N refreshes." }),
 	.local = LOCAL_EITHER,
-	.run = run,
+	.run = cmd_top,
 };
 /* clang-format on */

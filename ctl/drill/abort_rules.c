@@ -10,13 +10,13 @@
 
 enum { N_SAMPLES = 5, N_TOO_MANY = 3 };
 
-struct sample {
+struct abort_sample {
 	const struct record *record;
-	struct tally tally;
+	struct drill_stats stats;
 	double max_p99_ms;
 };
 
-__attribute__((format(printf, 2, 3))) static bool because(char *ret_reason, const char *fmt, ...)
+__attribute__((format(printf, 2, 3))) static bool set_reason(char *ret_reason, const char *fmt, ...)
 {
 	va_list args;
 
@@ -26,31 +26,31 @@ __attribute__((format(printf, 2, 3))) static bool because(char *ret_reason, cons
 	return true;
 }
 
-static bool visits_fail(const struct sample *sample, char *ret_reason)
+static bool errors_too_high(const struct abort_sample *sample, char *ret_reason)
 {
-	const double pct = tally_pct(&sample->tally, sample->tally.n_failed);
+	const double pct = stats_pct(&sample->stats, sample->stats.n_failed);
 	const double max_pct = sample->record->drill->abort.errors;
 
 	return pct > max_pct &&
-	       because(ret_reason, "%s of the synthetic requests failed (abort.errors: %g)",
-		       words_pct(pct).text, max_pct);
+	       set_reason(ret_reason, "%s of the synthetic requests failed (abort.errors: %g)",
+		       human_pct(pct).text, max_pct);
 }
 
-static bool visits_are_slow(const struct sample *sample, char *ret_reason)
+static bool latency_too_high(const struct abort_sample *sample, char *ret_reason)
 {
-	return sample->tally.p99_ms > sample->max_p99_ms &&
-	       because(ret_reason,
+	return sample->stats.p99_ms > sample->max_p99_ms &&
+	       set_reason(ret_reason,
 		       "the p99 latency is %s, above the limit of %s (abort.p99_factor, "
 		       "abort.p99_floor)",
-		       words_ms(sample->tally.p99_ms).text, words_ms(sample->max_p99_ms).text);
+		       human_ms(sample->stats.p99_ms).text, human_ms(sample->max_p99_ms).text);
 }
 
-static bool is_the_target(const struct record *record, const char *region)
+static bool is_drill_region(const struct record *record, const char *region)
 {
 	return span_eq(span_str(region), span_str(record->drill->target.region));
 }
 
-static bool region_is_full(const struct sample *sample, char *ret_reason)
+static bool region_is_overloaded(const struct abort_sample *sample, char *ret_reason)
 {
 	const struct record *record = sample->record;
 	const char *gtm = string_at(record->plan, "gtm");
@@ -58,10 +58,10 @@ static bool region_is_full(const struct sample *sample, char *ret_reason)
 	for (size_t i = 0; i < record_n_regions(record); i++) {
 		const char *name = record_region_name(record, i);
 		const long long pct =
-			number_at(sights_region(record->sights, gtm, name), "full_pct");
+			number_at(gtm_region(record->gtms, gtm, name), "full_pct");
 
-		if (!is_the_target(record, name) && pct > record->drill->abort.full)
-			return because(ret_reason,
+		if (!is_drill_region(record, name) && pct > record->drill->abort.full)
+			return set_reason(ret_reason,
 				       "%s is at %lld%% utilization (abort.utilization: %u)", name,
 				       pct, record->drill->abort.full);
 	}
@@ -69,23 +69,23 @@ static bool region_is_full(const struct sample *sample, char *ret_reason)
 }
 
 /* Checks every steered name on every GTM. */
-static bool region_is_down(const struct sample *sample, char *ret_reason)
+static bool region_is_down(const struct abort_sample *sample, char *ret_reason)
 {
 	const struct record *record = sample->record;
 	const char *gtm;
-	json_t *sight;
+	json_t *status;
 
 	JSON_EACH (region, json_object_get(record->plan, "regions")) {
 		const char *name = string_at(region, "region");
 
-		if (is_the_target(record, name) || !flag_at(region, "up_after"))
+		if (is_drill_region(record, name) || !flag_at(region, "up_after"))
 			continue;
-		json_object_foreach(record->sights_before, gtm, sight)
+		json_object_foreach(record->gtms_before, gtm, status)
 		{
-			if (number_at(sights_region(record->sights, gtm, name), "names_down") >
-			    number_at(sights_region(record->sights_before, gtm, name),
+			if (number_at(gtm_region(record->gtms, gtm, name), "names_down") >
+			    number_at(gtm_region(record->gtms_before, gtm, name),
 				      "names_down"))
-				return because(ret_reason,
+				return set_reason(ret_reason,
 					       "%s went down unexpectedly, according to %s", name,
 					       gtm);
 		}
@@ -93,51 +93,51 @@ static bool region_is_down(const struct sample *sample, char *ret_reason)
 	return false;
 }
 
-static bool is_blind(const struct record *record, int64_t now_ms, char *ret_reason)
+static bool observer_timed_out(const struct record *record, int64_t now_ms, char *ret_reason)
 {
 	const struct drill *drill = record->drill;
 	const int64_t since_ms = now_ms - drill->abort.blind_ms;
-	const char *who = record->sight_ms <= since_ms ? string_at(record->plan, "gtm") : NULL;
+	const char *source = record->gtm_seen_ms <= since_ms ? string_at(record->plan, "gtm") : NULL;
 
-	for (size_t i = 0; !who && i < drill->n_observers; i++) {
-		if (record->heard_ms[i] <= since_ms)
-			who = drill->observers[i].name;
+	for (size_t i = 0; !source && i < drill->n_observers; i++) {
+		if (record->received_ms[i] <= since_ms)
+			source = drill->observers[i].name;
 	}
-	return who && because(ret_reason, "no data received from %s (abort.observer_timeout: %s)",
-			      who, words_ms((double)drill->abort.blind_ms).text);
+	return source && set_reason(ret_reason, "no data received from %s (abort.observer_timeout: %s)",
+			      source, human_ms((double)drill->abort.blind_ms).text);
 }
 
-struct aborts aborts_begin(const struct record *record)
+struct abort_rules abort_rules_init(const struct record *record)
 {
 	const struct drill_abort *conf = &record->drill->abort;
-	const double p99_ms = record_tally(record, record_baseline(record)).p99_ms;
+	const double p99_ms = record_stats(record, record_baseline(record)).p99_ms;
 
-	return (struct aborts){
+	return (struct abort_rules){
 		.first_entry = record->n_entries,
 		.max_p99_ms = MAX(conf->p99_factor * p99_ms, (double)conf->p99_floor_ms),
 	};
 }
 
-bool aborts_sample(struct aborts *aborts, const struct record *record, int64_t now_ms,
+bool abort_rules_check(struct abort_rules *rules, const struct record *record, int64_t now_ms,
 		   char *ret_reason)
 {
 	/* Causes are checked before their symptoms. */
-	static bool (*const conditions[ABORTS_N_CONDITIONS])(const struct sample *, char *) = {
+	static bool (*const conditions[ABORT_N_CONDITIONS])(const struct abort_sample *, char *) = {
 		region_is_down,
-		region_is_full,
-		visits_fail,
-		visits_are_slow,
+		region_is_overloaded,
+		errors_too_high,
+		latency_too_high,
 	};
-	const struct window news = { .until_ms = NEVER_MS, .first_entry = aborts->first_entry };
-	const struct sample sample = { record, record_tally(record, news), aborts->max_p99_ms };
+	const struct window recent = { .until_ms = NEVER_MS, .first_entry = rules->first_entry };
+	const struct abort_sample sample = { record, record_stats(record, recent), rules->max_p99_ms };
 
-	aborts->first_entry = record->n_entries;
+	rules->first_entry = record->n_entries;
 	for (size_t i = 0; i < ARRAY_LEN(conditions); i++) {
-		const bool holds = conditions[i](&sample, ret_reason);
+		const bool is_met = conditions[i](&sample, ret_reason);
 
-		aborts->held[i] = (aborts->held[i] << 1 | holds) % (1U << N_SAMPLES);
-		if (holds && __builtin_popcount(aborts->held[i]) >= N_TOO_MANY)
+		rules->history[i] = (rules->history[i] << 1 | is_met) % (1U << N_SAMPLES);
+		if (is_met && __builtin_popcount(rules->history[i]) >= N_TOO_MANY)
 			return true;
 	}
-	return is_blind(record, now_ms, ret_reason);
+	return observer_timed_out(record, now_ms, ret_reason);
 }

@@ -6,15 +6,15 @@
 
 #include "ctl/drill/record.h"
 
-enum { ABORTS_SAMPLE_MS = 1000, ABORTS_N_CONDITIONS = 4 };
+enum { ABORT_SAMPLE_MS = 1000, ABORT_N_CONDITIONS = 4 };
 
-struct aborts {
+struct abort_rules {
 	size_t first_entry; /* of the next sample */
 	double max_p99_ms;
-	unsigned held[ABORTS_N_CONDITIONS]; /* a bit per sample, the newest lowest */
+	unsigned history[ABORT_N_CONDITIONS]; /* a bit per sample, the newest lowest */
 };
 
-struct aborts aborts_begin(const struct record *record); /* call when the baseline ends */
+struct abort_rules abort_rules_init(const struct record *record); /* call when the baseline ends */
 /* Call every ABORT_SAMPLE_MS. Returns true to abort, with `ret_reason` (RECORD_REASON_MAX). */
-bool aborts_sample(struct aborts *aborts, const struct record *record, int64_t now_ms,
+bool abort_rules_check(struct abort_rules *rules, const struct record *record, int64_t now_ms,
 		   char *ret_reason);

@@ -7,85 +7,85 @@
 #include "core/base/error.h"
 
 enum {
-	MAX_OUT = 24,
+	MAX_INFLIGHT = 24,
 	QUEUE_MS = 20,
-	OWN_TIMEOUT_MS = 3000, /* for the coordinating GTM: a lease allows two attempts */
+	GTM_TIMEOUT_MS = 3000, /* for the coordinating GTM: a lease allows two attempts */
 };
 
-int64_t conductor_now_ms(const struct conductor *conductor)
+int64_t coord_now_ms(const struct coordinator *coord)
 {
-	return mono_diff_ms(mono_read(), conductor->began);
+	return mono_diff_ms(mono_read(), coord->began);
 }
 
-void conductor_abort(struct conductor *conductor, const char *fmt, ...)
+void coord_abort(struct coordinator *coord, const char *fmt, ...)
 {
 	va_list args;
 
-	if (conductor->record.aborted[0])
+	if (coord->record.aborted[0])
 		return;
 	va_start(args, fmt);
-	vsnprintf(conductor->record.aborted, sizeof(conductor->record.aborted), fmt, args);
+	vsnprintf(coord->record.aborted, sizeof(coord->record.aborted), fmt, args);
 	va_end(args);
 }
 
-static void on_answer(const struct ask_answer *answer, void *arg)
+static void on_drill_call_done(const struct api_response *answer, void *arg)
 {
-	struct talk *talk = arg;
+	struct drill_call *call = arg;
 
-	talk->conductor->n_out--;
-	talk->asking = NULL;
-	talk->is_busy = false;
-	if (talk->fn)
-		talk->fn(talk, answer);
+	call->coord->n_inflight--;
+	call->pending = NULL;
+	call->is_busy = false;
+	if (call->fn)
+		call->fn(call, answer);
 }
 
-static void on_due(void *arg)
+static void on_drill_call_due(void *arg)
 {
-	struct talk *talk = arg;
-	struct conductor *conductor = talk->conductor;
-	struct ask_answer failure = { .r = -E2BIG };
+	struct drill_call *call = arg;
+	struct coordinator *coord = call->coord;
+	struct api_response failure = { .r = -E2BIG };
 
-	if (talk->can_wait && conductor->n_out >= MAX_OUT) {
-		talk_later(talk, QUEUE_MS);
+	if (call->can_queue && coord->n_inflight >= MAX_INFLIGHT) {
+		drill_call_after(call, QUEUE_MS);
 		return;
 	}
-	conductor->n_out++;
-	talk->ask.path = buf_text(&talk->path);
-	talk->ask.body = buf_span(&talk->body);
-	if (talk->ask.path && !talk->body.failed)
-		failure.r = ask_start(conductor->fetcher, conductor->door, &talk->ask, on_answer,
-				      talk, &talk->asking);
+	coord->n_inflight++;
+	call->request.path = buf_text(&call->path);
+	call->request.body = buf_span(&call->body);
+	if (call->request.path && !call->body.failed)
+		failure.r = api_start(coord->fetcher, coord->endpoint, &call->request, on_drill_call_done,
+				      call, &call->pending);
 	if (failure.r < 0) {
 		snprintf(failure.error, sizeof(failure.error), "%s", err_text(failure.r));
-		on_answer(&failure, talk);
+		on_drill_call_done(&failure, call);
 	}
 }
 
-void talk_init(struct talk *talk, struct conductor *conductor, const char *member)
+void drill_call_init(struct drill_call *call, struct coordinator *coord, const char *member)
 {
-	*talk = (struct talk){ .conductor = conductor,
-			       .ask = { .at = member, .timeout_ms = member ? 0 : OWN_TIMEOUT_MS } };
-	buf_init(&talk->path, COMMAND_MAX_PATH_BYTES);
-	buf_init(&talk->body, SCRIPT_MAX_BYTES);
-	loop_timer_init(&talk->timer, conductor->loop, on_due, talk);
+	*call = (struct drill_call){ .coord = coord,
+			       .request = { .at = member, .timeout_ms = member ? 0 : GTM_TIMEOUT_MS } };
+	buf_init(&call->path, COMMAND_MAX_PATH_BYTES);
+	buf_init(&call->body, SCRIPT_MAX_BYTES);
+	loop_timer_init(&call->timer, coord->loop, on_drill_call_due, call);
 }
 
-static void talk_cancel(struct talk *talk)
+static void drill_call_cancel(struct drill_call *call)
 {
-	if (talk->asking)
-		talk->conductor->n_out--;
-	ask_cancel(TAKE(talk->asking));
-	loop_timer_stop(&talk->timer);
+	if (call->pending)
+		call->coord->n_inflight--;
+	api_cancel(TAKE(call->pending));
+	loop_timer_stop(&call->timer);
 }
 
-void talk_fini(struct talk *talk)
+void drill_call_fini(struct drill_call *call)
 {
-	talk_cancel(talk);
-	buf_fini(&talk->path);
-	buf_fini(&talk->body);
+	drill_call_cancel(call);
+	buf_fini(&call->path);
+	buf_fini(&call->body);
 }
 
-void talk_ask(struct talk *talk, talk_fn fn, const char *method, const char *path_fmt, ...)
+void events_sync_with(struct drill_call *call, drill_call_fn fn, const char *method, const char *path_fmt, ...)
 {
 	char path[COMMAND_MAX_PATH_BYTES];
 	va_list args;
@@ -93,17 +93,17 @@ void talk_ask(struct talk *talk, talk_fn fn, const char *method, const char *pat
 	va_start(args, path_fmt);
 	vsnprintf(path, sizeof(path), path_fmt, args);
 	va_end(args);
-	buf_empty(&talk->path);
-	buf_empty(&talk->body);
-	buf_add_str(&talk->path, path);
-	talk->ask.method = method;
-	talk->fn = fn;
-	talk_later(talk, 0);
+	buf_reset(&call->path);
+	buf_reset(&call->body);
+	buf_add_str(&call->path, path);
+	call->request.method = method;
+	call->fn = fn;
+	drill_call_after(call, 0);
 }
 
-void talk_later(struct talk *talk, int64_t pause_ms)
+void drill_call_after(struct drill_call *call, int64_t pause_ms)
 {
-	talk_cancel(talk);
-	talk->is_busy = true;
-	loop_timer_set(&talk->timer, mono_add_ms(loop_now(talk->conductor->loop), pause_ms));
+	drill_call_cancel(call);
+	call->is_busy = true;
+	loop_timer_set(&call->timer, mono_add_ms(loop_now(call->coord->loop), pause_ms));
 }

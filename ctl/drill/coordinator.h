@@ -7,39 +7,39 @@
 
 #include "ctl/drill/record.h"
 
-struct conductor {
-	const struct ask_door *door;
+struct coordinator {
+	const struct api_endpoint *endpoint;
 	struct loop *loop;
-	struct fetcher *fetcher;
+	struct http_client *fetcher;
 	const char *id; /* of the lease */
 	mono_t began;
 	struct record record;
-	size_t n_out; /* requests in flight */
+	size_t n_inflight; /* requests in flight */
 };
-int64_t conductor_now_ms(const struct conductor *conductor);
+int64_t coord_now_ms(const struct coordinator *coord);
 /* Aborts the drill. The first reason is kept. */
-__attribute__((format(printf, 2, 3))) void conductor_abort(struct conductor *conductor,
+__attribute__((format(printf, 2, 3))) void coord_abort(struct coordinator *coord,
 							   const char *fmt, ...);
 
-struct talk;
-typedef void (*talk_fn)(struct talk *talk, const struct ask_answer *answer);
+struct drill_call;
+typedef void (*drill_call_fn)(struct drill_call *call, const struct api_response *answer);
 
 /* Admin requests to one member, one at a time. */
-struct talk {
-	struct conductor *conductor;
-	struct ask ask;
+struct drill_call {
+	struct coordinator *coord;
+	struct api_request request;
 	struct buf path, body; /* may be extended until the next loop iteration */
-	bool can_wait;         /* may be queued: an admin port accepts few connections */
+	bool can_queue;         /* may be queued: an admin port accepts few connections */
 	bool is_busy;          /* a request is scheduled or in flight */
-	talk_fn fn;
+	drill_call_fn fn;
 	struct loop_timer timer;
-	struct asking *asking;
+	struct api_call *pending;
 };
-void talk_init(struct talk *talk, struct conductor *conductor,
+void drill_call_init(struct drill_call *call, struct coordinator *coord,
 	       const char *member); /* A NULL member is the coordinating GTM. */
-void talk_fini(struct talk *talk);  /* accepts a zeroed call */
+void drill_call_fini(struct drill_call *call);  /* accepts a zeroed call */
 /* Cancels the current request, and sends this one in the next loop iteration. fn may be NULL. */
-__attribute__((format(printf, 4, 5))) void talk_ask(struct talk *talk, talk_fn fn,
+__attribute__((format(printf, 4, 5))) void events_sync_with(struct drill_call *call, drill_call_fn fn,
 						    const char *method, const char *path_fmt, ...);
 /* Sends the last request after `pause_ms`, which either repeats or delays it. */
-void talk_later(struct talk *talk, int64_t pause_ms);
+void drill_call_after(struct drill_call *call, int64_t pause_ms);

@@ -16,7 +16,7 @@ enum {
 /* For a name whose answer does not depend on the client's location (RFC 2544). */
 #define ANY_SUBNET "198.18.0.0/20"
 
-struct search {
+struct defaults {
 	struct ctl *ctl;
 	struct conf *conf;
 	struct drill *drill;
@@ -25,42 +25,42 @@ struct search {
 	bool is_out_of_memory;
 };
 
-static void *allocate(struct search *search, size_t bytes)
+static void *defaults_alloc(struct defaults *ctx, size_t bytes)
 {
-	void *memory = conf_alloc(search->conf, bytes);
+	void *memory = conf_alloc(ctx->conf, bytes);
 
-	search->is_out_of_memory |= !memory;
+	ctx->is_out_of_memory |= !memory;
 	return memory;
 }
 
-static char *keep(struct search *search, const char *text)
+static char *defaults_strdup(struct defaults *ctx, const char *text)
 {
-	char *kept = allocate(search, strlen(text) + 1);
+	char *copy = defaults_alloc(ctx, strlen(text) + 1);
 
-	return kept ? memcpy(kept, text, strlen(text) + 1) : NULL;
+	return copy ? memcpy(copy, text, strlen(text) + 1) : NULL;
 }
 
 /* Returns NULL if the member does not answer. */
-static json_t *ask_settings(struct ctl *ctl, const char *member, const char *key, const char *value,
-			    struct ask_answer *ret_answer)
+static json_t *get_drill_settings(struct ctl *ctl, const char *member, const char *key, const char *value,
+			    struct api_response *ret_answer)
 {
 	CLEANUP(buf_fini) struct buf path;
 
 	buf_init(&path, COMMAND_MAX_PATH_BYTES);
 	buf_add_str(&path, "/drill/settings");
 	path_add(&path, key, value);
-	*ret_answer = (struct ask_answer){ .r = -E2BIG, .error = "the name is too long" };
+	*ret_answer = (struct api_response){ .r = -E2BIG, .error = "the name is too long" };
 	if (buf_text(&path))
-		ctl->ask(&ctl->door, &(struct ask){ .path = buf_text(&path), .at = member },
+		ctl->send(&ctl->api, &(struct api_request){ .path = buf_text(&path), .at = member },
 			 ret_answer);
 	return ret_answer->r == 0 ? TAKE(ret_answer->json) : NULL;
 }
 
-static json_t *ask_member(const struct search *search, const char *member, const char *key,
+static json_t *get_member_settings(const struct defaults *ctx, const char *member, const char *key,
 			  const char *value)
 {
-	struct ask_answer answer;
-	json_t *settings = ask_settings(search->ctl, member, key, value, &answer);
+	struct api_response answer;
+	json_t *settings = get_drill_settings(ctx->ctl, member, key, value, &answer);
 
 	json_decref(answer.json);
 	return settings;
@@ -71,20 +71,20 @@ static bool is_target_region(const struct drill *drill, const json_t *region)
 	return span_eq(span_str(drill->target.region), span_str(string_at(region, "region")));
 }
 
-static void set_target(struct search *search, const char *name, bool is_member)
+static void set_target(struct defaults *ctx, const char *name, bool is_member)
 {
-	struct drill_target *target = &search->drill->target;
+	struct drill_target *target = &ctx->drill->target;
 
-	target->region = is_member ? NULL : keep(search, name);
-	target->members = is_member ? allocate(search, sizeof(*target->members)) : NULL;
+	target->region = is_member ? NULL : defaults_strdup(ctx, name);
+	target->members = is_member ? defaults_alloc(ctx, sizeof(*target->members)) : NULL;
 	target->n_members = target->members ? 1 : 0;
 	if (target->members)
-		target->members[0] = keep(search, name);
+		target->members[0] = defaults_strdup(ctx, name);
 }
 
-static int pick_region(struct search *search)
+static int pick_region(struct defaults *ctx)
 {
-	const json_t *regions = json_object_get(search->settings, "regions");
+	const json_t *regions = json_object_get(ctx->settings, "regions");
 	const char *name = NULL;
 
 	JSON_EACH (region, regions) {
@@ -97,103 +97,103 @@ static int pick_region(struct search *search)
 		name = name ? name : string_at(region, "region");
 	}
 	if (!name)
-		return command_fail(search->ctl, COMMAND_FAILED,
+		return command_fail(ctx->ctl, COMMAND_FAILED,
 				    "no live edge has the service %s, so there is no region to "
 				    "pick; see `meridianctl status`",
-				    string_at(search->settings, "service"));
-	set_target(search, name, false);
+				    string_at(ctx->settings, "service"));
+	set_target(ctx, name, false);
 	return COMMAND_OK;
 }
 
-static int pick_gtm(struct search *search)
+static int pick_gtm(struct defaults *ctx)
 {
-	json_t *gtms = json_object_get(search->settings, "gtms");
+	json_t *gtms = json_object_get(ctx->settings, "gtms");
 	const char *first = NULL;
 	const char *name;
 	json_t *value;
 
 	json_object_foreach(gtms, name, value)
 	{
-		if (strcmp(name, search->gtm) != 0 && (!first || strcmp(name, first) < 0))
+		if (strcmp(name, ctx->gtm) != 0 && (!first || strcmp(name, first) < 0))
 			first = name;
 	}
 	if (!first)
-		return command_fail(search->ctl, COMMAND_FAILED,
+		return command_fail(ctx->ctl, COMMAND_FAILED,
 				    "%s is the only live GTM, and this drill needs a second one",
-				    search->gtm);
-	set_target(search, first, true);
+				    ctx->gtm);
+	set_target(ctx, first, true);
 	return COMMAND_OK;
 }
 
-static void cut_from_all_others(struct search *search)
+static void cut_from_all_others(struct defaults *ctx)
 {
-	json_t *regions = json_object_get(search->settings, "member_regions");
-	struct drill_fault *fault = &search->drill->fault;
+	json_t *regions = json_object_get(ctx->settings, "member_regions");
+	struct drill_fault *fault = &ctx->drill->fault;
 	const char *name;
 	json_t *value;
 
-	fault->from = allocate(search, (json_object_size(regions) + 1) * sizeof(*fault->from));
+	fault->from = defaults_alloc(ctx, (json_object_size(regions) + 1) * sizeof(*fault->from));
 	json_object_foreach(regions, name, value)
 	{
-		if (fault->from && !span_eq(span_str(name), span_str(search->drill->target.region)))
-			fault->from[fault->n_from++] = keep(search, name);
+		if (fault->from && !span_eq(span_str(name), span_str(ctx->drill->target.region)))
+			fault->from[fault->n_from++] = defaults_strdup(ctx, name);
 	}
 }
 
-static int fill_target(struct search *search)
+static int fill_target(struct defaults *ctx)
 {
-	struct drill *drill = search->drill;
+	struct drill *drill = ctx->drill;
 	int status = COMMAND_OK;
 
 	if (!drill->target.pick)
 		return COMMAND_OK;
 	if (!drill->target.region && !drill->target.n_members)
-		status = drill->target.pick == DRILL_PICK_GTM ? pick_gtm(search)
-							      : pick_region(search);
+		status = drill->target.pick == DRILL_PICK_GTM ? pick_gtm(ctx)
+							      : pick_region(ctx);
 	drill->target.pick = DRILL_PICK_NONE;
 	if (drill_hits_origins(drill) && !drill->target.service)
-		drill->target.service = keep(search, string_at(search->settings, "service"));
+		drill->target.service = defaults_strdup(ctx, string_at(ctx->settings, "service"));
 	if (drill->fault.kind == DRILL_PARTITION && !drill->fault.n_from)
-		cut_from_all_others(search);
+		cut_from_all_others(ctx);
 	return status;
 }
 
 /* Prefers an edge of the target region. */
-static json_t *ask_an_edge(const struct search *search)
+static json_t *get_edge_settings(const struct defaults *ctx)
 {
-	const char *service = search->drill->target.service;
+	const char *service = ctx->drill->target.service;
 	json_t *edge = NULL;
 
 	for (int pass = 0; pass < 2; pass++) {
-		JSON_EACH (region, json_object_get(search->settings, "regions")) {
+		JSON_EACH (region, json_object_get(ctx->settings, "regions")) {
 			if (!edge && json_object_get(region, "edge") &&
-			    is_target_region(search->drill, region) == (pass == 0))
-				edge = ask_member(search, string_at(region, "edge"), "service",
+			    is_target_region(ctx->drill, region) == (pass == 0))
+				edge = get_member_settings(ctx, string_at(region, "edge"), "service",
 						  service ? service
-							  : string_at(search->settings, "service"));
+							  : string_at(ctx->settings, "service"));
 		}
 	}
 	return edge;
 }
 
-static int fill_url(struct search *search)
+static int fill_url(struct defaults *ctx)
 {
-	const json_t *edge = json_object_get(search->settings, "edge");
-	struct drill_clients *clients = &search->drill->clients;
+	const json_t *edge = json_object_get(ctx->settings, "edge");
+	struct drill_clients *clients = &ctx->drill->clients;
 	const bool is_tls = strcmp(string_at(edge, "scheme"), "https") == 0;
 	char url[MAX_TEXT_BYTES];
 	char port[32] = "";
 
 	if (!has_number_at(edge, "port"))
-		return command_fail(search->ctl, COMMAND_FAILED,
+		return command_fail(ctx->ctl, COMMAND_FAILED,
 				    "no edge has reported a public HTTP listener for %s; give the "
 				    "URL with --url",
-				    string_at(search->settings, "name"));
+				    string_at(ctx->settings, "name"));
 	if (number_at(edge, "port") != (is_tls ? 443 : 80))
 		snprintf(port, sizeof(port), ":%lld", number_at(edge, "port"));
 	snprintf(url, sizeof(url), "%s://%s%s/", is_tls ? "https" : "http",
-		 string_at(search->settings, "name"), port);
-	clients->url = keep(search, url);
+		 string_at(ctx->settings, "name"), port);
+	clients->url = defaults_strdup(ctx, url);
 	clients->skip_verify = is_tls && !clients->ca;
 	return COMMAND_OK;
 }
@@ -208,48 +208,48 @@ static bool is_target_member(const struct drill *drill, const char *name)
 }
 
 /* Adds the GTMs that are targets, or the others. One slot is reserved for the others. */
-static void add_resolvers(struct search *search, bool are_targets)
+static void add_resolvers(struct defaults *ctx, bool are_targets)
 {
-	json_t *gtms = json_object_get(search->settings, "gtms");
-	struct drill_clients *clients = &search->drill->clients;
+	json_t *gtms = json_object_get(ctx->settings, "gtms");
+	struct drill_clients *clients = &ctx->drill->clients;
 	const char *name;
 	json_t *value;
 
 	json_object_foreach(gtms, name, value)
 	{
-		if (is_target_member(search->drill, name) != are_targets ||
+		if (is_target_member(ctx->drill, name) != are_targets ||
 		    clients->n_resolvers + are_targets >= MAX_RESOLVERS)
 			continue;
 		CLEANUP(json_drop)
-		json_t *theirs =
-			ask_member(search, name, "name", string_at(search->settings, "name"));
-		clients->n_resolvers += addr_parse(span_str(string_at(theirs, "dns")),
+		json_t *remote =
+			get_member_settings(ctx, name, "name", string_at(ctx->settings, "name"));
+		clients->n_resolvers += addr_parse(span_str(string_at(remote, "dns")),
 						   &clients->resolvers[clients->n_resolvers]);
 	}
 }
 
 /* A targeted GTM comes first, because otherwise no client would notice its failure. */
-static int fill_resolvers(struct search *search)
+static int fill_resolvers(struct defaults *ctx)
 {
-	struct drill_clients *clients = &search->drill->clients;
+	struct drill_clients *clients = &ctx->drill->clients;
 
-	clients->resolvers = allocate(search, MAX_RESOLVERS * sizeof(*clients->resolvers));
+	clients->resolvers = defaults_alloc(ctx, MAX_RESOLVERS * sizeof(*clients->resolvers));
 	if (!clients->resolvers)
 		return COMMAND_OK;
-	add_resolvers(search, true);
-	add_resolvers(search, false);
+	add_resolvers(ctx, true);
+	add_resolvers(ctx, false);
 	if (clients->n_resolvers == 0)
 		return command_fail(
-			search->ctl, COMMAND_FAILED,
+			ctx->ctl, COMMAND_FAILED,
 			"no GTM has reported its DNS address; set `clients.resolvers` in the file");
 	return COMMAND_OK;
 }
 
-static void add_observer(struct search *search, const char *region, const char *subnet,
+static void add_observer(struct defaults *ctx, const char *region, const char *subnet,
 			 uint32_t n_clients)
 {
-	struct drill *drill = search->drill;
-	char *name = keep(search, region);
+	struct drill *drill = ctx->drill;
+	char *name = defaults_strdup(ctx, region);
 
 	if (!name || drill->n_observers == DRILL_MAX_OBSERVERS)
 		return;
@@ -260,25 +260,25 @@ static void add_observer(struct search *search, const char *region, const char *
 	struct drill_observer *observer = &drill->observers[drill->n_observers++];
 	*observer = (struct drill_observer){ .name = name,
 					     .clients = n_clients,
-					     .ipv6 = flag_at(search->settings, "ipv6") };
+					     .ipv6 = flag_at(ctx->settings, "ipv6") };
 	(void)prefix_parse(span_str(subnet), &observer->subnet);
 }
 
-static void fill_observers(struct search *search)
+static void fill_observers(struct defaults *ctx)
 {
-	const json_t *regions = json_object_get(search->settings, "regions");
-	struct drill *drill = search->drill;
+	const json_t *regions = json_object_get(ctx->settings, "regions");
+	struct drill *drill = ctx->drill;
 	uint32_t n_others = 0;
 	uint32_t n_other_clients = 0;
 
-	drill->observers = allocate(search, DRILL_MAX_OBSERVERS * sizeof(*drill->observers));
+	drill->observers = defaults_alloc(ctx, DRILL_MAX_OBSERVERS * sizeof(*drill->observers));
 	if (!drill->observers)
 		return;
 	JSON_EACH (region, regions) {
 		if (!json_object_get(region, "subnet"))
 			continue;
 		if (is_target_region(drill, region))
-			add_observer(search, drill->target.region, string_at(region, "subnet"),
+			add_observer(ctx, drill->target.region, string_at(region, "subnet"),
 				     TARGET_CLIENTS);
 		else
 			n_others++;
@@ -286,7 +286,7 @@ static void fill_observers(struct search *search)
 	const size_t n_at_target = drill->n_observers;
 	JSON_EACH (region, regions) {
 		if (json_object_get(region, "subnet") && !is_target_region(drill, region))
-			add_observer(search, string_at(region, "region"),
+			add_observer(ctx, string_at(region, "region"),
 				     string_at(region, "subnet"),
 				     (OTHER_CLIENTS + n_others - 1) / MAX(n_others, 1U));
 	}
@@ -296,62 +296,62 @@ static void fill_observers(struct search *search)
 		drill->other_clients_pct =
 			100 * n_other_clients / (n_other_clients + TARGET_CLIENTS);
 	if (drill->n_observers == 0)
-		add_observer(search, "anywhere", ANY_SUBNET, TARGET_CLIENTS);
+		add_observer(ctx, "anywhere", ANY_SUBNET, TARGET_CLIENTS);
 }
 
-static int fill(struct search *search)
+static int fill_defaults(struct defaults *ctx)
 {
-	struct drill *drill = search->drill;
-	int status = fill_target(search);
+	struct drill *drill = ctx->drill;
+	int status = fill_target(ctx);
 
 	if (status != COMMAND_OK)
 		return status;
-	json_object_set_new(search->settings, "edge", ask_an_edge(search));
+	json_object_set_new(ctx->settings, "edge", get_edge_settings(ctx));
 	if (drill->fault.kind == DRILL_ORIGINS && drill_has_auto(drill) &&
-	    !json_object_get(search->settings, "edge"))
-		return command_fail(search->ctl, COMMAND_FAILED,
+	    !json_object_get(ctx->settings, "edge"))
+		return command_fail(ctx->ctl, COMMAND_FAILED,
 				    "no edge has reported its health check settings; upgrade the "
 				    "edges, or replace `auto` with numbers");
 	if (!drill->clients.url)
-		status = fill_url(search);
+		status = fill_url(ctx);
 	if (status != COMMAND_OK || drill->n_observers)
 		return status;
-	fill_observers(search);
-	return drill->clients.n_resolvers ? COMMAND_OK : fill_resolvers(search);
+	fill_observers(ctx);
+	return drill->clients.n_resolvers ? COMMAND_OK : fill_resolvers(ctx);
 }
 
-static int fail_without_settings(const struct search *search, const struct ask_answer *answer)
+static int fail_without_settings(const struct defaults *ctx, const struct api_response *answer)
 {
 	static const char too_old[] = "it is too old to report them; upgrade it, or state the "
 				      "target, clients, observers and objectives in the file";
 
-	return command_fail(search->ctl, COMMAND_FAILED,
-			    "cannot read the cluster's settings from %s: %s", search->gtm,
-			    answer->status == 404 ? too_old : refusal_of(answer));
+	return command_fail(ctx->ctl, COMMAND_FAILED,
+			    "cannot read the cluster's settings from %s: %s", ctx->gtm,
+			    answer->status == 404 ? too_old : error_text_of(answer));
 }
 
-int discover(struct ctl *ctl, const struct discovery *discovery, json_t **ret_settings)
+int defaults_discover(struct ctl *ctl, const struct discovery *discovery, json_t **ret_settings)
 {
 	struct drill *drill = discovery->drill;
 	const bool needs_settings = drill->target.pick || !drill->clients.url ||
 				    !drill->n_observers || drill_has_auto(drill);
-	struct ask_answer answer;
+	struct api_response answer;
 	CLEANUP(json_drop)
-	json_t *settings = ask_settings(ctl, NULL, "name", drill->clients.steered_name, &answer);
-	struct search search = { ctl, discovery->conf, drill, discovery->gtm, settings, false };
+	json_t *settings = get_drill_settings(ctl, NULL, "name", drill->clients.steered_name, &answer);
+	struct defaults ctx = { ctl, discovery->conf, drill, discovery->gtm, settings, false };
 	int status =
-		!settings && needs_settings ? fail_without_settings(&search, &answer) : COMMAND_OK;
+		!settings && needs_settings ? fail_without_settings(&ctx, &answer) : COMMAND_OK;
 
 	json_decref(answer.json);
 	if (status != COMMAND_OK)
 		return status;
 	if (discovery->target)
-		set_target(&search, discovery->target,
+		set_target(&ctx, discovery->target,
 			   drill->target.n_members || drill->target.pick == DRILL_PICK_GTM);
-	status = settings ? fill(&search) : COMMAND_OK;
+	status = settings ? fill_defaults(&ctx) : COMMAND_OK;
 	if (status != COMMAND_OK)
 		return status;
-	if (search.is_out_of_memory)
+	if (ctx.is_out_of_memory)
 		return command_fail(ctl, COMMAND_FAILED, "out of memory");
 	drill_check(discovery->conf, drill);
 	if (conf_n_errors(discovery->conf) > 0) {

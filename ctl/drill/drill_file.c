@@ -171,36 +171,36 @@ const struct conf_section drill_section = {
 };
 /* clang-format on */
 
-const char *drill_kind_word(const struct drill *drill)
+const char *drill_kind_name(const struct drill *drill)
 {
 	return kinds[drill->fault.kind - DRILL_DRAIN].word;
 }
 
-const char *drill_direction_word(const struct drill *drill)
+const char *drill_direction_name(const struct drill *drill)
 {
 	return directions[drill->fault.direction].word;
 }
 
-static void check_name(struct conf *conf, const char *const *name)
+static void check_drill_name(struct conf *conf, const char *const *name)
 {
 	size_t len = 0;
 
 	while (isalnum((unsigned char)(*name)[len]) || (*name)[len] == '-' || (*name)[len] == '_')
 		len++;
 	if (len == 0 || len > NAME_MAX_BYTES || (*name)[len])
-		conf_fault(conf, name, "expected a name of 1 to %d letters, digits, '-' and '_'",
+		conf_error(conf, name, "expected a name of 1 to %d letters, digits, '-' and '_'",
 			   NAME_MAX_BYTES);
 }
 
-static const char *keep(struct conf *conf, const void *place, struct span text)
+static const char *copy_drill_text(struct conf *conf, const void *field, struct span text)
 {
-	char *kept = conf_alloc(conf, text.len + 1);
+	char *copy = conf_alloc(conf, text.len + 1);
 
-	if (kept)
-		snprintf(kept, text.len + 1, "%.*s", SPAN_FMT(text));
+	if (copy)
+		snprintf(copy, text.len + 1, "%.*s", SPAN_FMT(text));
 	else
-		conf_fault(conf, place, "out of memory");
-	return kept;
+		conf_error(conf, field, "out of memory");
+	return copy;
 }
 
 static void describe_target(struct drill *drill)
@@ -219,28 +219,28 @@ static void describe_target(struct drill *drill)
 		 where ? where : "all edges", others);
 }
 
-static void check_target(struct conf *conf, const struct drill *drill)
+static void check_drill_target(struct conf *conf, const struct drill *drill)
 {
 	const struct drill_target *target = &drill->target;
 
 	if (target->region && target->n_members)
-		conf_fault(conf, &target->members, "set either `region` or `members`, not both");
+		conf_error(conf, &target->members, "set either `region` or `members`, not both");
 	if (target->pick && (target->region || target->n_members))
-		conf_fault(conf, &target->pick,
+		conf_error(conf, &target->pick,
 			   "`pick` replaces `region` and `members`: remove one");
 	if (!target->region && !target->n_members && !target->service && !target->pick)
-		conf_fault(conf, target,
+		conf_error(conf, target,
 			   "the target needs a `region`, `members`, a `service` or `pick`");
 	if (target->service && !drill_is_gradual(drill))
-		conf_fault(conf, &target->service,
+		conf_error(conf, &target->service,
 			   "the fault `%s` affects whole members and cannot be limited to a "
 			   "service; remove `service`",
-			   drill_kind_word(drill));
+			   drill_kind_name(drill));
 	if (!target->service && !target->pick && drill_hits_origins(drill))
-		conf_fault(conf, target, "an origin fault needs a `service`");
+		conf_error(conf, target, "an origin fault needs a `service`");
 }
 
-static void check_fault(struct conf *conf, const struct drill *drill)
+static void check_drill_fault(struct conf *conf, const struct drill *drill)
 {
 	const struct drill_fault *fault = &drill->fault;
 	const struct {
@@ -260,20 +260,20 @@ static void check_fault(struct conf *conf, const struct drill *drill)
 
 	for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
 		if (keys[i].is_given && keys[i].kind != fault->kind)
-			conf_fault(conf, keys[i].value,
+			conf_error(conf, keys[i].value,
 				   "this key does not apply to the fault `%s`; remove it",
-				   drill_kind_word(drill));
+				   drill_kind_name(drill));
 	}
 	if (fault->kind == DRILL_PARTITION && fault->n_from == 0 && !drill->target.pick)
-		conf_fault(conf, fault,
+		conf_error(conf, fault,
 			   "a partition needs `from`, the regions to isolate the target from");
 	if (fault->kind == DRILL_BROWNOUT && !fault->latency_ms && !fault->errors &&
 	    !fault->capacity_cut)
-		conf_fault(conf, fault, "a brownout needs `latency`, `errors` or `capacity_cut`");
+		conf_error(conf, fault, "a brownout needs `latency`, `errors` or `capacity_cut`");
 }
 
 /* Both return 0 for a key that is missing, `auto` or invalid. */
-static int64_t parse_duration(struct conf *conf, const char *const *text, int64_t min_ms,
+static int64_t parse_auto_duration(struct conf *conf, const char *const *text, int64_t min_ms,
 			      int64_t max_ms)
 {
 	int64_t ms = 0;
@@ -282,12 +282,12 @@ static int64_t parse_duration(struct conf *conf, const char *const *text, int64_
 		return 0;
 	if (conf_parse_duration_ms(span_str(*text), &ms) && ms >= min_ms && ms <= max_ms)
 		return ms;
-	conf_fault(conf, text, "expected a duration from %s to %dh, or auto, found \"%.40s\"",
+	conf_error(conf, text, "expected a duration from %s to %dh, or auto, found \"%.40s\"",
 		   min_ms < MS_PER_S ? "1ms" : "1s", (int)(max_ms / HOUR_MS), *text);
 	return 0;
 }
 
-static double parse_percent(struct conf *conf, const char *const *text)
+static double parse_auto_percent(struct conf *conf, const char *const *text)
 {
 	char *end = NULL;
 
@@ -296,24 +296,24 @@ static double parse_percent(struct conf *conf, const char *const *text)
 	const double pct = strtod(*text, &end);
 	if (end != *text && !*end && pct >= 0 && pct <= 100)
 		return pct;
-	conf_fault(conf, text, "expected a number from 0 to 100, or auto, found \"%.40s\"", *text);
+	conf_error(conf, text, "expected a number from 0 to 100, or auto, found \"%.40s\"", *text);
 	return 0;
 }
 
-static void parse_numbers(struct conf *conf, struct drill *drill)
+static void parse_auto_keys(struct conf *conf, struct drill *drill)
 {
 	struct drill_objectives *stated = &drill->objectives;
 	const int64_t hour_ms = HOUR_MS;
 
-	drill->duration_ms = parse_duration(conf, &drill->duration, MS_PER_S, 2 * hour_ms);
-	drill->abort.errors = parse_percent(conf, &drill->abort.errors_text);
-	stated->decided_ms = parse_duration(conf, &stated->decided_within, 1, 3 * hour_ms);
-	stated->moved_ms = parse_duration(conf, &stated->moved_within, 1, 3 * hour_ms);
-	stated->errors_end_ms = parse_duration(conf, &stated->errors_end_within, 1, 3 * hour_ms);
-	stated->availability = parse_percent(conf, &stated->availability_text);
+	drill->duration_ms = parse_auto_duration(conf, &drill->duration, MS_PER_S, 2 * hour_ms);
+	drill->abort.errors = parse_auto_percent(conf, &drill->abort.errors_text);
+	stated->decided_ms = parse_auto_duration(conf, &stated->decided_within, 1, 3 * hour_ms);
+	stated->moved_ms = parse_auto_duration(conf, &stated->moved_within, 1, 3 * hour_ms);
+	stated->errors_end_ms = parse_auto_duration(conf, &stated->errors_end_within, 1, 3 * hour_ms);
+	stated->availability = parse_auto_percent(conf, &stated->availability_text);
 	stated->recovered_ms =
 		stated->recovered_within
-			? parse_duration(conf, &stated->recovered_within, MS_PER_S, hour_ms)
+			? parse_auto_duration(conf, &stated->recovered_within, MS_PER_S, hour_ms)
 			: DEFAULT_RECOVERED_MS;
 }
 
@@ -327,7 +327,7 @@ bool drill_has_auto(const struct drill *drill)
 	       drill_is_auto(stated->recovered_within) || drill_is_auto(stated->availability_text);
 }
 
-static void check_times(struct conf *conf, const struct drill *drill)
+static void check_drill_times(struct conf *conf, const struct drill *drill)
 {
 	const struct drill_objectives *stated = &drill->objectives;
 	const struct {
@@ -341,17 +341,17 @@ static void check_times(struct conf *conf, const struct drill *drill)
 
 	for (size_t i = 0; drill->duration_ms && i < ARRAY_LEN(limits); i++) {
 		if (limits[i].ms >= drill_fault_ms(drill))
-			conf_fault(conf, limits[i].place,
+			conf_error(conf, limits[i].place,
 				   "the fault ends before this objective is due; set a longer "
 				   "`duration`");
 	}
 	if (drill->clients.timeout_ms + MS_PER_S > drill->abort.blind_ms)
-		conf_fault(conf, &drill->clients.timeout_ms,
+		conf_error(conf, &drill->clients.timeout_ms,
 			   "`abort.observer_timeout` must be at least 1s longer than "
 			   "`clients.timeout`");
 }
 
-static void check_schedule(struct conf *conf, struct drill_schedule *schedule)
+static void parse_drill_schedule(struct conf *conf, struct drill_schedule *schedule)
 {
 	static const char *const days[] = { "sun", "mon", "tue", "wed", "thu", "fri", "sat" };
 
@@ -362,30 +362,30 @@ static void check_schedule(struct conf *conf, struct drill_schedule *schedule)
 		while (day < ARRAY_LEN(days) && strcmp(days[day], schedule->days[i]) != 0)
 			day++;
 		if (day == ARRAY_LEN(days))
-			conf_fault(conf, &schedule->days[i],
+			conf_error(conf, &schedule->days[i],
 				   "expected mon, tue, wed, thu, fri, sat or sun");
 		schedule->weekdays |= 1U << day;
 	}
 }
 
-static const char *read_authorities(struct conf *conf, const char *const *path)
+static const char *read_drill_ca(struct conf *conf, const char *const *path)
 {
 	CLEANUP(buf_fini) struct buf pem;
 
 	buf_init(&pem, SCRIPT_MAX_CA_BYTES);
-	int r = small_file_check_plain(*path);
+	int r = small_file_check_regular(*path);
 	if (r == 0)
 		r = small_file_read(*path, &pem);
 	const char *text = buf_text(&pem);
 	if (r < 0 || !text)
-		conf_fault(conf, path,
+		conf_error(conf, path,
 			   "cannot read the CA file %s: %s; expected a readable regular file of at "
 			   "most 64 KiB",
 			   *path, err_text(r < 0 ? r : -EFBIG));
 	else if (!strstr(text, "BEGIN CERTIFICATE") || strstr(text, "PRIVATE KEY"))
-		conf_fault(conf, path, "%s: expected PEM certificates and no private key", *path);
+		conf_error(conf, path, "%s: expected PEM certificates and no private key", *path);
 	else
-		return keep(conf, path, buf_span(&pem));
+		return copy_drill_text(conf, path, buf_span(&pem));
 	return NULL;
 }
 
@@ -397,26 +397,26 @@ static const char *join_resolvers(struct conf *conf, const struct addr *resolver
 	buf_init(&list, (n + 1) * ADDR_TEXT_MAX);
 	for (size_t i = 0; i < n; i++) {
 		if (addr_port(&resolvers[i]) == 0)
-			conf_fault(conf, &resolvers[i], "expected an IP address and a port");
+			conf_error(conf, &resolvers[i], "expected an IP address and a port");
 		buf_printf(&list, "%s%s", i ? "," : "", addr_text(&resolvers[i], text));
 	}
-	return list.len ? keep(conf, resolvers, buf_span(&list)) : NULL;
+	return list.len ? copy_drill_text(conf, resolvers, buf_span(&list)) : NULL;
 }
 
 /* Returns the script settings that all observers share. */
 static struct script check_clients(struct conf *conf, struct drill_clients *clients)
 {
-	struct script_place place;
+	struct script_endpoint endpoint;
 
-	if (clients->url && !script_place_parse(clients->url, &place))
-		conf_fault(conf, &clients->url,
+	if (clients->url && !script_parse_url(clients->url, &endpoint))
+		conf_error(conf, &clients->url,
 			   "expected a URL such as https://NAME[:PORT][/PATH] or http://NAME");
 	else if (clients->url && !clients->steered_name)
-		clients->steered_name = keep(conf, &clients->url, span_str(place.host));
+		clients->steered_name = copy_drill_text(conf, &clients->url, span_str(endpoint.host));
 	return (struct script){
 		.url = clients->url,
 		.resolvers = join_resolvers(conf, clients->resolvers, clients->n_resolvers),
-		.ca_pem = clients->ca ? read_authorities(conf, &clients->ca) : NULL,
+		.ca_pem = clients->ca ? read_drill_ca(conf, &clients->ca) : NULL,
 		.expect = clients->expect,
 		.skip_verify = clients->skip_verify,
 		.bypass_cache = clients->bypass_cache,
@@ -430,17 +430,17 @@ static void check_observers(struct conf *conf, struct drill *drill)
 	const struct script common = check_clients(conf, &drill->clients);
 
 	if (drill->n_observers > DRILL_MAX_OBSERVERS) {
-		conf_fault(conf, &drill->observers, "expected 1 to %d observers",
+		conf_error(conf, &drill->observers, "expected 1 to %d observers",
 			   DRILL_MAX_OBSERVERS);
 		return;
 	}
 	for (size_t i = 0; i < drill->n_observers; i++) {
 		struct drill_observer *observer = &drill->observers[i];
 
-		check_name(conf, &observer->name);
+		check_drill_name(conf, &observer->name);
 		for (size_t k = 0; k < i; k++) {
 			if (strcmp(drill->observers[k].name, observer->name) == 0)
-				conf_fault(conf, &observer->name, "another observer has this name");
+				conf_error(conf, &observer->name, "another observer has this name");
 		}
 		observer->script = common;
 		observer->script.subnet = observer->subnet;
@@ -456,14 +456,14 @@ void drill_check(struct conf *conf, struct drill *drill)
 {
 	if (conf_n_errors(conf) > 0)
 		return;
-	check_name(conf, &drill->name);
+	check_drill_name(conf, &drill->name);
 	if (!drill->owner[0] || strlen(drill->owner) >= DRILL_TEXT_MAX)
-		conf_fault(conf, &drill->owner, "expected 1 to %d bytes", DRILL_TEXT_MAX - 1);
-	parse_numbers(conf, drill);
-	check_target(conf, drill);
-	check_fault(conf, drill);
-	check_times(conf, drill);
-	check_schedule(conf, &drill->schedule);
+		conf_error(conf, &drill->owner, "expected 1 to %d bytes", DRILL_TEXT_MAX - 1);
+	parse_auto_keys(conf, drill);
+	check_drill_target(conf, drill);
+	check_drill_fault(conf, drill);
+	check_drill_times(conf, drill);
+	parse_drill_schedule(conf, &drill->schedule);
 	check_observers(conf, drill);
 	describe_target(drill);
 }
@@ -479,7 +479,7 @@ bool drill_is_gradual(const struct drill *drill)
 	return drill->fault.kind == DRILL_BROWNOUT || drill_hits_origins(drill);
 }
 
-static void add_names(struct buf *out, const char *key, const char *const *names, size_t n)
+static void add_query_list(struct buf *out, const char *key, const char *const *names, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
 		buf_add_str(out, i ? "," : key);
@@ -491,11 +491,11 @@ void drill_add_fault_query(const struct drill *drill, struct buf *out)
 {
 	const struct drill_fault *fault = &drill->fault;
 
-	buf_printf(out, "fault=%s%s", drill_kind_word(drill), fault->real ? "&real=1" : "");
-	add_names(out, "&service=", &drill->target.service, drill->target.service != NULL);
-	add_names(out, "&regions=", fault->from, fault->n_from);
+	buf_printf(out, "fault=%s%s", drill_kind_name(drill), fault->real ? "&real=1" : "");
+	add_query_list(out, "&service=", &drill->target.service, drill->target.service != NULL);
+	add_query_list(out, "&regions=", fault->from, fault->n_from);
 	if (fault->kind == DRILL_PARTITION)
-		buf_printf(out, "&direction=%s", drill_direction_word(drill));
+		buf_printf(out, "&direction=%s", drill_direction_name(drill));
 	if (drill_hits_origins(drill))
 		buf_printf(out, "&share_pct=%u", drill->target.share);
 	if (fault->latency_ms)
@@ -508,6 +508,6 @@ void drill_add_fault_query(const struct drill *drill, struct buf *out)
 
 void drill_add_target_query(const struct drill *drill, struct buf *out)
 {
-	add_names(out, "&region=", &drill->target.region, drill->target.region != NULL);
-	add_names(out, "&members=", drill->target.members, drill->target.n_members);
+	add_query_list(out, "&region=", &drill->target.region, drill->target.region != NULL);
+	add_query_list(out, "&members=", drill->target.members, drill->target.n_members);
 }

@@ -93,8 +93,8 @@ struct drill {
 	char target_text[DRILL_TEXT_MAX]; /* derived: for display */
 };
 extern const struct conf_section drill_section;
-const char *drill_kind_word(const struct drill *drill);
-const char *drill_direction_word(const struct drill *drill);
+const char *drill_kind_name(const struct drill *drill);
+const char *drill_direction_name(const struct drill *drill);
 
 /* Adds cross-key errors to `conf`, and sets the derived fields. Values to be discovered from the
  * cluster stay empty; call it again once they are filled in (defaults.h). */

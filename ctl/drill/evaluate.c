@@ -15,11 +15,11 @@ enum {
 	MAX_CLIENTS = DRILL_MAX_OBSERVERS * SCRIPT_MAX_CLIENTS,
 	BASELINE_MAX_FAILED_PCT = 10,
 	STEADY_PCT = 5,
-	LAST_VISITS_MS = 1000,
-	IN_THE_POST_MS = 2000, /* from the end of one request until the next is reported */
+	LAST_SECOND_MS = 1000,
+	REPORT_DELAY_MS = 2000, /* from the end of one request until the next is reported */
 };
 
-bool judge_baseline(struct record *record)
+bool evaluate_baseline(struct record *record)
 {
 	const char *error = json_object_iter_key(json_object_iter(record->errors));
 	struct window window = record_baseline(record);
@@ -27,16 +27,16 @@ bool judge_baseline(struct record *record)
 
 	for (size_t i = 0; i < record->drill->n_observers; i++) {
 		window.observer = &record->drill->observers[i];
-		const struct tally tally = record_tally(record, window);
+		const struct drill_stats stats = record_stats(record, window);
 
-		n_at_target += tally.n_at_target;
-		if (tally.n_visits > 0 &&
-		    tally_pct(&tally, tally.n_failed) <= BASELINE_MAX_FAILED_PCT)
+		n_at_target += stats.n_at_target;
+		if (stats.n_requests > 0 &&
+		    stats_pct(&stats, stats.n_failed) <= BASELINE_MAX_FAILED_PCT)
 			continue;
 		snprintf(record->inconclusive, sizeof(record->inconclusive),
 			 "only %u of %u baseline requests from %s succeeded%s%s; check the URL %s, "
 			 "or give another with --url",
-			 tally.by_fate[OUTCOME_SERVED], tally.n_visits, window.observer->name,
+			 stats.by_outcome[OUTCOME_SERVED], stats.n_requests, window.observer->name,
 			 error ? "; the first error: " : "", error ? error : "",
 			 record->drill->clients.url);
 		return false;
@@ -50,7 +50,7 @@ bool judge_baseline(struct record *record)
 }
 
 /* Returns NULL if the fault ran in full. A process that was really killed has no history. */
-static const char *why_spared(const struct drill *drill, const char *id, const json_t *last)
+static const char *why_fault_incomplete(const struct drill *drill, const char *id, const json_t *last)
 {
 	if (strcmp(string_at(last, "id"), id) != 0)
 		return drill->fault.real ? NULL : "the member was restarted or upgraded";
@@ -61,93 +61,93 @@ static const char *why_spared(const struct drill *drill, const char *id, const j
 				 : json_string_value(json_object_get(last, "cut_short"));
 }
 
-void judge_target(struct record *record, const char *id, const json_t *said)
+void evaluate_target_fault(struct record *record, const char *id, const json_t *response)
 {
-	const char *why = why_spared(record->drill, id, json_object_get(said, "last"));
+	const char *why = why_fault_incomplete(record->drill, id, json_object_get(response, "last"));
 
 	if (why && !record->inconclusive[0])
 		snprintf(record->inconclusive, sizeof(record->inconclusive),
-			 "the fault did not run to completion on %s: %s", string_at(said, "member"),
+			 "the fault did not run to completion on %s: %s", string_at(response, "member"),
 			 why);
 }
 
-static size_t client_of(const struct entry *entry)
+static size_t client_index(const struct drill_entry *entry)
 {
 	return (size_t)entry->observer * SCRIPT_MAX_CLIENTS + entry->client;
 }
 
 /* Counts each client's last request in the window, or its last successful one. */
-static struct tally last_visits(const struct record *record, struct window window, bool only_served)
+static struct drill_stats last_requests(const struct record *record, struct window window, bool only_served)
 {
 	bool is_counted[MAX_CLIENTS] = { false };
-	struct tally tally = { 0 };
+	struct drill_stats stats = { 0 };
 
 	for (size_t i = record->n_entries; i-- > 0;) {
-		const struct entry *entry = &record->entries[i];
-		const bool is_served = entry->fate == OUTCOME_SERVED;
+		const struct drill_entry *entry = &record->entries[i];
+		const bool is_served = entry->outcome == OUTCOME_SERVED;
 
-		if (is_counted[client_of(entry)] || entry->at_ms < window.from_ms ||
+		if (is_counted[client_index(entry)] || entry->at_ms < window.from_ms ||
 		    entry->at_ms >= window.until_ms || (only_served && !is_served))
 			continue;
-		is_counted[client_of(entry)] = true;
-		tally.n_visits++;
-		tally.n_failed += !is_served;
-		tally.by_region[entry->region] += is_served;
+		is_counted[client_index(entry)] = true;
+		stats.n_requests++;
+		stats.n_failed += !is_served;
+		stats.by_region[entry->region] += is_served;
 	}
-	return tally;
+	return stats;
 }
 
-bool judge_is_steady(const struct record *record, int64_t now_ms)
+bool evaluate_recovered(const struct record *record, int64_t now_ms)
 {
-	const struct window lately = {
-		.from_ms = MAX(now_ms - record->drill->clients.timeout_ms - IN_THE_POST_MS,
+	const struct window recent = {
+		.from_ms = MAX(now_ms - record->drill->clients.timeout_ms - REPORT_DELAY_MS,
 			       record->stamps_ms[STAMP_RESTORED]),
 		.until_ms = NEVER_MS,
 	};
-	const struct tally before = last_visits(record, record_baseline(record), true);
-	const struct tally now = last_visits(record, lately, false);
+	const struct drill_stats before = last_requests(record, record_baseline(record), true);
+	const struct drill_stats now = last_requests(record, recent, false);
 
 	for (size_t i = 0; i < ARRAY_LEN(now.by_region); i++) {
 		if (now.by_region[i] < before.by_region[i] &&
-		    tally_pct(&before, before.by_region[i] - now.by_region[i]) > STEADY_PCT)
+		    stats_pct(&before, before.by_region[i] - now.by_region[i]) > STEADY_PCT)
 			return false;
 	}
-	return now.n_visits >= before.n_visits && tally_pct(&now, now.n_failed) <= STEADY_PCT &&
-	       sights_are_as_before(record);
+	return now.n_requests >= before.n_requests && stats_pct(&now, now.n_failed) <= STEADY_PCT &&
+	       gtm_status_recovered(record);
 }
 
-struct way {
+struct client_move {
 	bool was_at_target;
 	int64_t last_at_target_ms, moved_ms;
 };
 
 /* A client has moved at its first request elsewhere after which it does not return. */
-static void follow_clients(const struct record *record, struct way *ways)
+static void follow_clients(const struct record *record, struct client_move *moves)
 {
 	const struct window fault = record_fault(record);
 
 	for (size_t i = 0; i < record->n_entries; i++) {
-		const struct entry *entry = &record->entries[i];
-		struct way *way = &ways[client_of(entry)];
+		const struct drill_entry *entry = &record->entries[i];
+		struct client_move *move = &moves[client_index(entry)];
 
 		if (entry->is_at_target && entry->at_ms >= fault.from_ms - MS_PER_S &&
 		    entry->at_ms < fault.until_ms)
-			*way = (struct way){ true, MAX(way->last_at_target_ms, entry->at_ms),
+			*move = (struct client_move){ true, MAX(move->last_at_target_ms, entry->at_ms),
 					     NEVER_MS };
 	}
 	for (size_t i = 0; i < record->n_entries; i++) {
-		const struct entry *entry = &record->entries[i];
-		struct way *way = &ways[client_of(entry)];
+		const struct drill_entry *entry = &record->entries[i];
+		struct client_move *move = &moves[client_index(entry)];
 
-		if (entry->fate != OUTCOME_DNS && entry->at_ms > way->last_at_target_ms &&
+		if (entry->outcome != OUTCOME_DNS && entry->at_ms > move->last_at_target_ms &&
 		    entry->at_ms >= fault.from_ms && entry->at_ms < fault.until_ms)
-			way->moved_ms = MIN(way->moved_ms, entry->at_ms);
+			move->moved_ms = MIN(move->moved_ms, entry->at_ms);
 	}
 }
 
-static int by_moved(const void *a, const void *b)
+static int compare_move_times(const void *a, const void *b)
 {
-	const struct way *left = a, *right = b;
+	const struct client_move *left = a, *right = b;
 
 	return (left->moved_ms > right->moved_ms) - (left->moved_ms < right->moved_ms);
 }
@@ -155,69 +155,69 @@ static int by_moved(const void *a, const void *b)
 static void stamp_moves(struct record *record)
 {
 	static const size_t pcts[] = { 50, 90, 95, 99 }; /* as in milestones.def */
-	struct way ways[MAX_CLIENTS] = { 0 };
+	struct client_move moves[MAX_CLIENTS] = { 0 };
 	size_t n = 0;
 
-	follow_clients(record, ways);
-	for (size_t i = 0; i < ARRAY_LEN(ways); i++) {
-		if (ways[i].was_at_target)
-			ways[n++] = ways[i];
+	follow_clients(record, moves);
+	for (size_t i = 0; i < ARRAY_LEN(moves); i++) {
+		if (moves[i].was_at_target)
+			moves[n++] = moves[i];
 	}
 	if (n == 0)
 		return;
-	qsort(ways, n, sizeof(*ways), by_moved);
-	record_stamp(record, STAMP_ANSWER, ways[0].moved_ms);
+	qsort(moves, n, sizeof(*moves), compare_move_times);
+	record_stamp(record, STAMP_ANSWER, moves[0].moved_ms);
 	for (unsigned i = 0; i < ARRAY_LEN(pcts); i++)
 		record_stamp(record, STAMP_MOVED_50 + i,
-			     ways[percentile_index(n, pcts[i])].moved_ms);
+			     moves[percentile_index(n, pcts[i])].moved_ms);
 }
 
-void judge_stamps(struct record *record)
+void evaluate_stamps(struct record *record)
 {
 	int64_t last_error_ms = -1;
 
 	stamp_moves(record);
 	for (size_t i = 0; i < record->n_entries; i++) {
-		if (record->entries[i].fate != OUTCOME_SERVED)
+		if (record->entries[i].outcome != OUTCOME_SERVED)
 			last_error_ms = MAX(last_error_ms, record->entries[i].at_ms);
 	}
 	if (last_error_ms >= record->stamps_ms[STAMP_INJECTED])
 		record_stamp(record, STAMP_LAST_ERROR, last_error_ms);
 }
 
-double judge_outage_ms(const struct record *record)
+double evaluate_outage_ms(const struct record *record)
 {
 	const struct window since = { .from_ms = record->stamps_ms[STAMP_INJECTED],
 				      .until_ms = NEVER_MS };
-	double visits_per_ms = 0;
+	double requests_per_ms = 0;
 
 	for (size_t i = 0; i < record->drill->n_observers; i++)
-		visits_per_ms += record->drill->observers[i].clients / 1e3;
-	return record_tally(record, since).n_failed / visits_per_ms;
+		requests_per_ms += record->drill->observers[i].clients / 1e3;
+	return record_stats(record, since).n_failed / requests_per_ms;
 }
 
-static struct words since_fault(const struct record *record, enum stamp stamp)
+static struct human_text since_fault(const struct record *record, enum stamp stamp)
 {
-	return words_ms((double)(record->stamps_ms[stamp] - record->stamps_ms[STAMP_INJECTED]));
+	return human_ms((double)(record->stamps_ms[stamp] - record->stamps_ms[STAMP_INJECTED]));
 }
 
 static void explain_decided(struct buf *out, const struct record *record)
 {
 	const char *gtm;
-	json_t *sight;
+	json_t *status;
 
 	if (record->stamps_ms[STAMP_EVIDENCE] == NEVER_MS)
 		buf_add_str(out, "; no GTM saw a sign of the fault");
 	else
 		buf_printf(out, "; a GTM saw the first sign after %s",
 			   since_fault(record, STAMP_EVIDENCE).text);
-	json_object_foreach(record->sights, gtm, sight)
+	json_object_foreach(record->gtms, gtm, status)
 	{
 		if (!json_object_get(record->decided, gtm))
 			buf_printf(out, "; %s did not steer away", gtm);
 		else
 			buf_printf(out, "; %s steered away after %s", gtm,
-				   words_ms((double)(number_at(record->decided, gtm) -
+				   human_ms((double)(number_at(record->decided, gtm) -
 						     record->stamps_ms[STAMP_INJECTED]))
 					   .text);
 	}
@@ -237,23 +237,23 @@ static void explain_moved(struct buf *out, const struct record *record)
 {
 	struct window last = record_fault(record);
 
-	last.from_ms = last.until_ms - LAST_VISITS_MS;
-	const struct tally tally = record_tally(record, last);
-	if (tally.n_at_target)
+	last.from_ms = last.until_ms - LAST_SECOND_MS;
+	const struct drill_stats stats = record_stats(record, last);
+	if (stats.n_at_target)
 		buf_printf(
 			out,
 			"; %u of %u requests in the fault's last second still went to the target",
-			tally.n_at_target, tally.n_visits);
+			stats.n_at_target, stats.n_requests);
 	explain_steering(out, record);
 }
 
-static void add_failures(struct buf *out, const struct tally *tally, const char *when)
+static void add_failures(struct buf *out, const struct drill_stats *stats, const char *when)
 {
-	buf_printf(out, "; %u of %u requests failed %s the fault", tally->n_failed, tally->n_visits,
+	buf_printf(out, "; %u of %u requests failed %s the fault", stats->n_failed, stats->n_requests,
 		   when);
-	for (enum fate fate = OUTCOME_SERVED + 1; fate < N_OUTCOMES; fate++) {
-		if (tally->by_fate[fate])
-			buf_printf(out, ", %s: %u", fate_text(fate), tally->by_fate[fate]);
+	for (enum request_outcome outcome = OUTCOME_SERVED + 1; outcome < N_OUTCOMES; outcome++) {
+		if (stats->by_outcome[outcome])
+			buf_printf(out, ", %s: %u", outcome_text(outcome), stats->by_outcome[outcome]);
 	}
 }
 
@@ -261,8 +261,8 @@ static void explain_failures(struct buf *out, const struct record *record)
 {
 	const struct window recovery = { .from_ms = record->stamps_ms[STAMP_RESTORED],
 					 .until_ms = NEVER_MS };
-	const struct tally during = record_tally(record, record_fault(record));
-	const struct tally after = record_tally(record, recovery);
+	const struct drill_stats during = record_stats(record, record_fault(record));
+	const struct drill_stats after = record_stats(record, recovery);
 
 	add_failures(out, &during, "during");
 	if (after.n_failed)
@@ -273,25 +273,25 @@ static void explain_failures(struct buf *out, const struct record *record)
 
 static void explain_latency(struct buf *out, const struct record *record)
 {
-	const struct tally tally = record_tally(record, record_fault(record));
+	const struct drill_stats stats = record_stats(record, record_fault(record));
 
 	buf_printf(out, "; %u requests were served, with a p50 of %s; the baseline's p99 was %s",
-		   tally.by_fate[OUTCOME_SERVED], words_ms(tally.p50_ms).text,
-		   words_ms(record_tally(record, record_baseline(record)).p99_ms).text);
+		   stats.by_outcome[OUTCOME_SERVED], human_ms(stats.p50_ms).text,
+		   human_ms(record_stats(record, record_baseline(record)).p99_ms).text);
 }
 
 /* Names the first GTM that still gives this region fewer clients than before the fault. */
 static void explain_admitted(struct buf *out, const struct record *record, const char *region)
 {
 	const char *gtm;
-	json_t *sight;
+	json_t *status;
 
-	json_object_foreach(record->sights, gtm, sight)
+	json_object_foreach(record->gtms, gtm, status)
 	{
-		const json_t *now = sights_region(record->sights, gtm, region);
+		const json_t *now = gtm_region(record->gtms, gtm, region);
 
 		if (number_at(now, "admits_pct") >=
-		    number_at(sights_region(record->sights_before, gtm, region), "admits_pct"))
+		    number_at(gtm_region(record->gtms_before, gtm, region), "admits_pct"))
 			continue;
 		buf_printf(out, "; %s gave %s only %lld%% of its clients (%s)", gtm, region,
 			   number_at(now, "admits_pct"), string_at(now, "why"));
@@ -302,11 +302,11 @@ static void explain_admitted(struct buf *out, const struct record *record, const
 static void explain_recovery(struct buf *out, const struct record *record)
 {
 	const char *gtm = string_at(record->plan, "gtm");
-	json_t *unwell = json_object_get(json_object_get(record->sights, gtm), "unwell");
+	json_t *unhealthy = json_object_get(json_object_get(record->gtms, gtm), "unwell");
 	const int64_t until_ms = record->end_ms - record->drill->clients.timeout_ms;
-	const struct tally before = record_tally(record, record_baseline(record));
-	const struct tally last =
-		record_tally(record, (struct window){ .from_ms = until_ms - LAST_VISITS_MS,
+	const struct drill_stats before = record_stats(record, record_baseline(record));
+	const struct drill_stats last =
+		record_stats(record, (struct window){ .from_ms = until_ms - LAST_SECOND_MS,
 						      .until_ms = until_ms });
 	const char *member;
 	json_t *state;
@@ -315,19 +315,19 @@ static void explain_recovery(struct buf *out, const struct record *record)
 		buf_add_str(out, "; not all targets confirmed the end of the fault");
 	for (size_t i = 0; i < record_n_regions(record); i++)
 		explain_admitted(out, record, record_region_name(record, i));
-	json_object_foreach(unwell, member, state)
+	json_object_foreach(unhealthy, member, state)
 	{
 		if (plan_targets(record->plan, member)) {
-			buf_printf(out, "; %s was still %s", member, string_at(unwell, member));
+			buf_printf(out, "; %s was still %s", member, string_at(unhealthy, member));
 			break;
 		}
 	}
 	buf_printf(
 		out,
 		"; at the end %s of the requests went to the target (baseline: %s) and %s failed",
-		words_pct(tally_pct(&last, last.n_at_target)).text,
-		words_pct(tally_pct(&before, before.n_at_target)).text,
-		words_pct(tally_pct(&last, last.n_failed)).text);
+		human_pct(stats_pct(&last, last.n_at_target)).text,
+		human_pct(stats_pct(&before, before.n_at_target)).text,
+		human_pct(stats_pct(&last, last.n_failed)).text);
 }
 
 static void explain_distance(struct buf *out, const struct record *record, const json_t *objective,
@@ -341,23 +341,23 @@ static void explain_distance(struct buf *out, const struct record *record, const
 	if (!has_number_at(measures, measure))
 		buf_printf(out, "not reached %s %s",
 			   is_recovery ? "after waiting for" : "during a fault of",
-			   words_ms((double)(is_recovery ? record->end_ms - at_ms[STAMP_RESTORED]
+			   human_ms((double)(is_recovery ? record->end_ms - at_ms[STAMP_RESTORED]
 							 : at_ms[STAMP_RESTORED] -
 								   at_ms[STAMP_INJECTED]))
 				   .text);
 	else if (over < 0)
 		buf_printf(out, "measured %s, %.2f points under the limit",
-			   words_at(measures, measure).text, -over);
+			   human_at(measures, measure).text, -over);
 	else
-		buf_printf(out, "measured %s, %s over the limit", words_at(measures, measure).text,
-			   words_ms(over).text);
+		buf_printf(out, "measured %s, %s over the limit", human_at(measures, measure).text,
+			   human_ms(over).text);
 	if (real_at(objective, "derived_value") > real_at(objective, "wanted"))
 		buf_printf(out, "; the cluster's settings allow up to %s",
-			   words_ms(real_at(objective, "derived_value")).text);
+			   human_ms(real_at(objective, "derived_value")).text);
 }
 
 /* Explains a missed objective: its distance from the limit, then the cause. NULL: no memory. */
-static json_t *diagnose(const struct record *record, const json_t *objective,
+static json_t *explain_objective(const struct record *record, const json_t *objective,
 			const json_t *measures)
 {
 	static const struct {
@@ -393,17 +393,17 @@ static double between_ms(const struct record *record, enum stamp from, enum stam
 /* json_real() returns NULL for NAN. */
 static json_t *measures_json(const struct record *record)
 {
-	const struct tally tally = record_tally(record, record_fault(record));
-	const uint32_t n_served = tally.by_fate[OUTCOME_SERVED];
-	const bool is_clean = tally.n_visits > 0 && record->stamps_ms[STAMP_LAST_ERROR] == NEVER_MS;
+	const struct drill_stats stats = record_stats(record, record_fault(record));
+	const uint32_t n_served = stats.by_outcome[OUTCOME_SERVED];
+	const bool is_clean = stats.n_requests > 0 && record->stamps_ms[STAMP_LAST_ERROR] == NEVER_MS;
 
 	return json_pack(
 		"{s:o?, s:o?, s:o?, s:o?, s:o?, s:o?}", "decided_ms",
 		json_real(between_ms(record, STAMP_INJECTED, STAMP_ALL_DECIDED)), "moved_ms",
 		json_real(between_ms(record, STAMP_INJECTED, STAMP_MOVED_95)), "errors_end_ms",
 		json_real(is_clean ? 0 : between_ms(record, STAMP_INJECTED, STAMP_LAST_ERROR)),
-		"availability_pct", json_real(tally.n_visits ? tally_pct(&tally, n_served) : NAN),
-		"p99_ms", json_real(n_served ? tally.p99_ms : NAN), "recovered_ms",
+		"availability_pct", json_real(stats.n_requests ? stats_pct(&stats, n_served) : NAN),
+		"p99_ms", json_real(n_served ? stats.p99_ms : NAN), "recovered_ms",
 		json_real(between_ms(record, STAMP_RESTORED, STAMP_STEADY)));
 }
 
@@ -422,19 +422,19 @@ static json_t *objectives_json(const struct record *record, const json_t *measur
 		json_object_set_new(objective, "ok", json_boolean(is_met));
 		if (!is_met)
 			json_object_set_new(objective, "why",
-					    diagnose(record, objective, measures));
+					    explain_objective(record, objective, measures));
 	}
 	return objectives;
 }
 
-static json_t *conclude(json_t *verdict, const char *outcome, const char *reason)
+static json_t *set_verdict(json_t *verdict, const char *outcome, const char *reason)
 {
 	json_object_set_new(verdict, "outcome", json_string(outcome));
 	json_set_span(verdict, "reason", span_str(reason));
 	return verdict;
 }
 
-json_t *judge_verdict(const struct record *record)
+json_t *evaluate_verdict(const struct record *record)
 {
 	json_t *measures = measures_json(record);
 	json_t *verdict = json_pack("{s:o, s:o}", "measures", measures, "objectives",
@@ -442,15 +442,15 @@ json_t *judge_verdict(const struct record *record)
 	char missed[RECORD_REASON_MAX];
 
 	if (record->aborted[0])
-		return conclude(verdict, "aborted", record->aborted);
+		return set_verdict(verdict, "aborted", record->aborted);
 	if (record->inconclusive[0])
-		return conclude(verdict, "inconclusive", record->inconclusive);
+		return set_verdict(verdict, "inconclusive", record->inconclusive);
 	JSON_EACH (objective, json_object_get(verdict, "objectives")) {
 		if (flag_at(objective, "ok"))
 			continue;
 		snprintf(missed, sizeof(missed), "not met: %s: %s", string_at(objective, "text"),
 			 string_at(objective, "why"));
-		return conclude(verdict, "fail", missed);
+		return set_verdict(verdict, "fail", missed);
 	}
-	return conclude(verdict, "pass", "all objectives are met");
+	return set_verdict(verdict, "pass", "all objectives are met");
 }

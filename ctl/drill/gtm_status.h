@@ -8,8 +8,8 @@
 #include "ctl/drill/record.h"
 
 /* Stores the status; adds events, and the stamps from first evidence to the last decision. */
-void sights_take(struct record *record, const char *gtm, json_t *sight, int64_t now_ms);
+void gtm_status_update(struct record *record, const char *gtm, json_t *status, int64_t now_ms);
 /* Returns true if no GTM sees a target as newly unhealthy, or gives a region fewer clients. */
-bool sights_are_as_before(const struct record *record);
+bool gtm_status_recovered(const struct record *record);
 /* Returns a region from one GTM's status, or NULL. */
-const json_t *sights_region(const json_t *sights, const char *gtm, const char *region);
+const json_t *gtm_region(const json_t *gtms, const char *gtm, const char *region);

@@ -9,53 +9,53 @@
 
 #include "core/base/clock.h"
 
-static struct words words_of(double value, int n_digits, const char *unit)
+static struct human_text human_number(double value, int n_digits, const char *unit)
 {
-	struct words words;
+	struct human_text human;
 
-	snprintf(words.text, sizeof(words.text), "%.*g%s", n_digits, value, unit);
-	return words;
+	snprintf(human.text, sizeof(human.text), "%.*g%s", n_digits, value, unit);
+	return human;
 }
 
-struct words words_ms(double ms)
+struct human_text human_ms(double ms)
 {
 	const double size = fabs(ms);
 
 	if (size == 0 || (size >= 999.5 && size < 180e3))
-		return words_of(round(ms / 100) / 10, 4, " s");
+		return human_number(round(ms / 100) / 10, 4, " s");
 	if (size < 999.5)
-		return words_of(ms, size < 99 ? 2 : 3, " ms");
+		return human_number(ms, size < 99 ? 2 : 3, " ms");
 	if (size < 180 * 60e3)
-		return words_of(ms / 60e3, 3, " min");
-	return size < 48 * 3600e3 ? words_of(ms / 3600e3, 3, " h")
-				  : words_of(ms / 86400e3, 3, " days");
+		return human_number(ms / 60e3, 3, " min");
+	return size < 48 * 3600e3 ? human_number(ms / 3600e3, 3, " h")
+				  : human_number(ms / 86400e3, 3, " days");
 }
 
-struct words words_pct(double pct)
+struct human_text human_pct(double pct)
 {
 	if (pct < 1)
-		return words_of(pct, 2, "%");
-	return words_of(pct, pct > 99.99 ? 7 : 4, "%");
+		return human_number(pct, 2, "%");
+	return human_number(pct, pct > 99.99 ? 7 : 4, "%");
 }
 
-struct words words_date(long long wall_ms)
+struct human_text human_date(long long wall_ms)
 {
 	const time_t wall_s = wall_ms / MS_PER_S;
-	struct words words = { "-" };
+	struct human_text human = { "-" };
 	struct tm date;
 
 	if (gmtime_r(&wall_s, &date))
-		strftime(words.text, sizeof(words.text), "%F %T UTC", &date);
-	return words;
+		strftime(human.text, sizeof(human.text), "%F %T UTC", &date);
+	return human;
 }
 
-struct words words_at(const json_t *object, const char *key)
+struct human_text human_at(const json_t *object, const char *key)
 {
 	if (!has_number_at(object, key))
-		return (struct words){ "-" };
+		return (struct human_text){ "-" };
 	if (span_ends(span_str(key), SPAN_LIT("_ms")))
-		return words_ms(real_at(object, key));
+		return human_ms(real_at(object, key));
 	if (span_ends(span_str(key), SPAN_LIT("_pct")))
-		return words_pct(real_at(object, key));
-	return words_of(real_at(object, key), 12, "");
+		return human_pct(real_at(object, key));
+	return human_number(real_at(object, key), 12, "");
 }

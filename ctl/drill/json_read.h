@@ -19,18 +19,18 @@ static inline double real_at(const json_t *object, const char *key)
 }
 
 /* Returns the member's own error text, without the admin address. */
-static inline const char *refusal_of(const struct ask_answer *answer)
+static inline const char *error_text_of(const struct api_response *answer)
 {
 	return json_object_get(answer->json, "error") ? string_at(answer->json, "error")
 						      : answer->error;
 }
 
 /* Returned by value, for use as a printf argument: human_ms(1200).text. */
-struct words {
+struct human_text {
 	char text[48];
 };
-struct words words_ms(double ms);           /* "4.2 ms", "310 ms", "1.2 s", "43.2 min" */
-struct words words_pct(double pct);         /* "97.33%", "0.0041%"; "100%" only if exact */
-struct words words_date(long long wall_ms); /* "2026-12-25 10:22:12 UTC" */
+struct human_text human_ms(double ms);           /* "4.2 ms", "310 ms", "1.2 s", "43.2 min" */
+struct human_text human_pct(double pct);         /* "97.33%", "0.0041%"; "100%" only if exact */
+struct human_text human_date(long long wall_ms); /* "2026-12-25 10:22:12 UTC" */
 /* Formats the number at `key` in the unit of its suffix (_ms, _pct), or "-" if it is missing. */
-struct words words_at(const json_t *object, const char *key);
+struct human_text human_at(const json_t *object, const char *key);

@@ -16,7 +16,7 @@ enum {
 	MAX_TEXT_BYTES = 1024,
 };
 
-static void add_ms(json_t *parts, const char *name, int64_t ms)
+static void add_time_part(json_t *parts, const char *name, int64_t ms)
 {
 	if (ms > 0)
 		json_array_append_new(parts,
@@ -25,7 +25,7 @@ static void add_ms(json_t *parts, const char *name, int64_t ms)
 
 static void add_setting(json_t *parts, const char *name, const json_t *settings, const char *key)
 {
-	add_ms(parts, name, (uint32_t)number_at(settings, key));
+	add_time_part(parts, name, (uint32_t)number_at(settings, key));
 }
 
 /* Stores the sum of `parts` as the derived value of a measure, and returns it. */
@@ -37,7 +37,7 @@ static int64_t derive_sum(json_t *derived, const char *measure, json_t *parts)
 	buf_init(&text, MAX_TEXT_BYTES);
 	JSON_EACH (part, parts) {
 		buf_printf(&text, "%s%s %s", sum_ms ? " + " : "", string_at(part, "name"),
-			   words_ms(real_at(part, "ms")).text);
+			   human_ms(real_at(part, "ms")).text);
 		sum_ms += number_at(part, "ms");
 	}
 	json_object_set_new(derived, measure,
@@ -113,7 +113,7 @@ static const json_t *slowest_region(const json_t *plan)
 }
 
 /* Adds the time until the GTMs give the target all of its clients again. */
-static void add_return(json_t *parts, const struct drill *drill, const json_t *plan)
+static void add_failback(json_t *parts, const struct drill *drill, const json_t *plan)
 {
 	const json_t *errors = json_object_get(json_object_get(plan, "settings"), "error_return");
 	const json_t *region = slowest_region(plan);
@@ -140,12 +140,12 @@ static int64_t derive_recovery(json_t *derived, const struct drill *drill, const
 	const json_t *settings = json_object_get(plan, "settings");
 	CLEANUP(json_drop) json_t *parts = json_array();
 
-	add_ms(parts, "fault removal", REMOVAL_MS);
+	add_time_part(parts, "fault removal", REMOVAL_MS);
 	add_detection(parts, drill, settings, true);
-	add_return(parts, drill, plan);
+	add_failback(parts, drill, plan);
 	add_setting(parts, "TTL", settings, "ttl_ms");
-	add_ms(parts, "client timeout", drill->clients.timeout_ms);
-	add_ms(parts, "sampling", SAMPLING_MS);
+	add_time_part(parts, "client timeout", drill->clients.timeout_ms);
+	add_time_part(parts, "sampling", SAMPLING_MS);
 	return derive_sum(derived, "recovered_ms", parts);
 }
 
@@ -161,7 +161,7 @@ static double derive_availability(json_t *derived, const struct drill *drill, in
 		derived, "availability_pct",
 		json_pack("{s:f, s:o}", "value", pct, "text",
 			  json_sprintf("up to %u%% of the clients may fail for %s of %s", share_pct,
-				       words_ms(failing_ms).text, words_ms(fault_ms).text)));
+				       human_ms(failing_ms).text, human_ms(fault_ms).text)));
 	return pct;
 }
 
@@ -171,19 +171,19 @@ static void set_if_auto(const char *text, int64_t *value_ms, int64_t derived_ms)
 		*value_ms = derived_ms;
 }
 
-static json_t *derive(struct drill *drill, const json_t *plan)
+static json_t *derive_objectives(struct drill *drill, const json_t *plan)
 {
 	const json_t *settings = json_object_get(plan, "settings");
 	struct drill_objectives *limits = &drill->objectives;
 	CLEANUP(json_drop) json_t *parts = json_array();
 	json_t *derived = json_object();
 
-	add_ms(parts, "ramp", drill->ramp_ms);
+	add_time_part(parts, "ramp", drill->ramp_ms);
 	add_detection(parts, drill, settings, false);
 	set_if_auto(limits->decided_within, &limits->decided_ms,
 		    derive_sum(derived, "decided_ms", parts));
 	add_setting(parts, "TTL", settings, "ttl_ms");
-	add_ms(parts, "sampling", SAMPLING_MS);
+	add_time_part(parts, "sampling", SAMPLING_MS);
 	const int64_t moved_ms = derive_sum(derived, "moved_ms", parts);
 	set_if_auto(limits->moved_within, &limits->moved_ms, moved_ms);
 	set_if_auto(limits->errors_end_within, &limits->errors_end_ms,
@@ -206,7 +206,7 @@ static json_t *derive(struct drill *drill, const json_t *plan)
 void objectives_derive(struct drill *drill, json_t *plan)
 {
 	if (json_object_get(plan, "settings"))
-		json_object_set_new(plan, "derived", derive(drill, plan));
+		json_object_set_new(plan, "derived", derive_objectives(drill, plan));
 	json_object_set_new(plan, "objectives", objectives_list(drill, plan));
 	json_object_set_new(plan, "fault_ms", json_integer(drill_fault_ms(drill)));
 }
@@ -222,7 +222,7 @@ static void add_derivation(json_t *objective, const json_t *derived)
 		flag_at(objective, "derived")
 			? json_sprintf("derived: %s", string_at(derived, "text"))
 			: json_sprintf("not derived; the cluster's settings give %s: %s",
-				       words_ms(value).text, string_at(derived, "text")));
+				       human_ms(value).text, string_at(derived, "text")));
 }
 
 json_t *objectives_list(const struct drill *drill, const json_t *plan)
@@ -258,7 +258,7 @@ json_t *objectives_list(const struct drill *drill, const json_t *plan)
 			continue;
 		json_t *objective = json_pack("{s:s, s:s++, s:f, s:b}", "measure", rows[i].measure,
 					      "text", rows[i].text, " ",
-					      (is_pct ? words_pct(wanted) : words_ms(wanted)).text,
+					      (is_pct ? human_pct(wanted) : human_ms(wanted)).text,
 					      "wanted", wanted, "derived", is_derived);
 		if (derived)
 			add_derivation(objective, derived);

@@ -7,144 +7,144 @@
 #include "core/base/error.h"
 #include "ctl/drill/gtm_status.h"
 
-enum { VISITS_PAUSE_MS = 250, SIGHT_PAUSE_MS = 100 };
+enum { RESULTS_POLL_MS = 250, STATUS_POLL_MS = 100 };
 
-static void on_visit(const struct visit *visit, void *arg)
+static void on_observer_result(const struct synthetic_request *req, void *arg)
 {
-	const struct eye *eye = arg;
-	struct conductor *conductor = eye->talk.conductor;
-	struct visit ours = *visit;
+	const struct observer_state *state = arg;
+	struct coordinator *coord = state->call.coord;
+	struct synthetic_request relative = *req;
 
-	ours.at.ns -= conductor->began.ns;
-	record_visit(&conductor->record, eye->observer, &ours, conductor_now_ms(conductor));
+	relative.at.ns -= coord->began.ns;
+	record_request(&coord->record, state->observer, &relative, coord_now_ms(coord));
 }
 
-static const struct drill_observer *observer_of(const struct eye *eye)
+static const struct drill_observer *observer_of(const struct observer_state *state)
 {
-	return &eye->talk.conductor->record.drill->observers[eye->observer];
+	return &state->call.coord->record.drill->observers[state->observer];
 }
 
-static void eye_ask(struct eye *eye, talk_fn fn, const char *method)
+static void observer_call(struct observer_state *state, drill_call_fn fn, const char *method)
 {
-	talk_ask(&eye->talk, fn, method, "/drill/clients?observer=%s.%s", eye->talk.conductor->id,
-		 observer_of(eye)->name);
+	events_sync_with(&state->call, fn, method, "/drill/clients?observer=%s.%s", state->call.coord->id,
+		 observer_of(state)->name);
 }
 
 /* The response with the shortest transit time gives the best estimate of the clock offset. */
-static void take_visits(struct eye *eye, const json_t *answer)
+static void read_observer_results(struct observer_state *state, const json_t *answer)
 {
 	const int64_t clock_ms = (uint32_t)number_at(answer, "clock_ms");
-	struct visit visit;
+	struct synthetic_request req;
 
-	eye->began = mono_min(eye->began, mono_add_ms(mono_read(), -clock_ms));
+	state->began = mono_min(state->began, mono_add_ms(mono_read(), -clock_ms));
 	JSON_EACH (row, json_object_get(answer, "visits")) {
-		if (visit_from_json(row, mono_add_ms(eye->began, clock_ms), &visit))
-			on_visit(&visit, eye);
+		if (synthetic_from_json(row, mono_add_ms(state->began, clock_ms), &req))
+			on_observer_result(&req, state);
 	}
 }
 
-static void on_visits(struct talk *talk, const struct ask_answer *answer)
+static void on_observer_poll(struct drill_call *call, const struct api_response *answer)
 {
-	struct eye *eye = CONTAINER_OF(talk, struct eye, talk);
+	struct observer_state *state = CONTAINER_OF(call, struct observer_state, call);
 
 	if (answer->r == 0) {
-		take_visits(eye, answer->json);
-		eye_ask(eye, on_visits, "GET");
-		buf_printf(&talk->path, "&from=%lld", number_at(answer->json, "next"));
+		read_observer_results(state, answer->json);
+		observer_call(state, on_observer_poll, "GET");
+		buf_printf(&call->path, "&from=%lld", number_at(answer->json, "next"));
 	}
-	talk_later(talk, VISITS_PAUSE_MS);
+	drill_call_after(call, RESULTS_POLL_MS);
 }
 
-static void on_begun(struct talk *talk, const struct ask_answer *answer)
+static void on_observer_started(struct drill_call *call, const struct api_response *answer)
 {
 	if (answer->r == 0)
-		on_visits(talk, answer);
+		on_observer_poll(call, answer);
 	else
-		conductor_abort(talk->conductor, "cannot start synthetic clients on %s: %s",
-				talk->ask.at, refusal_of(answer));
+		coord_abort(call->coord, "cannot start synthetic clients on %s: %s",
+				call->request.at, error_text_of(answer));
 }
 
-static void eye_open(struct eye *eye, int64_t for_ms)
+static void observer_open(struct observer_state *state, int64_t for_ms)
 {
-	const struct drill_observer *observer = observer_of(eye);
-	struct conductor *conductor = eye->talk.conductor;
+	const struct drill_observer *observer = observer_of(state);
+	struct coordinator *coord = state->call.coord;
 
 	if (observer->member) {
 		CLEANUP(json_drop) json_t *script = script_to_json(&observer->script);
 
-		eye_ask(eye, on_begun, "PUT");
-		buf_printf(&eye->talk.path, "&for_ms=%lld", (long long)for_ms);
-		json_into(&eye->talk.body, script);
+		observer_call(state, on_observer_started, "PUT");
+		buf_printf(&state->call.path, "&for_ms=%lld", (long long)for_ms);
+		json_into(&state->call.body, script);
 		return;
 	}
-	int r = clients_new(conductor->loop, &observer->script, on_visit, eye, &eye->clients);
+	int r = clients_new(coord->loop, &observer->script, on_observer_result, state, &state->clients);
 	if (r < 0)
-		conductor_abort(conductor,
+		coord_abort(coord,
 				"cannot start the synthetic clients of observer %s: %s; check its "
 				"resolvers and CA file",
 				observer->name, err_text(r));
 }
 
-static void on_sight(struct talk *talk, const struct ask_answer *answer)
+static void on_gtm_status(struct drill_call *call, const struct api_response *answer)
 {
-	struct conductor *conductor = talk->conductor;
+	struct coordinator *coord = call->coord;
 
 	if (answer->r == 0)
-		sights_take(&conductor->record, talk->ask.at, answer->json,
-			    conductor_now_ms(conductor));
-	talk_later(talk, SIGHT_PAUSE_MS);
+		gtm_status_update(&coord->record, call->request.at, answer->json,
+			    coord_now_ms(coord));
+	drill_call_after(call, STATUS_POLL_MS);
 }
 
-static void watch_gtm(struct talk *talk, struct conductor *conductor, const char *gtm)
+static void watch_gtm(struct drill_call *call, struct coordinator *coord, const char *gtm)
 {
-	talk_init(talk, conductor, gtm);
-	talk_ask(talk, on_sight, "GET", "/drill/sight");
-	path_add(&talk->path, "name", conductor->record.drill->clients.steered_name);
+	drill_call_init(call, coord, gtm);
+	events_sync_with(call, on_gtm_status, "GET", "/drill/sight");
+	path_add(&call->path, "name", coord->record.drill->clients.steered_name);
 }
 
-void eyes_open(struct eyes *eyes, struct conductor *conductor, int64_t for_ms)
+void observers_open(struct observers *observers, struct coordinator *coord, int64_t for_ms)
 {
-	const struct record *record = &conductor->record;
-	const char *ours = string_at(record->plan, "gtm");
+	const struct record *record = &coord->record;
+	const char *own_gtm = string_at(record->plan, "gtm");
 	size_t n_gtms = 0;
 
 	for (size_t i = 0; i < record->drill->n_observers; i++) {
-		eyes->observers[i] = (struct eye){ .observer = i, .began = MONO_NEVER };
-		talk_init(&eyes->observers[i].talk, conductor, record->drill->observers[i].member);
-		eye_open(&eyes->observers[i], for_ms);
+		observers->observers[i] = (struct observer_state){ .observer = i, .began = MONO_NEVER };
+		drill_call_init(&observers->observers[i].call, coord, record->drill->observers[i].member);
+		observer_open(&observers->observers[i], for_ms);
 	}
-	watch_gtm(&eyes->gtms[n_gtms++], conductor, ours);
+	watch_gtm(&observers->gtms[n_gtms++], coord, own_gtm);
 	JSON_EACH (gtm, json_object_get(record->plan, "gtms")) {
 		const char *name = json_string_value(gtm);
 
-		if (name && n_gtms < EYES_MAX_GTMS && strcmp(name, ours) != 0 &&
+		if (name && n_gtms < OBSERVERS_MAX_GTMS && strcmp(name, own_gtm) != 0 &&
 		    !plan_targets(record->plan, name))
-			watch_gtm(&eyes->gtms[n_gtms++], conductor, name);
+			watch_gtm(&observers->gtms[n_gtms++], coord, name);
 	}
 }
 
-void eyes_close(struct eyes *eyes)
+void observers_close(struct observers *observers)
 {
-	for (size_t i = 0; i < ARRAY_LEN(eyes->gtms); i++)
-		talk_fini(&eyes->gtms[i]);
-	for (size_t i = 0; i < ARRAY_LEN(eyes->observers); i++) {
-		clients_free(TAKE(eyes->observers[i].clients));
-		if (eyes->observers[i].talk.ask.at)
-			eye_ask(&eyes->observers[i], NULL, "DELETE");
+	for (size_t i = 0; i < ARRAY_LEN(observers->gtms); i++)
+		drill_call_fini(&observers->gtms[i]);
+	for (size_t i = 0; i < ARRAY_LEN(observers->observers); i++) {
+		clients_free(TAKE(observers->observers[i].clients));
+		if (observers->observers[i].call.request.at)
+			observer_call(&observers->observers[i], NULL, "DELETE");
 	}
 }
 
-bool eyes_are_closed(const struct eyes *eyes)
+bool observers_are_closed(const struct observers *observers)
 {
-	for (size_t i = 0; i < ARRAY_LEN(eyes->observers); i++) {
-		if (eyes->observers[i].talk.is_busy)
+	for (size_t i = 0; i < ARRAY_LEN(observers->observers); i++) {
+		if (observers->observers[i].call.is_busy)
 			return false;
 	}
 	return true;
 }
 
-void eyes_fini(struct eyes *eyes)
+void observers_fini(struct observers *observers)
 {
-	for (size_t i = 0; i < ARRAY_LEN(eyes->observers); i++)
-		talk_fini(&eyes->observers[i].talk);
+	for (size_t i = 0; i < ARRAY_LEN(observers->observers); i++)
+		drill_call_fini(&observers->observers[i].call);
 }

@@ -21,4 +21,4 @@ int64_t plan_baseline_ms(const json_t *plan, const struct drill *drill);
 /* Adds "checks": [{"check", "ok", "text"}]. Returns true if all pass. */
 bool plan_check(json_t *plan, const struct drill *drill, int64_t wall_s);
 /* Runs the checks that need only the GTM's dry run. Returns the first failure's text, or NULL. */
-const char *plan_check_anew(json_t *plan, const struct drill *drill, int64_t wall_s);
+const char *plan_recheck(json_t *plan, const struct drill *drill, int64_t wall_s);

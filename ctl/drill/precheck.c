@@ -10,16 +10,16 @@
 enum { MAX_REFUSALS = 8 }; /* each may cost a timeout, and more add no information */
 
 /* On failure, returns NULL and stores the reason in `findings` under the member's name. */
-static json_t *ask_member(struct ctl *ctl, const struct ask *ask, json_t *findings)
+static json_t *query_member(struct ctl *ctl, const struct api_request *request, json_t *findings)
 {
-	struct ask_answer answer;
+	struct api_response answer;
 
 	if (json_object_size(findings) >= MAX_REFUSALS)
 		return NULL;
-	ctl->ask(&ctl->door, ask, &answer);
+	ctl->send(&ctl->api, request, &answer);
 	if (answer.r == 0)
 		return answer.json;
-	json_set_span(findings, ask->at, span_str(refusal_of(&answer)));
+	json_set_span(findings, request->at, span_str(error_text_of(&answer)));
 	json_decref(answer.json);
 	return NULL;
 }
@@ -29,12 +29,12 @@ static json_t *find_dissent(struct ctl *ctl, const json_t *plan, const char *pat
 	json_t *dissent = json_object();
 
 	JSON_EACH (gtm, json_object_get(plan, "gtms")) {
-		const struct ask ask = { .path = path, .at = json_string_value(gtm) };
-		CLEANUP(json_drop) json_t *theirs = ask_member(ctl, &ask, dissent);
+		const struct api_request request = { .path = path, .at = json_string_value(gtm) };
+		CLEANUP(json_drop) json_t *remote = query_member(ctl, &request, dissent);
 
-		if (theirs && strcmp(string_at(theirs, "digest"), string_at(plan, "digest")) != 0)
+		if (remote && strcmp(string_at(remote, "digest"), string_at(plan, "digest")) != 0)
 			json_object_set_new(
-				dissent, ask.at,
+				dissent, request.at,
 				json_sprintf("it disagrees with %s about which regions are up",
 					     string_at(plan, "gtm")));
 	}
@@ -42,43 +42,43 @@ static json_t *find_dissent(struct ctl *ctl, const json_t *plan, const char *pat
 }
 
 static json_t *find_refusals(struct ctl *ctl, const struct drill *drill, const json_t *plan,
-			     const char *order)
+			     const char *check_path)
 {
 	json_t *refusals = json_object();
 
 	JSON_EACH (member, json_object_get(plan, "members")) {
-		const struct ask ask = { .path = order,
+		const struct api_request request = { .path = check_path,
 					 .method = "POST",
 					 .at = string_at(member, "name") };
 
-		if (strcmp(ask.at, string_at(plan, "gtm")) == 0)
-			json_object_set_new(refusals, ask.at,
+		if (strcmp(request.at, string_at(plan, "gtm")) == 0)
+			json_object_set_new(refusals, request.at,
 					    json_string("the coordinating GTM cannot be a target; "
 							"select another GTM with --admin"));
 		else
-			json_decref(ask_member(ctl, &ask, refusals));
+			json_decref(query_member(ctl, &request, refusals));
 	}
 	for (size_t i = 0; i < drill->n_observers; i++) {
-		const struct ask ask = { .path = "/drill/clients",
+		const struct api_request request = { .path = "/drill/clients",
 					 .at = drill->observers[i].member };
 
-		if (ask.at)
-			json_decref(ask_member(ctl, &ask, refusals));
+		if (request.at)
+			json_decref(query_member(ctl, &request, refusals));
 	}
 	return refusals;
 }
 
-static int ask_lease(struct ctl *ctl, json_t **ret_lease)
+static int get_drill_lease(struct ctl *ctl, json_t **ret_lease)
 {
-	CLEANUP(json_drop) json_t *door = NULL;
-	int status = command_ask(ctl, &(struct ask){ .path = "/drill/fault" }, &door);
+	CLEANUP(json_drop) json_t *endpoint = NULL;
+	int status = command_send(ctl, &(struct api_request){ .path = "/drill/fault" }, &endpoint);
 
 	if (status == COMMAND_OK)
-		status = command_ask(ctl, &(struct ask){ .path = "/drill", .at = "@gtm" },
+		status = command_send(ctl, &(struct api_request){ .path = "/drill", .at = "@gtm" },
 				     ret_lease);
 	if (status != COMMAND_OK)
 		return status;
-	if (ctl->door.at || strcmp(string_at(door, "member"), string_at(*ret_lease, "gtm")) != 0)
+	if (ctl->api.at || strcmp(string_at(endpoint, "member"), string_at(*ret_lease, "gtm")) != 0)
 		return command_fail(ctl, COMMAND_USAGE,
 				    "a drill needs a direct connection to a GTM's admin endpoint; "
 				    "select a GTM with --admin, and do not use --at");
@@ -86,34 +86,34 @@ static int ask_lease(struct ctl *ctl, json_t **ret_lease)
 	return COMMAND_OK;
 }
 
-static int ask_sight(struct ctl *ctl, const struct drill *drill, json_t **ret_sight)
+static int get_gtm_status(struct ctl *ctl, const struct drill *drill, json_t **ret_status)
 {
 	CLEANUP(buf_fini) struct buf path;
 
 	buf_init(&path, COMMAND_MAX_PATH_BYTES);
 	buf_add_str(&path, "/drill/sight?addresses=1");
 	path_add(&path, "name", drill->clients.steered_name);
-	return command_ask(ctl, &(struct ask){ .path = buf_text(&path) }, ret_sight);
+	return command_send(ctl, &(struct api_request){ .path = buf_text(&path) }, ret_status);
 }
 
-static int ask_plan(struct ctl *ctl, const struct drill *drill, json_t **ret_plan)
+static int get_drill_plan(struct ctl *ctl, const struct drill *drill, json_t **ret_plan)
 {
-	CLEANUP(buf_fini) struct buf path, order;
+	CLEANUP(buf_fini) struct buf path, check_path;
 
 	buf_init(&path, COMMAND_MAX_PATH_BYTES);
 	buf_add_str(&path, "/drill/plan?");
 	drill_add_fault_query(drill, &path);
 	drill_add_target_query(drill, &path);
-	buf_init(&order, COMMAND_MAX_PATH_BYTES);
-	buf_printf(&order, "/drill/fault?check=1&for_ms=%lld&", (long long)drill_fault_ms(drill));
-	drill_add_fault_query(drill, &order);
-	int status = command_ask(
-		ctl, &(struct ask){ .path = buf_text(&order) ? buf_text(&path) : NULL }, ret_plan);
+	buf_init(&check_path, COMMAND_MAX_PATH_BYTES);
+	buf_printf(&check_path, "/drill/fault?check=1&for_ms=%lld&", (long long)drill_fault_ms(drill));
+	drill_add_fault_query(drill, &check_path);
+	int status = command_send(
+		ctl, &(struct api_request){ .path = buf_text(&check_path) ? buf_text(&path) : NULL }, ret_plan);
 	if (status != COMMAND_OK)
 		return status;
 	json_t *plan = *ret_plan;
 	json_object_set_new(plan, "dissent", find_dissent(ctl, plan, buf_text(&path)));
-	json_object_set_new(plan, "refusals", find_refusals(ctl, drill, plan, buf_text(&order)));
+	json_object_set_new(plan, "refusals", find_refusals(ctl, drill, plan, buf_text(&check_path)));
 	return COMMAND_OK;
 }
 
@@ -136,35 +136,35 @@ static json_t *clients_json(const struct drill *drill)
 			 drill->clients.skip_verify, "observers", observers);
 }
 
-int survey_take(struct ctl *ctl, struct conf *conf, struct drill *drill, const char *target,
-		struct survey *survey)
+int precheck_run(struct ctl *ctl, struct conf *conf, struct drill *drill, const char *target,
+		struct precheck *precheck)
 {
-	CLEANUP(json_drop) json_t *lease = NULL, *sight = NULL, *settings = NULL;
-	int status = ask_lease(ctl, &lease);
+	CLEANUP(json_drop) json_t *lease = NULL, *brief = NULL, *settings = NULL;
+	int status = get_drill_lease(ctl, &lease);
 
-	*survey = (struct survey){ 0 };
+	*precheck = (struct precheck){ 0 };
 	if (status == COMMAND_OK)
-		status = discover(
+		status = defaults_discover(
 			ctl, &(struct discovery){ conf, drill, string_at(lease, "gtm"), target },
 			&settings);
 	if (status == COMMAND_OK)
-		status = ask_sight(ctl, drill, &sight);
+		status = get_gtm_status(ctl, drill, &brief);
 	if (status == COMMAND_OK)
-		status = ask_plan(ctl, drill, &survey->plan);
+		status = get_drill_plan(ctl, drill, &precheck->plan);
 	if (status != COMMAND_OK)
 		return status;
-	json_object_set(survey->plan, "lease", lease);
-	json_object_set(survey->plan, "ttl_s", json_object_get(sight, "ttl_s"));
-	json_object_set(survey->plan, "settings", settings);
-	json_object_set_new(survey->plan, "clients", clients_json(drill));
-	objectives_derive(drill, survey->plan);
-	survey->addresses = json_incref(json_object_get(sight, "addresses"));
-	survey->is_clear = plan_check(survey->plan, drill, time(NULL));
+	json_object_set(precheck->plan, "lease", lease);
+	json_object_set(precheck->plan, "ttl_s", json_object_get(brief, "ttl_s"));
+	json_object_set(precheck->plan, "settings", settings);
+	json_object_set_new(precheck->plan, "clients", clients_json(drill));
+	objectives_derive(drill, precheck->plan);
+	precheck->addresses = json_incref(json_object_get(brief, "addresses"));
+	precheck->passed = plan_check(precheck->plan, drill, time(NULL));
 	return COMMAND_OK;
 }
 
-void survey_fini(struct survey *survey)
+void precheck_fini(struct precheck *precheck)
 {
-	json_decref(survey->plan);
-	json_decref(survey->addresses);
+	json_decref(precheck->plan);
+	json_decref(precheck->addresses);
 }

@@ -20,10 +20,10 @@ enum stamp {
 enum { REGION_ELSEWHERE = UINT8_MAX, RECORD_REASON_MAX = 640 };
 
 /* A synthetic request in compact form. */
-struct entry {
+struct drill_entry {
 	int32_t at_ms;
 	uint32_t took_us;
-	uint8_t observer, client, region, fate;
+	uint8_t observer, client, region, outcome;
 	bool is_at_target;
 };
 
@@ -31,18 +31,18 @@ struct record {
 	const struct drill *drill;
 	json_t *plan;
 	const json_t *addresses; /* {ip: {"region", "member"}} */
-	struct entry *entries;   /* in order of receipt */
+	struct drill_entry *entries;   /* in order of receipt */
 	uint32_t *scratch;       /* sort buffer of the same length */
 	size_t n_entries, max_entries;
-	int64_t heard_ms[DRILL_MAX_OBSERVERS];
+	int64_t received_ms[DRILL_MAX_OBSERVERS];
 	json_t *errors; /* {text: count} for the first 16 texts */
 
 	/* Written by gtm_status.c. */
-	json_t *sights, *sights_before; /* {GTM: its last status}, now and before the fault */
+	json_t *gtms, *gtms_before; /* {GTM: its last status}, now and before the fault */
 	json_t *decided;                /* {GTM: time} */
 	json_t *events;                 /* [{"at_ms", "gtm", "subject", "text", "why"}] */
 	json_t *loads;                  /* per second: [requests per second, by region] */
-	int64_t sight_ms;               /* time of the coordinating GTM's last status */
+	int64_t gtm_seen_ms;               /* time of the coordinating GTM's last status */
 
 	int64_t stamps_ms[N_STAMPS]; /* or NEVER_MS */
 	int64_t end_ms;
@@ -58,7 +58,7 @@ size_t record_n_regions(const struct record *record);
 const char *record_region_name(const struct record *record, size_t region);
 
 /* `req->at` is relative to the drill's start. Without memory, the request is dropped. */
-void record_visit(struct record *record, size_t observer, const struct visit *visit,
+void record_request(struct record *record, size_t observer, const struct synthetic_request *req,
 		  int64_t now_ms);
 void record_stamp(struct record *record, enum stamp stamp, int64_t at_ms); /* keeps the earliest */
 
@@ -70,14 +70,14 @@ struct window {
 struct window record_baseline(const struct record *record);
 struct window record_fault(const struct record *record);
 
-struct tally {
-	uint32_t n_visits, n_failed, n_at_target;
-	uint32_t by_fate[N_OUTCOMES];
+struct drill_stats {
+	uint32_t n_requests, n_failed, n_at_target;
+	uint32_t by_outcome[N_OUTCOMES];
 	uint32_t by_region[REGION_ELSEWHERE + 1]; /* served requests only, like the percentiles */
 	double p50_ms, p99_ms;
 };
-struct tally record_tally(const struct record *record, struct window window);
-double tally_pct(const struct tally *tally, uint32_t n); /* of all requests; 0 if none */
+struct drill_stats record_stats(const struct record *record, struct window window);
+double stats_pct(const struct drill_stats *stats, uint32_t n); /* of all requests; 0 if none */
 
 /* Uses the nearest-rank method on n > 0 sorted values. */
 static inline size_t percentile_index(size_t n, size_t pct)

@@ -21,7 +21,7 @@ enum {
 	N_COLOURS = 8,
 };
 
-static void add_escaped(struct buf *out, const char *text)
+static void add_html_escaped(struct buf *out, const char *text)
 {
 	for (; *text; text++) {
 		if (strchr("<>&\"'", *text))
@@ -32,7 +32,7 @@ static void add_escaped(struct buf *out, const char *text)
 }
 
 /* A printf for HTML that supports only %s, and escapes its arguments. */
-__attribute__((format(printf, 2, 3))) static void markup(struct buf *out, const char *fmt, ...)
+__attribute__((format(printf, 2, 3))) static void markup_printf(struct buf *out, const char *fmt, ...)
 {
 	va_list args;
 
@@ -40,7 +40,7 @@ __attribute__((format(printf, 2, 3))) static void markup(struct buf *out, const 
 	for (const char *at; (at = strchr(fmt, '%')); fmt = at + 2) {
 		MUST(at[1] == 's');
 		buf_add(out, span_of(fmt, (size_t)(at - fmt)));
-		add_escaped(out, va_arg(args, const char *));
+		add_html_escaped(out, va_arg(args, const char *));
 	}
 	va_end(args);
 	buf_add_str(out, fmt);
@@ -52,7 +52,7 @@ enum chart_form {
 	CHART_STRIP, /* low bars, without axes or legend */
 };
 
-struct frame {
+struct chart_frame {
 	struct buf *out;
 	double from_ms, until_ms, step_ms;
 	double restored_ms; /* 0: there was no fault */
@@ -60,35 +60,35 @@ struct frame {
 	double max;         /* the value at its top */
 };
 
-static double x_of(const struct frame *frame, double at_ms)
+static double x_of(const struct chart_frame *frame, double at_ms)
 {
 	return LEFT +
 	       (RIGHT - LEFT) * (at_ms - frame->from_ms) / (frame->until_ms - frame->from_ms);
 }
 
-static double x_of_step(const struct frame *frame, double step)
+static double x_of_step(const struct chart_frame *frame, double step)
 {
 	return x_of(frame, frame->from_ms + step * frame->step_ms);
 }
 
-static double y_of(const struct frame *frame, double value)
+static double y_of(const struct chart_frame *frame, double value)
 {
 	return frame->bottom - (frame->bottom - frame->top) * value / frame->max;
 }
 
 /* Rounds up to the next of 1, 2, 5, 10, 20, … */
-static double round_up(double value)
+static double round_up_tick(double value)
 {
 	const double power = pow(10, floor(log10(MAX(value, 1)))), digit = value / power;
 
 	return power * (digit <= 1 ? 1 : digit <= 2 ? 2 : digit <= 5 ? 5 : 10);
 }
 
-static struct frame frame_open(struct buf *out, const json_t *report, double height, double margin,
+static struct chart_frame chart_open(struct buf *out, const json_t *report, double height, double margin,
 			       const char *title)
 {
 	const json_t *series = json_object_get(report, "series");
-	struct frame frame = { .out = out,
+	struct chart_frame frame = { .out = out,
 			       .from_ms = real_at(series, "from_ms"),
 			       .step_ms = real_at(series, "step_ms"),
 			       .top = margin,
@@ -101,11 +101,11 @@ static struct frame frame_open(struct buf *out, const json_t *report, double hei
 	}
 	buf_printf(out, "<div class=wide><svg viewBox='0 0 %d %.0f' role=img ", WIDTH,
 		   height + 2 * margin);
-	markup(out, "aria-label='%s'>", title);
+	markup_printf(out, "aria-label='%s'>", title);
 	return frame;
 }
 
-static void draw_phase(const struct frame *frame, const char *name, double from_ms, double until_ms)
+static void draw_phase(const struct chart_frame *frame, const char *name, double from_ms, double until_ms)
 {
 	const double left = x_of(frame, from_ms), right = x_of(frame, until_ms);
 
@@ -114,9 +114,9 @@ static void draw_phase(const struct frame *frame, const char *name, double from_
 			   (left + right) / 2, name);
 }
 
-static void draw_time(const struct frame *frame)
+static void draw_time(const struct chart_frame *frame)
 {
-	const double tick_s = round_up((frame->until_ms - frame->from_ms) / 1e3 / MAX_TICKS);
+	const double tick_s = round_up_tick((frame->until_ms - frame->from_ms) / 1e3 / MAX_TICKS);
 	const double first_s = ceil(frame->from_ms / 1e3 / tick_s) * tick_s;
 
 	buf_printf(frame->out, "<path class=band d='M%.1f 0H%.1fV%.0fH%.1fz'/>", x_of(frame, 0),
@@ -138,9 +138,9 @@ static void draw_time(const struct frame *frame)
 }
 
 /* Rounds the frame's `max` up. */
-static void draw_scale(struct frame *frame)
+static void draw_scale(struct chart_frame *frame)
 {
-	const double tick = round_up(frame->max / 5);
+	const double tick = round_up_tick(frame->max / 5);
 
 	frame->max = ceil(frame->max / tick) * tick;
 	for (int i = 0; i <= MAX_TICKS && i * tick <= frame->max; i++) {
@@ -194,12 +194,12 @@ static void draw_legend(struct buf *out, const json_t *list)
 		if (peak_of(list, i, i + 1) <= 0)
 			continue;
 		open_coloured(out, "li", list, i);
-		markup(out, "'>%s</li>", string_at(json_array_get(list, i), "name"));
+		markup_printf(out, "'>%s</li>", string_at(json_array_get(list, i), "name"));
 	}
 	buf_add_str(out, "</ul>");
 }
 
-static void draw_bars(const struct frame *frame, const json_t *list, size_t series)
+static void draw_bars(const struct chart_frame *frame, const json_t *list, size_t series)
 {
 	for (size_t step = 0; step < json_array_size(values_of(list, series)); step++) {
 		const double low = sum_of(list, 0, series, step);
@@ -213,7 +213,7 @@ static void draw_bars(const struct frame *frame, const json_t *list, size_t seri
 	}
 }
 
-static void draw_line(const struct frame *frame, const json_t *values)
+static void draw_line(const struct chart_frame *frame, const json_t *values)
 {
 	bool is_drawing = false;
 
@@ -237,7 +237,7 @@ static void chart_series(struct buf *out, const json_t *report, const json_t *li
 
 	if (!is_strip)
 		draw_legend(out, list);
-	struct frame frame = frame_open(out, report, is_strip ? STRIP_HEIGHT : PLOT_HEIGHT,
+	struct chart_frame frame = chart_open(out, report, is_strip ? STRIP_HEIGHT : PLOT_HEIGHT,
 					is_strip ? 0 : MARGIN, title);
 	frame.max = form == CHART_LINES ? 1 : fmax(peak_of(list, 0, n), 1);
 	for (size_t i = 0; i < n; i++)
@@ -253,25 +253,25 @@ static void chart_series(struct buf *out, const json_t *report, const json_t *li
 			draw_line(&frame, values_of(list, i));
 		else
 			draw_bars(&frame, list, i);
-		markup(out, "'><title>%s</title></path>",
+		markup_printf(out, "'><title>%s</title></path>",
 		       string_at(json_array_get(list, i), "name"));
 	}
 	buf_add_str(out, "</svg></div>\n");
 }
 
 /* Draws a line from the fault's start or end, with the label on the side that has space. */
-static void draw_stamp(const struct frame *frame, const json_t *stamp, double y)
+static void draw_stamp(const struct chart_frame *frame, const json_t *stamp, double y)
 {
 	const double at_ms = real_at(stamp, "at_ms"), x = x_of(frame, at_ms);
 	const double root = x_of(frame, at_ms > frame->restored_ms ? frame->restored_ms : 0);
 	const bool is_left = x > 0.7 * WIDTH;
 
-	markup(frame->out, "<g class='stamp %s'>", string_at(stamp, "side"));
+	markup_printf(frame->out, "<g class='stamp %s'>", string_at(stamp, "side"));
 	buf_printf(frame->out,
 		   "<path d='M%.1f %.0fH%.1f'/><circle cx='%.1f' cy='%.0f' r='4.5'/>"
 		   "<text x='%.1f' y='%.0f' text-anchor=%s>",
 		   root, y, x, x, y, is_left ? x - 12 : x + 12, y + 4, is_left ? "end" : "start");
-	markup(frame->out, "<tspan>%s</tspan>&ensp;%s</text></g>", words_ms(at_ms).text,
+	markup_printf(frame->out, "<tspan>%s</tspan>&ensp;%s</text></g>", human_ms(at_ms).text,
 	       string_at(stamp, "text"));
 }
 
@@ -282,7 +282,7 @@ static void chart_timeline(struct buf *out, const json_t *report)
 
 	buf_add_str(out, "<ul class=legend><li class=drill>the drill<li class=cluster>the cluster"
 			 "<li class=clients>the clients</ul>");
-	const struct frame frame = frame_open(out, report, height, MARGIN, "Timeline");
+	const struct chart_frame frame = chart_open(out, report, height, MARGIN, "Timeline");
 	draw_time(&frame);
 	for (size_t i = 0; i < json_array_size(stamps); i++)
 		draw_stamp(&frame, json_array_get(stamps, i),
@@ -303,16 +303,16 @@ static const struct {
 	{ "recovered_ms", "Recovered", "after the fault ended" },
 };
 
-static void section(struct buf *out, const char *id, const char *title, const char *note)
+static void open_section(struct buf *out, const char *id, const char *title, const char *note)
 {
-	markup(out, "<section id='%s'><h2>%s</h2><p class=note>%s</p>\n", id, title, note);
+	markup_printf(out, "<section id='%s'><h2>%s</h2><p class=note>%s</p>\n", id, title, note);
 }
 
-static void write_head(struct buf *out, const json_t *report)
+static void write_html_head(struct buf *out, const json_t *report)
 {
 	const char *name = string_at(report, "name"), *outcome = string_at(report, "outcome");
 
-	markup(out,
+	markup_printf(out,
 	       "<!doctype html>\n<html lang=en><meta charset=utf-8>"
 	       "<meta name=viewport content='width=device-width, initial-scale=1'>"
 	       "<meta http-equiv=Content-Security-Policy "
@@ -320,55 +320,55 @@ static void write_head(struct buf *out, const json_t *report)
 	       "<title>%s: %s &middot; Meridian drill</title>\n<style>",
 	       name, outcome);
 	buf_add(out, drill_page_css);
-	markup(out,
+	markup_printf(out,
 	       "</style>\n<main><header><p class=brand>Meridian &middot; failover drill</p>"
 	       "<h1>%s</h1><p class=hypothesis>%s</p>"
 	       "<p class='verdict %s'><b>%s</b><span>%s</span></p>\n",
 	       name, string_at(report, "hypothesis"), outcome, outcome,
 	       string_at(report, "reason"));
-	markup(out, "<dl><div><dt>Fault<dd>%s, for %s", string_at(report, "fault"),
-	       words_at(report, "duration_ms").text);
+	markup_printf(out, "<dl><div><dt>Fault<dd>%s, for %s", string_at(report, "fault"),
+	       human_at(report, "duration_ms").text);
 	if (number_at(report, "ramp_ms") > 0)
-		markup(out, " after a ramp of %s", words_at(report, "ramp_ms").text);
-	markup(out,
+		markup_printf(out, " after a ramp of %s", human_at(report, "ramp_ms").text);
+	markup_printf(out,
 	       "</div><div><dt>Target<dd>%s</div><div><dt>Owner<dd>%s</div><div><dt>Started<dd>%s</"
 	       "div><div><dt>Test URL<dd>%s</div></dl></header>\n",
 	       string_at(report, "target"), string_at(report, "owner"),
-	       words_date(number_at(report, "began_at_ms")).text, string_at(report, "url"));
+	       human_date(number_at(report, "began_at_ms")).text, string_at(report, "url"));
 }
 
 static void write_measures(struct buf *out, const json_t *report)
 {
 	buf_add_str(out, "<ul class=measures>");
 	for (size_t i = 0; i < ARRAY_LEN(measures); i++)
-		markup(out, "<li>%s<b>%s</b><small>%s</small>", measures[i].name,
-		       words_at(json_object_get(report, "measures"), measures[i].key).text,
+		markup_printf(out, "<li>%s<b>%s</b><small>%s</small>", measures[i].name,
+		       human_at(json_object_get(report, "measures"), measures[i].key).text,
 		       measures[i].note);
 	buf_add_str(out, "</ul>\n");
 }
 
 /* Starts the table row of an objective or a pre-check, and leaves it open. */
-static void write_tick(struct buf *out, const json_t *row)
+static void write_check_row(struct buf *out, const json_t *row)
 {
 	buf_add_str(out, flag_at(row, "ok") ? "<tr><td class='tick pass' title=met>&check;"
 					    : "<tr><td class='tick fail' title='not met'>&cross;");
-	markup(out, "<td>%s", string_at(row, "text"));
+	markup_printf(out, "<td>%s", string_at(row, "text"));
 }
 
 static void write_objectives(struct buf *out, const json_t *report)
 {
-	section(out, "objectives", "Objectives",
+	open_section(out, "objectives", "Objectives",
 		"The limits were set or derived before the drill started.");
 	buf_add_str(out, "<table>");
 	JSON_EACH (objective, json_object_get(report, "objectives")) {
-		write_tick(out, objective);
+		write_check_row(out, objective);
 		if (json_object_get(objective, "why"))
-			markup(out, "<p class=why><b>Why it failed:</b> %s</p>",
+			markup_printf(out, "<p class=why><b>Why it failed:</b> %s</p>",
 			       string_at(objective, "why"));
 		if (json_object_get(objective, "derivation"))
-			markup(out, "<p class=note>%s</p>", string_at(objective, "derivation"));
-		markup(out, "<td class=n><b>%s</b>",
-		       words_at(json_object_get(report, "measures"),
+			markup_printf(out, "<p class=note>%s</p>", string_at(objective, "derivation"));
+		markup_printf(out, "<td class=n><b>%s</b>",
+		       human_at(json_object_get(report, "measures"),
 				string_at(objective, "measure"))
 			       .text);
 	}
@@ -379,24 +379,24 @@ static void write_budget(struct buf *out, const json_t *budget)
 {
 	const double pct = real_at(budget, "spent_pct");
 
-	section(out, "budget", "Error budget",
+	open_section(out, "budget", "Error budget",
 		"This estimate assumes that all users saw the same errors as the synthetic "
 		"clients.");
-	markup(out, "<p class=spent><b>%s</b> spent</p>", words_pct(pct).text);
+	markup_printf(out, "<p class=spent><b>%s</b> spent</p>", human_pct(pct).text);
 	buf_printf(out, "<div class=meter><i style='width:%.1f%%'></i></div>",
 		   pct > 0 ? MAX(MIN(pct, 100), 0.8) : 0);
-	markup(out,
+	markup_printf(out,
 	       "<p>The errors equal a full outage of <b>%s</b>. An SLO of %s allows %s in "
 	       "%s.</p></section>\n",
-	       words_at(budget, "spent_ms").text, words_at(budget, "availability_pct").text,
-	       words_at(budget, "allowed_ms").text, words_at(budget, "period_ms").text);
+	       human_at(budget, "spent_ms").text, human_at(budget, "availability_pct").text,
+	       human_at(budget, "allowed_ms").text, human_at(budget, "period_ms").text);
 }
 
 /* Leaves the section open. */
 static void write_chart(struct buf *out, const json_t *report, const char *key,
 			enum chart_form form, const char *title, const char *note)
 {
-	section(out, key, title, note);
+	open_section(out, key, title, note);
 	chart_series(out, report, json_object_get(json_object_get(report, "series"), key), form,
 		     title);
 }
@@ -409,31 +409,31 @@ static void write_traffic(struct buf *out, const json_t *report)
 	JSON_EACH (observer, json_object_get(report, "observers")) {
 		const json_t *fault = json_object_get(json_object_get(observer, "visits"), "fault");
 
-		markup(out,
+		markup_printf(out,
 		       "<p class=observer><span><b>%s</b> %s clients, run by %s</span>"
 		       "<span>during the fault %s of %s failed &middot; p99 %s</span></p>",
-		       string_at(observer, "name"), words_at(observer, "clients").text,
-		       string_at(observer, "run_by"), words_at(fault, "failed").text,
-		       words_at(fault, "visits").text, words_at(fault, "p99_ms").text);
+		       string_at(observer, "name"), human_at(observer, "clients").text,
+		       string_at(observer, "run_by"), human_at(fault, "failed").text,
+		       human_at(fault, "visits").text, human_at(fault, "p99_ms").text);
 		chart_series(out, report, json_object_get(observer, "traffic"), CHART_STRIP,
 			     string_at(observer, "name"));
 	}
 	buf_add_str(out, "</section>\n");
 }
 
-static void write_errors(struct buf *out, const json_t *report)
+static void write_client_errors(struct buf *out, const json_t *report)
 {
 	json_t *errors = json_object_get(report, "errors"), *count;
 	const char *text;
 
 	if (json_object_size(errors) == 0)
-		section(out, "errors", "Client errors", "No synthetic request failed.");
+		open_section(out, "errors", "Client errors", "No synthetic request failed.");
 	else
 		write_chart(out, report, "errors", CHART_BARS, "Client errors",
 			    "Failed synthetic requests per second. The clients do not retry.");
 	buf_add_str(out, "<table>");
 	json_object_foreach(errors, text, count)
-		markup(out, "<tr><td>%s<td class=n>%s &times;", text, words_at(errors, text).text);
+		markup_printf(out, "<tr><td>%s<td class=n>%s &times;", text, human_at(errors, text).text);
 	buf_add_str(out, "</table></section>\n");
 }
 
@@ -448,26 +448,26 @@ static void write_latency(struct buf *out, const json_t *report)
 	buf_add_str(out, "<table><tr><th><th class=n>Requests<th class=n>Failed<th class=n>p50<th "
 			 "class=n>p99");
 	json_object_foreach(json_object_get(report, "visits"), name, period)
-		markup(out, "<tr><td>%s<td class=n>%s<td class=n>%s<td class=n>%s<td class=n>%s",
-		       name, words_at(period, "visits").text, words_at(period, "failed").text,
-		       words_at(period, "p50_ms").text, words_at(period, "p99_ms").text);
+		markup_printf(out, "<tr><td>%s<td class=n>%s<td class=n>%s<td class=n>%s<td class=n>%s",
+		       name, human_at(period, "visits").text, human_at(period, "failed").text,
+		       human_at(period, "p50_ms").text, human_at(period, "p99_ms").text);
 	buf_add_str(out, "</table></section>\n");
 }
 
-static bool says_alike(const json_t *a, const json_t *b, const char *key)
+static bool same_string_at(const json_t *a, const json_t *b, const char *key)
 {
 	return strcmp(string_at(a, key), string_at(b, key)) == 0;
 }
 
 /* Returns true if another GTM reported the same event within 2 s. */
-static bool is_echo(const json_t *event, const json_t *later)
+static bool is_duplicate_event(const json_t *event, const json_t *later)
 {
 	return real_at(later, "at_ms") - real_at(event, "at_ms") < 2e3 &&
-	       says_alike(event, later, "subject") && says_alike(event, later, "text") &&
-	       says_alike(event, later, "why") && !says_alike(event, later, "gtm");
+	       same_string_at(event, later, "subject") && same_string_at(event, later, "text") &&
+	       same_string_at(event, later, "why") && !same_string_at(event, later, "gtm");
 }
 
-static void write_events(struct buf *out, json_t *all)
+static void write_gtm_events(struct buf *out, json_t *all)
 {
 	CLEANUP(json_drop) json_t *events = json_copy(all);
 
@@ -475,14 +475,14 @@ static void write_events(struct buf *out, json_t *all)
 	     json_array_remove(events, 0)) {
 		const bool is_decision = json_object_get(event, "why");
 
-		markup(out, "<tr class=%s><td class=n>%s<td><b>%s</b> %s<td>%s<td>%s",
-		       is_decision ? "decision" : "sign", words_at(event, "at_ms").text,
+		markup_printf(out, "<tr class=%s><td class=n>%s<td><b>%s</b> %s<td>%s<td>%s",
+		       is_decision ? "decision" : "sign", human_at(event, "at_ms").text,
 		       string_at(event, "subject"), string_at(event, "text"),
 		       is_decision ? string_at(event, "why") : "", string_at(event, "gtm"));
 		for (size_t i = 1; i < json_array_size(events); i++) {
-			if (!is_echo(event, json_array_get(events, i)))
+			if (!is_duplicate_event(event, json_array_get(events, i)))
 				continue;
-			markup(out, ", %s", string_at(json_array_get(events, i), "gtm"));
+			markup_printf(out, ", %s", string_at(json_array_get(events, i), "gtm"));
 			json_array_remove(events, i--);
 		}
 	}
@@ -494,90 +494,90 @@ static void write_steering(struct buf *out, const json_t *steering)
 	const char *gtm;
 
 	if (json_array_size(events) == 0) {
-		section(out, "steering", "Steering decisions", "No GTM saw a change.");
+		open_section(out, "steering", "Steering decisions", "No GTM saw a change.");
 		buf_add_str(out, "</section>\n");
 		return;
 	}
-	section(out, "steering", "Steering decisions",
+	open_section(out, "steering", "Steering decisions",
 		"The changes that the GTMs saw, and their decisions.");
 	buf_add_str(out, "<div class=wide><table><tr><th class=n>Time<th>Event<th>Reason<th>GTM");
-	write_events(out, events);
+	write_gtm_events(out, events);
 	buf_add_str(out, "</table></div><p class=note>");
 	json_object_foreach(json_object_get(steering, "answer_changed_ms"), gtm, at_ms)
-		markup(out, "%s changed its answer after %s. ", gtm,
-		       words_ms(json_number_value(at_ms)).text);
+		markup_printf(out, "%s changed its answer after %s. ", gtm,
+		       human_ms(json_number_value(at_ms)).text);
 	buf_add_str(out, "</p></section>\n");
 }
 
 static void write_run(struct buf *out, const json_t *run, const char *name)
 {
-	markup(out, "<tr><td>%s<td><span class='pill %s'>%s</span>", name,
+	markup_printf(out, "<tr><td>%s<td><span class='pill %s'>%s</span>", name,
 	       string_at(run, "outcome"), string_at(run, "outcome"));
 	for (size_t i = 0; i < ARRAY_LEN(measures); i++)
-		markup(out, "<td class=n>%s",
-		       words_at(json_object_get(run, "measures"), measures[i].key).text);
+		markup_printf(out, "<td class=n>%s",
+		       human_at(json_object_get(run, "measures"), measures[i].key).text);
 }
 
 static void write_earlier(struct buf *out, const json_t *report)
 {
 	const json_t *earlier = json_object_get(report, "earlier");
 
-	section(out, "earlier", "Compared with earlier drills",
+	open_section(out, "earlier", "Compared with earlier drills",
 		json_array_size(earlier)
 			? "Runs of the same drill, newest first."
 			: "The report directory has no earlier run of this drill.");
 	buf_add_str(out, "<div class=wide><table><tr><th>Run<th>Outcome");
 	for (size_t i = 0; i < ARRAY_LEN(measures); i++)
-		markup(out, "<th class=n>%s", measures[i].name);
+		markup_printf(out, "<th class=n>%s", measures[i].name);
 	write_run(out, report, "This run");
 	JSON_EACH (run, earlier)
-		write_run(out, run, words_date(number_at(run, "began_at_ms")).text);
+		write_run(out, run, human_date(number_at(run, "began_at_ms")).text);
 	buf_add_str(out, "</table></div></section>\n");
 }
 
 static void write_plan(struct buf *out, const json_t *plan)
 {
-	section(out, "checks", "Pre-checks", "The results of the checks before the drill started.");
+	open_section(out, "checks", "Pre-checks", "The results of the checks before the drill started.");
 	buf_add_str(out, "<table>");
 	JSON_EACH (check, json_object_get(plan, "checks"))
-		write_tick(out, check);
+		write_check_row(out, check);
 	buf_add_str(out, "</table></section>\n");
-	section(out, "plan", "Dry run", "The effect that was predicted before the drill.");
+	open_section(out, "plan", "Dry run", "The effect that was predicted before the drill.");
 	buf_add_str(out, "<table><tr><th>Region<th>Predicted state<th class=n>Requests/s<th "
 			 "class=n>Utilization");
 	JSON_EACH (region, json_object_get(plan, "regions"))
-		markup(out, "<tr><td>%s<td>%s<td class=n>%s &rarr; %s<td class=n>%s &rarr; %s",
+		markup_printf(out, "<tr><td>%s<td>%s<td class=n>%s &rarr; %s<td class=n>%s &rarr; %s",
 		       string_at(region, "region"), flag_at(region, "up_after") ? "up" : "down",
-		       words_at(region, "load_rps").text, words_at(region, "load_after_rps").text,
-		       words_at(region, "full_pct").text, words_at(region, "full_after_pct").text);
+		       human_at(region, "load_rps").text, human_at(region, "load_after_rps").text,
+		       human_at(region, "full_pct").text, human_at(region, "full_after_pct").text);
 	buf_add_str(out, "</table>");
 	JSON_EACH (move, json_object_get(plan, "moves"))
-		markup(out,
+		markup_printf(out,
 		       "<p>%s: %s of the clients near %s move from <b>%s</b> to <b>%s</b>.</p>",
-		       string_at(move, "service"), words_at(move, "share_pct").text,
+		       string_at(move, "service"), human_at(move, "share_pct").text,
 		       string_at(move, "clients_of"), string_at(move, "from"),
 		       string_at(move, "to"));
 	buf_add_str(out, "</section>\n");
 }
 
-void page_write(struct buf *out, const json_t *report)
+void report_html_write(struct buf *out, const json_t *report)
 {
 	const json_t *plan = json_object_get(report, "plan");
 
-	write_head(out, report);
+	write_html_head(out, report);
 	if (json_array_size(json_object_get(report, "timeline")) > 0) {
 		write_measures(out, report);
 		buf_add_str(out, "<div class=pair>");
 		write_objectives(out, report);
 		write_budget(out, json_object_get(report, "budget"));
 		buf_add_str(out, "</div>");
-		section(out, "timeline", "Timeline",
+		open_section(out, "timeline", "Timeline",
 			"Times are measured from the start of the fault.");
 		chart_timeline(out, report);
 		buf_add_str(out, "</section>\n");
 	}
 	write_traffic(out, report);
-	write_errors(out, report);
+	write_client_errors(out, report);
 	write_latency(out, report);
 	write_chart(out, report, "load_rps", CHART_LINES, "Edge load",
 		    "Requests per second from all users, as reported to the coordinating GTM.");
@@ -586,7 +586,7 @@ void page_write(struct buf *out, const json_t *report)
 	write_earlier(out, report);
 	buf_add_str(out, "<div class=pair>");
 	write_plan(out, plan);
-	markup(out,
+	markup_printf(out,
 	       "</div><footer>Drill %s, coordinated through %s &middot; "
 	       "<code>%s</code></footer></main></html>\n",
 	       string_at(report, "id"), string_at(plan, "gtm"), string_at(report, "order"));

@@ -6,4 +6,4 @@
 
 #include "core/base/json.h"
 
-void page_write(struct buf *out, const json_t *report); /* any JSON is safe */
+void report_html_write(struct buf *out, const json_t *report); /* any JSON is safe */

@@ -12,17 +12,17 @@ struct steps {
 	const struct record *record;
 	int64_t zero_ms, from_ms, step_ms;
 	size_t n;
-	struct tally *tallies; /* one per step, for the last selected observer */
+	struct drill_stats *stats; /* one per step, for the last selected observer */
 };
 
-static void steps_tally(const struct steps *steps, const struct drill_observer *observer)
+static void steps_count(const struct steps *steps, const struct drill_observer *observer)
 {
 	struct window window = { .until_ms = steps->from_ms, .observer = observer };
 
 	for (size_t i = 0; i < steps->n; i++) {
 		window.from_ms = window.until_ms;
 		window.until_ms += steps->step_ms;
-		steps->tallies[i] = record_tally(steps->record, window);
+		steps->stats[i] = record_stats(steps->record, window);
 	}
 }
 
@@ -49,11 +49,11 @@ static json_t *traffic_json(const struct steps *steps)
 
 		values = add_series(list, record_region_name(steps->record, region));
 		for (size_t i = 0; i < steps->n; i++)
-			add_rate(values, steps, steps->tallies[i].by_region[region]);
+			add_rate(values, steps, steps->stats[i].by_region[region]);
 	}
 	values = add_series(list, "failed");
 	for (size_t i = 0; i < steps->n; i++)
-		add_rate(values, steps, steps->tallies[i].n_failed);
+		add_rate(values, steps, steps->stats[i].n_failed);
 	return list;
 }
 
@@ -61,18 +61,18 @@ static json_t *errors_json(const struct steps *steps)
 {
 	json_t *list = json_array();
 
-	for (enum fate fate = OUTCOME_SERVED + 1; fate < N_OUTCOMES; fate++) {
-		json_t *values = add_series(list, fate_text(fate));
+	for (enum request_outcome outcome = OUTCOME_SERVED + 1; outcome < N_OUTCOMES; outcome++) {
+		json_t *values = add_series(list, outcome_text(outcome));
 
 		for (size_t i = 0; i < steps->n; i++)
-			add_rate(values, steps, steps->tallies[i].by_fate[fate]);
+			add_rate(values, steps, steps->stats[i].by_outcome[outcome]);
 	}
 	return list;
 }
 
-static json_t *latency_json(const struct tally *tally, double ms)
+static json_t *latency_json(const struct drill_stats *stats, double ms)
 {
-	return tally->by_fate[OUTCOME_SERVED] ? json_real(ms) : json_null();
+	return stats->by_outcome[OUTCOME_SERVED] ? json_real(ms) : json_null();
 }
 
 static json_t *latencies_json(const struct steps *steps)
@@ -80,10 +80,10 @@ static json_t *latencies_json(const struct steps *steps)
 	json_t *list = json_array();
 	json_t *p50 = add_series(list, "p50"), *p99 = add_series(list, "p99");
 
-	for (const struct tally *tally = steps->tallies; tally < steps->tallies + steps->n;
-	     tally++) {
-		json_array_append_new(p50, latency_json(tally, tally->p50_ms));
-		json_array_append_new(p99, latency_json(tally, tally->p99_ms));
+	for (const struct drill_stats *stats = steps->stats; stats < steps->stats + steps->n;
+	     stats++) {
+		json_array_append_new(p50, latency_json(stats, stats->p50_ms));
+		json_array_append_new(p99, latency_json(stats, stats->p99_ms));
 	}
 	return list;
 }
@@ -109,7 +109,7 @@ static json_t *loads_json(const struct steps *steps)
 
 static json_t *series_json(const struct steps *steps)
 {
-	steps_tally(steps, NULL);
+	steps_count(steps, NULL);
 	return json_pack("{s:I, s:I, s:o, s:o, s:o, s:o}", "from_ms",
 			 (json_int_t)(steps->from_ms - steps->zero_ms), "step_ms",
 			 (json_int_t)steps->step_ms, "traffic", traffic_json(steps), "errors",
@@ -117,27 +117,27 @@ static json_t *series_json(const struct steps *steps)
 			 loads_json(steps));
 }
 
-static json_t *tally_json(const struct record *record, struct window window,
+static json_t *window_stats_json(const struct record *record, struct window window,
 			  const struct drill_observer *observer)
 {
-	json_t *fates = json_object(), *regions = json_object();
+	json_t *outcomes = json_object(), *regions = json_object();
 
 	window.observer = observer;
-	const struct tally tally = record_tally(record, window);
-	for (enum fate fate = OUTCOME_SERVED + 1; fate < N_OUTCOMES; fate++) {
-		if (tally.by_fate[fate])
-			json_object_set_new(fates, fate_word(fate),
-					    json_integer(tally.by_fate[fate]));
+	const struct drill_stats stats = record_stats(record, window);
+	for (enum request_outcome outcome = OUTCOME_SERVED + 1; outcome < N_OUTCOMES; outcome++) {
+		if (stats.by_outcome[outcome])
+			json_object_set_new(outcomes, outcome_name(outcome),
+					    json_integer(stats.by_outcome[outcome]));
 	}
-	for (size_t i = 0; i < ARRAY_LEN(tally.by_region); i++) {
-		if (tally.by_region[i])
+	for (size_t i = 0; i < ARRAY_LEN(stats.by_region); i++) {
+		if (stats.by_region[i])
 			json_object_set_new(regions, record_region_name(record, i),
-					    json_integer(tally.by_region[i]));
+					    json_integer(stats.by_region[i]));
 	}
-	return json_pack("{s:I, s:I, s:o, s:o, s:o, s:o}", "visits", (json_int_t)tally.n_visits,
-			 "failed", (json_int_t)tally.n_failed, "errors", fates, "regions", regions,
-			 "p50_ms", latency_json(&tally, tally.p50_ms), "p99_ms",
-			 latency_json(&tally, tally.p99_ms));
+	return json_pack("{s:I, s:I, s:o, s:o, s:o, s:o}", "visits", (json_int_t)stats.n_requests,
+			 "failed", (json_int_t)stats.n_failed, "errors", outcomes, "regions", regions,
+			 "p50_ms", latency_json(&stats, stats.p50_ms), "p99_ms",
+			 latency_json(&stats, stats.p99_ms));
 }
 
 static json_t *periods_json(const struct record *record, const struct drill_observer *observer)
@@ -146,9 +146,9 @@ static json_t *periods_json(const struct record *record, const struct drill_obse
 					 .until_ms = NEVER_MS };
 
 	return json_pack("{s:o, s:o, s:o}", "baseline",
-			 tally_json(record, record_baseline(record), observer), "fault",
-			 tally_json(record, record_fault(record), observer), "recovery",
-			 tally_json(record, recovery, observer));
+			 window_stats_json(record, record_baseline(record), observer), "fault",
+			 window_stats_json(record, record_fault(record), observer), "recovery",
+			 window_stats_json(record, recovery, observer));
 }
 
 static json_t *observers_json(const struct steps *steps)
@@ -159,7 +159,7 @@ static json_t *observers_json(const struct steps *steps)
 	for (size_t i = 0; i < drill->n_observers; i++) {
 		const struct drill_observer *observer = &drill->observers[i];
 
-		steps_tally(steps, observer);
+		steps_count(steps, observer);
 		json_array_append_new(list,
 				      json_pack("{s:s, s:s, s:i, s:o, s:o}", "name", observer->name,
 						"run_by",
@@ -175,7 +175,7 @@ static json_t *observers_json(const struct steps *steps)
 static json_t *timeline_json(const struct record *record, int64_t zero_ms)
 {
 	static const struct {
-		const char *word, *side, *text;
+		const char *name, *side, *text;
 	} stamps[] = {
 #define STAMP(name, word, side, text) { word, side, text },
 #include "ctl/drill/milestones.def"
@@ -192,7 +192,7 @@ static json_t *timeline_json(const struct record *record, int64_t zero_ms)
 		while (place > 0 && number_at(json_array_get(list, place - 1), "at_ms") > at_ms)
 			place--;
 		json_array_insert_new(list, place,
-				      json_pack("{s:s, s:s, s:s, s:I}", "stamp", stamps[i].word,
+				      json_pack("{s:s, s:s, s:s, s:I}", "stamp", stamps[i].name,
 						"side", stamps[i].side, "text", stamps[i].text,
 						"at_ms", at_ms));
 	}
@@ -217,7 +217,7 @@ static json_t *budget_json(const struct record *record)
 {
 	const struct drill_budget *budget = &record->drill->budget;
 	const double allowed_ms = (double)budget->period_ms * (100 - budget->availability) / 100;
-	const double spent_ms = judge_outage_ms(record);
+	const double spent_ms = evaluate_outage_ms(record);
 
 	return json_pack("{s:f, s:I, s:f, s:f, s:f}", "availability_pct", budget->availability,
 			 "period_ms", (json_int_t)budget->period_ms, "allowed_ms", allowed_ms,
@@ -226,21 +226,21 @@ static json_t *budget_json(const struct record *record)
 
 static json_t *drill_json(const struct drill *drill)
 {
-	CLEANUP(buf_fini) struct buf order;
+	CLEANUP(buf_fini) struct buf query;
 
-	buf_init(&order, REPORT_MAX_BYTES);
-	drill_add_fault_query(drill, &order);
-	drill_add_target_query(drill, &order);
+	buf_init(&query, REPORT_MAX_BYTES);
+	drill_add_fault_query(drill, &query);
+	drill_add_target_query(drill, &query);
 	return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:I, s:I, s:s}", "name", drill->name,
 			 "owner", drill->owner, "hypothesis", drill->hypothesis, "target",
-			 drill->target_text, "fault", drill_kind_word(drill), "order",
-			 buf_text(&order), "ramp_ms", (json_int_t)drill->ramp_ms, "duration_ms",
+			 drill->target_text, "fault", drill_kind_name(drill), "order",
+			 buf_text(&query), "ramp_ms", (json_int_t)drill->ramp_ms, "duration_ms",
 			 (json_int_t)drill->duration_ms, "url", drill->clients.url);
 }
 
-json_t *report_of(const struct record *record, const char *id, int64_t began_wall_ms)
+json_t *report_build(const struct record *record, const char *id, int64_t began_wall_ms)
 {
-	CLEANUP(free_drop) struct tally *tallies = calloc(MAX_STEPS, sizeof(*tallies));
+	CLEANUP(free_drop) struct drill_stats *stats = calloc(MAX_STEPS, sizeof(*stats));
 	CLEANUP(json_drop)
 	json_t *report =
 		json_pack("{s:i, s:s, s:I, s:I}", "report", REPORT_VERSION, "id", id, "began_at_ms",
@@ -249,11 +249,11 @@ json_t *report_of(const struct record *record, const char *id, int64_t began_wal
 		.record = record,
 		.zero_ms = MIN(record->stamps_ms[STAMP_INJECTED], record->end_ms),
 		.step_ms = (record->end_ms / MS_PER_S / MAX_STEPS + 1) * MS_PER_S,
-		.tallies = tallies,
+		.stats = stats,
 	};
 
-	if (!tallies || json_object_update_new(report, drill_json(record->drill)) < 0 ||
-	    json_object_update_new(report, judge_verdict(record)) < 0)
+	if (!stats || json_object_update_new(report, drill_json(record->drill)) < 0 ||
+	    json_object_update_new(report, evaluate_verdict(record)) < 0)
 		return NULL;
 	/* Omits partial steps, and the last second, whose results are incomplete. */
 	steps.from_ms = steps.zero_ms % steps.step_ms;

@@ -15,10 +15,10 @@
 
 enum { MAX_EARLIER = 8 };
 
-int shelf_prepare(const char *folder)
+int report_store_prepare(const char *dir)
 {
 	char path[SMALL_FILE_PATH_MAX];
-	int r = folder[0] ? small_file_path(folder, "", path) : err_new(-ENOENT);
+	int r = dir[0] ? small_file_path(dir, "", path) : err_new(-ENOENT);
 
 	if (r < 0)
 		return err_pass(r);
@@ -39,20 +39,20 @@ static uint64_t file_version(struct span start)
 static const struct format report_format = { file_version, REPORT_MAX_BYTES };
 static const struct state_file report_file = { .format = &report_format, .mode = 0644 };
 
-json_t *shelf_read(const char *path)
+json_t *report_store_read(const char *path)
 {
 	CLEANUP(buf_fini) struct buf text;
 	char error[160];
 
 	buf_init(&text, REPORT_MAX_BYTES);
-	if (small_file_check_plain(path) < 0 || state_file_load(&report_file, path, &text) < 0)
+	if (small_file_check_regular(path) < 0 || state_file_load(&report_file, path, &text) < 0)
 		return NULL;
 	CLEANUP(json_drop)
 	json_t *report = json_from(buf_span(&text), REPORT_MAX_BYTES, error, sizeof(error));
 	return number_at(report, "report") == REPORT_VERSION ? TAKE(report) : NULL;
 }
 
-static bool is_called(const char *file, const char *which)
+static bool report_name_matches(const char *file, const char *which)
 {
 	struct span rest = span_str(file), part;
 
@@ -65,30 +65,30 @@ static bool is_called(const char *file, const char *which)
 	return !which;
 }
 
-static json_t *read_newest(const char *folder, const char *which, size_t max)
+static json_t *read_newest_reports(const char *dir, const char *which, size_t max)
 {
 	json_t *reports = json_array();
 	struct dirent **files = NULL;
 	char path[SMALL_FILE_PATH_MAX];
 
-	for (int i = scandir(folder, &files, NULL, alphasort) - 1; i >= 0; i--) {
-		if (json_array_size(reports) < max && is_called(files[i]->d_name, which) &&
-		    small_file_path(folder, files[i]->d_name, path) == 0)
-			json_array_append_new(reports, shelf_read(path));
+	for (int i = scandir(dir, &files, NULL, alphasort) - 1; i >= 0; i--) {
+		if (json_array_size(reports) < max && report_name_matches(files[i]->d_name, which) &&
+		    small_file_path(dir, files[i]->d_name, path) == 0)
+			json_array_append_new(reports, report_store_read(path));
 		free(files[i]);
 	}
 	free(files);
 	return reports;
 }
 
-json_t *shelf_find(const char *folder, const char *which)
+json_t *report_store_find(const char *dir, const char *which)
 {
-	CLEANUP(json_drop) json_t *reports = read_newest(folder, which, 1);
+	CLEANUP(json_drop) json_t *reports = read_newest_reports(dir, which, 1);
 
 	return json_incref(json_array_get(reports, 0));
 }
 
-static int put_as(const char *folder, const json_t *report, const char *ending,
+static int write_report_file(const char *dir, const json_t *report, const char *suffix,
 		  void (*compose)(struct buf *, const json_t *), char *ret_path)
 {
 	const time_t began_s = number_at(report, "began_at_ms") / MS_PER_S;
@@ -100,27 +100,27 @@ static int put_as(const char *folder, const json_t *report, const char *ending,
 	strftime(date, sizeof(date), "%Y%m%d-%H%M%S", gmtime_r(&began_s, &(struct tm){ 0 }));
 	buf_printf(&name, "%s.%s.", date, string_at(report, "name"));
 	buf_add_percent(&name, span_str(string_at(report, "id")));
-	buf_add_str(&name, ending);
+	buf_add_str(&name, suffix);
 	compose(&text, report);
 	if (text.failed || !buf_text(&name))
 		return err_new(-ENOMEM);
-	int r = small_file_path(folder, buf_text(&name), ret_path);
+	int r = small_file_path(dir, buf_text(&name), ret_path);
 	return err_pass(r < 0 ? r : state_file_save(&report_file, ret_path, buf_span(&text)));
 }
 
-int shelf_put(const char *folder, json_t *report)
+int report_store_put(const char *dir, json_t *report)
 {
 	CLEANUP(json_drop)
-	json_t *runs = read_newest(folder, string_at(report, "name"), MAX_EARLIER);
+	json_t *runs = read_newest_reports(dir, string_at(report, "name"), MAX_EARLIER);
 	json_t *earlier = json_array();
 	char path[SMALL_FILE_PATH_MAX];
 
 	JSON_EACH (run, runs)
 		json_array_append_new(earlier, report_summary(run));
 	json_object_set_new(report, "earlier", earlier);
-	int r = put_as(folder, report, ".html", page_write, path);
+	int r = write_report_file(dir, report, ".html", report_html_write, path);
 	if (r < 0)
 		return err_pass(r);
 	json_set_span(report, "page", span_str(path));
-	return err_pass(put_as(folder, report, ".json", report_add_json, path));
+	return err_pass(write_report_file(dir, report, ".json", report_add_json, path));
 }

@@ -8,9 +8,9 @@
 #include "core/base/small_file.h"
 
 /* Creates the directory and its parents, and checks that it is writable. Errors: -errno. */
-int shelf_prepare(const char *folder);
+int report_store_prepare(const char *dir);
 /* Adds "earlier" and "page" (the HTML path) to the report; writes both files. Errors: -errno. */
-int shelf_put(const char *folder, json_t *report);
+int report_store_put(const char *dir, json_t *report);
 /* Returns the newest report with this name or id (any, if `which` is NULL), or NULL. */
-json_t *shelf_find(const char *folder, const char *which);
-json_t *shelf_read(const char *path); /* NULL if the file is not a report */
+json_t *report_store_find(const char *dir, const char *which);
+json_t *report_store_read(const char *path); /* NULL if the file is not a report */

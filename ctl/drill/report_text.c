@@ -36,8 +36,8 @@ static int print_regions(struct buf *out, const json_t *regions)
 			  flag_at(region, "up_after") ? "up" : "DOWN");
 		grid_cell(table, "%lld -> %lld", number_at(region, "load_rps"),
 			  number_at(region, "load_after_rps"));
-		grid_cell(table, "%s -> %s", words_at(region, "full_pct").text,
-			  words_at(region, "full_after_pct").text);
+		grid_cell(table, "%s -> %s", human_at(region, "full_pct").text,
+			  human_at(region, "full_after_pct").text);
 	}
 	r = grid_print(table, out);
 	grid_free(table);
@@ -67,7 +67,7 @@ static void print_note(struct buf *out, const json_t *row, const char *key)
 
 static void print_objectives(struct buf *out, const json_t *plan)
 {
-	drill_line(out, "The fault lasts %s. Objectives:", words_at(plan, "fault_ms").text);
+	drill_line(out, "The fault lasts %s. Objectives:", human_at(plan, "fault_ms").text);
 	JSON_EACH (objective, json_object_get(plan, "objectives")) {
 		drill_line(out, "  %s", string_at(objective, "text"));
 		print_note(out, objective, "derivation");
@@ -116,7 +116,7 @@ static void print_findings(struct buf *out, const json_t *report)
 	JSON_EACH (objective, json_object_get(report, "objectives")) {
 		drill_line(out, "  %s  %s: %s", flag_at(objective, "ok") ? "ok  " : "FAIL",
 			   string_at(objective, "text"),
-			   words_at(json_object_get(report, "measures"),
+			   human_at(json_object_get(report, "measures"),
 				    string_at(objective, "measure"))
 				   .text);
 		print_note(out, objective, "why");
@@ -126,7 +126,7 @@ static void print_findings(struct buf *out, const json_t *report)
 		   "\n%lld of %lld synthetic requests failed during the fault; error budget spent: "
 		   "%s\n",
 		   number_at(fault, "failed"), number_at(fault, "visits"),
-		   words_at(json_object_get(report, "budget"), "spent_pct").text);
+		   human_at(json_object_get(report, "budget"), "spent_pct").text);
 }
 
 int drill_print_report(struct buf *out, const json_t *report)
@@ -147,7 +147,7 @@ static void add_lease(struct grid *table, const json_t *lease, const char *outco
 {
 	static const char *const keys[] = { "id", "name", "fault", "target", "owner" };
 
-	grid_cell(table, "%s", words_date(number_at(lease, "began_at_ms")).text);
+	grid_cell(table, "%s", human_date(number_at(lease, "began_at_ms")).text);
 	for (size_t i = 0; i < ARRAY_LEN(keys); i++)
 		grid_cell(table, "%s", string_at(lease, keys[i]));
 	grid_cell(table, "%s (%s)", outcome, note);
@@ -165,7 +165,7 @@ int drill_print_leases(struct buf *out, const json_t *answer)
 	if (json_is_object(incident))
 		drill_line(out, "An INCIDENT is open, so drills are blocked: %s (%s, %s)",
 			   string_at(incident, "reason"), string_at(incident, "by"),
-			   words_date(number_at(incident, "at_ms")).text);
+			   human_date(number_at(incident, "at_ms")).text);
 	else if (!json_is_object(running))
 		buf_add_str(out, "No drill is running, and no incident is open.\n");
 	if (!json_is_object(running) && json_array_size(history) == 0)

@@ -8,5 +8,5 @@
 #include "ctl/drill/precheck.h"
 
 /* Returns enum command_exit: COMMAND_OK if a report exists, whatever its outcome. */
-int drill_run(struct ctl *ctl, const struct drill *drill, const struct survey *survey,
+int drill_run(struct ctl *ctl, const struct drill *drill, const struct precheck *precheck,
 	      json_t **ret_report);

@@ -9,19 +9,19 @@
 #include "core/base/error.h"
 #include "core/base/small_file.h"
 
-enum { MAX_URL_BYTES = 8000, MAX_FIELD_BYTES = 1024 };
+enum { MAX_URL_BYTES = 8000, MAX_HEADER_BYTES = 1024 };
 
-struct asking {
-	const struct ask_door *door;
-	struct http_fetch *fetch;
-	ask_answer_fn fn;
+struct api_call {
+	const struct api_endpoint *endpoint;
+	struct http_call *fetch;
+	api_done_fn fn;
 	void *arg;
 	bool wants_text;
 };
 
-const char *ask_address(const struct ask_door *door)
+const char *api_address(const struct api_endpoint *endpoint)
 {
-	return door->local ? local_admin_address(door->local) : door->admin;
+	return endpoint->local ? local_admin_address(endpoint->local) : endpoint->admin;
 }
 
 void path_add(struct buf *path, const char *key, const char *value)
@@ -34,40 +34,40 @@ void path_add(struct buf *path, const char *key, const char *value)
 
 /* ---- the response ---- */
 
-static void fault(struct ask_answer *answer, int r, const char *who, const char *text)
+static void api_set_error(struct api_response *resp, int r, const char *address, const char *text)
 {
-	answer->r = r;
-	snprintf(answer->error, ASK_ERROR_MAX, "%s: %s", who, text);
+	resp->r = r;
+	snprintf(resp->error, API_ERROR_MAX, "%s: %s", address, text);
 }
 
 /* Admin handlers report a failure as {"error": …}. */
-static void refused(struct ask_answer *answer, const char *admin)
+static void set_status_error(struct api_response *resp, const char *admin)
 {
-	const char *error = json_string_value(json_object_get(answer->json, "error"));
-	int r = answer->status == 403                            ? -EACCES
-		: answer->status == 502 || answer->status == 504 ? -EHOSTUNREACH
+	const char *error = json_string_value(json_object_get(resp->json, "error"));
+	int r = resp->status == 403                            ? -EACCES
+		: resp->status == 502 || resp->status == 504 ? -EHOSTUNREACH
 								 : -EIO;
 	char text[64];
 
 	snprintf(text, sizeof(text), "the admin endpoint answered with HTTP status %ld",
-		 answer->status);
-	fault(answer, r, admin, error ? error : text);
+		 resp->status);
+	api_set_error(resp, r, admin, error ? error : text);
 }
 
-static const char *unix_socket_of(const struct ask_door *door)
+static const char *unix_socket_of(const struct api_endpoint *endpoint)
 {
-	return span_starts(span_str(ask_address(door)), SPAN_LIT("unix:")) ? ask_address(door) + 5
+	return span_starts(span_str(api_address(endpoint)), SPAN_LIT("unix:")) ? api_address(endpoint) + 5
 									   : NULL;
 }
 
 /* libcurl reports every unix socket failure as "Couldn't connect to server". */
-static void unreachable(struct ask_answer *answer, const struct ask_door *door,
-			const struct fetch_response *response)
+static void set_connect_error(struct api_response *resp, const struct api_endpoint *endpoint,
+			const struct http_call_response *response)
 {
-	const char *path = unix_socket_of(door);
+	const char *path = unix_socket_of(endpoint);
 	const char *cause = response->error ? response->error : err_text(response->r);
 	const char *remedy =
-		door->local && !path
+		endpoint->local && !path
 			? "check that the member is running and has admin.socket or admin.listen "
 			  "set, and pass that address with --admin or MERIDIAN_ADMIN"
 			: "check that the member is running, and --admin or MERIDIAN_ADMIN";
@@ -79,64 +79,64 @@ static void unreachable(struct ask_answer *answer, const struct ask_door *door,
 		if (e == EACCES)
 			remedy = "run meridianctl as root or as the member's process.user";
 	}
-	answer->r = -EHOSTUNREACH;
-	snprintf(answer->error, ASK_ERROR_MAX, "%s: no answer from the admin endpoint: %s; %s",
-		 ask_address(door), cause, remedy);
+	resp->r = -EHOSTUNREACH;
+	snprintf(resp->error, API_ERROR_MAX, "%s: no answer from the admin endpoint: %s; %s",
+		 api_address(endpoint), cause, remedy);
 }
 
 /* If the default port fails, the operator needs to know why no socket was used. */
-static void add_local_note(struct ask_answer *answer, const struct local_admin *local)
+static void add_socket_hint(struct api_response *resp, const struct local_admin *local)
 {
-	size_t len = strlen(answer->error);
+	size_t len = strlen(resp->error);
 
-	if (local && local->note[0] && (answer->status == 0 || answer->status == 403))
-		snprintf(answer->error + len, ASK_ERROR_MAX - len, ". %s", local->note);
+	if (local && local->hint[0] && (resp->status == 0 || resp->status == 403))
+		snprintf(resp->error + len, API_ERROR_MAX - len, ". %s", local->hint);
 }
 
-static void on_fetched(const struct fetch_response *response, void *arg)
+static void on_api_response(const struct http_call_response *response, void *arg)
 {
-	CLEANUP(free_drop) struct asking *asking = arg;
-	const char *admin = ask_address(asking->door);
-	struct ask_answer answer = { .status = response->status };
+	CLEANUP(free_drop) struct api_call *call = arg;
+	const char *admin = api_address(call->endpoint);
+	struct api_response resp = { .status = response->status };
 	char why[160];
 
 	if (response->r == 0 && response->body.len)
-		answer.json = asking->wants_text
+		resp.json = call->wants_text
 				      ? json_stringn_nocheck((const char *)response->body.at,
 							     response->body.len)
-				      : json_from(response->body, ASK_MAX_BYTES, why, sizeof(why));
+				      : json_from(response->body, API_MAX_BYTES, why, sizeof(why));
 	if (response->r < 0)
-		unreachable(&answer, asking->door, response);
+		set_connect_error(&resp, call->endpoint, response);
 	else if (response->status != 200)
-		refused(&answer, admin);
-	else if (!answer.json && response->body.len)
-		fault(&answer, -EIO, admin,
+		set_status_error(&resp, admin);
+	else if (!resp.json && response->body.len)
+		api_set_error(&resp, -EIO, admin,
 		      "the response is not JSON; check that this is a Meridian admin endpoint");
-	if (answer.r < 0)
-		add_local_note(&answer, asking->door->local);
-	asking->fn(&answer, asking->arg);
-	json_decref(answer.json);
+	if (resp.r < 0)
+		add_socket_hint(&resp, call->endpoint->local);
+	call->fn(&resp, call->arg);
+	json_decref(resp.json);
 }
 
 /* ---- the request ---- */
 
-static void url_compose(const struct ask_door *door, const struct ask *ask, struct buf *url)
+static void build_admin_url(const struct api_endpoint *endpoint, const struct api_request *req, struct buf *url)
 {
-	bool is_named = ask->at && ask->at[0] != '@';
+	bool is_named = req->at && req->at[0] != '@';
 
-	if (unix_socket_of(door))
+	if (unix_socket_of(endpoint))
 		buf_add_str(url, "http://localhost");
 	else
-		buf_printf(url, "%s%s", strstr(ask_address(door), "://") ? "" : "http://",
-			   ask_address(door));
-	buf_add_str(url, ask->path + span_ends(buf_span(url), SPAN_LIT("/")));
-	path_add(url, "at", door->at && !is_named ? door->at : ask->at);
+		buf_printf(url, "%s%s", strstr(api_address(endpoint), "://") ? "" : "http://",
+			   api_address(endpoint));
+	buf_add_str(url, req->path + span_ends(buf_span(url), SPAN_LIT("/")));
+	path_add(url, "at", endpoint->at && !is_named ? endpoint->at : req->at);
 }
 
 /* The token must never cross a network unencrypted. */
-static bool is_private(const struct ask_door *door)
+static bool is_safe_for_token(const struct api_endpoint *endpoint)
 {
-	struct span admin = span_str(ask_address(door));
+	struct span admin = span_str(api_address(endpoint));
 	struct addr addr;
 
 	if (span_starts(admin, SPAN_LIT("http://")))
@@ -146,109 +146,109 @@ static bool is_private(const struct ask_door *door)
 	       (addr_parse(admin, &addr) && addr_is_loopback(&addr));
 }
 
-static int token_compose(const struct ask_door *door, struct buf *field)
+static int build_token_header(const struct api_endpoint *endpoint, struct buf *header)
 {
-	if (!door->token_file || !is_private(door))
+	if (!endpoint->token_file || !is_safe_for_token(endpoint))
 		return 0;
-	buf_add_str(field, "Authorization: Bearer ");
-	int r = small_file_read(door->token_file, field);
-	field->len = MIN(span_find(buf_span(field), '\r'), span_find(buf_span(field), '\n'));
+	buf_add_str(header, "Authorization: Bearer ");
+	int r = small_file_read(endpoint->token_file, header);
+	header->len = MIN(span_find(buf_span(header), '\r'), span_find(buf_span(header), '\n'));
 	return err_pass(r);
 }
 
 /* Names the user for the audit log. Under sudo, the socket's peer credentials show only root. */
-static const char *from_compose(char field[MAX_FIELD_BYTES])
+static const char *build_from_header(char header[MAX_HEADER_BYTES])
 {
 	const char *user = getenv("SUDO_USER");
 
 	user = user ? user : getenv("USER");
-	snprintf(field, MAX_FIELD_BYTES, "From: %s", user ? user : "");
-	field[strcspn(field, "\r\n")] = '\0';
-	return field;
+	snprintf(header, MAX_HEADER_BYTES, "From: %s", user ? user : "");
+	header[strcspn(header, "\r\n")] = '\0';
+	return header;
 }
 
-int ask_start(struct fetcher *fetcher, const struct ask_door *door, const struct ask *ask,
-	      ask_answer_fn fn, void *arg, struct asking **ret_asking)
+int api_start(struct http_client *client, const struct api_endpoint *endpoint, const struct api_request *req,
+	      api_done_fn fn, void *arg, struct api_call **ret_call)
 {
-	CLEANUP(free_drop) struct asking *asking = malloc(sizeof(*asking));
+	CLEANUP(free_drop) struct api_call *call = malloc(sizeof(*call));
 	CLEANUP(buf_fini) struct buf url;
 	CLEANUP(buf_fini) struct buf token;
-	char from[MAX_FIELD_BYTES];
+	char from[MAX_HEADER_BYTES];
 
 	buf_init(&url, MAX_URL_BYTES);
-	buf_init(&token, MAX_FIELD_BYTES);
-	if (!asking)
+	buf_init(&token, MAX_HEADER_BYTES);
+	if (!call)
 		return err_new(-ENOMEM);
-	*asking = (struct asking){
-		.door = door, .fn = fn, .arg = arg, .wants_text = ask->wants_text
+	*call = (struct api_call){
+		.endpoint = endpoint, .fn = fn, .arg = arg, .wants_text = req->wants_text
 	};
-	url_compose(door, ask, &url);
-	int r = buf_text(&url) ? token_compose(door, &token) : err_new(-E2BIG);
+	build_admin_url(endpoint, req, &url);
+	int r = buf_text(&url) ? build_token_header(endpoint, &token) : err_new(-E2BIG);
 	if (r < 0)
 		return err_pass(r);
-	const char *const headers[] = { from_compose(from), token.len ? buf_text(&token) : NULL,
+	const char *const headers[] = { build_from_header(from), token.len ? buf_text(&token) : NULL,
 					NULL };
-	const struct fetch_request request = {
+	const struct http_call_request request = {
 		.url = buf_text(&url),
-		.method = ask->method,
+		.method = req->method,
 		.headers = headers,
-		.body = ask->body,
-		.unix_socket = unix_socket_of(door),
-		.ca_file = door->ca,
-		.certificate_file = door->certificate,
-		.key_file = door->key,
-		.timeout_ms = ask->timeout_ms ? ask->timeout_ms : ASK_TIMEOUT_MS,
-		.max_body_bytes = ASK_MAX_BYTES,
+		.body = req->body,
+		.unix_socket = unix_socket_of(endpoint),
+		.ca_file = endpoint->ca,
+		.certificate_file = endpoint->certificate,
+		.key_file = endpoint->key,
+		.timeout_ms = req->timeout_ms ? req->timeout_ms : API_TIMEOUT_MS,
+		.max_body_bytes = API_MAX_BYTES,
 		.fresh_connection = true,
 	};
-	r = fetch_start(fetcher, &request, on_fetched, asking, &asking->fetch);
+	r = http_call_start(client, &request, on_api_response, call, &call->fetch);
 	if (r == 0)
-		*ret_asking = TAKE(asking);
+		*ret_call = TAKE(call);
 	return err_pass(r);
 }
 
-void ask_cancel(struct asking *asking)
+void api_cancel(struct api_call *call)
 {
-	if (asking)
-		fetch_cancel(asking->fetch);
-	free(asking);
+	if (call)
+		http_call_cancel(call->fetch);
+	free(call);
 }
 
 /* ---- blocking requests, each on a temporary loop ---- */
 
-struct waiting {
+struct api_waiter {
 	struct loop *loop;
-	struct asking *asking;
-	struct ask_answer *answer;
+	struct api_call *call;
+	struct api_response *response;
 };
 
-static void on_awaited(const struct ask_answer *answer, void *arg)
+static void on_blocking_call_done(const struct api_response *resp, void *arg)
 {
-	struct waiting *waiting = arg;
+	struct api_waiter *waiter = arg;
 
-	waiting->asking = NULL;
-	*waiting->answer = *answer;
-	json_incref(answer->json);
-	loop_stop(waiting->loop);
+	waiter->call = NULL;
+	*waiter->response = *resp;
+	json_incref(resp->json);
+	loop_stop(waiter->loop);
 }
 
-void ask_admin(const struct ask_door *door, const struct ask *ask, struct ask_answer *ret_answer)
+void api_send(const struct api_endpoint *endpoint, const struct api_request *req, struct api_response *ret_resp)
 {
-	struct waiting waiting = { .answer = ret_answer };
-	struct fetcher *fetcher = NULL;
-	int r = loop_new("ask", &waiting.loop);
+	struct api_waiter waiter = { .response = ret_resp };
+	struct http_client *client = NULL;
+	int r = loop_new("ask", &waiter.loop);
 
-	*ret_answer = (struct ask_answer){ .json = NULL };
+	*ret_resp = (struct api_response){ .json = NULL };
 	if (r == 0)
-		r = fetcher_new(waiting.loop, &fetcher);
+		r = http_client_new(waiter.loop, &client);
 	if (r == 0)
-		r = ask_start(fetcher, door, ask, on_awaited, &waiting, &waiting.asking);
+		r = api_start(client, endpoint, req, on_blocking_call_done, &waiter, &waiter.call);
 	if (r == 0)
-		r = loop_run(waiting.loop);
+		r = loop_run(waiter.loop);
 	if (r < 0)
-		fault(ret_answer, -EIO, ask_address(door), err_text(r));
-	ask_cancel(waiting.asking);
-	if (fetcher)
-		fetcher_free(fetcher);
-	loop_free(waiting.loop);
+		api_set_error(ret_resp, -EIO, api_address(endpoint), err_text(r));
+	api_cancel(waiter.call);
+	if (client)
+		http_client_free(client);
+	loop_free(waiter.loop);
 }

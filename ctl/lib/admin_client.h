@@ -8,19 +8,19 @@
 #include "core/net/http_client.h"
 #include "ctl/lib/local_admin.h"
 
-enum { ASK_TIMEOUT_MS = 10000, ASK_MAX_BYTES = 32 * 1024 * 1024, ASK_ERROR_MAX = 512 };
+enum { API_TIMEOUT_MS = 10000, API_MAX_BYTES = 32 * 1024 * 1024, API_ERROR_MAX = 512 };
 
 /* The admin endpoint and its credentials. All fields except `admin` may be NULL. */
-struct ask_door {
+struct api_endpoint {
 	const char *admin; /* "127.0.0.1:9101", "unix:/run/…", "https://gtm-1.example.net:9443" */
 	const char *at;    /* --at: the member to forward requests to */
 	const char *token_file, *ca, *certificate, *key;
 	struct local_admin *local; /* set if `admin` is only the default: it chooses the endpoint */
 };
 
-const char *ask_address(const struct ask_door *door); /* the address in use */
+const char *api_address(const struct api_endpoint *endpoint); /* the address in use */
 
-struct ask {
+struct api_request {
 	const char *path;   /* with its query */
 	const char *method; /* NULL: GET */
 	struct span body;
@@ -31,25 +31,25 @@ struct ask {
 	bool wants_text;    /* the response body is returned as one JSON string */
 };
 
-struct ask_answer {
+struct api_response {
 	int r; /* 0; -EHOSTUNREACH: no response; -EACCES: forbidden; -EIO: any other failure */
 	long status;
 	json_t *json; /* also set for HTTP errors; NULL: the body is empty or not JSON */
-	char error[ASK_ERROR_MAX]; /* the address, then the member's message or the cause */
+	char error[API_ERROR_MAX]; /* the address, then the member's message or the cause */
 };
 
 /* Blocks. The caller owns the response's JSON. */
-typedef void (*ask_fn)(const struct ask_door *door, const struct ask *ask,
-		       struct ask_answer *ret_answer);
-void ask_admin(const struct ask_door *door, const struct ask *ask, struct ask_answer *ret_answer);
+typedef void (*api_send_fn)(const struct api_endpoint *endpoint, const struct api_request *req,
+		       struct api_response *ret_resp);
+void api_send(const struct api_endpoint *endpoint, const struct api_request *req, struct api_response *ret_resp);
 
 /* Runs on the HTTP client's loop. Unless cancelled, `fn` runs once, in a later iteration, and
  * borrows the response. `endpoint` must live until then. Errors: -ENOMEM, -E2BIG, file errors. */
-struct asking;
-typedef void (*ask_answer_fn)(const struct ask_answer *answer, void *arg);
-int ask_start(struct fetcher *fetcher, const struct ask_door *door, const struct ask *ask,
-	      ask_answer_fn fn, void *arg, struct asking **ret_asking);
-void ask_cancel(struct asking *asking); /* only before `fn` starts and the client is freed */
+struct api_call;
+typedef void (*api_done_fn)(const struct api_response *resp, void *arg);
+int api_start(struct http_client *client, const struct api_endpoint *endpoint, const struct api_request *req,
+	      api_done_fn fn, void *arg, struct api_call **ret_call);
+void api_cancel(struct api_call *call); /* only before `fn` starts and the client is freed */
 
 /* Appends "?key=value" or "&key=value" to a path, unless `value` is NULL. */
 void path_add(struct buf *path, const char *key, const char *value);

@@ -16,7 +16,7 @@
 #include "ctl/lib/suggest.h"
 #include "ctl/lib/table.h"
 
-enum { LOOKUP_TIMEOUT_MS = 2000, USUAL_MS = 1000, LEAST_MS = 100, MOST_MS = 3600 * 1000 };
+enum { LOOKUP_TIMEOUT_MS = 2000, DEFAULT_EVERY_MS = 1000, MIN_EVERY_MS = 100, MAX_EVERY_MS = 3600 * 1000 };
 
 const struct command *const commands[] = {
 #define X(name) &command_##name,
@@ -65,20 +65,20 @@ int command_usage(struct ctl *ctl)
 	return COMMAND_USAGE;
 }
 
-static bool flush(struct buf *buf, FILE *to)
+static bool flush_to_file(struct buf *buf, FILE *to)
 {
 	if (!to)
 		return true;
 	bool is_written = buf->len == 0 || fwrite(buf->at, 1, buf->len, to) == buf->len;
-	buf_empty(buf);
+	buf_reset(buf);
 	return fflush(to) == 0 && is_written;
 }
 
 bool command_flush(struct ctl *ctl)
 {
-	bool is_written = flush(&ctl->out, ctl->out_file);
+	bool is_written = flush_to_file(&ctl->out, ctl->out_file);
 
-	(void)flush(&ctl->err, ctl->err_file);
+	(void)flush_to_file(&ctl->err, ctl->err_file);
 	return is_written;
 }
 
@@ -91,7 +91,7 @@ void command_print_json(struct ctl *ctl, const json_t *json)
 
 /* ---- the command line ---- */
 
-static const struct command_option *find(const struct command_option *options, struct span name)
+static const struct command_option *find_option(const struct command_option *options, struct span name)
 {
 	for (; options->name; options++) {
 		if (span_eq(span_str(options->name), name))
@@ -101,7 +101,7 @@ static const struct command_option *find(const struct command_option *options, s
 }
 
 /* Unknown options stay in argv, as does everything after "--". */
-static int take_options(struct ctl *ctl, const struct command_option *options, int *argc,
+static int consume_options(struct ctl *ctl, const struct command_option *options, int *argc,
 			char **argv)
 {
 	bool has_ended = false;
@@ -114,7 +114,7 @@ static int take_options(struct ctl *ctl, const struct command_option *options, i
 		if (!has_ended && span_starts(word, SPAN_LIT("--")))
 			rest = span_from(word, 2);
 		const struct command_option *option =
-			span_cut(&rest, '=', &name) ? find(options, name) : NULL;
+			span_cut(&rest, '=', &name) ? find_option(options, name) : NULL;
 		if (!option)
 			argv[n++] = argv[i];
 		else if (option->flag && rest.at)
@@ -135,7 +135,7 @@ static int take_options(struct ctl *ctl, const struct command_option *options, i
 
 int command_options(struct ctl *ctl, const struct command_option *options, int *argc, char **argv)
 {
-	if (take_options(ctl, options, argc, argv) != COMMAND_OK)
+	if (consume_options(ctl, options, argc, argv) != COMMAND_OK)
 		return COMMAND_USAGE;
 	for (int i = 1; i < *argc; i++) {
 		if (strncmp(argv[i], "--", 2) == 0 && argv[i][2])
@@ -146,27 +146,27 @@ int command_options(struct ctl *ctl, const struct command_option *options, int *
 	return COMMAND_OK;
 }
 
-static const char *or_variable(const char *given, const char *variable)
+static const char *value_or_env(const char *args, const char *variable)
 {
-	const char *set = given ? given : getenv(variable);
+	const char *set = args ? args : getenv(variable);
 
 	return set && set[0] ? set : NULL;
 }
 
-static int door_complete(struct ctl *ctl)
+static int resolve_api_options(struct ctl *ctl)
 {
-	struct ask_door *door = &ctl->door;
+	struct api_endpoint *endpoint = &ctl->api;
 
-	if (door->at && !door->at[0]) /* an empty shell variable must not select another member */
+	if (endpoint->at && !endpoint->at[0]) /* an empty shell variable must not select another member */
 		return command_fail(ctl, COMMAND_USAGE, "--at needs a value");
-#define X(field, option, value, variable, help) door->field = or_variable(door->field, variable);
+#define X(field, option, value, variable, help) endpoint->field = value_or_env(endpoint->field, variable);
 #include "ctl/lib/admin_options.def"
 #undef X
-	if (door->admin)
-		door->local = NULL;
+	if (endpoint->admin)
+		endpoint->local = NULL;
 	else
-		door->admin = LOCAL_ADMIN_PORT;
-	const char *const files[] = { door->token_file, door->ca, door->certificate, door->key };
+		endpoint->admin = LOCAL_ADMIN_PORT;
+	const char *const files[] = { endpoint->token_file, endpoint->ca, endpoint->certificate, endpoint->key };
 	for (size_t i = 0; i < ARRAY_LEN(files); i++) {
 		if (files[i] && access(files[i], R_OK) < 0)
 			return command_fail(ctl, COMMAND_USAGE, "cannot read %s: %s", files[i],
@@ -186,8 +186,8 @@ const struct command *command_find(const char *name)
 
 void command_prefer(struct ctl *ctl, enum local_choice choice)
 {
-	if (ctl->door.local)
-		ctl->door.local->choice = choice;
+	if (ctl->api.local)
+		ctl->api.local->choice = choice;
 }
 
 /* Whether the word is an option that some form shows with a value, as in "--reason TEXT". */
@@ -208,7 +208,7 @@ static bool expects_value(const char *word)
 }
 
 /* Removes -h, unless it is an option's value or follows "--". */
-static bool take_short_help(int *argc, char **argv)
+static bool consume_short_help(int *argc, char **argv)
 {
 	for (int i = 1; i < *argc && strcmp(argv[i], "--") != 0; i++) {
 		if (strcmp(argv[i], "-h") == 0) {
@@ -224,7 +224,7 @@ int command_run(struct ctl *ctl, int argc, char **argv)
 {
 	bool help = false, version = false;
 	const struct command_option options[] = {
-#define X(field, option, value, variable, help) { option, &ctl->door.field, NULL },
+#define X(field, option, value, variable, help) { option, &ctl->api.field, NULL },
 #include "ctl/lib/admin_options.def"
 #undef X
 		{ "json", NULL, &ctl->as_json },
@@ -233,14 +233,14 @@ int command_run(struct ctl *ctl, int argc, char **argv)
 		{ .name = NULL },
 	};
 
-	if (take_options(ctl, options, &argc, argv) != COMMAND_OK ||
-	    door_complete(ctl) != COMMAND_OK)
+	if (consume_options(ctl, options, &argc, argv) != COMMAND_OK ||
+	    resolve_api_options(ctl) != COMMAND_OK)
 		return COMMAND_USAGE;
 	if (version) {
 		buf_add_str(&ctl->out, "meridianctl " MERIDIAN_VERSION "\n");
 		return COMMAND_OK;
 	}
-	help |= take_short_help(&argc, argv);
+	help |= consume_short_help(&argc, argv);
 	if (help || argc == 1)
 		return command_help.run(ctl, argc, argv) == COMMAND_OK && help ? COMMAND_OK
 									       : COMMAND_USAGE;
@@ -255,56 +255,56 @@ int command_run(struct ctl *ctl, int argc, char **argv)
 
 /* ---- requests ---- */
 
-int command_ask(struct ctl *ctl, const struct ask *ask, json_t **ret_json)
+int command_send(struct ctl *ctl, const struct api_request *req, json_t **ret_json)
 {
-	struct ask_answer answer;
+	struct api_response answer;
 
-	if (!ask->path)
+	if (!req->path)
 		return command_fail(ctl, COMMAND_USAGE,
 				    "the arguments are too long for one request");
-	ctl->ask(&ctl->door, ask, &answer);
+	ctl->send(&ctl->api, req, &answer);
 	if (answer.r == 0) {
 		*ret_json = answer.json;
 		return COMMAND_OK;
 	}
 	json_decref(answer.json);
-	return command_refused(ctl, ask, &answer);
+	return command_failure(ctl, req, &answer);
 }
 
-json_t *command_look_up(struct ctl *ctl, struct ask ask)
+json_t *command_try_get(struct ctl *ctl, struct api_request req)
 {
-	struct ask_answer answer;
+	struct api_response answer;
 
-	ask.timeout_ms = LOOKUP_TIMEOUT_MS;
-	ctl->ask(&ctl->door, &ask, &answer);
+	req.timeout_ms = LOOKUP_TIMEOUT_MS;
+	ctl->send(&ctl->api, &req, &answer);
 	if (answer.r < 0)
 		json_decref(TAKE(answer.json));
 	return answer.json;
 }
 
-bool is_standalone_error(const struct ask_answer *answer)
+bool is_standalone_error(const struct api_response *answer)
 {
 	return answer->r < 0 && strstr(answer->error, "this member is in no cluster");
 }
 
-int command_refused(struct ctl *ctl, const struct ask *ask, const struct ask_answer *answer)
+int command_failure(struct ctl *ctl, const struct api_request *req, const struct api_response *answer)
 {
 	if (is_standalone_error(answer))
 		command_warn(ctl,
 			     "%s: this command needs a cluster, but the member is standalone (it "
 			     "has no `cluster` section)",
-			     ask_address(&ctl->door));
-	else if (!suggest_names(ctl, ask, answer))
+			     api_address(&ctl->api));
+	else if (!suggest_names(ctl, req, answer))
 		command_warn(ctl, "%s", answer->error);
 	return answer->r == -EHOSTUNREACH ? COMMAND_UNREACHABLE
 	       : answer->r == -EACCES     ? COMMAND_FORBIDDEN
 					  : COMMAND_FAILED;
 }
 
-int command_do(struct ctl *ctl, const struct ask *ask, const char *fmt, ...)
+int command_do(struct ctl *ctl, const struct api_request *req, const char *fmt, ...)
 {
 	CLEANUP(json_drop) json_t *answer = NULL;
-	int status = command_ask(ctl, ask, &answer);
+	int status = command_send(ctl, req, &answer);
 	char text[1024];
 	va_list args;
 
@@ -320,10 +320,10 @@ int command_do(struct ctl *ctl, const struct ask *ask, const char *fmt, ...)
 	return COMMAND_OK;
 }
 
-int command_show(struct ctl *ctl, const struct ask *ask, const struct command_view *view)
+int command_show(struct ctl *ctl, const struct api_request *req, const struct command_view *view)
 {
 	CLEANUP(json_drop) json_t *root = NULL;
-	int status = command_ask(ctl, ask, &root);
+	int status = command_send(ctl, req, &root);
 
 	if (status != COMMAND_OK)
 		return status;
@@ -333,12 +333,12 @@ int command_show(struct ctl *ctl, const struct ask *ask, const struct command_vi
 	}
 	int r = view->print(&ctl->out, root);
 	if (r == -ENOENT)
-		return command_fail(ctl, COMMAND_FAILED, "%s: %s", ask_address(&ctl->door),
+		return command_fail(ctl, COMMAND_FAILED, "%s: %s", api_address(&ctl->api),
 				    view->absent);
 	return r < 0 ? command_fail(ctl, COMMAND_FAILED, "out of memory") : COMMAND_OK;
 }
 
-int command_show_done(struct ctl *ctl, const struct ask *ask, const struct command_view *view,
+int command_show_done(struct ctl *ctl, const struct api_request *req, const struct command_view *view,
 		      const char *done)
 {
 	size_t start = ctl->out.len;
@@ -347,20 +347,20 @@ int command_show_done(struct ctl *ctl, const struct ask *ask, const struct comma
 		text_add_plain(&ctl->out, done);
 		buf_add_byte(&ctl->out, '\n');
 	}
-	int status = command_show(ctl, ask, view);
+	int status = command_show(ctl, req, view);
 	if (status != COMMAND_OK)
 		ctl->out.len = start;
 	return status;
 }
 
-int watch_run(struct ctl *ctl, const struct watch *watch)
+int crash_watch_run(struct ctl *ctl, const struct watch *watch)
 {
 	bool is_terminal = ctl->out_file && isatty(fileno(ctl->out_file));
-	int64_t every_ms = USUAL_MS;
+	int64_t every_ms = DEFAULT_EVERY_MS;
 	uint64_t n = UINT64_MAX;
 
 	if (watch->every && (!conf_parse_duration_ms(span_str(watch->every), &every_ms) ||
-			     every_ms < LEAST_MS || every_ms > MOST_MS))
+			     every_ms < MIN_EVERY_MS || every_ms > MAX_EVERY_MS))
 		return command_fail(
 			ctl, COMMAND_USAGE,
 			"--every: expected a duration with a unit, such as 5s, from 100ms to 1h");

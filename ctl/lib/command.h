@@ -23,10 +23,10 @@ struct ctl {
 	const struct command *command;
 	char *const *words; /* the arguments after the command's name */
 	size_t n_words;
-	struct ask_door door;
+	struct api_endpoint api;
 	bool as_json;
-	ask_fn ask;
-	int64_t patience_ms; /* how long to wait for other members to confirm */
+	api_send_fn send;
+	int64_t wait_ms; /* how long to wait for other members to confirm */
 };
 
 /* One way to call a command. Help, the manual page and completion are generated from these. */
@@ -77,15 +77,15 @@ int command_options(struct ctl *ctl, const struct command_option *options, int *
 
 /* Sends a request and prints any error. A NULL path is reported as too long. The caller owns the
  * JSON. Returns enum command_exit. */
-int command_ask(struct ctl *ctl, const struct ask *ask, json_t **ret_json);
+int command_send(struct ctl *ctl, const struct api_request *req, json_t **ret_json);
 /* For optional details: a GET with a short timeout. NULL on failure, which is not reported. */
-json_t *command_look_up(struct ctl *ctl, struct ask ask);
+json_t *command_try_get(struct ctl *ctl, struct api_request req);
 /* Whether the request failed because it needs a cluster and the member is standalone. */
-bool is_standalone_error(const struct ask_answer *answer);
+bool is_standalone_error(const struct api_response *answer);
 /* Prints the error of a failed request, and returns its enum command_exit. */
-int command_refused(struct ctl *ctl, const struct ask *ask, const struct ask_answer *answer);
+int command_failure(struct ctl *ctl, const struct api_request *req, const struct api_response *answer);
 /* Sends a request. On success, prints this line, or the response with --json. */
-__attribute__((format(printf, 3, 4))) int command_do(struct ctl *ctl, const struct ask *ask,
+__attribute__((format(printf, 3, 4))) int command_do(struct ctl *ctl, const struct api_request *req,
 						     const char *fmt, ...);
 /* Formats a response as text. */
 struct command_view {
@@ -94,9 +94,9 @@ struct command_view {
 	const char *absent; /* the message for -ENOENT, printed after the member's address */
 };
 /* Sends a request, and prints the response through `view` or as JSON. Returns enum command_exit. */
-int command_show(struct ctl *ctl, const struct ask *ask, const struct command_view *view);
+int command_show(struct ctl *ctl, const struct api_request *req, const struct command_view *view);
 /* Like command_show(). On success, the line `done` precedes the view, unless it is empty. */
-int command_show_done(struct ctl *ctl, const struct ask *ask, const struct command_view *view,
+int command_show_done(struct ctl *ctl, const struct api_request *req, const struct command_view *view,
 		      const char *done);
 
 struct watch {
@@ -108,7 +108,7 @@ struct watch {
 
 /* Repeats `round` until interrupted. Only the first round's failure is fatal: members may restart.
  * Returns the last status. Terminal modes are not changed, so a signal needs no cleanup. */
-int watch_run(struct ctl *ctl, const struct watch *watch);
+int crash_watch_run(struct ctl *ctl, const struct watch *watch);
 
 /* Declares `item` and loops over `array`. A value that is not an array has no items. */
 /* NOLINTBEGIN(bugprone-macro-parentheses): a name that is declared */

@@ -14,7 +14,7 @@ static const char edge_socket[] = "unix:" LOCAL_ADMIN_EDGE_SOCKET;
 static const char gtm_socket[] = "unix:" LOCAL_ADMIN_GTM_SOCKET;
 
 /* 0, or an errno. A daemon refuses all users but root and its own, whatever the socket's mode. */
-static int probe_socket(const char *address)
+static int probe_admin_socket(const char *address)
 {
 	CLEANUP(fd_drop) int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	struct ucred daemon = { .uid = 0 };
@@ -46,7 +46,7 @@ static bool may_be_running(int error)
 }
 
 /* NULL: the default port. */
-static const char *choose_socket(enum local_choice choice, int edge_error, int gtm_error)
+static const char *choose_admin_socket(enum local_choice choice, int edge_error, int gtm_error)
 {
 	bool use_edge = may_be_running(edge_error);
 
@@ -78,17 +78,17 @@ const char *local_admin_address(struct local_admin *local)
 {
 	if (local->address)
 		return local->address;
-	int edge_error = probe_socket(edge_socket), gtm_error = probe_socket(gtm_socket);
+	int edge_error = probe_admin_socket(edge_socket), gtm_error = probe_admin_socket(gtm_socket);
 
-	local->address = choose_socket(local->choice, edge_error, gtm_error);
+	local->address = choose_admin_socket(local->choice, edge_error, gtm_error);
 	if (local->address)
 		return local->address;
 	if (edge_error == 0 && gtm_error == 0)
-		snprintf(local->note, sizeof(local->note),
+		snprintf(local->hint, sizeof(local->hint),
 			 "This host runs an edge and a GTM: choose --admin %s or --admin %s",
 			 edge_socket, gtm_socket);
 	else
-		snprintf(local->note, sizeof(local->note), "Also tried %s (%s) and %s (%s)",
+		snprintf(local->hint, sizeof(local->hint), "Also tried %s (%s) and %s (%s)",
 			 edge_socket, local_admin_cause(edge_error), gtm_socket,
 			 local_admin_cause(gtm_error));
 	local->address = LOCAL_ADMIN_PORT;

@@ -19,7 +19,7 @@ enum local_choice {
 struct local_admin {
 	enum local_choice choice;
 	const char *address; /* NULL: not chosen yet */
-	char note[256];      /* for error messages: why no socket is used; "": one is */
+	char hint[256];      /* for error messages: why no socket is used; "": one is */
 };
 
 /* Returns the address in the syntax of --admin. Only the first call probes the candidates. */

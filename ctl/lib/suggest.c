@@ -13,18 +13,18 @@ enum { MAX_NAME_BYTES = 512 };
 
 /* ---- reporting ---- */
 
-static void add_name(json_t *known, struct span name)
+static void add_known_name(json_t *known, struct span name)
 {
 	json_object_setn(known, (const char *)name.at, name.len, json_null());
 }
 
-static void add_names(json_t *known, const json_t *items, const char *field)
+static void add_known_names(json_t *known, const json_t *items, const char *field)
 {
 	for (size_t i = 0; i < json_array_size(items); i++) {
 		const json_t *name = json_object_get(json_array_get(items, i), field);
 
 		if (json_is_string(name))
-			add_name(known, span_str(json_string_value(name)));
+			add_known_name(known, span_str(json_string_value(name)));
 	}
 }
 
@@ -32,7 +32,7 @@ json_t *names_in(const json_t *items, const char *field)
 {
 	json_t *known = json_object();
 
-	add_names(known, items, field);
+	add_known_names(known, items, field);
 	return known;
 }
 
@@ -75,7 +75,7 @@ int suggest_command(struct ctl *ctl, const char *word)
 	if (word[0] == '-')
 		return suggest_option(ctl, word, command_no_options);
 	for (const struct command *const *command = commands; *command; command++)
-		add_name(known, span_str((*command)->name));
+		add_known_name(known, span_str((*command)->name));
 	suggest_report(ctl, "command", word, known);
 	buf_add_str(&ctl->err, "Run 'meridianctl --help' for the list of commands.\n");
 	return COMMAND_USAGE;
@@ -93,9 +93,9 @@ int suggest_option(struct ctl *ctl, const char *word, const struct command_optio
 	char name[MAX_NAME_BYTES];
 
 	for (; options->name; options++)
-		add_name(known, span_str(options->name));
+		add_known_name(known, span_str(options->name));
 	for (size_t i = 0; i < ARRAY_LEN(common); i++)
-		add_name(known, span_str(common[i]));
+		add_known_name(known, span_str(common[i]));
 	snprintf(name, sizeof(name), "%.*s", (int)strcspn(word, "="), word);
 	/* Without the dashes, which would make all short options look alike. */
 	const char *nearest = nearest_key(name + strspn(name, "-"), known);
@@ -122,7 +122,7 @@ static bool add_keywords(json_t *known, const char *usage, char *const *words, s
 		while (span_cut(&keywords, '|', &keyword)) {
 			matches |= isupper(keyword.at[0]) || span_eq(keyword, span_str(words[i]));
 			if (i == place && islower(keyword.at[0]))
-				add_name(known, keyword);
+				add_known_name(known, keyword);
 		}
 		if (i == place || !matches)
 			return matches;
@@ -149,7 +149,7 @@ void suggest_subcommand(struct ctl *ctl)
 /* ---- names in the cluster ---- */
 
 /* An edge with a regional view cannot tell a typo from a member of another region. */
-static json_t *members_of(const json_t *status)
+static json_t *known_members(const json_t *status)
 {
 	const json_t *view = json_object_get(status, "view");
 
@@ -157,58 +157,58 @@ static json_t *members_of(const json_t *status)
 					 : names_in(json_object_get(view, "members"), "name");
 }
 
-static json_t *regions_of(const json_t *overview)
+static json_t *known_regions(const json_t *overview)
 {
 	return json_incref(json_object_get(overview, "regions"));
 }
 
-static json_t *services_of(const json_t *status)
+static json_t *known_services(const json_t *status)
 {
 	return names_in(json_object_get(status, "steering"), "service");
 }
 
-static json_t *steered_names_of(const json_t *status)
+static json_t *known_steered_names(const json_t *status)
 {
 	return names_in(json_object_get(status, "steering"), "name");
 }
 
-static json_t *pools_of(const json_t *pools)
+static json_t *known_pools(const json_t *pools)
 {
 	return names_in(pools, "name");
 }
 
-static json_t *servers_of(const json_t *pools)
+static json_t *known_servers(const json_t *pools)
 {
 	json_t *known = json_object();
 
 	for (size_t i = 0; i < json_array_size(pools); i++)
-		add_names(known, json_object_get(json_array_get(pools, i), "origins"), "server");
+		add_known_names(known, json_object_get(json_array_get(pools, i), "origins"), "server");
 	return known;
 }
 
-static json_t *certificates_of(const json_t *certificates)
+static json_t *known_certificates(const json_t *certificates)
 {
 	return names_in(json_object_get(certificates, "acme"), "name");
 }
 
-static json_t *zones_of(const json_t *dnssec)
+static json_t *known_zones(const json_t *dnssec)
 {
 	return names_in(json_object_get(dnssec, "signed_zones"), "name");
 }
 
 /* A query parameter of the routes that begin with `route`, and where its valid values are. */
-static const struct lookup {
+static const struct name_source {
 	const char *route, *parameter, *noun, *source;
 	json_t *(*names)(const json_t *answer);
 } lookups[] = {
-	{ "/", "region", "region", "/overview", regions_of },
-	{ "/override", "service", "service", "/status", services_of },
-	{ "/explain", "name", "steered name", "/status", steered_names_of },
-	{ "/", "pool", "pool", "/pools", pools_of },
-	{ "/", "server", "server", "/pools", servers_of },
-	{ "/certificates", "name", "certificate", "/certificates", certificates_of },
-	{ "/dnssec", "zone", "zone", "/dnssec", zones_of },
-}, member_lookup = { "/", "at", "member", "/status", members_of };
+	{ "/", "region", "region", "/overview", known_regions },
+	{ "/override", "service", "service", "/status", known_services },
+	{ "/explain", "name", "steered name", "/status", known_steered_names },
+	{ "/", "pool", "pool", "/pools", known_pools },
+	{ "/", "server", "server", "/pools", known_servers },
+	{ "/certificates", "name", "certificate", "/certificates", known_certificates },
+	{ "/dnssec", "zone", "zone", "/dnssec", known_zones },
+}, member_lookup = { "/", "at", "member", "/status", known_members };
 
 /* Appends the decoded value of a parameter that path_add() has written. */
 static void add_parameter(struct buf *value, struct span path, const char *parameter)
@@ -241,41 +241,41 @@ static struct span without_final_dot(const char *name)
 }
 
 /* True: the word is a typo. A difference in case or in the final dot may be valid in a DNS name. */
-static bool look_up(struct ctl *ctl, const char *at, const struct lookup *lookup, const char *word)
+static bool check_for_typo(struct ctl *ctl, const char *at, const struct name_source *lookup, const char *word)
 {
 	CLEANUP(json_drop)
-	json_t *answer = command_look_up(ctl, (struct ask){ .path = lookup->source, .at = at });
+	json_t *answer = command_try_get(ctl, (struct api_request){ .path = lookup->source, .at = at });
 	CLEANUP(json_drop) json_t *known = lookup->names(answer);
 
 	return suggest_if_near(ctl, lookup->noun, word, known) &&
 	       !span_ieq(without_final_dot(word), without_final_dot(nearest_key(word, known)));
 }
 
-bool suggest_names(struct ctl *ctl, const struct ask *ask, const struct ask_answer *answer)
+bool suggest_names(struct ctl *ctl, const struct api_request *req, const struct api_response *answer)
 {
-	const char *member = ask->at && ask->at[0] != '@' ? ask->at : ctl->door.at;
-	bool is_adding = span_starts(span_str(ask->path), SPAN_LIT("/pools?")) &&
-			 span_eq(span_str(ask->method), SPAN_LIT("POST"));
+	const char *member = req->at && req->at[0] != '@' ? req->at : ctl->api.at;
+	bool is_adding = span_starts(span_str(req->path), SPAN_LIT("/pools?")) &&
+			 span_eq(span_str(req->method), SPAN_LIT("POST"));
 	bool has_typo = false;
 
 	if (answer->status == 502 && member && member[0] != '@') {
-		const char *at = TAKE(ctl->door.at);
+		const char *at = TAKE(ctl->api.at);
 
-		has_typo = look_up(ctl, NULL, &member_lookup, member);
-		ctl->door.at = at;
+		has_typo = check_for_typo(ctl, NULL, &member_lookup, member);
+		ctl->api.at = at;
 	}
-	if ((answer->status != 400 && answer->status != 404) || !strchr(ask->path, '?'))
+	if ((answer->status != 400 && answer->status != 404) || !strchr(req->path, '?'))
 		return has_typo;
 	for (size_t i = 0; i < ARRAY_LEN(lookups); i++) {
 		CLEANUP(buf_fini) struct buf word;
 
 		buf_init(&word, MAX_NAME_BYTES);
-		if (is_adding && lookups[i].names == servers_of) /* a new server is unknown */
+		if (is_adding && lookups[i].names == known_servers) /* a new server is unknown */
 			continue;
-		if (span_starts(span_str(ask->path), span_str(lookups[i].route)))
-			add_parameter(&word, span_str(ask->path), lookups[i].parameter);
+		if (span_starts(span_str(req->path), span_str(lookups[i].route)))
+			add_parameter(&word, span_str(req->path), lookups[i].parameter);
 		if (word.len > 0 && buf_text(&word))
-			has_typo |= look_up(ctl, ask->at, &lookups[i], buf_text(&word));
+			has_typo |= check_for_typo(ctl, req->at, &lookups[i], buf_text(&word));
 	}
 	return has_typo;
 }

@@ -15,9 +15,9 @@
 enum { CELL_MAX_BYTES = 256 };
 
 struct grid {
-	size_t n_columns, n_cells, n_room;
-	bool right[TABLE_MAX_COLUMNS];
-	size_t width[TABLE_MAX_COLUMNS];
+	size_t n_columns, n_cells, capacity;
+	bool right[GRID_MAX_COLUMNS];
+	size_t width[GRID_MAX_COLUMNS];
 	char **cells; /* owned, row by row; the first row is the headings */
 	bool failed;
 };
@@ -44,28 +44,28 @@ const char *duration_text(long long seconds, char text[DURATION_TEXT_MAX])
 
 	while (i + 1 < ARRAY_LEN(units) && seconds < units[i].seconds)
 		i++;
-	long long whole = seconds / units[i].seconds, rest = seconds % units[i].seconds;
+	long long count = seconds / units[i].seconds, rest = seconds % units[i].seconds;
 	if (i + 1 < ARRAY_LEN(units) && rest >= units[i + 1].seconds)
-		snprintf(text, DURATION_TEXT_MAX, "%lld%c %lld%c", whole, units[i].letter,
+		snprintf(text, DURATION_TEXT_MAX, "%lld%c %lld%c", count, units[i].letter,
 			 rest / units[i + 1].seconds, units[i + 1].letter);
 	else
-		snprintf(text, DURATION_TEXT_MAX, "%lld%c", whole, units[i].letter);
+		snprintf(text, DURATION_TEXT_MAX, "%lld%c", count, units[i].letter);
 	return text;
 }
 
-static void add(struct grid *table, const char *text)
+static void grid_append(struct grid *table, const char *text)
 {
-	if (table->n_cells == table->n_room) {
-		size_t n_room = table->n_room == 0 ? 64 : 2 * table->n_room;
-		char **cells = n_room > (size_t)TABLE_MAX_COLUMNS * TABLE_MAX_ROWS
+	if (table->n_cells == table->capacity) {
+		size_t capacity = table->capacity == 0 ? 64 : 2 * table->capacity;
+		char **cells = capacity > (size_t)GRID_MAX_COLUMNS * GRID_MAX_ROWS
 				       ? NULL
-				       : reallocarray(table->cells, n_room, sizeof(*cells));
+				       : reallocarray(table->cells, capacity, sizeof(*cells));
 		if (!cells) {
 			table->failed = true;
 			return;
 		}
 		table->cells = cells;
-		table->n_room = n_room;
+		table->capacity = capacity;
 	}
 	char *copy = strdup(text);
 	if (!copy) {
@@ -81,13 +81,13 @@ int grid_new(const char *const *headings, size_t n_columns, struct grid **ret_ta
 {
 	struct grid *table = calloc(1, sizeof(*table));
 
-	MUST(n_columns > 0 && n_columns <= TABLE_MAX_COLUMNS);
+	MUST(n_columns > 0 && n_columns <= GRID_MAX_COLUMNS);
 	if (!table)
 		return err_new(-ENOMEM);
 	table->n_columns = n_columns;
 	for (size_t i = 0; i < n_columns; i++) {
 		table->right[i] = headings[i][0] == '>';
-		add(table, headings[i] + table->right[i]);
+		grid_append(table, headings[i] + table->right[i]);
 	}
 	if (table->failed) {
 		grid_free(table);
@@ -118,10 +118,10 @@ void grid_cell(struct grid *table, const char *fmt, ...)
 	if (n < 0)
 		table->failed = true;
 	else
-		add(table, text[0] == '\0' ? "-" : text);
+		grid_append(table, text[0] == '\0' ? "-" : text);
 }
 
-static void pad(struct buf *out, size_t n)
+static void grid_pad(struct buf *out, size_t n)
 {
 	while (n-- > 0)
 		buf_add_byte(out, ' ');
@@ -138,12 +138,12 @@ int grid_print(const struct grid *table, struct buf *out)
 		bool last = column + 1 == table->n_columns;
 
 		if (table->right[column])
-			pad(out, space);
+			grid_pad(out, space);
 		text_add_plain(out, table->cells[i]);
 		if (last)
 			buf_add_byte(out, '\n');
 		else
-			pad(out, (table->right[column] ? 0 : space) + 2);
+			grid_pad(out, (table->right[column] ? 0 : space) + 2);
 	}
 	return out->failed ? err_new(-ENOMEM) : 0;
 }

@@ -9,7 +9,7 @@
 #include "core/admin/admin.h"
 
 /* Must outlive the admin port. *cluster and *view are NULL while the daemon has none. */
-struct keyring_pages {
+struct keyring_routes {
 	struct cluster *const *cluster;
 	struct view *const *view;
 	/* The last secret that was put into use here, until the view shows that revision. */
@@ -18,4 +18,4 @@ struct keyring_pages {
 };
 
 /* Errors: -ENOMEM. */
-int keyring_pages_open(struct admin *admin, struct keyring_pages *pages);
+int keyring_add_routes(struct admin *admin, struct keyring_routes *routes);

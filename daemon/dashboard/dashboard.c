@@ -16,7 +16,7 @@
 
 enum {
 	PERIOD_MS = 400,
-	PATIENCE_MS = 1500,
+	GTM_TIMEOUT_MS = 1500,
 	REST_PER_WORK = 20,
 	MAX_WAITING = 256,
 	MAX_BYTES = 1 << 20,
@@ -26,13 +26,13 @@ enum {
 struct dashboard {
 	uint32_t kind;
 	struct dashboard_setup setup;
-	struct admin_later *waiting[MAX_WAITING];
+	struct admin_deferred *waiting[MAX_WAITING];
 	size_t n_waiting;
-	struct admin_stream stream;
+	struct admin_sse stream;
 	uint64_t streamed;       /* hash of the overview that all stream readers have */
-	struct call *call;       /* to a GTM; NULL: no round is in progress */
+	struct rpc_call *call;       /* to a GTM; NULL: no round is in progress */
 	struct loop_timer timer; /* the next round, or this round's timeout */
-	mono_t rested_at;
+	mono_t next_round_at;
 };
 
 /* A change's author and query need permission to read the audit log. */
@@ -49,7 +49,7 @@ static void hide_author(json_t *event)
 	json_set_span(fields, "target", span_first(target, span_find(target, '?')));
 }
 
-static json_t *own_events(const struct dashboard *dashboard, int64_t after_us, size_t max,
+static json_t *local_events(const struct dashboard *dashboard, int64_t after_us, size_t max,
 			  bool may_audit)
 {
 	json_t *events = timeline_to_json(after_us, max);
@@ -72,9 +72,9 @@ static void serve_events(struct admin_request *request, void *arg)
 		admin_fail(request, 400, "after: expected the at_us of an event");
 		return;
 	}
-	json_t *events = own_events(dashboard, (int64_t)after_us, TIMELINE_MAX_EVENTS,
+	json_t *events = local_events(dashboard, (int64_t)after_us, TIMELINE_MAX_EVENTS,
 				    request->caller.may_change);
-	admin_say(request,
+	admin_reply_json(request,
 		  json_pack("{s:s, s:o}", "member", dashboard->setup.name, "events", events));
 }
 
@@ -87,7 +87,7 @@ static int64_t thread_time_us(void)
 	return ts.tv_sec * 1000000 + ts.tv_nsec / NS_PER_US;
 }
 
-static void say_text(struct admin_request *request, void *arg)
+static void write_overview_body(struct admin_request *request, void *arg)
 {
 	const struct buf *text = arg;
 
@@ -97,21 +97,21 @@ static void say_text(struct admin_request *request, void *arg)
 }
 
 /* A view without a cluster means an upgrade: readers must reconnect to the new process. */
-static void stream_text(struct dashboard *dashboard, const struct buf *text)
+static void stream_overview(struct dashboard *dashboard, const struct buf *text)
 {
 	uint64_t hash = hash_fixed(buf_span(text), 0);
 
 	if (text->failed || (*dashboard->setup.view && !*dashboard->setup.cluster))
-		admin_stream_hang_up(&dashboard->stream);
+		admin_sse_disconnect(&dashboard->stream);
 	else if (hash != dashboard->streamed)
-		admin_stream_send(&dashboard->stream, buf_span(text));
+		admin_sse_send(&dashboard->stream, buf_span(text));
 	dashboard->streamed = hash;
 }
 
 /* `overview` is NULL if memory ran out. */
 static void round_end(struct dashboard *dashboard, json_t *overview, int64_t began_us)
 {
-	CLEANUP(json_drop) json_t *events = own_events(dashboard, 0, N_EVENTS, false);
+	CLEANUP(json_drop) json_t *events = local_events(dashboard, 0, N_EVENTS, false);
 	CLEANUP(buf_fini) struct buf text;
 
 	json_set_span(overview, "member", span_str(dashboard->setup.name));
@@ -119,19 +119,19 @@ static void round_end(struct dashboard *dashboard, json_t *overview, int64_t beg
 	buf_init(&text, MAX_BYTES);
 	json_into(&text, overview);
 	while (dashboard->n_waiting > 0)
-		admin_answer(dashboard->waiting[--dashboard->n_waiting], say_text, &text);
-	stream_text(dashboard, &text);
+		admin_complete(dashboard->waiting[--dashboard->n_waiting], write_overview_body, &text);
+	stream_overview(dashboard, &text);
 
 	mono_t now = mono_read();
-	dashboard->rested_at = mono_add_us(now, REST_PER_WORK * (thread_time_us() - began_us));
-	if (admin_stream_is_read(&dashboard->stream))
+	dashboard->next_round_at = mono_add_us(now, REST_PER_WORK * (thread_time_us() - began_us));
+	if (admin_sse_has_readers(&dashboard->stream))
 		loop_timer_set(&dashboard->timer,
-			       mono_max(dashboard->rested_at, mono_add_ms(now, PERIOD_MS)));
+			       mono_max(dashboard->next_round_at, mono_add_ms(now, PERIOD_MS)));
 	else
 		loop_timer_stop(&dashboard->timer);
 }
 
-static void round_end_by_ourselves(struct dashboard *dashboard)
+static void round_end_locally(struct dashboard *dashboard)
 {
 	const struct dashboard_setup *setup = &dashboard->setup;
 	int64_t began_us = thread_time_us();
@@ -144,7 +144,7 @@ static void round_end_by_ourselves(struct dashboard *dashboard)
 	round_end(dashboard, overview, began_us);
 }
 
-static void on_answer(const struct call_answer *answer, void *arg)
+static void on_gtm_overview(const struct rpc_response *answer, void *arg)
 {
 	struct dashboard *dashboard = OBJ_CAST(struct dashboard, arg, DASHBOARD_KIND);
 	int64_t began_us = thread_time_us();
@@ -156,53 +156,53 @@ static void on_answer(const struct call_answer *answer, void *arg)
 	if (answer->status == 200 && json_object_get(overview, "steered_by"))
 		round_end(dashboard, overview, began_us);
 	else
-		round_end_by_ourselves(dashboard);
+		round_end_locally(dashboard);
 }
 
-static void on_timer(void *arg)
+static void on_overview_timer(void *arg)
 {
-	static const struct call_request ask = { .at = "@gtm",
+	static const struct rpc_request request = { .at = "@gtm",
 						 .method = ADMIN_GET,
 						 .target = "/overview" };
 	struct dashboard *dashboard = OBJ_CAST(struct dashboard, arg, DASHBOARD_KIND);
 	const struct dashboard_setup *setup = &dashboard->setup;
 
 	if (!dashboard->call && !setup->decide &&
-	    call_start(setup->calls, &ask, on_answer, dashboard, &dashboard->call) == 0) {
-		loop_timer_set(&dashboard->timer, mono_add_ms(loop_now(setup->loop), PATIENCE_MS));
+	    rpc_call_start(setup->calls, &request, on_gtm_overview, dashboard, &dashboard->call) == 0) {
+		loop_timer_set(&dashboard->timer, mono_add_ms(loop_now(setup->loop), GTM_TIMEOUT_MS));
 		return;
 	}
-	call_cancel(TAKE(dashboard->call));
-	round_end_by_ourselves(dashboard);
+	rpc_call_cancel(TAKE(dashboard->call));
+	round_end_locally(dashboard);
 }
 
-static void round_want(struct dashboard *dashboard)
+static void round_schedule(struct dashboard *dashboard)
 {
 	if (!dashboard->call)
-		loop_timer_set(&dashboard->timer, dashboard->rested_at);
+		loop_timer_set(&dashboard->timer, dashboard->next_round_at);
 }
 
 static void serve_overview(struct admin_request *request, void *arg)
 {
 	struct dashboard *dashboard = OBJ_CAST(struct dashboard, arg, DASHBOARD_KIND);
-	struct admin_later *later =
-		dashboard->n_waiting < MAX_WAITING ? admin_later(request) : NULL;
+	struct admin_deferred *later =
+		dashboard->n_waiting < MAX_WAITING ? admin_defer(request) : NULL;
 
 	if (!later) {
 		admin_fail(request, 503, "too many overview requests are waiting; try again");
 		return;
 	}
 	dashboard->waiting[dashboard->n_waiting++] = later;
-	round_want(dashboard);
+	round_schedule(dashboard);
 }
 
 static void serve_stream(struct admin_request *request, void *arg)
 {
 	struct dashboard *dashboard = OBJ_CAST(struct dashboard, arg, DASHBOARD_KIND);
 
-	admin_stream_join(&dashboard->stream, request);
+	admin_sse_join(&dashboard->stream, request);
 	dashboard->streamed = 0;
-	round_want(dashboard);
+	round_schedule(dashboard);
 }
 
 extern const struct span page_index_html, page_style_css, page_main_js, page_dom_js, page_map_js,
@@ -210,7 +210,7 @@ extern const struct span page_index_html, page_style_css, page_main_js, page_dom
 	page_icon_svg;
 
 /* Read-only, but a handler's argument cannot be const. CMakeLists.txt generates the symbols. */
-static struct page_file {
+static struct dashboard_file {
 	const char *path, *content_type;
 	const struct span *bytes;
 } files[] = {
@@ -227,34 +227,34 @@ static struct page_file {
 	{ "/dashboard/icon.svg", "image/svg+xml", &page_icon_svg },
 };
 
-static void serve_file(struct admin_request *request, void *arg)
+static void serve_dashboard_file(struct admin_request *request, void *arg)
 {
-	const struct page_file *file = arg;
+	const struct dashboard_file *file = arg;
 
 	request->content_type = file->content_type;
 	buf_add(request->out, *file->bytes);
 }
 
-static int pages_open(struct dashboard *dashboard, struct admin *admin)
+static int add_dashboard_routes(struct dashboard *dashboard, struct admin *admin)
 {
 	int r = 0;
 
 	for (size_t i = 0; r == 0 && i < ARRAY_LEN(files); i++)
-		r = admin_page(admin, files[i].path, ADMIN_GET, serve_file, &files[i],
+		r = admin_route_add(admin, files[i].path, ADMIN_GET, serve_dashboard_file, &files[i],
 			       i == 0 ? "the status page, for a browser" : "");
 	if (r == 0)
-		r = admin_page(admin, "/overview", ADMIN_GET, serve_overview, dashboard,
+		r = admin_route_add(admin, "/overview", ADMIN_GET, serve_overview, dashboard,
 			       "regions, services, traffic and steering, as JSON");
 	if (r == 0)
-		r = admin_page(admin, "/overview/stream", ADMIN_GET, serve_stream, dashboard,
+		r = admin_route_add(admin, "/overview/stream", ADMIN_GET, serve_stream, dashboard,
 			       "the same whenever it changes, as server-sent events");
 	if (r == 0)
-		r = admin_page(admin, "/events", ADMIN_GET, serve_events, dashboard,
+		r = admin_route_add(admin, "/events", ADMIN_GET, serve_events, dashboard,
 			       "[?after=AT_US]: this member's recent events");
 	if (r < 0)
 		return err_pass(r);
-	admin_share(admin, "/overview", 0);
-	admin_share(admin, "/events", 0);
+	admin_route_share(admin, "/overview", 0);
+	admin_route_share(admin, "/events", 0);
 	return 0;
 }
 
@@ -265,9 +265,9 @@ int dashboard_new(const struct dashboard_setup *setup, struct dashboard **ret_da
 	if (!dashboard)
 		return err_new(-ENOMEM);
 	dashboard->setup = *setup;
-	admin_stream_init(&dashboard->stream, setup->loop);
-	loop_timer_init(&dashboard->timer, setup->loop, on_timer, dashboard);
-	int r = pages_open(dashboard, setup->admin);
+	admin_sse_init(&dashboard->stream, setup->loop);
+	loop_timer_init(&dashboard->timer, setup->loop, on_overview_timer, dashboard);
+	int r = add_dashboard_routes(dashboard, setup->admin);
 	if (r == 0)
 		*ret_dashboard = TAKE(dashboard);
 	return err_pass(r);
@@ -278,8 +278,8 @@ void dashboard_free(struct dashboard *dashboard)
 {
 	if (!dashboard)
 		return;
-	call_cancel(dashboard->call);
+	rpc_call_cancel(dashboard->call);
 	loop_timer_stop(&dashboard->timer);
-	admin_stream_hang_up(&dashboard->stream);
+	admin_sse_disconnect(&dashboard->stream);
 	OBJ_FREE(dashboard);
 }

@@ -13,7 +13,7 @@ struct dashboard;
 struct dashboard_setup {
 	struct loop *loop;
 	struct admin *admin;
-	struct calls *calls;
+	struct rpc *calls;
 	const char *name; /* of this member */
 	/* As in struct rpc_conf. */
 	struct cluster *const *cluster;

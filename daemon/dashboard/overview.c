@@ -12,15 +12,15 @@
 
 static const char *const condition_names[N_CONDITIONS] = { "up", "degraded", "drained", "down" };
 
-json_t *condition_to_json(enum condition condition, const char *why)
+json_t *condition_to_json(enum site_state condition, const char *why)
 {
 	return json_pack("{s:s, s:s?}", "state", condition_names[condition], "why", why);
 }
 
-static enum condition condition_of(const json_t *site)
+static enum site_state condition_of(const json_t *site)
 {
 	struct span state = span_str(json_string_value(json_object_get(site, "state")));
-	enum condition condition = CONDITION_UP;
+	enum site_state condition = CONDITION_UP;
 
 	while (condition < CONDITION_DOWN && !span_eq(state, span_str(condition_names[condition])))
 		condition++;
@@ -54,9 +54,9 @@ static void edges_add(struct edges_sum *sum, const struct view_member *edge)
 	traffic_add(&sum->traffic, &edge->traffic);
 }
 
-static json_t *ratio_json(uint64_t part, uint64_t whole)
+static json_t *ratio_json(uint64_t part, uint64_t total)
 {
-	return whole ? json_real((double)MIN(part, whole) / (double)whole) : json_null();
+	return total ? json_real((double)MIN(part, total) / (double)total) : json_null();
 }
 
 static json_t *quantiles_json(const struct traffic *traffic, enum traffic_count first)
@@ -93,13 +93,13 @@ struct region_sum {
 	const struct view_member *located; /* any edge with a location, or NULL */
 	struct site_sum {
 		const char *service;
-		json_int_t n_live, n_serving, n_working, n_well, load_rps;
+		json_int_t n_live, n_serving, n_working, n_healthy, load_rps;
 		UT_hash_handle hh;
 	} * sites;
 	struct arena *arena; /* holds the sites */
 };
 
-static struct site_sum *site_find(const struct region_sum *sum, const char *service)
+static struct site_sum *site_sum_find(const struct region_sum *sum, const char *service)
 {
 	struct site_sum *site;
 
@@ -108,9 +108,9 @@ static struct site_sum *site_find(const struct region_sum *sum, const char *serv
 }
 
 /* Returns NULL without memory. */
-static struct site_sum *site_of(struct region_sum *sum, const char *service)
+static struct site_sum *site_sum_get(struct region_sum *sum, const char *service)
 {
-	struct site_sum *site = site_find(sum, service);
+	struct site_sum *site = site_sum_find(sum, service);
 
 	if (site)
 		return site;
@@ -128,7 +128,7 @@ static void region_add(struct region_sum *sum, const struct view_member *edge)
 		sum->located = edge;
 	for (size_t i = 0; i < edge->n_services && edge->state != MEMBER_LEFT; i++) {
 		const struct view_service *service = &edge->services[i];
-		struct site_sum *site = site_of(sum, service->name);
+		struct site_sum *site = site_sum_get(sum, service->name);
 
 		if (!site || !member_is_live(edge->state))
 			continue;
@@ -138,7 +138,7 @@ static void region_add(struct region_sum *sum, const struct view_member *edge)
 			continue;
 		site->n_serving++;
 		site->n_working += service->health != HEALTH_DOWN;
-		site->n_well += service->health == HEALTH_UP;
+		site->n_healthy += service->health == HEALTH_UP;
 	}
 }
 
@@ -151,12 +151,12 @@ static json_t *site_condition(const struct site_sum *site)
 	if (site->n_working == 0)
 		return condition_to_json(CONDITION_DOWN,
 					 "its edges report the service as unhealthy");
-	if (site->n_well < site->n_serving)
+	if (site->n_healthy < site->n_serving)
 		return condition_to_json(CONDITION_DEGRADED, "some of its origins are not up");
 	return condition_to_json(CONDITION_UP, NULL);
 }
 
-static void region_tell(json_t *overview, const char *name, const struct region_sum *sum)
+static void add_region_overview(json_t *overview, const char *name, const struct region_sum *sum)
 {
 	json_t *region = edges_json(&sum->edges);
 
@@ -214,14 +214,14 @@ static enum edge_state edge_state_of(const struct view_member *edge)
 	return n_down == edge->n_services ? EDGE_DOWN : EDGE_DEGRADED;
 }
 
-static int compare_rows(const void *a, const void *b)
+static int compare_edge_rows(const void *a, const void *b)
 {
 	const struct edge_row *x = a, *y = b;
-	int order = strcmp(x->member->region, y->member->region);
+	int cmp = strcmp(x->member->region, y->member->region);
 
-	if (order == 0)
-		order = (int)x->state - (int)y->state;
-	return order != 0 ? order : strcmp(x->member->name, y->member->name);
+	if (cmp == 0)
+		cmp = (int)x->state - (int)y->state;
+	return cmp != 0 ? cmp : strcmp(x->member->name, y->member->name);
 }
 
 /* Counts the sorted rows that are in the first row's region. */
@@ -267,7 +267,7 @@ static void list_edges(json_t *region, const struct edge_row *rows, size_t n_row
 }
 
 /* Returns false without memory. */
-static bool tell_members(json_t *overview, const struct view_member *members, size_t n_members)
+static bool add_member_overview(json_t *overview, const struct view_member *members, size_t n_members)
 {
 	CLEANUP(free_drop) struct edge_row *rows = calloc(n_members + 1, sizeof(*rows));
 	CLEANUP(arena_fini) struct arena arena;
@@ -284,7 +284,7 @@ static bool tell_members(json_t *overview, const struct view_member *members, si
 			json_object_set_new(object_at(overview, "gtms"), members[i].name,
 					    json_string(member_state_name(members[i].state)));
 	}
-	qsort(rows, n, sizeof(*rows), compare_rows);
+	qsort(rows, n, sizeof(*rows), compare_edge_rows);
 	size_t max = max_listed(rows, n);
 	for (size_t first = 0, length; first < n; first += length) {
 		const char *region = rows[first].member->region;
@@ -295,7 +295,7 @@ static bool tell_members(json_t *overview, const struct view_member *members, si
 			edges_add(&total, rows[i].member);
 			region_add(&sum, rows[i].member);
 		}
-		region_tell(overview, region, &sum);
+		add_region_overview(overview, region, &sum);
 		list_edges(json_object_get(object_at(overview, "regions"), region), rows + first,
 			   length, max);
 		TABLE_CLEAR(sum.sites);
@@ -307,18 +307,18 @@ static json_t *region_condition(json_t *services, const char *name, const json_t
 {
 	json_int_t n_edges = json_integer_value(json_object_get(region, "edges")),
 		   n_live = json_integer_value(json_object_get(region, "edges_live"));
-	enum condition best = CONDITION_DOWN, worst = CONDITION_UP;
+	enum site_state best = CONDITION_DOWN, worst = CONDITION_UP;
 	const char *key, *why = NULL;
 	json_t *service;
 
 	json_object_foreach(services, key, service)
 	{
 		const json_t *site = json_object_get(json_object_get(service, "regions"), name);
-		enum condition its = condition_of(site);
+		enum site_state state = condition_of(site);
 
-		best = MIN(best, its);
-		if (site && its > worst) {
-			worst = its;
+		best = MIN(best, state);
+		if (site && state > worst) {
+			worst = state;
 			why = json_string_value(json_object_get(site, "why"));
 		}
 	}
@@ -348,7 +348,7 @@ static bool is_up_everywhere(json_t *service)
 	return true;
 }
 
-static void leave_out(json_t *services, size_t max, bool also_troubled)
+static void omit_services(json_t *services, size_t max, bool also_unhealthy)
 {
 	const char *name;
 	json_t *service;
@@ -357,12 +357,12 @@ static void leave_out(json_t *services, size_t max, bool also_troubled)
 	json_object_foreach_safe(services, next, name, service)
 	{
 		if (json_object_size(services) > max &&
-		    (also_troubled || is_up_everywhere(service)))
+		    (also_unhealthy || is_up_everywhere(service)))
 			json_object_del(services, name);
 	}
 }
 
-static void conclude(json_t *overview)
+static void overview_finish(json_t *overview)
 {
 	json_t *regions = object_at(overview, "regions"),
 	       *services = object_at(overview, "services"), *region;
@@ -375,8 +375,8 @@ static void conclude(json_t *overview)
 		json_object_update_missing_new(region, edges_json(&(struct edges_sum){ 0 }));
 		json_object_update_new(region, region_condition(services, name, region));
 	}
-	leave_out(services, max, false);
-	leave_out(services, max, true);
+	omit_services(services, max, false);
+	omit_services(services, max, true);
 	json_object_set_new(overview, "services_left_out",
 			    json_integer((json_int_t)(n - json_object_size(services))));
 }
@@ -406,17 +406,17 @@ json_t *overview_new(const struct view *view, json_t *decided)
 	json_t *overview =
 		json_pack("{s:{}, s:[], s:[], s:[]}", "gtms", "overrides", "warnings", "events");
 
-	if (!tell_members(overview, view ? view->members : NULL, view ? view->n_members : 0) ||
+	if (!add_member_overview(overview, view ? view->members : NULL, view ? view->n_members : 0) ||
 	    (decided && json_object_update_recursive(overview, decided) < 0))
 		return NULL;
-	conclude(overview);
+	overview_finish(overview);
 	if (!view)
 		overview_warn(overview, "This member is in no cluster.");
 	if (view && view->is_regional)
 		overview_warn(overview, "This edge knows only the members of its own region.");
 	if (view && view->is_incomplete)
 		overview_warn(overview, "A large region has not reported all its edges yet.");
-	if (view && view->is_deaf)
+	if (view && view->is_isolated)
 		overview_warn(overview, "This member receives no gossip from any other. Members "
 					"shown as dead may be running.");
 	if (view)

@@ -9,7 +9,7 @@
 #include "core/base/json.h"
 
 /* The state of a region, or of a site (one service in one region). */
-enum condition {
+enum site_state {
 	CONDITION_UP,
 	CONDITION_DEGRADED,
 	CONDITION_DRAINED,
@@ -17,7 +17,7 @@ enum condition {
 	N_CONDITIONS
 };
 /* {"state": …, "why": …}; `why` may be NULL. Owned by the caller. */
-json_t *condition_to_json(enum condition condition, const char *why);
+json_t *condition_to_json(enum site_state condition, const char *why);
 
 /* Beyond this limit, services are omitted, starting with those that are up everywhere. */
 enum { OVERVIEW_MAX_SITES = 1024 };

@@ -7,9 +7,9 @@
 
 #include "core/admin/admin.h"
 
-struct clients_page;
+struct clients_handler;
 
 /* `is_allowed` is called for each request. Errors: -ENOMEM. */
-int clients_page_new(struct loop *loop, struct admin *admin, bool (*is_allowed)(void *arg),
-		     void *arg, struct clients_page **ret_page);
-void clients_page_free(struct clients_page *page); /* after admin stops; accepts NULL */
+int clients_handler_new(struct loop *loop, struct admin *admin, bool (*is_allowed)(void *arg),
+		     void *arg, struct clients_handler **ret_handler);
+void clients_handler_free(struct clients_handler *handler); /* after admin stops; accepts NULL */

@@ -7,7 +7,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
-static bool is_host(struct span host)
+static bool is_url_host(struct span host)
 {
 	for (size_t i = 0; i < host.len; i++) {
 		if (!isalnum(host.at[i]) && !strchr("-._", host.at[i]))
@@ -16,7 +16,7 @@ static bool is_host(struct span host)
 	return host.len > 0;
 }
 
-bool script_place_parse(const char *url, struct script_place *ret_place)
+bool script_parse_url(const char *url, struct script_endpoint *ret_endpoint)
 {
 	struct span rest = span_str(url), host = SPAN_NONE;
 	const bool is_tls = span_starts(rest, SPAN_LIT("https://"));
@@ -31,11 +31,11 @@ bool script_place_parse(const char *url, struct script_place *ret_place)
 	rest = span_from(rest, span_find(rest, '/') + 2);
 	rest = span_first(rest, span_find(rest, '/'));
 	span_cut(&rest, ':', &host);
-	if (!is_host(host) || host.len >= sizeof(ret_place->host) ||
+	if (!is_url_host(host) || host.len >= sizeof(ret_endpoint->host) ||
 	    (rest.at && !span_to_u64(rest, UINT16_MAX, &port)) || port == 0)
 		return false;
-	snprintf(ret_place->host, sizeof(ret_place->host), "%.*s", SPAN_FMT(host));
-	ret_place->port = (uint16_t)port;
+	snprintf(ret_endpoint->host, sizeof(ret_endpoint->host), "%.*s", SPAN_FMT(host));
+	ret_endpoint->port = (uint16_t)port;
 	return true;
 }
 
@@ -55,7 +55,7 @@ json_t *script_to_json(const struct script *script)
 bool script_from_json(json_t *json, struct script *ret_script)
 {
 	struct script script = { 0 };
-	struct script_place place;
+	struct script_endpoint endpoint;
 	json_int_t n_clients, timeout_ms, max_age_ms = 0;
 	const char *subnet = NULL;
 	int ipv6 = false;
@@ -68,7 +68,7 @@ bool script_from_json(json_t *json, struct script *ret_script)
 			&n_clients, "timeout_ms", &timeout_ms, "max_age_ms", &max_age_ms,
 			"skip_verify", &skip_verify, "bypass_cache", &bypass_cache) < 0)
 		return false;
-	if (!script_place_parse(script.url, &place) ||
+	if (!script_parse_url(script.url, &endpoint) ||
 	    (subnet && !prefix_parse(span_str(subnet), &script.subnet)))
 		return false;
 	if (n_clients < 1 || n_clients > SCRIPT_MAX_CLIENTS || timeout_ms < SCRIPT_MIN_TIMEOUT_MS ||

@@ -15,12 +15,12 @@ enum {
 	SCRIPT_MAX_BYTES = 96 * 1024,
 };
 
-struct script_place {
+struct script_endpoint {
 	char host[254];
 	uint16_t port;
 };
 /* Parses `http[s]://name[:port][/path]`. Returns false for any other URL. */
-bool script_place_parse(const char *url, struct script_place *ret_place);
+bool script_parse_url(const char *url, struct script_endpoint *ret_endpoint);
 
 /* The strings are borrowed. */
 struct script {

@@ -10,32 +10,32 @@
 #include "core/admin/admin.h"
 #include "daemon/drill/fault_lease.h"
 
-struct fault_point;
+struct fault_injector;
 
 /* Supplied by the edge or the GTM, and borrowed until fault_injector_free(). */
-struct fault_host {
-	struct calls *calls; /* also gives the loop, admin port and cluster */
+struct fault_hooks {
+	struct rpc *calls; /* also gives the loop, admin port and cluster */
 	struct sock_registry *socks;
 	/* Returns the current configuration. */
 	const struct drills_conf *(*conf)(void *arg);
 	/* Returns why the fault does not apply to this member, or NULL. It may set `notice_ms`. */
-	const char *(*judge)(struct fault_order *order, void *arg);
+	const char *(*validate)(struct fault_spec *spec, void *arg);
 	/* Applies `drains` and `level` every 100 ms, and zeros at the end. Errors are retried. */
-	int (*suffer)(const struct fault_effect *effect, void *arg);
+	int (*apply)(const struct fault_effect *effect, void *arg);
 	void *arg;
 };
 
 /* Errors: -ENOMEM. */
-int fault_point_new(const struct fault_host *host, struct fault_point **ret_point);
+int fault_injector_new(const struct fault_hooks *hooks, struct fault_injector **ret_inj);
 /* On a stop or an upgrade, closing ends the fault and refuses new ones. Call it before freeing
  * anything that the hooks use. Both functions accept NULL. */
-void fault_point_close(struct fault_point *point);
-void fault_point_free(struct fault_point *point);
+void fault_injector_close(struct fault_injector *inj);
+void fault_injector_free(struct fault_injector *inj);
 
 /* Ends the fault if it belongs to the drill `id`. */
-void fault_point_end(struct fault_point *point, const char *id, const char *why);
+void fault_injector_end(struct fault_injector *inj, const char *id, const char *why);
 /* Returns the fault, or JSON null. Owned by the caller. */
-json_t *fault_point_to_json(const struct fault_point *point);
+json_t *fault_injector_to_json(const struct fault_injector *inj);
 
 /* Parses the request's query. Returns false after answering with the error. */
-bool fault_order_of_request(struct admin_request *request, struct fault_order *ret_order);
+bool fault_spec_from_query(struct admin_request *request, struct fault_spec *ret_spec);

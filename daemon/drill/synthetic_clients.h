@@ -8,11 +8,11 @@
 
 #include "daemon/drill/synthetic_request.h"
 
-struct clients;
-typedef void (*clients_fn)(const struct visit *visit, void *arg);
+struct synthetic_clients;
+typedef void (*clients_fn)(const struct synthetic_request *req, void *arg);
 
 /* Borrows the script's strings until freed. fn runs for each finished request, unless the error was
  * local; it must not free the clients. Errors: -ENOMEM, -EINVAL (URL, resolvers). */
 int clients_new(struct loop *loop, const struct script *script, clients_fn fn, void *arg,
-		struct clients **ret_clients);
-void clients_free(struct clients *clients); /* accepts NULL */
+		struct synthetic_clients **ret_clients);
+void clients_free(struct synthetic_clients *clients); /* accepts NULL */

@@ -8,26 +8,26 @@
 #include "core/net/http_client.h"
 #include "daemon/drill/client_script.h"
 
-enum fate {
+enum request_outcome {
 #define OUTCOME(name, word, text) OUTCOME_##name,
 #include "daemon/drill/request_outcomes.def"
 #undef OUTCOME
 	N_OUTCOMES
 };
-const char *fate_word(enum fate fate);
-const char *fate_text(enum fate fate);
+const char *outcome_name(enum request_outcome outcome);
+const char *outcome_text(enum request_outcome outcome);
 /* The response's first captured header must be Age. */
-enum fate fate_of(const struct script *script, const struct fetch_response *response);
+enum request_outcome outcome_of_response(const struct script *script, const struct http_call_response *response);
 
-struct visit {
+struct synthetic_request {
 	mono_t at; /* when it was due */
 	uint32_t took_us;
 	uint8_t client;
-	enum fate fate;
+	enum request_outcome outcome;
 	char ip[IP_TEXT_MAX]; /* the server's address, or "" */
 	char error[128];      /* printable; "" if the outcome suffices */
 };
-void visit_set_error(struct visit *visit, const char *error);
+void synthetic_set_error(struct synthetic_request *req, const char *error);
 
-json_t *visit_to_json(const struct visit *visit, mono_t now);
-bool visit_from_json(json_t *json, mono_t now, struct visit *ret_visit); /* false: malformed */
+json_t *synthetic_to_json(const struct synthetic_request *req, mono_t now);
+bool synthetic_from_json(json_t *json, mono_t now, struct synthetic_request *ret_req); /* false: malformed */

@@ -29,7 +29,7 @@ const unsigned daemon_transitions[DAEMON_N_PHASES] = {
 	[DAEMON_DRAINING] = 1 << DAEMON_ENDED,
 };
 
-static void enter_phase(struct daemon *daemon, enum daemon_phase next)
+static void daemon_enter_phase(struct daemon *daemon, enum daemon_phase next)
 {
 	enum daemon_phase from = daemon->phase;
 
@@ -47,7 +47,7 @@ static void set_phase_timer(struct daemon *daemon, int64_t ms)
 
 bool daemon_is_settled(const struct daemon *daemon)
 {
-	return daemon->phase != DAEMON_STARTING && !sock_offer_has_heir(daemon->offer);
+	return daemon->phase != DAEMON_STARTING && !sock_offer_has_successor(daemon->offer);
 }
 
 /* ---- shutdown and binary upgrade ------------------------------------------------------------- */
@@ -56,7 +56,7 @@ static void daemon_end(struct daemon *daemon)
 {
 	if (daemon->phase == DAEMON_ENDED)
 		return;
-	enter_phase(daemon, DAEMON_ENDED);
+	daemon_enter_phase(daemon, DAEMON_ENDED);
 	loop_stop(daemon->start.loop);
 }
 
@@ -69,7 +69,7 @@ static void on_worker_drained(struct daemon *daemon)
 
 static void drain_workers(struct daemon *daemon)
 {
-	enter_phase(daemon, DAEMON_DRAINING);
+	daemon_enter_phase(daemon, DAEMON_DRAINING);
 	for (size_t i = 0; i < daemon->n_workers; i++)
 		worker_thread_drain(daemon->workers[i], on_worker_drained);
 	if (daemon->ops->phase_ms)
@@ -89,10 +89,10 @@ static void on_stop_signal(void *arg, bool at_once)
 	reload_stop(daemon->reload);
 	process_notify("STOPPING=1");
 	if (daemon->ops->phase_ms) {
-		enter_phase(daemon, DAEMON_NOTICE);
+		daemon_enter_phase(daemon, DAEMON_NOTICE);
 		set_phase_timer(daemon, daemon->ops->phase_ms(daemon->arg));
 	}
-	fault_point_close(daemon->faults);
+	fault_injector_close(daemon->faults);
 	if (daemon->phase != DAEMON_NOTICE)
 		drain_workers(daemon);
 }
@@ -101,7 +101,7 @@ static void on_stop_signal(void *arg, bool at_once)
  * and admits none afterwards. */
 static void end_notice(struct daemon *daemon)
 {
-	if (sock_offer_has_heir(daemon->offer)) {
+	if (sock_offer_has_successor(daemon->offer)) {
 		set_phase_timer(daemon, SUCCESSOR_POLL_MS);
 		return;
 	}
@@ -140,7 +140,7 @@ static void on_upgrade_complete(void *arg)
 	struct daemon *daemon = OBJ_CAST(struct daemon, arg, DAEMON_KIND);
 
 	MUST(daemon->phase != DAEMON_STARTING && !daemon->has_successor);
-	fault_point_close(daemon->faults);
+	fault_injector_close(daemon->faults);
 	if (daemon->cluster)
 		cluster_hand_over(TAKE(daemon->cluster));
 	reload_stop(daemon->reload);
@@ -173,7 +173,7 @@ int daemon_join_cluster(struct daemon *daemon, struct cluster_start start)
 	start.cluster = daemon->conf.cluster;
 	start.role = daemon->ops->role;
 	start.socks = daemon->socks;
-	start.reader = (struct cluster_reader){ &daemon->mailbox, calls_read, daemon->rpc };
+	start.direct_handler = (struct direct_msg_handler){ &daemon->mailbox, rpc_receive, daemon->rpc };
 	start.ret_view = &daemon->view;
 	int r = cluster_start(&start, &daemon->cluster);
 	if (r == 0)
@@ -196,14 +196,14 @@ static int start_serving(struct daemon *daemon)
 		return err_pass(r);
 	MUST(!daemon->cluster == !daemon->conf.cluster); /* start() has joined */
 	if (daemon->offer)
-		sock_offer_on_heir(daemon->offer, on_upgrade_begins);
+		sock_offer_on_successor(daemon->offer, on_upgrade_begins);
 	sock_drop_unclaimed(daemon->socks);
-	process_succeed(TAKE(daemon->predecessor));
+	process_finish_upgrade(TAKE(daemon->predecessor));
 	if (daemon->ops->announce)
 		daemon->ops->announce(daemon->arg);
 	process_ready(daemon->start.ready_fd);
 	reload_start(daemon->reload);
-	enter_phase(daemon, DAEMON_SERVING);
+	daemon_enter_phase(daemon, DAEMON_SERVING);
 	return 0;
 }
 
@@ -225,7 +225,7 @@ void daemon_serve(struct daemon *daemon)
 
 static void on_reload_signal(void *arg)
 {
-	reload_ask(OBJ_CAST(struct daemon, arg, DAEMON_KIND)->reload);
+	reload_request(OBJ_CAST(struct daemon, arg, DAEMON_KIND)->reload);
 }
 
 static void on_reopen_signal(void *arg)
@@ -252,7 +252,7 @@ static int init_process(struct daemon *daemon)
 		r = reload_new(daemon->start.loop, ops->reload, daemon->start.path,
 			       daemon->conf.file, daemon->arg, &daemon->reload);
 	if (r == 0)
-		r = crowd_counts_new(&daemon->conn_counts);
+		r = conn_counts_new(&daemon->conn_counts);
 	process_raise_fd_limit();
 	daemon->gauges = (struct metric_source){ .fn = ops->gauges, .arg = daemon->arg };
 	metric_source_add(&daemon->gauges);
@@ -277,13 +277,13 @@ static int open_admin_port(struct daemon *daemon)
 {
 	struct loop *loop = daemon->start.loop;
 	int r = admin_open(loop, daemon->socks, daemon->conf.admin, &daemon->admin);
-	const struct calls_setup rpc = {
+	const struct rpc_conf rpc = {
 		loop,         daemon->admin, daemon->conf.node, daemon->ops->role, &daemon->cluster,
 		&daemon->view
 	};
 
 	if (r == 0)
-		r = calls_new(&rpc, &daemon->rpc);
+		r = rpc_new(&rpc, &daemon->rpc);
 	const struct dashboard_setup dashboard = {
 		.loop = loop,
 		.admin = daemon->admin,
@@ -299,9 +299,9 @@ static int open_admin_port(struct daemon *daemon)
 	if (r == 0)
 		r = daemon->ops->add_routes(daemon->arg);
 	if (r == 0)
-		r = reload_pages(daemon->reload, daemon->admin);
-	daemon->keyring = (struct keyring_pages){ .cluster = rpc.cluster, .view = rpc.view };
-	return err_pass(r < 0 ? r : keyring_pages_open(daemon->admin, &daemon->keyring));
+		r = reload_add_routes(daemon->reload, daemon->admin);
+	daemon->keyring = (struct keyring_routes){ .cluster = rpc.cluster, .view = rpc.view };
+	return err_pass(r < 0 ? r : keyring_add_routes(daemon->admin, &daemon->keyring));
 }
 
 static int daemon_start(struct daemon *daemon)
@@ -313,7 +313,7 @@ static int daemon_start(struct daemon *daemon)
 	if (r == 0)
 		r = open_admin_port(daemon);
 	if (r == 0) /* drops privileges and enters the sandbox */
-		r = process_settle(daemon->process, daemon->conf.process, daemon->conf.file);
+		r = process_confine(daemon->process, daemon->conf.process, daemon->conf.file);
 	if (r == 0 && daemon->ops->prepare)
 		r = daemon->ops->prepare(daemon->arg);
 	if (r < 0)
@@ -363,7 +363,7 @@ enum process_exit daemon_run(struct daemon *daemon)
 void daemon_free(struct daemon *daemon)
 {
 	loop_timer_stop(&daemon->phase_timer);
-	fault_point_close(daemon->faults);
+	fault_injector_close(daemon->faults);
 	daemon->ops->stop(daemon->arg);
 	cluster_stop(TAKE(daemon->cluster));
 	sock_offer_close(TAKE(daemon->offer));
@@ -378,13 +378,13 @@ void daemon_free(struct daemon *daemon)
 	free(daemon->workers);
 	reload_free(daemon->reload);
 	watchdog_fini(&daemon->watchdog);
-	crowd_counts_free(daemon->conn_counts);
+	conn_counts_free(daemon->conn_counts);
 	daemon->ops->fini(daemon->arg);
-	sock_heir_give_up(daemon->predecessor, daemon->socks);
+	sock_successor_abort(daemon->predecessor, daemon->socks);
 	dashboard_free(daemon->dashboard);
 	admin_close(daemon->admin);
-	calls_free(daemon->rpc);
-	fault_point_free(daemon->faults);
+	rpc_free(daemon->rpc);
+	fault_injector_free(daemon->faults);
 	sock_registry_free(daemon->socks);
 	process_free(daemon->process);
 	metric_source_remove(&daemon->gauges);

@@ -52,19 +52,19 @@ struct daemon {
 	struct watchdog watchdog;
 	struct reload *reload;
 	struct sock_registry *socks;
-	struct sock_heir *predecessor; /* the old process, until this one serves; may be NULL */
+	struct sock_successor *predecessor; /* the old process, until this one serves; may be NULL */
 	struct sock_offer *offer;      /* of the sockets, to a new process; may be NULL */
 	bool has_successor;            /* a new process has taken over the sockets and serves */
 	struct admin *admin;           /* NULL after a binary upgrade */
-	struct calls *rpc;
+	struct rpc *rpc;
 	struct dashboard *dashboard;
-	struct keyring_pages keyring;
-	struct fault_point *faults; /* created by add_routes() */
+	struct keyring_routes keyring;
+	struct fault_injector *faults; /* created by add_routes() */
 	struct cluster *cluster;    /* NULL: none, not joined yet, or handed over */
 	struct view *view;          /* the latest; NULL: none yet */
 	struct worker_thread **workers;
 	size_t n_workers, n_drained;
-	struct crowd_counts *conn_counts; /* open connections by client, for all workers */
+	struct conn_counts *conn_counts; /* open connections by client, for all workers */
 };
 
 /* Hooks are required unless marked optional. Those that return int return 0 or -errno, and an error
@@ -75,7 +75,7 @@ struct daemon_ops {
 	const struct reload_program *reload;
 	const struct metric_def *metric_defs; /* for daemon->metrics */
 	size_t n_metrics;
-	void (*gauges)(struct metric_sheet *sheet, void *arg);
+	void (*gauges)(struct metric_scrape *sheet, void *arg);
 	json_t *(*overview)(void *arg); /* optional; the GTM's part of the dashboard */
 
 	/* Start-up, in this order. create() returns a zeroed daemon with `arg` and `conf` set, or

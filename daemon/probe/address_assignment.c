@@ -16,7 +16,7 @@
 enum { N_SHARDS = 32, N_FAMILIES = 2, MAX_REQUESTS = 8 };
 
 /* When a member has more targets than it may probe, the later classes are dropped first. */
-enum class { CLASS_FIRST_PORT, CLASS_EXPLICIT, CLASS_OTHER_PORT, N_CLASSES };
+enum target_class { CLASS_FIRST_PORT, CLASS_EXPLICIT, CLASS_OTHER_PORT, N_CLASSES };
 
 struct chooser {
 	const struct view *view;
@@ -27,33 +27,33 @@ struct chooser {
 	size_t n_found, n_http;
 	/* For the current request: */
 	const struct reach_request *request;
-	const struct ask *asks[REACH_MAX_CHECKS];
+	const struct probe_request *http_requests[REACH_MAX_CHECKS];
 	uint8_t ranks[REACH_MAX_REGIONS][N_FAMILIES][N_SHARDS]; /* plus 1; 0: not computed yet */
 	uint64_t sampled_regions;
 };
 
-static bool read_note(const struct view *view, const struct view_member *member,
-		      struct arena *arena, struct reach_note *ret_note)
+static bool read_member_reach(const struct view *view, const struct view_member *member,
+		      struct arena *arena, struct reach_record *ret_record)
 {
-	return vantage_may_look(view, member) &&
-	       reach_note_read(member->notes[NOTE_REACH], arena, ret_note);
+	return vantage_is_eligible(view, member) &&
+	       reach_record_read(member->records[RECORD_REACH], arena, ret_record);
 }
 
 static bool probes_ipv4(const struct view_member *member)
 {
-	return member->notes[NOTE_REACH].len > 0;
+	return member->records[RECORD_REACH].len > 0;
 }
 
 static bool probes_ipv6(const struct view_member *member)
 {
 	CLEANUP(arena_fini) struct arena arena;
-	struct reach_note note;
+	struct reach_record record;
 
 	arena_init(&arena, REACH_ARENA_BYTES);
-	return reach_note_read(member->notes[NOTE_REACH], &arena, &note) && note.has_ipv6;
+	return reach_record_read(member->records[RECORD_REACH], &arena, &record) && record.has_ipv6;
 }
 
-static bool is_ours(struct chooser *chooser, const struct reach_target *target, bool is_v6)
+static bool is_assigned_here(struct chooser *chooser, const struct reach_target *target, bool is_v6)
 {
 	const struct reach_check *check = target->check;
 	unsigned shard = (unsigned)(hash_fixed(addr_ip(&target->addr), 0) % N_SHARDS);
@@ -62,9 +62,9 @@ static bool is_ours(struct chooser *chooser, const struct reach_target *target, 
 
 	if (!*rank) {
 		snprintf(name, sizeof(name), "%u", shard);
-		size_t its = vantage_rank(chooser->vantages[is_v6], name,
+		size_t position = vantage_rank(chooser->vantages[is_v6], name,
 					  chooser->request->regions[target->region].name);
-		*rank = (uint8_t)(1 + MIN(its, (size_t)ASK_MAX_VANTAGE_POINTS));
+		*rank = (uint8_t)(1 + MIN(position, (size_t)PROBE_MAX_VANTAGE_POINTS));
 	}
 	return *rank <=
 	       (check && !check->is_http ? check->n_vantage_points : DEFAULT_PROBE_VANTAGE_POINTS);
@@ -80,20 +80,20 @@ static void sample_ipv6(struct chooser *chooser, const struct reach_target *targ
 	chooser->sampled_regions |= bit;
 }
 
-static void on_target(const struct reach_target *target, void *arg)
+static void on_reach_target(const struct reach_target *target, void *arg)
 {
 	struct chooser *chooser = arg;
 	const struct reach_check *check = target->check;
 	bool is_v6 = addr_ip(&target->addr).len == 16, is_http = check && check->is_http;
 	const struct assigned assigned = { *target,
-					   is_http ? chooser->asks[check - chooser->request->checks]
+					   is_http ? chooser->http_requests[check - chooser->request->checks]
 						   : NULL };
-	enum class class = target->is_first_port ? CLASS_FIRST_PORT : CLASS_OTHER_PORT;
+	enum target_class class = target->is_first_port ? CLASS_FIRST_PORT : CLASS_OTHER_PORT;
 	struct buf *list = &chooser->classes[check ? CLASS_EXPLICIT : class];
 
 	if (is_v6)
 		sample_ipv6(chooser, target);
-	if (!target->is_probed || (is_http && !assigned.ask) || !is_ours(chooser, target, is_v6))
+	if (!target->is_probed || (is_http && !assigned.request) || !is_assigned_here(chooser, target, is_v6))
 		return;
 	chooser->n_found++;
 	chooser->n_http += is_http;
@@ -102,19 +102,19 @@ static void on_target(const struct reach_target *target, void *arg)
 		buf_add(list, span_of(&assigned, sizeof(assigned)));
 }
 
-static void on_ask(const struct ask *ask, void *arg)
+static void on_http_check_request(const struct probe_request *request, void *arg)
 {
 	struct chooser *chooser = arg;
 
 	for (size_t i = 0; i < chooser->request->n_checks; i++) {
 		const struct reach_check *check = &chooser->request->checks[i];
 
-		if (check->port == ask->port && strcmp(check->service, ask->service) == 0)
-			chooser->asks[i] = ask;
+		if (check->port == request->port && strcmp(check->service, request->service) == 0)
+			chooser->http_requests[i] = request;
 	}
 }
 
-static void take_request(struct chooser *chooser, const struct view_member *gtm, struct span bytes)
+static void assign_request(struct chooser *chooser, const struct view_member *gtm, struct span bytes)
 {
 	const struct view *view = chooser->view;
 
@@ -122,17 +122,17 @@ static void take_request(struct chooser *chooser, const struct view_member *gtm,
 	if (!chooser->request)
 		return;
 	chooser->assignment->is_requested = true;
-	memset(chooser->asks, 0, sizeof(chooser->asks));
+	memset(chooser->http_requests, 0, sizeof(chooser->http_requests));
 	memset(chooser->ranks, 0, sizeof(chooser->ranks));
 	chooser->sampled_regions = 0;
-	asks_read(gtm->notes[NOTE_ASKS], chooser->arena, on_ask, chooser);
+	probe_requests_read(gtm->records[RECORD_PROBE_REQUESTS], chooser->arena, on_http_check_request, chooser);
 	/* Members start at different edges, so those with too many targets drop different ones. */
 	size_t first = hash_fixed(span_of(view->self.bytes, MEMBER_ID_BYTES), 0) % view->n_members;
-	(void)reach_targets_each(chooser->request, view, first, on_target, chooser);
+	(void)reach_targets_each(chooser->request, view, first, on_reach_target, chooser);
 }
 
 /* GTMs with the same configuration publish the same request. */
-static void take_requests(struct chooser *chooser)
+static void assign_requests(struct chooser *chooser)
 {
 	const struct view *view = chooser->view;
 	struct span taken[MAX_REQUESTS];
@@ -140,29 +140,29 @@ static void take_requests(struct chooser *chooser)
 
 	for (size_t i = 0; i < view->n_members && n_taken < MAX_REQUESTS; i++) {
 		const struct view_member *gtm = &view->members[i];
-		struct reach_note note;
+		struct reach_record record;
 		size_t at = 0;
 
-		if (!(gtm->roles & ROLE_GTM) || !read_note(view, gtm, chooser->arena, &note))
+		if (!(gtm->roles & ROLE_GTM) || !read_member_reach(view, gtm, chooser->arena, &record))
 			continue;
-		while (at < n_taken && !span_eq(taken[at], note.request))
+		while (at < n_taken && !span_eq(taken[at], record.request))
 			at++;
 		if (at < n_taken)
 			continue;
-		taken[n_taken++] = note.request;
-		take_request(chooser, gtm, note.request);
+		taken[n_taken++] = record.request;
+		assign_request(chooser, gtm, record.request);
 	}
 }
 
-static int gather(const struct chooser *chooser)
+static int merge_target_classes(const struct chooser *chooser)
 {
 	struct assignment *assignment = chooser->assignment;
-	size_t most = MIN(chooser->n_found, (size_t)REACH_MAX_RESULTS);
+	size_t max = MIN(chooser->n_found, (size_t)REACH_MAX_RESULTS);
 
-	assignment->all = arena_take(chooser->arena, (most + 1) * sizeof(struct assigned));
+	assignment->all = arena_take(chooser->arena, (max + 1) * sizeof(struct assigned));
 	for (size_t i = 0; i < N_CLASSES; i++) {
 		const struct buf *list = &chooser->classes[i];
-		size_t n = MIN(list->len / sizeof(struct assigned), most - assignment->n);
+		size_t n = MIN(list->len / sizeof(struct assigned), max - assignment->n);
 
 		if (list->failed || !assignment->all)
 			return err_new(-ENOMEM);
@@ -181,7 +181,7 @@ int assignment_make(const struct view *view, struct arena *arena, struct assignm
 	const struct view_member *self = view_member_by_id(view, &view->self);
 
 	*assignment = (struct assignment){ .n = 0 };
-	if (!self || !vantage_may_look(view, self))
+	if (!self || !vantage_is_eligible(view, self))
 		return 0;
 	for (size_t i = 0; i < N_CLASSES; i++)
 		buf_init(&chooser.classes[i], REACH_MAX_RESULTS * sizeof(struct assigned));
@@ -189,8 +189,8 @@ int assignment_make(const struct view *view, struct arena *arena, struct assignm
 	if (r == 0)
 		r = vantage_new_among(view, probes_ipv6, &chooser.vantages[1]);
 	if (r == 0) {
-		take_requests(&chooser);
-		r = gather(&chooser);
+		assign_requests(&chooser);
+		r = merge_target_classes(&chooser);
 	}
 	for (size_t i = 0; i < N_FAMILIES; i++)
 		vantage_free(chooser.vantages[i]);
@@ -199,44 +199,44 @@ int assignment_make(const struct view *view, struct arena *arena, struct assignm
 	return err_pass(r);
 }
 
-static uint64_t stamp_edge(const struct view_member *edge, bool has_checks, uint64_t stamp)
+static uint64_t hash_edge_targets(const struct view_member *edge, bool has_checks, uint64_t hash)
 {
 	for (size_t i = 0; i < edge->n_addresses; i++)
-		stamp = hash_fixed(addr_ip(&edge->addresses[i]), stamp);
+		hash = hash_fixed(addr_ip(&edge->addresses[i]), hash);
 	for (size_t i = 0; i < edge->ports.n; i++)
-		stamp = stamp * 31 +
+		hash = hash * 31 +
 			((uint64_t)edge->ports.at[i].port << 8 | edge->ports.at[i].addresses);
 	for (size_t i = 0; has_checks && i < edge->n_services; i++)
-		stamp = hash_fixed(span_str(edge->services[i].name),
-				   stamp + edge->services[i].health);
-	return stamp * 31 + (edge->draining ? 2U : 0U) + edge->ports.is_published;
+		hash = hash_fixed(span_str(edge->services[i].name),
+				   hash + edge->services[i].health);
+	return hash * 31 + (edge->draining ? 2U : 0U) + edge->ports.is_published;
 }
 
-uint64_t assignment_stamp(const struct view *view)
+uint64_t assignment_hash(const struct view *view)
 {
 	CLEANUP(arena_fini) struct arena arena;
-	uint64_t stamp = 0;
+	uint64_t hash = 0;
 	bool has_checks = false;
 
 	arena_init(&arena, REACH_ARENA_BYTES);
 	for (size_t i = 0; i < view->n_members; i++) {
 		const struct view_member *member = &view->members[i];
-		struct reach_note note;
+		struct reach_record record;
 
-		arena_empty(&arena);
-		if (!read_note(view, member, &arena, &note))
+		arena_reset(&arena);
+		if (!read_member_reach(view, member, &arena, &record))
 			continue;
-		const struct reach_request *request = reach_request_read(note.request, &arena);
+		const struct reach_request *request = reach_request_read(record.request, &arena);
 		has_checks |= request && request->n_checks > 0;
-		stamp = hash_fixed(span_of(member->id.bytes, MEMBER_ID_BYTES),
-				   stamp + note.has_ipv6);
-		stamp = hash_fixed(note.request, hash_fixed(member->notes[NOTE_ASKS], stamp));
+		hash = hash_fixed(span_of(member->id.bytes, MEMBER_ID_BYTES),
+				   hash + record.has_ipv6);
+		hash = hash_fixed(record.request, hash_fixed(member->records[RECORD_PROBE_REQUESTS], hash));
 	}
 	for (size_t i = 0; i < view->n_members; i++) {
 		const struct view_member *member = &view->members[i];
 
 		if (member_is_known_live(member))
-			stamp = stamp_edge(member, has_checks, stamp + (member->post == POST_WARD));
+			hash = hash_edge_targets(member, has_checks, hash + (member->gossip_role == GOSSIP_LOCAL));
 	}
-	return stamp;
+	return hash;
 }

@@ -15,7 +15,7 @@ enum {
 
 struct assigned {
 	struct reach_target target; /* its `edge` is borrowed from the view */
-	const struct ask *ask;      /* the HTTP request; NULL: a TCP probe */
+	const struct probe_request *request;      /* the HTTP request; NULL: a TCP probe */
 };
 
 struct assignment {
@@ -30,4 +30,4 @@ struct assignment {
 /* Allocates the result in `arena`. Errors: -ENOMEM. */
 int assignment_make(const struct view *view, struct arena *arena, struct assignment *assignment);
 /* Changes whenever the assignment may have changed. */
-uint64_t assignment_stamp(const struct view *view);
+uint64_t assignment_hash(const struct view *view);

@@ -21,7 +21,7 @@
 
 enum {
 	BURST_MS = 100,  /* of the rate limits */
-	GATHER_MS = 100, /* results that change together are published together */
+	BATCH_MS = 100, /* results that change together are published together */
 	RETRY_MS = 10000,
 	/* While its result is steady, an HTTP probe runs this much less often if the default probe
 	 * watches the same port. This spares the origins, also when they are overloaded. */
@@ -40,32 +40,32 @@ static const struct metric_def metric_defs[N_METRICS] = {
 };
 /* clang-format on */
 
-struct queue {
+struct probe_queue {
 	struct address_prober *prober;
-	TAILQ_HEAD(, target) waiting;
+	TAILQ_HEAD(, address_target) waiting;
 	size_t n_open, max_open, max_per_s;
 	mono_t next_at; /* the earliest time that the rate limit allows */
 	struct loop_timer timer;
 };
 
-enum phase { PHASE_IDLE, PHASE_WAITING, PHASE_IN_FLIGHT };
+enum probe_phase { PHASE_IDLE, PHASE_WAITING, PHASE_IN_FLIGHT };
 
-struct target {
+struct address_target {
 	uint32_t kind;
 	UT_hash_handle hh;
 	struct reach_result result;
 	bool has_result, is_assigned;
-	struct queue *queue;
+	struct probe_queue *queue;
 	struct addr addr;
-	const struct ask *ask; /* in the prober's arena; NULL: a TCP probe */
+	const struct probe_request *request; /* in the prober's arena; NULL: a TCP probe */
 	uint32_t interval_ms, timeout_ms;
 	uint32_t steady_interval_ms;
 	mono_t *passed_at; /* its slot in the prober */
-	enum phase phase;
+	enum probe_phase phase;
 	struct loop_timer due;
-	TAILQ_ENTRY(target) link;
+	TAILQ_ENTRY(address_target) link;
 	struct tcp_probe tcp;
-	struct look *look;
+	struct http_probe *probe;
 	mono_t began_at, first_failed_at;
 	uint32_t n_failed, n_passed; /* in a row, up to REACH_FALL and REACH_RISE */
 };
@@ -73,18 +73,18 @@ struct target {
 struct address_prober {
 	uint32_t kind;
 	struct loop *loop;
-	struct fetcher *fetcher;
+	struct http_client *fetcher;
 	prober_fn fn;
 	void *arg;
 	struct metric_block *metrics;
 	struct rng rng;
 	struct buf request;
-	uint64_t stamp;
+	uint64_t inputs_hash;
 	struct arena arena;
 	struct assignment assignment;
 	bool has_ipv6;
-	struct target *targets;
-	struct queue tcp, http;
+	struct address_target *targets;
+	struct probe_queue tcp, http;
 	/* When the last successful probe began, by a hash of its address family and service. */
 	mono_t passed_at[N_PASS_SLOTS];
 	struct loop_timer publish, route_check;
@@ -94,33 +94,33 @@ struct address_prober {
 static void publish_soon(struct address_prober *prober)
 {
 	mono_t at = mono_add_ms(loop_now(prober->loop),
-				MAX((unsigned)GATHER_MS, TABLE_COUNT(prober->targets)));
+				MAX((unsigned)BATCH_MS, TABLE_COUNT(prober->targets)));
 
 	loop_timer_set(&prober->publish, mono_min(prober->publish.at, at));
 }
 
-static void on_publish(void *arg)
+static void on_reach_publish(void *arg)
 {
 	struct address_prober *prober = OBJ_CAST(struct address_prober, arg, PROBER_KIND);
 	CLEANUP(free_drop)
 	struct reach_result *results = calloc(TABLE_COUNT(prober->targets) + 1, sizeof(*results));
-	CLEANUP(buf_fini) struct buf note;
-	struct target *target, *next;
+	CLEANUP(buf_fini) struct buf record;
+	struct address_target *target, *next;
 	size_t n = 0;
 	int r = results ? 0 : -ENOMEM;
 
-	buf_init(&note, NOTE_MAX_BYTES);
+	buf_init(&record, GOSSIP_RECORD_MAX_BYTES);
 	TABLE_FOREACH (prober->targets, target, next) {
 		if (results && target->has_result)
 			results[n++] = target->result;
 	}
 	if (r == 0 && (prober->assignment.is_requested || prober->request.len))
-		r = reach_note_pack(prober->has_ipv6, buf_span(&prober->request), results, n,
-				    &note);
+		r = reach_record_pack(prober->has_ipv6, buf_span(&prober->request), results, n,
+				    &record);
 	if (r >= 0) {
 		metric_set(prober->metrics, METRIC_LEFT_OUT,
 			   (int64_t)prober->assignment.n_left_out + r);
-		r = prober->fn(NOTE_REACH, buf_span(&note), prober->arg);
+		r = prober->fn(RECORD_REACH, buf_span(&record), prober->arg);
 	}
 	if (r < 0) {
 		LOG_WARN("probe.report", kv_err(r));
@@ -128,7 +128,7 @@ static void on_publish(void *arg)
 	}
 }
 
-static void set_result(struct target *target, enum reach_outcome outcome, bool is_confirmed)
+static void set_address_result(struct address_target *target, enum reach_outcome outcome, bool is_confirmed)
 {
 	struct reach_result *result = &target->result;
 
@@ -143,23 +143,23 @@ static void set_result(struct target *target, enum reach_outcome outcome, bool i
 	publish_soon(target->queue->prober);
 }
 
-static void withdraw_result(struct target *target)
+static void withdraw_result(struct address_target *target)
 {
 	if (target->has_result)
 		publish_soon(target->queue->prober);
 	target->has_result = false;
 }
 
-static void count_pass(struct target *target)
+static void count_address_pass(struct address_target *target)
 {
 	*target->passed_at = mono_max(*target->passed_at, target->began_at);
 	target->n_failed = 0;
 	target->n_passed += target->n_passed < REACH_RISE;
 	if (!target->has_result || target->n_passed == REACH_RISE)
-		set_result(target, REACH_OK, false);
+		set_address_result(target, REACH_OK, false);
 }
 
-static void count_failure(struct target *target, enum reach_outcome outcome)
+static void count_address_failure(struct address_target *target, enum reach_outcome outcome)
 {
 	struct address_prober *prober = target->queue->prober;
 	mono_t now = loop_now(prober->loop);
@@ -176,36 +176,36 @@ static void count_failure(struct target *target, enum reach_outcome outcome)
 	if (outcome == REACH_NO_ROUTE && !is_confirmed && !target->result.has_worked)
 		withdraw_result(target);
 	else
-		set_result(target, outcome, is_confirmed);
+		set_address_result(target, outcome, is_confirmed);
 }
 
-static void cancel(struct target *target)
+static void cancel_address_probe(struct address_target *target)
 {
 	if (target->phase == PHASE_WAITING)
 		TAILQ_REMOVE(&target->queue->waiting, target, link);
 	target->queue->n_open -= target->phase == PHASE_IN_FLIGHT;
 	target->phase = PHASE_IDLE;
 	tcp_probe_stop(&target->tcp);
-	look_free(TAKE(target->look));
+	http_probe_free(TAKE(target->probe));
 }
 
-static void wake(struct queue *queue)
+static void probe_queue_wake(struct probe_queue *queue)
 {
 	if (!TAILQ_EMPTY(&queue->waiting) && queue->n_open < queue->max_open)
 		loop_timer_set(&queue->timer, queue->next_at);
 }
 
 /* `result` is an enum reach_outcome, or negative for a local error. */
-static void on_result(int result, void *arg)
+static void on_address_result(int result, void *arg)
 {
-	struct target *target = OBJ_CAST(struct target, arg, TARGET_KIND);
+	struct address_target *target = OBJ_CAST(struct address_target, arg, TARGET_KIND);
 
-	cancel(target);
+	cancel_address_probe(target);
 	metric_add(target->queue->prober->metrics, METRIC_PROBES, 1);
 	if (result == REACH_OK) {
-		count_pass(target);
+		count_address_pass(target);
 	} else if (result > 0) {
-		count_failure(target, (enum reach_outcome)result);
+		count_address_failure(target, (enum reach_outcome)result);
 	} else {
 		target->n_failed = target->n_passed = 0;
 		withdraw_result(target);
@@ -215,60 +215,60 @@ static void on_result(int result, void *arg)
 	loop_timer_set(&target->due,
 		       mono_add_ms(target->began_at,
 				   is_steady ? target->steady_interval_ms : target->interval_ms));
-	wake(target->queue);
+	probe_queue_wake(target->queue);
 }
 
-static void on_look(const struct look_result *result, void *arg)
+static void on_address_http_result(const struct http_probe_result *result, void *arg)
 {
-	on_result(result->outcome == LOOK_BLIND ? -EIO : (int)result->detail, arg);
+	on_address_result(result->outcome == PROBE_INCONCLUSIVE ? -EIO : (int)result->detail, arg);
 }
 
-static void start(struct target *target)
+static void start_address_probe(struct address_target *target)
 {
 	struct address_prober *prober = target->queue->prober;
-	const struct ask_target one = { .addresses = { target->addr }, .n_addresses = 1 };
+	const struct probe_target one = { .addresses = { target->addr }, .n_addresses = 1 };
 
 	TAILQ_REMOVE(&target->queue->waiting, target, link);
 	target->queue->n_open++;
 	target->phase = PHASE_IN_FLIGHT;
 	target->began_at = loop_now(prober->loop);
-	if (!target->ask)
+	if (!target->request)
 		tcp_probe_start(&target->tcp, prober->loop, &target->addr, target->timeout_ms,
-				on_result, target);
-	else if (look_new(prober->fetcher, target->ask, &one, on_look, target, &target->look) < 0)
-		on_result(-ENOMEM, target);
+				on_address_result, target);
+	else if (http_probe_new(prober->fetcher, target->request, &one, on_address_http_result, target, &target->probe) < 0)
+		on_address_result(-ENOMEM, target);
 }
 
-static void on_queue(void *arg)
+static void on_probe_queue_timer(void *arg)
 {
-	struct queue *queue = arg;
+	struct probe_queue *queue = arg;
 	mono_t now = loop_now(queue->prober->loop);
 
 	queue->next_at = mono_max(queue->next_at, mono_add_ms(now, -BURST_MS));
 	while (!TAILQ_EMPTY(&queue->waiting) && queue->n_open < queue->max_open &&
 	       !mono_before(now, queue->next_at)) {
 		queue->next_at = mono_add_us(queue->next_at, 1000000 / (int64_t)queue->max_per_s);
-		start(TAILQ_FIRST(&queue->waiting));
+		start_address_probe(TAILQ_FIRST(&queue->waiting));
 	}
-	wake(queue);
+	probe_queue_wake(queue);
 }
 
 /* A target whose result is about to change does not wait behind the others. */
-static void on_due(void *arg)
+static void on_address_due(void *arg)
 {
-	struct target *target = OBJ_CAST(struct target, arg, TARGET_KIND);
+	struct address_target *target = OBJ_CAST(struct address_target, arg, TARGET_KIND);
 
 	target->phase = PHASE_WAITING;
 	if (target->n_failed > 0 && target->n_failed < REACH_FALL)
 		TAILQ_INSERT_HEAD(&target->queue->waiting, target, link);
 	else
 		TAILQ_INSERT_TAIL(&target->queue->waiting, target, link);
-	on_queue(target->queue);
+	on_probe_queue_timer(target->queue);
 }
 
-static void target_free(struct address_prober *prober, struct target *target)
+static void address_target_free(struct address_prober *prober, struct address_target *target)
 {
-	cancel(target);
+	cancel_address_probe(target);
 	withdraw_result(target);
 	loop_timer_stop(&target->due);
 	/* The analyzer assumes that a non-empty table may have no first item. */
@@ -277,10 +277,10 @@ static void target_free(struct address_prober *prober, struct target *target)
 }
 
 /* Returns NULL without memory. */
-static struct target *target_new(struct address_prober *prober, const struct reach_target *from,
-				 struct queue *queue)
+static struct address_target *address_target_new(struct address_prober *prober, const struct reach_target *from,
+				 struct probe_queue *queue)
 {
-	struct target *target = OBJ_NEW(struct target, TARGET_KIND);
+	struct address_target *target = OBJ_NEW(struct address_target, TARGET_KIND);
 	uint64_t slot = hash_fixed(from->check ? span_str(from->check->service) : SPAN_NONE,
 				   addr_ip(&from->addr).len);
 
@@ -294,33 +294,33 @@ static struct target *target_new(struct address_prober *prober, const struct rea
 	target->queue = queue;
 	target->addr = from->addr;
 	target->passed_at = &prober->passed_at[slot % N_PASS_SLOTS];
-	loop_timer_init(&target->due, prober->loop, on_due, target);
+	loop_timer_init(&target->due, prober->loop, on_address_due, target);
 	return target;
 }
 
 /* A target that stays keeps its history. */
-static void assign(struct address_prober *prober, const struct assigned *assigned)
+static void assign_address_target(struct address_prober *prober, const struct assigned *assigned)
 {
 	const struct reach_check *check = assigned->target.check;
-	struct queue *queue = assigned->ask ? &prober->http : &prober->tcp;
-	struct target *target;
+	struct probe_queue *queue = assigned->request ? &prober->http : &prober->tcp;
+	struct address_target *target;
 
 	TABLE_FIND(prober->targets, span_of(&assigned->target.key, sizeof(uint64_t)), target);
 	if (target && target->is_assigned)
 		return;
 	if (target && target->queue != queue)
-		target_free(prober, TAKE(target));
+		address_target_free(prober, TAKE(target));
 	if (!target)
-		target = target_new(prober, &assigned->target, queue);
+		target = address_target_new(prober, &assigned->target, queue);
 	if (!target)
 		return;
 	target->is_assigned = true;
-	target->ask = assigned->ask;
+	target->request = assigned->request;
 	target->interval_ms = check ? check->interval_ms : REACH_INTERVAL_MS;
 	target->timeout_ms = check ? check->timeout_ms : REACH_TIMEOUT_MS;
 	target->steady_interval_ms =
 		target->interval_ms *
-		(assigned->ask && assigned->target.has_default_probe ? RELAXED_FACTOR : 1);
+		(assigned->request && assigned->target.has_default_probe ? RELAXED_FACTOR : 1);
 
 	mono_t now = loop_now(prober->loop);
 	if (target->phase == PHASE_IDLE &&
@@ -345,25 +345,25 @@ static void on_route_check(void *arg)
 		loop_timer_set(&prober->route_check, mono_add_ms(loop_now(prober->loop), RETRY_MS));
 }
 
-void address_prober_take_view(struct address_prober *prober, const struct view *view)
+void address_prober_set_view(struct address_prober *prober, const struct view *view)
 {
 	struct assignment *assignment = &prober->assignment;
-	uint64_t stamp = assignment_stamp(view);
+	uint64_t hash = assignment_hash(view);
 	bool was_requested = assignment->is_requested, had_too_many = assignment->n_left_out;
-	struct target *target, *next;
+	struct address_target *target, *next;
 
-	if (stamp == prober->stamp)
+	if (hash == prober->inputs_hash)
 		return;
-	arena_empty(&prober->arena);
+	arena_reset(&prober->arena);
 	int r = assignment_make(view, &prober->arena, assignment);
-	prober->stamp = r == 0 ? stamp : 0;
+	prober->inputs_hash = r == 0 ? hash : 0;
 	TABLE_FOREACH (prober->targets, target, next)
 		target->is_assigned = false;
 	for (size_t i = 0; r == 0 && i < assignment->n; i++)
-		assign(prober, &assignment->all[i]);
+		assign_address_target(prober, &assignment->all[i]);
 	TABLE_FOREACH (prober->targets, target, next) {
 		if (!target->is_assigned)
-			target_free(prober, target);
+			address_target_free(prober, target);
 	}
 	if (assignment->n_left_out && !had_too_many)
 		LOG_WARN("probe.too_many", kv_uint("left_out", assignment->n_left_out),
@@ -374,29 +374,29 @@ void address_prober_take_view(struct address_prober *prober, const struct view *
 		publish_soon(prober);
 	metric_set(prober->metrics, METRIC_TARGETS, TABLE_COUNT(prober->targets));
 	on_route_check(prober);
-	wake(&prober->tcp);
-	wake(&prober->http);
+	probe_queue_wake(&prober->tcp);
+	probe_queue_wake(&prober->http);
 }
 
 int address_prober_set_request(struct address_prober *prober, struct span request)
 {
 	if (span_eq(request, buf_span(&prober->request)))
 		return 0;
-	buf_empty(&prober->request);
+	buf_reset(&prober->request);
 	buf_add(&prober->request, request);
 	publish_soon(prober);
 	return prober->request.failed ? err_new(-ENOMEM) : 0;
 }
 
-static void queue_init(struct queue *queue, struct address_prober *prober, size_t max_open,
+static void probe_queue_init(struct probe_queue *queue, struct address_prober *prober, size_t max_open,
 		       size_t max_per_s)
 {
-	*queue = (struct queue){ .prober = prober, .max_open = max_open, .max_per_s = max_per_s };
+	*queue = (struct probe_queue){ .prober = prober, .max_open = max_open, .max_per_s = max_per_s };
 	TAILQ_INIT(&queue->waiting);
-	loop_timer_init(&queue->timer, prober->loop, on_queue, queue);
+	loop_timer_init(&queue->timer, prober->loop, on_probe_queue_timer, queue);
 }
 
-int address_prober_new(struct loop *loop, struct fetcher *fetcher, prober_fn fn, void *arg,
+int address_prober_new(struct loop *loop, struct http_client *fetcher, prober_fn fn, void *arg,
 		       struct address_prober **ret_prober)
 {
 	struct address_prober *prober = OBJ_NEW(struct address_prober, PROBER_KIND);
@@ -410,10 +410,10 @@ int address_prober_new(struct loop *loop, struct fetcher *fetcher, prober_fn fn,
 	rng_seed_os(&prober->rng);
 	buf_init(&prober->request, REACH_MAX_REQUEST_BYTES);
 	arena_init(&prober->arena, ARENA_BYTES);
-	queue_init(&prober->tcp, prober, ADDRESS_PROBER_MAX_TCP_OPEN, ADDRESS_PROBER_MAX_TCP_PER_S);
-	queue_init(&prober->http, prober, ADDRESS_PROBER_MAX_HTTP_OPEN,
+	probe_queue_init(&prober->tcp, prober, ADDRESS_PROBER_MAX_TCP_OPEN, ADDRESS_PROBER_MAX_TCP_PER_S);
+	probe_queue_init(&prober->http, prober, ADDRESS_PROBER_MAX_HTTP_OPEN,
 		   ADDRESS_PROBER_MAX_HTTP_PER_S);
-	loop_timer_init(&prober->publish, loop, on_publish, prober);
+	loop_timer_init(&prober->publish, loop, on_reach_publish, prober);
 	loop_timer_init(&prober->route_check, loop, on_route_check, prober);
 	int r = metric_block_new(metric_defs, N_METRICS, NULL, &prober->metrics);
 	if (r < 0) {
@@ -426,12 +426,12 @@ int address_prober_new(struct loop *loop, struct fetcher *fetcher, prober_fn fn,
 
 void address_prober_free(struct address_prober *prober)
 {
-	struct target *target, *next;
+	struct address_target *target, *next;
 
 	if (!prober)
 		return;
 	TABLE_FOREACH (prober->targets, target, next)
-		target_free(prober, target);
+		address_target_free(prober, target);
 	MUST(prober->tcp.n_open == 0 && prober->http.n_open == 0);
 	loop_timer_stop(&prober->tcp.timer);
 	loop_timer_stop(&prober->http.timer);

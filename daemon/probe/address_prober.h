@@ -18,11 +18,11 @@ enum {
 struct address_prober;
 
 /* `fetcher` is borrowed. Errors: -ENOMEM. */
-int address_prober_new(struct loop *loop, struct fetcher *fetcher, prober_fn fn, void *arg,
+int address_prober_new(struct loop *loop, struct http_client *fetcher, prober_fn fn, void *arg,
 		       struct address_prober **ret_prober);
 void address_prober_free(struct address_prober *prober); /* accepts NULL */
 
 /* The view is borrowed for the call. */
-void address_prober_take_view(struct address_prober *prober, const struct view *view);
+void address_prober_set_view(struct address_prober *prober, const struct view *view);
 /* As prober_set_request(). */
 int address_prober_set_request(struct address_prober *prober, struct span request);

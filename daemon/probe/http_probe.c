@@ -11,32 +11,32 @@
 #include "core/conf/status_set.h"
 #include "daemon/probe/tcp_probe.h"
 
-#define LOOK_KIND OBJ_KIND('l', 'o', 'o', 'k')
+#define HTTP_PROBE_KIND OBJ_KIND('l', 'o', 'o', 'k')
 
 enum {
 	MAX_BODY_BYTES = 16 * 1024,
 	STALLED_MS = 1000, /* a timeout noticed this late means that the process stalled */
 };
 
-struct look {
+struct http_probe {
 	uint32_t kind;
 	struct status_set statuses;
 	uint32_t timeout_ms;
-	struct call {
-		struct look *look;
-		struct http_fetch *fetch; /* NULL: finished */
+	struct probe_attempt {
+		struct http_probe *probe;
+		struct http_call *fetch; /* NULL: finished */
 		struct addr addr;
-	} calls[ASK_MAX_ADDRESSES];
-	size_t n_out;
-	struct look_result result; /* the best so far */
-	look_fn fn;
+	} attempts[PROBE_MAX_ADDRESSES];
+	size_t n_pending;
+	struct http_probe_result result; /* the best so far */
+	http_probe_fn fn;
 	void *arg;
 };
 
-static struct look_result result_of(const struct call *call, enum look_outcome outcome,
+static struct http_probe_result probe_attempt_result(const struct probe_attempt *attempt, enum probe_outcome outcome,
 				    const char *reason)
 {
-	struct look_result result = { .outcome = outcome, .addr = call->addr };
+	struct http_probe_result result = { .outcome = outcome, .addr = attempt->addr };
 
 	/* The reason may quote an untrusted certificate. */
 	for (size_t i = 0; reason[i] && i + 1 < sizeof(result.reason); i++)
@@ -44,115 +44,115 @@ static struct look_result result_of(const struct call *call, enum look_outcome o
 	return result;
 }
 
-static struct look_result judge(const struct call *call, const struct fetch_response *response)
+static struct http_probe_result classify_probe_response(const struct probe_attempt *attempt, const struct http_call_response *response)
 {
-	const struct look *look = call->look;
+	const struct http_probe *probe = attempt->probe;
 	char status[32];
 
 	/* "Network is unreachable" from a remote router is a failure of the target. */
-	if (response->r == -ECONNREFUSED && !host_has_route(&call->addr))
-		return result_of(
-			call, LOOK_BLIND,
+	if (response->r == -ECONNREFUSED && !host_has_route(&attempt->addr))
+		return probe_attempt_result(
+			attempt, PROBE_INCONCLUSIVE,
 			"this host has no route to the address, or no free file descriptor");
-	if (response->r == -ETIMEDOUT && response->took_us / 1000 > look->timeout_ms + STALLED_MS)
-		return result_of(call, LOOK_BLIND, "the probing process was stalled");
+	if (response->r == -ETIMEDOUT && response->elapsed_us / 1000 > probe->timeout_ms + STALLED_MS)
+		return probe_attempt_result(attempt, PROBE_INCONCLUSIVE, "the probing process was stalled");
 	if (response->r < 0)
-		return result_of(call, response->is_our_fault ? LOOK_BLIND : LOOK_FAILS,
+		return probe_attempt_result(attempt, response->is_local_error ? PROBE_INCONCLUSIVE : PROBE_FAILED,
 				 response->error);
-	if (status_set_has(&look->statuses, response->status))
-		return result_of(call, LOOK_WORKS, "");
+	if (status_set_has(&probe->statuses, response->status))
+		return probe_attempt_result(attempt, PROBE_PASSED, "");
 	snprintf(status, sizeof(status), "status %ld", response->status);
-	return result_of(call, LOOK_FAILS, status);
+	return probe_attempt_result(attempt, PROBE_FAILED, status);
 }
 
-static enum reach_outcome failure_of(const struct fetch_response *response)
+static enum reach_outcome probe_failure_kind(const struct http_call_response *response)
 {
 	if (response->r == -ETIMEDOUT)
 		return REACH_TIMEOUT;
 	return response->r < 0 ? REACH_HTTP_FAILED : REACH_BAD_STATUS;
 }
 
-static void cancel_calls(struct look *look)
+static void cancel_probe_attempts(struct http_probe *probe)
 {
-	for (size_t i = 0; i < ARRAY_LEN(look->calls); i++) {
-		if (look->calls[i].fetch)
-			fetch_cancel(TAKE(look->calls[i].fetch));
+	for (size_t i = 0; i < ARRAY_LEN(probe->attempts); i++) {
+		if (probe->attempts[i].fetch)
+			http_call_cancel(TAKE(probe->attempts[i].fetch));
 	}
 }
 
-static void on_response(const struct fetch_response *response, void *arg)
+static void on_probe_response(const struct http_call_response *response, void *arg)
 {
-	struct call *call = arg;
-	struct look *look = OBJ_CAST(struct look, call->look, LOOK_KIND);
-	struct look_result result = judge(call, response);
+	struct probe_attempt *attempt = arg;
+	struct http_probe *probe = OBJ_CAST(struct http_probe, attempt->probe, HTTP_PROBE_KIND);
+	struct http_probe_result result = classify_probe_response(attempt, response);
 
-	call->fetch = NULL;
-	result.detail = result.outcome == LOOK_WORKS ? REACH_OK : failure_of(response);
-	if (look->result.outcome < result.outcome)
-		result = look->result;
-	look->result = result;
-	if (--look->n_out > 0 && result.outcome != LOOK_WORKS)
+	attempt->fetch = NULL;
+	result.detail = result.outcome == PROBE_PASSED ? REACH_OK : probe_failure_kind(response);
+	if (probe->result.outcome < result.outcome)
+		result = probe->result;
+	probe->result = result;
+	if (--probe->n_pending > 0 && result.outcome != PROBE_PASSED)
 		return;
-	cancel_calls(look);
-	look->fn(&result, look->arg);
+	cancel_probe_attempts(probe);
+	probe->fn(&result, probe->arg);
 }
 
-static int call_start(struct fetcher *fetcher, const struct ask *ask, struct call *call)
+static int probe_attempt_start(struct http_client *fetcher, const struct probe_request *query, struct probe_attempt *attempt)
 {
 	static const char *const headers[] = { "Meridian-Probe: 1", NULL };
-	char url[sizeof("https://:65535") + ASK_MAX_HOST_BYTES + ASK_MAX_PATH_BYTES];
-	const struct fetch_request request = {
+	char url[sizeof("https://:65535") + PROBE_MAX_HOST_BYTES + PROBE_MAX_PATH_BYTES];
+	const struct http_call_request request = {
 		.url = url,
 		.headers = headers,
-		.connect_to = &call->addr,
-		.ca_pem = ask->ca_pem,
-		.keep_authorities = true,
-		.insecure = !ask->verify,
-		.timeout_ms = ask->timeout_ms,
+		.connect_to = &attempt->addr,
+		.ca_pem = query->ca_pem,
+		.cache_ca_bundle = true,
+		.insecure = !query->verify,
+		.timeout_ms = query->timeout_ms,
 		.max_body_bytes = MAX_BODY_BYTES,
-		.cut_body = true,
+		.truncate_body = true,
 		.fresh_connection = true,
 	};
 
-	addr_set_port(&call->addr, ask->port);
-	snprintf(url, sizeof(url), "%s://%s:%u%s", ask->tls ? "https" : "http", ask->host,
-		 (unsigned)ask->port, ask->path);
-	return err_pass(fetch_start(fetcher, &request, on_response, call, &call->fetch));
+	addr_set_port(&attempt->addr, query->port);
+	snprintf(url, sizeof(url), "%s://%s:%u%s", query->tls ? "https" : "http", query->host,
+		 (unsigned)query->port, query->path);
+	return err_pass(http_call_start(fetcher, &request, on_probe_response, attempt, &attempt->fetch));
 }
 
-int look_new(struct fetcher *fetcher, const struct ask *ask, const struct ask_target *target,
-	     look_fn fn, void *arg, struct look **ret_look)
+int http_probe_new(struct http_client *fetcher, const struct probe_request *request, const struct probe_target *target,
+	     http_probe_fn fn, void *arg, struct http_probe **ret_probe)
 {
-	MUST(target->n_addresses > 0 && target->n_addresses <= ASK_MAX_ADDRESSES);
-	struct look *look = OBJ_NEW(struct look, LOOK_KIND);
-	if (!look)
+	MUST(target->n_addresses > 0 && target->n_addresses <= PROBE_MAX_ADDRESSES);
+	struct http_probe *probe = OBJ_NEW(struct http_probe, HTTP_PROBE_KIND);
+	if (!probe)
 		return err_new(-ENOMEM);
 
-	look->statuses = status_set_of(ask->statuses, ask->n_statuses);
-	if (ask->n_statuses == 0)
-		status_set_add(&look->statuses, (struct status_range){ 200, 499 });
-	look->timeout_ms = ask->timeout_ms;
-	look->result.outcome = LOOK_BLIND;
-	look->n_out = target->n_addresses;
-	look->fn = fn;
-	look->arg = arg;
+	probe->statuses = status_set_of(request->statuses, request->n_statuses);
+	if (request->n_statuses == 0)
+		status_set_add(&probe->statuses, (struct status_range){ 200, 499 });
+	probe->timeout_ms = request->timeout_ms;
+	probe->result.outcome = PROBE_INCONCLUSIVE;
+	probe->n_pending = target->n_addresses;
+	probe->fn = fn;
+	probe->arg = arg;
 	for (size_t i = 0; i < target->n_addresses; i++) {
-		look->calls[i] = (struct call){ .look = look, .addr = target->addresses[i] };
-		int r = call_start(fetcher, ask, &look->calls[i]);
+		probe->attempts[i] = (struct probe_attempt){ .probe = probe, .addr = target->addresses[i] };
+		int r = probe_attempt_start(fetcher, request, &probe->attempts[i]);
 		if (r < 0) {
-			look_free(look);
+			http_probe_free(probe);
 			return err_pass(r);
 		}
 	}
-	*ret_look = look;
+	*ret_probe = probe;
 	return 0;
 }
 
-void look_free(struct look *look)
+void http_probe_free(struct http_probe *probe)
 {
-	if (!look)
+	if (!probe)
 		return;
-	MUST(look->kind == LOOK_KIND);
-	cancel_calls(look);
-	OBJ_FREE(look);
+	MUST(probe->kind == HTTP_PROBE_KIND);
+	cancel_probe_attempts(probe);
+	OBJ_FREE(probe);
 }

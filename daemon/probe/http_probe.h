@@ -10,24 +10,24 @@
 #include "core/net/http_client.h"
 
 /* Among several addresses, the earliest outcome in this order wins. */
-enum look_outcome {
-	LOOK_WORKS,
-	LOOK_FAILS,
-	LOOK_BLIND, /* a local error, which does not count against the service */
+enum probe_outcome {
+	PROBE_PASSED,
+	PROBE_FAILED,
+	PROBE_INCONCLUSIVE, /* a local error, which does not count against the service */
 };
 
-enum { LOOK_REASON_MAX = 160 };
-struct look_result {
-	enum look_outcome outcome;
+enum { HTTP_PROBE_REASON_MAX = 160 };
+struct http_probe_result {
+	enum probe_outcome outcome;
 	enum reach_outcome detail;    /* unless PROBE_INCONCLUSIVE */
 	struct addr addr;             /* the address that gave the outcome */
-	char reason[LOOK_REASON_MAX]; /* printable; "" on success */
+	char reason[HTTP_PROBE_REASON_MAX]; /* printable; "" on success */
 };
 
-struct look;
-typedef void (*look_fn)(const struct look_result *result, void *arg);
+struct http_probe;
+typedef void (*http_probe_fn)(const struct http_probe_result *result, void *arg);
 
 /* Borrows nothing. fn runs once, from the loop, and may free the probe. Errors: -ENOMEM. */
-int look_new(struct fetcher *fetcher, const struct ask *ask, const struct ask_target *target,
-	     look_fn fn, void *arg, struct look **ret_look);
-void look_free(struct look *look); /* at any time; accepts NULL */
+int http_probe_new(struct http_client *fetcher, const struct probe_request *request, const struct probe_target *target,
+	     http_probe_fn fn, void *arg, struct http_probe **ret_probe);
+void http_probe_free(struct http_probe *probe); /* at any time; accepts NULL */

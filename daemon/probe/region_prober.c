@@ -20,21 +20,21 @@
 #include "daemon/probe/vantage_points.h"
 
 #define PROBER_KIND OBJ_KIND('p', 'r', 'b', 'r')
-#define WATCH_KIND  OBJ_KIND('p', 'w', 't', 'c')
+#define MONITOR_KIND  OBJ_KIND('p', 'w', 't', 'c')
 
 enum {
-	MAX_WATCHES = 1024,
-	MAX_LOOKS_PER_S = 50, /* a handshake takes milliseconds, and the thread has other work */
-	ASKS_BYTES = 16 * 1024 * 1024,
-	STALE_LOOKS = 3, /* a result expires after this many probes fail to refresh it */
-	GATHER_MS = 50,  /* results that change together are published together */
+	MAX_MONITORS = 1024,
+	MAX_PROBES_PER_S = 50, /* a handshake takes milliseconds, and the thread has other work */
+	ARENA_BYTES = 16 * 1024 * 1024,
+	STALE_PROBES = 3, /* a result expires after this many probes fail to refresh it */
+	BATCH_MS = 50,  /* results that change together are published together */
 	RETRY_MS = 10000,
 };
 
 enum {
-	METRIC_LOOKS,
+	METRIC_PROBES,
 	METRIC_FAILED,
-	METRIC_BLIND,
+	METRIC_INCONCLUSIVE,
 	METRIC_DELAYED,
 	METRIC_TARGETS,
 	METRIC_FAILING,
@@ -42,39 +42,39 @@ enum {
 };
 /* clang-format off */
 static const struct metric_def metric_defs[N_METRICS] = {
-	[METRIC_LOOKS]   = { "meridian_probe_looks_total",         METRIC_COUNTER, "Counts the probes (looks) that this member sent to a service in another region." },
+	[METRIC_PROBES]   = { "meridian_probe_looks_total",         METRIC_COUNTER, "Counts the probes (looks) that this member sent to a service in another region." },
 	[METRIC_FAILED]  = { "meridian_probe_looks_failed_total",  METRIC_COUNTER, "Counts probes (looks) of a service in another region that failed." },
-	[METRIC_BLIND]   = { "meridian_probe_looks_blind_total",   METRIC_COUNTER, "Counts probes (looks) that were inconclusive because of a problem on this host. They do not count against the probed region." },
+	[METRIC_INCONCLUSIVE]   = { "meridian_probe_looks_blind_total",   METRIC_COUNTER, "Counts probes (looks) that were inconclusive because of a problem on this host. They do not count against the probed region." },
 	[METRIC_DELAYED] = { "meridian_probe_looks_delayed_total", METRIC_COUNTER, "Counts probes (looks) that started late because too many were in flight." },
 	[METRIC_TARGETS] = { "meridian_probe_targets",             METRIC_GAUGE,   "Reports the number of service and region pairs that this member probes as a vantage point." },
 	[METRIC_FAILING] = { "meridian_probe_targets_failing",     METRIC_GAUGE,   "Reports the number of service and region pairs that have failed three consecutive probes from this member." },
 };
 /* clang-format on */
 
-struct flight {
-	struct watch *watch;
-	struct look *look; /* NULL: the slot is free */
+struct inflight_probe {
+	struct site_monitor *mon;
+	struct http_probe *probe; /* NULL: the slot is free */
 	mono_t began_at;
 	size_t n_addresses;
-	bool asks_all;
+	bool probes_all;
 };
 
-struct watch {
+struct site_monitor {
 	uint32_t kind;
 	UT_hash_handle hh;
 	uint64_t key;
 	struct prober *prober;
-	const struct ask *ask; /* in the prober's arena, like `target` */
-	const struct ask_target *target;
+	const struct probe_request *request; /* in the prober's arena, like `target` */
+	const struct probe_target *target;
 	struct loop_timer due, stale;
-	TAILQ_ENTRY(watch) link;
-	bool waits;
-	struct flight flights[SIGHT_MOST_FAILED];
-	size_t n_flights;
-	struct look_result last; /* zeroed: none yet */
+	TAILQ_ENTRY(site_monitor) link;
+	bool is_queued;
+	struct inflight_probe inflight[PROBE_MAX_FAILED];
+	size_t n_inflight;
+	struct http_probe_result last; /* zeroed: none yet */
 	uint32_t n_failed;       /* consecutive */
-	bool has_sight;
-	uint32_t n_failed_said;
+	bool has_result;
+	uint32_t n_failed_sent;
 };
 
 struct prober {
@@ -82,335 +82,335 @@ struct prober {
 	struct loop *loop;
 	prober_fn fn;
 	void *arg;
-	struct fetcher *fetcher;
+	struct http_client *fetcher;
 	struct address_prober *addresses;
 	struct metric_block *metrics;
 	struct rng rng;
-	uint64_t stamp; /* of the inputs that selected the monitors */
-	struct arena asks;
-	struct watch *watches;
-	TAILQ_HEAD(, watch) waiting;
+	uint64_t inputs_hash; /* of the inputs that selected the monitors */
+	struct arena arena;
+	struct site_monitor *monitors;
+	TAILQ_HEAD(, site_monitor) waiting;
 	size_t n_connections;
-	struct loop_timer say;
+	struct loop_timer publish;
 };
 
-static int64_t interval_ms(const struct watch *watch)
+static int64_t monitor_interval_ms(const struct site_monitor *mon)
 {
-	return MAX(watch->ask->interval_ms,
-		   TABLE_COUNT(watch->prober->watches) * MS_PER_S / MAX_LOOKS_PER_S);
+	return MAX(mon->request->interval_ms,
+		   TABLE_COUNT(mon->prober->monitors) * MS_PER_S / MAX_PROBES_PER_S);
 }
 
-static void say_within(struct prober *prober, int64_t ms)
+static void publish_within(struct prober *prober, int64_t ms)
 {
-	loop_timer_set(&prober->say,
-		       mono_min(prober->say.at, mono_add_ms(loop_now(prober->loop), ms)));
+	loop_timer_set(&prober->publish,
+		       mono_min(prober->publish.at, mono_add_ms(loop_now(prober->loop), ms)));
 }
 
 /* Drops results that exceed the record's size, so that the others do not go stale. */
-static int pack(const struct sight *sights, size_t n, struct buf *note)
+static int pack_site_results(const struct probe_result *results, size_t n, struct buf *record)
 {
-	size_t n_said = n;
+	size_t n_packed = n;
 	int r;
 
-	while ((r = sights_pack(sights, n_said, note)) == -EMSGSIZE)
-		n_said -= 1 + n_said / 8;
-	if (n_said < n)
-		LOG_WARN("probe.too_many", kv_uint("left_out", n - n_said));
+	while ((r = probe_results_pack(results, n_packed, record)) == -EMSGSIZE)
+		n_packed -= 1 + n_packed / 8;
+	if (n_packed < n)
+		LOG_WARN("probe.too_many", kv_uint("left_out", n - n_packed));
 	return err_pass(r);
 }
 
-static void on_say(void *arg)
+static void on_site_publish(void *arg)
 {
 	struct prober *prober = OBJ_CAST(struct prober, arg, PROBER_KIND);
-	struct sight sights[MAX_WATCHES];
-	CLEANUP(buf_fini) struct buf note;
-	struct watch *watch, *next;
+	struct probe_result results[MAX_MONITORS];
+	CLEANUP(buf_fini) struct buf record;
+	struct site_monitor *mon, *next;
 	int64_t n_failing = 0;
 	size_t n = 0;
 
-	buf_init(&note, NOTE_MAX_BYTES);
-	TABLE_FOREACH (prober->watches, watch, next) {
-		if (!watch->has_sight)
+	buf_init(&record, GOSSIP_RECORD_MAX_BYTES);
+	TABLE_FOREACH (prober->monitors, mon, next) {
+		if (!mon->has_result)
 			continue;
-		sights[n++] = (struct sight){ watch->ask->service, watch->target->region,
-					      watch->n_failed_said };
-		n_failing += watch->n_failed_said == SIGHT_MOST_FAILED;
+		results[n++] = (struct probe_result){ mon->request->service, mon->target->region,
+					      mon->n_failed_sent };
+		n_failing += mon->n_failed_sent == PROBE_MAX_FAILED;
 	}
 	metric_set(prober->metrics, METRIC_FAILING, n_failing);
-	int r = pack(sights, n, &note);
+	int r = pack_site_results(results, n, &record);
 	if (r == 0)
-		r = prober->fn(NOTE_SIGHTS, buf_span(&note), prober->arg);
+		r = prober->fn(RECORD_PROBE_RESULTS, buf_span(&record), prober->arg);
 	if (r < 0) {
 		LOG_WARN("probe.report", kv_err(r));
-		say_within(prober, RETRY_MS);
+		publish_within(prober, RETRY_MS);
 	}
 }
 
-#define KV_WATCH(watch)                                                                            \
-	kv_str("service", (watch)->ask->service), kv_str("region", (watch)->target->region),       \
+#define KV_MONITOR(watch)                                                                            \
+	kv_str("service", (watch)->request->service), kv_str("region", (watch)->target->region),       \
 		kv_addr("address", &(watch)->last.addr)
 
-static void renew_sight(struct watch *watch)
+static void refresh_site_result(struct site_monitor *mon)
 {
-	int64_t life_ms = STALE_LOOKS * (interval_ms(watch) + watch->ask->timeout_ms);
+	int64_t ttl_ms = STALE_PROBES * (monitor_interval_ms(mon) + mon->request->timeout_ms);
 
-	loop_timer_set(&watch->stale, mono_add_ms(loop_now(watch->prober->loop), life_ms));
-	if (watch->has_sight && watch->n_failed_said == watch->n_failed)
+	loop_timer_set(&mon->stale, mono_add_ms(loop_now(mon->prober->loop), ttl_ms));
+	if (mon->has_result && mon->n_failed_sent == mon->n_failed)
 		return;
-	if (watch->n_failed == SIGHT_MOST_FAILED)
-		LOG_WARN("probe.fails", KV_WATCH(watch), kv_str("reason", watch->last.reason));
-	else if (watch->n_failed == 0 && watch->n_failed_said == SIGHT_MOST_FAILED)
-		LOG_INFO("probe.works", KV_WATCH(watch));
-	watch->has_sight = true;
-	watch->n_failed_said = watch->n_failed;
-	say_within(watch->prober, GATHER_MS);
+	if (mon->n_failed == PROBE_MAX_FAILED)
+		LOG_WARN("probe.fails", KV_MONITOR(mon), kv_str("reason", mon->last.reason));
+	else if (mon->n_failed == 0 && mon->n_failed_sent == PROBE_MAX_FAILED)
+		LOG_INFO("probe.works", KV_MONITOR(mon));
+	mon->has_result = true;
+	mon->n_failed_sent = mon->n_failed;
+	publish_within(mon->prober, BATCH_MS);
 }
 
-static void on_stale(void *arg)
+static void on_site_result_stale(void *arg)
 {
-	struct watch *watch = OBJ_CAST(struct watch, arg, WATCH_KIND);
+	struct site_monitor *mon = OBJ_CAST(struct site_monitor, arg, MONITOR_KIND);
 
-	watch->has_sight = false;
-	watch->n_failed = 0;
-	say_within(watch->prober, GATHER_MS);
+	mon->has_result = false;
+	mon->n_failed = 0;
+	publish_within(mon->prober, BATCH_MS);
 }
 
-static void land(struct flight *flight)
+static void end_site_probe(struct inflight_probe *slot)
 {
-	look_free(TAKE(flight->look));
-	flight->watch->n_flights--;
-	flight->watch->prober->n_connections -= flight->n_addresses;
+	http_probe_free(TAKE(slot->probe));
+	slot->mon->n_inflight--;
+	slot->mon->prober->n_connections -= slot->n_addresses;
 }
 
-static void land_before(struct watch *watch, mono_t at)
+static void end_probes_before(struct site_monitor *mon, mono_t at)
 {
-	for (size_t i = 0; i < ARRAY_LEN(watch->flights); i++) {
-		if (watch->flights[i].look && mono_before(watch->flights[i].began_at, at))
-			land(&watch->flights[i]);
+	for (size_t i = 0; i < ARRAY_LEN(mon->inflight); i++) {
+		if (mon->inflight[i].probe && mono_before(mon->inflight[i].began_at, at))
+			end_site_probe(&mon->inflight[i]);
 	}
 }
 
-static void start_waiting(struct prober *prober);
+static void start_queued_probes(struct prober *prober);
 
-static void on_look(const struct look_result *result, void *arg)
+static void on_site_probe_done(const struct http_probe_result *result, void *arg)
 {
-	struct flight *flight = arg;
-	struct watch *watch = OBJ_CAST(struct watch, flight->watch, WATCH_KIND);
-	struct prober *prober = watch->prober;
-	bool was_blind = watch->last.outcome == LOOK_BLIND;
+	struct inflight_probe *slot = arg;
+	struct site_monitor *mon = OBJ_CAST(struct site_monitor, slot->mon, MONITOR_KIND);
+	struct prober *prober = mon->prober;
+	bool was_inconclusive = mon->last.outcome == PROBE_INCONCLUSIVE;
 
-	land(flight);
-	watch->last = *result;
-	metric_add(prober->metrics, METRIC_LOOKS, 1);
+	end_site_probe(slot);
+	mon->last = *result;
+	metric_add(prober->metrics, METRIC_PROBES, 1);
 	switch (result->outcome) {
-	case LOOK_WORKS:
-		land_before(watch, flight->began_at);
-		watch->n_failed = 0;
-		renew_sight(watch);
+	case PROBE_PASSED:
+		end_probes_before(mon, slot->began_at);
+		mon->n_failed = 0;
+		refresh_site_result(mon);
 		break;
-	case LOOK_FAILS:
+	case PROBE_FAILED:
 		metric_add(prober->metrics, METRIC_FAILED, 1);
-		watch->n_failed += watch->n_failed < SIGHT_MOST_FAILED;
-		if (flight->asks_all)
-			renew_sight(watch);
+		mon->n_failed += mon->n_failed < PROBE_MAX_FAILED;
+		if (slot->probes_all)
+			refresh_site_result(mon);
 		break;
-	case LOOK_BLIND:
-		metric_add(prober->metrics, METRIC_BLIND, 1);
-		if (!was_blind)
-			LOG_WARN("probe.blind", KV_WATCH(watch), kv_str("reason", result->reason));
+	case PROBE_INCONCLUSIVE:
+		metric_add(prober->metrics, METRIC_INCONCLUSIVE, 1);
+		if (!was_inconclusive)
+			LOG_WARN("probe.blind", KV_MONITOR(mon), kv_str("reason", result->reason));
 		break;
 	}
-	start_waiting(prober);
+	start_queued_probes(prober);
 }
 
-static struct ask_target whom_to_ask(const struct watch *watch)
+static struct probe_target select_probe_target(const struct site_monitor *mon)
 {
-	const struct ask_target *all = watch->target;
-	bool is_well = watch->last.outcome == LOOK_WORKS && watch->n_flights == 0;
+	const struct probe_target *all = mon->target;
+	bool is_healthy = mon->last.outcome == PROBE_PASSED && mon->n_inflight == 0;
 
-	for (size_t i = 0; is_well && i < all->n_addresses; i++) {
-		if (addr_ip_eq(&all->addresses[i], &watch->last.addr))
-			return (struct ask_target){ all->region, { all->addresses[i] }, 1 };
+	for (size_t i = 0; is_healthy && i < all->n_addresses; i++) {
+		if (addr_ip_eq(&all->addresses[i], &mon->last.addr))
+			return (struct probe_target){ all->region, { all->addresses[i] }, 1 };
 	}
 	return *all;
 }
 
-static void start(struct watch *watch)
+static void start_site_probe(struct site_monitor *mon)
 {
-	struct prober *prober = watch->prober;
-	const struct ask_target target = whom_to_ask(watch);
-	struct flight *flight = watch->flights;
+	struct prober *prober = mon->prober;
+	const struct probe_target target = select_probe_target(mon);
+	struct inflight_probe *slot = mon->inflight;
 
-	MUST(watch->n_flights < ARRAY_LEN(watch->flights));
-	while (flight->look)
-		flight++;
-	*flight = (struct flight){ .watch = watch,
+	MUST(mon->n_inflight < ARRAY_LEN(mon->inflight));
+	while (slot->probe)
+		slot++;
+	*slot = (struct inflight_probe){ .mon = mon,
 				   .began_at = loop_now(prober->loop),
 				   .n_addresses = target.n_addresses,
-				   .asks_all = target.n_addresses == watch->target->n_addresses };
-	int r = look_new(prober->fetcher, watch->ask, &target, on_look, flight, &flight->look);
+				   .probes_all = target.n_addresses == mon->target->n_addresses };
+	int r = http_probe_new(prober->fetcher, mon->request, &target, on_site_probe_done, slot, &slot->probe);
 	if (r < 0) {
-		LOG_WARN("probe.blind", KV_WATCH(watch), kv_err(r));
+		LOG_WARN("probe.blind", KV_MONITOR(mon), kv_err(r));
 		return;
 	}
-	watch->n_flights++;
-	prober->n_connections += flight->n_addresses;
+	mon->n_inflight++;
+	prober->n_connections += slot->n_addresses;
 }
 
-static void start_waiting(struct prober *prober)
+static void start_queued_probes(struct prober *prober)
 {
 	while (!TAILQ_EMPTY(&prober->waiting) &&
-	       prober->n_connections + ASK_MAX_ADDRESSES <= PROBER_MAX_CONNECTIONS) {
-		struct watch *watch = TAILQ_FIRST(&prober->waiting);
+	       prober->n_connections + PROBE_MAX_ADDRESSES <= PROBER_MAX_CONNECTIONS) {
+		struct site_monitor *mon = TAILQ_FIRST(&prober->waiting);
 
-		TAILQ_REMOVE(&prober->waiting, watch, link);
-		watch->waits = false;
-		start(watch);
+		TAILQ_REMOVE(&prober->waiting, mon, link);
+		mon->is_queued = false;
+		start_site_probe(mon);
 	}
 }
 
 /* Runs only as many probes at once as can confirm a failure; then one, to detect recovery. */
-static void on_due(void *arg)
+static void on_monitor_due(void *arg)
 {
-	struct watch *watch = OBJ_CAST(struct watch, arg, WATCH_KIND);
-	struct prober *prober = watch->prober;
+	struct site_monitor *mon = OBJ_CAST(struct site_monitor, arg, MONITOR_KIND);
+	struct prober *prober = mon->prober;
 
-	loop_timer_set(&watch->due, mono_add_ms(loop_now(prober->loop), interval_ms(watch)));
-	if (watch->waits ||
-	    (watch->n_flights > 0 && watch->n_flights + watch->n_failed >= SIGHT_MOST_FAILED))
+	loop_timer_set(&mon->due, mono_add_ms(loop_now(prober->loop), monitor_interval_ms(mon)));
+	if (mon->is_queued ||
+	    (mon->n_inflight > 0 && mon->n_inflight + mon->n_failed >= PROBE_MAX_FAILED))
 		return;
-	watch->waits = true;
-	TAILQ_INSERT_TAIL(&prober->waiting, watch, link);
-	start_waiting(prober);
-	metric_add(prober->metrics, METRIC_DELAYED, watch->waits);
+	mon->is_queued = true;
+	TAILQ_INSERT_TAIL(&prober->waiting, mon, link);
+	start_queued_probes(prober);
+	metric_add(prober->metrics, METRIC_DELAYED, mon->is_queued);
 }
 
 /* Returns NULL at MAX_MONITORS or without memory. */
-static struct watch *watch_new(struct prober *prober, uint64_t key)
+static struct site_monitor *monitor_new(struct prober *prober, uint64_t key)
 {
-	struct watch *watch = TABLE_COUNT(prober->watches) < MAX_WATCHES
-				      ? OBJ_NEW(struct watch, WATCH_KIND)
+	struct site_monitor *mon = TABLE_COUNT(prober->monitors) < MAX_MONITORS
+				      ? OBJ_NEW(struct site_monitor, MONITOR_KIND)
 				      : NULL;
 
-	if (!watch)
+	if (!mon)
 		return NULL;
-	watch->key = key;
-	watch->prober = prober;
-	if (!TABLE_ADD(prober->watches, span_of(&watch->key, sizeof(key)), watch)) {
-		OBJ_FREE(watch);
+	mon->key = key;
+	mon->prober = prober;
+	if (!TABLE_ADD(prober->monitors, span_of(&mon->key, sizeof(key)), mon)) {
+		OBJ_FREE(mon);
 		return NULL;
 	}
-	loop_timer_init(&watch->stale, prober->loop, on_stale, watch);
-	loop_timer_init(&watch->due, prober->loop, on_due, watch);
-	return watch;
+	loop_timer_init(&mon->stale, prober->loop, on_site_result_stale, mon);
+	loop_timer_init(&mon->due, prober->loop, on_monitor_due, mon);
+	return mon;
 }
 
 /* A new monitor, or one whose interval shrank, starts at a random point of its interval. */
-static void watch_schedule(struct prober *prober, struct watch *watch)
+static void monitor_schedule(struct prober *prober, struct site_monitor *mon)
 {
 	mono_t now = loop_now(prober->loop);
-	int64_t ms = interval_ms(watch);
+	int64_t ms = monitor_interval_ms(mon);
 
-	if (mono_before(mono_add_ms(now, ms), watch->due.at))
-		loop_timer_set(&watch->due,
+	if (mono_before(mono_add_ms(now, ms), mon->due.at))
+		loop_timer_set(&mon->due,
 			       mono_add_ms(now, (int64_t)rng_below(&prober->rng, (uint64_t)ms)));
 }
 
-static void watch_free(struct prober *prober, struct watch *watch)
+static void monitor_free(struct prober *prober, struct site_monitor *mon)
 {
-	if (watch->has_sight)
-		say_within(prober, GATHER_MS);
-	if (watch->waits)
-		TAILQ_REMOVE(&prober->waiting, watch, link);
-	land_before(watch, MONO_NEVER);
-	loop_timer_stop(&watch->due);
-	loop_timer_stop(&watch->stale);
+	if (mon->has_result)
+		publish_within(prober, BATCH_MS);
+	if (mon->is_queued)
+		TAILQ_REMOVE(&prober->waiting, mon, link);
+	end_probes_before(mon, MONO_NEVER);
+	loop_timer_stop(&mon->due);
+	loop_timer_stop(&mon->stale);
 	/* The analyzer assumes that a non-empty table may have no first item. */
-	TABLE_DELETE(prober->watches, watch); /* NOLINT(clang-analyzer-core.NullDereference) */
-	OBJ_FREE(watch);
+	TABLE_DELETE(prober->monitors, mon); /* NOLINT(clang-analyzer-core.NullDereference) */
+	OBJ_FREE(mon);
 }
 
-struct choosing {
+struct monitor_selection {
 	struct prober *prober;
 	struct vantage *vantage;
 	size_t n_left_out;
 };
 
-static void on_ask(const struct ask *ask, void *arg)
+static void on_site_probe_request(const struct probe_request *request, void *arg)
 {
-	struct choosing *choosing = arg;
+	struct monitor_selection *selection = arg;
 
-	for (size_t i = 0; i < ask->n_targets; i++) {
-		const char *region = ask->targets[i]->region;
-		uint64_t key = hash_fixed(span_str(region), hash_keyed(span_str(ask->service)));
-		struct watch *watch;
+	for (size_t i = 0; i < request->n_targets; i++) {
+		const char *region = request->targets[i]->region;
+		uint64_t key = hash_fixed(span_str(region), hash_keyed(span_str(request->service)));
+		struct site_monitor *mon;
 
-		TABLE_FIND(choosing->prober->watches, span_of(&key, sizeof(key)), watch);
-		if ((watch && watch->ask) || !vantage_is_ours(choosing->vantage, ask->service,
-							      region, ask->n_vantage_points))
+		TABLE_FIND(selection->prober->monitors, span_of(&key, sizeof(key)), mon);
+		if ((mon && mon->request) || !vantage_is_selected(selection->vantage, request->service,
+							      region, request->n_vantage_points))
 			continue;
-		if (!watch)
-			watch = watch_new(choosing->prober, key);
-		if (!watch) {
-			choosing->n_left_out++;
+		if (!mon)
+			mon = monitor_new(selection->prober, key);
+		if (!mon) {
+			selection->n_left_out++;
 			continue;
 		}
-		watch->ask = ask;
-		watch->target = ask->targets[i];
+		mon->request = request;
+		mon->target = request->targets[i];
 	}
 }
 
-static uint64_t stamp_of(const struct view *view)
+static uint64_t hash_probe_requests(const struct view *view)
 {
-	uint64_t stamp = 0;
+	uint64_t hash = 0;
 
 	for (size_t i = 0; i < view->n_members; i++) {
 		const struct view_member *member = &view->members[i];
 
-		if (vantage_may_look(view, member))
-			stamp = hash_fixed(
-				member->notes[NOTE_ASKS],
-				hash_fixed(span_of(member->id.bytes, MEMBER_ID_BYTES), stamp));
+		if (vantage_is_eligible(view, member))
+			hash = hash_fixed(
+				member->records[RECORD_PROBE_REQUESTS],
+				hash_fixed(span_of(member->id.bytes, MEMBER_ID_BYTES), hash));
 	}
-	return stamp;
+	return hash;
 }
 
 /* If GTMs differ on a site, the first by id wins. A monitor that stays keeps its history. */
-void prober_take_view(struct prober *prober, const struct view *view)
+void prober_set_view(struct prober *prober, const struct view *view)
 {
-	struct choosing choosing = { .prober = prober };
-	uint64_t stamp = stamp_of(view);
+	struct monitor_selection selection = { .prober = prober };
+	uint64_t hash = hash_probe_requests(view);
 	struct span before = SPAN_NONE;
-	struct watch *watch, *next;
+	struct site_monitor *mon, *next;
 
 	MUST(prober->kind == PROBER_KIND);
-	address_prober_take_view(prober->addresses, view);
-	if (stamp == prober->stamp || vantage_new(view, &choosing.vantage) < 0)
+	address_prober_set_view(prober->addresses, view);
+	if (hash == prober->inputs_hash || vantage_new(view, &selection.vantage) < 0)
 		return;
-	prober->stamp = stamp;
-	TABLE_FOREACH (prober->watches, watch, next)
-		watch->ask = NULL;
-	arena_empty(&prober->asks);
+	prober->inputs_hash = hash;
+	TABLE_FOREACH (prober->monitors, mon, next)
+		mon->request = NULL;
+	arena_reset(&prober->arena);
 	for (size_t i = 0; i < view->n_members; i++) {
-		struct span note = view->members[i].notes[NOTE_ASKS];
+		struct span record = view->members[i].records[RECORD_PROBE_REQUESTS];
 
-		if (note.len == 0 || !vantage_may_look(view, &view->members[i]) ||
-		    span_eq(note, before))
+		if (record.len == 0 || !vantage_is_eligible(view, &view->members[i]) ||
+		    span_eq(record, before))
 			continue;
-		asks_read(note, &prober->asks, on_ask, &choosing);
-		before = note;
+		probe_requests_read(record, &prober->arena, on_site_probe_request, &selection);
+		before = record;
 	}
-	vantage_free(choosing.vantage);
-	TABLE_FOREACH (prober->watches, watch, next) {
-		if (!watch->ask)
-			watch_free(prober, watch);
+	vantage_free(selection.vantage);
+	TABLE_FOREACH (prober->monitors, mon, next) {
+		if (!mon->request)
+			monitor_free(prober, mon);
 	}
-	TABLE_FOREACH (prober->watches, watch, next)
-		watch_schedule(prober, watch);
-	if (choosing.n_left_out > 0)
-		LOG_WARN("probe.too_many", kv_uint("left_out", choosing.n_left_out));
-	metric_set(prober->metrics, METRIC_TARGETS, TABLE_COUNT(prober->watches));
-	start_waiting(prober);
+	TABLE_FOREACH (prober->monitors, mon, next)
+		monitor_schedule(prober, mon);
+	if (selection.n_left_out > 0)
+		LOG_WARN("probe.too_many", kv_uint("left_out", selection.n_left_out));
+	metric_set(prober->metrics, METRIC_TARGETS, TABLE_COUNT(prober->monitors));
+	start_queued_probes(prober);
 }
 
 int prober_set_request(struct prober *prober, struct span request)
@@ -428,10 +428,10 @@ int prober_new(struct loop *loop, prober_fn fn, void *arg, struct prober **ret_p
 	prober->fn = fn;
 	prober->arg = arg;
 	rng_seed_os(&prober->rng);
-	arena_init(&prober->asks, ASKS_BYTES);
+	arena_init(&prober->arena, ARENA_BYTES);
 	TAILQ_INIT(&prober->waiting);
-	loop_timer_init(&prober->say, loop, on_say, prober);
-	int r = fetcher_new(loop, &prober->fetcher);
+	loop_timer_init(&prober->publish, loop, on_site_publish, prober);
+	int r = http_client_new(loop, &prober->fetcher);
 	if (r == 0)
 		r = address_prober_new(loop, prober->fetcher, fn, arg, &prober->addresses);
 	if (r == 0)
@@ -446,38 +446,38 @@ int prober_new(struct loop *loop, prober_fn fn, void *arg, struct prober **ret_p
 
 void prober_free(struct prober *prober)
 {
-	struct watch *watch, *next;
+	struct site_monitor *mon, *next;
 
 	if (!prober)
 		return;
-	TABLE_FOREACH (prober->watches, watch, next)
-		watch_free(prober, watch);
+	TABLE_FOREACH (prober->monitors, mon, next)
+		monitor_free(prober, mon);
 	MUST(prober->n_connections == 0);
-	loop_timer_stop(&prober->say);
+	loop_timer_stop(&prober->publish);
 	address_prober_free(prober->addresses);
-	fetcher_free(prober->fetcher);
+	http_client_free(prober->fetcher);
 	metric_block_free(prober->metrics);
-	arena_fini(&prober->asks);
+	arena_fini(&prober->arena);
 	OBJ_FREE(prober);
 }
 
 json_t *prober_to_json(const struct prober *prober)
 {
 	json_t *list = json_array();
-	struct watch *watch, *next;
+	struct site_monitor *mon, *next;
 	char text[ADDR_TEXT_MAX];
 
 	if (!prober)
 		return list;
-	TABLE_FOREACH (prober->watches, watch, next) {
+	TABLE_FOREACH (prober->monitors, mon, next) {
 		json_t *failed =
-			watch->has_sight ? json_integer(watch->n_failed_said) : json_null();
+			mon->has_result ? json_integer(mon->n_failed_sent) : json_null();
 
 		json_array_append_new(list, json_pack("{s:s, s:s, s:o, s:s, s:s}", "service",
-						      watch->ask->service, "region",
-						      watch->target->region, "failed", failed,
-						      "address", addr_text(&watch->last.addr, text),
-						      "reason", watch->last.reason));
+						      mon->request->service, "region",
+						      mon->target->region, "failed", failed,
+						      "address", addr_text(&mon->last.addr, text),
+						      "reason", mon->last.reason));
 	}
 	return list;
 }

@@ -15,14 +15,14 @@ struct prober;
 
 /* Publishes this member's RECORD_PROBE_RESULTS or RECORD_REACH; `bytes` is borrowed for the call.
  * It is never called from inside a prober function. Errors are retried. */
-typedef int (*prober_fn)(enum note note, struct span bytes, void *arg);
+typedef int (*prober_fn)(enum record_kind record, struct span bytes, void *arg);
 
 /* Errors: -ENOMEM. */
 int prober_new(struct loop *loop, prober_fn fn, void *arg, struct prober **ret_prober);
 void prober_free(struct prober *prober); /* accepts NULL */
 
 /* Borrows the view for the call. Cheap while the live members and their requests are unchanged. */
-void prober_take_view(struct prober *prober, const struct view *view);
+void prober_set_view(struct prober *prober, const struct view *view);
 
 /* Copies a GTM's request for per-address probes (reach_request_pack()), to publish it in
  * RECORD_REACH. An empty span means none. Errors: -ENOMEM. */

@@ -18,7 +18,7 @@ bool host_has_route(const struct addr *addr)
 	return fd >= 0 && connect(fd, &addr->any, addr->len) == 0;
 }
 
-static int result_of(int error)
+static int connect_outcome(int error)
 {
 	switch (error) {
 	case 0:
@@ -41,7 +41,7 @@ static int result_of(int error)
 }
 
 /* Reads the result from the socket. Returns false if it is still connecting. */
-static bool take_result(struct tcp_probe *probe)
+static bool read_connect_result(struct tcp_probe *probe)
 {
 	struct pollfd ready = { .fd = probe->io.fd, .events = POLLOUT };
 	int error = 0;
@@ -51,7 +51,7 @@ static bool take_result(struct tcp_probe *probe)
 		return false;
 	if (getsockopt(probe->io.fd, SOL_SOCKET, SO_ERROR, &error, &len) != 0)
 		error = errno;
-	probe->result = result_of(error);
+	probe->result = connect_outcome(error);
 	return true;
 }
 
@@ -66,18 +66,18 @@ void tcp_probe_stop(struct tcp_probe *probe)
 }
 
 /* The socket is read at the timeout too, so that a stall of this process is not a failure. */
-static void on_end(void *arg)
+static void on_tcp_probe_done(void *arg)
 {
 	struct tcp_probe *probe = arg;
 
 	if (probe->has_socket)
-		(void)take_result(probe);
+		(void)read_connect_result(probe);
 	tcp_probe_stop(probe);
 	probe->fn(probe->result, probe->arg);
 }
 
 /* Returns true if the result is still to come. */
-static bool begin_connect(struct tcp_probe *probe, struct loop *loop, const struct addr *addr)
+static bool tcp_probe_connect(struct tcp_probe *probe, struct loop *loop, const struct addr *addr)
 {
 	static const struct linger reset = { .l_onoff = 1, .l_linger = 0 };
 	static const int off = 0;
@@ -87,7 +87,7 @@ static bool begin_connect(struct tcp_probe *probe, struct loop *loop, const stru
 		probe->result = -errno;
 		return false;
 	}
-	loop_io_init(&probe->io, loop, fd, NULL, on_end, probe);
+	loop_io_init(&probe->io, loop, fd, NULL, on_tcp_probe_done, probe);
 	probe->has_socket = true;
 	if (setsockopt(fd, IPPROTO_TCP, TCP_QUICKACK, &off, sizeof(off)) != 0 ||
 	    setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset)) != 0) {
@@ -95,10 +95,10 @@ static bool begin_connect(struct tcp_probe *probe, struct loop *loop, const stru
 		return false;
 	}
 	if (connect(fd, &addr->any, addr->len) != 0 && errno != EINPROGRESS) {
-		probe->result = result_of(errno);
+		probe->result = connect_outcome(errno);
 		return false;
 	}
-	if (take_result(probe))
+	if (read_connect_result(probe))
 		return false;
 	int r = loop_io_want(&probe->io, false, true);
 	probe->result = r < 0 ? r : REACH_TIMEOUT;
@@ -109,8 +109,8 @@ void tcp_probe_start(struct tcp_probe *probe, struct loop *loop, const struct ad
 		     int64_t timeout_ms, tcp_probe_fn fn, void *arg)
 {
 	*probe = (struct tcp_probe){ .fn = fn, .arg = arg };
-	loop_timer_init(&probe->timer, loop, on_end, probe);
-	bool is_pending = begin_connect(probe, loop, addr);
+	loop_timer_init(&probe->timer, loop, on_tcp_probe_done, probe);
+	bool is_pending = tcp_probe_connect(probe, loop, addr);
 	if (!is_pending)
 		tcp_probe_stop(probe);
 	loop_timer_set(&probe->timer, mono_add_ms(loop_now(loop), is_pending ? timeout_ms : 0));

@@ -11,29 +11,29 @@
 
 #define NO_ROUND SIZE_MAX
 
-struct point {
+struct vantage_point {
 	const struct view_member *member;
 	size_t first; /* index of its region's first point */
-	uint64_t lot;
+	uint64_t score;
 	size_t round;
 };
 
 struct vantage {
-	const struct point *self; /* NULL: this member is not eligible */
+	const struct vantage_point *self; /* NULL: this member is not eligible */
 	size_t n;
-	struct point points[]; /* sorted by region */
+	struct vantage_point points[]; /* sorted by region */
 };
 
-bool vantage_may_look(const struct view *view, const struct view_member *member)
+bool vantage_is_eligible(const struct view *view, const struct view_member *member)
 {
-	if (view->is_deaf && !member_id_equal(&member->id, &view->self))
+	if (view->is_isolated && !member_id_equal(&member->id, &view->self))
 		return false;
-	return member_is_known_live(member) && member->post != POST_WARD;
+	return member_is_known_live(member) && member->gossip_role != GOSSIP_LOCAL;
 }
 
-static int compare_regions(const void *a, const void *b)
+static int compare_point_regions(const void *a, const void *b)
 {
-	const struct point *x = a, *y = b;
+	const struct vantage_point *x = a, *y = b;
 
 	return strcmp(x->member->region, y->member->region);
 }
@@ -47,19 +47,19 @@ int vantage_new_among(const struct view *view, bool (*is_able)(const struct view
 		      struct vantage **ret_vantage)
 {
 	struct vantage *vantage =
-		calloc(1, sizeof(*vantage) + view->n_members * sizeof(struct point));
+		calloc(1, sizeof(*vantage) + view->n_members * sizeof(struct vantage_point));
 
 	if (!vantage)
 		return err_new(-ENOMEM);
-	struct point *points = vantage->points;
+	struct vantage_point *points = vantage->points;
 	for (size_t i = 0; i < view->n_members; i++) {
-		if (vantage_may_look(view, &view->members[i]) &&
+		if (vantage_is_eligible(view, &view->members[i]) &&
 		    (!is_able || is_able(&view->members[i])))
 			points[vantage->n++].member = &view->members[i];
 	}
-	qsort(points, vantage->n, sizeof(*points), compare_regions);
+	qsort(points, vantage->n, sizeof(*points), compare_point_regions);
 	for (size_t i = 0; i < vantage->n; i++) {
-		bool follows = i > 0 && compare_regions(&points[i - 1], &points[i]) == 0;
+		bool follows = i > 0 && compare_point_regions(&points[i - 1], &points[i]) == 0;
 
 		points[i].first = follows ? points[i - 1].first : i;
 		if (member_id_equal(&points[i].member->id, &view->self))
@@ -74,25 +74,25 @@ void vantage_free(struct vantage *vantage)
 	free(vantage);
 }
 
-static void draw(struct vantage *vantage, const char *service, const char *region)
+static void score_vantage_points(struct vantage *vantage, const char *service, const char *region)
 {
 	uint64_t seed = hash_fixed(span_str(service), hash_fixed(span_str(region), 0));
 
 	for (size_t i = 0; i < vantage->n; i++) {
-		struct point *point = &vantage->points[i];
+		struct vantage_point *point = &vantage->points[i];
 
-		point->lot = hash_fixed(span_of(point->member->id.bytes, MEMBER_ID_BYTES), seed);
+		point->score = hash_fixed(span_of(point->member->id.bytes, MEMBER_ID_BYTES), seed);
 		if (strcmp(point->member->region, region) == 0) {
 			point->round = point->member->roles & ROLE_EDGE ? NO_ROUND : vantage->n;
 			continue;
 		}
 		point->round = 0;
-		for (struct point *other = &vantage->points[point->first]; other < point; other++)
-			(other->lot < point->lot ? point : other)->round++;
+		for (struct vantage_point *other = &vantage->points[point->first]; other < point; other++)
+			(other->score < point->score ? point : other)->round++;
 	}
 }
 
-bool vantage_is_ours(struct vantage *vantage, const char *service, const char *region,
+bool vantage_is_selected(struct vantage *vantage, const char *service, const char *region,
 		     uint32_t n_points)
 {
 	return vantage_rank(vantage, service, region) < n_points;
@@ -100,17 +100,17 @@ bool vantage_is_ours(struct vantage *vantage, const char *service, const char *r
 
 size_t vantage_rank(struct vantage *vantage, const char *service, const char *region)
 {
-	const struct point *self = vantage->self;
+	const struct vantage_point *self = vantage->self;
 	size_t n_before = 0;
 
 	if (!self)
 		return SIZE_MAX;
-	draw(vantage, service, region);
+	score_vantage_points(vantage, service, region);
 	for (size_t i = 0; i < vantage->n; i++) {
-		const struct point *point = &vantage->points[i];
+		const struct vantage_point *point = &vantage->points[i];
 
 		n_before += point->round != self->round ? point->round < self->round
-							: point->lot < self->lot;
+							: point->score < self->score;
 	}
 	return self->round == NO_ROUND ? SIZE_MAX : n_before;
 }

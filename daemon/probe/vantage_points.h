@@ -9,7 +9,7 @@
 #include "cluster/model/view.h"
 
 /* Returns true if the member receives probe requests, and this member receives its results. */
-bool vantage_may_look(const struct view *view, const struct view_member *member);
+bool vantage_is_eligible(const struct view *view, const struct view_member *member);
 
 /* The set of eligible members. The view is borrowed. Errors: -ENOMEM. */
 struct vantage;
@@ -21,7 +21,7 @@ void vantage_free(struct vantage *vantage); /* accepts NULL */
 
 /* Returns true if this member is among the first `n_points`. An edge of the probed region never is,
  * and a GTM there only for lack of others. */
-bool vantage_is_ours(struct vantage *vantage, const char *service, const char *region,
+bool vantage_is_selected(struct vantage *vantage, const char *service, const char *region,
 		     uint32_t n_points);
 /* Returns how many members rank before this one, or SIZE_MAX if it is never chosen. */
 size_t vantage_rank(struct vantage *vantage, const char *service, const char *region);

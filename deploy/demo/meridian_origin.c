@@ -17,7 +17,7 @@
 
 enum { MAX_BLOCKS = 1024, MAX_CONNS = 10000, HANDSHAKE_MS = 5000 };
 
-struct origin {
+struct demo_origin {
 	const char *region, *server;
 	struct addr listen;
 	struct loop *loop;
@@ -27,24 +27,24 @@ struct origin {
 };
 
 /* The request body is read and discarded before the response is sent. */
-struct visit {
+struct demo_request {
 	struct responder *responder;
-	struct origin *origin;
+	struct demo_origin *origin;
 	struct arena *arena;
 	struct span path;
-	bool is_head, answered;
+	bool is_head, responded;
 	uint64_t body_bytes;
-	struct chain answer;
+	struct chain body;
 };
 
 /* Returns false without memory; nothing has been sent then. */
-static bool send_answer(struct visit *visit)
+static bool demo_send_response(struct demo_request *req)
 {
-	struct block *block = slab_take(visit->origin->slab);
+	struct block *block = slab_take(req->origin->slab);
 	struct http_head head;
 
-	visit->answered = true;
-	if (!block || http_head_init(&head, visit->arena) < 0) {
+	req->responded = true;
+	if (!block || http_head_init(&head, req->arena) < 0) {
 		if (block)
 			block_unref(block);
 		return false;
@@ -52,132 +52,132 @@ static bool send_answer(struct visit *visit)
 	head.status = 200;
 	head.version_major = head.version_minor = 1;
 	int n = snprintf((char *)block->bytes, BLOCK_BYTES,
-			 "region=%s server=%s path=%.*s body_bytes=%llu\n", visit->origin->region,
-			 visit->origin->server, (int)MIN(visit->path.len, (size_t)1024),
-			 (const char *)visit->path.at, (unsigned long long)visit->body_bytes);
+			 "region=%s server=%s path=%.*s body_bytes=%llu\n", req->origin->region,
+			 req->origin->server, (int)MIN(req->path.len, (size_t)1024),
+			 (const char *)req->path.at, (unsigned long long)req->body_bytes);
 	block->len = (uint32_t)n;
-	head.body = visit->is_head ? HTTP_BODY_NONE : HTTP_BODY_LENGTH;
+	head.body = req->is_head ? HTTP_BODY_NONE : HTTP_BODY_LENGTH;
 	head.body_length = block->len;
 	head.has_length = true;
 	head.reason = http_status_reason(head.status);
 	http_head_add(&head, HTTP_NAME_CONTENT_TYPE, SPAN_LIT("text/plain"));
-	chain_push_block(&visit->answer, block, 0, block->len);
+	chain_push_block(&req->body, block, 0, block->len);
 	block_unref(block);
-	visit->responder->ops->send_head(visit->responder, &head, visit->is_head);
-	if (visit->is_head)
-		chain_clear(&visit->answer);
+	req->responder->ops->send_head(req->responder, &head, req->is_head);
+	if (req->is_head)
+		chain_clear(&req->body);
 	else
-		visit->responder->ops->send_body(visit->responder, &visit->answer, true);
+		req->responder->ops->send_body(req->responder, &req->body, true);
 	return true;
 }
 
-static void visit_end(struct visit *visit)
+static void demo_request_free(struct demo_request *req)
 {
-	chain_clear(&visit->answer);
-	free(visit);
+	chain_clear(&req->body);
+	free(req);
 }
 
-static void on_body(void *arg, struct chain *body, bool end)
+static void on_demo_body(void *arg, struct chain *body, bool end)
 {
-	struct visit *visit = arg;
+	struct demo_request *req = arg;
 
-	visit->body_bytes += body->bytes;
+	req->body_bytes += body->bytes;
 	chain_clear(body);
 	if (!end) {
-		visit->responder->ops->want_body(visit->responder);
+		req->responder->ops->want_body(req->responder);
 		return;
 	}
-	if (!visit->answered && !send_answer(visit)) {
-		visit->responder->ops->abort(visit->responder, REASON_MEMORY);
-		visit_end(visit);
+	if (!req->responded && !demo_send_response(req)) {
+		req->responder->ops->abort(req->responder, REASON_MEMORY);
+		demo_request_free(req);
 	}
 }
 
-static void on_writable(void *arg)
+static void on_demo_writable(void *arg)
 {
-	struct visit *visit = arg;
+	struct demo_request *req = arg;
 
-	visit->responder->ops->send_body(visit->responder, &visit->answer, true);
+	req->responder->ops->send_body(req->responder, &req->body, true);
 }
 
-static void on_trailers(void *arg, const struct http_head *trailers)
+static void on_demo_trailers(void *arg, const struct http_head *trailers)
 {
 	(void)arg, (void)trailers;
 }
 
-static void on_fault(void *arg, enum close_reason reason)
+static void on_demo_error(void *arg, enum close_reason reason)
 {
-	struct visit *visit = arg;
+	struct demo_request *req = arg;
 	struct http_head head;
 
-	visit->answered = true;
-	if (http_head_init(&head, visit->arena) == 0) {
+	req->responded = true;
+	if (http_head_init(&head, req->arena) == 0) {
 		head.status = (uint16_t)reason_status(reason);
 		head.reason = http_status_reason(head.status);
 		head.body = HTTP_BODY_LENGTH;
 		head.has_length = true;
-		if (visit->responder->ops->send_head(visit->responder, &head, true) == 0)
+		if (req->responder->ops->send_head(req->responder, &head, true) == 0)
 			return;
 	}
-	visit->responder->ops->abort(visit->responder, REASON_MEMORY);
-	visit_end(visit);
+	req->responder->ops->abort(req->responder, REASON_MEMORY);
+	demo_request_free(req);
 }
 
-static void on_gone(void *arg, enum close_reason reason)
+static void on_demo_closed(void *arg, enum close_reason reason)
 {
 	(void)reason;
-	visit_end(arg);
+	demo_request_free(arg);
 }
 
-static void on_sent(void *arg)
+static void on_demo_sent(void *arg)
 {
-	visit_end(arg);
+	demo_request_free(arg);
 }
 
-static const struct request_events visit_events = {
-	.on_body = on_body,
-	.on_trailers = on_trailers,
-	.on_writable = on_writable,
-	.on_fault = on_fault,
-	.on_gone = on_gone,
-	.on_sent = on_sent,
+static const struct request_events demo_request_events = {
+	.on_body = on_demo_body,
+	.on_trailers = on_demo_trailers,
+	.on_writable = on_demo_writable,
+	.on_body_error = on_demo_error,
+	.on_gone = on_demo_closed,
+	.on_sent = on_demo_sent,
 };
 
-static void *visit_begin(void *arg, struct responder *responder, struct http_head *head,
-			 enum close_reason fault, struct arena *arena,
+static void *demo_request_begin(void *arg, struct responder *responder, struct http_head *head,
+			 enum close_reason error, struct arena *arena,
 			 const struct request_events **ret_events)
 {
-	struct visit *visit = calloc(1, sizeof(*visit));
+	struct demo_request *req = calloc(1, sizeof(*req));
 
-	if (!visit)
+	if (!req)
 		return NULL;
-	visit->responder = responder;
-	visit->origin = arg;
-	visit->arena = arena;
-	visit->path = head->path;
-	visit->is_head = head->method == HTTP_METHOD_HEAD;
-	*ret_events = &visit_events;
-	if (fault != REASON_DONE)
-		on_fault(visit, fault);
+	req->responder = responder;
+	req->origin = arg;
+	req->arena = arena;
+	req->path = head->path;
+	req->is_head = head->method == HTTP_METHOD_HEAD;
+	*ret_events = &demo_request_events;
+	if (error != REASON_DONE)
+		on_demo_error(req, error);
 	else if (head->body != HTTP_BODY_NONE) {
 		responder->ops->want_body(responder);
-	} else if (!send_answer(visit)) {
-		free(visit);
+	} else if (!demo_send_response(req)) {
+		free(req);
 		return NULL; /* the HTTP server responds with 500 */
 	}
-	return visit;
+	return req;
 }
 
-static void on_empty(void *arg)
+static void on_demo_drained(void *arg)
 {
-	struct origin *origin = arg;
+	struct demo_origin *origin = arg;
 
 	loop_stop(origin->loop);
 }
 
-static void on_stop(void *arg, bool at_once)
+static void on_demo_stop(void *arg, bool at_once)
 {
-	struct origin *origin = arg;
+	struct demo_origin *origin = arg;
 
 	if (at_once)
 		loop_stop(origin->loop);
@@ -185,36 +185,36 @@ static void on_stop(void *arg, bool at_once)
 		listener_drain(origin->listener);
 }
 
-static void on_nothing(void *arg)
+static void ignore_signal(void *arg)
 {
 	(void)arg;
 }
 
-static int serve(struct origin *origin, struct sock_registry *socks, struct metric_block *metrics)
+static int demo_serve(struct demo_origin *origin, struct sock_registry *socks, struct metric_block *metrics)
 {
-	const struct process_handlers handlers = { on_stop, on_nothing, on_nothing, origin };
-	const struct sock_wish wish = { .purpose = "http",
+	const struct process_handlers handlers = { on_demo_stop, ignore_signal, ignore_signal, origin };
+	const struct sock_request spec = { .purpose = "http",
 					.type = SOCK_TYPE_STREAM,
 					.addr = origin->listen };
-	const struct exchange_maker maker = { visit_begin, origin, origin->slab, origin->loop,
+	const struct exchange_factory factory = { demo_request_begin, origin, origin->slab, origin->loop,
 					      metrics };
-	const struct listener_conf conf = { .http1 = h1_server_limits_usual,
-					    .http2 = h2_limits_usual,
+	const struct listener_conf conf = { .http1 = h1_server_default_limits,
+					    .http2 = h2_default_limits,
 					    .handshake_timeout_ms = HANDSHAKE_MS,
 					    .max_conns = MAX_CONNS };
-	struct addr got;
+	struct addr bound;
 	int fd;
 
-	int r = sock_get(socks, &wish, &fd, &got);
+	int r = sock_get(socks, &spec, &fd, &bound);
 	if (r < 0) {
-		sock_error_log(&wish, r);
+		sock_error_log(&spec, r);
 		return r;
 	}
 	const struct listener_setup setup = { .name = "origin",
 					      .fds = &fd,
 					      .n_fds = 1,
-					      .maker = &maker,
-					      .on_empty = on_empty,
+					      .maker = &factory,
+					      .on_empty = on_demo_drained,
 					      .on_empty_arg = origin };
 	r = process_new(origin->loop, &handlers, &origin->process);
 	if (r == 0)
@@ -227,7 +227,7 @@ static int serve(struct origin *origin, struct sock_registry *socks, struct metr
 	return r;
 }
 
-static bool options_read(int argc, char **argv, struct origin *origin)
+static bool demo_parse_options(int argc, char **argv, struct demo_origin *origin)
 {
 	static const struct option known[] = { { "listen", required_argument, NULL, 'l' },
 					       { "region", required_argument, NULL, 'r' },
@@ -250,11 +250,11 @@ static bool options_read(int argc, char **argv, struct origin *origin)
 
 int main(int argc, char **argv)
 {
-	struct origin origin = { 0 };
+	struct demo_origin origin = { 0 };
 	struct sock_registry *socks = NULL;
 	struct metric_block *metrics = NULL;
 
-	if (!options_read(argc, argv, &origin)) {
+	if (!demo_parse_options(argc, argv, &origin)) {
 		fputs("usage: meridian-origin --listen ADDRESS:PORT --region NAME --server NAME\n",
 		      stderr);
 		return PROCESS_EXIT_USAGE;
@@ -267,7 +267,7 @@ int main(int argc, char **argv)
 	if (r == 0)
 		r = edge_metrics_new(&metrics);
 	if (r == 0)
-		r = serve(&origin, socks, metrics);
+		r = demo_serve(&origin, socks, metrics);
 	sock_registry_free(socks);
 	metric_block_free(metrics);
 	slab_free(origin.slab);

@@ -17,7 +17,7 @@ struct acme_certificate_conf {
 	const char *profile; /* NULL: the CA's default; the check fills in acme.profile */
 	/* Set by the configuration check: */
 	uint64_t id; /* a hash of the directory, the hosts and the profile */
-	const char *folder, *file, *state_file, *account_file;
+	const char *dir, *file, *state_file, *account_file;
 };
 
 struct acme_external_account_conf {

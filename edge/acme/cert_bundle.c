@@ -18,7 +18,7 @@ static char no_password[] = ""; /* otherwise OpenSSL prompts on the terminal */
 void bundle_init(struct buf *bundle)
 {
 	buf_init(bundle, BUNDLE_MAX_BYTES);
-	buf_room(bundle, BUNDLE_MAX_BYTES - 1); /* so that it is never reallocated */
+	buf_reserve(bundle, BUNDLE_MAX_BYTES - 1); /* so that it is never reallocated */
 }
 
 void bundle_fini(struct buf *bundle)
@@ -28,7 +28,7 @@ void bundle_fini(struct buf *bundle)
 	buf_fini(bundle);
 }
 
-static BIO *reader_of(struct span bundle)
+static BIO *bundle_bio(struct span bundle)
 {
 	return bundle.len && bundle.len <= BUNDLE_MAX_BYTES
 		       ? BIO_new_mem_buf(bundle.at, (int)bundle.len)
@@ -41,39 +41,39 @@ int bundle_add_key(struct buf *bundle)
 {
 	EVP_PKEY *key = EVP_PKEY_Q_keygen(NULL, NULL, "EC", "P-256");
 	BIO *pem = BIO_new(BIO_s_secmem());
-	bool made =
+	bool ok =
 		key && pem && PEM_write_bio_PrivateKey(pem, key, NULL, NULL, 0, NULL, NULL) == 1;
 
-	if (made) {
+	if (ok) {
 		char *text;
 		long len = BIO_get_mem_data(pem, &text);
 		buf_add(bundle, span_of(text, (size_t)len));
 	}
 	BIO_free(pem);
 	EVP_PKEY_free(key);
-	if (!made)
+	if (!ok)
 		return err_new(-EIO);
 	return bundle->failed ? err_new(-ENOMEM) : 0;
 }
 
 EVP_PKEY *bundle_key(struct span bundle)
 {
-	BIO *reader = reader_of(bundle);
+	BIO *reader = bundle_bio(bundle);
 	EVP_PKEY *key = reader ? PEM_read_bio_PrivateKey(reader, NULL, NULL, no_password) : NULL;
 
 	BIO_free(reader);
 	return key;
 }
 
-static bool hosts_add(X509_REQ *request, const struct acme_certificate_conf *wanted)
+static bool csr_add_hosts(X509_REQ *request, const struct acme_certificate_conf *spec)
 {
 	STACK_OF(X509_EXTENSION) *extensions = NULL;
 	CLEANUP(buf_fini) struct buf text;
 
 	buf_init(&text, BUNDLE_MAX_BYTES);
 	buf_add_str(&text, "critical"); /* there is no subject: RFC 5280 4.2.1.6 */
-	for (size_t i = 0; i < wanted->n_hosts; i++)
-		buf_printf(&text, ",DNS:%s", wanted->hosts[i]);
+	for (size_t i = 0; i < spec->n_hosts; i++)
+		buf_printf(&text, ",DNS:%s", spec->hosts[i]);
 	if (!buf_text(&text))
 		return false;
 	X509_EXTENSION *names =
@@ -85,14 +85,14 @@ static bool hosts_add(X509_REQ *request, const struct acme_certificate_conf *wan
 	return added;
 }
 
-int bundle_request(struct span bundle, const struct acme_certificate_conf *wanted, struct buf *out)
+int bundle_make_csr(struct span bundle, const struct acme_certificate_conf *spec, struct buf *out)
 {
 	EVP_PKEY *key = bundle_key(bundle);
 	X509_REQ *request = X509_REQ_new();
 	uint8_t *der = NULL;
-	bool made = key && request && X509_REQ_set_pubkey(request, key) == 1 &&
-		    hosts_add(request, wanted) && X509_REQ_sign(request, key, EVP_sha256()) > 0;
-	int len = made ? i2d_X509_REQ(request, &der) : 0;
+	bool ok = key && request && X509_REQ_set_pubkey(request, key) == 1 &&
+		    csr_add_hosts(request, spec) && X509_REQ_sign(request, key, EVP_sha256()) > 0;
+	int len = ok ? i2d_X509_REQ(request, &der) : 0;
 
 	if (len > 0)
 		buf_add(out, span_of(der, (size_t)len));
@@ -106,35 +106,35 @@ int bundle_request(struct span bundle, const struct acme_certificate_conf *wante
 
 /* ---- validation ---- */
 
-struct issued {
+struct cert_chain {
 	STACK_OF(X509) * chain;
 	X509 *leaf; /* NULL: the chain is empty or partly unreadable */
 };
 
-static struct issued issued_read(struct span bundle)
+static struct cert_chain cert_chain_read(struct span bundle)
 {
-	struct issued issued = { .chain = sk_X509_new_null() };
-	BIO *reader = issued.chain ? reader_of(bundle) : NULL;
+	struct cert_chain certs = { .chain = sk_X509_new_null() };
+	BIO *reader = certs.chain ? bundle_bio(bundle) : NULL;
 	X509 *next = NULL;
 
 	ERR_clear_error();
 	while (reader && (next = PEM_read_bio_X509(reader, NULL, NULL, no_password)) &&
-	       sk_X509_push(issued.chain, next) > 0)
+	       sk_X509_push(certs.chain, next) > 0)
 		continue;
 	if (ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE)
-		issued.leaf = sk_X509_value(issued.chain, 0);
+		certs.leaf = sk_X509_value(certs.chain, 0);
 	X509_free(next);
 	BIO_free(reader);
-	return issued;
+	return certs;
 }
 
-static void issued_fini(struct issued *issued)
+static void cert_chain_fini(struct cert_chain *certs)
 {
-	sk_X509_pop_free(issued->chain, X509_free);
+	sk_X509_pop_free(certs->chain, X509_free);
 	ERR_clear_error();
 }
 
-static bool names_have(const GENERAL_NAMES *names, const char *host)
+static bool san_contains(const GENERAL_NAMES *names, const char *host)
 {
 	for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
 		const GENERAL_NAME *name = sk_GENERAL_NAME_value(names, i);
@@ -147,19 +147,19 @@ static bool names_have(const GENERAL_NAMES *names, const char *host)
 	return false;
 }
 
-static bool hosts_match(const X509 *leaf, const struct acme_certificate_conf *wanted)
+static bool leaf_matches_hosts(const X509 *leaf, const struct acme_certificate_conf *spec)
 {
 	GENERAL_NAMES *names = X509_get_ext_d2i(leaf, NID_subject_alt_name, NULL, NULL);
-	bool match = sk_GENERAL_NAME_num(names) == (int)wanted->n_hosts;
+	bool match = sk_GENERAL_NAME_num(names) == (int)spec->n_hosts;
 
-	for (size_t i = 0; match && i < wanted->n_hosts; i++)
-		match = names_have(names, wanted->hosts[i]);
+	for (size_t i = 0; match && i < spec->n_hosts; i++)
+		match = san_contains(names, spec->hosts[i]);
 	GENERAL_NAMES_free(names);
 	return match;
 }
 
 /* The public key that is stored with a private key may be wrong, hence the pairwise check. */
-static bool key_matches(const X509 *leaf, struct span bundle)
+static bool leaf_matches_key(const X509 *leaf, struct span bundle)
 {
 	EVP_PKEY *key = bundle_key(bundle);
 	EVP_PKEY_CTX *context = key ? EVP_PKEY_CTX_new(key, NULL) : NULL;
@@ -172,59 +172,59 @@ static bool key_matches(const X509 *leaf, struct span bundle)
 	return matches;
 }
 
-const char *bundle_read(struct span bundle, const struct acme_certificate_conf *wanted,
+const char *bundle_check(struct span bundle, const struct acme_certificate_conf *spec,
 			struct validity *ret_validity)
 {
-	CLEANUP(issued_fini) struct issued issued = issued_read(bundle);
+	CLEANUP(cert_chain_fini) struct cert_chain certs = cert_chain_read(bundle);
 
-	if (!issued.leaf)
+	if (!certs.leaf)
 		return "it is not a PEM certificate chain";
-	if (!key_matches(issued.leaf, bundle))
+	if (!leaf_matches_key(certs.leaf, bundle))
 		return "it does not match the private key";
-	if (!hosts_match(issued.leaf, wanted))
+	if (!leaf_matches_hosts(certs.leaf, spec))
 		return "it does not match the configured hosts";
-	*ret_validity = validity_of(issued.leaf);
+	*ret_validity = cert_validity(certs.leaf);
 	return NULL;
 }
 
-static const char *chain_verify(const struct issued *issued, X509_STORE *roots, int64_t at_s)
+static const char *cert_chain_verify(const struct cert_chain *certs, X509_STORE *roots, int64_t at_s)
 {
 	X509_STORE_CTX *context = X509_STORE_CTX_new();
-	const char *wrong = "out of memory";
+	const char *error = "out of memory";
 
-	if (context && X509_STORE_CTX_init(context, roots, issued->leaf, issued->chain) == 1) {
+	if (context && X509_STORE_CTX_init(context, roots, certs->leaf, certs->chain) == 1) {
 		X509_STORE_CTX_set_purpose(context, X509_PURPOSE_SSL_SERVER);
 		X509_STORE_CTX_set_time(context, 0, at_s);
-		wrong = X509_verify_cert(context) == 1
+		error = X509_verify_cert(context) == 1
 				? NULL
 				: X509_verify_cert_error_string(X509_STORE_CTX_get_error(context));
 	}
 	X509_STORE_CTX_free(context);
-	return wrong;
+	return error;
 }
 
 const char *bundle_verify(struct span bundle, const char *roots, int64_t at_s)
 {
-	CLEANUP(issued_fini) struct issued issued = issued_read(bundle);
+	CLEANUP(cert_chain_fini) struct cert_chain certs = cert_chain_read(bundle);
 	X509_STORE *store = X509_STORE_new();
 	bool has_roots = store && (roots ? X509_STORE_load_file(store, roots)
 					 : X509_STORE_set_default_paths(store)) == 1;
-	const char *wrong =
-		has_roots ? chain_verify(&issued, store, at_s) : "the root CAs cannot be read";
+	const char *error =
+		has_roots ? cert_chain_verify(&certs, store, at_s) : "the root CAs cannot be read";
 
 	X509_STORE_free(store);
-	return wrong;
+	return error;
 }
 
 void bundle_cert_id(struct span bundle, char ret_id[BUNDLE_CERT_ID_TEXT])
 {
 	enum { DER_HEADER_BYTES = 2, DER_SHORT_LENGTH = 127 };
-	CLEANUP(issued_fini) struct issued issued = issued_read(bundle);
+	CLEANUP(cert_chain_fini) struct cert_chain certs = cert_chain_read(bundle);
 	const ASN1_OCTET_STRING *key_id =
-		issued.leaf ? X509_get0_authority_key_id(issued.leaf) : NULL;
+		certs.leaf ? X509_get0_authority_key_id(certs.leaf) : NULL;
 	/* The DER content, unlike the magnitude, has a zero byte before a high first bit. */
 	uint8_t *serial = NULL;
-	int len = key_id ? i2d_ASN1_INTEGER(X509_get0_serialNumber(issued.leaf), &serial) : 0;
+	int len = key_id ? i2d_ASN1_INTEGER(X509_get0_serialNumber(certs.leaf), &serial) : 0;
 	CLEANUP(buf_fini) struct buf text;
 
 	buf_init(&text, BUNDLE_CERT_ID_TEXT - 1);
@@ -241,12 +241,12 @@ void bundle_cert_id(struct span bundle, char ret_id[BUNDLE_CERT_ID_TEXT])
 
 /* ---- encryption: an ephemeral public key, then the bundle under AES-256-GCM ---- */
 
-static const uint8_t only_nonce[CRYPTO_NONCE_BYTES]; /* each key encrypts only once */
+static const uint8_t zero_nonce[CRYPTO_NONCE_BYTES]; /* each key encrypts only once */
 
-static int cipher_new(const uint8_t *private_key, const uint8_t *public_key, struct aead **ret_aead)
+static int bundle_cipher_new(const uint8_t *private_key, const uint8_t *public_key, struct aead **ret_aead)
 {
 	uint8_t secret[CRYPTO_KEY_BYTES], key[CRYPTO_KEY_BYTES];
-	int r = exchange_agree(private_key, public_key, secret);
+	int r = x25519_derive(private_key, public_key, secret);
 
 	if (r == 0)
 		r = crypto_hkdf_sha256(span_of(secret, sizeof(secret)), SPAN_NONE,
@@ -258,38 +258,38 @@ static int cipher_new(const uint8_t *private_key, const uint8_t *public_key, str
 	return err_pass(r);
 }
 
-int bundle_seal(struct span bundle, const uint8_t *public_key, struct buf *out)
+int bundle_encrypt(struct span bundle, const uint8_t *public_key, struct buf *out)
 {
 	size_t len = CRYPTO_KEY_BYTES + bundle.len + CRYPTO_TAG_BYTES;
-	uint8_t once[CRYPTO_KEY_BYTES], *room = buf_room(out, len);
+	uint8_t ephemeral[CRYPTO_KEY_BYTES], *space = buf_reserve(out, len);
 	struct aead *aead = NULL;
 
-	if (!room)
+	if (!space)
 		return err_new(-ENOMEM);
-	int r = exchange_generate(once, room);
+	int r = x25519_generate(ephemeral, space);
 	if (r == 0)
-		r = cipher_new(once, public_key, &aead);
+		r = bundle_cipher_new(ephemeral, public_key, &aead);
 	if (r == 0)
-		r = aead_seal(aead, only_nonce, span_of(room, CRYPTO_KEY_BYTES), bundle,
-			      room + CRYPTO_KEY_BYTES);
+		r = aead_seal(aead, zero_nonce, span_of(space, CRYPTO_KEY_BYTES), bundle,
+			      space + CRYPTO_KEY_BYTES);
 	if (r == 0)
 		buf_grew(out, len);
-	crypto_wipe(once, sizeof(once));
+	crypto_wipe(ephemeral, sizeof(ephemeral));
 	aead_free(aead);
 	return err_pass(r);
 }
 
-bool bundle_open(struct span sealed, const uint8_t *private_key, struct buf *bundle)
+bool bundle_decrypt(struct span encrypted, const uint8_t *private_key, struct buf *bundle)
 {
 	struct aead *aead = NULL;
 
-	if (sealed.len <= CRYPTO_KEY_BYTES + CRYPTO_TAG_BYTES)
+	if (encrypted.len <= CRYPTO_KEY_BYTES + CRYPTO_TAG_BYTES)
 		return false;
-	size_t len = sealed.len - CRYPTO_KEY_BYTES - CRYPTO_TAG_BYTES;
-	uint8_t *room = buf_room(bundle, len);
-	bool opened = room && cipher_new(private_key, sealed.at, &aead) == 0 &&
-		      aead_open(aead, only_nonce, span_first(sealed, CRYPTO_KEY_BYTES),
-				span_from(sealed, CRYPTO_KEY_BYTES), room);
+	size_t len = encrypted.len - CRYPTO_KEY_BYTES - CRYPTO_TAG_BYTES;
+	uint8_t *space = buf_reserve(bundle, len);
+	bool opened = space && bundle_cipher_new(private_key, encrypted.at, &aead) == 0 &&
+		      aead_open(aead, zero_nonce, span_first(encrypted, CRYPTO_KEY_BYTES),
+				span_from(encrypted, CRYPTO_KEY_BYTES), space);
 	if (opened)
 		buf_grew(bundle, len);
 	aead_free(aead);

@@ -20,11 +20,11 @@ int bundle_add_key(struct buf *bundle);
 /* The caller frees the key with EVP_PKEY_free(). Returns NULL if the bundle has none. */
 struct evp_pkey_st *bundle_key(struct span bundle);
 /* Appends a CSR for the bundle's key (RFC 2986), in DER. Errors: -EIO, -ENOMEM. */
-int bundle_request(struct span bundle, const struct acme_certificate_conf *wanted, struct buf *out);
+int bundle_make_csr(struct span bundle, const struct acme_certificate_conf *spec, struct buf *out);
 
 /* Both functions return NULL, or the reason for rejecting the bundle as static text. */
 /* Checks that the certificate matches the key and covers exactly the configured hosts. */
-const char *bundle_read(struct span bundle, const struct acme_certificate_conf *wanted,
+const char *bundle_check(struct span bundle, const struct acme_certificate_conf *spec,
 			struct validity *ret_validity);
 /* Verifies the chain at `at_s` against the CA file `roots` (NULL: the system's trust store). */
 const char *bundle_verify(struct span bundle, const char *roots, int64_t at_s);
@@ -34,6 +34,6 @@ const char *bundle_verify(struct span bundle, const char *roots, int64_t at_s);
 void bundle_cert_id(struct span bundle, char ret_id[BUNDLE_CERT_ID_TEXT]);
 
 /* Encrypts the bundle for the owner of an X25519 key. Errors: -EIO, -ENOMEM. */
-int bundle_seal(struct span bundle, const uint8_t *public_key, struct buf *out);
+int bundle_encrypt(struct span bundle, const uint8_t *public_key, struct buf *out);
 /* Returns false if the data was encrypted for another key or has been modified. */
-bool bundle_open(struct span sealed, const uint8_t *private_key, struct buf *bundle);
+bool bundle_decrypt(struct span encrypted, const uint8_t *private_key, struct buf *bundle);

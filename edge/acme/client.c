@@ -17,108 +17,108 @@ enum {
 	MAX_BODY_BYTES = 256 * 1024,
 	MAX_BAD_NONCES = 20, /* per request, like MAX_REPEATS */
 	MAX_REPEATS = 2,
-	MAX_PATIENCE_S = 60, /* a longer Retry-After fails the request */
+	MAX_RETRY_AFTER_S = 60, /* a longer Retry-After fails the request */
 };
-enum { FIELD_NONCE, FIELD_LOCATION, FIELD_RETRY_AFTER };
+enum { HDR_NONCE, HDR_LOCATION, HDR_RETRY_AFTER };
 
-enum leg { LEG_DIRECTORY, LEG_NONCE, LEG_POST, LEG_GET };
+enum acme_phase { PHASE_DIRECTORY, PHASE_NONCE, PHASE_POST, PHASE_GET };
 
 struct acme_session {
 	uint32_t kind;
 	struct acme_session_setup setup;
-	struct fetcher *fetcher;
+	struct http_client *fetcher;
 	struct loop_timer timer;
 	json_t *directory;
-	char account[FETCH_FIELD_TEXT], nonce[FETCH_FIELD_TEXT]; /* "": none */
+	char account[HTTP_CALL_HEADER_TEXT], nonce[HTTP_CALL_HEADER_TEXT]; /* "": none */
 
-	enum leg leg; /* in flight */
-	char url[FETCH_FIELD_TEXT];
+	enum acme_phase phase; /* in flight */
+	char url[HTTP_CALL_HEADER_TEXT];
 	json_t *payload;
 	bool is_get, is_idempotent;
 	unsigned n_bad_nonces, n_repeats;
 };
 
-static void send_after(struct acme_session *session, int64_t wait_s)
+static void acme_send_after(struct acme_session *session, int64_t wait_s)
 {
 	loop_timer_set(&session->timer,
 		       mono_add_ms(loop_now(session->setup.loop), wait_s * MS_PER_S));
 }
 
-static const char *leg_url(const struct acme_session *session)
+static const char *acme_phase_url(const struct acme_session *session)
 {
-	if (session->leg == LEG_DIRECTORY)
+	if (session->phase == PHASE_DIRECTORY)
 		return session->setup.conf->directory;
-	return session->leg == LEG_NONCE ? acme_session_url(session, "newNonce") : session->url;
+	return session->phase == PHASE_NONCE ? acme_session_url(session, "newNonce") : session->url;
 }
 
 /* `refusal` is NULL if the request did not fail at the HTTP level. */
-static void give_up(struct acme_session *session, const char *why, const struct acme_reply *refusal)
+static void acme_request_fail(struct acme_session *session, const char *why, const struct acme_reply *failure)
 {
 	char problem[ACME_PROBLEM_TEXT];
-	struct acme_reply reply = refusal ? *refusal : (struct acme_reply){ .location = "" };
+	struct acme_reply reply = failure ? *failure : (struct acme_reply){ .location = "" };
 
 	reply.problem = problem;
-	snprintf(problem, sizeof(problem), "%.290s (at \"%.100s\")", why, leg_url(session));
+	snprintf(problem, sizeof(problem), "%.290s (at \"%.100s\")", why, acme_phase_url(session));
 	session->setup.fn(&reply, session->setup.arg);
 }
 
-static void refusal_take(struct acme_session *session, const struct fetch_response *response,
+static void handle_acme_error(struct acme_session *session, const struct http_call_response *response,
 			 const struct acme_reply *reply)
 {
 	const char *type = acme_problem_type(reply->json);
-	bool may_pass = reply->is_transient ? session->is_idempotent || session->leg != LEG_POST
+	bool may_retry = reply->is_transient ? session->is_idempotent || session->phase != PHASE_POST
 					    : reply->status == 429 && reply->retry_after_s;
 	char why[ACME_PROBLEM_TEXT];
 
 	if (strcmp(type, "badNonce") == 0 && session->n_bad_nonces++ < MAX_BAD_NONCES) {
-		send_after(session, 0);
-	} else if (may_pass && reply->retry_after_s <= MAX_PATIENCE_S &&
+		acme_send_after(session, 0);
+	} else if (may_retry && reply->retry_after_s <= MAX_RETRY_AFTER_S &&
 		   session->n_repeats++ < MAX_REPEATS) {
-		send_after(session, MAX(reply->retry_after_s, (int64_t)session->n_repeats));
+		acme_send_after(session, MAX(reply->retry_after_s, (int64_t)session->n_repeats));
 	} else {
 		snprintf(why, sizeof(why), "%ld %s: %s", response->status, type,
 			 acme_text(reply->json, "detail"));
-		give_up(session, response->r < 0 ? response->error : why, reply);
+		acme_request_fail(session, response->r < 0 ? response->error : why, reply);
 	}
 }
 
-static void success_take(struct acme_session *session, const struct acme_reply *reply)
+static void handle_acme_success(struct acme_session *session, const struct acme_reply *reply)
 {
-	switch (session->leg) {
-	case LEG_DIRECTORY:
+	switch (session->phase) {
+	case PHASE_DIRECTORY:
 		if (!acme_is_url(acme_text(reply->json, "newNonce"))) {
-			give_up(session,
+			acme_request_fail(session,
 				"the response is not an ACME directory; check acme.directory",
 				NULL);
 			return;
 		}
 		session->directory = json_incref(reply->json);
 		break;
-	case LEG_NONCE:
+	case PHASE_NONCE:
 		if (session->nonce[0])
-			send_after(session, 0);
+			acme_send_after(session, 0);
 		else
-			give_up(session, "the CA returned no nonce", NULL);
+			acme_request_fail(session, "the CA returned no nonce", NULL);
 		return;
-	case LEG_POST:
-	case LEG_GET:
+	case PHASE_POST:
+	case PHASE_GET:
 		break;
 	}
 	session->setup.fn(reply, session->setup.arg);
 }
 
-static void on_response(const struct fetch_response *response, void *arg)
+static void on_acme_response(const struct http_call_response *response, void *arg)
 {
 	struct acme_session *session = OBJ_CAST(struct acme_session, arg, SESSION_KIND);
-	const char *const *fields = response->fields;
-	char unread[ACME_PROBLEM_TEXT];
+	const char *const *headers = response->headers;
+	char parse_error[ACME_PROBLEM_TEXT];
 	CLEANUP(json_drop)
-	json_t *json = json_from(response->body, MAX_BODY_BYTES, unread, sizeof(unread));
+	json_t *json = json_from(response->body, MAX_BODY_BYTES, parse_error, sizeof(parse_error));
 	const struct acme_reply reply = {
 		.json = json,
 		.body = response->body,
-		.location = acme_is_url(fields[FIELD_LOCATION]) ? fields[FIELD_LOCATION] : "",
-		.retry_after_s = acme_retry_after_s(fields[FIELD_RETRY_AFTER],
+		.location = acme_is_url(headers[HDR_LOCATION]) ? headers[HDR_LOCATION] : "",
+		.retry_after_s = acme_retry_after_s(headers[HDR_RETRY_AFTER],
 						    loop_wall_s(session->setup.loop)),
 		.status = response->status,
 		.is_transient =
@@ -126,59 +126,59 @@ static void on_response(const struct fetch_response *response, void *arg)
 	};
 
 	snprintf(session->nonce, sizeof(session->nonce), "%s",
-		 fields[FIELD_NONCE] ? fields[FIELD_NONCE] : "");
+		 headers[HDR_NONCE] ? headers[HDR_NONCE] : "");
 	if (response->r == 0 && response->status / 100 == 2)
-		success_take(session, &reply);
+		handle_acme_success(session, &reply);
 	else
-		refusal_take(session, response, &reply);
+		handle_acme_error(session, response, &reply);
 }
 
-static int leg_start(struct acme_session *session)
+static int acme_phase_start(struct acme_session *session)
 {
-	static const char *const methods[] = { [LEG_DIRECTORY] = "GET",
-					       [LEG_NONCE] = "HEAD",
-					       [LEG_POST] = "POST",
-					       [LEG_GET] = "GET" };
+	static const char *const methods[] = { [PHASE_DIRECTORY] = "GET",
+					       [PHASE_NONCE] = "HEAD",
+					       [PHASE_POST] = "POST",
+					       [PHASE_GET] = "GET" };
 	static const char *const headers[] = { "Content-Type: application/jose+json", NULL };
 	const struct jws_message message = { session->url, session->nonce, session->account,
 					     session->payload };
 	CLEANUP(buf_fini) struct buf body;
-	struct http_fetch *fetch; /* freed with the fetcher */
+	struct http_call *fetch; /* freed with the fetcher */
 
 	buf_init(&body, MAX_BODY_BYTES);
-	int r = session->leg == LEG_POST ? jws_sign(session->setup.key, &message, &body) : 0;
+	int r = session->phase == PHASE_POST ? jws_sign(session->setup.key, &message, &body) : 0;
 	if (r < 0)
 		return err_pass(r);
-	const struct fetch_request request = {
-		.url = leg_url(session),
-		.method = methods[session->leg],
+	const struct http_call_request request = {
+		.url = acme_phase_url(session),
+		.method = methods[session->phase],
 		.headers = body.len ? headers : NULL,
 		.body = buf_span(&body),
-		.fields = { [FIELD_NONCE] = "Replay-Nonce",
-			    [FIELD_LOCATION] = "Location",
-			    [FIELD_RETRY_AFTER] = "Retry-After" },
+		.response_headers = { [HDR_NONCE] = "Replay-Nonce",
+			    [HDR_LOCATION] = "Location",
+			    [HDR_RETRY_AFTER] = "Retry-After" },
 		.ca_file = session->setup.conf->directory_ca,
 		.timeout_ms = TIMEOUT_MS,
 		.max_body_bytes = MAX_BODY_BYTES,
 	};
-	return err_pass(fetch_start(session->fetcher, &request, on_response, session, &fetch));
+	return err_pass(http_call_start(session->fetcher, &request, on_acme_response, session, &fetch));
 }
 
-static void on_timer(void *arg)
+static void on_acme_send_timer(void *arg)
 {
 	struct acme_session *session = OBJ_CAST(struct acme_session, arg, SESSION_KIND);
 
 	if (session->is_get)
-		session->leg = LEG_GET;
+		session->phase = PHASE_GET;
 	else if (session->directory)
-		session->leg = session->nonce[0] ? LEG_POST : LEG_NONCE;
-	if (!acme_is_url(leg_url(session))) {
-		give_up(session, "the CA returned no https:// URL for the next step", NULL);
+		session->phase = session->nonce[0] ? PHASE_POST : PHASE_NONCE;
+	if (!acme_is_url(acme_phase_url(session))) {
+		acme_request_fail(session, "the CA returned no https:// URL for the next step", NULL);
 		return;
 	}
-	int r = leg_start(session);
+	int r = acme_phase_start(session);
 	if (r < 0)
-		give_up(session, err_text(r), NULL);
+		acme_request_fail(session, err_text(r), NULL);
 }
 
 int acme_session_new(const struct acme_session_setup *setup, struct acme_session **ret_session)
@@ -187,15 +187,15 @@ int acme_session_new(const struct acme_session_setup *setup, struct acme_session
 
 	if (!session)
 		return err_new(-ENOMEM);
-	int r = fetcher_new(setup->loop, &session->fetcher);
+	int r = http_client_new(setup->loop, &session->fetcher);
 	if (r < 0) {
 		OBJ_FREE(session);
 		return err_pass(r);
 	}
 	session->setup = *setup;
-	session->leg = LEG_DIRECTORY;
-	loop_timer_init(&session->timer, setup->loop, on_timer, session);
-	send_after(session, 0);
+	session->phase = PHASE_DIRECTORY;
+	loop_timer_init(&session->timer, setup->loop, on_acme_send_timer, session);
+	acme_send_after(session, 0);
 	*ret_session = session;
 	return 0;
 }
@@ -205,7 +205,7 @@ void acme_session_free(struct acme_session *session)
 	if (!session)
 		return;
 	loop_timer_stop(&session->timer);
-	fetcher_free(session->fetcher);
+	http_client_free(session->fetcher);
 	json_decref(session->directory);
 	json_decref(session->payload);
 	OBJ_FREE(session);
@@ -241,7 +241,7 @@ void acme_session_post(struct acme_session *session, const char *url, json_t *pa
 void acme_session_retry(struct acme_session *session, int64_t wait_s)
 {
 	session->n_bad_nonces = session->n_repeats = 0;
-	send_after(session, wait_s);
+	acme_send_after(session, wait_s);
 }
 
 void acme_session_post_once(struct acme_session *session, const char *url, json_t *payload)

@@ -40,7 +40,7 @@ const char *eab_key_read(const char *path, struct eab_key *ret_key)
 	CLEANUP(bundle_fini) struct buf text;
 
 	bundle_init(&text);
-	int r = small_file_check_plain(path);
+	int r = small_file_check_regular(path);
 	if (r == 0)
 		r = small_file_read(path, &text);
 	if (r < 0)

@@ -9,7 +9,7 @@
 
 #include "cluster/records/acme_state.h"
 
-struct tokens {
+struct acme_tokens {
 	struct snapshot snapshot;
 	size_t n;
 	struct {
@@ -17,18 +17,18 @@ struct tokens {
 	} all[];
 };
 
-static void tokens_free(struct snapshot *snapshot)
+static void acme_tokens_free(struct snapshot *snapshot)
 {
 	free(snapshot);
 }
 
 struct snapshot *acme_tokens_new(const struct acme_challenge *challenges, size_t n)
 {
-	struct tokens *tokens = calloc(1, sizeof(*tokens) + n * sizeof(tokens->all[0]));
+	struct acme_tokens *tokens = calloc(1, sizeof(*tokens) + n * sizeof(tokens->all[0]));
 
 	if (!tokens)
 		return NULL;
-	snapshot_init(&tokens->snapshot, tokens_free);
+	snapshot_init(&tokens->snapshot, acme_tokens_free);
 	for (size_t i = 0; i < n; i++) {
 		if (challenges[i].kind != ACME_HTTP_01)
 			continue;
@@ -42,7 +42,7 @@ struct snapshot *acme_tokens_new(const struct acme_challenge *challenges, size_t
 
 struct span acme_tokens_find(const struct snapshot *snapshot, struct span host, struct span path)
 {
-	const struct tokens *tokens = (const struct tokens *)snapshot;
+	const struct acme_tokens *tokens = (const struct acme_tokens *)snapshot;
 
 	if (tokens->n == 0 || !span_starts(path, SPAN_LIT(ACME_PATH)))
 		return SPAN_NONE;

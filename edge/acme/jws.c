@@ -34,10 +34,10 @@ static size_t base64url_write(struct span bytes, char *text)
 
 void jws_add_base64url(struct buf *out, struct span bytes)
 {
-	uint8_t *room = buf_room(out, CRYPTO_BASE64_BYTES(bytes.len));
+	uint8_t *space = buf_reserve(out, CRYPTO_BASE64_BYTES(bytes.len));
 
-	if (room)
-		buf_grew(out, base64url_write(bytes, (char *)room));
+	if (space)
+		buf_grew(out, base64url_write(bytes, (char *)space));
 }
 
 int jws_digest(struct span bytes, char ret_text[JWS_DIGEST_TEXT])
@@ -50,28 +50,28 @@ int jws_digest(struct span bytes, char ret_text[JWS_DIGEST_TEXT])
 	return err_pass(r);
 }
 
-static bool coordinate_write(const EVP_PKEY *pkey, const char *name, char *ret_text)
+static bool jwk_write_coordinate(const EVP_PKEY *pkey, const char *name, char *ret_text)
 {
 	uint8_t bytes[NUMBER_BYTES];
 	BIGNUM *number = NULL;
-	bool fits = EVP_PKEY_get_bn_param(pkey, name, &number) == 1 &&
+	bool ok = EVP_PKEY_get_bn_param(pkey, name, &number) == 1 &&
 		    BN_bn2binpad(number, bytes, NUMBER_BYTES) == NUMBER_BYTES;
 
 	BN_free(number);
-	if (fits)
+	if (ok)
 		base64url_write(span_of(bytes, sizeof(bytes)), ret_text);
-	return fits;
+	return ok;
 }
 
 /* The JWK's members are in the order that the thumbprint requires. */
-static int key_describe(struct jws_key *key)
+static int jws_key_make_jwk(struct jws_key *key)
 {
 	char x[CRYPTO_BASE64_BYTES(NUMBER_BYTES)], y[sizeof(x)];
 	CLEANUP(buf_fini) struct buf text;
 
 	buf_init(&text, MAX_TEXT_BYTES);
-	if (!key->pkey || !coordinate_write(key->pkey, OSSL_PKEY_PARAM_EC_PUB_X, x) ||
-	    !coordinate_write(key->pkey, OSSL_PKEY_PARAM_EC_PUB_Y, y))
+	if (!key->pkey || !jwk_write_coordinate(key->pkey, OSSL_PKEY_PARAM_EC_PUB_X, x) ||
+	    !jwk_write_coordinate(key->pkey, OSSL_PKEY_PARAM_EC_PUB_Y, y))
 		return err_new(-EINVAL);
 	key->jwk = json_pack("{s:s, s:s, s:s, s:s}", "crv", "P-256", "kty", "EC", "x", x, "y", y);
 	if (key->jwk)
@@ -88,7 +88,7 @@ int jws_key_new(struct span pem, struct jws_key **ret_key)
 	if (!key)
 		return err_new(-ENOMEM);
 	key->pkey = bundle_key(pem);
-	int r = key_describe(key);
+	int r = jws_key_make_jwk(key);
 	ERR_clear_error();
 	if (r < 0) {
 		jws_key_free(key);
@@ -113,24 +113,24 @@ const char *jws_key_thumbprint(const struct jws_key *key)
 }
 
 /* OpenSSL encodes r and s in DER; JWS concatenates them. */
-static bool signature_make(EVP_PKEY *pkey, struct span text, uint8_t *ret_numbers)
+static bool es256_sign(EVP_PKEY *pkey, struct span text, uint8_t *ret_numbers)
 {
 	uint8_t der[DER_BYTES];
 	const uint8_t *at = der;
 	size_t len = sizeof(der);
 	EVP_MD_CTX *context = EVP_MD_CTX_new();
-	bool made = context && EVP_DigestSignInit(context, NULL, EVP_sha256(), NULL, pkey) == 1 &&
+	bool ok = context && EVP_DigestSignInit(context, NULL, EVP_sha256(), NULL, pkey) == 1 &&
 		    EVP_DigestSign(context, der, &len, text.at, text.len) == 1;
-	ECDSA_SIG *pair = made ? d2i_ECDSA_SIG(NULL, &at, (long)len) : NULL;
+	ECDSA_SIG *pair = ok ? d2i_ECDSA_SIG(NULL, &at, (long)len) : NULL;
 
-	made = pair && BN_bn2binpad(ECDSA_SIG_get0_r(pair), ret_numbers, NUMBER_BYTES) > 0 &&
+	ok = pair && BN_bn2binpad(ECDSA_SIG_get0_r(pair), ret_numbers, NUMBER_BYTES) > 0 &&
 	       BN_bn2binpad(ECDSA_SIG_get0_s(pair), ret_numbers + NUMBER_BYTES, NUMBER_BYTES) > 0;
 	ECDSA_SIG_free(pair);
 	EVP_MD_CTX_free(context);
-	return made;
+	return ok;
 }
 
-static void part_add(struct buf *out, const json_t *json)
+static void jws_add_part(struct buf *out, const json_t *json)
 {
 	CLEANUP(buf_fini) struct buf text;
 
@@ -145,11 +145,11 @@ static size_t signing_input_write(struct buf *text, const json_t *header, const 
 {
 	text->failed |= !header;
 	if (header)
-		part_add(text, header);
+		jws_add_part(text, header);
 	size_t dot = text->len;
 	buf_add_byte(text, '.');
 	if (payload)
-		part_add(text, payload);
+		jws_add_part(text, payload);
 	return dot;
 }
 
@@ -179,7 +179,7 @@ int jws_sign(const struct jws_key *key, const struct jws_message *message, struc
 	size_t dot = signing_input_write(&text, header, message->payload);
 	if (text.failed)
 		return err_new(-ENOMEM);
-	if (!signature_make(key->pkey, buf_span(&text), signature))
+	if (!es256_sign(key->pkey, buf_span(&text), signature))
 		return err_new(-EIO);
 	flattened_write(out, buf_span(&text), dot, span_of(signature, sizeof(signature)));
 	return out->failed ? err_new(-ENOMEM) : 0;

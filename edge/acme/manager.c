@@ -7,46 +7,46 @@
 #include "edge/acme/objects.h"
 
 enum {
-	ROUND_MS = 250,
-	LONELY_MS = 120000,  /* extra wait of an edge without peers, which may have a certificate */
+	TICK_MS = 250,
+	ISOLATED_MS = 120000,  /* extra wait of an edge without peers, which may have a certificate */
 	GRACE_MS = 120000,   /* until a newly configured certificate is reported missing */
 	STANDBY_SETTLES = 6, /* times acme.settle for each edge that is ahead in the queue */
 };
 
-struct charge *keeper_find(const struct acme_keeper *keeper, uint64_t id)
+struct acme_cert *manager_find(const struct acme_manager *mgr, uint64_t id)
 {
-	for (size_t i = 0; i < keeper->n_charges; i++) {
-		if (keeper->charges[i]->holding.wanted->id == id)
-			return keeper->charges[i];
+	for (size_t i = 0; i < mgr->n_certs; i++) {
+		if (mgr->certs[i]->state.spec->id == id)
+			return mgr->certs[i];
 	}
 	return NULL;
 }
 
-bool keeper_has_lasted(const struct acme_keeper *keeper, mono_t *since, int64_t wait_ms)
+bool manager_has_waited(const struct acme_manager *mgr, mono_t *since, int64_t wait_ms)
 {
-	*since = mono_min(*since, keeper_now(keeper));
-	return mono_diff_ms(keeper_now(keeper), *since) >= wait_ms;
+	*since = mono_min(*since, manager_now(mgr));
+	return mono_diff_ms(manager_now(mgr), *since) >= wait_ms;
 }
 
-bool keeper_take(struct acme_keeper *keeper, struct charge *charge, struct span bundle,
-		 int64_t edition, char *reterr)
+bool manager_install(struct acme_manager *mgr, struct acme_cert *cert, struct span bundle,
+		 int64_t version, char *reterr)
 {
-	int64_t age_s = (edition - charge->holding.standing.edition) / MS_PER_S;
+	int64_t age_s = (version - cert->state.status.version) / MS_PER_S;
 
-	if (!holding_take(&charge->holding, bundle, edition, keeper->conf->roots,
-			  keeper_wall_s(keeper), reterr))
+	if (!cert_state_install(&cert->state, bundle, version, mgr->conf->roots,
+			  manager_wall_s(mgr), reterr))
 		return false;
-	keeper_renewal_reset(keeper, charge, age_s);
-	charge->n_misses = 0;
-	charge->fetch_at = charge->complain_at = MONO_ZERO;
-	charge->turn_since = MONO_NEVER;
-	keeper->has_new_files = true;
+	manager_renewal_reset(mgr, cert, age_s);
+	cert->n_misses = 0;
+	cert->fetch_at = cert->warn_at = MONO_ZERO;
+	cert->elected_at = MONO_NEVER;
+	mgr->has_new_files = true;
 	return true;
 }
 
-static bool hears_others(const struct view *view)
+static bool view_has_live_peers(const struct view *view)
 {
-	for (size_t i = 0; view && !view->is_deaf && i < view->n_members; i++) {
+	for (size_t i = 0; view && !view->is_isolated && i < view->n_members; i++) {
 		if (member_is_known_live(&view->members[i]) &&
 		    !member_id_equal(&view->members[i].id, &view->self))
 			return true;
@@ -55,200 +55,200 @@ static bool hears_others(const struct view *view)
 }
 
 /* Tests whether gossip that would prevent an order has had time to arrive. */
-static bool has_settled(struct acme_keeper *keeper, struct charge *charge, int position)
+static bool election_has_settled(struct acme_manager *mgr, struct acme_cert *cert, int position)
 {
-	int64_t wait_ms = keeper->conf->settle_ms * (1 + STANDBY_SETTLES * position) +
-			  (keeper->hears_others ? 0 : LONELY_MS);
+	int64_t wait_ms = mgr->conf->settle_ms * (1 + STANDBY_SETTLES * position) +
+			  (mgr->has_peers ? 0 : ISOLATED_MS);
 
-	return !keeper->setup.cluster || keeper_has_lasted(keeper, &charge->turn_since, wait_ms);
+	return !mgr->setup.cluster || manager_has_waited(mgr, &cert->elected_at, wait_ms);
 }
 
-static void standing_update(struct holding *holding, const struct acme_circle *circle)
+static void merge_peer_failures(struct cert_state *state, const struct acme_peers *peers)
 {
-	struct acme_standing *own = &holding->standing;
+	struct acme_status *own = &state->status;
 
-	if (circle->now_s > holding->validity.until_s)
-		own->edition = 0;
-	const struct acme_standing *wiser = acme_circle_wiser(circle, own);
+	if (peers->now_s > state->validity.until_s)
+		own->version = 0;
+	const struct acme_status *peer = acme_peers_most_failed(peers, own);
 	own->retry_at_s =
-		MIN(wiser ? wiser->retry_at_s : own->retry_at_s, circle->now_s + ACME_MAX_WAIT_S);
-	if (!wiser)
+		MIN(peer ? peer->retry_at_s : own->retry_at_s, peers->now_s + ACME_MAX_WAIT_S);
+	if (!peer)
 		return;
-	own->n_failures = wiser->n_failures;
-	holding_set_problem(holding, "%s", wiser->problem);
-	holding_save(holding, own);
+	own->n_failures = peer->n_failures;
+	cert_state_set_problem(state, "%s", peer->problem);
+	cert_state_save(state, own);
 }
 
-/* As acme_circle_position(); -1: this edge does not order now. Only the first edge in the queue
+/* As acme_peers_position(); -1: this edge does not order now. Only the first edge in the queue
  * orders, except in a window from the CA: that edge may not know the window, because it cannot
  * reach the CA or runs a release without ARI. */
-static int queue_position(const struct acme_keeper *keeper, const struct charge *charge)
+static int queue_position(const struct acme_manager *mgr, const struct acme_cert *cert)
 {
-	const struct acme_circle circle = keeper_circle(keeper, charge);
-	const struct view *view = *keeper->setup.view;
+	const struct acme_peers peers = manager_peers(mgr, cert);
+	const struct view *view = *mgr->setup.view;
 	const struct member_id self = view ? view->self : (struct member_id){ 0 };
-	const struct acme_standing *own = &charge->holding.standing;
+	const struct acme_status *own = &cert->state.status;
 
-	if (keeper_is_ward(keeper) || circle.now_s < keeper_next_order_at_s(keeper, charge))
+	if (manager_is_local(mgr) || peers.now_s < manager_next_order_at_s(mgr, cert))
 		return -1;
-	int position = acme_circle_position(&circle, &self, own);
-	bool is_in_window = charge->renewal.window.start_s && own->edition && own->n_failures == 0;
+	int position = acme_peers_position(&peers, &self, own);
+	bool is_in_window = cert->renewal.window.start_s && own->version && own->n_failures == 0;
 	return position == 0 || is_in_window ? position : -1;
 }
 
-static void charge_tend(struct acme_keeper *keeper, struct charge *charge)
+static void acme_cert_tick(struct acme_manager *mgr, struct acme_cert *cert)
 {
-	const struct acme_circle circle = keeper_circle(keeper, charge);
-	struct holding *holding = &charge->holding;
+	const struct acme_peers peers = manager_peers(mgr, cert);
+	struct cert_state *state = &cert->state;
 
-	if (holding->standing.is_ordering)
+	if (state->status.is_ordering)
 		return;
-	standing_update(holding, &circle);
-	int position = keeper_fetch(keeper, charge) ? -1 : queue_position(keeper, charge);
+	merge_peer_failures(state, &peers);
+	int position = manager_fetch(mgr, cert) ? -1 : queue_position(mgr, cert);
 	if (position < 0)
-		charge->turn_since = MONO_NEVER;
-	else if (has_settled(keeper, charge, position) && !keeper->ordering.charge)
-		keeper_order_start(keeper, charge);
+		cert->elected_at = MONO_NEVER;
+	else if (election_has_settled(mgr, cert, position) && !mgr->ordering.cert)
+		manager_order_start(mgr, cert);
 }
 
-static void view_read(struct acme_keeper *keeper)
+static void manager_read_view(struct acme_manager *mgr)
 {
-	struct view *view = *keeper->setup.view;
+	struct view *view = *mgr->setup.view;
 
 	if (view)
-		acme_board_read(&keeper->board, view);
-	if (hears_others(view) == keeper->hears_others)
+		acme_registry_read(&mgr->registry, view);
+	if (view_has_live_peers(view) == mgr->has_peers)
 		return;
-	keeper->hears_others = !keeper->hears_others;
-	for (size_t i = 0; i < keeper->n_charges; i++)
-		keeper->charges[i]->turn_since = MONO_NEVER;
+	mgr->has_peers = !mgr->has_peers;
+	for (size_t i = 0; i < mgr->n_certs; i++)
+		mgr->certs[i]->elected_at = MONO_NEVER;
 }
 
-static void on_round(void *arg)
+static void on_acme_tick(void *arg)
 {
-	struct acme_keeper *keeper = OBJ_CAST(struct acme_keeper, arg, ACME_KEEPER_KIND);
+	struct acme_manager *mgr = OBJ_CAST(struct acme_manager, arg, ACME_MANAGER_KIND);
 
-	view_read(keeper);
-	if (keeper->ordering.charge)
-		keeper_order_tend(keeper);
-	for (size_t i = 0; i < keeper->n_charges; i++) {
-		charge_tend(keeper, keeper->charges[i]);
-		keeper_report(keeper, keeper->charges[i]);
+	manager_read_view(mgr);
+	if (mgr->ordering.cert)
+		manager_order_poll(mgr);
+	for (size_t i = 0; i < mgr->n_certs; i++) {
+		acme_cert_tick(mgr, mgr->certs[i]);
+		manager_report(mgr, mgr->certs[i]);
 	}
-	keeper_renewal_poll(keeper);
-	if (keeper->has_new_files)
-		keeper->setup.on_files(keeper->setup.arg);
-	keeper->has_new_files = false;
-	keeper_tell(keeper);
-	if (keeper->n_charges)
-		loop_timer_set(&keeper->round, mono_add_ms(keeper_now(keeper), ROUND_MS));
+	manager_renewal_poll(mgr);
+	if (mgr->has_new_files)
+		mgr->setup.on_files(mgr->setup.arg);
+	mgr->has_new_files = false;
+	manager_publish(mgr);
+	if (mgr->n_certs)
+		loop_timer_set(&mgr->tick, mono_add_ms(manager_now(mgr), TICK_MS));
 }
 
-void acme_keeper_mend(struct acme_keeper *keeper)
+void acme_manager_restore(struct acme_manager *mgr)
 {
-	for (size_t i = 0; i < keeper->n_charges; i++)
-		holding_mend(&keeper->charges[i]->holding);
+	for (size_t i = 0; i < mgr->n_certs; i++)
+		cert_state_restore(&mgr->certs[i]->state);
 }
 
 /* ---- configuration ---- */
 
-static void charge_free(struct acme_keeper *keeper, struct charge *charge)
+static void acme_cert_free(struct acme_manager *mgr, struct acme_cert *cert)
 {
-	if (keeper->ordering.charge == charge)
-		keeper_order_stop(keeper);
-	if (keeper->fetching.charge == charge)
-		keeper_fetch_stop(keeper);
-	holding_fini(&charge->holding);
-	metric_block_free(charge->metrics);
-	free(charge);
+	if (mgr->ordering.cert == cert)
+		manager_order_stop(mgr);
+	if (mgr->fetching.cert == cert)
+		manager_fetch_stop(mgr);
+	cert_state_fini(&cert->state);
+	metric_block_free(cert->metrics);
+	free(cert);
 }
 
-static void charges_free(struct acme_keeper *keeper)
+static void acme_certs_free(struct acme_manager *mgr)
 {
-	keeper_renewal_stop(keeper); /* it borrows a certificate and the configuration */
-	while (keeper->n_charges)
-		charge_free(keeper, keeper->charges[--keeper->n_charges]);
+	manager_renewal_stop(mgr); /* it borrows a certificate and the configuration */
+	while (mgr->n_certs)
+		acme_cert_free(mgr, mgr->certs[--mgr->n_certs]);
 }
 
 /* Removes the matching certificate from the list, or creates one. Returns NULL without memory. */
-static struct charge *charge_take(struct acme_keeper *keeper,
-				  const struct acme_certificate_conf *wanted)
+static struct acme_cert *acme_cert_reuse_or_new(struct acme_manager *mgr,
+				  const struct acme_certificate_conf *spec)
 {
-	struct charge *charge;
+	struct acme_cert *cert;
 
-	for (size_t i = 0; i < keeper->n_charges; i++) {
-		charge = keeper->charges[i];
-		if (charge->holding.wanted->id != wanted->id ||
-		    strcmp(charge->holding.wanted->file, wanted->file) != 0)
+	for (size_t i = 0; i < mgr->n_certs; i++) {
+		cert = mgr->certs[i];
+		if (cert->state.spec->id != spec->id ||
+		    strcmp(cert->state.spec->file, spec->file) != 0)
 			continue;
-		keeper->charges[i] = keeper->charges[--keeper->n_charges];
-		charge->holding.wanted = wanted;
-		charge->fetch_at = MONO_ZERO; /* the reload may have fixed the failure */
-		return charge;
+		mgr->certs[i] = mgr->certs[--mgr->n_certs];
+		cert->state.spec = spec;
+		cert->fetch_at = MONO_ZERO; /* the reload may have fixed the failure */
+		return cert;
 	}
-	charge = calloc(1, sizeof(*charge));
-	if (!charge)
+	cert = calloc(1, sizeof(*cert));
+	if (!cert)
 		return NULL;
-	holding_init(&charge->holding, wanted);
-	charge->turn_since = MONO_NEVER;
-	charge->complain_at = mono_add_ms(keeper_now(keeper), GRACE_MS);
-	if (charge->holding.bundle.cap == 0 || keeper_report_open(charge) < 0)
-		charge_free(keeper, TAKE(charge));
-	return charge;
+	cert_state_init(&cert->state, spec);
+	cert->elected_at = MONO_NEVER;
+	cert->warn_at = mono_add_ms(manager_now(mgr), GRACE_MS);
+	if (cert->state.bundle.cap == 0 || manager_metrics_new(cert) < 0)
+		acme_cert_free(mgr, TAKE(cert));
+	return cert;
 }
 
-void acme_keeper_set(struct acme_keeper *keeper, const struct acme_conf *conf,
+void acme_manager_set(struct acme_manager *mgr, const struct acme_conf *conf,
 		     struct snapshot *owner)
 {
-	struct charge *charges[ACME_MAX_CERTIFICATES] = { 0 };
+	struct acme_cert *certs[ACME_MAX_CERTIFICATES] = { 0 };
 	size_t n = 0;
 
-	MUST(keeper->kind == ACME_KEEPER_KIND && conf->n_certificates <= ARRAY_LEN(charges));
+	MUST(mgr->kind == ACME_MANAGER_KIND && conf->n_certificates <= ARRAY_LEN(certs));
 	for (size_t i = 0; i < conf->n_certificates; i++) {
-		charges[n] = charge_take(keeper, &conf->certificates[i]);
-		if (charges[n])
+		certs[n] = acme_cert_reuse_or_new(mgr, &conf->certificates[i]);
+		if (certs[n])
 			n++;
 		else
 			LOG_ERROR("acme.unkept", kv_str("name", conf->certificates[i].name),
 				  kv_err(-ENOMEM),
 				  kv_str("then", "it is not renewed until the next reload"));
 	}
-	charges_free(keeper);
-	memcpy(keeper->charges, charges, sizeof(charges));
-	keeper->n_charges = n;
+	acme_certs_free(mgr);
+	memcpy(mgr->certs, certs, sizeof(certs));
+	mgr->n_certs = n;
 	snapshot_ref(owner);
-	snapshot_unref(keeper->owner);
-	keeper->owner = owner;
-	keeper->conf = conf;
-	loop_timer_set(&keeper->round, keeper_now(keeper));
+	snapshot_unref(mgr->owner);
+	mgr->owner = owner;
+	mgr->conf = conf;
+	loop_timer_set(&mgr->tick, manager_now(mgr));
 }
 
-int acme_keeper_new(const struct acme_keeper_setup *setup, struct acme_keeper **ret_keeper)
+int acme_manager_new(const struct acme_manager_setup *setup, struct acme_manager **ret_mgr)
 {
-	struct acme_keeper *keeper = OBJ_NEW(struct acme_keeper, ACME_KEEPER_KIND);
+	struct acme_manager *mgr = OBJ_NEW(struct acme_manager, ACME_MANAGER_KIND);
 
-	if (!keeper)
+	if (!mgr)
 		return err_new(-ENOMEM);
-	keeper->setup = *setup;
-	rng_seed_os(&keeper->rng);
-	loop_timer_init(&keeper->round, setup->loop, on_round, keeper);
-	int r = exchange_generate(keeper->key, keeper->lock);
+	mgr->setup = *setup;
+	rng_seed_os(&mgr->rng);
+	loop_timer_init(&mgr->tick, setup->loop, on_acme_tick, mgr);
+	int r = x25519_generate(mgr->private_key, mgr->public_key);
 	if (r < 0) {
-		acme_keeper_free(keeper);
+		acme_manager_free(mgr);
 		return err_pass(r);
 	}
-	*ret_keeper = keeper;
+	*ret_mgr = mgr;
 	return 0;
 }
 
-void acme_keeper_free(struct acme_keeper *keeper)
+void acme_manager_free(struct acme_manager *mgr)
 {
-	if (!keeper)
+	if (!mgr)
 		return;
-	loop_timer_stop(&keeper->round);
-	charges_free(keeper);
-	acme_board_fini(&keeper->board);
-	snapshot_unref(keeper->owner);
-	crypto_wipe(keeper->key, sizeof(keeper->key));
-	OBJ_FREE(keeper);
+	loop_timer_stop(&mgr->tick);
+	acme_certs_free(mgr);
+	acme_registry_fini(&mgr->registry);
+	snapshot_unref(mgr->owner);
+	crypto_wipe(mgr->private_key, sizeof(mgr->private_key));
+	OBJ_FREE(mgr);
 }

@@ -9,189 +9,189 @@
 #include "core/state/state_file.h"
 #include "edge/acme/manager_priv.h"
 
-enum { ECHO_PATIENCE_MS = 60000, ORDER_PATIENCE_MS = 15 * 60000 };
+enum { READY_TIMEOUT_MS = 60000, ORDER_TIMEOUT_MS = 15 * 60000 };
 
-static int64_t pause_after_s(struct acme_keeper *keeper, const struct holding *holding,
+static int64_t order_backoff_s(struct acme_manager *mgr, const struct cert_state *state,
 			     uint32_t n_failures)
 {
-	return acme_pause_s(keeper_retry_s(keeper), n_failures, holding->validity,
-			    rng_u64(&keeper->rng));
+	return acme_backoff_s(manager_retry_s(mgr), n_failures, state->validity,
+			    rng_u64(&mgr->rng));
 }
 
-static struct acme_standing standing_failed(struct acme_keeper *keeper,
-					    const struct holding *holding, int64_t least_pause_s)
+static struct acme_status status_after_failure(struct acme_manager *mgr,
+					    const struct cert_state *state, int64_t min_delay_s)
 {
-	struct acme_standing failed = holding->standing;
+	struct acme_status failed = state->status;
 
 	failed.n_failures += failed.n_failures < ACME_MAX_FAILURES;
-	int64_t pause_s = pause_after_s(keeper, holding, failed.n_failures);
-	failed.retry_at_s = keeper_wall_s(keeper) + MAX(pause_s, least_pause_s);
+	int64_t delay_s = order_backoff_s(mgr, state, failed.n_failures);
+	failed.retry_at_s = manager_wall_s(mgr) + MAX(delay_s, min_delay_s);
 	return failed;
 }
 
-void keeper_order_stop(struct acme_keeper *keeper)
+void manager_order_stop(struct acme_manager *mgr)
 {
-	struct keeper_ordering *ordering = &keeper->ordering;
+	struct acme_ordering *ordering = &mgr->ordering;
 
-	if (!ordering->charge)
+	if (!ordering->cert)
 		return;
-	ordering->charge->holding.standing.is_ordering = false;
+	ordering->cert->state.status.is_ordering = false;
 	acme_order_free(ordering->order);
 	snapshot_unref(ordering->owner);
-	*ordering = (struct keeper_ordering){ 0 };
+	*ordering = (struct acme_ordering){ 0 };
 }
 
-static void fail(struct acme_keeper *keeper, const char *why, int64_t least_pause_s)
+static void manager_order_fail(struct acme_manager *mgr, const char *why, int64_t min_delay_s)
 {
-	struct charge *charge = keeper->ordering.charge;
-	struct holding *holding = &charge->holding;
+	struct acme_cert *cert = mgr->ordering.cert;
+	struct cert_state *state = &cert->state;
 
-	holding->standing = standing_failed(keeper, holding, least_pause_s);
-	keeper_report_failure(keeper, charge, why,
-			      holding->standing.retry_at_s - keeper_wall_s(keeper));
-	holding_save(holding, &holding->standing);
-	keeper_order_stop(keeper);
+	state->status = status_after_failure(mgr, state, min_delay_s);
+	manager_report_failure(mgr, cert, why,
+			      state->status.retry_at_s - manager_wall_s(mgr));
+	cert_state_save(state, &state->status);
+	manager_order_stop(mgr);
 }
 
-static int order_open(struct acme_keeper *keeper, const struct holding *holding)
+static int order_open(struct acme_manager *mgr, const struct cert_state *state)
 {
-	const struct acme_certificate_conf *wanted = holding->wanted;
-	const struct acme_conf *conf = keeper->conf;
+	const struct acme_certificate_conf *spec = state->spec;
+	const struct acme_conf *conf = mgr->conf;
 	char replaces[BUNDLE_CERT_ID_TEXT] = "";
 	CLEANUP(bundle_fini) struct buf key;
 
 	bundle_init(&key);
-	int r = state_file_load(&state_plain, wanted->account_file, &key);
+	int r = state_file_load(&state_plain, spec->account_file, &key);
 	if (r == -ENOENT) {
 		r = bundle_add_key(&key);
 		if (r == 0)
-			r = state_file_create(&state_plain, wanted->account_file, buf_span(&key));
+			r = state_file_create(&state_plain, spec->account_file, buf_span(&key));
 	}
-	if (holding->standing.edition)
-		bundle_cert_id(buf_span(&holding->bundle), replaces);
+	if (state->status.version)
+		bundle_cert_id(buf_span(&state->bundle), replaces);
 	if (r == 0)
-		r = acme_order_new(keeper->setup.loop, conf, wanted, buf_span(&key), replaces,
-				   &keeper->ordering.order);
+		r = acme_order_new(mgr->setup.loop, conf, spec, buf_span(&key), replaces,
+				   &mgr->ordering.order);
 	return err_pass(r);
 }
 
-void keeper_order_start(struct acme_keeper *keeper, struct charge *charge)
+void manager_order_start(struct acme_manager *mgr, struct acme_cert *cert)
 {
-	struct holding *holding = &charge->holding;
-	struct acme_standing if_we_die = standing_failed(keeper, holding, 0);
-	const char *file = holding->wanted->state_file;
+	struct cert_state *state = &cert->state;
+	struct acme_status on_crash = status_after_failure(mgr, state, 0);
+	const char *file = state->spec->state_file;
 	char why[ACME_PROBLEM_TEXT];
 
-	MUST(!keeper->ordering.charge);
-	keeper->ordering = (struct keeper_ordering){ .charge = charge,
-						     .owner = snapshot_ref(keeper->owner),
-						     .began_at = keeper_now(keeper),
-						     .halted_at = MONO_NEVER,
+	MUST(!mgr->ordering.cert);
+	mgr->ordering = (struct acme_ordering){ .cert = cert,
+						     .owner = snapshot_ref(mgr->owner),
+						     .began_at = manager_now(mgr),
+						     .paused_at = MONO_NEVER,
 						     .answered_at = MONO_NEVER };
-	holding->standing.is_ordering = true;
-	charge->turn_since = MONO_NEVER;
-	LOG_INFO("acme.ordering", kv_charge(charge), kv_str("directory", keeper->conf->directory));
+	state->status.is_ordering = true;
+	cert->elected_at = MONO_NEVER;
+	LOG_INFO("acme.ordering", kv_cert(cert), kv_str("directory", mgr->conf->directory));
 
-	snprintf(why, sizeof(why), "%s: the edge stopped during the order", keeper->setup.node);
-	if_we_die.problem = why;
-	int r = holding_save(holding, &if_we_die);
+	snprintf(why, sizeof(why), "%s: the edge stopped during the order", mgr->setup.node);
+	on_crash.problem = why;
+	int r = cert_state_save(state, &on_crash);
 	if (r == 0) {
-		file = holding->wanted->account_file;
-		r = order_open(keeper, holding);
+		file = state->spec->account_file;
+		r = order_open(mgr, state);
 	}
 	if (r < 0) {
 		snprintf(why, sizeof(why), "%s: %s", file,
 			 r == -EINVAL ? "not a P-256 key; remove the file to create a new account"
 				      : err_text(r));
-		fail(keeper, why, 0);
+		manager_order_fail(mgr, why, 0);
 	}
 }
 
-void acme_keeper_renew(struct acme_keeper *keeper, struct admin_request *request)
+void acme_manager_renew(struct acme_manager *mgr, struct admin_request *request)
 {
 	struct span name = span_str(admin_query(request, "name"));
-	struct charge *charge = NULL;
+	struct acme_cert *cert = NULL;
 
-	for (size_t i = 0; i < keeper->n_charges; i++) {
-		if (span_eq(span_str(keeper->charges[i]->holding.wanted->name), name))
-			charge = keeper->charges[i];
+	for (size_t i = 0; i < mgr->n_certs; i++) {
+		if (span_eq(span_str(mgr->certs[i]->state.spec->name), name))
+			cert = mgr->certs[i];
 	}
-	if (!charge) {
+	if (!cert) {
 		admin_fail(request, 404, "this edge has no such name in acme.certificates");
-	} else if (keeper_is_ward(keeper)) {
+	} else if (manager_is_local(mgr)) {
 		admin_fail(request, 409,
 			   "this edge is not a gateway of its region, and only gateways order "
 			   "certificates; select one with --at");
-	} else if (keeper->ordering.charge) {
+	} else if (mgr->ordering.cert) {
 		admin_fail(request, 409,
 			   "an order is already in progress at this edge; try again when it has "
 			   "finished");
 	} else {
-		keeper_order_start(keeper, charge);
-		admin_say(request, json_pack("{s:s}", "node", keeper->setup.node));
+		manager_order_start(mgr, cert);
+		admin_reply_json(request, json_pack("{s:s}", "node", mgr->setup.node));
 	}
 }
 
 /* The CA rate-limits failed validations, so none is requested before the challenges have
  * propagated. Local members do not acknowledge them; acme.settle covers their delay. */
-static void halted_tend(struct acme_keeper *keeper)
+static void await_challenges(struct acme_manager *mgr)
 {
-	struct keeper_ordering *ordering = &keeper->ordering;
-	int64_t settle_ms = keeper->setup.cluster ? keeper->conf->settle_ms : 1; /* one tick */
+	struct acme_ordering *ordering = &mgr->ordering;
+	int64_t settle_ms = mgr->setup.cluster ? mgr->conf->settle_ms : 1; /* one tick */
 	char why[ACME_PROBLEM_TEXT];
-	enum keeper_echo echo = keeper_echo(keeper, why);
+	enum acme_readiness readiness = manager_readiness(mgr, why);
 
-	if (echo == ECHO_ALL) {
-		if (keeper_has_lasted(keeper, &ordering->answered_at, settle_ms))
+	if (readiness == READY_ALL) {
+		if (manager_has_waited(mgr, &ordering->answered_at, settle_ms))
 			acme_order_resume(ordering->order);
-	} else if (echo == ECHO_REFUSED ||
-		   keeper_has_lasted(keeper, &ordering->halted_at, ECHO_PATIENCE_MS)) {
-		fail(keeper, why, 0);
+	} else if (readiness == READY_REFUSED ||
+		   manager_has_waited(mgr, &ordering->paused_at, READY_TIMEOUT_MS)) {
+		manager_order_fail(mgr, why, 0);
 	}
 }
 
 /* CAs limit issuance most strictly. The longest backoff therefore follows an unusable certificate,
  * and also applies to one that is due for renewal as soon as it is issued. */
-static void issued_take(struct acme_keeper *keeper, struct span bundle)
+static void install_issued_cert(struct acme_manager *mgr, struct span bundle)
 {
-	struct charge *charge = keeper->ordering.charge;
-	struct holding *holding = &charge->holding;
-	int64_t now_ms = wall_read_us() / 1000, now_s = keeper_wall_s(keeper);
+	struct acme_cert *cert = mgr->ordering.cert;
+	struct cert_state *state = &cert->state;
+	int64_t now_ms = wall_read_us() / 1000, now_s = manager_wall_s(mgr);
 	char why[ACME_PROBLEM_TEXT];
-	bool is_taken = keeper_take(keeper, charge, bundle,
-				    MAX(now_ms, holding->standing.edition + 1), why);
-	int64_t longest_s = pause_after_s(keeper, holding, ACME_MAX_FAILURES);
+	bool installed = manager_install(mgr, cert, bundle,
+				    MAX(now_ms, state->status.version + 1), why);
+	int64_t longest_s = order_backoff_s(mgr, state, ACME_MAX_FAILURES);
 
-	if (!is_taken) {
-		fail(keeper, why, longest_s);
+	if (!installed) {
+		manager_order_fail(mgr, why, longest_s);
 		return;
 	}
-	holding->standing.retry_at_s = now_s + longest_s;
-	holding_save(holding, &holding->standing);
-	LOG_INFO("acme.issued", kv_charge(charge),
-		 kv_int("expires_in_s", holding->validity.until_s - now_s),
-		 kv_int("took_ms", mono_diff_ms(keeper_now(keeper), keeper->ordering.began_at)));
-	keeper_order_stop(keeper);
+	state->status.retry_at_s = now_s + longest_s;
+	cert_state_save(state, &state->status);
+	LOG_INFO("acme.issued", kv_cert(cert),
+		 kv_int("expires_in_s", state->validity.until_s - now_s),
+		 kv_int("took_ms", mono_diff_ms(manager_now(mgr), mgr->ordering.began_at)));
+	manager_order_stop(mgr);
 }
 
-void keeper_order_tend(struct acme_keeper *keeper)
+void manager_order_poll(struct acme_manager *mgr)
 {
-	const struct acme_progress *progress = acme_order_progress(keeper->ordering.order);
+	const struct acme_progress *progress = acme_order_progress(mgr->ordering.order);
 
 	switch (progress->state) {
 	case ACME_ORDER_BUSY:
-		if (keeper_has_lasted(keeper, &keeper->ordering.began_at, ORDER_PATIENCE_MS))
-			fail(keeper, "the CA did not complete the order within 15 minutes",
+		if (manager_has_waited(mgr, &mgr->ordering.began_at, ORDER_TIMEOUT_MS))
+			manager_order_fail(mgr, "the CA did not complete the order within 15 minutes",
 			     progress->retry_after_s);
 		return;
-	case ACME_ORDER_HALTED:
-		halted_tend(keeper);
+	case ACME_ORDER_PAUSED:
+		await_challenges(mgr);
 		return;
 	case ACME_ORDER_ISSUED:
-		issued_take(keeper, buf_span(&progress->bundle));
+		install_issued_cert(mgr, buf_span(&progress->bundle));
 		return;
 	case ACME_ORDER_FAILED:
-		fail(keeper, progress->problem, progress->retry_after_s);
+		manager_order_fail(mgr, progress->problem, progress->retry_after_s);
 		return;
 	}
 	UNREACHABLE();

@@ -6,7 +6,7 @@
 #include "edge/acme/manager_priv.h"
 #include "edge/acme/objects.h"
 
-enum { COMPLAIN_MS = 3600 * 1000, LABELS_BYTES = 256 };
+enum { OVERDUE_LOG_MS = 3600 * 1000, LABELS_BYTES = 256 };
 enum { METRIC_FAILURES, METRIC_FAILING, METRIC_OVERDUE, N_METRICS };
 
 /* clang-format off */
@@ -17,91 +17,91 @@ static const struct metric_def metric_defs[N_METRICS] = {
 };
 /* clang-format on */
 
-int keeper_report_open(struct charge *charge)
+int manager_metrics_new(struct acme_cert *cert)
 {
 	CLEANUP(buf_fini) struct buf labels;
 
 	buf_init(&labels, LABELS_BYTES);
-	metric_label(&labels, "name", charge->holding.wanted->name);
+	metric_label(&labels, "name", cert->state.spec->name);
 	if (!buf_text(&labels))
 		return err_new(-ENOMEM);
 	return err_pass(
-		metric_block_new(metric_defs, N_METRICS, buf_text(&labels), &charge->metrics));
+		metric_block_new(metric_defs, N_METRICS, buf_text(&labels), &cert->metrics));
 }
 
-void keeper_report_failure(const struct acme_keeper *keeper, struct charge *charge, const char *why,
-			   int64_t pause_s)
+void manager_report_failure(const struct acme_manager *mgr, struct acme_cert *cert, const char *why,
+			   int64_t delay_s)
 {
-	holding_set_problem(&charge->holding, "%s: %s", keeper->setup.node, why);
-	metric_add(charge->metrics, METRIC_FAILURES, 1);
-	LOG_WARN("acme.failed", kv_charge(charge), kv_str("reason", why),
-		 kv_int("retry_in_s", pause_s));
+	cert_state_set_problem(&cert->state, "%s: %s", mgr->setup.node, why);
+	metric_add(cert->metrics, METRIC_FAILURES, 1);
+	LOG_WARN("acme.failed", kv_cert(cert), kv_str("reason", why),
+		 kv_int("retry_in_s", delay_s));
 }
 
-struct census {
+struct cert_summary {
 	int n_others;        /* excluding local members */
-	int n_alike;         /* those that have this edge's version */
+	int n_same;         /* those that have this edge's version */
 	const char *orderer; /* NULL: no edge is ordering */
 	const char *problem; /* NULL: none */
 };
 
-static struct census census_of(const struct acme_keeper *keeper, const struct charge *charge)
+static struct cert_summary summarize_cert(const struct acme_manager *mgr, const struct acme_cert *cert)
 {
-	const struct acme_circle circle = keeper_circle(keeper, charge);
-	const struct acme_standing *own = &charge->holding.standing, *peer = NULL;
-	struct census census = { .orderer = own->is_ordering ? keeper->setup.node : NULL,
+	const struct acme_peers peers = manager_peers(mgr, cert);
+	const struct acme_status *own = &cert->state.status, *peer = NULL;
+	struct cert_summary summary = { .orderer = own->is_ordering ? mgr->setup.node : NULL,
 				 .problem = own->problem[0] ? own->problem : NULL };
 
-	while ((peer = acme_circle_next(&circle, peer))) {
-		census.n_others += peer->member->post != POST_WARD;
-		census.n_alike += peer->edition == own->edition;
+	while ((peer = acme_peers_next(&peers, peer))) {
+		summary.n_others += peer->member->gossip_role != GOSSIP_LOCAL;
+		summary.n_same += peer->version == own->version;
 		if (peer->is_ordering)
-			census.orderer = peer->member->name;
+			summary.orderer = peer->member->name;
 	}
-	if (keeper_is_ward(keeper) && census.n_others == 0)
-		census.problem = "no gateway of this region serves the certificate: configure it "
+	if (manager_is_local(mgr) && summary.n_others == 0)
+		summary.problem = "no gateway of this region serves the certificate: configure it "
 				 "on all edges of the region";
-	return census;
+	return summary;
 }
 
-static bool is_overdue(const struct acme_keeper *keeper, const struct holding *holding)
+static bool cert_is_overdue(const struct acme_manager *mgr, const struct cert_state *state)
 {
-	return keeper_wall_s(keeper) >= acme_overdue_at_s(holding->validity);
+	return manager_wall_s(mgr) >= acme_overdue_at_s(state->validity);
 }
 
-static bool is_failing(const struct holding *holding)
+static bool cert_is_failing(const struct cert_state *state)
 {
-	return holding->standing.n_failures || holding->problem[0];
+	return state->status.n_failures || state->problem[0];
 }
 
-static const char *state_of(const struct acme_keeper *keeper, const struct holding *holding,
-			    const struct census *census)
+static const char *cert_state_name(const struct acme_manager *mgr, const struct cert_state *state,
+			    const struct cert_summary *summary)
 {
-	if (holding->standing.edition == 0)
-		return holding->validity.until_s ? "expired" : "missing";
-	if (is_overdue(keeper, holding))
+	if (state->status.version == 0)
+		return state->validity.until_s ? "expired" : "missing";
+	if (cert_is_overdue(mgr, state))
 		return "overdue";
-	return is_failing(holding) || census->problem ? "failing" : "valid";
+	return cert_is_failing(state) || summary->problem ? "failing" : "valid";
 }
 
-void keeper_report(const struct acme_keeper *keeper, struct charge *charge)
+void manager_report(const struct acme_manager *mgr, struct acme_cert *cert)
 {
-	const struct holding *holding = &charge->holding;
+	const struct cert_state *state = &cert->state;
 
-	metric_set(charge->metrics, METRIC_FAILING, is_failing(holding));
-	metric_set(charge->metrics, METRIC_OVERDUE, is_overdue(keeper, holding));
-	if (!is_overdue(keeper, holding) || mono_before(keeper_now(keeper), charge->complain_at))
+	metric_set(cert->metrics, METRIC_FAILING, cert_is_failing(state));
+	metric_set(cert->metrics, METRIC_OVERDUE, cert_is_overdue(mgr, state));
+	if (!cert_is_overdue(mgr, state) || mono_before(manager_now(mgr), cert->warn_at))
 		return;
-	const struct census census = census_of(keeper, charge);
-	charge->complain_at = mono_add_ms(keeper_now(keeper), COMPLAIN_MS);
-	LOG_ERROR("acme.overdue", kv_charge(charge),
-		  kv_str("state", state_of(keeper, holding, &census)),
-		  kv_int("expires_in_s", MAX(holding->validity.until_s - keeper_wall_s(keeper), 0)),
-		  kv_str("reason", census.problem ? census.problem : "no order has finished"));
+	const struct cert_summary summary = summarize_cert(mgr, cert);
+	cert->warn_at = mono_add_ms(manager_now(mgr), OVERDUE_LOG_MS);
+	LOG_ERROR("acme.overdue", kv_cert(cert),
+		  kv_str("state", cert_state_name(mgr, state, &summary)),
+		  kv_int("expires_in_s", MAX(state->validity.until_s - manager_wall_s(mgr), 0)),
+		  kv_str("reason", summary.problem ? summary.problem : "no order has finished"));
 }
 
 /* Returns NULL if the CA has not suggested a window. */
-static json_t *window_json(const struct charge_renewal *renewal)
+static json_t *ari_window_json(const struct acme_renewal *renewal)
 {
 	if (!renewal->window.start_s)
 		return NULL;
@@ -110,38 +110,38 @@ static json_t *window_json(const struct charge_renewal *renewal)
 			 renewal->explanation_url[0] ? renewal->explanation_url : NULL);
 }
 
-static json_t *charge_json(const struct acme_keeper *keeper, const struct charge *charge)
+static json_t *acme_cert_json(const struct acme_manager *mgr, const struct acme_cert *cert)
 {
-	const struct holding *holding = &charge->holding;
-	const struct acme_standing *own = &holding->standing;
-	const struct census census = census_of(keeper, charge);
+	const struct cert_state *state = &cert->state;
+	const struct acme_status *own = &state->status;
+	const struct cert_summary summary = summarize_cert(mgr, cert);
 	json_t *hosts = json_array();
 
-	for (size_t i = 0; i < holding->wanted->n_hosts; i++)
-		json_array_append_new(hosts, json_string(holding->wanted->hosts[i]));
+	for (size_t i = 0; i < state->spec->n_hosts; i++)
+		json_array_append_new(hosts, json_string(state->spec->hosts[i]));
 	/* clang-format off */
 	return json_pack("{s:s, s:o, s:s, s:s, s:I, s:I, s:i, s:i, s:s?, s:i, s:s?, s:s?, s:o?}",
-			 "name", holding->wanted->name,
+			 "name", state->spec->name,
 			 "hosts", hosts,
-			 "challenge", acme_kind_name((enum acme_kind)holding->wanted->challenge),
-			 "state", state_of(keeper, holding, &census),
-			 "expires_at", (json_int_t)holding->validity.until_s,
-			 "next_order_at", (json_int_t)keeper_next_order_at_s(keeper, charge),
-			 "edges", census.n_others + 1,
-			 "edges_with_it", own->edition ? census.n_alike + 1 : 0,
-			 "ordering", census.orderer,
+			 "challenge", acme_kind_name((enum acme_kind)state->spec->challenge),
+			 "state", cert_state_name(mgr, state, &summary),
+			 "expires_at", (json_int_t)state->validity.until_s,
+			 "next_order_at", (json_int_t)manager_next_order_at_s(mgr, cert),
+			 "edges", summary.n_others + 1,
+			 "edges_with_it", own->version ? summary.n_same + 1 : 0,
+			 "ordering", summary.orderer,
 			 "failures", (int)own->n_failures,
-			 "problem", census.problem,
-			 "profile", holding->wanted->profile,
-			 "renewal_window", window_json(&charge->renewal));
+			 "problem", summary.problem,
+			 "profile", state->spec->profile,
+			 "renewal_window", ari_window_json(&cert->renewal));
 	/* clang-format on */
 }
 
-json_t *acme_keeper_json(const struct acme_keeper *keeper)
+json_t *acme_manager_json(const struct acme_manager *mgr)
 {
 	json_t *all = json_array();
 
-	for (size_t i = 0; i < keeper->n_charges; i++)
-		json_array_append_new(all, charge_json(keeper, keeper->charges[i]));
+	for (size_t i = 0; i < mgr->n_certs; i++)
+		json_array_append_new(all, acme_cert_json(mgr, mgr->certs[i]));
 	return all;
 }

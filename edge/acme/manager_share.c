@@ -11,29 +11,29 @@
 #include "edge/acme/objects.h"
 
 enum {
-	USUAL_MISSES = 3,    /* the peer may not have this edge's record yet */
-	HOPELESS_MISSES = 9, /* about four minutes; then this edge may order */
+	SILENT_MISSES = 3,    /* the peer may not have this edge's record yet */
+	MAX_MISSES = 9, /* about four minutes; then this edge may order */
 	TARGET_TEXT = 64,
 };
 
 /* ---- client ---- */
 
-static void miss(struct acme_keeper *keeper, struct charge *charge, const char *why)
+static void bundle_fetch_failed(struct acme_manager *mgr, struct acme_cert *cert, const char *why)
 {
-	int64_t pause_s = INT64_C(1) << MIN(charge->n_misses, (unsigned)HOPELESS_MISSES);
+	int64_t delay_s = INT64_C(1) << MIN(cert->n_misses, (unsigned)MAX_MISSES);
 	char problem[ACME_PROBLEM_TEXT];
 
-	charge->fetch_at = mono_add_ms(keeper_now(keeper), pause_s * MS_PER_S);
-	snprintf(problem, sizeof(problem), "from %s: %.300s", keeper->fetching.from, why);
-	if (++charge->n_misses > USUAL_MISSES)
-		keeper_report_failure(keeper, charge, problem, pause_s);
+	cert->fetch_at = mono_add_ms(manager_now(mgr), delay_s * MS_PER_S);
+	snprintf(problem, sizeof(problem), "from %s: %.300s", mgr->fetching.from, why);
+	if (++cert->n_misses > SILENT_MISSES)
+		manager_report_failure(mgr, cert, problem, delay_s);
 }
 
-static void on_answer(const struct call_answer *answer, void *arg)
+static void on_bundle_reply(const struct rpc_response *answer, void *arg)
 {
-	struct acme_keeper *keeper = OBJ_CAST(struct acme_keeper, arg, ACME_KEEPER_KIND);
-	struct keeper_fetching *fetching = &keeper->fetching;
-	struct charge *charge = TAKE(fetching->charge);
+	struct acme_manager *mgr = OBJ_CAST(struct acme_manager, arg, ACME_MANAGER_KIND);
+	struct acme_fetching *fetching = &mgr->fetching;
+	struct acme_cert *cert = TAKE(fetching->cert);
 	char why[ACME_PROBLEM_TEXT];
 	CLEANUP(bundle_fini) struct buf bundle;
 
@@ -42,96 +42,96 @@ static void on_answer(const struct call_answer *answer, void *arg)
 	if (answer->status != 200) {
 		CLEANUP(json_drop)
 		json_t *json = json_from(answer->body, BUNDLE_MAX_BYTES, why, sizeof(why));
-		miss(keeper, charge, acme_text(json, "error"));
-	} else if (!bundle_open(answer->body, keeper->key, &bundle)) {
-		miss(keeper, charge, "the response cannot be decrypted");
-	} else if (!keeper_take(keeper, charge, buf_span(&bundle), fetching->edition, why)) {
-		miss(keeper, charge, why);
+		bundle_fetch_failed(mgr, cert, acme_text(json, "error"));
+	} else if (!bundle_decrypt(answer->body, mgr->private_key, &bundle)) {
+		bundle_fetch_failed(mgr, cert, "the response cannot be decrypted");
+	} else if (!manager_install(mgr, cert, buf_span(&bundle), fetching->version, why)) {
+		bundle_fetch_failed(mgr, cert, why);
 	} else {
-		LOG_INFO("acme.received", kv_charge(charge), kv_str("from", fetching->from));
+		LOG_INFO("acme.received", kv_cert(cert), kv_str("from", fetching->from));
 	}
 }
 
-static void fetch_begin(struct acme_keeper *keeper, struct charge *charge,
-			const struct acme_standing *source)
+static void bundle_fetch_start(struct acme_manager *mgr, struct acme_cert *cert,
+			const struct acme_status *source)
 {
-	struct keeper_fetching *fetching = &keeper->fetching;
+	struct acme_fetching *fetching = &mgr->fetching;
 	char target[TARGET_TEXT];
-	const struct call_request request = { .at = fetching->from,
+	const struct rpc_request request = { .at = fetching->from,
 					      .method = ADMIN_POST,
 					      .target = target };
 
-	snprintf(target, sizeof(target), ACME_BUNDLE_PAGE "?id=%" PRIu64, source->id);
+	snprintf(target, sizeof(target), ACME_BUNDLE_ROUTE "?id=%" PRIu64, source->id);
 	snprintf(fetching->from, sizeof(fetching->from), "%s", source->member->name);
-	fetching->edition = source->edition;
-	int r = call_start(keeper->setup.calls, &request, on_answer, keeper, &fetching->call);
+	fetching->version = source->version;
+	int r = rpc_call_start(mgr->setup.calls, &request, on_bundle_reply, mgr, &fetching->call);
 	if (r < 0)
-		miss(keeper, charge, err_text(r));
+		bundle_fetch_failed(mgr, cert, err_text(r));
 	else
-		fetching->charge = charge;
+		fetching->cert = cert;
 }
 
-bool keeper_fetch(struct acme_keeper *keeper, struct charge *charge)
+bool manager_fetch(struct acme_manager *mgr, struct acme_cert *cert)
 {
-	const struct acme_circle circle = keeper_circle(keeper, charge);
-	const struct acme_standing *source = acme_circle_source(
-		&circle, charge->holding.standing.edition, rng_u64(&keeper->rng));
+	const struct acme_peers peers = manager_peers(mgr, cert);
+	const struct acme_status *source = acme_peers_source(
+		&peers, cert->state.status.version, rng_u64(&mgr->rng));
 
-	if (!source && charge->n_misses) { /* the peer that failed is gone */
-		charge->n_misses = 0;
-		if (charge->holding.standing.n_failures == 0)
-			charge->holding.problem[0] = '\0';
+	if (!source && cert->n_misses) { /* the peer that failed is gone */
+		cert->n_misses = 0;
+		if (cert->state.status.n_failures == 0)
+			cert->state.problem[0] = '\0';
 	}
-	if (source && !keeper->fetching.charge &&
-	    !mono_before(keeper_now(keeper), charge->fetch_at))
-		fetch_begin(keeper, charge, source);
-	return source && charge->n_misses < HOPELESS_MISSES;
+	if (source && !mgr->fetching.cert &&
+	    !mono_before(manager_now(mgr), cert->fetch_at))
+		bundle_fetch_start(mgr, cert, source);
+	return source && cert->n_misses < MAX_MISSES;
 }
 
-void keeper_fetch_stop(struct acme_keeper *keeper)
+void manager_fetch_stop(struct acme_manager *mgr)
 {
-	call_cancel(TAKE(keeper->fetching.call));
-	keeper->fetching.charge = NULL;
+	rpc_call_cancel(TAKE(mgr->fetching.call));
+	mgr->fetching.cert = NULL;
 }
 
 /* ---- server ---- */
 
 /* Returns NULL unless the caller is an edge that serves the certificate and calls for itself. */
-static const uint8_t *lock_of(const struct acme_circle *circle, const struct admin_caller *caller)
+static const uint8_t *caller_public_key(const struct acme_peers *peers, const struct admin_caller *caller)
 {
-	const struct acme_standing *peer = NULL;
+	const struct acme_status *peer = NULL;
 
-	while (caller->member && (peer = acme_circle_next(circle, peer))) {
+	while (caller->member && (peer = acme_peers_next(peers, peer))) {
 		if (strcmp(peer->member->name, caller->member) == 0 &&
 		    strcmp(peer->member->region, caller->region) == 0)
-			return peer->lock;
+			return peer->public_key;
 	}
 	return NULL;
 }
 
-void acme_keeper_hand_out(struct acme_keeper *keeper, struct admin_request *request)
+void acme_manager_send_bundle(struct acme_manager *mgr, struct admin_request *request)
 {
 	uint64_t id;
-	struct charge *charge = span_to_u64(span_str(admin_query(request, "id")), UINT64_MAX, &id)
-					? keeper_find(keeper, id)
+	struct acme_cert *cert = span_to_u64(span_str(admin_query(request, "id")), UINT64_MAX, &id)
+					? manager_find(mgr, id)
 					: NULL;
 
-	request->is_routine = request->caller.member != NULL;
-	if (!charge || charge->holding.standing.edition == 0) {
+	request->skips_audit = request->caller.member != NULL;
+	if (!cert || cert->state.status.version == 0) {
 		admin_fail(request, 404, "this edge has no such certificate");
 		return;
 	}
-	const struct acme_circle circle = keeper_circle(keeper, charge);
-	const uint8_t *lock = lock_of(&circle, &request->caller);
-	if (!lock) {
-		LOG_INFO("acme.withheld", kv_charge(charge), kv_str("from", request->caller.who));
+	const struct acme_peers peers = manager_peers(mgr, cert);
+	const uint8_t *public_key = caller_public_key(&peers, &request->caller);
+	if (!public_key) {
+		LOG_INFO("acme.withheld", kv_cert(cert), kv_str("from", request->caller.actor));
 		admin_fail(request, 403,
 			   "the key is only for edges that serve the certificate and are in "
 			   "acme.certificates[].regions");
-	} else if (bundle_seal(buf_span(&charge->holding.bundle), lock, request->out) < 0) {
+	} else if (bundle_encrypt(buf_span(&cert->state.bundle), public_key, request->out) < 0) {
 		admin_fail(request, 500, "cannot encrypt the certificate and its key");
 	} else {
 		request->content_type = "application/octet-stream";
-		LOG_INFO("acme.handed", kv_charge(charge), kv_str("to", request->caller.member));
+		LOG_INFO("acme.handed", kv_cert(cert), kv_str("to", request->caller.member));
 	}
 }

@@ -44,16 +44,16 @@ const char *acme_problem_type(const json_t *problem)
 								   : type;
 }
 
-int64_t acme_retry_after_s(const char *field, int64_t now_s)
+int64_t acme_retry_after_s(const char *header, int64_t now_s)
 {
 	uint64_t wait_s;
 	int64_t then_s;
 
-	if (!field)
+	if (!header)
 		return 0;
-	if (span_to_u64(span_str(field), INT64_MAX, &wait_s))
+	if (span_to_u64(span_str(header), INT64_MAX, &wait_s))
 		return MIN((int64_t)wait_s, ACME_MAX_WAIT_S);
-	if (http_date_parse(span_str(field), now_s, &then_s) && then_s > now_s)
+	if (http_date_parse(span_str(header), now_s, &then_s) && then_s > now_s)
 		return MIN(then_s - now_s, ACME_MAX_WAIT_S);
 	return 0;
 }
@@ -63,32 +63,32 @@ const char *acme_kind_name(enum acme_kind kind)
 	return kind == ACME_DNS_01 ? "dns-01" : "http-01";
 }
 
-static bool is_token(const char *text)
+static bool is_acme_token(const char *text)
 {
 	return acme_is_answer(text) && !strchr(text, '.') && strlen(text) <= MAX_TOKEN_BYTES;
 }
 
 bool acme_offer_read(const json_t *authorization, enum acme_kind kind, struct acme_offer *ret_offer)
 {
-	const json_t *all = json_object_get(authorization, "challenges"), *ours = NULL;
+	const json_t *all = json_object_get(authorization, "challenges"), *match = NULL;
 
 	for (size_t i = 0; i < json_array_size(all); i++) {
 		if (strcmp(acme_text(json_array_get(all, i), "type"), acme_kind_name(kind)) == 0)
-			ours = json_array_get(all, i);
+			match = json_array_get(all, i);
 	}
 	*ret_offer = (struct acme_offer){
 		.host = acme_text(json_object_get(authorization, "identifier"), "value"),
-		.url = acme_text(ours, "url"),
-		.token = acme_text(ours, "token"),
-		.is_pending = acme_has_status(ours, "pending"),
-		.problem = json_object_get(ours, "error"),
+		.url = acme_text(match, "url"),
+		.token = acme_text(match, "token"),
+		.is_pending = acme_has_status(match, "pending"),
+		.problem = json_object_get(match, "error"),
 	};
 	return acme_is_host(ret_offer->host) && acme_is_url(ret_offer->url) &&
-	       is_token(ret_offer->token);
+	       is_acme_token(ret_offer->token);
 }
 
 /* RFC 3339 5.6, without the fraction of a second. Returns 0 if the text is malformed. */
-static int64_t timestamp_parse(const char *text)
+static int64_t rfc3339_parse(const char *text)
 {
 	struct tm time = { 0 }, offset = { 0 };
 	const char *at = strptime(text, "%Y-%m-%d", &time);
@@ -110,8 +110,8 @@ static int64_t timestamp_parse(const char *text)
 bool acme_window_read(const json_t *renewal_info, struct acme_window *ret_window)
 {
 	const json_t *json = json_object_get(renewal_info, "suggestedWindow");
-	const struct acme_window window = { timestamp_parse(acme_text(json, "start")),
-					    timestamp_parse(acme_text(json, "end")) };
+	const struct acme_window window = { rfc3339_parse(acme_text(json, "start")),
+					    rfc3339_parse(acme_text(json, "end")) };
 
 	if (window.start_s <= 0 || window.end_s <= window.start_s)
 		return false;

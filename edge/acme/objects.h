@@ -16,7 +16,7 @@ bool acme_is_url(const char *text); /* https:// only; false for NULL */
 /* Returns the type of a problem document (6.7), such as "badNonce". */
 const char *acme_problem_type(const json_t *problem);
 /* Parses either form of Retry-After into a delay. Returns 0 if there is none. */
-int64_t acme_retry_after_s(const char *field, int64_t now_s);
+int64_t acme_retry_after_s(const char *header, int64_t now_s);
 const char *acme_kind_name(enum acme_kind kind); /* "dns-01" */
 
 struct acme_offer {

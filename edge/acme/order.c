@@ -25,11 +25,11 @@ enum { MAX_POLL_S = 10, MAX_RESENDS = 5 };
 
 typedef void step_fn(struct acme_order *order, const struct acme_reply *reply);
 static step_fn step_account, step_unregistered, step_binding_error, step_contact, step_placed,
-	step_not_placed, step_offered, step_begun, step_challenge_error, step_challenge_checked,
-	step_judged, step_order, step_finalized, step_finalize_checked, step_chain;
+	step_not_placed, step_authorization, step_next_challenge, step_challenge_error, step_challenge_checked,
+	step_validated, step_order, step_finalized, step_finalize_checked, step_chain;
 
 /* An authorization that is not valid yet. */
-struct task {
+struct pending_authz {
 	const char *url;         /* in order->placed */
 	json_t *json;            /* a reference */
 	struct acme_offer offer; /* points into `json` */
@@ -39,15 +39,15 @@ struct task {
 struct acme_order {
 	uint32_t kind;
 	const struct acme_conf *conf;
-	const struct acme_certificate_conf *wanted;
+	const struct acme_certificate_conf *spec;
 	struct jws_key *key;
 	struct acme_session *session;
 	step_fn *step;
 	step_fn *on_error; /* handles an error reply instead of `step`; NULL: the order fails */
 	char replaces[BUNDLE_CERT_ID_TEXT]; /* "": none */
-	char url[FETCH_FIELD_TEXT];
+	char url[HTTP_CALL_HEADER_TEXT];
 	json_t *placed; /* the response to newOrder */
-	struct task tasks[ACME_MAX_HOSTS];
+	struct pending_authz tasks[ACME_MAX_HOSTS];
 	size_t n_tasks;
 	size_t at; /* an index of the authorizations, later of the tasks */
 	int64_t poll_s;
@@ -60,7 +60,7 @@ struct acme_order {
 	struct acme_progress progress;
 };
 
-__attribute__((format(printf, 2, 3))) static void fail(struct acme_order *order, const char *fmt,
+__attribute__((format(printf, 2, 3))) static void order_fail(struct acme_order *order, const char *fmt,
 						       ...)
 {
 	va_list args;
@@ -71,7 +71,7 @@ __attribute__((format(printf, 2, 3))) static void fail(struct acme_order *order,
 	order->progress.state = ACME_ORDER_FAILED;
 }
 
-static void expect(struct acme_order *order, step_fn *step, step_fn *on_error)
+static void order_expect(struct acme_order *order, step_fn *step, step_fn *on_error)
 {
 	order->step = step;
 	order->on_error = on_error;
@@ -79,29 +79,29 @@ static void expect(struct acme_order *order, step_fn *step, step_fn *on_error)
 }
 
 /* Takes over the payload. NULL means that its allocation failed. */
-static void post(struct acme_order *order, const char *url, json_t *payload, step_fn *step,
+static void order_post(struct acme_order *order, const char *url, json_t *payload, step_fn *step,
 		 step_fn *on_error)
 {
-	expect(order, step, on_error);
+	order_expect(order, step, on_error);
 	if (payload)
 		acme_session_post(order->session, url, payload, 0);
 	else
-		fail(order, "out of memory");
+		order_fail(order, "out of memory");
 }
 
-static void post_once(struct acme_order *order, const char *url, json_t *payload, step_fn *step,
+static void order_post_once(struct acme_order *order, const char *url, json_t *payload, step_fn *step,
 		      step_fn *on_error)
 {
-	expect(order, step, on_error);
+	order_expect(order, step, on_error);
 	if (payload)
 		acme_session_post_once(order->session, url, payload);
 	else
-		fail(order, "out of memory");
+		order_fail(order, "out of memory");
 }
 
-static void get(struct acme_order *order, const char *url, step_fn *step)
+static void order_get(struct acme_order *order, const char *url, step_fn *step)
 {
-	expect(order, step, NULL);
+	order_expect(order, step, NULL);
 	acme_session_post(order->session, url, NULL, 0);
 }
 
@@ -111,24 +111,24 @@ static int64_t next_poll_s(struct acme_order *order)
 	return MAX(order->poll_s, order->progress.retry_after_s);
 }
 
-static void get_again(struct acme_order *order, const char *url)
+static void order_poll(struct acme_order *order, const char *url)
 {
 	acme_session_post(order->session, url, NULL, next_poll_s(order));
 }
 
 /* After an error from order_post_once(), fetches the resource that it would have changed. */
-static void outcome_check(struct acme_order *order, const struct acme_reply *reply, const char *url,
+static void order_check_outcome(struct acme_order *order, const struct acme_reply *reply, const char *url,
 			  step_fn *step)
 {
 	if (reply->status == 429) {
-		fail(order, "%s", reply->problem);
+		order_fail(order, "%s", reply->problem);
 		return;
 	}
 	snprintf(order->error.problem, sizeof(order->error.problem), "%s", reply->problem);
 	order->error.is_transient = reply->is_transient;
-	expect(order, step, NULL);
+	order_expect(order, step, NULL);
 	order->poll_s = order->error.n_resends;
-	get_again(order, url);
+	order_poll(order, url);
 }
 
 /* Call if the CA has not executed that request. Returns false if the order has failed. */
@@ -136,17 +136,17 @@ static bool may_resend(struct acme_order *order)
 {
 	if (order->error.is_transient && order->error.n_resends++ < MAX_RESENDS)
 		return true;
-	fail(order, "%s", order->error.problem);
+	order_fail(order, "%s", order->error.problem);
 	return false;
 }
 
 /* ---- account and order ---------------------------------------------------------------------- */
 
 /* A client must not request a profile that the directory does not list. */
-static bool profile_check(struct acme_order *order)
+static bool order_check_profile(struct acme_order *order)
 {
 	json_t *profiles = json_object_get(acme_session_meta(order->session), "profiles"), *value;
-	const char *profile = order->wanted->profile, *name;
+	const char *profile = order->spec->profile, *name;
 	CLEANUP(buf_fini) struct buf names;
 
 	buf_init(&names, ACME_PROBLEM_TEXT);
@@ -154,7 +154,7 @@ static bool profile_check(struct acme_order *order)
 		return true;
 	json_object_foreach(profiles, name, value)
 		buf_printf(&names, "%s%s", names.len ? ", " : "", name);
-	fail(order, "the CA has no profile \"%s\": change or remove `profile`; the CA offers: %.*s",
+	order_fail(order, "the CA has no profile \"%s\": change or remove `profile`; the CA offers: %.*s",
 	     profile, SPAN_FMT(names.len ? buf_span(&names) : SPAN_LIT("none")));
 	return false;
 }
@@ -167,11 +167,11 @@ static json_t *contact_json(const struct acme_conf *conf)
 static void step_not_registered(struct acme_order *order, const struct acme_reply *reply)
 {
 	if (strcmp(acme_problem_type(reply->json), "externalAccountRequired") == 0)
-		fail(order,
+		order_fail(order,
 		     "the CA requires external account binding; set acme.external_account: %s",
 		     reply->problem);
 	else
-		fail(order, "%s", reply->problem);
+		order_fail(order, "%s", reply->problem);
 }
 
 static void account_register(struct acme_order *order)
@@ -182,7 +182,7 @@ static void account_register(struct acme_order *order)
 	const char *cause = external->set ? eab_key_read(external->hmac_key_file, &key) : NULL;
 
 	if (cause) {
-		fail(order, "cannot use acme.external_account.hmac_key_file %s: %s",
+		order_fail(order, "cannot use acme.external_account.hmac_key_file %s: %s",
 		     external->hmac_key_file, cause);
 		return;
 	}
@@ -190,32 +190,32 @@ static void account_register(struct acme_order *order)
 		json_pack("{s:b, s:o*}", "termsOfServiceAgreed", order->conf->agree_to_terms,
 			  "contact", contact_json(order->conf));
 	if (!external->set) {
-		post(order, url, payload, step_account, step_not_registered);
+		order_post(order, url, payload, step_account, step_not_registered);
 		return;
 	}
 	json_t *binding = jws_external_binding(order->key, url, external->key_id,
 					       span_of(key.bytes, key.len));
 	if (json_object_set_new(payload, "externalAccountBinding", binding) < 0)
 		json_decref(TAKE(payload));
-	post_once(order, url, payload, step_account, step_binding_error);
+	order_post_once(order, url, payload, step_account, step_binding_error);
 }
 
 /* Some CAs accept a binding only once, so it is sent only if the account does not exist. */
-static void account_look_up(struct acme_order *order)
+static void account_lookup(struct acme_order *order)
 {
-	post(order, acme_session_url(order->session, "newAccount"),
+	order_post(order, acme_session_url(order->session, "newAccount"),
 	     json_pack("{s:b}", "onlyReturnExisting", true), step_account, step_unregistered);
 }
 
 static void step_directory(struct acme_order *order, const struct acme_reply *reply)
 {
 	(void)reply;
-	if (!profile_check(order))
+	if (!order_check_profile(order))
 		return;
 	if (!acme_session_url(order->session, "renewalInfo")[0])
 		order->replaces[0] = '\0'; /* RFC 9773 5 */
 	if (order->conf->external_account.set)
-		account_look_up(order);
+		account_lookup(order);
 	else
 		account_register(order);
 }
@@ -223,7 +223,7 @@ static void step_directory(struct acme_order *order, const struct acme_reply *re
 static void step_unregistered(struct acme_order *order, const struct acme_reply *reply)
 {
 	if (reply->is_transient || reply->status == 429)
-		fail(order, "%s", reply->problem);
+		order_fail(order, "%s", reply->problem);
 	else if (!order->error.problem[0] || may_resend(order))
 		account_register(order);
 }
@@ -231,7 +231,7 @@ static void step_unregistered(struct acme_order *order, const struct acme_reply 
 static void step_binding_error(struct acme_order *order, const struct acme_reply *reply)
 {
 	if (reply->retry_after_s > MAX_POLL_S) {
-		fail(order, "%s", reply->problem);
+		order_fail(order, "%s", reply->problem);
 		return;
 	}
 	snprintf(order->error.problem, sizeof(order->error.problem), "%s%s",
@@ -239,18 +239,18 @@ static void step_binding_error(struct acme_order *order, const struct acme_reply
 				     : "cannot register an account; check acme.external_account: ",
 		 reply->problem);
 	order->error.is_transient = reply->is_transient;
-	account_look_up(order);
+	account_lookup(order);
 }
 
 static void order_place(struct acme_order *order)
 {
 	json_t *hosts = json_array();
 
-	for (size_t i = 0; i < order->wanted->n_hosts; i++)
+	for (size_t i = 0; i < order->spec->n_hosts; i++)
 		json_array_append_new(hosts, json_pack("{s:s, s:s}", "type", "dns", "value",
-						       order->wanted->hosts[i]));
-	post(order, acme_session_url(order->session, "newOrder"),
-	     json_pack("{s:o, s:s*, s:s*}", "identifiers", hosts, "profile", order->wanted->profile,
+						       order->spec->hosts[i]));
+	order_post(order, acme_session_url(order->session, "newOrder"),
+	     json_pack("{s:o, s:s*, s:s*}", "identifiers", hosts, "profile", order->spec->profile,
 		       "replaces", order->replaces[0] ? order->replaces : NULL),
 	     step_placed, step_not_placed);
 }
@@ -260,8 +260,8 @@ static void step_account(struct acme_order *order, const struct acme_reply *repl
 	CLEANUP(json_drop) json_t *contact = contact_json(order->conf);
 
 	if (!reply->location[0] || !acme_has_status(reply->json, "valid")) {
-		fail(order, "the ACME account is \"%s\": remove %s to create a new one",
-		     acme_text(reply->json, "status"), order->wanted->account_file);
+		order_fail(order, "the ACME account is \"%s\": remove %s to create a new one",
+		     acme_text(reply->json, "status"), order->spec->account_file);
 		return;
 	}
 	acme_session_set_account(order->session, reply->location);
@@ -269,7 +269,7 @@ static void step_account(struct acme_order *order, const struct acme_reply *repl
 	/* The CA ignores the fields of newAccount for an account that exists (7.3.1). */
 	if (contact && reply->status != 201 &&
 	    !json_equal(contact, json_object_get(reply->json, "contact")))
-		post(order, reply->location, json_pack("{s:O}", "contact", contact), step_contact,
+		order_post(order, reply->location, json_pack("{s:O}", "contact", contact), step_contact,
 		     step_contact);
 	else
 		order_place(order);
@@ -289,10 +289,10 @@ static void step_contact(struct acme_order *order, const struct acme_reply *repl
 static void step_not_placed(struct acme_order *order, const struct acme_reply *reply)
 {
 	if (!order->replaces[0] || reply->status == 429 || reply->retry_after_s > MAX_POLL_S) {
-		fail(order, "%s", reply->problem);
+		order_fail(order, "%s", reply->problem);
 		return;
 	}
-	LOG_INFO("acme.replaces_refused", kv_str("name", order->wanted->name),
+	LOG_INFO("acme.replaces_refused", kv_str("name", order->spec->name),
 		 kv_str("reason", reply->problem));
 	order->replaces[0] = '\0';
 	order_place(order);
@@ -305,50 +305,50 @@ static const char *authorization_url(const struct acme_order *order)
 		json_array_get(json_object_get(order->placed, "authorizations"), order->at));
 }
 
-static void halt(struct acme_order *order)
+static void order_pause(struct acme_order *order)
 {
 	for (size_t i = 0; i < order->n_tasks; i++) {
 		order->progress.challenges[i] = (struct acme_challenge){
-			.id = order->wanted->id,
-			.kind = (enum acme_kind)order->wanted->challenge,
-			.word = ACME_ASKED,
+			.id = order->spec->id,
+			.kind = (enum acme_kind)order->spec->challenge,
+			.state = ACME_REQUESTED,
 			.host = order->tasks[i].offer.host,
 			.answer = order->tasks[i].answer,
 		};
 	}
 	order->progress.n_challenges = order->n_tasks;
-	order->progress.state = ACME_ORDER_HALTED;
+	order->progress.state = ACME_ORDER_PAUSED;
 }
 
-static void offers_go_on(struct acme_order *order)
+static void next_authorization(struct acme_order *order)
 {
 	if (order->at < ACME_MAX_HOSTS && authorization_url(order))
-		get(order, authorization_url(order), step_offered);
+		order_get(order, authorization_url(order), step_authorization);
 	else if (order->n_tasks)
-		halt(order);
+		order_pause(order);
 	else
-		get(order, order->url, step_order);
+		order_get(order, order->url, step_order);
 }
 
 static void step_placed(struct acme_order *order, const struct acme_reply *reply)
 {
 	snprintf(order->url, sizeof(order->url), "%s", reply->location);
 	order->placed = json_incref(reply->json);
-	offers_go_on(order);
+	next_authorization(order);
 }
 
 /* ---- challenges (8.1, 8.3, 8.4) ------------------------------------------------------------- */
 
-static bool task_add(struct acme_order *order, json_t *authorization)
+static bool authorization_add(struct acme_order *order, json_t *authorization)
 {
-	enum acme_kind kind = (enum acme_kind)order->wanted->challenge;
-	struct task *task = &order->tasks[order->n_tasks++];
+	enum acme_kind kind = (enum acme_kind)order->spec->challenge;
+	struct pending_authz *task = &order->tasks[order->n_tasks++];
 
 	task->url = authorization_url(order);
 	task->json = json_incref(authorization);
 	if (!acme_offer_read(authorization, kind, &task->offer) ||
-	    !acme_certificate_has(order->wanted, task->offer.host)) {
-		fail(order, "the CA offers no usable %s challenge for \"%s\"", acme_kind_name(kind),
+	    !acme_certificate_has(order->spec, task->offer.host)) {
+		order_fail(order, "the CA offers no usable %s challenge for \"%s\"", acme_kind_name(kind),
 		     task->offer.host);
 		return false;
 	}
@@ -356,26 +356,26 @@ static bool task_add(struct acme_order *order, json_t *authorization)
 		 jws_key_thumbprint(order->key));
 	int r = kind == ACME_DNS_01 ? jws_digest(span_str(task->answer), task->answer) : 0;
 	if (r < 0)
-		fail(order, "%s", err_text(r));
+		order_fail(order, "%s", err_text(r));
 	return r == 0;
 }
 
-static void step_offered(struct acme_order *order, const struct acme_reply *reply)
+static void step_authorization(struct acme_order *order, const struct acme_reply *reply)
 {
-	if (!acme_has_status(reply->json, "valid") && !task_add(order, reply->json))
+	if (!acme_has_status(reply->json, "valid") && !authorization_add(order, reply->json))
 		return;
 	order->at++;
-	offers_go_on(order);
+	next_authorization(order);
 }
 
 static void challenge_send(struct acme_order *order)
 {
-	post_once(order, order->tasks[order->at - 1].offer.url, json_object(), step_begun,
+	order_post_once(order, order->tasks[order->at - 1].offer.url, json_object(), step_next_challenge,
 		  step_challenge_error);
 }
 
 /* All validations are started before the first is polled. */
-static void step_begun(struct acme_order *order, const struct acme_reply *reply)
+static void step_next_challenge(struct acme_order *order, const struct acme_reply *reply)
 {
 	(void)reply;
 	order->error = (struct order_error){ 0 };
@@ -386,15 +386,15 @@ static void step_begun(struct acme_order *order, const struct acme_reply *reply)
 		}
 	}
 	order->at = 0;
-	get(order, order->tasks[0].url, step_judged);
+	order_get(order, order->tasks[0].url, step_validated);
 }
 
 static void step_challenge_error(struct acme_order *order, const struct acme_reply *reply)
 {
 	if (reply->status == 409) /* validation is in progress, although the status is "pending" */
-		step_begun(order, reply);
+		step_next_challenge(order, reply);
 	else
-		outcome_check(order, reply, order->tasks[order->at - 1].url,
+		order_check_outcome(order, reply, order->tasks[order->at - 1].url,
 			      step_challenge_checked);
 }
 
@@ -402,35 +402,35 @@ static void step_challenge_checked(struct acme_order *order, const struct acme_r
 {
 	struct acme_offer offer;
 
-	acme_offer_read(reply->json, (enum acme_kind)order->wanted->challenge, &offer);
+	acme_offer_read(reply->json, (enum acme_kind)order->spec->challenge, &offer);
 	if (!acme_has_status(reply->json, "pending") || !offer.is_pending)
-		step_begun(order, reply);
+		step_next_challenge(order, reply);
 	else if (may_resend(order))
 		challenge_send(order);
 }
 
 void acme_order_resume(struct acme_order *order)
 {
-	MUST(order->kind == ORDER_KIND && order->progress.state == ACME_ORDER_HALTED);
+	MUST(order->kind == ORDER_KIND && order->progress.state == ACME_ORDER_PAUSED);
 	order->progress.state = ACME_ORDER_BUSY;
 	order->at = 0;
-	step_begun(order, NULL);
+	step_next_challenge(order, NULL);
 }
 
-static void step_judged(struct acme_order *order, const struct acme_reply *reply)
+static void step_validated(struct acme_order *order, const struct acme_reply *reply)
 {
 	struct acme_offer offer;
 
 	if (acme_has_status(reply->json, "pending")) {
-		get_again(order, order->tasks[order->at].url);
+		order_poll(order, order->tasks[order->at].url);
 	} else if (!acme_has_status(reply->json, "valid")) {
-		acme_offer_read(reply->json, (enum acme_kind)order->wanted->challenge, &offer);
-		fail(order, "%s was not validated: %s: %s", offer.host,
+		acme_offer_read(reply->json, (enum acme_kind)order->spec->challenge, &offer);
+		order_fail(order, "%s was not validated: %s: %s", offer.host,
 		     acme_problem_type(offer.problem), acme_text(offer.problem, "detail"));
 	} else if (++order->at < order->n_tasks) {
-		get(order, order->tasks[order->at].url, step_judged);
+		order_get(order, order->tasks[order->at].url, step_validated);
 	} else {
-		get(order, order->url, step_order);
+		order_get(order, order->url, step_order);
 	}
 }
 
@@ -439,10 +439,10 @@ static void step_judged(struct acme_order *order, const struct acme_reply *reply
 /* A repeated request has the same key, so it does not matter which one the CA executes. */
 static void csr_send(struct acme_order *order, const char *url)
 {
-	post_once(order, url, json_incref(order->csr), step_finalized, step_finalized);
+	order_post_once(order, url, json_incref(order->csr), step_finalized, step_finalized);
 }
 
-static void finalize(struct acme_order *order, const char *url)
+static void order_finalize(struct acme_order *order, const char *url)
 {
 	struct buf *bundle = &order->progress.bundle;
 	CLEANUP(buf_fini) struct buf der, text;
@@ -451,9 +451,9 @@ static void finalize(struct acme_order *order, const char *url)
 	buf_init(&text, BUNDLE_MAX_BYTES);
 	int r = bundle_add_key(bundle);
 	if (r == 0)
-		r = bundle_request(buf_span(bundle), order->wanted, &der);
+		r = bundle_make_csr(buf_span(bundle), order->spec, &der);
 	if (r < 0) {
-		fail(order, "cannot generate a private key: %s", err_text(r));
+		order_fail(order, "cannot generate a private key: %s", err_text(r));
 		return;
 	}
 	jws_add_base64url(&text, buf_span(&der));
@@ -464,12 +464,12 @@ static void finalize(struct acme_order *order, const char *url)
 static void step_finalized(struct acme_order *order, const struct acme_reply *reply)
 {
 	if (reply->problem) {
-		outcome_check(order, reply, order->url, step_finalize_checked);
+		order_check_outcome(order, reply, order->url, step_finalize_checked);
 	} else if (acme_text(reply->json, "status")[0]) {
-		expect(order, step_order, NULL);
+		order_expect(order, step_order, NULL);
 		step_order(order, reply);
 	} else {
-		get(order, order->url, step_order);
+		order_get(order, order->url, step_order);
 	}
 }
 
@@ -478,7 +478,7 @@ static void step_finalize_checked(struct acme_order *order, const struct acme_re
 	if (acme_has_status(reply->json, "processing") || acme_has_status(reply->json, "valid"))
 		step_finalized(order, reply);
 	else if (!acme_has_status(reply->json, "ready"))
-		fail(order, "the order is \"%s\" after finalize failed: %s",
+		order_fail(order, "the order is \"%s\" after finalize failed: %s",
 		     acme_text(reply->json, "status"), order->error.problem);
 	else if (may_resend(order))
 		csr_send(order, acme_text(reply->json, "finalize"));
@@ -490,14 +490,14 @@ static void step_order(struct acme_order *order, const struct acme_reply *reply)
 	bool is_ready = acme_has_status(json, "ready"), is_finalized = order->progress.bundle.len;
 
 	if (is_ready && !is_finalized)
-		finalize(order, acme_text(json, "finalize"));
+		order_finalize(order, acme_text(json, "finalize"));
 	else if (is_ready || acme_has_status(json, "pending") ||
 		 acme_has_status(json, "processing"))
-		get_again(order, order->url);
+		order_poll(order, order->url);
 	else if (acme_has_status(json, "valid") && is_finalized)
-		get(order, acme_text(json, "certificate"), step_chain);
+		order_get(order, acme_text(json, "certificate"), step_chain);
 	else
-		fail(order, "the order is \"%s\": %s: %s", acme_text(json, "status"),
+		order_fail(order, "the order is \"%s\": %s: %s", acme_text(json, "status"),
 		     acme_problem_type(problem), acme_text(problem, "detail"));
 }
 
@@ -507,7 +507,7 @@ static void step_chain(struct acme_order *order, const struct acme_reply *reply)
 	order->progress.state = ACME_ORDER_ISSUED;
 }
 
-static void on_reply(const struct acme_reply *reply, void *arg)
+static void on_order_reply(const struct acme_reply *reply, void *arg)
 {
 	struct acme_order *order = OBJ_CAST(struct acme_order, arg, ORDER_KIND);
 
@@ -521,12 +521,12 @@ static void on_reply(const struct acme_reply *reply, void *arg)
 		/* The certificate may be issued, and only this order has its key. */
 		acme_session_retry(order->session, next_poll_s(order));
 	} else {
-		fail(order, "%s", reply->problem);
+		order_fail(order, "%s", reply->problem);
 	}
 }
 
 int acme_order_new(struct loop *loop, const struct acme_conf *conf,
-		   const struct acme_certificate_conf *wanted, struct span account_key,
+		   const struct acme_certificate_conf *spec, struct span account_key,
 		   const char *replaces, struct acme_order **ret_order)
 {
 	struct acme_order *order = OBJ_NEW(struct acme_order, ORDER_KIND);
@@ -534,12 +534,12 @@ int acme_order_new(struct loop *loop, const struct acme_conf *conf,
 	if (!order)
 		return err_new(-ENOMEM);
 	order->conf = conf;
-	order->wanted = wanted;
+	order->spec = spec;
 	order->step = step_directory;
 	snprintf(order->replaces, sizeof(order->replaces), "%s", replaces);
 	bundle_init(&order->progress.bundle);
 	int r = jws_key_new(account_key, &order->key);
-	const struct acme_session_setup setup = { loop, conf, order->key, on_reply, order };
+	const struct acme_session_setup setup = { loop, conf, order->key, on_order_reply, order };
 	if (r == 0)
 		r = acme_session_new(&setup, &order->session);
 	if (r < 0) {

@@ -12,7 +12,7 @@
 
 struct acme_order;
 
-enum acme_order_state { ACME_ORDER_BUSY, ACME_ORDER_HALTED, ACME_ORDER_ISSUED, ACME_ORDER_FAILED };
+enum acme_order_state { ACME_ORDER_BUSY, ACME_ORDER_PAUSED, ACME_ORDER_ISSUED, ACME_ORDER_FAILED };
 
 struct acme_progress {
 	enum acme_order_state state;
@@ -26,7 +26,7 @@ struct acme_progress {
 /* Borrows both configurations for the order's lifetime. `replaces` is the bundle_cert_id() of the
  * current certificate, or empty; it is copied. Errors: -EINVAL (the key), -ENOMEM, -EIO. */
 int acme_order_new(struct loop *loop, const struct acme_conf *conf,
-		   const struct acme_certificate_conf *wanted, struct span account_key,
+		   const struct acme_certificate_conf *spec, struct span account_key,
 		   const char *replaces, struct acme_order **ret_order);
 void acme_order_free(struct acme_order *order); /* in any state; accepts NULL */
 const struct acme_progress *acme_order_progress(const struct acme_order *order);

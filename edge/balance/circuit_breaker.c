@@ -5,7 +5,7 @@
  */
 #include "edge/balance/circuit_breaker.h"
 
-static bool is_over(const _Atomic uint32_t *n, uint32_t max)
+static bool breaker_limit_reached(const _Atomic uint32_t *n, uint32_t max)
 {
 	return max && atomic_load_explicit(n, memory_order_relaxed) >= max;
 }
@@ -15,7 +15,7 @@ enum breaker breaker_for_request(const struct pool_breaker_conf *conf,
 {
 	if (conf->requests && origin_stats_busy(stats) > conf->requests)
 		return BREAKER_REQUESTS;
-	if (is_retry && is_over(&stats->n_retries, conf->retries))
+	if (is_retry && breaker_limit_reached(&stats->n_retries, conf->retries))
 		return BREAKER_RETRIES;
 	return BREAKER_CLOSED;
 }
@@ -23,9 +23,9 @@ enum breaker breaker_for_request(const struct pool_breaker_conf *conf,
 enum breaker breaker_for_connection(const struct pool_breaker_conf *conf,
 				    const struct origin_stats *stats)
 {
-	if (is_over(&stats->n_connections, conf->connections))
+	if (breaker_limit_reached(&stats->n_connections, conf->connections))
 		return BREAKER_CONNECTIONS;
-	if (is_over(&stats->n_connecting, conf->connecting))
+	if (breaker_limit_reached(&stats->n_connecting, conf->connecting))
 		return BREAKER_CONNECTING;
 	return BREAKER_CLOSED;
 }

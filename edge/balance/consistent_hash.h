@@ -11,19 +11,19 @@
 #include <stddef.h>
 #include <stdint.h>
 
-struct key_table;
+struct chash;
 
-enum key_table_kind { KEY_TABLE_RING, KEY_TABLE_MAGLEV };
+enum chash_kind { CHASH_RING, CHASH_MAGLEV };
 
-struct key_table_member {
+struct chash_member {
 	uint64_t id;
 	uint32_t weight; /* > 0 */
 };
 
 /* `members` must be non-empty and sorted by id, so that all edges build the same table. Errors:
  * -ENOMEM. */
-int key_table_new(enum key_table_kind kind, const struct key_table_member *members,
-		  size_t n_members, struct key_table **ret_table);
-void key_table_free(struct key_table *table); /* accepts NULL */
+int chash_new(enum chash_kind kind, const struct chash_member *members,
+		  size_t n_members, struct chash **ret_table);
+void chash_free(struct chash *table); /* accepts NULL */
 /* Returns an index into `members`. */
-uint32_t key_table_find(const struct key_table *table, uint64_t hash);
+uint32_t chash_find(const struct chash *table, uint64_t hash);

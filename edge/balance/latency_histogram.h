@@ -8,16 +8,16 @@
 #include <stdint.h>
 
 enum {
-	LATENCIES_BUCKETS = 128,
-	LATENCIES_MIN = 100, /* samples needed for a percentile */
-	LATENCIES_MAX = 8192 /* at this many, all counts are halved */
+	LATENCY_HIST_BUCKETS = 128,
+	LATENCY_HIST_MIN = 100, /* samples needed for a percentile */
+	LATENCY_HIST_MAX = 8192 /* at this many, all counts are halved */
 };
 
-struct latencies {
-	uint32_t counts[LATENCIES_BUCKETS]; /* four per octave, from 1 us */
+struct latency_hist {
+	uint32_t counts[LATENCY_HIST_BUCKETS]; /* four per octave, from 1 us */
 	uint32_t n;
 };
 
-void latencies_add(struct latencies *latencies, int64_t latency_us);
+void latency_hist_add(struct latency_hist *hist, int64_t latency_us);
 /* Rounds up to the end of a bucket. Returns 0 if there are too few samples. */
-int64_t latencies_percentile_us(const struct latencies *latencies, uint32_t pct);
+int64_t latency_hist_percentile_us(const struct latency_hist *hist, uint32_t pct);

@@ -14,7 +14,7 @@
 
 enum { MIN_COMPARED = 3, PERMILLE = 1000, US_PER_MS = 1000 };
 
-struct look {
+struct outlier_pass {
 	const struct pool_conf *conf;
 	struct outlier_pool *pool;
 	struct outlier_member *members;
@@ -23,157 +23,157 @@ struct look {
 };
 
 /* The least severe result that fails a trial request, by cause of ejection. */
-static const enum origin_fault trial_fails_from[] = {
+static const enum origin_result trial_fails_from[] = {
 	[OUTLIER_MAX_FAILS] = ORIGIN_UNANSWERED,         [OUTLIER_UNANSWERED] = ORIGIN_UNANSWERED,
 	[OUTLIER_GATEWAY_ERRORS] = ORIGIN_GATEWAY_ERROR, [OUTLIER_5XX] = ORIGIN_ERROR,
 	[OUTLIER_FAILURE_RATE] = ORIGIN_ERROR,           [OUTLIER_LATENCY] = ORIGIN_UNANSWERED,
 };
 
-static bool is_in(const struct outlier_member *member)
+static bool outlier_in_rotation(const struct outlier_member *member)
 {
-	return member->outlier->standing == ORIGIN_IN;
+	return member->outlier->state == ORIGIN_ACTIVE;
 }
 
-static bool is_usable(const struct outlier_member *member)
+static bool outlier_is_usable(const struct outlier_member *member)
 {
-	return member->up && member->weighs && is_in(member);
+	return member->up && member->has_weight && outlier_in_rotation(member);
 }
 
 /* ---- ejection ---- */
 
-static void eject(const struct look *look, struct outlier_member *member, enum outlier_cause cause)
+static void outlier_eject(const struct outlier_pass *pass, struct outlier_member *member, enum outlier_cause cause)
 {
 	struct outlier *outlier = member->outlier;
-	const struct outliers_conf *conf = &look->conf->outliers;
-	int64_t time_ms = look->conf->fail_timeout_ms;
+	const struct outliers_conf *conf = &pass->conf->outliers;
+	int64_t time_ms = pass->conf->fail_timeout_ms;
 
 	outlier->n_ejections++;
 	if (cause != OUTLIER_MAX_FAILS)
 		time_ms = MIN(conf->ejection_time_ms * outlier->n_ejections,
 			      conf->max_ejection_time_ms);
-	outlier->standing = ORIGIN_EJECTED;
+	outlier->state = ORIGIN_EJECTED;
 	outlier->cause = cause;
-	outlier->ejected_at = look->now;
-	outlier->until = mono_add_ms(look->now, time_ms);
+	outlier->ejected_at = pass->now;
+	outlier->until = mono_add_ms(pass->now, time_ms);
 	member->event = OUTLIER_EJECTED;
 }
 
-static void come_back(const struct look *look, struct outlier_member *member, const char *why)
+static void outlier_restore(const struct outlier_pass *pass, struct outlier_member *member, const char *reason)
 {
 	struct outlier *outlier = member->outlier;
 
-	outlier->standing = ORIGIN_IN;
+	outlier->state = ORIGIN_ACTIVE;
 	outlier->window = member->counts;
-	outlier->forget_at = mono_add_ms(look->now, look->conf->outliers.ejection_time_ms);
+	outlier->decay_at = mono_add_ms(pass->now, pass->conf->outliers.ejection_time_ms);
 	memset(outlier->unanswered, 0, sizeof(outlier->unanswered));
-	snprintf(outlier->why, sizeof(outlier->why), "%s", why);
+	snprintf(outlier->reason, sizeof(outlier->reason), "%s", reason);
 	member->event = OUTLIER_RETURNED;
 }
 
-static bool may_eject(const struct look *look, const struct outlier_member *member,
+static bool outlier_may_eject(const struct outlier_pass *pass, const struct outlier_member *member,
 		      enum outlier_cause cause)
 {
-	size_t n_out = 0, n_left = 0;
+	size_t n_ejected = 0, n_usable = 0;
 
-	for (size_t i = 0; i < look->n; i++) {
-		const struct outlier_member *other = &look->members[i];
-		n_out += !is_in(other);
-		n_left += other != member && is_usable(other);
+	for (size_t i = 0; i < pass->n; i++) {
+		const struct outlier_member *other = &pass->members[i];
+		n_ejected += !outlier_in_rotation(other);
+		n_usable += other != member && outlier_is_usable(other);
 	}
-	if (n_left == 0)
+	if (n_usable == 0)
 		return false;
-	return cause == OUTLIER_MAX_FAILS || n_out == 0 ||
-	       (n_out + 1) * 100 <= look->n * look->conf->outliers.max_ejected_pct;
+	return cause == OUTLIER_MAX_FAILS || n_ejected == 0 ||
+	       (n_ejected + 1) * 100 <= pass->n * pass->conf->outliers.max_ejected_pct;
 }
 
 /* Ejects the member if the limits allow it. */
-static void condemn(const struct look *look, struct outlier_member *member,
-		    enum outlier_cause cause, const char *why)
+static void outlier_try_eject(const struct outlier_pass *pass, struct outlier_member *member,
+		    enum outlier_cause cause, const char *reason)
 {
 	struct outlier *outlier = member->outlier;
 
-	if (may_eject(look, member, cause)) {
-		eject(look, member, cause);
-	} else if (!mono_before(look->now, outlier->withhold_at)) {
+	if (outlier_may_eject(pass, member, cause)) {
+		outlier_eject(pass, member, cause);
+	} else if (!mono_before(pass->now, outlier->withhold_at)) {
 		outlier->withhold_at =
-			mono_add_ms(look->now, look->conf->outliers.ejection_time_ms);
+			mono_add_ms(pass->now, pass->conf->outliers.ejection_time_ms);
 		member->event = OUTLIER_WITHHELD;
 	} else {
 		return;
 	}
-	snprintf(outlier->why, sizeof(outlier->why), "%s", why);
+	snprintf(outlier->reason, sizeof(outlier->reason), "%s", reason);
 }
 
 /* ---- recovery ---- */
 
-static void ejected_look(const struct look *look, struct outlier_member *member)
+static void evaluate_ejected(const struct outlier_pass *pass, struct outlier_member *member)
 {
 	struct outlier *outlier = member->outlier;
 
 	/* A passed check proves only that the origin responds, not that requests succeed. */
-	if (member->passed && look->conf->outliers.return_on_check &&
+	if (member->passed && pass->conf->outliers.return_on_check &&
 	    outlier->cause <= OUTLIER_UNANSWERED) {
-		come_back(look, member, "a health check passed");
-	} else if (!mono_before(look->now, outlier->until)) {
-		if (!member->weighs) {
-			come_back(look, member, "the ejection time ended");
+		outlier_restore(pass, member, "a health check passed");
+	} else if (!mono_before(pass->now, outlier->until)) {
+		if (!member->has_weight) {
+			outlier_restore(pass, member, "the ejection time ended");
 			return;
 		}
-		outlier->standing = ORIGIN_ON_TRIAL;
-		member->event = OUTLIER_ON_TRIAL;
+		outlier->state = ORIGIN_HALF_OPEN;
+		member->event = OUTLIER_HALF_OPEN;
 	}
 }
 
-static void trial_look(const struct look *look, struct outlier_member *member)
+static void evaluate_half_open(const struct outlier_pass *pass, struct outlier_member *member)
 {
 	struct outlier *outlier = member->outlier;
 
-	if (!member->tried)
+	if (!member->trial_done)
 		return;
 	if (member->trial < trial_fails_from[outlier->cause]) {
-		come_back(look, member, "the trial request succeeded");
+		outlier_restore(pass, member, "the trial request succeeded");
 		return;
 	}
-	eject(look, member, outlier->cause);
-	snprintf(outlier->why, sizeof(outlier->why), "the trial request got %s",
+	outlier_eject(pass, member, outlier->cause);
+	snprintf(outlier->reason, sizeof(outlier->reason), "the trial request got %s",
 		 member->trial == ORIGIN_UNANSWERED ? "no response" : "an error");
 }
 
 /* If no origin is usable, ejected ones return: an unreliable origin is better than none. */
-static void last_resort(const struct look *look)
+static void outlier_fail_open(const struct outlier_pass *pass)
 {
-	for (size_t i = 0; i < look->n; i++) {
-		if (is_usable(&look->members[i]))
+	for (size_t i = 0; i < pass->n; i++) {
+		if (outlier_is_usable(&pass->members[i]))
 			return;
 	}
-	for (size_t i = 0; i < look->n; i++) {
-		struct outlier_member *member = &look->members[i];
-		if (!is_in(member) && member->up && member->weighs)
-			come_back(look, member, "no other origin is usable");
+	for (size_t i = 0; i < pass->n; i++) {
+		struct outlier_member *member = &pass->members[i];
+		if (!outlier_in_rotation(member) && member->up && member->has_weight)
+			outlier_restore(pass, member, "no other origin is usable");
 	}
 }
 
 /* ---- failure counts ---- */
 
-static void slice_turn(const struct look *look)
+static void outlier_advance_slice(const struct outlier_pass *pass)
 {
-	struct outlier_pool *pool = look->pool;
+	struct outlier_pool *pool = pass->pool;
 
-	if (mono_before(look->now, pool->slice_until))
+	if (mono_before(pass->now, pool->slice_until))
 		return;
 	pool->slice = (pool->slice + 1) % OUTLIER_SLICES;
-	pool->slice_until = mono_add_ms(look->now, look->conf->fail_timeout_ms / OUTLIER_SLICES);
-	for (size_t i = 0; i < look->n; i++)
-		look->members[i].outlier->unanswered[pool->slice] = 0;
+	pool->slice_until = mono_add_ms(pass->now, pass->conf->fail_timeout_ms / OUTLIER_SLICES);
+	for (size_t i = 0; i < pass->n; i++)
+		pass->members[i].outlier->unanswered[pool->slice] = 0;
 }
 
 /* Returns the number of requests without a response within fail_timeout. */
-static uint32_t unanswered_add(const struct look *look, struct outlier_member *member)
+static uint32_t count_unanswered(const struct outlier_pass *pass, struct outlier_member *member)
 {
 	struct outlier *outlier = member->outlier;
 	uint32_t sum = 0;
 
-	outlier->unanswered[look->pool->slice] +=
+	outlier->unanswered[pass->pool->slice] +=
 		member->counts.n_unanswered - outlier->seen.n_unanswered;
 	outlier->seen = member->counts;
 	for (size_t i = 0; i < OUTLIER_SLICES; i++)
@@ -181,73 +181,73 @@ static uint32_t unanswered_add(const struct look *look, struct outlier_member *m
 	return sum;
 }
 
-static bool exceeds(uint32_t n, uint32_t limit)
+static bool at_threshold(uint32_t n, uint32_t limit)
 {
 	return limit && n >= limit;
 }
 
-static void rows_look(const struct look *look, struct outlier_member *member, uint32_t n_unanswered)
+static void evaluate_failures(const struct outlier_pass *pass, struct outlier_member *member, uint32_t n_unanswered)
 {
-	const struct outliers_conf *conf = &look->conf->outliers;
+	const struct outliers_conf *conf = &pass->conf->outliers;
 	const uint32_t *longest = member->counts.longest;
-	char why[OUTLIER_WHY_BYTES];
+	char reason[OUTLIER_REASON_BYTES];
 
-	if (exceeds(n_unanswered, look->conf->max_fails)) {
-		snprintf(why, sizeof(why), "%u requests without a response within %g s",
-			 n_unanswered, (double)look->conf->fail_timeout_ms / MS_PER_S);
-		condemn(look, member, OUTLIER_MAX_FAILS, why);
-	} else if (exceeds(longest[ORIGIN_UNANSWERED], conf->consecutive_unanswered)) {
-		snprintf(why, sizeof(why), "%u requests in a row without a response",
+	if (at_threshold(n_unanswered, pass->conf->max_fails)) {
+		snprintf(reason, sizeof(reason), "%u requests without a response within %g s",
+			 n_unanswered, (double)pass->conf->fail_timeout_ms / MS_PER_S);
+		outlier_try_eject(pass, member, OUTLIER_MAX_FAILS, reason);
+	} else if (at_threshold(longest[ORIGIN_UNANSWERED], conf->consecutive_unanswered)) {
+		snprintf(reason, sizeof(reason), "%u requests in a row without a response",
 			 longest[ORIGIN_UNANSWERED]);
-		condemn(look, member, OUTLIER_UNANSWERED, why);
-	} else if (exceeds(longest[ORIGIN_GATEWAY_ERROR], conf->consecutive_gateway_errors)) {
-		snprintf(why, sizeof(why), "502, 503, 504 or no response %u times in a row",
+		outlier_try_eject(pass, member, OUTLIER_UNANSWERED, reason);
+	} else if (at_threshold(longest[ORIGIN_GATEWAY_ERROR], conf->consecutive_gateway_errors)) {
+		snprintf(reason, sizeof(reason), "502, 503, 504 or no response %u times in a row",
 			 longest[ORIGIN_GATEWAY_ERROR]);
-		condemn(look, member, OUTLIER_GATEWAY_ERRORS, why);
-	} else if (exceeds(longest[ORIGIN_ERROR], conf->consecutive_5xx)) {
-		snprintf(why, sizeof(why), "5xx or no response %u times in a row",
+		outlier_try_eject(pass, member, OUTLIER_GATEWAY_ERRORS, reason);
+	} else if (at_threshold(longest[ORIGIN_ERROR], conf->consecutive_5xx)) {
+		snprintf(reason, sizeof(reason), "5xx or no response %u times in a row",
 			 longest[ORIGIN_ERROR]);
-		condemn(look, member, OUTLIER_5XX, why);
+		outlier_try_eject(pass, member, OUTLIER_5XX, reason);
 	}
 }
 
-static void member_look(const struct look *look, struct outlier_member *member)
+static void evaluate_origin(const struct outlier_pass *pass, struct outlier_member *member)
 {
 	struct outlier *outlier = member->outlier;
-	uint32_t n_unanswered = unanswered_add(look, member);
+	uint32_t n_unanswered = count_unanswered(pass, member);
 
-	member->event = OUTLIER_NOTHING;
-	switch (outlier->standing) {
+	member->event = OUTLIER_UNCHANGED;
+	switch (outlier->state) {
 	case ORIGIN_EJECTED:
-		ejected_look(look, member);
+		evaluate_ejected(pass, member);
 		return;
-	case ORIGIN_ON_TRIAL:
-		trial_look(look, member);
+	case ORIGIN_HALF_OPEN:
+		evaluate_half_open(pass, member);
 		return;
-	case ORIGIN_IN:
+	case ORIGIN_ACTIVE:
 		break;
 	}
-	if (outlier->n_ejections && !mono_before(look->now, outlier->forget_at)) {
+	if (outlier->n_ejections && !mono_before(pass->now, outlier->decay_at)) {
 		outlier->n_ejections--;
-		outlier->forget_at = mono_add_ms(look->now, look->conf->outliers.ejection_time_ms);
+		outlier->decay_at = mono_add_ms(pass->now, pass->conf->outliers.ejection_time_ms);
 	}
 	if (member->up)
-		rows_look(look, member, n_unanswered);
+		evaluate_failures(pass, member, n_unanswered);
 }
 
 /* ---- comparison with the median, once per window ---- */
 
-struct comparison {
+struct outlier_metric {
 	enum outlier_cause cause;
 	/* Returns false if there are too few samples. */
 	bool (*measure)(const struct outlier_member *member, uint32_t min_requests,
 			uint32_t *ret_value);
-	void (*tell)(uint32_t value, uint32_t median, char *ret_why);
+	void (*describe)(uint32_t value, uint32_t median, char *ret_reason);
 	uint64_t factor, floor; /* an outlier exceeds both factor * median and floor */
 	uint32_t min_requests;
 };
 
-static bool failures_permille(const struct outlier_member *member, uint32_t min_requests,
+static bool measure_failure_rate(const struct outlier_member *member, uint32_t min_requests,
 			      uint32_t *ret_value)
 {
 	const struct origin_counts *since = &member->outlier->window;
@@ -259,7 +259,7 @@ static bool failures_permille(const struct outlier_member *member, uint32_t min_
 	return true;
 }
 
-static bool latency_us(const struct outlier_member *member, uint32_t min_requests,
+static bool measure_latency_us(const struct outlier_member *member, uint32_t min_requests,
 		       uint32_t *ret_value)
 {
 	uint32_t n;
@@ -268,53 +268,53 @@ static bool latency_us(const struct outlier_member *member, uint32_t min_request
 	return n >= min_requests;
 }
 
-static void failures_tell(uint32_t value, uint32_t median, char *ret_why)
+static void describe_failure_rate(uint32_t value, uint32_t median, char *ret_reason)
 {
-	snprintf(ret_why, OUTLIER_WHY_BYTES,
+	snprintf(ret_reason, OUTLIER_REASON_BYTES,
 		 "%g %% of its requests fail, the pool's median is %g %%", value / 10.0,
 		 median / 10.0);
 }
 
-static void latency_tell(uint32_t value, uint32_t median, char *ret_why)
+static void describe_latency(uint32_t value, uint32_t median, char *ret_reason)
 {
-	snprintf(ret_why, OUTLIER_WHY_BYTES, "responses take %.3g ms, the pool's median is %.3g ms",
+	snprintf(ret_reason, OUTLIER_REASON_BYTES, "responses take %.3g ms, the pool's median is %.3g ms",
 		 (double)value / US_PER_MS, (double)median / US_PER_MS);
 }
 
-static int compare_u32(const void *a, const void *b)
+static int compare_outlier_values(const void *a, const void *b)
 {
-	const uint32_t *one = a, *two = b;
+	const uint32_t *lhs = a, *rhs = b;
 
-	return *one < *two ? -1 : *one > *two;
+	return *lhs < *rhs ? -1 : *lhs > *rhs;
 }
 
 /* Computes the lower median. Returns false if too few origins can be compared. */
-static bool median_of(const struct look *look, const struct comparison *by, uint32_t *ret_median)
+static bool outlier_median(const struct outlier_pass *pass, const struct outlier_metric *metric, uint32_t *ret_median)
 {
-	CLEANUP(free_drop) uint32_t *values = calloc(look->n + 1, sizeof(*values));
+	CLEANUP(free_drop) uint32_t *values = calloc(pass->n + 1, sizeof(*values));
 	size_t n = 0;
 
-	for (size_t i = 0; values && i < look->n; i++) {
-		const struct outlier_member *member = &look->members[i];
-		n += is_usable(member) && by->measure(member, by->min_requests, &values[n]);
+	for (size_t i = 0; values && i < pass->n; i++) {
+		const struct outlier_member *member = &pass->members[i];
+		n += outlier_is_usable(member) && metric->measure(member, metric->min_requests, &values[n]);
 	}
 	if (n < MIN_COMPARED)
 		return false;
-	qsort(values, n, sizeof(*values), compare_u32);
+	qsort(values, n, sizeof(*values), compare_outlier_values);
 	*ret_median = values[(n - 1) / 2];
 	return true;
 }
 
 /* Returns NULL if no member exceeds `limit`. */
-static struct outlier_member *worst_of(const struct look *look, const struct comparison *by,
+static struct outlier_member *outlier_find_worst(const struct outlier_pass *pass, const struct outlier_metric *metric,
 				       uint64_t limit, uint32_t *ret_value)
 {
 	struct outlier_member *worst = NULL;
 	uint32_t value;
 
-	for (size_t i = 0; i < look->n; i++) {
-		struct outlier_member *member = &look->members[i];
-		if (!is_usable(member) || !by->measure(member, by->min_requests, &value) ||
+	for (size_t i = 0; i < pass->n; i++) {
+		struct outlier_member *member = &pass->members[i];
+		if (!outlier_is_usable(member) || !metric->measure(member, metric->min_requests, &value) ||
 		    value <= limit)
 			continue;
 		worst = member;
@@ -324,74 +324,74 @@ static struct outlier_member *worst_of(const struct look *look, const struct com
 }
 
 /* Ejects the worst first, until an ejection is withheld. */
-static void compare(const struct look *look, const struct comparison *by)
+static void eject_above_median(const struct outlier_pass *pass, const struct outlier_metric *metric)
 {
 	struct outlier_member *worst;
-	char why[OUTLIER_WHY_BYTES];
+	char reason[OUTLIER_REASON_BYTES];
 	uint32_t median, value;
 
-	if (!median_of(look, by, &median))
+	if (!outlier_median(pass, metric, &median))
 		return;
-	while ((worst = worst_of(look, by, MAX(by->factor * median, by->floor), &value))) {
-		by->tell(value, median, why);
-		condemn(look, worst, by->cause, why);
-		if (is_in(worst))
+	while ((worst = outlier_find_worst(pass, metric, MAX(metric->factor * median, metric->floor), &value))) {
+		metric->describe(value, median, reason);
+		outlier_try_eject(pass, worst, metric->cause, reason);
+		if (outlier_in_rotation(worst))
 			return;
 	}
 }
 
-static void window_judge(const struct look *look)
+static void evaluate_window(const struct outlier_pass *pass)
 {
-	const struct outliers_conf *conf = &look->conf->outliers;
-	const struct comparison by_failures = {
+	const struct outliers_conf *conf = &pass->conf->outliers;
+	const struct outlier_metric by_failures = {
 		OUTLIER_FAILURE_RATE,
-		failures_permille,
-		failures_tell,
+		measure_failure_rate,
+		describe_failure_rate,
 		conf->failure_rate.factor,
 		conf->failure_rate.above_pct * UINT64_C(10),
 		conf->failure_rate.min_requests,
 	};
-	const struct comparison by_latency = {
+	const struct outlier_metric by_latency = {
 		OUTLIER_LATENCY,
-		latency_us,
-		latency_tell,
+		measure_latency_us,
+		describe_latency,
 		conf->latency.factor,
 		(uint64_t)conf->latency.above_ms * US_PER_MS,
 		conf->latency.min_requests,
 	};
 
 	if (conf->failure_rate.set)
-		compare(look, &by_failures);
+		eject_above_median(pass, &by_failures);
 	if (conf->latency.set)
-		compare(look, &by_latency);
+		eject_above_median(pass, &by_latency);
 }
 
-static void window_look(const struct look *look)
+static void outlier_advance_window(const struct outlier_pass *pass)
 {
-	struct outlier_pool *pool = look->pool;
+	struct outlier_pool *pool = pass->pool;
 
-	if (mono_before(look->now, pool->window_until))
+	if (mono_before(pass->now, pool->window_until))
 		return;
 	if (pool->window_until.ns)
-		window_judge(look);
-	pool->window_until = mono_add_ms(look->now, look->conf->outliers.window_ms);
-	for (size_t i = 0; i < look->n; i++)
-		look->members[i].outlier->window = look->members[i].counts;
+		evaluate_window(pass);
+	pool->window_until = mono_add_ms(pass->now, pass->conf->outliers.window_ms);
+	for (size_t i = 0; i < pass->n; i++)
+		pass->members[i].outlier->window = pass->members[i].counts;
 }
 
-void outlier_begin(struct outlier *outlier, const struct origin_counts *counts)
+void outlier_init(struct outlier *outlier, const struct origin_counts *counts)
 {
 	*outlier = (struct outlier){ .seen = *counts, .window = *counts };
 }
 
-void outlier_look(const struct pool_conf *conf, struct outlier_pool *pool,
+void outlier_evaluate(const struct pool_conf *conf, struct outlier_pool *pool,
 		  struct outlier_member *members, size_t n_members, mono_t now)
 {
-	const struct look look = { conf, pool, members, n_members, now };
+	const struct outlier_pass pass = { conf, pool, members, n_members, now };
 
-	slice_turn(&look);
+	outlier_advance_slice(&pass);
 	for (size_t i = 0; i < n_members; i++)
-		member_look(&look, &members[i]);
-	window_look(&look);
-	last_resort(&look);
+		evaluate_origin(&pass, &members[i]);
+	outlier_advance_window(&pass);
+	outlier_fail_open(&pass);
 }

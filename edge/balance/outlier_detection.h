@@ -14,7 +14,7 @@
 #include "edge/origin/origin_outcomes.h"
 #include "edge/origin/pool_conf.h"
 
-enum { OUTLIER_WHY_BYTES = 112, OUTLIER_SLICES = 8 };
+enum { OUTLIER_REASON_BYTES = 112, OUTLIER_SLICES = 8 };
 
 enum outlier_cause {
 	OUTLIER_MAX_FAILS,
@@ -27,21 +27,21 @@ enum outlier_cause {
 
 /* State of one origin; see outlier_init(). */
 struct outlier {
-	enum origin_standing standing;
+	enum ejection_state state;
 	enum outlier_cause cause;
-	char why[OUTLIER_WHY_BYTES]; /* of the last change, for operators */
+	char reason[OUTLIER_REASON_BYTES]; /* of the last change, for operators */
 	uint32_t n_ejections; /* consecutive; drops by one per ejection time without an ejection */
 	mono_t ejected_at, until;
-	mono_t forget_at, withhold_at; /* earliest next decay; earliest next OUTLIER_WITHHELD */
+	mono_t decay_at, withhold_at; /* earliest next decay; earliest next OUTLIER_WITHHELD */
 	struct origin_counts seen;     /* at the last evaluation */
 	struct origin_counts window;   /* at the window's start, or at a later return */
 	uint32_t unanswered[OUTLIER_SLICES]; /* within fail_timeout */
 };
 
 enum outlier_event {
-	OUTLIER_NOTHING,
+	OUTLIER_UNCHANGED,
 	OUTLIER_EJECTED,
-	OUTLIER_ON_TRIAL,
+	OUTLIER_HALF_OPEN,
 	OUTLIER_RETURNED,
 	OUTLIER_WITHHELD, /* an ejection is due, but too many origins are ejected */
 };
@@ -50,10 +50,10 @@ struct outlier_member {
 	struct outlier *outlier;
 	struct origin_counts counts; /* current */
 	bool up;                     /* active health checks do not fail */
-	bool weighs;                 /* may receive new clients */
+	bool has_weight;                 /* may receive new clients */
 	bool passed;                 /* a check that began after the ejection has passed */
-	bool tried;                  /* the trial request has ended with `trial` */
-	enum origin_fault trial;
+	bool trial_done;                  /* the trial request has ended with `trial` */
+	enum origin_result trial;
 	enum outlier_event event; /* output */
 };
 
@@ -64,7 +64,7 @@ struct outlier_pool {
 };
 
 /* Failures already in `counts` are ignored. */
-void outlier_begin(struct outlier *outlier, const struct origin_counts *counts);
+void outlier_init(struct outlier *outlier, const struct origin_counts *counts);
 /* Call this several times a second. */
-void outlier_look(const struct pool_conf *conf, struct outlier_pool *pool,
+void outlier_evaluate(const struct pool_conf *conf, struct outlier_pool *pool,
 		  struct outlier_member *members, size_t n_members, mono_t now);

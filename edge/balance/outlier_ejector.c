@@ -13,7 +13,7 @@
 
 #define EJECTOR_KIND OBJ_KIND('e', 'j', 'c', 't')
 
-enum { LOOK_MS = 200 };
+enum { INTERVAL_MS = 200 };
 
 enum ejector_metric {
 	EJECTOR_METRIC_EJECTIONS,
@@ -32,7 +32,7 @@ static const struct metric_def metric_defs[EJECTOR_METRIC_N] = {
 };
 /* clang-format on */
 
-struct mind {
+struct ejector_entry {
 	UT_hash_handle hh;
 	uint64_t id;                /* the key */
 	struct origin_stats *stats; /* a reference */
@@ -42,10 +42,10 @@ struct mind {
 
 struct ejector_pool {
 	const struct pool_conf *conf;
-	const struct origin_pool_fact *fact; /* in the view */
+	const struct origin_pool_info *info; /* in the view */
 	struct outlier_pool state;
 	struct metric_block *metrics; /* NULL: no ejection or panic mode, or out of memory */
-	bool panics;
+	bool in_panic;
 };
 
 struct ejector {
@@ -57,110 +57,110 @@ struct ejector {
 	const struct pool_conf *confs; /* of `pools` */
 	struct ejector_pool *pools;
 	size_t n_pools;
-	struct mind *minds;
+	struct ejector_entry *entries;
 };
 
 /* ---- entries ---- */
 
-static struct span id_span(const uint64_t *id)
+static struct span ejector_key(const uint64_t *id)
 {
 	return span_of(id, sizeof(*id));
 }
 
-static struct mind *mind_find(const struct ejector *ejector, uint64_t id)
+static struct ejector_entry *ejector_find_entry(const struct ejector *ejector, uint64_t id)
 {
-	struct mind *mind;
+	struct ejector_entry *entry;
 
-	TABLE_FIND(ejector->minds, id_span(&id), mind);
-	return mind;
+	TABLE_FIND(ejector->entries, ejector_key(&id), entry);
+	return entry;
 }
 
-static struct origin_counts counts_read(struct origin_stats *stats)
+static struct origin_counts ejector_read_counts(struct origin_stats *stats)
 {
 	struct origin_counts counts;
 
-	origin_record_read(&stats->record, &counts);
+	origin_outcomes_read(&stats->outcomes, &counts);
 	counts.n_requests = atomic_load_explicit(&stats->n_requests, memory_order_relaxed);
 	counts.n_failed = atomic_load_explicit(&stats->n_failed, memory_order_relaxed);
 	return counts;
 }
 
-static int mind_make(struct ejector *ejector, const struct origin_fact *fact)
+static int ejector_add_entry(struct ejector *ejector, const struct origin_info *info)
 {
-	struct mind *mind = calloc(1, sizeof(*mind));
+	struct ejector_entry *entry = calloc(1, sizeof(*entry));
 
-	if (!mind)
+	if (!entry)
 		return err_new(-ENOMEM);
-	mind->id = fact->id;
-	if (!TABLE_ADD(ejector->minds, id_span(&mind->id), mind)) {
-		free(mind);
+	entry->id = info->id;
+	if (!TABLE_ADD(ejector->entries, ejector_key(&entry->id), entry)) {
+		free(entry);
 		return err_new(-ENOMEM);
 	}
-	mind->stats = origin_stats_ref(fact->stats);
-	mind->present = true;
-	origin_record_forget_rows(&mind->stats->record);
-	const struct origin_counts counts = counts_read(mind->stats);
-	outlier_begin(&mind->outlier, &counts);
+	entry->stats = origin_stats_ref(info->stats);
+	entry->present = true;
+	origin_reset_streaks(&entry->stats->outcomes);
+	const struct origin_counts counts = ejector_read_counts(entry->stats);
+	outlier_init(&entry->outlier, &counts);
 	return 0;
 }
 
 /* Ends any ejection, because nothing would end it later. */
-static void mind_free(struct ejector *ejector, struct mind *mind)
+static void ejector_free_entry(struct ejector *ejector, struct ejector_entry *entry)
 {
-	if (mind->stats->record.standing != ORIGIN_IN) {
-		mind->stats->record.standing = ORIGIN_IN;
+	if (entry->stats->outcomes.ejection != ORIGIN_ACTIVE) {
+		entry->stats->outcomes.ejection = ORIGIN_ACTIVE;
 		loop_defer(ejector->setup.loop, &ejector->task);
 	}
-	TABLE_DELETE(ejector->minds, mind);
-	origin_stats_unref(mind->stats);
-	free(mind);
+	TABLE_DELETE(ejector->entries, entry);
+	origin_stats_unref(entry->stats);
+	free(entry);
 }
 
-static int minds_renew(struct ejector *ejector)
+static int ejector_sync_entries(struct ejector *ejector)
 {
-	struct mind *mind, *next;
+	struct ejector_entry *entry, *next;
 	int r = 0;
 
-	TABLE_FOREACH (ejector->minds, mind, next)
-		mind->present = false;
+	TABLE_FOREACH (ejector->entries, entry, next)
+		entry->present = false;
 	for (size_t i = 0; i < ejector->n_pools; i++) {
 		const struct ejector_pool *pool = &ejector->pools[i];
-		for (size_t j = 0; pool_ejects(pool->conf) && j < pool->fact->n_origins; j++) {
-			const struct origin_fact *fact = &pool->fact->origins[j];
-			mind = mind_find(ejector, fact->id);
-			if (mind)
-				mind->present = true;
-			else if (fact->stats && r == 0)
-				r = mind_make(ejector, fact);
+		for (size_t j = 0; pool_ejects(pool->conf) && j < pool->info->n_origins; j++) {
+			const struct origin_info *info = &pool->info->origins[j];
+			entry = ejector_find_entry(ejector, info->id);
+			if (entry)
+				entry->present = true;
+			else if (info->stats && r == 0)
+				r = ejector_add_entry(ejector, info);
 		}
 	}
-	TABLE_FOREACH (ejector->minds, mind, next) {
-		if (!mind->present)
-			mind_free(ejector, mind);
+	TABLE_FOREACH (ejector->entries, entry, next) {
+		if (!entry->present)
+			ejector_free_entry(ejector, entry);
 	}
 	return err_pass(r);
 }
 
 const struct outlier *ejector_find(const struct ejector *ejector, uint64_t id)
 {
-	const struct mind *mind = mind_find(ejector, id);
+	const struct ejector_entry *entry = ejector_find_entry(ejector, id);
 
-	return mind ? &mind->outlier : NULL;
+	return entry ? &entry->outlier : NULL;
 }
 
 /* ---- logs and metrics ---- */
 
-static void event_tell(const struct ejector_pool *pool, const struct origin_fact *fact,
+static void ejector_report_event(const struct ejector_pool *pool, const struct origin_info *info,
 		       const struct outlier *outlier, enum outlier_event event)
 {
 	struct log_field name = kv_str("pool", pool->conf->name);
-	struct log_field server = kv_str("server", fact->server);
-	struct log_field addr = kv_addr("addr", &fact->addr);
-	struct log_field reason = kv_str("reason", outlier->why);
+	struct log_field server = kv_str("server", info->server);
+	struct log_field addr = kv_addr("addr", &info->addr);
+	struct log_field reason = kv_str("reason", outlier->reason);
 
 	switch (event) {
-	case OUTLIER_NOTHING:
-	case OUTLIER_ON_TRIAL:
+	case OUTLIER_UNCHANGED:
+	case OUTLIER_HALF_OPEN:
 		return;
 	case OUTLIER_EJECTED:
 		metric_add(pool->metrics, EJECTOR_METRIC_EJECTIONS, 1);
@@ -179,13 +179,13 @@ static void event_tell(const struct ejector_pool *pool, const struct origin_fact
 	UNREACHABLE();
 }
 
-static void panic_tell(struct ejector_pool *pool)
+static void ejector_report_panic(struct ejector_pool *pool)
 {
-	if (pool->panics == pool->fact->panics)
+	if (pool->in_panic == pool->info->panics)
 		return;
-	pool->panics = pool->fact->panics;
-	metric_set(pool->metrics, EJECTOR_METRIC_PANICS, pool->panics);
-	if (pool->panics)
+	pool->in_panic = pool->info->panics;
+	metric_set(pool->metrics, EJECTOR_METRIC_PANICS, pool->in_panic);
+	if (pool->in_panic)
 		LOG_WARN("pool.panic", kv_str("pool", pool->conf->name),
 			 kv_uint("up_below_pct", pool->conf->panic_below_pct));
 	else
@@ -194,70 +194,70 @@ static void panic_tell(struct ejector_pool *pool)
 
 /* ---- evaluation ---- */
 
-static struct outlier_member member_of(const struct ejector *ejector,
-				       const struct origin_fact *fact, struct mind *mind)
+static struct outlier_member ejector_member(const struct ejector *ejector,
+				       const struct origin_info *info, struct ejector_entry *entry)
 {
 	const struct ejector_setup *setup = &ejector->setup;
 	struct outlier_member member = {
-		.outlier = &mind->outlier,
-		.counts = counts_read(mind->stats),
-		.up = fact->state != ORIGIN_DOWN && !fact->held,
-		.weighs = fact->weight > 0,
+		.outlier = &entry->outlier,
+		.counts = ejector_read_counts(entry->stats),
+		.up = info->state != ORIGIN_DOWN && !info->held,
+		.has_weight = info->weight > 0,
 	};
 
-	if (mind->outlier.standing == ORIGIN_EJECTED)
-		member.passed = mono_before(mind->outlier.ejected_at,
-					    setup->passed_at(fact->id, setup->arg));
-	if (mind->outlier.standing == ORIGIN_ON_TRIAL)
-		member.tried = origin_trial_result(&mind->stats->record, &member.trial);
+	if (entry->outlier.state == ORIGIN_EJECTED)
+		member.passed = mono_before(entry->outlier.ejected_at,
+					    setup->passed_at(info->id, setup->arg));
+	if (entry->outlier.state == ORIGIN_HALF_OPEN)
+		member.trial_done = origin_half_open_result(&entry->stats->outcomes, &member.trial);
 	return member;
 }
 
 /* Returns true if the origin's ejection state changed. */
-static bool event_take(const struct ejector_pool *pool, const struct origin_fact *fact,
-		       struct mind *mind, enum outlier_event event)
+static bool ejector_apply_event(const struct ejector_pool *pool, const struct origin_info *info,
+		       struct ejector_entry *entry, enum outlier_event event)
 {
-	struct origin_record *record = &mind->stats->record;
+	struct origin_outcomes *record = &entry->stats->outcomes;
 
-	event_tell(pool, fact, &mind->outlier, event);
-	if (event == OUTLIER_ON_TRIAL)
-		origin_trial_open(record);
+	ejector_report_event(pool, info, &entry->outlier, event);
+	if (event == OUTLIER_HALF_OPEN)
+		origin_half_open_start(record);
 	if (event == OUTLIER_RETURNED)
-		origin_record_forget_rows(record);
-	if (record->standing == mind->outlier.standing)
+		origin_reset_streaks(record);
+	if (record->ejection == entry->outlier.state)
 		return false;
-	record->standing = mind->outlier.standing;
+	record->ejection = entry->outlier.state;
 	return true;
 }
 
-static bool pool_look(const struct ejector *ejector, struct ejector_pool *pool)
+static bool ejector_evaluate_pool(const struct ejector *ejector, struct ejector_pool *pool)
 {
-	size_t n = 0, n_out = 0, n_all = pool->fact->n_origins;
+	size_t n = 0, n_ejected = 0, n_all = pool->info->n_origins;
 	CLEANUP(free_drop) struct outlier_member *members = calloc(n_all + 1, sizeof(*members));
-	CLEANUP(free_drop) const struct origin_fact **facts = calloc(n_all + 1, sizeof(void *));
+	CLEANUP(free_drop) const struct origin_info **infos = calloc(n_all + 1, sizeof(void *));
 	bool changed = false;
 
-	if (!members || !facts)
+	if (!members || !infos)
 		return false;
 	for (size_t i = 0; i < n_all; i++) {
-		struct mind *mind = mind_find(ejector, pool->fact->origins[i].id);
-		if (!mind)
+		struct ejector_entry *entry = ejector_find_entry(ejector, pool->info->origins[i].id);
+		if (!entry)
 			continue;
-		facts[n] = &pool->fact->origins[i];
-		members[n] = member_of(ejector, facts[n], mind);
+		infos[n] = &pool->info->origins[i];
+		members[n] = ejector_member(ejector, infos[n], entry);
 		n++;
 	}
-	outlier_look(pool->conf, &pool->state, members, n, loop_now(ejector->setup.loop));
+	outlier_evaluate(pool->conf, &pool->state, members, n, loop_now(ejector->setup.loop));
 	for (size_t i = 0; i < n; i++) {
-		struct mind *mind = CONTAINER_OF(members[i].outlier, struct mind, outlier);
-		changed |= event_take(pool, facts[i], mind, members[i].event);
-		n_out += mind->outlier.standing != ORIGIN_IN;
+		struct ejector_entry *entry = CONTAINER_OF(members[i].outlier, struct ejector_entry, outlier);
+		changed |= ejector_apply_event(pool, infos[i], entry, members[i].event);
+		n_ejected += entry->outlier.state != ORIGIN_ACTIVE;
 	}
-	metric_set(pool->metrics, EJECTOR_METRIC_EJECTED, (int64_t)n_out);
+	metric_set(pool->metrics, EJECTOR_METRIC_EJECTED, (int64_t)n_ejected);
 	return changed;
 }
 
-static void on_timer(void *arg)
+static void on_ejector_timer(void *arg)
 {
 	struct ejector *ejector = OBJ_CAST(struct ejector, arg, EJECTOR_KIND);
 	struct loop *loop = ejector->setup.loop;
@@ -265,14 +265,14 @@ static void on_timer(void *arg)
 
 	for (size_t i = 0; i < ejector->n_pools; i++) {
 		if (pool_ejects(ejector->pools[i].conf))
-			changed |= pool_look(ejector, &ejector->pools[i]);
+			changed |= ejector_evaluate_pool(ejector, &ejector->pools[i]);
 	}
 	if (changed)
 		loop_defer(loop, &ejector->task);
-	loop_timer_set(&ejector->timer, mono_add_ms(loop_now(loop), LOOK_MS));
+	loop_timer_set(&ejector->timer, mono_add_ms(loop_now(loop), INTERVAL_MS));
 }
 
-static void on_task(void *arg)
+static void on_ejector_change(void *arg)
 {
 	struct ejector *ejector = OBJ_CAST(struct ejector, arg, EJECTOR_KIND);
 
@@ -281,7 +281,7 @@ static void on_task(void *arg)
 
 /* ---- pools ---- */
 
-static void pools_free(struct ejector *ejector)
+static void ejector_free_pools(struct ejector *ejector)
 {
 	for (size_t i = 0; i < ejector->n_pools; i++)
 		metric_block_free(ejector->pools[i].metrics);
@@ -291,7 +291,7 @@ static void pools_free(struct ejector *ejector)
 	ejector->confs = NULL;
 }
 
-static int metrics_make(struct ejector_pool *pool, const struct pool_conf *conf)
+static int ejector_init_metrics(struct ejector_pool *pool, const struct pool_conf *conf)
 {
 	if (!pool_ejects(conf) && !conf->panic_below_pct)
 		return 0;
@@ -299,20 +299,20 @@ static int metrics_make(struct ejector_pool *pool, const struct pool_conf *conf)
 					     &pool->metrics));
 }
 
-static int pools_make(struct ejector *ejector, const struct pool_conf *confs, size_t n)
+static int ejector_init_pools(struct ejector *ejector, const struct pool_conf *confs, size_t n)
 {
 	int r = 0;
 
-	pools_free(ejector);
+	ejector_free_pools(ejector);
 	ejector->pools = calloc(n + 1, sizeof(*ejector->pools));
 	if (!ejector->pools)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; i < n && r == 0; i++) {
 		ejector->n_pools = i + 1;
-		r = metrics_make(&ejector->pools[i], &confs[i]);
+		r = ejector_init_metrics(&ejector->pools[i], &confs[i]);
 	}
 	if (r < 0) {
-		pools_free(ejector);
+		ejector_free_pools(ejector);
 		return err_pass(r);
 	}
 	ejector->confs = confs;
@@ -322,7 +322,7 @@ static int pools_make(struct ejector *ejector, const struct pool_conf *confs, si
 int ejector_set(struct ejector *ejector, const struct pool_conf *pools, struct origin_view *view)
 {
 	bool any = false;
-	int r = pools == ejector->confs ? 0 : pools_make(ejector, pools, view->n_pools);
+	int r = pools == ejector->confs ? 0 : ejector_init_pools(ejector, pools, view->n_pools);
 
 	snapshot_ref(&view->snapshot);
 	origin_view_unref(ejector->view);
@@ -330,17 +330,17 @@ int ejector_set(struct ejector *ejector, const struct pool_conf *pools, struct o
 	for (size_t i = 0; i < ejector->n_pools; i++) {
 		struct ejector_pool *pool = &ejector->pools[i];
 		pool->conf = &pools[i];
-		pool->fact = &view->pools[i];
-		panic_tell(pool);
+		pool->info = &view->pools[i];
+		ejector_report_panic(pool);
 		any |= pool_ejects(pool->conf);
 	}
 	if (r == 0)
-		r = minds_renew(ejector);
+		r = ejector_sync_entries(ejector);
 	if (!any)
 		loop_timer_stop(&ejector->timer);
 	else if (ejector->timer.at.ns == MONO_NEVER.ns)
 		loop_timer_set(&ejector->timer,
-			       mono_add_ms(loop_now(ejector->setup.loop), LOOK_MS));
+			       mono_add_ms(loop_now(ejector->setup.loop), INTERVAL_MS));
 	return err_pass(r);
 }
 
@@ -351,21 +351,21 @@ int ejector_new(const struct ejector_setup *setup, struct ejector **ret_ejector)
 	if (!ejector)
 		return err_new(-ENOMEM);
 	ejector->setup = *setup;
-	ejector->task = (struct loop_task){ .fn = on_task, .arg = ejector };
-	loop_timer_init(&ejector->timer, setup->loop, on_timer, ejector);
+	ejector->task = (struct loop_task){ .fn = on_ejector_change, .arg = ejector };
+	loop_timer_init(&ejector->timer, setup->loop, on_ejector_timer, ejector);
 	*ret_ejector = ejector;
 	return 0;
 }
 
 void ejector_free(struct ejector *ejector)
 {
-	struct mind *mind, *next;
+	struct ejector_entry *entry, *next;
 
 	if (!ejector)
 		return;
-	TABLE_FOREACH (ejector->minds, mind, next)
-		mind_free(ejector, mind);
-	pools_free(ejector);
+	TABLE_FOREACH (ejector->entries, entry, next)
+		ejector_free_entry(ejector, entry);
+	ejector_free_pools(ejector);
 	loop_timer_stop(&ejector->timer);
 	loop_undefer(ejector->setup.loop, &ejector->task);
 	origin_view_unref(ejector->view);

@@ -5,12 +5,12 @@
  */
 #include "edge/balance/pool_priv.h"
 
-struct pool_seat *pick_first_available(const struct pool_choice *choice)
+struct pool_slot *pick_first_available(const struct pick_ctx *ctx)
 {
-	const struct pool_tier *tier = choice->tier;
+	const struct pool_tier *tier = ctx->tier;
 
 	for (size_t i = 0; i < tier->n_up; i++) {
-		if (seat_fits(choice, tier->up[i]))
+		if (pool_slot_usable(ctx, tier->up[i]))
 			return tier->up[i];
 	}
 	return NULL;

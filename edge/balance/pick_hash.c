@@ -10,10 +10,10 @@
 #include "core/base/obj.h"
 #include "edge/balance/pool_priv.h"
 
-enum { MAX_JUMPS = 32 };
+enum { MAX_REHASHES = 32 };
 
 /* splitmix64. */
-static uint64_t jump(uint64_t hash)
+static uint64_t rehash_key(uint64_t hash)
 {
 	uint64_t z = hash + UINT64_C(0x9e3779b97f4a7c15);
 
@@ -22,55 +22,55 @@ static uint64_t jump(uint64_t hash)
 	return z ^ (z >> 31);
 }
 
-static bool has_too_much(const struct pool_choice *choice, const struct pool_seat *seat)
+static bool over_load_bound(const struct pick_ctx *ctx, const struct pool_slot *slot)
 {
-	const struct pool *pool = choice->pool;
-	uint64_t mine = (uint64_t)origin_stats_busy(seat->member.stats) + 1;
+	const struct pool *pool = ctx->pool;
+	uint64_t load = (uint64_t)origin_stats_busy(slot->member.stats) + 1;
 
-	if (pool->setup.load_factor_pct == 0 || mine <= pool->setup.load_floor)
+	if (pool->setup.load_factor_pct == 0 || load <= pool->setup.load_floor)
 		return false;
-	uint64_t all = (uint64_t)origin_stats_busy(pool->all) + 1;
+	uint64_t total = (uint64_t)origin_stats_busy(pool->all) + 1;
 	/* load > ceil(factor * total * weight / weights) */
-	return (mine - 1) * 100 * choice->tier->weight_up >=
-	       pool->setup.load_factor_pct * all * seat->member.weight;
+	return (load - 1) * 100 * ctx->tier->weight_up >=
+	       pool->setup.load_factor_pct * total * slot->member.weight;
 }
 
 /* During slow start, keys move to the origin gradually and then stay. */
-static bool takes_key(const struct pool_choice *choice, const struct pool_seat *seat)
+static bool ramp_admits_key(const struct pick_ctx *ctx, const struct pool_slot *slot)
 {
-	uint32_t pct = seat_ramp_pct(choice, seat);
+	uint32_t pct = pool_slot_ramp_pct(ctx, slot);
 
-	return pct == 100 || jump(choice->request->key_hash ^ seat->member.id) % 100 < pct;
+	return pct == 100 || rehash_key(ctx->request->key_hash ^ slot->member.id) % 100 < pct;
 }
 
 /* Some origin is within its bound, because not all can be above the mean. */
-static struct pool_seat *any_with_room(const struct pool_choice *choice)
+static struct pool_slot *pick_within_bound(const struct pick_ctx *ctx)
 {
-	const struct pool_tier *tier = choice->tier;
-	size_t at = choice->request->key_hash % tier->n_seats;
+	const struct pool_tier *tier = ctx->tier;
+	size_t at = ctx->request->key_hash % tier->n_slots;
 
-	for (size_t i = 0; i < tier->n_seats; i++) {
-		struct pool_seat *seat = tier->seats[(at + i) % tier->n_seats];
-		if (seat_fits(choice, seat) && !has_too_much(choice, seat))
-			return seat;
+	for (size_t i = 0; i < tier->n_slots; i++) {
+		struct pool_slot *slot = tier->slots[(at + i) % tier->n_slots];
+		if (pool_slot_usable(ctx, slot) && !over_load_bound(ctx, slot))
+			return slot;
 	}
 	return NULL;
 }
 
-struct pool_seat *pick_hash(const struct pool_choice *choice)
+struct pool_slot *pick_hash(const struct pick_ctx *ctx)
 {
-	const struct pool_tier *tier = choice->tier;
-	uint64_t hash = choice->request->key_hash;
+	const struct pool_tier *tier = ctx->tier;
+	uint64_t hash = ctx->request->key_hash;
 
 	if (hash == 0)
-		return pick_random_two(choice);
+		return pick_random_two(ctx);
 	if (!tier->table || tier->n_up == 0)
 		return NULL;
-	for (unsigned i = 0; i < MAX_JUMPS; i++, hash = jump(hash)) {
-		struct pool_seat *seat = tier->seats[key_table_find(tier->table, hash)];
-		if (seat_fits(choice, seat) && takes_key(choice, seat) &&
-		    !has_too_much(choice, seat))
-			return seat;
+	for (unsigned i = 0; i < MAX_REHASHES; i++, hash = rehash_key(hash)) {
+		struct pool_slot *slot = tier->slots[chash_find(tier->table, hash)];
+		if (pool_slot_usable(ctx, slot) && ramp_admits_key(ctx, slot) &&
+		    !over_load_bound(ctx, slot))
+			return slot;
 	}
-	return any_with_room(choice);
+	return pick_within_bound(ctx);
 }

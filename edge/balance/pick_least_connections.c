@@ -11,48 +11,48 @@
 
 enum { REFRESHED = 16, LOAD_BITS = 30 };
 
-static uint64_t load_of(const struct pool_seat *seat, uint32_t ramp_pct)
+static uint64_t weighted_load(const struct pool_slot *slot, uint32_t ramp_pct)
 {
-	if (seat_is_full(seat))
+	if (pool_slot_full(slot))
 		return UINT64_MAX;
-	return ((uint64_t)origin_stats_busy(seat->member.stats) << LOAD_BITS) /
-	       ((uint64_t)seat->member.weight * ramp_pct);
+	return ((uint64_t)origin_stats_busy(slot->member.stats) << LOAD_BITS) /
+	       ((uint64_t)slot->member.weight * ramp_pct);
 }
 
-static bool load_renew(const struct pool_choice *choice, struct pool_seat *seat)
+static bool refresh_slot_load(const struct pick_ctx *ctx, struct pool_slot *slot)
 {
-	uint64_t load = load_of(seat, seat_ramp_pct(choice, seat));
+	uint64_t load = weighted_load(slot, pool_slot_ramp_pct(ctx, slot));
 
-	if (load == seat->load)
+	if (load == slot->load)
 		return false;
-	seat->load = load;
+	slot->load = load;
 	return true;
 }
 
-struct pool_seat *pick_least_connections(const struct pool_choice *choice)
+struct pool_slot *pick_least_connections(const struct pick_ctx *ctx)
 {
-	struct pool_tier *tier = choice->tier;
+	struct pool_tier *tier = ctx->tier;
 
-	for (size_t i = 0; i < MIN(REFRESHED, tier->n_seats); i++) {
-		struct pool_seat *seat = tier->seats[tier->cursor];
-		if (seat->place != SIZE_MAX && load_renew(choice, seat))
-			seat_heap_moved(tier, seat);
-		tier->cursor = tier->cursor + 1 < tier->n_seats ? tier->cursor + 1 : 0;
+	for (size_t i = 0; i < MIN(REFRESHED, tier->n_slots); i++) {
+		struct pool_slot *slot = tier->slots[tier->cursor];
+		if (slot->heap_pos != SIZE_MAX && refresh_slot_load(ctx, slot))
+			server_heap_update(tier, slot);
+		tier->cursor = tier->cursor + 1 < tier->n_slots ? tier->cursor + 1 : 0;
 	}
-	return seat_heap_first(choice, load_renew);
+	return server_heap_first(ctx, refresh_slot_load);
 }
 
-void pick_least_connections_taken(const struct pool_choice *choice, struct pool_seat *seat)
+void pick_least_connections_acquired(const struct pick_ctx *ctx, struct pool_slot *slot)
 {
-	seat_turn_over(choice, seat);
-	load_renew(choice, seat);
-	seat_heap_moved(choice->tier, seat);
+	server_heap_advance(ctx, slot);
+	refresh_slot_load(ctx, slot);
+	server_heap_update(ctx->tier, slot);
 }
 
-void pick_least_connections_done(struct pool *pool, struct pool_seat *seat)
+void pick_least_connections_done(struct pool *pool, struct pool_slot *slot)
 {
-	if (seat->place == SIZE_MAX)
+	if (slot->heap_pos == SIZE_MAX)
 		return;
-	seat->load = load_of(seat, 100); /* slow start is applied again before a pick */
-	seat_heap_moved(&pool->tiers[seat->tier], seat);
+	slot->load = weighted_load(slot, 100); /* slow start is applied again before a pick */
+	server_heap_update(&pool->tiers[slot->tier], slot);
 }

@@ -10,10 +10,10 @@
 
 enum { MAX_DRAWS = 12 };
 
-static struct pool_seat *draw(const struct pool_choice *choice)
+static struct pool_slot *draw_weighted_slot(const struct pick_ctx *ctx)
 {
-	const struct pool_tier *tier = choice->tier;
-	uint64_t at = rng_below(&choice->pool->rng, tier->weight_up);
+	const struct pool_tier *tier = ctx->tier;
+	uint64_t at = rng_below(&ctx->pool->rng, tier->weight_up);
 	size_t low = 0, high = tier->n_up - 1;
 
 	while (low < high) {
@@ -27,19 +27,19 @@ static struct pool_seat *draw(const struct pool_choice *choice)
 }
 
 /* During slow start, an origin is accepted with the probability of its ramp. */
-static bool is_eligible(const struct pool_choice *choice, const struct pool_seat *seat)
+static bool accept_drawn_slot(const struct pick_ctx *ctx, const struct pool_slot *slot)
 {
-	if (!seat_fits(choice, seat))
+	if (!pool_slot_usable(ctx, slot))
 		return false;
-	uint32_t pct = seat_ramp_pct(choice, seat);
-	return pct == 100 || rng_below(&choice->pool->rng, 100) < pct;
+	uint32_t pct = pool_slot_ramp_pct(ctx, slot);
+	return pct == 100 || rng_below(&ctx->pool->rng, 100) < pct;
 }
 
-static struct pool_seat *better(const struct pool_choice *choice, struct pool_seat *a,
-				struct pool_seat *b)
+static struct pool_slot *cheaper_slot(const struct pick_ctx *ctx, struct pool_slot *a,
+				struct pool_slot *b)
 {
-	double latency_a = origin_stats_latency_us(a->member.stats, choice->now);
-	double latency_b = origin_stats_latency_us(b->member.stats, choice->now);
+	double latency_a = origin_stats_latency_us(a->member.stats, ctx->now);
+	double latency_b = origin_stats_latency_us(b->member.stats, ctx->now);
 	double busy_a = 1.0 + origin_stats_busy(a->member.stats);
 	double busy_b = 1.0 + origin_stats_busy(b->member.stats);
 
@@ -49,19 +49,19 @@ static struct pool_seat *better(const struct pool_choice *choice, struct pool_se
 											     : a;
 }
 
-struct pool_seat *pick_random_two(const struct pool_choice *choice)
+struct pool_slot *pick_random_two(const struct pick_ctx *ctx)
 {
-	struct pool_seat *one = NULL;
+	struct pool_slot *first = NULL;
 
-	if (choice->tier->n_up == 0)
+	if (ctx->tier->n_up == 0)
 		return NULL;
 	for (unsigned i = 0; i < MAX_DRAWS; i++) {
-		struct pool_seat *seat = draw(choice);
-		if (seat == one || !is_eligible(choice, seat))
+		struct pool_slot *slot = draw_weighted_slot(ctx);
+		if (slot == first || !accept_drawn_slot(ctx, slot))
 			continue;
-		if (one)
-			return better(choice, one, seat);
-		one = seat;
+		if (first)
+			return cheaper_slot(ctx, first, slot);
+		first = slot;
 	}
-	return one;
+	return first;
 }

@@ -5,21 +5,21 @@
  */
 #include "edge/balance/pool_priv.h"
 
-static bool full_loses_its_turn(const struct pool_choice *choice, struct pool_seat *seat)
+static bool skip_full_slot(const struct pick_ctx *ctx, struct pool_slot *slot)
 {
-	if (!seat_is_full(seat))
+	if (!pool_slot_full(slot))
 		return false;
-	seat_turn_over(choice, seat);
+	server_heap_advance(ctx, slot);
 	return true;
 }
 
-struct pool_seat *pick_round_robin(const struct pool_choice *choice)
+struct pool_slot *pick_round_robin(const struct pick_ctx *ctx)
 {
-	return seat_heap_first(choice, full_loses_its_turn);
+	return server_heap_first(ctx, skip_full_slot);
 }
 
-void pick_round_robin_taken(const struct pool_choice *choice, struct pool_seat *seat)
+void pick_round_robin_acquired(const struct pick_ctx *ctx, struct pool_slot *slot)
 {
-	seat_turn_over(choice, seat);
-	seat_heap_moved(choice->tier, seat);
+	server_heap_advance(ctx, slot);
+	server_heap_update(ctx->tier, slot);
 }

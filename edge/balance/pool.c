@@ -26,33 +26,33 @@ int pool_new(const struct pool_setup *setup, struct pool **ret_pool)
 	return 0;
 }
 
-static void seats_none(struct pool *pool)
+static void pool_reset_slots(struct pool *pool)
 {
-	pool->seats = NULL;
+	pool->slots = NULL;
 	pool->by_id = pool->by_sticky = pool->trials = NULL;
-	pool->n_seats = pool->n_sticky = pool->n_trials = 0;
+	pool->n_slots = pool->n_sticky = pool->n_trials = 0;
 }
 
-static void seats_free(struct pool *pool)
+static void pool_free_slots(struct pool *pool)
 {
-	tiers_free(pool);
-	free(pool->seats);
+	pool_tiers_free(pool);
+	free(pool->slots);
 	free(pool->by_id);
 	free(pool->by_sticky);
 	free(pool->trials);
-	seats_none(pool);
+	pool_reset_slots(pool);
 }
 
 void pool_free(struct pool *pool)
 {
 	if (!pool)
 		return;
-	seats_free(pool);
+	pool_free_slots(pool);
 	origin_stats_unref(pool->all);
 	OBJ_FREE(pool);
 }
 
-void pool_share(struct pool *pool, struct origin_stats *all)
+void pool_share_stats(struct pool *pool, struct origin_stats *all)
 {
 	if (all == pool->all)
 		return;
@@ -63,84 +63,84 @@ void pool_share(struct pool *pool, struct origin_stats *all)
 
 /* ---- slots ---- */
 
-static int compare_u64(uint64_t a, uint64_t b)
+static int compare_slot_keys(uint64_t a, uint64_t b)
 {
 	return a < b ? -1 : a > b ? 1 : 0;
 }
 
-static int compare_ids(const void *a, const void *b)
+static int compare_slot_ids(const void *a, const void *b)
 {
-	const struct pool_seat *const *one = a, *const *two = b;
+	const struct pool_slot *const *lhs = a, *const *rhs = b;
 
-	return compare_u64((*one)->member.id, (*two)->member.id);
+	return compare_slot_keys((*lhs)->member.id, (*rhs)->member.id);
 }
 
-static int compare_stickies(const void *a, const void *b)
+static int compare_slot_stickies(const void *a, const void *b)
 {
-	const struct pool_seat *const *one = a, *const *two = b;
+	const struct pool_slot *const *lhs = a, *const *rhs = b;
 
-	return compare_u64((*one)->member.sticky, (*two)->member.sticky);
+	return compare_slot_keys((*lhs)->member.sticky, (*rhs)->member.sticky);
 }
 
-static struct pool_seat *seat_by_id(const struct pool *pool, uint64_t id)
+static struct pool_slot *pool_slot_by_id(const struct pool *pool, uint64_t id)
 {
-	const struct pool_seat key = { .member = { .id = id } };
-	const struct pool_seat *place = &key;
-	struct pool_seat **found = NULL;
+	const struct pool_slot key = { .member = { .id = id } };
+	const struct pool_slot *key_ptr = &key;
+	struct pool_slot **found = NULL;
 
-	if (pool->n_seats)
-		found = bsearch(&place, pool->by_id, pool->n_seats, sizeof(struct pool_seat *),
-				compare_ids);
+	if (pool->n_slots)
+		found = bsearch(&key_ptr, pool->by_id, pool->n_slots, sizeof(struct pool_slot *),
+				compare_slot_ids);
 	return found ? *found : NULL;
 }
 
-static struct pool_seat *seat_by_sticky(const struct pool *pool, uint64_t sticky)
+static struct pool_slot *pool_slot_by_sticky(const struct pool *pool, uint64_t sticky)
 {
-	const struct pool_seat key = { .member = { .sticky = sticky } };
-	const struct pool_seat *place = &key;
-	struct pool_seat **found = NULL;
+	const struct pool_slot key = { .member = { .sticky = sticky } };
+	const struct pool_slot *key_ptr = &key;
+	struct pool_slot **found = NULL;
 
 	if (sticky && pool->n_sticky)
-		found = bsearch(&place, pool->by_sticky, pool->n_sticky, sizeof(struct pool_seat *),
-				compare_stickies);
+		found = bsearch(&key_ptr, pool->by_sticky, pool->n_sticky, sizeof(struct pool_slot *),
+				compare_slot_stickies);
 	return found ? *found : NULL;
 }
 
-static void seat_init(const struct pool *before, const struct pool_member *member,
-		      struct pool_seat *seat)
+static void pool_slot_init(const struct pool *old, const struct pool_member *member,
+		      struct pool_slot *slot)
 {
-	const struct pool_seat *known = seat_by_id(before, member->id);
+	const struct pool_slot *known = pool_slot_by_id(old, member->id);
 
 	MUST(member->stats);
-	*seat = (struct pool_seat){ .member = *member, .place = SIZE_MAX };
+	*slot = (struct pool_slot){ .member = *member, .heap_pos = SIZE_MAX };
 	if (!known)
 		return;
-	seat->load = known->load;
-	seat->turn = known->turn;
-	seat->place = known->place;
-	seat->tier = known->tier;
+	slot->load = known->load;
+	slot->vtime = known->vtime;
+	slot->heap_pos = known->heap_pos;
+	slot->tier = known->tier;
 }
 
-static int seats_make(struct pool *pool, const struct pool *before,
+static int pool_build_slots(struct pool *pool, const struct pool *old,
 		      const struct pool_member *members, size_t n_members)
 {
-	pool->seats = calloc(n_members + 1, sizeof(*pool->seats));
-	pool->by_id = calloc(n_members + 1, sizeof(struct pool_seat *));
-	pool->by_sticky = calloc(n_members + 1, sizeof(struct pool_seat *));
-	pool->trials = calloc(n_members + 1, sizeof(struct pool_seat *));
-	if (!pool->seats || !pool->by_id || !pool->by_sticky || !pool->trials)
+	pool->slots = calloc(n_members + 1, sizeof(*pool->slots));
+	pool->by_id = calloc(n_members + 1, sizeof(struct pool_slot *));
+	pool->by_sticky = calloc(n_members + 1, sizeof(struct pool_slot *));
+	pool->trials = calloc(n_members + 1, sizeof(struct pool_slot *));
+	if (!pool->slots || !pool->by_id || !pool->by_sticky || !pool->trials)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; i < n_members; i++) {
-		struct pool_seat *seat = &pool->seats[i];
-		seat_init(before, &members[i], seat);
-		pool->by_id[pool->n_seats++] = seat;
+		struct pool_slot *slot = &pool->slots[i];
+		pool_slot_init(old, &members[i], slot);
+		pool->by_id[pool->n_slots++] = slot;
 		if (members[i].sticky)
-			pool->by_sticky[pool->n_sticky++] = seat;
-		if (members[i].on_trial)
-			pool->trials[pool->n_trials++] = seat;
+			pool->by_sticky[pool->n_sticky++] = slot;
+		if (members[i].half_open)
+			pool->trials[pool->n_trials++] = slot;
 	}
-	qsort(pool->by_id, pool->n_seats, sizeof(struct pool_seat *), compare_ids);
-	qsort(pool->by_sticky, pool->n_sticky, sizeof(struct pool_seat *), compare_stickies);
+	qsort(pool->by_id, pool->n_slots, sizeof(struct pool_slot *), compare_slot_ids);
+	qsort(pool->by_sticky, pool->n_sticky, sizeof(struct pool_slot *), compare_slot_stickies);
 	return 0;
 }
 
@@ -149,26 +149,26 @@ int pool_set(struct pool *pool, const struct pool_member *members, size_t n_memb
 	struct pool next = *pool;
 
 	MUST(pool->kind == POOL_KIND);
-	seats_none(&next);
+	pool_reset_slots(&next);
 	for (size_t i = 0; i < N_TIERS; i++)
-		next.tiers[i] = (struct pool_tier){ .turn = pool->tiers[i].turn };
-	int r = seats_make(&next, pool, members, n_members);
+		next.tiers[i] = (struct pool_tier){ .vtime = pool->tiers[i].vtime };
+	int r = pool_build_slots(&next, pool, members, n_members);
 	if (r == 0)
-		r = tiers_make(&next, pool);
+		r = pool_tiers_build(&next, pool);
 	if (r < 0) {
-		seats_free(&next);
+		pool_free_slots(&next);
 		return err_pass(r);
 	}
-	next.seating++;
-	seats_free(pool);
+	next.generation++;
+	pool_free_slots(pool);
 	*pool = next;
 	return 0;
 }
 
 void pool_clear(struct pool *pool)
 {
-	seats_free(pool);
-	pool->seating++;
+	pool_free_slots(pool);
+	pool->generation++;
 }
 
 /* ---- eligibility ---- */
@@ -179,83 +179,83 @@ void pool_tried_add(struct pool_tried *tried, uint64_t id)
 		tried->ids[tried->n++] = id;
 }
 
-bool seat_is_tried(const struct pool_choice *choice, const struct pool_seat *seat)
+bool pool_slot_tried(const struct pick_ctx *ctx, const struct pool_slot *slot)
 {
-	for (size_t i = 0; i < choice->tried->n; i++) {
-		if (choice->tried->ids[i] == seat->member.id)
+	for (size_t i = 0; i < ctx->tried->n; i++) {
+		if (ctx->tried->ids[i] == slot->member.id)
 			return true;
 	}
 	return false;
 }
 
-bool seat_is_full(const struct pool_seat *seat)
+bool pool_slot_full(const struct pool_slot *slot)
 {
-	const struct pool_member *member = &seat->member;
+	const struct pool_member *member = &slot->member;
 
 	return member->max_busy && origin_stats_busy(member->stats) >= member->max_busy;
 }
 
-uint32_t seat_ramp_pct(const struct pool_choice *choice, const struct pool_seat *seat)
+uint32_t pool_slot_ramp_pct(const struct pick_ctx *ctx, const struct pool_slot *slot)
 {
-	int64_t slow_start_ms = choice->pool->setup.slow_start_ms;
+	int64_t slow_start_ms = ctx->pool->setup.slow_start_ms;
 
 	if (slow_start_ms == 0)
 		return 100;
 	int64_t up_at_ns =
-		atomic_load_explicit(&seat->member.stats->up_at_ns, memory_order_relaxed);
+		atomic_load_explicit(&slot->member.stats->up_at_ns, memory_order_relaxed);
 	if (up_at_ns == 0 || up_at_ns == INT64_MAX) /* it is used although it is down */
 		return 100;
-	int64_t up_ms = mono_diff_ms(choice->now, (mono_t){ up_at_ns });
+	int64_t up_ms = mono_diff_ms(ctx->now, (mono_t){ up_at_ns });
 	if (up_ms >= slow_start_ms)
 		return 100;
 	return (uint32_t)MAX(RAMP_MIN_PCT, up_ms * 100 / slow_start_ms);
 }
 
-static enum pool_outcome why_none(const struct pool_choice *choice, bool of_backups)
+static enum pool_outcome pick_failure_reason(const struct pick_ctx *ctx, bool with_backups)
 {
-	const struct pool *pool = choice->pool;
-	enum pool_outcome why = POOL_ALL_DOWN;
+	const struct pool *pool = ctx->pool;
+	enum pool_outcome reason = POOL_ALL_DOWN;
 
-	for (size_t i = 0; i < pool->n_seats; i++) {
-		const struct pool_seat *seat = &pool->seats[i];
-		if (!seat->member.up || seat->tier == N_TIERS ||
-		    (seat->tier == TIER_BACKUP && !of_backups))
+	for (size_t i = 0; i < pool->n_slots; i++) {
+		const struct pool_slot *slot = &pool->slots[i];
+		if (!slot->member.up || slot->tier == N_TIERS ||
+		    (slot->tier == TIER_BACKUP && !with_backups))
 			continue;
-		if (!seat_is_tried(choice, seat))
+		if (!pool_slot_tried(ctx, slot))
 			return POOL_ALL_BUSY;
-		why = POOL_ALL_TRIED;
+		reason = POOL_ALL_TRIED;
 	}
-	return why;
+	return reason;
 }
 
 /* ---- picking ---- */
 
-static struct pool_seat *propose(const struct pool_choice *choice)
+static struct pool_slot *pick_by_policy(const struct pick_ctx *ctx)
 {
-	switch (choice->pool->setup.policy) {
+	switch (ctx->pool->setup.policy) {
 	case POOL_ROUND_ROBIN:
-		return pick_round_robin(choice);
+		return pick_round_robin(ctx);
 	case POOL_LEAST_CONNECTIONS:
-		return pick_least_connections(choice);
+		return pick_least_connections(ctx);
 	case POOL_RANDOM_TWO:
-		return pick_random_two(choice);
+		return pick_random_two(ctx);
 	case POOL_CLIENT_HASH:
 	case POOL_HASH:
-		return pick_hash(choice);
+		return pick_hash(ctx);
 	case POOL_FIRST_AVAILABLE:
-		return pick_first_available(choice);
+		return pick_first_available(ctx);
 	}
 	UNREACHABLE();
 }
 
-static void taken(const struct pool_choice *choice, struct pool_seat *seat)
+static void policy_on_acquired(const struct pick_ctx *ctx, struct pool_slot *slot)
 {
-	switch (choice->pool->setup.policy) {
+	switch (ctx->pool->setup.policy) {
 	case POOL_ROUND_ROBIN:
-		pick_round_robin_taken(choice, seat);
+		pick_round_robin_acquired(ctx, slot);
 		return;
 	case POOL_LEAST_CONNECTIONS:
-		pick_least_connections_taken(choice, seat);
+		pick_least_connections_acquired(ctx, slot);
 		return;
 	case POOL_RANDOM_TWO:
 	case POOL_CLIENT_HASH:
@@ -266,109 +266,109 @@ static void taken(const struct pool_choice *choice, struct pool_seat *seat)
 	UNREACHABLE();
 }
 
-static bool seat_enter(const struct pool_seat *seat)
+static bool pool_slot_acquire(const struct pool_slot *slot)
 {
-	return origin_stats_enter(seat->member.stats, seat->member.max_busy);
+	return origin_stats_enter(slot->member.stats, slot->member.max_busy);
 }
 
 /* Repeats the pick if another worker fills the origin between the check and the increment. */
-static struct pool_seat *seat_take(const struct pool_choice *choice)
+static struct pool_slot *acquire_by_policy(const struct pick_ctx *ctx)
 {
-	struct pool_seat *seat = NULL;
+	struct pool_slot *slot = NULL;
 	bool entered = false;
 
 	for (unsigned i = 0; i < MAX_RACES && !entered; i++) {
-		seat = propose(choice);
-		if (!seat)
+		slot = pick_by_policy(ctx);
+		if (!slot)
 			break;
-		entered = seat_enter(seat);
+		entered = pool_slot_acquire(slot);
 	}
-	while (!entered && (seat = tier_any(choice)))
-		entered = seat_enter(seat);
+	while (!entered && (slot = pool_tier_scan(ctx)))
+		entered = pool_slot_acquire(slot);
 	if (!entered)
 		return NULL;
-	taken(choice, seat);
-	return seat;
+	policy_on_acquired(ctx, slot);
+	return slot;
 }
 
-static struct pool_seat *tier_take(struct pool_choice *choice, size_t i)
+static struct pool_slot *acquire_in_tier(struct pick_ctx *ctx, size_t i)
 {
-	choice->tier = &choice->pool->tiers[i];
-	return choice->tier->n_up ? seat_take(choice) : NULL;
+	ctx->tier = &ctx->pool->tiers[i];
+	return ctx->tier->n_up ? acquire_by_policy(ctx) : NULL;
 }
 
-static bool begins_near(const struct pool_choice *choice)
+static bool prefers_local_tier(const struct pick_ctx *ctx)
 {
-	struct pool *pool = choice->pool;
+	struct pool *pool = ctx->pool;
 
-	if (pool->near_pct == 0 || pool->near_pct == 100)
-		return pool->near_pct > 0;
-	uint64_t key = choice->request->key_hash;
-	return (key ? key % 100 : rng_below(&pool->rng, 100)) < pool->near_pct;
+	if (pool->local_pct == 0 || pool->local_pct == 100)
+		return pool->local_pct > 0;
+	uint64_t key = ctx->request->key_hash;
+	return (key ? key % 100 : rng_below(&pool->rng, 100)) < pool->local_pct;
 }
 
-static enum pool_outcome take_any(struct pool_choice *choice, struct pool_seat **ret_seat)
+static enum pool_outcome acquire_balanced(struct pick_ctx *ctx, struct pool_slot **ret_slot)
 {
-	bool near = begins_near(choice);
-	struct pool_seat *seat = tier_take(choice, near ? TIER_NEAR : TIER_FAR);
+	bool local = prefers_local_tier(ctx);
+	struct pool_slot *slot = acquire_in_tier(ctx, local ? TIER_LOCAL : TIER_REMOTE);
 
-	if (!seat)
-		seat = tier_take(choice, near ? TIER_FAR : TIER_NEAR);
-	if (!seat && why_none(choice, false) == POOL_ALL_BUSY)
+	if (!slot)
+		slot = acquire_in_tier(ctx, local ? TIER_REMOTE : TIER_LOCAL);
+	if (!slot && pick_failure_reason(ctx, false) == POOL_ALL_BUSY)
 		return POOL_ALL_BUSY;
-	if (!seat)
-		seat = tier_take(choice, TIER_BACKUP);
-	if (!seat)
-		return why_none(choice, true);
-	*ret_seat = seat;
+	if (!slot)
+		slot = acquire_in_tier(ctx, TIER_BACKUP);
+	if (!slot)
+		return pick_failure_reason(ctx, true);
+	*ret_slot = slot;
 	return POOL_PICKED;
 }
 
 /* Makes this the trial request of a half-open origin, unless it is a retry. */
-static struct pool_seat *trial_take(const struct pool_choice *choice)
+static struct pool_slot *acquire_half_open(const struct pick_ctx *ctx)
 {
-	const struct pool *pool = choice->pool;
+	const struct pool *pool = ctx->pool;
 
-	for (size_t i = 0; i < pool->n_trials && choice->tried->n == 0; i++) {
-		struct pool_seat *seat = pool->trials[i];
-		if (!origin_trial_take(&seat->member.stats->record))
+	for (size_t i = 0; i < pool->n_trials && ctx->tried->n == 0; i++) {
+		struct pool_slot *slot = pool->trials[i];
+		if (!origin_half_open_claim(&slot->member.stats->outcomes))
 			continue;
-		if (seat_enter(seat))
-			return seat;
-		origin_trial_give_back(&seat->member.stats->record);
+		if (pool_slot_acquire(slot))
+			return slot;
+		origin_half_open_release(&slot->member.stats->outcomes);
 	}
 	return NULL;
 }
 
 /* A sticky or pinned request waits for its origin if that is full. */
-static enum pool_outcome take(struct pool_choice *choice, struct pool_seat **ret_seat)
+static enum pool_outcome acquire_origin(struct pick_ctx *ctx, struct pool_slot **ret_slot)
 {
-	const struct pool_request *request = choice->request;
-	struct pool_seat *stuck = request->pinned ? seat_by_id(choice->pool, request->pinned)
-						  : seat_by_sticky(choice->pool, request->sticky);
+	const struct pool_request *request = ctx->request;
+	struct pool_slot *bound = request->pinned ? pool_slot_by_id(ctx->pool, request->pinned)
+						  : pool_slot_by_sticky(ctx->pool, request->sticky);
 
-	if (!stuck || !stuck->member.up || seat_is_tried(choice, stuck)) {
-		*ret_seat = trial_take(choice);
-		return *ret_seat ? POOL_PICKED : take_any(choice, ret_seat);
+	if (!bound || !bound->member.up || pool_slot_tried(ctx, bound)) {
+		*ret_slot = acquire_half_open(ctx);
+		return *ret_slot ? POOL_PICKED : acquire_balanced(ctx, ret_slot);
 	}
-	if (!seat_enter(stuck))
+	if (!pool_slot_acquire(bound))
 		return POOL_ALL_BUSY;
-	*ret_seat = stuck;
+	*ret_slot = bound;
 	return POOL_PICKED;
 }
 
 int pool_pick(struct pool *pool, const struct pool_request *request, const struct pool_tried *tried,
 	      mono_t now, struct pool_pick *ret_pick)
 {
-	struct pool_choice choice = { pool, NULL, request, tried, now };
-	struct pool_seat *seat = NULL;
+	struct pick_ctx ctx = { pool, NULL, request, tried, now };
+	struct pool_slot *slot = NULL;
 
 	MUST(pool->kind == POOL_KIND);
-	enum pool_outcome outcome = take(&choice, &seat);
+	enum pool_outcome outcome = acquire_origin(&ctx, &slot);
 	if (outcome != POOL_PICKED)
 		return (int)outcome;
-	MUST(seat);
-	const struct pool_member *member = &seat->member;
+	MUST(slot);
+	const struct pool_member *member = &slot->member;
 	origin_stats_enter(pool->all, 0);
 	*ret_pick = (struct pool_pick){
 		.pool = pool,
@@ -376,61 +376,61 @@ int pool_pick(struct pool *pool, const struct pool_request *request, const struc
 		.stats = member->stats,
 		.id = member->id,
 		.sticky = member->sticky == request->sticky ? 0 : member->sticky,
-		.seat = seat,
-		.seating = pool->seating,
-		.is_trial = member->on_trial,
+		.slot = slot,
+		.generation = pool->generation,
+		.is_trial = member->half_open,
 	};
 	return POOL_PICKED;
 }
 
 /* ---- results ---- */
 
-static void record(struct pool_pick *pick, enum origin_fault fault)
+static void pool_record_outlier(struct pool_pick *pick, enum origin_result fault)
 {
-	struct origin_record *record = &pick->stats->record;
+	struct origin_outcomes *record = &pick->stats->outcomes;
 
-	if (!pick->pool->setup.records)
+	if (!pick->pool->setup.record_results)
 		return;
 	origin_record_result(record, fault);
 	if (pick->is_trial)
-		origin_trial_end(record, fault);
+		origin_half_open_end(record, fault);
 	pick->is_trial = false;
 }
 
-void pool_heard(struct pool_pick *pick, unsigned status, int64_t latency_us, mono_t now)
+void pool_on_response(struct pool_pick *pick, unsigned status, int64_t latency_us, mono_t now)
 {
 	uint32_t latency = (uint32_t)MIN(latency_us, INT32_MAX);
 
-	MUST(pick->pool && !pick->heard && latency_us >= 0);
-	pick->heard = true;
+	MUST(pick->pool && !pick->responded && latency_us >= 0);
+	pick->responded = true;
 	/* Fast errors must not lower the latency, or a failing origin would attract all requests.
 	 */
 	if (status < 500 || latency > origin_stats_latency_us(pick->stats, now))
 		origin_stats_latency(pick->stats, latency, now);
 	origin_stats_result(pick->stats, status >= 500);
-	if (status < 500 && pick->pool->setup.records)
-		origin_record_latency(&pick->stats->record, latency);
-	record(pick, origin_fault_of(status));
+	if (status < 500 && pick->pool->setup.record_results)
+		origin_record_latency(&pick->stats->outcomes, latency);
+	pool_record_outlier(pick, origin_result_of(status));
 }
 
-static void result_note(struct pool_pick *pick, enum pool_result result)
+static void pool_record_result(struct pool_pick *pick, enum pool_result result)
 {
 	switch (result) {
 	case POOL_OK:
 	case POOL_STATUS:
-		if (pick->heard)
+		if (pick->responded)
 			return;
 		origin_stats_result(pick->stats, result == POOL_STATUS);
-		record(pick, result == POOL_STATUS ? ORIGIN_ERROR : ORIGIN_FINE);
+		pool_record_outlier(pick, result == POOL_STATUS ? ORIGIN_ERROR : ORIGIN_OK);
 		return;
 	case POOL_UNREACHABLE:
 	case POOL_BROKEN:
 		origin_stats_result(pick->stats, true);
-		record(pick, ORIGIN_UNANSWERED);
+		pool_record_outlier(pick, ORIGIN_UNANSWERED);
 		return;
-	case POOL_LEFT:
+	case POOL_CANCELLED:
 		if (pick->is_trial)
-			origin_trial_give_back(&pick->stats->record);
+			origin_half_open_release(&pick->stats->outcomes);
 		return;
 	}
 	UNREACHABLE();
@@ -443,10 +443,10 @@ void pool_done(struct pool_pick *pick, enum pool_result result)
 	if (!pool)
 		return;
 	MUST(pool->kind == POOL_KIND);
-	result_note(pick, result);
+	pool_record_result(pick, result);
 	pick->pool = NULL;
 	origin_stats_exit(pick->stats);
 	origin_stats_exit(pool->all);
-	if (pool->setup.policy == POOL_LEAST_CONNECTIONS && pick->seating == pool->seating)
-		pick_least_connections_done(pool, pick->seat);
+	if (pool->setup.policy == POOL_LEAST_CONNECTIONS && pick->generation == pool->generation)
+		pick_least_connections_done(pool, pick->slot);
 }

@@ -16,7 +16,7 @@
 
 #include "edge/origin/origin_stats.h"
 
-struct origin; /* edge/origin/origin.h; opaque here */
+struct demo_origin; /* edge/origin/origin.h; opaque here */
 struct pool;
 
 enum pool_policy {
@@ -38,7 +38,7 @@ struct pool_setup {
 	int64_t slow_start_ms;    /* time for a recovered origin to reach full weight; 0: none */
 	uint32_t zone_min_up_pct; /* remote origins idle if this much is up locally; 0: any */
 	uint64_t seed;            /* differs per worker */
-	bool records;             /* record results for outlier detection */
+	bool record_results;             /* record results for outlier detection */
 };
 
 struct pool_member {
@@ -46,11 +46,11 @@ struct pool_member {
 	uint32_t weight;   /* 0: sticky clients only */
 	uint32_t max_busy; /* requests in flight, over all workers; 0: no limit */
 	bool up;
-	bool on_trial; /* not up, except for one trial request */
+	bool half_open; /* not up, except for one trial request */
 	bool backup;
-	bool far;                   /* in another zone */
+	bool remote;                   /* in another zone */
 	uint64_t sticky;            /* its sticky cookie value; 0: none */
-	struct origin *origin;      /* borrowed while it is a member */
+	struct demo_origin *origin;      /* borrowed while it is a member */
 	struct origin_stats *stats; /* borrowed like `origin` */
 };
 
@@ -59,7 +59,7 @@ void pool_free(struct pool *pool); /* accepts NULL; no pick may be outstanding *
 /* Replaces the members; those that stay keep their virtual time. Errors: -ENOMEM (no change). */
 int pool_set(struct pool *pool, const struct pool_member *members, size_t n_members);
 /* Counts requests in `all`, which workers share, instead of privately. Takes one reference. */
-void pool_share(struct pool *pool, struct origin_stats *all);
+void pool_share_stats(struct pool *pool, struct origin_stats *all);
 void pool_clear(struct pool *pool); /* removes all members */
 
 enum { POOL_MAX_TRIED = 8 };
@@ -79,13 +79,13 @@ struct pool_request {
  * borrowed: the pick's holder must keep the origin alive. */
 struct pool_pick {
 	struct pool *pool; /* NULL: not outstanding */
-	struct origin *origin;
+	struct demo_origin *origin;
 	struct origin_stats *stats;
 	uint64_t id;
 	uint64_t sticky; /* the cookie value to set; 0: unchanged or none */
-	struct pool_seat *seat;
-	uint32_t seating; /* the pool's generation that `slot` belongs to */
-	bool heard;
+	struct pool_slot *slot;
+	uint32_t generation; /* the pool's generation that `slot` belongs to */
+	bool responded;
 	bool is_trial;
 };
 
@@ -103,10 +103,10 @@ enum pool_result {
 	POOL_STATUS,      /* 5xx */
 	POOL_UNREACHABLE, /* the connection or TLS handshake failed */
 	POOL_BROKEN,      /* timeout, reset or protocol error */
-	POOL_LEFT,        /* not the origin's fault: cancelled, or a local error */
+	POOL_CANCELLED,        /* not the origin's fault: cancelled, or a local error */
 };
 /* Records a response head. `latency_us` counts from the start of sending the request. */
-void pool_heard(struct pool_pick *pick, unsigned status, int64_t latency_us, mono_t now);
+void pool_on_response(struct pool_pick *pick, unsigned status, int64_t latency_us, mono_t now);
 /* Ends the try. After pool_on_response(), only a POOL_BROKEN result counts. Does nothing if the
  * pick is not outstanding. */
 void pool_done(struct pool_pick *pick, enum pool_result result);

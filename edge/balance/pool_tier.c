@@ -6,125 +6,125 @@
 #include "core/base/obj.h"
 #include "edge/balance/pool_priv.h"
 
-static bool is_hashing(const struct pool *pool)
+static bool pool_uses_hash(const struct pool *pool)
 {
 	return pool->setup.policy == POOL_HASH || pool->setup.policy == POOL_CLIENT_HASH;
 }
 
-static bool has_heap(const struct pool *pool)
+static bool pool_uses_heap(const struct pool *pool)
 {
 	return pool->setup.policy == POOL_ROUND_ROBIN ||
 	       pool->setup.policy == POOL_LEAST_CONNECTIONS;
 }
 
-static size_t tier_of(const struct pool_member *member)
+static size_t tier_of_member(const struct pool_member *member)
 {
 	if (member->weight == 0)
 		return N_TIERS;
 	if (member->backup)
 		return TIER_BACKUP;
-	return member->far ? TIER_FAR : TIER_NEAR;
+	return member->remote ? TIER_REMOTE : TIER_LOCAL;
 }
 
-static void seat_add(struct pool_tier *tier, struct pool_seat *seat)
+static void tier_add_slot(struct pool_tier *tier, struct pool_slot *slot)
 {
-	const struct pool_member *member = &seat->member;
+	const struct pool_member *member = &slot->member;
 
-	tier->seats[tier->n_seats++] = seat;
+	tier->slots[tier->n_slots++] = slot;
 	tier->weight += member->weight;
 	if (!member->up) {
-		seat->place = SIZE_MAX;
+		slot->heap_pos = SIZE_MAX;
 		return;
 	}
 	tier->weight_up += member->weight;
 	tier->sums[tier->n_up] = tier->weight_up;
-	tier->up[tier->n_up++] = seat;
+	tier->up[tier->n_up++] = slot;
 }
 
 /* Each tier gets space for all slots. */
-static int tiers_alloc(struct pool *pool)
+static int pool_tiers_alloc(struct pool *pool)
 {
-	size_t n = pool->n_seats + 1;
+	size_t n = pool->n_slots + 1;
 
 	for (size_t i = 0; i < N_TIERS; i++) {
 		struct pool_tier *tier = &pool->tiers[i];
-		tier->n_seats = tier->n_up = tier->n_heap = 0;
-		tier->seats = calloc(n, sizeof(struct pool_seat *));
-		tier->up = calloc(n, sizeof(struct pool_seat *));
+		tier->n_slots = tier->n_up = tier->n_heap = 0;
+		tier->slots = calloc(n, sizeof(struct pool_slot *));
+		tier->up = calloc(n, sizeof(struct pool_slot *));
 		tier->sums = calloc(n, sizeof(*tier->sums));
-		if (!tier->seats || !tier->up || !tier->sums)
+		if (!tier->slots || !tier->up || !tier->sums)
 			return err_new(-ENOMEM);
 	}
 	return 0;
 }
 
-void tiers_free(struct pool *pool)
+void pool_tiers_free(struct pool *pool)
 {
 	for (size_t i = 0; i < N_TIERS; i++) {
 		struct pool_tier *tier = &pool->tiers[i];
-		free(tier->seats);
+		free(tier->slots);
 		free(tier->up);
 		free(tier->sums);
-		key_table_free(tier->table);
-		*tier = (struct pool_tier){ .turn = tier->turn };
+		chash_free(tier->table);
+		*tier = (struct pool_tier){ .vtime = tier->vtime };
 	}
 }
 
 /* ---- virtual times ---- */
 
 /* A low-discrepancy sequence, which spreads new members evenly over their first round. */
-static uint32_t chance_of(const struct pool *pool, size_t i)
+static uint32_t start_offset(const struct pool *pool, size_t i)
 {
 	return (uint32_t)(pool->setup.seed + i * UINT64_C(0x9e3779b9));
 }
 
-static void turns_make(struct pool *pool, struct pool_tier *tier)
+static void tier_init_vtimes(struct pool *pool, struct pool_tier *tier)
 {
 	for (size_t i = 0; i < tier->n_up; i++) {
-		struct pool_seat *seat = tier->up[i];
-		if (seat->place == SIZE_MAX)
-			seat->turn = seat_turn_first(tier, seat, chance_of(pool, i));
+		struct pool_slot *slot = tier->up[i];
+		if (slot->heap_pos == SIZE_MAX)
+			slot->vtime = server_heap_start_vtime(tier, slot, start_offset(pool, i));
 	}
-	seat_heap_make(tier);
+	server_heap_build(tier);
 }
 
 /* ---- hashing ---- */
 
-static bool same_keys(const struct pool_tier *a, const struct pool_tier *b)
+static bool tier_same_members(const struct pool_tier *a, const struct pool_tier *b)
 {
-	if (a->n_seats != b->n_seats)
+	if (a->n_slots != b->n_slots)
 		return false;
-	for (size_t i = 0; i < a->n_seats; i++) {
-		const struct pool_member *one = &a->seats[i]->member, *two = &b->seats[i]->member;
-		if (one->id != two->id || one->weight != two->weight)
+	for (size_t i = 0; i < a->n_slots; i++) {
+		const struct pool_member *lhs = &a->slots[i]->member, *rhs = &b->slots[i]->member;
+		if (lhs->id != rhs->id || lhs->weight != rhs->weight)
 			return false;
 	}
 	return true;
 }
 
 /* A down member stays in the table: its keys are rehashed, and return when it recovers. */
-static int table_make(const struct pool *pool, struct pool_tier *tier)
+static int tier_build_table(const struct pool *pool, struct pool_tier *tier)
 {
 	CLEANUP(free_drop)
-	struct key_table_member *members = calloc(tier->n_seats + 1, sizeof(*members));
+	struct chash_member *members = calloc(tier->n_slots + 1, sizeof(*members));
 
 	if (!members)
 		return err_new(-ENOMEM);
-	for (size_t i = 0; i < tier->n_seats; i++)
-		members[i] = (struct key_table_member){ tier->seats[i]->member.id,
-							tier->seats[i]->member.weight };
-	enum key_table_kind kind =
-		pool->setup.table == POOL_RING ? KEY_TABLE_RING : KEY_TABLE_MAGLEV;
-	return err_pass(key_table_new(kind, members, tier->n_seats, &tier->table));
+	for (size_t i = 0; i < tier->n_slots; i++)
+		members[i] = (struct chash_member){ tier->slots[i]->member.id,
+							tier->slots[i]->member.weight };
+	enum chash_kind kind =
+		pool->setup.table == POOL_RING ? CHASH_RING : CHASH_MAGLEV;
+	return err_pass(chash_new(kind, members, tier->n_slots, &tier->table));
 }
 
-static int tables_make(struct pool *pool, const struct pool *before)
+static int tiers_build_tables(struct pool *pool, const struct pool *old)
 {
 	for (size_t i = 0; i < N_TIERS; i++) {
 		struct pool_tier *tier = &pool->tiers[i];
-		if (tier->n_seats == 0 || same_keys(tier, &before->tiers[i]))
+		if (tier->n_slots == 0 || tier_same_members(tier, &old->tiers[i]))
 			continue;
-		int r = table_make(pool, tier);
+		int r = tier_build_table(pool, tier);
 		if (r < 0)
 			return err_pass(r);
 	}
@@ -132,63 +132,63 @@ static int tables_make(struct pool *pool, const struct pool *before)
 }
 
 /* Moves the unchanged tables over. Call this only when nothing can fail any more. */
-static void tables_take(struct pool *pool, struct pool *before)
+static void tiers_reuse_tables(struct pool *pool, struct pool *old)
 {
 	for (size_t i = 0; i < N_TIERS; i++) {
-		if (!pool->tiers[i].table && pool->tiers[i].n_seats)
-			pool->tiers[i].table = TAKE(before->tiers[i].table);
+		if (!pool->tiers[i].table && pool->tiers[i].n_slots)
+			pool->tiers[i].table = TAKE(old->tiers[i].table);
 	}
 }
 
 /* ---- tiers ---- */
 
 /* Local origins get all requests while enough of them are up. Remote ones get the shortfall. */
-static uint32_t near_pct(const struct pool *pool)
+static uint32_t local_tier_pct(const struct pool *pool)
 {
-	const struct pool_tier *near = &pool->tiers[TIER_NEAR];
+	const struct pool_tier *local = &pool->tiers[TIER_LOCAL];
 	uint32_t min_pct = pool->setup.zone_min_up_pct;
 
-	if (near->weight_up == 0)
+	if (local->weight_up == 0)
 		return 0;
-	if (pool->tiers[TIER_FAR].weight_up == 0 || min_pct == 0)
+	if (pool->tiers[TIER_REMOTE].weight_up == 0 || min_pct == 0)
 		return 100;
-	return (uint32_t)MIN(100, near->weight_up * 100 * 100 / (near->weight * min_pct));
+	return (uint32_t)MIN(100, local->weight_up * 100 * 100 / (local->weight * min_pct));
 }
 
-int tiers_make(struct pool *pool, struct pool *before)
+int pool_tiers_build(struct pool *pool, struct pool *old)
 {
-	struct pool_seat **order = pool->by_id;
-	bool hashing = is_hashing(pool);
-	int r = tiers_alloc(pool);
+	struct pool_slot **order = pool->by_id;
+	bool hashing = pool_uses_hash(pool);
+	int r = pool_tiers_alloc(pool);
 
-	for (size_t i = 0; r == 0 && i < pool->n_seats; i++) {
-		struct pool_seat *seat = hashing ? order[i] : &pool->seats[i];
-		size_t before_tier = seat->tier;
-		seat->tier = tier_of(&seat->member);
-		if (seat->tier == N_TIERS || seat->tier != before_tier)
-			seat->place = SIZE_MAX; /* virtual times are per tier */
-		if (seat->tier < N_TIERS)
-			seat_add(&pool->tiers[seat->tier], seat);
+	for (size_t i = 0; r == 0 && i < pool->n_slots; i++) {
+		struct pool_slot *slot = hashing ? order[i] : &pool->slots[i];
+		size_t old_tier = slot->tier;
+		slot->tier = tier_of_member(&slot->member);
+		if (slot->tier == N_TIERS || slot->tier != old_tier)
+			slot->heap_pos = SIZE_MAX; /* virtual times are per tier */
+		if (slot->tier < N_TIERS)
+			tier_add_slot(&pool->tiers[slot->tier], slot);
 	}
 	if (r == 0 && hashing)
-		r = tables_make(pool, before);
+		r = tiers_build_tables(pool, old);
 	if (r < 0)
 		return err_pass(r);
-	tables_take(pool, before);
-	for (size_t i = 0; has_heap(pool) && i < N_TIERS; i++)
-		turns_make(pool, &pool->tiers[i]);
-	pool->near_pct = near_pct(pool);
+	tiers_reuse_tables(pool, old);
+	for (size_t i = 0; pool_uses_heap(pool) && i < N_TIERS; i++)
+		tier_init_vtimes(pool, &pool->tiers[i]);
+	pool->local_pct = local_tier_pct(pool);
 	return 0;
 }
 
-struct pool_seat *tier_any(const struct pool_choice *choice)
+struct pool_slot *pool_tier_scan(const struct pick_ctx *ctx)
 {
-	struct pool_tier *tier = choice->tier;
+	struct pool_tier *tier = ctx->tier;
 
-	for (size_t i = 0; i < tier->n_seats; i++) {
-		tier->cursor = tier->cursor + 1 < tier->n_seats ? tier->cursor + 1 : 0;
-		if (seat_fits(choice, tier->seats[tier->cursor]))
-			return tier->seats[tier->cursor];
+	for (size_t i = 0; i < tier->n_slots; i++) {
+		tier->cursor = tier->cursor + 1 < tier->n_slots ? tier->cursor + 1 : 0;
+		if (pool_slot_usable(ctx, tier->slots[tier->cursor]))
+			return tier->slots[tier->cursor];
 	}
 	return NULL;
 }

@@ -8,126 +8,126 @@
 #include "edge/balance/pool_priv.h"
 
 /* The steps before a search gives up, and the resolution of virtual time. */
-enum { MAX_LOOKS = 32, TURN_BITS = 30 };
+enum { MAX_STEPS = 32, VTIME_BITS = 30 };
 
 /* Virtual times wrap around, so only their difference counts. */
-static bool is_before(const struct pool_seat *a, const struct pool_seat *b)
+static bool slot_precedes(const struct pool_slot *a, const struct pool_slot *b)
 {
 	if (a->load != b->load)
 		return a->load < b->load;
-	return (int64_t)(a->turn - b->turn) < 0;
+	return (int64_t)(a->vtime - b->vtime) < 0;
 }
 
-static void put(struct pool_tier *tier, size_t place, struct pool_seat *seat)
+static void heap_place_slot(struct pool_tier *tier, size_t pos, struct pool_slot *slot)
 {
-	tier->up[place] = seat;
-	seat->place = place;
+	tier->up[pos] = slot;
+	slot->heap_pos = pos;
 }
 
-static void rise(struct pool_tier *tier, struct pool_seat *seat)
+static void slot_sift_up(struct pool_tier *tier, struct pool_slot *slot)
 {
-	size_t place = seat->place;
+	size_t pos = slot->heap_pos;
 
-	while (place > 0 && is_before(seat, tier->up[(place - 1) / 2])) {
-		put(tier, place, tier->up[(place - 1) / 2]);
-		place = (place - 1) / 2;
+	while (pos > 0 && slot_precedes(slot, tier->up[(pos - 1) / 2])) {
+		heap_place_slot(tier, pos, tier->up[(pos - 1) / 2]);
+		pos = (pos - 1) / 2;
 	}
-	put(tier, place, seat);
+	heap_place_slot(tier, pos, slot);
 }
 
-static void sink(struct pool_tier *tier, struct pool_seat *seat)
+static void slot_sift_down(struct pool_tier *tier, struct pool_slot *slot)
 {
-	size_t place = seat->place;
+	size_t pos = slot->heap_pos;
 
 	for (;;) {
-		size_t child = 2 * place + 1;
-		if (child + 1 < tier->n_heap && is_before(tier->up[child + 1], tier->up[child]))
+		size_t child = 2 * pos + 1;
+		if (child + 1 < tier->n_heap && slot_precedes(tier->up[child + 1], tier->up[child]))
 			child++;
-		if (child >= tier->n_heap || !is_before(tier->up[child], seat))
+		if (child >= tier->n_heap || !slot_precedes(tier->up[child], slot))
 			break;
-		put(tier, place, tier->up[child]);
-		place = child;
+		heap_place_slot(tier, pos, tier->up[child]);
+		pos = child;
 	}
-	put(tier, place, seat);
+	heap_place_slot(tier, pos, slot);
 }
 
-void seat_heap_moved(struct pool_tier *tier, struct pool_seat *seat)
+void server_heap_update(struct pool_tier *tier, struct pool_slot *slot)
 {
-	MUST(seat->place < tier->n_heap && tier->up[seat->place] == seat);
-	rise(tier, seat);
-	sink(tier, seat);
+	MUST(slot->heap_pos < tier->n_heap && tier->up[slot->heap_pos] == slot);
+	slot_sift_up(tier, slot);
+	slot_sift_down(tier, slot);
 }
 
-void seat_heap_make(struct pool_tier *tier)
+void server_heap_build(struct pool_tier *tier)
 {
 	tier->n_heap = tier->n_up;
 	for (size_t i = 0; i < tier->n_up; i++)
-		tier->up[i]->place = i;
+		tier->up[i]->heap_pos = i;
 	for (size_t i = tier->n_up; i-- > 0;)
-		sink(tier, tier->up[i]);
+		slot_sift_down(tier, tier->up[i]);
 }
 
 /* Parks the top slot behind the heap until heap_restore(). */
-static void set_aside(struct pool_tier *tier)
+static void heap_detach_top(struct pool_tier *tier)
 {
-	struct pool_seat *first = tier->up[0];
-	struct pool_seat *last = tier->up[--tier->n_heap];
+	struct pool_slot *first = tier->up[0];
+	struct pool_slot *last = tier->up[--tier->n_heap];
 
-	put(tier, tier->n_heap, first);
+	heap_place_slot(tier, tier->n_heap, first);
 	if (last == first)
 		return;
-	put(tier, 0, last);
-	sink(tier, last);
+	heap_place_slot(tier, 0, last);
+	slot_sift_down(tier, last);
 }
 
-static void take_back(struct pool_tier *tier)
+static void heap_restore(struct pool_tier *tier)
 {
 	while (tier->n_heap < tier->n_up)
-		rise(tier, tier->up[tier->n_heap++]);
+		slot_sift_up(tier, tier->up[tier->n_heap++]);
 }
 
-struct pool_seat *seat_heap_first(const struct pool_choice *choice, seat_renew_fn renew)
+struct pool_slot *server_heap_first(const struct pick_ctx *ctx, slot_refresh_fn refresh)
 {
-	struct pool_tier *tier = choice->tier;
-	struct pool_seat *found = NULL;
+	struct pool_tier *tier = ctx->tier;
+	struct pool_slot *found = NULL;
 
 	MUST(tier->n_heap == tier->n_up);
-	for (unsigned i = 0; i < MAX_LOOKS && tier->n_heap > 0 && !found; i++) {
-		struct pool_seat *first = tier->up[0];
+	for (unsigned i = 0; i < MAX_STEPS && tier->n_heap > 0 && !found; i++) {
+		struct pool_slot *first = tier->up[0];
 		MUST(first);
-		if (renew(choice, first))
-			seat_heap_moved(tier, first);
-		else if (seat_is_full(first))
+		if (refresh(ctx, first))
+			server_heap_update(tier, first);
+		else if (pool_slot_full(first))
 			break;
-		else if (seat_is_tried(choice, first))
-			set_aside(tier);
+		else if (pool_slot_tried(ctx, first))
+			heap_detach_top(tier);
 		else
 			found = first;
 	}
-	take_back(tier);
+	heap_restore(tier);
 	return found;
 }
 
-static uint64_t stride(uint32_t weight, uint32_t pct)
+static uint64_t vtime_stride(uint32_t weight, uint32_t pct)
 {
-	return ((uint64_t)1 << TURN_BITS) / ((uint64_t)weight * pct);
+	return ((uint64_t)1 << VTIME_BITS) / ((uint64_t)weight * pct);
 }
 
-void seat_turn_over(const struct pool_choice *choice, struct pool_seat *seat)
+void server_heap_advance(const struct pick_ctx *ctx, struct pool_slot *slot)
 {
-	struct pool_tier *tier = choice->tier;
-	uint64_t step = stride(seat->member.weight, seat_ramp_pct(choice, seat));
+	struct pool_tier *tier = ctx->tier;
+	uint64_t step = vtime_stride(slot->member.weight, pool_slot_ramp_pct(ctx, slot));
 
 	/* A slot that was busy for a long time must not catch up in a burst. */
-	if ((int64_t)(tier->turn - seat->turn) > (int64_t)step)
-		seat->turn = tier->turn - step;
-	if ((int64_t)(seat->turn - tier->turn) > 0)
-		tier->turn = seat->turn;
-	seat->turn += step;
+	if ((int64_t)(tier->vtime - slot->vtime) > (int64_t)step)
+		slot->vtime = tier->vtime - step;
+	if ((int64_t)(slot->vtime - tier->vtime) > 0)
+		tier->vtime = slot->vtime;
+	slot->vtime += step;
 }
 
-uint64_t seat_turn_first(const struct pool_tier *tier, const struct pool_seat *seat,
-			 uint32_t chance)
+uint64_t server_heap_start_vtime(const struct pool_tier *tier, const struct pool_slot *slot,
+			 uint32_t offset)
 {
-	return tier->turn + (stride(seat->member.weight, 100) * chance >> 32);
+	return tier->vtime + (vtime_stride(slot->member.weight, 100) * offset >> 32);
 }

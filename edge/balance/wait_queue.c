@@ -12,299 +12,299 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 
-#define HALL_KIND  OBJ_KIND('h', 'a', 'l', 'l')
-#define QUEUE_KIND OBJ_KIND('q', 'u', 'e', 'u')
+#define SHARED_KIND  OBJ_KIND('h', 'a', 'l', 'l')
+#define WAIT_QUEUE_KIND OBJ_KIND('q', 'u', 'e', 'u')
 
-LIST_HEAD(queue_list, queue);
+LIST_HEAD(wait_queue_list, wait_queue);
 
-struct queue_hall {
+struct wait_queue_shared {
 	uint32_t kind;
 	_Atomic uint32_t n_refs;
 	_Atomic uint32_t n_waiting;
-	_Atomic uint32_t n_in_line;
+	_Atomic uint32_t n_unrestricted;
 	pthread_mutex_t lock;     /* guards `queues` and the marked fields of each queue */
-	struct queue_list queues; /* the non-empty ones */
+	struct wait_queue_list queues; /* the non-empty ones */
 };
 
-struct queue {
+struct wait_queue {
 	uint32_t kind;
-	struct queue_setup setup;
-	TAILQ_HEAD(, queue_place) places; /* oldest first */
-	uint32_t n_choosy;
+	struct wait_queue_setup setup;
+	TAILQ_HEAD(, wait_queue_entry) entries; /* oldest first */
+	uint32_t n_restricted;
 	struct loop_timer timer;
 	struct loop_task task;
 	struct mail mail;
 	/* Guarded by the shared lock. */
-	LIST_ENTRY(queue) link;
+	LIST_ENTRY(wait_queue) link;
 	int64_t since_ns; /* of the first entry */
-	bool first_is_choosy;
+	bool first_restricted;
 	bool listed;
-	bool rung; /* `mail` or `task` is pending */
-	bool left; /* the pending mail releases the memory */
+	bool waking; /* `mail` or `task` is pending */
+	bool freed; /* the pending mail releases the memory */
 };
 
 /* ---- shared state ---- */
 
-int queue_hall_new(struct queue_hall **ret_hall)
+int wait_queue_shared_new(struct wait_queue_shared **ret_shared)
 {
-	struct queue_hall *hall = OBJ_NEW(struct queue_hall, HALL_KIND);
+	struct wait_queue_shared *shared = OBJ_NEW(struct wait_queue_shared, SHARED_KIND);
 
-	if (!hall)
+	if (!shared)
 		return err_new(-ENOMEM);
-	atomic_store_explicit(&hall->n_refs, 1, memory_order_relaxed);
-	pthread_mutex_init(&hall->lock, NULL);
-	LIST_INIT(&hall->queues);
-	*ret_hall = hall;
+	atomic_store_explicit(&shared->n_refs, 1, memory_order_relaxed);
+	pthread_mutex_init(&shared->lock, NULL);
+	LIST_INIT(&shared->queues);
+	*ret_shared = shared;
 	return 0;
 }
 
-struct queue_hall *queue_hall_ref(struct queue_hall *hall)
+struct wait_queue_shared *wait_queue_shared_ref(struct wait_queue_shared *shared)
 {
-	MUST(atomic_fetch_add_explicit(&hall->n_refs, 1, memory_order_relaxed) > 0);
-	return hall;
+	MUST(atomic_fetch_add_explicit(&shared->n_refs, 1, memory_order_relaxed) > 0);
+	return shared;
 }
 
-void queue_hall_unref(struct queue_hall *hall)
+void wait_queue_shared_unref(struct wait_queue_shared *shared)
 {
-	if (!hall || atomic_fetch_sub_explicit(&hall->n_refs, 1, memory_order_acq_rel) > 1)
+	if (!shared || atomic_fetch_sub_explicit(&shared->n_refs, 1, memory_order_acq_rel) > 1)
 		return;
-	MUST(LIST_EMPTY(&hall->queues));
-	pthread_mutex_destroy(&hall->lock);
-	OBJ_FREE(hall);
+	MUST(LIST_EMPTY(&shared->queues));
+	pthread_mutex_destroy(&shared->lock);
+	OBJ_FREE(shared);
 }
 
-uint32_t queue_hall_waiting(const struct queue_hall *hall)
+uint32_t wait_queue_shared_length(const struct wait_queue_shared *shared)
 {
-	return atomic_load_explicit(&hall->n_waiting, memory_order_relaxed);
+	return atomic_load_explicit(&shared->n_waiting, memory_order_relaxed);
 }
 
 /* ---- waking ---- */
 
 /* Marks and returns the queue with the oldest waiter, among those without a pending wake-up. */
-static struct queue *longest_ring(struct queue_hall *hall)
+static struct wait_queue *claim_oldest_queue(struct wait_queue_shared *shared)
 {
-	struct queue *queue, *longest = NULL;
+	struct wait_queue *queue, *oldest = NULL;
 
-	pthread_mutex_lock(&hall->lock);
-	LIST_FOREACH (queue, &hall->queues, link) {
-		if (!queue->rung && (!longest || queue->since_ns < longest->since_ns))
-			longest = queue;
+	pthread_mutex_lock(&shared->lock);
+	LIST_FOREACH (queue, &shared->queues, link) {
+		if (!queue->waking && (!oldest || queue->since_ns < oldest->since_ns))
+			oldest = queue;
 	}
-	if (longest)
-		longest->rung = true;
-	pthread_mutex_unlock(&hall->lock);
-	return longest;
+	if (oldest)
+		oldest->waking = true;
+	pthread_mutex_unlock(&shared->lock);
+	return oldest;
 }
 
 /* `local` is the calling thread's queue. */
-static void wake_longest(struct queue *own)
+static void wake_oldest_queue(struct wait_queue *local)
 {
-	struct queue *longest = longest_ring(own->setup.hall);
+	struct wait_queue *oldest = claim_oldest_queue(local->setup.shared);
 
-	if (longest == own)
-		loop_defer_soon(own->setup.mailbox->loop, &own->task);
-	else if (longest)
-		mailbox_post(longest->setup.mailbox, &longest->mail);
+	if (oldest == local)
+		loop_defer_soon(local->setup.mailbox->loop, &local->task);
+	else if (oldest)
+		mailbox_post(oldest->setup.mailbox, &oldest->mail);
 }
 
-void queue_seat_freed(struct queue *queue)
+void wait_queue_signal(struct wait_queue *queue)
 {
-	if (atomic_load(&queue->setup.hall->n_waiting))
-		wake_longest(queue);
+	if (atomic_load(&queue->setup.shared->n_waiting))
+		wake_oldest_queue(queue);
 }
 
-static void queue_serve(struct queue *queue)
+static void wait_queue_serve(struct wait_queue *queue)
 {
-	bool empty = TAILQ_EMPTY(&queue->places), taken = false, stays = false;
-	struct queue_place *place, *next;
+	bool empty = TAILQ_EMPTY(&queue->entries), served = false, blocked = false;
+	struct wait_queue_entry *entry, *next;
 
-	TAILQ_FOREACH_SAFE (place, &queue->places, link, next) {
-		if (stays && queue->n_choosy == 0)
+	TAILQ_FOREACH_SAFE (entry, &queue->entries, link, next) {
+		if (blocked && queue->n_restricted == 0)
 			break;
-		if (stays && !place->choosy)
+		if (blocked && !entry->restricted)
 			continue;
-		if (place->on_seat(place->arg))
-			taken = true;
+		if (entry->on_capacity(entry->arg))
+			served = true;
 		else
-			stays |= !place->choosy;
+			blocked |= !entry->restricted;
 	}
 	/* A blocked entry proves that no capacity is left. */
-	if (!stays && (taken || empty))
-		queue_seat_freed(queue);
+	if (!blocked && (served || empty))
+		wait_queue_signal(queue);
 }
 
-static void on_task(void *arg)
+static void on_wait_queue_task(void *arg)
 {
-	struct queue *queue = OBJ_CAST(struct queue, arg, QUEUE_KIND);
+	struct wait_queue *queue = OBJ_CAST(struct wait_queue, arg, WAIT_QUEUE_KIND);
 
-	pthread_mutex_lock(&queue->setup.hall->lock);
-	queue->rung = false;
-	pthread_mutex_unlock(&queue->setup.hall->lock);
-	queue_serve(queue);
+	pthread_mutex_lock(&queue->setup.shared->lock);
+	queue->waking = false;
+	pthread_mutex_unlock(&queue->setup.shared->lock);
+	wait_queue_serve(queue);
 }
 
-static void queue_drop(struct queue *queue)
+static void wait_queue_destroy(struct wait_queue *queue)
 {
-	queue_hall_unref(queue->setup.hall);
+	wait_queue_shared_unref(queue->setup.shared);
 	OBJ_FREE(queue);
 }
 
 /* `dropped`: the worker has ended, and this may run on any thread. */
-static void on_mail(struct mail *mail, bool dropped)
+static void on_wait_queue_mail(struct mail *mail, bool dropped)
 {
-	struct queue *queue = CONTAINER_OF(mail, struct queue, mail);
+	struct wait_queue *queue = CONTAINER_OF(mail, struct wait_queue, mail);
 
-	pthread_mutex_lock(&queue->setup.hall->lock);
-	queue->rung = false;
-	bool left = queue->left;
-	pthread_mutex_unlock(&queue->setup.hall->lock);
-	if (left)
-		queue_drop(queue);
+	pthread_mutex_lock(&queue->setup.shared->lock);
+	queue->waking = false;
+	bool freed = queue->freed;
+	pthread_mutex_unlock(&queue->setup.shared->lock);
+	if (freed)
+		wait_queue_destroy(queue);
 	else if (!dropped)
-		queue_serve(queue);
+		wait_queue_serve(queue);
 }
 
 /* ---- waiting ---- */
 
 /* Call this whenever the first entry changes. */
-static void first_tell(struct queue *queue)
+static void wait_queue_publish_first(struct wait_queue *queue)
 {
-	struct queue_hall *hall = queue->setup.hall;
-	const struct queue_place *first = TAILQ_FIRST(&queue->places);
+	struct wait_queue_shared *shared = queue->setup.shared;
+	const struct wait_queue_entry *first = TAILQ_FIRST(&queue->entries);
 
-	pthread_mutex_lock(&hall->lock);
+	pthread_mutex_lock(&shared->lock);
 	if (first && !queue->listed)
-		LIST_INSERT_HEAD(&hall->queues, queue, link);
+		LIST_INSERT_HEAD(&shared->queues, queue, link);
 	else if (!first && queue->listed)
 		LIST_REMOVE(queue, link);
 	queue->listed = first != NULL;
 	queue->since_ns = first ? first->since.ns : 0;
-	queue->first_is_choosy = first && first->choosy;
-	pthread_mutex_unlock(&hall->lock);
+	queue->first_restricted = first && first->restricted;
+	pthread_mutex_unlock(&shared->lock);
 }
 
-static void timer_set(struct queue *queue)
+static void wait_queue_arm_timer(struct wait_queue *queue)
 {
-	const struct queue_place *first = TAILQ_FIRST(&queue->places);
-	mono_t look_at = mono_add_ms(loop_now(queue->setup.mailbox->loop), QUEUE_LOOK_MS);
+	const struct wait_queue_entry *first = TAILQ_FIRST(&queue->entries);
+	mono_t poll_at = mono_add_ms(loop_now(queue->setup.mailbox->loop), WAIT_QUEUE_POLL_MS);
 
 	if (first)
 		loop_timer_set(
 			&queue->timer,
-			mono_min(look_at, mono_add_ms(first->since, queue->setup.timeout_ms)));
+			mono_min(poll_at, mono_add_ms(first->since, queue->setup.timeout_ms)));
 	else
 		loop_timer_stop(&queue->timer);
 }
 
 /* Returns true if another queue has an older unrestricted waiter, which gets free capacity first.
  */
-static bool is_behind(struct queue *own)
+static bool has_older_waiter(struct wait_queue *local)
 {
-	struct queue_hall *hall = own->setup.hall;
-	const struct queue *queue;
+	struct wait_queue_shared *shared = local->setup.shared;
+	const struct wait_queue *queue;
 	bool behind = false;
 
-	pthread_mutex_lock(&hall->lock);
-	LIST_FOREACH (queue, &hall->queues, link)
-		behind |= !queue->first_is_choosy && queue->since_ns < own->since_ns;
-	pthread_mutex_unlock(&hall->lock);
+	pthread_mutex_lock(&shared->lock);
+	LIST_FOREACH (queue, &shared->queues, link)
+		behind |= !queue->first_restricted && queue->since_ns < local->since_ns;
+	pthread_mutex_unlock(&shared->lock);
 	return behind;
 }
 
-static void on_timer(void *arg)
+static void on_wait_queue_timer(void *arg)
 {
-	struct queue *queue = OBJ_CAST(struct queue, arg, QUEUE_KIND);
+	struct wait_queue *queue = OBJ_CAST(struct wait_queue, arg, WAIT_QUEUE_KIND);
 	mono_t now = loop_now(queue->setup.mailbox->loop);
-	struct queue_place *first;
+	struct wait_queue_entry *first;
 
-	if (queue->n_choosy > 0 || !is_behind(queue))
-		queue_serve(queue);
-	while ((first = TAILQ_FIRST(&queue->places)) &&
+	if (queue->n_restricted > 0 || !has_older_waiter(queue))
+		wait_queue_serve(queue);
+	while ((first = TAILQ_FIRST(&queue->entries)) &&
 	       mono_diff_ms(now, first->since) >= queue->setup.timeout_ms) {
-		queue_leave(first);
-		first->on_late(first->arg);
+		wait_queue_leave(first);
+		first->on_timeout(first->arg);
 	}
-	timer_set(queue);
+	wait_queue_arm_timer(queue);
 }
 
-int queue_enter(struct queue *queue, struct queue_place *place)
+int wait_queue_enter(struct wait_queue *queue, struct wait_queue_entry *entry)
 {
-	struct queue_hall *hall = queue->setup.hall;
-	bool first_here = TAILQ_EMPTY(&queue->places);
+	struct wait_queue_shared *shared = queue->setup.shared;
+	bool first_here = TAILQ_EMPTY(&queue->entries);
 
-	MUST(!place->queue);
-	uint32_t n_before = atomic_fetch_add(&hall->n_waiting, 1);
+	MUST(!entry->queue);
+	uint32_t n_before = atomic_fetch_add(&shared->n_waiting, 1);
 	if (n_before >= queue->setup.max) {
-		atomic_fetch_sub(&hall->n_waiting, 1);
-		return QUEUE_FULL;
+		atomic_fetch_sub(&shared->n_waiting, 1);
+		return WAIT_QUEUE_FULL;
 	}
-	if (place->choosy)
-		queue->n_choosy++;
+	if (entry->restricted)
+		queue->n_restricted++;
 	else
-		atomic_fetch_add(&hall->n_in_line, 1);
-	place->queue = queue;
-	place->since = loop_now(queue->setup.mailbox->loop);
-	TAILQ_INSERT_TAIL(&queue->places, place, link);
+		atomic_fetch_add(&shared->n_unrestricted, 1);
+	entry->queue = queue;
+	entry->since = loop_now(queue->setup.mailbox->loop);
+	TAILQ_INSERT_TAIL(&queue->entries, entry, link);
 	if (first_here) {
-		first_tell(queue);
-		timer_set(queue);
+		wait_queue_publish_first(queue);
+		wait_queue_arm_timer(queue);
 	}
 	/* Capacity that was released before this entry was counted caused no wake-up. */
 	if (n_before == 0)
-		wake_longest(queue);
-	return QUEUE_WAITS;
+		wake_oldest_queue(queue);
+	return WAIT_QUEUE_ADDED;
 }
 
-void queue_leave(struct queue_place *place)
+void wait_queue_leave(struct wait_queue_entry *entry)
 {
-	struct queue *queue = TAKE(place->queue);
+	struct wait_queue *queue = TAKE(entry->queue);
 
 	if (!queue)
 		return;
-	bool first = place == TAILQ_FIRST(&queue->places);
-	TAILQ_REMOVE(&queue->places, place, link);
-	atomic_fetch_sub(&queue->setup.hall->n_waiting, 1);
-	if (place->choosy)
-		queue->n_choosy--;
+	bool first = entry == TAILQ_FIRST(&queue->entries);
+	TAILQ_REMOVE(&queue->entries, entry, link);
+	atomic_fetch_sub(&queue->setup.shared->n_waiting, 1);
+	if (entry->restricted)
+		queue->n_restricted--;
 	else
-		atomic_fetch_sub(&queue->setup.hall->n_in_line, 1);
+		atomic_fetch_sub(&queue->setup.shared->n_unrestricted, 1);
 	if (first)
-		first_tell(queue);
+		wait_queue_publish_first(queue);
 }
 
-bool queue_has_line(const struct queue *queue)
+bool wait_queue_has_backlog(const struct wait_queue *queue)
 {
-	return atomic_load_explicit(&queue->setup.hall->n_in_line, memory_order_relaxed) > 0;
+	return atomic_load_explicit(&queue->setup.shared->n_unrestricted, memory_order_relaxed) > 0;
 }
 
-int queue_new(const struct queue_setup *setup, struct queue **ret_queue)
+int wait_queue_new(const struct wait_queue_setup *setup, struct wait_queue **ret_queue)
 {
-	struct queue *queue = OBJ_NEW(struct queue, QUEUE_KIND);
+	struct wait_queue *queue = OBJ_NEW(struct wait_queue, WAIT_QUEUE_KIND);
 
 	if (!queue)
 		return err_new(-ENOMEM);
 	queue->setup = *setup;
-	queue_hall_ref(setup->hall);
-	TAILQ_INIT(&queue->places);
-	queue->task = (struct loop_task){ .fn = on_task, .arg = queue };
-	queue->mail.fn = on_mail;
-	loop_timer_init(&queue->timer, setup->mailbox->loop, on_timer, queue);
+	wait_queue_shared_ref(setup->shared);
+	TAILQ_INIT(&queue->entries);
+	queue->task = (struct loop_task){ .fn = on_wait_queue_task, .arg = queue };
+	queue->mail.fn = on_wait_queue_mail;
+	loop_timer_init(&queue->timer, setup->mailbox->loop, on_wait_queue_timer, queue);
 	*ret_queue = queue;
 	return 0;
 }
 
-void queue_free(struct queue *queue)
+void wait_queue_free(struct wait_queue *queue)
 {
 	if (!queue)
 		return;
-	MUST(queue->kind == QUEUE_KIND && TAILQ_EMPTY(&queue->places));
+	MUST(queue->kind == WAIT_QUEUE_KIND && TAILQ_EMPTY(&queue->entries));
 	loop_timer_stop(&queue->timer);
 	bool by_task = queue->task.queued;
 	loop_undefer(queue->setup.mailbox->loop, &queue->task);
-	pthread_mutex_lock(&queue->setup.hall->lock);
-	queue->left = queue->rung && !by_task;
-	bool left = queue->left;
-	pthread_mutex_unlock(&queue->setup.hall->lock);
-	if (!left)
-		queue_drop(queue);
+	pthread_mutex_lock(&queue->setup.shared->lock);
+	queue->freed = queue->waking && !by_task;
+	bool freed = queue->freed;
+	pthread_mutex_unlock(&queue->setup.shared->lock);
+	if (!freed)
+		wait_queue_destroy(queue);
 }

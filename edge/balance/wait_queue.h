@@ -16,43 +16,43 @@
 
 #include "core/event/mailbox.h"
 
-enum { QUEUE_LOOK_MS = 50 };
+enum { WAIT_QUEUE_POLL_MS = 50 };
 
-struct queue;
-struct queue_hall;
+struct wait_queue;
+struct wait_queue_shared;
 
 /* The caller gets one reference. Errors: -ENOMEM. */
-int queue_hall_new(struct queue_hall **ret_hall);
-struct queue_hall *queue_hall_ref(struct queue_hall *hall);
-void queue_hall_unref(struct queue_hall *hall); /* accepts NULL */
-uint32_t queue_hall_waiting(const struct queue_hall *hall);
+int wait_queue_shared_new(struct wait_queue_shared **ret_shared);
+struct wait_queue_shared *wait_queue_shared_ref(struct wait_queue_shared *shared);
+void wait_queue_shared_unref(struct wait_queue_shared *shared); /* accepts NULL */
+uint32_t wait_queue_shared_length(const struct wait_queue_shared *shared);
 
-struct queue_setup {
-	struct queue_hall *hall; /* a reference is taken */
+struct wait_queue_setup {
+	struct wait_queue_shared *shared; /* a reference is taken */
 	struct mailbox *mailbox; /* the worker's; borrowed for the queue's life */
 	uint32_t max;            /* waiters over all workers */
 	int64_t timeout_ms;
 };
-int queue_new(const struct queue_setup *setup, struct queue **ret_queue); /* Errors: -ENOMEM */
-void queue_free(struct queue *queue); /* must be empty; accepts NULL */
+int wait_queue_new(const struct wait_queue_setup *setup, struct wait_queue **ret_queue); /* Errors: -ENOMEM */
+void wait_queue_free(struct wait_queue *queue); /* must be empty; accepts NULL */
 
 /* Embedded in the waiter, which sets the last four fields. */
-struct queue_place {
-	TAILQ_ENTRY(queue_place) link;
-	struct queue *queue; /* NULL: not waiting */
+struct wait_queue_entry {
+	TAILQ_ENTRY(wait_queue_entry) link;
+	struct wait_queue *queue; /* NULL: not waiting */
 	mono_t since;
-	bool choosy; /* accepts only some origins, so later entries may overtake it */
+	bool restricted; /* accepts only some origins, so later entries may overtake it */
 	/* Either picks an origin, leaves the queue and returns true, or stays queued. */
-	bool (*on_seat)(void *arg);
-	void (*on_late)(void *arg); /* the entry has already left the queue */
+	bool (*on_capacity)(void *arg);
+	void (*on_timeout)(void *arg); /* the entry has already left the queue */
 	void *arg;
 };
 
-enum queue_outcome { QUEUE_WAITS = 0, QUEUE_FULL = 1 };
+enum wait_queue_outcome { WAIT_QUEUE_ADDED = 0, WAIT_QUEUE_FULL = 1 };
 /* Appends the entry. Neither callback runs inside this call. */
-int queue_enter(struct queue *queue, struct queue_place *place);
-void queue_leave(struct queue_place *place); /* no-op if not waiting */
+int wait_queue_enter(struct wait_queue *queue, struct wait_queue_entry *entry);
+void wait_queue_leave(struct wait_queue_entry *entry); /* no-op if not waiting */
 /* Returns true if an unrestricted entry waits on any worker. New requests must queue behind it. */
-bool queue_has_line(const struct queue *queue);
+bool wait_queue_has_backlog(const struct wait_queue *queue);
 /* Call this when a request to one of the pool's origins has ended. */
-void queue_seat_freed(struct queue *queue);
+void wait_queue_signal(struct wait_queue *queue);

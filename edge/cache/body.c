@@ -12,7 +12,7 @@
 enum { SEGMENT_MIN_BYTES = 4 * 1024, SEGMENT_MAX_BYTES = 256 * 1024 };
 
 /* Iterates, because recursion over a long list could overflow the stack. */
-static void segment_release(struct slice_owner *owner)
+static void body_segment_release(struct slice_owner *owner)
 {
 	struct cache_segment *segment = CONTAINER_OF(owner, struct cache_segment, owner);
 
@@ -34,7 +34,7 @@ struct cache_segment *cache_segment_new(uint64_t filled)
 	if (!segment)
 		return NULL;
 	*segment = (struct cache_segment){
-		.owner = { .n_refs = 1, .shared = true, .release = segment_release },
+		.owner = { .n_refs = 1, .shared = true, .release = body_segment_release },
 		.size = (uint32_t)size,
 	};
 	return segment;
@@ -47,13 +47,13 @@ void cache_writer_init(struct cache_writer *writer, struct cache_object *object)
 	*writer = (struct cache_writer){ .object = object, .last = object->first };
 }
 
-static void filled_add(struct cache_object *object, uint64_t n)
+static void body_publish(struct cache_object *object, uint64_t n)
 {
 	__atomic_store_n(&object->filled, object->filled + n, __ATOMIC_RELEASE);
 }
 
 /* The list's reference to `next` ends with the previous segment, unless a reader holds that. */
-static void last_move(struct cache_writer *writer, struct cache_segment *next)
+static void body_advance_segment(struct cache_writer *writer, struct cache_segment *next)
 {
 	struct cache_segment *before = writer->last;
 
@@ -64,7 +64,7 @@ static void last_move(struct cache_writer *writer, struct cache_segment *next)
 	writer->last = next;
 }
 
-static int segments_add(struct cache_writer *writer, struct span bytes)
+static int body_append_segments(struct cache_writer *writer, struct span bytes)
 {
 	struct cache_object *object = writer->object;
 
@@ -76,12 +76,12 @@ static int segments_add(struct cache_writer *writer, struct span bytes)
 				return err_new(-ENOMEM);
 			__atomic_store_n(&writer->last->next, next, __ATOMIC_RELEASE);
 			writer->last_from += used;
-			last_move(writer, next);
+			body_advance_segment(writer, next);
 			used = 0;
 		}
 		struct span part = span_first(bytes, writer->last->size - used);
 		memcpy(writer->last->bytes + used, part.at, part.len);
-		filled_add(object, part.len);
+		body_publish(object, part.len);
 		bytes = span_from(bytes, part.len);
 	}
 	return 0;
@@ -91,30 +91,30 @@ int cache_writer_add(struct cache_writer *writer, struct span bytes)
 {
 	struct cache_object *object = writer->object;
 
-	MUST(object->body == CACHE_BODY_FILLING && !object->body_of);
+	MUST(object->body == CACHE_BODY_FILLING && !object->body_owner);
 	if (object->has_length && bytes.len > object->length - object->filled)
 		return err_new(-EOVERFLOW);
 	if (writer->last)
-		return err_pass(segments_add(writer, bytes));
+		return err_pass(body_append_segments(writer, bytes));
 	if (bytes.len)
 		memcpy(object->bytes + object->filled, bytes.at, bytes.len);
-	filled_add(object, bytes.len);
+	body_publish(object, bytes.len);
 	return 0;
 }
 
 int cache_writer_trailers(struct cache_writer *writer, const struct http_head *trailers)
 {
 	size_t len = packed_size(trailers);
-	struct cache_trailers *kept;
+	struct cache_trailers *copy;
 
 	if (len == 0 || writer->object->trailers)
 		return 0;
-	kept = malloc(sizeof(*kept) + len);
-	if (!kept)
+	copy = malloc(sizeof(*copy) + len);
+	if (!copy)
 		return err_new(-ENOMEM);
-	kept->len = (uint32_t)len;
-	packed_write(trailers, kept->bytes);
-	writer->object->trailers = kept;
+	copy->len = (uint32_t)len;
+	packed_write(trailers, copy->bytes);
+	writer->object->trailers = copy;
 	return 0;
 }
 
@@ -124,16 +124,16 @@ bool cache_writer_end(struct cache_writer *writer)
 
 	MUST(object->body == CACHE_BODY_FILLING);
 	if (object->has_length && object->filled != object->length) {
-		cache_writer_break(writer);
+		cache_writer_abort(writer);
 		return false;
 	}
 	if (!object->has_length) /* otherwise other threads already read `length` */
 		object->length = object->filled;
-	__atomic_store_n(&object->body, CACHE_BODY_WHOLE, __ATOMIC_RELEASE);
+	__atomic_store_n(&object->body, CACHE_BODY_COMPLETE, __ATOMIC_RELEASE);
 	return true;
 }
 
-void cache_writer_break(struct cache_writer *writer)
+void cache_writer_abort(struct cache_writer *writer)
 {
 	__atomic_store_n(&writer->object->body, CACHE_BODY_BROKEN, __ATOMIC_RELEASE);
 }
@@ -161,7 +161,7 @@ void cache_writer_fini(struct cache_writer *writer)
 void cache_reader_init(struct cache_reader *reader, struct cache_object *object, uint64_t from,
 		       uint64_t end)
 {
-	const struct cache_object *owner = object->body_of ? object->body_of : object;
+	const struct cache_object *owner = object->body_owner ? object->body_owner : object;
 
 	*reader = (struct cache_reader){
 		.object = cache_object_ref(object),
@@ -173,16 +173,16 @@ void cache_reader_init(struct cache_reader *reader, struct cache_object *object,
 		slice_owner_ref(&reader->segment->owner);
 }
 
-void cache_reader_set_coded(struct cache_reader *reader, struct cache_coded *coded)
+void cache_reader_set_encoded(struct cache_reader *reader, struct cache_encoded *encoded)
 {
-	reader->coded = coded;
+	reader->encoded = encoded;
 	reader->at = 0;
-	reader->end = coded->length;
+	reader->end = encoded->length;
 }
 
 void cache_reader_fini(struct cache_reader *reader)
 {
-	cache_coded_unref(reader->coded);
+	cache_encoded_unref(reader->encoded);
 	if (reader->segment)
 		slice_owner_unref(&reader->segment->owner);
 	cache_object_unref(reader->object);
@@ -190,7 +190,7 @@ void cache_reader_fini(struct cache_reader *reader)
 }
 
 /* Advances to the segment that holds the next byte, which must be available. */
-static void segment_seek(struct cache_reader *reader)
+static void body_seek_segment(struct cache_reader *reader)
 {
 	while (reader->at - reader->segment_from >= reader->segment->size) {
 		struct cache_segment *next =
@@ -203,15 +203,15 @@ static void segment_seek(struct cache_reader *reader)
 	}
 }
 
-static void slice_push(struct cache_reader *reader, uint64_t until, struct chain *to)
+static void body_push_slice(struct cache_reader *reader, uint64_t until, struct chain *to)
 {
 	struct cache_object *object =
-		reader->object->body_of ? reader->object->body_of : reader->object;
+		reader->object->body_owner ? reader->object->body_owner : reader->object;
 	struct slice slice = { .at = object->bytes + reader->at, .owner = &object->item.owner };
 	uint64_t len = until - reader->at;
 
 	if (reader->segment) {
-		segment_seek(reader);
+		body_seek_segment(reader);
 		uint64_t skip = reader->at - reader->segment_from;
 		slice.at = reader->segment->bytes + skip;
 		slice.owner = &reader->segment->owner;
@@ -223,26 +223,26 @@ static void slice_push(struct cache_reader *reader, uint64_t until, struct chain
 	chain_push(to, slice);
 }
 
-static enum cache_read coded_take(struct cache_reader *reader, struct chain *to)
+static enum cache_read read_encoded_body(struct cache_reader *reader, struct chain *to)
 {
-	struct cache_coded *coded = reader->coded;
+	struct cache_encoded *encoded = reader->encoded;
 	uint64_t len = reader->end - reader->at;
 
 	if (len && chain_full(to))
 		return CACHE_READ_FULL;
 	if (len) {
-		slice_owner_ref(&coded->owner);
-		chain_push(to, (struct slice){ coded->bytes + reader->at, (uint32_t)len,
-					       &coded->owner });
+		slice_owner_ref(&encoded->owner);
+		chain_push(to, (struct slice){ encoded->bytes + reader->at, (uint32_t)len,
+					       &encoded->owner });
 	}
 	reader->at = reader->end;
 	return CACHE_READ_END;
 }
 
-enum cache_read cache_reader_take(struct cache_reader *reader, struct chain *to)
+enum cache_read cache_reader_read(struct cache_reader *reader, struct chain *to)
 {
-	if (reader->coded)
-		return coded_take(reader, to);
+	if (reader->encoded)
+		return read_encoded_body(reader, to);
 	/* The state is read first: if it is complete, `filled` is final. */
 	enum cache_body body = cache_object_body(reader->object);
 	uint64_t until = MIN(cache_body_filled(reader->object), reader->end);
@@ -250,9 +250,9 @@ enum cache_read cache_reader_take(struct cache_reader *reader, struct chain *to)
 	while (reader->at < until) {
 		if (chain_full(to))
 			return CACHE_READ_FULL;
-		slice_push(reader, until, to);
+		body_push_slice(reader, until, to);
 	}
-	if (reader->at >= reader->end || body == CACHE_BODY_WHOLE)
+	if (reader->at >= reader->end || body == CACHE_BODY_COMPLETE)
 		return CACHE_READ_END;
 	return body == CACHE_BODY_BROKEN ? CACHE_READ_BROKEN : CACHE_READ_WAIT;
 }

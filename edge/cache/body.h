@@ -24,7 +24,7 @@ int cache_writer_add(struct cache_writer *writer, struct span bytes);
 int cache_writer_trailers(struct cache_writer *writer, const struct http_head *trailers);
 /* Completes the body. Returns false, and aborts it, if it is shorter than declared. */
 bool cache_writer_end(struct cache_writer *writer);
-void cache_writer_break(struct cache_writer *writer);
+void cache_writer_abort(struct cache_writer *writer);
 /* Releases the first segment, so no new reader can start. No effect on a contiguous body. */
 void cache_writer_release(struct cache_writer *writer);
 void cache_writer_fini(struct cache_writer *writer); /* accepts a zeroed writer */
@@ -43,13 +43,13 @@ struct cache_reader {
 	struct cache_segment *segment; /* a reference; NULL: the body is contiguous */
 	uint64_t segment_from;
 	uint64_t at, end;          /* `end` is UINT64_MAX to read to the end */
-	struct cache_coded *coded; /* a reference; read instead of the object's body */
+	struct cache_encoded *encoded; /* a reference; read instead of the object's body */
 };
 /* While the object is filling, the caller must hold the lock of its in-flight fetch. */
 void cache_reader_init(struct cache_reader *reader, struct cache_object *object, uint64_t from,
 		       uint64_t end);
 /* Takes over the reference, and restarts the reader at the beginning of the encoded body. */
-void cache_reader_set_coded(struct cache_reader *reader, struct cache_coded *coded);
+void cache_reader_set_encoded(struct cache_reader *reader, struct cache_encoded *encoded);
 void cache_reader_fini(struct cache_reader *reader); /* accepts a zeroed reader */
 
 enum cache_read {
@@ -59,4 +59,4 @@ enum cache_read {
 	CACHE_READ_BROKEN, /* the remaining bytes will never arrive */
 };
 /* Appends the available bytes to the chain by reference, and advances the reader. */
-enum cache_read cache_reader_take(struct cache_reader *reader, struct chain *to);
+enum cache_read cache_reader_read(struct cache_reader *reader, struct chain *to);

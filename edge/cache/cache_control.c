@@ -8,9 +8,9 @@
 #include "core/base/obj.h"
 #include "edge/http/structured_fields.h"
 
-static const struct span says_names[] = {
+static const struct span flag_names[] = {
 #define X(ID, name) { (const uint8_t *)(name), sizeof(name) - 1 },
-	CACHE_SAYS(X)
+	CACHE_FLAGS(X)
 #undef X
 };
 static const struct span time_names[] = {
@@ -26,9 +26,9 @@ struct directive {
 
 void cache_control_init(struct cache_control *control)
 {
-	*control = (struct cache_control){ .says = 0 };
+	*control = (struct cache_control){ .flags = 0 };
 	for (size_t i = 0; i < CACHE_N_TIMES; i++)
-		control->times_s[i] = CACHE_UNSAID;
+		control->times_s[i] = CACHE_UNSET;
 }
 
 int64_t cache_delta_seconds(struct span text)
@@ -44,26 +44,26 @@ int64_t cache_delta_seconds(struct span text)
 }
 
 /* Of duplicates the stricter applies: the larger min-fresh, and otherwise the smaller time. */
-static void time_take(struct cache_control *control, enum cache_time what, int64_t value_s)
+static void apply_time_directive(struct cache_control *control, enum cache_time what, int64_t value_s)
 {
 	int64_t *time_s = &control->times_s[what];
 
-	if (*time_s == CACHE_UNSAID)
+	if (*time_s == CACHE_UNSET)
 		*time_s = value_s;
 	else
 		*time_s = what == CACHE_MIN_FRESH ? MAX(*time_s, value_s) : MIN(*time_s, value_s);
 }
 
 /* A second list is rare. It sets the unqualified directive, which covers both lists. */
-static void fields_take(struct cache_control *control, enum cache_says what, struct span *fields,
+static void apply_name_list(struct cache_control *control, enum cache_flag what, struct span *list,
 			struct span names)
 {
-	if (fields->len)
-		control->says |= 1u << what;
-	*fields = names;
+	if (list->len)
+		control->flags |= 1u << what;
+	*list = names;
 }
 
-static bool says_take(struct cache_control *control, const struct directive *directive)
+static bool apply_flag_directive(struct cache_control *control, const struct directive *directive)
 {
 	/* The list is searched for each header. A longer one applies to the whole response, which
 	 * RFC 9111 5.2.2.4 and 5.2.2.7 allow. */
@@ -71,38 +71,38 @@ static bool says_take(struct cache_control *control, const struct directive *dir
 	bool has_names = directive->quoted && directive->argument.len &&
 			 directive->argument.len <= MAX_NAMES_BYTES;
 
-	for (size_t i = 0; i < CACHE_N_SAYS; i++) {
-		if (!span_ieq(directive->name, says_names[i]))
+	for (size_t i = 0; i < CACHE_N_FLAGS; i++) {
+		if (!span_ieq(directive->name, flag_names[i]))
 			continue;
 		if (i == CACHE_NO_CACHE && has_names)
-			fields_take(control, CACHE_NO_CACHE, &control->no_cache_fields,
+			apply_name_list(control, CACHE_NO_CACHE, &control->no_cache_names,
 				    directive->argument);
 		else if (i == CACHE_PRIVATE && has_names)
-			fields_take(control, CACHE_PRIVATE, &control->private_fields,
+			apply_name_list(control, CACHE_PRIVATE, &control->private_names,
 				    directive->argument);
 		else
-			control->says |= 1u << i;
+			control->flags |= 1u << i;
 		return true;
 	}
 	return false;
 }
 
-static void directive_take(struct cache_control *control, const struct directive *directive)
+static void apply_directive(struct cache_control *control, const struct directive *directive)
 {
 	control->any = true;
-	if (says_take(control, directive))
+	if (apply_flag_directive(control, directive))
 		return;
 	for (size_t i = 0; i < CACHE_N_TIMES; i++) {
 		if (!span_ieq(directive->name, time_names[i]))
 			continue;
 		bool any = i == CACHE_MAX_STALE && !directive->has_argument;
-		time_take(control, (enum cache_time)i,
+		apply_time_directive(control, (enum cache_time)i,
 			  any ? CACHE_FOREVER_S : cache_delta_seconds(directive->argument));
 		return;
 	}
 }
 
-static struct span element_next(struct span *rest)
+static struct span next_directive(struct span *rest)
 {
 	bool quoted = false;
 	size_t i = 0;
@@ -119,7 +119,7 @@ static struct span element_next(struct span *rest)
 	return span_trim(element);
 }
 
-static struct directive directive_of(struct span element)
+static struct directive parse_cache_directive(struct span element)
 {
 	size_t equals = span_find(element, '=');
 	struct directive directive = { .name = span_trim(span_first(element, equals)),
@@ -138,26 +138,26 @@ static struct directive directive_of(struct span element)
 void cache_control_read(struct cache_control *control, struct span value)
 {
 	while (value.len) {
-		struct directive directive = directive_of(element_next(&value));
+		struct directive directive = parse_cache_directive(next_directive(&value));
 		if (directive.name.len)
-			directive_take(control, &directive);
+			apply_directive(control, &directive);
 	}
 }
 
 void cache_control_of(const struct http_head *head, struct cache_control *ret_control)
 {
 	cache_control_init(ret_control);
-	for (uint16_t i = 0; i < head->n_fields; i++) {
-		if (head->fields[i].id == HTTP_NAME_CACHE_CONTROL)
-			cache_control_read(ret_control, head->fields[i].value);
+	for (uint16_t i = 0; i < head->n_headers; i++) {
+		if (head->headers[i].id == HTTP_NAME_CACHE_CONTROL)
+			cache_control_read(ret_control, head->headers[i].value);
 	}
 }
 
-bool cache_control_names(struct span fields, struct span name)
+bool cache_control_lists(struct span names, struct span name)
 {
 	struct span part;
 
-	while (span_cut(&fields, ',', &part)) {
+	while (span_cut(&names, ',', &part)) {
 		if (span_ieq(span_trim(part), name))
 			return true;
 	}
@@ -166,18 +166,18 @@ bool cache_control_names(struct span fields, struct span name)
 
 /* RFC 9213 2.2: a time must be an integer and a flag must be true; other types count as absent. The
  * last duplicate wins (RFC 8941 3.2). */
-static void member_take(struct cache_control *control, const struct sf_member *member)
+static void apply_targeted_member(struct cache_control *control, const struct sf_member *member)
 {
 	control->any = true;
-	for (size_t i = 0; i < CACHE_N_SAYS; i++) {
-		if (!span_eq(member->key, says_names[i]))
+	for (size_t i = 0; i < CACHE_N_FLAGS; i++) {
+		if (!span_eq(member->key, flag_names[i]))
 			continue;
-		control->says &= ~(1u << i);
+		control->flags &= ~(1u << i);
 		/* With a list of header names these two apply to the whole response. */
 		bool qualified =
 			(i == CACHE_PRIVATE || i == CACHE_NO_CACHE) && member->type != SF_BOOLEAN;
 		if (qualified || (member->type == SF_BOOLEAN && member->boolean))
-			control->says |= 1u << i;
+			control->flags |= 1u << i;
 		return;
 	}
 	for (size_t i = 0; i < CACHE_N_TIMES; i++) {
@@ -185,7 +185,7 @@ static void member_take(struct cache_control *control, const struct sf_member *m
 			continue;
 		control->times_s[i] = member->type == SF_INTEGER && member->integer >= 0
 					      ? MIN(member->integer, CACHE_FOREVER_S)
-					      : CACHE_UNSAID;
+					      : CACHE_UNSET;
 		return;
 	}
 }
@@ -197,7 +197,7 @@ bool cache_control_read_targeted(struct cache_control *control, struct span valu
 	enum sf_outcome r;
 
 	while ((r = sf_dictionary_next(&value, &member)) == SF_MEMBER)
-		member_take(&read, &member);
+		apply_targeted_member(&read, &member);
 	if (r == SF_MALFORMED)
 		return false;
 	*control = read;

@@ -16,7 +16,7 @@
 #include "edge/http/message.h"
 
 /* clang-format off */
-#define CACHE_SAYS(X) \
+#define CACHE_FLAGS(X) \
 	X(NO_STORE,         "no-store") \
 	X(NO_CACHE,         "no-cache") \
 	X(PRIVATE,          "private") \
@@ -36,11 +36,11 @@
 	X(MIN_FRESH, "min-fresh")
 /* clang-format on */
 
-enum cache_says {
+enum cache_flag {
 #define X(ID, name) CACHE_##ID,
-	CACHE_SAYS(X)
+	CACHE_FLAGS(X)
 #undef X
-		CACHE_N_SAYS
+		CACHE_N_FLAGS
 };
 enum cache_time {
 #define X(ID, name) CACHE_##ID,
@@ -49,15 +49,15 @@ enum cache_time {
 		CACHE_N_TIMES
 };
 
-enum { CACHE_UNSAID = -1 };
+enum { CACHE_UNSET = -1 };
 /* The cap on delta-seconds (RFC 9111 1.2.2), and the value of "max-stale" without a number. */
 #define CACHE_FOREVER_S INT64_C(2147483648)
 
 struct cache_control {
-	uint32_t says;                  /* bits: 1 << enum cache_flag */
+	uint32_t flags;                  /* bits: 1 << enum cache_flag */
 	int64_t times_s[CACHE_N_TIMES]; /* CACHE_UNSET if absent */
-	struct span no_cache_fields;    /* from no-cache="a, b", which does not set the flag */
-	struct span private_fields;     /* from private="a, b", which does not set the flag */
+	struct span no_cache_names;    /* from no-cache="a, b", which does not set the flag */
+	struct span private_names;     /* from private="a, b", which does not set the flag */
 	bool any;                       /* any directive was present, known or not */
 };
 
@@ -72,9 +72,9 @@ void cache_control_read(struct cache_control *control, struct span value);
  * nothing if it is malformed; the header must then be ignored (RFC 9213 2.1). */
 bool cache_control_read_targeted(struct cache_control *control, struct span value);
 
-static inline bool cache_control_says(const struct cache_control *control, enum cache_says what)
+static inline bool cache_control_has(const struct cache_control *control, enum cache_flag what)
 {
-	return control->says >> what & 1;
+	return control->flags >> what & 1;
 }
 /* Returns whether a comma-separated list contains the name, ignoring case. */
-bool cache_control_names(struct span fields, struct span name);
+bool cache_control_lists(struct span names, struct span name);

@@ -14,7 +14,7 @@ struct cache_load;
 LIST_HEAD(cache_loads, cache_load);
 
 struct cache_load_setup {
-	struct cache_flight *flight; /* the load takes over the reference */
+	struct cache_inflight *inflight; /* the load takes over the reference */
 	struct cache_key key;        /* copied */
 	struct loop *loop;           /* supplies the time */
 	struct mailbox *mailbox;     /* of the calling thread */
@@ -23,7 +23,7 @@ struct cache_load_setup {
 };
 
 /* Returns whether the key may be on disk. Does no I/O. */
-bool cache_load_can(struct cache *cache, const struct cache_key *key);
+bool cache_load_possible(struct cache *cache, const struct cache_key *key);
 /* Returns false if the record is missing or unreadable now; the caller then keeps `inflight`. */
 bool cache_load_begin(const struct cache_load_setup *setup);
 void cache_loads_stop(struct cache_loads *loads);

@@ -10,17 +10,17 @@
 enum { VERSION = 2 };
 
 /* The stored layout. It has no padding with any compiler. */
-struct fixed {
+struct record_prefix {
 	uint32_t version;
-	uint32_t says;
-	int64_t born_s, stale_at_s;
-	uint64_t begun;
+	uint32_t flags;
+	int64_t generated_s, stale_at_s;
+	uint64_t fetch_seq;
 	int32_t swr_s, sie_s;
 	uint32_t key_len, url_len, head_len, trailers_len;
 	uint16_t status, n_tags;
 	uint8_t zero[4];
 };
-_Static_assert(sizeof(struct fixed) == 64, "a record's fixed part has no holes");
+_Static_assert(sizeof(struct record_prefix) == 64, "a record's fixed part has no holes");
 
 struct disk_id cache_record_id(struct span key)
 {
@@ -34,17 +34,17 @@ struct disk_id cache_record_id(struct span key)
 
 void cache_record_write(const struct cache_object *object, struct buf *out)
 {
-	struct reuse_life life;
+	struct reuse_expiry expiry;
 
-	cache_object_life(object, &life);
-	const struct fixed fixed = {
+	cache_object_expiry(object, &expiry);
+	const struct record_prefix prefix = {
 		.version = VERSION,
-		.says = life.says,
-		.born_s = life.born_s,
-		.stale_at_s = life.stale_at_s,
-		.begun = object->begun,
-		.swr_s = (int32_t)life.swr_s,
-		.sie_s = (int32_t)life.sie_s,
+		.flags = expiry.flags,
+		.generated_s = expiry.generated_s,
+		.stale_at_s = expiry.stale_at_s,
+		.fetch_seq = object->fetch_seq,
+		.swr_s = (int32_t)expiry.swr_s,
+		.sie_s = (int32_t)expiry.sie_s,
 		.key_len = object->item.key_len,
 		.url_len = object->url_len,
 		.head_len = object->head_len,
@@ -52,7 +52,7 @@ void cache_record_write(const struct cache_object *object, struct buf *out)
 		.status = object->status,
 		.n_tags = object->n_tags,
 	};
-	buf_add(out, span_of(&fixed, sizeof(fixed)));
+	buf_add(out, span_of(&prefix, sizeof(prefix)));
 	buf_add(out, cache_item_key(&object->item));
 	buf_add(out, span_of(cache_object_tags(object), object->n_tags * sizeof(uint32_t)));
 	buf_add(out, cache_object_head(object));
@@ -62,52 +62,52 @@ void cache_record_write(const struct cache_object *object, struct buf *out)
 
 void cache_record_write_vary(struct span key, struct span names, struct buf *out)
 {
-	const struct fixed fixed = {
+	const struct record_prefix prefix = {
 		.version = VERSION,
 		.key_len = (uint32_t)key.len,
 		.head_len = (uint32_t)names.len,
 	};
 
-	buf_add(out, span_of(&fixed, sizeof(fixed)));
+	buf_add(out, span_of(&prefix, sizeof(prefix)));
 	buf_add(out, key);
 	buf_add(out, names);
 }
 
-static struct span cut(struct span *run, size_t len)
+static struct span cut_record_part(struct span *packed, size_t len)
 {
-	struct span part = span_first(*run, len);
+	struct span part = span_first(*packed, len);
 
-	*run = span_from(*run, len);
+	*packed = span_from(*packed, len);
 	return part;
 }
 
-bool cache_record_read(struct span run, struct cache_record *ret_record)
+bool cache_record_read(struct span packed, struct cache_record *ret_record)
 {
-	struct fixed fixed;
+	struct record_prefix prefix;
 
-	if (run.len < sizeof(fixed))
+	if (packed.len < sizeof(prefix))
 		return false;
-	memcpy(&fixed, run.at, sizeof(fixed));
-	run = span_from(run, sizeof(fixed));
-	uint64_t want = (uint64_t)fixed.key_len + fixed.n_tags * sizeof(uint32_t) + fixed.head_len +
-			fixed.trailers_len;
-	if (fixed.version != VERSION || want != run.len || fixed.url_len > fixed.key_len ||
-	    (fixed.status && (fixed.status < 200 || fixed.status > 599)))
+	memcpy(&prefix, packed.at, sizeof(prefix));
+	packed = span_from(packed, sizeof(prefix));
+	uint64_t want = (uint64_t)prefix.key_len + prefix.n_tags * sizeof(uint32_t) + prefix.head_len +
+			prefix.trailers_len;
+	if (prefix.version != VERSION || want != packed.len || prefix.url_len > prefix.key_len ||
+	    (prefix.status && (prefix.status < 200 || prefix.status > 599)))
 		return false;
 	*ret_record = (struct cache_record){
-		.key = cut(&run, fixed.key_len),
-		.url_len = fixed.url_len,
-		.life = { .says = fixed.says,
-			  .born_s = fixed.born_s,
-			  .stale_at_s = fixed.stale_at_s,
-			  .swr_s = fixed.swr_s,
-			  .sie_s = fixed.sie_s },
-		.begun = fixed.begun,
-		.status = fixed.status,
-		.n_tags = fixed.n_tags,
-		.tags = cut(&run, fixed.n_tags * sizeof(uint32_t)),
-		.head = cut(&run, fixed.head_len),
-		.trailers = run,
+		.key = cut_record_part(&packed, prefix.key_len),
+		.url_len = prefix.url_len,
+		.expiry = { .flags = prefix.flags,
+			  .generated_s = prefix.generated_s,
+			  .stale_at_s = prefix.stale_at_s,
+			  .swr_s = prefix.swr_s,
+			  .sie_s = prefix.sie_s },
+		.fetch_seq = prefix.fetch_seq,
+		.status = prefix.status,
+		.n_tags = prefix.n_tags,
+		.tags = cut_record_part(&packed, prefix.n_tags * sizeof(uint32_t)),
+		.head = cut_record_part(&packed, prefix.head_len),
+		.trailers = packed,
 	};
 	return true;
 }

@@ -22,8 +22,8 @@ void cache_record_write_vary(struct span key, struct span names, struct buf *out
 struct cache_record {
 	struct span key;
 	uint32_t url_len;
-	struct reuse_life life;
-	uint64_t begun;
+	struct reuse_expiry expiry;
+	uint64_t fetch_seq;
 	uint16_t status; /* 0: a Vary record, with the names in `head` */
 	uint16_t n_tags;
 	struct span tags;     /* uint32_t hashes, possibly unaligned */
@@ -31,4 +31,4 @@ struct cache_record {
 	struct span trailers; /* packed, not yet validated; may be empty */
 };
 /* Returns false if the record is malformed or has another version. */
-bool cache_record_read(struct span run, struct cache_record *ret_record);
+bool cache_record_read(struct span packed, struct cache_record *ret_record);

@@ -9,57 +9,57 @@
 
 enum { LEVEL = 6, WORTH_PERCENT = 90 };
 
-static void release(struct slice_owner *owner)
+static void encoded_release(struct slice_owner *owner)
 {
-	struct cache_coded *coded = CONTAINER_OF(owner, struct cache_coded, owner);
+	struct cache_encoded *encoded = CONTAINER_OF(owner, struct cache_encoded, owner);
 
-	cache_coded_unref(coded->next); /* recursion is bounded by the number of codings */
-	free(coded);
+	cache_encoded_unref(encoded->next); /* recursion is bounded by the number of codings */
+	free(encoded);
 }
 
-static void coder_drop(struct coder **coder)
+static void body_encoder_drop(struct encoder **encoder)
 {
-	coder_free(*coder);
+	encoder_free(*encoder);
 }
 
 /* Encodes the whole body. Returns ENCODER_FULL if the output does not fit. */
-static int code(struct coder *coder, struct coder_io *io)
+static int encode_cached_body(struct encoder *encoder, struct encoder_io *io)
 {
-	enum coder_want want = CODER_TAKE;
+	enum encoder_op want = ENCODER_WRITE;
 
-	while (io->room >= CODER_MIN_ROOM) {
-		int r = coder_run(coder, io, want);
+	while (io->space >= ENCODER_MIN_SPACE) {
+		int r = encoder_run(encoder, io, want);
 		if (r < 0)
 			return err_pass(r);
-		if (r == CODER_DONE && want == CODER_END)
-			return CODER_DONE;
+		if (r == ENCODER_DONE && want == ENCODER_END)
+			return ENCODER_DONE;
 		if (io->in.len == 0)
-			want = CODER_END;
+			want = ENCODER_END;
 	}
-	return CODER_FULL;
+	return ENCODER_FULL;
 }
 
-int cache_coded_new(enum coding coding, struct span body, struct cache_coded **ret_coded)
+int cache_encoded_new(enum coding coding, struct span body, struct cache_encoded **ret_encoded)
 {
 	size_t max_bytes = body.len / 100 * WORTH_PERCENT;
-	CLEANUP(free_drop) struct cache_coded *coded = malloc(sizeof(*coded) + max_bytes);
-	CLEANUP(coder_drop) struct coder *coder = NULL;
+	CLEANUP(free_drop) struct cache_encoded *encoded = malloc(sizeof(*encoded) + max_bytes);
+	CLEANUP(body_encoder_drop) struct encoder *encoder = NULL;
 
-	int r = coded ? coder_new(coding, LEVEL, &coder) : err_new(-ENOMEM);
+	int r = encoded ? encoder_new(coding, LEVEL, &encoder) : err_new(-ENOMEM);
 	if (r == 0)
-		r = coder_begin(coder);
-	struct coder_io io = { body, coded ? coded->bytes : NULL, max_bytes };
+		r = encoder_begin(encoder);
+	struct encoder_io io = { body, encoded ? encoded->bytes : NULL, max_bytes };
 	if (r == 0)
-		r = code(coder, &io);
+		r = encode_cached_body(encoder, &io);
 	if (r < 0)
 		return err_pass(r);
-	size_t len = r == CODER_DONE ? max_bytes - io.room : 0;
-	struct cache_coded *fitting = realloc(coded, sizeof(*coded) + len);
-	coded = fitting ? fitting : coded;
-	coded->owner = (struct slice_owner){ .n_refs = 1, .shared = true, .release = release };
-	coded->next = NULL;
-	coded->length = len;
-	coded->coding = coding;
-	*ret_coded = TAKE(coded);
+	size_t len = r == ENCODER_DONE ? max_bytes - io.space : 0;
+	struct cache_encoded *shrunk = realloc(encoded, sizeof(*encoded) + len);
+	encoded = shrunk ? shrunk : encoded;
+	encoded->owner = (struct slice_owner){ .n_refs = 1, .shared = true, .release = encoded_release };
+	encoded->next = NULL;
+	encoded->length = len;
+	encoded->coding = coding;
+	*ret_encoded = TAKE(encoded);
 	return 0;
 }

@@ -8,18 +8,18 @@
 #include "core/base/chain.h"
 #include "edge/filter/encoder.h"
 
-struct cache_coded {
+struct cache_encoded {
 	struct slice_owner owner;
-	struct cache_coded *next; /* a reference to the next content coding, or NULL */
+	struct cache_encoded *next; /* a reference to the next content coding, or NULL */
 	uint64_t length;          /* 0: compression would not save enough */
 	enum coding coding;
 	uint8_t bytes[];
 };
 
 /* Compresses `body`. The caller owns one reference. Errors: -ENOMEM, -EIO. */
-int cache_coded_new(enum coding coding, struct span body, struct cache_coded **ret_coded);
-static inline void cache_coded_unref(struct cache_coded *coded) /* accepts NULL */
+int cache_encoded_new(enum coding coding, struct span body, struct cache_encoded **ret_encoded);
+static inline void cache_encoded_unref(struct cache_encoded *encoded) /* accepts NULL */
 {
-	if (coded)
-		slice_owner_unref(&coded->owner);
+	if (encoded)
+		slice_owner_unref(&encoded->owner);
 }

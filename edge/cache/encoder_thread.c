@@ -11,15 +11,15 @@
 
 enum { MAX_WAITING = 256, MAX_BYTES = 8 << 20 };
 
-struct code_mail {
+struct encode_mail {
 	struct mail mail;
 	struct cache *cache;
 	struct cache_object *object; /* a reference */
 	enum coding coding;
 };
 
-static int object_code(struct cache_object *object, enum coding coding,
-		       struct cache_coded **ret_coded)
+static int encode_object(struct cache_object *object, enum coding coding,
+		       struct cache_encoded **ret_encoded)
 {
 	CLEANUP(free_drop) uint8_t *joined = object->bytes ? NULL : malloc(object->length);
 	const uint8_t *bytes = object->bytes ? object->bytes : joined;
@@ -28,87 +28,87 @@ static int object_code(struct cache_object *object, enum coding coding,
 		return err_new(-ENOMEM);
 	if (joined)
 		cache_object_copy_body(object, joined);
-	return err_pass(cache_coded_new(coding, span_of(bytes, object->length), ret_coded));
+	return err_pass(cache_encoded_new(coding, span_of(bytes, object->length), ret_encoded));
 }
 
-static void on_code(struct mail *mail, bool dropped)
+static void on_encode_mail(struct mail *mail, bool dropped)
 {
-	struct code_mail *order = CONTAINER_OF(mail, struct code_mail, mail);
-	struct cache_object *object = order->object;
-	struct cache_coded *coded = NULL;
+	struct encode_mail *job = CONTAINER_OF(mail, struct encode_mail, mail);
+	struct cache_object *object = job->object;
+	struct cache_encoded *encoded = NULL;
 
-	if (!dropped && object_code(object, order->coding, &coded) == 0) {
-		coded->next = object->coded; /* only this thread adds to the list */
-		__atomic_store_n(&object->coded, coded, __ATOMIC_RELEASE);
-		cache_grew(order->cache, &object->item, sizeof(*coded) + coded->length);
+	if (!dropped && encode_object(object, job->coding, &encoded) == 0) {
+		encoded->next = object->encoded; /* only this thread adds to the list */
+		__atomic_store_n(&object->encoded, encoded, __ATOMIC_RELEASE);
+		cache_item_grow(job->cache, &object->item, sizeof(*encoded) + encoded->length);
 	}
-	__atomic_sub_fetch(&order->cache->n_coding, 1, __ATOMIC_RELAXED);
+	__atomic_sub_fetch(&job->cache->n_encoding, 1, __ATOMIC_RELAXED);
 	cache_object_unref(object);
-	free(order);
+	free(job);
 }
 
 /* Starts the thread on the first call. Returns NULL if that failed. */
-static struct mailbox *coder_mailbox(struct cache *cache)
+static struct mailbox *encoder_mailbox(struct cache *cache)
 {
-	pthread_mutex_lock(&cache->coder_lock);
-	if (!cache->coder_begun) {
-		cache->coder_begun = true;
-		int r = loop_thread_init(&cache->coder, "coder", NULL, NULL);
+	pthread_mutex_lock(&cache->encoder_lock);
+	if (!cache->encoder_started) {
+		cache->encoder_started = true;
+		int r = loop_thread_init(&cache->encoder, "coder", NULL, NULL);
 		if (r == 0)
-			r = loop_thread_start(&cache->coder);
-		cache->coder_runs = r == 0;
+			r = loop_thread_start(&cache->encoder);
+		cache->encoder_running = r == 0;
 		if (r < 0)
 			LOG_ERROR("cache.coder", kv_str("store", cache->name), kv_err(r));
 	}
-	bool runs = cache->coder_runs;
-	pthread_mutex_unlock(&cache->coder_lock);
-	return runs ? &cache->coder.mailbox : NULL;
+	bool running = cache->encoder_running;
+	pthread_mutex_unlock(&cache->encoder_lock);
+	return running ? &cache->encoder.mailbox : NULL;
 }
 
 /* Queues at most one job per object and coding. */
-static void ask(struct cache *cache, struct cache_object *object, enum coding coding)
+static void queue_encode_job(struct cache *cache, struct cache_object *object, enum coding coding)
 {
 	uint8_t bit = (uint8_t)(1u << coding);
-	struct mailbox *mailbox = coder_mailbox(cache);
-	struct code_mail *order = calloc(1, sizeof(*order));
+	struct mailbox *mailbox = encoder_mailbox(cache);
+	struct encode_mail *job = calloc(1, sizeof(*job));
 
-	if (!mailbox || !order ||
-	    (__atomic_fetch_or(&object->coding, bit, __ATOMIC_ACQ_REL) & bit)) {
-		free(order);
+	if (!mailbox || !job ||
+	    (__atomic_fetch_or(&object->codings, bit, __ATOMIC_ACQ_REL) & bit)) {
+		free(job);
 		return;
 	}
-	__atomic_add_fetch(&cache->n_coding, 1, __ATOMIC_RELAXED);
-	*order = (struct code_mail){ .mail = { .fn = on_code },
+	__atomic_add_fetch(&cache->n_encoding, 1, __ATOMIC_RELAXED);
+	*job = (struct encode_mail){ .mail = { .fn = on_encode_mail },
 				     .cache = cache,
 				     .object = cache_object_ref(object),
 				     .coding = coding };
-	mailbox_post(mailbox, &order->mail);
+	mailbox_post(mailbox, &job->mail);
 }
 
-enum cache_coded_outcome cache_coded_get(struct cache *cache, struct cache_object *object,
-					 enum coding coding, struct cache_coded **ret_coded)
+enum cache_encoded_outcome cache_encoded_get(struct cache *cache, struct cache_object *object,
+					 enum coding coding, struct cache_encoded **ret_encoded)
 {
-	struct cache_coded *coded = __atomic_load_n(&object->coded, __ATOMIC_ACQUIRE);
+	struct cache_encoded *encoded = __atomic_load_n(&object->encoded, __ATOMIC_ACQUIRE);
 
-	while (coded && coded->coding != coding)
-		coded = coded->next;
-	if (!coded) {
+	while (encoded && encoded->coding != coding)
+		encoded = encoded->next;
+	if (!encoded) {
 		if (object->length <= MAX_BYTES &&
-		    __atomic_load_n(&cache->n_coding, __ATOMIC_RELAXED) < MAX_WAITING)
-			ask(cache, object, coding);
-		return CACHE_CODED_NONE;
+		    __atomic_load_n(&cache->n_encoding, __ATOMIC_RELAXED) < MAX_WAITING)
+			queue_encode_job(cache, object, coding);
+		return CACHE_ENCODED_NONE;
 	}
-	if (coded->length == 0)
-		return CACHE_CODED_USELESS;
-	slice_owner_ref(&coded->owner);
-	*ret_coded = coded;
-	return CACHE_CODED_READY;
+	if (encoded->length == 0)
+		return CACHE_ENCODED_USELESS;
+	slice_owner_ref(&encoded->owner);
+	*ret_encoded = encoded;
+	return CACHE_ENCODED_READY;
 }
 
-void cache_coder_stop(struct cache *cache)
+void cache_encoder_stop(struct cache *cache)
 {
-	if (!cache->coder_begun)
+	if (!cache->encoder_started)
 		return;
-	loop_thread_stop(&cache->coder);
-	loop_thread_fini(&cache->coder);
+	loop_thread_stop(&cache->encoder);
+	loop_thread_fini(&cache->encoder);
 }

@@ -12,8 +12,8 @@
 
 enum {
 	SMALL_PERCENT = 5,
-	ENOUGH_USES = 1, /* hits needed to move to the main queue */
-	WAYS = 4,
+	PROMOTE_USES = 1, /* hits needed to move to the main queue */
+	GHOST_SET_SIZE = 4,
 	GHOSTS_PCT = 100,
 	GHOST_BYTES = 4096, /* one ghost per this many bytes of max_bytes */
 	MIN_GHOSTS = 1024,
@@ -22,7 +22,7 @@ enum {
 
 struct evict_ghost {
 	uint32_t tag;
-	uint32_t went; /* n_evicted at its insertion */
+	uint32_t evicted_at; /* n_evicted at its insertion */
 };
 
 int evict_init(struct evict *evict, uint64_t max_bytes)
@@ -34,7 +34,7 @@ int evict_init(struct evict *evict, uint64_t max_bytes)
 	*evict = (struct evict){ .max_bytes = max_bytes,
 				 .n_ghosts = n,
 				 .small_percent = SMALL_PERCENT,
-				 .enough_uses = ENOUGH_USES };
+				 .promote_uses = PROMOTE_USES };
 	TAILQ_INIT(&evict->lists[EVICT_SMALL]);
 	TAILQ_INIT(&evict->lists[EVICT_MAIN]);
 	evict->ghosts = calloc(n, sizeof(*evict->ghosts));
@@ -53,43 +53,43 @@ void evict_set_max(struct evict *evict, uint64_t max_bytes)
 	evict->max_bytes = max_bytes;
 }
 
-static struct evict_ghost *set_of(struct evict *evict, uint64_t hash)
+static struct evict_ghost *ghost_set(struct evict *evict, uint64_t hash)
 {
-	return &evict->ghosts[(hash & (evict->n_ghosts - 1)) / WAYS * WAYS];
+	return &evict->ghosts[(hash & (evict->n_ghosts - 1)) / GHOST_SET_SIZE * GHOST_SET_SIZE];
 }
 
 /* Never returns 0, which marks an empty entry. */
-static uint32_t tag_of(uint64_t hash)
+static uint32_t ghost_tag(uint64_t hash)
 {
 	return (uint32_t)(hash >> 32) | 1;
 }
 
 static void ghost_add(struct evict *evict, uint64_t hash)
 {
-	struct evict_ghost *set = set_of(evict, hash), *oldest = set;
+	struct evict_ghost *set = ghost_set(evict, hash), *oldest = set;
 
-	evict->n_gone++;
-	for (size_t i = 1; i < WAYS; i++) {
-		if (evict->n_gone - set[i].went > evict->n_gone - oldest->went)
+	evict->n_evicted++;
+	for (size_t i = 1; i < GHOST_SET_SIZE; i++) {
+		if (evict->n_evicted - set[i].evicted_at > evict->n_evicted - oldest->evicted_at)
 			oldest = &set[i];
 	}
-	*oldest = (struct evict_ghost){ tag_of(hash), evict->n_gone };
+	*oldest = (struct evict_ghost){ ghost_tag(hash), evict->n_evicted };
 }
 
 static bool ghost_take(struct evict *evict, uint64_t hash)
 {
-	struct evict_ghost *set = set_of(evict, hash);
+	struct evict_ghost *set = ghost_set(evict, hash);
 
-	for (size_t i = 0; i < WAYS; i++) {
-		if (set[i].tag != tag_of(hash))
+	for (size_t i = 0; i < GHOST_SET_SIZE; i++) {
+		if (set[i].tag != ghost_tag(hash))
 			continue;
 		set[i].tag = 0;
-		return evict->n_gone - set[i].went < evict->n_items * GHOSTS_PCT / 100;
+		return evict->n_evicted - set[i].evicted_at < evict->n_items * GHOSTS_PCT / 100;
 	}
 	return false;
 }
 
-static void enqueue(struct evict *evict, struct evict_item *item, enum evict_queue queue)
+static void evict_enqueue(struct evict *evict, struct evict_item *item, enum evict_queue queue)
 {
 	__atomic_store_n(&item->uses, 0, __ATOMIC_RELAXED);
 	item->queue = (uint8_t)queue;
@@ -102,7 +102,7 @@ void evict_add(struct evict *evict, struct evict_item *item, uint64_t hash, uint
 {
 	item->hash = hash;
 	item->bytes = bytes;
-	enqueue(evict, item, ghost_take(evict, hash) ? EVICT_MAIN : EVICT_SMALL);
+	evict_enqueue(evict, item, ghost_take(evict, hash) ? EVICT_MAIN : EVICT_SMALL);
 }
 
 void evict_remove(struct evict *evict, struct evict_item *item)
@@ -120,13 +120,13 @@ void evict_grow(struct evict *evict, struct evict_item *item, uint64_t bytes)
 }
 
 /* Evicts the oldest item of the small queue, or promotes it and returns NULL. */
-static struct evict_item *small_next(struct evict *evict)
+static struct evict_item *evict_from_small(struct evict *evict)
 {
 	struct evict_item *item = TAILQ_FIRST(&evict->lists[EVICT_SMALL]);
 
 	evict_remove(evict, item);
-	if (__atomic_load_n(&item->uses, __ATOMIC_RELAXED) >= evict->enough_uses) {
-		enqueue(evict, item, EVICT_MAIN);
+	if (__atomic_load_n(&item->uses, __ATOMIC_RELAXED) >= evict->promote_uses) {
+		evict_enqueue(evict, item, EVICT_MAIN);
 		return NULL;
 	}
 	ghost_add(evict, item->hash);
@@ -134,7 +134,7 @@ static struct evict_item *small_next(struct evict *evict)
 }
 
 /* Evicts the oldest item of the main queue, or reinserts it and returns NULL. */
-static struct evict_item *main_next(struct evict *evict)
+static struct evict_item *evict_from_main(struct evict *evict)
 {
 	struct evict_item *item = TAILQ_FIRST(&evict->lists[EVICT_MAIN]);
 	uint8_t uses = __atomic_load_n(&item->uses, __ATOMIC_RELAXED);
@@ -142,7 +142,7 @@ static struct evict_item *main_next(struct evict *evict)
 	evict_remove(evict, item);
 	if (uses == 0)
 		return item;
-	enqueue(evict, item, EVICT_MAIN);
+	evict_enqueue(evict, item, EVICT_MAIN);
 	__atomic_store_n(&item->uses, (uint8_t)(uses - 1), __ATOMIC_RELAXED);
 	return NULL;
 }
@@ -155,7 +155,7 @@ struct evict_item *evict_next(struct evict *evict)
 		bool small =
 			evict->bytes[EVICT_SMALL] > evict->max_bytes / 100 * evict->small_percent ||
 			TAILQ_EMPTY(&evict->lists[EVICT_MAIN]);
-		item = small ? small_next(evict) : main_next(evict);
+		item = small ? evict_from_small(evict) : evict_from_main(evict);
 	}
 	return item;
 }

@@ -10,18 +10,18 @@
 /* Stands for an invalid date. */
 #define LONG_AGO_S INT64_C(0)
 
-static bool date_of(const struct http_head *head, enum http_name id, int64_t now_s, int64_t *ret_s)
+static bool parse_date_header(const struct http_head *head, enum http_name id, int64_t now_s, int64_t *ret_s)
 {
-	const struct http_field *field = http_head_find(head, id);
+	const struct http_header *header = http_head_find(head, id);
 
-	return field && http_date_parse(field->value, now_s, ret_s);
+	return header && http_date_parse(header->value, now_s, ret_s);
 }
 
 /* RFC 9111 5.1: the first member of a list applies, and a non-numeric value is ignored. */
-static int64_t age_of(const struct http_head *head)
+static int64_t parse_age_header(const struct http_head *head)
 {
-	const struct http_field *field = http_head_find(head, HTTP_NAME_AGE);
-	struct span text = field ? field->value : SPAN_NONE;
+	const struct http_header *header = http_head_find(head, HTTP_NAME_AGE);
+	struct span text = header ? header->value : SPAN_NONE;
 
 	return cache_delta_seconds(span_trim(span_first(text, span_find(text, ','))));
 }
@@ -30,15 +30,15 @@ void freshness_read(const struct http_head *response, int64_t now_s, struct fres
 {
 	struct freshness *fresh = ret_fresh;
 
-	*fresh = (struct freshness){ .status = response->status, .age_s = age_of(response) };
+	*fresh = (struct freshness){ .status = response->status, .age_s = parse_age_header(response) };
 	cache_control_of(response, &fresh->control);
-	if (!date_of(response, HTTP_NAME_DATE, now_s, &fresh->date_s))
+	if (!parse_date_header(response, HTTP_NAME_DATE, now_s, &fresh->date_s))
 		fresh->date_s = now_s;
 	fresh->has_expires = http_head_find(response, HTTP_NAME_EXPIRES) != NULL;
-	if (!date_of(response, HTTP_NAME_EXPIRES, now_s, &fresh->expires_s))
+	if (!parse_date_header(response, HTTP_NAME_EXPIRES, now_s, &fresh->expires_s))
 		fresh->expires_s = LONG_AGO_S;
 	fresh->has_last_modified =
-		date_of(response, HTTP_NAME_LAST_MODIFIED, now_s, &fresh->last_modified_s);
+		parse_date_header(response, HTTP_NAME_LAST_MODIFIED, now_s, &fresh->last_modified_s);
 }
 
 bool freshness_status_is_heuristic(uint16_t status)
@@ -54,10 +54,10 @@ bool freshness_status_is_heuristic(uint16_t status)
 }
 
 /* Returns -1 if the heuristic does not apply. */
-static int64_t guess_s(const struct freshness *fresh, const struct freshness_heuristic *heuristic)
+static int64_t heuristic_lifetime_s(const struct freshness *fresh, const struct freshness_heuristic *heuristic)
 {
 	bool allowed = freshness_status_is_heuristic(fresh->status) ||
-		       cache_control_says(&fresh->control, CACHE_PUBLIC);
+		       cache_control_has(&fresh->control, CACHE_PUBLIC);
 	int64_t unchanged_s = fresh->date_s - fresh->last_modified_s;
 
 	if (!allowed || !heuristic->percent || !fresh->has_last_modified || unchanged_s < 0)
@@ -70,34 +70,34 @@ int64_t freshness_lifetime_s(const struct freshness *fresh,
 			     enum freshness_source *ret_source)
 {
 	const int64_t *times_s = fresh->control.times_s;
-	int64_t guessed_s;
+	int64_t heuristic_s;
 
 	*ret_source = FRESHNESS_S_MAXAGE;
-	if (times_s[CACHE_S_MAXAGE] != CACHE_UNSAID)
+	if (times_s[CACHE_S_MAXAGE] != CACHE_UNSET)
 		return times_s[CACHE_S_MAXAGE];
 	*ret_source = FRESHNESS_MAX_AGE;
-	if (times_s[CACHE_MAX_AGE] != CACHE_UNSAID)
+	if (times_s[CACHE_MAX_AGE] != CACHE_UNSET)
 		return times_s[CACHE_MAX_AGE];
 	*ret_source = FRESHNESS_EXPIRES;
 	if (fresh->has_expires)
 		return MAX(fresh->expires_s - fresh->date_s, 0);
-	guessed_s = guess_s(fresh, heuristic);
-	*ret_source = guessed_s < 0 ? FRESHNESS_UNSAID : FRESHNESS_HEURISTIC;
-	return MAX(guessed_s, 0);
+	heuristic_s = heuristic_lifetime_s(fresh, heuristic);
+	*ret_source = heuristic_s < 0 ? FRESHNESS_NONE : FRESHNESS_HEURISTIC;
+	return MAX(heuristic_s, 0);
 }
 
-int64_t freshness_initial_age_s(const struct freshness *fresh, int64_t asked_at_s,
-				int64_t came_at_s)
+int64_t freshness_initial_age_s(const struct freshness *fresh, int64_t sent_at_s,
+				int64_t received_at_s)
 {
-	int64_t apparent_age_s = MAX(came_at_s - fresh->date_s, 0);
-	int64_t delay_s = MAX(came_at_s - asked_at_s, 0); /* the clock may have been set back */
+	int64_t apparent_age_s = MAX(received_at_s - fresh->date_s, 0);
+	int64_t delay_s = MAX(received_at_s - sent_at_s, 0); /* the clock may have been set back */
 
 	return MAX(apparent_age_s, fresh->age_s + delay_s);
 }
 
 bool freshness_forbids_stale(const struct freshness *fresh)
 {
-	return cache_control_says(&fresh->control, CACHE_MUST_REVALIDATE) ||
-	       cache_control_says(&fresh->control, CACHE_PROXY_REVALIDATE) ||
-	       fresh->control.times_s[CACHE_S_MAXAGE] != CACHE_UNSAID;
+	return cache_control_has(&fresh->control, CACHE_MUST_REVALIDATE) ||
+	       cache_control_has(&fresh->control, CACHE_PROXY_REVALIDATE) ||
+	       fresh->control.times_s[CACHE_S_MAXAGE] != CACHE_UNSET;
 }

@@ -27,7 +27,7 @@ struct freshness_heuristic {
 };
 
 enum freshness_source {
-	FRESHNESS_UNSAID, /* 0 seconds, because nothing gives a lifetime */
+	FRESHNESS_NONE, /* 0 seconds, because nothing gives a lifetime */
 	FRESHNESS_HEURISTIC,
 	FRESHNESS_EXPIRES,
 	FRESHNESS_MAX_AGE,
@@ -39,8 +39,8 @@ int64_t freshness_lifetime_s(const struct freshness *fresh,
 			     const struct freshness_heuristic *heuristic,
 			     enum freshness_source *ret_source);
 /* RFC 9111 4.2.3: corrected_initial_age. */
-int64_t freshness_initial_age_s(const struct freshness *fresh, int64_t asked_at_s,
-				int64_t came_at_s);
+int64_t freshness_initial_age_s(const struct freshness *fresh, int64_t sent_at_s,
+				int64_t received_at_s);
 /* True if a stale response must be revalidated before use (RFC 9111 5.2.2.2, 5.2.2.8, 5.2.2.10). */
 bool freshness_forbids_stale(const struct freshness *fresh);
 /* RFC 9110 15.1: the status is cacheable without an explicit lifetime. */

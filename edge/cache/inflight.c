@@ -13,178 +13,178 @@
 /* A segmented body up to this size is made contiguous when it is stored. */
 enum { COMPACT_MAX_BYTES = 256 * 1024 };
 
-static struct cache_flight *flight_new(struct cache *cache, const struct cache_key *key)
+static struct cache_inflight *inflight_new(struct cache *cache, const struct cache_key *key)
 {
-	struct cache_flight *flight = calloc(1, sizeof(*flight) + key->text.len);
+	struct cache_inflight *inflight = calloc(1, sizeof(*inflight) + key->text.len);
 
-	if (!flight)
+	if (!inflight)
 		return NULL;
-	flight->n_refs = 1;
-	flight->cache = cache_ref(cache);
-	flight->shard = cache_shard_of(cache, key->url_hash);
-	flight->stamp = purge_position(cache->purges);
-	flight->begun = cache_moment(cache);
-	flight->key = *key;
-	flight->key.text = span_of(flight->text, key->text.len);
-	memcpy(flight->text, key->text.at, key->text.len);
-	flight->state = FLIGHT_ASKED;
-	TAILQ_INIT(&flight->waiters);
-	__atomic_add_fetch(&cache->n_flights, 1, __ATOMIC_RELAXED);
-	return flight;
+	inflight->n_refs = 1;
+	inflight->cache = cache_ref(cache);
+	inflight->shard = cache_shard_of(cache, key->url_hash);
+	inflight->purge_seq = purge_position(cache->purges);
+	inflight->fetch_seq = cache_next_seq(cache);
+	inflight->key = *key;
+	inflight->key.text = span_of(inflight->text, key->text.len);
+	memcpy(inflight->text, key->text.at, key->text.len);
+	inflight->state = INFLIGHT_PENDING;
+	TAILQ_INIT(&inflight->waiters);
+	__atomic_add_fetch(&cache->n_inflight, 1, __ATOMIC_RELAXED);
+	return inflight;
 }
 
-void cache_flight_ref(struct cache_flight *flight)
+void inflight_ref(struct cache_inflight *inflight)
 {
-	__atomic_add_fetch(&flight->n_refs, 1, __ATOMIC_RELAXED);
+	__atomic_add_fetch(&inflight->n_refs, 1, __ATOMIC_RELAXED);
 }
 
-static void unreserve(struct cache_flight *flight)
+static void inflight_unreserve(struct cache_inflight *inflight)
 {
-	__atomic_sub_fetch(&flight->cache->reserved, flight->reserved, __ATOMIC_RELAXED);
-	flight->reserved = 0;
+	__atomic_sub_fetch(&inflight->cache->reserved, inflight->reserved, __ATOMIC_RELAXED);
+	inflight->reserved = 0;
 }
 
-void cache_flight_unref(struct cache_flight *flight)
+void inflight_unref(struct cache_inflight *inflight)
 {
-	if (!flight || __atomic_sub_fetch(&flight->n_refs, 1, __ATOMIC_ACQ_REL) > 0)
+	if (!inflight || __atomic_sub_fetch(&inflight->n_refs, 1, __ATOMIC_ACQ_REL) > 0)
 		return;
-	MUST(!flight->listed && TAILQ_EMPTY(&flight->waiters));
-	cache_object_unref(flight->object);
-	__atomic_sub_fetch(&flight->cache->n_flights, 1, __ATOMIC_RELAXED);
-	unreserve(flight);
-	cache_unref(flight->cache);
-	free(flight);
+	MUST(!inflight->listed && TAILQ_EMPTY(&inflight->waiters));
+	cache_object_unref(inflight->object);
+	__atomic_sub_fetch(&inflight->cache->n_inflight, 1, __ATOMIC_RELAXED);
+	inflight_unreserve(inflight);
+	cache_unref(inflight->cache);
+	free(inflight);
 }
 
-uint64_t cache_flight_stamp(const struct cache_flight *flight)
+uint64_t inflight_purge_seq(const struct cache_inflight *inflight)
 {
-	return flight->stamp;
+	return inflight->purge_seq;
 }
 
-uint64_t cache_flight_begun(const struct cache_flight *flight)
+uint64_t inflight_fetch_seq(const struct cache_inflight *inflight)
 {
-	return flight->begun;
+	return inflight->fetch_seq;
 }
 
 /* The shard's lock must be held. */
-static void enlist(struct cache_flight *flight)
+static void inflight_link(struct cache_inflight *inflight)
 {
-	LIST_INSERT_HEAD(&flight->shard->flights, flight, link);
-	flight->listed = true;
+	LIST_INSERT_HEAD(&inflight->shard->inflights, inflight, link);
+	inflight->listed = true;
 }
 
-void cache_flights_spoil(struct cache_shard *shard, uint64_t url_hash)
+void inflight_invalidate_url(struct cache_shard *shard, uint64_t url_hash)
 {
-	struct cache_flight *flight;
+	struct cache_inflight *inflight;
 
-	LIST_FOREACH (flight, &shard->flights, link) {
-		if (flight->key.url_hash != url_hash)
+	LIST_FOREACH (inflight, &shard->inflights, link) {
+		if (inflight->key.url_hash != url_hash)
 			continue;
-		flight->spoiled = true;
-		flight->closed = true;
+		inflight->invalidated = true;
+		inflight->closed = true;
 	}
 }
 
 /* ---- joining --------------------------------------------------------------------------------- */
 
 /* True if a purge since the fetch began may match it, so that new requests must not join. */
-static bool is_outdated(const struct cache_flight *flight)
+static bool inflight_is_purged(const struct cache_inflight *inflight)
 {
 	uint64_t position;
 
-	if (flight->stamp >= purge_position(flight->cache->purges))
+	if (inflight->purge_seq >= purge_position(inflight->cache->purges))
 		return false;
 	const struct purge_subject subject = {
-		.url = span_first(flight->key.text, flight->key.url_len),
-		.url_hash = flight->key.url_hash,
+		.url = span_first(inflight->key.text, inflight->key.url_len),
+		.url_hash = inflight->key.url_hash,
 		.tags_unknown = true,
 	};
-	return purge_judge(flight->cache->purges, &subject, flight->stamp, &position) !=
-	       PURGE_SPARED;
+	return purge_check(inflight->cache->purges, &subject, inflight->purge_seq, &position) !=
+	       PURGE_NO_MATCH;
 }
 
-static struct cache_flight *flight_find(struct cache_shard *shard, const struct cache_key *key)
+static struct cache_inflight *inflight_find(struct cache_shard *shard, const struct cache_key *key)
 {
-	struct cache_flight *flight;
+	struct cache_inflight *inflight;
 
-	LIST_FOREACH (flight, &shard->flights, link) {
-		if (!flight->closed && flight->key.hash == key->hash &&
-		    span_eq(flight->key.text, key->text))
-			return flight;
+	LIST_FOREACH (inflight, &shard->inflights, link) {
+		if (!inflight->closed && inflight->key.hash == key->hash &&
+		    span_eq(inflight->key.text, key->text))
+			return inflight;
 	}
 	return NULL;
 }
 
 int cache_join(struct cache *cache, const struct cache_key *key, const struct cache_object *seen,
-	       struct cache_flight **ret_flight)
+	       struct cache_inflight **ret_inflight)
 {
 	struct cache_shard *shard = cache_shard_of(cache, key->url_hash);
-	struct cache_flight *fresh = flight_new(cache, key);
+	struct cache_inflight *created = inflight_new(cache, key);
 	enum cache_join outcome = CACHE_JOIN_LEAD;
 
-	if (!fresh)
+	if (!created)
 		return err_new(-ENOMEM);
 	pthread_mutex_lock(&shard->lock);
-	struct cache_flight *flight = flight_find(shard, key);
+	struct cache_inflight *inflight = inflight_find(shard, key);
 	const struct cache_item *stored =
 		cache_index_find(cache, shard, CACHE_ITEM_OBJECT, key->hash, key->text);
 	/* A finishing fetch has nothing new for a caller that has already seen its object. */
-	if (flight && (is_outdated(flight) || (seen && flight->object == seen))) {
-		flight->closed = true;
-		flight = NULL;
+	if (inflight && (inflight_is_purged(inflight) || (seen && inflight->object == seen))) {
+		inflight->closed = true;
+		inflight = NULL;
 	}
 	if (stored && (!seen || stored != &seen->item)) {
 		outcome = CACHE_JOIN_CHANGED;
-	} else if (flight) {
-		cache_flight_ref(flight);
-		*ret_flight = flight;
+	} else if (inflight) {
+		inflight_ref(inflight);
+		*ret_inflight = inflight;
 		outcome = CACHE_JOIN_FOLLOW;
 	} else {
-		enlist(fresh);
-		*ret_flight = fresh;
+		inflight_link(created);
+		*ret_inflight = created;
 	}
 	pthread_mutex_unlock(&shard->lock);
 	if (outcome != CACHE_JOIN_LEAD)
-		cache_flight_unref(fresh);
+		inflight_unref(created);
 	return (int)outcome;
 }
 
-int cache_lead(struct cache *cache, const struct cache_key *key, struct cache_flight **ret_flight)
+int cache_lead(struct cache *cache, const struct cache_key *key, struct cache_inflight **ret_inflight)
 {
-	struct cache_flight *flight = flight_new(cache, key);
+	struct cache_inflight *inflight = inflight_new(cache, key);
 
-	if (!flight)
+	if (!inflight)
 		return err_new(-ENOMEM);
-	flight->closed = true;
-	pthread_mutex_lock(&flight->shard->lock);
-	enlist(flight);
-	pthread_mutex_unlock(&flight->shard->lock);
-	*ret_flight = flight;
+	inflight->closed = true;
+	pthread_mutex_lock(&inflight->shard->lock);
+	inflight_link(inflight);
+	pthread_mutex_unlock(&inflight->shard->lock);
+	*ret_inflight = inflight;
 	return 0;
 }
 
 /* ---- leading --------------------------------------------------------------------------------- */
 
 /* Dequeues all waiters, which the caller must wake. The shard's lock must be held. */
-static void waiters_take(struct cache_flight *flight, struct cache_waiters *ret_woken)
+static void waiters_dequeue(struct cache_inflight *inflight, struct cache_waiters *ret_woken)
 {
 	struct cache_waiter *waiter;
 
 	TAILQ_INIT(ret_woken);
-	TAILQ_FOREACH (waiter, &flight->waiters, link)
+	TAILQ_FOREACH (waiter, &inflight->waiters, link)
 		waiter->queued = false;
-	TAILQ_CONCAT(ret_woken, &flight->waiters, link);
-	flight->n_waiters = 0;
+	TAILQ_CONCAT(ret_woken, &inflight->waiters, link);
+	inflight->n_waiters = 0;
 }
 
 /* Returns the paused filler to wake if no reader is behind. The shard's lock must be held. */
-static struct cache_waiter *filler_take(struct cache_flight *flight)
+static struct cache_waiter *filler_dequeue(struct cache_inflight *inflight)
 {
-	struct cache_waiter *filler = flight->filler;
+	struct cache_waiter *filler = inflight->filler;
 
-	if (!filler || flight->n_waiters < flight->n_readers)
+	if (!filler || inflight->n_waiters < inflight->n_readers)
 		return NULL;
-	flight->filler = NULL;
+	inflight->filler = NULL;
 	filler->queued = false;
 	return filler;
 }
@@ -205,230 +205,230 @@ static void waiters_wake(struct cache_waiters *woken)
 	}
 }
 
-void cache_flight_head(struct cache_flight *flight, struct cache_object *object,
+void inflight_publish(struct cache_inflight *inflight, struct cache_object *object,
 		       const struct cache_key *key, struct span vary)
 {
 	struct cache_dropped dropped = TAILQ_HEAD_INITIALIZER(dropped);
-	struct cache_mark *mark = NULL;
+	struct cache_meta *meta = NULL;
 	struct cache_waiters woken;
 
-	MUST(key->url_hash == flight->key.url_hash && flight->state == FLIGHT_ASKED);
-	pthread_mutex_lock(&flight->shard->lock);
+	MUST(key->url_hash == inflight->key.url_hash && inflight->state == INFLIGHT_PENDING);
+	pthread_mutex_lock(&inflight->shard->lock);
 	/* After an invalidation, `vary` holds an old generation, which must not be restored. */
-	if (vary.len && !flight->spoiled)
-		mark = cache_vary_set(flight->cache, flight->shard, key, vary, &dropped);
+	if (vary.len && !inflight->invalidated)
+		meta = cache_vary_set(inflight->cache, inflight->shard, key, vary, &dropped);
 	/* From now on, requests find the fetch by the variant's key. */
-	flight->key = *key;
-	flight->key.text = cache_item_key(&object->item);
-	flight->object = cache_object_ref(object);
-	flight->state = FLIGHT_HEAD;
-	waiters_take(flight, &woken);
-	pthread_mutex_unlock(&flight->shard->lock);
+	inflight->key = *key;
+	inflight->key.text = cache_item_key(&object->item);
+	inflight->object = cache_object_ref(object);
+	inflight->state = INFLIGHT_HEAD;
+	waiters_dequeue(inflight, &woken);
+	pthread_mutex_unlock(&inflight->shard->lock);
 	waiters_wake(&woken);
-	cache_vary_done(flight->cache, mark);
-	cache_drop(flight->cache, &dropped);
+	cache_vary_done(inflight->cache, meta);
+	cache_drop(inflight->cache, &dropped);
 }
 
-void cache_flight_more(struct cache_flight *flight)
+void inflight_notify(struct cache_inflight *inflight)
 {
 	struct cache_waiters woken;
 
-	pthread_mutex_lock(&flight->shard->lock);
-	waiters_take(flight, &woken);
-	pthread_mutex_unlock(&flight->shard->lock);
+	pthread_mutex_lock(&inflight->shard->lock);
+	waiters_dequeue(inflight, &woken);
+	pthread_mutex_unlock(&inflight->shard->lock);
 	waiters_wake(&woken);
 }
 
-static void flight_end(struct cache_flight *flight, enum flight_state state,
+static void inflight_end(struct cache_inflight *inflight, enum inflight_state state,
 		       enum close_reason reason)
 {
 	struct cache_waiters woken;
 
-	pthread_mutex_lock(&flight->shard->lock);
-	if (flight->listed)
-		LIST_REMOVE(flight, link);
-	flight->listed = false;
-	flight->state = state;
-	flight->reason = reason;
-	waiters_take(flight, &woken);
-	pthread_mutex_unlock(&flight->shard->lock);
+	pthread_mutex_lock(&inflight->shard->lock);
+	if (inflight->listed)
+		LIST_REMOVE(inflight, link);
+	inflight->listed = false;
+	inflight->state = state;
+	inflight->reason = reason;
+	waiters_dequeue(inflight, &woken);
+	pthread_mutex_unlock(&inflight->shard->lock);
 	waiters_wake(&woken);
 }
 
-void cache_flight_pass(struct cache_flight *flight, int64_t until_s)
+void inflight_pass(struct cache_inflight *inflight, int64_t until_s)
 {
-	cache_mark_pass(flight->cache, &flight->key, until_s);
-	flight_end(flight, FLIGHT_PASSED, REASON_DONE);
+	cache_mark_pass(inflight->cache, &inflight->key, until_s);
+	inflight_end(inflight, INFLIGHT_PASSED, REASON_DONE);
 }
 
-void cache_flight_again(struct cache_flight *flight)
+void inflight_retry(struct cache_inflight *inflight)
 {
-	flight_end(flight, FLIGHT_AGAIN, REASON_DONE);
+	inflight_end(inflight, INFLIGHT_RETRY, REASON_DONE);
 }
 
-void cache_flight_fail(struct cache_flight *flight, enum close_reason reason)
+void inflight_fail(struct cache_inflight *inflight, enum close_reason reason)
 {
-	flight_end(flight, FLIGHT_FAILED, reason);
+	inflight_end(inflight, INFLIGHT_FAILED, reason);
 }
 
-static bool is_spoiled(struct cache_flight *flight)
+static bool inflight_is_invalidated(struct cache_inflight *inflight)
 {
-	pthread_mutex_lock(&flight->shard->lock);
-	bool spoiled = flight->spoiled;
-	pthread_mutex_unlock(&flight->shard->lock);
-	return spoiled;
+	pthread_mutex_lock(&inflight->shard->lock);
+	bool invalidated = inflight->invalidated;
+	pthread_mutex_unlock(&inflight->shard->lock);
+	return invalidated;
 }
 
-static void object_store(struct cache_flight *flight, int64_t now_s)
+static void inflight_store_object(struct cache_inflight *inflight, int64_t now_s)
 {
-	struct cache_object *object = flight->object, *compact = NULL;
+	struct cache_object *object = inflight->object, *compact = NULL;
 
 	if (object->first && !object->trailers && object->length <= COMPACT_MAX_BYTES &&
 	    cache_object_compact(object, &compact) == 0)
 		object = compact;
-	if (cache_store_unless(flight->cache, object, now_s, &flight->spoiled) && !flight->loaded) {
-		cache_disk_put(flight->cache, object);
+	if (cache_store_unless(inflight->cache, object, now_s, &inflight->invalidated) && !inflight->from_disk) {
+		cache_disk_put(inflight->cache, object);
 		/* A concurrent invalidation may have dropped the record before it was queued. */
-		if (is_spoiled(flight))
-			cache_disk_drop(flight->cache, cache_item_key(&object->item));
+		if (inflight_is_invalidated(inflight))
+			cache_disk_drop(inflight->cache, cache_item_key(&object->item));
 	}
 	cache_object_unref(compact);
 }
 
-void cache_flight_land(struct cache_flight *flight, bool store, int64_t now_s)
+void inflight_finish(struct cache_inflight *inflight, bool store, int64_t now_s)
 {
-	MUST(flight->state == FLIGHT_HEAD);
-	if (store && cache_object_body(flight->object) == CACHE_BODY_WHOLE) {
-		object_store(flight, now_s);
-		unreserve(flight); /* it now counts as stored, however slow its readers are */
+	MUST(inflight->state == INFLIGHT_HEAD);
+	if (store && cache_object_body(inflight->object) == CACHE_BODY_COMPLETE) {
+		inflight_store_object(inflight, now_s);
+		inflight_unreserve(inflight); /* it now counts as stored, however slow its readers are */
 	}
-	flight_end(flight, FLIGHT_HEAD, REASON_DONE);
+	inflight_end(inflight, INFLIGHT_HEAD, REASON_DONE);
 }
 
-bool cache_flight_reserve(struct cache_flight *flight, uint64_t bytes)
+bool inflight_reserve(struct cache_inflight *inflight, uint64_t bytes)
 {
-	struct cache *cache = flight->cache;
+	struct cache *cache = inflight->cache;
 	uint64_t max = __atomic_load_n(&cache->max_reserved, __ATOMIC_RELAXED);
 
 	if (__atomic_add_fetch(&cache->reserved, bytes, __ATOMIC_RELAXED) > max) {
 		__atomic_sub_fetch(&cache->reserved, bytes, __ATOMIC_RELAXED);
 		return false;
 	}
-	flight->reserved += bytes;
+	inflight->reserved += bytes;
 	return true;
 }
 
-bool cache_flight_pause(struct cache_flight *flight, struct cache_waiter *filler)
+bool inflight_pause(struct cache_inflight *inflight, struct cache_waiter *filler)
 {
-	pthread_mutex_lock(&flight->shard->lock);
-	bool behind = flight->n_waiters < flight->n_readers;
+	pthread_mutex_lock(&inflight->shard->lock);
+	bool behind = inflight->n_waiters < inflight->n_readers;
 	if (behind) {
-		flight->filler = filler;
+		inflight->filler = filler;
 		filler->queued = true;
 	}
-	pthread_mutex_unlock(&flight->shard->lock);
+	pthread_mutex_unlock(&inflight->shard->lock);
 	return behind;
 }
 
-bool cache_flight_unpause(struct cache_flight *flight, struct cache_waiter *filler)
+bool inflight_unpause(struct cache_inflight *inflight, struct cache_waiter *filler)
 {
-	pthread_mutex_lock(&flight->shard->lock);
+	pthread_mutex_lock(&inflight->shard->lock);
 	bool queued = filler->queued;
 	filler->queued = false;
-	flight->filler = NULL;
-	pthread_mutex_unlock(&flight->shard->lock);
+	inflight->filler = NULL;
+	pthread_mutex_unlock(&inflight->shard->lock);
 	return queued;
 }
 
-uint32_t cache_flight_n_readers(struct cache_flight *flight)
+uint32_t inflight_n_readers(struct cache_inflight *inflight)
 {
-	pthread_mutex_lock(&flight->shard->lock);
-	uint32_t n = flight->n_readers;
-	pthread_mutex_unlock(&flight->shard->lock);
+	pthread_mutex_lock(&inflight->shard->lock);
+	uint32_t n = inflight->n_readers;
+	pthread_mutex_unlock(&inflight->shard->lock);
 	return n;
 }
 
-void cache_flight_outgrow(struct cache_flight *flight, struct cache_writer *writer)
+void inflight_overflow(struct cache_inflight *inflight, struct cache_writer *writer)
 {
-	pthread_mutex_lock(&flight->shard->lock);
-	flight->closed = true;
-	flight->spoiled = true;
+	pthread_mutex_lock(&inflight->shard->lock);
+	inflight->closed = true;
+	inflight->invalidated = true;
 	cache_writer_release(writer);
-	pthread_mutex_unlock(&flight->shard->lock);
+	pthread_mutex_unlock(&inflight->shard->lock);
 }
 
 /* ---- following ------------------------------------------------------------------------------- */
 
-bool cache_flight_is_loaded(struct cache_flight *flight)
+bool inflight_is_from_disk(struct cache_inflight *inflight)
 {
-	pthread_mutex_lock(&flight->shard->lock);
-	bool loaded = flight->loaded;
-	pthread_mutex_unlock(&flight->shard->lock);
-	return loaded;
+	pthread_mutex_lock(&inflight->shard->lock);
+	bool from_disk = inflight->from_disk;
+	pthread_mutex_unlock(&inflight->shard->lock);
+	return from_disk;
 }
 
-enum flight_state cache_flight_look(struct cache_flight *flight, struct cache_object **ret_object,
+enum inflight_state inflight_get_state(struct cache_inflight *inflight, struct cache_object **ret_object,
 				    enum close_reason *ret_reason)
 {
-	pthread_mutex_lock(&flight->shard->lock);
-	enum flight_state state = flight->state;
-	*ret_object = state == FLIGHT_HEAD ? cache_object_ref(flight->object) : NULL;
-	*ret_reason = flight->reason;
-	pthread_mutex_unlock(&flight->shard->lock);
+	pthread_mutex_lock(&inflight->shard->lock);
+	enum inflight_state state = inflight->state;
+	*ret_object = state == INFLIGHT_HEAD ? cache_object_ref(inflight->object) : NULL;
+	*ret_reason = inflight->reason;
+	pthread_mutex_unlock(&inflight->shard->lock);
 	return state;
 }
 
-bool cache_flight_read(struct cache_flight *flight, struct cache_reader *reader, uint64_t from,
+bool inflight_add_reader(struct cache_inflight *inflight, struct cache_reader *reader, uint64_t from,
 		       uint64_t end)
 {
-	pthread_mutex_lock(&flight->shard->lock);
-	struct cache_object *object = flight->object;
-	bool can = object && (object->first || object->bytes || object->body_of);
-	if (can) {
+	pthread_mutex_lock(&inflight->shard->lock);
+	struct cache_object *object = inflight->object;
+	bool readable = object && (object->first || object->bytes || object->body_owner);
+	if (readable) {
 		cache_reader_init(reader, object, from, end);
-		flight->n_readers++;
+		inflight->n_readers++;
 	}
-	pthread_mutex_unlock(&flight->shard->lock);
-	return can;
+	pthread_mutex_unlock(&inflight->shard->lock);
+	return readable;
 }
 
-void cache_flight_unread(struct cache_flight *flight)
+void inflight_remove_reader(struct cache_inflight *inflight)
 {
-	pthread_mutex_lock(&flight->shard->lock);
-	flight->n_readers--;
-	struct cache_waiter *filler = filler_take(flight);
-	pthread_mutex_unlock(&flight->shard->lock);
+	pthread_mutex_lock(&inflight->shard->lock);
+	inflight->n_readers--;
+	struct cache_waiter *filler = filler_dequeue(inflight);
+	pthread_mutex_unlock(&inflight->shard->lock);
 	filler_wake(filler);
 }
 
-bool cache_flight_wait(struct cache_flight *flight, struct cache_waiter *waiter,
-		       enum flight_state state, uint64_t filled)
+bool inflight_wait(struct cache_inflight *inflight, struct cache_waiter *waiter,
+		       enum inflight_state state, uint64_t filled)
 {
-	pthread_mutex_lock(&flight->shard->lock);
-	const struct cache_object *object = flight->object;
-	bool stands = flight->state == state &&
-		      (state != FLIGHT_HEAD || (cache_body_filled(object) == filled &&
+	pthread_mutex_lock(&inflight->shard->lock);
+	const struct cache_object *object = inflight->object;
+	bool unchanged = inflight->state == state &&
+		      (state != INFLIGHT_HEAD || (cache_body_filled(object) == filled &&
 						cache_object_body(object) == CACHE_BODY_FILLING));
-	if (stands) {
+	if (unchanged) {
 		waiter->queued = true;
-		TAILQ_INSERT_TAIL(&flight->waiters, waiter, link);
-		flight->n_waiters++;
+		TAILQ_INSERT_TAIL(&inflight->waiters, waiter, link);
+		inflight->n_waiters++;
 	}
-	struct cache_waiter *filler = filler_take(flight);
-	pthread_mutex_unlock(&flight->shard->lock);
+	struct cache_waiter *filler = filler_dequeue(inflight);
+	pthread_mutex_unlock(&inflight->shard->lock);
 	filler_wake(filler);
-	return stands;
+	return unchanged;
 }
 
-bool cache_flight_unwait(struct cache_flight *flight, struct cache_waiter *waiter)
+bool inflight_unwait(struct cache_inflight *inflight, struct cache_waiter *waiter)
 {
-	pthread_mutex_lock(&flight->shard->lock);
+	pthread_mutex_lock(&inflight->shard->lock);
 	bool queued = waiter->queued;
 	if (queued) {
-		TAILQ_REMOVE(&flight->waiters, waiter, link);
-		flight->n_waiters--;
+		TAILQ_REMOVE(&inflight->waiters, waiter, link);
+		inflight->n_waiters--;
 	}
 	waiter->queued = false;
-	pthread_mutex_unlock(&flight->shard->lock);
+	pthread_mutex_unlock(&inflight->shard->lock);
 	return queued;
 }

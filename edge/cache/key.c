@@ -15,31 +15,31 @@
 enum { MAX_VARY_NAMES = 32 };
 
 /* The first pass measures the text, and the second writes it into memory of that size. */
-struct writer {
+struct key_writer {
 	uint8_t *at; /* NULL in the first pass */
 	size_t len;
 };
 
-static void put(struct writer *writer, struct span bytes)
+static void key_append(struct key_writer *writer, struct span bytes)
 {
 	if (writer->at && bytes.len)
 		memcpy(writer->at + writer->len, bytes.at, bytes.len);
 	writer->len += bytes.len;
 }
 
-static void put_lower(struct writer *writer, struct span bytes)
+static void key_append_lower(struct key_writer *writer, struct span bytes)
 {
 	for (size_t i = 0; i < bytes.len; i++) {
 		uint8_t c = (uint8_t)tolower(bytes.at[i]);
-		put(writer, span_of(&c, 1));
+		key_append(writer, span_of(&c, 1));
 	}
 }
 
-typedef void (*write_fn)(struct writer *writer, const void *what);
+typedef void (*write_fn)(struct key_writer *writer, const void *what);
 
-static int text_make(write_fn write, const void *what, struct arena *arena, struct span *ret_text)
+static int key_build_text(write_fn write, const void *what, struct arena *arena, struct span *ret_text)
 {
-	struct writer writer = { 0 };
+	struct key_writer writer = { 0 };
 
 	write(&writer, what);
 	writer.at = arena_take_bytes(arena, writer.len);
@@ -54,13 +54,13 @@ static int text_make(write_fn write, const void *what, struct arena *arena, stru
 
 /* ---- the URL --------------------------------------------------------------------------------- */
 
-struct question {
+struct key_input {
 	const struct cache_key_conf *conf;
 	const struct http_head *request;
 };
 
 /* Returns ":8080", or an empty span if the port is absent or the scheme's default. */
-static struct span port_of(const struct http_head *request)
+static struct span key_port(const struct http_head *request)
 {
 	struct span authority = request->authority;
 	size_t colon = authority.len;
@@ -70,12 +70,12 @@ static struct span port_of(const struct http_head *request)
 	if (colon == 0 || colon == authority.len || authority.at[colon - 1] != ':')
 		return SPAN_NONE;
 	struct span port = span_from(authority, colon - 1);
-	bool usual = span_eq(port, span_eq(request->scheme, SPAN_LIT("https")) ? SPAN_LIT(":443")
+	bool is_default = span_eq(port, span_eq(request->scheme, SPAN_LIT("https")) ? SPAN_LIT(":443")
 									       : SPAN_LIT(":80"));
-	return usual ? SPAN_NONE : port;
+	return is_default ? SPAN_NONE : port;
 }
 
-static bool name_fits(struct span name, const char *const *patterns, size_t n)
+static bool key_name_matches(struct span name, const char *const *patterns, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
 		struct span pattern = span_str(patterns[i]);
@@ -87,188 +87,188 @@ static bool name_fits(struct span name, const char *const *patterns, size_t n)
 	return false;
 }
 
-static bool param_counts(const struct cache_key_conf *conf, struct span param)
+static bool key_includes_param(const struct cache_key_conf *conf, struct span param)
 {
 	struct span name = span_first(param, span_find(param, '='));
 
 	if (conf->n_query_only)
-		return name_fits(name, conf->query_only, conf->n_query_only);
-	return !name_fits(name, conf->query_except, conf->n_query_except);
+		return key_name_matches(name, conf->query_only, conf->n_query_only);
+	return !key_name_matches(name, conf->query_except, conf->n_query_except);
 }
 
 /* Writes '?' and the parameters that belong in the key, unchanged and in their order. */
-static void query_put(struct writer *writer, const struct question *question)
+static void key_put_query(struct key_writer *writer, const struct key_input *input)
 {
-	const struct cache_key_conf *conf = question->conf;
-	const struct http_head *request = question->request;
+	const struct cache_key_conf *conf = input->conf;
+	const struct http_head *request = input->request;
 	struct span rest = request->query, param;
 	bool any = false;
 
 	if (conf->query == CACHE_QUERY_NONE)
 		return;
 	if (request->query.len == 0 || (!conf->n_query_only && !conf->n_query_except)) {
-		put(writer, span_from(request->target, request->path.len));
+		key_append(writer, span_from(request->target, request->path.len));
 		return;
 	}
 	while (span_cut(&rest, '&', &param)) {
-		if (!param_counts(conf, param))
+		if (!key_includes_param(conf, param))
 			continue;
-		put(writer, any ? SPAN_LIT("&") : SPAN_LIT("?"));
-		put(writer, param);
+		key_append(writer, any ? SPAN_LIT("&") : SPAN_LIT("?"));
+		key_append(writer, param);
 		any = true;
 	}
 }
 
-static void authority_put(struct writer *writer, const void *what)
+static void key_put_authority(struct key_writer *writer, const void *what)
 {
 	const struct http_head *request = what;
 
-	put(writer, request->host);
-	put(writer, port_of(request));
+	key_append(writer, request->host);
+	key_append(writer, key_port(request));
 }
 
-static void url_put(struct writer *writer, const void *what)
+static void key_put_url(struct key_writer *writer, const void *what)
 {
-	const struct question *question = what;
-	const struct http_head *request = question->request;
+	const struct key_input *input = what;
+	const struct http_head *request = input->request;
 
-	if (question->conf->scheme) {
-		put(writer, request->scheme);
-		put(writer, SPAN_LIT(":"));
+	if (input->conf->scheme) {
+		key_append(writer, request->scheme);
+		key_append(writer, SPAN_LIT(":"));
 	}
-	put(writer, SPAN_LIT("//"));
-	if (question->conf->host)
-		authority_put(writer, request);
-	put(writer, request->path);
-	query_put(writer, question);
+	key_append(writer, SPAN_LIT("//"));
+	if (input->conf->host)
+		key_put_authority(writer, request);
+	key_append(writer, request->path);
+	key_put_query(writer, input);
 }
 
-static void target_put(struct writer *writer, const void *what)
+static void key_put_target(struct key_writer *writer, const void *what)
 {
-	const struct question *question = what;
+	const struct key_input *input = what;
 
-	put(writer, question->request->path);
-	query_put(writer, question);
+	key_append(writer, input->request->path);
+	key_put_query(writer, input);
 }
 
 int cache_key_authority(const struct http_head *request, struct arena *arena,
 			struct span *ret_authority)
 {
-	return err_pass(text_make(authority_put, request, arena, ret_authority));
+	return err_pass(key_build_text(key_put_authority, request, arena, ret_authority));
 }
 
 int cache_key_url(const struct cache_key_conf *conf, const struct http_head *request,
 		  struct arena *arena, struct span *ret_url)
 {
-	const struct question question = { conf, request };
+	const struct key_input input = { conf, request };
 
-	return err_pass(text_make(url_put, &question, arena, ret_url));
+	return err_pass(key_build_text(key_put_url, &input, arena, ret_url));
 }
 
 int cache_key_target(const struct cache_key_conf *conf, const struct http_head *request,
 		     struct arena *arena, struct span *ret_target)
 {
-	const struct question question = { conf, request };
+	const struct key_input input = { conf, request };
 
 	*ret_target = request->target;
 	if (conf->query == CACHE_QUERY_ALL && !conf->n_query_only && !conf->n_query_except)
 		return 0;
-	return err_pass(text_make(target_put, &question, arena, ret_target));
+	return err_pass(key_build_text(key_put_target, &input, arena, ret_target));
 }
 
 /* ---- configured headers and cookies ---------------------------------------------------------- */
 
 /* Writes all headers of that name as one list (RFC 9110 5.3), without spaces around commas. */
-static void values_put(struct writer *writer, const struct http_head *request, struct span name)
+static void key_put_values(struct key_writer *writer, const struct http_head *request, struct span name)
 {
 	bool any = false;
 
-	for (uint16_t i = 0; i < request->n_fields; i++) {
-		struct span rest = request->fields[i].value, member;
-		if (!span_ieq(request->fields[i].name, name))
+	for (uint16_t i = 0; i < request->n_headers; i++) {
+		struct span rest = request->headers[i].value, member;
+		if (!span_ieq(request->headers[i].name, name))
 			continue;
 		if (any && rest.len == 0)
 			continue;
 		if (span_find(rest, '"') < rest.len) { /* a comma may be inside quotes */
-			put(writer, any ? SPAN_LIT(",") : SPAN_NONE);
-			put(writer, rest);
+			key_append(writer, any ? SPAN_LIT(",") : SPAN_NONE);
+			key_append(writer, rest);
 			any = true;
 			continue;
 		}
 		while (span_cut(&rest, ',', &member)) {
-			put(writer, any ? SPAN_LIT(",") : SPAN_NONE);
-			put(writer, span_trim(member));
+			key_append(writer, any ? SPAN_LIT(",") : SPAN_NONE);
+			key_append(writer, span_trim(member));
 			any = true;
 		}
 	}
 }
 
-static bool has_field(const struct http_head *request, struct span name)
+static bool key_has_header(const struct http_head *request, struct span name)
 {
-	for (uint16_t i = 0; i < request->n_fields; i++) {
-		if (span_ieq(request->fields[i].name, name))
+	for (uint16_t i = 0; i < request->n_headers; i++) {
+		if (span_ieq(request->headers[i].name, name))
 			return true;
 	}
 	return false;
 }
 
-static void cookie_put(struct writer *writer, const struct http_head *request, const char *pattern)
+static void key_put_cookie(struct key_writer *writer, const struct http_head *request, const char *pattern)
 {
 	/* What a final "*" matches goes into the key with the value. */
 	size_t fixed_len = strlen(pattern) - span_ends(span_str(pattern), SPAN_LIT("*"));
 
-	for (uint16_t i = 0; i < request->n_fields; i++) {
-		struct span rest = request->fields[i].value, pair;
-		if (request->fields[i].id != HTTP_NAME_COOKIE)
+	for (uint16_t i = 0; i < request->n_headers; i++) {
+		struct span rest = request->headers[i].value, pair;
+		if (request->headers[i].id != HTTP_NAME_COOKIE)
 			continue;
 		while (span_cut(&rest, ';', &pair)) {
 			pair = span_trim(pair);
-			if (!name_fits(span_first(pair, span_find(pair, '=')), &pattern, 1))
+			if (!key_name_matches(span_first(pair, span_find(pair, '=')), &pattern, 1))
 				continue;
-			put(writer, SPAN_LIT(";"));
-			put(writer, span_from(pair, fixed_len));
+			key_append(writer, SPAN_LIT(";"));
+			key_append(writer, span_from(pair, fixed_len));
 		}
 	}
 }
 
-static void key_put(struct writer *writer, const void *what)
+static void key_put_base(struct key_writer *writer, const void *what)
 {
-	const struct question *question = what;
-	const struct cache_key_conf *conf = question->conf;
+	const struct key_input *input = what;
+	const struct cache_key_conf *conf = input->conf;
 
-	url_put(writer, what);
+	key_put_url(writer, what);
 	if (conf->method) {
-		put(writer, SPAN_LIT("\nm"));
-		put(writer, question->request->method_text);
+		key_append(writer, SPAN_LIT("\nm"));
+		key_append(writer, input->request->method_text);
 	}
 	/* The names are included, so other rules (a reload, another route) give another key. */
 	for (size_t i = 0; i < conf->n_headers; i++) {
 		struct span name = span_str(conf->headers[i]);
-		put(writer, SPAN_LIT("\nh"));
-		put_lower(writer, name);
-		if (!has_field(question->request, name))
+		key_append(writer, SPAN_LIT("\nh"));
+		key_append_lower(writer, name);
+		if (!key_has_header(input->request, name))
 			continue; /* an absent header differs from an empty one */
-		put(writer, SPAN_LIT(":"));
-		values_put(writer, question->request, name);
+		key_append(writer, SPAN_LIT(":"));
+		key_put_values(writer, input->request, name);
 	}
 	for (size_t i = 0; i < conf->n_cookies; i++) {
 		struct span name = span_str(conf->cookies[i]);
-		put(writer, SPAN_LIT("\nc"));
-		put(writer, name);
-		cookie_put(writer, question->request, conf->cookies[i]);
+		key_append(writer, SPAN_LIT("\nc"));
+		key_append(writer, name);
+		key_put_cookie(writer, input->request, conf->cookies[i]);
 	}
 }
 
 int cache_key_make(const struct cache_key_conf *conf, const struct http_head *request,
 		   struct arena *arena, struct cache_key *ret_key)
 {
-	const struct question question = { conf, request };
-	struct writer url = { 0 };
+	const struct key_input input = { conf, request };
+	struct key_writer url = { 0 };
 
-	int r = text_make(key_put, &question, arena, &ret_key->text);
+	int r = key_build_text(key_put_base, &input, arena, &ret_key->text);
 	if (r < 0)
 		return err_pass(r);
-	url_put(&url, &question);
+	key_put_url(&url, &input);
 	ret_key->url_len = (uint32_t)url.len;
 	ret_key->url_hash = purge_url_hash(span_first(ret_key->text, url.len));
 	ret_key->base_len = (uint32_t)ret_key->text.len;
@@ -281,7 +281,7 @@ int cache_key_make(const struct cache_key_conf *conf, const struct http_head *re
 /* ---- variants -------------------------------------------------------------------------------- */
 
 /* Case and spaces are insignificant in these headers (RFC 9110 12.5). */
-static bool is_preference(struct span name)
+static bool is_preference_header(struct span name)
 {
 	return span_eq(name, SPAN_LIT("accept")) || span_eq(name, SPAN_LIT("accept-language")) ||
 	       span_eq(name, SPAN_LIT("accept-charset"));
@@ -295,7 +295,7 @@ static int span_compare(struct span a, struct span b)
 }
 
 /* Returns false if the array is full. */
-static bool sorted_add(struct span *members, size_t *n, size_t max, struct span member)
+static bool vary_insert_sorted(struct span *members, size_t *n, size_t max, struct span member)
 {
 	size_t at = *n;
 
@@ -311,70 +311,70 @@ static bool sorted_add(struct span *members, size_t *n, size_t max, struct span 
 }
 
 /* Keeps the order, because some origins choose the first whatever the weights (RFC 9110 12.5.4). */
-static void preference_put(struct writer *writer, const struct http_head *request, struct span name)
+static void key_put_preference(struct key_writer *writer, const struct http_head *request, struct span name)
 {
 	bool any = false;
 
-	for (uint16_t i = 0; i < request->n_fields; i++) {
-		struct span rest = request->fields[i].value, member;
-		if (!span_ieq(request->fields[i].name, name))
+	for (uint16_t i = 0; i < request->n_headers; i++) {
+		struct span rest = request->headers[i].value, member;
+		if (!span_ieq(request->headers[i].name, name))
 			continue;
 		while (span_cut(&rest, ',', &member)) {
 			member = span_trim(member);
 			if (member.len == 0)
 				continue;
-			put(writer, any ? SPAN_LIT(",") : SPAN_NONE);
+			key_append(writer, any ? SPAN_LIT(",") : SPAN_NONE);
 			for (struct span part; span_cut(&member, ' ', &part);)
-				put_lower(writer, part);
+				key_append_lower(writer, part);
 			any = true;
 		}
 	}
 }
 
 /* Writes the set of accepted codings in a canonical form. */
-static void encodings_put(struct writer *writer, const struct http_head *request)
+static void key_put_encodings(struct key_writer *writer, const struct http_head *request)
 {
 	char text[ACCEPT_ENCODING_TEXT_BYTES];
 	struct accept_encoding accept;
 
 	accept_encoding_read(request, &accept);
-	put(writer, accept_encoding_text(&accept, HTTP_CODINGS_ALL, text));
+	key_append(writer, accept_encoding_text(&accept, HTTP_CODINGS_ALL, text));
 }
 
-struct variant {
+struct key_variant {
 	const struct cache_key *key;
 	const struct http_head *request;
 	struct span vary;
 };
 
-static void variant_put(struct writer *writer, const void *what)
+static void key_put_variant(struct key_writer *writer, const void *what)
 {
-	const struct variant *variant = what;
+	const struct key_variant *variant = what;
 	struct span rest = variant->vary, name;
 
-	put(writer, span_first(variant->key->text, variant->key->base_len));
+	key_append(writer, span_first(variant->key->text, variant->key->base_len));
 	while (span_cut(&rest, ',', &name)) {
-		put(writer, SPAN_LIT("\nv"));
-		put(writer, name);
-		if (!has_field(variant->request, name))
+		key_append(writer, SPAN_LIT("\nv"));
+		key_append(writer, name);
+		if (!key_has_header(variant->request, name))
 			continue;
-		put(writer, SPAN_LIT(":"));
+		key_append(writer, SPAN_LIT(":"));
 		if (span_eq(name, SPAN_LIT("accept-encoding")))
-			encodings_put(writer, variant->request);
-		else if (is_preference(name))
-			preference_put(writer, variant->request, name);
+			key_put_encodings(writer, variant->request);
+		else if (is_preference_header(name))
+			key_put_preference(writer, variant->request, name);
 		else
-			values_put(writer, variant->request, name);
+			key_put_values(writer, variant->request, name);
 	}
 }
 
 int cache_key_vary(const struct cache_key *key, struct span vary, const struct http_head *request,
 		   struct arena *arena, struct cache_key *ret_key)
 {
-	const struct variant variant = { key, request, vary };
+	const struct key_variant variant = { key, request, vary };
 	struct span text = SPAN_NONE;
 
-	int r = text_make(variant_put, &variant, arena, &text);
+	int r = key_build_text(key_put_variant, &variant, arena, &text);
 	if (r < 0)
 		return err_pass(r);
 	*ret_key = *key;
@@ -383,25 +383,25 @@ int cache_key_vary(const struct cache_key *key, struct span vary, const struct h
 	return 0;
 }
 
-struct addition {
+struct key_suffix {
 	struct span base, more;
 };
 
-static void addition_put(struct writer *writer, const void *what)
+static void key_put_suffix(struct key_writer *writer, const void *what)
 {
-	const struct addition *addition = what;
+	const struct key_suffix *suffix = what;
 
-	put(writer, addition->base);
-	put(writer, addition->more);
+	key_append(writer, suffix->base);
+	key_append(writer, suffix->more);
 }
 
 int cache_key_add(const struct cache_key *key, struct span more, struct arena *arena,
 		  struct cache_key *ret_key)
 {
-	const struct addition addition = { span_first(key->text, key->base_len), more };
+	const struct key_suffix suffix = { span_first(key->text, key->base_len), more };
 	struct span text = SPAN_NONE;
 
-	int r = text_make(addition_put, &addition, arena, &text);
+	int r = key_build_text(key_put_suffix, &suffix, arena, &text);
 	if (r < 0)
 		return err_pass(r);
 	*ret_key = *key;
@@ -420,13 +420,13 @@ int cache_key_slice(const struct cache_key *key, uint64_t index, struct arena *a
 	return err_pass(cache_key_add(key, span_of(text, (size_t)len), arena, ret_key));
 }
 
-struct names {
+struct vary_names {
 	struct span names[MAX_VARY_NAMES];
 	size_t n;
 	bool full;
 };
 
-static void name_add(struct names *names, struct span name, struct arena *arena)
+static void vary_add_name(struct vary_names *names, struct span name, struct arena *arena)
 {
 	uint8_t *copy = arena_take_bytes(arena, name.len);
 
@@ -437,39 +437,39 @@ static void name_add(struct names *names, struct span name, struct arena *arena)
 		if (span_eq(names->names[i], lower))
 			return;
 	}
-	names->full |= !copy || !sorted_add(names->names, &names->n, MAX_VARY_NAMES, lower);
+	names->full |= !copy || !vary_insert_sorted(names->names, &names->n, MAX_VARY_NAMES, lower);
 }
 
-static void names_add(struct names *names, struct span list, struct arena *arena)
+static void vary_add_list(struct vary_names *names, struct span list, struct arena *arena)
 {
 	struct span name;
 
 	while (span_cut(&list, ',', &name)) {
 		name = span_trim(name);
 		if (name.len)
-			name_add(names, name, arena);
+			vary_add_name(names, name, arena);
 	}
 }
 
-static void names_put(struct writer *writer, const void *what)
+static void vary_put_names(struct key_writer *writer, const void *what)
 {
-	const struct names *names = what;
+	const struct vary_names *names = what;
 
 	for (size_t i = 0; i < names->n; i++) {
-		put(writer, i ? SPAN_LIT(",") : SPAN_NONE);
-		put(writer, names->names[i]);
+		key_append(writer, i ? SPAN_LIT(",") : SPAN_NONE);
+		key_append(writer, names->names[i]);
 	}
 }
 
 int cache_vary_names(const struct http_head *response, struct span with, struct arena *arena,
 		     struct span *ret_names)
 {
-	struct names names = { .n = 0 };
+	struct vary_names names = { .n = 0 };
 
-	names_add(&names, with, arena);
-	for (uint16_t i = 0; i < response->n_fields; i++) {
-		if (response->fields[i].id == HTTP_NAME_VARY)
-			names_add(&names, response->fields[i].value, arena);
+	vary_add_list(&names, with, arena);
+	for (uint16_t i = 0; i < response->n_headers; i++) {
+		if (response->headers[i].id == HTTP_NAME_VARY)
+			vary_add_list(&names, response->headers[i].value, arena);
 	}
 	if (names.full)
 		return err_new(-ENOBUFS);
@@ -477,5 +477,5 @@ int cache_vary_names(const struct http_head *response, struct span with, struct 
 		*ret_names = SPAN_NONE;
 		return 0;
 	}
-	return err_pass(text_make(names_put, &names, arena, ret_names));
+	return err_pass(key_build_text(vary_put_names, &names, arena, ret_names));
 }

@@ -12,7 +12,7 @@
 
 enum {
 	MALLOC_BYTES = 16,       /* overhead of one allocation */
-	ONE_MAX_BYTES = 1 << 20, /* a larger body is segmented even if its length is known */
+	CONTIGUOUS_MAX_BYTES = 1 << 20, /* a larger body is segmented even if its length is known */
 };
 
 static void object_release(struct slice_owner *owner)
@@ -21,20 +21,20 @@ static void object_release(struct slice_owner *owner)
 
 	if (object->first)
 		slice_owner_unref(&object->first->owner);
-	cache_coded_unref(object->coded);
-	cache_object_unref(object->body_of);
+	cache_encoded_unref(object->encoded);
+	cache_object_unref(object->body_owner);
 	free(object->trailers);
 	free(object);
 }
 
-static uint8_t *put(uint8_t *at, const void *bytes, size_t len)
+static uint8_t *object_put_bytes(uint8_t *at, const void *bytes, size_t len)
 {
 	if (len)
 		memcpy(at, bytes, len);
 	return at + len;
 }
 
-static int trailers_copy(struct cache_object *object, const struct cache_trailers *from)
+static int object_copy_trailers(struct cache_object *object, const struct cache_trailers *from)
 {
 	size_t size = from ? sizeof(*from) + from->len : 0;
 
@@ -47,21 +47,21 @@ static int trailers_copy(struct cache_object *object, const struct cache_trailer
 	return 0;
 }
 
-static int body_borrow(struct cache_object *object, struct cache_object *from)
+static int object_share_body(struct cache_object *object, struct cache_object *from)
 {
-	if (from->body_of) /* share with the owner, so that no chains form */
-		from = from->body_of;
-	MUST(from->body == CACHE_BODY_WHOLE);
-	object->body_of = cache_object_ref(from);
+	if (from->body_owner) /* share with the owner, so that no chains form */
+		from = from->body_owner;
+	MUST(from->body == CACHE_BODY_COMPLETE);
+	object->body_owner = cache_object_ref(from);
 	object->has_length = true;
 	object->length = from->length;
 	object->filled = from->length;
 	object->bytes = from->bytes;
-	object->body = CACHE_BODY_WHOLE;
-	object->coded = __atomic_load_n(&from->coded, __ATOMIC_ACQUIRE);
-	if (object->coded)
-		slice_owner_ref(&object->coded->owner);
-	return err_pass(trailers_copy(object, from->trailers));
+	object->body = CACHE_BODY_COMPLETE;
+	object->encoded = __atomic_load_n(&from->encoded, __ATOMIC_ACQUIRE);
+	if (object->encoded)
+		slice_owner_ref(&object->encoded->owner);
+	return err_pass(object_copy_trailers(object, from->trailers));
 }
 
 static void object_init(struct cache_object *object, const struct cache_object_setup *setup,
@@ -74,43 +74,43 @@ static void object_init(struct cache_object *object, const struct cache_object_s
 			  .kind = CACHE_ITEM_OBJECT,
 			  .hash = setup->hash },
 		.url_hash = setup->url_hash,
-		.checked = setup->stamp,
-		.begun = setup->begun,
-		.born_s = setup->life.born_s,
-		.stale_at_s = setup->life.stale_at_s,
-		.says = setup->life.says,
-		.swr_s = (int32_t)MIN(setup->life.swr_s, INT32_MAX),
-		.sie_s = (int32_t)MIN(setup->life.sie_s, INT32_MAX),
+		.checked = setup->purge_seq,
+		.fetch_seq = setup->fetch_seq,
+		.generated_s = setup->expiry.generated_s,
+		.stale_at_s = setup->expiry.stale_at_s,
+		.flags = setup->expiry.flags,
+		.swr_s = (int32_t)MIN(setup->expiry.swr_s, INT32_MAX),
+		.sie_s = (int32_t)MIN(setup->expiry.sie_s, INT32_MAX),
 		.url_len = setup->url_len,
 		.head_len = (uint32_t)head_len,
 		.n_tags = setup->n_tags,
 		.status = setup->head->status,
 		.has_length = setup->has_length,
 		.length = setup->has_length ? setup->length : 0,
-		.validates = http_head_find(setup->head, HTTP_NAME_ETAG) ||
+		.has_validator = http_head_find(setup->head, HTTP_NAME_ETAG) ||
 			     http_head_find(setup->head, HTTP_NAME_LAST_MODIFIED),
 		.sets_cookie = http_head_find(setup->head, HTTP_NAME_SET_COOKIE) != NULL,
 	};
-	at = put(at, setup->tags, setup->n_tags * sizeof(uint32_t));
+	at = object_put_bytes(at, setup->tags, setup->n_tags * sizeof(uint32_t));
 	object->item.key = at;
 	object->item.key_len = (uint32_t)setup->key.len;
-	packed_write(setup->head, put(at, setup->key.at, setup->key.len));
+	packed_write(setup->head, object_put_bytes(at, setup->key.at, setup->key.len));
 }
 
 int cache_object_new(const struct cache_object_setup *setup, struct cache_object **ret_object)
 {
 	size_t head_len = packed_size(setup->head);
 	size_t data = setup->n_tags * sizeof(uint32_t) + setup->key.len + head_len;
-	bool in_one = setup->has_length && !setup->body_of && setup->length <= ONE_MAX_BYTES;
-	struct cache_object *object = malloc(sizeof(*object) + data + (in_one ? setup->length : 0));
+	bool contiguous = setup->has_length && !setup->body_owner && setup->length <= CONTIGUOUS_MAX_BYTES;
+	struct cache_object *object = malloc(sizeof(*object) + data + (contiguous ? setup->length : 0));
 
 	if (!object)
 		return err_new(-ENOMEM);
 	object_init(object, setup, head_len);
 	int r = 0;
-	if (setup->body_of) {
-		r = body_borrow(object, setup->body_of);
-	} else if (in_one) {
+	if (setup->body_owner) {
+		r = object_share_body(object, setup->body_owner);
+	} else if (contiguous) {
 		object->bytes = object->data + data;
 	} else {
 		object->first = cache_segment_new(0);
@@ -134,21 +134,21 @@ const uint32_t *cache_object_tags(const struct cache_object *object)
 	return (const uint32_t *)(const void *)object->data;
 }
 
-static size_t data_of(const struct cache_object *object)
+static size_t object_data_len(const struct cache_object *object)
 {
 	return (size_t)(object->item.key - object->data) + object->item.key_len + object->head_len;
 }
 
 uint64_t cache_object_size(const struct cache_object *object)
 {
-	uint64_t size = MALLOC_BYTES + sizeof(*object) + data_of(object);
+	uint64_t size = MALLOC_BYTES + sizeof(*object) + object_data_len(object);
 
 	if (object->trailers)
 		size += MALLOC_BYTES + sizeof(*object->trailers) + object->trailers->len;
 	/* The body's owner has usually left the index, and only this object keeps it alive. */
-	if (object->body_of)
-		return size + cache_object_size(object->body_of);
-	for (const struct cache_coded *at = __atomic_load_n(&object->coded, __ATOMIC_ACQUIRE); at;
+	if (object->body_owner)
+		return size + cache_object_size(object->body_owner);
+	for (const struct cache_encoded *at = __atomic_load_n(&object->encoded, __ATOMIC_ACQUIRE); at;
 	     at = at->next)
 		size += MALLOC_BYTES + sizeof(*at) + at->length;
 	if (!object->first)
@@ -161,7 +161,7 @@ uint64_t cache_object_size(const struct cache_object *object)
 /* Copies field by field, to skip those that other threads may be changing. */
 static void object_clone(struct cache_object *copy, const struct cache_object *object)
 {
-	size_t data = data_of(object);
+	size_t data = object_data_len(object);
 
 	*copy = (struct cache_object){
 		.item = { .owner = { .n_refs = 1, .shared = true, .release = object_release },
@@ -171,22 +171,22 @@ static void object_clone(struct cache_object *copy, const struct cache_object *o
 			  .key_len = object->item.key_len },
 		.url_hash = object->url_hash,
 		.checked = __atomic_load_n(&object->checked, __ATOMIC_ACQUIRE),
-		.begun = object->begun,
-		.born_s = object->born_s,
+		.fetch_seq = object->fetch_seq,
+		.generated_s = object->generated_s,
 		.stale_at_s = __atomic_load_n(&object->stale_at_s, __ATOMIC_RELAXED),
 		.length = object->length,
 		.filled = object->length,
 		.bytes = copy->data + data,
-		.says = object->says,
+		.flags = object->flags,
 		.swr_s = object->swr_s,
 		.sie_s = object->sie_s,
 		.url_len = object->url_len,
 		.head_len = object->head_len,
 		.n_tags = object->n_tags,
 		.status = object->status,
-		.body = CACHE_BODY_WHOLE,
+		.body = CACHE_BODY_COMPLETE,
 		.has_length = true,
-		.validates = object->validates,
+		.has_validator = object->has_validator,
 		.sets_cookie = object->sets_cookie,
 	};
 	memcpy(copy->data, object->data, data);
@@ -198,9 +198,9 @@ void cache_object_copy_body(struct cache_object *object, uint8_t *at)
 	struct chain chain = { 0 };
 
 	cache_reader_init(&reader, object, 0, UINT64_MAX);
-	while (cache_reader_take(&reader, &chain) != CACHE_READ_END || !chain_empty(&chain)) {
+	while (cache_reader_read(&reader, &chain) != CACHE_READ_END || !chain_empty(&chain)) {
 		struct span part = chain_front(&chain);
-		at = put(at, part.at, part.len);
+		at = object_put_bytes(at, part.at, part.len);
 		chain_drop(&chain, part.len);
 	}
 	cache_reader_fini(&reader);
@@ -208,9 +208,9 @@ void cache_object_copy_body(struct cache_object *object, uint8_t *at)
 
 int cache_object_compact(struct cache_object *object, struct cache_object **ret_object)
 {
-	struct cache_object *copy = malloc(sizeof(*copy) + data_of(object) + object->length);
+	struct cache_object *copy = malloc(sizeof(*copy) + object_data_len(object) + object->length);
 
-	MUST(object->body == CACHE_BODY_WHOLE && object->first && !object->trailers);
+	MUST(object->body == CACHE_BODY_COMPLETE && object->first && !object->trailers);
 	if (!copy)
 		return err_new(-ENOMEM);
 	object_clone(copy, object);
@@ -219,11 +219,11 @@ int cache_object_compact(struct cache_object *object, struct cache_object **ret_
 	return 0;
 }
 
-void cache_object_life(const struct cache_object *object, struct reuse_life *ret_life)
+void cache_object_expiry(const struct cache_object *object, struct reuse_expiry *ret_expiry)
 {
-	*ret_life = (struct reuse_life){
-		.says = object->says,
-		.born_s = object->born_s,
+	*ret_expiry = (struct reuse_expiry){
+		.flags = object->flags,
+		.generated_s = object->generated_s,
 		.stale_at_s = __atomic_load_n(&object->stale_at_s, __ATOMIC_RELAXED),
 		.swr_s = object->swr_s,
 		.sie_s = object->sie_s,
@@ -232,10 +232,10 @@ void cache_object_life(const struct cache_object *object, struct reuse_life *ret
 
 bool cache_object_is_shareable(const struct cache_object *object)
 {
-	struct reuse_life life;
+	struct reuse_expiry expiry;
 
-	cache_object_life(object, &life);
-	return reuse_is_shareable(&life);
+	cache_object_expiry(object, &expiry);
+	return reuse_is_shareable(&expiry);
 }
 
 void cache_object_expire(struct cache_object *object, int64_t now_s)

@@ -14,8 +14,8 @@
 #include "edge/cache/reuse.h"
 
 /* An entry of a store's index: an object, or a key's metadata (vary_index.c). */
-enum cache_item_kind { CACHE_ITEM_OBJECT, CACHE_ITEM_MARK };
-enum cache_item_place { CACHE_ITEM_OUT, CACHE_ITEM_QUEUED, CACHE_ITEM_GONE };
+enum cache_item_kind { CACHE_ITEM_OBJECT, CACHE_ITEM_META };
+enum cache_item_state { CACHE_ITEM_OUT, CACHE_ITEM_QUEUED, CACHE_ITEM_GONE };
 
 struct cache_item {
 	struct slice_owner owner;     /* the atomic reference count */
@@ -25,7 +25,7 @@ struct cache_item {
 	const uint8_t *key; /* in the same allocation */
 	uint32_t key_len;
 	uint8_t kind;  /* enum cache_item_kind */
-	uint8_t place; /* enum cache_item_state; under the eviction lock */
+	uint8_t state; /* enum cache_item_state; under the eviction lock */
 	bool linked;   /* under the shard's lock */
 };
 
@@ -36,7 +36,7 @@ static inline struct span cache_item_key(const struct cache_item *item)
 
 enum cache_body {
 	CACHE_BODY_FILLING,
-	CACHE_BODY_WHOLE,
+	CACHE_BODY_COMPLETE,
 	CACHE_BODY_BROKEN, /* truncated; no more bytes will arrive */
 };
 
@@ -57,16 +57,16 @@ struct cache_object {
 	struct cache_item item;
 	uint64_t url_hash;               /* hash of the key's URL part */
 	uint64_t checked;                /* purge log position up to which it was checked; atomic */
-	uint64_t begun;                  /* the sequence number of its fetch */
-	int64_t born_s;                  /* wall time at which its age was 0 */
+	uint64_t fetch_seq;                  /* the sequence number of its fetch */
+	int64_t generated_s;                  /* wall time at which its age was 0 */
 	int64_t stale_at_s;              /* a soft purge lowers it; atomic */
 	uint64_t length;                 /* of the body; valid with has_length or once complete */
 	uint64_t filled;                 /* body bytes received; atomic */
 	uint8_t *bytes;                  /* a contiguous body; NULL if segmented */
 	struct cache_segment *first;     /* a reference; NULL if contiguous */
-	struct cache_object *body_of;    /* a reference to the owner of a shared body, or NULL */
+	struct cache_object *body_owner;    /* a reference to the owner of a shared body, or NULL */
 	struct cache_trailers *trailers; /* owned; set before the body is complete; may be NULL */
-	uint32_t says;                   /* bits: 1 << enum cache_flag */
+	uint32_t flags;                   /* bits: 1 << enum cache_flag */
 	int32_t swr_s, sie_s;            /* stale-while-revalidate and stale-if-error periods */
 	uint32_t used_at_s;              /* wall time; atomic */
 	uint32_t url_len;                /* length of the key's URL part */
@@ -74,11 +74,11 @@ struct cache_object {
 	uint16_t n_tags;
 	uint16_t status;
 	uint8_t body;              /* enum cache_body; atomic */
-	uint8_t coding;            /* bits: the content codings requested so far; atomic */
+	uint8_t codings;            /* bits: the content codings requested so far; atomic */
 	bool has_length : 1;       /* bit fields, because each byte counts in every object */
-	bool validates : 1;        /* it has an ETag or Last-Modified for revalidation */
+	bool has_validator : 1;        /* it has an ETag or Last-Modified for revalidation */
 	bool sets_cookie : 1;      /* its headers include Set-Cookie */
-	struct cache_coded *coded; /* a reference to a list; the encoder thread adds; atomic */
+	struct cache_encoded *encoded; /* a reference to a list; the encoder thread adds; atomic */
 	/* Tags, key, packed headers, and the body if it is contiguous. */
 	_Alignas(uint32_t) uint8_t data[];
 };
@@ -88,15 +88,15 @@ struct cache_object_setup {
 	struct span key; /* the whole key, starting with the URL part */
 	uint32_t url_len;
 	uint64_t hash, url_hash;
-	uint64_t stamp;               /* the purge log's position when its fetch began */
-	uint64_t begun;               /* see inflight_fetch_seq() */
+	uint64_t purge_seq;               /* the purge log's position when its fetch began */
+	uint64_t fetch_seq;               /* see inflight_fetch_seq() */
 	const struct http_head *head; /* the status and the headers to store */
 	const uint32_t *tags;         /* hashes */
 	uint16_t n_tags;
-	struct reuse_life life;
+	struct reuse_expiry expiry;
 	bool has_length;
 	uint64_t length;
-	struct cache_object *body_of; /* a complete object whose body is shared, or NULL */
+	struct cache_object *body_owner; /* a complete object whose body is shared, or NULL */
 };
 
 /* The caller owns one reference. Errors: -ENOMEM. */
@@ -120,7 +120,7 @@ uint64_t cache_object_size(const struct cache_object *object);
 void cache_object_copy_body(struct cache_object *object, uint8_t *at);
 /* Makes a contiguous copy of a complete, segmented object without trailers. Errors: -ENOMEM. */
 int cache_object_compact(struct cache_object *object, struct cache_object **ret_object);
-void cache_object_life(const struct cache_object *object, struct reuse_life *ret_life);
+void cache_object_expiry(const struct cache_object *object, struct reuse_expiry *ret_expiry);
 /* See reuse_is_shareable(). */
 bool cache_object_is_shareable(const struct cache_object *object);
 /* Makes the object stale from `now_s` on, for a soft purge. */

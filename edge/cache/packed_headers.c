@@ -7,7 +7,7 @@
 #include "core/base/error.h"
 #include "edge/http/http_char.h"
 
-struct prefix {
+struct packed_prefix {
 	uint16_t id;
 	uint16_t name_len;
 	uint32_t value_len;
@@ -17,13 +17,13 @@ size_t packed_size(const struct http_head *head)
 {
 	size_t size = 0;
 
-	for (uint16_t i = 0; i < head->n_fields; i++)
-		size += sizeof(struct prefix) + head->fields[i].name.len +
-			head->fields[i].value.len;
+	for (uint16_t i = 0; i < head->n_headers; i++)
+		size += sizeof(struct packed_prefix) + head->headers[i].name.len +
+			head->headers[i].value.len;
 	return size;
 }
 
-static uint8_t *bytes_write(uint8_t *at, struct span bytes)
+static uint8_t *packed_put_bytes(uint8_t *at, struct span bytes)
 {
 	if (bytes.len)
 		memcpy(at, bytes.at, bytes.len);
@@ -32,44 +32,44 @@ static uint8_t *bytes_write(uint8_t *at, struct span bytes)
 
 void packed_write(const struct http_head *head, uint8_t *at)
 {
-	for (uint16_t i = 0; i < head->n_fields; i++) {
-		const struct http_field *field = &head->fields[i];
-		const struct prefix prefix = { field->id, (uint16_t)field->name.len,
-					       (uint32_t)field->value.len };
+	for (uint16_t i = 0; i < head->n_headers; i++) {
+		const struct http_header *header = &head->headers[i];
+		const struct packed_prefix prefix = { header->id, (uint16_t)header->name.len,
+					       (uint32_t)header->value.len };
 		memcpy(at, &prefix, sizeof(prefix));
-		at = bytes_write(at + sizeof(prefix), field->name);
-		at = bytes_write(at, field->value);
+		at = packed_put_bytes(at + sizeof(prefix), header->name);
+		at = packed_put_bytes(at, header->value);
 	}
 }
 
 /* Returns false if the input is malformed. */
-static bool field_cut(struct span *run, struct http_field *ret_field)
+static bool packed_next_header(struct span *packed, struct http_header *ret_header)
 {
-	struct prefix prefix;
+	struct packed_prefix prefix;
 
-	if (run->len < sizeof(prefix))
+	if (packed->len < sizeof(prefix))
 		return false;
-	memcpy(&prefix, run->at, sizeof(prefix));
-	*run = span_from(*run, sizeof(prefix));
-	if (prefix.id >= HTTP_N_NAMES || prefix.name_len > run->len ||
-	    prefix.value_len > run->len - prefix.name_len)
+	memcpy(&prefix, packed->at, sizeof(prefix));
+	*packed = span_from(*packed, sizeof(prefix));
+	if (prefix.id >= HTTP_N_NAMES || prefix.name_len > packed->len ||
+	    prefix.value_len > packed->len - prefix.name_len)
 		return false;
-	*ret_field = (struct http_field){
-		.name = span_first(*run, prefix.name_len),
-		.value = span_first(span_from(*run, prefix.name_len), prefix.value_len),
+	*ret_header = (struct http_header){
+		.name = span_first(*packed, prefix.name_len),
+		.value = span_first(span_from(*packed, prefix.name_len), prefix.value_len),
 		.id = prefix.id,
 	};
-	*run = span_from(*run, (size_t)prefix.name_len + prefix.value_len);
+	*packed = span_from(*packed, (size_t)prefix.name_len + prefix.value_len);
 	return true;
 }
 
-int packed_read(struct span run, struct http_head *head)
+int packed_read(struct span packed, struct http_head *head)
 {
-	while (run.len) {
-		struct http_field field;
-		if (!field_cut(&run, &field))
+	while (packed.len) {
+		struct http_header header;
+		if (!packed_next_header(&packed, &header))
 			return err_new(-EBADMSG);
-		int r = http_head_add_found(head, field);
+		int r = http_head_append(head, header);
 		if (r < 0)
 			return err_pass(r);
 	}
@@ -77,17 +77,17 @@ int packed_read(struct span run, struct http_head *head)
 }
 
 /* True if a parser could have produced the header (edge/http/message.h). */
-static bool is_normal(const struct http_field *field)
+static bool packed_header_is_valid(const struct http_header *header)
 {
-	return http_is_token(field->name) && http_all(field->value, HTTP_CHAR_VALUE) &&
-	       http_name_lookup(field->name) == (enum http_name)field->id;
+	return http_is_token(header->name) && http_all(header->value, HTTP_CHAR_VALUE) &&
+	       http_name_lookup(header->name) == (enum http_name)header->id;
 }
 
-bool packed_is_sound(struct span run)
+bool packed_is_valid(struct span packed)
 {
-	while (run.len) {
-		struct http_field field;
-		if (!field_cut(&run, &field) || !is_normal(&field))
+	while (packed.len) {
+		struct http_header header;
+		if (!packed_next_header(&packed, &header) || !packed_header_is_valid(&header))
 			return false;
 	}
 	return true;

@@ -11,7 +11,7 @@ size_t packed_size(const struct http_head *head);
 /* Writes packed_size() bytes. */
 void packed_write(const struct http_head *head, uint8_t *at);
 /* Validates untrusted bytes. Invalid ones must not be read: a value could hold a line break. */
-bool packed_is_sound(struct span run);
+bool packed_is_valid(struct span packed);
 /* Appends the headers to `head`, which borrows their names and values from the input. Errors:
  * -ENOBUFS; -EBADMSG if the input is malformed. */
-int packed_read(struct span run, struct http_head *head);
+int packed_read(struct span packed, struct http_head *head);

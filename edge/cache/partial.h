@@ -10,7 +10,7 @@
 struct cache_part {
 	/* Identifies the representation by its length and its strong ETag, or else its
 	 * Last-Modified. 0 if it has no strong validator. */
-	uint64_t of;
+	uint64_t version;
 	uint64_t first, end; /* the byte range [first, end) */
 	uint64_t complete;   /* the representation's length */
 };

@@ -19,9 +19,9 @@ const char *const purge_kind_names[PURGE_N_KINDS] = {
 
 #define PURGE_LOG_KIND OBJ_KIND('p', 'r', 'g', 'l')
 
-struct record {
+struct purge_record {
 	enum purge_kind kind;
-	enum purge_how how;
+	enum purge_mode mode;
 	uint64_t number;
 	uint64_t hash; /* of the URL or the tag */
 	uint8_t *text; /* owned */
@@ -34,7 +34,7 @@ struct purge_log {
 	pthread_rwlock_t lock;
 	struct purge_sources sources; /* not locked */
 	size_t n; /* records ever added; the newest is at (n - 1) % PURGE_LOG_SIZE */
-	struct record records[PURGE_KEPT]; /* ordered by number, with gaps */
+	struct purge_record records[PURGE_LOG_SIZE]; /* ordered by number, with gaps */
 };
 
 uint64_t purge_url_hash(struct span url)
@@ -63,7 +63,7 @@ void purge_log_free(struct purge_log *log)
 {
 	if (!log)
 		return;
-	for (size_t i = 0; i < PURGE_KEPT; i++)
+	for (size_t i = 0; i < PURGE_LOG_SIZE; i++)
 		free(log->records[i].text);
 	purge_sources_fini(&log->sources);
 	pthread_rwlock_destroy(&log->lock);
@@ -80,9 +80,9 @@ struct purge_sources *purge_log_sources(struct purge_log *log)
 	return &log->sources;
 }
 
-static int record_make(const struct purge *purge, struct record *record)
+static int purge_record_init(const struct purge *purge, struct purge_record *record)
 {
-	*record = (struct record){ .kind = purge->kind, .how = purge->how };
+	*record = (struct purge_record){ .kind = purge->kind, .mode = purge->mode };
 	if (purge->text.len > PURGE_MAX_BYTES)
 		return err_new(-EMSGSIZE);
 	record->text = malloc(purge->text.len + 1);
@@ -99,11 +99,11 @@ static int record_make(const struct purge *purge, struct record *record)
 }
 
 /* A `number` of 0 assigns the next one. */
-static int record_add(struct purge_log *log, const struct purge *purge, uint64_t number,
+static int purge_record_add(struct purge_log *log, const struct purge *purge, uint64_t number,
 		      uint64_t *ret_number)
 {
-	struct record record;
-	int r = record_make(purge, &record);
+	struct purge_record record;
+	int r = purge_record_init(purge, &record);
 
 	MUST(log->kind == PURGE_LOG_KIND);
 	if (r < 0)
@@ -111,9 +111,9 @@ static int record_add(struct purge_log *log, const struct purge *purge, uint64_t
 	pthread_rwlock_wrlock(&log->lock);
 	record.number = number ? number : log->newest + 1;
 	MUST(record.number > log->newest);
-	struct record *place = &log->records[log->n++ % PURGE_KEPT];
-	free(place->text);
-	*place = record;
+	struct purge_record *slot = &log->records[log->n++ % PURGE_LOG_SIZE];
+	free(slot->text);
+	*slot = record;
 	__atomic_store_n(&log->newest, record.number, __ATOMIC_RELEASE);
 	pthread_rwlock_unlock(&log->lock);
 	*ret_number = record.number;
@@ -122,34 +122,34 @@ static int record_add(struct purge_log *log, const struct purge *purge, uint64_t
 
 int purge_add(struct purge_log *log, const struct purge *purge, uint64_t *ret_number)
 {
-	return err_pass(record_add(log, purge, 0, ret_number));
+	return err_pass(purge_record_add(log, purge, 0, ret_number));
 }
 
 int purge_restore(struct purge_log *log, const struct purge *purge, uint64_t number)
 {
-	uint64_t given;
+	uint64_t assigned;
 
 	if (number <= log->newest)
 		return 0; /* a duplicate in the file */
-	return err_pass(record_add(log, purge, number, &given));
+	return err_pass(purge_record_add(log, purge, number, &assigned));
 }
 
 size_t purge_each(const struct purge_log *log,
 		  void (*fn)(struct buf *out, const struct purge *purge, uint64_t number),
 		  struct buf *out)
 {
-	size_t n = MIN(log->n, PURGE_KEPT);
+	size_t n = MIN(log->n, PURGE_LOG_SIZE);
 
 	for (size_t i = log->n - n; i < log->n; i++) {
-		const struct record *record = &log->records[i % PURGE_KEPT];
-		const struct purge purge = { record->kind, record->how,
+		const struct purge_record *record = &log->records[i % PURGE_LOG_SIZE];
+		const struct purge purge = { record->kind, record->mode,
 					     span_of(record->text, record->len) };
 		fn(out, &purge, record->number);
 	}
 	return n;
 }
 
-static bool has_tag(const struct purge_subject *subject, uint64_t hash)
+static bool purge_has_tag(const struct purge_subject *subject, uint64_t hash)
 {
 	for (size_t i = 0; i < subject->n_tags; i++) {
 		if (subject->tags[i] == hash)
@@ -158,7 +158,7 @@ static bool has_tag(const struct purge_subject *subject, uint64_t hash)
 	return subject->tags_unknown;
 }
 
-static bool is_meant(const struct record *record, const struct purge_subject *subject)
+static bool purge_matches(const struct purge_record *record, const struct purge_subject *subject)
 {
 	switch (record->kind) {
 	case PURGE_URL:
@@ -166,44 +166,44 @@ static bool is_meant(const struct record *record, const struct purge_subject *su
 	case PURGE_PREFIX:
 		return span_starts(subject->url, span_of(record->text, record->len));
 	case PURGE_TAG:
-		return has_tag(subject, record->hash);
+		return purge_has_tag(subject, record->hash);
 	case PURGE_ALL:
 		return true;
 	}
 	UNREACHABLE();
 }
 
-static enum purge_verdict verdict_of(enum purge_how how)
+static enum purge_verdict purge_mode_verdict(enum purge_mode mode)
 {
-	switch (how) {
-	case PURGE_GONE:
+	switch (mode) {
+	case PURGE_MODE_DELETE:
 		return PURGE_HARD;
-	case PURGE_STALE:
+	case PURGE_MODE_STALE:
 		return PURGE_SOFT;
-	case PURGE_DOUBTED:
-		return PURGE_DOUBT;
+	case PURGE_MODE_REVALIDATE:
+		return PURGE_REVALIDATE;
 	}
 	UNREACHABLE();
 }
 
-enum purge_verdict purge_judge(struct purge_log *log, const struct purge_subject *subject,
+enum purge_verdict purge_check(struct purge_log *log, const struct purge_subject *subject,
 			       uint64_t after, uint64_t *ret_position)
 {
-	enum purge_verdict verdict = PURGE_SPARED;
+	enum purge_verdict verdict = PURGE_NO_MATCH;
 
 	MUST(log->kind == PURGE_LOG_KIND);
 	pthread_rwlock_rdlock(&log->lock);
 	*ret_position = log->newest;
-	size_t n = MIN(log->n, PURGE_KEPT);
-	if (log->n > PURGE_KEPT && after < log->records[log->n % PURGE_KEPT].number - 1)
-		verdict = PURGE_DOUBT; /* an overwritten purge may have matched */
+	size_t n = MIN(log->n, PURGE_LOG_SIZE);
+	if (log->n > PURGE_LOG_SIZE && after < log->records[log->n % PURGE_LOG_SIZE].number - 1)
+		verdict = PURGE_REVALIDATE; /* an overwritten purge may have matched */
 	/* Newest first, because usually few records follow `after`. */
 	for (size_t i = 0; i < n && verdict != PURGE_HARD; i++) {
-		const struct record *record = &log->records[(log->n - 1 - i) % PURGE_KEPT];
+		const struct purge_record *record = &log->records[(log->n - 1 - i) % PURGE_LOG_SIZE];
 		if (record->number <= after)
 			break;
-		if (is_meant(record, subject))
-			verdict = MAX(verdict, verdict_of(record->how));
+		if (purge_matches(record, subject))
+			verdict = MAX(verdict, purge_mode_verdict(record->mode));
 	}
 	pthread_rwlock_unlock(&log->lock);
 	return verdict;

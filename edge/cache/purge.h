@@ -12,7 +12,7 @@
 
 #include "edge/cache/purge_sources.h"
 
-enum { PURGE_KEPT = 4096, PURGE_MAX_BYTES = 4096 };
+enum { PURGE_LOG_SIZE = 4096, PURGE_MAX_BYTES = 4096 };
 
 enum purge_kind {
 	PURGE_URL,    /* one URL, with all its variants */
@@ -23,20 +23,20 @@ enum purge_kind {
 #define PURGE_N_KINDS (PURGE_ALL + 1)
 
 enum purge_verdict {
-	PURGE_SPARED,
+	PURGE_NO_MATCH,
 	PURGE_SOFT,  /* the object is stale from now on */
-	PURGE_DOUBT, /* it must be revalidated, and is never served stale */
+	PURGE_REVALIDATE, /* it must be revalidated, and is never served stale */
 	PURGE_HARD,  /* it is deleted */
 };
 /* The effect on matching objects. */
-enum purge_how { PURGE_GONE, PURGE_STALE, PURGE_DOUBTED };
+enum purge_mode { PURGE_MODE_DELETE, PURGE_MODE_STALE, PURGE_MODE_REVALIDATE };
 
 /* "url", "prefix", "tag" and "all", as operators see them. */
 extern const char *const purge_kind_names[PURGE_N_KINDS];
 
 struct purge {
 	enum purge_kind kind;
-	enum purge_how how;
+	enum purge_mode mode;
 	struct span text; /* a URL or prefix as it appears in keys, or a tag */
 };
 
@@ -66,7 +66,7 @@ size_t purge_each(const struct purge_log *log,
 /* Returns the senders of numbered purges. Only the one purging thread may use them. */
 struct purge_sources *purge_log_sources(struct purge_log *log);
 /* Checks the subject against the purges after `after`, up to the returned position. */
-enum purge_verdict purge_judge(struct purge_log *log, const struct purge_subject *subject,
+enum purge_verdict purge_check(struct purge_log *log, const struct purge_subject *subject,
 			       uint64_t after, uint64_t *ret_position);
 
 uint64_t purge_url_hash(struct span url);

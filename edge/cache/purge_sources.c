@@ -13,7 +13,7 @@ void purge_sources_fini(struct purge_sources *sources)
 	*sources = (struct purge_sources){ .n = 0 };
 }
 
-static struct purge_source *find(const struct purge_sources *sources, struct span name)
+static struct purge_source *purge_source_find(const struct purge_sources *sources, struct span name)
 {
 	for (size_t i = 0; i < sources->n; i++) {
 		if (span_eq(span_str(sources->at[i].name), name))
@@ -24,22 +24,22 @@ static struct purge_source *find(const struct purge_sources *sources, struct spa
 
 uint64_t purge_sources_number(const struct purge_sources *sources, struct span name)
 {
-	const struct purge_source *source = find(sources, name);
+	const struct purge_source *source = purge_source_find(sources, name);
 
 	return source ? source->number : 0;
 }
 
-enum purge_turn purge_sources_turn(const struct purge_sources *sources, struct span name,
+enum purge_order purge_sources_check(const struct purge_sources *sources, struct span name,
 				   uint64_t number, uint64_t after)
 {
 	uint64_t last = purge_sources_number(sources, name);
 
 	if (number <= last)
-		return PURGE_TURN_KNOWN;
-	return last >= after ? PURGE_TURN_NEXT : PURGE_TURN_GAP;
+		return PURGE_ORDER_DUPLICATE;
+	return last >= after ? PURGE_ORDER_NEXT : PURGE_ORDER_GAP;
 }
 
-static struct purge_source *oldest_member(struct purge_sources *sources)
+static struct purge_source *oldest_member_source(struct purge_sources *sources)
 {
 	struct purge_source *oldest = NULL;
 
@@ -53,10 +53,10 @@ static struct purge_source *oldest_member(struct purge_sources *sources)
 }
 
 /* Returns NULL if the table is full or memory is short. */
-static struct purge_source *place_make(struct purge_sources *sources)
+static struct purge_source *purge_source_alloc(struct purge_sources *sources)
 {
 	if (sources->n == PURGE_SOURCES_MAX)
-		return oldest_member(sources);
+		return oldest_member_source(sources);
 	struct purge_source *at =
 		reallocarray(sources->at, sources->n + 1, sizeof(struct purge_source));
 	if (!at)
@@ -65,9 +65,9 @@ static struct purge_source *place_make(struct purge_sources *sources)
 	return &at[sources->n++];
 }
 
-int purge_sources_hear(struct purge_sources *sources, struct span name, uint64_t number)
+int purge_sources_update(struct purge_sources *sources, struct span name, uint64_t number)
 {
-	struct purge_source *source = find(sources, name);
+	struct purge_source *source = purge_source_find(sources, name);
 
 	if (source) {
 		source->number = MAX(source->number, number);
@@ -75,7 +75,7 @@ int purge_sources_hear(struct purge_sources *sources, struct span name, uint64_t
 	}
 	if (name.len == 0 || name.len > PURGE_SOURCE_BYTES || memchr(name.at, '\0', name.len))
 		return err_new(-EINVAL);
-	source = place_make(sources);
+	source = purge_source_alloc(sources);
 	if (!source)
 		return err_new(sources->n == PURGE_SOURCES_MAX ? -ENOBUFS : -ENOMEM);
 	*source = (struct purge_source){ .number = number };

@@ -26,18 +26,18 @@ struct purge_sources {
 	size_t n;
 };
 
-enum purge_turn {
-	PURGE_TURN_NEXT,  /* the purge must be applied */
-	PURGE_TURN_KNOWN, /* it was already applied */
-	PURGE_TURN_GAP,   /* an earlier one is missing */
+enum purge_order {
+	PURGE_ORDER_NEXT,  /* the purge must be applied */
+	PURGE_ORDER_DUPLICATE, /* it was already applied */
+	PURGE_ORDER_GAP,   /* an earlier one is missing */
 };
 
 void purge_sources_fini(struct purge_sources *sources);
 /* 0: unknown */
 uint64_t purge_sources_number(const struct purge_sources *sources, struct span name);
 /* `after` is the number of the sender's previous purge, because numbers may jump. */
-enum purge_turn purge_sources_turn(const struct purge_sources *sources, struct span name,
+enum purge_order purge_sources_check(const struct purge_sources *sources, struct span name,
 				   uint64_t number, uint64_t after);
 /* Records that all purges up to `number` are applied. Errors: -EINVAL for an invalid name; -ENOBUFS
  * if there are too many senders; -ENOMEM. */
-int purge_sources_hear(struct purge_sources *sources, struct span name, uint64_t number);
+int purge_sources_update(struct purge_sources *sources, struct span name, uint64_t number);

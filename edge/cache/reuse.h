@@ -10,18 +10,18 @@
 enum reuse {
 	REUSE_FRESH,
 	REUSE_STALE, /* serve it, and revalidate in the background (stale-while-revalidate) */
-	REUSE_ASK,   /* revalidate it with the origin first */
+	REUSE_REVALIDATE,   /* revalidate it with the origin first */
 };
 
 /* A bit of reuse_expiry.flags, stored on disk: see reuse_is_never_fresh(). */
 #define REUSE_NEVER_FRESH (1u << 31)
 
 /* When a response expires, in wall time. Calculated when it is received. */
-struct reuse_life {
-	int64_t born_s;       /* when its age was 0 */
+struct reuse_expiry {
+	int64_t generated_s;       /* when its age was 0 */
 	int64_t stale_at_s;   /* it is fresh before this time */
 	int64_t swr_s, sie_s; /* stale-while-revalidate and stale-if-error periods */
-	uint32_t says;        /* restrictions, as bits: 1 << enum cache_flag */
+	uint32_t flags;        /* restrictions, as bits: 1 << enum cache_flag */
 };
 
 /* The configured stale periods, for a response that neither sets nor forbids them. */
@@ -35,24 +35,24 @@ struct reuse_grace {
 bool reuse_is_never_fresh(const struct freshness *fresh, int64_t lifetime_s, int64_t now_s);
 /* True if there is or was a time at which any client could get the response without a request of
  * its own to the origin. */
-bool reuse_is_shareable(const struct reuse_life *life);
+bool reuse_is_shareable(const struct reuse_expiry *expiry);
 /* Corrects the expiry from a disk record that predates REUSE_NEVER_FRESH, whose `sie_s` may be the
  * default. `sie_is_configured`: the route sets `stale_if_error`. */
-void reuse_life_restore(struct reuse_life *life, const struct http_head *response,
+void reuse_expiry_restore(struct reuse_expiry *expiry, const struct http_head *response,
 			bool sie_is_configured);
 
 /* Calculates the expiry of a response that was requested at `sent_at_s` and received now. */
-void reuse_life_make(const struct freshness *fresh, int64_t lifetime_s,
-		     const struct reuse_grace *grace, int64_t asked_at_s, int64_t now_s,
-		     struct reuse_life *ret_life);
+void reuse_expiry_init(const struct freshness *fresh, int64_t lifetime_s,
+		     const struct reuse_grace *grace, int64_t sent_at_s, int64_t now_s,
+		     struct reuse_expiry *ret_expiry);
 /* Never negative, even if the clock was set back. */
-int64_t reuse_age_s(const struct reuse_life *life, int64_t now_s);
+int64_t reuse_age_s(const struct reuse_expiry *expiry, int64_t now_s);
 
 /* `request` is the request's Cache-Control, or NULL if the configuration ignores it. */
-enum reuse reuse_judge(const struct reuse_life *life, int64_t now_s,
+enum reuse reuse_check(const struct reuse_expiry *expiry, int64_t now_s,
 		       const struct cache_control *request);
 /* True if the response may be served stale after an origin error (RFC 5861 4, RFC 9111 4.2.4). */
-bool reuse_after_failure(const struct reuse_life *life, int64_t now_s,
+bool reuse_after_failure(const struct reuse_expiry *expiry, int64_t now_s,
 			 const struct cache_control *request);
 /* Parses the request's Cache-Control, or its Pragma if it has none (RFC 9111 5.4). */
 void reuse_read_request(const struct http_head *request, struct cache_control *ret_control);

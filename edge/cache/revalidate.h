@@ -8,15 +8,15 @@
 #include "edge/http/message.h"
 
 /* Returns false if the 304 has a strong ETag other than the stored one. */
-bool freshen_is_of(const struct http_head *news, const struct http_head *stored);
+bool revalidate_matches(const struct http_head *update, const struct http_head *stored);
 /* True if the 304's ETag or Last-Modified differs from a stored slice's. Slices need this stricter
  * check: some origins compare dates by order, and weak ETags do not identify bytes. */
-bool freshen_is_of_other(const struct http_head *news, const struct http_head *stored);
+bool revalidate_part_differs(const struct http_head *update, const struct http_head *stored);
 /* Does the 304 carry an ETag other than the stored one, by weak comparison? */
-bool freshen_has_other_tag(const struct http_head *news, const struct http_head *stored);
+bool revalidate_etag_differs(const struct http_head *update, const struct http_head *stored);
 /* Adds If-None-Match and If-Modified-Since to a request. For a slice with a date, a weak ETag is
  * omitted. Errors: -ENOBUFS. */
-int freshen_ask(const struct http_head *stored, struct http_head *request);
+int revalidate_add_conditions(const struct http_head *stored, struct http_head *request);
 /* Returns the stored headers, updated with those of the 304. Errors: -ENOBUFS. */
-int freshen_head(const struct http_head *stored, const struct http_head *news, struct arena *arena,
+int revalidate_merge(const struct http_head *stored, const struct http_head *update, struct arena *arena,
 		 struct http_head *ret_head);

@@ -60,17 +60,17 @@ const struct cache_rules_conf *cache_rules_conf(const struct cache_rules *rules)
 struct cache *cache_rules_store(const struct cache_rules *rules);
 
 /* `info` supplies the request's variables. */
-bool cache_rules_bypass(const struct cache_rules *rules, void *facts, struct arena *arena);
-bool cache_rules_no_store(const struct cache_rules *rules, void *facts, struct arena *arena);
+bool cache_rules_bypass(const struct cache_rules *rules, void *info, struct arena *arena);
+bool cache_rules_no_store(const struct cache_rules *rules, void *info, struct arena *arena);
 
 bool cache_rules_ignore(const struct cache_rules *rules, struct span name);
 /* True if the status is an error of one request, which the next request need not share. */
-bool cache_rules_is_of_request(uint16_t status);
+bool cache_rules_is_request_error(uint16_t status);
 /* Decides whether the response may be stored, and calculates its expiry. `sent_at_s` is the time of
  * the origin request. */
-enum storable cache_rules_judge(const struct cache_rules *rules, const struct http_head *request,
-				const struct http_head *response, int64_t asked_at_s, int64_t now_s,
-				struct reuse_life *ret_life);
+enum storable cache_rules_evaluate(const struct cache_rules *rules, const struct http_head *request,
+				const struct http_head *response, int64_t sent_at_s, int64_t now_s,
+				struct reuse_expiry *ret_expiry);
 
 /* When a hit-for-pass mark that is made now expires. It lasts at least as long as `pass`. */
 int64_t cache_rules_pass_until_s(const struct cache_rules *rules, int64_t now_s);
@@ -80,7 +80,7 @@ bool cache_rules_share_cookies(const struct cache_rules *rules);
 
 /* What cache_rules_strip() has removed from a response. */
 struct cache_stripped {
-	struct http_head own; /* headers only for the client that caused the fetch */
+	struct http_head unshared; /* headers only for the client that caused the fetch */
 	uint32_t *tags;       /* hashes of its surrogate keys; in the arena */
 	uint16_t n_tags;
 };

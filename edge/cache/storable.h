@@ -17,20 +17,20 @@
 	X(STORABLE_NOT_AUTHORIZED, "authorization") /* RFC 9111 3.5 */ \
 	X(STORABLE_NOT_VARY,      "vary")          /* Vary: * */ \
 	X(STORABLE_NOT_COOKIE,    "set-cookie")    /* RFC 9111 7.3 */ \
-	X(STORABLE_NOT_SAID,      "unsaid")        /* nothing allows storing it */ \
-	X(STORABLE_NOT_WISHED,    "request-no-store") /* only the request forbids it (RFC 9111 5.2.1.5) */
+	X(STORABLE_NOT_ALLOWED,   "unsaid")        /* nothing allows storing it */ \
+	X(STORABLE_NOT_REQUEST,   "request-no-store") /* only the request forbids it (RFC 9111 5.2.1.5) */
 /* clang-format on */
 enum storable {
 #define X(ID, word) ID,
 	STORABLE_VERDICTS(X)
 #undef X
 };
-const char *storable_word(enum storable verdict);
+const char *storable_name(enum storable verdict);
 
 /* May the response to a request with credentials be shared (RFC 9111 3.5)? */
 bool storable_with_credentials(const struct freshness *fresh);
 
 /* `request` is the request as received, with its Cache-Control; `fresh` describes the response. The
  * store checks the body's size and completeness. */
-enum storable storable(const struct http_head *request, const struct http_head *response,
+enum storable storable_check(const struct http_head *request, const struct http_head *response,
 		       const struct freshness *fresh);

@@ -12,42 +12,42 @@
 #include "edge/cache/store_priv.h"
 
 enum {
-	USUAL_BYTES = 4096, /* assumed object size, for sizing the index */
+	TYPICAL_OBJECT_BYTES = 4096, /* assumed object size, for sizing the index */
 	MIN_BUCKETS = 64,
 	SWEEP_BUCKETS = 512,
-	MOMENTS_PER_S_BITS = 20, /* keeps the sequence numbers of different runs apart */
+	SEQS_PER_S_BITS = 20, /* keeps the sequence numbers of different runs apart */
 	GENERATION_BYTES = 32,   /* maximum length of a generation's text */
 };
 
-uint64_t cache_moment(struct cache *cache)
+uint64_t cache_next_seq(struct cache *cache)
 {
-	return __atomic_add_fetch(&cache->moment, 1, __ATOMIC_RELAXED);
+	return __atomic_add_fetch(&cache->last_seq, 1, __ATOMIC_RELAXED);
 }
 
 /* One URL can have many keys, for its slices and for the configured headers and cookies.
  * Invalidation does not search for them. It records a sequence number, and objects from earlier
  * fetches are no longer served. The numbers are in a fixed table indexed by the URL's hash: a
  * collision costs one extra fetch, and no URL is ever forgotten. The disk also records them. */
-static uint64_t *place_of(const struct cache *cache, uint64_t url_hash)
+static uint64_t *invalidation_slot(const struct cache *cache, uint64_t url_hash)
 {
-	return &cache->untrue[url_hash & (CACHE_UNTRUE_SLOTS - 1)];
+	return &cache->invalidated[url_hash & (CACHE_INVALIDATED_SLOTS - 1)];
 }
 
 /* True if the object's URL was invalidated after its fetch began. */
-static bool cache_is_untrue(const struct cache *cache, const struct cache_object *object)
+static bool object_is_invalidated(const struct cache *cache, const struct cache_object *object)
 {
 	/* An object whose key is only the URL was dropped directly. */
 	if (object->item.key_len == object->url_len)
 		return false;
-	return __atomic_load_n(place_of(cache, object->url_hash), __ATOMIC_ACQUIRE) > object->begun;
+	return __atomic_load_n(invalidation_slot(cache, object->url_hash), __ATOMIC_ACQUIRE) > object->fetch_seq;
 }
 
 void cache_invalidate_parts(struct cache *cache, const struct cache_key *key)
 {
-	uint64_t moment = cache_moment(cache);
+	uint64_t seq = cache_next_seq(cache);
 
-	__atomic_store_n(place_of(cache, key->url_hash), moment, __ATOMIC_RELEASE);
-	cache_disk_put_untrue(cache, span_first(key->text, key->url_len), moment);
+	__atomic_store_n(invalidation_slot(cache, key->url_hash), seq, __ATOMIC_RELEASE);
+	cache_disk_invalidate(cache, span_first(key->text, key->url_len), seq);
 }
 
 /* ---- lookup ---------------------------------------------------------------------------------- */
@@ -60,19 +60,19 @@ int cache_vary(struct cache *cache, const struct cache_key *key, struct arena *a
 
 	*ret_vary = SPAN_NONE;
 	pthread_mutex_lock(&shard->lock);
-	struct cache_mark *mark =
-		cache_mark_of(cache_index_find(cache, shard, CACHE_ITEM_MARK, key->base_hash,
+	struct cache_meta *meta =
+		cache_meta_of(cache_index_find(cache, shard, CACHE_ITEM_META, key->base_hash,
 					       span_first(key->text, key->base_len)));
-	if (mark && mark->vary_len) {
-		evict_touch(&mark->item.evict);
-		*ret_vary = arena_copy(arena, cache_mark_vary(mark));
+	if (meta && meta->vary_len) {
+		evict_touch(&meta->item.evict);
+		*ret_vary = arena_copy(arena, cache_meta_vary(meta));
 		r = ret_vary->at ? 0 : err_new(-ENOBUFS);
 	}
 	pthread_mutex_unlock(&shard->lock);
 	return r;
 }
 
-int cache_narrow(struct cache *cache, struct cache_key *key, const struct http_head *request,
+int cache_select_variant(struct cache *cache, struct cache_key *key, const struct http_head *request,
 		 struct arena *arena)
 {
 	struct span vary;
@@ -97,7 +97,7 @@ int cache_vary_extend(struct cache *cache, const struct cache_key *key,
 		return err_new(-ENOBUFS);
 	if (names.len && !span_starts(names, SPAN_LIT("#"))) {
 		names = span_str(arena_printf(arena, "#%llu,%.*s",
-					      (unsigned long long)cache_moment(cache),
+					      (unsigned long long)cache_next_seq(cache),
 					      SPAN_FMT(names)));
 		if (!names.at)
 			return err_new(-ENOBUFS);
@@ -107,7 +107,7 @@ int cache_vary_extend(struct cache *cache, const struct cache_key *key,
 }
 
 /* Finds the object and metadata of exactly this key. Returns true if its responses vary. */
-static bool look(struct cache *cache, const struct cache_key *key, int64_t now_s,
+static bool cache_find_exact(struct cache *cache, const struct cache_key *key, int64_t now_s,
 		 struct cache_found *found)
 {
 	struct cache_shard *shard = cache_shard_of(cache, key->url_hash);
@@ -118,12 +118,12 @@ static bool look(struct cache *cache, const struct cache_key *key, int64_t now_s
 	LIST_FOREACH (item, cache_bucket_of(cache, shard, key->hash), chain) {
 		if (item->hash != key->hash || !span_eq(cache_item_key(item), key->text))
 			continue;
-		if (item->kind == CACHE_ITEM_MARK) {
-			const struct cache_mark *mark = cache_mark_of(item);
-			varies |= mark->vary_len > 0;
-			found->pass |= mark->pass_until_s > now_s;
+		if (item->kind == CACHE_ITEM_META) {
+			const struct cache_meta *meta = cache_meta_of(item);
+			varies |= meta->vary_len > 0;
+			found->pass |= meta->pass_until_s > now_s;
 			if (key->text.len == key->base_len)
-				found->slices = mark->slices;
+				found->slices = meta->slices;
 		} else {
 			found->object = cache_object_ref(cache_object_of(item));
 		}
@@ -133,7 +133,7 @@ static bool look(struct cache *cache, const struct cache_key *key, int64_t now_s
 }
 
 /* Skips needless writes to a cache line that all workers read. */
-static void touch(struct cache_object *object, int64_t now_s)
+static void object_touch(struct cache_object *object, int64_t now_s)
 {
 	evict_touch(&object->item.evict);
 	if (__atomic_load_n(&object->used_at_s, __ATOMIC_RELAXED) != (uint32_t)now_s)
@@ -152,31 +152,31 @@ static void object_drop(struct cache *cache, struct cache_object *object)
 	cache_drop(cache, &dropped);
 }
 
-void cache_forget(struct cache *cache, struct cache_object *object)
+void cache_remove(struct cache *cache, struct cache_object *object)
 {
 	cache_disk_drop(cache, cache_item_key(&object->item));
 	object_drop(cache, object);
 }
 
-enum purge_verdict cache_judge(struct cache *cache, struct cache_object *object, int64_t now_s)
+enum purge_verdict cache_check_purges(struct cache *cache, struct cache_object *object, int64_t now_s)
 {
 	/* Acquire: a thread that sees a soft purge as checked also sees the new `stale_at_s`. */
 	uint64_t checked = __atomic_load_n(&object->checked, __ATOMIC_ACQUIRE), position;
 
-	if (cache_is_untrue(cache, object))
+	if (object_is_invalidated(cache, object))
 		return PURGE_HARD;
 	if (checked >= purge_position(cache->purges))
-		return PURGE_SPARED;
+		return PURGE_NO_MATCH;
 	const struct purge_subject subject = {
 		.url = span_of(object->item.key, object->url_len),
 		.url_hash = object->url_hash,
 		.tags = cache_object_tags(object),
 		.n_tags = object->n_tags,
 	};
-	enum purge_verdict verdict = purge_judge(cache->purges, &subject, checked, &position);
+	enum purge_verdict verdict = purge_check(cache->purges, &subject, checked, &position);
 	if (verdict == PURGE_SOFT)
 		cache_object_expire(object, now_s);
-	else if (verdict == PURGE_DOUBT)
+	else if (verdict == PURGE_REVALIDATE)
 		cache_object_expire(object, 0); /* beyond any period of serving stale */
 	if (verdict != PURGE_HARD)
 		__atomic_store_n(&object->checked, position, __ATOMIC_RELEASE);
@@ -189,44 +189,44 @@ int cache_find(struct cache *cache, struct cache_key *key, const struct http_hea
 	struct cache_found *found = ret_found;
 
 	*found = (struct cache_found){ .pass = false };
-	if (look(cache, key, now_s, found)) {
+	if (cache_find_exact(cache, key, now_s, found)) {
 		cache_object_unref(TAKE(found->object)); /* stored before the URL varied */
 		found->pass = false;
-		int r = cache_narrow(cache, key, request, arena);
+		int r = cache_select_variant(cache, key, request, arena);
 		if (r < 0)
 			return err_pass(r);
-		look(cache, key, now_s, found);
+		cache_find_exact(cache, key, now_s, found);
 	}
 	if (!found->object)
 		return 0;
-	if (cache_judge(cache, found->object, now_s) == PURGE_HARD) {
+	if (cache_check_purges(cache, found->object, now_s) == PURGE_HARD) {
 		__atomic_add_fetch(&cache->n_purged, 1, __ATOMIC_RELAXED);
-		cache_forget(cache, found->object);
+		cache_remove(cache, found->object);
 		cache_object_unref(TAKE(found->object));
 		return 0;
 	}
-	touch(found->object, now_s);
+	object_touch(found->object, now_s);
 	return 0;
 }
 
 /* ---- storing --------------------------------------------------------------------------------- */
 
 bool cache_store_unless(struct cache *cache, struct cache_object *object, int64_t now_s,
-			const bool *untrue)
+			const bool *invalidated)
 {
 	struct cache_dropped dropped = TAILQ_HEAD_INITIALIZER(dropped);
 	struct cache_shard *shard = cache_shard_of(cache, object->url_hash);
 
-	if (cache_judge(cache, object, now_s) == PURGE_HARD)
+	if (cache_check_purges(cache, object, now_s) == PURGE_HARD)
 		return false;
 	pthread_mutex_lock(&shard->lock);
-	if (untrue && *untrue) {
+	if (invalidated && *invalidated) {
 		pthread_mutex_unlock(&shard->lock);
 		return false;
 	}
 	struct cache_item *before = cache_index_find(
 		cache, shard, CACHE_ITEM_OBJECT, object->item.hash, cache_item_key(&object->item));
-	if (before && cache_object_of(before)->begun > object->begun) {
+	if (before && cache_object_of(before)->fetch_seq > object->fetch_seq) {
 		pthread_mutex_unlock(&shard->lock);
 		return false;
 	}
@@ -234,7 +234,7 @@ bool cache_store_unless(struct cache *cache, struct cache_object *object, int64_
 		cache_index_unlink(cache, before, &dropped);
 	cache_object_ref(object);
 	/* This precedes linking, or a sweep would treat the object as inactive. */
-	touch(object, now_s);
+	object_touch(object, now_s);
 	__atomic_add_fetch(&cache->n_objects, 1, __ATOMIC_RELAXED);
 	cache_index_link(cache, shard, &object->item);
 	pthread_mutex_unlock(&shard->lock);
@@ -249,7 +249,7 @@ void cache_store(struct cache *cache, struct cache_object *object, int64_t now_s
 }
 
 /* Starts a new generation. Variants under the old one become unreachable, and are evicted later. */
-static struct cache_mark *generation_renew(struct cache *cache, struct cache_shard *shard,
+static struct cache_meta *vary_new_generation(struct cache *cache, struct cache_shard *shard,
 					   const struct cache_key *key, struct span vary,
 					   struct cache_dropped *dropped)
 {
@@ -259,7 +259,7 @@ static struct cache_mark *generation_renew(struct cache *cache, struct cache_sha
 
 	MUST(names.len <= CACHE_MAX_VARY_BYTES);
 	int len = snprintf(text, sizeof(text), "#%llu,%.*s",
-			   (unsigned long long)cache_moment(cache), SPAN_FMT(names));
+			   (unsigned long long)cache_next_seq(cache), SPAN_FMT(names));
 	return cache_vary_set(cache, shard, key, span_of(text, (size_t)len), dropped);
 }
 
@@ -268,22 +268,22 @@ void cache_invalidate(struct cache *cache, const struct cache_key *key)
 	struct cache_dropped dropped = TAILQ_HEAD_INITIALIZER(dropped);
 	struct cache_shard *shard = cache_shard_of(cache, key->url_hash);
 	struct span base = span_first(key->text, key->base_len);
-	struct cache_mark *fresh = NULL;
+	struct cache_meta *renewed = NULL;
 
 	pthread_mutex_lock(&shard->lock);
-	cache_flights_spoil(shard, key->url_hash);
+	inflight_invalidate_url(shard, key->url_hash);
 	struct cache_item *object =
 		cache_index_find(cache, shard, CACHE_ITEM_OBJECT, key->base_hash, base);
 	if (object)
 		cache_index_unlink(cache, object, &dropped);
-	struct cache_mark *mark = cache_mark_of(
-		cache_index_find(cache, shard, CACHE_ITEM_MARK, key->base_hash, base));
-	if (mark && mark->vary_len)
-		fresh = generation_renew(cache, shard, key, cache_mark_vary(mark), &dropped);
+	struct cache_meta *meta = cache_meta_of(
+		cache_index_find(cache, shard, CACHE_ITEM_META, key->base_hash, base));
+	if (meta && meta->vary_len)
+		renewed = vary_new_generation(cache, shard, key, cache_meta_vary(meta), &dropped);
 	pthread_mutex_unlock(&shard->lock);
-	if (!fresh) /* otherwise the new Vary record replaces the old record */
+	if (!renewed) /* otherwise the new Vary record replaces the old record */
 		cache_disk_drop(cache, base);
-	cache_vary_done(cache, fresh);
+	cache_vary_done(cache, renewed);
 	cache_drop(cache, &dropped);
 	if (key->base_len > key->url_len) /* other header or cookie values have other keys */
 		cache_invalidate_parts(cache, key);
@@ -298,7 +298,7 @@ int cache_purge(struct cache *cache, const struct purge *purge, uint64_t *ret_nu
 			: purge_add(cache->purges, purge, ret_number);
 
 	/* Other purges are checked when a record is loaded from disk. */
-	if (r == 0 && cache->disk && purge->kind == PURGE_ALL && purge->how == PURGE_GONE)
+	if (r == 0 && cache->disk && purge->kind == PURGE_ALL && purge->mode == PURGE_MODE_DELETE)
 		r = disk_drop_older(cache->disk, *ret_number, NULL, NULL);
 	return err_pass(r);
 }
@@ -308,11 +308,11 @@ const struct purge_sources *cache_purge_sources(const struct cache *cache)
 	return purge_log_sources(cache->purges);
 }
 
-int cache_purge_hear(struct cache *cache, struct span source, uint64_t number)
+int cache_purge_update_source(struct cache *cache, struct span source, uint64_t number)
 {
 	if (cache->purge_file)
-		return err_pass(purge_file_hear(cache->purge_file, cache->purges, source, number));
-	return err_pass(purge_sources_hear(purge_log_sources(cache->purges), source, number));
+		return err_pass(purge_file_update_source(cache->purge_file, cache->purges, source, number));
+	return err_pass(purge_sources_update(purge_log_sources(cache->purges), source, number));
 }
 
 bool cache_purge_sync(struct cache *cache, struct purge_sync *sync)
@@ -322,7 +322,7 @@ bool cache_purge_sync(struct cache *cache, struct purge_sync *sync)
 	return cache->purge_file != NULL;
 }
 
-static bool is_unused(const struct cache *cache, const struct cache_object *object, int64_t now_s)
+static bool object_is_inactive(const struct cache *cache, const struct cache_object *object, int64_t now_s)
 {
 	int64_t inactive_s = (__atomic_load_n(&cache->inactive_ms, __ATOMIC_RELAXED) + 999) / 1000;
 	uint32_t used_at_s = __atomic_load_n(&object->used_at_s, __ATOMIC_RELAXED);
@@ -338,22 +338,22 @@ static void bucket_sweep(struct cache *cache, struct cache_bucket *bucket, int64
 	LIST_FOREACH_SAFE (item, bucket, chain, next) {
 		if (item->kind != CACHE_ITEM_OBJECT)
 			continue;
-		bool purged = cache_judge(cache, cache_object_of(item), now_s) == PURGE_HARD;
+		bool purged = cache_check_purges(cache, cache_object_of(item), now_s) == PURGE_HARD;
 		if (purged)
 			__atomic_add_fetch(&cache->n_purged, 1, __ATOMIC_RELAXED);
-		if (purged || is_unused(cache, cache_object_of(item), now_s))
+		if (purged || object_is_inactive(cache, cache_object_of(item), now_s))
 			cache_index_unlink(cache, item, dropped);
 	}
 }
 
 /* Otherwise the next request would load the inactive object from disk. */
-static void unused_leave_disk(struct cache *cache, struct cache_dropped *dropped, int64_t now_s)
+static void drop_inactive_from_disk(struct cache *cache, struct cache_dropped *dropped, int64_t now_s)
 {
 	struct evict_item *link;
 
 	TAILQ_FOREACH (link, dropped, link) {
 		struct cache_item *item = CONTAINER_OF(link, struct cache_item, evict);
-		if (is_unused(cache, cache_object_of(item), now_s))
+		if (object_is_inactive(cache, cache_object_of(item), now_s))
 			cache_disk_drop(cache, cache_item_key(item));
 	}
 }
@@ -369,7 +369,7 @@ bool cache_sweep(struct cache *cache, int64_t now_s)
 	for (size_t i = from; i < to; i++)
 		bucket_sweep(cache, &shard->buckets[i], now_s, &dropped);
 	pthread_mutex_unlock(&shard->lock);
-	unused_leave_disk(cache, &dropped, now_s);
+	drop_inactive_from_disk(cache, &dropped, now_s);
 	cache_drop(cache, &dropped);
 	cache->swept = (cache->swept + to - from) % (cache->n_buckets * CACHE_SHARDS);
 	return cache->swept == 0;
@@ -383,7 +383,7 @@ void cache_stats(struct cache *cache, struct cache_stats *ret_stats)
 		.bytes = evict_bytes(&cache->evict),
 		.n_evicted = cache->n_evicted,
 		.n_purged = __atomic_load_n(&cache->n_purged, __ATOMIC_RELAXED),
-		.n_flights = __atomic_load_n(&cache->n_flights, __ATOMIC_RELAXED),
+		.n_inflight = __atomic_load_n(&cache->n_inflight, __ATOMIC_RELAXED),
 		.position = purge_position(cache->purges),
 	};
 	pthread_mutex_unlock(&cache->evict_lock);
@@ -398,7 +398,7 @@ static void cache_free(struct cache *cache)
 
 	for (size_t i = 0; i < CACHE_SHARDS; i++) {
 		struct cache_shard *shard = &cache->shards[i];
-		MUST(LIST_EMPTY(&shard->flights));
+		MUST(LIST_EMPTY(&shard->inflights));
 		for (size_t b = 0; shard->buckets && b < cache->n_buckets; b++) {
 			while ((item = LIST_FIRST(&shard->buckets[b])))
 				cache_index_unlink(cache, item, &dropped);
@@ -407,22 +407,22 @@ static void cache_free(struct cache *cache)
 		free(shard->buckets);
 		pthread_mutex_destroy(&shard->lock);
 	}
-	cache_coder_stop(cache);
+	cache_encoder_stop(cache);
 	cache_disk_close(cache);
 	evict_fini(&cache->evict);
 	pthread_mutex_destroy(&cache->evict_lock);
-	pthread_mutex_destroy(&cache->coder_lock);
+	pthread_mutex_destroy(&cache->encoder_lock);
 	purge_log_free(cache->purges);
-	free(cache->untrue);
+	free(cache->invalidated);
 	free(cache->name);
 	OBJ_FREE(cache);
 }
 
-static size_t buckets_for(uint64_t memory_bytes)
+static size_t cache_bucket_count(uint64_t memory_bytes)
 {
 	size_t n = MIN_BUCKETS;
 
-	while (n < memory_bytes / USUAL_BYTES / CACHE_SHARDS)
+	while (n < memory_bytes / TYPICAL_OBJECT_BYTES / CACHE_SHARDS)
 		n *= 2;
 	return n;
 }
@@ -437,22 +437,22 @@ int cache_new(const struct cache_conf *conf, int64_t now_s, struct cache **ret_c
 	*cache = (struct cache){ .kind = CACHE_KIND,
 				 .n_refs = 1,
 				 .name = strdup(conf->name),
-				 .moment = (uint64_t)now_s << MOMENTS_PER_S_BITS,
-				 .untrue = calloc(CACHE_UNTRUE_SLOTS, sizeof(uint64_t)),
-				 .n_buckets = buckets_for(conf->memory_bytes),
+				 .last_seq = (uint64_t)now_s << SEQS_PER_S_BITS,
+				 .invalidated = calloc(CACHE_INVALIDATED_SLOTS, sizeof(uint64_t)),
+				 .n_buckets = cache_bucket_count(conf->memory_bytes),
 				 .max_reserved = conf->memory_bytes / 2,
 				 .inactive_ms = conf->inactive_ms };
 	pthread_mutex_init(&cache->evict_lock, NULL);
-	pthread_mutex_init(&cache->coder_lock, NULL);
+	pthread_mutex_init(&cache->encoder_lock, NULL);
 	for (size_t i = 0; i < CACHE_SHARDS; i++) {
 		struct cache_shard *shard = &cache->shards[i];
 		pthread_mutex_init(&shard->lock, NULL);
-		LIST_INIT(&shard->flights);
+		LIST_INIT(&shard->inflights);
 		shard->buckets = calloc(cache->n_buckets, sizeof(*shard->buckets));
 		all &= shard->buckets != NULL;
 	}
 	int r = evict_init(&cache->evict, conf->memory_bytes);
-	if (r == 0 && (!all || !cache->name || !cache->untrue))
+	if (r == 0 && (!all || !cache->name || !cache->invalidated))
 		r = err_new(-ENOMEM);
 	if (r == 0)
 		r = purge_log_new(&cache->purges);

@@ -37,7 +37,7 @@ int cache_new(const struct cache_conf *conf, int64_t now_s, struct cache **ret_c
  * If the disk is unusable, it logs an error and the store runs in memory only. */
 void cache_open_disk(struct cache *cache, const struct cache_conf *conf, int64_t now_s);
 /* Hands the disk over to a successor: see disk_release(). */
-void cache_leave_disk(struct cache *cache);
+void cache_release_disk(struct cache *cache);
 struct cache *cache_ref(struct cache *cache);
 void cache_unref(struct cache *cache); /* accepts NULL */
 void cache_set_conf(struct cache *cache, const struct cache_conf *conf);
@@ -45,8 +45,8 @@ const char *cache_name(const struct cache *cache);
 
 /* The state of a URL that is fetched in slices. It is stored under the base key, not a slice's. */
 struct cache_slices {
-	uint64_t of;           /* the representation of its slices (partial.h); 0: unknown */
-	int64_t whole_until_s; /* it is fetched without slicing until this time */
+	uint64_t version;           /* the representation of its slices (partial.h); 0: unknown */
+	int64_t unsliced_until_s; /* it is fetched without slicing until this time */
 };
 
 struct cache_found {
@@ -61,12 +61,12 @@ int cache_find(struct cache *cache, struct cache_key *key, const struct http_hea
 
 /* ---- in-flight fetches (request collapsing) -------------------------------------------------- */
 
-enum flight_state {
-	FLIGHT_ASKED,  /* the response head has not arrived */
-	FLIGHT_HEAD,   /* the object exists, and may still be filling */
-	FLIGHT_PASSED, /* the response cannot be shared; each waiter fetches its own */
-	FLIGHT_FAILED, /* no response arrived */
-	FLIGHT_AGAIN,  /* the stored object has changed; repeat the lookup */
+enum inflight_state {
+	INFLIGHT_PENDING,  /* the response head has not arrived */
+	INFLIGHT_HEAD,   /* the object exists, and may still be filling */
+	INFLIGHT_PASSED, /* the response cannot be shared; each waiter fetches its own */
+	INFLIGHT_FAILED, /* no response arrived */
+	INFLIGHT_RETRY,  /* the stored object has changed; repeat the lookup */
 };
 
 /* A waiting request. Either it is queued on the fetch, or its wake-up is on the way. */
@@ -77,7 +77,7 @@ struct cache_waiter {
 	bool queued; /* under the shard's lock */
 };
 
-struct cache_flight; /* reference-counted */
+struct cache_inflight; /* reference-counted */
 
 enum cache_join {
 	CACHE_JOIN_LEAD,    /* no fetch is running; the caller must start it */
@@ -86,82 +86,82 @@ enum cache_join {
 };
 /* `seen` is what cache_find() returned. The caller owns one reference. Errors: -ENOMEM. */
 int cache_join(struct cache *cache, const struct cache_key *key, const struct cache_object *seen,
-	       struct cache_flight **ret_flight);
+	       struct cache_inflight **ret_inflight);
 /* Starts a fetch that no other request can join. Its response replaces the stored one. */
-int cache_lead(struct cache *cache, const struct cache_key *key, struct cache_flight **ret_flight);
-void cache_flight_ref(struct cache_flight *flight);
-void cache_flight_unref(struct cache_flight *flight); /* accepts NULL */
+int cache_lead(struct cache *cache, const struct cache_key *key, struct cache_inflight **ret_inflight);
+void inflight_ref(struct cache_inflight *inflight);
+void inflight_unref(struct cache_inflight *inflight); /* accepts NULL */
 
 /* Returns the purge log's position at the start of the fetch. */
-uint64_t cache_flight_stamp(const struct cache_flight *flight);
+uint64_t inflight_purge_seq(const struct cache_inflight *inflight);
 /* Returns the fetch's sequence number. A later start is newer, whichever finishes first. */
-uint64_t cache_flight_begun(const struct cache_flight *flight);
+uint64_t inflight_fetch_seq(const struct cache_inflight *inflight);
 
 /* For the leader: */
 
 /* Publishes the object to the waiters, and takes a reference to it. `key` is the object's key.
  * `vary` has the URL's current Vary names, and is empty if none are known. */
-void cache_flight_head(struct cache_flight *flight, struct cache_object *object,
+void inflight_publish(struct cache_inflight *inflight, struct cache_object *object,
 		       const struct cache_key *key, struct span vary);
 /* Wakes the waiters, because more of the body has arrived. */
-void cache_flight_more(struct cache_flight *flight);
+void inflight_notify(struct cache_inflight *inflight);
 /* Ends the fetch with an unshareable response, and sets hit-for-pass until `until_s`. */
-void cache_flight_pass(struct cache_flight *flight, int64_t until_s);
+void inflight_pass(struct cache_inflight *inflight, int64_t until_s);
 /* Ends the fetch without a response. */
-void cache_flight_fail(struct cache_flight *flight, enum close_reason reason);
+void inflight_fail(struct cache_inflight *inflight, enum close_reason reason);
 /* Ends the fetch, and makes the waiters repeat their lookup. */
-void cache_flight_again(struct cache_flight *flight);
+void inflight_retry(struct cache_inflight *inflight);
 /* Ends the fetch once the body is complete or broken. With `store`, a complete object is stored,
  * unless it was invalidated meanwhile. */
-void cache_flight_land(struct cache_flight *flight, bool store, int64_t now_s);
+void inflight_finish(struct cache_inflight *inflight, bool store, int64_t now_s);
 /* Reserves memory for the body. All fetches together may use half of the store's size. */
-bool cache_flight_reserve(struct cache_flight *flight, uint64_t bytes);
+bool inflight_reserve(struct cache_inflight *inflight, uint64_t bytes);
 /* For a body that is too large to store: only requests that have already joined receive it, and the
  * bytes that all of them have read are freed. */
-void cache_flight_outgrow(struct cache_flight *flight, struct cache_writer *writer);
+void inflight_overflow(struct cache_inflight *inflight, struct cache_writer *writer);
 /* After inflight_overflow(): returns true if a reader is behind. `filler` is then woken when all
  * readers have caught up or left. */
-bool cache_flight_pause(struct cache_flight *flight, struct cache_waiter *filler);
+bool inflight_pause(struct cache_inflight *inflight, struct cache_waiter *filler);
 /* Cancels the wake-up of `filler`. Returns the same as inflight_unwait(). */
-bool cache_flight_unpause(struct cache_flight *flight, struct cache_waiter *filler);
-uint32_t cache_flight_n_readers(struct cache_flight *flight);
+bool inflight_unpause(struct cache_inflight *inflight, struct cache_waiter *filler);
+uint32_t inflight_n_readers(struct cache_inflight *inflight);
 
 /* For followers: */
 
 /* True if the object comes from the disk cache. Valid once the object exists. */
-bool cache_flight_is_loaded(struct cache_flight *flight);
+bool inflight_is_from_disk(struct cache_inflight *inflight);
 /* Returns the state. *ret_object is a reference with INFLIGHT_HEAD, and otherwise NULL. */
-enum flight_state cache_flight_look(struct cache_flight *flight, struct cache_object **ret_object,
+enum inflight_state inflight_get_state(struct cache_inflight *inflight, struct cache_object **ret_object,
 				    enum close_reason *ret_reason);
 /* Starts a reader at `from`. Returns false if the start of the body has been released. */
-bool cache_flight_read(struct cache_flight *flight, struct cache_reader *reader, uint64_t from,
+bool inflight_add_reader(struct cache_inflight *inflight, struct cache_reader *reader, uint64_t from,
 		       uint64_t end);
-void cache_flight_unread(struct cache_flight *flight);
+void inflight_remove_reader(struct cache_inflight *inflight);
 /* Waits for `state` or `filled` to change. Returns false if one already has. */
-bool cache_flight_wait(struct cache_flight *flight, struct cache_waiter *waiter,
-		       enum flight_state state, uint64_t filled);
+bool inflight_wait(struct cache_inflight *inflight, struct cache_waiter *waiter,
+		       enum inflight_state state, uint64_t filled);
 /* Returns true if the wait was cancelled, and false if a wake-up is on the way. */
-bool cache_flight_unwait(struct cache_flight *flight, struct cache_waiter *waiter);
+bool inflight_unwait(struct cache_inflight *inflight, struct cache_waiter *waiter);
 
 /* ---- storing, invalidation and purges -------------------------------------------------------- */
 
 /* Sets hit-for-pass: until `until_s`, requests for this key are not collapsed. */
 void cache_mark_pass(struct cache *cache, const struct cache_key *key, int64_t until_s);
 /* Sets the URL's current representation, which makes the slices of any other outdated. */
-void cache_slices_are_of(struct cache *cache, const struct cache_key *key, uint64_t of);
+void cache_slices_set_version(struct cache *cache, const struct cache_key *key, uint64_t version);
 /* Records that the origin does not serve this URL in slices. */
 void cache_slices_refuse(struct cache *cache, const struct cache_key *key, int64_t until_s);
 
 /* References and stores the object, unless a purge matches or the stored one is newer. */
 void cache_store(struct cache *cache, struct cache_object *object, int64_t now_s);
 /* Removes the object from memory and disk. */
-void cache_forget(struct cache *cache, struct cache_object *object);
+void cache_remove(struct cache *cache, struct cache_object *object);
 /* RFC 9111 4.4: invalidates the stored objects and in-flight fetches of this key's URL, for all
  * values of the key's headers and cookies. Slices need cache_invalidate_parts(). */
 void cache_invalidate(struct cache *cache, const struct cache_key *key);
 void cache_invalidate_parts(struct cache *cache, const struct cache_key *key);
 /* Extends `key` to the request's variant, by the known Vary names. Errors: -ENOBUFS. */
-int cache_narrow(struct cache *cache, struct cache_key *key, const struct http_head *request,
+int cache_select_variant(struct cache *cache, struct cache_key *key, const struct http_head *request,
 		 struct arena *arena);
 /* Copies the Vary names of this key's URL into the arena. Errors: -ENOBUFS. */
 int cache_vary(struct cache *cache, const struct cache_key *key, struct arena *arena,
@@ -178,7 +178,7 @@ int cache_purge(struct cache *cache, const struct purge *purge, uint64_t *ret_nu
 /* Returns the senders of numbered purges (purge_sources.h). */
 const struct purge_sources *cache_purge_sources(const struct cache *cache);
 /* Records that a sender's purge was applied. Errors: as purge_sources_update(). */
-int cache_purge_hear(struct cache *cache, struct span source, uint64_t number);
+int cache_purge_update_source(struct cache *cache, struct span source, uint64_t number);
 struct purge_sync;
 /* Like purge_file_sync(). Without a disk it returns false, and no mail is posted. */
 bool cache_purge_sync(struct cache *cache, struct purge_sync *sync);
@@ -187,7 +187,7 @@ bool cache_purge_sync(struct cache *cache, struct purge_sync *sync);
 bool cache_sweep(struct cache *cache, int64_t now_s);
 
 struct cache_stats {
-	uint64_t n_objects, bytes, n_evicted, n_purged, n_flights;
+	uint64_t n_objects, bytes, n_evicted, n_purged, n_inflight;
 	uint64_t position; /* of the purge log */
 };
 void cache_stats(struct cache *cache, struct cache_stats *ret_stats);

@@ -19,7 +19,7 @@ enum {
 	REWRITE_MAX_BYTES = 256 * 1024,
 };
 
-static int purges_open(const struct cache_disk_conf *conf, int64_t now_s,
+static int open_purge_log(const struct cache_disk_conf *conf, int64_t now_s,
 		       struct purge_file **ret_file, struct purge_log **ret_log)
 {
 	char path[PATH_BYTES];
@@ -32,7 +32,7 @@ static int purges_open(const struct cache_disk_conf *conf, int64_t now_s,
 	return err_pass(purge_file_open(path, now_s, ret_file, ret_log));
 }
 
-static int open_both(struct cache *cache, const struct cache_disk_conf *conf, int64_t now_s)
+static int open_disk_and_purge_log(struct cache *cache, const struct cache_disk_conf *conf, int64_t now_s)
 {
 	const struct disk_conf disk = {
 		.path = conf->path,
@@ -43,7 +43,7 @@ static int open_both(struct cache *cache, const struct cache_disk_conf *conf, in
 	struct purge_file *file = NULL;
 	struct purge_log *log = NULL;
 
-	int r = purges_open(conf, now_s, &file, &log);
+	int r = open_purge_log(conf, now_s, &file, &log);
 	if (r < 0)
 		return err_pass(r);
 	r = disk_open(&disk, &cache->disk);
@@ -65,17 +65,17 @@ void cache_open_disk(struct cache *cache, const struct cache_conf *conf, int64_t
 	cache->opened = true;
 	if (!conf->disk.set)
 		return;
-	int r = open_both(cache, &conf->disk, now_s);
+	int r = open_disk_and_purge_log(cache, &conf->disk, now_s);
 	if (r < 0) /* without the purge log, no record is known to be valid */
 		LOG_ERROR("cache.disk", kv_str("store", cache->name),
 			  kv_str("path", conf->disk.path), kv_err(r),
 			  kv_str("then", "the store runs in memory only"));
 }
 
-void cache_leave_disk(struct cache *cache)
+void cache_release_disk(struct cache *cache)
 {
 	if (cache->disk)
-		disk_leave(cache->disk);
+		disk_release(cache->disk);
 }
 
 void cache_disk_close(struct cache *cache)
@@ -84,46 +84,46 @@ void cache_disk_close(struct cache *cache)
 	purge_file_close(TAKE(cache->purge_file));
 }
 
-struct put {
+struct pending_put {
 	struct cache_object *object; /* a reference; NULL for metadata */
 	struct buf head;
 	struct span spans[];
 };
 
-static void put_free(struct put *put)
+static void pending_put_free(struct pending_put *put)
 {
 	cache_object_unref(put->object);
 	buf_fini(&put->head);
 	free(put);
 }
 
-static void on_put_done(void *arg, enum disk_put_result result)
+static void on_disk_put_done(void *arg, enum disk_put_result result)
 {
 	(void)result; /* the disk store counts the results */
-	put_free(arg);
+	pending_put_free(arg);
 }
 
 /* Takes over `put`, whose head is written. */
-static void put_submit(struct cache *cache, struct put *put, struct span key, uint64_t seq,
+static void put_submit(struct cache *cache, struct pending_put *put, struct span key, uint64_t seq,
 		       size_t n_body)
 {
 	const struct disk_record record = {
 		.id = cache_record_id(key),
-		.stamp = seq,
+		.seq = seq,
 		.head = buf_span(&put->head),
 		.body = put->spans,
 		.n_body = n_body,
-		.done = on_put_done,
+		.done = on_disk_put_done,
 		.arg = put,
 	};
 
 	if (put->head.failed)
-		put_free(put);
+		pending_put_free(put);
 	else
 		disk_put(cache->disk, &record);
 }
 
-static size_t n_spans(const struct cache_object *body)
+static size_t count_body_spans(const struct cache_object *body)
 {
 	size_t n = 1;
 
@@ -132,7 +132,7 @@ static size_t n_spans(const struct cache_object *body)
 	return n;
 }
 
-static size_t spans_fill(const struct cache_object *body, struct span *spans)
+static size_t fill_body_spans(const struct cache_object *body, struct span *spans)
 {
 	uint64_t left = body->length;
 	size_t n = 0;
@@ -150,12 +150,12 @@ static size_t spans_fill(const struct cache_object *body, struct span *spans)
 
 void cache_disk_put(struct cache *cache, struct cache_object *object)
 {
-	const struct cache_object *body = object->body_of ? object->body_of : object;
-	struct put *put;
+	const struct cache_object *body = object->body_owner ? object->body_owner : object;
+	struct pending_put *put;
 
-	if (!cache->disk || (object->body_of && object->length > REWRITE_MAX_BYTES))
+	if (!cache->disk || (object->body_owner && object->length > REWRITE_MAX_BYTES))
 		return;
-	put = calloc(1, sizeof(*put) + n_spans(body) * sizeof(struct span));
+	put = calloc(1, sizeof(*put) + count_body_spans(body) * sizeof(struct span));
 	if (!put)
 		return;
 	put->object = cache_object_ref(object);
@@ -163,30 +163,30 @@ void cache_disk_put(struct cache *cache, struct cache_object *object)
 	cache_record_write(object, &put->head);
 	put_submit(cache, put, cache_item_key(&object->item),
 		   __atomic_load_n(&object->checked, __ATOMIC_RELAXED),
-		   spans_fill(body, put->spans));
+		   fill_body_spans(body, put->spans));
 }
 
 /* Writes a metadata record, which has no body. */
-static void known_put(struct cache *cache, struct span key, struct span names, uint64_t stamp)
+static void disk_put_meta(struct cache *cache, struct span key, struct span names, uint64_t seq)
 {
-	struct put *put = calloc(1, sizeof(*put));
+	struct pending_put *put = calloc(1, sizeof(*put));
 
 	if (!put)
 		return;
 	buf_init(&put->head, DISK_HEAD_BYTES_MAX);
 	cache_record_write_vary(key, names, &put->head);
-	put_submit(cache, put, key, stamp, 0);
+	put_submit(cache, put, key, seq, 0);
 }
 
-void cache_disk_put_vary(struct cache *cache, const struct cache_mark *mark)
+void cache_disk_put_vary(struct cache *cache, const struct cache_meta *meta)
 {
-	if (cache->disk && mark->vary_len)
-		known_put(cache, cache_item_key(&mark->item), cache_mark_vary(mark),
+	if (cache->disk && meta->vary_len)
+		disk_put_meta(cache, cache_item_key(&meta->item), cache_meta_vary(meta),
 			  purge_position(cache->purges));
 }
 
 /* Builds a key that no request has: the URL, a newline and "!". False: it does not fit. */
-static bool untrue_key(struct span url, struct buf *ret_key)
+static bool invalidation_key(struct span url, struct buf *ret_key)
 {
 	buf_init(ret_key, DISK_HEAD_BYTES_MAX);
 	buf_add(ret_key, url);
@@ -197,30 +197,30 @@ static bool untrue_key(struct span url, struct buf *ret_key)
 /* The number is the record's `seq`, which is in the in-memory index, so the record is never read.
  * Fetch and purge numbers both start from the time, and fetch numbers grow faster. The record
  * therefore survives a purge of everything, which is harmless. */
-void cache_disk_put_untrue(struct cache *cache, struct span url, uint64_t moment)
+void cache_disk_invalidate(struct cache *cache, struct span url, uint64_t seq)
 {
 	struct buf key;
 
 	if (!cache->disk)
 		return;
-	if (untrue_key(url, &key))
-		known_put(cache, buf_span(&key), SPAN_NONE, moment);
+	if (invalidation_key(url, &key))
+		disk_put_meta(cache, buf_span(&key), SPAN_NONE, seq);
 	buf_fini(&key);
 }
 
-bool cache_disk_is_untrue(struct cache *cache, const struct cache_object *object)
+bool cache_disk_is_invalidated(struct cache *cache, const struct cache_object *object)
 {
-	struct disk_found found = { .stamp = 0 };
+	struct disk_found found = { .seq = 0 };
 	struct buf key;
 
 	if (object->item.key_len == object->url_len)
 		return false;
-	if (untrue_key(span_first(cache_item_key(&object->item), object->url_len), &key)) {
+	if (invalidation_key(span_first(cache_item_key(&object->item), object->url_len), &key)) {
 		const struct disk_id id = cache_record_id(buf_span(&key));
 		(void)disk_find(cache->disk, &id, &found);
 	}
 	buf_fini(&key);
-	return found.stamp > object->begun;
+	return found.seq > object->fetch_seq;
 }
 
 void cache_disk_drop(struct cache *cache, struct span key)

@@ -36,17 +36,17 @@ void cache_index_unlink(struct cache *cache, struct cache_item *item, struct cac
 	item->linked = false;
 	LIST_REMOVE(item, chain);
 	pthread_mutex_lock(&cache->evict_lock);
-	bool evicted = item->place == CACHE_ITEM_GONE; /* the evicting thread owns the reference */
-	if (item->place == CACHE_ITEM_QUEUED)
+	bool evicted = item->state == CACHE_ITEM_GONE; /* the evicting thread owns the reference */
+	if (item->state == CACHE_ITEM_QUEUED)
 		evict_remove(&cache->evict, &item->evict);
-	item->place = CACHE_ITEM_GONE;
+	item->state = CACHE_ITEM_GONE;
 	pthread_mutex_unlock(&cache->evict_lock);
 	if (!evicted)
 		TAILQ_INSERT_TAIL(dropped, &item->evict, link);
 }
 
 /* Drops the index's reference. */
-static void item_unref(struct cache *cache, struct cache_item *item)
+static void index_item_unref(struct cache *cache, struct cache_item *item)
 {
 	if (item->kind == CACHE_ITEM_OBJECT)
 		__atomic_sub_fetch(&cache->n_objects, 1, __ATOMIC_RELAXED);
@@ -60,7 +60,7 @@ void cache_drop(struct cache *cache, struct cache_dropped *dropped)
 	while ((gone = TAILQ_FIRST(dropped))) {
 		struct cache_item *item = CONTAINER_OF(gone, struct cache_item, evict);
 		TAILQ_REMOVE(dropped, gone, link);
-		item_unref(cache, item);
+		index_item_unref(cache, item);
 	}
 }
 
@@ -70,7 +70,7 @@ void cache_drop(struct cache *cache, struct cache_dropped *dropped)
 static void evicted_unlink(struct cache *cache, struct cache_item *item)
 {
 	uint64_t url_hash = item->kind == CACHE_ITEM_OBJECT ? cache_object_of(item)->url_hash
-							    : cache_mark_of(item)->url_hash;
+							    : cache_meta_of(item)->url_hash;
 	struct cache_shard *shard = cache_shard_of(cache, url_hash);
 
 	pthread_mutex_lock(&shard->lock);
@@ -79,7 +79,7 @@ static void evicted_unlink(struct cache *cache, struct cache_item *item)
 		LIST_REMOVE(item, chain);
 	}
 	pthread_mutex_unlock(&shard->lock);
-	item_unref(cache, item);
+	index_item_unref(cache, item);
 }
 
 /* Another thread that unlinks a victim meanwhile leaves the index's reference to this one. */
@@ -90,7 +90,7 @@ static void evict_and_unlock(struct cache *cache)
 
 	while ((next = evict_next(&cache->evict))) {
 		struct cache_item *item = CONTAINER_OF(next, struct cache_item, evict);
-		item->place = CACHE_ITEM_GONE;
+		item->state = CACHE_ITEM_GONE;
 		TAILQ_INSERT_TAIL(&evicted, next, link);
 		cache->n_evicted++;
 	}
@@ -104,17 +104,17 @@ static void evict_and_unlock(struct cache *cache)
 void cache_admit(struct cache *cache, struct cache_item *item, uint64_t bytes)
 {
 	pthread_mutex_lock(&cache->evict_lock);
-	if (item->place == CACHE_ITEM_OUT) {
-		item->place = CACHE_ITEM_QUEUED;
+	if (item->state == CACHE_ITEM_OUT) {
+		item->state = CACHE_ITEM_QUEUED;
 		evict_add(&cache->evict, &item->evict, item->hash, bytes);
 	}
 	evict_and_unlock(cache);
 }
 
-void cache_grew(struct cache *cache, struct cache_item *item, uint64_t bytes)
+void cache_item_grow(struct cache *cache, struct cache_item *item, uint64_t bytes)
 {
 	pthread_mutex_lock(&cache->evict_lock);
-	if (item->place == CACHE_ITEM_QUEUED)
+	if (item->state == CACHE_ITEM_QUEUED)
 		evict_grow(&cache->evict, &item->evict, bytes);
 	evict_and_unlock(cache);
 }

@@ -17,17 +17,17 @@
 #define CACHE_KIND OBJ_KIND('c', 'a', 'c', 'h')
 
 LIST_HEAD(cache_bucket, cache_item);
-LIST_HEAD(cache_flights, cache_flight);
+LIST_HEAD(cache_inflights, cache_inflight);
 TAILQ_HEAD(cache_waiters, cache_waiter);
 TAILQ_HEAD(cache_dropped, evict_item);
 
 struct cache_shard {
 	_Alignas(64) pthread_mutex_t lock;
 	struct cache_bucket *buckets; /* owned, n_buckets elements */
-	struct cache_flights flights;
+	struct cache_inflights inflights;
 };
 
-enum { CACHE_SHARDS = 64, CACHE_MAX_VARY_BYTES = 1024, CACHE_UNTRUE_SLOTS = 1 << 15 };
+enum { CACHE_SHARDS = 64, CACHE_MAX_VARY_BYTES = 1024, CACHE_INVALIDATED_SLOTS = 1 << 15 };
 
 struct cache {
 	uint32_t kind;
@@ -41,21 +41,21 @@ struct cache {
 	struct disk *disk;             /* may be NULL */
 	bool opened;                   /* cache_open_disk() has been called */
 	int64_t inactive_ms;           /* atomic */
-	uint64_t n_flights;            /* atomic, like the counters below */
+	uint64_t n_inflight;            /* atomic, like the counters below */
 	uint64_t reserved, max_reserved;
 	uint64_t n_evicted, n_purged, n_objects;
-	uint64_t moment;  /* the last result of cache_next_seq() */
-	uint64_t *untrue; /* owned, CACHE_INVALIDATED_SLOTS elements; atomic */
+	uint64_t last_seq;  /* the last result of cache_next_seq() */
+	uint64_t *invalidated; /* owned, CACHE_INVALIDATED_SLOTS elements; atomic */
 	pthread_mutex_t evict_lock;
 	struct evict evict;
-	pthread_mutex_t coder_lock; /* guards the thread's start */
-	bool coder_begun, coder_runs;
-	uint32_t n_coding; /* atomic: queued encoding jobs */
-	struct loop_thread coder;
+	pthread_mutex_t encoder_lock; /* guards the thread's start */
+	bool encoder_started, encoder_running;
+	uint32_t n_encoding; /* atomic: queued encoding jobs */
+	struct loop_thread encoder;
 };
 
 /* A key's metadata. Its numbers change in place; new Vary names replace the whole item. */
-struct cache_mark {
+struct cache_meta {
 	struct cache_item item;
 	uint64_t url_hash;
 	int64_t pass_until_s; /* this and the next two: under the shard's lock */
@@ -65,20 +65,20 @@ struct cache_mark {
 	uint8_t data[]; /* key, then Vary names */
 };
 
-struct cache_flight {
+struct cache_inflight {
 	uint32_t n_refs; /* atomic */
-	LIST_ENTRY(cache_flight) link;
+	LIST_ENTRY(cache_inflight) link;
 	struct cache *cache; /* a reference */
 	struct cache_shard *shard;
-	uint64_t stamp, begun;
+	uint64_t purge_seq, fetch_seq;
 	/* Under the shard's lock: */
 	struct cache_key key; /* points into `text`, or into the object */
-	enum flight_state state;
+	enum inflight_state state;
 	enum close_reason reason;
-	bool loaded;                 /* the object comes from the disk cache */
+	bool from_disk;                 /* the object comes from the disk cache */
 	bool listed;                 /* true until the fetch ends */
 	bool closed;                 /* no further request may join */
-	bool spoiled;                /* the response must not be stored */
+	bool invalidated;                /* the response must not be stored */
 	struct cache_object *object; /* a reference */
 	struct cache_waiters waiters;
 	uint32_t n_readers, n_waiters;
@@ -97,14 +97,14 @@ static inline struct cache_object *cache_object_of(struct cache_item *item)
 	return item ? CONTAINER_OF(item, struct cache_object, item) : NULL;
 }
 
-static inline struct cache_mark *cache_mark_of(struct cache_item *item)
+static inline struct cache_meta *cache_meta_of(struct cache_item *item)
 {
-	return item ? CONTAINER_OF(item, struct cache_mark, item) : NULL;
+	return item ? CONTAINER_OF(item, struct cache_meta, item) : NULL;
 }
 
-static inline struct span cache_mark_vary(const struct cache_mark *mark)
+static inline struct span cache_meta_vary(const struct cache_meta *meta)
 {
-	return span_of(mark->data + mark->item.key_len, mark->vary_len);
+	return span_of(meta->data + meta->item.key_len, meta->vary_len);
 }
 
 static inline struct cache_bucket *cache_bucket_of(const struct cache *cache,
@@ -129,7 +129,7 @@ void cache_index_unlink(struct cache *cache, struct cache_item *item,
 /* Adds the item to the eviction queue, and evicts to make space. The caller holds a reference. */
 void cache_admit(struct cache *cache, struct cache_item *item, uint64_t bytes);
 /* Accounts for `bytes` more memory in an admitted item. */
-void cache_grew(struct cache *cache, struct cache_item *item, uint64_t bytes);
+void cache_item_grow(struct cache *cache, struct cache_item *item, uint64_t bytes);
 void cache_set_max(struct cache *cache, uint64_t max_bytes);
 void cache_drop(struct cache *cache, struct cache_dropped *dropped);
 
@@ -137,40 +137,40 @@ void cache_drop(struct cache *cache, struct cache_dropped *dropped);
 
 /* Sets the Vary names of this key's URL, and drops the object under its base key. The shard's lock
  * must be held. Returns a reference for cache_vary_done(), or NULL on no change or no memory. */
-struct cache_mark *cache_vary_set(struct cache *cache, struct cache_shard *shard,
+struct cache_meta *cache_vary_set(struct cache *cache, struct cache_shard *shard,
 				  const struct cache_key *key, struct span vary,
 				  struct cache_dropped *dropped);
 /* No lock may be held. Accepts NULL. */
-void cache_vary_done(struct cache *cache, struct cache_mark *mark);
+void cache_vary_done(struct cache *cache, struct cache_meta *meta);
 /* Sets the Vary names of the fetch's URL from a disk record, unless the fetch was invalidated. */
-void cache_vary_learn(struct cache_flight *flight, struct span vary);
+void cache_vary_learn(struct cache_inflight *inflight, struct span vary);
 
 /* ---- store.c: under no lock ------------------------------------------------------------------ */
 
 /* Returns a sequence number above all earlier ones, including those of earlier runs. */
-uint64_t cache_moment(struct cache *cache);
-enum purge_verdict cache_judge(struct cache *cache, struct cache_object *object, int64_t now_s);
+uint64_t cache_next_seq(struct cache *cache);
+enum purge_verdict cache_check_purges(struct cache *cache, struct cache_object *object, int64_t now_s);
 /* Like cache_store(), unless *invalidated, which is read under the shard's lock, is true. The
  * pointer may be NULL. Returns whether the object was stored. */
 bool cache_store_unless(struct cache *cache, struct cache_object *object, int64_t now_s,
-			const bool *untrue);
+			const bool *invalidated);
 
 /* ---- store_disk.c: under no lock ------------------------------------------------------------- */
 
 void cache_disk_close(struct cache *cache);
 /* The puts and the drop do nothing without a disk. */
 void cache_disk_put(struct cache *cache, struct cache_object *object);
-void cache_disk_put_vary(struct cache *cache, const struct cache_mark *mark);
+void cache_disk_put_vary(struct cache *cache, const struct cache_meta *meta);
 /* Persists that objects of this URL from fetches before `seq` are invalid. */
-void cache_disk_put_untrue(struct cache *cache, struct span url, uint64_t moment);
-bool cache_disk_is_untrue(struct cache *cache, const struct cache_object *object);
+void cache_disk_invalidate(struct cache *cache, struct span url, uint64_t seq);
+bool cache_disk_is_invalidated(struct cache *cache, const struct cache_object *object);
 void cache_disk_drop(struct cache *cache, struct span key);
 
 /* ---- encoder_thread.c ------------------------------------------------------------------------ */
 
-void cache_coder_stop(struct cache *cache);
+void cache_encoder_stop(struct cache *cache);
 
 /* ---- inflight.c: under the shard's lock ------------------------------------------------------ */
 
 /* Prevents the URL's in-flight fetches from being stored or joined. */
-void cache_flights_spoil(struct cache_shard *shard, uint64_t url_hash);
+void inflight_invalidate_url(struct cache_shard *shard, uint64_t url_hash);

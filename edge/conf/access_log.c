@@ -31,10 +31,10 @@ static const struct conf_key access_log_keys[] = {
 	CONF_STRING (struct access_log_conf, template, CONF_OPTIONAL, CONF_NO_INITIAL, "A custom log format with variables, like nginx's `log_format`: `$client_address \"$method $target\" $status`. `format` then selects only how values are escaped."),
 	CONF_LIST_OF(struct access_log_conf, services, n_services, CONF_TYPE_STRING, CONF_OPTIONAL, "Logs only the requests of these services. Without it, all requests are logged, including those that match no service."),
 	CONF_SECTION(struct access_log_conf, sample, &sample_section, CONF_OPTIONAL, "Logs only a sample of the requests."),
-	{ .name = "truncate_addresses", .type = CONF_TYPE_BOOL, .offset = offsetof(struct access_log_conf, scrub.truncate_addresses), .initial = "false", .help = "Anonymizes client IP addresses to their /24 (IPv4) or /48 (IPv6) network, also in headers such as `X-Forwarded-For`." },
-	{ .name = "drop_query", .type = CONF_TYPE_BOOL, .offset = offsetof(struct access_log_conf, scrub.drop_query), .initial = "false", .help = "Omits query strings, also in headers such as `Referer` and `Location`." },
-	{ .name = "secrets", .type = CONF_TYPE_LIST, .offset = offsetof(struct access_log_conf, scrub.secrets), .n_offset = offsetof(struct access_log_conf, scrub.n_secrets), .item = CONF_TYPE_STRING,
-	  .set_offset = offsetof(struct access_log_conf, scrub.secrets_set), .max_items = 256, .help = "Query parameters, cookies and headers whose values are redacted as `***`. Case is ignored, and `-` equals `_`. The list replaces the built-in one (`token`, `password` and others), and `[]` disables that." },
+	{ .name = "truncate_addresses", .type = CONF_TYPE_BOOL, .offset = offsetof(struct access_log_conf, redact.truncate_addresses), .initial = "false", .help = "Anonymizes client IP addresses to their /24 (IPv4) or /48 (IPv6) network, also in headers such as `X-Forwarded-For`." },
+	{ .name = "drop_query", .type = CONF_TYPE_BOOL, .offset = offsetof(struct access_log_conf, redact.drop_query), .initial = "false", .help = "Omits query strings, also in headers such as `Referer` and `Location`." },
+	{ .name = "secrets", .type = CONF_TYPE_LIST, .offset = offsetof(struct access_log_conf, redact.secrets), .n_offset = offsetof(struct access_log_conf, redact.n_secrets), .item = CONF_TYPE_STRING,
+	  .set_offset = offsetof(struct access_log_conf, redact.secrets_set), .max_items = 256, .help = "Query parameters, cookies and headers whose values are redacted as `***`. Case is ignored, and `-` equals `_`. The list replaces the built-in one (`token`, `password` and others), and `[]` disables that." },
 	CONF_END
 };
 const struct conf_section access_log_section = {
@@ -43,7 +43,7 @@ const struct conf_section access_log_section = {
 };
 /* clang-format on */
 
-static bool has_service(const struct edge_conf *edge, const char *name)
+static bool service_exists(const struct edge_conf *edge, const char *name)
 {
 	for (size_t i = 0; i < edge->n_services; i++) {
 		if (edge->services[i].name && strcmp(edge->services[i].name, name) == 0)
@@ -56,15 +56,15 @@ static void access_log_check(struct conf *conf, const struct edge_conf *edge,
 			     const struct access_log_conf *log)
 {
 	if (log->target.file && log->target.to_syslog)
-		conf_fault(conf, &log->target.file, "expected either \"file\" or \"syslog\"");
+		conf_error(conf, &log->target.file, "expected either \"file\" or \"syslog\"");
 	for (size_t i = 0; i < log->n_services; i++) {
-		if (!has_service(edge, log->services[i]))
-			conf_fault(conf, &log->services[i], "there is no service \"%s\"",
+		if (!service_exists(edge, log->services[i]))
+			conf_error(conf, &log->services[i], "there is no service \"%s\"",
 				   log->services[i]);
 	}
 	path_output_warn(conf, &log->target.file, "access_log");
 	template_check(conf, &log->template);
-	statuses_check(conf, log->sample.always, log->sample.n_always);
+	status_ranges_check(conf, log->sample.always, log->sample.n_always);
 }
 
 void access_logs_check(struct conf *conf, const struct edge_conf *edge)

@@ -16,7 +16,7 @@
 /* clang-format off */
 static const struct conf_choice challenges[] = { { "http-01", ACME_HTTP_01 }, { "dns-01", ACME_DNS_01 }, { NULL, 0 } };
 
-static const struct conf_key wanted_keys[] = {
+static const struct conf_key acme_certificate_keys[] = {
 	CONF_STRING (struct acme_certificate_conf, name, CONF_REQUIRED, CONF_NO_INITIAL, "The certificate's name in listeners, logs, metrics and file names. It may contain lower-case letters, digits, `-` and `.`."),
 	CONF_LIST_OF(struct acme_certificate_conf, hosts, n_hosts, CONF_TYPE_STRING, CONF_REQUIRED, "The 1 to 50 host names in the certificate. A wildcard such as `*.example.com` requires `challenge: dns-01`."),
 	CONF_CHOICE (struct acme_certificate_conf, challenge, challenges, "http-01", "How the CA validates the hosts. The edges answer `http-01` on port 80. The GTMs answer `dns-01` for the hosts that their `dns.zones[].acme` allows."),
@@ -24,8 +24,8 @@ static const struct conf_key wanted_keys[] = {
 	CONF_STRING (struct acme_certificate_conf, profile, CONF_OPTIONAL, CONF_NO_INITIAL, "Overrides `acme.profile` for this certificate."),
 	CONF_END
 };
-static const struct conf_section wanted_section = {
-	.name = "acme.certificates[]", .struct_size = sizeof(struct acme_certificate_conf), .keys = wanted_keys,
+static const struct conf_section acme_certificate_section = {
+	.name = "acme.certificates[]", .struct_size = sizeof(struct acme_certificate_conf), .keys = acme_certificate_keys,
 	.help = "A certificate to obtain by ACME. Edges with the same `directory`, `hosts` and `profile` share one certificate, which one of them orders.",
 };
 
@@ -49,7 +49,7 @@ static const struct conf_key acme_keys[] = {
 	CONF_PATH    (struct acme_conf, roots, CONF_OPTIONAL, CONF_NO_INITIAL, "A PEM file with the root CAs that an issued certificate must chain to. Without it, the system's roots are used. Staging and private CAs need it."),
 	CONF_DURATION(struct acme_conf, "settle", settle_ms, 100, 300 * S, "10s", "The time that gossip is given to reach all members. An edge in a cluster waits this long before it orders a certificate, and again before it asks the CA to validate."),
 	CONF_DURATION(struct acme_conf, "retry", retry_ms, 1 * S, 12 * 3600 * S, "5m", "How long the edges wait after a failed order, in whole seconds. The delay doubles with each of the next eight failures, and stays under a day."),
-	CONF_LIST    (struct acme_conf, certificates, n_certificates, &wanted_section, CONF_REQUIRED, "The certificates to obtain and renew, at most 256."),
+	CONF_LIST    (struct acme_conf, certificates, n_certificates, &acme_certificate_section, CONF_REQUIRED, "The certificates to obtain and renew, at most 256."),
 	CONF_END
 };
 const struct conf_section acme_section = {
@@ -61,20 +61,20 @@ const struct conf_section acme_section = {
 
 enum { MAX_NAME_BYTES = 100, DEFAULT_SETTLE_MS = 10000 };
 
-static const char *path_of(struct conf *conf, const struct edge_conf *edge, const char *name,
-			   const char *ending)
+static const char *acme_file_path(struct conf *conf, const struct edge_conf *edge, const char *name,
+			   const char *suffix)
 {
-	size_t size = strlen(edge->state_folder) + sizeof("/acme/") + strlen(name) + strlen(ending);
+	size_t size = strlen(edge->state_folder) + sizeof("/acme/") + strlen(name) + strlen(suffix);
 	char *path = conf_alloc(conf, size);
 
 	if (path)
-		snprintf(path, size, "%s/acme/%s%s", edge->state_folder, name, ending);
+		snprintf(path, size, "%s/acme/%s%s", edge->state_folder, name, suffix);
 	else
-		conf_fault(conf, &edge->state_folder, "out of memory");
+		conf_error(conf, &edge->state_folder, "out of memory");
 	return path;
 }
 
-static void host_warn(struct conf *conf, const struct acme_certificate_conf *wanted,
+static void acme_host_warn(struct conf *conf, const struct acme_certificate_conf *cert,
 		      const char *const *host)
 {
 	const char *parent = **host == '*' ? NULL : strchr(*host, '.');
@@ -85,42 +85,42 @@ static void host_warn(struct conf *conf, const struct acme_certificate_conf *wan
 			  "%s is an IP address, but it is ordered as a DNS name, which CAs refuse: "
 			  "remove it",
 			  *host);
-	for (size_t i = 0; parent && i < wanted->n_hosts && wanted->hosts[i]; i++) {
-		if (wanted->hosts[i][0] == '*' && strcmp(wanted->hosts[i] + 1, parent) == 0)
+	for (size_t i = 0; parent && i < cert->n_hosts && cert->hosts[i]; i++) {
+		if (cert->hosts[i][0] == '*' && strcmp(cert->hosts[i] + 1, parent) == 0)
 			conf_warn(conf, host,
 				  "\"%s\" is redundant with the wildcard \"%s\", and Let's Encrypt "
 				  "refuses an order with both: remove this name",
-				  *host, wanted->hosts[i]);
+				  *host, cert->hosts[i]);
 	}
 }
 
 /* Returns a hash of the hosts that does not depend on their order. */
-static uint64_t hosts_check(struct conf *conf, const struct acme_certificate_conf *wanted)
+static uint64_t acme_hosts_check(struct conf *conf, const struct acme_certificate_conf *cert)
 {
-	struct name *seen = NULL;
+	struct name_set *seen = NULL;
 	uint64_t hash = 0;
 
-	if (wanted->n_hosts == 0 || wanted->n_hosts > ACME_MAX_HOSTS)
-		conf_fault(conf, &wanted->hosts, "expected 1 to %d hosts", ACME_MAX_HOSTS);
-	for (size_t i = 0; i < wanted->n_hosts && wanted->hosts[i]; i++) {
-		const char *const *host = &wanted->hosts[i], *base = acme_host_base(*host);
-		name_check(conf, &seen, host, "host");
+	if (cert->n_hosts == 0 || cert->n_hosts > ACME_MAX_HOSTS)
+		conf_error(conf, &cert->hosts, "expected 1 to %d hosts", ACME_MAX_HOSTS);
+	for (size_t i = 0; i < cert->n_hosts && cert->hosts[i]; i++) {
+		const char *const *host = &cert->hosts[i], *base = acme_host_base(*host);
+		unique_name_check(conf, &seen, host, "host");
 		if (!acme_is_host(base))
-			conf_fault(conf, host,
+			conf_error(conf, host,
 				   "\"%s\" is not a valid host name: expected a lower-case DNS "
 				   "name, optionally starting with \"*.\"",
 				   *host);
-		else if (base != *host && wanted->challenge != ACME_DNS_01)
-			conf_fault(conf, host, "a wildcard needs \"challenge: dns-01\"");
-		host_warn(conf, wanted, host);
+		else if (base != *host && cert->challenge != ACME_DNS_01)
+			conf_error(conf, host, "a wildcard needs \"challenge: dns-01\"");
+		acme_host_warn(conf, cert, host);
 		hash += hash_fixed(span_str(*host), 0);
 	}
-	names_free(&seen);
+	name_set_free(&seen);
 	return hash;
 }
 
 /* Sets the file in each listener that names the certificate. Returns false if none does. */
-static bool listeners_give(const struct edge_conf *edge, const struct acme_certificate_conf *wanted)
+static bool acme_assign_to_listeners(const struct edge_conf *edge, const struct acme_certificate_conf *cert)
 {
 	bool is_served = false;
 
@@ -128,16 +128,16 @@ static bool listeners_give(const struct edge_conf *edge, const struct acme_certi
 		const struct listener_tls_conf *tls = &edge->listeners[i].tls;
 		for (size_t k = 0; k < tls->n_certificates; k++) {
 			if (!tls->certificates[k].acme ||
-			    strcmp(tls->certificates[k].acme, wanted->name) != 0)
+			    strcmp(tls->certificates[k].acme, cert->name) != 0)
 				continue;
-			tls->certificates[k].certificate = wanted->file;
+			tls->certificates[k].certificate = cert->file;
 			is_served = true;
 		}
 	}
 	return is_served;
 }
 
-static bool has_plain_http(const struct edge_conf *edge)
+static bool has_plain_http_listener(const struct edge_conf *edge)
 {
 	for (size_t i = 0; i < edge->n_listeners; i++) {
 		const struct listener_section *listener = &edge->listeners[i];
@@ -147,68 +147,68 @@ static bool has_plain_http(const struct edge_conf *edge)
 	return false;
 }
 
-static void profile_check(struct conf *conf, const char *const *profile)
+static void acme_profile_check(struct conf *conf, const char *const *profile)
 {
 	if (*profile && !**profile)
-		conf_fault(conf, profile,
+		conf_error(conf, profile,
 			   "the profile is empty: name one that the CA offers, or remove the key");
 }
 
-static void wanted_check(struct conf *conf, const struct edge_conf *edge,
-			 struct acme_certificate_conf *wanted)
+static void acme_certificate_check(struct conf *conf, const struct edge_conf *edge,
+			 struct acme_certificate_conf *cert)
 {
-	wanted->id = hash_fixed(span_str(edge->acme.directory), hosts_check(conf, wanted));
-	profile_check(conf, &wanted->profile);
-	if (!wanted->profile)
-		wanted->profile = edge->acme.profile;
-	if (wanted->profile)
-		wanted->id = hash_fixed(span_str(wanted->profile), wanted->id);
-	wanted->file = path_of(conf, edge, wanted->name, ".pem");
-	wanted->state_file = path_of(conf, edge, wanted->name, ".json");
-	if (!acme_is_host(wanted->name) || strlen(wanted->name) > MAX_NAME_BYTES)
-		conf_fault(conf, &wanted->name,
+	cert->id = hash_fixed(span_str(edge->acme.directory), acme_hosts_check(conf, cert));
+	acme_profile_check(conf, &cert->profile);
+	if (!cert->profile)
+		cert->profile = edge->acme.profile;
+	if (cert->profile)
+		cert->id = hash_fixed(span_str(cert->profile), cert->id);
+	cert->file = acme_file_path(conf, edge, cert->name, ".pem");
+	cert->state_file = acme_file_path(conf, edge, cert->name, ".json");
+	if (!acme_is_host(cert->name) || strlen(cert->name) > MAX_NAME_BYTES)
+		conf_error(conf, &cert->name,
 			   "expected a short name of lower-case letters, digits, \"-\" and \".\"");
-	if (!listeners_give(edge, wanted))
-		conf_fault(conf, &wanted->name,
+	if (!acme_assign_to_listeners(edge, cert))
+		conf_error(conf, &cert->name,
 			   "no listener serves this certificate: add {acme: %s} to a listener's "
 			   "tls.certificates",
-			   wanted->name);
-	if (wanted->challenge == ACME_DNS_01 && !edge->cluster.set)
-		conf_fault(conf, &wanted->challenge,
+			   cert->name);
+	if (cert->challenge == ACME_DNS_01 && !edge->cluster.set)
+		conf_error(conf, &cert->challenge,
 			   "dns-01 is answered by GTMs, and this edge has no \"cluster\"");
-	if (wanted->challenge == ACME_HTTP_01 && !has_plain_http(edge))
-		conf_warn(conf, &wanted->challenge,
+	if (cert->challenge == ACME_HTTP_01 && !has_plain_http_listener(edge))
+		conf_warn(conf, &cert->challenge,
 			  "the CA validates http-01 on port 80, but this edge has no HTTP listener "
 			  "without `tls`: add one, or use `challenge: dns-01`");
-	if (!acme_region_is_among(edge->node.region, wanted->regions, wanted->n_regions))
-		conf_fault(conf, &wanted->regions,
+	if (!acme_region_is_among(edge->node.region, cert->regions, cert->n_regions))
+		conf_error(conf, &cert->regions,
 			   "`regions` does not include this edge's region: add it, or remove the "
 			   "certificate from this edge");
-	for (const struct acme_certificate_conf *other = edge->acme.certificates; other < wanted;
+	for (const struct acme_certificate_conf *other = edge->acme.certificates; other < cert;
 	     other++) {
-		if (other->id == wanted->id)
-			conf_fault(conf, &wanted->hosts, "\"%s\" has the same hosts", other->name);
+		if (other->id == cert->id)
+			conf_error(conf, &cert->hosts, "\"%s\" has the same hosts", other->name);
 	}
 }
 
-static void readable_check(struct conf *conf, const char *const *file)
+static void acme_file_check(struct conf *conf, const char *const *file)
 {
 	if (*file && access(*file, R_OK) < 0)
-		conf_fault(conf, file, "cannot read %s: %s", *file, err_text(-errno));
+		conf_error(conf, file, "cannot read %s: %s", *file, err_text(-errno));
 }
 
-static void authority_check(struct conf *conf, const struct acme_conf *acme)
+static void acme_ca_check(struct conf *conf, const struct acme_conf *acme)
 {
 	if (acme->directory && !acme_is_url(acme->directory))
-		conf_fault(conf, &acme->directory, "expected a URL that begins with https://");
+		conf_error(conf, &acme->directory, "expected a URL that begins with https://");
 	if (!acme->agree_to_terms)
-		conf_fault(conf, &acme->agree_to_terms,
+		conf_error(conf, &acme->agree_to_terms,
 			   "read the CA's terms of service, then set \"agree_to_terms: true\"");
 	if (acme->contact && (!strchr(acme->contact, '@') || strpbrk(acme->contact, ":, ")))
-		conf_fault(conf, &acme->contact,
+		conf_error(conf, &acme->contact,
 			   "expected one email address, such as ops@example.com");
-	readable_check(conf, &acme->directory_ca);
-	readable_check(conf, &acme->roots);
+	acme_file_check(conf, &acme->directory_ca);
+	acme_file_check(conf, &acme->roots);
 }
 
 static void external_account_check(struct conf *conf,
@@ -219,15 +219,15 @@ static void external_account_check(struct conf *conf,
 		account->hmac_key_file ? eab_key_read(account->hmac_key_file, &key) : NULL;
 
 	if (account->key_id && !account->key_id[0])
-		conf_fault(conf, &account->key_id,
+		conf_error(conf, &account->key_id,
 			   "the key ID is empty: set the one that the CA issued");
 	if (cause)
-		conf_fault(conf, &account->hmac_key_file, "cannot use the HMAC key in %s: %s",
+		conf_error(conf, &account->hmac_key_file, "cannot use the HMAC key in %s: %s",
 			   account->hmac_key_file, cause);
 	secret_file_check(conf, &account->hmac_key_file);
 }
 
-static void durations_check(struct conf *conf, const struct edge_conf *edge)
+static void acme_durations_check(struct conf *conf, const struct edge_conf *edge)
 {
 	const struct acme_conf *acme = &edge->acme;
 
@@ -244,35 +244,35 @@ static void durations_check(struct conf *conf, const struct edge_conf *edge)
 void acme_check(struct conf *conf, const struct edge_conf *edge)
 {
 	const struct acme_conf *acme = &edge->acme;
-	struct name *seen = NULL;
+	struct name_set *seen = NULL;
 
 	if (!acme->set)
 		return;
-	authority_check(conf, acme);
+	acme_ca_check(conf, acme);
 	external_account_check(conf, &acme->external_account);
-	profile_check(conf, &acme->profile);
-	durations_check(conf, edge);
+	acme_profile_check(conf, &acme->profile);
+	acme_durations_check(conf, edge);
 	if (!edge->state_folder) {
-		conf_fault(conf, &acme->certificates,
+		conf_error(conf, &acme->certificates,
 			   "ACME certificates are stored on disk: set \"state_directory\"");
 		return;
 	}
 	if (acme->n_certificates > ACME_MAX_CERTIFICATES) {
-		conf_fault(conf, &acme->certificates, "expected at most %d certificates",
+		conf_error(conf, &acme->certificates, "expected at most %d certificates",
 			   ACME_MAX_CERTIFICATES);
 		return;
 	}
-	const char *folder = path_of(conf, edge, "", ""),
-		   *account = path_of(conf, edge, "account", ".key");
+	const char *dir = acme_file_path(conf, edge, "", ""),
+		   *account = acme_file_path(conf, edge, "account", ".key");
 	for (size_t i = 0; i < acme->n_certificates; i++) {
-		struct acme_certificate_conf *wanted = &acme->certificates[i];
-		wanted->folder = folder;
-		wanted->account_file = account;
-		name_check(conf, &seen, &wanted->name, "certificate");
-		if (wanted->name)
-			wanted_check(conf, edge, wanted);
+		struct acme_certificate_conf *cert = &acme->certificates[i];
+		cert->dir = dir;
+		cert->account_file = account;
+		unique_name_check(conf, &seen, &cert->name, "certificate");
+		if (cert->name)
+			acme_certificate_check(conf, edge, cert);
 	}
-	names_free(&seen);
+	name_set_free(&seen);
 }
 
 void acme_name_check(struct conf *conf, const struct edge_conf *edge, const char *const *name)
@@ -281,5 +281,5 @@ void acme_name_check(struct conf *conf, const struct edge_conf *edge, const char
 		if (span_eq(span_str(edge->acme.certificates[i].name), span_str(*name)))
 			return;
 	}
-	conf_fault(conf, name, "there is no \"%s\" in acme.certificates", *name);
+	conf_error(conf, name, "there is no \"%s\" in acme.certificates", *name);
 }

@@ -97,14 +97,14 @@ static void store_name_check(struct conf *conf, const struct edge_conf *edge,
 			return;
 	}
 	if (*name)
-		conf_fault(conf, name, "unknown store \"%s\"", *name);
+		conf_error(conf, name, "unknown store \"%s\"", *name);
 }
 
-static void field_names_check(struct conf *conf, const char *const *names, size_t n)
+static void cache_header_names_check(struct conf *conf, const char *const *names, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
 		if (names[i] && !http_token_is_valid(span_str(names[i])))
-			conf_fault(conf, &names[i], "\"%s\" is not a valid header name", names[i]);
+			conf_error(conf, &names[i], "\"%s\" is not a valid header name", names[i]);
 	}
 }
 
@@ -117,35 +117,35 @@ void cache_check(struct conf *conf, const struct edge_conf *edge, const struct r
 	if (!cache->set)
 		return;
 	if (!route->proxy.set)
-		conf_fault(conf, cache,
+		conf_error(conf, cache,
 			   "\"cache\" needs \"proxy\" on the same route: only origin responses are "
 			   "cached");
 	store_name_check(conf, edge, &cache->store);
 	if (cache->key.n_query_only && cache->key.n_query_except)
-		conf_fault(conf, &cache->key.query_except,
+		conf_error(conf, &cache->key.query_except,
 			   "\"query_only\" and \"query_except\" cannot be combined: remove one");
 	if (cache->slice_bytes && cache->slice_bytes < CACHE_SLICE_MIN_BYTES)
-		conf_fault(conf, &cache->slice_bytes,
+		conf_error(conf, &cache->slice_bytes,
 			   "expected at least 64KiB, or 0 to disable slices");
-	field_names_check(conf, cache->key.headers, cache->key.n_headers);
-	field_names_check(conf, cache->ignore, cache->n_ignore);
-	field_names_check(conf, cache->targets, cache->n_targets);
+	cache_header_names_check(conf, cache->key.headers, cache->key.n_headers);
+	cache_header_names_check(conf, cache->ignore, cache->n_ignore);
+	cache_header_names_check(conf, cache->targets, cache->n_targets);
 	size_t n_errors = conf_n_errors(conf);
 	for (size_t i = 0; i < cache->n_bypass; i++)
 		template_check(conf, &cache->bypass[i]);
 	for (size_t i = 0; i < cache->n_no_store; i++)
 		template_check(conf, &cache->no_store[i]);
 	if (conf_n_errors(conf) == n_errors && cache_rules_new(cache, NULL, &rules, reterr) < 0)
-		conf_fault(conf, cache, "%s", reterr[0] ? reterr : "out of memory");
+		conf_error(conf, cache, "%s", reterr[0] ? reterr : "out of memory");
 	cache_rules_free(rules);
 }
 
 void stores_check(struct conf *conf, const struct edge_conf *edge)
 {
-	CLEANUP(names_free) struct name *names = NULL;
+	CLEANUP(name_set_free) struct name_set *names = NULL;
 
 	for (size_t i = 0; i < edge->n_stores; i++)
-		name_check(conf, &names, &edge->stores[i].name, "store");
+		unique_name_check(conf, &names, &edge->stores[i].name, "store");
 }
 
 /* Whether the entry `wide` matches every status that `narrow` matches. */
@@ -154,18 +154,18 @@ static bool status_covers(const char *wide, const char *narrow)
 	uint64_t status;
 
 	if (span_to_u64(span_str(narrow), UINT16_MAX, &status) &&
-	    cache_rules_is_of_request((uint16_t)status))
+	    cache_rules_is_request_error((uint16_t)status))
 		return false;
 	return strcmp(wide, "any") == 0 || (strchr(wide, 'x') && wide[0] == narrow[0]);
 }
 
-static void valid_warn(struct conf *conf, const struct cache_rules_conf *cache)
+static void cache_valid_warn(struct conf *conf, const struct cache_rules_conf *cache)
 {
 	for (size_t i = 0; i < cache->n_valid; i++) {
 		const struct cache_valid_conf *valid = &cache->valid[i];
 		size_t k = 0;
 
-		seconds_warn(conf, &valid->valid_ms);
+		whole_seconds_warn(conf, &valid->valid_ms);
 		while (k < i && !status_covers(cache->valid[k].status, valid->status))
 			k++;
 		if (k < i)
@@ -176,7 +176,7 @@ static void valid_warn(struct conf *conf, const struct cache_rules_conf *cache)
 	}
 }
 
-static void ignore_warn(struct conf *conf, const char *const *name)
+static void cache_ignore_warn(struct conf *conf, const char *const *name)
 {
 	static const char *const known[] = { "Cache-Control", "Expires", "Age", "Vary" };
 	const char *remedy = "remove it";
@@ -196,7 +196,7 @@ static void ignore_warn(struct conf *conf, const char *const *name)
 }
 
 /* A name may begin with "$", as OData's $filter does. */
-static void key_parameters_warn(struct conf *conf, const char *const *names, size_t n)
+static void cache_key_query_warn(struct conf *conf, const char *const *names, size_t n)
 {
 	wildcards_warn(conf, names, n);
 	for (size_t i = 0; i < n; i++) {
@@ -211,7 +211,7 @@ static void key_parameters_warn(struct conf *conf, const char *const *names, siz
 	}
 }
 
-static void key_name_warn(struct conf *conf, const char *const *name, const char *foreign,
+static void cache_key_name_warn(struct conf *conf, const char *const *name, const char *foreign,
 			  const char *kind, const char *example)
 {
 	/* "_.*" is a regular expression, whereas ".AspNetCore.*" is a prefix. */
@@ -222,20 +222,20 @@ static void key_name_warn(struct conf *conf, const char *const *name, const char
 			  kind, *name, example);
 }
 
-static void key_warn(struct conf *conf, const struct cache_key_conf *key)
+static void cache_key_warn(struct conf *conf, const struct cache_key_conf *key)
 {
-	key_parameters_warn(conf, key->query_only, key->n_query_only);
-	key_parameters_warn(conf, key->query_except, key->n_query_except);
+	cache_key_query_warn(conf, key->query_only, key->n_query_only);
+	cache_key_query_warn(conf, key->query_except, key->n_query_except);
 	wildcards_warn(conf, key->cookies, key->n_cookies);
 	for (size_t i = 0; i < key->n_cookies; i++)
-		key_name_warn(conf, &key->cookies[i], "=;, |", "cookie", "session_id");
+		cache_key_name_warn(conf, &key->cookies[i], "=;, |", "cookie", "session_id");
 	if (key->query == CACHE_QUERY_NONE && (key->n_query_only || key->n_query_except))
 		conf_warn(conf, &key->query,
 			  "`query: none` drops all parameters, so `%s` has no effect: remove "
 			  "`query`",
 			  key->n_query_only ? "query_only" : "query_except");
 	for (size_t i = 0; i < key->n_headers; i++) {
-		key_name_warn(conf, &key->headers[i], "*|", "header", "X-Tenant");
+		cache_key_name_warn(conf, &key->headers[i], "*|", "header", "X-Tenant");
 		if (!key->host && strcasecmp(key->headers[i], "Host") == 0)
 			conf_warn(conf, &key->headers[i],
 				  "Host has no effect in `headers`: set `host: true`");
@@ -243,7 +243,7 @@ static void key_warn(struct conf *conf, const struct cache_key_conf *key)
 }
 
 /* A single character is exempt, because "1" is the way to write "always". */
-static void conditions_warn(struct conf *conf, const char *const *conditions, size_t n)
+static void cache_conditions_warn(struct conf *conf, const char *const *conditions, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
 		if (strlen(conditions[i]) > 1 && !strchr(conditions[i], '$'))
@@ -255,7 +255,7 @@ static void conditions_warn(struct conf *conf, const char *const *conditions, si
 	}
 }
 
-static void slice_warn(struct conf *conf, const struct cache_rules_conf *cache)
+static void cache_slice_warn(struct conf *conf, const struct cache_rules_conf *cache)
 {
 	const struct edge_conf *edge = conf_root(conf);
 
@@ -271,25 +271,25 @@ static void slice_warn(struct conf *conf, const struct cache_rules_conf *cache)
 void cache_warn(struct conf *conf, const struct route_conf *route)
 {
 	const struct cache_rules_conf *cache = &route->cache;
-	bool takes_reads = route->match.n_methods == 0;
+	bool matches_reads = route->match.n_methods == 0;
 
 	for (size_t i = 0; i < route->match.n_methods; i++)
-		takes_reads |= strcmp(route->match.methods[i], "GET") == 0 ||
+		matches_reads |= strcmp(route->match.methods[i], "GET") == 0 ||
 			       strcmp(route->match.methods[i], "HEAD") == 0;
-	if (!takes_reads)
+	if (!matches_reads)
 		conf_warn(conf, &cache->store,
 			  "only GET and HEAD are cached, and `match.methods` has neither: remove "
 			  "`cache`");
-	valid_warn(conf, cache);
-	key_warn(conf, &cache->key);
-	slice_warn(conf, cache);
-	conditions_warn(conf, cache->bypass, cache->n_bypass);
-	conditions_warn(conf, cache->no_store, cache->n_no_store);
+	cache_valid_warn(conf, cache);
+	cache_key_warn(conf, &cache->key);
+	cache_slice_warn(conf, cache);
+	cache_conditions_warn(conf, cache->bypass, cache->n_bypass);
+	cache_conditions_warn(conf, cache->no_store, cache->n_no_store);
 	for (size_t i = 0; i < cache->n_ignore; i++)
-		ignore_warn(conf, &cache->ignore[i]);
-	seconds_warn(conf, &cache->swr_ms);
-	seconds_warn(conf, &cache->sie_ms);
-	seconds_warn(conf, &cache->heuristic_max_ms);
+		cache_ignore_warn(conf, &cache->ignore[i]);
+	whole_seconds_warn(conf, &cache->swr_ms);
+	whole_seconds_warn(conf, &cache->sie_ms);
+	whole_seconds_warn(conf, &cache->heuristic_max_ms);
 	if (cache->max_object_bytes == 0)
 		conf_warn(conf, &cache->max_object_bytes,
 			  "`max_object: 0` is a limit, so no response with a body is stored: set "

@@ -18,49 +18,49 @@
 
 enum { RETERR_BYTES = 256 };
 
-static void plan_free(struct snapshot *snapshot)
+static void edge_config_free(struct snapshot *snapshot)
 {
-	struct edge_plan *plan = CONTAINER_OF(snapshot, struct edge_plan, snapshot);
+	struct edge_config *config = CONTAINER_OF(snapshot, struct edge_config, snapshot);
 
-	for (size_t i = 0; plan->pool_tls && i < plan->edge->n_pools; i++)
-		tls_unref(plan->pool_tls[i]);
-	free(plan->pool_tls);
-	for (size_t i = 0; plan->pool_keys && i < plan->edge->n_pools; i++)
-		var_free(plan->pool_keys[i]);
-	free(plan->pool_keys);
-	for (size_t i = 0; plan->pool_halls && i < plan->edge->n_pools; i++)
-		queue_hall_unref(plan->pool_halls[i]);
-	free(plan->pool_halls);
-	for (size_t i = 0; plan->error_pages && i <= plan->edge->n_services; i++)
-		error_pages_free(plan->error_pages[i]);
-	free(plan->error_pages);
-	for (size_t i = 0; plan->tcp && i < plan->edge->n_listeners; i++)
-		tcp_routes_free(plan->tcp[i]);
-	free(plan->tcp);
-	tls_unref(plan->rescue.server);
-	tls_unref(plan->rescue.client);
-	budget_free(plan->rescue.budget);
-	edge_certs_unref(plan->certs);
-	tls_tickets_unref(plan->tickets);
-	for (size_t i = 0; plan->logs && i < plan->edge->n_access_logs; i++)
-		access_log_rules_fini(&plan->logs[i]);
-	free(plan->logs);
-	service_map_free(plan->services);
-	for (size_t i = 0; plan->doors && i < plan->edge->n_listeners; i++)
-		guard_chain_free(plan->doors[i]);
-	free(plan->doors);
-	demand_free(plan->demand);
-	free(plan->brownouts);
-	map_set_free(plan->maps);
-	for (size_t i = 0; plan->guards && i < plan->edge->n_guards; i++)
-		guard_free(plan->guards[i]);
-	free(plan->guards);
-	country_map_unref(plan->countries);
-	for (size_t i = 0; plan->caches && i < plan->edge->n_stores; i++)
-		cache_unref(plan->caches[i]);
-	free(plan->caches);
-	conf_free(plan->conf);
-	free(plan);
+	for (size_t i = 0; config->pool_tls && i < config->edge->n_pools; i++)
+		tls_unref(config->pool_tls[i]);
+	free(config->pool_tls);
+	for (size_t i = 0; config->pool_keys && i < config->edge->n_pools; i++)
+		var_free(config->pool_keys[i]);
+	free(config->pool_keys);
+	for (size_t i = 0; config->pool_queues && i < config->edge->n_pools; i++)
+		wait_queue_shared_unref(config->pool_queues[i]);
+	free(config->pool_queues);
+	for (size_t i = 0; config->error_pages && i <= config->edge->n_services; i++)
+		error_pages_free(config->error_pages[i]);
+	free(config->error_pages);
+	for (size_t i = 0; config->tcp && i < config->edge->n_listeners; i++)
+		tcp_routes_free(config->tcp[i]);
+	free(config->tcp);
+	tls_unref(config->rescue.server);
+	tls_unref(config->rescue.client);
+	budget_free(config->rescue.budget);
+	edge_certs_unref(config->certs);
+	tls_tickets_unref(config->tickets);
+	for (size_t i = 0; config->logs && i < config->edge->n_access_logs; i++)
+		access_log_rules_fini(&config->logs[i]);
+	free(config->logs);
+	service_map_free(config->services);
+	for (size_t i = 0; config->listener_guards && i < config->edge->n_listeners; i++)
+		guard_chain_free(config->listener_guards[i]);
+	free(config->listener_guards);
+	request_rate_free(config->demand);
+	free(config->brownouts);
+	map_set_free(config->maps);
+	for (size_t i = 0; config->guards && i < config->edge->n_guards; i++)
+		guard_free(config->guards[i]);
+	free(config->guards);
+	country_map_unref(config->countries);
+	for (size_t i = 0; config->caches && i < config->edge->n_stores; i++)
+		cache_unref(config->caches[i]);
+	free(config->caches);
+	conf_free(config->conf);
+	free(config);
 }
 
 static struct span pool_alpn(const struct pool_conf *pool)
@@ -78,9 +78,9 @@ static struct span pool_alpn(const struct pool_conf *pool)
 	UNREACHABLE();
 }
 
-static int pool_tls_make(struct edge_plan *plan, size_t i)
+static int pool_tls_create(struct edge_config *config, size_t i)
 {
-	const struct pool_conf *pool = &plan->edge->pools[i];
+	const struct pool_conf *pool = &config->edge->pools[i];
 	const struct span alpn = pool_alpn(pool);
 	const struct tls_client_conf conf = { .ca_file = pool->tls.ca,
 					      .insecure = !pool->tls.verify,
@@ -91,14 +91,14 @@ static int pool_tls_make(struct edge_plan *plan, size_t i)
 					      .min_version = pool->tls.min_version,
 					      .max_version = pool->tls.max_version };
 	char text[RETERR_BYTES] = "";
-	int r = tls_client_new(&conf, &plan->pool_tls[i], text);
+	int r = tls_client_new(&conf, &config->pool_tls[i], text);
 
 	if (r < 0 && r != -ENOMEM)
-		conf_fault(plan->conf, &pool->tls.ca, "%s", text);
+		conf_error(config->conf, &pool->tls.ca, "%s", text);
 	return r == -ENOMEM ? err_pass(r) : 0;
 }
 
-struct known_tls {
+struct shared_tls {
 	UT_hash_handle hh;
 	struct tls_context *tls; /* borrowed */
 	char *settings;          /* owned */
@@ -118,45 +118,45 @@ static char *pool_tls_settings(const struct pool_conf *pool)
 	return text;
 }
 
-static const struct known_tls *known_tls_find(struct known_tls *table, const char *settings)
+static const struct shared_tls *shared_tls_find(struct shared_tls *table, const char *settings)
 {
-	struct known_tls *known;
+	struct shared_tls *known;
 
 	TABLE_FIND(table, span_str(settings), known);
 	return known;
 }
 
 /* `entry` is zeroed storage for the table entry of pool i. */
-static int pool_tls_share(struct edge_plan *plan, size_t i, struct known_tls **table,
-			  struct known_tls *entry)
+static int pool_tls_share(struct edge_config *config, size_t i, struct shared_tls **table,
+			  struct shared_tls *entry)
 {
-	entry->settings = pool_tls_settings(&plan->edge->pools[i]);
+	entry->settings = pool_tls_settings(&config->edge->pools[i]);
 	if (!entry->settings)
 		return err_new(-ENOMEM);
-	const struct known_tls *same = known_tls_find(*table, entry->settings);
+	const struct shared_tls *same = shared_tls_find(*table, entry->settings);
 	if (same) {
-		plan->pool_tls[i] = tls_ref(same->tls);
+		config->pool_tls[i] = tls_ref(same->tls);
 		return 0;
 	}
-	int r = pool_tls_make(plan, i);
-	entry->tls = plan->pool_tls[i];
+	int r = pool_tls_create(config, i);
+	entry->tls = config->pool_tls[i];
 	if (entry->tls && !TABLE_ADD(*table, span_str(entry->settings), entry))
 		return err_new(-ENOMEM);
 	return err_pass(r);
 }
 
 /* Pools with the same settings share a context, because each context parses the whole CA bundle. */
-static int pools_tls_make(struct edge_plan *plan)
+static int compile_pool_tls(struct edge_config *config)
 {
-	size_t n = plan->edge->n_pools;
-	struct known_tls *entries = calloc(n + 1, sizeof(*entries)), *table = NULL;
+	size_t n = config->edge->n_pools;
+	struct shared_tls *entries = calloc(n + 1, sizeof(*entries)), *table = NULL;
 	int r = 0;
 
 	if (!entries)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; r == 0 && i < n; i++) {
-		if (pool_uses_tls(&plan->edge->pools[i]))
-			r = pool_tls_share(plan, i, &table, &entries[i]);
+		if (pool_uses_tls(&config->edge->pools[i]))
+			r = pool_tls_share(config, i, &table, &entries[i]);
 	}
 	TABLE_CLEAR(table);
 	for (size_t i = 0; i < n; i++)
@@ -165,15 +165,15 @@ static int pools_tls_make(struct edge_plan *plan)
 	return err_pass(r);
 }
 
-static int pool_keys_make(struct edge_plan *plan)
+static int compile_hash_keys(struct edge_config *config)
 {
-	plan->pool_keys = calloc(plan->edge->n_pools + 1, sizeof(struct var_template *));
-	if (!plan->pool_keys)
+	config->pool_keys = calloc(config->edge->n_pools + 1, sizeof(struct var_template *));
+	if (!config->pool_keys)
 		return err_new(-ENOMEM);
-	for (size_t i = 0; i < plan->edge->n_pools; i++) {
-		const char *const *key = &plan->edge->pools[i].hash.key;
+	for (size_t i = 0; i < config->edge->n_pools; i++) {
+		const char *const *key = &config->edge->pools[i].hash.key;
 		char text[RETERR_BYTES] = "";
-		int r = *key ? var_compile(edge_vars, span_str(*key), &plan->pool_keys[i], text)
+		int r = *key ? var_compile(edge_vars, span_str(*key), &config->pool_keys[i], text)
 			     : 0;
 		if (r == -ENOMEM) /* edge_conf_check() has reported other errors */
 			return err_pass(r);
@@ -181,24 +181,24 @@ static int pool_keys_make(struct edge_plan *plan)
 	return 0;
 }
 
-static int tcp_make(struct edge_plan *plan)
+static int compile_tcp_routes(struct edge_config *config)
 {
-	const struct edge_conf *edge = plan->edge;
+	const struct edge_conf *edge = config->edge;
 	int r = 0;
 
-	plan->tcp = calloc(edge->n_listeners + 1, sizeof(struct tcp_routes *));
-	if (!plan->tcp)
+	config->tcp = calloc(edge->n_listeners + 1, sizeof(struct tcp_routes *));
+	if (!config->tcp)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; r == 0 && i < edge->n_listeners; i++) {
 		if (edge->listeners[i].tcp.set)
 			r = tcp_routes_new(&edge->listeners[i].tcp, edge->pools, edge->n_pools,
-					   &plan->tcp[i]);
+					   &config->tcp[i]);
 	}
 	return err_pass(r);
 }
 
 /* Pools rarely change order, so the search starts at *from, which is set to follow the match. */
-static struct queue_hall *hall_before(const struct edge_plan *before, const char *pool,
+static struct wait_queue_shared *previous_wait_queue(const struct edge_config *before, const char *pool,
 				      size_t *from)
 {
 	size_t n = before ? before->edge->n_pools : 0;
@@ -208,72 +208,72 @@ static struct queue_hall *hall_before(const struct edge_plan *before, const char
 
 		if (strcmp(before->edge->pools[i].name, pool) == 0) {
 			*from = i + 1;
-			return before->pool_halls[i];
+			return before->pool_queues[i];
 		}
 	}
 	return NULL;
 }
 
 /* A queue survives a reload, because old and new requests wait for the same origin slots. */
-static int pool_halls_make(struct edge_plan *plan, const struct edge_plan *before)
+static int compile_wait_queues(struct edge_config *config, const struct edge_config *before)
 {
 	size_t from = 0;
 	int r = 0;
 
-	plan->pool_halls = calloc(plan->edge->n_pools + 1, sizeof(struct queue_hall *));
-	if (!plan->pool_halls)
+	config->pool_queues = calloc(config->edge->n_pools + 1, sizeof(struct wait_queue_shared *));
+	if (!config->pool_queues)
 		return err_new(-ENOMEM);
-	for (size_t i = 0; r == 0 && i < plan->edge->n_pools; i++) {
-		struct queue_hall *kept = hall_before(before, plan->edge->pools[i].name, &from);
-		if (kept)
-			plan->pool_halls[i] = queue_hall_ref(kept);
+	for (size_t i = 0; r == 0 && i < config->edge->n_pools; i++) {
+		struct wait_queue_shared *previous = previous_wait_queue(before, config->edge->pools[i].name, &from);
+		if (previous)
+			config->pool_queues[i] = wait_queue_shared_ref(previous);
 		else
-			r = queue_hall_new(&plan->pool_halls[i]);
+			r = wait_queue_shared_new(&config->pool_queues[i]);
 	}
 	return err_pass(r);
 }
 
-static void on_certs_fault(void *arg, const void *place, const char *text)
+static void on_certs_error(void *arg, const void *place, const char *text)
 {
-	struct edge_plan *plan = arg;
+	struct edge_config *config = arg;
 
-	conf_fault(plan->conf, place, "%s", text);
+	conf_error(config->conf, place, "%s", text);
 }
 
-static int log_make(struct edge_plan *plan, const struct access_log_conf *conf,
+static int compile_access_log(struct edge_config *config, const struct access_log_conf *conf,
 		    struct access_log_rules *rules)
 {
 	char text[RETERR_BYTES] = "";
 	int r = access_log_rules_init(rules, conf, text);
 
 	if (r == -EINVAL) {
-		conf_fault(plan->conf, &conf->template, "%s", text);
+		conf_error(config->conf, &conf->template, "%s", text);
 		return 0;
 	}
 	if (r == 0 && access_log_rules_lack_weight(rules))
-		conf_warn(plan->conf, &conf->sample.one_in,
+		conf_warn(config->conf, &conf->sample.one_in,
 			  "sampled lines do not show how many requests they represent: add "
 			  "$log_weight to the template");
 	return err_pass(r);
 }
 
-static int logs_make(struct edge_plan *plan)
+static int compile_access_logs(struct edge_config *config)
 {
-	const struct edge_conf *edge = plan->edge;
+	const struct edge_conf *edge = config->edge;
 	int r = 0;
 
-	plan->logs = calloc(edge->n_access_logs + 1, sizeof(struct access_log_rules));
-	if (!plan->logs)
+	config->logs = calloc(edge->n_access_logs + 1, sizeof(struct access_log_rules));
+	if (!config->logs)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; r == 0 && i < edge->n_access_logs; i++)
-		r = log_make(plan, &edge->access_logs[i], &plan->logs[i]);
+		r = compile_access_log(config, &edge->access_logs[i], &config->logs[i]);
 	return err_pass(r);
 }
 
 /* Requires a configuration without errors: the service map trusts host names and prefixes. */
-static int services_make(struct edge_plan *plan)
+static int compile_services(struct edge_config *config)
 {
-	const struct edge_conf *edge = plan->edge;
+	const struct edge_conf *edge = config->edge;
 	CLEANUP(free_drop) const char **names = calloc(edge->n_pools + 1, sizeof(*names));
 
 	if (!names)
@@ -281,28 +281,28 @@ static int services_make(struct edge_plan *plan)
 	for (size_t i = 0; i < edge->n_pools; i++)
 		names[i] = edge->pools[i].name;
 	const struct route_pools pools = {
-		names, edge->n_pools, plan->caches, edge->n_stores, { plan->guards, edge->n_guards }
+		names, edge->n_pools, config->caches, edge->n_stores, { config->guards, edge->n_guards }
 	};
-	return err_pass(service_map_new(edge->services, edge->n_services, &pools, &plan->services));
+	return err_pass(service_map_new(edge->services, edge->n_services, &pools, &config->services));
 }
 
-static int maps_make(struct edge_plan *plan)
+static int compile_maps(struct edge_config *config)
 {
-	const struct edge_conf *edge = plan->edge;
+	const struct edge_conf *edge = config->edge;
 	const void *place = edge->maps;
 	char text[RETERR_BYTES] = "";
 
 	if (edge->n_maps == 0)
 		return 0;
-	int r = map_set_new(edge->maps, edge->n_maps, &plan->maps, &place, text);
+	int r = map_set_new(edge->maps, edge->n_maps, &config->maps, &place, text);
 	if (r == -EINVAL) {
-		conf_fault(plan->conf, place, "%s", text);
+		conf_error(config->conf, place, "%s", text);
 		return 0;
 	}
 	return err_pass(r);
 }
 
-static int services_warn(struct edge_plan *plan)
+static int unreachable_routes_warn(struct edge_config *config)
 {
 	const struct service *service;
 	struct regex_scratch *scratch;
@@ -310,13 +310,13 @@ static int services_warn(struct edge_plan *plan)
 
 	if (r < 0)
 		return err_pass(r);
-	for (size_t i = 0; (service = service_at(plan->services, i)); i++)
-		routes_warn(plan->conf, &service->routes, scratch);
+	for (size_t i = 0; (service = service_at(config->services, i)); i++)
+		routes_warn(config->conf, &service->routes, scratch);
 	regex_scratch_free(scratch);
 	return 0;
 }
 
-static int pages_make(struct edge_plan *plan, const struct error_page_conf *confs, size_t n_confs,
+static int compile_page_list(struct edge_config *config, const struct error_page_conf *confs, size_t n_confs,
 		      struct error_pages **ret_pages)
 {
 	char text[ERROR_PAGE_TEXT] = "";
@@ -327,30 +327,30 @@ static int pages_make(struct edge_plan *plan, const struct error_page_conf *conf
 	int r = error_pages_new(confs, n_confs, ret_pages, &item, text);
 	if (r == -ENOMEM)
 		return err_pass(r);
-	bool is_told = r == -EINVAL && confs[item].body; /* by edge_conf_check() */
-	if (r < 0 && !is_told)
-		conf_fault(plan->conf, confs[item].file ? &confs[item].file : &confs[item].body,
+	bool is_reported = r == -EINVAL && confs[item].body; /* by edge_conf_check() */
+	if (r < 0 && !is_reported)
+		conf_error(config->conf, confs[item].file ? &confs[item].file : &confs[item].body,
 			   "%s", text);
 	return 0;
 }
 
-static int error_pages_make(struct edge_plan *plan)
+static int compile_error_pages(struct edge_config *config)
 {
-	const struct edge_conf *edge = plan->edge;
+	const struct edge_conf *edge = config->edge;
 
-	plan->error_pages = calloc(edge->n_services + 1, sizeof(struct error_pages *));
-	if (!plan->error_pages)
+	config->error_pages = calloc(edge->n_services + 1, sizeof(struct error_pages *));
+	if (!config->error_pages)
 		return err_new(-ENOMEM);
-	int r = pages_make(plan, edge->error_pages, edge->n_error_pages, &plan->error_pages[0]);
+	int r = compile_page_list(config, edge->error_pages, edge->n_error_pages, &config->error_pages[0]);
 	for (size_t i = 0; r == 0 && i < edge->n_services; i++) {
 		const struct service_conf *service = &edge->services[i];
-		r = pages_make(plan, service->error_pages, service->n_error_pages,
-			       &plan->error_pages[i + 1]);
+		r = compile_page_list(config, service->error_pages, service->n_error_pages,
+			       &config->error_pages[i + 1]);
 	}
 	return err_pass(r);
 }
 
-static struct cache *cache_before(const struct edge_plan *before, const char *name)
+static struct cache *previous_cache(const struct edge_config *before, const char *name)
 {
 	for (size_t i = 0; before && i < before->edge->n_stores; i++) {
 		if (strcmp(before->edge->stores[i].name, name) == 0)
@@ -361,26 +361,26 @@ static struct cache *cache_before(const struct edge_plan *before, const char *na
 
 /* Existing stores are kept with their contents. A new size takes effect only when the configuration
  * is applied, because it may still be rejected. */
-static int caches_make(struct edge_plan *plan, const struct edge_plan *before)
+static int compile_caches(struct edge_config *config, const struct edge_config *before)
 {
-	plan->caches = calloc(plan->edge->n_stores + 1, sizeof(struct cache *));
-	if (!plan->caches)
+	config->caches = calloc(config->edge->n_stores + 1, sizeof(struct cache *));
+	if (!config->caches)
 		return err_new(-ENOMEM);
-	for (size_t i = 0; i < plan->edge->n_stores; i++) {
-		const struct cache_conf *conf = &plan->edge->stores[i];
-		struct cache *kept = cache_before(before, conf->name);
+	for (size_t i = 0; i < config->edge->n_stores; i++) {
+		const struct cache_conf *conf = &config->edge->stores[i];
+		struct cache *previous = previous_cache(before, conf->name);
 		int r = 0;
-		if (kept)
-			plan->caches[i] = cache_ref(kept);
+		if (previous)
+			config->caches[i] = cache_ref(previous);
 		else
-			r = cache_new(conf, time(NULL), &plan->caches[i]);
+			r = cache_new(conf, time(NULL), &config->caches[i]);
 		if (r < 0)
 			return err_pass(r);
 	}
 	return 0;
 }
 
-static const struct guard *plan_guard_before(const struct edge_plan *before, const char *name)
+static const struct guard *previous_guard(const struct edge_config *before, const char *name)
 {
 	for (size_t i = 0; before && i < before->edge->n_guards; i++) {
 		if (strcmp(before->edge->guards[i].name, name) == 0)
@@ -389,18 +389,18 @@ static const struct guard *plan_guard_before(const struct edge_plan *before, con
 	return NULL;
 }
 
-static int countries_make(struct edge_plan *plan, const struct edge_plan *before)
+static int compile_country_map(struct edge_config *config, const struct edge_config *before)
 {
-	const struct geography_conf *conf = &plan->edge->geography;
+	const struct geography_conf *conf = &config->edge->geography;
 	const char *why;
 
 	if (!conf->database)
 		return 0;
-	int r = country_map_new(conf, before ? before->countries : NULL, &plan->countries, &why);
+	int r = country_map_new(conf, before ? before->countries : NULL, &config->countries, &why);
 	if (r < 0 && r != -ENOMEM)
-		conf_fault(plan->conf, &conf->database, "%s: %s", conf->database, why);
-	if (r == 0 && conf->n_country_path && !country_map_has_countries(plan->countries))
-		conf_warn(plan->conf, &conf->country_path,
+		conf_error(config->conf, &conf->database, "%s: %s", conf->database, why);
+	if (r == 0 && conf->n_country_path && !country_map_has_countries(config->countries))
+		conf_warn(config->conf, &conf->country_path,
 			  "no record of the database has a country code at `country_path`: correct "
 			  "it, or remove it to use the common layouts");
 	return r == -ENOMEM ? err_pass(r) : 0;
@@ -418,151 +418,151 @@ static void guard_warnings_report(struct conf *conf, const struct guard_conf *gu
 			  warnings->n - n);
 }
 
-static int guards_make(struct edge_plan *plan, const struct edge_plan *before)
+static int compile_guards(struct edge_config *config, const struct edge_config *before)
 {
-	plan->guards = calloc(plan->edge->n_guards + 1, sizeof(struct guard *));
-	if (!plan->guards)
+	config->guards = calloc(config->edge->n_guards + 1, sizeof(struct guard *));
+	if (!config->guards)
 		return err_new(-ENOMEM);
-	for (size_t i = 0; i < plan->edge->n_guards; i++) {
-		const struct guard_conf *conf = &plan->edge->guards[i];
+	for (size_t i = 0; i < config->edge->n_guards; i++) {
+		const struct guard_conf *conf = &config->edge->guards[i];
 		const void *place = conf;
 		char text[RETERR_BYTES] = "";
-		int r = guard_new(conf, plan_guard_before(before, conf->name), plan->countries,
-				  &plan->guards[i], &place, text);
+		int r = guard_new(conf, previous_guard(before, conf->name), config->countries,
+				  &config->guards[i], &place, text);
 		if (r == -ENOMEM)
 			return err_pass(r);
 		if (r < 0)
-			conf_fault(plan->conf, place, "%s", text);
+			conf_error(config->conf, place, "%s", text);
 		else
-			guard_warnings_report(plan->conf, conf, guard_warnings(plan->guards[i]));
+			guard_warnings_report(config->conf, conf, guard_warnings(config->guards[i]));
 	}
 	return 0;
 }
 
-static int doors_make(struct edge_plan *plan)
+static int compile_listener_guards(struct edge_config *config)
 {
-	const struct guard_set set = { plan->guards, plan->edge->n_guards };
+	const struct guard_set set = { config->guards, config->edge->n_guards };
 
-	plan->doors = calloc(plan->edge->n_listeners + 1, sizeof(struct guard_chain *));
-	if (!plan->doors)
+	config->listener_guards = calloc(config->edge->n_listeners + 1, sizeof(struct guard_chain *));
+	if (!config->listener_guards)
 		return err_new(-ENOMEM);
-	for (size_t i = 0; i < plan->edge->n_listeners; i++) {
-		const struct listener_section *listener = &plan->edge->listeners[i];
+	for (size_t i = 0; i < config->edge->n_listeners; i++) {
+		const struct listener_section *listener = &config->edge->listeners[i];
 		char text[RETERR_BYTES] = "";
-		int r = guard_door_new(&set, listener->guards, listener->n_guards, &plan->doors[i],
+		int r = guard_listener_chain_new(&set, listener->guards, listener->n_guards, &config->listener_guards[i],
 				       text);
 		if (r == -ENOMEM)
 			return err_pass(r);
 		if (r < 0)
-			conf_fault(plan->conf, &listener->guards, "%s", text);
+			conf_error(config->conf, &listener->guards, "%s", text);
 	}
 	return 0;
 }
 
-static int plan_fill(struct edge_plan *plan, const struct edge_plan *before,
+static int compile_sections(struct edge_config *config, const struct edge_config *before,
 		     struct edge_certs_reload certs)
 {
-	plan->pool_tls = calloc(plan->edge->n_pools + 1, sizeof(struct tls_context *));
-	if (!plan->pool_tls)
+	config->pool_tls = calloc(config->edge->n_pools + 1, sizeof(struct tls_context *));
+	if (!config->pool_tls)
 		return err_new(-ENOMEM);
-	edge_conf_check(plan->conf, plan->edge);
-	int r = pools_tls_make(plan);
+	edge_conf_check(config->conf, config->edge);
+	int r = compile_pool_tls(config);
 	if (r == 0)
-		r = pool_keys_make(plan);
+		r = compile_hash_keys(config);
 	if (r == 0)
-		r = pool_halls_make(plan, before);
+		r = compile_wait_queues(config, before);
 	if (r == 0)
-		r = edge_certs_new(plan->edge, plan->tickets, certs, on_certs_fault, plan,
-				   &plan->certs);
+		r = edge_certs_new(config->edge, config->tickets, certs, on_certs_error, config,
+				   &config->certs);
 	if (r == 0)
-		r = error_pages_make(plan);
-	if (r == 0 && conf_n_errors(plan->conf) == 0)
-		r = logs_make(plan);
-	if (r == 0 && conf_n_errors(plan->conf) == 0)
-		r = tcp_make(plan);
-	if (r == 0 && conf_n_errors(plan->conf) == 0)
-		r = caches_make(plan, before);
-	if (r == 0 && conf_n_errors(plan->conf) == 0)
-		r = countries_make(plan, before);
-	if (r == 0 && conf_n_errors(plan->conf) == 0)
-		r = guards_make(plan, before);
-	if (r == 0 && conf_n_errors(plan->conf) == 0)
-		r = doors_make(plan);
-	if (r == 0 && conf_n_errors(plan->conf) == 0)
-		r = maps_make(plan);
+		r = compile_error_pages(config);
+	if (r == 0 && conf_n_errors(config->conf) == 0)
+		r = compile_access_logs(config);
+	if (r == 0 && conf_n_errors(config->conf) == 0)
+		r = compile_tcp_routes(config);
+	if (r == 0 && conf_n_errors(config->conf) == 0)
+		r = compile_caches(config, before);
+	if (r == 0 && conf_n_errors(config->conf) == 0)
+		r = compile_country_map(config, before);
+	if (r == 0 && conf_n_errors(config->conf) == 0)
+		r = compile_guards(config, before);
+	if (r == 0 && conf_n_errors(config->conf) == 0)
+		r = compile_listener_guards(config);
+	if (r == 0 && conf_n_errors(config->conf) == 0)
+		r = compile_maps(config);
 	if (r == 0)
-		r = demand_new(plan->edge->n_services, &plan->demand);
+		r = request_rate_new(config->edge->n_services, &config->demand);
 	if (r == 0)
-		r = brownouts_new(plan->edge->n_services, &plan->brownouts);
-	if (r == 0 && conf_n_errors(plan->conf) == 0)
-		r = services_make(plan);
-	if (r < 0 || !plan->services)
+		r = brownouts_new(config->edge->n_services, &config->brownouts);
+	if (r == 0 && conf_n_errors(config->conf) == 0)
+		r = compile_services(config);
+	if (r < 0 || !config->services)
 		return err_pass(r);
-	edge_certs_warn(plan->conf, plan->certs);
-	return err_pass(services_warn(plan));
+	edge_certs_warn(config->conf, config->certs);
+	return err_pass(unreachable_routes_warn(config));
 }
 
-static int tickets_make(struct edge_plan *plan, const struct edge_plan *before)
+static int session_tickets_init(struct edge_config *config, const struct edge_config *before)
 {
 	if (!before)
-		return err_pass(tls_tickets_new(&plan->tickets));
-	plan->tickets = tls_tickets_ref(before->tickets);
+		return err_pass(tls_tickets_new(&config->tickets));
+	config->tickets = tls_tickets_ref(before->tickets);
 	return 0;
 }
 
 /* Must run before any TLS context is created. */
-static void key_log_open(struct edge_plan *plan)
+static void key_log_open(struct edge_config *config)
 {
-	const char *const *file = &plan->edge->tls.key_log;
+	const char *const *file = &config->edge->tls.key_log;
 
 	if (!*file)
 		return;
 	int r = tls_key_log(*file);
 	if (r < 0)
-		conf_fault(plan->conf, file, "%s: %s", *file, err_text(r));
+		conf_error(config->conf, file, "%s: %s", *file, err_text(r));
 	else
 		LOG_WARN("tls.key-log", kv_str("file", *file),
 			 kv_str("danger", "anyone who can read this file can decrypt all traffic"));
 }
 
-int edge_plan_read(const char *path, const struct edge_plan *before, struct buf *errors,
-		   struct edge_plan **ret_plan)
+int edge_config_read(const char *path, const struct edge_config *before, struct buf *errors,
+		   struct edge_config **ret_config)
 {
 	const struct edge_certs_reload certs = { .before = before ? before->certs : NULL };
 	struct conf *conf;
 	void *root;
 	int r = conf_read_file(path, &edge_section, &conf, &root);
 
-	return r < 0 ? err_pass(r) : edge_plan_make(conf, before, certs, errors, ret_plan);
+	return r < 0 ? err_pass(r) : edge_config_compile(conf, before, certs, errors, ret_config);
 }
 
-int edge_plan_make(struct conf *conf, const struct edge_plan *before,
-		   struct edge_certs_reload certs, struct buf *errors, struct edge_plan **ret_plan)
+int edge_config_compile(struct conf *conf, const struct edge_config *before,
+		   struct edge_certs_reload certs, struct buf *errors, struct edge_config **ret_config)
 {
-	struct edge_plan *plan = calloc(1, sizeof(*plan));
+	struct edge_config *config = calloc(1, sizeof(*config));
 
-	if (!plan) {
+	if (!config) {
 		conf_free(conf);
 		return err_new(-ENOMEM);
 	}
-	snapshot_init(&plan->snapshot, plan_free);
-	plan->conf = conf;
-	plan->edge = conf_root(conf);
-	int r = tickets_make(plan, before);
+	snapshot_init(&config->snapshot, edge_config_free);
+	config->conf = conf;
+	config->edge = conf_root(conf);
+	int r = session_tickets_init(config, before);
 	if (!before)
-		key_log_open(plan);
+		key_log_open(config);
 	if (r == 0)
-		r = plan_fill(plan, before, certs);
+		r = compile_sections(config, before, certs);
 	if (r == 0)
-		conf_print_warnings(plan->conf, errors);
-	if (r == 0 && conf_n_errors(plan->conf) > 0) {
-		conf_print_errors(plan->conf, errors);
-		r = EDGE_PLAN_WRONG;
+		conf_print_warnings(config->conf, errors);
+	if (r == 0 && conf_n_errors(config->conf) > 0) {
+		conf_print_errors(config->conf, errors);
+		r = EDGE_CONFIG_INVALID;
 	}
 	if (r != 0) {
-		edge_plan_unref(plan);
+		edge_config_unref(config);
 		return r < 0 ? err_pass(r) : r;
 	}
-	*ret_plan = plan;
-	return EDGE_PLAN_MADE;
+	*ret_config = config;
+	return EDGE_CONFIG_OK;
 }

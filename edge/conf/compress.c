@@ -40,7 +40,7 @@ const struct conf_section compress_section = {
 /* clang-format on */
 
 /* Accepts "*", or a type and a subtype that together have at most one asterisk. */
-static bool is_type(const char *text)
+static bool is_content_type_pattern(const char *text)
 {
 	const char *star = strchr(text, '*');
 
@@ -56,19 +56,19 @@ void compress_check(struct conf *conf, const struct compress_conf *compress)
 	if (!compress->set)
 		return;
 	if (compress->n_codings == 0)
-		conf_fault(conf, compress,
+		conf_error(conf, compress,
 			   "expected a list of encodings, such as [zstd, br, gzip]");
 	for (size_t i = 0; i < compress->n_codings; i++) {
 		unsigned bit = 1u << compress->codings[i];
 		if (seen & bit)
-			conf_fault(conf, &compress->codings[i],
+			conf_error(conf, &compress->codings[i],
 				   "this encoding is listed twice: remove one");
 		seen |= bit;
 	}
 	for (size_t i = 0; i < compress->n_types; i++) {
 		const char *const *type = &compress->types[i];
-		if (*type && !is_type(*type))
-			conf_fault(conf, type,
+		if (*type && !is_content_type_pattern(*type))
+			conf_error(conf, type,
 				   "\"%s\" is not a valid content type: expected text/html, text/* "
 				   "or *",
 				   *type);

@@ -15,51 +15,51 @@
 
 enum { S = 1000, DAY_MS = 86400 * S };
 
-extern const struct conf_choice tls_versions[], balance_policies[], security_sets[], schemes[];
+extern const struct conf_choice tls_versions[], balance_policies[], security_presets[], schemes[];
 extern const struct conf_section access_log_section, tracing_section, listener_section, tls_section,
 	acme_section, tcp_section, pool_hash_section, pool_sticky_section, discover_section,
 	pool_queue_section, pool_retry_section, pool_hedge_section, pool_breaker_section,
 	health_check_section, outliers_section, pool_section, store_section, cache_section,
 	map_section, files_section, service_section, error_page_section, compress_section,
 	guard_section, guard_access_section, limit_section, cors_section, cookies_section,
-	jwt_section, route_section, match_headers_section, ask_section, waf_section,
+	jwt_section, route_section, match_headers_section, forward_auth_section, waf_section,
 	request_headers_section, response_headers_section, rewrite_section, split_section,
 	mirror_section, redirect_section;
 
 /* The keys of a service or route that are bound to its security header settings. */
 /* clang-format off */
-#define POLISH_KEYS(type_)                                                                                                                                              \
-	{ .name = "security_headers", .type = CONF_TYPE_CHOICE, .offset = offsetof(type_, polish.security_headers), .choices = security_sets,                           \
+#define SECURITY_HEADER_KEYS(type_)                                                                                                                                              \
+	{ .name = "security_headers", .type = CONF_TYPE_CHOICE, .offset = offsetof(type_, security.security_headers), .choices = security_presets,                           \
 	  .help = "Adds a preset of security headers, except those that the origin sends. `basic` suits most sites; `strict` also blocks framing, inline scripts and content from other sites. A route's setting overrides its service's." }, \
-	{ .name = "cors", .type = CONF_TYPE_SECTION, .offset = offsetof(type_, polish.cors), .set_offset = offsetof(type_, polish.cors.set), .section = &cors_section,   \
+	{ .name = "cors", .type = CONF_TYPE_SECTION, .offset = offsetof(type_, security.cors), .set_offset = offsetof(type_, security.cors.set), .section = &cors_section,   \
 	  .help = "Cross-origin resource sharing (CORS) policy. A route's policy replaces its service's." },                                                                        \
-	{ .name = "cookies", .type = CONF_TYPE_SECTION, .offset = offsetof(type_, polish.cookies), .set_offset = offsetof(type_, polish.cookies.set), .section = &cookies_section, \
+	{ .name = "cookies", .type = CONF_TYPE_SECTION, .offset = offsetof(type_, security.cookies), .set_offset = offsetof(type_, security.cookies.set), .section = &cookies_section, \
 	  .help = "Security attributes for all cookies in responses. A route's section replaces its service's." },                                                                                 \
-	{ .name = "hide_server", .type = CONF_TYPE_BOOL, .offset = offsetof(type_, polish.hide_server), .initial = "false",                                             \
-	  .set_offset = offsetof(type_, polish.hide_server_set),                                                                                                        \
+	{ .name = "hide_server", .type = CONF_TYPE_BOOL, .offset = offsetof(type_, security.hide_server), .initial = "false",                                             \
+	  .set_offset = offsetof(type_, security.hide_server_set),                                                                                                        \
 	  .help = "Removes `Server`, `X-Powered-By`, `X-AspNet-Version` and `X-AspNetMvc-Version` from responses. A route's setting overrides its service's." }
 /* clang-format on */
 
 /* A set of names, used to find duplicates and unused entries. */
-struct name;
-void names_free(struct name **names);
-bool name_known(struct name *names, struct span text);
+struct name_set;
+void name_set_free(struct name_set **names);
+bool name_set_has(struct name_set *names, struct span text);
 /* Allocates from `conf`. Returns false for a duplicate, and true if out of memory. */
-bool name_add(struct conf *conf, struct name **names, struct span text);
-void name_check(struct conf *conf, struct name **names, const char *const *value, const char *what);
+bool name_set_add(struct conf *conf, struct name_set **names, struct span text);
+void unique_name_check(struct conf *conf, struct name_set **names, const char *const *value, const char *what);
 
 /* These values are written into HTTP messages, so none may contain a line break. */
-void field_value_check(struct conf *conf, const char *const *value);
-bool is_host(struct span host); /* with or without a port */
-void path_check(struct conf *conf, const char *const *path, const char *what);
-void protocol_check(struct conf *conf, const char *const *protocol); /* RFC 9110 7.8 */
-void versions_check(struct conf *conf, const int *min_version, const int *max_version);
+void header_value_check(struct conf *conf, const char *const *value);
+bool host_is_valid(struct span host); /* with or without a port */
+void url_path_check(struct conf *conf, const char *const *path, const char *what);
+void upgrade_protocol_check(struct conf *conf, const char *const *protocol); /* RFC 9110 7.8 */
+void tls_versions_check(struct conf *conf, const int *min_version, const int *max_version);
 
-bool is_host_pattern(struct span host); /* also accepts "*.name" */
+bool host_pattern_is_valid(struct span host); /* also accepts "*.name" */
 /* Reports an error unless the pool exists. */
 void pool_name_check(struct conf *conf, const struct edge_conf *edge, const char *const *name);
 
-void tcp_check(struct conf *conf, const struct edge_conf *edge, const struct tcp_conf *tcp);
+void tcp_listener_check(struct conf *conf, const struct edge_conf *edge, const struct tcp_conf *tcp);
 /* Checks text that may contain variables. */
 void template_check(struct conf *conf, const char *const *text);
 /* The template may refer only to the first `n_known` maps. */
@@ -67,9 +67,9 @@ void map_names_check(struct conf *conf, const struct var_template *template,
 		     const char *const *place, size_t n_known);
 void maps_check(struct conf *conf, const struct edge_conf *edge);
 /* Rejects invalid names, and hop-by-hop and framing headers other than Upgrade. */
-void field_name_check(struct conf *conf, const char *const *name);
-enum fields_side { FIELDS_OF_REQUEST, FIELDS_OF_RESPONSE };
-void fields_check(struct conf *conf, const struct fields_conf *fields, enum fields_side side);
+void header_name_check(struct conf *conf, const char *const *name);
+enum headers_side { HEADERS_OF_REQUEST, HEADERS_OF_RESPONSE };
+void headers_check(struct conf *conf, const struct header_rules_conf *headers, enum headers_side side);
 void redirect_check(struct conf *conf, const struct route_conf *route);
 /* Warns of a redirect loop. */
 void redirect_warn(struct conf *conf, const struct edge_conf *edge,
@@ -111,11 +111,11 @@ void guard_token_headers_derive(struct conf *conf, const struct edge_conf *edge)
 /* Warns of rules that cannot work on the listeners, services or routes that use them. */
 void guard_uses_check(struct conf *conf, const struct edge_conf *edge);
 void guard_jwt_check(struct conf *conf, const struct jwt_conf *jwt);
-void polish_check(struct conf *conf, const struct polish_conf *polish);
+void security_headers_check(struct conf *conf, const struct header_policy_conf *security);
 void guards_check(struct conf *conf, const struct edge_conf *edge);
-void guard_ask_check(struct conf *conf, const struct edge_conf *edge, const struct ask_conf *ask,
-		     struct name **rules);
-void guard_waf_check(struct conf *conf, const struct waf_conf *waf, struct name **rules);
+void guard_forward_auth_check(struct conf *conf, const struct edge_conf *edge, const struct forward_auth_conf *auth,
+		     struct name_set **rules);
+void guard_waf_check(struct conf *conf, const struct waf_conf *waf, struct name_set **rules);
 /* Reports unknown guards, and a list that is too long. */
 void guard_names_check(struct conf *conf, const struct edge_conf *edge, const char *const *names,
 		       size_t n);
@@ -145,9 +145,9 @@ void services_warn_ignored(struct conf *conf, const struct edge_conf *edge);
 void route_warn(struct conf *conf, const struct listener_summary *listeners,
 		const struct service_conf *service, const struct route_conf *route);
 void cache_warn(struct conf *conf, const struct route_conf *route);
-void headers_warn(struct conf *conf, const struct fields_conf *headers);
-void polish_warn(struct conf *conf, const struct listener_summary *listeners,
-		 const struct polish_conf *polish);
+void headers_warn(struct conf *conf, const struct header_rules_conf *headers);
+void security_headers_warn(struct conf *conf, const struct listener_summary *listeners,
+		 const struct header_policy_conf *security);
 void maps_warn(struct conf *conf, const struct edge_conf *edge);
 /* Warns of misspelt and always empty variables. Also marks the maps that the template uses. */
 void variables_warn(struct conf *conf, const struct var_template *template,
@@ -163,7 +163,7 @@ void route_variables_warn(struct conf *conf, const struct route_conf *route);
 void unused_warn(struct conf *conf, const struct edge_conf *edge);
 
 /* Warns if a duration that is used in whole seconds has a fraction. */
-void seconds_warn(struct conf *conf, const int64_t *value_ms);
+void whole_seconds_warn(struct conf *conf, const int64_t *value_ms);
 /* Warns of an asterisk inside a name, because only a final one is a wildcard. */
 void wildcards_warn(struct conf *conf, const char *const *names, size_t n);
 /* Whether a client could send this text as its Host. *ret_port is 0 if it has none. */

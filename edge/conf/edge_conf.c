@@ -45,9 +45,9 @@ static const struct conf_section timeouts_section = {
 static const struct conf_key limits_keys[] = {
 	CONF_SIZE (struct limits_conf, "request_line",  request_line_bytes,  256,  HTTP_MAX_HEAD_BYTES, "8KiB",  "Maximum size of the request line, which contains the URL. A longer line gets 414. It also counts towards `request_header_size`."),
 	CONF_SIZE (struct limits_conf, "request_head",  request_head_bytes,  1024, HTTP_MAX_HEAD_BYTES, "32KiB", "Maximum size of the request line and all request headers together. A larger request gets 431."),
-	CONF_COUNT(struct limits_conf, request_fields,  1, HTTP_MAX_RECEIVED_FIELDS, "1000", "Maximum number of request headers. A request with more gets 431. HTTP/2 cookie crumbs count as one header."),
+	CONF_COUNT(struct limits_conf, request_fields,  1, HTTP_MAX_RECEIVED_HEADERS, "1000", "Maximum number of request headers. A request with more gets 431. HTTP/2 cookie crumbs count as one header."),
 	CONF_SIZE (struct limits_conf, "response_head", response_head_bytes, 1024, HTTP_MAX_HEAD_BYTES, "32KiB", "Maximum size of an origin's status line and response headers together. A larger response becomes 502."),
-	CONF_COUNT(struct limits_conf, response_fields, 1, HTTP_MAX_RECEIVED_FIELDS, "1000", "Maximum number of headers in an origin's response. A response with more becomes 502."),
+	CONF_COUNT(struct limits_conf, response_fields, 1, HTTP_MAX_RECEIVED_HEADERS, "1000", "Maximum number of headers in an origin's response. A response with more becomes 502."),
 	CONF_COUNT(struct limits_conf, connections, 1, 10000000, "1000000", "Maximum number of client connections over all listeners and workers. At the limit, an idle connection is closed to admit a new one. If none is idle, the new one is closed."),
 	CONF_COUNT(struct limits_conf, client_connections, 0, 1000000, "0", "Maximum number of connections per client IP address; further ones are closed at once. 0 means no limit. Leave it at 0 behind a proxy that does not use the PROXY protocol."),
 	CONF_COUNT(struct limits_conf, client_v4_bits, 8, 32, "32", "IPv4 prefix length that identifies one client for connection limits."),
@@ -145,7 +145,7 @@ static const struct conf_key edge_keys[] = {
 	CONF_SECTION(struct edge_conf, forwarded, &forwarded_section, CONF_OPTIONAL, "Trusted proxies, forwarding headers such as X-Forwarded-For, and request IDs."),
 	CONF_LIST   (struct edge_conf, error_pages, n_error_pages, &error_page_section, CONF_OPTIONAL, "Custom error pages for all services. A service's own pages take precedence."),
 	{ .name = "access_log", .type = CONF_TYPE_LIST, .offset = offsetof(struct edge_conf, access_logs), .n_offset = offsetof(struct edge_conf, n_access_logs), .item = CONF_TYPE_SECTION, .section = &access_log_section,
-	  .max_items = 16, .one_will_do = true, .help = "One access log, or a list of them. Without this key, requests are not logged." },
+	  .max_items = 16, .allows_single = true, .help = "One access log, or a list of them. Without this key, requests are not logged." },
 	CONF_SECTION_OPTIONAL(struct edge_conf, tracing, &tracing_section, "OpenTelemetry tracing of requests. Without this section, `traceparent` is forwarded like any other header."),
 	CONF_SECTION(struct edge_conf, geography, &geography_section, CONF_OPTIONAL, "The GeoIP database that maps client addresses to countries."),
 	CONF_SECTION(struct edge_conf, resolver,  &resolver_section,  CONF_OPTIONAL, "The DNS resolver for the host names of origins."),
@@ -164,7 +164,7 @@ static void via_check(struct conf *conf, const struct forward_conf *forwarded)
 	for (const char *at = forwarded->via; at && *at; at++) {
 		if (isalnum((unsigned char)*at) || strchr("-._", *at))
 			continue;
-		conf_fault(conf, &forwarded->via,
+		conf_error(conf, &forwarded->via,
 			   "\"%s\" is not a valid name for the Via header: use letters, digits, "
 			   "\"-\", \"_\" and \".\"",
 			   forwarded->via);
@@ -182,15 +182,15 @@ static void request_id_check(struct conf *conf, const struct forward_conf *forwa
 	if (!*header)
 		return;
 	if (!http_token_is_valid(name))
-		conf_fault(conf, header, "\"%s\" is not a valid header name", *header);
+		conf_error(conf, header, "\"%s\" is not a valid header name", *header);
 	else if (id != HTTP_NAME_OTHER && id != HTTP_NAME_X_REQUEST_ID)
-		conf_fault(
+		conf_error(
 			conf, header,
 			"the header \"%s\" has another meaning: choose a name such as X-Request-ID",
 			*header);
 }
 
-static void addresses_check(struct conf *conf, const struct node_conf *node)
+static void node_addresses_warn(struct conf *conf, const struct node_conf *node)
 {
 	char text[IP_TEXT_MAX];
 
@@ -215,7 +215,7 @@ void edge_conf_check(struct conf *conf, const struct edge_conf *edge)
 	if (edge->cluster.set) {
 		cluster_section_check(conf, &edge->cluster.conf);
 		cluster_credentials_check(conf, &edge->node, &edge->cluster.conf, ROLE_EDGE);
-		addresses_check(conf, &edge->node);
+		node_addresses_warn(conf, &edge->node);
 	}
 	drills_section_check(conf, &edge->drills, edge->cluster.set);
 	for (size_t i = 0; i < edge->resolver.n_servers; i++) {
@@ -226,7 +226,7 @@ void edge_conf_check(struct conf *conf, const struct edge_conf *edge)
 	admin_section_check(conf, &edge->admin);
 	log_section_check(conf, &edge->log);
 	process_section_check(conf, &edge->process);
-	path_directory_warn(conf, &edge->state_folder);
+	path_dir_warn(conf, &edge->state_folder);
 	listeners_check(conf, edge);
 	acme_check(conf, edge);
 	maps_check(conf, edge);

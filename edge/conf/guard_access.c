@@ -43,13 +43,13 @@ const struct conf_section guard_access_section = {
 };
 /* clang-format on */
 
-static void countries_check(struct conf *conf, const struct edge_conf *edge,
+static void access_countries_check(struct conf *conf, const struct edge_conf *edge,
 			    const struct access_conf *access)
 {
 	for (size_t i = 0; i < access->n_countries; i++) {
 		const char *code = access->countries[i];
 		if (code && !(strlen(code) == 2 && isupper(code[0]) && isupper(code[1])))
-			conf_fault(
+			conf_error(
 				conf, &access->countries[i],
 				"\"%s\" is not a country code: expected two capital letters (ISO "
 				"3166-1), such as \"IE\", or \"ZZ\" for an unknown location",
@@ -59,7 +59,7 @@ static void countries_check(struct conf *conf, const struct edge_conf *edge,
 				  country_code_problem(code));
 	}
 	if (access->n_countries && !edge->geography.database)
-		conf_fault(conf, &access->countries,
+		conf_error(conf, &access->countries,
 			   "`countries` needs a GeoIP database: set \"geography.database\"");
 }
 
@@ -78,9 +78,9 @@ static bool is_fingerprint(const char *text)
 }
 
 /* An empty list looks as if it matched no client, but it matches every client. */
-static void empty_list_check(struct conf *conf, const void *list, size_t n, const char *key)
+static void access_empty_list_warn(struct conf *conf, const void *list, size_t n, const char *key)
 {
-	if (n == 0 && conf_is_given(conf, list))
+	if (n == 0 && conf_is_set(conf, list))
 		conf_warn(conf, list,
 			  "an empty `%s` does not restrict the rule, so it can match every client; "
 			  "add "
@@ -89,7 +89,7 @@ static void empty_list_check(struct conf *conf, const void *list, size_t n, cons
 }
 
 /* Patterns are compared with a name in the form of RFC 4514, byte for byte. */
-static void names_check(struct conf *conf, const char *const *patterns, size_t n)
+static void subject_patterns_warn(struct conf *conf, const char *const *patterns, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
 		const char *pattern = patterns[i] ? patterns[i] : "*", *star = strchr(pattern, '*');
@@ -110,7 +110,7 @@ static void names_check(struct conf *conf, const char *const *patterns, size_t n
 }
 
 /* Accept and its relatives have a literal `*` in their values. */
-static void header_wildcard_check(struct conf *conf, const struct match_value_conf *header)
+static void access_header_warn(struct conf *conf, const struct match_value_conf *header)
 {
 	const char *const *value = header->value ? &header->value : &header->prefix;
 	struct span text = span_str(*value);
@@ -123,7 +123,7 @@ static void header_wildcard_check(struct conf *conf, const struct match_value_co
 			  *value);
 }
 
-static void action_check(struct conf *conf, const struct access_conf *access)
+static void access_action_warn(struct conf *conf, const struct access_conf *access)
 {
 	if (access->action != ACCESS_TARPIT) {
 		guard_ignored_warn(conf, &access->hold_ms, "tarpit_delay", "`action: tarpit`");
@@ -137,30 +137,30 @@ static void action_check(struct conf *conf, const struct access_conf *access)
 			  "in; remove `dry_run`, or the rule");
 }
 
-static void certificate_check(struct conf *conf, const struct access_certificate_conf *certificate)
+static void access_certificate_check(struct conf *conf, const struct access_certificate_conf *certificate)
 {
 	for (size_t i = 0; i < certificate->n_fingerprints; i++) {
 		const char *const *text = &certificate->fingerprints[i];
 		if (*text && !is_fingerprint(*text))
-			conf_fault(conf, text,
+			conf_error(conf, text,
 				   "\"%s\" is not a SHA-256 fingerprint: expected 64 hexadecimal "
 				   "digits",
 				   *text);
 	}
-	names_check(conf, certificate->subjects, certificate->n_subjects);
-	names_check(conf, certificate->issuers, certificate->n_issuers);
-	empty_list_check(conf, &certificate->subjects, certificate->n_subjects, "subjects");
-	empty_list_check(conf, &certificate->issuers, certificate->n_issuers, "issuers");
-	empty_list_check(conf, &certificate->fingerprints, certificate->n_fingerprints,
+	subject_patterns_warn(conf, certificate->subjects, certificate->n_subjects);
+	subject_patterns_warn(conf, certificate->issuers, certificate->n_issuers);
+	access_empty_list_warn(conf, &certificate->subjects, certificate->n_subjects, "subjects");
+	access_empty_list_warn(conf, &certificate->issuers, certificate->n_issuers, "issuers");
+	access_empty_list_warn(conf, &certificate->fingerprints, certificate->n_fingerprints,
 			 "fingerprints");
 	if (certificate->missing &&
 	    certificate->n_subjects + certificate->n_issuers + certificate->n_fingerprints)
-		conf_fault(conf, &certificate->missing,
+		conf_error(conf, &certificate->missing,
 			   "`missing: true` cannot be combined with `subjects`, `issuers` or "
 			   "`fingerprints`: use separate rules");
 }
 
-static bool asks_for_certificates(const struct edge_conf *edge)
+static bool requests_client_certificates(const struct edge_conf *edge)
 {
 	for (size_t i = 0; i < edge->n_listeners; i++) {
 		if (edge->listeners[i].tls.client_certificate.set)
@@ -172,20 +172,20 @@ static bool asks_for_certificates(const struct edge_conf *edge)
 void guard_access_check(struct conf *conf, const struct edge_conf *edge,
 			const struct access_conf *access)
 {
-	countries_check(conf, edge, access);
-	action_check(conf, access);
-	empty_list_check(conf, &access->clients, access->n_clients + access->n_lists, "clients");
-	empty_list_check(conf, &access->lists, access->n_clients + access->n_lists, "lists");
-	empty_list_check(conf, &access->countries, access->n_countries, "countries");
-	empty_list_check(conf, &access->headers, access->n_headers, "headers");
-	certificate_check(conf, &access->certificate);
-	if (access->certificate.set && !asks_for_certificates(edge))
+	access_countries_check(conf, edge, access);
+	access_action_warn(conf, access);
+	access_empty_list_warn(conf, &access->clients, access->n_clients + access->n_lists, "clients");
+	access_empty_list_warn(conf, &access->lists, access->n_clients + access->n_lists, "lists");
+	access_empty_list_warn(conf, &access->countries, access->n_countries, "countries");
+	access_empty_list_warn(conf, &access->headers, access->n_headers, "headers");
+	access_certificate_check(conf, &access->certificate);
+	if (access->certificate.set && !requests_client_certificates(edge))
 		conf_warn(conf, &access->certificate,
 			  "no listener asks clients for a certificate, so none ever sends one; set "
 			  "`tls.client_certificate` on the listener");
 	match_values_check(conf, access->headers, access->n_headers);
 	for (size_t i = 0; i < access->n_headers; i++) {
-		field_name_check(conf, &access->headers[i].name);
-		header_wildcard_check(conf, &access->headers[i]);
+		header_name_check(conf, &access->headers[i].name);
+		access_header_warn(conf, &access->headers[i]);
 	}
 }

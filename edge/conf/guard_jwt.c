@@ -54,14 +54,14 @@ const struct conf_section jwt_section = {
 		"`$claim_email`.",
 };
 
-static void token_places_check(struct conf *conf, const struct jwt_conf *jwt)
+static void jwt_token_source_check(struct conf *conf, const struct jwt_conf *jwt)
 {
 	enum http_name id = http_name_lookup(span_str(jwt->header));
 
-	field_name_check(conf, &jwt->header);
+	header_name_check(conf, &jwt->header);
 	if (jwt->header &&
 	    (!jwt->header[0] || (id != HTTP_NAME_OTHER && id != HTTP_NAME_AUTHORIZATION)))
-		conf_fault(conf, &jwt->header,
+		conf_error(conf, &jwt->header,
 			   "\"%s\" cannot carry a token; name a header that has no other meaning, "
 			   "such "
 			   "as X-Access-Token, or use `cookie`",
@@ -74,7 +74,7 @@ static void token_places_check(struct conf *conf, const struct jwt_conf *jwt)
 			  "no query parameter can be named \"%s\"; give only its name", jwt->query);
 }
 
-static void wildcard_check(struct conf *conf, const char *const *value)
+static void jwt_wildcard_warn(struct conf *conf, const char *const *value)
 {
 	struct span text = span_str(*value);
 
@@ -87,11 +87,11 @@ static void wildcard_check(struct conf *conf, const char *const *value)
 			  *value);
 }
 
-static void claims_check(struct conf *conf, const struct jwt_conf *jwt)
+static void jwt_claims_warn(struct conf *conf, const struct jwt_conf *jwt)
 {
-	wildcard_check(conf, &jwt->issuer);
+	jwt_wildcard_warn(conf, &jwt->issuer);
 	for (size_t i = 0; i < jwt->n_audiences; i++)
-		wildcard_check(conf, &jwt->audiences[i]);
+		jwt_wildcard_warn(conf, &jwt->audiences[i]);
 	for (size_t i = 0; i < jwt->n_claims; i++) {
 		const struct jwt_claim_conf *claim = &jwt->claims[i];
 		struct span name = span_str(claim->name);
@@ -103,11 +103,11 @@ static void claims_check(struct conf *conf, const struct jwt_conf *jwt)
 				  "a list",
 				  claim->name);
 		if (!span_eq(span_str(claim->value), SPAN_LIT("*")))
-			wildcard_check(conf, &claim->value);
+			jwt_wildcard_warn(conf, &claim->value);
 	}
 }
 
-static void key_source_check(struct conf *conf, const struct jwt_conf *jwt)
+static void jwt_key_source_warn(struct conf *conf, const struct jwt_conf *jwt)
 {
 	if (!jwt->keys_url)
 		guard_ignored_warn(conf, &jwt->keys_refresh_ms, "keys_refresh", "`keys_url`");
@@ -132,11 +132,11 @@ void guard_jwt_check(struct conf *conf, const struct jwt_conf *jwt)
 	bool is_secret = jwt->algorithm >= JWT_HS256 && jwt->algorithm <= JWT_HS512;
 
 	if (!jwt->keys == !jwt->keys_url)
-		conf_fault(conf, jwt, "expected either `keys` or `keys_url`");
-	token_places_check(conf, jwt);
-	key_source_check(conf, jwt);
-	claims_check(conf, jwt);
-	if (!jwt->n_audiences && conf_is_given(conf, &jwt->audiences))
+		conf_error(conf, jwt, "expected either `keys` or `keys_url`");
+	jwt_token_source_check(conf, jwt);
+	jwt_key_source_warn(conf, jwt);
+	jwt_claims_warn(conf, jwt);
+	if (!jwt->n_audiences && conf_is_set(conf, &jwt->audiences))
 		conf_warn(
 			conf, &jwt->audiences,
 			"an empty `audiences` accepts tokens for every audience; add an entry, or "
@@ -150,9 +150,9 @@ void guard_jwt_check(struct conf *conf, const struct jwt_conf *jwt)
 			  "keys fetched over plain HTTP can be replaced in transit, which allows "
 			  "forged tokens; use an https:// URL");
 	else if (!span_starts(url, SPAN_LIT("https://")))
-		conf_fault(conf, &jwt->keys_url, "expected a URL that begins with https://");
+		conf_error(conf, &jwt->keys_url, "expected a URL that begins with https://");
 	if (is_secret)
-		conf_fault(conf, &jwt->algorithm,
+		conf_error(conf, &jwt->algorithm,
 			   "an HS algorithm needs its secret in a file: set `keys` instead of "
 			   "`keys_url`");
 }
@@ -168,15 +168,15 @@ void guard_token_headers_derive(struct conf *conf, const struct edge_conf *edge)
 		if (*header && names)
 			names[n++] = *header;
 		else if (*header)
-			conf_fault(conf, header, "out of memory");
+			conf_error(conf, header, "out of memory");
 	}
 	for (size_t i = 0; i < edge->n_guards; i++) {
 		edge->guards[i].waf.token_headers = names;
 		edge->guards[i].waf.n_token_headers = n;
 	}
 	for (size_t i = 0; i < edge->n_access_logs; i++) {
-		edge->access_logs[i].scrub.token_headers = names;
-		edge->access_logs[i].scrub.n_token_headers = n;
+		edge->access_logs[i].redact.token_headers = names;
+		edge->access_logs[i].redact.n_token_headers = n;
 	}
 	for (size_t i = 0; i < edge->n_services; i++) {
 		for (size_t k = 0; k < edge->services[i].n_routes; k++) {

@@ -34,7 +34,7 @@ const struct conf_section limit_section = {
 /* clang-format on */
 
 /* The RateLimit headers carry the name as a quoted string of a structured field. */
-static bool is_plain(const char *name)
+static bool is_quotable_ascii(const char *name)
 {
 	for (; *name; name++) {
 		if (*name < 0x20 || *name > 0x7e || *name == '"' || *name == '\\')
@@ -43,33 +43,33 @@ static bool is_plain(const char *name)
 	return true;
 }
 
-static void key_check(struct conf *conf, const struct limit_conf *limit)
+static void limit_key_check(struct conf *conf, const struct limit_conf *limit)
 {
 	bool has_key = limit->key && limit->key[0];
 
 	if (!has_key && (limit->key || !limit->bandwidth_bytes))
-		conf_fault(conf, &limit->key,
+		conf_error(conf, &limit->key,
 			   "expected a \"key\": \"$client_subscriber\" limits each client "
 			   "separately, and a constant limits all clients together");
 	template_check(conf, &limit->key);
 }
 
-static void rate_check(struct conf *conf, const struct limit_conf *limit)
+static void limit_rate_check(struct conf *conf, const struct limit_conf *limit)
 {
 	if (limit->rate_per_s > 0 && (limit->burst + 1.0) / limit->rate_per_s > LIMIT_MAX_WINDOW_S)
-		conf_fault(conf, &limit->burst,
+		conf_error(conf, &limit->burst,
 			   "at this `rate`, the burst takes more than %d days to refill: lower "
 			   "`burst` or raise `rate`",
 			   LIMIT_MAX_WINDOW_S / 86400);
 	if (limit->rate_per_s == 0 && limit->burst)
-		conf_fault(conf, &limit->burst, "\"burst\" requires \"rate\"");
+		conf_error(conf, &limit->burst, "\"burst\" requires \"rate\"");
 	if (limit->rate_per_s == 0 && limit->delays)
-		conf_fault(conf, &limit->delay_after, "\"delay_after\" requires \"rate\"");
+		conf_error(conf, &limit->delay_after, "\"delay_after\" requires \"rate\"");
 	if (!limit->bandwidth_bytes && limit->after_bytes)
-		conf_fault(conf, &limit->after_bytes, "\"after\" requires \"bandwidth\"");
+		conf_error(conf, &limit->after_bytes, "\"after\" requires \"bandwidth\"");
 }
 
-static void ignored_check(struct conf *conf, const struct edge_conf *edge,
+static void limit_ignored_warn(struct conf *conf, const struct edge_conf *edge,
 			  const struct limit_conf *limit)
 {
 	if (limit->bandwidth_bytes) {
@@ -106,15 +106,15 @@ void guard_limit_check(struct conf *conf, const struct edge_conf *edge,
 		(limit->rate_per_s > 0) + (limit->concurrent > 0) + (limit->bandwidth_bytes > 0);
 
 	if (n_limited != 1)
-		conf_fault(conf, limit,
+		conf_error(conf, limit,
 			   "expected exactly one of \"rate\", \"concurrent\" and \"bandwidth\"");
 	if (limit->scope == LIMIT_SCOPE_REGION && !limit->key)
-		conf_fault(conf, &limit->scope,
+		conf_error(conf, &limit->scope,
 			   "`scope: region` requires a \"key\", because without one each response "
 			   "is limited separately");
-	if (limit->name && !is_plain(limit->name))
-		conf_fault(conf, &limit->name, "expected printable ASCII without \" and \\");
-	key_check(conf, limit);
-	rate_check(conf, limit);
-	ignored_check(conf, edge, limit);
+	if (limit->name && !is_quotable_ascii(limit->name))
+		conf_error(conf, &limit->name, "expected printable ASCII without \" and \\");
+	limit_key_check(conf, limit);
+	limit_rate_check(conf, limit);
+	limit_ignored_warn(conf, edge, limit);
 }

@@ -10,7 +10,7 @@ struct guard_use {
 	bool is_on_route, has_identity, has_basic;
 };
 
-static const struct guard_conf *guard_find(const struct edge_conf *edge, const char *name)
+static const struct guard_conf *guard_conf_find(const struct edge_conf *edge, const char *name)
 {
 	for (size_t i = 0; name && i < edge->n_guards; i++) {
 		if (edge->guards[i].name && strcmp(edge->guards[i].name, name) == 0)
@@ -19,7 +19,7 @@ static const struct guard_conf *guard_find(const struct edge_conf *edge, const c
 	return NULL;
 }
 
-static void route_note(const struct edge_conf *edge, const struct service_conf *service,
+static void guard_uses_add_route(const struct edge_conf *edge, const struct service_conf *service,
 		       const struct route_conf *route, struct guard_use *uses)
 {
 	const struct guard_conf *guards[GUARD_MAX_CHAIN];
@@ -27,7 +27,7 @@ static void route_note(const struct edge_conf *edge, const struct service_conf *
 	size_t n = 0;
 
 	for (size_t i = 0; i < service->n_guards + route->n_guards && n < GUARD_MAX_CHAIN; i++) {
-		const struct guard_conf *guard = guard_find(
+		const struct guard_conf *guard = guard_conf_find(
 			edge, i < service->n_guards ? service->guards[i]
 						    : route->guards[i - service->n_guards]);
 		if (!guard)
@@ -45,14 +45,14 @@ static void route_note(const struct edge_conf *edge, const struct service_conf *
 	}
 }
 
-static bool is_among(const char *name, const char *const *names)
+static bool variable_is_listed(const char *name, const char *const *names)
 {
 	while (*names && strcmp(*names, name) != 0)
 		names++;
 	return *names != NULL;
 }
 
-static bool names_identity(const char *text)
+static bool template_uses_identity(const char *text)
 {
 	static const char *const identity[] = { "user", "claim_*", NULL };
 	struct var_template *template = NULL;
@@ -64,24 +64,24 @@ static bool names_identity(const char *text)
 	if (!text || var_compile(edge_vars, span_str(text), &template, reterr) < 0)
 		return false;
 	for (size_t i = 0; (def = var_at(template, i, &rest)); i++)
-		names |= is_among(def->name, identity);
+		names |= variable_is_listed(def->name, identity);
 	var_free(template);
 	return names;
 }
 
-static bool is_map_of_identity(const struct edge_conf *edge, struct span name)
+static bool map_uses_identity(const struct edge_conf *edge, struct span name)
 {
 	for (size_t i = 0; i < edge->n_maps; i++) {
 		if (span_ieq(span_str(edge->maps[i].name), name))
-			return names_identity(edge->maps[i].from);
+			return template_uses_identity(edge->maps[i].from);
 	}
 	return false;
 }
 
-static void limit_key_check(struct conf *conf, const struct limit_conf *limit,
+static void limit_key_use_warn(struct conf *conf, const struct limit_conf *limit,
 			    const struct guard_use *use)
 {
-	bool is_after_identity = names_identity(limit->key);
+	bool is_after_identity = template_uses_identity(limit->key);
 	static const char *const response[] = { "status", "origin", "cache_status",
 						"response_header_*", NULL };
 	struct var_template *key = NULL;
@@ -92,14 +92,14 @@ static void limit_key_check(struct conf *conf, const struct limit_conf *limit,
 	if (!limit->key || var_compile(edge_vars, span_str(limit->key), &key, reterr) < 0)
 		return;
 	for (size_t i = 0; (def = var_at(key, i, &rest)); i++) {
-		if (is_among(def->name, response))
+		if (variable_is_listed(def->name, response))
 			conf_warn(conf, &limit->key,
 				  "$%s has no value yet when limits are applied; use variables of "
 				  "the "
 				  "request",
 				  def->name);
 		if (!is_after_identity && strcmp(def->name, "map_*") == 0 &&
-		    is_map_of_identity(conf_root(conf), rest))
+		    map_uses_identity(conf_root(conf), rest))
 			conf_warn(
 				conf, &limit->key,
 				"$map_%.*s depends on $user or a claim, but this limit runs before "
@@ -114,13 +114,13 @@ static void limit_key_check(struct conf *conf, const struct limit_conf *limit,
 	var_free(key);
 }
 
-static void guard_use_check(struct conf *conf, const struct guard_conf *guard,
+static void guard_use_warn(struct conf *conf, const struct guard_conf *guard,
 			    const struct guard_use *use)
 {
 	const struct jwt_conf *jwt = &guard->jwt;
 
 	for (size_t i = 0; i < guard->n_limits; i++)
-		limit_key_check(conf, &guard->limits[i], use);
+		limit_key_use_warn(conf, &guard->limits[i], use);
 	if (jwt->set && use->has_basic && !jwt->dry_run && !guard->n_access && !jwt->header &&
 	    !jwt->cookie && !jwt->query)
 		conf_warn(conf, jwt,
@@ -128,7 +128,7 @@ static void guard_use_check(struct conf *conf, const struct guard_conf *guard,
 			  "header, so no request can pass; set `header`, or use separate routes");
 }
 
-static void listener_use_check(struct conf *conf, const struct guard_conf *guard,
+static void listener_tarpit_warn(struct conf *conf, const struct guard_conf *guard,
 			       const struct guard_use *use)
 {
 	for (size_t i = 0; !use->is_on_route && i < guard->n_access; i++) {
@@ -147,16 +147,16 @@ void guard_uses_check(struct conf *conf, const struct edge_conf *edge)
 		return;
 	for (size_t i = 0; i < edge->n_services; i++) {
 		for (size_t k = 0; k < edge->services[i].n_routes; k++)
-			route_note(edge, &edge->services[i], &edge->services[i].routes[k], uses);
+			guard_uses_add_route(edge, &edge->services[i], &edge->services[i].routes[k], uses);
 	}
 	for (size_t i = 0; i < edge->n_guards; i++)
-		guard_use_check(conf, &edge->guards[i], &uses[i]);
+		guard_use_warn(conf, &edge->guards[i], &uses[i]);
 	for (size_t i = 0; i < edge->n_listeners; i++) {
 		for (size_t k = 0; k < edge->listeners[i].n_guards; k++) {
 			const struct guard_conf *guard =
-				guard_find(edge, edge->listeners[i].guards[k]);
+				guard_conf_find(edge, edge->listeners[i].guards[k]);
 			if (guard)
-				listener_use_check(conf, guard, &uses[guard - edge->guards]);
+				listener_tarpit_warn(conf, guard, &uses[guard - edge->guards]);
 		}
 	}
 	free(uses);

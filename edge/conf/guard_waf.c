@@ -9,7 +9,7 @@
 static const struct conf_choice modes[] = {
 	{ "off", WAF_OFF }, { "detect", WAF_DETECT }, { "block", WAF_BLOCK }, { NULL, 0 }
 };
-static const struct conf_choice beyond[] = { { "refuse", WAF_REFUSE }, { "pass", WAF_PASS }, { NULL, 0 } };
+static const struct conf_choice overflow_choices[] = { { "refuse", WAF_REFUSE }, { "pass", WAF_PASS }, { NULL, 0 } };
 static const struct conf_key waf_keys[] = {
 	CONF_STRING (struct waf_conf, name, CONF_OPTIONAL, "waf", "The rule's name in the access log's `guard` field and in the `rule` label of metrics."),
 	CONF_CHOICE (struct waf_conf, mode, modes, "block", "`block` refuses attacks. `detect` is a dry run that only logs and counts them. `off`, in a route's guard, disables the service's WAF for that route."),
@@ -22,9 +22,9 @@ static const struct conf_key waf_keys[] = {
 	CONF_LIST_OF(struct waf_conf, settings, n_settings, CONF_TYPE_PATH, CONF_OPTIONAL, "ModSecurity files that are loaded before the CRS rules, to configure them or add to their anomaly score. A path may contain `*`."),
 	CONF_LIST_OF(struct waf_conf, rules, n_rules, CONF_TYPE_PATH, CONF_OPTIONAL, "ModSecurity files with custom rules, which are loaded after the CRS rules. A path may contain `*`."),
 	CONF_SIZE   (struct waf_conf, "max_body", max_body_bytes, 0, 64 << 20, "128KiB", "The largest request body that the WAF buffers and inspects. 0 disables body inspection."),
-	CONF_CHOICE (struct waf_conf, large_body, beyond, "refuse", "What happens to a request whose body exceeds `max_body`. `refuse` responds with 413, and `pass` inspects only the URL and the headers."),
+	CONF_CHOICE (struct waf_conf, large_body, overflow_choices, "refuse", "What happens to a request whose body exceeds `max_body`. `refuse` responds with 413, and `pass` inspects only the URL and the headers."),
 	CONF_COUNT  (struct waf_conf, max_waiting, 1, 100000, "256", "The maximum number of requests that are being inspected or are queued for inspection."),
-	CONF_CHOICE (struct waf_conf, when_busy, beyond, "refuse", "What happens to a request beyond `max_waiting`. `refuse` responds with 503 (fail closed), and `pass` skips inspection (fail open)."),
+	CONF_CHOICE (struct waf_conf, when_busy, overflow_choices, "refuse", "What happens to a request beyond `max_waiting`. `refuse` responds with 503 (fail closed), and `pass` skips inspection (fail open)."),
 	CONF_PATH   (struct waf_conf, audit_log, CONF_OPTIONAL, CONF_NO_INITIAL, "A file that receives one JSON line for each request that matched a rule."),
 	CONF_LIST_OF(struct waf_conf, masked, n_masked, CONF_TYPE_STRING, CONF_OPTIONAL, "The audit log masks matched data if the data or its parameter name contains one of these words. Built-in words such as `pass`, `token` and `cookie` always apply."),
 	CONF_END
@@ -35,7 +35,7 @@ const struct conf_section waf_section = {
 };
 /* clang-format on */
 
-static void ignored_check(struct conf *conf, const struct waf_conf *waf)
+static void waf_ignored_warn(struct conf *conf, const struct waf_conf *waf)
 {
 	if (!waf->core_rules) {
 		guard_ignored_warn(conf, &waf->crs_directory, "crs_directory", "`core_rules`");
@@ -50,18 +50,18 @@ static void ignored_check(struct conf *conf, const struct waf_conf *waf)
 	path_output_warn(conf, &waf->audit_log, "audit_log");
 }
 
-void guard_waf_check(struct conf *conf, const struct waf_conf *waf, struct name **rules)
+void guard_waf_check(struct conf *conf, const struct waf_conf *waf, struct name_set **rules)
 {
 	if (!waf->set)
 		return;
-	name_check(conf, rules, &waf->name, "rule");
+	unique_name_check(conf, rules, &waf->name, "rule");
 	if (waf->mode == WAF_OFF)
 		return;
-	ignored_check(conf, waf);
+	waf_ignored_warn(conf, waf);
 	if (!waf->core_rules && !waf->n_rules)
-		conf_fault(conf, waf, "with `core_rules: false` the WAF has no rules: set `rules`");
+		conf_error(conf, waf, "with `core_rules: false` the WAF has no rules: set `rules`");
 	for (size_t i = 0; i < waf->n_masked; i++) {
 		if (waf->masked[i] && !*waf->masked[i])
-			conf_fault(conf, &waf->masked[i], "expected a word, found an empty string");
+			conf_error(conf, &waf->masked[i], "expected a word, found an empty string");
 	}
 }

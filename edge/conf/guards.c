@@ -48,7 +48,7 @@ static const struct conf_key guard_keys[] = {
 	CONF_SECTION_OPTIONAL(struct guard_conf, basic, &basic_section, "Requires HTTP basic authentication against an htpasswd file."),
 	CONF_SECTION_OPTIONAL(struct guard_conf, jwt, &jwt_section, "Requires a valid JSON Web Token (JWT)."),
 	CONF_SECTION_OPTIONAL(struct guard_conf, signed_url, &signed_section, "Requires a signed URL that has not expired."),
-	CONF_SECTION_OPTIONAL(struct guard_conf, ask, &ask_section, "Lets an external authentication service decide on each request, like nginx's `auth_request`."),
+	CONF_SECTION_OPTIONAL(struct guard_conf, ask, &forward_auth_section, "Lets an external authentication service decide on each request, like nginx's `auth_request`."),
 	CONF_SECTION_OPTIONAL(struct guard_conf, waf, &waf_section, "Inspects requests with a web application firewall (ModSecurity and the OWASP CRS)."),
 	CONF_END
 };
@@ -60,28 +60,28 @@ const struct conf_section guard_section = {
 /* clang-format on */
 
 /* The realm is sent as a quoted string in WWW-Authenticate. */
-static void quoted_check(struct conf *conf, const char *const *value)
+static void realm_check(struct conf *conf, const char *const *value)
 {
-	field_value_check(conf, value);
+	header_value_check(conf, value);
 	if (*value && strpbrk(*value, "\"\\"))
-		conf_fault(conf, value, "expected no quotes and no backslash");
+		conf_error(conf, value, "expected no quotes and no backslash");
 }
 
-static void guard_identity_check(struct conf *conf, const struct guard_conf *guard,
-				 struct name **rules)
+static void guard_auth_check(struct conf *conf, const struct guard_conf *guard,
+				 struct name_set **rules)
 {
 	if (guard->basic.set) {
-		name_check(conf, rules, &guard->basic.name, "rule");
-		quoted_check(conf, &guard->basic.realm);
+		unique_name_check(conf, rules, &guard->basic.name, "rule");
+		realm_check(conf, &guard->basic.realm);
 		secret_file_check(conf, &guard->basic.users);
 	}
 	if (guard->jwt.set) {
-		name_check(conf, rules, &guard->jwt.name, "rule");
-		quoted_check(conf, &guard->jwt.realm);
+		unique_name_check(conf, rules, &guard->jwt.name, "rule");
+		realm_check(conf, &guard->jwt.realm);
 		guard_jwt_check(conf, &guard->jwt);
 	}
 	if (guard->signed_url.set) {
-		name_check(conf, rules, &guard->signed_url.name, "rule");
+		unique_name_check(conf, rules, &guard->signed_url.name, "rule");
 		secret_file_check(conf, &guard->signed_url.keys);
 	}
 }
@@ -95,19 +95,19 @@ void guard_names_check(struct conf *conf, const struct edge_conf *edge, const ch
 		       strcmp(edge->guards[at].name, names[i]) != 0)
 			at++;
 		if (names[i] && at == edge->n_guards)
-			conf_fault(conf, &names[i], "there is no guard \"%s\"", names[i]);
+			conf_error(conf, &names[i], "there is no guard \"%s\"", names[i]);
 	}
 	if (n > GUARD_MAX_CHAIN / 2)
-		conf_fault(conf, names, "expected at most %d guards", GUARD_MAX_CHAIN / 2);
+		conf_error(conf, names, "expected at most %d guards", GUARD_MAX_CHAIN / 2);
 }
 
 void guard_ignored_warn(struct conf *conf, const void *value, const char *key, const char *needs)
 {
-	if (conf_is_given(conf, value))
+	if (conf_is_set(conf, value))
 		conf_warn(conf, value, "`%s` has no effect without %s; remove it", key, needs);
 }
 
-static bool has_name(const char *const *names, size_t n, const char *name)
+static bool guard_list_has(const char *const *names, size_t n, const char *name)
 {
 	for (size_t i = 0; i < n; i++) {
 		if (names[i] && strcmp(names[i], name) == 0)
@@ -116,19 +116,19 @@ static bool has_name(const char *const *names, size_t n, const char *name)
 	return false;
 }
 
-static bool is_named(const struct edge_conf *edge, const char *name)
+static bool guard_is_used(const struct edge_conf *edge, const char *name)
 {
 	for (size_t i = 0; i < edge->n_listeners; i++) {
-		if (has_name(edge->listeners[i].guards, edge->listeners[i].n_guards, name))
+		if (guard_list_has(edge->listeners[i].guards, edge->listeners[i].n_guards, name))
 			return true;
 	}
 	for (size_t i = 0; i < edge->n_services; i++) {
 		const struct service_conf *service = &edge->services[i];
-		if (has_name(service->guards, service->n_guards, name))
+		if (guard_list_has(service->guards, service->n_guards, name))
 			return true;
 		for (size_t k = 0; k < service->n_routes; k++) {
 			const struct route_conf *route = &service->routes[k];
-			if (has_name(route->guards, route->n_guards, name))
+			if (guard_list_has(route->guards, route->n_guards, name))
 				return true;
 		}
 	}
@@ -136,13 +136,13 @@ static bool is_named(const struct edge_conf *edge, const char *name)
 }
 
 /* Warns of an unused guard or a final `allow` rule: both look like protection and give none. */
-static void idle_check(struct conf *conf, const struct edge_conf *edge,
+static void guard_no_effect_warn(struct conf *conf, const struct edge_conf *edge,
 		       const struct guard_conf *guard)
 {
 	const struct access_conf *last =
 		guard->n_access ? &guard->access[guard->n_access - 1] : NULL;
 
-	if (guard->name && !is_named(edge, guard->name))
+	if (guard->name && !guard_is_used(edge, guard->name))
 		conf_warn(conf, &guard->name,
 			  "this guard has no effect; add it to the `guards` of a listener, service "
 			  "or route");
@@ -152,7 +152,7 @@ static void idle_check(struct conf *conf, const struct edge_conf *edge,
 			  "allowed too; to deny them, add {name: others, action: deny} after it");
 }
 
-static void unreachable_check(struct conf *conf, const struct guard_conf *guard)
+static void unreachable_rule_warn(struct conf *conf, const struct guard_conf *guard)
 {
 	for (size_t i = 0; i + 1 < guard->n_access; i++) {
 		const struct access_conf *rule = &guard->access[i];
@@ -170,25 +170,25 @@ static void unreachable_check(struct conf *conf, const struct guard_conf *guard)
 
 void guards_check(struct conf *conf, const struct edge_conf *edge)
 {
-	CLEANUP(names_free) struct name *names = NULL;
+	CLEANUP(name_set_free) struct name_set *names = NULL;
 
 	for (size_t i = 0; i < edge->n_guards; i++) {
 		const struct guard_conf *guard = &edge->guards[i];
-		CLEANUP(names_free) struct name *rules = NULL;
-		name_check(conf, &names, &guard->name, "guard");
+		CLEANUP(name_set_free) struct name_set *rules = NULL;
+		unique_name_check(conf, &names, &guard->name, "guard");
 		for (size_t j = 0; j < guard->n_access; j++) {
-			name_check(conf, &rules, &guard->access[j].name, "rule");
+			unique_name_check(conf, &rules, &guard->access[j].name, "rule");
 			guard_access_check(conf, edge, &guard->access[j]);
 		}
 		for (size_t j = 0; j < guard->n_limits; j++) {
-			name_check(conf, &rules, &guard->limits[j].name, "rule");
+			unique_name_check(conf, &rules, &guard->limits[j].name, "rule");
 			guard_limit_check(conf, edge, &guard->limits[j]);
 		}
-		guard_identity_check(conf, guard, &rules);
-		guard_ask_check(conf, edge, &guard->ask, &rules);
+		guard_auth_check(conf, guard, &rules);
+		guard_forward_auth_check(conf, edge, &guard->ask, &rules);
 		guard_waf_check(conf, &guard->waf, &rules);
-		idle_check(conf, edge, guard);
-		unreachable_check(conf, guard);
+		guard_no_effect_warn(conf, edge, guard);
+		unreachable_rule_warn(conf, guard);
 	}
 	guard_uses_check(conf, edge);
 	guard_token_headers_derive(conf, edge);

@@ -81,25 +81,25 @@ const struct conf_section health_check_section = {
 /* clang-format on */
 
 /* The edge or libcurl sets these headers. */
-static bool is_ours(struct span name)
+static bool is_reserved_health_header(struct span name)
 {
-	static const char *const ours[] = { "host", "connection", "content-length",
+	static const char *const reserved[] = { "host", "connection", "content-length",
 					    "transfer-encoding" };
 
-	for (size_t i = 0; i < ARRAY_LEN(ours); i++) {
-		if (span_ieq(name, span_str(ours[i])))
+	for (size_t i = 0; i < ARRAY_LEN(reserved); i++) {
+		if (span_ieq(name, span_str(reserved[i])))
 			return true;
 	}
 	return false;
 }
 
-static void host_check(struct conf *conf, const char *const *host)
+static void health_host_check(struct conf *conf, const char *const *host)
 {
-	if (*host && !is_host(resolve_host_name(NULL, *host)))
-		conf_fault(conf, host, "expected a host, with or without a port");
+	if (*host && !host_is_valid(resolve_host_name(NULL, *host)))
+		conf_error(conf, host, "expected a host, with or without a port");
 }
 
-static void sizes_check(struct conf *conf, const struct http_check_conf *http)
+static void health_sizes_warn(struct conf *conf, const struct http_check_conf *http)
 {
 	size_t n_bytes = 0;
 
@@ -118,7 +118,7 @@ static void sizes_check(struct conf *conf, const struct http_check_conf *http)
 			  CHECK_MAX_PATH_BYTES);
 }
 
-static void headers_check(struct conf *conf, const struct http_check_conf *http)
+static void health_headers_check(struct conf *conf, const struct http_check_conf *http)
 {
 	if (http->n_headers > CHECK_MAX_HEADERS)
 		conf_warn(conf, &http->headers,
@@ -128,51 +128,51 @@ static void headers_check(struct conf *conf, const struct http_check_conf *http)
 	for (size_t i = 0; i < http->n_headers; i++) {
 		const struct check_header_conf *header = &http->headers[i];
 		if (!http_is_token(span_str(header->name)))
-			conf_fault(conf, &header->value, "\"%s\" is not a valid header name",
+			conf_error(conf, &header->value, "\"%s\" is not a valid header name",
 				   header->name);
-		else if (is_ours(span_str(header->name)))
-			conf_fault(conf, &header->value, "\"%s\" cannot be set here%s",
+		else if (is_reserved_health_header(span_str(header->name)))
+			conf_error(conf, &header->value, "\"%s\" cannot be set here%s",
 				   header->name,
 				   span_ieq(span_str(header->name), SPAN_LIT("host"))
 					   ? ": use the key \"host\""
 					   : "");
 		if (!header->value)
-			conf_fault(conf, &http->headers, "\"%s\" has no value", header->name);
-		field_value_check(conf, &header->value);
+			conf_error(conf, &http->headers, "\"%s\" has no value", header->name);
+		header_value_check(conf, &header->value);
 	}
 }
 
-static void http_check(struct conf *conf, const struct http_check_conf *http)
+static void health_http_check(struct conf *conf, const struct http_check_conf *http)
 {
 	if (!http->set)
 		return;
 	if (!http_is_token(span_str(http->method)) || strcmp(http->method, "CONNECT") == 0)
-		conf_fault(conf, &http->method,
+		conf_error(conf, &http->method,
 			   "expected a method: \"GET\", \"HEAD\", \"OPTIONS\"");
 	else if (strcmp(http->method, "HEAD") == 0 && http->body)
-		conf_fault(conf, &http->body,
+		conf_error(conf, &http->body,
 			   "a response to HEAD has no body: use GET, or remove \"body\"");
-	path_check(conf, &http->path, "path");
-	host_check(conf, &http->host);
-	sizes_check(conf, http);
-	headers_check(conf, http);
-	statuses_check(conf, http->expect, http->n_expect);
+	url_path_check(conf, &http->path, "path");
+	health_host_check(conf, &http->host);
+	health_sizes_warn(conf, http);
+	health_headers_check(conf, http);
+	status_ranges_check(conf, http->expect, http->n_expect);
 }
 
-static void grpc_check(struct conf *conf, const struct grpc_check_conf *grpc)
+static void health_grpc_check(struct conf *conf, const struct grpc_check_conf *grpc)
 {
 	if (!grpc->set)
 		return;
 	if (strlen(grpc->service) > GRPC_HEALTH_SERVICE_MAX)
-		conf_fault(conf, &grpc->service, "expected at most %d bytes",
+		conf_error(conf, &grpc->service, "expected at most %d bytes",
 			   GRPC_HEALTH_SERVICE_MAX);
-	host_check(conf, &grpc->host);
+	health_host_check(conf, &grpc->host);
 }
 
-static void intervals_check(struct conf *conf, const struct health_check_conf *check)
+static void health_intervals_check(struct conf *conf, const struct health_check_conf *check)
 {
 	if (check->fast_interval_ms > check->interval_ms)
-		conf_fault(conf, &check->fast_interval_ms,
+		conf_error(conf, &check->fast_interval_ms,
 			   "\"fast_interval\" must not be longer than \"interval\"");
 }
 
@@ -183,13 +183,13 @@ void health_check_check(struct conf *conf, const struct pool_conf *pool)
 	if (!check->set)
 		return;
 	if (check->http.set + check->grpc.set + check->tcp.set + check->tls.set != 1)
-		conf_fault(conf, check,
+		conf_error(conf, check,
 			   "expected exactly one of \"http\", \"grpc\", \"tcp\" and \"tls\"");
-	http_check(conf, &check->http);
-	grpc_check(conf, &check->grpc);
+	health_http_check(conf, &check->http);
+	health_grpc_check(conf, &check->grpc);
 	if (check->tls.set && !pool_uses_tls(pool))
-		conf_fault(conf, &check->tls,
+		conf_error(conf, &check->tls,
 			   "a \"tls\" check needs \"tls\" in the pool: add it, or use a \"tcp\" "
 			   "check");
-	intervals_check(conf, check);
+	health_intervals_check(conf, check);
 }

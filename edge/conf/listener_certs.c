@@ -17,7 +17,7 @@
 
 enum { ALPN_MAX_BYTES = UINT16_MAX }; /* RFC 7301 3.1 */
 
-static void certs_free(struct snapshot *snapshot)
+static void edge_certs_free(struct snapshot *snapshot)
 {
 	struct edge_certs *certs = CONTAINER_OF(snapshot, struct edge_certs, snapshot);
 
@@ -27,7 +27,7 @@ static void certs_free(struct snapshot *snapshot)
 }
 
 /* Skips a protocol that is already in the list. */
-static void protocol_add(struct buf *list, struct span protocol)
+static void alpn_list_add(struct buf *list, struct span protocol)
 {
 	struct span rest = buf_span(list), known;
 
@@ -40,20 +40,20 @@ static void protocol_add(struct buf *list, struct span protocol)
 }
 
 /* A TCP listener negotiates the protocols that its routes match on. */
-static struct span tcp_alpn(const struct tcp_conf *tcp, struct buf *room)
+static struct span tcp_alpn(const struct tcp_conf *tcp, struct buf *storage)
 {
 	for (size_t i = 0; i < tcp->n_routes; i++) {
 		const struct tcp_route_conf *route = &tcp->routes[i];
 		for (size_t k = 0; k < route->n_alpn && route->alpn[k]; k++)
-			protocol_add(room, span_str(route->alpn[k]));
+			alpn_list_add(storage, span_str(route->alpn[k]));
 	}
-	return buf_span(room);
+	return buf_span(storage);
 }
 
-static struct span listener_alpn(const struct listener_section *listener, struct buf *room)
+static struct span listener_alpn(const struct listener_section *listener, struct buf *storage)
 {
 	if (listener->tcp.set)
-		return tcp_alpn(&listener->tcp, room);
+		return tcp_alpn(&listener->tcp, storage);
 	switch ((enum listener_http)listener->http) {
 	case LISTENER_HTTP_BOTH:
 		return SPAN_LIT("\x02h2\x08http/1.1\x08http/1.0");
@@ -65,13 +65,13 @@ static struct span listener_alpn(const struct listener_section *listener, struct
 	UNREACHABLE();
 }
 
-static struct cert_set_conf set_conf(const struct edge_conf *edge,
+static struct cert_set_conf listener_cert_set_conf(const struct edge_conf *edge,
 				     const struct listener_section *listener,
-				     struct tls_tickets *tickets, struct buf *room)
+				     struct tls_tickets *tickets, struct buf *storage)
 {
 	const struct listener_tls_conf *tls = &listener->tls;
 	const struct client_certificate_conf *client = &tls->client_certificate;
-	const struct span alpn = listener_alpn(listener, room);
+	const struct span alpn = listener_alpn(listener, storage);
 
 	return (struct cert_set_conf){
 		.server = { .min_version = tls->min_version,
@@ -93,82 +93,82 @@ static struct cert_set_conf set_conf(const struct edge_conf *edge,
 	};
 }
 
-struct making {
+struct certs_loader {
 	struct edge_certs_reload reload;
-	edge_certs_fault_fn fault;
+	edge_certs_error_fn on_error;
 	void *arg;
 };
 
 /* Reports a failure at `place`. Only -ENOMEM is passed on to the caller. */
-static int report(const struct making *making, int r, const void *place, const char *text)
+static int cert_error_report(const struct certs_loader *loader, int r, const void *place, const char *text)
 {
 	if (r < 0 && r != -ENOMEM)
-		making->fault(making->arg, place, text);
+		loader->on_error(loader->arg, place, text);
 	return r == -ENOMEM ? err_pass(r) : 0;
 }
 
-static int set_fill(const struct making *making, const struct listener_tls_conf *tls,
+static int listener_certs_add(const struct certs_loader *loader, const struct listener_tls_conf *tls,
 		    struct cert_set *set)
 {
-	const struct certificate_conf *awaited = NULL; /* edge/acme orders it and logs that */
+	const struct certificate_conf *pending = NULL; /* edge/acme orders it and logs that */
 	char text[CERT_ERROR_TEXT] = "";
 	int r = 0;
 
 	for (size_t i = 0; r == 0 && i < tls->n_certificates; i++) {
 		const struct certificate_conf *certificate = &tls->certificates[i];
-		if (making->reload.is_cancelled && *making->reload.is_cancelled)
+		if (loader->reload.is_cancelled && *loader->reload.is_cancelled)
 			return err_new(-ECANCELED);
 		if (!certificate->certificate)
 			continue; /* already reported */
 		int added = cert_set_add(set, certificate->certificate, certificate->key, text);
 		if (certificate->acme && (added == -ENOENT || added == -EINVAL))
-			awaited = certificate;
+			pending = certificate;
 		else
-			r = report(making, added, &certificate->certificate, text);
+			r = cert_error_report(loader, added, &certificate->certificate, text);
 	}
-	if (r == 0 && awaited && cert_set_count(set) == 0)
-		r = report(making, cert_set_add(set, NULL, NULL, text), &awaited->acme, text);
+	if (r == 0 && pending && cert_set_count(set) == 0)
+		r = cert_error_report(loader, cert_set_add(set, NULL, NULL, text), &pending->acme, text);
 	if (r == 0)
-		r = report(making, cert_set_finish(set, text), &tls->certificates, text);
+		r = cert_error_report(loader, cert_set_finish(set, text), &tls->certificates, text);
 	return err_pass(r);
 }
 
-static int set_make(const struct making *making, const struct cert_set_conf *conf,
+static int listener_certs_load(const struct certs_loader *loader, const struct cert_set_conf *conf,
 		    const struct listener_tls_conf *tls, struct cert_set **ret_set)
 {
-	const struct edge_certs *before = making->reload.before;
+	const struct edge_certs *before = loader->reload.before;
 	int r = cert_set_new(conf, ret_set);
 
 	if (r < 0)
 		return err_pass(r);
 	for (size_t i = 0; before && i < before->n_sets; i++)
 		cert_set_reuse(*ret_set, before->sets[i]);
-	return err_pass(set_fill(making, tls, *ret_set));
+	return err_pass(listener_certs_add(loader, tls, *ret_set));
 }
 
 int edge_certs_new(const struct edge_conf *edge, struct tls_tickets *tickets,
-		   struct edge_certs_reload reload, edge_certs_fault_fn fault, void *arg,
+		   struct edge_certs_reload reload, edge_certs_error_fn on_error, void *arg,
 		   struct edge_certs **ret_certs)
 {
-	const struct making making = { reload, fault, arg };
+	const struct certs_loader loader = { reload, on_error, arg };
 	struct edge_certs *certs =
 		calloc(1, sizeof(*certs) + edge->n_listeners * sizeof(struct cert_set *));
 
 	if (!certs)
 		return err_new(-ENOMEM);
-	snapshot_init(&certs->snapshot, certs_free);
+	snapshot_init(&certs->snapshot, edge_certs_free);
 	certs->n_sets = edge->n_listeners;
 	certs->stamp = edge_certs_stamp(edge);
 	for (size_t i = 0; i < edge->n_listeners; i++) {
 		const struct listener_section *listener = &edge->listeners[i];
 		if (!listener->tls.set)
 			continue;
-		struct buf room; /* `conf` points into it */
-		buf_init(&room, ALPN_MAX_BYTES);
-		const struct cert_set_conf conf = set_conf(edge, listener, tickets, &room);
-		int r = room.failed ? err_new(-ENOMEM)
-				    : set_make(&making, &conf, &listener->tls, &certs->sets[i]);
-		buf_fini(&room);
+		struct buf storage; /* `conf` points into it */
+		buf_init(&storage, ALPN_MAX_BYTES);
+		const struct cert_set_conf conf = listener_cert_set_conf(edge, listener, tickets, &storage);
+		int r = storage.failed ? err_new(-ENOMEM)
+				    : listener_certs_load(&loader, &conf, &listener->tls, &certs->sets[i]);
+		buf_fini(&storage);
 		if (r < 0) {
 			edge_certs_unref(certs);
 			return err_pass(r);
@@ -181,20 +181,20 @@ int edge_certs_new(const struct edge_conf *edge, struct tls_tickets *tickets,
 
 /* Unlike hash_file_stamp() it uses the status change time, which `cp -p` and `touch` cannot keep.
  */
-static uint64_t file_stamp(const char *path, uint64_t seed)
+static uint64_t cert_file_stamp(const char *path, uint64_t seed)
 {
 	struct stat st;
 
 	if (!path || stat(path, &st) < 0)
 		st = (struct stat){ 0 };
-	const uint64_t facts[] = { st.st_dev,
+	const uint64_t values[] = { st.st_dev,
 				   st.st_ino,
 				   (uint64_t)st.st_size,
 				   (uint64_t)st.st_mtim.tv_sec,
 				   (uint64_t)st.st_mtim.tv_nsec,
 				   (uint64_t)st.st_ctim.tv_sec,
 				   (uint64_t)st.st_ctim.tv_nsec };
-	return hash_fixed(span_of(facts, sizeof(facts)), seed);
+	return hash_fixed(span_of(values, sizeof(values)), seed);
 }
 
 uint64_t edge_certs_stamp(const struct edge_conf *edge)
@@ -204,11 +204,11 @@ uint64_t edge_certs_stamp(const struct edge_conf *edge)
 	for (size_t i = 0; i < edge->n_listeners; i++) {
 		const struct listener_tls_conf *tls = &edge->listeners[i].tls;
 		for (size_t k = 0; tls->set && k < tls->n_certificates; k++) {
-			stamp = file_stamp(tls->certificates[k].certificate, stamp);
-			stamp = file_stamp(tls->certificates[k].key, stamp);
+			stamp = cert_file_stamp(tls->certificates[k].certificate, stamp);
+			stamp = cert_file_stamp(tls->certificates[k].key, stamp);
 		}
-		stamp = file_stamp(tls->client_certificate.ca, stamp);
-		stamp = file_stamp(tls->client_certificate.crl, stamp);
+		stamp = cert_file_stamp(tls->client_certificate.ca, stamp);
+		stamp = cert_file_stamp(tls->client_certificate.crl, stamp);
 	}
 	return stamp;
 }
@@ -216,40 +216,40 @@ uint64_t edge_certs_stamp(const struct edge_conf *edge)
 enum { WILDCARD_BYTES = 258 }; /* an asterisk and the longest host */
 
 /* The hosts of ACME certificates, which may not have been issued yet. */
-struct ordered {
-	struct name *exact, *wildcards; /* wildcards are stored without the asterisk */
+struct acme_hosts {
+	struct name_set *exact, *wildcards; /* wildcards are stored without the asterisk */
 };
 
-static bool is_https(const struct listener_section *listener)
+static bool listener_is_https(const struct listener_section *listener)
 {
 	return listener->tls.set && !listener->tcp.set;
 }
 
 /* `host` may be a wildcard, which only the same wildcard covers. */
-static bool is_covered(const struct edge_conf *edge, const struct edge_certs *certs,
-		       const struct ordered *ordered, const char *host)
+static bool host_has_certificate(const struct edge_conf *edge, const struct edge_certs *certs,
+		       const struct acme_hosts *acme_hosts, const char *host)
 {
 	struct span name = span_str(host);
 
-	if (name_known(ordered->exact, name) ||
-	    name_known(ordered->wildcards, span_from(name, span_find(name, '.'))))
+	if (name_set_has(acme_hosts->exact, name) ||
+	    name_set_has(acme_hosts->wildcards, span_from(name, span_find(name, '.'))))
 		return true;
 	for (size_t i = 0; i < edge->n_listeners; i++) {
-		if (is_https(&edge->listeners[i]) && cert_set_covers(certs->sets[i], name))
+		if (listener_is_https(&edge->listeners[i]) && cert_set_covers(certs->sets[i], name))
 			return true;
 	}
 	return false;
 }
 
 /* Clients send no SNI for an IP address, and get the first certificate of the listener. */
-static bool ip_is_covered(const struct edge_conf *edge, const struct edge_certs *certs,
+static bool ip_has_certificate(const struct edge_conf *edge, const struct edge_certs *certs,
 			  const struct addr *ip)
 {
 	char text[IP_TEXT_MAX];
 
 	for (size_t i = 0; i < edge->n_listeners; i++) {
 		const struct tls_context *first =
-			is_https(&edge->listeners[i]) ? cert_set_context(certs->sets[i]) : NULL;
+			listener_is_https(&edge->listeners[i]) ? cert_set_context(certs->sets[i]) : NULL;
 
 		if (first && tls_server_count(first) &&
 		    tls_server_covers(first, addr_ip_text(ip, text)))
@@ -258,8 +258,8 @@ static bool ip_is_covered(const struct edge_conf *edge, const struct edge_certs 
 	return false;
 }
 
-static void host_warn(struct conf *conf, const struct edge_certs *certs,
-		      const struct ordered *ordered, const char *const *host)
+static void uncovered_host_warn(struct conf *conf, const struct edge_certs *certs,
+		      const struct acme_hosts *acme_hosts, const char *const *host)
 {
 	const struct edge_conf *edge = conf_root(conf);
 	struct span text = span_str(*host);
@@ -270,7 +270,7 @@ static void host_warn(struct conf *conf, const struct edge_certs *certs,
 	if (text.at[0] == '[')
 		text = span_from(span_first(text, text.len - 1), 1);
 	if (addr_parse_ip(text, &ip)) {
-		if (addr_is_loopback(&ip) || ip_is_covered(edge, certs, &ip))
+		if (addr_is_loopback(&ip) || ip_has_certificate(edge, certs, &ip))
 			return;
 	} else if (!strcmp(name, "*") || !strcmp(name, "_") || !strcmp(name, "localhost") ||
 		   strchr(name, ':')) {
@@ -278,9 +278,9 @@ static void host_warn(struct conf *conf, const struct edge_certs *certs,
 	} else {
 		if (name[0] == '.') {
 			snprintf(wildcard, sizeof(wildcard), "*%s", name);
-			name = is_covered(edge, certs, ordered, wildcard) ? name + 1 : wildcard;
+			name = host_has_certificate(edge, certs, acme_hosts, wildcard) ? name + 1 : wildcard;
 		}
-		if (is_covered(edge, certs, ordered, name))
+		if (host_has_certificate(edge, certs, acme_hosts, name))
 			return;
 	}
 	conf_warn(conf, host,
@@ -289,25 +289,25 @@ static void host_warn(struct conf *conf, const struct edge_certs *certs,
 		  name);
 }
 
-static void hosts_warn(struct conf *conf, const struct edge_certs *certs)
+static void uncovered_hosts_warn(struct conf *conf, const struct edge_certs *certs)
 {
 	const struct edge_conf *edge = conf_root(conf);
-	struct ordered ordered = { NULL, NULL };
+	struct acme_hosts acme_hosts = { NULL, NULL };
 
 	for (size_t i = 0; i < edge->acme.n_certificates; i++) {
 		for (size_t k = 0; k < edge->acme.certificates[i].n_hosts; k++) {
 			const char *host = edge->acme.certificates[i].hosts[k];
 
-			(void)name_add(conf, host[0] == '*' ? &ordered.wildcards : &ordered.exact,
+			(void)name_set_add(conf, host[0] == '*' ? &acme_hosts.wildcards : &acme_hosts.exact,
 				       span_str(host + (host[0] == '*')));
 		}
 	}
 	for (size_t i = 0; i < edge->n_services; i++) {
 		for (size_t k = 0; k < edge->services[i].n_hosts; k++)
-			host_warn(conf, certs, &ordered, &edge->services[i].hosts[k]);
+			uncovered_host_warn(conf, certs, &acme_hosts, &edge->services[i].hosts[k]);
 	}
-	names_free(&ordered.exact);
-	names_free(&ordered.wildcards);
+	name_set_free(&acme_hosts.exact);
+	name_set_free(&acme_hosts.wildcards);
 }
 
 static void unused_certificate_warn(struct conf *conf, const struct listener_tls_conf *tls,
@@ -340,12 +340,12 @@ void edge_certs_warn(struct conf *conf, const struct edge_certs *certs)
 	for (size_t i = 0; i < edge->n_listeners; i++) {
 		const struct listener_tls_conf *tls = &edge->listeners[i].tls;
 
-		has_https |= is_https(&edge->listeners[i]);
+		has_https |= listener_is_https(&edge->listeners[i]);
 		ciphers_warn(conf, &tls->ciphers, false);
 		ciphers_warn(conf, &tls->cipher_suites, true);
 		for (size_t k = 0; tls->set && k < cert_set_count(certs->sets[i]); k++)
 			unused_certificate_warn(conf, tls, cert_set_unused_file(certs->sets[i], k));
 	}
 	if (has_https)
-		hosts_warn(conf, certs);
+		uncovered_hosts_warn(conf, certs);
 }

@@ -18,7 +18,7 @@ struct edge_certs {
 };
 
 /* Reports an error. `place` is the address of the configuration value that caused it. */
-typedef void (*edge_certs_fault_fn)(void *arg, const void *place, const char *text);
+typedef void (*edge_certs_error_fn)(void *arg, const void *place, const char *text);
 
 struct edge_certs_reload {
 	const struct edge_certs *before; /* its unchanged certificates are reused; NULL: none */
@@ -28,7 +28,7 @@ struct edge_certs_reload {
 /* Reads all files. After a reported error, sets may be empty and the result must not be used.
  * Errors: -ENOMEM, -ECANCELED. */
 int edge_certs_new(const struct edge_conf *edge, struct tls_tickets *tickets,
-		   struct edge_certs_reload reload, edge_certs_fault_fn fault, void *arg,
+		   struct edge_certs_reload reload, edge_certs_error_fn on_error, void *arg,
 		   struct edge_certs **ret_certs);
 static inline void edge_certs_unref(struct edge_certs *certs)
 {

@@ -93,13 +93,13 @@ const struct conf_section tls_section = {
 };
 /* clang-format on */
 
-static void certificates_check(struct conf *conf, const struct edge_conf *edge,
+static void listener_certificates_check(struct conf *conf, const struct edge_conf *edge,
 			       const struct listener_section *listener)
 {
 	for (size_t i = 0; i < listener->tls.n_certificates; i++) {
 		const struct certificate_conf *at = &listener->tls.certificates[i];
 		if (at->acme ? at->certificate || at->key : !at->certificate)
-			conf_fault(conf, &at->certificate,
+			conf_error(conf, &at->certificate,
 				   "expected either \"certificate\" with its \"key\", or \"acme\"");
 		if (at->acme)
 			acme_name_check(conf, edge, &at->acme);
@@ -107,7 +107,7 @@ static void certificates_check(struct conf *conf, const struct edge_conf *edge,
 	}
 }
 
-static const struct listener_section *rescue_listener(const struct edge_conf *edge)
+static const struct listener_section *rescue_listener_find(const struct edge_conf *edge)
 {
 	for (size_t i = 0; i < edge->n_listeners; i++) {
 		if (edge->listeners[i].rescue)
@@ -119,7 +119,7 @@ static const struct listener_section *rescue_listener(const struct edge_conf *ed
 struct addr edge_conf_rescue_addr(const struct edge_conf *edge)
 {
 	static const uint8_t wildcard[16];
-	const struct listener_section *listener = rescue_listener(edge);
+	const struct listener_section *listener = rescue_listener_find(edge);
 	const struct cluster_conf *cluster = &edge->cluster.conf;
 
 	if (!listener)
@@ -132,62 +132,62 @@ struct addr edge_conf_rescue_addr(const struct edge_conf *edge)
 	return addr_from_ip(ip, addr_port(addr));
 }
 
-static void rescue_check(struct conf *conf, const struct edge_conf *edge,
+static void rescue_listener_check(struct conf *conf, const struct edge_conf *edge,
 			 const struct listener_section *listener)
 {
-	const struct addr *told =
+	const struct addr *advertised =
 		listener->advertise.len ? &listener->advertise : &listener->address;
 
 	if (!listener->rescue && listener->advertise.len)
-		conf_fault(conf, &listener->advertise,
+		conf_error(conf, &listener->advertise,
 			   "`advertise` applies only to a listener with `rescue: true`: remove it");
 	if (!listener->rescue)
 		return;
 	if (!edge->cluster.set)
-		conf_fault(conf, &listener->rescue,
+		conf_error(conf, &listener->rescue,
 			   "rescue needs a cluster: add a `cluster` section");
-	if (listener != rescue_listener(edge))
-		conf_fault(conf, &listener->rescue,
+	if (listener != rescue_listener_find(edge))
+		conf_error(conf, &listener->rescue,
 			   "another listener has `rescue`, and only one may: remove it here");
 	if (listener->tls.set || listener->tcp.set || listener->http == LISTENER_HTTP1)
-		conf_fault(conf, &listener->rescue,
+		conf_error(conf, &listener->rescue,
 			   "a rescue listener always uses HTTP/2 and TLS with the member identity: "
 			   "remove `tls`, `tcp` and `http`");
-	if (told->len && addr_port(told) == 0)
-		conf_fault(
-			conf, told,
+	if (advertised->len && addr_port(advertised) == 0)
+		conf_error(
+			conf, advertised,
 			"other edges connect to this address: expected an IP address and a port");
 }
 
 void listeners_check(struct conf *conf, const struct edge_conf *edge)
 {
-	CLEANUP(names_free) struct name *names = NULL;
+	CLEANUP(name_set_free) struct name_set *names = NULL;
 
 	for (size_t i = 0; i < edge->n_listeners; i++) {
 		const struct listener_section *listener = &edge->listeners[i];
 		char text[ADDR_TEXT_MAX];
-		name_check(conf, &names, &listener->name, "listener");
+		unique_name_check(conf, &names, &listener->name, "listener");
 		for (size_t j = 0; j < i && listener->address.len; j++) {
 			if (addr_port(&listener->address) != 0 &&
 			    addr_shares_socket(&edge->listeners[j].address, &listener->address))
-				conf_fault(conf, &listener->address,
+				conf_error(conf, &listener->address,
 					   "another listener has the address %s",
 					   addr_text(&listener->address, text));
 		}
-		rescue_check(conf, edge, listener);
-		tcp_check(conf, edge, &listener->tcp);
+		rescue_listener_check(conf, edge, listener);
+		tcp_listener_check(conf, edge, &listener->tcp);
 		guard_names_check(conf, edge, listener->guards, listener->n_guards);
-		certificates_check(conf, edge, listener);
+		listener_certificates_check(conf, edge, listener);
 		if (listener->tls.set)
-			versions_check(conf, &listener->tls.min_version,
+			tls_versions_check(conf, &listener->tls.min_version,
 				       &listener->tls.max_version);
 		if (listener->tls.set && listener->tls.n_certificates == 0)
-			conf_fault(conf, &listener->tls.certificates,
+			conf_error(conf, &listener->tls.certificates,
 				   "expected at least one certificate");
 	}
 	public_ports_check(conf, edge);
 	if (edge->n_listeners == 0)
-		conf_fault(conf, &edge->listeners, "expected at least one listener");
+		conf_error(conf, &edge->listeners, "expected at least one listener");
 }
 
 enum {
@@ -231,14 +231,14 @@ static void server_name_warn(struct conf *conf, const char *const *name)
 		conf_warn(conf, name, "\"%s\" can never match: remove the empty label", *name);
 }
 
-static void tcp_warn(struct conf *conf, const struct listener_section *listener)
+static void tcp_listener_warn(struct conf *conf, const struct listener_section *listener)
 {
 	const struct tcp_conf *tcp = &listener->tcp;
 
 	if (listener->http != LISTENER_HTTP_BOTH)
 		conf_warn(conf, &listener->http,
 			  "`http` has no effect on a listener with `tcp`: remove it");
-	seconds_warn(conf, &tcp->keep_alive_ms);
+	whole_seconds_warn(conf, &tcp->keep_alive_ms);
 	if (tcp->keep_alive_ms / MS_PER_S > MAX_KEEP_ALIVE_S)
 		conf_warn(conf, &tcp->keep_alive_ms,
 			  "Linux accepts at most %ds here, and uses net.ipv4.tcp_keepalive_time "
@@ -257,7 +257,7 @@ static void listener_warn(struct conf *conf, const struct listener_section *list
 	if (listener->address.any.sa_family == AF_UNIX && listener->address.un.sun_path[0] == '/')
 		path_parent_warn(conf, &listener->address, listener->address.un.sun_path);
 	if (listener->tcp.set)
-		tcp_warn(conf, listener);
+		tcp_listener_warn(conf, listener);
 	if (listener->proxy_protocol.set && listener->proxy_protocol.n_trusted == 0)
 		conf_warn(conf, &listener->proxy_protocol.trusted,
 			  "no PROXY header is ever read, because `trusted` is empty: list the "
@@ -276,7 +276,7 @@ static void forwarded_warn(struct conf *conf, const struct edge_conf *edge)
 {
 	const struct client_conf *client = &edge->forwarded.client;
 	const char *via = edge->forwarded.via;
-	bool has_own_header =
+	bool has_custom_header =
 		http_name_lookup(span_str(client->request_id_header)) != HTTP_NAME_X_REQUEST_ID;
 
 	if (via && (word_means_off(via) || word_means_on(via)))
@@ -289,7 +289,7 @@ static void forwarded_warn(struct conf *conf, const struct edge_conf *edge)
 			  "\"%s\" is not a keyword here, but the header's name: remove "
 			  "`request_id_header` and `request_id` to send no request ID",
 			  client->request_id_header);
-	else if (!client->request_id && has_own_header)
+	else if (!client->request_id && has_custom_header)
 		conf_warn(conf, &client->request_id_header,
 			  "`request_id_header` has no effect without `request_id: true`: add it");
 	if (client->from != CLIENT_FROM_ANY && client->n_trusted == 0)
@@ -301,9 +301,9 @@ static void forwarded_warn(struct conf *conf, const struct edge_conf *edge)
 			  "`request_id_accept` has no effect without `request_id: true`: add it");
 }
 
-static void limits_warn(struct conf *conf, const struct limits_conf *limits)
+static void request_limits_warn(struct conf *conf, const struct limits_conf *limits)
 {
-	if (conf_is_given(conf, &limits->request_line_bytes) &&
+	if (conf_is_set(conf, &limits->request_line_bytes) &&
 	    limits->request_line_bytes > limits->request_head_bytes)
 		conf_warn(conf, &limits->request_line_bytes,
 			  "`request_line` has no effect above `request_header_size` (%zu bytes), "
@@ -318,9 +318,9 @@ void listeners_warn(struct conf *conf, const struct edge_conf *edge)
 	for (size_t i = 0; i < edge->n_listeners; i++)
 		listener_warn(conf, &edge->listeners[i]);
 	forwarded_warn(conf, edge);
-	limits_warn(conf, &edge->limits);
+	request_limits_warn(conf, &edge->limits);
 	path_output_warn(conf, &edge->tls.key_log, "key_log");
-	seconds_warn(conf, &edge->tls.session_timeout_ms);
+	whole_seconds_warn(conf, &edge->tls.session_timeout_ms);
 	if (edge->tls.session_timeout_ms > N_TICKET_KEYS * edge->tls.ticket_rotation_ms)
 		conf_warn(conf, &edge->tls.session_timeout_ms,
 			  "session tickets expire before `session_timeout`, after at most %d times "

@@ -43,12 +43,12 @@ enum { NAME_MAX_BYTES = 48 };
 static void map_name_check(struct conf *conf, const char *const *name)
 {
 	struct span text = span_str(*name);
-	bool is_good = text.len > 0 && text.len <= NAME_MAX_BYTES;
+	bool is_valid = text.len > 0 && text.len <= NAME_MAX_BYTES;
 
 	for (size_t i = 0; i < text.len; i++)
-		is_good &= islower(text.at[i]) || isdigit(text.at[i]) || text.at[i] == '_';
-	if (*name && !is_good)
-		conf_fault(conf, name,
+		is_valid &= islower(text.at[i]) || isdigit(text.at[i]) || text.at[i] == '_';
+	if (*name && !is_valid)
+		conf_error(conf, name,
 			   "\"%.64s\" is not a valid map name: expected at most %d lower-case "
 			   "letters, "
 			   "digits and \"_\"",
@@ -56,20 +56,20 @@ static void map_name_check(struct conf *conf, const char *const *name)
 }
 
 /* An empty result is valid. */
-static void value_check(struct conf *conf, const char *const *value)
+static void map_value_check(struct conf *conf, const char *const *value)
 {
 	if (*value && !http_value_is_valid(span_str(*value)))
-		conf_fault(conf, value,
+		conf_error(conf, value,
 			   "expected text without control characters or surrounding spaces");
 }
 
-static void entries_check(struct conf *conf, const struct map_entry_conf *entries, size_t n,
+static void map_entries_check(struct conf *conf, const struct map_entry_conf *entries, size_t n,
 			  struct span begin)
 {
 	for (size_t i = 0; i < n; i++) {
-		value_check(conf, &entries[i].value);
+		map_value_check(conf, &entries[i].value);
 		if (!span_starts(span_str(entries[i].key), begin))
-			conf_fault(conf, &entries[i].value,
+			conf_error(conf, &entries[i].value,
 				   "expected a name that begins with \"%.*s\"", SPAN_FMT(begin));
 	}
 }
@@ -86,21 +86,21 @@ void map_names_check(struct conf *conf, const struct var_template *template,
 		for (size_t m = 0; !is_known && m < n_known; m++)
 			is_known = span_eq(span_str(edge->maps[m].name), rest);
 		if (!is_known)
-			conf_fault(conf, place, "there is no map \"%.*s\"%s", SPAN_FMT(rest),
+			conf_error(conf, place, "there is no map \"%.*s\"%s", SPAN_FMT(rest),
 				   n_known < edge->n_maps ? " before this one" : "");
 	}
 	variables_warn(conf, template, place);
 }
 
-static void from_check(struct conf *conf, const struct edge_conf *edge, size_t i)
+static void map_from_check(struct conf *conf, const struct edge_conf *edge, size_t i)
 {
 	const char *const *from = &edge->maps[i].from;
 	struct var_template *template = NULL;
-	char reterr[REGEX_TEXT] = "out of memory";
+	char reterr[REGEX_ERROR_BYTES] = "out of memory";
 
 	if (*from && var_compile(edge_vars, span_str(*from), &template, reterr) < 0) {
 		(void)unknown_variable_explain(reterr, false);
-		conf_fault(conf, from, "%s", reterr);
+		conf_error(conf, from, "%s", reterr);
 	}
 	if (template)
 		map_names_check(conf, template, from, i);
@@ -109,17 +109,17 @@ static void from_check(struct conf *conf, const struct edge_conf *edge, size_t i
 
 void maps_check(struct conf *conf, const struct edge_conf *edge)
 {
-	CLEANUP(names_free) struct name *names = NULL;
+	CLEANUP(name_set_free) struct name_set *names = NULL;
 
 	for (size_t i = 0; i < edge->n_maps; i++) {
 		const struct map_conf *map = &edge->maps[i];
-		name_check(conf, &names, &map->name, "map");
+		unique_name_check(conf, &names, &map->name, "map");
 		map_name_check(conf, &map->name);
-		from_check(conf, edge, i);
-		entries_check(conf, map->exact, map->n_exact, SPAN_LIT(""));
-		entries_check(conf, map->wildcards, map->n_wildcards, SPAN_LIT("*."));
-		entries_check(conf, map->prefixes, map->n_prefixes, SPAN_LIT(""));
-		entries_check(conf, map->regexes, map->n_regexes, SPAN_LIT(""));
-		value_check(conf, &map->otherwise);
+		map_from_check(conf, edge, i);
+		map_entries_check(conf, map->exact, map->n_exact, SPAN_LIT(""));
+		map_entries_check(conf, map->wildcards, map->n_wildcards, SPAN_LIT("*."));
+		map_entries_check(conf, map->prefixes, map->n_prefixes, SPAN_LIT(""));
+		map_entries_check(conf, map->regexes, map->n_regexes, SPAN_LIT(""));
+		map_value_check(conf, &map->otherwise);
 	}
 }

@@ -68,25 +68,25 @@ const struct conf_section pool_section = {
 };
 /* clang-format on */
 
-struct audit {
+struct pool_audit {
 	struct conf *conf;
 	const struct pool_conf *pool, *defaults;
 	const char *why; /* cause and remedy for the next keys; NULL: they have an effect */
 };
 
-static void ignored_if(const struct audit *audit, bool is_set, const void *place, const char *key)
+static void audit_warn_if(const struct pool_audit *audit, bool is_set, const void *place, const char *key)
 {
 	if (audit->why && is_set)
 		conf_warn(audit->conf, place, "`%s` has no effect %s", key, audit->why);
 }
 
 #define IGNORED(audit, field, key)                                                                 \
-	ignored_if(audit, (audit)->pool->field != (audit)->defaults->field, &(audit)->pool->field, \
+	audit_warn_if(audit, (audit)->pool->field != (audit)->defaults->field, &(audit)->pool->field, \
 		   key)
 #define IGNORED_SECTION(audit, field, key)                                                         \
-	ignored_if(audit, (audit)->pool->field.set, &(audit)->pool->field, key)
+	audit_warn_if(audit, (audit)->pool->field.set, &(audit)->pool->field, key)
 
-static void when(struct audit *audit, bool applies, const char *why)
+static void audit_when(struct pool_audit *audit, bool applies, const char *why)
 {
 	audit->why = applies ? why : NULL;
 }
@@ -117,29 +117,29 @@ static struct origin_summary origins_summarize(const struct pool_conf *pool)
 	return summary;
 }
 
-static bool can_be_down(const struct pool_conf *pool)
+static bool origins_can_be_down(const struct pool_conf *pool)
 {
 	return pool->health_check.set || pool_ejects(pool);
 }
 
-static void origins_audit(struct audit *audit, const struct origin_summary *origins)
+static void origins_audit(struct pool_audit *audit, const struct origin_summary *origins)
 {
 	const struct pool_conf *pool = audit->pool;
-	CLEANUP(names_free) struct name *seen = NULL;
+	CLEANUP(name_set_free) struct name_set *seen = NULL;
 	bool has_names = origins->max_addresses == SIZE_MAX;
 
 	for (size_t i = 0; i < pool->n_origins; i++) {
 		const struct origin_conf *origin = &pool->origins[i];
-		if (origin->address && !name_add(audit->conf, &seen, span_str(origin->address)))
+		if (origin->address && !name_set_add(audit->conf, &seen, span_str(origin->address)))
 			conf_warn(audit->conf, &origin->address,
 				  "origin %s is listed twice, and only the first entry is used; "
 				  "remove this one, and use `weight` for a larger share",
 				  origin->address);
-		when(audit, pool->balance == POOL_FIRST_AVAILABLE,
+		audit_when(audit, pool->balance == POOL_FIRST_AVAILABLE,
 		     "on the choice with `balance: first_available`; limit each origin with "
 		     "`max_connections`");
-		ignored_if(audit, origin->weight > 1, &origin->weight, "weight");
-		if (origin->backup && !has_names && !pool->retries && !can_be_down(pool) &&
+		audit_warn_if(audit, origin->weight > 1, &origin->weight, "weight");
+		if (origin->backup && !has_names && !pool->retries && !origins_can_be_down(pool) &&
 		    !pool->hedge.set)
 			conf_warn(audit->conf, &origin->backup,
 				  "this backup is never used, because no failure of another origin "
@@ -147,7 +147,7 @@ static void origins_audit(struct audit *audit, const struct origin_summary *orig
 	}
 }
 
-static void balance_audit(struct audit *audit, const struct origin_summary *origins)
+static void balance_audit(struct pool_audit *audit, const struct origin_summary *origins)
 {
 	const struct pool_conf *pool = audit->pool;
 
@@ -156,67 +156,67 @@ static void balance_audit(struct audit *audit, const struct origin_summary *orig
 			  "`hash.key` \"%s\" has no variable, so every request gets the same hash; "
 			  "write variables with `$`, as in `$path`",
 			  pool->hash.key);
-	when(audit, pool->balance != POOL_HASH && pool->balance != POOL_CLIENT_HASH,
+	audit_when(audit, pool->balance != POOL_HASH && pool->balance != POOL_CLIENT_HASH,
 	     "without `balance: hash` or `balance: client_hash`; set one, or remove the key");
 	IGNORED(audit, hash.table, "hash.table");
 	IGNORED(audit, hash.load_factor, "hash.load_factor");
 	IGNORED(audit, hash.load_floor, "hash.load_floor");
-	when(audit, !audit->why && !pool->hash.load_factor,
+	audit_when(audit, !audit->why && !pool->hash.load_factor,
 	     "with `load_factor: 0`; remove one of them");
 	IGNORED(audit, hash.load_floor, "hash.load_floor");
-	when(audit, pool->balance == POOL_FIRST_AVAILABLE,
+	audit_when(audit, pool->balance == POOL_FIRST_AVAILABLE,
 	     "with `balance: first_available`; choose another policy, or remove the key");
 	IGNORED(audit, slow_start_ms, "slow_start");
-	when(audit, !origins->has_zones,
+	audit_when(audit, !origins->has_zones,
 	     "while no origin other than a backup has a `zone`; set zones, or remove the key");
 	IGNORED(audit, zone_min_up, "zone_min_up");
-	when(audit, !origins->has_limits,
+	audit_when(audit, !origins->has_limits,
 	     "while no origin has `max_connections`, because no request waits; set that, or remove "
 	     "`queue`");
 	if (pool->queue.max)
 		IGNORED(audit, queue.max, "queue.max");
 	if (origins->has_limits)
-		when(audit, !pool->queue.max, "with `queue.max: 0`; remove one of them");
+		audit_when(audit, !pool->queue.max, "with `queue.max: 0`; remove one of them");
 	IGNORED(audit, queue.timeout_ms, "queue.timeout");
 }
 
 /* ---- health --------------------------------------------------------------------------------- */
 
-static void health_audit(struct audit *audit)
+static void health_audit(struct pool_audit *audit)
 {
 	const struct pool_conf *pool = audit->pool;
 	const struct health_check_conf *check = &pool->health_check;
 
-	when(audit, !pool_uses_tls(pool) || check->tcp.set,
+	audit_when(audit, !pool_uses_tls(pool) || check->tcp.set,
 	     "while the health check does not use TLS; use an `http`, `grpc` or `tls` check in a "
 	     "pool with `tls`, or remove the key");
 	if (check->certificate_warn_ms)
 		IGNORED(audit, health_check.certificate_warn_ms, "certificate_warn");
-	when(audit, check->rise == 1 && check->fall == 1,
+	audit_when(audit, check->rise == 1 && check->fall == 1,
 	     "while `rise` and `fall` are 1, because one check decides; raise one, or remove the "
 	     "key");
 	IGNORED(audit, health_check.fast_interval_ms, "fast_interval");
-	when(audit, !can_be_down(pool),
+	audit_when(audit, !origins_can_be_down(pool),
 	     "while no origin can be down; add `health_check`, `max_fails` or `outlier_detection`");
 	IGNORED(audit, panic_below_pct, "panic_threshold");
 }
 
-static void ejection_audit(struct audit *audit, const struct origin_summary *origins)
+static void ejection_audit(struct pool_audit *audit, const struct origin_summary *origins)
 {
 	const struct pool_conf *pool = audit->pool;
 
-	when(audit, !pool->max_fails, "without `max_fails`, which is 0 by default; set that too");
+	audit_when(audit, !pool->max_fails, "without `max_fails`, which is 0 by default; set that too");
 	IGNORED(audit, fail_timeout_ms, "fail_timeout");
-	when(audit, !pool->outliers.failure_rate.set && !pool->outliers.latency.set,
+	audit_when(audit, !pool->outliers.failure_rate.set && !pool->outliers.latency.set,
 	     "without `failure_rate` or `latency`; add one, or remove the key");
 	IGNORED(audit, outliers.window_ms, "outlier_detection.window");
-	when(audit, !pool->health_check.set, "without `health_check`; add one, or remove the key");
+	audit_when(audit, !pool->health_check.set, "without `health_check`; add one, or remove the key");
 	IGNORED(audit, outliers.return_on_check, "outlier_detection.return_on_check");
-	when(audit, origins->max_addresses == 1,
+	audit_when(audit, origins->max_addresses == 1,
 	     "with a single origin, because the last origin is never ejected; use `health_check`");
 	IGNORED(audit, max_fails, "max_fails");
 	IGNORED_SECTION(audit, outliers, "outlier_detection");
-	when(audit, origins->max_addresses == 2,
+	audit_when(audit, origins->max_addresses == 2,
 	     "with two origins, because a comparison needs three; use `consecutive_5xx`");
 	IGNORED_SECTION(audit, outliers.failure_rate, "outlier_detection.failure_rate");
 	IGNORED_SECTION(audit, outliers.latency, "outlier_detection.latency");
@@ -236,67 +236,67 @@ static bool retries_after_sending(const struct pool_retry_conf *retry)
 	return false;
 }
 
-static void retry_limits_audit(const struct audit *audit)
+static void retry_limits_audit(const struct pool_audit *audit)
 {
 	IGNORED(audit, retry.methods, "retry.methods");
 	IGNORED(audit, retry.budget, "retry.budget");
 	IGNORED(audit, retry.budget_floor, "retry.budget_floor");
 }
 
-static void retry_audit(struct audit *audit, const struct origin_summary *origins)
+static void retry_audit(struct pool_audit *audit, const struct origin_summary *origins)
 {
 	const struct pool_conf *pool = audit->pool;
 	bool is_alone = origins->max_addresses == 1;
 	bool repeats = retries_after_sending(&pool->retry);
 
-	when(audit, is_alone,
+	audit_when(audit, is_alone,
 	     "with a single origin, because a request is only sent again to another one; add an "
 	     "origin, or remove the key");
 	if (pool->retries)
 		IGNORED(audit, retries, "retries");
 	IGNORED_SECTION(audit, hedge, "hedge");
 	if (!is_alone)
-		when(audit, !pool->retries, "with `retries: 0`; raise that, or remove the key");
+		audit_when(audit, !pool->retries, "with `retries: 0`; raise that, or remove the key");
 	IGNORED(audit, retry.on, "retry.on");
 	if (!pool->hedge.set)
 		IGNORED(audit, breaker.retries, "circuit_breaker.retries");
-	when(audit, !repeats && !pool->hedge.set,
+	audit_when(audit, !repeats && !pool->hedge.set,
 	     "unless `retry.on` lists `reset`, `timeout` or a status, or `hedge` is set; add one, "
 	     "or remove the key");
 	retry_limits_audit(audit);
-	when(audit, !pool->retry.budget && !pool->retry.budget_floor,
+	audit_when(audit, !pool->retry.budget && !pool->retry.budget_floor,
 	     "while `retry.budget` and `retry.budget_floor` are 0; raise one of them");
-	ignored_if(audit, repeats, &pool->retry.on, "retry.on");
+	audit_warn_if(audit, repeats, &pool->retry.on, "retry.on");
 	IGNORED_SECTION(audit, hedge, "hedge");
-	when(audit, true, "because it is longer than `first_byte_timeout`; lower it");
-	ignored_if(audit, pool->retry.try_timeout_ms > pool->first_byte_timeout_ms,
+	audit_when(audit, true, "because it is longer than `first_byte_timeout`; lower it");
+	audit_warn_if(audit, pool->retry.try_timeout_ms > pool->first_byte_timeout_ms,
 		   &pool->retry.try_timeout_ms, "retry.try_timeout");
-	ignored_if(audit, pool->hedge.set && pool->hedge.min_delay_ms > pool->first_byte_timeout_ms,
+	audit_warn_if(audit, pool->hedge.set && pool->hedge.min_delay_ms > pool->first_byte_timeout_ms,
 		   &pool->hedge.min_delay_ms, "hedge.min_delay");
 }
 
-static void connections_audit(struct audit *audit)
+static void connections_audit(struct pool_audit *audit)
 {
 	const struct pool_conf *pool = audit->pool;
 	const struct pool_breaker_conf *breaker = &pool->breaker;
 
-	when(audit, pool->protocol == POOL_HTTP2,
+	audit_when(audit, pool->protocol == POOL_HTTP2,
 	     "with `protocol: http2`, whose connections are shared; use `idle_timeout`");
 	IGNORED(audit, max_idle_connections, "max_idle_connections");
-	when(audit, pool->proxy_protocol,
+	audit_when(audit, pool->proxy_protocol,
 	     "with `proxy_protocol`, whose connections are not reused; remove the key");
 	if (pool->max_idle_connections)
 		IGNORED(audit, max_idle_connections, "max_idle_connections");
-	when(audit,
+	audit_when(audit,
 	     pool->protocol == POOL_HTTP1 && (pool->proxy_protocol || !pool->max_idle_connections),
 	     "except for NTLM and Negotiate, because `proxy_protocol` or `max_idle_connections: 0` "
 	     "leaves no other idle connection; remove the key");
 	IGNORED(audit, idle_timeout_ms, "idle_timeout");
-	when(audit, pool->protocol == POOL_AUTO && !pool_uses_tls(pool),
+	audit_when(audit, pool->protocol == POOL_AUTO && !pool_uses_tls(pool),
 	     "without `tls`, because it needs ALPN, so HTTP/1.1 is used; add `tls`, or set "
 	     "`protocol: http2` for h2c");
 	IGNORED(audit, protocol, "protocol: auto");
-	when(audit,
+	audit_when(audit,
 	     !breaker->connections && !breaker->connecting && !breaker->requests &&
 		     !breaker->retries,
 	     "while all its limits are 0; set `connections`, `connecting`, `requests` or "
@@ -306,9 +306,9 @@ static void connections_audit(struct audit *audit)
 
 /* ---- TCP ------------------------------------------------------------------------------------ */
 
-static void tcp_audit(struct audit *audit, const struct origin_summary *origins)
+static void tcp_audit(struct pool_audit *audit, const struct origin_summary *origins)
 {
-	when(audit, true,
+	audit_when(audit, true,
 	     "in a pool that only `tcp` listeners use, because it is for HTTP; remove the key");
 	IGNORED_SECTION(audit, sticky, "sticky");
 	IGNORED_SECTION(audit, hedge, "hedge");
@@ -317,50 +317,50 @@ static void tcp_audit(struct audit *audit, const struct origin_summary *origins)
 	IGNORED(audit, retry.max_body_bytes, "retry.max_body");
 	retry_limits_audit(audit);
 	IGNORED(audit, max_idle_connections, "max_idle_connections");
-	when(audit, true,
+	audit_when(audit, true,
 	     "in a pool that only `tcp` listeners use; set the listener's `tcp.idle_timeout`");
 	IGNORED(audit, first_byte_timeout_ms, "first_byte_timeout");
 	IGNORED(audit, read_timeout_ms, "read_timeout");
 	IGNORED(audit, idle_timeout_ms, "idle_timeout");
-	when(audit, origins->max_addresses == 1 && audit->pool->retries,
+	audit_when(audit, origins->max_addresses == 1 && audit->pool->retries,
 	     "with a single origin, because only another one is tried; add one, or remove the key");
 	IGNORED(audit, retries, "retries");
 }
 
-static void use_add(struct conf *conf, struct name **used, const char *pool)
+static void pool_use_add(struct conf *conf, struct name_set **used, const char *pool)
 {
 	if (pool)
-		name_add(conf, used, span_str(pool));
+		name_set_add(conf, used, span_str(pool));
 }
 
-static void http_uses_add(struct conf *conf, const struct edge_conf *edge, struct name **used)
+static void http_uses_add(struct conf *conf, const struct edge_conf *edge, struct name_set **used)
 {
 	for (size_t i = 0; i < edge->n_guards; i++)
-		use_add(conf, used, edge->guards[i].ask.pool);
+		pool_use_add(conf, used, edge->guards[i].ask.pool);
 	for (size_t i = 0; i < edge->n_services; i++) {
 		for (size_t j = 0; j < edge->services[i].n_routes; j++) {
 			const struct route_conf *route = &edge->services[i].routes[j];
-			use_add(conf, used, route->proxy.pool);
-			use_add(conf, used, route->mirror.pool);
+			pool_use_add(conf, used, route->proxy.pool);
+			pool_use_add(conf, used, route->mirror.pool);
 			for (size_t k = 0; k < route->proxy.split.n_parts; k++)
-				use_add(conf, used, route->proxy.split.parts[k].pool);
+				pool_use_add(conf, used, route->proxy.split.parts[k].pool);
 		}
 	}
 }
 
-static void tcp_uses_add(struct conf *conf, const struct edge_conf *edge, struct name **used)
+static void tcp_uses_add(struct conf *conf, const struct edge_conf *edge, struct name_set **used)
 {
 	for (size_t i = 0; i < edge->n_listeners; i++) {
 		const struct tcp_conf *tcp = &edge->listeners[i].tcp;
-		use_add(conf, used, tcp->pool);
+		pool_use_add(conf, used, tcp->pool);
 		for (size_t j = 0; j < tcp->n_routes; j++)
-			use_add(conf, used, tcp->routes[j].pool);
+			pool_use_add(conf, used, tcp->routes[j].pool);
 	}
 }
 
 /* ---- all pools ------------------------------------------------------------------------------ */
 
-static void pool_audit(struct audit *audit, bool serves_http, bool serves_tcp)
+static void pool_audit(struct pool_audit *audit, bool serves_http, bool serves_tcp)
 {
 	const struct pool_conf *pool = audit->pool;
 	const struct origin_summary origins = origins_summarize(pool);
@@ -369,10 +369,10 @@ static void pool_audit(struct audit *audit, bool serves_http, bool serves_tcp)
 	balance_audit(audit, &origins);
 	health_audit(audit);
 	ejection_audit(audit, &origins);
-	when(audit, pool_uses_tls(pool) && !pool->tls.verify,
+	audit_when(audit, pool_uses_tls(pool) && !pool->tls.verify,
 	     "with `verify: false`, which accepts any certificate; remove one of them");
 	IGNORED(audit, tls.ca, "tls.ca");
-	when(audit, serves_http && pool->protocol == POOL_TCP,
+	audit_when(audit, serves_http && pool->protocol == POOL_TCP,
 	     "on the HTTP requests that this pool receives, which are sent as HTTP/1.1; use a "
 	     "listener with `tcp`, or remove the key");
 	IGNORED(audit, protocol, "protocol: tcp");
@@ -386,8 +386,8 @@ static void pool_audit(struct audit *audit, bool serves_http, bool serves_tcp)
 
 static void pools_warn(struct conf *conf, const struct edge_conf *edge)
 {
-	CLEANUP(names_free) struct name *http = NULL;
-	CLEANUP(names_free) struct name *tcp = NULL;
+	CLEANUP(name_set_free) struct name_set *http = NULL;
+	CLEANUP(name_set_free) struct name_set *tcp = NULL;
 	struct conf *minimal;
 	void *defaults;
 
@@ -396,10 +396,10 @@ static void pools_warn(struct conf *conf, const struct edge_conf *edge)
 	http_uses_add(conf, edge, &http);
 	tcp_uses_add(conf, edge, &tcp);
 	for (size_t i = 0; i < edge->n_pools; i++) {
-		struct audit audit = { conf, &edge->pools[i], defaults, NULL };
+		struct pool_audit audit = { conf, &edge->pools[i], defaults, NULL };
 		struct span name = span_str(audit.pool->name);
 		if (name.len)
-			pool_audit(&audit, name_known(http, name), name_known(tcp, name));
+			pool_audit(&audit, name_set_has(http, name), name_set_has(tcp, name));
 	}
 	conf_free(minimal);
 }
@@ -421,26 +421,26 @@ void pool_name_check(struct conf *conf, const struct edge_conf *edge, const char
 		if (edge->pools[i].name)
 			words[n++] = edge->pools[i].name;
 	}
-	const char *near = conf_nearest(*name, words, n);
-	conf_fault(conf, name, "unknown pool \"%s\"%s%s%s", *name, near ? ": did you mean \"" : "",
-		   near ? near : "", near ? "\"?" : "");
+	const char *nearest = conf_nearest(*name, words, n);
+	conf_error(conf, name, "unknown pool \"%s\"%s%s%s", *name, nearest ? ": did you mean \"" : "",
+		   nearest ? nearest : "", nearest ? "\"?" : "");
 }
 
 static void pool_tls_check(struct conf *conf, const struct pool_tls_conf *tls)
 {
 	if (!tls->set)
 		return;
-	versions_check(conf, &tls->min_version, &tls->max_version);
+	tls_versions_check(conf, &tls->min_version, &tls->max_version);
 	secret_file_check(conf, tls->key ? &tls->key : &tls->certificate);
 	if (tls->key && !tls->certificate)
-		conf_fault(conf, &tls->key,
+		conf_error(conf, &tls->key,
 			   "\"key\" needs \"certificate\": add the client certificate");
 	if (!tls->server_name)
 		return;
 	struct span name = resolve_host_name(NULL, tls->server_name);
 	struct addr ip;
-	if (!is_host(name))
-		conf_fault(conf, &tls->server_name,
+	if (!host_is_valid(name))
+		conf_error(conf, &tls->server_name,
 			   "expected a host name, such as app.example.com");
 	else if (span_find(name, ':') < name.len && !addr_parse_ip(name, &ip))
 		conf_warn(
@@ -451,7 +451,7 @@ static void pool_tls_check(struct conf *conf, const struct pool_tls_conf *tls)
 
 void pools_check(struct conf *conf, const struct edge_conf *edge)
 {
-	CLEANUP(names_free) struct name *names = NULL;
+	CLEANUP(name_set_free) struct name_set *names = NULL;
 
 	for (size_t i = 0; i < edge->n_pools; i++) {
 		const struct pool_conf *pool = &edge->pools[i];
@@ -462,10 +462,10 @@ void pools_check(struct conf *conf, const struct edge_conf *edge)
 				  "pool's `protocol` excludes; remove it");
 		if (pool->proxy_protocol &&
 		    (pool->protocol == POOL_HTTP2 || pool->protocol == POOL_AUTO))
-			conf_fault(conf, &pool->proxy_protocol,
+			conf_error(conf, &pool->proxy_protocol,
 				   "a PROXY header names one client, and HTTP/2 serves many on a "
 				   "connection: expected \"protocol: http1\"");
-		name_check(conf, &names, &pool->name, "pool");
+		unique_name_check(conf, &names, &pool->name, "pool");
 		discover_check(conf, pool);
 		balance_check(conf, pool, edge->node.zone);
 		health_check_check(conf, pool);

@@ -10,20 +10,20 @@
 /* In the order in which ports are published. */
 enum listener_rank { RANK_HTTPS, RANK_HTTP, RANK_TCP, N_RANKS };
 
-static enum listener_rank rank_of(const struct listener_section *listener)
+static enum listener_rank listener_port_rank(const struct listener_section *listener)
 {
 	if (listener->tcp.set)
 		return RANK_TCP;
 	return listener->tls.set ? RANK_HTTPS : RANK_HTTP;
 }
 
-static uint16_t port_of(const struct listener_section *listener)
+static uint16_t listener_public_port(const struct listener_section *listener)
 {
 	return listener->public_port ? (uint16_t)listener->public_port
 				     : addr_port(&listener->address);
 }
 
-static bool is_bound_to(const struct listener_section *listener, const struct addr *address)
+static bool listener_is_bound_to(const struct listener_section *listener, const struct addr *address)
 {
 	if (addr_is_any(&listener->address))
 		return addr_is_dual_stack(&listener->address) ||
@@ -31,10 +31,10 @@ static bool is_bound_to(const struct listener_section *listener, const struct ad
 	return addr_ip_eq(&listener->address, address);
 }
 
-static bool serves(const struct edge_conf *edge, const struct listener_section *listener,
+static bool listener_serves(const struct edge_conf *edge, const struct listener_section *listener,
 		   const struct addr *address)
 {
-	if (is_bound_to(listener, address))
+	if (listener_is_bound_to(listener, address))
 		return true;
 	for (size_t i = 0; i < edge->node.n_addresses; i++) {
 		if (addr_ip_eq(&listener->address, &edge->node.addresses[i]))
@@ -43,35 +43,35 @@ static bool serves(const struct edge_conf *edge, const struct listener_section *
 	if (listener->public_port)
 		return true;
 	for (size_t i = 0; i < edge->n_listeners; i++) {
-		if (!edge->listeners[i].rescue && is_bound_to(&edge->listeners[i], address))
+		if (!edge->listeners[i].rescue && listener_is_bound_to(&edge->listeners[i], address))
 			return false;
 	}
 	return !addr_is_loopback(&listener->address) || addr_is_loopback(address);
 }
 
 /* Returns false if the port list is full. */
-static bool add_listener(const struct edge_conf *edge, const struct listener_section *listener,
+static bool public_ports_add_listener(const struct edge_conf *edge, const struct listener_section *listener,
 			 struct public_ports *ports)
 {
 	uint8_t addresses = 0, at = 0;
 
-	if (listener->rescue || !listener->probe || !port_of(listener))
+	if (listener->rescue || !listener->probe || !listener_public_port(listener))
 		return true;
 	for (size_t i = 0; i < edge->node.n_addresses; i++)
-		addresses |= (uint8_t)(serves(edge, listener, &edge->node.addresses[i]) << i);
-	while (at < ports->n && ports->at[at].port != port_of(listener))
+		addresses |= (uint8_t)(listener_serves(edge, listener, &edge->node.addresses[i]) << i);
+	while (at < ports->n && ports->at[at].port != listener_public_port(listener))
 		at++;
 	if (!addresses || at == MAX_PUBLIC_PORTS)
 		return !addresses;
 	if (at == ports->n)
 		ports->n++;
-	ports->at[at].port = port_of(listener);
+	ports->at[at].port = listener_public_port(listener);
 	ports->at[at].addresses |= addresses;
 	return true;
 }
 
 /* Returns a listener that was left out, or NULL. */
-static const struct listener_section *collect(const struct edge_conf *edge,
+static const struct listener_section *public_ports_collect(const struct edge_conf *edge,
 					      struct public_ports *ret_ports)
 {
 	const struct listener_section *left_out = NULL;
@@ -81,7 +81,7 @@ static const struct listener_section *collect(const struct edge_conf *edge,
 		for (size_t i = 0; i < edge->n_listeners; i++) {
 			const struct listener_section *listener = &edge->listeners[i];
 
-			if (rank_of(listener) == rank && !add_listener(edge, listener, ret_ports))
+			if (listener_port_rank(listener) == rank && !public_ports_add_listener(edge, listener, ret_ports))
 				left_out = left_out ?: listener;
 		}
 	}
@@ -92,26 +92,26 @@ struct public_ports edge_conf_public_ports(const struct edge_conf *edge)
 {
 	struct public_ports ports;
 
-	(void)collect(edge, &ports);
+	(void)public_ports_collect(edge, &ports);
 	return ports;
 }
 
 void public_ports_check(struct conf *conf, const struct edge_conf *edge)
 {
 	struct public_ports ports;
-	const struct listener_section *left_out = edge->cluster.set ? collect(edge, &ports) : NULL;
+	const struct listener_section *left_out = edge->cluster.set ? public_ports_collect(edge, &ports) : NULL;
 
 	if (left_out)
 		conf_warn(conf, &left_out->address,
 			  "port %u is not probed: an edge publishes at most %d ports; set "
 			  "`probe: false` on the listeners that need no probe",
-			  port_of(left_out), MAX_PUBLIC_PORTS);
+			  listener_public_port(left_out), MAX_PUBLIC_PORTS);
 	for (size_t i = 0; i < edge->n_listeners; i++) {
 		const struct listener_section *listener = &edge->listeners[i];
 
 		if (listener->public_port &&
 		    (listener->rescue || !listener->probe || !edge->cluster.set))
-			conf_fault(conf, &listener->public_port,
+			conf_error(conf, &listener->public_port,
 				   "`public_port` is used only by probes, and this listener is not "
 				   "probed: remove it");
 	}

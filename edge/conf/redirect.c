@@ -33,14 +33,14 @@ void redirect_check(struct conf *conf, const struct route_conf *route)
 	template_check(conf, &redirect->location);
 	template_check(conf, &redirect->host);
 	if (!redirect->location == !changes)
-		conf_fault(
+		conf_error(
 			conf, redirect,
 			"expected either \"location\", or \"scheme\", \"host\" or a \"rewrite\"");
 	if (redirect->location && !http_value_is_valid(span_str(redirect->location)))
-		conf_fault(conf, &redirect->location, "expected a URL, on one line");
+		conf_error(conf, &redirect->location, "expected a URL, on one line");
 }
 
-static bool has_tls(const struct edge_conf *edge)
+static bool has_tls_listener(const struct edge_conf *edge)
 {
 	for (size_t i = 0; i < edge->n_listeners; i++) {
 		if (edge->listeners[i].tls.set)
@@ -50,7 +50,7 @@ static bool has_tls(const struct edge_conf *edge)
 }
 
 /* Whether some requests that match the route already have the target scheme. */
-static bool same_scheme(const struct edge_conf *edge, const struct route_conf *route)
+static bool redirect_keeps_scheme(const struct edge_conf *edge, const struct route_conf *route)
 {
 	switch ((enum match_scheme)route->redirect.scheme) {
 	case SCHEME_ANY:
@@ -58,12 +58,12 @@ static bool same_scheme(const struct edge_conf *edge, const struct route_conf *r
 	case SCHEME_HTTP:
 		return route->match.scheme != SCHEME_HTTPS;
 	case SCHEME_HTTPS:
-		return route->match.scheme != SCHEME_HTTP && has_tls(edge);
+		return route->match.scheme != SCHEME_HTTP && has_tls_listener(edge);
 	}
 	UNREACHABLE();
 }
 
-static bool same_host(const struct service_conf *service, const char *host)
+static bool redirect_keeps_host(const struct service_conf *service, const char *host)
 {
 	for (size_t i = 0; host && i < service->n_hosts; i++) {
 		if (service->hosts[i] && strcasecmp(host, service->hosts[i]) == 0)
@@ -80,7 +80,7 @@ void redirect_warn(struct conf *conf, const struct edge_conf *edge,
 	if (!redirect->set || redirect->location || route->rewrite.path || route->rewrite.prefix ||
 	    route->match.n_headers)
 		return;
-	if (same_scheme(edge, route) && same_host(service, redirect->host))
+	if (redirect_keeps_scheme(edge, route) && redirect_keeps_host(service, redirect->host))
 		conf_warn(conf, redirect,
 			  "redirect loop: some requests are redirected to their own URL%s",
 			  redirect->scheme == SCHEME_HTTPS ? ": add \"match: {scheme: http}\", or "

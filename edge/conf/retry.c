@@ -55,7 +55,7 @@ const struct conf_section pool_breaker_section = {
 };
 /* clang-format on */
 
-static void cause_check(struct conf *conf, const char *const *word, bool *ret_timeout)
+static void retry_cause_check(struct conf *conf, const char *const *word, bool *ret_timeout)
 {
 	static const char *const words[] = {
 #define X(ID, word) word,
@@ -71,15 +71,15 @@ static void cause_check(struct conf *conf, const char *const *word, bool *ret_ti
 	}
 	if (status_range_parse(span_str(*word), &range)) {
 		if (range.first < 400)
-			conf_fault(conf, word,
+			conf_error(conf, word,
 				   "\"%s\" is not an error status: expected 400 or above", *word);
 		return;
 	}
-	const char *near = conf_nearest(*word, words, ARRAY_LEN(words));
-	conf_fault(conf, word,
+	const char *nearest = conf_nearest(*word, words, ARRAY_LEN(words));
+	conf_error(conf, word,
 		   "expected connect_failure, refused_stream, reset, timeout or statuses, found "
 		   "\"%s\"%s%s%s",
-		   *word, near ? ": did you mean \"" : "", near ? near : "", near ? "\"?" : "");
+		   *word, nearest ? ": did you mean \"" : "", nearest ? nearest : "", nearest ? "\"?" : "");
 }
 
 void retry_check(struct conf *conf, const struct pool_retry_conf *retry)
@@ -87,14 +87,14 @@ void retry_check(struct conf *conf, const struct pool_retry_conf *retry)
 	bool timeout = false;
 
 	for (size_t i = 0; i < retry->n_on; i++)
-		cause_check(conf, &retry->on[i], &timeout);
+		retry_cause_check(conf, &retry->on[i], &timeout);
 	for (size_t i = 0; i < retry->n_methods; i++) {
 		if (retry_method_parse(span_str(retry->methods[i])) == HTTP_METHOD_OTHER)
-			conf_fault(conf, &retry->methods[i],
+			conf_error(conf, &retry->methods[i],
 				   "\"%s\" is not a known method: expected one such as GET or PUT",
 				   retry->methods[i]);
 	}
 	if (retry->try_timeout_ms && !timeout)
-		conf_fault(conf, &retry->try_timeout_ms,
+		conf_error(conf, &retry->try_timeout_ms,
 			   "\"try_timeout\" needs \"timeout\" in the \"on\" list");
 }

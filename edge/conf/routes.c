@@ -85,7 +85,7 @@ static const struct conf_section respond_section = {
 	.help = "Sends a fixed response without contacting an origin (nginx `return`).",
 };
 
-static const struct conf_choice priorities[] = { { "low", OVERLOAD_LOW }, { "normal", OVERLOAD_NORMAL }, { "high", OVERLOAD_HIGH }, { NULL, 0 } };
+static const struct conf_choice priorities[] = { { "low", LOAD_SHED_LOW }, { "normal", LOAD_SHED_NORMAL }, { "high", LOAD_SHED_HIGH }, { NULL, 0 } };
 static const struct conf_key route_keys[] = {
 	CONF_SECTION(struct route_conf, path, &path_section, CONF_REQUIRED, "The paths that this route matches."),
 	CONF_SECTION(struct route_conf, match, &match_section, CONF_OPTIONAL, "Further conditions on the method, scheme, client, headers, query or cookies."),
@@ -98,7 +98,7 @@ static const struct conf_key route_keys[] = {
 	CONF_SECTION(struct route_conf, rewrite, &rewrite_section, CONF_OPTIONAL, "Rewrites the path and query for `proxy`, `files` or `redirect`."),
 	CONF_SECTION(struct route_conf, request_headers,  &request_headers_section,  CONF_OPTIONAL, "Changes request headers, after the service's changes."),
 	CONF_SECTION(struct route_conf, response_headers, &response_headers_section, CONF_OPTIONAL, "Changes response headers, after the service's changes."),
-	POLISH_KEYS(struct route_conf),
+	SECURITY_HEADER_KEYS(struct route_conf),
 	CONF_SECTION_OPTIONAL(struct route_conf, mirror,  &mirror_section,  "Sends copies of the proxied requests to another pool."),
 	CONF_SECTION_OPTIONAL(struct route_conf, cache,   &cache_section,   "Caches the responses of `proxy` in a cache store."),
 	CONF_SECTION_OPTIONAL(struct route_conf, compress, &compress_section, "Compresses responses. Give a list of encodings, such as `[zstd, br, gzip]`, or a section with further options."),
@@ -119,19 +119,19 @@ const struct conf_section route_section = {
 
 static void path_text_check(struct conf *conf, const char *const *text, const char *what)
 {
-	path_check(conf, text, what);
+	url_path_check(conf, text, what);
 	if (*text && strchr(*text, '?'))
-		conf_fault(conf, text,
+		conf_error(conf, text,
 			   "a path cannot contain \"?\": use \"match.query\" for query parameters");
 }
 
-static void regex_check(struct conf *conf, const char *const *text)
+static void route_regex_check(struct conf *conf, const char *const *text)
 {
 	struct regex *regex = NULL;
-	char reterr[REGEX_TEXT] = "out of memory";
+	char reterr[REGEX_ERROR_BYTES] = "out of memory";
 
 	if (*text && regex_new(span_str(*text), &regex, reterr) < 0)
-		conf_fault(conf, text, "%s", reterr);
+		conf_error(conf, text, "%s", reterr);
 	if (*text)
 		regex_syntax_warn(conf, text);
 	regex_free(regex);
@@ -141,34 +141,34 @@ static void route_path_check(struct conf *conf, const struct route_path_conf *pa
 {
 	path_text_check(conf, &path->exact, "path");
 	path_text_check(conf, &path->prefix, "prefix");
-	regex_check(conf, &path->regex);
+	route_regex_check(conf, &path->regex);
 	if (path->exact ? path->prefix || path->regex : !path->prefix && !path->regex)
-		conf_fault(conf, path,
+		conf_error(conf, path,
 			   "expected either \"exact\", or \"prefix\", \"regex\" or both");
 	if (path->before_regex && (!path->prefix || path->regex))
-		conf_fault(conf, &path->before_regex,
+		conf_error(conf, &path->before_regex,
 			   "\"before_regex\" needs a \"prefix\" without a \"regex\"");
 }
 
-static void value_check(struct conf *conf, const struct match_value_conf *value)
+static void match_value_check(struct conf *conf, const struct match_value_conf *value)
 {
 	unsigned n = (value->value != NULL) + (value->prefix != NULL) + (value->regex != NULL);
 
 	if (n > 1)
-		conf_fault(conf, value,
+		conf_error(conf, value,
 			   "expected at most one of \"value\", \"prefix\" and \"regex\"");
 	if (value->name && !value->name[0])
-		conf_fault(conf, &value->name, "expected a name");
-	regex_check(conf, &value->regex);
+		conf_error(conf, &value->name, "expected a name");
+	route_regex_check(conf, &value->regex);
 }
 
 void match_values_check(struct conf *conf, const struct match_value_conf *values, size_t n)
 {
 	for (size_t i = 0; i < n; i++)
-		value_check(conf, &values[i]);
+		match_value_check(conf, &values[i]);
 }
 
-static void match_check(struct conf *conf, const struct match_conf *match, bool trace)
+static void route_match_check(struct conf *conf, const struct match_conf *match, bool trace)
 {
 	size_t n_refused = 0;
 
@@ -177,7 +177,7 @@ static void match_check(struct conf *conf, const struct match_conf *match, bool 
 		if (!*method)
 			continue;
 		if (!http_token_is_valid(span_str(*method)))
-			conf_fault(conf, method, "\"%s\" is not a valid method", *method);
+			conf_error(conf, method, "\"%s\" is not a valid method", *method);
 		n_refused += strcmp(*method, "CONNECT") == 0 ||
 			     (!trace && strcmp(*method, "TRACE") == 0);
 	}
@@ -189,32 +189,32 @@ static void match_check(struct conf *conf, const struct match_conf *match, bool 
 	match_values_check(conf, match->query, match->n_query);
 	match_values_check(conf, match->cookies, match->n_cookies);
 	for (size_t i = 0; i < match->n_headers; i++)
-		field_name_check(conf, &match->headers[i].name);
+		header_name_check(conf, &match->headers[i].name);
 }
 
 /* ---- actions ---- */
 
-static void action_check(struct conf *conf, const struct route_conf *route)
+static void route_action_check(struct conf *conf, const struct route_conf *route)
 {
 	const struct route_respond_conf *respond = &route->respond;
 	const struct route_proxy_conf *proxy = &route->proxy;
 
 	for (size_t i = 0; i < proxy->n_upgrade; i++)
-		protocol_check(conf, &proxy->upgrade[i]);
+		upgrade_protocol_check(conf, &proxy->upgrade[i]);
 	if (respond->set) {
-		field_value_check(conf, &respond->content_type);
+		header_value_check(conf, &respond->content_type);
 		template_check(conf, &respond->body);
 	}
 	redirect_check(conf, route);
 	rewrite_check(conf, route);
 	if ((proxy->set || route->files.set) + respond->set + route->redirect.set != 1)
-		conf_fault(conf, route,
+		conf_error(conf, route,
 			   "expected exactly one of \"proxy\", \"files\", \"respond\" and "
 			   "\"redirect\", "
 			   "or \"files\" and \"proxy\"");
 	if (respond->set && respond->body && respond->body[0] &&
 	    (respond->status == 204 || respond->status == 304))
-		conf_fault(conf, &respond->body, "a response with status %u has no body",
+		conf_error(conf, &respond->body, "a response with status %u has no body",
 			   respond->status);
 }
 
@@ -226,11 +226,11 @@ void routes_check(struct conf *conf, const struct edge_conf *edge,
 		spelling_fix_prefix(conf, &route->path.prefix);
 		spelling_fix_methods(route->match.methods, route->match.n_methods);
 		route_path_check(conf, &route->path);
-		match_check(conf, &route->match, service->trace);
-		action_check(conf, route);
-		fields_check(conf, &route->request_headers, FIELDS_OF_REQUEST);
-		fields_check(conf, &route->response_headers, FIELDS_OF_RESPONSE);
-		polish_check(conf, &route->polish);
+		route_match_check(conf, &route->match, service->trace);
+		route_action_check(conf, route);
+		headers_check(conf, &route->request_headers, HEADERS_OF_REQUEST);
+		headers_check(conf, &route->response_headers, HEADERS_OF_RESPONSE);
+		security_headers_check(conf, &route->security);
 		guard_names_check(conf, edge, route->guards, route->n_guards);
 		cache_check(conf, edge, route);
 		files_check(conf, route);
@@ -241,15 +241,15 @@ void routes_check(struct conf *conf, const struct edge_conf *edge,
 			proxy_pools_check(conf, edge, &route->proxy);
 	}
 	if (service->n_routes == 0)
-		conf_fault(conf, &service->routes, "expected at least one route");
+		conf_error(conf, &service->routes, "expected at least one route");
 }
 
-static void on_shadow(void *arg, enum route_shadow shadow, const void *place,
+static void on_unreachable_route(void *arg, enum route_shadow reason, const void *place,
 		      const struct route *by)
 {
 	struct conf *conf = arg;
 
-	switch (shadow) {
+	switch (reason) {
 	case ROUTE_SHADOW_COVERED:
 		conf_warn(conf, place,
 			  "this route can never match: the route on line %u takes precedence for "
@@ -272,10 +272,10 @@ static void on_shadow(void *arg, enum route_shadow shadow, const void *place,
 
 void routes_warn(struct conf *conf, const struct route_table *table, struct regex_scratch *scratch)
 {
-	route_shadows_find(table, scratch, on_shadow, conf);
+	route_shadows_find(table, scratch, on_unreachable_route, conf);
 }
 
-static bool is_ascii(const char *text)
+static bool text_is_ascii(const char *text)
 {
 	while (*text && isascii(*text))
 		text++;
@@ -321,7 +321,7 @@ static bool has_nginx_operator(struct span regex)
 
 /* Paths also begin and end with a slash, so this requires an anchor inside the delimiters, or a
  * flag after an expression with escapes. */
-static bool has_delimiters(const char *regex)
+static bool has_regex_delimiters(const char *regex)
 {
 	if (!regex[0] || !strchr("/#@!~\"'", regex[0]))
 		return false;
@@ -334,7 +334,7 @@ static bool has_delimiters(const char *regex)
 
 void regex_syntax_warn(struct conf *conf, const char *const *regex)
 {
-	if (has_delimiters(*regex))
+	if (has_regex_delimiters(*regex))
 		conf_warn(conf, regex,
 			  "the delimiters of \"%.80s\" are part of the regular expression: remove "
 			  "them and any flags; \"(?i)\" at the start ignores case",
@@ -346,7 +346,7 @@ void regex_syntax_warn(struct conf *conf, const char *const *regex)
 			  *regex);
 }
 
-static bool serves_files(const struct service_conf *service)
+static bool service_serves_files(const struct service_conf *service)
 {
 	for (size_t i = 0; i < service->n_routes; i++) {
 		if (service->routes[i].files.set)
@@ -355,7 +355,7 @@ static bool serves_files(const struct service_conf *service)
 	return false;
 }
 
-static void path_warn(struct conf *conf, const struct service_conf *service,
+static void route_path_warn(struct conf *conf, const struct service_conf *service,
 		      const struct route_path_conf *path)
 {
 	const char *const *text = path->exact ? &path->exact : &path->prefix;
@@ -372,32 +372,32 @@ static void path_warn(struct conf *conf, const struct service_conf *service,
 			  "\"\\?\" never matches, because the path excludes the query: use "
 			  "`match.query`");
 	/* Paths of files are matched again after decoding. */
-	if (!is_ascii(path->regex) && !strchr(path->regex, '%') && !serves_files(service))
+	if (!text_is_ascii(path->regex) && !strchr(path->regex, '%') && !service_serves_files(service))
 		conf_warn(conf, &path->regex,
 			  "a regular expression sees the path percent-encoded, as clients send it: "
 			  "write non-ASCII characters as their UTF-8 escapes, such as %%C3%%BC");
 }
 
-static void query_warn(struct conf *conf, const struct match_value_conf *query)
+static void match_query_warn(struct conf *conf, const struct match_value_conf *query)
 {
 	const char *const *value = query->value ? &query->value : &query->prefix;
 
-	if (strpbrk(query->name, "?&=# ") || !is_ascii(query->name))
+	if (strpbrk(query->name, "?&=# ") || !text_is_ascii(query->name))
 		conf_warn(conf, &query->name,
 			  "no query parameter is named \"%.80s\": write only the name, "
 			  "percent-encoded, and the value in `value`",
 			  query->name);
-	if (*value && (strpbrk(*value, "&# ") || !is_ascii(*value)))
+	if (*value && (strpbrk(*value, "&# ") || !text_is_ascii(*value)))
 		conf_warn(conf, value,
 			  "the query is compared without decoding: percent-encode \"%.80s\" as "
 			  "clients do",
 			  *value);
 }
 
-static void match_warn(struct conf *conf, const struct match_conf *match)
+static void route_match_warn(struct conf *conf, const struct match_conf *match)
 {
 	for (size_t i = 0; i < match->n_query; i++)
-		query_warn(conf, &match->query[i]);
+		match_query_warn(conf, &match->query[i]);
 	for (size_t i = 0; i < match->n_cookies; i++) {
 		if (strpbrk(match->cookies[i].name, "=;"))
 			conf_warn(conf, &match->cookies[i].name,
@@ -416,7 +416,7 @@ static void match_warn(struct conf *conf, const struct match_conf *match)
 	}
 }
 
-static void scheme_warn(struct conf *conf, const struct listener_summary *listeners,
+static void match_scheme_warn(struct conf *conf, const struct listener_summary *listeners,
 			const struct service_conf *service, const struct route_conf *route)
 {
 	const char *path = route->path.exact ?: route->path.prefix ?: route->path.regex ?: "";
@@ -449,20 +449,20 @@ static void redirect_target_warn(struct conf *conf, const struct route_redirect_
 			  "with \"https://\"");
 }
 
-static bool has_location(const struct field_conf *fields, size_t n)
+static bool has_location_header(const struct header_conf *headers, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
-		if (strcasecmp(fields[i].name, "Location") == 0)
+		if (strcasecmp(headers[i].name, "Location") == 0)
 			return true;
 	}
 	return false;
 }
 
-static bool sets_location(const struct fields_conf *headers)
+static bool sets_location(const struct header_rules_conf *headers)
 {
-	return has_location(headers->set, headers->n_set) ||
-	       has_location(headers->add, headers->n_add) ||
-	       has_location(headers->append, headers->n_append);
+	return has_location_header(headers->set, headers->n_set) ||
+	       has_location_header(headers->add, headers->n_add) ||
+	       has_location_header(headers->append, headers->n_append);
 }
 
 static void respond_warn(struct conf *conf, const struct service_conf *service,
@@ -504,7 +504,7 @@ static void files_warn(struct conf *conf, const struct route_conf *route)
 	const struct files_conf *files = &route->files;
 	bool tries_directory = files->n_try == 0;
 
-	seconds_warn(conf, &files->expires_ms);
+	whole_seconds_warn(conf, &files->expires_ms);
 	file_types_warn(conf, files);
 	if (files->expires_ms && files->cache_control &&
 	    strcasestr(files->cache_control, "max-age"))
@@ -558,15 +558,15 @@ void route_warn(struct conf *conf, const struct listener_summary *listeners,
 {
 	uint64_t buffer_bytes = route->proxy.buffer_request_bytes;
 
-	path_warn(conf, service, &route->path);
-	match_warn(conf, &route->match);
-	scheme_warn(conf, listeners, service, route);
+	route_path_warn(conf, service, &route->path);
+	route_match_warn(conf, &route->match);
+	match_scheme_warn(conf, listeners, service, route);
 	redirect_target_warn(conf, &route->redirect);
 	respond_warn(conf, service, route);
 	wildcards_warn(conf, route->rewrite.query.remove, route->rewrite.query.n_remove);
 	headers_warn(conf, &route->request_headers);
 	headers_warn(conf, &route->response_headers);
-	polish_warn(conf, listeners, &route->polish);
+	security_headers_warn(conf, listeners, &route->security);
 	route_variables_warn(conf, route);
 	if (route->files.set)
 		files_warn(conf, route);

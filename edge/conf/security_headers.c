@@ -6,7 +6,7 @@
 #include "edge/http/header_validation.h"
 
 /* clang-format off */
-const struct conf_choice security_sets[] = {
+const struct conf_choice security_presets[] = {
 	{ "none", SECURITY_HEADERS_NONE }, { "basic", SECURITY_HEADERS_BASIC }, { "strict", SECURITY_HEADERS_STRICT }, { NULL, 0 }
 };
 
@@ -40,11 +40,11 @@ const struct conf_section cookies_section = {
 };
 /* clang-format on */
 
-static void tokens_check(struct conf *conf, const char *const *words, size_t n, const char *what)
+static void http_tokens_check(struct conf *conf, const char *const *words, size_t n, const char *what)
 {
 	for (size_t i = 0; i < n; i++) {
 		if (words[i] && !http_token_is_valid(span_str(words[i])))
-			conf_fault(conf, &words[i], "\"%s\" is not a valid %s", words[i], what);
+			conf_error(conf, &words[i], "\"%s\" is not a valid %s", words[i], what);
 	}
 }
 
@@ -55,32 +55,32 @@ static void cors_check(struct conf *conf, const struct cors_conf *cors)
 		if (!*origin)
 			continue;
 		if (!cors_origin_is_valid(span_str(*origin)))
-			conf_fault(conf, origin,
+			conf_error(conf, origin,
 				   "\"%s\" is not a valid CORS origin: expected "
 				   "\"https://app.example.com\", "
 				   "\"https://*.example.com\", \"http://localhost:*\" or \"*\"",
 				   *origin);
 		else if (cors->credentials && strcmp(*origin, "*") == 0)
-			conf_fault(conf, origin,
+			conf_error(conf, origin,
 				   "\"*\" with \"credentials\" would let any site read the private "
 				   "data of its visitors: list the origins");
 	}
 	if (cors->set && cors->n_origins == 0)
-		conf_fault(conf, &cors->origins, "expected at least one origin");
+		conf_error(conf, &cors->origins, "expected at least one origin");
 	spelling_fix_methods(cors->methods, cors->n_methods);
-	tokens_check(conf, cors->methods, cors->n_methods, "method");
-	tokens_check(conf, cors->headers, cors->n_headers, "header name");
-	tokens_check(conf, cors->expose, cors->n_expose, "header name");
+	http_tokens_check(conf, cors->methods, cors->n_methods, "method");
+	http_tokens_check(conf, cors->headers, cors->n_headers, "header name");
+	http_tokens_check(conf, cors->expose, cors->n_expose, "header name");
 }
 
-void polish_check(struct conf *conf, const struct polish_conf *polish)
+void security_headers_check(struct conf *conf, const struct header_policy_conf *security)
 {
-	const struct cookies_conf *cookies = &polish->cookies;
+	const struct cookies_conf *cookies = &security->cookies;
 
-	cors_check(conf, &polish->cors);
-	tokens_check(conf, cookies->except, cookies->n_except, "cookie name");
+	cors_check(conf, &security->cors);
+	http_tokens_check(conf, cookies->except, cookies->n_except, "cookie name");
 	if (cookies->same_site == COOKIES_CROSS_SITE && !cookies->secure)
-		conf_fault(conf, &cookies->same_site,
+		conf_error(conf, &cookies->same_site,
 			   "browsers reject SameSite=None without Secure: add \"secure: true\"");
 }
 
@@ -97,7 +97,7 @@ static void cors_wildcard_warn(struct conf *conf, const char *const *names, size
 
 static void cors_warn(struct conf *conf, const struct cors_conf *cors)
 {
-	seconds_warn(conf, &cors->max_age_ms);
+	whole_seconds_warn(conf, &cors->max_age_ms);
 	for (size_t i = 0; i < cors->n_origins; i++) {
 		struct span origin = span_str(cors->origins[i]);
 		bool is_https = span_starts(origin, SPAN_LIT("https:"));
@@ -114,13 +114,13 @@ static void cors_warn(struct conf *conf, const struct cors_conf *cors)
 	}
 }
 
-void polish_warn(struct conf *conf, const struct listener_summary *listeners,
-		 const struct polish_conf *polish)
+void security_headers_warn(struct conf *conf, const struct listener_summary *listeners,
+		 const struct header_policy_conf *security)
 {
-	const struct cookies_conf *cookies = &polish->cookies;
+	const struct cookies_conf *cookies = &security->cookies;
 
-	if (polish->cors.set)
-		cors_warn(conf, &polish->cors);
+	if (security->cors.set)
+		cors_warn(conf, &security->cors);
 	if (cookies->secure && !listeners->may_be_secure)
 		conf_warn(conf, &cookies->secure,
 			  "`secure` has no effect: no request arrives by HTTPS; add `tls` to a "

@@ -55,7 +55,7 @@ static const struct conf_key service_keys[] = {
 	CONF_BOOL   (struct service_conf, https_only, "false", "Redirects HTTP requests to the same URL over HTTPS, with status 308. ACME challenges under `/.well-known/acme-challenge/` are exempt."),
 	CONF_SECTION(struct service_conf, request_headers,  &request_headers_section,  CONF_OPTIONAL, "Changes request headers on all routes of the service."),
 	CONF_SECTION(struct service_conf, response_headers, &response_headers_section, CONF_OPTIONAL, "Changes response headers on all routes of the service."),
-	POLISH_KEYS(struct service_conf),
+	SECURITY_HEADER_KEYS(struct service_conf),
 	CONF_LIST   (struct service_conf, error_pages, n_error_pages, &error_page_section, CONF_OPTIONAL, "Custom error pages for this service."),
 	CONF_BOOL   (struct service_conf, access_log, "true", "Whether the service's requests are written to the access logs. A route can override it."),
 	CONF_BOOL   (struct service_conf, rescue, "true", "Lets this service use rescue (cross-region request forwarding), both to and from other regions. It needs a listener with `rescue`."),
@@ -80,41 +80,41 @@ void error_pages_check(struct conf *conf, const struct error_page_conf *pages, s
 {
 	for (size_t i = 0; i < n; i++) {
 		if (!pages[i].file == !pages[i].body)
-			conf_fault(conf, &pages[i].status, "expected either \"file\" or \"body\"");
-		field_value_check(conf, &pages[i].content_type);
+			conf_error(conf, &pages[i].status, "expected either \"file\" or \"body\"");
+		header_value_check(conf, &pages[i].content_type);
 		template_check(conf, &pages[i].body);
 	}
 }
 
 /* Accepts a name, an IP address, "*.name" or "*". */
-static bool host_ok(struct span host)
+static bool is_service_host(struct span host)
 {
-	return span_eq(host, SPAN_LIT("*")) || is_host_pattern(host);
+	return span_eq(host, SPAN_LIT("*")) || host_pattern_is_valid(host);
 }
 
-static void hosts_check(struct conf *conf, const struct service_conf *service, struct name **hosts)
+static void service_hosts_check(struct conf *conf, const struct service_conf *service, struct name_set **hosts)
 {
 	for (size_t i = 0; i < service->n_hosts; i++) {
 		const char **host = &service->hosts[i];
 		if (!*host)
 			continue;
 		spelling_fix_host(conf, host);
-		if (!host_ok(span_str(*host)))
-			conf_fault(conf, host, "\"%s\" is not a valid host: %s", *host,
+		if (!is_service_host(span_str(*host)))
+			conf_error(conf, host, "\"%s\" is not a valid host: %s", *host,
 				   spelling_host_advice(*host)
 					   ?: "expected a name without port, \"*.example.com\" or "
 					      "\"*\"");
-		else if (!name_add(conf, hosts, span_str(*host)))
-			conf_fault(
+		else if (!name_set_add(conf, hosts, span_str(*host)))
+			conf_error(
 				conf, host,
 				"the host \"%s\" is listed already: a host belongs to one service",
 				*host);
 	}
 	if (service->n_hosts == 0 && (service->n_routes || service->n_pools == 0))
-		conf_fault(conf, &service->hosts, "expected at least one host");
+		conf_error(conf, &service->hosts, "expected at least one host");
 }
 
-static bool serves_http(const struct edge_conf *edge)
+static bool has_http_listener(const struct edge_conf *edge)
 {
 	for (size_t i = 0; i < edge->n_listeners; i++) {
 		if (!edge->listeners[i].tcp.set)
@@ -135,18 +135,18 @@ static void report_limits_check(struct conf *conf, const struct edge_conf *edge)
 			continue;
 		n_bytes += service_report_bytes(*name);
 		if (!service_report_name_is_valid(*name))
-			conf_fault(conf, name,
+			conf_error(conf, name,
 				   "in a cluster, a service name is limited to %d printable ASCII "
 				   "characters; this one has %zu bytes: rename the service",
 				   SERVICE_REPORT_MAX_NAME_BYTES, strlen(*name));
 	}
 	if (edge->n_services > SERVICE_REPORT_MAX_SERVICES)
-		conf_fault(conf, &edge->services,
+		conf_error(conf, &edge->services,
 			   "%zu services exceed the limit of %d for an edge in a cluster: merge "
 			   "services, or spread them over more edges",
 			   edge->n_services, SERVICE_REPORT_MAX_SERVICES);
 	else if (n_bytes > SERVICE_REPORT_MAX_BYTES)
-		conf_fault(
+		conf_error(
 			conf, &edge->services,
 			"the health report of %zu services takes %zu bytes (each name plus %d), "
 			"and the limit is %d: shorten the names, or spread the services over more "
@@ -157,16 +157,16 @@ static void report_limits_check(struct conf *conf, const struct edge_conf *edge)
 
 void services_check(struct conf *conf, const struct edge_conf *edge)
 {
-	CLEANUP(names_free) struct name *names = NULL;
-	CLEANUP(names_free) struct name *hosts = NULL;
+	CLEANUP(name_set_free) struct name_set *names = NULL;
+	CLEANUP(name_set_free) struct name_set *hosts = NULL;
 
 	for (size_t i = 0; i < edge->n_services; i++) {
 		const struct service_conf *service = &edge->services[i];
-		name_check(conf, &names, &service->name, "service");
-		hosts_check(conf, service, &hosts);
-		fields_check(conf, &service->request_headers, FIELDS_OF_REQUEST);
-		fields_check(conf, &service->response_headers, FIELDS_OF_RESPONSE);
-		polish_check(conf, &service->polish);
+		unique_name_check(conf, &names, &service->name, "service");
+		service_hosts_check(conf, service, &hosts);
+		headers_check(conf, &service->request_headers, HEADERS_OF_REQUEST);
+		headers_check(conf, &service->response_headers, HEADERS_OF_RESPONSE);
+		security_headers_check(conf, &service->security);
 		guard_names_check(conf, edge, service->guards, service->n_guards);
 		if (service->n_routes || service->n_hosts)
 			routes_check(conf, edge, service);
@@ -175,14 +175,14 @@ void services_check(struct conf *conf, const struct edge_conf *edge)
 	}
 	if (edge->cluster.set)
 		report_limits_check(conf, edge);
-	if (edge->n_services == 0 && serves_http(edge))
-		conf_fault(conf, &edge->services,
+	if (edge->n_services == 0 && has_http_listener(edge))
+		conf_error(conf, &edge->services,
 			   "expected at least one service, because there is an HTTP listener");
 }
 
 enum { HOST_ARENA_BYTES = 64 << 10, MAX_STATUS = 599, PRELOAD_MIN_S = 365 * 86400 };
 
-void seconds_warn(struct conf *conf, const int64_t *value_ms)
+void whole_seconds_warn(struct conf *conf, const int64_t *value_ms)
 {
 	if (*value_ms % MS_PER_S)
 		conf_warn(conf, value_ms,
@@ -202,7 +202,7 @@ bool authority_is_valid(struct span text, uint16_t *ret_port)
 }
 
 /* `wildcards` has the hosts that begin with an asterisk, without it. */
-static void host_warn(struct conf *conf, const char *const *host, struct name *wildcards)
+static void service_host_warn(struct conf *conf, const char *const *host, struct name_set *wildcards)
 {
 	struct span text = span_str(*host);
 	uint16_t port;
@@ -217,11 +217,11 @@ static void host_warn(struct conf *conf, const char *const *host, struct name *w
 			  "the host \"%s\" can never match: hosts are compared without the port, "
 			  "on all listeners; remove the port",
 			  *host);
-	else if (span_eq(text, SPAN_LIT("_")) && name_known(wildcards, SPAN_LIT("")))
+	else if (span_eq(text, SPAN_LIT("_")) && name_set_has(wildcards, SPAN_LIT("")))
 		conf_warn(conf, host,
 			  "the host \"_\" has no effect, because \"*\" takes all other hosts: "
 			  "remove one of them");
-	else if (text.at[0] == '.' && name_known(wildcards, text))
+	else if (text.at[0] == '.' && name_set_has(wildcards, text))
 		conf_warn(
 			conf, host,
 			"the host \"%s\" matches no subdomain, because \"*%s\" takes them: remove "
@@ -253,7 +253,7 @@ static void hsts_warn(struct conf *conf, const struct listener_summary *listener
 {
 	if (!hsts->set)
 		return;
-	seconds_warn(conf, &hsts->max_age_ms);
+	whole_seconds_warn(conf, &hsts->max_age_ms);
 	if (!listeners->has_https)
 		conf_warn(conf, hsts,
 			  "`hsts` is sent only over TLS, and no HTTP listener has `tls`: behind a "
@@ -265,15 +265,15 @@ static void hsts_warn(struct conf *conf, const struct listener_summary *listener
 			  "true` and a `max_age` of at least 365d");
 }
 
-static bool has_changes(const struct fields_conf *fields)
+static bool has_header_rules(const struct header_rules_conf *headers)
 {
-	return fields->n_remove || fields->n_set || fields->n_append || fields->n_add;
+	return headers->n_remove || headers->n_set || headers->n_append || headers->n_add;
 }
 
 /* For a service that has only `pools`. */
 static void http_keys_warn(struct conf *conf, const struct service_conf *service)
 {
-	const struct polish_conf *polish = &service->polish;
+	const struct header_policy_conf *security = &service->security;
 	const struct {
 		bool is_set;
 		const void *place;
@@ -285,14 +285,14 @@ static void http_keys_warn(struct conf *conf, const struct service_conf *service
 		{ service->https_only, &service->https_only, "https_only" },
 		{ service->trace, &service->trace, "trace" },
 		{ service->n_error_pages, &service->error_pages, "error_pages" },
-		{ has_changes(&service->request_headers), &service->request_headers,
+		{ has_header_rules(&service->request_headers), &service->request_headers,
 		  "request_headers" },
-		{ has_changes(&service->response_headers), &service->response_headers,
+		{ has_header_rules(&service->response_headers), &service->response_headers,
 		  "response_headers" },
-		{ polish->security_headers, &polish->security_headers, "security_headers" },
-		{ polish->cors.set, &polish->cors, "cors" },
-		{ polish->cookies.set, &polish->cookies, "cookies" },
-		{ polish->hide_server, &polish->hide_server, "hide_server" },
+		{ security->security_headers, &security->security_headers, "security_headers" },
+		{ security->cors.set, &security->cors, "cors" },
+		{ security->cookies.set, &security->cookies, "cookies" },
+		{ security->hide_server, &security->hide_server, "hide_server" },
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
@@ -336,19 +336,19 @@ static void service_warn(struct conf *conf, const struct listener_summary *liste
 	hsts_warn(conf, listeners, &service->hsts);
 	headers_warn(conf, &service->request_headers);
 	headers_warn(conf, &service->response_headers);
-	polish_warn(conf, listeners, &service->polish);
+	security_headers_warn(conf, listeners, &service->security);
 	error_pages_warn(conf, service->error_pages, service->n_error_pages);
 	for (size_t i = 0; i < service->n_routes; i++) {
 		const struct route_conf *route = &service->routes[i];
 
 		route_warn(conf, listeners, service, route);
 		proxies |= route->proxy.set;
-		if (!route->proxy.set && has_changes(&route->request_headers))
+		if (!route->proxy.set && has_header_rules(&route->request_headers))
 			conf_warn(conf, &route->request_headers,
 				  "`request_headers` has no effect without `proxy`: use "
 				  "`response_headers` for what the client receives");
 	}
-	if (!proxies && has_changes(&service->request_headers))
+	if (!proxies && has_header_rules(&service->request_headers))
 		conf_warn(conf, &service->request_headers,
 			  "`request_headers` has no effect, because no route has `proxy`: use "
 			  "`response_headers` for what the client receives");
@@ -357,20 +357,20 @@ static void service_warn(struct conf *conf, const struct listener_summary *liste
 void services_warn_ignored(struct conf *conf, const struct edge_conf *edge)
 {
 	const struct listener_summary listeners = listeners_summarize(edge);
-	CLEANUP(names_free) struct name *wildcards = NULL;
+	CLEANUP(name_set_free) struct name_set *wildcards = NULL;
 
 	for (size_t i = 0; i < edge->n_services; i++) {
 		for (size_t k = 0; k < edge->services[i].n_hosts; k++) {
 			const char *host = edge->services[i].hosts[k];
 
 			if (host[0] == '*')
-				(void)name_add(conf, &wildcards, span_str(host + 1));
+				(void)name_set_add(conf, &wildcards, span_str(host + 1));
 		}
 	}
 	for (size_t i = 0; i < edge->n_services; i++) {
 		service_warn(conf, &listeners, &edge->services[i]);
 		for (size_t k = 0; k < edge->services[i].n_hosts; k++)
-			host_warn(conf, &edge->services[i].hosts[k], wildcards);
+			service_host_warn(conf, &edge->services[i].hosts[k], wildcards);
 	}
 	error_pages_warn(conf, edge->error_pages, edge->n_error_pages);
 }

@@ -49,7 +49,7 @@ static bool alpn_covers(const struct tcp_route_conf *wide, const struct tcp_rout
 }
 
 /* Returns a route before `last` that takes all its connections for this name, or NULL. */
-static const struct tcp_route_conf *earlier(const struct tcp_conf *tcp,
+static const struct tcp_route_conf *earlier_tcp_route(const struct tcp_conf *tcp,
 					    const struct tcp_route_conf *last, struct span name)
 {
 	for (const struct tcp_route_conf *route = tcp->routes; route < last; route++) {
@@ -59,7 +59,7 @@ static const struct tcp_route_conf *earlier(const struct tcp_conf *tcp,
 	return NULL;
 }
 
-static void names_check(struct conf *conf, const struct tcp_conf *tcp,
+static void tcp_server_names_check(struct conf *conf, const struct tcp_conf *tcp,
 			const struct tcp_route_conf *route)
 {
 	for (size_t i = 0; i < route->n_server_names; i++) {
@@ -67,9 +67,9 @@ static void names_check(struct conf *conf, const struct tcp_conf *tcp,
 		if (!*name)
 			continue;
 		spelling_fix_host(conf, name);
-		const struct tcp_route_conf *before = earlier(tcp, route, span_str(*name));
-		if (!is_host_pattern(span_str(*name)))
-			conf_fault(conf, name, "\"%s\" is not a valid server name: %s", *name,
+		const struct tcp_route_conf *before = earlier_tcp_route(tcp, route, span_str(*name));
+		if (!host_pattern_is_valid(span_str(*name)))
+			conf_error(conf, name, "\"%s\" is not a valid server name: %s", *name,
 				   spelling_host_advice(*name)
 					   ?: "expected a host name or \"*.example.com\"");
 		else if (before)
@@ -80,16 +80,16 @@ static void names_check(struct conf *conf, const struct tcp_conf *tcp,
 	}
 }
 
-static void route_check(struct conf *conf, const struct tcp_conf *tcp,
+static void tcp_route_check(struct conf *conf, const struct tcp_conf *tcp,
 			const struct tcp_route_conf *route)
 {
 	if (!route->n_server_names && !route->n_alpn)
-		conf_fault(conf, &route->pool,
+		conf_error(conf, &route->pool,
 			   "this route has no condition: add \"server_names\" or \"alpn\", or set "
 			   "\"tcp.pool\" as the default pool");
-	names_check(conf, tcp, route);
+	tcp_server_names_check(conf, tcp, route);
 	const struct tcp_route_conf *before =
-		route->n_alpn && !route->n_server_names ? earlier(tcp, route, SPAN_NONE) : NULL;
+		route->n_alpn && !route->n_server_names ? earlier_tcp_route(tcp, route, SPAN_NONE) : NULL;
 	if (before)
 		conf_warn(conf, &route->alpn,
 			  "this route can never match: the route on line %u takes the same "
@@ -98,21 +98,21 @@ static void route_check(struct conf *conf, const struct tcp_conf *tcp,
 	for (size_t i = 0; i < route->n_alpn; i++) {
 		size_t len = route->alpn[i] ? strlen(route->alpn[i]) : 1;
 		if (len == 0 || len > PROTOCOL_MAX_BYTES)
-			conf_fault(conf, &route->alpn[i],
+			conf_error(conf, &route->alpn[i],
 				   "expected an ALPN protocol of 1 to 255 bytes, such as \"h2\"");
 	}
 }
 
-void tcp_check(struct conf *conf, const struct edge_conf *edge, const struct tcp_conf *tcp)
+void tcp_listener_check(struct conf *conf, const struct edge_conf *edge, const struct tcp_conf *tcp)
 {
 	if (!tcp->set)
 		return;
 	if (!tcp->pool && tcp->n_routes == 0)
-		conf_fault(conf, tcp,
+		conf_error(conf, tcp,
 			   "expected \"pool\" or \"routes\" as the destination of connections");
 	pool_name_check(conf, edge, &tcp->pool);
 	for (size_t i = 0; i < tcp->n_routes; i++) {
-		route_check(conf, tcp, &tcp->routes[i]);
+		tcp_route_check(conf, tcp, &tcp->routes[i]);
 		pool_name_check(conf, edge, &tcp->routes[i].pool);
 	}
 }

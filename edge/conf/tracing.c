@@ -47,7 +47,7 @@ const struct conf_section tracing_section = {
 
 enum { DEFAULT_TIMEOUT_MS = 5000 };
 
-static bool is_reserved(const char *name)
+static bool is_exporter_header(const char *name)
 {
 	static const char *const names[] = {
 		"Connection", "Content-Encoding",  "Content-Length",   "Content-Type",
@@ -63,7 +63,7 @@ static bool is_reserved(const char *name)
 }
 
 /* Only a warning: the exporter reads the file for each batch, so it may be written later. */
-static void value_file_check(struct conf *conf, const char *const *path)
+static void tracing_value_file_check(struct conf *conf, const char *const *path)
 {
 	CLEANUP(buf_fini) struct buf value;
 
@@ -91,33 +91,33 @@ static bool has_placeholder(const char *value)
 		!word[1 + strspn(word + 1, "abcdefghijklmnopqrstuvwxyz_")]);
 }
 
-static void header_check(struct conf *conf, const struct trace_conf *tracing,
+static void tracing_header_check(struct conf *conf, const struct trace_conf *tracing,
 			 const struct trace_header_conf *header)
 {
 	struct span value = span_str(header->value);
 
 	if (!http_token_is_valid(span_str(header->name))) {
-		conf_fault(conf, &header->name,
+		conf_error(conf, &header->name,
 			   "invalid header name: expected letters, digits and `-`, as in "
 			   "`X-Api-Key: value`");
 		return;
 	}
-	if (is_reserved(header->name))
-		conf_fault(conf, &header->name, "the exporter controls the header %s: remove it",
+	if (is_exporter_header(header->name))
+		conf_error(conf, &header->name, "the exporter controls the header %s: remove it",
 			   header->name);
 	if (tracing->authorization_file && strcasecmp(header->name, "Authorization") == 0)
-		conf_fault(conf, &header->name,
+		conf_error(conf, &header->name,
 			   "`authorization_file` also sets %s: remove one of them", header->name);
 	for (const struct trace_header_conf *other = tracing->headers; other < header; other++) {
 		if (span_ieq(span_str(other->name), span_str(header->name)))
-			conf_fault(conf, &header->name,
+			conf_error(conf, &header->name,
 				   "the header %s is set twice, because names are "
 				   "case-insensitive: remove one",
 				   header->name);
 	}
 	if (!header->file &&
 	    (value.len == 0 || value.len > EXPORT_MAX_VALUE_BYTES || !http_value_is_valid(value)))
-		conf_fault(conf, &header->name,
+		conf_error(conf, &header->name,
 			   "invalid value for the header %s: expected `{file: PATH}`, or 1 to %d "
 			   "bytes without control characters or surrounding spaces",
 			   header->name, EXPORT_MAX_VALUE_BYTES);
@@ -128,19 +128,19 @@ static void header_check(struct conf *conf, const struct trace_conf *tracing,
 			"nor request variables are expanded: write the value itself, or "
 			"`{file: PATH}`",
 			header->name);
-	value_file_check(conf, &header->file);
+	tracing_value_file_check(conf, &header->file);
 }
 
-static void headers_check(struct conf *conf, const struct trace_conf *tracing)
+static void tracing_headers_check(struct conf *conf, const struct trace_conf *tracing)
 {
 	if (tracing->n_headers > EXPORT_MAX_HEADERS) {
-		conf_fault(conf, &tracing->headers,
+		conf_error(conf, &tracing->headers,
 			   "%zu headers exceed the limit of %d: remove some", tracing->n_headers,
 			   EXPORT_MAX_HEADERS);
 		return;
 	}
 	for (size_t i = 0; i < tracing->n_headers; i++)
-		header_check(conf, tracing, &tracing->headers[i]);
+		tracing_header_check(conf, tracing, &tracing->headers[i]);
 }
 
 static void tracing_ignored_warn(struct conf *conf, bool is_set, const void *value, const char *key)
@@ -152,10 +152,10 @@ static void tracing_ignored_warn(struct conf *conf, bool is_set, const void *val
 			  key);
 }
 
-static void no_endpoint_check(struct conf *conf, const struct trace_conf *tracing)
+static void tracing_no_endpoint_check(struct conf *conf, const struct trace_conf *tracing)
 {
 	if (tracing->exemplars)
-		conf_fault(conf, &tracing->exemplars,
+		conf_error(conf, &tracing->exemplars,
 			   "`exemplars` link to exported traces: set `endpoint`");
 	tracing_ignored_warn(conf, tracing->ca, &tracing->ca, "ca");
 	tracing_ignored_warn(conf, tracing->authorization_file, &tracing->authorization_file,
@@ -174,20 +174,20 @@ static void endpoint_path_warn(struct conf *conf, const char *const *endpoint)
 	char url[200];
 
 	snprintf(url, sizeof(url), "%s", *endpoint);
-	url[url_users_hide(url, strlen(url), strlen(*endpoint) >= sizeof(url))] = '\0';
+	url[url_userinfo_redact(url, strlen(url), strlen(*endpoint) >= sizeof(url))] = '\0';
 	conf_warn(conf, endpoint,
 		  "`tracing.endpoint` \"%.*s\" is used as the complete URL, and most collectors "
 		  "expect /v1/traces: append that path",
 		  (int)strcspn(url, "?"), url);
 }
 
-static void endpoint_check(struct conf *conf, const struct trace_conf *tracing)
+static void tracing_endpoint_check(struct conf *conf, const struct trace_conf *tracing)
 {
 	struct span url = span_str(tracing->endpoint);
 	bool is_https = span_starts(url, SPAN_LIT("https://"));
 
 	if (!is_https && !span_starts(url, SPAN_LIT("http://")))
-		conf_fault(conf, &tracing->endpoint, "expected a URL: http://HOST:4318/v1/traces");
+		conf_error(conf, &tracing->endpoint, "expected a URL: http://HOST:4318/v1/traces");
 	else if (!strstr(tracing->endpoint, "/v1/traces"))
 		endpoint_path_warn(conf, &tracing->endpoint);
 	if (strstr(tracing->endpoint, ":4317/") || span_ends(url, SPAN_LIT(":4317")))
@@ -202,7 +202,7 @@ static void endpoint_check(struct conf *conf, const struct trace_conf *tracing)
 		conf_warn(conf, &tracing->ca,
 			  "no spans can be exported, because %s is unreadable: %s", tracing->ca,
 			  err_text(-errno));
-	value_file_check(conf, &tracing->authorization_file);
+	tracing_value_file_check(conf, &tracing->authorization_file);
 }
 
 void tracing_check(struct conf *conf, const struct edge_conf *edge)
@@ -212,10 +212,10 @@ void tracing_check(struct conf *conf, const struct edge_conf *edge)
 	if (!tracing->set)
 		return;
 	if (tracing->endpoint)
-		endpoint_check(conf, tracing);
+		tracing_endpoint_check(conf, tracing);
 	else
-		no_endpoint_check(conf, tracing);
-	headers_check(conf, tracing);
+		tracing_no_endpoint_check(conf, tracing);
+	tracing_headers_check(conf, tracing);
 	if (tracing->accept == TRACE_ACCEPT_TRUSTED && edge->forwarded.client.n_trusted == 0)
 		conf_warn(conf, &tracing->accept,
 			  "`accept: trusted` continues no client's trace, because "

@@ -6,36 +6,36 @@
 #include "core/conf/path_check.h"
 #include "edge/conf/conf_priv.h"
 
-static void use(struct conf *conf, struct name **used, const char *name)
+static void used_name_add(struct conf *conf, struct name_set **used, const char *name)
 {
 	if (name)
-		(void)name_add(conf, used, span_str(name));
+		(void)name_set_add(conf, used, span_str(name));
 }
 
-static void service_uses(struct conf *conf, const struct service_conf *service, struct name **pools,
-			 struct name **stores)
+static void service_uses_add(struct conf *conf, const struct service_conf *service, struct name_set **pools,
+			 struct name_set **stores)
 {
 	for (size_t i = 0; i < service->n_pools; i++)
-		use(conf, pools, service->pools[i]);
+		used_name_add(conf, pools, service->pools[i]);
 	for (size_t i = 0; i < service->n_routes; i++) {
 		const struct route_conf *route = &service->routes[i];
 
-		use(conf, stores, route->cache.store);
-		use(conf, pools, route->proxy.pool);
-		use(conf, pools, route->mirror.pool);
+		used_name_add(conf, stores, route->cache.store);
+		used_name_add(conf, pools, route->proxy.pool);
+		used_name_add(conf, pools, route->mirror.pool);
 		for (size_t k = 0; k < route->proxy.split.n_parts; k++)
-			use(conf, pools, route->proxy.split.parts[k].pool);
+			used_name_add(conf, pools, route->proxy.split.parts[k].pool);
 	}
 }
 
-static void stores_warn(struct conf *conf, const struct edge_conf *edge, struct name *used)
+static void stores_warn(struct conf *conf, const struct edge_conf *edge, struct name_set *used)
 {
-	CLEANUP(names_free) struct name *paths = NULL;
+	CLEANUP(name_set_free) struct name_set *paths = NULL;
 
 	for (size_t i = 0; i < edge->n_stores; i++) {
 		const struct cache_conf *store = &edge->stores[i];
 
-		if (!name_known(used, span_str(store->name)))
+		if (!name_set_has(used, span_str(store->name)))
 			conf_warn(
 				conf, &store->name,
 				"the store \"%s\" is never used: name it in a route's `cache`, or "
@@ -43,14 +43,14 @@ static void stores_warn(struct conf *conf, const struct edge_conf *edge, struct 
 				store->name);
 		if (store->disk.set)
 			path_parent_warn(conf, &store->disk.path, store->disk.path);
-		if (store->disk.set && !name_add(conf, &paths, span_str(store->disk.path)))
+		if (store->disk.set && !name_set_add(conf, &paths, span_str(store->disk.path)))
 			conf_warn(conf, &store->disk.path,
 				  "another store uses this directory, so this one gets no disk: "
 				  "give each its own");
 	}
 }
 
-static bool has_page_file(const struct error_page_conf *pages, size_t n)
+static bool has_error_page_file(const struct error_page_conf *pages, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
 		if (pages[i].file)
@@ -62,10 +62,10 @@ static bool has_page_file(const struct error_page_conf *pages, size_t n)
 /* The file of an error page is read later, and may use any map. */
 static void maps_unused_warn(struct conf *conf, const struct edge_conf *edge)
 {
-	bool is_unknown = has_page_file(edge->error_pages, edge->n_error_pages);
+	bool is_unknown = has_error_page_file(edge->error_pages, edge->n_error_pages);
 
 	for (size_t i = 0; i < edge->n_services; i++)
-		is_unknown |= has_page_file(edge->services[i].error_pages,
+		is_unknown |= has_error_page_file(edge->services[i].error_pages,
 					    edge->services[i].n_error_pages);
 	for (size_t i = 0; !is_unknown && i < edge->n_maps; i++) {
 		if (!edge->maps[i].is_used)
@@ -77,22 +77,22 @@ static void maps_unused_warn(struct conf *conf, const struct edge_conf *edge)
 
 void unused_warn(struct conf *conf, const struct edge_conf *edge)
 {
-	CLEANUP(names_free) struct name *pools = NULL;
-	CLEANUP(names_free) struct name *stores = NULL;
+	CLEANUP(name_set_free) struct name_set *pools = NULL;
+	CLEANUP(name_set_free) struct name_set *stores = NULL;
 
 	for (size_t i = 0; i < edge->n_services; i++)
-		service_uses(conf, &edge->services[i], &pools, &stores);
+		service_uses_add(conf, &edge->services[i], &pools, &stores);
 	for (size_t i = 0; i < edge->n_guards; i++)
-		use(conf, &pools, edge->guards[i].ask.pool);
+		used_name_add(conf, &pools, edge->guards[i].ask.pool);
 	for (size_t i = 0; i < edge->n_listeners; i++) {
 		const struct tcp_conf *tcp = &edge->listeners[i].tcp;
 
-		use(conf, &pools, tcp->pool);
+		used_name_add(conf, &pools, tcp->pool);
 		for (size_t k = 0; k < tcp->n_routes; k++)
-			use(conf, &pools, tcp->routes[k].pool);
+			used_name_add(conf, &pools, tcp->routes[k].pool);
 	}
 	for (size_t i = 0; i < edge->n_pools; i++) {
-		if (!name_known(pools, span_str(edge->pools[i].name)))
+		if (!name_set_has(pools, span_str(edge->pools[i].name)))
 			conf_warn(conf, &edge->pools[i].name,
 				  "the pool \"%s\" is never used: name it in a route or a TCP "
 				  "listener, or remove it",

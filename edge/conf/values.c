@@ -12,32 +12,32 @@
 
 enum { HOST_BYTES = 256 };
 
-struct name {
+struct name_set {
 	UT_hash_handle hh;
 	struct span text;
 };
 
-void names_free(struct name **names)
+void name_set_free(struct name_set **names)
 {
-	struct name *name, *next;
+	struct name_set *name, *next;
 
 	TABLE_FOREACH (*names, name, next)
 		TABLE_DELETE(*names, name);
 }
 
-bool name_known(struct name *names, struct span text)
+bool name_set_has(struct name_set *names, struct span text)
 {
-	struct name *name;
+	struct name_set *name;
 
 	TABLE_FIND(names, text, name);
 	return name != NULL;
 }
 
-bool name_add(struct conf *conf, struct name **names, struct span text)
+bool name_set_add(struct conf *conf, struct name_set **names, struct span text)
 {
-	struct name *name;
+	struct name_set *name;
 
-	if (name_known(*names, text))
+	if (name_set_has(*names, text))
 		return false;
 	name = conf_alloc(conf, sizeof(*name));
 	if (!name)
@@ -47,22 +47,22 @@ bool name_add(struct conf *conf, struct name **names, struct span text)
 	return true;
 }
 
-void name_check(struct conf *conf, struct name **names, const char *const *value, const char *what)
+void unique_name_check(struct conf *conf, struct name_set **names, const char *const *value, const char *what)
 {
 	if (!*value)
 		return;
 	if (!(*value)[0])
-		conf_fault(conf, value, "the name of a %s is empty", what);
-	else if (!name_add(conf, names, span_str(*value)))
-		conf_fault(conf, value, "there is another %s with the name \"%s\"", what, *value);
+		conf_error(conf, value, "the name of a %s is empty", what);
+	else if (!name_set_add(conf, names, span_str(*value)))
+		conf_error(conf, value, "there is another %s with the name \"%s\"", what, *value);
 }
 
 /* ---- values that are written into HTTP messages ---- */
 
-void field_value_check(struct conf *conf, const char *const *value)
+void header_value_check(struct conf *conf, const char *const *value)
 {
 	if (*value && ((*value)[0] == '\0' || !http_value_is_valid(span_str(*value))))
-		conf_fault(
+		conf_error(
 			conf, value,
 			"expected a header value without control characters or surrounding spaces");
 }
@@ -73,7 +73,7 @@ static bool is_host_byte(uint8_t byte)
 	       byte == '[' || byte == ']';
 }
 
-bool is_host(struct span host)
+bool host_is_valid(struct span host)
 {
 	if (host.len == 0 || host.len >= HOST_BYTES || host.at[host.len - 1] == '.')
 		return false;
@@ -84,26 +84,26 @@ bool is_host(struct span host)
 	return true;
 }
 
-bool is_host_pattern(struct span host)
+bool host_pattern_is_valid(struct span host)
 {
-	return is_host(span_starts(host, SPAN_LIT("*.")) ? span_from(host, 2) : host);
+	return host_is_valid(span_starts(host, SPAN_LIT("*.")) ? span_from(host, 2) : host);
 }
 
-void path_check(struct conf *conf, const char *const *path, const char *what)
+void url_path_check(struct conf *conf, const char *const *path, const char *what)
 {
 	if (!*path)
 		return;
 	if ((*path)[0] != '/')
-		conf_fault(conf, path, "expected a %s that begins with \"/\"", what);
+		conf_error(conf, path, "expected a %s that begins with \"/\"", what);
 	else if (!http2_path_is_valid(span_str(*path)))
-		conf_fault(conf, path,
+		conf_error(conf, path,
 			   "expected a %s as clients send it: percent-encode spaces, quotes and "
 			   "similar characters (%%20, %%22)",
 			   what);
 }
 
 /* Accepts a name with an optional version. */
-void protocol_check(struct conf *conf, const char *const *protocol)
+void upgrade_protocol_check(struct conf *conf, const char *const *protocol)
 {
 	if (!*protocol)
 		return;
@@ -112,19 +112,19 @@ void protocol_check(struct conf *conf, const char *const *protocol)
 	bool versioned = slash < text.len;
 	if (!http_token_is_valid(span_first(text, slash)) ||
 	    (versioned && !http_token_is_valid(span_from(text, slash + 1))))
-		conf_fault(conf, protocol,
+		conf_error(conf, protocol,
 			   "expected a protocol such as \"websocket\" or \"name/version\"");
 }
 
-void versions_check(struct conf *conf, const int *min_version, const int *max_version)
+void tls_versions_check(struct conf *conf, const int *min_version, const int *max_version)
 {
 	if (*min_version > *max_version)
-		conf_fault(conf, min_version,
+		conf_error(conf, min_version,
 			   "`min_version` is above `max_version`: change one of them");
 }
 
 /* Returns NULL if out of memory, which `conf` records. */
-static char *text_copy(struct conf *conf, const char *text, size_t len)
+static char *spelling_copy(struct conf *conf, const char *text, size_t len)
 {
 	char *copy = conf_alloc(conf, len + 1);
 
@@ -141,7 +141,7 @@ void spelling_fix_host(struct conf *conf, const char **host)
 
 	if (len > 1 && (*host)[len - 1] == '.' && isalnum((unsigned char)(*host)[len - 2]))
 		len--;
-	char *copy = text_copy(conf, *host, len);
+	char *copy = spelling_copy(conf, *host, len);
 	for (size_t i = 0; copy && i < len; i++)
 		copy[i] = (char)tolower((unsigned char)copy[i]);
 	*host = copy ?: *host;
@@ -153,7 +153,7 @@ void spelling_fix_prefix(struct conf *conf, const char **prefix)
 
 	/* ".*" is a regular expression, and gets a warning. */
 	if (star && star > *prefix && star[-1] != '.' && !star[strspn(star, "*")])
-		*prefix = text_copy(conf, *prefix, (size_t)(star - *prefix)) ?: *prefix;
+		*prefix = spelling_copy(conf, *prefix, (size_t)(star - *prefix)) ?: *prefix;
 }
 
 void spelling_fix_methods(const char **methods, size_t n)

@@ -18,7 +18,7 @@ enum { NAME_BYTES = 128 };
 /* A name that ends with "_" is a prefix. The first match wins. */
 /* clang-format off */
 static const struct {
-	const char *nginx, *ours;
+	const char *nginx, *meridian;
 } renamed[] = {
 	{ "remote_addr", "client_address" },      { "binary_remote_addr", "client_address" },
 	{ "remote_port", "client_port" },         { "remote_user", "user" },
@@ -53,18 +53,18 @@ static const struct {
 };
 /* clang-format on */
 
-static bool remedy_find(struct span name, bool has_captures, char *ret_text)
+static bool nginx_remedy_find(struct span name, bool has_captures, char *ret_text)
 {
 	for (size_t i = 0; i < ARRAY_LEN(unneeded); i++) {
 		if (span_eq(name, span_str(unneeded[i].nginx)))
-			return snprintf(ret_text, NAME_BYTES, "%s", unneeded[i].ours) > 0;
+			return snprintf(ret_text, NAME_BYTES, "%s", unneeded[i].meridian) > 0;
 	}
 	for (size_t i = 0; i < ARRAY_LEN(renamed); i++) {
 		struct span nginx = span_str(renamed[i].nginx);
 
 		if (span_ends(nginx, SPAN_LIT("_")) ? span_starts(name, nginx)
 						    : span_eq(name, nginx))
-			return snprintf(ret_text, NAME_BYTES, "use $%s%.*s", renamed[i].ours,
+			return snprintf(ret_text, NAME_BYTES, "use $%s%.*s", renamed[i].meridian,
 					SPAN_FMT(span_from(name, nginx.len))) > 0;
 	}
 	return has_captures && name.len && isdigit(name.at[0]) &&
@@ -81,16 +81,16 @@ bool unknown_variable_explain(char *error, bool has_captures)
 	char remedy[NAME_BYTES];
 
 	name = span_first(name, span_find(name, '"'));
-	if (!span_starts(span_str(error), begin) || !remedy_find(name, has_captures, remedy))
+	if (!span_starts(span_str(error), begin) || !nginx_remedy_find(name, has_captures, remedy))
 		return false;
 	size_t len = begin.len + name.len;
-	snprintf(error + len, FIELDS_TEXT - len, "\": %s", remedy);
+	snprintf(error + len, HEADER_RULES_TEXT - len, "\": %s", remedy);
 	return true;
 }
 
 /* ---- names that end early ---- */
 
-static size_t word_len(const char *text)
+static size_t variable_word_len(const char *text)
 {
 	size_t len = 0;
 
@@ -99,21 +99,21 @@ static size_t word_len(const char *text)
 	return len;
 }
 
-static bool is_family(struct span name, const char *prefix)
+static bool variable_has_prefix(struct span name, const char *prefix)
 {
 	return name.len > strlen(prefix) &&
 	       strncasecmp((const char *)name.at, prefix, strlen(prefix)) == 0;
 }
 
 /* The punctuation that is usual in the names that the variable looks up. */
-static const char *separators_of(struct span name)
+static const char *variable_separators(struct span name)
 {
 	if (span_ieq(name, SPAN_LIT("claim_cognito")) || span_ieq(name, SPAN_LIT("claim_custom")))
 		return "-.:";
-	if (is_family(name, "claim_") || is_family(name, "cookie_"))
+	if (variable_has_prefix(name, "claim_") || variable_has_prefix(name, "cookie_"))
 		return "-.";
-	if (is_family(name, "header_") || is_family(name, "response_header_") ||
-	    is_family(name, "query_"))
+	if (variable_has_prefix(name, "header_") || variable_has_prefix(name, "response_header_") ||
+	    variable_has_prefix(name, "query_"))
 		return "-";
 	return "";
 }
@@ -129,9 +129,9 @@ static bool is_host_or_file(const char *text)
 	};
 	struct span last = SPAN_NONE;
 
-	while ((*text == '-' || *text == '.') && word_len(text + 1)) {
-		last = *text == '.' ? span_of(text + 1, word_len(text + 1)) : SPAN_NONE;
-		text += 1 + word_len(text + 1);
+	while ((*text == '-' || *text == '.') && variable_word_len(text + 1)) {
+		last = *text == '.' ? span_of(text + 1, variable_word_len(text + 1)) : SPAN_NONE;
+		text += 1 + variable_word_len(text + 1);
 	}
 	for (size_t i = 0; i < ARRAY_LEN(endings); i++) {
 		if (span_ieq(last, span_str(endings[i])))
@@ -143,49 +143,49 @@ static bool is_host_or_file(const char *text)
 /* `is_alone`: the value has nothing but the variable and its tail. */
 static bool tail_is_intended(struct span name, const char *tail, bool is_alone)
 {
-	const char *family = is_family(name, "header_") ? "header_" : "response_header_";
+	const char *family = variable_has_prefix(name, "header_") ? "header_" : "response_header_";
 	struct span header = span_from(name, strlen(family));
 
-	if (!is_family(name, family))
+	if (!variable_has_prefix(name, family))
 		return is_host_or_file(tail);
 	/* An underscore shows that the author knows how to write a header's hyphen. */
 	return span_find(header, '_') < header.len && (!is_alone || is_host_or_file(tail));
 }
 
-static void tail_warn(struct conf *conf, const char *const *text, struct span name)
+static void variable_tail_warn(struct conf *conf, const char *const *text, struct span name)
 {
-	const char *separators = separators_of(name);
+	const char *separators = variable_separators(name);
 	const char *tail = (const char *)name.at + name.len, *end = tail;
-	bool keeps_hyphens = is_family(name, "cookie_") || is_family(name, "query_");
-	char meant[NAME_BYTES];
+	bool keeps_hyphens = variable_has_prefix(name, "cookie_") || variable_has_prefix(name, "query_");
+	char intended[NAME_BYTES];
 
-	while (*end && strchr(separators, *end) && word_len(end + 1))
-		end += 1 + word_len(end + 1);
+	while (*end && strchr(separators, *end) && variable_word_len(end + 1))
+		end += 1 + variable_word_len(end + 1);
 	if (end == tail || tail_is_intended(name, tail, tail == *text + 1 + name.len && !*end))
 		return;
-	snprintf(meant, sizeof(meant), "%.*s%.*s", SPAN_FMT(name), (int)(end - tail), tail);
-	for (char *at = meant; *at; at++) {
+	snprintf(intended, sizeof(intended), "%.*s%.*s", SPAN_FMT(name), (int)(end - tail), tail);
+	for (char *at = intended; *at; at++) {
 		if (ispunct((unsigned char)*at) && !(*at == '-' && keeps_hyphens))
 			*at = '_';
 	}
-	bool needs_braces = strchr(meant, '-');
+	bool needs_braces = strchr(intended, '-');
 	conf_warn(conf, text,
 		  "the variable $%.*s ends at \"%c\", so \"%.*s\" is literal text: write $%s%s%s "
 		  "for the whole name, or ${%.*s}%.*s to keep the text",
-		  SPAN_FMT(name), *tail, (int)(end - tail), tail, needs_braces ? "{" : "", meant,
+		  SPAN_FMT(name), *tail, (int)(end - tail), tail, needs_braces ? "{" : "", intended,
 		  needs_braces ? "}" : "", SPAN_FMT(name), (int)(end - tail), tail);
 }
 
 static void variable_names_warn(struct conf *conf, const char *const *text)
 {
 	for (const char *at = *text; (at = strchr(at, '$')); at += at[1] == '$' ? 2 : 1) {
-		struct span name = span_of(at + 1, word_len(at + 1));
+		struct span name = span_of(at + 1, variable_word_len(at + 1));
 
 		if (span_eq(name, SPAN_LIT("query_string")))
 			conf_warn(conf, text,
 				  "$query_string is the parameter named \"string\": write $query "
 				  "for the whole query, or ${query_string} for that parameter");
-		tail_warn(conf, text, name);
+		variable_tail_warn(conf, text, name);
 	}
 }
 
@@ -193,18 +193,18 @@ void template_check(struct conf *conf, const char *const *text)
 {
 	const struct edge_conf *edge = conf_root(conf);
 	struct var_template *template = NULL;
-	char reterr[FIELDS_TEXT] = "out of memory";
+	char reterr[HEADER_RULES_TEXT] = "out of memory";
 
 	if (*text && var_compile(edge_vars, span_str(*text), &template, reterr) < 0) {
 		(void)unknown_variable_explain(reterr, true);
-		conf_fault(conf, text, "%s", reterr);
+		conf_error(conf, text, "%s", reterr);
 	}
 	if (template)
 		map_names_check(conf, template, text, edge->n_maps);
 	var_free(template);
 }
 
-static bool is_one_of(struct span name, const char *const *names)
+static bool variable_is_one_of(struct span name, const char *const *names)
 {
 	while (*names && !span_eq(name, span_str(*names)))
 		names++;
@@ -212,7 +212,7 @@ static bool is_one_of(struct span name, const char *const *names)
 }
 
 /* The cause and the remedy if the variable is always empty, else NULL. */
-static const char *empty_cause(const struct edge_conf *edge, struct span name, struct span rest)
+static const char *empty_variable_cause(const struct edge_conf *edge, struct span name, struct span rest)
 {
 	static const char *const trace_ids[] = { "trace_id", "span_id", NULL };
 	static const char *const framing[] = { "connection", "content_length", "transfer_encoding",
@@ -220,7 +220,7 @@ static const char *empty_cause(const struct edge_conf *edge, struct span name, s
 
 	if (span_eq(name, SPAN_LIT("request_id")) && !edge->forwarded.client.request_id)
 		return "set `forwarded.request_id: true`";
-	if (is_one_of(name, trace_ids) && !edge->tracing.set)
+	if (variable_is_one_of(name, trace_ids) && !edge->tracing.set)
 		return "add a `tracing` section";
 	if (span_starts(name, SPAN_LIT("tls_client_")) &&
 	    !span_eq(name, SPAN_LIT("tls_client_verify")) &&
@@ -230,11 +230,11 @@ static const char *empty_cause(const struct edge_conf *edge, struct span name, s
 		return NULL;
 	if (span_eq(rest, SPAN_LIT("host")))
 		return "use $authority or $host";
-	return is_one_of(rest, framing) ? "the edge handles this header itself; remove the variable"
+	return variable_is_one_of(rest, framing) ? "the edge handles this header itself; remove the variable"
 					: NULL;
 }
 
-static void empty_warn(struct conf *conf, const void *place, const struct var_def *def,
+static void empty_variable_warn(struct conf *conf, const void *place, const struct var_def *def,
 		       struct span rest, const char *cause)
 {
 	conf_warn(conf, place, "$%.*s%.*s is always empty here: %s", (int)strcspn(def->name, "*"),
@@ -260,10 +260,10 @@ void variables_warn(struct conf *conf, const struct var_template *template, cons
 
 	variable_names_warn(conf, text);
 	for (size_t i = 0; (def = var_at(template, i, &rest)); i++) {
-		const char *cause = empty_cause(edge, span_str(def->name), rest);
+		const char *cause = empty_variable_cause(edge, span_str(def->name), rest);
 
 		if (cause)
-			empty_warn(conf, text, def, rest, cause);
+			empty_variable_warn(conf, text, def, rest, cause);
 		if (strcmp(def->name, "map_*") == 0 && !map_mark_used(edge, rest) &&
 		    conf_n_errors(conf) == 0)
 			conf_warn(conf, text,
@@ -276,7 +276,7 @@ void variables_warn(struct conf *conf, const struct var_template *template, cons
 static bool pattern_has_group(const char *pattern, struct span name)
 {
 	struct regex *regex = NULL;
-	char reterr[REGEX_TEXT];
+	char reterr[REGEX_ERROR_BYTES];
 
 	bool has = pattern && regex_new(span_str(pattern), &regex, reterr) == 0 &&
 		   regex_has_group(regex, name);
@@ -306,17 +306,17 @@ static bool route_has_group(const struct route_conf *route, struct span name)
 		conditions_have_group(match->cookies, match->n_cookies, name));
 }
 
-enum phase { BEFORE_RESPONSE, WITH_RESPONSE };
+enum template_phase { BEFORE_RESPONSE, WITH_RESPONSE };
 
-static void template_warn(struct conf *conf, const struct route_conf *route,
-			  const char *const *text, enum phase phase)
+static void route_template_warn(struct conf *conf, const struct route_conf *route,
+			  const char *const *text, enum template_phase phase)
 {
 	static const char *const of_response[] = { "response_header_*",   "status",
 						   "cache_status",        "origin",
 						   "response_body_bytes", NULL };
 	struct var_template *template = NULL;
 	const struct var_def *def;
-	char reterr[REGEX_TEXT];
+	char reterr[REGEX_ERROR_BYTES];
 	struct span rest;
 
 	if (!*text || !strchr(*text, '$') ||
@@ -324,9 +324,9 @@ static void template_warn(struct conf *conf, const struct route_conf *route,
 		return;
 	for (size_t i = 0; (def = var_at(template, i, &rest)); i++) {
 		if (strcmp(def->name, "capture_*") == 0 && !route_has_group(route, rest))
-			empty_warn(conf, text, def, rest,
+			empty_variable_warn(conf, text, def, rest,
 				   "the route has no such group; add it to `path.regex`");
-		if (phase == BEFORE_RESPONSE && is_one_of(span_str(def->name), of_response))
+		if (phase == BEFORE_RESPONSE && variable_is_one_of(span_str(def->name), of_response))
 			conf_warn(conf, text,
 				  "$%.*s%.*s has no value yet, because this is evaluated before "
 				  "the origin responds: use a variable of the request",
@@ -335,15 +335,15 @@ static void template_warn(struct conf *conf, const struct route_conf *route,
 	var_free(template);
 }
 
-static void fields_warn(struct conf *conf, const struct route_conf *route,
-			const struct fields_conf *fields, enum phase phase)
+static void header_templates_warn(struct conf *conf, const struct route_conf *route,
+			const struct header_rules_conf *headers, enum template_phase phase)
 {
-	for (size_t i = 0; i < fields->n_set; i++)
-		template_warn(conf, route, &fields->set[i].value, phase);
-	for (size_t i = 0; i < fields->n_append; i++)
-		template_warn(conf, route, &fields->append[i].value, phase);
-	for (size_t i = 0; i < fields->n_add; i++)
-		template_warn(conf, route, &fields->add[i].value, phase);
+	for (size_t i = 0; i < headers->n_set; i++)
+		route_template_warn(conf, route, &headers->set[i].value, phase);
+	for (size_t i = 0; i < headers->n_append; i++)
+		route_template_warn(conf, route, &headers->append[i].value, phase);
+	for (size_t i = 0; i < headers->n_add; i++)
+		route_template_warn(conf, route, &headers->add[i].value, phase);
 }
 
 void route_variables_warn(struct conf *conf, const struct route_conf *route)
@@ -353,16 +353,16 @@ void route_variables_warn(struct conf *conf, const struct route_conf *route)
 					     &route->proxy.split.by };
 
 	for (size_t i = 0; i < ARRAY_LEN(early); i++)
-		template_warn(conf, route, early[i], BEFORE_RESPONSE);
+		route_template_warn(conf, route, early[i], BEFORE_RESPONSE);
 	for (size_t i = 0; i < route->rewrite.query.n_set; i++)
-		template_warn(conf, route, &route->rewrite.query.set[i].value, BEFORE_RESPONSE);
+		route_template_warn(conf, route, &route->rewrite.query.set[i].value, BEFORE_RESPONSE);
 	for (size_t i = 0; i < route->cache.n_bypass; i++)
-		template_warn(conf, route, &route->cache.bypass[i], BEFORE_RESPONSE);
+		route_template_warn(conf, route, &route->cache.bypass[i], BEFORE_RESPONSE);
 	for (size_t i = 0; i < route->cache.n_no_store; i++)
-		template_warn(conf, route, &route->cache.no_store[i], BEFORE_RESPONSE);
-	template_warn(conf, route, &route->respond.body, WITH_RESPONSE);
-	fields_warn(conf, route, &route->request_headers, BEFORE_RESPONSE);
-	fields_warn(conf, route, &route->response_headers, WITH_RESPONSE);
+		route_template_warn(conf, route, &route->cache.no_store[i], BEFORE_RESPONSE);
+	route_template_warn(conf, route, &route->respond.body, WITH_RESPONSE);
+	header_templates_warn(conf, route, &route->request_headers, BEFORE_RESPONSE);
+	header_templates_warn(conf, route, &route->response_headers, WITH_RESPONSE);
 	if (route->proxy.split.by && route->proxy.split.by[0] &&
 	    !strchr(route->proxy.split.by, '$'))
 		conf_warn(conf, &route->proxy.split.by,
@@ -373,13 +373,13 @@ void route_variables_warn(struct conf *conf, const struct route_conf *route)
 /* ---- maps ---- */
 
 /* `pattern`: the entry's regular expression; NULL: it has none. */
-static void value_warn(struct conf *conf, const struct map_conf *map, const char *pattern,
+static void map_value_warn(struct conf *conf, const struct map_conf *map, const char *pattern,
 		       const char *const *value)
 {
 	const struct edge_conf *edge = conf_root(conf);
 	struct var_template *template = NULL;
 	struct regex *regex = NULL;
-	char reterr[REGEX_TEXT];
+	char reterr[REGEX_ERROR_BYTES];
 
 	if (!*value || !strchr(*value, '$') ||
 	    (pattern && regex_new(span_str(pattern), &regex, reterr) < 0))
@@ -398,7 +398,7 @@ static void value_warn(struct conf *conf, const struct map_conf *map, const char
 	regex_free(regex);
 }
 
-static void entries_warn(struct conf *conf, const struct map_conf *map,
+static void map_entries_warn(struct conf *conf, const struct map_conf *map,
 			 const struct map_entry_conf *entries, size_t n)
 {
 	bool is_host = strcmp(map->from, "$host") == 0;
@@ -406,7 +406,7 @@ static void entries_warn(struct conf *conf, const struct map_conf *map,
 	for (size_t i = 0; i < n; i++) {
 		const char *const *key = &entries[i].key;
 
-		value_warn(conf, map, NULL, &entries[i].value);
+		map_value_warn(conf, map, NULL, &entries[i].value);
 		if (is_host && (strpbrk(*key, "ABCDEFGHIJKLMNOPQRSTUVWXYZ/") ||
 				((*key)[0] != '[' && strchr(*key, ':'))))
 			conf_warn(conf, key,
@@ -434,14 +434,14 @@ void maps_warn(struct conf *conf, const struct edge_conf *edge)
 			conf_warn(conf, &map->from,
 				  "`from` has no variable, so the result never changes: write one, "
 				  "such as $host");
-		entries_warn(conf, map, map->exact, map->n_exact);
-		entries_warn(conf, map, map->wildcards, map->n_wildcards);
-		entries_warn(conf, map, map->prefixes, map->n_prefixes);
-		value_warn(conf, map, NULL, &map->otherwise);
+		map_entries_warn(conf, map, map->exact, map->n_exact);
+		map_entries_warn(conf, map, map->wildcards, map->n_wildcards);
+		map_entries_warn(conf, map, map->prefixes, map->n_prefixes);
+		map_value_warn(conf, map, NULL, &map->otherwise);
 		for (size_t k = 0; k < map->n_regexes; k++) {
 			const struct map_entry_conf *entry = &map->regexes[k];
 
-			value_warn(conf, map, entry->key, &entry->value);
+			map_value_warn(conf, map, entry->key, &entry->value);
 			if (entry->key[0] == '~')
 				conf_warn(conf, &entry->key,
 					  "the leading \"~\" is part of the regular expression: "

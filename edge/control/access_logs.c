@@ -9,26 +9,26 @@
 #include "core/base/obj.h"
 #include "core/log/log.h"
 
-static void writer_end(struct access_log_writer *writer)
+static void close_log_writer(struct access_log_writer *writer)
 {
-	access_log_writer_end(writer);
+	access_log_writer_stop(writer);
 	access_log_writer_unref(writer);
 }
 
-static void sweep(struct control *control)
+static void close_unused_log_writers(struct edge_control *control)
 {
 	size_t n = 0;
 
 	for (size_t i = 0; i < control->n_logs; i++) {
-		if (access_log_writer_is_alone(control->logs[i]))
-			writer_end(control->logs[i]);
+		if (access_log_writer_is_unused(control->logs[i]))
+			close_log_writer(control->logs[i]);
 		else
 			control->logs[n++] = control->logs[i];
 	}
 	control->n_logs = n;
 }
 
-static int writer_for(struct control *control, const struct access_log_target *target,
+static int get_log_writer(struct edge_control *control, const struct access_log_target *target,
 		      struct access_log_writer **ret_writer)
 {
 	for (size_t i = 0; i < control->n_logs; i++) {
@@ -51,31 +51,31 @@ static int writer_for(struct control *control, const struct access_log_target *t
 	return 0;
 }
 
-int control_logs_open(struct control *control, struct edge_plan *plan)
+int edge_logs_open(struct edge_control *control, struct edge_config *config)
 {
 	int r = 0;
 
-	for (size_t i = 0; r == 0 && i < plan->edge->n_access_logs; i++) {
-		struct access_log_rules *rules = &plan->logs[i];
+	for (size_t i = 0; r == 0 && i < config->edge->n_access_logs; i++) {
+		struct access_log_rules *rules = &config->logs[i];
 		struct access_log_writer *writer;
 		if (rules->writer)
 			continue;
-		r = writer_for(control, &rules->conf->target, &writer);
+		r = get_log_writer(control, &rules->conf->target, &writer);
 		if (r == 0)
 			rules->writer = access_log_writer_ref(writer);
 		else
-			conf_fault(plan->conf, &rules->conf->target.file, "cannot be opened: %s",
+			conf_error(config->conf, &rules->conf->target.file, "cannot be opened: %s",
 				   err_text(r));
 	}
-	sweep(control);
+	close_unused_log_writers(control);
 	return err_pass(r);
 }
 
-void control_logs_reopen(void *arg)
+void edge_logs_reopen(void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
-	sweep(control);
+	close_unused_log_writers(control);
 	for (size_t i = 0; i < control->n_logs; i++) {
 		int r = access_log_writer_reopen(control->logs[i]);
 		if (r < 0)
@@ -83,10 +83,10 @@ void control_logs_reopen(void *arg)
 	}
 }
 
-void control_logs_end(struct control *control)
+void edge_logs_close(struct edge_control *control)
 {
 	for (size_t i = 0; i < control->n_logs; i++)
-		writer_end(control->logs[i]);
+		close_log_writer(control->logs[i]);
 	free(control->logs);
 	control->logs = NULL;
 	control->n_logs = 0;

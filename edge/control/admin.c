@@ -10,12 +10,12 @@
 #include "core/base/json.h"
 #include "core/base/obj.h"
 
-static json_t *services_json(const struct control *control)
+static json_t *edge_services_json(const struct edge_control *control)
 {
 	json_t *services = json_array();
 
-	for (size_t i = 0; i < control->plan->edge->n_services; i++) {
-		struct service_report report = control_service_report(control, i);
+	for (size_t i = 0; i < control->config->edge->n_services; i++) {
+		struct service_report report = edge_service_report(control, i);
 		json_array_append_new(
 			services, json_pack("{s:s, s:s, s:i, s:i, s:i}", "name", report.name,
 					    "health", health_state_name(report.health), "share_pct",
@@ -26,7 +26,7 @@ static json_t *services_json(const struct control *control)
 }
 
 /* The number of the last purge applied from each source. */
-static json_t *sources_json(const struct purge_sources *sources)
+static json_t *purge_sources_json(const struct purge_sources *sources)
 {
 	json_t *all = json_object();
 
@@ -37,56 +37,56 @@ static json_t *sources_json(const struct purge_sources *sources)
 	return all;
 }
 
-static json_t *stores_json(const struct control *control)
+static json_t *stores_json(const struct edge_control *control)
 {
-	const struct edge_plan *plan = control->plan;
+	const struct edge_config *config = control->config;
 	json_t *stores = json_array();
 
-	for (size_t i = 0; i < plan->edge->n_stores; i++) {
+	for (size_t i = 0; i < config->edge->n_stores; i++) {
 		struct cache_stats stats;
-		cache_stats(plan->caches[i], &stats);
+		cache_stats(config->caches[i], &stats);
 		json_array_append_new(
 			stores,
 			json_pack("{s:s, s:I, s:I, s:I, s:I, s:I, s:o}", "name",
-				  plan->edge->stores[i].name, "objects",
+				  config->edge->stores[i].name, "objects",
 				  (json_int_t)stats.n_objects, "bytes", (json_int_t)stats.bytes,
 				  "evicted", (json_int_t)stats.n_evicted, "flights",
-				  (json_int_t)stats.n_flights, "purges", (json_int_t)stats.position,
-				  "sources", sources_json(cache_purge_sources(plan->caches[i]))));
+				  (json_int_t)stats.n_inflight, "purges", (json_int_t)stats.position,
+				  "sources", purge_sources_json(cache_purge_sources(config->caches[i]))));
 	}
 	return stores;
 }
 
-static void on_status(struct admin_request *request, void *arg)
+static void on_edge_status_route(struct admin_request *request, void *arg)
 {
-	const struct control *control = arg;
-	const struct node_conf *node = &control->plan->edge->node;
+	const struct edge_control *control = arg;
+	const struct node_conf *node = &control->config->edge->node;
 	const struct view *view = control->daemon.view;
 	CLEANUP(json_drop)
 	json_t *root =
 		json_pack("{s:s, s:s, s:s, s:s, s:b, s:o, s:o}", "program", "meridian-edge",
 			  "version", MERIDIAN_VERSION, "node", node->name, "region", node->region,
-			  "draining", control_is_draining(control), "pools",
-			  edge_admin_pools_json(control), "services", services_json(control));
+			  "draining", edge_is_draining(control), "pools",
+			  edge_pools_json(control), "services", edge_services_json(control));
 
 	if (root) {
 		json_object_set_new(root, "stores", stores_json(control));
 		json_object_set_new(root, "probes", prober_to_json(control->prober));
 		json_object_set_new(root, "drill_fault",
-				    fault_point_to_json(control->daemon.faults));
+				    fault_injector_to_json(control->daemon.faults));
 		json_object_set_new(
 			root, "busy_permille",
-			busy_to_json(&control->busy, &control->plan->edge->node.capacity));
-		json_object_set_new(root, "certificates", control_certificates_json(control));
-		json_object_set_new(root, "rescue", control_rescue_json(control));
+			utilization_to_json(&control->utilization, &control->config->edge->node.capacity));
+		json_object_set_new(root, "certificates", edge_certificates_json(control));
+		json_object_set_new(root, "rescue", edge_rescue_json(control));
 	}
 	if (root && view)
 		json_object_set_new(root, "view", view_to_json(view));
-	admin_say(request, TAKE(root));
+	admin_reply_json(request, TAKE(root));
 }
 
 /* False unless there is exactly one of url, prefix, tag and all. */
-static bool purge_read(const struct admin_request *request, struct edge_purge *ret_purge)
+static bool parse_purge_query(const struct admin_request *request, struct edge_purge *ret_purge)
 {
 	const char *soft = admin_query(request, "soft");
 	unsigned n = 0;
@@ -99,12 +99,12 @@ static bool purge_read(const struct admin_request *request, struct edge_purge *r
 		ret_purge->text = span_str(value);
 		n++;
 	}
-	ret_purge->how = soft && strcmp(soft, "1") == 0 ? PURGE_STALE : PURGE_GONE;
+	ret_purge->how = soft && strcmp(soft, "1") == 0 ? PURGE_MODE_STALE : PURGE_MODE_DELETE;
 	return n == 1;
 }
 
 /* Finds a parameter that would be ignored, so that less is purged than intended; NULL: none. */
-static const char *purge_query_fault(const struct admin_request *request,
+static const char *purge_query_error(const struct admin_request *request,
 				     const struct edge_purge *purge)
 {
 	static const char *const options[] = { "soft", "here", "source", "number", "at" };
@@ -130,7 +130,7 @@ static const char *purge_query_fault(const struct admin_request *request,
 }
 
 /* `source` and `number` must come together. A member's name is reserved for cluster purges. */
-static bool source_read(const struct admin_request *request, struct edge_purge *purge)
+static bool parse_purge_source(const struct admin_request *request, struct edge_purge *purge)
 {
 	const char *source = admin_query(request, "source");
 	const char *number = admin_query(request, "number");
@@ -147,52 +147,52 @@ static bool source_read(const struct admin_request *request, struct edge_purge *
 	return true;
 }
 
-struct purge_said {
+struct purge_reply {
 	int r; /* of edge_purge_local() or edge_purge_cluster() */
-	const struct control_purged *purged;
-	const struct control *control;
+	const struct purge_result *purged;
+	const struct edge_control *control;
 	const char *reterr;
 };
 
-static json_t *edge_json(const char *name, const char *region, const char *state, bool done)
+static json_t *purge_ack_json(const char *name, const char *region, const char *state, bool done)
 {
 	return json_pack("{s:s, s:s, s:s, s:b}", "name", name, "region", region, "state", state,
 			 "confirmed", done);
 }
 
 /* Edges whose names this member does not know share one entry, with a `count`. */
-static void add_unnamed(json_t *edges, uint32_t count, const char *state, bool done)
+static void add_unnamed_acks(json_t *edges, uint32_t count, const char *state, bool done)
 {
-	json_t *many = edge_json("edges", "other regions", state, done);
+	json_t *many = purge_ack_json("edges", "other regions", state, done);
 
 	json_object_set_new(many, "count", json_integer(count));
 	json_array_append_new(edges, many);
 }
 
-static void add_beyond(json_t *edges, const struct view_report *beyond, uint64_t number)
+static void add_remote_acks(json_t *edges, const struct view_ack_report *remote, uint64_t number)
 {
-	if (beyond->number < number) {
-		add_unnamed(edges, beyond->n_edges, "no word yet", false);
+	if (remote->number < number) {
+		add_unnamed_acks(edges, remote->n_edges, "no word yet", false);
 		return;
 	}
-	for (size_t i = 0; i < beyond->n_laggards; i++) {
-		const struct view_laggard *laggard = &beyond->laggards[i];
+	for (size_t i = 0; i < remote->n_laggards; i++) {
+		const struct view_laggard *laggard = &remote->laggards[i];
 
 		json_array_append_new(
 			edges,
-			edge_json(laggard->name, laggard->region,
+			purge_ack_json(laggard->name, laggard->region,
 				  member_state_name(laggard->is_live ? MEMBER_ALIVE : MEMBER_DEAD),
 				  false));
 	}
-	if (beyond->n_lagging > beyond->n_laggards)
-		add_unnamed(edges, beyond->n_lagging - (uint32_t)beyond->n_laggards, "not named",
+	if (remote->n_lagging > remote->n_laggards)
+		add_unnamed_acks(edges, remote->n_lagging - (uint32_t)remote->n_laggards, "not named",
 			    false);
-	add_unnamed(edges, beyond->n_edges - beyond->n_lagging, "not named", true);
+	add_unnamed_acks(edges, remote->n_edges - remote->n_lagging, "not named", true);
 }
 
 /* Lists the edges that have not left, and whether each has confirmed this edge's purge `number`.
  * `done_here`: this edge has applied it, although the view may not show that yet. */
-static json_t *edges_json(const struct control *control, uint64_t number, bool done_here)
+static json_t *purge_acks_json(const struct edge_control *control, uint64_t number, bool done_here)
 {
 	const struct view *view = control->daemon.view;
 	json_t *edges = json_array();
@@ -203,22 +203,22 @@ static json_t *edges_json(const struct control *control, uint64_t number, bool d
 			    (done_here && member == view_member_by_id(view, &view->self));
 		if (!(member->roles & ROLE_EDGE) || member->state == MEMBER_LEFT)
 			continue;
-		json_array_append_new(edges, edge_json(member->name, member->region,
+		json_array_append_new(edges, purge_ack_json(member->name, member->region,
 						       member_state_name(member->state), done));
 	}
 	if (view && view->is_regional)
-		add_beyond(edges, &view->beyond, number);
+		add_remote_acks(edges, &view->remote_acks, number);
 	if (view && view->is_incomplete)
-		add_unnamed(edges, 0, "no word yet", false);
+		add_unnamed_acks(edges, 0, "no word yet", false);
 	if (view && view->is_joining)
-		add_unnamed(edges, 0, "this edge has not joined them yet", false);
+		add_unnamed_acks(edges, 0, "this edge has not joined them yet", false);
 	return edges;
 }
 
-static void purge_done(struct admin_request *request, void *arg)
+static void reply_purge_done(struct admin_request *request, void *arg)
 {
-	const struct purge_said *said = arg;
-	const struct control_purged *purged = said->purged;
+	const struct purge_reply *reply = arg;
+	const struct purge_result *purged = reply->purged;
 
 	if (purged->r == -EAGAIN || purged->r == -ENOMEM) {
 		admin_fail(request, 503,
@@ -230,63 +230,63 @@ static void purge_done(struct admin_request *request, void *arg)
 			   "purged, but the disk cache could not record the purge; the responses "
 			   "may return after a restart");
 	} else if (purged->number) {
-		admin_say(request, json_pack("{s:i, s:I, s:o}", "records", (int)purged->n_records,
+		admin_reply_json(request, json_pack("{s:i, s:I, s:o}", "records", (int)purged->n_records,
 					     "number", (json_int_t)purged->number, "edges",
-					     edges_json(said->control, purged->number, true)));
+					     purge_acks_json(reply->control, purged->number, true)));
 	} else {
 		request->content_type = "application/json";
 		buf_printf(request->out, "{\"records\":%u}", purged->n_records);
 	}
 }
 
-static void purge_refused(struct admin_request *request, void *arg)
+static void reply_purge_refused(struct admin_request *request, void *arg)
 {
-	const struct purge_said *said = arg;
+	const struct purge_reply *reply = arg;
 
-	if (said->r == EDGE_PURGE_KNOWN) {
+	if (reply->r == EDGE_PURGE_KNOWN) {
 		request->content_type = "application/json";
 		buf_add_str(request->out, "{\"records\":0,\"known\":true}");
 		return;
 	}
 	admin_fail(request,
-		   said->r == EDGE_PURGE_GAP ? 409
-		   : said->r == -EAGAIN      ? 503
-		   : said->r == -ENOMEM      ? 500
+		   reply->r == EDGE_PURGE_GAP ? 409
+		   : reply->r == -EAGAIN      ? 503
+		   : reply->r == -ENOMEM      ? 500
 					     : 400,
-		   said->reterr[0] ? said->reterr
+		   reply->reterr[0] ? reply->reterr
 				   : "the purge is too long, or the edge is out of memory");
 }
 
-static void on_purged(struct control *control, void *arg, const struct control_purged *purged)
+static void on_admin_purge_done(struct edge_control *control, void *arg, const struct purge_result *purged)
 {
-	struct purge_said said = { .purged = purged, .control = control };
+	struct purge_reply reply = { .purged = purged, .control = control };
 
-	admin_answer(arg, purge_done, &said);
+	admin_complete(arg, reply_purge_done, &reply);
 }
 
-static void on_purge(struct admin_request *request, void *arg)
+static void on_purge_post(struct admin_request *request, void *arg)
 {
-	struct control *control = arg;
+	struct edge_control *control = arg;
 	char reterr[EDGE_PURGE_ERROR_MAX] = "";
 	const char *here = admin_query(request, "here");
 	struct edge_purge purge;
 
-	if (!purge_read(request, &purge)) {
+	if (!parse_purge_query(request, &purge)) {
 		admin_fail(request, 400, "expected one of ?url=, ?prefix=, ?tag= and ?all=1");
 		return;
 	}
-	const char *fault = purge_query_fault(request, &purge);
-	if (fault || edge_purge_normalize(&purge, reterr) < 0) {
-		admin_fail(request, 400, fault ? fault : reterr);
+	const char *error = purge_query_error(request, &purge);
+	if (error || edge_purge_normalize(&purge, reterr) < 0) {
+		admin_fail(request, 400, error ? error : reterr);
 		return;
 	}
-	if (!source_read(request, &purge)) {
+	if (!parse_purge_source(request, &purge)) {
 		admin_fail(request, 400,
 			   "expected both &source= and &number=, or neither; the number starts at "
 			   "1, and the source must not be a member");
 		return;
 	}
-	struct admin_later *later = admin_later(request);
+	struct admin_deferred *later = admin_defer(request);
 	if (!later) {
 		admin_fail(request, 500, "out of memory");
 		return;
@@ -294,47 +294,47 @@ static void on_purge(struct admin_request *request, void *arg)
 	/* A caller that numbers its purges sends them to each edge itself. */
 	bool only_here =
 		!control->daemon.cluster || purge.source.len || (here && strcmp(here, "1") == 0);
-	struct purge_said said = {
-		.r = (only_here ? control_purge : control_purge_all)(control, &purge, reterr,
-								     on_purged, later),
+	struct purge_reply reply = {
+		.r = (only_here ? edge_purge_local : edge_purge_cluster)(control, &purge, reterr,
+								     on_admin_purge_done, later),
 		.reterr = reterr,
 	};
-	if (said.r != EDGE_PURGE_DONE)
-		admin_answer(later, purge_refused, &said);
+	if (reply.r != EDGE_PURGE_DONE)
+		admin_complete(later, reply_purge_refused, &reply);
 }
 
 /* GET reports which edges have confirmed a purge that was issued here. */
-static void on_purge_page(struct admin_request *request, void *arg)
+static void on_purge_route(struct admin_request *request, void *arg)
 {
 	const char *text = admin_query(request, "number");
 	uint64_t number;
 
 	if (request->method != ADMIN_GET)
-		on_purge(request, arg);
+		on_purge_post(request, arg);
 	else if (!text || !span_to_u64(span_str(text), INT64_MAX, &number))
 		admin_fail(request, 400, "expected ?number=, from the response to a purge");
 	else
-		admin_say(request, json_pack("{s:I, s:o}", "number", (json_int_t)number, "edges",
-					     edges_json(arg, number, false)));
+		admin_reply_json(request, json_pack("{s:I, s:o}", "number", (json_int_t)number, "edges",
+					     purge_acks_json(arg, number, false)));
 }
 
-int edge_admin_pages(struct admin *admin, struct control *control)
+int edge_admin_add_routes(struct admin *admin, struct edge_control *control)
 {
-	int r = admin_page(admin, "/status", ADMIN_GET, on_status, control,
+	int r = admin_route_add(admin, "/status", ADMIN_GET, on_edge_status_route, control,
 			   "this edge, its origins and the cluster, as JSON");
 
 	if (r == 0)
-		r = edge_admin_pools(admin, control);
+		r = edge_pools_add_routes(admin, control);
 	if (r == 0)
-		r = admin_page(admin, "/purge", ADMIN_GET | ADMIN_POST, on_purge_page, control,
+		r = admin_route_add(admin, "/purge", ADMIN_GET | ADMIN_POST, on_purge_route, control,
 			       "?url=, ?prefix=, ?tag= or ?all=1, and &soft=1: purges cached "
 			       "responses on all edges, or marks them stale; &here=1: only this "
 			       "edge; &source= and &number=: only this edge, exactly once. GET "
 			       "?number=: which edges have confirmed");
 	if (r < 0)
 		return err_pass(r);
-	admin_share(admin, "/status", 0);
-	admin_share(admin, "/pools", 0);
-	admin_share(admin, "/purge", ROLE_EDGE);
+	admin_route_share(admin, "/status", 0);
+	admin_route_share(admin, "/pools", 0);
+	admin_route_share(admin, "/purge", ROLE_EDGE);
 	return 0;
 }

@@ -8,7 +8,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 
-static bool is_public(const struct node_conf *node, const struct addr *address)
+static bool is_public_address(const struct node_conf *node, const struct addr *address)
 {
 	for (size_t i = 0; i < node->n_addresses; i++) {
 		if (addr_ip_eq(&node->addresses[i], address))
@@ -25,11 +25,11 @@ static int listener_score(const struct node_conf *node, const struct listener_se
 	if (listener->rescue || listener->tcp.set || !addr_port(&listener->address) ||
 	    (client->set && client->verify == CLIENT_VERIFY_REQUIRED))
 		return 0;
-	return 1 + 4 * listener->probe + 2 * is_public(node, &listener->address) +
+	return 1 + 4 * listener->probe + 2 * is_public_address(node, &listener->address) +
 	       listener->tls.set;
 }
 
-static void add_listener(json_t *root, const struct edge_conf *edge)
+static void add_drill_listener(json_t *root, const struct edge_conf *edge)
 {
 	int best = 0;
 
@@ -49,12 +49,12 @@ static void add_listener(json_t *root, const struct edge_conf *edge)
 }
 
 /* The longest time for `n` checks that fail or pass without delay. */
-static int64_t checks_ms(const struct health_check_conf *check, int64_t interval_ms, uint32_t n)
+static int64_t health_checks_ms(const struct health_check_conf *check, int64_t interval_ms, uint32_t n)
 {
 	return n * MAX(interval_ms, check->fast_interval_ms) * (100 + check->jitter_pct) / 100;
 }
 
-static void add_health_checks(json_t *root, const struct edge_conf *edge,
+static void add_health_check_times(json_t *root, const struct edge_conf *edge,
 			      const struct service_conf *service)
 {
 	int64_t down_ms = 0;
@@ -66,36 +66,36 @@ static void add_health_checks(json_t *root, const struct edge_conf *edge,
 
 		if (!check->set || !service_uses_pool(service, edge->pools[i].name))
 			continue;
-		down_ms = MAX(down_ms, checks_ms(check, check->interval_ms, check->fall));
-		up_ms = MAX(up_ms, checks_ms(check, interval_ms, check->rise));
+		down_ms = MAX(down_ms, health_checks_ms(check, check->interval_ms, check->fall));
+		up_ms = MAX(up_ms, health_checks_ms(check, interval_ms, check->rise));
 	}
 	json_object_update_new(root, json_pack("{s:I, s:I}", "origin_down_ms", (json_int_t)down_ms,
 					       "origin_up_ms", (json_int_t)up_ms));
 }
 
-static void on_page(struct admin_request *request, void *arg)
+static void on_edge_drill_settings_route(struct admin_request *request, void *arg)
 {
-	const struct edge_conf *edge = OBJ_CAST(struct control, arg, CONTROL_KIND)->plan->edge;
+	const struct edge_conf *edge = OBJ_CAST(struct edge_control, arg, CONTROL_KIND)->config->edge;
 	const char *service = admin_query(request, "service");
 	json_t *root = json_object();
 
-	add_listener(root, edge);
+	add_drill_listener(root, edge);
 	for (size_t i = 0; service && i < edge->n_services; i++) {
 		if (strcmp(edge->services[i].name, service) != 0)
 			continue;
-		add_health_checks(root, edge, &edge->services[i]);
+		add_health_check_times(root, edge, &edge->services[i]);
 		json_object_set_new(root, "stall_timeout_ms",
 				    json_integer(edge->services[i].stall_timeout_ms));
 	}
-	admin_say(request, root);
+	admin_reply_json(request, root);
 }
 
-int drill_settings_page(struct control *control)
+int edge_drill_add_route(struct edge_control *control)
 {
-	int r = admin_page(control->daemon.admin, "/drill/settings", ADMIN_GET, on_page, control,
+	int r = admin_route_add(control->daemon.admin, "/drill/settings", ADMIN_GET, on_edge_drill_settings_route, control,
 			   "?service=: the public port and health check timings, for drills");
 
 	if (r == 0)
-		admin_share(control->daemon.admin, "/drill/settings", ROLE_GTM);
+		admin_route_share(control->daemon.admin, "/drill/settings", ROLE_GTM);
 	return err_pass(r);
 }

@@ -13,33 +13,33 @@ enum { MAX_EDIT_BYTES = 16 * 1024 };
 /* ---- listing ---- */
 
 /* The load balancer's inputs, summed over all workers. */
-static json_t *load_json(const struct origin_fact *fact)
+static json_t *origin_load_json(const struct origin_info *origin)
 {
-	const struct origin_stats *stats = fact->stats;
+	const struct origin_stats *stats = origin->stats;
 
 	if (!stats)
 		return json_null();
 	return json_pack("{s:i, s:i, s:i, s:f, s:I, s:I}", "in_hand", (int)origin_stats_busy(stats),
-			 "max", (int)fact->max_connections, "connections",
+			 "max", (int)origin->max_connections, "connections",
 			 (int)atomic_load(&stats->n_connections), "latency_ms",
 			 origin_stats_latency_us(stats, mono_read()) / 1000.0, "requests",
 			 (json_int_t)atomic_load(&stats->n_requests), "failed",
 			 (json_int_t)atomic_load(&stats->n_failed));
 }
 
-static const char *tier_name(const struct origin_fact *fact)
+static const char *origin_tier_name(const struct origin_info *origin)
 {
-	if (fact->backup)
+	if (origin->backup)
 		return "backup";
-	return fact->far ? "far" : "near";
+	return origin->far ? "far" : "near";
 }
 
 /* The last health check, or JSON null. */
-static json_t *check_json(const struct control *control, const struct origin_fact *fact)
+static json_t *health_check_json(const struct edge_control *control, const struct origin_info *origin)
 {
-	struct origin_probe_report report;
+	struct check_report report;
 
-	if (!origin_watch_report(control->watch, fact->id, &report) || report.checked_s == 0)
+	if (!origin_watch_report(control->watch, origin->id, &report) || report.checked_s == 0)
 		return json_null();
 	json_t *check = json_pack("{s:b, s:s, s:I, s:f}", "passed", report.passed, "reason",
 				  report.reason, "at_s", (json_int_t)report.checked_s, "took_ms",
@@ -51,29 +51,29 @@ static json_t *check_json(const struct control *control, const struct origin_fac
 }
 
 /* JSON null unless the origin is ejected. */
-static json_t *ejection_json(const struct control *control, const struct origin_fact *fact)
+static json_t *ejection_json(const struct edge_control *control, const struct origin_info *origin)
 {
-	const struct outlier *outlier = ejector_find(control->ejector, fact->id);
+	const struct outlier *outlier = ejector_find(control->ejector, origin->id);
 
-	if (!outlier || outlier->standing == ORIGIN_IN)
+	if (!outlier || outlier->state == ORIGIN_ACTIVE)
 		return json_null();
-	return json_pack("{s:s, s:b, s:f, s:i}", "reason", outlier->why, "on_trial",
-			 outlier->standing == ORIGIN_ON_TRIAL, "left_s",
+	return json_pack("{s:s, s:b, s:f, s:i}", "reason", outlier->reason, "on_trial",
+			 outlier->state == ORIGIN_HALF_OPEN, "left_s",
 			 (double)MAX(0, mono_diff_ms(outlier->until, mono_read())) / MS_PER_S,
 			 "times", (int)outlier->n_ejections);
 }
 
-static json_t *origin_json(const struct control *control, const struct origin_fact *fact)
+static json_t *origin_json(const struct edge_control *control, const struct origin_info *origin)
 {
 	char text[ADDR_TEXT_MAX];
 
 	return json_pack("{s:s, s:s, s:i, s:s, s:s, s:b, s:s, s:s, s:o, s:o, s:o}", "server",
-			 fact->server, "address", addr_text(&fact->addr, text), "weight",
-			 (int)fact->weight, "tier", tier_name(fact), "by", fact->by, "draining",
-			 fact->draining, "health", origin_state_name(fact->state), "reason",
-			 fact->held ? "not checked yet" : fact->reason, "check",
-			 check_json(control, fact), "ejected", ejection_json(control, fact), "load",
-			 load_json(fact));
+			 origin->server, "address", addr_text(&origin->addr, text), "weight",
+			 (int)origin->weight, "tier", origin_tier_name(origin), "by", origin->listed_by, "draining",
+			 origin->draining, "health", origin_state_name(origin->state), "reason",
+			 origin->held ? "not checked yet" : origin->reason, "check",
+			 health_check_json(control, origin), "ejected", ejection_json(control, origin), "load",
+			 origin_load_json(origin));
 }
 
 /* The pool's service discovery source, or JSON null. */
@@ -82,11 +82,11 @@ static json_t *discover_json(const struct discover *discover)
 	if (!discover)
 		return json_null();
 	struct discover_report report = discover_report(discover);
-	return json_pack("{s:s, s:s}", "source", report.source, "trouble", report.trouble);
+	return json_pack("{s:s, s:s}", "source", report.source, "trouble", report.error);
 }
 
 /* The servers that an operator has removed, although the configuration or discovery lists them. */
-static json_t *removed_json(const struct control *control, const char *pool)
+static json_t *removed_origins_json(const struct edge_control *control, const char *pool)
 {
 	const struct origin_edits *edits = control->edits;
 	const struct origin_edit *edit;
@@ -99,22 +99,22 @@ static json_t *removed_json(const struct control *control, const char *pool)
 	return removed;
 }
 
-static json_t *pool_json(const struct control *control, size_t number)
+static json_t *pool_json(const struct edge_control *control, size_t number)
 {
-	const struct origin_pool_fact *pool = &control->origins->pools[number];
-	const struct queue_hall *hall = control->plan->pool_halls[number];
+	const struct origin_pool_info *pool = &control->origins->pools[number];
+	const struct wait_queue_shared *queue = control->config->pool_queues[number];
 	json_t *origins = json_array();
 
 	for (size_t i = 0; i < pool->n_origins; i++)
 		json_array_append_new(origins, origin_json(control, &pool->origins[i]));
 	return json_pack("{s:s, s:i, s:b, s:i, s:o, s:o, s:o}", "name", pool->name, "unresolved",
 			 (int)pool->n_servers_unresolved, "panics", pool->panics, "waiting",
-			 (int)queue_hall_waiting(hall), "discover",
+			 (int)wait_queue_shared_length(queue), "discover",
 			 discover_json(origin_watch_discover(control->watch, number)), "removed",
-			 removed_json(control, pool->name), "origins", origins);
+			 removed_origins_json(control, pool->name), "origins", origins);
 }
 
-json_t *edge_admin_pools_json(const struct control *control)
+json_t *edge_pools_json(const struct edge_control *control)
 {
 	json_t *pools = json_array();
 
@@ -126,24 +126,24 @@ json_t *edge_admin_pools_json(const struct control *control)
 /* ---- changes ---- */
 
 /* Converts the query to JSON, so that the configuration parser can validate it. */
-static void edit_text(const struct admin_request *request, struct buf *text)
+static void query_to_origin_edit(const struct admin_request *request, struct buf *text)
 {
 	static const struct {
 		const char *query, *key;
-	} words[] = { { "pool", "pool" },     { "server", "address" },
+	} params[] = { { "pool", "pool" },     { "server", "address" },
 		      { "weight", "weight" }, { "max_connections", "max_connections" },
 		      { "backup", "backup" }, { "zone", "zone" } };
 	CLEANUP(json_drop) json_t *edit = json_object();
 
-	for (size_t i = 0; edit && i < ARRAY_LEN(words); i++) {
-		const char *value = admin_query(request, words[i].query);
+	for (size_t i = 0; edit && i < ARRAY_LEN(params); i++) {
+		const char *value = admin_query(request, params[i].query);
 		if (value)
-			json_set_span(edit, words[i].key, span_str(value));
+			json_set_span(edit, params[i].key, span_str(value));
 	}
 	json_into(text, edit);
 }
 
-static enum origin_change change_of(const struct admin_request *request)
+static enum origin_change origin_change_of(const struct admin_request *request)
 {
 	if (request->method == ADMIN_POST)
 		return ORIGIN_ADD;
@@ -152,7 +152,7 @@ static enum origin_change change_of(const struct admin_request *request)
 	return admin_query(request, "reset") ? ORIGIN_RESET : ORIGIN_SET;
 }
 
-static void fail(struct admin_request *request, const char *what, int r)
+static void fail_pools_request(struct admin_request *request, const char *what, int r)
 {
 	char text[256];
 
@@ -160,20 +160,20 @@ static void fail(struct admin_request *request, const char *what, int r)
 	admin_fail(request, 500, text);
 }
 
-static void change(struct admin_request *request, struct control *control,
+static void apply_pools_request(struct admin_request *request, struct edge_control *control,
 		   const struct origin_edit *edit)
 {
-	int r = control_change_origin(control, change_of(request), edit);
+	int r = edge_change_origin(control, origin_change_of(request), edit);
 
 	if (r < 0) {
-		fail(request, "cannot change the pool", r);
+		fail_pools_request(request, "cannot change the pool", r);
 		return;
 	}
-	switch ((enum origin_changed)r) {
+	switch ((enum origin_change_result)r) {
 	case ORIGIN_CHANGED:
 		LOG_INFO("origin.by-hand", kv_str("pool", edit->pool),
 			 kv_str("server", edit->address),
-			 kv_str("change", origin_change_name(change_of(request))));
+			 kv_str("change", origin_change_name(origin_change_of(request))));
 		buf_add_str(request->out, "{}");
 		return;
 	case ORIGIN_NO_POOL:
@@ -182,65 +182,65 @@ static void change(struct admin_request *request, struct control *control,
 	case ORIGIN_NO_SERVER:
 		admin_fail(request, 404, "the pool has no such server");
 		return;
-	case ORIGIN_IS_THERE:
+	case ORIGIN_EXISTS:
 		admin_fail(request, 409, "the server is already in the pool");
 		return;
 	}
 	UNREACHABLE();
 }
 
-static void on_pools(struct admin_request *request, void *arg)
+static void on_edge_pools_route(struct admin_request *request, void *arg)
 {
-	struct control *control = arg;
+	struct edge_control *control = arg;
 	struct origin_edit edit;
 	struct conf *conf;
 	struct buf text;
 
 	request->content_type = "application/json";
 	if (request->method == ADMIN_GET) {
-		CLEANUP(json_drop) json_t *pools = edge_admin_pools_json(control);
+		CLEANUP(json_drop) json_t *pools = edge_pools_json(control);
 		json_into(request->out, pools);
 		return;
 	}
 	buf_init(&text, MAX_EDIT_BYTES);
-	edit_text(request, &text);
+	query_to_origin_edit(request, &text);
 	int r = text.failed ? err_new(-ENOMEM) : origin_edit_read(buf_span(&text), &conf, &edit);
 	buf_fini(&text);
 	if (r < 0) {
-		fail(request, "cannot read the requested change", r);
+		fail_pools_request(request, "cannot read the requested change", r);
 		return;
 	}
 	if (conf_n_errors(conf))
 		admin_fail(request, 400, conf_error_at(conf, 0)->text);
 	else
-		change(request, control, &edit);
+		apply_pools_request(request, control, &edit);
 	conf_free(conf);
 }
 
-static void on_save(struct admin_request *request, void *arg)
+static void on_pools_save_route(struct admin_request *request, void *arg)
 {
-	int r = control_save_origins(arg);
+	int r = edge_save_origin_edits(arg);
 
 	request->content_type = "application/json";
 	if (r == -ENOENT)
 		admin_fail(request, 409,
 			   "\"state_directory\" is not set, or the directory does not exist");
 	else if (r < 0)
-		fail(request, "cannot save origins.json in state_directory", r);
+		fail_pools_request(request, "cannot save origins.json in state_directory", r);
 	else
 		buf_add_str(request->out, "{}");
 }
 
-int edge_admin_pools(struct admin *admin, struct control *control)
+int edge_pools_add_routes(struct admin *admin, struct edge_control *control)
 {
-	int r = admin_page(admin, "/pools", ADMIN_GET | ADMIN_POST | ADMIN_PUT | ADMIN_DELETE,
-			   on_pools, control,
+	int r = admin_route_add(admin, "/pools", ADMIN_GET | ADMIN_POST | ADMIN_PUT | ADMIN_DELETE,
+			   on_edge_pools_route, control,
 			   "lists pools and origins; with ?pool=&server=, POST adds an origin, "
 			   "DELETE removes it, and PUT sets its weight, max_connections, backup "
 			   "or zone (reset=1 undoes manual changes)");
 
 	if (r == 0)
-		r = admin_page(admin, "/pools/save", ADMIN_POST, on_save, control,
+		r = admin_route_add(admin, "/pools/save", ADMIN_POST, on_pools_save_route, control,
 			       "saves manual pool changes in the state directory");
 	return err_pass(r);
 }

@@ -9,62 +9,62 @@
 
 enum { SWEEP_MS = 50, SWEEP_STEPS = 8 };
 
-static void on_sweep(void *arg)
+static void on_cache_sweep_timer(void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-	const struct edge_plan *plan = control->plan;
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+	const struct edge_config *config = control->config;
 	struct cache_stats stats, sum = { 0 };
 
-	for (size_t i = 0; i < plan->edge->n_stores; i++) {
+	for (size_t i = 0; i < config->edge->n_stores; i++) {
 		for (unsigned step = 0; step < SWEEP_STEPS; step++) {
-			if (cache_sweep(plan->caches[i], loop_wall_s(control->loop)))
+			if (cache_sweep(config->caches[i], loop_wall_s(control->loop)))
 				break;
 		}
-		cache_stats(plan->caches[i], &stats);
+		cache_stats(config->caches[i], &stats);
 		sum.n_objects += stats.n_objects;
 		sum.bytes += stats.bytes;
-		sum.n_flights += stats.n_flights;
+		sum.n_inflight += stats.n_inflight;
 	}
 	metric_set(control->daemon.metrics, CONTROL_METRIC_CACHE_OBJECTS, (int64_t)sum.n_objects);
 	metric_set(control->daemon.metrics, CONTROL_METRIC_CACHE_BYTES, (int64_t)sum.bytes);
-	metric_set(control->daemon.metrics, CONTROL_METRIC_CACHE_FLIGHTS, (int64_t)sum.n_flights);
-	control_purge_look(control);
+	metric_set(control->daemon.metrics, CONTROL_METRIC_CACHE_INFLIGHT, (int64_t)sum.n_inflight);
+	edge_purge_expire(control);
 	loop_timer_set(&control->sweep, mono_add_ms(loop_now(control->loop), SWEEP_MS));
 }
 
 /* Call before the workers get the stores. */
-static void stores_open(struct control *control)
+static void open_store_disks(struct edge_control *control)
 {
-	const struct edge_plan *plan = control->plan;
+	const struct edge_config *config = control->config;
 
-	for (size_t i = 0; i < plan->edge->n_stores; i++)
-		cache_open_disk(plan->caches[i], &plan->edge->stores[i],
+	for (size_t i = 0; i < config->edge->n_stores; i++)
+		cache_open_disk(config->caches[i], &config->edge->stores[i],
 				loop_wall_s(control->loop));
 }
 
-void control_cache_start(struct control *control)
+void edge_cache_start(struct edge_control *control)
 {
-	stores_open(control);
-	loop_timer_init(&control->sweep, control->loop, on_sweep, control);
-	if (control->plan->edge->n_stores)
-		on_sweep(control);
+	open_store_disks(control);
+	loop_timer_init(&control->sweep, control->loop, on_cache_sweep_timer, control);
+	if (control->config->edge->n_stores)
+		on_cache_sweep_timer(control);
 }
 
-void control_cache_taken(struct control *control)
+void edge_cache_apply(struct edge_control *control)
 {
-	const struct edge_plan *plan = control->plan;
+	const struct edge_config *config = control->config;
 
-	stores_open(control);
-	for (size_t i = 0; i < plan->edge->n_stores; i++)
-		cache_set_conf(plan->caches[i], &plan->edge->stores[i]);
-	if (plan->edge->n_stores)
-		on_sweep(control);
+	open_store_disks(control);
+	for (size_t i = 0; i < config->edge->n_stores; i++)
+		cache_set_conf(config->caches[i], &config->edge->stores[i]);
+	if (config->edge->n_stores)
+		on_cache_sweep_timer(control);
 	else
 		loop_timer_stop(&control->sweep);
 }
 
-void control_cache_hand_over(struct control *control)
+void edge_cache_hand_over(struct edge_control *control)
 {
-	for (size_t i = 0; i < control->plan->edge->n_stores; i++)
-		cache_leave_disk(control->plan->caches[i]);
+	for (size_t i = 0; i < control->config->edge->n_stores; i++)
+		cache_release_disk(control->config->caches[i]);
 }

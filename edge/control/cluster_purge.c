@@ -14,14 +14,14 @@
 
 enum { SOURCE_BYTES = sizeof(PURGE_SOURCE_MEMBER) + (size_t)2 * MEMBER_ID_BYTES };
 
-static struct span source_name(const struct member_id *owner, char name[SOURCE_BYTES])
+static struct span member_source_name(const struct member_id *owner, char name[SOURCE_BYTES])
 {
 	memcpy(name, PURGE_SOURCE_MEMBER, sizeof(PURGE_SOURCE_MEMBER));
 	hex_write(span_of(owner->bytes, MEMBER_ID_BYTES), name + sizeof(PURGE_SOURCE_MEMBER) - 1);
 	return span_str(name);
 }
 
-static bool source_read(const char *name, struct member_id *ret_owner)
+static bool parse_member_source(const char *name, struct member_id *ret_owner)
 {
 	struct span text = span_str(name);
 
@@ -33,51 +33,51 @@ static bool source_read(const char *name, struct member_id *ret_owner)
 /* ---- applying events ---- */
 
 /* A purge in progress, issued here or by another edge. Those left at shutdown are freed then. */
-struct deed {
-	LIST_ENTRY(deed) link;
-	struct control *control;
-	control_purged_fn fn; /* NULL: no request is waiting */
+struct pending_purge {
+	LIST_ENTRY(pending_purge) link;
+	struct edge_control *control;
+	purge_done_fn fn; /* NULL: no request is waiting */
 	void *arg;
 	struct member_id owner;
 	uint64_t number;
 };
 
-static struct deed *deed_new(struct control *control, control_purged_fn fn, void *arg)
+static struct pending_purge *pending_purge_new(struct edge_control *control, purge_done_fn fn, void *arg)
 {
-	struct deed *deed = calloc(1, sizeof(*deed));
+	struct pending_purge *pending = calloc(1, sizeof(*pending));
 
-	if (!deed)
+	if (!pending)
 		return NULL;
-	deed->control = control;
-	deed->fn = fn;
-	deed->arg = arg;
-	LIST_INSERT_HEAD(&control->deeds, deed, link);
-	return deed;
+	pending->control = control;
+	pending->fn = fn;
+	pending->arg = arg;
+	LIST_INSERT_HEAD(&control->pending_purges, pending, link);
+	return pending;
 }
 
-static void deed_free(struct deed *deed)
+static void pending_purge_free(struct pending_purge *pending)
 {
-	LIST_REMOVE(deed, link);
-	free(deed);
+	LIST_REMOVE(pending, link);
+	free(pending);
 }
 
-static void deed_answer(const struct deed *deed, const struct control_purged *purged)
+static void pending_purge_reply(const struct pending_purge *pending, const struct purge_result *purged)
 {
-	struct control_purged said = *purged;
+	struct purge_result result = *purged;
 
-	said.number = deed->number;
-	if (deed->fn)
-		deed->fn(deed->control, deed->arg, &said);
+	result.number = pending->number;
+	if (pending->fn)
+		pending->fn(pending->control, pending->arg, &result);
 }
 
 /* An edge without a disk cache starts empty, and has nothing to revalidate. */
-static bool has_stored(const struct edge_plan *plan)
+static bool may_have_cached(const struct edge_config *config)
 {
 	struct cache_stats stats;
 
-	for (size_t i = 0; i < plan->edge->n_stores; i++) {
-		cache_stats(plan->caches[i], &stats);
-		if (stats.n_objects || plan->edge->stores[i].disk.set)
+	for (size_t i = 0; i < config->edge->n_stores; i++) {
+		cache_stats(config->caches[i], &stats);
+		if (stats.n_objects || config->edge->stores[i].disk.set)
 			return true;
 	}
 	return false;
@@ -85,20 +85,20 @@ static bool has_stored(const struct edge_plan *plan)
 
 /* Marks everything for revalidation. That replaces all purges of `source` up to `number`; SPAN_NONE
  * means of any source. */
-static int doubt(const struct edge_plan *plan, struct span source, uint64_t number)
+static int revalidate_stores(const struct edge_config *config, struct span source, uint64_t number)
 {
 	const struct edge_purge all = {
-		.kind = PURGE_ALL, .how = PURGE_DOUBTED, .source = source, .number = number
+		.kind = PURGE_ALL, .how = PURGE_MODE_REVALIDATE, .source = source, .number = number
 	};
 	char reterr[EDGE_PURGE_ERROR_MAX];
 	unsigned n;
 
-	return err_pass(MIN(edge_purge(plan, &all, &n, reterr), 0));
+	return err_pass(MIN(edge_purge(config, &all, &n, reterr), 0));
 }
 
-static void say_doubt(const struct edge_plan *plan, const char *why)
+static void log_revalidation(const struct edge_config *config, const char *why)
 {
-	if (has_stored(plan))
+	if (may_have_cached(config))
 		LOG_WARN("cache.doubted", kv_str("why", why),
 			 kv_str("then", "every cached object is revalidated before it is served"));
 }
@@ -106,38 +106,38 @@ static void say_doubt(const struct edge_plan *plan, const char *why)
 /* A store that was added since the last purge has missed the earlier ones, so its contents are
  * revalidated. So is everything if a URL's cache key is too long for a purge record: that purge
  * would fail for ever, and block those after it. */
-static int purge_follow(const struct edge_plan *plan, const struct edge_purge *purge,
+static int apply_cluster_purge(const struct edge_config *config, const struct edge_purge *purge,
 			unsigned *ret_n)
 {
 	char reterr[EDGE_PURGE_ERROR_MAX];
-	int r = edge_purge(plan, purge, ret_n, reterr);
+	int r = edge_purge(config, purge, ret_n, reterr);
 
 	if (r == EDGE_PURGE_GAP) {
-		r = doubt(plan, purge->source, purge->after);
+		r = revalidate_stores(config, purge->source, purge->after);
 		if (r >= 0)
-			r = edge_purge(plan, purge, ret_n, reterr);
+			r = edge_purge(config, purge, ret_n, reterr);
 	}
 	if (r == -EINVAL) /* its host is not served here */
-		r = edge_purge_pass(plan, purge);
+		r = edge_purge_skip(config, purge);
 	if (r == -EMSGSIZE) {
-		say_doubt(plan, "too_long");
-		r = doubt(plan, purge->source, purge->number);
+		log_revalidation(config, "too_long");
+		r = revalidate_stores(config, purge->source, purge->number);
 	}
 	return r == EDGE_PURGE_GAP ? err_new(-EAGAIN) : err_pass(MIN(r, 0));
 }
 
 /* An event from a later version. A purge that cannot be parsed may refer to any cached response. */
-static int unknown_follow(const struct edge_plan *plan, const struct cluster_todo *todo,
+static int apply_unknown_event(const struct edge_config *config, const struct cluster_task *task,
 			  const struct edge_purge *purge)
 {
-	LOG_WARN("cluster.event_unknown", kv_uint("kind", todo->kind));
-	if (todo->kind != CLUSTER_PURGE)
-		return err_pass(edge_purge_pass(plan, purge));
-	say_doubt(plan, "unknown");
-	return err_pass(doubt(plan, purge->source, purge->number));
+	LOG_WARN("cluster.event_unknown", kv_uint("kind", task->kind));
+	if (task->kind != CLUSTER_PURGE)
+		return err_pass(edge_purge_skip(config, purge));
+	log_revalidation(config, "unknown");
+	return err_pass(revalidate_stores(config, purge->source, purge->number));
 }
 
-static int todo_do(struct control *control, const struct cluster_todo *todo, unsigned *ret_n)
+static int apply_cluster_task(struct edge_control *control, const struct cluster_task *task, unsigned *ret_n)
 {
 	char name[SOURCE_BYTES];
 	struct edge_purge purge = { .kind = PURGE_ALL };
@@ -146,27 +146,27 @@ static int todo_do(struct control *control, const struct cluster_todo *todo, uns
 	*ret_n = 0;
 	if (!daemon_is_settled(&control->daemon))
 		return err_new(-EAGAIN);
-	if (todo->doubt) {
-		say_doubt(control->plan, todo->doubt);
-		r = doubt(control->plan, SPAN_NONE, 0);
+	if (task->revalidate) {
+		log_revalidation(control->config, task->revalidate);
+		r = revalidate_stores(control->config, SPAN_NONE, 0);
 	}
-	if (r < 0 || todo->number == 0)
+	if (r < 0 || task->number == 0)
 		return err_pass(r);
-	bool known = todo->kind == CLUSTER_PURGE && purge_event_read(todo->bytes, &purge);
-	purge.source = source_name(&todo->owner, name);
-	purge.number = todo->number;
-	purge.after = todo->after;
+	bool known = task->kind == CLUSTER_PURGE && purge_event_read(task->bytes, &purge);
+	purge.source = member_source_name(&task->issuer, name);
+	purge.number = task->number;
+	purge.after = task->previous;
 	if (!known)
-		return err_pass(unknown_follow(control->plan, todo, &purge));
-	r = purge_follow(control->plan, &purge, ret_n);
+		return err_pass(apply_unknown_event(control->config, task, &purge));
+	r = apply_cluster_purge(control->config, &purge, ret_n);
 	LOG_INFO("cache.purge", kv_str("kind", purge_kind_names[purge.kind]),
-		 kv_span("what", purge.text), kv_bool("soft", purge.how != PURGE_GONE),
+		 kv_span("what", purge.text), kv_bool("soft", purge.how != PURGE_MODE_DELETE),
 		 kv_span("source", purge.source), kv_uint("number", purge.number),
 		 kv_uint("records", *ret_n));
 	return err_pass(r);
 }
 
-static void tell(const struct control *control, const struct member_id *owner, uint64_t number,
+static void confirm_cluster_task(const struct edge_control *control, const struct member_id *owner, uint64_t number,
 		 int r)
 {
 	if (control->daemon.cluster && cluster_done(control->daemon.cluster, owner, number, r) < 0)
@@ -175,88 +175,88 @@ static void tell(const struct control *control, const struct member_id *owner, u
 
 /* A failed disk write does not hold up later purges. The position is stored on the same disk, so
  * the purge is requested again after a restart. */
-static void on_lasting(struct control *control, void *arg, const struct control_purged *purged)
+static void on_cluster_purge_synced(struct edge_control *control, void *arg, const struct purge_result *purged)
 {
-	struct deed *deed = arg;
+	struct pending_purge *pending = arg;
 
-	tell(control, &deed->owner, deed->number, 0);
-	deed_answer(deed, purged);
-	deed_free(deed);
+	confirm_cluster_task(control, &pending->owner, pending->number, 0);
+	pending_purge_reply(pending, purged);
+	pending_purge_free(pending);
 }
 
-static void on_todo(const struct cluster_todo *todo, void *arg)
+static void on_cluster_purge_task(const struct cluster_task *task, void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-	struct deed *deed = todo->token ? todo->token : deed_new(control, NULL, NULL);
-	struct control_purged failed = { .r = -ENOMEM };
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+	struct pending_purge *pending = task->token ? task->token : pending_purge_new(control, NULL, NULL);
+	struct purge_result failed = { .r = -ENOMEM };
 	unsigned n = 0;
 
-	if (deed && (todo->number || !todo->token)) {
-		deed->owner = todo->owner;
-		deed->number = todo->number;
-		failed.r = todo_do(control, todo, &n);
+	if (pending && (task->number || !task->token)) {
+		pending->owner = task->issuer;
+		pending->number = task->number;
+		failed.r = apply_cluster_task(control, task, &n);
 	}
-	if (deed && failed.r == 0) {
-		control_purge_last(control, n, on_lasting, deed);
+	if (pending && failed.r == 0) {
+		edge_purge_sync(control, n, on_cluster_purge_synced, pending);
 		return;
 	}
-	if (todo->number || !todo->token)
-		tell(control, &todo->owner, todo->number, failed.r); /* it is delivered again */
-	if (deed) {
-		deed_answer(deed, &failed);
-		deed_free(deed);
+	if (task->number || !task->token)
+		confirm_cluster_task(control, &task->issuer, task->number, failed.r); /* it is delivered again */
+	if (pending) {
+		pending_purge_reply(pending, &failed);
+		pending_purge_free(pending);
 	}
 }
 
-void control_events_forget(struct control *control)
+void cluster_purge_cancel(struct edge_control *control)
 {
-	struct deed *deed;
+	struct pending_purge *pending;
 
-	LIST_FOREACH (deed, &control->deeds, link)
-		deed->fn = NULL;
+	LIST_FOREACH (pending, &control->pending_purges, link)
+		pending->fn = NULL;
 }
 
-void control_events_stop(struct control *control)
+void cluster_purge_stop(struct edge_control *control)
 {
-	struct deed *deed;
+	struct pending_purge *pending;
 
-	while ((deed = LIST_FIRST(&control->deeds)))
-		deed_free(deed);
+	while ((pending = LIST_FIRST(&control->pending_purges)))
+		pending_purge_free(pending);
 }
 
 /* ---- issuing ---- */
 
-int control_purge_all(struct control *control, const struct edge_purge *purge, char *reterr,
-		      control_purged_fn fn, void *arg)
+int edge_purge_cluster(struct edge_control *control, const struct edge_purge *purge, char *reterr,
+		      purge_done_fn fn, void *arg)
 {
 	struct buf bytes;
 
 	if (!daemon_is_settled(&control->daemon))
-		return err_pass(control_purge_refuse(reterr));
-	int r = edge_purge_check(control->plan, purge, reterr);
+		return err_pass(edge_purge_refuse(reterr));
+	int r = edge_purge_check(control->config, purge, reterr);
 	if (r < 0)
 		return err_pass(r);
-	struct deed *deed = deed_new(control, fn, arg);
-	if (!deed)
+	struct pending_purge *pending = pending_purge_new(control, fn, arg);
+	if (!pending)
 		return err_new(-ENOMEM);
 	buf_init(&bytes, CLUSTER_EVENT_BYTES);
 	purge_event_put(&bytes, purge);
 	r = bytes.failed
 		    ? err_new(-ENOMEM)
-		    : cluster_issue(control->daemon.cluster, CLUSTER_PURGE, buf_span(&bytes), deed);
+		    : cluster_issue(control->daemon.cluster, CLUSTER_PURGE, buf_span(&bytes), pending);
 	buf_fini(&bytes);
 	if (r < 0)
-		deed_free(deed);
+		pending_purge_free(pending);
 	return err_pass(r);
 }
 
 /* ---- positions ---- */
 
-static struct cluster_position *find(struct cluster_position *all, size_t n,
+static struct cluster_position *find_purge_position(struct cluster_position *all, size_t n,
 				     const struct member_id *owner)
 {
 	for (size_t i = 0; i < n; i++) {
-		if (member_id_equal(&all[i].owner, owner))
+		if (member_id_equal(&all[i].issuer, owner))
 			return &all[i];
 	}
 	return NULL;
@@ -264,29 +264,29 @@ static struct cluster_position *find(struct cluster_position *all, size_t n,
 
 /* A crash may have come between two stores, so the lowest position counts and later purges are
  * repeated. A store without a position for an owner is empty, or is revalidated from now on. */
-static void positions_settle(const struct control *control, const struct cluster_position *all,
+static void align_purge_positions(const struct edge_control *control, const struct cluster_position *all,
 			     size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
 		char name[SOURCE_BYTES];
 
-		(void)doubt(control->plan, source_name(&all[i].owner, name), all[i].number);
+		(void)revalidate_stores(control->config, member_source_name(&all[i].issuer, name), all[i].number);
 	}
 }
 
-static size_t positions_read(const struct control *control, struct cluster_position *all)
+static size_t read_purge_positions(const struct edge_control *control, struct cluster_position *all)
 {
-	const struct edge_plan *plan = control->plan;
+	const struct edge_config *config = control->config;
 	size_t n = 0;
 
-	for (size_t i = 0; i < plan->edge->n_stores; i++) {
-		const struct purge_sources *sources = cache_purge_sources(plan->caches[i]);
+	for (size_t i = 0; i < config->edge->n_stores; i++) {
+		const struct purge_sources *sources = cache_purge_sources(config->caches[i]);
 
 		for (size_t k = 0; k < sources->n; k++) {
 			struct cluster_position at = { .number = sources->at[k].number };
-			if (!source_read(sources->at[k].name, &at.owner))
+			if (!parse_member_source(sources->at[k].name, &at.issuer))
 				continue;
-			struct cluster_position *known = find(all, n, &at.owner);
+			struct cluster_position *known = find_purge_position(all, n, &at.issuer);
 			if (known)
 				known->number = MIN(known->number, at.number);
 			else if (n < PURGE_SOURCES_MAX)
@@ -296,23 +296,23 @@ static size_t positions_read(const struct control *control, struct cluster_posit
 	return n;
 }
 
-int control_events_start(struct control *control, struct cluster_doer *ret_doer,
+int cluster_purge_start(struct edge_control *control, struct cluster_event_handler *ret_handler,
 			 struct cluster_position **ret_positions)
 {
 	struct cluster_position *positions = calloc(PURGE_SOURCES_MAX, sizeof(*positions));
 
 	if (!positions)
 		return err_new(-ENOMEM);
-	size_t n = positions_read(control, positions);
-	positions_settle(control, positions, n);
-	*ret_doer = (struct cluster_doer){
+	size_t n = read_purge_positions(control, positions);
+	align_purge_positions(control, positions, n);
+	*ret_handler = (struct cluster_event_handler){
 		.mailbox = &control->daemon.mailbox,
-		.fn = on_todo,
+		.fn = on_cluster_purge_task,
 		.arg = control,
 		.positions = positions,
 		.n_positions = n,
-		.keep_ms = control->first->edge->purge.keep_ms,
-		.strict_ms = (uint32_t)control->first->edge->purge.strict_ms,
+		.keep_ms = control->initial->edge->purge.keep_ms,
+		.strict_ms = (uint32_t)control->initial->edge->purge.strict_ms,
 	};
 	*ret_positions = positions;
 	return 0;

@@ -13,7 +13,7 @@
 #include "edge/control/control_priv.h"
 #include "edge/trace/exporter.h"
 
-enum { RESOLVE_WAIT_MS = 3000, OWN_FDS = 64 };
+enum { RESOLVE_WAIT_MS = 3000, CONTROL_FDS = 64 };
 
 /* clang-format off */
 static const struct metric_def metric_defs[CONTROL_METRIC_N] = {
@@ -22,10 +22,10 @@ static const struct metric_def metric_defs[CONTROL_METRIC_N] = {
 	[CONTROL_METRIC_CERTS_PARSED]   = { "meridian_certificates_parsed_total",   METRIC_COUNTER, "Counts TLS certificates that were parsed and put into use. A reload does not parse unchanged certificates again." },
 	[CONTROL_METRIC_ORIGINS]        = { "meridian_edge_origins",                METRIC_GAUGE,   "Reports the number of origins in all pools. An unresolved host name or an empty pool counts as one origin." },
 	[CONTROL_METRIC_ORIGINS_UP]     = { "meridian_edge_origins_up",             METRIC_GAUGE,   "Reports the number of origins in all pools that are available for requests." },
-	[CONTROL_METRIC_POOLS_OLD]      = { "meridian_edge_pools_old",              METRIC_GAUGE,   "Reports the number of pools whose server list may be stale (old), because service discovery fails or the edge rejected the list that it returned." },
+	[CONTROL_METRIC_POOLS_STALE]      = { "meridian_edge_pools_old",              METRIC_GAUGE,   "Reports the number of pools whose server list may be stale (old), because service discovery fails or the edge rejected the list that it returned." },
 	[CONTROL_METRIC_CACHE_OBJECTS]  = { "meridian_edge_cache_objects",          METRIC_GAUGE,   "Reports the number of responses held in memory by all cache stores." },
 	[CONTROL_METRIC_CACHE_BYTES]    = { "meridian_edge_cache_bytes",            METRIC_GAUGE,   "Reports the size of the responses held in memory by all cache stores, in bytes." },
-	[CONTROL_METRIC_CACHE_FLIGHTS]  = { "meridian_edge_cache_flights",          METRIC_GAUGE,   "Reports the number of in-flight origin fetches (flights) that are filling the cache." },
+	[CONTROL_METRIC_CACHE_INFLIGHT]  = { "meridian_edge_cache_flights",          METRIC_GAUGE,   "Reports the number of in-flight origin fetches (flights) that are filling the cache." },
 };
 /* clang-format on */
 
@@ -33,19 +33,19 @@ static const struct metric_def metric_defs[CONTROL_METRIC_N] = {
 
 static struct daemon *edge_create(const struct program_start *start)
 {
-	struct control *control = OBJ_NEW(struct control, CONTROL_KIND);
+	struct edge_control *control = OBJ_NEW(struct edge_control, CONTROL_KIND);
 
 	if (!control)
 		return NULL;
 	control->loop = start->loop;
-	control->first = edge_plan_ref(start->plan);
-	control->plan = edge_plan_ref(start->plan);
+	control->initial = edge_config_ref(start->config);
+	control->config = edge_config_ref(start->config);
 	TAILQ_INIT(&control->purge_waits);
-	control_rescue_init(control);
-	const struct edge_conf *edge = control->first->edge;
+	edge_rescue_init(control);
+	const struct edge_conf *edge = control->initial->edge;
 	control->daemon.arg = control;
 	control->daemon.conf = (struct daemon_conf){
-		.file = control->first->conf,
+		.file = control->initial->conf,
 		.node = &edge->node,
 		.admin = &edge->admin,
 		.process = &edge->process,
@@ -57,136 +57,136 @@ static struct daemon *edge_create(const struct program_start *start)
 
 static int edge_init(void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-	int r = errands_new(&control->daemon.mailbox, &control->readers);
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+	int r = thread_pool_new(&control->daemon.mailbox, &control->readers);
 
 	if (r == 0)
-		r = errands_new_toil(&control->daemon.mailbox, &control->loader.thread);
-	control_loader_keep(&control->loader, control->first->certs);
+		r = thread_pool_new_cpu(&control->daemon.mailbox, &control->loader.thread);
+	loader_keep_certs(&control->loader, control->initial->certs);
 	return err_pass(r);
 }
 
 /* Reserves descriptors for the control thread, so that health checks and the admin port work when
  * clients have taken all others. Another eighth is for origins and files, so that accepted clients
  * can be served. */
-static void fds_share(int *ret_client_max, int *ret_origin_max)
+static void divide_descriptors(int *ret_client_max, int *ret_origin_max)
 {
 	int limit = (int)MIN(process_raise_fd_limit(), (uint64_t)INT_MAX);
 
-	*ret_origin_max = limit - MIN(limit / 8, OWN_FDS);
+	*ret_origin_max = limit - MIN(limit / 8, CONTROL_FDS);
 	*ret_client_max = *ret_origin_max - limit / 8;
 }
 
 static int edge_listen(void *arg, size_t n_workers)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-	const struct edge_conf *edge = control->first->edge;
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+	const struct edge_conf *edge = control->initial->edge;
 	CLEANUP(free_drop) struct worker_socket *sockets = NULL;
-	struct worker_setup setup = {
+	struct edge_worker_setup setup = {
 		.max_blocks = (size_t)(edge->limits.buffers_bytes / BLOCK_BYTES),
 		.n_open = &control->n_open,
 		.outcomes = edge->cluster.set ? &control->outcomes : NULL,
-		.on_samples = edge->cluster.set ? control_report_rtts : NULL,
+		.on_samples = edge->cluster.set ? edge_report_rtts : NULL,
 	};
 	int r = 0;
 
-	fds_share(&setup.client_max_fd, &setup.origin_max_fd);
+	divide_descriptors(&setup.client_max_fd, &setup.origin_max_fd);
 	control->outcomes.n_workers = n_workers;
 	for (size_t i = 0; r == 0 && i < n_workers; i++)
-		r = worker_new(&control->daemon, &setup);
-	return err_pass(r < 0 ? r : control_sockets(control, control->first, &sockets));
+		r = gtm_worker_new(&control->daemon, &setup);
+	return err_pass(r < 0 ? r : edge_bind_sockets(control, control->initial, &sockets));
 }
 
 static int edge_add_routes(void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-	int r = edge_admin_pages(control->daemon.admin, control);
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+	int r = edge_admin_add_routes(control->daemon.admin, control);
 
 	if (r == 0)
-		r = control_drill_open(control);
-	return err_pass(r < 0 ? r : control_acme_pages(control));
+		r = edge_drill_open(control);
+	return err_pass(r < 0 ? r : edge_acme_add_routes(control));
 }
 
 static int edge_prepare(void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-	int r = control_logs_open(control, control->plan);
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+	int r = edge_logs_open(control, control->config);
 
 	if (r == 0)
-		r = control_traces_equip(control, control->plan);
+		r = edge_tracing_prepare(control, control->config);
 	if (r == 0)
 		r = crypto_random(control->secret, sizeof(control->secret));
 	if (r == 0)
 		r = origin_stats_table_new(&control->stats);
 	if (r == 0)
-		r = control_ejector_new(control);
+		r = edge_start_ejector(control);
 	if (r == 0)
-		r = control_origins_recall(control);
+		r = edge_restore_origins(control);
 	if (r == 0)
-		r = control_drains_start(control);
+		r = edge_drains_start(control);
 	if (r == 0)
-		r = control_watch(control, control->plan);
+		r = edge_watch_origins(control, control->config);
 	if (r == 0)
-		r = control_guards_start(control);
+		r = edge_guards_start(control);
 	if (r < 0)
 		return err_pass(r);
-	control_certs_start(control);
-	control_traces_taken(control);
+	cert_reload_start(control);
+	edge_tracing_apply(control);
 	return 0;
 }
 
-static int edge_join_cluster(struct control *control)
+static int edge_join_cluster(struct edge_control *control)
 {
-	const struct edge_conf *edge = control->first->edge;
+	const struct edge_conf *edge = control->initial->edge;
 	CLEANUP(free_drop) struct cluster_position *positions = NULL;
-	struct cluster_doer doer = { .fn = NULL };
-	const struct cluster_keeper keeper = { .mailbox = &control->daemon.mailbox,
-					       .fn = control_tickets_share,
+	struct cluster_event_handler handler = { .fn = NULL };
+	const struct secrets_subscriber secrets = { .mailbox = &control->daemon.mailbox,
+					       .fn = edge_set_ticket_keys,
 					       .arg = control,
 					       .rotation_ms = edge->tls.ticket_rotation_ms };
 	const struct cluster_start start = {
 		.rescue_addr = edge_conf_rescue_addr(edge),
 		.ports = edge_conf_public_ports(edge),
-		.is_draining = control_is_draining(control),
-		.doer = &doer,
-		.keeper = &keeper,
+		.is_draining = edge_is_draining(control),
+		.event_handler = &handler,
+		.secrets_subscriber = &secrets,
 	};
-	int r = edge->cluster.set ? control_events_start(control, &doer, &positions) : 0;
+	int r = edge->cluster.set ? cluster_purge_start(control, &handler, &positions) : 0;
 
 	return err_pass(r < 0 ? r : daemon_join_cluster(&control->daemon, start));
 }
 
-static int report_probe_record(enum note record, struct span bytes, void *arg)
+static int report_probe_record(enum record_kind record, struct span bytes, void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
-	return err_pass(cluster_report_note(control->daemon.cluster, record, bytes));
+	return err_pass(cluster_report_record(control->daemon.cluster, record, bytes));
 }
 
 static int edge_joined(void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
 	return err_pass(prober_new(control->loop, report_probe_record, control, &control->prober));
 }
 
 static int edge_start(void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 	CLEANUP(free_drop) struct worker_socket *sockets = NULL;
 
-	control_cache_start(control);
+	edge_cache_start(control);
 	int r = edge_join_cluster(control);
 	if (r == 0)
-		r = control_acme_start(control);
+		r = edge_acme_start(control);
 	if (r == 0)
-		r = control_rescue_equip(control, control->plan);
+		r = edge_rescue_prepare(control, control->config);
 	if (r < 0)
 		return err_pass(r);
-	control_rescue_renew(control); /* from the member cache, for the first request */
-	r = control_sockets(control, control->plan, &sockets);
+	edge_rescue_update(control); /* from the member cache, for the first request */
+	r = edge_bind_sockets(control, control->config, &sockets);
 	for (size_t i = 0; r == 0 && i < control->daemon.n_workers; i++) {
-		r = worker_set_plan(control->daemon.workers[i], control->plan, control->origins,
+		r = edge_worker_set_config(control->daemon.workers[i], control->config, control->origins,
 				    sockets);
 		if (r == 0)
 			r = worker_thread_start(control->daemon.workers[i]);
@@ -196,8 +196,8 @@ static int edge_start(void *arg)
 
 static void edge_announce(void *arg)
 {
-	control_report_services(arg);
-	control_report_start(arg);
+	edge_report_services(arg);
+	edge_report_start(arg);
 }
 
 static void edge_start_failed(void *arg, int r)
@@ -210,18 +210,18 @@ static void edge_start_failed(void *arg, int r)
 
 static void edge_phase_changed(void *arg, enum daemon_phase from)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
 	LOG_INFO("edge.phase", kv_str("from", daemon_phase_names[from]),
 		 kv_str("to", daemon_phase_names[control->daemon.phase]));
 	if (control->daemon.phase == DAEMON_NOTICE)
-		control_set_drain(control, DRAIN_TO_STOP, true);
+		edge_set_drain(control, DRAIN_TO_STOP, true);
 }
 
 static int64_t edge_phase_ms(void *arg)
 {
-	const struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-	const struct timeouts_conf *timeouts = &control->plan->edge->timeouts;
+	const struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+	const struct timeouts_conf *timeouts = &control->config->edge->timeouts;
 
 	if (control->daemon.phase == DAEMON_STARTING)
 		return RESOLVE_WAIT_MS;
@@ -231,7 +231,7 @@ static int64_t edge_phase_ms(void *arg)
 
 static void edge_timed_out(void *arg)
 {
-	const struct daemon *daemon = &OBJ_CAST(struct control, arg, CONTROL_KIND)->daemon;
+	const struct daemon *daemon = &OBJ_CAST(struct edge_control, arg, CONTROL_KIND)->daemon;
 
 	if (daemon->phase == DAEMON_STARTING)
 		LOG_WARN("origins.slow", kv_uint("waited_ms", RESOLVE_WAIT_MS));
@@ -242,81 +242,81 @@ static void edge_timed_out(void *arg)
 
 static void edge_view_changed(void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
 	if (control->prober)
-		prober_take_view(control->prober, control->daemon.view);
-	control_rescue_renew(control);
+		prober_set_view(control->prober, control->daemon.view);
+	edge_rescue_update(control);
 }
 
 static void edge_upgrade_begins(void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
 	state_files_flush(); /* the new process reads these files next */
-	control_origins_bequeath(control);
+	edge_save_for_successor(control);
 }
 
 static void edge_upgrade_complete(void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
 	prober_free(TAKE(control->prober));
-	control_acme_stop(control);
-	control_purge_forget(control);
-	control_cache_hand_over(control);
+	edge_acme_stop(control);
+	edge_purge_cancel(control);
+	edge_cache_hand_over(control);
 }
 
 /* ---- shutdown -------------------------------------------------------------------------------- */
 
 static void edge_stop(void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
 	control->loader.is_stopping = true;
 	loop_timer_stop(&control->report);
 	loop_timer_stop(&control->sweep);
 	prober_free(TAKE(control->prober));
-	control_drains_stop(control);
-	control_acme_stop(control);
-	control_certs_stop(control);
-	control_guards_stop(control);
+	edge_drains_stop(control);
+	edge_acme_stop(control);
+	cert_reload_stop(control);
+	edge_guards_stop(control);
 }
 
 static void edge_join_threads(void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
-	errands_free(control->loader.thread);
-	errands_free(control->readers);
+	thread_pool_free(control->loader.thread);
+	thread_pool_free(control->readers);
 	edge_certs_unref(control->loader.certs);
 	edge_certs_unref(control->loader.retired);
 }
 
 static void edge_fini(void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
-	control_events_stop(control);
-	control_logs_end(control);
+	cluster_purge_stop(control);
+	edge_logs_close(control);
 	trace_exporter_free(control->exporter);
 	ejector_free(control->ejector);
 	origin_watch_free(control->watch);
 	state_files_flush();
-	origin_view_unref(control->watched_before);
+	origin_view_unref(control->previous_origins);
 	origin_view_unref(control->origins);
 	origin_stats_table_free(control->stats);
 	origin_edits_free(control->edits);
-	control_rescue_fini(control);
+	edge_rescue_fini(control);
 	outcome_windows_fini(&control->outcomes.windows);
 }
 
 static void edge_destroy(void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
-	edge_plan_unref(control->plan);
-	edge_plan_unref(control->first);
+	edge_config_unref(control->config);
+	edge_config_unref(control->initial);
 	OBJ_FREE(control);
 }
 
@@ -338,7 +338,7 @@ const struct daemon_ops edge_daemon_ops = {
 	.start_failed = edge_start_failed,
 	.phase_changed = edge_phase_changed,
 	.view_changed = edge_view_changed,
-	.reopen_logs = control_logs_reopen,
+	.reopen_logs = edge_logs_reopen,
 	.upgrade_begins = edge_upgrade_begins,
 	.upgrade_complete = edge_upgrade_complete,
 	.phase_ms = edge_phase_ms,

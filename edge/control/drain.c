@@ -8,18 +8,18 @@
 #include "core/state/state_file.h"
 #include "edge/control/control_priv.h"
 
-enum { MAX_FILE_BYTES = 8 << 20, MAX_REASON_BYTES = 200, LOOK_MS = 1000 };
+enum { MAX_FILE_BYTES = 8 << 20, MAX_REASON_BYTES = 200, EXPIRY_CHECK_MS = 1000 };
 
-void control_set_drain(struct control *control, enum drain_cause cause, bool holds)
+void edge_set_drain(struct edge_control *control, enum drain_cause cause, bool is_set)
 {
-	if (holds == ((control->drain_causes & cause) != 0))
+	if (is_set == ((control->drain_causes & cause) != 0))
 		return;
 	control->drain_causes ^= cause;
-	bool draining = control_is_draining(control);
+	bool draining = edge_is_draining(control);
 	LOG_INFO("edge.drain", kv_bool("draining", draining));
 	if (control->daemon.admin)
 		admin_set_unhealthy(control->daemon.admin, draining ? "draining" : NULL);
-	control_rescue_renew(control);
+	edge_rescue_update(control);
 	int r = control->daemon.cluster ? cluster_report_drain(control->daemon.cluster, draining)
 					: 0;
 	if (r < 0)
@@ -27,62 +27,62 @@ void control_set_drain(struct control *control, enum drain_cause cause, bool hol
 }
 
 /* A drain is {"pool", "server", "who", "reason", "until_s"}. A drain of the edge has no pool. */
-static const char *text_of(const json_t *drain, const char *key)
+static const char *drain_text(const json_t *drain, const char *key)
 {
 	return json_string_value(json_object_get(drain, key));
 }
 
-static bool agree(const json_t *a, const json_t *b, const char *key)
+static bool drains_match(const json_t *a, const json_t *b, const char *key)
 {
-	return span_eq(span_str(text_of(a, key)), span_str(text_of(b, key)));
+	return span_eq(span_str(drain_text(a, key)), span_str(drain_text(b, key)));
 }
 
 /* INT64_MAX: no expiry. */
-static int64_t left_s(const struct control *control, const json_t *drain)
+static int64_t drain_left_s(const struct edge_control *control, const json_t *drain)
 {
 	int64_t until_s = json_integer_value(json_object_get(drain, "until_s"));
 
 	return until_s > 0 ? until_s - loop_wall_s(control->loop) : INT64_MAX;
 }
 
-static int enforce(struct control *control, const json_t *drain, bool on)
+static int apply_drain(struct edge_control *control, const json_t *drain, bool on)
 {
-	struct origin_edit edit = { .pool = text_of(drain, "pool"),
-				    .address = text_of(drain, "server") };
+	struct origin_edit edit = { .pool = drain_text(drain, "pool"),
+				    .address = drain_text(drain, "server") };
 
 	if (!edit.pool || !edit.address) {
-		control_set_drain(control, DRAIN_BY_OPERATOR, on);
+		edge_set_drain(control, DRAIN_BY_OPERATOR, on);
 		return 0;
 	}
 	const struct origin_edit *before =
 		origin_edits_find(control->edits, edit.pool, edit.address);
 	if (before)
 		edit = *before;
-	edit.draining = edit.says[ORIGIN_DRAINING] = on;
+	edit.draining = edit.has[ORIGIN_DRAINING] = on;
 	int r = origin_edits_put(control->edits, &edit);
-	if (r == 0 && control->watch && control_has_pool(control, text_of(drain, "pool")))
-		origin_watch_edited(control->watch, text_of(drain, "pool"));
+	if (r == 0 && control->watch && edge_has_pool(control, drain_text(drain, "pool")))
+		origin_watch_edited(control->watch, drain_text(drain, "pool"));
 	return err_pass(r);
 }
 
 /* ---- saving and expiry ---- */
 
-static bool path_of(const struct control *control, char *ret_path)
+static bool drains_path(const struct edge_control *control, char *ret_path)
 {
-	const struct edge_conf *edge = control->first->edge;
-	const char *folder = edge->state_folder ? edge->state_folder : edge->cluster.conf.identity;
+	const struct edge_conf *edge = control->initial->edge;
+	const char *dir = edge->state_folder ? edge->state_folder : edge->cluster.conf.identity;
 
-	return folder && small_file_path(folder, "drains.json", ret_path) == 0;
+	return dir && small_file_path(dir, "drains.json", ret_path) == 0;
 }
 
 /* False: the file could not be written. */
-static bool save(const struct control *control)
+static bool save_drains(const struct edge_control *control)
 {
 	char path[SMALL_FILE_PATH_MAX];
 	CLEANUP(buf_fini) struct buf text;
 
 	buf_init(&text, MAX_FILE_BYTES);
-	if (!path_of(control, path) || !control->daemon.admin) /* a successor owns it */
+	if (!drains_path(control, path) || !control->daemon.admin) /* a successor owns it */
 		return true;
 	json_into(&text, control->drains);
 	int r = text.failed ? err_new(-ENOMEM)
@@ -93,30 +93,30 @@ static bool save(const struct control *control)
 	return r >= 0;
 }
 
-static void on_look(void *arg)
+static void on_drains_timer(void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 	size_t n = json_array_size(control->drains);
 
 	for (size_t i = n; i-- > 0;) {
 		const json_t *drain = json_array_get(control->drains, i);
 
-		if (left_s(control, drain) < 0 && enforce(control, drain, false) == 0)
+		if (drain_left_s(control, drain) < 0 && apply_drain(control, drain, false) == 0)
 			json_array_remove(control->drains, i);
 	}
 	if (json_array_size(control->drains) != n)
-		(void)save(control);
-	loop_timer_set(&control->drains_timer, mono_add_ms(loop_now(control->loop), LOOK_MS));
+		(void)save_drains(control);
+	loop_timer_set(&control->drains_timer, mono_add_ms(loop_now(control->loop), EXPIRY_CHECK_MS));
 }
 
 /* Returns an empty array if nothing can be read, and NULL without memory. */
-static json_t *recall(const struct control *control)
+static json_t *load_drains(const struct edge_control *control)
 {
 	char path[SMALL_FILE_PATH_MAX], why[160] = "the file is not a JSON array";
 	CLEANUP(buf_fini) struct buf text;
 
 	buf_init(&text, MAX_FILE_BYTES);
-	int r = path_of(control, path) ? state_file_load(&state_json, path, &text) : -ENOENT;
+	int r = drains_path(control, path) ? state_file_load(&state_json, path, &text) : -ENOENT;
 	CLEANUP(json_drop)
 	json_t *drains =
 		r < 0 ? NULL : json_from(buf_span(&text), MAX_FILE_BYTES, why, sizeof(why));
@@ -132,10 +132,10 @@ static json_t *recall(const struct control *control)
 /* ---- the admin route ---- */
 
 /* Returns an error message, or NULL. */
-static const char *read_drain(const struct admin_request *request, int64_t now_s, json_t *drain)
+static const char *parse_drain_query(const struct admin_request *request, int64_t now_s, json_t *drain)
 {
 	static const char *const keys[] = { "pool", "server", "reason" };
-	const char *lasts = admin_query(request, "for");
+	const char *duration = admin_query(request, "for");
 	int64_t ms = 0;
 
 	for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
@@ -144,33 +144,33 @@ static const char *read_drain(const struct admin_request *request, int64_t now_s
 		if (value && json_set_span(drain, keys[i], span_str(value)) < 0)
 			return "out of memory";
 	}
-	json_object_set_new(drain, "who", json_string(request->caller.who));
-	if ((text_of(drain, "pool") || text_of(drain, "server")) &&
-	    !(span_str(text_of(drain, "pool")).len && text_of(drain, "server")))
+	json_object_set_new(drain, "who", json_string(request->caller.actor));
+	if ((drain_text(drain, "pool") || drain_text(drain, "server")) &&
+	    !(span_str(drain_text(drain, "pool")).len && drain_text(drain, "server")))
 		return "expected a pool and a server, or neither";
-	if (span_str(text_of(drain, "reason")).len > MAX_REASON_BYTES)
+	if (span_str(drain_text(drain, "reason")).len > MAX_REASON_BYTES)
 		return "reason: expected at most 200 bytes";
-	if (lasts && (!conf_parse_duration_ms(span_str(lasts), &ms) || ms < MS_PER_S))
+	if (duration && (!conf_parse_duration_ms(span_str(duration), &ms) || ms < MS_PER_S))
 		return "for: expected a duration with a unit, such as 30m, of at least 1s";
-	if (lasts)
+	if (duration)
 		json_object_set_new(drain, "until_s", json_integer(now_s + ms / MS_PER_S));
 	return NULL;
 }
 
-static const char *change(struct control *control, json_t *drain, bool on)
+static const char *update_drain_list(struct edge_control *control, json_t *drain, bool on)
 {
-	const char *pool = text_of(drain, "pool");
+	const char *pool = drain_text(drain, "pool");
 	const json_t *old;
 	size_t i = 0;
 
 	while ((old = json_array_get(control->drains, i)) &&
-	       !(agree(old, drain, "pool") && agree(old, drain, "server")))
+	       !(drains_match(old, drain, "pool") && drains_match(old, drain, "server")))
 		i++;
 	if (pool && !old &&
-	    !(control_has_pool(control, pool) &&
-	      origin_watch_lister(control->watch, pool, text_of(drain, "server"))))
+	    !(edge_has_pool(control, pool) &&
+	      origin_watch_listed_by(control->watch, pool, drain_text(drain, "server"))))
 		return "no such pool, or no such server in it; see meridianctl pool list";
-	if (enforce(control, drain, on) < 0)
+	if (apply_drain(control, drain, on) < 0)
 		return "out of memory";
 	json_array_remove(control->drains, i);
 	if (on)
@@ -178,69 +178,69 @@ static const char *change(struct control *control, json_t *drain, bool on)
 	return NULL;
 }
 
-static const char *take(const struct admin_request *request, struct control *control)
+static const char *handle_drain_post(const struct admin_request *request, struct edge_control *control)
 {
 	const char *on = admin_query(request, "on");
 	CLEANUP(json_drop) json_t *drain = json_object();
 
 	if (!on || (strcmp(on, "0") != 0 && strcmp(on, "1") != 0))
 		return "expected ?on=1 or ?on=0";
-	const char *wrong =
-		drain ? read_drain(request, loop_wall_s(control->loop), drain) : "out of memory";
-	return wrong ? wrong : change(control, drain, on[0] == '1');
+	const char *error =
+		drain ? parse_drain_query(request, loop_wall_s(control->loop), drain) : "out of memory";
+	return error ? error : update_drain_list(control, drain, on[0] == '1');
 }
 
-static void on_page(struct admin_request *request, void *arg)
+static void on_edge_drain_route(struct admin_request *request, void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
 	if (request->method == ADMIN_POST && !daemon_is_settled(&control->daemon)) {
 		admin_fail(request, 503, CONTROL_UNSETTLED);
 		return;
 	}
-	const char *wrong = request->method == ADMIN_POST ? take(request, control) : NULL;
-	if (wrong) {
-		admin_fail(request, 400, wrong);
+	const char *error = request->method == ADMIN_POST ? handle_drain_post(request, control) : NULL;
+	if (error) {
+		admin_fail(request, 400, error);
 		return;
 	}
-	bool is_unsaved = request->method == ADMIN_POST && !save(control);
+	bool is_unsaved = request->method == ADMIN_POST && !save_drains(control);
 	json_t *drains = json_deep_copy(control->drains);
 	for (size_t i = 0; i < json_array_size(drains); i++) {
 		json_t *drain = json_array_get(drains, i);
 
 		if (!request->caller.may_change) /* as in the audit log */
 			json_object_del(drain, "who");
-		if (left_s(control, drain) != INT64_MAX)
+		if (drain_left_s(control, drain) != INT64_MAX)
 			json_object_set_new(drain, "left_s",
-					    json_integer(MAX(left_s(control, drain), INT64_C(0))));
+					    json_integer(MAX(drain_left_s(control, drain), INT64_C(0))));
 	}
-	admin_say(request,
-		  json_pack("{s:s, s:b, s:o, s:o*}", "node", control->first->edge->node.name,
-			    "draining", control_is_draining(control), "drains", drains, "unsaved",
+	admin_reply_json(request,
+		  json_pack("{s:s, s:b, s:o, s:o*}", "node", control->initial->edge->node.name,
+			    "draining", edge_is_draining(control), "drains", drains, "unsaved",
 			    is_unsaved ? json_true() : NULL));
 }
 
-int control_drains_start(struct control *control)
+int edge_drains_start(struct edge_control *control)
 {
-	int r = admin_page(control->daemon.admin, "/drain", ADMIN_GET | ADMIN_POST, on_page,
+	int r = admin_route_add(control->daemon.admin, "/drain", ADMIN_GET | ADMIN_POST, on_edge_drain_route,
 			   control,
 			   "the drains of this edge and its origins; POST "
 			   "?on=1|0[&pool=&server=][&for=&reason=]");
 
 	if (r < 0)
 		return err_pass(r);
-	admin_share(control->daemon.admin, "/drain", ROLE_GTM);
-	control->drains = recall(control);
+	admin_route_share(control->daemon.admin, "/drain", ROLE_GTM);
+	control->drains = load_drains(control);
 	if (!control->drains)
 		return err_new(-ENOMEM);
-	loop_timer_init(&control->drains_timer, control->loop, on_look, control);
-	on_look(control);
+	loop_timer_init(&control->drains_timer, control->loop, on_drains_timer, control);
+	on_drains_timer(control);
 	for (size_t i = 0; r == 0 && i < json_array_size(control->drains); i++)
-		r = enforce(control, json_array_get(control->drains, i), true);
+		r = apply_drain(control, json_array_get(control->drains, i), true);
 	return err_pass(r);
 }
 
-void control_drains_stop(struct control *control)
+void edge_drains_stop(struct edge_control *control)
 {
 	loop_timer_stop(&control->drains_timer);
 	json_decref(control->drains);

@@ -10,27 +10,27 @@
 
 /* ---- capacity ---- */
 
-static uint32_t capacity_of(const struct edge_conf *edge, const struct service_conf *service)
+static uint32_t service_capacity_rps(const struct edge_conf *edge, const struct service_conf *service)
 {
 	return service->capacity.requests_per_second ? service->capacity.requests_per_second
 						     : edge->node.capacity.requests_per_second;
 }
 
-uint32_t control_drill_capacity_rps(const struct control *control,
+uint32_t edge_drill_capacity_rps(const struct edge_control *control,
 				    const struct service_conf *service)
 {
-	const struct fault_dose *dose = &control->drill.dose;
+	const struct fault_level *dose = &control->drill.dose;
 
-	if (!dose->capacity_cut_pct || !fault_dose_is_for(dose, service->name))
+	if (!dose->capacity_cut_pct || !fault_level_is_for(dose, service->name))
 		return service->capacity.requests_per_second;
-	return fault_dose_capacity_rps(dose, capacity_of(control->plan->edge, service));
+	return fault_level_capacity_rps(dose, service_capacity_rps(control->config->edge, service));
 }
 
-uint32_t control_drill_busy_permille(const struct control *control)
+uint32_t edge_drill_busy_permille(const struct edge_control *control)
 {
-	const struct fault_dose *dose = &control->drill.dose;
-	uint32_t left_rps = fault_dose_capacity_rps(
-		dose, control->plan->edge->node.capacity.requests_per_second);
+	const struct fault_level *dose = &control->drill.dose;
+	uint32_t left_rps = fault_level_capacity_rps(
+		dose, control->config->edge->node.capacity.requests_per_second);
 
 	if (!dose->capacity_cut_pct || dose->service[0] || !left_rps)
 		return 0;
@@ -41,7 +41,7 @@ uint32_t control_drill_busy_permille(const struct control *control)
 /* ---- origins ---- */
 
 /* Orders origins by id, which is the same on every edge. */
-static bool is_among_first(const struct origin_pool_fact *pool, uint64_t id, size_t n)
+static bool is_failing_origin(const struct origin_pool_info *pool, uint64_t id, size_t n)
 {
 	size_t n_before = 0;
 
@@ -50,28 +50,28 @@ static bool is_among_first(const struct origin_pool_fact *pool, uint64_t id, siz
 	return n_before < n;
 }
 
-static void mark_pool(const struct origin_pool_fact *pool, size_t n_failing, enum fault_kind kind)
+static void mark_failing_in_pool(const struct origin_pool_info *pool, size_t n_failing, enum fault_kind kind)
 {
 	const enum origin_drill drill = kind == FAULT_ORIGIN_ERRORS ? ORIGIN_DRILL_ERRORS
 					: kind == FAULT_ORIGIN_HANG ? ORIGIN_DRILL_HANG
 								    : ORIGIN_DRILL_NONE;
 
 	for (size_t i = 0; i < pool->n_origins; i++) {
-		const struct origin_fact *origin = &pool->origins[i];
+		const struct origin_info *origin = &pool->origins[i];
 
 		if (!origin->stats)
 			continue;
-		const bool fails = is_among_first(pool, origin->id, n_failing);
-		origin->stats->plays_dead = fails && kind == FAULT_ORIGINS;
+		const bool fails = is_failing_origin(pool, origin->id, n_failing);
+		origin->stats->drill_down = fails && kind == FAULT_ORIGINS;
 		origin->stats->drill = (uint8_t)(fails ? drill : ORIGIN_DRILL_NONE);
 	}
 }
 
-static bool dose_hits_pool(const struct edge_conf *edge, const struct fault_dose *dose,
+static bool fault_hits_pool(const struct edge_conf *edge, const struct fault_level *dose,
 			   const char *pool)
 {
 	for (size_t i = 0; i < edge->n_services; i++) {
-		if (fault_dose_is_for(dose, edge->services[i].name) &&
+		if (fault_level_is_for(dose, edge->services[i].name) &&
 		    service_uses_pool(&edge->services[i], pool))
 			return true;
 	}
@@ -79,19 +79,19 @@ static bool dose_hits_pool(const struct edge_conf *edge, const struct fault_dose
 }
 
 /* Unmarks the previous view first: an origin that has left may return with the same stats. */
-static void mark_origins(struct control *control)
+static void mark_failing_origins(struct edge_control *control)
 {
-	struct control_drill *drill = &control->drill;
+	struct edge_drill *drill = &control->drill;
 	struct origin_view *origins = drill->dose.origins_pct ? control->origins : NULL;
 
 	for (size_t i = 0; drill->marked && drill->marked != origins && i < drill->marked->n_pools;
 	     i++)
-		mark_pool(&drill->marked->pools[i], 0, FAULT_ORIGINS);
+		mark_failing_in_pool(&drill->marked->pools[i], 0, FAULT_ORIGINS);
 	for (size_t i = 0; origins && i < origins->n_pools; i++) {
-		const struct origin_pool_fact *pool = &origins->pools[i];
+		const struct origin_pool_info *pool = &origins->pools[i];
 
-		if (dose_hits_pool(control->plan->edge, &drill->dose, pool->name))
-			mark_pool(pool, fault_dose_n_failing(&drill->dose, pool->n_origins),
+		if (fault_hits_pool(control->config->edge, &drill->dose, pool->name))
+			mark_failing_in_pool(pool, fault_level_n_failing(&drill->dose, pool->n_origins),
 				  drill->dose.origins_fault);
 	}
 	if (origins)
@@ -102,67 +102,67 @@ static void mark_origins(struct control *control)
 
 /* ---- fault injection hooks ---- */
 
-static int suffer(const struct fault_effect *effect, void *arg)
+static int apply_edge_fault(const struct fault_effect *effect, void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-	const struct edge_plan *plan = control->plan;
-	const struct fault_dose *dose = &effect->dose;
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+	const struct edge_config *config = control->config;
+	const struct fault_level *dose = &effect->level;
 	bool capacity_changes = dose->capacity_cut_pct != control->drill.dose.capacity_cut_pct;
 
 	control->drill.dose = *dose;
-	control_set_drain(control, DRAIN_FOR_DRILL, effect->drains);
-	for (size_t i = 0; i < plan->edge->n_services; i++) {
-		bool is_hit = fault_dose_is_for(dose, plan->edge->services[i].name);
+	edge_set_drain(control, DRAIN_FOR_DRILL, effect->drains);
+	for (size_t i = 0; i < config->edge->n_services; i++) {
+		bool is_hit = fault_level_is_for(dose, config->edge->services[i].name);
 
-		plan->brownouts[i].latency_ms = is_hit ? dose->latency_ms : 0;
-		plan->brownouts[i].error_pct = is_hit ? dose->error_pct : 0;
-		plan->brownouts[i].has_origin_fault =
+		config->brownouts[i].latency_ms = is_hit ? dose->latency_ms : 0;
+		config->brownouts[i].error_pct = is_hit ? dose->error_pct : 0;
+		config->brownouts[i].has_origin_fault =
 			is_hit && dose->origins_pct && dose->origins_fault != FAULT_ORIGINS;
 	}
-	mark_origins(control);
+	mark_failing_origins(control);
 	if (capacity_changes)
-		control_report_services(control);
+		edge_report_services(control);
 	return 0;
 }
 
-static const char *judge(struct fault_order *order, void *arg)
+static const char *check_edge_fault(struct fault_spec *msg, void *arg)
 {
-	const struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-	const struct edge_conf *edge = control->plan->edge;
+	const struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+	const struct edge_conf *edge = control->config->edge;
 	bool has_service = false, has_capacity = false, has_origins = false;
 
-	order->notice_ms = edge->timeouts.drain_notice_ms;
+	msg->notice_ms = edge->timeouts.drain_notice_ms;
 	for (size_t i = 0; i < edge->n_listeners; i++) {
 		if (edge->listeners[i].rescue)
-			order->rescue_addr = edge->listeners[i].address;
+			msg->rescue_addr = edge->listeners[i].address;
 	}
 	for (size_t i = 0; i < edge->n_services; i++) {
-		if (!fault_dose_is_for(&order->dose, edge->services[i].name))
+		if (!fault_level_is_for(&msg->level, edge->services[i].name))
 			continue;
 		has_service = true;
-		has_capacity |= capacity_of(edge, &edge->services[i]) > 0;
-		has_origins |= control_service_report(control, i).n_origins > 0;
+		has_capacity |= service_capacity_rps(edge, &edge->services[i]) > 0;
+		has_origins |= edge_service_report(control, i).n_origins > 0;
 	}
-	if (order->dose.service[0] && !has_service)
+	if (msg->level.service[0] && !has_service)
 		return "this edge has no such service";
-	if (order->dose.capacity_cut_pct && !has_capacity)
+	if (msg->level.capacity_cut_pct && !has_capacity)
 		return "this edge has no configured capacity to reduce; set "
 		       "node.capacity.requests_per_second";
-	return order->dose.origins_pct && !has_origins ? "that service has no origins on this edge"
+	return msg->level.origins_pct && !has_origins ? "that service has no origins on this edge"
 						       : NULL;
 }
 
-static const struct drills_conf *conf_of(void *arg)
+static const struct drills_conf *edge_drills_conf(void *arg)
 {
-	return &OBJ_CAST(struct control, arg, CONTROL_KIND)->plan->edge->drills;
+	return &OBJ_CAST(struct edge_control, arg, CONTROL_KIND)->config->edge->drills;
 }
 
-int control_drill_open(struct control *control)
+int edge_drill_open(struct edge_control *control)
 {
-	const struct fault_host host = {
-		control->daemon.rpc, control->daemon.socks, conf_of, judge, suffer, control
+	const struct fault_hooks host = {
+		control->daemon.rpc, control->daemon.socks, edge_drills_conf, check_edge_fault, apply_edge_fault, control
 	};
-	int r = fault_point_new(&host, &control->daemon.faults);
+	int r = fault_injector_new(&host, &control->daemon.faults);
 
-	return err_pass(r < 0 ? r : drill_settings_page(control));
+	return err_pass(r < 0 ? r : edge_drill_add_route(control));
 }

@@ -16,23 +16,23 @@ static const struct metric_def defs[] = {
 };
 /* clang-format on */
 
-static void say_pool(struct metric_sheet *sheet, const struct origin_pool_fact *pool)
+static void write_pool_gauges(struct metric_scrape *sheet, const struct origin_pool_info *pool)
 {
 	const char *const *labels = METRIC_LABELS("pool", pool->name);
 	struct origin_share share = { 0 };
 
 	origin_share_add(&share, pool);
-	metric_say(sheet, &defs[POOL_ORIGINS], labels, share.n_origins);
-	metric_say(sheet, &defs[POOL_ORIGINS_UP], labels, share.n_up);
+	metric_emit(sheet, &defs[POOL_ORIGINS], labels, share.n_origins);
+	metric_emit(sheet, &defs[POOL_ORIGINS_UP], labels, share.n_up);
 }
 
-void edge_write_gauges(struct metric_sheet *sheet, void *arg)
+void edge_write_gauges(struct metric_scrape *sheet, void *arg)
 {
-	const struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	const struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
-	metric_say(sheet, &defs[BUSY], NULL, control->busy_permille / 1000.0);
-	metric_say(sheet, &defs[DRAINING], NULL, control_is_draining(control));
-	metric_say(sheet, &defs[MAX_CONNECTIONS], NULL, control->plan->edge->limits.connections);
+	metric_emit(sheet, &defs[BUSY], NULL, control->busy_permille / 1000.0);
+	metric_emit(sheet, &defs[DRAINING], NULL, edge_is_draining(control));
+	metric_emit(sheet, &defs[MAX_CONNECTIONS], NULL, control->config->edge->limits.connections);
 	for (size_t i = 0; i < control->origins->n_pools; i++)
-		say_pool(sheet, &control->origins->pools[i]);
+		write_pool_gauges(sheet, &control->origins->pools[i]);
 }

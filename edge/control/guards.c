@@ -6,56 +6,56 @@
 #include "core/base/obj.h"
 #include "edge/control/control_priv.h"
 
-static bool on_look(void *arg)
+static bool on_guard_files_check(void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-	const struct edge_plan *plan = control->plan;
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+	const struct edge_config *config = control->config;
 	bool soon = false;
 
-	for (size_t i = 0; i < plan->edge->n_guards; i++)
-		soon |= guard_tend(plan->guards[i], &control->guard_care);
+	for (size_t i = 0; i < config->edge->n_guards; i++)
+		soon |= guard_update(config->guards[i], &control->guard_refresh);
 	return soon;
 }
 
-static void on_outlast(struct snapshot *snapshot, void *arg)
+static void on_guard_data_retired(struct snapshot *snapshot, void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
 	for (size_t i = 0; i < control->daemon.n_workers; i++)
-		worker_outlast(control->daemon.workers[i], snapshot);
+		edge_worker_hold(control->daemon.workers[i], snapshot);
 }
 
 /* Runs once a second, and after a reload. */
-void control_guards_share(const struct control *control)
+void edge_guards_set_share(const struct edge_control *control)
 {
-	const struct edge_plan *plan = control->plan;
+	const struct edge_config *config = control->config;
 	uint32_t share = region_share(control->daemon.view);
 
-	for (size_t i = 0; i < plan->edge->n_guards; i++)
-		guard_share(plan->guards[i], share);
+	for (size_t i = 0; i < config->edge->n_guards; i++)
+		guard_set_share(config->guards[i], share);
 }
 
-int control_guards_start(struct control *control)
+int edge_guards_start(struct edge_control *control)
 {
-	struct kept_care *care = &control->guard_care;
+	struct cred_updater *refresh = &control->guard_refresh;
 
-	care->loop = control->loop;
-	care->readers = control->readers;
-	care->outlast = on_outlast;
-	care->arg = control;
-	int r = fetcher_new(control->loop, &care->fetcher);
+	refresh->loop = control->loop;
+	refresh->readers = control->readers;
+	refresh->defer_unref = on_guard_data_retired;
+	refresh->arg = control;
+	int r = http_client_new(control->loop, &refresh->fetcher);
 	if (r == 0)
-		r = file_watch_new(control->loop, on_look, control, &care->watch);
+		r = file_watch_new(control->loop, on_guard_files_check, control, &refresh->watch);
 	if (r == 0)
-		on_look(control);
+		on_guard_files_check(control);
 	return err_pass(r);
 }
 
-void control_guards_stop(struct control *control)
+void edge_guards_stop(struct edge_control *control)
 {
-	struct kept_care *care = &control->guard_care;
+	struct cred_updater *refresh = &control->guard_refresh;
 
-	file_watch_free(care->watch);
-	kept_care_end(care);
-	fetcher_free(care->fetcher);
+	file_watch_free(refresh->watch);
+	cred_updater_fini(refresh);
+	http_client_free(refresh->fetcher);
 }

@@ -9,33 +9,33 @@
 
 enum { REPORT_MS = 1000 };
 
-static unsigned pools_old(const struct control *control)
+static unsigned count_stale_pools(const struct edge_control *control)
 {
 	unsigned n = 0;
 
 	for (size_t i = 0; i < control->origins->n_pools; i++) {
 		const struct discover *discover = origin_watch_discover(control->watch, i);
-		n += discover && discover_report(discover).trouble[0];
+		n += discover && discover_report(discover).error[0];
 	}
 	return n;
 }
 
 /* Workers beyond the number of CPUs add no CPU time. */
-static uint32_t take_busy(struct control *control, uint32_t n_open)
+static uint32_t sample_utilization(struct edge_control *control, uint32_t n_open)
 {
-	struct busy_sample sample = { .at = loop_now(control->loop), .n_open = n_open };
-	size_t n_processors = process_n_workers(0, 0);
+	struct utilization_sample sample = { .at = loop_now(control->loop), .n_open = n_open };
+	size_t n_cpus = process_n_workers(0, 0);
 
 	for (size_t i = 0; i < control->daemon.n_workers; i++)
 		sample.cpu_ns += loop_thread_cpu_ns(&control->daemon.workers[i]->thread) /
-				 (int64_t)MIN(control->daemon.n_workers, n_processors);
+				 (int64_t)MIN(control->daemon.n_workers, n_cpus);
 	control->busy_permille =
-		busy_take(&control->busy, &control->plan->edge->node.capacity, &sample);
-	control->busy_permille = MAX(control->busy_permille, control_drill_busy_permille(control));
+		utilization_update(&control->utilization, &control->config->edge->node.capacity, &sample);
+	control->busy_permille = MAX(control->busy_permille, edge_drill_busy_permille(control));
 	return control->busy_permille;
 }
 
-static struct traffic take_traffic(struct control *control)
+static struct traffic sample_traffic(struct edge_control *control)
 {
 	static const struct {
 		enum traffic_count count;
@@ -49,53 +49,53 @@ static struct traffic take_traffic(struct control *control)
 		{ TRAFFIC_MISSES, "meridian_edge_cache_passed_total" },
 		{ TRAFFIC_MISSES, "meridian_edge_cache_bypassed_total" },
 	};
-	struct traffic ever = { 0 };
+	struct traffic totals = { 0 };
 
-	ever.counts[TRAFFIC_ERRORS] =
+	totals.counts[TRAFFIC_ERRORS] =
 		(uint32_t)metric_read("meridian_edge_responses_total", "class=\"5xx\"");
 	for (size_t i = 0; i < ARRAY_LEN(counters); i++)
-		ever.counts[counters[i].count] += (uint32_t)metric_read(counters[i].metric, NULL);
+		totals.counts[counters[i].count] += (uint32_t)metric_read(counters[i].metric, NULL);
 	metric_read_buckets("meridian_edge_request_duration_seconds", traffic_bounds_us,
-			    ARRAY_LEN(traffic_bounds_us), &ever.counts[TRAFFIC_TIMES]);
+			    ARRAY_LEN(traffic_bounds_us), &totals.counts[TRAFFIC_TIMES]);
 	metric_read_buckets("meridian_edge_client_rtt_seconds", traffic_bounds_us,
-			    ARRAY_LEN(traffic_bounds_us), &ever.counts[TRAFFIC_RTTS]);
-	return traffic_window_step(&control->traffic, &ever);
+			    ARRAY_LEN(traffic_bounds_us), &totals.counts[TRAFFIC_RTTS]);
+	return traffic_window_step(&control->traffic, &totals);
 }
 
 /* A service that is down here already gets no new clients, so its failures say nothing about the
  * region's other edges. */
-static void take_errors(struct control *control, const struct service_load *loads, size_t n,
+static void sample_service_errors(struct edge_control *control, const struct service_load *loads, size_t n,
 			struct error_report *report)
 {
 	struct error_counts counts;
 
-	for (size_t i = 0; i < n && !control_is_draining(control); i++) {
+	for (size_t i = 0; i < n && !edge_is_draining(control); i++) {
 		if (!outcome_windows_count(&control->outcomes.windows, loads[i].name, &counts) ||
-		    control_service_report(control, i).health == HEALTH_DOWN)
+		    edge_service_report(control, i).health == HEALTH_DOWN)
 			continue;
 		counts.load_rps = loads[i].requests_per_second;
 		error_report_add_row(report, &counts);
 	}
 }
 
-static void report_load(struct control *control, uint32_t n_open)
+static void report_edge_load(struct edge_control *control, uint32_t n_open)
 {
-	const struct edge_conf *edge = control->plan->edge;
+	const struct edge_conf *edge = control->config->edge;
 	CLEANUP(free_drop)
 	struct service_load *loads = calloc(edge->n_services + 1, sizeof(*loads));
 	size_t n = loads ? edge->n_services : 0;
-	const struct traffic traffic = take_traffic(control);
+	const struct traffic traffic = sample_traffic(control);
 
 	for (size_t i = 0; i < n; i++)
 		loads[i] = (struct service_load){ edge->services[i].name,
-						  demand_take(control->plan->demand, i) };
-	control_rescue_weigh(control, loads, n);
+						  request_rate_sample(control->config->demand, i) };
+	edge_rescue_set_load(control, loads, n);
 	struct error_report errors = { .is_present = true };
-	take_errors(control, loads, n, &errors);
+	sample_service_errors(control, loads, n, &errors);
 	const struct load_report all = { .requests_per_second =
 						 (uint32_t)(control->requests_per_s + 0.5),
 					 .open_connections = n_open,
-					 .busy_permille = take_busy(control, n_open),
+					 .busy_permille = sample_utilization(control, n_open),
 					 .traffic = traffic,
 					 .errors = &errors };
 	int r = cluster_report_load(control->daemon.cluster, &all, loads, n);
@@ -103,9 +103,9 @@ static void report_load(struct control *control, uint32_t n_open)
 		LOG_WARN("cluster.report", kv_err(r));
 }
 
-static void on_report(void *arg)
+static void on_load_report_timer(void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 	/* A proxied TCP connection counts as a request. */
 	uint64_t n_requests = (uint64_t)(metric_read("meridian_edge_requests_total", NULL) +
 					 metric_read("meridian_edge_tcp_connections_total", NULL));
@@ -113,25 +113,25 @@ static void on_report(void *arg)
 	double now_per_s = (double)(n_requests - control->n_requests) * MS_PER_S / REPORT_MS;
 
 	control->n_requests = n_requests;
-	metric_set(control->daemon.metrics, CONTROL_METRIC_POOLS_OLD, pools_old(control));
-	control->requests_per_s = demand_smooth(control->requests_per_s, now_per_s);
+	metric_set(control->daemon.metrics, CONTROL_METRIC_POOLS_STALE, count_stale_pools(control));
+	control->requests_per_s = request_rate_smooth(control->requests_per_s, now_per_s);
 	loop_timer_set(&control->report, mono_add_ms(loop_now(control->loop), REPORT_MS));
-	control_guards_share(control);
+	edge_guards_set_share(control);
 	if (control->daemon.cluster)
-		report_load(control, n_open > 0 ? (uint32_t)n_open : 0);
+		report_edge_load(control, n_open > 0 ? (uint32_t)n_open : 0);
 	outcome_windows_advance(&control->outcomes.windows);
 }
 
-void control_report_start(struct control *control)
+void edge_report_start(struct edge_control *control)
 {
-	loop_timer_init(&control->report, control->loop, on_report, control);
+	loop_timer_init(&control->report, control->loop, on_load_report_timer, control);
 	loop_timer_set(&control->report, mono_add_ms(loop_now(control->loop), REPORT_MS));
 }
 
 /* Samples are dropped if memory is short; more will follow. */
-void control_report_rtts(const struct rtt_sample *samples, size_t n, void *arg)
+void edge_report_rtts(const struct rtt_sample *samples, size_t n, void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
 	if (control->daemon.cluster)
 		(void)cluster_report_rtts(control->daemon.cluster, samples, n);

@@ -9,8 +9,8 @@
 #include "core/event/thread_pool.h"
 #include "edge/conf/listener_certs.h"
 
-struct control_loader {
-	struct errands *thread;
+struct edge_loader {
+	struct thread_pool *thread;
 	atomic_bool is_stopping; /* the running job should give up */
 
 	/* Only for jobs; references. */
@@ -19,13 +19,13 @@ struct control_loader {
 
 	/* Only for the control thread. */
 	unsigned n_jobs;       /* sent and not finished */
-	uint64_t stamp_loaded; /* of the certificate files, at the last attempt to load them */
-	uint64_t stamp_seen;   /* of the same files, at the last check */
+	uint64_t hash_loaded; /* of the certificate files, at the last attempt to load them */
+	uint64_t hash_seen;   /* of the same files, at the last check */
 	bool must_read_certs;  /* the next check does not wait for the files to settle */
 };
 
 /* Keeps the certificates for later jobs. Call it in a job, or before the first one. */
-static inline void control_loader_keep(struct control_loader *loader, struct edge_certs *certs)
+static inline void loader_keep_certs(struct edge_loader *loader, struct edge_certs *certs)
 {
 	snapshot_ref(&certs->snapshot);
 	edge_certs_unref(loader->retired);

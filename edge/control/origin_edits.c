@@ -11,7 +11,7 @@
 #include "edge/control/control_priv.h"
 #include "edge/origin/dns_cache.h"
 
-static const char edits_name[] = "origins.json", memory_name[] = "addresses.json";
+static const char edits_name[] = "origins.json", addresses_name[] = "addresses.json";
 
 const char *origin_change_name(enum origin_change change)
 {
@@ -21,9 +21,9 @@ const char *origin_change_name(enum origin_change change)
 	return names[change];
 }
 
-bool control_has_pool(const struct control *control, const char *name)
+bool edge_has_pool(const struct edge_control *control, const char *name)
 {
-	const struct edge_conf *edge = control->plan->edge;
+	const struct edge_conf *edge = control->config->edge;
 
 	for (size_t i = 0; i < edge->n_pools; i++) {
 		if (strcmp(edge->pools[i].name, name) == 0)
@@ -33,45 +33,45 @@ bool control_has_pool(const struct control *control, const char *name)
 }
 
 /* Returns the server's edit after the change. `lister` is the source that lists it now, or NULL. */
-static struct origin_edit next_edit(enum origin_change change, const struct origin_edit *before,
-				    const struct origin_edit *said, const char *lister)
+static struct origin_edit next_origin_edit(enum origin_change change, const struct origin_edit *before,
+				    const struct origin_edit *edit, const char *source)
 {
-	const struct origin_edit nothing = { .pool = said->pool, .address = said->address };
-	struct origin_edit next = before ? *before : nothing;
+	const struct origin_edit empty = { .pool = edit->pool, .address = edit->address };
+	struct origin_edit next = before ? *before : empty;
 
 	switch (change) {
 	case ORIGIN_ADD:
-		next = origin_edit_merge(&nothing, said);
+		next = origin_edit_merge(&empty, edit);
 		next.added = true;
 		return next;
 	case ORIGIN_SET:
-		return origin_edit_merge(&next, said);
+		return origin_edit_merge(&next, edit);
 	case ORIGIN_RESET:
-		next = nothing;
+		next = empty;
 		next.added = before && before->added;
 		return next;
 	case ORIGIN_REMOVE:
-		next = nothing;
-		next.removed = strcmp(lister, "operator") != 0;
+		next = empty;
+		next.removed = strcmp(source, "operator") != 0;
 		return next;
 	}
 	UNREACHABLE();
 }
 
-int control_change_origin(struct control *control, enum origin_change change,
+int edge_change_origin(struct edge_control *control, enum origin_change change,
 			  const struct origin_edit *edit)
 {
-	if (!control_has_pool(control, edit->pool))
+	if (!edge_has_pool(control, edit->pool))
 		return ORIGIN_NO_POOL;
-	const char *lister = origin_watch_lister(control->watch, edit->pool, edit->address);
-	if (change == ORIGIN_ADD && lister)
-		return ORIGIN_IS_THERE;
+	const char *source = origin_watch_listed_by(control->watch, edit->pool, edit->address);
+	if (change == ORIGIN_ADD && source)
+		return ORIGIN_EXISTS;
 	const struct origin_edit *before =
 		origin_edits_find(control->edits, edit->pool, edit->address);
-	if (change != ORIGIN_ADD && !lister && !(change == ORIGIN_RESET && before))
+	if (change != ORIGIN_ADD && !source && !(change == ORIGIN_RESET && before))
 		return ORIGIN_NO_SERVER;
-	struct origin_edit next = next_edit(change, before, edit, lister);
-	next.draining = next.says[ORIGIN_DRAINING] =
+	struct origin_edit next = next_origin_edit(change, before, edit, source);
+	next.draining = next.has[ORIGIN_DRAINING] =
 		before && before->draining; /* until undrained */
 	int r = origin_edits_put(control->edits, &next);
 	if (r < 0)
@@ -83,57 +83,57 @@ int control_change_origin(struct control *control, enum origin_change change,
 /* ---- state files ---- */
 
 /* -ENOENT: no state directory is configured. */
-static int state_path(const struct control *control, const char *name, char *ret_path)
+static int edge_state_path(const struct edge_control *control, const char *name, char *ret_path)
 {
-	const char *folder = control->plan->edge->state_folder;
+	const char *dir = control->config->edge->state_folder;
 
-	return folder ? err_pass(small_file_path(folder, name, ret_path)) : err_new(-ENOENT);
+	return dir ? err_pass(small_file_path(dir, name, ret_path)) : err_new(-ENOENT);
 }
 
-int control_save_origins(const struct control *control)
+int edge_save_origin_edits(const struct edge_control *control)
 {
 	char path[SMALL_FILE_PATH_MAX];
-	int r = state_path(control, edits_name, path);
+	int r = edge_state_path(control, edits_name, path);
 
 	return r < 0 ? err_pass(r) : err_pass(origin_edits_save(control->edits, path));
 }
 
-struct memory_write {
+struct addresses_write {
 	struct state_write write;
 	struct origin_view *view; /* a reference */
 };
 
-static void memory_write_run(struct state_write *write)
+static void addresses_write_run(struct state_write *write)
 {
-	const struct memory_write *job = CONTAINER_OF(write, struct memory_write, write);
-	int r = origin_memory_write(job->view, false, write->path);
+	const struct addresses_write *job = CONTAINER_OF(write, struct addresses_write, write);
+	int r = dns_cache_write(job->view, false, write->path);
 
 	if (r < 0)
 		LOG_ERROR("origins.remember", kv_str("file", write->path), kv_err(r));
 }
 
-static void memory_write_free(struct state_write *write)
+static void addresses_write_free(struct state_write *write)
 {
-	struct memory_write *job = CONTAINER_OF(write, struct memory_write, write);
+	struct addresses_write *job = CONTAINER_OF(write, struct addresses_write, write);
 
 	origin_view_unref(job->view);
 	free(job);
 }
 
 /* Also saves an empty list, so that a restart does not bring a removed address back. */
-void control_origins_remember(struct control *control)
+void edge_save_addresses(struct edge_control *control)
 {
-	uint64_t stamp = origin_memory_stamp(control->origins);
+	uint64_t hash = dns_cache_hash(control->origins);
 
-	if (!control->plan->edge->state_folder || stamp == control->remembered)
+	if (!control->config->edge->state_folder || hash == control->addresses_hash)
 		return;
-	CLEANUP(free_drop) struct memory_write *job = malloc(sizeof(*job));
+	CLEANUP(free_drop) struct addresses_write *job = malloc(sizeof(*job));
 	if (!job)
 		return; /* the next change tries again */
-	*job = (struct memory_write){ { .run = memory_write_run, .free = memory_write_free },
+	*job = (struct addresses_write){ { .run = addresses_write_run, .free = addresses_write_free },
 				      control->origins };
-	control->remembered = stamp;
-	int r = state_path(control, memory_name, job->write.path);
+	control->addresses_hash = hash;
+	int r = edge_state_path(control, addresses_name, job->write.path);
 	if (r < 0) {
 		LOG_ERROR("origins.remember", kv_str("file", job->write.path), kv_err(r));
 		return;
@@ -143,42 +143,42 @@ void control_origins_remember(struct control *control)
 }
 
 /* The file lies beside the upgrade socket, whose directory exists and is writable. */
-static void bequest_path(const struct control *control, char *ret_path)
+static void upgrade_origins_path(const struct edge_control *control, char *ret_path)
 {
 	snprintf(ret_path, SMALL_FILE_PATH_MAX, "%s.origins",
-		 control->first->edge->process.takeover);
+		 control->initial->edge->process.takeover);
 }
 
-void control_origins_bequeath(const struct control *control)
+void edge_save_for_successor(const struct edge_control *control)
 {
 	char path[SMALL_FILE_PATH_MAX];
 
-	bequest_path(control, path);
-	int r = origin_memory_write(control->origins, true, path);
+	upgrade_origins_path(control, path);
+	int r = dns_cache_write(control->origins, true, path);
 	if (r < 0)
 		LOG_ERROR("origins.remember", kv_str("file", path), kv_err(r));
 }
 
-int control_origins_recall(struct control *control)
+int edge_restore_origins(struct edge_control *control)
 {
 	char path[SMALL_FILE_PATH_MAX];
 	int r = origin_edits_new(&control->edits);
 
 	if (r == 0 && control->daemon.predecessor) {
-		bequest_path(control, path);
-		r = origin_memory_read(path, &control->origins);
+		upgrade_origins_path(control, path);
+		r = dns_cache_read(path, &control->origins);
 		(void)state_file_remove(&state_json_cache, path); /* valid only for this upgrade */
 	}
-	if (r < 0 || !control->plan->edge->state_folder)
+	if (r < 0 || !control->config->edge->state_folder)
 		return err_pass(r);
-	r = state_path(control, edits_name, path);
+	r = edge_state_path(control, edits_name, path);
 	if (r == 0)
 		r = origin_edits_load(control->edits, path);
 	if (r == 0)
-		r = state_path(control, memory_name, path);
+		r = edge_state_path(control, addresses_name, path);
 	if (r == 0 && !control->origins)
-		r = origin_memory_read(path, &control->origins);
-	if (control->origins && origin_memory_stamp(control->origins))
-		control->remembered = UINT64_MAX; /* the first view replaces the file */
+		r = dns_cache_read(path, &control->origins);
+	if (control->origins && dns_cache_hash(control->origins))
+		control->addresses_hash = UINT64_MAX; /* the first view replaces the file */
 	return err_pass(r);
 }

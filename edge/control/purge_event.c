@@ -28,7 +28,7 @@ bool purge_event_read(struct span bytes, struct edge_purge *ret_purge)
 	if (!kind || !how || bytes.len > HEAD_BYTES + PURGE_MAX_BYTES)
 		return false;
 	*ret_purge = (struct edge_purge){ .kind = (enum purge_kind)(kind - kinds),
-					  .how = (enum purge_how)(how - hows),
+					  .how = (enum purge_mode)(how - hows),
 					  .text = span_from(bytes, HEAD_BYTES) };
 	return true;
 }

@@ -17,13 +17,13 @@
 
 enum { ARENA_MAX_BYTES = 1024 * 1024 };
 
-static int refuse(char *reterr, const char *text)
+static int reject_purge(char *reterr, const char *text)
 {
 	snprintf(reterr, EDGE_PURGE_ERROR_MAX, "%s", text);
 	return err_new(-EINVAL);
 }
 
-static void target_set(struct http_head *head, struct span target)
+static void set_purge_target(struct http_head *head, struct span target)
 {
 	head->target = target;
 	head->path = span_first(target, span_find(target, '?'));
@@ -31,7 +31,7 @@ static void target_set(struct http_head *head, struct span target)
 }
 
 /* Parses "https://host/path?query" as a request. The scheme is left empty for "//host/path". */
-static int request_read(struct span url, struct arena *arena, struct http_head *ret_head,
+static int parse_purge_url(struct span url, struct arena *arena, struct http_head *ret_head,
 			char *reterr)
 {
 	struct http_head *head = ret_head;
@@ -45,18 +45,18 @@ static int request_read(struct span url, struct arena *arena, struct http_head *
 	bool schemed =
 		span_eq(head->scheme, SPAN_LIT("http")) || span_eq(head->scheme, SPAN_LIT("https"));
 	if (slashes + 2 > url.len || (slashes && (!schemed || url.at[slashes - 1] != ':')))
-		return refuse(reterr,
+		return reject_purge(reterr,
 			      "expected https://host/path, http://host/path or //host/path");
 	url = span_from(url, slashes + 2);
 	head->authority = span_first(url, span_find(url, '/'));
 	struct span target = span_from(url, head->authority.len);
-	target_set(head, target.len ? target : SPAN_LIT("/"));
+	set_purge_target(head, target.len ? target : SPAN_LIT("/"));
 	head->arena = arena;
 	int r = http_host_parse(head->authority, arena, &host);
 	if (r < 0)
 		return err_pass(r);
 	if (r != HTTP_HOST_OK)
-		return refuse(reterr, "the URL has no host");
+		return reject_purge(reterr, "the URL has no host");
 	head->authority = host.authority;
 	head->host = host.host;
 	return 0;
@@ -64,7 +64,7 @@ static int request_read(struct span url, struct arena *arena, struct http_head *
 
 /* ---- normalization ---- */
 
-static bool has_any(struct span text, const char *bytes)
+static bool has_any_byte(struct span text, const char *bytes)
 {
 	for (; *bytes; bytes++) {
 		if (span_find(text, (uint8_t)*bytes) < text.len)
@@ -83,21 +83,21 @@ static bool has_alternatives(struct span text, uint8_t open, uint8_t separator, 
 }
 
 /* `path` has no query, and still has its trailing `*`. */
-static bool is_pattern(struct span path)
+static bool is_url_pattern(struct span path)
 {
 	return span_ends(path, SPAN_LIT("/.*")) || span_ends(path, SPAN_LIT("/.+")) ||
-	       has_any(path, "\\") || has_alternatives(path, '{', ',', '}') ||
+	       has_any_byte(path, "\\") || has_alternatives(path, '{', ',', '}') ||
 	       has_alternatives(path, '(', '|', ')');
 }
 
-static int tag_check(struct span tag, char *reterr)
+static int check_purge_tag(struct span tag, char *reterr)
 {
-	if (tag.len == 0 || has_any(tag, ", \r\n"))
-		return refuse(reterr,
+	if (tag.len == 0 || has_any_byte(tag, ", \r\n"))
+		return reject_purge(reterr,
 			      "expected one tag: spaces and commas separate tags, so no tag "
 			      "contains them; send one purge for each tag");
-	if (has_any(tag, "*"))
-		return refuse(reterr, "tags do not support wildcards; purge each tag, or give the "
+	if (has_any_byte(tag, "*"))
+		return reject_purge(reterr, "tags do not support wildcards; purge each tag, or give the "
 				      "responses a common tag");
 	return 0;
 }
@@ -111,26 +111,26 @@ int edge_purge_normalize(struct edge_purge *purge, char *reterr)
 	purge->text = text = span_trim(text);
 	if (purge->kind == PURGE_ALL &&
 	    (span_eq(text, SPAN_LIT("0")) || span_ieq(text, SPAN_LIT("false"))))
-		return refuse(reterr, "expected ?all=1 to purge everything");
+		return reject_purge(reterr, "expected ?all=1 to purge everything");
 	if (purge->kind == PURGE_ALL)
 		return 0;
 	if (purge->kind == PURGE_TAG)
-		return err_pass(tag_check(text, reterr));
+		return err_pass(check_purge_tag(text, reterr));
 	text = span_first(text, span_find(text, '#')); /* clients do not send the fragment */
-	if (is_pattern(span_first(text, span_find(text, '?'))))
-		return refuse(reterr,
+	if (is_url_pattern(span_first(text, span_find(text, '?'))))
+		return reject_purge(reterr,
 			      "regular expressions and {a,b} lists are not supported; end the URL "
 			      "in /* to purge a directory, or send one purge for each URL");
 	while (span_ends(text, SPAN_LIT("*"))) {
 		purge->kind = PURGE_PREFIX;
 		text.len--;
 	}
-	if (has_any(span_first(text, span_find(text, '?')), "*"))
-		return refuse(reterr,
+	if (has_any_byte(span_first(text, span_find(text, '?')), "*"))
+		return reject_purge(reterr,
 			      "a * is supported only at the end of the path; name one host and "
 			      "purge the prefix before the *, or purge by tag");
-	if (has_any(text, " \t\r\n"))
-		return refuse(
+	if (has_any_byte(text, " \t\r\n"))
+		return reject_purge(
 			reterr,
 			"the URL contains whitespace; write a space as %20. In the admin API, "
 			"percent-encode the whole URL, so that % becomes %25 and + becomes %2B");
@@ -140,23 +140,23 @@ int edge_purge_normalize(struct edge_purge *purge, char *reterr)
 
 /* ---- numbered purges ---- */
 
-static bool is_known(const struct cache *cache, const struct edge_purge *purge)
+static bool is_purge_applied(const struct cache *cache, const struct edge_purge *purge)
 {
 	return purge->source.len &&
 	       purge->number <= purge_sources_number(cache_purge_sources(cache), purge->source);
 }
 
 /* EDGE_PURGE_DONE: the purge is next in sequence. */
-static int turn_of(const struct edge_plan *plan, const struct edge_purge *purge, char *reterr)
+static int check_purge_sequence(const struct edge_config *config, const struct edge_purge *purge, char *reterr)
 {
 	size_t n_known = 0;
 
-	for (size_t i = 0; i < plan->edge->n_stores; i++) {
-		const struct purge_sources *sources = cache_purge_sources(plan->caches[i]);
-		enum purge_turn turn =
-			purge_sources_turn(sources, purge->source, purge->number, purge->after);
-		n_known += turn == PURGE_TURN_KNOWN;
-		if (turn != PURGE_TURN_GAP || purge->kind == PURGE_ALL)
+	for (size_t i = 0; i < config->edge->n_stores; i++) {
+		const struct purge_sources *sources = cache_purge_sources(config->caches[i]);
+		enum purge_order order =
+			purge_sources_check(sources, purge->source, purge->number, purge->after);
+		n_known += order == PURGE_ORDER_DUPLICATE;
+		if (order != PURGE_ORDER_GAP || purge->kind == PURGE_ALL)
 			continue;
 		snprintf(reterr, EDGE_PURGE_ERROR_MAX,
 			 "number %llu of %.*s is missing: send it first, or use this number to "
@@ -165,30 +165,30 @@ static int turn_of(const struct edge_plan *plan, const struct edge_purge *purge,
 			 SPAN_FMT(purge->source));
 		return EDGE_PURGE_GAP;
 	}
-	return n_known && n_known == plan->edge->n_stores ? EDGE_PURGE_KNOWN : EDGE_PURGE_DONE;
+	return n_known && n_known == config->edge->n_stores ? EDGE_PURGE_KNOWN : EDGE_PURGE_DONE;
 }
 
 /* Call this last. After a crash the purge is then repeated, which is harmless. */
-static int hear(const struct edge_plan *plan, const struct edge_purge *purge)
+static int record_purge_number(const struct edge_config *config, const struct edge_purge *purge)
 {
 	int r = 0;
 
-	for (size_t i = 0; r == 0 && i < plan->edge->n_stores; i++)
-		r = cache_purge_hear(plan->caches[i], purge->source, purge->number);
+	for (size_t i = 0; r == 0 && i < config->edge->n_stores; i++)
+		r = cache_purge_update_source(config->caches[i], purge->source, purge->number);
 	return err_pass(r);
 }
 
 /* ---- records -----------------------------------------------------------------------------------
  */
 
-static int one_add(const struct cache_rules *rules, const struct edge_purge *purge,
+static int add_url_purge_record(const struct cache_rules *rules, const struct edge_purge *purge,
 		   const struct http_head *request, struct arena *arena)
 {
 	struct cache_key_conf conf = cache_rules_conf(rules)->key;
 	struct purge record = { purge->kind, purge->how, SPAN_NONE };
 	uint64_t number;
 
-	if (is_known(cache_rules_store(rules), purge))
+	if (is_purge_applied(cache_rules_store(rules), purge))
 		return 0;
 	if (purge->kind == PURGE_PREFIX)
 		conf.query = CACHE_QUERY_NONE;
@@ -199,93 +199,93 @@ static int one_add(const struct cache_rules *rules, const struct edge_purge *pur
 }
 
 /* Adds a record for http and one for https, unless the URL has a scheme. */
-static int schemes_add(const struct cache_rules *rules, const struct edge_purge *purge,
+static int purge_each_scheme(const struct cache_rules *rules, const struct edge_purge *purge,
 		       const struct http_head *request, struct arena *arena, unsigned *n)
 {
 	static const struct span schemes[] = { { (const uint8_t *)"https", 5 },
 					       { (const uint8_t *)"http", 4 } };
-	struct http_head asked = *request;
+	struct http_head variant = *request;
 	int r = 0;
 
 	for (size_t i = 0; r == 0 && i < ARRAY_LEN(schemes); i++) {
 		if (request->scheme.len && !span_eq(request->scheme, schemes[i]))
 			continue;
-		asked.scheme = schemes[i];
-		r = one_add(rules, purge, &asked, arena);
+		variant.scheme = schemes[i];
+		r = add_url_purge_record(rules, purge, &variant, arena);
 		*n += r == 0;
 	}
 	return err_pass(r);
 }
 
 /* A prefix may cover several routes. */
-static bool prefix_may_hold(const struct route *route, struct span path)
+static bool prefix_may_match(const struct route *route, struct span path)
 {
 	return span_starts(route->path, path) ||
 	       (route->kind != ROUTE_EXACT && span_starts(path, route->path));
 }
 
 /* The first route that matches this path unconditionally, or NULL. No later route is reached. */
-static const struct route *last_for(const struct route_table *table, struct match_request *request)
+static const struct route *last_reachable_route(const struct route_table *table, struct match_request *request)
 {
 	const struct route *last = NULL;
 
 	for (size_t i = 0; i < table->n_routes; i++) {
 		const struct route *route = &table->routes[i];
 		if (!route->match && (!last || route_is_before(route, last)) &&
-		    route_fits_path(route, request))
+		    route_matches_path(route, request))
 			last = route;
 	}
 	return last;
 }
 
 /* The original request is unknown, so a route's other conditions are assumed to have matched. */
-static bool url_may_hold(const struct route *route, const struct route *last,
+static bool url_may_match(const struct route *route, const struct route *last,
 			 struct match_request *request)
 {
 	if (route == last)
 		return true;
 	return route->match && (!last || route_is_before(route, last)) &&
-	       route_fits_path(route, request);
+	       route_matches_path(route, request);
 }
 
-static int routes_purge(const struct service *service, const struct edge_purge *purge,
+static int purge_matching_routes(const struct service *service, const struct edge_purge *purge,
 			struct match_request *request, unsigned *n)
 {
 	const struct route_table *table = &service->routes;
-	const struct route *last = last_for(table, request);
+	const struct route *last = last_reachable_route(table, request);
 	int r = 0;
 
 	for (size_t i = 0; r == 0 && i < table->n_routes; i++) {
 		const struct route *route = &table->routes[i];
 		if (route->cache &&
-		    (purge->kind == PURGE_URL ? url_may_hold(route, last, request)
-					      : prefix_may_hold(route, request->path)))
-			r = schemes_add(route->cache, purge, request->head, request->arena, n);
+		    (purge->kind == PURGE_URL ? url_may_match(route, last, request)
+					      : prefix_may_match(route, request->path)))
+			r = purge_each_scheme(route->cache, purge, request->head, request->arena, n);
 	}
 	return err_pass(r);
 }
 
-static int service_read(const struct edge_plan *plan, const struct edge_purge *purge,
+static int find_purge_service(const struct edge_config *config, const struct edge_purge *purge,
 			struct arena *arena, struct http_head *ret_head,
 			const struct service **ret_service, char *reterr)
 {
-	int r = request_read(purge->text, arena, ret_head, reterr);
+	int r = parse_purge_url(purge->text, arena, ret_head, reterr);
 
 	if (r < 0)
 		return err_pass(r);
-	*ret_service = service_find(plan->services, ret_head->host);
-	return *ret_service ? 0 : refuse(reterr, "no service is configured for this host");
+	*ret_service = service_find(config->services, ret_head->host);
+	return *ret_service ? 0 : reject_purge(reterr, "no service is configured for this host");
 }
 
 /* Guards remove signatures and tokens from the query before the cache sees it. */
-static int credentials_drop(const struct edge_conf *edge, struct http_head *head)
+static int strip_url_credentials(const struct edge_conf *edge, struct http_head *head)
 {
 	int r = 0;
 
 	for (size_t i = 0; r == 0 && i < edge->n_guards; i++) {
 		const struct guard_conf *guard = &edge->guards[i];
 		if (guard->signed_url.set)
-			r = signature_drop(head);
+			r = url_signature_strip(head);
 		if (r == 0 && guard->jwt.query)
 			r = http_query_drop(head, span_str(guard->jwt.query));
 	}
@@ -293,7 +293,7 @@ static int credentials_drop(const struct edge_conf *edge, struct http_head *head
 }
 
 /* Percent-encodes non-ASCII bytes with the given hexadecimal digits. */
-static int target_encode(struct http_head *head, const char *hex)
+static int encode_purge_target(struct http_head *head, const char *hex)
 {
 	uint8_t *out = arena_take_bytes(head->arena, 3 * head->target.len);
 	size_t len = 0;
@@ -308,24 +308,24 @@ static int target_encode(struct http_head *head, const char *hex)
 			out[len++] = (uint8_t)hex[byte & 15];
 		}
 	}
-	target_set(head, span_of(out, len));
+	set_purge_target(head, span_of(out, len));
 	return 0;
 }
 
 /* Purges the URL as it was typed, and in each other spelling under which it may be stored. Browsers
  * percent-encode in upper case, curl in lower case. */
-static int spellings_purge(const struct edge_plan *plan, const struct service *service,
+static int purge_each_spelling(const struct edge_config *config, const struct service *service,
 			   const struct edge_purge *purge, struct match_request *request,
 			   unsigned *n)
 {
 	static const char *const digits[] = { "0123456789ABCDEF", "0123456789abcdef" };
 	struct http_head heads[2 * (1 + ARRAY_LEN(digits))] = { *request->head, *request->head };
 	size_t n_heads = 2;
-	int r = purge->kind == PURGE_URL ? credentials_drop(plan->edge, &heads[1]) : 0;
+	int r = purge->kind == PURGE_URL ? strip_url_credentials(config->edge, &heads[1]) : 0;
 
 	for (; r == 0 && n_heads < ARRAY_LEN(heads); n_heads++) {
 		heads[n_heads] = heads[n_heads % 2];
-		r = target_encode(&heads[n_heads], digits[n_heads / 2 - 1]);
+		r = encode_purge_target(&heads[n_heads], digits[n_heads / 2 - 1]);
 	}
 	for (size_t i = 0; r == 0 && i < n_heads; i++) {
 		struct match_request spelled = *request;
@@ -335,58 +335,58 @@ static int spellings_purge(const struct edge_plan *plan, const struct service *s
 		spelled.head = &heads[i];
 		spelled.path = heads[i].path;
 		if (is_new)
-			r = routes_purge(service, purge, &spelled, n);
+			r = purge_matching_routes(service, purge, &spelled, n);
 	}
 	return err_pass(r);
 }
 
-static int url_purge(const struct edge_plan *plan, const struct edge_purge *purge,
+static int purge_url_or_prefix(const struct edge_config *config, const struct edge_purge *purge,
 		     struct arena *arena, unsigned *n, char *reterr)
 {
 	struct http_head head;
 	const struct service *service;
 	struct match_request request = { .head = &head, .arena = arena };
-	int r = service_read(plan, purge, arena, &head, &service, reterr);
+	int r = find_purge_service(config, purge, arena, &head, &service, reterr);
 
 	if (r < 0)
 		return err_pass(r);
 	r = regex_scratch_new(REGEX_MAX_STEPS, &request.scratch);
 	if (r < 0)
 		return err_pass(r);
-	r = spellings_purge(plan, service, purge, &request, n);
+	r = purge_each_spelling(config, service, purge, &request, n);
 	regex_scratch_free(request.scratch);
 	return err_pass(r);
 }
 
-static int stores_purge(const struct edge_plan *plan, const struct edge_purge *purge, unsigned *n)
+static int purge_each_store(const struct edge_config *config, const struct edge_purge *purge, unsigned *n)
 {
 	const struct purge record = { purge->kind, purge->how, purge->text };
 	int r = 0;
 
-	for (size_t i = 0; r == 0 && i < plan->edge->n_stores; i++) {
+	for (size_t i = 0; r == 0 && i < config->edge->n_stores; i++) {
 		uint64_t number;
-		if (is_known(plan->caches[i], purge))
+		if (is_purge_applied(config->caches[i], purge))
 			continue;
-		r = cache_purge(plan->caches[i], &record, &number);
+		r = cache_purge(config->caches[i], &record, &number);
 		*n += r == 0;
 	}
 	return err_pass(r);
 }
 
-static int records_add(const struct edge_plan *plan, const struct edge_purge *purge,
+static int add_purge_records(const struct edge_config *config, const struct edge_purge *purge,
 		       unsigned *ret_n, char *reterr)
 {
 	struct arena arena;
 
 	if (purge->kind == PURGE_TAG || purge->kind == PURGE_ALL)
-		return err_pass(stores_purge(plan, purge, ret_n));
+		return err_pass(purge_each_store(config, purge, ret_n));
 	arena_init(&arena, ARENA_MAX_BYTES);
-	int r = url_purge(plan, purge, &arena, ret_n, reterr);
+	int r = purge_url_or_prefix(config, purge, &arena, ret_n, reterr);
 	arena_fini(&arena);
 	return err_pass(r);
 }
 
-int edge_purge(const struct edge_plan *plan, const struct edge_purge *purge, unsigned *ret_n,
+int edge_purge(const struct edge_config *config, const struct edge_purge *purge, unsigned *ret_n,
 	       char *reterr)
 {
 	bool numbered = purge->source.len > 0;
@@ -394,16 +394,16 @@ int edge_purge(const struct edge_plan *plan, const struct edge_purge *purge, uns
 	*ret_n = 0;
 	reterr[0] = '\0';
 	if (numbered && (purge->source.len > PURGE_SOURCE_BYTES || !purge->number))
-		return refuse(reterr,
+		return reject_purge(reterr,
 			      "expected a source of at most 64 bytes, and a number of 1 or more");
-	int r = numbered ? turn_of(plan, purge, reterr) : 0;
+	int r = numbered ? check_purge_sequence(config, purge, reterr) : 0;
 	if (r != EDGE_PURGE_DONE)
 		return r;
-	r = records_add(plan, purge, ret_n, reterr);
-	return r == 0 && numbered ? err_pass(hear(plan, purge)) : err_pass(r);
+	r = add_purge_records(config, purge, ret_n, reterr);
+	return r == 0 && numbered ? err_pass(record_purge_number(config, purge)) : err_pass(r);
 }
 
-int edge_purge_check(const struct edge_plan *plan, const struct edge_purge *purge, char *reterr)
+int edge_purge_check(const struct edge_config *config, const struct edge_purge *purge, char *reterr)
 {
 	struct http_head head;
 	const struct service *service;
@@ -411,16 +411,16 @@ int edge_purge_check(const struct edge_plan *plan, const struct edge_purge *purg
 	int r = 0;
 
 	if (purge->text.len > PURGE_MAX_BYTES)
-		return refuse(reterr, "the URL, prefix or tag is too long");
+		return reject_purge(reterr, "the URL, prefix or tag is too long");
 	arena_init(&arena, ARENA_MAX_BYTES);
 	if (purge->kind == PURGE_URL || purge->kind == PURGE_PREFIX)
-		r = service_read(plan, purge, &arena, &head, &service, reterr);
+		r = find_purge_service(config, purge, &arena, &head, &service, reterr);
 	arena_fini(&arena);
 	return err_pass(r);
 }
 
-int edge_purge_pass(const struct edge_plan *plan, const struct edge_purge *purge)
+int edge_purge_skip(const struct edge_config *config, const struct edge_purge *purge)
 {
 	MUST(purge->source.len);
-	return err_pass(hear(plan, purge));
+	return err_pass(record_purge_number(config, purge));
 }

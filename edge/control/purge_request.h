@@ -15,7 +15,7 @@ enum { EDGE_PURGE_ERROR_MAX = 256 };
 
 struct edge_purge {
 	enum purge_kind kind;
-	enum purge_how how;
+	enum purge_mode how;
 	struct span text; /* a tag, or "https://www.example.com/a?b", or "//…" for both schemes */
 	struct span source; /* the sender that numbers it; empty: none */
 	uint64_t number;    /* from 1 */
@@ -37,9 +37,9 @@ int edge_purge_normalize(struct edge_purge *purge, char *reterr);
 /* The purge is in effect on return. *ret_n counts the records made; 0: no matching route caches.
  * Errors: -EINVAL with `reterr` (EDGE_PURGE_ERROR_MAX), -ENOMEM, -EMSGSIZE, -ENOBUFS (too many
  * sources). */
-int edge_purge(const struct edge_plan *plan, const struct edge_purge *purge, unsigned *ret_n,
+int edge_purge(const struct edge_config *config, const struct edge_purge *purge, unsigned *ret_n,
 	       char *reterr);
 /* Checks the syntax, and that a service has the host. Errors: -EINVAL with `reterr`, -ENOMEM. */
-int edge_purge_check(const struct edge_plan *plan, const struct edge_purge *purge, char *reterr);
+int edge_purge_check(const struct edge_config *config, const struct edge_purge *purge, char *reterr);
 /* Records a numbered purge that does not apply here as done. Errors: as edge_purge(). */
-int edge_purge_pass(const struct edge_plan *plan, const struct edge_purge *purge);
+int edge_purge_skip(const struct edge_config *config, const struct edge_purge *purge);

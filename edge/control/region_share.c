@@ -9,7 +9,7 @@
 
 #include "core/base/obj.h"
 
-static bool takes_part(const struct view_member *member, const char *region)
+static bool is_live_edge_in_region(const struct view_member *member, const char *region)
 {
 	return (member->roles & ROLE_EDGE) != 0 && member_is_live(member->state) &&
 	       strcmp(member->region, region) == 0;
@@ -21,15 +21,15 @@ uint32_t region_share(const struct view *view)
 	uint64_t n = 1, load = self ? self->load_rps : 0;
 
 	if (!self)
-		return REGION_SHARE_WHOLE;
+		return REGION_SHARE_ALL;
 	for (size_t i = 0; i < view->n_members; i++) {
 		const struct view_member *member = &view->members[i];
-		if (member == self || !takes_part(member, self->region))
+		if (member == self || !is_live_edge_in_region(member, self->region))
 			continue;
 		n++;
 		load += member->load_rps;
 	}
-	uint64_t evenly = REGION_SHARE_WHOLE / n;
-	uint64_t by_load = load ? REGION_SHARE_WHOLE * (uint64_t)self->load_rps / load : evenly;
+	uint64_t evenly = REGION_SHARE_ALL / n;
+	uint64_t by_load = load ? REGION_SHARE_ALL * (uint64_t)self->load_rps / load : evenly;
 	return (uint32_t)MAX((evenly + by_load) / 2, 1);
 }

@@ -6,7 +6,7 @@
 
 #include "cluster/model/view.h"
 
-enum { REGION_SHARE_WHOLE = 1000 };
+enum { REGION_SHARE_ALL = 1000 };
 
 /* In permille, at least 1. `view` is NULL without a cluster. The shares of a region's edges add up
  * to the whole if their views agree. */

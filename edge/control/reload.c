@@ -16,10 +16,10 @@ enum { UNSENT_BYTES = 64 * 1024 };
 /* ---- sockets -----------------------------------------------------------------------------------
  */
 
-int control_sockets(struct control *control, const struct edge_plan *plan,
+int edge_bind_sockets(struct edge_control *control, const struct edge_config *config,
 		    struct worker_socket **ret_sockets)
 {
-	size_t n_listeners = plan->edge->n_listeners;
+	size_t n_listeners = config->edge->n_listeners;
 	CLEANUP(free_drop)
 	struct worker_socket *sockets =
 		calloc(control->daemon.n_workers * n_listeners + 1, sizeof(*sockets));
@@ -27,10 +27,10 @@ int control_sockets(struct control *control, const struct edge_plan *plan,
 	if (!sockets)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; i < control->daemon.n_workers * n_listeners; i++) {
-		const struct sock_wish wish = {
+		const struct sock_request wish = {
 			.purpose = "http",
 			.type = SOCK_TYPE_STREAM,
-			.addr = plan->edge->listeners[i % n_listeners].address,
+			.addr = config->edge->listeners[i % n_listeners].address,
 			.slot = (unsigned)(i / n_listeners),
 			.unsent_bytes = UNSENT_BYTES,
 		};
@@ -38,11 +38,11 @@ int control_sockets(struct control *control, const struct edge_plan *plan,
 		int r = sock_get(control->daemon.socks, &wish, &sockets[i].fd, &got);
 		if (r < 0) {
 			sock_error_log(&wish, r);
-			conf_fault(plan->conf, &plan->edge->listeners[i % n_listeners].address,
+			conf_error(config->conf, &config->edge->listeners[i % n_listeners].address,
 				   "cannot listen on this address: %s", err_text(r));
 			return err_pass(r);
 		}
-		sockets[i].is_lent = sock_is_lent(control->daemon.socks, sockets[i].fd);
+		sockets[i].is_activated = sock_is_activated(control->daemon.socks, sockets[i].fd);
 	}
 	*ret_sockets = TAKE(sockets);
 	return 0;
@@ -53,7 +53,7 @@ int control_sockets(struct control *control, const struct edge_plan *plan,
 
 static void on_origins_change(void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 	struct origin_view *view;
 	int r = origin_watch_view(control->watch, &view);
 
@@ -63,51 +63,51 @@ static void on_origins_change(void *arg)
 	}
 	origin_view_unref(control->origins);
 	control->origins = view;
-	control_origins_taken(control);
+	edge_origins_changed(control);
 	if (control->daemon.phase == DAEMON_STARTING) {
 		if (origin_watch_answered(control->watch))
 			daemon_serve(&control->daemon);
 		return;
 	}
 	for (size_t i = 0; i < control->daemon.n_workers; i++) {
-		r = worker_set_origins(control->daemon.workers[i], view);
+		r = edge_worker_set_origins(control->daemon.workers[i], view);
 		if (r < 0)
 			LOG_ERROR("origins.send", kv_err(r));
 	}
 }
 
-static mono_t passed_at(uint64_t id, void *arg)
+static mono_t origin_passed_at(uint64_t id, void *arg)
 {
-	const struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-	struct origin_probe_report report;
+	const struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+	struct check_report report;
 
 	return origin_watch_report(control->watch, id, &report) ? report.passed_at : MONO_ZERO;
 }
 
-int control_ejector_new(struct control *control)
+int edge_start_ejector(struct edge_control *control)
 {
 	const struct ejector_setup setup = {
 		.loop = control->loop,
 		.on_change = on_origins_change,
-		.passed_at = passed_at,
+		.passed_at = origin_passed_at,
 		.arg = control,
 	};
 
 	return err_pass(ejector_new(&setup, &control->ejector));
 }
 
-void control_origins_taken(struct control *control)
+void edge_origins_changed(struct edge_control *control)
 {
-	int r = ejector_set(control->ejector, control->plan->edge->pools, control->origins);
+	int r = ejector_set(control->ejector, control->config->edge->pools, control->origins);
 
 	if (r < 0)
 		LOG_ERROR("origins.judge", kv_err(r));
-	control_origins_remember(control);
-	control_report_services(control);
+	edge_save_addresses(control);
+	edge_report_services(control);
 }
 
 /* Returns "127.0.0.1:53,[::1]:53", or NULL for the system's resolvers. */
-static const char *servers_text(const struct resolver_section *resolver, struct buf *text)
+static const char *resolver_servers_text(const struct resolver_section *resolver, struct buf *text)
 {
 	char addr[ADDR_TEXT_MAX];
 
@@ -118,9 +118,9 @@ static const char *servers_text(const struct resolver_section *resolver, struct 
 	return buf_text(text);
 }
 
-int control_watch(struct control *control, const struct edge_plan *plan)
+int edge_watch_origins(struct edge_control *control, const struct edge_config *config)
 {
-	const struct resolver_section *resolver = &plan->edge->resolver;
+	const struct resolver_section *resolver = &config->edge->resolver;
 	struct origin_watch *watch;
 	struct origin_view *view = NULL;
 	struct buf text;
@@ -128,21 +128,21 @@ int control_watch(struct control *control, const struct edge_plan *plan)
 	buf_init(&text, SERVERS_BYTES);
 	const struct origin_watch_setup setup = {
 		.loop = control->loop,
-		.pools = plan->edge->pools,
-		.n_pools = plan->edge->n_pools,
-		.pool_tls = plan->pool_tls,
-		.resolver = { .servers = servers_text(resolver, &text),
+		.pools = config->edge->pools,
+		.n_pools = config->edge->n_pools,
+		.pool_tls = config->pool_tls,
+		.resolver = { .servers = resolver_servers_text(resolver, &text),
 			      .timeout_ms = resolver->timeout_ms,
 			      .tries = (int)resolver->tries },
 		.max_ttl_ms = resolver->max_ttl_ms,
 		.stats = control->stats,
 		.edits = control->edits,
-		.zone = plan->edge->node.zone,
-		.state_folder = plan->edge->state_folder,
+		.zone = config->edge->node.zone,
+		.state_dir = config->edge->state_folder,
 		.readers = control->readers,
 		.secret = span_of(control->secret, sizeof(control->secret)),
 		.before = control->origins,
-		.elder = control->watch,
+		.previous = control->watch,
 		.is_upgrade = control->daemon.predecessor && !control->watch,
 		.on_change = on_origins_change,
 		.arg = control,
@@ -157,9 +157,9 @@ int control_watch(struct control *control, const struct edge_plan *plan)
 		return err_pass(r);
 	}
 	origin_watch_free(control->watch);
-	origin_view_unref(control->watched_before);
+	origin_view_unref(control->previous_origins);
 	control->watch = watch;
-	control->watched_before = control->origins; /* the reference moves */
+	control->previous_origins = control->origins; /* the reference moves */
 	control->origins = view;
 	return 0;
 }
@@ -168,120 +168,120 @@ int control_watch(struct control *control, const struct edge_plan *plan)
  */
 
 /* The rescue address is published only when the edge joins, so a change needs a restart. */
-static const char *rescue_key(const void *first, const void *next)
+static const char *changed_rescue_key(const void *first, const void *next)
 {
-	const struct addr told = edge_conf_rescue_addr(first),
-			  to_tell = edge_conf_rescue_addr(next);
+	const struct addr published = edge_conf_rescue_addr(first),
+			  wanted = edge_conf_rescue_addr(next);
 
-	return addr_eq(&told, &to_tell) ? NULL : "listeners[].rescue";
+	return addr_eq(&published, &wanted) ? NULL : "listeners[].rescue";
 }
 
-static int plan_swap(struct control *control, struct edge_plan *plan)
+static int edge_apply_config(struct edge_control *control, struct edge_config *config)
 {
 	CLEANUP(free_drop) struct worker_socket *sockets = NULL;
-	int r = control_rescue_equip(control, plan);
+	int r = edge_rescue_prepare(control, config);
 
-	sock_review_begin(control->daemon.socks, "http");
+	sock_reload_begin(control->daemon.socks, "http");
 	if (r == 0)
-		r = control_sockets(control, plan, &sockets);
+		r = edge_bind_sockets(control, config, &sockets);
 	if (r == 0)
-		r = control_logs_open(control, plan);
+		r = edge_logs_open(control, config);
 	if (r == 0)
-		r = control_traces_equip(control, plan);
+		r = edge_tracing_prepare(control, config);
 	if (r == 0)
-		r = control_watch(control, plan);
-	sock_review_end(control->daemon.socks, r == 0);
+		r = edge_watch_origins(control, config);
+	sock_reload_end(control->daemon.socks, r == 0);
 	if (r < 0)
 		return err_pass(r);
-	edge_plan_unref(control->plan);
-	control->plan = edge_plan_ref(plan);
-	control_certs_taken(control);
-	control_cache_taken(control);
-	control_traces_taken(control);
-	control_guards_share(control);
+	edge_config_unref(control->config);
+	control->config = edge_config_ref(config);
+	cert_reload_apply(control);
+	edge_cache_apply(control);
+	edge_tracing_apply(control);
+	edge_guards_set_share(control);
 	for (size_t i = 0; i < control->daemon.n_workers; i++) {
-		r = worker_set_plan(control->daemon.workers[i], plan, control->origins, sockets);
+		r = edge_worker_set_config(control->daemon.workers[i], config, control->origins, sockets);
 		if (r < 0) /* this worker keeps its configuration until the next reload */
 			LOG_ERROR("worker.plan", kv_uint("worker", i), kv_err(r));
 	}
-	control_origins_taken(control);
+	edge_origins_changed(control);
 	return 0;
 }
 
-struct plan_job {
-	struct errand errand;
-	struct control *control;
+struct edge_reload_job {
+	struct job job;
+	struct edge_control *control;
 	struct conf *conf;        /* owned until it is compiled */
-	struct edge_plan *before; /* a reference */
-	bool is_trial;
+	struct edge_config *before; /* a reference */
+	bool is_dry_run;
 	int r;
-	struct edge_plan *plan; /* a reference; NULL after a dry run or a failure */
+	struct edge_config *config; /* a reference; NULL after a dry run or a failure */
 	struct buf errors;
 };
 
 /* On the loader's thread, which also frees the result of a dry run. */
-static void plan_job_run(struct errand *errand)
+static void edge_reload_run(struct job *base)
 {
-	struct plan_job *job = CONTAINER_OF(errand, struct plan_job, errand);
-	struct control_loader *loader = &job->control->loader;
+	struct edge_reload_job *job = CONTAINER_OF(base, struct edge_reload_job, job);
+	struct edge_loader *loader = &job->control->loader;
 	const struct edge_certs_reload certs = { loader->certs, &loader->is_stopping };
 
-	job->r = edge_plan_make(TAKE(job->conf), job->before, certs, &job->errors, &job->plan);
-	if (job->is_trial)
-		edge_plan_unref(TAKE(job->plan));
-	if (job->plan)
-		control_loader_keep(loader, job->plan->certs);
+	job->r = edge_config_compile(TAKE(job->conf), job->before, certs, &job->errors, &job->config);
+	if (job->is_dry_run)
+		edge_config_unref(TAKE(job->config));
+	if (job->config)
+		loader_keep_certs(loader, job->config->certs);
 }
 
-static void plan_job_finish(struct control *control, struct plan_job *job)
+static void edge_reload_finish(struct edge_control *control, struct edge_reload_job *job)
 {
-	struct edge_plan *plan = job->plan;
+	struct edge_config *config = job->config;
 	int r = job->r;
 
-	if (plan)
-		r = sock_offer_has_heir(control->daemon.offer) ? -EBUSY : plan_swap(control, plan);
-	if (plan && conf_n_errors(plan->conf))
-		conf_print_errors(plan->conf, &job->errors);
+	if (config)
+		r = sock_offer_has_successor(control->daemon.offer) ? -EBUSY : edge_apply_config(control, config);
+	if (config && conf_n_errors(config->conf))
+		conf_print_errors(config->conf, &job->errors);
 	reload_end(control->daemon.reload, r, buf_span(&job->errors));
 }
 
-static void on_plan_job_done(struct mail *mail, bool dropped)
+static void on_edge_reload_done(struct mail *mail, bool dropped)
 {
-	struct plan_job *job = CONTAINER_OF(mail, struct plan_job, errand.mail);
+	struct edge_reload_job *job = CONTAINER_OF(mail, struct edge_reload_job, job.mail);
 
 	job->control->loader.n_jobs--;
 	if (!dropped && job->control->daemon.phase == DAEMON_SERVING)
-		plan_job_finish(job->control, job);
+		edge_reload_finish(job->control, job);
 	conf_free(job->conf);
-	edge_plan_unref(job->plan);
-	edge_plan_unref(job->before);
+	edge_config_unref(job->config);
+	edge_config_unref(job->before);
 	buf_fini(&job->errors);
 	free(job);
 }
 
-static void begin(struct conf *conf, bool is_trial, void *arg)
+static void edge_reload_begin(struct conf *conf, bool is_dry_run, void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-	struct plan_job *job = malloc(sizeof(*job));
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+	struct edge_reload_job *job = malloc(sizeof(*job));
 
 	if (!job) {
 		conf_free(conf);
 		reload_end(control->daemon.reload, -ENOMEM, SPAN_NONE);
 		return;
 	}
-	*job = (struct plan_job){
-		.errand = { .run = plan_job_run, .mail = { .fn = on_plan_job_done } },
+	*job = (struct edge_reload_job){
+		.job = { .run = edge_reload_run, .mail = { .fn = on_edge_reload_done } },
 		.control = control,
 		.conf = conf,
-		.before = edge_plan_ref(control->plan),
-		.is_trial = is_trial,
+		.before = edge_config_ref(control->config),
+		.is_dry_run = is_dry_run,
 	};
 	buf_init(&job->errors, MAX_ERRORS_BYTES);
 	control->loader.n_jobs++;
-	int r = errands_send(control->loader.thread, &job->errand);
+	int r = thread_pool_submit(control->loader.thread, &job->job);
 	if (r < 0) {
 		job->r = r;
-		on_plan_job_done(&job->errand.mail, false);
+		on_edge_reload_done(&job->job.mail, false);
 	}
 }
 
@@ -292,7 +292,7 @@ static const char *const fixed_keys[] = {
 
 const struct reload_program edge_reload_program = {
 	.section = &edge_section,
-	.fixed_keys = fixed_keys,
-	.fixed_key = rescue_key,
-	.begin = begin,
+	.restart_keys = fixed_keys,
+	.restart_key = changed_rescue_key,
+	.begin = edge_reload_begin,
 };

@@ -9,96 +9,96 @@
 #include "edge/control/control_priv.h"
 #include "edge/rescue/budget.h"
 
-void control_rescue_init(struct control *control)
+void edge_rescue_init(struct edge_control *control)
 {
-	buf_init(&control->rescue.heard, NOTE_MAX_BYTES);
+	buf_init(&control->rescue.scratch, GOSSIP_RECORD_MAX_BYTES);
 }
 
-void control_rescue_fini(struct control *control)
+void edge_rescue_fini(struct edge_control *control)
 {
-	buf_fini(&control->rescue.heard);
-	chart_unref(control->rescue.chart);
+	buf_fini(&control->rescue.scratch);
+	target_snapshot_unref(control->rescue.targets);
 }
 
 /* ---- the budget ---- */
 
-static void edge_weigh(const struct control *control, const struct edge_plan *plan)
+static void update_rescue_budget(const struct edge_control *control, const struct edge_config *config)
 {
 	const struct view *view = control->daemon.view;
 	const struct view_member *self = view ? view_member_by_id(view, &view->self) : NULL;
 	const struct budget_load load = {
 		.load_rps = (uint32_t)control->requests_per_s,
-		.capacity_rps = plan->edge->node.capacity.requests_per_second,
-		.is_full = self && self->busy_permille >= BUDGET_WHOLE,
-		.metric_permille = (uint32_t)(control->busy.shares[BUSY_METRIC] * BUDGET_WHOLE),
+		.capacity_rps = config->edge->node.capacity.requests_per_second,
+		.is_full = self && self->busy_permille >= BUDGET_SCALE,
+		.metric_permille = (uint32_t)(control->utilization.shares[CAPACITY_METRIC] * BUDGET_SCALE),
 	};
 
-	_Static_assert((int)REGION_SHARE_WHOLE == (int)BUDGET_WHOLE, "thousandths");
-	budget_set_edge(plan->rescue.budget, load, region_share(view));
+	_Static_assert((int)REGION_SHARE_ALL == (int)BUDGET_SCALE, "thousandths");
+	budget_set_edge(config->rescue.budget, load, region_share(view));
 }
 
-void control_rescue_weigh(struct control *control, const struct service_load *loads, size_t n)
+void edge_rescue_set_load(struct edge_control *control, const struct service_load *loads, size_t n)
 {
-	const struct edge_plan *plan = control->plan;
+	const struct edge_config *config = control->config;
 
-	if (!plan->rescue.budget)
+	if (!config->rescue.budget)
 		return;
-	edge_weigh(control, plan);
+	update_rescue_budget(control, config);
 	for (size_t i = 0; i < n; i++) {
 		const struct budget_load load = {
 			.load_rps = loads[i].requests_per_second,
-			.capacity_rps = plan->edge->services[i].capacity.requests_per_second,
+			.capacity_rps = config->edge->services[i].capacity.requests_per_second,
 		};
 
-		budget_set_service(plan->rescue.budget, i, load);
+		budget_set_service(config->rescue.budget, i, load);
 	}
 }
 
-int control_rescue_equip(struct control *control, struct edge_plan *plan)
+int edge_rescue_prepare(struct edge_control *control, struct edge_config *config)
 {
-	if (edge_conf_rescue_addr(plan->edge).len == 0)
+	if (edge_conf_rescue_addr(config->edge).len == 0)
 		return 0;
 	if (!control->daemon.cluster) {
 		LOG_ERROR("rescue.no-cluster",
 			  kv_str("do", "restart the edge, which started without `cluster`"));
 		return err_new(-EINVAL);
 	}
-	int r = edge_tls_new(control->daemon.cluster, true, &plan->rescue.server);
+	int r = edge_tls_new(control->daemon.cluster, true, &config->rescue.server);
 	if (r == 0)
-		r = edge_tls_new(control->daemon.cluster, false, &plan->rescue.client);
+		r = edge_tls_new(control->daemon.cluster, false, &config->rescue.client);
 	if (r == 0)
-		r = budget_new(plan->edge->n_services, &plan->rescue.budget);
+		r = budget_new(config->edge->n_services, &config->rescue.budget);
 	if (r == 0)
-		edge_weigh(control, plan);
+		update_rescue_budget(control, config);
 	return err_pass(r);
 }
 
 /* ---- the targets ---- */
 
 /* If a worker cannot be sent the snapshot, it is rebuilt with the next view. */
-static int chart_renew(struct control *control, struct span ways)
+static int update_rescue_targets(struct edge_control *control, struct span routes)
 {
-	struct control_rescue *rescue = &control->rescue;
-	const struct chart_source source = {
-		.ways = !ways.len && rescue->chart ? rescue->chart->source.ways : ways,
+	struct edge_rescue *rescue = &control->rescue;
+	const struct target_source source = {
+		.routes = !routes.len && rescue->targets ? rescue->targets->source.routes : routes,
 		.evicted = control->daemon.view->evicted,
 		.is_drained = (control->drain_causes & ~(unsigned)DRAIN_TO_STOP) != 0,
 	};
 
-	if (rescue->chart && chart_is_of(rescue->chart, &source))
+	if (rescue->targets && target_snapshot_matches(rescue->targets, &source))
 		return 0;
-	struct chart *chart =
-		chart_new(&source, &control->daemon.view->self, control->first->edge->node.region);
-	int r = chart ? 0 : err_new(-ENOMEM);
+	struct target_snapshot *snapshot =
+		target_snapshot_new(&source, &control->daemon.view->self, control->initial->edge->node.region);
+	int r = snapshot ? 0 : err_new(-ENOMEM);
 	for (size_t i = 0; r == 0 && i < control->daemon.n_workers; i++)
-		r = worker_set_chart(control->daemon.workers[i], chart);
-	chart_unref(r < 0 ? chart : rescue->chart);
+		r = edge_worker_set_targets(control->daemon.workers[i], snapshot);
+	target_snapshot_unref(r < 0 ? snapshot : rescue->targets);
 	if (r == 0)
-		rescue->chart = chart;
+		rescue->targets = snapshot;
 	return err_pass(r);
 }
 
-static bool any_ward_rescues(const struct view *view, const char *region)
+static bool region_has_rescue(const struct view *view, const char *region)
 {
 	for (size_t i = 0; i < view->n_members; i++) {
 		if (view->members[i].rescue_addr.len &&
@@ -108,58 +108,58 @@ static bool any_ward_rescues(const struct view *view, const char *region)
 	return false;
 }
 
-static int wards_tell(struct control *control, struct span ways)
+static int publish_rescue_routes(struct edge_control *control, struct span routes)
 {
 	const struct view_member *self =
 		view_member_by_id(control->daemon.view, &control->daemon.view->self);
-	bool speaks = self && self->post == POST_SPEAKS &&
-		      any_ward_rescues(control->daemon.view, self->region);
-	bool spoke = control->rescue.speaks;
+	bool is_reporter = self && self->gossip_role == GOSSIP_REPORTER &&
+		      region_has_rescue(control->daemon.view, self->region);
+	bool was_reporter = control->rescue.is_reporter;
 
-	control->rescue.speaks = speaks;
-	if (!speaks && !spoke)
+	control->rescue.is_reporter = is_reporter;
+	if (!is_reporter && !was_reporter)
 		return 0;
 	return err_pass(
-		cluster_report_note(control->daemon.cluster, NOTE_WAYS, speaks ? ways : SPAN_NONE));
+		cluster_report_record(control->daemon.cluster, RECORD_RESCUE_ROUTES, is_reporter ? routes : SPAN_NONE));
 }
 
-void control_rescue_renew(struct control *control)
+void edge_rescue_update(struct edge_control *control)
 {
-	struct buf ways;
+	struct buf routes;
 
 	if (!control->daemon.cluster || !control->daemon.view)
 		return;
-	buf_init(&ways, NOTE_MAX_BYTES);
-	int found = ways_find(control->daemon.view, &control->rescue.heard, &ways);
-	int r = chart_renew(control, found < 0 ? SPAN_NONE : buf_span(&ways));
+	buf_init(&routes, GOSSIP_RECORD_MAX_BYTES);
+	int found = rescue_routes_find(control->daemon.view, &control->rescue.scratch, &routes);
+	int r = update_rescue_targets(control, found < 0 ? SPAN_NONE : buf_span(&routes));
 	if (r == 0)
-		r = found < 0 ? found : wards_tell(control, buf_span(&ways));
-	buf_fini(&ways);
+		r = found < 0 ? found : publish_rescue_routes(control, buf_span(&routes));
+	buf_fini(&routes);
 	if (r < 0)
 		LOG_WARN("rescue.ways", kv_err(r));
 }
 
 /* ---- /status ---- */
 
-static json_t *targets_json(const struct chart *chart, const struct rescue_row *row)
+static json_t *rescue_targets_json(const struct target_snapshot *snapshot, const struct rescue_row *row)
 {
 	json_t *targets = json_array();
 
 	for (size_t i = 0; row && i < row->n_targets; i++) {
-		const struct rescue_target *target = &row->targets[i];
-		const struct ways_region *region = chart_region(chart, target->region);
+		const struct rescue_row_target *target = &row->targets[i];
+		const struct rescue_region *region = target_snapshot_region(snapshot, target->region);
 
 		json_array_append_new(
 			targets, json_pack("{s:s, s:o, s:i}", "region", target->region, "room_rps",
-					   target->room_rps == RESCUE_ANY_RPS
+					   target->spare_rps == RESCUE_ANY_RPS
 						   ? json_null()
-						   : json_integer(target->room_rps),
+						   : json_integer(target->spare_rps),
 					   "edges", region ? (int)region->n_edges : 0));
 	}
 	return targets;
 }
 
-json_t *control_rescue_json(const struct control *control)
+json_t *edge_rescue_json(const struct edge_control *control)
 {
 	static const char *const counts[][3] = {
 		{ "no_origin", "meridian_edge_rescued_total", "cause=\"no-origin\"" },
@@ -170,27 +170,27 @@ json_t *control_rescue_json(const struct control *control)
 		{ "taken", "meridian_edge_rescue_taken_total" },
 		{ "declined", "meridian_edge_rescue_declined_total" },
 	};
-	const struct edge_plan *plan = control->plan;
-	const struct chart *chart = control->rescue.chart;
+	const struct edge_config *config = control->config;
+	const struct target_snapshot *snapshot = control->rescue.targets;
 
-	if (!plan->rescue.budget)
+	if (!config->rescue.budget)
 		return json_null();
 	json_t *services = json_array(), *requests = json_object();
 	for (size_t i = 0; i < ARRAY_LEN(counts); i++)
 		json_object_set_new(requests, counts[i][0],
 				    json_integer(metric_read(counts[i][1], counts[i][2])));
-	for (size_t i = 0; chart && i < plan->edge->n_services; i++) {
-		const struct service_conf *service = &plan->edge->services[i];
-		const struct rescue_row *row = chart_row(chart, service->name);
+	for (size_t i = 0; snapshot && i < config->edge->n_services; i++) {
+		const struct service_conf *service = &config->edge->services[i];
+		const struct rescue_row *row = target_snapshot_row(snapshot, service->name);
 
 		if (service->rescue)
 			json_array_append_new(
 				services,
 				json_pack("{s:s, s:b, s:i, s:o}", "name", service->name, "drained",
-					  chart->source.is_drained || (row && row->is_drained),
+					  snapshot->source.is_drained || (row && row->is_drained),
 					  "excess_permille",
-					  (int)budget_excess(plan->rescue.budget, i), "targets",
-					  targets_json(chart, row)));
+					  (int)budget_excess(config->rescue.budget, i), "targets",
+					  rescue_targets_json(snapshot, row)));
 	}
 	return json_pack("{s:o, s:o}", "requests", requests, "services", services);
 }

@@ -33,7 +33,7 @@ struct pool_search {
 	bool is_found;
 };
 
-static void match_pool(const char *pool, void *arg)
+static void match_pool_name(const char *pool, void *arg)
 {
 	struct pool_search *search = arg;
 
@@ -44,7 +44,7 @@ bool service_uses_pool(const struct service_conf *service, const char *pool)
 {
 	struct pool_search search = { .name = pool };
 
-	for_each_pool(service, match_pool, &search);
+	for_each_pool(service, match_pool_name, &search);
 	return search.is_found;
 }
 
@@ -54,10 +54,10 @@ struct pool_sum {
 	uint8_t *is_counted; /* one bit for each pool */
 };
 
-static void count_pool(const char *name, void *arg)
+static void count_pool_once(const char *name, void *arg)
 {
 	struct pool_sum *sum = arg;
-	const struct origin_pool_fact *pool = origin_view_pool(sum->origins, name);
+	const struct origin_pool_info *pool = origin_view_pool(sum->origins, name);
 
 	if (!pool)
 		return;
@@ -70,17 +70,17 @@ static void count_pool(const char *name, void *arg)
 }
 
 /* Each pool counts once; out of memory, once for each reference. */
-static struct origin_share share_of(const struct control *control,
+static struct origin_share service_origin_share(const struct edge_control *control,
 				    const struct service_conf *service)
 {
 	CLEANUP(free_drop) uint8_t *is_counted = calloc(control->origins->n_pools / 8 + 1, 1);
 	struct pool_sum sum = { .origins = control->origins, .is_counted = is_counted };
 
-	for_each_pool(service, count_pool, &sum);
+	for_each_pool(service, count_pool_once, &sum);
 	return sum.share;
 }
 
-static enum health_state health_of(const struct service_conf *service,
+static enum health_state service_health_state(const struct service_conf *service,
 				   const struct origin_share *share, uint16_t share_pct)
 {
 	if (share->n_origins == 0)
@@ -92,15 +92,15 @@ static enum health_state health_of(const struct service_conf *service,
 	return share_pct < service->degraded_below_pct ? HEALTH_DEGRADED : HEALTH_UP;
 }
 
-struct service_report control_service_report(const struct control *control, size_t i)
+struct service_report edge_service_report(const struct edge_control *control, size_t i)
 {
-	const struct service_conf *service = &control->plan->edge->services[i];
-	struct origin_share share = share_of(control, service);
+	const struct service_conf *service = &control->config->edge->services[i];
+	struct origin_share share = service_origin_share(control, service);
 	uint16_t share_pct = origin_share_pct(&share);
 
 	return (struct service_report){
 		.name = service->name,
-		.health = health_of(service, &share, share_pct),
+		.health = service_health_state(service, &share, share_pct),
 		.share_pct = share_pct,
 		.n_origins = (uint16_t)MIN(share.n_origins, UINT16_MAX),
 		.n_origins_up = (uint16_t)MIN(share.n_up, UINT16_MAX),
@@ -108,9 +108,9 @@ struct service_report control_service_report(const struct control *control, size
 	};
 }
 
-void control_report_services(struct control *control)
+void edge_report_services(struct edge_control *control)
 {
-	size_t n = control->plan->edge->n_services;
+	size_t n = control->config->edge->n_services;
 	CLEANUP(free_drop) struct service_report *reports = calloc(n + 1, sizeof(*reports));
 	struct origin_share all = { 0 };
 
@@ -121,11 +121,11 @@ void control_report_services(struct control *control)
 	if (!control->daemon.cluster || !reports)
 		return;
 	for (size_t i = 0; i < n; i++) {
-		reports[i] = control_service_report(control, i);
+		reports[i] = edge_service_report(control, i);
 		reports[i].capacity_rps =
-			control_drill_capacity_rps(control, &control->plan->edge->services[i]);
+			edge_drill_capacity_rps(control, &control->config->edge->services[i]);
 	}
-	const struct public_ports ports = edge_conf_public_ports(control->plan->edge);
+	const struct public_ports ports = edge_conf_public_ports(control->config->edge);
 	int r = cluster_report_services(control->daemon.cluster, reports, n);
 	if (r == 0) /* a reload may have changed the listeners */
 		r = cluster_report_ports(control->daemon.cluster, &ports);

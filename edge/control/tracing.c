@@ -6,28 +6,28 @@
 #include "edge/control/control_priv.h"
 #include "edge/trace/exporter.h"
 
-int control_traces_equip(struct control *control, struct edge_plan *plan)
+int edge_tracing_prepare(struct edge_control *control, struct edge_config *config)
 {
-	const struct node_conf *node = &control->first->edge->node;
+	const struct node_conf *node = &control->initial->edge->node;
 
-	plan->tracer.conf = &plan->edge->tracing;
-	if (!plan->edge->tracing.endpoint)
+	config->tracer.conf = &config->edge->tracing;
+	if (!config->edge->tracing.endpoint)
 		return 0;
 	int r = control->exporter
 			? 0
 			: trace_exporter_new(node->name, node->region, &control->exporter);
 	if (r == 0)
-		plan->tracer.ring = trace_exporter_ring(control->exporter);
+		config->tracer.ring = trace_exporter_ring(control->exporter);
 	return err_pass(r);
 }
 
-void control_traces_taken(struct control *control)
+void edge_tracing_apply(struct edge_control *control)
 {
-	struct edge_plan *plan = control->plan;
+	struct edge_config *config = control->config;
 
 	if (!control->exporter)
 		return;
-	int r = trace_exporter_aim(control->exporter, &plan->edge->tracing, &plan->snapshot);
+	int r = trace_exporter_configure(control->exporter, &config->edge->tracing, &config->snapshot);
 	if (r < 0)
 		LOG_ERROR("tracing.kept", kv_err(r), kv_str("do", "reload again"));
 }

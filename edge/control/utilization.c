@@ -20,13 +20,13 @@ enum {
 };
 
 /* This function and the next return an error message, or NULL. */
-static const char *read_file(struct busy_metric *metric, const char *path)
+static const char *read_metric_file(struct custom_metric *metric, const char *path)
 {
 	CLEANUP(buf_fini) struct buf file;
 	char *end;
 
 	buf_init(&file, MAX_FILE_BYTES);
-	int r = small_file_check_plain(path);
+	int r = small_file_check_regular(path);
 	if (r == 0)
 		r = small_file_read(path, &file);
 	const char *text = r == 0 ? buf_text(&file) : NULL;
@@ -39,7 +39,7 @@ static const char *read_file(struct busy_metric *metric, const char *path)
 	return NULL;
 }
 
-static const char *read_own(struct busy_metric *metric, const struct node_metric *conf,
+static const char *read_internal_metric(struct custom_metric *metric, const struct node_metric *conf,
 			    double past_s)
 {
 	enum metric_kind kind;
@@ -56,17 +56,17 @@ static const char *read_own(struct busy_metric *metric, const struct node_metric
 	return NULL;
 }
 
-static double metric_take(struct busy_metric *metric, const struct node_metric *conf, double past_s)
+static double sample_custom_metric(struct custom_metric *metric, const struct node_metric *conf, double past_s)
 {
 	const char *which = conf->file ? conf->file : conf->name;
-	uint64_t stamp = hash_fixed(span_str(which), hash_fixed(span_str(conf->labels), 0));
+	uint64_t hash = hash_fixed(span_str(which), hash_fixed(span_str(conf->labels), 0));
 
-	if (stamp != metric->stamp)
-		*metric = (struct busy_metric){ .stamp = stamp };
+	if (hash != metric->hash)
+		*metric = (struct custom_metric){ .hash = hash };
 	if (!conf->set)
 		return 0;
 	const char *why =
-		conf->file ? read_file(metric, conf->file) : read_own(metric, conf, past_s);
+		conf->file ? read_metric_file(metric, conf->file) : read_internal_metric(metric, conf, past_s);
 	metric->n_missed = why ? metric->n_missed + 1 : 0;
 	if (metric->n_missed == MAX_MISSED) {
 		LOG_WARN("capacity.no_metric", kv_str("metric", which), kv_str("reason", why),
@@ -77,56 +77,56 @@ static double metric_take(struct busy_metric *metric, const struct node_metric *
 }
 
 /* 0: not configured. */
-static double limit_of(const struct node_capacity *capacity, size_t which)
+static double capacity_limit_of(const struct node_capacity *capacity, size_t which)
 {
-	const double limits[N_BUSY_LIMITS] = {
-		[BUSY_CONNECTIONS] = capacity->connections,
-		[BUSY_CPU] = capacity->cpu_pct / 100.0,
-		[BUSY_METRIC] = capacity->metric.limit,
+	const double limits[N_CAPACITY_LIMITS] = {
+		[CAPACITY_CONNECTIONS] = capacity->connections,
+		[CAPACITY_CPU] = capacity->cpu_pct / 100.0,
+		[CAPACITY_METRIC] = capacity->metric.limit,
 	};
 
 	return limits[which];
 }
 
-uint32_t busy_take(struct busy *busy, const struct node_capacity *capacity,
-		   const struct busy_sample *now)
+uint32_t utilization_update(struct utilization *util, const struct node_capacity *capacity,
+		   const struct utilization_sample *now)
 {
-	double past_ns = (double)MAX(now->at.ns - busy->last.at.ns, NS_PER_MS);
-	const double values[N_BUSY_LIMITS] = {
-		[BUSY_CONNECTIONS] = now->n_open,
-		[BUSY_CPU] = (double)(now->cpu_ns - busy->last.cpu_ns) / past_ns,
-		[BUSY_METRIC] = metric_take(&busy->metric, &capacity->metric, past_ns / 1e9),
+	double past_ns = (double)MAX(now->at.ns - util->last.at.ns, NS_PER_MS);
+	const double values[N_CAPACITY_LIMITS] = {
+		[CAPACITY_CONNECTIONS] = now->n_open,
+		[CAPACITY_CPU] = (double)(now->cpu_ns - util->last.cpu_ns) / past_ns,
+		[CAPACITY_METRIC] = sample_custom_metric(&util->metric, &capacity->metric, past_ns / 1e9),
 	};
 	double most_permille = 0;
 	bool has_limit = false;
 
-	busy->last = *now;
-	for (size_t i = 0; i < N_BUSY_LIMITS; i++) {
-		double limit = limit_of(capacity, i);
+	util->last = *now;
+	for (size_t i = 0; i < N_CAPACITY_LIMITS; i++) {
+		double limit = capacity_limit_of(capacity, i);
 
 		if (limit <= 0) {
-			busy->shares[i] = 0;
+			util->shares[i] = 0;
 			continue;
 		}
 		double share = fmin(fmax(values[i] / limit, 0), MEMBER_MAX_BUSY_PERMILLE / 1000.0);
-		busy->shares[i] = demand_smooth(busy->shares[i], share);
-		most_permille = fmax(most_permille, 1000 * busy->shares[i]);
+		util->shares[i] = request_rate_smooth(util->shares[i], share);
+		most_permille = fmax(most_permille, 1000 * util->shares[i]);
 		has_limit = true;
 	}
-	if (fabs(most_permille - busy->permille) > 0.9 * STEP_PERMILLE)
-		busy->permille = (uint32_t)lround(most_permille / STEP_PERMILLE) * STEP_PERMILLE;
-	return has_limit ? MAX(busy->permille, 1U) : 0;
+	if (fabs(most_permille - util->permille) > 0.9 * STEP_PERMILLE)
+		util->permille = (uint32_t)lround(most_permille / STEP_PERMILLE) * STEP_PERMILLE;
+	return has_limit ? MAX(util->permille, 1U) : 0;
 }
 
-json_t *busy_to_json(const struct busy *busy, const struct node_capacity *capacity)
+json_t *utilization_to_json(const struct utilization *util, const struct node_capacity *capacity)
 {
-	static const char *const names[N_BUSY_LIMITS] = { "connections", "cpu", "metric" };
+	static const char *const names[N_CAPACITY_LIMITS] = { "connections", "cpu", "metric" };
 	json_t *json = json_object();
 
-	for (size_t i = 0; i < N_BUSY_LIMITS; i++) {
-		if (limit_of(capacity, i) > 0)
+	for (size_t i = 0; i < N_CAPACITY_LIMITS; i++) {
+		if (capacity_limit_of(capacity, i) > 0)
 			json_object_set_new(json, names[i],
-					    json_integer(lround(1000 * busy->shares[i])));
+					    json_integer(lround(1000 * util->shares[i])));
 	}
 	return json;
 }

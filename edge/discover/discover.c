@@ -20,7 +20,7 @@
 
 #define DISCOVER_KIND OBJ_KIND('d', 's', 'c', 'v')
 
-enum { TROUBLE_BYTES = 768, SAVE_MS = 1000 };
+enum { ERROR_BYTES = 768, SAVE_MS = 1000 };
 
 struct discover {
 	uint32_t kind;
@@ -30,7 +30,7 @@ struct discover {
 	struct loop_task task;
 	bool answered;
 	bool was_empty; /* the last answer had no servers */
-	char trouble[TROUBLE_BYTES];
+	char error[ERROR_BYTES];
 	struct server_list list;
 	struct loop_timer save;
 	bool unsaved;         /* the list differs from the saved one */
@@ -40,7 +40,7 @@ struct discover {
 static const struct discover_kind *const kinds[] = { &discover_file, &discover_srv, &discover_etcd,
 						     &discover_kubernetes };
 
-static const struct discover_kind *kind_of(const struct discover_conf *conf)
+static const struct discover_kind *source_kind_of(const struct discover_conf *conf)
 {
 	for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
 		if (kinds[i]->is_set(conf))
@@ -57,16 +57,16 @@ struct list_write {
 	char pool[];
 };
 
-static void log_unsaved(const char *pool, struct span folder, int r)
+static void log_unsaved(const char *pool, struct span dir, int r)
 {
-	LOG_ERROR("discover.save", kv_str("pool", pool), kv_span("folder", folder), kv_err(r));
+	LOG_ERROR("discover.save", kv_str("pool", pool), kv_span("folder", dir), kv_err(r));
 }
 
 static void list_write_run(struct state_write *write)
 {
 	const struct list_write *job = CONTAINER_OF(write, struct list_write, write);
 	const char *path = write->path;
-	int r = discover_memory_write(path, job->list.servers, job->list.n, write->must_sync);
+	int r = list_cache_write(path, job->list.servers, job->list.n, write->must_sync);
 
 	if (r < 0)
 		log_unsaved(job->pool, span_of(path, (size_t)(strrchr(path, '/') - path)), r);
@@ -80,7 +80,7 @@ static void list_write_free(struct state_write *write)
 	free(job);
 }
 
-static int save(const struct discover *discover)
+static int submit_list_write(const struct discover *discover)
 {
 	const struct discover_setup *setup = &discover->setup;
 	size_t pool_bytes = strlen(setup->pool) + 1;
@@ -92,7 +92,7 @@ static int save(const struct discover *discover)
 					   .run = list_write_run,
 					   .free = list_write_free };
 	memcpy(job->pool, setup->pool, pool_bytes);
-	int r = discover_memory_path(setup->state_folder, setup->pool, job->write.path);
+	int r = list_cache_path(setup->state_dir, setup->pool, job->write.path);
 	if (r == 0)
 		r = server_list_make(discover->list.servers, discover->list.n, &job->list);
 	if (r == 0)
@@ -100,38 +100,38 @@ static int save(const struct discover *discover)
 	return err_pass(r);
 }
 
-static void on_save(void *arg)
+static void on_list_save(void *arg)
 {
 	struct discover *discover = OBJ_CAST(struct discover, arg, DISCOVER_KIND);
-	int r = save(discover);
+	int r = submit_list_write(discover);
 
 	loop_timer_stop(&discover->save);
 	discover->unsaved = discover->unsaved_removal = false;
 	if (r < 0)
-		log_unsaved(discover->setup.pool, span_str(discover->setup.state_folder), r);
+		log_unsaved(discover->setup.pool, span_str(discover->setup.state_dir), r);
 }
 
-static void save_soon(struct discover *discover)
+static void schedule_list_save(struct discover *discover)
 {
-	if (!discover->setup.state_folder || discover->unsaved)
+	if (!discover->setup.state_dir || discover->unsaved)
 		return;
 	discover->unsaved = true;
 	loop_timer_set(&discover->save, mono_add_ms(loop_now(discover->setup.loop), SAVE_MS));
 }
 
 /* Starts from the saved list, unless there is a list already. Errors: -ENOMEM. */
-static int recall(struct discover *discover)
+static int load_saved_list(struct discover *discover)
 {
 	const struct discover_setup *setup = &discover->setup;
 	const struct origin_list_conf *list;
 	char path[SMALL_FILE_PATH_MAX];
 	struct conf *conf;
 
-	if (discover->answered || discover->list.servers || !setup->state_folder)
+	if (discover->answered || discover->list.servers || !setup->state_dir)
 		return 0;
-	if (discover_memory_path(setup->state_folder, setup->pool, path) < 0)
-		return 0; /* on_save() reports it */
-	int r = discover_memory_read(path, &conf, &list);
+	if (list_cache_path(setup->state_dir, setup->pool, path) < 0)
+		return 0; /* on_list_save() reports it */
+	int r = list_cache_read(path, &conf, &list);
 	if (r == 0 && list)
 		r = server_list_make(list->origins, list->n_origins, &discover->list);
 	conf_free(conf);
@@ -140,55 +140,55 @@ static int recall(struct discover *discover)
 
 /* ---- answers from the source ---- */
 
-static void on_task(void *arg)
+static void on_discover_task(void *arg)
 {
 	struct discover *discover = OBJ_CAST(struct discover, arg, DISCOVER_KIND);
 
 	if (discover->unsaved_removal) /* at once: a restart must not bring the server back */
-		on_save(discover);
+		on_list_save(discover);
 	discover->setup.on_change(discover->setup.arg);
 }
 
-static void change(struct discover *discover)
+static void schedule_change(struct discover *discover)
 {
 	discover->answered = true;
 	loop_defer(discover->setup.loop, &discover->task);
 }
 
 /* `error` is "" on success. It is logged when it changes. */
-static void answered(struct discover *discover, const char *trouble)
+static void set_discover_error(struct discover *discover, const char *error)
 {
 	const char *pool = discover->setup.pool, *source = discover->source_kind->name;
 
 	if (!discover->answered)
-		change(discover);
-	if (strcmp(trouble, discover->trouble) == 0)
+		schedule_change(discover);
+	if (strcmp(error, discover->error) == 0)
 		return;
-	snprintf(discover->trouble, sizeof(discover->trouble), "%s", trouble);
-	if (trouble[0])
+	snprintf(discover->error, sizeof(discover->error), "%s", error);
+	if (error[0])
 		LOG_ERROR("discover.trouble", kv_str("pool", pool), kv_str("source", source),
-			  kv_str("reason", trouble), kv_uint("known_servers", discover->list.n));
+			  kv_str("reason", error), kv_uint("known_servers", discover->list.n));
 	else
 		LOG_INFO("discover.well", kv_str("pool", pool), kv_str("source", source));
 }
 
 void discover_fail(struct discover *discover, const char *fmt, ...)
 {
-	char trouble[TROUBLE_BYTES];
+	char error[ERROR_BYTES];
 	va_list args;
 
 	va_start(args, fmt);
-	int len = vsnprintf(trouble, sizeof(trouble), fmt, args);
+	int len = vsnprintf(error, sizeof(error), fmt, args);
 	va_end(args);
-	MUST(discover->kind == DISCOVER_KIND && trouble[0]);
-	bool is_cut = len >= (int)sizeof(trouble); /* the admin port shows the text too */
-	trouble[url_users_hide(trouble, strlen(trouble), is_cut)] = 0;
-	(void)recall(discover);
-	answered(discover, trouble);
+	MUST(discover->kind == DISCOVER_KIND && error[0]);
+	bool is_cut = len >= (int)sizeof(error); /* the admin port shows the text too */
+	error[url_userinfo_redact(error, strlen(error), is_cut)] = 0;
+	(void)load_saved_list(discover);
+	set_discover_error(discover, error);
 }
 
 /* Swaps `list` with the current list if they differ. */
-static void list_take(struct discover *discover, struct server_list *list)
+static void replace_list(struct discover *discover, struct server_list *list)
 {
 	struct server_list before = discover->list;
 
@@ -199,14 +199,14 @@ static void list_take(struct discover *discover, struct server_list *list)
 		 kv_uint("before", before.n));
 	discover->list = *list;
 	*list = before;
-	change(discover);
-	save_soon(discover);
+	schedule_change(discover);
+	schedule_list_save(discover);
 	discover->unsaved_removal |=
 		discover->unsaved && !server_list_covers(&discover->list, &before);
 }
 
 /* An empty list is no error, but a misspelt name looks the same. */
-static void empty_log(struct discover *discover, bool is_empty)
+static void log_empty_list(struct discover *discover, bool is_empty)
 {
 	if (is_empty && !discover->was_empty)
 		LOG_WARN("discover.empty",
@@ -219,39 +219,39 @@ static void empty_log(struct discover *discover, bool is_empty)
 }
 
 /* `servers`: the answer's, and any unready ones that stay. */
-static void tell(struct discover *discover, const struct discover_answer *answer,
+static void apply_answer(struct discover *discover, const struct discover_answer *answer,
 		 const struct origin_conf *servers, size_t n)
 {
 	uint32_t min_servers = discover->setup.conf->min_servers;
-	char trouble[TROUBLE_BYTES] = "";
+	char error[ERROR_BYTES] = "";
 	struct server_list list;
 	int r = n > DISCOVER_MAX_SERVERS ? err_new(-E2BIG) : server_list_make(servers, n, &list);
 
 	if (r < 0 || answer->n > DISCOVER_MAX_SERVERS)
-		snprintf(trouble, sizeof(trouble), "%zu servers: %s", answer->n,
+		snprintf(error, sizeof(error), "%zu servers: %s", answer->n,
 			 err_text(r < 0 ? r : -E2BIG));
 	else if (answer->n < min_servers)
-		snprintf(trouble, sizeof(trouble),
+		snprintf(error, sizeof(error),
 			 "the source lists %zu servers, and min_servers is %u", answer->n,
 			 min_servers);
-	if (r == 0 && (answer->unready || !trouble[0] || n >= discover->list.n))
-		list_take(discover, &list);
+	if (r == 0 && (answer->unready || !error[0] || n >= discover->list.n))
+		replace_list(discover, &list);
 	if (r == 0)
 		server_list_fini(&list);
 	if (answer->error[0])
 		discover_fail(discover, "%s", answer->error);
 	else
-		answered(discover, trouble);
-	empty_log(discover, answer->n == 0 && !discover->trouble[0]);
+		set_discover_error(discover, error);
+	log_empty_list(discover, answer->n == 0 && !discover->error[0]);
 }
 
-void discover_tell(struct discover *discover, const struct origin_conf *servers, size_t n)
+void discover_publish(struct discover *discover, const struct origin_conf *servers, size_t n)
 {
-	discover_tell_answer(discover,
+	discover_publish_answer(discover,
 			     &(struct discover_answer){ .servers = servers, .n = n, .error = "" });
 }
 
-void discover_tell_answer(struct discover *discover, const struct discover_answer *answer)
+void discover_publish_answer(struct discover *discover, const struct discover_answer *answer)
 {
 	size_t n = answer->n;
 	bool keeps_unready = answer->unready && n < discover->setup.conf->min_servers;
@@ -260,7 +260,7 @@ void discover_tell_answer(struct discover *discover, const struct discover_answe
 		keeps_unready ? calloc(n + answer->n_unready + 1, sizeof(*all)) : NULL;
 
 	MUST(discover->kind == DISCOVER_KIND);
-	(void)recall(discover);
+	(void)load_saved_list(discover);
 	for (size_t i = 0; all && i < answer->n; i++)
 		all[i] = answer->servers[i];
 	for (size_t i = 0; all && i < answer->n_unready; i++) {
@@ -269,7 +269,7 @@ void discover_tell_answer(struct discover *discover, const struct discover_answe
 	}
 	if (answer->unready) /* the deleted ones must go even if the list is too long */
 		n = MIN(n, (size_t)DISCOVER_MAX_SERVERS);
-	tell(discover, answer, all ? all : answer->servers, n);
+	apply_answer(discover, answer, all ? all : answer->servers, n);
 }
 
 int discover_start(const struct discover_setup *setup, struct discover **ret_discover)
@@ -279,15 +279,15 @@ int discover_start(const struct discover_setup *setup, struct discover **ret_dis
 	if (!discover)
 		return err_new(-ENOMEM);
 	discover->setup = *setup;
-	discover->source_kind = kind_of(setup->conf);
-	discover->task = (struct loop_task){ .fn = on_task, .arg = discover };
-	loop_timer_init(&discover->save, setup->loop, on_save, discover);
+	discover->source_kind = source_kind_of(setup->conf);
+	discover->task = (struct loop_task){ .fn = on_discover_task, .arg = discover };
+	loop_timer_init(&discover->save, setup->loop, on_list_save, discover);
 	int r = 0;
 	if (setup->known) {
 		r = server_list_make(setup->known, setup->n_known, &discover->list);
-		save_soon(discover); /* the reload may have changed state_dir */
+		schedule_list_save(discover); /* the reload may have changed state_dir */
 	} else if (setup->is_upgrade || !discover->source_kind->distrusts_saved) {
-		r = recall(discover);
+		r = load_saved_list(discover);
 	}
 	if (r == 0)
 		r = discover->source_kind->start(discover, &discover->setup, &discover->source);
@@ -308,7 +308,7 @@ void discover_stop(struct discover *discover)
 		discover->source_kind->stop(discover->source);
 	loop_undefer(discover->setup.loop, &discover->task);
 	if (discover->unsaved)
-		on_save(discover);
+		on_list_save(discover);
 	loop_timer_stop(&discover->save);
 	server_list_fini(&discover->list);
 	OBJ_FREE(discover);
@@ -334,6 +334,6 @@ struct discover_report discover_report(const struct discover *discover)
 {
 	return (struct discover_report){
 		.source = discover->source_kind->name,
-		.trouble = discover->trouble,
+		.error = discover->error,
 	};
 }

@@ -17,12 +17,12 @@ enum { DISCOVER_MAX_SERVERS = 4096 };
 /* Pointers are borrowed for the discover's lifetime, unless they are marked as copied. */
 struct discover_setup {
 	struct loop *loop;
-	struct fetcher *fetcher;
+	struct http_client *fetcher;
 	struct resolver *resolver;
 	int64_t max_ttl_ms; /* caps DNS TTLs */
 	const char *pool;
-	const char *state_folder; /* where the last list is saved; NULL: nowhere */
-	struct errands *readers;  /* parse files and large responses; NULL: the loop does */
+	const char *state_dir; /* where the last list is saved; NULL: nowhere */
+	struct thread_pool *readers;  /* parse files and large responses; NULL: the loop does */
 	const struct discover_conf *conf;
 	const struct origin_conf *known; /* the list before a reload; copied. NULL: none */
 	size_t n_known;
@@ -54,6 +54,6 @@ enum discover_overlap discover_overlap(const struct discover *discover);
 
 struct discover_report {
 	const char *source;  /* "file" */
-	const char *trouble; /* why the list may be stale or wrong; "": none. Valid this turn */
+	const char *error; /* why the list may be stale or wrong; "": none. Valid this turn */
 };
 struct discover_report discover_report(const struct discover *discover);

@@ -18,15 +18,15 @@
 
 enum { REASON_BYTES = DISCOVER_FILE_ERROR_BYTES };
 
-struct listed {
+struct list_file {
 	char *path; /* owned */
 	uint64_t stamp;
 	struct conf *conf; /* owned; holds `list`. NULL: the file was never valid */
 	const struct origin_list_conf *list;
 };
 
-struct files {
-	struct listed *at; /* owned; sorted by name */
+struct list_files {
+	struct list_file *at; /* owned; sorted by name */
 	size_t n;
 };
 
@@ -35,34 +35,34 @@ struct file_source {
 	struct discover *discover;
 	const char *path;
 	struct file_watch *watch;
-	struct files files;
-	struct file_age age;
-	bool told;
-	struct errands *readers;
-	struct read_job *job; /* NULL: none is in flight */
+	struct list_files files;
+	struct file_stamps age;
+	bool has_published;
+	struct thread_pool *readers;
+	struct list_read_job *job; /* NULL: none is in flight */
 };
 
 /* Reads and parses the files that have changed. */
-struct read_job {
-	struct errand errand;
+struct list_read_job {
+	struct job work;
 	struct file_source *source; /* loop thread only; NULL: it has stopped */
-	struct files before, files;
+	struct list_files before, files;
 	int r;
 	char reason[REASON_BYTES];
 };
 
-static void files_fini(struct files *files)
+static void list_files_fini(struct list_files *files)
 {
 	for (size_t i = 0; i < files->n; i++) {
 		free(files->at[i].path);
 		conf_free(files->at[i].conf);
 	}
 	free(files->at);
-	*files = (struct files){ .n = 0 };
+	*files = (struct list_files){ .n = 0 };
 }
 
 /* Skips the temporary files of editors and of atomic renames. */
-static int is_list(const struct dirent *file)
+static int is_list_file(const struct dirent *file)
 {
 	struct span name = span_str(file->d_name);
 
@@ -71,11 +71,11 @@ static int is_list(const struct dirent *file)
 		span_ends(name, SPAN_LIT(".json")));
 }
 
-static int file_add(struct files *files, const char *folder, const char *name)
+static int list_file_add(struct list_files *files, const char *dir, const char *name)
 {
-	struct listed *listed = &files->at[files->n];
+	struct list_file *listed = &files->at[files->n];
 
-	if (asprintf(&listed->path, "%s%s%s", folder, name[0] ? "/" : "", name) < 0) {
+	if (asprintf(&listed->path, "%s%s%s", dir, name[0] ? "/" : "", name) < 0) {
 		listed->path = NULL;
 		return err_new(-ENOMEM);
 	}
@@ -84,15 +84,15 @@ static int file_add(struct files *files, const char *folder, const char *name)
 	return 0;
 }
 
-static int name_order(const struct dirent **a, const struct dirent **b)
+static int compare_dirents(const struct dirent **a, const struct dirent **b)
 {
 	return strcmp((*a)->d_name, (*b)->d_name);
 }
 
-static int folder_list(const char *path, struct files *ret_files)
+static int scan_list_dir(const char *path, struct list_files *ret_files)
 {
 	struct dirent **names = NULL;
-	int n = scandir(path, &names, is_list, name_order);
+	int n = scandir(path, &names, is_list_file, compare_dirents);
 
 	if (n < 0)
 		return err_new(-errno);
@@ -100,37 +100,37 @@ static int folder_list(const char *path, struct files *ret_files)
 	int r = ret_files->at ? 0 : err_new(-ENOMEM);
 	for (int i = 0; i < n; i++) {
 		if (r == 0)
-			r = file_add(ret_files, path, names[i]->d_name);
+			r = list_file_add(ret_files, path, names[i]->d_name);
 		free(names[i]);
 	}
 	free(names);
 	return err_pass(r);
 }
 
-static int files_list(const char *path, struct files *ret_files)
+static int find_list_files(const char *path, struct list_files *ret_files)
 {
 	struct stat st;
 
 	if (stat(path, &st) < 0)
 		return err_new(-errno);
 	if (S_ISDIR(st.st_mode))
-		return err_pass(folder_list(path, ret_files));
+		return err_pass(scan_list_dir(path, ret_files));
 	ret_files->at = calloc(1, sizeof(*ret_files->at));
-	return ret_files->at ? err_pass(file_add(ret_files, path, "")) : err_new(-ENOMEM);
+	return ret_files->at ? err_pass(list_file_add(ret_files, path, "")) : err_new(-ENOMEM);
 }
 
-static uint64_t files_stamp(const struct files *files)
+static uint64_t list_files_hash(const struct list_files *files)
 {
-	uint64_t stamp = files->n + 1; /* 0 means never read */
+	uint64_t hash = files->n + 1; /* 0 means never read */
 
 	for (size_t i = 0; i < files->n; i++)
-		stamp = hash_fixed(span_str(files->at[i].path), stamp ^ files->at[i].stamp);
-	return stamp;
+		hash = hash_fixed(span_str(files->at[i].path), hash ^ files->at[i].stamp);
+	return hash;
 }
 
 /* ---- parsing ---- */
 
-static void fault_say(const struct conf *conf, char *ret_reason)
+static void format_list_error(const struct conf *conf, char *ret_reason)
 {
 	const struct conf_error *error = conf_error_at(conf, 0);
 	char more[32] = "";
@@ -141,7 +141,7 @@ static void fault_say(const struct conf *conf, char *ret_reason)
 		 error->column, error->text, more);
 }
 
-static void keep_previous(struct listed *file, struct listed *before)
+static void keep_previous(struct list_file *file, struct list_file *before)
 {
 	if (!before || !before->conf)
 		return;
@@ -151,7 +151,7 @@ static void keep_previous(struct listed *file, struct listed *before)
 }
 
 /* `before` is the file's previous state. Its list stays in use if the file is now invalid. */
-static int file_read(struct listed *file, struct listed *before, char *ret_reason)
+static int list_file_read(struct list_file *file, struct list_file *before, char *ret_reason)
 {
 	struct stat st;
 	struct conf *conf;
@@ -175,14 +175,14 @@ static int file_read(struct listed *file, struct listed *before, char *ret_reaso
 		file->list = list;
 		return 0;
 	}
-	fault_say(conf, ret_reason);
+	format_list_error(conf, ret_reason);
 	conf_free(conf);
 	keep_previous(file, before);
 	return 0;
 }
 
 /* `files` is sorted and is searched in order, so the search resumes at *from. */
-static struct listed *file_before(const struct files *files, const char *path, size_t *from)
+static struct list_file *find_previous_file(const struct list_files *files, const char *path, size_t *from)
 {
 	while (*from < files->n && strcmp(files->at[*from].path, path) < 0)
 		(*from)++;
@@ -190,33 +190,33 @@ static struct listed *file_before(const struct files *files, const char *path, s
 	return found ? &files->at[*from] : NULL;
 }
 
-static void files_read(struct errand *errand)
+static void list_files_read(struct job *work)
 {
-	struct read_job *job = CONTAINER_OF(errand, struct read_job, errand);
+	struct list_read_job *job = CONTAINER_OF(work, struct list_read_job, work);
 	size_t from = 0;
 
 	for (size_t i = 0; job->r == 0 && i < job->files.n; i++) {
-		struct listed *file = &job->files.at[i];
+		struct list_file *file = &job->files.at[i];
 
-		job->r = file_read(file, file_before(&job->before, file->path, &from), job->reason);
+		job->r = list_file_read(file, find_previous_file(&job->before, file->path, &from), job->reason);
 	}
 }
 
 void discover_file_check(const char *path, char *ret_error)
 {
-	struct files files = { .n = 0 };
-	int r = files_list(path, &files);
+	struct list_files files = { .n = 0 };
+	int r = find_list_files(path, &files);
 
 	ret_error[0] = '\0';
 	for (size_t i = 0; r == 0 && !ret_error[0] && i < files.n; i++)
-		r = file_read(&files.at[i], NULL, ret_error);
+		r = list_file_read(&files.at[i], NULL, ret_error);
 	if (r < 0)
 		snprintf(ret_error, REASON_BYTES, "%s: %s", path, err_text(r));
-	files_fini(&files);
+	list_files_fini(&files);
 }
 
 /* The servers of all files, in order. NULL: out of memory. */
-static struct origin_conf *servers_join(const struct files *files, size_t *ret_n)
+static struct origin_conf *servers_join(const struct list_files *files, size_t *ret_n)
 {
 	size_t n = 0;
 
@@ -232,19 +232,19 @@ static struct origin_conf *servers_join(const struct files *files, size_t *ret_n
 }
 
 /* A file that is invalid on the first read may have contributed to the inherited list. */
-static bool is_less_than_known(const struct file_source *source)
+static bool lacks_known_servers(const struct file_source *source)
 {
 	size_t n_known;
 
 	discover_servers(source->discover, &n_known);
 	for (size_t i = 0; i < source->files.n; i++) {
 		if (!source->files.at[i].conf)
-			return n_known > 0 && !source->told;
+			return n_known > 0 && !source->has_published;
 	}
 	return false;
 }
 
-static void files_tell(struct file_source *source, const char *reason)
+static void publish_files(struct file_source *source, const char *reason)
 {
 	size_t n;
 	CLEANUP(free_drop) struct origin_conf *servers = servers_join(&source->files, &n);
@@ -253,98 +253,98 @@ static void files_tell(struct file_source *source, const char *reason)
 		discover_fail(source->discover, "%s", err_text(-ENOMEM));
 		return;
 	}
-	if (is_less_than_known(source)) {
+	if (lacks_known_servers(source)) {
 		discover_fail(source->discover, "%s", reason);
 		return;
 	}
-	discover_tell_answer(
+	discover_publish_answer(
 		source->discover,
 		&(struct discover_answer){ .servers = servers, .n = n, .error = reason });
-	source->told = true;
+	source->has_published = true;
 }
 
 /* ---- watching ---- */
 
-static void files_take(struct file_source *source, struct read_job *job)
+static void apply_read_job(struct file_source *source, struct list_read_job *job)
 {
-	struct files *kept = job->r < 0 ? &job->before : &job->files;
+	struct list_files *result = job->r < 0 ? &job->before : &job->files;
 
-	source->files = *kept;
-	*kept = (struct files){ .n = 0 };
+	source->files = *result;
+	*result = (struct list_files){ .n = 0 };
 	if (job->r < 0) {
 		discover_fail(source->discover, "%s", err_text(job->r));
 		return; /* the stamp is not recorded, so the next poll retries */
 	}
-	source->age.taken = source->age.seen;
-	files_tell(source, job->reason);
+	source->age.loaded = source->age.seen;
+	publish_files(source, job->reason);
 }
 
-static void on_read(struct mail *mail, bool dropped)
+static void on_lists_read(struct mail *mail, bool dropped)
 {
-	struct read_job *job = CONTAINER_OF(mail, struct read_job, errand.mail);
+	struct list_read_job *job = CONTAINER_OF(mail, struct list_read_job, work.mail);
 
 	if (job->source)
 		job->source->job = NULL;
 	if (job->source && !dropped)
-		files_take(job->source, job);
-	files_fini(&job->before);
-	files_fini(&job->files);
+		apply_read_job(job->source, job);
+	list_files_fini(&job->before);
+	list_files_fini(&job->files);
 	free(job);
 }
 
 /* `files` is moved. If memory runs out, the next poll retries. */
-static void read_begin(struct file_source *source, struct files *files)
+static void start_read_job(struct file_source *source, struct list_files *files)
 {
-	struct read_job *job = malloc(sizeof(*job));
+	struct list_read_job *job = malloc(sizeof(*job));
 
 	if (!job)
 		return;
-	*job = (struct read_job){ .errand = { .run = files_read, .mail = { .fn = on_read } },
+	*job = (struct list_read_job){ .work = { .run = list_files_read, .mail = { .fn = on_lists_read } },
 				  .source = source,
 				  .before = source->files,
 				  .files = *files };
-	source->files = *files = (struct files){ .n = 0 };
+	source->files = *files = (struct list_files){ .n = 0 };
 	source->job = job;
-	if (source->readers && errands_send(source->readers, &job->errand) == 0)
+	if (source->readers && thread_pool_submit(source->readers, &job->work) == 0)
 		return;
-	files_read(&job->errand);
-	on_read(&job->errand.mail, false);
+	list_files_read(&job->work);
+	on_lists_read(&job->work.mail, false);
 }
 
-static bool on_look(void *arg)
+static bool on_list_poll(void *arg)
 {
 	struct file_source *source = OBJ_CAST(struct file_source, arg, FILE_KIND);
-	struct files files = { .n = 0 };
+	struct list_files files = { .n = 0 };
 
 	if (source->job)
 		return true;
 	file_watch_path(source->watch, source->path); /* first, so that no change is missed */
-	int r = files_list(source->path, &files);
+	int r = find_list_files(source->path, &files);
 	if (r < 0) {
-		files_fini(&files);
-		source->age.taken = 0;
+		list_files_fini(&files);
+		source->age.loaded = 0;
 		discover_fail(source->discover, "%s: %s", source->path, err_text(r));
 		return false;
 	}
-	enum file_news news = file_news(&source->age, files_stamp(&files));
-	if (news == FILE_NEWS_READY)
-		read_begin(source, &files);
-	files_fini(&files);
-	return news == FILE_NEWS_UNSTEADY;
+	enum file_change news = file_change_of(&source->age, list_files_hash(&files));
+	if (news == FILE_CHANGED)
+		start_read_job(source, &files);
+	list_files_fini(&files);
+	return news == FILE_CHANGING;
 }
 
-static void file_stop(void *arg)
+static void file_source_stop(void *arg)
 {
 	struct file_source *source = OBJ_CAST(struct file_source, arg, FILE_KIND);
 
 	if (source->job)
 		source->job->source = NULL;
 	file_watch_free(source->watch);
-	files_fini(&source->files);
+	list_files_fini(&source->files);
 	OBJ_FREE(source);
 }
 
-static int file_start(struct discover *discover, const struct discover_setup *setup,
+static int file_source_start(struct discover *discover, const struct discover_setup *setup,
 		      void **ret_source)
 {
 	struct file_source *source = OBJ_NEW(struct file_source, FILE_KIND);
@@ -353,14 +353,14 @@ static int file_start(struct discover *discover, const struct discover_setup *se
 		return err_new(-ENOMEM);
 	source->discover = discover;
 	source->path = setup->conf->file;
-	int r = file_watch_new(setup->loop, on_look, source, &source->watch);
+	int r = file_watch_new(setup->loop, on_list_poll, source, &source->watch);
 	if (r < 0) {
 		OBJ_FREE(source);
 		return err_pass(r);
 	}
 	/* A new pool needs its servers before its first request, so that read is not deferred. */
 	source->readers = setup->known ? setup->readers : NULL;
-	on_look(source);
+	on_list_poll(source);
 	source->readers = setup->readers;
 	*ret_source = source;
 	return 0;
@@ -375,6 +375,6 @@ const struct discover_kind discover_file = {
 	.name = "file",
 	.overlap = DISCOVER_OVERLAP_HEALTHY,
 	.is_set = file_is_set,
-	.start = file_start,
-	.stop = file_stop,
+	.start = file_source_start,
+	.stop = file_source_stop,
 };

@@ -22,7 +22,7 @@ extern const struct discover_kind discover_file, discover_srv, discover_etcd, di
 
 /* Reports the full list, which is copied. The order matters (`balance: first_available`), so a
  * source without an order sorts its servers. */
-void discover_tell(struct discover *discover, const struct origin_conf *servers, size_t n);
+void discover_publish(struct discover *discover, const struct origin_conf *servers, size_t n);
 struct discover_answer {
 	const struct origin_conf *servers;
 	size_t n;
@@ -32,7 +32,7 @@ struct discover_answer {
 	size_t n_unready;
 	const char *error; /* reported, although the list is applied; "": none */
 };
-void discover_tell_answer(struct discover *discover, const struct discover_answer *answer);
+void discover_publish_answer(struct discover *discover, const struct discover_answer *answer);
 /* Reports a failed query or an invalid response, logged once per reason. The last list stays. */
 __attribute__((format(printf, 2, 3))) void discover_fail(struct discover *discover, const char *fmt,
 							 ...);

@@ -15,7 +15,7 @@
 
 #define SRV_KIND OBJ_KIND('d', 's', 'r', 'v')
 
-enum { AGAIN_MS = 2000, ADDRESS_BYTES = SRV_TARGET_BYTES + 8, MAX_WEIGHT = 10000 };
+enum { RETRY_MS = 2000, ADDRESS_BYTES = SRV_TARGET_BYTES + 8, MAX_WEIGHT = 10000 };
 enum { MIN_CUT_RECORDS = 3 }; /* Consul leaves at least this many in a UDP response */
 
 struct srv_source {
@@ -26,13 +26,13 @@ struct srv_source {
 	bool has_warned; /* about UDP, since TCP last worked */
 };
 
-static void ask_after(struct srv_source *source, int64_t wait_ms)
+static void schedule_srv_query(struct srv_source *source, int64_t wait_ms)
 {
 	loop_timer_set(&source->timer, mono_add_ms(loop_now(source->setup->loop), wait_ms));
 }
 
 /* Name servers rotate their records, which must not count as a change. */
-static int record_order(const void *a, const void *b)
+static int compare_srv_records(const void *a, const void *b)
 {
 	const struct srv_record *one = a, *two = b;
 	int by_name = strcmp(one->target, two->target);
@@ -43,12 +43,12 @@ static int record_order(const void *a, const void *b)
 }
 
 /* 0 means a very small chance. Weights are scaled down together if one exceeds MAX_WEIGHT. */
-static uint32_t weight_of(const struct srv_record *record, uint32_t heaviest)
+static uint32_t srv_weight(const struct srv_record *record, uint32_t heaviest)
 {
 	return MAX((uint32_t)record->weight * MAX_WEIGHT / MAX(heaviest, (uint32_t)MAX_WEIGHT), 1U);
 }
 
-static int records_tell(struct srv_source *source, struct srv_record *records, size_t n_records)
+static int publish_srv_records(struct srv_source *source, struct srv_record *records, size_t n_records)
 {
 	CLEANUP(free_drop) struct origin_conf *servers = calloc(n_records + 1, sizeof(*servers));
 	CLEANUP(free_drop) char(*addresses)[ADDRESS_BYTES] = calloc(n_records + 1, ADDRESS_BYTES);
@@ -58,7 +58,7 @@ static int records_tell(struct srv_source *source, struct srv_record *records, s
 	if (!servers || !addresses)
 		return err_new(-ENOMEM);
 	if (n_records)
-		qsort(records, n_records, sizeof(*records), record_order);
+		qsort(records, n_records, sizeof(*records), compare_srv_records);
 	for (size_t i = 0; i < n_records; i++)
 		heaviest = MAX(heaviest, records[i].weight);
 	for (size_t i = 0; i < n_records; i++) {
@@ -67,40 +67,40 @@ static int records_tell(struct srv_source *source, struct srv_record *records, s
 		snprintf(addresses[n], ADDRESS_BYTES, "%s:%u", records[i].target, records[i].port);
 		servers[n] = (struct origin_conf){
 			.address = addresses[n],
-			.weight = weight_of(&records[i], heaviest),
+			.weight = srv_weight(&records[i], heaviest),
 			.backup = records[i].priority != records[0].priority,
 		};
 		n++;
 	}
-	discover_tell(source->discover, servers, n);
+	discover_publish(source->discover, servers, n);
 	return 0;
 }
 
-static void answer_take(struct srv_source *source, const struct resolved_srv *resolved)
+static void handle_srv_answer(struct srv_source *source, const struct resolved_srv *resolved)
 {
 	int r = resolved->r;
 
 	/* -ENOENT is an empty list: DNS registries answer so when all servers are down. */
 	if (r == 0 || r == -ENOENT)
-		r = records_tell(source, resolved->records, resolved->n_records);
+		r = publish_srv_records(source, resolved->records, resolved->n_records);
 	if (r < 0)
 		discover_fail(source->discover, "%s: %s", source->setup->conf->srv, err_text(r));
-	ask_after(source, resolved->n_records
+	schedule_srv_query(source, resolved->n_records
 				  ? resolver_ttl_ms(resolved->ttl_s, source->setup->max_ttl_ms)
-				  : AGAIN_MS);
+				  : RETRY_MS);
 }
 
 /* `resolver`: NULL: out of memory. */
-static void ask(struct srv_source *source, struct resolver *resolver, resolver_srv_fn fn)
+static void query_srv(struct srv_source *source, struct resolver *resolver, resolver_srv_fn fn)
 {
-	int r = resolver ? resolver_ask_srv(resolver, source->setup->conf->srv, fn, source)
+	int r = resolver ? resolver_query_srv(resolver, source->setup->conf->srv, fn, source)
 			 : err_new(-ENOMEM);
 
 	if (r < 0)
-		answer_take(source, &(struct resolved_srv){ .r = r });
+		handle_srv_answer(source, &(struct resolved_srv){ .r = r });
 }
 
-static void on_udp_answer(const struct resolved_srv *resolved, void *arg)
+static void on_srv_udp_answer(const struct resolved_srv *resolved, void *arg)
 {
 	struct srv_source *source = OBJ_CAST(struct srv_source, arg, SRV_KIND);
 
@@ -113,26 +113,26 @@ static void on_udp_answer(const struct resolved_srv *resolved, void *arg)
 			 kv_str("name", source->setup->conf->srv));
 		source->has_warned = true;
 	}
-	answer_take(source, resolved);
+	handle_srv_answer(source, resolved);
 }
 
-static void on_tcp_answer(const struct resolved_srv *resolved, void *arg)
+static void on_srv_tcp_answer(const struct resolved_srv *resolved, void *arg)
 {
 	struct srv_source *source = OBJ_CAST(struct srv_source, arg, SRV_KIND);
 
 	if (resolved->r < 0 && resolved->r != -ENOENT) {
-		ask(source, source->setup->resolver, on_udp_answer);
+		query_srv(source, source->setup->resolver, on_srv_udp_answer);
 		return;
 	}
 	source->has_warned = false;
-	answer_take(source, resolved);
+	handle_srv_answer(source, resolved);
 }
 
-static void on_timer(void *arg)
+static void on_srv_timer(void *arg)
 {
 	struct srv_source *source = OBJ_CAST(struct srv_source, arg, SRV_KIND);
 
-	ask(source, resolver_over_tcp(source->setup->resolver), on_tcp_answer);
+	query_srv(source, resolver_over_tcp(source->setup->resolver), on_srv_tcp_answer);
 }
 
 static int srv_start(struct discover *discover, const struct discover_setup *setup,
@@ -144,8 +144,8 @@ static int srv_start(struct discover *discover, const struct discover_setup *set
 		return err_new(-ENOMEM);
 	source->discover = discover;
 	source->setup = setup;
-	loop_timer_init(&source->timer, setup->loop, on_timer, source);
-	on_timer(source);
+	loop_timer_init(&source->timer, setup->loop, on_srv_timer, source);
+	on_srv_timer(source);
 	*ret_source = source;
 	return 0;
 }
@@ -155,7 +155,7 @@ static void srv_stop(void *arg)
 	struct srv_source *source = OBJ_CAST(struct srv_source, arg, SRV_KIND);
 
 	loop_timer_stop(&source->timer);
-	resolver_forget(source->setup->resolver, source);
+	resolver_cancel(source->setup->resolver, source);
 	OBJ_FREE(source);
 }
 

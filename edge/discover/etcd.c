@@ -14,12 +14,12 @@
 
 enum { MAX_JSON_BYTES = 8 << 20, KEY_BYTES = 1024, VALUE_BYTES = 16 * 1024 };
 
-void etcd_init(void *arg, const struct discover_conf *conf, struct registry_book *book)
+void etcd_init(void *arg, const struct discover_conf *conf, struct registry_entries *entries)
 {
 	struct etcd_state *state = arg;
 
 	state->conf = &conf->etcd;
-	state->book = book;
+	state->entries = entries;
 	etcd_relist(state);
 }
 
@@ -49,30 +49,30 @@ static json_t *range_json(const char *prefix)
 	return json_pack("{s:s, s:s}", "key", from, "range_end", to);
 }
 
-static void json_ask(struct registry_ask *ask, const char *path, json_t *body)
+static void set_json_request(struct registry_request *request, const char *path, json_t *body)
 {
-	buf_add_str(&ask->path, path);
+	buf_add_str(&request->path, path);
 	if (body)
-		json_into(&ask->body, body);
-	ask->body.failed |= !body;
+		json_into(&request->body, body);
+	request->body.failed |= !body;
 	json_decref(body);
 }
 
-void etcd_ask(void *arg, struct registry_ask *ask)
+void etcd_build_request(void *arg, struct registry_request *request)
 {
 	struct etcd_state *state = arg;
 	char revision[24];
 
 	if (state->token[0])
-		buf_printf(&ask->header, "Authorization: %s", state->token);
+		buf_printf(&request->header, "Authorization: %s", state->token);
 	switch (state->phase) {
 	case ETCD_LOG_IN:
-		json_ask(ask, "/v3/auth/authenticate",
+		set_json_request(request, "/v3/auth/authenticate",
 			 json_pack("{s:s, s:s}", "name", state->conf->user, "password",
 				   state->conf->password));
 		return;
 	case ETCD_LIST:
-		json_ask(ask, "/v3/kv/range", range_json(state->conf->prefix));
+		set_json_request(request, "/v3/kv/range", range_json(state->conf->prefix));
 		return;
 	case ETCD_WATCH:
 		break;
@@ -81,13 +81,13 @@ void etcd_ask(void *arg, struct registry_ask *ask)
 	snprintf(revision, sizeof(revision), "%" PRIu64, state->revision + 1);
 	json_object_set_new(range, "start_revision", json_string(revision));
 	json_object_set_new(range, "progress_notify", json_true());
-	json_ask(ask, "/v3/watch", json_pack("{s:o}", "create_request", range));
-	ask->streams = true;
+	set_json_request(request, "/v3/watch", json_pack("{s:o}", "create_request", range));
+	request->streams = true;
 }
 
 /* ---- responses ---- */
 
-static uint64_t number_of(const json_t *object, const char *key)
+static uint64_t etcd_get_u64(const json_t *object, const char *key)
 {
 	const json_t *value = json_object_get(object, key);
 	uint64_t number = 0;
@@ -98,7 +98,7 @@ static uint64_t number_of(const json_t *object, const char *key)
 	return number;
 }
 
-static bool bytes_of(const json_t *object, const char *key, uint8_t *out, size_t max_bytes,
+static bool etcd_get_bytes(const json_t *object, const char *key, uint8_t *out, size_t max_bytes,
 		     struct span *ret_bytes)
 {
 	struct span text = span_str(json_string_value(json_object_get(object, key)));
@@ -111,7 +111,7 @@ static bool bytes_of(const json_t *object, const char *key, uint8_t *out, size_t
 }
 
 /* Is it a bare address, with no YAML syntax in it? */
-static bool is_address(struct span value)
+static bool is_bare_address(struct span value)
 {
 	for (size_t i = 0; i < value.len; i++) {
 		uint8_t c = value.at[i];
@@ -123,7 +123,7 @@ static bool is_address(struct span value)
 }
 
 /* An invalid value leaves the key's previous server in place. Errors: -ENOMEM. */
-static int server_put(struct registry_book *book, struct span key, struct span value)
+static int etcd_put_server(struct registry_entries *entries, struct span key, struct span value)
 {
 	struct conf *conf;
 	struct buf text;
@@ -131,7 +131,7 @@ static int server_put(struct registry_book *book, struct span key, struct span v
 
 	value = span_trim(value);
 	buf_init(&text, VALUE_BYTES + 32);
-	if (is_address(value))
+	if (is_bare_address(value))
 		buf_printf(&text, "{address: \"%.*s\"}", SPAN_FMT(value));
 	else
 		buf_add(&text, value);
@@ -143,49 +143,49 @@ static int server_put(struct registry_book *book, struct span key, struct span v
 		LOG_WARN("discover.entry", kv_span("key", key),
 			 kv_str("reason", conf_error_at(conf, 0)->text));
 	else
-		r = registry_book_put(book, key, server, 1);
+		r = registry_entries_put(entries, key, server, 1);
 	conf_free(conf);
 	return err_pass(r);
 }
 
-static int pair_put(struct registry_book *book, const json_t *pair, bool is_gone)
+static int etcd_put_pair(struct registry_entries *entries, const json_t *pair, bool is_gone)
 {
 	uint8_t key_bytes[KEY_BYTES], value_bytes[VALUE_BYTES];
 	struct span key, value;
 
-	if (!bytes_of(pair, "key", key_bytes, sizeof(key_bytes), &key))
+	if (!etcd_get_bytes(pair, "key", key_bytes, sizeof(key_bytes), &key))
 		return 0; /* too long, or invalid base64 */
 	if (is_gone) {
-		registry_book_remove(book, key);
+		registry_entries_remove(entries, key);
 		return 0;
 	}
-	if (!bytes_of(pair, "value", value_bytes, sizeof(value_bytes), &value))
+	if (!etcd_get_bytes(pair, "value", value_bytes, sizeof(value_bytes), &value))
 		return 0;
-	return err_pass(server_put(book, key, value));
+	return err_pass(etcd_put_server(entries, key, value));
 }
 
-static enum registry_outcome list_hear(struct etcd_state *state, const json_t *answer, char *reterr)
+static enum registry_outcome etcd_parse_list(struct etcd_state *state, const json_t *response, char *reterr)
 {
-	const json_t *header = json_object_get(answer, "header");
+	const json_t *header = json_object_get(response, "header");
 	const json_t *pair;
 	size_t i;
 
-	if (!number_of(header, "revision"))
+	if (!etcd_get_u64(header, "revision"))
 		return registry_error(reterr, "the etcd response has no revision");
-	json_array_foreach(json_object_get(answer, "kvs"), i, pair)
+	json_array_foreach(json_object_get(response, "kvs"), i, pair)
 	{
 		uint8_t key_bytes[KEY_BYTES];
 		struct span key;
-		if (pair_put(state->book, pair, false) < 0) {
-			registry_book_clear(state->book);
+		if (etcd_put_pair(state->entries, pair, false) < 0) {
+			registry_entries_clear(state->entries);
 			return registry_error(reterr, "out of memory");
 		}
 		/* Also a key with an invalid value: it keeps its previous server. */
-		if (bytes_of(pair, "key", key_bytes, sizeof(key_bytes), &key))
-			registry_book_keep(state->book, key);
+		if (etcd_get_bytes(pair, "key", key_bytes, sizeof(key_bytes), &key))
+			registry_entries_mark(state->entries, key);
 	}
-	registry_book_sweep(state->book);
-	state->revision = number_of(header, "revision");
+	registry_entries_sweep(state->entries);
+	state->revision = etcd_get_u64(header, "revision");
 	state->phase = ETCD_WATCH;
 	return REGISTRY_CHANGED;
 }
@@ -193,12 +193,12 @@ static enum registry_outcome list_hear(struct etcd_state *state, const json_t *a
 static bool is_delete(const json_t *event)
 {
 	const json_t *type = json_object_get(event, "type");
-	const char *word = json_string_value(type);
+	const char *name = json_string_value(type);
 
-	return word ? strcmp(word, "DELETE") == 0 : json_integer_value(type) == 1;
+	return name ? strcmp(name, "DELETE") == 0 : json_integer_value(type) == 1;
 }
 
-static enum registry_outcome events_hear(struct etcd_state *state, const json_t *events,
+static enum registry_outcome etcd_parse_events(struct etcd_state *state, const json_t *events,
 					 char *reterr)
 {
 	const json_t *event;
@@ -207,78 +207,78 @@ static enum registry_outcome events_hear(struct etcd_state *state, const json_t 
 	json_array_foreach(events, i, event)
 	{
 		const json_t *pair = json_object_get(event, "kv");
-		if (pair_put(state->book, pair, is_delete(event)) < 0)
+		if (etcd_put_pair(state->entries, pair, is_delete(event)) < 0)
 			return registry_error(reterr, "out of memory");
 	}
 	return REGISTRY_CHANGED;
 }
 
-static enum registry_outcome watch_hear(struct etcd_state *state, const json_t *line, char *reterr)
+static enum registry_outcome etcd_parse_watch(struct etcd_state *state, const json_t *line, char *reterr)
 {
 	const json_t *result = json_object_get(line, "result");
 	const json_t *events = json_object_get(result, "events");
-	uint64_t revision = number_of(json_object_get(result, "header"), "revision");
+	uint64_t revision = etcd_get_u64(json_object_get(result, "header"), "revision");
 	const char *error = json_string_value(
 		result ? json_object_get(result, "cancel_reason")
 		       : json_object_get(json_object_get(line, "error"), "message"));
 
-	if (error && error[0] && !number_of(result, "compact_revision"))
+	if (error && error[0] && !etcd_get_u64(result, "compact_revision"))
 		return registry_error(reterr, error); /* such as "no leader" */
 	if (!json_is_object(result) || json_is_true(json_object_get(result, "canceled")))
-		return REGISTRY_LOST;
+		return REGISTRY_RELIST;
 	if (revision && revision < state->revision)
-		return REGISTRY_LOST; /* restored since the list, or a member that lags */
-	return json_array_size(events) ? events_hear(state, events, reterr) : REGISTRY_HEARD;
+		return REGISTRY_RELIST; /* restored since the list, or a member that lags */
+	return json_array_size(events) ? etcd_parse_events(state, events, reterr) : REGISTRY_UNCHANGED;
 }
 
-static enum registry_outcome refusal_hear(long status, const json_t *answer, char *reterr)
+static enum registry_outcome etcd_parse_error(long status, const json_t *response, char *reterr)
 {
-	const char *text = json_string_value(json_object_get(answer, "message"));
+	const char *text = json_string_value(json_object_get(response, "message"));
 
 	if (status == 404)
 		text = "no JSON gateway at this URL; set \"enable-grpc-gateway: true\" in etcd's "
 		       "configuration file, and use the client port of etcd 3.4 or later";
 	snprintf(reterr, REGISTRY_TEXT, "status %ld%s%.300s", status, text ? ": " : "",
 		 text ? text : "");
-	return REGISTRY_WRONG;
+	return REGISTRY_ERROR;
 }
 
-static enum registry_outcome token_hear(struct etcd_state *state, const json_t *answer,
+static enum registry_outcome etcd_parse_token(struct etcd_state *state, const json_t *response,
 					char *reterr)
 {
-	const char *token = json_string_value(json_object_get(answer, "token"));
+	const char *token = json_string_value(json_object_get(response, "token"));
 
 	/* The token goes into a request header. */
 	if (!token || strlen(token) >= sizeof(state->token) || strpbrk(token, "\r\n"))
 		return registry_error(reterr, "etcd returned no token for this user");
 	snprintf(state->token, sizeof(state->token), "%s", token);
 	state->phase = ETCD_LIST;
-	return REGISTRY_HEARD;
+	return REGISTRY_UNCHANGED;
 }
 
-enum registry_outcome etcd_hear_json(void *arg, const json_t *answer, char *reterr)
+enum registry_outcome etcd_parse_json(void *arg, const json_t *response, char *reterr)
 {
 	struct etcd_state *state = arg;
 
 	switch (state->phase) {
 	case ETCD_LOG_IN:
-		return token_hear(state, answer, reterr);
+		return etcd_parse_token(state, response, reterr);
 	case ETCD_LIST:
-		return list_hear(state, answer, reterr);
+		return etcd_parse_list(state, response, reterr);
 	case ETCD_WATCH:
-		return watch_hear(state, answer, reterr);
+		return etcd_parse_watch(state, response, reterr);
 	}
 	UNREACHABLE();
 }
 
-enum registry_outcome etcd_hear(void *arg, long status, struct span text, char *reterr)
+enum registry_outcome etcd_parse(void *arg, long status, struct span text, char *reterr)
 {
 	char error[160];
-	CLEANUP(json_drop) json_t *answer = json_from(text, MAX_JSON_BYTES, error, sizeof(error));
+	CLEANUP(json_drop) json_t *response = json_from(text, MAX_JSON_BYTES, error, sizeof(error));
 
 	if (status != 200)
-		return refusal_hear(status, answer, reterr);
-	return answer ? etcd_hear_json(arg, answer, reterr) : registry_error(reterr, error);
+		return etcd_parse_error(status, response, reterr);
+	return response ? etcd_parse_json(arg, response, reterr) : registry_error(reterr, error);
 }
 
 /* ---- the discovery source ---- */
@@ -296,10 +296,10 @@ static struct registry_tls_conf etcd_tls_conf(const struct discover_conf *conf)
 static const struct registry_kind etcd_kind = {
 	.state_bytes = sizeof(struct etcd_state),
 	.init = etcd_init,
-	.ask = etcd_ask,
+	.build_request = etcd_build_request,
 	.relist = etcd_relist,
-	.hear = etcd_hear,
-	.hear_json = etcd_hear_json,
+	.parse = etcd_parse,
+	.parse_json = etcd_parse_json,
 	.server = etcd_server_url,
 	.tls = etcd_tls_conf,
 	/* Without it, a member that is cut off from the others keeps a watch open and silent. */

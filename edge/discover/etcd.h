@@ -13,14 +13,14 @@ enum { ETCD_TOKEN_BYTES = 4096 };
 
 struct etcd_state {
 	const struct etcd_conf *conf;
-	struct registry_book *book;
+	struct registry_entries *entries;
 	enum etcd_phase phase;
 	uint64_t revision; /* of the last list */
 	char token[ETCD_TOKEN_BYTES];
 };
 
-void etcd_init(void *state, const struct discover_conf *conf, struct registry_book *book);
-void etcd_ask(void *state, struct registry_ask *ask);
-enum registry_outcome etcd_hear(void *state, long status, struct span text, char *reterr);
-enum registry_outcome etcd_hear_json(void *state, const json_t *answer, char *reterr);
+void etcd_init(void *state, const struct discover_conf *conf, struct registry_entries *entries);
+void etcd_build_request(void *state, struct registry_request *request);
+enum registry_outcome etcd_parse(void *state, long status, struct span text, char *reterr);
+enum registry_outcome etcd_parse_json(void *state, const json_t *response, char *reterr);
 void etcd_relist(void *state);

@@ -24,31 +24,31 @@ enum {
 static const char *const account = "/var/run/secrets/kubernetes.io/serviceaccount/";
 
 /* Reads the first word of a small file; "" if there is none. */
-static void word_read(const char *path, char *ret_word, size_t word_bytes)
+static void read_first_word(const char *path, char *ret_text, size_t text_bytes)
 {
 	struct buf text;
 
 	buf_init(&text, MAX_FILE_BYTES);
 	(void)small_file_read(path, &text);
-	snprintf(ret_word, word_bytes, "%s", buf_text(&text));
-	ret_word[strcspn(ret_word, " \t\r\n")] = '\0';
+	snprintf(ret_text, text_bytes, "%s", buf_text(&text));
+	ret_text[strcspn(ret_text, " \t\r\n")] = '\0';
 	buf_fini(&text);
 }
 
-void kubernetes_init(void *arg, const struct discover_conf *conf, struct registry_book *book)
+void kubernetes_init(void *arg, const struct discover_conf *conf, struct registry_entries *entries)
 {
 	struct kubernetes_state *state = arg;
 	char path[128];
 
 	state->conf = &conf->kubernetes;
-	state->book = book;
+	state->entries = entries;
 	if (state->conf->name_space) {
 		snprintf(state->name_space, sizeof(state->name_space), "%s",
 			 state->conf->name_space);
 		return;
 	}
 	snprintf(path, sizeof(path), "%snamespace", account);
-	word_read(path, state->name_space, sizeof(state->name_space));
+	read_first_word(path, state->name_space, sizeof(state->name_space));
 	if (!state->name_space[0])
 		snprintf(state->name_space, sizeof(state->name_space), "default");
 }
@@ -70,25 +70,25 @@ void kubernetes_resume(void *arg, const struct origin_conf *server)
 		state->port_used = (unsigned)port;
 }
 
-void kubernetes_ask(void *arg, struct registry_ask *ask)
+void kubernetes_build_request(void *arg, struct registry_request *request)
 {
 	struct kubernetes_state *state = arg;
 	char token[MAX_FILE_BYTES], path[128];
 
 	snprintf(path, sizeof(path), "%stoken", account);
-	word_read(state->conf->token_file ? state->conf->token_file : path, token, sizeof(token));
+	read_first_word(state->conf->token_file ? state->conf->token_file : path, token, sizeof(token));
 	state->lacks_token = !token[0];
 	if (token[0])
-		buf_printf(&ask->header, "Authorization: Bearer %s", token);
-	buf_printf(&ask->path,
+		buf_printf(&request->header, "Authorization: Bearer %s", token);
+	buf_printf(&request->path,
 		   "/apis/discovery.k8s.io/v1/namespaces/%s/endpointslices"
 		   "?labelSelector=kubernetes.io%%2Fservice-name%%3D%s",
 		   state->name_space, state->conf->service);
 	if (state->watches)
-		buf_printf(&ask->path,
+		buf_printf(&request->path,
 			   "&watch=1&allowWatchBookmarks=true&timeoutSeconds=%d&resourceVersion=%s",
 			   WATCH_S, state->version);
-	ask->streams = state->watches;
+	request->streams = state->watches;
 }
 
 void kubernetes_relist(void *arg)
@@ -100,7 +100,7 @@ void kubernetes_relist(void *arg)
 
 /* ---- one slice ---- */
 
-static const char *text_of(const json_t *object, const char *key)
+static const char *slice_str(const json_t *object, const char *key)
 {
 	const char *value = json_string_value(json_object_get(object, key));
 
@@ -111,14 +111,14 @@ static const char *text_of(const json_t *object, const char *key)
 static unsigned tcp_port_of(const json_t *port)
 {
 	json_int_t number = json_integer_value(json_object_get(port, "port"));
-	const char *protocol = text_of(port, "protocol");
+	const char *protocol = slice_str(port, "protocol");
 	bool is_tcp = !protocol[0] || strcmp(protocol, "TCP") == 0;
 
 	return is_tcp && number >= 1 && number <= UINT16_MAX ? (unsigned)number : 0;
 }
 
 /* `wanted`: a name or a number; NULL: any. Returns 0 if the slice has no such TCP port. */
-static unsigned port_of(const json_t *slice, const char *wanted)
+static unsigned slice_port(const json_t *slice, const char *wanted)
 {
 	const json_t *port;
 	size_t i;
@@ -129,7 +129,7 @@ static unsigned port_of(const json_t *slice, const char *wanted)
 		char text[24];
 		snprintf(text, sizeof(text), "%u", number);
 		if (number && (!wanted || strcmp(text, wanted) == 0 ||
-			       strcmp(text_of(port, "name"), wanted) == 0))
+			       strcmp(slice_str(port, "name"), wanted) == 0))
 			return number;
 	}
 	return 0;
@@ -170,11 +170,11 @@ static bool endpoint_read(const json_t *endpoint, unsigned port, char *address,
 
 static const char *meta_of(const json_t *object, const char *key)
 {
-	return text_of(json_object_get(object, "metadata"), key);
+	return slice_str(json_object_get(object, "metadata"), key);
 }
 
 static int endpoints_put(const json_t *slice, unsigned port,
-			 bool (*is_wanted)(const json_t *endpoint), struct registry_book *book)
+			 bool (*is_wanted)(const json_t *endpoint), struct registry_entries *entries)
 {
 	const json_t *endpoints = json_object_get(slice, "endpoints"), *endpoint;
 	size_t max = MIN(json_array_size(endpoints), (size_t)MAX_ENDPOINTS), n = 0, i;
@@ -189,7 +189,7 @@ static int endpoints_put(const json_t *slice, unsigned port,
 		    endpoint_read(endpoint, port, addresses[n], &servers[n]))
 			n++;
 	}
-	return err_pass(registry_book_put(book, span_str(meta_of(slice, "name")), servers, n));
+	return err_pass(registry_entries_put(entries, span_str(meta_of(slice, "name")), servers, n));
 }
 
 /* ---- all slices: the address family and the port ---- */
@@ -201,7 +201,7 @@ static bool has_endpoints(const json_t *slice)
 
 static bool has_type(const json_t *slice, const char *address_type)
 {
-	return strcmp(text_of(slice, "addressType"), address_type) == 0;
+	return strcmp(slice_str(slice, "addressType"), address_type) == 0;
 }
 
 /* A dual-stack Service lists each pod once per family. Returns the family to omit, or NULL. The
@@ -230,7 +230,7 @@ static const char *unused_type(struct kubernetes_state *state)
 	UNREACHABLE();
 }
 
-struct survey {
+struct slice_summary {
 	const char *unused_type;
 	bool has_family;    /* some slice is not of the unused type */
 	bool has_endpoints; /* and has endpoints. The rest describes only such slices */
@@ -239,86 +239,86 @@ struct survey {
 	char ports[PORTS_TEXT]; /* " http (8080), metrics (9090)," */
 };
 
-static bool is_unused(const struct survey *survey, const json_t *slice)
+static bool is_unused(const struct slice_summary *summary, const json_t *slice)
 {
-	return survey->unused_type && has_type(slice, survey->unused_type);
+	return summary->unused_type && has_type(slice, summary->unused_type);
 }
 
-static void port_note(struct survey *survey, const json_t *port)
+static void summarize_port(struct slice_summary *summary, const json_t *port)
 {
-	const char *name = text_of(port, "name");
-	size_t len = strlen(survey->ports);
+	const char *name = slice_str(port, "name");
+	size_t len = strlen(summary->ports);
 	char text[PORTS_TEXT];
 
-	if (!survey->first_port)
-		survey->first_port = port;
-	survey->names_differ |= strcmp(name, text_of(survey->first_port, "name")) != 0;
-	survey->numbers_differ |= tcp_port_of(port) != tcp_port_of(survey->first_port);
+	if (!summary->first_port)
+		summary->first_port = port;
+	summary->names_differ |= strcmp(name, slice_str(summary->first_port, "name")) != 0;
+	summary->numbers_differ |= tcp_port_of(port) != tcp_port_of(summary->first_port);
 	snprintf(text, sizeof(text), " %.63s (%u),", name[0] ? name : "unnamed", tcp_port_of(port));
-	if (!strstr(survey->ports, text) && len + strlen(text) < sizeof(survey->ports))
-		memcpy(survey->ports + len, text, strlen(text) + 1);
+	if (!strstr(summary->ports, text) && len + strlen(text) < sizeof(summary->ports))
+		memcpy(summary->ports + len, text, strlen(text) + 1);
 }
 
-static void slice_note(struct survey *survey, const json_t *slice)
+static void summarize_slice(struct slice_summary *summary, const json_t *slice)
 {
 	const json_t *port;
 	size_t i;
 
-	survey->has_family = true;
+	summary->has_family = true;
 	if (!has_endpoints(slice))
 		return;
-	survey->has_endpoints = true;
+	summary->has_endpoints = true;
 	json_array_foreach(json_object_get(slice, "ports"), i, port)
 	{
 		if (tcp_port_of(port))
-			port_note(survey, port);
+			summarize_port(summary, port);
 	}
 }
 
 /* One name can have several numbers (a named targetPort), and one number several names. */
-static bool is_ambiguous(const struct kubernetes_state *state, const struct survey *survey)
+static bool is_ambiguous(const struct kubernetes_state *state, const struct slice_summary *summary)
 {
-	return !state->conf->port && survey->names_differ && survey->numbers_differ;
+	return !state->conf->port && summary->names_differ && summary->numbers_differ;
 }
 
 /* Leaves `ret_error` unchanged if there is no mismatch. A Service without pods is no error. */
-static void mismatch_describe(const struct kubernetes_state *state, const struct survey *survey,
+static void mismatch_describe(const struct kubernetes_state *state, const struct slice_summary *summary,
 			      bool has_port, char *ret_error)
 {
-	const int ports_len = (int)strlen(survey->ports) - 1; /* without the last comma */
-	char service[144], kept[48] = "";
+	const int ports_len = (int)strlen(summary->ports) - 1; /* without the last comma */
+	char service[144], fallback[48] = "";
 
 	snprintf(service, sizeof(service), "Service %.63s/%.63s", state->name_space,
 		 state->conf->service);
 	if (has_port)
-		snprintf(kept, sizeof(kept), "; until then port %u stays in use", state->port_used);
+		snprintf(fallback, sizeof(fallback), "; until then port %u stays in use", state->port_used);
 	if (!json_object_size(state->slices))
 		snprintf(ret_error, REGISTRY_TEXT,
 			 "%s does not exist, or has no EndpointSlice (no selector, or type "
 			 "ExternalName); check `service` and `namespace`",
 			 service);
-	else if (!survey->has_family)
+	else if (!summary->has_family)
 		snprintf(ret_error, REGISTRY_TEXT,
 			 "%s has only %s addresses; change or remove `ip_family`", service,
-			 survey->unused_type);
-	else if (survey->has_endpoints && !survey->first_port)
+			 summary->unused_type);
+	else if (summary->has_endpoints && !summary->first_port)
 		snprintf(ret_error, REGISTRY_TEXT, "%s has no TCP port; add one to its `ports`",
 			 service);
-	else if (is_ambiguous(state, survey))
+	else if (is_ambiguous(state, summary))
 		snprintf(ret_error, REGISTRY_TEXT,
 			 "%s has several TCP ports; set `port` to one of:%.*s%s", service,
-			 ports_len, survey->ports, kept);
-	else if (survey->has_endpoints && !has_port)
+			 ports_len, summary->ports, fallback);
+	else if (summary->has_endpoints && !has_port)
 		snprintf(ret_error, REGISTRY_TEXT,
 			 "%s has no TCP port \"%.63s\" (a number means the targetPort, not the "
 			 "Service's port); set `port` to one of:%.*s",
-			 service, state->conf->port, ports_len, survey->ports);
+			 service, state->conf->port, ports_len, summary->ports);
 }
 
 int kubernetes_fill(void *arg, char *ret_error)
 {
 	struct kubernetes_state *state = arg;
-	struct survey survey = { .unused_type = unused_type(state) };
+	struct slice_summary summary = { .unused_type = unused_type(state) };
 	const char *name, *wanted = state->conf->port;
 	const json_t *slice;
 	char port_used[24];
@@ -326,31 +326,31 @@ int kubernetes_fill(void *arg, char *ret_error)
 
 	json_object_foreach(state->slices, name, slice)
 	{
-		if (!is_unused(&survey, slice))
-			slice_note(&survey, slice);
+		if (!is_unused(&summary, slice))
+			summarize_slice(&summary, slice);
 	}
 	/* The order of ports is arbitrary, so none is guessed. But a Service that gains a second
 	 * port keeps its traffic. */
-	if (is_ambiguous(state, &survey)) {
+	if (is_ambiguous(state, &summary)) {
 		snprintf(port_used, sizeof(port_used), "%u", state->port_used);
 		wanted = port_used;
-	} else if (survey.first_port) {
-		state->port_used = tcp_port_of(survey.first_port);
+	} else if (summary.first_port) {
+		state->port_used = tcp_port_of(summary.first_port);
 	}
-	registry_book_clear(state->book);
+	registry_entries_clear(state->entries);
 	json_object_foreach(state->slices, name, slice)
 	{
-		unsigned port = port_of(slice, wanted);
-		if (!port || is_unused(&survey, slice) || !has_endpoints(slice))
+		unsigned port = slice_port(slice, wanted);
+		if (!port || is_unused(&summary, slice) || !has_endpoints(slice))
 			continue;
 		has_port = true;
-		int r = endpoints_put(slice, port, is_ready, state->book);
-		if (r == 0 && state->book->unready)
-			r = endpoints_put(slice, port, is_unready, state->book->unready);
+		int r = endpoints_put(slice, port, is_ready, state->entries);
+		if (r == 0 && state->entries->unready)
+			r = endpoints_put(slice, port, is_unready, state->entries->unready);
 		if (r < 0)
 			return err_pass(r);
 	}
-	mismatch_describe(state, &survey, has_port, ret_error);
+	mismatch_describe(state, &summary, has_port, ret_error);
 	return 0;
 }
 
@@ -363,7 +363,7 @@ static bool slice_put(struct kubernetes_state *state, json_t *slice)
 }
 
 /* The version goes into a URL. */
-static bool version_take(struct kubernetes_state *state, const json_t *object)
+static bool set_resource_version(struct kubernetes_state *state, const json_t *object)
 {
 	const char *version = meta_of(object, "resourceVersion");
 	size_t len = strlen(version);
@@ -386,25 +386,25 @@ static const char *remedy_for(const struct kubernetes_state *state, long code)
 }
 
 /* Handles a Status object, from a response or a watch event. */
-static enum registry_outcome refusal_hear(const struct kubernetes_state *state, long code,
+static enum registry_outcome parse_api_status(const struct kubernetes_state *state, long code,
 					  const json_t *status, char *reterr)
 {
-	const char *text = text_of(status, "message");
+	const char *text = slice_str(status, "message");
 
 	if (code == GONE && state->watches)
-		return REGISTRY_LOST;
+		return REGISTRY_RELIST;
 	snprintf(reterr, REGISTRY_TEXT, "status %ld%s%.280s%s", code, text[0] ? ": " : "", text,
 		 remedy_for(state, code));
-	return REGISTRY_WRONG;
+	return REGISTRY_ERROR;
 }
 
-static enum registry_outcome list_hear(struct kubernetes_state *state, const json_t *list,
+static enum registry_outcome parse_slice_list(struct kubernetes_state *state, const json_t *list,
 				       char *reterr)
 {
 	json_t *slice;
 	size_t i;
 
-	if (!version_take(state, list))
+	if (!set_resource_version(state, list))
 		return registry_error(reterr, "the EndpointSlice list has no resourceVersion");
 	json_decref(state->slices);
 	state->slices = json_object();
@@ -418,7 +418,7 @@ static enum registry_outcome list_hear(struct kubernetes_state *state, const jso
 	return REGISTRY_CHANGED;
 }
 
-static enum registry_outcome event_hear(struct kubernetes_state *state, const json_t *event,
+static enum registry_outcome parse_slice_event(struct kubernetes_state *state, const json_t *event,
 					char *reterr)
 {
 	json_t *object = json_object_get(event, "object");
@@ -427,11 +427,11 @@ static enum registry_outcome event_hear(struct kubernetes_state *state, const js
 	if (!type || !json_is_object(object))
 		return registry_error(reterr, "a watch event has no type");
 	if (strcmp(type, "ERROR") == 0)
-		return refusal_hear(state,
+		return parse_api_status(state,
 				    (long)json_integer_value(json_object_get(object, "code")),
 				    object, reterr);
 	if (strcmp(type, "BOOKMARK") == 0)
-		return REGISTRY_HEARD;
+		return REGISTRY_UNCHANGED;
 	if (strcmp(type, "DELETED") == 0)
 		json_object_del(state->slices, meta_of(object, "name"));
 	else if (!slice_put(state, object))
@@ -439,23 +439,23 @@ static enum registry_outcome event_hear(struct kubernetes_state *state, const js
 	return REGISTRY_CHANGED;
 }
 
-enum registry_outcome kubernetes_hear_json(void *arg, const json_t *answer, char *reterr)
+enum registry_outcome kubernetes_parse_json(void *arg, const json_t *response, char *reterr)
 {
 	struct kubernetes_state *state = arg;
 
-	return state->watches ? event_hear(state, answer, reterr)
-			      : list_hear(state, answer, reterr);
+	return state->watches ? parse_slice_event(state, response, reterr)
+			      : parse_slice_list(state, response, reterr);
 }
 
-enum registry_outcome kubernetes_hear(void *arg, long status, struct span text, char *reterr)
+enum registry_outcome kubernetes_parse(void *arg, long status, struct span text, char *reterr)
 {
 	struct kubernetes_state *state = arg;
 	char error[160];
-	CLEANUP(json_drop) json_t *answer = json_from(text, MAX_JSON_BYTES, error, sizeof(error));
+	CLEANUP(json_drop) json_t *response = json_from(text, MAX_JSON_BYTES, error, sizeof(error));
 
 	if (status != 200)
-		return refusal_hear(state, status, answer, reterr);
-	return answer ? kubernetes_hear_json(state, answer, reterr) : registry_error(reterr, error);
+		return parse_api_status(state, status, response, reterr);
+	return response ? kubernetes_parse_json(state, response, reterr) : registry_error(reterr, error);
 }
 
 /* ---- the discovery source ---- */
@@ -489,14 +489,14 @@ static const struct registry_kind kubernetes_kind = {
 	.init = kubernetes_init,
 	.fini = kubernetes_fini,
 	.resume = kubernetes_resume,
-	.ask = kubernetes_ask,
+	.build_request = kubernetes_build_request,
 	.relist = kubernetes_relist,
-	.hear = kubernetes_hear,
-	.hear_json = kubernetes_hear_json,
+	.parse = kubernetes_parse,
+	.parse_json = kubernetes_parse_json,
 	.fill = kubernetes_fill,
 	.server = kubernetes_server_url,
 	.tls = kubernetes_tls_conf,
-	.tells_unready = true,
+	.tracks_unready = true,
 };
 
 static int kubernetes_start(struct discover *discover, const struct discover_setup *setup,

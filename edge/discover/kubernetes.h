@@ -12,7 +12,7 @@ enum { KUBERNETES_VERSION_BYTES = 64, KUBERNETES_NAME_BYTES = 254 };
 
 struct kubernetes_state {
 	const struct kubernetes_conf *conf;
-	struct registry_book *book;
+	struct registry_entries *entries;
 	bool watches;                           /* false: the next request is a list */
 	char version[KUBERNETES_VERSION_BYTES]; /* of the last list */
 	char name_space[KUBERNETES_NAME_BYTES];
@@ -22,11 +22,11 @@ struct kubernetes_state {
 	bool lacks_token;   /* the last request was sent without one */
 };
 
-void kubernetes_init(void *state, const struct discover_conf *conf, struct registry_book *book);
+void kubernetes_init(void *state, const struct discover_conf *conf, struct registry_entries *entries);
 void kubernetes_fini(void *state);
 void kubernetes_resume(void *state, const struct origin_conf *server);
-void kubernetes_ask(void *state, struct registry_ask *ask);
-enum registry_outcome kubernetes_hear(void *state, long status, struct span text, char *reterr);
-enum registry_outcome kubernetes_hear_json(void *state, const json_t *answer, char *reterr);
+void kubernetes_build_request(void *state, struct registry_request *request);
+enum registry_outcome kubernetes_parse(void *state, long status, struct span text, char *reterr);
+enum registry_outcome kubernetes_parse_json(void *state, const json_t *response, char *reterr);
 int kubernetes_fill(void *state, char *ret_error);
 void kubernetes_relist(void *state);

@@ -9,7 +9,7 @@
 
 enum { NAME_BYTES = 256 };
 
-int discover_memory_path(const char *folder, const char *pool, char *ret_path)
+int list_cache_path(const char *dir, const char *pool, char *ret_path)
 {
 	struct buf name;
 
@@ -18,12 +18,12 @@ int discover_memory_path(const char *folder, const char *pool, char *ret_path)
 	buf_add_percent(&name, span_str(pool));
 	buf_add_str(&name, ".json");
 	const char *text = buf_text(&name);
-	int r = text ? small_file_path(folder, text, ret_path) : err_new(-ENAMETOOLONG);
+	int r = text ? small_file_path(dir, text, ret_path) : err_new(-ENAMETOOLONG);
 	buf_fini(&name);
 	return err_pass(r);
 }
 
-int discover_memory_read(const char *path, struct conf **ret_conf,
+int list_cache_read(const char *path, struct conf **ret_conf,
 			 const struct origin_list_conf **ret_list)
 {
 	void *list;
@@ -44,7 +44,7 @@ static json_t *server_json(const struct origin_conf *server)
 	return json;
 }
 
-int discover_memory_write(const char *path, const struct origin_conf *servers, size_t n,
+int list_cache_write(const char *path, const struct origin_conf *servers, size_t n,
 			  bool has_removal)
 {
 	CLEANUP(json_drop) json_t *root = json_object();

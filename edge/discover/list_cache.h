@@ -9,12 +9,12 @@
 #include "edge/discover/discover_conf.h"
 
 /* `ret_path` has SMALL_FILE_PATH_MAX bytes. Errors: -ENAMETOOLONG. */
-int discover_memory_path(const char *folder, const char *pool, char *ret_path);
+int list_cache_path(const char *dir, const char *pool, char *ret_path);
 /* *ret_list points into *ret_conf, which the caller frees. Both are NULL if the file is missing, or
  * unreadable, which is logged. Errors: -ENOMEM. */
-int discover_memory_read(const char *path, struct conf **ret_conf,
+int list_cache_read(const char *path, struct conf **ret_conf,
 			 const struct origin_list_conf **ret_list);
 /* `has_removal`: the old file lists a removed server. The write then waits for the disk, and if it
  * fails the old file is deleted. Errors: -ENOMEM, those of writing. */
-int discover_memory_write(const char *path, const struct origin_conf *servers, size_t n,
+int list_cache_write(const char *path, const struct origin_conf *servers, size_t n,
 			  bool has_removal);

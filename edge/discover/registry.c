@@ -15,9 +15,9 @@
 enum {
 	MAX_TEXT_BYTES = 8 << 20, /* of a response, and of a watch line */
 	LARGE_BYTES = 64 * 1024,  /* a larger response is parsed in the background */
-	MAX_ASK_BYTES = 16 * 1024,
+	MAX_REQUEST_BYTES = 16 * 1024,
 	MAX_URL_BYTES = 4096,
-	ANSWER_MS = 10000,
+	RESPONSE_MS = 10000,
 	SILENCE_MS = 15 * 60 * 1000, /* of a watch; TCP keep-alive notices sooner */
 	WAIT_MS = 200,               /* after a failure; doubled with each */
 	MAX_DOUBLED = 6,
@@ -30,9 +30,9 @@ struct registry {
 	struct discover *discover;
 	const struct discover_setup *setup;
 	void *state; /* owned; private to `type` */
-	struct registry_book book, unready;
-	struct registry_ask ask;
-	struct http_fetch *fetch; /* NULL: none is in flight */
+	struct registry_entries entries, unready;
+	struct registry_request request;
+	struct http_call *fetch; /* NULL: none is in flight */
 	struct parse_job *job;    /* NULL: none is in flight */
 	struct buf line;          /* the unparsed part of a watch response */
 	size_t server;            /* number of the server in use */
@@ -46,25 +46,25 @@ struct registry {
 	struct loop_timer timer; /* during a watch: STABLE_MS; otherwise the next request */
 };
 
-static void tell(struct registry *registry)
+static void registry_publish(struct registry *registry)
 {
 	CLEANUP(free_drop) struct origin_conf *servers = NULL;
 	CLEANUP(free_drop) struct origin_conf *unready = NULL;
 	char error[REGISTRY_TEXT] = "";
 
 	if ((registry->type->fill && registry->type->fill(registry->state, error) < 0) ||
-	    registry_book_read(&registry->book, &servers) < 0 ||
-	    registry_book_read(&registry->unready, &unready) < 0)
+	    registry_entries_read(&registry->entries, &servers) < 0 ||
+	    registry_entries_read(&registry->unready, &unready) < 0)
 		return; /* retried on the next change */
-	const struct discover_answer answer = {
+	const struct discover_answer response = {
 		.servers = servers,
-		.n = registry->book.n_servers,
-		.unready = registry->type->tells_unready ? unready : NULL,
+		.n = registry->entries.n_servers,
+		.unready = registry->type->tracks_unready ? unready : NULL,
 		.n_unready = registry->unready.n_servers,
-		.error = registry->watch_failed ? discover_report(registry->discover).trouble
+		.error = registry->watch_failed ? discover_report(registry->discover).error
 						: error,
 	};
-	discover_tell_answer(registry->discover, &answer);
+	discover_publish_answer(registry->discover, &response);
 }
 
 static void watch_confirm(struct registry *registry)
@@ -72,11 +72,11 @@ static void watch_confirm(struct registry *registry)
 	registry->watch_works = true;
 	registry->watch_failed = false;
 	registry->n_failures = 0;
-	tell(registry);
+	registry_publish(registry);
 }
 
 /* Lists again after a delay. Half of it is random, so that many edges do not return together. */
-static void ask_later(struct registry *registry)
+static void registry_back_off(struct registry *registry)
 {
 	registry->n_failures++;
 	registry->type->relist(registry->state);
@@ -87,35 +87,35 @@ static void ask_later(struct registry *registry)
 }
 
 /* The URL's query is left out: it changes with each attempt, and each new text is logged. */
-static void fail(struct registry *registry, const char *reason)
+static void registry_fail(struct registry *registry, const char *reason)
 {
 	struct span url = buf_span(&registry->url);
 
 	discover_fail(registry->discover, "%.*s: %s%s",
 		      SPAN_FMT(span_first(url, span_find(url, '?'))),
-		      registry->ask.streams ? "watch: " : "", reason);
-	registry->watch_failed = registry->ask.streams && !registry->watch_works;
+		      registry->request.streams ? "watch: " : "", reason);
+	registry->watch_failed = registry->request.streams && !registry->watch_works;
 	registry->server++;
-	ask_later(registry);
+	registry_back_off(registry);
 }
 
-static void ask(struct registry *registry);
+static void registry_send(struct registry *registry);
 
-static void go_on(struct registry *registry, enum registry_outcome outcome)
+static void registry_advance(struct registry *registry, enum registry_outcome outcome)
 {
 	switch (outcome) {
 	case REGISTRY_CHANGED:
-		tell(registry);
-		ask(registry);
+		registry_publish(registry);
+		registry_send(registry);
 		return;
-	case REGISTRY_HEARD:
-		ask(registry);
+	case REGISTRY_UNCHANGED:
+		registry_send(registry);
 		return;
-	case REGISTRY_LOST:
-		ask_later(registry);
+	case REGISTRY_RELIST:
+		registry_back_off(registry);
 		return;
-	case REGISTRY_WRONG:
-		fail(registry, registry->reason);
+	case REGISTRY_ERROR:
+		registry_fail(registry, registry->reason);
 		return;
 	}
 	UNREACHABLE();
@@ -123,35 +123,35 @@ static void go_on(struct registry *registry, enum registry_outcome outcome)
 
 /* ---- watches ---- */
 
-static enum registry_outcome line_hear(struct registry *registry, struct span line)
+static enum registry_outcome parse_watch_line(struct registry *registry, struct span line)
 {
 	line = span_trim(line);
 	if (!line.len)
-		return REGISTRY_HEARD;
-	return registry->type->hear(registry->state, 200, line, registry->reason);
+		return REGISTRY_UNCHANGED;
+	return registry->type->parse(registry->state, 200, line, registry->reason);
 }
 
 /* Parses all complete lines. False: the watch must end. */
-static bool lines_hear(struct registry *registry)
+static bool parse_watch_lines(struct registry *registry)
 {
 	struct span rest = buf_span(&registry->line);
 	bool changed = false;
 
-	registry->last = REGISTRY_HEARD;
+	registry->last = REGISTRY_UNCHANGED;
 	for (size_t end; (end = span_find(rest, '\n')) < rest.len;
 	     rest = span_from(rest, end + 1)) {
-		registry->last = line_hear(registry, span_first(rest, end));
+		registry->last = parse_watch_line(registry, span_first(rest, end));
 		changed |= registry->last == REGISTRY_CHANGED;
-		if (registry->last == REGISTRY_LOST || registry->last == REGISTRY_WRONG)
+		if (registry->last == REGISTRY_RELIST || registry->last == REGISTRY_ERROR)
 			break;
 	}
 	buf_drop_front(&registry->line, registry->line.len - rest.len);
 	if (changed)
 		watch_confirm(registry);
-	return registry->last == REGISTRY_HEARD || registry->last == REGISTRY_CHANGED;
+	return registry->last == REGISTRY_UNCHANGED || registry->last == REGISTRY_CHANGED;
 }
 
-static bool on_piece(long status, struct span piece, void *arg)
+static bool on_watch_data(long status, struct span piece, void *arg)
 {
 	struct registry *registry = OBJ_CAST(struct registry, arg, REGISTRY_KIND);
 
@@ -159,27 +159,27 @@ static bool on_piece(long status, struct span piece, void *arg)
 	if (registry->line.failed) {
 		snprintf(registry->reason, sizeof(registry->reason), "a line of more than %d bytes",
 			 MAX_TEXT_BYTES);
-		registry->last = REGISTRY_WRONG;
+		registry->last = REGISTRY_ERROR;
 		return false;
 	}
-	return status != 200 || lines_hear(registry);
+	return status != 200 || parse_watch_lines(registry);
 }
 
 /* Servers end a watch now and then, which is no failure. */
-static enum registry_outcome stream_end(struct registry *registry, long status)
+static enum registry_outcome watch_end_outcome(struct registry *registry, long status)
 {
-	if (registry->last == REGISTRY_LOST || registry->last == REGISTRY_WRONG)
+	if (registry->last == REGISTRY_RELIST || registry->last == REGISTRY_ERROR)
 		return registry->last;
 	if (status == 200)
-		return REGISTRY_LOST;
-	return registry->type->hear(registry->state, status, buf_span(&registry->line),
+		return REGISTRY_RELIST;
+	return registry->type->parse(registry->state, status, buf_span(&registry->line),
 				    registry->reason);
 }
 
 /* ---- requests ---- */
 
 struct parse_job {
-	struct errand errand;
+	struct job work;
 	struct registry *registry; /* loop thread only; NULL: it has stopped */
 	json_t *answer;            /* owned; NULL: see `error` */
 	char error[REGISTRY_TEXT];
@@ -187,34 +187,34 @@ struct parse_job {
 	uint8_t text[];
 };
 
-static void parse_job_run(struct errand *errand)
+static void parse_job_run(struct job *work)
 {
-	struct parse_job *job = CONTAINER_OF(errand, struct parse_job, errand);
+	struct parse_job *job = CONTAINER_OF(work, struct parse_job, work);
 
 	job->answer = json_from(span_of(job->text, job->len), MAX_TEXT_BYTES, job->error,
 				sizeof(job->error));
 }
 
-static void on_parsed(struct mail *mail, bool dropped)
+static void on_registry_parsed(struct mail *mail, bool dropped)
 {
-	struct parse_job *job = CONTAINER_OF(mail, struct parse_job, errand.mail);
+	struct parse_job *job = CONTAINER_OF(mail, struct parse_job, work.mail);
 	struct registry *registry = job->registry;
 
 	if (registry)
 		registry->job = NULL;
 	if (registry && !dropped && job->answer)
-		go_on(registry,
-		      registry->type->hear_json(registry->state, job->answer, registry->reason));
+		registry_advance(registry,
+		      registry->type->parse_json(registry->state, job->answer, registry->reason));
 	else if (registry && !dropped)
-		fail(registry, job->error);
+		registry_fail(registry, job->error);
 	json_decref(job->answer);
 	free(job);
 }
 
 /* False: the caller has to parse it. */
-static bool parse_in_background(struct registry *registry, const struct fetch_response *response)
+static bool parse_in_background(struct registry *registry, const struct http_call_response *response)
 {
-	struct errands *readers = registry->setup->readers;
+	struct thread_pool *readers = registry->setup->readers;
 	const struct span text = response->body;
 
 	if (!readers || response->status != 200 || text.len <= LARGE_BYTES)
@@ -222,11 +222,11 @@ static bool parse_in_background(struct registry *registry, const struct fetch_re
 	struct parse_job *job = malloc(sizeof(*job) + text.len);
 	if (!job)
 		return false;
-	*job = (struct parse_job){ .errand = { .run = parse_job_run, .mail = { .fn = on_parsed } },
+	*job = (struct parse_job){ .work = { .run = parse_job_run, .mail = { .fn = on_registry_parsed } },
 				   .registry = registry,
 				   .len = text.len };
 	memcpy(job->text, text.at, text.len);
-	if (errands_send(readers, &job->errand) < 0) {
+	if (thread_pool_submit(readers, &job->work) < 0) {
 		free(job);
 		return false;
 	}
@@ -234,79 +234,79 @@ static bool parse_in_background(struct registry *registry, const struct fetch_re
 	return true;
 }
 
-static void on_answer(const struct fetch_response *response, void *arg)
+static void on_registry_response(const struct http_call_response *response, void *arg)
 {
 	struct registry *registry = OBJ_CAST(struct registry, arg, REGISTRY_KIND);
 
 	registry->fetch = NULL;
-	if (registry->ask.streams && (response->r == 0 || registry->last == REGISTRY_WRONG))
-		go_on(registry, stream_end(registry, response->status));
+	if (registry->request.streams && (response->r == 0 || registry->last == REGISTRY_ERROR))
+		registry_advance(registry, watch_end_outcome(registry, response->status));
 	else if (response->r < 0)
-		fail(registry, response->error);
+		registry_fail(registry, response->error);
 	else if (!parse_in_background(registry, response))
-		go_on(registry, registry->type->hear(registry->state, response->status,
+		registry_advance(registry, registry->type->parse(registry->state, response->status,
 						     response->body, registry->reason));
 }
 
-static int ask_start(struct registry *registry)
+static int registry_start_call(struct registry *registry)
 {
-	struct registry_ask *ask = &registry->ask;
+	struct registry_request *req = &registry->request;
 	const struct registry_tls_conf tls = registry->type->tls(registry->setup->conf);
 	const char *headers[5] = { "Content-Type: application/json", "Accept: application/json" };
 	size_t n_headers = 2;
 
 	if (registry->type->header)
 		headers[n_headers++] = registry->type->header;
-	if (ask->header.len)
-		headers[n_headers] = buf_text(&ask->header);
-	buf_empty(&registry->url);
+	if (req->header.len)
+		headers[n_headers] = buf_text(&req->header);
+	buf_reset(&registry->url);
 	registry->type->server(registry->setup->conf, registry->server, &registry->url);
-	buf_add(&registry->url, buf_span(&ask->path));
+	buf_add(&registry->url, buf_span(&req->path));
 	if (registry->url.failed)
 		return err_new(-ENOMEM);
-	const struct fetch_request request = {
+	const struct http_call_request request = {
 		.url = buf_text(&registry->url),
 		.headers = headers,
-		.body = buf_span(&ask->body),
-		.method = ask->body.len ? "POST" : NULL,
+		.body = buf_span(&req->body),
+		.method = req->body.len ? "POST" : NULL,
 		.ca_file = tls.ca,
 		.certificate_file = tls.certificate,
 		.key_file = tls.key,
-		.timeout_ms = ask->streams ? SILENCE_MS : ANSWER_MS,
-		.on_piece = ask->streams ? on_piece : NULL,
+		.timeout_ms = req->streams ? SILENCE_MS : RESPONSE_MS,
+		.on_chunk = req->streams ? on_watch_data : NULL,
 		.max_body_bytes = MAX_TEXT_BYTES,
 	};
-	return err_pass(fetch_start(registry->setup->fetcher, &request, on_answer, registry,
+	return err_pass(http_call_start(registry->setup->fetcher, &request, on_registry_response, registry,
 				    &registry->fetch));
 }
 
-static void ask(struct registry *registry)
+static void registry_send(struct registry *registry)
 {
-	struct registry_ask *ask = &registry->ask;
+	struct registry_request *request = &registry->request;
 
-	buf_empty(&ask->path);
-	buf_empty(&ask->body);
-	buf_empty(&ask->header);
-	buf_empty(&registry->line);
-	ask->streams = false;
+	buf_reset(&request->path);
+	buf_reset(&request->body);
+	buf_reset(&request->header);
+	buf_reset(&registry->line);
+	request->streams = false;
 	registry->watch_works = false;
-	registry->last = REGISTRY_HEARD;
-	registry->type->ask(registry->state, ask);
-	bool whole = !ask->path.failed && !ask->body.failed && !ask->header.failed;
-	int r = whole ? ask_start(registry) : err_new(-ENOMEM);
+	registry->last = REGISTRY_UNCHANGED;
+	registry->type->build_request(registry->state, request);
+	bool is_complete = !request->path.failed && !request->body.failed && !request->header.failed;
+	int r = is_complete ? registry_start_call(registry) : err_new(-ENOMEM);
 	if (r < 0)
-		fail(registry, err_text(r));
-	else if (ask->streams)
+		registry_fail(registry, err_text(r));
+	else if (request->streams)
 		loop_timer_set(&registry->timer,
 			       mono_add_ms(loop_now(registry->setup->loop), STABLE_MS));
 }
 
-static void on_timer(void *arg)
+static void on_registry_timer(void *arg)
 {
 	struct registry *registry = OBJ_CAST(struct registry, arg, REGISTRY_KIND);
 
 	if (!registry->fetch)
-		ask(registry);
+		registry_send(registry);
 	else if (!registry->watch_works)
 		watch_confirm(registry);
 }
@@ -327,19 +327,19 @@ int registry_start(const struct registry_kind *kind, struct discover *discover,
 	registry->discover = discover;
 	registry->setup = setup;
 	rng_seed_os(&registry->rng);
-	loop_timer_init(&registry->timer, setup->loop, on_timer, registry);
-	buf_init(&registry->ask.path, MAX_URL_BYTES);
-	buf_init(&registry->ask.body, MAX_ASK_BYTES);
-	buf_init(&registry->ask.header, MAX_ASK_BYTES);
+	loop_timer_init(&registry->timer, setup->loop, on_registry_timer, registry);
+	buf_init(&registry->request.path, MAX_URL_BYTES);
+	buf_init(&registry->request.body, MAX_REQUEST_BYTES);
+	buf_init(&registry->request.header, MAX_REQUEST_BYTES);
 	buf_init(&registry->url, MAX_URL_BYTES);
 	buf_init(&registry->line, MAX_TEXT_BYTES);
-	registry->book.unready = &registry->unready;
-	kind->init(registry->state, setup->conf, &registry->book);
+	registry->entries.unready = &registry->unready;
+	kind->init(registry->state, setup->conf, &registry->entries);
 	size_t n_known;
 	const struct origin_conf *known = discover_servers(discover, &n_known);
 	if (kind->resume && n_known)
 		kind->resume(registry->state, known);
-	ask(registry);
+	registry_send(registry);
 	*ret_source = registry;
 	return 0;
 }
@@ -351,12 +351,12 @@ void registry_stop(void *source)
 	if (registry->job)
 		registry->job->registry = NULL;
 	if (registry->fetch)
-		fetch_cancel(registry->fetch);
+		http_call_cancel(registry->fetch);
 	loop_timer_stop(&registry->timer);
-	registry_book_clear(&registry->book);
-	buf_fini(&registry->ask.path);
-	buf_fini(&registry->ask.body);
-	buf_fini(&registry->ask.header);
+	registry_entries_clear(&registry->entries);
+	buf_fini(&registry->request.path);
+	buf_fini(&registry->request.body);
+	buf_fini(&registry->request.header);
 	buf_fini(&registry->url);
 	buf_fini(&registry->line);
 	if (registry->type->fini)

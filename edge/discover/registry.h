@@ -12,7 +12,7 @@
 #include "edge/discover/discover_source.h"
 #include "edge/discover/registry_entries.h"
 
-struct registry_ask {
+struct registry_request {
 	struct buf path;   /* appended to the server's URL */
 	struct buf body;   /* empty: GET, else POST */
 	struct buf header; /* one header; empty: none */
@@ -20,34 +20,34 @@ struct registry_ask {
 };
 
 enum registry_outcome {
-	REGISTRY_HEARD = 0,   /* continue */
+	REGISTRY_UNCHANGED = 0,   /* continue */
 	REGISTRY_CHANGED = 1, /* continue; the entries have changed, and are complete */
-	REGISTRY_LOST = 2,    /* the watch has ended: list again; not an error */
-	REGISTRY_WRONG = 3,   /* `reterr` has the reason; retry later */
+	REGISTRY_RELIST = 2,    /* the watch has ended: list again; not an error */
+	REGISTRY_ERROR = 3,   /* `reterr` has the reason; retry later */
 };
 enum { REGISTRY_TEXT = 400 };
 
 static inline enum registry_outcome registry_error(char *reterr, const char *reason)
 {
 	snprintf(reterr, REGISTRY_TEXT, "%s", reason);
-	return REGISTRY_WRONG;
+	return REGISTRY_ERROR;
 }
 
 struct registry_kind {
 	size_t state_bytes;
 	/* `state` is zeroed. */
-	void (*init)(void *state, const struct discover_conf *conf, struct registry_book *book);
+	void (*init)(void *state, const struct discover_conf *conf, struct registry_entries *entries);
 	void (*fini)(void *state); /* may be NULL */
 	/* After a reload or an upgrade: one of the servers in use. May be NULL. */
 	void (*resume)(void *state, const struct origin_conf *server);
-	void (*ask)(void *state, struct registry_ask *ask);
+	void (*build_request)(void *state, struct registry_request *request);
 	/* After a failure or the end of a watch: the next request lists everything. If the registry
 	 * was restored from a backup, a watch from the old position would stay silent. */
 	void (*relist)(void *state);
 	/* Parses a complete response, or one line of a watch. */
-	enum registry_outcome (*hear)(void *state, long status, struct span text, char *reterr);
+	enum registry_outcome (*parse)(void *state, long status, struct span text, char *reterr);
 	/* Like parse(), for a response with status 200 that is already decoded. */
-	enum registry_outcome (*hear_json)(void *state, const json_t *answer, char *reterr);
+	enum registry_outcome (*parse_json)(void *state, const json_t *response, char *reterr);
 	/* Updates the entries after REGISTRY_CHANGED; NULL: parse() does. Writes `ret_error` if the
 	 * configuration does not match the registry's data. Errors: -ENOMEM. */
 	int (*fill)(void *state, char *ret_error);
@@ -55,7 +55,7 @@ struct registry_kind {
 	void (*server)(const struct discover_conf *conf, size_t number, struct buf *url);
 	struct registry_tls_conf (*tls)(const struct discover_conf *conf);
 	const char *header; /* sent with every request; NULL: none */
-	bool tells_unready; /* it fills registry_entries.unready */
+	bool tracks_unready; /* it fills registry_entries.unready */
 };
 
 /* For discover_kind.start and .stop. */

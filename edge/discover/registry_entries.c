@@ -9,107 +9,107 @@
 #include "core/base/hash_table.h"
 #include "core/base/obj.h"
 
-struct registry_page {
+struct registry_entry {
 	UT_hash_handle hh;
 	uint8_t *key; /* owned */
 	struct server_list list;
-	bool is_kept; /* until the next sweep */
+	bool is_marked; /* until the next sweep */
 };
 
-static void page_drop(struct registry_book *book, struct registry_page *page)
+static void registry_entry_drop(struct registry_entries *entries, struct registry_entry *entry)
 {
-	TABLE_DELETE(book->pages, page);
-	book->n_servers -= page->list.n;
-	server_list_fini(&page->list);
-	free(page->key);
-	free(page);
+	TABLE_DELETE(entries->table, entry);
+	entries->n_servers -= entry->list.n;
+	server_list_fini(&entry->list);
+	free(entry->key);
+	free(entry);
 }
 
-void registry_book_remove(struct registry_book *book, struct span key)
+void registry_entries_remove(struct registry_entries *entries, struct span key)
 {
-	struct registry_page *page;
+	struct registry_entry *entry;
 
-	for (; book; book = book->unready) {
-		TABLE_FIND(book->pages, key, page);
-		if (page)
-			page_drop(book, page);
+	for (; entries; entries = entries->unready) {
+		TABLE_FIND(entries->table, key, entry);
+		if (entry)
+			registry_entry_drop(entries, entry);
 	}
 }
 
-void registry_book_clear(struct registry_book *book)
+void registry_entries_clear(struct registry_entries *entries)
 {
-	struct registry_page *page, *next;
+	struct registry_entry *entry, *next;
 
-	for (; book; book = book->unready) {
-		TABLE_FOREACH (book->pages, page, next)
-			page_drop(book, page);
+	for (; entries; entries = entries->unready) {
+		TABLE_FOREACH (entries->table, entry, next)
+			registry_entry_drop(entries, entry);
 	}
 }
 
-void registry_book_keep(struct registry_book *book, struct span key)
+void registry_entries_mark(struct registry_entries *entries, struct span key)
 {
-	struct registry_page *page;
+	struct registry_entry *entry;
 
-	TABLE_FIND(book->pages, key, page);
-	if (page)
-		page->is_kept = true;
+	TABLE_FIND(entries->table, key, entry);
+	if (entry)
+		entry->is_marked = true;
 }
 
-void registry_book_sweep(struct registry_book *book)
+void registry_entries_sweep(struct registry_entries *entries)
 {
-	struct registry_page *page, *next;
+	struct registry_entry *entry, *next;
 
-	TABLE_FOREACH (book->pages, page, next) {
-		if (page->is_kept)
-			page->is_kept = false;
+	TABLE_FOREACH (entries->table, entry, next) {
+		if (entry->is_marked)
+			entry->is_marked = false;
 		else
-			page_drop(book, page);
+			registry_entry_drop(entries, entry);
 	}
 }
 
-static struct registry_page *page_new(struct registry_book *book, struct span key)
+static struct registry_entry *registry_entry_new(struct registry_entries *entries, struct span key)
 {
-	struct registry_page *page = calloc(1, sizeof(*page));
+	struct registry_entry *entry = calloc(1, sizeof(*entry));
 	uint8_t *copy = malloc(key.len + 1);
 
-	if (page && copy) {
+	if (entry && copy) {
 		if (key.len)
 			memcpy(copy, key.at, key.len);
-		page->key = copy;
-		if (TABLE_ADD(book->pages, span_of(copy, key.len), page))
-			return page;
+		entry->key = copy;
+		if (TABLE_ADD(entries->table, span_of(copy, key.len), entry))
+			return entry;
 	}
 	free(copy);
-	free(page);
+	free(entry);
 	return NULL;
 }
 
-int registry_book_put(struct registry_book *book, struct span key,
+int registry_entries_put(struct registry_entries *entries, struct span key,
 		      const struct origin_conf *servers, size_t n)
 {
-	struct registry_page *page;
+	struct registry_entry *entry;
 	struct server_list list;
 	int r = server_list_make(servers, n, &list);
 
 	if (r < 0)
 		return err_pass(r);
-	TABLE_FIND(book->pages, key, page);
-	if (!page)
-		page = page_new(book, key);
-	if (!page) {
+	TABLE_FIND(entries->table, key, entry);
+	if (!entry)
+		entry = registry_entry_new(entries, key);
+	if (!entry) {
 		server_list_fini(&list);
 		return err_new(-ENOMEM);
 	}
-	book->n_servers += n - page->list.n;
-	server_list_fini(&page->list);
-	page->list = list;
+	entries->n_servers += n - entry->list.n;
+	server_list_fini(&entry->list);
+	entry->list = list;
 	return 0;
 }
 
-static int page_order(const void *a, const void *b)
+static int compare_entry_keys(const void *a, const void *b)
 {
-	const struct registry_page *first = *(const struct registry_page *const *)a;
-	const struct registry_page *second = *(const struct registry_page *const *)b;
+	const struct registry_entry *first = *(const struct registry_entry *const *)a;
+	const struct registry_entry *second = *(const struct registry_entry *const *)b;
 	struct span one = span_of(first->key, first->hh.keylen);
 	struct span two = span_of(second->key, second->hh.keylen);
 	int by_bytes = memcmp(one.at, two.at, MIN(one.len, two.len));
@@ -117,25 +117,25 @@ static int page_order(const void *a, const void *b)
 	return by_bytes ? by_bytes : (one.len > two.len) - (one.len < two.len);
 }
 
-int registry_book_read(const struct registry_book *book, struct origin_conf **ret_servers)
+int registry_entries_read(const struct registry_entries *entries, struct origin_conf **ret_servers)
 {
-	size_t n_pages = TABLE_COUNT(book->pages), i = 0, n = 0;
+	size_t n_entries = TABLE_COUNT(entries->table), i = 0, n = 0;
 	CLEANUP(free_drop)
-	struct registry_page **pages = calloc(n_pages + 1, sizeof(struct registry_page *));
-	struct origin_conf *servers = calloc(book->n_servers + 1, sizeof(*servers));
-	struct registry_page *page, *next;
+	struct registry_entry **sorted = calloc(n_entries + 1, sizeof(struct registry_entry *));
+	struct origin_conf *servers = calloc(entries->n_servers + 1, sizeof(*servers));
+	struct registry_entry *entry, *next;
 
-	if (!pages || !servers) {
+	if (!sorted || !servers) {
 		free(servers);
 		return err_new(-ENOMEM);
 	}
-	TABLE_FOREACH (book->pages, page, next)
-		pages[i++] = page;
-	if (n_pages)
-		qsort(pages, n_pages, sizeof(struct registry_page *), page_order);
-	for (i = 0; i < n_pages; i++) {
-		for (size_t j = 0; j < pages[i]->list.n; j++)
-			servers[n++] = pages[i]->list.servers[j];
+	TABLE_FOREACH (entries->table, entry, next)
+		sorted[i++] = entry;
+	if (n_entries)
+		qsort(sorted, n_entries, sizeof(struct registry_entry *), compare_entry_keys);
+	for (i = 0; i < n_entries; i++) {
+		for (size_t j = 0; j < sorted[i]->list.n; j++)
+			servers[n++] = sorted[i]->list.servers[j];
 	}
 	*ret_servers = servers;
 	return 0;

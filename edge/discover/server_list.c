@@ -58,7 +58,7 @@ bool server_list_same(const struct server_list *a, const struct server_list *b)
 }
 
 /* Searches from *from on, wrapping around, and leaves *from behind the match. */
-static bool find(const struct server_list *list, const char *address, size_t *from)
+static bool server_list_find(const struct server_list *list, const char *address, size_t *from)
 {
 	for (size_t i = 0; i < list->n; i++) {
 		size_t at = (*from + i) % list->n;
@@ -74,7 +74,7 @@ bool server_list_has(const struct server_list *list, const char *address)
 {
 	size_t from = 0;
 
-	return find(list, address, &from);
+	return server_list_find(list, address, &from);
 }
 
 /* Successive lists mostly keep their order, so this is mostly linear. */
@@ -83,7 +83,7 @@ bool server_list_covers(const struct server_list *list, const struct server_list
 	size_t from = 0;
 
 	for (size_t i = 0; i < part->n; i++) {
-		if (!find(list, part->servers[i].address, &from))
+		if (!server_list_find(list, part->servers[i].address, &from))
 			return false;
 	}
 	return true;

@@ -25,7 +25,7 @@
 #include "edge/http/edge_metrics.h"
 #include "edge/http/path.h"
 
-enum { MAX_STOCKED = 256 };
+enum { MAX_FREE_EXCHANGES = 256 };
 
 /* ---- which stage comes next ------------------------------------------------------------------ */
 
@@ -45,39 +45,39 @@ static enum exchange_step proxy_request(struct exchange *x)
 	const struct route_proxy_conf *proxy = &x->route->conf->proxy;
 
 	if (x->request->upgrade.len) {
-		x->upgrade = tunnel_choose(proxy, x->request);
+		x->upgrade = tunnel_select_protocol(proxy, x->request);
 		/* An upgrade is optional in HTTP/1.1, but in HTTP/2 it is the request itself. */
 		if (!x->upgrade.len && x->request->version_major > 1)
 			return exchange_refuse(x, REASON_UPGRADE_REFUSED);
 	}
-	if (x->route->conf->mirror.set && !x->guest)
+	if (x->route->conf->mirror.set && !x->from_edge)
 		mirror_begin(x);
-	if (x->world->havens) {
-		carry_if_drained(x);
-		carry_if_failing(x);
+	if (x->config->rescue_targets) {
+		rescue_out_if_drained(x);
+		rescue_out_if_failing(x);
 	}
 	/* After a login on the connection, no header shows that a response is personal. */
 	if (x->route->cache && lookup_applies(x->request) && !x->is_rescued_out &&
 	    !exchange_has_connection_auth(x))
 		return enter_state(x, EXCHANGE_LOOKUP);
-	if (proxy->buffer_request_bytes && x->request->body != HTTP_BODY_NONE && !x->is_held)
-		return exchange_hold_body(x, proxy->buffer_request_bytes);
+	if (proxy->buffer_request_bytes && x->request->body != HTTP_BODY_NONE && !x->is_buffered)
+		return exchange_buffer_body(x, proxy->buffer_request_bytes);
 	return enter_state(x, EXCHANGE_FETCH);
 }
 
 static enum exchange_step act_on_route(struct exchange *x)
 {
-	if (reply_as_last(x))
+	if (respond_as_last_hop(x))
 		return STEP_WAIT;
-	int r = alter_begin(x);
-	if (r != ALTER_DONE)
+	int r = rewrite_stage_begin(x);
+	if (r != REWRITE_STAGE_OK)
 		return exchange_refuse(x,
 				       r < 0 ? REASON_CLIENT_HEAD_LARGE : REASON_CLIENT_MALFORMED);
 	switch (x->route->action) {
 	case ROUTE_RESPOND:
-		return reply_text(x);
+		return respond_by_route(x);
 	case ROUTE_REDIRECT:
-		return reply_elsewhere(x);
+		return redirect_by_route(x);
 	case ROUTE_PROXY:
 		return proxy_request(x);
 	case ROUTE_FILES:
@@ -90,7 +90,7 @@ static enum exchange_step admit_request(struct exchange *x)
 {
 	if (!x->route->guards)
 		return act_on_route(x);
-	if (admission_begin(x) < 0)
+	if (guard_stage_begin(x) < 0)
 		return exchange_refuse(x, REASON_MEMORY);
 	return enter_state(x, EXCHANGE_GUARD);
 }
@@ -104,7 +104,7 @@ static enum exchange_step leave_stall(struct exchange *x)
 /* ---- ROUTE ----------------------------------------------------------------------------------- */
 
 /* Sets the limit on the request body. Returns false if Content-Length already exceeds it. */
-static bool body_fits(struct exchange *x)
+static bool check_body_limit(struct exchange *x)
 {
 	uint64_t of_route = x->route->conf->max_body_bytes;
 	bool overrides = of_route || x->route->conf->max_body_set;
@@ -128,27 +128,27 @@ static bool has_same_guards(const struct route_conf *a, const struct route_conf 
 static bool evades_guards(const struct exchange *x, struct match_request *request)
 {
 	const struct route *other;
-	struct facts_captures captures;
-	struct span read;
+	struct request_captures captures;
+	struct span normalized;
 
 	if (!x->service->routes.guarded)
 		return false;
-	if (path_read_freely(request->path, x->arena, &read) < 0)
+	if (path_resolve_lenient(request->path, x->arena, &normalized) < 0)
 		return true;
-	if (read.at == request->path.at)
+	if (normalized.at == request->path.at)
 		return false;
-	request->path = read;
+	request->path = normalized;
 	int r = route_find(&x->service->routes, request, &other, &captures);
 	return r < 0 || (r == ROUTE_FOUND && !has_same_guards(x->route->conf, other->conf));
 }
 
 /* Returns false if the request was refused or redirected. */
-static bool route_choose(struct exchange *x)
+static bool select_route(struct exchange *x)
 {
 	struct match_request request = exchange_match_request(x);
 
 	int r = route_find(&x->service->routes, &request, &x->route, &x->captures);
-	if (r == ROUTE_NONE && reply_with_slash(x))
+	if (r == ROUTE_NONE && redirect_add_slash(x))
 		return false;
 	if (r == ROUTE_FOUND && x->route->files) {
 		struct span path;
@@ -162,65 +162,65 @@ static bool route_choose(struct exchange *x)
 	}
 	bool evades = r == ROUTE_FOUND && evades_guards(x, &request);
 	if (request.n_limits)
-		metric_add(x->env->metrics, EDGE_METRIC_REGEX_LIMITS, request.n_limits);
+		metric_add(x->ctx->metrics, EDGE_METRIC_REGEX_LIMITS, request.n_limits);
 	if (r != ROUTE_FOUND)
 		exchange_refuse(x, r < 0 ? REASON_MEMORY : REASON_NO_ROUTE);
 	else if (evades)
-		exchange_refuse(x, REASON_GUARD_EVADED);
+		exchange_refuse(x, REASON_GUARD_BAD_PATH);
 	return r == ROUTE_FOUND && !evades;
 }
 
-static bool is_let_in(struct exchange *x)
+static bool passes_load_shedding(struct exchange *x)
 {
-	struct exchange_env *env = x->env;
-	enum overload_priority priority = (enum overload_priority)x->route->conf->priority;
+	struct worker_context *ctx = x->ctx;
+	enum load_shed_priority priority = (enum load_shed_priority)x->route->conf->priority;
 
-	return !x->world->max_lag_us ||
-	       overload_admits(&env->overload, priority, loop_lag_us(env->loop),
-			       x->world->max_lag_us, loop_now(env->loop), &env->rng);
+	return !x->config->max_lag_us ||
+	       load_shed_admits(&ctx->overload, priority, loop_lag_us(ctx->loop),
+			       x->config->max_lag_us, loop_now(ctx->loop), &ctx->rng);
 }
 
 /* Identifies the client and the service. Returns REASON_DONE on success. */
-static enum close_reason client_arrive(struct exchange *x)
+static enum close_reason identify_client(struct exchange *x)
 {
-	if (client_find(&x->world->forward->client, x->request, conn_from(x->conn), &x->env->rng,
+	if (client_find(&x->config->forward->client, x->request, conn_info_remote_addr(x->conn), &x->ctx->rng,
 			x->arena, &x->client) < 0)
 		return REASON_CLIENT_HEAD_LARGE;
 	if (x->request->method == HTTP_METHOD_CONNECT)
 		return REASON_METHOD_REFUSED;
-	if (!conn_covers(x->conn, x->request->host))
+	if (!conn_info_covers_host(x->conn, x->request->host))
 		return REASON_MISDIRECTED;
-	x->service = service_find(x->world->services, x->request->host);
+	x->service = service_find(x->config->services, x->request->host);
 	if (!x->service)
 		return REASON_NO_SERVICE;
 	/* Counted on arrival: a request that hangs is load now, not when it times out. */
-	demand_count(x->world->demand, exchange_service_at(x));
+	request_rate_count(x->config->request_rates, exchange_service_at(x));
 	return REASON_DONE;
 }
 
 static enum exchange_step step_route(struct exchange *x)
 {
 	if (x->reason != REASON_DONE) { /* the head is invalid, and only partly parsed */
-		x->client.addr = conn_from(x->conn);
+		x->client.addr = conn_info_remote_addr(x->conn);
 		return exchange_refuse(x, x->reason);
 	}
-	enum close_reason reason = x->guest ? guest_arrive(x) : client_arrive(x);
-	if (x->world->tracer)
-		traced_begin(x);
-	if (x->env->acme_tokens && (reason == REASON_DONE || reason == REASON_NO_SERVICE) &&
-	    reply_to_challenge(x))
+	enum close_reason reason = x->from_edge ? rescue_in_accept(x) : identify_client(x);
+	if (x->config->tracer)
+		trace_span_begin(x);
+	if (x->ctx->acme_tokens && (reason == REASON_DONE || reason == REASON_NO_SERVICE) &&
+	    respond_to_challenge(x))
 		return STEP_WAIT;
 	if (reason != REASON_DONE)
 		return exchange_refuse(x, reason);
-	if (reply_by_https(x) || !route_choose(x))
+	if (redirect_to_https(x) || !select_route(x))
 		return STEP_WAIT;
-	if (!is_let_in(x))
+	if (!passes_load_shedding(x))
 		return exchange_refuse(x, REASON_OVERLOADED);
 	if (x->request->method == HTTP_METHOD_TRACE && !x->service->conf->trace)
 		return exchange_refuse(x, REASON_METHOD_REFUSED);
-	if (polish_answers(x->route->polish, x->request))
-		return exchange_answer(x, 204, SPAN_NONE, SPAN_NONE);
-	if (!body_fits(x))
+	if (header_policy_is_preflight(x->route->security, x->request))
+		return exchange_respond(x, 204, SPAN_NONE, SPAN_NONE);
+	if (!check_body_limit(x))
 		return exchange_refuse(x, REASON_CLIENT_BODY_LARGE);
 	if (!brownout_is_on(x))
 		return admit_request(x);
@@ -235,12 +235,12 @@ static enum exchange_step step_buffer(struct exchange *x)
 	return STEP_WAIT;
 }
 
-static void buffer_take(struct exchange *x, struct chain *body, bool end)
+static void buffer_request_body(struct exchange *x, struct chain *body, bool end)
 {
 	size_t n_bytes = body->bytes;
-	int r = body_buffer_take(x->buffer, body);
+	int r = body_buffer_append(x->buffer, body);
 
-	if (r == BODY_BUFFER_FULL && admission_takes_large(x)) {
+	if (r == BODY_BUFFER_FULL && guard_stage_takes_large(x)) {
 		exchange_resume(
 			x, enter_state(x, EXCHANGE_GUARD)); /* the rest stays with the responder */
 		return;
@@ -250,21 +250,21 @@ static void buffer_take(struct exchange *x, struct chain *body, bool end)
 		chain_clear(body);
 		exchange_fail(x, r < 0 ? REASON_MEMORY : REASON_CLIENT_BODY_LARGE);
 	} else if (end) {
-		x->is_held = true;
+		x->is_buffered = true;
 		exchange_resume(
-			x, enter_state(x, admission_is_open(x) ? EXCHANGE_GUARD : EXCHANGE_FETCH));
+			x, enter_state(x, guard_stage_is_pending(x) ? EXCHANGE_GUARD : EXCHANGE_FETCH));
 	}
 }
 
 /* ---- FINISH ---------------------------------------------------------------------------------- */
 
-static void count(const struct exchange *x, int64_t duration_us)
+static void count_exchange(const struct exchange *x, int64_t duration_us)
 {
 	const struct exchange_machine *m = machine_of_const(x);
-	struct metric_block *metrics = x->env->metrics, *of_service = exchange_service_metrics(x);
-	unsigned status = x->begun ? m->response->status : 0;
+	struct metric_block *metrics = x->ctx->metrics, *of_service = exchange_service_metrics(x);
+	unsigned status = x->head_sent ? m->response->status : 0;
 
-	if (status >= 200 && status < 600 && !x->guest)
+	if (status >= 200 && status < 600 && !x->from_edge)
 		metric_add(of_service, (size_t)EDGE_METRIC_RESPONSES_2XX + status / 100 - 2, 1);
 	metric_move(metrics, EDGE_METRIC_REQUESTS_OPEN, -1);
 	metric_add(metrics, EDGE_METRIC_REQUEST_BODY_BYTES, m->request_bytes);
@@ -278,37 +278,37 @@ static void count(const struct exchange *x, int64_t duration_us)
 }
 
 /* The route's setting overrides the service's. */
-static bool has_log(const struct exchange *x)
+static bool has_access_log(const struct exchange *x)
 {
-	if (!x->world->logs)
+	if (!x->config->logs)
 		return false;
 	if (x->route && x->route->conf->access_log_set)
 		return x->route->conf->access_log;
 	return !x->service || x->service->conf->access_log;
 }
 
-static void write_log(const struct exchange *x, int64_t duration_us)
+static void write_access_log(const struct exchange *x, int64_t duration_us)
 {
-	struct facts facts;
+	struct request_info info;
 
-	if (!has_log(x))
+	if (!has_access_log(x))
 		return;
-	exchange_facts(x, &facts);
-	facts.duration_us = duration_us;
-	access_logs_add(x->world->logs, &facts);
+	exchange_info(x, &info);
+	info.duration_us = duration_us;
+	access_logs_add(x->config->logs, &info);
 }
 
 static void exchange_free(struct exchange_machine *m)
 {
-	struct exchange_env *env = m->x.env;
+	struct worker_context *ctx = m->x.ctx;
 
 	m->x.kind = 0;
-	if (env->n_stocked_exchanges >= MAX_STOCKED) {
+	if (ctx->n_free_exchanges >= MAX_FREE_EXCHANGES) {
 		free(m);
 		return;
 	}
-	SLIST_INSERT_HEAD(&env->exchanges, m, stocked);
-	env->n_stocked_exchanges++;
+	SLIST_INSERT_HEAD(&ctx->free_exchanges, m, free_link);
+	ctx->n_free_exchanges++;
 }
 
 static enum exchange_step step_finish(struct exchange *x)
@@ -316,17 +316,17 @@ static enum exchange_step step_finish(struct exchange *x)
 	struct exchange_machine *m = machine_of(x);
 	int64_t duration_us = exchange_elapsed_us(x);
 
-	loop_undefer(x->env->loop, &m->task);
-	loop_timer_stop(&m->total);
+	loop_undefer(x->ctx->loop, &m->task);
+	loop_timer_stop(&m->timeout);
 	machine_drop_pipe(x);
 	output_filters_finish(x);
-	count(x, duration_us);
-	write_log(x, duration_us);
+	count_exchange(x, duration_us);
+	write_access_log(x, duration_us);
 	machine_run_cleanups(x);
 	fetch_leave(x->fetch); /* after the log, which reads the fetch's response head */
 	if (x->buffer)
 		body_buffer_fini(x->buffer); /* after the fetch, which borrows it */
-	exchange_world_unref(x->world);
+	worker_config_unref(x->config);
 	exchange_free(m);
 	return STEP_WAIT;
 }
@@ -352,12 +352,12 @@ static const struct exchange_pipeline pipeline = {
 };
 /* clang-format on */
 
-static void on_task(void *arg)
+static void on_exchange_task(void *arg)
 {
 	exchange_resume(OBJ_CAST(struct exchange, arg, EXCHANGE_KIND), STEP_AGAIN);
 }
 
-static void on_total_timeout(void *arg)
+static void on_exchange_timeout(void *arg)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 
@@ -367,14 +367,14 @@ static void on_total_timeout(void *arg)
 
 /* ---- client events ---- */
 
-static void on_body(void *arg, struct chain *body, bool end)
+static void on_request_body(void *arg, struct chain *body, bool end)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 	struct exchange_machine *m = machine_of(x);
 	size_t before = body->bytes;
 	int r = 0;
 
-	if (m->max_body_bytes && m->state != EXCHANGE_TUNNEL && !x->own &&
+	if (m->max_body_bytes && m->state != EXCHANGE_TUNNEL && !x->is_local &&
 	    before > m->max_body_bytes - MIN(m->max_body_bytes, m->request_bytes)) {
 		chain_clear(body);
 		exchange_fail(x, REASON_CLIENT_BODY_LARGE);
@@ -383,10 +383,10 @@ static void on_body(void *arg, struct chain *body, bool end)
 	if (x->mirror)
 		mirror_body(x, body, m->request_bytes, end);
 	if (m->state == EXCHANGE_BUFFER) {
-		buffer_take(x, body, end);
+		buffer_request_body(x, body, end);
 		return;
 	}
-	if (!x->own && x->fetch && fetch_takes_body(x->fetch))
+	if (!x->is_local && x->fetch && fetch_accepts_body(x->fetch))
 		r = fetch_send_body(x->fetch, body, end);
 	else
 		chain_clear(body); /* the response does not need it */
@@ -398,32 +398,32 @@ static void on_body(void *arg, struct chain *body, bool end)
 		exchange_fail(x, REASON_MEMORY);
 }
 
-static void on_trailers(void *arg, const struct http_head *trailers)
+static void on_request_trailers(void *arg, const struct http_head *trailers)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 
 	if (machine_of(x)->state == EXCHANGE_BUFFER)
 		x->trailers = trailers;
-	else if (!x->own && x->fetch && fetch_takes_body(x->fetch))
+	else if (!x->is_local && x->fetch && fetch_accepts_body(x->fetch))
 		fetch_set_trailers(x->fetch, trailers);
 }
 
-static void on_writable(void *arg)
+static void on_client_writable(void *arg)
 {
 	exchange_pump(OBJ_CAST(struct exchange, arg, EXCHANGE_KIND));
 }
 
 /* A local response that is already prepared is sent instead of another error. */
-static void on_fault(void *arg, enum close_reason reason)
+static void on_request_error(void *arg, enum close_reason reason)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 
-	MUST(!x->begun);
-	if (!x->own)
+	MUST(!x->head_sent);
+	if (!x->is_local)
 		exchange_fail(x, reason);
 }
 
-static void on_gone(void *arg, enum close_reason reason)
+static void on_client_gone(void *arg, enum close_reason reason)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 
@@ -431,7 +431,7 @@ static void on_gone(void *arg, enum close_reason reason)
 	exchange_resume(x, enter_state(x, EXCHANGE_FINISH));
 }
 
-static void on_sent(void *arg)
+static void on_response_sent(void *arg)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 
@@ -443,9 +443,9 @@ static bool waits_for_origin(const struct exchange *x)
 {
 	const struct exchange_machine *m = machine_of_const(x);
 
-	if (x->own || m->state == EXCHANGE_TUNNEL)
+	if (x->is_local || m->state == EXCHANGE_TUNNEL)
 		return false;
-	if (x->begun && m->response->has_length && x->response_bytes >= m->response->body_length)
+	if (x->head_sent && m->response->has_length && x->response_bytes >= m->response->body_length)
 		return false; /* it has the whole body; only an HTTP/2 stream's end is missing */
 	if (x->fetch)
 		return !fetch_has_ended(x->fetch);
@@ -455,7 +455,7 @@ static bool waits_for_origin(const struct exchange *x)
 }
 
 /* A disconnected client's request would occupy an origin needlessly. */
-static bool on_finished(void *arg)
+static bool on_client_half_close(void *arg)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 
@@ -464,82 +464,82 @@ static bool on_finished(void *arg)
 }
 
 static const struct request_events request_events = {
-	.on_body = on_body,
-	.on_trailers = on_trailers,
-	.on_writable = on_writable,
-	.on_fault = on_fault,
-	.on_gone = on_gone,
-	.on_sent = on_sent,
-	.on_finished = on_finished,
+	.on_body = on_request_body,
+	.on_trailers = on_request_trailers,
+	.on_writable = on_client_writable,
+	.on_body_error = on_request_error,
+	.on_gone = on_client_gone,
+	.on_sent = on_response_sent,
+	.on_half_close = on_client_half_close,
 };
 
 /* ---- creation ---- */
 
-static struct exchange_machine *exchange_new(struct exchange_env *env)
+static struct exchange_machine *exchange_new(struct worker_context *ctx)
 {
-	struct exchange_machine *m = SLIST_FIRST(&env->exchanges);
+	struct exchange_machine *m = SLIST_FIRST(&ctx->free_exchanges);
 
 	if (!m)
 		return malloc(sizeof(*m));
-	SLIST_REMOVE_HEAD(&env->exchanges, stocked);
-	env->n_stocked_exchanges--;
+	SLIST_REMOVE_HEAD(&ctx->free_exchanges, free_link);
+	ctx->n_free_exchanges--;
 	return m;
 }
 
 void *exchange_begin(void *arg, struct responder *responder, struct http_head *head,
-		     enum close_reason fault, struct arena *arena,
+		     enum close_reason protocol_error, struct arena *arena,
 		     const struct request_events **ret_events)
 {
-	struct exchange_env *env = arg;
-	struct exchange_machine *m = exchange_new(env);
+	struct worker_context *ctx = arg;
+	struct exchange_machine *m = exchange_new(ctx);
 
 	if (!m)
 		return NULL;
 	struct exchange *x = &m->x;
 	*m = (struct exchange_machine){
 		.x.kind = EXCHANGE_KIND,
-		.x.reason = fault,
-		.x.env = env,
-		.x.world = exchange_world_ref(env->world),
+		.x.reason = protocol_error,
+		.x.ctx = ctx,
+		.x.config = worker_config_ref(ctx->config),
 		.x.request = head,
-		.x.asked = head,
+		.x.cache_req = head,
 		.x.arena = arena,
 		.x.conn = responder->ops->conn(responder),
-		.x.began_at = loop_now(env->loop),
+		.x.began_at = loop_now(ctx->loop),
 		.x.first_byte_us = -1,
 		.state = EXCHANGE_ROUTE,
 		.pipeline = &pipeline,
 		.responder = responder,
-		.task = { .fn = on_task, .arg = x },
+		.task = { .fn = on_exchange_task, .arg = x },
 	};
-	if (x->world->maps && (x->maps = ARENA_NEW(arena, struct map_view)))
-		*x->maps = map_view_of(x->world->maps, x->world->scratch, env->metrics, arena);
-	loop_timer_init(&m->total, env->loop, on_total_timeout, x);
-	if (x->world->total_timeout_ms)
-		loop_timer_set(&m->total, mono_add_ms(x->began_at, x->world->total_timeout_ms));
-	x->guest = conn_vouched(x->conn);
-	metric_add(env->metrics, EDGE_METRIC_REQUESTS, !x->guest);
-	metric_move(env->metrics, EDGE_METRIC_REQUESTS_OPEN, 1);
+	if (x->config->maps && (x->maps = ARENA_NEW(arena, struct map_view)))
+		*x->maps = map_view_of(x->config->maps, x->config->scratch, ctx->metrics, arena);
+	loop_timer_init(&m->timeout, ctx->loop, on_exchange_timeout, x);
+	if (x->config->total_timeout_ms)
+		loop_timer_set(&m->timeout, mono_add_ms(x->began_at, x->config->total_timeout_ms));
+	x->from_edge = conn_info_member(x->conn);
+	metric_add(ctx->metrics, EDGE_METRIC_REQUESTS, !x->from_edge);
+	metric_move(ctx->metrics, EDGE_METRIC_REQUESTS_OPEN, 1);
 	*ret_events = &request_events;
 	exchange_resume(x, STEP_AGAIN);
 	return x;
 }
 
-void exchange_env_fini(struct exchange_env *env)
+void worker_context_fini(struct worker_context *ctx)
 {
 	struct exchange_machine *m;
 
-	while ((m = SLIST_FIRST(&env->exchanges))) {
-		SLIST_REMOVE_HEAD(&env->exchanges, stocked);
+	while ((m = SLIST_FIRST(&ctx->free_exchanges))) {
+		SLIST_REMOVE_HEAD(&ctx->free_exchanges, free_link);
 		free(m);
 	}
-	env->n_stocked_exchanges = 0;
-	errands_free(TAKE(env->errands));
-	errands_free(TAKE(env->toil));
-	errands_free(TAKE(env->inspect));
-	file_shelf_free(TAKE(env->shelf));
-	cache_loads_stop(&env->loads);
-	fill_stop_all(env);
-	mirror_stop_all(env);
-	fetch_stock_free(env);
+	ctx->n_free_exchanges = 0;
+	thread_pool_free(TAKE(ctx->disk_pool));
+	thread_pool_free(TAKE(ctx->cpu_pool));
+	thread_pool_free(TAKE(ctx->inspect_pool));
+	file_cache_free(TAKE(ctx->open_files));
+	cache_loads_stop(&ctx->loads);
+	fill_stop_all(ctx);
+	mirror_stop_all(ctx);
+	fetch_free_all(ctx);
 }

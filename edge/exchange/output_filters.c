@@ -32,33 +32,33 @@ enum {
 /* clang-format off */
 #define OUTPUT_FILTERS(X) \
 	/* when      head hook  finish hook  describe hook */ \
-	X(ON_FETCHED, lookup_heard, NONE, NONE) \
-	X(ON_RESCUED, rescue_out_on_head, carry_count, carry_facts) \
+	X(ON_FETCHED, invalidate_on_response, NONE, NONE) \
+	X(ON_RESCUED, rescue_out_on_head, rescue_out_count, rescue_out_describe) \
 	X(ON_ORIGIN, add_proxy_headers, NONE, NONE) \
-	X(ON_ORIGIN, serve_status_add, lookup_count, lookup_describe) \
-	X(ON_ORIGIN, choice_cookie_add, NONE, NONE) \
+	X(ON_ORIGIN, serve_add_cache_status, lookup_count, lookup_describe) \
+	X(ON_ORIGIN, sticky_add_cookie, NONE, NONE) \
 	X(ON_SERVED, add_hsts, NONE, NONE) \
-	X(ON_SERVED, choice_split_add, NONE, NONE) \
-	X(ON_ANY, admission_fields, NONE, guard_stage_describe) \
-	X(ON_SERVED, add_security_headers, NONE, NONE) \
-	X(ON_SERVED, alter_response, NONE, NONE) \
-	X(ON_SERVED, guest_head_finish, guest_count, rescue_in_describe) \
-	X(ON_FETCHED, hold_begin, NONE, NONE) \
+	X(ON_SERVED, sticky_add_split_cookie, NONE, NONE) \
+	X(ON_ANY, guard_stage_add_headers, NONE, guard_stage_describe) \
+	X(ON_SERVED, apply_header_policy, NONE, NONE) \
+	X(ON_SERVED, rewrite_response_headers, NONE, NONE) \
+	X(ON_SERVED, rescue_in_on_head, rescue_in_count, rescue_in_describe) \
+	X(ON_FETCHED, response_buffer_on_head, NONE, NONE) \
 	X(ON_SEND, outcome_on_head, outcome_on_finish, NONE) \
-	X(ON_SEND, send_coded_head, NONE, NONE) \
+	X(ON_SEND, compress_on_head, NONE, NONE) \
 	X(ON_SEND, bandwidth_limit_on_head, NONE, NONE) \
-	X(0, NONE, traced_end, trace_span_describe)
+	X(0, NONE, trace_span_end, trace_span_describe)
 /* clang-format on */
 #define NONE(...) 0
 
 static int add_proxy_headers(const struct exchange *x, struct http_head *head)
 {
-	return err_pass(forward_response(x->world->forward, head, fetch_arena(x->fetch)));
+	return err_pass(forward_response(x->config->forward, head, fetch_arena(x->fetch)));
 }
 
 static int add_hsts(const struct exchange *x, struct http_head *head)
 {
-	if (!x->service || !x->service->hsts.len || !conn_is_tls(x->conn))
+	if (!x->service || !x->service->hsts.len || !conn_info_is_tls(x->conn))
 		return 0;
 	http_head_remove_other(head, SPAN_LIT("Strict-Transport-Security"));
 	return err_pass(
@@ -66,13 +66,13 @@ static int add_hsts(const struct exchange *x, struct http_head *head)
 }
 
 /* Also CORS, cookie attributes and `hide_server`. */
-static int add_security_headers(const struct exchange *x, struct http_head *head)
+static int apply_header_policy(const struct exchange *x, struct http_head *head)
 {
-	const struct polish *polish = x->route     ? x->route->polish
-				      : x->service ? x->service->polish
+	const struct header_policy *headers = x->route     ? x->route->security
+				      : x->service ? x->service->security
 						   : NULL;
 
-	return err_pass(polish_apply(polish, x->request, x->client.secure, head));
+	return err_pass(header_policy_apply(headers, x->request, x->client.secure, head));
 }
 
 int output_filters_head(struct exchange *x, struct http_head *head, unsigned points)
@@ -94,9 +94,9 @@ void output_filters_finish(struct exchange *x)
 #undef X
 }
 
-void output_filters_describe(const struct exchange *x, struct facts *facts)
+void output_filters_describe(const struct exchange *x, struct request_info *info)
 {
-#define X(when, on_head, on_finish, describe) (void)describe(x, facts);
+#define X(when, on_head, on_finish, describe) (void)describe(x, info);
 	OUTPUT_FILTERS(X)
 #undef X
 }

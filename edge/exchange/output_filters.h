@@ -12,4 +12,4 @@ int output_filters_head(struct exchange *x, struct http_head *head, unsigned poi
 /* Runs once for every exchange, before the access log, even if no response was sent. */
 void output_filters_finish(struct exchange *x);
 /* Adds each feature's values for variables and logs. */
-void output_filters_describe(const struct exchange *x, struct facts *facts);
+void output_filters_describe(const struct exchange *x, struct request_info *info);

@@ -9,13 +9,13 @@
 #include "edge/http/grpc_status.h"
 
 /* The arena holds the response head of every try. */
-enum { ARENA_MAX_BYTES = 2 * HTTP_ARENA_BYTES, MAX_STOCKED = 256 };
+enum { ARENA_MAX_BYTES = 2 * HTTP_ARENA_BYTES, MAX_FREE = 256 };
 
 /* ---- states ---- */
 
 #define TO(NAME) (1u << FETCH_##NAME)
 /* clang-format off */
-const unsigned fetch_may_follow[FETCH_N_STATES] = {
+const unsigned fetch_transitions[FETCH_N_STATES] = {
 	[FETCH_IDLE]    = TO(QUEUE) | TO(TRY) | TO(ENDED),
 	[FETCH_QUEUE]   = TO(IDLE) | TO(ENDED),
 	[FETCH_TRY]     = TO(IDLE) | TO(BODY) | TO(ENDED),
@@ -39,7 +39,7 @@ const char *fetch_state_name(enum fetch_state state)
 
 void fetch_goto(struct fetch *fetch, enum fetch_state next)
 {
-	MUST(fetch_may_follow[fetch->state] & (1u << next));
+	MUST(fetch_transitions[fetch->state] & (1u << next));
 	fetch->state = next;
 }
 
@@ -47,7 +47,7 @@ void fetch_goto(struct fetch *fetch, enum fetch_state next)
 
 static void fetch_unref(struct fetch *fetch)
 {
-	struct exchange_env *env = fetch->env;
+	struct worker_context *ctx = fetch->ctx;
 
 	MUST(fetch->n_refs > 0);
 	if (--fetch->n_refs > 0)
@@ -59,25 +59,25 @@ static void fetch_unref(struct fetch *fetch)
 		origin_unref(try->origin);
 		try->kind = 0;
 	}
-	exchange_world_unref(fetch->world);
+	worker_config_unref(fetch->config);
 	fetch->kind = 0;
-	if (env->n_stocked_fetches >= MAX_STOCKED) {
+	if (ctx->n_free_fetches >= MAX_FREE) {
 		arena_fini(&fetch->arena);
 		free(fetch);
 		return;
 	}
-	arena_empty(&fetch->arena);
-	SLIST_INSERT_HEAD(&env->fetches, fetch, stocked);
-	env->n_stocked_fetches++;
+	arena_reset(&fetch->arena);
+	SLIST_INSERT_HEAD(&ctx->free_fetches, fetch, free_link);
+	ctx->n_free_fetches++;
 }
 
-static struct fetch *fetch_new(struct exchange_env *env)
+static struct fetch *fetch_new(struct worker_context *ctx)
 {
-	struct fetch *fetch = SLIST_FIRST(&env->fetches);
+	struct fetch *fetch = SLIST_FIRST(&ctx->free_fetches);
 
 	if (fetch) {
-		SLIST_REMOVE_HEAD(&env->fetches, stocked);
-		env->n_stocked_fetches--;
+		SLIST_REMOVE_HEAD(&ctx->free_fetches, free_link);
+		ctx->n_free_fetches--;
 		return fetch;
 	}
 	fetch = calloc(1, sizeof(*fetch));
@@ -90,30 +90,30 @@ static struct fetch *fetch_new(struct exchange_env *env)
 static void fetch_end(struct fetch *fetch)
 {
 	fetch_goto(fetch, FETCH_ENDED);
-	fetch_try_end(fetch->try, POOL_LEFT);
+	fetch_try_end(fetch->try, POOL_CANCELLED);
 	fetch_body_end(fetch);
 	if (fetch->timer.loop)
 		loop_timer_stop(&fetch->timer);
-	if (fetch->alone)
+	if (fetch->detached)
 		LIST_REMOVE(fetch, link);
-	loop_undefer(fetch->env->loop, &fetch->task);
+	loop_undefer(fetch->ctx->loop, &fetch->task);
 	fetch_unref(fetch);
 }
 
-void fetch_stock_free(struct exchange_env *env)
+void fetch_free_all(struct worker_context *ctx)
 {
 	struct fetch *fetch;
 
-	while ((fetch = LIST_FIRST(&env->alone))) {
-		fetch_try_drop(fetch->try, POOL_LEFT);
+	while ((fetch = LIST_FIRST(&ctx->detached))) {
+		fetch_try_cancel(fetch->try, POOL_CANCELLED);
 		fetch_end(fetch);
 	}
-	while ((fetch = SLIST_FIRST(&env->fetches))) {
-		SLIST_REMOVE_HEAD(&env->fetches, stocked);
+	while ((fetch = SLIST_FIRST(&ctx->free_fetches))) {
+		SLIST_REMOVE_HEAD(&ctx->free_fetches, free_link);
 		arena_fini(&fetch->arena);
 		free(fetch);
 	}
-	env->n_stocked_fetches = 0;
+	ctx->n_free_fetches = 0;
 }
 
 void fetch_fail(struct fetch *fetch, enum close_reason reason)
@@ -126,89 +126,89 @@ void fetch_fail(struct fetch *fetch, enum close_reason reason)
 		events->on_failed(subscriber, reason);
 }
 
-static void turn_or_fail(struct fetch *fetch)
+static void fetch_fall_back_or_fail(struct fetch *fetch)
 {
-	struct fetch_detour detour;
+	struct fetch_fallback fallback;
 
 	fetch->pool->is_failing |= retry_was_unsent(fetch->reason);
-	if (fetch->events->on_stuck && !fetch->spoken && !fetch->body.lost &&
-	    fetch->events->on_stuck(fetch->subscriber, fetch->reason, !fetch->touched, &detour))
-		fetch_turn(fetch, &detour);
+	if (fetch->events->on_exhausted && !fetch->sent_interim && !fetch->body.lost &&
+	    fetch->events->on_exhausted(fetch->subscriber, fetch->reason, !fetch->touched, &fallback))
+		fetch_fall_back(fetch, &fallback);
 	else
 		fetch_fail(fetch, fetch->reason);
 }
 
-static void on_task(void *arg)
+static void on_fetch_task(void *arg)
 {
 	struct fetch *fetch = OBJ_CAST(struct fetch, arg, FETCH_KIND);
 
 	MUST(fetch->subscriber); /* otherwise the fetch would have ended */
 	if (fetch->state == FETCH_IDLE)
-		turn_or_fail(fetch);
+		fetch_fall_back_or_fail(fetch);
 	else if (fetch->try->requester)
 		fetch_body_pump(fetch);
 }
 
 /* ---- the response ---- */
 
-static void on_interim(void *arg, const struct http_head *head)
+static void on_try_interim(void *arg, const struct http_head *head)
 {
 	struct fetch *fetch = OBJ_CAST(struct fetch_try, arg, FETCH_TRY_KIND)->fetch;
 
 	if (head->status == 100 || fetch_other_try(fetch->try))
 		return;
-	fetch->spoken = true;
+	fetch->sent_interim = true;
 	fetch->events->on_interim(fetch->subscriber, head);
 }
 
-static void answer_note(struct fetch_try *try, unsigned status)
+static void try_record_response(struct fetch_try *try, unsigned status)
 {
-	mono_t now = loop_now(try->fetch->env->loop);
+	mono_t now = loop_now(try->fetch->ctx->loop);
 
-	pool_heard(&try->pick, status, mono_diff_us(now, try->sent_at), now);
+	pool_on_response(&try->pick, status, mono_diff_us(now, try->sent_at), now);
 }
 
-static void on_head(void *arg, struct http_head *head, bool end)
+static void on_try_head(void *arg, struct http_head *head, bool end)
 {
 	struct fetch_try *try = OBJ_CAST(struct fetch_try, arg, FETCH_TRY_KIND);
 	struct fetch *fetch = try->fetch;
-	unsigned status = end ? grpc_status_meant(head) : head->status;
+	unsigned status = end ? grpc_effective_status(head) : head->status;
 
-	if (fetch->pool->is_of_edges && http_head_find(head, HTTP_NAME_MERIDIAN_RESCUE)) {
+	if (fetch->pool->origins_are_edges && http_head_find(head, HTTP_NAME_MERIDIAN_RESCUE)) {
 		fetch_try_declined(try);
 		return;
 	}
 	fetch->pool->is_failing = false;
-	answer_note(try, status);
-	if (fetch->pool->retry.repeats && fetch_passes_on(try, status))
+	try_record_response(try, status);
+	if (fetch->pool->retry.may_duplicate && fetch_retry_status(try, status))
 		return;
 	if (fetch->pool->latencies)
-		fetch_hedge_settle(try);
+		fetch_hedge_resolve(try);
 	/* The challenge may belong to this connection, which therefore leaves the shared pool. */
 	if (!fetch_is_private(fetch) && connection_auth_in_response(head) != CONNECTION_AUTH_NONE &&
 	    !fetch_try_pin(try)) {
-		fetch_try_drop(try, POOL_LEFT);
+		fetch_try_cancel(try, POOL_CANCELLED);
 		fetch_fail(fetch, REASON_MEMORY);
 		return;
 	}
 	fetch_goto(fetch, FETCH_BODY);
 	fetch_try_goto(try, FETCH_TRY_BODY);
 	try->reusable_until = origin_reusable_until(try->origin, head);
-	fetch_body_settle(fetch);
+	fetch_body_release(fetch);
 	fetch->tunnel = head->body == HTTP_BODY_TUNNEL;
 	fetch->events->on_head(fetch->subscriber, head, end);
 }
 
-static void on_body(void *arg, struct chain *body, bool end)
+static void on_try_body(void *arg, struct chain *body, bool end)
 {
 	struct fetch *fetch = OBJ_CAST(struct fetch_try, arg, FETCH_TRY_KIND)->fetch;
 
-	MUST(fetch->state == FETCH_BODY && !fetch->alone);
+	MUST(fetch->state == FETCH_BODY && !fetch->detached);
 	fetch->response_ended = end;
 	fetch->events->on_body(fetch->subscriber, body, end);
 }
 
-static void on_pipe(void *arg, struct splice_pipe *pipe)
+static void on_try_pipe(void *arg, struct splice_pipe *pipe)
 {
 	struct fetch *fetch = OBJ_CAST(struct fetch_try, arg, FETCH_TRY_KIND)->fetch;
 
@@ -216,7 +216,7 @@ static void on_pipe(void *arg, struct splice_pipe *pipe)
 	fetch->events->on_pipe(fetch->subscriber, pipe);
 }
 
-static void on_trailers(void *arg, const struct http_head *trailers)
+static void on_try_trailers(void *arg, const struct http_head *trailers)
 {
 	struct fetch *fetch = OBJ_CAST(struct fetch_try, arg, FETCH_TRY_KIND)->fetch;
 
@@ -224,7 +224,7 @@ static void on_trailers(void *arg, const struct http_head *trailers)
 	fetch->events->on_trailers(fetch->subscriber, trailers);
 }
 
-static void on_writable(void *arg)
+static void on_try_writable(void *arg)
 {
 	struct fetch *fetch = OBJ_CAST(struct fetch_try, arg, FETCH_TRY_KIND)->fetch;
 
@@ -232,7 +232,7 @@ static void on_writable(void *arg)
 		fetch_body_pump(fetch);
 }
 
-static void on_failed(void *arg, enum close_reason reason, bool untouched)
+static void on_try_failed(void *arg, enum close_reason reason, bool untouched)
 {
 	struct fetch_try *try = OBJ_CAST(struct fetch_try, arg, FETCH_TRY_KIND);
 
@@ -245,7 +245,7 @@ static void on_failed(void *arg, enum close_reason reason, bool untouched)
 	fetch_fail(try->fetch, reason);
 }
 
-static void on_done(void *arg)
+static void on_try_done(void *arg)
 {
 	struct fetch_try *try = OBJ_CAST(struct fetch_try, arg, FETCH_TRY_KIND);
 
@@ -254,34 +254,34 @@ static void on_done(void *arg)
 }
 
 const struct response_events fetch_response_events = {
-	.on_interim = on_interim,
-	.on_head = on_head,
-	.on_body = on_body,
-	.on_pipe = on_pipe,
-	.on_trailers = on_trailers,
-	.on_writable = on_writable,
-	.on_failed = on_failed,
-	.on_done = on_done,
+	.on_interim = on_try_interim,
+	.on_head = on_try_head,
+	.on_body = on_try_body,
+	.on_pipe = on_try_pipe,
+	.on_trailers = on_try_trailers,
+	.on_writable = on_try_writable,
+	.on_failed = on_try_failed,
+	.on_done = on_try_done,
 };
 
 /* ---- public functions ---- */
 
 int fetch_begin(const struct fetch_setup *setup, struct fetch **ret_fetch)
 {
-	struct fetch *fetch = fetch_new(setup->env);
+	struct fetch *fetch = fetch_new(setup->ctx);
 
 	if (!fetch)
 		return err_new(-ENOMEM);
-	MUST(setup->pool < setup->world->n_pools && setup->subscriber);
+	MUST(setup->pool < setup->config->n_pools && setup->subscriber);
 	const struct arena arena = fetch->arena; /* avoids a temporary copy of the whole fetch */
 	*fetch = (struct fetch){
 		.kind = FETCH_KIND,
 		.n_refs = 2,
 		.state = FETCH_IDLE,
-		.env = setup->env,
-		.world = exchange_world_ref(setup->world),
-		.pool = &setup->world->pools[setup->pool],
-		.choice = setup->choice,
+		.ctx = setup->ctx,
+		.config = worker_config_ref(setup->config),
+		.pool = &setup->config->pools[setup->pool],
+		.pool_req = setup->pool_req,
 		.request = setup->request,
 		.from = setup->from,
 		.to = setup->to,
@@ -291,21 +291,21 @@ int fetch_begin(const struct fetch_setup *setup, struct fetch **ret_fetch)
 		.tries = { { .kind = FETCH_TRY_KIND, .fetch = fetch },
 			   { .kind = FETCH_TRY_KIND, .fetch = fetch } },
 		.try = &fetch->tries[0],
-		.task = { .fn = on_task, .arg = fetch },
+		.task = { .fn = on_fetch_task, .arg = fetch },
 		.arena = arena,
 	};
 	*ret_fetch = fetch;
 	fetch_body_begin(fetch, setup);
-	if (setup->detour)
-		fetch_turn(fetch, setup->detour);
+	if (setup->fallback)
+		fetch_fall_back(fetch, setup->fallback);
 	else
-		fetch_next(fetch);
+		fetch_start_tries(fetch);
 	return 0;
 }
 
 /* Returns true if only a tunnel's last bytes remain to be sent. They must be delivered, whereas the
  * rest of an ordinary request is useless after a complete response. */
-static bool ends_alone(const struct fetch *fetch)
+static bool fetch_must_flush(const struct fetch *fetch)
 {
 	return fetch->tunnel && fetch->state == FETCH_BODY && fetch->body_ended &&
 	       fetch->response_ended;
@@ -317,14 +317,14 @@ void fetch_leave(struct fetch *fetch)
 		return;
 	MUST(fetch->kind == FETCH_KIND && fetch->subscriber);
 	fetch->subscriber = NULL;
-	if (ends_alone(fetch)) {
-		fetch->alone = true;
-		LIST_INSERT_HEAD(&fetch->env->alone, fetch, link);
+	if (fetch_must_flush(fetch)) {
+		fetch->detached = true;
+		LIST_INSERT_HEAD(&fetch->ctx->detached, fetch, link);
 	} else if (fetch->state != FETCH_ENDED) {
 		for (size_t i = 0; i < FETCH_MAX_TRIES; i++)
-			fetch_try_drop(&fetch->tries[i], POOL_LEFT);
+			fetch_try_cancel(&fetch->tries[i], POOL_CANCELLED);
 		if (fetch->state == FETCH_QUEUE)
-			fetch_wait_end(fetch);
+			fetch_dequeue(fetch);
 		fetch_end(fetch);
 	}
 	fetch_unref(fetch);
@@ -339,23 +339,23 @@ void fetch_hand_over(struct fetch *fetch, const struct http_head *request,
 	fetch->subscriber = subscriber;
 }
 
-bool fetch_takes_body(const struct fetch *fetch)
+bool fetch_accepts_body(const struct fetch *fetch)
 {
-	bool holds = fetch->body.held && !fetch->body.whole && fetch->state < FETCH_BODY;
+	bool buffering = fetch->body.buffer && !fetch->body.complete && fetch->state < FETCH_BODY;
 
-	return fetch->try->requester || holds;
+	return fetch->try->requester || buffering;
 }
 
 int fetch_send_body(struct fetch *fetch, struct chain *body, bool end)
 {
-	MUST(fetch->kind == FETCH_KIND && fetch_takes_body(fetch));
+	MUST(fetch->kind == FETCH_KIND && fetch_accepts_body(fetch));
 	fetch->body_ended |= end;
 	return err_pass(fetch_body_send(fetch, body, end));
 }
 
 void fetch_set_trailers(struct fetch *fetch, const struct http_head *trailers)
 {
-	MUST(fetch->kind == FETCH_KIND && fetch_takes_body(fetch));
+	MUST(fetch->kind == FETCH_KIND && fetch_accepts_body(fetch));
 	fetch->body.trailers = trailers;
 	if (fetch->try->requester)
 		fetch->try->requester->ops->set_trailers(fetch->try->requester, trailers);
@@ -380,7 +380,7 @@ struct arena *fetch_arena(struct fetch *fetch)
 	return &fetch->arena;
 }
 
-const struct origin *fetch_origin(const struct fetch *fetch)
+const struct demo_origin *fetch_origin(const struct fetch *fetch)
 {
 	return fetch->try->origin;
 }

@@ -31,11 +31,11 @@ enum fetch_state {
 };
 enum { FETCH_N_STATES = FETCH_ENDED + 1 };
 const char *fetch_state_name(enum fetch_state state);
-extern const unsigned fetch_may_follow[FETCH_N_STATES]; /* bits: 1 << state */
+extern const unsigned fetch_transitions[FETCH_N_STATES]; /* bits: 1 << state */
 
 /* A pool and a request that replace the original ones. */
-struct fetch_detour {
-	struct exchange_pool *pool;      /* in the fetch's worker_config */
+struct fetch_fallback {
+	struct worker_pool *pool;      /* in the fetch's worker_config */
 	const struct http_head *request; /* borrowed as in fetch_setup; has the same body */
 };
 
@@ -55,17 +55,17 @@ struct fetch_events {
 	void (*on_ready)(void *subscriber);
 	/* Precedes on_failed if nothing was delivered and the body can be resent. `untouched`: the
 	 * last origin cannot have acted. Returns true to go on with *ret_fallback. May be NULL. */
-	bool (*on_stuck)(void *subscriber, enum close_reason reason, bool untouched,
-			 struct fetch_detour *ret_detour);
+	bool (*on_exhausted)(void *subscriber, enum close_reason reason, bool untouched,
+			 struct fetch_fallback *ret_fallback);
 	/* The response is missing or incomplete. No callback follows. */
 	void (*on_failed)(void *subscriber, enum close_reason reason);
 };
 
 struct fetch_setup {
-	struct exchange_env *env;
-	struct exchange_world *world; /* a reference is taken */
+	struct worker_context *ctx;
+	struct worker_config *config; /* a reference is taken */
 	uint32_t pool;                /* index into config->pools */
-	struct pool_request choice;
+	struct pool_request pool_req;
 	/* Borrowed until the subscriber leaves. */
 	const struct http_head *request;
 	const struct fetch_events *events;
@@ -78,9 +78,9 @@ struct fetch_setup {
 	/* A buffered request body, borrowed like `request` and `trailers` (NULL: none). The fetch
 	 * drains what it no longer needs. NULL: the body comes through fetch_send_body(). */
 	struct body_buffer *body;
-	bool body_goes_on; /* `body` is only the start; fetch_send_body() follows */
+	bool body_is_partial; /* `body` is only the start; fetch_send_body() follows */
 	const struct http_head *trailers;
-	const struct fetch_detour *detour; /* used from the start; NULL: none */
+	const struct fetch_fallback *fallback; /* used from the start; NULL: none */
 };
 
 /* The caller gets one reference, which fetch_leave() releases. Errors: -ENOMEM. */
@@ -95,7 +95,7 @@ void fetch_hand_over(struct fetch *fetch, const struct http_head *request,
 		     const struct fetch_events *events, void *subscriber);
 
 /* Returns whether fetch_send_body() may be called: not before on_ready, nor after the end. */
-bool fetch_takes_body(const struct fetch *fetch);
+bool fetch_accepts_body(const struct fetch *fetch);
 /* As requester_ops.send_body. Errors: -ENOMEM, after which the subscriber must leave. */
 int fetch_send_body(struct fetch *fetch, struct chain *body, bool end);
 /* Call this before the fetch_send_body() with `end`, while fetch_accepts_body(). `trailers` is
@@ -108,10 +108,10 @@ void fetch_want_body(struct fetch *fetch);
 void fetch_use_pipes(struct fetch *fetch, struct splice_pool *pool);
 
 /* Ends the detached fetches and empties the free list, for worker_context_fini(). */
-void fetch_stock_free(struct exchange_env *env);
+void fetch_free_all(struct worker_context *ctx);
 
 struct arena *fetch_arena(struct fetch *fetch);               /* holds the response head */
-const struct origin *fetch_origin(const struct fetch *fetch); /* the last one tried, or NULL */
+const struct demo_origin *fetch_origin(const struct fetch *fetch); /* the last one tried, or NULL */
 /* Returns the sticky cookie value to set for that origin; 0: unchanged or none. */
 uint64_t fetch_sticky(const struct fetch *fetch);
 bool fetch_has_ended(const struct fetch *fetch); /* it no longer occupies or awaits an origin */

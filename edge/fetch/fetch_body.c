@@ -7,7 +7,7 @@
 #include "core/base/error.h"
 #include "edge/fetch/fetch_priv.h"
 
-static bool is_too_large(const struct fetch *fetch)
+static bool exceeds_retry_buffer(const struct fetch *fetch)
 {
 	const struct http_head *request = fetch->request;
 
@@ -19,79 +19,79 @@ void fetch_body_begin(struct fetch *fetch, const struct fetch_setup *setup)
 	struct fetch_body *body = &fetch->body;
 
 	if (setup->body) {
-		*body = (struct fetch_body){ .held = setup->body,
-					     .whole = !setup->body_goes_on,
+		*body = (struct fetch_body){ .buffer = setup->body,
+					     .complete = !setup->body_is_partial,
 					     .trailers = setup->trailers };
-		setup->body->keeps = true; /* even `retries: 0` replaces a stale connection */
+		setup->body->retain = true; /* even `retries: 0` replaces a stale connection */
 		return;
 	}
-	if (fetch->pool->retry.repeats)
-		fetch_body_hold_if_small(fetch);
+	if (fetch->pool->retry.may_duplicate)
+		fetch_body_retain_if_small(fetch);
 }
 
-void fetch_body_hold_if_small(struct fetch *fetch)
+void fetch_body_retain_if_small(struct fetch *fetch)
 {
-	if (!fetch->body.held && !is_too_large(fetch))
-		fetch_body_hold(fetch);
+	if (!fetch->body.buffer && !exceeds_retry_buffer(fetch))
+		fetch_body_retain(fetch);
 }
 
 bool fetch_body_may_be_lost(const struct fetch *fetch)
 {
 	const struct http_head *request = fetch->request;
 
-	return request->body != HTTP_BODY_NONE && !fetch->body.whole &&
-	       (!request->has_length || is_too_large(fetch));
+	return request->body != HTTP_BODY_NONE && !fetch->body.complete &&
+	       (!request->has_length || exceeds_retry_buffer(fetch));
 }
 
-void fetch_body_hold(struct fetch *fetch)
+void fetch_body_retain(struct fetch *fetch)
 {
 	const struct retry_rules *rules = &fetch->pool->retry;
 	struct fetch_body *body = &fetch->body;
 
-	if (body->held)
-		body->held->max_bytes = MAX(body->held->max_bytes, rules->max_body_bytes);
-	if (body->held || body->lost || fetch->request->body == HTTP_BODY_NONE)
+	if (body->buffer)
+		body->buffer->max_bytes = MAX(body->buffer->max_bytes, rules->max_body_bytes);
+	if (body->buffer || body->lost || fetch->request->body == HTTP_BODY_NONE)
 		return;
-	body->held = ARENA_NEW(&fetch->arena, struct body_buffer);
-	if (!body->held)
+	body->buffer = ARENA_NEW(&fetch->arena, struct body_buffer);
+	if (!body->buffer)
 		return;
-	body->own = true;
-	body_buffer_init(body->held, fetch->env->slab, rules->max_body_bytes);
-	body->held->keeps = true;
+	body->owned = true;
+	body_buffer_init(body->buffer, fetch->ctx->slab, rules->max_body_bytes);
+	body->buffer->retain = true;
 }
 
 void fetch_body_end(struct fetch *fetch)
 {
-	struct body_buffer *held = TAKE(fetch->body.held);
+	struct body_buffer *buffer = TAKE(fetch->body.buffer);
 
-	if (held && fetch->body.own)
-		body_buffer_fini(held);
+	if (buffer && fetch->body.owned)
+		body_buffer_fini(buffer);
 }
 
-void fetch_body_again(struct fetch *fetch)
+void fetch_body_rewind(struct fetch *fetch)
 {
 	fetch->body.sent = false;
-	if (fetch->body.held)
-		body_buffer_rewind(fetch->body.held);
+	if (fetch->body.buffer)
+		body_buffer_rewind(fetch->body.buffer);
 }
 
-void fetch_body_settle(struct fetch *fetch)
+void fetch_body_release(struct fetch *fetch)
 {
-	if (fetch->body.held)
-		body_buffer_let_go(fetch->body.held);
+	if (fetch->body.buffer)
+		body_buffer_release(fetch->body.buffer);
 }
 
 /* Sends the unsent part of the buffer. *ret_drained: none is left. Errors: -ENOMEM. */
-static int held_send(struct fetch *fetch, bool *ret_dry)
+static int fetch_body_flush(struct fetch *fetch, bool *ret_drained)
 {
 	const struct requester_ops *ops = fetch->try->requester->ops;
 	struct fetch_body *body = &fetch->body;
 	bool last = body->sent;
 
-	*ret_dry = false;
+	*ret_drained = false;
 	while (!last) {
-		struct chain *chain = body_buffer_give(body->held, &last);
-		bool end = last && body->whole;
+		struct chain *chain = body_buffer_next(body->buffer, &last);
+		bool end = last && body->complete;
 		if (chain_empty(chain) && !end)
 			break;
 		if (end && body->trailers) /* a new try does not have them yet */
@@ -103,32 +103,32 @@ static int held_send(struct fetch *fetch, bool *ret_dry)
 			return 0; /* resumes when the origin is writable */
 		body->sent = end;
 	}
-	*ret_dry = true;
+	*ret_drained = true;
 	return 0;
 }
 
 void fetch_body_pump(struct fetch *fetch)
 {
-	bool dry = true;
-	int r = fetch->body.held ? held_send(fetch, &dry) : 0;
+	bool drained = true;
+	int r = fetch->body.buffer ? fetch_body_flush(fetch, &drained) : 0;
 
 	if (r < 0) {
-		fetch_try_drop(fetch->try, POOL_LEFT);
+		fetch_try_cancel(fetch->try, POOL_CANCELLED);
 		fetch_fail(fetch, REASON_MEMORY);
-	} else if (dry && !fetch->body.whole) {
+	} else if (drained && !fetch->body.complete) {
 		fetch->events->on_ready(fetch->subscriber);
 	}
 }
 
 /* Returns false if the buffer is full (a part may have been taken) or slab blocks are scarce. */
-static bool hold(struct fetch *fetch, struct chain *chain, bool end)
+static bool fetch_body_append(struct fetch *fetch, struct chain *chain, bool end)
 {
 	struct fetch_body *body = &fetch->body;
 
-	if (slab_is_tight(fetch->env->slab) ||
-	    body_buffer_take(body->held, chain) != BODY_BUFFER_OK)
+	if (slab_is_tight(fetch->ctx->slab) ||
+	    body_buffer_append(body->buffer, chain) != BODY_BUFFER_OK)
 		return false;
-	body->whole = end;
+	body->complete = end;
 	return true;
 }
 
@@ -136,12 +136,12 @@ int fetch_body_send(struct fetch *fetch, struct chain *chain, bool end)
 {
 	struct requester *requester = fetch->try->requester;
 	struct fetch_body *body = &fetch->body;
-	bool dry = false;
+	bool drained = false;
 
-	if (body->held && (!body_buffer_is_dry(body->held) || body->held->keeps)) {
-		bool held = hold(fetch, chain, end);
-		int r = requester ? held_send(fetch, &dry) : 0;
-		if (r < 0 || held || !dry) /* the rest waits for on_ready() */
+	if (body->buffer && (!body_buffer_is_drained(body->buffer) || body->buffer->retain)) {
+		bool buffered = fetch_body_append(fetch, chain, end);
+		int r = requester ? fetch_body_flush(fetch, &drained) : 0;
+		if (r < 0 || buffered || !drained) /* the rest waits for on_ready() */
 			return err_pass(r);
 	}
 	fetch_body_end(fetch);

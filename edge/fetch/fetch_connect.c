@@ -12,7 +12,7 @@
 
 #define TO(NAME) (1u << FETCH_TRY_##NAME)
 /* clang-format off */
-const unsigned fetch_try_may_follow[FETCH_TRY_N_STATES] = {
+const unsigned fetch_try_transitions[FETCH_TRY_N_STATES] = {
 	[FETCH_TRY_NONE]    = TO(CONNECT) | TO(HEAD),
 	[FETCH_TRY_CONNECT] = TO(NONE) | TO(HEAD),
 	[FETCH_TRY_HEAD]    = TO(NONE) | TO(BODY),
@@ -33,7 +33,7 @@ const char *fetch_try_state_name(enum fetch_try_state state)
 	return names[state];
 }
 
-static void connecting_end(struct fetch_try *try)
+static void try_end_connecting(struct fetch_try *try)
 {
 	try->connecting = false;
 	atomic_fetch_sub_explicit(&try->pick.stats->n_connecting, 1, memory_order_relaxed);
@@ -41,61 +41,61 @@ static void connecting_end(struct fetch_try *try)
 
 void fetch_try_goto(struct fetch_try *try, enum fetch_try_state next)
 {
-	MUST(fetch_try_may_follow[try->state] & (1u << next));
+	MUST(fetch_try_transitions[try->state] & (1u << next));
 	try->state = next;
 	if (try->connecting && next != FETCH_TRY_CONNECT)
-		connecting_end(try);
+		try_end_connecting(try);
 }
 
 /* ---- circuit breaker ---- */
 
-static bool has_room(const struct fetch_try *try, enum breaker breaker)
+static bool try_passes_breaker(const struct fetch_try *try, enum breaker breaker)
 {
 	if (breaker != BREAKER_CLOSED)
-		metric_add(try->fetch->env->metrics,
+		metric_add(try->fetch->ctx->metrics,
 			   (size_t)EDGE_METRIC_BREAKER_CONNECTIONS + breaker - BREAKER_CONNECTIONS,
 			   1);
 	return breaker == BREAKER_CLOSED;
 }
 
-bool fetch_try_has_room(const struct fetch_try *try, bool is_retry)
+bool fetch_breaker_allows(const struct fetch_try *try, bool is_retry)
 {
 	const struct pool_breaker_conf *conf = &try->fetch->pool->conf->breaker;
 
-	return !conf->set || has_room(try, breaker_for_request(conf, try->pick.stats, is_retry));
+	return !conf->set || try_passes_breaker(try, breaker_for_request(conf, try->pick.stats, is_retry));
 }
 
 /* ---- sending ---- */
 
 /* try->origin may have become a private copy since the request was sent. */
-static void on_reusable(struct conn *conn, void *arg)
+static void on_try_conn_reusable(struct conn *conn, void *arg)
 {
 	const struct fetch_try *try = OBJ_CAST(struct fetch_try, arg, FETCH_TRY_KIND);
 
 	origin_keep_until(conn, try->origin, try->reusable_until);
 }
 
-static struct requester_setup requester_setup(struct fetch_try *try, struct conn *conn, bool kept)
+static struct requester_setup try_requester_setup(struct fetch_try *try, struct conn *conn, bool reused)
 {
 	struct fetch *fetch = try->fetch;
 
 	return (struct requester_setup){
-		.loop = fetch->env->loop,
-		.slab = fetch->env->slab,
+		.loop = fetch->ctx->loop,
+		.slab = fetch->ctx->slab,
 		.conn = conn,
-		.kept = kept,
+		.reused = reused,
 		.arena = &fetch->arena,
 		.limits = *origin_limits(try->origin),
 		.pool_name = fetch->pool->conf->name,
 		.events = &fetch_response_events,
 		.fetch = try,
-		.keep = on_reusable,
+		.keep = on_try_conn_reusable,
 		.keep_arg = try,
 	};
 }
 
 /* `r` is the result of creating the requester. */
-static enum close_reason request_begun(struct fetch_try *try, int r, bool kept)
+static enum close_reason try_send_head(struct fetch_try *try, int r, bool reused)
 {
 	struct fetch *fetch = try->fetch;
 	bool has_body = fetch->request->body != HTTP_BODY_NONE;
@@ -103,8 +103,8 @@ static enum close_reason request_begun(struct fetch_try *try, int r, bool kept)
 	if (r < 0)
 		return REASON_MEMORY;
 	fetch_try_goto(try, FETCH_TRY_HEAD);
-	try->on_kept = kept;
-	try->sent_at = loop_now(fetch->env->loop);
+	try->reused = reused;
+	try->sent_at = loop_now(fetch->ctx->loop);
 	r = try->requester->ops->send_head(try->requester, fetch->request, !has_body);
 	if (r < 0) {
 		struct requester *requester = TAKE(try->requester);
@@ -112,108 +112,108 @@ static enum close_reason request_begun(struct fetch_try *try, int r, bool kept)
 		/* -ENOTSUP: the HTTP/2 origin has not announced RFC 8441 support. */
 		return r == -ENOTSUP ? REASON_UPGRADE_REFUSED : REASON_MEMORY;
 	}
-	if (has_body && kept && http_method_is_idempotent(fetch->request->method))
-		fetch_body_hold_if_small(fetch); /* the origin may just have closed it */
+	if (has_body && reused && http_method_is_idempotent(fetch->request->method))
+		fetch_body_retain_if_small(fetch); /* the origin may just have closed it */
 	if (has_body)
-		loop_defer_soon(fetch->env->loop, &fetch->task); /* on_ready */
+		loop_defer_soon(fetch->ctx->loop, &fetch->task); /* on_ready */
 	return REASON_DONE;
 }
 
 /* Takes ownership of `conn`. */
-static enum close_reason request_send(struct fetch_try *try, struct conn *conn, bool kept)
+static enum close_reason try_send_http1(struct fetch_try *try, struct conn *conn, bool reused)
 {
-	const struct requester_setup setup = requester_setup(try, conn, kept);
+	const struct requester_setup setup = try_requester_setup(try, conn, reused);
 
-	return request_begun(try, try->fetch->env->begin_requester(&setup, &try->requester), kept);
+	return try_send_head(try, try->fetch->ctx->begin_requester(&setup, &try->requester), reused);
 }
 
-static enum close_reason request_send_http2(struct fetch_try *try, struct h2_client *client,
-					    bool kept)
+static enum close_reason try_send_http2(struct fetch_try *try, struct h2_client *client,
+					    bool reused)
 {
-	const struct requester_setup setup = requester_setup(try, NULL, kept);
+	const struct requester_setup setup = try_requester_setup(try, NULL, reused);
 
 	/* A stream that crosses a GOAWAY may be repeated whatever its method (RFC 9113 8.7). */
-	if (kept && try->fetch->request->has_length)
-		fetch_body_hold_if_small(try->fetch);
-	return request_begun(try, h2_client_begin(client, &setup, &try->requester), kept);
+	if (reused && try->fetch->request->has_length)
+		fetch_body_retain_if_small(try->fetch);
+	return try_send_head(try, h2_client_begin(client, &setup, &try->requester), reused);
 }
 
 /* Takes ownership of `conn`. */
-static enum close_reason http2_begin(struct fetch_try *try, struct conn *conn)
+static enum close_reason try_open_http2(struct fetch_try *try, struct conn *conn)
 {
 	struct h2_client *client;
 
 	if (origin_http2_add(try->origin, conn, &client) < 0)
 		return REASON_MEMORY;
-	return request_send_http2(try, client, false);
+	return try_send_http2(try, client, false);
 }
 
 /* ---- connecting ---- */
 
 /* The tries that waited for this connection continue, or fail with `reason`. */
-static void lead_end(struct fetch_try *try, enum close_reason reason)
+static void try_wake_followers(struct fetch_try *try, enum close_reason reason)
 {
-	if (!try->leads)
+	if (!try->is_leader)
 		return;
-	try->leads = false;
-	origin_http2_made(try->origin, reason);
+	try->is_leader = false;
+	origin_http2_connect_done(try->origin, reason);
 }
 
-static void connect_failed(struct fetch_try *try, enum close_reason reason)
+static void try_connect_failed(struct fetch_try *try, enum close_reason reason)
 {
 	struct fetch *fetch = try->fetch;
 
-	metric_add(fetch->env->metrics, EDGE_METRIC_ORIGIN_CONNECT_FAILURES, 1);
+	metric_add(fetch->ctx->metrics, EDGE_METRIC_ORIGIN_CONNECT_FAILURES, 1);
 	LOG_WARN("origin.connect", kv_str("pool", fetch->pool->conf->name),
-		 kv_addr("origin", origin_addr(try->origin)), kv_str("reason", reason_word(reason)),
+		 kv_addr("origin", origin_addr(try->origin)), kv_str("reason", reason_name(reason)),
 		 kv_str("detail", conn_reason(try->conn)));
 	conn_close(TAKE(try->conn));
-	lead_end(try, reason);
+	try_wake_followers(try, reason);
 	fetch_try_failed(try, reason, true);
 }
 
-static void on_conn_open(struct conn *conn, void *arg)
+static void on_try_conn_open(struct conn *conn, void *arg)
 {
 	struct fetch_try *try = OBJ_CAST(struct fetch_try, arg, FETCH_TRY_KIND);
 	enum close_reason reason = REASON_DONE;
 
 	MUST(try->conn == conn && try->state == FETCH_TRY_CONNECT);
-	switch ((enum origin_speaks)origin_speaks(try->origin, conn)) {
-	case ORIGIN_SPEAKS_HTTP1:
+	switch ((enum origin_protocol)origin_conn_protocol(try->origin, conn)) {
+	case ORIGIN_PROTO_HTTP1:
 		try->conn = NULL;
-		reason = request_send(try, conn, false);
+		reason = try_send_http1(try, conn, false);
 		break;
-	case ORIGIN_SPEAKS_HTTP2:
+	case ORIGIN_PROTO_HTTP2:
 		try->conn = NULL;
-		reason = http2_begin(try, conn);
+		reason = try_open_http2(try, conn);
 		break;
-	case ORIGIN_SPEAKS_ELSE:
-		connect_failed(try, REASON_ORIGIN_TLS);
+	case ORIGIN_PROTO_MISMATCH:
+		try_connect_failed(try, REASON_ORIGIN_TLS);
 		return;
 	}
-	lead_end(try, REASON_DONE);
+	try_wake_followers(try, REASON_DONE);
 	if (reason != REASON_DONE)
 		fetch_try_failed(try, reason, true);
 }
 
-static void on_conn_failed(struct conn *conn, void *arg)
+static void on_try_conn_failed(struct conn *conn, void *arg)
 {
 	struct fetch_try *try = OBJ_CAST(struct fetch_try, arg, FETCH_TRY_KIND);
 	bool in_tls = conn_is_established(conn);
 
 	MUST(try->conn == conn);
-	connect_failed(try, in_tls ? REASON_ORIGIN_TLS : REASON_ORIGIN_CONNECT);
+	try_connect_failed(try, in_tls ? REASON_ORIGIN_TLS : REASON_ORIGIN_CONNECT);
 }
 
-static void on_conn_deadline(struct conn *conn, void *arg)
+static void on_try_conn_deadline(struct conn *conn, void *arg)
 {
 	struct fetch_try *try = OBJ_CAST(struct fetch_try, arg, FETCH_TRY_KIND);
 
 	MUST(try->conn == conn);
-	connect_failed(try, REASON_ORIGIN_CONNECT_TIMEOUT);
+	try_connect_failed(try, REASON_ORIGIN_CONNECT_TIMEOUT);
 }
 
-static void on_conn_ready(struct conn *conn, void *arg)
+static void on_try_conn_ready(struct conn *conn, void *arg)
 {
 	(void)conn;
 	(void)arg;
@@ -221,34 +221,34 @@ static void on_conn_ready(struct conn *conn, void *arg)
 }
 
 static const struct conn_events connect_events = {
-	.on_open = on_conn_open,
-	.on_readable = on_conn_ready,
-	.on_writable = on_conn_ready,
-	.on_deadline = on_conn_deadline,
-	.on_failed = on_conn_failed,
+	.on_open = on_try_conn_open,
+	.on_readable = on_try_conn_ready,
+	.on_writable = on_try_conn_ready,
+	.on_deadline = on_try_conn_deadline,
+	.on_failed = on_try_conn_failed,
 };
 
-static enum close_reason connection_find(struct fetch_try *try);
+static enum close_reason try_get_connection(struct fetch_try *try);
 
 /* Another fetch's HTTP/2 connection has opened or failed. */
-static void on_waited(void *arg, enum close_reason reason)
+static void on_try_leader_done(void *arg, enum close_reason reason)
 {
 	struct fetch_try *try = OBJ_CAST(struct fetch_try, arg, FETCH_TRY_KIND);
 	struct h2_client *client = origin_http2(try->origin);
 
 	MUST(try->state == FETCH_TRY_CONNECT && !try->conn);
 	if (client) {
-		reason = request_send_http2(try, client, true);
+		reason = try_send_http2(try, client, true);
 	} else if (reason == REASON_DONE) { /* no free stream, or that fetch was cancelled */
 		fetch_try_goto(try, FETCH_TRY_NONE);
-		reason = connection_find(try);
+		reason = try_get_connection(try);
 	}
 	if (reason != REASON_DONE)
 		fetch_try_failed(try, reason, true);
 }
 
 /* Returns REASON_DONE if connecting has started. */
-static enum close_reason connect_now(struct fetch_try *try)
+static enum close_reason try_open_connection(struct fetch_try *try)
 {
 	const struct fetch *fetch = try->fetch;
 	const struct pool_breaker_conf *breaker = &fetch->pool->conf->breaker;
@@ -256,7 +256,7 @@ static enum close_reason connect_now(struct fetch_try *try)
 	uint8_t header[PROXY_WRITE_BYTES];
 	size_t len = version ? proxy_write(version, fetch->from, fetch->to, header) : 0;
 
-	if (breaker->set && !has_room(try, breaker_for_connection(breaker, try->pick.stats)))
+	if (breaker->set && !try_passes_breaker(try, breaker_for_connection(breaker, try->pick.stats)))
 		return REASON_BREAKER_OPEN;
 	int r = origin_connect(try->origin, span_of(header, len), &connect_events, try, &try->conn);
 	if (r < 0) /* a lack of local resources is not the origin's fault */
@@ -268,14 +268,14 @@ static enum close_reason connect_now(struct fetch_try *try)
 	return REASON_DONE;
 }
 
-static enum close_reason connect_begin(struct fetch_try *try)
+static enum close_reason try_start_connect(struct fetch_try *try)
 {
-	enum close_reason reason = connect_now(try);
+	enum close_reason reason = try_open_connection(try);
 
 	if (reason == REASON_DONE)
 		fetch_try_goto(try, FETCH_TRY_CONNECT);
 	else
-		lead_end(try, reason);
+		try_wake_followers(try, reason);
 	return reason;
 }
 
@@ -283,37 +283,37 @@ enum close_reason fetch_try_repeat(struct fetch_try *try)
 {
 	if (try->state != FETCH_TRY_NONE)
 		fetch_try_goto(try, FETCH_TRY_NONE);
-	try->on_kept = false;
-	return connect_begin(try);
+	try->reused = false;
+	return try_start_connect(try);
 }
 
 /* ---- starting and ending a try ---- */
 
 /* A request that could be retried, except for the size of its body, avoids the race with the
  * origin's idle timeout by using a new connection. */
-static struct conn *idle_connection_take(struct fetch_try *try)
+static struct conn *try_take_idle_conn(struct fetch_try *try)
 {
 	const struct fetch *fetch = try->fetch;
 
 	if (fetch_body_may_be_lost(fetch) && http_method_is_idempotent(fetch->request->method) &&
-	    !fetch_is_private(fetch) && origin_replace_kept(try->origin))
+	    !fetch_is_private(fetch) && origin_replace_idle(try->origin))
 		return NULL;
-	return origin_take_kept(try->origin);
+	return origin_take_idle(try->origin);
 }
 
 /* Reuses a connection, opens one, or waits for a pending HTTP/2 connection. */
-static enum close_reason connection_find(struct fetch_try *try)
+static enum close_reason try_get_connection(struct fetch_try *try)
 {
 	struct h2_client *client = origin_http2(try->origin);
-	struct conn *kept = client ? NULL : idle_connection_take(try);
+	struct conn *idle = client ? NULL : try_take_idle_conn(try);
 
 	if (client)
-		return request_send_http2(try, client, true);
-	if (kept)
-		return request_send(try, kept, true);
-	if (!origin_http2_is_coming(try->origin, &try->leads))
-		return connect_begin(try);
-	try->wait = (struct origin_wait){ .fn = on_waited, .arg = try };
+		return try_send_http2(try, client, true);
+	if (idle)
+		return try_send_http1(try, idle, true);
+	if (!origin_http2_is_connecting(try->origin, &try->is_leader))
+		return try_start_connect(try);
+	try->wait = (struct origin_wait){ .fn = on_try_leader_done, .arg = try };
 	origin_http2_wait(try->origin, &try->wait);
 	fetch_try_goto(try, FETCH_TRY_CONNECT);
 	return REASON_DONE;
@@ -322,7 +322,7 @@ static enum close_reason connection_find(struct fetch_try *try)
 bool fetch_try_pin(struct fetch_try *try)
 {
 	struct fetch *fetch = try->fetch;
-	struct origin *copy = pins_take(&fetch->client, fetch->pool->conf->name, try->origin);
+	struct demo_origin *copy = pins_acquire(&fetch->client, fetch->pool->conf->name, try->origin);
 
 	if (!copy)
 		return false;
@@ -335,11 +335,11 @@ enum close_reason fetch_try_begin(struct fetch_try *try)
 {
 	struct fetch *fetch = try->fetch;
 
-	try->on_kept = false;
-	try->sent_at = loop_now(fetch->env->loop);
+	try->reused = false;
+	try->sent_at = loop_now(fetch->ctx->loop);
 	if (fetch->pool->conf->breaker.set) {
 		bool is_retry = fetch->n_tries > 1;
-		if (!fetch_try_has_room(try, is_retry))
+		if (!fetch_breaker_allows(try, is_retry))
 			return REASON_BREAKER_OPEN;
 		try->retrying = is_retry;
 		if (is_retry)
@@ -349,9 +349,9 @@ enum close_reason fetch_try_begin(struct fetch_try *try)
 	if (fetch_is_private(fetch) && !fetch_try_pin(try))
 		return REASON_MEMORY;
 	if (origin_stats_drill(try->pick.stats))
-		return request_begun(try, fetch_drill_begin(try), false);
+		return try_send_head(try, fetch_drill_begin(try), false);
 	/* A simulated outage bypasses keep-alive connections, and refuses the new one. */
-	return origin_stats_plays_dead(try->pick.stats) ? connect_begin(try) : connection_find(try);
+	return origin_stats_drill_down(try->pick.stats) ? try_start_connect(try) : try_get_connection(try);
 }
 
 enum pool_result fetch_try_result(enum close_reason reason)
@@ -364,7 +364,7 @@ enum pool_result fetch_try_result(enum close_reason reason)
 	case REASON_MEMORY:
 	case REASON_UPGRADE_REFUSED:
 	case REASON_BREAKER_OPEN:
-		return POOL_LEFT;
+		return POOL_CANCELLED;
 	default:
 		return POOL_BROKEN;
 	}
@@ -372,7 +372,7 @@ enum pool_result fetch_try_result(enum close_reason reason)
 
 void fetch_try_end(struct fetch_try *try, enum pool_result result)
 {
-	struct queue *queue = try->fetch->pool->queue;
+	struct wait_queue *queue = try->fetch->pool->queue;
 
 	if (try->state != FETCH_TRY_NONE)
 		fetch_try_goto(try, FETCH_TRY_NONE);
@@ -383,10 +383,10 @@ void fetch_try_end(struct fetch_try *try, enum pool_result result)
 	try->retrying = false;
 	pool_done(&try->pick, result);
 	if (queue)
-		queue_seat_freed(queue);
+		wait_queue_signal(queue);
 }
 
-void fetch_try_drop(struct fetch_try *try, enum pool_result result)
+void fetch_try_cancel(struct fetch_try *try, enum pool_result result)
 {
 	struct requester *requester = TAKE(try->requester);
 
@@ -394,6 +394,6 @@ void fetch_try_drop(struct fetch_try *try, enum pool_result result)
 		requester->ops->cancel(requester);
 	conn_close(TAKE(try->conn));
 	origin_http2_unwait(&try->wait);
-	lead_end(try, REASON_DONE);
+	try_wake_followers(try, REASON_DONE);
 	fetch_try_end(try, result);
 }

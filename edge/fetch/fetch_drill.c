@@ -12,15 +12,15 @@ struct simulated_origin {
 	struct fetch_try *try;
 	struct loop_timer timer;
 	struct http_head response;
-	enum { SIMULATED_HANGS, SIMULATED_ANSWERS, SIMULATED_HAS_ANSWERED } state;
+	enum { SIMULATED_HANGS, SIMULATED_RESPONDS, SIMULATED_DONE } state;
 };
 
-static struct simulated_origin *origin_of(struct requester *requester)
+static struct simulated_origin *simulated_origin_of(struct requester *requester)
 {
 	return CONTAINER_OF(requester, struct simulated_origin, requester);
 }
 
-static void on_timer(void *arg)
+static void on_simulated_timer(void *arg)
 {
 	struct simulated_origin *origin = arg;
 
@@ -28,20 +28,20 @@ static void on_timer(void *arg)
 	case SIMULATED_HANGS:
 		fetch_response_events.on_failed(origin->try, REASON_ORIGIN_FIRST_BYTE, false);
 		break;
-	case SIMULATED_ANSWERS:
-		origin->state = SIMULATED_HAS_ANSWERED;
-		loop_timer_set(&origin->timer, loop_now(origin->try->fetch->env->loop));
+	case SIMULATED_RESPONDS:
+		origin->state = SIMULATED_DONE;
+		loop_timer_set(&origin->timer, loop_now(origin->try->fetch->ctx->loop));
 		fetch_response_events.on_head(origin->try, &origin->response, true);
 		break;
-	case SIMULATED_HAS_ANSWERED:
+	case SIMULATED_DONE:
 		fetch_response_events.on_done(origin->try);
 		break;
 	}
 }
 
-static int send_head(struct requester *requester, const struct http_head *head, bool end)
+static int simulated_send_head(struct requester *requester, const struct http_head *head, bool end)
 {
-	struct simulated_origin *origin = origin_of(requester);
+	struct simulated_origin *origin = simulated_origin_of(requester);
 	const struct fetch_try *try = origin->try;
 	const int64_t delay_ms = origin->state == SIMULATED_HANGS
 					 ? origin_limits(try->origin)->first_byte_timeout_ms
@@ -53,7 +53,7 @@ static int send_head(struct requester *requester, const struct http_head *head, 
 	return 0;
 }
 
-static int send_body(struct requester *requester, struct chain *body, bool end)
+static int simulated_send_body(struct requester *requester, struct chain *body, bool end)
 {
 	(void)requester;
 	(void)end;
@@ -61,29 +61,29 @@ static int send_body(struct requester *requester, struct chain *body, bool end)
 	return 0;
 }
 
-static void set_trailers(struct requester *requester, const struct http_head *trailers)
+static void simulated_set_trailers(struct requester *requester, const struct http_head *trailers)
 {
 	(void)requester;
 	(void)trailers;
 }
 
-static void want_body(struct requester *requester)
+static void simulated_want_body(struct requester *requester)
 {
 	(void)requester; /* the response has no body */
 }
 
-static void cancel(struct requester *requester)
+static void simulated_cancel(struct requester *requester)
 {
-	loop_timer_stop(&origin_of(requester)->timer);
+	loop_timer_stop(&simulated_origin_of(requester)->timer);
 }
 
 int fetch_drill_begin(struct fetch_try *try)
 {
-	static const struct requester_ops ops = { .send_head = send_head,
-						  .send_body = send_body,
-						  .set_trailers = set_trailers,
-						  .want_body = want_body,
-						  .cancel = cancel };
+	static const struct requester_ops ops = { .send_head = simulated_send_head,
+						  .send_body = simulated_send_body,
+						  .set_trailers = simulated_set_trailers,
+						  .want_body = simulated_want_body,
+						  .cancel = simulated_cancel };
 	struct arena *arena = &try->fetch->arena;
 	struct simulated_origin *origin = ARENA_NEW(arena, struct simulated_origin);
 
@@ -93,13 +93,13 @@ int fetch_drill_begin(struct fetch_try *try)
 	origin->try = try;
 	origin->state = origin_stats_drill(try->pick.stats) == ORIGIN_DRILL_HANG
 				? SIMULATED_HANGS
-				: SIMULATED_ANSWERS;
+				: SIMULATED_RESPONDS;
 	origin->response.status = 500;
 	origin->response.reason = http_status_reason(500);
 	origin->response.version_major = 1;
 	origin->response.version_minor = 1;
 	origin->response.has_length = true;
-	loop_timer_init(&origin->timer, try->fetch->env->loop, on_timer, origin);
+	loop_timer_init(&origin->timer, try->fetch->ctx->loop, on_simulated_timer, origin);
 	try->requester = &origin->requester;
 	return 0;
 }

@@ -20,7 +20,7 @@ struct fetch_try *fetch_other_try(struct fetch_try *try)
 
 int64_t fetch_hedge_delay_us(const struct fetch *fetch)
 {
-	const struct exchange_pool *pool = fetch->pool;
+	const struct worker_pool *pool = fetch->pool;
 	const struct pool_hedge_conf *conf = &pool->conf->hedge;
 	const struct http_head *request = fetch->request;
 
@@ -29,63 +29,63 @@ int64_t fetch_hedge_delay_us(const struct fetch *fetch)
 		return 0;
 	if (fetch_is_private(fetch))
 		return 0; /* the second origin's quick 401 would win, and end the login */
-	int64_t usual_us = latencies_percentile_us(pool->latencies, conf->percentile);
-	return usual_us ? MAX(usual_us, conf->min_delay_ms * (NS_PER_MS / NS_PER_US)) : 0;
+	int64_t percentile_us = latency_hist_percentile_us(pool->latencies, conf->percentile);
+	return percentile_us ? MAX(percentile_us, conf->min_delay_ms * (NS_PER_MS / NS_PER_US)) : 0;
 }
 
 void fetch_hedge(struct fetch *fetch)
 {
-	struct fetch_try *next = fetch_free_try(fetch);
+	struct fetch_try *next = fetch_unused_try(fetch);
 
-	if (fetch->spoken)
+	if (fetch->sent_interim)
 		return;
-	pool_tried_add(&fetch->tried, origin_own_id(fetch->try->origin));
+	pool_tried_add(&fetch->tried, origin_get_id(fetch->try->origin));
 	if (fetch_pick(next) != POOL_PICKED)
 		return;
-	if (!fetch_affords(next, RETRY_COSTS)) {
-		fetch_try_end(next, POOL_LEFT);
+	if (!fetch_admit_retry(next, RETRY_BUDGETED)) {
+		fetch_try_end(next, POOL_CANCELLED);
 		return;
 	}
-	metric_add(fetch->env->metrics, EDGE_METRIC_HEDGES, 1);
+	metric_add(fetch->ctx->metrics, EDGE_METRIC_HEDGES, 1);
 	fetch->n_tries++;
 	fetch->reason = fetch_try_begin(next);
 	if (fetch->reason != REASON_DONE)
-		fetch_try_over(next);
+		fetch_try_end_failed(next);
 }
 
-bool fetch_hedge_passes_on(struct fetch_try *try, unsigned status)
+bool fetch_hedge_discard(struct fetch_try *try, unsigned status)
 {
 	struct fetch *fetch = try->fetch;
 
 	if (!status_set_has(&fetch->pool->retry.statuses, status))
 		return false;
 	fetch->try = fetch_other_try(try);
-	fetch_try_drop(try, POOL_LEFT);
+	fetch_try_cancel(try, POOL_CANCELLED);
 	return true;
 }
 
-static int64_t time_note(const struct fetch_try *try)
+static int64_t hedge_record_latency(const struct fetch_try *try)
 {
-	int64_t took_us = mono_diff_us(loop_now(try->fetch->env->loop), try->sent_at);
+	int64_t took_us = mono_diff_us(loop_now(try->fetch->ctx->loop), try->sent_at);
 
-	latencies_add(try->fetch->pool->latencies, took_us);
+	latency_hist_add(try->fetch->pool->latencies, took_us);
 	return took_us;
 }
 
-void fetch_hedge_settle(struct fetch_try *try)
+void fetch_hedge_resolve(struct fetch_try *try)
 {
 	struct fetch *fetch = try->fetch;
 	struct fetch_try *other = fetch_other_try(try);
-	mono_t now = loop_now(fetch->env->loop);
+	mono_t now = loop_now(fetch->ctx->loop);
 
-	(void)time_note(try);
+	(void)hedge_record_latency(try);
 	if (!other)
 		return;
 	if (try == &fetch->tries[1])
-		metric_add(fetch->env->metrics, EDGE_METRIC_HEDGES_WON, 1);
-	int64_t took_us = time_note(other);
+		metric_add(fetch->ctx->metrics, EDGE_METRIC_HEDGES_WON, 1);
+	int64_t took_us = hedge_record_latency(other);
 	if (took_us > origin_stats_latency_us(other->pick.stats, now))
 		origin_stats_latency(other->pick.stats, (uint32_t)MIN(took_us, INT32_MAX), now);
 	fetch->try = try;
-	fetch_try_drop(other, POOL_LEFT);
+	fetch_try_cancel(other, POOL_CANCELLED);
 }

@@ -27,7 +27,7 @@ enum fetch_try_state {
 };
 enum { FETCH_TRY_N_STATES = FETCH_TRY_BODY + 1 };
 const char *fetch_try_state_name(enum fetch_try_state state);
-extern const unsigned fetch_try_may_follow[FETCH_TRY_N_STATES];
+extern const unsigned fetch_try_transitions[FETCH_TRY_N_STATES];
 
 /* One attempt at one origin. */
 struct fetch_try {
@@ -35,21 +35,21 @@ struct fetch_try {
 	enum fetch_try_state state;
 	struct fetch *fetch;
 	struct pool_pick pick;       /* outstanding while the try is active */
-	struct origin *origin;       /* a reference; outlives the try, for fetch_origin() */
+	struct demo_origin *origin;       /* a reference; outlives the try, for fetch_origin() */
 	struct conn *conn;           /* CONNECT: owned; NULL while another fetch connects */
 	struct origin_wait wait;     /* CONNECT: for another fetch's connection */
 	struct requester *requester; /* HEAD, BODY: until it has failed or is done */
 	mono_t sent_at;
 	mono_t reusable_until;     /* BODY: from the origin's Keep-Alive header */
-	bool on_kept;              /* on a keep-alive connection */
-	bool leads;                /* other fetches wait for this try's connection */
+	bool reused;              /* on a keep-alive connection */
+	bool is_leader;                /* other fetches wait for this try's connection */
 	bool connecting, retrying; /* counted for the circuit breaker */
 };
 
 struct fetch_body {
-	struct body_buffer *held; /* the copy for retries; NULL: the body is streamed */
-	bool own;                 /* `buffer` is in the fetch's arena, not the subscriber's */
-	bool whole;               /* the body's end is in `buffer` */
+	struct body_buffer *buffer; /* the copy for retries; NULL: the body is streamed */
+	bool owned;                 /* `buffer` is in the fetch's arena, not the subscriber's */
+	bool complete;               /* the body's end is in `buffer` */
 	bool sent;                /* the end was sent to the current origin */
 	bool lost;                /* a part was streamed, so the body cannot be resent */
 	const struct http_head *trailers; /* borrowed; NULL: none */
@@ -62,38 +62,38 @@ struct fetch {
 	uint32_t n_refs; /* the subscriber's, and the fetch's own until it ends */
 	enum fetch_state state;
 	enum close_reason reason; /* of the last failed try */
-	SLIST_ENTRY(fetch) stocked;
+	SLIST_ENTRY(fetch) free_link;
 	LIST_ENTRY(fetch) link; /* while detached */
-	struct exchange_env *env;
-	struct exchange_world *world; /* a reference */
-	struct exchange_pool *pool;
+	struct worker_context *ctx;
+	struct worker_config *config; /* a reference */
+	struct worker_pool *pool;
 	const struct http_head *request;
 	const struct fetch_events *events;
 	void *subscriber; /* NULL: it has left */
 	const struct addr *from, *to;
 	struct pin_client client;
-	struct pool_request choice;
+	struct pool_request pool_req;
 	struct fetch_try tries[FETCH_MAX_TRIES];
 	struct fetch_try *try; /* the latest, or the one that supplies the response */
 	struct fetch_body body;
-	struct queue_place place; /* QUEUE */
+	struct wait_queue_entry waiter; /* QUEUE */
 	struct loop_task task;
 	struct loop_timer timer; /* TRY: starts a hedge or a retry if no origin has responded */
 	bool hedges;             /* the timer adds a try instead of replacing the first */
 	struct pool_tried tried;
 	uint32_t n_tries, n_tries_before; /* in this pool; in earlier pools */
 	bool touched;                     /* the origin of the last failed try may have acted */
-	bool spoken;  /* a 1xx response was delivered, so no other origin may take over */
-	bool logs_in; /* the request has NTLM, Negotiate or Kerberos credentials */
+	bool sent_interim;  /* a 1xx response was delivered, so no other origin may take over */
+	bool has_conn_auth; /* the request has NTLM, Negotiate or Kerberos credentials */
 	bool tunnel, body_ended, response_ended;
-	bool alone; /* the subscriber has left, and a tunnel is still flushing */
+	bool detached; /* the subscriber has left, and a tunnel is still flushing */
 	struct arena arena;
 };
 
 /* Returns true if the fetch must not use connections that clients share. */
 static inline bool fetch_is_private(const struct fetch *fetch)
 {
-	return fetch->logs_in || fetch->choice.pinned;
+	return fetch->has_conn_auth || fetch->pool_req.pinned;
 }
 
 /* ---- fetch_connect.c ---- */
@@ -106,33 +106,33 @@ bool fetch_try_pin(struct fetch_try *try);
 /* Repeats the try at the same origin, on a new connection. */
 enum close_reason fetch_try_repeat(struct fetch_try *try);
 /* Cancels a try in any state. `result` counts if no head has arrived. */
-void fetch_try_drop(struct fetch_try *try, enum pool_result result);
+void fetch_try_cancel(struct fetch_try *try, enum pool_result result);
 /* Releases the pick, and wakes the wait queue. */
 void fetch_try_end(struct fetch_try *try, enum pool_result result);
 enum pool_result fetch_try_result(enum close_reason reason);
-bool fetch_try_has_room(const struct fetch_try *try, bool is_retry);
+bool fetch_breaker_allows(const struct fetch_try *try, bool is_retry);
 void fetch_try_goto(struct fetch_try *try, enum fetch_try_state next);
 
 /* ---- fetch_next_origin.c ---- */
 
 /* IDLE: starts the first try, queues the fetch, or schedules its failure. */
-void fetch_next(struct fetch *fetch);
+void fetch_start_tries(struct fetch *fetch);
 /* The try failed before a response head. `untouched`: as in response_events.on_failed. */
 void fetch_try_failed(struct fetch_try *try, enum close_reason reason, bool untouched);
 /* Returns true if this response is discarded in favour of another origin's. */
-bool fetch_passes_on(struct fetch_try *try, unsigned status);
+bool fetch_retry_status(struct fetch_try *try, unsigned status);
 /* The origin is another edge, and has declined the rescue request. */
 void fetch_try_declined(struct fetch_try *try);
 /* IDLE: as fetch_start_tries(), in another pool. */
-void fetch_turn(struct fetch *fetch, const struct fetch_detour *detour);
-void fetch_wait_end(struct fetch *fetch); /* QUEUE: leaves the queue, and records the wait */
+void fetch_fall_back(struct fetch *fetch, const struct fetch_fallback *fallback);
+void fetch_dequeue(struct fetch *fetch); /* QUEUE: leaves the queue, and records the wait */
 /* Returns an inactive try. At most one try may be active. */
-struct fetch_try *fetch_free_try(struct fetch *fetch);
+struct fetch_try *fetch_unused_try(struct fetch *fetch);
 enum pool_outcome fetch_pick(struct fetch_try *try);
 /* Ends a try that failed with fetch->reason, and excludes its origin from retries. */
-void fetch_try_over(struct fetch_try *try);
+void fetch_try_end_failed(struct fetch_try *try);
 /* Checks the circuit breaker and charges the retry budget for a picked retry. False: denied. */
-bool fetch_affords(const struct fetch_try *try, enum retry_verdict verdict);
+bool fetch_admit_retry(const struct fetch_try *try, enum retry_verdict verdict);
 
 /* ---- fetch_hedge.c: only for pools with `latencies` ---- */
 
@@ -141,9 +141,9 @@ struct fetch_try *fetch_other_try(struct fetch_try *try); /* NULL if it is inact
 int64_t fetch_hedge_delay_us(const struct fetch *fetch);
 void fetch_hedge(struct fetch *fetch);
 /* As fetch_retry_status(), with two active tries. */
-bool fetch_hedge_passes_on(struct fetch_try *try, unsigned status);
+bool fetch_hedge_discard(struct fetch_try *try, unsigned status);
 /* Makes this try the winner, and cancels the other. */
-void fetch_hedge_settle(struct fetch_try *try);
+void fetch_hedge_resolve(struct fetch_try *try);
 
 /* ---- fetch_drill.c ---- */
 
@@ -155,15 +155,15 @@ int fetch_drill_begin(struct fetch_try *try);
 
 void fetch_body_begin(struct fetch *fetch, const struct fetch_setup *setup);
 /* Buffers the body from now on, up to the pool's limit, unless a part was already streamed. */
-void fetch_body_hold(struct fetch *fetch);
+void fetch_body_retain(struct fetch *fetch);
 /* As fetch_body_retain(), unless Content-Length exceeds the limit. */
-void fetch_body_hold_if_small(struct fetch *fetch);
+void fetch_body_retain_if_small(struct fetch *fetch);
 /* Returns true if the body may be too large to resend. */
 bool fetch_body_may_be_lost(const struct fetch *fetch);
 void fetch_body_end(struct fetch *fetch);
-void fetch_body_again(struct fetch *fetch);
+void fetch_body_rewind(struct fetch *fetch);
 /* Stops retaining the body, because the response has begun. */
-void fetch_body_settle(struct fetch *fetch);
+void fetch_body_release(struct fetch *fetch);
 /* Sends buffered body to the origin, then requests more from the subscriber. */
 void fetch_body_pump(struct fetch *fetch);
 /* As fetch_send_body(). */

@@ -13,7 +13,7 @@ enum { MAX_PINS = 32 };
 struct pin {
 	TAILQ_ENTRY(pin) link;
 	struct addr client;
-	struct origin *origin; /* a private copy; a reference */
+	struct demo_origin *origin; /* a private copy; a reference */
 	char pool[];
 };
 
@@ -32,7 +32,7 @@ static void pin_free(struct pins *pins, struct pin *pin)
 	free(pin);
 }
 
-static void on_client_closed(struct conn_attachment *attachment)
+static void on_pinned_client_closed(struct conn_attachment *attachment)
 {
 	struct pins *pins = CONTAINER_OF(attachment, struct pins, attachment);
 	struct pin *pin, *next;
@@ -48,7 +48,7 @@ static struct pins *pins_of(const struct pin_client *client)
 
 	if (!attachment)
 		return NULL;
-	MUST(attachment->on_closed == on_client_closed);
+	MUST(attachment->on_closed == on_pinned_client_closed);
 	return CONTAINER_OF(attachment, struct pins, attachment);
 }
 
@@ -76,7 +76,7 @@ uint64_t pins_origin_id(const struct pin_client *client, const char *pool)
 {
 	const struct pin *pin = pin_find(client, pool);
 
-	return pin ? origin_own_id(pin->origin) : 0;
+	return pin ? origin_get_id(pin->origin) : 0;
 }
 
 static struct pins *pins_new(struct conn_info *conn)
@@ -85,15 +85,15 @@ static struct pins *pins_new(struct conn_info *conn)
 
 	if (!pins)
 		return NULL;
-	pins->attachment.on_closed = on_client_closed;
+	pins->attachment.on_closed = on_pinned_client_closed;
 	TAILQ_INIT(&pins->list);
-	conn_attach(conn, &pins->attachment);
+	conn_info_attach(conn, &pins->attachment);
 	return pins;
 }
 
 /* `replaced` (NULL: none) is freed, unless this fails. */
 static struct pin *pin_add(struct pins *pins, const struct addr *client, const char *pool,
-			   struct origin *origin, struct pin *replaced)
+			   struct demo_origin *origin, struct pin *replaced)
 {
 	size_t pool_bytes = strlen(pool) + 1;
 	struct pin *pin = calloc(1, sizeof(*pin) + pool_bytes);
@@ -117,7 +117,7 @@ static struct pin *pin_add(struct pins *pins, const struct addr *client, const c
 	return pin;
 }
 
-struct origin *pins_take(const struct pin_client *client, const char *pool, struct origin *origin)
+struct demo_origin *pins_acquire(const struct pin_client *client, const char *pool, struct demo_origin *origin)
 {
 	if (!client->conn)
 		return origin_private_new(origin);

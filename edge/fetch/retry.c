@@ -13,16 +13,16 @@ enum { COUNT_BITS = 32 };
 
 /* ---- causes ---- */
 
-bool retry_cause_parse(struct span word, enum retry_cause *ret_cause)
+bool retry_cause_parse(struct span name, enum retry_cause *ret_cause)
 {
-	static const char *const words[] = {
+	static const char *const names[] = {
 #define X(ID, word) word,
 		RETRY_CAUSES(X)
 #undef X
 	};
 
-	for (size_t i = 0; i < ARRAY_LEN(words); i++) {
-		if (!span_eq(word, span_str(words[i])))
+	for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+		if (!span_eq(name, span_str(names[i])))
 			continue;
 		*ret_cause = (enum retry_cause)i;
 		return true;
@@ -60,16 +60,16 @@ bool retry_was_unsent(enum close_reason reason)
 
 /* ---- rules ---- */
 
-enum http_method retry_method_parse(struct span word)
+enum http_method retry_method_parse(struct span name)
 {
 	for (unsigned i = HTTP_METHOD_GET; i <= HTTP_METHOD_CONNECT; i++) {
-		if (span_ieq(word, http_method_text((enum http_method)i)))
+		if (span_ieq(name, http_method_text((enum http_method)i)))
 			return (enum http_method)i;
 	}
 	return HTTP_METHOD_OTHER;
 }
 
-static unsigned methods_of(const struct pool_retry_conf *conf)
+static unsigned retryable_methods(const struct pool_retry_conf *conf)
 {
 	unsigned methods = 0;
 
@@ -84,7 +84,7 @@ struct retry_rules retry_rules_of(const struct pool_conf *conf)
 {
 	const struct pool_retry_conf *retry = &conf->retry;
 	struct retry_rules rules = { .max_tries = conf->retries + 1,
-				     .methods = methods_of(retry),
+				     .methods = retryable_methods(retry),
 				     .max_body_bytes = retry->max_body_bytes,
 				     .try_timeout_ms = retry->try_timeout_ms,
 				     .budget_pct = retry->budget,
@@ -95,45 +95,45 @@ struct retry_rules retry_rules_of(const struct pool_conf *conf)
 	if (retry->n_on == 0)
 		rules.causes = CAUSE(CONNECT_FAILURE) | CAUSE(REFUSED_STREAM);
 	for (size_t i = 0; i < retry->n_on; i++) {
-		struct span word = span_str(retry->on[i]);
-		if (retry_cause_parse(word, &cause)) {
+		struct span name = span_str(retry->on[i]);
+		if (retry_cause_parse(name, &cause)) {
 			rules.causes |= 1u << cause;
 		} else {
-			MUST(status_range_parse(word, &range));
+			MUST(status_range_parse(name, &range));
 			status_set_add(&rules.statuses, range);
 			rules.causes |= CAUSE(STATUS);
 		}
 	}
-	rules.repeats = rules.max_tries > 1 &&
+	rules.may_duplicate = rules.max_tries > 1 &&
 			(rules.causes & (CAUSE(RESET) | CAUSE(TIMEOUT) | CAUSE(STATUS)));
 	return rules;
 }
 
-int retry_judge(const struct retry_rules *rules, const struct retry_case *what)
+int retry_decide(const struct retry_rules *rules, const struct retry_attempt *attempt)
 {
-	if (!(rules->causes & 1u << what->cause) || what->n_tries >= rules->max_tries ||
-	    what->body_lost)
-		return RETRY_NOT;
-	switch (what->cause) {
+	if (!(rules->causes & 1u << attempt->cause) || attempt->n_tries >= rules->max_tries ||
+	    attempt->body_lost)
+		return RETRY_DENIED;
+	switch (attempt->cause) {
 	case RETRY_CONNECT_FAILURE:
 	case RETRY_REFUSED_STREAM:
 		return RETRY_FREE;
 	case RETRY_STATUS:
-		if (!status_set_has(&rules->statuses, what->status))
-			return RETRY_NOT;
+		if (!status_set_has(&rules->statuses, attempt->status))
+			return RETRY_DENIED;
 		break;
 	case RETRY_RESET:
 	case RETRY_TIMEOUT:
 		break;
 	case RETRY_NEVER:
-		return RETRY_NOT;
+		return RETRY_DENIED;
 	}
-	return rules->methods & 1u << what->method ? RETRY_COSTS : RETRY_NOT;
+	return rules->methods & 1u << attempt->method ? RETRY_BUDGETED : RETRY_DENIED;
 }
 
 /* ---- the budget ---- */
 
-static void age(struct retry_budget *budget, mono_t now)
+static void retry_budget_decay(struct retry_budget *budget, mono_t now)
 {
 	int64_t window = now.ns / (RETRY_WINDOW_MS * NS_PER_MS);
 	int64_t n_ended = window - budget->window;
@@ -147,13 +147,13 @@ static void age(struct retry_budget *budget, mono_t now)
 
 void retry_budget_count(struct retry_budget *budget, mono_t now)
 {
-	age(budget, now);
+	retry_budget_decay(budget, now);
 	budget->n_requests += budget->n_requests < UINT32_MAX;
 }
 
-bool retry_budget_take(struct retry_budget *budget, const struct retry_rules *rules, mono_t now)
+bool retry_budget_charge(struct retry_budget *budget, const struct retry_rules *rules, mono_t now)
 {
-	age(budget, now);
+	retry_budget_decay(budget, now);
 	uint64_t max = MAX((uint64_t)budget->n_requests * rules->budget_pct / 100,
 			   (uint64_t)rules->budget_floor);
 	if (budget->n_retries >= max)

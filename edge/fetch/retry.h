@@ -30,9 +30,9 @@ enum retry_cause {
 		RETRY_STATUS, /* a response with a listed status */
 	RETRY_NEVER,          /* another origin would not help */
 };
-bool retry_cause_parse(struct span word, enum retry_cause *ret_cause);
+bool retry_cause_parse(struct span name, enum retry_cause *ret_cause);
 /* Ignores case. Returns HTTP_METHOD_OTHER for an unknown method. */
-enum http_method retry_method_parse(struct span word);
+enum http_method retry_method_parse(struct span name);
 /* `untouched`: as in response_events.on_failed. */
 enum retry_cause retry_cause_of(enum close_reason reason, bool untouched);
 /* Returns true if `reason` means that the fetch found no origin to send the request to. */
@@ -43,7 +43,7 @@ struct retry_rules {
 	unsigned causes;    /* bits: 1 << enum retry_cause */
 	unsigned methods;   /* bits: 1 << enum http_method; retryable even if an origin acted */
 	struct status_set statuses;
-	bool repeats; /* retries even if an origin acted: buffers bodies, counts requests */
+	bool may_duplicate; /* retries even if an origin acted: buffers bodies, counts requests */
 	uint64_t max_body_bytes; /* of a request body buffered for retries */
 	int64_t try_timeout_ms;  /* wait for the head before trying another origin; 0: no limit */
 	uint32_t budget_pct, budget_floor;
@@ -51,7 +51,7 @@ struct retry_rules {
 /* `conf` must have been validated. */
 struct retry_rules retry_rules_of(const struct pool_conf *conf);
 
-struct retry_case {
+struct retry_attempt {
 	enum retry_cause cause;
 	unsigned status; /* RETRY_STATUS */
 	enum http_method method;
@@ -59,11 +59,11 @@ struct retry_case {
 	bool body_lost;   /* a part of the request body was sent without a copy */
 };
 enum retry_verdict {
-	RETRY_NOT = 0,
+	RETRY_DENIED = 0,
 	RETRY_FREE = 1,  /* no origin can have acted */
-	RETRY_COSTS = 2, /* allowed if the retry budget covers it */
+	RETRY_BUDGETED = 2, /* allowed if the retry budget covers it */
 };
-int retry_judge(const struct retry_rules *rules, const struct retry_case *what);
+int retry_decide(const struct retry_rules *rules, const struct retry_attempt *attempt);
 
 /* Counts of one pool in one worker, over about the last RETRY_WINDOW_MS. Initially zero. */
 enum { RETRY_WINDOW_MS = 10000 };
@@ -73,4 +73,4 @@ struct retry_budget {
 };
 void retry_budget_count(struct retry_budget *budget, mono_t now); /* counts a request */
 /* Charges one retry. Returns false if the budget is exhausted. */
-bool retry_budget_take(struct retry_budget *budget, const struct retry_rules *rules, mono_t now);
+bool retry_budget_charge(struct retry_budget *budget, const struct retry_rules *rules, mono_t now);

@@ -28,30 +28,30 @@
 
 #include <bsd/sys/queue.h>
 
-struct exchange_pool {
+struct worker_pool {
 	const struct pool_conf *conf;
 	struct pool *pool;
-	struct queue *queue; /* NULL: requests fail while all origins are full */
+	struct wait_queue *queue; /* NULL: requests fail while all origins are full */
 	struct retry_rules retry;
 	struct retry_budget budget;
-	struct latencies *latencies;         /* owned; NULL: no hedging */
+	struct latency_hist *latencies;         /* owned; NULL: no hedging */
 	const struct var_template *hash_key; /* of edge_vars; NULL: none */
 	struct origin_set *origins;
 	bool is_failing;  /* no origin was up or reachable, and none has responded since */
-	bool is_of_edges; /* they may decline a request: edge/rescue/targets.h */
+	bool origins_are_edges; /* they may decline a request: edge/rescue/targets.h */
 };
 /* Replaces the pool's origins. Errors: -ENOMEM. */
-int exchange_pool_set(struct exchange_pool *pool, const struct origin_pool_fact *facts);
+int worker_pool_set(struct worker_pool *pool, const struct origin_pool_info *pool_info);
 
-struct exchange_world {
+struct worker_config {
 	uint32_t n_refs;
-	void (*free)(struct exchange_world *world);
+	void (*free)(struct worker_config *config);
 	const struct service_map *services;
 	const struct forward_conf *forward;
 	struct error_pages *const *error_pages;   /* the edge's, then each service's; NULL: none */
 	const struct service_conf *service_confs; /* per service */
 	const struct brownout *brownouts;         /* per service */
-	_Atomic uint32_t *demand;                 /* per service: edge/log/request_rate.h */
+	_Atomic uint32_t *request_rates;                 /* per service: edge/log/request_rate.h */
 	struct outcome_rate *outcome_rates;       /* owned; per service and outcome_class */
 	struct metric_block **service_metrics;    /* owned; for the first services only */
 	size_t n_service_metrics;
@@ -61,59 +61,59 @@ struct exchange_world {
 	int64_t total_timeout_ms;    /* of an exchange; 0: none */
 	int64_t tunnel_idle_ms;
 	int64_t max_lag_us; /* load is shed above this; 0: never */
-	struct exchange_pool *pools;
+	struct worker_pool *pools;
 	size_t n_pools;
-	struct havens *havens;         /* owned; NULL: rescue is off */
+	struct rescue_targets *rescue_targets;         /* owned; NULL: rescue is off */
 	struct regex_scratch *scratch; /* NULL: no route has a regular expression */
 };
 
-static inline struct exchange_world *exchange_world_ref(struct exchange_world *world)
+static inline struct worker_config *worker_config_ref(struct worker_config *config)
 {
-	world->n_refs++;
-	return world;
+	config->n_refs++;
+	return config;
 }
-static inline void exchange_world_unref(struct exchange_world *world)
+static inline void worker_config_unref(struct worker_config *config)
 {
-	if (world && --world->n_refs == 0)
-		world->free(world);
+	if (config && --config->n_refs == 0)
+		config->free(config);
 }
 
 /* Free lists keep ended exchanges and fetches, so that the steady state allocates nothing. */
-SLIST_HEAD(exchange_stock, exchange_machine);
-SLIST_HEAD(fetch_stock, fetch);
+SLIST_HEAD(exchange_free_list, exchange_machine);
+SLIST_HEAD(fetch_free_list, fetch);
 LIST_HEAD(fetch_list, fetch);
 LIST_HEAD(fill_list, fill);
 LIST_HEAD(mirror_list, mirror);
 
-struct exchange_env {
+struct worker_context {
 	struct loop *loop;
 	struct slab *slab;
 	struct splice_pool *pipes; /* NULL: none */
-	struct coder_pool *coders;
+	struct encoder_pool *encoders;
 	struct metric_block *metrics;
 	requester_begin_fn begin_requester;
 	const char *node, *region;
 	int origin_max_fd;            /* see origin_setup.max_fd */
 	struct rng rng;               /* for request ids */
-	struct exchange_world *world; /* the current one; a reference */
+	struct worker_config *config; /* the current one; a reference */
 	struct snapshot *acme_tokens; /* a reference; edge/acme/http01_tokens.h; NULL: none */
-	struct exchange_stock exchanges;
-	struct fetch_stock fetches;
-	uint32_t n_stocked_exchanges, n_stocked_fetches;
-	struct guard_site guard_site;
-	struct overload overload;
+	struct exchange_free_list free_exchanges;
+	struct fetch_free_list free_fetches;
+	uint32_t n_free_exchanges, n_free_fetches;
+	struct guard_worker guard_site;
+	struct load_shed overload;
 	struct outcome_recorder *outcomes; /* the worker's; NULL: the edge is in no cluster */
 	struct mailbox *mailbox;           /* the worker's, for wake-ups from other threads */
-	struct errands *errands;           /* owned; jobs that may block on a disk */
-	struct errands *toil;              /* owned; CPU-bound jobs */
-	struct errands *inspect;           /* owned; short CPU-bound jobs */
-	struct file_shelf *shelf;          /* owned; recently sent files */
+	struct thread_pool *disk_pool;           /* owned; jobs that may block on a disk */
+	struct thread_pool *cpu_pool;              /* owned; CPU-bound jobs */
+	struct thread_pool *inspect_pool;           /* owned; short CPU-bound jobs */
+	struct file_cache *open_files;          /* owned; recently sent files */
 	struct cache_loads loads;          /* responses being read from disk */
 	struct fill_list fills;            /* responses being stored in a cache */
-	struct fetch_list alone;           /* tunnels that flush their last bytes to an origin */
+	struct fetch_list detached;           /* tunnels that flush their last bytes to an origin */
 	struct mirror_list mirrors;
 	uint32_t n_mirrors;
 };
 
 /* Empties the free lists. No exchange or fetch may be active. The worker releases `config`. */
-void exchange_env_fini(struct exchange_env *env);
+void worker_context_fini(struct worker_context *ctx);

@@ -15,18 +15,18 @@
 
 /* An entry of `try`: the text before and after the request path. */
 struct
-try {
+try_entry {
 	struct span before, after;
 	bool has_path;
-	bool folder; /* ends with a slash: look for an index file */
+	bool is_dir; /* ends with a slash: look for an index file */
 };
 
-struct files {
+struct document_root {
 	const struct files_conf *conf;
 	uint64_t id; /* never reused, because it is part of the open file cache's keys */
 	struct span prefix;
-	struct file_types *types;
-	struct try *tries;
+	struct mime_types *types;
+	struct try_entry *tries;
 	size_t n_tries;
 	unsigned status; /* sent when no entry matches */
 	enum http_coding codings[HTTP_N_CODINGS];
@@ -37,8 +37,8 @@ struct files {
 /* ---- configuration ---- */
 
 /* The codings of precompressed files, and their file name suffixes. */
-static const struct coding {
-	struct span name, ending;
+static const struct file_coding {
+	struct span name, suffix;
 } codings[HTTP_N_CODINGS] = {
 	[HTTP_CODING_BR] = { { (const uint8_t *)"br", 2 }, { (const uint8_t *)".br", 3 } },
 	[HTTP_CODING_GZIP] = { { (const uint8_t *)"gzip", 4 }, { (const uint8_t *)".gz", 3 } },
@@ -57,7 +57,7 @@ bool files_coding_find(struct span name, enum http_coding *ret_coding)
 }
 
 /* Returns 0 unless the text is a status from 400 to 599. */
-static unsigned status_of(const char *text)
+static unsigned try_parse_status(const char *text)
 {
 	uint64_t status;
 
@@ -65,19 +65,19 @@ static unsigned status_of(const char *text)
 }
 
 /* Returns an error message, or NULL. */
-static const char *try_read(const char *text, struct try *try)
+static const char *try_parse(const char *text, struct try_entry *try)
 {
 	static const struct span variable = { (const uint8_t *)"$path", 5 };
-	struct span whole = span_str(text);
-	size_t dollar = span_find(whole, '$');
+	struct span pattern = span_str(text);
+	size_t dollar = span_find(pattern, '$');
 
-	*try = (struct try){ .before = span_first(whole, dollar),
-			     .folder = span_ends(whole, SPAN_LIT("/")) };
-	if (dollar == whole.len)
+	*try = (struct try_entry){ .before = span_first(pattern, dollar),
+			     .is_dir = span_ends(pattern, SPAN_LIT("/")) };
+	if (dollar == pattern.len)
 		return text[0] == '/'
 			       ? NULL
 			       : "expected \"$path\", a path that begins with \"/\", or a status";
-	struct span rest = span_from(whole, dollar);
+	struct span rest = span_from(pattern, dollar);
 	if (!span_starts(rest, variable) || span_find(span_from(rest, 1), '$') < rest.len - 1)
 		return "the only variable allowed here is \"$path\", at most once";
 	if (dollar && text[0] != '/')
@@ -87,26 +87,26 @@ static const char *try_read(const char *text, struct try *try)
 	return NULL;
 }
 
-static int tries_make(struct files *files, const void **ret_place, char *reterr)
+static int files_parse_tries(struct document_root *files, const void **ret_place, char *reterr)
 {
-	static const char *const usual[] = { "$path", "$path/" };
+	static const char *const defaults[] = { "$path", "$path/" };
 	const struct files_conf *conf = files->conf;
 	const char *const *texts = conf->n_try ? conf->
-	try : usual
+	try : defaults
 		;
-	size_t n = conf->n_try ? conf->n_try : ARRAY_LEN(usual);
+	size_t n = conf->n_try ? conf->n_try : ARRAY_LEN(defaults);
 
 	files->status = 404;
 	files->tries = calloc(n, sizeof(*files->tries));
 	if (!files->tries)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; i < n; i++) {
-		unsigned status = i + 1 == n ? status_of(texts[i]) : 0;
-		const char *fault =
-			status ? NULL : try_read(texts[i], &files->tries[files->n_tries]);
-		if (fault) {
+		unsigned status = i + 1 == n ? try_parse_status(texts[i]) : 0;
+		const char *error =
+			status ? NULL : try_parse(texts[i], &files->tries[files->n_tries]);
+		if (error) {
 			*ret_place = &texts[i];
-			snprintf(reterr, FILES_TEXT, "%s", fault);
+			snprintf(reterr, FILES_ERROR_BYTES, "%s", error);
 			return err_new(-EINVAL);
 		}
 		if (status)
@@ -117,7 +117,7 @@ static int tries_make(struct files *files, const void **ret_place, char *reterr)
 	return 0;
 }
 
-static void codings_make(struct files *files)
+static void files_parse_codings(struct document_root *files)
 {
 	const struct files_conf *conf = files->conf;
 	enum http_coding coding;
@@ -132,40 +132,40 @@ static void codings_make(struct files *files)
 	}
 }
 
-static int cache_control_make(struct files *files)
+static int files_build_cache_control(struct document_root *files)
 {
 	const struct files_conf *conf = files->conf;
-	const char *word = conf->cache_control ? conf->cache_control : "public";
+	const char *directive = conf->cache_control ? conf->cache_control : "public";
 	int n = 0;
 
 	if (conf->expires_ms)
-		n = asprintf(&files->cache_control, "%s, max-age=%lld", word,
+		n = asprintf(&files->cache_control, "%s, max-age=%lld", directive,
 			     (long long)(conf->expires_ms / 1000));
 	else if (conf->cache_control)
-		n = asprintf(&files->cache_control, "%s", word);
+		n = asprintf(&files->cache_control, "%s", directive);
 	if (n >= 0)
 		return 0;
 	files->cache_control = NULL;
 	return err_new(-ENOMEM);
 }
 
-int files_new(const struct files_conf *conf, struct span prefix, struct files **ret_files,
+int files_new(const struct files_conf *conf, struct span prefix, struct document_root **ret_files,
 	      const void **ret_place, char *reterr)
 {
-	static _Atomic uint64_t n_made;
-	struct files *files = calloc(1, sizeof(*files));
+	static _Atomic uint64_t next_id;
+	struct document_root *files = calloc(1, sizeof(*files));
 
 	if (!files)
 		return err_new(-ENOMEM);
 	files->conf = conf;
-	files->id = n_made++;
+	files->id = next_id++;
 	files->prefix = prefix;
-	codings_make(files);
-	int r = tries_make(files, ret_place, reterr);
+	files_parse_codings(files);
+	int r = files_parse_tries(files, ret_place, reterr);
 	if (r == 0)
-		r = cache_control_make(files);
+		r = files_build_cache_control(files);
 	if (r == 0)
-		r = file_types_new(conf->types, conf->n_types, conf->charset, conf->default_type,
+		r = mime_types_new(conf->types, conf->n_types, conf->charset, conf->default_type,
 				   &files->types);
 	if (r < 0) {
 		files_free(files);
@@ -175,22 +175,22 @@ int files_new(const struct files_conf *conf, struct span prefix, struct files **
 	return 0;
 }
 
-void files_free(struct files *files)
+void files_free(struct document_root *files)
 {
 	if (!files)
 		return;
-	file_types_free(files->types);
+	mime_types_free(files->types);
 	free(files->tries);
 	free(files->cache_control);
 	free(files);
 }
 
-const struct files_conf *files_conf(const struct files *files)
+const struct files_conf *files_conf(const struct document_root *files)
 {
 	return files->conf;
 }
 
-struct span files_cache_control(const struct files *files)
+struct span files_cache_control(const struct document_root *files)
 {
 	return span_str(files->cache_control);
 }
@@ -198,9 +198,9 @@ struct span files_cache_control(const struct files *files)
 /* ---- opening one name ---- */
 
 /* `key` is the root's id, the name ("/docs/index.html", or empty for the root), and a NUL. */
-struct search {
-	const struct files *files;
-	struct file_shelf *shelf; /* NULL: the search may block */
+struct file_search {
+	const struct document_root *files;
+	struct file_cache *cache; /* NULL: the search may block */
 	struct file *root;        /* a reference */
 	struct span path;
 	bool refused;
@@ -208,177 +208,177 @@ struct search {
 	uint8_t key[sizeof(uint64_t) + PATH_MAX];
 };
 
-static char *name_of(struct search *search)
+static char *search_name(struct file_search *search)
 {
 	return (char *)search->key + sizeof(uint64_t);
 }
 
-static struct span key_of(const struct search *search)
+static struct span search_key(const struct file_search *search)
 {
 	return span_of(search->key, sizeof(uint64_t) + search->len);
 }
 
 /* Truncates the name to `len` and appends `text`. Returns false if the result is too long. */
-static bool name_add(struct search *search, size_t len, struct span text)
+static bool search_append(struct file_search *search, size_t len, struct span text)
 {
 	if (text.len >= PATH_MAX - len)
 		return false;
 	if (text.len)
-		memcpy(name_of(search) + len, text.at, text.len);
+		memcpy(search_name(search) + len, text.at, text.len);
 	search->len = len + text.len;
-	name_of(search)[search->len] = '\0';
+	search_name(search)[search->len] = '\0';
 	return true;
 }
 
-static int name_open(struct search *search, struct file **ret_file)
+static int search_open(struct file_search *search, struct file **ret_file)
 {
-	const struct file_place place = {
-		.folder_fd = search->root->fd,
-		.name = search->len ? name_of(search) + 1 : ".",
-		.links = (enum file_links)search->files->conf->symlinks,
-		.may_wait = !search->shelf,
-		.key = key_of(search),
+	const struct file_request request = {
+		.dir_fd = search->root->fd,
+		.name = search->len ? search_name(search) + 1 : ".",
+		.links = (enum file_symlinks)search->files->conf->symlinks,
+		.may_block = !search->cache,
+		.key = search_key(search),
 	};
 
-	return err_pass(file_open(&place, ret_file));
+	return err_pass(file_open(&request, ret_file));
 }
 
 /* "x" becomes "x-gzip", so that two codings of a file never share an ETag, whatever their times. */
-static void etag_mark(struct file *coded, struct span name)
+static void etag_add_coding(struct file *encoded, struct span name)
 {
-	size_t end = strlen(coded->etag) - 1;
+	size_t end = strlen(encoded->etag) - 1;
 
-	snprintf(coded->etag + end, sizeof(coded->etag) - end, "-%.*s\"", SPAN_FMT(name));
+	snprintf(encoded->etag + end, sizeof(encoded->etag) - end, "-%.*s\"", SPAN_FMT(name));
 }
 
 /* Ignores a precompressed file that is older than the original. Whole seconds are compared, because
  * some tools store no more. Returns FILE_WOULD_BLOCK, or FILE_OPEN even if none exists. */
-static int coded_find(struct search *search, struct file *file)
+static int search_precompressed(struct file_search *search, struct file *file)
 {
 	size_t len = search->len;
 	int r = FILE_OPEN;
 
-	for (size_t i = 0; i < search->files->n_codings && r != FILE_LATER; i++) {
+	for (size_t i = 0; i < search->files->n_codings && r != FILE_WOULD_BLOCK; i++) {
 		enum http_coding coding = search->files->codings[i];
-		struct file *coded = NULL;
-		if (!name_add(search, len, codings[coding].ending))
+		struct file *encoded = NULL;
+		if (!search_append(search, len, codings[coding].suffix))
 			break;
-		r = name_open(search, &coded);
+		r = search_open(search, &encoded);
 		if (r != FILE_OPEN)
 			continue;
-		if (coded->modified.tv_sec < file->modified.tv_sec) {
-			file_unref(coded);
+		if (encoded->modified.tv_sec < file->modified.tv_sec) {
+			file_unref(encoded);
 			continue;
 		}
-		etag_mark(coded, codings[coding].name);
-		file->coded[coding] = coded;
-		file->is_coded = true;
+		etag_add_coding(encoded, codings[coding].name);
+		file->encoded[coding] = encoded;
+		file->has_encoded = true;
 	}
-	(void)name_add(search, len, SPAN_NONE);
-	return r == FILE_LATER ? FILE_LATER : FILE_OPEN;
+	(void)search_append(search, len, SPAN_NONE);
+	return r == FILE_WOULD_BLOCK ? FILE_WOULD_BLOCK : FILE_OPEN;
 }
 
 /* Returns a reference to the file with the current name. */
-static int file_find(struct search *search, struct file **ret_file)
+static int search_file(struct file_search *search, struct file **ret_file)
 {
-	const struct files *files = search->files;
-	struct file *file = search->shelf ? file_shelf_find(search->shelf, key_of(search)) : NULL;
+	const struct document_root *files = search->files;
+	struct file *file = search->cache ? file_cache_find(search->cache, search_key(search)) : NULL;
 
 	if (file) {
 		*ret_file = file_ref(file);
 		return FILE_OPEN;
 	}
-	int r = name_open(search, &file);
+	int r = search_open(search, &file);
 	if (r != FILE_OPEN)
 		return err_pass(r);
-	r = coded_find(search, file);
+	r = search_precompressed(search, file);
 	if (r != FILE_OPEN) {
 		file_unref(file);
 		return r;
 	}
 	file->type =
-		file_type_find(files->types, path_extension(span_of(name_of(search), search->len)));
-	if (search->shelf)
-		file_shelf_put(search->shelf, file);
+		mime_types_find(files->types, path_extension(span_of(search_name(search), search->len)));
+	if (search->cache)
+		file_cache_put(search->cache, file);
 	*ret_file = file;
 	return FILE_OPEN;
 }
 
-static int root_find(struct search *search)
+static int search_root(struct file_search *search)
 {
-	const struct files *files = search->files;
-	struct file *root = search->shelf ? file_shelf_find(search->shelf, key_of(search)) : NULL;
+	const struct document_root *files = search->files;
+	struct file *root = search->cache ? file_cache_find(search->cache, search_key(search)) : NULL;
 
 	if (root) {
 		search->root = file_ref(root);
 		return FILE_OPEN;
 	}
-	int r = file_open_folder(files->conf->root, !search->shelf, key_of(search), &search->root);
-	if (r == FILE_OPEN && search->shelf)
-		file_shelf_put(search->shelf, search->root);
-	if (r == FILE_NONE || r == FILE_REFUSED)
+	int r = file_open_dir(files->conf->root, !search->cache, search_key(search), &search->root);
+	if (r == FILE_OPEN && search->cache)
+		file_cache_put(search->cache, search->root);
+	if (r == FILE_NOT_FOUND || r == FILE_FORBIDDEN)
 		LOG_WARN("files.root", kv_str("root", files->conf->root),
-			 kv_str("trouble", r == FILE_NONE ? "the directory does not exist"
+			 kv_str("trouble", r == FILE_NOT_FOUND ? "the directory does not exist"
 							  : "the directory is not accessible"));
 	return err_pass(r);
 }
 
 /* ---- one entry of `try` ---- */
 
-static int outcome_of(struct search *search, int r)
+static int search_outcome(struct file_search *search, int r)
 {
 	if (r < 0)
 		return err_pass(r);
 	switch ((enum file_outcome)r) {
 	case FILE_OPEN:
 		return FILES_FOUND;
-	case FILE_LATER:
-		return FILES_LATER;
-	case FILE_REFUSED:
+	case FILE_WOULD_BLOCK:
+		return FILES_WOULD_BLOCK;
+	case FILE_FORBIDDEN:
 		search->refused = true;
-		return FILES_NONE;
-	case FILE_NONE:
-	case FILE_FOLDER:
-		return FILES_NONE;
+		return FILES_NOT_FOUND;
+	case FILE_NOT_FOUND:
+	case FILE_IS_DIR:
+		return FILES_NOT_FOUND;
 	}
 	UNREACHABLE();
 }
 
 /* A directory without an index is refused, not reported as missing. */
-static int folder_see(struct search *search)
+static int search_dir(struct file_search *search)
 {
 	struct file *file = NULL;
-	int r = name_open(search, &file);
+	int r = search_open(search, &file);
 
-	if (r == FILE_FOLDER)
+	if (r == FILE_IS_DIR)
 		search->refused = true;
 	if (r == FILE_OPEN)
 		file_unref(file);
-	return r == FILE_FOLDER || r == FILE_OPEN ? FILES_NONE : outcome_of(search, r);
+	return r == FILE_IS_DIR || r == FILE_OPEN ? FILES_NOT_FOUND : search_outcome(search, r);
 }
 
-static int index_find(struct search *search, struct file **ret_file)
+static int search_index(struct file_search *search, struct file **ret_file)
 {
-	static const char *const usual[] = { "index.html" };
+	static const char *const defaults[] = { "index.html" };
 	const struct files_conf *conf = search->files->conf;
-	const char *const *names = conf->index_set ? conf->index : usual;
-	size_t n = conf->index_set ? conf->n_index : ARRAY_LEN(usual), len = search->len;
-	int r = FILES_NONE;
+	const char *const *names = conf->index_set ? conf->index : defaults;
+	size_t n = conf->index_set ? conf->n_index : ARRAY_LEN(defaults), len = search->len;
+	int r = FILES_NOT_FOUND;
 
-	for (size_t i = 0; i < n && r == FILES_NONE; i++) {
-		if (!name_add(search, len, SPAN_LIT("/")) ||
-		    !name_add(search, search->len, span_str(names[i])))
+	for (size_t i = 0; i < n && r == FILES_NOT_FOUND; i++) {
+		if (!search_append(search, len, SPAN_LIT("/")) ||
+		    !search_append(search, search->len, span_str(names[i])))
 			continue;
-		r = outcome_of(search, file_find(search, ret_file));
+		r = search_outcome(search, search_file(search, ret_file));
 	}
-	if (r != FILES_NONE)
+	if (r != FILES_NOT_FOUND)
 		return err_pass(r);
-	(void)name_add(search, len, SPAN_NONE);
-	return err_pass(folder_see(search));
+	(void)search_append(search, len, SPAN_NONE);
+	return err_pass(search_dir(search));
 }
 
 /* Builds the file name, without a trailing slash. Returns false if the entry does not apply. */
-static bool try_compose(struct search *search, const struct try *try)
+static bool try_compose(struct file_search *search, const struct try_entry *try)
 {
 	static const struct span slash = { (const uint8_t *)"/", 1 };
 	struct span path = try->has_path ? search->path : SPAN_NONE;
@@ -386,32 +386,32 @@ static bool try_compose(struct search *search, const struct try *try)
 	if (try->has_path && !span_starts(try->after, slash) &&
 	    (path.len == 0 || span_ends(path, slash)))
 		return false; /* the path names a directory, but this entry a file */
-	if (!name_add(search, 0, try->before) || !name_add(search, search->len, path) ||
-	    !name_add(search, search->len, try->after))
+	if (!search_append(search, 0, try->before) || !search_append(search, search->len, path) ||
+	    !search_append(search, search->len, try->after))
 		return false;
 	size_t len = search->len;
-	while (len && name_of(search)[len - 1] == '/')
+	while (len && search_name(search)[len - 1] == '/')
 		len--;
-	return name_add(search, len, SPAN_NONE);
+	return search_append(search, len, SPAN_NONE);
 }
 
-static int try_find(struct search *search, const struct try *try, struct file **ret_file)
+static int search_try(struct file_search *search, const struct try_entry *try, struct file **ret_file)
 {
 	if (!try_compose(search, try))
-		return FILES_NONE;
-	if (!try->folder)
-		return err_pass(outcome_of(search, file_find(search, ret_file)));
-	int r = index_find(search, ret_file);
+		return FILES_NOT_FOUND;
+	if (!try->is_dir)
+		return err_pass(search_outcome(search, search_file(search, ret_file)));
+	int r = search_index(search, ret_file);
 	if (r != FILES_FOUND || !try->has_path || span_ends(search->path, SPAN_LIT("/")))
 		return err_pass(r);
 	file_unref(*ret_file);
-	return FILES_SLASH;
+	return FILES_ADD_SLASH;
 }
 
 /* ---- the search ---- */
 
 /* Strips whole path segments only, and keeps the leading slash. */
-static bool prefix_strip(const struct files *files, struct span *path)
+static bool files_strip_prefix(const struct document_root *files, struct span *path)
 {
 	struct span prefix = files->prefix;
 
@@ -425,46 +425,46 @@ static bool prefix_strip(const struct files *files, struct span *path)
 	return path->len == 0 || path->at[0] == '/';
 }
 
-int files_find(const struct files *files, struct span path, struct file_shelf *shelf,
+int files_find(const struct document_root *files, struct span path, struct file_cache *cache,
 	       struct files_found *ret_found)
 {
-	struct search search;
+	struct file_search search;
 
 	ret_found->status = files->status;
-	if (!prefix_strip(files, &path) || (!files->conf->hidden && path_is_hidden(path)))
-		return FILES_NONE;
+	if (!files_strip_prefix(files, &path) || (!files->conf->hidden && path_is_hidden(path)))
+		return FILES_NOT_FOUND;
 	search.files = files;
-	search.shelf = shelf;
+	search.cache = cache;
 	search.path = path;
 	search.refused = false;
 	memcpy(search.key, &files->id, sizeof(files->id));
-	(void)name_add(&search, 0, SPAN_NONE);
-	int r = outcome_of(&search, root_find(&search));
+	(void)search_append(&search, 0, SPAN_NONE);
+	int r = search_outcome(&search, search_root(&search));
 	if (r != FILES_FOUND)
 		return err_pass(r);
-	r = FILES_NONE;
-	for (size_t i = 0; i < files->n_tries && r == FILES_NONE; i++)
-		r = try_find(&search, &files->tries[i], &ret_found->file);
+	r = FILES_NOT_FOUND;
+	for (size_t i = 0; i < files->n_tries && r == FILES_NOT_FOUND; i++)
+		r = search_try(&search, &files->tries[i], &ret_found->file);
 	file_unref(search.root);
-	return r == FILES_NONE && search.refused && files->status == 404 ? FILES_REFUSED
+	return r == FILES_NOT_FOUND && search.refused && files->status == 404 ? FILES_FORBIDDEN
 									 : err_pass(r);
 }
 
-struct file *files_coded(const struct files *files, const struct file *file,
+struct file *files_precompressed(const struct document_root *files, const struct file *file,
 			 const struct http_head *request, struct span *ret_name)
 {
-	enum http_coding there[HTTP_N_CODINGS];
+	enum http_coding available[HTTP_N_CODINGS];
 	size_t n = 0;
 
-	if (!file->is_coded)
+	if (!file->has_encoded)
 		return NULL;
 	for (size_t i = 0; i < files->n_codings; i++) {
-		if (file->coded[files->codings[i]])
-			there[n++] = files->codings[i];
+		if (file->encoded[files->codings[i]])
+			available[n++] = files->codings[i];
 	}
-	enum http_coding coding = accept_encoding_choose(request, there, n);
+	enum http_coding coding = accept_encoding_choose(request, available, n);
 	if (coding == HTTP_CODING_IDENTITY)
 		return NULL;
 	*ret_name = codings[coding].name;
-	return file->coded[coding];
+	return file->encoded[coding];
 }

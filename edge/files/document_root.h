@@ -30,39 +30,39 @@ struct files_conf {
 	const char *default_type, *charset;
 };
 
-struct files;
+struct document_root;
 
-enum { FILES_TEXT = 160 };
+enum { FILES_ERROR_BYTES = 160 };
 
 /* Borrows `conf`. `prefix` is stripped from request paths, and may be empty. On error, `reterr`
  * (FILES_ERROR_BYTES) has the message and *ret_place the invalid value. Errors: -EINVAL, -ENOMEM.
  */
-int files_new(const struct files_conf *conf, struct span prefix, struct files **ret_files,
+int files_new(const struct files_conf *conf, struct span prefix, struct document_root **ret_files,
 	      const void **ret_place, char *reterr);
-void files_free(struct files *files); /* NULL is fine */
-const struct files_conf *files_conf(const struct files *files);
+void files_free(struct document_root *files); /* NULL is fine */
+const struct files_conf *files_conf(const struct document_root *files);
 /* Empty: no Cache-Control header is sent. */
-struct span files_cache_control(const struct files *files);
+struct span files_cache_control(const struct document_root *files);
 
 enum files_outcome {
 	FILES_FOUND = 0,
-	FILES_SLASH = 1,   /* a directory with an index, but the path lacks its trailing slash */
-	FILES_NONE = 2,    /* respond with `status` */
-	FILES_REFUSED = 3, /* the path exists but must not be served */
-	FILES_LATER = 4,   /* the search would block on the disk */
+	FILES_ADD_SLASH = 1,   /* a directory with an index, but the path lacks its trailing slash */
+	FILES_NOT_FOUND = 2,    /* respond with `status` */
+	FILES_FORBIDDEN = 3, /* the path exists but must not be served */
+	FILES_WOULD_BLOCK = 4,   /* the search would block on the disk */
 };
 
 struct files_found {
 	struct file *file; /* FILES_FOUND: a reference */
-	unsigned status;   /* FILES_NONE */
+	unsigned status;   /* FILES_NOT_FOUND */
 };
 
 /* `path` must be normalized (path_normalize). With a cache the call never blocks. Without one it
  * may, and the result should be put into the cache. Errors: -EMFILE, -EIO and similar. */
-int files_find(const struct files *files, struct span path, struct file_shelf *shelf,
+int files_find(const struct document_root *files, struct span path, struct file_cache *cache,
 	       struct files_found *ret_found);
 /* Returns the precompressed variant that the client prefers, or NULL for the file itself. */
-struct file *files_coded(const struct files *files, const struct file *file,
+struct file *files_precompressed(const struct document_root *files, const struct file *file,
 			 const struct http_head *request, struct span *ret_name);
 /* Parses "br", "gzip" or "zstd". Returns false for any other name. */
 bool files_coding_find(struct span name, enum http_coding *ret_coding);

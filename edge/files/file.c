@@ -26,17 +26,17 @@
 enum {
 	MAX_TRIES = 8, /* during concurrent renames or writes */
 	/* Timestamps 0 (unset) and 1 (fixed by some package managers) are meaningless. */
-	LEAST_TIME_S = 2,
+	MIN_MTIME_S = 2,
 };
 
-static int open_at(int folder_fd, const char *name, uint64_t flags, uint64_t resolve)
+static int openat2_retry(int dir_fd, const char *name, uint64_t flags, uint64_t resolve)
 {
 	const struct open_how how = { .flags = flags | O_CLOEXEC,
 				      .resolve = resolve | RESOLVE_NO_MAGICLINKS };
 	long fd = -1;
 
 	for (int i = 0; i < MAX_TRIES; i++) {
-		fd = syscall(SYS_openat2, folder_fd, name, &how, sizeof(how));
+		fd = syscall(SYS_openat2, dir_fd, name, &how, sizeof(how));
 		if (fd >= 0)
 			return (int)fd;
 		if (errno != EINTR && (errno != EAGAIN || resolve & RESOLVE_CACHED))
@@ -45,7 +45,7 @@ static int open_at(int folder_fd, const char *name, uint64_t flags, uint64_t res
 	return -errno;
 }
 
-static uint64_t resolve_of(enum file_links links)
+static uint64_t resolve_flags(enum file_symlinks links)
 {
 	switch (links) {
 	case FILE_LINKS_INSIDE:
@@ -58,13 +58,13 @@ static uint64_t resolve_of(enum file_links links)
 	UNREACHABLE();
 }
 
-static int outcome_of(int r, const char *name, bool may_wait)
+static int open_error_outcome(int r, const char *name, bool may_block)
 {
 	switch (r) {
 	case -ENOENT:
 	case -ENOTDIR:
 	case -ENAMETOOLONG:
-		return FILE_NONE;
+		return FILE_NOT_FOUND;
 	case -EACCES:
 	case -EPERM:
 	case -ELOOP:
@@ -72,9 +72,9 @@ static int outcome_of(int r, const char *name, bool may_wait)
 	case -ENXIO:
 	case -ENODEV:
 		LOG_WARN("file.refused", kv_str("name", name), kv_err(r));
-		return FILE_REFUSED;
+		return FILE_FORBIDDEN;
 	case -EAGAIN:
-		return may_wait ? err_new(r) : FILE_LATER;
+		return may_block ? err_new(r) : FILE_WOULD_BLOCK;
 	default:
 		return err_new(r);
 	}
@@ -82,23 +82,23 @@ static int outcome_of(int r, const char *name, bool may_wait)
 
 bool file_can_open(void)
 {
-	int fd = open_at(AT_FDCWD, ".", O_PATH | O_DIRECTORY, RESOLVE_BENEATH);
+	int fd = openat2_retry(AT_FDCWD, ".", O_PATH | O_DIRECTORY, RESOLVE_BENEATH);
 
 	if (fd >= 0)
 		close(fd);
 	return fd != -ENOSYS && fd != -EPERM;
 }
 
-static void describe(struct file *file, const struct stat *stat)
+static void file_set_validators(struct file *file, const struct stat *stat)
 {
-	bool dated = stat->st_mtim.tv_sec >= LEAST_TIME_S;
+	bool dated = stat->st_mtim.tv_sec >= MIN_MTIME_S;
 	const struct timespec *tag = dated ? &stat->st_mtim : &stat->st_ctim;
 	int64_t now_s = time(NULL);
-	bool fresh = tag->tv_sec >= now_s - 1;
+	bool is_recent = tag->tv_sec >= now_s - 1;
 
 	file->size = (uint64_t)stat->st_size;
 	file->modified = stat->st_mtim;
-	snprintf(file->etag, sizeof(file->etag), "%s\"%llx.%lx-%llx\"", fresh ? "W/" : "",
+	snprintf(file->etag, sizeof(file->etag), "%s\"%llx.%lx-%llx\"", is_recent ? "W/" : "",
 		 (unsigned long long)tag->tv_sec, (unsigned long)tag->tv_nsec,
 		 (unsigned long long)stat->st_size);
 	if (dated) /* RFC 9110 8.8.2.1: never in the future */
@@ -124,7 +124,7 @@ static void file_release(struct slice_owner *owner)
 	struct file *file = CONTAINER_OF(owner, struct file, owner);
 
 	for (size_t i = 0; i < HTTP_N_CODINGS; i++)
-		file_unref(file->coded[i]);
+		file_unref(file->encoded[i]);
 	fd_drop(&file->fd);
 	free(file);
 }
@@ -149,18 +149,18 @@ static int file_new(int fd, struct span key, size_t n_bytes, struct file **ret_f
 }
 
 /* Reads the whole file into its buffer. Returns FILE_OPEN, FILE_WOULD_BLOCK or an error. */
-static int content_read(struct file *file, bool may_wait)
+static int file_read_content(struct file *file, bool may_block)
 {
 	uint8_t *at = (uint8_t *)(file + 1) + file->key.len;
 	const struct iovec iov = { at, file->size };
-	ssize_t n = preadv2(file->fd, &iov, 1, 0, may_wait ? 0 : RWF_NOWAIT);
+	ssize_t n = preadv2(file->fd, &iov, 1, 0, may_block ? 0 : RWF_NOWAIT);
 
-	if (n < 0 && !may_wait && (errno == EAGAIN || errno == EOPNOTSUPP))
-		return FILE_LATER;
+	if (n < 0 && !may_block && (errno == EAGAIN || errno == EOPNOTSUPP))
+		return FILE_WOULD_BLOCK;
 	if (n < 0)
 		return err_new(-errno);
-	if ((uint64_t)n < file->size && !may_wait)
-		return FILE_LATER; /* only the start was in the page cache */
+	if ((uint64_t)n < file->size && !may_block)
+		return FILE_WOULD_BLOCK; /* only the start was in the page cache */
 	/* The file is being truncated or written; the caller retries. */
 	if ((uint64_t)n < file->size || !file_is_unchanged(file, false))
 		return err_new(-EAGAIN);
@@ -168,7 +168,7 @@ static int content_read(struct file *file, bool may_wait)
 	return FILE_OPEN;
 }
 
-static int file_make(const struct file_place *place, int fd, struct file **ret_file)
+static int file_from_fd(const struct file_request *request, int fd, struct file **ret_file)
 {
 	struct stat stat;
 	struct file *file;
@@ -180,14 +180,14 @@ static int file_make(const struct file_place *place, int fd, struct file **ret_f
 	}
 	if (!S_ISREG(stat.st_mode)) {
 		close(fd);
-		return S_ISDIR(stat.st_mode) ? FILE_FOLDER : FILE_REFUSED;
+		return S_ISDIR(stat.st_mode) ? FILE_IS_DIR : FILE_FORBIDDEN;
 	}
 	bool small = stat.st_size > 0 && stat.st_size <= FILE_IN_MEMORY_BYTES;
-	int r = file_new(fd, place->key, small ? (size_t)stat.st_size : 0, &file);
+	int r = file_new(fd, request->key, small ? (size_t)stat.st_size : 0, &file);
 	if (r < 0)
 		return err_pass(r);
-	describe(file, &stat);
-	r = small ? content_read(file, place->may_wait) : FILE_OPEN;
+	file_set_validators(file, &stat);
+	r = small ? file_read_content(file, request->may_block) : FILE_OPEN;
 	if (r != FILE_OPEN) {
 		file_unref(file);
 		return r < 0 ? err_pass(r) : r;
@@ -196,27 +196,27 @@ static int file_make(const struct file_place *place, int fd, struct file **ret_f
 	return FILE_OPEN;
 }
 
-int file_open(const struct file_place *place, struct file **ret_file)
+int file_open(const struct file_request *request, struct file **ret_file)
 {
-	uint64_t resolve = resolve_of(place->links) | (place->may_wait ? 0 : RESOLVE_CACHED);
+	uint64_t resolve = resolve_flags(request->links) | (request->may_block ? 0 : RESOLVE_CACHED);
 	int r = -EAGAIN;
 
 	/* Do not wait for a FIFO's writer, and do not acquire a controlling terminal. */
 	for (int i = 0; i < MAX_TRIES && r == -EAGAIN; i++) {
-		int fd = open_at(place->folder_fd, place->name, O_RDONLY | O_NONBLOCK | O_NOCTTY,
+		int fd = openat2_retry(request->dir_fd, request->name, O_RDONLY | O_NONBLOCK | O_NOCTTY,
 				 resolve);
 		if (fd < 0)
-			return outcome_of(fd, place->name, place->may_wait);
-		r = file_make(place, fd, ret_file);
+			return open_error_outcome(fd, request->name, request->may_block);
+		r = file_from_fd(request, fd, ret_file);
 	}
 	return r < 0 ? err_pass(r) : r;
 }
 
-int file_open_folder(const char *path, bool may_wait, struct span key, struct file **ret_folder)
+int file_open_dir(const char *path, bool may_block, struct span key, struct file **ret_dir)
 {
-	int fd = open_at(AT_FDCWD, path, O_PATH | O_DIRECTORY, may_wait ? 0 : RESOLVE_CACHED);
+	int fd = openat2_retry(AT_FDCWD, path, O_PATH | O_DIRECTORY, may_block ? 0 : RESOLVE_CACHED);
 
 	if (fd < 0)
-		return outcome_of(fd, path, may_wait);
-	return err_pass(file_new(fd, key, 0, ret_folder));
+		return open_error_outcome(fd, path, may_block);
+	return err_pass(file_new(fd, key, 0, ret_dir));
 }

@@ -34,37 +34,37 @@ struct file {
 	char etag[FILE_ETAG_BYTES];
 	char last_modified[HTTP_DATE_BYTES + 1]; /* "": no meaningful modification time */
 	struct span type;                        /* borrowed: Content-Type; empty: none */
-	struct file *coded[HTTP_N_CODINGS];      /* references: precompressed variants */
-	bool is_coded;                           /* at least one variant exists */
+	struct file *encoded[HTTP_N_CODINGS];      /* references: precompressed variants */
+	bool has_encoded;                           /* at least one variant exists */
 	/* ---- for open_file_cache.c ---- */
 	UT_hash_handle hh;
 	TAILQ_ENTRY(file) link;
-	mono_t shelved_at;
+	mono_t cached_at;
 	struct span key; /* in the same allocation */
 };
 
 enum file_outcome {
 	FILE_OPEN = 0,
-	FILE_NONE = 1,
-	FILE_FOLDER = 2,
-	FILE_REFUSED = 3, /* no permission, a forbidden symlink, or a special file */
-	FILE_LATER = 4,   /* opening would block on the disk */
+	FILE_NOT_FOUND = 1,
+	FILE_IS_DIR = 2,
+	FILE_FORBIDDEN = 3, /* no permission, a forbidden symlink, or a special file */
+	FILE_WOULD_BLOCK = 4,   /* opening would block on the disk */
 };
 
-enum file_links { FILE_LINKS_INSIDE, FILE_LINKS_NONE, FILE_LINKS_ANYWHERE };
+enum file_symlinks { FILE_LINKS_INSIDE, FILE_LINKS_NONE, FILE_LINKS_ANYWHERE };
 
-struct file_place {
-	int folder_fd;
+struct file_request {
+	int dir_fd;
 	const char *name; /* relative to the directory, without ".." */
-	enum file_links links;
-	bool may_wait; /* false: return FILE_WOULD_BLOCK instead */
+	enum file_symlinks links;
+	bool may_block; /* false: return FILE_WOULD_BLOCK instead */
 	struct span key;
 };
 
 /* Errors: -EMFILE, -ENOMEM, -EIO and similar. */
-int file_open(const struct file_place *place, struct file **ret_file);
+int file_open(const struct file_request *request, struct file **ret_file);
 /* Opens a directory to search in. The result has only a descriptor. */
-int file_open_folder(const char *path, bool may_wait, struct span key, struct file **ret_folder);
+int file_open_dir(const char *path, bool may_block, struct span key, struct file **ret_dir);
 /* Tests whether openat2(2) works. A container's seccomp profile may block it on a new kernel. */
 bool file_can_open(void);
 

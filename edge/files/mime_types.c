@@ -9,55 +9,55 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 
-struct entry {
+struct mime_entry {
 	const char *extension; /* borrowed; "": the default type */
 	char *type;
 };
 
-struct file_types {
+struct mime_types {
 	size_t n;
-	struct entry entries[];
+	struct mime_entry entries[];
 };
 
-static const struct file_type_conf own[] = {
+static const struct file_type_conf builtin_types[] = {
 #define X(extension, type) { extension, type },
 #include "edge/files/mime_types.def"
 #undef X
 };
 
-static int compare(const void *a, const void *b)
+static int mime_entry_compare(const void *a, const void *b)
 {
-	return strcasecmp(((const struct entry *)a)->extension,
-			  ((const struct entry *)b)->extension);
+	return strcasecmp(((const struct mime_entry *)a)->extension,
+			  ((const struct mime_entry *)b)->extension);
 }
 
 /* RFC 6838 4.2.1, plus XML types outside text/. */
-static bool is_text(struct span type)
+static bool mime_is_text(struct span type)
 {
 	return span_starts(type, SPAN_LIT("text/")) || span_ends(type, SPAN_LIT("/xml")) ||
 	       span_ends(type, SPAN_LIT("+xml"));
 }
 
-static char *type_compose(const char *type, const char *charset)
+static char *mime_with_charset(const char *type, const char *charset)
 {
 	char *text = NULL;
 
-	if (!charset || !is_text(span_str(type)))
+	if (!charset || !mime_is_text(span_str(type)))
 		return strdup(type);
 	return asprintf(&text, "%s; charset=%s", type, charset) < 0 ? NULL : text;
 }
 
-static bool add(struct file_types *types, const struct file_type_conf *conf, const char *charset)
+static bool mime_add(struct mime_types *types, const struct file_type_conf *conf, const char *charset)
 {
-	struct entry *entry = &types->entries[types->n];
+	struct mime_entry *entry = &types->entries[types->n];
 
 	entry->extension = conf->extension;
-	entry->type = type_compose(conf->type, charset);
+	entry->type = mime_with_charset(conf->type, charset);
 	types->n += entry->type != NULL;
 	return entry->type;
 }
 
-static bool is_named(const struct file_type_conf *confs, size_t n_confs, const char *extension)
+static bool mime_is_configured(const struct file_type_conf *confs, size_t n_confs, const char *extension)
 {
 	for (size_t i = 0; i < n_confs; i++) {
 		if (strcasecmp(confs[i].extension, extension) == 0)
@@ -66,48 +66,48 @@ static bool is_named(const struct file_type_conf *confs, size_t n_confs, const c
 	return false;
 }
 
-int file_types_new(const struct file_type_conf *confs, size_t n_confs, const char *charset,
-		   const char *initial, struct file_types **ret_types)
+int mime_types_new(const struct file_type_conf *confs, size_t n_confs, const char *charset,
+		   const char *default_type, struct mime_types **ret_types)
 {
-	size_t max = ARRAY_LEN(own) + n_confs + 1;
-	struct file_types *types = calloc(1, sizeof(*types) + max * sizeof(struct entry));
-	const struct file_type_conf rest = { "", initial ? initial : "" };
-	bool ok = types && add(types, &rest, charset);
+	size_t max = ARRAY_LEN(builtin_types) + n_confs + 1;
+	struct mime_types *types = calloc(1, sizeof(*types) + max * sizeof(struct mime_entry));
+	const struct file_type_conf rest = { "", default_type ? default_type : "" };
+	bool ok = types && mime_add(types, &rest, charset);
 
 	for (size_t i = 0; ok && i < n_confs; i++)
-		ok = add(types, &confs[i], charset);
-	for (size_t i = 0; ok && i < ARRAY_LEN(own); i++)
-		ok = is_named(confs, n_confs, own[i].extension) || add(types, &own[i], charset);
+		ok = mime_add(types, &confs[i], charset);
+	for (size_t i = 0; ok && i < ARRAY_LEN(builtin_types); i++)
+		ok = mime_is_configured(confs, n_confs, builtin_types[i].extension) || mime_add(types, &builtin_types[i], charset);
 	if (!ok) {
-		file_types_free(types);
+		mime_types_free(types);
 		return err_new(-ENOMEM);
 	}
-	qsort(types->entries, types->n, sizeof(struct entry), compare);
+	qsort(types->entries, types->n, sizeof(struct mime_entry), mime_entry_compare);
 	*ret_types = types;
 	return 0;
 }
 
-void file_types_free(struct file_types *types)
+void mime_types_free(struct mime_types *types)
 {
 	for (size_t i = 0; types && i < types->n; i++)
 		free(types->entries[i].type);
 	free(types);
 }
 
-static int compare_text(struct span text, const char *extension)
+static int extension_compare(struct span text, const char *extension)
 {
 	int r = strncasecmp((const char *)text.at, extension, text.len);
 
 	return r ? r : -(extension[text.len] != '\0');
 }
 
-struct span file_type_find(const struct file_types *types, struct span extension)
+struct span mime_types_find(const struct mime_types *types, struct span extension)
 {
 	size_t from = 1, to = types->n;
 
 	while (extension.len && from < to) {
 		size_t middle = from + (to - from) / 2;
-		int r = compare_text(extension, types->entries[middle].extension);
+		int r = extension_compare(extension, types->entries[middle].extension);
 		if (r == 0)
 			return span_str(types->entries[middle].type);
 		if (r < 0)

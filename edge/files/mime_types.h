@@ -12,12 +12,12 @@ struct file_type_conf {
 	const char *type;
 };
 
-struct file_types;
+struct mime_types;
 
 /* `charset`, unless NULL, is appended to text types. `default_type` applies to unknown extensions;
  * with NULL they get no type. Errors: -ENOMEM. */
-int file_types_new(const struct file_type_conf *confs, size_t n_confs, const char *charset,
-		   const char *initial, struct file_types **ret_types);
-void file_types_free(struct file_types *types); /* NULL is fine */
+int mime_types_new(const struct file_type_conf *confs, size_t n_confs, const char *charset,
+		   const char *default_type, struct mime_types **ret_types);
+void mime_types_free(struct mime_types *types); /* NULL is fine */
 /* Case-insensitive. The result is borrowed from `types`. */
-struct span file_type_find(const struct file_types *types, struct span extension);
+struct span mime_types_find(const struct mime_types *types, struct span extension);

@@ -7,9 +7,9 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 
-#define SHELF_KIND OBJ_KIND('s', 'h', 'l', 'f')
+#define FILE_CACHE_KIND OBJ_KIND('s', 'h', 'l', 'f')
 
-struct file_shelf {
+struct file_cache {
 	uint32_t kind;
 	struct loop *loop;
 	struct file *files; /* by key */
@@ -18,81 +18,81 @@ struct file_shelf {
 	struct loop_timer timer;
 };
 
-static void leave(struct file_shelf *shelf, struct file *file)
+static void file_cache_evict(struct file_cache *cache, struct file *file)
 {
-	TABLE_DELETE(shelf->files, file);
-	TAILQ_REMOVE(&shelf->order, file, link);
-	shelf->n--;
+	TABLE_DELETE(cache->files, file);
+	TAILQ_REMOVE(&cache->order, file, link);
+	cache->n--;
 	file_unref(file);
 }
 
-static bool is_old(const struct file_shelf *shelf, const struct file *file)
+static bool file_is_expired(const struct file_cache *cache, const struct file *file)
 {
-	return !mono_before(loop_now(shelf->loop), mono_add_ms(file->shelved_at, FILE_SHELF_MS));
+	return !mono_before(loop_now(cache->loop), mono_add_ms(file->cached_at, FILE_CACHE_MS));
 }
 
-static void on_timer(void *arg)
+static void on_file_expiry_timer(void *arg)
 {
-	struct file_shelf *shelf = OBJ_CAST(struct file_shelf, arg, SHELF_KIND);
+	struct file_cache *cache = OBJ_CAST(struct file_cache, arg, FILE_CACHE_KIND);
 	struct file *file;
 
-	while ((file = TAILQ_FIRST(&shelf->order)) && is_old(shelf, file))
-		leave(shelf, file);
+	while ((file = TAILQ_FIRST(&cache->order)) && file_is_expired(cache, file))
+		file_cache_evict(cache, file);
 	if (file)
-		loop_timer_set(&shelf->timer, mono_add_ms(loop_now(shelf->loop), FILE_SHELF_MS));
+		loop_timer_set(&cache->timer, mono_add_ms(loop_now(cache->loop), FILE_CACHE_MS));
 }
 
-int file_shelf_new(struct loop *loop, struct file_shelf **ret_shelf)
+int file_cache_new(struct loop *loop, struct file_cache **ret_cache)
 {
-	struct file_shelf *shelf = OBJ_NEW(struct file_shelf, SHELF_KIND);
+	struct file_cache *cache = OBJ_NEW(struct file_cache, FILE_CACHE_KIND);
 
-	if (!shelf)
+	if (!cache)
 		return err_new(-ENOMEM);
-	shelf->loop = loop;
-	TAILQ_INIT(&shelf->order);
-	loop_timer_init(&shelf->timer, loop, on_timer, shelf);
-	*ret_shelf = shelf;
+	cache->loop = loop;
+	TAILQ_INIT(&cache->order);
+	loop_timer_init(&cache->timer, loop, on_file_expiry_timer, cache);
+	*ret_cache = cache;
 	return 0;
 }
 
-void file_shelf_free(struct file_shelf *shelf)
+void file_cache_free(struct file_cache *cache)
 {
-	if (!shelf)
+	if (!cache)
 		return;
-	file_shelf_empty(shelf);
-	loop_timer_stop(&shelf->timer);
-	OBJ_FREE(shelf);
+	file_cache_clear(cache);
+	loop_timer_stop(&cache->timer);
+	OBJ_FREE(cache);
 }
 
-void file_shelf_empty(struct file_shelf *shelf)
+void file_cache_clear(struct file_cache *cache)
 {
 	struct file *file;
 
-	while ((file = TAILQ_FIRST(&shelf->order)))
-		leave(shelf, file);
+	while ((file = TAILQ_FIRST(&cache->order)))
+		file_cache_evict(cache, file);
 }
 
-struct file *file_shelf_find(struct file_shelf *shelf, struct span key)
+struct file *file_cache_find(struct file_cache *cache, struct span key)
 {
 	struct file *file;
 
-	TABLE_FIND(shelf->files, key, file);
-	if (!file || !is_old(shelf, file))
+	TABLE_FIND(cache->files, key, file);
+	if (!file || !file_is_expired(cache, file))
 		return file;
-	leave(shelf, file);
+	file_cache_evict(cache, file);
 	return NULL;
 }
 
-void file_shelf_put(struct file_shelf *shelf, struct file *file)
+void file_cache_put(struct file_cache *cache, struct file *file)
 {
-	if (file_shelf_find(shelf, file->key) || !TABLE_ADD(shelf->files, file->key, file))
+	if (file_cache_find(cache, file->key) || !TABLE_ADD(cache->files, file->key, file))
 		return;
-	if (shelf->n == FILE_SHELF_MAX)
-		leave(shelf, TAILQ_FIRST(&shelf->order));
-	if (TAILQ_EMPTY(&shelf->order))
-		loop_timer_set(&shelf->timer, mono_add_ms(loop_now(shelf->loop), FILE_SHELF_MS));
+	if (cache->n == FILE_CACHE_MAX)
+		file_cache_evict(cache, TAILQ_FIRST(&cache->order));
+	if (TAILQ_EMPTY(&cache->order))
+		loop_timer_set(&cache->timer, mono_add_ms(loop_now(cache->loop), FILE_CACHE_MS));
 	file_ref(file);
-	file->shelved_at = loop_now(shelf->loop);
-	TAILQ_INSERT_TAIL(&shelf->order, file, link);
-	shelf->n++;
+	file->cached_at = loop_now(cache->loop);
+	TAILQ_INSERT_TAIL(&cache->order, file, link);
+	cache->n++;
 }

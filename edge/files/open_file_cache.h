@@ -9,16 +9,16 @@
 #include "core/event/loop.h"
 #include "edge/files/file.h"
 
-enum { FILE_SHELF_MS = 1000, FILE_SHELF_MAX = 512 };
+enum { FILE_CACHE_MS = 1000, FILE_CACHE_MAX = 512 };
 
-struct file_shelf;
+struct file_cache;
 
 /* Errors: -ENOMEM. */
-int file_shelf_new(struct loop *loop, struct file_shelf **ret_shelf);
-void file_shelf_free(struct file_shelf *shelf); /* NULL is fine; files in use stay open */
+int file_cache_new(struct loop *loop, struct file_cache **ret_cache);
+void file_cache_free(struct file_cache *cache); /* NULL is fine; files in use stay open */
 /* The result is borrowed for this loop iteration. Returns NULL on a miss. */
-struct file *file_shelf_find(struct file_shelf *shelf, struct span key);
+struct file *file_cache_find(struct file_cache *cache, struct span key);
 /* Takes a reference, unless the file's key is already cached. A full cache evicts its oldest. */
-void file_shelf_put(struct file_shelf *shelf, struct file *file);
+void file_cache_put(struct file_cache *cache, struct file *file);
 /* Releases all files, for use when descriptors run out. */
-void file_shelf_empty(struct file_shelf *shelf);
+void file_cache_clear(struct file_cache *cache);

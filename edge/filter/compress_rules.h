@@ -24,11 +24,11 @@ struct compress_conf {
 
 /* True if the response may be compressed and is worth it. It then varies by Accept-Encoding,
  * whatever this client accepts. */
-bool compress_fits(const struct compress_conf *conf, const struct http_head *response);
+bool compress_applies(const struct compress_conf *conf, const struct http_head *response);
 /* Selects the best coding that the route and the client share. Returns false for identity. */
 bool compress_choose(const struct compress_conf *conf, const struct http_head *request,
 		     enum coding *ret_coding);
 unsigned compress_level(const struct compress_conf *conf, enum coding coding);
 
 /* True for server-sent events, each of which must be flushed at once. */
-bool compress_is_events(struct span content_type);
+bool compress_is_event_stream(struct span content_type);

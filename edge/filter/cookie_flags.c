@@ -8,7 +8,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 
-struct attributes {
+struct cookie_attributes {
 	bool secure, http_only, same_site;
 };
 
@@ -17,9 +17,9 @@ static struct span attribute_name(struct span attribute)
 	return span_trim(span_first(attribute, span_find(attribute, '=')));
 }
 
-static struct attributes attributes_of(struct span rest)
+static struct cookie_attributes cookie_parse_attributes(struct span rest)
 {
-	struct attributes has = { 0 };
+	struct cookie_attributes has = { 0 };
 	struct span attribute;
 
 	span_cut(&rest, ';', &attribute); /* skips name=value */
@@ -32,7 +32,7 @@ static struct attributes attributes_of(struct span rest)
 	return has;
 }
 
-static bool is_excepted(const struct cookies_conf *conf, struct span cookie)
+static bool cookie_is_excepted(const struct cookies_conf *conf, struct span cookie)
 {
 	struct span name = attribute_name(span_first(cookie, span_find(cookie, ';')));
 
@@ -62,23 +62,23 @@ static struct span same_site_remove(struct span cookie, struct arena *arena)
 	return span_of(copy, n);
 }
 
-static int harden(const struct cookies_conf *conf, bool https, struct arena *arena,
-		  struct http_field *field)
+static int cookie_add_flags(const struct cookies_conf *conf, bool https, struct arena *arena,
+		  struct http_header *header)
 {
 	static const char *const same_site[] = {
-		[COOKIES_AS_THEY_SAY] = "",
+		[COOKIES_UNCHANGED] = "",
 		[COOKIES_LAX] = "; SameSite=Lax",
 		[COOKIES_STRICT] = "; SameSite=Strict",
 		[COOKIES_CROSS_SITE] = "; SameSite=None",
 	};
-	const struct attributes has = attributes_of(field->value);
+	const struct cookie_attributes has = cookie_parse_attributes(header->value);
 	bool secure = conf->secure && https && !has.secure;
 	bool http_only = conf->http_only && !has.http_only;
-	struct span cookie = field->value;
+	struct span cookie = header->value;
 
-	if (!secure && !http_only && conf->same_site == COOKIES_AS_THEY_SAY)
+	if (!secure && !http_only && conf->same_site == COOKIES_UNCHANGED)
 		return 0;
-	if (has.same_site && conf->same_site != COOKIES_AS_THEY_SAY)
+	if (has.same_site && conf->same_site != COOKIES_UNCHANGED)
 		cookie = same_site_remove(cookie, arena);
 	const char *text =
 		cookie.at ? arena_printf(arena, "%.*s%s%s%s", SPAN_FMT(cookie),
@@ -87,7 +87,7 @@ static int harden(const struct cookies_conf *conf, bool https, struct arena *are
 			  : NULL;
 	if (!text)
 		return err_new(-ENOBUFS);
-	field->value = span_str(text);
+	header->value = span_str(text);
 	return 0;
 }
 
@@ -95,11 +95,11 @@ int cookies_harden(const struct cookies_conf *conf, bool https, struct http_head
 {
 	int r = 0;
 
-	for (uint16_t i = 0; r == 0 && i < response->n_fields; i++) {
-		struct http_field *field = &response->fields[i];
-		if (field->id == HTTP_NAME_SET_COOKIE && field->value.len &&
-		    !is_excepted(conf, field->value))
-			r = harden(conf, https, response->arena, field);
+	for (uint16_t i = 0; r == 0 && i < response->n_headers; i++) {
+		struct http_header *header = &response->headers[i];
+		if (header->id == HTTP_NAME_SET_COOKIE && header->value.len &&
+		    !cookie_is_excepted(conf, header->value))
+			r = cookie_add_flags(conf, https, response->arena, header);
 	}
 	return err_pass(r);
 }

@@ -6,7 +6,7 @@
 
 #include "edge/http/message.h"
 
-enum cookies_site { COOKIES_AS_THEY_SAY, COOKIES_LAX, COOKIES_STRICT, COOKIES_CROSS_SITE };
+enum cookies_same_site { COOKIES_UNCHANGED, COOKIES_LAX, COOKIES_STRICT, COOKIES_CROSS_SITE };
 
 struct cookies_conf {
 	bool set;

@@ -7,11 +7,11 @@
 #include "core/base/obj.h"
 #include "edge/filter/encoder_priv.h"
 
-struct coding_facts {
+struct coding_info {
 	struct span name;
 	unsigned max_level;
 };
-static const struct coding_facts codings[] = {
+static const struct coding_info codings[] = {
 #define X(ID, name, max_level)                                                                     \
 	[CODING_##ID] = { { (const uint8_t *)(name), sizeof(name) - 1 }, max_level },
 	CODINGS(X)
@@ -24,54 +24,54 @@ struct span coding_name(enum coding coding)
 	return codings[coding].name;
 }
 
-static int side_new(enum coding coding, unsigned level, struct coder **ret_coder)
+static int encoder_backend_new(enum coding coding, unsigned level, struct encoder **ret_encoder)
 {
 	switch (coding) {
 	case CODING_ZSTD:
-		return err_pass(zstd_coder_new(level, ret_coder));
+		return err_pass(zstd_encoder_new(level, ret_encoder));
 	case CODING_BR:
-		return err_pass(brotli_coder_new(level, ret_coder));
+		return err_pass(brotli_encoder_new(level, ret_encoder));
 	case CODING_GZIP:
-		return level <= IGZIP_MAX_LEVEL ? err_pass(igzip_coder_new(level, ret_coder))
-						: err_pass(zlib_coder_new(level, ret_coder));
+		return level <= IGZIP_MAX_LEVEL ? err_pass(igzip_encoder_new(level, ret_encoder))
+						: err_pass(zlib_encoder_new(level, ret_encoder));
 	case N_CODINGS:
 		break;
 	}
 	UNREACHABLE();
 }
 
-int coder_new(enum coding coding, unsigned level, struct coder **ret_coder)
+int encoder_new(enum coding coding, unsigned level, struct encoder **ret_encoder)
 {
 	MUST(level >= 1 && level <= codings[coding].max_level);
-	int r = side_new(coding, level, ret_coder);
+	int r = encoder_backend_new(coding, level, ret_encoder);
 	if (r < 0)
 		return err_pass(r);
-	(*ret_coder)->coding = coding;
-	(*ret_coder)->level = level;
+	(*ret_encoder)->coding = coding;
+	(*ret_encoder)->level = level;
 	return 0;
 }
 
-void coder_free(struct coder *coder)
+void encoder_free(struct encoder *encoder)
 {
-	if (coder)
-		coder->ops->free(coder);
+	if (encoder)
+		encoder->ops->free(encoder);
 }
 
-int coder_begin(struct coder *coder)
+int encoder_begin(struct encoder *encoder)
 {
-	coder->held = false;
-	return err_pass(coder->ops->begin(coder));
+	encoder->unflushed = false;
+	return err_pass(encoder->ops->begin(encoder));
 }
 
-int coder_run(struct coder *coder, struct coder_io *io, enum coder_want want)
+int encoder_run(struct encoder *encoder, struct encoder_io *io, enum encoder_op op)
 {
-	MUST(io->room >= CODER_MIN_ROOM && (want == CODER_TAKE || io->in.len == 0));
+	MUST(io->space >= ENCODER_MIN_SPACE && (op == ENCODER_WRITE || io->in.len == 0));
 	/* Some libraries would write an empty block on each flush. */
-	if (want == CODER_FLUSH && !coder->held)
-		return CODER_DONE;
-	int r = coder->ops->run(coder, io, want);
+	if (op == ENCODER_FLUSH && !encoder->unflushed)
+		return ENCODER_DONE;
+	int r = encoder->ops->run(encoder, io, op);
 	if (r < 0)
 		return err_pass(r);
-	coder->held = want != CODER_FLUSH || r == CODER_FULL;
+	encoder->unflushed = op != ENCODER_FLUSH || r == ENCODER_FULL;
 	return r;
 }

@@ -30,32 +30,32 @@ enum {
 
 struct span coding_name(enum coding coding); /* "gzip" */
 
-struct coder;
+struct encoder;
 
 /* `level` ranges from 1 to the coding's maximum. Errors: -ENOMEM. */
-int coder_new(enum coding coding, unsigned level, struct coder **ret_coder);
-void coder_free(struct coder *coder); /* NULL is fine */
+int encoder_new(enum coding coding, unsigned level, struct encoder **ret_encoder);
+void encoder_free(struct encoder *encoder); /* NULL is fine */
 
 /* Starts a new body, even if the previous one was not finished. Errors: -ENOMEM. */
-int coder_begin(struct coder *coder);
+int encoder_begin(struct encoder *encoder);
 
-enum coder_want {
-	CODER_TAKE,  /* consumes input; the output may be buffered */
-	CODER_FLUSH, /* no input; makes everything consumed so far decodable */
-	CODER_END,   /* no input; ends the stream */
+enum encoder_op {
+	ENCODER_WRITE,  /* consumes input; the output may be buffered */
+	ENCODER_FLUSH, /* no input; makes everything consumed so far decodable */
+	ENCODER_END,   /* no input; ends the stream */
 };
 
-enum coder_outcome {
-	CODER_DONE = 0,
-	CODER_FULL = 1, /* call again with more space; repeat a flush or an end until done */
+enum encoder_outcome {
+	ENCODER_DONE = 0,
+	ENCODER_FULL = 1, /* call again with more space; repeat a flush or an end until done */
 };
 
-struct coder_io {
+struct encoder_io {
 	struct span in; /* advanced past the consumed input */
 	uint8_t *out;   /* advanced past the output */
-	size_t room;    /* at least ENCODER_MIN_SPACE, to guarantee progress */
+	size_t space;    /* at least ENCODER_MIN_SPACE, to guarantee progress */
 };
-enum { CODER_MIN_ROOM = 64 };
+enum { ENCODER_MIN_SPACE = 64 };
 
 /* Errors: -ENOMEM, -EIO. The body cannot be continued after an error. */
-int coder_run(struct coder *coder, struct coder_io *io, enum coder_want want);
+int encoder_run(struct encoder *encoder, struct encoder_io *io, enum encoder_op op);

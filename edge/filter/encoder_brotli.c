@@ -9,126 +9,126 @@
 #include "core/base/obj.h"
 #include "edge/filter/encoder_priv.h"
 
-enum { WINDOW_LOG = 18, MAX_KEPT = 32 };
+enum { WINDOW_LOG = 18, MAX_BLOCKS = 32 };
 
-struct kept {
+struct brotli_block {
 	void *at; /* owned; NULL: none */
 	size_t size;
-	bool out; /* by the library */
+	bool in_use; /* by the library */
 };
 
-struct brotli_coder {
-	struct coder base;
+struct brotli_encoder {
+	struct encoder base;
 	BrotliEncoderState *state; /* NULL: no body was started */
-	struct kept kept[MAX_KEPT];
+	struct brotli_block blocks[MAX_BLOCKS];
 };
 
-static struct brotli_coder *brotli_of(struct coder *coder)
+static struct brotli_encoder *brotli_of(struct encoder *encoder)
 {
-	return CONTAINER_OF(coder, struct brotli_coder, base);
+	return CONTAINER_OF(encoder, struct brotli_encoder, base);
 }
 
-static void *take(void *arg, size_t size)
+static void *brotli_alloc_block(void *arg, size_t size)
 {
-	struct brotli_coder *coder = arg;
-	struct kept *free_place = NULL;
+	struct brotli_encoder *encoder = arg;
+	struct brotli_block *spare = NULL;
 
-	for (size_t i = 0; i < MAX_KEPT; i++) {
-		struct kept *kept = &coder->kept[i];
-		if (kept->out)
+	for (size_t i = 0; i < MAX_BLOCKS; i++) {
+		struct brotli_block *block = &encoder->blocks[i];
+		if (block->in_use)
 			continue;
-		if (kept->at && kept->size == size) {
-			kept->out = true;
-			return kept->at;
+		if (block->at && block->size == size) {
+			block->in_use = true;
+			return block->at;
 		}
-		if (!free_place || (free_place->at && !kept->at))
-			free_place = kept;
+		if (!spare || (spare->at && !block->at))
+			spare = block;
 	}
 	void *at = malloc(size);
-	if (at && free_place) {
-		free(free_place->at);
-		*free_place = (struct kept){ at, size, true };
+	if (at && spare) {
+		free(spare->at);
+		*spare = (struct brotli_block){ at, size, true };
 	}
 	return at;
 }
 
-static void give(void *arg, void *at)
+static void brotli_release_block(void *arg, void *at)
 {
-	struct brotli_coder *coder = arg;
+	struct brotli_encoder *encoder = arg;
 
-	for (size_t i = 0; at && i < MAX_KEPT; i++) {
-		if (coder->kept[i].at == at) {
-			coder->kept[i].out = false;
+	for (size_t i = 0; at && i < MAX_BLOCKS; i++) {
+		if (encoder->blocks[i].at == at) {
+			encoder->blocks[i].in_use = false;
 			return;
 		}
 	}
 	free(at);
 }
 
-static void end(struct brotli_coder *coder)
+static void brotli_end(struct brotli_encoder *encoder)
 {
-	if (coder->state)
-		BrotliEncoderDestroyInstance(TAKE(coder->state));
+	if (encoder->state)
+		BrotliEncoderDestroyInstance(TAKE(encoder->state));
 }
 
-static int begin(struct coder *base)
+static int brotli_begin(struct encoder *base)
 {
-	struct brotli_coder *coder = brotli_of(base);
+	struct brotli_encoder *encoder = brotli_of(base);
 
-	end(coder);
-	coder->state = BrotliEncoderCreateInstance(take, give, coder);
-	if (!coder->state)
+	brotli_end(encoder);
+	encoder->state = BrotliEncoderCreateInstance(brotli_alloc_block, brotli_release_block, encoder);
+	if (!encoder->state)
 		return err_new(-ENOMEM);
-	if (!BrotliEncoderSetParameter(coder->state, BROTLI_PARAM_QUALITY, base->level) ||
-	    !BrotliEncoderSetParameter(coder->state, BROTLI_PARAM_LGWIN, WINDOW_LOG))
+	if (!BrotliEncoderSetParameter(encoder->state, BROTLI_PARAM_QUALITY, base->level) ||
+	    !BrotliEncoderSetParameter(encoder->state, BROTLI_PARAM_LGWIN, WINDOW_LOG))
 		return err_new(-EIO);
 	return 0;
 }
 
-static int run(struct coder *base, struct coder_io *io, enum coder_want want)
+static int brotli_run(struct encoder *base, struct encoder_io *io, enum encoder_op op)
 {
 	static const BrotliEncoderOperation operations[] = {
-		[CODER_TAKE] = BROTLI_OPERATION_PROCESS,
-		[CODER_FLUSH] = BROTLI_OPERATION_FLUSH,
-		[CODER_END] = BROTLI_OPERATION_FINISH,
+		[ENCODER_WRITE] = BROTLI_OPERATION_PROCESS,
+		[ENCODER_FLUSH] = BROTLI_OPERATION_FLUSH,
+		[ENCODER_END] = BROTLI_OPERATION_FINISH,
 	};
 	BrotliEncoderState *state = brotli_of(base)->state;
 
-	if (!BrotliEncoderCompressStream(state, operations[want], &io->in.len, &io->in.at,
-					 &io->room, &io->out, NULL))
+	if (!BrotliEncoderCompressStream(state, operations[op], &io->in.len, &io->in.at,
+					 &io->space, &io->out, NULL))
 		return err_new(-EIO);
 	bool more = io->in.len || BrotliEncoderHasMoreOutput(state) ||
-		    (want == CODER_END && !BrotliEncoderIsFinished(state));
-	return more ? CODER_FULL : CODER_DONE;
+		    (op == ENCODER_END && !BrotliEncoderIsFinished(state));
+	return more ? ENCODER_FULL : ENCODER_DONE;
 }
 
-static void drop(struct coder *base)
+static void brotli_free(struct encoder *base)
 {
-	struct brotli_coder *coder = brotli_of(base);
+	struct brotli_encoder *encoder = brotli_of(base);
 
-	end(coder);
-	for (size_t i = 0; i < MAX_KEPT; i++)
-		free(coder->kept[i].at);
-	free(coder);
+	brotli_end(encoder);
+	for (size_t i = 0; i < MAX_BLOCKS; i++)
+		free(encoder->blocks[i].at);
+	free(encoder);
 }
 
-static const struct coder_ops ops = { .begin = begin, .run = run, .free = drop };
+static const struct encoder_ops ops = { .begin = brotli_begin, .run = brotli_run, .free = brotli_free };
 
 /* Measured. */
-static size_t state_bytes(unsigned level)
+static size_t brotli_state_bytes(unsigned level)
 {
 	static const unsigned kib[] = { [4] = 2100, [5] = 2700, [6] = 3700 };
 
 	return (level < 4 ? 1200 : kib[level]) * 1024UL;
 }
 
-int brotli_coder_new(unsigned level, struct coder **ret_coder)
+int brotli_encoder_new(unsigned level, struct encoder **ret_encoder)
 {
-	struct brotli_coder *coder = calloc(1, sizeof(*coder));
+	struct brotli_encoder *encoder = calloc(1, sizeof(*encoder));
 
-	if (!coder)
+	if (!encoder)
 		return err_new(-ENOMEM);
-	coder->base = (struct coder){ .ops = &ops, .bytes = state_bytes(level) };
-	*ret_coder = &coder->base;
+	encoder->base = (struct encoder){ .ops = &ops, .bytes = brotli_state_bytes(level) };
+	*ret_encoder = &encoder->base;
 	return 0;
 }

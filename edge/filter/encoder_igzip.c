@@ -8,13 +8,13 @@
 #include "core/base/obj.h"
 #include "edge/filter/encoder_priv.h"
 
-struct igzip_coder {
-	struct coder base;
+struct igzip_encoder {
+	struct encoder base;
 	struct isal_zstream stream;
 	uint8_t level_bytes[]; /* the level's work buffer */
 };
 
-static size_t level_size(unsigned level)
+static size_t igzip_level_size(unsigned level)
 {
 	static const size_t sizes[] = { ISAL_DEF_LVL0_DEFAULT, ISAL_DEF_LVL1_DEFAULT,
 					ISAL_DEF_LVL2_DEFAULT, ISAL_DEF_LVL3_DEFAULT };
@@ -23,14 +23,14 @@ static size_t level_size(unsigned level)
 	return sizes[level];
 }
 
-static struct igzip_coder *igzip_of(struct coder *coder)
+static struct igzip_encoder *igzip_of(struct encoder *encoder)
 {
-	return CONTAINER_OF(coder, struct igzip_coder, base);
+	return CONTAINER_OF(encoder, struct igzip_encoder, base);
 }
 
-static int begin(struct coder *coder)
+static int igzip_begin(struct encoder *encoder)
 {
-	struct isal_zstream *stream = &igzip_of(coder)->stream;
+	struct isal_zstream *stream = &igzip_of(encoder)->stream;
 
 	stream->gzip_flag = IGZIP_GZIP; /* writing the gzip header changed it */
 	isal_deflate_reset(stream);
@@ -38,51 +38,51 @@ static int begin(struct coder *coder)
 }
 
 /* True if all output is written: the stream is before the next block, or after the last. */
-static bool is_out(const struct isal_zstream *stream, enum coder_want want)
+static bool igzip_is_drained(const struct isal_zstream *stream, enum encoder_op op)
 {
 	enum isal_zstate_state state = stream->internal_state.state;
 
-	if (want == CODER_TAKE)
+	if (op == ENCODER_WRITE)
 		return stream->avail_in == 0 && stream->avail_out > 0;
-	return state == (want == CODER_END ? ZSTATE_END : ZSTATE_NEW_HDR);
+	return state == (op == ENCODER_END ? ZSTATE_END : ZSTATE_NEW_HDR);
 }
 
-static int run(struct coder *coder, struct coder_io *io, enum coder_want want)
+static int igzip_run(struct encoder *encoder, struct encoder_io *io, enum encoder_op op)
 {
-	struct isal_zstream *stream = &igzip_of(coder)->stream;
+	struct isal_zstream *stream = &igzip_of(encoder)->stream;
 
 	memcpy(&stream->next_in, &io->in.at, sizeof(stream->next_in)); /* drops the const */
 	stream->avail_in = (uint32_t)io->in.len;
 	stream->next_out = io->out;
-	stream->avail_out = (uint32_t)io->room;
-	stream->flush = want == CODER_FLUSH ? SYNC_FLUSH : NO_FLUSH;
-	stream->end_of_stream = want == CODER_END;
+	stream->avail_out = (uint32_t)io->space;
+	stream->flush = op == ENCODER_FLUSH ? SYNC_FLUSH : NO_FLUSH;
+	stream->end_of_stream = op == ENCODER_END;
 	if (isal_deflate(stream) != COMP_OK)
 		return err_new(-EIO);
 	io->in = span_from(io->in, io->in.len - stream->avail_in);
 	io->out = stream->next_out;
-	io->room = stream->avail_out;
-	return is_out(stream, want) ? CODER_DONE : CODER_FULL;
+	io->space = stream->avail_out;
+	return igzip_is_drained(stream, op) ? ENCODER_DONE : ENCODER_FULL;
 }
 
-static void drop(struct coder *coder)
+static void igzip_free(struct encoder *encoder)
 {
-	free(igzip_of(coder));
+	free(igzip_of(encoder));
 }
 
-static const struct coder_ops ops = { .begin = begin, .run = run, .free = drop };
+static const struct encoder_ops ops = { .begin = igzip_begin, .run = igzip_run, .free = igzip_free };
 
-int igzip_coder_new(unsigned level, struct coder **ret_coder)
+int igzip_encoder_new(unsigned level, struct encoder **ret_encoder)
 {
-	struct igzip_coder *coder = malloc(sizeof(*coder) + level_size(level));
+	struct igzip_encoder *encoder = malloc(sizeof(*encoder) + igzip_level_size(level));
 
-	if (!coder)
+	if (!encoder)
 		return err_new(-ENOMEM);
-	coder->base = (struct coder){ .ops = &ops, .bytes = sizeof(*coder) + level_size(level) };
-	isal_deflate_init(&coder->stream);
-	coder->stream.level = level;
-	coder->stream.level_buf = coder->level_bytes;
-	coder->stream.level_buf_size = (uint32_t)level_size(level);
-	*ret_coder = &coder->base;
+	encoder->base = (struct encoder){ .ops = &ops, .bytes = sizeof(*encoder) + igzip_level_size(level) };
+	isal_deflate_init(&encoder->stream);
+	encoder->stream.level = level;
+	encoder->stream.level_buf = encoder->level_bytes;
+	encoder->stream.level_buf_size = (uint32_t)igzip_level_size(level);
+	*ret_encoder = &encoder->base;
 	return 0;
 }

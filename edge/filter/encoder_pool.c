@@ -10,14 +10,14 @@
 
 enum { MAX_IDLE_BYTES = 16 << 20 };
 
-struct coder_pool {
-	TAILQ_HEAD(coder_idle, coder) idle; /* owned; most recently used first */
-	uint64_t idle_bytes, out_bytes, max_bytes;
+struct encoder_pool {
+	TAILQ_HEAD(encoder_idle, encoder) idle; /* owned; most recently used first */
+	uint64_t idle_bytes, used_bytes, max_bytes;
 };
 
-int coder_pool_new(uint64_t max_bytes, struct coder_pool **ret_pool)
+int encoder_pool_new(uint64_t max_bytes, struct encoder_pool **ret_pool)
 {
-	struct coder_pool *pool = calloc(1, sizeof(*pool));
+	struct encoder_pool *pool = calloc(1, sizeof(*pool));
 
 	if (!pool)
 		return err_new(-ENOMEM);
@@ -27,73 +27,73 @@ int coder_pool_new(uint64_t max_bytes, struct coder_pool **ret_pool)
 	return 0;
 }
 
-static void idle_remove(struct coder_pool *pool, struct coder *coder)
+static void encoder_idle_remove(struct encoder_pool *pool, struct encoder *encoder)
 {
-	TAILQ_REMOVE(&pool->idle, coder, idle);
-	pool->idle_bytes -= coder->bytes;
+	TAILQ_REMOVE(&pool->idle, encoder, idle);
+	pool->idle_bytes -= encoder->bytes;
 }
 
-static void idle_shrink(struct coder_pool *pool, uint64_t max_bytes)
+static void encoder_idle_shrink(struct encoder_pool *pool, uint64_t max_bytes)
 {
 	while (pool->idle_bytes > max_bytes) {
-		struct coder *oldest = TAILQ_LAST(&pool->idle, coder_idle);
-		idle_remove(pool, oldest);
-		coder_free(oldest);
+		struct encoder *oldest = TAILQ_LAST(&pool->idle, encoder_idle);
+		encoder_idle_remove(pool, oldest);
+		encoder_free(oldest);
 	}
 }
 
-void coder_pool_free(struct coder_pool *pool)
+void encoder_pool_free(struct encoder_pool *pool)
 {
 	if (!pool)
 		return;
-	MUST(pool->out_bytes == 0);
-	idle_shrink(pool, 0);
+	MUST(pool->used_bytes == 0);
+	encoder_idle_shrink(pool, 0);
 	free(pool);
 }
 
-void coder_pool_set_max(struct coder_pool *pool, uint64_t max_bytes)
+void encoder_pool_set_max(struct encoder_pool *pool, uint64_t max_bytes)
 {
 	pool->max_bytes = max_bytes;
 	if (!max_bytes)
-		idle_shrink(pool, 0);
+		encoder_idle_shrink(pool, 0);
 }
 
-static struct coder *idle_take(struct coder_pool *pool, enum coding coding, unsigned level)
+static struct encoder *encoder_idle_pop(struct encoder_pool *pool, enum coding coding, unsigned level)
 {
-	struct coder *coder;
+	struct encoder *encoder;
 
-	TAILQ_FOREACH (coder, &pool->idle, idle) {
-		if (coder->coding != coding || coder->level != level)
+	TAILQ_FOREACH (encoder, &pool->idle, idle) {
+		if (encoder->coding != coding || encoder->level != level)
 			continue;
-		idle_remove(pool, coder);
-		return coder;
+		encoder_idle_remove(pool, encoder);
+		return encoder;
 	}
 	return NULL;
 }
 
-struct coder *coder_pool_take(struct coder_pool *pool, enum coding coding, unsigned level)
+struct encoder *encoder_pool_acquire(struct encoder_pool *pool, enum coding coding, unsigned level)
 {
-	if (pool->out_bytes >= pool->max_bytes)
+	if (pool->used_bytes >= pool->max_bytes)
 		return NULL;
-	struct coder *coder = idle_take(pool, coding, level);
-	if (!coder && coder_new(coding, level, &coder) < 0)
+	struct encoder *encoder = encoder_idle_pop(pool, coding, level);
+	if (!encoder && encoder_new(coding, level, &encoder) < 0)
 		return NULL;
-	if (coder_begin(coder) < 0) {
-		coder_free(coder);
+	if (encoder_begin(encoder) < 0) {
+		encoder_free(encoder);
 		return NULL;
 	}
-	coder->pool = pool;
-	pool->out_bytes += coder->bytes;
-	return coder;
+	encoder->pool = pool;
+	pool->used_bytes += encoder->bytes;
+	return encoder;
 }
 
-void coder_pool_give(struct coder *coder)
+void encoder_pool_release(struct encoder *encoder)
 {
-	if (!coder)
+	if (!encoder)
 		return;
-	struct coder_pool *pool = coder->pool;
-	pool->out_bytes -= coder->bytes;
-	pool->idle_bytes += coder->bytes;
-	TAILQ_INSERT_HEAD(&pool->idle, coder, idle);
-	idle_shrink(pool, pool->max_bytes ? MAX_IDLE_BYTES : 0);
+	struct encoder_pool *pool = encoder->pool;
+	pool->used_bytes -= encoder->bytes;
+	pool->idle_bytes += encoder->bytes;
+	TAILQ_INSERT_HEAD(&pool->idle, encoder, idle);
+	encoder_idle_shrink(pool, pool->max_bytes ? MAX_IDLE_BYTES : 0);
 }

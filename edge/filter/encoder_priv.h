@@ -8,27 +8,27 @@
 
 #include <bsd/sys/queue.h>
 
-struct coder_ops {
-	int (*begin)(struct coder *coder);
+struct encoder_ops {
+	int (*begin)(struct encoder *encoder);
 	/* Like encoder_run(), but never called for an empty flush. */
-	int (*run)(struct coder *coder, struct coder_io *io, enum coder_want want);
-	void (*free)(struct coder *coder);
+	int (*run)(struct encoder *encoder, struct encoder_io *io, enum encoder_op op);
+	void (*free)(struct encoder *encoder);
 };
 
-struct coder {
-	const struct coder_ops *ops;
+struct encoder {
+	const struct encoder_ops *ops;
 	enum coding coding;
 	unsigned level;
 	size_t bytes;            /* approximate memory use */
-	bool held;               /* input was consumed since the last flush */
-	TAILQ_ENTRY(coder) idle; /* encoder_pool.c */
-	struct coder_pool *pool; /* encoder_pool.c */
+	bool unflushed;               /* input was consumed since the last flush */
+	TAILQ_ENTRY(encoder) idle; /* encoder_pool.c */
+	struct encoder_pool *pool; /* encoder_pool.c */
 };
 
 /* These set `ops` and `bytes`; encoder_new() sets the rest. Errors: -ENOMEM. */
-int igzip_coder_new(unsigned level, struct coder **ret_coder); /* gzip 1 to 3 */
-int zlib_coder_new(unsigned level, struct coder **ret_coder);  /* gzip */
-int brotli_coder_new(unsigned level, struct coder **ret_coder);
-int zstd_coder_new(unsigned level, struct coder **ret_coder);
+int igzip_encoder_new(unsigned level, struct encoder **ret_encoder); /* gzip 1 to 3 */
+int zlib_encoder_new(unsigned level, struct encoder **ret_encoder);  /* gzip */
+int brotli_encoder_new(unsigned level, struct encoder **ret_encoder);
+int zstd_encoder_new(unsigned level, struct encoder **ret_encoder);
 
 enum { IGZIP_MAX_LEVEL = 3 };

@@ -16,51 +16,51 @@ enum {
 	STATE_BYTES = 1500 << 10, /* from ZSTD_sizeof_CCtx() */
 };
 
-struct zstd_coder {
-	struct coder base;
+struct zstd_encoder {
+	struct encoder base;
 	ZSTD_CCtx *stream;
 };
 
-static struct zstd_coder *zstd_of(struct coder *coder)
+static struct zstd_encoder *zstd_of(struct encoder *encoder)
 {
-	return CONTAINER_OF(coder, struct zstd_coder, base);
+	return CONTAINER_OF(encoder, struct zstd_encoder, base);
 }
 
-static int begin(struct coder *coder)
+static int zstd_begin(struct encoder *encoder)
 {
-	size_t r = ZSTD_CCtx_reset(zstd_of(coder)->stream, ZSTD_reset_session_only);
+	size_t r = ZSTD_CCtx_reset(zstd_of(encoder)->stream, ZSTD_reset_session_only);
 
 	return ZSTD_isError(r) ? err_new(-EIO) : 0;
 }
 
-static int run(struct coder *coder, struct coder_io *io, enum coder_want want)
+static int zstd_run(struct encoder *encoder, struct encoder_io *io, enum encoder_op op)
 {
-	static const ZSTD_EndDirective directives[] = { [CODER_TAKE] = ZSTD_e_continue,
-							[CODER_FLUSH] = ZSTD_e_flush,
-							[CODER_END] = ZSTD_e_end };
+	static const ZSTD_EndDirective directives[] = { [ENCODER_WRITE] = ZSTD_e_continue,
+							[ENCODER_FLUSH] = ZSTD_e_flush,
+							[ENCODER_END] = ZSTD_e_end };
 	ZSTD_inBuffer in = { io->in.at, io->in.len, 0 };
-	ZSTD_outBuffer out = { io->out, io->room, 0 };
+	ZSTD_outBuffer out = { io->out, io->space, 0 };
 
-	size_t left = ZSTD_compressStream2(zstd_of(coder)->stream, &out, &in, directives[want]);
+	size_t left = ZSTD_compressStream2(zstd_of(encoder)->stream, &out, &in, directives[op]);
 	if (ZSTD_isError(left))
 		return err_new(-EIO);
 	io->in = span_from(io->in, in.pos);
 	io->out += out.pos;
-	io->room -= out.pos;
-	if (want == CODER_TAKE) /* output may stay buffered */
-		return io->in.len ? CODER_FULL : CODER_DONE;
-	return left ? CODER_FULL : CODER_DONE;
+	io->space -= out.pos;
+	if (op == ENCODER_WRITE) /* output may stay buffered */
+		return io->in.len ? ENCODER_FULL : ENCODER_DONE;
+	return left ? ENCODER_FULL : ENCODER_DONE;
 }
 
-static void drop(struct coder *coder)
+static void zstd_free(struct encoder *encoder)
 {
-	ZSTD_freeCCtx(zstd_of(coder)->stream);
-	free(zstd_of(coder));
+	ZSTD_freeCCtx(zstd_of(encoder)->stream);
+	free(zstd_of(encoder));
 }
 
-static const struct coder_ops ops = { .begin = begin, .run = run, .free = drop };
+static const struct encoder_ops ops = { .begin = zstd_begin, .run = zstd_run, .free = zstd_free };
 
-static bool parameters_set(ZSTD_CCtx *stream, unsigned level)
+static bool zstd_set_parameters(ZSTD_CCtx *stream, unsigned level)
 {
 	return !ZSTD_isError(ZSTD_CCtx_setParameter(stream, ZSTD_c_compressionLevel, (int)level)) &&
 	       !ZSTD_isError(ZSTD_CCtx_setParameter(stream, ZSTD_c_windowLog, WINDOW_LOG)) &&
@@ -68,18 +68,18 @@ static bool parameters_set(ZSTD_CCtx *stream, unsigned level)
 	       !ZSTD_isError(ZSTD_CCtx_setParameter(stream, ZSTD_c_chainLog, CHAIN_LOG));
 }
 
-int zstd_coder_new(unsigned level, struct coder **ret_coder)
+int zstd_encoder_new(unsigned level, struct encoder **ret_encoder)
 {
-	struct zstd_coder *coder = calloc(1, sizeof(*coder));
+	struct zstd_encoder *encoder = calloc(1, sizeof(*encoder));
 
-	if (!coder)
+	if (!encoder)
 		return err_new(-ENOMEM);
-	coder->base = (struct coder){ .ops = &ops, .bytes = STATE_BYTES };
-	coder->stream = ZSTD_createCCtx();
-	if (!coder->stream || !parameters_set(coder->stream, level)) {
-		drop(&coder->base);
+	encoder->base = (struct encoder){ .ops = &ops, .bytes = STATE_BYTES };
+	encoder->stream = ZSTD_createCCtx();
+	if (!encoder->stream || !zstd_set_parameters(encoder->stream, level)) {
+		zstd_free(&encoder->base);
 		return err_new(-ENOMEM);
 	}
-	*ret_coder = &coder->base;
+	*ret_encoder = &encoder->base;
 	return 0;
 }

@@ -10,105 +10,105 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 
-struct polish {
+struct header_policy {
 	enum security_headers security_headers;
 	struct cors *cors;                  /* owned; NULL: none */
 	const struct cookies_conf *cookies; /* borrowed; NULL: unchanged */
 	bool hide_server;
 };
 
-struct said {
+struct preset_header {
 	enum security_headers from; /* applies to this preset and stricter ones */
 	struct span name, value;
 };
 
 /* clang-format off */
-#define SAID(from, name, value) { SECURITY_HEADERS_##from, { (const uint8_t *)(name), sizeof(name) - 1 }, { (const uint8_t *)(value), sizeof(value) - 1 } }
+#define PRESET(from, name, value) { SECURITY_HEADERS_##from, { (const uint8_t *)(name), sizeof(name) - 1 }, { (const uint8_t *)(value), sizeof(value) - 1 } }
 /* The first row for a name wins, so stricter rows come first. Based on OWASP's secure headers,
  * without Cross-Origin-Embedder-Policy, which breaks third-party embeds, and without those that
  * browsers have dropped (X-XSS-Protection, Expect-CT). */
-static const struct said security_fields[] = {
-	SAID(BASIC,  "X-Content-Type-Options", "nosniff"),
-	SAID(STRICT, "X-Frame-Options", "DENY"),
-	SAID(BASIC,  "X-Frame-Options", "SAMEORIGIN"),
-	SAID(STRICT, "Referrer-Policy", "no-referrer"),
-	SAID(BASIC,  "Referrer-Policy", "strict-origin-when-cross-origin"),
-	SAID(STRICT, "Content-Security-Policy", "default-src 'self'; base-uri 'self'; form-action 'self'; frame-ancestors 'none'; object-src 'none'"),
-	SAID(STRICT, "Cross-Origin-Opener-Policy", "same-origin"),
-	SAID(STRICT, "Cross-Origin-Resource-Policy", "same-origin"),
-	SAID(STRICT, "Permissions-Policy", "camera=(), display-capture=(), geolocation=(), microphone=(), payment=(), usb=()"),
-	SAID(STRICT, "X-Permitted-Cross-Domain-Policies", "none"),
+static const struct preset_header preset_headers[] = {
+	PRESET(BASIC,  "X-Content-Type-Options", "nosniff"),
+	PRESET(STRICT, "X-Frame-Options", "DENY"),
+	PRESET(BASIC,  "X-Frame-Options", "SAMEORIGIN"),
+	PRESET(STRICT, "Referrer-Policy", "no-referrer"),
+	PRESET(BASIC,  "Referrer-Policy", "strict-origin-when-cross-origin"),
+	PRESET(STRICT, "Content-Security-Policy", "default-src 'self'; base-uri 'self'; form-action 'self'; frame-ancestors 'none'; object-src 'none'"),
+	PRESET(STRICT, "Cross-Origin-Opener-Policy", "same-origin"),
+	PRESET(STRICT, "Cross-Origin-Resource-Policy", "same-origin"),
+	PRESET(STRICT, "Permissions-Policy", "camera=(), display-capture=(), geolocation=(), microphone=(), payment=(), usb=()"),
+	PRESET(STRICT, "X-Permitted-Cross-Domain-Policies", "none"),
 };
 /* clang-format on */
 
-int polish_new(const struct polish_conf *service, const struct polish_conf *route,
-	       struct polish **ret_polish)
+int header_policy_new(const struct header_policy_conf *service, const struct header_policy_conf *route,
+	       struct header_policy **ret_policy)
 {
 	const struct cors_conf *cors = route && route->cors.set ? &route->cors : &service->cors;
 	const struct cookies_conf *cookies =
 		route && route->cookies.set ? &route->cookies : &service->cookies;
-	int security_headers = route ? route->security_headers : SECURITY_HEADERS_UNSAID;
+	int security_headers = route ? route->security_headers : SECURITY_HEADERS_UNSET;
 
-	if (security_headers == SECURITY_HEADERS_UNSAID)
+	if (security_headers == SECURITY_HEADERS_UNSET)
 		security_headers = service->security_headers;
-	const struct polish said = {
+	const struct header_policy merged = {
 		.security_headers = (enum security_headers)security_headers,
 		.cookies = cookies->set ? cookies : NULL,
 		.hide_server =
 			route && route->hide_server_set ? route->hide_server : service->hide_server,
 	};
-	*ret_polish = NULL;
-	if (said.security_headers <= SECURITY_HEADERS_NONE && !said.cookies && !said.hide_server &&
+	*ret_policy = NULL;
+	if (merged.security_headers <= SECURITY_HEADERS_NONE && !merged.cookies && !merged.hide_server &&
 	    !cors->set)
 		return 0;
-	struct polish *polish = malloc(sizeof(*polish));
-	if (!polish)
+	struct header_policy *policy = malloc(sizeof(*policy));
+	if (!policy)
 		return err_new(-ENOMEM);
-	*polish = said;
-	int r = cors->set ? cors_new(cors, &polish->cors) : 0;
+	*policy = merged;
+	int r = cors->set ? cors_new(cors, &policy->cors) : 0;
 	if (r < 0) {
-		free(polish);
+		free(policy);
 		return err_pass(r);
 	}
-	*ret_polish = polish;
+	*ret_policy = policy;
 	return 0;
 }
 
-void polish_free(struct polish *polish)
+void header_policy_free(struct header_policy *policy)
 {
-	if (!polish)
+	if (!policy)
 		return;
-	cors_free(polish->cors);
-	free(polish);
+	cors_free(policy->cors);
+	free(policy);
 }
 
-bool polish_answers(const struct polish *polish, const struct http_head *request)
+bool header_policy_is_preflight(const struct header_policy *policy, const struct http_head *request)
 {
-	return polish && polish->cors && cors_is_preflight(request);
+	return policy && policy->cors && cors_is_preflight(request);
 }
 
-static bool has(const struct http_head *head, struct span name)
+static bool has_named_header(const struct http_head *head, struct span name)
 {
-	for (uint16_t i = 0; i < head->n_fields; i++) {
-		if (span_ieq(head->fields[i].name, name))
+	for (uint16_t i = 0; i < head->n_headers; i++) {
+		if (span_ieq(head->headers[i].name, name))
 			return true;
 	}
 	return false;
 }
 
-static int security_add(enum security_headers set, struct http_head *response)
+static int add_security_headers(enum security_headers set, struct http_head *response)
 {
 	int r = 0;
 
-	for (size_t i = 0; r == 0 && i < ARRAY_LEN(security_fields); i++) {
-		const struct said *said = &security_fields[i];
-		if (said->from <= set && !has(response, said->name))
-			r = http_head_add_other(response, said->name, said->value);
+	for (size_t i = 0; r == 0 && i < ARRAY_LEN(preset_headers); i++) {
+		const struct preset_header *preset = &preset_headers[i];
+		if (preset->from <= set && !has_named_header(response, preset->name))
+			r = http_head_add_other(response, preset->name, preset->value);
 	}
 	return err_pass(r);
 }
 
-static void server_remove(struct http_head *response)
+static void remove_server_headers(struct http_head *response)
 {
 	http_head_remove(response, HTTP_NAME_SERVER);
 	http_head_remove_other(response, SPAN_LIT("X-Powered-By"));
@@ -116,23 +116,23 @@ static void server_remove(struct http_head *response)
 	http_head_remove_other(response, SPAN_LIT("X-AspNetMvc-Version"));
 }
 
-int polish_apply(const struct polish *polish, const struct http_head *request, bool https,
+int header_policy_apply(const struct header_policy *policy, const struct http_head *request, bool https,
 		 struct http_head *response)
 {
 	/* A 304 updates the client's stored headers (RFC 9111 4.3.4) and omits many that the 200
 	 * had, so a preset could overwrite the origin's value. */
-	bool whole = response->status >= 200 && response->status != 304;
+	bool is_full = response->status >= 200 && response->status != 304;
 	int r = 0;
 
-	if (!polish)
+	if (!policy)
 		return 0;
-	if (polish->hide_server)
-		server_remove(response);
-	if (polish->cookies)
-		r = cookies_harden(polish->cookies, https, response);
-	if (r == 0 && polish->cors)
-		r = cors_apply(polish->cors, request, response);
-	if (r == 0 && whole)
-		r = security_add(polish->security_headers, response);
+	if (policy->hide_server)
+		remove_server_headers(response);
+	if (policy->cookies)
+		r = cookies_harden(policy->cookies, https, response);
+	if (r == 0 && policy->cors)
+		r = cors_apply(policy->cors, request, response);
+	if (r == 0 && is_full)
+		r = add_security_headers(policy->security_headers, response);
 	return err_pass(r);
 }

@@ -10,13 +10,13 @@
 #include "edge/filter/cors.h"
 
 enum security_headers {
-	SECURITY_HEADERS_UNSAID, /* a route inherits from its service; a service has none */
+	SECURITY_HEADERS_UNSET, /* a route inherits from its service; a service has none */
 	SECURITY_HEADERS_NONE,
 	SECURITY_HEADERS_BASIC,
 	SECURITY_HEADERS_STRICT,
 };
 
-struct polish_conf {
+struct header_policy_conf {
 	int security_headers; /* enum security_headers */
 	struct cors_conf cors;
 	struct cookies_conf cookies;
@@ -24,16 +24,16 @@ struct polish_conf {
 	bool hide_server_set; /* false: a route inherits from its service */
 };
 
-struct polish;
+struct header_policy;
 
 /* Builds the policy of a route, or with `route` NULL that for unmatched requests. *ret_policy is
  * NULL if there is nothing to apply. Borrows the configuration. Errors: -ENOMEM. */
-int polish_new(const struct polish_conf *service, const struct polish_conf *route,
-	       struct polish **ret_polish);
-void polish_free(struct polish *polish); /* NULL is fine */
+int header_policy_new(const struct header_policy_conf *service, const struct header_policy_conf *route,
+	       struct header_policy **ret_policy);
+void header_policy_free(struct header_policy *policy); /* NULL is fine */
 
 /* True for a CORS preflight: the edge answers 204, and header_policy_apply() adds the headers. */
-bool polish_answers(const struct polish *polish, const struct http_head *request);
+bool header_policy_is_preflight(const struct header_policy *policy, const struct http_head *request);
 /* Errors: -ENOBUFS. */
-int polish_apply(const struct polish *polish, const struct http_head *request, bool https,
+int header_policy_apply(const struct header_policy *policy, const struct http_head *request, bool https,
 		 struct http_head *response);

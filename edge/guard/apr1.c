@@ -13,13 +13,13 @@ enum { MAX_SALT = 8, ROUNDS = 1000 };
 
 static const char prefix[] = "$apr1$";
 
-bool apr1_is(const char *hash)
+bool apr1_is_hash(const char *hash)
 {
 	return strncmp(hash, prefix, sizeof(prefix) - 1) == 0;
 }
 
 /* Hashes a digest repeated to the password's length, then one byte per bit of that length. */
-static bool first_digest(struct span password, struct span salt, uint8_t *digest)
+static bool apr1_first_digest(struct span password, struct span salt, uint8_t *digest)
 {
 	const struct span twice[] = { password, salt, password };
 	struct span parts[3 + 512 / CRYPTO_MD5_BYTES + 1 + 16] = { password, SPAN_LIT("$apr1$"),
@@ -39,7 +39,7 @@ static bool first_digest(struct span password, struct span salt, uint8_t *digest
 	return crypto_md5(parts, n, digest) == 0;
 }
 
-static bool rounds(struct span password, struct span salt, uint8_t *digest)
+static bool apr1_rounds(struct span password, struct span salt, uint8_t *digest)
 {
 	for (unsigned i = 0; i < ROUNDS; i++) {
 		struct span last = span_of(digest, CRYPTO_MD5_BYTES), parts[4];
@@ -59,7 +59,7 @@ static bool rounds(struct span password, struct span salt, uint8_t *digest)
 }
 
 /* The format has its own byte order and base64 alphabet. */
-static void digest_write(const uint8_t *digest, char *text)
+static void apr1_encode(const uint8_t *digest, char *text)
 {
 	static const char alphabet[] =
 		"./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
@@ -77,17 +77,17 @@ static void digest_write(const uint8_t *digest, char *text)
 	*text = '\0';
 }
 
-int apr1_make(struct span password, const char *like, char ret_hash[APR1_BYTES])
+int apr1_hash(struct span password, const char *setting, char ret_hash[APR1_BYTES])
 {
-	const char *from = like + sizeof(prefix) - 1;
+	const char *from = setting + sizeof(prefix) - 1;
 	struct span salt = span_of(from, strcspn(from, "$"));
 	uint8_t digest[CRYPTO_MD5_BYTES];
 	char text[32];
 
 	salt = span_first(salt, MAX_SALT);
-	if (!first_digest(password, salt, digest) || !rounds(password, salt, digest))
+	if (!apr1_first_digest(password, salt, digest) || !apr1_rounds(password, salt, digest))
 		return err_new(-EIO);
-	digest_write(digest, text);
+	apr1_encode(digest, text);
 	snprintf(ret_hash, APR1_BYTES, "%s%.*s$%s", prefix, SPAN_FMT(salt), text);
 	crypto_wipe(digest, sizeof(digest));
 	return 0;

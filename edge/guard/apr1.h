@@ -9,6 +9,6 @@
 
 enum { APR1_BYTES = 64 };
 
-bool apr1_is(const char *hash); /* $apr1$SALT$… */
+bool apr1_is_hash(const char *hash); /* $apr1$SALT$… */
 /* Uses the salt of the hash in `setting`. Errors: -EIO (MD5 is not available). */
-int apr1_make(struct span password, const char *like, char ret_hash[APR1_BYTES]);
+int apr1_hash(struct span password, const char *setting, char ret_hash[APR1_BYTES]);

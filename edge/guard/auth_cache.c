@@ -12,31 +12,31 @@
 
 enum {
 	N_CLIENTS = 256,
-	LOOK_MS = 100, /* interval and timeout of the wait for newer source data */
-	PATIENCE_MS = 5000,
+	POLL_MS = 100, /* interval and timeout of the wait for newer source data */
+	DATA_TIMEOUT_MS = 5000,
 };
 
-struct proofs {
+struct auth_cache {
 	_Atomic uint32_t n_refs;
-	const struct proofs_kind *kind;
-	struct kept *kept; /* a reference */
-	struct proof_table *table;
+	const struct auth_method *kind;
+	struct cred_source *source; /* a reference */
+	struct auth_table *table;
 	uint8_t secret[CRYPTO_KEY_BYTES];
 	pthread_mutex_t lock;
-	LIST_HEAD(, check) checks; /* in flight */
+	LIST_HEAD(, auth_check) checks; /* in flight */
 	_Atomic uint32_t n_checks;
-	_Atomic uint32_t n_of_clients[N_CLIENTS]; /* by address hash, so clients may collide */
+	_Atomic uint32_t n_by_client[N_CLIENTS]; /* by address hash, so clients may collide */
 };
 
-struct check {
-	struct errand errand;
-	LIST_ENTRY(check) link;
-	const struct guard_site *site; /* of the owning worker */
-	struct proofs *proofs;         /* a reference */
-	struct kept_text *by;          /* a reference */
+struct auth_check {
+	struct job job;
+	LIST_ENTRY(auth_check) link;
+	const struct guard_worker *worker; /* of the owning worker */
+	struct auth_cache *cache;         /* a reference */
+	struct cred_data *data;          /* a reference */
 	uint8_t digest[CRYPTO_HASH_BYTES];
 	size_t client; /* index into n_by_client */
-	TAILQ_HEAD(, waiter) waiters;
+	TAILQ_HEAD(, auth_waiter) waiters;
 	int verdict;
 	struct buf identity;
 	size_t len;
@@ -44,203 +44,203 @@ struct check {
 };
 
 /* Waits for a check, or for newer source data. Allocated in the request's arena. */
-struct waiter {
-	TAILQ_ENTRY(waiter) link;
-	struct check *check; /* NULL: waiting for data */
-	struct proofs *proofs;
+struct auth_waiter {
+	TAILQ_ENTRY(auth_waiter) link;
+	struct auth_check *check; /* NULL: waiting for data */
+	struct auth_cache *cache;
 	struct guard_rule *rule;
-	struct guard_visit *visit;
+	struct guard_request *req;
 	struct span credentials;
 	struct loop_timer timer; /* these three are for the wait for data */
-	uint64_t n_answers;      /* the source's count when the wait began */
+	uint64_t n_fetches;      /* the source's count when the wait began */
 	mono_t until;            /* MONO_ZERO: has not waited yet */
 };
 
-static bool ask(struct waiter *waiter, struct proof *ret_proof);
+static bool waiter_verify(struct auth_waiter *waiter, struct auth_result *ret_result);
 
-static void wait_end(struct waiter *waiter, const struct proof *proof)
+static void waiter_resume(struct auth_waiter *waiter, const struct auth_result *result)
 {
 	enum guard_outcome outcome =
-		waiter->proofs->kind->proved(waiter->rule, waiter->visit, proof);
+		waiter->cache->kind->on_result(waiter->rule, waiter->req, result);
 
-	guard_resume(waiter->visit, outcome);
+	guard_resume(waiter->req, outcome);
 }
 
 /* ---- waiting for newer source data ---- */
 
-static void on_look(void *arg)
+static void on_data_poll_timer(void *arg)
 {
-	struct waiter *waiter = arg;
-	struct loop *loop = waiter->visit->site->loop;
-	struct proof proof;
+	struct auth_waiter *waiter = arg;
+	struct loop *loop = waiter->req->worker->loop;
+	struct auth_result result;
 
-	if (kept_answers(waiter->proofs->kept) == waiter->n_answers &&
+	if (cred_source_n_fetches(waiter->cache->source) == waiter->n_fetches &&
 	    mono_before(loop_now(loop), waiter->until)) {
-		loop_timer_set(&waiter->timer, mono_add_ms(loop_now(loop), LOOK_MS));
+		loop_timer_set(&waiter->timer, mono_add_ms(loop_now(loop), POLL_MS));
 		return;
 	}
-	if (ask(waiter, &proof))
-		wait_end(waiter, &proof);
+	if (waiter_verify(waiter, &result))
+		waiter_resume(waiter, &result);
 }
 
-static bool wants_text(const struct proof *proof)
+static bool needs_newer_data(const struct auth_result *result)
 {
-	return proof->verdict == PROOF_UNKNOWN || proof->verdict == PROOF_NO_TEXT;
+	return result->verdict == AUTH_UNKNOWN_KEY || result->verdict == AUTH_NO_DATA;
 }
 
 /* Returns false if no fetch is due soon, or if this request has already waited once. */
-static bool text_wait(struct waiter *waiter)
+static bool waiter_await_data(struct auth_waiter *waiter)
 {
-	struct loop *loop = waiter->visit->site->loop;
-	uint64_t n_answers = kept_answers(waiter->proofs->kept);
+	struct loop *loop = waiter->req->worker->loop;
+	uint64_t n_fetches = cred_source_n_fetches(waiter->cache->source);
 
-	if (waiter->until.ns || !kept_want(waiter->proofs->kept))
+	if (waiter->until.ns || !cred_source_refresh(waiter->cache->source))
 		return false;
-	waiter->n_answers = n_answers;
-	waiter->until = mono_add_ms(loop_now(loop), PATIENCE_MS);
-	loop_timer_init(&waiter->timer, loop, on_look, waiter);
-	loop_timer_set(&waiter->timer, mono_add_ms(loop_now(loop), LOOK_MS));
+	waiter->n_fetches = n_fetches;
+	waiter->until = mono_add_ms(loop_now(loop), DATA_TIMEOUT_MS);
+	loop_timer_init(&waiter->timer, loop, on_data_poll_timer, waiter);
+	loop_timer_set(&waiter->timer, mono_add_ms(loop_now(loop), POLL_MS));
 	return true;
 }
 
 /* ---- a check -----------------------------------------------------------------------------------
  */
 
-static void check_list(struct check *check)
+static void auth_check_link(struct auth_check *check)
 {
-	struct proofs *proofs = check->proofs;
+	struct auth_cache *cache = check->cache;
 
-	atomic_fetch_add_explicit(&proofs->n_checks, 1, memory_order_relaxed);
-	atomic_fetch_add_explicit(&proofs->n_of_clients[check->client], 1, memory_order_relaxed);
-	pthread_mutex_lock(&proofs->lock);
-	LIST_INSERT_HEAD(&proofs->checks, check, link);
-	pthread_mutex_unlock(&proofs->lock);
+	atomic_fetch_add_explicit(&cache->n_checks, 1, memory_order_relaxed);
+	atomic_fetch_add_explicit(&cache->n_by_client[check->client], 1, memory_order_relaxed);
+	pthread_mutex_lock(&cache->lock);
+	LIST_INSERT_HEAD(&cache->checks, check, link);
+	pthread_mutex_unlock(&cache->lock);
 }
 
-static void check_unlist(struct check *check)
+static void auth_check_unlink(struct auth_check *check)
 {
-	struct proofs *proofs = check->proofs;
+	struct auth_cache *cache = check->cache;
 
-	pthread_mutex_lock(&proofs->lock);
+	pthread_mutex_lock(&cache->lock);
 	LIST_REMOVE(check, link);
-	pthread_mutex_unlock(&proofs->lock);
-	atomic_fetch_sub_explicit(&proofs->n_checks, 1, memory_order_relaxed);
-	atomic_fetch_sub_explicit(&proofs->n_of_clients[check->client], 1, memory_order_relaxed);
+	pthread_mutex_unlock(&cache->lock);
+	atomic_fetch_sub_explicit(&cache->n_checks, 1, memory_order_relaxed);
+	atomic_fetch_sub_explicit(&cache->n_by_client[check->client], 1, memory_order_relaxed);
 }
 
-static void check_free(struct check *check)
+static void auth_check_free(struct auth_check *check)
 {
-	snapshot_unref(&check->by->snapshot);
+	snapshot_unref(&check->data->snapshot);
 	buf_fini(&check->identity);
-	proofs_unref(check->proofs);
+	auth_cache_unref(check->cache);
 	crypto_wipe(check->credentials, check->len);
 	free(check);
 }
 
-static void check_run(struct errand *errand)
+static void auth_check_run(struct job *job)
 {
-	struct check *check = CONTAINER_OF(errand, struct check, errand);
+	struct auth_check *check = CONTAINER_OF(job, struct auth_check, job);
 
-	check->verdict = check->proofs->kind->check(
-		check->by, span_of(check->credentials, check->len), &check->identity);
+	check->verdict = check->cache->kind->check(
+		check->data, span_of(check->credentials, check->len), &check->identity);
 	if (check->identity.failed)
 		check->verdict = err_new(-ENOMEM);
 }
 
-static struct proof proof_copy(const struct proof *proof, struct arena *arena)
+static struct auth_result auth_result_copy(const struct auth_result *result, struct arena *arena)
 {
-	struct proof copy = { proof->verdict, arena_copy(arena, proof->identity) };
+	struct auth_result copy = { result->verdict, arena_copy(arena, result->identity) };
 
 	if (!copy.identity.at)
 		copy.verdict = err_new(-ENOBUFS);
 	return copy;
 }
 
-static void waiter_hears(struct waiter *waiter, const struct proof *said)
+static void waiter_deliver(struct auth_waiter *waiter, const struct auth_result *shared)
 {
-	struct proof proof = proof_copy(said, waiter->visit->arena);
+	struct auth_result result = auth_result_copy(shared, waiter->req->arena);
 
 	waiter->check = NULL;
-	if (!wants_text(&proof) || !text_wait(waiter))
-		wait_end(waiter, &proof);
+	if (!needs_newer_data(&result) || !waiter_await_data(waiter))
+		waiter_resume(waiter, &result);
 }
 
-static void on_checked(struct mail *mail, bool dropped)
+static void on_auth_check_done(struct mail *mail, bool dropped)
 {
-	struct errand *errand = CONTAINER_OF(mail, struct errand, mail);
-	struct check *check = CONTAINER_OF(errand, struct check, errand);
-	const struct proof proof = { check->verdict, buf_span(&check->identity) };
-	struct waiter *waiter;
+	struct job *job = CONTAINER_OF(mail, struct job, mail);
+	struct auth_check *check = CONTAINER_OF(job, struct auth_check, job);
+	const struct auth_result result = { check->verdict, buf_span(&check->identity) };
+	struct auth_waiter *waiter;
 
-	check_unlist(check);
+	auth_check_unlink(check);
 	if (!dropped && check->verdict >= 0)
-		proof_table_put(check->proofs->table, check->digest, &proof);
+		auth_table_put(check->cache->table, check->digest, &result);
 	while (!dropped && (waiter = TAILQ_FIRST(&check->waiters))) {
 		TAILQ_REMOVE(&check->waiters, waiter, link);
-		waiter_hears(waiter, &proof);
+		waiter_deliver(waiter, &result);
 	}
-	check_free(check);
+	auth_check_free(check);
 }
 
 /* Finds only checks of this worker. */
-static struct check *check_find(struct proofs *proofs, const struct guard_site *site,
+static struct auth_check *auth_check_find(struct auth_cache *cache, const struct guard_worker *worker,
 				const uint8_t *digest)
 {
-	struct check *check;
+	struct auth_check *check;
 
-	pthread_mutex_lock(&proofs->lock);
-	LIST_FOREACH (check, &proofs->checks, link) {
-		if (check->site == site && memcmp(check->digest, digest, CRYPTO_HASH_BYTES) == 0)
+	pthread_mutex_lock(&cache->lock);
+	LIST_FOREACH (check, &cache->checks, link) {
+		if (check->worker == worker && memcmp(check->digest, digest, CRYPTO_HASH_BYTES) == 0)
 			break;
 	}
-	pthread_mutex_unlock(&proofs->lock);
+	pthread_mutex_unlock(&cache->lock);
 	return check;
 }
 
-static struct check *check_new(const struct waiter *waiter, struct kept_text *by,
+static struct auth_check *auth_check_new(const struct auth_waiter *waiter, struct cred_data *data,
 			       const uint8_t *digest)
 {
 	struct span credentials = waiter->credentials;
-	struct check *check = calloc(1, sizeof(*check) + credentials.len);
+	struct auth_check *check = calloc(1, sizeof(*check) + credentials.len);
 
 	if (!check)
 		return NULL;
-	check->errand = (struct errand){ .run = check_run,
-					 .mail = { .fn = on_checked },
-					 .client = guard_client(waiter->visit),
+	check->job = (struct job){ .run = auth_check_run,
+					 .mail = { .fn = on_auth_check_done },
+					 .client = guard_client_hash(waiter->req),
 					 .cost = 1 };
-	check->site = waiter->visit->site;
-	check->proofs = waiter->proofs;
-	atomic_fetch_add_explicit(&check->proofs->n_refs, 1, memory_order_relaxed);
-	check->by = by;
-	snapshot_ref(&by->snapshot);
-	check->client = guard_client(waiter->visit) % N_CLIENTS;
+	check->worker = waiter->req->worker;
+	check->cache = waiter->cache;
+	atomic_fetch_add_explicit(&check->cache->n_refs, 1, memory_order_relaxed);
+	check->data = data;
+	snapshot_ref(&data->snapshot);
+	check->client = guard_client_hash(waiter->req) % N_CLIENTS;
 	memcpy(check->digest, digest, sizeof(check->digest));
 	check->len = credentials.len;
 	if (credentials.len)
 		memcpy(check->credentials, credentials.at, credentials.len);
-	buf_init(&check->identity, PROOF_MAX_IDENTITY);
+	buf_init(&check->identity, AUTH_MAX_IDENTITY);
 	TAILQ_INIT(&check->waiters);
 	return check;
 }
 
-static int check_begin(struct waiter *waiter, struct kept_text *by, const uint8_t *digest)
+static int auth_check_start(struct auth_waiter *waiter, struct cred_data *data, const uint8_t *digest)
 {
-	const struct proofs *proofs = waiter->proofs;
-	size_t client = guard_client(waiter->visit) % N_CLIENTS;
+	const struct auth_cache *cache = waiter->cache;
+	size_t client = guard_client_hash(waiter->req) % N_CLIENTS;
 
-	if (atomic_load(&proofs->n_of_clients[client]) >= proofs->kind->max_waiting_client)
-		return PROOF_CLIENT_BUSY;
-	if (atomic_load(&proofs->n_checks) >= proofs->kind->max_waiting)
-		return PROOF_BUSY;
-	struct check *check = check_new(waiter, by, digest);
+	if (atomic_load(&cache->n_by_client[client]) >= cache->kind->max_waiting_client)
+		return AUTH_CLIENT_BUSY;
+	if (atomic_load(&cache->n_checks) >= cache->kind->max_waiting)
+		return AUTH_BUSY;
+	struct auth_check *check = auth_check_new(waiter, data, digest);
 	if (!check)
 		return err_new(-ENOMEM);
-	check_list(check);
-	int r = errands_send(check->site->toil, &check->errand);
+	auth_check_link(check);
+	int r = thread_pool_submit(check->worker->cpu_pool, &check->job);
 	if (r < 0) {
-		check_unlist(check);
-		check_free(check);
+		auth_check_unlink(check);
+		auth_check_free(check);
 		return err_pass(r);
 	}
 	waiter->check = check;
@@ -250,15 +250,15 @@ static int check_begin(struct waiter *waiter, struct kept_text *by, const uint8_
 /* ---- a request ---- */
 
 /* The digest includes the version, so a new version invalidates the cached results. */
-static int digest_make(const struct proofs *proofs, struct kept_text *by, struct span credentials,
+static int auth_cache_digest(const struct auth_cache *cache, struct cred_data *data, struct span credentials,
 		       uint8_t *ret_digest)
 {
-	uint64_t basis = proofs->kind->basis ? proofs->kind->basis(by, credentials) : by->version;
-	uint8_t mixed[CRYPTO_HASH_BYTES + sizeof(basis) + CRYPTO_KEY_BYTES];
+	uint64_t version = cache->kind->version ? cache->kind->version(data, credentials) : data->version;
+	uint8_t mixed[CRYPTO_HASH_BYTES + sizeof(version) + CRYPTO_KEY_BYTES];
 
 	int r = crypto_sha256(credentials, mixed);
-	memcpy(mixed + CRYPTO_HASH_BYTES, &basis, sizeof(basis));
-	memcpy(mixed + CRYPTO_HASH_BYTES + sizeof(basis), proofs->secret, CRYPTO_KEY_BYTES);
+	memcpy(mixed + CRYPTO_HASH_BYTES, &version, sizeof(version));
+	memcpy(mixed + CRYPTO_HASH_BYTES + sizeof(version), cache->secret, CRYPTO_KEY_BYTES);
 	if (r == 0)
 		r = crypto_sha256(span_of(mixed, sizeof(mixed)), ret_digest);
 	crypto_wipe(mixed, sizeof(mixed));
@@ -266,81 +266,81 @@ static int digest_make(const struct proofs *proofs, struct kept_text *by, struct
 }
 
 /* For checks that are too fast to be worth a thread. */
-static void check_now(const struct waiter *waiter, struct kept_text *by, const uint8_t *digest,
-		      struct proof *ret_proof)
+static void auth_check_inline(const struct auth_waiter *waiter, struct cred_data *data, const uint8_t *digest,
+		      struct auth_result *ret_result)
 {
-	struct proofs *proofs = waiter->proofs;
+	struct auth_cache *cache = waiter->cache;
 	struct buf identity;
 
-	buf_init(&identity, PROOF_MAX_IDENTITY);
-	struct proof proof = { .verdict = proofs->kind->check(by, waiter->credentials, &identity) };
-	proof.identity = buf_span(&identity);
+	buf_init(&identity, AUTH_MAX_IDENTITY);
+	struct auth_result result = { .verdict = cache->kind->check(data, waiter->credentials, &identity) };
+	result.identity = buf_span(&identity);
 	if (identity.failed)
-		proof.verdict = err_new(-ENOMEM);
-	if (proof.verdict >= 0)
-		proof_table_put(proofs->table, digest, &proof);
-	*ret_proof = proof_copy(&proof, waiter->visit->arena);
+		result.verdict = err_new(-ENOMEM);
+	if (result.verdict >= 0)
+		auth_table_put(cache->table, digest, &result);
+	*ret_result = auth_result_copy(&result, waiter->req->arena);
 	buf_fini(&identity);
 }
 
 /* Returns true if *ret_result is set, and false if the waiter was queued on a check. */
-static bool ask_by(struct waiter *waiter, struct kept_text *by, struct proof *ret_proof)
+static bool waiter_verify_with(struct auth_waiter *waiter, struct cred_data *data, struct auth_result *ret_result)
 {
 	uint8_t digest[CRYPTO_HASH_BYTES];
 
-	int r = digest_make(waiter->proofs, by, waiter->credentials, digest);
+	int r = auth_cache_digest(waiter->cache, data, waiter->credentials, digest);
 	if (r == 0 &&
-	    proof_table_find(waiter->proofs->table, digest, waiter->visit->arena, ret_proof))
+	    auth_table_find(waiter->cache->table, digest, waiter->req->arena, ret_result))
 		return true;
-	if (r == 0 && !by->slow) {
-		check_now(waiter, by, digest, ret_proof);
+	if (r == 0 && !data->slow) {
+		auth_check_inline(waiter, data, digest, ret_result);
 		return true;
 	}
 	if (r == 0) {
-		waiter->check = check_find(waiter->proofs, waiter->visit->site, digest);
-		r = waiter->check ? 0 : check_begin(waiter, by, digest);
+		waiter->check = auth_check_find(waiter->cache, waiter->req->worker, digest);
+		r = waiter->check ? 0 : auth_check_start(waiter, data, digest);
 	}
 	if (r != 0) {
-		ret_proof->verdict = r;
+		ret_result->verdict = r;
 		return true;
 	}
 	TAILQ_INSERT_TAIL(&waiter->check->waiters, waiter, link);
 	return false;
 }
 
-static bool ask(struct waiter *waiter, struct proof *ret_proof)
+static bool waiter_verify(struct auth_waiter *waiter, struct auth_result *ret_result)
 {
-	struct kept_text *by = kept_look(waiter->proofs->kept);
+	struct cred_data *data = cred_source_data(waiter->cache->source);
 
-	*ret_proof = (struct proof){ .verdict = PROOF_NO_TEXT };
-	bool said = !by || ask_by(waiter, by, ret_proof);
-	return said && (!wants_text(ret_proof) || !text_wait(waiter));
+	*ret_result = (struct auth_result){ .verdict = AUTH_NO_DATA };
+	bool is_done = !data || waiter_verify_with(waiter, data, ret_result);
+	return is_done && (!needs_newer_data(ret_result) || !waiter_await_data(waiter));
 }
 
-bool proofs_ask(struct proofs *proofs, struct guard_rule *rule, struct guard_visit *visit,
-		struct span credentials, struct proof *ret_proof)
+bool auth_cache_verify(struct auth_cache *cache, struct guard_rule *rule, struct guard_request *req,
+		struct span credentials, struct auth_result *ret_result)
 {
-	struct waiter *waiter = ARENA_NEW(visit->arena, struct waiter);
+	struct auth_waiter *waiter = ARENA_NEW(req->arena, struct auth_waiter);
 
 	if (!waiter) {
-		*ret_proof = (struct proof){ .verdict = err_new(-ENOBUFS) };
+		*ret_result = (struct auth_result){ .verdict = err_new(-ENOBUFS) };
 		return true;
 	}
-	*waiter = (struct waiter){
-		.proofs = proofs, .rule = rule, .visit = visit, .credentials = credentials
+	*waiter = (struct auth_waiter){
+		.cache = cache, .rule = rule, .req = req, .credentials = credentials
 	};
-	visit->waiting = waiter;
-	return ask(waiter, ret_proof);
+	req->waiting = waiter;
+	return waiter_verify(waiter, ret_result);
 }
 
-struct span proofs_credentials(const struct guard_visit *visit)
+struct span auth_cache_credentials(const struct guard_request *req)
 {
-	return ((const struct waiter *)visit->waiting)->credentials;
+	return ((const struct auth_waiter *)req->waiting)->credentials;
 }
 
-void proofs_cancel(struct guard_visit *visit)
+void auth_cache_cancel(struct guard_request *req)
 {
-	struct waiter *waiter = visit->waiting;
+	struct auth_waiter *waiter = req->waiting;
 
 	if (waiter->check)
 		TAILQ_REMOVE(&waiter->check->waiters, waiter, link);
@@ -348,67 +348,67 @@ void proofs_cancel(struct guard_visit *visit)
 		loop_timer_stop(&waiter->timer);
 }
 
-void proof_identify(const struct proof *proof, struct guard_visit *visit)
+void auth_set_identity(const struct auth_result *result, struct guard_request *req)
 {
-	struct span rest = proof->identity;
+	struct span rest = result->identity;
 
-	span_cut(&rest, '\0', &visit->identity.user);
-	visit->identity.claims = rest;
+	span_cut(&rest, '\0', &req->identity.user);
+	req->identity.claims = rest;
 }
 
 /* ---- life cycle ---- */
 
-static struct proofs *proofs_make(const struct proofs_kind *kind, struct kept *kept)
+static struct auth_cache *auth_cache_alloc(const struct auth_method *kind, struct cred_source *source)
 {
-	struct proofs *proofs = calloc(1, sizeof(*proofs));
+	struct auth_cache *cache = calloc(1, sizeof(*cache));
 
-	if (!proofs)
+	if (!cache)
 		return NULL;
-	atomic_init(&proofs->n_refs, 1);
-	proofs->kind = kind;
-	proofs->kept = kept_ref(kept);
-	proofs->table = proof_table_new();
-	pthread_mutex_init(&proofs->lock, NULL);
-	LIST_INIT(&proofs->checks);
-	if (!proofs->table || crypto_random(proofs->secret, sizeof(proofs->secret)) < 0) {
-		proofs_unref(proofs);
+	atomic_init(&cache->n_refs, 1);
+	cache->kind = kind;
+	cache->source = cred_source_ref(source);
+	cache->table = auth_table_new();
+	pthread_mutex_init(&cache->lock, NULL);
+	LIST_INIT(&cache->checks);
+	if (!cache->table || crypto_random(cache->secret, sizeof(cache->secret)) < 0) {
+		auth_cache_unref(cache);
 		return NULL;
 	}
-	return proofs;
+	return cache;
 }
 
-int proofs_new(const struct proofs_kind *kind, const struct kept_setup *setup,
-	       struct proofs *before, struct proofs **ret_proofs, char *reterr)
+int auth_cache_new(const struct auth_method *kind, const struct cred_setup *setup,
+	       struct auth_cache *previous, struct auth_cache **ret_cache, char *reterr)
 {
-	struct proofs *proofs = before;
-	struct kept *kept;
+	struct auth_cache *cache = previous;
+	struct cred_source *source;
 
-	int r = kept_new(setup, before ? before->kept : NULL, &kept, reterr);
+	int r = cred_source_new(setup, previous ? previous->source : NULL, &source, reterr);
 	if (r < 0)
 		return err_pass(r);
-	if (before && before->kept == kept)
-		atomic_fetch_add_explicit(&before->n_refs, 1, memory_order_relaxed);
+	if (previous && previous->source == source)
+		atomic_fetch_add_explicit(&previous->n_refs, 1, memory_order_relaxed);
 	else
-		proofs = proofs_make(kind, kept);
-	kept_unref(kept);
-	if (!proofs)
+		cache = auth_cache_alloc(kind, source);
+	cred_source_unref(source);
+	if (!cache)
 		return err_new(-ENOMEM);
-	*ret_proofs = proofs;
+	*ret_cache = cache;
 	return 0;
 }
 
-struct kept *proofs_kept(const struct proofs *proofs)
+struct cred_source *auth_cache_source(const struct auth_cache *cache)
 {
-	return proofs->kept;
+	return cache->source;
 }
 
-void proofs_unref(struct proofs *proofs)
+void auth_cache_unref(struct auth_cache *cache)
 {
-	if (!proofs || atomic_fetch_sub_explicit(&proofs->n_refs, 1, memory_order_acq_rel) > 1)
+	if (!cache || atomic_fetch_sub_explicit(&cache->n_refs, 1, memory_order_acq_rel) > 1)
 		return;
-	proof_table_free(proofs->table);
-	kept_unref(proofs->kept);
-	pthread_mutex_destroy(&proofs->lock);
-	crypto_wipe(proofs->secret, sizeof(proofs->secret));
-	free(proofs);
+	auth_table_free(cache->table);
+	cred_source_unref(cache->source);
+	pthread_mutex_destroy(&cache->lock);
+	crypto_wipe(cache->secret, sizeof(cache->secret));
+	free(cache);
 }

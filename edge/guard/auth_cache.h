@@ -11,52 +11,52 @@
 
 #include "edge/guard/rule.h"
 
-enum proof_verdict { /* or negative: -ENOMEM, -ENOBUFS */
-		     PROOF_TRUE,
-		     PROOF_FALSE,
-		     PROOF_UNKNOWN,     /* unknown key; newer source data may have it */
-		     PROOF_NO_TEXT,     /* the source has not been loaded yet */
-		     PROOF_CLIENT_BUSY, /* this client has too many pending checks */
-		     PROOF_BUSY,        /* too many checks are pending */
+enum auth_verdict { /* or negative: -ENOMEM, -ENOBUFS */
+		     AUTH_VALID,
+		     AUTH_INVALID,
+		     AUTH_UNKNOWN_KEY,     /* unknown key; newer source data may have it */
+		     AUTH_NO_DATA,     /* the source has not been loaded yet */
+		     AUTH_CLIENT_BUSY, /* this client has too many pending checks */
+		     AUTH_BUSY,        /* too many checks are pending */
 };
 
-struct proof {
+struct auth_result {
 	int verdict;
 	/* For AUTH_VALID: the user, NUL, then the claims. In the request's arena. */
 	struct span identity;
 };
 
-struct proofs_kind {
+struct auth_method {
 	/* Runs on any thread. Returns one of the first three verdicts, and writes the identity.
 	 * Errors: -ENOMEM. */
-	int (*check)(struct kept_text *by, struct span credentials, struct buf *identity);
+	int (*check)(struct cred_data *data, struct span credentials, struct buf *identity);
 	/* Returns a number that changes whenever the result of check() may change; cached results
 	 * are valid while it stays the same. NULL: the version of the data is used. */
-	uint64_t (*basis)(struct kept_text *by, struct span credentials);
+	uint64_t (*version)(struct cred_data *data, struct span credentials);
 	/* Runs on the worker after auth_cache_verify() had to wait. Returns the outcome for
 	 * guard_resume(). */
-	enum guard_outcome (*proved)(struct guard_rule *rule, struct guard_visit *visit,
-				     const struct proof *proof);
+	enum guard_outcome (*on_result)(struct guard_rule *rule, struct guard_request *req,
+				     const struct auth_result *result);
 	unsigned max_waiting, max_waiting_client; /* pending checks */
 };
 
-enum { PROOF_MAX_IDENTITY = 32 * 1024 }; /* bytes */
+enum { AUTH_MAX_IDENTITY = 32 * 1024 }; /* bytes */
 
-struct proofs;
+struct auth_cache;
 
 /* `setup` describes the source of users or keys. Otherwise like cred_source_new(). */
-int proofs_new(const struct proofs_kind *kind, const struct kept_setup *setup,
-	       struct proofs *before, struct proofs **ret_proofs, char *reterr);
-void proofs_unref(struct proofs *proofs);              /* any thread; NULL is fine */
-struct kept *proofs_kept(const struct proofs *proofs); /* borrowed */
+int auth_cache_new(const struct auth_method *kind, const struct cred_setup *setup,
+	       struct auth_cache *previous, struct auth_cache **ret_cache, char *reterr);
+void auth_cache_unref(struct auth_cache *cache);              /* any thread; NULL is fine */
+struct cred_source *auth_cache_source(const struct auth_cache *cache); /* borrowed */
 
 /* Returns true if *ret_result is set. Otherwise the rule must return GUARD_WAITS, and on_result()
  * follows. The credentials are borrowed for the life of the request. */
-bool proofs_ask(struct proofs *proofs, struct guard_rule *rule, struct guard_visit *visit,
-		struct span credentials, struct proof *ret_proof);
+bool auth_cache_verify(struct auth_cache *cache, struct guard_rule *rule, struct guard_request *req,
+		struct span credentials, struct auth_result *ret_result);
 /* For on_result(): the credentials that were checked. */
-struct span proofs_credentials(const struct guard_visit *visit);
+struct span auth_cache_credentials(const struct guard_request *req);
 /* Only for a request that is waiting. */
-void proofs_cancel(struct guard_visit *visit);
+void auth_cache_cancel(struct guard_request *req);
 /* Sets the request's user and claims. */
-void proof_identify(const struct proof *proof, struct guard_visit *visit);
+void auth_set_identity(const struct auth_result *result, struct guard_request *req);

@@ -9,14 +9,14 @@
 #include "core/base/crypto.h"
 #include "edge/guard/auth_cache.h"
 
-struct proof_table;
+struct auth_table;
 
-struct proof_table *proof_table_new(void);        /* NULL: no memory */
-void proof_table_free(struct proof_table *table); /* NULL is fine */
+struct auth_table *auth_table_new(void);        /* NULL: no memory */
+void auth_table_free(struct auth_table *table); /* NULL is fine */
 /* Returns false on a miss. Copies the identity into the arena; if that is full, the verdict is
  * -ENOBUFS. */
-bool proof_table_find(struct proof_table *table, const uint8_t digest[CRYPTO_HASH_BYTES],
-		      struct arena *arena, struct proof *ret_proof);
+bool auth_table_find(struct auth_table *table, const uint8_t digest[CRYPTO_HASH_BYTES],
+		      struct arena *arena, struct auth_result *ret_result);
 /* Stores nothing if there is no memory. */
-void proof_table_put(struct proof_table *table, const uint8_t digest[CRYPTO_HASH_BYTES],
-		     const struct proof *proof);
+void auth_table_put(struct auth_table *table, const uint8_t digest[CRYPTO_HASH_BYTES],
+		     const struct auth_result *result);

@@ -18,108 +18,108 @@ enum {
 struct basic {
 	struct guard_rule rule;
 	const struct basic_conf *conf; /* borrowed */
-	const struct guard_mark *mark;
-	struct proofs *proofs; /* a reference */
+	const struct guard_label *label;
+	struct auth_cache *cache; /* a reference */
 };
 
-static int check(struct kept_text *by, struct span credentials, struct buf *identity)
+static int basic_verify(struct cred_data *data, struct span credentials, struct buf *identity)
 {
 	size_t colon = span_find(credentials, ':');
 	struct span name = span_first(credentials, colon);
-	int r = users_check(by, name, span_from(credentials, colon + 1));
+	int r = htpasswd_check(data, name, span_from(credentials, colon + 1));
 
 	if (r < 0)
 		return err_pass(r);
 	buf_add(identity, name);
 	buf_add_byte(identity, '\0');
-	return r == USERS_RIGHT ? PROOF_TRUE : PROOF_FALSE;
+	return r == HTPASSWD_MATCH ? AUTH_VALID : AUTH_INVALID;
 }
 
 /* A cached user stays valid when another user's line changes. */
-static uint64_t basis(struct kept_text *by, struct span credentials)
+static uint64_t basic_user_version(struct cred_data *data, struct span credentials)
 {
-	return users_basis(by, span_first(credentials, span_find(credentials, ':')));
+	return htpasswd_version(data, span_first(credentials, span_find(credentials, ':')));
 }
 
-static enum guard_outcome ask_again(const struct basic *basic, struct guard_visit *visit)
+static enum guard_outcome basic_challenge(const struct basic *basic, struct guard_request *req)
 {
-	const char *challenge = arena_printf(visit->arena, "Basic realm=\"%s\", charset=\"UTF-8\"",
+	const char *challenge = arena_printf(req->arena, "Basic realm=\"%s\", charset=\"UTF-8\"",
 					     basic->conf->realm);
 
-	return credentials_refuse(visit, basic->mark, REASON_GUARD_UNKNOWN, span_str(challenge));
+	return credentials_refuse(req, basic->label, REASON_GUARD_BAD_LOGIN, span_str(challenge));
 }
 
-static enum guard_outcome proved(struct guard_rule *rule, struct guard_visit *visit,
-				 const struct proof *proof)
+static enum guard_outcome on_basic_result(struct guard_rule *rule, struct guard_request *req,
+				 const struct auth_result *result)
 {
 	const struct basic *basic = CONTAINER_OF(rule, struct basic, rule);
 
-	if (proof->verdict == PROOF_FALSE)
-		return ask_again(basic, visit);
-	if (proof->verdict != PROOF_TRUE)
-		return credentials_put_off(visit, basic->mark, proof->verdict);
-	proof_identify(proof, visit);
+	if (result->verdict == AUTH_INVALID)
+		return basic_challenge(basic, req);
+	if (result->verdict != AUTH_VALID)
+		return credentials_retry_later(req, basic->label, result->verdict);
+	auth_set_identity(result, req);
 	if (!basic->conf->forward)
-		http_head_remove(visit->request, HTTP_NAME_AUTHORIZATION);
+		http_head_remove(req->request, HTTP_NAME_AUTHORIZATION);
 	return GUARD_PASSED;
 }
 
-static enum guard_outcome basic_admit(struct guard_rule *rule, struct guard_visit *visit)
+static enum guard_outcome basic_admit(struct guard_rule *rule, struct guard_request *req)
 {
 	struct basic *basic = CONTAINER_OF(rule, struct basic, rule);
 	struct span text, pair;
-	struct proof proof;
+	struct auth_result result;
 
-	int r = credentials_find(visit->request, SPAN_LIT("Basic"), &text);
-	if (r == CREDENTIALS_THERE && text.len > 2 * (size_t)USERS_MAX_PASSWORD)
+	int r = credentials_find(req->request, SPAN_LIT("Basic"), &text);
+	if (r == CREDENTIALS_FOUND && text.len > 2 * (size_t)HTPASSWD_MAX_PASSWORD)
 		r = CREDENTIALS_MALFORMED;
-	if (r == CREDENTIALS_THERE)
-		r = credentials_basic(text, visit->arena, &pair);
+	if (r == CREDENTIALS_FOUND)
+		r = credentials_basic(text, req->arena, &pair);
 	if (r < 0)
-		return credentials_put_off(visit, basic->mark, r);
-	if (r != CREDENTIALS_THERE || pair.len > USERS_MAX_PASSWORD)
-		return ask_again(basic, visit);
-	if (!proofs_ask(basic->proofs, rule, visit, pair, &proof))
+		return credentials_retry_later(req, basic->label, r);
+	if (r != CREDENTIALS_FOUND || pair.len > HTPASSWD_MAX_PASSWORD)
+		return basic_challenge(basic, req);
+	if (!auth_cache_verify(basic->cache, rule, req, pair, &result))
 		return GUARD_WAITS;
-	return proved(rule, visit, &proof);
+	return on_basic_result(rule, req, &result);
 }
 
-static void basic_cancel(struct guard_rule *rule, struct guard_visit *visit)
+static void basic_cancel(struct guard_rule *rule, struct guard_request *req)
 {
 	(void)rule;
-	proofs_cancel(visit);
+	auth_cache_cancel(req);
 }
 
 static void basic_free(struct guard_rule *rule)
 {
 	struct basic *basic = CONTAINER_OF(rule, struct basic, rule);
 
-	proofs_unref(basic->proofs);
+	auth_cache_unref(basic->cache);
 	free(basic);
 }
 
-static bool basic_tend(struct guard_rule *rule, struct kept_care *care)
+static bool basic_update(struct guard_rule *rule, struct cred_updater *updater)
 {
-	return kept_tend(proofs_kept(CONTAINER_OF(rule, struct basic, rule)->proofs), care);
+	return cred_source_update(auth_cache_source(CONTAINER_OF(rule, struct basic, rule)->cache), updater);
 }
 
-static const struct proofs_kind basic_proofs = { .check = check,
-						 .basis = basis,
-						 .proved = proved,
+static const struct auth_method basic_method = { .check = basic_verify,
+						 .version = basic_user_version,
+						 .on_result = on_basic_result,
 						 .max_waiting = MAX_WAITING,
 						 .max_waiting_client = MAX_WAITING_CLIENT };
 
-static const struct guard_kind basic_kind = { .word = "basic",
+static const struct guard_kind basic_kind = { .name = "basic",
 					      .admit = basic_admit,
 					      .cancel = basic_cancel,
 					      .free = basic_free,
-					      .tend = basic_tend };
+					      .update = basic_update };
 
-int basic_rules_make(struct guard_make *make)
+int basic_rules_make(struct guard_builder *builder)
 {
-	const struct basic_conf *conf = &make->conf->basic;
-	struct guard_rule *before = guard_before(make, &basic_kind, 0);
-	const struct kept_setup setup = { .read = users_read,
+	const struct basic_conf *conf = &builder->conf->basic;
+	struct guard_rule *before = guard_previous_rule(builder, &basic_kind, 0);
+	const struct cred_setup setup = { .read = htpasswd_read,
 					  .file = conf->users,
 					  .max_bytes = MAX_FILE_BYTES };
 
@@ -130,15 +130,15 @@ int basic_rules_make(struct guard_make *make)
 		return err_new(-ENOMEM);
 	basic->rule = (struct guard_rule){ &basic_kind, GUARD_STAGE_IDENTITY };
 	basic->conf = conf;
-	basic->mark = guard_mark(make, conf->name, conf->dry_run);
-	struct proofs *kept = before ? CONTAINER_OF(before, struct basic, rule)->proofs : NULL;
-	int r = basic->mark ? proofs_new(&basic_proofs, &setup, kept, &basic->proofs, make->text)
+	basic->label = guard_label_new(builder, conf->name, conf->dry_run);
+	struct auth_cache *previous = before ? CONTAINER_OF(before, struct basic, rule)->cache : NULL;
+	int r = basic->label ? auth_cache_new(&basic_method, &setup, previous, &basic->cache, builder->error)
 			    : err_new(-ENOMEM);
 	if (r < 0) {
-		make->place = &conf->users;
+		builder->place = &conf->users;
 		basic_free(&basic->rule);
 		return err_pass(r);
 	}
-	kept_warn(proofs_kept(basic->proofs), &conf->users, make->warnings);
-	return err_pass(guard_add(make, &basic->rule));
+	cred_source_warn(auth_cache_source(basic->cache), &conf->users, builder->warnings);
+	return err_pass(guard_add(builder, &basic->rule));
 }

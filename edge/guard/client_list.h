@@ -9,6 +9,6 @@
 #include "edge/guard/credential_source.h"
 
 /* A cred_setup's read(). The error message names the first invalid line. */
-int client_list_read(struct span text, int arg, struct kept_text **ret_made, char *reterr);
+int client_list_read(struct span text, int arg, struct cred_data **ret_data, char *reterr);
 /* `list` must come from client_list_read(). */
-bool client_list_has(struct kept_text *list, const struct addr *client);
+bool client_list_has(struct cred_data *list, const struct addr *client);

@@ -20,17 +20,17 @@ enum {
 	PAUSE_MS = 10000, /* between early fetches, and after a failed one */
 };
 
-struct kept {
+struct cred_source {
 	_Atomic uint32_t n_refs;
-	struct kept_setup setup;       /* its strings point to these copies */
+	struct cred_setup setup;       /* its strings point to these copies */
 	char *file, *url, *ca_file;    /* owned */
-	struct kept_text *_Atomic now; /* a reference; NULL: not loaded yet */
+	struct cred_data *_Atomic current; /* a reference; NULL: not loaded yet */
 	pthread_mutex_t lock;          /* guards setup.refresh_ms and the next fields */
-	uint64_t n_answers;
+	uint64_t n_fetches;
 	bool wanted, fetching;
-	mono_t asked_at;       /* MONO_ZERO: never */
-	struct kept_text *old; /* references: workers may still be using them */
-	struct file_age age;   /* of the file */
+	mono_t fetched_at;       /* MONO_ZERO: never */
+	struct cred_data *old; /* references: workers may still be using them */
+	struct file_stamps age;   /* of the file */
 
 	/* Guarded by read_lock for a file; used only by the control thread for a URL. */
 	pthread_mutex_t read_lock;
@@ -42,392 +42,392 @@ struct kept {
 	mono_t next_at;  /* the next fetch of the URL */
 };
 
-struct read_job {
-	struct errand errand;
-	struct kept *kept; /* a reference */
+struct cred_read_job {
+	struct job job;
+	struct cred_source *source; /* a reference */
 };
 
-struct kept_fetch {
-	LIST_ENTRY(kept_fetch) link;
-	struct kept *kept; /* a reference */
-	struct kept_care *care;
-	struct http_fetch *fetch;
+struct cred_fetch {
+	LIST_ENTRY(cred_fetch) link;
+	struct cred_source *source; /* a reference */
+	struct cred_updater *updater;
+	struct http_call *fetch;
 };
 
-static const char *place(const struct kept *kept)
+static const char *source_location(const struct cred_source *source)
 {
-	return kept->setup.file ? kept->setup.file : kept->setup.url;
+	return source->setup.file ? source->setup.file : source->setup.url;
 }
 
-static bool same_text(const char *a, const char *b)
+static bool optional_str_eq(const char *a, const char *b)
 {
 	return a == b || (a && b && strcmp(a, b) == 0);
 }
 
-static bool is_of(const struct kept *kept, const struct kept_setup *setup)
+static bool source_matches(const struct cred_source *source, const struct cred_setup *setup)
 {
-	return kept->setup.read == setup->read && kept->setup.arg == setup->arg &&
-	       same_text(kept->setup.file, setup->file) && same_text(kept->setup.url, setup->url) &&
-	       same_text(kept->setup.ca_file, setup->ca_file);
+	return source->setup.read == setup->read && source->setup.arg == setup->arg &&
+	       optional_str_eq(source->setup.file, setup->file) && optional_str_eq(source->setup.url, setup->url) &&
+	       optional_str_eq(source->setup.ca_file, setup->ca_file);
 }
 
 /* ---- the current data ---- */
 
 /* Unchanged content keeps its version, so that cached results stay valid. */
-static int take(struct kept *kept, struct span text, char *reterr)
+static int source_publish(struct cred_source *source, struct span text, char *reterr)
 {
-	struct kept_text *before = kept->now, *made;
+	struct cred_data *before = source->current, *data;
 	uint64_t hash = hash_keyed(text);
 
-	if (before && hash == kept->hash)
+	if (before && hash == source->hash)
 		return 0;
-	int r = kept->setup.read(text, kept->setup.arg, &made, reterr);
+	int r = source->setup.read(text, source->setup.arg, &data, reterr);
 
 	if (r < 0)
 		return err_pass(r);
-	made->version = ++kept->n_versions;
-	kept->hash = hash;
-	atomic_store_explicit(&kept->now, made, memory_order_release);
+	data->version = ++source->n_versions;
+	source->hash = hash;
+	atomic_store_explicit(&source->current, data, memory_order_release);
 	if (before) {
-		pthread_mutex_lock(&kept->lock);
-		before->older = kept->old;
-		kept->old = before;
-		pthread_mutex_unlock(&kept->lock);
+		pthread_mutex_lock(&source->lock);
+		before->older = source->old;
+		source->old = before;
+		pthread_mutex_unlock(&source->lock);
 	}
 	return 0;
 }
 
 /* `updater` is NULL when no worker has the rule any more. */
-static void old_let_go(struct kept *kept, const struct kept_care *care)
+static void source_release_old(struct cred_source *source, const struct cred_updater *updater)
 {
-	pthread_mutex_lock(&kept->lock);
-	struct kept_text *next = TAKE(kept->old), *old;
-	pthread_mutex_unlock(&kept->lock);
+	pthread_mutex_lock(&source->lock);
+	struct cred_data *next = TAKE(source->old), *old;
+	pthread_mutex_unlock(&source->lock);
 
 	while ((old = next)) {
 		next = old->older;
-		if (care && care->outlast)
-			care->outlast(&old->snapshot, care->arg);
+		if (updater && updater->defer_unref)
+			updater->defer_unref(&old->snapshot, updater->arg);
 		snapshot_unref(&old->snapshot);
 	}
 }
 
-struct kept_text *kept_look(struct kept *kept)
+struct cred_data *cred_source_data(struct cred_source *source)
 {
-	return atomic_load_explicit(&kept->now, memory_order_acquire);
+	return atomic_load_explicit(&source->current, memory_order_acquire);
 }
 
-void kept_warn(struct kept *kept, const void *place, struct guard_warnings *warnings)
+void cred_source_warn(struct cred_source *source, const void *place, struct guard_warnings *warnings)
 {
-	pthread_mutex_lock(&kept->read_lock); /* no other thread replaces the data meanwhile */
-	const struct kept_text *text = kept->setup.file ? kept_look(kept) : NULL;
+	pthread_mutex_lock(&source->read_lock); /* no other thread replaces the data meanwhile */
+	const struct cred_data *text = source->setup.file ? cred_source_data(source) : NULL;
 	size_t n = text ? guard_warnings_stored(&text->warnings) : 0;
 
 	for (size_t i = 0; i < n; i++)
-		guard_warn(warnings, place, "%s: %s", basename(kept->setup.file),
+		guard_warn(warnings, place, "%s: %s", basename(source->setup.file),
 			   text->warnings.at[i].text);
 	if (text)
 		warnings->n += text->warnings.n - n;
-	pthread_mutex_unlock(&kept->read_lock);
+	pthread_mutex_unlock(&source->read_lock);
 }
 
-bool kept_want(struct kept *kept)
+bool cred_source_refresh(struct cred_source *source)
 {
 	mono_t now = mono_read();
 
-	if (!kept->setup.url)
+	if (!source->setup.url)
 		return false;
-	pthread_mutex_lock(&kept->lock);
-	kept->wanted |= mono_diff_us(now, kept->asked_at) >= PAUSE_MS * INT64_C(1000);
-	bool wanted = kept->wanted || kept->fetching;
-	pthread_mutex_unlock(&kept->lock);
+	pthread_mutex_lock(&source->lock);
+	source->wanted |= mono_diff_us(now, source->fetched_at) >= PAUSE_MS * INT64_C(1000);
+	bool wanted = source->wanted || source->fetching;
+	pthread_mutex_unlock(&source->lock);
 	return wanted;
 }
 
-uint64_t kept_answers(struct kept *kept)
+uint64_t cred_source_n_fetches(struct cred_source *source)
 {
-	pthread_mutex_lock(&kept->lock);
-	uint64_t n = kept->n_answers;
-	pthread_mutex_unlock(&kept->lock);
+	pthread_mutex_lock(&source->lock);
+	uint64_t n = source->n_fetches;
+	pthread_mutex_unlock(&source->lock);
 	return n;
 }
 
 /* ---- a file ------------------------------------------------------------------------------------
  */
 
-static int file_text(const char *path, struct buf *text, char *reterr)
+static int source_read_text(const char *path, struct buf *text, char *reterr)
 {
 	struct stat st;
 
 	if (stat(path, &st) == 0 && S_ISFIFO(st.st_mode)) { /* reading would block */
-		snprintf(reterr, KEPT_ERROR_BYTES, "it is a pipe; use a regular file");
+		snprintf(reterr, CRED_ERROR_BYTES, "it is a pipe; use a regular file");
 		return err_new(-EINVAL);
 	}
 	int r = small_file_read(path, text);
 	if (r == 0 || r == -ENOMEM)
 		return err_pass(r);
-	snprintf(reterr, KEPT_ERROR_BYTES, "%s", err_text(r));
+	snprintf(reterr, CRED_ERROR_BYTES, "%s", err_text(r));
 	return err_new(-EINVAL);
 }
 
-static int file_read(struct kept *kept, char *reterr)
+static int source_load_file(struct cred_source *source, char *reterr)
 {
 	CLEANUP(buf_fini) struct buf text;
 
-	buf_init(&text, kept->setup.max_bytes);
-	pthread_mutex_lock(&kept->read_lock);
-	uint64_t stamp = hash_file_stamp(kept->setup.file, 0);
-	int r = file_text(kept->setup.file, &text, reterr);
+	buf_init(&text, source->setup.max_bytes);
+	pthread_mutex_lock(&source->read_lock);
+	uint64_t version = hash_file_stamp(source->setup.file, 0);
+	int r = source_read_text(source->setup.file, &text, reterr);
 	if (r == 0)
-		r = take(kept, buf_span(&text), reterr);
-	pthread_mutex_lock(&kept->lock);
+		r = source_publish(source, buf_span(&text), reterr);
+	pthread_mutex_lock(&source->lock);
 	if (r != -ENOMEM)
-		kept->age.taken = kept->age.seen = stamp;
-	pthread_mutex_unlock(&kept->lock);
-	pthread_mutex_unlock(&kept->read_lock);
+		source->age.loaded = source->age.seen = version;
+	pthread_mutex_unlock(&source->lock);
+	pthread_mutex_unlock(&source->read_lock);
 	return err_pass(r);
 }
 
-static void file_reload(struct kept *kept)
+static void source_reload_file(struct cred_source *source)
 {
-	char reterr[KEPT_ERROR_BYTES] = "";
+	char reterr[CRED_ERROR_BYTES] = "";
 	struct guard_warnings warnings = { 0 };
-	int r = file_read(kept, reterr);
+	int r = source_load_file(source, reterr);
 
 	if (r < 0) {
-		LOG_ERROR("guard.file-kept", kv_str("file", kept->setup.file),
+		LOG_ERROR("guard.file-kept", kv_str("file", source->setup.file),
 			  kv_str("reason", r == -EINVAL ? reterr : err_text(r)));
 		return;
 	}
-	LOG_INFO("guard.file-loaded", kv_str("file", kept->setup.file));
-	kept_warn(kept, NULL, &warnings);
+	LOG_INFO("guard.file-loaded", kv_str("file", source->setup.file));
+	cred_source_warn(source, NULL, &warnings);
 	for (size_t i = 0; i < guard_warnings_stored(&warnings); i++)
 		LOG_WARN("guard.file-warning", kv_str("msg", warnings.at[i].text),
-			 kv_str("file", kept->setup.file));
+			 kv_str("file", source->setup.file));
 }
 
-static void read_job_run(struct errand *errand)
+static void read_job_run(struct job *base)
 {
-	file_reload(CONTAINER_OF(errand, struct read_job, errand)->kept);
+	source_reload_file(CONTAINER_OF(base, struct cred_read_job, job)->source);
 }
 
 static void on_read_job_done(struct mail *mail, bool dropped)
 {
-	struct read_job *job = CONTAINER_OF(mail, struct read_job, errand.mail);
+	struct cred_read_job *job = CONTAINER_OF(mail, struct cred_read_job, job.mail);
 
 	(void)dropped;
-	job->kept->is_reading = false;
-	kept_unref(job->kept);
+	job->source->is_reading = false;
+	cred_source_unref(job->source);
 	free(job);
 }
 
-static bool read_job_send(struct kept *kept, struct errands *readers)
+static bool read_job_send(struct cred_source *source, struct thread_pool *readers)
 {
-	struct read_job *job = readers ? malloc(sizeof(*job)) : NULL;
+	struct cred_read_job *job = readers ? malloc(sizeof(*job)) : NULL;
 
 	if (!job)
 		return false;
-	*job = (struct read_job){ { .run = read_job_run, .mail = { .fn = on_read_job_done } },
-				  kept };
-	if (errands_send(readers, &job->errand) < 0) {
+	*job = (struct cred_read_job){ { .run = read_job_run, .mail = { .fn = on_read_job_done } },
+				  source };
+	if (thread_pool_submit(readers, &job->job) < 0) {
 		free(job);
 		return false;
 	}
-	kept_ref(kept)->is_reading = true;
+	cred_source_ref(source)->is_reading = true;
 	return true;
 }
 
-static bool file_look(struct kept *kept, const struct kept_care *care)
+static bool source_poll_file(struct cred_source *source, const struct cred_updater *updater)
 {
-	if (kept->is_reading)
+	if (source->is_reading)
 		return true;
-	file_watch_path(care->watch, kept->setup.file);
-	uint64_t stamp = hash_file_stamp(kept->setup.file, 0);
-	pthread_mutex_lock(&kept->lock);
-	enum file_news news = file_news(&kept->age, stamp);
-	pthread_mutex_unlock(&kept->lock);
-	if (news == FILE_NEWS_READY && !read_job_send(kept, care->readers))
-		file_reload(kept);
-	return news == FILE_NEWS_UNSTEADY || kept->is_reading;
+	file_watch_path(updater->watch, source->setup.file);
+	uint64_t version = hash_file_stamp(source->setup.file, 0);
+	pthread_mutex_lock(&source->lock);
+	enum file_change news = file_change_of(&source->age, version);
+	pthread_mutex_unlock(&source->lock);
+	if (news == FILE_CHANGED && !read_job_send(source, updater->readers))
+		source_reload_file(source);
+	return news == FILE_CHANGING || source->is_reading;
 }
 
 /* ---- a URL -------------------------------------------------------------------------------------
  */
 
-static int answer_take(struct kept *kept, const struct fetch_response *response, char *reterr)
+static int source_apply_response(struct cred_source *source, const struct http_call_response *response, char *reterr)
 {
 	if (response->r < 0) {
-		snprintf(reterr, KEPT_ERROR_BYTES, "%s", response->error);
+		snprintf(reterr, CRED_ERROR_BYTES, "%s", response->error);
 		return err_new(-EINVAL);
 	}
 	if (response->status != 200) {
-		snprintf(reterr, KEPT_ERROR_BYTES, "status %ld", response->status);
+		snprintf(reterr, CRED_ERROR_BYTES, "status %ld", response->status);
 		return err_new(-EINVAL);
 	}
-	return err_pass(take(kept, response->body, reterr));
+	return err_pass(source_publish(source, response->body, reterr));
 }
 
-static void fetch_ended(struct kept *kept, const struct kept_care *care, int64_t wait_ms)
+static void source_fetch_done(struct cred_source *source, const struct cred_updater *updater, int64_t wait_ms)
 {
-	kept->next_at = mono_add_ms(loop_now(care->loop), wait_ms);
-	pthread_mutex_lock(&kept->lock);
-	kept->n_answers++;
-	kept->wanted = kept->fetching = false;
-	pthread_mutex_unlock(&kept->lock);
+	source->next_at = mono_add_ms(loop_now(updater->loop), wait_ms);
+	pthread_mutex_lock(&source->lock);
+	source->n_fetches++;
+	source->wanted = source->fetching = false;
+	pthread_mutex_unlock(&source->lock);
 }
 
-static void on_answer(const struct fetch_response *response, void *arg)
+static void on_source_response(const struct http_call_response *response, void *arg)
 {
-	struct kept_fetch *fetch = arg;
-	struct kept *kept = fetch->kept;
-	char reterr[KEPT_ERROR_BYTES] = "";
-	int r = answer_take(kept, response, reterr);
+	struct cred_fetch *fetch = arg;
+	struct cred_source *source = fetch->source;
+	char reterr[CRED_ERROR_BYTES] = "";
+	int r = source_apply_response(source, response, reterr);
 
-	pthread_mutex_lock(&kept->lock);
-	int64_t wait_ms = r < 0 ? PAUSE_MS : kept->setup.refresh_ms;
-	pthread_mutex_unlock(&kept->lock);
+	pthread_mutex_lock(&source->lock);
+	int64_t wait_ms = r < 0 ? PAUSE_MS : source->setup.refresh_ms;
+	pthread_mutex_unlock(&source->lock);
 	if (r < 0)
-		LOG_ERROR("guard.url-kept", kv_str("url", kept->setup.url),
+		LOG_ERROR("guard.url-kept", kv_str("url", source->setup.url),
 			  kv_str("reason", r == -EINVAL ? reterr : err_text(r)));
-	fetch_ended(kept, fetch->care, wait_ms);
+	source_fetch_done(source, fetch->updater, wait_ms);
 	LIST_REMOVE(fetch, link);
-	kept_unref(kept);
+	cred_source_unref(source);
 	free(fetch);
 }
 
-static int fetch_begin(struct kept *kept, struct kept_care *care)
+static int source_start_fetch(struct cred_source *source, struct cred_updater *updater)
 {
-	const struct fetch_request request = { .url = kept->setup.url,
-					       .ca_file = kept->setup.ca_file,
+	const struct http_call_request request = { .url = source->setup.url,
+					       .ca_file = source->setup.ca_file,
 					       .timeout_ms = FETCH_TIMEOUT_MS,
-					       .max_body_bytes = kept->setup.max_bytes };
-	struct kept_fetch *fetch = calloc(1, sizeof(*fetch));
+					       .max_body_bytes = source->setup.max_bytes };
+	struct cred_fetch *fetch = calloc(1, sizeof(*fetch));
 
 	if (!fetch)
 		return err_new(-ENOMEM);
-	int r = fetch_start(care->fetcher, &request, on_answer, fetch, &fetch->fetch);
+	int r = http_call_start(updater->fetcher, &request, on_source_response, fetch, &fetch->fetch);
 	if (r < 0) {
 		free(fetch);
 		return err_pass(r);
 	}
-	fetch->kept = kept_ref(kept);
-	fetch->care = care;
-	LIST_INSERT_HEAD(&care->fetches, fetch, link);
+	fetch->source = cred_source_ref(source);
+	fetch->updater = updater;
+	LIST_INSERT_HEAD(&updater->fetches, fetch, link);
 	return 0;
 }
 
-static void url_look(struct kept *kept, struct kept_care *care)
+static void source_poll_url(struct cred_source *source, struct cred_updater *updater)
 {
-	mono_t now = loop_now(care->loop);
+	mono_t now = loop_now(updater->loop);
 
-	pthread_mutex_lock(&kept->lock);
-	bool due = !kept->fetching && (kept->wanted || !mono_before(now, kept->next_at));
+	pthread_mutex_lock(&source->lock);
+	bool due = !source->fetching && (source->wanted || !mono_before(now, source->next_at));
 	if (due) {
-		kept->asked_at = now;
-		kept->fetching = true;
+		source->fetched_at = now;
+		source->fetching = true;
 	}
-	pthread_mutex_unlock(&kept->lock);
-	int r = due ? fetch_begin(kept, care) : 0;
+	pthread_mutex_unlock(&source->lock);
+	int r = due ? source_start_fetch(source, updater) : 0;
 	if (r < 0) {
-		LOG_ERROR("guard.url-kept", kv_str("url", kept->setup.url), kv_err(r));
-		fetch_ended(kept, care, PAUSE_MS);
+		LOG_ERROR("guard.url-kept", kv_str("url", source->setup.url), kv_err(r));
+		source_fetch_done(source, updater, PAUSE_MS);
 	}
 }
 
-bool kept_tend(struct kept *kept, struct kept_care *care)
+bool cred_source_update(struct cred_source *source, struct cred_updater *updater)
 {
-	bool soon = false;
+	bool is_pending = false;
 
-	if (kept->setup.file)
-		soon = file_look(kept, care);
+	if (source->setup.file)
+		is_pending = source_poll_file(source, updater);
 	else
-		url_look(kept, care);
-	old_let_go(kept, care);
-	return soon;
+		source_poll_url(source, updater);
+	source_release_old(source, updater);
+	return is_pending;
 }
 
-void kept_care_end(struct kept_care *care)
+void cred_updater_fini(struct cred_updater *updater)
 {
-	struct kept_fetch *fetch;
+	struct cred_fetch *fetch;
 
-	while ((fetch = LIST_FIRST(&care->fetches))) {
+	while ((fetch = LIST_FIRST(&updater->fetches))) {
 		LIST_REMOVE(fetch, link);
-		fetch_cancel(fetch->fetch);
-		kept_unref(fetch->kept);
+		http_call_cancel(fetch->fetch);
+		cred_source_unref(fetch->source);
 		free(fetch);
 	}
 }
 
 /* ---- life cycle ---- */
 
-struct kept *kept_ref(struct kept *kept)
+struct cred_source *cred_source_ref(struct cred_source *source)
 {
-	atomic_fetch_add_explicit(&kept->n_refs, 1, memory_order_relaxed);
-	return kept;
+	atomic_fetch_add_explicit(&source->n_refs, 1, memory_order_relaxed);
+	return source;
 }
 
-void kept_unref(struct kept *kept)
+void cred_source_unref(struct cred_source *source)
 {
-	if (!kept || atomic_fetch_sub_explicit(&kept->n_refs, 1, memory_order_acq_rel) > 1)
+	if (!source || atomic_fetch_sub_explicit(&source->n_refs, 1, memory_order_acq_rel) > 1)
 		return;
-	old_let_go(kept, NULL);
-	if (kept->now)
-		snapshot_unref(&kept->now->snapshot);
-	pthread_mutex_destroy(&kept->lock);
-	pthread_mutex_destroy(&kept->read_lock);
-	free(kept->file);
-	free(kept->url);
-	free(kept->ca_file);
-	free(kept);
+	source_release_old(source, NULL);
+	if (source->current)
+		snapshot_unref(&source->current->snapshot);
+	pthread_mutex_destroy(&source->lock);
+	pthread_mutex_destroy(&source->read_lock);
+	free(source->file);
+	free(source->url);
+	free(source->ca_file);
+	free(source);
 }
 
-static bool text_copy(const char *text, char **ret_copy)
+static bool optional_strdup(const char *text, char **ret_copy)
 {
 	*ret_copy = text ? strdup(text) : NULL;
 	return !text || *ret_copy;
 }
 
-static struct kept *kept_make(const struct kept_setup *setup)
+static struct cred_source *cred_source_alloc(const struct cred_setup *setup)
 {
-	struct kept *kept = calloc(1, sizeof(*kept));
+	struct cred_source *source = calloc(1, sizeof(*source));
 
-	if (!kept)
+	if (!source)
 		return NULL;
-	atomic_init(&kept->n_refs, 1);
-	pthread_mutex_init(&kept->lock, NULL);
-	pthread_mutex_init(&kept->read_lock, NULL);
-	if (!text_copy(setup->file, &kept->file) || !text_copy(setup->url, &kept->url) ||
-	    !text_copy(setup->ca_file, &kept->ca_file)) {
-		kept_unref(kept);
+	atomic_init(&source->n_refs, 1);
+	pthread_mutex_init(&source->lock, NULL);
+	pthread_mutex_init(&source->read_lock, NULL);
+	if (!optional_strdup(setup->file, &source->file) || !optional_strdup(setup->url, &source->url) ||
+	    !optional_strdup(setup->ca_file, &source->ca_file)) {
+		cred_source_unref(source);
 		return NULL;
 	}
-	kept->setup = *setup;
-	kept->setup.file = kept->file;
-	kept->setup.url = kept->url;
-	kept->setup.ca_file = kept->ca_file;
-	return kept;
+	source->setup = *setup;
+	source->setup.file = source->file;
+	source->setup.url = source->url;
+	source->setup.ca_file = source->ca_file;
+	return source;
 }
 
-int kept_new(const struct kept_setup *setup, struct kept *before, struct kept **ret_kept,
+int cred_source_new(const struct cred_setup *setup, struct cred_source *previous, struct cred_source **ret_source,
 	     char *reterr)
 {
-	char text[KEPT_ERROR_BYTES] = "";
-	struct kept *kept = before && is_of(before, setup) ? kept_ref(before) : kept_make(setup);
+	char text[CRED_ERROR_BYTES] = "";
+	struct cred_source *source = previous && source_matches(previous, setup) ? cred_source_ref(previous) : cred_source_alloc(setup);
 
-	if (!kept)
+	if (!source)
 		return err_new(-ENOMEM);
-	pthread_mutex_lock(&kept->lock);
-	kept->setup.refresh_ms = setup->refresh_ms;
-	pthread_mutex_unlock(&kept->lock);
-	int r = setup->file ? file_read(kept, text) : 0;
+	pthread_mutex_lock(&source->lock);
+	source->setup.refresh_ms = setup->refresh_ms;
+	pthread_mutex_unlock(&source->lock);
+	int r = setup->file ? source_load_file(source, text) : 0;
 	if (r < 0) {
-		size_t len = strlen(place(kept)), cut = len > 60 ? len - 60 : 0; /* keeps the end */
+		size_t len = strlen(source_location(source)), cut = len > 60 ? len - 60 : 0; /* keeps the end */
 
-		snprintf(reterr, KEPT_ERROR_BYTES, "%s%.60s: %.90s", cut ? "..." : "",
-			 place(kept) + cut, text);
-		kept_unref(kept);
+		snprintf(reterr, CRED_ERROR_BYTES, "%s%.60s: %.90s", cut ? "..." : "",
+			 source_location(source) + cut, text);
+		cred_source_unref(source);
 		return err_pass(r);
 	}
-	*ret_kept = kept;
+	*ret_source = source;
 	return 0;
 }

@@ -9,14 +9,14 @@
 
 int credentials_find(const struct http_head *request, struct span scheme, struct span *ret_text)
 {
-	const struct http_field *found = NULL;
+	const struct http_header *found = NULL;
 
-	for (size_t i = 0; i < request->n_fields; i++) {
-		if (request->fields[i].id != HTTP_NAME_AUTHORIZATION)
+	for (size_t i = 0; i < request->n_headers; i++) {
+		if (request->headers[i].id != HTTP_NAME_AUTHORIZATION)
 			continue;
 		if (found)
 			return CREDENTIALS_MALFORMED;
-		found = &request->fields[i];
+		found = &request->headers[i];
 	}
 	if (!found)
 		return CREDENTIALS_NONE;
@@ -27,7 +27,7 @@ int credentials_find(const struct http_head *request, struct span scheme, struct
 	if (text.len == 0 || span_find(text, ' ') < text.len || span_find(text, ',') < text.len)
 		return CREDENTIALS_MALFORMED;
 	*ret_text = text;
-	return CREDENTIALS_THERE;
+	return CREDENTIALS_FOUND;
 }
 
 int credentials_basic(struct span text, struct arena *arena, struct span *ret_pair)
@@ -46,40 +46,40 @@ int credentials_basic(struct span text, struct arena *arena, struct span *ret_pa
 	if (span_find(span_of(pair, len), ':') == len)
 		return CREDENTIALS_MALFORMED;
 	*ret_pair = span_of(pair, len);
-	return CREDENTIALS_THERE;
+	return CREDENTIALS_FOUND;
 }
 
-enum guard_outcome credentials_refuse(struct guard_visit *visit, const struct guard_mark *mark,
+enum guard_outcome credentials_refuse(struct guard_request *req, const struct guard_label *label,
 				      enum close_reason reason, struct span challenge)
 {
-	enum guard_outcome outcome = guard_refuse(visit, mark, reason);
+	enum guard_outcome outcome = guard_refuse(req, label, reason);
 
 	if (outcome == GUARD_REFUSED &&
-	    (!challenge.at || guard_say(visit, SPAN_LIT("WWW-Authenticate"), challenge) < 0))
-		visit->refusal.reason = REASON_CLIENT_HEAD_LARGE;
+	    (!challenge.at || guard_set_header(req, SPAN_LIT("WWW-Authenticate"), challenge) < 0))
+		req->refusal.reason = REASON_CLIENT_HEAD_LARGE;
 	return outcome;
 }
 
-static enum close_reason put_off_reason(int verdict)
+static enum close_reason retry_later_reason(int verdict)
 {
 	switch (verdict) {
-	case PROOF_CLIENT_BUSY:
-		return REASON_GUARD_PRESSED;
-	case PROOF_BUSY:
+	case AUTH_CLIENT_BUSY:
+		return REASON_GUARD_BACKLOG;
+	case AUTH_BUSY:
 		return REASON_GUARD_BUSY;
-	case PROOF_NO_TEXT:
+	case AUTH_NO_DATA:
 		return REASON_GUARD_NO_KEYS;
 	default:
 		return verdict == -ENOBUFS ? REASON_CLIENT_HEAD_LARGE : REASON_MEMORY;
 	}
 }
 
-enum guard_outcome credentials_put_off(struct guard_visit *visit, const struct guard_mark *mark,
+enum guard_outcome credentials_retry_later(struct guard_request *req, const struct guard_label *label,
 				       int verdict)
 {
-	enum guard_outcome outcome = guard_refuse(visit, mark, put_off_reason(verdict));
+	enum guard_outcome outcome = guard_refuse(req, label, retry_later_reason(verdict));
 
 	if (outcome == GUARD_REFUSED)
-		(void)guard_say(visit, SPAN_LIT("Retry-After"), SPAN_LIT("1"));
+		(void)guard_set_header(req, SPAN_LIT("Retry-After"), SPAN_LIT("1"));
 	return outcome;
 }

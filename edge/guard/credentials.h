@@ -8,7 +8,7 @@
 #include "edge/guard/auth_cache.h"
 
 enum credentials_outcome {
-	CREDENTIALS_THERE = 0,
+	CREDENTIALS_FOUND = 0,
 	CREDENTIALS_NONE = 1,      /* no Authorization header, or another scheme */
 	CREDENTIALS_MALFORMED = 2, /* also for a repeated header */
 };
@@ -18,8 +18,8 @@ int credentials_find(const struct http_head *request, struct span scheme, struct
 int credentials_basic(struct span text, struct arena *arena, struct span *ret_pair);
 
 /* Rejects with 401, or 431 on an error. The challenge must live as long as the arena. */
-enum guard_outcome credentials_refuse(struct guard_visit *visit, const struct guard_mark *mark,
+enum guard_outcome credentials_refuse(struct guard_request *req, const struct guard_label *label,
 				      enum close_reason reason, struct span challenge);
 /* Rejects with Retry-After, for a verdict that means the credentials could not be checked. */
-enum guard_outcome credentials_put_off(struct guard_visit *visit, const struct guard_mark *mark,
+enum guard_outcome credentials_retry_later(struct guard_request *req, const struct guard_label *label,
 				       int verdict);

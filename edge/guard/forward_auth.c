@@ -10,153 +10,153 @@
 #include "core/log/log.h"
 #include "edge/guard/rule.h"
 
-struct ask {
+struct forward_auth {
 	struct guard_rule rule;
-	const struct ask_conf *conf; /* borrowed */
-	const struct guard_mark *mark;
+	const struct forward_auth_conf *conf; /* borrowed */
+	const struct guard_label *label;
 };
 
 /* Copies all headers with this name to the client's response. */
-static int hand_on(struct guard_visit *visit, const struct http_head *answer, struct span name)
+static int forward_auth_copy_headers(struct guard_request *req, const struct http_head *response, struct span name)
 {
 	int r = 0;
 
-	for (size_t i = 0; r == 0 && i < answer->n_fields; i++) {
-		if (!span_ieq(answer->fields[i].name, name))
+	for (size_t i = 0; r == 0 && i < response->n_headers; i++) {
+		if (!span_ieq(response->headers[i].name, name))
 			continue;
-		struct span value = arena_copy(visit->arena, answer->fields[i].value);
-		r = value.at ? guard_say_also(visit, name, value) : err_new(-ENOBUFS);
+		struct span value = arena_copy(req->arena, response->headers[i].value);
+		r = value.at ? guard_add_header(req, name, value) : err_new(-ENOBUFS);
 	}
 	return err_pass(r);
 }
 
-static struct span field_of(const struct http_head *answer, const char *name)
+static struct span first_header_value(const struct http_head *response, const char *name)
 {
-	for (size_t i = 0; name && i < answer->n_fields; i++) {
-		if (span_ieq(answer->fields[i].name, span_str(name)))
-			return answer->fields[i].value;
+	for (size_t i = 0; name && i < response->n_headers; i++) {
+		if (span_ieq(response->headers[i].name, span_str(name)))
+			return response->headers[i].value;
 	}
 	return SPAN_NONE;
 }
 
 /* Sets the user, and adds claims to those that earlier rules found. */
-static int identify(const struct ask_conf *conf, struct guard_visit *visit,
-		    const struct http_head *answer)
+static int forward_auth_identify(const struct forward_auth_conf *conf, struct guard_request *req,
+		    const struct http_head *response)
 {
-	struct span user = field_of(answer, conf->user);
+	struct span user = first_header_value(response, conf->user);
 	struct buf claims;
 
 	if (user.len) {
-		visit->identity.user = arena_copy(visit->arena, user);
-		if (!visit->identity.user.at)
+		req->identity.user = arena_copy(req->arena, user);
+		if (!req->identity.user.at)
 			return err_new(-ENOBUFS);
 	}
 	if (conf->n_claims == 0)
 		return 0;
-	buf_init(&claims, visit->arena->max_bytes);
+	buf_init(&claims, req->arena->max_bytes);
 	for (size_t i = 0; i < conf->n_claims; i++) {
 		buf_add(&claims, span_str(conf->claims[i].name));
 		buf_add_byte(&claims, '\0');
-		buf_add(&claims, field_of(answer, conf->claims[i].field));
+		buf_add(&claims, first_header_value(response, conf->claims[i].field));
 		buf_add_byte(&claims, '\0');
 	}
-	buf_add(&claims, visit->identity.claims);
-	struct span all = claims.failed ? SPAN_NONE : arena_copy(visit->arena, buf_span(&claims));
+	buf_add(&claims, req->identity.claims);
+	struct span all = claims.failed ? SPAN_NONE : arena_copy(req->arena, buf_span(&claims));
 	buf_fini(&claims);
 	if (!all.at)
 		return err_new(-ENOBUFS);
-	visit->identity.claims = all;
+	req->identity.claims = all;
 	return 0;
 }
 
-static enum guard_outcome unheard(const struct ask *ask, struct guard_visit *visit, unsigned status)
+static enum guard_outcome forward_auth_failed(const struct forward_auth *auth, struct guard_request *req, unsigned status)
 {
-	LOG_WARN("guard.unheard", kv_str("rule", ask->mark->name), kv_str("pool", ask->conf->pool),
+	LOG_WARN("guard.unheard", kv_str("rule", auth->label->name), kv_str("pool", auth->conf->pool),
 		 kv_uint("status", status));
-	if (ask->conf->when_unheard == ASK_PASS)
+	if (auth->conf->when_unheard == FORWARD_AUTH_PASS)
 		return GUARD_PASSED;
-	return guard_refuse(visit, ask->mark, REASON_GUARD_UNHEARD);
+	return guard_refuse(req, auth->label, REASON_AUTH_UNAVAILABLE);
 }
 
-static enum guard_outcome refuse(const struct ask *ask, struct guard_visit *visit,
-				 const struct http_head *answer)
+static enum guard_outcome forward_auth_refuse(const struct forward_auth *auth, struct guard_request *req,
+				 const struct http_head *response)
 {
-	enum guard_outcome outcome = guard_refuse(visit, ask->mark, REASON_GUARD_ASKED);
+	enum guard_outcome outcome = guard_refuse(req, auth->label, REASON_AUTH_DENIED);
 
 	if (outcome != GUARD_REFUSED)
 		return outcome;
-	visit->refusal.status = answer->status;
-	if (hand_on(visit, answer, SPAN_LIT("WWW-Authenticate")) < 0 ||
-	    hand_on(visit, answer, SPAN_LIT("Location")) < 0 ||
-	    hand_on(visit, answer, SPAN_LIT("Set-Cookie")) < 0)
-		return guard_refuse(visit, ask->mark, REASON_CLIENT_HEAD_LARGE);
+	req->refusal.status = response->status;
+	if (forward_auth_copy_headers(req, response, SPAN_LIT("WWW-Authenticate")) < 0 ||
+	    forward_auth_copy_headers(req, response, SPAN_LIT("Location")) < 0 ||
+	    forward_auth_copy_headers(req, response, SPAN_LIT("Set-Cookie")) < 0)
+		return guard_refuse(req, auth->label, REASON_CLIENT_HEAD_LARGE);
 	return outcome;
 }
 
-static enum guard_outcome judge(struct guard_visit *visit, const struct http_head *answer)
+static enum guard_outcome on_forward_auth_response(struct guard_request *req, const struct http_head *response)
 {
-	const struct ask *ask = visit->waiting;
-	unsigned status = answer ? answer->status : 0;
+	const struct forward_auth *auth = req->waiting;
+	unsigned status = response ? response->status : 0;
 
 	if (status / 100 == 2) {
-		if (identify(ask->conf, visit, answer) < 0 ||
-		    hand_on(visit, answer, SPAN_LIT("Set-Cookie")) < 0)
-			return guard_refuse(visit, ask->mark, REASON_CLIENT_HEAD_LARGE);
+		if (forward_auth_identify(auth->conf, req, response) < 0 ||
+		    forward_auth_copy_headers(req, response, SPAN_LIT("Set-Cookie")) < 0)
+			return guard_refuse(req, auth->label, REASON_CLIENT_HEAD_LARGE);
 		return GUARD_PASSED;
 	}
-	bool sends_away = (status == 302 || status == 303 || status == 307) &&
-			  http_head_find(answer, HTTP_NAME_LOCATION);
-	if (status == 401 || status == 403 || sends_away)
-		return refuse(ask, visit, answer);
-	return unheard(ask, visit, status);
+	bool is_redirect = (status == 302 || status == 303 || status == 307) &&
+			  http_head_find(response, HTTP_NAME_LOCATION);
+	if (status == 401 || status == 403 || is_redirect)
+		return forward_auth_refuse(auth, req, response);
+	return forward_auth_failed(auth, req, status);
 }
 
-static enum guard_outcome ask_admit(struct guard_rule *rule, struct guard_visit *visit)
+static enum guard_outcome forward_auth_admit(struct guard_rule *rule, struct guard_request *req)
 {
-	struct ask *ask = CONTAINER_OF(rule, struct ask, rule);
-	const struct guard_question question = {
-		.pool = ask->conf->pool,
-		.target = span_str(ask->conf->path),
-		.timeout_ms = ask->conf->timeout_ms,
-		.judge = judge,
+	struct forward_auth *auth = CONTAINER_OF(rule, struct forward_auth, rule);
+	const struct guard_subrequest subrequest = {
+		.pool = auth->conf->pool,
+		.target = span_str(auth->conf->path),
+		.timeout_ms = auth->conf->timeout_ms,
+		.on_response = on_forward_auth_response,
 	};
 
-	visit->waiting = ask;
-	if (visit->ask(visit, &question) < 0)
-		return guard_refuse(visit, ask->mark, REASON_MEMORY);
+	req->waiting = auth;
+	if (req->subrequest(req, &subrequest) < 0)
+		return guard_refuse(req, auth->label, REASON_MEMORY);
 	return GUARD_WAITS;
 }
 
-static void ask_cancel(struct guard_rule *rule, struct guard_visit *visit)
+static void forward_auth_cancel(struct guard_rule *rule, struct guard_request *req)
 {
 	(void)rule;
-	visit->ask(visit, NULL);
+	req->subrequest(req, NULL);
 }
 
-static void ask_free(struct guard_rule *rule)
+static void forward_auth_free(struct guard_rule *rule)
 {
-	free(CONTAINER_OF(rule, struct ask, rule));
+	free(CONTAINER_OF(rule, struct forward_auth, rule));
 }
 
-static const struct guard_kind ask_kind = {
-	.word = "forward_auth", .admit = ask_admit, .cancel = ask_cancel, .free = ask_free
+static const struct guard_kind forward_auth_kind = {
+	.name = "forward_auth", .admit = forward_auth_admit, .cancel = forward_auth_cancel, .free = forward_auth_free
 };
 
-int forward_auth_rules_make(struct guard_make *make)
+int forward_auth_rules_make(struct guard_builder *builder)
 {
-	const struct ask_conf *conf = &make->conf->ask;
+	const struct forward_auth_conf *conf = &builder->conf->ask;
 
 	if (!conf->set)
 		return 0;
-	struct ask *ask = calloc(1, sizeof(*ask));
-	if (!ask)
+	struct forward_auth *auth = calloc(1, sizeof(*auth));
+	if (!auth)
 		return err_new(-ENOMEM);
-	ask->rule = (struct guard_rule){ &ask_kind, GUARD_STAGE_ASK };
-	ask->conf = conf;
-	ask->mark = guard_mark(make, conf->name, conf->dry_run);
-	if (!ask->mark) {
-		ask_free(&ask->rule);
+	auth->rule = (struct guard_rule){ &forward_auth_kind, GUARD_STAGE_FORWARD_AUTH };
+	auth->conf = conf;
+	auth->label = guard_label_new(builder, conf->name, conf->dry_run);
+	if (!auth->label) {
+		forward_auth_free(&auth->rule);
 		return err_new(-ENOMEM);
 	}
-	return err_pass(guard_add(make, &ask->rule));
+	return err_pass(guard_add(builder, &auth->rule));
 }

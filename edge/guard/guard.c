@@ -20,7 +20,7 @@ struct guard {
 	const struct guard_conf *conf; /* borrowed */
 	struct guard_rule *rules[MAX_RULES];
 	size_t n_rules;
-	struct guard_mark *marks; /* owned */
+	struct guard_label *labels; /* owned */
 	struct guard_warnings warnings;
 };
 
@@ -50,7 +50,7 @@ static const struct metric_def metric_defs[] = {
 #undef X
 };
 
-static int (*const makers[])(struct guard_make *make) = {
+static int (*const builders[])(struct guard_builder *builder) = {
 #define X(kind) kind##_rules_make,
 #include "edge/guard/guard_kinds.def"
 #undef X
@@ -61,39 +61,39 @@ int guard_new(const struct guard_conf *conf, const struct guard *before,
 	      const struct country_map *countries, struct guard **ret_guard, const void **ret_place,
 	      char *reterr)
 {
-	struct guard_make make = { .conf = conf, .before = before, .countries = countries };
+	struct guard_builder builder = { .conf = conf, .previous = before, .countries = countries };
 	int r = 0;
 
-	make.guard = calloc(1, sizeof(*make.guard));
-	if (!make.guard)
+	builder.guard = calloc(1, sizeof(*builder.guard));
+	if (!builder.guard)
 		return err_new(-ENOMEM);
-	make.guard->conf = conf;
-	make.warnings = &make.guard->warnings;
-	for (size_t i = 0; r == 0 && i < ARRAY_LEN(makers); i++)
-		r = makers[i](&make);
+	builder.guard->conf = conf;
+	builder.warnings = &builder.guard->warnings;
+	for (size_t i = 0; r == 0 && i < ARRAY_LEN(builders); i++)
+		r = builders[i](&builder);
 	if (r < 0) {
-		*ret_place = make.place ? make.place : conf;
-		memcpy(reterr, make.text, sizeof(make.text));
-		guard_free(make.guard);
+		*ret_place = builder.place ? builder.place : conf;
+		memcpy(reterr, builder.error, sizeof(builder.error));
+		guard_free(builder.guard);
 		return err_pass(r);
 	}
-	*ret_guard = make.guard;
+	*ret_guard = builder.guard;
 	return 0;
 }
 
 void guard_free(struct guard *guard)
 {
-	struct guard_mark *mark;
+	struct guard_label *label;
 
 	if (!guard)
 		return;
 	for (size_t i = 0; i < guard->n_rules; i++)
 		guard->rules[i]->kind->free(guard->rules[i]);
-	while ((mark = guard->marks)) {
-		guard->marks = mark->next;
-		metric_block_free(mark->metrics);
-		free(mark->name);
-		free(mark);
+	while ((label = guard->labels)) {
+		guard->labels = label->next;
+		metric_block_free(label->metrics);
+		free(label->name);
+		free(label);
 	}
 	free(guard);
 }
@@ -103,12 +103,12 @@ const struct guard_warnings *guard_warnings(const struct guard *guard)
 	return &guard->warnings;
 }
 
-int guard_add(struct guard_make *make, struct guard_rule *rule)
+int guard_add(struct guard_builder *builder, struct guard_rule *rule)
 {
-	struct guard *guard = make->guard;
+	struct guard *guard = builder->guard;
 
 	if (guard->n_rules == MAX_RULES) {
-		snprintf(make->text, sizeof(make->text),
+		snprintf(builder->error, sizeof(builder->error),
 			 "the guard has more than %d rules, which is the limit: split it into "
 			 "several guards",
 			 MAX_RULES);
@@ -119,13 +119,13 @@ int guard_add(struct guard_make *make, struct guard_rule *rule)
 	return 0;
 }
 
-int guard_metrics_new(const struct guard_make *make, const char *name,
+int guard_metrics_new(const struct guard_builder *builder, const char *name,
 		      const struct metric_def *defs, size_t n_defs, struct metric_block **ret_block)
 {
 	struct buf labels;
 
 	buf_init(&labels, 4096);
-	metric_label(&labels, "guard", make->conf->name);
+	metric_label(&labels, "guard", builder->conf->name);
 	metric_label(&labels, "rule", name);
 	const char *text = buf_text(&labels);
 	int r = text ? metric_block_new(defs, n_defs, text, ret_block) : err_new(-ENOMEM);
@@ -133,51 +133,51 @@ int guard_metrics_new(const struct guard_make *make, const char *name,
 	return err_pass(r);
 }
 
-const struct guard_mark *guard_mark(struct guard_make *make, const char *name, bool dry_run)
+const struct guard_label *guard_label_new(struct guard_builder *builder, const char *name, bool dry_run)
 {
-	struct guard_mark *mark = calloc(1, sizeof(*mark));
+	struct guard_label *label = calloc(1, sizeof(*label));
 	char *text = NULL;
 
-	if (!mark || asprintf(&text, "%s/%s", make->conf->name, name) < 0) {
-		free(mark);
+	if (!label || asprintf(&text, "%s/%s", builder->conf->name, name) < 0) {
+		free(label);
 		return NULL;
 	}
-	*mark = (struct guard_mark){ .name = text, .dry_run = dry_run, .next = make->guard->marks };
-	make->guard->marks = mark;
-	int r = guard_metrics_new(make, name, metric_defs, GUARD_METRIC_N, &mark->metrics);
-	return r < 0 ? NULL : mark;
+	*label = (struct guard_label){ .name = text, .dry_run = dry_run, .next = builder->guard->labels };
+	builder->guard->labels = label;
+	int r = guard_metrics_new(builder, name, metric_defs, GUARD_METRIC_N, &label->metrics);
+	return r < 0 ? NULL : label;
 }
 
-struct guard_rule *guard_before(const struct guard_make *make, const struct guard_kind *kind,
+struct guard_rule *guard_previous_rule(const struct guard_builder *builder, const struct guard_kind *kind,
 				size_t i)
 {
-	for (size_t at = 0; make->before && at < make->before->n_rules; at++) {
-		struct guard_rule *rule = make->before->rules[at];
+	for (size_t at = 0; builder->previous && at < builder->previous->n_rules; at++) {
+		struct guard_rule *rule = builder->previous->rules[at];
 		if (rule->kind == kind && i-- == 0)
 			return rule;
 	}
 	return NULL;
 }
 
-void guard_share(struct guard *guard, uint32_t share)
+void guard_set_share(struct guard *guard, uint32_t share)
 {
 	for (size_t i = 0; i < guard->n_rules; i++) {
 		struct guard_rule *rule = guard->rules[i];
-		if (rule->kind->share)
-			rule->kind->share(rule, share);
+		if (rule->kind->set_share)
+			rule->kind->set_share(rule, share);
 	}
 }
 
-bool guard_tend(struct guard *guard, struct kept_care *care)
+bool guard_update(struct guard *guard, struct cred_updater *updater)
 {
-	bool soon = false;
+	bool is_pending = false;
 
 	for (size_t i = 0; i < guard->n_rules; i++) {
 		struct guard_rule *rule = guard->rules[i];
-		if (rule->kind->tend)
-			soon |= rule->kind->tend(rule, care);
+		if (rule->kind->update)
+			is_pending |= rule->kind->update(rule, updater);
 	}
-	return soon;
+	return is_pending;
 }
 
 /* ---- a chain -----------------------------------------------------------------------------------
@@ -194,12 +194,12 @@ static const struct guard *guard_find(const struct guard_set *set, const char *n
 
 /* True if a later guard overrides the rule. A guard that is listed twice, such as by a service and
  * its route, runs once, or it would count each request twice. guards[0] is the rule's own. */
-static bool is_replaced(const struct guard_rule *rule, const struct guard *const *guards, size_t n)
+static bool rule_is_overridden(const struct guard_rule *rule, const struct guard *const *guards, size_t n)
 {
 	for (size_t i = 1; i < n; i++) {
 		if (guards[i] == guards[0])
 			return true;
-		for (size_t at = 0; rule->kind->last_counts && at < guards[i]->n_rules; at++) {
+		for (size_t at = 0; rule->kind->last_wins && at < guards[i]->n_rules; at++) {
 			if (guards[i]->rules[at]->kind == rule->kind)
 				return true;
 		}
@@ -208,13 +208,13 @@ static bool is_replaced(const struct guard_rule *rule, const struct guard *const
 }
 
 /* Appends the rules of one stage, in the order of the guards. */
-static void chain_stage(struct guard_chain *chain, const struct guard *const *guards, size_t n,
+static void guard_chain_add_stage(struct guard_chain *chain, const struct guard *const *guards, size_t n,
 			enum guard_stage stage)
 {
 	for (size_t i = 0; i < n; i++) {
 		for (size_t at = 0; at < guards[i]->n_rules; at++) {
 			struct guard_rule *rule = guards[i]->rules[at];
-			if (rule->stage == stage && !is_replaced(rule, guards + i, n - i))
+			if (rule->stage == stage && !rule_is_overridden(rule, guards + i, n - i))
 				chain->links[chain->n++] = (struct guard_link){ rule, (uint32_t)i };
 		}
 	}
@@ -222,7 +222,7 @@ static void chain_stage(struct guard_chain *chain, const struct guard *const *gu
 
 /* Limits by `$user` or a claim run before `ask`, so that they protect its service too. If only
  * `ask` identifies the client, they must run after it. */
-static void chain_fill(struct guard_chain *chain, const struct guard *const *guards, size_t n)
+static void guard_chain_fill(struct guard_chain *chain, const struct guard *const *guards, size_t n)
 {
 	bool is_identified = false;
 
@@ -230,9 +230,9 @@ static void chain_fill(struct guard_chain *chain, const struct guard *const *gua
 		is_identified |= guards[i]->conf->basic.set || guards[i]->conf->jwt.set;
 	for (int stage = GUARD_STAGE_ACCESS; stage <= GUARD_STAGE_INSPECT; stage++) {
 		if (stage != GUARD_STAGE_QUOTA || is_identified)
-			chain_stage(chain, guards, n, (enum guard_stage)stage);
-		if (stage == GUARD_STAGE_ASK && !is_identified)
-			chain_stage(chain, guards, n, GUARD_STAGE_QUOTA);
+			guard_chain_add_stage(chain, guards, n, (enum guard_stage)stage);
+		if (stage == GUARD_STAGE_FORWARD_AUTH && !is_identified)
+			guard_chain_add_stage(chain, guards, n, GUARD_STAGE_QUOTA);
 	}
 }
 
@@ -258,12 +258,12 @@ int guard_chain_new(const struct guard_set *set, const char *const *service_name
 	struct guard_chain *chain = calloc(1, sizeof(*chain) + n_rules * sizeof(struct guard_link));
 	if (!chain)
 		return err_new(-ENOMEM);
-	chain_fill(chain, guards, n);
+	guard_chain_fill(chain, guards, n);
 	*ret_chain = chain;
 	return 0;
 }
 
-int guard_door_new(const struct guard_set *set, const char *const *names, size_t n,
+int guard_listener_chain_new(const struct guard_set *set, const char *const *names, size_t n,
 		   struct guard_chain **ret_chain, char *reterr)
 {
 	struct guard_chain *chain;
@@ -274,12 +274,12 @@ int guard_door_new(const struct guard_set *set, const char *const *names, size_t
 	for (size_t i = 0; chain && i < chain->n; i++) {
 		const struct guard_link *link = &chain->links[i];
 		const struct guard_kind *kind = link->rule->kind;
-		if (kind->fits_door && kind->fits_door(link->rule))
+		if (kind->runs_on_connect && kind->runs_on_connect(link->rule))
 			continue;
 		snprintf(reterr, 160,
 			 "the guard \"%.60s\" has \"%s\" rules that need an HTTP request; move it "
 			 "from the listener to a service",
-			 names[link->guard], kind->word);
+			 names[link->guard], kind->name);
 		guard_chain_free(chain);
 		return err_new(-EINVAL);
 	}
@@ -296,50 +296,50 @@ void guard_chain_free(struct guard_chain *chain)
  */
 
 /* Returns true if the next rule should run. */
-static bool rule_passed(struct guard_visit *visit, enum guard_outcome outcome)
+static bool rule_passed(struct guard_request *req, enum guard_outcome outcome)
 {
 	if (outcome == GUARD_EXEMPT)
-		visit->exempt |= UINT64_C(1) << visit->chain->links[visit->next].guard;
+		req->exempt |= UINT64_C(1) << req->chain->links[req->next].guard;
 	else if (outcome != GUARD_PASSED)
 		return false;
-	visit->next++;
+	req->next++;
 	return true;
 }
 
-enum guard_outcome guard_admit(struct guard_visit *visit)
+enum guard_outcome guard_admit(struct guard_request *req)
 {
-	const struct guard_chain *chain = visit->chain;
+	const struct guard_chain *chain = req->chain;
 
-	while (visit->next < chain->n) {
-		const struct guard_link *link = &chain->links[visit->next];
-		if (visit->exempt >> link->guard & 1) {
-			visit->next++;
+	while (req->next < chain->n) {
+		const struct guard_link *link = &chain->links[req->next];
+		if (req->exempt >> link->guard & 1) {
+			req->next++;
 			continue;
 		}
-		enum guard_outcome outcome = link->rule->kind->admit(link->rule, visit);
-		visit->waits = outcome == GUARD_WAITS;
-		if (!rule_passed(visit, outcome))
+		enum guard_outcome outcome = link->rule->kind->admit(link->rule, req);
+		req->waits = outcome == GUARD_WAITS;
+		if (!rule_passed(req, outcome))
 			return outcome;
 	}
 	return GUARD_PASSED;
 }
 
-bool guard_lets_in(const struct guard_chain *door, const struct addr *client)
+bool guard_admit_connection(const struct guard_chain *chain, const struct addr *client)
 {
-	struct facts facts = { .client = client };
-	struct guard_visit visit = { .chain = door, .facts = &facts };
-	bool refused = door && guard_admit(&visit) == GUARD_REFUSED;
+	struct request_info info = { .client = client };
+	struct guard_request req = { .chain = chain, .info = &info };
+	bool refused = chain && guard_admit(&req) == GUARD_REFUSED;
 
 	/* There is no request, so the access log has no entry. */
-	if (visit.noted)
+	if (req.rejected_by)
 		LOG_DEBUG("guard.connection", kv_client("client", client),
-			  kv_str("rule", visit.noted->name), kv_bool("refused", refused));
+			  kv_str("rule", req.rejected_by->name), kv_bool("refused", refused));
 	return !refused;
 }
 
-uint64_t guard_client(const struct guard_visit *visit)
+uint64_t guard_client_hash(const struct guard_request *req)
 {
-	const struct addr *client = visit->facts->client;
+	const struct addr *client = req->info->client;
 	struct span address = SPAN_NONE;
 
 	if (client->any.sa_family == AF_INET)
@@ -349,77 +349,77 @@ uint64_t guard_client(const struct guard_visit *visit)
 	return hash_keyed(address);
 }
 
-void guard_resume(struct guard_visit *visit, enum guard_outcome outcome)
+void guard_resume(struct guard_request *req, enum guard_outcome outcome)
 {
-	MUST(visit->waits && outcome != GUARD_WAITS);
-	visit->waits = false;
-	if (rule_passed(visit, outcome))
-		outcome = guard_admit(visit);
+	MUST(req->waits && outcome != GUARD_WAITS);
+	req->waits = false;
+	if (rule_passed(req, outcome))
+		outcome = guard_admit(req);
 	if (outcome != GUARD_WAITS)
-		visit->decided(visit, outcome);
+		req->decided(req, outcome);
 }
 
-void guard_cancel(struct guard_visit *visit)
+void guard_cancel(struct guard_request *req)
 {
-	if (!visit->waits)
+	if (!req->waits)
 		return;
-	struct guard_rule *rule = visit->chain->links[visit->next].rule;
-	visit->waits = false;
-	rule->kind->cancel(rule, visit);
+	struct guard_rule *rule = req->chain->links[req->next].rule;
+	req->waits = false;
+	rule->kind->cancel(rule, req);
 }
 
-void guard_leave(struct guard_visit *visit)
+void guard_finish(struct guard_request *req)
 {
-	struct guard_stay *stay;
+	struct guard_cleanup *cleanup;
 
-	guard_cancel(visit);
-	while ((stay = visit->stays)) {
-		visit->stays = stay->next;
-		stay->end(stay);
+	guard_cancel(req);
+	while ((cleanup = req->cleanups)) {
+		req->cleanups = cleanup->next;
+		cleanup->end(cleanup);
 	}
 }
 
-enum guard_outcome guard_refuse(struct guard_visit *visit, const struct guard_mark *mark,
+enum guard_outcome guard_refuse(struct guard_request *req, const struct guard_label *label,
 				enum close_reason reason)
 {
-	visit->noted = mark;
-	metric_add_shared(mark->metrics, mark->dry_run ? GUARD_METRIC_SPARED : GUARD_METRIC_REFUSED,
+	req->rejected_by = label;
+	metric_add_shared(label->metrics, label->dry_run ? GUARD_METRIC_DRY_RUN : GUARD_METRIC_REFUSED,
 			  1);
-	if (mark->dry_run)
+	if (label->dry_run)
 		return GUARD_PASSED;
-	visit->refusal = (struct guard_refusal){ .mark = mark, .reason = reason };
+	req->refusal = (struct guard_refusal){ .label = label, .reason = reason };
 	return GUARD_REFUSED;
 }
 
-static int say(struct guard_visit *visit, struct span name, struct span value, bool beside)
+static int push_response_header(struct guard_request *req, struct span name, struct span value, bool append)
 {
-	struct guard_field *field = ARENA_NEW(visit->arena, struct guard_field);
+	struct guard_header *header = ARENA_NEW(req->arena, struct guard_header);
 
-	if (!field)
+	if (!header)
 		return err_new(-ENOBUFS);
-	*field = (struct guard_field){ visit->fields, name, value, beside };
-	visit->fields = field;
+	*header = (struct guard_header){ req->headers, name, value, append };
+	req->headers = header;
 	return 0;
 }
 
-int guard_say(struct guard_visit *visit, struct span name, struct span value)
+int guard_set_header(struct guard_request *req, struct span name, struct span value)
 {
-	return err_pass(say(visit, name, value, false));
+	return err_pass(push_response_header(req, name, value, false));
 }
 
-int guard_say_also(struct guard_visit *visit, struct span name, struct span value)
+int guard_add_header(struct guard_request *req, struct span name, struct span value)
 {
-	return err_pass(say(visit, name, value, true));
+	return err_pass(push_response_header(req, name, value, true));
 }
 
-void guard_slow(struct guard_visit *visit, struct guard_pace *pace)
+void guard_add_throttle(struct guard_request *req, struct guard_throttle *throttle)
 {
-	pace->next = visit->paces;
-	visit->paces = pace;
+	throttle->next = req->throttles;
+	req->throttles = throttle;
 }
 
-void guard_stay(struct guard_visit *visit, struct guard_stay *stay)
+void guard_add_cleanup(struct guard_request *req, struct guard_cleanup *cleanup)
 {
-	stay->next = visit->stays;
-	visit->stays = stay;
+	cleanup->next = req->cleanups;
+	req->cleanups = cleanup;
 }

@@ -31,21 +31,21 @@ int guard_chain_new(const struct guard_set *set, const char *const *service_name
 		    struct guard_chain **ret_chain);
 /* Builds a listener's chain, which runs on each new connection. Errors: as above; also -EINVAL,
  * with a message in `reterr` (160 bytes), if a rule needs a request. */
-int guard_door_new(const struct guard_set *set, const char *const *names, size_t n,
+int guard_listener_chain_new(const struct guard_set *set, const char *const *names, size_t n,
 		   struct guard_chain **ret_chain, char *reterr);
 void guard_chain_free(struct guard_chain *chain); /* NULL is fine */
 
 /* Runs a listener's chain (NULL allows all) on a worker's thread, and counts rejections. */
-bool guard_lets_in(const struct guard_chain *door, const struct addr *client);
+bool guard_admit_connection(const struct guard_chain *chain, const struct addr *client);
 
 /* Runs the rules from req->next. Returns GUARD_PASSED, GUARD_REFUSED, GUARD_WAITS (decided()
  * follows), or GUARD_WANTS_BODY (call again when req->body is complete). */
-enum guard_outcome guard_admit(struct guard_visit *visit);
+enum guard_outcome guard_admit(struct guard_request *req);
 /* Cancels a waiting rule, because the request was answered in another way. */
-void guard_cancel(struct guard_visit *visit);
+void guard_cancel(struct guard_request *req);
 /* Call it when the exchange ends. */
-void guard_leave(struct guard_visit *visit);
+void guard_finish(struct guard_request *req);
 /* Sets this edge's share of region-wide limits, in thousandths; at least 1. */
-void guard_share(struct guard *guard, uint32_t share);
+void guard_set_share(struct guard *guard, uint32_t share);
 /* Calls cred_source_update() for the sources of all rules. */
-bool guard_tend(struct guard *guard, struct kept_care *care);
+bool guard_update(struct guard *guard, struct cred_updater *updater);

@@ -121,20 +121,20 @@ struct signed_conf {
 
 /* ---- `ask`: forward authentication by an external service ---- */
 
-enum ask_unheard { ASK_REFUSE, ASK_PASS };
+enum forward_auth_on_error { FORWARD_AUTH_REFUSE, FORWARD_AUTH_PASS };
 
 /* $claim_NAME takes the value of this header of the service's response. */
-struct ask_claim_conf {
+struct forward_auth_claim_conf {
 	const char *name, *field;
 };
 
-struct ask_conf {
+struct forward_auth_conf {
 	bool set;
 	const char *name; /* of the rule */
 	const char *pool, *path;
 	int64_t timeout_ms;
 	const char *user; /* the response header with the user name; NULL: none */
-	struct ask_claim_conf *claims;
+	struct forward_auth_claim_conf *claims;
 	size_t n_claims;
 	int when_unheard; /* enum forward_auth_on_error */
 	bool dry_run;
@@ -143,7 +143,7 @@ struct ask_conf {
 /* ---- `waf`: the web application firewall ---- */
 
 enum waf_mode { WAF_OFF, WAF_DETECT, WAF_BLOCK };
-enum waf_beyond { WAF_REFUSE, WAF_PASS }; /* for requests beyond a limit */
+enum waf_overflow { WAF_REFUSE, WAF_PASS }; /* for requests beyond a limit */
 
 struct waf_conf {
 	bool set;
@@ -180,6 +180,6 @@ struct guard_conf {
 	struct basic_conf basic;
 	struct jwt_conf jwt;
 	struct signed_conf signed_url;
-	struct ask_conf ask;
+	struct forward_auth_conf ask;
 	struct waf_conf waf;
 };

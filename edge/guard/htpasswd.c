@@ -15,18 +15,18 @@
 #include "edge/guard/secrets_file.h"
 
 /* crypt(3) needs a terminated string, and accepts none that is longer than this. */
-static void hash_copy(const struct named *user, char hash[CRYPT_OUTPUT_SIZE])
+static void htpasswd_copy_hash(const struct secret_entry *user, char hash[CRYPT_OUTPUT_SIZE])
 {
 	snprintf(hash, CRYPT_OUTPUT_SIZE, "%.*s", SPAN_FMT(user->secret));
 }
 
 /* Rejects formats that are easy to crack: plain text, {SHA} and DES. */
-static const char *user_error(const struct named *user)
+static const char *user_error(const struct secret_entry *user)
 {
 	char hash[CRYPT_OUTPUT_SIZE];
 
-	hash_copy(user, hash);
-	if (apr1_is(hash))
+	htpasswd_copy_hash(user, hash);
+	if (apr1_is_hash(hash))
 		return NULL;
 	return hash[0] == '$' && crypt_checksalt(hash) == CRYPT_SALT_OK
 		       ? NULL
@@ -61,7 +61,7 @@ static bool hash_is_complete(const char *hash)
 	return true;
 }
 
-static const char *user_warning(const struct named *user)
+static const char *user_warning(const struct secret_entry *user)
 {
 	char hash[CRYPT_OUTPUT_SIZE];
 
@@ -70,72 +70,72 @@ static const char *user_warning(const struct named *user)
 			return "the name contains a control character, so it can never match; "
 			       "remove it";
 	}
-	if (user->name.len >= USERS_MAX_PASSWORD)
+	if (user->name.len >= HTPASSWD_MAX_PASSWORD)
 		return "the name is too long to match: name and password may have 512 bytes "
 		       "together";
-	hash_copy(user, hash);
+	htpasswd_copy_hash(user, hash);
 	return hash_is_complete(hash) ? NULL
 				      : "the hash is truncated or followed by other text, so no "
 					"password can match; create it again with `htpasswd -B`";
 }
 
-int users_read(struct span text, int arg, struct kept_text **ret_made, char *reterr)
+int htpasswd_read(struct span text, int arg, struct cred_data **ret_data, char *reterr)
 {
-	static const struct named_checks checks = { user_error, user_warning };
+	static const struct secret_checks checks = { user_error, user_warning };
 
 	(void)arg;
-	int r = named_read(text, &checks, ret_made, reterr);
+	int r = secrets_file_read(text, &checks, ret_data, reterr);
 	if (r == 0)
-		(*ret_made)->slow = true;
+		(*ret_data)->slow = true;
 	return err_pass(r);
 }
 
-uint64_t users_basis(struct kept_text *users, struct span name)
+uint64_t htpasswd_version(struct cred_data *users, struct span name)
 {
-	const struct named *user = named_find(users, name);
+	const struct secret_entry *user = secrets_file_find(users, name);
 
 	return user ? hash_keyed(user->secret) : 0;
 }
 
 static int apr1_check(const char *hash, const char *password)
 {
-	char made[APR1_BYTES];
-	int r = apr1_make(span_str(password), hash, made);
+	char computed[APR1_BYTES];
+	int r = apr1_hash(span_str(password), hash, computed);
 
 	if (r < 0)
 		return err_pass(r);
-	return crypto_equal(span_str(made), span_str(hash)) ? USERS_RIGHT : USERS_WRONG;
+	return crypto_equal(span_str(computed), span_str(hash)) ? HTPASSWD_MATCH : HTPASSWD_MISMATCH;
 }
 
-static int hash_check(const char *hash, const char *password)
+static int htpasswd_check_hash(const char *hash, const char *password)
 {
-	struct crypt_data *data = apr1_is(hash) ? NULL : calloc(1, sizeof(*data));
+	struct crypt_data *data = apr1_is_hash(hash) ? NULL : calloc(1, sizeof(*data));
 
-	if (apr1_is(hash))
+	if (apr1_is_hash(hash))
 		return apr1_check(hash, password);
 	if (!data)
 		return err_new(-ENOMEM);
-	const char *made = crypt_r(password, hash, data);
-	bool equal = made && made[0] != '*' && crypto_equal(span_str(made), span_str(hash));
+	const char *computed = crypt_r(password, hash, data);
+	bool equal = computed && computed[0] != '*' && crypto_equal(span_str(computed), span_str(hash));
 	crypto_wipe(data, sizeof(*data));
 	free(data);
-	return equal ? USERS_RIGHT : USERS_WRONG;
+	return equal ? HTPASSWD_MATCH : HTPASSWD_MISMATCH;
 }
 
 /* To hide which users exist, an unknown name is always hashed against the same existing entry. */
-int users_check(struct kept_text *users, struct span name, struct span password)
+int htpasswd_check(struct cred_data *users, struct span name, struct span password)
 {
-	const struct named *user = named_find(users, name);
-	const struct named *compared = user ? user : named_any(users, name);
-	char text[USERS_MAX_PASSWORD], hash[CRYPT_OUTPUT_SIZE];
+	const struct secret_entry *user = secrets_file_find(users, name);
+	const struct secret_entry *compared = user ? user : secrets_file_any(users, name);
+	char text[HTPASSWD_MAX_PASSWORD], hash[CRYPT_OUTPUT_SIZE];
 
 	if (!compared || password.len >= sizeof(text) || span_find(password, '\0') < password.len)
-		return USERS_WRONG;
+		return HTPASSWD_MISMATCH;
 	if (password.len)
 		memcpy(text, password.at, password.len);
 	text[password.len] = '\0';
-	hash_copy(compared, hash);
-	int r = hash_check(hash, text);
+	htpasswd_copy_hash(compared, hash);
+	int r = htpasswd_check_hash(hash, text);
 	crypto_wipe(text, sizeof(text));
-	return r < 0 || user ? r : USERS_WRONG;
+	return r < 0 || user ? r : HTPASSWD_MISMATCH;
 }

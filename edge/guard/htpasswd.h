@@ -7,14 +7,14 @@
 
 #include "edge/guard/credential_source.h"
 
-enum { USERS_MAX_PASSWORD = 512 }; /* bytes of name and password together */
+enum { HTPASSWD_MAX_PASSWORD = 512 }; /* bytes of name and password together */
 
 /* A cred_setup's read(). */
-int users_read(struct span text, int arg, struct kept_text **ret_made, char *reterr);
+int htpasswd_read(struct span text, int arg, struct cred_data **ret_data, char *reterr);
 
 /* Returns a number that changes with the user's hash, or 0 for an unknown user. */
-uint64_t users_basis(struct kept_text *users, struct span name);
+uint64_t htpasswd_version(struct cred_data *users, struct span name);
 
-enum users_outcome { USERS_RIGHT = 0, USERS_WRONG = 1 };
+enum htpasswd_outcome { HTPASSWD_MATCH = 0, HTPASSWD_MISMATCH = 1 };
 /* Takes as long as the hash requires, even for an unknown user. Errors: -ENOMEM, -EIO. */
-int users_check(struct kept_text *users, struct span name, struct span password);
+int htpasswd_check(struct cred_data *users, struct span name, struct span password);

@@ -17,26 +17,26 @@ enum { MAX_VARIABLE_BYTES = 13 * 1024 };
 struct jwt {
 	struct guard_rule rule;
 	const struct jwt_conf *conf; /* borrowed */
-	const struct guard_mark *mark;
-	struct proofs *proofs; /* a reference */
+	const struct guard_label *label;
+	struct auth_cache *cache; /* a reference */
 };
 
-static int check(struct kept_text *by, struct span credentials, struct buf *identity)
+static int jwt_verify(struct cred_data *data, struct span credentials, struct buf *identity)
 {
 	struct jwt_token token;
-	int verdict = PROOF_FALSE;
+	int verdict = AUTH_INVALID;
 
 	if (!jwt_token_read(credentials, &token))
-		return PROOF_FALSE;
-	switch ((enum jwt_keys_outcome)jwt_keys_verify(by, &token)) {
-	case JWT_KEYS_RIGHT:
+		return AUTH_INVALID;
+	switch ((enum jwt_keys_outcome)jwt_keys_verify(data, &token)) {
+	case JWT_KEYS_VALID:
 		if (jwt_token_identity(&token, identity))
-			verdict = PROOF_TRUE;
+			verdict = AUTH_VALID;
 		break;
 	case JWT_KEYS_UNKNOWN:
-		verdict = PROOF_UNKNOWN;
+		verdict = AUTH_UNKNOWN_KEY;
 		break;
-	case JWT_KEYS_WRONG:
+	case JWT_KEYS_INVALID:
 		break;
 	}
 	jwt_token_fini(&token);
@@ -45,47 +45,47 @@ static int check(struct kept_text *by, struct span credentials, struct buf *iden
 
 /* ---- claims and errors ---- */
 
-struct complaint {
+struct bearer_error {
 	enum close_reason reason;
 	unsigned status;          /* 0: the reason's default */
 	const char *error, *text; /* RFC 6750 3.1; NULL if the request had no token */
 };
 
-static enum guard_outcome complain(const struct jwt *jwt, struct guard_visit *visit,
-				   const struct complaint *complaint)
+static enum guard_outcome jwt_refuse(const struct jwt *jwt, struct guard_request *req,
+				   const struct bearer_error *error)
 {
 	const char *realm = jwt->conf->realm;
 	const char *challenge =
-		complaint->error
+		error->error
 			? arena_printf(
-				  visit->arena,
+				  req->arena,
 				  "Bearer realm=\"%s\", error=\"%s\", error_description=\"%s\"",
-				  realm, complaint->error, complaint->text)
-			: arena_printf(visit->arena, "Bearer realm=\"%s\"", realm);
+				  realm, error->error, error->text)
+			: arena_printf(req->arena, "Bearer realm=\"%s\"", realm);
 	enum guard_outcome outcome =
-		credentials_refuse(visit, jwt->mark, complaint->reason, span_str(challenge));
+		credentials_refuse(req, jwt->label, error->reason, span_str(challenge));
 
-	visit->refusal.status = complaint->status;
+	req->refusal.status = error->status;
 	return outcome;
 }
 
-static const struct complaint none = { .reason = REASON_GUARD_UNKNOWN };
-static const struct complaint malformed = { REASON_GUARD_UNKNOWN, 400, "invalid_request",
+static const struct bearer_error no_token = { .reason = REASON_GUARD_BAD_LOGIN };
+static const struct bearer_error malformed = { REASON_GUARD_BAD_LOGIN, 400, "invalid_request",
 					    "expected exactly one token" };
-static const struct complaint wrong = { REASON_GUARD_UNKNOWN, 0, "invalid_token",
+static const struct bearer_error invalid = { REASON_GUARD_BAD_LOGIN, 0, "invalid_token",
 					"the token is malformed or its signature is invalid" };
-static const struct complaint too_large = { REASON_GUARD_UNKNOWN, 0, "invalid_token",
+static const struct bearer_error too_large = { REASON_GUARD_BAD_LOGIN, 0, "invalid_token",
 					    "the token exceeds the limit of 16 KiB" };
-static const struct complaint over = { REASON_GUARD_UNKNOWN, 0, "invalid_token",
+static const struct bearer_error expired = { REASON_GUARD_BAD_LOGIN, 0, "invalid_token",
 				       "the token has expired" };
-static const struct complaint early = { REASON_GUARD_UNKNOWN, 0, "invalid_token",
+static const struct bearer_error not_yet_valid = { REASON_GUARD_BAD_LOGIN, 0, "invalid_token",
 					"the token is not valid yet" };
-static const struct complaint foreign = { REASON_GUARD_UNKNOWN, 0, "invalid_token",
+static const struct bearer_error wrong_audience = { REASON_GUARD_BAD_LOGIN, 0, "invalid_token",
 					  "the token has the wrong issuer or audience" };
-static const struct complaint poor = { REASON_GUARD_CLAIMS, 0, "insufficient_scope",
+static const struct bearer_error missing_claim = { REASON_GUARD_CLAIMS, 0, "insufficient_scope",
 				       "the token lacks a required claim" };
 
-static bool is_for_us(const struct jwt_conf *conf, struct span claims)
+static bool jwt_issuer_audience_match(const struct jwt_conf *conf, struct span claims)
 {
 	bool is = conf->n_audiences == 0;
 
@@ -96,7 +96,7 @@ static bool is_for_us(const struct jwt_conf *conf, struct span claims)
 	return is;
 }
 
-static bool has_claims(const struct jwt_conf *conf, struct span claims)
+static bool jwt_has_required_claims(const struct jwt_conf *conf, struct span claims)
 {
 	for (size_t i = 0; i < conf->n_claims; i++) {
 		struct span name = span_str(conf->claims[i].name);
@@ -109,20 +109,20 @@ static bool has_claims(const struct jwt_conf *conf, struct span claims)
 }
 
 /* Returns NULL if the claims are acceptable. */
-static const struct complaint *claims_judge(const struct jwt_conf *conf, struct span claims,
+static const struct bearer_error *jwt_check_claims(const struct jwt_conf *conf, struct span claims,
 					    int64_t now_ms)
 {
 	switch (jwt_claims_time(claims, now_ms, conf->leeway_ms)) {
-	case JWT_OVER:
-		return &over;
-	case JWT_TO_COME:
-		return &early;
-	case JWT_NOW:
+	case JWT_EXPIRED:
+		return &expired;
+	case JWT_NOT_YET_VALID:
+		return &not_yet_valid;
+	case JWT_CURRENT:
 		break;
 	}
-	if (!is_for_us(conf, claims))
-		return &foreign;
-	return has_claims(conf, claims) ? NULL : &poor;
+	if (!jwt_issuer_audience_match(conf, claims))
+		return &wrong_audience;
+	return jwt_has_required_claims(conf, claims) ? NULL : &missing_claim;
 }
 
 /* ---- finding and forwarding the token ---- */
@@ -134,15 +134,15 @@ static const char *custom_header(const struct jwt_conf *conf)
 }
 
 /* Like credentials_find(), but the scheme is optional. */
-static int header_find(const struct http_head *request, struct span name, struct span *ret_token)
+static int jwt_find_in_header(const struct http_head *request, struct span name, struct span *ret_token)
 {
 	const struct span scheme = SPAN_LIT("Bearer ");
 	struct span token = SPAN_NONE;
 	size_t n = 0;
 
-	for (size_t i = 0; i < request->n_fields; i++) {
-		if (span_ieq(request->fields[i].name, name)) {
-			token = request->fields[i].value;
+	for (size_t i = 0; i < request->n_headers; i++) {
+		if (span_ieq(request->headers[i].name, name)) {
+			token = request->headers[i].value;
 			n++;
 		}
 	}
@@ -153,15 +153,15 @@ static int header_find(const struct http_head *request, struct span name, struct
 	if (token.len == 0)
 		return CREDENTIALS_NONE;
 	*ret_token = token;
-	return CREDENTIALS_THERE;
+	return CREDENTIALS_FOUND;
 }
 
 /* A token in the query is removed at once, because it would leak to logs and through Referer. */
-static int token_find(const struct jwt_conf *conf, struct http_head *request,
+static int jwt_find_token(const struct jwt_conf *conf, struct http_head *request,
 		      struct span *ret_token)
 {
 	const char *header = custom_header(conf);
-	int r = header ? header_find(request, span_str(header), ret_token)
+	int r = header ? jwt_find_in_header(request, span_str(header), ret_token)
 		       : credentials_find(request, SPAN_LIT("Bearer"), ret_token);
 	struct span token;
 
@@ -171,7 +171,7 @@ static int token_find(const struct jwt_conf *conf, struct http_head *request,
 		bool is_quoted =
 			token.len >= 2 && token.at[0] == '"' && token.at[token.len - 1] == '"';
 		*ret_token = is_quoted ? span_of(token.at + 1, token.len - 2) : token;
-		r = CREDENTIALS_THERE;
+		r = CREDENTIALS_FOUND;
 	}
 	if (conf->query &&
 	    http_pairs_find(http_query_pairs(request->query), span_str(conf->query), &token)) {
@@ -179,7 +179,7 @@ static int token_find(const struct jwt_conf *conf, struct http_head *request,
 			return err_new(-ENOBUFS);
 		if (r == CREDENTIALS_NONE) {
 			*ret_token = token;
-			r = CREDENTIALS_THERE;
+			r = CREDENTIALS_FOUND;
 		}
 	}
 	return r;
@@ -187,13 +187,13 @@ static int token_find(const struct jwt_conf *conf, struct http_head *request,
 
 /* Leaves at most one such header, with the verified token. A look-alike with `_` for `-` could
  * replace it at a CGI origin. */
-static int header_hand_on(const struct jwt_conf *conf, struct http_head *request, struct span token)
+static int jwt_forward_header(const struct jwt_conf *conf, struct http_head *request, struct span token)
 {
 	struct span name = span_str(conf->header), value = token;
 
-	for (size_t i = 0; i < request->n_fields; i++) {
-		if (span_ieq(request->fields[i].name, name) && request->fields[i].value.len)
-			value = request->fields[i].value;
+	for (size_t i = 0; i < request->n_headers; i++) {
+		if (span_ieq(request->headers[i].name, name) && request->headers[i].value.len)
+			value = request->headers[i].value;
 	}
 	http_head_remove_like(request, name, false);
 	if (conf->forward)
@@ -203,12 +203,12 @@ static int header_hand_on(const struct jwt_conf *conf, struct http_head *request
 
 /* A forwarded token is put into Authorization, wherever it came from, so that the cache treats the
  * response as private (RFC 9111 3.5). A header with another scheme stays unchanged. */
-static int token_hand_on(const struct jwt_conf *conf, struct http_head *request, struct span token)
+static int jwt_forward_token(const struct jwt_conf *conf, struct http_head *request, struct span token)
 {
 	struct span text;
 
 	if (custom_header(conf))
-		return err_pass(header_hand_on(conf, request, token));
+		return err_pass(jwt_forward_header(conf, request, token));
 	if (conf->forward) {
 		if (http_head_find(request, HTTP_NAME_AUTHORIZATION))
 			return 0;
@@ -217,7 +217,7 @@ static int token_hand_on(const struct jwt_conf *conf, struct http_head *request,
 						      span_str(value)))
 			     : err_new(-ENOBUFS);
 	}
-	if (credentials_find(request, SPAN_LIT("Bearer"), &text) == CREDENTIALS_THERE)
+	if (credentials_find(request, SPAN_LIT("Bearer"), &text) == CREDENTIALS_FOUND)
 		http_head_remove(request, HTTP_NAME_AUTHORIZATION);
 	return conf->cookie ? err_pass(http_cookie_drop(request, span_str(conf->cookie))) : 0;
 }
@@ -240,82 +240,82 @@ static struct span claims_for_variables(struct span claims)
 	return span_first(claims, len);
 }
 
-static enum guard_outcome judge(const struct jwt *jwt, struct guard_visit *visit,
-				const struct proof *proof, struct span token)
+static enum guard_outcome jwt_authorize(const struct jwt *jwt, struct guard_request *req,
+				const struct auth_result *result, struct span token)
 {
-	if (proof->verdict == PROOF_FALSE || proof->verdict == PROOF_UNKNOWN)
-		return complain(jwt, visit, &wrong);
-	if (proof->verdict != PROOF_TRUE)
-		return credentials_put_off(visit, jwt->mark, proof->verdict);
-	struct span claims = span_from(proof->identity, span_find(proof->identity, '\0') + 1);
-	const struct complaint *complaint = claims_judge(jwt->conf, claims, wall_read_us() / 1000);
-	if (complaint)
-		return complain(jwt, visit, complaint);
-	proof_identify(proof, visit);
-	visit->identity.claims = claims_for_variables(claims);
-	int r = token_hand_on(jwt->conf, visit->request, token);
-	return r < 0 ? credentials_put_off(visit, jwt->mark, r) : GUARD_PASSED;
+	if (result->verdict == AUTH_INVALID || result->verdict == AUTH_UNKNOWN_KEY)
+		return jwt_refuse(jwt, req, &invalid);
+	if (result->verdict != AUTH_VALID)
+		return credentials_retry_later(req, jwt->label, result->verdict);
+	struct span claims = span_from(result->identity, span_find(result->identity, '\0') + 1);
+	const struct bearer_error *error = jwt_check_claims(jwt->conf, claims, wall_read_us() / 1000);
+	if (error)
+		return jwt_refuse(jwt, req, error);
+	auth_set_identity(result, req);
+	req->identity.claims = claims_for_variables(claims);
+	int r = jwt_forward_token(jwt->conf, req->request, token);
+	return r < 0 ? credentials_retry_later(req, jwt->label, r) : GUARD_PASSED;
 }
 
-static enum guard_outcome proved(struct guard_rule *rule, struct guard_visit *visit,
-				 const struct proof *proof)
+static enum guard_outcome on_jwt_result(struct guard_rule *rule, struct guard_request *req,
+				 const struct auth_result *result)
 {
-	return judge(CONTAINER_OF(rule, struct jwt, rule), visit, proof, proofs_credentials(visit));
+	return jwt_authorize(CONTAINER_OF(rule, struct jwt, rule), req, result, auth_cache_credentials(req));
 }
 
-static enum guard_outcome jwt_admit(struct guard_rule *rule, struct guard_visit *visit)
+static enum guard_outcome jwt_admit(struct guard_rule *rule, struct guard_request *req)
 {
 	const struct jwt *jwt = CONTAINER_OF(rule, struct jwt, rule);
-	struct proof proof;
+	struct auth_result result;
 	struct span token;
 
-	int r = token_find(jwt->conf, visit->request, &token);
+	int r = jwt_find_token(jwt->conf, req->request, &token);
 	if (r < 0)
-		return credentials_put_off(visit, jwt->mark, r);
-	if (r != CREDENTIALS_THERE)
-		return complain(jwt, visit, r == CREDENTIALS_NONE ? &none : &malformed);
+		return credentials_retry_later(req, jwt->label, r);
+	if (r != CREDENTIALS_FOUND)
+		return jwt_refuse(jwt, req, r == CREDENTIALS_NONE ? &no_token : &malformed);
 	if (token.len > JWT_MAX_BYTES)
-		return complain(jwt, visit, &too_large);
-	return proofs_ask(jwt->proofs, rule, visit, token, &proof)
-		       ? judge(jwt, visit, &proof, token)
+		return jwt_refuse(jwt, req, &too_large);
+	return auth_cache_verify(jwt->cache, rule, req, token, &result)
+		       ? jwt_authorize(jwt, req, &result, token)
 		       : GUARD_WAITS;
 }
 
-static void jwt_cancel(struct guard_rule *rule, struct guard_visit *visit)
+static void jwt_cancel(struct guard_rule *rule, struct guard_request *req)
 {
 	(void)rule;
-	proofs_cancel(visit);
+	auth_cache_cancel(req);
 }
 
 static void jwt_rule_free(struct guard_rule *rule)
 {
 	struct jwt *jwt = CONTAINER_OF(rule, struct jwt, rule);
 
-	proofs_unref(jwt->proofs);
+	auth_cache_unref(jwt->cache);
 	free(jwt);
 }
 
-static bool jwt_tend(struct guard_rule *rule, struct kept_care *care)
+static bool jwt_update(struct guard_rule *rule, struct cred_updater *updater)
 {
-	return kept_tend(proofs_kept(CONTAINER_OF(rule, struct jwt, rule)->proofs), care);
+	return cred_source_update(auth_cache_source(CONTAINER_OF(rule, struct jwt, rule)->cache), updater);
 }
 
-static const struct proofs_kind jwt_proofs = { .check = check,
-					       .proved = proved,
+static const struct auth_method jwt_method = { .check = jwt_verify,
+					       .on_result = on_jwt_result,
 					       .max_waiting = MAX_WAITING,
 					       .max_waiting_client = MAX_WAITING_CLIENT };
 
-static const struct guard_kind jwt_kind = { .word = "jwt",
+static const struct guard_kind jwt_kind = { .name = "jwt",
 					    .admit = jwt_admit,
 					    .cancel = jwt_cancel,
 					    .free = jwt_rule_free,
-					    .tend = jwt_tend };
+					    .update = jwt_update };
 
-int jwt_rules_make(struct guard_make *make)
+int jwt_rules_make(struct guard_builder *builder)
 {
-	const struct jwt_conf *conf = &make->conf->jwt;
-	struct guard_rule *before = guard_before(make, &jwt_kind, 0);
-	const struct kept_setup setup = { .read = jwt_keys_read,
+	const struct jwt_conf *conf = &builder->conf->jwt;
+	struct guard_rule *before = guard_previous_rule(builder, &jwt_kind, 0);
+	const struct cred_setup setup = { .read = jwt_keys_read,
 					  .arg = conf->algorithm,
 					  .file = conf->keys,
 					  .url = conf->keys_url,
@@ -330,15 +330,15 @@ int jwt_rules_make(struct guard_make *make)
 		return err_new(-ENOMEM);
 	jwt->rule = (struct guard_rule){ &jwt_kind, GUARD_STAGE_IDENTITY };
 	jwt->conf = conf;
-	jwt->mark = guard_mark(make, conf->name, conf->dry_run);
-	struct proofs *kept = before ? CONTAINER_OF(before, struct jwt, rule)->proofs : NULL;
-	int r = jwt->mark ? proofs_new(&jwt_proofs, &setup, kept, &jwt->proofs, make->text)
+	jwt->label = guard_label_new(builder, conf->name, conf->dry_run);
+	struct auth_cache *previous = before ? CONTAINER_OF(before, struct jwt, rule)->cache : NULL;
+	int r = jwt->label ? auth_cache_new(&jwt_method, &setup, previous, &jwt->cache, builder->error)
 			  : err_new(-ENOMEM);
 	if (r < 0) {
-		make->place = &conf->keys;
+		builder->place = &conf->keys;
 		jwt_rule_free(&jwt->rule);
 		return err_pass(r);
 	}
-	kept_warn(proofs_kept(jwt->proofs), &conf->keys, make->warnings);
-	return err_pass(guard_add(make, &jwt->rule));
+	cred_source_warn(auth_cache_source(jwt->cache), &conf->keys, builder->warnings);
+	return err_pass(guard_add(builder, &jwt->rule));
 }

@@ -20,7 +20,7 @@
 
 enum { MIN_RSA_BITS = 2048, QUICK_RSA_BITS = 4096, MAX_RSA_BITS = 8192, MAX_NUMBER = 2048 };
 
-static int wrong(char *reterr, const char *text)
+static int jwt_key_error(char *reterr, const char *text)
 {
 	snprintf(reterr, 160, "%s", text);
 	return err_new(-EINVAL);
@@ -65,7 +65,7 @@ static bool is_pss(enum jwt_alg alg)
 	return alg == JWT_PS256 || alg == JWT_PS384 || alg == JWT_PS512;
 }
 
-static bool alg_fits(enum jwt_alg alg, const EVP_PKEY *pkey)
+static bool alg_matches_key(enum jwt_alg alg, const EVP_PKEY *pkey)
 {
 	char group[64];
 	size_t len;
@@ -80,34 +80,34 @@ static bool alg_fits(enum jwt_alg alg, const EVP_PKEY *pkey)
 /* Returns `alg` or the key type's default, or JWT_ALG_NONE if it does not match the key. */
 static enum jwt_alg alg_choose(enum jwt_alg alg, const EVP_PKEY *pkey)
 {
-	static const enum jwt_alg usual[] = { JWT_RS256, JWT_ES256, JWT_ES384, JWT_ES512,
+	static const enum jwt_alg defaults[] = { JWT_RS256, JWT_ES256, JWT_ES384, JWT_ES512,
 					      JWT_EDDSA };
 
-	for (size_t i = 0; alg == JWT_ALG_NONE && i < ARRAY_LEN(usual); i++) {
-		if (alg_fits(usual[i], pkey))
-			alg = usual[i];
+	for (size_t i = 0; alg == JWT_ALG_NONE && i < ARRAY_LEN(defaults); i++) {
+		if (alg_matches_key(defaults[i], pkey))
+			alg = defaults[i];
 	}
-	return alg_fits(alg, pkey) ? alg : JWT_ALG_NONE;
+	return alg_matches_key(alg, pkey) ? alg : JWT_ALG_NONE;
 }
 
 /* Takes ownership of `pkey`, even on failure. NULL stands for a key that could not be parsed. */
-static int key_take(EVP_PKEY *pkey, enum jwt_alg alg, struct jwt_key *ret_key, char *reterr)
+static int jwt_key_from_pkey(EVP_PKEY *pkey, enum jwt_alg alg, struct jwt_key *ret_key, char *reterr)
 {
 	int bits = pkey ? EVP_PKEY_get_bits(pkey) : 0;
 	struct jwt_key key = { .pkey = pkey };
 
 	key.alg = pkey ? alg_choose(alg, pkey) : JWT_ALG_NONE;
-	const char *fault = NULL;
+	const char *error = NULL;
 	if (!pkey)
-		fault = "an invalid key; expected kty RSA (n, e), EC (crv, x, y) or OKP (crv "
+		error = "an invalid key; expected kty RSA (n, e), EC (crv, x, y) or OKP (crv "
 			"Ed25519, x)";
 	else if (key.alg == JWT_ALG_NONE)
-		fault = "a key of an unsupported type, or one that does not match its algorithm";
+		error = "a key of an unsupported type, or one that does not match its algorithm";
 	else if (algs[key.alg].pkey == EVP_PKEY_RSA && (bits < MIN_RSA_BITS || bits > MAX_RSA_BITS))
-		fault = "an RSA key of less than 2048 or more than 8192 bits";
-	if (fault) {
+		error = "an RSA key of less than 2048 or more than 8192 bits";
+	if (error) {
 		EVP_PKEY_free(pkey);
-		return wrong(reterr, fault);
+		return jwt_key_error(reterr, error);
 	}
 	key.slow = bits > QUICK_RSA_BITS || key.alg == JWT_ES384 || key.alg == JWT_ES512;
 	*ret_key = key;
@@ -120,11 +120,11 @@ static int key_take(EVP_PKEY *pkey, enum jwt_alg alg, struct jwt_key *ret_key, c
 int jwt_key_from_secret(struct span text, enum jwt_alg alg, struct jwt_key *ret_key, char *reterr)
 {
 	if (algs[alg].pkey != EVP_PKEY_HMAC)
-		return wrong(reterr, "expected a public key for this algorithm, not a secret");
+		return jwt_key_error(reterr, "expected a public key for this algorithm, not a secret");
 	if (text.len < CRYPTO_HASH_BYTES)
-		return wrong(reterr, "expected a secret of 32 bytes or more (RFC 7518 3.2)");
+		return jwt_key_error(reterr, "expected a secret of 32 bytes or more (RFC 7518 3.2)");
 	if (memmem(text.at, text.len, "-----BEGIN", 10) || memmem(text.at, text.len, "\"kty\"", 5))
-		return wrong(reterr, "a public key cannot be an HMAC secret, because it would let "
+		return jwt_key_error(reterr, "a public key cannot be an HMAC secret, because it would let "
 				     "any client sign tokens");
 	uint8_t *secret = malloc(text.len);
 	if (!secret)
@@ -135,7 +135,7 @@ int jwt_key_from_secret(struct span text, enum jwt_alg alg, struct jwt_key *ret_
 }
 
 /* The certificate only carries the key: its dates and issuer are not checked. */
-static EVP_PKEY *certificate_key(const uint8_t *der, long len)
+static EVP_PKEY *pkey_from_certificate(const uint8_t *der, long len)
 {
 	X509 *certificate = d2i_X509(NULL, &der, len);
 	EVP_PKEY *pkey = certificate ? X509_get_pubkey(certificate) : NULL;
@@ -157,7 +157,7 @@ static bool pem_next(BIO *bio, EVP_PKEY **ret_pkey, bool *ret_is_certificate)
 	*ret_pkey = NULL;
 	*ret_is_certificate = strcmp(label, PEM_STRING_X509) == 0;
 	if (*ret_is_certificate)
-		*ret_pkey = certificate_key(der, len);
+		*ret_pkey = pkey_from_certificate(der, len);
 	else if (strcmp(label, PEM_STRING_PUBLIC) == 0)
 		*ret_pkey = d2i_PUBKEY(NULL, &at, len);
 	else if (strcmp(label, PEM_STRING_RSA_PUBLIC) == 0)
@@ -168,7 +168,7 @@ static bool pem_next(BIO *bio, EVP_PKEY **ret_pkey, bool *ret_is_certificate)
 	return true;
 }
 
-static int pem_read(struct span text, enum jwt_alg alg, bool certificates,
+static int jwt_parse_pem(struct span text, enum jwt_alg alg, bool certificates,
 		    int (*fn)(void *arg, struct jwt_key *key), void *arg, char *reterr)
 {
 	BIO *bio = BIO_new_mem_buf(text.at, (int)text.len);
@@ -183,7 +183,7 @@ static int pem_read(struct span text, enum jwt_alg alg, bool certificates,
 			continue;
 		}
 		n++;
-		r = key_take(pkey, alg, &key, reterr);
+		r = jwt_key_from_pkey(pkey, alg, &key, reterr);
 		if (r == 0)
 			r = fn(arg, &key);
 	}
@@ -195,26 +195,26 @@ static int pem_read(struct span text, enum jwt_alg alg, bool certificates,
 int jwt_keys_from_pem(struct span text, enum jwt_alg alg, int (*fn)(void *arg, struct jwt_key *key),
 		      void *arg, char *reterr)
 {
-	int n = pem_read(text, alg, false, fn, arg, reterr);
+	int n = jwt_parse_pem(text, alg, false, fn, arg, reterr);
 
 	if (n == 0)
-		n = pem_read(text, alg, true, fn, arg, reterr);
+		n = jwt_parse_pem(text, alg, true, fn, arg, reterr);
 	if (n == 0)
-		return wrong(reterr, "expected public keys or certificates in PEM");
+		return jwt_key_error(reterr, "expected public keys or certificates in PEM");
 	return err_pass(MIN(n, 0));
 }
 
 /* ---- JWK ---------------------------------------------------------------------------------------
  */
 
-struct number {
+struct jwk_number {
 	uint8_t at[MAX_NUMBER];
 	size_t len;
 };
 
 /* RFC 7518 requires base64url without padding. Issuers also publish padding, the standard alphabet
  * and line breaks. `ret_bytes` holds `max` bytes. */
-static bool base64_read(const char *text, uint8_t *ret_bytes, size_t max, size_t *ret_len)
+static bool jwk_decode_base64(const char *text, uint8_t *ret_bytes, size_t max, size_t *ret_len)
 {
 	size_t len = 0;
 
@@ -229,18 +229,18 @@ static bool base64_read(const char *text, uint8_t *ret_bytes, size_t max, size_t
 	return crypto_from_base64url(span_of(ret_bytes, len), ret_bytes, ret_len) && *ret_len > 0;
 }
 
-static bool number_read(const json_t *jwk, const char *name, struct number *ret_number)
+static bool jwk_read_number(const json_t *jwk, const char *name, struct jwk_number *ret_number)
 {
-	return base64_read(json_string_value(json_object_get(jwk, name)), ret_number->at,
+	return jwk_decode_base64(json_string_value(json_object_get(jwk, name)), ret_number->at,
 			   MAX_NUMBER, &ret_number->len);
 }
 
 /* Big-number libraries drop leading zeros or add a sign byte. `ret_bytes` is zeroed. */
 static bool coordinate_read(const json_t *jwk, const char *name, uint8_t *ret_bytes, size_t len)
 {
-	struct number number;
+	struct jwk_number number;
 
-	if (!number_read(jwk, name, &number))
+	if (!jwk_read_number(jwk, name, &number))
 		return false;
 	size_t skip = number.len == len + 1 && number.at[0] == 0;
 	size_t n = number.len - skip;
@@ -250,7 +250,7 @@ static bool coordinate_read(const json_t *jwk, const char *name, uint8_t *ret_by
 	return true;
 }
 
-static EVP_PKEY *pkey_from(const char *type, OSSL_PARAM *params)
+static EVP_PKEY *pkey_from_params(const char *type, OSSL_PARAM *params)
 {
 	EVP_PKEY_CTX *ctx = EVP_PKEY_CTX_new_from_name(NULL, type, NULL);
 	EVP_PKEY *pkey = NULL;
@@ -261,11 +261,11 @@ static EVP_PKEY *pkey_from(const char *type, OSSL_PARAM *params)
 	return pkey;
 }
 
-static EVP_PKEY *rsa_read(const json_t *jwk)
+static EVP_PKEY *jwk_read_rsa(const json_t *jwk)
 {
-	struct number n, e;
+	struct jwk_number n, e;
 
-	if (!number_read(jwk, "n", &n) || !number_read(jwk, "e", &e))
+	if (!jwk_read_number(jwk, "n", &n) || !jwk_read_number(jwk, "e", &e))
 		return NULL;
 	OSSL_PARAM_BLD *build = OSSL_PARAM_BLD_new();
 	BIGNUM *modulus = BN_bin2bn(n.at, (int)n.len, NULL);
@@ -275,7 +275,7 @@ static EVP_PKEY *rsa_read(const json_t *jwk)
 	    OSSL_PARAM_BLD_push_BN(build, OSSL_PKEY_PARAM_RSA_N, modulus) == 1 &&
 	    OSSL_PARAM_BLD_push_BN(build, OSSL_PKEY_PARAM_RSA_E, exponent) == 1)
 		params = OSSL_PARAM_BLD_to_param(build);
-	EVP_PKEY *pkey = pkey_from("RSA", params);
+	EVP_PKEY *pkey = pkey_from_params("RSA", params);
 	OSSL_PARAM_free(params);
 	BN_free(exponent);
 	BN_free(modulus);
@@ -292,7 +292,7 @@ static const struct alg_kind *curve_find(const char *crv)
 	return crv && strcmp(crv, "P-521") == 0 ? &algs[JWT_ES512] : NULL;
 }
 
-static EVP_PKEY *ec_read(const json_t *jwk)
+static EVP_PKEY *jwk_read_ec(const json_t *jwk)
 {
 	const struct alg_kind *curve = curve_find(json_string_value(json_object_get(jwk, "crv")));
 	uint8_t point[1 + 2 * 66] = { 4 }; /* uncompressed point */
@@ -309,45 +309,45 @@ static EVP_PKEY *ec_read(const json_t *jwk)
 	    OSSL_PARAM_BLD_push_octet_string(build, OSSL_PKEY_PARAM_PUB_KEY, point, 1 + 2 * half) ==
 		    1)
 		params = OSSL_PARAM_BLD_to_param(build);
-	EVP_PKEY *pkey = pkey_from("EC", params); /* refuses a point that is not on its curve */
+	EVP_PKEY *pkey = pkey_from_params("EC", params); /* refuses a point that is not on its curve */
 	OSSL_PARAM_free(params);
 	OSSL_PARAM_BLD_free(build);
 	return pkey;
 }
 
-static EVP_PKEY *okp_read(const json_t *jwk)
+static EVP_PKEY *jwk_read_okp(const json_t *jwk)
 {
 	const char *crv = json_string_value(json_object_get(jwk, "crv"));
-	struct number x;
+	struct jwk_number x;
 
-	if (!crv || strcmp(crv, "Ed25519") != 0 || !number_read(jwk, "x", &x))
+	if (!crv || strcmp(crv, "Ed25519") != 0 || !jwk_read_number(jwk, "x", &x))
 		return NULL;
 	return EVP_PKEY_new_raw_public_key(EVP_PKEY_ED25519, NULL, x.at, x.len);
 }
 
 /* The first certificate of `x5c` has the key (RFC 7517 4.7). */
-static EVP_PKEY *x5c_read(const json_t *jwk)
+static EVP_PKEY *jwk_read_x5c(const json_t *jwk)
 {
 	const char *text = json_string_value(json_array_get(json_object_get(jwk, "x5c"), 0));
 	size_t max = text ? strlen(text) : 0, len;
 	CLEANUP(free_drop) char *der = malloc(max + 1);
 
-	return der && base64_read(text, (uint8_t *)der, max, &len)
-		       ? certificate_key((uint8_t *)der, (long)len)
+	return der && jwk_decode_base64(text, (uint8_t *)der, max, &len)
+		       ? pkey_from_certificate((uint8_t *)der, (long)len)
 		       : NULL;
 }
 
-static EVP_PKEY *pkey_read(const json_t *jwk)
+static EVP_PKEY *jwk_read_pkey(const json_t *jwk)
 {
 	const char *kty = json_string_value(json_object_get(jwk, "kty"));
 
 	if (!json_object_get(jwk, "n") && !json_object_get(jwk, "x"))
-		return x5c_read(jwk);
+		return jwk_read_x5c(jwk);
 	if (kty && strcmp(kty, "RSA") == 0)
-		return rsa_read(jwk);
+		return jwk_read_rsa(jwk);
 	if (kty && strcmp(kty, "EC") == 0)
-		return ec_read(jwk);
-	return kty && strcmp(kty, "OKP") == 0 ? okp_read(jwk) : NULL;
+		return jwk_read_ec(jwk);
+	return kty && strcmp(kty, "OKP") == 0 ? jwk_read_okp(jwk) : NULL;
 }
 
 int jwt_key_from_jwk(const json_t *jwk, enum jwt_alg alg, struct jwt_key *ret_key, char *reterr)
@@ -357,11 +357,11 @@ int jwt_key_from_jwk(const json_t *jwk, enum jwt_alg alg, struct jwt_key *ret_ke
 	const char *named = json_string_value(json_object_get(jwk, "alg"));
 
 	if (use && strcmp(use, "sig") != 0)
-		return wrong(reterr, "a key whose `use` is not `sig`");
+		return jwt_key_error(reterr, "a key whose `use` is not `sig`");
 	if (named && jwt_alg_lookup(named) == JWT_ALG_NONE)
-		return wrong(reterr, "a key with an unsupported `alg`");
-	EVP_PKEY *pkey = pkey_read(jwk);
-	int r = key_take(pkey, named ? jwt_alg_lookup(named) : alg, ret_key, reterr);
+		return jwt_key_error(reterr, "a key with an unsupported `alg`");
+	EVP_PKEY *pkey = jwk_read_pkey(jwk);
+	int r = jwt_key_from_pkey(pkey, named ? jwt_alg_lookup(named) : alg, ret_key, reterr);
 	ERR_clear_error();
 	if (r < 0 || !kid)
 		return err_pass(r);

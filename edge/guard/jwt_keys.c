@@ -10,21 +10,21 @@
 #include "edge/guard/lines.h"
 
 struct jwt_keys {
-	struct kept_text kept;
+	struct cred_data data;
 	size_t n;
 	struct jwt_key at[JWT_KEYS_MAX];
 };
 
-static void keys_free(struct snapshot *snapshot)
+static void jwt_keys_free(struct snapshot *snapshot)
 {
-	struct jwt_keys *keys = CONTAINER_OF(snapshot, struct jwt_keys, kept.snapshot);
+	struct jwt_keys *keys = CONTAINER_OF(snapshot, struct jwt_keys, data.snapshot);
 
 	for (size_t i = 0; i < keys->n; i++)
 		jwt_key_fini(&keys->at[i]);
 	free(keys);
 }
 
-static int key_add(void *arg, struct jwt_key *key)
+static int jwt_keys_add(void *arg, struct jwt_key *key)
 {
 	struct jwt_keys *keys = arg;
 
@@ -32,7 +32,7 @@ static int key_add(void *arg, struct jwt_key *key)
 		jwt_key_fini(key);
 		return err_new(-E2BIG);
 	}
-	keys->kept.slow |= key->slow;
+	keys->data.slow |= key->slow;
 	keys->at[keys->n++] = *key;
 	return 0;
 }
@@ -46,9 +46,9 @@ static int jwk_add(struct jwt_keys *keys, const json_t *jwk, size_t index, enum 
 	int r = jwt_key_from_jwk(jwk, alg, &key, reterr);
 
 	if (r != -EINVAL)
-		return r < 0 ? err_pass(r) : err_pass(key_add(keys, &key));
+		return r < 0 ? err_pass(r) : err_pass(jwt_keys_add(keys, &key));
 	if (!use || strcmp(use, "sig") == 0)
-		guard_warn(&keys->kept.warnings, NULL,
+		guard_warn(&keys->data.warnings, NULL,
 			   "key %zu of the set cannot verify tokens and is skipped: it is %s",
 			   index + 1, reterr);
 	return 0;
@@ -66,7 +66,7 @@ static int pem_map_read(struct jwt_keys *keys, json_t *map, enum jwt_alg alg, ch
 		size_t first = keys->n;
 		if (!span_starts(pem, SPAN_LIT("-----BEGIN")))
 			continue;
-		int r = jwt_keys_from_pem(pem, alg, key_add, keys, reterr);
+		int r = jwt_keys_from_pem(pem, alg, jwt_keys_add, keys, reterr);
 		if (r < 0)
 			return err_pass(r);
 		for (size_t i = first; i < keys->n; i++) {
@@ -79,10 +79,10 @@ static int pem_map_read(struct jwt_keys *keys, json_t *map, enum jwt_alg alg, ch
 }
 
 /* {"keys": […]}, one key alone, or a map of certificates. Unknown members are ignored. */
-static int json_read(struct jwt_keys *keys, struct span text, enum jwt_alg alg, char *reterr)
+static int jwt_keys_parse_json(struct jwt_keys *keys, struct span text, enum jwt_alg alg, char *reterr)
 {
 	CLEANUP(json_drop)
-	json_t *json = json_from(text, JWT_KEYS_MAX_BYTES, reterr, KEPT_ERROR_BYTES);
+	json_t *json = json_from(text, JWT_KEYS_MAX_BYTES, reterr, CRED_ERROR_BYTES);
 	const json_t *list = json_object_get(json, "keys");
 	int r = 0;
 
@@ -97,7 +97,7 @@ static int json_read(struct jwt_keys *keys, struct span text, enum jwt_alg alg, 
 	if (r < 0 || keys->n)
 		return err_pass(r);
 	if (json_object_get(json, "jwks_uri"))
-		snprintf(reterr, KEPT_ERROR_BYTES,
+		snprintf(reterr, CRED_ERROR_BYTES,
 			 "this is an OpenID discovery document; set keys_url to its jwks_uri");
 	return err_new(-EINVAL);
 }
@@ -130,79 +130,79 @@ static bool is_multiline_text(struct span text)
 
 /* A secret may be binary, so a byte order mark or whitespace around it may or may not be part of
  * it. Both readings are accepted. */
-static int secret_read(struct jwt_keys *keys, struct span text, enum jwt_alg alg, char *reterr)
+static int jwt_keys_parse_secret(struct jwt_keys *keys, struct span text, enum jwt_alg alg, char *reterr)
 {
 	struct span verbatim = without_end_of_line(text), trimmed = without_whitespace(text);
 	struct jwt_key key;
 	int r = jwt_key_from_secret(verbatim, alg, &key, reterr);
 
 	if (r == 0)
-		r = key_add(keys, &key);
+		r = jwt_keys_add(keys, &key);
 	if (r < 0)
 		return err_pass(r);
 	if (lines_are_utf16(text))
-		guard_warn(&keys->kept.warnings, NULL, LINES_UTF16);
+		guard_warn(&keys->data.warnings, NULL, LINES_UTF16);
 	if (is_multiline_text(trimmed))
-		guard_warn(&keys->kept.warnings, NULL,
+		guard_warn(&keys->data.warnings, NULL,
 			   "all lines and the line breaks between them form one secret; write the "
 			   "secret on one line, without comments");
 	if (trimmed.len == verbatim.len)
 		return 0;
 	r = jwt_key_from_secret(trimmed, alg, &key, reterr);
 	if (r != -EINVAL)
-		return r < 0 ? err_pass(r) : err_pass(key_add(keys, &key));
-	guard_warn(&keys->kept.warnings, NULL,
+		return r < 0 ? err_pass(r) : err_pass(jwt_keys_add(keys, &key));
+	guard_warn(&keys->data.warnings, NULL,
 		   "the secret has less than 32 bytes without the whitespace around it; use a "
 		   "longer one");
 	return 0;
 }
 
-static int text_read(struct jwt_keys *keys, struct span text, enum jwt_alg alg, char *reterr)
+static int jwt_keys_parse(struct jwt_keys *keys, struct span text, enum jwt_alg alg, char *reterr)
 {
 	if (alg == JWT_HS256 || alg == JWT_HS384 || alg == JWT_HS512)
-		return err_pass(secret_read(keys, text, alg, reterr));
+		return err_pass(jwt_keys_parse_secret(keys, text, alg, reterr));
 	if (lines_are_utf16(text)) {
-		snprintf(reterr, KEPT_ERROR_BYTES, LINES_UTF16);
+		snprintf(reterr, CRED_ERROR_BYTES, LINES_UTF16);
 		return err_new(-EINVAL);
 	}
 	struct span content = without_whitespace(text);
 	if (span_starts(content, SPAN_LIT("{")))
-		return err_pass(json_read(keys, span_skip_bom(text), alg, reterr));
+		return err_pass(jwt_keys_parse_json(keys, span_skip_bom(text), alg, reterr));
 	if (memmem(text.at, text.len, "-----BEGIN", 10))
-		return err_pass(jwt_keys_from_pem(content, alg, key_add, keys, reterr));
+		return err_pass(jwt_keys_from_pem(content, alg, jwt_keys_add, keys, reterr));
 	/* Not the JSON parser's message: it would quote a part of a secret. */
-	snprintf(reterr, KEPT_ERROR_BYTES,
+	snprintf(reterr, CRED_ERROR_BYTES,
 		 "neither a JWK set nor PEM; if it is a shared secret, set `algorithm: HS256`");
 	return err_new(-EINVAL);
 }
 
-int jwt_keys_read(struct span text, int alg, struct kept_text **ret_made, char *reterr)
+int jwt_keys_read(struct span text, int alg, struct cred_data **ret_data, char *reterr)
 {
 	struct jwt_keys *keys = calloc(1, sizeof(*keys));
 
 	if (!keys)
 		return err_new(-ENOMEM);
-	snprintf(reterr, KEPT_ERROR_BYTES, "expected keys: a JWK set, or public keys in PEM");
-	snapshot_init(&keys->kept.snapshot, keys_free);
+	snprintf(reterr, CRED_ERROR_BYTES, "expected keys: a JWK set, or public keys in PEM");
+	snapshot_init(&keys->data.snapshot, jwt_keys_free);
 	if (text.len == 0)
-		snprintf(reterr, KEPT_ERROR_BYTES,
+		snprintf(reterr, CRED_ERROR_BYTES,
 			 "expected keys or a secret, but the content is empty");
-	int r = text.len ? text_read(keys, text, (enum jwt_alg)alg, reterr) : err_new(-EINVAL);
+	int r = text.len ? jwt_keys_parse(keys, text, (enum jwt_alg)alg, reterr) : err_new(-EINVAL);
 	if (r < 0) {
 		if (r == -E2BIG)
-			snprintf(reterr, KEPT_ERROR_BYTES, "more than the limit of %d keys",
+			snprintf(reterr, CRED_ERROR_BYTES, "more than the limit of %d keys",
 				 JWT_KEYS_MAX);
-		snapshot_unref(&keys->kept.snapshot);
+		snapshot_unref(&keys->data.snapshot);
 		return r == -ENOMEM ? err_pass(r) : err_new(-EINVAL);
 	}
-	*ret_made = &keys->kept;
+	*ret_data = &keys->data;
 	return 0;
 }
 
 /* If the key or the token has no kid, up to MAX_TRIES keys are tried. */
-int jwt_keys_verify(struct kept_text *text, const struct jwt_token *token)
+int jwt_keys_verify(struct cred_data *data, const struct jwt_token *token)
 {
-	const struct jwt_keys *keys = CONTAINER_OF(text, struct jwt_keys, kept);
+	const struct jwt_keys *keys = CONTAINER_OF(data, struct jwt_keys, data);
 	enum { MAX_TRIES = 8 };
 	size_t n_tries = 0;
 
@@ -212,7 +212,7 @@ int jwt_keys_verify(struct kept_text *text, const struct jwt_token *token)
 			continue;
 		n_tries++;
 		if (jwt_key_verifies(key, token))
-			return JWT_KEYS_RIGHT;
+			return JWT_KEYS_VALID;
 	}
-	return n_tries ? JWT_KEYS_WRONG : JWT_KEYS_UNKNOWN;
+	return n_tries ? JWT_KEYS_INVALID : JWT_KEYS_UNKNOWN;
 }

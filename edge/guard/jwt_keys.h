@@ -13,11 +13,11 @@ enum { JWT_KEYS_MAX_BYTES = 1 << 20, JWT_KEYS_MAX = 256 };
 /* A cred_setup's read(). `alg` (enum jwt_alg) applies to keys that name none; JWT_ALG_NONE selects
  * the key type's default. With an HS algorithm the text is the secret. Unusable keys of a set are
  * skipped, but at least one must be usable. */
-int jwt_keys_read(struct span text, int alg, struct kept_text **ret_made, char *reterr);
+int jwt_keys_read(struct span text, int alg, struct cred_data **ret_data, char *reterr);
 
 enum jwt_keys_outcome {
-	JWT_KEYS_RIGHT = 0,
-	JWT_KEYS_WRONG = 1,
+	JWT_KEYS_VALID = 0,
+	JWT_KEYS_INVALID = 1,
 	JWT_KEYS_UNKNOWN = 2, /* the token's kid matches no key */
 };
-int jwt_keys_verify(struct kept_text *keys, const struct jwt_token *token);
+int jwt_keys_verify(struct cred_data *keys, const struct jwt_token *token);

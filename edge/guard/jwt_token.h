@@ -25,7 +25,7 @@ enum jwt_alg {               /* RFC 7518 3.1, RFC 8037 */
 	       JWT_EDDSA, /* Ed25519 */
 	       JWT_N_ALGS
 };
-enum jwt_alg jwt_alg_lookup(const char *word); /* accepts NULL */
+enum jwt_alg jwt_alg_lookup(const char *name); /* accepts NULL */
 
 enum { JWT_MAX_BYTES = 16 * 1024, JWT_MAX_SIGNATURE = 1024, JWT_MAX_CLAIM_PATH = 256 };
 
@@ -36,7 +36,7 @@ struct jwt_token {
 	uint8_t signature[JWT_MAX_SIGNATURE];
 	size_t signature_bytes;
 	struct span payload; /* in base64url */
-	json_t *head;        /* owned; kid points into it */
+	json_t *header;        /* owned; kid points into it */
 };
 
 /* Borrows `text`. Returns false for a malformed token, one with `crit`, or if memory runs out. */
@@ -54,6 +54,6 @@ struct span jwt_claim(struct span claims, struct span name);
 /* True if the claim or one of its array items equals `value`. `scope` and `scp` may also be
  * space-separated lists (RFC 8693 4.2). */
 bool jwt_claim_has(struct span claims, struct span name, struct span value);
-enum jwt_time { JWT_NOW, JWT_OVER, JWT_TO_COME };
+enum jwt_time { JWT_CURRENT, JWT_EXPIRED, JWT_NOT_YET_VALID };
 /* Checks exp and nbf, which are optional. A value that is not a number gives JWT_EXPIRED. */
 enum jwt_time jwt_claims_time(struct span claims, int64_t now_ms, int64_t leeway_ms);

@@ -12,17 +12,17 @@
 #include "core/base/clock.h"
 #include "core/base/rng.h"
 
-enum overload_priority { OVERLOAD_LOW, OVERLOAD_NORMAL, OVERLOAD_HIGH, OVERLOAD_N_PRIORITIES };
+enum load_shed_priority { LOAD_SHED_LOW, LOAD_SHED_NORMAL, LOAD_SHED_HIGH, LOAD_SHED_N_PRIORITIES };
 
-struct overload {
+struct load_shed {
 	mono_t until; /* the end of the current interval */
 	mono_t over_since;
-	double room; /* of all requests to admit; 1: all */
-	double let_in[OVERLOAD_N_PRIORITIES];
-	uint32_t n_came[OVERLOAD_N_PRIORITIES]; /* in this interval */
+	double fraction; /* of all requests to admit; 1: all */
+	double admit_ratio[LOAD_SHED_N_PRIORITIES];
+	uint32_t n_requests[LOAD_SHED_N_PRIORITIES]; /* in this interval */
 };
 
-void overload_init(struct overload *overload);
+void load_shed_init(struct load_shed *shed);
 /* Returns false if the request must be rejected. */
-bool overload_admits(struct overload *overload, enum overload_priority priority, int64_t lag_us,
+bool load_shed_admits(struct load_shed *shed, enum load_shed_priority priority, int64_t lag_us,
 		     int64_t max_lag_us, mono_t now, struct rng *rng);

@@ -11,30 +11,30 @@
 #include "core/base/obj.h"
 #include "edge/guard/lines.h"
 
-struct item {
+struct secret_item {
 	UT_hash_handle hh;
-	struct named named;
+	struct secret_entry entry;
 	size_t line;
 	bool is_trimmed; /* the name had blanks or a byte order mark */
 };
 
-struct list {
-	struct kept_text kept;
+struct secrets_file {
+	struct cred_data data;
 	char *text; /* owned; the items point into it */
-	struct item *items;
+	struct secret_item *items;
 	size_t n;
-	struct item *table;
+	struct secret_item *table;
 };
 
-static struct list *list_of(struct kept_text *text)
+static struct secrets_file *secrets_file_of(struct cred_data *data)
 {
-	return CONTAINER_OF(text, struct list, kept);
+	return CONTAINER_OF(data, struct secrets_file, data);
 }
 
-static void list_free(struct snapshot *snapshot)
+static void secrets_file_free(struct snapshot *snapshot)
 {
-	struct list *list = CONTAINER_OF(snapshot, struct list, kept.snapshot);
-	struct item *item, *next;
+	struct secrets_file *list = CONTAINER_OF(snapshot, struct secrets_file, data.snapshot);
+	struct secret_item *item, *next;
 
 	TABLE_FOREACH (list->table, item, next)
 		TABLE_DELETE(list->table, item);
@@ -43,126 +43,126 @@ static void list_free(struct snapshot *snapshot)
 	free(list);
 }
 
-const struct named *named_find(struct kept_text *text, struct span name)
+const struct secret_entry *secrets_file_find(struct cred_data *data, struct span name)
 {
-	struct item *item;
+	struct secret_item *item;
 
-	TABLE_FIND(list_of(text)->table, name, item);
-	return item ? &item->named : NULL;
+	TABLE_FIND(secrets_file_of(data)->table, name, item);
+	return item ? &item->entry : NULL;
 }
 
-static bool item_add(struct list *list, struct item *item)
+static bool secrets_file_add(struct secrets_file *list, struct secret_item *item)
 {
 	list->n++;
-	return TABLE_ADD(list->table, item->named.name, item);
+	return TABLE_ADD(list->table, item->entry.name, item);
 }
 
 /* `htpasswd` does not find a name behind a byte order mark or blanks, and appends a second line for
  * it. That line has the current password. */
-static const char *duplicate_resolve(struct list *list, struct item *first, const struct item *item)
+static const char *duplicate_resolve(struct secrets_file *list, struct secret_item *first, const struct secret_item *item)
 {
 	if (!first->is_trimmed && !item->is_trimmed)
 		return "duplicate name; remove one of the lines";
 	size_t ignored = item->is_trimmed ? item->line : first->line;
 
 	if (!item->is_trimmed) {
-		first->named.secret = item->named.secret;
-		first->named.verbatim = item->named.verbatim;
+		first->entry.secret = item->entry.secret;
+		first->entry.verbatim = item->entry.verbatim;
 		first->line = item->line;
 		first->is_trimmed = false;
 	}
-	guard_warn(&list->kept.warnings, NULL,
+	guard_warn(&list->data.warnings, NULL,
 		   "line %zu is ignored, because line %zu has the same name; remove one of them",
 		   ignored, first->line);
 	return NULL;
 }
 
-static const char *line_read(struct list *list, struct span line, size_t number,
-			     const struct named_checks *checks)
+static const char *secrets_file_parse_line(struct secrets_file *list, struct span line, size_t number,
+			     const struct secret_checks *checks)
 {
-	struct item *item = &list->items[list->n], *first;
+	struct secret_item *item = &list->items[list->n], *first;
 	struct span content = span_trim(span_skip_bom(line)), name, secret;
 
 	if (content.len == 0 || content.at[0] == '#')
 		return NULL;
 	if (!span_cut(&line, ':', &name) || !span_cut(&line, ':', &secret))
 		return "expected NAME:SECRET";
-	*item = (struct item){ .line = number,
-			       .named = { .name = span_trim(span_skip_bom(name)),
+	*item = (struct secret_item){ .line = number,
+			       .entry = { .name = span_trim(span_skip_bom(name)),
 					  .secret = span_trim(secret),
 					  .verbatim = secret,
 					  .has_remark = line.at != NULL } };
-	item->is_trimmed = item->named.name.len != name.len;
-	if (item->named.name.len == 0)
+	item->is_trimmed = item->entry.name.len != name.len;
+	if (item->entry.name.len == 0)
 		return "expected NAME:SECRET";
-	const char *error = checks->error(&item->named);
+	const char *error = checks->error(&item->entry);
 	if (error)
 		return error;
-	const char *warning = checks->warning(&item->named);
+	const char *warning = checks->warning(&item->entry);
 	if (warning)
-		guard_warn(&list->kept.warnings, NULL, "line %zu: %s", number, warning);
-	TABLE_FIND(list->table, item->named.name, first);
+		guard_warn(&list->data.warnings, NULL, "line %zu: %s", number, warning);
+	TABLE_FIND(list->table, item->entry.name, first);
 	if (first)
 		return duplicate_resolve(list, first, item);
-	return item_add(list, item) ? NULL : "out of memory";
+	return secrets_file_add(list, item) ? NULL : "out of memory";
 }
 
-static const char *lines_read(struct list *list, size_t len, const struct named_checks *checks,
+static const char *secrets_file_parse(struct secrets_file *list, size_t len, const struct secret_checks *checks,
 			      size_t *ret_line)
 {
 	struct span rest = span_str(list->text), line;
 	bool has_nul = rest.len < len;
-	const char *wrong = NULL;
+	const char *error = NULL;
 
-	for (*ret_line = 0; !wrong && lines_cut(&rest, &line);)
-		wrong = line_read(list, line, ++*ret_line, checks);
+	for (*ret_line = 0; !error && lines_cut(&rest, &line);)
+		error = secrets_file_parse_line(list, line, ++*ret_line, checks);
 	if (has_nul)
 		guard_warn(
-			&list->kept.warnings, NULL,
+			&list->data.warnings, NULL,
 			"everything after the NUL byte at offset %zu is ignored; save the file as "
 			"UTF-8 text",
 			strlen(list->text));
 	if (list->n == 0)
-		guard_warn(&list->kept.warnings, NULL,
+		guard_warn(&list->data.warnings, NULL,
 			   "the file has no entries, so every request is refused; add NAME:SECRET "
 			   "lines");
-	return wrong;
+	return error;
 }
 
-int named_read(struct span text, const struct named_checks *checks, struct kept_text **ret_made,
+int secrets_file_read(struct span text, const struct secret_checks *checks, struct cred_data **ret_data,
 	       char *reterr)
 {
 	size_t n_lines = 1, line;
 
 	if (lines_are_utf16(text)) {
-		snprintf(reterr, KEPT_ERROR_BYTES, LINES_UTF16);
+		snprintf(reterr, CRED_ERROR_BYTES, LINES_UTF16);
 		return err_new(-EINVAL);
 	}
-	struct list *list = calloc(1, sizeof(*list));
+	struct secrets_file *list = calloc(1, sizeof(*list));
 	if (!list)
 		return err_new(-ENOMEM);
-	snapshot_init(&list->kept.snapshot, list_free);
+	snapshot_init(&list->data.snapshot, secrets_file_free);
 	for (struct span rest = text, skipped; lines_cut(&rest, &skipped);)
 		n_lines++;
 	list->text = strndup(text.len ? (const char *)text.at : "", text.len);
 	list->items = calloc(n_lines, sizeof(*list->items));
 	if (!list->text || !list->items) {
-		snapshot_unref(&list->kept.snapshot);
+		snapshot_unref(&list->data.snapshot);
 		return err_new(-ENOMEM);
 	}
-	const char *wrong = lines_read(list, text.len, checks, &line);
-	if (wrong) {
-		snprintf(reterr, KEPT_ERROR_BYTES, "line %zu: %s", line, wrong);
-		snapshot_unref(&list->kept.snapshot);
+	const char *error = secrets_file_parse(list, text.len, checks, &line);
+	if (error) {
+		snprintf(reterr, CRED_ERROR_BYTES, "line %zu: %s", line, error);
+		snapshot_unref(&list->data.snapshot);
 		return err_new(-EINVAL);
 	}
-	*ret_made = &list->kept;
+	*ret_data = &list->data;
 	return 0;
 }
 
-const struct named *named_any(struct kept_text *text, struct span name)
+const struct secret_entry *secrets_file_any(struct cred_data *data, struct span name)
 {
-	const struct list *list = list_of(text);
+	const struct secrets_file *list = secrets_file_of(data);
 
-	return list->n ? &list->items[hash_keyed(name) % list->n].named : NULL;
+	return list->n ? &list->items[hash_keyed(name) % list->n].entry : NULL;
 }

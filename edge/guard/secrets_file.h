@@ -8,7 +8,7 @@
 
 #include "edge/guard/credential_source.h"
 
-struct named {
+struct secret_entry {
 	struct span name;
 	struct span secret;   /* without the blanks around it */
 	struct span verbatim; /* the secret with those blanks */
@@ -16,15 +16,15 @@ struct named {
 };
 
 /* Each returns a static text that does not show the secret, or NULL. */
-struct named_checks {
-	const char *(*error)(const struct named *line);   /* the file is refused */
-	const char *(*warning)(const struct named *line); /* the line will not work as meant */
+struct secret_checks {
+	const char *(*error)(const struct secret_entry *line);   /* the file is refused */
+	const char *(*warning)(const struct secret_entry *line); /* the line will not work as meant */
 };
 
 /* For a cred_setup's read(). */
-int named_read(struct span text, const struct named_checks *checks, struct kept_text **ret_made,
+int secrets_file_read(struct span text, const struct secret_checks *checks, struct cred_data **ret_data,
 	       char *reterr);
 /* The entry is borrowed from the data. Returns NULL for an unknown name. */
-const struct named *named_find(struct kept_text *text, struct span name);
+const struct secret_entry *secrets_file_find(struct cred_data *data, struct span name);
 /* Picks an arbitrary entry, always the same for one name. Returns NULL if the file has none. */
-const struct named *named_any(struct kept_text *text, struct span name);
+const struct secret_entry *secrets_file_any(struct cred_data *data, struct span name);

@@ -13,17 +13,17 @@ enum { MAX_FILE_BYTES = 1 << 20, MIN_SECRET_BYTES = 16 };
 struct signed_url {
 	struct guard_rule rule;
 	const struct signed_conf *conf; /* borrowed */
-	const struct guard_mark *mark;
-	struct kept *keys; /* a reference */
+	const struct guard_label *label;
+	struct cred_source *keys; /* a reference */
 };
 
-static const char *key_error(const struct named *key)
+static const char *signed_key_error(const struct secret_entry *key)
 {
 	return key->verbatim.len < MIN_SECRET_BYTES ? "expected a secret of 16 bytes or more"
 						    : NULL;
 }
 
-static const char *key_warning(const struct named *key)
+static const char *signed_key_warning(const struct secret_entry *key)
 {
 	for (size_t i = 0; i < key->name.len; i++) {
 		uint8_t byte = key->name.at[i];
@@ -43,15 +43,15 @@ static const char *key_warning(const struct named *key)
 		       : NULL;
 }
 
-static int keys_read(struct span text, int arg, struct kept_text **ret_made, char *reterr)
+static int signed_read_keys(struct span text, int arg, struct cred_data **ret_data, char *reterr)
 {
-	static const struct named_checks checks = { key_error, key_warning };
+	static const struct secret_checks checks = { signed_key_error, signed_key_warning };
 
 	(void)arg;
-	return err_pass(named_read(text, &checks, ret_made, reterr));
+	return err_pass(secrets_file_read(text, &checks, ret_data, reterr));
 }
 
-static bool is_signed_with(struct span secret, const struct signature *signature)
+static bool is_signed_with(struct span secret, const struct url_signature *signature)
 {
 	uint8_t code[CRYPTO_HASH_BYTES];
 
@@ -62,30 +62,30 @@ static bool is_signed_with(struct span secret, const struct signature *signature
 }
 
 /* A signer that reads the same file may or may not strip the blanks around a secret. */
-static bool is_right(struct kept *kept, const struct signature *signature)
+static bool signature_is_valid(struct cred_source *source, const struct url_signature *signature)
 {
-	struct kept_text *keys = kept_look(kept);
-	const struct named *key = keys ? named_find(keys, signature->key_id) : NULL;
+	struct cred_data *keys = cred_source_data(source);
+	const struct secret_entry *key = keys ? secrets_file_find(keys, signature->key_id) : NULL;
 
 	return key &&
 	       (is_signed_with(key->secret, signature) ||
 		(key->verbatim.len != key->secret.len && is_signed_with(key->verbatim, signature)));
 }
 
-static enum guard_outcome signed_admit(struct guard_rule *rule, struct guard_visit *visit)
+static enum guard_outcome signed_admit(struct guard_rule *rule, struct guard_request *req)
 {
 	const struct signed_url *url = CONTAINER_OF(rule, struct signed_url, rule);
-	struct signature signature;
+	struct url_signature signature;
 
-	int r = signature_read(url->conf, visit->request, visit->arena, &signature);
-	if (r >= 0 && signature_drop(visit->request) < 0)
+	int r = url_signature_parse(url->conf, req->request, req->arena, &signature);
+	if (r >= 0 && url_signature_strip(req->request) < 0)
 		r = -ENOBUFS;
 	if (r < 0)
-		return guard_refuse(visit, url->mark, REASON_CLIENT_HEAD_LARGE);
-	if (r != SIGNATURE_READ || !is_right(url->keys, &signature))
-		return guard_refuse(visit, url->mark, REASON_GUARD_UNSIGNED);
-	if (signature.expires_s <= loop_wall_s(visit->site->loop))
-		return guard_refuse(visit, url->mark, REASON_GUARD_EXPIRED);
+		return guard_refuse(req, url->label, REASON_CLIENT_HEAD_LARGE);
+	if (r != SIGNATURE_READ || !signature_is_valid(url->keys, &signature))
+		return guard_refuse(req, url->label, REASON_GUARD_UNSIGNED);
+	if (signature.expires_s <= loop_wall_s(req->worker->loop))
+		return guard_refuse(req, url->label, REASON_GUARD_EXPIRED);
 	return GUARD_PASSED;
 }
 
@@ -93,23 +93,23 @@ static void signed_free(struct guard_rule *rule)
 {
 	struct signed_url *url = CONTAINER_OF(rule, struct signed_url, rule);
 
-	kept_unref(url->keys);
+	cred_source_unref(url->keys);
 	free(url);
 }
 
-static bool signed_tend(struct guard_rule *rule, struct kept_care *care)
+static bool signed_update(struct guard_rule *rule, struct cred_updater *updater)
 {
-	return kept_tend(CONTAINER_OF(rule, struct signed_url, rule)->keys, care);
+	return cred_source_update(CONTAINER_OF(rule, struct signed_url, rule)->keys, updater);
 }
 
 static const struct guard_kind signed_kind = {
-	.word = "signed_url", .admit = signed_admit, .free = signed_free, .tend = signed_tend
+	.name = "signed_url", .admit = signed_admit, .free = signed_free, .update = signed_update
 };
 
-int signed_rules_make(struct guard_make *make)
+int signed_rules_make(struct guard_builder *builder)
 {
-	const struct signed_conf *conf = &make->conf->signed_url;
-	const struct kept_setup setup = { .read = keys_read,
+	const struct signed_conf *conf = &builder->conf->signed_url;
+	const struct cred_setup setup = { .read = signed_read_keys,
 					  .file = conf->keys,
 					  .max_bytes = MAX_FILE_BYTES };
 
@@ -120,13 +120,13 @@ int signed_rules_make(struct guard_make *make)
 		return err_new(-ENOMEM);
 	url->rule = (struct guard_rule){ &signed_kind, GUARD_STAGE_IDENTITY };
 	url->conf = conf;
-	url->mark = guard_mark(make, conf->name, conf->dry_run);
-	int r = url->mark ? kept_new(&setup, NULL, &url->keys, make->text) : err_new(-ENOMEM);
+	url->label = guard_label_new(builder, conf->name, conf->dry_run);
+	int r = url->label ? cred_source_new(&setup, NULL, &url->keys, builder->error) : err_new(-ENOMEM);
 	if (r < 0) {
-		make->place = &conf->keys;
+		builder->place = &conf->keys;
 		signed_free(&url->rule);
 		return err_pass(r);
 	}
-	kept_warn(url->keys, &conf->keys, make->warnings);
-	return err_pass(guard_add(make, &url->rule));
+	cred_source_warn(url->keys, &conf->keys, builder->warnings);
+	return err_pass(guard_add(builder, &url->rule));
 }

@@ -14,7 +14,7 @@
 #include "edge/guard/guard_conf.h"
 #include "edge/http/query_cookies.h"
 
-struct signature {
+struct url_signature {
 	struct span key_id;
 	int64_t expires_s;
 	uint8_t code[CRYPTO_HASH_BYTES];
@@ -23,7 +23,7 @@ struct signature {
 
 enum signature_outcome { SIGNATURE_READ = 0, SIGNATURE_NONE = 1, SIGNATURE_MALFORMED = 2 };
 /* Errors: -ENOBUFS. */
-int signature_read(const struct signed_conf *conf, const struct http_head *request,
-		   struct arena *arena, struct signature *ret_signature);
+int url_signature_parse(const struct signed_conf *conf, const struct http_head *request,
+		   struct arena *arena, struct url_signature *ret_signature);
 /* Removes the three parameters from the request. Errors: -ENOBUFS. */
-int signature_drop(struct http_head *request);
+int url_signature_strip(struct http_head *request);

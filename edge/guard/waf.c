@@ -25,7 +25,7 @@
 
 /* HEAD_COST is the fixed cost of a request, in bytes of inspected content. */
 enum { MAX_HEAD_BYTES = 1 << 20, HEAD_COST = 256 };
-enum { MAX_LINE_BYTES = 256 * 1024, LOOK_AGAIN_MS = 1000 };
+enum { MAX_LINE_BYTES = 256 * 1024, ROTATION_CHECK_MS = 1000 };
 
 /* clang-format off */
 enum waf_metric {
@@ -51,7 +51,7 @@ struct waf_audit {
 	char *path;
 	pthread_mutex_t lock; /* guards the next fields */
 	struct log_file file; /* .fd is -1 while closed */
-	mono_t look_at;       /* the next check for rotation */
+	mono_t check_at;       /* the next check for rotation */
 };
 
 static void waf_audit_free(struct waf_audit *audit)
@@ -81,24 +81,24 @@ static int waf_audit_new(const char *path, struct waf_audit **ret_audit)
 	return 0;
 }
 
-static bool is_same_file(const struct waf_audit *audit)
+static bool waf_audit_is_current(const struct waf_audit *audit)
 {
-	struct stat there, ours;
+	struct stat on_disk, opened;
 
-	return stat(audit->path, &there) == 0 && fstat(audit->file.fd, &ours) == 0 &&
-	       there.st_ino == ours.st_ino && there.st_dev == ours.st_dev;
+	return stat(audit->path, &on_disk) == 0 && fstat(audit->file.fd, &opened) == 0 &&
+	       on_disk.st_ino == opened.st_ino && on_disk.st_dev == opened.st_dev;
 }
 
 /* The caller holds the lock. */
-static void look(struct waf_audit *audit)
+static void waf_audit_reopen(struct waf_audit *audit)
 {
 	struct log_file file;
 	mono_t now = mono_read();
 
-	if (audit->file.fd >= 0 && mono_diff_ms(audit->look_at, now) > 0)
+	if (audit->file.fd >= 0 && mono_diff_ms(audit->check_at, now) > 0)
 		return;
-	audit->look_at = mono_add_ms(now, LOOK_AGAIN_MS);
-	if (audit->file.fd >= 0 && is_same_file(audit))
+	audit->check_at = mono_add_ms(now, ROTATION_CHECK_MS);
+	if (audit->file.fd >= 0 && waf_audit_is_current(audit))
 		return;
 	int r = log_file_open(audit->path, 0, &file);
 	if (r < 0) { /* keeps writing to the old file */
@@ -118,7 +118,7 @@ static void waf_audit_add(struct waf_audit *audit, const json_t *record)
 	json_into(&line, record);
 	buf_add_byte(&line, '\n');
 	pthread_mutex_lock(&audit->lock);
-	look(audit);
+	waf_audit_reopen(audit);
 	if (audit->file.fd >= 0) {
 		struct span lines = span_of(line.at, line.len);
 		int r = line.failed ? err_new(-EFBIG) : log_file_write(&audit->file, &lines);
@@ -132,7 +132,7 @@ static void waf_audit_add(struct waf_audit *audit, const json_t *record)
 struct waf {
 	struct guard_rule rule;
 	atomic_uint n_refs; /* the guard, and jobs that may outlive it */
-	const struct guard_mark *mark;
+	const struct guard_label *label;
 	struct metric_block *metrics;
 	struct waf_engine *engine; /* owned; NULL: mode is off */
 	struct waf_audit *audit;   /* owned; NULL: none */
@@ -145,9 +145,9 @@ struct waf {
 
 struct waf_job {
 	uint32_t kind;
-	struct errand errand;
+	struct job job;
 	struct waf *waf;           /* a reference */
-	struct guard_visit *visit; /* NULL: the client has left; only the worker uses it */
+	struct guard_request *req; /* NULL: the client has left; only the worker uses it */
 	struct arena arena;
 	struct http_head request; /* in the arena */
 	struct addr client, server;
@@ -157,7 +157,7 @@ struct waf_job {
 	uint8_t *body; /* owned */
 	size_t body_bytes;
 	bool failed;
-	struct waf_answer answer;
+	struct waf_result result;
 };
 
 static void waf_unref(struct waf *waf)
@@ -174,20 +174,20 @@ static void waf_unref(struct waf *waf)
 /* ---- a job -------------------------------------------------------------------------------------
  */
 
-static void job_free(struct waf_job *job)
+static void waf_job_free(struct waf_job *job)
 {
 	atomic_fetch_sub_explicit(&job->waf->n_waiting, 1, memory_order_relaxed);
-	waf_answer_fini(&job->answer);
+	waf_result_fini(&job->result);
 	free(job->body);
 	arena_fini(&job->arena);
 	waf_unref(job->waf);
 	OBJ_FREE(job);
 }
 
-static void job_write(struct waf_job *job)
+static void waf_job_audit(struct waf_job *job)
 {
-	const struct scrub_conf usual = { 0 };
-	const struct scrub scrub = scrub_of(&usual);
+	const struct redact_conf defaults = { 0 };
+	const struct redact redact = redact_of(&defaults);
 	const struct http_head *request = &job->request;
 	CLEANUP(json_drop) json_t *record = json_object();
 	char text[IP_TEXT_MAX];
@@ -201,21 +201,21 @@ static void job_write(struct waf_job *job)
 	json_object_set_new(record, "client", json_string(addr_ip_text(&job->client, text)));
 	json_set_span(record, "host", request->host);
 	json_set_span(record, "method", request->method_text);
-	json_set_span(record, "path", scrub_text(&scrub, request->path, &job->arena));
+	json_set_span(record, "path", redact_text(&redact, request->path, &job->arena));
 	json_object_set_new(record, "rule", json_string(job->waf->name));
 	json_object_set_new(record, "outcome",
-			    json_string(!job->answer.status           ? "passed"
+			    json_string(!job->result.status           ? "passed"
 					: job->waf->mode == WAF_BLOCK ? "refused"
 								      : "spared"));
-	json_object_set_new(record, "matches", json_incref(job->answer.matches));
+	json_object_set_new(record, "matches", json_incref(job->result.matches));
 	waf_audit_add(job->waf->audit, record);
 }
 
 /* Runs on a pool thread. */
-static void job_run(struct errand *errand)
+static void waf_job_run(struct job *base)
 {
-	struct waf_job *job = CONTAINER_OF(errand, struct waf_job, errand);
-	const struct waf_question question = {
+	struct waf_job *job = CONTAINER_OF(base, struct waf_job, job);
+	const struct waf_input input = {
 		.request = &job->request,
 		.id = job->id,
 		.client = &job->client,
@@ -225,80 +225,80 @@ static void job_run(struct errand *errand)
 		.arena = &job->arena,
 	};
 
-	job->failed = waf_engine_ask(job->waf->engine, &question, &job->answer) < 0;
-	if (job->answer.matches && job->waf->audit)
-		job_write(job);
+	job->failed = waf_engine_inspect(job->waf->engine, &input, &job->result) < 0;
+	if (job->result.matches && job->waf->audit)
+		waf_job_audit(job);
 }
 
-static enum guard_outcome answer_take(struct waf_job *job)
+static enum guard_outcome waf_apply_result(struct waf_job *job)
 {
-	struct guard_visit *visit = job->visit;
-	const struct waf_answer *answer = &job->answer;
+	struct guard_request *req = job->req;
+	const struct waf_result *result = &job->result;
 
 	if (job->failed)
-		return guard_refuse(visit, job->waf->mark, REASON_MEMORY);
-	if (!answer->status)
+		return guard_refuse(req, job->waf->label, REASON_MEMORY);
+	if (!result->status)
 		return GUARD_PASSED;
-	enum guard_outcome outcome = guard_refuse(visit, job->waf->mark, REASON_GUARD_WAF);
+	enum guard_outcome outcome = guard_refuse(req, job->waf->label, REASON_GUARD_WAF);
 	if (outcome != GUARD_REFUSED)
 		return outcome;
-	visit->refusal.status = answer->status;
-	if (answer->location) {
-		struct span location = arena_copy(visit->arena, span_str(answer->location));
+	req->refusal.status = result->status;
+	if (result->location) {
+		struct span location = arena_copy(req->arena, span_str(result->location));
 		if (location.at)
-			guard_say(visit, SPAN_LIT("Location"), location);
+			guard_set_header(req, SPAN_LIT("Location"), location);
 	}
 	return outcome;
 }
 
-static void on_mail(struct mail *mail, bool dropped)
+static void on_waf_job_done(struct mail *mail, bool dropped)
 {
-	struct waf_job *job = CONTAINER_OF(mail, struct waf_job, errand.mail);
-	struct guard_visit *visit = job->visit;
+	struct waf_job *job = CONTAINER_OF(mail, struct waf_job, job.mail);
+	struct guard_request *req = job->req;
 
-	if (dropped || !visit) {
-		job_free(job);
+	if (dropped || !req) {
+		waf_job_free(job);
 		return;
 	}
-	enum guard_outcome outcome = answer_take(job);
-	job_free(job);
-	guard_resume(visit, outcome);
+	enum guard_outcome outcome = waf_apply_result(job);
+	waf_job_free(job);
+	guard_resume(req, outcome);
 }
 
-static struct waf_job *job_new(struct waf *waf, struct guard_visit *visit)
+static struct waf_job *waf_job_new(struct waf *waf, struct guard_request *req)
 {
-	const struct facts *facts = visit->facts;
+	const struct request_info *info = req->info;
 	struct waf_job *job = OBJ_NEW(struct waf_job, WAF_JOB_KIND);
 
 	if (!job)
 		return NULL;
-	job->errand = (struct errand){ .run = job_run,
-				       .mail = { .fn = on_mail },
-				       .client = guard_client(visit),
-				       .cost = HEAD_COST + facts->request->target.len };
-	for (size_t i = 0; i < facts->request->n_fields; i++)
-		job->errand.cost += facts->request->fields[i].value.len;
+	job->job = (struct job){ .run = waf_job_run,
+				       .mail = { .fn = on_waf_job_done },
+				       .client = guard_client_hash(req),
+				       .cost = HEAD_COST + info->request->target.len };
+	for (size_t i = 0; i < info->request->n_headers; i++)
+		job->job.cost += info->request->headers[i].value.len;
 	job->waf = waf;
 	atomic_fetch_add_explicit(&waf->n_refs, 1, memory_order_relaxed);
 	atomic_fetch_add_explicit(&waf->n_waiting, 1, memory_order_relaxed);
-	job->visit = visit;
-	job->wall_s = facts->wall_s;
-	job->client = *facts->client;
-	if (facts->conn)
-		job->server = *conn_local(facts->conn);
+	job->req = req;
+	job->wall_s = info->wall_s;
+	job->client = *info->client;
+	if (info->conn)
+		job->server = *conn_info_local_addr(info->conn);
 	arena_init(&job->arena, MAX_HEAD_BYTES);
-	job->id = arena_copy_str(&job->arena, facts->request_id);
-	job->has_body = visit->body || facts->request->body == HTTP_BODY_NONE;
-	if (visit->body && visit->body->n_bytes) {
-		job->body_bytes = (size_t)visit->body->n_bytes;
-		job->errand.cost += job->body_bytes;
+	job->id = arena_copy_str(&job->arena, info->request_id);
+	job->has_body = req->body || info->request->body == HTTP_BODY_NONE;
+	if (req->body && req->body->n_bytes) {
+		job->body_bytes = (size_t)req->body->n_bytes;
+		job->job.cost += job->body_bytes;
 		job->body = malloc(job->body_bytes);
 		if (job->body)
-			body_buffer_read(visit->body, job->body);
+			body_buffer_read(req->body, job->body);
 	}
 	if (!job->id || (job->body_bytes && !job->body) ||
-	    http_head_copy(facts->request, &job->arena, &job->request) < 0) {
-		job_free(job);
+	    http_head_copy(info->request, &job->arena, &job->request) < 0) {
+		waf_job_free(job);
 		return NULL;
 	}
 	return job;
@@ -307,60 +307,60 @@ static struct waf_job *job_new(struct waf *waf, struct guard_visit *visit)
 /* ---- the rule ----------------------------------------------------------------------------------
  */
 
-static enum guard_outcome busy(const struct waf *waf, struct guard_visit *visit)
+static enum guard_outcome waf_overloaded(const struct waf *waf, struct guard_request *req)
 {
 	if (waf->when_busy == WAF_REFUSE)
-		return guard_refuse(visit, waf->mark, REASON_GUARD_BUSY);
-	metric_add_shared(waf->metrics, WAF_METRIC_UNSEEN, 1);
+		return guard_refuse(req, waf->label, REASON_GUARD_BUSY);
+	metric_add_shared(waf->metrics, WAF_METRIC_SKIPPED, 1);
 	return GUARD_PASSED;
 }
 
-static enum guard_outcome inspect(struct waf *waf, struct guard_visit *visit)
+static enum guard_outcome waf_start_job(struct waf *waf, struct guard_request *req)
 {
 	if (atomic_load_explicit(&waf->n_waiting, memory_order_relaxed) >= waf->max_waiting)
-		return busy(waf, visit);
-	struct waf_job *job = job_new(waf, visit);
+		return waf_overloaded(waf, req);
+	struct waf_job *job = waf_job_new(waf, req);
 	if (!job)
-		return guard_refuse(visit, waf->mark, REASON_MEMORY);
-	if (errands_send(visit->site->inspect, &job->errand) < 0) {
-		job_free(job);
-		return busy(waf, visit);
+		return guard_refuse(req, waf->label, REASON_MEMORY);
+	if (thread_pool_submit(req->worker->waf_pool, &job->job) < 0) {
+		waf_job_free(job);
+		return waf_overloaded(waf, req);
 	}
 	if (!job->has_body)
-		metric_add_shared(waf->metrics, WAF_METRIC_UNSEEN, 1);
-	visit->waiting = job;
+		metric_add_shared(waf->metrics, WAF_METRIC_SKIPPED, 1);
+	req->waiting = job;
 	return GUARD_WAITS;
 }
 
-static enum guard_outcome waf_admit(struct guard_rule *rule, struct guard_visit *visit)
+static enum guard_outcome waf_admit(struct guard_rule *rule, struct guard_request *req)
 {
 	struct waf *waf = CONTAINER_OF(rule, struct waf, rule);
-	const struct http_head *request = visit->facts->request;
+	const struct http_head *request = req->info->request;
 
 	if (waf->mode == WAF_OFF)
 		return GUARD_PASSED;
 	/* A gRPC request may stream for a long time, and its response may start before it ends. */
-	if (request->body == HTTP_BODY_NONE || !waf->max_body_bytes || visit->body ||
+	if (request->body == HTTP_BODY_NONE || !waf->max_body_bytes || req->body ||
 	    (waf->large_body == WAF_PASS && http_head_is_grpc(request)))
-		return inspect(waf, visit);
-	if (!visit->body_is_large &&
+		return waf_start_job(waf, req);
+	if (!req->body_is_large &&
 	    !(request->has_length && request->body_length > waf->max_body_bytes)) {
-		visit->max_body_bytes = waf->max_body_bytes;
-		visit->takes_large = true;
+		req->max_body_bytes = waf->max_body_bytes;
+		req->accepts_large = true;
 		return GUARD_WANTS_BODY;
 	}
 	if (waf->large_body == WAF_REFUSE &&
-	    guard_refuse(visit, waf->mark, REASON_CLIENT_BODY_LARGE) == GUARD_REFUSED)
+	    guard_refuse(req, waf->label, REASON_CLIENT_BODY_LARGE) == GUARD_REFUSED)
 		return GUARD_REFUSED;
-	return inspect(waf, visit);
+	return waf_start_job(waf, req);
 }
 
-static void waf_cancel(struct guard_rule *rule, struct guard_visit *visit)
+static void waf_cancel(struct guard_rule *rule, struct guard_request *req)
 {
-	struct waf_job *job = OBJ_CAST(struct waf_job, visit->waiting, WAF_JOB_KIND);
+	struct waf_job *job = OBJ_CAST(struct waf_job, req->waiting, WAF_JOB_KIND);
 
 	(void)rule;
-	job->visit = NULL; /* on_waf_job_done() frees it */
+	job->req = NULL; /* on_waf_job_done() frees it */
 }
 
 static void waf_free(struct guard_rule *rule)
@@ -368,31 +368,31 @@ static void waf_free(struct guard_rule *rule)
 	waf_unref(CONTAINER_OF(rule, struct waf, rule));
 }
 
-static const struct guard_kind waf_kind = { .word = "waf",
+static const struct guard_kind waf_kind = { .name = "waf",
 					    .admit = waf_admit,
 					    .cancel = waf_cancel,
 					    .free = waf_free,
-					    .last_counts = true };
+					    .last_wins = true };
 
 /* ---- configuration ---- */
 
-static int waf_fill(struct waf *waf, struct guard_make *make, const struct waf_conf *conf)
+static int waf_init(struct waf *waf, struct guard_builder *builder, const struct waf_conf *conf)
 {
-	waf->mark = guard_mark(make, conf->name, conf->mode != WAF_BLOCK);
-	waf->name = waf->mark ? strdup(waf->mark->name) : NULL;
+	waf->label = guard_label_new(builder, conf->name, conf->mode != WAF_BLOCK);
+	waf->name = waf->label ? strdup(waf->label->name) : NULL;
 	if (!waf->name)
 		return err_new(-ENOMEM);
-	int r = guard_metrics_new(make, conf->name, metric_defs, WAF_METRIC_N, &waf->metrics);
+	int r = guard_metrics_new(builder, conf->name, metric_defs, WAF_METRIC_N, &waf->metrics);
 	if (r == 0 && conf->mode != WAF_OFF)
-		r = waf_engine_new(conf, &waf->engine, make->warnings, &make->place, make->text);
+		r = waf_engine_new(conf, &waf->engine, builder->warnings, &builder->place, builder->error);
 	if (r == 0 && conf->audit_log)
 		r = waf_audit_new(conf->audit_log, &waf->audit);
 	return err_pass(r);
 }
 
-int waf_rules_make(struct guard_make *make)
+int waf_rules_make(struct guard_builder *builder)
 {
-	const struct waf_conf *conf = &make->conf->waf;
+	const struct waf_conf *conf = &builder->conf->waf;
 
 	if (!conf->set)
 		return 0;
@@ -406,10 +406,10 @@ int waf_rules_make(struct guard_make *make)
 	waf->when_busy = conf->when_busy;
 	waf->max_body_bytes = conf->max_body_bytes;
 	waf->max_waiting = conf->max_waiting;
-	int r = waf_fill(waf, make, conf);
+	int r = waf_init(waf, builder, conf);
 	if (r < 0) {
 		waf_unref(waf);
 		return err_pass(r);
 	}
-	return err_pass(guard_add(make, &waf->rule));
+	return err_pass(guard_add(builder, &waf->rule));
 }

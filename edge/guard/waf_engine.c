@@ -29,10 +29,10 @@ static const char *const always_masked[] = { "authorization", "cookie",  "pass",
 					     "secret",        "token",   "session", "api_key",
 					     "apikey",        "api-key", "card" };
 
-static bool words_copy(struct waf_engine *engine, const char *const *words, size_t n)
+static bool waf_copy_keywords(struct waf_engine *engine, const char *const *keywords, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
-		char *copy = strdup(words[i]);
+		char *copy = strdup(keywords[i]);
 		if (!copy)
 			return false;
 		engine->masked[engine->n_masked++] = copy;
@@ -40,44 +40,44 @@ static bool words_copy(struct waf_engine *engine, const char *const *words, size
 	return true;
 }
 
-static int masked_copy(struct waf_engine *engine, const struct waf_conf *conf)
+static int waf_init_masked(struct waf_engine *engine, const struct waf_conf *conf)
 {
 	size_t n = ARRAY_LEN(always_masked) + conf->n_masked + conf->n_token_headers;
 
 	engine->masked = calloc(n, sizeof(char *));
-	return engine->masked && words_copy(engine, always_masked, ARRAY_LEN(always_masked)) &&
-			       words_copy(engine, conf->masked, conf->n_masked) &&
-			       words_copy(engine, conf->token_headers, conf->n_token_headers)
+	return engine->masked && waf_copy_keywords(engine, always_masked, ARRAY_LEN(always_masked)) &&
+			       waf_copy_keywords(engine, conf->masked, conf->n_masked) &&
+			       waf_copy_keywords(engine, conf->token_headers, conf->n_token_headers)
 		       ? 0
 		       : err_new(-ENOMEM);
 }
 
 /* ---- inspection ---- */
 
-struct hearing {
+struct waf_matches {
 	const struct waf_engine *engine;
 	struct arena *arena;
 	json_t *matches; /* NULL: none yet */
 };
 
-static struct span shown(const struct hearing *hearing, struct span data)
+static struct span waf_redact(const struct waf_matches *found, struct span data)
 {
-	const char *const *masked = (const char *const *)hearing->engine->masked;
-	const struct scrub_conf usual = { 0 };
-	const struct scrub scrub = scrub_of(&usual);
+	const char *const *masked = (const char *const *)found->engine->masked;
+	const struct redact_conf defaults = { 0 };
+	const struct redact redact = redact_of(&defaults);
 
-	if (waf_match_has(data, masked, hearing->engine->n_masked))
-		return SCRUB_MASK;
-	return scrub_text(&scrub, data, hearing->arena);
+	if (waf_match_has(data, masked, found->engine->n_masked))
+		return REDACT_MASK;
+	return redact_text(&redact, data, found->arena);
 }
 
-static void match_add(struct hearing *hearing, struct span text)
+static void waf_add_match(struct waf_matches *found, struct span text)
 {
 	struct waf_match match;
 
-	if (!hearing->matches)
-		hearing->matches = json_array();
-	if (json_array_size(hearing->matches) >= WAF_MAX_MATCHES)
+	if (!found->matches)
+		found->matches = json_array();
+	if (json_array_size(found->matches) >= WAF_MAX_MATCHES)
 		return;
 	json_t *object = json_object();
 	if (!waf_match_read(text, &match)) {
@@ -89,48 +89,48 @@ static void match_add(struct hearing *hearing, struct span text)
 		json_object_set_new(object, "rule", json_integer((json_int_t)match.rule));
 		json_set_span(object, "message", match.message);
 		json_set_span(object, "severity", match.severity);
-		json_set_span(object, "in", waf_match_place(match.data));
-		json_set_span(object, "found", shown(hearing, match.data));
+		json_set_span(object, "in", waf_match_variable(match.data));
+		json_set_span(object, "found", waf_redact(found, match.data));
 	}
-	json_array_append_new(hearing->matches, object);
+	json_array_append_new(found->matches, object);
 }
 
-static void on_match(void *arg, const void *text)
+static void on_waf_match(void *arg, const void *text)
 {
-	match_add(arg, span_str(text));
+	waf_add_match(arg, span_str(text));
 }
 
-static int set_header(const struct waf_lib *lib, Transaction *asked, struct span name,
+static int waf_add_header(const struct waf_lib *lib, Transaction *tx, struct span name,
 		      struct span value)
 {
-	return lib->msc_add_n_request_header(asked, name.at, name.len,
+	return lib->msc_add_n_request_header(tx, name.at, name.len,
 					     value.len ? value.at : (const uint8_t *)"", value.len);
 }
 
-static void set_framing(const struct waf_lib *lib, Transaction *asked,
-			const struct waf_question *question)
+static void waf_add_framing(const struct waf_lib *lib, Transaction *tx,
+			const struct waf_input *input)
 {
-	const struct http_head *request = question->request;
+	const struct http_head *request = input->request;
 	char text[24];
 
 	if (request->body == HTTP_BODY_NONE)
 		return;
-	if (!question->has_body && !request->has_length) {
+	if (!input->has_body && !request->has_length) {
 		if (request->version_major == 1)
-			set_header(lib, asked, SPAN_LIT("Transfer-Encoding"), SPAN_LIT("chunked"));
+			waf_add_header(lib, tx, SPAN_LIT("Transfer-Encoding"), SPAN_LIT("chunked"));
 		return;
 	}
 	snprintf(text, sizeof(text), "%llu",
-		 (unsigned long long)(question->has_body ? question->body.len
+		 (unsigned long long)(input->has_body ? input->body.len
 							 : request->body_length));
-	set_header(lib, asked, SPAN_LIT("Content-Length"), span_str(text));
+	waf_add_header(lib, tx, SPAN_LIT("Content-Length"), span_str(text));
 }
 
 /* Passes the head as the client sent it, restoring the headers that the parser removed. */
-static int head_say(const struct waf_lib *lib, Transaction *asked,
-		    const struct waf_question *question)
+static int waf_process_head(const struct waf_lib *lib, Transaction *tx,
+		    const struct waf_input *input)
 {
-	const struct http_head *request = question->request;
+	const struct http_head *request = input->request;
 	char version[8];
 	CLEANUP(free_drop)
 	char *target = strndup((const char *)request->target.at, request->target.len);
@@ -141,71 +141,71 @@ static int head_say(const struct waf_lib *lib, Transaction *asked,
 		return err_new(-ENOMEM);
 	snprintf(version, sizeof(version), "%u.%u", request->version_major,
 		 request->version_major > 1 ? 0 : request->version_minor);
-	lib->msc_process_uri(asked, target, method, version);
+	lib->msc_process_uri(tx, target, method, version);
 	if (request->authority.len)
-		set_header(lib, asked, SPAN_LIT("Host"), request->authority);
-	for (size_t i = 0; i < request->n_fields; i++)
-		set_header(lib, asked, request->fields[i].name, request->fields[i].value);
-	set_framing(lib, asked, question);
-	lib->msc_process_request_headers(asked);
+		waf_add_header(lib, tx, SPAN_LIT("Host"), request->authority);
+	for (size_t i = 0; i < request->n_headers; i++)
+		waf_add_header(lib, tx, request->headers[i].name, request->headers[i].value);
+	waf_add_framing(lib, tx, input);
+	lib->msc_process_request_headers(tx);
 	return 0;
 }
 
 /* Returns true if a rule has ended the transaction with a disruptive action. */
-static bool is_over(struct hearing *hearing, Transaction *asked, struct waf_answer *answer)
+static bool waf_intervened(struct waf_matches *found, Transaction *tx, struct waf_result *result)
 {
 	ModSecurityIntervention end = { .status = 200 };
 
-	if (!hearing->engine->lib->msc_intervention(asked, &end) || !end.disruptive) {
+	if (!found->engine->lib->msc_intervention(tx, &end) || !end.disruptive) {
 		free(end.log);
 		free(end.url);
 		return false;
 	}
 	if (end.log)
-		match_add(hearing, span_str(end.log));
+		waf_add_match(found, span_str(end.log));
 	free(end.log);
-	answer->status = end.status >= 300 && end.status < 600 ? (unsigned)end.status : 403;
-	answer->location = end.url;
+	result->status = end.status >= 300 && end.status < 600 ? (unsigned)end.status : 403;
+	result->location = end.url;
 	return true;
 }
 
-int waf_engine_ask(struct waf_engine *engine, const struct waf_question *question,
-		   struct waf_answer *ret_answer)
+int waf_engine_inspect(struct waf_engine *engine, const struct waf_input *input,
+		   struct waf_result *ret_result)
 {
 	const struct waf_lib *lib = engine->lib;
-	struct hearing hearing = { .engine = engine, .arena = question->arena };
-	struct waf_answer answer = { 0 };
+	struct waf_matches found = { .engine = engine, .arena = input->arena };
+	struct waf_result result = { 0 };
 	char client[IP_TEXT_MAX], server[IP_TEXT_MAX];
-	CLEANUP(free_drop) char *id = strdup(question->id);
-	Transaction *asked =
-		id ? lib->msc_new_transaction_with_id(lib->self, engine->set, id, &hearing) : NULL;
+	CLEANUP(free_drop) char *id = strdup(input->id);
+	Transaction *tx =
+		id ? lib->msc_new_transaction_with_id(lib->self, engine->set, id, &found) : NULL;
 
-	if (!asked)
+	if (!tx)
 		return err_new(-ENOMEM);
 	lib->msc_process_connection(
-		asked, addr_ip_text(question->client, client), addr_port(question->client),
-		addr_ip_text(question->server, server), addr_port(question->server));
-	int r = head_say(lib, asked, question);
-	if (r == 0 && !is_over(&hearing, asked, &answer)) {
-		if (question->has_body && question->body.len)
-			lib->msc_append_request_body(asked, question->body.at, question->body.len);
-		lib->msc_process_request_body(asked);
-		is_over(&hearing, asked, &answer);
+		tx, addr_ip_text(input->client, client), addr_port(input->client),
+		addr_ip_text(input->server, server), addr_port(input->server));
+	int r = waf_process_head(lib, tx, input);
+	if (r == 0 && !waf_intervened(&found, tx, &result)) {
+		if (input->has_body && input->body.len)
+			lib->msc_append_request_body(tx, input->body.at, input->body.len);
+		lib->msc_process_request_body(tx);
+		waf_intervened(&found, tx, &result);
 	}
-	lib->msc_transaction_cleanup(asked);
-	answer.matches = hearing.matches;
+	lib->msc_transaction_cleanup(tx);
+	result.matches = found.matches;
 	if (r < 0)
-		waf_answer_fini(&answer);
+		waf_result_fini(&result);
 	else
-		*ret_answer = answer;
+		*ret_result = result;
 	return err_pass(r);
 }
 
-void waf_answer_fini(struct waf_answer *answer)
+void waf_result_fini(struct waf_result *result)
 {
-	free(answer->location);
-	json_decref(answer->matches);
-	*answer = (struct waf_answer){ 0 };
+	free(result->location);
+	json_decref(result->matches);
+	*result = (struct waf_result){ 0 };
 }
 
 /* ---- life cycle ---- */
@@ -217,14 +217,14 @@ int waf_engine_new(const struct waf_conf *conf, struct waf_engine **ret_engine,
 
 	if (!engine)
 		return err_new(-ENOMEM);
-	engine->lib = waf_lib_load(on_match, reterr);
+	engine->lib = waf_lib_load(on_waf_match, reterr);
 	if (!engine->lib) {
 		*ret_place = conf;
 		waf_engine_free(engine);
 		return err_new(-ENOTSUP);
 	}
 	engine->set = engine->lib->msc_create_rules_set();
-	int r = engine->set ? masked_copy(engine, conf) : err_new(-ENOMEM);
+	int r = engine->set ? waf_init_masked(engine, conf) : err_new(-ENOMEM);
 	if (r == 0)
 		r = waf_ruleset_fill(engine->lib, engine->set, conf, warnings, ret_place, reterr);
 	if (r < 0)

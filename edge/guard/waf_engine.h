@@ -21,7 +21,7 @@ int waf_engine_new(const struct waf_conf *conf, struct waf_engine **ret_engine,
 void waf_engine_free(struct waf_engine *engine); /* NULL is fine; it must not be in use */
 
 /* Borrowed for the call. */
-struct waf_question {
+struct waf_input {
 	const struct http_head *request;
 	const char *id; /* the request ID, for the log */
 	const struct addr *client, *server;
@@ -32,7 +32,7 @@ struct waf_question {
 
 enum { WAF_MAX_MATCHES = 64 };
 
-struct waf_answer {
+struct waf_result {
 	unsigned status; /* of the rejection; 0: the request may pass */
 	char *location;  /* owned; the rule's redirect target, or NULL */
 	/* Owned: objects with `rule`, `message` and more, with secrets masked. NULL: no match. */
@@ -40,6 +40,6 @@ struct waf_answer {
 };
 
 /* Takes 0.5 to 2 ms of CPU for a typical request. Errors: -ENOMEM. */
-int waf_engine_ask(struct waf_engine *engine, const struct waf_question *question,
-		   struct waf_answer *ret_answer);
-void waf_answer_fini(struct waf_answer *answer);
+int waf_engine_inspect(struct waf_engine *engine, const struct waf_input *input,
+		   struct waf_result *ret_result);
+void waf_result_fini(struct waf_result *result);

@@ -23,16 +23,16 @@ void waf_engine_free(struct waf_engine *engine)
 	MUST(!engine);
 }
 
-int waf_engine_ask(struct waf_engine *engine, const struct waf_question *question,
-		   struct waf_answer *ret_answer)
+int waf_engine_inspect(struct waf_engine *engine, const struct waf_input *input,
+		   struct waf_result *ret_result)
 {
 	(void)engine;
-	(void)question;
-	(void)ret_answer;
+	(void)input;
+	(void)ret_result;
 	UNREACHABLE();
 }
 
-void waf_answer_fini(struct waf_answer *answer)
+void waf_result_fini(struct waf_result *result)
 {
-	(void)answer;
+	(void)result;
 }

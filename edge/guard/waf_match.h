@@ -18,6 +18,6 @@ struct waf_match {
 bool waf_match_read(struct span text, struct waf_match *ret_match);
 
 /* True if the text contains one of the keywords, ignoring case. */
-bool waf_match_has(struct span text, const char *const *words, size_t n_words);
+bool waf_match_has(struct span text, const char *const *keywords, size_t n_keywords);
 /* Returns the variable that `data` names, such as "ARGS:name", but never a value. May be empty. */
-struct span waf_match_place(struct span data);
+struct span waf_match_variable(struct span data);

@@ -72,7 +72,7 @@ static const char core_defaults[] =
 #define CRS_INIT     "REQUEST-901-INITIALIZATION.conf"
 #define CRS_AFTER    "RESPONSE-999-EXCLUSION-RULES-AFTER-CRS.conf"
 
-struct making {
+struct waf_loader {
 	const struct waf_lib *lib;
 	RulesSet *set;
 	struct waf_scan *scan;
@@ -86,37 +86,37 @@ struct crs {
 };
 
 /* Joins the library's multi-line message into one line. */
-static int refuse(const struct making *making, const void *place, const char *text)
+static int ruleset_error(const struct waf_loader *loader, const void *place, const char *text)
 {
-	snprintf(making->reterr, RETERR_BYTES, "%s", text ? text : "the rules do not compile");
-	for (char *at = making->reterr; *at; at++) {
+	snprintf(loader->reterr, RETERR_BYTES, "%s", text ? text : "the rules do not compile");
+	for (char *at = loader->reterr; *at; at++) {
 		if ((unsigned char)*at < ' ')
 			*at = ' ';
 	}
-	*making->ret_place = place;
+	*loader->ret_place = place;
 	return err_new(-EINVAL);
 }
 
 /* Reports why the library refused rules. The library allocated its message with strdup(). */
-static int refuse_and_free(const struct making *making, const void *place, const char *message)
+static int ruleset_lib_error(const struct waf_loader *loader, const void *place, const char *message)
 {
-	int r = refuse(making, place, message);
+	int r = ruleset_error(loader, place, message);
 
 	free((void *)(uintptr_t)message); /* NOLINT(performance-no-int-to-ptr): drops the const */
 	return err_pass(r);
 }
 
-static int text_add(const struct making *making, const void *place, const char *text)
+static int ruleset_add_text(const struct waf_loader *loader, const void *place, const char *text)
 {
-	const char *fault = NULL;
+	const char *error = NULL;
 
-	return making->lib->msc_rules_add(making->set, text, &fault) < 0
-		       ? refuse_and_free(making, place, fault)
+	return loader->lib->msc_rules_add(loader->set, text, &error) < 0
+		       ? ruleset_lib_error(loader, place, error)
 		       : 0;
 }
 
 /* Inserts `more` after each `needle`, unless the byte `except` follows it. */
-static void put_behind(struct buf *text, struct span word, struct span more, uint8_t except)
+static void insert_after_each(struct buf *text, struct span needle, struct span more, uint8_t except)
 {
 	struct buf before = *text;
 	struct span rest = span_of(before.at, before.len);
@@ -124,8 +124,8 @@ static void put_behind(struct buf *text, struct span word, struct span more, uin
 
 	buf_init(text, MAX_FILE_BYTES);
 	text->failed = before.failed;
-	while (rest.len && (at = memmem(rest.at, rest.len, word.at, word.len))) {
-		size_t n = (size_t)(at - rest.at) + word.len;
+	while (rest.len && (at = memmem(rest.at, rest.len, needle.at, needle.len))) {
+		size_t n = (size_t)(at - rest.at) + needle.len;
 		buf_add(text, span_first(rest, n));
 		rest = span_from(rest, n);
 		if (!rest.len || rest.at[0] != except)
@@ -136,61 +136,61 @@ static void put_behind(struct buf *text, struct span word, struct span more, uin
 }
 
 /* Loads the changed text of a file. The library cannot find data files relative to a text. */
-static int changed_file_add(const struct making *making, const void *place, const char *path,
+static int ruleset_add_edited(const struct waf_loader *loader, const void *place, const char *path,
 			    struct buf *text)
 {
 	struct span directory = span_of(path, (size_t)(basename(path) - path));
 
-	put_behind(text, SPAN_LIT("FromFile "), directory, '/');
-	const char *whole = buf_text(text);
-	if (!whole)
-		return refuse(making, place, "a rule file exceeds the limit of 4 MiB; split it");
-	return err_pass(text_add(making, place, (const char *)span_skip_bom(span_str(whole)).at));
+	insert_after_each(text, SPAN_LIT("FromFile "), directory, '/');
+	const char *content = buf_text(text);
+	if (!content)
+		return ruleset_error(loader, place, "a rule file exceeds the limit of 4 MiB; split it");
+	return err_pass(ruleset_add_text(loader, place, (const char *)span_skip_bom(span_str(content)).at));
 }
 
-static int unreadable(const struct making *making, const void *place, const char *path, int error)
+static int ruleset_read_error(const struct waf_loader *loader, const void *place, const char *path, int error)
 {
 	char text[RETERR_BYTES];
 
 	snprintf(text, sizeof(text), "cannot read %.80s (%.30s); check its permissions and size",
 		 path, err_text(error));
-	return refuse(making, place, text);
+	return ruleset_error(loader, place, text);
 }
 
-static int file_add(const struct making *making, const void *place, const char *path,
+static int ruleset_add_file(const struct waf_loader *loader, const void *place, const char *path,
 		    enum waf_file kind)
 {
 	CLEANUP(buf_fini) struct buf text;
-	const char *fault = NULL;
+	const char *error = NULL;
 
 	buf_init(&text, MAX_FILE_BYTES);
-	if (small_file_check_plain(path) < 0) /* the library would block forever on a pipe */
-		return refuse(making, place,
+	if (small_file_check_regular(path) < 0) /* the library would block forever on a pipe */
+		return ruleset_error(loader, place,
 			      "expected a regular file, not a directory, pipe or device");
 	int r = small_file_read(path, &text);
 	struct span content = r == 0 ? buf_span(&text) : SPAN_NONE;
-	making->scan->has_include |= r < 0;
+	loader->scan->has_include |= r < 0;
 	if (lines_are_utf16(content))
-		return refuse(making, place, LINES_UTF16);
-	waf_scan_file(making->scan, kind, place, path, content);
+		return ruleset_error(loader, place, LINES_UTF16);
+	waf_scan_file(loader->scan, kind, place, path, content);
 	if (kind == WAF_FILE_CRS) {
 		if (r < 0)
-			return unreadable(making, place, path, r);
+			return ruleset_read_error(loader, place, path, r);
 		/* Some CRS regular expressions take seconds on a few KiB of `<`, and the library
 		 * sets no limit. PCRE2 accepts one in the pattern, and exceeding it counts as no
 		 * match. */
-		put_behind(&text, SPAN_LIT("@rx "), SPAN_LIT("(*LIMIT_MATCH=1000)"), 0);
-		return err_pass(changed_file_add(making, place, path, &text));
+		insert_after_each(&text, SPAN_LIT("@rx "), SPAN_LIT("(*LIMIT_MATCH=1000)"), 0);
+		return err_pass(ruleset_add_edited(loader, place, path, &text));
 	}
 	if (span_skip_bom(content).len < content.len) /* the library refuses a byte order mark */
-		return err_pass(changed_file_add(making, place, path, &text));
-	return making->lib->msc_rules_add_file(making->set, path, &fault) < 0
-		       ? refuse_and_free(making, place, fault)
+		return err_pass(ruleset_add_edited(loader, place, path, &text));
+	return loader->lib->msc_rules_add_file(loader->set, path, &error) < 0
+		       ? ruleset_lib_error(loader, place, error)
 		       : 0;
 }
 
 /* Returns how many files match. */
-static int files_add(const struct making *making, const void *place, const char *pattern,
+static int ruleset_add_glob(const struct waf_loader *loader, const void *place, const char *pattern,
 		     enum waf_file kind)
 {
 	glob_t files = { 0 };
@@ -199,25 +199,25 @@ static int files_add(const struct making *making, const void *place, const char 
 	for (int i = 0; r == 0 && i < n; i++) {
 		const char *path = files.gl_pathv[i];
 		bool is_local = kind == WAF_FILE_CRS && strcmp(basename(path), CRS_BEFORE) == 0;
-		r = file_add(making, place, path, is_local ? WAF_FILE_BEFORE : kind);
+		r = ruleset_add_file(loader, place, path, is_local ? WAF_FILE_BEFORE : kind);
 	}
 	globfree(&files);
 	return r < 0 ? err_pass(r) : n;
 }
 
-static int lists_add(const struct making *making, const char *const *patterns, size_t n,
+static int ruleset_add_globs(const struct waf_loader *loader, const char *const *patterns, size_t n,
 		     enum waf_file kind)
 {
 	char text[RETERR_BYTES];
 
 	for (size_t i = 0; i < n; i++) {
-		int n_files = files_add(making, &patterns[i], patterns[i], kind);
+		int n_files = ruleset_add_glob(loader, &patterns[i], patterns[i], kind);
 		if (n_files < 0)
 			return err_pass(n_files);
 		if (n_files > 0)
 			continue;
 		snprintf(text, sizeof(text), "there is no file %s", patterns[i]);
-		return refuse(making, &patterns[i], text);
+		return ruleset_error(loader, &patterns[i], text);
 	}
 	return 0;
 }
@@ -225,37 +225,37 @@ static int lists_add(const struct making *making, const char *const *patterns, s
 /* ---- the CRS ---- */
 
 /* Writes DIRECTORY/NAME. False: there is no such file. */
-static bool path_find(const char *directory, const char *name, char ret_path[PATH_MAX])
+static bool crs_path_exists(const char *directory, const char *name, char ret_path[PATH_MAX])
 {
 	return snprintf(ret_path, PATH_MAX, "%s/%s", directory, name) < PATH_MAX &&
 	       access(ret_path, F_OK) == 0;
 }
 
 /* It is no error if none matches. */
-static int crs_files_add(const struct making *making, const void *place, const char *directory,
+static int crs_files_add(const struct waf_loader *loader, const void *place, const char *directory,
 			 const char *pattern, enum waf_file kind)
 {
 	char path[PATH_MAX];
 
 	if (snprintf(path, sizeof(path), "%s/%s", directory, pattern) >= PATH_MAX)
-		return refuse(making, place, "the path is too long");
-	int n = files_add(making, place, path, kind);
+		return ruleset_error(loader, place, "the path is too long");
+	int n = ruleset_add_glob(loader, place, path, kind);
 	return err_pass(MIN(n, 0));
 }
 
 /* `crs_directory` is an unpacked release, or its `rules` directory. */
-static int crs_find(const struct making *making, const struct waf_conf *conf, struct crs *crs)
+static int crs_find(const struct waf_loader *loader, const struct waf_conf *conf, struct crs *crs)
 {
 	const char *directory = conf->crs_directory ? conf->crs_directory : DEBIAN_RULES;
 	char path[PATH_MAX];
 
 	crs->place = conf->crs_directory ? (const void *)&conf->crs_directory : &conf->core_rules;
 	crs->setup_place = conf->crs_setup ? (const void *)&conf->crs_setup : crs->place;
-	if (!path_find(directory, "rules", crs->rules))
+	if (!crs_path_exists(directory, "rules", crs->rules))
 		snprintf(crs->rules, PATH_MAX, "%s", directory);
-	if (!path_find(crs->rules, CRS_INIT, path))
-		return refuse(
-			making, crs->place,
+	if (!crs_path_exists(crs->rules, CRS_INIT, path))
+		return ruleset_error(
+			loader, crs->place,
 			conf->crs_directory
 				? "neither this directory nor its `rules` has " CRS_INIT
 				  "; point crs_directory at an unpacked CRS release"
@@ -265,8 +265,8 @@ static int crs_find(const struct making *making, const struct waf_conf *conf, st
 	if (conf->crs_setup || !conf->crs_directory)
 		snprintf(crs->setup, PATH_MAX, "%s",
 			 conf->crs_setup ? conf->crs_setup : DEBIAN_SETUP);
-	else if (!path_find(directory, "crs-setup.conf", crs->setup))
-		path_find(crs->rules, "../crs-setup.conf", crs->setup);
+	else if (!crs_path_exists(directory, "crs-setup.conf", crs->setup))
+		crs_path_exists(crs->rules, "../crs-setup.conf", crs->setup);
 	if (access(crs->setup, F_OK) < 0) {
 		snprintf(path, sizeof(path),
 			 "there is no %.60s: copy crs-setup.conf.example of the CRS there, or set "
@@ -274,29 +274,29 @@ static int crs_find(const struct making *making, const struct waf_conf *conf, st
 			 conf->crs_setup || !conf->crs_directory
 				 ? crs->setup
 				 : "crs-setup.conf in this directory");
-		return refuse(making, crs->setup_place, path);
+		return ruleset_error(loader, crs->setup_place, path);
 	}
 	snprintf(crs->setup_directory, PATH_MAX, "%.*s.", (int)(basename(crs->setup) - crs->setup),
 		 crs->setup);
 	return 0;
 }
 
-static int crs_version_read(const struct making *making, const struct crs *crs)
+static int crs_version_read(const struct waf_loader *loader, const struct crs *crs)
 {
 	CLEANUP(buf_fini) struct buf text;
 	struct span version;
 	char path[PATH_MAX];
 
 	buf_init(&text, MAX_FILE_BYTES);
-	path_find(crs->rules, CRS_INIT, path);
-	int r = small_file_check_plain(path);
+	crs_path_exists(crs->rules, CRS_INIT, path);
+	int r = small_file_check_regular(path);
 	if (r == 0)
 		r = small_file_read(path, &text);
 	if (r < 0)
-		return unreadable(making, crs->place, path, r);
-	making->scan->crs = waf_scan_version(buf_span(&text), &version);
-	if (making->scan->crs == WAF_CRS_UNKNOWN)
-		guard_warn(making->scan->warnings, crs->place,
+		return ruleset_read_error(loader, crs->place, path, r);
+	loader->scan->crs = waf_scan_version(buf_span(&text), &version);
+	if (loader->scan->crs == WAF_CRS_UNKNOWN)
+		guard_warn(loader->scan->warnings, crs->place,
 			   "the CRS version \"%.*s\" is not supported: `paranoia`, `threshold` and "
 			   "the built-in rules may have no effect; use CRS 3.3 or 4",
 			   SPAN_FMT(span_first(version, 32)));
@@ -304,7 +304,7 @@ static int crs_version_read(const struct making *making, const struct crs *crs)
 }
 
 /* The CRS answers 500 if its setup has a detection level below the blocking level. */
-static int paranoia_add(const struct making *making, const uint32_t *paranoia)
+static int paranoia_add(const struct waf_loader *loader, const uint32_t *paranoia)
 {
 	static const char *const detection[] = { "executing", "detection" };
 	char text[256];
@@ -313,96 +313,96 @@ static int paranoia_add(const struct making *making, const uint32_t *paranoia)
 		 "SecAction \"id:8500011,phase:1,nolog,pass,t:none,setvar:tx.paranoia_level=%u,"
 		 "setvar:tx.blocking_paranoia_level=%u\"",
 		 *paranoia, *paranoia);
-	int r = text_add(making, paranoia, text);
+	int r = ruleset_add_text(loader, paranoia, text);
 	for (size_t i = 0; r == 0 && i < ARRAY_LEN(detection); i++) {
 		snprintf(text, sizeof(text),
 			 "SecRule TX:%s_paranoia_level \"@lt %u\" "
 			 "\"id:%zu,phase:1,nolog,pass,t:none,"
 			 "setvar:tx.%s_paranoia_level=%u\"",
 			 detection[i], *paranoia, 8500013 + i, detection[i], *paranoia);
-		r = text_add(making, paranoia, text);
+		r = ruleset_add_text(loader, paranoia, text);
 	}
 	return err_pass(r);
 }
 
-static int builtin_add(const struct making *making, const struct waf_conf *conf, const char *text)
+static int ruleset_add_builtin(const struct waf_loader *loader, const struct waf_conf *conf, const char *text)
 {
-	waf_scan_file(making->scan, WAF_FILE_CRS, conf, "", span_str(text));
-	return err_pass(text_add(making, conf, text));
+	waf_scan_file(loader->scan, WAF_FILE_CRS, conf, "", span_str(text));
+	return err_pass(ruleset_add_text(loader, conf, text));
 }
 
 /* Loads the CRS's setup file, then the configured values that override it. */
-static int crs_setup_add(const struct making *making, const struct waf_conf *conf, struct crs *crs)
+static int crs_setup_add(const struct waf_loader *loader, const struct waf_conf *conf, struct crs *crs)
 {
 	char text[256];
-	int r = crs_find(making, conf, crs);
+	int r = crs_find(loader, conf, crs);
 
 	if (r == 0)
-		r = crs_version_read(making, crs);
+		r = crs_version_read(loader, crs);
 	if (r == 0)
-		r = builtin_add(making, conf, core_defaults);
+		r = ruleset_add_builtin(loader, conf, core_defaults);
 	if (r == 0)
-		r = file_add(making, crs->setup_place, crs->setup, WAF_FILE_BEFORE);
+		r = ruleset_add_file(loader, crs->setup_place, crs->setup, WAF_FILE_BEFORE);
 	if (r == 0)
-		r = crs_files_add(making, crs->place, crs->rules, "../plugins/*-config.conf",
+		r = crs_files_add(loader, crs->place, crs->rules, "../plugins/*-config.conf",
 				  WAF_FILE_CRS);
 	if (r == 0 && conf->paranoia)
-		r = paranoia_add(making, &conf->paranoia);
+		r = paranoia_add(loader, &conf->paranoia);
 	if (r == 0 && conf->threshold) {
 		snprintf(text, sizeof(text),
 			 "SecAction \"id:8500012,phase:1,nolog,pass,t:none,"
 			 "setvar:tx.inbound_anomaly_score_threshold=%u\"",
 			 conf->threshold);
-		r = text_add(making, &conf->threshold, text);
+		r = ruleset_add_text(loader, &conf->threshold, text);
 	}
 	return err_pass(r);
 }
 
 /* Debian keeps the two exclusion files beside the setup file, a release among the rules. */
-static int crs_rules_add(const struct making *making, const struct crs *crs)
+static int crs_rules_add(const struct waf_loader *loader, const struct crs *crs)
 {
 	char path[PATH_MAX];
-	int r = crs_files_add(making, crs->place, crs->rules, "../plugins/*-before.conf",
+	int r = crs_files_add(loader, crs->place, crs->rules, "../plugins/*-before.conf",
 			      WAF_FILE_CRS);
 
-	if (r == 0 && !path_find(crs->rules, CRS_BEFORE, path) &&
-	    path_find(crs->setup_directory, CRS_BEFORE, path))
-		r = file_add(making, crs->setup_place, path, WAF_FILE_BEFORE);
+	if (r == 0 && !crs_path_exists(crs->rules, CRS_BEFORE, path) &&
+	    crs_path_exists(crs->setup_directory, CRS_BEFORE, path))
+		r = ruleset_add_file(loader, crs->setup_place, path, WAF_FILE_BEFORE);
 	if (r == 0)
-		r = crs_files_add(making, crs->place, crs->rules, "REQUEST-9*.conf", WAF_FILE_CRS);
+		r = crs_files_add(loader, crs->place, crs->rules, "REQUEST-9*.conf", WAF_FILE_CRS);
 	if (r == 0)
-		r = crs_files_add(making, crs->place, crs->rules, "../plugins/*-after.conf",
+		r = crs_files_add(loader, crs->place, crs->rules, "../plugins/*-after.conf",
 				  WAF_FILE_CRS);
-	if (r < 0 || !(path_find(crs->rules, CRS_AFTER, path) ||
-		       path_find(crs->setup_directory, CRS_AFTER, path)))
+	if (r < 0 || !(crs_path_exists(crs->rules, CRS_AFTER, path) ||
+		       crs_path_exists(crs->setup_directory, CRS_AFTER, path)))
 		return err_pass(r);
 	/* Apache may share this file, and accepts more than the library does. */
-	if (file_add(making, crs->setup_place, path, WAF_FILE_AFTER) < 0)
-		guard_warn(making->scan->warnings, crs->setup_place,
-			   CRS_AFTER " is skipped until it is corrected: %s", making->reterr);
+	if (ruleset_add_file(loader, crs->setup_place, path, WAF_FILE_AFTER) < 0)
+		guard_warn(loader->scan->warnings, crs->setup_place,
+			   CRS_AFTER " is skipped until it is corrected: %s", loader->reterr);
 	return 0;
 }
 
-static int all_add(const struct making *making, const struct waf_conf *conf)
+static int ruleset_add_all(const struct waf_loader *loader, const struct waf_conf *conf)
 {
 	struct crs crs;
 	char text[64];
-	int r = builtin_add(making, conf, basics);
+	int r = ruleset_add_builtin(loader, conf, basics);
 
 	if (r == 0 && conf->core_rules)
-		r = crs_setup_add(making, conf, &crs);
+		r = crs_setup_add(loader, conf, &crs);
 	if (r == 0)
-		r = lists_add(making, conf->settings, conf->n_settings, WAF_FILE_BEFORE);
+		r = ruleset_add_globs(loader, conf->settings, conf->n_settings, WAF_FILE_BEFORE);
 	if (r == 0 && conf->core_rules)
-		r = crs_rules_add(making, &crs);
+		r = crs_rules_add(loader, &crs);
 	if (r == 0)
-		r = lists_add(making, conf->rules, conf->n_rules, WAF_FILE_AFTER);
+		r = ruleset_add_globs(loader, conf->rules, conf->n_rules, WAF_FILE_AFTER);
 	for (size_t i = 0; r == 0 && i < conf->n_exclude; i++) {
 		snprintf(text, sizeof(text), "SecRuleRemoveById %u", conf->exclude[i]);
-		r = text_add(making, &conf->exclude[i], text);
+		r = ruleset_add_text(loader, &conf->exclude[i], text);
 	}
 	if (r == 0)
-		waf_scan_end(making->scan);
+		waf_scan_end(loader->scan);
 	return err_pass(r);
 }
 
@@ -412,10 +412,10 @@ int waf_ruleset_fill(const struct waf_lib *lib, RulesSet *set, const struct waf_
 	struct waf_scan scan = { .conf = conf,
 				 .warnings = warnings,
 				 .is_excluded_found = calloc(conf->n_exclude + 1, sizeof(bool)) };
-	struct making making = { .lib = lib, .set = set, .scan = &scan, .ret_place = ret_place };
+	struct waf_loader loader = { .lib = lib, .set = set, .scan = &scan, .ret_place = ret_place };
 
-	making.reterr = reterr;
-	int r = scan.is_excluded_found ? all_add(&making, conf) : err_new(-ENOMEM);
+	loader.reterr = reterr;
+	int r = scan.is_excluded_found ? ruleset_add_all(&loader, conf) : err_new(-ENOMEM);
 	free(scan.is_excluded_found);
 	return err_pass(r);
 }

@@ -19,16 +19,16 @@ static const char *const variables[N_VARIABLES][WAF_CRS_4 + 1] = {
 };
 
 /* Line numbers; 0: not found. */
-struct findings {
+struct waf_findings {
 	size_t sets[N_VARIABLES][WAF_CRS_4 + 1];
 	size_t other_setup, engine_off, response_rule, late_score;
 	bool is_phase_1; /* the last rule that named a phase */
 };
 
 /* Returns the text after the first `needle` at a word start, ignoring case; .at is NULL if none. */
-static struct span after(struct span text, const char *word)
+static struct span text_after_word(struct span text, const char *needle)
 {
-	struct span wanted = span_str(word);
+	struct span wanted = span_str(needle);
 
 	for (size_t at = 0; at + wanted.len <= text.len; at++) {
 		if (tolower(text.at[at]) == tolower(wanted.at[0]) &&
@@ -39,18 +39,18 @@ static struct span after(struct span text, const char *word)
 	return SPAN_NONE;
 }
 
-static bool begins(struct span text, const char *word)
+static bool starts_with_nocase(struct span text, const char *needle)
 {
-	return span_ieq(span_first(text, strlen(word)), span_str(word));
+	return span_ieq(span_first(text, strlen(needle)), span_str(needle));
 }
 
 /* The digits at the start of an action's value, which may be quoted. 0: there are none. */
-static uint64_t number_at(struct span text)
+static uint64_t action_number(struct span text)
 {
 	uint64_t number = 0;
 	size_t len = 0;
 
-	text = span_from(text, begins(text, "'"));
+	text = span_from(text, starts_with_nocase(text, "'"));
 	while (len < text.len && isdigit(text.at[len]))
 		len++;
 	return span_to_u64(span_first(text, len), UINT32_MAX, &number) ? number : 0;
@@ -61,63 +61,63 @@ enum waf_crs waf_scan_version(struct span text, struct span *ret_version)
 	struct span line, version = SPAN_LIT("");
 
 	while (!version.len && lines_cut(&text, &line)) {
-		struct span rest = begins(span_trim(line), "SecComponentSignature")
-					   ? after(line, "OWASP_CRS/")
+		struct span rest = starts_with_nocase(span_trim(line), "SecComponentSignature")
+					   ? text_after_word(line, "OWASP_CRS/")
 					   : SPAN_NONE;
 		if (rest.len)
 			version = span_first(rest, span_find(rest, '"'));
 	}
 	*ret_version = version;
-	if (begins(version, "3.3."))
+	if (starts_with_nocase(version, "3.3."))
 		return WAF_CRS_3;
-	return begins(version, "4.") ? WAF_CRS_4 : WAF_CRS_UNKNOWN;
+	return starts_with_nocase(version, "4.") ? WAF_CRS_4 : WAF_CRS_UNKNOWN;
 }
 
-static void ids_find(struct waf_scan *scan, struct span line)
+static void waf_scan_ids(struct waf_scan *scan, struct span line)
 {
-	scan->has_include |= begins(line, "Include") || begins(line, "SecRemoteRules");
-	while (scan->conf->n_exclude && (line = after(line, "id:")).at) {
-		uint64_t id = number_at(line);
+	scan->has_include |= starts_with_nocase(line, "Include") || starts_with_nocase(line, "SecRemoteRules");
+	while (scan->conf->n_exclude && (line = text_after_word(line, "id:")).at) {
+		uint64_t id = action_number(line);
 		for (size_t i = 0; i < scan->conf->n_exclude; i++)
 			scan->is_excluded_found[i] |= scan->conf->exclude[i] == id;
 	}
 }
 
-static void note(size_t *first, bool is_found, size_t number)
+static void record_first_line(size_t *first, bool is_found, size_t number)
 {
 	if (is_found && !*first)
 		*first = number;
 }
 
-static void line_scan(const struct waf_scan *scan, struct findings *found, struct span line,
+static void waf_scan_line(const struct waf_scan *scan, struct waf_findings *found, struct span line,
 		      size_t number)
 {
-	struct span phase = begins(line, "SecDefaultAction") ? SPAN_NONE : after(line, "phase:");
-	struct span setup = after(line, "tx.crs_setup_version=");
-	struct span action = after(line, "setvar:");
+	struct span phase = starts_with_nocase(line, "SecDefaultAction") ? SPAN_NONE : text_after_word(line, "phase:");
+	struct span setup = text_after_word(line, "tx.crs_setup_version=");
+	struct span action = text_after_word(line, "setvar:");
 
 	if (phase.at)
-		found->is_phase_1 = number_at(phase) == 1;
-	note(&found->response_rule,
-	     number_at(phase) > 2 || begins(phase, "response") || begins(phase, "logging"), number);
-	note(&found->engine_off, begins(line, "SecRuleEngine") && !after(line, "On").at, number);
-	note(&found->other_setup, setup.at && !begins(setup, scan->crs == WAF_CRS_3 ? "3" : "4"),
+		found->is_phase_1 = action_number(phase) == 1;
+	record_first_line(&found->response_rule,
+	     action_number(phase) > 2 || starts_with_nocase(phase, "response") || starts_with_nocase(phase, "logging"), number);
+	record_first_line(&found->engine_off, starts_with_nocase(line, "SecRuleEngine") && !text_after_word(line, "On").at, number);
+	record_first_line(&found->other_setup, setup.at && !starts_with_nocase(setup, scan->crs == WAF_CRS_3 ? "3" : "4"),
 	     number);
 	for (size_t i = 0; i < N_VARIABLES; i++) {
 		for (int crs = WAF_CRS_3; crs <= WAF_CRS_4; crs++) {
-			bool is_set = after(action, variables[i][crs]).at;
-			note(&found->sets[i][crs], is_set, number);
-			note(&found->late_score,
+			bool is_set = text_after_word(action, variables[i][crs]).at;
+			record_first_line(&found->sets[i][crs], is_set, number);
+			record_first_line(&found->late_score,
 			     is_set && i == VARIABLE_SCORE && !found->is_phase_1, number);
 		}
 	}
 }
 
-static void version_report(const struct waf_scan *scan, const struct findings *found,
+static void waf_warn_version(const struct waf_scan *scan, const struct waf_findings *found,
 			   const void *place, const char *name)
 {
-	enum waf_crs ours = scan->crs, other = ours == WAF_CRS_3 ? WAF_CRS_4 : WAF_CRS_3;
-	const char *version = ours == WAF_CRS_3 ? "3.3" : "4";
+	enum waf_crs loaded = scan->crs, other = loaded == WAF_CRS_3 ? WAF_CRS_4 : WAF_CRS_3;
+	const char *version = loaded == WAF_CRS_3 ? "3.3" : "4";
 
 	if (found->other_setup)
 		guard_warn(scan->warnings, place,
@@ -127,11 +127,11 @@ static void version_report(const struct waf_scan *scan, const struct findings *f
 			   name, found->other_setup, version);
 	for (size_t i = 0; i < N_VARIABLES; i++) {
 		const char *level = i == VARIABLE_SCORE ? "N" : "";
-		if (found->sets[i][other] && !found->sets[i][ours])
+		if (found->sets[i][other] && !found->sets[i][loaded])
 			guard_warn(scan->warnings, place,
 				   "%s: line %zu: CRS %s ignores %s%s; set %s%s instead", name,
 				   found->sets[i][other], version, variables[i][other], level,
-				   variables[i][ours], level);
+				   variables[i][loaded], level);
 	}
 }
 
@@ -139,19 +139,19 @@ void waf_scan_file(struct waf_scan *scan, enum waf_file kind, const void *place,
 		   struct span text)
 {
 	const char *name = basename(path);
-	struct findings found = { 0 };
+	struct waf_findings found = { 0 };
 	struct span line;
 
 	for (size_t number = 1; lines_cut(&text, &line); number++) {
 		line = span_trim(span_skip_bom(line));
-		if (begins(line, "#"))
+		if (starts_with_nocase(line, "#"))
 			continue;
-		ids_find(scan, line);
+		waf_scan_ids(scan, line);
 		if (kind != WAF_FILE_CRS)
-			line_scan(scan, &found, line, number);
+			waf_scan_line(scan, &found, line, number);
 	}
 	if (scan->crs != WAF_CRS_UNKNOWN)
-		version_report(scan, &found, place, name);
+		waf_warn_version(scan, &found, place, name);
 	if (found.engine_off && scan->conf->mode == WAF_BLOCK)
 		guard_warn(scan->warnings, place,
 			   "%s: line %zu: SecRuleEngine overrides `mode: block`, so no request is "

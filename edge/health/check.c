@@ -6,7 +6,7 @@
 
 #include "core/base/error.h"
 
-int check_start(const struct check_target *target, check_fn fn, void *arg, struct check **ret_check)
+int check_start(const struct check_target *target, check_fn fn, void *arg, struct health_check **ret_check)
 {
 	if (target->conf->http.set)
 		return err_pass(check_http_start(target, fn, arg, ret_check));
@@ -15,7 +15,7 @@ int check_start(const struct check_target *target, check_fn fn, void *arg, struc
 	return err_pass(check_conn_start(target, fn, arg, ret_check));
 }
 
-void check_cancel(struct check *check)
+void check_cancel(struct health_check *check)
 {
 	if (check)
 		check->ops->cancel(check);

@@ -12,7 +12,7 @@
 /* Shared by all checks of one origin, and borrowed for each check's lifetime. */
 struct check_target {
 	struct loop *loop;
-	struct fetcher *fetcher;
+	struct http_client *fetcher;
 	const struct health_check_conf *conf;
 	struct status_set expect; /* HTTP statuses that pass */
 	const char *server;       /* host:port as configured */
@@ -35,24 +35,24 @@ struct check_result {
 };
 typedef void (*check_fn)(const struct check_result *result, void *arg);
 
-struct check {
+struct health_check {
 	const struct check_ops *ops;
 };
 struct check_ops {
-	void (*cancel)(struct check *check);
+	void (*cancel)(struct health_check *check);
 };
 
 /* Calls fn once, in a later turn, unless cancelled; the check is freed by then. Errors: -ENOMEM and
  * local connect errors, which imply nothing about the origin. */
 int check_start(const struct check_target *target, check_fn fn, void *arg,
-		struct check **ret_check);
+		struct health_check **ret_check);
 /* Only before fn has run. Accepts NULL. */
-void check_cancel(struct check *check);
+void check_cancel(struct health_check *check);
 
 /* For check_start(). check_conn_start() does TCP and TLS. */
 int check_http_start(const struct check_target *target, check_fn fn, void *arg,
-		     struct check **ret_check);
+		     struct health_check **ret_check);
 int check_grpc_start(const struct check_target *target, check_fn fn, void *arg,
-		     struct check **ret_check);
+		     struct health_check **ret_check);
 int check_conn_start(const struct check_target *target, check_fn fn, void *arg,
-		     struct check **ret_check);
+		     struct health_check **ret_check);

@@ -13,11 +13,11 @@
 
 #define CHECK_CONN_KIND OBJ_KIND('c', 'k', 'c', 'n')
 
-enum { MAX_ANSWER_BYTES = 4096 };
+enum { MAX_REPLY_BYTES = 4096 };
 
 struct check_conn {
 	uint32_t kind;
-	struct check base;
+	struct health_check base;
 	const struct check_target *target;
 	const struct conn_check_conf *conf;
 	check_fn fn;
@@ -28,18 +28,18 @@ struct check_conn {
 	struct span unsent;
 	bool open;
 	int64_t certificate_until_s;
-	size_t n_got;
-	uint8_t got[MAX_ANSWER_BYTES];
+	size_t n_reply;
+	uint8_t reply[MAX_REPLY_BYTES];
 };
 
-static void check_free(struct check_conn *check)
+static void conn_check_free(struct check_conn *check)
 {
 	conn_close(check->conn);
 	loop_undefer(check->target->loop, &check->refused);
 	OBJ_FREE(check);
 }
 
-static void finish(struct check_conn *check, const char *reason)
+static void conn_check_finish(struct check_conn *check, const char *reason)
 {
 	char text[CHECK_REASON_BYTES];
 	const struct check_result result = {
@@ -51,18 +51,18 @@ static void finish(struct check_conn *check, const char *reason)
 	void *arg = check->arg;
 
 	snprintf(text, sizeof(text), "%s", reason ? reason : "");
-	check_free(check);
+	conn_check_free(check);
 	fn(&result, arg);
 }
 
-static bool is_answered(const struct check_conn *check)
+static bool has_expected_reply(const struct check_conn *check)
 {
 	const char *expect = check->conf->expect;
 
-	return !expect || memmem(check->got, check->n_got, expect, strlen(expect));
+	return !expect || memmem(check->reply, check->n_reply, expect, strlen(expect));
 }
 
-static void on_writable(struct conn *conn, void *arg)
+static void on_check_writable(struct conn *conn, void *arg)
 {
 	struct check_conn *check = OBJ_CAST(struct check_conn, arg, CHECK_CONN_KIND);
 
@@ -78,96 +78,96 @@ static void on_writable(struct conn *conn, void *arg)
 			return;
 		}
 		if (r != CONN_OK) {
-			finish(check, conn_reason(conn));
+			conn_check_finish(check, conn_reason(conn));
 			return;
 		}
 		check->unsent = span_from(check->unsent, n);
 	}
-	if (is_answered(check))
-		finish(check, NULL);
+	if (has_expected_reply(check))
+		conn_check_finish(check, NULL);
 	else
 		conn_want(conn, true, false);
 }
 
-static void on_open(struct conn *conn, void *arg)
+static void on_check_open(struct conn *conn, void *arg)
 {
 	struct check_conn *check = OBJ_CAST(struct check_conn, arg, CHECK_CONN_KIND);
 
 	check->open = true;
-	check->certificate_until_s = conn_peer_until_s(conn);
-	on_writable(conn, arg);
+	check->certificate_until_s = conn_peer_expiry_s(conn);
+	on_check_writable(conn, arg);
 }
 
-static void on_readable(struct conn *conn, void *arg)
+static void on_check_readable(struct conn *conn, void *arg)
 {
 	struct check_conn *check = OBJ_CAST(struct check_conn, arg, CHECK_CONN_KIND);
 
 	for (;;) {
 		size_t n = 0;
-		int r = conn_read(conn, check->got + check->n_got, MAX_ANSWER_BYTES - check->n_got,
+		int r = conn_read(conn, check->reply + check->n_reply, MAX_REPLY_BYTES - check->n_reply,
 				  &n);
 		if (r == CONN_BLOCKED)
 			return;
 		if (r != CONN_OK) {
-			finish(check, r == CONN_EOF ? "closed before the expected reply"
+			conn_check_finish(check, r == CONN_EOF ? "closed before the expected reply"
 						    : conn_reason(conn));
 			return;
 		}
-		check->n_got += n;
-		if (is_answered(check) || check->n_got == MAX_ANSWER_BYTES) {
-			finish(check,
-			       is_answered(check) ? NULL : "the reply lacks the expected text");
+		check->n_reply += n;
+		if (has_expected_reply(check) || check->n_reply == MAX_REPLY_BYTES) {
+			conn_check_finish(check,
+			       has_expected_reply(check) ? NULL : "the reply lacks the expected text");
 			return;
 		}
 	}
 }
 
-static void on_deadline(struct conn *conn, void *arg)
+static void on_check_deadline(struct conn *conn, void *arg)
 {
 	struct check_conn *check = OBJ_CAST(struct check_conn, arg, CHECK_CONN_KIND);
 
 	(void)conn;
 	if (!check->open)
-		finish(check, "timeout while connecting");
+		conn_check_finish(check, "timeout while connecting");
 	else
-		finish(check, check->n_got ? "timeout: the reply lacks the expected text"
+		conn_check_finish(check, check->n_reply ? "timeout: the reply lacks the expected text"
 					   : "timeout while waiting for the reply");
 }
 
-static void on_failed(struct conn *conn, void *arg)
+static void on_check_failed(struct conn *conn, void *arg)
 {
-	finish(OBJ_CAST(struct check_conn, arg, CHECK_CONN_KIND), conn_reason(conn));
+	conn_check_finish(OBJ_CAST(struct check_conn, arg, CHECK_CONN_KIND), conn_reason(conn));
 }
 
-static void on_refused(void *arg)
+static void on_check_refused(void *arg)
 {
 	struct check_conn *check = OBJ_CAST(struct check_conn, arg, CHECK_CONN_KIND);
 
-	finish(check, err_text(check->refusal));
+	conn_check_finish(check, err_text(check->refusal));
 }
 
 static const struct conn_events events = {
-	.on_open = on_open,
-	.on_readable = on_readable,
-	.on_writable = on_writable,
-	.on_deadline = on_deadline,
-	.on_failed = on_failed,
+	.on_open = on_check_open,
+	.on_readable = on_check_readable,
+	.on_writable = on_check_writable,
+	.on_deadline = on_check_deadline,
+	.on_failed = on_check_failed,
 };
 
-static void conn_cancel(struct check *base)
+static void conn_check_cancel(struct health_check *base)
 {
 	struct check_conn *check = CONTAINER_OF(base, struct check_conn, base);
 
 	MUST(check->kind == CHECK_CONN_KIND);
-	check_free(check);
+	conn_check_free(check);
 }
 
-static const struct check_ops ops = { .cancel = conn_cancel };
+static const struct check_ops ops = { .cancel = conn_check_cancel };
 
-static int connect_start(struct check_conn *check)
+static int conn_check_connect(struct check_conn *check)
 {
 	const struct check_target *target = check->target;
-	const struct addr nobody = { 0 };
+	const struct addr no_addr = { 0 };
 	uint8_t header[PROXY_WRITE_BYTES];
 	struct conn_target to = { .addr = target->addr };
 
@@ -176,7 +176,7 @@ static int connect_start(struct check_conn *check)
 		to.server_name = target->server_name;
 	}
 	if (target->proxy_header)
-		to.preamble = span_of(header, proxy_write(PROXY_V1, &nobody, &nobody, header));
+		to.preamble = span_of(header, proxy_write(PROXY_V1, &no_addr, &no_addr, header));
 	int r = conn_connect(target->loop, &to, &events, check, &check->conn);
 	if (r == -ENOMEM || r == -EMFILE || r == -ENFILE || r == -ENOBUFS)
 		return err_pass(r);
@@ -191,7 +191,7 @@ static int connect_start(struct check_conn *check)
 }
 
 int check_conn_start(const struct check_target *target, check_fn fn, void *arg,
-		     struct check **ret_check)
+		     struct health_check **ret_check)
 {
 	struct check_conn *check = OBJ_NEW(struct check_conn, CHECK_CONN_KIND);
 
@@ -203,10 +203,10 @@ int check_conn_start(const struct check_target *target, check_fn fn, void *arg,
 	check->unsent = span_str(check->conf->send);
 	check->fn = fn;
 	check->arg = arg;
-	check->refused = (struct loop_task){ .fn = on_refused, .arg = check };
-	int r = connect_start(check);
+	check->refused = (struct loop_task){ .fn = on_check_refused, .arg = check };
+	int r = conn_check_connect(check);
 	if (r < 0) {
-		check_free(check);
+		conn_check_free(check);
 		return err_pass(r);
 	}
 	*ret_check = &check->base;

@@ -21,32 +21,32 @@ enum {
 };
 
 /* Does the response pass? If not, writes `reason`, which has CHECK_REASON_BYTES. */
-typedef bool (*check_judge_fn)(const struct check_target *target,
-			       const struct fetch_response *response, char *reason);
+typedef bool (*check_verify_fn)(const struct check_target *target,
+			       const struct http_call_response *response, char *reason);
 
 /* Needed only until check_fetch_start() returns. */
-struct check_question {
+struct check_spec {
 	const char *method, *path;
 	const char *host; /* NULL: the origin's address as written */
 	const struct check_header_conf *headers;
 	size_t n_headers;
 	struct span body;
-	const char *field; /* response header or trailer that `verify` needs */
+	const char *response_header; /* response header or trailer that `verify` needs */
 	bool http2;
-	check_judge_fn judge;
+	check_verify_fn verify;
 };
 
 struct check_fetch {
 	uint32_t kind;
-	struct check base;
+	struct health_check base;
 	const struct check_target *target;
-	check_judge_fn judge;
+	check_verify_fn verify;
 	check_fn fn;
 	void *arg;
-	struct http_fetch *fetch;
+	struct http_call *fetch;
 };
 
-static void on_answer(const struct fetch_response *response, void *arg)
+static void on_check_response(const struct http_call_response *response, void *arg)
 {
 	struct check_fetch *check = OBJ_CAST(struct check_fetch, arg, CHECK_FETCH_KIND);
 	char reason[CHECK_REASON_BYTES] = "";
@@ -55,27 +55,27 @@ static void on_answer(const struct fetch_response *response, void *arg)
 	if (response->r < 0)
 		snprintf(reason, sizeof(reason), "%s", response->error);
 	else
-		result.passed = check->judge(check->target, response, reason);
-	result.certificate_until_s = response->certificate_until_s;
+		result.passed = check->verify(check->target, response, reason);
+	result.certificate_until_s = response->cert_expiry_s;
 	check_fn fn = check->fn;
 	void *fn_arg = check->arg;
 	OBJ_FREE(check);
 	fn(&result, fn_arg);
 }
 
-static void fetch_check_cancel(struct check *base)
+static void fetch_check_cancel(struct health_check *base)
 {
 	struct check_fetch *check = CONTAINER_OF(base, struct check_fetch, base);
 
 	MUST(check->kind == CHECK_FETCH_KIND);
-	fetch_cancel(check->fetch);
+	http_call_cancel(check->fetch);
 	OBJ_FREE(check);
 }
 
 static const struct check_ops ops = { .cancel = fetch_check_cancel };
 
 /* With TLS, the URL's host is the name for SNI and verification. */
-static void url_write(const struct check_target *target, const char *path, char *url, size_t len)
+static void write_check_url(const struct check_target *target, const char *path, char *url, size_t len)
 {
 	if (target->tls && strchr(target->server_name, ':'))
 		snprintf(url, len, "https://[%s]:%u%s", target->server_name,
@@ -88,7 +88,7 @@ static void url_write(const struct check_target *target, const char *path, char 
 }
 
 /* Without the final dot of an absolute name, which virtual hosts often fail to match. */
-static void host_write(struct buf *text, const char *host)
+static void write_check_host(struct buf *text, const char *host)
 {
 	const char *dot = strrchr(host, '.');
 
@@ -99,15 +99,15 @@ static void host_write(struct buf *text, const char *host)
 }
 
 /* Writes "Name: value" strings to `text`, and a NULL-terminated list of them. False: too long. */
-static bool headers_write(const struct check_target *target, const struct check_question *question,
+static bool write_check_headers(const struct check_target *target, const struct check_spec *spec,
 			  struct buf *text, const char **headers)
 {
-	size_t n = MIN(question->n_headers, MAX_HEADERS - 2);
+	size_t n = MIN(spec->n_headers, MAX_HEADERS - 2);
 	bool has_agent = false;
 
-	host_write(text, question->host ? question->host : target->server);
+	write_check_host(text, spec->host ? spec->host : target->server);
 	for (size_t i = 0; i < n; i++) {
-		const struct check_header_conf *header = &question->headers[i];
+		const struct check_header_conf *header = &spec->headers[i];
 		has_agent |= span_ieq(span_str(header->name), SPAN_LIT("User-Agent"));
 		buf_printf(text, "%s: %s%c", header->name, header->value, '\0');
 	}
@@ -123,17 +123,17 @@ static bool headers_write(const struct check_target *target, const struct check_
 	return true;
 }
 
-static int request_start(struct check_fetch *check, const struct check_question *question,
+static int send_check_request(struct check_fetch *check, const struct check_spec *spec,
 			 const char *const *headers)
 {
 	const struct check_target *target = check->target;
 	char url[URL_BYTES];
-	const struct fetch_request request = {
+	const struct http_call_request request = {
 		.url = url,
-		.method = question->method,
+		.method = spec->method,
 		.headers = headers,
-		.body = question->body,
-		.fields = { question->field },
+		.body = spec->body,
+		.response_headers = { spec->response_header },
 		.connect_to = &target->addr,
 		.ca_file = target->ca_file,
 		.insecure = target->insecure,
@@ -142,21 +142,21 @@ static int request_start(struct check_fetch *check, const struct check_question 
 		.tls_version = target->tls_version,
 		.timeout_ms = target->conf->timeout_ms,
 		.max_body_bytes = MAX_BODY_BYTES,
-		.cut_body = true,
+		.truncate_body = true,
 		.fresh_connection = true,
-		.certificate = target->tls && target->conf->certificate_warn_ms,
-		.http2 = question->http2,
+		.want_cert_expiry = target->tls && target->conf->certificate_warn_ms,
+		.http2 = spec->http2,
 		/* libcurl writes only version 1, which readers of version 2 accept. */
 		.proxy_header = target->proxy_header,
 	};
 
-	url_write(target, question->path, url, sizeof(url));
-	return err_pass(fetch_start(target->fetcher, &request, on_answer, check, &check->fetch));
+	write_check_url(target, spec->path, url, sizeof(url));
+	return err_pass(http_call_start(target->fetcher, &request, on_check_response, check, &check->fetch));
 }
 
 static int check_fetch_start(const struct check_target *target,
-			     const struct check_question *question, check_fn fn, void *arg,
-			     struct check **ret_check)
+			     const struct check_spec *spec, check_fn fn, void *arg,
+			     struct health_check **ret_check)
 {
 	struct check_fetch *check = OBJ_NEW(struct check_fetch, CHECK_FETCH_KIND);
 	const char *headers[MAX_HEADERS + 1];
@@ -166,12 +166,12 @@ static int check_fetch_start(const struct check_target *target,
 		return err_new(-ENOMEM);
 	check->base.ops = &ops;
 	check->target = target;
-	check->judge = question->judge;
+	check->verify = spec->verify;
 	check->fn = fn;
 	check->arg = arg;
 	buf_init(&text, HEADERS_BYTES);
-	int r = headers_write(target, question, &text, headers)
-			? request_start(check, question, headers)
+	int r = write_check_headers(target, spec, &text, headers)
+			? send_check_request(check, spec, headers)
 			: err_new(-ENOMEM);
 	buf_fini(&text);
 	if (r < 0) {
@@ -182,17 +182,17 @@ static int check_fetch_start(const struct check_target *target,
 	return 0;
 }
 
-static bool body_fits(const struct http_check_conf *conf, struct span body)
+static bool body_has_text(const struct http_check_conf *conf, struct span body)
 {
 	return !conf->body || memmem(body.at, body.len, conf->body, strlen(conf->body));
 }
 
 static bool verify_http_response(const struct check_target *target,
-				 const struct fetch_response *response, char *reason)
+				 const struct http_call_response *response, char *reason)
 {
 	if (!status_set_has(&target->expect, response->status))
 		snprintf(reason, CHECK_REASON_BYTES, "status %ld", response->status);
-	else if (!body_fits(&target->conf->http, response->body))
+	else if (!body_has_text(&target->conf->http, response->body))
 		snprintf(reason, CHECK_REASON_BYTES,
 			 "status %ld, but the body lacks the expected text", response->status);
 	else
@@ -201,24 +201,24 @@ static bool verify_http_response(const struct check_target *target,
 }
 
 int check_http_start(const struct check_target *target, check_fn fn, void *arg,
-		     struct check **ret_check)
+		     struct health_check **ret_check)
 {
 	const struct http_check_conf *conf = &target->conf->http;
-	const struct check_question question = {
+	const struct check_spec spec = {
 		.method = conf->method,
 		.path = conf->path,
 		.host = conf->host,
 		.headers = conf->headers,
 		.n_headers = conf->n_headers,
 		.http2 = target->http2,
-		.judge = verify_http_response,
+		.verify = verify_http_response,
 	};
 
-	return err_pass(check_fetch_start(target, &question, fn, arg, ret_check));
+	return err_pass(check_fetch_start(target, &spec, fn, arg, ret_check));
 }
 
 enum {
-	ASK_BYTES = 5 + 3 + GRPC_HEALTH_SERVICE_MAX,
+	GRPC_REQUEST_BYTES = 5 + 3 + GRPC_HEALTH_SERVICE_MAX,
 	STATUS_NOT_FOUND = 5,
 	STATUS_UNIMPLEMENTED = 12
 };
@@ -251,7 +251,7 @@ static const char *serving_name(enum grpc_serving serving)
 }
 
 static bool verify_grpc_response(const struct check_target *target,
-				 const struct fetch_response *response, char *reason)
+				 const struct http_call_response *response, char *reason)
 {
 	enum grpc_serving serving;
 	uint64_t status;
@@ -259,7 +259,7 @@ static bool verify_grpc_response(const struct check_target *target,
 	(void)target;
 	if (response->status != 200)
 		snprintf(reason, CHECK_REASON_BYTES, "status %ld", response->status);
-	else if (!span_to_u64(span_str(response->fields[0]), UINT32_MAX, &status))
+	else if (!span_to_u64(span_str(response->headers[0]), UINT32_MAX, &status))
 		snprintf(reason, CHECK_REASON_BYTES, "the response has no grpc-status");
 	else if (status != 0)
 		snprintf(reason, CHECK_REASON_BYTES, "grpc-status %u%s", (unsigned)status,
@@ -274,28 +274,28 @@ static bool verify_grpc_response(const struct check_target *target,
 }
 
 int check_grpc_start(const struct check_target *target, check_fn fn, void *arg,
-		     struct check **ret_check)
+		     struct health_check **ret_check)
 {
 	static const struct check_header_conf headers[] = { { "Content-Type", "application/grpc" },
 							    { "TE", "trailers" } };
 	const struct grpc_check_conf *conf = &target->conf->grpc;
 	struct buf body;
 
-	buf_init(&body, ASK_BYTES);
-	grpc_health_ask(conf->service, &body);
-	const struct check_question question = {
+	buf_init(&body, GRPC_REQUEST_BYTES);
+	grpc_health_write(conf->service, &body);
+	const struct check_spec spec = {
 		.method = "POST",
 		.path = "/grpc.health.v1.Health/Check",
 		.host = conf->host,
 		.headers = headers,
 		.n_headers = ARRAY_LEN(headers),
 		.body = buf_span(&body),
-		.field = "grpc-status",
+		.response_header = "grpc-status",
 		.http2 = true,
-		.judge = verify_grpc_response,
+		.verify = verify_grpc_response,
 	};
 	int r = body.failed ? err_new(-ENOMEM)
-			    : check_fetch_start(target, &question, fn, arg, ret_check);
+			    : check_fetch_start(target, &spec, fn, arg, ret_check);
 	buf_fini(&body);
 	return err_pass(r);
 }

@@ -8,9 +8,9 @@
 #include "edge/health/check.h"
 #include "edge/health/rise_fall.h"
 
-struct origin_probe;
+struct check_scheduler;
 
-struct origin_probe_setup {
+struct check_scheduler_setup {
 	/* Borrowed for the scheduler's lifetime, except that `tls` is referenced and server_name is
 	 * copied. The scheduler sets `expect`. */
 	struct check_target target;
@@ -23,16 +23,16 @@ struct origin_probe_setup {
 	/* A check has ended. May be NULL. */
 	void (*on_checked)(bool passed, void *arg);
 	/* For drills: checks fail while it returns true. May be NULL. */
-	bool (*plays_dead)(uint64_t id, void *arg);
+	bool (*is_drill_down)(uint64_t id, void *arg);
 	uint64_t id;
 	void *arg;
 };
 
 /* The first check starts within a tenth of the interval, at most 1 s. Errors: -ENOMEM. */
-int origin_probe_start(const struct origin_probe_setup *setup, struct origin_probe **ret_probe);
-void origin_probe_stop(struct origin_probe *probe); /* accepts NULL; frees */
+int check_scheduler_start(const struct check_scheduler_setup *setup, struct check_scheduler **ret_sched);
+void check_scheduler_stop(struct check_scheduler *sched); /* accepts NULL; frees */
 
-struct origin_probe_report {
+struct check_report {
 	struct health health;
 	int64_t checked_s; /* wall time at which the last check ended; 0: none yet */
 	int64_t took_us;
@@ -43,4 +43,4 @@ struct origin_probe_report {
 	int64_t certificate_until_s; /* expiry; 0: no certificate was seen */
 };
 /* The strings are borrowed until the next turn. */
-struct origin_probe_report origin_probe_report(const struct origin_probe *probe);
+struct check_report check_scheduler_report(const struct check_scheduler *sched);

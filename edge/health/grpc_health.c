@@ -11,7 +11,7 @@ enum { TAG_SERVICE = 1 << 3 | 2, FIELD_STATUS = 1, VARINT_BITS = 7, VARINT_MAX_B
 
 enum wire_type { WIRE_VARINT = 0, WIRE_FIXED64 = 1, WIRE_BYTES = 2, WIRE_FIXED32 = 5 };
 
-void grpc_health_ask(const char *service, struct buf *out)
+void grpc_health_write(const char *service, struct buf *out)
 {
 	struct span name = span_str(service);
 	uint8_t length[] = { (uint8_t)(name.len | 0x80), (uint8_t)(name.len >> VARINT_BITS) };

@@ -18,7 +18,7 @@ enum grpc_serving {
 enum { GRPC_HEALTH_SERVICE_MAX = 255 };
 
 /* Writes a HealthCheckRequest. An empty `service` means the whole server. */
-void grpc_health_ask(const char *service, struct buf *out);
+void grpc_health_write(const char *service, struct buf *out);
 /* Reads a HealthCheckResponse. False: it is invalid or compressed, or there are several. An unknown
  * status becomes GRPC_SERVING_UNKNOWN. */
 bool grpc_health_read(struct span body, enum grpc_serving *ret_serving);

@@ -19,23 +19,23 @@ const char *origin_state_name(enum origin_state state)
 	UNREACHABLE();
 }
 
-bool health_note(struct health *health, bool passed, uint32_t rise, uint32_t fall)
+bool health_update(struct health *health, bool passed, uint32_t rise, uint32_t fall)
 {
-	enum origin_state said = passed ? ORIGIN_UP : ORIGIN_DOWN;
+	enum origin_state observed = passed ? ORIGIN_UP : ORIGIN_DOWN;
 
 	MUST(rise > 0 && fall > 0);
-	if (health->state == said) {
+	if (health->state == observed) {
 		health->streak = 0;
 		return false;
 	}
 	health->streak++;
 	if (health->state != ORIGIN_UNKNOWN && health->streak < (passed ? rise : fall))
 		return false;
-	*health = (struct health){ .state = said };
+	*health = (struct health){ .state = observed };
 	return true;
 }
 
-static int64_t interval_ms(const struct health *health, const struct health_check_conf *conf)
+static int64_t check_interval_ms(const struct health *health, const struct health_check_conf *conf)
 {
 	if (health->streak && conf->fast_interval_ms)
 		return conf->fast_interval_ms;
@@ -47,8 +47,8 @@ static int64_t interval_ms(const struct health *health, const struct health_chec
 int64_t health_delay_ms(const struct health *health, const struct health_check_conf *conf,
 			struct rng *rng)
 {
-	int64_t whole_ms = interval_ms(health, conf);
-	int64_t jitter_ms = whole_ms * conf->jitter_pct / 100;
+	int64_t base_ms = check_interval_ms(health, conf);
+	int64_t jitter_ms = base_ms * conf->jitter_pct / 100;
 
-	return whole_ms - jitter_ms + (int64_t)rng_below(rng, (uint64_t)(2 * jitter_ms + 1));
+	return base_ms - jitter_ms + (int64_t)rng_below(rng, (uint64_t)(2 * jitter_ms + 1));
 }

@@ -6,7 +6,7 @@
 
 #include "core/base/obj.h"
 
-enum { Q_UNSAID = UINT16_MAX, Q_MAX = 1000, STAR = HTTP_N_CODINGS, N_NAMES };
+enum { Q_UNSET = UINT16_MAX, Q_MAX = 1000, STAR = HTTP_N_CODINGS, N_NAMES };
 
 static const struct span names[N_NAMES] = {
 #define X(ID, name) [HTTP_CODING_##ID] = { (const uint8_t *)(name), sizeof(name) - 1 },
@@ -16,7 +16,7 @@ static const struct span names[N_NAMES] = {
 };
 
 /* Returns N_NAMES for an unknown name. */
-static size_t name_lookup(struct span name)
+static size_t coding_lookup(struct span name)
 {
 	size_t i = 0;
 
@@ -47,7 +47,7 @@ static bool qvalue_read(struct span text, uint16_t *ret_permille)
 }
 
 /* `text` is what follows the ';'. */
-static bool weight_read(struct span text, uint16_t *ret_permille)
+static bool parse_coding_weight(struct span text, uint16_t *ret_permille)
 {
 	struct span q = span_trim(text);
 
@@ -55,52 +55,52 @@ static bool weight_read(struct span text, uint16_t *ret_permille)
 	       qvalue_read(span_from(q, 2), ret_permille);
 }
 
-static void element_note(struct span element, uint16_t said[N_NAMES])
+static void parse_coding_element(struct span element, uint16_t q_values[N_NAMES])
 {
 	size_t semicolon = span_find(element, ';');
-	size_t name = name_lookup(span_trim(span_first(element, semicolon)));
+	size_t name = coding_lookup(span_trim(span_first(element, semicolon)));
 	uint16_t permille = Q_MAX;
 
 	if (name == N_NAMES ||
-	    (semicolon < element.len && !weight_read(span_from(element, semicolon + 1), &permille)))
+	    (semicolon < element.len && !parse_coding_weight(span_from(element, semicolon + 1), &permille)))
 		return;
-	said[name] = MIN(said[name], permille);
+	q_values[name] = MIN(q_values[name], permille);
 }
 
-static void line_note(struct span line, uint16_t said[N_NAMES])
+static void parse_coding_list(struct span line, uint16_t q_values[N_NAMES])
 {
 	struct span element;
 
 	while (span_cut(&line, ',', &element))
-		element_note(element, said);
+		parse_coding_element(element, q_values);
 }
 
-static uint16_t q_of(enum http_coding coding, const uint16_t said[N_NAMES])
+static uint16_t coding_qvalue(enum http_coding coding, const uint16_t q_values[N_NAMES])
 {
-	if (said[coding] != Q_UNSAID)
-		return said[coding];
-	if (said[STAR] != Q_UNSAID)
-		return said[STAR];
+	if (q_values[coding] != Q_UNSET)
+		return q_values[coding];
+	if (q_values[STAR] != Q_UNSET)
+		return q_values[STAR];
 	return coding == HTTP_CODING_IDENTITY;
 }
 
 void accept_encoding_read(const struct http_head *request, struct accept_encoding *ret_accept)
 {
-	struct accept_encoding accept = { .said = false };
-	uint16_t said[N_NAMES];
+	struct accept_encoding accept = { .present = false };
+	uint16_t q_values[N_NAMES];
 
 	for (size_t i = 0; i < N_NAMES; i++)
-		said[i] = Q_UNSAID;
-	for (uint16_t i = 0; i < request->n_fields; i++) {
-		if (request->fields[i].id != HTTP_NAME_ACCEPT_ENCODING)
+		q_values[i] = Q_UNSET;
+	for (uint16_t i = 0; i < request->n_headers; i++) {
+		if (request->headers[i].id != HTTP_NAME_ACCEPT_ENCODING)
 			continue;
-		accept.said = true;
-		line_note(request->fields[i].value, said);
+		accept.present = true;
+		parse_coding_list(request->headers[i].value, q_values);
 	}
 	for (size_t i = 0; i < HTTP_N_CODINGS; i++) {
-		accept.q_permille[i] = q_of((enum http_coding)i, said);
+		accept.q_permille[i] = coding_qvalue((enum http_coding)i, q_values);
 		if (accept.q_permille[i])
-			accept.takes |= HTTP_CODING_BIT(i);
+			accept.accepted |= HTTP_CODING_BIT(i);
 	}
 	*ret_accept = accept;
 }
@@ -112,7 +112,7 @@ enum http_coding accept_encoding_choose(const struct http_head *request,
 	struct accept_encoding accept;
 
 	accept_encoding_read(request, &accept);
-	for (size_t i = 0; accept.said && i < n; i++) {
+	for (size_t i = 0; accept.present && i < n; i++) {
 		uint16_t q = accept.q_permille[among[i]], best_q = accept.q_permille[best];
 		if (q > best_q || (q && q == best_q && best == HTTP_CODING_IDENTITY))
 			best = among[i];
@@ -120,13 +120,13 @@ enum http_coding accept_encoding_choose(const struct http_head *request,
 	return best;
 }
 
-static size_t put(char *text, size_t n, struct span word)
+static size_t append_coding(char *text, size_t n, struct span name)
 {
-	MUST(n + 1 + word.len < ACCEPT_ENCODING_TEXT_BYTES);
+	MUST(n + 1 + name.len < ACCEPT_ENCODING_TEXT_BYTES);
 	if (n)
 		text[n++] = ',';
-	memcpy(text + n, word.at, word.len);
-	return n + word.len;
+	memcpy(text + n, name.at, name.len);
+	return n + name.len;
 }
 
 struct span accept_encoding_text(const struct accept_encoding *accept, unsigned among,
@@ -135,11 +135,11 @@ struct span accept_encoding_text(const struct accept_encoding *accept, unsigned 
 	size_t n = 0;
 
 	for (size_t i = 0; i < HTTP_CODING_IDENTITY; i++) {
-		if (accept->takes & among & HTTP_CODING_BIT(i))
-			n = put(text, n, names[i]);
+		if (accept->accepted & among & HTTP_CODING_BIT(i))
+			n = append_coding(text, n, names[i]);
 	}
-	if (!(accept->takes & HTTP_CODING_BIT(HTTP_CODING_IDENTITY)))
-		n = put(text, n, SPAN_LIT("identity;q=0"));
+	if (!(accept->accepted & HTTP_CODING_BIT(HTTP_CODING_IDENTITY)))
+		n = append_coding(text, n, SPAN_LIT("identity;q=0"));
 	text[n] = '\0';
 	return span_of(text, n);
 }

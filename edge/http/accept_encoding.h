@@ -26,8 +26,8 @@ enum http_coding {
 #define HTTP_CODINGS_ALL        (HTTP_CODING_BIT(HTTP_N_CODINGS) - 1)
 
 struct accept_encoding {
-	bool said;      /* without the header any coding is allowed, but only identity is safe */
-	unsigned takes; /* HTTP_CODING_BIT() of each with a q above 0 */
+	bool present;      /* without the header any coding is allowed, but only identity is safe */
+	unsigned accepted; /* HTTP_CODING_BIT() of each with a q above 0 */
 	uint16_t q_permille[HTTP_N_CODINGS]; /* unlisted identity gets 1, to rank last */
 };
 

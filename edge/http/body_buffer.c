@@ -18,7 +18,7 @@ void body_buffer_init(struct body_buffer *buffer, struct slab *slab, uint64_t ma
 	STAILQ_INIT(&buffer->pieces);
 }
 
-static void piece_drop(struct body_buffer *buffer)
+static void free_first_piece(struct body_buffer *buffer)
 {
 	struct body_buffer_piece *piece = STAILQ_FIRST(&buffer->pieces);
 
@@ -30,12 +30,12 @@ static void piece_drop(struct body_buffer *buffer)
 void body_buffer_fini(struct body_buffer *buffer)
 {
 	while (!STAILQ_EMPTY(&buffer->pieces))
-		piece_drop(buffer);
+		free_first_piece(buffer);
 	chain_clear(&buffer->front);
 }
 
 /* Returns a last block that has free space, or NULL if none can be allocated. */
-static struct block *room_make(struct body_buffer *buffer)
+static struct block *writable_block(struct body_buffer *buffer)
 {
 	struct body_buffer_piece *last = STAILQ_LAST(&buffer->pieces, body_buffer_piece, link);
 
@@ -54,9 +54,9 @@ static struct block *room_make(struct body_buffer *buffer)
 }
 
 /* Appends as much of `bytes` as fits in one block. Returns false if no block is available. */
-static bool put(struct body_buffer *buffer, struct span bytes, size_t *ret_n)
+static bool append_to_block(struct body_buffer *buffer, struct span bytes, size_t *ret_n)
 {
-	struct block *block = room_make(buffer);
+	struct block *block = writable_block(buffer);
 
 	if (!block)
 		return false;
@@ -67,14 +67,14 @@ static bool put(struct body_buffer *buffer, struct span bytes, size_t *ret_n)
 	return true;
 }
 
-int body_buffer_take(struct body_buffer *buffer, struct chain *body)
+int body_buffer_append(struct body_buffer *buffer, struct chain *body)
 {
 	size_t n = 0;
 
 	if (body->bytes > buffer->max_bytes - buffer->n_bytes)
 		return BODY_BUFFER_FULL;
 	for (; !chain_empty(body); chain_drop(body, n)) {
-		if (!put(buffer, chain_front(body), &n))
+		if (!append_to_block(buffer, chain_front(body), &n))
 			return err_new(-ENOMEM);
 	}
 	return BODY_BUFFER_OK;
@@ -85,13 +85,13 @@ int body_buffer_copy(struct body_buffer *buffer, const struct body_buffer *from)
 	const struct body_buffer_piece *piece;
 	size_t n = 0;
 
-	MUST(!from->now && chain_empty(&from->front));
+	MUST(!from->current && chain_empty(&from->front));
 	if (from->n_bytes > buffer->max_bytes - buffer->n_bytes)
 		return BODY_BUFFER_FULL;
 	STAILQ_FOREACH (piece, &from->pieces, link) {
 		struct span rest = span_of(piece->block->bytes, piece->block->len);
 		for (; rest.len; rest = span_from(rest, n)) {
-			if (!put(buffer, rest, &n))
+			if (!append_to_block(buffer, rest, &n))
 				return err_new(-ENOMEM);
 		}
 	}
@@ -102,7 +102,7 @@ void body_buffer_read(const struct body_buffer *buffer, uint8_t *ret_bytes)
 {
 	const struct body_buffer_piece *piece;
 
-	MUST(!buffer->now && chain_empty(&buffer->front));
+	MUST(!buffer->current && chain_empty(&buffer->front));
 	STAILQ_FOREACH (piece, &buffer->pieces, link) {
 		memcpy(ret_bytes, piece->block->bytes, piece->block->len);
 		ret_bytes += piece->block->len;
@@ -110,60 +110,60 @@ void body_buffer_read(const struct body_buffer *buffer, uint8_t *ret_bytes)
 }
 
 /* Returns the next piece with unread bytes, or NULL. */
-static struct body_buffer_piece *piece_next(const struct body_buffer *buffer)
+static struct body_buffer_piece *next_unread_piece(const struct body_buffer *buffer)
 {
-	struct body_buffer_piece *piece = buffer->now;
+	struct body_buffer_piece *piece = buffer->current;
 
 	if (!piece)
 		return STAILQ_FIRST(&buffer->pieces);
-	if (buffer->n_given < piece->block->len)
+	if (buffer->n_read < piece->block->len)
 		return piece;
 	return STAILQ_NEXT(piece, link);
 }
 
-static void piece_give(struct body_buffer *buffer, struct body_buffer_piece *piece)
+static void output_piece(struct body_buffer *buffer, struct body_buffer_piece *piece)
 {
-	uint32_t from = piece == buffer->now ? buffer->n_given : 0;
+	uint32_t from = piece == buffer->current ? buffer->n_read : 0;
 
 	chain_push_block(&buffer->front, piece->block, from, piece->block->len - from);
-	if (buffer->keeps) {
-		buffer->now = piece;
-		buffer->n_given = piece->block->len;
+	if (buffer->retain) {
+		buffer->current = piece;
+		buffer->n_read = piece->block->len;
 	} else {
-		buffer->now = NULL;
-		piece_drop(buffer);
+		buffer->current = NULL;
+		free_first_piece(buffer);
 	}
 }
 
-struct chain *body_buffer_give(struct body_buffer *buffer, bool *ret_last)
+struct chain *body_buffer_next(struct body_buffer *buffer, bool *ret_last)
 {
 	struct body_buffer_piece *piece;
 
-	while (!chain_full(&buffer->front) && (piece = piece_next(buffer)))
-		piece_give(buffer, piece);
-	*ret_last = piece_next(buffer) == NULL;
+	while (!chain_full(&buffer->front) && (piece = next_unread_piece(buffer)))
+		output_piece(buffer, piece);
+	*ret_last = next_unread_piece(buffer) == NULL;
 	return &buffer->front;
 }
 
-bool body_buffer_is_dry(const struct body_buffer *buffer)
+bool body_buffer_is_drained(const struct body_buffer *buffer)
 {
-	return chain_empty(&buffer->front) && !piece_next(buffer);
+	return chain_empty(&buffer->front) && !next_unread_piece(buffer);
 }
 
 void body_buffer_rewind(struct body_buffer *buffer)
 {
-	MUST(buffer->keeps);
+	MUST(buffer->retain);
 	chain_clear(&buffer->front);
-	buffer->now = NULL;
+	buffer->current = NULL;
 }
 
-void body_buffer_let_go(struct body_buffer *buffer)
+void body_buffer_release(struct body_buffer *buffer)
 {
-	const struct body_buffer_piece *next = piece_next(buffer);
+	const struct body_buffer_piece *next = next_unread_piece(buffer);
 
-	buffer->keeps = false;
+	buffer->retain = false;
 	while (STAILQ_FIRST(&buffer->pieces) != next)
-		piece_drop(buffer);
-	if (buffer->now != next)
-		buffer->now = NULL;
+		free_first_piece(buffer);
+	if (buffer->current != next)
+		buffer->current = NULL;
 }

@@ -17,9 +17,9 @@ struct body_buffer {
 	struct slab *slab; /* borrowed */
 	uint64_t max_bytes, n_bytes;
 	struct body_buffer_list pieces;
-	bool keeps;                    /* retain read bytes for body_buffer_rewind() */
-	struct body_buffer_piece *now; /* last retained piece that was read; NULL: none */
-	uint32_t n_given;              /* bytes read from `current` */
+	bool retain;                    /* retain read bytes for body_buffer_rewind() */
+	struct body_buffer_piece *current; /* last retained piece that was read; NULL: none */
+	uint32_t n_read;              /* bytes read from `current` */
 	struct chain front;            /* the bytes being read */
 };
 
@@ -28,18 +28,18 @@ void body_buffer_fini(struct body_buffer *buffer);
 
 enum body_buffer_outcome { BODY_BUFFER_OK = 0, BODY_BUFFER_FULL = 1 };
 /* Copies all of `body` and empties it, unless the result is FULL. Errors: -ENOMEM. */
-int body_buffer_take(struct body_buffer *buffer, struct chain *body);
+int body_buffer_append(struct body_buffer *buffer, struct chain *body);
 /* Copies out all n_bytes without consuming them. Call it before any body_buffer_next(). */
 void body_buffer_read(const struct body_buffer *buffer, uint8_t *ret_bytes);
 /* Appends the contents of `from`. Returns the same results as body_buffer_append(). */
 int body_buffer_copy(struct body_buffer *buffer, const struct body_buffer *from);
 /* Returns the next bytes, for the caller to move out; call again when the chain is empty.
  * *ret_last: no buffered bytes follow these. */
-struct chain *body_buffer_give(struct body_buffer *buffer, bool *ret_last);
+struct chain *body_buffer_next(struct body_buffer *buffer, bool *ret_last);
 /* Returns true if no unread bytes are buffered. */
-bool body_buffer_is_dry(const struct body_buffer *buffer);
+bool body_buffer_is_drained(const struct body_buffer *buffer);
 
 /* Restarts reading at the first byte. Requires `retain`. */
 void body_buffer_rewind(struct body_buffer *buffer);
 /* Clears `retain` and frees the bytes that were already read. */
-void body_buffer_let_go(struct body_buffer *buffer);
+void body_buffer_release(struct body_buffer *buffer);

@@ -10,7 +10,7 @@
 
 enum { ID_BYTES = 32, MAX_ID_BYTES = 128, MAX_HOPS = 64 };
 
-bool client_is_proxy(const struct client_conf *conf, const struct addr *addr)
+bool client_is_trusted(const struct client_conf *conf, const struct addr *addr)
 {
 	return prefixes_have(conf->trusted, conf->n_trusted, addr);
 }
@@ -31,7 +31,7 @@ static bool hop_parse(struct span text, struct addr *ret_addr)
 
 /* Cuts the first pair off an element of Forwarded. A quoted value may contain any byte, because it
  * may be a Host that the client chose. */
-static bool pair_cut(struct span *element, struct span *ret_pair)
+static bool cut_forwarded_pair(struct span *element, struct span *ret_pair)
 {
 	bool quoted = false;
 	size_t n = 0;
@@ -54,7 +54,7 @@ static struct span forwarded_for(struct span element)
 {
 	struct span pair;
 
-	while (pair_cut(&element, &pair)) {
+	while (cut_forwarded_pair(&element, &pair)) {
 		if (pair.len < 4 || !span_ieq(span_first(pair, 4), SPAN_LIT("for=")))
 			continue;
 		pair = span_from(pair, 4);
@@ -76,7 +76,7 @@ static bool is_escaped(struct span text, size_t at)
 
 /* Cuts the last element off *list. With `quotes`, a quoted comma is no separator. Scanning from the
  * right is safe because the last proxy's quotes are balanced, whatever precedes them. */
-static struct span last_cut(struct span *list, bool quotes)
+static struct span cut_last_element(struct span *list, bool quotes)
 {
 	size_t from = list->len;
 	bool quoted = false;
@@ -91,24 +91,24 @@ static struct span last_cut(struct span *list, bool quotes)
 }
 
 /* Scans one header value. Returns true if the client was found or no further hop counts. */
-static bool hops_look(const struct client_conf *conf, enum http_name id, struct span list,
+static bool scan_hops(const struct client_conf *conf, enum http_name id, struct span list,
 		      struct addr *addr)
 {
 	for (int i = 0; i < MAX_HOPS && list.len; i++) {
-		struct span hop = last_cut(&list, id == HTTP_NAME_FORWARDED);
+		struct span hop = cut_last_element(&list, id == HTTP_NAME_FORWARDED);
 		struct addr next;
 		if (id == HTTP_NAME_FORWARDED)
 			hop = forwarded_for(hop);
 		if (!hop_parse(hop, &next))
 			return true; /* "unknown", or no address: keep the previous hop */
 		*addr = next;
-		if (!client_is_proxy(conf, &next))
+		if (!client_is_trusted(conf, &next))
 			return true;
 	}
 	return list.len > 0;
 }
 
-static int behind_proxies(const struct client_conf *conf, const struct http_head *request,
+static int find_forwarded_client(const struct client_conf *conf, const struct http_head *request,
 			  struct arena *arena, struct client *client)
 {
 	enum http_name id = conf->from == CLIENT_FROM_FORWARDED ||
@@ -121,9 +121,9 @@ static int behind_proxies(const struct client_conf *conf, const struct http_head
 	if (!addr)
 		return err_new(-ENOBUFS);
 	*addr = *client->addr;
-	for (size_t i = request->n_fields; i-- > 0;) {
-		const struct http_field *field = &request->fields[i];
-		if (field->id == id && hops_look(conf, id, field->value, addr))
+	for (size_t i = request->n_headers; i-- > 0;) {
+		const struct http_header *header = &request->headers[i];
+		if (header->id == id && scan_hops(conf, id, header->value, addr))
 			break;
 	}
 	client->addr = addr;
@@ -131,7 +131,7 @@ static int behind_proxies(const struct client_conf *conf, const struct http_head
 }
 
 /* A received ID goes into logs and headers, so only letters, digits and a few marks are allowed. */
-static bool id_is_sound(struct span id)
+static bool request_id_is_valid(struct span id)
 {
 	if (id.len == 0 || id.len > MAX_ID_BYTES)
 		return false;
@@ -145,29 +145,29 @@ static bool id_is_sound(struct span id)
 	return true;
 }
 
-static const struct http_field *id_field(const struct client_conf *conf,
+static const struct http_header *find_request_id_header(const struct client_conf *conf,
 					 const struct http_head *request)
 {
 	struct span name = span_str(conf->request_id_header);
 
-	for (size_t i = 0; i < request->n_fields; i++) {
-		if (span_ieq(request->fields[i].name, name))
-			return &request->fields[i];
+	for (size_t i = 0; i < request->n_headers; i++) {
+		if (span_ieq(request->headers[i].name, name))
+			return &request->headers[i];
 	}
 	return NULL;
 }
 
-static int id_find(const struct client_conf *conf, const struct http_head *request, struct rng *rng,
+static int assign_request_id(const struct client_conf *conf, const struct http_head *request, struct rng *rng,
 		   struct arena *arena, struct client *client)
 {
 	static const char digits[] = "0123456789abcdef";
-	const struct http_field *field = id_field(conf, request);
+	const struct http_header *header = find_request_id_header(conf, request);
 	bool accepted = conf->request_id_accept == REQUEST_ID_ALWAYS ||
 			(conf->request_id_accept == REQUEST_ID_TRUSTED && client->trusted);
 	uint64_t bits = 0;
 
-	if (field && accepted && id_is_sound(field->value)) {
-		client->id = field->value;
+	if (header && accepted && request_id_is_valid(header->value)) {
+		client->id = header->value;
 		return 0;
 	}
 	uint8_t *text = arena_take_bytes(arena, ID_BYTES);
@@ -182,12 +182,12 @@ static int id_find(const struct client_conf *conf, const struct http_head *reque
 	return 0;
 }
 
-static bool came_by_https(const struct http_head *request, bool trusted)
+static bool client_used_https(const struct http_head *request, bool trusted)
 {
-	const struct http_field *said =
+	const struct http_header *proto =
 		trusted ? http_head_find(request, HTTP_NAME_X_FORWARDED_PROTO) : NULL;
 
-	return span_ieq(said ? said->value : request->scheme, SPAN_LIT("https"));
+	return span_ieq(proto ? proto->value : request->scheme, SPAN_LIT("https"));
 }
 
 int client_find(const struct client_conf *conf, const struct http_head *request,
@@ -195,15 +195,15 @@ int client_find(const struct client_conf *conf, const struct http_head *request,
 		struct client *ret_client)
 {
 	struct client *client = ret_client;
-	bool trusted = client_is_proxy(conf, peer);
+	bool trusted = client_is_trusted(conf, peer);
 	int r = 0;
 
 	*client = (struct client){ .addr = peer,
 				   .trusted = trusted,
-				   .secure = came_by_https(request, trusted) };
+				   .secure = client_used_https(request, trusted) };
 	if (client->trusted)
-		r = behind_proxies(conf, request, arena, client);
+		r = find_forwarded_client(conf, request, arena, client);
 	if (r == 0 && conf->request_id)
-		r = id_find(conf, request, rng, arena, client);
+		r = assign_request_id(conf, request, rng, arena, client);
 	return err_pass(r);
 }

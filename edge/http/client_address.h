@@ -32,7 +32,7 @@ struct client {
 	struct span id;          /* request ID; empty: none */
 };
 
-bool client_is_proxy(const struct client_conf *conf, const struct addr *addr);
+bool client_is_trusted(const struct client_conf *conf, const struct addr *addr);
 
 /* `peer` is the connection's remote address and must outlive the result. Errors: -ENOBUFS. */
 int client_find(const struct client_conf *conf, const struct http_head *request,

@@ -8,25 +8,25 @@
 #include "core/base/obj.h"
 
 /* Removes the headers that describe a body that is not sent (RFC 9110 15.4.5). */
-static void content_forget(struct http_head *head, bool all)
+static void remove_content_headers(struct http_head *head, bool all)
 {
 	uint16_t n = 0;
 
-	for (uint16_t i = 0; i < head->n_fields; i++) {
-		const struct http_field *field = &head->fields[i];
-		bool content = span_ieq(span_first(field->name, 8), SPAN_LIT("Content-"));
-		bool kept = field->id == HTTP_NAME_DATE || field->id == HTTP_NAME_VIA ||
-			    field->id == HTTP_NAME_CACHE_STATUS || field->id == HTTP_NAME_AGE;
-		if ((all && !kept) || (content && field->id != HTTP_NAME_CONTENT_LOCATION))
+	for (uint16_t i = 0; i < head->n_headers; i++) {
+		const struct http_header *header = &head->headers[i];
+		bool content = span_ieq(span_first(header->name, 8), SPAN_LIT("Content-"));
+		bool keep = header->id == HTTP_NAME_DATE || header->id == HTTP_NAME_VIA ||
+			    header->id == HTTP_NAME_CACHE_STATUS || header->id == HTTP_NAME_AGE;
+		if ((all && !keep) || (content && header->id != HTTP_NAME_CONTENT_LOCATION))
 			continue;
-		head->fields[n++] = *field;
+		head->headers[n++] = *header;
 	}
-	head->n_fields = n;
+	head->n_headers = n;
 }
 
-static void head_empty(struct http_head *head, uint16_t status, bool all)
+static void set_bodyless_status(struct http_head *head, uint16_t status, bool all)
 {
-	content_forget(head, all);
+	remove_content_headers(head, all);
 	head->status = status;
 	head->reason = http_status_reason(status);
 	head->body = HTTP_BODY_NONE;
@@ -34,18 +34,18 @@ static void head_empty(struct http_head *head, uint16_t status, bool all)
 	head->body_length = 0;
 }
 
-static int unsatisfiable(const struct selection_setup *setup, struct http_head *head)
+static int set_unsatisfiable(const struct selection_setup *setup, struct http_head *head)
 {
 	struct span value;
 	int r = content_range_compose(NULL, head->body_length, setup->arena, &value);
 
 	if (r < 0)
 		return err_pass(r);
-	head_empty(head, 416, true);
+	set_bodyless_status(head, 416, true);
 	return err_pass(http_head_add(head, HTTP_NAME_CONTENT_RANGE, value));
 }
 
-static void head_partial(struct http_head *head, uint64_t length)
+static void set_partial_status(struct http_head *head, uint64_t length)
 {
 	head->status = 206;
 	head->reason = http_status_reason(206);
@@ -53,7 +53,7 @@ static void head_partial(struct http_head *head, uint64_t length)
 	head->body_length = length;
 }
 
-static int one_part(const struct selection_setup *setup, struct http_head *head,
+static int select_single_range(const struct selection_setup *setup, struct http_head *head,
 		    const struct range *range, struct selection *selection)
 {
 	struct span value;
@@ -61,16 +61,16 @@ static int one_part(const struct selection_setup *setup, struct http_head *head,
 
 	if (r < 0)
 		return err_pass(r);
-	head_partial(head, range_bytes(*range));
+	set_partial_status(head, range_bytes(*range));
 	selection->kind = SELECTION_RANGE;
 	selection->range = *range;
 	return err_pass(http_head_add(head, HTTP_NAME_CONTENT_RANGE, value));
 }
 
-static int many_parts(const struct selection_setup *setup, struct http_head *head,
+static int select_multipart(const struct selection_setup *setup, struct http_head *head,
 		      const struct range_set *ranges, struct selection *selection)
 {
-	const struct http_field *type = http_head_find(head, HTTP_NAME_CONTENT_TYPE);
+	const struct http_header *type = http_head_find(head, HTTP_NAME_CONTENT_TYPE);
 	struct selected_parts *parts = ARENA_NEW(setup->arena, struct selected_parts);
 
 	if (!parts)
@@ -81,7 +81,7 @@ static int many_parts(const struct selection_setup *setup, struct http_head *hea
 		return 0;
 	selection->kind = SELECTION_RANGES;
 	selection->parts = parts;
-	head_partial(head, parts->text.length);
+	set_partial_status(head, parts->text.length);
 	return err_pass(http_head_set(head, HTTP_NAME_CONTENT_TYPE, parts->text.content_type));
 }
 
@@ -91,28 +91,28 @@ static int range_select(const struct selection_setup *setup, struct http_head *h
 	struct range_set ranges;
 
 	if (!head->has_length || !http_head_find(setup->request, HTTP_NAME_RANGE) ||
-	    !precondition_takes_range(setup->request, validators, setup->now_s))
+	    !precondition_allows_range(setup->request, validators, setup->now_s))
 		return 0;
 	switch (range_of_request(setup->request, head->body_length, &ranges)) {
 	case RANGE_IGNORED:
 		return 0;
 	case RANGE_UNSATISFIABLE:
 		selection->kind = SELECTION_EMPTY;
-		return err_pass(unsatisfiable(setup, head));
+		return err_pass(set_unsatisfiable(setup, head));
 	case RANGE_OK:
 		if (ranges.n == 1)
-			return err_pass(one_part(setup, head, &ranges.ranges[0], selection));
-		if (!ranges.ascending && !setup->goes_back)
+			return err_pass(select_single_range(setup, head, &ranges.ranges[0], selection));
+		if (!ranges.ascending && !setup->seekable)
 			return 0;
-		return err_pass(many_parts(setup, head, &ranges, selection));
+		return err_pass(select_multipart(setup, head, &ranges, selection));
 	}
 	UNREACHABLE();
 }
 
-bool selection_is_asked(const struct http_head *request)
+bool selection_is_requested(const struct http_head *request)
 {
-	for (uint16_t i = 0; i < request->n_fields; i++) {
-		switch ((unsigned)request->fields[i].id) {
+	for (uint16_t i = 0; i < request->n_headers; i++) {
+		switch ((unsigned)request->headers[i].id) {
 		case HTTP_NAME_RANGE:
 		case HTTP_NAME_IF_MATCH:
 		case HTTP_NAME_IF_NONE_MATCH:
@@ -126,23 +126,23 @@ bool selection_is_asked(const struct http_head *request)
 	return false;
 }
 
-int selection_make(const struct selection_setup *setup, struct http_head *head,
+int selection_apply(const struct selection_setup *setup, struct http_head *head,
 		   struct selection *ret_selection)
 {
-	struct selection selection = { .kind = SELECTION_WHOLE };
+	struct selection selection = { .kind = SELECTION_FULL };
 	struct validators validators;
 	int r = 0;
 
 	MUST(head->status == 200);
 	validators_read(head, setup->now_s, &validators);
-	switch (precondition_evaluate(setup->request, &validators, setup->judge, setup->now_s)) {
+	switch (precondition_evaluate(setup->request, &validators, setup->role, setup->now_s)) {
 	case PRECONDITION_NOT_MODIFIED:
 		selection.kind = SELECTION_EMPTY;
-		head_empty(head, 304, false);
+		set_bodyless_status(head, 304, false);
 		break;
 	case PRECONDITION_FAILED:
 		selection.kind = SELECTION_EMPTY;
-		head_empty(head, 412, true);
+		set_bodyless_status(head, 412, true);
 		break;
 	case PRECONDITION_PASSED:
 		r = range_select(setup, head, &validators, &selection);

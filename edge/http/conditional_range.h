@@ -17,7 +17,7 @@ struct selected_parts {
 };
 
 enum selection_kind {
-	SELECTION_WHOLE,  /* the head is unchanged */
+	SELECTION_FULL,  /* the head is unchanged */
 	SELECTION_EMPTY,  /* 304, 412 or 416 */
 	SELECTION_RANGE,  /* 206, of `range` */
 	SELECTION_RANGES, /* 206, of `parts` */
@@ -31,18 +31,18 @@ struct selection {
 
 struct selection_setup {
 	const struct http_head *request;
-	enum precondition_judge judge;
+	enum precondition_role role;
 	int64_t now_s;
-	bool goes_back; /* the body can be read in any order */
+	bool seekable; /* the body can be read in any order */
 	struct rng *rng;
 	struct arena *arena;
 };
 
 /* Returns true if the request has Range or a precondition header. Most requests have neither. */
-bool selection_is_asked(const struct http_head *request);
+bool selection_is_requested(const struct http_head *request);
 /* `head` is the full 200 response. Ranges are ignored if its length is unknown. Errors: -ENOBUFS.
  */
-int selection_make(const struct selection_setup *setup, struct http_head *head,
+int selection_apply(const struct selection_setup *setup, struct http_head *head,
 		   struct selection *ret_selection);
 /* Returns the next part's delimiter text and range; after the last part, the closing text and a
  * NULL range. Returns false when nothing is left. */

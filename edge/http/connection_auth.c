@@ -20,7 +20,7 @@ static bool is_connection_scheme(struct span element)
 	return false;
 }
 
-static enum connection_auth_challenge value_scan(struct span value)
+static enum connection_auth_challenge scan_auth_schemes(struct span value)
 {
 	enum connection_auth_challenge found = CONNECTION_AUTH_NONE;
 	struct span element;
@@ -38,11 +38,11 @@ static enum connection_auth_challenge value_scan(struct span value)
 
 bool connection_auth_in_request(const struct http_head *request)
 {
-	for (size_t i = 0; i < request->n_fields; i++) {
-		const struct http_field *field = &request->fields[i];
-		bool has_credentials = field->id == HTTP_NAME_AUTHORIZATION ||
-				       span_ieq(field->name, SPAN_LIT("Proxy-Authorization"));
-		if (has_credentials && value_scan(field->value) != CONNECTION_AUTH_NONE)
+	for (size_t i = 0; i < request->n_headers; i++) {
+		const struct http_header *header = &request->headers[i];
+		bool has_credentials = header->id == HTTP_NAME_AUTHORIZATION ||
+				       span_ieq(header->name, SPAN_LIT("Proxy-Authorization"));
+		if (has_credentials && scan_auth_schemes(header->value) != CONNECTION_AUTH_NONE)
 			return true;
 	}
 	return false;
@@ -54,12 +54,12 @@ enum connection_auth_challenge connection_auth_in_response(const struct http_hea
 
 	if (response->status != 401 && response->status != 407)
 		return found;
-	for (size_t i = 0; i < response->n_fields; i++) {
-		const struct http_field *field = &response->fields[i];
-		if (!span_ieq(field->name, SPAN_LIT("WWW-Authenticate")) &&
-		    !span_ieq(field->name, SPAN_LIT("Proxy-Authenticate")))
+	for (size_t i = 0; i < response->n_headers; i++) {
+		const struct http_header *header = &response->headers[i];
+		if (!span_ieq(header->name, SPAN_LIT("WWW-Authenticate")) &&
+		    !span_ieq(header->name, SPAN_LIT("Proxy-Authenticate")))
 			continue;
-		enum connection_auth_challenge challenge = value_scan(field->value);
+		enum connection_auth_challenge challenge = scan_auth_schemes(header->value);
 		found = MAX(found, challenge);
 	}
 	return found;

@@ -41,68 +41,68 @@ struct span http_date_now(struct http_date_cache *cache, int64_t wall_s)
 	return span_of(cache->text, HTTP_DATE_BYTES);
 }
 
-struct reader {
-	struct span left;
+struct date_parser {
+	struct span rest;
 	bool ok;
 };
 
-static void expect(struct reader *reader, const char *word)
+static void date_expect(struct date_parser *parser, const char *literal)
 {
-	struct span text = span_str(word);
+	struct span text = span_str(literal);
 
-	reader->ok &= span_ieq(span_first(reader->left, text.len), text);
-	reader->left = span_from(reader->left, text.len);
+	parser->ok &= span_ieq(span_first(parser->rest, text.len), text);
+	parser->rest = span_from(parser->rest, text.len);
 }
 
-static int number(struct reader *reader, size_t n_digits)
+static int date_digits(struct date_parser *parser, size_t n_digits)
 {
 	int value = 0;
 
 	for (size_t i = 0; i < n_digits; i++) {
-		bool is_digit = i < reader->left.len && reader->left.at[i] >= '0' &&
-				reader->left.at[i] <= '9';
-		reader->ok &= is_digit;
-		value = is_digit ? value * 10 + (reader->left.at[i] - '0') : 0;
+		bool is_digit = i < parser->rest.len && parser->rest.at[i] >= '0' &&
+				parser->rest.at[i] <= '9';
+		parser->ok &= is_digit;
+		value = is_digit ? value * 10 + (parser->rest.at[i] - '0') : 0;
 	}
-	reader->left = span_from(reader->left, n_digits);
+	parser->rest = span_from(parser->rest, n_digits);
 	return value;
 }
 
 /* Reads a three-letter name and returns its index in `names`. */
-static int name_of_three(struct reader *reader, const char *names)
+static int date_name(struct date_parser *parser, const char *names)
 {
 	for (int i = 0; names[i * (ptrdiff_t)3]; i++) {
-		if (span_ieq(span_first(reader->left, 3), span_of(names + i * (ptrdiff_t)3, 3))) {
-			reader->left = span_from(reader->left, 3);
+		if (span_ieq(span_first(parser->rest, 3), span_of(names + i * (ptrdiff_t)3, 3))) {
+			parser->rest = span_from(parser->rest, 3);
 			return i;
 		}
 	}
-	reader->ok = false;
+	parser->ok = false;
 	return 0;
 }
 
-static void time_of_day(struct reader *reader, struct tm *tm)
+static void parse_time_of_day(struct date_parser *parser, struct tm *tm)
 {
-	tm->tm_hour = number(reader, 2);
-	expect(reader, ":");
-	tm->tm_min = number(reader, 2);
-	expect(reader, ":");
-	tm->tm_sec = number(reader, 2);
+	tm->tm_hour = date_digits(parser, 2);
+	date_expect(parser, ":");
+	tm->tm_min = date_digits(parser, 2);
+	date_expect(parser, ":");
+	tm->tm_sec = date_digits(parser, 2);
 }
 
 /* Sun, 06 Nov 1994 08:49:37 GMT */
-static void imf_fixdate(struct reader *reader, struct tm *tm)
+static void parse_imf_fixdate(struct date_parser *parser, struct tm *tm)
 {
-	name_of_three(reader, day_names);
-	expect(reader, ", ");
-	tm->tm_mday = number(reader, 2);
-	expect(reader, " ");
-	tm->tm_mon = name_of_three(reader, month_names);
-	expect(reader, " ");
-	tm->tm_year = number(reader, 4) - 1900;
-	expect(reader, " ");
-	time_of_day(reader, tm);
-	expect(reader, " GMT");
+	date_name(parser, day_names);
+	date_expect(parser, ", ");
+	tm->tm_mday = date_digits(parser, 2);
+	date_expect(parser, " ");
+	tm->tm_mon = date_name(parser, month_names);
+	date_expect(parser, " ");
+	tm->tm_year = date_digits(parser, 4) - 1900;
+	date_expect(parser, " ");
+	parse_time_of_day(parser, tm);
+	date_expect(parser, " GMT");
 }
 
 /* RFC 9110 5.6.7: more than 50 years in the future means the century before. */
@@ -117,42 +117,42 @@ static int full_year(int two_digits, int64_t now_s)
 }
 
 /* Sunday, 06-Nov-94 08:49:37 GMT */
-static void rfc850_date(struct reader *reader, int64_t now_s, struct tm *tm)
+static void parse_rfc850_date(struct date_parser *parser, int64_t now_s, struct tm *tm)
 {
-	size_t comma = span_find(reader->left, ',');
+	size_t comma = span_find(parser->rest, ',');
 
-	reader->left = span_from(reader->left, comma);
-	expect(reader, ", ");
-	tm->tm_mday = number(reader, 2);
-	expect(reader, "-");
-	tm->tm_mon = name_of_three(reader, month_names);
-	expect(reader, "-");
-	tm->tm_year = full_year(number(reader, 2), now_s) - 1900;
-	expect(reader, " ");
-	time_of_day(reader, tm);
-	expect(reader, " GMT");
+	parser->rest = span_from(parser->rest, comma);
+	date_expect(parser, ", ");
+	tm->tm_mday = date_digits(parser, 2);
+	date_expect(parser, "-");
+	tm->tm_mon = date_name(parser, month_names);
+	date_expect(parser, "-");
+	tm->tm_year = full_year(date_digits(parser, 2), now_s) - 1900;
+	date_expect(parser, " ");
+	parse_time_of_day(parser, tm);
+	date_expect(parser, " GMT");
 }
 
 /* Sun Nov  6 08:49:37 1994 */
-static void asctime_date(struct reader *reader, struct tm *tm)
+static void parse_asctime_date(struct date_parser *parser, struct tm *tm)
 {
-	name_of_three(reader, day_names);
-	expect(reader, " ");
-	tm->tm_mon = name_of_three(reader, month_names);
-	expect(reader, " ");
-	if (span_starts(reader->left, SPAN_LIT(" "))) {
-		expect(reader, " ");
-		tm->tm_mday = number(reader, 1);
+	date_name(parser, day_names);
+	date_expect(parser, " ");
+	tm->tm_mon = date_name(parser, month_names);
+	date_expect(parser, " ");
+	if (span_starts(parser->rest, SPAN_LIT(" "))) {
+		date_expect(parser, " ");
+		tm->tm_mday = date_digits(parser, 1);
 	} else {
-		tm->tm_mday = number(reader, 2);
+		tm->tm_mday = date_digits(parser, 2);
 	}
-	expect(reader, " ");
-	time_of_day(reader, tm);
-	expect(reader, " ");
-	tm->tm_year = number(reader, 4) - 1900;
+	date_expect(parser, " ");
+	parse_time_of_day(parser, tm);
+	date_expect(parser, " ");
+	tm->tm_year = date_digits(parser, 4) - 1900;
 }
 
-static bool is_long_day(struct span text)
+static bool has_full_day_name(struct span text)
 {
 	static const char *const days[] = { "Sunday,",   "Monday,", "Tuesday,", "Wednesday,",
 					    "Thursday,", "Friday,", "Saturday," };
@@ -165,31 +165,31 @@ static bool is_long_day(struct span text)
 }
 
 /* Rejects dates that timegm() normalizes, such as June 31. */
-static bool is_of_the_calendar(const struct tm *said, time_t t)
+static bool date_is_valid(const struct tm *parsed, time_t t)
 {
 	struct tm tm;
 
-	return gmtime_r(&t, &tm) && tm.tm_mday == said->tm_mday && tm.tm_mon == said->tm_mon &&
-	       said->tm_hour <= 23 && said->tm_min <= 59 && said->tm_sec <= 60;
+	return gmtime_r(&t, &tm) && tm.tm_mday == parsed->tm_mday && tm.tm_mon == parsed->tm_mon &&
+	       parsed->tm_hour <= 23 && parsed->tm_min <= 59 && parsed->tm_sec <= 60;
 }
 
 bool http_date_parse(struct span text, int64_t now_s, int64_t *ret_wall_s)
 {
-	struct reader reader = { text, true };
+	struct date_parser parser = { text, true };
 	struct tm tm = { .tm_mday = 0 };
 
 	if (span_find(text, ',') == 3)
-		imf_fixdate(&reader, &tm);
-	else if (is_long_day(text))
-		rfc850_date(&reader, now_s, &tm);
+		parse_imf_fixdate(&parser, &tm);
+	else if (has_full_day_name(text))
+		parse_rfc850_date(&parser, now_s, &tm);
 	else
-		asctime_date(&reader, &tm);
-	if (!reader.ok || reader.left.len)
+		parse_asctime_date(&parser, &tm);
+	if (!parser.ok || parser.rest.len)
 		return false;
 	struct tm normal = tm;
 	if (normal.tm_sec == 60)
 		normal.tm_sec = 59; /* Unix time has no leap seconds */
 	time_t t = timegm(&normal);
 	*ret_wall_s = t;
-	return is_of_the_calendar(&tm, t);
+	return date_is_valid(&tm, t);
 }

@@ -22,5 +22,5 @@ bool entity_tag_next(struct span *rest, struct entity_tag *ret_tag);
 bool entity_tag_is_valid(struct span text);
 
 /* Weak and strong comparison (RFC 9110 8.8.3.2). Only strong equality implies identical bytes. */
-bool entity_tag_same_weakly(const struct entity_tag *a, const struct entity_tag *b);
-bool entity_tag_same_strongly(const struct entity_tag *a, const struct entity_tag *b);
+bool entity_tag_weak_eq(const struct entity_tag *a, const struct entity_tag *b);
+bool entity_tag_strong_eq(const struct entity_tag *a, const struct entity_tag *b);

@@ -39,15 +39,15 @@ unsigned grpc_code(unsigned http_status)
 	}
 }
 
-unsigned grpc_status_meant(const struct http_head *response)
+unsigned grpc_effective_status(const struct http_head *response)
 {
 	uint64_t code = 0;
 
 	if (response->status != 200 || !http_head_is_grpc(response))
 		return response->status;
-	for (size_t i = 0; i < response->n_fields; i++) {
-		if (span_ieq(response->fields[i].name, SPAN_LIT("grpc-status")))
-			span_to_u64(response->fields[i].value, UINT32_MAX, &code);
+	for (size_t i = 0; i < response->n_headers; i++) {
+		if (span_ieq(response->headers[i].name, SPAN_LIT("grpc-status")))
+			span_to_u64(response->headers[i].value, UINT32_MAX, &code);
 	}
 	switch (code) {
 	case CODE_UNKNOWN:
@@ -64,7 +64,7 @@ unsigned grpc_status_meant(const struct http_head *response)
 }
 
 /* Percent-encodes '%' and unprintable bytes. */
-static struct span message_encode(const char *message, struct arena *arena)
+static struct span grpc_encode_message(const char *message, struct arena *arena)
 {
 	static const char digits[] = "0123456789ABCDEF";
 	size_t len = strlen(message), n = 0;
@@ -88,7 +88,7 @@ static struct span message_encode(const char *message, struct arena *arena)
 int grpc_refuse(struct http_head *head, unsigned http_status, const char *message)
 {
 	const char *code = arena_printf(head->arena, "%u", grpc_code(http_status));
-	struct span text = message_encode(message, head->arena);
+	struct span text = grpc_encode_message(message, head->arena);
 
 	if (!code || !text.at)
 		return err_new(-ENOBUFS);

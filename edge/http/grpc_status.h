@@ -11,6 +11,6 @@
 unsigned grpc_code(unsigned http_status);
 /* Returns the HTTP status by which to rate an origin: the equivalent of a trailers-only gRPC server
  * error, otherwise the response's own status. */
-unsigned grpc_status_meant(const struct http_head *response);
+unsigned grpc_effective_status(const struct http_head *response);
 /* Adds Content-Type, grpc-status and grpc-message to a 200 head. Errors: -ENOBUFS. */
 int grpc_refuse(struct http_head *head, unsigned http_status, const char *message);

@@ -14,7 +14,7 @@ bool http2_name_is_valid(struct span name)
 	return name.len && http_all(name, HTTP_CHAR_LOWER);
 }
 
-static bool is_blank(uint8_t byte)
+static bool is_space_or_tab(uint8_t byte)
 {
 	return byte == ' ' || byte == '\t';
 }
@@ -23,7 +23,7 @@ bool http_value_is_valid(struct span value)
 {
 	if (value.len == 0)
 		return true;
-	return !is_blank(value.at[0]) && !is_blank(value.at[value.len - 1]) &&
+	return !is_space_or_tab(value.at[0]) && !is_space_or_tab(value.at[value.len - 1]) &&
 	       http_find_control(value, 0) == value.len;
 }
 
@@ -41,7 +41,7 @@ bool http2_path_is_valid(struct span path)
 	return http_find_target_end(path, 0) == path.len;
 }
 
-bool http2_field_is_connection_specific(enum http_name id, struct span name, struct span value)
+bool http2_header_is_hop_by_hop(enum http_name id, struct span name, struct span value)
 {
 	switch ((unsigned)id) {
 	case HTTP_NAME_CONNECTION:
@@ -58,7 +58,7 @@ bool http2_field_is_connection_specific(enum http_name id, struct span name, str
 	}
 }
 
-#define WORD(literal)                                                                              \
+#define NAME(literal)                                                                              \
 	{                                                                                          \
 		(const uint8_t *)(literal), sizeof(literal) - 1                                    \
 	}
@@ -66,16 +66,16 @@ bool http2_field_is_connection_specific(enum http_name id, struct span name, str
 /* clang-format off */
 static const struct span barred[] = {
 	/* control data of a request or of a response */
-	WORD("age"), WORD("cache-control"), WORD("expires"), WORD("pragma"), WORD("range"),
-	WORD("vary"), WORD("warning"), WORD("allow"), WORD("alt-svc"), WORD("refresh"),
-	WORD("strict-transport-security"), WORD("early-data"), WORD("origin"),
+	NAME("age"), NAME("cache-control"), NAME("expires"), NAME("pragma"), NAME("range"),
+	NAME("vary"), NAME("warning"), NAME("allow"), NAME("alt-svc"), NAME("refresh"),
+	NAME("strict-transport-security"), NAME("early-data"), NAME("origin"),
 	/* authentication and session state */
-	WORD("set-cookie"), WORD("www-authenticate"), WORD("proxy-authenticate"),
-	WORD("proxy-authorization"),
+	NAME("set-cookie"), NAME("www-authenticate"), NAME("proxy-authenticate"),
+	NAME("proxy-authorization"),
 };
 /* clang-format on */
 
-static bool is_listed(struct span name)
+static bool is_barred_trailer_name(struct span name)
 {
 	for (size_t i = 0; i < ARRAY_LEN(barred); i++) {
 		if (span_ieq(name, barred[i]))
@@ -84,12 +84,12 @@ static bool is_listed(struct span name)
 	return false;
 }
 
-static bool begins(struct span name, struct span prefix)
+static bool header_name_starts(struct span name, struct span prefix)
 {
 	return span_ieq(span_first(name, prefix.len), prefix);
 }
 
-bool http_field_is_barred_from_trailers(enum http_name id, struct span name)
+bool http_trailer_is_barred(enum http_name id, struct span name)
 {
 	switch ((unsigned)id) {
 	case HTTP_NAME_HOST:
@@ -115,17 +115,17 @@ bool http_field_is_barred_from_trailers(enum http_name id, struct span name)
 		return true;
 	default:
 		/* A content digest is a legitimate trailer (RFC 9530 2). */
-		if (begins(name, SPAN_LIT("content-")))
+		if (header_name_starts(name, SPAN_LIT("content-")))
 			return !span_ieq(name, SPAN_LIT("content-digest"));
-		return begins(name, SPAN_LIT("if-")) || begins(name, SPAN_LIT("x-forwarded-")) ||
-		       is_listed(name);
+		return header_name_starts(name, SPAN_LIT("if-")) || header_name_starts(name, SPAN_LIT("x-forwarded-")) ||
+		       is_barred_trailer_name(name);
 	}
 }
 
-bool http_field_is_end_to_end(enum http_name id, struct span name)
+bool http_header_is_end_to_end(enum http_name id, struct span name)
 {
 	/* The hop-by-hop headers that have an ID were removed before this call. */
-	return id != HTTP_NAME_OTHER || http_field_is_barred_from_trailers(id, name);
+	return id != HTTP_NAME_OTHER || http_trailer_is_barred(id, name);
 }
 
 bool http_authority_parse(struct span authority, struct arena *arena, struct span *ret_host)

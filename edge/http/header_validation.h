@@ -17,12 +17,12 @@ bool http_token_is_valid(struct span text);
 /* Accepts "*", or '/' followed by bytes that are valid in a request target. */
 bool http2_path_is_valid(struct span path);
 /* Matches hop-by-hop headers, and TE with any value but "trailers" (RFC 9113 8.2.2). */
-bool http2_field_is_connection_specific(enum http_name id, struct span name, struct span value);
+bool http2_header_is_hop_by_hop(enum http_name id, struct span name, struct span value);
 /* Matches headers that must precede the body: framing, routing, authentication, request modifiers,
  * control data and content metadata. Such a trailer is dropped, not refused. */
-bool http_field_is_barred_from_trailers(enum http_name id, struct span name);
+bool http_trailer_is_barred(enum http_name id, struct span name);
 /* Matches end-to-end headers, which Connection must not name (RFC 9110 7.6.1) and cannot remove.
  * Otherwise a client could strip headers that the edge or an earlier proxy added. */
-bool http_field_is_end_to_end(enum http_name id, struct span name);
+bool http_header_is_end_to_end(enum http_name id, struct span name);
 /* Parses Host or :authority. *ret_host: in the arena, lower case, without port or trailing dot. */
 bool http_authority_parse(struct span authority, struct arena *arena, struct span *ret_host);

@@ -38,7 +38,7 @@ static bool is_escape(struct span text, size_t at)
 
 /* Lower-cases a name up to a colon or the end. Returns its length, or 0 if it is invalid. Labels
  * must not be empty, but one trailing dot is allowed. */
-static size_t name_lower(struct span text, uint8_t *lower)
+static size_t lower_host_name(struct span text, uint8_t *lower)
 {
 	uint8_t before = '.';
 	size_t n = 0;
@@ -55,7 +55,7 @@ static size_t name_lower(struct span text, uint8_t *lower)
 }
 
 /* Does the same for an IPv6 address in brackets. */
-static size_t ipv6_lower(struct span text, uint8_t *lower)
+static size_t lower_ipv6_literal(struct span text, uint8_t *lower)
 {
 	size_t end = span_find(text, ']');
 	struct span inner = span_first(span_from(text, 1), end - 1);
@@ -71,7 +71,7 @@ static size_t ipv6_lower(struct span text, uint8_t *lower)
 }
 
 /* Parses what follows the name: nothing, or ':' and a port. */
-static bool port_read(struct span text, struct http_host *host)
+static bool parse_host_port(struct span text, struct http_host *host)
 {
 	uint64_t port = 0;
 
@@ -98,8 +98,8 @@ int http_host_parse(struct span text, struct arena *arena, struct http_host *ret
 	uint8_t *lower = arena_take_bytes(arena, text.len);
 	if (!lower)
 		return err_new(-ENOBUFS);
-	size_t n = text.at[0] == '[' ? ipv6_lower(text, lower) : name_lower(text, lower);
-	if (n == 0 || !port_read(span_from(text, n), &host))
+	size_t n = text.at[0] == '[' ? lower_ipv6_literal(text, lower) : lower_host_name(text, lower);
+	if (n == 0 || !parse_host_port(span_from(text, n), &host))
 		return HTTP_HOST_BAD;
 	host.host = span_of(lower, n - (lower[n - 1] == '.'));
 	*ret_host = host;
@@ -108,8 +108,8 @@ int http_host_parse(struct span text, struct arena *arena, struct http_host *ret
 
 bool http_host_same(const struct http_host *a, const struct http_host *b, struct span scheme)
 {
-	uint16_t usual = span_ieq(scheme, SPAN_LIT("https")) ? 443 : 80;
-	uint16_t a_port = a->port ? a->port : usual, b_port = b->port ? b->port : usual;
+	uint16_t default_port = span_ieq(scheme, SPAN_LIT("https")) ? 443 : 80;
+	uint16_t a_port = a->port ? a->port : default_port, b_port = b->port ? b->port : default_port;
 
 	return span_eq(a->host, b->host) && a_port == b_port;
 }

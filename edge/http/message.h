@@ -45,7 +45,7 @@ enum http_name {
 	HTTP_N_NAMES
 };
 
-struct http_field {
+struct http_header {
 	struct span name; /* as received; compared case-insensitively */
 	struct span value;
 	uint16_t id; /* enum http_name */
@@ -58,9 +58,9 @@ enum {
 	/* The highest configurable limits. Above 64 KiB a header's name no longer fits the cache's
 	 * format, and nghttp2's HPACK decoder ends the connection on its value. */
 	HTTP_MAX_HEAD_BYTES = 64 * 1024,
-	HTTP_MAX_RECEIVED_FIELDS = 2000,
+	HTTP_MAX_RECEIVED_HEADERS = 2000,
 	/* Includes the headers that the edge adds. */
-	HTTP_MAX_FIELDS = 2304,
+	HTTP_MAX_HEADERS = 2304,
 	/* For an arena that holds the largest request and response, and the copies made of them.
 	 * This is a bound: an arena allocates only what is used. */
 	HTTP_ARENA_BYTES = 2 * 1024 * 1024,
@@ -77,7 +77,7 @@ struct http_head {
 	struct span path;      /* the target before the '?', not decoded */
 	struct span query;     /* after the '?'; empty when there is none */
 	bool expects_continue; /* Expect: 100-continue */
-	bool takes_trailers;   /* TE: trailers; Connection need not have named TE */
+	bool accepts_trailers;   /* TE: trailers; Connection need not have named TE */
 	/* the requested protocol, or empty: Upgrade if Connection names it, or :protocol (RFC
 	 * 8441), in which case CONNECT becomes GET */
 	struct span upgrade;
@@ -95,8 +95,8 @@ struct http_head {
 	uint64_t body_length; /* for HTTP_BODY_LENGTH, and as announced in a response to HEAD */
 	bool has_length;      /* Content-Length was present */
 	struct arena *arena;  /* borrowed; holds `headers` */
-	struct http_field *fields;
-	uint16_t n_fields, max_fields;
+	struct http_header *headers;
+	uint16_t n_headers, max_headers;
 };
 
 /* Initializes an empty head, which can grow to HTTP_MAX_HEADERS. Errors: -ENOBUFS. */
@@ -104,7 +104,7 @@ int http_head_init(struct http_head *head, struct arena *arena);
 /* Makes a deep copy in another arena. Errors: -ENOBUFS. */
 int http_head_copy(const struct http_head *head, struct arena *arena, struct http_head *ret_head);
 /* Returns the first header of that name, or NULL. */
-const struct http_field *http_head_find(const struct http_head *head, enum http_name id);
+const struct http_header *http_head_find(const struct http_head *head, enum http_name id);
 /* Returns true if Content-Type is that of gRPC. */
 bool http_head_is_grpc(const struct http_head *head);
 /* Name and value are borrowed: arena or static. Errors: -ENOBUFS at the limit or on a full arena.
@@ -112,7 +112,7 @@ bool http_head_is_grpc(const struct http_head *head);
 int http_head_add(struct http_head *head, enum http_name id, struct span value);
 int http_head_add_other(struct http_head *head, struct span name, struct span value);
 /* Appends a header whose ID is already known, and keeps the spelling of its name. */
-static inline int http_head_add_found(struct http_head *head, struct http_field field);
+static inline int http_head_append(struct http_head *head, struct http_header header);
 /* Both remove every header of that name, ignoring case. */
 void http_head_remove(struct http_head *head, enum http_name id);
 void http_head_remove_other(struct http_head *head, struct span name);
@@ -120,7 +120,7 @@ void http_head_remove_other(struct http_head *head, struct span name);
  */
 bool http_name_reads_as(struct span name, struct span known);
 /* Removes every header whose name, or with `is_prefix` whose prefix, may be read as `name`. */
-void http_head_remove_like(struct http_head *head, struct span name, bool beginning);
+void http_head_remove_like(struct http_head *head, struct span name, bool is_prefix);
 /* Replaces every header of that name with one. */
 int http_head_set(struct http_head *head, enum http_name id, struct span value);
 /* Adds a request header's name to Vary, unless Vary covers it. Borrows `name`. Errors: -ENOBUFS. */
@@ -136,15 +136,15 @@ bool http_method_is_idempotent(enum http_method method);
 bool http_status_has_body(unsigned status); /* not 1xx, 204, 304 */
 
 /* The slow path of http_head_append(), which grows the array. */
-int http_head_add_slowly(struct http_head *head, struct http_field field);
+int http_head_append_slow(struct http_head *head, struct http_header header);
 
-static inline int http_head_add_found(struct http_head *head, struct http_field field)
+static inline int http_head_append(struct http_head *head, struct http_header header)
 {
 	/* The caller must validate the header: nothing checks it again before it is sent. */
-	MUST_SLOW(span_find(field.value, '\r') == field.value.len &&
-		  span_find(field.value, '\n') == field.value.len);
-	if (head->n_fields == head->max_fields)
-		return http_head_add_slowly(head, field);
-	head->fields[head->n_fields++] = field;
+	MUST_SLOW(span_find(header.value, '\r') == header.value.len &&
+		  span_find(header.value, '\n') == header.value.len);
+	if (head->n_headers == head->max_headers)
+		return http_head_append_slow(head, header);
+	head->headers[head->n_headers++] = header;
 	return 0;
 }

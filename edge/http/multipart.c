@@ -8,12 +8,12 @@
 
 #include "core/base/error.h"
 
-static bool add(uint64_t *sum, uint64_t n)
+static bool add_length(uint64_t *sum, uint64_t n)
 {
 	return !__builtin_add_overflow(*sum, n, sum);
 }
 
-static int text_made(const char *text, struct span *ret_text)
+static int text_or_enobufs(const char *text, struct span *ret_text)
 {
 	if (!text)
 		return err_new(-ENOBUFS);
@@ -30,7 +30,7 @@ static int part_head_compose(const char *boundary, struct span content_type, str
 	if (text && content_type.len)
 		text = arena_printf(arena, "%sContent-Type: %.*s\r\n", text,
 				    SPAN_FMT(content_type));
-	return text_made(text, ret_text);
+	return text_or_enobufs(text, ret_text);
 }
 
 static int parts_compose(const struct range_set *set, uint64_t complete, struct span part_head,
@@ -41,15 +41,15 @@ static int parts_compose(const struct range_set *set, uint64_t complete, struct 
 		int r = content_range_compose(&set->ranges[i], complete, arena, &content_range);
 		if (r < 0)
 			return err_pass(r);
-		r = text_made(arena_printf(arena, "%.*sContent-Range: %.*s\r\n\r\n",
+		r = text_or_enobufs(arena_printf(arena, "%.*sContent-Range: %.*s\r\n\r\n",
 					   SPAN_FMT(part_head), SPAN_FMT(content_range)),
 			      &multipart->before[i]);
 		if (r < 0)
 			return err_pass(r);
 		if (i == 0)
 			multipart->before[0] = span_from(multipart->before[0], 2);
-		if (!add(&multipart->length, multipart->before[i].len) ||
-		    !add(&multipart->length, range_bytes(set->ranges[i])))
+		if (!add_length(&multipart->length, multipart->before[i].len) ||
+		    !add_length(&multipart->length, range_bytes(set->ranges[i])))
 			return err_new(-EOVERFLOW);
 	}
 	return 0;
@@ -69,13 +69,13 @@ int multipart_compose(const struct range_set *set, struct span content_type, uin
 	if (r >= 0)
 		r = parts_compose(set, complete, part_head, arena, &multipart);
 	if (r >= 0)
-		r = text_made(arena_printf(arena, "\r\n--%s--\r\n", boundary), &multipart.closing);
+		r = text_or_enobufs(arena_printf(arena, "\r\n--%s--\r\n", boundary), &multipart.closing);
 	if (r >= 0)
-		r = text_made(arena_printf(arena, "multipart/byteranges; boundary=%s", boundary),
+		r = text_or_enobufs(arena_printf(arena, "multipart/byteranges; boundary=%s", boundary),
 			      &multipart.content_type);
 	if (r < 0)
 		return err_pass(r);
-	if (!add(&multipart.length, multipart.closing.len))
+	if (!add_length(&multipart.length, multipart.closing.len))
 		return err_new(-EOVERFLOW);
 	*ret_multipart = multipart;
 	return 0;

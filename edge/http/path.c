@@ -6,7 +6,7 @@
 
 #include "core/base/error.h"
 
-static int digit_of(uint8_t byte)
+static int path_hex_digit(uint8_t byte)
 {
 	if (byte >= '0' && byte <= '9')
 		return byte - '0';
@@ -15,7 +15,7 @@ static int digit_of(uint8_t byte)
 }
 
 /* A normal path has no escapes, and no segment that is empty or starts with a dot. */
-static bool is_normal(struct span path)
+static bool path_is_normal(struct span path)
 {
 	for (size_t i = 0; i < path.len; i++) {
 		if (path.at[i] == '%' || path.at[i] == '\0')
@@ -28,7 +28,7 @@ static bool is_normal(struct span path)
 }
 
 /* Decodes the byte at *i and advances *i. Returns -1 if the byte is invalid. */
-static int byte_next(struct span path, size_t *i)
+static int decode_path_byte(struct span path, size_t *i)
 {
 	uint8_t byte = path.at[(*i)++];
 
@@ -36,7 +36,7 @@ static int byte_next(struct span path, size_t *i)
 		return byte ? byte : -1;
 	if (path.len - *i < 2)
 		return -1;
-	int high = digit_of(path.at[*i]), low = digit_of(path.at[*i + 1]);
+	int high = path_hex_digit(path.at[*i]), low = path_hex_digit(path.at[*i + 1]);
 	*i += 2;
 	if (high < 0 || low < 0)
 		return -1;
@@ -59,8 +59,8 @@ int path_normalize(struct span path, struct arena *arena, struct span *ret_norma
 	size_t i = 1, n = 1, from = 1; /* the start of the current segment */
 
 	if (path.len == 0 || path.at[0] != '/')
-		return PATH_NONE;
-	if (is_normal(path)) {
+		return PATH_INVALID;
+	if (path_is_normal(path)) {
 		*ret_normal = path;
 		return PATH_OK;
 	}
@@ -70,16 +70,16 @@ int path_normalize(struct span path, struct arena *arena, struct span *ret_norma
 	out[0] = '/';
 	while (i <= path.len) {
 		bool ended = i == path.len || path.at[i] == '/';
-		int byte = ended ? '/' : byte_next(path, &i);
+		int byte = ended ? '/' : decode_path_byte(path, &i);
 		if (byte < 0)
-			return PATH_NONE;
+			return PATH_INVALID;
 		if (!ended) {
 			out[n++] = (uint8_t)byte;
 			continue;
 		}
 		int64_t end = segment_end(out, from, n);
 		if (end < 0)
-			return PATH_NONE;
+			return PATH_INVALID;
 		n = (size_t)end;
 		if (i++ < path.len && n > from)
 			out[n++] = '/';
@@ -89,7 +89,7 @@ int path_normalize(struct span path, struct arena *arena, struct span *ret_norma
 	return PATH_OK;
 }
 
-static bool is_clear(struct span path)
+static bool path_is_unambiguous(struct span path)
 {
 	for (size_t i = 0; i < path.len; i++) {
 		uint8_t next = i + 1 < path.len ? path.at[i + 1] : 0;
@@ -100,14 +100,14 @@ static bool is_clear(struct span path)
 	return true;
 }
 
-static size_t decode_freely(struct span path, uint8_t *out)
+static size_t decode_lenient(struct span path, uint8_t *out)
 {
 	size_t n = 0;
 
 	for (size_t i = 0; i < path.len; i++) {
 		uint8_t byte = path.at[i];
-		int high = byte == '%' && path.len - i > 2 ? digit_of(path.at[i + 1]) : -1;
-		int low = high < 0 ? -1 : digit_of(path.at[i + 2]);
+		int high = byte == '%' && path.len - i > 2 ? path_hex_digit(path.at[i + 1]) : -1;
+		int low = high < 0 ? -1 : path_hex_digit(path.at[i + 2]);
 		if (low >= 0) {
 			byte = (uint8_t)(high << 4 | low);
 			i += 2;
@@ -128,13 +128,13 @@ static size_t segments_resolve(uint8_t *text, size_t len)
 			i++;
 		struct span segment = span_of(text + from, i - from);
 		segment = span_first(segment, span_find(segment, ';'));
-		bool climbs = span_eq(segment, SPAN_LIT(".."));
-		while (climbs && n && text[--n] != '/')
+		bool is_parent = span_eq(segment, SPAN_LIT(".."));
+		while (is_parent && n && text[--n] != '/')
 			;
-		bool stays = segment.len && !climbs && !span_eq(segment, SPAN_LIT("."));
-		if (stays || i == len)
+		bool keep = segment.len && !is_parent && !span_eq(segment, SPAN_LIT("."));
+		if (keep || i == len)
 			text[n++] = '/';
-		if (stays) {
+		if (keep) {
 			memmove(text + n, segment.at, segment.len);
 			n += segment.len;
 		}
@@ -142,15 +142,15 @@ static size_t segments_resolve(uint8_t *text, size_t len)
 	return n;
 }
 
-int path_read_freely(struct span path, struct arena *arena, struct span *ret_read)
+int path_resolve_lenient(struct span path, struct arena *arena, struct span *ret_resolved)
 {
-	*ret_read = path;
-	if (path.len == 0 || path.at[0] != '/' || is_clear(path))
+	*ret_resolved = path;
+	if (path.len == 0 || path.at[0] != '/' || path_is_unambiguous(path))
 		return 0;
 	uint8_t *text = arena_take_bytes(arena, path.len);
 	if (!text)
 		return err_new(-ENOBUFS);
-	*ret_read = span_of(text, segments_resolve(text, decode_freely(path, text)));
+	*ret_resolved = span_of(text, segments_resolve(text, decode_lenient(path, text)));
 	return 0;
 }
 

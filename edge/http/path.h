@@ -10,7 +10,7 @@
 
 #include "core/base/arena.h"
 
-enum path_outcome { PATH_OK = 0, PATH_NONE = 1 };
+enum path_outcome { PATH_OK = 0, PATH_INVALID = 1 };
 
 /* The result starts with "/", and ends with one if `path` names a directory. It is usually `path`
  * itself, otherwise in the arena. Errors: -ENOBUFS. */
@@ -18,7 +18,7 @@ int path_normalize(struct span path, struct arena *arena, struct span *ret_norma
 /* Interprets a path as the most lenient origin would: decodes all escapes, treats a backslash as a
  * slash, drops `;` parameters, and resolves empty, "." and ".." segments. The result is usually
  * `path` itself, otherwise in the arena. Errors: -ENOBUFS. */
-int path_read_freely(struct span path, struct arena *arena, struct span *ret_read);
+int path_resolve_lenient(struct span path, struct arena *arena, struct span *ret_resolved);
 /* Returns true if a segment starts with a dot, except a leading ".well-known" (RFC 8615). */
 bool path_is_hidden(struct span normal);
 /* Returns what follows the last dot of the last segment; empty without a dot. */

@@ -10,29 +10,29 @@
 #include "core/base/clock.h"
 #include "core/base/obj.h"
 
-struct progress {
+struct progress_timer {
 	mono_t until;       /* MONO_NEVER: not waiting */
 	uint64_t due_bytes; /* must move before `until` */
 };
 
-struct progress_span {
+struct progress_limit {
 	int64_t timeout_ms;
 	uint64_t min_bytes; /* 0: any byte is progress */
 };
 
-static inline void progress_begin(struct progress *progress, mono_t now, struct progress_span span)
+static inline void progress_begin(struct progress_timer *progress, mono_t now, struct progress_limit limit)
 {
-	*progress = (struct progress){ mono_add_ms(now, span.timeout_ms), span.min_bytes };
+	*progress = (struct progress_timer){ mono_add_ms(now, limit.timeout_ms), limit.min_bytes };
 }
 
 /* Records that `n` bytes have moved. `limit` may have changed since the timeout started. */
-static inline void progress_note(struct progress *progress, mono_t now, struct progress_span span,
+static inline void progress_record(struct progress_timer *progress, mono_t now, struct progress_limit limit,
 				 uint64_t n)
 {
-	uint64_t due_bytes = MIN(progress->due_bytes, span.min_bytes);
+	uint64_t due_bytes = MIN(progress->due_bytes, limit.min_bytes);
 
 	if (n && n >= due_bytes)
-		progress_begin(progress, now, span);
+		progress_begin(progress, now, limit);
 	else
 		progress->due_bytes = due_bytes - n;
 }

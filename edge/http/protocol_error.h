@@ -13,32 +13,32 @@ struct conn;
 struct requester_setup;
 
 /* clang-format off */
-enum http_fault_kind {
-#define X(ID, tolerable, text) HTTP_FAULT_##ID,
+enum http_error_kind {
+#define X(ID, tolerable, text) HTTP_ERROR_##ID,
 #include "edge/http/protocol_error.def"
 #undef X
-	HTTP_N_FAULTS
+	HTTP_N_ERRORS
 };
 /* clang-format on */
 
-struct http_fault {
-	enum http_fault_kind kind;
+struct http_error {
+	enum http_error_kind kind;
 	unsigned line;      /* in an HTTP/1 header section, from 1; 0: unknown */
 	struct span header; /* its name; borrowed; empty: unknown */
 };
 
-bool http_fault_is_tolerable(enum http_fault_kind kind);
+bool http_error_is_tolerable(enum http_error_kind kind);
 
 struct http_request_limits {
-	size_t line_bytes, head_bytes, fields;
+	size_t line_bytes, head_bytes, n_headers;
 };
 
 /* Logs a request that exceeds a limit. Does nothing for other kinds of error. */
-void http_fault_log_request(const struct conn *client, enum http_fault_kind kind,
+void http_error_log_request(const struct conn *client, enum http_error_kind kind,
 			    struct http_request_limits limits);
 /* Logs a response that is refused, and returns the reason for the access log. */
-enum close_reason http_fault_log_refused(const struct requester_setup *setup,
-					 const struct conn *origin, struct http_fault fault);
+enum close_reason http_error_log_refused(const struct requester_setup *setup,
+					 const struct conn *origin, struct http_error error);
 /* Logs a response that is served despite its error. */
-void http_fault_log_tolerated(const struct requester_setup *setup, const struct conn *origin,
-			      struct http_fault fault);
+void http_error_log_tolerated(const struct requester_setup *setup, const struct conn *origin,
+			      struct http_error error);

@@ -42,19 +42,19 @@ static bool v1_address(struct span ip, struct span port, bool v6, struct addr *r
 
 static int v1_line(struct span line, struct proxy_header *header)
 {
-	struct span word[6];
+	struct span tokens[6];
 	size_t n = 0;
 
-	while (n < ARRAY_LEN(word) && span_cut(&line, ' ', &word[n]))
+	while (n < ARRAY_LEN(tokens) && span_cut(&line, ' ', &tokens[n]))
 		n++;
-	if (n >= 2 && span_eq(word[1], SPAN_LIT("UNKNOWN"))) {
+	if (n >= 2 && span_eq(tokens[1], SPAN_LIT("UNKNOWN"))) {
 		header->local = true;
 		return PROXY_PARSED;
 	}
-	bool v6 = n == 6 && span_eq(word[1], SPAN_LIT("TCP6"));
-	if (n != 6 || line.at || (!v6 && !span_eq(word[1], SPAN_LIT("TCP4"))) ||
-	    !v1_address(word[2], word[4], v6, &header->from) ||
-	    !v1_address(word[3], word[5], v6, &header->to))
+	bool v6 = n == 6 && span_eq(tokens[1], SPAN_LIT("TCP6"));
+	if (n != 6 || line.at || (!v6 && !span_eq(tokens[1], SPAN_LIT("TCP4"))) ||
+	    !v1_address(tokens[2], tokens[4], v6, &header->from) ||
+	    !v1_address(tokens[3], tokens[5], v6, &header->to))
 		return PROXY_MALFORMED;
 	return PROXY_PARSED;
 }
@@ -75,7 +75,7 @@ static int v1_parse(struct span bytes, struct proxy_header *header)
 /* ---- version 2 ---------------------------------------------------------------------------------
  */
 
-static uint32_t crc32c(struct span bytes, uint32_t crc)
+static uint32_t proxy_crc32c(struct span bytes, uint32_t crc)
 {
 	for (size_t i = 0; i < bytes.len; i++) {
 		crc ^= bytes.at[i];
@@ -86,16 +86,16 @@ static uint32_t crc32c(struct span bytes, uint32_t crc)
 }
 
 /* The checksum covers the entire header, with its own four bytes as zeros. */
-static bool checksum_is_right(struct span header, const uint8_t *field)
+static bool v2_checksum_is_valid(struct span header, const uint8_t *checksum)
 {
 	static const uint8_t zeros[4];
-	size_t at = (size_t)(field - header.at);
-	uint32_t crc = crc32c(span_first(header, at), UINT32_MAX);
+	size_t at = (size_t)(checksum - header.at);
+	uint32_t crc = proxy_crc32c(span_first(header, at), UINT32_MAX);
 
-	crc = crc32c(span_of(zeros, sizeof(zeros)), crc);
-	crc = ~crc32c(span_from(header, at + sizeof(zeros)), crc);
-	return crc == ((uint32_t)field[0] << 24 | (uint32_t)field[1] << 16 |
-		       (uint32_t)field[2] << 8 | field[3]);
+	crc = proxy_crc32c(span_of(zeros, sizeof(zeros)), crc);
+	crc = ~proxy_crc32c(span_from(header, at + sizeof(zeros)), crc);
+	return crc == ((uint32_t)checksum[0] << 24 | (uint32_t)checksum[1] << 16 |
+		       (uint32_t)checksum[2] << 8 | checksum[3]);
 }
 
 static bool tlvs_check(struct span header, struct span tlvs)
@@ -107,7 +107,7 @@ static bool tlvs_check(struct span header, struct span tlvs)
 		struct span value = cursor_bytes(&c, cursor_u16(&c));
 		if (c.failed)
 			return false;
-		if (type == TLV_CRC32C && (value.len != 4 || !checksum_is_right(header, value.at)))
+		if (type == TLV_CRC32C && (value.len != 4 || !v2_checksum_is_valid(header, value.at)))
 			return false;
 	}
 	return true;
@@ -169,9 +169,9 @@ static int v2_parse(struct span bytes, struct proxy_header *header)
 		header->local = true;
 		return PROXY_PARSED;
 	}
-	struct span whole = span_first(bytes, header->len);
-	struct cursor c = cursor_over(span_from(whole, PROXY_HEAD_BYTES));
-	if (!v2_addresses(&c, family, header) || !tlvs_check(whole, c.rest))
+	struct span raw = span_first(bytes, header->len);
+	struct cursor c = cursor_over(span_from(raw, PROXY_HEAD_BYTES));
+	if (!v2_addresses(&c, family, header) || !tlvs_check(raw, c.rest))
 		return PROXY_MALFORMED;
 	return PROXY_PARSED;
 }
@@ -220,43 +220,43 @@ static size_t v1_write(const struct addr *from, const struct addr *to, size_t ip
 	return (size_t)len;
 }
 
-static uint8_t *put(uint8_t *at, struct span bytes)
+static uint8_t *proxy_put(uint8_t *at, struct span bytes)
 {
 	memcpy(at, bytes.at, bytes.len);
 	return at + bytes.len;
 }
 
-static uint8_t *put_u16(uint8_t *at, size_t value)
+static uint8_t *proxy_put_u16(uint8_t *at, size_t value)
 {
 	at[0] = (uint8_t)(value >> 8);
 	at[1] = (uint8_t)value;
 	return at + 2;
 }
 
-static uint8_t *put_ip(uint8_t *at, const struct addr *addr, size_t ip_len)
+static uint8_t *proxy_put_ip(uint8_t *at, const struct addr *addr, size_t ip_len)
 {
 	static const uint8_t mapped[12] = { [10] = 0xff, [11] = 0xff };
 	struct span ip = addr_ip(addr);
 
 	if (ip.len < ip_len)
-		at = put(at, span_of(mapped, sizeof(mapped)));
-	return put(at, ip);
+		at = proxy_put(at, span_of(mapped, sizeof(mapped)));
+	return proxy_put(at, ip);
 }
 
 static size_t v2_write(const struct addr *from, const struct addr *to, size_t ip_len, uint8_t *at)
 {
-	uint8_t *end = put(at, span_of(signature, sizeof(signature)));
+	uint8_t *end = proxy_put(at, span_of(signature, sizeof(signature)));
 
 	*end++ = V2_PROXY;
 	if (!ip_len) {
 		*end++ = V2_UNSPEC;
-		end = put_u16(end, 0);
+		end = proxy_put_u16(end, 0);
 		return (size_t)(end - at);
 	}
 	*end++ = ip_len == sizeof(struct in_addr) ? V2_TCP4 : V2_TCP6;
-	end = put_u16(end, 2 * (ip_len + sizeof(uint16_t)));
-	end = put_ip(put_ip(end, from, ip_len), to, ip_len);
-	end = put_u16(put_u16(end, addr_port(from)), addr_port(to));
+	end = proxy_put_u16(end, 2 * (ip_len + sizeof(uint16_t)));
+	end = proxy_put_ip(proxy_put_ip(end, from, ip_len), to, ip_len);
+	end = proxy_put_u16(proxy_put_u16(end, addr_port(from)), addr_port(to));
 	return (size_t)(end - at);
 }
 

@@ -17,15 +17,15 @@ struct http_pairs http_cookie_pairs(const struct http_head *request)
 }
 
 /* Moves to the next Cookie header. Returns false if there is none. */
-static bool line_next(struct http_pairs *pairs)
+static bool next_cookie_header(struct http_pairs *pairs)
 {
 	const struct http_head *head = pairs->head;
 
-	while (head && pairs->next_field < head->n_fields) {
-		const struct http_field *field = &head->fields[pairs->next_field++];
-		if (field->id != HTTP_NAME_COOKIE || field->value.len == 0)
+	while (head && pairs->next_header < head->n_headers) {
+		const struct http_header *header = &head->headers[pairs->next_header++];
+		if (header->id != HTTP_NAME_COOKIE || header->value.len == 0)
 			continue;
-		pairs->rest = field->value;
+		pairs->rest = header->value;
 		return true;
 	}
 	return false;
@@ -46,7 +46,7 @@ bool http_pairs_next(struct http_pairs *pairs, struct http_pair *ret_pair)
 			ret_pair->value = span_from(part, equals + 1);
 			return true;
 		}
-	} while (line_next(pairs));
+	} while (next_cookie_header(pairs));
 	return false;
 }
 
@@ -65,7 +65,7 @@ bool http_pairs_find(struct http_pairs pairs, struct span name, struct span *ret
 
 /* Appends `text` without the pairs of that name to the `n` bytes in `out`. Returns the new length.
  */
-static size_t without(struct span text, uint8_t separator, struct span name, uint8_t *out, size_t n)
+static size_t copy_other_pairs(struct span text, uint8_t separator, struct span name, uint8_t *out, size_t n)
 {
 	size_t begin = n;
 	struct span part;
@@ -94,7 +94,7 @@ int http_query_drop(struct http_head *request, struct span name)
 		return err_new(-ENOBUFS);
 	memcpy(target, path.at, path.len);
 	target[path.len] = '?';
-	size_t len = without(request->query, '&', name, target, path.len + 1);
+	size_t len = copy_other_pairs(request->query, '&', name, target, path.len + 1);
 	request->path = span_of(target, path.len);
 	request->query = span_of(target + path.len + 1, len - path.len - 1);
 	request->target = span_of(target, request->query.len ? len : path.len);
@@ -105,19 +105,19 @@ int http_cookie_drop(struct http_head *request, struct span name)
 {
 	uint16_t n = 0;
 
-	for (uint16_t i = 0; i < request->n_fields; i++) {
-		struct http_field field = request->fields[i];
-		if (field.id == HTTP_NAME_COOKIE) {
-			uint8_t *value = arena_take_bytes(request->arena, field.value.len);
+	for (uint16_t i = 0; i < request->n_headers; i++) {
+		struct http_header header = request->headers[i];
+		if (header.id == HTTP_NAME_COOKIE) {
+			uint8_t *value = arena_take_bytes(request->arena, header.value.len);
 			if (!value)
 				return err_new(-ENOBUFS);
-			size_t len = without(field.value, ';', name, value, 0);
-			field.value = span_trim(span_of(value, len));
-			if (field.value.len == 0)
+			size_t len = copy_other_pairs(header.value, ';', name, value, 0);
+			header.value = span_trim(span_of(value, len));
+			if (header.value.len == 0)
 				continue;
 		}
-		request->fields[n++] = field;
+		request->headers[n++] = header;
 	}
-	request->n_fields = n;
+	request->n_headers = n;
 	return 0;
 }

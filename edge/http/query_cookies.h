@@ -15,7 +15,7 @@ struct http_pair {
 struct http_pairs {
 	struct span rest;
 	const struct http_head *head; /* for further Cookie headers; NULL for a query */
-	uint16_t next_field;
+	uint16_t next_header;
 	uint8_t separator;
 };
 

@@ -13,13 +13,13 @@
 /* RFC 9110 14.2: "more than two overlapping ranges". */
 enum { MAX_OVERLAPS = 1 };
 
-struct asked {
+struct range_spec {
 	struct range range;
-	size_t place; /* in the request */
+	size_t index; /* in the request */
 };
 
 /* Accepts only digits, and saturates on overflow (RFC 9110 14.1.2). */
-static bool position_read(struct span text, uint64_t *ret_position)
+static bool parse_range_offset(struct span text, uint64_t *ret_position)
 {
 	uint64_t position = 0;
 
@@ -35,20 +35,20 @@ static bool position_read(struct span text, uint64_t *ret_position)
 }
 
 /* Parses the 5 of "-5", the last five bytes. Returns false if it is malformed. */
-static bool suffix_read(struct span text, uint64_t complete, struct range *ret_range,
-			bool *ret_some)
+static bool parse_suffix_range(struct span text, uint64_t complete, struct range *ret_range,
+			bool *ret_satisfiable)
 {
 	uint64_t n_bytes;
 
-	if (!position_read(text, &n_bytes))
+	if (!parse_range_offset(text, &n_bytes))
 		return false;
 	*ret_range = (struct range){ complete - MIN(n_bytes, complete), complete - 1 };
-	*ret_some = n_bytes > 0;
+	*ret_satisfiable = n_bytes > 0;
 	return true;
 }
 
 /* Parses "5-", "5-9" or "-5". Returns false if it is malformed. */
-static bool spec_read(struct span text, uint64_t complete, struct range *ret_range, bool *ret_some)
+static bool parse_range_spec(struct span text, uint64_t complete, struct range *ret_range, bool *ret_satisfiable)
 {
 	size_t dash = span_find(text, '-');
 	struct span first = span_first(text, dash), last = span_from(text, dash + 1);
@@ -57,17 +57,17 @@ static bool spec_read(struct span text, uint64_t complete, struct range *ret_ran
 	if (dash == text.len)
 		return false;
 	if (dash == 0)
-		return suffix_read(last, complete, ret_range, ret_some);
-	if (!position_read(first, &range.first) ||
-	    (last.len && !position_read(last, &range.last)) || range.last < range.first)
+		return parse_suffix_range(last, complete, ret_range, ret_satisfiable);
+	if (!parse_range_offset(first, &range.first) ||
+	    (last.len && !parse_range_offset(last, &range.last)) || range.last < range.first)
 		return false;
-	*ret_some = range.first < complete;
+	*ret_satisfiable = range.first < complete;
 	*ret_range = (struct range){ range.first, MIN(range.last, complete - 1) };
 	return true;
 }
 
 /* Returns false for malformed or too many ranges. *ret_n is 0 if none is satisfiable. */
-static bool specs_read(struct span rest, uint64_t complete, struct asked asked[RANGE_MAX],
+static bool parse_range_specs(struct span rest, uint64_t complete, struct range_spec specs[RANGE_MAX],
 		       size_t *ret_n)
 {
 	size_t n_specs = 0, n = 0;
@@ -76,51 +76,51 @@ static bool specs_read(struct span rest, uint64_t complete, struct asked asked[R
 	while (span_cut(&rest, ',', &part)) {
 		struct span spec = span_trim(part);
 		struct range range;
-		bool some;
+		bool satisfiable;
 		if (spec.len == 0)
 			continue; /* RFC 9110 5.6.1.2 */
-		if (++n_specs > RANGE_MAX || !spec_read(spec, complete, &range, &some))
+		if (++n_specs > RANGE_MAX || !parse_range_spec(spec, complete, &range, &satisfiable))
 			return false;
-		if (!some)
+		if (!satisfiable)
 			continue;
-		asked[n] = (struct asked){ range, n };
+		specs[n] = (struct range_spec){ range, n };
 		n++;
 	}
 	*ret_n = n;
 	return n_specs > 0;
 }
 
-static void sort(struct asked *asked, size_t n, bool by_place)
+static void sort_ranges(struct range_spec *specs, size_t n, bool by_index)
 {
 	for (size_t i = 1; i < n; i++) {
-		struct asked moved = asked[i];
+		struct range_spec moved = specs[i];
 		size_t at = i;
 		for (; at > 0; at--) {
-			bool stays = by_place ? asked[at - 1].place < moved.place
-					      : asked[at - 1].range.first <= moved.range.first;
+			bool stays = by_index ? specs[at - 1].index < moved.index
+					      : specs[at - 1].range.first <= moved.range.first;
 			if (stays)
 				break;
-			asked[at] = asked[at - 1];
+			specs[at] = specs[at - 1];
 		}
-		asked[at] = moved;
+		specs[at] = moved;
 	}
 }
 
 /* Merges overlapping and nearby ranges, which must be sorted by offset. Returns how many remain. */
-static size_t join(struct asked *asked, size_t n, size_t *ret_n_overlaps)
+static size_t merge_ranges(struct range_spec *specs, size_t n, size_t *ret_n_overlaps)
 {
 	size_t n_left = 1, n_overlaps = 0;
 
 	for (size_t i = 1; i < n; i++) {
-		struct asked *before = &asked[n_left - 1];
-		bool overlaps = asked[i].range.first <= before->range.last;
+		struct range_spec *before = &specs[n_left - 1];
+		bool overlaps = specs[i].range.first <= before->range.last;
 		n_overlaps += overlaps;
-		if (!overlaps && asked[i].range.first - before->range.last > RANGE_GAP_BYTES) {
-			asked[n_left++] = asked[i];
+		if (!overlaps && specs[i].range.first - before->range.last > RANGE_GAP_BYTES) {
+			specs[n_left++] = specs[i];
 			continue;
 		}
-		before->range.last = MAX(before->range.last, asked[i].range.last);
-		before->place = MIN(before->place, asked[i].place);
+		before->range.last = MAX(before->range.last, specs[i].range.last);
+		before->index = MIN(before->index, specs[i].index);
 	}
 	*ret_n_overlaps = n_overlaps;
 	return n_left;
@@ -137,22 +137,22 @@ static bool is_ascending(const struct range_set *set)
 
 enum range_outcome range_parse(struct span value, uint64_t complete, struct range_set *ret_set)
 {
-	struct asked asked[RANGE_MAX];
+	struct range_spec specs[RANGE_MAX];
 	size_t equals = span_find(value, '='), n, n_overlaps;
 
 	if (complete == 0 || !span_ieq(span_first(value, equals), SPAN_LIT("bytes")) ||
-	    !specs_read(span_from(value, equals + 1), complete, asked, &n))
+	    !parse_range_specs(span_from(value, equals + 1), complete, specs, &n))
 		return RANGE_IGNORED;
 	if (n == 0)
 		return RANGE_UNSATISFIABLE;
-	sort(asked, n, false);
-	n = join(asked, n, &n_overlaps);
+	sort_ranges(specs, n, false);
+	n = merge_ranges(specs, n, &n_overlaps);
 	if (n_overlaps > MAX_OVERLAPS)
 		return RANGE_IGNORED;
-	sort(asked, n, true);
+	sort_ranges(specs, n, true);
 	ret_set->n = n;
 	for (size_t i = 0; i < n; i++)
-		ret_set->ranges[i] = asked[i].range;
+		ret_set->ranges[i] = specs[i].range;
 	ret_set->ascending = is_ascending(ret_set);
 	return RANGE_OK;
 }
@@ -160,22 +160,22 @@ enum range_outcome range_parse(struct span value, uint64_t complete, struct rang
 enum range_outcome range_of_request(const struct http_head *request, uint64_t complete,
 				    struct range_set *ret_set)
 {
-	const struct http_field *range = NULL;
+	const struct http_header *range = NULL;
 
 	if (request->method != HTTP_METHOD_GET)
 		return RANGE_IGNORED;
-	for (uint16_t i = 0; i < request->n_fields; i++) {
-		if (request->fields[i].id != HTTP_NAME_RANGE)
+	for (uint16_t i = 0; i < request->n_headers; i++) {
+		if (request->headers[i].id != HTTP_NAME_RANGE)
 			continue;
 		if (range)
 			return RANGE_IGNORED; /* Range is not a list header (RFC 9110 5.3) */
-		range = &request->fields[i];
+		range = &request->headers[i];
 	}
 	return range ? range_parse(range->value, complete, ret_set) : RANGE_IGNORED;
 }
 
 /* "0-4" */
-static bool held_read(struct span text, struct range *ret_range)
+static bool parse_first_last(struct span text, struct range *ret_range)
 {
 	size_t dash = span_find(text, '-');
 	struct range range;
@@ -193,16 +193,16 @@ bool content_range_parse(struct span value, struct content_range *ret_content_ra
 	const struct span unit = SPAN_LIT("bytes "), star = SPAN_LIT("*");
 	struct span rest = span_from(value, unit.len);
 	size_t slash = span_find(rest, '/');
-	struct span held = span_first(rest, slash), whole = span_from(rest, slash + 1);
+	struct span range_text = span_first(rest, slash), total = span_from(rest, slash + 1);
 	struct content_range content_range = {
-		.has_range = !span_eq(held, star),
-		.has_complete = !span_eq(whole, star),
+		.has_range = !span_eq(range_text, star),
+		.has_complete = !span_eq(total, star),
 	};
 
 	if (!span_ieq(span_first(value, unit.len), unit) ||
-	    (content_range.has_range && !held_read(held, &content_range.range)) ||
+	    (content_range.has_range && !parse_first_last(range_text, &content_range.range)) ||
 	    (content_range.has_complete &&
-	     !span_to_u64(whole, UINT64_MAX, &content_range.complete)))
+	     !span_to_u64(total, UINT64_MAX, &content_range.complete)))
 		return false;
 	if (!content_range.has_range && !content_range.has_complete)
 		return false;

@@ -7,7 +7,7 @@
 #include "core/base/must.h"
 
 struct reason {
-	const char *word;
+	const char *name;
 	unsigned status;
 	const char *help;
 };
@@ -20,10 +20,10 @@ static const struct reason reasons[REASON_N] = {
 };
 /* clang-format on */
 
-const char *reason_word(enum close_reason reason)
+const char *reason_name(enum close_reason reason)
 {
 	MUST(reason < REASON_N);
-	return reasons[reason].word;
+	return reasons[reason].name;
 }
 
 unsigned reason_status(enum close_reason reason)

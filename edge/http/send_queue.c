@@ -7,50 +7,50 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 
-void outlet_init(struct outlet *outlet, struct slab *slab)
+void sendq_init(struct send_queue *queue, struct slab *slab)
 {
-	*outlet = (struct outlet){ .slab = slab };
+	*queue = (struct send_queue){ .slab = slab };
 }
 
-static void block_drop(struct outlet *outlet)
+static void sendq_drop_block(struct send_queue *queue)
 {
-	if (outlet->block)
-		block_unref(outlet->block);
-	outlet->block = NULL;
-	outlet->open = NULL;
+	if (queue->block)
+		block_unref(queue->block);
+	queue->block = NULL;
+	queue->open = NULL;
 }
 
-void outlet_clear(struct outlet *outlet)
+void sendq_clear(struct send_queue *queue)
 {
-	chain_clear(&outlet->chain);
-	outlet->open = NULL;
+	chain_clear(&queue->chain);
+	queue->open = NULL;
 }
 
-void outlet_fini(struct outlet *outlet)
+void sendq_fini(struct send_queue *queue)
 {
-	block_drop(outlet);
-	outlet_clear(outlet);
+	sendq_drop_block(queue);
+	sendq_clear(queue);
 }
 
-static bool block_has_room(const struct outlet *outlet, size_t n)
+static bool sendq_block_has_space(const struct send_queue *queue, size_t n)
 {
-	return outlet->block && BLOCK_BYTES - outlet->block->len >= n;
+	return queue->block && BLOCK_BYTES - queue->block->len >= n;
 }
 
-bool outlet_may_have_room(const struct outlet *outlet, size_t n)
+bool sendq_can_reserve(const struct send_queue *queue, size_t n)
 {
-	return block_has_room(outlet, n) || slab_has_block(outlet->slab);
+	return sendq_block_has_space(queue, n) || slab_has_block(queue->slab);
 }
 
-uint8_t *outlet_room(struct outlet *outlet, size_t n)
+uint8_t *sendq_reserve(struct send_queue *queue, size_t n)
 {
 	MUST(n <= BLOCK_BYTES);
-	if (!block_has_room(outlet, n)) {
-		block_drop(outlet);
-		outlet->block = slab_take(outlet->slab);
+	if (!sendq_block_has_space(queue, n)) {
+		sendq_drop_block(queue);
+		queue->block = slab_take(queue->slab);
 	}
-	outlet->failed |= !outlet->block || (chain_full(&outlet->chain) && !outlet->open);
-	return outlet->failed ? NULL : outlet->block->bytes + outlet->block->len;
+	queue->failed |= !queue->block || (chain_full(&queue->chain) && !queue->open);
+	return queue->failed ? NULL : queue->block->bytes + queue->block->len;
 }
 
 static struct slice *last_slice(struct chain *chain)
@@ -58,52 +58,52 @@ static struct slice *last_slice(struct chain *chain)
 	return &chain->slices[(chain->first + chain->n + CHAIN_SLICES - 1u) % CHAIN_SLICES];
 }
 
-void outlet_grew(struct outlet *outlet, size_t n)
+void sendq_commit(struct send_queue *queue, size_t n)
 {
-	struct block *block = outlet->block;
+	struct block *block = queue->block;
 
 	if (n == 0)
 		return;
 	MUST(block && n <= BLOCK_BYTES - block->len);
 	block->len += (uint32_t)n;
-	chain_push_block(&outlet->chain, block, block->len - (uint32_t)n, (uint32_t)n);
-	outlet->open = last_slice(&outlet->chain);
-	outlet->n_queued += n;
+	chain_push_block(&queue->chain, block, block->len - (uint32_t)n, (uint32_t)n);
+	queue->open = last_slice(&queue->chain);
+	queue->n_queued += n;
 }
 
-void outlet_text_slow(struct outlet *outlet, struct span text)
+void sendq_text_slow(struct send_queue *queue, struct span text)
 {
-	while (text.len && !outlet->failed) {
-		uint8_t *at = outlet_room(outlet, 1);
+	while (text.len && !queue->failed) {
+		uint8_t *at = sendq_reserve(queue, 1);
 		if (!at)
 			return;
-		struct span part = span_first(text, BLOCK_BYTES - outlet->block->len);
+		struct span part = span_first(text, BLOCK_BYTES - queue->block->len);
 		memcpy(at, part.at, part.len);
-		outlet_grew(outlet, part.len);
+		sendq_commit(queue, part.len);
 		text = span_from(text, part.len);
 	}
 }
 
-void outlet_copy(struct outlet *outlet, struct chain *from, size_t n)
+void sendq_copy(struct send_queue *queue, struct chain *from, size_t n)
 {
-	while (n && !outlet->failed) {
+	while (n && !queue->failed) {
 		struct span part = span_first(chain_front(from), n);
-		outlet_text(outlet, part);
+		sendq_text(queue, part);
 		chain_drop(from, part.len);
 		n -= part.len;
 	}
 }
 
-void outlet_move(struct outlet *outlet, struct chain *from, size_t n)
+void sendq_move(struct send_queue *queue, struct chain *from, size_t n)
 {
-	size_t moved = chain_move(&outlet->chain, from, n);
+	size_t moved = chain_move(&queue->chain, from, n);
 
 	MUST(moved == n);
-	outlet->open = NULL;
-	outlet->n_queued += n;
+	queue->open = NULL;
+	queue->n_queued += n;
 }
 
-bool outlet_is_borrowed(const struct chain *chain, size_t n)
+bool sendq_is_borrowed(const struct chain *chain, size_t n)
 {
 	MUST(n <= chain->bytes);
 	for (size_t i = 0, at = 0; at < n; i++) {
@@ -117,30 +117,30 @@ bool outlet_is_borrowed(const struct chain *chain, size_t n)
 
 typedef int (*write_fn)(struct conn *conn, const struct iovec *iov, int n_iov, size_t *ret_n);
 
-static int flush(struct outlet *outlet, struct conn *conn, write_fn write)
+static int sendq_write(struct send_queue *queue, struct conn *conn, write_fn write)
 {
 	struct iovec iov[CHAIN_SLICES];
 	size_t n;
 
-	while (!chain_empty(&outlet->chain)) {
-		int r = write(conn, iov, chain_iov(&outlet->chain, iov, CHAIN_SLICES), &n);
+	while (!chain_empty(&queue->chain)) {
+		int r = write(conn, iov, chain_iov(&queue->chain, iov, CHAIN_SLICES), &n);
 		if (r != CONN_OK)
 			return r;
-		outlet->n_written += n;
-		chain_drop(&outlet->chain, n);
-		if (chain_empty(&outlet->chain))
-			outlet->open = NULL;
+		queue->n_written += n;
+		chain_drop(&queue->chain, n);
+		if (chain_empty(&queue->chain))
+			queue->open = NULL;
 	}
-	block_drop(outlet);
+	sendq_drop_block(queue);
 	return CONN_OK;
 }
 
-int outlet_flush(struct outlet *outlet, struct conn *conn)
+int sendq_flush(struct send_queue *queue, struct conn *conn)
 {
-	return flush(outlet, conn, conn_writev);
+	return sendq_write(queue, conn, conn_writev);
 }
 
-int outlet_flush_last(struct outlet *outlet, struct conn *conn)
+int sendq_flush_last(struct send_queue *queue, struct conn *conn)
 {
-	return flush(outlet, conn, conn_writev_last);
+	return sendq_write(queue, conn, conn_writev_last);
 }

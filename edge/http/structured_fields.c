@@ -10,35 +10,35 @@
 
 enum { MAX_INTEGER_DIGITS = 15, MAX_DECIMAL_DIGITS = 12, MAX_FRACTION_DIGITS = 3 };
 
-static bool is_digit(uint8_t byte)
+static bool sf_is_digit(uint8_t byte)
 {
 	return byte >= '0' && byte <= '9';
 }
 
-static bool is_lower(uint8_t byte)
+static bool sf_is_lower(uint8_t byte)
 {
 	return byte >= 'a' && byte <= 'z';
 }
 
-static bool is_alpha(uint8_t byte)
+static bool sf_is_alpha(uint8_t byte)
 {
-	return is_lower(byte | 0x20);
+	return sf_is_lower(byte | 0x20);
 }
 
-static bool begins(const struct span *rest, uint8_t byte)
+static bool sf_peek(const struct span *rest, uint8_t byte)
 {
 	return rest->len && rest->at[0] == byte;
 }
 
-static bool take_byte(struct span *rest, uint8_t byte)
+static bool sf_accept(struct span *rest, uint8_t byte)
 {
-	if (!begins(rest, byte))
+	if (!sf_peek(rest, byte))
 		return false;
 	*rest = span_from(*rest, 1);
 	return true;
 }
 
-static struct span take(struct span *rest, size_t n)
+static struct span sf_consume(struct span *rest, size_t n)
 {
 	struct span taken = span_first(*rest, n);
 
@@ -46,28 +46,28 @@ static struct span take(struct span *rest, size_t n)
 	return taken;
 }
 
-static void skip_spaces(struct span *rest)
+static void sf_skip_spaces(struct span *rest)
 {
-	while (take_byte(rest, ' '))
+	while (sf_accept(rest, ' '))
 		;
 }
 
-static void skip_blanks(struct span *rest)
+static void sf_skip_ows(struct span *rest)
 {
-	while (take_byte(rest, ' ') || take_byte(rest, '\t'))
+	while (sf_accept(rest, ' ') || sf_accept(rest, '\t'))
 		;
 }
 
-static bool key_take(struct span *rest, struct span *ret_key)
+static bool sf_parse_key(struct span *rest, struct span *ret_key)
 {
 	size_t n = 0;
 
-	if (!rest->len || !(is_lower(rest->at[0]) || rest->at[0] == '*'))
+	if (!rest->len || !(sf_is_lower(rest->at[0]) || rest->at[0] == '*'))
 		return false;
-	while (n < rest->len && (is_lower(rest->at[n]) || is_digit(rest->at[n]) ||
+	while (n < rest->len && (sf_is_lower(rest->at[n]) || sf_is_digit(rest->at[n]) ||
 				 span_find(SPAN_LIT("_-.*"), rest->at[n]) < 4))
 		n++;
-	*ret_key = take(rest, n);
+	*ret_key = sf_consume(rest, n);
 	return true;
 }
 
@@ -75,16 +75,16 @@ static size_t count_digits(struct span text)
 {
 	size_t n = 0;
 
-	while (n < text.len && is_digit(text.at[n]))
+	while (n < text.len && sf_is_digit(text.at[n]))
 		n++;
 	return n;
 }
 
 /* "-"? 1*15DIGIT, or 1*12DIGIT "." 1*3DIGIT */
-static bool number_take(struct span *rest, struct sf_member *member)
+static bool sf_parse_number(struct span *rest, struct sf_member *member)
 {
 	struct span all = *rest;
-	bool negative = take_byte(rest, '-');
+	bool negative = sf_accept(rest, '-');
 	size_t n = count_digits(*rest);
 
 	if (n == 0 || n > MAX_INTEGER_DIGITS)
@@ -96,7 +96,7 @@ static bool number_take(struct span *rest, struct sf_member *member)
 	if (negative)
 		member->integer = -member->integer;
 	*rest = span_from(*rest, n);
-	if (!take_byte(rest, '.'))
+	if (!sf_accept(rest, '.'))
 		return true;
 	size_t n_fraction = count_digits(*rest);
 	if (n > MAX_DECIMAL_DIGITS || n_fraction == 0 || n_fraction > MAX_FRACTION_DIGITS)
@@ -107,7 +107,7 @@ static bool number_take(struct span *rest, struct sf_member *member)
 	return true;
 }
 
-static bool string_take(struct span *rest, struct sf_member *member)
+static bool sf_parse_string(struct span *rest, struct sf_member *member)
 {
 	size_t i = 1;
 
@@ -126,7 +126,7 @@ static bool string_take(struct span *rest, struct sf_member *member)
 	return true;
 }
 
-static bool token_take(struct span *rest, struct sf_member *member)
+static bool sf_parse_token(struct span *rest, struct sf_member *member)
 {
 	size_t n = 1;
 
@@ -134,76 +134,76 @@ static bool token_take(struct span *rest, struct sf_member *member)
 				 rest->at[n] == '/'))
 		n++;
 	member->type = SF_TOKEN;
-	member->text = take(rest, n);
+	member->text = sf_consume(rest, n);
 	return true;
 }
 
-static bool bytes_take(struct span *rest, struct sf_member *member)
+static bool sf_parse_bytes(struct span *rest, struct sf_member *member)
 {
-	struct span behind = span_from(*rest, 1);
-	size_t n = span_find(behind, ':');
+	struct span after = span_from(*rest, 1);
+	size_t n = span_find(after, ':');
 
-	if (n == behind.len)
+	if (n == after.len)
 		return false;
 	for (size_t i = 0; i < n; i++) {
-		uint8_t byte = behind.at[i];
-		if (!is_alpha(byte) && !is_digit(byte) && span_find(SPAN_LIT("+/="), byte) == 3)
+		uint8_t byte = after.at[i];
+		if (!sf_is_alpha(byte) && !sf_is_digit(byte) && span_find(SPAN_LIT("+/="), byte) == 3)
 			return false;
 	}
 	member->type = SF_BYTES;
-	member->text = span_first(behind, n);
-	*rest = span_from(behind, n + 1);
+	member->text = span_first(after, n);
+	*rest = span_from(after, n + 1);
 	return true;
 }
 
-static bool boolean_take(struct span *rest, struct sf_member *member)
+static bool sf_parse_boolean(struct span *rest, struct sf_member *member)
 {
 	*rest = span_from(*rest, 1);
 	member->type = SF_BOOLEAN;
-	member->boolean = begins(rest, '1');
-	return take_byte(rest, member->boolean ? '1' : '0');
+	member->boolean = sf_peek(rest, '1');
+	return sf_accept(rest, member->boolean ? '1' : '0');
 }
 
-static bool bare_item_take(struct span *rest, struct sf_member *member)
+static bool sf_parse_bare_item(struct span *rest, struct sf_member *member)
 {
 	uint8_t first = rest->len ? rest->at[0] : 0;
 
-	if (first == '-' || is_digit(first))
-		return number_take(rest, member);
+	if (first == '-' || sf_is_digit(first))
+		return sf_parse_number(rest, member);
 	if (first == '"')
-		return string_take(rest, member);
+		return sf_parse_string(rest, member);
 	if (first == ':')
-		return bytes_take(rest, member);
+		return sf_parse_bytes(rest, member);
 	if (first == '?')
-		return boolean_take(rest, member);
-	return (first == '*' || is_alpha(first)) && token_take(rest, member);
+		return sf_parse_boolean(rest, member);
+	return (first == '*' || sf_is_alpha(first)) && sf_parse_token(rest, member);
 }
 
 static bool parameters_skip(struct span *rest)
 {
 	struct sf_member unused;
 
-	while (take_byte(rest, ';')) {
-		skip_spaces(rest);
-		if (!key_take(rest, &unused.key) ||
-		    (take_byte(rest, '=') && !bare_item_take(rest, &unused)))
+	while (sf_accept(rest, ';')) {
+		sf_skip_spaces(rest);
+		if (!sf_parse_key(rest, &unused.key) ||
+		    (sf_accept(rest, '=') && !sf_parse_bare_item(rest, &unused)))
 			return false;
 	}
 	return true;
 }
 
-static bool inner_list_take(struct span *rest, struct sf_member *member)
+static bool sf_parse_inner_list(struct span *rest, struct sf_member *member)
 {
 	struct span all = *rest;
 	struct sf_member unused;
 
-	take_byte(rest, '(');
+	sf_accept(rest, '(');
 	for (;;) {
-		skip_spaces(rest);
-		if (take_byte(rest, ')'))
+		sf_skip_spaces(rest);
+		if (sf_accept(rest, ')'))
 			break;
-		if (!bare_item_take(rest, &unused) || !parameters_skip(rest) ||
-		    !(begins(rest, ' ') || begins(rest, ')')))
+		if (!sf_parse_bare_item(rest, &unused) || !parameters_skip(rest) ||
+		    !(sf_peek(rest, ' ') || sf_peek(rest, ')')))
 			return false;
 	}
 	member->type = SF_INNER_LIST;
@@ -211,29 +211,29 @@ static bool inner_list_take(struct span *rest, struct sf_member *member)
 	return true;
 }
 
-static bool value_take(struct span *rest, struct sf_member *member)
+static bool sf_parse_value(struct span *rest, struct sf_member *member)
 {
-	if (!take_byte(rest, '=')) {
+	if (!sf_accept(rest, '=')) {
 		member->type = SF_BOOLEAN;
 		member->boolean = true;
 		return true;
 	}
-	return begins(rest, '(') ? inner_list_take(rest, member) : bare_item_take(rest, member);
+	return sf_peek(rest, '(') ? sf_parse_inner_list(rest, member) : sf_parse_bare_item(rest, member);
 }
 
 enum sf_outcome sf_dictionary_next(struct span *rest, struct sf_member *ret_member)
 {
-	skip_spaces(rest);
+	sf_skip_spaces(rest);
 	if (!rest->len)
 		return SF_END;
-	if (!key_take(rest, &ret_member->key) || !value_take(rest, ret_member) ||
+	if (!sf_parse_key(rest, &ret_member->key) || !sf_parse_value(rest, ret_member) ||
 	    !parameters_skip(rest))
 		return SF_MALFORMED;
-	skip_blanks(rest);
+	sf_skip_ows(rest);
 	if (!rest->len)
 		return SF_MEMBER;
-	if (!take_byte(rest, ','))
+	if (!sf_accept(rest, ','))
 		return SF_MALFORMED;
-	skip_blanks(rest);
+	sf_skip_ows(rest);
 	return rest->len ? SF_MEMBER : SF_MALFORMED; /* a trailing comma */
 }

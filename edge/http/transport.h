@@ -45,7 +45,7 @@ struct request_events {
 	void (*on_writable)(void *exchange);
 	/* The request body is invalid or timed out, and no response has started. The exchange
 	 * answers with the reason's status. No more body follows. */
-	void (*on_fault)(void *exchange, enum close_reason reason);
+	void (*on_body_error)(void *exchange, enum close_reason reason);
 	/* The client disconnected or violated the protocol before the response ended. The exchange
 	 * ends itself, and must not call the responder again. */
 	void (*on_gone)(void *exchange, enum close_reason reason);
@@ -55,7 +55,7 @@ struct request_events {
 	/* The client has half-closed. It may be waiting for the response (RFC 9112 9.6), or be
 	 * gone. Return false to have that probed; on_gone follows if it is gone. NULL means true.
 	 */
-	bool (*on_finished)(void *exchange);
+	bool (*on_half_close)(void *exchange);
 };
 
 struct responder_ops {
@@ -69,7 +69,7 @@ struct responder_ops {
 	 * that one write sends them all. */
 	int (*send_body)(struct responder *responder, struct chain *body, bool end);
 	/* Returns true if send_pipe() may be used. Call it after send_head. NULL: never. */
-	bool (*takes_pipes)(struct responder *responder);
+	bool (*accepts_pipes)(struct responder *responder);
 	/* Sends the pipe's contents, and borrows the pipe until it is empty. If its `bytes` is not
 	 * 0 on return, send no more body before on_writable. on_gone and abort() return the pipe as
 	 * it is. Errors: as send_body. */
@@ -93,13 +93,13 @@ struct responder {
 };
 
 /* Creates the exchanges of a server side. The worker passes it to its listeners. */
-struct exchange_maker {
+struct exchange_factory {
 	/* Starts an exchange for a complete request head. If `error` is not REASON_DONE, the head
 	 * may be partial; the request is refused, but answered, logged and counted like any other.
 	 * `arena` holds the head and belongs to the responder; the exchange may use it until
 	 * on_sent, on_gone or abort. Returns NULL without memory: answer 500 and close. */
 	void *(*begin)(void *arg, struct responder *responder, struct http_head *head,
-		       enum close_reason fault, struct arena *arena,
+		       enum close_reason error, struct arena *arena,
 		       const struct request_events **ret_events);
 	void *arg;
 	struct slab *slab;
@@ -126,7 +126,7 @@ struct response_events {
 	/* The origin failed, before or after the head. `unprocessed`: nothing was sent, or a reused
 	 * connection closed before any response byte, so the request may be retried elsewhere. The
 	 * requester must not be called again. */
-	void (*on_failed)(void *fetch, enum close_reason reason, bool untouched);
+	void (*on_failed)(void *fetch, enum close_reason reason, bool unprocessed);
 	/* The response has ended cleanly, after the last on_body. The requester has released its
 	 * connection, or closed it (as after an incomplete request), and must not be called again.
 	 */
@@ -158,13 +158,13 @@ struct requester_limits {
 	int64_t first_byte_timeout_ms; /* request sent, no head */
 	int64_t read_timeout_ms;       /* no progress in the body */
 	size_t max_head_bytes;
-	uint16_t max_fields; /* 0: HTTP_MAX_HEADERS */
+	uint16_t max_headers; /* 0: HTTP_MAX_HEADERS */
 	bool accept_invalid; /* HTTP/1: tolerate what edge/http/protocol_error.def allows */
 };
 
-static inline uint16_t requester_max_fields(const struct requester_limits *limits)
+static inline uint16_t requester_max_headers(const struct requester_limits *limits)
 {
-	return limits->max_fields ? limits->max_fields : (uint16_t)HTTP_MAX_FIELDS;
+	return limits->max_headers ? limits->max_headers : (uint16_t)HTTP_MAX_HEADERS;
 }
 
 /* The arguments that start one request on an open conn, as in h1_client_begin(). `conn` is moved.
@@ -173,7 +173,7 @@ struct requester_setup {
 	struct loop *loop;
 	struct slab *slab;
 	struct conn *conn;
-	bool kept; /* a keep-alive conn: a close before the response may be `unprocessed` */
+	bool reused; /* a keep-alive conn: a close before the response may be `unprocessed` */
 	struct arena *arena;
 	struct requester_limits limits;
 	const char *pool_name; /* for the log; borrowed */

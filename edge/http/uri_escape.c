@@ -6,7 +6,7 @@
 
 #include "edge/http/http_char.h"
 
-static uint8_t hex_value(uint8_t digit)
+static uint8_t uri_hex_value(uint8_t digit)
 {
 	return digit <= '9' ? (uint8_t)(digit - '0') : (uint8_t)((digit | 0x20) - 'a' + 10);
 }
@@ -18,20 +18,20 @@ static bool is_encoded(struct span text, size_t at)
 	       http_char_is(text.at[at + 2], HTTP_CHAR_HEX);
 }
 
-static bool may_stand(struct span text, size_t at, enum uri_part part)
+static bool uri_allows_byte(struct span text, size_t at, enum uri_part part)
 {
 	uint8_t byte = text.at[at];
 
 	switch (byte) {
 	case '%':
-		return part != URI_NAMES && is_encoded(text, at);
+		return part != URI_FILE_PATH && is_encoded(text, at);
 	case '#':
-		return part == URI_WHOLE;
+		return part == URI_FULL;
 	case '?':
-		return part != URI_PATH && part != URI_NAMES;
+		return part != URI_PATH && part != URI_FILE_PATH;
 	case '[':
 	case ']':
-		return part != URI_NAMES;
+		return part != URI_FILE_PATH;
 	case '&':
 		return part != URI_PARAMETER;
 	case '"':
@@ -52,18 +52,18 @@ static bool may_stand(struct span text, size_t at, enum uri_part part)
 struct span uri_encode(struct span text, enum uri_part part, struct arena *arena)
 {
 	static const char digits[] = "0123456789ABCDEF";
-	size_t n_odd = 0, n = 0;
+	size_t n_escapes = 0, n = 0;
 
 	for (size_t i = 0; i < text.len; i++)
-		n_odd += !may_stand(text, i, part);
-	if (n_odd == 0)
+		n_escapes += !uri_allows_byte(text, i, part);
+	if (n_escapes == 0)
 		return text;
-	uint8_t *out = arena_take_bytes(arena, text.len + 2 * n_odd);
+	uint8_t *out = arena_take_bytes(arena, text.len + 2 * n_escapes);
 	if (!out)
 		return SPAN_NONE;
 	for (size_t i = 0; i < text.len; i++) {
 		uint8_t byte = text.at[i];
-		if (may_stand(text, i, part)) {
+		if (uri_allows_byte(text, i, part)) {
 			out[n++] = byte;
 			continue;
 		}
@@ -82,7 +82,7 @@ struct span uri_one_slash(struct span path)
 }
 
 /* Returns the next byte, percent-decoded once. */
-static uint8_t byte_next(struct span path, size_t *at)
+static uint8_t uri_decode_byte(struct span path, size_t *at)
 {
 	size_t i = *at;
 
@@ -91,22 +91,22 @@ static uint8_t byte_next(struct span path, size_t *at)
 		return path.at[i];
 	}
 	*at = i + 3;
-	return (uint8_t)(hex_value(path.at[i + 1]) << 4 | hex_value(path.at[i + 2]));
+	return (uint8_t)(uri_hex_value(path.at[i + 1]) << 4 | uri_hex_value(path.at[i + 2]));
 }
 
 /* A segment's parameters are ignored (";x" of RFC 2396 3.3, which servlets still parse). */
-static bool ends_name(uint8_t byte)
+static bool ends_segment_name(uint8_t byte)
 {
 	return byte == '/' || byte == '\\' || byte == ';';
 }
 
-bool uri_path_climbs(struct span path)
+bool uri_path_has_dotdot(struct span path)
 {
 	size_t n_dots = 0, n_bytes = 0; /* in the current segment */
 
 	for (size_t at = 0; at < path.len;) {
-		uint8_t byte = byte_next(path, &at);
-		if (ends_name(byte) && n_dots == 2 && n_bytes == 2)
+		uint8_t byte = uri_decode_byte(path, &at);
+		if (ends_segment_name(byte) && n_dots == 2 && n_bytes == 2)
 			return true;
 		n_bytes = byte == '/' || byte == '\\' ? 0 : n_bytes + 1;
 		n_dots = n_bytes ? n_dots + (byte == '.') : 0;

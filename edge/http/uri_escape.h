@@ -8,9 +8,9 @@
 #include "core/base/arena.h"
 
 enum uri_part {
-	URI_WHOLE, /* a complete URL, with its delimiters */
+	URI_FULL, /* a complete URL, with its delimiters */
 	URI_PATH,
-	URI_NAMES,     /* a path of raw file names, in which '%' is literal */
+	URI_FILE_PATH,     /* a path of raw file names, in which '%' is literal */
 	URI_PARAMETER, /* a name or a value in a query */
 };
 
@@ -21,4 +21,4 @@ struct span uri_encode(struct span text, enum uri_part part, struct arena *arena
  * backslash as a slash, but uri_encode() encodes it. */
 struct span uri_one_slash(struct span path);
 /* Returns true if the path has a ".." segment, before or after decoding. */
-bool uri_path_climbs(struct span path);
+bool uri_path_has_dotdot(struct span path);

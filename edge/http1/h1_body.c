@@ -64,7 +64,7 @@ void h1_body_init(struct h1_body *body, enum http_body kind, uint64_t length)
 	UNREACHABLE();
 }
 
-static int hex_value(uint8_t byte)
+static int chunk_hex_value(uint8_t byte)
 {
 	if (byte >= '0' && byte <= '9')
 		return byte - '0';
@@ -72,19 +72,19 @@ static int hex_value(uint8_t byte)
 	return byte >= 'a' && byte <= 'f' ? byte - 'a' + 10 : -1;
 }
 
-static enum h1_body_state refuse(struct h1_body *body, enum http_fault_kind fault)
+static enum h1_body_state reject_chunk(struct h1_body *body, enum http_error_kind error)
 {
-	body->fault = fault;
+	body->error = error;
 	return STATE_MALFORMED;
 }
 
-static enum h1_body_state tolerate(struct h1_body *body, enum http_fault_kind fault,
+static enum h1_body_state tolerate_chunk(struct h1_body *body, enum http_error_kind error,
 				   enum h1_body_state next)
 {
 	if (!body->lenient)
-		return refuse(body, fault);
-	if (!body->fault)
-		body->fault = fault;
+		return reject_chunk(body, error);
+	if (!body->error)
+		body->error = error;
 	return next;
 }
 
@@ -96,64 +96,64 @@ static enum h1_body_state size_line_end(struct h1_body *body)
 }
 
 /* Padding counts against the limit of one chunk's extension. */
-static enum h1_body_state pad(struct h1_body *body, enum h1_body_state next)
+static enum h1_body_state count_padding(struct h1_body *body, enum h1_body_state next)
 {
 	if (body->extension_bytes++ == H1_MAX_EXTENSION_BYTES)
-		return refuse(body, HTTP_FAULT_CHUNK_SIZE);
-	return tolerate(body, HTTP_FAULT_CHUNK_PADDING, next);
+		return reject_chunk(body, HTTP_ERROR_CHUNK_SIZE);
+	return tolerate_chunk(body, HTTP_ERROR_CHUNK_PADDING, next);
 }
 
-static enum h1_body_state after_size(struct h1_body *body, uint8_t byte)
+static enum h1_body_state after_chunk_size(struct h1_body *body, uint8_t byte)
 {
 	if (byte == '\r')
 		return STATE_SIZE_LF;
 	if (byte == ';')
 		return STATE_EXTENSION;
 	if (byte == '\n')
-		return tolerate(body, HTTP_FAULT_CHUNK_BARE_LF, size_line_end(body));
+		return tolerate_chunk(body, HTTP_ERROR_CHUNK_BARE_LF, size_line_end(body));
 	if (byte == ' ' || byte == '\t')
-		return pad(body, STATE_PADDING);
-	return refuse(body, HTTP_FAULT_CHUNK_SIZE);
+		return count_padding(body, STATE_PADDING);
+	return reject_chunk(body, HTTP_ERROR_CHUNK_SIZE);
 }
 
-static enum h1_body_state on_size(struct h1_body *body, uint8_t byte)
+static enum h1_body_state on_size_byte(struct h1_body *body, uint8_t byte)
 {
-	int value = hex_value(byte);
+	int value = chunk_hex_value(byte);
 
 	if (value < 0)
-		return body->n_digits ? after_size(body, byte)
-				      : refuse(body, HTTP_FAULT_CHUNK_SIZE);
+		return body->n_digits ? after_chunk_size(body, byte)
+				      : reject_chunk(body, HTTP_ERROR_CHUNK_SIZE);
 	if (body->left > INT64_MAX >> 4)
-		return refuse(body, HTTP_FAULT_CHUNK_SIZE);
+		return reject_chunk(body, HTTP_ERROR_CHUNK_SIZE);
 	body->left = body->left << 4 | (unsigned)value;
 	if (body->n_digits == H1_MAX_SIZE_DIGITS)
-		return pad(body, STATE_SIZE);
+		return count_padding(body, STATE_SIZE);
 	body->n_digits++;
 	return STATE_SIZE;
 }
 
-static enum h1_body_state on_extension(struct h1_body *body, uint8_t byte)
+static enum h1_body_state on_extension_byte(struct h1_body *body, uint8_t byte)
 {
 	if (byte == '\r')
 		return STATE_SIZE_LF;
 	if (!http_char_is(byte, HTTP_CHAR_VALUE) ||
 	    body->extension_bytes++ == H1_MAX_EXTENSION_BYTES ||
 	    body->extensions_bytes++ == H1_MAX_EXTENSIONS_BYTES)
-		return refuse(body, HTTP_FAULT_CHUNK_EXTENSION);
+		return reject_chunk(body, HTTP_ERROR_CHUNK_EXTENSION);
 	return STATE_EXTENSION;
 }
 
 /* A trailer line: a token, a colon, a value; no folding. */
-static enum h1_body_state on_trailer(struct h1_body *body, uint8_t byte)
+static enum h1_body_state on_trailer_byte(struct h1_body *body, uint8_t byte)
 {
 	if (body->trailer_bytes++ == H1_MAX_TRAILER_BYTES)
-		return refuse(body, HTTP_FAULT_TRAILER);
+		return reject_chunk(body, HTTP_ERROR_TRAILER);
 	switch (body->state) {
 	case STATE_TRAILER:
 		if (byte == '\r')
 			return STATE_LAST_LF;
 		if (byte == '\n')
-			return tolerate(body, HTTP_FAULT_CHUNK_BARE_LF, STATE_ENDED);
+			return tolerate_chunk(body, HTTP_ERROR_CHUNK_BARE_LF, STATE_ENDED);
 		if (http_char_is(byte, HTTP_CHAR_TOKEN))
 			return STATE_TRAILER_NAME;
 		break;
@@ -167,7 +167,7 @@ static enum h1_body_state on_trailer(struct h1_body *body, uint8_t byte)
 		if (byte == '\r')
 			return STATE_TRAILER_LF;
 		if (byte == '\n')
-			return tolerate(body, HTTP_FAULT_CHUNK_BARE_LF, STATE_TRAILER);
+			return tolerate_chunk(body, HTTP_ERROR_CHUNK_BARE_LF, STATE_TRAILER);
 		if (http_char_is(byte, HTTP_CHAR_VALUE))
 			return STATE_TRAILER_VALUE;
 		break;
@@ -175,30 +175,30 @@ static enum h1_body_state on_trailer(struct h1_body *body, uint8_t byte)
 		if (byte == '\n')
 			return STATE_TRAILER;
 	}
-	return refuse(body, HTTP_FAULT_TRAILER);
+	return reject_chunk(body, HTTP_ERROR_TRAILER);
 }
 
-static enum h1_body_state on_byte(struct h1_body *body, uint8_t byte)
+static enum h1_body_state on_chunk_byte(struct h1_body *body, uint8_t byte)
 {
 	switch (body->state) {
 	case STATE_SIZE:
-		return on_size(body, byte);
+		return on_size_byte(body, byte);
 	case STATE_PADDING:
-		return after_size(body, byte);
+		return after_chunk_size(body, byte);
 	case STATE_EXTENSION:
-		return on_extension(body, byte);
+		return on_extension_byte(body, byte);
 	case STATE_SIZE_LF:
-		return byte == '\n' ? size_line_end(body) : refuse(body, HTTP_FAULT_CR_OR_NUL);
+		return byte == '\n' ? size_line_end(body) : reject_chunk(body, HTTP_ERROR_CR_OR_NUL);
 	case STATE_DATA_CR:
 		if (byte == '\n')
-			return tolerate(body, HTTP_FAULT_CHUNK_BARE_LF, STATE_SIZE);
-		return byte == '\r' ? STATE_DATA_LF : refuse(body, HTTP_FAULT_CHUNK_END);
+			return tolerate_chunk(body, HTTP_ERROR_CHUNK_BARE_LF, STATE_SIZE);
+		return byte == '\r' ? STATE_DATA_LF : reject_chunk(body, HTTP_ERROR_CHUNK_END);
 	case STATE_DATA_LF:
-		return byte == '\n' ? STATE_SIZE : refuse(body, HTTP_FAULT_CHUNK_END);
+		return byte == '\n' ? STATE_SIZE : reject_chunk(body, HTTP_ERROR_CHUNK_END);
 	case STATE_LAST_LF:
-		return byte == '\n' ? STATE_ENDED : refuse(body, HTTP_FAULT_CR_OR_NUL);
+		return byte == '\n' ? STATE_ENDED : reject_chunk(body, HTTP_ERROR_CR_OR_NUL);
 	default:
-		return on_trailer(body, byte);
+		return on_trailer_byte(body, byte);
 	}
 }
 
@@ -208,22 +208,22 @@ static bool in_trailers(const struct h1_body *body)
 }
 
 /* Consumes the available trailer lines, but not the empty line after them. */
-static size_t trailers_eat(struct h1_body *body, struct span input)
+static size_t consume_trailers(struct h1_body *body, struct span input)
 {
 	size_t at = 0;
 
 	while (at < input.len && in_trailers(body)) {
 		if (body->state == STATE_TRAILER && (input.at[at] == '\r' || input.at[at] == '\n'))
 			break;
-		body->state = (uint8_t)on_trailer(body, input.at[at++]);
+		body->state = (uint8_t)on_trailer_byte(body, input.at[at++]);
 	}
 	return at;
 }
 
-static int give_data(struct h1_body *body, struct span input, size_t eaten, size_t *ret_eaten,
+static int emit_body_data(struct h1_body *body, struct span input, size_t consumed, size_t *ret_consumed,
 		     struct span *ret_data)
 {
-	struct span data = span_from(input, eaten);
+	struct span data = span_from(input, consumed);
 
 	if (body->state != STATE_UNTIL_CLOSE) {
 		data = span_first(data, body->left);
@@ -232,17 +232,17 @@ static int give_data(struct h1_body *body, struct span input, size_t eaten, size
 			body->state = body->state == STATE_DATA ? STATE_DATA_CR : STATE_ENDED;
 	}
 	*ret_data = data;
-	*ret_eaten = eaten + data.len;
+	*ret_consumed = consumed + data.len;
 	return H1_BODY_DATA;
 }
 
-int h1_body_next(struct h1_body *body, struct span input, size_t *ret_eaten, struct span *ret_data)
+int h1_body_next(struct h1_body *body, struct span input, size_t *ret_consumed, struct span *ret_data)
 {
 	size_t at = 0;
 
 	*ret_data = SPAN_NONE;
 	for (;;) {
-		*ret_eaten = at;
+		*ret_consumed = at;
 		if (body->state == STATE_ENDED)
 			return H1_BODY_END;
 		if (body->state == STATE_MALFORMED)
@@ -251,17 +251,17 @@ int h1_body_next(struct h1_body *body, struct span input, size_t *ret_eaten, str
 			return H1_BODY_MORE;
 		if (body->state == STATE_DATA || body->state == STATE_LENGTH ||
 		    body->state == STATE_UNTIL_CLOSE)
-			return give_data(body, input, at, ret_eaten, ret_data);
+			return emit_body_data(body, input, at, ret_consumed, ret_data);
 		struct span rest = span_from(input, at);
-		size_t n = trailers_eat(body, rest);
+		size_t n = consume_trailers(body, rest);
 		at += n;
 		if (n && body->state != STATE_MALFORMED) {
-			*ret_eaten = at;
+			*ret_consumed = at;
 			*ret_data = span_first(rest, n);
 			return H1_BODY_TRAILER;
 		}
 		if (n == 0)
-			body->state = (uint8_t)on_byte(body, input.at[at++]);
+			body->state = (uint8_t)on_chunk_byte(body, input.at[at++]);
 	}
 }
 
@@ -275,16 +275,16 @@ bool h1_body_ends_at_close(const struct h1_body *body)
 	return body->state == STATE_UNTIL_CLOSE;
 }
 
-uint64_t h1_body_unseen(const struct h1_body *body)
+uint64_t h1_body_spliceable(const struct h1_body *body)
 {
 	if (body->state == STATE_UNTIL_CLOSE)
 		return UINT64_MAX;
 	return body->state == STATE_LENGTH ? body->left : 0;
 }
 
-void h1_body_pass(struct h1_body *body, size_t n)
+void h1_body_skip(struct h1_body *body, size_t n)
 {
-	MUST(n <= h1_body_unseen(body));
+	MUST(n <= h1_body_spliceable(body));
 	if (body->state == STATE_UNTIL_CLOSE)
 		return;
 	body->left -= n;

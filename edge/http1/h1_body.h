@@ -31,18 +31,18 @@ struct h1_body {
 	uint16_t extensions_bytes, trailer_bytes;
 	uint64_t left;              /* of the body, or of this chunk */
 	bool lenient;               /* accept tolerable errors; set after h1_body_init() */
-	enum http_fault_kind fault; /* the fatal error, or the first tolerated one */
+	enum http_error_kind error; /* the fatal error, or the first tolerated one */
 };
 
 void h1_body_init(struct h1_body *body, enum http_body kind, uint64_t length);
 /* Consumes *ret_consumed bytes of `input`, *ret_data included. END and MALFORMED are sticky. The
  * trailer pieces add up to complete "token:value" lines that end in CRLF, or in LF if `lenient`. */
-int h1_body_next(struct h1_body *body, struct span input, size_t *ret_eaten, struct span *ret_data);
+int h1_body_next(struct h1_body *body, struct span input, size_t *ret_consumed, struct span *ret_data);
 bool h1_body_ended(const struct h1_body *body);
 bool h1_body_ends_at_close(const struct h1_body *body);
 /* How many of the next bytes are body data that needs no decoding; 0 for a chunked body. */
-uint64_t h1_body_unseen(const struct h1_body *body);
+uint64_t h1_body_spliceable(const struct h1_body *body);
 /* Accounts for n bytes that bypassed the decoder. */
-void h1_body_pass(struct h1_body *body, size_t n);
+void h1_body_skip(struct h1_body *body, size_t n);
 /* A lower bound on the remaining bytes, for deciding whether to read them or to close. */
 uint64_t h1_body_left(const struct h1_body *body);

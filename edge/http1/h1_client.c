@@ -18,13 +18,13 @@
 
 enum {
 	MAX_READS = 4,
-	LONG_TURN_US = 5000, /* above this lag, one read: bulk must not delay small responses */
+	MAX_LAG_US = 5000, /* above this lag, one read: bulk must not delay small responses */
 	MAX_WRITES = 4,
 	MAX_INTERIMS = 16,
 	FAR_MS = 3600 * 1000,
-	SCARCE_MS = 20, /* retry interval when no block was available */
+	BLOCK_RETRY_MS = 20, /* retry interval when no block was available */
 	/* Smallest remaining body that is spliced; measured in docs/internals/proxy.md. */
-	PIPE_LEAST_BYTES = 512 * 1024,
+	PIPE_MIN_BYTES = 512 * 1024,
 };
 
 /* clang-format off */
@@ -47,7 +47,7 @@ struct h1_client {
 	struct requester_setup setup;
 	struct conn *conn; /* owned */
 	struct loop_task task;
-	bool *gone; /* a flag on the callback caller's stack, set when the client ends */
+	bool *destroyed; /* a flag on the callback caller's stack, set when the client ends */
 	enum http_method method;
 	struct span upgrade; /* the requested protocol; empty: none */
 	struct http_head head;
@@ -60,28 +60,28 @@ struct h1_client {
 	bool piped;                /* part of this body was spliced */
 	uint8_t n_interims;
 	bool got_bytes; /* of a response */
-	bool keep;      /* the origin allows keep-alive */
+	bool keep_alive;      /* the origin allows keep-alive */
 	bool tolerated; /* an invalid response was accepted: the connection is not reused */
 	bool eof;
 	bool wants_body;
-	bool starved; /* send_body() did not take everything */
-	bool scarce;  /* reading or the request body waits for a free block */
+	bool blocked; /* send_body() did not take everything */
+	bool no_block;  /* reading or the request body waits for a free block */
 	bool head_sent;
-	bool deaf;     /* the origin stopped reading, but may still respond */
-	bool asked;    /* completely */
+	bool write_failed;     /* the origin stopped reading, but may still respond */
+	bool request_sent;    /* completely */
 	bool tunnel;   /* after a 101, both directions carry raw bytes */
-	bool finished; /* the tunnel was half-closed towards the origin */
+	bool fin_sent; /* the tunnel was half-closed towards the origin */
 	mono_t send_at, read_at;
 	mono_t drained_at; /* when a read last emptied the socket, or MONO_NEVER */
 };
 #define H1_CLIENT_KIND OBJ_KIND('h', '1', 'c', 'l')
 
-static mono_t in_ms(const struct h1_client *client, int64_t ms)
+static mono_t h1c_in_ms(const struct h1_client *client, int64_t ms)
 {
 	return mono_add_ms(loop_now(client->setup.loop), ms);
 }
 
-static void run_later(struct h1_client *client)
+static void h1c_run_later(struct h1_client *client)
 {
 	loop_defer_soon(client->setup.loop, &client->task);
 }
@@ -90,31 +90,31 @@ static void run_later(struct h1_client *client)
 #define CALL_BACK(client, event, ...)                                                              \
 	({                                                                                         \
 		bool gone_ = false;                                                                \
-		bool *outer_ = (client)->gone;                                                     \
-		(client)->gone = &gone_;                                                           \
+		bool *outer_ = (client)->destroyed;                                                     \
+		(client)->destroyed = &gone_;                                                           \
 		(client)->setup.events->event((client)->setup.fetch, ##__VA_ARGS__);               \
 		if (!gone_)                                                                        \
-			(client)->gone = outer_;                                                   \
+			(client)->destroyed = outer_;                                                   \
 		else if (outer_)                                                                   \
 			*outer_ = true;                                                            \
 		!gone_;                                                                            \
 	})
 
-static void deadline_set(struct h1_client *client)
+static void h1c_set_deadline(struct h1_client *client)
 {
-	mono_t at = in_ms(client, FAR_MS);
+	mono_t at = h1c_in_ms(client, FAR_MS);
 
 	if (!h1_out_empty(&client->out))
 		at = mono_min(at, client->send_at);
-	if ((client->state == STATE_HEAD && (client->asked || client->deaf)) ||
+	if ((client->state == STATE_HEAD && (client->request_sent || client->write_failed)) ||
 	    (client->state == STATE_BODY && client->wants_body && !client->tunnel))
 		at = mono_min(at, client->read_at);
-	if (client->scarce)
-		at = mono_min(at, in_ms(client, SCARCE_MS));
+	if (client->no_block)
+		at = mono_min(at, h1c_in_ms(client, BLOCK_RETRY_MS));
 	conn_set_deadline(client->conn, at);
 }
 
-static void interest_update(struct h1_client *client)
+static void h1c_update_interest(struct h1_client *client)
 {
 	bool read = client->state == STATE_HEAD ||
 		    (client->state == STATE_BODY && client->wants_body && !client->eof);
@@ -123,55 +123,55 @@ static void interest_update(struct h1_client *client)
 }
 
 /* Releases everything except the connection and the struct's own memory. */
-static void client_fini(struct h1_client *client)
+static void h1c_fini(struct h1_client *client)
 {
 	loop_undefer(client->setup.loop, &client->task);
 	h1_in_fini(&client->in);
 	h1_out_fini(&client->out);
-	splice_give(client->pipe);
+	splice_release(client->pipe);
 	client->kind = 0;
-	if (client->gone)
-		*client->gone = true;
+	if (client->destroyed)
+		*client->destroyed = true;
 }
 
-static void fail(struct h1_client *client, enum close_reason reason)
+static void h1c_fail(struct h1_client *client, enum close_reason reason)
 {
 	const struct response_events *events = client->setup.events;
 	void *fetch = client->setup.fetch;
 	/* The origin closed a keep-alive connection before it saw the request. An origin that read
 	 * it and crashed looks the same, so a sent request must be idempotent (RFC 9110 9.2.2). */
-	bool stale = client->setup.kept && !client->got_bytes && reason == REASON_ORIGIN_CLOSED &&
-		     (!client->asked || http_method_is_idempotent(client->method));
-	bool untouched = stale || client->out.outlet.n_written == 0;
+	bool stale = client->setup.reused && !client->got_bytes && reason == REASON_ORIGIN_CLOSED &&
+		     (!client->request_sent || http_method_is_idempotent(client->method));
+	bool untouched = stale || client->out.queue.n_written == 0;
 
 	conn_close(client->conn);
-	client_fini(client);
+	h1c_fini(client);
 	events->on_failed(fetch, reason, untouched);
 }
 
-static bool refuse(struct h1_client *client, struct http_fault fault)
+static bool h1c_reject(struct h1_client *client, struct http_error error)
 {
-	fail(client, http_fault_log_refused(&client->setup, client->conn, fault));
+	h1c_fail(client, http_error_log_refused(&client->setup, client->conn, error));
 	return false;
 }
 
-static bool refuse_as(struct h1_client *client, enum http_fault_kind kind)
+static bool h1c_reject_as(struct h1_client *client, enum http_error_kind kind)
 {
-	return refuse(client, (struct http_fault){ .kind = kind });
+	return h1c_reject(client, (struct http_error){ .kind = kind });
 }
 
 /* The origin may disagree about where this response ends. Closing the connection afterwards keeps
  * its bytes from becoming the response to another request. */
-static void tolerate(struct h1_client *client, struct http_fault fault)
+static void h1c_tolerate(struct h1_client *client, struct http_error error)
 {
 	client->tolerated = true;
-	http_fault_log_tolerated(&client->setup, client->conn, fault);
+	http_error_log_tolerated(&client->setup, client->conn, error);
 }
 
 /* Has the origin sent more than its response? The next request may take the connection in this
  * turn, before the loop polls it, and would get those bytes as its response. Usually a short read
  * has just shown that there are none, and no system call is needed. */
-static bool has_surplus(struct h1_client *client)
+static bool h1c_has_surplus(struct h1_client *client)
 {
 	uint8_t byte;
 	size_t n;
@@ -183,17 +183,17 @@ static bool has_surplus(struct h1_client *client)
 }
 
 /* Both directions have ended, or the response has and the rest of the request is not needed. */
-static void finish(struct h1_client *client)
+static void h1c_finish(struct h1_client *client)
 {
 	const struct response_events *events = client->setup.events;
 	void *fetch = client->setup.fetch;
 
-	if (client->keep && !client->tolerated && client->asked && !client->tunnel &&
-	    !has_surplus(client))
+	if (client->keep_alive && !client->tolerated && client->request_sent && !client->tunnel &&
+	    !h1c_has_surplus(client))
 		client->setup.keep(client->conn, client->setup.keep_arg);
 	else
 		conn_close(client->conn);
-	client_fini(client);
+	h1c_fini(client);
 	events->on_done(fetch);
 }
 
@@ -201,183 +201,183 @@ static void finish(struct h1_client *client)
  */
 
 /* The fetch has received the end of the response. */
-static bool response_end(struct h1_client *client)
+static bool h1c_end_response(struct h1_client *client)
 {
 	client->state = STATE_TAIL;
 	client->wants_body = false;
-	if (client->tunnel && !client->finished)
+	if (client->tunnel && !client->fin_sent)
 		return true; /* the other direction continues */
-	if (client->out.ended && client->head_sent && !client->asked && !client->deaf)
+	if (client->out.ended && client->head_sent && !client->request_sent && !client->write_failed)
 		return true; /* the request's last bytes are still queued */
-	finish(client);
+	h1c_finish(client);
 	return false;
 }
 
 /* Runs before the end of the body is delivered. */
-static bool trailers_tell(struct h1_client *client)
+static bool h1c_deliver_trailers(struct h1_client *client)
 {
 	const struct http_head *trailers;
-	int r = h1_trailers_take(&client->in, client->setup.arena, &trailers);
+	int r = h1_trailers_parse(&client->in, client->setup.arena, &trailers);
 
 	if (r < 0) {
-		fail(client, REASON_MEMORY);
+		h1c_fail(client, REASON_MEMORY);
 		return false;
 	}
 	if (r != H1_PARSED)
-		return refuse_as(client, HTTP_FAULT_TRAILER);
+		return h1c_reject_as(client, HTTP_ERROR_TRAILER);
 	return !trailers || CALL_BACK(client, on_trailers, trailers);
 }
 
 /* As h1_in_decode(), but returns -1 if the response failed and the client has ended. */
-static int body_decode(struct h1_client *client)
+static int h1c_decode_body(struct h1_client *client)
 {
-	enum http_fault_kind before = client->in.decoder.fault;
+	enum http_error_kind before = client->in.decoder.error;
 	int r = h1_in_decode(&client->in);
-	enum http_fault_kind fault = client->in.decoder.fault;
+	enum http_error_kind error = client->in.decoder.error;
 
 	if (r < 0) {
-		fail(client, REASON_MEMORY);
+		h1c_fail(client, REASON_MEMORY);
 		return -1;
 	}
 	if (r == H1_BODY_MALFORMED) {
-		refuse_as(client, fault);
+		h1c_reject_as(client, error);
 		return -1;
 	}
-	if (fault != before)
-		tolerate(client, (struct http_fault){ .kind = fault });
+	if (error != before)
+		h1c_tolerate(client, (struct http_error){ .kind = error });
 	return r;
 }
 
-static bool body_deliver(struct h1_client *client)
+static bool h1c_deliver_body(struct h1_client *client)
 {
 	if (client->pipe) {
 		client->wants_body = false;
-		client->read_at = in_ms(client, client->setup.limits.read_timeout_ms);
+		client->read_at = h1c_in_ms(client, client->setup.limits.read_timeout_ms);
 		if (!CALL_BACK(client, on_pipe, TAKE(client->pipe)))
 			return false;
 	}
 	while (client->state == STATE_BODY && client->wants_body) {
-		int r = body_decode(client);
+		int r = h1c_decode_body(client);
 		if (r < 0)
 			return false;
 		bool end = r == H1_BODY_END ||
 			   (client->eof && h1_body_ends_at_close(&client->in.decoder) &&
-			    h1_in_left(&client->in).len == 0);
+			    h1_in_unread(&client->in).len == 0);
 		if (chain_empty(&client->in.body) && !end)
 			return true;
-		if (client->in.trailers && end && !trailers_tell(client))
+		if (client->in.trailers && end && !h1c_deliver_trailers(client))
 			return false;
 		client->wants_body = false;
 		if (!CALL_BACK(client, on_body, &client->in.body, end))
 			return false;
-		client->read_at = in_ms(client, client->setup.limits.read_timeout_ms);
+		client->read_at = h1c_in_ms(client, client->setup.limits.read_timeout_ms);
 		if (!chain_empty(&client->in.body))
 			return true; /* until want_body() */
 		if (end)
-			return response_end(client);
+			return h1c_end_response(client);
 		client->wants_body = true;
 	}
 	return true;
 }
 
-static bool interim_take(struct h1_client *client)
+static bool h1c_deliver_interim(struct h1_client *client)
 {
 	if (client->n_interims++ == MAX_INTERIMS)
-		return refuse_as(client, HTTP_FAULT_INTERIMS);
+		return h1c_reject_as(client, HTTP_ERROR_INTERIMS);
 	client->scan = (struct h1_scan){ 0 };
-	client->read_at = in_ms(client, client->setup.limits.first_byte_timeout_ms);
+	client->read_at = h1c_in_ms(client, client->setup.limits.first_byte_timeout_ms);
 	return CALL_BACK(client, on_interim, &client->head);
 }
 
-static bool head_give(struct h1_client *client, const struct h1_parsed *parsed)
+static bool h1c_deliver_head(struct h1_client *client, const struct h1_parsed *parsed)
 {
 	bool end = client->head.body == HTTP_BODY_NONE;
 
-	client->keep = parsed->keep_alive;
+	client->keep_alive = parsed->keep_alive;
 	client->state = STATE_BODY;
 	h1_body_init(&client->in.decoder, client->head.body, client->head.body_length);
 	client->in.decoder.lenient = client->setup.limits.accept_invalid;
 	if (!CALL_BACK(client, on_head, &client->head, end))
 		return false;
-	return !end || response_end(client);
+	return !end || h1c_end_response(client);
 }
 
 /* A 101 must name the protocol that was requested (RFC 9110 15.2.2). */
-static bool tunnel_take(struct h1_client *client, const struct h1_parsed *parsed)
+static bool h1c_start_tunnel(struct h1_client *client, const struct h1_parsed *parsed)
 {
-	if (!client->asked || !client->upgrade.len ||
+	if (!client->request_sent || !client->upgrade.len ||
 	    !span_ieq(client->upgrade, client->head.upgrade))
-		return refuse_as(client, HTTP_FAULT_UPGRADE);
+		return h1c_reject_as(client, HTTP_ERROR_UPGRADE);
 	client->tunnel = true;
 	client->head.body = HTTP_BODY_TUNNEL;
 	client->out.framing = HTTP_BODY_TUNNEL;
 	client->out.ended = false;
-	return head_give(client, parsed);
+	return h1c_deliver_head(client, parsed);
 }
 
 /* The parser has rejected `bytes`, the head as it arrived. */
-static bool head_refuse(struct h1_client *client, struct span bytes, int r,
+static bool h1c_reject_head(struct h1_client *client, struct span bytes, int r,
 			const struct h1_parsed *parsed)
 {
 	if (r < 0 && client->n_interims == 0) {
-		fail(client, REASON_MEMORY);
+		h1c_fail(client, REASON_MEMORY);
 		return false;
 	}
 	if (r < 0) /* the interim responses have filled the arena */
-		return refuse_as(client, HTTP_FAULT_INTERIMS);
-	struct http_fault fault = h1_diagnose(bytes);
+		return h1c_reject_as(client, HTTP_ERROR_INTERIMS);
+	struct http_error error = h1_diagnose(bytes);
 	/* The parser's framing error is more exact, unless it stopped at a repairable error. */
-	bool is_repairable = !client->setup.limits.accept_invalid && fault.kind &&
-			     parsed->fault != HTTP_FAULT_LENGTH_AND_CODING;
-	if (r == H1_HEAD_LARGE || (parsed->fault && !is_repairable))
-		return refuse_as(client, parsed->fault);
-	return refuse(client, fault);
+	bool is_repairable = !client->setup.limits.accept_invalid && error.kind &&
+			     parsed->error != HTTP_ERROR_LENGTH_AND_CODING;
+	if (r == H1_HEAD_LARGE || (parsed->error && !is_repairable))
+		return h1c_reject_as(client, parsed->error);
+	return h1c_reject(client, error);
 }
 
-static bool head_parse(struct h1_client *client, size_t len, const struct h1_limits *limits)
+static bool h1c_parse_head(struct h1_client *client, size_t len, const struct h1_limits *limits)
 {
 	struct arena *arena = client->setup.arena;
-	struct span raw = span_first(h1_in_left(&client->in), len);
+	struct span raw = span_first(h1_in_unread(&client->in), len);
 	struct h1_parsed parsed = { .keep_alive = false };
-	struct http_fault fault = { .kind = HTTP_FAULT_NONE };
+	struct http_error error = { .kind = HTTP_ERROR_NONE };
 
 	if (client->setup.limits.accept_invalid)
-		fault = h1_diagnose(raw);
-	if (fault.kind && !http_fault_is_tolerable(fault.kind))
-		return refuse(client, fault);
-	struct span bytes = fault.kind ? h1_repair(raw, arena) : arena_copy(arena, raw);
+		error = h1_diagnose(raw);
+	if (error.kind && !http_error_is_tolerable(error.kind))
+		return h1c_reject(client, error);
+	struct span bytes = error.kind ? h1_repair(raw, arena) : arena_copy(arena, raw);
 	int r = bytes.at ? h1_parse_response(bytes, client->method, limits, arena, &client->head,
 					     &parsed)
 			 : err_new(-ENOBUFS);
 	if (r != H1_PARSED)
-		return head_refuse(client, raw, r, &parsed);
-	if (fault.kind)
-		tolerate(client, fault);
-	h1_in_use(&client->in, len);
+		return h1c_reject_head(client, raw, r, &parsed);
+	if (error.kind)
+		h1c_tolerate(client, error);
+	h1_in_consume(&client->in, len);
 	if (client->head.status == 101)
-		return tunnel_take(client, &parsed);
-	return client->head.status < 200 ? interim_take(client) : head_give(client, &parsed);
+		return h1c_start_tunnel(client, &parsed);
+	return client->head.status < 200 ? h1c_deliver_interim(client) : h1c_deliver_head(client, &parsed);
 }
 
-static bool head_take(struct h1_client *client)
+static bool h1c_find_heads(struct h1_client *client)
 {
 	const struct requester_limits *allowed = &client->setup.limits;
 	const struct h1_limits limits = { allowed->max_head_bytes, allowed->max_head_bytes,
-					  requester_max_fields(allowed) };
+					  requester_max_headers(allowed) };
 	size_t len;
 
 	while (client->state == STATE_HEAD) {
-		struct span left = h1_in_left(&client->in);
+		struct span left = h1_in_unread(&client->in);
 		int r = allowed->accept_invalid
 				? h1_repair_find_end(&client->scan, left, &limits, &len)
 				: h1_find_end(&client->scan, left, &limits, &len);
 		if (r == H1_NEED_MORE)
 			return true;
 		if (r == H1_MALFORMED || client->scan.start) /* no empty line may precede it */
-			return refuse(client, h1_diagnose(left));
+			return h1c_reject(client, h1_diagnose(left));
 		if (r != H1_PARSED)
-			return refuse_as(client, HTTP_FAULT_HEAD_BYTES);
-		if (!head_parse(client, len, &limits))
+			return h1c_reject_as(client, HTTP_ERROR_HEAD_BYTES);
+		if (!h1c_parse_head(client, len, &limits))
 			return false;
 	}
 	return true;
@@ -387,22 +387,22 @@ static bool head_take(struct h1_client *client)
  */
 
 /* How many of the next bytes may be spliced. */
-static size_t pipe_max(const struct h1_client *client)
+static size_t h1c_splice_max(const struct h1_client *client)
 {
 	if (!client->pipes || !client->bulk || client->state != STATE_BODY || client->in.block ||
 	    !chain_empty(&client->in.body))
 		return 0;
-	uint64_t unseen = h1_body_unseen(&client->in.decoder);
-	return client->piped || unseen >= PIPE_LEAST_BYTES ? MIN(unseen, SPLICE_PIPE_BYTES) : 0;
+	uint64_t unseen = h1_body_spliceable(&client->in.decoder);
+	return client->piped || unseen >= PIPE_MIN_BYTES ? MIN(unseen, SPLICE_PIPE_BYTES) : 0;
 }
 
 /* As h1_in_read(), but the bytes may be in client->pipe. */
-static int input_read(struct h1_client *client, bool *ret_more)
+static int h1c_read(struct h1_client *client, bool *ret_more)
 {
-	size_t max = pipe_max(client), n;
+	size_t max = h1c_splice_max(client), n;
 	int r;
 
-	client->pipe = max ? splice_take(client->pipes) : NULL;
+	client->pipe = max ? splice_acquire(client->pipes) : NULL;
 	if (!client->pipe) {
 		r = h1_in_read(&client->in, client->conn, client->state == STATE_HEAD, ret_more);
 		client->bulk = *ret_more;
@@ -411,10 +411,10 @@ static int input_read(struct h1_client *client, bool *ret_more)
 	*ret_more = false;
 	r = conn_splice_in(client->conn, client->pipe, max, &n);
 	if (r != CONN_OK) {
-		splice_give(TAKE(client->pipe));
+		splice_release(TAKE(client->pipe));
 		return r;
 	}
-	h1_body_pass(&client->in.decoder, n);
+	h1_body_skip(&client->in.decoder, n);
 	client->piped = true;
 	client->bulk = n >= BLOCK_BYTES;
 	return CONN_OK;
@@ -422,187 +422,187 @@ static int input_read(struct h1_client *client, bool *ret_more)
 
 /* ---- connection events and deferred work ---- */
 
-static void on_input_end(struct h1_client *client, int r)
+static void h1c_on_input_end(struct h1_client *client, int r)
 {
 	if (r == CONN_EOF && client->state == STATE_BODY &&
 	    h1_body_ends_at_close(&client->in.decoder)) {
 		client->eof = true;
-		if (body_deliver(client))
-			interest_update(client);
+		if (h1c_deliver_body(client))
+			h1c_update_interest(client);
 		return;
 	}
 	if (r < 0) { /* no block to read into */
-		client->scarce = true;
+		client->no_block = true;
 		conn_want(client->conn, false, !h1_out_empty(&client->out));
-		deadline_set(client);
+		h1c_set_deadline(client);
 		return;
 	}
-	fail(client, REASON_ORIGIN_CLOSED);
+	h1c_fail(client, REASON_ORIGIN_CLOSED);
 }
 
-static void on_readable(struct conn *conn, void *arg)
+static void h1c_on_readable(struct conn *conn, void *arg)
 {
 	struct h1_client *client = OBJ_CAST(struct h1_client, arg, H1_CLIENT_KIND);
-	int max_reads = loop_lag_us(client->setup.loop) > LONG_TURN_US ? 1 : MAX_READS;
+	int max_reads = loop_lag_us(client->setup.loop) > MAX_LAG_US ? 1 : MAX_READS;
 	bool more = true, filled = false;
 
 	MUST(client->conn == conn);
 	for (int i = 0; i < max_reads && more; i++) {
 		if (client->state != STATE_HEAD && !client->wants_body)
 			break;
-		int r = input_read(client, &more);
+		int r = h1c_read(client, &more);
 		if (r == CONN_BLOCKED)
 			break;
 		if (r != CONN_OK) {
-			on_input_end(client, r);
+			h1c_on_input_end(client, r);
 			return;
 		}
-		if (client->out.outlet.n_written == 0) { /* no request was sent yet */
-			refuse_as(client, HTTP_FAULT_UNSOLICITED);
+		if (client->out.queue.n_written == 0) { /* no request was sent yet */
+			h1c_reject_as(client, HTTP_ERROR_UNSOLICITED);
 			return;
 		}
 		client->got_bytes = true;
 		filled |= client->pipe != NULL;
 		client->drained_at =
 			more || client->pipe ? MONO_NEVER : loop_now(client->setup.loop);
-		if (!head_take(client) || !body_deliver(client))
+		if (!h1c_find_heads(client) || !h1c_deliver_body(client))
 			return;
 	}
 	/* A pipe is usually empty by the end of the loop iteration, and reading then resumes.
 	 * Leaving read interest on saves two system calls. */
 	if (!filled)
-		interest_update(client);
-	deadline_set(client);
+		h1c_update_interest(client);
+	h1c_set_deadline(client);
 }
 
 /* An origin that rejects early (413) may close before it has read the request. Its response arrived
  * before the reset that the write hit, and can still be read. */
-static bool writing_over(struct h1_client *client)
+static bool h1c_on_write_error(struct h1_client *client)
 {
-	if (client->out.outlet.n_written == 0 || client->tunnel) {
-		fail(client, REASON_ORIGIN_CLOSED);
+	if (client->out.queue.n_written == 0 || client->tunnel) {
+		h1c_fail(client, REASON_ORIGIN_CLOSED);
 		return false;
 	}
-	client->deaf = true;
-	client->read_at = in_ms(client, client->setup.limits.first_byte_timeout_ms);
-	outlet_clear(&client->out.outlet);
+	client->write_failed = true;
+	client->read_at = h1c_in_ms(client, client->setup.limits.first_byte_timeout_ms);
+	sendq_clear(&client->out.queue);
 	if (client->state != STATE_TAIL)
 		return true;
-	finish(client);
+	h1c_finish(client);
 	return false;
 }
 
 /* Writes, and lets the fetch refill the queue. */
-static bool output_flush(struct h1_client *client)
+static bool h1c_flush(struct h1_client *client)
 {
 	int r = CONN_OK;
 
 	for (int i = 0; i < MAX_WRITES && r == CONN_OK; i++) {
 		bool empty = h1_out_empty(&client->out);
-		if (empty && !client->starved)
+		if (empty && !client->blocked)
 			break;
-		uint64_t before = client->out.outlet.n_written;
+		uint64_t before = client->out.queue.n_written;
 		if (!empty)
 			r = h1_out_flush(&client->out, client->conn, false);
-		if (empty || before != client->out.outlet.n_written ||
+		if (empty || before != client->out.queue.n_written ||
 		    client->send_at.ns == MONO_NEVER.ns)
-			client->send_at = in_ms(client, client->setup.limits.send_timeout_ms);
+			client->send_at = h1c_in_ms(client, client->setup.limits.send_timeout_ms);
 		if (r == CONN_BROKEN)
-			return writing_over(client);
-		if (client->starved && h1_out_has_room(&client->out)) {
-			client->starved = false;
+			return h1c_on_write_error(client);
+		if (client->blocked && h1_out_has_space(&client->out)) {
+			client->blocked = false;
 			if (!CALL_BACK(client, on_writable))
 				return false;
 		}
 	}
 	/* Nothing was queued although there is space: no block was available. */
-	client->scarce |= client->starved && h1_out_empty(&client->out);
+	client->no_block |= client->blocked && h1_out_empty(&client->out);
 	return true;
 }
 
-static bool tunnel_flushed(struct h1_client *client)
+static bool h1c_tunnel_flushed(struct h1_client *client)
 {
 	if (!client->out.ended || !h1_out_empty(&client->out))
 		return true;
-	if (!client->finished)
+	if (!client->fin_sent)
 		conn_finish(client->conn);
-	client->finished = true;
+	client->fin_sent = true;
 	if (client->state != STATE_TAIL)
 		return true;
-	finish(client);
+	h1c_finish(client);
 	return false;
 }
 
 /* Starts the first-byte timeout once the request is fully sent. */
-static bool after_flush(struct h1_client *client)
+static bool h1c_after_flush(struct h1_client *client)
 {
-	if (client->out.outlet.failed) {
-		fail(client, REASON_MEMORY);
+	if (client->out.queue.failed) {
+		h1c_fail(client, REASON_MEMORY);
 		return false;
 	}
 	if (client->tunnel)
-		return tunnel_flushed(client);
-	if (client->asked || client->deaf || !client->head_sent || !client->out.ended ||
+		return h1c_tunnel_flushed(client);
+	if (client->request_sent || client->write_failed || !client->head_sent || !client->out.ended ||
 	    !h1_out_empty(&client->out))
 		return true;
-	client->asked = true;
+	client->request_sent = true;
 	if (client->state == STATE_HEAD)
-		client->read_at = in_ms(client, client->setup.limits.first_byte_timeout_ms);
+		client->read_at = h1c_in_ms(client, client->setup.limits.first_byte_timeout_ms);
 	if (client->state != STATE_TAIL)
 		return true;
-	finish(client);
+	h1c_finish(client);
 	return false;
 }
 
-static void run(void *arg)
+static void h1c_run(void *arg)
 {
 	struct h1_client *client = OBJ_CAST(struct h1_client, arg, H1_CLIENT_KIND);
 
-	if (!output_flush(client) || !after_flush(client) || !body_deliver(client))
+	if (!h1c_flush(client) || !h1c_after_flush(client) || !h1c_deliver_body(client))
 		return;
-	interest_update(client);
-	deadline_set(client);
+	h1c_update_interest(client);
+	h1c_set_deadline(client);
 }
 
-static void on_writable(struct conn *conn, void *arg)
+static void h1c_on_writable(struct conn *conn, void *arg)
 {
 	(void)conn;
-	run(arg);
+	h1c_run(arg);
 }
 
-static void on_deadline(struct conn *conn, void *arg)
+static void h1c_on_deadline(struct conn *conn, void *arg)
 {
 	struct h1_client *client = OBJ_CAST(struct h1_client, arg, H1_CLIENT_KIND);
 	mono_t now = loop_now(client->setup.loop);
 
 	MUST(client->conn == conn);
-	if (client->scarce) {
-		client->scarce = false;
-		run_later(client);
+	if (client->no_block) {
+		client->no_block = false;
+		h1c_run_later(client);
 		return;
 	}
 	if (!h1_out_empty(&client->out) && !mono_before(now, client->send_at))
-		fail(client, REASON_ORIGIN_SEND_TIMEOUT);
-	else if (client->state == STATE_HEAD && (client->asked || client->deaf) &&
+		h1c_fail(client, REASON_ORIGIN_SEND_TIMEOUT);
+	else if (client->state == STATE_HEAD && (client->request_sent || client->write_failed) &&
 		 !mono_before(now, client->read_at))
-		fail(client, REASON_ORIGIN_FIRST_BYTE);
+		h1c_fail(client, REASON_ORIGIN_FIRST_BYTE);
 	else if (client->state == STATE_BODY && client->wants_body && !client->tunnel &&
 		 !mono_before(now, client->read_at))
-		fail(client, REASON_ORIGIN_READ_TIMEOUT);
+		h1c_fail(client, REASON_ORIGIN_READ_TIMEOUT);
 	else
-		deadline_set(client);
+		h1c_set_deadline(client);
 }
 
 static const struct conn_events client_events = {
-	.on_readable = on_readable,
-	.on_writable = on_writable,
-	.on_deadline = on_deadline,
+	.on_readable = h1c_on_readable,
+	.on_writable = h1c_on_writable,
+	.on_deadline = h1c_on_deadline,
 };
 
 /* ---- the requester ----------------------------------------------------------------------------
  */
 
-static struct h1_client *client_of(struct requester *requester)
+static struct h1_client *h1c_of(struct requester *requester)
 {
 	struct h1_client *client = CONTAINER_OF(requester, struct h1_client, requester);
 
@@ -610,9 +610,9 @@ static struct h1_client *client_of(struct requester *requester)
 	return client;
 }
 
-static int send_head(struct requester *requester, const struct http_head *head, bool end)
+static int h1c_send_head(struct requester *requester, const struct http_head *head, bool end)
 {
-	struct h1_client *client = client_of(requester);
+	struct h1_client *client = h1c_of(requester);
 
 	MUST(!client->head_sent);
 	client->head_sent = true;
@@ -620,67 +620,67 @@ static int send_head(struct requester *requester, const struct http_head *head, 
 	if (head->upgrade.len)
 		client->upgrade = arena_copy(client->setup.arena, head->upgrade);
 	h1_write_request(&client->out, head, end);
-	run_later(client);
+	h1c_run_later(client);
 	return h1_out_check(&client->out);
 }
 
-static int send_body(struct requester *requester, struct chain *body, bool end)
+static int h1c_send_body(struct requester *requester, struct chain *body, bool end)
 {
-	struct h1_client *client = client_of(requester);
+	struct h1_client *client = h1c_of(requester);
 
 	MUST(client->head_sent);
-	if (client->deaf || (client->state == STATE_TAIL &&
+	if (client->write_failed || (client->state == STATE_TAIL &&
 			     !client->tunnel)) { /* the origin no longer wants the body */
 		chain_clear(body);
 		return 0;
 	}
 	int r = h1_out_body(&client->out, body, end);
-	client->starved = !chain_empty(body);
-	run_later(client);
+	client->blocked = !chain_empty(body);
+	h1c_run_later(client);
 	return r < 0 ? err_pass(r) : 0;
 }
 
-static void set_trailers(struct requester *requester, const struct http_head *trailers)
+static void h1c_set_trailers(struct requester *requester, const struct http_head *trailers)
 {
-	client_of(requester)->out.trailers = trailers;
+	h1c_of(requester)->out.trailers = trailers;
 }
 
-static void want_body(struct requester *requester)
+static void h1c_want_body(struct requester *requester)
 {
-	struct h1_client *client = client_of(requester);
+	struct h1_client *client = h1c_of(requester);
 
 	if (client->wants_body || client->state == STATE_TAIL)
 		return;
 	client->wants_body = true;
 	client->read_at = client->state == STATE_BODY
-				  ? in_ms(client, client->setup.limits.read_timeout_ms)
+				  ? h1c_in_ms(client, client->setup.limits.read_timeout_ms)
 				  : client->read_at;
-	run_later(client);
+	h1c_run_later(client);
 }
 
-static void use_pipes(struct requester *requester, struct splice_pool *pool)
+static void h1c_use_pipes(struct requester *requester, struct splice_pool *pool)
 {
-	struct h1_client *client = client_of(requester);
+	struct h1_client *client = h1c_of(requester);
 
 	if (!conn_has_tls(client->conn) && !client->tunnel)
 		client->pipes = pool;
 }
 
-static void cancel(struct requester *requester)
+static void h1c_cancel(struct requester *requester)
 {
-	struct h1_client *client = client_of(requester);
+	struct h1_client *client = h1c_of(requester);
 
 	conn_close(client->conn);
-	client_fini(client);
+	h1c_fini(client);
 }
 
 static const struct requester_ops client_ops = {
-	.send_head = send_head,
-	.send_body = send_body,
-	.set_trailers = set_trailers,
-	.want_body = want_body,
-	.use_pipes = use_pipes,
-	.cancel = cancel,
+	.send_head = h1c_send_head,
+	.send_body = h1c_send_body,
+	.set_trailers = h1c_set_trailers,
+	.want_body = h1c_want_body,
+	.use_pipes = h1c_use_pipes,
+	.cancel = h1c_cancel,
 };
 
 int h1_client_begin(const struct requester_setup *setup, struct requester **ret_requester)
@@ -697,7 +697,7 @@ int h1_client_begin(const struct requester_setup *setup, struct requester **ret_
 		.requester = { &client_ops },
 		.setup = *setup,
 		.conn = setup->conn,
-		.task = { .fn = run, .arg = client },
+		.task = { .fn = h1c_run, .arg = client },
 		.send_at = MONO_NEVER,
 		.read_at = MONO_NEVER,
 		.drained_at = MONO_NEVER,
@@ -705,8 +705,8 @@ int h1_client_begin(const struct requester_setup *setup, struct requester **ret_
 	h1_in_init(&client->in, setup->slab);
 	h1_out_init(&client->out, setup->slab);
 	conn_set_events(client->conn, &client_events, client);
-	interest_update(client);
-	deadline_set(client);
+	h1c_update_interest(client);
+	h1c_set_deadline(client);
 	*ret_requester = &client->requester;
 	return 0;
 }

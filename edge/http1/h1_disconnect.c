@@ -14,15 +14,15 @@ enum {
 	FIN_CHECK_MS = 500,   /* between checks for a FIN behind input that is not being read */
 };
 
-static mono_t now_of(const struct h1_request *request)
+static mono_t h1_request_now(const struct h1_request *request)
 {
-	return loop_now(request->server->servers->maker->loop);
+	return loop_now(request->server->servers->factory->loop);
 }
 
 bool h1_disconnect_on_fin(struct h1_request *request)
 {
 	mono_t grace_end = mono_add_ms(request->received_at, GRACE_MS);
-	bool (*on_finished)(void *) = request->events->on_finished;
+	bool (*on_finished)(void *) = request->events->on_half_close;
 
 	if (request->has_fin)
 		return false;
@@ -33,7 +33,7 @@ bool h1_disconnect_on_fin(struct h1_request *request)
 	request->reset_check_at = grace_end;
 	/* In the middle of a response there is no byte to probe with. */
 	return request->head_sent && request->server->eof &&
-	       mono_before(grace_end, now_of(request));
+	       mono_before(grace_end, h1_request_now(request));
 }
 
 mono_t h1_disconnect_check_at(const struct h1_request *request, bool is_reading)
@@ -44,7 +44,7 @@ mono_t h1_disconnect_check_at(const struct h1_request *request, bool is_reading)
 		return request->reset_check_at;
 	if (request->has_fin || is_reading)
 		return MONO_NEVER;
-	return mono_add_ms(now_of(request), FIN_CHECK_MS);
+	return mono_add_ms(h1_request_now(request), FIN_CHECK_MS);
 }
 
 bool h1_disconnect_check(struct h1_request *request, bool is_reading)
@@ -56,9 +56,9 @@ bool h1_disconnect_check(struct h1_request *request, bool is_reading)
 	if (!request->has_fin && !is_reading && conn_peer_state(conn) != CONN_OK &&
 	    h1_disconnect_on_fin(request))
 		return true;
-	if (!request->awaits_reset || mono_before(now_of(request), request->reset_check_at))
+	if (!request->awaits_reset || mono_before(h1_request_now(request), request->reset_check_at))
 		return false;
-	request->reset_check_at = mono_add_ms(now_of(request), RESET_CHECK_MS);
+	request->reset_check_at = mono_add_ms(h1_request_now(request), RESET_CHECK_MS);
 	if (!request->head_sent && h1_out_send_first_byte(&request->out, conn) == CONN_BROKEN)
 		return true;
 	return conn_peer_state(conn) == CONN_BROKEN;

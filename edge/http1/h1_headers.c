@@ -10,7 +10,7 @@
 #include "edge/http/http_char.h"
 
 /* TE lists transfer codings and the keyword "trailers" (RFC 9110 10.1.4). */
-static bool names_trailers(struct span value)
+static bool te_has_trailers(struct span value)
 {
 	struct span part;
 
@@ -22,7 +22,7 @@ static bool names_trailers(struct span value)
 }
 
 /* "timeout=5, max=100". The lowest timeout counts. */
-static void keep_alive_note(struct http_head *head, struct span value)
+static void parse_keep_alive(struct http_head *head, struct span value)
 {
 	struct span part, name;
 	uint64_t timeout_s;
@@ -39,7 +39,7 @@ static void keep_alive_note(struct http_head *head, struct span value)
 }
 
 /* Hop-by-hop headers, and those with their own member in struct http_head. */
-static bool is_special(unsigned id)
+static bool is_special_header(unsigned id)
 {
 	const uint64_t special =
 		UINT64_C(1) << HTTP_NAME_HOST | UINT64_C(1) << HTTP_NAME_CONTENT_LENGTH |
@@ -52,40 +52,40 @@ static bool is_special(unsigned id)
 	return special >> id & 1;
 }
 
-static int special_note(struct h1_special *special, struct http_head *head, struct http_field field)
+static int save_special_header(struct h1_special *special, struct http_head *head, struct http_header header)
 {
-	switch ((unsigned)field.id) {
+	switch ((unsigned)header.id) {
 	case HTTP_NAME_HOST:
 		special->n_hosts++;
-		special->host = field.value;
+		special->host = header.value;
 		return H1_PARSED;
 	case HTTP_NAME_CONTENT_LENGTH:
 		special->n_lengths++;
-		special->length = field.value;
+		special->length = header.value;
 		return H1_PARSED;
 	case HTTP_NAME_TRANSFER_ENCODING:
 		special->n_codings++;
-		special->coding = field.value;
+		special->coding = header.value;
 		return H1_PARSED;
 	case HTTP_NAME_CONNECTION:
 		if (special->n_connections == H1_MAX_CONNECTION_LINES)
 			return H1_HEAD_LARGE;
-		special->connections[special->n_connections++] = field.value;
+		special->connections[special->n_connections++] = header.value;
 		return H1_PARSED;
 	case HTTP_NAME_EXPECT:
-		if (span_ieq(field.value, SPAN_LIT("100-continue")))
+		if (span_ieq(header.value, SPAN_LIT("100-continue")))
 			special->expects_continue = true;
 		else
-			special->expects_else = true;
+			special->expects_other = true;
 		return H1_PARSED;
 	case HTTP_NAME_UPGRADE:
-		special->upgrade = field.value;
+		special->upgrade = header.value;
 		return H1_PARSED;
 	case HTTP_NAME_KEEP_ALIVE:
-		keep_alive_note(head, field.value);
+		parse_keep_alive(head, header.value);
 		return H1_PARSED;
 	case HTTP_NAME_TE:
-		special->takes_trailers |= names_trailers(field.value);
+		special->takes_trailers |= te_has_trailers(header.value);
 		return H1_PARSED;
 	default: /* the others are dropped unread */
 		return H1_PARSED;
@@ -94,7 +94,7 @@ static int special_note(struct h1_special *special, struct http_head *head, stru
 
 /* One line: name ":" OWS value OWS CRLF. Leading whitespace (obs-fold, RFC 9112 5.2) and a space
  * before the colon (5.1) are malformed. Control characters were rejected earlier. */
-static int line_read(struct span bytes, size_t *at, struct http_head *head,
+static int parse_header_line(struct span bytes, size_t *at, struct http_head *head,
 		     struct h1_special *special)
 {
 	size_t n = http_token_len(bytes, *at), colon = *at + n;
@@ -104,17 +104,17 @@ static int line_read(struct span bytes, size_t *at, struct http_head *head,
 	struct span name = span_of(bytes.at + *at, n);
 	size_t end = http_find_cr(bytes, colon + 1);
 	struct span value = span_trim(span_of(bytes.at + colon + 1, end - colon - 1));
-	struct http_field field = { name, value, (uint16_t)http_name_lookup(name) };
+	struct http_header header = { name, value, (uint16_t)http_name_lookup(name) };
 
 	*at = end + 2;
 	MUST(*at <= bytes.len && bytes.at[end + 1] == '\n');
 	MUST_SLOW(http_find_control(value, 0) == value.len);
-	if (is_special(field.id))
-		return special_note(special, head, field);
-	return http_head_add_found(head, field);
+	if (is_special_header(header.id))
+		return save_special_header(special, head, header);
+	return http_head_append(head, header);
 }
 
-static void option_note(struct span option, struct http_head *head, struct h1_special *special)
+static void apply_connection_option(struct span option, struct http_head *head, struct h1_special *special)
 {
 	if (span_ieq(option, SPAN_LIT("close")))
 		special->close = true;
@@ -122,13 +122,13 @@ static void option_note(struct span option, struct http_head *head, struct h1_sp
 		special->keep_alive = true;
 	else if (span_ieq(option, SPAN_LIT("upgrade")))
 		special->names_upgrade = true;
-	else if (!http_field_is_end_to_end(http_name_lookup(option), option))
+	else if (!http_header_is_end_to_end(http_name_lookup(option), option))
 		http_head_remove_other(head, option);
 }
 
 /* Removes the hop-by-hop headers that Connection names (RFC 9110 7.6.1). The options are bounded,
  * because each costs a pass over the headers. */
-static int connection_obey(struct http_head *head, struct h1_special *special)
+static int apply_connection(struct http_head *head, struct h1_special *special)
 {
 	unsigned n_options = 0;
 
@@ -142,13 +142,13 @@ static int connection_obey(struct http_head *head, struct h1_special *special)
 				return H1_MALFORMED;
 			if (n_options++ == H1_MAX_CONNECTION_OPTIONS)
 				return H1_HEAD_LARGE;
-			option_note(option, head, special);
+			apply_connection_option(option, head, special);
 		}
 	}
 	return H1_PARSED;
 }
 
-int h1_fields_read(struct span bytes, const struct h1_limits *limits, struct http_head *head,
+int h1_headers_parse(struct span bytes, const struct h1_limits *limits, struct http_head *head,
 		   struct h1_special *special)
 {
 	unsigned n_lines = 0;
@@ -156,21 +156,21 @@ int h1_fields_read(struct span bytes, const struct h1_limits *limits, struct htt
 
 	memset(special, 0, offsetof(struct h1_special, connections));
 	while (at < bytes.len && bytes.at[at] != '\r') {
-		if (n_lines++ == limits->max_fields) {
-			special->too_many_fields = true;
+		if (n_lines++ == limits->max_headers) {
+			special->too_many_headers = true;
 			return H1_HEAD_LARGE;
 		}
-		int r = line_read(bytes, &at, head, special);
+		int r = parse_header_line(bytes, &at, head, special);
 		if (r != H1_PARSED)
 			return r < 0 ? err_pass(r) : r;
 	}
 	MUST(at + 2 == bytes.len);
-	return special->n_connections ? connection_obey(head, special) : H1_PARSED;
+	return special->n_connections ? apply_connection(head, special) : H1_PARSED;
 }
 
 /* Only `chunked` is supported. An invalid list, or one that does not end in a single chunked, is a
  * 400 (RFC 9112 6.3); an unknown coding before it is a 501 (6.1). */
-static int coding_read(struct span value)
+static int parse_transfer_coding(struct span value)
 {
 	const struct span chunked = SPAN_LIT("chunked");
 	bool unknown = false, before_was_chunked = false;
@@ -190,7 +190,7 @@ static int coding_read(struct span value)
 	return unknown && before_was_chunked ? H1_CODING_UNKNOWN : H1_MALFORMED;
 }
 
-int h1_framing_read(const struct h1_special *special, struct http_head *head, bool *ret_chunked)
+int h1_framing_parse(const struct h1_special *special, struct http_head *head, bool *ret_chunked)
 {
 	*ret_chunked = false;
 	if (special->n_codings) {
@@ -199,7 +199,7 @@ int h1_framing_read(const struct h1_special *special, struct http_head *head, bo
 			return H1_MALFORMED;
 		head->body = HTTP_BODY_STREAM;
 		*ret_chunked = true;
-		return coding_read(special->coding);
+		return parse_transfer_coding(special->coding);
 	}
 	if (special->n_lengths > 1 ||
 	    (special->n_lengths && !span_to_u64(special->length, INT64_MAX, &head->body_length)))

@@ -12,8 +12,8 @@ enum { H1_MAX_CONNECTION_LINES = 8, H1_MAX_CONNECTION_OPTIONS = 32 };
 struct h1_special {
 	unsigned n_hosts, n_lengths, n_codings, n_connections;
 	struct span host, length, coding, upgrade;
-	bool expects_continue, expects_else, takes_trailers;
-	bool too_many_fields; /* with H1_HEAD_LARGE; false: Connection is over its limits */
+	bool expects_continue, expects_other, takes_trailers;
+	bool too_many_headers; /* with H1_HEAD_LARGE; false: Connection is over its limits */
 	/* Connection options: */
 	bool close, keep_alive, names_upgrade;
 	struct span connections[H1_MAX_CONNECTION_LINES]; /* n_connections are valid */
@@ -23,9 +23,9 @@ struct h1_special {
  * `bytes` runs from after the start line through the empty line. h1_find_end(), or h1_body for
  * trailers, has checked that the lines end in CRLF and contain no control character but HTAB.
  * Outcomes: H1_PARSED (fills `special`), H1_MALFORMED, H1_HEAD_LARGE. Errors: -ENOBUFS. */
-int h1_fields_read(struct span bytes, const struct h1_limits *limits, struct http_head *head,
+int h1_headers_parse(struct span bytes, const struct h1_limits *limits, struct http_head *head,
 		   struct h1_special *special);
 /* Content-Length and Transfer-Encoding into head->body, body_length and has_length (RFC 9112 6.3,
  * without the cases that depend on method and status). Outcomes: H1_PARSED, H1_MALFORMED,
  * H1_CODING_UNKNOWN. */
-int h1_framing_read(const struct h1_special *special, struct http_head *head, bool *ret_chunked);
+int h1_framing_parse(const struct h1_special *special, struct http_head *head, bool *ret_chunked);

@@ -21,12 +21,12 @@ void h1_out_init(struct h1_out *out, struct slab *slab)
 	out->trailers = NULL;
 	out->pipe = NULL;
 	out->ended = false;
-	outlet_init(&out->outlet, slab);
+	sendq_init(&out->queue, slab);
 }
 
 void h1_out_fini(struct h1_out *out)
 {
-	outlet_fini(&out->outlet);
+	sendq_fini(&out->queue);
 }
 
 void h1_out_number(struct h1_out *out, uint64_t value)
@@ -41,41 +41,41 @@ void h1_out_number(struct h1_out *out, uint64_t value)
 	h1_out_text(out, span_of(text + at, sizeof(text) - at));
 }
 
-void h1_out_fields(struct h1_out *out, const struct http_head *head)
+void h1_out_headers(struct h1_out *out, const struct http_head *head)
 {
-	for (size_t i = 0; i < head->n_fields; i++) {
-		h1_out_text(out, head->fields[i].name);
+	for (size_t i = 0; i < head->n_headers; i++) {
+		h1_out_text(out, head->headers[i].name);
 		h1_out_text(out, SPAN_LIT(": "));
-		h1_out_text(out, head->fields[i].value);
+		h1_out_text(out, head->headers[i].value);
 		h1_out_text(out, SPAN_LIT("\r\n"));
 	}
 }
 
 int h1_out_check(const struct h1_out *out)
 {
-	return out->outlet.failed ? err_new(-ENOMEM) : 0;
+	return out->queue.failed ? err_new(-ENOMEM) : 0;
 }
 
-static size_t max_bytes(const struct h1_out *out)
+static size_t h1_out_limit(const struct h1_out *out)
 {
-	return slab_is_tight(out->outlet.slab) ? BLOCK_BYTES : H1_OUT_MAX_BYTES;
+	return slab_is_tight(out->queue.slab) ? BLOCK_BYTES : H1_OUT_MAX_BYTES;
 }
 
-bool h1_out_has_room(const struct h1_out *out)
+bool h1_out_has_space(const struct h1_out *out)
 {
-	return !out->pipe && outlet_bytes(&out->outlet) < max_bytes(out) &&
-	       outlet_slices(&out->outlet) > TEXT_SLICES;
+	return !out->pipe && sendq_bytes(&out->queue) < h1_out_limit(out) &&
+	       sendq_free_slices(&out->queue) > TEXT_SLICES;
 }
 
 /* How many leading bytes of `body` fit in the queue. */
-static size_t piece_bytes(const struct h1_out *out, const struct chain *body)
+static size_t h1_out_piece_bytes(const struct h1_out *out, const struct chain *body)
 {
-	size_t bytes = 0, max = max_bytes(out) - outlet_bytes(&out->outlet);
+	size_t bytes = 0, max = h1_out_limit(out) - sendq_bytes(&out->queue);
 	struct iovec iov[CHAIN_SLICES];
 
-	if (body->bytes <= OUTLET_COPY_BYTES)
+	if (body->bytes <= SENDQ_COPY_BYTES)
 		return MIN(body->bytes, max);
-	int n = chain_iov(body, iov, (int)(outlet_slices(&out->outlet) - TEXT_SLICES));
+	int n = chain_iov(body, iov, (int)(sendq_free_slices(&out->queue) - TEXT_SLICES));
 	for (int i = 0; i < n; i++)
 		bytes += iov[i].iov_len;
 	return MIN(bytes, max);
@@ -94,12 +94,12 @@ static struct span chunk_line(char line[H1_OUT_CHUNK_LINE], size_t bytes)
 	return span_of(line + at, H1_OUT_CHUNK_LINE - at);
 }
 
-enum piece_outcome { PIECE_TAKEN = 0, PIECE_WAITS = 1 };
+enum piece_outcome { PIECE_QUEUED = 0, PIECE_WAITS = 1 };
 
-static int piece_take(struct h1_out *out, struct chain *body)
+static int h1_out_piece(struct h1_out *out, struct chain *body)
 {
-	size_t bytes = piece_bytes(out, body);
-	bool copied = bytes <= OUTLET_COPY_BYTES;
+	size_t bytes = h1_out_piece_bytes(out, body);
+	bool copied = bytes <= SENDQ_COPY_BYTES;
 	size_t text = FRAME_BYTES + (copied ? bytes : 0);
 	char line[H1_OUT_CHUNK_LINE];
 
@@ -107,9 +107,9 @@ static int piece_take(struct h1_out *out, struct chain *body)
 		return err_new(-EMSGSIZE);
 	/* Queue all of a chunk's framing, or none of it. */
 	if (copied || out->framing == HTTP_BODY_STREAM) {
-		if (!outlet_may_have_room(&out->outlet, text))
+		if (!sendq_can_reserve(&out->queue, text))
 			return PIECE_WAITS;
-		if (!outlet_room(&out->outlet, text))
+		if (!sendq_reserve(&out->queue, text))
 			return err_new(-ENOMEM);
 	}
 	if (out->framing == HTTP_BODY_STREAM)
@@ -117,22 +117,22 @@ static int piece_take(struct h1_out *out, struct chain *body)
 	if (out->framing == HTTP_BODY_LENGTH)
 		out->length_left -= bytes;
 	if (copied)
-		outlet_copy(&out->outlet, body, bytes);
+		sendq_copy(&out->queue, body, bytes);
 	else
-		outlet_move(&out->outlet, body, bytes);
+		sendq_move(&out->queue, body, bytes);
 	if (out->framing == HTTP_BODY_STREAM)
 		h1_out_text(out, SPAN_LIT("\r\n"));
 	return h1_out_check(out);
 }
 
-static int end_set(struct h1_out *out)
+static int h1_out_end(struct h1_out *out)
 {
 	if (out->framing == HTTP_BODY_LENGTH && out->length_left)
 		return err_new(-EMSGSIZE);
 	if (out->framing == HTTP_BODY_STREAM) {
 		h1_out_text(out, SPAN_LIT("0\r\n"));
 		if (out->trailers)
-			h1_out_fields(out, out->trailers);
+			h1_out_headers(out, out->trailers);
 		h1_out_text(out, SPAN_LIT("\r\n"));
 	}
 	out->ended = true;
@@ -146,33 +146,33 @@ int h1_out_body(struct h1_out *out, struct chain *body, bool end)
 	MUST(!out->ended && !out->pipe);
 	if (out->framing == HTTP_BODY_NONE) /* a response to HEAD has no body */
 		chain_clear(body);
-	while (r == PIECE_TAKEN && !chain_empty(body) && h1_out_has_room(out))
-		r = piece_take(out, body);
-	if (r == PIECE_TAKEN && end && chain_empty(body))
-		r = end_set(out);
-	out->outlet.failed |= r < 0;
+	while (r == PIECE_QUEUED && !chain_empty(body) && h1_out_has_space(out))
+		r = h1_out_piece(out, body);
+	if (r == PIECE_QUEUED && end && chain_empty(body))
+		r = h1_out_end(out);
+	out->queue.failed |= r < 0;
 	return r < 0 ? err_pass(r) : 0;
 }
 
 /* References text that stays valid until it is sent, so that a pipe needs no block. */
-static void still_text(struct h1_out *out, struct span text)
+static void h1_out_text_ref(struct h1_out *out, struct span text)
 {
 	struct chain chain = { 0 };
 
 	chain_push(&chain, (struct slice){ text.at, (uint32_t)text.len, NULL });
-	outlet_move(&out->outlet, &chain, text.len);
+	sendq_move(&out->queue, &chain, text.len);
 }
 
-static int pipe_frame(struct h1_out *out, size_t bytes)
+static int h1_out_frame_pipe(struct h1_out *out, size_t bytes)
 {
 	if (out->framing == HTTP_BODY_LENGTH) {
 		if (bytes > out->length_left)
 			return err_new(-EMSGSIZE);
 		out->length_left -= bytes;
 	} else if (out->framing == HTTP_BODY_STREAM) {
-		if (!outlet_slices(&out->outlet))
+		if (!sendq_free_slices(&out->queue))
 			return err_new(-ENOMEM);
-		still_text(out, chunk_line(out->line, bytes));
+		h1_out_text_ref(out, chunk_line(out->line, bytes));
 	}
 	return h1_out_check(out);
 }
@@ -180,14 +180,14 @@ static int pipe_frame(struct h1_out *out, size_t bytes)
 int h1_out_pipe(struct h1_out *out, struct splice_pipe *pipe)
 {
 	MUST(!out->ended && !out->pipe && pipe->bytes);
-	int r = pipe_frame(out, pipe->bytes);
+	int r = h1_out_frame_pipe(out, pipe->bytes);
 	if (r == 0)
 		out->pipe = pipe;
-	out->outlet.failed |= r < 0;
+	out->queue.failed |= r < 0;
 	return err_pass(r);
 }
 
-static int pipe_flush(struct h1_out *out, struct conn *conn)
+static int h1_out_flush_pipe(struct h1_out *out, struct conn *conn)
 {
 	size_t n;
 
@@ -195,13 +195,13 @@ static int pipe_flush(struct h1_out *out, struct conn *conn)
 		int r = conn_splice_out(conn, out->pipe, &n);
 		if (r != CONN_OK)
 			return r;
-		out->outlet.n_written += n;
+		out->queue.n_written += n;
 	}
 	out->pipe = NULL;
 	if (out->framing != HTTP_BODY_STREAM)
 		return CONN_OK;
-	still_text(out, SPAN_LIT("\r\n"));
-	return outlet_flush(&out->outlet, conn);
+	h1_out_text_ref(out, SPAN_LIT("\r\n"));
+	return sendq_flush(&out->queue, conn);
 }
 
 int h1_out_send_first_byte(struct h1_out *out, struct conn *conn)
@@ -219,13 +219,13 @@ int h1_out_send_first_byte(struct h1_out *out, struct conn *conn)
 
 int h1_out_flush(struct h1_out *out, struct conn *conn, bool last)
 {
-	if (out->first_byte_sent && !outlet_empty(&out->outlet)) {
-		MUST(span_starts(chain_front(&out->outlet.chain), SPAN_LIT("H")));
-		chain_drop(&out->outlet.chain, 1);
+	if (out->first_byte_sent && !sendq_empty(&out->queue)) {
+		MUST(span_starts(chain_front(&out->queue.chain), SPAN_LIT("H")));
+		chain_drop(&out->queue.chain, 1);
 		out->first_byte_sent = false;
 	}
-	int r = last && out->ended ? outlet_flush_last(&out->outlet, conn)
-				   : outlet_flush(&out->outlet, conn);
+	int r = last && out->ended ? sendq_flush_last(&out->queue, conn)
+				   : sendq_flush(&out->queue, conn);
 
-	return r == CONN_OK && out->pipe ? pipe_flush(out, conn) : r;
+	return r == CONN_OK && out->pipe ? h1_out_flush_pipe(out, conn) : r;
 }

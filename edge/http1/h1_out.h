@@ -11,7 +11,7 @@
 enum { H1_OUT_CHUNK_LINE = 20 }; /* 16 digits, CRLF */
 
 struct h1_out {
-	struct outlet outlet;   /* if `failed`, the message is lost */
+	struct send_queue queue;   /* if `failed`, the message is lost */
 	enum http_body framing; /* of the current message */
 	uint64_t length_left;   /* HTTP_BODY_LENGTH */
 	/* Sent after a chunked body; borrowed until its end; NULL: none. */
@@ -31,9 +31,9 @@ void h1_out_fini(struct h1_out *out);
 /* Copies text. One h1_out_check() at the end suffices. */
 static inline void h1_out_text(struct h1_out *out, struct span text)
 {
-	outlet_text(&out->outlet, text);
+	sendq_text(&out->queue, text);
 }
-void h1_out_fields(struct h1_out *out, const struct http_head *head);
+void h1_out_headers(struct h1_out *out, const struct http_head *head);
 void h1_out_number(struct h1_out *out, uint64_t value);
 /* Returns 0, or -ENOMEM if text could not be queued. */
 int h1_out_check(const struct h1_out *out);
@@ -42,7 +42,7 @@ int h1_out_check(const struct h1_out *out);
 int h1_out_body(struct h1_out *out, struct chain *body, bool end);
 /* Frames and queues the pipe's contents. No other pipe may be queued. Errors: as h1_out_body(). */
 int h1_out_pipe(struct h1_out *out, struct splice_pipe *pipe);
-bool h1_out_has_room(const struct h1_out *out);
+bool h1_out_has_space(const struct h1_out *out);
 /* Writes until all is sent (CONN_OK), or CONN_BLOCKED, or CONN_BROKEN. `last`: the connection will
  * be closed after this message. */
 int h1_out_flush(struct h1_out *out, struct conn *conn, bool last);
@@ -51,5 +51,5 @@ int h1_out_flush(struct h1_out *out, struct conn *conn, bool last);
 int h1_out_send_first_byte(struct h1_out *out, struct conn *conn);
 static inline bool h1_out_empty(const struct h1_out *out)
 {
-	return outlet_empty(&out->outlet) && !out->pipe;
+	return sendq_empty(&out->queue) && !out->pipe;
 }

@@ -15,7 +15,7 @@
 
 /* One empty line before a request is tolerated (RFC 9112 2.2). A first byte that cannot start a
  * method fails at once, so that a TLS hello on a plain port does not wait for the timeout. */
-static int begin_check(struct h1_scan *scan, struct span input)
+static int check_head_start(struct h1_scan *scan, struct span input)
 {
 	if (input.len == scan->start)
 		return H1_NEED_MORE;
@@ -31,7 +31,7 @@ static int begin_check(struct h1_scan *scan, struct span input)
 	return http_char_is(input.at[scan->start], HTTP_CHAR_TOKEN) ? H1_PARSED : H1_MALFORMED;
 }
 
-static int size_check(const struct h1_scan *scan, size_t len, const struct h1_limits *limits)
+static int check_head_size(const struct h1_scan *scan, size_t len, const struct h1_limits *limits)
 {
 	if (!scan->has_line && len - scan->start > limits->max_line_bytes)
 		return H1_URI_LONG;
@@ -47,33 +47,33 @@ static bool is_line_end(struct span input, size_t at)
 
 /* A version ends a request line and begins a status line. A peer of another protocol (SSH,
  * HTTP/0.9) may wait for a reply after its first line, and would do so until the timeout. */
-static bool names_http(struct span line)
+static bool has_http_version(struct span line)
 {
-	static const struct span word = { (const uint8_t *)"HTTP/", 5 };
+	static const struct span prefix = { (const uint8_t *)"HTTP/", 5 };
 
-	return span_starts(line, word) ||
-	       (line.len > 8 && span_starts(span_from(line, line.len - 8), word));
+	return span_starts(line, prefix) ||
+	       (line.len > 8 && span_starts(span_from(line, line.len - 8), prefix));
 }
 
 /* Checks the control characters in the next n bytes, at most 64. H1_PARSED: the head has ended. */
-static int controls_read(struct h1_scan *scan, struct span input, size_t n,
+static int scan_control_chars(struct h1_scan *scan, struct span input, size_t n,
 			 const struct h1_limits *limits)
 {
 	size_t from = scan->at, line = scan->line;
 	uint64_t mask = http_controls(input.at + from, n);
-	bool is_near = size_check(scan, from + n + 1, limits) != H1_PARSED; /* to a limit */
+	bool is_near = check_head_size(scan, from + n + 1, limits) != H1_PARSED; /* to a limit */
 
 	for (; mask; mask &= mask - 1) {
 		size_t at = from + (unsigned)__builtin_ctzll(mask);
 		if (at < line)
 			continue; /* the LF of the line before */
 		size_t end = at + (input.at[at] == '\r' ? 2 : 1);
-		int r = is_near ? size_check(scan, end, limits) : H1_PARSED;
+		int r = is_near ? check_head_size(scan, end, limits) : H1_PARSED;
 		if (r != H1_PARSED)
 			return r;
 		if (!is_line_end(input, at))
 			return H1_MALFORMED;
-		if (!scan->has_line && !names_http(span_from(span_first(input, at), scan->start)))
+		if (!scan->has_line && !has_http_version(span_from(span_first(input, at), scan->start)))
 			return H1_MALFORMED;
 		scan->has_line = true;
 		scan->line = end;
@@ -93,56 +93,56 @@ int h1_find_end(struct h1_scan *scan, struct span input, const struct h1_limits 
 
 	MUST(scan->at <= len);
 	if (scan->at == scan->start) {
-		r = begin_check(scan, input);
+		r = check_head_start(scan, input);
 		if (r != H1_PARSED)
 			return r;
 	}
 	if (input.at[len - 1] == '\r')
 		len--; /* checked together with the next byte */
 	while (scan->at < len) {
-		r = controls_read(scan, input, MIN(len - scan->at, (size_t)64), limits);
+		r = scan_control_chars(scan, input, MIN(len - scan->at, (size_t)64), limits);
 		if (r == H1_PARSED)
 			*ret_len = scan->line;
 		if (r != H1_NEED_MORE)
 			return r;
 	}
-	r = size_check(scan, input.len, limits);
+	r = check_head_size(scan, input.len, limits);
 	return r == H1_PARSED ? H1_NEED_MORE : r;
 }
 
 /* ---- common to requests and responses ---- */
 
-static bool is_digit(uint8_t byte)
+static bool h1_is_digit(uint8_t byte)
 {
 	return byte >= '0' && byte <= '9';
 }
 
 /* "HTTP/" DIGIT "." DIGIT (RFC 9112 2.3). A higher minor version counts as 1.1 (RFC 9110 2.5). */
-static int version_read(const uint8_t *at, struct http_head *head)
+static int parse_http_version(const uint8_t *at, struct http_head *head)
 {
 	head->version_major = 1;
 	head->version_minor = 1;
 	if (memcmp(at, "HTTP/1.1", 8) == 0)
 		return H1_PARSED;
-	if (memcmp(at, "HTTP/", 5) != 0 || !is_digit(at[5]) || at[6] != '.' || !is_digit(at[7]))
+	if (memcmp(at, "HTTP/", 5) != 0 || !h1_is_digit(at[5]) || at[6] != '.' || !h1_is_digit(at[7]))
 		return H1_MALFORMED;
 	head->version_minor = at[7] != '0';
 	return at[5] == '1' ? H1_PARSED : H1_VERSION;
 }
 
-static bool lets_keep(const struct http_head *head, const struct h1_special *special)
+static bool allows_keep_alive(const struct http_head *head, const struct h1_special *special)
 {
 	return !special->close && (head->version_minor > 0 || special->keep_alive);
 }
 
-static int fields_read(struct span bytes, const struct h1_limits *limits, struct http_head *head,
+static int parse_head_headers(struct span bytes, const struct h1_limits *limits, struct http_head *head,
 		       struct h1_special *special, struct h1_parsed *parsed)
 {
-	int r = h1_fields_read(bytes, limits, head, special);
+	int r = h1_headers_parse(bytes, limits, head, special);
 
 	if (r == H1_HEAD_LARGE)
-		parsed->fault = special->too_many_fields ? HTTP_FAULT_FIELDS
-							 : HTTP_FAULT_CONNECTION_OPTIONS;
+		parsed->error = special->too_many_headers ? HTTP_ERROR_HEADER_COUNT
+							 : HTTP_ERROR_CONNECTION_OPTIONS;
 	return r;
 }
 
@@ -161,7 +161,7 @@ static size_t method_len(struct span bytes)
 }
 
 /* method SP target SP version CRLF, one space each (RFC 9112 3). Advances *bytes. */
-static int request_line_read(struct span *bytes, struct http_head *head)
+static int parse_request_line(struct span *bytes, struct http_head *head)
 {
 	size_t method = method_len(*bytes);
 	size_t end = http_find_target_end(*bytes, method + 1);
@@ -171,7 +171,7 @@ static int request_line_read(struct span *bytes, struct http_head *head)
 	struct span rest = span_from(*bytes, end + 1);
 	if (rest.len < 10 || rest.at[8] != '\r' || rest.at[9] != '\n')
 		return H1_MALFORMED;
-	int r = version_read(rest.at, head);
+	int r = parse_http_version(rest.at, head);
 	if (r != H1_PARSED)
 		return r;
 	head->method_text = span_first(*bytes, method);
@@ -183,7 +183,7 @@ static int request_line_read(struct span *bytes, struct http_head *head)
 }
 
 /* After "http://authority" comes a path, a query, or nothing. */
-static int absolute_rest(struct span rest, struct arena *arena, struct http_head *head)
+static int parse_absolute_path(struct span rest, struct arena *arena, struct http_head *head)
 {
 	if (rest.len == 0) {
 		/* RFC 9112 3.2.4: server-wide OPTIONS is forwarded as "*". */
@@ -210,7 +210,7 @@ static size_t scheme_len(struct span target)
 }
 
 /* RFC 9112 3.2.2. The authority must match Host, or two hops could choose different servers. */
-static int absolute_form(struct http_head *head, const struct http_host *host, struct arena *arena)
+static int parse_absolute_form(struct http_head *head, const struct http_host *host, struct arena *arena)
 {
 	struct http_host target_host;
 	size_t scheme = scheme_len(head->target);
@@ -234,18 +234,18 @@ static int absolute_form(struct http_head *head, const struct http_host *host, s
 		head->authority = target_host.authority;
 		head->host = target_host.host;
 	}
-	return absolute_rest(span_from(rest, end), arena, head);
+	return parse_absolute_path(span_from(rest, end), arena, head);
 }
 
 /* RFC 9112 3.2. */
-static int target_read(struct http_head *head, const struct http_host *host, struct arena *arena)
+static int parse_request_target(struct http_head *head, const struct http_host *host, struct arena *arena)
 {
 	int r = H1_PARSED;
 
 	if (span_eq(head->target, SPAN_LIT("*")))
 		r = head->method == HTTP_METHOD_OPTIONS ? H1_PARSED : H1_MALFORMED;
 	else if (head->target.at[0] != '/')
-		r = absolute_form(head, host, arena);
+		r = parse_absolute_form(head, host, arena);
 	if (r != H1_PARSED)
 		return r < 0 ? err_pass(r) : r;
 	size_t mark = span_find(head->target, '?');
@@ -255,7 +255,7 @@ static int target_read(struct http_head *head, const struct http_host *host, str
 }
 
 /* RFC 9112 3.2: exactly one Host; HTTP/1.0 may omit it. */
-static int host_read(const struct h1_special *special, struct arena *arena, struct http_head *head,
+static int parse_host_header(const struct h1_special *special, struct arena *arena, struct http_head *head,
 		     struct http_host *ret_host)
 {
 	*ret_host = (struct http_host){ 0 };
@@ -272,9 +272,9 @@ static int host_read(const struct h1_special *special, struct arena *arena, stru
 }
 
 /* RFC 9110 10.1.1. */
-static int expect_read(const struct h1_special *special, struct http_head *head)
+static int check_expect(const struct h1_special *special, struct http_head *head)
 {
-	if (special->expects_else)
+	if (special->expects_other)
 		return H1_EXPECTATION;
 	head->expects_continue = special->expects_continue && head->version_minor > 0 &&
 				 head->body != HTTP_BODY_NONE;
@@ -292,22 +292,22 @@ int h1_parse_request(struct span bytes, struct span scheme, const struct h1_limi
 	if (r < 0)
 		return err_pass(r);
 	head->scheme = scheme;
-	parsed->fault = HTTP_FAULT_NONE;
-	r = request_line_read(&bytes, head);
+	parsed->error = HTTP_ERROR_NONE;
+	r = parse_request_line(&bytes, head);
 	if (r == H1_PARSED)
-		r = fields_read(bytes, limits, head, &special, parsed);
+		r = parse_head_headers(bytes, limits, head, &special, parsed);
 	if (r == H1_PARSED)
-		r = host_read(&special, arena, head, &host);
+		r = parse_host_header(&special, arena, head, &host);
 	if (r == H1_PARSED)
-		r = target_read(head, &host, arena);
+		r = parse_request_target(head, &host, arena);
 	if (r == H1_PARSED)
-		r = h1_framing_read(&special, head, &parsed->chunked);
+		r = h1_framing_parse(&special, head, &parsed->chunked);
 	if (r == H1_PARSED)
-		r = expect_read(&special, head);
+		r = check_expect(&special, head);
 	if (r != H1_PARSED)
 		return r < 0 ? err_pass(r) : r;
-	parsed->keep_alive = lets_keep(head, &special);
-	head->takes_trailers = special.takes_trailers && head->version_minor > 0;
+	parsed->keep_alive = allows_keep_alive(head, &special);
+	head->accepts_trailers = special.takes_trailers && head->version_minor > 0;
 	if (special.names_upgrade && head->version_minor > 0)
 		head->upgrade = special.upgrade;
 	return H1_PARSED;
@@ -317,15 +317,15 @@ int h1_parse_request(struct span bytes, struct span scheme, const struct h1_limi
 
 /* version SP 3DIGIT [SP [reason]] CRLF (RFC 9112 4). The second space is required, but many servers
  * omit it. Statuses outside 100 to 599 are invalid (RFC 9110 15). Advances *bytes. */
-static int status_line_read(struct span *bytes, struct http_head *head)
+static int parse_status_line(struct span *bytes, struct http_head *head)
 {
 	size_t end = http_find_control(*bytes, 0);
 	struct span line = span_first(*bytes, end);
 
 	if (bytes->len - end < 2 || bytes->at[end] != '\r' || bytes->at[end + 1] != '\n')
 		return H1_MALFORMED;
-	if (line.len < 12 || line.at[8] != ' ' || !is_digit(line.at[9]) || !is_digit(line.at[10]) ||
-	    !is_digit(line.at[11]) || (line.len > 12 && line.at[12] != ' '))
+	if (line.len < 12 || line.at[8] != ' ' || !h1_is_digit(line.at[9]) || !h1_is_digit(line.at[10]) ||
+	    !h1_is_digit(line.at[11]) || (line.len > 12 && line.at[12] != ' '))
 		return H1_MALFORMED;
 	head->status = (uint16_t)((line.at[9] - '0') * 100 + (line.at[10] - '0') * 10 +
 				  (line.at[11] - '0'));
@@ -333,7 +333,7 @@ static int status_line_read(struct span *bytes, struct http_head *head)
 	if (head->status < 100 || head->status > 599)
 		return H1_MALFORMED;
 	*bytes = span_from(*bytes, end + 2);
-	return version_read(line.at, head) == H1_PARSED ? H1_PARSED : H1_MALFORMED;
+	return parse_http_version(line.at, head) == H1_PARSED ? H1_PARSED : H1_MALFORMED;
 }
 
 /* RFC 9112 6.3: a body that is not chunked lasts until the close, so nothing after it can be
@@ -360,28 +360,28 @@ static bool is_unknown_coding(const struct h1_special *special)
 }
 
 /* RFC 9112 6.3. Invalid framing is rejected even if the response has no body. */
-static int response_body(const struct h1_special *special, enum http_method method,
+static int parse_response_framing(const struct h1_special *special, enum http_method method,
 			 struct http_head *head, struct h1_parsed *parsed)
 {
 	bool until_close = is_unknown_coding(special);
 
 	parsed->chunked = false;
-	int r = until_close ? H1_PARSED : h1_framing_read(special, head, &parsed->chunked);
-	bool said_body = until_close || head->body != HTTP_BODY_NONE;
+	int r = until_close ? H1_PARSED : h1_framing_parse(special, head, &parsed->chunked);
+	bool declares_body = until_close || head->body != HTTP_BODY_NONE;
 
 	if (r != H1_PARSED) {
-		parsed->fault = !special->n_codings  ? HTTP_FAULT_LENGTH
-				: special->n_lengths ? HTTP_FAULT_LENGTH_AND_CODING
-						     : HTTP_FAULT_CODING;
+		parsed->error = !special->n_codings  ? HTTP_ERROR_LENGTH
+				: special->n_lengths ? HTTP_ERROR_LENGTH_AND_CODING
+						     : HTTP_ERROR_CODING;
 		return H1_MALFORMED;
 	}
 	/* 1xx and 204 cannot have a body (RFC 9112 6.1, RFC 9110 8.6). An origin that declares one
 	 * may send it, and it would be read as the next response. */
-	if (head->status < 200 && said_body) {
-		parsed->fault = HTTP_FAULT_INTERIM;
+	if (head->status < 200 && declares_body) {
+		parsed->error = HTTP_ERROR_INTERIM;
 		return H1_MALFORMED;
 	}
-	parsed->keep_alive &= !until_close && !(head->status == 204 && said_body);
+	parsed->keep_alive &= !until_close && !(head->status == 204 && declares_body);
 	if (!http_status_has_body(head->status) || method == HTTP_METHOD_HEAD) {
 		head->body = HTTP_BODY_NONE;
 		parsed->chunked = false;
@@ -401,14 +401,14 @@ int h1_parse_response(struct span bytes, enum http_method method, const struct h
 
 	if (r < 0)
 		return err_pass(r);
-	parsed->fault = HTTP_FAULT_NONE;
-	r = status_line_read(&bytes, head);
+	parsed->error = HTTP_ERROR_NONE;
+	r = parse_status_line(&bytes, head);
 	if (r == H1_PARSED)
-		r = fields_read(bytes, limits, head, &special, parsed);
+		r = parse_head_headers(bytes, limits, head, &special, parsed);
 	if (r != H1_PARSED)
 		return r < 0 ? err_pass(r) : r;
-	parsed->keep_alive = lets_keep(head, &special);
-	r = response_body(&special, method, head, parsed);
+	parsed->keep_alive = allows_keep_alive(head, &special);
+	r = parse_response_framing(&special, method, head, parsed);
 	if (r != H1_PARSED)
 		return r;
 	if (head->status == 101 && special.names_upgrade)

@@ -25,7 +25,7 @@ enum h1_outcome {
 struct h1_limits {
 	size_t max_line_bytes; /* the first line, its CRLF included */
 	size_t max_head_bytes; /* all, the last CRLF included */
-	uint16_t max_fields;
+	uint16_t max_headers;
 };
 
 /* The search position. Zeroed for a new head. */
@@ -46,8 +46,8 @@ struct h1_parsed {
 	bool keep_alive; /* the peer allows connection reuse (RFC 9112 9.3) */
 	bool chunked;
 	/* With H1_HEAD_LARGE: the limit. With H1_MALFORMED: what is wrong with a response's
-	 * framing, or HTTP_FAULT_NONE. */
-	enum http_fault_kind fault;
+	 * framing, or HTTP_ERROR_NONE. */
+	enum http_error_kind error;
 };
 
 /* `bytes` is a head that h1_find_end() found; the spans of `head` point into it, into the arena or

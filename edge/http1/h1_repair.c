@@ -11,7 +11,7 @@
 struct repair {
 	uint8_t *out; /* NULL: only diagnose */
 	size_t len, max;
-	struct http_fault fault;
+	struct http_error error;
 	unsigned line;
 	struct span name; /* of the current header; empty before the first */
 	bool is_1_0;
@@ -19,12 +19,12 @@ struct repair {
 	uint64_t length;
 };
 
-static bool is_blank(uint8_t byte)
+static bool repair_is_blank(uint8_t byte)
 {
 	return byte == ' ' || byte == '\t';
 }
 
-static bool is_digit(uint8_t byte)
+static bool repair_is_digit(uint8_t byte)
 {
 	return byte >= '0' && byte <= '9';
 }
@@ -63,18 +63,18 @@ int h1_repair_find_end(struct h1_scan *scan, struct span input, const struct h1_
 	return input.len > allowed.len ? H1_HEAD_LARGE : H1_NEED_MORE;
 }
 
-static bool has_failed(const struct repair *repair)
+static bool repair_failed(const struct repair *repair)
 {
-	return repair->fault.kind && !http_fault_is_tolerable(repair->fault.kind);
+	return repair->error.kind && !http_error_is_tolerable(repair->error.kind);
 }
 
-static void note(struct repair *repair, enum http_fault_kind kind)
+static void repair_flag(struct repair *repair, enum http_error_kind kind)
 {
-	if (!repair->fault.kind || (!has_failed(repair) && !http_fault_is_tolerable(kind)))
-		repair->fault = (struct http_fault){ kind, repair->line, repair->name };
+	if (!repair->error.kind || (!repair_failed(repair) && !http_error_is_tolerable(kind)))
+		repair->error = (struct http_error){ kind, repair->line, repair->name };
 }
 
-static void put(struct repair *repair, struct span text)
+static void repair_put(struct repair *repair, struct span text)
 {
 	if (!repair->out || text.len == 0)
 		return;
@@ -84,41 +84,41 @@ static void put(struct repair *repair, struct span text)
 }
 
 /* Control characters become spaces (RFC 9110 5.5). */
-static void value_put(struct repair *repair, struct span value)
+static void repair_value(struct repair *repair, struct span value)
 {
 	for (size_t at; (at = http_find_control(value, 0)) < value.len;) {
 		bool is_unsafe = value.at[at] == '\r' || value.at[at] == '\0';
-		note(repair, is_unsafe ? HTTP_FAULT_CR_OR_NUL : HTTP_FAULT_CONTROL);
-		put(repair, span_first(value, at));
-		put(repair, SPAN_LIT(" "));
+		repair_flag(repair, is_unsafe ? HTTP_ERROR_CR_OR_NUL : HTTP_ERROR_CONTROL);
+		repair_put(repair, span_first(value, at));
+		repair_put(repair, SPAN_LIT(" "));
 		value = span_from(value, at + 1);
 	}
-	put(repair, value);
+	repair_put(repair, value);
 }
 
-static void status_line_put(struct repair *repair, struct span line)
+static void repair_status_line(struct repair *repair, struct span line)
 {
 	struct span rest = span_trim(span_from(line, 8));
 	uint64_t status;
 
-	if (line.len < 12 || !is_digit(line.at[5]) || line.at[5] == '0' || line.at[6] != '.' ||
-	    !is_digit(line.at[7]) || !is_blank(line.at[8]) ||
+	if (line.len < 12 || !repair_is_digit(line.at[5]) || line.at[5] == '0' || line.at[6] != '.' ||
+	    !repair_is_digit(line.at[7]) || !repair_is_blank(line.at[8]) ||
 	    !span_to_u64(span_first(rest, 3), 999, &status) || status < 100 ||
-	    (rest.len > 3 && !is_blank(rest.at[3]))) {
-		note(repair, HTTP_FAULT_STATUS);
+	    (rest.len > 3 && !repair_is_blank(rest.at[3]))) {
+		repair_flag(repair, HTTP_ERROR_STATUS);
 		return;
 	}
 	if (line.at[5] != '1')
-		note(repair, HTTP_FAULT_VERSION);
-	if (line.at[8] != ' ' || is_blank(line.at[9]) || (line.len > 12 && line.at[12] != ' '))
-		note(repair, HTTP_FAULT_STATUS_SPACING);
+		repair_flag(repair, HTTP_ERROR_VERSION);
+	if (line.at[8] != ' ' || repair_is_blank(line.at[9]) || (line.len > 12 && line.at[12] != ' '))
+		repair_flag(repair, HTTP_ERROR_STATUS_SPACING);
 	repair->is_1_0 = span_starts(line, SPAN_LIT("HTTP/1.0"));
-	put(repair, repair->is_1_0 ? SPAN_LIT("HTTP/1.0 ") : SPAN_LIT("HTTP/1.1 "));
+	repair_put(repair, repair->is_1_0 ? SPAN_LIT("HTTP/1.0 ") : SPAN_LIT("HTTP/1.1 "));
 	if (status > 599) /* RFC 9110 15: treat it as a server error */
-		note(repair, HTTP_FAULT_STATUS_ABOVE_599);
-	put(repair, status > 599 ? SPAN_LIT("500") : span_first(rest, 3));
-	put(repair, SPAN_LIT(" "));
-	value_put(repair, span_trim(span_from(rest, 3)));
+		repair_flag(repair, HTTP_ERROR_STATUS_ABOVE_599);
+	repair_put(repair, status > 599 ? SPAN_LIT("500") : span_first(rest, 3));
+	repair_put(repair, SPAN_LIT(" "));
+	repair_value(repair, span_trim(span_from(rest, 3)));
 }
 
 static bool is_framing(struct span name)
@@ -129,67 +129,67 @@ static bool is_framing(struct span name)
 }
 
 /* Each line is ended by the next one, so that a folded line can continue it. */
-static void name_put(struct repair *repair)
+static void repair_put_name(struct repair *repair)
 {
-	put(repair, SPAN_LIT("\r\n"));
-	put(repair, repair->name);
-	put(repair, SPAN_LIT(":"));
+	repair_put(repair, SPAN_LIT("\r\n"));
+	repair_put(repair, repair->name);
+	repair_put(repair, SPAN_LIT(":"));
 }
 
 /* RFC 9110 8.6: identical values may be replaced by one. */
-static void length_put(struct repair *repair, struct span value)
+static void repair_length(struct repair *repair, struct span value)
 {
 	struct span part;
 	uint64_t length;
 
 	if (value.len == 0)
-		note(repair, HTTP_FAULT_LENGTH);
+		repair_flag(repair, HTTP_ERROR_LENGTH);
 	while (span_cut(&value, ',', &part)) {
 		if (!span_to_u64(span_trim(part), INT64_MAX, &length) ||
 		    (repair->has_length && length != repair->length)) {
-			note(repair, HTTP_FAULT_LENGTH);
+			repair_flag(repair, HTTP_ERROR_LENGTH);
 			return;
 		}
 		if (repair->has_length) {
-			note(repair, HTTP_FAULT_LENGTH_REPEATED);
+			repair_flag(repair, HTTP_ERROR_LENGTH_REPEATED);
 			continue;
 		}
-		name_put(repair);
-		put(repair, part);
+		repair_put_name(repair);
+		repair_put(repair, part);
 		repair->has_length = true;
 		repair->length = length;
 	}
 }
 
-static void connection_put(struct repair *repair, struct span value)
+static void repair_connection(struct repair *repair, struct span value)
 {
 	struct span part;
 
 	if (span_find(value, '\r') < value.len || span_find(value, '\0') < value.len)
-		note(repair, HTTP_FAULT_CR_OR_NUL);
-	name_put(repair);
+		repair_flag(repair, HTTP_ERROR_CR_OR_NUL);
+	repair_put_name(repair);
 	while (span_cut(&value, ',', &part)) {
 		struct span option = span_trim(part);
 		if (http_is_token(option)) {
-			put(repair, option);
-			put(repair, SPAN_LIT(","));
+			repair_put(repair, option);
+			repair_put(repair, SPAN_LIT(","));
 		} else if (option.len) {
-			note(repair, HTTP_FAULT_CONNECTION);
+			repair_flag(repair, HTTP_ERROR_CONNECTION);
 		}
 	}
 }
 
 /* RFC 9112 5.2: a proxy may replace the line break by a space. */
-static void folded_put(struct repair *repair, struct span line)
+static void repair_folded_line(struct repair *repair, struct span line)
 {
 	if (repair->name.len == 0)
-		note(repair, HTTP_FAULT_NAME);
-	note(repair, is_framing(repair->name) ? HTTP_FAULT_FRAMING_HEADER : HTTP_FAULT_FOLDED);
-	put(repair, SPAN_LIT(" "));
-	value_put(repair, span_trim(line));
+		repair_flag(repair, HTTP_ERROR_NAME);
+	repair_flag(repair, is_framing(repair->name) ? HTTP_ERROR_FRAMING_HEADER : HTTP_ERROR_FOLDED);
+	repair_put(repair, SPAN_LIT(" "));
+	repair_value(repair, span_trim(line));
 }
 
-static void header_put(struct repair *repair, struct span line)
+static void repair_header(struct repair *repair, struct span line)
 {
 	size_t colon = http_token_len(line, 0);
 	struct span value = span_trim(span_from(line, colon + 1));
@@ -199,55 +199,55 @@ static void header_put(struct repair *repair, struct span line)
 		/* Without a colon the text may be the rest of a secret value, not a name. */
 		if (span_find(line, ':') == line.len)
 			repair->name = SPAN_NONE;
-		note(repair, HTTP_FAULT_NAME);
+		repair_flag(repair, HTTP_ERROR_NAME);
 		return;
 	}
 	if (is_framing(repair->name) && http_find_control(value, 0) < value.len)
-		note(repair, HTTP_FAULT_FRAMING_HEADER);
+		repair_flag(repair, HTTP_ERROR_FRAMING_HEADER);
 	enum http_name id = http_name_lookup(repair->name);
 	if (id == HTTP_NAME_TRANSFER_ENCODING && repair->is_1_0 &&
 	    span_ieq(value, SPAN_LIT("chunked"))) {
-		note(repair, HTTP_FAULT_CHUNKED_IN_1_0);
+		repair_flag(repair, HTTP_ERROR_CHUNKED_IN_1_0);
 		if (repair->out)
 			repair->out[sizeof("HTTP/1.") - 1] = '1';
 	}
 	if (id == HTTP_NAME_CONTENT_LENGTH) {
-		length_put(repair, value);
+		repair_length(repair, value);
 	} else if (id == HTTP_NAME_CONNECTION) {
-		connection_put(repair, value);
+		repair_connection(repair, value);
 	} else {
-		name_put(repair);
-		value_put(repair, value);
+		repair_put_name(repair);
+		repair_value(repair, value);
 	}
 }
 
-static void lines_put(struct repair *repair, struct span input)
+static void repair_lines(struct repair *repair, struct span input)
 {
 	bool has_status = false;
 
-	while (input.len && !has_failed(repair)) {
+	while (input.len && !repair_failed(repair)) {
 		size_t end = span_find(input, '\n');
 		struct span line = without_cr(span_first(input, end));
 		repair->line++;
 		if (!has_status && !may_be_status_line(line)) {
-			note(repair, HTTP_FAULT_NOT_HTTP);
+			repair_flag(repair, HTTP_ERROR_NOT_HTTP);
 		} else if (end == input.len) { /* incomplete */
 			repair->name = SPAN_NONE;
-			value_put(repair, line);
+			repair_value(repair, line);
 			return;
 		} else if (line.len == 0) {
 			repair->name = SPAN_NONE;
 			if (!has_status)
-				note(repair, HTTP_FAULT_EMPTY_FIRST_LINE);
+				repair_flag(repair, HTTP_ERROR_EMPTY_FIRST_LINE);
 		} else if (!has_status) {
-			status_line_put(repair, line);
-		} else if (is_blank(line.at[0])) {
-			folded_put(repair, line);
+			repair_status_line(repair, line);
+		} else if (repair_is_blank(line.at[0])) {
+			repair_folded_line(repair, line);
 		} else {
-			header_put(repair, line);
+			repair_header(repair, line);
 		}
 		if (line.len == end)
-			note(repair, HTTP_FAULT_BARE_LF);
+			repair_flag(repair, HTTP_ERROR_BARE_LF);
 		if (has_status && line.len == 0)
 			return;
 		has_status |= line.len != 0;
@@ -255,12 +255,12 @@ static void lines_put(struct repair *repair, struct span input)
 	}
 }
 
-struct http_fault h1_diagnose(struct span input)
+struct http_error h1_diagnose(struct span input)
 {
 	struct repair repair = { .out = NULL };
 
-	lines_put(&repair, input);
-	return repair.fault;
+	repair_lines(&repair, input);
+	return repair.error;
 }
 
 struct span h1_repair(struct span head, struct arena *arena)
@@ -271,8 +271,8 @@ struct span h1_repair(struct span head, struct arena *arena)
 
 	if (!repair.out)
 		return SPAN_NONE;
-	lines_put(&repair, head);
-	MUST(!has_failed(&repair));
-	put(&repair, SPAN_LIT("\r\n\r\n"));
+	repair_lines(&repair, head);
+	MUST(!repair_failed(&repair));
+	repair_put(&repair, SPAN_LIT("\r\n\r\n"));
 	return span_of(repair.out, repair.len);
 }

@@ -15,7 +15,7 @@ int h1_repair_find_end(struct h1_scan *scan, struct span input, const struct h1_
 		       size_t *ret_len);
 /* Returns the intolerable error, or else the first one, if any. `input` may end before or after the
  * head does. The header's name points into it. */
-struct http_fault h1_diagnose(struct span input);
+struct http_error h1_diagnose(struct span input);
 /* `head` is as h1_repair_find_end() found it, and h1_diagnose() found nothing intolerable. The
  * result is in the arena; .at is NULL when that is full. */
 struct span h1_repair(struct span head, struct arena *arena);

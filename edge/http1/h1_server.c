@@ -27,25 +27,25 @@ enum {
 	/* A placeholder deadline: moving a deadline costs less than setting one. */
 	FAR_MS = 3600 * 1000,
 	/* Retry interval when no block was available. */
-	SCARCE_MS = 20,
+	BLOCK_RETRY_MS = 20,
 	/* A client that reads less than this in limits.pressure_ms counts as stalled. */
-	PRESSED_BYTES = 4096,
+	STALL_BYTES = 4096,
 };
 
 static const struct span http2_preface = { (const uint8_t *)"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n",
 					   24 };
 
-static struct loop *loop_of(const struct h1_server *server)
+static struct loop *h1s_loop(const struct h1_server *server)
 {
-	return server->servers->maker->loop;
+	return server->servers->factory->loop;
 }
 
-static mono_t in_ms(const struct h1_server *server, int64_t ms)
+static mono_t h1s_in_ms(const struct h1_server *server, int64_t ms)
 {
-	return mono_add_ms(loop_now(loop_of(server)), ms);
+	return mono_add_ms(loop_now(h1s_loop(server)), ms);
 }
 
-const unsigned h1_server_may_follow[] = {
+const unsigned h1_server_transitions[] = {
 	[H1_SERVER_IDLE] = 1 << H1_SERVER_HEAD,
 	[H1_SERVER_HEAD] = 1 << H1_SERVER_IDLE | 1 << H1_SERVER_EXCHANGE | 1 << H1_SERVER_CLOSING,
 	[H1_SERVER_EXCHANGE] = 1 << H1_SERVER_HEAD | 1 << H1_SERVER_DRAIN | 1 << H1_SERVER_CLOSING,
@@ -59,26 +59,26 @@ const char *const h1_server_state_names[] = {
 #undef X
 };
 
-static void state_set(struct h1_server *server, enum h1_server_state next)
+static void h1s_set_state(struct h1_server *server, enum h1_server_state next)
 {
-	MUST(h1_server_may_follow[server->state] & 1u << next);
+	MUST(h1_server_transitions[server->state] & 1u << next);
 	server->state = (uint8_t)next;
 }
 
-static bool reads_now(const struct h1_server *server);
+static bool h1s_can_read(const struct h1_server *server);
 
-static void deadline_set(struct h1_server *server)
+static void h1s_set_deadline(struct h1_server *server)
 {
 	const struct h1_server_limits *limits = &server->servers->limits;
 	struct h1_request *request = server->request;
-	mono_t at = in_ms(server, FAR_MS);
+	mono_t at = h1s_in_ms(server, FAR_MS);
 
 	switch ((enum h1_server_state)server->state) {
 	case H1_SERVER_IDLE:
-		at = in_ms(server,
+		at = h1s_in_ms(server,
 			   server->used ? limits->idle_timeout_ms : limits->head_timeout_ms);
 		if (server->used && server->servers->draining)
-			at = in_ms(server, MIN(limits->drain_grace_ms, limits->idle_timeout_ms));
+			at = h1s_in_ms(server, MIN(limits->drain_grace_ms, limits->idle_timeout_ms));
 		break;
 	case H1_SERVER_HEAD:
 		at = request->read.until;
@@ -87,8 +87,8 @@ static void deadline_set(struct h1_server *server)
 		if (request->wants_body && !request->tunnel) /* a tunnel may idle */
 			at = mono_min(at, request->read.until);
 		if (!h1_out_empty(&request->out))
-			at = mono_min(at, mono_min(request->write.until, request->look_at));
-		at = mono_min(at, h1_disconnect_check_at(request, reads_now(server)));
+			at = mono_min(at, mono_min(request->write.until, request->check_at));
+		at = mono_min(at, h1_disconnect_check_at(request, h1s_can_read(server)));
 		break;
 	case H1_SERVER_DRAIN:
 		at = request->read.until;
@@ -97,12 +97,12 @@ static void deadline_set(struct h1_server *server)
 		at = request->write.until;
 		break;
 	}
-	if (server->scarce)
-		at = mono_min(at, in_ms(server, SCARCE_MS));
+	if (server->no_block)
+		at = mono_min(at, h1s_in_ms(server, BLOCK_RETRY_MS));
 	conn_set_deadline(server->conn, at);
 }
 
-static bool reads_now(const struct h1_server *server)
+static bool h1s_can_read(const struct h1_server *server)
 {
 	const struct h1_request *request = server->request;
 
@@ -116,7 +116,7 @@ static bool reads_now(const struct h1_server *server)
 		if (request->broken ||
 		    (!request->wants_body && !h1_body_ended(&request->in.decoder)))
 			return false;
-		return !server->eof && h1_in_has_room(&request->in);
+		return !server->eof && h1_in_has_space(&request->in);
 	case H1_SERVER_CLOSING:
 		return false;
 	}
@@ -125,7 +125,7 @@ static bool reads_now(const struct h1_server *server)
 
 /* Callers leave read interest on during a pause until bytes arrive. Reading usually resumes before
  * that, which saves two system calls. */
-static void interest_update(struct h1_server *server, bool read)
+static void h1s_update_interest(struct h1_server *server, bool read)
 {
 	bool blocked = server->request && !h1_out_empty(&server->request->out);
 
@@ -136,7 +136,7 @@ static void interest_update(struct h1_server *server, bool read)
 /* ---- closing ---- */
 
 /* The connection has been closed or handed over. */
-static void server_free(struct h1_server *server, bool told)
+static void h1s_free(struct h1_server *server, bool notify)
 {
 	struct h1_servers *servers = server->servers;
 
@@ -145,25 +145,25 @@ static void server_free(struct h1_server *server, bool told)
 	LIST_REMOVE(server, link);
 	servers->n--;
 	OBJ_FREE(server);
-	if (told && servers->on_closed)
+	if (notify && servers->on_closed)
 		servers->on_closed(servers->on_closed_arg);
 }
 
 /* If a close would end the body, a reset tells the client that it is truncated (RFC 9112 8). */
-static void conn_drop(const struct h1_server *server)
+static void h1s_close_conn(const struct h1_server *server)
 {
 	const struct h1_request *request = server->request;
-	bool looks_whole = request && request->head_sent &&
+	bool is_truncated = request && request->head_sent &&
 			   request->out.framing == HTTP_BODY_UNTIL_CLOSE &&
 			   !(request->out.ended && h1_out_empty(&request->out));
 
-	if (looks_whole)
+	if (is_truncated)
 		conn_reset(server->conn);
 	else
 		conn_close(server->conn);
 }
 
-void h1_server_end(struct h1_server *server, enum close_reason reason, bool told)
+void h1_server_end(struct h1_server *server, enum close_reason reason, bool notify)
 {
 	struct h1_request *request = server->request;
 	void *exchange = request ? TAKE(request->exchange) : NULL;
@@ -171,31 +171,31 @@ void h1_server_end(struct h1_server *server, enum close_reason reason, bool told
 	if (exchange)
 		request->events->on_gone(exchange, reason);
 	else if (reason != REASON_DONE)
-		edge_metrics_ended(server->servers->maker->metrics, reason);
-	conn_drop(server);
-	server_free(server, told);
+		edge_metrics_ended(server->servers->factory->metrics, reason);
+	h1s_close_conn(server);
+	h1s_free(server, notify);
 }
 
-static void close_lingering(struct h1_server *server)
+static void h1s_close_lingering(struct h1_server *server)
 {
 	if (server->eof)
 		conn_close(server->conn);
 	else
 		conn_close_lingering(server->conn, server->servers->limits.linger_ms);
-	server_free(server, true);
+	h1s_free(server, true);
 }
 
 /* Without an exchange there is no error page and no access log entry. */
-static void answer_without_memory(struct h1_server *server)
+static void h1s_respond_no_memory(struct h1_server *server)
 {
 	struct h1_request *request = server->request;
-	struct metric_block *metrics = server->servers->maker->metrics;
+	struct metric_block *metrics = server->servers->factory->metrics;
 
 	MUST(!request->exchange && !request->head_sent);
-	state_set(server, H1_SERVER_CLOSING);
+	h1s_set_state(server, H1_SERVER_CLOSING);
 	edge_metrics_ended(metrics, REASON_MEMORY);
 	metric_add(metrics, EDGE_METRIC_RESPONSES_5XX, 1);
-	h1_write_refusal(&request->out, reason_status(REASON_MEMORY),
+	h1_write_error(&request->out, reason_status(REASON_MEMORY),
 			 request->head.method == HTTP_METHOD_HEAD,
 			 h1_servers_date(server->servers));
 	h1_server_run_later(request);
@@ -203,51 +203,51 @@ static void answer_without_memory(struct h1_server *server)
 
 /* The client disconnected or broke the protocol during its exchange. If the response has not
  * started, the client gets the reason's status. */
-static bool exchange_break(struct h1_server *server, enum close_reason reason)
+static bool h1s_fail_exchange(struct h1_server *server, enum close_reason reason)
 {
 	struct h1_request *request = server->request;
 
 	MUST(request->exchange);
 	request->wants_body = false;
 	request->broken = true;
-	request->keep = false;
+	request->keep_alive = false;
 	if (reason_status(reason) && !request->head_sent) {
-		request->events->on_fault(request->exchange, reason);
+		request->events->on_body_error(request->exchange, reason);
 		return true;
 	}
 	request->events->on_gone(TAKE(request->exchange), reason);
-	conn_drop(server);
-	server_free(server, true);
+	h1s_close_conn(server);
+	h1s_free(server, true);
 	return false;
 }
 
 /* ---- requests ---------------------------------------------------------------------------------
  */
 
-static void idle_enter(struct h1_server *server)
+static void h1s_enter_idle(struct h1_server *server)
 {
 	h1_request_free(TAKE(server->request));
-	state_set(server, H1_SERVER_IDLE);
-	interest_update(server, true);
-	deadline_set(server);
+	h1s_set_state(server, H1_SERVER_IDLE);
+	h1s_update_interest(server, true);
+	h1s_set_deadline(server);
 }
 
 /* Hands the head, or what is known of an invalid one, to a new exchange. */
-static void exchange_begin(struct h1_server *server, enum close_reason fault)
+static void h1s_begin_exchange(struct h1_server *server, enum close_reason error)
 {
-	const struct exchange_maker *maker = server->servers->maker;
+	const struct exchange_factory *factory = server->servers->factory;
 	struct h1_request *request = server->request;
 	const struct request_events *events = NULL;
 
-	state_set(server, H1_SERVER_EXCHANGE);
+	h1s_set_state(server, H1_SERVER_EXCHANGE);
 	server->used = true;
-	request->received_at = loop_now(maker->loop);
+	request->received_at = loop_now(factory->loop);
 	request->continue_due = request->head.expects_continue;
 	h1_body_init(&request->in.decoder, request->head.body, request->head.body_length);
-	void *exchange = maker->begin(maker->arg, &request->responder, &request->head, fault,
+	void *exchange = factory->begin(factory->arg, &request->responder, &request->head, error,
 				      &request->arena, &events);
 	if (!exchange) {
-		answer_without_memory(server);
+		h1s_respond_no_memory(server);
 		return;
 	}
 	if (server->state != H1_SERVER_EXCHANGE)
@@ -255,20 +255,20 @@ static void exchange_begin(struct h1_server *server, enum close_reason fault)
 	MUST(events);
 	request->events = events;
 	request->exchange = exchange;
-	deadline_set(server);
+	h1s_set_deadline(server);
 }
 
 /* Input after an invalid head is not read. Only the request line is kept, so that no header can
  * influence a decision. */
-static void refuse(struct h1_server *server, enum close_reason reason)
+static void h1s_reject(struct h1_server *server, enum close_reason reason)
 {
 	struct h1_request *request = server->request;
 	const struct http_head seen = request->head;
 
 	request->broken = true;
-	request->keep = false;
+	request->keep_alive = false;
 	if (http_head_init(&request->head, &request->arena) < 0) {
-		answer_without_memory(server);
+		h1s_respond_no_memory(server);
 		return;
 	}
 	request->head.method = seen.method;
@@ -277,41 +277,41 @@ static void refuse(struct h1_server *server, enum close_reason reason)
 	request->head.version_major = 1;
 	request->head.version_minor = seen.version_minor;
 	request->head.body = HTTP_BODY_NONE;
-	exchange_begin(server, reason);
+	h1s_begin_exchange(server, reason);
 }
 
 /* Copies the head, so that a connection holds no block while it waits for its response. */
-static void head_parse(struct h1_server *server, size_t len, const struct h1_limits *limits)
+static void h1s_parse_head(struct h1_server *server, size_t len, const struct h1_limits *limits)
 {
 	struct h1_request *request = server->request;
 	struct span scheme = conn_has_tls(server->conn) ? SPAN_LIT("https") : SPAN_LIT("http");
-	struct span bytes = span_first(h1_in_left(&request->in), len);
+	struct span bytes = span_first(h1_in_unread(&request->in), len);
 	struct h1_parsed parsed;
 
 	bytes = arena_copy(&request->arena, span_from(bytes, request->scan.start));
-	h1_in_use(&request->in, len);
+	h1_in_consume(&request->in, len);
 	int r = bytes.at ? h1_parse_request(bytes, scheme, limits, &request->arena, &request->head,
 					    &parsed)
 			 : err_new(-ENOBUFS);
 	if (r < 0) {
-		answer_without_memory(server);
+		h1s_respond_no_memory(server);
 	} else if (r != H1_PARSED) {
-		refuse(server, h1_server_rejection(server, r, parsed.fault));
+		h1s_reject(server, h1_server_rejection(server, r, parsed.error));
 	} else {
-		request->keep = parsed.keep_alive;
+		request->keep_alive = parsed.keep_alive;
 		request->is_final = !parsed.keep_alive;
-		exchange_begin(server, REASON_DONE);
+		h1s_begin_exchange(server, REASON_DONE);
 	}
 }
 
-static void head_wait(struct h1_server *server)
+static void h1s_await_head(struct h1_server *server)
 {
 	struct h1_request *request = server->request;
 
 	if (request->read.until.ns == MONO_NEVER.ns)
-		request->read.until = in_ms(server, server->servers->limits.head_timeout_ms);
-	interest_update(server, true);
-	deadline_set(server);
+		request->read.until = h1s_in_ms(server, server->servers->limits.head_timeout_ms);
+	h1s_update_interest(server, true);
+	h1s_set_deadline(server);
 }
 
 /* Whether a new connection's input so far matches the HTTP/2 preface. */
@@ -321,59 +321,59 @@ static bool may_be_http2(const struct h1_server *server, struct span left)
 	       left.len && span_starts(http2_preface, span_first(left, http2_preface.len));
 }
 
-static bool http2_give(struct h1_server *server)
+static bool h1s_switch_to_h2(struct h1_server *server)
 {
 	struct h1_servers *servers = server->servers;
-	struct span left = h1_in_left(&server->request->in);
+	struct span left = h1_in_unread(&server->request->in);
 
 	if (!servers->on_http2(servers->on_http2_arg, server->conn, left)) {
 		h1_server_end(server, REASON_MEMORY, true);
 		return false;
 	}
-	server_free(server, false);
+	h1s_free(server, false);
 	return false;
 }
 
-static bool head_take(struct h1_server *server)
+static bool h1s_find_head(struct h1_server *server)
 {
 	const struct h1_server_limits *limits = &server->servers->limits;
 	const struct h1_limits parse_limits = { limits->max_line_bytes, limits->max_head_bytes,
-						limits->max_fields };
+						limits->max_headers };
 	struct h1_request *request = server->request;
-	struct span left = h1_in_left(&request->in);
+	struct span left = h1_in_unread(&request->in);
 	size_t len;
 
 	if (may_be_http2(server, left)) {
 		if (left.len >= http2_preface.len)
-			return http2_give(server);
+			return h1s_switch_to_h2(server);
 		if (!server->eof) {
-			head_wait(server);
+			h1s_await_head(server);
 			return true;
 		}
 	}
 	int r = h1_find_end(&request->scan, left, &parse_limits, &len);
 	if (r == H1_PARSED) {
-		head_parse(server, len, &parse_limits);
+		h1s_parse_head(server, len, &parse_limits);
 	} else if (r != H1_NEED_MORE) {
-		refuse(server, h1_server_rejection(server, r, HTTP_FAULT_HEAD_BYTES));
+		h1s_reject(server, h1_server_rejection(server, r, HTTP_ERROR_HEAD_BYTES));
 	} else if (server->eof) {
 		h1_server_end(server, left.len ? REASON_CLIENT_GONE : REASON_DONE, true);
 		return false;
 	} else if (left.len == 0) {
-		idle_enter(server);
+		h1s_enter_idle(server);
 	} else {
-		head_wait(server);
+		h1s_await_head(server);
 	}
 	return true;
 }
 
 /* Reuses the connection, keeping the input that has already arrived. */
-static bool next_request(struct h1_server *server)
+static bool h1s_next_request(struct h1_server *server)
 {
 	struct h1_in in = server->request->in; /* moved */
 
 	MUST(chain_empty(&in.body) && !server->request->exchange);
-	h1_in_init(&server->request->in, server->servers->maker->slab);
+	h1_in_init(&server->request->in, server->servers->factory->slab);
 	h1_request_free(server->request);
 	server->request = h1_request_new(server); /* usually the same struct, reinitialised */
 	if (!server->request) {
@@ -382,19 +382,19 @@ static bool next_request(struct h1_server *server)
 		return false;
 	}
 	server->request->in = in;
-	server->request->behind = true;
-	state_set(server, H1_SERVER_HEAD);
-	return head_take(server);
+	server->request->pipelined = true;
+	h1s_set_state(server, H1_SERVER_HEAD);
+	return h1s_find_head(server);
 }
 
 /* ---- bodies -----------------------------------------------------------------------------------
  */
 
 /* Runs before the end of the body is delivered. Returns REASON_DONE, or why the exchange fails. */
-static enum close_reason trailers_tell(struct h1_request *request)
+static enum close_reason h1s_deliver_trailers(struct h1_request *request)
 {
 	const struct http_head *trailers;
-	int r = h1_trailers_take(&request->in, &request->arena, &trailers);
+	int r = h1_trailers_parse(&request->in, &request->arena, &trailers);
 
 	if (r != H1_PARSED)
 		return r < 0 ? REASON_MEMORY : REASON_CLIENT_MALFORMED;
@@ -404,55 +404,55 @@ static enum close_reason trailers_tell(struct h1_request *request)
 }
 
 /* Returns REASON_DONE, or why the exchange fails. */
-static enum close_reason body_decode(struct h1_server *server, bool *ret_end)
+static enum close_reason h1s_decode_body(struct h1_server *server, bool *ret_end)
 {
 	struct h1_request *request = server->request;
 	int r = h1_in_decode(&request->in);
 
 	*ret_end = r == H1_BODY_END ||
-		   (request->tunnel && server->eof && h1_in_left(&request->in).len == 0);
+		   (request->tunnel && server->eof && h1_in_unread(&request->in).len == 0);
 	if (r < 0)
 		return REASON_MEMORY;
 	if (r == H1_BODY_MALFORMED)
 		return REASON_CLIENT_MALFORMED;
 	if (*ret_end && request->in.trailers)
-		return trailers_tell(request);
+		return h1s_deliver_trailers(request);
 	bool must_come = !*ret_end && chain_empty(&request->in.body);
 	return must_come && server->eof ? REASON_CLIENT_GONE : REASON_DONE;
 }
 
 /* Once the response has started, the stream may be interactive, so any byte counts as progress. */
-static void body_came(struct h1_request *request, size_t n)
+static void h1s_body_progress(struct h1_request *request, size_t n)
 {
 	struct h1_servers *servers = request->server->servers;
-	struct progress_span span = servers->limits.body;
+	struct progress_limit span = servers->limits.body;
 
 	if (request->head_sent)
 		span.min_bytes = 0;
-	request->received_at = loop_now(servers->maker->loop);
-	progress_note(&request->read, request->received_at, span, n);
+	request->received_at = loop_now(servers->factory->loop);
+	progress_record(&request->read, request->received_at, span, n);
 }
 
-static bool body_deliver(struct h1_server *server)
+static bool h1s_deliver_body(struct h1_server *server)
 {
 	struct h1_request *request = server->request;
 	bool end;
 
 	while (server->state == H1_SERVER_EXCHANGE && request->wants_body) {
-		enum close_reason broken = body_decode(server, &end);
+		enum close_reason broken = h1s_decode_body(server, &end);
 		if (!request->exchange)
 			return true; /* the exchange aborted */
 		if (broken != REASON_DONE)
-			return exchange_break(server, broken);
+			return h1s_fail_exchange(server, broken);
 		if (chain_empty(&request->in.body) && !end)
 			return true;
 		request->wants_body = false; /* the exchange may set it again */
 		size_t n = request->in.body.bytes;
 		request->events->on_body(request->exchange, &request->in.body, end);
-		body_came(request, n);
+		h1s_body_progress(request, n);
 		if (!chain_empty(&request->in.body))
 			return true; /* until want_body() */
-		request->body_told = end;
+		request->body_done = end;
 		request->wants_body = !end && request->exchange;
 		if (end && request->tunnel)
 			h1_server_run_later(request); /* the tunnel may be finished */
@@ -461,27 +461,27 @@ static bool body_deliver(struct h1_server *server)
 }
 
 /* Discards the request body after the response has been sent. */
-static bool body_drop(struct h1_server *server)
+static bool h1s_discard_body(struct h1_server *server)
 {
 	struct h1_request *request = server->request;
 	int r = H1_BODY_MORE;
 
 	do {
-		size_t before = h1_in_left(&request->in).len;
+		size_t before = h1_in_unread(&request->in).len;
 		r = h1_in_decode(&request->in);
-		request->dropped_bytes += (uint32_t)(before - h1_in_left(&request->in).len);
+		request->dropped_bytes += (uint32_t)(before - h1_in_unread(&request->in).len);
 		h1_in_drop_body(&request->in);
-	} while (r == H1_BODY_MORE && h1_in_left(&request->in).len);
+	} while (r == H1_BODY_MORE && h1_in_unread(&request->in).len);
 	if (r == H1_BODY_END)
-		return next_request(server);
+		return h1s_next_request(server);
 	if (r != H1_BODY_MORE || server->eof || request->dropped_bytes > MAX_DROP_BYTES) {
-		close_lingering(server);
+		h1s_close_lingering(server);
 		return false;
 	}
 	return true;
 }
 
-static bool exchange_finish(struct h1_server *server)
+static bool h1s_finish_exchange(struct h1_server *server)
 {
 	struct h1_request *request = server->request;
 	void *exchange = TAKE(request->exchange);
@@ -491,125 +491,125 @@ static bool exchange_finish(struct h1_server *server)
 	h1_in_drop_body(&request->in);
 	bool over = h1_body_ended(&request->in.decoder);
 	bool droppable = h1_body_left(&request->in.decoder) <= MAX_DROP_BYTES && !server->eof;
-	if (request->is_final && over && h1_in_left(&request->in).len == 0) {
+	if (request->is_final && over && h1_in_unread(&request->in).len == 0) {
 		h1_server_end(server, REASON_DONE, true); /* no more input, so no need to linger */
 		return false;
 	}
-	if (!request->keep || (!over && !droppable)) {
-		close_lingering(server);
+	if (!request->keep_alive || (!over && !droppable)) {
+		h1s_close_lingering(server);
 		return false;
 	}
 	if (over)
-		return next_request(server);
-	state_set(server, H1_SERVER_DRAIN);
-	request->read.until = in_ms(server, server->servers->limits.linger_ms);
-	return body_drop(server);
+		return h1s_next_request(server);
+	h1s_set_state(server, H1_SERVER_DRAIN);
+	request->read.until = h1s_in_ms(server, server->servers->limits.linger_ms);
+	return h1s_discard_body(server);
 }
 
 /* ---- output ------------------------------------------------------------------------------------
  */
 
-static bool response_left(struct h1_server *server)
+static bool h1s_response_sent(struct h1_server *server)
 {
 	struct h1_request *request = server->request;
 
 	if (!request->tunnel)
-		return exchange_finish(server);
-	if (!request->finished)
+		return h1s_finish_exchange(server);
+	if (!request->fin_sent)
 		conn_finish(server->conn);
-	request->finished = true;
+	request->fin_sent = true;
 	/* The other direction continues until the client ends it. */
-	return !request->body_told || exchange_finish(server);
+	return !request->body_done || h1s_finish_exchange(server);
 }
 
-static bool after_flush(struct h1_server *server)
+static bool h1s_after_flush(struct h1_server *server)
 {
 	struct h1_request *request = server->request;
 	bool empty = h1_out_empty(&request->out);
 
-	if (request->exchange && request->out.outlet.failed)
-		return exchange_break(server, REASON_MEMORY);
+	if (request->exchange && request->out.queue.failed)
+		return h1s_fail_exchange(server, REASON_MEMORY);
 	if (request->exchange && empty && request->out.ended && request->head_sent)
-		return response_left(server);
+		return h1s_response_sent(server);
 	if (server->state == H1_SERVER_CLOSING && empty) {
-		if (server->cut)
+		if (server->aborted)
 			h1_server_end(server, REASON_DONE, true);
 		else
-			close_lingering(server);
+			h1s_close_lingering(server);
 		return false;
 	}
 	return true;
 }
 
 /* Whether the connection closes after the current message. */
-static bool is_last(const struct h1_server *server)
+static bool h1s_is_last(const struct h1_server *server)
 {
 	const struct h1_request *request = server->request;
 
 	if (server->state == H1_SERVER_CLOSING)
-		return !server->cut;
-	return request->exchange && request->head_sent && !request->keep &&
+		return !server->aborted;
+	return request->exchange && request->head_sent && !request->keep_alive &&
 	       request->out.framing != HTTP_BODY_TUNNEL;
 }
 
-static void look_later(struct h1_server *server)
+static void h1s_arm_stall_check(struct h1_server *server)
 {
 	struct h1_request *request = server->request;
 
-	request->looked_bytes = request->out.outlet.n_written;
-	request->look_at = in_ms(server, server->servers->limits.pressure_ms);
+	request->checked_bytes = request->out.queue.n_written;
+	request->check_at = h1s_in_ms(server, server->servers->limits.pressure_ms);
 }
 
 /* Blocks ran short, and this client holds some while reading almost nothing. */
-static bool is_in_the_way(const struct h1_server *server)
+static bool h1s_is_stalled(const struct h1_server *server)
 {
 	const struct h1_request *request = server->request;
 
-	return slab_ran_short(server->servers->maker->slab) &&
-	       !outlet_empty(&request->out.outlet) &&
-	       request->out.outlet.n_written - request->looked_bytes < PRESSED_BYTES;
+	return slab_ran_short(server->servers->factory->slab) &&
+	       !sendq_empty(&request->out.queue) &&
+	       request->out.queue.n_written - request->checked_bytes < STALL_BYTES;
 }
 
 /* Writes, and lets the exchange refill the queue. */
-static bool output_flush(struct h1_server *server)
+static bool h1s_flush(struct h1_server *server)
 {
 	struct h1_request *request = server->request;
 	int r = CONN_OK;
 
 	for (int i = 0; i < MAX_WRITES && r == CONN_OK; i++) {
 		bool empty = h1_out_empty(&request->out);
-		if (empty && !request->starved)
+		if (empty && !request->blocked)
 			break;
-		uint64_t before = request->out.outlet.n_written;
+		uint64_t before = request->out.queue.n_written;
 		if (!empty)
-			r = h1_out_flush(&request->out, server->conn, is_last(server));
-		h1_request_wrote(request, empty, request->out.outlet.n_written - before);
+			r = h1_out_flush(&request->out, server->conn, h1s_is_last(server));
+		h1_request_wrote(request, empty, request->out.queue.n_written - before);
 		if (r == CONN_BROKEN) {
 			h1_server_end(server, request->exchange ? REASON_CLIENT_GONE : REASON_DONE,
 				      true);
 			return false;
 		}
-		if (request->starved && request->exchange && h1_out_has_room(&request->out)) {
-			request->starved = false;
+		if (request->blocked && request->exchange && h1_out_has_space(&request->out)) {
+			request->blocked = false;
 			request->events->on_writable(request->exchange);
 		}
 	}
 	if (h1_out_empty(&request->out))
-		request->look_at = request->write.until = MONO_NEVER;
-	else if (request->look_at.ns == MONO_NEVER.ns)
-		look_later(server);
+		request->check_at = request->write.until = MONO_NEVER;
+	else if (request->check_at.ns == MONO_NEVER.ns)
+		h1s_arm_stall_check(server);
 	/* Nothing was queued although there is space: no block was available. */
-	server->scarce |= request->exchange && request->starved && h1_out_empty(&request->out);
-	return after_flush(server);
+	server->no_block |= request->exchange && request->blocked && h1_out_empty(&request->out);
+	return h1s_after_flush(server);
 }
 
 /* A response has priority, unless its request was pipelined: then other clients come first. */
 void h1_server_run_later(struct h1_request *request)
 {
-	if (request->behind)
-		loop_defer(loop_of(request->server), &request->task);
+	if (request->pipelined)
+		loop_defer(h1s_loop(request->server), &request->task);
 	else
-		loop_defer_soon(loop_of(request->server), &request->task);
+		loop_defer_soon(h1s_loop(request->server), &request->task);
 }
 
 void h1_server_run(void *arg)
@@ -618,68 +618,68 @@ void h1_server_run(void *arg)
 	struct h1_server *server = request->server;
 
 	MUST(server && server->kind == H1_SERVER_KIND);
-	if (!body_deliver(server) || !output_flush(server))
+	if (!h1s_deliver_body(server) || !h1s_flush(server))
 		return;
-	interest_update(server, reads_now(server) || (server->reading && !server->eof));
+	h1s_update_interest(server, h1s_can_read(server) || (server->reading && !server->eof));
 	if (server->state == H1_SERVER_HEAD)
-		h1_in_park(&server->request->in);
+		h1_in_stash(&server->request->in);
 	if (server->state == H1_SERVER_CLOSING || server->state == H1_SERVER_EXCHANGE ||
 	    server->state == H1_SERVER_DRAIN)
-		deadline_set(server);
+		h1s_set_deadline(server);
 }
 
 /* ---- connection events ---- */
 
 /* No block is available to read into. The current timeout keeps running. */
-static void read_later(struct h1_server *server)
+static void h1s_read_later(struct h1_server *server)
 {
 	struct h1_request *request = server->request;
 
 	if (server->state == H1_SERVER_HEAD && request->read.until.ns == MONO_NEVER.ns)
-		request->read.until = in_ms(server, server->servers->limits.head_timeout_ms);
-	server->scarce = true;
-	interest_update(server, false);
-	deadline_set(server);
+		request->read.until = h1s_in_ms(server, server->servers->limits.head_timeout_ms);
+	server->no_block = true;
+	h1s_update_interest(server, false);
+	h1s_set_deadline(server);
 }
 
-static void on_input_end(struct h1_server *server, int r)
+static void h1s_on_input_end(struct h1_server *server, int r)
 {
 	struct h1_request *request = server->request;
-	bool partial = server->state == H1_SERVER_HEAD && h1_in_left(&request->in).len;
+	bool partial = server->state == H1_SERVER_HEAD && h1_in_unread(&request->in).len;
 
 	if (r == CONN_BLOCKED) {
 		if (server->state == H1_SERVER_HEAD && !partial)
-			idle_enter(server);
+			h1s_enter_idle(server);
 		return;
 	}
 	if (r < 0) {
-		read_later(server);
+		h1s_read_later(server);
 		return;
 	}
 	server->eof = true;
-	interest_update(server, false);
+	h1s_update_interest(server, false);
 	if (r == CONN_EOF && request->exchange && !h1_disconnect_on_fin(request)) {
-		deadline_set(server);
+		h1s_set_deadline(server);
 		/* A half-closed client may be waiting for the response (RFC 9112 9.6), so the body
 		 * that has arrived is delivered first. */
-		body_deliver(server);
+		h1s_deliver_body(server);
 		return;
 	}
 	if (request->exchange)
-		exchange_break(server, REASON_CLIENT_GONE);
+		h1s_fail_exchange(server, REASON_CLIENT_GONE);
 	else
 		h1_server_end(server, partial ? REASON_CLIENT_GONE : REASON_DONE, true);
 }
 
-static bool on_input(struct h1_server *server)
+static bool h1s_on_input(struct h1_server *server)
 {
 	switch ((enum h1_server_state)server->state) {
 	case H1_SERVER_HEAD:
-		return head_take(server);
+		return h1s_find_head(server);
 	case H1_SERVER_EXCHANGE:
-		return body_deliver(server);
+		return h1s_deliver_body(server);
 	case H1_SERVER_DRAIN:
-		return body_drop(server);
+		return h1s_discard_body(server);
 	case H1_SERVER_IDLE:
 	case H1_SERVER_CLOSING:
 		break;
@@ -687,7 +687,7 @@ static bool on_input(struct h1_server *server)
 	UNREACHABLE();
 }
 
-static void on_readable(struct conn *conn, void *arg)
+static void h1s_on_readable(struct conn *conn, void *arg)
 {
 	struct h1_server *server = OBJ_CAST(struct h1_server, arg, H1_SERVER_KIND);
 	bool more = true;
@@ -699,31 +699,31 @@ static void on_readable(struct conn *conn, void *arg)
 			h1_server_end(server, REASON_MEMORY, true);
 			return;
 		}
-		state_set(server, H1_SERVER_HEAD);
+		h1s_set_state(server, H1_SERVER_HEAD);
 	}
 	if (server->request)
-		server->request->behind = false;
+		server->request->pipelined = false;
 	for (int i = 0; i < MAX_READS && more && server->request; i++) {
-		if (!reads_now(server)) {
-			interest_update(server, false);
-			deadline_set(server);
+		if (!h1s_can_read(server)) {
+			h1s_update_interest(server, false);
+			h1s_set_deadline(server);
 			return;
 		}
 		bool head = server->state == H1_SERVER_HEAD;
 		int r = h1_in_read(&server->request->in, conn, head, &more);
 		if (r != CONN_OK) {
-			on_input_end(server, r);
+			h1s_on_input_end(server, r);
 			return;
 		}
-		if (!on_input(server))
+		if (!h1s_on_input(server))
 			return;
 	}
 	if (server->state == H1_SERVER_HEAD)
-		h1_in_park(&server->request->in);
-	deadline_set(server);
+		h1_in_stash(&server->request->in);
+	h1s_set_deadline(server);
 }
 
-static void on_writable(struct conn *conn, void *arg)
+static void h1s_on_writable(struct conn *conn, void *arg)
 {
 	struct h1_server *server = OBJ_CAST(struct h1_server, arg, H1_SERVER_KIND);
 
@@ -732,42 +732,42 @@ static void on_writable(struct conn *conn, void *arg)
 		h1_server_run(server->request);
 }
 
-static void on_look(struct h1_server *server)
+static void h1s_on_stall_check(struct h1_server *server)
 {
-	if (is_in_the_way(server)) {
-		exchange_break(server, REASON_CLIENT_WRITE_TIMEOUT);
+	if (h1s_is_stalled(server)) {
+		h1s_fail_exchange(server, REASON_CLIENT_WRITE_TIMEOUT);
 		return;
 	}
-	look_later(server);
-	deadline_set(server);
+	h1s_arm_stall_check(server);
+	h1s_set_deadline(server);
 }
 
-static void on_exchange_deadline(struct h1_server *server)
+static void h1s_on_exchange_deadline(struct h1_server *server)
 {
 	struct h1_request *request = server->request;
-	mono_t now = loop_now(loop_of(server));
+	mono_t now = loop_now(h1s_loop(server));
 
 	if (request->wants_body && !request->tunnel && !mono_before(now, request->read.until))
-		exchange_break(server, REASON_CLIENT_BODY_TIMEOUT);
+		h1s_fail_exchange(server, REASON_CLIENT_BODY_TIMEOUT);
 	else if (!h1_out_empty(&request->out) && !mono_before(now, request->write.until))
-		exchange_break(server, REASON_CLIENT_WRITE_TIMEOUT);
-	else if (!h1_out_empty(&request->out) && !mono_before(now, request->look_at))
-		on_look(server);
-	else if (h1_disconnect_check(request, reads_now(server)))
-		exchange_break(server, REASON_CLIENT_GONE);
+		h1s_fail_exchange(server, REASON_CLIENT_WRITE_TIMEOUT);
+	else if (!h1_out_empty(&request->out) && !mono_before(now, request->check_at))
+		h1s_on_stall_check(server);
+	else if (h1_disconnect_check(request, h1s_can_read(server)))
+		h1s_fail_exchange(server, REASON_CLIENT_GONE);
 	else
-		deadline_set(server);
+		h1s_set_deadline(server);
 }
 
-static void on_deadline(struct conn *conn, void *arg)
+static void h1s_on_deadline(struct conn *conn, void *arg)
 {
 	struct h1_server *server = OBJ_CAST(struct h1_server, arg, H1_SERVER_KIND);
 
 	MUST(server->conn == conn);
-	if (server->scarce) {
-		server->scarce = false;
-		deadline_set(server);
-		interest_update(server, reads_now(server));
+	if (server->no_block) {
+		server->no_block = false;
+		h1s_set_deadline(server);
+		h1s_update_interest(server, h1s_can_read(server));
 		if (server->request)
 			h1_server_run_later(server->request);
 		return;
@@ -778,13 +778,13 @@ static void on_deadline(struct conn *conn, void *arg)
 			      server->used ? REASON_CLIENT_IDLE : REASON_CLIENT_HEAD_TIMEOUT, true);
 		return;
 	case H1_SERVER_HEAD:
-		refuse(server, REASON_CLIENT_HEAD_TIMEOUT);
+		h1s_reject(server, REASON_CLIENT_HEAD_TIMEOUT);
 		return;
 	case H1_SERVER_EXCHANGE:
-		on_exchange_deadline(server);
+		h1s_on_exchange_deadline(server);
 		return;
 	case H1_SERVER_DRAIN:
-		close_lingering(server);
+		h1s_close_lingering(server);
 		return;
 	case H1_SERVER_CLOSING:
 		h1_server_end(server, REASON_DONE, true);
@@ -794,24 +794,24 @@ static void on_deadline(struct conn *conn, void *arg)
 }
 
 /* An incomplete request has not been acted on, so the client can safely send it again. */
-static enum conn_ease on_crowded(struct conn *conn, void *arg, bool leave)
+static enum conn_evictability h1s_on_evict(struct conn *conn, void *arg, bool evict)
 {
 	struct h1_server *server = OBJ_CAST(struct h1_server, arg, H1_SERVER_KIND);
 	bool idle = server->state == H1_SERVER_IDLE && server->used;
 
 	MUST(server->conn == conn);
 	if (server->state != H1_SERVER_IDLE && server->state != H1_SERVER_HEAD)
-		return CONN_STAYS;
-	if (leave)
-		h1_server_end(server, REASON_CLIENT_CROWDED, true);
-	return idle ? CONN_IDLE : CONN_BEGINS;
+		return CONN_BUSY;
+	if (evict)
+		h1_server_end(server, REASON_CLIENT_EVICTED, true);
+	return idle ? CONN_IDLE : CONN_PARTIAL;
 }
 
 static const struct conn_events server_events = {
-	.on_readable = on_readable,
-	.on_writable = on_writable,
-	.on_deadline = on_deadline,
-	.on_crowded = on_crowded,
+	.on_readable = h1s_on_readable,
+	.on_writable = h1s_on_writable,
+	.on_deadline = h1s_on_deadline,
+	.on_evict = h1s_on_evict,
 };
 
 int h1_server_begin(struct h1_servers *servers, struct conn *conn)
@@ -827,13 +827,13 @@ int h1_server_begin(struct h1_servers *servers, struct conn *conn)
 	LIST_INSERT_HEAD(&servers->list, server, link);
 	servers->n++;
 	conn_set_events(conn, &server_events, server);
-	interest_update(server, true);
-	deadline_set(server);
+	h1s_update_interest(server, true);
+	h1s_set_deadline(server);
 	return 0;
 }
 
 void h1_server_stop_idle(struct h1_server *server)
 {
 	if (server->state == H1_SERVER_IDLE)
-		deadline_set(server);
+		h1s_set_deadline(server);
 }

@@ -19,23 +19,23 @@ struct h1_request;
 struct h1_server_limits {
 	size_t max_line_bytes;   /* request line: 414 */
 	size_t max_head_bytes;   /* all of the head: 431 */
-	uint16_t max_fields;     /* at most HTTP_MAX_FIELDS: 431 */
+	uint16_t max_headers;     /* at most HTTP_MAX_HEADERS: 431 */
 	int64_t head_timeout_ms; /* from accept or a request's first byte to the end of the head */
 	int64_t idle_timeout_ms; /* between requests */
-	struct progress_span body;  /* minimum progress of a request body that is being read */
-	struct progress_span write; /* minimum progress of the response */
+	struct progress_limit body;  /* minimum progress of a request body that is being read */
+	struct progress_limit write; /* minimum progress of the response */
 	int64_t pressure_ms;    /* timeout for a nearly stalled client while blocks are scarce */
 	int64_t linger_ms;      /* lingering close (RFC 9112 9.6) */
 	int64_t drain_grace_ms; /* how long an idle connection stays open in a drain */
 };
-extern const struct h1_server_limits h1_server_limits_usual;
+extern const struct h1_server_limits h1_server_default_limits;
 
 LIST_HEAD(h1_server_list, h1_server);
 SLIST_HEAD(h1_request_list, h1_request);
 
 /* The connections of one listener in one worker. */
 struct h1_servers {
-	const struct exchange_maker *maker; /* borrowed */
+	const struct exchange_factory *factory; /* borrowed */
 	struct h1_server_limits limits;     /* may be changed at any time */
 	/* A plaintext connection sent the HTTP/2 preface (RFC 9113 3.3). `first` is its input,
 	 * borrowed. True: conn was moved, and on_closed does not follow. NULL: reject HTTP/2. */
@@ -53,7 +53,7 @@ struct h1_servers {
 	struct http_date_cache date;
 };
 
-void h1_servers_init(struct h1_servers *servers, const struct exchange_maker *maker,
+void h1_servers_init(struct h1_servers *servers, const struct exchange_factory *factory,
 		     const struct h1_server_limits *limits);
 /* All connections must have ended. */
 void h1_servers_fini(struct h1_servers *servers);

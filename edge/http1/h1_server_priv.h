@@ -25,7 +25,7 @@ enum h1_server_state {
 };
 
 /* The allowed transitions, drawn in docs/internals/fsm/h1_server.dot. */
-extern const unsigned h1_server_may_follow[];
+extern const unsigned h1_server_transitions[];
 extern const char *const h1_server_state_names[];
 
 struct h1_server {
@@ -34,8 +34,8 @@ struct h1_server {
 	bool used;     /* has received a complete head */
 	bool eof;
 	bool reading;               /* the read interest last passed to conn_want() */
-	bool scarce;                /* reading or the response body waits for a free block */
-	bool cut;                   /* CLOSING: the response was aborted, so do not linger */
+	bool no_block;                /* reading or the response body waits for a free block */
+	bool aborted;                   /* CLOSING: the response was aborted, so do not linger */
 	struct h1_servers *servers; /* borrowed */
 	struct conn *conn;          /* owned */
 	struct h1_request *request; /* owned; NULL while IDLE */
@@ -57,25 +57,25 @@ struct h1_request {
 	struct h1_out out;
 	const struct request_events *events;
 	void *exchange; /* NULL: not started, or ended */
-	bool keep;      /* the connection is reused afterwards */
+	bool keep_alive;      /* the connection is reused afterwards */
 	bool is_final;  /* the client announced that this is its last request */
 	bool broken;    /* after a client error, no more input is read */
-	bool behind;    /* follows another request in this loop iteration, so it yields */
+	bool pipelined;    /* follows another request in this loop iteration, so it yields */
 	bool head_sent;
 	bool tunnel;   /* after a 101, both directions carry raw bytes */
-	bool finished; /* the tunnel was half-closed towards the client */
+	bool fin_sent; /* the tunnel was half-closed towards the client */
 	bool wants_body;
-	bool body_told;         /* the exchange has received the whole body and its end */
+	bool body_done;         /* the exchange has received the whole body and its end */
 	bool continue_due;      /* the client waits for a 100 */
-	bool starved;           /* send_body() did not take everything: on_writable is due */
+	bool blocked;           /* send_body() did not take everything: on_writable is due */
 	uint32_t dropped_bytes; /* DRAIN */
 	bool has_fin;           /* the client's FIN was seen during this request */
 	bool awaits_reset;      /* after that FIN, a reset cancels the exchange */
 	mono_t received_at;     /* of the request's latest bytes */
 	mono_t reset_check_at;
-	struct progress read, write;
-	mono_t look_at;        /* while output is queued: the next check for a stalled client */
-	uint64_t looked_bytes; /* n_written at the previous check */
+	struct progress_timer read, write;
+	mono_t check_at;        /* while output is queued: the next check for a stalled client */
+	uint64_t checked_bytes; /* n_written at the previous check */
 };
 #define H1_REQUEST_KIND OBJ_KIND('h', '1', 'r', 'q')
 
@@ -86,7 +86,7 @@ void h1_request_free(struct h1_request *request);
 struct span h1_servers_date(struct h1_servers *servers);
 /* Maps a parser outcome to a reason, and logs an exceeded limit (`limit`, for H1_HEAD_LARGE). */
 enum close_reason h1_server_rejection(const struct h1_server *server, int outcome,
-				      enum http_fault_kind limit);
+				      enum http_error_kind limit);
 
 /* h1_disconnect.c, during an exchange. True: the client has disconnected. `is_reading`: a FIN would
  * be read. */
@@ -101,4 +101,4 @@ void h1_server_run(void *arg); /* the deferred task */
 void h1_server_run_later(struct h1_request *request);
 void h1_server_stop_idle(struct h1_server *server); /* in a drain */
 /* Closes the connection. An active exchange gets on_gone. With `notify`, on_closed is called. */
-void h1_server_end(struct h1_server *server, enum close_reason reason, bool told);
+void h1_server_end(struct h1_server *server, enum close_reason reason, bool notify);

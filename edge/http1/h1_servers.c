@@ -9,10 +9,10 @@
 
 enum { MAX_SPARE = 64 };
 
-const struct h1_server_limits h1_server_limits_usual = {
+const struct h1_server_limits h1_server_default_limits = {
 	.max_line_bytes = 8192,
 	.max_head_bytes = BLOCK_BYTES,
-	.max_fields = HTTP_MAX_FIELDS,
+	.max_headers = HTTP_MAX_HEADERS,
 	.head_timeout_ms = 10 * MS_PER_S,
 	.body = { 30 * MS_PER_S, 0 },
 	.idle_timeout_ms = 75 * MS_PER_S,
@@ -22,15 +22,15 @@ const struct h1_server_limits h1_server_limits_usual = {
 	.drain_grace_ms = MS_PER_S,
 };
 
-void h1_servers_init(struct h1_servers *servers, const struct exchange_maker *maker,
+void h1_servers_init(struct h1_servers *servers, const struct exchange_factory *factory,
 		     const struct h1_server_limits *limits)
 {
-	*servers = (struct h1_servers){ .maker = maker, .limits = *limits };
+	*servers = (struct h1_servers){ .factory = factory, .limits = *limits };
 	LIST_INIT(&servers->list);
 	SLIST_INIT(&servers->spare);
 }
 
-static void request_destroy(struct h1_request *request)
+static void h1_request_destroy(struct h1_request *request)
 {
 	arena_fini(&request->arena);
 	OBJ_FREE(request);
@@ -43,12 +43,12 @@ void h1_servers_fini(struct h1_servers *servers)
 	MUST(servers->n == 0 && LIST_EMPTY(&servers->list));
 	while ((request = SLIST_FIRST(&servers->spare))) {
 		SLIST_REMOVE_HEAD(&servers->spare, spare);
-		request_destroy(request);
+		h1_request_destroy(request);
 	}
 	servers->n_spare = 0;
 }
 
-static struct h1_request *spare_take(struct h1_servers *servers)
+static struct h1_request *h1_request_alloc(struct h1_servers *servers)
 {
 	struct h1_request *request = SLIST_FIRST(&servers->spare);
 
@@ -62,7 +62,7 @@ static struct h1_request *spare_take(struct h1_servers *servers)
 struct h1_request *h1_request_new(struct h1_server *server)
 {
 	struct h1_servers *servers = server->servers;
-	struct h1_request *request = spare_take(servers);
+	struct h1_request *request = h1_request_alloc(servers);
 
 	if (!request)
 		return NULL;
@@ -76,11 +76,11 @@ struct h1_request *h1_request_new(struct h1_server *server)
 		.arena = arena,
 		.read = { .until = MONO_NEVER },
 		.write = { .until = MONO_NEVER },
-		.look_at = MONO_NEVER,
+		.check_at = MONO_NEVER,
 	};
 	request->arena.max_bytes = HTTP_ARENA_BYTES;
-	h1_in_init(&request->in, servers->maker->slab);
-	h1_out_init(&request->out, servers->maker->slab);
+	h1_in_init(&request->in, servers->factory->slab);
+	h1_out_init(&request->out, servers->factory->slab);
 	return request;
 }
 
@@ -89,13 +89,13 @@ void h1_request_free(struct h1_request *request)
 	struct h1_servers *servers = request->server->servers;
 
 	MUST(!request->exchange);
-	loop_undefer(servers->maker->loop, &request->task);
+	loop_undefer(servers->factory->loop, &request->task);
 	h1_in_fini(&request->in);
 	h1_out_fini(&request->out);
-	arena_empty(&request->arena);
+	arena_reset(&request->arena);
 	request->server = NULL;
 	if (servers->n_spare == MAX_SPARE) {
-		request_destroy(request);
+		h1_request_destroy(request);
 		return;
 	}
 	SLIST_INSERT_HEAD(&servers->spare, request, spare);
@@ -104,19 +104,19 @@ void h1_request_free(struct h1_request *request)
 
 struct span h1_servers_date(struct h1_servers *servers)
 {
-	return http_date_now(&servers->date, loop_wall_s(servers->maker->loop));
+	return http_date_now(&servers->date, loop_wall_s(servers->factory->loop));
 }
 
 enum close_reason h1_server_rejection(const struct h1_server *server, int outcome,
-				      enum http_fault_kind limit)
+				      enum http_error_kind limit)
 {
 	const struct h1_server_limits *limits = &server->servers->limits;
 	const struct http_request_limits values = { limits->max_line_bytes, limits->max_head_bytes,
-						    limits->max_fields };
+						    limits->max_headers };
 
 	if (outcome == H1_URI_LONG || outcome == H1_HEAD_LARGE)
-		http_fault_log_request(server->conn,
-				       outcome == H1_URI_LONG ? HTTP_FAULT_LINE_BYTES : limit,
+		http_error_log_request(server->conn,
+				       outcome == H1_URI_LONG ? HTTP_ERROR_LINE_BYTES : limit,
 				       values);
 	return h1_outcome_reason((enum h1_outcome)outcome);
 }

@@ -10,4 +10,4 @@
 /* Removes the trailer section from `in` and parses it into the arena, as strictly as headers.
  * Forbidden trailers (RFC 9110 6.5.1) are dropped; *ret_trailers is NULL if none remain. Outcomes:
  * H1_PARSED, H1_MALFORMED. Errors: -ENOBUFS. */
-int h1_trailers_take(struct h1_in *in, struct arena *arena, const struct http_head **ret_trailers);
+int h1_trailers_parse(struct h1_in *in, struct arena *arena, const struct http_head **ret_trailers);

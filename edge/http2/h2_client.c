@@ -16,15 +16,15 @@ enum { MAX_SPARE = 256 };
 struct h2_client_stream {
 	struct h2_stream stream; /* must be first; the session sees only this part */
 	SLIST_ENTRY(h2_client_stream) spare;
-	TAILQ_ENTRY(h2_client_stream) early; /* in the client's list, while `waits` */
+	TAILQ_ENTRY(h2_client_stream) pending; /* in the client's list, while `waits` */
 	struct requester requester;
 	struct requester_setup setup;
 	enum http_method method;
 	const struct http_head *request; /* borrowed while `waits` */
 	bool tunnel;                     /* the request is an extended CONNECT */
 	bool waits;    /* a tunnel that has no stream ID until the origin's SETTINGS arrive */
-	bool asked;    /* completely */
-	bool answered; /* the final response head was delivered */
+	bool request_sent;    /* completely */
+	bool has_response; /* the final response head was delivered */
 	bool live;     /* the fetch may be called */
 };
 
@@ -32,24 +32,24 @@ struct h2_client {
 	uint32_t kind;
 	struct h2_clients *clients; /* borrowed */
 	struct h2_session *session; /* owned until on_closed */
-	TAILQ_HEAD(, h2_client_stream) early;
+	TAILQ_HEAD(, h2_client_stream) pending;
 	void (*on_closed)(struct h2_client *client, void *arg);
 	void *arg;
 };
 
 static const struct requester_ops requester_ops;
 
-static struct h2_client *client_of(const struct h2_session *session)
+static struct h2_client *h2c_of(const struct h2_session *session)
 {
 	return OBJ_CAST(struct h2_client, h2_session_owner(session), H2_CLIENT_KIND);
 }
 
-static struct h2_client_stream *own(struct h2_stream *stream)
+static struct h2_client_stream *h2c_stream(struct h2_stream *stream)
 {
 	return CONTAINER_OF(stream, struct h2_client_stream, stream);
 }
 
-static void fail(struct h2_client_stream *s, enum close_reason reason, bool untouched)
+static void h2c_fail(struct h2_client_stream *s, enum close_reason reason, bool untouched)
 {
 	if (!s->live)
 		return;
@@ -58,19 +58,19 @@ static void fail(struct h2_client_stream *s, enum close_reason reason, bool unto
 }
 
 /* The origin violated HTTP on this stream. */
-static void fault(struct h2_client_stream *s, struct http_fault cause)
+static void h2c_reject(struct h2_client_stream *s, struct http_error cause)
 {
 	enum close_reason reason =
-		http_fault_log_refused(&s->setup, h2_session_conn(s->stream.session), cause);
+		http_error_log_refused(&s->setup, h2_session_conn(s->stream.session), cause);
 
 	h2_stream_refuse(&s->stream, H2_PROTOCOL_ERROR);
-	fail(s, reason, false);
+	h2c_fail(s, reason, false);
 }
 
 /* ---- the response ------------------------------------------------------------------------------
  */
 
-static void response_done(struct h2_client_stream *s)
+static void h2c_finish(struct h2_client_stream *s)
 {
 	/* RFC 9113 8.1: after a complete response, the rest of the request is not needed. */
 	h2_stream_close(&s->stream, H2_CANCEL);
@@ -78,23 +78,23 @@ static void response_done(struct h2_client_stream *s)
 	s->setup.events->on_done(s->setup.fetch);
 }
 
-static void body_deliver(struct h2_stream *stream)
+static void h2c_deliver_body(struct h2_stream *stream)
 {
-	struct h2_client_stream *s = own(stream);
-	const struct h2_taker taker = { s->setup.events->on_trailers,
+	struct h2_client_stream *s = h2c_stream(stream);
+	const struct h2_body_sink sink = { s->setup.events->on_trailers,
 					s->setup.events->on_body,
 					s->setup.fetch,
 					{ s->setup.limits.read_timeout_ms, 0 } };
 
-	if (!s->live || !s->answered)
+	if (!s->live || !s->has_response)
 		return;
-	h2_stream_deliver(&s->stream, &taker);
-	if (s->live && !s->stream.closed && s->stream.body_told && (!s->tunnel || s->asked))
-		response_done(s);
+	h2_stream_deliver(&s->stream, &sink);
+	if (s->live && !s->stream.closed && s->stream.body_done && (!s->tunnel || s->request_sent))
+		h2c_finish(s);
 }
 
 /* Sets the head's body kind (RFC 9110 6.4.1). Returns false if END_STREAM contradicts it. */
-static bool body_set(struct h2_client_stream *s)
+static bool h2c_set_body_kind(struct h2_client_stream *s)
 {
 	struct http_head *head = &s->stream.head;
 	bool success = head->status >= 200 && head->status < 300;
@@ -113,77 +113,77 @@ static bool body_set(struct h2_client_stream *s)
 	return !(s->stream.in_ended && head->has_length && head->body_length);
 }
 
-static void on_head(struct h2_stream *stream, enum h2_decoded outcome)
+static void h2c_on_head(struct h2_stream *stream, enum h2_decoded outcome)
 {
-	struct h2_client_stream *s = own(stream);
+	struct h2_client_stream *s = h2c_stream(stream);
 	const struct response_events *events = s->setup.events;
 
 	if (!s->live)
 		return;
 	if (outcome != H2_DECODED) {
-		fault(s, h2_session_last_fault(stream->session));
+		h2c_reject(s, h2_session_last_error(stream->session));
 		return;
 	}
 	if (stream->head.status < 200) {
-		h2_stream_wake(stream, mono_add_ms(loop_now(s->setup.loop),
+		h2_stream_set_timer(stream, mono_add_ms(loop_now(s->setup.loop),
 						   s->setup.limits.first_byte_timeout_ms));
 		events->on_interim(s->setup.fetch, &stream->head);
 		return;
 	}
-	if (!body_set(s)) {
-		fault(s, (struct http_fault){ .kind = s->tunnel ? HTTP_FAULT_H2_FRAME
-								: HTTP_FAULT_H2_BODY_LENGTH });
+	if (!h2c_set_body_kind(s)) {
+		h2c_reject(s, (struct http_error){ .kind = s->tunnel ? HTTP_ERROR_H2_FRAME
+								: HTTP_ERROR_H2_BODY_LENGTH });
 		return;
 	}
 	bool end = stream->in_ended || stream->head.body == HTTP_BODY_NONE;
-	s->answered = true;
-	h2_stream_wake(stream, MONO_NEVER);
+	s->has_response = true;
+	h2_stream_set_timer(stream, MONO_NEVER);
 	events->on_head(s->setup.fetch, &stream->head, end);
 	if (s->live && end)
-		response_done(s);
+		h2c_finish(s);
 }
 
 /* ---- other role callbacks ---- */
 
-static void on_room(struct h2_stream *stream)
+static void h2c_on_writable(struct h2_stream *stream)
 {
-	struct h2_client_stream *s = own(stream);
+	struct h2_client_stream *s = h2c_stream(stream);
 
 	if (s->live)
 		s->setup.events->on_writable(s->setup.fetch);
 }
 
-static void on_sent(struct h2_stream *stream)
+static void h2c_on_sent(struct h2_stream *stream)
 {
-	struct h2_client_stream *s = own(stream);
+	struct h2_client_stream *s = h2c_stream(stream);
 
-	s->asked = true;
-	if (s->tunnel && s->live && s->stream.body_told)
-		response_done(s);
-	else if (!s->answered)
-		h2_stream_wake(stream, mono_add_ms(loop_now(s->setup.loop),
+	s->request_sent = true;
+	if (s->tunnel && s->live && s->stream.body_done)
+		h2c_finish(s);
+	else if (!s->has_response)
+		h2_stream_set_timer(stream, mono_add_ms(loop_now(s->setup.loop),
 						   s->setup.limits.first_byte_timeout_ms));
 }
 
-static void on_reset(struct h2_stream *stream, enum close_reason reason, bool refused)
+static void h2c_on_reset(struct h2_stream *stream, enum close_reason reason, bool refused)
 {
-	struct h2_client_stream *s = own(stream);
+	struct h2_client_stream *s = h2c_stream(stream);
 
 	if (s->live && reason == REASON_ORIGIN_MALFORMED)
-		reason = http_fault_log_refused(&s->setup, h2_session_conn(stream->session),
-						h2_session_last_fault(stream->session));
-	fail(s, reason, refused);
+		reason = http_error_log_refused(&s->setup, h2_session_conn(stream->session),
+						h2_session_last_error(stream->session));
+	h2c_fail(s, reason, refused);
 }
 
-static void on_wake(struct h2_stream *stream)
+static void h2c_on_timeout(struct h2_stream *stream)
 {
-	struct h2_client_stream *s = own(stream);
+	struct h2_client_stream *s = h2c_stream(stream);
 
 	h2_stream_close(stream, H2_CANCEL);
-	fail(s, s->answered ? REASON_ORIGIN_READ_TIMEOUT : REASON_ORIGIN_FIRST_BYTE, false);
+	h2c_fail(s, s->has_response ? REASON_ORIGIN_READ_TIMEOUT : REASON_ORIGIN_FIRST_BYTE, false);
 }
 
-static void spare_put(struct h2_clients *clients, struct h2_client_stream *s)
+static void h2c_free_stream(struct h2_clients *clients, struct h2_client_stream *s)
 {
 	MUST(!s->live && !s->waits);
 	s->stream.kind = 0;
@@ -195,22 +195,22 @@ static void spare_put(struct h2_clients *clients, struct h2_client_stream *s)
 	clients->n_spare++;
 }
 
-static void release(struct h2_stream *stream)
+static void h2c_release(struct h2_stream *stream)
 {
-	spare_put(client_of(stream->session)->clients, own(stream));
+	h2c_free_stream(h2c_of(stream->session)->clients, h2c_stream(stream));
 }
 
 /* Opens the stream and sends the head. Errors: -ENOTSUP (no tunnels), -ENOBUFS, -ENOMEM. */
-static int request_put(struct h2_client_stream *s, const struct http_head *head, bool end)
+static int h2c_open_stream(struct h2_client_stream *s, const struct http_head *head, bool end)
 {
-	struct h2_client *client = client_of(s->stream.session);
+	struct h2_client *client = h2c_of(s->stream.session);
 	struct buf *block = &client->clients->shared.scratch;
 
 	/* An extended CONNECT stands for a GET, and no other method may become one. */
 	if (s->tunnel &&
-	    (s->method != HTTP_METHOD_GET || !h2_session_knows_connect(client->session)))
+	    (s->method != HTTP_METHOD_GET || !h2_session_allows_connect(client->session)))
 		return err_new(-ENOTSUP);
-	buf_empty(block);
+	buf_reset(block);
 	h2_encode_request(block, head);
 	if (block->failed)
 		return err_new(-ENOBUFS);
@@ -225,59 +225,59 @@ static int request_put(struct h2_client_stream *s, const struct http_head *head,
 }
 
 /* No callback follows. A stream without an ID is not in the session, and is freed at once. */
-static void drop(struct h2_client_stream *s)
+static void h2c_drop_stream(struct h2_client_stream *s)
 {
 	s->live = false;
 	if (s->stream.id)
 		h2_stream_close(&s->stream, H2_CANCEL);
 	else
-		spare_put(client_of(s->stream.session)->clients, s);
+		h2c_free_stream(h2c_of(s->stream.session)->clients, s);
 }
 
-static void early_remove(struct h2_client *client, struct h2_client_stream *s)
+static void h2c_remove_pending(struct h2_client *client, struct h2_client_stream *s)
 {
-	TAILQ_REMOVE(&client->early, s, early);
+	TAILQ_REMOVE(&client->pending, s, pending);
 	s->waits = false;
 }
 
-static void early_fail(struct h2_client_stream *s, enum close_reason reason, bool untouched)
+static void h2c_fail_pending(struct h2_client_stream *s, enum close_reason reason, bool untouched)
 {
 	const struct requester_setup setup = s->setup;
 
-	drop(s);
+	h2c_drop_stream(s);
 	setup.events->on_failed(setup.fetch, reason, untouched);
 }
 
-static void early_go(struct h2_client *client, struct h2_client_stream *s)
+static void h2c_start_pending(struct h2_client *client, struct h2_client_stream *s)
 {
-	early_remove(client, s);
-	if (!h2_session_has_room(client->session)) {
-		early_fail(s, REASON_ORIGIN_CLOSED, true);
+	h2c_remove_pending(client, s);
+	if (!h2_session_can_open(client->session)) {
+		h2c_fail_pending(s, REASON_ORIGIN_CLOSED, true);
 		return;
 	}
-	int r = request_put(s, s->request, false);
+	int r = h2c_open_stream(s, s->request, false);
 	if (r < 0)
-		early_fail(s, r == -ENOTSUP ? REASON_UPGRADE_REFUSED : REASON_MEMORY, false);
+		h2c_fail_pending(s, r == -ENOTSUP ? REASON_UPGRADE_REFUSED : REASON_MEMORY, false);
 }
 
-static void on_change(struct h2_session *session)
+static void h2c_on_change(struct h2_session *session)
 {
-	struct h2_client *client = client_of(session);
+	struct h2_client *client = h2c_of(session);
 	struct h2_client_stream *s;
 
-	while ((s = TAILQ_FIRST(&client->early)))
-		early_go(client, s);
+	while ((s = TAILQ_FIRST(&client->pending)))
+		h2c_start_pending(client, s);
 }
 
-static void on_closed(struct h2_session *session)
+static void h2c_on_closed(struct h2_session *session)
 {
-	struct h2_client *client = client_of(session);
+	struct h2_client *client = h2c_of(session);
 	struct h2_client_stream *s;
 
 	client->on_closed(client, client->arg);
-	while ((s = TAILQ_FIRST(&client->early))) {
-		early_remove(client, s);
-		early_fail(s, REASON_ORIGIN_CLOSED, true);
+	while ((s = TAILQ_FIRST(&client->pending))) {
+		h2c_remove_pending(client, s);
+		h2c_fail_pending(s, REASON_ORIGIN_CLOSED, true);
 	}
 	OBJ_FREE(client);
 }
@@ -289,22 +289,22 @@ static const struct h2_role client_role = {
 	.abuse = REASON_ORIGIN_MALFORMED,
 	.idle = REASON_DONE,
 	.write_timeout = REASON_ORIGIN_SEND_TIMEOUT,
-	.on_head = on_head,
-	.on_data = body_deliver,
-	.on_due = body_deliver,
-	.on_room = on_room,
-	.on_sent = on_sent,
-	.on_reset = on_reset,
-	.on_wake = on_wake,
-	.release = release,
-	.on_change = on_change,
-	.on_closed = on_closed,
+	.on_head = h2c_on_head,
+	.on_data = h2c_deliver_body,
+	.on_deferred = h2c_deliver_body,
+	.on_writable = h2c_on_writable,
+	.on_sent = h2c_on_sent,
+	.on_reset = h2c_on_reset,
+	.on_timeout = h2c_on_timeout,
+	.release = h2c_release,
+	.on_change = h2c_on_change,
+	.on_closed = h2c_on_closed,
 };
 
 /* ---- the requester -----------------------------------------------------------------------------
  */
 
-static struct h2_client_stream *of(struct requester *requester)
+static struct h2_client_stream *h2c_stream_of(struct requester *requester)
 {
 	struct h2_client_stream *s = CONTAINER_OF(requester, struct h2_client_stream, requester);
 
@@ -312,57 +312,57 @@ static struct h2_client_stream *of(struct requester *requester)
 	return s;
 }
 
-static int send_head(struct requester *requester, const struct http_head *head, bool end)
+static int h2c_send_head(struct requester *requester, const struct http_head *head, bool end)
 {
-	struct h2_client_stream *s = of(requester);
-	struct h2_client *client = client_of(s->stream.session);
+	struct h2_client_stream *s = h2c_stream_of(requester);
+	struct h2_client *client = h2c_of(s->stream.session);
 
 	MUST(!s->stream.head_sent && !s->waits);
 	s->method = head->method;
 	s->tunnel = head->upgrade.len != 0;
-	if (!s->tunnel || h2_session_is_greeted(client->session))
-		return err_pass(request_put(s, head, end && !s->tunnel));
+	if (!s->tunnel || h2_session_has_settings(client->session))
+		return err_pass(h2c_open_stream(s, head, end && !s->tunnel));
 	/* Extended CONNECT must wait until the origin's SETTINGS allow it (RFC 8441 3). */
 	s->request = head;
 	s->waits = true;
-	TAILQ_INSERT_TAIL(&client->early, s, early);
+	TAILQ_INSERT_TAIL(&client->pending, s, pending);
 	return 0;
 }
 
-static int send_body(struct requester *requester, struct chain *body, bool end)
+static int h2c_send_body(struct requester *requester, struct chain *body, bool end)
 {
-	h2_stream_send_body(&of(requester)->stream, body, end);
+	h2_stream_send_body(&h2c_stream_of(requester)->stream, body, end);
 	return 0;
 }
 
-static void set_trailers(struct requester *requester, const struct http_head *trailers)
+static void h2c_set_trailers(struct requester *requester, const struct http_head *trailers)
 {
-	of(requester)->stream.out_trailers = trailers;
+	h2c_stream_of(requester)->stream.out_trailers = trailers;
 }
 
-static void want_body(struct requester *requester)
+static void h2c_want_body(struct requester *requester)
 {
-	struct h2_client_stream *s = of(requester);
+	struct h2_client_stream *s = h2c_stream_of(requester);
 
-	const struct progress_span span = { s->setup.limits.read_timeout_ms, 0 };
+	const struct progress_limit span = { s->setup.limits.read_timeout_ms, 0 };
 	h2_stream_want_body(&s->stream, span);
 }
 
-static void cancel(struct requester *requester)
+static void h2c_cancel(struct requester *requester)
 {
-	struct h2_client_stream *s = of(requester);
+	struct h2_client_stream *s = h2c_stream_of(requester);
 
 	if (s->waits)
-		early_remove(client_of(s->stream.session), s);
-	drop(s);
+		h2c_remove_pending(h2c_of(s->stream.session), s);
+	h2c_drop_stream(s);
 }
 
 static const struct requester_ops requester_ops = {
-	.send_head = send_head,
-	.send_body = send_body,
-	.set_trailers = set_trailers,
-	.want_body = want_body,
-	.cancel = cancel,
+	.send_head = h2c_send_head,
+	.send_body = h2c_send_body,
+	.set_trailers = h2c_set_trailers,
+	.want_body = h2c_want_body,
+	.cancel = h2c_cancel,
 };
 
 /* ---- public functions ---- */
@@ -398,7 +398,7 @@ int h2_client_new(struct h2_clients *clients, struct conn *conn,
 		return err_new(-ENOMEM);
 	}
 	client->clients = clients;
-	TAILQ_INIT(&client->early);
+	TAILQ_INIT(&client->pending);
 	client->on_closed = on_client_closed;
 	client->arg = arg;
 	int r = h2_session_new(&client_role, &clients->shared, client, conn, &client->session);
@@ -411,17 +411,17 @@ int h2_client_new(struct h2_clients *clients, struct conn *conn,
 	return 0;
 }
 
-void h2_client_set_keeper(struct h2_client *client, struct h2_keeper keeper)
+void h2_client_set_owner_ref(struct h2_client *client, struct h2_owner_ref owner_ref)
 {
-	h2_session_set_keeper(client->session, keeper);
+	h2_session_set_owner_ref(client->session, owner_ref);
 }
 
-bool h2_client_has_room(const struct h2_client *client)
+bool h2_client_can_open(const struct h2_client *client)
 {
-	return h2_session_has_room(client->session);
+	return h2_session_can_open(client->session);
 }
 
-static struct h2_client_stream *spare_take(struct h2_clients *clients)
+static struct h2_client_stream *h2c_alloc_stream(struct h2_clients *clients)
 {
 	struct h2_client_stream *s = SLIST_FIRST(&clients->spare);
 
@@ -435,7 +435,7 @@ static struct h2_client_stream *spare_take(struct h2_clients *clients)
 int h2_client_begin(struct h2_client *client, const struct requester_setup *setup,
 		    struct requester **ret_requester)
 {
-	struct h2_client_stream *s = spare_take(client->clients);
+	struct h2_client_stream *s = h2c_alloc_stream(client->clients);
 
 	MUST(client->kind == H2_CLIENT_KIND);
 	if (!s)

@@ -10,12 +10,12 @@
 
 struct h2_client;
 struct h2_client_stream;
-SLIST_HEAD(h2_client_stream_stock, h2_client_stream);
+SLIST_HEAD(h2_client_free_list, h2_client_stream);
 
 /* What the connections to the origins of a pool share. */
 struct h2_clients {
 	struct h2_shared shared;
-	struct h2_client_stream_stock spare; /* free list: no malloc in steady state */
+	struct h2_client_free_list spare; /* free list: no malloc in steady state */
 	size_t n_spare;
 };
 void h2_clients_init(struct h2_clients *clients, struct loop *loop, struct slab *slab,
@@ -27,8 +27,8 @@ void h2_clients_fini(struct h2_clients *clients); /* all connections must have e
 int h2_client_new(struct h2_clients *clients, struct conn *conn,
 		  void (*on_closed)(struct h2_client *client, void *arg), void *arg,
 		  struct h2_client **ret_client);
-void h2_client_set_keeper(struct h2_client *client, struct h2_keeper keeper);
-bool h2_client_has_room(const struct h2_client *client);
+void h2_client_set_owner_ref(struct h2_client *client, struct h2_owner_ref owner_ref);
+bool h2_client_can_open(const struct h2_client *client);
 /* As requester_begin_fn, but the setup's connection and keep-alive are unused. Errors: -ENOMEM. */
 int h2_client_begin(struct h2_client *client, const struct requester_setup *setup,
 		    struct requester **ret_requester);

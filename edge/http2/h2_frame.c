@@ -43,13 +43,13 @@ void h2_header_put(uint8_t at[H2_HEADER_BYTES], const struct h2_header *header)
 }
 
 /* The valid lengths and stream IDs of a frame type. */
-struct shape {
+struct frame_rule {
 	uint32_t min, max, multiple;
 	enum { ON_STREAM, ON_CONNECTION, ON_EITHER } on;
 };
 
 /* clang-format off */
-static const struct shape shapes[] = {
+static const struct frame_rule frame_rules[] = {
 	[H2_DATA]            = { 0, H2_FRAME_MAX_BYTES, 1, ON_STREAM },
 	[H2_HEADERS]         = { 0, H2_FRAME_MAX_BYTES, 1, ON_STREAM },
 	[H2_PRIORITY]        = { 5, 5,                  1, ON_STREAM },
@@ -68,15 +68,15 @@ enum h2_error h2_header_check(const struct h2_header *header)
 {
 	if (header->length > H2_FRAME_MAX_BYTES)
 		return H2_FRAME_SIZE_ERROR;
-	if (header->type >= ARRAY_LEN(shapes) || shapes[header->type].multiple == 0)
+	if (header->type >= ARRAY_LEN(frame_rules) || frame_rules[header->type].multiple == 0)
 		return H2_NO_ERROR; /* unknown types are ignored (RFC 9113 5.5) */
-	const struct shape *shape = &shapes[header->type];
-	if (shape->on == ON_STREAM && header->stream_id == 0)
+	const struct frame_rule *rule = &frame_rules[header->type];
+	if (rule->on == ON_STREAM && header->stream_id == 0)
 		return H2_PROTOCOL_ERROR;
-	if (shape->on == ON_CONNECTION && header->stream_id != 0)
+	if (rule->on == ON_CONNECTION && header->stream_id != 0)
 		return H2_PROTOCOL_ERROR;
-	if (header->length < shape->min || header->length > shape->max ||
-	    header->length % shape->multiple)
+	if (header->length < rule->min || header->length > rule->max ||
+	    header->length % rule->multiple)
 		return H2_FRAME_SIZE_ERROR;
 	if (header->type == H2_SETTINGS && (header->flags & H2_FLAG_ACK) && header->length)
 		return H2_FRAME_SIZE_ERROR;
@@ -84,20 +84,20 @@ enum h2_error h2_header_check(const struct h2_header *header)
 }
 
 /* Returns where to write the payload, or NULL on failure. */
-static uint8_t *frame_put(struct outlet *out, struct h2_header header)
+static uint8_t *h2_put_frame(struct send_queue *out, struct h2_header header)
 {
-	uint8_t *at = outlet_room(out, H2_HEADER_BYTES + header.length);
+	uint8_t *at = sendq_reserve(out, H2_HEADER_BYTES + header.length);
 
 	if (!at)
 		return NULL;
 	h2_header_put(at, &header);
-	outlet_grew(out, H2_HEADER_BYTES + header.length);
+	sendq_commit(out, H2_HEADER_BYTES + header.length);
 	return at + H2_HEADER_BYTES;
 }
 
-void h2_put_settings(struct outlet *out, const uint32_t (*settings)[2], size_t n)
+void h2_put_settings(struct send_queue *out, const uint32_t (*settings)[2], size_t n)
 {
-	uint8_t *at = frame_put(
+	uint8_t *at = h2_put_frame(
 		out, (struct h2_header){ .length = (uint32_t)n * 6, .type = H2_SETTINGS });
 
 	for (size_t i = 0; at && i < n; i++, at += 6) {
@@ -107,14 +107,14 @@ void h2_put_settings(struct outlet *out, const uint32_t (*settings)[2], size_t n
 	}
 }
 
-void h2_put_settings_ack(struct outlet *out)
+void h2_put_settings_ack(struct send_queue *out)
 {
-	frame_put(out, (struct h2_header){ .type = H2_SETTINGS, .flags = H2_FLAG_ACK });
+	h2_put_frame(out, (struct h2_header){ .type = H2_SETTINGS, .flags = H2_FLAG_ACK });
 }
 
-void h2_put_ping(struct outlet *out, const uint8_t data[8], bool ack)
+void h2_put_ping(struct send_queue *out, const uint8_t data[8], bool ack)
 {
-	uint8_t *at = frame_put(
+	uint8_t *at = h2_put_frame(
 		out,
 		(struct h2_header){ .length = 8, .type = H2_PING, .flags = ack ? H2_FLAG_ACK : 0 });
 
@@ -122,9 +122,9 @@ void h2_put_ping(struct outlet *out, const uint8_t data[8], bool ack)
 		memcpy(at, data, 8);
 }
 
-void h2_put_goaway(struct outlet *out, uint32_t last_id, enum h2_error error)
+void h2_put_goaway(struct send_queue *out, uint32_t last_id, enum h2_error error)
 {
-	uint8_t *at = frame_put(out, (struct h2_header){ .length = 8, .type = H2_GOAWAY });
+	uint8_t *at = h2_put_frame(out, (struct h2_header){ .length = 8, .type = H2_GOAWAY });
 
 	if (!at)
 		return;
@@ -132,26 +132,26 @@ void h2_put_goaway(struct outlet *out, uint32_t last_id, enum h2_error error)
 	h2_u32_put(at + 4, error);
 }
 
-static void put_u32(struct outlet *out, uint8_t type, uint32_t stream_id, uint32_t value)
+static void h2_put_u32_frame(struct send_queue *out, uint8_t type, uint32_t stream_id, uint32_t value)
 {
-	uint8_t *at = frame_put(
+	uint8_t *at = h2_put_frame(
 		out, (struct h2_header){ .length = 4, .type = type, .stream_id = stream_id });
 
 	if (at)
 		h2_u32_put(at, value);
 }
 
-void h2_put_window_update(struct outlet *out, uint32_t stream_id, uint32_t by)
+void h2_put_window_update(struct send_queue *out, uint32_t stream_id, uint32_t by)
 {
-	put_u32(out, H2_WINDOW_UPDATE, stream_id, by);
+	h2_put_u32_frame(out, H2_WINDOW_UPDATE, stream_id, by);
 }
 
-void h2_put_rst_stream(struct outlet *out, uint32_t stream_id, enum h2_error error)
+void h2_put_rst_stream(struct send_queue *out, uint32_t stream_id, enum h2_error error)
 {
-	put_u32(out, H2_RST_STREAM, stream_id, error);
+	h2_put_u32_frame(out, H2_RST_STREAM, stream_id, error);
 }
 
-void h2_put_headers(struct outlet *out, uint32_t stream_id, struct span block, bool end_stream)
+void h2_put_headers(struct send_queue *out, uint32_t stream_id, struct span block, bool end_stream)
 {
 	/* A frame and its header must fit in one block. */
 	const size_t max = BLOCK_BYTES - H2_HEADER_BYTES;
@@ -163,7 +163,7 @@ void h2_put_headers(struct outlet *out, uint32_t stream_id, struct span block, b
 		struct span part = span_first(block, max);
 		bool last = part.len == block.len;
 		bool ends = end_stream && type == H2_HEADERS;
-		uint8_t *at = frame_put(
+		uint8_t *at = h2_put_frame(
 			out,
 			(struct h2_header){ .length = (uint32_t)part.len,
 					    .type = type,
@@ -179,16 +179,16 @@ void h2_put_headers(struct outlet *out, uint32_t stream_id, struct span block, b
 	} while (block.len);
 }
 
-void h2_put_data_header(struct outlet *out, uint32_t stream_id, size_t len, bool end_stream)
+void h2_put_data_header(struct send_queue *out, uint32_t stream_id, size_t len, bool end_stream)
 {
 	const struct h2_header header = { .length = (uint32_t)len,
 					  .type = H2_DATA,
 					  .flags = end_stream ? H2_FLAG_END_STREAM : 0,
 					  .stream_id = stream_id };
-	uint8_t *at = outlet_room(out, H2_HEADER_BYTES);
+	uint8_t *at = sendq_reserve(out, H2_HEADER_BYTES);
 
 	if (!at)
 		return;
 	h2_header_put(at, &header);
-	outlet_grew(out, H2_HEADER_BYTES);
+	sendq_commit(out, H2_HEADER_BYTES);
 }

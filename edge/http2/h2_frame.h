@@ -75,13 +75,13 @@ void h2_u32_put(uint8_t *at, uint32_t value);
 enum h2_error h2_header_check(const struct h2_header *header);
 
 /* Each queues a complete frame. */
-void h2_put_settings(struct outlet *out, const uint32_t (*settings)[2], size_t n);
-void h2_put_settings_ack(struct outlet *out);
-void h2_put_ping(struct outlet *out, const uint8_t data[8], bool ack);
-void h2_put_goaway(struct outlet *out, uint32_t last_id, enum h2_error error);
-void h2_put_window_update(struct outlet *out, uint32_t stream_id, uint32_t by);
-void h2_put_rst_stream(struct outlet *out, uint32_t stream_id, enum h2_error error);
+void h2_put_settings(struct send_queue *out, const uint32_t (*settings)[2], size_t n);
+void h2_put_settings_ack(struct send_queue *out);
+void h2_put_ping(struct send_queue *out, const uint8_t data[8], bool ack);
+void h2_put_goaway(struct send_queue *out, uint32_t last_id, enum h2_error error);
+void h2_put_window_update(struct send_queue *out, uint32_t stream_id, uint32_t by);
+void h2_put_rst_stream(struct send_queue *out, uint32_t stream_id, enum h2_error error);
 /* HEADERS, with as many CONTINUATION frames as needed. */
-void h2_put_headers(struct outlet *out, uint32_t stream_id, struct span block, bool end_stream);
+void h2_put_headers(struct send_queue *out, uint32_t stream_id, struct span block, bool end_stream);
 /* The caller queues the payload next. */
-void h2_put_data_header(struct outlet *out, uint32_t stream_id, size_t len, bool end_stream);
+void h2_put_data_header(struct send_queue *out, uint32_t stream_id, size_t len, bool end_stream);

@@ -13,19 +13,19 @@ enum {
 	MAX_INTERIMS = 16,
 };
 
-static struct span scheme_of(const struct h2_session *session)
+static struct span h2_scheme(const struct h2_session *session)
 {
 	return conn_has_tls(session->conn) ? SPAN_LIT("https") : SPAN_LIT("http");
 }
 
 /* The block is dropped, and the stream reset. */
-static void block_refuse(struct h2_session *session, enum h2_error error)
+static void refuse_header_block(struct h2_session *session, enum h2_error error)
 {
 	session->headers.refused = true;
 	session->headers.error = error;
 }
 
-static void stream_begin(struct h2_session *session, uint32_t id)
+static void begin_request_block(struct h2_session *session, uint32_t id)
 {
 	struct h2_stream *stream;
 
@@ -33,31 +33,31 @@ static void stream_begin(struct h2_session *session, uint32_t id)
 	if (session->goaway_sent && id > session->goaway_id)
 		return; /* ignored after GOAWAY (RFC 9113 6.8) */
 	if (session->n_streams - session->n_closed >= session->shared->limits.max_streams) {
-		block_refuse(session, H2_REFUSED_STREAM);
+		refuse_header_block(session, H2_REFUSED_STREAM);
 		return;
 	}
 	stream = session->role->open(session);
 	if (!stream) {
-		block_refuse(session, H2_REFUSED_STREAM);
+		refuse_header_block(session, H2_REFUSED_STREAM);
 		return;
 	}
 	stream->id = id;
 	if (h2_streams_add(session, stream) < 0) {
 		session->role->release(stream);
-		block_refuse(session, H2_REFUSED_STREAM);
+		refuse_header_block(session, H2_REFUSED_STREAM);
 		return;
 	}
 	session->headers.stream = stream;
-	h2_decode_begin(&session->decoder, H2_BLOCK_REQUEST, &stream->head, scheme_of(session));
+	h2_decode_begin(&session->decoder, H2_BLOCK_REQUEST, &stream->head, h2_scheme(session));
 }
 
-static void trailers_begin(struct h2_session *session, struct h2_stream *stream, bool end)
+static void begin_trailer_block(struct h2_session *session, struct h2_stream *stream, bool end)
 {
 	struct http_head *trailers;
 
 	if (!end) { /* RFC 9113 8.1 */
 		stream->in_ended = true;
-		h2_stream_fault(stream, H2_PROTOCOL_ERROR, HTTP_FAULT_TRAILER);
+		h2_stream_reject(stream, H2_PROTOCOL_ERROR, HTTP_ERROR_TRAILER);
 		return;
 	}
 	trailers = ARENA_NEW(stream->head.arena, struct http_head);
@@ -67,32 +67,32 @@ static void trailers_begin(struct h2_session *session, struct h2_stream *stream,
 	h2_decode_begin(&session->decoder, H2_BLOCK_TRAILERS, trailers, SPAN_NONE);
 }
 
-static void again(struct h2_session *session, struct h2_stream *stream, bool end)
+static void on_known_stream_headers(struct h2_session *session, struct h2_stream *stream, bool end)
 {
 	if (stream->in_ended) { /* RFC 9113 5.1, half-closed (remote) */
-		h2_stream_fault(stream, H2_STREAM_CLOSED, HTTP_FAULT_H2_FRAME);
+		h2_stream_reject(stream, H2_STREAM_CLOSED, HTTP_ERROR_H2_FRAME);
 		return;
 	}
 	session->headers.stream = stream;
 	if (stream->head_read) {
-		trailers_begin(session, stream, end);
+		begin_trailer_block(session, stream, end);
 	} else {
 		if (stream->n_interims)
 			http_head_init(&stream->head, stream->head.arena);
 		h2_decode_begin(&session->decoder, H2_BLOCK_RESPONSE, &stream->head,
-				scheme_of(session));
+				h2_scheme(session));
 	}
 }
 
-static void stranger(struct h2_session *session, uint32_t id)
+static void on_unknown_stream_headers(struct h2_session *session, uint32_t id)
 {
 	if (!h2_streams_is_idle(session, id)) {
-		if (!h2_streams_is_passed_over(session, id))
+		if (!h2_streams_is_ignored(session, id))
 			h2_session_fail(session, H2_STREAM_CLOSED, session->role->malformed);
 	} else if (!session->role->is_server || (id & 1) == 0) {
 		h2_session_fail(session, H2_PROTOCOL_ERROR, session->role->malformed);
 	} else {
-		stream_begin(session, id);
+		begin_request_block(session, id);
 	}
 }
 
@@ -103,7 +103,7 @@ void h2_headers_begin(struct h2_session *session, const struct h2_header *header
 
 	if (header->type == H2_CONTINUATION) {
 		if (++block->n_continuations > MAX_CONTINUATIONS)
-			h2_session_fault(session, H2_ENHANCE_YOUR_CALM, HTTP_FAULT_CONTINUATIONS);
+			h2_session_reject(session, H2_ENHANCE_YOUR_CALM, HTTP_ERROR_CONTINUATIONS);
 		return;
 	}
 	stream = h2_streams_find(session, header->stream_id);
@@ -112,12 +112,12 @@ void h2_headers_begin(struct h2_session *session, const struct h2_header *header
 		.end_stream = header->flags & H2_FLAG_END_STREAM,
 	};
 	session->head_at = h2_in_ms(session, session->shared->limits.head_timeout_ms);
-	h2_session_wake(session, session->head_at);
+	h2_session_arm(session, session->head_at);
 	h2_decode_begin(&session->decoder, H2_BLOCK_DISCARD, NULL, SPAN_NONE);
 	if (stream)
-		again(session, stream, block->end_stream);
+		on_known_stream_headers(session, stream, block->end_stream);
 	else
-		stranger(session, header->stream_id);
+		on_unknown_stream_headers(session, header->stream_id);
 }
 
 void h2_headers_priority(struct h2_session *session, uint32_t depends_on)
@@ -128,10 +128,10 @@ void h2_headers_priority(struct h2_session *session, uint32_t depends_on)
 		return;
 	/* RFC 7540 5.3.1: a stream cannot depend on itself. */
 	if (stream)
-		h2_stream_fault(stream, H2_PROTOCOL_ERROR, HTTP_FAULT_H2_FRAME);
+		h2_stream_reject(stream, H2_PROTOCOL_ERROR, HTTP_ERROR_H2_FRAME);
 }
 
-static void body_expect(struct h2_stream *stream, bool end)
+static void h2_expect_body(struct h2_stream *stream, bool end)
 {
 	const struct http_head *head = &stream->head;
 
@@ -141,32 +141,32 @@ static void body_expect(struct h2_stream *stream, bool end)
 		stream->in_ended = true;
 }
 
-static void response_take(struct h2_session *session, struct h2_stream *stream, int outcome,
+static void end_response_block(struct h2_session *session, struct h2_stream *stream, int outcome,
 			  bool end)
 {
 	bool interim = outcome == H2_DECODED && stream->head.status < 200;
 
 	if (!interim)
-		body_expect(stream, end);
+		h2_expect_body(stream, end);
 	else if (end)
-		session->fault = HTTP_FAULT_INTERIM;
+		session->error = HTTP_ERROR_INTERIM;
 	else if (stream->head.status == 101)
-		session->fault = HTTP_FAULT_UPGRADE;
+		session->error = HTTP_ERROR_UPGRADE;
 	else if (stream->n_interims++ == MAX_INTERIMS)
-		session->fault = HTTP_FAULT_INTERIMS;
-	if (interim && session->fault)
+		session->error = HTTP_ERROR_INTERIMS;
+	if (interim && session->error)
 		outcome = H2_DECODED_MALFORMED;
 	session->role->on_head(stream, (enum h2_decoded)outcome);
 }
 
-static void trailers_take(struct h2_session *session, struct h2_stream *stream, int outcome)
+static void end_trailer_block(struct h2_session *session, struct h2_stream *stream, int outcome)
 {
 	if (outcome == H2_DECODED_MALFORMED ||
 	    (stream->length_left && stream->length_left != UINT64_MAX)) {
 		stream->in_ended = true;
-		h2_stream_fault(stream, H2_PROTOCOL_ERROR,
-				outcome == H2_DECODED_MALFORMED ? session->fault
-								: HTTP_FAULT_H2_BODY_LENGTH);
+		h2_stream_reject(stream, H2_PROTOCOL_ERROR,
+				outcome == H2_DECODED_MALFORMED ? session->error
+								: HTTP_ERROR_H2_BODY_LENGTH);
 		return;
 	}
 	if (outcome != H2_DECODED)
@@ -175,7 +175,7 @@ static void trailers_take(struct h2_session *session, struct h2_stream *stream, 
 	session->role->on_data(stream);
 }
 
-static void block_end(struct h2_session *session)
+static void end_header_block(struct h2_session *session)
 {
 	struct h2_incoming_block block = session->headers;
 	struct h2_stream *stream = block.stream;
@@ -185,27 +185,27 @@ static void block_end(struct h2_session *session)
 	session->head_at = MONO_NEVER;
 	if (block.refused) {
 		h2_put_rst_stream(&session->out, block.stream_id, block.error);
-		h2_streams_note_reset(session, block.stream_id);
+		h2_streams_record_reset(session, block.stream_id);
 		h2_session_run_later(session);
 		if (!h2_session_spend_reset(session))
 			return;
 	}
 	if (!stream || stream->closed)
 		return;
-	session->fault = session->decoder.fault;
+	session->error = session->decoder.error;
 	switch (session->decoder.kind) {
 	case H2_BLOCK_REQUEST:
-		body_expect(stream, block.end_stream);
+		h2_expect_body(stream, block.end_stream);
 		session->role->on_head(stream, (enum h2_decoded)outcome);
 		return;
 	case H2_BLOCK_RESPONSE:
-		response_take(session, stream, outcome, block.end_stream);
+		end_response_block(session, stream, outcome, block.end_stream);
 		return;
 	case H2_BLOCK_TRAILERS:
-		trailers_take(session, stream, outcome);
+		end_trailer_block(session, stream, outcome);
 		return;
 	case H2_BLOCK_DISCARD: /* trailers for which there was no space */
-		trailers_take(session, stream, H2_DECODED_LARGE);
+		end_trailer_block(session, stream, H2_DECODED_LARGE);
 		return;
 	}
 }
@@ -219,13 +219,13 @@ void h2_headers_piece(struct h2_session *session, struct span piece, bool last_o
 	if (piece.len || last)
 		r = h2_decode_feed(&session->decoder, piece, last);
 	if (r == H2_DECODED_BOMB)
-		h2_session_fault(session, H2_ENHANCE_YOUR_CALM, HTTP_FAULT_HEAD_BYTES);
+		h2_session_reject(session, H2_ENHANCE_YOUR_CALM, HTTP_ERROR_HEAD_BYTES);
 	else if (r < 0)
 		h2_session_fail(session, H2_INTERNAL_ERROR, REASON_MEMORY);
 	else if (r != H2_DECODED)
-		h2_session_fault(session, H2_COMPRESSION_ERROR, HTTP_FAULT_H2_HPACK);
+		h2_session_reject(session, H2_COMPRESSION_ERROR, HTTP_ERROR_H2_HPACK);
 	else if (last)
-		block_end(session);
+		end_header_block(session);
 	if (last) /* an invalid header's name is in the arena of a stream that may end now */
-		session->fault = session->decoder.fault = HTTP_FAULT_NONE;
+		session->error = session->decoder.error = HTTP_ERROR_NONE;
 }

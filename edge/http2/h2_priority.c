@@ -4,7 +4,7 @@
  */
 #include "edge/http2/h2_priority.h"
 
-static void member_read(struct span member, struct h2_priority *priority)
+static void parse_priority_member(struct span member, struct h2_priority *priority)
 {
 	if (member.len == 3 && span_starts(member, SPAN_LIT("u=")) && member.at[2] >= '0' &&
 	    member.at[2] < '0' + H2_URGENCIES)
@@ -15,10 +15,10 @@ static void member_read(struct span member, struct h2_priority *priority)
 		priority->incremental = false;
 }
 
-void h2_priority_read(struct span value, struct h2_priority *priority)
+void h2_priority_parse(struct span value, struct h2_priority *priority)
 {
 	struct span member;
 
 	while (span_cut(&value, ',', &member))
-		member_read(span_trim(span_first(member, span_find(member, ';'))), priority);
+		parse_priority_member(span_trim(span_first(member, span_find(member, ';'))), priority);
 }

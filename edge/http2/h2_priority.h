@@ -15,4 +15,4 @@ struct h2_priority {
 #define H2_PRIORITY_DEFAULT ((struct h2_priority){ .urgency = H2_URGENCY_DEFAULT })
 
 /* Updates `priority` from an RFC 8941 dictionary. Unknown and invalid members are ignored. */
-void h2_priority_read(struct span value, struct h2_priority *priority);
+void h2_priority_parse(struct span value, struct h2_priority *priority);

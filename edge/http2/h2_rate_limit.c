@@ -4,22 +4,22 @@
  */
 #include "edge/http2/h2_rate_limit.h"
 
-static int64_t price_ns(const struct h2_budget_conf *conf)
+static int64_t token_interval_ns(const struct h2_budget_conf *conf)
 {
 	return MS_PER_S * NS_PER_MS / conf->per_s;
 }
 
 bool h2_budget_spend(struct h2_budget *budget, const struct h2_budget_conf *conf, mono_t now)
 {
-	int64_t price = price_ns(conf);
+	int64_t interval = token_interval_ns(conf);
 
-	if (budget->spent_at_ns < now.ns)
-		budget->spent_at_ns = now.ns;
-	budget->spent_at_ns += price;
-	return budget->spent_at_ns - now.ns <= price * conf->burst;
+	if (budget->full_at_ns < now.ns)
+		budget->full_at_ns = now.ns;
+	budget->full_at_ns += interval;
+	return budget->full_at_ns - now.ns <= interval * conf->burst;
 }
 
 void h2_budget_earn(struct h2_budget *budget, const struct h2_budget_conf *conf, unsigned n)
 {
-	budget->spent_at_ns -= price_ns(conf) * n;
+	budget->full_at_ns -= token_interval_ns(conf) * n;
 }

@@ -13,7 +13,7 @@ struct h2_budget_conf {
 };
 
 struct h2_budget {
-	int64_t spent_at_ns; /* when the bucket will be full again */
+	int64_t full_at_ns; /* when the bucket will be full again */
 };
 
 /* Returns false if the bucket is empty; the connection must then be closed. */

@@ -9,17 +9,17 @@
 
 enum {
 	/* Largest control frame; a longer SETTINGS frame counts as abuse. */
-	WHOLE_BYTES = 1024,
+	MAX_CONTROL_BYTES = 1024,
 	/* The rest of a GOAWAY is debug data. */
 	GOAWAY_BYTES = 8,
 	/* This many pieces within this size are copied together, so that each does not pin a block.
 	 */
-	MAX_CRUMBS = 4,
-	CRUMB_BYTES = 4096,
+	MAX_FRAGMENTS = 4,
+	FRAGMENT_BYTES = 4096,
 	MAX_FRAME_SIZE_LIMIT = (1 << 24) - 1,
 };
 
-static struct span left_of(const struct h2_session *session)
+static struct span h2_unread(const struct h2_session *session)
 {
 	const struct block *block = session->block;
 
@@ -27,26 +27,26 @@ static struct span left_of(const struct h2_session *session)
 		     : SPAN_NONE;
 }
 
-static void use(struct h2_session *session, size_t n)
+static void h2_consume(struct h2_session *session, size_t n)
 {
 	session->from += (uint32_t)n;
 }
 
-static enum http_fault_kind fault_of(enum h2_error error)
+static enum http_error_kind h2_error_kind(enum h2_error error)
 {
-	return error == H2_FLOW_CONTROL_ERROR ? HTTP_FAULT_H2_FLOW_CONTROL : HTTP_FAULT_H2_FRAME;
+	return error == H2_FLOW_CONTROL_ERROR ? HTTP_ERROR_H2_FLOW_CONTROL : HTTP_ERROR_H2_FRAME;
 }
 
-static void malformed(struct h2_session *session, enum h2_error error)
+static void h2_conn_error(struct h2_session *session, enum h2_error error)
 {
 	bool is_first = session->state == H2_SESSION_SETTINGS;
 
-	h2_session_fault(session, error, is_first ? HTTP_FAULT_H2_PREFACE : fault_of(error));
+	h2_session_reject(session, error, is_first ? HTTP_ERROR_H2_PREFACE : h2_error_kind(error));
 }
 
-static void stream_fault(struct h2_stream *stream, enum h2_error error)
+static void h2_stream_error(struct h2_stream *stream, enum h2_error error)
 {
-	h2_stream_fault(stream, error, fault_of(error));
+	h2_stream_reject(stream, error, h2_error_kind(error));
 }
 
 /* ---- DATA --------------------------------------------------------------------------------------
@@ -54,11 +54,11 @@ static void stream_fault(struct h2_stream *stream, enum h2_error error)
 
 /* The whole frame counts, even padding and discarded data (RFC 9113 6.9). It is credited at once,
  * because the stream windows already bound what a connection can buffer. */
-static bool connection_window(struct h2_session *session, uint32_t n)
+static bool charge_conn_window(struct h2_session *session, uint32_t n)
 {
 	session->receive_window -= n;
 	if (session->receive_window < 0) {
-		malformed(session, H2_FLOW_CONTROL_ERROR);
+		h2_conn_error(session, H2_FLOW_CONTROL_ERROR);
 		return false;
 	}
 	session->uncredited += n;
@@ -71,48 +71,48 @@ static bool connection_window(struct h2_session *session, uint32_t n)
 	return true;
 }
 
-static void data_begin(struct h2_session *session)
+static void begin_data_frame(struct h2_session *session)
 {
 	struct h2_incoming *frame = &session->frame;
 	struct h2_stream *stream = h2_streams_find(session, frame->header.stream_id);
 	bool end = frame->header.flags & H2_FLAG_END_STREAM;
 
-	if (!connection_window(session, frame->header.length))
+	if (!charge_conn_window(session, frame->header.length))
 		return;
 	if (frame->header.length == 0 && !end && !h2_session_spend(session))
 		return;
-	frame->passed = !stream;
+	frame->skip = !stream;
 	if (!stream) {
 		if (h2_streams_is_idle(session, frame->header.stream_id))
-			malformed(session, H2_PROTOCOL_ERROR);
-		else if (!h2_streams_is_passed_over(session, frame->header.stream_id))
-			malformed(session, H2_STREAM_CLOSED);
+			h2_conn_error(session, H2_PROTOCOL_ERROR);
+		else if (!h2_streams_is_ignored(session, frame->header.stream_id))
+			h2_conn_error(session, H2_STREAM_CLOSED);
 		return;
 	}
 	stream->receive_window -= frame->header.length;
 	if (stream->in_ended)
-		stream_fault(stream, H2_STREAM_CLOSED);
+		h2_stream_error(stream, H2_STREAM_CLOSED);
 	else if (!stream->head_read)
-		stream_fault(stream, H2_PROTOCOL_ERROR);
+		h2_stream_error(stream, H2_PROTOCOL_ERROR);
 	else if (stream->receive_window < 0)
-		stream_fault(stream, H2_FLOW_CONTROL_ERROR);
+		h2_stream_error(stream, H2_FLOW_CONTROL_ERROR);
 }
 
 /* Returns false if memory ran out. */
-static bool piece_add(struct h2_stream *stream, struct span piece)
+static bool buffer_data_piece(struct h2_stream *stream, struct span piece)
 {
 	struct block *block = stream->session->block;
 	struct slab *slab = stream->session->shared->slab;
-	bool crumbs = stream->in.n >= MAX_CRUMBS && stream->in.bytes <= CRUMB_BYTES;
+	bool fragmented = stream->in.n >= MAX_FRAGMENTS && stream->in.bytes <= FRAGMENT_BYTES;
 
-	if ((crumbs || chain_full(&stream->in)) && !chain_squeeze(&stream->in, slab))
+	if ((fragmented || chain_full(&stream->in)) && !chain_compact(&stream->in, slab))
 		return false;
 	chain_push_block(&stream->in, block, (uint32_t)(piece.at - block->bytes),
 			 (uint32_t)piece.len);
 	return true;
 }
 
-static void data_piece(struct h2_session *session, struct span piece, bool last)
+static void on_data_piece(struct h2_session *session, struct span piece, bool last)
 {
 	struct h2_stream *stream = h2_streams_find(session, session->frame.header.stream_id);
 	bool end = last && (session->frame.header.flags & H2_FLAG_END_STREAM);
@@ -122,12 +122,12 @@ static void data_piece(struct h2_session *session, struct span piece, bool last)
 	if (piece.len > stream->length_left ||
 	    (end && stream->length_left != UINT64_MAX && piece.len != stream->length_left)) {
 		/* RFC 9113 8.1.1 */
-		h2_stream_fault(stream, H2_PROTOCOL_ERROR, HTTP_FAULT_H2_BODY_LENGTH);
+		h2_stream_reject(stream, H2_PROTOCOL_ERROR, HTTP_ERROR_H2_BODY_LENGTH);
 		return;
 	}
 	if (stream->length_left != UINT64_MAX)
 		stream->length_left -= piece.len;
-	if (piece.len && !piece_add(stream, piece)) {
+	if (piece.len && !buffer_data_piece(stream, piece)) {
 		h2_stream_close(stream, H2_INTERNAL_ERROR);
 		session->role->on_reset(stream, REASON_MEMORY, false);
 		return;
@@ -139,7 +139,7 @@ static void data_piece(struct h2_session *session, struct span piece, bool last)
 
 /* ---- control frames ---- */
 
-static void on_priority(struct h2_session *session, struct span payload)
+static void on_priority_frame(struct h2_session *session, struct span payload)
 {
 	uint32_t id = session->frame.header.stream_id;
 	struct h2_stream *stream = h2_streams_find(session, id);
@@ -147,9 +147,9 @@ static void on_priority(struct h2_session *session, struct span payload)
 	if (!h2_session_spend(session) || (h2_u32(payload.at) & H2_STREAM_MAX) != id)
 		return; /* RFC 9113 5.3.2: otherwise ignored */
 	if (stream)
-		stream_fault(stream, H2_PROTOCOL_ERROR);
+		h2_stream_error(stream, H2_PROTOCOL_ERROR);
 	else
-		malformed(session, H2_PROTOCOL_ERROR);
+		h2_conn_error(session, H2_PROTOCOL_ERROR);
 }
 
 static void on_rst_stream(struct h2_session *session, struct span payload)
@@ -157,7 +157,7 @@ static void on_rst_stream(struct h2_session *session, struct span payload)
 	struct h2_stream *stream = h2_streams_find(session, session->frame.header.stream_id);
 
 	if (h2_streams_is_idle(session, session->frame.header.stream_id)) {
-		malformed(session, H2_PROTOCOL_ERROR);
+		h2_conn_error(session, H2_PROTOCOL_ERROR);
 		return;
 	}
 	if (!stream) {
@@ -169,7 +169,7 @@ static void on_rst_stream(struct h2_session *session, struct span payload)
 	if (!session->role->is_server && stream->in_ended && h2_u32(payload.at) == H2_NO_ERROR &&
 	    stream->head.body != HTTP_BODY_TUNNEL) {
 		if (h2_session_spend(session))
-			h2_stream_hush(stream);
+			h2_stream_discard_output(stream);
 		return;
 	}
 	bool refused = h2_u32(payload.at) == H2_REFUSED_STREAM;
@@ -181,7 +181,7 @@ static void on_rst_stream(struct h2_session *session, struct span payload)
 }
 
 /* Returns H2_NO_ERROR, or the error for an invalid value (RFC 9113 6.5.2). */
-static enum h2_error setting_take(struct h2_session *session, uint16_t id, uint32_t value)
+static enum h2_error apply_h2_setting(struct h2_session *session, uint16_t id, uint32_t value)
 {
 	switch (id) {
 	case H2_SETTING_ENABLE_PUSH:
@@ -190,7 +190,7 @@ static enum h2_error setting_take(struct h2_session *session, uint16_t id, uint3
 		session->peer_max_streams = value;
 		return H2_NO_ERROR;
 	case H2_SETTING_INITIAL_WINDOW_SIZE:
-		if (value > H2_WINDOW_MAX || !h2_streams_window(session, value))
+		if (value > H2_WINDOW_MAX || !h2_streams_set_window(session, value))
 			return H2_FLOW_CONTROL_ERROR;
 		return H2_NO_ERROR;
 	case H2_SETTING_MAX_FRAME_SIZE:
@@ -198,32 +198,32 @@ static enum h2_error setting_take(struct h2_session *session, uint16_t id, uint3
 			       ? H2_PROTOCOL_ERROR
 			       : H2_NO_ERROR;
 	case H2_SETTING_ENABLE_CONNECT_PROTOCOL:
-		session->peer_knows_connect = value == 1;
+		session->peer_allows_connect = value == 1;
 		return value > 1 ? H2_PROTOCOL_ERROR : H2_NO_ERROR;
 	default: /* the encoder has no table whose size could matter */
 		return H2_NO_ERROR;
 	}
 }
 
-static void on_settings(struct h2_session *session, struct span payload)
+static void on_settings_frame(struct h2_session *session, struct span payload)
 {
 	if ((session->frame.header.flags & H2_FLAG_ACK) || !h2_session_spend(session))
 		return;
 	for (; payload.len; payload = span_from(payload, 6)) {
 		uint16_t id = (uint16_t)(payload.at[0] << 8 | payload.at[1]);
-		enum h2_error error = setting_take(session, id, h2_u32(payload.at + 2));
+		enum h2_error error = apply_h2_setting(session, id, h2_u32(payload.at + 2));
 		if (error != H2_NO_ERROR) {
-			malformed(session, error);
+			h2_conn_error(session, error);
 			return;
 		}
 	}
-	session->greeted = true;
+	session->has_settings = true;
 	h2_put_settings_ack(&session->out);
 	h2_session_run_later(session);
 	session->role->on_change(session);
 }
 
-static void on_ping(struct h2_session *session, struct span payload)
+static void on_ping_frame(struct h2_session *session, struct span payload)
 {
 	if ((session->frame.header.flags & H2_FLAG_ACK) || !h2_session_spend(session))
 		return;
@@ -231,11 +231,11 @@ static void on_ping(struct h2_session *session, struct span payload)
 	h2_session_run_later(session);
 }
 
-static void on_goaway(struct h2_session *session, struct span payload)
+static void on_goaway_frame(struct h2_session *session, struct span payload)
 {
 	uint32_t last_id = h2_u32(payload.at) & H2_STREAM_MAX;
 
-	session->goaway_got = true;
+	session->goaway_received = true;
 	if (!session->role->is_server)
 		h2_streams_reset_all(session, session->role->gone, last_id, true);
 	session->role->on_change(session);
@@ -253,17 +253,17 @@ static void on_window_update(struct h2_session *session, struct span payload)
 	if (id == 0) {
 		session->send_window += by;
 		if (by == 0 || session->send_window > H2_WINDOW_MAX)
-			malformed(session, by ? H2_FLOW_CONTROL_ERROR : H2_PROTOCOL_ERROR);
+			h2_conn_error(session, by ? H2_FLOW_CONTROL_ERROR : H2_PROTOCOL_ERROR);
 		else if (session->n_ready)
 			h2_session_run_later(session);
 	} else if (stream) {
 		stream->send_window += by;
 		if (by == 0 || stream->send_window > H2_WINDOW_MAX)
-			stream_fault(stream, by ? H2_FLOW_CONTROL_ERROR : H2_PROTOCOL_ERROR);
+			h2_stream_error(stream, by ? H2_FLOW_CONTROL_ERROR : H2_PROTOCOL_ERROR);
 		else
 			h2_ready_add(stream);
 	} else if (h2_streams_is_idle(session, id)) {
-		malformed(session, H2_PROTOCOL_ERROR);
+		h2_conn_error(session, H2_PROTOCOL_ERROR);
 	}
 }
 
@@ -273,24 +273,24 @@ static void on_priority_update(struct h2_session *session, struct span payload)
 	struct h2_stream *stream = h2_streams_find(session, id);
 
 	if (!session->role->is_server || id == 0) {
-		malformed(session, H2_PROTOCOL_ERROR);
+		h2_conn_error(session, H2_PROTOCOL_ERROR);
 		return;
 	}
 	if (!h2_session_spend(session) || !stream)
 		return;
 	h2_ready_remove(stream);
 	stream->priority = H2_PRIORITY_DEFAULT;
-	h2_priority_read(span_from(payload, 4), &stream->priority);
+	h2_priority_parse(span_from(payload, 4), &stream->priority);
 	h2_ready_add(stream);
 }
 
-typedef void (*take_fn)(struct h2_session *session, struct span payload);
-static const take_fn takes[] = {
-	[H2_PRIORITY] = on_priority,
+typedef void (*frame_handler_fn)(struct h2_session *session, struct span payload);
+static const frame_handler_fn frame_handlers[] = {
+	[H2_PRIORITY] = on_priority_frame,
 	[H2_RST_STREAM] = on_rst_stream,
-	[H2_SETTINGS] = on_settings,
-	[H2_PING] = on_ping,
-	[H2_GOAWAY] = on_goaway,
+	[H2_SETTINGS] = on_settings_frame,
+	[H2_PING] = on_ping_frame,
+	[H2_GOAWAY] = on_goaway_frame,
 	[H2_WINDOW_UPDATE] = on_window_update,
 	[H2_PRIORITY_UPDATE] = on_priority_update,
 };
@@ -298,12 +298,12 @@ static const take_fn takes[] = {
 /* ---- frames ------------------------------------------------------------------------------------
  */
 
-static bool in_pieces(uint8_t type)
+static bool is_streamed_frame(uint8_t type)
 {
 	return type == H2_DATA || type == H2_HEADERS || type == H2_CONTINUATION;
 }
 
-static bool order_check(struct h2_session *session, const struct h2_header *header)
+static bool is_frame_allowed(struct h2_session *session, const struct h2_header *header)
 {
 	bool in_block = session->headers.stream_id != 0;
 	bool continues =
@@ -317,17 +317,17 @@ static bool order_check(struct h2_session *session, const struct h2_header *head
 	return header->type != H2_PUSH_PROMISE; /* push is never enabled */
 }
 
-static void frame_begin(struct h2_session *session)
+static void h2_begin_frame(struct h2_session *session)
 {
 	struct h2_incoming *frame = &session->frame;
-	struct h2_header header = h2_header_read(left_of(session));
+	struct h2_header header = h2_header_read(h2_unread(session));
 	enum h2_error error = h2_header_check(&header);
 
-	use(session, H2_HEADER_BYTES);
-	if (error == H2_NO_ERROR && !order_check(session, &header))
+	h2_consume(session, H2_HEADER_BYTES);
+	if (error == H2_NO_ERROR && !is_frame_allowed(session, &header))
 		error = H2_PROTOCOL_ERROR;
 	if (error != H2_NO_ERROR) {
-		malformed(session, error);
+		h2_conn_error(session, error);
 		return;
 	}
 	if (session->state == H2_SESSION_SETTINGS) {
@@ -336,17 +336,17 @@ static void frame_begin(struct h2_session *session)
 	}
 	*frame = (struct h2_incoming){ .header = header, .left = header.length, .begun = true };
 	if (header.type == H2_DATA)
-		data_begin(session);
+		begin_data_frame(session);
 	else if (header.type == H2_HEADERS || header.type == H2_CONTINUATION)
 		h2_headers_begin(session, &header);
 	else
-		frame->passed = header.type >= ARRAY_LEN(takes) || !takes[header.type];
-	if (frame->passed && !in_pieces(header.type))
+		frame->skip = header.type >= ARRAY_LEN(frame_handlers) || !frame_handlers[header.type];
+	if (frame->skip && !is_streamed_frame(header.type))
 		h2_session_spend(session);
 }
 
 /* The size of the Pad Length and priority fields of DATA and HEADERS. */
-static size_t fields_bytes(const struct h2_header *header)
+static size_t frame_prefix_bytes(const struct h2_header *header)
 {
 	size_t n = 0;
 
@@ -358,14 +358,14 @@ static size_t fields_bytes(const struct h2_header *header)
 }
 
 /* Returns false if the prefix is incomplete or invalid. */
-static bool fields_take(struct h2_session *session)
+static bool read_frame_prefix(struct h2_session *session)
 {
 	struct h2_incoming *frame = &session->frame;
-	size_t n = fields_bytes(&frame->header);
-	struct span bytes = left_of(session);
+	size_t n = frame_prefix_bytes(&frame->header);
+	struct span bytes = h2_unread(session);
 
 	if (n > frame->left) {
-		malformed(session, H2_FRAME_SIZE_ERROR);
+		h2_conn_error(session, H2_FRAME_SIZE_ERROR);
 		return false;
 	}
 	if (bytes.len < n)
@@ -374,13 +374,13 @@ static bool fields_take(struct h2_session *session)
 	frame->pad = padded ? bytes.at[0] : 0;
 	frame->left -= (uint32_t)n;
 	if (frame->pad > frame->left) {
-		malformed(session, H2_PROTOCOL_ERROR);
+		h2_conn_error(session, H2_PROTOCOL_ERROR);
 		return false;
 	}
 	if (n >= 5)
 		h2_headers_priority(session, h2_u32(bytes.at + padded));
-	use(session, n);
-	frame->started = true;
+	h2_consume(session, n);
+	frame->prefix_read = true;
 	return true;
 }
 
@@ -397,35 +397,35 @@ static void padding_credit(struct h2_session *session, const struct h2_incoming 
 }
 
 /* This and the next three functions return false if more input is needed. */
-static bool piece_take(struct h2_session *session)
+static bool read_frame_piece(struct h2_session *session)
 {
 	struct h2_incoming *frame = &session->frame;
 
-	if (!frame->started && !fields_take(session))
+	if (!frame->prefix_read && !read_frame_prefix(session))
 		return false;
 	size_t wanted = frame->left - frame->pad;
-	struct span piece = span_first(left_of(session), wanted);
+	struct span piece = span_first(h2_unread(session), wanted);
 	bool last = piece.len == wanted;
 	if (piece.len == 0 && !last)
 		return false;
-	use(session, piece.len);
+	h2_consume(session, piece.len);
 	frame->left -= (uint32_t)piece.len;
-	frame->passed = last; /* what follows is padding */
+	frame->skip = last; /* what follows is padding */
 	if (last)
 		padding_credit(session, frame);
 	if (frame->header.type == H2_DATA)
-		data_piece(session, piece, last);
+		on_data_piece(session, piece, last);
 	else
 		h2_headers_piece(session, piece, last);
 	return true;
 }
 
-static bool rest_pass(struct h2_session *session)
+static bool skip_frame_rest(struct h2_session *session)
 {
 	struct h2_incoming *frame = &session->frame;
-	size_t n = MIN(left_of(session).len, (size_t)frame->left);
+	size_t n = MIN(h2_unread(session).len, (size_t)frame->left);
 
-	use(session, n);
+	h2_consume(session, n);
 	frame->left -= (uint32_t)n;
 	if (frame->left)
 		return false;
@@ -433,60 +433,60 @@ static bool rest_pass(struct h2_session *session)
 	return true;
 }
 
-static bool whole_take(struct h2_session *session)
+static bool read_control_frame(struct h2_session *session)
 {
 	struct h2_incoming *frame = &session->frame;
 	size_t n = frame->header.type == H2_GOAWAY ? GOAWAY_BYTES : frame->left;
 
-	if (n > WHOLE_BYTES) {
+	if (n > MAX_CONTROL_BYTES) {
 		h2_session_fail(session, H2_ENHANCE_YOUR_CALM, session->role->abuse);
 		return false;
 	}
-	struct span payload = span_first(left_of(session), n);
+	struct span payload = span_first(h2_unread(session), n);
 	if (payload.len < n)
 		return false;
-	takes[frame->header.type](session, payload);
-	use(session, n);
+	frame_handlers[frame->header.type](session, payload);
+	h2_consume(session, n);
 	frame->left -= (uint32_t)n;
-	frame->passed = true;
+	frame->skip = true;
 	return true;
 }
 
-static bool step(struct h2_session *session)
+static bool h2_read_step(struct h2_session *session)
 {
 	const struct h2_incoming *frame = &session->frame;
 
 	if (!frame->begun) {
-		if (left_of(session).len < H2_HEADER_BYTES)
+		if (h2_unread(session).len < H2_HEADER_BYTES)
 			return false;
-		frame_begin(session);
+		h2_begin_frame(session);
 		return true;
 	}
-	if (frame->passed)
-		return rest_pass(session);
-	return in_pieces(frame->header.type) ? piece_take(session) : whole_take(session);
+	if (frame->skip)
+		return skip_frame_rest(session);
+	return is_streamed_frame(frame->header.type) ? read_frame_piece(session) : read_control_frame(session);
 }
 
-static bool preface_take(struct h2_session *session)
+static bool h2_read_preface(struct h2_session *session)
 {
-	struct span left = left_of(session);
+	struct span left = h2_unread(session);
 	struct span expected = span_first(H2_PREFACE, left.len);
 
 	if (!span_eq(span_first(left, H2_PREFACE.len), expected)) {
-		malformed(session, H2_PROTOCOL_ERROR);
+		h2_conn_error(session, H2_PROTOCOL_ERROR);
 		return false;
 	}
 	if (left.len < H2_PREFACE.len)
 		return false;
-	use(session, H2_PREFACE.len);
+	h2_consume(session, H2_PREFACE.len);
 	h2_session_state_set(session, H2_SESSION_SETTINGS);
 	return true;
 }
 
 void h2_read_frames(struct h2_session *session)
 {
-	if (session->state == H2_SESSION_PREFACE && !preface_take(session))
+	if (session->state == H2_SESSION_PREFACE && !h2_read_preface(session))
 		return;
-	while (session->state != H2_SESSION_CLOSING && step(session))
+	while (session->state != H2_SESSION_CLOSING && h2_read_step(session))
 		;
 }

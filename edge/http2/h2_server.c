@@ -25,7 +25,7 @@ struct h2_server_stream {
 	struct arena arena;
 	const struct request_events *events;
 	void *exchange;          /* NULL: not started, or ended */
-	enum close_reason fault; /* REASON_DONE: none */
+	enum close_reason error; /* REASON_DONE: none */
 	bool begun;
 	bool broken;       /* the body timed out and is no longer read */
 	bool sent;         /* the response has been written completely */
@@ -37,51 +37,51 @@ struct h2_server {
 	LIST_ENTRY(h2_server) link;
 	struct h2_servers *servers; /* borrowed */
 	struct h2_session *session; /* owned until on_closed */
-	bool untold;                /* the owner is closing it, so on_closed is not called */
+	bool silent;                /* the owner is closing it, so on_closed is not called */
 };
 
 static const struct responder_ops responder_ops;
 
-static struct h2_server *server_of(const struct h2_session *session)
+static struct h2_server *h2s_of(const struct h2_session *session)
 {
 	return OBJ_CAST(struct h2_server, h2_session_owner(session), H2_SERVER_KIND);
 }
 
-static struct h2_server_stream *own(struct h2_stream *stream)
+static struct h2_server_stream *h2s_stream(struct h2_stream *stream)
 {
 	return CONTAINER_OF(stream, struct h2_server_stream, stream);
 }
 
-static struct h2_servers *servers_of(const struct h2_server_stream *s)
+static struct h2_servers *h2s_servers(const struct h2_server_stream *s)
 {
-	return server_of(s->stream.session)->servers;
+	return h2s_of(s->stream.session)->servers;
 }
 
-static bool is_tunnel(const struct h2_server_stream *s)
+static bool h2s_is_tunnel(const struct h2_server_stream *s)
 {
 	return s->stream.head.body == HTTP_BODY_TUNNEL;
 }
 
 /* The exchange applies a tunnel's idle timeout. An interactive stream (gRPC, or any request whose
  * response has started) has no minimum rate. */
-static struct progress_span body_span(const struct h2_server_stream *s)
+static struct progress_limit h2s_body_limit(const struct h2_server_stream *s)
 {
-	struct progress_span span = servers_of(s)->shared.limits.body;
+	struct progress_limit span = h2s_servers(s)->shared.limits.body;
 
-	if (is_tunnel(s))
-		return (struct progress_span){ 0 };
+	if (h2s_is_tunnel(s))
+		return (struct progress_limit){ 0 };
 	if (s->stream.head_sent || http_head_is_grpc(&s->stream.head))
 		span.min_bytes = 0;
 	return span;
 }
 
-static int block_send(struct h2_server_stream *s, const struct http_head *head, bool date, bool end)
+static int h2s_send_block(struct h2_server_stream *s, const struct http_head *head, bool date, bool end)
 {
-	struct h2_servers *servers = servers_of(s);
+	struct h2_servers *servers = h2s_servers(s);
 	struct buf *block = &servers->shared.scratch;
-	int64_t now_s = loop_wall_s(servers->maker->loop);
+	int64_t now_s = loop_wall_s(servers->factory->loop);
 
-	buf_empty(block);
+	buf_reset(block);
 	h2_encode_response(block, head, date ? http_date_now(&servers->date, now_s) : SPAN_NONE);
 	if (block->failed)
 		return err_new(-ENOBUFS);
@@ -89,9 +89,9 @@ static int block_send(struct h2_server_stream *s, const struct http_head *head, 
 }
 
 /* Without an exchange there is no error page and no access log entry. */
-static void answer_without_memory(struct h2_server_stream *s)
+static void h2s_respond_no_memory(struct h2_server_stream *s)
 {
-	struct metric_block *metrics = servers_of(s)->maker->metrics;
+	struct metric_block *metrics = h2s_servers(s)->factory->metrics;
 	const struct http_head head = { .status = (uint16_t)reason_status(REASON_MEMORY),
 					.has_length = true };
 
@@ -99,27 +99,27 @@ static void answer_without_memory(struct h2_server_stream *s)
 	edge_metrics_ended(metrics, REASON_MEMORY);
 	metric_add(metrics, EDGE_METRIC_RESPONSES_5XX, 1);
 	s->stream.head_sent = true;
-	if (block_send(s, &head, true, true) < 0)
+	if (h2s_send_block(s, &head, true, true) < 0)
 		h2_stream_close(&s->stream, H2_INTERNAL_ERROR);
 }
 
 /* Only the pseudo-headers are kept, so that no header can influence a decision. */
-static void refuse(struct h2_server_stream *s, enum close_reason reason)
+static void h2s_reject(struct h2_server_stream *s, enum close_reason reason)
 {
 	struct http_head *head = &s->stream.head;
 
-	head->n_fields = 0;
+	head->n_headers = 0;
 	head->body = HTTP_BODY_NONE;
 	head->has_length = false;
 	head->upgrade = SPAN_NONE;
-	s->fault = reason;
-	h2_stream_due(&s->stream);
+	s->error = reason;
+	h2_stream_defer(&s->stream);
 }
 
 /* ---- the role ----------------------------------------------------------------------------------
  */
 
-static struct h2_server_stream *spare_take(struct h2_servers *servers)
+static struct h2_server_stream *h2s_alloc_stream(struct h2_servers *servers)
 {
 	struct h2_server_stream *s = SLIST_FIRST(&servers->spare);
 
@@ -130,27 +130,27 @@ static struct h2_server_stream *spare_take(struct h2_servers *servers)
 	return s;
 }
 
-static struct h2_stream *on_open(struct h2_session *session)
+static struct h2_stream *h2s_on_open(struct h2_session *session)
 {
-	struct h2_servers *servers = server_of(session)->servers;
-	struct h2_server_stream *s = spare_take(servers);
+	struct h2_servers *servers = h2s_of(session)->servers;
+	struct h2_server_stream *s = h2s_alloc_stream(servers);
 
 	if (!s)
 		return NULL;
 	struct arena arena = s->arena; /* empty; perhaps with a chunk */
 	*s = (struct h2_server_stream){ .responder = { &responder_ops },
 					.arena = arena,
-					.fault = REASON_DONE };
+					.error = REASON_DONE };
 	s->arena.max_bytes = HTTP_ARENA_BYTES;
 	h2_stream_init(&s->stream, session);
 	http_head_init(&s->stream.head, &s->arena);
 	return &s->stream;
 }
 
-static void release(struct h2_stream *stream)
+static void h2s_release(struct h2_stream *stream)
 {
-	struct h2_server_stream *s = own(stream);
-	struct h2_servers *servers = servers_of(s);
+	struct h2_server_stream *s = h2s_stream(stream);
+	struct h2_servers *servers = h2s_servers(s);
 
 	MUST(!s->exchange);
 	stream->kind = 0;
@@ -159,41 +159,41 @@ static void release(struct h2_stream *stream)
 		free(s);
 		return;
 	}
-	arena_empty(&s->arena);
+	arena_reset(&s->arena);
 	SLIST_INSERT_HEAD(&servers->spare, s, spare);
 	servers->n_spare++;
 }
 
-static void on_head(struct h2_stream *stream, enum h2_decoded outcome)
+static void h2s_on_head(struct h2_stream *stream, enum h2_decoded outcome)
 {
-	struct h2_server_stream *s = own(stream);
-	const struct http_field *priority;
+	struct h2_server_stream *s = h2s_stream(stream);
+	const struct http_header *priority;
 
 	if (outcome == H2_DECODED_LARGE || outcome == H2_DECODED_EXPECTATION) {
-		h2_session_log_limit(stream->session, h2_session_last_fault(stream->session).kind);
-		refuse(s, outcome == H2_DECODED_LARGE ? REASON_CLIENT_HEAD_LARGE
+		h2_session_log_limit(stream->session, h2_session_last_error(stream->session).kind);
+		h2s_reject(s, outcome == H2_DECODED_LARGE ? REASON_CLIENT_HEAD_LARGE
 						      : REASON_EXPECTATION_UNKNOWN);
 		return;
 	}
 	if (outcome != H2_DECODED) {
-		edge_metrics_ended(servers_of(s)->maker->metrics, REASON_CLIENT_MALFORMED);
+		edge_metrics_ended(h2s_servers(s)->factory->metrics, REASON_CLIENT_MALFORMED);
 		h2_stream_refuse(stream, H2_PROTOCOL_ERROR);
 		return;
 	}
 	if (stream->head.method_text.len + stream->head.target.len >
-	    servers_of(s)->shared.limits.max_line_bytes) {
-		h2_session_log_limit(stream->session, HTTP_FAULT_LINE_BYTES);
-		refuse(s, REASON_CLIENT_URI_LONG);
+	    h2s_servers(s)->shared.limits.max_line_bytes) {
+		h2_session_log_limit(stream->session, HTTP_ERROR_LINE_BYTES);
+		h2s_reject(s, REASON_CLIENT_URI_LONG);
 		return;
 	}
 	priority = http_head_find(&stream->head, HTTP_NAME_PRIORITY);
 	if (priority)
-		h2_priority_read(priority->value, &stream->priority);
+		h2_priority_parse(priority->value, &stream->priority);
 	s->continue_due = stream->head.expects_continue;
-	h2_stream_due(stream);
+	h2_stream_defer(stream);
 }
 
-static void exchange_finish(struct h2_server_stream *s)
+static void h2s_finish_exchange(struct h2_server_stream *s)
 {
 	void *exchange = TAKE(s->exchange);
 
@@ -202,29 +202,29 @@ static void exchange_finish(struct h2_server_stream *s)
 	h2_stream_close(&s->stream, H2_NO_ERROR);
 }
 
-static void body_deliver(struct h2_stream *stream)
+static void h2s_deliver_body(struct h2_stream *stream)
 {
-	struct h2_server_stream *s = own(stream);
+	struct h2_server_stream *s = h2s_stream(stream);
 
 	if (!s->exchange)
 		return;
-	const struct h2_taker taker = { s->events->on_trailers, s->events->on_body, s->exchange,
-					body_span(s) };
-	h2_stream_deliver(&s->stream, &taker);
-	if (s->sent && is_tunnel(s) && s->stream.body_told && !s->stream.closed)
-		exchange_finish(s);
+	const struct h2_body_sink sink = { s->events->on_trailers, s->events->on_body, s->exchange,
+					h2s_body_limit(s) };
+	h2_stream_deliver(&s->stream, &sink);
+	if (s->sent && h2s_is_tunnel(s) && s->stream.body_done && !s->stream.closed)
+		h2s_finish_exchange(s);
 }
 
-static void exchange_start(struct h2_server_stream *s)
+static void h2s_begin_exchange(struct h2_server_stream *s)
 {
-	const struct exchange_maker *maker = servers_of(s)->maker;
+	const struct exchange_factory *factory = h2s_servers(s)->factory;
 	const struct request_events *events = NULL;
 
 	s->begun = true;
-	void *exchange = maker->begin(maker->arg, &s->responder, &s->stream.head, s->fault,
+	void *exchange = factory->begin(factory->arg, &s->responder, &s->stream.head, s->error,
 				      &s->arena, &events);
 	if (!exchange) {
-		answer_without_memory(s);
+		h2s_respond_no_memory(s);
 		return;
 	}
 	if (s->stream.closed)
@@ -233,37 +233,37 @@ static void exchange_start(struct h2_server_stream *s)
 	s->exchange = exchange;
 }
 
-static void on_due(struct h2_stream *stream)
+static void h2s_on_deferred(struct h2_stream *stream)
 {
-	struct h2_server_stream *s = own(stream);
+	struct h2_server_stream *s = h2s_stream(stream);
 
 	if (s->begun)
-		body_deliver(stream);
+		h2s_deliver_body(stream);
 	else
-		exchange_start(s);
+		h2s_begin_exchange(s);
 }
 
-static void on_room(struct h2_stream *stream)
+static void h2s_on_writable(struct h2_stream *stream)
 {
-	struct h2_server_stream *s = own(stream);
+	struct h2_server_stream *s = h2s_stream(stream);
 
 	if (s->exchange)
 		s->events->on_writable(s->exchange);
 }
 
-static void on_sent(struct h2_stream *stream)
+static void h2s_on_sent(struct h2_stream *stream)
 {
-	struct h2_server_stream *s = own(stream);
+	struct h2_server_stream *s = h2s_stream(stream);
 
 	s->sent = true;
-	if (is_tunnel(s) && s->exchange && !stream->body_told)
+	if (h2s_is_tunnel(s) && s->exchange && !stream->body_done)
 		return; /* the other direction continues until the client ends it */
-	exchange_finish(s);
+	h2s_finish_exchange(s);
 }
 
-static void on_reset(struct h2_stream *stream, enum close_reason reason, bool refused)
+static void h2s_on_reset(struct h2_stream *stream, enum close_reason reason, bool refused)
 {
-	struct h2_server_stream *s = own(stream);
+	struct h2_server_stream *s = h2s_stream(stream);
 	void *exchange = TAKE(s->exchange);
 
 	(void)refused; /* meaningless from a client */
@@ -272,37 +272,37 @@ static void on_reset(struct h2_stream *stream, enum close_reason reason, bool re
 }
 
 /* The request body timed out. */
-static void on_wake(struct h2_stream *stream)
+static void h2s_on_timeout(struct h2_stream *stream)
 {
-	struct h2_server_stream *s = own(stream);
+	struct h2_server_stream *s = h2s_stream(stream);
 
 	if (!s->exchange)
 		return;
 	stream->wants_body = false;
 	s->broken = true;
 	if (!stream->head_sent) {
-		s->events->on_fault(s->exchange, REASON_CLIENT_BODY_TIMEOUT);
+		s->events->on_body_error(s->exchange, REASON_CLIENT_BODY_TIMEOUT);
 		return;
 	}
 	s->events->on_gone(TAKE(s->exchange), REASON_CLIENT_BODY_TIMEOUT);
 	h2_stream_close(stream, H2_CANCEL);
 }
 
-static void on_change(struct h2_session *session)
+static void h2s_on_change(struct h2_session *session)
 {
 	(void)session; /* nothing waits for a client's settings */
 }
 
-static void on_closed(struct h2_session *session)
+static void h2s_on_closed(struct h2_session *session)
 {
-	struct h2_server *server = server_of(session);
+	struct h2_server *server = h2s_of(session);
 	struct h2_servers *servers = server->servers;
-	bool untold = server->untold;
+	bool silent = server->silent;
 
 	LIST_REMOVE(server, link);
 	servers->n--;
 	OBJ_FREE(server);
-	if (!untold && servers->on_closed)
+	if (!silent && servers->on_closed)
 		servers->on_closed(servers->on_closed_arg);
 }
 
@@ -313,23 +313,23 @@ static const struct h2_role server_role = {
 	.abuse = REASON_CLIENT_ABUSE,
 	.idle = REASON_CLIENT_IDLE,
 	.write_timeout = REASON_CLIENT_WRITE_TIMEOUT,
-	.open = on_open,
-	.on_head = on_head,
-	.on_data = body_deliver,
-	.on_due = on_due,
-	.on_room = on_room,
-	.on_sent = on_sent,
-	.on_reset = on_reset,
-	.on_wake = on_wake,
-	.release = release,
-	.on_change = on_change,
-	.on_closed = on_closed,
+	.open = h2s_on_open,
+	.on_head = h2s_on_head,
+	.on_data = h2s_deliver_body,
+	.on_deferred = h2s_on_deferred,
+	.on_writable = h2s_on_writable,
+	.on_sent = h2s_on_sent,
+	.on_reset = h2s_on_reset,
+	.on_timeout = h2s_on_timeout,
+	.release = h2s_release,
+	.on_change = h2s_on_change,
+	.on_closed = h2s_on_closed,
 };
 
 /* ---- the responder -----------------------------------------------------------------------------
  */
 
-static struct h2_server_stream *of(struct responder *responder)
+static struct h2_server_stream *h2s_stream_of(struct responder *responder)
 {
 	struct h2_server_stream *s = CONTAINER_OF(responder, struct h2_server_stream, responder);
 
@@ -337,84 +337,84 @@ static struct h2_server_stream *of(struct responder *responder)
 	return s;
 }
 
-static int send_interim(struct responder *responder, const struct http_head *head)
+static int h2s_send_interim(struct responder *responder, const struct http_head *head)
 {
-	struct h2_server_stream *s = of(responder);
+	struct h2_server_stream *s = h2s_stream_of(responder);
 
 	MUST(!s->stream.head_sent);
 	if (head->status == 100 && !s->continue_due)
 		return 0;
 	if (head->status == 100)
 		s->continue_due = false;
-	return err_pass(block_send(s, head, false, false));
+	return err_pass(h2s_send_block(s, head, false, false));
 }
 
-static int send_head(struct responder *responder, const struct http_head *head, bool end)
+static int h2s_send_head(struct responder *responder, const struct http_head *head, bool end)
 {
-	struct h2_server_stream *s = of(responder);
+	struct h2_server_stream *s = h2s_stream_of(responder);
 
 	MUST(!s->stream.head_sent);
 	s->stream.head_sent = true;
 	if (head->body == HTTP_BODY_TUNNEL)
 		s->stream.head.body = HTTP_BODY_TUNNEL; /* the client's data is now delivered */
-	return err_pass(block_send(s, head, true, end));
+	return err_pass(h2s_send_block(s, head, true, end));
 }
 
-static int send_body(struct responder *responder, struct chain *body, bool end)
+static int h2s_send_body(struct responder *responder, struct chain *body, bool end)
 {
-	h2_stream_send_body(&of(responder)->stream, body, end);
+	h2_stream_send_body(&h2s_stream_of(responder)->stream, body, end);
 	return 0;
 }
 
-static void set_trailers(struct responder *responder, const struct http_head *trailers)
+static void h2s_set_trailers(struct responder *responder, const struct http_head *trailers)
 {
-	of(responder)->stream.out_trailers = trailers;
+	h2s_stream_of(responder)->stream.out_trailers = trailers;
 }
 
-static void want_body(struct responder *responder)
+static void h2s_want_body(struct responder *responder)
 {
 	static const struct http_head proceed = { .status = 100 };
-	struct h2_server_stream *s = of(responder);
+	struct h2_server_stream *s = h2s_stream_of(responder);
 
 	if (s->stream.head.body == HTTP_BODY_NONE || s->broken)
 		return;
 	if (s->continue_due && !s->stream.head_sent && chain_empty(&s->stream.in))
-		block_send(s, &proceed, false, false); /* the flush detects a failure */
+		h2s_send_block(s, &proceed, false, false); /* the flush detects a failure */
 	s->continue_due = false;
-	h2_stream_want_body(&s->stream, body_span(s));
+	h2_stream_want_body(&s->stream, h2s_body_limit(s));
 }
 
-static void respond_abort(struct responder *responder, enum close_reason reason)
+static void h2s_abort(struct responder *responder, enum close_reason reason)
 {
-	struct h2_server_stream *s = of(responder);
+	struct h2_server_stream *s = h2s_stream_of(responder);
 
 	(void)reason; /* the exchange logs it */
 	s->exchange = NULL;
 	h2_stream_close(&s->stream, H2_INTERNAL_ERROR);
 }
 
-static struct conn_info *respond_conn(struct responder *responder)
+static struct conn_info *h2s_conn_info(struct responder *responder)
 {
-	return conn_get_info(h2_session_conn(of(responder)->stream.session));
+	return conn_get_info(h2_session_conn(h2s_stream_of(responder)->stream.session));
 }
 
 static const struct responder_ops responder_ops = {
-	.send_interim = send_interim,
-	.send_head = send_head,
-	.send_body = send_body,
-	.set_trailers = set_trailers,
-	.want_body = want_body,
-	.abort = respond_abort,
-	.conn = respond_conn,
+	.send_interim = h2s_send_interim,
+	.send_head = h2s_send_head,
+	.send_body = h2s_send_body,
+	.set_trailers = h2s_set_trailers,
+	.want_body = h2s_want_body,
+	.abort = h2s_abort,
+	.conn = h2s_conn_info,
 };
 
 /* ---- public functions ---- */
 
-void h2_servers_init(struct h2_servers *servers, const struct exchange_maker *maker,
+void h2_servers_init(struct h2_servers *servers, const struct exchange_factory *factory,
 		     const struct h2_limits *limits)
 {
-	*servers = (struct h2_servers){ .maker = maker };
-	h2_shared_init(&servers->shared, maker->loop, maker->slab, maker->metrics, limits);
+	*servers = (struct h2_servers){ .factory = factory };
+	h2_shared_init(&servers->shared, factory->loop, factory->slab, factory->metrics, limits);
 	LIST_INIT(&servers->list);
 	SLIST_INIT(&servers->spare);
 }
@@ -477,7 +477,7 @@ void h2_servers_close(struct h2_servers *servers, enum close_reason reason)
 	struct h2_server *server, *next;
 
 	LIST_FOREACH_SAFE (server, &servers->list, link, next) {
-		server->untold = true;
+		server->silent = true;
 		h2_session_end(server->session, reason);
 	}
 	MUST(servers->n == 0);

@@ -12,11 +12,11 @@ struct h2_server;
 struct h2_server_stream;
 
 LIST_HEAD(h2_server_list, h2_server);
-SLIST_HEAD(h2_server_stream_stock, h2_server_stream);
+SLIST_HEAD(h2_server_free_list, h2_server_stream);
 
 /* The connections of one listener in one worker. */
 struct h2_servers {
-	const struct exchange_maker *maker; /* borrowed */
+	const struct exchange_factory *factory; /* borrowed */
 	struct h2_shared shared;
 	/* Called after a connection has ended, never from inside a call by the owner; may be NULL.
 	 */
@@ -24,13 +24,13 @@ struct h2_servers {
 	void *on_closed_arg;
 	/* Private. */
 	struct h2_server_list list;
-	struct h2_server_stream_stock spare; /* free list: no malloc in steady state */
+	struct h2_server_free_list spare; /* free list: no malloc in steady state */
 	size_t n, n_spare;
 	bool draining;
 	struct http_date_cache date;
 };
 
-void h2_servers_init(struct h2_servers *servers, const struct exchange_maker *maker,
+void h2_servers_init(struct h2_servers *servers, const struct exchange_factory *factory,
 		     const struct h2_limits *limits);
 /* All connections must have ended. */
 void h2_servers_fini(struct h2_servers *servers);

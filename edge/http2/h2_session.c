@@ -20,21 +20,21 @@ enum {
 	CONNECTION_WINDOW_BYTES = 1024 * 1024,
 	/* The peer's limit until its SETTINGS arrive: the minimum that RFC 9113 6.5.2 recommends.
 	 */
-	UNTOLD_STREAMS = 100,
+	ASSUMED_STREAMS = 100,
 	/* Retry interval when no block was available. */
-	SCARCE_MS = 50,
+	BLOCK_RETRY_MS = 50,
 	/* Silence is counted in timer ticks, so that a local stall counts only once. After these
 	 * numbers of ticks, the session sends a PING, stops opening streams, and fails. */
-	LOOKS_PING = 2,
-	LOOKS_DOUBT = 4,
-	LOOKS_GONE = 10,
+	TICKS_PING = 2,
+	TICKS_SUSPECT = 4,
+	TICKS_DEAD = 10,
 };
 
-const struct h2_limits h2_limits_usual = {
+const struct h2_limits h2_default_limits = {
 	.max_streams = 100,
 	.window_bytes = 128 * 1024,
 	.max_line_bytes = 8192,
-	.head = { .max_bytes = BLOCK_BYTES, .max_fields = HTTP_MAX_FIELDS },
+	.head = { .max_bytes = BLOCK_BYTES, .max_headers = HTTP_MAX_HEADERS },
 	.head_timeout_ms = 10 * MS_PER_S,
 	.body = { 30 * MS_PER_S, 0 },
 	.idle_timeout_ms = 75 * MS_PER_S,
@@ -46,7 +46,7 @@ const struct h2_limits h2_limits_usual = {
 	.controls = { .burst = 2000, .per_s = 500 },
 };
 
-const unsigned h2_session_may_follow[] = {
+const unsigned h2_session_transitions[] = {
 	[H2_SESSION_PREFACE] = 1 << H2_SESSION_SETTINGS | 1 << H2_SESSION_CLOSING,
 	[H2_SESSION_SETTINGS] = 1 << H2_SESSION_OPEN | 1 << H2_SESSION_CLOSING,
 	[H2_SESSION_OPEN] = 1 << H2_SESSION_CLOSING,
@@ -61,7 +61,7 @@ const char *const h2_session_state_names[] = {
 
 void h2_session_state_set(struct h2_session *session, enum h2_session_state next)
 {
-	MUST(h2_session_may_follow[session->state] & 1u << next);
+	MUST(h2_session_transitions[session->state] & 1u << next);
 	session->state = next;
 }
 
@@ -85,9 +85,9 @@ mono_t h2_in_ms(const struct h2_session *session, int64_t ms)
 	return mono_add_ms(loop_now(session->shared->loop), ms);
 }
 
-void h2_session_wait(struct h2_session *session, mono_t until)
+void h2_session_arm_write(struct h2_session *session, mono_t until)
 {
-	h2_session_wake(session,
+	h2_session_arm(session,
 			mono_min(until, h2_in_ms(session, session->shared->limits.pressure_ms)));
 }
 
@@ -96,7 +96,7 @@ void h2_session_run_later(struct h2_session *session)
 	loop_defer(session->shared->loop, &session->task);
 }
 
-void h2_session_wake(struct h2_session *session, mono_t at)
+void h2_session_arm(struct h2_session *session, mono_t at)
 {
 	if (!mono_before(at, session->wake_at))
 		return;
@@ -104,7 +104,7 @@ void h2_session_wake(struct h2_session *session, mono_t at)
 	conn_set_deadline(session->conn, at);
 }
 
-static bool spend(struct h2_session *session, struct h2_budget *budget,
+static bool h2_spend_token(struct h2_session *session, struct h2_budget *budget,
 		  const struct h2_budget_conf *conf)
 {
 	if (session->state == H2_SESSION_CLOSING)
@@ -117,12 +117,12 @@ static bool spend(struct h2_session *session, struct h2_budget *budget,
 
 bool h2_session_spend(struct h2_session *session)
 {
-	return spend(session, &session->controls, &session->shared->limits.controls);
+	return h2_spend_token(session, &session->controls, &session->shared->limits.controls);
 }
 
 bool h2_session_spend_reset(struct h2_session *session)
 {
-	return spend(session, &session->resets, &session->shared->limits.resets);
+	return h2_spend_token(session, &session->resets, &session->shared->limits.resets);
 }
 
 /* ---- closing ---- */
@@ -140,60 +140,60 @@ void h2_session_fail(struct h2_session *session, enum h2_error error, enum close
 	if (session->role->is_server)
 		edge_metrics_ended(session->shared->metrics, reason);
 	session->write.until = h2_in_ms(session, session->shared->limits.linger_ms);
-	h2_session_wake(session, session->write.until);
+	h2_session_arm(session, session->write.until);
 	h2_streams_reset_all(session, reason, 0, false);
 	h2_session_run_later(session);
 }
 
-void h2_session_log_limit(const struct h2_session *session, enum http_fault_kind kind)
+void h2_session_log_limit(const struct h2_session *session, enum http_error_kind kind)
 {
 	const struct h2_limits *limits = &session->shared->limits;
 	const struct http_request_limits values = { limits->max_line_bytes, limits->head.max_bytes,
-						    limits->head.max_fields };
+						    limits->head.max_headers };
 
-	http_fault_log_request(session->conn, kind, values);
+	http_error_log_request(session->conn, kind, values);
 }
 
-void h2_session_fault(struct h2_session *session, enum h2_error error, enum http_fault_kind kind)
+void h2_session_reject(struct h2_session *session, enum h2_error error, enum http_error_kind kind)
 {
 	const struct h2_role *role = session->role;
 
-	session->fault = (uint8_t)kind;
+	session->error = (uint8_t)kind;
 	if (role->is_server)
 		h2_session_log_limit(session, kind);
 	h2_session_fail(session, error,
 			error == H2_ENHANCE_YOUR_CALM ? role->abuse : role->malformed);
 }
 
-void h2_stream_fault(struct h2_stream *stream, enum h2_error error, enum http_fault_kind kind)
+void h2_stream_reject(struct h2_stream *stream, enum h2_error error, enum http_error_kind kind)
 {
 	struct h2_session *session = stream->session;
 
 	h2_stream_refuse(stream, error);
-	session->fault = (uint8_t)kind;
+	session->error = (uint8_t)kind;
 	session->role->on_reset(stream, session->role->malformed, false);
-	session->fault = HTTP_FAULT_NONE;
+	session->error = HTTP_ERROR_NONE;
 }
 
-struct http_fault h2_session_last_fault(const struct h2_session *session)
+struct http_error h2_session_last_error(const struct h2_session *session)
 {
 	const struct h2_decoder *decoder = &session->decoder;
-	struct http_fault fault = { .kind = session->fault ? session->fault : HTTP_FAULT_H2_FRAME };
+	struct http_error error = { .kind = session->error ? session->error : HTTP_ERROR_H2_FRAME };
 
-	if (session->fault && session->fault == decoder->fault)
-		fault.header = decoder->fault_name;
-	return fault;
+	if (session->error && session->error == decoder->error)
+		error.header = decoder->error_name;
+	return error;
 }
 
-static void session_free(struct h2_session *session)
+static void h2_session_free(struct h2_session *session)
 {
 	loop_undefer(session->shared->loop, &session->task);
 	h2_streams_reap(session);
 	MUST(session->n_streams == 0);
 	if (session->block)
 		block_unref(session->block);
-	free(session->parked);
-	outlet_fini(&session->out);
+	free(session->stash);
+	sendq_fini(&session->out);
 	h2_decoder_fini(&session->decoder);
 	free(session->slots);
 	session->role->on_closed(session);
@@ -209,68 +209,68 @@ void h2_session_end(struct h2_session *session, enum close_reason reason)
 		session->reason = reason;
 	h2_streams_reset_all(session, reason, 0, false);
 	conn_close(session->conn);
-	session_free(session);
+	h2_session_free(session);
 }
 
-void h2_session_set_keeper(struct h2_session *session, struct h2_keeper keeper)
+void h2_session_set_owner_ref(struct h2_session *session, struct h2_owner_ref owner_ref)
 {
-	session->keeper = keeper;
+	session->owner_ref = owner_ref;
 }
 
 /* Both work on a copy, which outlives the session. */
-static void keeper_hold(const struct h2_keeper *keeper)
+static void h2_ref_owner(const struct h2_owner_ref *owner_ref)
 {
-	if (keeper->hold)
-		keeper->hold(keeper->arg);
+	if (owner_ref->ref)
+		owner_ref->ref(owner_ref->arg);
 }
 
-static void keeper_let_go(const struct h2_keeper *keeper)
+static void h2_unref_owner(const struct h2_owner_ref *owner_ref)
 {
-	if (keeper->hold)
-		keeper->let_go(keeper->arg);
+	if (owner_ref->ref)
+		owner_ref->unref(owner_ref->arg);
 }
 
-static void end_lingering(struct h2_session *session)
+static void h2_close_lingering(struct h2_session *session)
 {
 	if (session->eof)
 		conn_close(session->conn);
 	else
 		conn_close_lingering(session->conn, session->shared->limits.linger_ms);
-	session_free(session);
+	h2_session_free(session);
 }
 
 /* ---- the end of a loop iteration ---- */
 
-static bool reads_now(const struct h2_session *session)
+static bool h2_can_read(const struct h2_session *session)
 {
 	return session->state != H2_SESSION_CLOSING && !session->eof &&
 	       session->read_at.ns == MONO_NEVER.ns &&
-	       outlet_bytes(&session->out) < MAX_BACKLOG_BYTES;
+	       sendq_bytes(&session->out) < MAX_BACKLOG_BYTES;
 }
 
-static void rooms_tell(struct h2_session *session)
+static void h2_notify_writable(struct h2_session *session)
 {
 	for (size_t i = 0; i < session->n_streams; i++) {
 		struct h2_stream *stream = session->slots[i].stream;
-		if (!stream->starved || stream->closed || !chain_empty(&stream->out))
+		if (!stream->blocked || stream->closed || !chain_empty(&stream->out))
 			continue;
-		stream->starved = false;
-		session->role->on_room(stream);
+		stream->blocked = false;
+		session->role->on_writable(stream);
 	}
 }
 
-static void write_note(struct h2_session *session, uint64_t n)
+static void h2_write_progress(struct h2_session *session, uint64_t n)
 {
 	mono_t now = loop_now(session->shared->loop);
 
 	if (session->write.until.ns == MONO_NEVER.ns)
 		progress_begin(&session->write, now, session->shared->limits.write);
 	else
-		progress_note(&session->write, now, session->shared->limits.write, n);
+		progress_record(&session->write, now, session->shared->limits.write, n);
 }
 
 /* Writes, and lets the role refill the queue. Returns false if the session has ended. */
-static bool output_flush(struct h2_session *session)
+static bool h2_flush(struct h2_session *session)
 {
 	int r = CONN_OK;
 
@@ -284,91 +284,91 @@ static bool output_flush(struct h2_session *session)
 			h2_session_end(session, REASON_MEMORY);
 			return false;
 		}
-		if (outlet_empty(&session->out))
+		if (sendq_empty(&session->out))
 			break;
 		uint64_t before = session->out.n_written;
-		r = outlet_flush(&session->out, session->conn);
+		r = sendq_flush(&session->out, session->conn);
 		if (r == CONN_BROKEN) {
 			h2_session_end(session, session->role->gone);
 			return false;
 		}
-		write_note(session, session->out.n_written - before);
-		h2_tell_sent(session);
-		rooms_tell(session);
+		h2_write_progress(session, session->out.n_written - before);
+		h2_notify_sent(session);
+		h2_notify_writable(session);
 	}
 	return true;
 }
 
 /* Arms the deadlines for unsent bytes, and for streams blocked by the connection's window. */
-static void stalls_note(struct h2_session *session)
+static void h2_arm_stall_timers(struct h2_session *session)
 {
 	bool shut = session->n_ready && session->send_window <= 0;
 
-	if (outlet_empty(&session->out))
+	if (sendq_empty(&session->out))
 		session->write.until = MONO_NEVER;
 	else
-		h2_session_wait(session, session->write.until);
+		h2_session_arm_write(session, session->write.until);
 	if (!shut)
 		session->window.until = MONO_NEVER;
 	else if (session->window.until.ns == MONO_NEVER.ns)
 		progress_begin(&session->window, loop_now(session->shared->loop),
 			       session->shared->limits.write);
 	if (shut)
-		h2_session_wait(session, session->window.until);
+		h2_session_arm_write(session, session->window.until);
 }
 
 /* Whether no new streams can start. */
-static bool is_over(const struct h2_session *session)
+static bool h2_is_ending(const struct h2_session *session)
 {
 	if (session->state == H2_SESSION_CLOSING || session->eof)
 		return true;
 	if (session->role->is_server)
 		return session->goaway_sent && session->goaway_id != H2_STREAM_MAX;
-	return session->goaway_got || session->draining;
+	return session->goaway_received || session->draining;
 }
 
 /* Returns false if the session has ended. */
-static bool after_flush(struct h2_session *session)
+static bool h2_after_flush(struct h2_session *session)
 {
-	bool empty = outlet_empty(&session->out);
+	bool empty = sendq_empty(&session->out);
 
 	h2_streams_reap(session);
 	if (session->n_streams == 0 && session->idle_at.ns == MONO_NEVER.ns) {
 		session->idle_at = h2_in_ms(session, session->shared->limits.idle_timeout_ms);
-		h2_session_wake(session, session->idle_at);
+		h2_session_arm(session, session->idle_at);
 	} else if (session->n_streams) {
 		session->idle_at = MONO_NEVER;
 	}
-	if (empty && session->n_streams == 0 && is_over(session)) {
-		end_lingering(session);
+	if (empty && session->n_streams == 0 && h2_is_ending(session)) {
+		h2_close_lingering(session);
 		return false;
 	}
-	stalls_note(session);
+	h2_arm_stall_timers(session);
 	return true;
 }
 
-static void interest_update(struct h2_session *session)
+static void h2_update_interest(struct h2_session *session)
 {
-	conn_want(session->conn, reads_now(session), !outlet_empty(&session->out));
+	conn_want(session->conn, h2_can_read(session), !sendq_empty(&session->out));
 }
 
-static void run(void *arg)
+static void h2_session_run(void *arg)
 {
 	struct h2_session *session = OBJ_CAST(struct h2_session, arg, H2_SESSION_KIND);
-	CLEANUP(keeper_let_go) struct h2_keeper keeper = session->keeper;
+	CLEANUP(h2_unref_owner) struct h2_owner_ref owner_ref = session->owner_ref;
 
-	keeper_hold(&keeper);
-	h2_streams_run_due(session);
-	if (output_flush(session) && after_flush(session))
-		interest_update(session);
+	h2_ref_owner(&owner_ref);
+	h2_streams_run_deferred(session);
+	if (h2_flush(session) && h2_after_flush(session))
+		h2_update_interest(session);
 }
 
 /* ---- connection events ---- */
 
 /* Makes space to read; a partial frame moves to a new block. False: no block is available. */
-static bool room_make(struct h2_session *session)
+static bool h2_reserve_input(struct h2_session *session)
 {
-	struct block *old = session->block, *fresh;
+	struct block *old = session->block, *block;
 
 	if (old && old->len < BLOCK_BYTES && session->from < old->len)
 		return true;
@@ -378,22 +378,22 @@ static bool room_make(struct h2_session *session)
 		return true;
 	}
 	/* Input yields scarce blocks to output. */
-	fresh = !old && slab_is_scarce(session->shared->slab) ? NULL
+	block = !old && slab_is_scarce(session->shared->slab) ? NULL
 							      : slab_take(session->shared->slab);
-	if (!fresh)
+	if (!block)
 		return false;
 	if (old) {
-		fresh->len = old->len - session->from;
-		memcpy(fresh->bytes, old->bytes + session->from, fresh->len);
+		block->len = old->len - session->from;
+		memcpy(block->bytes, old->bytes + session->from, block->len);
 		block_unref(old);
 	}
-	session->block = fresh;
+	session->block = block;
 	session->from = 0;
 	return true;
 }
 
 /* An idle connection holds no block: a partial frame is short, and moves to the heap. */
-static void block_give_back(struct h2_session *session)
+static void h2_stash_input(struct h2_session *session)
 {
 	struct block *block = session->block;
 	uint32_t left;
@@ -402,57 +402,57 @@ static void block_give_back(struct h2_session *session)
 		return;
 	left = session->state == H2_SESSION_CLOSING ? 0 : block->len - session->from;
 	if (left) {
-		session->parked = malloc(left);
-		if (!session->parked)
+		session->stash = malloc(left);
+		if (!session->stash)
 			return; /* the bytes stay in the block */
-		memcpy(session->parked, block->bytes + session->from, left);
-		session->n_parked = left;
+		memcpy(session->stash, block->bytes + session->from, left);
+		session->n_stashed = left;
 	}
 	block_unref(block);
 	session->block = NULL;
 	session->from = 0;
 }
 
-static void unpark(struct h2_session *session)
+static void h2_unstash_input(struct h2_session *session)
 {
-	MUST(!session->parked || session->block->len == 0);
-	if (session->parked)
-		memcpy(session->block->bytes, session->parked, session->n_parked);
-	session->block->len += session->n_parked;
-	free(session->parked);
-	session->parked = NULL;
-	session->n_parked = 0;
+	MUST(!session->stash || session->block->len == 0);
+	if (session->stash)
+		memcpy(session->block->bytes, session->stash, session->n_stashed);
+	session->block->len += session->n_stashed;
+	free(session->stash);
+	session->stash = NULL;
+	session->n_stashed = 0;
 }
 
 /* As conn_read(). */
-static int input_read(struct h2_session *session, bool *ret_more)
+static int h2_read_input(struct h2_session *session, bool *ret_more)
 {
-	size_t n, room;
+	size_t n, space;
 
-	if (!room_make(session))
+	if (!h2_reserve_input(session))
 		return err_new(-ENOMEM);
-	unpark(session);
-	room = BLOCK_BYTES - session->block->len;
-	int r = conn_read(session->conn, session->block->bytes + session->block->len, room, &n);
+	h2_unstash_input(session);
+	space = BLOCK_BYTES - session->block->len;
+	int r = conn_read(session->conn, session->block->bytes + session->block->len, space, &n);
 	if (r != CONN_OK)
 		return r;
 	session->block->len += (uint32_t)n;
-	session->n_looks = 0;
-	*ret_more = n == room;
+	session->n_silent = 0;
+	*ret_more = n == space;
 	return CONN_OK;
 }
 
 /* Returns false if the session has ended. */
-static bool on_input_end(struct h2_session *session, int r)
+static bool h2_on_input_end(struct h2_session *session, int r)
 {
-	bool idle = h2_session_n_streams(session) == 0 && outlet_empty(&session->out);
+	bool idle = h2_session_n_streams(session) == 0 && sendq_empty(&session->out);
 
 	if (r == CONN_BLOCKED)
 		return true;
 	if (r < 0) {                  /* no block; the current timeouts keep running */
-		session->n_looks = 0; /* the silence is not the peer's */
-		session->read_at = h2_in_ms(session, SCARCE_MS);
-		h2_session_wake(session, session->read_at);
+		session->n_silent = 0; /* the silence is not the peer's */
+		session->read_at = h2_in_ms(session, BLOCK_RETRY_MS);
+		h2_session_arm(session, session->read_at);
 		return true;
 	}
 	session->eof = true; /* HTTP/2 has no half-closed connections */
@@ -460,103 +460,103 @@ static bool on_input_end(struct h2_session *session, int r)
 	return false;
 }
 
-static void on_readable(struct conn *conn, void *arg)
+static void h2_on_readable(struct conn *conn, void *arg)
 {
 	struct h2_session *session = OBJ_CAST(struct h2_session, arg, H2_SESSION_KIND);
-	CLEANUP(keeper_let_go) struct h2_keeper keeper = session->keeper;
+	CLEANUP(h2_unref_owner) struct h2_owner_ref owner_ref = session->owner_ref;
 	bool more = true;
 
-	keeper_hold(&keeper);
+	h2_ref_owner(&owner_ref);
 	MUST(session->conn == conn);
-	for (int i = 0; i < MAX_READS && more && reads_now(session); i++) {
-		int r = input_read(session, &more);
+	for (int i = 0; i < MAX_READS && more && h2_can_read(session); i++) {
+		int r = h2_read_input(session, &more);
 		if (r != CONN_OK) {
-			if (!on_input_end(session, r))
+			if (!h2_on_input_end(session, r))
 				return;
 			break;
 		}
 		h2_read_frames(session);
 	}
-	block_give_back(session);
-	h2_streams_run_due(session);
-	if (session->n_closed || !reads_now(session))
+	h2_stash_input(session);
+	h2_streams_run_deferred(session);
+	if (session->n_closed || !h2_can_read(session))
 		h2_session_run_later(session);
 }
 
-static void on_writable(struct conn *conn, void *arg)
+static void h2_on_writable(struct conn *conn, void *arg)
 {
 	(void)conn;
-	run(arg);
+	h2_session_run(arg);
 }
 
 /* ---- deadlines ---------------------------------------------------------------------------------
  */
 
-static bool is_due(const struct h2_session *session, mono_t at)
+static bool h2_is_due(const struct h2_session *session, mono_t at)
 {
 	return !mono_before(loop_now(session->shared->loop), at);
 }
 
 /* A write timeout shrinks to pressure_ms while blocks are scarce. */
-static bool is_over_due(const struct h2_session *session, mono_t at, bool pressed)
+static bool h2_write_expired(const struct h2_session *session, mono_t at, bool low_memory)
 {
 	const struct h2_limits *limits = &session->shared->limits;
-	int64_t less_ms = pressed ? limits->write.timeout_ms - limits->pressure_ms : 0;
+	int64_t less_ms = low_memory ? limits->write.timeout_ms - limits->pressure_ms : 0;
 
-	return at.ns != MONO_NEVER.ns && is_due(session, mono_add_ms(at, -less_ms));
+	return at.ns != MONO_NEVER.ns && h2_is_due(session, mono_add_ms(at, -less_ms));
 }
 
-static void stream_wake(struct h2_session *session, struct h2_stream *stream, bool pressed)
+static void h2_expire_stream(struct h2_session *session, struct h2_stream *stream, bool low_memory)
 {
-	if (is_over_due(session, stream->stall.until, pressed)) {
+	if (h2_write_expired(session, stream->stall.until, low_memory)) {
 		h2_stream_refuse(stream, H2_CANCEL);
 		session->role->on_reset(stream, session->role->write_timeout, false);
-	} else if (is_due(session, stream->wake_at)) {
+	} else if (h2_is_due(session, stream->wake_at)) {
 		stream->wake_at = MONO_NEVER;
-		session->role->on_wake(stream);
+		session->role->on_timeout(stream);
 	}
 }
 
 /* Resets every stalled stream, not only enough to end the shortage for a moment. */
-static void streams_wake(struct h2_session *session, bool pressed)
+static void h2_expire_streams(struct h2_session *session, bool low_memory)
 {
 	for (size_t i = 0; i < session->n_streams; i++) {
 		if (!session->slots[i].stream->closed)
-			stream_wake(session, session->slots[i].stream, pressed);
+			h2_expire_stream(session, session->slots[i].stream, low_memory);
 	}
 }
 
-static void ping(struct h2_session *session)
+static void h2_send_ping(struct h2_session *session)
 {
 	h2_put_ping(&session->out, (const uint8_t[8]){ 0 }, false);
 	h2_session_run_later(session);
 }
 
-static void silence_watch(struct h2_session *session)
+static void h2_arm_silence_timer(struct h2_session *session)
 {
 	int64_t silence_ms = session->shared->limits.silence_ms;
 
-	if (!silence_ms || session->look_at.ns != MONO_NEVER.ns)
+	if (!silence_ms || session->check_at.ns != MONO_NEVER.ns)
 		return;
-	session->look_at = h2_in_ms(session, silence_ms / LOOKS_GONE);
-	h2_session_wake(session, session->look_at);
+	session->check_at = h2_in_ms(session, silence_ms / TICKS_DEAD);
+	h2_session_arm(session, session->check_at);
 }
 
 /* Once a silence has begun, it is tracked even after the last stream has ended. */
-static void silence_look(struct h2_session *session)
+static void h2_on_silence_tick(struct h2_session *session)
 {
-	session->look_at = MONO_NEVER;
-	if (session->state == H2_SESSION_CLOSING || (!session->n_streams && !session->n_looks))
+	session->check_at = MONO_NEVER;
+	if (session->state == H2_SESSION_CLOSING || (!session->n_streams && !session->n_silent))
 		return;
-	if (++session->n_looks == LOOKS_PING)
-		ping(session);
-	if (session->n_looks == LOOKS_GONE)
+	if (++session->n_silent == TICKS_PING)
+		h2_send_ping(session);
+	if (session->n_silent == TICKS_DEAD)
 		h2_session_fail(session, H2_NO_ERROR, session->role->gone);
 	else
-		silence_watch(session);
+		h2_arm_silence_timer(session);
 }
 
-static void wake_again(struct h2_session *session)
+static void h2_rearm_timer(struct h2_session *session)
 {
 	mono_t at = mono_min(mono_min(session->head_at, session->idle_at),
 			     mono_min(session->drain_at, session->read_at));
@@ -571,12 +571,12 @@ static void wake_again(struct h2_session *session)
 	}
 	session->wake_at = MONO_NEVER;
 	conn_set_deadline(session->conn, MONO_NEVER);
-	h2_session_wake(session, mono_min(at, session->look_at));
+	h2_session_arm(session, mono_min(at, session->check_at));
 	if (wait.ns != MONO_NEVER.ns)
-		h2_session_wait(session, wait);
+		h2_session_arm_write(session, wait);
 }
 
-static void drain_finish(struct h2_session *session)
+static void h2_send_final_goaway(struct h2_session *session)
 {
 	session->drain_at = MONO_NEVER;
 	session->goaway_id = session->last_peer_id;
@@ -584,74 +584,74 @@ static void drain_finish(struct h2_session *session)
 	h2_session_run_later(session);
 }
 
-static void on_deadline(struct conn *conn, void *arg)
+static void h2_on_deadline(struct conn *conn, void *arg)
 {
 	struct h2_session *session = OBJ_CAST(struct h2_session, arg, H2_SESSION_KIND);
-	CLEANUP(keeper_let_go) struct h2_keeper keeper = session->keeper;
-	bool pressed = slab_ran_short(session->shared->slab);
+	CLEANUP(h2_unref_owner) struct h2_owner_ref owner_ref = session->owner_ref;
+	bool low_memory = slab_ran_short(session->shared->slab);
 
-	keeper_hold(&keeper);
+	h2_ref_owner(&owner_ref);
 	MUST(session->conn == conn);
-	if (session->state == H2_SESSION_CLOSING && is_due(session, session->write.until)) {
+	if (session->state == H2_SESSION_CLOSING && h2_is_due(session, session->write.until)) {
 		h2_session_end(session, session->reason);
 		return;
 	}
-	if (is_due(session, session->read_at)) {
+	if (h2_is_due(session, session->read_at)) {
 		session->read_at = MONO_NEVER;
 		h2_session_run_later(session);
 	}
-	if (is_due(session, session->look_at))
-		silence_look(session);
-	if (is_due(session, session->drain_at))
-		drain_finish(session);
-	if (is_due(session, session->head_at))
+	if (h2_is_due(session, session->check_at))
+		h2_on_silence_tick(session);
+	if (h2_is_due(session, session->drain_at))
+		h2_send_final_goaway(session);
+	if (h2_is_due(session, session->head_at))
 		h2_session_fail(session, H2_NO_ERROR, REASON_CLIENT_HEAD_TIMEOUT);
-	else if (session->n_streams == 0 && is_due(session, session->idle_at))
+	else if (session->n_streams == 0 && h2_is_due(session, session->idle_at))
 		h2_session_fail(session, H2_NO_ERROR, session->role->idle);
-	else if (is_over_due(session, session->write.until, pressed) ||
-		 is_over_due(session, session->window.until, pressed))
+	else if (h2_write_expired(session, session->write.until, low_memory) ||
+		 h2_write_expired(session, session->window.until, low_memory))
 		h2_session_fail(session, H2_NO_ERROR, session->role->write_timeout);
 	else
-		streams_wake(session, pressed);
-	wake_again(session);
+		h2_expire_streams(session, low_memory);
+	h2_rearm_timer(session);
 }
 
 /* The GOAWAY tells the client that a request in transit was not processed. */
-static enum conn_ease on_crowded(struct conn *conn, void *arg, bool leave)
+static enum conn_evictability h2_on_evict(struct conn *conn, void *arg, bool evict)
 {
 	struct h2_session *session = OBJ_CAST(struct h2_session, arg, H2_SESSION_KIND);
 	bool begins = session->last_peer_id == 0;
 
 	MUST(session->conn == conn);
 	if (!session->role->is_server || session->n_streams || session->state == H2_SESSION_CLOSING)
-		return CONN_STAYS;
-	if (leave) {
-		edge_metrics_ended(session->shared->metrics, REASON_CLIENT_CROWDED);
+		return CONN_BUSY;
+	if (evict) {
+		edge_metrics_ended(session->shared->metrics, REASON_CLIENT_EVICTED);
 		h2_put_goaway(&session->out, MIN(session->last_peer_id, session->goaway_id),
 			      H2_NO_ERROR);
-		outlet_flush(&session->out, conn);
-		h2_session_end(session, REASON_CLIENT_CROWDED);
+		sendq_flush(&session->out, conn);
+		h2_session_end(session, REASON_CLIENT_EVICTED);
 	}
-	return begins ? CONN_BEGINS : CONN_IDLE;
+	return begins ? CONN_PARTIAL : CONN_IDLE;
 }
 
-static bool on_nudge(struct conn *conn, void *arg)
+static bool h2_on_ping_request(struct conn *conn, void *arg)
 {
 	struct h2_session *session = OBJ_CAST(struct h2_session, arg, H2_SESSION_KIND);
 
 	MUST(session->conn == conn);
-	if (session->state != H2_SESSION_OPEN || !outlet_empty(&session->out))
+	if (session->state != H2_SESSION_OPEN || !sendq_empty(&session->out))
 		return false;
-	ping(session);
+	h2_send_ping(session);
 	return true;
 }
 
 static const struct conn_events session_events = {
-	.on_readable = on_readable,
-	.on_writable = on_writable,
-	.on_deadline = on_deadline,
-	.on_crowded = on_crowded,
-	.on_nudge = on_nudge,
+	.on_readable = h2_on_readable,
+	.on_writable = h2_on_writable,
+	.on_deadline = h2_on_deadline,
+	.on_evict = h2_on_evict,
+	.on_ping = h2_on_ping_request,
 };
 
 /* ---- setup ---- */
@@ -672,7 +672,7 @@ void h2_shared_fini(struct h2_shared *shared)
 }
 
 /* RFC 9113 3.4. */
-static void greet(struct h2_session *session)
+static void h2_send_preface(struct h2_session *session)
 {
 	const struct h2_limits *limits = &session->shared->limits;
 	const uint32_t server[][2] = {
@@ -691,14 +691,14 @@ static void greet(struct h2_session *session)
 	if (session->role->is_server) {
 		h2_put_settings(&session->out, server, ARRAY_LEN(server));
 	} else {
-		outlet_text(&session->out, H2_PREFACE);
+		sendq_text(&session->out, H2_PREFACE);
 		h2_put_settings(&session->out, client, ARRAY_LEN(client));
 	}
 	h2_put_window_update(&session->out, 0, CONNECTION_WINDOW_BYTES - H2_WINDOW_DEFAULT);
 	session->receive_window = CONNECTION_WINDOW_BYTES;
 }
 
-static bool first_take(struct h2_session *session, struct span first)
+static bool h2_copy_first_input(struct h2_session *session, struct span first)
 {
 	MUST(first.len <= BLOCK_BYTES);
 	if (first.len == 0)
@@ -711,21 +711,21 @@ static bool first_take(struct h2_session *session, struct span first)
 	return true;
 }
 
-static void session_init(struct h2_session *session, const struct h2_role *role,
+static void h2_session_init(struct h2_session *session, const struct h2_role *role,
 			 struct h2_shared *shared)
 {
 	session->role = role;
 	session->shared = shared;
 	session->state = role->is_server ? H2_SESSION_PREFACE : H2_SESSION_SETTINGS;
-	session->task = (struct loop_task){ .fn = run, .arg = session };
-	outlet_init(&session->out, shared->slab);
+	session->task = (struct loop_task){ .fn = h2_session_run, .arg = session };
+	sendq_init(&session->out, shared->slab);
 	session->send_window = H2_WINDOW_DEFAULT;
 	session->peer_window = H2_WINDOW_DEFAULT;
-	session->peer_max_streams = role->is_server ? 0 : UNTOLD_STREAMS;
+	session->peer_max_streams = role->is_server ? 0 : ASSUMED_STREAMS;
 	session->next_id = role->is_server ? 2 : 1;
 	session->goaway_id = H2_STREAM_MAX;
 	session->idle_at = session->write.until = session->window.until = MONO_NEVER;
-	session->drain_at = session->wake_at = session->read_at = session->look_at = MONO_NEVER;
+	session->drain_at = session->wake_at = session->read_at = session->check_at = MONO_NEVER;
 	session->head_at = h2_in_ms(session, shared->limits.head_timeout_ms);
 	for (size_t i = 0; i < H2_URGENCIES; i++)
 		TAILQ_INIT(&session->ready[i]);
@@ -746,7 +746,7 @@ int h2_session_new(const struct h2_role *role, struct h2_shared *shared, void *o
 		conn_close(conn);
 		return err_pass(r);
 	}
-	session_init(session, role, shared);
+	h2_session_init(session, role, shared);
 	session->owner = owner;
 	session->conn = conn;
 	conn_set_events(conn, &session_events, session);
@@ -757,15 +757,15 @@ int h2_session_new(const struct h2_role *role, struct h2_shared *shared, void *o
 
 void h2_session_start(struct h2_session *session, struct span first)
 {
-	h2_session_wake(session, session->head_at);
-	greet(session);
+	h2_session_arm(session, session->head_at);
+	h2_send_preface(session);
 	h2_session_run_later(session);
-	if (!first_take(session, first)) {
+	if (!h2_copy_first_input(session, first)) {
 		session->out.failed = true; /* the flush ends the session */
 		return;
 	}
 	h2_read_frames(session);
-	block_give_back(session);
+	h2_stash_input(session);
 	conn_want(session->conn, true, false);
 }
 
@@ -785,36 +785,36 @@ void h2_session_drain(struct h2_session *session)
 	 * time to receive it, names the last stream that was accepted. */
 	h2_put_goaway(&session->out, H2_STREAM_MAX, H2_NO_ERROR);
 	session->drain_at = h2_in_ms(session, limits->drain_grace_ms);
-	h2_session_wake(session, session->drain_at);
+	h2_session_arm(session, session->drain_at);
 }
 
-bool h2_session_has_room(const struct h2_session *session)
+bool h2_session_can_open(const struct h2_session *session)
 {
-	return !session->draining && !session->goaway_got && session->state != H2_SESSION_CLOSING &&
-	       session->next_id < H2_STREAM_MAX && session->n_looks < LOOKS_DOUBT &&
+	return !session->draining && !session->goaway_received && session->state != H2_SESSION_CLOSING &&
+	       session->next_id < H2_STREAM_MAX && session->n_silent < TICKS_SUSPECT &&
 	       h2_session_n_streams(session) <
 		       MIN(session->peer_max_streams, (uint32_t)H2_MAX_STREAMS);
 }
 
-bool h2_session_is_greeted(const struct h2_session *session)
+bool h2_session_has_settings(const struct h2_session *session)
 {
-	return session->greeted;
+	return session->has_settings;
 }
 
-bool h2_session_knows_connect(const struct h2_session *session)
+bool h2_session_allows_connect(const struct h2_session *session)
 {
-	return session->peer_knows_connect;
+	return session->peer_allows_connect;
 }
 
 int h2_session_open(struct h2_session *session, struct h2_stream *stream)
 {
-	MUST(h2_session_has_room(session) && stream->session == session);
+	MUST(h2_session_can_open(session) && stream->session == session);
 	stream->id = session->next_id;
 	int r = h2_streams_add(session, stream);
 	if (r < 0)
 		return err_pass(r);
 	session->next_id += 2;
-	silence_watch(session);
+	h2_arm_silence_timer(session);
 	session->idle_at = MONO_NEVER;
 	return 0;
 }

@@ -29,8 +29,8 @@ struct h2_limits {
 	struct h2_decode_limits head;
 	int64_t head_timeout_ms;    /* preface, settings, and each header block */
 	int64_t idle_timeout_ms;    /* without a stream */
-	struct progress_span body;  /* minimum progress of a body that is being read */
-	struct progress_span write; /* minimum progress of pending output */
+	struct progress_limit body;  /* minimum progress of a body that is being read */
+	struct progress_limit write; /* minimum progress of pending output */
 	int64_t pressure_ms;        /* the write timeout while blocks are scarce */
 	int64_t linger_ms;
 	int64_t drain_grace_ms;         /* between the two GOAWAYs of a drain */
@@ -41,16 +41,16 @@ struct h2_limits {
 	int64_t silence_ms;
 };
 
-extern const struct h2_limits h2_limits_usual;
+extern const struct h2_limits h2_default_limits;
 
 struct h2_session;
 struct h2_stream;
 
 /* A reference to the session's owner. The session holds it while it runs, because a stream's
  * callback may drop all other references. */
-struct h2_keeper {
-	void (*hold)(void *arg); /* NULL: no reference is needed */
-	void (*let_go)(void *arg);
+struct h2_owner_ref {
+	void (*ref)(void *arg); /* NULL: no reference is needed */
+	void (*unref)(void *arg);
 	void *arg;
 };
 
@@ -65,16 +65,16 @@ struct h2_role {
 	 */
 	void (*on_data)(struct h2_stream *stream);
 	/* Follows h2_stream_defer(), at the end of a read or of the loop iteration. */
-	void (*on_due)(struct h2_stream *stream);
+	void (*on_deferred)(struct h2_stream *stream);
 	/* stream->out has space again. */
-	void (*on_room)(struct h2_stream *stream);
+	void (*on_writable)(struct h2_stream *stream);
 	/* The local side of the stream has been written completely. */
 	void (*on_sent)(struct h2_stream *stream);
 	/* The stream was closed early by the peer, a protocol error or the session's end.
 	 * `refused`: the peer did not and will not process the request. */
 	void (*on_reset)(struct h2_stream *stream, enum close_reason reason, bool refused);
 	/* The role's deadline (stream->wake_at) has passed. */
-	void (*on_wake)(struct h2_stream *stream);
+	void (*on_timeout)(struct h2_stream *stream);
 	/* The closed stream has left its session, and may be freed. */
 	void (*release)(struct h2_stream *stream);
 	/* The peer sent SETTINGS or GOAWAY. */
@@ -105,14 +105,14 @@ struct h2_stream {
 	struct h2_priority priority;
 	struct h2_held_block *held;  /* header blocks that wait for space; in the head's arena */
 	mono_t wake_at;              /* when on_timeout is due */
-	struct progress body;        /* of the incoming body, while it is wanted */
-	struct progress stall;       /* deadline for the peer to open the window, or MONO_NEVER */
+	struct progress_timer body;        /* of the incoming body, while it is wanted */
+	struct progress_timer stall;       /* deadline for the peer to open the window, or MONO_NEVER */
 	bool head_read, in_ended;    /* a final head, and END_STREAM, have arrived */
 	bool head_sent, out_closing; /* the head is queued; END_STREAM follows `out` */
 	bool out_ended;              /* END_STREAM is queued */
-	bool starved;                /* on_writable is due */
+	bool blocked;                /* on_writable is due */
 	bool queued_ready, queued_sent, queued_due, queued_held;
-	bool wants_body, body_told; /* the sink has space; it has received the end */
+	bool wants_body, body_done; /* the sink has space; it has received the end */
 	bool closed;
 	uint8_t n_interims;
 };
@@ -131,14 +131,14 @@ void h2_shared_init(struct h2_shared *shared, struct loop *loop, struct slab *sl
 void h2_shared_fini(struct h2_shared *shared);
 
 /* Logs that a client's request exceeds this limit. */
-void h2_session_log_limit(const struct h2_session *session, enum http_fault_kind kind);
+void h2_session_log_limit(const struct h2_session *session, enum http_error_kind kind);
 
 /* conn is moved, also on failure. Nothing happens before h2_session_start(). Errors: -ENOMEM. */
 int h2_session_new(const struct h2_role *role, struct h2_shared *shared, void *owner,
 		   struct conn *conn, struct h2_session **ret_session);
 /* `first` is the input that was already read from the connection. */
 void h2_session_start(struct h2_session *session, struct span first);
-void h2_session_set_keeper(struct h2_session *session, struct h2_keeper keeper);
+void h2_session_set_owner_ref(struct h2_session *session, struct h2_owner_ref owner_ref);
 /* Closes now. Streams get on_reset(reason), and then on_closed follows. */
 void h2_session_end(struct h2_session *session, enum close_reason reason);
 /* Schedules deferred work and output for the end of this loop iteration. */
@@ -149,13 +149,13 @@ void h2_session_drain(struct h2_session *session);
 void *h2_session_owner(const struct h2_session *session);
 struct conn *h2_session_conn(const struct h2_session *session);
 /* The cause, in on_head with an outcome other than H2_DECODED or on_reset with role->malformed. */
-struct http_fault h2_session_last_fault(const struct h2_session *session);
+struct http_error h2_session_last_error(const struct h2_session *session);
 
 /* ---- client only ---- */
 
-bool h2_session_has_room(const struct h2_session *session);
-bool h2_session_is_greeted(const struct h2_session *session);    /* the peer's first SETTINGS */
-bool h2_session_knows_connect(const struct h2_session *session); /* RFC 8441 */
+bool h2_session_can_open(const struct h2_session *session);
+bool h2_session_has_settings(const struct h2_session *session);    /* the peer's first SETTINGS */
+bool h2_session_allows_connect(const struct h2_session *session); /* RFC 8441 */
 /* Assigns the stream ID. Requires h2_session_can_open(). Errors: -ENOMEM. */
 int h2_session_open(struct h2_session *session, struct h2_stream *stream);
 
@@ -168,21 +168,21 @@ int h2_stream_send_block(struct h2_stream *stream, struct span block, bool end);
 /* As responder_ops.send_body. */
 void h2_stream_send_body(struct h2_stream *stream, struct chain *body, bool end);
 /* Schedules one on_deferred call. */
-void h2_stream_due(struct h2_stream *stream);
+void h2_stream_defer(struct h2_stream *stream);
 
 /* The receiver of an incoming body, with callbacks from request_events or response_events. */
-struct h2_taker {
+struct h2_body_sink {
 	void (*on_trailers)(void *arg, const struct http_head *trailers);
 	void (*on_body)(void *arg, struct chain *body, bool end);
 	void *arg;
-	struct progress_span span; /* on_timeout follows a stall; a timeout of 0 disables it */
+	struct progress_limit span; /* on_timeout follows a stall; a timeout of 0 disables it */
 };
 /* The sink has space. Buffered data schedules on_deferred, which calls h2_stream_deliver(). */
-void h2_stream_want_body(struct h2_stream *stream, struct progress_span span);
+void h2_stream_want_body(struct h2_stream *stream, struct progress_limit span);
 /* Delivers the buffered body, if it is wanted. The sink may close the stream. */
-void h2_stream_deliver(struct h2_stream *stream, const struct h2_taker *taker);
+void h2_stream_deliver(struct h2_stream *stream, const struct h2_body_sink *sink);
 /* Calls on_timeout at `at`; MONO_NEVER cancels it. */
-void h2_stream_wake(struct h2_stream *stream, mono_t at);
+void h2_stream_set_timer(struct h2_stream *stream, mono_t at);
 /* Stops all events. Unless both directions have ended, sends RST_STREAM with `error`. */
 void h2_stream_close(struct h2_stream *stream, enum h2_error error);
 /* As h2_stream_close(), for an error by the peer: it counts against the reset rate limit. */

@@ -21,7 +21,7 @@ enum h2_session_state {
 };
 
 /* The allowed transitions, drawn in docs/internals/fsm/h2_session.dot. */
-extern const unsigned h2_session_may_follow[];
+extern const unsigned h2_session_transitions[];
 extern const char *const h2_session_state_names[];
 
 /* The frame that is being received. */
@@ -30,8 +30,8 @@ struct h2_incoming {
 	uint32_t left; /* of the payload, padding included */
 	uint32_t pad;  /* bytes of padding */
 	bool begun;    /* the frame header was read */
-	bool started;  /* the Pad Length and priority fields were read */
-	bool passed;   /* the rest is discarded */
+	bool prefix_read;  /* the Pad Length and priority fields were read */
+	bool skip;   /* the rest is discarded */
 };
 
 struct h2_slot {
@@ -55,21 +55,21 @@ struct h2_session {
 	const struct h2_role *role;
 	struct h2_shared *shared;
 	void *owner;
-	struct h2_keeper keeper;
+	struct h2_owner_ref owner_ref;
 	struct conn *conn; /* owned */
 	struct loop_task task;
 	/* Input. */
 	struct block *block; /* owned reference; NULL: nothing is held */
 	uint32_t from;       /* offset of the first unread byte in the block */
-	uint8_t *parked;     /* owned; a partial frame, held instead of a block */
-	uint32_t n_parked;
+	uint8_t *stash;     /* owned; a partial frame, held instead of a block */
+	uint32_t n_stashed;
 	struct h2_incoming frame;
 	struct h2_incoming_block headers;
 	struct h2_decoder decoder;
 	int64_t receive_window;
 	uint32_t uncredited;
 	/* Output. */
-	struct outlet out;
+	struct send_queue out;
 	int64_t send_window;
 	struct h2_stream_queue held; /* streams whose header blocks wait for space */
 	struct h2_stream_queue ready[H2_URGENCIES];
@@ -78,18 +78,18 @@ struct h2_session {
 	uint32_t n_ready;
 	/* The peer's settings. */
 	uint32_t peer_window, peer_max_streams;
-	bool greeted;
-	bool peer_knows_connect;
+	bool has_settings;
+	bool peer_allows_connect;
 	/* Streams. */
 	struct h2_slot *slots; /* dense; owned */
 	uint32_t n_streams, n_slots, n_closed;
 	uint32_t last_peer_id, next_id;
 	uint32_t reset_ids[H2_RESET_RING]; /* reset locally; late frames are ignored */
 	uint8_t reset_at;
-	uint8_t fault;            /* the protocol error's kind, during the role's callback */
+	uint8_t error;            /* the protocol error's kind, during the role's callback */
 	uint32_t reset_forgotten; /* the highest ID that has left the ring */
 	uint32_t goaway_id;       /* streams above it are not processed */
-	bool goaway_sent, goaway_got, draining;
+	bool goaway_sent, goaway_received, draining;
 	bool eof;
 	enum close_reason reason; /* CLOSING: why */
 	struct h2_budget resets, controls;
@@ -97,9 +97,9 @@ struct h2_session {
 	 * for the second GOAWAY, and wake_at is the earliest of all. */
 	mono_t read_at; /* when to retry reading after no block was available */
 	mono_t head_at, idle_at, drain_at, wake_at;
-	struct progress write, window;
-	mono_t look_at;   /* the next check for a silent peer */
-	unsigned n_looks; /* since the peer's last bytes */
+	struct progress_timer write, window;
+	mono_t check_at;   /* the next check for a silent peer */
+	unsigned n_silent; /* since the peer's last bytes */
 };
 #define H2_SESSION_KIND OBJ_KIND('h', '2', 's', 'e')
 #define H2_STREAM_KIND  OBJ_KIND('h', '2', 's', 't')
@@ -110,12 +110,12 @@ mono_t h2_in_ms(const struct h2_session *session, int64_t ms);
 /* Sends GOAWAY, resets all streams, and then closes. */
 void h2_session_fail(struct h2_session *session, enum h2_error error, enum close_reason reason);
 /* As h2_session_fail(), for a violation by the peer, whose cause the role can log. */
-void h2_session_fault(struct h2_session *session, enum h2_error error, enum http_fault_kind kind);
+void h2_session_reject(struct h2_session *session, enum h2_error error, enum http_error_kind kind);
 /* A violation that ends only this stream. */
-void h2_stream_fault(struct h2_stream *stream, enum h2_error error, enum http_fault_kind kind);
-void h2_session_wake(struct h2_session *session, mono_t at);
+void h2_stream_reject(struct h2_stream *stream, enum h2_error error, enum http_error_kind kind);
+void h2_session_arm(struct h2_session *session, mono_t at);
 /* Arms the timer for a write deadline, or sooner, to check whether blocks are scarce. */
-void h2_session_wait(struct h2_session *session, mono_t until);
+void h2_session_arm_write(struct h2_session *session, mono_t until);
 /* Count a control frame, or a reset that the peer caused. False: the session has failed. */
 bool h2_session_spend(struct h2_session *session);
 bool h2_session_spend_reset(struct h2_session *session);
@@ -131,12 +131,12 @@ void h2_headers_piece(struct h2_session *session, struct span piece, bool last_o
 /* h2_streams.c */
 struct h2_stream *h2_streams_find(const struct h2_session *session, uint32_t id);
 int h2_streams_add(struct h2_session *session, struct h2_stream *stream); /* -ENOMEM */
-void h2_streams_run_due(struct h2_session *session);
+void h2_streams_run_deferred(struct h2_session *session);
 /* Releases the closed streams. */
 void h2_streams_reap(struct h2_session *session);
 /* Whether frames for this stream are ignored, because it was reset or is above the GOAWAY ID. */
-bool h2_streams_is_passed_over(const struct h2_session *session, uint32_t id);
-void h2_streams_note_reset(struct h2_session *session, uint32_t id);
+bool h2_streams_is_ignored(const struct h2_session *session, uint32_t id);
+void h2_streams_record_reset(struct h2_session *session, uint32_t id);
 /* Whether the stream was never opened. */
 bool h2_streams_is_idle(const struct h2_session *session, uint32_t id);
 /* Returns n delivered bytes to the stream's receive window. */
@@ -144,15 +144,15 @@ void h2_stream_credit(struct h2_stream *stream, size_t n);
 void h2_streams_reset_all(struct h2_session *session, enum close_reason reason, uint32_t above,
 			  bool refused);
 /* Applies the peer's new initial window size. Returns false if a window overflows. */
-bool h2_streams_window(struct h2_session *session, uint32_t window);
+bool h2_streams_set_window(struct h2_session *session, uint32_t window);
 
 /* h2_write.c */
 void h2_ready_add(struct h2_stream *stream); /* if it has something to send */
 void h2_ready_remove(struct h2_stream *stream);
 /* Discards queued and future output, which the peer no longer wants. */
-void h2_stream_hush(struct h2_stream *stream);
+void h2_stream_discard_output(struct h2_stream *stream);
 /* Moves held header blocks and ready bodies to the send queue while it has space. */
 void h2_pump(struct h2_session *session);
 void h2_held_remove(struct h2_stream *stream);
 /* Calls on_sent for the streams whose last frame has been written. */
-void h2_tell_sent(struct h2_session *session);
+void h2_notify_sent(struct h2_session *session);

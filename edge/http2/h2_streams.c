@@ -48,7 +48,7 @@ void h2_streams_reap(struct h2_session *session)
 	}
 }
 
-void h2_streams_note_reset(struct h2_session *session, uint32_t id)
+void h2_streams_record_reset(struct h2_session *session, uint32_t id)
 {
 	uint32_t *at = &session->reset_ids[session->reset_at++ % H2_RESET_RING];
 
@@ -56,7 +56,7 @@ void h2_streams_note_reset(struct h2_session *session, uint32_t id)
 	*at = id;
 }
 
-bool h2_streams_is_passed_over(const struct h2_session *session, uint32_t id)
+bool h2_streams_is_ignored(const struct h2_session *session, uint32_t id)
 {
 	if (id <= session->reset_forgotten || (session->goaway_sent && id > session->goaway_id))
 		return true;
@@ -69,9 +69,9 @@ bool h2_streams_is_passed_over(const struct h2_session *session, uint32_t id)
 
 bool h2_streams_is_idle(const struct h2_session *session, uint32_t id)
 {
-	bool theirs = (id & 1) == session->role->is_server;
+	bool is_peers = (id & 1) == session->role->is_server;
 
-	return theirs ? id > session->last_peer_id : id >= session->next_id;
+	return is_peers ? id > session->last_peer_id : id >= session->next_id;
 }
 
 void h2_stream_init(struct h2_stream *stream, struct h2_session *session)
@@ -87,7 +87,7 @@ void h2_stream_init(struct h2_stream *stream, struct h2_session *session)
 	};
 }
 
-void h2_stream_due(struct h2_stream *stream)
+void h2_stream_defer(struct h2_stream *stream)
 {
 	struct h2_session *session = stream->session;
 
@@ -98,7 +98,7 @@ void h2_stream_due(struct h2_stream *stream)
 	h2_session_run_later(session);
 }
 
-static void due_remove(struct h2_stream *stream)
+static void h2_deferred_remove(struct h2_stream *stream)
 {
 	if (!stream->queued_due)
 		return;
@@ -106,20 +106,20 @@ static void due_remove(struct h2_stream *stream)
 	TAILQ_REMOVE(&stream->session->due, stream, due_link);
 }
 
-void h2_streams_run_due(struct h2_session *session)
+void h2_streams_run_deferred(struct h2_session *session)
 {
 	struct h2_stream *stream;
 
 	while ((stream = TAILQ_FIRST(&session->due))) {
-		due_remove(stream);
-		session->role->on_due(stream);
+		h2_deferred_remove(stream);
+		session->role->on_deferred(stream);
 	}
 }
 
 void h2_stream_close(struct h2_stream *stream, enum h2_error error)
 {
 	struct h2_session *session = stream->session;
-	bool whole = stream->in_ended && stream->out_ended;
+	bool complete = stream->in_ended && stream->out_ended;
 
 	MUST(stream->kind == H2_STREAM_KIND);
 	if (stream->closed)
@@ -128,7 +128,7 @@ void h2_stream_close(struct h2_stream *stream, enum h2_error error)
 	session->n_closed++;
 	h2_held_remove(stream);
 	h2_ready_remove(stream);
-	due_remove(stream);
+	h2_deferred_remove(stream);
 	if (stream->queued_sent)
 		TAILQ_REMOVE(&session->sent, stream, link);
 	stream->queued_sent = false;
@@ -139,9 +139,9 @@ void h2_stream_close(struct h2_stream *stream, enum h2_error error)
 		session->decoder.kind = H2_BLOCK_DISCARD;
 		session->decoder.head = NULL;
 	}
-	if (!whole && session->state != H2_SESSION_CLOSING && stream->id) {
+	if (!complete && session->state != H2_SESSION_CLOSING && stream->id) {
 		h2_put_rst_stream(&session->out, stream->id, error);
-		h2_streams_note_reset(session, stream->id);
+		h2_streams_record_reset(session, stream->id);
 	}
 	h2_session_run_later(session);
 }
@@ -168,7 +168,7 @@ void h2_streams_reset_all(struct h2_session *session, enum close_reason reason, 
 	}
 }
 
-bool h2_streams_window(struct h2_session *session, uint32_t window)
+bool h2_streams_set_window(struct h2_session *session, uint32_t window)
 {
 	int64_t by = (int64_t)window - session->peer_window;
 
@@ -198,30 +198,30 @@ void h2_stream_credit(struct h2_stream *stream, size_t n)
 	h2_session_run_later(session);
 }
 
-void h2_stream_wake(struct h2_stream *stream, mono_t at)
+void h2_stream_set_timer(struct h2_stream *stream, mono_t at)
 {
 	stream->wake_at = at;
-	h2_session_wake(stream->session, at);
+	h2_session_arm(stream->session, at);
 }
 
-static void body_await(struct h2_stream *stream, struct progress_span span)
+static void h2_arm_body_timer(struct h2_stream *stream, struct progress_limit span)
 {
-	h2_stream_wake(stream,
+	h2_stream_set_timer(stream,
 		       stream->wants_body && span.timeout_ms ? stream->body.until : MONO_NEVER);
 }
 
-void h2_stream_want_body(struct h2_stream *stream, struct progress_span span)
+void h2_stream_want_body(struct h2_stream *stream, struct progress_limit span)
 {
-	if (stream->body_told || stream->wants_body || stream->closed)
+	if (stream->body_done || stream->wants_body || stream->closed)
 		return;
 	stream->wants_body = true;
 	progress_begin(&stream->body, loop_now(stream->session->shared->loop), span);
-	body_await(stream, span);
+	h2_arm_body_timer(stream, span);
 	if (!chain_empty(&stream->in) || stream->in_ended)
-		h2_stream_due(stream);
+		h2_stream_defer(stream);
 }
 
-void h2_stream_deliver(struct h2_stream *stream, const struct h2_taker *taker)
+void h2_stream_deliver(struct h2_stream *stream, const struct h2_body_sink *sink)
 {
 	size_t n = 0;
 
@@ -231,17 +231,17 @@ void h2_stream_deliver(struct h2_stream *stream, const struct h2_taker *taker)
 		const struct http_head *trailers = end ? TAKE(stream->trailers) : NULL;
 		stream->wants_body = false; /* the sink may set it again */
 		if (trailers)
-			taker->on_trailers(taker->arg, trailers);
-		taker->on_body(taker->arg, &stream->in, end);
+			sink->on_trailers(sink->arg, trailers);
+		sink->on_body(sink->arg, &stream->in, end);
 		if (stream->closed)
 			return;
 		h2_stream_credit(stream, before - stream->in.bytes);
 		n += before - stream->in.bytes;
 		if (!chain_empty(&stream->in))
 			break; /* until h2_stream_want_body() */
-		stream->body_told = end;
+		stream->body_done = end;
 		stream->wants_body = !end;
 	}
-	progress_note(&stream->body, loop_now(stream->session->shared->loop), taker->span, n);
-	body_await(stream, taker->span);
+	progress_record(&stream->body, loop_now(stream->session->shared->loop), sink->span, n);
+	h2_arm_body_timer(stream, sink->span);
 }

@@ -10,7 +10,7 @@
 #include "edge/http/header_validation.h"
 
 enum {
-	FIELD_OVERHEAD_BYTES = 32, /* RFC 7541 4.1 */
+	ENTRY_OVERHEAD_BYTES = 32, /* RFC 7541 4.1 */
 	/* Up to this multiple of the limit is decoded, to answer 431 and keep the connection. */
 	BOMB_FACTOR = 8,
 };
@@ -39,7 +39,7 @@ void h2_decoder_fini(struct h2_decoder *decoder)
 
 size_t h2_decode_list_size(const struct h2_decode_limits *limits)
 {
-	return limits->max_bytes + (size_t)limits->max_fields * FIELD_OVERHEAD_BYTES;
+	return limits->max_bytes + (size_t)limits->max_headers * ENTRY_OVERHEAD_BYTES;
 }
 
 void h2_decode_begin(struct h2_decoder *decoder, enum h2_block kind, struct http_head *head,
@@ -48,10 +48,10 @@ void h2_decode_begin(struct h2_decoder *decoder, enum h2_block kind, struct http
 	decoder->kind = kind;
 	decoder->head = head;
 	decoder->outcome = H2_DECODED;
-	decoder->fault = HTTP_FAULT_NONE;
+	decoder->error = HTTP_ERROR_NONE;
 	decoder->bytes = decoder->list_bytes = 0;
 	decoder->seen = 0;
-	decoder->fields_begun = false;
+	decoder->headers_begun = false;
 	decoder->cookie = NULL;
 	decoder->scheme = scheme;
 	decoder->host = SPAN_NONE;
@@ -62,22 +62,22 @@ void h2_decode_begin(struct h2_decoder *decoder, enum h2_block kind, struct http
 	head->version_minor = 0;
 }
 
-static void fault(struct h2_decoder *decoder, enum h2_decoded outcome, enum http_fault_kind kind)
+static void hpack_fail(struct h2_decoder *decoder, enum h2_decoded outcome, enum http_error_kind kind)
 {
 	if (decoder->outcome != H2_DECODED)
 		return;
 	decoder->outcome = (uint8_t)outcome;
-	decoder->fault = (uint8_t)kind;
-	decoder->fault_name = SPAN_NONE;
+	decoder->error = (uint8_t)kind;
+	decoder->error_name = SPAN_NONE;
 }
 
-static struct span keep(struct h2_decoder *decoder, struct span bytes)
+static struct span hpack_copy(struct h2_decoder *decoder, struct span bytes)
 {
-	struct span kept = arena_copy(decoder->head->arena, bytes);
+	struct span copy = arena_copy(decoder->head->arena, bytes);
 
-	if (!kept.at)
-		fault(decoder, H2_DECODED_LARGE, HTTP_FAULT_HEAD_BYTES);
-	return kept;
+	if (!copy.at)
+		hpack_fail(decoder, H2_DECODED_LARGE, HTTP_ERROR_HEAD_BYTES);
+	return copy;
 }
 
 /* ---- pseudo-headers (RFC 9113 8.3) ---- */
@@ -100,7 +100,7 @@ static enum pseudo pseudo_of(struct span name)
 	return 0;
 }
 
-static bool status_read(struct span value, struct http_head *head)
+static bool hpack_parse_status(struct span value, struct http_head *head)
 {
 	uint64_t status;
 
@@ -120,63 +120,63 @@ static bool pseudo_value(struct h2_decoder *decoder, enum pseudo bit, struct spa
 	case PSEUDO_METHOD:
 		head->method = http_method_lookup(value);
 		head->method_text =
-			head->method ? http_method_text(head->method) : keep(decoder, value);
+			head->method ? http_method_text(head->method) : hpack_copy(decoder, value);
 		return value.len <= HTTP_MAX_METHOD && http_token_is_valid(value);
 	case PSEUDO_SCHEME:
 		return span_ieq(value, SPAN_LIT("https")) || span_ieq(value, SPAN_LIT("http"));
 	case PSEUDO_AUTHORITY:
-		head->authority = keep(decoder, value);
+		head->authority = hpack_copy(decoder, value);
 		return value.len != 0;
 	case PSEUDO_PATH:
-		head->target = keep(decoder, value);
+		head->target = hpack_copy(decoder, value);
 		return http2_path_is_valid(value);
 	case PSEUDO_PROTOCOL:
-		decoder->protocol = keep(decoder, value);
+		decoder->protocol = hpack_copy(decoder, value);
 		return http_token_is_valid(value);
 	case PSEUDO_STATUS:
-		return status_read(value, head);
+		return hpack_parse_status(value, head);
 	}
 	UNREACHABLE();
 }
 
-static void pseudo_take(struct h2_decoder *decoder, struct span name, struct span value)
+static void hpack_on_pseudo(struct h2_decoder *decoder, struct span name, struct span value)
 {
 	enum pseudo bit = pseudo_of(name);
 	unsigned allowed = decoder->kind == H2_BLOCK_REQUEST    ? PSEUDO_STATUS - 1u
 			   : decoder->kind == H2_BLOCK_RESPONSE ? PSEUDO_STATUS
 								: 0u;
 
-	if (!(bit & allowed) || (decoder->seen & bit) || decoder->fields_begun ||
+	if (!(bit & allowed) || (decoder->seen & bit) || decoder->headers_begun ||
 	    !pseudo_value(decoder, bit, value))
-		fault(decoder, H2_DECODED_MALFORMED, HTTP_FAULT_H2_PSEUDO);
+		hpack_fail(decoder, H2_DECODED_MALFORMED, HTTP_ERROR_H2_PSEUDO);
 	decoder->seen |= (uint8_t)bit;
 }
 
 /* ---- headers ---- */
 
-static void length_take(struct h2_decoder *decoder, struct span value)
+static void hpack_on_length(struct h2_decoder *decoder, struct span value)
 {
 	struct http_head *head = decoder->head;
 
 	if (head->has_length || !span_to_u64(value, INT64_MAX, &head->body_length))
-		fault(decoder, H2_DECODED_MALFORMED, HTTP_FAULT_LENGTH);
+		hpack_fail(decoder, H2_DECODED_MALFORMED, HTTP_ERROR_LENGTH);
 	head->has_length = true;
 }
 
-static void host_take(struct h2_decoder *decoder, struct span value)
+static void hpack_on_host(struct h2_decoder *decoder, struct span value)
 {
 	if (decoder->host.at)
-		fault(decoder, H2_DECODED_MALFORMED, HTTP_FAULT_H2_FIELD);
+		hpack_fail(decoder, H2_DECODED_MALFORMED, HTTP_ERROR_H2_HEADER);
 	else
-		decoder->host = keep(decoder, value);
+		decoder->host = hpack_copy(decoder, value);
 }
 
-static void expect_take(struct h2_decoder *decoder, struct span value)
+static void hpack_on_expect(struct h2_decoder *decoder, struct span value)
 {
 	if (span_ieq(value, SPAN_LIT("100-continue")))
 		decoder->head->expects_continue = true;
 	else
-		fault(decoder, H2_DECODED_EXPECTATION, HTTP_FAULT_NONE);
+		hpack_fail(decoder, H2_DECODED_EXPECTATION, HTTP_ERROR_NONE);
 }
 
 /* Cookie crumbs usually arrive in a row, so the value can grow in place at the end of the arena.
@@ -185,17 +185,17 @@ static bool cookie_reserve(struct h2_decoder *decoder, size_t len, size_t needed
 {
 	struct arena *arena = decoder->head->arena;
 
-	if (needed <= decoder->cookie_room)
+	if (needed <= decoder->cookie_cap)
 		return true;
-	size_t more = needed - decoder->cookie_room;
-	bool in_place = arena->at == decoder->cookie + decoder->cookie_room &&
+	size_t more = needed - decoder->cookie_cap;
+	bool in_place = arena->at == decoder->cookie + decoder->cookie_cap &&
 			more <= (size_t)(arena->end - arena->at);
 	uint8_t *at = arena_take_bytes(arena, in_place ? more : 2 * needed);
 	if (!at)
 		return false;
 	if (!in_place)
 		decoder->cookie = memcpy(at, decoder->cookie, len);
-	decoder->cookie_room = (uint32_t)(in_place ? needed : 2 * needed);
+	decoder->cookie_cap = (uint32_t)(in_place ? needed : 2 * needed);
 	return true;
 }
 
@@ -203,30 +203,30 @@ static void cookie_begin(struct h2_decoder *decoder, struct span crumb)
 {
 	struct http_head *head = decoder->head;
 
-	if (head->n_fields >= decoder->limits.max_fields) {
-		fault(decoder, H2_DECODED_LARGE, HTTP_FAULT_FIELDS);
+	if (head->n_headers >= decoder->limits.max_headers) {
+		hpack_fail(decoder, H2_DECODED_LARGE, HTTP_ERROR_HEADER_COUNT);
 		return;
 	}
 	if (http_head_add(head, HTTP_NAME_COOKIE, SPAN_LIT("")) < 0 ||
 	    !(decoder->cookie = arena_take_bytes(head->arena, crumb.len))) {
-		fault(decoder, H2_DECODED_LARGE, HTTP_FAULT_HEAD_BYTES);
+		hpack_fail(decoder, H2_DECODED_LARGE, HTTP_ERROR_HEAD_BYTES);
 		return;
 	}
-	decoder->cookie_field = head->n_fields - 1;
-	decoder->cookie_room = (uint32_t)crumb.len;
+	decoder->cookie_index = head->n_headers - 1;
+	decoder->cookie_cap = (uint32_t)crumb.len;
 }
 
 /* RFC 9113 8.2.3: the crumbs are joined into one header. Empty ones are skipped. */
-static void cookie_take(struct h2_decoder *decoder, struct span crumb)
+static void hpack_on_cookie(struct h2_decoder *decoder, struct span crumb)
 {
 	if (!decoder->cookie)
 		cookie_begin(decoder, crumb);
 	if (!decoder->cookie || crumb.len == 0)
 		return;
-	struct span *value = &decoder->head->fields[decoder->cookie_field].value;
+	struct span *value = &decoder->head->headers[decoder->cookie_index].value;
 	size_t at = value->len ? value->len + 2 : 0;
 	if (!cookie_reserve(decoder, value->len, at + crumb.len)) {
-		fault(decoder, H2_DECODED_LARGE, HTTP_FAULT_HEAD_BYTES);
+		hpack_fail(decoder, H2_DECODED_LARGE, HTTP_ERROR_HEAD_BYTES);
 		return;
 	}
 	if (at) {
@@ -238,83 +238,83 @@ static void cookie_take(struct h2_decoder *decoder, struct span crumb)
 }
 
 /* Handles the headers that are not simply appended. Returns false for an ordinary one. */
-static bool special_take(struct h2_decoder *decoder, enum http_name id, struct span value)
+static bool hpack_on_special(struct h2_decoder *decoder, enum http_name id, struct span value)
 {
 	bool request = decoder->kind == H2_BLOCK_REQUEST;
 
 	switch ((unsigned)id) {
 	case HTTP_NAME_CONTENT_LENGTH:
-		length_take(decoder, value);
+		hpack_on_length(decoder, value);
 		return true;
 	case HTTP_NAME_HOST:
 		if (request)
-			host_take(decoder, value);
+			hpack_on_host(decoder, value);
 		return request;
 	case HTTP_NAME_TE: /* checked to be "trailers" */
-		decoder->head->takes_trailers = true;
+		decoder->head->accepts_trailers = true;
 		return true;
 	case HTTP_NAME_EXPECT:
 		if (request)
-			expect_take(decoder, value);
+			hpack_on_expect(decoder, value);
 		return request;
 	case HTTP_NAME_COOKIE:
-		cookie_take(decoder, value);
+		hpack_on_cookie(decoder, value);
 		return true;
 	default:
 		return false;
 	}
 }
 
-static void field_add(struct h2_decoder *decoder, enum http_name id, struct span name,
+static void hpack_add_header(struct h2_decoder *decoder, enum http_name id, struct span name,
 		      struct span value)
 {
 	struct http_head *head = decoder->head;
-	struct span kept_value = keep(decoder, value);
+	struct span value_copy = hpack_copy(decoder, value);
 	int r = 0;
 
-	if (!kept_value.at || head->n_fields >= decoder->limits.max_fields) {
-		fault(decoder, H2_DECODED_LARGE, HTTP_FAULT_FIELDS);
+	if (!value_copy.at || head->n_headers >= decoder->limits.max_headers) {
+		hpack_fail(decoder, H2_DECODED_LARGE, HTTP_ERROR_HEADER_COUNT);
 		return;
 	}
 	if (id) {
-		r = http_head_add(head, id, kept_value);
+		r = http_head_add(head, id, value_copy);
 	} else {
-		struct span kept_name = keep(decoder, name);
-		if (kept_name.at)
-			r = http_head_add_other(head, kept_name, kept_value);
+		struct span name_copy = hpack_copy(decoder, name);
+		if (name_copy.at)
+			r = http_head_add_other(head, name_copy, value_copy);
 	}
 	if (r < 0)
-		fault(decoder, H2_DECODED_LARGE, HTTP_FAULT_HEAD_BYTES);
+		hpack_fail(decoder, H2_DECODED_LARGE, HTTP_ERROR_HEAD_BYTES);
 }
 
-static void field_take(struct h2_decoder *decoder, struct span name, struct span value)
+static void hpack_on_header(struct h2_decoder *decoder, struct span name, struct span value)
 {
 	enum http_name id;
 
-	decoder->fields_begun = true;
+	decoder->headers_begun = true;
 	if (!http2_name_is_valid(name) || !http_value_is_valid(value)) {
-		fault(decoder, H2_DECODED_MALFORMED, HTTP_FAULT_H2_FIELD);
+		hpack_fail(decoder, H2_DECODED_MALFORMED, HTTP_ERROR_H2_HEADER);
 		return;
 	}
 	id = http_name_lookup(name);
-	if (http2_field_is_connection_specific(id, name, value)) {
-		fault(decoder, H2_DECODED_MALFORMED, HTTP_FAULT_H2_CONNECTION_FIELD);
+	if (http2_header_is_hop_by_hop(id, name, value)) {
+		hpack_fail(decoder, H2_DECODED_MALFORMED, HTTP_ERROR_H2_CONN_HEADER);
 		return;
 	}
 	if (decoder->kind == H2_BLOCK_TRAILERS) {
-		if (!http_field_is_barred_from_trailers(id, name))
-			field_add(decoder, id, name, value);
-	} else if (!special_take(decoder, id, value)) {
-		field_add(decoder, id, name, value);
+		if (!http_trailer_is_barred(id, name))
+			hpack_add_header(decoder, id, name, value);
+	} else if (!hpack_on_special(decoder, id, value)) {
+		hpack_add_header(decoder, id, name, value);
 	}
 }
 
-static int emitted(struct h2_decoder *decoder, const nghttp2_nv *nv)
+static int hpack_on_emit(struct h2_decoder *decoder, const nghttp2_nv *nv)
 {
 	struct span name = span_of(nv->name, nv->namelen);
 	struct span value = span_of(nv->value, nv->valuelen);
 
-	decoder->list_bytes += (uint32_t)(name.len + value.len + FIELD_OVERHEAD_BYTES);
+	decoder->list_bytes += (uint32_t)(name.len + value.len + ENTRY_OVERHEAD_BYTES);
 	if (decoder->list_bytes > h2_decode_list_size(&decoder->limits) * BOMB_FACTOR)
 		return H2_DECODED_BOMB;
 	if (!decoder->head)
@@ -323,15 +323,15 @@ static int emitted(struct h2_decoder *decoder, const nghttp2_nv *nv)
 	bool is_crumb = decoder->cookie && span_eq(name, SPAN_LIT("cookie"));
 	decoder->bytes += (uint32_t)((is_crumb ? 2 : name.len) + value.len);
 	if (decoder->bytes > decoder->limits.max_bytes)
-		fault(decoder, H2_DECODED_LARGE, HTTP_FAULT_HEAD_BYTES);
+		hpack_fail(decoder, H2_DECODED_LARGE, HTTP_ERROR_HEAD_BYTES);
 	if (decoder->outcome != H2_DECODED)
 		return H2_DECODED;
 	if (name.len && name.at[0] == ':')
-		pseudo_take(decoder, name, value);
+		hpack_on_pseudo(decoder, name, value);
 	else
-		field_take(decoder, name, value);
+		hpack_on_header(decoder, name, value);
 	if (decoder->outcome == H2_DECODED_MALFORMED)
-		decoder->fault_name = arena_copy(decoder->head->arena, name);
+		decoder->error_name = arena_copy(decoder->head->arena, name);
 	return H2_DECODED;
 }
 
@@ -346,7 +346,7 @@ int h2_decode_feed(struct h2_decoder *decoder, struct span piece, bool last)
 			return n == NGHTTP2_ERR_NOMEM ? err_new(-ENOMEM) : H2_DECODED_CODING;
 		piece = span_from(piece, (size_t)n);
 		if (flags & NGHTTP2_HD_INFLATE_EMIT) {
-			int r = emitted(decoder, &nv);
+			int r = hpack_on_emit(decoder, &nv);
 			if (r != H2_DECODED)
 				return r;
 		}
@@ -362,7 +362,7 @@ int h2_decode_feed(struct h2_decoder *decoder, struct span piece, bool last)
 /* ---- the whole head ----------------------------------------------------------------------------
  */
 
-static int authority_end(struct h2_decoder *decoder)
+static int hpack_end_authority(struct h2_decoder *decoder)
 {
 	struct http_head *head = decoder->head;
 
@@ -376,7 +376,7 @@ static int authority_end(struct h2_decoder *decoder)
 }
 
 /* RFC 9113 8.5, RFC 8441 4. */
-static int connect_end(struct h2_decoder *decoder)
+static int hpack_end_connect(struct h2_decoder *decoder)
 {
 	struct http_head *head = decoder->head;
 	unsigned path_and_scheme = decoder->seen & (PSEUDO_PATH | PSEUDO_SCHEME);
@@ -393,14 +393,14 @@ static int connect_end(struct h2_decoder *decoder)
 	return path_and_scheme == (PSEUDO_PATH | PSEUDO_SCHEME) ? H2_DECODED : H2_DECODED_MALFORMED;
 }
 
-static int target_end(struct h2_decoder *decoder)
+static int hpack_end_target(struct h2_decoder *decoder)
 {
 	struct http_head *head = decoder->head;
 	const unsigned needed = PSEUDO_METHOD | PSEUDO_PATH | PSEUDO_SCHEME;
 	bool asterisk = span_eq(head->target, SPAN_LIT("*"));
 
 	if (head->method == HTTP_METHOD_CONNECT) {
-		int r = connect_end(decoder);
+		int r = hpack_end_connect(decoder);
 		if (r != H2_DECODED || !head->upgrade.len)
 			return r;
 	} else if ((decoder->seen & needed) != needed || (decoder->seen & PSEUDO_PROTOCOL)) {
@@ -414,7 +414,7 @@ static int target_end(struct h2_decoder *decoder)
 	return H2_DECODED;
 }
 
-static void body_end(struct h2_decoder *decoder, bool end)
+static void hpack_set_body_kind(struct h2_decoder *decoder, bool end)
 {
 	struct http_head *head = decoder->head;
 
@@ -424,19 +424,19 @@ static void body_end(struct h2_decoder *decoder, bool end)
 		head->body = head->has_length ? HTTP_BODY_LENGTH : HTTP_BODY_STREAM;
 }
 
-static int request_end(struct h2_decoder *decoder, bool end)
+static int hpack_end_request(struct h2_decoder *decoder, bool end)
 {
 	struct http_head *head = decoder->head;
-	int r = target_end(decoder);
+	int r = hpack_end_target(decoder);
 
 	head->scheme = decoder->scheme;
 	if (r == H2_DECODED)
-		r = authority_end(decoder);
+		r = hpack_end_authority(decoder);
 	if (r == H2_DECODED && end && head->has_length && head->body_length)
 		r = H2_DECODED_MALFORMED;
 	if (r == H2_DECODED && head->upgrade.len && (end || head->has_length))
 		r = H2_DECODED_MALFORMED;
-	body_end(decoder, end);
+	hpack_set_body_kind(decoder, end);
 	return r;
 }
 
@@ -448,11 +448,11 @@ int h2_decode_end(struct h2_decoder *decoder, bool end)
 		return r;
 	switch (decoder->kind) {
 	case H2_BLOCK_REQUEST:
-		return request_end(decoder, end);
+		return hpack_end_request(decoder, end);
 	case H2_BLOCK_RESPONSE:
-		body_end(decoder, end);
+		hpack_set_body_kind(decoder, end);
 		if (!(decoder->seen & PSEUDO_STATUS))
-			fault(decoder, H2_DECODED_MALFORMED, HTTP_FAULT_H2_PSEUDO);
+			hpack_fail(decoder, H2_DECODED_MALFORMED, HTTP_ERROR_H2_PSEUDO);
 		return decoder->outcome;
 	case H2_BLOCK_TRAILERS:
 	case H2_BLOCK_DISCARD:

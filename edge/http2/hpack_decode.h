@@ -29,7 +29,7 @@ enum h2_decoded {
 
 struct h2_decode_limits {
 	size_t max_bytes;    /* of names and values; all cookies count as one header */
-	uint16_t max_fields; /* without pseudo-headers */
+	uint16_t max_headers; /* without pseudo-headers */
 };
 
 /* For SETTINGS_MAX_HEADER_LIST_SIZE, which counts 32 bytes more for each header. */
@@ -42,18 +42,18 @@ struct h2_decoder {
 	struct http_head *head; /* borrowed; NULL with H2_BLOCK_DISCARD */
 	enum h2_block kind;
 	uint8_t outcome; /* enum h2_decoded */
-	uint8_t fault;   /* the kind of protocol error behind the outcome */
+	uint8_t error;   /* the kind of protocol error behind the outcome */
 	uint8_t seen;    /* a bit for each pseudo-header */
-	bool fields_begun;
+	bool headers_begun;
 	uint32_t bytes;      /* as max_bytes counts */
 	uint32_t list_bytes; /* as RFC 7541 4.1 counts */
 	uint8_t *cookie;     /* the joined Cookie value, in the arena; NULL: none yet */
-	uint32_t cookie_room;
-	uint16_t cookie_field; /* its index */
+	uint32_t cookie_cap;
+	uint16_t cookie_index; /* its index */
 	struct span scheme, protocol;
 	union {
 		struct span host;       /* until there is an error */
-		struct span fault_name; /* after it: the header, in the arena; empty: unknown */
+		struct span error_name; /* after it: the header, in the arena; empty: unknown */
 	};
 };
 

@@ -49,7 +49,7 @@ static const struct known_name known_names[HTTP_N_NAMES] = {
 /* clang-format on */
 
 /* RFC 7541 5.1: an integer whose prefix follows the high bits of `first`. */
-static uint8_t *put_int(uint8_t *at, uint8_t first, unsigned prefix_bits, uint64_t value)
+static uint8_t *hpack_put_int(uint8_t *at, uint8_t first, unsigned prefix_bits, uint64_t value)
 {
 	uint8_t max = (uint8_t)((1u << prefix_bits) - 1);
 
@@ -64,17 +64,17 @@ static uint8_t *put_int(uint8_t *at, uint8_t first, unsigned prefix_bits, uint64
 	return at;
 }
 
-static uint8_t *put_bytes(uint8_t *at, struct span bytes)
+static uint8_t *hpack_put_string(uint8_t *at, struct span bytes)
 {
-	at = put_int(at, 0, 7, bytes.len);
+	at = hpack_put_int(at, 0, 7, bytes.len);
 	if (bytes.len)
 		memcpy(at, bytes.at, bytes.len);
 	return at + bytes.len;
 }
 
-static uint8_t *put_lower(uint8_t *at, struct span name)
+static uint8_t *hpack_put_lower(uint8_t *at, struct span name)
 {
-	at = put_int(at, 0, 7, name.len);
+	at = hpack_put_int(at, 0, 7, name.len);
 	for (size_t i = 0; i < name.len; i++) {
 		uint8_t c = name.at[i];
 		at[i] = c >= 'A' && c <= 'Z' ? c | 0x20 : c;
@@ -82,43 +82,43 @@ static uint8_t *put_lower(uint8_t *at, struct span name)
 	return at + name.len;
 }
 
-static void add_indexed(struct buf *block, uint8_t index)
+static void hpack_put_indexed(struct buf *block, uint8_t index)
 {
 	buf_add_byte(block, INDEXED | index);
 }
 
 /* Writes the name as its static table index or, if that is 0, as a literal. */
-static void add_field(struct buf *block, struct known_name known, struct span name,
+static void hpack_put_header(struct buf *block, struct known_name known, struct span name,
 		      struct span value)
 {
-	uint8_t *from = buf_room(block, (size_t)3 * INT_MAX_BYTES + name.len + value.len);
+	uint8_t *from = buf_reserve(block, (size_t)3 * INT_MAX_BYTES + name.len + value.len);
 
 	if (!from)
 		return;
-	uint8_t *at = put_int(from, known.secret ? NEVER_INDEXED : NOT_INDEXED, 4, known.index);
+	uint8_t *at = hpack_put_int(from, known.secret ? NEVER_INDEXED : NOT_INDEXED, 4, known.index);
 	if (!known.index)
-		at = put_lower(at, name);
-	at = put_bytes(at, value);
+		at = hpack_put_lower(at, name);
+	at = hpack_put_string(at, value);
 	buf_grew(block, (size_t)(at - from));
 }
 
-static void add_known(struct buf *block, uint8_t index, struct span value)
+static void hpack_put_known(struct buf *block, uint8_t index, struct span value)
 {
-	add_field(block, (struct known_name){ .index = index }, SPAN_NONE, value);
+	hpack_put_header(block, (struct known_name){ .index = index }, SPAN_NONE, value);
 }
 
-static void add_fields(struct buf *block, const struct http_head *head)
+static void hpack_put_headers(struct buf *block, const struct http_head *head)
 {
-	for (size_t i = 0; i < head->n_fields; i++) {
-		const struct http_field *field = &head->fields[i];
-		struct known_name known = known_names[field->id];
-		if (!known.index && span_ieq(field->name, SPAN_LIT("set-cookie")))
+	for (size_t i = 0; i < head->n_headers; i++) {
+		const struct http_header *header = &head->headers[i];
+		struct known_name known = known_names[header->id];
+		if (!known.index && span_ieq(header->name, SPAN_LIT("set-cookie")))
 			known = (struct known_name){ 55, true };
-		add_field(block, known, field->name, field->value);
+		hpack_put_header(block, known, header->name, header->value);
 	}
 }
 
-static void add_length(struct buf *block, uint64_t length)
+static void hpack_put_length(struct buf *block, uint64_t length)
 {
 	char text[24];
 	size_t at = sizeof(text);
@@ -127,72 +127,72 @@ static void add_length(struct buf *block, uint64_t length)
 		text[--at] = (char)('0' + length % 10);
 		length /= 10;
 	} while (length);
-	add_known(block, known_names[HTTP_NAME_CONTENT_LENGTH].index,
+	hpack_put_known(block, known_names[HTTP_NAME_CONTENT_LENGTH].index,
 		  span_of(text + at, sizeof(text) - at));
 }
 
-static void add_status(struct buf *block, unsigned status)
+static void hpack_put_status(struct buf *block, unsigned status)
 {
 	/* The static table's entries from STATIC_STATUS on. */
 	static const uint16_t known[] = { 200, 204, 206, 304, 400, 404, 500 };
 
 	for (size_t i = 0; i < ARRAY_LEN(known); i++) {
 		if (known[i] == status) {
-			add_indexed(block, (uint8_t)(STATIC_STATUS + i));
+			hpack_put_indexed(block, (uint8_t)(STATIC_STATUS + i));
 			return;
 		}
 	}
 	const char text[3] = { (char)('0' + status / 100 % 10), (char)('0' + status / 10 % 10),
 			       (char)('0' + status % 10) };
-	add_known(block, STATIC_STATUS, span_of(text, sizeof(text)));
+	hpack_put_known(block, STATIC_STATUS, span_of(text, sizeof(text)));
 }
 
 void h2_encode_response(struct buf *block, const struct http_head *head, struct span date)
 {
 	bool tunnel = head->body == HTTP_BODY_TUNNEL;
 
-	add_status(block, tunnel ? 200 : head->status);
-	add_fields(block, head);
+	hpack_put_status(block, tunnel ? 200 : head->status);
+	hpack_put_headers(block, head);
 	if (head->has_length && !tunnel)
-		add_length(block, head->body_length);
+		hpack_put_length(block, head->body_length);
 	if (date.len && !http_head_find(head, HTTP_NAME_DATE))
-		add_known(block, known_names[HTTP_NAME_DATE].index, date);
+		hpack_put_known(block, known_names[HTTP_NAME_DATE].index, date);
 }
 
-static void add_method(struct buf *block, const struct http_head *head)
+static void hpack_put_method(struct buf *block, const struct http_head *head)
 {
 	if (head->upgrade.len)
-		add_known(block, STATIC_GET, SPAN_LIT("CONNECT"));
+		hpack_put_known(block, STATIC_GET, SPAN_LIT("CONNECT"));
 	else if (head->method == HTTP_METHOD_GET)
-		add_indexed(block, STATIC_GET);
+		hpack_put_indexed(block, STATIC_GET);
 	else if (head->method == HTTP_METHOD_POST)
-		add_indexed(block, STATIC_POST);
+		hpack_put_indexed(block, STATIC_POST);
 	else
-		add_known(block, STATIC_GET, head->method_text);
+		hpack_put_known(block, STATIC_GET, head->method_text);
 }
 
 void h2_encode_request(struct buf *block, const struct http_head *head)
 {
 	bool https = span_eq(head->scheme, SPAN_LIT("https"));
 
-	add_method(block, head);
-	add_indexed(block, https ? STATIC_SCHEME_HTTPS : STATIC_SCHEME_HTTP);
+	hpack_put_method(block, head);
+	hpack_put_indexed(block, https ? STATIC_SCHEME_HTTPS : STATIC_SCHEME_HTTP);
 	if (span_eq(head->target, SPAN_LIT("/")))
-		add_indexed(block, STATIC_PATH_ROOT);
+		hpack_put_indexed(block, STATIC_PATH_ROOT);
 	else
-		add_known(block, STATIC_PATH, head->target);
+		hpack_put_known(block, STATIC_PATH, head->target);
 	if (head->authority.len)
-		add_known(block, STATIC_AUTHORITY, head->authority);
+		hpack_put_known(block, STATIC_AUTHORITY, head->authority);
 	if (head->upgrade.len)
-		add_field(block, (struct known_name){ 0 }, SPAN_LIT(":protocol"), head->upgrade);
-	add_fields(block, head);
+		hpack_put_header(block, (struct known_name){ 0 }, SPAN_LIT(":protocol"), head->upgrade);
+	hpack_put_headers(block, head);
 	if (head->has_length && !head->upgrade.len)
-		add_length(block, head->body_length);
-	if (head->takes_trailers)
-		add_field(block, (struct known_name){ 0 }, SPAN_LIT("te"), SPAN_LIT("trailers"));
+		hpack_put_length(block, head->body_length);
+	if (head->accepts_trailers)
+		hpack_put_header(block, (struct known_name){ 0 }, SPAN_LIT("te"), SPAN_LIT("trailers"));
 }
 
 void h2_encode_trailers(struct buf *block, const struct http_head *trailers)
 {
-	add_fields(block, trailers);
+	hpack_put_headers(block, trailers);
 }

@@ -21,7 +21,7 @@ enum listener_http { LISTENER_HTTP_BOTH, LISTENER_HTTP1, LISTENER_HTTP2 };
 
 struct listener_conf {
 	struct cert_set *certs;    /* NULL: no TLS; a reference is taken */
-	struct tls_context *edges; /* instead of certs, for other edges; borrowed like `proxies` */
+	struct tls_context *member_tls; /* instead of certs, for other edges; borrowed like `proxies` */
 	struct h1_server_limits http1;
 	struct h2_limits http2;
 	/* Applies without TLS. With TLS, the ALPN list of `certs` decides. */
@@ -33,11 +33,11 @@ struct listener_conf {
 	/* The routes of a TCP proxy, and the worker configuration that they belong to. NULL: the
 	 * listener serves HTTP. */
 	const struct tcp_routes *tcp;
-	struct exchange_world *world;
+	struct worker_config *worker_config;
 	const struct guard_chain *guards; /* which clients may connect; NULL: all */
 	/* RTT is sampled for all peers except its trusted proxies and `proxies`. NULL: no sampling.
 	 */
-	const struct client_conf *measured;
+	const struct client_conf *rtt_clients;
 	int64_t handshake_timeout_ms;
 	/* Limits listener_setup.n_open. At the limit, a new connection evicts an idle one, or is
 	 * closed if there is none. */
@@ -53,14 +53,14 @@ struct listener_setup {
 	 * descriptors */
 	const int *fds;
 	size_t n_fds;                       /* at most LISTENER_MAX_FDS */
-	const struct exchange_maker *maker; /* borrowed; its loop, slab and metrics are used, too */
-	struct exchange_env *env; /* borrowed, for the TCP relay; may be NULL without one */
+	const struct exchange_factory *maker; /* borrowed; its loop, slab and metrics are used, too */
+	struct worker_context *ctx; /* borrowed, for the TCP relay; may be NULL without one */
 	/* Counts the open connections of all listeners that share it, across workers; borrowed.
 	 * NULL: the listener has its own counter. */
 	_Atomic int64_t *n_open;
-	struct crowd *crowd;         /* this worker's; borrowed. NULL: no eviction */
-	struct crowd_counts *counts; /* shared by all workers; borrowed. NULL: not counted */
-	struct sampler *sampler;     /* for that set; borrowed. NULL: no sampling */
+	struct conn_set *conn_set;         /* this worker's; borrowed. NULL: no eviction */
+	struct conn_counts *counts; /* shared by all workers; borrowed. NULL: not counted */
+	struct rtt_sampler *sampler;     /* for that set; borrowed. NULL: no sampling */
 	int max_fd;                  /* the highest descriptor that a client may use; 0: no limit */
 	/* Runs as a deferred task when no connection is left after listener_drain(); may be NULL.
 	 */

@@ -12,28 +12,28 @@
 #include "core/net/conn.h"
 
 enum {
-	SAMPLER_PER_S = 250,  /* rate and burst of TCP_INFO calls */
-	SAMPLER_AGAIN_S = 30, /* the minimum interval for one connection */
+	RTT_SAMPLER_PER_S = 250,  /* rate and burst of TCP_INFO calls */
+	RTT_SAMPLER_INTERVAL_S = 30, /* the minimum interval for one connection */
 };
 
-typedef void (*sampler_fn)(const struct rtt_sample *samples, size_t n, void *arg);
+typedef void (*rtt_sampler_fn)(const struct rtt_sample *samples, size_t n, void *arg);
 
-struct sampler_setup { /* all borrowed */
+struct rtt_sampler_setup { /* all borrowed */
 	struct loop *loop;
-	struct crowd *crowd;
+	struct conn_set *conn_set;
 	struct metric_block *metrics; /* of edge/http/edge_metrics.h */
 	struct mailbox *mailbox;      /* `fn` gets the samples on its thread, within a second */
-	sampler_fn fn;
+	rtt_sampler_fn fn;
 	void *arg;
 };
 
-struct sampler;
+struct rtt_sampler;
 
 /* Errors: -ENOMEM. */
-int sampler_new(const struct sampler_setup *setup, struct sampler **ret_sampler);
-void sampler_free(struct sampler *sampler); /* NULL is fine */
+int rtt_sampler_new(const struct rtt_sampler_setup *setup, struct rtt_sampler **ret_sampler);
+void rtt_sampler_free(struct rtt_sampler *sampler); /* NULL is fine */
 
 /* Starts sampling a newly opened conn of the set. Its TCP peer must be the client, not a proxy. */
-void sampler_meet(struct sampler *sampler, struct conn *conn, mono_t now);
+void rtt_sampler_add(struct rtt_sampler *sampler, struct conn *conn, mono_t now);
 /* Estimates the network path's RTT. */
-uint32_t sampler_path_us(const struct conn_rtt *rtt);
+uint32_t rtt_sampler_path_us(const struct conn_rtt *rtt);

@@ -11,7 +11,7 @@
 #include "edge/http/edge_metrics.h"
 
 #define LOGS_KIND  OBJ_KIND('a', 'l', 'o', 'g')
-#define SHEET_KIND OBJ_KIND('a', 'l', 'o', 's')
+#define BUFFER_KIND OBJ_KIND('a', 'l', 'o', 's')
 
 enum {
 	LINE_MAX_BYTES = 32 * 1024,
@@ -21,7 +21,7 @@ enum {
 	FLUSH_MS = 500,
 };
 
-struct sheet {
+struct line_buffer {
 	uint32_t kind, n_refs;
 	struct access_log_writer *writer; /* borrowed from the rules */
 	struct loop *loop;
@@ -38,118 +38,118 @@ struct access_logs {
 	struct rng rng;
 	struct arena scratch; /* for the values of one line's variables */
 	struct buf line;
-	struct sheet *sheets[]; /* one reference for each of the rules */
+	struct line_buffer *buffers[]; /* one reference for each of the rules */
 };
 
-static void hand_over(struct sheet *sheet)
+static void submit_chunk(struct line_buffer *buffer)
 {
-	struct access_log_chunk *chunk = TAKE(sheet->current);
+	struct access_log_chunk *chunk = TAKE(buffer->current);
 
-	loop_timer_stop(&sheet->flush);
+	loop_timer_stop(&buffer->flush);
 	if (chunk && chunk->len)
-		access_log_chunk_write(chunk, sheet->writer);
+		access_log_chunk_write(chunk, buffer->writer);
 }
 
-static bool writer_is_busy(const struct sheet *sheet)
+static bool writer_is_busy(const struct line_buffer *buffer)
 {
 	for (size_t i = 0; i < N_CHUNKS; i++) {
-		if (!access_log_chunk_is_free(sheet->chunks[i]))
+		if (!access_log_chunk_is_free(buffer->chunks[i]))
 			return true;
 	}
 	return false;
 }
 
-static void flush_later(struct sheet *sheet)
+static void flush_later(struct line_buffer *buffer)
 {
-	loop_timer_set(&sheet->flush, mono_add_ms(loop_now(sheet->loop), FLUSH_MS));
+	loop_timer_set(&buffer->flush, mono_add_ms(loop_now(buffer->loop), FLUSH_MS));
 }
 
 /* While the writer is blocked on a disk or a server, the current chunk keeps filling. Otherwise a
  * few lines would use up all chunks. */
-static void on_flush(void *arg)
+static void on_access_log_flush(void *arg)
 {
-	struct sheet *sheet = OBJ_CAST(struct sheet, arg, SHEET_KIND);
+	struct line_buffer *buffer = OBJ_CAST(struct line_buffer, arg, BUFFER_KIND);
 
-	if (writer_is_busy(sheet))
-		flush_later(sheet);
+	if (writer_is_busy(buffer))
+		flush_later(buffer);
 	else
-		hand_over(sheet);
+		submit_chunk(buffer);
 }
 
-static void sheet_unref(struct sheet *sheet)
+static void line_buffer_unref(struct line_buffer *buffer)
 {
-	if (!sheet || --sheet->n_refs > 0)
+	if (!buffer || --buffer->n_refs > 0)
 		return;
-	hand_over(sheet);
-	for (size_t i = 0; i < N_CHUNKS && sheet->chunks[i]; i++)
-		access_log_chunk_drop(sheet->chunks[i]);
-	OBJ_FREE(sheet);
+	submit_chunk(buffer);
+	for (size_t i = 0; i < N_CHUNKS && buffer->chunks[i]; i++)
+		access_log_chunk_drop(buffer->chunks[i]);
+	OBJ_FREE(buffer);
 }
 
-static struct sheet *sheet_new(struct access_log_writer *writer, struct loop *loop)
+static struct line_buffer *line_buffer_new(struct access_log_writer *writer, struct loop *loop)
 {
-	struct sheet *sheet = OBJ_NEW(struct sheet, SHEET_KIND);
+	struct line_buffer *buffer = OBJ_NEW(struct line_buffer, BUFFER_KIND);
 
-	if (!sheet)
+	if (!buffer)
 		return NULL;
-	sheet->n_refs = 1;
-	sheet->writer = writer;
-	sheet->loop = loop;
-	loop_timer_init(&sheet->flush, loop, on_flush, sheet);
+	buffer->n_refs = 1;
+	buffer->writer = writer;
+	buffer->loop = loop;
+	loop_timer_init(&buffer->flush, loop, on_access_log_flush, buffer);
 	for (size_t i = 0; i < N_CHUNKS; i++) {
-		sheet->chunks[i] = access_log_chunk_new();
-		if (!sheet->chunks[i]) {
-			sheet_unref(sheet);
+		buffer->chunks[i] = access_log_chunk_new();
+		if (!buffer->chunks[i]) {
+			line_buffer_unref(buffer);
 			return NULL;
 		}
 	}
-	return sheet;
+	return buffer;
 }
 
-static struct access_log_chunk *chunk_free(const struct sheet *sheet)
+static struct access_log_chunk *find_idle_chunk(const struct line_buffer *buffer)
 {
 	for (size_t i = 0; i < N_CHUNKS; i++) {
-		if (access_log_chunk_is_free(sheet->chunks[i]))
-			return sheet->chunks[i];
+		if (access_log_chunk_is_free(buffer->chunks[i]))
+			return buffer->chunks[i];
 	}
 	return NULL;
 }
 
 /* Returns a chunk with space for `len` bytes, or NULL if the writer is too slow. */
-static struct access_log_chunk *chunk_with_room(struct sheet *sheet, size_t len)
+static struct access_log_chunk *chunk_with_space(struct line_buffer *buffer, size_t len)
 {
-	if (sheet->current && ACCESS_LOG_CHUNK_BYTES - sheet->current->len < len)
-		hand_over(sheet);
-	if (!sheet->current)
-		sheet->current = chunk_free(sheet);
-	if (sheet->current && sheet->current->len == 0)
-		flush_later(sheet);
-	return sheet->current;
+	if (buffer->current && ACCESS_LOG_CHUNK_BYTES - buffer->current->len < len)
+		submit_chunk(buffer);
+	if (!buffer->current)
+		buffer->current = find_idle_chunk(buffer);
+	if (buffer->current && buffer->current->len == 0)
+		flush_later(buffer);
+	return buffer->current;
 }
 
-static void line_write(struct access_logs *logs, const struct access_log_rules *rules,
-		       struct facts *facts)
+static void format_access_line(struct access_logs *logs, const struct access_log_rules *rules,
+		       struct request_info *info)
 {
-	buf_empty(&logs->line);
-	arena_empty(&logs->scratch);
-	var_expand_into(rules->template, facts, &logs->scratch, &logs->line);
+	buf_reset(&logs->line);
+	arena_reset(&logs->scratch);
+	var_expand_into(rules->template, info, &logs->scratch, &logs->line);
 }
 
-static void line_add(struct access_logs *logs, size_t i, struct facts *facts)
+static void add_access_line(struct access_logs *logs, size_t i, struct request_info *info)
 {
 	const struct access_log_rules *rules = &logs->rules[i];
 
-	facts->escape = rules->escape;
-	facts->scrub = &rules->scrub;
-	facts->max_value_bytes = 0;
-	line_write(logs, rules, facts);
+	info->escape = rules->escape;
+	info->redact = &rules->redact;
+	info->max_value_bytes = 0;
+	format_access_line(logs, rules, info);
 	if (logs->line.failed) { /* an oversized request must not escape the log */
-		facts->max_value_bytes = CUT_VALUE_BYTES;
-		line_write(logs, rules, facts);
+		info->max_value_bytes = CUT_VALUE_BYTES;
+		format_access_line(logs, rules, info);
 	}
 	struct span line = buf_span(&logs->line);
 	struct access_log_chunk *chunk =
-		logs->line.failed ? NULL : chunk_with_room(logs->sheets[i], line.len);
+		logs->line.failed ? NULL : chunk_with_space(logs->buffers[i], line.len);
 	if (!chunk) {
 		metric_add(logs->metrics, EDGE_METRIC_LOG_LINES_DROPPED, 1);
 		return;
@@ -159,23 +159,23 @@ static void line_add(struct access_logs *logs, size_t i, struct facts *facts)
 	metric_add(logs->metrics, EDGE_METRIC_LOG_LINES, 1);
 }
 
-void access_logs_add(struct access_logs *logs, struct facts *facts)
+void access_logs_add(struct access_logs *logs, struct request_info *info)
 {
 	MUST(logs->kind == LOGS_KIND);
 	uint64_t draw = rng_u64(&logs->rng);
 	for (size_t i = 0; i < logs->n; i++) {
-		facts->log_weight = access_log_weight(&logs->rules[i], facts, draw);
-		if (facts->log_weight)
-			line_add(logs, i, facts);
+		info->log_weight = access_log_weight(&logs->rules[i], info, draw);
+		if (info->log_weight)
+			add_access_line(logs, i, info);
 	}
 }
 
-static struct sheet *sheet_of(const struct access_logs *logs,
+static struct line_buffer *line_buffer_find(const struct access_logs *logs,
 			      const struct access_log_writer *writer)
 {
 	for (size_t i = 0; logs && i < logs->n; i++) {
-		if (logs->sheets[i] && logs->sheets[i]->writer == writer)
-			return logs->sheets[i];
+		if (logs->buffers[i] && logs->buffers[i]->writer == writer)
+			return logs->buffers[i];
 	}
 	return NULL;
 }
@@ -184,7 +184,7 @@ int access_logs_new(const struct access_log_rules *rules, size_t n_rules,
 		    const struct access_logs *before, struct loop *loop,
 		    struct metric_block *metrics, struct access_logs **ret_logs)
 {
-	struct access_logs *logs = calloc(1, sizeof(*logs) + n_rules * sizeof(struct sheet *));
+	struct access_logs *logs = calloc(1, sizeof(*logs) + n_rules * sizeof(struct line_buffer *));
 
 	if (!logs)
 		return err_new(-ENOMEM);
@@ -196,18 +196,18 @@ int access_logs_new(const struct access_log_rules *rules, size_t n_rules,
 	arena_init(&logs->scratch, SCRATCH_MAX_BYTES);
 	buf_init(&logs->line, LINE_MAX_BYTES);
 	for (size_t i = 0; i < n_rules; i++) {
-		struct sheet *sheet = sheet_of(logs, rules[i].writer);
-		if (!sheet)
-			sheet = sheet_of(before, rules[i].writer);
-		if (sheet)
-			sheet->n_refs++;
+		struct line_buffer *buffer = line_buffer_find(logs, rules[i].writer);
+		if (!buffer)
+			buffer = line_buffer_find(before, rules[i].writer);
+		if (buffer)
+			buffer->n_refs++;
 		else
-			sheet = sheet_new(rules[i].writer, loop);
-		if (!sheet) {
+			buffer = line_buffer_new(rules[i].writer, loop);
+		if (!buffer) {
 			access_logs_free(logs);
 			return err_new(-ENOMEM);
 		}
-		logs->sheets[i] = sheet;
+		logs->buffers[i] = buffer;
 	}
 	*ret_logs = logs;
 	return 0;
@@ -218,7 +218,7 @@ void access_logs_free(struct access_logs *logs)
 	if (!logs)
 		return;
 	for (size_t i = 0; i < logs->n; i++)
-		sheet_unref(logs->sheets[i]);
+		line_buffer_unref(logs->buffers[i]);
 	arena_fini(&logs->scratch);
 	buf_fini(&logs->line);
 	OBJ_FREE(logs);

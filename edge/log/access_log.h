@@ -21,4 +21,4 @@ int access_logs_new(const struct access_log_rules *rules, size_t n_rules,
 /* Flushes the remaining lines. Accepts NULL. */
 void access_logs_free(struct access_logs *logs);
 /* Adds a line to each log that selects the request. Sets `escape`, `redact` and `log_weight`. */
-void access_logs_add(struct access_logs *logs, struct facts *facts);
+void access_logs_add(struct access_logs *logs, struct request_info *info);

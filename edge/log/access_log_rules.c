@@ -44,7 +44,7 @@ static const struct {
 			      ",\"weight\":$log_weight", "}" },
 };
 
-static int template_make(struct access_log_rules *rules, char *reterr)
+static int compile_log_template(struct access_log_rules *rules, char *reterr)
 {
 	const struct access_log_conf *conf = rules->conf;
 	struct buf buf;
@@ -65,7 +65,7 @@ static int template_make(struct access_log_rules *rules, char *reterr)
 	return err_pass(r);
 }
 
-static struct status_set always_of(const struct access_log_sample_conf *sample)
+static struct status_set always_logged_statuses(const struct access_log_sample_conf *sample)
 {
 	static const char *const errors[] = { "5xx" };
 
@@ -80,11 +80,11 @@ int access_log_rules_init(struct access_log_rules *rules, const struct access_lo
 
 	*rules = (struct access_log_rules){
 		.conf = conf,
-		.escape = is_json ? FACTS_ESCAPE_JSON : FACTS_ESCAPE_TEXT,
-		.always = always_of(&conf->sample),
-		.scrub = scrub_of(&conf->scrub),
+		.escape = is_json ? VALUE_ESCAPE_JSON : VALUE_ESCAPE_TEXT,
+		.always = always_logged_statuses(&conf->sample),
+		.redact = redact_of(&conf->redact),
 	};
-	int r = template_make(rules, reterr);
+	int r = compile_log_template(rules, reterr);
 	if (r < 0)
 		return err_pass(r);
 	if (!is_json)
@@ -112,7 +112,7 @@ bool access_log_rules_lack_weight(const struct access_log_rules *rules)
 	return true;
 }
 
-static bool is_of_services(const struct access_log_conf *conf, const char *service)
+static bool logs_service(const struct access_log_conf *conf, const char *service)
 {
 	for (size_t i = 0; service && i < conf->n_services; i++) {
 		if (strcmp(conf->services[i], service) == 0)
@@ -122,23 +122,23 @@ static bool is_of_services(const struct access_log_conf *conf, const char *servi
 }
 
 /* A response that fails after its head was sent has a success status, so its reason counts too. */
-static bool is_always_in(const struct access_log_rules *rules, const struct facts *facts)
+static bool is_always_logged(const struct access_log_rules *rules, const struct request_info *info)
 {
 	int64_t slower_than_us = rules->conf->sample.slower_than_ms * 1000;
 
-	return status_set_has(&rules->always, facts->status) ||
-	       status_set_has(&rules->always, reason_status(facts->reason)) ||
-	       (slower_than_us && facts->duration_us > slower_than_us);
+	return status_set_has(&rules->always, info->status) ||
+	       status_set_has(&rules->always, reason_status(info->reason)) ||
+	       (slower_than_us && info->duration_us > slower_than_us);
 }
 
-uint32_t access_log_weight(const struct access_log_rules *rules, const struct facts *facts,
+uint32_t access_log_weight(const struct access_log_rules *rules, const struct request_info *info,
 			   uint64_t draw)
 {
 	uint32_t one_in = rules->conf->sample.one_in;
 
-	if (!is_of_services(rules->conf, facts->service))
+	if (!logs_service(rules->conf, info->service))
 		return 0;
-	if (one_in == 1 || is_always_in(rules, facts))
+	if (one_in == 1 || is_always_logged(rules, info))
 		return 1;
 	return one_in && draw % one_in == 0 ? one_in : 0;
 }

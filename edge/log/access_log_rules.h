@@ -25,15 +25,15 @@ struct access_log_conf {
 		bool always_set;        /* not set: "5xx" */
 		int64_t slower_than_ms; /* 0: disabled */
 	} sample;
-	struct scrub_conf scrub;
+	struct redact_conf redact;
 };
 
 struct access_log_rules {
 	const struct access_log_conf *conf; /* borrowed */
 	struct var_template *template;      /* owned; compiled with edge_vars */
-	enum facts_escape escape;
+	enum value_escape escape;
 	struct status_set always;
-	struct scrub scrub;
+	struct redact redact;
 	struct access_log_writer *writer; /* a reference; NULL until the log is opened */
 };
 
@@ -46,5 +46,5 @@ bool access_log_rules_lack_weight(const struct access_log_rules *rules);
 
 /* Returns how many requests this request's line represents, or 0 if it is not logged. `draw` is a
  * random number; logs that get the same one sample the same requests. */
-uint32_t access_log_weight(const struct access_log_rules *rules, const struct facts *facts,
+uint32_t access_log_weight(const struct access_log_rules *rules, const struct request_info *info,
 			   uint64_t draw);

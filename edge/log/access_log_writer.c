@@ -17,7 +17,7 @@
 #define WRITER_KIND OBJ_KIND('a', 'l', 'o', 'w')
 #define CHUNK_KIND  OBJ_KIND('a', 'l', 'o', 'c')
 
-enum { PATIENCE_MS = SYSLOG_PATIENCE_MS }; /* for pipes and syslog servers */
+enum { WRITE_TIMEOUT_MS = SYSLOG_TIMEOUT_MS }; /* for pipes and syslog servers */
 
 enum chunk_state {
 	CHUNK_IDLE,      /* owned by the worker */
@@ -126,14 +126,14 @@ struct reopen_mail {
 
 static void on_reopen_mail(struct mail *mail, bool dropped)
 {
-	struct reopen_mail *order = CONTAINER_OF(mail, struct reopen_mail, mail);
-	struct access_log_writer *writer = order->writer;
+	struct reopen_mail *request = CONTAINER_OF(mail, struct reopen_mail, mail);
+	struct access_log_writer *writer = request->writer;
 
-	free(order);
+	free(request);
 	if (dropped || !writer->target.file)
 		return;
 	struct log_file file;
-	int r = log_file_open(writer->target.file, PATIENCE_MS, &file);
+	int r = log_file_open(writer->target.file, WRITE_TIMEOUT_MS, &file);
 	if (r < 0) {
 		LOG_ERROR("access_log.open", kv_str("file", writer->target.file), kv_err(r));
 		return;
@@ -144,13 +144,13 @@ static void on_reopen_mail(struct mail *mail, bool dropped)
 
 int access_log_writer_reopen(struct access_log_writer *writer)
 {
-	struct reopen_mail *order = calloc(1, sizeof(*order));
+	struct reopen_mail *request = calloc(1, sizeof(*request));
 
-	if (!order)
+	if (!request)
 		return err_new(-ENOMEM);
-	order->mail.fn = on_reopen_mail;
-	order->writer = writer;
-	mailbox_post(&writer->thread.mailbox, &order->mail);
+	request->mail.fn = on_reopen_mail;
+	request->writer = writer;
+	mailbox_post(&writer->thread.mailbox, &request->mail);
 	return 0;
 }
 
@@ -162,11 +162,11 @@ static int writer_open(struct access_log_writer *writer, const struct access_log
 		return err_new(-ENOMEM);
 	if (target->to_syslog)
 		return err_pass(
-			syslog_new(&target->syslog, "meridian-edge", PATIENCE_MS, &writer->syslog));
-	int r = log_file_open(target->file, PATIENCE_MS, &writer->file);
+			syslog_new(&target->syslog, "meridian-edge", WRITE_TIMEOUT_MS, &writer->syslog));
+	int r = log_file_open(target->file, WRITE_TIMEOUT_MS, &writer->file);
 	if (!storage_is_unwritable(r))
 		return err_pass(r);
-	writer->file = log_file_deferred(writer->target.file, PATIENCE_MS);
+	writer->file = log_file_deferred(writer->target.file, WRITE_TIMEOUT_MS);
 	(void)write_lines(writer, SPAN_NONE); /* warns now, not at the first request */
 	return 0;
 }
@@ -188,7 +188,7 @@ int access_log_writer_new(const struct access_log_target *target,
 	if (r == 0)
 		r = loop_thread_start(&writer->thread);
 	if (r < 0) {
-		access_log_writer_end(writer);
+		access_log_writer_stop(writer);
 		access_log_writer_unref(writer);
 		return err_pass(r);
 	}
@@ -199,13 +199,13 @@ int access_log_writer_new(const struct access_log_target *target,
 bool access_log_writer_is_for(const struct access_log_writer *writer,
 			      const struct access_log_target *target)
 {
-	const struct access_log_target *own = &writer->target;
+	const struct access_log_target *current = &writer->target;
 
-	if (own->to_syslog || target->to_syslog)
-		return own->to_syslog && target->to_syslog &&
-		       syslog_conf_eq(&own->syslog, &target->syslog);
-	return own->file && target->file ? strcmp(own->file, target->file) == 0
-					 : own->file == target->file;
+	if (current->to_syslog || target->to_syslog)
+		return current->to_syslog && target->to_syslog &&
+		       syslog_conf_eq(&current->syslog, &target->syslog);
+	return current->file && target->file ? strcmp(current->file, target->file) == 0
+					 : current->file == target->file;
 }
 
 struct access_log_writer *access_log_writer_ref(struct access_log_writer *writer)
@@ -214,12 +214,12 @@ struct access_log_writer *access_log_writer_ref(struct access_log_writer *writer
 	return writer;
 }
 
-bool access_log_writer_is_alone(const struct access_log_writer *writer)
+bool access_log_writer_is_unused(const struct access_log_writer *writer)
 {
 	return atomic_load(&writer->n_refs) == 1;
 }
 
-void access_log_writer_end(struct access_log_writer *writer)
+void access_log_writer_stop(struct access_log_writer *writer)
 {
 	loop_thread_stop(&writer->thread);
 	loop_thread_fini(&writer->thread);

@@ -31,13 +31,13 @@ struct access_log_writer *access_log_writer_ref(struct access_log_writer *writer
 /* Any thread. Accepts NULL. access_log_writer_stop() must precede the last unref. */
 void access_log_writer_unref(struct access_log_writer *writer);
 /* Returns true if the caller holds the only reference. */
-bool access_log_writer_is_alone(const struct access_log_writer *writer);
+bool access_log_writer_is_unused(const struct access_log_writer *writer);
 /* Reopens the file after log rotation. On failure it logs an error and keeps the old file. Any
  * thread. Errors: -ENOMEM. */
 int access_log_writer_reopen(struct access_log_writer *writer);
 /* Writes all submitted chunks and closes the target. Control thread, after the workers' last use.
  */
-void access_log_writer_end(struct access_log_writer *writer);
+void access_log_writer_stop(struct access_log_writer *writer);
 
 enum { ACCESS_LOG_CHUNK_BYTES = 64 * 1024 };
 

@@ -10,68 +10,68 @@
 #include "core/base/url_userinfo.h"
 
 /* clang-format off */
-const char *const scrub_usual_secrets[] = {
+const char *const redact_default_secrets[] = {
 	"access_token", "api_key", "apikey", "auth_token", "client_secret", "id_token", "jsessionid", "jwt",
 	"passwd", "password", "phpsessid", "pwd", "refresh_token", "secret", "session", "session_id",
 	"sessionid", "sid", "sig", "signature", "token", "x_amz_security_token", "x_amz_signature",
 	"x_api_key", "x_auth_token", "x_goog_signature", NULL
 };
-static const char *const secret_fields[] = {
+static const char *const secret_headers[] = {
 	"authorization", "proxy_authorization", "cookie", "set_cookie",
 };
 /* clang-format on */
 
-struct scrub scrub_of(const struct scrub_conf *conf)
+struct redact redact_of(const struct redact_conf *conf)
 {
-	struct scrub scrub = { .secrets = scrub_usual_secrets,
+	struct redact redact = { .secrets = redact_default_secrets,
 			       .token_headers = conf->token_headers,
 			       .n_token_headers = conf->n_token_headers,
 			       .truncate_addresses = conf->truncate_addresses,
 			       .drop_query = conf->drop_query };
 
 	if (conf->secrets_set) {
-		scrub.secrets = conf->secrets;
-		scrub.n_secrets = conf->n_secrets;
-		return scrub;
+		redact.secrets = conf->secrets;
+		redact.n_secrets = conf->n_secrets;
+		return redact;
 	}
-	while (scrub_usual_secrets[scrub.n_secrets])
-		scrub.n_secrets++;
-	return scrub;
+	while (redact_default_secrets[redact.n_secrets])
+		redact.n_secrets++;
+	return redact;
 }
 
-static int folded(int byte)
+static int fold_secret_char(int byte)
 {
 	return byte == '-' ? '_' : tolower(byte);
 }
 
-static bool name_is(struct span name, const char *secret)
+static bool secret_name_equals(struct span name, const char *secret)
 {
 	size_t i = 0;
 
-	while (i < name.len && secret[i] && folded(name.at[i]) == folded((uint8_t)secret[i]))
+	while (i < name.len && secret[i] && fold_secret_char(name.at[i]) == fold_secret_char((uint8_t)secret[i]))
 		i++;
 	return i == name.len && !secret[i];
 }
 
-static bool name_is_among(struct span name, const char *const *secrets, size_t n)
+static bool secret_list_has(struct span name, const char *const *secrets, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
-		if (name_is(name, secrets[i]))
+		if (secret_name_equals(name, secrets[i]))
 			return true;
 	}
 	return false;
 }
 
-bool scrub_hides(const struct scrub *scrub, struct span name)
+bool redact_is_secret(const struct redact *redact, struct span name)
 {
-	return name_is_among(name, scrub->secrets, scrub->n_secrets);
+	return secret_list_has(name, redact->secrets, redact->n_secrets);
 }
 
-bool scrub_hides_field(const struct scrub *scrub, struct span name)
+bool redact_is_secret_header(const struct redact *redact, struct span name)
 {
-	return name_is_among(name, secret_fields, ARRAY_LEN(secret_fields)) ||
-	       name_is_among(name, scrub->token_headers, scrub->n_token_headers) ||
-	       scrub_hides(scrub, name);
+	return secret_list_has(name, secret_headers, ARRAY_LEN(secret_headers)) ||
+	       secret_list_has(name, redact->token_headers, redact->n_token_headers) ||
+	       redact_is_secret(redact, name);
 }
 
 /* Returns the text before the first byte that is in `ends`, or all of it. */
@@ -90,28 +90,28 @@ static bool begins_parameter(uint8_t before)
 }
 
 /* The bytes to keep at a position, and the bytes to mask after them. */
-struct hiding {
+struct redaction {
 	size_t keep, hide;
 };
 
-static struct hiding hiding_of_parameter(const struct scrub *scrub, struct span text,
+static struct redaction parameter_redaction(const struct redact *redact, struct span text,
 					 uint8_t before)
 {
 	struct span name = until_any(text, "=?#&;");
 
-	if (name.len == text.len || text.at[name.len] != '=' || !scrub_hides(scrub, name))
-		return (struct hiding){ 0 };
+	if (name.len == text.len || text.at[name.len] != '=' || !redact_is_secret(redact, name))
+		return (struct redaction){ 0 };
 	/* A path parameter ends with its segment. A query parameter may contain ';' or '?'. */
 	struct span value =
 		until_any(span_from(text, name.len + 1), before == ';' ? "/?#&;" : "&#");
-	return (struct hiding){ .keep = name.len + 1, .hide = value.len };
+	return (struct redaction){ .keep = name.len + 1, .hide = value.len };
 }
 
-static bool has_something(const struct scrub *scrub, struct span text)
+static bool may_need_redaction(const struct redact *redact, struct span text)
 {
 	for (size_t i = 0; i < text.len; i++) {
 		if (text.at[i] == '@' || text.at[i] == '=' ||
-		    (scrub->drop_query && (text.at[i] == '?' || text.at[i] == '#')))
+		    (redact->drop_query && (text.at[i] == '?' || text.at[i] == '#')))
 			return true;
 	}
 	return false;
@@ -119,26 +119,26 @@ static bool has_something(const struct scrub *scrub, struct span text)
 
 /* `before` is the byte that preceded the text, or 0. A mask is never longer than what it replaces,
  * so the copy needs at most text.len bytes. */
-static struct span scrub_after(const struct scrub *scrub, struct span text, uint8_t before,
+static struct span redact_after(const struct redact *redact, struct span text, uint8_t before,
 			       struct arena *arena)
 {
-	if (!has_something(scrub, text))
+	if (!may_need_redaction(redact, text))
 		return text;
 	uint8_t *out = arena_take_bytes(arena, text.len);
 	size_t len = 0;
 	bool after_slash = false;
 	while (out && text.len) {
-		struct hiding hiding = { 0 };
+		struct redaction redaction = { 0 };
 		if (begins_parameter(before))
-			hiding = hiding_of_parameter(scrub, text, before);
+			redaction = parameter_redaction(redact, text, before);
 		else if (before == '/' && after_slash)
-			hiding.hide = url_user_len(text);
-		memcpy(out + len, text.at, hiding.keep);
-		len += hiding.keep;
-		memcpy(out + len, SCRUB_MASK.at, MIN(hiding.hide, SCRUB_MASK.len));
-		len += MIN(hiding.hide, SCRUB_MASK.len);
-		text = span_from(text, hiding.keep + hiding.hide);
-		if (!text.len || (scrub->drop_query && (text.at[0] == '?' || text.at[0] == '#')))
+			redaction.hide = url_userinfo_len(text);
+		memcpy(out + len, text.at, redaction.keep);
+		len += redaction.keep;
+		memcpy(out + len, REDACT_MASK.at, MIN(redaction.hide, REDACT_MASK.len));
+		len += MIN(redaction.hide, REDACT_MASK.len);
+		text = span_from(text, redaction.keep + redaction.hide);
+		if (!text.len || (redact->drop_query && (text.at[0] == '?' || text.at[0] == '#')))
 			break;
 		after_slash = before == '/';
 		before = out[len++] = text.at[0];
@@ -147,50 +147,50 @@ static struct span scrub_after(const struct scrub *scrub, struct span text, uint
 	return span_of(out, len);
 }
 
-struct span scrub_text(const struct scrub *scrub, struct span text, struct arena *arena)
+struct span redact_text(const struct redact *redact, struct span text, struct arena *arena)
 {
-	return scrub_after(scrub, text, 0, arena);
+	return redact_after(redact, text, 0, arena);
 }
 
-struct span scrub_query(const struct scrub *scrub, struct span query, struct arena *arena)
+struct span redact_query(const struct redact *redact, struct span query, struct arena *arena)
 {
-	return scrub->drop_query ? SPAN_LIT("") : scrub_after(scrub, query, '?', arena);
+	return redact->drop_query ? SPAN_LIT("") : redact_after(redact, query, '?', arena);
 }
 
-struct addr scrub_addr(const struct scrub *scrub, const struct addr *addr)
+struct addr redact_addr(const struct redact *redact, const struct addr *addr)
 {
-	return scrub->truncate_addresses ? addr_network(addr) : *addr;
+	return redact->truncate_addresses ? addr_network(addr) : *addr;
 }
 
 /* "192.0.2.1", "192.0.2.1:4711", "[2001:db8::1]:4711" */
-static bool addr_read(struct span word, struct addr *ret_addr)
+static bool parse_address_token(struct span token, struct addr *ret_addr)
 {
-	return word.len >= 2 && (isxdigit(word.at[0]) || word.at[0] == ':' || word.at[0] == '[') &&
-	       (addr_parse_ip(word, ret_addr) || addr_parse(word, ret_addr)) &&
+	return token.len >= 2 && (isxdigit(token.at[0]) || token.at[0] == ':' || token.at[0] == '[') &&
+	       (addr_parse_ip(token, ret_addr) || addr_parse(token, ret_addr)) &&
 	       addr_ip(ret_addr).len > 0;
 }
 
-struct span scrub_field(const struct scrub *scrub, struct span value, struct arena *arena)
+struct span redact_header(const struct redact *redact, struct span value, struct arena *arena)
 {
 	static const char separators[] = " \t,;=\"";
 	struct addr addr;
 	char text[IP_TEXT_MAX];
 
-	value = scrub_text(scrub, value, arena);
-	if (!scrub->truncate_addresses || !value.len)
+	value = redact_text(redact, value, arena);
+	if (!redact->truncate_addresses || !value.len)
 		return value;
 	uint8_t *out = arena_take_bytes(arena, value.len);
 	size_t len = 0;
 	while (out && value.len) {
-		struct span word = until_any(value, separators);
-		size_t n = word.len;
-		if (addr_read(word, &addr)) {
-			addr = scrub_addr(scrub, &addr); /* never has more digits than before */
-			word = span_first(span_str(addr_ip_text(&addr, text)), word.len);
+		struct span token = until_any(value, separators);
+		size_t n = token.len;
+		if (parse_address_token(token, &addr)) {
+			addr = redact_addr(redact, &addr); /* never has more digits than before */
+			token = span_first(span_str(addr_ip_text(&addr, text)), token.len);
 		}
-		if (word.len)
-			memcpy(out + len, word.at, word.len);
-		len += word.len;
+		if (token.len)
+			memcpy(out + len, token.at, token.len);
+		len += token.len;
 		value = span_from(value, n);
 		if (value.len)
 			out[len++] = value.at[0];

@@ -12,7 +12,7 @@
 #include "core/base/addr.h"
 #include "core/base/arena.h"
 
-struct scrub_conf {
+struct redact_conf {
 	bool truncate_addresses; /* IPv4 to its /24, IPv6 to its /48 */
 	bool drop_query;
 	const char **secrets; /* not set: redact_default_secrets */
@@ -22,7 +22,7 @@ struct scrub_conf {
 	size_t n_token_headers;
 };
 
-struct scrub {
+struct redact {
 	const char *const *secrets; /* borrowed */
 	size_t n_secrets;
 	const char *const *token_headers; /* borrowed */
@@ -30,24 +30,24 @@ struct scrub {
 	bool truncate_addresses, drop_query;
 };
 
-extern const char *const scrub_usual_secrets[]; /* ends with NULL */
+extern const char *const redact_default_secrets[]; /* ends with NULL */
 
 /* The configuration is borrowed. */
-struct scrub scrub_of(const struct scrub_conf *conf);
+struct redact redact_of(const struct redact_conf *conf);
 
-#define SCRUB_MASK SPAN_LIT("***")
+#define REDACT_MASK SPAN_LIT("***")
 
-bool scrub_hides(const struct scrub *scrub, struct span name);
-bool scrub_hides_field(const struct scrub *scrub, struct span name);
+bool redact_is_secret(const struct redact *redact, struct span name);
+bool redact_is_secret_header(const struct redact *redact, struct span name);
 
-struct addr scrub_addr(const struct scrub *scrub, const struct addr *addr);
+struct addr redact_addr(const struct redact *redact, const struct addr *addr);
 
 /* These three return their argument if nothing is redacted, and otherwise a copy in the arena,
  * whose .at is NULL if the arena is full. */
 
 /* Redacts a request target, or any other text that may contain URLs. */
-struct span scrub_text(const struct scrub *scrub, struct span text, struct arena *arena);
+struct span redact_text(const struct redact *redact, struct span text, struct arena *arena);
 /* Redacts a query string without its question mark. */
-struct span scrub_query(const struct scrub *scrub, struct span query, struct arena *arena);
+struct span redact_query(const struct redact *redact, struct span query, struct arena *arena);
 /* Redacts a header value, including IP addresses in it (X-Forwarded-For, Forwarded). */
-struct span scrub_field(const struct scrub *scrub, struct span value, struct arena *arena);
+struct span redact_header(const struct redact *redact, struct span value, struct arena *arena);

@@ -11,40 +11,40 @@
 #include "edge/log/redact.h"
 
 /* How untrusted bytes are escaped when variables are expanded. */
-enum facts_escape {
-	FACTS_ESCAPE_NONE,
-	FACTS_ESCAPE_TEXT, /* a backslash before quote and backslash; unprintable bytes as \xNN */
-	FACTS_ESCAPE_HTML, /* HTML metacharacters as &#NN; */
-	FACTS_ESCAPE_JSON, /* for a JSON string; non-ASCII bytes as \u00NN */
+enum value_escape {
+	VALUE_ESCAPE_NONE,
+	VALUE_ESCAPE_TEXT, /* a backslash before quote and backslash; unprintable bytes as \xNN */
+	VALUE_ESCAPE_HTML, /* HTML metacharacters as &#NN; */
+	VALUE_ESCAPE_JSON, /* for a JSON string; non-ASCII bytes as \u00NN */
 };
 
 /* The captures of the route's regular expressions. The first n_numbered are from the path: the
  * entire match, then each group. */
-struct facts_captures {
+struct request_captures {
 	const struct span *names; /* empty for an unnamed group */
 	const struct span *values;
 	uint32_t n, n_numbered;
 };
 
-struct facts;
+struct request_info;
 
-enum { FACTS_CLAIM_ITEM = 0x1f };
+enum { CLAIM_ITEM_SEPARATOR = 0x1f };
 
 /* The identity that a guard has authenticated. */
-struct facts_identity {
+struct request_identity {
 	struct span user; /* empty: anonymous */
 	/* A token's claims: name, NUL, value, NUL, …; CLAIM_ITEM_SEPARATOR separates list items. */
 	struct span claims;
 };
 
 /* Resolves the `$map_*` variables; see edge/route/map.h. */
-struct facts_maps {
+struct request_maps {
 	/* Returns the unescaped value, or an empty one. It is valid as long as `arena`. */
-	struct span (*find)(struct facts_maps *maps, struct span name, const struct facts *facts,
+	struct span (*find)(struct request_maps *maps, struct span name, const struct request_info *info,
 			    struct arena *arena);
 };
 
-struct facts {
+struct request_info {
 	const struct http_head *request;
 	const struct http_head *response; /* NULL: none yet */
 	const struct conn_info *conn;
@@ -62,13 +62,13 @@ struct facts {
 	int64_t first_byte_us; /* until the origin's head; -1: none arrived */
 	uint32_t n_tries;      /* attempts at origins */
 	enum close_reason reason;
-	enum facts_escape escape;
-	const struct scrub *scrub;             /* NULL: no redaction */
+	enum value_escape escape;
+	const struct redact *redact;             /* NULL: no redaction */
 	uint32_t max_value_bytes;              /* truncates untrusted values; 0: no limit */
 	uint32_t log_weight;                   /* the requests that one log line represents */
-	const struct facts_captures *captures; /* NULL: none */
-	struct facts_maps *maps;               /* NULL: none */
-	const struct facts_identity *identity; /* NULL: no authentication */
+	const struct request_captures *captures; /* NULL: none */
+	struct request_maps *maps;               /* NULL: none */
+	const struct request_identity *identity; /* NULL: no authentication */
 	/* "from" and the sending edge, or the cause and the target region; NULL: no rescue. */
 	const char *rescue, *rescue_with;
 	const char *guard; /* GUARD/RULE that refused it, or would have; NULL: none */

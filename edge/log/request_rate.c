@@ -11,54 +11,54 @@
 
 enum { N_STRIPES = 64, GAP = 64 / sizeof(uint32_t) /* a cache line between stripes */ };
 
-struct demand {
+struct request_rate {
 	size_t stride;
 	_Atomic size_t n_workers;
 	_Atomic uint32_t *counters; /* owned */
 	double per_s[];             /* negative: no sample yet */
 };
 
-int demand_new(size_t n_services, struct demand **ret_demand)
+int request_rate_new(size_t n_services, struct request_rate **ret_rate)
 {
-	struct demand *demand = calloc(1, sizeof(*demand) + n_services * sizeof(double));
+	struct request_rate *rate = calloc(1, sizeof(*rate) + n_services * sizeof(double));
 
-	if (!demand)
+	if (!rate)
 		return err_new(-ENOMEM);
-	demand->stride = n_services + GAP;
-	demand->counters = calloc(N_STRIPES * demand->stride, sizeof(*demand->counters));
-	if (!demand->counters) {
-		free(demand);
+	rate->stride = n_services + GAP;
+	rate->counters = calloc(N_STRIPES * rate->stride, sizeof(*rate->counters));
+	if (!rate->counters) {
+		free(rate);
 		return err_new(-ENOMEM);
 	}
 	for (size_t i = 0; i < n_services; i++)
-		demand->per_s[i] = -1;
-	*ret_demand = demand;
+		rate->per_s[i] = -1;
+	*ret_rate = rate;
 	return 0;
 }
 
-void demand_free(struct demand *demand)
+void request_rate_free(struct request_rate *rate)
 {
-	if (demand)
-		free(demand->counters);
-	free(demand);
+	if (rate)
+		free(rate->counters);
+	free(rate);
 }
 
-_Atomic uint32_t *demand_counters(struct demand *demand)
+_Atomic uint32_t *request_rate_counters(struct request_rate *rate)
 {
-	return demand->counters +
-	       atomic_fetch_add(&demand->n_workers, 1) % N_STRIPES * demand->stride;
+	return rate->counters +
+	       atomic_fetch_add(&rate->n_workers, 1) % N_STRIPES * rate->stride;
 }
 
 /* After a reload the average starts at the first sample, not at 0. */
-uint32_t demand_take(struct demand *demand, size_t service)
+uint32_t request_rate_sample(struct request_rate *rate, size_t service)
 {
-	size_t n_workers = atomic_load(&demand->n_workers);
-	double *per_s = &demand->per_s[service], n = 0;
+	size_t n_workers = atomic_load(&rate->n_workers);
+	double *per_s = &rate->per_s[service], n = 0;
 
-	MUST(service + GAP < demand->stride);
+	MUST(service + GAP < rate->stride);
 	for (size_t i = 0; i < MIN(n_workers, (size_t)N_STRIPES); i++)
-		n += atomic_exchange_explicit(&demand->counters[i * demand->stride + service], 0,
+		n += atomic_exchange_explicit(&rate->counters[i * rate->stride + service], 0,
 					      memory_order_relaxed);
-	*per_s = *per_s < 0 ? n : demand_smooth(*per_s, n);
+	*per_s = *per_s < 0 ? n : request_rate_smooth(*per_s, n);
 	return (uint32_t)lround(*per_s);
 }

@@ -17,23 +17,23 @@
 #define GETTER(name, value)                                                                        \
 	static struct span name(void *subject, struct span rest, struct arena *arena)              \
 	{                                                                                          \
-		const struct facts *info = subject;                                                \
+		const struct request_info *info = subject;                                                \
 		(void)rest;                                                                        \
 		(void)arena;                                                                       \
 		return (value);                                                                    \
 	}
 
-static struct span text_of(const char *s)
+static struct span var_text(const char *s)
 {
 	return s ? span_str(s) : SPAN_NONE;
 }
 
-static struct span printed(struct arena *arena, const char *text)
+static struct span copy_var_text(struct arena *arena, const char *text)
 {
 	return arena_copy(arena, span_str(text));
 }
 
-static bool is_harmless(uint8_t byte)
+static bool is_plain_text(uint8_t byte)
 {
 	return byte >= 0x20 && byte < 0x7f && byte != '"' && byte != '\\';
 }
@@ -67,7 +67,7 @@ static struct span escape_html(struct span value, struct arena *arena)
 	return span_of(out, n);
 }
 
-static struct span escape(struct span value, enum facts_escape how, struct arena *arena)
+static struct span escape_backslash(struct span value, enum value_escape how, struct arena *arena)
 {
 	enum { MAX_FACTOR = 6 }; /* \u00NN */
 	static const char hex[] = "0123456789abcdef";
@@ -76,7 +76,7 @@ static struct span escape(struct span value, enum facts_escape how, struct arena
 
 	for (size_t i = 0; out && i < value.len; i++) {
 		uint8_t byte = value.at[i];
-		if (is_harmless(byte)) {
+		if (is_plain_text(byte)) {
 			out[n++] = byte;
 			continue;
 		}
@@ -85,8 +85,8 @@ static struct span escape(struct span value, enum facts_escape how, struct arena
 			out[n++] = byte;
 			continue;
 		}
-		out[n++] = how == FACTS_ESCAPE_JSON ? 'u' : 'x';
-		if (how == FACTS_ESCAPE_JSON) {
+		out[n++] = how == VALUE_ESCAPE_JSON ? 'u' : 'x';
+		if (how == VALUE_ESCAPE_JSON) {
 			out[n++] = '0';
 			out[n++] = '0';
 		}
@@ -96,138 +96,138 @@ static struct span escape(struct span value, enum facts_escape how, struct arena
 	return span_of(out, n);
 }
 
-static struct span foreign(const struct facts *facts, struct span value, struct arena *arena)
+static struct span sanitize_value(const struct request_info *info, struct span value, struct arena *arena)
 {
 	size_t i = 0;
 
-	if (facts->scrub)
-		value = scrub_text(facts->scrub, value, arena);
-	if (facts->max_value_bytes)
-		value = span_first(value, facts->max_value_bytes);
-	if (facts->escape == FACTS_ESCAPE_NONE)
+	if (info->redact)
+		value = redact_text(info->redact, value, arena);
+	if (info->max_value_bytes)
+		value = span_first(value, info->max_value_bytes);
+	if (info->escape == VALUE_ESCAPE_NONE)
 		return value;
-	if (facts->escape == FACTS_ESCAPE_HTML)
+	if (info->escape == VALUE_ESCAPE_HTML)
 		return escape_html(value, arena);
-	while (i < value.len && is_harmless(value.at[i]))
+	while (i < value.len && is_plain_text(value.at[i]))
 		i++;
-	return i == value.len ? value : escape(value, facts->escape, arena);
+	return i == value.len ? value : escape_backslash(value, info->escape, arena);
 }
 
 /* Sanitizes the value of a parameter, cookie or capture, and masks it if `name` is a secret's. */
-static struct span named(const struct facts *facts, struct span name, struct span value,
+static struct span sanitize_named(const struct request_info *info, struct span name, struct span value,
 			 struct arena *arena)
 {
-	return facts->scrub && value.len && scrub_hides(facts->scrub, name)
-		       ? SCRUB_MASK
-		       : foreign(facts, value, arena);
+	return info->redact && value.len && redact_is_secret(info->redact, name)
+		       ? REDACT_MASK
+		       : sanitize_value(info, value, arena);
 }
 
 /* ---- the client ---- */
 
-static struct span ip_of(const struct facts *facts, const struct addr *addr, struct arena *arena)
+static struct span format_logged_ip(const struct request_info *info, const struct addr *addr, struct arena *arena)
 {
 	char text[IP_TEXT_MAX];
-	struct addr shown = facts->scrub ? scrub_addr(facts->scrub, addr) : *addr;
+	struct addr shown = info->redact ? redact_addr(info->redact, addr) : *addr;
 
-	return printed(arena, addr_ip_text(&shown, text));
+	return copy_var_text(arena, addr_ip_text(&shown, text));
 }
 
-GETTER(get_client_address, ip_of(info, info->client, arena))
+GETTER(get_client_address, format_logged_ip(info, info->client, arena))
 
 static struct span get_client_net(void *subject, struct span rest, struct arena *arena)
 {
-	const struct addr *client = ((const struct facts *)subject)->client;
+	const struct addr *client = ((const struct request_info *)subject)->client;
 	struct prefix net = prefix_of(client, addr_ip(client).len == 4 ? 24 : 56);
 	char text[PREFIX_TEXT_MAX];
 
 	(void)rest;
-	return printed(arena, prefix_text(&net, text));
+	return copy_var_text(arena, prefix_text(&net, text));
 }
 
 static struct span get_client_subscriber(void *subject, struct span rest, struct arena *arena)
 {
-	bool is_v6 = addr_ip(((const struct facts *)subject)->client).len == 16;
+	bool is_v6 = addr_ip(((const struct request_info *)subject)->client).len == 16;
 
 	return is_v6 ? get_client_net(subject, rest, arena)
 		     : get_client_address(subject, rest, arena);
 }
 
-GETTER(get_peer_address, ip_of(info, conn_from(info->conn), arena))
-GETTER(get_request_id, foreign(info, info->request_id, arena))
-GETTER(get_client_port, text_of(arena_printf(arena, "%u", addr_port(conn_from(info->conn)))))
+GETTER(get_peer_address, format_logged_ip(info, conn_info_remote_addr(info->conn), arena))
+GETTER(get_request_id, sanitize_value(info, info->request_id, arena))
+GETTER(get_client_port, var_text(arena_printf(arena, "%u", addr_port(conn_info_remote_addr(info->conn)))))
 
 static struct span get_server_address(void *subject, struct span rest, struct arena *arena)
 {
-	const struct facts *facts = subject;
+	const struct request_info *request = subject;
 	char text[ADDR_TEXT_MAX];
 
 	(void)rest;
-	return printed(arena, addr_text(conn_local(facts->conn), text));
+	return copy_var_text(arena, addr_text(conn_info_local_addr(request->conn), text));
 }
 
 /* Returns the member of struct tls_peer at `offset`; empty without a client certificate. */
-static struct span peer_member(const struct facts *facts, size_t offset, struct arena *arena)
+static struct span client_cert_member(const struct request_info *info, size_t offset, struct arena *arena)
 {
 	struct tls_peer peer;
 	struct span value;
 
-	if (!conn_peer(facts->conn, arena, &peer))
+	if (!conn_info_peer_cert(info->conn, arena, &peer))
 		return SPAN_NONE;
 	memcpy(&value, (const uint8_t *)&peer + offset, sizeof(value));
-	return foreign(facts, value, arena);
+	return sanitize_value(info, value, arena);
 }
 
-GETTER(get_tls_client_subject, peer_member(info, offsetof(struct tls_peer, subject), arena))
-GETTER(get_tls_client_issuer, peer_member(info, offsetof(struct tls_peer, issuer), arena))
-GETTER(get_tls_client_serial, peer_member(info, offsetof(struct tls_peer, serial), arena))
-GETTER(get_tls_client_fingerprint, peer_member(info, offsetof(struct tls_peer, fingerprint), arena))
+GETTER(get_tls_client_subject, client_cert_member(info, offsetof(struct tls_peer, subject), arena))
+GETTER(get_tls_client_issuer, client_cert_member(info, offsetof(struct tls_peer, issuer), arena))
+GETTER(get_tls_client_serial, client_cert_member(info, offsetof(struct tls_peer, serial), arena))
+GETTER(get_tls_client_fingerprint, client_cert_member(info, offsetof(struct tls_peer, fingerprint), arena))
 
 static struct span get_tls_client_verify(void *subject, struct span rest, struct arena *arena)
 {
-	const struct facts *facts = subject;
+	const struct request_info *request = subject;
 	struct tls_peer peer;
 
 	(void)rest;
-	return conn_peer(facts->conn, arena, &peer) ? SPAN_LIT("success") : SPAN_LIT("none");
+	return conn_info_peer_cert(request->conn, arena, &peer) ? SPAN_LIT("success") : SPAN_LIT("none");
 }
 
-GETTER(get_tls_version, text_of(conn_tls_version(info->conn)))
+GETTER(get_tls_version, var_text(conn_info_tls_version(info->conn)))
 
 static struct span get_tls_cipher(void *subject, struct span rest, struct arena *arena)
 {
-	const struct facts *facts = subject;
+	const struct request_info *request = subject;
 
 	(void)rest;
 	(void)arena;
-	return conn_is_tls(facts->conn) ? text_of(conn_tls_cipher(facts->conn)) : SPAN_NONE;
+	return conn_info_is_tls(request->conn) ? var_text(conn_info_tls_cipher(request->conn)) : SPAN_NONE;
 }
 
-GETTER(get_tls_server_name, foreign(info, conn_server_name(info->conn), arena))
+GETTER(get_tls_server_name, sanitize_value(info, conn_info_server_name(info->conn), arena))
 
 /* ---- the request ---- */
 
-GETTER(get_method, foreign(info, info->request->method_text, arena))
+GETTER(get_method, sanitize_value(info, info->request->method_text, arena))
 GETTER(get_scheme, info->request->scheme)
-GETTER(get_host, foreign(info, info->request->host, arena))
-GETTER(get_authority, foreign(info, info->request->authority, arena))
-GETTER(get_target, foreign(info, info->request->target, arena))
-GETTER(get_path, foreign(info, info->request->path, arena))
+GETTER(get_host, sanitize_value(info, info->request->host, arena))
+GETTER(get_authority, sanitize_value(info, info->request->authority, arena))
+GETTER(get_target, sanitize_value(info, info->request->target, arena))
+GETTER(get_path, sanitize_value(info, info->request->path, arena))
 
 static struct span get_query(void *subject, struct span rest, struct arena *arena)
 {
-	const struct facts *facts = subject;
+	const struct request_info *request = subject;
 
-	struct span query = facts->request->query;
+	struct span query = request->request->query;
 
 	(void)rest;
-	if (facts->scrub)
-		query = scrub_query(facts->scrub, query, arena);
-	return foreign(facts, query, arena);
+	if (request->redact)
+		query = redact_query(request->redact, query, arena);
+	return sanitize_value(request, query, arena);
 }
 
 static struct span get_version(void *subject, struct span rest, struct arena *arena)
 {
-	const struct http_head *request = ((const struct facts *)subject)->request;
+	const struct http_head *request = ((const struct request_info *)subject)->request;
 
 	(void)rest;
 	(void)arena;
@@ -239,82 +239,82 @@ static struct span get_version(void *subject, struct span rest, struct arena *ar
 }
 
 /* $header_user_agent, or ${header_user-agent}. */
-static bool name_fits(struct span name, struct span asked)
+static bool variable_name_matches(struct span name, struct span wanted)
 {
-	if (name.len != asked.len)
+	if (name.len != wanted.len)
 		return false;
 	for (size_t i = 0; i < name.len; i++) {
 		int byte = tolower(name.at[i]);
-		if (byte != asked.at[i] && !(byte == '-' && asked.at[i] == '_'))
+		if (byte != wanted.at[i] && !(byte == '-' && wanted.at[i] == '_'))
 			return false;
 	}
 	return true;
 }
 
 /* Variable names have no punctuation: $claim_realm_access_roles is realm_access.roles. */
-static bool name_is_similar(struct span name, struct span asked)
+static bool name_is_similar(struct span name, struct span wanted)
 {
-	for (size_t i = 0; name.len == asked.len && i < name.len; i++) {
-		if (tolower(name.at[i]) != asked.at[i] &&
-		    !(ispunct(name.at[i]) && asked.at[i] == '_'))
+	for (size_t i = 0; name.len == wanted.len && i < name.len; i++) {
+		if (tolower(name.at[i]) != wanted.at[i] &&
+		    !(ispunct(name.at[i]) && wanted.at[i] == '_'))
 			return false;
 	}
-	return name.len == asked.len;
+	return name.len == wanted.len;
 }
 
-static struct span field_of(const struct facts *facts, const struct http_head *head,
+static struct span header_variable(const struct request_info *info, const struct http_head *head,
 			    struct span name, struct arena *arena)
 {
-	for (size_t i = 0; head && i < head->n_fields; i++) {
-		struct span value = head->fields[i].value;
-		if (!name_fits(head->fields[i].name, name))
+	for (size_t i = 0; head && i < head->n_headers; i++) {
+		struct span value = head->headers[i].value;
+		if (!variable_name_matches(head->headers[i].name, name))
 			continue;
-		if (facts->scrub && value.len && scrub_hides_field(facts->scrub, name))
-			return SCRUB_MASK;
-		if (facts->scrub)
-			value = scrub_field(facts->scrub, value, arena);
-		return foreign(facts, value, arena);
+		if (info->redact && value.len && redact_is_secret_header(info->redact, name))
+			return REDACT_MASK;
+		if (info->redact)
+			value = redact_header(info->redact, value, arena);
+		return sanitize_value(info, value, arena);
 	}
 	return SPAN_NONE;
 }
 
-GETTER(get_header, field_of(info, info->request, rest, arena))
-GETTER(get_response_header, field_of(info, info->response, rest, arena))
+GETTER(get_header, header_variable(info, info->request, rest, arena))
+GETTER(get_response_header, header_variable(info, info->response, rest, arena))
 
 /* Finds the first pair of that name, ignoring case because variable names are lower case. */
-static struct span pair_of(const struct facts *facts, struct http_pairs pairs, struct span name,
+static struct span pair_variable(const struct request_info *request, struct http_pairs pairs, struct span name,
 			   struct arena *arena)
 {
 	struct http_pair pair;
 
 	while (http_pairs_next(&pairs, &pair)) {
 		if (span_ieq(pair.name, name))
-			return named(facts, name, pair.value, arena);
+			return sanitize_named(request, name, pair.value, arena);
 	}
 	return SPAN_NONE;
 }
 
 static struct span get_query_parameter(void *subject, struct span rest, struct arena *arena)
 {
-	const struct facts *facts = subject;
+	const struct request_info *info = subject;
 
-	if (facts->scrub && facts->scrub->drop_query)
+	if (info->redact && info->redact->drop_query)
 		return SPAN_NONE;
-	return pair_of(facts, http_query_pairs(facts->request->query), rest, arena);
+	return pair_variable(info, http_query_pairs(info->request->query), rest, arena);
 }
 
 /* The exact name wins. "__" matches only itself, or a cookie named "..Host-id" could pass for
  * "__Host-id", which browsers protect. */
 static struct span get_cookie(void *subject, struct span rest, struct arena *arena)
 {
-	const struct facts *facts = subject;
-	struct http_pairs pairs = http_cookie_pairs(facts->request);
+	const struct request_info *info = subject;
+	struct http_pairs pairs = http_cookie_pairs(info->request);
 	struct http_pair pair, similar = { 0 };
 	bool has_prefix = span_starts(rest, SPAN_LIT("__"));
 
 	while (http_pairs_next(&pairs, &pair)) {
 		if (span_ieq(pair.name, rest))
-			return named(facts, rest, pair.value, arena);
+			return sanitize_named(info, rest, pair.value, arena);
 		if (!similar.name.at && name_is_similar(pair.name, rest) &&
 		    (!has_prefix || span_starts(pair.name, SPAN_LIT("__"))))
 			similar = pair;
@@ -322,138 +322,138 @@ static struct span get_cookie(void *subject, struct span rest, struct arena *are
 	if (!similar.name.at)
 		return SPAN_NONE;
 	/* `secrets` may list either spelling. */
-	bool is_secret = facts->scrub && scrub_hides(facts->scrub, rest);
-	return named(facts, is_secret ? rest : similar.name, similar.value, arena);
+	bool is_secret = info->redact && redact_is_secret(info->redact, rest);
+	return sanitize_named(info, is_secret ? rest : similar.name, similar.value, arena);
 }
 
 /* `rest` is a group's number or its case-insensitive name. */
 static struct span get_capture(void *subject, struct span rest, struct arena *arena)
 {
-	const struct facts *facts = subject;
-	const struct facts_captures *captures = facts->captures;
+	const struct request_info *info = subject;
+	const struct request_captures *captures = info->captures;
 	uint64_t number;
 
 	if (!captures)
 		return SPAN_NONE;
 	if (span_to_u64(rest, UINT32_MAX, &number))
 		return number < captures->n_numbered
-			       ? foreign(facts, captures->values[number], arena)
+			       ? sanitize_value(info, captures->values[number], arena)
 			       : SPAN_NONE;
 	for (uint32_t i = 0; i < captures->n; i++) {
 		if (captures->values[i].at && span_ieq(captures->names[i], rest))
-			return named(facts, rest, captures->values[i], arena);
+			return sanitize_named(info, rest, captures->values[i], arena);
 	}
 	return SPAN_NONE;
 }
 
 static struct span get_map(void *subject, struct span rest, struct arena *arena)
 {
-	const struct facts *facts = subject;
+	const struct request_info *info = subject;
 
-	return facts->maps
-		       ? foreign(facts, facts->maps->find(facts->maps, rest, facts, arena), arena)
+	return info->maps
+		       ? sanitize_value(info, info->maps->find(info->maps, rest, info, arena), arena)
 		       : SPAN_NONE;
 }
 
 /* ---- routing and tracing ---- */
 
-GETTER(get_node, text_of(info->node))
+GETTER(get_node, var_text(info->node))
 GETTER(get_trace_id, info->trace_id)
 GETTER(get_span_id, info->span_id)
-GETTER(get_guard, text_of(info->guard))
+GETTER(get_guard, var_text(info->guard))
 
 static struct span get_rescue(void *subject, struct span rest, struct arena *arena)
 {
-	const struct facts *facts = subject;
+	const struct request_info *request = subject;
 
 	(void)rest;
-	return facts->rescue ? foreign(facts,
-				       text_of(arena_printf(arena, "%s:%s", facts->rescue,
-							    facts->rescue_with)),
+	return request->rescue ? sanitize_value(request,
+				       var_text(arena_printf(arena, "%s:%s", request->rescue,
+							    request->rescue_with)),
 				       arena)
 			     : SPAN_NONE;
 }
 
-GETTER(get_region, text_of(info->region))
-GETTER(get_service, text_of(info->service))
-GETTER(get_pool, text_of(info->pool))
+GETTER(get_region, var_text(info->region))
+GETTER(get_service, var_text(info->service))
+GETTER(get_pool, var_text(info->pool))
 
 static struct span get_origin(void *subject, struct span rest, struct arena *arena)
 {
-	const struct facts *facts = subject;
+	const struct request_info *request = subject;
 	char text[ADDR_TEXT_MAX];
 
 	(void)rest;
-	return facts->origin ? printed(arena, addr_text(facts->origin, text)) : SPAN_NONE;
+	return request->origin ? copy_var_text(arena, addr_text(request->origin, text)) : SPAN_NONE;
 }
 
-GETTER(get_cache_status, info->cache ? text_of(info->cache) : SPAN_LIT("-"))
-GETTER(get_tries, text_of(arena_printf(arena, "%u", info->n_tries)))
-GETTER(get_reason, text_of(reason_word(info->reason)))
-GETTER(get_user, info->identity ? foreign(info, info->identity->user, arena) : SPAN_NONE)
+GETTER(get_cache_status, info->cache ? var_text(info->cache) : SPAN_LIT("-"))
+GETTER(get_tries, var_text(arena_printf(arena, "%u", info->n_tries)))
+GETTER(get_reason, var_text(reason_name(info->reason)))
+GETTER(get_user, info->identity ? sanitize_value(info, info->identity->user, arena) : SPAN_NONE)
 
 /* Joins the items of a list with commas. */
 static struct span claim_text(struct span value, struct arena *arena)
 {
-	if (span_find(value, FACTS_CLAIM_ITEM) == value.len)
+	if (span_find(value, CLAIM_ITEM_SEPARATOR) == value.len)
 		return value;
 	uint8_t *text = arena_take_bytes(arena, value.len);
 	for (size_t i = 0; text && i < value.len; i++)
-		text[i] = value.at[i] == FACTS_CLAIM_ITEM ? ',' : value.at[i];
+		text[i] = value.at[i] == CLAIM_ITEM_SEPARATOR ? ',' : value.at[i];
 	return span_of(text, text ? value.len : 0);
 }
 
 static struct span get_claim(void *subject, struct span rest, struct arena *arena)
 {
-	const struct facts *facts = subject;
-	struct span claims = facts->identity ? facts->identity->claims : SPAN_NONE;
+	const struct request_info *info = subject;
+	struct span claims = info->identity ? info->identity->claims : SPAN_NONE;
 	struct span name, value, similar = SPAN_NONE;
 
 	while (span_cut(&claims, '\0', &name) && span_cut(&claims, '\0', &value)) {
-		if (name_fits(name, rest))
-			return foreign(facts, claim_text(value, arena), arena);
+		if (variable_name_matches(name, rest))
+			return sanitize_value(info, claim_text(value, arena), arena);
 		if (!similar.at && name_is_similar(name, rest))
 			similar = value;
 	}
-	return similar.at ? foreign(facts, claim_text(similar, arena), arena) : SPAN_NONE;
+	return similar.at ? sanitize_value(info, claim_text(similar, arena), arena) : SPAN_NONE;
 }
 
 /* ---- numbers and times ---- */
 
-GETTER(get_status, text_of(arena_printf(arena, "%u", info->status)))
+GETTER(get_status, var_text(arena_printf(arena, "%u", info->status)))
 
 static struct span get_log_weight(void *subject, struct span rest, struct arena *arena)
 {
-	const struct facts *facts = subject;
+	const struct request_info *request = subject;
 
 	(void)rest;
-	return text_of(arena_printf(arena, "%u", facts->log_weight ? facts->log_weight : 1));
+	return var_text(arena_printf(arena, "%u", request->log_weight ? request->log_weight : 1));
 }
 
 GETTER(get_request_bytes,
-       text_of(arena_printf(arena, "%llu", (unsigned long long)info->request_body_bytes)))
+       var_text(arena_printf(arena, "%llu", (unsigned long long)info->request_body_bytes)))
 GETTER(get_response_bytes,
-       text_of(arena_printf(arena, "%llu", (unsigned long long)info->response_body_bytes)))
+       var_text(arena_printf(arena, "%llu", (unsigned long long)info->response_body_bytes)))
 
-static struct span ms_of(struct arena *arena, int64_t us)
+static struct span format_us_as_ms(struct arena *arena, int64_t us)
 {
-	return text_of(
+	return var_text(
 		arena_printf(arena, "%lld.%03lld", (long long)(us / 1000), (long long)(us % 1000)));
 }
 
-GETTER(get_duration_ms, ms_of(arena, info->duration_us))
+GETTER(get_duration_ms, format_us_as_ms(arena, info->duration_us))
 
 static struct span get_first_byte_ms(void *subject, struct span rest, struct arena *arena)
 {
-	const struct facts *facts = subject;
+	const struct request_info *request = subject;
 
 	(void)rest;
-	return facts->first_byte_us >= 0 ? ms_of(arena, facts->first_byte_us) : SPAN_LIT("-1");
+	return request->first_byte_us >= 0 ? format_us_as_ms(arena, request->first_byte_us) : SPAN_LIT("-1");
 }
 
 static struct span get_time(void *subject, struct span rest, struct arena *arena)
 {
-	time_t at = ((const struct facts *)subject)->wall_s;
+	time_t at = ((const struct request_info *)subject)->wall_s;
 	struct tm parts;
 	char text[64];
 
@@ -461,12 +461,12 @@ static struct span get_time(void *subject, struct span rest, struct arena *arena
 	if (!gmtime_r(&at, &parts) ||
 	    strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &parts) == 0)
 		return SPAN_NONE;
-	return printed(arena, text);
+	return copy_var_text(arena, text);
 }
 
 static struct span get_time_log(void *subject, struct span rest, struct arena *arena)
 {
-	time_t at = ((const struct facts *)subject)->wall_s;
+	time_t at = ((const struct request_info *)subject)->wall_s;
 	struct tm parts;
 	char text[64];
 
@@ -474,7 +474,7 @@ static struct span get_time_log(void *subject, struct span rest, struct arena *a
 	if (!gmtime_r(&at, &parts) ||
 	    strftime(text, sizeof(text), "%d/%b/%Y:%H:%M:%S +0000", &parts) == 0)
 		return SPAN_NONE;
-	return printed(arena, text);
+	return copy_var_text(arena, text);
 }
 
 /* clang-format off */
@@ -535,7 +535,7 @@ const struct var_def edge_vars[] = {
 /* clang-format on */
 
 /* Excludes what is in the URL, is the same for all requests, or is unique, such as an address. */
-static bool is_choosing(const struct var_def *def, struct span rest)
+static bool variable_varies(const struct var_def *def, struct span rest)
 {
 	static const char *const others[] = {
 		"client_address", "client_subscriber",
@@ -561,19 +561,19 @@ static bool is_choosing(const struct var_def *def, struct span rest)
 	return strcmp(def->name, "capture_*") != 0 || !span_to_u64(rest, UINT32_MAX, &number);
 }
 
-void edge_vars_choosing(const struct var_template *template, struct buf *out)
+void edge_vars_vary_key(const struct var_template *template, struct buf *out)
 {
 	const struct var_def *def;
 	struct span rest;
 
 	for (size_t i = 0; (def = var_at(template, i, &rest)); i++) {
 		size_t name_len = strlen(def->name) - (rest.len > 0); /* without its * */
-		if (is_choosing(def, rest))
+		if (variable_varies(def, rest))
 			buf_printf(out, "\nx${%.*s%.*s}", (int)name_len, def->name, SPAN_FMT(rest));
 	}
 }
 
-int edge_vars_choosing_new(const struct buf *text, struct var_template **ret_template)
+int edge_vars_vary_key_new(const struct buf *text, struct var_template **ret_template)
 {
 	char reterr[160];
 

@@ -13,6 +13,6 @@ extern const struct var_def edge_vars[]; /* ends with .name NULL */
 /* Appends, as one template line each, the variables of `template` that the URL does not determine
  * and on which an origin's response may depend: headers, cookies and the certificate's identity.
  * Addresses and values that are the same for all requests are omitted. */
-void edge_vars_choosing(const struct var_template *template, struct buf *out);
+void edge_vars_vary_key(const struct var_template *template, struct buf *out);
 /* Compiles that text. Leaves *ret_template unchanged if the text is empty. Errors: -ENOMEM. */
-int edge_vars_choosing_new(const struct buf *text, struct var_template **ret_template);
+int edge_vars_vary_key_new(const struct buf *text, struct var_template **ret_template);

@@ -11,10 +11,10 @@
 #include "core/base/obj.h"
 #include "edge/http/query_cookies.h"
 
-enum match_source { MATCH_FIELD, MATCH_QUERY, MATCH_COOKIE };
-enum match_test { MATCH_THERE, MATCH_EQUAL, MATCH_PREFIX, MATCH_REGEX };
+enum match_source { MATCH_HEADER, MATCH_QUERY, MATCH_COOKIE };
+enum match_test { MATCH_PRESENT, MATCH_EQUAL, MATCH_PREFIX, MATCH_REGEX };
 
-struct condition {
+struct match_condition {
 	const struct match_value_conf *conf; /* borrowed */
 	enum match_source source;
 	enum match_test test;
@@ -29,18 +29,18 @@ struct match {
 	uint32_t methods;              /* bits: 1 << enum http_method */
 	uint32_t n_groups;
 	size_t n_conditions;
-	struct condition conditions[];
+	struct match_condition conditions[];
 };
 
 /* ---- compilation ---- */
 
-static int condition_make(struct match *match, const struct match_value_conf *conf,
+static int compile_condition(struct match *match, const struct match_value_conf *conf,
 			  enum match_source source, char *reterr)
 {
-	struct condition *c = &match->conditions[match->n_conditions++];
+	struct match_condition *c = &match->conditions[match->n_conditions++];
 
-	*c = (struct condition){ .conf = conf, .source = source, .name = span_str(conf->name) };
-	if (source == MATCH_FIELD)
+	*c = (struct match_condition){ .conf = conf, .source = source, .name = span_str(conf->name) };
+	if (source == MATCH_HEADER)
 		c->id = http_name_lookup(c->name);
 	if (conf->value) {
 		c->test = MATCH_EQUAL;
@@ -61,11 +61,11 @@ static int condition_make(struct match *match, const struct match_value_conf *co
 	return 0;
 }
 
-static int conditions_make(struct match *match, const struct match_value_conf *confs, size_t n,
+static int compile_conditions(struct match *match, const struct match_value_conf *confs, size_t n,
 			   enum match_source source, const void **ret_place, char *reterr)
 {
 	for (size_t i = 0; i < n; i++) {
-		int r = condition_make(match, &confs[i], source, reterr);
+		int r = compile_condition(match, &confs[i], source, reterr);
 		if (r < 0) {
 			*ret_place = &confs[i].regex;
 			return err_pass(r);
@@ -85,13 +85,13 @@ int match_new(const struct match_conf *conf, struct match **ret_match, const voi
 	match->conf = conf;
 	for (size_t i = 0; i < conf->n_methods; i++)
 		match->methods |= 1u << http_method_lookup(span_str(conf->methods[i]));
-	int r = conditions_make(match, conf->headers, conf->n_headers, MATCH_FIELD, ret_place,
+	int r = compile_conditions(match, conf->headers, conf->n_headers, MATCH_HEADER, ret_place,
 				reterr);
 	if (r == 0)
-		r = conditions_make(match, conf->query, conf->n_query, MATCH_QUERY, ret_place,
+		r = compile_conditions(match, conf->query, conf->n_query, MATCH_QUERY, ret_place,
 				    reterr);
 	if (r == 0)
-		r = conditions_make(match, conf->cookies, conf->n_cookies, MATCH_COOKIE, ret_place,
+		r = compile_conditions(match, conf->cookies, conf->n_cookies, MATCH_COOKIE, ret_place,
 				    reterr);
 	if (r < 0) {
 		match_free(match);
@@ -120,7 +120,7 @@ uint32_t match_n_conditions(const struct match *match)
 uint32_t match_groups(const struct match *match, struct span *ret_names)
 {
 	for (size_t i = 0; ret_names && match && i < match->n_conditions; i++) {
-		const struct condition *c = &match->conditions[i];
+		const struct match_condition *c = &match->conditions[i];
 		if (!c->regex || c->conf->invert)
 			continue;
 		for (uint32_t group = 0; group <= regex_n_groups(c->regex); group++)
@@ -129,7 +129,7 @@ uint32_t match_groups(const struct match *match, struct span *ret_names)
 	return match ? match->n_groups : 0;
 }
 
-void match_choosing(const struct match *match, struct buf *out)
+void match_vary_key(const struct match *match, struct buf *out)
 {
 	enum { MAX_BYTES = 1 << 20 };
 	char prefix[PREFIX_TEXT_MAX];
@@ -142,7 +142,7 @@ void match_choosing(const struct match *match, struct buf *out)
 	for (size_t i = 0; i < match->conf->n_clients; i++)
 		buf_printf(&text, "%s\n", prefix_text(&match->conf->clients[i], prefix));
 	for (size_t i = 0; i < match->n_conditions; i++) {
-		const struct condition *c = &match->conditions[i];
+		const struct match_condition *c = &match->conditions[i];
 		buf_printf(&text, "%d %d %d %zu %.*s%.*s\n", (int)c->source, (int)c->test,
 			   c->conf->invert, c->name.len, SPAN_FMT(c->name), SPAN_FMT(c->text));
 	}
@@ -162,7 +162,7 @@ bool match_has_regex(const struct match *match)
 
 /* ---- evaluation ---- */
 
-static bool method_holds(const struct match *match, const struct http_head *head)
+static bool match_method(const struct match *match, const struct http_head *head)
 {
 	const struct match_conf *conf = match->conf;
 
@@ -179,23 +179,23 @@ static bool method_holds(const struct match *match, const struct http_head *head
 	return false;
 }
 
-static bool scheme_holds(const struct match_conf *conf, bool secure)
+static bool match_client_scheme(const struct match_conf *conf, bool secure)
 {
 	return conf->scheme == SCHEME_ANY || (conf->scheme == SCHEME_HTTPS) == secure;
 }
 
-static bool client_holds(const struct match_conf *conf, const struct addr *client)
+static bool match_client(const struct match_conf *conf, const struct addr *client)
 {
 	return conf->n_clients == 0 || prefixes_have(conf->clients, conf->n_clients, client);
 }
 
-static bool value_fits(const struct condition *c, struct span value, struct match_request *request,
+static bool match_value(const struct match_condition *c, struct span value, struct match_request *request,
 		       struct span *groups)
 {
 	enum regex_outcome outcome;
 
 	switch (c->test) {
-	case MATCH_THERE:
+	case MATCH_PRESENT:
 		return true;
 	case MATCH_EQUAL:
 		return span_eq(value, c->text);
@@ -205,73 +205,73 @@ static bool value_fits(const struct condition *c, struct span value, struct matc
 		outcome = regex_match(c->regex, request->scratch, value,
 				      c->conf->invert ? NULL : groups + c->first_group);
 		request->n_limits += outcome == REGEX_LIMIT;
-		return outcome == REGEX_FITS;
+		return outcome == REGEX_MATCH;
 	}
 	UNREACHABLE();
 }
 
-static bool name_is(const struct condition *c, const struct http_field *field)
+static bool match_header_name(const struct match_condition *c, const struct http_header *header)
 {
-	return c->id != HTTP_NAME_OTHER ? field->id == c->id : span_ieq(field->name, c->name);
+	return c->id != HTTP_NAME_OTHER ? header->id == c->id : span_ieq(header->name, c->name);
 }
 
-static bool any_field_fits(const struct condition *c, struct match_request *request,
+static bool match_any_header(const struct match_condition *c, struct match_request *request,
 			   struct span *groups)
 {
 	const struct http_head *head = request->head;
 
 	/* These two are not in the header list. */
 	if (c->id == HTTP_NAME_HOST)
-		return head->authority.len && value_fits(c, head->authority, request, groups);
+		return head->authority.len && match_value(c, head->authority, request, groups);
 	if (c->id == HTTP_NAME_UPGRADE)
-		return head->upgrade.len && value_fits(c, head->upgrade, request, groups);
-	for (uint16_t i = 0; i < head->n_fields; i++) {
-		if (name_is(c, &head->fields[i]) &&
-		    value_fits(c, head->fields[i].value, request, groups))
+		return head->upgrade.len && match_value(c, head->upgrade, request, groups);
+	for (uint16_t i = 0; i < head->n_headers; i++) {
+		if (match_header_name(c, &head->headers[i]) &&
+		    match_value(c, head->headers[i].value, request, groups))
 			return true;
 	}
 	return false;
 }
 
-static bool any_pair_fits(const struct condition *c, struct http_pairs pairs,
+static bool match_any_pair(const struct match_condition *c, struct http_pairs pairs,
 			  struct match_request *request, struct span *groups)
 {
 	struct http_pair pair;
 
 	while (http_pairs_next(&pairs, &pair)) {
-		if (span_eq(pair.name, c->name) && value_fits(c, pair.value, request, groups))
+		if (span_eq(pair.name, c->name) && match_value(c, pair.value, request, groups))
 			return true;
 	}
 	return false;
 }
 
-static bool condition_fits(const struct condition *c, struct match_request *request,
+static bool match_one_condition(const struct match_condition *c, struct match_request *request,
 			   struct span *groups)
 {
 	switch (c->source) {
-	case MATCH_FIELD:
-		return any_field_fits(c, request, groups);
+	case MATCH_HEADER:
+		return match_any_header(c, request, groups);
 	case MATCH_QUERY:
-		return any_pair_fits(c, http_query_pairs(request->head->query), request, groups);
+		return match_any_pair(c, http_query_pairs(request->head->query), request, groups);
 	case MATCH_COOKIE:
-		return any_pair_fits(c, http_cookie_pairs(request->head), request, groups);
+		return match_any_pair(c, http_cookie_pairs(request->head), request, groups);
 	}
 	UNREACHABLE();
 }
 
-bool match_holds(const struct match *match, struct match_request *request, struct span *groups)
+bool match_evaluate(const struct match *match, struct match_request *request, struct span *groups)
 {
 	if (!match)
 		return true;
-	if (!method_holds(match, request->head) || !scheme_holds(match->conf, request->secure) ||
-	    !client_holds(match->conf, request->client))
+	if (!match_method(match, request->head) || !match_client_scheme(match->conf, request->secure) ||
+	    !match_client(match->conf, request->client))
 		return false;
 	for (size_t i = 0; i < match->n_conditions; i++) {
-		const struct condition *c = &match->conditions[i];
+		const struct match_condition *c = &match->conditions[i];
 		uint32_t limits_before = request->n_limits;
-		bool fits = condition_fits(c, request, groups);
+		bool matches = match_one_condition(c, request, groups);
 		/* A regular expression that hits its limit fails even an inverted condition. */
-		if (fits == c->conf->invert || (!fits && request->n_limits > limits_before))
+		if (matches == c->conf->invert || (!matches && request->n_limits > limits_before))
 			return false;
 	}
 	return true;
@@ -279,17 +279,17 @@ bool match_holds(const struct match *match, struct match_request *request, struc
 
 /* ---- comparison ---- */
 
-static bool same_thing(const struct condition *a, const struct condition *b)
+static bool same_match_subject(const struct match_condition *a, const struct match_condition *b)
 {
 	if (a->source != b->source)
 		return false;
-	return a->source == MATCH_FIELD ? span_ieq(a->name, b->name) : span_eq(a->name, b->name);
+	return a->source == MATCH_HEADER ? span_ieq(a->name, b->name) : span_eq(a->name, b->name);
 }
 
 /* Returns true if every value that matches `narrow` matches `wide`, ignoring `invert`. */
-static bool test_covers(const struct condition *wide, const struct condition *narrow)
+static bool test_covers(const struct match_condition *wide, const struct match_condition *narrow)
 {
-	if (wide->test == MATCH_THERE)
+	if (wide->test == MATCH_PRESENT)
 		return true;
 	if (wide->test == MATCH_PREFIX &&
 	    (narrow->test == MATCH_PREFIX || narrow->test == MATCH_EQUAL))
@@ -297,9 +297,9 @@ static bool test_covers(const struct condition *wide, const struct condition *na
 	return wide->test == narrow->test && span_eq(wide->text, narrow->text);
 }
 
-static bool condition_covers(const struct condition *wide, const struct condition *narrow)
+static bool condition_covers(const struct match_condition *wide, const struct match_condition *narrow)
 {
-	if (!same_thing(wide, narrow) || wide->conf->invert != narrow->conf->invert)
+	if (!same_match_subject(wide, narrow) || wide->conf->invert != narrow->conf->invert)
 		return false;
 	return wide->conf->invert ? test_covers(narrow, wide) : test_covers(wide, narrow);
 }
@@ -360,10 +360,10 @@ bool match_is_contradictory(const struct match *match, const void **ret_place)
 {
 	for (size_t i = 0; match && i < match->n_conditions; i++) {
 		for (size_t j = 0; j < match->n_conditions; j++) {
-			const struct condition *a = &match->conditions[i];
-			const struct condition *b = &match->conditions[j];
+			const struct match_condition *a = &match->conditions[i];
+			const struct match_condition *b = &match->conditions[j];
 			/* `a` requires a value that `b` forbids. */
-			if (same_thing(a, b) && !a->conf->invert && b->conf->invert &&
+			if (same_match_subject(a, b) && !a->conf->invert && b->conf->invert &&
 			    test_covers(b, a)) {
 				*ret_place = a > b ? a->conf : b->conf;
 				return true;

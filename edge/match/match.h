@@ -53,11 +53,11 @@ uint32_t match_n_conditions(const struct match *match); /* 0 for NULL */
 uint32_t match_groups(const struct match *match, struct span *ret_names);
 /* Appends template text that distinguishes matching requests from others with the same URL. Appends
  * nothing for NULL, or if only the method is tested. */
-void match_choosing(const struct match *match, struct buf *out);
+void match_vary_key(const struct match *match, struct buf *out);
 bool match_has_regex(const struct match *match);
 
 /* Returns true if all conditions are met, and then fills the match_groups() entries of `groups`. */
-bool match_holds(const struct match *match, struct match_request *request, struct span *groups);
+bool match_evaluate(const struct match *match, struct match_request *request, struct span *groups);
 
 /* Returns true if every request that matches `narrow` provably matches `wide`. */
 bool match_covers(const struct match *wide, const struct match *narrow);

@@ -26,7 +26,7 @@ struct regex_scratch {
 };
 
 /* Each fixed-size entry of the name table has a two-byte group number and a NUL-terminated name. */
-static void names_read(struct regex *regex)
+static void regex_read_names(struct regex *regex)
 {
 	uint32_t n = 0, entry_bytes = 0;
 	PCRE2_SPTR table = NULL;
@@ -41,34 +41,34 @@ static void names_read(struct regex *regex)
 	}
 }
 
-static int code_make(struct regex *regex, struct span text, char *reterr)
+static int regex_compile(struct regex *regex, struct span text, char *reterr)
 {
 	const uint32_t options =
 		PCRE2_NEVER_UTF | PCRE2_NEVER_UCP | PCRE2_NEVER_BACKSLASH_C | PCRE2_DOLLAR_ENDONLY;
-	unsigned char why[REGEX_TEXT - 32];
+	unsigned char why[REGEX_ERROR_BYTES - 32];
 	PCRE2_SIZE at;
 	int number;
 
 	if (text.len > REGEX_MAX_BYTES) {
-		snprintf(reterr, REGEX_TEXT, "a regular expression is limited to %d bytes",
+		snprintf(reterr, REGEX_ERROR_BYTES, "a regular expression is limited to %d bytes",
 			 REGEX_MAX_BYTES);
 		return err_new(-EINVAL);
 	}
 	regex->code = pcre2_compile(text.at, text.len, options, &number, &at, NULL);
 	if (!regex->code) {
 		pcre2_get_error_message(number, why, sizeof(why));
-		snprintf(reterr, REGEX_TEXT, "invalid regular expression: %.100s, at byte %zu",
+		snprintf(reterr, REGEX_ERROR_BYTES, "invalid regular expression: %.100s, at byte %zu",
 			 (const char *)why, at + 1);
 		return err_new(-EINVAL);
 	}
 	pcre2_pattern_info(regex->code, PCRE2_INFO_CAPTURECOUNT, &regex->n_groups);
 	if (regex->n_groups > REGEX_MAX_GROUPS) {
-		snprintf(reterr, REGEX_TEXT,
+		snprintf(reterr, REGEX_ERROR_BYTES,
 			 "a regular expression is limited to %d groups, and this one has %u",
 			 REGEX_MAX_GROUPS, regex->n_groups);
 		return err_new(-EINVAL);
 	}
-	names_read(regex);
+	regex_read_names(regex);
 	/* Without executable memory the JIT fails, and PCRE2 interprets the pattern. */
 	(void)pcre2_jit_compile(regex->code, PCRE2_JIT_COMPLETE);
 	return 0;
@@ -80,7 +80,7 @@ int regex_new(struct span text, struct regex **ret_regex, char *reterr)
 
 	if (!regex)
 		return err_new(-ENOMEM);
-	int r = code_make(regex, text, reterr);
+	int r = regex_compile(regex, text, reterr);
 	if (r < 0) {
 		regex_free(regex);
 		return err_pass(r);
@@ -157,7 +157,7 @@ void regex_scratch_free(struct regex_scratch *scratch)
 }
 
 /* An empty span may have a NULL pointer, which PCRE2 rejects. */
-static PCRE2_SPTR text_at(struct span text)
+static PCRE2_SPTR regex_subject(struct span text)
 {
 	return text.at ? text.at : (PCRE2_SPTR) "";
 }
@@ -165,28 +165,28 @@ static PCRE2_SPTR text_at(struct span text)
 enum regex_outcome regex_match(const struct regex *regex, struct regex_scratch *scratch,
 			       struct span text, struct span *groups)
 {
-	int r = pcre2_match(regex->code, text_at(text), text.len, 0, 0, scratch->data,
+	int r = pcre2_match(regex->code, regex_subject(text), text.len, 0, 0, scratch->data,
 			    scratch->context);
 
 	if (r < 0)
-		return r == PCRE2_ERROR_NOMATCH ? REGEX_FITS_NOT : REGEX_LIMIT;
+		return r == PCRE2_ERROR_NOMATCH ? REGEX_NO_MATCH : REGEX_LIMIT;
 	MUST(r > 0);
 	const PCRE2_SIZE *ends = pcre2_get_ovector_pointer(scratch->data);
 	for (uint32_t i = 0; groups && i <= regex->n_groups; i++) {
 		PCRE2_SIZE from = ends[2 * (size_t)i], to = ends[2 * (size_t)i + 1];
 		bool part = i < (uint32_t)r && from != PCRE2_UNSET && from <= to;
-		groups[i] = part ? span_of(text_at(text) + from, to - from) : SPAN_NONE;
+		groups[i] = part ? span_of(regex_subject(text) + from, to - from) : SPAN_NONE;
 	}
-	return REGEX_FITS;
+	return REGEX_MATCH;
 }
 
-bool regex_may_follow(const struct regex *regex, struct regex_scratch *scratch, struct span begin)
+bool regex_may_match_prefix(const struct regex *regex, struct regex_scratch *scratch, struct span prefix)
 {
 	uint32_t options = 0;
 
 	pcre2_pattern_info(regex->code, PCRE2_INFO_ALLOPTIONS, &options);
 	if (!(options & PCRE2_ANCHORED)) /* it could match later in the text */
 		return true;
-	return pcre2_match(regex->code, text_at(begin), begin.len, 0, PCRE2_PARTIAL_HARD,
+	return pcre2_match(regex->code, regex_subject(prefix), prefix.len, 0, PCRE2_PARTIAL_HARD,
 			   scratch->data, scratch->context) != PCRE2_ERROR_NOMATCH;
 }

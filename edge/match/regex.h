@@ -8,7 +8,7 @@
 #include "core/base/span.h"
 
 enum {
-	REGEX_TEXT = 160,
+	REGEX_ERROR_BYTES = 160,
 	REGEX_MAX_GROUPS = 32,  /* excluding the entire match */
 	REGEX_MAX_BYTES = 4096, /* of a pattern */
 	REGEX_MAX_STEPS = 100000,
@@ -32,8 +32,8 @@ int regex_scratch_new(uint32_t max_steps, struct regex_scratch **ret_scratch);
 void regex_scratch_free(struct regex_scratch *scratch); /* accepts NULL */
 
 enum regex_outcome {
-	REGEX_FITS = 0,
-	REGEX_FITS_NOT = 1,
+	REGEX_MATCH = 0,
+	REGEX_NO_MATCH = 1,
 	REGEX_LIMIT = 2, /* the step or memory limit was exceeded */
 };
 
@@ -42,4 +42,4 @@ enum regex_outcome {
 enum regex_outcome regex_match(const struct regex *regex, struct regex_scratch *scratch,
 			       struct span text, struct span *groups);
 /* Returns true if a text with this prefix could match. Configuration checks use it. */
-bool regex_may_follow(const struct regex *regex, struct regex_scratch *scratch, struct span begin);
+bool regex_may_match_prefix(const struct regex *regex, struct regex_scratch *scratch, struct span prefix);

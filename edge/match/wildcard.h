@@ -7,7 +7,7 @@
 #include "core/base/span.h"
 
 /* On a match, *ret_star is the text that '*' matched; its .at is NULL if the pattern has no '*'. */
-static inline bool wildcard_fits(struct span text, struct span pattern, struct span *ret_star)
+static inline bool wildcard_match(struct span text, struct span pattern, struct span *ret_star)
 {
 	size_t star = span_find(pattern, '*');
 	struct span before = span_first(pattern, star), after = span_from(pattern, star + 1);

@@ -16,24 +16,24 @@ enum { MAX_PRIVATE_IDLE = 8 };
 enum { IDLE_MARGIN_MS = 1000 };
 
 /* Removes it from its origin. The caller owns the connection. */
-static struct conn *kept_remove(struct kept *kept)
+static struct conn *idle_conn_remove(struct idle_conn *idle)
 {
-	struct origin *origin = kept->origin;
-	struct conn *conn = kept->conn;
+	struct demo_origin *origin = idle->origin;
+	struct conn *conn = idle->conn;
 
-	LIST_REMOVE(kept, link);
-	origin->n_kept--;
-	metric_move(origin->shared->setup.metrics, EDGE_METRIC_ORIGIN_KEPT, -1);
-	LIST_INSERT_HEAD(&origin->shared->free_kept, kept, link);
+	LIST_REMOVE(idle, link);
+	origin->n_idle--;
+	metric_move(origin->shared->setup.metrics, EDGE_METRIC_ORIGIN_IDLE, -1);
+	LIST_INSERT_HEAD(&origin->shared->free_idle, idle, link);
 	return conn;
 }
 
 static void on_idle_end(struct conn *conn, void *arg)
 {
-	struct kept *kept = arg;
+	struct idle_conn *idle = arg;
 
-	MUST(kept->conn == conn);
-	conn_close(kept_remove(kept));
+	MUST(idle->conn == conn);
+	conn_close(idle_conn_remove(idle));
 }
 
 static const struct conn_events idle_events = {
@@ -43,19 +43,19 @@ static const struct conn_events idle_events = {
 	.on_failed = on_idle_end,
 };
 
-static struct kept *kept_new(struct origin_shared *shared)
+static struct idle_conn *idle_conn_new(struct origin_shared *shared)
 {
-	struct kept *kept = LIST_FIRST(&shared->free_kept);
+	struct idle_conn *idle = LIST_FIRST(&shared->free_idle);
 
-	if (!kept)
-		return calloc(1, sizeof(*kept));
-	LIST_REMOVE(kept, link);
-	return kept;
+	if (!idle)
+		return calloc(1, sizeof(*idle));
+	LIST_REMOVE(idle, link);
+	return idle;
 }
 
 /* The time counts from the header: the origin's timer starts when it has written the body, which
  * may be long before a slow client has read it. A private connection holds a login, and is kept. */
-mono_t origin_reusable_until(const struct origin *origin, const struct http_head *response)
+mono_t origin_reusable_until(const struct demo_origin *origin, const struct http_head *response)
 {
 	int64_t timeout_ms = (int64_t)response->idle_timeout_s * MS_PER_S;
 
@@ -67,42 +67,42 @@ mono_t origin_reusable_until(const struct origin *origin, const struct http_head
 
 void origin_keep(struct conn *conn, void *arg)
 {
-	origin_keep_until(conn, OBJ_CAST(struct origin, arg, ORIGIN_KIND), MONO_NEVER);
+	origin_keep_until(conn, OBJ_CAST(struct demo_origin, arg, ORIGIN_KIND), MONO_NEVER);
 }
 
-void origin_keep_until(struct conn *conn, struct origin *origin, mono_t until)
+void origin_keep_until(struct conn *conn, struct demo_origin *origin, mono_t until)
 {
 	struct origin_shared *shared = origin->shared;
 	mono_t now = loop_now(shared->setup.loop);
 	uint32_t max_idle = origin->parent ? MAX_PRIVATE_IDLE : shared->setup.max_idle;
-	bool has_room = !origin->retired && origin->n_kept < max_idle && mono_before(now, until);
-	struct kept *kept = has_room ? kept_new(shared) : NULL;
+	bool can_keep = !origin->retired && origin->n_idle < max_idle && mono_before(now, until);
+	struct idle_conn *idle = can_keep ? idle_conn_new(shared) : NULL;
 
-	if (!kept) {
+	if (!idle) {
 		conn_close(conn);
 		return;
 	}
-	*kept = (struct kept){ .origin = origin, .conn = conn };
-	LIST_INSERT_HEAD(&origin->kept, kept, link);
-	origin->n_kept++;
-	metric_move(shared->setup.metrics, EDGE_METRIC_ORIGIN_KEPT, 1);
-	conn_set_events(conn, &idle_events, kept);
+	*idle = (struct idle_conn){ .origin = origin, .conn = conn };
+	LIST_INSERT_HEAD(&origin->idle, idle, link);
+	origin->n_idle++;
+	metric_move(shared->setup.metrics, EDGE_METRIC_ORIGIN_IDLE, 1);
+	conn_set_events(conn, &idle_events, idle);
 	conn_set_deadline(conn, mono_min(until, mono_add_ms(now, shared->setup.idle_timeout_ms)));
 	conn_want(conn, true, false);
 }
 
-struct conn *origin_take_kept(struct origin *origin)
+struct conn *origin_take_idle(struct demo_origin *origin)
 {
-	struct kept *kept = LIST_FIRST(&origin->kept);
+	struct idle_conn *idle = LIST_FIRST(&origin->idle);
 
 	MUST(origin->kind == ORIGIN_KIND);
-	if (!kept)
+	if (!idle)
 		return NULL;
 	metric_add(origin->shared->setup.metrics, EDGE_METRIC_ORIGIN_REUSES, 1);
-	return kept_remove(kept);
+	return idle_conn_remove(idle);
 }
 
-bool origin_replace_kept(struct origin *origin)
+bool origin_replace_idle(struct demo_origin *origin)
 {
 	mono_t now = loop_now(origin->shared->setup.loop);
 
@@ -110,38 +110,38 @@ bool origin_replace_kept(struct origin *origin)
 		origin->replaced_until = mono_add_ms(now, MS_PER_S);
 		origin->n_replaced = 0;
 	}
-	if (LIST_EMPTY(&origin->kept) || origin->n_replaced == ORIGIN_MAX_REPLACED_PER_S)
+	if (LIST_EMPTY(&origin->idle) || origin->n_replaced == ORIGIN_MAX_REPLACED_PER_S)
 		return false;
 	origin->n_replaced++;
-	conn_close(kept_remove(LIST_FIRST(&origin->kept)));
+	conn_close(idle_conn_remove(LIST_FIRST(&origin->idle)));
 	return true;
 }
 
-void origin_private_inherit(struct origin *copy, struct origin *older)
+void origin_private_inherit(struct demo_origin *copy, struct demo_origin *older)
 {
 	struct conn *conns[MAX_PRIVATE_IDLE];
 	size_t n = 0;
 
-	MUST(copy->parent && older->parent && older->n_kept <= MAX_PRIVATE_IDLE);
+	MUST(copy->parent && older->parent && older->n_idle <= MAX_PRIVATE_IDLE);
 	if (copy->id != older->id ||
 	    copy->shared->setup.protocol != older->shared->setup.protocol ||
 	    !span_eq(span_str(copy->server_name), span_str(older->server_name)))
 		return;
-	while (!LIST_EMPTY(&older->kept))
-		conns[n++] = kept_remove(LIST_FIRST(&older->kept));
+	while (!LIST_EMPTY(&older->idle))
+		conns[n++] = idle_conn_remove(LIST_FIRST(&older->idle));
 	while (n > 0) /* the most recently used one stays first */
 		origin_keep(conns[--n], copy);
 }
 
-void origin_close_kept(struct origin *origin)
+void origin_close_idle(struct demo_origin *origin)
 {
-	struct kept *kept;
+	struct idle_conn *idle;
 
-	while ((kept = LIST_FIRST(&origin->kept)))
-		conn_close(kept_remove(kept));
+	while ((idle = LIST_FIRST(&origin->idle)))
+		conn_close(idle_conn_remove(idle));
 }
 
-int origin_connect(struct origin *origin, struct span preamble, const struct conn_events *events,
+int origin_connect(struct demo_origin *origin, struct span preamble, const struct conn_events *events,
 		   void *arg, struct conn **ret_conn)
 {
 	const struct origin_setup *setup = &origin->shared->setup;
@@ -160,7 +160,7 @@ int origin_connect(struct origin *origin, struct span preamble, const struct con
 	if (origin->retired || (origin->parent && origin->parent->retired))
 		return err_new(-ECONNREFUSED);
 	metric_add(setup->metrics, EDGE_METRIC_ORIGIN_CONNECTS, 1);
-	if (origin_stats_plays_dead(origin->stats))
+	if (origin_stats_drill_down(origin->stats))
 		return err_new(-ECONNREFUSED);
 	int r = conn_connect(setup->loop, &target, events, arg, ret_conn);
 	if (r < 0)

@@ -16,35 +16,35 @@ enum { ORIGIN_BUDGET = 1000 * 1000 };
 struct origin_set {
 	uint32_t kind;
 	struct origin_shared *shared;
-	struct origin **origins; /* owned; a reference to each */
+	struct demo_origin **origins; /* owned; a reference to each */
 	size_t n_origins;
 	uint32_t round; /* counts updates */
 };
 
-static void shared_unref(struct origin_shared *shared)
+static void origin_shared_unref(struct origin_shared *shared)
 {
-	struct kept *kept;
+	struct idle_conn *idle;
 
 	MUST(shared->n_refs > 0);
 	if (--shared->n_refs > 0)
 		return;
-	while ((kept = LIST_FIRST(&shared->free_kept))) {
-		LIST_REMOVE(kept, link);
-		free(kept);
+	while ((idle = LIST_FIRST(&shared->free_idle))) {
+		LIST_REMOVE(idle, link);
+		free(idle);
 	}
 	h2_clients_fini(&shared->http2);
 	tls_unref(shared->setup.tls);
 	free(shared);
 }
 
-struct origin *origin_ref(struct origin *origin)
+struct demo_origin *origin_ref(struct demo_origin *origin)
 {
 	MUST(origin->kind == ORIGIN_KIND && origin->n_refs > 0);
 	origin->n_refs++;
 	return origin;
 }
 
-static void origin_free(struct origin *origin)
+static void origin_free(struct demo_origin *origin)
 {
 	tls_resume_unref(origin->resume);
 	origin_stats_unref(origin->stats);
@@ -53,17 +53,17 @@ static void origin_free(struct origin *origin)
 	OBJ_FREE(origin);
 }
 
-void origin_unref(struct origin *origin)
+void origin_unref(struct demo_origin *origin)
 {
 	while (origin) {
-		struct origin *parent = origin->parent;
+		struct demo_origin *parent = origin->parent;
 
 		MUST(origin->kind == ORIGIN_KIND && origin->n_refs > 0);
 		if (--origin->n_refs > 0)
 			return;
-		origin_close_kept(origin);
+		origin_close_idle(origin);
 		origin_http2_close(origin);
-		shared_unref(origin->shared);
+		origin_shared_unref(origin->shared);
 		origin_free(origin);
 		origin = parent;
 	}
@@ -76,32 +76,32 @@ static char *host_name_new(const char *server, const char *instead)
 	return host.len ? strndup((const char *)host.at, host.len) : strdup("");
 }
 
-static void origin_init(struct origin *origin, uint64_t id, const struct addr *addr)
+static void origin_init(struct demo_origin *origin, uint64_t id, const struct addr *addr)
 {
 	origin->n_refs = 1;
 	origin->id = id;
 	origin->addr = *addr;
-	LIST_INIT(&origin->kept);
+	LIST_INIT(&origin->idle);
 	LIST_INIT(&origin->clients);
 	TAILQ_INIT(&origin->waiting);
 }
 
-static struct origin *origin_new(struct origin_shared *shared, const struct origin_fact *fact)
+static struct demo_origin *origin_new(struct origin_shared *shared, const struct origin_info *info)
 {
-	struct origin *origin = OBJ_NEW(struct origin, ORIGIN_KIND);
+	struct demo_origin *origin = OBJ_NEW(struct demo_origin, ORIGIN_KIND);
 
 	if (!origin)
 		return NULL;
-	origin_init(origin, fact->id, &fact->addr);
+	origin_init(origin, info->id, &info->addr);
 	origin->http2_known = shared->setup.protocol == POOL_HTTP2;
-	origin->stats = fact->stats ? origin_stats_ref(fact->stats) : origin_stats_new(fact->id);
-	origin->host = host_name_new(fact->server, NULL);
-	bool made = origin->stats && origin->host;
-	if (made && shared->setup.tls) {
-		origin->server_name = host_name_new(fact->server, shared->setup.server_name);
-		made = origin->server_name && tls_resume_new(&origin->resume) == 0;
+	origin->stats = info->stats ? origin_stats_ref(info->stats) : origin_stats_new(info->id);
+	origin->host = host_name_new(info->server, NULL);
+	bool ok = origin->stats && origin->host;
+	if (ok && shared->setup.tls) {
+		origin->server_name = host_name_new(info->server, shared->setup.server_name);
+		ok = origin->server_name && tls_resume_new(&origin->resume) == 0;
 	}
-	if (!made) {
+	if (!ok) {
 		origin_free(origin);
 		return NULL;
 	}
@@ -110,9 +110,9 @@ static struct origin *origin_new(struct origin_shared *shared, const struct orig
 	return origin;
 }
 
-struct origin *origin_private_new(struct origin *origin)
+struct demo_origin *origin_private_new(struct demo_origin *origin)
 {
-	struct origin *copy = OBJ_NEW(struct origin, ORIGIN_KIND);
+	struct demo_origin *copy = OBJ_NEW(struct demo_origin, ORIGIN_KIND);
 
 	MUST(!origin->parent);
 	if (!copy)
@@ -131,28 +131,28 @@ struct origin *origin_private_new(struct origin *origin)
 	return copy;
 }
 
-bool origin_is_copy_of(const struct origin *copy, const struct origin *origin)
+bool origin_is_copy_of(const struct demo_origin *copy, const struct demo_origin *origin)
 {
 	return copy->parent == origin;
 }
 
-static void origins_free(struct origin **origins, size_t n_origins)
+static void origins_free(struct demo_origin **origins, size_t n_origins)
 {
 	for (size_t i = 0; i < n_origins; i++)
 		origin_unref(origins[i]);
 	free(origins);
 }
 
-static void http2_init(struct origin_shared *shared)
+static void origin_http2_init(struct origin_shared *shared)
 {
 	const struct origin_setup *setup = &shared->setup;
-	struct h2_limits limits = h2_limits_usual;
+	struct h2_limits limits = h2_default_limits;
 
 	/* Origins are trusted, so the flood limits are very high. */
 	limits.resets = limits.controls =
 		(struct h2_budget_conf){ .burst = ORIGIN_BUDGET, .per_s = ORIGIN_BUDGET };
 	limits.head.max_bytes = setup->limits.max_head_bytes;
-	limits.head.max_fields = requester_max_fields(&setup->limits);
+	limits.head.max_headers = requester_max_headers(&setup->limits);
 	limits.head_timeout_ms = setup->connect_timeout_ms;
 	limits.idle_timeout_ms = setup->idle_timeout_ms;
 	limits.silence_ms = setup->silence_ms;
@@ -174,17 +174,17 @@ int origin_set_new(const struct origin_setup *setup, struct origin_set **ret_set
 	shared->setup = *setup;
 	if (setup->tls)
 		tls_ref(setup->tls);
-	LIST_INIT(&shared->free_kept);
-	http2_init(shared);
+	LIST_INIT(&shared->free_idle);
+	origin_http2_init(shared);
 	set->shared = shared;
 	*ret_set = set;
 	return 0;
 }
 
-void origin_retire(struct origin *origin)
+void origin_retire(struct demo_origin *origin)
 {
 	origin->retired = true;
-	origin_close_kept(origin);
+	origin_close_idle(origin);
 	origin_http2_retire(origin);
 }
 
@@ -195,12 +195,12 @@ void origin_set_free(struct origin_set *set)
 	for (size_t i = 0; i < set->n_origins; i++)
 		origin_retire(set->origins[i]);
 	origins_free(set->origins, set->n_origins);
-	shared_unref(set->shared);
+	origin_shared_unref(set->shared);
 	OBJ_FREE(set);
 }
 
 /* Most origins keep their order, so the search starts after the previous match (*from). */
-static struct origin *origin_find(const struct origin_set *set, uint64_t id, size_t *from)
+static struct demo_origin *origin_find(const struct origin_set *set, uint64_t id, size_t *from)
 {
 	for (size_t i = 0; i < set->n_origins; i++) {
 		size_t at = (*from + i) % set->n_origins;
@@ -212,24 +212,24 @@ static struct origin *origin_find(const struct origin_set *set, uint64_t id, siz
 	return NULL;
 }
 
-int origin_set_update(struct origin_set *set, const struct origin_fact *facts, size_t n_facts)
+int origin_set_update(struct origin_set *set, const struct origin_info *infos, size_t n_infos)
 {
-	struct origin **origins = calloc(n_facts + 1, sizeof(struct origin *));
+	struct demo_origin **origins = calloc(n_infos + 1, sizeof(struct demo_origin *));
 	size_t from = 0;
 
 	MUST(set->kind == SET_KIND);
 	if (!origins)
 		return err_new(-ENOMEM);
-	for (size_t i = 0; i < n_facts; i++) {
-		struct origin *known = origin_find(set, facts[i].id, &from);
-		origins[i] = known ? origin_ref(known) : origin_new(set->shared, &facts[i]);
+	for (size_t i = 0; i < n_infos; i++) {
+		struct demo_origin *known = origin_find(set, infos[i].id, &from);
+		origins[i] = known ? origin_ref(known) : origin_new(set->shared, &infos[i]);
 		if (!origins[i]) {
 			origins_free(origins, i);
 			return err_new(-ENOMEM);
 		}
 	}
 	set->round++;
-	for (size_t i = 0; i < n_facts; i++)
+	for (size_t i = 0; i < n_infos; i++)
 		origins[i]->round = set->round;
 	for (size_t i = 0; i < set->n_origins; i++) {
 		if (set->origins[i]->round != set->round)
@@ -237,7 +237,7 @@ int origin_set_update(struct origin_set *set, const struct origin_fact *facts, s
 	}
 	origins_free(set->origins, set->n_origins);
 	set->origins = origins;
-	set->n_origins = n_facts;
+	set->n_origins = n_infos;
 	return 0;
 }
 
@@ -246,7 +246,7 @@ size_t origin_set_count(const struct origin_set *set)
 	return set->n_origins;
 }
 
-struct origin *origin_set_at(const struct origin_set *set, size_t i)
+struct demo_origin *origin_set_at(const struct origin_set *set, size_t i)
 {
 	MUST(i < set->n_origins);
 	return set->origins[i];
@@ -258,7 +258,7 @@ bool origin_set_has(const struct origin_set *set, struct span host, uint16_t por
 	bool is_ip = addr_parse_ip(host, &ip);
 
 	for (size_t i = 0; i < set->n_origins; i++) {
-		const struct origin *origin = set->origins[i];
+		const struct demo_origin *origin = set->origins[i];
 		if (addr_port(&origin->addr) != port)
 			continue;
 		if (is_ip ? span_eq(addr_ip(&ip), addr_ip(&origin->addr))
@@ -268,27 +268,27 @@ bool origin_set_has(const struct origin_set *set, struct span host, uint16_t por
 	return false;
 }
 
-const struct requester_limits *origin_limits(const struct origin *origin)
+const struct requester_limits *origin_limits(const struct demo_origin *origin)
 {
 	return &origin->shared->setup.limits;
 }
 
-uint64_t origin_own_id(const struct origin *origin)
+uint64_t origin_get_id(const struct demo_origin *origin)
 {
 	return origin->id;
 }
 
-struct origin_stats *origin_own_stats(const struct origin *origin)
+struct origin_stats *origin_get_stats(const struct demo_origin *origin)
 {
 	return origin->stats;
 }
 
-const struct addr *origin_addr(const struct origin *origin)
+const struct addr *origin_addr(const struct demo_origin *origin)
 {
 	return &origin->addr;
 }
 
-bool origin_is_tls(const struct origin *origin)
+bool origin_is_tls(const struct demo_origin *origin)
 {
 	return origin->shared->setup.tls != NULL;
 }

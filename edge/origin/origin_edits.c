@@ -13,34 +13,34 @@
 
 enum { MAX_EDITS = 10000 };
 
-struct entry {
+struct edit_entry {
 	struct origin_edit edit;     /* its strings point to these, which are owned: */
 	char *pool, *address, *zone; /* zone may be NULL */
 };
 
 struct origin_edits {
 	uint32_t kind;
-	struct entry *entries; /* owned */
+	struct edit_entry *entries; /* owned */
 	size_t n;
 };
 
-struct saved {
+struct saved_edits {
 	struct origin_edit *servers;
 	size_t n_servers;
 };
 
 /* clang-format off */
 /* A key as in `pools[].origins`, which also records whether it was set. */
-#define EDIT_WORD(type_, field_, word_, ...) \
-	{ .name = #field_, .type = (type_), CONF_AT(struct origin_edit, field_), .set_offset = offsetof(struct origin_edit, says[word_]), .help = "", __VA_ARGS__ }
+#define EDIT_KEY(type_, field_, key_, ...) \
+	{ .name = #field_, .type = (type_), CONF_AT(struct origin_edit, field_), .set_offset = offsetof(struct origin_edit, has[key_]), .help = "", __VA_ARGS__ }
 static const struct conf_key edit_keys[] = {
 	CONF_STRING(struct origin_edit, pool, CONF_REQUIRED, CONF_NO_INITIAL, "its name"),
 	CONF_SCALAR(struct origin_edit, CONF_TYPE_ENDPOINT, address, CONF_REQUIRED, "host:port"),
-	EDIT_WORD(CONF_TYPE_COUNT,  weight,          ORIGIN_WEIGHT,          .has_range = true, .max = 10000),
-	EDIT_WORD(CONF_TYPE_COUNT,  max_connections, ORIGIN_MAX_CONNECTIONS, .has_range = true, .max = 1000000),
-	EDIT_WORD(CONF_TYPE_BOOL,   backup,          ORIGIN_BACKUP),
-	EDIT_WORD(CONF_TYPE_STRING, zone,            ORIGIN_ZONE),
-	EDIT_WORD(CONF_TYPE_BOOL,   draining,        ORIGIN_DRAINING),
+	EDIT_KEY(CONF_TYPE_COUNT,  weight,          ORIGIN_WEIGHT,          .has_range = true, .max = 10000),
+	EDIT_KEY(CONF_TYPE_COUNT,  max_connections, ORIGIN_MAX_CONNECTIONS, .has_range = true, .max = 1000000),
+	EDIT_KEY(CONF_TYPE_BOOL,   backup,          ORIGIN_BACKUP),
+	EDIT_KEY(CONF_TYPE_STRING, zone,            ORIGIN_ZONE),
+	EDIT_KEY(CONF_TYPE_BOOL,   draining,        ORIGIN_DRAINING),
 	CONF_BOOL  (struct origin_edit, added, "false", "whoever else lists it"),
 	CONF_BOOL  (struct origin_edit, removed, "false", "whoever lists it"),
 	CONF_END
@@ -49,23 +49,23 @@ static const struct conf_section edit_section = {
 	.name = "a server, by hand", .struct_size = sizeof(struct origin_edit), .keys = edit_keys, .help = "",
 };
 static const struct conf_key saved_keys[] = {
-	CONF_LIST(struct saved, servers, n_servers, &edit_section, CONF_REQUIRED, ""),
+	CONF_LIST(struct saved_edits, servers, n_servers, &edit_section, CONF_REQUIRED, ""),
 	CONF_END
 };
 static const struct conf_section saved_section = {
-	.name = "what was said by hand", .struct_size = sizeof(struct saved), .keys = saved_keys, .help = "",
+	.name = "what was said by hand", .struct_size = sizeof(struct saved_edits), .keys = saved_keys, .help = "",
 };
 /* clang-format on */
 
 void origin_edit_apply(const struct origin_edit *edit, struct origin_conf *conf)
 {
-	if (edit->says[ORIGIN_WEIGHT])
+	if (edit->has[ORIGIN_WEIGHT])
 		conf->weight = edit->weight;
-	if (edit->says[ORIGIN_MAX_CONNECTIONS])
+	if (edit->has[ORIGIN_MAX_CONNECTIONS])
 		conf->max_connections = edit->max_connections;
-	if (edit->says[ORIGIN_BACKUP])
+	if (edit->has[ORIGIN_BACKUP])
 		conf->backup = edit->backup;
-	if (edit->says[ORIGIN_ZONE])
+	if (edit->has[ORIGIN_ZONE])
 		conf->zone = edit->zone;
 	if (edit->draining)
 		conf->weight = 0;
@@ -75,18 +75,18 @@ struct origin_edit origin_edit_merge(const struct origin_edit *edit, const struc
 {
 	struct origin_edit merged = *edit;
 
-	if (more->says[ORIGIN_WEIGHT])
+	if (more->has[ORIGIN_WEIGHT])
 		merged.weight = more->weight;
-	if (more->says[ORIGIN_MAX_CONNECTIONS])
+	if (more->has[ORIGIN_MAX_CONNECTIONS])
 		merged.max_connections = more->max_connections;
-	if (more->says[ORIGIN_BACKUP])
+	if (more->has[ORIGIN_BACKUP])
 		merged.backup = more->backup;
-	if (more->says[ORIGIN_ZONE])
+	if (more->has[ORIGIN_ZONE])
 		merged.zone = more->zone;
-	if (more->says[ORIGIN_DRAINING])
+	if (more->has[ORIGIN_DRAINING])
 		merged.draining = more->draining;
-	for (size_t i = 0; i < ORIGIN_N_WORDS; i++)
-		merged.says[i] |= more->says[i];
+	for (size_t i = 0; i < ORIGIN_N_SETTINGS; i++)
+		merged.has[i] |= more->has[i];
 	return merged;
 }
 
@@ -107,7 +107,7 @@ int origin_edits_new(struct origin_edits **ret_edits)
 	return *ret_edits ? 0 : err_new(-ENOMEM);
 }
 
-static void entry_fini(struct entry *entry)
+static void edit_entry_fini(struct edit_entry *entry)
 {
 	free(entry->pool);
 	free(entry->address);
@@ -120,13 +120,13 @@ void origin_edits_free(struct origin_edits *edits)
 		return;
 	MUST(edits->kind == EDITS_KIND);
 	for (size_t i = 0; i < edits->n; i++)
-		entry_fini(&edits->entries[i]);
+		edit_entry_fini(&edits->entries[i]);
 	free(edits->entries);
 	OBJ_FREE(edits);
 }
 
 /* Returns edits->n if there is no such edit. */
-static size_t place_of(const struct origin_edits *edits, const char *pool, const char *address)
+static size_t edit_index(const struct origin_edits *edits, const char *pool, const char *address)
 {
 	size_t i = 0;
 
@@ -149,18 +149,18 @@ const struct origin_edit *origin_edits_at(const struct origin_edits *edits, size
 const struct origin_edit *origin_edits_find(const struct origin_edits *edits, const char *pool,
 					    const char *address)
 {
-	return origin_edits_at(edits, place_of(edits, pool, address));
+	return origin_edits_at(edits, edit_index(edits, pool, address));
 }
 
-static int entry_make(const struct origin_edit *edit, struct entry *ret_entry)
+static int edit_entry_init(const struct origin_edit *edit, struct edit_entry *ret_entry)
 {
-	struct entry entry = { .edit = *edit,
+	struct edit_entry entry = { .edit = *edit,
 			       .pool = strdup(edit->pool),
 			       .address = strdup(edit->address),
 			       .zone = edit->zone ? strdup(edit->zone) : NULL };
 
 	if (!entry.pool || !entry.address || (edit->zone && !entry.zone)) {
-		entry_fini(&entry);
+		edit_entry_fini(&entry);
 		return err_new(-ENOMEM);
 	}
 	entry.edit.pool = entry.pool;
@@ -170,48 +170,48 @@ static int entry_make(const struct origin_edit *edit, struct entry *ret_entry)
 	return 0;
 }
 
-static void entry_drop(struct origin_edits *edits, size_t place)
+static void edit_entry_drop(struct origin_edits *edits, size_t at)
 {
-	if (place == edits->n)
+	if (at == edits->n)
 		return;
-	entry_fini(&edits->entries[place]);
+	edit_entry_fini(&edits->entries[at]);
 	edits->n--;
-	memmove(&edits->entries[place], &edits->entries[place + 1],
-		(edits->n - place) * sizeof(*edits->entries));
+	memmove(&edits->entries[at], &edits->entries[at + 1],
+		(edits->n - at) * sizeof(*edits->entries));
 }
 
-static bool says_nothing(const struct origin_edit *edit)
+static bool is_empty_edit(const struct origin_edit *edit)
 {
 	bool any = edit->draining || edit->added || edit->removed;
 
 	for (size_t i = 0; i < ORIGIN_DRAINING; i++)
-		any |= edit->says[i];
+		any |= edit->has[i];
 	return !any;
 }
 
 int origin_edits_put(struct origin_edits *edits, const struct origin_edit *edit)
 {
-	size_t place = place_of(edits, edit->pool, edit->address);
-	struct entry entry;
+	size_t at = edit_index(edits, edit->pool, edit->address);
+	struct edit_entry entry;
 
 	MUST(edits->kind == EDITS_KIND);
-	if (says_nothing(edit)) {
-		entry_drop(edits, place);
+	if (is_empty_edit(edit)) {
+		edit_entry_drop(edits, at);
 		return 0;
 	}
-	if (place == MAX_EDITS)
+	if (at == MAX_EDITS)
 		return err_new(-E2BIG);
-	int r = entry_make(edit, &entry);
+	int r = edit_entry_init(edit, &entry);
 	if (r < 0)
 		return err_pass(r);
-	if (place < edits->n) {
-		entry_fini(&edits->entries[place]);
-		edits->entries[place] = entry;
+	if (at < edits->n) {
+		edit_entry_fini(&edits->entries[at]);
+		edits->entries[at] = entry;
 		return 0;
 	}
-	struct entry *more = reallocarray(edits->entries, edits->n + 1, sizeof(*more));
+	struct edit_entry *more = reallocarray(edits->entries, edits->n + 1, sizeof(*more));
 	if (!more) {
-		entry_fini(&entry);
+		edit_entry_fini(&entry);
 		return err_new(-ENOMEM);
 	}
 	edits->entries = more;
@@ -223,13 +223,13 @@ static json_t *edit_json(const struct origin_edit *edit)
 {
 	json_t *json = json_pack("{s:s, s:s}", "pool", edit->pool, "address", edit->address);
 
-	if (edit->says[ORIGIN_WEIGHT])
+	if (edit->has[ORIGIN_WEIGHT])
 		json_object_set_new(json, "weight", json_integer(edit->weight));
-	if (edit->says[ORIGIN_MAX_CONNECTIONS])
+	if (edit->has[ORIGIN_MAX_CONNECTIONS])
 		json_object_set_new(json, "max_connections", json_integer(edit->max_connections));
-	if (edit->says[ORIGIN_BACKUP])
+	if (edit->has[ORIGIN_BACKUP])
 		json_object_set_new(json, "backup", json_boolean(edit->backup));
-	if (edit->says[ORIGIN_ZONE] && edit->zone)
+	if (edit->has[ORIGIN_ZONE] && edit->zone)
 		json_object_set_new(json, "zone", json_string(edit->zone));
 	if (edit->draining)
 		json_object_set_new(json, "draining", json_true());
@@ -251,7 +251,7 @@ int origin_edits_save(const struct origin_edits *edits, const char *path)
 	return err_pass(state_file_save_json(&state_json, path, root));
 }
 
-static int saved_take(struct origin_edits *edits, const struct saved *saved)
+static int apply_saved_edits(struct origin_edits *edits, const struct saved_edits *saved)
 {
 	int r = 0;
 
@@ -267,7 +267,7 @@ int origin_edits_load(struct origin_edits *edits, const char *path)
 
 	int r = state_file_load_json(path, &saved_section, &conf, &saved);
 	if (r == 0 && conf)
-		r = saved_take(edits, saved);
+		r = apply_saved_edits(edits, saved);
 	conf_free(conf);
 	return err_pass(r);
 }

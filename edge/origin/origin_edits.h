@@ -9,13 +9,13 @@
 #include "core/base/buf.h"
 #include "edge/discover/discover_conf.h"
 
-enum origin_word {
+enum origin_setting {
 	ORIGIN_WEIGHT,
 	ORIGIN_MAX_CONNECTIONS,
 	ORIGIN_BACKUP,
 	ORIGIN_ZONE,
 	ORIGIN_DRAINING,
-	ORIGIN_N_WORDS
+	ORIGIN_N_SETTINGS
 };
 
 struct origin_edit {
@@ -25,7 +25,7 @@ struct origin_edit {
 	bool backup;
 	const char *zone;
 	bool draining;             /* gets no new clients, whatever its weight */
-	bool says[ORIGIN_N_WORDS]; /* which of the settings above apply */
+	bool has[ORIGIN_N_SETTINGS]; /* which of the settings above apply */
 	bool added;                /* in the pool even if no list has it */
 	bool removed;              /* out of the pool even if a list has it */
 };

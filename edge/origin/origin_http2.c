@@ -8,101 +8,101 @@
 #include "edge/http/edge_metrics.h"
 #include "edge/origin/origin_priv.h"
 
-enum origin_speaks origin_speaks(struct origin *origin, const struct conn *conn)
+enum origin_protocol origin_conn_protocol(struct demo_origin *origin, const struct conn *conn)
 {
 	bool demanded = origin->shared->setup.protocol == POOL_HTTP2;
 	bool agreed =
 		origin->shared->setup.tls ? span_eq(conn_alpn(conn), SPAN_LIT("h2")) : demanded;
 
 	if (demanded && !agreed)
-		return ORIGIN_SPEAKS_ELSE;
+		return ORIGIN_PROTO_MISMATCH;
 	origin->http2_known = agreed;
-	return agreed ? ORIGIN_SPEAKS_HTTP2 : ORIGIN_SPEAKS_HTTP1;
+	return agreed ? ORIGIN_PROTO_HTTP2 : ORIGIN_PROTO_HTTP1;
 }
 
-static void on_client_closed(struct h2_client *client, void *arg)
+static void on_origin_h2_closed(struct h2_client *client, void *arg)
 {
-	struct origin_client *own = arg;
+	struct origin_client *entry = arg;
 
-	MUST(own->client == client);
-	LIST_REMOVE(own, link);
-	free(own);
+	MUST(entry->client == client);
+	LIST_REMOVE(entry, link);
+	free(entry);
 }
 
-struct h2_client *origin_http2(struct origin *origin)
+struct h2_client *origin_http2(struct demo_origin *origin)
 {
-	struct origin_client *own;
+	struct origin_client *entry;
 
 	MUST(origin->kind == ORIGIN_KIND);
-	LIST_FOREACH (own, &origin->clients, link) {
-		if (h2_client_has_room(own->client)) {
+	LIST_FOREACH (entry, &origin->clients, link) {
+		if (h2_client_can_open(entry->client)) {
 			metric_add(origin->shared->setup.metrics, EDGE_METRIC_ORIGIN_REUSES, 1);
-			return own->client;
+			return entry->client;
 		}
 	}
 	return NULL;
 }
 
-static void hold(void *origin)
+static void origin_ref_cb(void *origin)
 {
 	origin_ref(origin);
 }
 
-static void let_go(void *origin)
+static void origin_unref_cb(void *origin)
 {
 	origin_unref(origin);
 }
 
-int origin_http2_add(struct origin *origin, struct conn *conn, struct h2_client **ret_client)
+int origin_http2_add(struct demo_origin *origin, struct conn *conn, struct h2_client **ret_client)
 {
-	struct origin_client *own = calloc(1, sizeof(*own));
+	struct origin_client *entry = calloc(1, sizeof(*entry));
 
-	if (!own) {
+	if (!entry) {
 		conn_close(conn);
 		return err_new(-ENOMEM);
 	}
-	own->origin = origin;
-	int r = h2_client_new(&origin->shared->http2, conn, on_client_closed, own, &own->client);
+	entry->origin = origin;
+	int r = h2_client_new(&origin->shared->http2, conn, on_origin_h2_closed, entry, &entry->client);
 	if (r < 0) {
-		free(own);
+		free(entry);
 		return err_pass(r);
 	}
-	h2_client_set_keeper(own->client, (struct h2_keeper){ hold, let_go, origin });
-	LIST_INSERT_HEAD(&origin->clients, own, link);
-	*ret_client = own->client;
+	h2_client_set_owner_ref(entry->client, (struct h2_owner_ref){ origin_ref_cb, origin_unref_cb, origin });
+	LIST_INSERT_HEAD(&origin->clients, entry, link);
+	*ret_client = entry->client;
 	return 0;
 }
 
-bool origin_http2_is_coming(struct origin *origin, bool *ret_lead)
+bool origin_http2_is_connecting(struct demo_origin *origin, bool *ret_lead)
 {
-	*ret_lead = origin->http2_known && !origin->http2_coming;
+	*ret_lead = origin->http2_known && !origin->http2_connecting;
 	if (*ret_lead)
-		origin->http2_coming = true;
-	return origin->http2_coming && !*ret_lead;
+		origin->http2_connecting = true;
+	return origin->http2_connecting && !*ret_lead;
 }
 
-void origin_http2_wait(struct origin *origin, struct origin_wait *wait)
+void origin_http2_wait(struct demo_origin *origin, struct origin_wait *wait)
 {
-	MUST(!wait->origin && origin->http2_coming);
+	MUST(!wait->origin && origin->http2_connecting);
 	wait->origin = origin;
 	TAILQ_INSERT_TAIL(&origin->waiting, wait, link);
 }
 
 void origin_http2_unwait(struct origin_wait *wait)
 {
-	struct origin *origin = TAKE(wait->origin);
+	struct demo_origin *origin = TAKE(wait->origin);
 
 	if (origin)
 		TAILQ_REMOVE(&origin->waiting, wait, link);
 }
 
-void origin_http2_made(struct origin *origin, enum close_reason reason)
+void origin_http2_connect_done(struct demo_origin *origin, enum close_reason reason)
 {
 	struct origin_wait *wait;
 	size_t n = 0;
 
-	MUST(origin->http2_coming);
-	origin->http2_coming = false;
+	MUST(origin->http2_connecting);
+	origin->http2_connecting = false;
 	/* A callback may queue itself again, so only the current waiters are woken. */
 	TAILQ_FOREACH (wait, &origin->waiting, link)
 		n++;
@@ -112,18 +112,18 @@ void origin_http2_made(struct origin *origin, enum close_reason reason)
 	}
 }
 
-void origin_http2_retire(struct origin *origin)
+void origin_http2_retire(struct demo_origin *origin)
 {
-	struct origin_client *own;
+	struct origin_client *entry;
 
-	LIST_FOREACH (own, &origin->clients, link)
-		h2_client_drain(own->client);
+	LIST_FOREACH (entry, &origin->clients, link)
+		h2_client_drain(entry->client);
 }
 
-void origin_http2_close(struct origin *origin)
+void origin_http2_close(struct demo_origin *origin)
 {
-	struct origin_client *own;
+	struct origin_client *entry;
 
-	while ((own = LIST_FIRST(&origin->clients)))
-		h2_client_close(own->client);
+	while ((entry = LIST_FIRST(&origin->clients)))
+		h2_client_close(entry->client);
 }

@@ -12,99 +12,99 @@
 
 enum { SUM_BITS = 36, FRACTION_BITS = 4, FINE_BITS = 8 };
 
-enum trial {
+enum half_open_state {
 	TRIAL_NONE,
-	TRIAL_OPEN,  /* the next request claims it */
-	TRIAL_TAKEN, /* the request is in flight */
+	TRIAL_READY,  /* the next request claims it */
+	TRIAL_CLAIMED, /* the request is in flight */
 	TRIAL_ENDED, /* plus the enum origin_result */
 };
 
-_Static_assert(sizeof(struct origin_record) == ORIGIN_RECORD_LINE, "a line of cache each");
+_Static_assert(sizeof(struct origin_outcomes) == ORIGIN_OUTCOMES_LINE, "a line of cache each");
 
-enum origin_fault origin_fault_of(unsigned status)
+enum origin_result origin_result_of(unsigned status)
 {
 	if (status < 500)
-		return ORIGIN_FINE;
+		return ORIGIN_OK;
 	return status >= 502 && status <= 504 ? ORIGIN_GATEWAY_ERROR : ORIGIN_ERROR;
 }
 
-static void row_longer(struct origin_record *record, enum origin_fault fault)
+static void extend_streak(struct origin_outcomes *outcomes, enum origin_result result)
 {
-	uint32_t n = atomic_fetch_add_explicit(&record->row[fault], 1, memory_order_relaxed) + 1;
-	uint32_t longest = atomic_load_explicit(&record->longest[fault], memory_order_relaxed);
+	uint32_t n = atomic_fetch_add_explicit(&outcomes->streak[result], 1, memory_order_relaxed) + 1;
+	uint32_t longest = atomic_load_explicit(&outcomes->longest[result], memory_order_relaxed);
 
 	while (n > longest &&
-	       !atomic_compare_exchange_weak_explicit(&record->longest[fault], &longest, n,
+	       !atomic_compare_exchange_weak_explicit(&outcomes->longest[result], &longest, n,
 						      memory_order_relaxed, memory_order_relaxed))
 		;
 }
 
-void origin_record_result(struct origin_record *record, enum origin_fault fault)
+void origin_record_result(struct origin_outcomes *outcomes, enum origin_result result)
 {
-	for (unsigned i = ORIGIN_ERROR; i < ORIGIN_N_FAULTS; i++) {
-		if (fault >= i)
-			row_longer(record, i);
-		else if (atomic_load_explicit(&record->row[i], memory_order_relaxed))
-			atomic_store_explicit(&record->row[i], 0, memory_order_relaxed);
+	for (unsigned i = ORIGIN_ERROR; i < ORIGIN_N_RESULTS; i++) {
+		if (result >= i)
+			extend_streak(outcomes, i);
+		else if (atomic_load_explicit(&outcomes->streak[i], memory_order_relaxed))
+			atomic_store_explicit(&outcomes->streak[i], 0, memory_order_relaxed);
 	}
-	if (fault == ORIGIN_UNANSWERED)
-		atomic_fetch_add_explicit(&record->n_unanswered, 1, memory_order_relaxed);
+	if (result == ORIGIN_UNANSWERED)
+		atomic_fetch_add_explicit(&outcomes->n_unanswered, 1, memory_order_relaxed);
 }
 
-void origin_record_read(struct origin_record *record, struct origin_counts *ret_counts)
+void origin_outcomes_read(struct origin_outcomes *outcomes, struct origin_counts *ret_counts)
 {
-	ret_counts->latency = atomic_load_explicit(&record->latency, memory_order_relaxed);
+	ret_counts->latency = atomic_load_explicit(&outcomes->latency, memory_order_relaxed);
 	ret_counts->n_unanswered =
-		atomic_load_explicit(&record->n_unanswered, memory_order_relaxed);
-	for (unsigned i = 0; i < ORIGIN_N_FAULTS; i++)
+		atomic_load_explicit(&outcomes->n_unanswered, memory_order_relaxed);
+	for (unsigned i = 0; i < ORIGIN_N_RESULTS; i++)
 		ret_counts->longest[i] =
-			atomic_exchange_explicit(&record->longest[i], 0, memory_order_relaxed);
+			atomic_exchange_explicit(&outcomes->longest[i], 0, memory_order_relaxed);
 }
 
-void origin_record_forget_rows(struct origin_record *record)
+void origin_reset_streaks(struct origin_outcomes *outcomes)
 {
-	for (unsigned i = 0; i < ORIGIN_N_FAULTS; i++) {
-		atomic_store_explicit(&record->row[i], 0, memory_order_relaxed);
-		atomic_store_explicit(&record->longest[i], 0, memory_order_relaxed);
+	for (unsigned i = 0; i < ORIGIN_N_RESULTS; i++) {
+		atomic_store_explicit(&outcomes->streak[i], 0, memory_order_relaxed);
+		atomic_store_explicit(&outcomes->longest[i], 0, memory_order_relaxed);
 	}
 }
 
-void origin_trial_open(struct origin_record *record)
+void origin_half_open_start(struct origin_outcomes *outcomes)
 {
-	atomic_store_explicit(&record->trial, TRIAL_OPEN, memory_order_relaxed);
+	atomic_store_explicit(&outcomes->trial, TRIAL_READY, memory_order_relaxed);
 }
 
-bool origin_trial_take(struct origin_record *record)
+bool origin_half_open_claim(struct origin_outcomes *outcomes)
 {
-	uint32_t open = TRIAL_OPEN;
+	uint32_t open = TRIAL_READY;
 
-	return atomic_load_explicit(&record->trial, memory_order_relaxed) == TRIAL_OPEN &&
-	       atomic_compare_exchange_strong_explicit(&record->trial, &open, TRIAL_TAKEN,
+	return atomic_load_explicit(&outcomes->trial, memory_order_relaxed) == TRIAL_READY &&
+	       atomic_compare_exchange_strong_explicit(&outcomes->trial, &open, TRIAL_CLAIMED,
 						       memory_order_relaxed, memory_order_relaxed);
 }
 
-void origin_trial_end(struct origin_record *record, enum origin_fault fault)
+void origin_half_open_end(struct origin_outcomes *outcomes, enum origin_result result)
 {
-	atomic_store_explicit(&record->trial, TRIAL_ENDED + fault, memory_order_relaxed);
+	atomic_store_explicit(&outcomes->trial, TRIAL_ENDED + result, memory_order_relaxed);
 }
 
-void origin_trial_give_back(struct origin_record *record)
+void origin_half_open_release(struct origin_outcomes *outcomes)
 {
-	origin_trial_open(record);
+	origin_half_open_start(outcomes);
 }
 
-bool origin_trial_result(const struct origin_record *record, enum origin_fault *ret_fault)
+bool origin_half_open_result(const struct origin_outcomes *outcomes, enum origin_result *ret_result)
 {
-	uint32_t trial = atomic_load_explicit(&record->trial, memory_order_relaxed);
+	uint32_t trial = atomic_load_explicit(&outcomes->trial, memory_order_relaxed);
 
 	if (trial < TRIAL_ENDED)
 		return false;
-	*ret_fault = trial - TRIAL_ENDED;
+	*ret_result = trial - TRIAL_ENDED;
 	return true;
 }
 
 /* log2 in sixteenths, interpolated linearly between powers of two. */
-static uint32_t log_of(uint32_t us)
+static uint32_t log2_sixteenths(uint32_t us)
 {
 	uint32_t power = 31 - (uint32_t)__builtin_clz(us | 1);
 	uint32_t part = (uint32_t)((uint64_t)us << FRACTION_BITS >> power);
@@ -112,9 +112,9 @@ static uint32_t log_of(uint32_t us)
 	return (power << FRACTION_BITS) + (part & ((1 << FRACTION_BITS) - 1));
 }
 
-void origin_record_latency(struct origin_record *record, uint32_t latency_us)
+void origin_record_latency(struct origin_outcomes *outcomes, uint32_t latency_us)
 {
-	atomic_fetch_add_explicit(&record->latency, (UINT64_C(1) << SUM_BITS) + log_of(latency_us),
+	atomic_fetch_add_explicit(&outcomes->latency, (UINT64_C(1) << SUM_BITS) + log2_sixteenths(latency_us),
 				  memory_order_relaxed);
 }
 

@@ -9,16 +9,16 @@
 #include "edge/origin/origin.h"
 
 /* The struct is recycled through a free list, so keeping a connection allocates nothing. */
-struct kept {
-	LIST_ENTRY(kept) link;
-	struct origin *origin;
+struct idle_conn {
+	LIST_ENTRY(idle_conn) link;
+	struct demo_origin *origin;
 	struct conn *conn; /* owned */
 };
-LIST_HEAD(kept_list, kept);
+LIST_HEAD(idle_conn_list, idle_conn);
 
 struct origin_client {
 	LIST_ENTRY(origin_client) link;
-	struct origin *origin;
+	struct demo_origin *origin;
 	struct h2_client *client; /* owned until its close callback */
 };
 LIST_HEAD(origin_client_list, origin_client);
@@ -28,15 +28,15 @@ TAILQ_HEAD(origin_wait_queue, origin_wait);
 struct origin_shared {
 	uint32_t n_refs;
 	struct origin_setup setup;
-	struct kept_list free_kept;
+	struct idle_conn_list free_idle;
 	struct h2_clients http2;
 };
 
-struct origin {
+struct demo_origin {
 	uint32_t kind;
 	uint32_t n_refs;
 	struct origin_shared *shared;
-	struct origin *parent; /* of a private copy: a reference; else NULL */
+	struct demo_origin *parent; /* of a private copy: a reference; else NULL */
 	uint64_t id;
 	struct addr addr;
 	struct origin_stats *stats; /* a reference */
@@ -45,17 +45,17 @@ struct origin {
 	struct tls_resume *resume;  /* a reference; NULL without TLS */
 	uint32_t round;             /* the last update of its set that listed it */
 	bool retired;               /* it is in no set, and keeps no idle connections */
-	uint32_t n_kept;
+	uint32_t n_idle;
 	uint32_t n_replaced; /* by origin_replace_idle(), in the second that ends at: */
 	mono_t replaced_until;
-	struct kept_list kept; /* most recently used first */
+	struct idle_conn_list idle; /* most recently used first */
 	struct origin_client_list clients;
 	struct origin_wait_queue waiting;
 	bool http2_known; /* its last connection used HTTP/2 */
-	bool http2_coming;
+	bool http2_connecting;
 };
 #define ORIGIN_KIND OBJ_KIND('o', 'r', 'i', 'g')
 
-void origin_close_kept(struct origin *origin);
-void origin_http2_retire(struct origin *origin); /* connections close after their last request */
-void origin_http2_close(struct origin *origin);  /* at once */
+void origin_close_idle(struct demo_origin *origin);
+void origin_http2_retire(struct demo_origin *origin); /* connections close after their last request */
+void origin_http2_close(struct demo_origin *origin);  /* at once */

@@ -14,7 +14,7 @@
 
 enum { HALF_LIFE_MS = 5000, DOUBLE_LIFE_MS = 2 * HALF_LIFE_MS, LINGER_MS = 600 * 1000 };
 
-_Static_assert(offsetof(struct origin_stats, record) == ORIGIN_STATS_LINE, "a line of cache each");
+_Static_assert(offsetof(struct origin_stats, outcomes) == ORIGIN_STATS_LINE, "a line of cache each");
 
 struct origin_stats *origin_stats_new(uint64_t id)
 {
@@ -70,13 +70,13 @@ void origin_stats_exit(struct origin_stats *stats)
 	MUST(n > 0);
 }
 
-static uint32_t ms_of(mono_t now)
+static uint32_t wrapping_ms(mono_t now)
 {
 	return (uint32_t)(now.ns / NS_PER_MS); /* wraps: only differences count */
 }
 
 /* Exponential decay, interpolated linearly between half-lives. */
-static uint32_t decayed(uint32_t value, uint32_t age_ms)
+static uint32_t decay_latency(uint32_t value, uint32_t age_ms)
 {
 	uint32_t halves = age_ms / HALF_LIFE_MS;
 
@@ -88,22 +88,22 @@ static uint32_t decayed(uint32_t value, uint32_t age_ms)
 	return value - (uint32_t)((uint64_t)value * (age_ms % HALF_LIFE_MS) / DOUBLE_LIFE_MS);
 }
 
-static uint32_t average(uint32_t before, uint32_t age_ms, uint32_t sample)
+static uint32_t peak_ewma(uint32_t before, uint32_t age_ms, uint32_t sample)
 {
 	if (sample >= before)
 		return sample;
-	return sample + decayed(before - sample, age_ms);
+	return sample + decay_latency(before - sample, age_ms);
 }
 
 void origin_stats_latency(struct origin_stats *stats, uint32_t latency_us, mono_t now)
 {
 	uint64_t word = atomic_load_explicit(&stats->latency, memory_order_relaxed), next;
-	uint32_t now_ms = ms_of(now);
+	uint32_t now_ms = wrapping_ms(now);
 
 	do {
 		uint32_t then_ms = (uint32_t)(word >> 32);
 		next = (uint64_t)now_ms << 32 |
-		       average((uint32_t)word, now_ms - then_ms, latency_us);
+		       peak_ewma((uint32_t)word, now_ms - then_ms, latency_us);
 	} while (!atomic_compare_exchange_weak_explicit(
 		&stats->latency, &word, next, memory_order_relaxed, memory_order_relaxed));
 }
@@ -112,7 +112,7 @@ uint32_t origin_stats_latency_us(const struct origin_stats *stats, mono_t now)
 {
 	uint64_t word = atomic_load_explicit(&stats->latency, memory_order_relaxed);
 
-	return decayed((uint32_t)word, ms_of(now) - (uint32_t)(word >> 32));
+	return decay_latency((uint32_t)word, wrapping_ms(now) - (uint32_t)(word >> 32));
 }
 
 void origin_stats_result(struct origin_stats *stats, bool failed)
@@ -138,18 +138,18 @@ void origin_stats_up(struct origin_stats *stats, bool up, mono_t now)
 
 /* ---- the table ---- */
 
-struct entry {
+struct stats_entry {
 	UT_hash_handle hh;
 	struct origin_stats *stats; /* a reference; its id is the key */
-	mono_t asked_at;
+	mono_t used_at;
 };
 
 struct origin_stats_table {
 	uint32_t kind;
-	struct entry *entries;
+	struct stats_entry *entries;
 };
 
-static struct span id_span(const uint64_t *id)
+static struct span stats_key(const uint64_t *id)
 {
 	return span_of(id, sizeof(*id));
 }
@@ -160,7 +160,7 @@ int origin_stats_table_new(struct origin_stats_table **ret_table)
 	return *ret_table ? 0 : err_new(-ENOMEM);
 }
 
-static void entry_free(struct origin_stats_table *table, struct entry *entry)
+static void stats_entry_free(struct origin_stats_table *table, struct stats_entry *entry)
 {
 	TABLE_DELETE(table->entries, entry);
 	origin_stats_unref(entry->stats);
@@ -169,23 +169,23 @@ static void entry_free(struct origin_stats_table *table, struct entry *entry)
 
 void origin_stats_table_free(struct origin_stats_table *table)
 {
-	struct entry *entry, *next;
+	struct stats_entry *entry, *next;
 
 	if (!table)
 		return;
 	TABLE_FOREACH (table->entries, entry, next)
-		entry_free(table, entry);
+		stats_entry_free(table, entry);
 	OBJ_FREE(table);
 }
 
-static struct entry *entry_new(struct origin_stats_table *table, uint64_t id)
+static struct stats_entry *stats_entry_new(struct origin_stats_table *table, uint64_t id)
 {
-	struct entry *entry = calloc(1, sizeof(*entry));
+	struct stats_entry *entry = calloc(1, sizeof(*entry));
 
 	if (entry)
 		entry->stats = origin_stats_new(id);
 	if (!entry || !entry->stats ||
-	    !TABLE_ADD(table->entries, id_span(&entry->stats->id), entry)) {
+	    !TABLE_ADD(table->entries, stats_key(&entry->stats->id), entry)) {
 		if (entry)
 			origin_stats_unref(entry->stats);
 		free(entry);
@@ -196,27 +196,27 @@ static struct entry *entry_new(struct origin_stats_table *table, uint64_t id)
 
 struct origin_stats *origin_stats_get(struct origin_stats_table *table, uint64_t id, mono_t now)
 {
-	struct entry *entry;
+	struct stats_entry *entry;
 
 	MUST(table->kind == TABLE_KIND);
-	TABLE_FIND(table->entries, id_span(&id), entry);
+	TABLE_FIND(table->entries, stats_key(&id), entry);
 	if (!entry)
-		entry = entry_new(table, id);
+		entry = stats_entry_new(table, id);
 	if (!entry)
 		return NULL;
-	entry->asked_at = now;
+	entry->used_at = now;
 	return origin_stats_ref(entry->stats);
 }
 
 void origin_stats_sweep(struct origin_stats_table *table, mono_t now)
 {
-	struct entry *entry, *next;
+	struct stats_entry *entry, *next;
 
 	TABLE_FOREACH (table->entries, entry, next) {
 		/* The only reference is the table's, and only this thread creates more. */
 		if (atomic_load_explicit(&entry->stats->n_refs, memory_order_acquire) == 1 &&
-		    mono_diff_ms(now, entry->asked_at) >= LINGER_MS)
-			entry_free(table, entry);
+		    mono_diff_ms(now, entry->used_at) >= LINGER_MS)
+			stats_entry_free(table, entry);
 	}
 }
 

@@ -35,8 +35,8 @@ struct origin_stats {
 	/* Only for pools with a circuit breaker. */
 	_Atomic uint32_t n_connecting, n_retries; /* in flight */
 	/* Written for pools that eject. */
-	struct origin_record record;
-	_Atomic bool plays_dead; /* a drill refuses connections; set by the control thread */
+	struct origin_outcomes outcomes;
+	_Atomic bool drill_down; /* a drill refuses connections; set by the control thread */
 	_Atomic uint8_t drill;   /* enum origin_drill; set by the control thread */
 };
 
@@ -45,9 +45,9 @@ struct origin_stats *origin_stats_new(uint64_t id);
 struct origin_stats *origin_stats_ref(struct origin_stats *stats);
 void origin_stats_unref(struct origin_stats *stats); /* accepts NULL */
 
-static inline bool origin_stats_plays_dead(const struct origin_stats *stats)
+static inline bool origin_stats_drill_down(const struct origin_stats *stats)
 {
-	return atomic_load_explicit(&stats->plays_dead, memory_order_relaxed);
+	return atomic_load_explicit(&stats->drill_down, memory_order_relaxed);
 }
 
 static inline enum origin_drill origin_stats_drill(const struct origin_stats *stats)

@@ -10,7 +10,7 @@
 
 enum { MAX_BYTES = 64 << 20 };
 
-static void view_free(struct snapshot *snapshot)
+static void origin_view_free(struct snapshot *snapshot)
 {
 	struct origin_view *view = CONTAINER_OF(snapshot, struct origin_view, snapshot);
 
@@ -29,7 +29,7 @@ struct origin_view *origin_view_new(size_t n_pools)
 
 	if (!view)
 		return NULL;
-	snapshot_init(&view->snapshot, view_free);
+	snapshot_init(&view->snapshot, origin_view_free);
 	arena_init(&view->arena, MAX_BYTES);
 	view->n_pools = n_pools;
 	view->pools = arena_take(&view->arena, (n_pools + 1) * sizeof(*view->pools));
@@ -43,14 +43,14 @@ struct origin_view *origin_view_new(size_t n_pools)
 
 static int compare_pools(const void *a, const void *b)
 {
-	const struct origin_pool_fact *const *x = a, *const *y = b;
+	const struct origin_pool_info *const *x = a, *const *y = b;
 
 	return strcmp((*x)->name, (*y)->name);
 }
 
 void origin_view_index(struct origin_view *view)
 {
-	const size_t size = sizeof(const struct origin_pool_fact *);
+	const size_t size = sizeof(const struct origin_pool_info *);
 
 	view->by_name = arena_take(&view->arena, (view->n_pools + 1) * size);
 	if (!view->by_name)
@@ -60,13 +60,13 @@ void origin_view_index(struct origin_view *view)
 	qsort(view->by_name, view->n_pools, size, compare_pools);
 }
 
-const struct origin_pool_fact *origin_view_pool(const struct origin_view *view, const char *name)
+const struct origin_pool_info *origin_view_pool(const struct origin_view *view, const char *name)
 {
 	if (view->by_name) {
-		const struct origin_pool_fact wanted = { .name = name }, *key = &wanted;
-		const struct origin_pool_fact *const *found =
+		const struct origin_pool_info wanted = { .name = name }, *key = &wanted;
+		const struct origin_pool_info *const *found =
 			bsearch(&key, view->by_name, view->n_pools,
-				sizeof(const struct origin_pool_fact *), compare_pools);
+				sizeof(const struct origin_pool_info *), compare_pools);
 
 		return found ? *found : NULL;
 	}
@@ -99,24 +99,24 @@ uint64_t origin_sticky(struct span secret, uint64_t id)
 	return r < 0 ? 0 : sticky; /* without a value, its clients are not sticky */
 }
 
-void origin_share_add(struct origin_share *share, const struct origin_pool_fact *pool)
+void origin_share_add(struct origin_share *share, const struct origin_pool_info *pool)
 {
-	bool nobody = pool->n_origins + pool->n_servers_unresolved == 0;
+	bool is_empty = pool->n_origins + pool->n_servers_unresolved == 0;
 
-	share->n_origins += pool->n_servers_unresolved + nobody;
-	share->weight += pool->unresolved_weight + nobody;
+	share->n_origins += pool->n_servers_unresolved + is_empty;
+	share->weight += pool->unresolved_weight + is_empty;
 	for (size_t i = 0; i < pool->n_origins; i++) {
-		const struct origin_fact *fact = &pool->origins[i];
-		if (fact->held)
+		const struct origin_info *info = &pool->origins[i];
+		if (info->held)
 			continue;
 		share->n_origins++;
-		share->weight += fact->weight;
-		if (pool->checked && fact->state == ORIGIN_UNKNOWN)
+		share->weight += info->weight;
+		if (pool->checked && info->state == ORIGIN_UNKNOWN)
 			share->n_pending++;
-		if (!origin_usable(fact))
+		if (!origin_usable(info))
 			continue;
 		share->n_up++;
-		share->weight_up += fact->weight;
+		share->weight_up += info->weight;
 	}
 }
 
@@ -128,25 +128,25 @@ uint16_t origin_share_pct(const struct origin_share *share)
 }
 
 /* Otherwise the service would be down until an ejection ends. */
-static void last_resort(struct origin_pool_fact *pool)
+static void uneject_if_none_left(struct origin_pool_info *pool)
 {
 	for (size_t i = 0; i < pool->n_origins; i++) {
-		if (pool->origins[i].weight && origin_is_in(&pool->origins[i]))
+		if (pool->origins[i].weight && origin_is_active(&pool->origins[i]))
 			return;
 	}
 	for (size_t i = 0; i < pool->n_origins; i++)
-		pool->origins[i].standing = ORIGIN_IN;
+		pool->origins[i].ejection = ORIGIN_ACTIVE;
 }
 
-void origin_pool_complete(struct origin_pool_fact *pool, uint32_t panic_below_pct)
+void origin_pool_complete(struct origin_pool_info *pool, uint32_t panic_below_pct)
 {
 	uint64_t weight = 0, weight_up = 0; /* of those that could be used */
 
-	last_resort(pool);
+	uneject_if_none_left(pool);
 	for (size_t i = 0; i < pool->n_origins; i++) {
-		const struct origin_fact *fact = &pool->origins[i];
-		weight += fact->held ? 0 : fact->weight;
-		weight_up += origin_usable(fact) ? fact->weight : 0;
+		const struct origin_info *info = &pool->origins[i];
+		weight += info->held ? 0 : info->weight;
+		weight_up += origin_usable(info) ? info->weight : 0;
 	}
 	pool->panics = weight_up * 100 < weight * panic_below_pct;
 }

@@ -11,24 +11,24 @@
 #include "edge/origin/origin_stats.h"
 
 /* One address of one server. */
-struct origin_fact {
+struct origin_info {
 	uint64_t id;        /* a stable hash of the pool, server and address */
 	const char *server; /* host:port as configured or discovered; in the arena */
 	struct addr addr;
-	const char *by; /* "configuration", "operator", or a source's name; static */
+	const char *listed_by; /* "configuration", "operator", or a source's name; static */
 	uint32_t weight, max_connections;
 	bool backup, far, draining;
 	uint64_t sticky; /* its value in a sticky cookie; 0: none */
 	enum origin_state state;
 	bool held; /* new, and unused until its first check ends, because others work */
-	enum origin_standing standing;
+	enum ejection_state ejection;
 	const char *reason;         /* why it is down, otherwise ""; in the arena */
 	struct origin_stats *stats; /* the view's reference; NULL: each worker counts alone */
 };
 
-struct origin_pool_fact {
+struct origin_pool_info {
 	const char *name;
-	struct origin_fact *origins;
+	struct origin_info *origins;
 	size_t n_origins;
 	uint32_t n_servers_unresolved; /* listed, but no address is known */
 	uint32_t unresolved_weight;
@@ -41,8 +41,8 @@ struct origin_view {
 	struct snapshot snapshot;
 	struct arena arena;
 	size_t n_pools;
-	const struct origin_pool_fact **by_name; /* NULL: not indexed */
-	struct origin_pool_fact *pools;          /* in the order of the configuration */
+	const struct origin_pool_info **by_name; /* NULL: not indexed */
+	struct origin_pool_info *pools;          /* in the order of the configuration */
 };
 
 /* Returns an empty view; the caller owns the reference. NULL: out of memory. */
@@ -54,10 +54,10 @@ static inline void origin_view_unref(struct origin_view *view)
 }
 /* Call it once the pool has all its origins. If no origin is left in rotation, it cancels the
  * ejections. If less than panic_below_pct of the weight is up, it sets panic mode. */
-void origin_pool_complete(struct origin_pool_fact *pool, uint32_t panic_below_pct);
+void origin_pool_complete(struct origin_pool_info *pool, uint32_t panic_below_pct);
 /* Makes origin_view_pool() a binary search. Call it once all pools have their names. */
 void origin_view_index(struct origin_view *view);
-const struct origin_pool_fact *origin_view_pool(const struct origin_view *view, const char *name);
+const struct origin_pool_info *origin_view_pool(const struct origin_view *view, const char *name);
 uint64_t origin_id(const char *pool, const char *server, const struct addr *addr);
 uint64_t origin_pool_id(const char *pool); /* the key of the pool's origin_stats */
 /* An origin's sticky cookie value. Without the secret, a client learns nothing from it and cannot
@@ -65,14 +65,14 @@ uint64_t origin_pool_id(const char *pool); /* the key of the pool's origin_stats
 uint64_t origin_sticky(struct span secret, uint64_t id);
 
 /* Does it count as up? A half-open origin does, or no client might arrive to test it. */
-static inline bool origin_usable(const struct origin_fact *fact)
+static inline bool origin_usable(const struct origin_info *info)
 {
-	return fact->state != ORIGIN_DOWN && !fact->held && fact->standing != ORIGIN_EJECTED;
+	return info->state != ORIGIN_DOWN && !info->held && info->ejection != ORIGIN_EJECTED;
 }
 /* May it receive ordinary requests? */
-static inline bool origin_is_in(const struct origin_fact *fact)
+static inline bool origin_is_active(const struct origin_info *info)
 {
-	return fact->state != ORIGIN_DOWN && !fact->held && fact->standing == ORIGIN_IN;
+	return info->state != ORIGIN_DOWN && !info->held && info->ejection == ORIGIN_ACTIVE;
 }
 
 /* The healthy share of one or more pools. */
@@ -82,6 +82,6 @@ struct origin_share {
 	uint64_t weight, weight_up;
 };
 /* An empty pool counts as one origin that is down. A held origin is not counted. */
-void origin_share_add(struct origin_share *share, const struct origin_pool_fact *pool);
+void origin_share_add(struct origin_share *share, const struct origin_pool_info *pool);
 /* 0 to 100, rounded down; 100 for no origins at all. */
 uint16_t origin_share_pct(const struct origin_share *share);

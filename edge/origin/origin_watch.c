@@ -14,7 +14,7 @@ void watch_change(struct origin_watch *watch)
 	loop_defer(watch->setup.loop, &watch->task);
 }
 
-static void on_task(void *arg)
+static void on_watch_task(void *arg)
 {
 	struct origin_watch *watch = OBJ_CAST(struct origin_watch, arg, WATCH_KIND);
 
@@ -29,7 +29,7 @@ static int watch_start(struct origin_watch *watch)
 	int r = resolver_new(setup->loop, &setup->resolver, &watch->resolver);
 
 	if (r == 0)
-		r = fetcher_new(setup->loop, &watch->fetcher);
+		r = http_client_new(setup->loop, &watch->fetcher);
 	watch->pools = calloc(setup->n_pools + 1, sizeof(*watch->pools));
 	if (r == 0 && !watch->pools)
 		r = err_new(-ENOMEM);
@@ -47,14 +47,14 @@ int origin_watch_new(const struct origin_watch_setup *setup, struct origin_watch
 	if (!watch)
 		return err_new(-ENOMEM);
 	watch->setup = *setup;
-	watch->task = (struct loop_task){ .fn = on_task, .arg = watch };
+	watch->task = (struct loop_task){ .fn = on_watch_task, .arg = watch };
 	rng_seed_os(&watch->rng);
 	int r = watch_start(watch);
 	if (r < 0) {
 		origin_watch_free(watch);
 		return err_pass(r);
 	}
-	watch->setup.elder = NULL;
+	watch->setup.previous = NULL;
 	watch_change(watch);
 	*ret_watch = watch;
 	return 0;
@@ -67,13 +67,13 @@ void origin_watch_free(struct origin_watch *watch)
 	for (size_t i = 0; i < watch->n_pools; i++)
 		watched_pool_close(&watch->pools[i]);
 	resolver_free(watch->resolver);
-	fetcher_free(watch->fetcher);
+	http_client_free(watch->fetcher);
 	loop_undefer(watch->setup.loop, &watch->task);
 	free(watch->pools);
 	OBJ_FREE(watch);
 }
 
-static const char *view_str(struct origin_view *view, const char *s)
+static const char *origin_view_strdup(struct origin_view *view, const char *s)
 {
 	return arena_copy_str(&view->arena, span_str(s));
 }
@@ -83,7 +83,7 @@ static bool is_far(const struct origin_watch_setup *setup, const struct origin_c
 	return setup->zone && origin->zone && strcmp(setup->zone, origin->zone) != 0;
 }
 
-static uint64_t sticky_of(const struct server *server, const struct endpoint *endpoint)
+static uint64_t sticky_of(const struct watched_server *server, const struct endpoint *endpoint)
 {
 	const struct pool_sticky_conf *conf = &server->pool->conf->sticky;
 	const struct origin_watch_setup *setup = &server->pool->watch->setup;
@@ -95,21 +95,21 @@ static uint64_t sticky_of(const struct server *server, const struct endpoint *en
 
 struct pool_view {
 	struct origin_view *view;
-	struct origin_pool_fact *fact;
+	struct origin_pool_info *info;
 	bool works; /* one of its servers works */
 };
 
-static int fact_fill(const struct pool_view *to, struct origin_fact *fact,
-		     const struct server *server, const struct endpoint *endpoint)
+static int fill_origin_info(const struct pool_view *to, struct origin_info *info,
+		     const struct watched_server *server, const struct endpoint *endpoint)
 {
-	const struct origin_probe_report health = endpoint_report(endpoint);
+	const struct check_report health = endpoint_report(endpoint);
 	const struct origin_watch_setup *setup = &server->pool->watch->setup;
 
-	*fact = (struct origin_fact){
+	*info = (struct origin_info){
 		.id = endpoint->id,
-		.server = view_str(to->view, server->conf.address),
+		.server = origin_view_strdup(to->view, server->conf.address),
 		.addr = endpoint->addr,
-		.by = server->by,
+		.listed_by = server->listed_by,
 		.draining = server->draining,
 		.weight = server->conf.weight,
 		.max_connections = server->conf.max_connections,
@@ -117,21 +117,21 @@ static int fact_fill(const struct pool_view *to, struct origin_fact *fact,
 		.far = is_far(setup, &server->conf),
 		.sticky = sticky_of(server, endpoint),
 		.state = health.health.state,
-		.held = endpoint->joined && endpoint->probe && to->works &&
+		.held = endpoint->joined && endpoint->checker && to->works &&
 			health.health.state == ORIGIN_UNKNOWN,
-		.reason = view_str(to->view, health.down_reason),
+		.reason = origin_view_strdup(to->view, health.down_reason),
 		.stats = origin_stats_get(setup->stats, endpoint->id, loop_now(setup->loop)),
 	};
-	if (fact->stats) {
-		fact->standing = fact->stats->record.standing;
-		origin_stats_up(fact->stats, origin_is_in(fact), loop_now(setup->loop));
+	if (info->stats) {
+		info->ejection = info->stats->outcomes.ejection;
+		origin_stats_up(info->stats, origin_is_active(info), loop_now(setup->loop));
 	}
-	return fact->server && fact->reason ? 0 : err_new(-ENOMEM);
+	return info->server && info->reason ? 0 : err_new(-ENOMEM);
 }
 
-static int server_fill(const struct pool_view *to, const struct server *server)
+static int fill_server_infos(const struct pool_view *to, const struct watched_server *server)
 {
-	struct origin_pool_fact *pool = to->fact;
+	struct origin_pool_info *pool = to->info;
 	int r = 0;
 
 	/* A new server whose name is still being resolved is not missed while others work. */
@@ -140,7 +140,7 @@ static int server_fill(const struct pool_view *to, const struct server *server)
 		pool->unresolved_weight += server->conf.weight;
 	}
 	for (size_t i = 0; r == 0 && i < server->n_endpoints; i++)
-		r = fact_fill(to, &pool->origins[pool->n_origins++], server, &server->endpoints[i]);
+		r = fill_origin_info(to, &pool->origins[pool->n_origins++], server, &server->endpoints[i]);
 	return err_pass(r);
 }
 
@@ -153,14 +153,14 @@ static size_t pool_endpoints(const struct watched_pool *pool)
 	return n;
 }
 
-static int pool_fill(const struct watched_pool *pool, struct origin_view *view,
-		     struct origin_pool_fact *ret_pool)
+static int fill_pool_info(const struct watched_pool *pool, struct origin_view *view,
+		     struct origin_pool_info *ret_pool)
 {
 	const struct origin_watch_setup *setup = &pool->watch->setup;
 	const struct pool_view to = { view, ret_pool, watched_pool_works(pool) };
 	int r = 0;
 
-	ret_pool->name = view_str(view, pool->conf->name);
+	ret_pool->name = origin_view_strdup(view, pool->conf->name);
 	ret_pool->checked = pool->conf->health_check.set;
 	ret_pool->stats = origin_stats_get(setup->stats, origin_pool_id(pool->conf->name),
 					   loop_now(setup->loop));
@@ -169,7 +169,7 @@ static int pool_fill(const struct watched_pool *pool, struct origin_view *view,
 	if (!ret_pool->name || !ret_pool->origins)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; r == 0 && i < pool->n_servers; i++)
-		r = server_fill(&to, pool->servers[i]);
+		r = fill_server_infos(&to, pool->servers[i]);
 	if (r == 0)
 		origin_pool_complete(ret_pool, pool->conf->panic_below_pct);
 	return err_pass(r);
@@ -182,7 +182,7 @@ int origin_watch_view(const struct origin_watch *watch, struct origin_view **ret
 
 	origin_stats_sweep(watch->setup.stats, loop_now(watch->setup.loop));
 	for (size_t i = 0; r == 0 && i < watch->n_pools; i++)
-		r = pool_fill(&watch->pools[i], view, &view->pools[i]);
+		r = fill_pool_info(&watch->pools[i], view, &view->pools[i]);
 	if (r < 0) {
 		origin_view_unref(view);
 		return err_pass(r);
@@ -192,7 +192,7 @@ int origin_watch_view(const struct origin_watch *watch, struct origin_view **ret
 	return 0;
 }
 
-static const struct endpoint *server_endpoint(const struct server *server, uint64_t id)
+static const struct endpoint *server_endpoint(const struct watched_server *server, uint64_t id)
 {
 	for (size_t i = 0; i < server->n_endpoints; i++) {
 		if (server->endpoints[i].id == id)
@@ -221,17 +221,17 @@ static const struct endpoint *watch_endpoint(struct origin_watch *watch, uint64_
 }
 
 bool origin_watch_report(struct origin_watch *watch, uint64_t id,
-			 struct origin_probe_report *ret_report)
+			 struct check_report *ret_report)
 {
 	const struct endpoint *endpoint = watch_endpoint(watch, id);
 
-	if (!endpoint || !endpoint->probe)
+	if (!endpoint || !endpoint->checker)
 		return false;
-	*ret_report = origin_probe_report(endpoint->probe);
+	*ret_report = check_scheduler_report(endpoint->checker);
 	return true;
 }
 
-static struct watched_pool *pool_of(const struct origin_watch *watch, const char *name)
+static struct watched_pool *find_watched_pool(const struct origin_watch *watch, const char *name)
 {
 	for (size_t i = 0; i < watch->n_pools; i++) {
 		if (strcmp(watch->pools[i].conf->name, name) == 0)
@@ -242,16 +242,16 @@ static struct watched_pool *pool_of(const struct origin_watch *watch, const char
 
 void origin_watch_edited(struct origin_watch *watch, const char *pool)
 {
-	watched_pool_renew(pool_of(watch, pool)); /* failures are logged */
+	watched_pool_update(find_watched_pool(watch, pool)); /* failures are logged */
 	watch_change(watch);
 }
 
-const char *origin_watch_lister(const struct origin_watch *watch, const char *pool,
+const char *origin_watch_listed_by(const struct origin_watch *watch, const char *pool,
 				const char *address)
 {
-	const struct server *server = watched_pool_server(pool_of(watch, pool), address);
+	const struct watched_server *server = watched_pool_server(find_watched_pool(watch, pool), address);
 
-	return server ? server->by : NULL;
+	return server ? server->listed_by : NULL;
 }
 
 const struct discover *origin_watch_discover(const struct origin_watch *watch, size_t i)

@@ -24,13 +24,13 @@ struct origin_watch_setup {
 	const struct origin_edits *edits; /* may be NULL */
 	const char *zone;                 /* this edge's; NULL: none */
 	bool is_upgrade;                  /* the first watch of a process that replaces another */
-	const char *state_folder;         /* NULL: nothing is saved */
-	struct errands *readers;
+	const char *state_dir;         /* NULL: nothing is saved */
+	struct thread_pool *readers;
 	struct span secret; /* the process's sticky secret, for pools that have none */
 	/* the previous view, borrowed for the watch's lifetime; may be NULL */
 	const struct origin_view *before;
 	/* passes on its discovered lists; borrowed for the call; may be NULL */
-	const struct origin_watch *elder;
+	const struct origin_watch *previous;
 	/* A new view is needed. Called at most once per turn. */
 	void (*on_change)(void *arg);
 	void *arg;
@@ -42,11 +42,11 @@ void origin_watch_free(struct origin_watch *watch); /* accepts NULL */
 int origin_watch_view(const struct origin_watch *watch, struct origin_view **ret_view);
 /* The origin's health check results; the strings are valid this turn. False: it has no checks. */
 bool origin_watch_report(struct origin_watch *watch, uint64_t id,
-			 struct origin_probe_report *ret_report);
+			 struct check_report *ret_report);
 /* Call it after the operator has edited the pool's servers. */
 void origin_watch_edited(struct origin_watch *watch, const char *pool);
 /* Returns "configuration", "operator", or a source's name. NULL: the server is not in the pool. */
-const char *origin_watch_lister(const struct origin_watch *watch, const char *pool,
+const char *origin_watch_listed_by(const struct origin_watch *watch, const char *pool,
 				const char *address);
 /* NULL: pool i has no service discovery. */
 const struct discover *origin_watch_discover(const struct origin_watch *watch, size_t i);

@@ -17,16 +17,16 @@ enum { OVERLAP_MAX_MS = 30000 };
 /* ---- one server ---- */
 
 /* The pool in the previous view, until this pool is running; otherwise NULL. */
-static const struct origin_pool_fact *watched_pool_before(const struct watched_pool *pool)
+static const struct origin_pool_info *watched_pool_before(const struct watched_pool *pool)
 {
 	const struct origin_view *before = pool->watch->setup.before;
 
-	return before && !pool->at_work ? origin_view_pool(before, pool->conf->name) : NULL;
+	return before && !pool->is_running ? origin_view_pool(before, pool->conf->name) : NULL;
 }
 
-static const struct origin_fact *fact_before(const struct server *server, uint64_t id)
+static const struct origin_info *previous_origin_info(const struct watched_server *server, uint64_t id)
 {
-	const struct origin_pool_fact *pool = watched_pool_before(server->pool);
+	const struct origin_pool_info *pool = watched_pool_before(server->pool);
 
 	for (size_t i = 0; pool && i < pool->n_origins; i++) {
 		if (pool->origins[i].id == id)
@@ -35,16 +35,16 @@ static const struct origin_fact *fact_before(const struct server *server, uint64
 	return NULL;
 }
 
-static struct health health_before(const struct server *server, uint64_t id)
+static struct health health_before(const struct watched_server *server, uint64_t id)
 {
-	const struct origin_fact *fact = fact_before(server, id);
+	const struct origin_info *info = previous_origin_info(server, id);
 
-	return (struct health){ .state = fact ? fact->state : ORIGIN_UNKNOWN };
+	return (struct health){ .state = info ? info->state : ORIGIN_UNKNOWN };
 }
 
-static void addrs_before(const struct server *server, struct buf *addrs)
+static void addrs_before(const struct watched_server *server, struct buf *addrs)
 {
-	const struct origin_pool_fact *pool = watched_pool_before(server->pool);
+	const struct origin_pool_info *pool = watched_pool_before(server->pool);
 
 	for (size_t i = 0; pool && i < pool->n_origins; i++) {
 		if (strcmp(pool->origins[i].server, server->conf.address) == 0)
@@ -59,27 +59,27 @@ static struct tls_context *pool_tls(const struct watched_pool *pool)
 	return setup->pool_tls ? setup->pool_tls[pool->conf - setup->pools] : NULL;
 }
 
-static void on_probe_change(void *arg)
+static void on_health_change(void *arg)
 {
 	watch_change(OBJ_CAST(struct origin_watch, arg, WATCH_KIND));
 }
 
-static bool plays_dead(uint64_t id, void *arg)
+static bool is_endpoint_drill_down(uint64_t id, void *arg)
 {
 	const struct origin_watch *watch = OBJ_CAST(struct origin_watch, arg, WATCH_KIND);
 	struct origin_stats *stats =
 		origin_stats_get(watch->setup.stats, id, loop_now(watch->setup.loop));
-	bool does = stats && origin_stats_plays_dead(stats);
+	bool is_down = stats && origin_stats_drill_down(stats);
 
 	origin_stats_unref(stats);
-	return does;
+	return is_down;
 }
 
-static int endpoint_check(const struct server *server, struct endpoint *endpoint)
+static int endpoint_start_checks(const struct watched_server *server, struct endpoint *endpoint)
 {
 	struct origin_watch *watch = server->pool->watch;
 	const struct pool_conf *pool = server->pool->conf;
-	struct origin_probe_setup setup = {
+	struct check_scheduler_setup setup = {
 		.target = { .loop = watch->setup.loop,
 			    .fetcher = watch->fetcher,
 			    .conf = &pool->health_check,
@@ -99,19 +99,19 @@ static int endpoint_check(const struct server *server, struct endpoint *endpoint
 		.pool = pool->name,
 		.rng = &watch->rng,
 		.health = health_before(server, endpoint->id),
-		.on_change = on_probe_change,
-		.plays_dead = plays_dead,
+		.on_change = on_health_change,
+		.is_drill_down = is_endpoint_drill_down,
 		.id = endpoint->id,
 		.arg = watch,
 	};
 
 	if (!pool->health_check.set)
 		return 0;
-	return err_pass(origin_probe_start(&setup, &endpoint->probe));
+	return err_pass(check_scheduler_start(&setup, &endpoint->checker));
 }
 
 /* Marks it as having been down, so that slow start applies when it joins a running pool. */
-static void endpoint_joins(const struct server *server, struct endpoint *endpoint)
+static void endpoint_joins(const struct watched_server *server, struct endpoint *endpoint)
 {
 	const struct origin_watch_setup *setup = &server->pool->watch->setup;
 	struct origin_stats *stats =
@@ -123,7 +123,7 @@ static void endpoint_joins(const struct server *server, struct endpoint *endpoin
 	origin_stats_unref(stats);
 }
 
-static int endpoint_begin(const struct server *server, const struct addr *addr,
+static int endpoint_begin(const struct watched_server *server, const struct addr *addr,
 			  struct endpoint *ret_endpoint)
 {
 	const struct watched_pool *pool = server->pool;
@@ -132,13 +132,13 @@ static int endpoint_begin(const struct server *server, const struct addr *addr,
 		.id = origin_id(pool->conf->name, server->conf.address, addr),
 		.addr = *addr,
 	};
-	if ((pool->at_work || watched_pool_before(pool)) && !fact_before(server, ret_endpoint->id))
+	if ((pool->is_running || watched_pool_before(pool)) && !previous_origin_info(server, ret_endpoint->id))
 		endpoint_joins(server, ret_endpoint);
-	return err_pass(endpoint_check(server, ret_endpoint));
+	return err_pass(endpoint_start_checks(server, ret_endpoint));
 }
 
 /* Moves the endpoint with this address out of the server. */
-static bool endpoint_take(struct server *server, const struct addr *addr,
+static bool endpoint_take(struct watched_server *server, const struct addr *addr,
 			  struct endpoint *ret_endpoint)
 {
 	for (size_t i = 0; i < server->n_endpoints; i++) {
@@ -151,17 +151,17 @@ static bool endpoint_take(struct server *server, const struct addr *addr,
 	return false;
 }
 
-static void endpoints_stop(struct server *server)
+static void endpoints_stop(struct watched_server *server)
 {
 	for (size_t i = 0; i < server->n_endpoints; i++)
-		origin_probe_stop(server->endpoints[i].probe);
+		check_scheduler_stop(server->endpoints[i].checker);
 	free(server->endpoints);
 	server->endpoints = NULL;
 	server->n_endpoints = 0;
 }
 
 /* Keeps the endpoints that remain, stops those that are gone, and starts the new ones. */
-static int endpoints_renew(struct server *server)
+static int endpoints_update(struct watched_server *server)
 {
 	size_t n;
 	const struct addr *addrs = resolve_addrs(server->resolve, &n);
@@ -184,18 +184,18 @@ static int endpoints_renew(struct server *server)
 
 static void on_resolve_change(void *arg)
 {
-	struct server *server = OBJ_CAST(struct server, arg, SERVER_KIND);
+	struct watched_server *server = OBJ_CAST(struct watched_server, arg, SERVER_KIND);
 
 	/* If memory for a health check runs out, the origin is used unchecked. */
-	endpoints_renew(server);
+	endpoints_update(server);
 	watch_change(server->pool->watch);
 }
 
 /* Has its latest health check failed, or its latest request? */
-static bool endpoint_fails(const struct server *server, const struct endpoint *endpoint)
+static bool endpoint_fails(const struct watched_server *server, const struct endpoint *endpoint)
 {
 	const struct origin_watch_setup *setup = &server->pool->watch->setup;
-	const struct origin_probe_report report = endpoint_report(endpoint);
+	const struct check_report report = endpoint_report(endpoint);
 
 	if (report.checked_s && !report.passed)
 		return true;
@@ -208,7 +208,7 @@ static bool endpoint_fails(const struct server *server, const struct endpoint *e
 
 static bool all_endpoints_fail(void *arg)
 {
-	const struct server *server = OBJ_CAST(struct server, arg, SERVER_KIND);
+	const struct watched_server *server = OBJ_CAST(struct watched_server, arg, SERVER_KIND);
 
 	for (size_t i = 0; i < server->n_endpoints; i++) {
 		if (!endpoint_fails(server, &server->endpoints[i]))
@@ -217,7 +217,7 @@ static bool all_endpoints_fail(void *arg)
 	return true;
 }
 
-static int resolve_begin(struct server *server)
+static int resolve_begin(struct watched_server *server)
 {
 	const struct origin_watch *watch = server->pool->watch;
 	CLEANUP(buf_fini) struct buf known;
@@ -240,7 +240,7 @@ static int resolve_begin(struct server *server)
 }
 
 /* Changes the settings, but not the address. Errors: -ENOMEM (nothing changed). */
-static int server_set_conf(struct server *server, const struct origin_conf *conf)
+static int server_set_conf(struct watched_server *server, const struct origin_conf *conf)
 {
 	char *zone = conf->zone ? strdup(conf->zone) : NULL;
 
@@ -254,7 +254,7 @@ static int server_set_conf(struct server *server, const struct origin_conf *conf
 	return 0;
 }
 
-static void server_free(struct server *server)
+static void watched_server_free(struct watched_server *server)
 {
 	if (!server)
 		return;
@@ -267,10 +267,10 @@ static void server_free(struct server *server)
 }
 
 /* `conf` is copied. Errors: -ENOMEM, -EINVAL (no host:port). */
-static int server_new(struct watched_pool *pool, const struct origin_conf *conf,
-		      struct server **ret_server)
+static int watched_server_new(struct watched_pool *pool, const struct origin_conf *conf,
+		      struct watched_server **ret_server)
 {
-	struct server *server = OBJ_NEW(struct server, SERVER_KIND);
+	struct watched_server *server = OBJ_NEW(struct watched_server, SERVER_KIND);
 
 	if (!server)
 		return err_new(-ENOMEM);
@@ -280,28 +280,28 @@ static int server_new(struct watched_pool *pool, const struct origin_conf *conf,
 	if (r == 0)
 		r = resolve_begin(server);
 	if (r == 0)
-		r = endpoints_renew(server);
+		r = endpoints_update(server);
 	if (r < 0) {
-		server_free(server);
+		watched_server_free(server);
 		return err_pass(r);
 	}
 	*ret_server = server;
 	return 0;
 }
 
-struct origin_probe_report endpoint_report(const struct endpoint *endpoint)
+struct check_report endpoint_report(const struct endpoint *endpoint)
 {
-	const struct origin_probe_report nothing = { .reason = "", .down_reason = "" };
+	const struct check_report nothing = { .reason = "", .down_reason = "" };
 
-	return endpoint->probe ? origin_probe_report(endpoint->probe) : nothing;
+	return endpoint->checker ? check_scheduler_report(endpoint->checker) : nothing;
 }
 
 /* Can it replace leaving servers? It needs a weight, and an address that is up or unchecked. */
-static bool server_works(const struct server *server)
+static bool server_works(const struct watched_server *server)
 {
 	for (size_t i = 0; i < server->n_endpoints; i++) {
 		const struct endpoint *endpoint = &server->endpoints[i];
-		if (!endpoint->probe || endpoint_report(endpoint).health.state == ORIGIN_UP)
+		if (!endpoint->checker || endpoint_report(endpoint).health.state == ORIGIN_UP)
 			return server->conf.weight > 0;
 	}
 	return false;
@@ -309,15 +309,15 @@ static bool server_works(const struct server *server)
 
 /* ---- the pool ---- */
 
-const struct server *watched_pool_server(const struct watched_pool *pool, const char *address)
+const struct watched_server *watched_pool_server(const struct watched_pool *pool, const char *address)
 {
-	const struct server *server;
+	const struct watched_server *server;
 
 	TABLE_FIND(pool->table, span_str(address), server);
 	return server && server->round == pool->round ? server : NULL;
 }
 
-static bool any_works(const struct watched_pool *pool, size_t n)
+static bool any_server_works(const struct watched_pool *pool, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
 		if (server_works(pool->servers[i]))
@@ -328,7 +328,7 @@ static bool any_works(const struct watched_pool *pool, size_t n)
 
 bool watched_pool_works(const struct watched_pool *pool)
 {
-	return any_works(pool, pool->n_servers);
+	return any_server_works(pool, pool->n_servers);
 }
 
 bool watched_pool_answered(const struct watched_pool *pool)
@@ -340,48 +340,48 @@ bool watched_pool_answered(const struct watched_pool *pool)
 	return !pool->discover || discover_answered(pool->discover);
 }
 
-static void origin_log(const char *event, const struct server *server)
+static void origin_log(const char *event, const struct watched_server *server)
 {
-	if (server->pool->at_work)
+	if (server->pool->is_running)
 		LOG_INFO(event, kv_str("pool", server->pool->conf->name),
 			 kv_str("server", server->conf.address));
 }
 
-static struct server *server_find(const struct watched_pool *pool, const char *address)
+static struct watched_server *watched_server_find(const struct watched_pool *pool, const char *address)
 {
-	struct server *server;
+	struct watched_server *server;
 
 	TABLE_FIND(pool->table, span_str(address), server);
 	return server;
 }
 
-static int server_begin(struct watched_pool *pool, const struct origin_conf *conf,
-			struct server **ret_server)
+static int watched_server_add(struct watched_pool *pool, const struct origin_conf *conf,
+			struct watched_server **ret_server)
 {
-	struct server *server;
-	int r = server_new(pool, conf, &server);
+	struct watched_server *server;
+	int r = watched_server_new(pool, conf, &server);
 
 	if (r < 0)
 		return err_pass(r);
 	if (!TABLE_ADD(pool->table, span_str(server->conf.address), server)) {
-		server_free(server);
+		watched_server_free(server);
 		return err_new(-ENOMEM);
 	}
 	*ret_server = server;
 	return 0;
 }
 
-static void server_end(struct watched_pool *pool, struct server *server)
+static void watched_server_remove(struct watched_pool *pool, struct watched_server *server)
 {
 	MUST(pool->table);
 	TABLE_DELETE(pool->table, server);
-	server_free(server);
+	watched_server_free(server);
 }
 
-static void server_leaves(struct watched_pool *pool, struct server *server)
+static void server_leaves(struct watched_pool *pool, struct watched_server *server)
 {
 	origin_log("origin.leaves", server);
-	server_end(pool, server);
+	watched_server_remove(pool, server);
 }
 
 static const struct origin_edit *edit_of(const struct watched_pool *pool, const char *address)
@@ -392,17 +392,17 @@ static const struct origin_edit *edit_of(const struct watched_pool *pool, const 
 }
 
 /* Appends to pool->servers, which has space. Skips duplicates. `listed_by` NULL: the operator. */
-static int server_put(struct watched_pool *pool, const struct origin_conf *conf, const char *by)
+static int pool_put_server(struct watched_pool *pool, const struct origin_conf *conf, const char *listed_by)
 {
-	struct server *server = server_find(pool, conf->address);
+	struct watched_server *server = watched_server_find(pool, conf->address);
 	const struct origin_edit *edit = edit_of(pool, conf->address);
-	struct origin_conf said = *conf;
+	struct origin_conf edited = *conf;
 
 	if ((server && server->round == pool->round) || (edit && edit->removed))
 		return 0;
 	if (edit)
-		origin_edit_apply(edit, &said);
-	int r = server ? server_set_conf(server, &said) : server_begin(pool, &said, &server);
+		origin_edit_apply(edit, &edited);
+	int r = server ? server_set_conf(server, &edited) : watched_server_add(pool, &edited, &server);
 	if (r < 0) {
 		LOG_ERROR("origin.start", kv_str("pool", pool->conf->name),
 			  kv_str("server", conf->address), kv_err(r));
@@ -410,8 +410,8 @@ static int server_put(struct watched_pool *pool, const struct origin_conf *conf,
 	}
 	if (server->round == 0)
 		origin_log("origin.joins", server);
-	server->by = by ? by : "operator";
-	server->by_hand = !by;
+	server->listed_by = listed_by ? listed_by : "operator";
+	server->by_operator = !listed_by;
 	server->draining = edit && edit->draining;
 	server->round = pool->round;
 	pool->servers[pool->n_servers++] = server;
@@ -419,19 +419,19 @@ static int server_put(struct watched_pool *pool, const struct origin_conf *conf,
 }
 
 /* Logs each failure, and returns the first. */
-static int servers_put(struct watched_pool *pool, const struct origin_conf *confs, size_t n,
-		       const char *by)
+static int pool_put_servers(struct watched_pool *pool, const struct origin_conf *confs, size_t n,
+		       const char *listed_by)
 {
 	int r = 0;
 
 	for (size_t i = 0; i < n; i++) {
-		int put = server_put(pool, &confs[i], by);
+		int put = pool_put_server(pool, &confs[i], listed_by);
 		r = r < 0 ? r : put;
 	}
 	return err_pass(r);
 }
 
-static void added_put(struct watched_pool *pool)
+static void pool_put_added(struct watched_pool *pool)
 {
 	const struct origin_edits *edits = pool->watch->setup.edits;
 	const struct origin_edit *edit;
@@ -439,22 +439,22 @@ static void added_put(struct watched_pool *pool)
 	for (size_t i = 0; edits && (edit = origin_edits_at(edits, i)); i++) {
 		const struct origin_conf conf = { .address = edit->address, .weight = 1 };
 		if (edit->added && strcmp(edit->pool, pool->conf->name) == 0)
-			server_put(pool, &conf, NULL);
+			pool_put_server(pool, &conf, NULL);
 	}
 }
 
 /* Has the operator removed it, or withdrawn the edit that added it? */
-static bool is_removed(const struct server *server)
+static bool is_removed(const struct watched_server *server)
 {
 	const struct origin_edit *edit = edit_of(server->pool, server->conf.address);
 
-	return server->by_hand || (edit && edit->removed);
+	return server->by_operator || (edit && edit->removed);
 }
 
 /* Handles the servers that are no longer listed. One that the operator removed goes at once. */
-static void leaving_put(struct watched_pool *pool)
+static void pool_put_leaving(struct watched_pool *pool)
 {
-	struct server *server, *next;
+	struct watched_server *server, *next;
 
 	pool->n_leaving = 0;
 	TABLE_FOREACH (pool->table, server, next) {
@@ -470,15 +470,15 @@ static void leaving_put(struct watched_pool *pool)
 	}
 }
 
-int watched_pool_renew(struct watched_pool *pool)
+int watched_pool_update(struct watched_pool *pool)
 {
-	size_t n_heard = 0;
-	const struct origin_conf *heard =
-		pool->discover ? discover_servers(pool->discover, &n_heard) : NULL;
+	size_t n_discovered = 0;
+	const struct origin_conf *discovered =
+		pool->discover ? discover_servers(pool->discover, &n_discovered) : NULL;
 	const struct origin_edits *edits = pool->watch->setup.edits;
-	size_t n_max = pool->conf->n_origins + n_heard + (edits ? origin_edits_count(edits) : 0) +
+	size_t n_max = pool->conf->n_origins + n_discovered + (edits ? origin_edits_count(edits) : 0) +
 		       TABLE_COUNT(pool->table) + 1;
-	struct server **servers = calloc(n_max, sizeof(struct server *));
+	struct watched_server **servers = calloc(n_max, sizeof(struct watched_server *));
 
 	if (!servers)
 		return err_new(-ENOMEM);
@@ -486,11 +486,11 @@ int watched_pool_renew(struct watched_pool *pool)
 	pool->servers = servers;
 	pool->n_servers = 0;
 	pool->round++;
-	int r = servers_put(pool, pool->conf->origins, pool->conf->n_origins, "configuration");
-	if (heard)
-		servers_put(pool, heard, n_heard, discover_report(pool->discover).source);
-	added_put(pool);
-	leaving_put(pool);
+	int r = pool_put_servers(pool, pool->conf->origins, pool->conf->n_origins, "configuration");
+	if (discovered)
+		pool_put_servers(pool, discovered, n_discovered, discover_report(pool->discover).source);
+	pool_put_added(pool);
+	pool_put_leaving(pool);
 	return err_pass(r);
 }
 
@@ -499,7 +499,7 @@ static bool needs_overlap(const struct watched_pool *pool)
 	size_t n_stay = pool->n_servers - pool->n_leaving;
 	bool is_resolving = false;
 
-	if (pool->n_leaving == 0 || n_stay == 0 || any_works(pool, n_stay))
+	if (pool->n_leaving == 0 || n_stay == 0 || any_server_works(pool, n_stay))
 		return false;
 	for (size_t i = 0; i < n_stay; i++)
 		is_resolving |= !resolve_answered(pool->servers[i]->resolve);
@@ -532,25 +532,25 @@ void watched_pool_settle(struct watched_pool *pool)
 		loop_timer_set(&pool->overlap,
 			       mono_add_ms(loop_now(pool->watch->setup.loop), OVERLAP_MAX_MS));
 	pool->overlaps = pool->n_leaving > 0;
-	pool->at_work = pool->at_work || watched_pool_answered(pool);
+	pool->is_running = pool->is_running || watched_pool_answered(pool);
 }
 
 static void on_discover_change(void *arg)
 {
 	struct watched_pool *pool = OBJ_CAST(struct watched_pool, arg, POOL_KIND);
 
-	watched_pool_renew(pool);
+	watched_pool_update(pool);
 	watch_change(pool->watch);
 }
 
 /* The previous watch's discovered list for the pool of this name. */
 static const struct origin_conf *known_before(const struct watched_pool *pool, size_t *ret_n)
 {
-	const struct origin_watch *elder = pool->watch->setup.elder;
+	const struct origin_watch *previous = pool->watch->setup.previous;
 
 	*ret_n = 0;
-	for (size_t i = 0; elder && i < elder->n_pools; i++) {
-		const struct watched_pool *before = &elder->pools[i];
+	for (size_t i = 0; previous && i < previous->n_pools; i++) {
+		const struct watched_pool *before = &previous->pools[i];
 		if (before->discover && strcmp(before->conf->name, pool->conf->name) == 0)
 			return discover_servers(before->discover, ret_n);
 	}
@@ -566,7 +566,7 @@ static int discover_begin(struct watched_pool *pool)
 		.resolver = watch->resolver,
 		.max_ttl_ms = watch->setup.max_ttl_ms,
 		.pool = pool->conf->name,
-		.state_folder = watch->setup.state_folder,
+		.state_dir = watch->setup.state_dir,
 		.readers = watch->setup.readers,
 		.is_upgrade = watch->setup.is_upgrade,
 		.conf = &pool->conf->discover,
@@ -587,17 +587,17 @@ int watched_pool_open(struct origin_watch *watch, const struct pool_conf *conf,
 	loop_timer_init(&pool->overlap, watch->setup.loop, on_overlap_over, pool);
 	int r = discover_begin(pool);
 
-	return r < 0 ? err_pass(r) : err_pass(watched_pool_renew(pool));
+	return r < 0 ? err_pass(r) : err_pass(watched_pool_update(pool));
 }
 
 void watched_pool_close(struct watched_pool *pool)
 {
-	struct server *server, *next;
+	struct watched_server *server, *next;
 
 	loop_timer_stop(&pool->overlap);
 	discover_stop(pool->discover);
 	TABLE_FOREACH (pool->table, server, next)
-		server_end(pool, server);
+		watched_server_remove(pool, server);
 	free(pool->servers);
 	*pool = (struct watched_pool){ .kind = 0 };
 }

@@ -17,18 +17,18 @@
 struct endpoint {
 	uint64_t id;
 	struct addr addr;
-	struct origin_probe *probe; /* owned; NULL: the pool has no health check */
+	struct check_scheduler *checker; /* owned; NULL: the pool has no health check */
 	bool joined;                /* it was added to a running pool */
 };
 
-struct server {
+struct watched_server {
 	uint32_t kind;
 	UT_hash_handle hh; /* in its pool's table, by address */
 	struct watched_pool *pool;
 	struct origin_conf conf; /* its strings point to these: */
 	char *address, *zone;    /* owned */
-	const char *by;          /* as in struct origin_info */
-	bool by_hand, draining;
+	const char *listed_by;          /* as in struct origin_info */
+	bool by_operator, draining;
 	struct resolve *resolve; /* owned */
 	size_t n_endpoints;
 	struct endpoint *endpoints; /* owned */
@@ -40,20 +40,20 @@ struct watched_pool {
 	struct origin_watch *watch;
 	const struct pool_conf *conf;
 	struct discover *discover;   /* owned; NULL: no service discovery */
-	struct server *table;        /* owned: all servers */
-	struct server **servers;     /* the same, in the order of the lists */
+	struct watched_server *table;        /* owned: all servers */
+	struct watched_server **servers;     /* the same, in the order of the lists */
 	size_t n_servers, n_leaving; /* leaving servers come last */
 	struct loop_timer overlap;   /* ends the use of leaving servers */
 	bool overlaps;               /* that timer is set */
 	uint32_t round;              /* counts list updates */
-	bool at_work; /* the initial names and source have answered: new servers now join */
+	bool is_running; /* the initial names and source have answered: new servers now join */
 };
 
 struct origin_watch {
 	uint32_t kind;
 	struct origin_watch_setup setup;
 	struct resolver *resolver; /* owned, as are the following */
-	struct fetcher *fetcher;
+	struct http_client *fetcher;
 	struct rng rng;
 	struct loop_task task;
 	struct watched_pool *pools; /* in configuration order */
@@ -63,7 +63,7 @@ struct origin_watch {
 
 /* Schedules the on_change callback. */
 void watch_change(struct origin_watch *watch);
-struct origin_probe_report endpoint_report(const struct endpoint *endpoint);
+struct check_report endpoint_report(const struct endpoint *endpoint);
 
 /* Errors: -ENOMEM, -EINVAL (a configured server is no host:port). Close the pool even then. */
 int watched_pool_open(struct origin_watch *watch, const struct pool_conf *conf,
@@ -72,9 +72,9 @@ void watched_pool_close(struct watched_pool *pool); /* accepts a zeroed pool */
 /* Call it in each turn with a change. It removes leaving servers that have been replaced. */
 void watched_pool_settle(struct watched_pool *pool);
 /* Call it when the discovered list or the operator's edits have changed. */
-int watched_pool_renew(struct watched_pool *pool);
+int watched_pool_update(struct watched_pool *pool);
 /* NULL: there is no such server, or it is leaving. */
-const struct server *watched_pool_server(const struct watched_pool *pool, const char *address);
+const struct watched_server *watched_pool_server(const struct watched_pool *pool, const char *address);
 /* Is server_works() true of any of its servers? */
 bool watched_pool_works(const struct watched_pool *pool);
 bool watched_pool_answered(const struct watched_pool *pool);

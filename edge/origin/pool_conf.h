@@ -102,10 +102,10 @@ struct pool_conf {
 
 static inline bool pool_ejects(const struct pool_conf *pool)
 {
-	const struct outliers_conf *by = &pool->outliers;
+	const struct outliers_conf *listed_by = &pool->outliers;
 
-	return pool->max_fails || by->consecutive_5xx || by->consecutive_gateway_errors ||
-	       by->consecutive_unanswered || by->failure_rate.set || by->latency.set;
+	return pool->max_fails || listed_by->consecutive_5xx || listed_by->consecutive_gateway_errors ||
+	       listed_by->consecutive_unanswered || listed_by->failure_rate.set || listed_by->latency.set;
 }
 
 static inline bool pool_uses_tls(const struct pool_conf *pool)

@@ -12,7 +12,7 @@
 
 #define RESOLVE_KIND OBJ_KIND('r', 's', 'l', 'e')
 
-enum { AGAIN_MS = 2000, HOST_BYTES = 256 };
+enum { RETRY_MS = 2000, HOST_BYTES = 256 };
 
 struct resolve {
 	uint32_t kind;
@@ -46,18 +46,18 @@ bool resolve_split(struct span server, struct span *ret_host, uint16_t *ret_port
 	return true;
 }
 
-struct span resolve_host_name(const char *server, const char *instead)
+struct span resolve_host_name(const char *server, const char *server_name)
 {
-	struct span host = span_str(instead);
+	struct span host = span_str(server_name);
 	uint16_t port;
 
-	if (!instead && !resolve_split(span_str(server), &host, &port))
+	if (!server_name && !resolve_split(span_str(server), &host, &port))
 		return SPAN_NONE;
 	return span_ends(host, SPAN_LIT(".")) ? span_first(host, host.len - 1) : host;
 }
 
 /* Returns 1 if the set differs from the previous one, else 0. Errors: -ENOMEM. */
-static int addrs_take(struct resolve *resolve, const struct addr *from, size_t n)
+static int replace_addrs(struct resolve *resolve, const struct addr *from, size_t n)
 {
 	CLEANUP(free_drop) struct addr *addrs = calloc(MAX(n, (size_t)1), sizeof(*addrs));
 	size_t n_distinct = 0;
@@ -85,20 +85,20 @@ static int addrs_take(struct resolve *resolve, const struct addr *from, size_t n
 	return 1;
 }
 
-static void timer_set(struct resolve *resolve)
+static void arm_resolve_timer(struct resolve *resolve)
 {
-	mono_t soon = mono_add_ms(loop_now(resolve->setup.loop), AGAIN_MS);
+	mono_t soon = mono_add_ms(loop_now(resolve->setup.loop), RETRY_MS);
 
 	loop_timer_set(&resolve->timer, mono_min(resolve->due_at, soon));
 }
 
-static void ask_again(struct resolve *resolve, int64_t delay_ms)
+static void schedule_resolve(struct resolve *resolve, int64_t delay_ms)
 {
 	resolve->due_at = mono_add_ms(loop_now(resolve->setup.loop), delay_ms);
-	timer_set(resolve);
+	arm_resolve_timer(resolve);
 }
 
-static void failure_log(struct resolve *resolve, int r)
+static void log_unresolved(struct resolve *resolve, int r)
 {
 	if (!resolve->failing)
 		LOG_WARN("origin.unresolved", kv_str("server", resolve->setup.server),
@@ -108,7 +108,7 @@ static void failure_log(struct resolve *resolve, int r)
 	resolve->failing = true;
 }
 
-static void truncation_log(struct resolve *resolve, const struct resolved *resolved)
+static void log_too_many_addrs(struct resolve *resolve, const struct resolved *resolved)
 {
 	if (resolved->n_dropped > 0 && !resolve->is_truncated)
 		LOG_WARN("origin.too_many_addresses",
@@ -121,40 +121,40 @@ static void truncation_log(struct resolve *resolve, const struct resolved *resol
 	resolve->is_truncated = resolved->n_dropped > 0;
 }
 
-static void on_resolved(const struct resolved *resolved, void *arg)
+static void on_origin_resolved(const struct resolved *resolved, void *arg)
 {
 	struct resolve *resolve = OBJ_CAST(struct resolve, arg, RESOLVE_KIND);
 	bool first = !resolve->answered;
 	int r = resolved->r < 0 ? resolved->r
-				: addrs_take(resolve, resolved->addrs, resolved->n_addrs);
+				: replace_addrs(resolve, resolved->addrs, resolved->n_addrs);
 
 	resolve->answered = true;
 	if (r < 0) {
-		failure_log(resolve, r);
-		ask_again(resolve, AGAIN_MS);
+		log_unresolved(resolve, r);
+		schedule_resolve(resolve, RETRY_MS);
 	} else {
 		resolve->failing = false;
-		truncation_log(resolve, resolved);
-		ask_again(resolve, resolver_ttl_ms(resolved->ttl_s, resolve->setup.max_ttl_ms));
+		log_too_many_addrs(resolve, resolved);
+		schedule_resolve(resolve, resolver_ttl_ms(resolved->ttl_s, resolve->setup.max_ttl_ms));
 	}
 	if (first || r > 0)
 		resolve->setup.on_change(resolve->setup.arg);
 }
 
-static void on_timer(void *arg)
+static void on_resolve_timer(void *arg)
 {
 	struct resolve *resolve = OBJ_CAST(struct resolve, arg, RESOLVE_KIND);
 	const struct resolve_setup *setup = &resolve->setup;
 
 	if (mono_before(loop_now(setup->loop), resolve->due_at) &&
 	    !(setup->all_fail && setup->all_fail(setup->arg))) {
-		timer_set(resolve);
+		arm_resolve_timer(resolve);
 		return;
 	}
-	int r = resolver_ask(setup->resolver, resolve->host, on_resolved, resolve);
+	int r = resolver_query(setup->resolver, resolve->host, on_origin_resolved, resolve);
 	if (r < 0) {
-		failure_log(resolve, r);
-		ask_again(resolve, AGAIN_MS);
+		log_unresolved(resolve, r);
+		schedule_resolve(resolve, RETRY_MS);
 	}
 }
 
@@ -173,15 +173,15 @@ int resolve_start(const struct resolve_setup *setup, struct resolve **ret_resolv
 	snprintf(resolve->host, HOST_BYTES, "%.*s", SPAN_FMT(host));
 	resolve->setup = *setup;
 	resolve->answered = addr_parse_ip(host, &literal);
-	int r = resolve->answered ? addrs_take(resolve, &literal, 1)
-				  : addrs_take(resolve, setup->known, setup->n_known);
+	int r = resolve->answered ? replace_addrs(resolve, &literal, 1)
+				  : replace_addrs(resolve, setup->known, setup->n_known);
 	if (r < 0) {
 		OBJ_FREE(resolve);
 		return err_pass(r);
 	}
-	loop_timer_init(&resolve->timer, setup->loop, on_timer, resolve);
+	loop_timer_init(&resolve->timer, setup->loop, on_resolve_timer, resolve);
 	if (!resolve->answered)
-		on_timer(resolve);
+		on_resolve_timer(resolve);
 	*ret_resolve = resolve;
 	return 0;
 }
@@ -191,7 +191,7 @@ void resolve_free(struct resolve *resolve)
 	if (!resolve)
 		return;
 	loop_timer_stop(&resolve->timer);
-	resolver_forget(resolve->setup.resolver, resolve);
+	resolver_cancel(resolve->setup.resolver, resolve);
 	free(resolve->addrs);
 	OBJ_FREE(resolve);
 }

@@ -35,4 +35,4 @@ bool resolve_split(struct span server, struct span *ret_host, uint16_t *ret_port
 /* The name for SNI and certificate verification: `server_name`, or if that is NULL the host of
  * `server`. Borrowed from them, without a final dot (RFC 6066 3). Empty: `server` is no host:port.
  */
-struct span resolve_host_name(const char *server, const char *instead);
+struct span resolve_host_name(const char *server, const char *server_name);

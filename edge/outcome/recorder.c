@@ -17,7 +17,7 @@ struct batch_mail {
 	struct outcome_sample samples[];
 };
 
-static void on_batch(struct mail *mail, bool dropped)
+static void on_outcome_batch(struct mail *mail, bool dropped)
 {
 	struct batch_mail *batch = CONTAINER_OF(mail, struct batch_mail, mail);
 
@@ -26,7 +26,7 @@ static void on_batch(struct mail *mail, bool dropped)
 	free(batch);
 }
 
-static void on_flush(void *arg)
+static void on_outcome_flush(void *arg)
 {
 	struct outcome_recorder *recorder = arg;
 	size_t n = recorder->n, n_bytes = n * sizeof(struct outcome_sample);
@@ -35,7 +35,7 @@ static void on_flush(void *arg)
 	recorder->n = 0;
 	if (!batch)
 		return;
-	*batch = (struct batch_mail){ .mail.fn = on_batch,
+	*batch = (struct batch_mail){ .mail.fn = on_outcome_batch,
 				      .windows = &recorder->shared->windows,
 				      .n = n };
 	memcpy(batch->samples, recorder->batch, n_bytes);
@@ -48,7 +48,7 @@ void outcome_recorder_init(struct outcome_recorder *recorder, struct outcomes *s
 	recorder->shared = shared;
 	recorder->control = control;
 	recorder->n = 0;
-	loop_timer_init(&recorder->flush, loop, on_flush, recorder);
+	loop_timer_init(&recorder->flush, loop, on_outcome_flush, recorder);
 }
 
 void outcome_recorder_fini(struct outcome_recorder *recorder)

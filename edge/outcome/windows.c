@@ -13,7 +13,7 @@ struct outcome_window {
 	UT_hash_handle hh;
 	uint32_t service, last_second;
 	uint32_t ignores_stalls_until; /* a second */
-	struct kept_sample {
+	struct window_sample {
 		uint32_t second;
 		enum outcome_class class;
 		struct error_sample request;
@@ -23,10 +23,10 @@ struct outcome_window {
 	size_t n, max;
 	/* The last two paths that succeeded and have not failed since. They stand for "other paths"
 	 * when the window has none: those may be rare, or served from the cache. */
-	struct kept_sample successes[2];
+	struct window_sample successes[2];
 };
 
-static struct outcome_window *find(struct outcome_windows *windows, uint32_t service)
+static struct outcome_window *outcome_window_find(struct outcome_windows *windows, uint32_t service)
 {
 	struct outcome_window *window;
 
@@ -34,9 +34,9 @@ static struct outcome_window *find(struct outcome_windows *windows, uint32_t ser
 	return window;
 }
 
-static struct outcome_window *find_or_add(struct outcome_windows *windows, uint32_t service)
+static struct outcome_window *outcome_window_get(struct outcome_windows *windows, uint32_t service)
 {
-	struct outcome_window *window = find(windows, service);
+	struct outcome_window *window = outcome_window_find(windows, service);
 
 	if (window)
 		return window;
@@ -50,9 +50,9 @@ static struct outcome_window *find_or_add(struct outcome_windows *windows, uint3
 	return NULL;
 }
 
-static void track_successes(struct outcome_window *window, const struct kept_sample *sample)
+static void track_successes(struct outcome_window *window, const struct window_sample *sample)
 {
-	struct kept_sample *last = window->successes;
+	struct window_sample *last = window->successes;
 
 	for (size_t i = 0; sample->request.failed && i < ARRAY_LEN(window->successes); i++) {
 		if (last[i].request.path == sample->request.path)
@@ -65,11 +65,11 @@ static void track_successes(struct outcome_window *window, const struct kept_sam
 	last[0] = *sample;
 }
 
-static void append(struct outcome_window *window, const struct kept_sample *sample)
+static void outcome_window_append(struct outcome_window *window, const struct window_sample *sample)
 {
 	if (window->n == window->max) {
 		size_t max = MAX(2 * window->max, (size_t)8);
-		struct kept_sample *more =
+		struct window_sample *more =
 			max <= MAX_SAMPLES ? realloc(window->samples, max * sizeof(*more)) : NULL;
 
 		if (!more)
@@ -84,8 +84,8 @@ void outcome_windows_add(struct outcome_windows *windows, const struct outcome_s
 			 size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
-		struct outcome_window *window = find_or_add(windows, samples[i].service);
-		const struct kept_sample sample = { windows->second, samples[i].class,
+		struct outcome_window *window = outcome_window_get(windows, samples[i].service);
+		const struct window_sample sample = { windows->second, samples[i].class,
 						    samples[i].request, samples[i].evidence,
 						    samples[i].pool };
 
@@ -93,7 +93,7 @@ void outcome_windows_add(struct outcome_windows *windows, const struct outcome_s
 			continue;
 		window->last_second = windows->second;
 		track_successes(window, &sample);
-		append(window, &sample);
+		outcome_window_append(window, &sample);
 	}
 }
 
@@ -105,7 +105,7 @@ static bool stalls_are_selective(const struct outcome_window *window, uint32_t s
 	int balance = 0;
 
 	for (size_t i = 0; i < window->n; i++) {
-		const struct kept_sample *sample = &window->samples[i];
+		const struct window_sample *sample = &window->samples[i];
 		uint32_t bit = sample->request.pattern % PATTERN_BITS;
 
 		if (sample->evidence != OUTCOME_STALL)
@@ -114,7 +114,7 @@ static bool stalls_are_selective(const struct outcome_window *window, uint32_t s
 		pools |= UINT64_C(1) << sample->pool % 64;
 	}
 	for (size_t i = 0; pools && i < window->n; i++) {
-		const struct kept_sample *sample = &window->samples[i];
+		const struct window_sample *sample = &window->samples[i];
 		uint32_t bit = sample->request.pattern % PATTERN_BITS;
 
 		if (sample->class == OUTCOME_ORIGIN && !sample->request.failed &&
@@ -138,7 +138,7 @@ static struct error_counts count_class(const struct outcome_window *window,
 	return error_counts_of(samples, n);
 }
 
-static double ratio_of(const struct error_counts *counts)
+static double failure_ratio(const struct error_counts *counts)
 {
 	return (double)counts->all.failures / MAX(counts->all.requests, 1U);
 }
@@ -146,7 +146,7 @@ static double ratio_of(const struct error_counts *counts)
 bool outcome_windows_count(struct outcome_windows *windows, const char *service,
 			   struct error_counts *ret_counts)
 {
-	struct outcome_window *window = find(windows, error_service_key(service));
+	struct outcome_window *window = outcome_window_find(windows, error_service_key(service));
 
 	if (!window)
 		return false;
@@ -157,11 +157,11 @@ bool outcome_windows_count(struct outcome_windows *windows, const char *service,
 						: OUTCOME_AFTER_STALL;
 	const struct error_counts origin = count_class(window, OUTCOME_ORIGIN, ignored),
 				  edge = count_class(window, OUTCOME_EDGE, ignored);
-	struct error_counts counts = ratio_of(&edge) > ratio_of(&origin) ? edge : origin;
+	struct error_counts counts = failure_ratio(&edge) > failure_ratio(&origin) ? edge : origin;
 	if (!counts.all.failures)
 		return false;
 	for (size_t i = 0; i < ARRAY_LEN(window->successes) && !counts.other_paths.requests; i++) {
-		const struct kept_sample *success = &window->successes[i];
+		const struct window_sample *success = &window->successes[i];
 
 		counts.other_paths.requests = success->request.path &&
 					      success->request.path != counts.worst_path.key &&
@@ -172,7 +172,7 @@ bool outcome_windows_count(struct outcome_windows *windows, const char *service,
 	return true;
 }
 
-static void drop(struct outcome_windows *windows, struct outcome_window *window)
+static void outcome_window_free(struct outcome_windows *windows, struct outcome_window *window)
 {
 	/* The analyzer assumes that a table that is not empty may have no first item. */
 	TABLE_DELETE(windows->table, window); /* NOLINT(clang-analyzer-*) */
@@ -196,7 +196,7 @@ void outcome_windows_advance(struct outcome_windows *windows)
 			memmove(window->samples, window->samples + n_old,
 				window->n * sizeof(*window->samples));
 		if (windows->second - window->last_second >= RECENT_S)
-			drop(windows, window);
+			outcome_window_free(windows, window);
 	}
 }
 
@@ -205,5 +205,5 @@ void outcome_windows_fini(struct outcome_windows *windows)
 	struct outcome_window *window, *next;
 
 	TABLE_FOREACH (windows->table, window, next)
-		drop(windows, window);
+		outcome_window_free(windows, window);
 }

@@ -8,26 +8,26 @@
 #include "core/base/gcra.h"
 #include "core/base/obj.h"
 
-struct account {
-	_Atomic uint32_t excess, room_rps;
+struct budget_account {
+	_Atomic uint32_t excess, spare_rps;
 	_Atomic int64_t taken_ns, sent_ns[RESCUE_MAX_TARGETS];
 };
 
 struct budget {
 	_Atomic uint32_t share;
-	struct account edge, services[];
+	struct budget_account edge, services[];
 };
 
 int budget_new(size_t n_services, struct budget **ret_budget)
 {
-	struct budget *budget = calloc(1, sizeof(*budget) + n_services * sizeof(struct account));
+	struct budget *budget = calloc(1, sizeof(*budget) + n_services * sizeof(struct budget_account));
 
 	if (!budget)
 		return err_new(-ENOMEM);
-	budget->share = BUDGET_WHOLE;
-	budget->edge.room_rps = RESCUE_ANY_RPS;
+	budget->share = BUDGET_SCALE;
+	budget->edge.spare_rps = RESCUE_ANY_RPS;
 	for (size_t i = 0; i < n_services; i++)
-		budget->services[i].room_rps = RESCUE_ANY_RPS;
+		budget->services[i].spare_rps = RESCUE_ANY_RPS;
 	*ret_budget = budget;
 	return 0;
 }
@@ -37,36 +37,36 @@ void budget_free(struct budget *budget)
 	free(budget);
 }
 
-static uint32_t excess_of(uint64_t load, uint64_t capacity)
+static uint32_t excess_permille(uint64_t load, uint64_t capacity)
 {
-	return capacity && load > capacity ? (uint32_t)((load - capacity) * BUDGET_WHOLE / load)
+	return capacity && load > capacity ? (uint32_t)((load - capacity) * BUDGET_SCALE / load)
 					   : 0;
 }
 
-static void account_set(struct account *account, struct budget_load load)
+static void budget_account_set(struct budget_account *account, struct budget_load load)
 {
 	bool is_over = load.capacity_rps && load.load_rps > load.capacity_rps;
-	uint32_t of_requests = excess_of(load.load_rps, load.capacity_rps);
-	uint32_t of_metric = excess_of(load.metric_permille, BUDGET_WHOLE);
+	uint32_t of_requests = excess_permille(load.load_rps, load.capacity_rps);
+	uint32_t of_metric = excess_permille(load.metric_permille, BUDGET_SCALE);
 
 	account->excess = MAX(of_requests, of_metric);
 	if (is_over || load.is_full)
-		account->room_rps = 0;
+		account->spare_rps = 0;
 	else
-		account->room_rps =
+		account->spare_rps =
 			load.capacity_rps ? load.capacity_rps - load.load_rps : RESCUE_ANY_RPS;
 }
 
 void budget_set_edge(struct budget *budget, struct budget_load load, uint32_t share)
 {
-	MUST(share > 0 && share <= BUDGET_WHOLE);
+	MUST(share > 0 && share <= BUDGET_SCALE);
 	budget->share = share;
-	account_set(&budget->edge, load);
+	budget_account_set(&budget->edge, load);
 }
 
 void budget_set_service(struct budget *budget, size_t service, struct budget_load load)
 {
-	account_set(&budget->services[service], load);
+	budget_account_set(&budget->services[service], load);
 }
 
 uint32_t budget_excess(const struct budget *budget, size_t service)
@@ -78,18 +78,18 @@ uint32_t budget_excess(const struct budget *budget, size_t service)
 	return MAX(of_edge, own);
 }
 
-static bool token_take(_Atomic int64_t *full_at_ns, uint32_t rps, uint32_t share, mono_t now)
+static bool budget_take_token(_Atomic int64_t *full_at_ns, uint32_t rps, uint32_t share, mono_t now)
 {
 	int64_t per_1000_s = (int64_t)rps * share;
 
 	if (rps == 0 || rps == RESCUE_ANY_RPS)
 		return rps != 0;
-	const struct limit_rate rate = { BUDGET_WHOLE * MS_PER_S * NS_PER_MS / per_1000_s,
-					 (uint32_t)(per_1000_s / BUDGET_WHOLE) };
+	const struct gcra_rate rate = { BUDGET_SCALE * MS_PER_S * NS_PER_MS / per_1000_s,
+					 (uint32_t)(per_1000_s / BUDGET_SCALE) };
 	int64_t before = *full_at_ns, after;
 	do {
 		after = before;
-		if (!limit_rate_take(&rate, now, &after).passes)
+		if (!gcra_take(&rate, now, &after).passes)
 			return false;
 	} while (!atomic_compare_exchange_weak(full_at_ns, &before, after));
 	return true;
@@ -99,14 +99,14 @@ bool budget_send(struct budget *budget, size_t service, const struct rescue_row 
 		 mono_t now)
 {
 	MUST(i < row->n_targets);
-	return token_take(&budget->services[service].sent_ns[i], row->targets[i].room_rps,
+	return budget_take_token(&budget->services[service].sent_ns[i], row->targets[i].spare_rps,
 			  budget->share, now);
 }
 
-bool budget_take(struct budget *budget, size_t service, mono_t now)
+bool budget_accept(struct budget *budget, size_t service, mono_t now)
 {
-	struct account *own = &budget->services[service], *edge = &budget->edge;
+	struct budget_account *own = &budget->services[service], *edge = &budget->edge;
 
-	return token_take(&own->taken_ns, own->room_rps, BUDGET_WHOLE, now) &&
-	       token_take(&edge->taken_ns, edge->room_rps, BUDGET_WHOLE, now);
+	return budget_take_token(&own->taken_ns, own->spare_rps, BUDGET_SCALE, now) &&
+	       budget_take_token(&edge->taken_ns, edge->spare_rps, BUDGET_SCALE, now);
 }

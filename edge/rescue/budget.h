@@ -9,7 +9,7 @@
 #include "cluster/records/rescue_targets.h"
 #include "core/base/clock.h"
 
-enum { BUDGET_WHOLE = 1000 };
+enum { BUDGET_SCALE = 1000 };
 
 struct budget;
 
@@ -34,4 +34,4 @@ uint32_t budget_excess(const struct budget *budget, size_t service);
 bool budget_send(struct budget *budget, size_t service, const struct rescue_row *row, size_t i,
 		 mono_t now);
 /* Takes a token for a request from another edge. Returns false without spare capacity. */
-bool budget_take(struct budget *budget, size_t service, mono_t now);
+bool budget_accept(struct budget *budget, size_t service, mono_t now);

@@ -10,7 +10,7 @@
 #include "core/base/cursor.h"
 #include "core/base/obj.h"
 
-enum part {
+enum rescue_part {
 	PART_BITS,
 	PART_SERVICE,
 	PART_GUARDS,
@@ -33,14 +33,14 @@ enum part {
 enum { IS_TRUSTED = 1, IS_SECURE = 2, IS_HTTP2 = 4, IS_MINOR_1 = 8 };
 
 /* The address of a Unix socket means nothing on another host. */
-static struct span addr_part(const struct addr *addr, char *text)
+static struct span rescue_addr_format(const struct addr *addr, char *text)
 {
 	return addr_ip(addr).len ? span_str(addr_text(addr, text)) : SPAN_NONE;
 }
 
-static struct span parts_write(const struct span *parts, struct arena *arena)
+static struct span rescue_parts_encode(const struct span *parts, struct arena *arena)
 {
-	uint8_t bytes[MARKER_MAX_BYTES / 4 * 3];
+	uint8_t bytes[RESCUE_HEADER_MAX_BYTES / 4 * 3];
 	size_t len = 0;
 
 	for (size_t i = 0; i < N_PARTS; i++) {
@@ -58,25 +58,25 @@ static struct span parts_write(const struct span *parts, struct arena *arena)
 	return span_str(text);
 }
 
-struct span marker_write(const struct marker *marker, struct arena *arena)
+struct span rescue_header_write(const struct rescue_header *header, struct arena *arena)
 {
-	const struct conn_told *conn = &marker->conn;
+	const struct conn_info_fixed *conn = &header->conn;
 	char from[ADDR_TEXT_MAX], local[ADDR_TEXT_MAX], client[ADDR_TEXT_MAX];
-	const uint8_t bits = (uint8_t)((marker->client.trusted ? IS_TRUSTED : 0) |
-				       (marker->client.secure ? IS_SECURE : 0) |
-				       (marker->version_major > 1 ? IS_HTTP2 : 0) |
-				       (marker->version_minor ? IS_MINOR_1 : 0));
+	const uint8_t bits = (uint8_t)((header->client.trusted ? IS_TRUSTED : 0) |
+				       (header->client.secure ? IS_SECURE : 0) |
+				       (header->version_major > 1 ? IS_HTTP2 : 0) |
+				       (header->version_minor ? IS_MINOR_1 : 0));
 	const struct span parts[N_PARTS] = {
 		[PART_BITS] = span_of(&bits, 1),
-		[PART_SERVICE] = marker->service,
-		[PART_GUARDS] = marker->guards,
+		[PART_SERVICE] = header->service,
+		[PART_GUARDS] = header->guards,
 		[PART_SERVER_NAME] = conn->server_name,
-		[PART_USER] = marker->identity.user,
-		[PART_CLAIMS] = marker->identity.claims,
-		[PART_FROM] = addr_part(&conn->info.remote, from),
-		[PART_LOCAL] = addr_part(&conn->local, local),
-		[PART_CLIENT] = addr_part(marker->client.addr, client),
-		[PART_ID] = marker->client.id,
+		[PART_USER] = header->identity.user,
+		[PART_CLAIMS] = header->identity.claims,
+		[PART_FROM] = rescue_addr_format(&conn->info.remote, from),
+		[PART_LOCAL] = rescue_addr_format(&conn->local, local),
+		[PART_CLIENT] = rescue_addr_format(header->client.addr, client),
+		[PART_ID] = header->client.id,
 		[PART_SUBJECT] = conn->peer.subject,
 		[PART_ISSUER] = conn->peer.issuer,
 		[PART_SERIAL] = conn->peer.serial,
@@ -86,10 +86,10 @@ struct span marker_write(const struct marker *marker, struct arena *arena)
 		[PART_TLS_CIPHER] = span_str(conn->tls_cipher),
 	};
 
-	return parts_write(parts, arena);
+	return rescue_parts_encode(parts, arena);
 }
 
-static bool is_sound(enum part part, struct span text)
+static bool rescue_part_is_valid(enum rescue_part part, struct span text)
 {
 	for (size_t i = 0; part >= PART_FROM && i < text.len; i++) {
 		uint8_t byte = text.at[i];
@@ -101,37 +101,37 @@ static bool is_sound(enum part part, struct span text)
 	return true;
 }
 
-static bool parts_read(struct span text, struct arena *arena, struct span *parts)
+static bool rescue_parts_decode(struct span text, struct arena *arena, struct span *parts)
 {
 	uint8_t *bytes =
-		text.len <= MARKER_MAX_BYTES ? arena_take_bytes(arena, text.len / 4 * 3 + 1) : NULL;
+		text.len <= RESCUE_HEADER_MAX_BYTES ? arena_take_bytes(arena, text.len / 4 * 3 + 1) : NULL;
 	size_t len;
 
 	if (!bytes || !crypto_from_base64(text, bytes, &len))
 		return false;
 	struct cursor c = cursor_over(span_of(bytes, len));
-	for (enum part part = 0; part < N_PARTS; part++) {
+	for (enum rescue_part part = 0; part < N_PARTS; part++) {
 		parts[part] = cursor_bytes(&c, cursor_u16(&c));
-		c.failed |= !is_sound(part, parts[part]);
+		c.failed |= !rescue_part_is_valid(part, parts[part]);
 	}
 	return !c.failed && parts[PART_BITS].len > 0;
 }
 
-static bool addr_read(struct span text, struct addr *addr)
+static bool rescue_addr_parse(struct span text, struct addr *addr)
 {
 	*addr = (struct addr){ .len = sizeof(sa_family_t), .un = { .sun_family = AF_UNIX } };
 	return text.len == 0 || (addr_parse(text, addr) && addr_ip(addr).len);
 }
 
-bool marker_read(struct span text, struct arena *arena, struct marker *ret_marker)
+bool rescue_header_read(struct span text, struct arena *arena, struct rescue_header *ret_header)
 {
 	struct addr *client = arena_take(arena, sizeof(*client));
 	struct span parts[N_PARTS];
 
-	if (!client || !parts_read(text, arena, parts))
+	if (!client || !rescue_parts_decode(text, arena, parts))
 		return false;
 	uint8_t bits = parts[PART_BITS].at[0];
-	struct marker marker = {
+	struct rescue_header header = {
 		.service = parts[PART_SERVICE],
 		.guards = parts[PART_GUARDS],
 		.conn = { .tls_version = arena_copy_str(arena, parts[PART_TLS_VERSION]),
@@ -150,12 +150,12 @@ bool marker_read(struct span text, struct arena *arena, struct marker *ret_marke
 		.version_major = bits & IS_HTTP2 ? 2 : 1,
 		.version_minor = bits & IS_MINOR_1 ? 1 : 0,
 	};
-	if (!marker.conn.tls_version || !marker.conn.tls_cipher ||
-	    !addr_read(parts[PART_FROM], &marker.conn.info.remote) ||
-	    !addr_read(parts[PART_LOCAL], &marker.conn.local) ||
-	    !addr_read(parts[PART_CLIENT], client))
+	if (!header.conn.tls_version || !header.conn.tls_cipher ||
+	    !rescue_addr_parse(parts[PART_FROM], &header.conn.info.remote) ||
+	    !rescue_addr_parse(parts[PART_LOCAL], &header.conn.local) ||
+	    !rescue_addr_parse(parts[PART_CLIENT], client))
 		return false;
-	conn_info_fixed_init(&marker.conn);
-	*ret_marker = marker;
+	conn_info_fixed_init(&header.conn);
+	*ret_header = header;
 	return true;
 }

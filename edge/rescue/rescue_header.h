@@ -9,18 +9,18 @@
 #include "edge/http/client_address.h"
 #include "edge/log/request_info.h"
 
-enum { MARKER_MAX_BYTES = 24 * 1024 }; /* encoded */
+enum { RESCUE_HEADER_MAX_BYTES = 24 * 1024 }; /* encoded */
 
-struct marker {
+struct rescue_header {
 	struct span service;
 	struct span guards; /* those already passed; each name ends with a NUL */
-	struct conn_told conn;
+	struct conn_info_fixed conn;
 	struct client client;
-	struct facts_identity identity;
+	struct request_identity identity;
 	uint8_t version_major, version_minor; /* the client's HTTP version */
 };
 
 /* Allocates from the arena. Returns an empty span if that is full or the value is too long. */
-struct span marker_write(const struct marker *marker, struct arena *arena);
+struct span rescue_header_write(const struct rescue_header *header, struct arena *arena);
 /* The result points into the arena. Returns false if the text is malformed or the arena is full. */
-bool marker_read(struct span text, struct arena *arena, struct marker *ret_marker);
+bool rescue_header_read(struct span text, struct arena *arena, struct rescue_header *ret_header);

@@ -9,15 +9,15 @@
 
 enum { MAX_BYTES = 16 * 1024 * 1024 };
 
-static void chart_free(struct snapshot *snapshot)
+static void target_snapshot_free(struct snapshot *snapshot)
 {
-	struct chart *chart = CONTAINER_OF(snapshot, struct chart, snapshot);
+	struct target_snapshot *snap = CONTAINER_OF(snapshot, struct target_snapshot, snapshot);
 
-	arena_fini(&chart->arena);
-	free(chart);
+	arena_fini(&snap->arena);
+	free(snap);
 }
 
-static void region_sift(struct ways_region *region, const struct member_id *self,
+static void select_region_edges(struct rescue_region *region, const struct member_id *self,
 			struct span evicted)
 {
 	size_t n = 0;
@@ -25,66 +25,66 @@ static void region_sift(struct ways_region *region, const struct member_id *self
 	for (size_t i = 0; i < region->n_edges; i++) {
 		const struct member_id *id = &region->edges[i].id;
 
-		if (!member_id_equal(id, self) && !member_ids_have(evicted, id))
+		if (!member_id_equal(id, self) && !member_ids_contain(evicted, id))
 			region->edges[n++] = region->edges[i];
 	}
 	region->n_edges = n;
-	ways_narrow(region, CHART_MAX_EDGES, hash_fixed(span_of(self->bytes, MEMBER_ID_BYTES), 0));
+	rescue_region_subset(region, TARGET_MAX_EDGES, hash_fixed(span_of(self->bytes, MEMBER_ID_BYTES), 0));
 }
 
-static int compare_rows(const void *a, const void *b)
+static int compare_rows_by_service(const void *a, const void *b)
 {
 	const struct rescue_row *x = a, *y = b;
 
 	return strcmp(x->service, y->service);
 }
 
-struct chart *chart_new(const struct chart_source *source, const struct member_id *self,
+struct target_snapshot *target_snapshot_new(const struct target_source *source, const struct member_id *self,
 			const char *region)
 {
-	struct chart *chart = calloc(1, sizeof(*chart));
+	struct target_snapshot *snap = calloc(1, sizeof(*snap));
 
-	if (!chart)
+	if (!snap)
 		return NULL;
-	snapshot_init(&chart->snapshot, chart_free);
-	arena_init(&chart->arena, MAX_BYTES);
-	struct span ways = arena_copy(&chart->arena, source->ways);
-	struct span evicted = arena_copy(&chart->arena, source->evicted);
-	if (!ways.at || !evicted.at ||
-	    (ways.len && !ways_unpack(ways, region, &chart->arena, &chart->ways))) {
-		chart_unref(chart);
+	snapshot_init(&snap->snapshot, target_snapshot_free);
+	arena_init(&snap->arena, MAX_BYTES);
+	struct span routes = arena_copy(&snap->arena, source->routes);
+	struct span evicted = arena_copy(&snap->arena, source->evicted);
+	if (!routes.at || !evicted.at ||
+	    (routes.len && !rescue_routes_unpack(routes, region, &snap->arena, &snap->routes))) {
+		target_snapshot_unref(snap);
 		return NULL;
 	}
-	chart->source = (struct chart_source){ ways, evicted, source->is_drained };
-	for (size_t i = 0; i < chart->ways.n_regions; i++)
-		region_sift(&chart->ways.regions[i], self, evicted);
-	if (chart->ways.n_rows > 0)
-		qsort(chart->ways.rows, chart->ways.n_rows, sizeof(struct rescue_row),
-		      compare_rows);
-	return chart;
+	snap->source = (struct target_source){ routes, evicted, source->is_drained };
+	for (size_t i = 0; i < snap->routes.n_regions; i++)
+		select_region_edges(&snap->routes.regions[i], self, evicted);
+	if (snap->routes.n_rows > 0)
+		qsort(snap->routes.rows, snap->routes.n_rows, sizeof(struct rescue_row),
+		      compare_rows_by_service);
+	return snap;
 }
 
-bool chart_is_of(const struct chart *chart, const struct chart_source *source)
+bool target_snapshot_matches(const struct target_snapshot *snap, const struct target_source *source)
 {
-	return span_eq(chart->source.ways, source->ways) &&
-	       span_eq(chart->source.evicted, source->evicted) &&
-	       chart->source.is_drained == source->is_drained;
+	return span_eq(snap->source.routes, source->routes) &&
+	       span_eq(snap->source.evicted, source->evicted) &&
+	       snap->source.is_drained == source->is_drained;
 }
 
-const struct rescue_row *chart_row(const struct chart *chart, const char *service)
+const struct rescue_row *target_snapshot_row(const struct target_snapshot *snap, const char *service)
 {
 	const struct rescue_row key = { .service = service };
 
-	if (chart->ways.n_rows == 0)
+	if (snap->routes.n_rows == 0)
 		return NULL;
-	return bsearch(&key, chart->ways.rows, chart->ways.n_rows, sizeof(key), compare_rows);
+	return bsearch(&key, snap->routes.rows, snap->routes.n_rows, sizeof(key), compare_rows_by_service);
 }
 
-const struct ways_region *chart_region(const struct chart *chart, const char *name)
+const struct rescue_region *target_snapshot_region(const struct target_snapshot *snap, const char *name)
 {
-	for (size_t i = 0; i < chart->ways.n_regions; i++) {
-		if (strcmp(chart->ways.regions[i].name, name) == 0)
-			return &chart->ways.regions[i];
+	for (size_t i = 0; i < snap->routes.n_regions; i++) {
+		if (strcmp(snap->routes.regions[i].name, name) == 0)
+			return &snap->routes.regions[i];
 	}
 	return NULL;
 }

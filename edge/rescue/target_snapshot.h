@@ -7,30 +7,30 @@
 
 #include "cluster/records/rescue_routes.h"
 
-enum { CHART_MAX_EDGES = 16 }; /* per region; each worker connects to each */
+enum { TARGET_MAX_EDGES = 16 }; /* per region; each worker connects to each */
 
-struct chart_source {
-	struct span ways; /* packed; empty: none are known */
+struct target_source {
+	struct span routes; /* packed; empty: none are known */
 	struct span evicted;
 	bool is_drained; /* this edge */
 };
 
-struct chart {
+struct target_snapshot {
 	struct snapshot snapshot;
 	struct arena arena; /* holds all the data */
-	struct chart_source source;
-	struct ways ways; /* without this edge and evicted edges */
+	struct target_source source;
+	struct rescue_routes routes; /* without this edge and evicted edges */
 };
 
 /* Copies the source. The caller owns one reference. Returns NULL without memory. */
-struct chart *chart_new(const struct chart_source *source, const struct member_id *self,
+struct target_snapshot *target_snapshot_new(const struct target_source *source, const struct member_id *self,
 			const char *region);
-static inline void chart_unref(struct chart *chart)
+static inline void target_snapshot_unref(struct target_snapshot *snap)
 {
-	if (chart)
-		snapshot_unref(&chart->snapshot);
+	if (snap)
+		snapshot_unref(&snap->snapshot);
 }
-bool chart_is_of(const struct chart *chart, const struct chart_source *source);
+bool target_snapshot_matches(const struct target_snapshot *snap, const struct target_source *source);
 /* Both functions return NULL if there is no match. */
-const struct rescue_row *chart_row(const struct chart *chart, const char *service);
-const struct ways_region *chart_region(const struct chart *chart, const char *name);
+const struct rescue_row *target_snapshot_row(const struct target_snapshot *snap, const char *service);
+const struct rescue_region *target_snapshot_region(const struct target_snapshot *snap, const char *name);

@@ -11,31 +11,31 @@
 #include "core/base/obj.h"
 
 enum {
-	MAX_HAVENS = 256,
+	MAX_REGIONS = 256,
 	CONNECT_MS = 2000, /* intercontinental TCP and TLS handshakes with one lost packet */
 	SILENCE_MS = 5000, /* an intercontinental PING that is lost three times */
-	SHUN_MS = 5000,
+	BACKOFF_MS = 5000,
 	/* An edge that declines a request has read none of its body, so at most a stream's window
 	 * and queue have been sent. */
 	HELD_BODY_BYTES = 1024 * 1024,
 };
 
-struct havens {
-	struct havens_setup setup;
+struct rescue_targets {
+	struct rescue_targets_setup setup;
 	struct requester_limits limits;
-	struct chart *chart; /* a reference; NULL: none yet */
-	SLIST_HEAD(, haven) all;
+	struct target_snapshot *snap; /* a reference; NULL: none yet */
+	SLIST_HEAD(, rescue_target) all;
 	size_t n;
 	const struct rescue_row *rows[]; /* per service, in the snapshot; NULL: none */
 };
 
 /* The other edge has the same origin timeouts as this one, and must time out first. */
-static struct requester_limits limits_of(const struct havens_setup *setup)
+static struct requester_limits rescue_limits(const struct rescue_targets_setup *setup)
 {
 	int64_t head_ms = 0, send_ms = 0, read_ms = 0;
 
-	for (size_t i = 0; i < setup->world->n_pools; i++) {
-		const struct pool_conf *pool = setup->world->pools[i].conf;
+	for (size_t i = 0; i < setup->config->n_pools; i++) {
+		const struct pool_conf *pool = setup->config->pools[i].conf;
 		int64_t before_ms = pool->queue.timeout_ms + pool->connect_timeout_ms;
 
 		head_ms = MAX(head_ms, before_ms + pool->first_byte_timeout_ms);
@@ -46,220 +46,220 @@ static struct requester_limits limits_of(const struct havens_setup *setup)
 		.send_timeout_ms = send_ms + CONNECT_MS,
 		.first_byte_timeout_ms = head_ms + CONNECT_MS,
 		.read_timeout_ms = read_ms + CONNECT_MS,
-		.max_head_bytes = setup->max_head_bytes + HAVEN_MORE_HEAD_BYTES,
+		.max_head_bytes = setup->max_head_bytes + RESCUE_EXTRA_HEAD_BYTES,
 	};
 }
 
-int havens_new(const struct havens_setup *setup, struct havens **ret_havens)
+int rescue_targets_new(const struct rescue_targets_setup *setup, struct rescue_targets **ret_targets)
 {
-	struct havens *havens =
-		calloc(1, sizeof(*havens) + setup->n_services * sizeof(const struct rescue_row *));
+	struct rescue_targets *targets =
+		calloc(1, sizeof(*targets) + setup->n_services * sizeof(const struct rescue_row *));
 
-	if (!havens)
+	if (!targets)
 		return err_new(-ENOMEM);
-	havens->setup = *setup;
-	havens->limits = limits_of(setup);
-	*ret_havens = havens;
+	targets->setup = *setup;
+	targets->limits = rescue_limits(setup);
+	*ret_targets = targets;
 	return 0;
 }
 
-static void haven_free(struct haven *haven)
+static void rescue_target_free(struct rescue_target *target)
 {
-	pool_free(haven->pool.pool);
-	origin_set_free(haven->pool.origins);
-	free(haven);
+	pool_free(target->pool.pool);
+	origin_set_free(target->pool.origins);
+	free(target);
 }
 
-void havens_free(struct havens *havens)
+void rescue_targets_free(struct rescue_targets *targets)
 {
-	struct haven *haven, *next;
+	struct rescue_target *target, *next;
 
-	if (!havens)
+	if (!targets)
 		return;
-	SLIST_FOREACH_SAFE(haven, &havens->all, link, next)
-	haven_free(haven);
-	chart_unref(havens->chart);
-	free(havens);
+	SLIST_FOREACH_SAFE(target, &targets->all, link, next)
+	rescue_target_free(target);
+	target_snapshot_unref(targets->snap);
+	free(targets);
 }
 
-static struct haven *haven_find(const struct havens *havens, const char *region)
+static struct rescue_target *rescue_target_find(const struct rescue_targets *targets, const char *region)
 {
-	struct haven *haven;
+	struct rescue_target *target;
 
-	SLIST_FOREACH(haven, &havens->all, link)
+	SLIST_FOREACH(target, &targets->all, link)
 	{
-		if (strcmp(haven->region, region) == 0)
+		if (strcmp(target->region, region) == 0)
 			break;
 	}
-	return haven;
+	return target;
 }
 
-static int haven_add(struct havens *havens, const char *region)
+static int rescue_target_add(struct rescue_targets *targets, const char *region)
 {
-	const struct exchange_env *env = havens->setup.env;
+	const struct worker_context *ctx = targets->setup.ctx;
 	const struct pool_setup balance = { .policy = POOL_LEAST_CONNECTIONS };
 	const struct origin_setup origins = {
-		.loop = env->loop,
-		.slab = env->slab,
-		.metrics = env->metrics,
+		.loop = ctx->loop,
+		.slab = ctx->slab,
+		.metrics = ctx->metrics,
 		.protocol = POOL_HTTP2,
-		.tls = havens->setup.tls,
-		.limits = havens->limits,
+		.tls = targets->setup.tls,
+		.limits = targets->limits,
 		.connect_timeout_ms = CONNECT_MS,
-		.idle_timeout_ms = HAVEN_IDLE_MS,
+		.idle_timeout_ms = RESCUE_IDLE_MS,
 		.silence_ms = SILENCE_MS,
-		.max_fd = env->origin_max_fd,
+		.max_fd = ctx->origin_max_fd,
 	};
-	struct haven *haven = havens->n < MAX_HAVENS ? calloc(1, sizeof(*haven)) : NULL;
+	struct rescue_target *target = targets->n < MAX_REGIONS ? calloc(1, sizeof(*target)) : NULL;
 
-	if (!haven)
+	if (!target)
 		return err_new(-ENOMEM);
-	snprintf(haven->region, sizeof(haven->region), "%s", region);
-	snprintf(haven->name, sizeof(haven->name), "rescue:%s", region);
-	haven->conf = (struct pool_conf){ .name = haven->name,
+	snprintf(target->region, sizeof(target->region), "%s", region);
+	snprintf(target->name, sizeof(target->name), "rescue:%s", region);
+	target->conf = (struct pool_conf){ .name = target->name,
 					  .retries = 1,
 					  .retry.max_body_bytes = HELD_BODY_BYTES };
-	haven->pool = (struct exchange_pool){ .conf = &haven->conf,
-					      .retry = retry_rules_of(&haven->conf),
-					      .is_of_edges = true };
-	int r = pool_new(&balance, &haven->pool.pool);
+	target->pool = (struct worker_pool){ .conf = &target->conf,
+					      .retry = retry_rules_of(&target->conf),
+					      .origins_are_edges = true };
+	int r = pool_new(&balance, &target->pool.pool);
 	if (r == 0)
-		r = origin_set_new(&origins, &haven->pool.origins);
+		r = origin_set_new(&origins, &target->pool.origins);
 	if (r < 0) {
-		haven_free(haven);
+		rescue_target_free(target);
 		return err_pass(r);
 	}
-	SLIST_INSERT_HEAD(&havens->all, haven, link);
-	havens->n++;
+	SLIST_INSERT_HEAD(&targets->all, target, link);
+	targets->n++;
 	return 0;
 }
 
 /* A NULL `region` removes all edges. */
-static int haven_set_edges(struct haven *haven, const struct ways_region *region)
+static int rescue_target_set_edges(struct rescue_target *target, const struct rescue_region *region)
 {
-	char name[EDGE_TLS_NAME_MAX], servers[CHART_MAX_EDGES][sizeof(name) + sizeof(":65535")];
-	struct origin_fact edges[CHART_MAX_EDGES];
-	const struct origin_pool_fact facts = { .origins = edges,
+	char name[EDGE_TLS_NAME_MAX], servers[TARGET_MAX_EDGES][sizeof(name) + sizeof(":65535")];
+	struct origin_info edges[TARGET_MAX_EDGES];
+	const struct origin_pool_info descs = { .origins = edges,
 						.n_origins = region ? region->n_edges : 0 };
 
-	MUST(facts.n_origins <= CHART_MAX_EDGES);
-	for (size_t i = 0; i < facts.n_origins; i++) {
-		const struct ways_edge *edge = &region->edges[i];
+	MUST(descs.n_origins <= TARGET_MAX_EDGES);
+	for (size_t i = 0; i < descs.n_origins; i++) {
+		const struct rescue_edge *edge = &region->edges[i];
 
-		edge_tls_name(&edge->id, haven->region, name);
+		edge_tls_name(&edge->id, target->region, name);
 		snprintf(servers[i], sizeof(servers[i]), "%s:%u", name, addr_port(&edge->addr));
-		edges[i] = (struct origin_fact){ .id = origin_id(haven->name, name, &edge->addr),
+		edges[i] = (struct origin_info){ .id = origin_id(target->name, name, &edge->addr),
 						 .server = servers[i],
 						 .addr = edge->addr,
 						 .weight = 1,
 						 .state = ORIGIN_UP,
-						 .standing = ORIGIN_IN };
+						 .ejection = ORIGIN_ACTIVE };
 	}
-	return err_pass(exchange_pool_set(&haven->pool, &facts));
+	return err_pass(worker_pool_set(&target->pool, &descs));
 }
 
-int havens_set_chart(struct havens *havens, struct chart *chart)
+int rescue_targets_update(struct rescue_targets *targets, struct target_snapshot *snap)
 {
-	struct haven *haven;
+	struct rescue_target *target;
 	bool failed = false;
 
-	snapshot_ref(&chart->snapshot);
-	chart_unref(havens->chart);
-	havens->chart = chart;
-	for (size_t i = 0; i < havens->setup.n_services; i++)
-		havens->rows[i] = chart_row(chart, havens->setup.world->service_confs[i].name);
-	for (size_t i = 0; i < chart->ways.n_regions; i++) {
-		const struct ways_region *region = &chart->ways.regions[i];
+	snapshot_ref(&snap->snapshot);
+	target_snapshot_unref(targets->snap);
+	targets->snap = snap;
+	for (size_t i = 0; i < targets->setup.n_services; i++)
+		targets->rows[i] = target_snapshot_row(snap, targets->setup.config->service_confs[i].name);
+	for (size_t i = 0; i < snap->routes.n_regions; i++) {
+		const struct rescue_region *region = &snap->routes.regions[i];
 
-		if (region->n_edges && !haven_find(havens, region->name))
-			failed |= haven_add(havens, region->name) < 0;
+		if (region->n_edges && !rescue_target_find(targets, region->name))
+			failed |= rescue_target_add(targets, region->name) < 0;
 	}
-	SLIST_FOREACH(haven, &havens->all, link)
-	failed |= haven_set_edges(haven, chart_region(chart, haven->region)) < 0;
+	SLIST_FOREACH(target, &targets->all, link)
+	failed |= rescue_target_set_edges(target, target_snapshot_region(snap, target->region)) < 0;
 	return failed ? err_new(-ENOMEM) : 0;
 }
 
 /* ---- sending ---- */
 
-static bool region_is_drained(const struct havens *havens, size_t service)
+static bool own_region_is_drained(const struct rescue_targets *targets, size_t service)
 {
-	return havens->rows[service] && havens->rows[service]->is_drained;
+	return targets->rows[service] && targets->rows[service]->is_drained;
 }
 
-bool havens_is_drained(const struct havens *havens, size_t service)
+bool rescue_targets_is_drained(const struct rescue_targets *targets, size_t service)
 {
-	return (havens->chart && havens->chart->source.is_drained) ||
-	       region_is_drained(havens, service);
+	return (targets->snap && targets->snap->source.is_drained) ||
+	       own_region_is_drained(targets, service);
 }
 
-uint32_t havens_excess(const struct havens *havens, size_t service)
+uint32_t rescue_targets_excess(const struct rescue_targets *targets, size_t service)
 {
-	return budget_excess(havens->setup.budget, service);
+	return budget_excess(targets->setup.budget, service);
 }
 
-uint32_t havens_forward(const struct havens *havens, size_t service)
+uint32_t rescue_targets_forward(const struct rescue_targets *targets, size_t service)
 {
-	return havens->rows[service] ? havens->rows[service]->forward : 0;
+	return targets->rows[service] ? targets->rows[service]->forward : 0;
 }
 
-static bool may_ask(const struct haven *haven, const struct havens_tried *tried, mono_t at)
+static bool target_is_usable(const struct rescue_target *target, const struct rescue_tried *tried, mono_t at)
 {
 	for (size_t i = 0; i < tried->n; i++) {
-		if (tried->at[i] == haven)
+		if (tried->at[i] == target)
 			return false;
 	}
-	return haven && origin_set_count(haven->pool.origins) &&
-	       !mono_before(at, haven->shunned_until);
+	return target && origin_set_count(target->pool.origins) &&
+	       !mono_before(at, target->backoff_until);
 }
 
 /* Skips targets that are in backoff at time `at`. */
-static struct haven *best_of(struct havens *havens, size_t service,
-			     const struct havens_tried *tried, mono_t at)
+static struct rescue_target *best_rescue_target(struct rescue_targets *targets, size_t service,
+			     const struct rescue_tried *tried, mono_t at)
 {
-	const struct exchange_env *env = havens->setup.env;
-	const struct rescue_row *row = havens->rows[service];
-	struct haven *haven = haven_find(havens, env->region);
+	const struct worker_context *ctx = targets->setup.ctx;
+	const struct rescue_row *row = targets->rows[service];
+	struct rescue_target *target = rescue_target_find(targets, ctx->region);
 
-	if (havens->chart->source.is_drained && !region_is_drained(havens, service) &&
-	    may_ask(haven, tried, at))
-		return haven;
+	if (targets->snap->source.is_drained && !own_region_is_drained(targets, service) &&
+	    target_is_usable(target, tried, at))
+		return target;
 	for (size_t i = 0; row && i < row->n_targets; i++) {
-		haven = haven_find(havens, row->targets[i].region);
-		if (may_ask(haven, tried, at) &&
-		    budget_send(havens->setup.budget, service, row, i, loop_now(env->loop)))
-			return haven;
+		target = rescue_target_find(targets, row->targets[i].region);
+		if (target_is_usable(target, tried, at) &&
+		    budget_send(targets->setup.budget, service, row, i, loop_now(ctx->loop)))
+			return target;
 	}
 	return NULL;
 }
 
-struct haven *havens_next(struct havens *havens, size_t service, bool is_lost,
-			  struct havens_tried *tried)
+struct rescue_target *rescue_targets_next(struct rescue_targets *targets, size_t service, bool is_last_resort,
+			  struct rescue_tried *tried)
 {
-	if (!havens->chart || tried->n == ARRAY_LEN(tried->at))
+	if (!targets->snap || tried->n == ARRAY_LEN(tried->at))
 		return NULL;
-	struct haven *haven = best_of(havens, service, tried, loop_now(havens->setup.env->loop));
-	if (!haven && is_lost)
-		haven = best_of(havens, service, tried, MONO_NEVER);
-	if (haven)
-		tried->at[tried->n++] = haven;
-	return haven;
+	struct rescue_target *target = best_rescue_target(targets, service, tried, loop_now(targets->setup.ctx->loop));
+	if (!target && is_last_resort)
+		target = best_rescue_target(targets, service, tried, MONO_NEVER);
+	if (target)
+		tried->at[tried->n++] = target;
+	return target;
 }
 
-void haven_shun(struct haven *haven, mono_t now)
+void rescue_target_back_off(struct rescue_target *target, mono_t now)
 {
-	haven->shunned_until = mono_add_ms(now, SHUN_MS);
+	target->backoff_until = mono_add_ms(now, BACKOFF_MS);
 }
 
 /* ---- receiving ---- */
 
-bool havens_believe(const struct havens *havens, const struct edge_peer *peer)
+bool rescue_targets_trust(const struct rescue_targets *targets, const struct edge_peer *peer)
 {
-	return havens->chart && edge_tls_holds(peer, havens->chart->source.evicted,
-					       loop_wall_s(havens->setup.env->loop));
+	return targets->snap && edge_tls_peer_is_valid(peer, targets->snap->source.evicted,
+					       loop_wall_s(targets->setup.ctx->loop));
 }
 
-bool havens_take(struct havens *havens, size_t service)
+bool rescue_targets_accept(struct rescue_targets *targets, size_t service)
 {
-	return !havens_is_drained(havens, service) && !havens_forward(havens, service) &&
-	       budget_take(havens->setup.budget, service, loop_now(havens->setup.env->loop));
+	return !rescue_targets_is_drained(targets, service) && !rescue_targets_forward(targets, service) &&
+	       budget_accept(targets->setup.budget, service, loop_now(targets->setup.ctx->loop));
 }

@@ -11,55 +11,55 @@
 #include "edge/rescue/target_snapshot.h"
 
 /* How much a head may grow when it is forwarded to another edge. */
-enum { HAVEN_MORE_HEAD_BYTES = 32 * 1024 };
+enum { RESCUE_EXTRA_HEAD_BYTES = 32 * 1024 };
 /* The keep-alive timeout, shorter than that of firewalls between regions. */
-enum { HAVEN_IDLE_MS = 2 * 60 * 1000 };
+enum { RESCUE_IDLE_MS = 2 * 60 * 1000 };
 
-struct havens;
+struct rescue_targets;
 
 /* Lives as long as the worker_config. */
-struct haven {
-	SLIST_ENTRY(haven) link;
+struct rescue_target {
+	SLIST_ENTRY(rescue_target) link;
 	char region[VIEW_NAME_MAX];
 	char name[sizeof("rescue:") + VIEW_NAME_MAX];
 	struct pool_conf conf;
-	struct exchange_pool pool;
-	mono_t shunned_until;
+	struct worker_pool pool;
+	mono_t backoff_until;
 };
 
-struct havens_setup {
-	const struct exchange_env *env;
-	const struct exchange_world *world; /* its pools must be set up */
+struct rescue_targets_setup {
+	const struct worker_context *ctx;
+	const struct worker_config *config; /* its pools must be set up */
 	size_t n_services;
 	size_t max_head_bytes; /* of an origin's response */
 	struct tls_context *tls;
 	struct budget *budget;
 };
 /* Borrows everything in `setup`. Errors: -ENOMEM. */
-int havens_new(const struct havens_setup *setup, struct havens **ret_havens);
-void havens_free(struct havens *havens); /* accepts NULL */
+int rescue_targets_new(const struct rescue_targets_setup *setup, struct rescue_targets **ret_targets);
+void rescue_targets_free(struct rescue_targets *targets); /* accepts NULL */
 /* Takes a reference. Errors: -ENOMEM (some regions are then not used). */
-int havens_set_chart(struct havens *havens, struct chart *chart);
+int rescue_targets_update(struct rescue_targets *targets, struct target_snapshot *snap);
 
 /* ---- sending; `service` is an index into the configuration ---- */
 
-bool havens_is_drained(const struct havens *havens, size_t service);  /* the edge, or its region */
-uint32_t havens_excess(const struct havens *havens, size_t service);  /* as budget_excess() */
-uint32_t havens_forward(const struct havens *havens, size_t service); /* as rescue_row.forward */
+bool rescue_targets_is_drained(const struct rescue_targets *targets, size_t service);  /* the edge, or its region */
+uint32_t rescue_targets_excess(const struct rescue_targets *targets, size_t service);  /* as budget_excess() */
+uint32_t rescue_targets_forward(const struct rescue_targets *targets, size_t service); /* as rescue_row.forward */
 
-struct havens_tried {
-	struct haven *at[RESCUE_MAX_TARGETS + 1];
+struct rescue_tried {
+	struct rescue_target *at[RESCUE_MAX_TARGETS + 1];
 	size_t n;
 };
 /* Returns the best untried target with spare capacity, or NULL, and adds it to `tried`. An edge
  * that is drained individually prefers its own region. A target that was recently unreachable is
  * returned only if `is_last_resort`. */
-struct haven *havens_next(struct havens *havens, size_t service, bool is_lost,
-			  struct havens_tried *tried);
-void haven_shun(struct haven *haven, mono_t now); /* it was unreachable */
+struct rescue_target *rescue_targets_next(struct rescue_targets *targets, size_t service, bool is_last_resort,
+			  struct rescue_tried *tried);
+void rescue_target_back_off(struct rescue_target *target, mono_t now); /* it was unreachable */
 
 /* ---- receiving ---- */
 
-bool havens_believe(const struct havens *havens, const struct edge_peer *peer);
+bool rescue_targets_trust(const struct rescue_targets *targets, const struct edge_peer *peer);
 /* Returns true, and takes a token, if this edge accepts one more rescued request. */
-bool havens_take(struct havens *havens, size_t service);
+bool rescue_targets_accept(struct rescue_targets *targets, size_t service);

@@ -25,25 +25,25 @@ struct route_redirect_conf {
 	int scheme; /* enum match_scheme */
 };
 
-enum { ANSWER_TEXT = 160 }; /* the size of an error message */
+enum { DIRECT_ERROR_TEXT = 160 }; /* the size of an error message */
 
-struct answer;
+struct direct_response;
 
 /* Exactly one configuration is set; both are borrowed. `reterr` (DIRECT_ERROR_TEXT) describes the
  * invalid value at *ret_place. Errors: -EINVAL, -ENOMEM. */
-int answer_new(const struct route_respond_conf *respond, const struct route_redirect_conf *redirect,
-	       struct answer **ret_answer, const void **ret_place, char *reterr);
-const struct answer *answer_https(void); /* redirects to the same URL with https */
-void answer_free(struct answer *answer); /* accepts NULL */
+int direct_response_new(const struct route_respond_conf *respond, const struct route_redirect_conf *redirect,
+	       struct direct_response **ret_direct, const void **ret_place, char *reterr);
+const struct direct_response *direct_response_https(void); /* redirects to the same URL with https */
+void direct_response_free(struct direct_response *direct); /* accepts NULL */
 
 /* Escapes variables as the content type requires. .at is NULL if the arena is full. */
-struct span answer_body(const struct answer *answer, struct facts *facts, struct arena *arena);
+struct span direct_response_body(const struct direct_response *direct, struct request_info *info, struct arena *arena);
 
-struct answer_from {
+struct redirect_base {
 	struct span scheme, authority; /* as the client sent them */
 	struct span target;            /* path and query, perhaps rewritten */
 };
-enum answer_outcome { ANSWER_MADE = 0, ANSWER_NO_HOST = 1 };
+enum redirect_outcome { REDIRECT_OK = 0, REDIRECT_NO_HOST = 1 };
 /* Errors: -ENOBUFS. */
-int answer_location(const struct answer *answer, const struct answer_from *from,
-		    struct facts *facts, struct arena *arena, struct span *ret_location);
+int direct_response_location(const struct direct_response *direct, const struct redirect_base *from,
+		    struct request_info *info, struct arena *arena, struct span *ret_location);

@@ -16,33 +16,33 @@ struct error_pages {
 	struct error_page pages[];
 };
 
-static int refuse(char *reterr, const char *file, int r)
+static int error_page_file_error(char *reterr, const char *file, int r)
 {
 	snprintf(reterr, ERROR_PAGE_TEXT, "%.160s: %s", file, err_text(r));
 	return err_new(r);
 }
 
-static int file_read(const char *file, struct buf *text, char *reterr)
+static int error_page_read(const char *file, struct buf *text, char *reterr)
 {
 	CLEANUP(fd_drop) int fd = open(file, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
 	enum { STEP_BYTES = 4096 };
 	ssize_t n = 1;
 
 	if (fd < 0)
-		return refuse(reterr, file, -errno);
+		return error_page_file_error(reterr, file, -errno);
 	while (n > 0) {
-		uint8_t *room = buf_room(text, STEP_BYTES);
-		if (!room || text->len > ERROR_PAGE_MAX_BYTES)
-			return refuse(reterr, file, room ? -EFBIG : -ENOMEM);
-		n = read(fd, room, STEP_BYTES);
+		uint8_t *space = buf_reserve(text, STEP_BYTES);
+		if (!space || text->len > ERROR_PAGE_MAX_BYTES)
+			return error_page_file_error(reterr, file, space ? -EFBIG : -ENOMEM);
+		n = read(fd, space, STEP_BYTES);
 		if (n < 0)
-			return refuse(reterr, file, -errno);
+			return error_page_file_error(reterr, file, -errno);
 		buf_grew(text, (size_t)n);
 	}
 	return 0;
 }
 
-static int size_check(const struct var_template *body, size_t n_bytes, char *reterr)
+static int error_page_check_size(const struct var_template *body, size_t n_bytes, char *reterr)
 {
 	struct span text;
 
@@ -54,7 +54,7 @@ static int size_check(const struct var_template *body, size_t n_bytes, char *ret
 	return err_new(-EFBIG);
 }
 
-static int template_make(const struct error_page_conf *conf, struct var_template **ret_template,
+static int error_page_compile(const struct error_page_conf *conf, struct var_template **ret_template,
 			 char *reterr)
 {
 	struct buf text;
@@ -62,13 +62,13 @@ static int template_make(const struct error_page_conf *conf, struct var_template
 
 	buf_init(&text, 2 * (size_t)ERROR_PAGE_MAX_BYTES); /* larger, to detect an oversized file */
 	if (conf->file)
-		r = file_read(conf->file, &text, reterr);
+		r = error_page_read(conf->file, &text, reterr);
 	else if (conf->body)
 		buf_add_str(&text, conf->body);
 	if (r == 0)
 		r = var_compile(edge_vars, buf_span(&text), ret_template, reterr);
 	if (r == 0)
-		r = size_check(*ret_template, text.len, reterr);
+		r = error_page_check_size(*ret_template, text.len, reterr);
 	buf_fini(&text);
 	return err_pass(r);
 }
@@ -83,11 +83,11 @@ void error_pages_free(struct error_pages *pages)
 }
 
 /* Each status has its own template, which avoids reference counts. */
-static int pages_add(struct error_pages *pages, const struct error_page_conf *conf, char *reterr)
+static int error_pages_add(struct error_pages *pages, const struct error_page_conf *conf, char *reterr)
 {
 	for (size_t i = 0; i < conf->n_status; i++) {
 		struct error_page *page = &pages->pages[pages->n];
-		int r = template_make(conf, &page->body, reterr);
+		int r = error_page_compile(conf, &page->body, reterr);
 		pages->n++; /* so that the template is freed after an error too */
 		if (r < 0)
 			return err_pass(r);
@@ -109,7 +109,7 @@ int error_pages_new(const struct error_page_conf *confs, size_t n_confs,
 	if (!pages)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; i < n_confs; i++) {
-		int r = pages_add(pages, &confs[i], reterr);
+		int r = error_pages_add(pages, &confs[i], reterr);
 		if (r < 0) {
 			*ret_item = i;
 			error_pages_free(pages);

@@ -11,119 +11,119 @@
 
 enum { STATUS_ERROR = 400 }; /* and above */
 
-enum change_kind { CHANGE_REMOVE, CHANGE_REMOVE_BEGINNING, CHANGE_SET, CHANGE_APPEND, CHANGE_ADD };
+enum header_op { HEADER_OP_REMOVE, HEADER_OP_REMOVE_PREFIX, HEADER_OP_SET, HEADER_OP_APPEND, HEADER_OP_ADD };
 
-struct change {
-	enum change_kind kind;
+struct header_rule {
+	enum header_op kind;
 	enum http_name id;
 	struct span name;
 	struct var_template *value; /* owned; NULL for a removal */
 };
 
-struct fields {
+struct header_rules {
 	struct var_template *host; /* owned; NULL: none */
 	bool on_errors;
 	size_t n;
-	struct change changes[];
+	struct header_rule list[];
 };
 
-static void remove_add(struct fields *fields, const char *name)
+static void compile_remove_rule(struct header_rules *rules, const char *name)
 {
 	struct span text = span_str(name);
 	bool open = span_ends(text, SPAN_LIT("*"));
 
-	fields->changes[fields->n++] =
-		(struct change){ .kind = open ? CHANGE_REMOVE_BEGINNING : CHANGE_REMOVE,
+	rules->list[rules->n++] =
+		(struct header_rule){ .kind = open ? HEADER_OP_REMOVE_PREFIX : HEADER_OP_REMOVE,
 				 .id = open ? HTTP_NAME_OTHER : http_name_lookup(text),
 				 .name = span_first(text, text.len - open) };
 }
 
-struct values {
-	enum change_kind kind;
-	const struct field_conf *at;
+struct header_values {
+	enum header_op kind;
+	const struct header_conf *at;
 	size_t n;
 };
 
-static int values_add(struct fields *fields, const struct values *values, const void **ret_place,
+static int compile_value_rules(struct header_rules *rules, const struct header_values *values, const void **ret_place,
 		      char *reterr)
 {
 	for (size_t i = 0; i < values->n; i++) {
-		const struct field_conf *conf = &values->at[i];
+		const struct header_conf *conf = &values->at[i];
 		struct span name = span_str(conf->name);
-		struct change change = { .kind = values->kind,
+		struct header_rule rule = { .kind = values->kind,
 					 .id = http_name_lookup(name),
 					 .name = name };
-		int r = var_compile(edge_vars, span_str(conf->value), &change.value, reterr);
+		int r = var_compile(edge_vars, span_str(conf->value), &rule.value, reterr);
 		if (r < 0) {
 			*ret_place = &conf->value;
 			return err_pass(r);
 		}
-		if (change.id == HTTP_NAME_HOST) {
-			var_free(fields->host);
-			fields->host = change.value;
+		if (rule.id == HTTP_NAME_HOST) {
+			var_free(rules->host);
+			rules->host = rule.value;
 		} else {
-			fields->changes[fields->n++] = change;
+			rules->list[rules->n++] = rule;
 		}
 	}
 	return 0;
 }
 
-int fields_new(const struct fields_conf *conf, struct fields **ret_fields, const void **ret_place,
+int header_rules_new(const struct header_rules_conf *conf, struct header_rules **ret_rules, const void **ret_place,
 	       char *reterr)
 {
-	const struct values values[] = { { CHANGE_SET, conf->set, conf->n_set },
-					 { CHANGE_APPEND, conf->append, conf->n_append },
-					 { CHANGE_ADD, conf->add, conf->n_add } };
+	const struct header_values values[] = { { HEADER_OP_SET, conf->set, conf->n_set },
+					 { HEADER_OP_APPEND, conf->append, conf->n_append },
+					 { HEADER_OP_ADD, conf->add, conf->n_add } };
 	size_t n = conf->n_remove + conf->n_set + conf->n_append + conf->n_add;
-	struct fields *fields;
+	struct header_rules *rules;
 	int r = 0;
 
-	*ret_fields = NULL;
+	*ret_rules = NULL;
 	if (n == 0)
 		return 0;
-	fields = calloc(1, sizeof(*fields) + n * sizeof(fields->changes[0]));
-	if (!fields)
+	rules = calloc(1, sizeof(*rules) + n * sizeof(rules->list[0]));
+	if (!rules)
 		return err_new(-ENOMEM);
-	fields->on_errors = conf->on_errors;
+	rules->on_errors = conf->on_errors;
 	for (size_t i = 0; i < conf->n_remove; i++)
-		remove_add(fields, conf->remove[i]);
+		compile_remove_rule(rules, conf->remove[i]);
 	for (size_t i = 0; r == 0 && i < ARRAY_LEN(values); i++)
-		r = values_add(fields, &values[i], ret_place, reterr);
+		r = compile_value_rules(rules, &values[i], ret_place, reterr);
 	if (r < 0) {
-		fields_free(fields);
+		header_rules_free(rules);
 		return err_pass(r);
 	}
-	*ret_fields = fields;
+	*ret_rules = rules;
 	return 0;
 }
 
-void fields_free(struct fields *fields)
+void header_rules_free(struct header_rules *rules)
 {
-	if (!fields)
+	if (!rules)
 		return;
-	for (size_t i = 0; i < fields->n; i++)
-		var_free(fields->changes[i].value);
-	var_free(fields->host);
-	free(fields);
+	for (size_t i = 0; i < rules->n; i++)
+		var_free(rules->list[i].value);
+	var_free(rules->host);
+	free(rules);
 }
 
-void fields_choosing(const struct fields *fields, struct buf *out)
+void header_rules_key_vars(const struct header_rules *rules, struct buf *out)
 {
-	for (size_t i = 0; fields && i < fields->n; i++) {
-		if (fields->changes[i].value)
-			edge_vars_choosing(fields->changes[i].value, out);
+	for (size_t i = 0; rules && i < rules->n; i++) {
+		if (rules->list[i].value)
+			edge_vars_vary_key(rules->list[i].value, out);
 	}
-	if (fields && fields->host)
-		edge_vars_choosing(fields->host, out);
+	if (rules && rules->host)
+		edge_vars_vary_key(rules->host, out);
 }
 
-const struct var_template *fields_host(const struct fields *fields)
+const struct var_template *header_rules_host(const struct header_rules *rules)
 {
-	return fields ? fields->host : NULL;
+	return rules ? rules->host : NULL;
 }
 
 /* Defence in depth: the parsers already reject control bytes. .at is NULL if the arena is full. */
-static struct span one_line(struct span value, struct arena *arena)
+static struct span sanitize_header_value(struct span value, struct arena *arena)
 {
 	value = span_trim(value);
 	if (http_value_is_valid(value))
@@ -134,25 +134,25 @@ static struct span one_line(struct span value, struct arena *arena)
 	return span_trim(span_of(copy, copy ? value.len : 0));
 }
 
-static int value_add(struct http_head *head, const struct change *change, struct span value)
+static int add_rule_header(struct http_head *head, const struct header_rule *rule, struct span value)
 {
-	return err_pass(http_head_add_found(
-		head, (struct http_field){ change->name, value, (uint16_t)change->id }));
+	return err_pass(http_head_append(
+		head, (struct http_header){ rule->name, value, (uint16_t)rule->id }));
 }
 
 /* "a" becomes "a, b" in the last header of that name. */
-static int list_append(struct http_head *head, const struct change *change, struct span value)
+static int append_rule_header(struct http_head *head, const struct header_rule *rule, struct span value)
 {
-	struct http_field *last = NULL;
+	struct http_header *last = NULL;
 
-	for (uint16_t i = 0; i < head->n_fields; i++) {
-		struct http_field *field = &head->fields[i];
-		if (field->id == change->id &&
-		    (change->id != HTTP_NAME_OTHER || span_ieq(field->name, change->name)))
-			last = field;
+	for (uint16_t i = 0; i < head->n_headers; i++) {
+		struct http_header *header = &head->headers[i];
+		if (header->id == rule->id &&
+		    (rule->id != HTTP_NAME_OTHER || span_ieq(header->name, rule->name)))
+			last = header;
 	}
 	if (!last || last->value.len == 0)
-		return err_pass(value_add(head, change, value));
+		return err_pass(add_rule_header(head, rule, value));
 	const char *list =
 		arena_printf(head->arena, "%.*s, %.*s", SPAN_FMT(last->value), SPAN_FMT(value));
 	if (!list)
@@ -161,41 +161,41 @@ static int list_append(struct http_head *head, const struct change *change, stru
 	return 0;
 }
 
-static int change_do(const struct change *change, struct facts *facts, struct http_head *head)
+static int apply_header_rule(const struct header_rule *rule, struct request_info *info, struct http_head *head)
 {
 	struct span value = SPAN_NONE;
 
-	if (change->value) {
-		value = var_expand(change->value, facts, head->arena);
+	if (rule->value) {
+		value = var_expand(rule->value, info, head->arena);
 		if (value.len)
-			value = one_line(value, head->arena);
+			value = sanitize_header_value(value, head->arena);
 		if (!value.at)
 			return err_new(-ENOBUFS);
 	}
-	switch (change->kind) {
-	case CHANGE_REMOVE_BEGINNING:
-		http_head_remove_like(head, change->name, true);
+	switch (rule->kind) {
+	case HEADER_OP_REMOVE_PREFIX:
+		http_head_remove_like(head, rule->name, true);
 		return 0;
-	case CHANGE_REMOVE:
-		http_head_remove_like(head, change->name, false);
+	case HEADER_OP_REMOVE:
+		http_head_remove_like(head, rule->name, false);
 		return 0;
-	case CHANGE_SET:
-		http_head_remove_like(head, change->name, false);
+	case HEADER_OP_SET:
+		http_head_remove_like(head, rule->name, false);
 		break;
-	case CHANGE_APPEND:
-		return value.len ? err_pass(list_append(head, change, value)) : 0;
-	case CHANGE_ADD:
+	case HEADER_OP_APPEND:
+		return value.len ? err_pass(append_rule_header(head, rule, value)) : 0;
+	case HEADER_OP_ADD:
 		break;
 	}
-	return value.len ? err_pass(value_add(head, change, value)) : 0;
+	return value.len ? err_pass(add_rule_header(head, rule, value)) : 0;
 }
 
-int fields_apply(const struct fields *fields, struct facts *facts, struct http_head *head)
+int header_rules_apply(const struct header_rules *rules, struct request_info *info, struct http_head *head)
 {
-	if (!fields || (head->status >= STATUS_ERROR && !fields->on_errors))
+	if (!rules || (head->status >= STATUS_ERROR && !rules->on_errors))
 		return 0;
-	for (size_t i = 0; i < fields->n; i++) {
-		int r = change_do(&fields->changes[i], facts, head);
+	for (size_t i = 0; i < rules->n; i++) {
+		int r = apply_header_rule(&rules->list[i], info, head);
 		if (r < 0)
 			return err_pass(r);
 	}

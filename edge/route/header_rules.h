@@ -12,33 +12,33 @@
 #include "edge/http/message.h"
 #include "edge/log/request_info.h"
 
-enum { FIELDS_TEXT = 160 }; /* the size of an error message */
+enum { HEADER_RULES_TEXT = 160 }; /* the size of an error message */
 
-struct field_conf {
+struct header_conf {
 	const char *name, *value; /* the value may contain variables */
 };
 
 /* The operations are applied in this order. */
-struct fields_conf {
+struct header_rules_conf {
 	const char **remove; /* names, or prefixes such as "X-Debug-*" */
 	size_t n_remove;
-	struct field_conf *set, *append, *add;
+	struct header_conf *set, *append, *add;
 	size_t n_set, n_append, n_add;
 	bool on_errors; /* also applies to responses with status 400 or above */
 };
 
-struct fields;
+struct header_rules;
 
 /* Borrows the configuration; an empty one yields NULL. `reterr` (HEADER_RULES_TEXT) describes the
  * invalid value at *ret_place. Errors: -EINVAL, -ENOMEM. */
-int fields_new(const struct fields_conf *conf, struct fields **ret_fields, const void **ret_place,
+int header_rules_new(const struct header_rules_conf *conf, struct header_rules **ret_rules, const void **ret_place,
 	       char *reterr);
-void fields_free(struct fields *fields); /* accepts NULL */
+void header_rules_free(struct header_rules *rules); /* accepts NULL */
 
 /* Allocates from the head's arena. NULL rules change nothing. Errors: -ENOBUFS. */
-int fields_apply(const struct fields *fields, struct facts *facts, struct http_head *head);
+int header_rules_apply(const struct header_rules *rules, struct request_info *info, struct http_head *head);
 /* Appends the variables of the values that the cache key must include. */
-enum { CHOOSING_MAX_BYTES = 32 << 10 };
-void fields_choosing(const struct fields *fields, struct buf *out);
+enum { KEY_VARS_MAX_BYTES = 32 << 10 };
+void header_rules_key_vars(const struct header_rules *rules, struct buf *out);
 /* Returns the new Host value, or NULL. Host is not in the header list (edge/http/message.h). */
-const struct var_template *fields_host(const struct fields *fields);
+const struct var_template *header_rules_host(const struct header_rules *rules);

@@ -7,18 +7,18 @@
 
 #include "core/base/arena.h"
 
-struct turn_back {
+struct location_mapping {
 	struct span scheme, authority; /* the client's; authority is empty without Host */
 	struct span sent;              /* the authority sent to the origin */
 	struct span prefix;            /* of the client's paths */
-	struct span instead;           /* the prefix sent to the origin; .at NULL: the same */
+	struct span replacement;           /* the prefix sent to the origin; .at NULL: the same */
 };
 
 /* The authority of an absolute http or https URL; empty for any other. */
-struct span turn_back_authority(struct span location);
+struct span location_authority(struct span location);
 /* Returns the URL's offset in a Refresh value such as "5; url=/next"; without one, the length. */
-size_t turn_back_refresh_url(struct span refresh);
+size_t location_refresh_offset(struct span refresh);
 
 /* Returns the Location for the client. It is unchanged if it names another host or is already in
  * the client's form. .at is NULL if the arena is full. */
-struct span turn_back(const struct turn_back *way, struct span location, struct arena *arena);
+struct span location_rewrite(const struct location_mapping *mapping, struct span location, struct arena *arena);

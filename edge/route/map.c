@@ -18,7 +18,7 @@
 
 enum { ENTRIES_MAX_BYTES = 256 << 20 };
 
-struct entry {
+struct map_entry {
 	UT_hash_handle hh;
 	struct span key; /* for a wildcard, the part after the asterisk: ".example.com" */
 	struct span value;
@@ -29,9 +29,9 @@ struct entry {
 struct map {
 	const struct map_conf *conf;
 	struct var_template *from;                  /* owned */
-	struct entry *exact, *wildcards, *prefixes; /* in the set's arena */
+	struct map_entry *exact, *wildcards, *prefixes; /* in the set's arena */
 	size_t *lengths, n_lengths;                 /* of the prefixes, longest first */
-	struct entry *regexes, otherwise;           /* conf->n_regexes, in the set's arena */
+	struct map_entry *regexes, otherwise;           /* conf->n_regexes, in the set's arena */
 };
 
 struct map_set {
@@ -42,9 +42,9 @@ struct map_set {
 	struct map maps[];
 };
 
-struct map_found {
+struct map_result {
 	struct span text; /* .at NULL: no lookup yet */
-	const struct entry *entry;
+	const struct map_entry *entry;
 };
 
 /* The name at the start of `text`, which follows a dollar sign. As in nginx, "$12" is group 1. */
@@ -80,7 +80,7 @@ static void groups_translate(const struct regex *regex, struct span text, struct
 }
 
 /* A value names only earlier maps, so that no lookup can loop. */
-static int variables_verify(const struct map_conf *confs, size_t at, const struct regex *regex,
+static int map_check_variables(const struct map_conf *confs, size_t at, const struct regex *regex,
 			    const struct var_template *template, char *reterr)
 {
 	const struct var_def *def;
@@ -90,7 +90,7 @@ static int variables_verify(const struct map_conf *confs, size_t at, const struc
 		size_t m = 0;
 
 		if (regex && strcmp(def->name, "capture_*") == 0 && !regex_has_group(regex, rest)) {
-			snprintf(reterr, REGEX_TEXT, "the regular expression has no group \"%.*s\"",
+			snprintf(reterr, REGEX_ERROR_BYTES, "the regular expression has no group \"%.*s\"",
 				 SPAN_FMT(rest));
 			return err_new(-EINVAL);
 		}
@@ -99,7 +99,7 @@ static int variables_verify(const struct map_conf *confs, size_t at, const struc
 		while (m < at && !span_eq(span_str(confs[m].name), rest))
 			m++;
 		if (m == at) {
-			snprintf(reterr, REGEX_TEXT, "there is no map \"%.*s\" before this one",
+			snprintf(reterr, REGEX_ERROR_BYTES, "there is no map \"%.*s\" before this one",
 				 SPAN_FMT(rest));
 			return err_new(-EINVAL);
 		}
@@ -121,7 +121,7 @@ int map_value_compile(const struct map_conf *confs, size_t at, const struct rege
 		return err_new(-ENOMEM);
 	int r = var_compile(edge_vars, buf_span(&translated), &template, reterr);
 	if (r == 0)
-		r = variables_verify(confs, at, regex, template, reterr);
+		r = map_check_variables(confs, at, regex, template, reterr);
 	if (r == 0)
 		*ret_template = TAKE(template);
 	var_free(template);
@@ -129,9 +129,9 @@ int map_value_compile(const struct map_conf *confs, size_t at, const struct rege
 }
 
 /* Compiles a value of the set's last map, which is being built. */
-static int value_make(const struct map_set *set, struct entry *entry, const char *text)
+static int map_entry_compile(const struct map_set *set, struct map_entry *entry, const char *text)
 {
-	char reterr[REGEX_TEXT];
+	char reterr[REGEX_ERROR_BYTES];
 	int r = map_value_compile(set->confs, set->n - 1, entry->regex, text, &entry->template,
 				  reterr);
 
@@ -141,31 +141,31 @@ static int value_make(const struct map_set *set, struct entry *entry, const char
 
 /* ---- compilation ---- */
 
-static int entries_add(struct map_set *set, struct entry **table,
+static int map_add_entries(struct map_set *set, struct map_entry **table,
 		       const struct map_entry_conf *confs, size_t n, size_t skipped)
 {
 	for (size_t i = 0; i < n; i++) {
-		struct entry *entry = ARENA_NEW(&set->arena, struct entry);
+		struct map_entry *entry = ARENA_NEW(&set->arena, struct map_entry);
 		if (!entry)
 			return err_new(-ENOMEM);
 		entry->key = span_from(span_str(confs[i].key), skipped);
 		if (!TABLE_ADD(*table, entry->key, entry))
 			return err_new(-ENOMEM);
-		int r = value_make(set, entry, confs[i].value);
+		int r = map_entry_compile(set, entry, confs[i].value);
 		if (r < 0)
 			return err_pass(r);
 	}
 	return 0;
 }
 
-static int by_length(const void *a, const void *b)
+static int compare_lengths_desc(const void *a, const void *b)
 {
 	size_t left = *(const size_t *)a, right = *(const size_t *)b;
 
 	return (left < right) - (left > right);
 }
 
-static int lengths_make(struct map_set *set, struct map *map)
+static int map_index_prefixes(struct map_set *set, struct map *map)
 {
 	const struct map_conf *conf = map->conf;
 
@@ -174,7 +174,7 @@ static int lengths_make(struct map_set *set, struct map *map)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; i < conf->n_prefixes; i++)
 		map->lengths[i] = strlen(conf->prefixes[i].key);
-	qsort(map->lengths, conf->n_prefixes, sizeof(size_t), by_length);
+	qsort(map->lengths, conf->n_prefixes, sizeof(size_t), compare_lengths_desc);
 	for (size_t i = 0; i < conf->n_prefixes; i++) {
 		if (i == 0 || map->lengths[i] != map->lengths[map->n_lengths - 1])
 			map->lengths[map->n_lengths++] = map->lengths[i];
@@ -182,39 +182,39 @@ static int lengths_make(struct map_set *set, struct map *map)
 	return 0;
 }
 
-static int regexes_make(struct map_set *set, struct map *map, const void **ret_place, char *reterr)
+static int map_compile_regexes(struct map_set *set, struct map *map, const void **ret_place, char *reterr)
 {
 	const struct map_conf *conf = map->conf;
 	int r = 0;
 
-	map->regexes = arena_take(&set->arena, (conf->n_regexes + 1) * sizeof(struct entry));
+	map->regexes = arena_take(&set->arena, (conf->n_regexes + 1) * sizeof(struct map_entry));
 	if (!map->regexes)
 		return err_new(-ENOMEM);
-	memset(map->regexes, 0, (conf->n_regexes + 1) * sizeof(struct entry));
+	memset(map->regexes, 0, (conf->n_regexes + 1) * sizeof(struct map_entry));
 	for (size_t i = 0; r == 0 && i < conf->n_regexes; i++) {
 		*ret_place = &conf->regexes[i].value;
 		r = regex_new(span_str(conf->regexes[i].key), &map->regexes[i].regex, reterr);
 		if (r == 0)
-			r = value_make(set, &map->regexes[i], conf->regexes[i].value);
+			r = map_entry_compile(set, &map->regexes[i], conf->regexes[i].value);
 	}
 	return err_pass(r);
 }
 
-static int map_make(struct map_set *set, struct map *map, const void **ret_place, char *reterr)
+static int map_compile(struct map_set *set, struct map *map, const void **ret_place, char *reterr)
 {
 	const struct map_conf *conf = map->conf;
-	int r = entries_add(set, &map->exact, conf->exact, conf->n_exact, 0);
+	int r = map_add_entries(set, &map->exact, conf->exact, conf->n_exact, 0);
 
 	if (r == 0)
-		r = entries_add(set, &map->wildcards, conf->wildcards, conf->n_wildcards, 1);
+		r = map_add_entries(set, &map->wildcards, conf->wildcards, conf->n_wildcards, 1);
 	if (r == 0)
-		r = entries_add(set, &map->prefixes, conf->prefixes, conf->n_prefixes, 0);
+		r = map_add_entries(set, &map->prefixes, conf->prefixes, conf->n_prefixes, 0);
 	if (r == 0)
-		r = lengths_make(set, map);
+		r = map_index_prefixes(set, map);
 	if (r == 0)
-		r = value_make(set, &map->otherwise, conf->otherwise);
+		r = map_entry_compile(set, &map->otherwise, conf->otherwise);
 	if (r == 0)
-		r = regexes_make(set, map, ret_place, reterr);
+		r = map_compile_regexes(set, map, ret_place, reterr);
 	if (r < 0)
 		return err_pass(r);
 	*ret_place = &conf->from;
@@ -235,7 +235,7 @@ int map_set_new(const struct map_conf *confs, size_t n, struct map_set **ret_set
 	for (size_t i = 0; r == 0 && i < n; i++) {
 		set->maps[i].conf = &confs[i];
 		set->n = i + 1;
-		r = map_make(set, &set->maps[i], ret_place, reterr);
+		r = map_compile(set, &set->maps[i], ret_place, reterr);
 	}
 	if (r < 0) {
 		map_set_free(set);
@@ -245,9 +245,9 @@ int map_set_new(const struct map_conf *confs, size_t n, struct map_set **ret_set
 	return 0;
 }
 
-static void table_free(struct entry **table)
+static void map_table_free(struct map_entry **table)
 {
-	struct entry *entry, *next;
+	struct map_entry *entry, *next;
 
 	TABLE_FOREACH (*table, entry, next) {
 		TABLE_DELETE(*table, entry);
@@ -261,9 +261,9 @@ void map_set_free(struct map_set *set)
 		return;
 	for (size_t i = 0; i < set->n; i++) {
 		struct map *map = &set->maps[i];
-		table_free(&map->exact);
-		table_free(&map->wildcards);
-		table_free(&map->prefixes);
+		map_table_free(&map->exact);
+		map_table_free(&map->wildcards);
+		map_table_free(&map->prefixes);
 		for (size_t e = 0; map->regexes && e < map->conf->n_regexes; e++) {
 			regex_free(map->regexes[e].regex);
 			var_free(map->regexes[e].template);
@@ -278,9 +278,9 @@ void map_set_free(struct map_set *set)
 /* ---- lookup ---- */
 
 /* Returns the longest match. */
-static const struct entry *wildcard_find(const struct map *map, struct span text)
+static const struct map_entry *map_find_wildcard(const struct map *map, struct span text)
 {
-	struct entry *found = NULL;
+	struct map_entry *found = NULL;
 
 	if (!map->wildcards)
 		return NULL;
@@ -292,9 +292,9 @@ static const struct entry *wildcard_find(const struct map *map, struct span text
 	return found;
 }
 
-static const struct entry *prefix_find(const struct map *map, struct span text)
+static const struct map_entry *map_find_prefix(const struct map *map, struct span text)
 {
-	struct entry *found = NULL;
+	struct map_entry *found = NULL;
 
 	for (size_t i = 0; !found && i < map->n_lengths; i++) {
 		if (map->lengths[i] <= text.len)
@@ -303,13 +303,13 @@ static const struct entry *prefix_find(const struct map *map, struct span text)
 	return found;
 }
 
-static const struct entry *regex_find(const struct map_view *view, const struct map *map,
+static const struct map_entry *map_find_regex(const struct map_view *view, const struct map *map,
 				      struct span text)
 {
 	for (size_t i = 0; i < map->conf->n_regexes; i++) {
 		enum regex_outcome outcome =
 			regex_match(map->regexes[i].regex, view->scratch, text, NULL);
-		if (outcome == REGEX_FITS)
+		if (outcome == REGEX_MATCH)
 			return &map->regexes[i];
 		if (outcome == REGEX_LIMIT)
 			metric_add(view->metrics, EDGE_METRIC_REGEX_LIMITS, 1);
@@ -318,19 +318,19 @@ static const struct entry *regex_find(const struct map_view *view, const struct 
 }
 
 /* Without memory, the result is not cached. */
-static const struct entry *regex_find_once(struct map_view *view, const struct map *map,
+static const struct map_entry *map_find_regex_cached(struct map_view *view, const struct map *map,
 					   struct span text)
 {
-	size_t bytes = view->set->n * sizeof(struct map_found);
+	size_t bytes = view->set->n * sizeof(struct map_result);
 
 	if (view->arena && !view->found && (view->found = arena_take(view->arena, bytes)))
 		memset(view->found, 0, bytes);
 	if (!view->found)
-		return regex_find(view, map, text);
-	struct map_found *found = &view->found[map - view->set->maps];
+		return map_find_regex(view, map, text);
+	struct map_result *found = &view->found[map - view->set->maps];
 	if (!found->text.at || !span_eq(found->text, text))
-		*found = (struct map_found){ .text = arena_copy(view->arena, text),
-					     .entry = regex_find(view, map, text) };
+		*found = (struct map_result){ .text = arena_copy(view->arena, text),
+					     .entry = map_find_regex(view, map, text) };
 	return found->entry;
 }
 
@@ -344,51 +344,51 @@ static const struct map *map_named(const struct map_set *set, struct span name)
 }
 
 /* For a log, the groups are taken from the redacted text, so that secrets stay hidden. */
-static struct span value_expand(const struct map_view *view, const struct map *map,
-				const struct entry *entry, struct facts facts, struct arena *arena)
+static struct span map_entry_expand(const struct map_view *view, const struct map *map,
+				const struct map_entry *entry, struct request_info info, struct arena *arena)
 {
 	struct span names[REGEX_MAX_GROUPS + 1], groups[REGEX_MAX_GROUPS + 1];
-	struct facts_captures captures = { .names = names, .values = groups };
+	struct request_captures captures = { .names = names, .values = groups };
 
 	if (entry->regex) {
-		if (regex_match(entry->regex, view->scratch, var_expand(map->from, &facts, arena),
-				groups) == REGEX_FITS)
+		if (regex_match(entry->regex, view->scratch, var_expand(map->from, &info, arena),
+				groups) == REGEX_MATCH)
 			captures.n = captures.n_numbered = regex_n_groups(entry->regex) + 1;
 		for (uint32_t i = 0; i < captures.n; i++)
 			names[i] = regex_group_name(entry->regex, i);
-		facts.captures = &captures;
+		info.captures = &captures;
 	}
-	return var_expand(entry->template, &facts, arena);
+	return var_expand(entry->template, &info, arena);
 }
 
-static struct span find(struct facts_maps *maps, struct span name, const struct facts *facts,
+static struct span map_lookup(struct request_maps *maps, struct span name, const struct request_info *info,
 			struct arena *arena)
 {
 	struct map_view *view = CONTAINER_OF(maps, struct map_view, maps);
 	const struct map *map = map_named(view->set, name);
-	struct facts bare = *facts; /* the lookup key must not be redacted or escaped */
-	struct entry *exact;
+	struct request_info bare = *info; /* the lookup key must not be redacted or escaped */
+	struct map_entry *exact;
 
 	if (!map)
 		return SPAN_NONE;
-	bare.escape = FACTS_ESCAPE_NONE;
-	bare.scrub = NULL;
+	bare.escape = VALUE_ESCAPE_NONE;
+	bare.redact = NULL;
 	bare.max_value_bytes = 0;
 	struct span text = var_expand(map->from, &bare, arena);
 	TABLE_FIND(map->exact, text, exact);
-	const struct entry *entry = exact ? exact : wildcard_find(map, text);
+	const struct map_entry *entry = exact ? exact : map_find_wildcard(map, text);
 	if (!entry)
-		entry = prefix_find(map, text);
+		entry = map_find_prefix(map, text);
 	if (!entry)
-		entry = map->conf->n_regexes ? regex_find_once(view, map, text) : &map->otherwise;
-	bare.scrub = facts->scrub;
-	return entry->template ? value_expand(view, map, entry, bare, arena) : entry->value;
+		entry = map->conf->n_regexes ? map_find_regex_cached(view, map, text) : &map->otherwise;
+	bare.redact = info->redact;
+	return entry->template ? map_entry_expand(view, map, entry, bare, arena) : entry->value;
 }
 
 struct map_view map_view_of(const struct map_set *set, struct regex_scratch *scratch,
 			    struct metric_block *metrics, struct arena *arena)
 {
-	return (struct map_view){ .maps = { .find = find },
+	return (struct map_view){ .maps = { .find = map_lookup },
 				  .set = set,
 				  .scratch = scratch,
 				  .metrics = metrics,

@@ -25,25 +25,25 @@ struct map_conf {
 
 /* Compiles a value of map `at`. `$1` and `$NAME` are groups of the entry's `regex`, which may be
  * NULL. *ret_template stays NULL without a dollar sign. Errors: -ENOMEM; -EINVAL, with the reason
- * in `reterr` (REGEX_TEXT), after which a set uses the value as literal text. */
+ * in `reterr` (REGEX_ERROR_BYTES), after which a set uses the value as literal text. */
 int map_value_compile(const struct map_conf *confs, size_t at, const struct regex *regex,
 		      const char *text, struct var_template **ret_template, char *reterr);
 
 struct map_set;
 
-/* Borrows a checked configuration, in which `from` names only earlier maps. `reterr` (REGEX_TEXT)
+/* Borrows a checked configuration, in which `from` names only earlier maps. `reterr` (REGEX_ERROR_BYTES)
  * describes the invalid value at *ret_place. Errors: -EINVAL, -ENOMEM. */
 int map_set_new(const struct map_conf *confs, size_t n, struct map_set **ret_set,
 		const void **ret_place, char *reterr);
 void map_set_free(struct map_set *set); /* accepts NULL */
 
 struct map_view {
-	struct facts_maps maps;    /* for request_info.maps */
+	struct request_maps maps;    /* for request_info.maps */
 	const struct map_set *set; /* all of these are borrowed */
 	struct regex_scratch *scratch;
 	struct metric_block *metrics;
 	struct arena *arena;     /* outlives the view; NULL: no caching */
-	struct map_found *found; /* cached regex results, in the arena */
+	struct map_result *found; /* cached regex results, in the arena */
 };
 
 struct map_view map_view_of(const struct map_set *set, struct regex_scratch *scratch,

@@ -16,7 +16,7 @@ struct rewrite {
 	struct var_template **values;    /* owned; one for each parameter in `set` */
 };
 
-static int template_make(const char *const *text, struct var_template **ret_template,
+static int compile_rewrite_template(const char *const *text, struct var_template **ret_template,
 			 const void **ret_place, char *reterr)
 {
 	int r = var_compile(edge_vars, span_str(*text), ret_template, reterr);
@@ -27,12 +27,12 @@ static int template_make(const char *const *text, struct var_template **ret_temp
 }
 
 /* A trailing slash stays with the rest of the path, so that two segments cannot merge. */
-static size_t without_slash(struct span prefix)
+static size_t len_without_slash(struct span prefix)
 {
 	return prefix.len - span_ends(prefix, SPAN_LIT("/"));
 }
 
-static int templates_make(struct rewrite *rewrite, const void **ret_place, char *reterr)
+static int rewrite_compile(struct rewrite *rewrite, const void **ret_place, char *reterr)
 {
 	const struct rewrite_conf *conf = rewrite->conf;
 	int r = 0;
@@ -41,10 +41,10 @@ static int templates_make(struct rewrite *rewrite, const void **ret_place, char 
 	if (!rewrite->values)
 		return err_new(-ENOMEM);
 	if (conf->path || conf->prefix)
-		r = template_make(conf->path ? &conf->path : &conf->prefix, &rewrite->path,
+		r = compile_rewrite_template(conf->path ? &conf->path : &conf->prefix, &rewrite->path,
 				  ret_place, reterr);
 	for (size_t i = 0; r == 0 && i < conf->query.n_set; i++)
-		r = template_make(&conf->query.set[i].value, &rewrite->values[i], ret_place,
+		r = compile_rewrite_template(&conf->query.set[i].value, &rewrite->values[i], ret_place,
 				  reterr);
 	return err_pass(r);
 }
@@ -61,8 +61,8 @@ int rewrite_new(const struct rewrite_conf *conf, struct span prefix, struct rewr
 	if (!rewrite)
 		return err_new(-ENOMEM);
 	rewrite->conf = conf;
-	rewrite->prefix = span_first(prefix, without_slash(prefix));
-	int r = templates_make(rewrite, ret_place, reterr);
+	rewrite->prefix = span_first(prefix, len_without_slash(prefix));
+	int r = rewrite_compile(rewrite, ret_place, reterr);
 	if (r < 0) {
 		rewrite_free(rewrite);
 		return err_pass(r);
@@ -82,14 +82,14 @@ void rewrite_free(struct rewrite *rewrite)
 	free(rewrite);
 }
 
-void rewrite_choosing(const struct rewrite *rewrite, struct buf *out)
+void rewrite_key_vars(const struct rewrite *rewrite, struct buf *out)
 {
 	if (!rewrite)
 		return;
 	if (rewrite->path)
-		edge_vars_choosing(rewrite->path, out);
+		edge_vars_vary_key(rewrite->path, out);
 	for (size_t i = 0; i < rewrite->conf->query.n_set; i++)
-		edge_vars_choosing(rewrite->values[i], out);
+		edge_vars_vary_key(rewrite->values[i], out);
 }
 
 /* A route with `files` is chosen by the decoded path, so the request may encode its prefix. */
@@ -102,33 +102,33 @@ static struct span after_prefix(struct span path, struct span prefix)
 	return path;
 }
 
-static int path_make(const struct rewrite *rewrite, const struct http_head *request,
-		     struct facts *facts, struct arena *arena, struct url_target *to)
+static int rewrite_path(const struct rewrite *rewrite, const struct http_head *request,
+		     struct request_info *info, struct arena *arena, struct url_target *to)
 {
 	struct span rest =
 		rewrite->conf->path ? SPAN_LIT("") : after_prefix(request->path, rewrite->prefix);
-	struct span begin = uri_encode(var_expand(rewrite->path, facts, arena), URI_PATH, arena);
+	struct span begin = uri_encode(var_expand(rewrite->path, info, arena), URI_PATH, arena);
 
 	if (!begin.at)
 		return err_new(-ENOBUFS);
 	if (rewrite->conf->prefix)
-		to->instead = begin;
+		to->replacement = begin;
 	if (span_starts(rest, SPAN_LIT("/")))
-		begin = span_first(begin, without_slash(begin));
+		begin = span_first(begin, len_without_slash(begin));
 	rest = uri_encode(rest, URI_PATH, arena);
 	bool rooted = span_starts(begin.len ? begin : rest, SPAN_LIT("/"));
 	struct span path = span_str(arena_printf(arena, "%s%.*s%.*s", rooted ? "" : "/",
 						 SPAN_FMT(begin), SPAN_FMT(rest)));
 	if (!path.at)
 		return err_new(-ENOBUFS);
-	if (uri_path_climbs(path))
-		return REWRITE_CLIMBS;
+	if (uri_path_has_dotdot(path))
+		return REWRITE_TRAVERSAL;
 	to->path = uri_one_slash(path);
 	return REWRITE_DONE;
 }
 
 /* Tests whether the parameter is removed or replaced. */
-static bool parameter_goes(const struct rewrite_query_conf *conf, struct span name)
+static bool parameter_is_dropped(const struct rewrite_query_conf *conf, struct span name)
 {
 	for (size_t i = 0; i < conf->n_set; i++) {
 		if (span_eq(name, span_str(conf->set[i].name)))
@@ -144,33 +144,33 @@ static bool parameter_goes(const struct rewrite_query_conf *conf, struct span na
 	return false;
 }
 
-struct text {
+struct query_buf {
 	uint8_t *at;
 	size_t len;
 };
 
-static void put(struct text *text, struct span bytes)
+static void query_append(struct query_buf *text, struct span bytes)
 {
 	if (bytes.len)
 		memcpy(text->at + text->len, bytes.at, bytes.len);
 	text->len += bytes.len;
 }
 
-static void put_next(struct text *text)
+static void query_separate(struct query_buf *text)
 {
 	if (text->len)
-		put(text, SPAN_LIT("&"));
+		query_append(text, SPAN_LIT("&"));
 }
 
 /* `ret_bytes` is the space that the parameters need in a query. Errors: -ENOBUFS. */
-static int values_make(const struct rewrite *rewrite, struct facts *facts, struct arena *arena,
+static int expand_parameters(const struct rewrite *rewrite, struct request_info *info, struct arena *arena,
 		       struct span *ret_values, size_t *ret_bytes)
 {
 	const struct rewrite_query_conf *conf = &rewrite->conf->query;
 
 	*ret_bytes = 0;
 	for (size_t i = 0; i < conf->n_set; i++) {
-		struct span value = var_expand(rewrite->values[i], facts, arena);
+		struct span value = var_expand(rewrite->values[i], info, arena);
 		ret_values[i] = uri_encode(value, URI_PARAMETER, arena);
 		if (!ret_values[i].at)
 			return err_new(-ENOBUFS);
@@ -179,48 +179,48 @@ static int values_make(const struct rewrite *rewrite, struct facts *facts, struc
 	return 0;
 }
 
-static int query_make(const struct rewrite *rewrite, const struct http_head *request,
-		      struct facts *facts, struct arena *arena, struct span *ret_query)
+static int rewrite_query(const struct rewrite *rewrite, const struct http_head *request,
+		      struct request_info *info, struct arena *arena, struct span *ret_query)
 {
 	const struct rewrite_query_conf *conf = &rewrite->conf->query;
 	struct span rest = request->query, parameter;
 	struct span *values = arena_take(arena, (conf->n_set + 1) * sizeof(*values));
-	struct text query = { 0 };
+	struct query_buf query = { 0 };
 	size_t n_bytes;
 
-	int r = values ? values_make(rewrite, facts, arena, values, &n_bytes) : err_new(-ENOBUFS);
+	int r = values ? expand_parameters(rewrite, info, arena, values, &n_bytes) : err_new(-ENOBUFS);
 	if (r < 0)
 		return err_pass(r);
 	query.at = arena_take_bytes(arena, rest.len + n_bytes + 1);
 	if (!query.at)
 		return err_new(-ENOBUFS);
 	while (span_cut(&rest, '&', &parameter)) {
-		if (parameter_goes(conf, span_first(parameter, span_find(parameter, '='))))
+		if (parameter_is_dropped(conf, span_first(parameter, span_find(parameter, '='))))
 			continue;
-		put_next(&query);
-		put(&query, parameter);
+		query_separate(&query);
+		query_append(&query, parameter);
 	}
 	for (size_t i = 0; i < conf->n_set; i++) {
 		if (!values[i].len)
 			continue;
-		put_next(&query);
-		put(&query, span_str(conf->set[i].name));
-		put(&query, SPAN_LIT("="));
-		put(&query, values[i]);
+		query_separate(&query);
+		query_append(&query, span_str(conf->set[i].name));
+		query_append(&query, SPAN_LIT("="));
+		query_append(&query, values[i]);
 	}
 	*ret_query = span_of(query.at, query.len);
 	return 0;
 }
 
 int rewrite_target(const struct rewrite *rewrite, const struct http_head *request,
-		   struct facts *facts, struct arena *arena, struct url_target *ret_target)
+		   struct request_info *info, struct arena *arena, struct url_target *ret_target)
 {
 	const struct rewrite_query_conf *query = &rewrite->conf->query;
 	struct url_target to = { .path = request->path, .query = request->query };
-	int r = rewrite->path ? path_make(rewrite, request, facts, arena, &to) : REWRITE_DONE;
+	int r = rewrite->path ? rewrite_path(rewrite, request, info, arena, &to) : REWRITE_DONE;
 
 	if (r == REWRITE_DONE && (query->n_remove || query->n_set))
-		r = query_make(rewrite, request, facts, arena, &to.query);
+		r = rewrite_query(rewrite, request, info, arena, &to.query);
 	if (r != REWRITE_DONE)
 		return r < 0 ? err_pass(r) : r;
 	to.target = span_str(arena_printf(arena, "%.*s%s%.*s", SPAN_FMT(to.path),

@@ -38,13 +38,13 @@ int rewrite_new(const struct rewrite_conf *conf, struct span prefix, struct rewr
 		const void **ret_place, char *reterr);
 void rewrite_free(struct rewrite *rewrite); /* accepts NULL */
 /* Appends the variables of the templates that the cache key must include. */
-void rewrite_choosing(const struct rewrite *rewrite, struct buf *out);
+void rewrite_key_vars(const struct rewrite *rewrite, struct buf *out);
 
 struct url_target {
 	struct span target, path, query; /* as in struct http_head */
-	struct span instead;             /* what replaced the prefix; .at NULL: nothing */
+	struct span replacement;             /* what replaced the prefix; .at NULL: nothing */
 };
-enum rewrite_outcome { REWRITE_DONE = 0, REWRITE_CLIMBS = 1 };
+enum rewrite_outcome { REWRITE_DONE = 0, REWRITE_TRAVERSAL = 1 };
 /* Errors: -ENOBUFS. */
 int rewrite_target(const struct rewrite *rewrite, const struct http_head *request,
-		   struct facts *facts, struct arena *arena, struct url_target *ret_target);
+		   struct request_info *info, struct arena *arena, struct url_target *ret_target);

@@ -21,7 +21,7 @@
 
 enum { MAX_ALIASES = 3 };
 
-static int cache_init(struct route *route, const struct route_pools *pools)
+static int route_init_cache(struct route *route, const struct route_pools *pools)
 {
 	const struct cache_rules_conf *conf = &route->conf->cache;
 	char reterr[160];
@@ -36,10 +36,10 @@ static int cache_init(struct route *route, const struct route_pools *pools)
 	return err_new(-EINVAL);
 }
 
-static int path_init(struct route *route)
+static int route_init_path(struct route *route)
 {
 	const struct route_path_conf *path = &route->conf->path;
-	char reterr[REGEX_TEXT];
+	char reterr[REGEX_ERROR_BYTES];
 
 	route->kind = path->exact          ? ROUTE_EXACT
 		      : path->regex        ? ROUTE_REGEX
@@ -51,11 +51,11 @@ static int path_init(struct route *route)
 	return err_pass(regex_new(span_str(path->regex), &route->regex, reterr));
 }
 
-static int match_init(struct route *route)
+static int route_init_match(struct route *route)
 {
 	const struct match_conf *conf = &route->conf->match;
 	const void *place;
-	char reterr[REGEX_TEXT];
+	char reterr[REGEX_ERROR_BYTES];
 
 	if (!conf->n_methods && conf->scheme == SCHEME_ANY && !conf->n_clients &&
 	    !conf->n_headers && !conf->n_query && !conf->n_cookies)
@@ -63,16 +63,16 @@ static int match_init(struct route *route)
 	return err_pass(match_new(conf, &route->match, &place, reterr));
 }
 
-static int files_init(struct route *route)
+static int route_init_files(struct route *route)
 {
-	char reterr[FILES_TEXT];
+	char reterr[FILES_ERROR_BYTES];
 	const void *place;
 
 	route->action = ROUTE_FILES;
 	return err_pass(files_new(&route->conf->files, route->path, &route->files, &place, reterr));
 }
 
-static int captures_init(struct route *route)
+static int route_init_captures(struct route *route)
 {
 	route->n_path_captures = route->regex ? regex_n_groups(route->regex) + 1 : 0;
 	route->n_captures = route->n_path_captures + match_groups(route->match, NULL);
@@ -87,28 +87,28 @@ static int captures_init(struct route *route)
 	return 0;
 }
 
-static int fields_init(struct route *route)
+static int route_init_rewrites(struct route *route)
 {
 	const struct route_conf *conf = route->conf;
 	const void *place;
-	char reterr[FIELDS_TEXT + REWRITE_TEXT];
+	char reterr[HEADER_RULES_TEXT + REWRITE_TEXT];
 	CLEANUP(buf_fini) struct buf text;
 
-	buf_init(&text, CHOOSING_MAX_BYTES);
-	int r = fields_new(&conf->request_headers, &route->request_fields, &place, reterr);
+	buf_init(&text, KEY_VARS_MAX_BYTES);
+	int r = header_rules_new(&conf->request_headers, &route->request_rules, &place, reterr);
 	if (r == 0)
-		r = fields_new(&conf->response_headers, &route->response_fields, &place, reterr);
+		r = header_rules_new(&conf->response_headers, &route->response_rules, &place, reterr);
 	if (r == 0)
 		r = rewrite_new(&conf->rewrite, route->path, &route->rewrite, &place, reterr);
 	if (r < 0)
 		return err_pass(r);
-	match_choosing(route->match, &text);
-	fields_choosing(route->request_fields, &text);
-	rewrite_choosing(route->rewrite, &text);
-	return err_pass(edge_vars_choosing_new(&text, &route->choosing));
+	match_vary_key(route->match, &text);
+	header_rules_key_vars(route->request_rules, &text);
+	rewrite_key_vars(route->rewrite, &text);
+	return err_pass(edge_vars_vary_key_new(&text, &route->key_vars));
 }
 
-static int pool_find(const struct route_pools *pools, const char *name, uint32_t *ret_pool)
+static int route_find_pool(const struct route_pools *pools, const char *name, uint32_t *ret_pool)
 {
 	for (size_t i = 0; i < pools->n; i++) {
 		if (strcmp(pools->names[i], name) == 0) {
@@ -119,7 +119,7 @@ static int pool_find(const struct route_pools *pools, const char *name, uint32_t
 	return err_new(-EINVAL);
 }
 
-static int split_init(struct route *route, const struct route_pools *pools)
+static int route_init_split(struct route *route, const struct route_pools *pools)
 {
 	const struct split_conf *split = &route->conf->proxy.split;
 	char reterr[160];
@@ -129,45 +129,45 @@ static int split_init(struct route *route, const struct route_pools *pools)
 	if (!route->split_pools)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; r == 0 && i < split->n_parts; i++)
-		r = pool_find(pools, split->parts[i].pool, &route->split_pools[i]);
+		r = route_find_pool(pools, split->parts[i].pool, &route->split_pools[i]);
 	if (r == 0 && split->by)
 		r = var_compile(edge_vars, span_str(split->by), &route->split_by, reterr);
 	return err_pass(r);
 }
 
-static int action_init(struct route *route, const struct route_pools *pools)
+static int route_init_action(struct route *route, const struct route_pools *pools)
 {
 	const struct route_conf *conf = route->conf;
 	const void *place;
-	char reterr[ANSWER_TEXT];
+	char reterr[DIRECT_ERROR_TEXT];
 
 	if (conf->respond.set || conf->redirect.set) {
 		route->action = conf->redirect.set ? ROUTE_REDIRECT : ROUTE_RESPOND;
-		return err_pass(answer_new(&conf->respond, &conf->redirect, &route->answer, &place,
+		return err_pass(direct_response_new(&conf->respond, &conf->redirect, &route->direct, &place,
 					   reterr));
 	}
 	route->action = ROUTE_PROXY;
-	int r = conf->files.set ? files_init(route) : 0;
+	int r = conf->files.set ? route_init_files(route) : 0;
 	if (r < 0 || !conf->proxy.set)
 		return err_pass(r);
-	r = conf->proxy.split.n_parts ? split_init(route, pools)
-				      : pool_find(pools, conf->proxy.pool, &route->pool);
+	r = conf->proxy.split.n_parts ? route_init_split(route, pools)
+				      : route_find_pool(pools, conf->proxy.pool, &route->pool);
 	if (r == 0 && conf->mirror.set)
-		r = pool_find(pools, conf->mirror.pool, &route->mirror_pool);
-	return r < 0 ? err_pass(r) : err_pass(cache_init(route, pools));
+		r = route_find_pool(pools, conf->mirror.pool, &route->mirror_pool);
+	return r < 0 ? err_pass(r) : err_pass(route_init_cache(route, pools));
 }
 
 static int route_init(struct route *route, const struct route_pools *pools)
 {
-	int r = path_init(route);
+	int r = route_init_path(route);
 
 	if (r == 0)
-		r = match_init(route);
+		r = route_init_match(route);
 	if (r == 0)
-		r = captures_init(route);
+		r = route_init_captures(route);
 	if (r == 0)
-		r = fields_init(route);
-	return r < 0 ? err_pass(r) : err_pass(action_init(route, pools));
+		r = route_init_rewrites(route);
+	return r < 0 ? err_pass(r) : err_pass(route_init_action(route, pools));
 }
 
 /* ---- aliases ---- */
@@ -245,7 +245,7 @@ static int compare_spans(struct span a, struct span b)
 }
 
 /* Regular expressions keep the file's order. A configured spelling precedes an alias. */
-static int compare_places(const struct route *a, const struct route *b)
+static int compare_positions(const struct route *a, const struct route *b)
 {
 	if (a->kind == ROUTE_REGEX && a->conf != b->conf)
 		return a->conf < b->conf ? -1 : 1;
@@ -269,10 +269,10 @@ static int compare_routes(const void *left, const void *right)
 		r = (int)a->kind - (int)b->kind;
 	if (r == 0)
 		r = (a_n < b_n) - (a_n > b_n);
-	return r ? r : compare_places(a, b);
+	return r ? r : compare_positions(a, b);
 }
 
-static struct route_run *run_of(struct route_path *path, enum route_path_kind kind)
+static struct route_list *route_list_for(struct route_path *path, enum route_path_kind kind)
 {
 	switch (kind) {
 	case ROUTE_EXACT:
@@ -287,43 +287,43 @@ static struct route_run *run_of(struct route_path *path, enum route_path_kind ki
 	UNREACHABLE();
 }
 
-static void run_add(struct route_run *run, const struct route *const *at)
+static void route_list_add(struct route_list *list, const struct route *const *at)
 {
-	if (run->n++ == 0)
-		run->at = at;
+	if (list->n++ == 0)
+		list->at = at;
 }
 
 /* Returns the longest prefix of the text among `last` and its parents. */
-static const struct route_path *parent_find(const struct route_path *last, struct span text)
+static const struct route_path *longest_prefix(const struct route_path *last, struct span text)
 {
 	while (last && !span_starts(text, last->text))
 		last = last->parent;
 	return last;
 }
 
-static void paths_make(struct route_table *table)
+static void index_route_paths(struct route_table *table)
 {
 	for (size_t i = 0; i < table->n_routes; i++) {
 		const struct route *route = table->order[i];
 		struct route_path *last = table->n_paths ? &table->paths[table->n_paths - 1] : NULL;
 		if (route->kind == ROUTE_REGEX) {
-			run_add(&table->regexes, &table->order[i]);
+			route_list_add(&table->regexes, &table->order[i]);
 			continue;
 		}
 		if (!last || !span_eq(last->text, route->path)) {
 			struct route_path *path = &table->paths[table->n_paths++];
 			path->text = route->path;
-			path->parent = parent_find(last, route->path);
+			path->parent = longest_prefix(last, route->path);
 			last = path;
 		}
-		run_add(run_of(last, route->kind), &table->order[i]);
+		route_list_add(route_list_for(last, route->kind), &table->order[i]);
 		table->has_first |= route->kind == ROUTE_PREFIX_FIRST;
 		table->caches |= route->cache != NULL;
 		table->guarded |= route->conf->n_guards > 0;
 	}
 }
 
-static int routes_fill(struct route_table *table, const struct route_conf *confs,
+static int compile_routes(struct route_table *table, const struct route_conf *confs,
 		       const struct route_pools *pools)
 {
 	for (size_t i = 0, n_confs = table->n_routes; i < n_confs; i++) {
@@ -342,7 +342,7 @@ static int routes_fill(struct route_table *table, const struct route_conf *confs
 	}
 	if (table->n_routes)
 		qsort(table->order, table->n_routes, sizeof(const struct route *), compare_routes);
-	paths_make(table);
+	index_route_paths(table);
 	return 0;
 }
 
@@ -358,7 +358,7 @@ int route_table_init(struct route_table *table, const struct route_conf *confs, 
 	table->order = calloc(max, sizeof(struct route *));
 	table->paths = calloc(max, sizeof(*table->paths));
 	bool ok = table->routes && table->order && table->paths;
-	int r = ok ? routes_fill(table, confs, pools) : err_new(-ENOMEM);
+	int r = ok ? compile_routes(table, confs, pools) : err_new(-ENOMEM);
 	if (r < 0)
 		route_table_fini(table);
 	return err_pass(r);
@@ -369,15 +369,15 @@ void route_table_fini(struct route_table *table)
 	for (size_t i = 0; table->routes && i < table->n_routes; i++) {
 		struct route *route = &table->routes[i];
 		guard_chain_free(route->guards);
-		polish_free(route->polish);
+		header_policy_free(route->security);
 		cache_rules_free(route->cache);
-		answer_free(route->answer);
+		direct_response_free(route->direct);
 		rewrite_free(route->rewrite);
 		free(route->split_pools);
 		var_free(route->split_by);
-		var_free(route->choosing);
-		fields_free(route->request_fields);
-		fields_free(route->response_fields);
+		var_free(route->key_vars);
+		header_rules_free(route->request_rules);
+		header_rules_free(route->response_rules);
 		files_free(route->files);
 		match_free(route->match);
 		regex_free(route->regex);
@@ -409,10 +409,10 @@ static const struct route_path *path_search(const struct route_table *table, str
 
 const struct route_path *route_path_find(const struct route_table *table, struct span text)
 {
-	return parent_find(path_search(table, text), text);
+	return longest_prefix(path_search(table, text), text);
 }
 
-static bool regex_holds(const struct route *route, struct match_request *request,
+static bool route_regex_matches(const struct route *route, struct match_request *request,
 			struct span *groups)
 {
 	if (!span_starts(request->path, route->path))
@@ -420,53 +420,53 @@ static bool regex_holds(const struct route *route, struct match_request *request
 	enum regex_outcome outcome =
 		regex_match(route->regex, request->scratch, request->path, groups);
 	request->n_limits += outcome == REGEX_LIMIT;
-	return outcome == REGEX_FITS;
+	return outcome == REGEX_MATCH;
 }
 
 /* Returns the first route whose conditions match, or NULL. */
-static const struct route *run_find(const struct route_run *run, struct match_request *request,
+static const struct route *route_list_find(const struct route_list *list, struct match_request *request,
 				    struct span *groups)
 {
-	for (size_t i = 0; i < run->n; i++) {
-		const struct route *route = run->at[i];
-		if (route->regex && !regex_holds(route, request, groups))
+	for (size_t i = 0; i < list->n; i++) {
+		const struct route *route = list->at[i];
+		if (route->regex && !route_regex_matches(route, request, groups))
 			continue;
 		if (!route->match ||
-		    match_holds(route->match, request, groups + route->n_path_captures))
+		    match_evaluate(route->match, request, groups + route->n_path_captures))
 			return route;
 	}
 	return NULL;
 }
 
 /* Tries this prefix, then its parents. */
-static const struct route *prefix_find(const struct route_path *path, bool first,
+static const struct route *route_find_prefix(const struct route_path *path, bool first,
 				       struct match_request *request, struct span *groups)
 {
 	const struct route *route = NULL;
 
 	for (; path && !route; path = path->parent)
-		route = run_find(first ? &path->first : &path->prefix, request, groups);
+		route = route_list_find(first ? &path->first : &path->prefix, request, groups);
 	return route;
 }
 
-static const struct route *table_find(const struct route_table *table,
+static const struct route *route_table_find(const struct route_table *table,
 				      struct match_request *request, struct span *groups)
 {
 	const struct route_path *path = path_search(table, request->path);
 	const struct route *route = NULL;
 
 	if (path && path->exact.n && span_eq(path->text, request->path))
-		route = run_find(&path->exact, request, groups);
-	path = parent_find(path, request->path);
+		route = route_list_find(&path->exact, request, groups);
+	path = longest_prefix(path, request->path);
 	if (!route && table->has_first)
-		route = prefix_find(path, true, request, groups);
+		route = route_find_prefix(path, true, request, groups);
 	if (!route)
-		route = run_find(&table->regexes, request, groups);
-	return route ? route : prefix_find(path, false, request, groups);
+		route = route_list_find(&table->regexes, request, groups);
+	return route ? route : route_find_prefix(path, false, request, groups);
 }
 
 int route_find(const struct route_table *table, struct match_request *request,
-	       const struct route **ret_route, struct facts_captures *ret_captures)
+	       const struct route **ret_route, struct request_captures *ret_captures)
 {
 	struct span *groups = NULL;
 
@@ -475,24 +475,24 @@ int route_find(const struct route_table *table, struct match_request *request,
 		if (!groups)
 			return err_new(-ENOBUFS);
 	}
-	const struct route *route = table_find(table, request, groups);
+	const struct route *route = route_table_find(table, request, groups);
 	if (!route)
 		return ROUTE_NONE;
 	*ret_route = route;
-	*ret_captures = (struct facts_captures){ .names = route->captures,
+	*ret_captures = (struct request_captures){ .names = route->captures,
 						 .values = groups,
 						 .n = route->n_captures,
 						 .n_numbered = route->n_path_captures };
 	return ROUTE_FOUND;
 }
 
-bool route_fits_path(const struct route *route, struct match_request *request)
+bool route_matches_path(const struct route *route, struct match_request *request)
 {
 	switch (route->kind) {
 	case ROUTE_EXACT:
 		return span_eq(request->path, route->path);
 	case ROUTE_REGEX:
-		return regex_holds(route, request, NULL);
+		return route_regex_matches(route, request, NULL);
 	case ROUTE_PREFIX_FIRST:
 	case ROUTE_PREFIX:
 		return span_starts(request->path, route->path);
@@ -508,5 +508,5 @@ bool route_is_before(const struct route *a, const struct route *b)
 		return a->kind < b->kind;
 	if (a->kind != ROUTE_REGEX && a->path.len != b->path.len)
 		return a->path.len > b->path.len;
-	return a_n != b_n ? a_n > b_n : compare_places(a, b) < 0;
+	return a_n != b_n ? a_n > b_n : compare_positions(a, b) < 0;
 }

@@ -50,15 +50,15 @@ struct route_conf {
 	const char **guards; /* names; run after the service's */
 	size_t n_guards;
 	bool guards_set;
-	struct fields_conf request_headers, response_headers;
-	struct polish_conf polish; /* before response_headers */
+	struct header_rules_conf request_headers, response_headers;
+	struct header_policy_conf security; /* before response_headers */
 	struct rewrite_conf rewrite;
 	struct mirror_conf mirror;     /* with `proxy` */
 	struct cache_rules_conf cache; /* with `proxy` */
 	struct compress_conf compress;
 	uint64_t max_body_bytes; /* of a request; 0: no limit */
 	bool max_body_set;       /* else the service's limit applies */
-	int priority;            /* enum overload_priority */
+	int priority;            /* enum load_shed_priority */
 	bool access_log;
 	bool access_log_set; /* else the service's setting applies */
 };
@@ -78,24 +78,24 @@ struct route {
 	struct span *captures; /* owned; group names, those of the path first */
 	uint32_t n_captures, n_path_captures;
 	struct guard_chain *guards; /* owned; includes the service's; NULL: none */
-	struct polish *polish;      /* owned; merged with the service's; NULL: none */
+	struct header_policy *security;      /* owned; merged with the service's; NULL: none */
 	enum route_action action;
 	uint32_t pool;                 /* a pool index, with `proxy` */
 	uint32_t mirror_pool;          /* a pool index, with `mirror` */
 	uint32_t *split_pools;         /* owned; a pool index for each part; NULL: no split */
 	struct var_template *split_by; /* owned; NULL: the client's address */
 	struct cache_rules *cache;     /* owned; NULL: no caching */
-	struct files *files;           /* owned; ROUTE_FILES */
-	struct answer *answer;         /* owned; with ROUTE_RESPOND and ROUTE_REDIRECT */
-	struct fields *request_fields, *response_fields; /* owned; NULL: none */
+	struct document_root *files;           /* owned; ROUTE_FILES */
+	struct direct_response *direct;         /* owned; with ROUTE_RESPOND and ROUTE_REDIRECT */
+	struct header_rules *request_rules, *response_rules; /* owned; NULL: none */
 	struct rewrite *rewrite;                         /* owned; NULL: none */
 	/* Owned; NULL: none. The request variables that the route's conditions and rewrites make
 	 * the response depend on. The cache key includes them. */
-	struct var_template *choosing;
+	struct var_template *key_vars;
 };
 
 /* The routes of one path, in order of precedence. */
-struct route_run {
+struct route_list {
 	const struct route *const *at;
 	size_t n;
 };
@@ -104,7 +104,7 @@ struct route_run {
 struct route_path {
 	struct span text;
 	const struct route_path *parent; /* its longest proper prefix; NULL: none */
-	struct route_run exact, first, prefix;
+	struct route_list exact, first, prefix;
 };
 
 struct route_table {
@@ -113,7 +113,7 @@ struct route_table {
 	const struct route **order; /* owned; sorted for lookup */
 	struct route_path *paths;   /* owned, sorted by their text */
 	size_t n_paths;
-	struct route_run regexes;
+	struct route_list regexes;
 	bool has_first; /* some route is ROUTE_PREFIX_FIRST */
 	bool caches;    /* some route has a cache */
 	bool guarded;   /* some route has its own guards */
@@ -138,10 +138,10 @@ void route_table_fini(struct route_table *table); /* accepts a zeroed table */
 enum route_outcome { ROUTE_FOUND = 0, ROUTE_NONE = 1 };
 /* The captured groups are allocated from the request's arena. Errors: -ENOBUFS. */
 int route_find(const struct route_table *table, struct match_request *request,
-	       const struct route **ret_route, struct facts_captures *ret_captures);
+	       const struct route **ret_route, struct request_captures *ret_captures);
 /* Returns the table's longest path that is a prefix of the text, or NULL. */
 const struct route_path *route_path_find(const struct route_table *table, struct span text);
 /* Tests only the path, not the route's other conditions. */
-bool route_fits_path(const struct route *route, struct match_request *request);
+bool route_matches_path(const struct route *route, struct match_request *request);
 /* Tests whether `a` takes precedence over `b` for a path that matches both. */
 bool route_is_before(const struct route *a, const struct route *b);

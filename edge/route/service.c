@@ -18,7 +18,7 @@
 
 enum { MAX_HOST_BYTES = 256 };
 
-struct host {
+struct service_host {
 	UT_hash_handle hh;
 	struct span name; /* for a wildcard, the part after the asterisk: ".example.com" */
 	const struct service *service;
@@ -29,12 +29,12 @@ struct service_map {
 	size_t n_services;
 	struct service *services; /* owned */
 	struct arena arena;       /* of the hosts */
-	struct host *exact, *wildcards;
-	const struct service *rest; /* "*" */
+	struct service_host *exact, *wildcards;
+	const struct service *fallback; /* "*" */
 };
 
 /* Copies in lower case. .at is NULL without memory. */
-static struct span host_copy(struct service_map *map, struct span name)
+static struct span service_copy_host(struct service_map *map, struct span name)
 {
 	uint8_t *copy = arena_take_bytes(&map->arena, name.len);
 
@@ -44,15 +44,15 @@ static struct span host_copy(struct service_map *map, struct span name)
 }
 
 /* A name that the table has already changes its service only if `replaces`. */
-static int name_add(struct service_map *map, struct host **table, struct span name,
+static int service_add_name(struct service_map *map, struct service_host **table, struct span name,
 		    const struct service *service, bool replaces)
 {
-	struct host *host = ARENA_NEW(&map->arena, struct host), *known;
+	struct service_host *host = ARENA_NEW(&map->arena, struct service_host), *known;
 
 	if (!host)
 		return err_new(-ENOMEM);
 	host->service = service;
-	host->name = host_copy(map, name);
+	host->name = service_copy_host(map, name);
 	if (!host->name.at)
 		return err_new(-ENOMEM);
 	TABLE_FIND(*table, host->name, known);
@@ -61,21 +61,21 @@ static int name_add(struct service_map *map, struct host **table, struct span na
 	return known || TABLE_ADD(*table, host->name, host) ? 0 : err_new(-ENOMEM);
 }
 
-static int host_add(struct service_map *map, struct span name, const struct service *service)
+static int service_add_host(struct service_map *map, struct span name, const struct service *service)
 {
-	if (span_eq(name, SPAN_LIT("*")) || (span_eq(name, SPAN_LIT("_")) && !map->rest)) {
-		map->rest = service;
+	if (span_eq(name, SPAN_LIT("*")) || (span_eq(name, SPAN_LIT("_")) && !map->fallback)) {
+		map->fallback = service;
 		return 0;
 	}
 	if (span_starts(name, SPAN_LIT("*.")))
-		return err_pass(name_add(map, &map->wildcards, span_from(name, 1), service, true));
+		return err_pass(service_add_name(map, &map->wildcards, span_from(name, 1), service, true));
 	if (!span_starts(name, SPAN_LIT(".")))
-		return err_pass(name_add(map, &map->exact, name, service, true));
-	int r = name_add(map, &map->wildcards, name, service, false);
-	return err_pass(r < 0 ? r : name_add(map, &map->exact, span_from(name, 1), service, false));
+		return err_pass(service_add_name(map, &map->exact, name, service, true));
+	int r = service_add_name(map, &map->wildcards, name, service, false);
+	return err_pass(r < 0 ? r : service_add_name(map, &map->exact, span_from(name, 1), service, false));
 }
 
-static int hsts_make(struct service_map *map, struct service *service)
+static int service_init_hsts(struct service_map *map, struct service *service)
 {
 	const struct hsts_conf *hsts = &service->conf->hsts;
 
@@ -88,29 +88,29 @@ static int hsts_make(struct service_map *map, struct service *service)
 	return service->hsts.at ? 0 : err_new(-ENOMEM);
 }
 
-static int fields_make(struct service *service)
+static int service_init_headers(struct service *service)
 {
 	const void *place;
-	char reterr[FIELDS_TEXT];
+	char reterr[HEADER_RULES_TEXT];
 	struct buf text;
 
-	int r = fields_new(&service->conf->request_headers, &service->request_fields, &place,
+	int r = header_rules_new(&service->conf->request_headers, &service->request_rules, &place,
 			   reterr);
 	if (r == 0)
-		r = fields_new(&service->conf->response_headers, &service->response_fields, &place,
+		r = header_rules_new(&service->conf->response_headers, &service->response_rules, &place,
 			       reterr);
-	buf_init(&text, CHOOSING_MAX_BYTES);
-	fields_choosing(service->request_fields, &text);
+	buf_init(&text, KEY_VARS_MAX_BYTES);
+	header_rules_key_vars(service->request_rules, &text);
 	if (r == 0)
-		r = edge_vars_choosing_new(&text, &service->choosing);
+		r = edge_vars_vary_key_new(&text, &service->key_vars);
 	buf_fini(&text);
 	return err_pass(r);
 }
 
-static int polish_make(struct service *service, const struct guard_set *guards)
+static int service_init_policies(struct service *service, const struct guard_set *guards)
 {
 	const struct service_conf *conf = service->conf;
-	int r = polish_new(&conf->polish, NULL, &service->polish);
+	int r = header_policy_new(&conf->security, NULL, &service->security);
 
 	for (size_t i = 0; r == 0 && i < service->routes.n_routes; i++) {
 		struct route *route = &service->routes.routes[i];
@@ -118,7 +118,7 @@ static int polish_make(struct service *service, const struct guard_set *guards)
 		r = guard_chain_new(guards, conf->guards, conf->n_guards, route->conf->guards,
 				    route->conf->n_guards, &route->guards);
 		if (r == 0)
-			r = polish_new(&conf->polish, &route->conf->polish, &route->polish);
+			r = header_policy_new(&conf->security, &route->conf->security, &route->security);
 	}
 	return err_pass(r);
 }
@@ -129,16 +129,16 @@ static int service_init(struct service_map *map, struct service *service,
 	const struct service_conf *conf = service->conf;
 
 	for (size_t i = 0; i < conf->n_hosts; i++) {
-		int r = host_add(map, span_str(conf->hosts[i]), service);
+		int r = service_add_host(map, span_str(conf->hosts[i]), service);
 		if (r < 0)
 			return err_pass(r);
 	}
-	int r = hsts_make(map, service);
+	int r = service_init_hsts(map, service);
 	if (r == 0)
-		r = fields_make(service);
+		r = service_init_headers(service);
 	if (r == 0)
 		r = route_table_init(&service->routes, conf->routes, conf->n_routes, pools);
-	return err_pass(r < 0 ? r : polish_make(service, &pools->guards));
+	return err_pass(r < 0 ? r : service_init_policies(service, &pools->guards));
 }
 
 int service_map_new(const struct service_conf *confs, size_t n_confs,
@@ -168,7 +168,7 @@ int service_map_new(const struct service_conf *confs, size_t n_confs,
 
 void service_map_free(struct service_map *map)
 {
-	struct host *host, *next;
+	struct service_host *host, *next;
 
 	if (!map)
 		return;
@@ -177,10 +177,10 @@ void service_map_free(struct service_map *map)
 	TABLE_FOREACH (map->wildcards, host, next)
 		TABLE_DELETE(map->wildcards, host);
 	for (size_t i = 0; map->services && i < map->n_services; i++) {
-		var_free(map->services[i].choosing);
-		polish_free(map->services[i].polish);
-		fields_free(map->services[i].request_fields);
-		fields_free(map->services[i].response_fields);
+		var_free(map->services[i].key_vars);
+		header_policy_free(map->services[i].security);
+		header_rules_free(map->services[i].request_rules);
+		header_rules_free(map->services[i].response_rules);
 		route_table_fini(&map->services[i].routes);
 	}
 	free(map->services);
@@ -195,16 +195,16 @@ const struct service *service_at(const struct service_map *map, size_t i)
 
 const struct service *service_find(const struct service_map *map, struct span host)
 {
-	struct host *found;
+	struct service_host *found;
 
 	MUST(map->kind == SERVICE_MAP_KIND);
 	if (host.len > MAX_HOST_BYTES)
-		return map->rest;
+		return map->fallback;
 	TABLE_FIND(map->exact, host, found);
 	if (found)
 		return found->service;
 	if (!map->wildcards)
-		return map->rest;
+		return map->fallback;
 	for (size_t at = span_find(host, '.'); at < host.len;
 	     at += 1 + span_find(span_from(host, at + 1), '.')) {
 		TABLE_FIND(map->wildcards, span_from(host, at), found);
@@ -212,5 +212,5 @@ const struct service *service_find(const struct service_map *map, struct span ho
 		if (found && at > 0)
 			return found->service;
 	}
-	return map->rest;
+	return map->fallback;
 }

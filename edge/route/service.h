@@ -39,8 +39,8 @@ struct service_conf {
 	bool error_steering;      /* its failed requests are reported to the cluster */
 	int64_t stall_timeout_ms; /* 0: a stall is not a failure */
 	bool stall_timeout_set, degraded_below_set;
-	struct fields_conf request_headers, response_headers; /* before its routes' */
-	struct polish_conf polish;                            /* the default for its routes */
+	struct header_rules_conf request_headers, response_headers; /* before its routes' */
+	struct header_policy_conf security;                            /* the default for its routes */
 	struct error_page_conf *error_pages;
 	size_t n_error_pages;
 	uint32_t degraded_below_pct, down_below_pct; /* of the capacity of its origins */
@@ -49,9 +49,9 @@ struct service_conf {
 struct service {
 	const struct service_conf *conf;                 /* borrowed */
 	struct span hsts;                                /* the header's value; empty: none */
-	struct fields *request_fields, *response_fields; /* owned; NULL: none */
-	struct var_template *choosing;                   /* owned; as in struct route */
-	struct polish *polish; /* owned; for requests that match no route */
+	struct header_rules *request_rules, *response_rules; /* owned; NULL: none */
+	struct var_template *key_vars;                   /* owned; as in struct route */
+	struct header_policy *security; /* owned; for requests that match no route */
 	struct route_table routes;
 };
 

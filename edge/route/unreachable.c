@@ -15,7 +15,7 @@ struct shadow_search {
 };
 
 /* Recognizes "^/(.*)$" and similar patterns, but not every one that matches all paths. */
-static bool fits_all_paths(const struct route *route)
+static bool matches_all_paths(const struct route *route)
 {
 	static const char *const all[] = { "", "/", ".*", "/.*" };
 	struct span text = span_str(route->conf->path.regex);
@@ -47,23 +47,23 @@ static bool fits_all_paths(const struct route *route)
 /* Tests whether `wide` matches every path that `narrow` may match. */
 static bool regex_covers(const struct route *wide, const struct route *narrow)
 {
-	if (fits_all_paths(wide))
+	if (matches_all_paths(wide))
 		return true;
 	return narrow->regex && span_starts(narrow->path, wide->path) &&
 	       strcmp(wide->conf->path.regex, narrow->conf->path.regex) == 0;
 }
 
 /* Searches the routes of the same path that precede `route`. */
-static const struct route *run_covers(const struct route_run *run, const struct route *route)
+static const struct route *find_covering_in_list(const struct route_list *list, const struct route *route)
 {
-	for (size_t i = 0; i < run->n && run->at[i] != route; i++) {
-		if (match_covers(run->at[i]->match, route->match))
-			return run->at[i];
+	for (size_t i = 0; i < list->n && list->at[i] != route; i++) {
+		if (match_covers(list->at[i]->match, route->match))
+			return list->at[i];
 	}
 	return NULL;
 }
 
-static const struct route *regexes_cover(const struct route_table *table, const struct route *route)
+static const struct route *find_covering_regex(const struct route_table *table, const struct route *route)
 {
 	for (size_t i = 0; i < table->regexes.n && table->regexes.at[i] != route; i++) {
 		const struct route *wide = table->regexes.at[i];
@@ -74,16 +74,16 @@ static const struct route *regexes_cover(const struct route_table *table, const 
 }
 
 /* Searches the `before_regex` prefixes of this path. */
-static const struct route *firsts_cover(const struct route_path *path, const struct route *route)
+static const struct route *find_covering_prefix(const struct route_path *path, const struct route *route)
 {
 	const struct route *by = NULL;
 
 	for (; path && !by; path = path->parent)
-		by = run_covers(&path->first, route);
+		by = find_covering_in_list(&path->first, route);
 	return by;
 }
 
-static const struct route *covered_by(const struct route_table *table, const struct route *route)
+static const struct route *find_covering_route(const struct route_table *table, const struct route *route)
 {
 	struct span text =
 		route->kind == ROUTE_REGEX && !route->path.len ? SPAN_LIT("/") : route->path;
@@ -92,17 +92,17 @@ static const struct route *covered_by(const struct route_table *table, const str
 
 	switch (route->kind) {
 	case ROUTE_EXACT:
-		return run_covers(&path->exact, route);
+		return find_covering_in_list(&path->exact, route);
 	case ROUTE_PREFIX_FIRST:
-		return run_covers(&path->first, route); /* longer prefixes take precedence */
+		return find_covering_in_list(&path->first, route); /* longer prefixes take precedence */
 	case ROUTE_REGEX:
-		by = firsts_cover(path, route);
-		return by ? by : regexes_cover(table, route);
+		by = find_covering_prefix(path, route);
+		return by ? by : find_covering_regex(table, route);
 	case ROUTE_PREFIX:
-		by = firsts_cover(path, route);
+		by = find_covering_prefix(path, route);
 		if (!by)
-			by = regexes_cover(table, route);
-		return by ? by : run_covers(&path->prefix, route);
+			by = find_covering_regex(table, route);
+		return by ? by : find_covering_in_list(&path->prefix, route);
 	}
 	UNREACHABLE();
 }
@@ -114,7 +114,7 @@ const void *route_place(const struct route *route)
 	return path->exact ? &path->exact : path->regex ? &path->regex : &path->prefix;
 }
 
-static void route_look(const struct shadow_search *search, const struct route *route)
+static void check_route_reachable(const struct shadow_search *search, const struct route *route)
 {
 	struct span begin = route->path.len ? route->path : SPAN_LIT("/");
 	const void *place = route_place(route);
@@ -123,11 +123,11 @@ static void route_look(const struct shadow_search *search, const struct route *r
 		search->on_shadow(search->arg, ROUTE_SHADOW_CONTRADICTION, place, NULL);
 		return;
 	}
-	if (route->regex && !regex_may_follow(route->regex, search->scratch, begin)) {
+	if (route->regex && !regex_may_match_prefix(route->regex, search->scratch, begin)) {
 		search->on_shadow(search->arg, ROUTE_SHADOW_NO_PATH, place, NULL);
 		return;
 	}
-	const struct route *by = covered_by(search->table, route);
+	const struct route *by = find_covering_route(search->table, route);
 	if (by)
 		search->on_shadow(search->arg, ROUTE_SHADOW_COVERED, place, by);
 }
@@ -138,5 +138,5 @@ void route_shadows_find(const struct route_table *table, struct regex_scratch *s
 	const struct shadow_search search = { table, scratch, on_shadow, arg };
 
 	for (size_t i = 0; i < table->n_routes && !table->routes[i].alias; i++)
-		route_look(&search, &table->routes[i]);
+		check_route_reachable(&search, &table->routes[i]);
 }

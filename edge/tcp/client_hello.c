@@ -24,7 +24,7 @@ enum {
 /* ---- records -----------------------------------------------------------------------------------
  */
 
-static enum tls_hello_outcome first_bytes(struct span bytes)
+static enum tls_hello_outcome check_tls_prefix(struct span bytes)
 {
 	if (bytes.len && bytes.at[0] != RECORD_HANDSHAKE)
 		return TLS_HELLO_NONE;
@@ -34,7 +34,7 @@ static enum tls_hello_outcome first_bytes(struct span bytes)
 }
 
 /* The message's total length, or 0 until its header has arrived. */
-static size_t message_len(const uint8_t *message, size_t got)
+static size_t hello_message_len(const uint8_t *message, size_t got)
 {
 	if (got < MESSAGE_HEAD_BYTES)
 		return 0;
@@ -43,7 +43,7 @@ static size_t message_len(const uint8_t *message, size_t got)
 }
 
 /* Appends one record's payload to the message. */
-static enum tls_hello_outcome record_take(struct cursor *c, uint8_t *message, size_t *got)
+static enum tls_hello_outcome read_tls_record(struct cursor *c, uint8_t *message, size_t *got)
 {
 	uint8_t type = cursor_u8(c);
 	uint8_t major = cursor_u8(c);
@@ -62,15 +62,15 @@ static enum tls_hello_outcome record_take(struct cursor *c, uint8_t *message, si
 }
 
 /* Sets *ret_len if the message is complete. Bytes after it are ignored. */
-static enum tls_hello_outcome message_gather(struct span bytes, uint8_t *message, size_t *ret_len)
+static enum tls_hello_outcome reassemble_hello(struct span bytes, uint8_t *message, size_t *ret_len)
 {
 	struct cursor c = cursor_over(bytes);
 	enum tls_hello_outcome outcome;
 	size_t got = 0;
 
 	do {
-		outcome = record_take(&c, message, &got);
-		size_t len = message_len(message, got);
+		outcome = read_tls_record(&c, message, &got);
+		size_t len = hello_message_len(message, got);
 		if (outcome == TLS_HELLO_MALFORMED || (got && message[0] != MESSAGE_CLIENT_HELLO) ||
 		    len > TLS_HELLO_MAX_BYTES)
 			return TLS_HELLO_MALFORMED;
@@ -86,7 +86,7 @@ static enum tls_hello_outcome message_gather(struct span bytes, uint8_t *message
  */
 
 /* RFC 6066 3: the list must hold exactly one host name. */
-static bool server_name_read(struct span body, struct span *ret_name)
+static bool parse_sni_extension(struct span body, struct span *ret_name)
 {
 	struct cursor c = cursor_over(body);
 	uint16_t list_len = cursor_u16(&c);
@@ -110,7 +110,7 @@ bool tls_alpn_next(struct span *rest, struct span *ret_protocol)
 }
 
 /* RFC 7301 3.1. */
-static bool alpn_read(struct span body, struct span *ret_list)
+static bool parse_alpn_extension(struct span body, struct span *ret_list)
 {
 	struct cursor c = cursor_over(body);
 	uint16_t len = cursor_u16(&c);
@@ -125,7 +125,7 @@ static bool alpn_read(struct span body, struct span *ret_list)
 }
 
 /* An extension may appear only once (RFC 8446 4.2). */
-static bool extension_read(struct cursor *c, struct tls_hello *hello)
+static bool parse_hello_extension(struct cursor *c, struct tls_hello *hello)
 {
 	uint16_t type = cursor_u16(c);
 	uint16_t len = cursor_u16(c);
@@ -134,13 +134,13 @@ static bool extension_read(struct cursor *c, struct tls_hello *hello)
 	if (c->failed)
 		return false;
 	if (type == EXTENSION_SERVER_NAME)
-		return !hello->server_name.len && server_name_read(body, &hello->server_name);
+		return !hello->server_name.len && parse_sni_extension(body, &hello->server_name);
 	if (type == EXTENSION_ALPN)
-		return !hello->alpn.len && alpn_read(body, &hello->alpn);
+		return !hello->alpn.len && parse_alpn_extension(body, &hello->alpn);
 	return true;
 }
 
-static bool message_read(struct span message, struct tls_hello *hello)
+static bool parse_hello_message(struct span message, struct tls_hello *hello)
 {
 	struct cursor c = cursor_over(message);
 
@@ -160,7 +160,7 @@ static bool message_read(struct span message, struct tls_hello *hello)
 	if (extensions_len != c.rest.len)
 		return false;
 	while (c.rest.len) {
-		if (!extension_read(&c, hello))
+		if (!parse_hello_extension(&c, hello))
 			return false;
 	}
 	return !c.failed;
@@ -171,12 +171,12 @@ int tls_hello_parse(struct span bytes, struct tls_hello *hello)
 	size_t len = 0;
 
 	bytes = span_first(bytes, TLS_HELLO_MAX_BYTES);
-	enum tls_hello_outcome outcome = first_bytes(bytes);
+	enum tls_hello_outcome outcome = check_tls_prefix(bytes);
 	if (outcome == TLS_HELLO_PARSED)
-		outcome = message_gather(bytes, hello->message, &len);
+		outcome = reassemble_hello(bytes, hello->message, &len);
 	if (outcome != TLS_HELLO_PARSED)
 		return (int)outcome;
 	hello->server_name = hello->alpn = SPAN_NONE;
-	return message_read(span_of(hello->message, len), hello) ? TLS_HELLO_PARSED
+	return parse_hello_message(span_of(hello->message, len), hello) ? TLS_HELLO_PARSED
 								 : TLS_HELLO_MALFORMED;
 }

@@ -10,11 +10,11 @@
 
 struct tcp_routes {
 	const struct tcp_conf *conf;
-	uint32_t rest; /* used if no route matches */
+	uint32_t default_pool; /* used if no route matches */
 	uint32_t pools[];
 };
 
-static uint32_t pool_index(const struct pool_conf *pools, size_t n_pools, const char *name)
+static uint32_t tcp_pool_index(const struct pool_conf *pools, size_t n_pools, const char *name)
 {
 	for (size_t i = 0; name && i < n_pools; i++) {
 		if (strcmp(pools[i].name, name) == 0)
@@ -31,9 +31,9 @@ int tcp_routes_new(const struct tcp_conf *conf, const struct pool_conf *pools, s
 	if (!routes)
 		return err_new(-ENOMEM);
 	routes->conf = conf;
-	routes->rest = pool_index(pools, n_pools, conf->pool);
+	routes->default_pool = tcp_pool_index(pools, n_pools, conf->pool);
 	for (size_t i = 0; i < conf->n_routes; i++)
-		routes->pools[i] = pool_index(pools, n_pools, conf->routes[i].pool);
+		routes->pools[i] = tcp_pool_index(pools, n_pools, conf->routes[i].pool);
 	*ret_routes = routes;
 	return 0;
 }
@@ -49,7 +49,7 @@ const struct tcp_conf *tcp_routes_conf(const struct tcp_routes *routes)
 }
 
 /* "*.a.example" matches subdomains at any depth. ".a.example" also matches a.example (nginx). */
-static bool name_fits(struct span pattern, struct span name)
+static bool sni_matches(struct span pattern, struct span name)
 {
 	struct span below = span_from(pattern, span_starts(pattern, SPAN_LIT("*.")));
 
@@ -63,13 +63,13 @@ static bool name_fits(struct span pattern, struct span name)
 bool tcp_route_has_name(const struct tcp_route_conf *route, struct span server_name)
 {
 	for (size_t i = 0; i < route->n_server_names; i++) {
-		if (name_fits(span_str(route->server_names[i]), server_name))
+		if (sni_matches(span_str(route->server_names[i]), server_name))
 			return true;
 	}
 	return route->n_server_names == 0;
 }
 
-static bool has_protocol(const struct tcp_route_conf *route, struct span alpn)
+static bool tcp_route_has_alpn(const struct tcp_route_conf *route, struct span alpn)
 {
 	struct span protocol;
 
@@ -88,8 +88,8 @@ uint32_t tcp_routes_find(const struct tcp_routes *routes, struct span server_nam
 
 	for (size_t i = 0; i < conf->n_routes; i++) {
 		if (tcp_route_has_name(&conf->routes[i], server_name) &&
-		    has_protocol(&conf->routes[i], alpn))
+		    tcp_route_has_alpn(&conf->routes[i], alpn))
 			return routes->pools[i];
 	}
-	return routes->rest;
+	return routes->default_pool;
 }

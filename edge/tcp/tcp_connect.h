@@ -8,9 +8,9 @@
 #include "edge/fetch/worker_context.h"
 
 struct tcp_dial {
-	struct exchange_env *env;   /* borrowed, like `pool` and `client` */
-	struct exchange_pool *pool; /* NULL: none was chosen */
-	struct pool_request choice;
+	struct worker_context *ctx;   /* borrowed, like `pool` and `client` */
+	struct worker_pool *pool; /* NULL: none was chosen */
+	struct pool_request request;
 	struct conn *client; /* its addresses go into the PROXY header */
 	/* The connection is established, and `conn` moves to the callee. */
 	void (*on_open)(void *arg, struct conn *conn);
@@ -19,12 +19,12 @@ struct tcp_dial {
 	/* Private. */
 	struct pool_pick pick;
 	struct pool_tried tried;
-	struct origin *origin; /* a reference to the last one tried; NULL: none */
+	struct demo_origin *origin; /* a reference to the last one tried; NULL: none */
 	struct conn *conn;     /* owned while connecting */
 	mono_t begun_at;       /* of this attempt */
 	uint32_t n_tries;
 	enum close_reason reason; /* of the last failure */
-	struct queue_place place; /* while `waits` */
+	struct wait_queue_entry place; /* while `waits` */
 	bool waits;
 	struct loop_task task;
 };

@@ -7,30 +7,30 @@
 #include "core/base/obj.h"
 #include "edge/http/edge_metrics.h"
 
-enum { LOOK_MS = 20 }; /* for conditions that raise no event */
+enum { POLL_MS = 20 }; /* for conditions that raise no event */
 
-static mono_t idle_at(const struct tcp_ways *ways)
+static mono_t duplex_idle_at(const struct tcp_duplex *duplex)
 {
-	bool half = ways->up.pump.ended || ways->down.pump.ended;
+	bool half = duplex->up.pump.ended || duplex->down.pump.ended;
 
-	return mono_add_ms(mono_max(ways->up.moved_at, ways->down.moved_at),
-			   half ? ways->half_closed_ms : ways->idle_ms);
+	return mono_add_ms(mono_max(duplex->up.moved_at, duplex->down.moved_at),
+			   half ? duplex->half_closed_ms : duplex->idle_ms);
 }
 
-static mono_t given_up_at(const struct tcp_way *way)
+static mono_t direction_expires_at(const struct tcp_direction *dir)
 {
-	return mono_add_ms(way->moved_at, way->patience_ms);
+	return mono_add_ms(dir->moved_at, dir->timeout_ms);
 }
 
-static mono_t look_at(const struct tcp_ways *ways, const struct tcp_way *way)
+static mono_t duplex_check_at(const struct tcp_duplex *duplex, const struct tcp_direction *dir)
 {
-	switch (way->outcome) {
-	case TCP_PUMP_HOLDS:
-		return given_up_at(way);
-	case TCP_PUMP_STARVES:
+	switch (dir->outcome) {
+	case TCP_PUMP_WANT_WRITE:
+		return direction_expires_at(dir);
+	case TCP_PUMP_NO_BLOCK:
 	case TCP_PUMP_FROM_BROKEN:
-		return mono_add_ms(loop_now(ways->loop), LOOK_MS);
-	case TCP_PUMP_WAITS:
+		return mono_add_ms(loop_now(duplex->loop), POLL_MS);
+	case TCP_PUMP_WANT_READ:
 	case TCP_PUMP_ENDED:
 	case TCP_PUMP_TO_BROKEN:
 		return MONO_NEVER;
@@ -38,132 +38,132 @@ static mono_t look_at(const struct tcp_ways *ways, const struct tcp_way *way)
 	UNREACHABLE();
 }
 
-static void settle(struct tcp_ways *ways)
+static void duplex_wait(struct tcp_duplex *duplex)
 {
-	const struct tcp_way *up = &ways->up, *down = &ways->down;
+	const struct tcp_direction *up = &duplex->up, *down = &duplex->down;
 
-	conn_want(ways->client, up->outcome == TCP_PUMP_WAITS, down->outcome == TCP_PUMP_HOLDS);
-	conn_want(ways->origin, down->outcome == TCP_PUMP_WAITS, up->outcome == TCP_PUMP_HOLDS);
-	conn_set_deadline(ways->client, mono_min(idle_at(ways),
-						 mono_min(look_at(ways, up), look_at(ways, down))));
+	conn_want(duplex->client, up->outcome == TCP_PUMP_WANT_READ, down->outcome == TCP_PUMP_WANT_WRITE);
+	conn_want(duplex->origin, down->outcome == TCP_PUMP_WANT_READ, up->outcome == TCP_PUMP_WANT_WRITE);
+	conn_set_deadline(duplex->client, mono_min(duplex_idle_at(duplex),
+						 mono_min(duplex_check_at(duplex, up), duplex_check_at(duplex, down))));
 }
 
 /* After one side fails, a reset would discard data that the other has not acknowledged yet. */
-static bool is_on_its_way(const struct tcp_ways *ways, const struct tcp_way *way)
+static bool has_unacked_data(const struct tcp_duplex *duplex, const struct tcp_direction *dir)
 {
-	return way->outcome == TCP_PUMP_FROM_BROKEN &&
-	       mono_before(loop_now(ways->loop), given_up_at(way)) &&
-	       conn_unconfirmed(way->pump.to) > 0;
+	return dir->outcome == TCP_PUMP_FROM_BROKEN &&
+	       mono_before(loop_now(duplex->loop), direction_expires_at(dir)) &&
+	       conn_unacked_bytes(dir->pump.to) > 0;
 }
 
-static void go_on(struct tcp_ways *ways)
+static void duplex_continue(struct tcp_duplex *duplex)
 {
-	const struct tcp_way *up = &ways->up, *down = &ways->down;
+	const struct tcp_direction *up = &duplex->up, *down = &duplex->down;
 	bool broken = up->outcome == TCP_PUMP_FROM_BROKEN || down->outcome == TCP_PUMP_FROM_BROKEN;
 
-	if (tcp_ways_have_ended(ways) ||
-	    (broken && !is_on_its_way(ways, up) && !is_on_its_way(ways, down)))
-		ways->on_over(ways->arg, ways->reason);
+	if (tcp_duplex_has_ended(duplex) ||
+	    (broken && !has_unacked_data(duplex, up) && !has_unacked_data(duplex, down)))
+		duplex->on_done(duplex->arg, duplex->reason);
 	else
-		settle(ways);
+		duplex_wait(duplex);
 }
 
-static void give_up(struct tcp_way *way)
+static void direction_abort(struct tcp_direction *dir)
 {
-	tcp_pump_give_up(&way->pump);
-	way->outcome = TCP_PUMP_ENDED;
+	tcp_pump_abort(&dir->pump);
+	dir->outcome = TCP_PUMP_ENDED;
 }
 
-static void pump_run(struct tcp_ways *ways, struct tcp_way *way)
+static void duplex_pump(struct tcp_duplex *duplex, struct tcp_direction *dir)
 {
 	enum edge_metric metric =
-		way == &ways->up ? EDGE_METRIC_TCP_RECEIVED_BYTES : EDGE_METRIC_TCP_SENT_BYTES;
-	uint64_t before = way->pump.n_bytes;
+		dir == &duplex->up ? EDGE_METRIC_TCP_RECEIVED_BYTES : EDGE_METRIC_TCP_SENT_BYTES;
+	uint64_t before = dir->pump.n_bytes;
 
-	way->outcome = (enum tcp_pump_outcome)tcp_pump_run(&way->pump);
-	if (way->pump.n_bytes == before)
+	dir->outcome = (enum tcp_pump_outcome)tcp_pump_run(&dir->pump);
+	if (dir->pump.n_bytes == before)
 		return;
-	if (before == 0 && way == &ways->down)
-		ways->answered_at = loop_now(ways->loop);
-	metric_add(ways->metrics, metric, way->pump.n_bytes - before);
-	way->moved_at = loop_now(ways->loop);
+	if (before == 0 && dir == &duplex->down)
+		duplex->answered_at = loop_now(duplex->loop);
+	metric_add(duplex->metrics, metric, dir->pump.n_bytes - before);
+	dir->moved_at = loop_now(duplex->loop);
 }
 
-static void way_run(struct tcp_ways *ways, struct tcp_way *way, struct tcp_way *back)
+static void direction_run(struct tcp_duplex *duplex, struct tcp_direction *dir, struct tcp_direction *back)
 {
-	bool is_up = way == &ways->up;
+	bool is_up = dir == &duplex->up;
 
-	pump_run(ways, way);
-	switch (way->outcome) {
+	duplex_pump(duplex, dir);
+	switch (dir->outcome) {
 	case TCP_PUMP_FROM_BROKEN:
-		ways->reason = is_up ? REASON_CLIENT_GONE : REASON_ORIGIN_CLOSED;
-		give_up(back);
+		duplex->reason = is_up ? REASON_CLIENT_GONE : REASON_ORIGIN_CLOSED;
+		direction_abort(back);
 		return;
 	case TCP_PUMP_TO_BROKEN:
 		/* An origin that has finished sending need not receive the client's last bytes. */
 		if (!is_up || !back->pump.ended)
-			ways->reason = is_up ? REASON_ORIGIN_CLOSED : REASON_CLIENT_GONE;
-		give_up(way);
+			duplex->reason = is_up ? REASON_ORIGIN_CLOSED : REASON_CLIENT_GONE;
+		direction_abort(dir);
 		return;
-	case TCP_PUMP_WAITS:
-	case TCP_PUMP_HOLDS:
-	case TCP_PUMP_STARVES:
+	case TCP_PUMP_WANT_READ:
+	case TCP_PUMP_WANT_WRITE:
+	case TCP_PUMP_NO_BLOCK:
 	case TCP_PUMP_ENDED:
 		return;
 	}
 	UNREACHABLE();
 }
 
-static void ways_run(struct tcp_ways *ways, struct tcp_way *way)
+static void duplex_run(struct tcp_duplex *duplex, struct tcp_direction *dir)
 {
-	struct tcp_way *back = way == &ways->up ? &ways->down : &ways->up;
+	struct tcp_direction *back = dir == &duplex->up ? &duplex->down : &duplex->up;
 
-	way_run(ways, way, back);
-	if (ways->reason != REASON_DONE && !back->pump.ended)
-		way_run(ways, back, way);
-	go_on(ways);
+	direction_run(duplex, dir, back);
+	if (duplex->reason != REASON_DONE && !back->pump.ended)
+		direction_run(duplex, back, dir);
+	duplex_continue(duplex);
 }
 
-static void on_readable(struct conn *conn, void *arg)
+static void duplex_on_readable(struct conn *conn, void *arg)
 {
-	struct tcp_ways *ways = arg;
+	struct tcp_duplex *duplex = arg;
 
-	ways_run(ways, conn == ways->client ? &ways->up : &ways->down);
+	duplex_run(duplex, conn == duplex->client ? &duplex->up : &duplex->down);
 }
 
-static void on_writable(struct conn *conn, void *arg)
+static void duplex_on_writable(struct conn *conn, void *arg)
 {
-	struct tcp_ways *ways = arg;
+	struct tcp_duplex *duplex = arg;
 
-	ways_run(ways, conn == ways->client ? &ways->down : &ways->up);
+	duplex_run(duplex, conn == duplex->client ? &duplex->down : &duplex->up);
 }
 
-static bool is_given_up(const struct tcp_ways *ways, const struct tcp_way *way)
+static bool direction_expired(const struct tcp_duplex *duplex, const struct tcp_direction *dir)
 {
-	return way->outcome == TCP_PUMP_HOLDS &&
-	       !mono_before(loop_now(ways->loop), given_up_at(way));
+	return dir->outcome == TCP_PUMP_WANT_WRITE &&
+	       !mono_before(loop_now(duplex->loop), direction_expires_at(dir));
 }
 
-static void on_deadline(struct conn *conn, void *arg)
+static void duplex_on_deadline(struct conn *conn, void *arg)
 {
-	struct tcp_ways *ways = arg;
+	struct tcp_duplex *duplex = arg;
 
-	MUST(conn == ways->client);
-	if (!mono_before(loop_now(ways->loop), idle_at(ways)))
-		ways->on_over(ways->arg, REASON_TUNNEL_IDLE);
-	else if (is_given_up(ways, &ways->down))
-		ways->on_over(ways->arg, REASON_CLIENT_WRITE_TIMEOUT);
-	else if (is_given_up(ways, &ways->up))
-		ways->on_over(ways->arg, REASON_ORIGIN_SEND_TIMEOUT);
-	else if (ways->up.outcome == TCP_PUMP_STARVES)
-		ways_run(ways, &ways->up);
-	else if (ways->down.outcome == TCP_PUMP_STARVES)
-		ways_run(ways, &ways->down);
+	MUST(conn == duplex->client);
+	if (!mono_before(loop_now(duplex->loop), duplex_idle_at(duplex)))
+		duplex->on_done(duplex->arg, REASON_TUNNEL_IDLE);
+	else if (direction_expired(duplex, &duplex->down))
+		duplex->on_done(duplex->arg, REASON_CLIENT_WRITE_TIMEOUT);
+	else if (direction_expired(duplex, &duplex->up))
+		duplex->on_done(duplex->arg, REASON_ORIGIN_SEND_TIMEOUT);
+	else if (duplex->up.outcome == TCP_PUMP_NO_BLOCK)
+		duplex_run(duplex, &duplex->up);
+	else if (duplex->down.outcome == TCP_PUMP_NO_BLOCK)
+		duplex_run(duplex, &duplex->down);
 	else
-		go_on(ways);
+		duplex_continue(duplex);
 }
 
-static void on_unasked(struct conn *conn, void *arg)
+static void duplex_on_unexpected(struct conn *conn, void *arg)
 {
 	(void)conn;
 	(void)arg;
@@ -171,39 +171,39 @@ static void on_unasked(struct conn *conn, void *arg)
 }
 
 static const struct conn_events events = {
-	.on_open = on_unasked,
-	.on_readable = on_readable,
-	.on_writable = on_writable,
-	.on_deadline = on_deadline,
-	.on_failed = on_unasked,
+	.on_open = duplex_on_unexpected,
+	.on_readable = duplex_on_readable,
+	.on_writable = duplex_on_writable,
+	.on_deadline = duplex_on_deadline,
+	.on_failed = duplex_on_unexpected,
 };
 
-static void way_begin(const struct tcp_ways *ways, struct tcp_way *way, struct conn *from,
+static void direction_init(const struct tcp_duplex *duplex, struct tcp_direction *dir, struct conn *from,
 		      struct conn *to)
 {
 	bool plain = !conn_has_tls(from) && !conn_has_tls(to);
 
-	way->moved_at = loop_now(ways->loop);
-	way->pump = (struct tcp_pump){
-		.from = from, .to = to, .slab = ways->slab, .pipes = plain ? ways->pipes : NULL
+	dir->moved_at = loop_now(duplex->loop);
+	dir->pump = (struct tcp_pump){
+		.from = from, .to = to, .slab = duplex->slab, .pipes = plain ? duplex->pipes : NULL
 	};
 }
 
-void tcp_ways_begin(struct tcp_ways *ways, struct block *first)
+void tcp_duplex_begin(struct tcp_duplex *duplex, struct block *first)
 {
-	ways->answered_at = MONO_NEVER;
-	way_begin(ways, &ways->up, ways->client, ways->origin);
-	way_begin(ways, &ways->down, ways->origin, ways->client);
+	duplex->answered_at = MONO_NEVER;
+	direction_init(duplex, &duplex->up, duplex->client, duplex->origin);
+	direction_init(duplex, &duplex->down, duplex->origin, duplex->client);
 	if (first)
-		tcp_pump_begin_with(&ways->up.pump, first);
-	conn_set_events(ways->client, &events, ways);
-	conn_set_events(ways->origin, &events, ways);
+		tcp_pump_begin_with(&duplex->up.pump, first);
+	conn_set_events(duplex->client, &events, duplex);
+	conn_set_events(duplex->origin, &events, duplex);
 	/* A client that sends first has usually done so by now. */
-	ways_run(ways, &ways->up);
+	duplex_run(duplex, &duplex->up);
 }
 
-void tcp_ways_end(struct tcp_ways *ways)
+void tcp_duplex_end(struct tcp_duplex *duplex)
 {
-	tcp_pump_fini(&ways->up.pump);
-	tcp_pump_fini(&ways->down.pump);
+	tcp_pump_fini(&duplex->up.pump);
+	tcp_pump_fini(&duplex->down.pump);
 }

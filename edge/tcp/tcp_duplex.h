@@ -12,24 +12,24 @@
 #include "edge/http/reasons.h"
 #include "edge/tcp/tcp_pump.h"
 
-struct tcp_way {
+struct tcp_direction {
 	struct tcp_pump pump;
 	enum tcp_pump_outcome outcome; /* of its last run */
 	mono_t moved_at;               /* when bytes were last forwarded */
-	int64_t patience_ms;           /* how long the receiver may accept nothing */
+	int64_t timeout_ms;           /* how long the receiver may accept nothing */
 };
 
-struct tcp_ways {
+struct tcp_duplex {
 	struct loop *loop; /* borrowed, like the other pointers */
 	struct slab *slab;
 	struct splice_pool *pipes;    /* NULL: none */
 	struct metric_block *metrics; /* edge_metrics.h */
 	struct conn *client, *origin; /* open; tcp_duplex_begin() takes over their events */
-	struct tcp_way up, down;      /* to the origin, to the client; the caller sets timeout_ms */
+	struct tcp_direction up, down;      /* to the origin, to the client; the caller sets timeout_ms */
 	int64_t idle_ms;              /* without a byte in either direction */
 	int64_t half_closed_ms;       /* the idle timeout after one side's FIN */
 	/* The relay has ended. May be called from inside tcp_duplex_begin(). */
-	void (*on_over)(void *arg, enum close_reason reason);
+	void (*on_done)(void *arg, enum close_reason reason);
 	void *arg;
 	/* Private. */
 	enum close_reason reason; /* why one direction failed while the other continues */
@@ -37,12 +37,12 @@ struct tcp_ways {
 };
 
 /* `first` holds bytes already read from the client, and is moved; NULL: none. */
-void tcp_ways_begin(struct tcp_ways *ways, struct block *first);
+void tcp_duplex_begin(struct tcp_duplex *duplex, struct block *first);
 /* Discards buffered data; no callback follows. The caller keeps the connections. Safe before begin.
  */
-void tcp_ways_end(struct tcp_ways *ways);
+void tcp_duplex_end(struct tcp_duplex *duplex);
 /* Whether each direction has finished or lost its receiver, so that no reset is needed. */
-static inline bool tcp_ways_have_ended(const struct tcp_ways *ways)
+static inline bool tcp_duplex_has_ended(const struct tcp_duplex *duplex)
 {
-	return ways->up.pump.ended && ways->down.pump.ended;
+	return duplex->up.pump.ended && duplex->down.pump.ended;
 }

@@ -8,7 +8,7 @@
 #include "core/base/obj.h"
 
 enum {
-	TURN_BYTES = 256 * 1024,  /* per call, for fairness */
+	MAX_RUN_BYTES = 256 * 1024,  /* per call, for fairness */
 	FULL_READS_FOR_PIPE = 16, /* 256 KiB without a pause */
 };
 
@@ -24,16 +24,16 @@ void tcp_pump_fini(struct tcp_pump *pump)
 	if (pump->block)
 		block_unref(TAKE(pump->block));
 	pump->n_left = 0;
-	splice_give(TAKE(pump->pipe));
+	splice_release(TAKE(pump->pipe));
 }
 
-void tcp_pump_give_up(struct tcp_pump *pump)
+void tcp_pump_abort(struct tcp_pump *pump)
 {
 	tcp_pump_fini(pump);
 	pump->ended = true;
 }
 
-static int block_write(struct tcp_pump *pump, size_t *ret_n)
+static int pump_write_block(struct tcp_pump *pump, size_t *ret_n)
 {
 	struct block *block = pump->block;
 	const struct iovec left = { .iov_base = block->bytes + block->len - pump->n_left,
@@ -45,12 +45,12 @@ static int block_write(struct tcp_pump *pump, size_t *ret_n)
 }
 
 /* CONN_OK: the buffer is empty. */
-static int write_out(struct tcp_pump *pump)
+static int pump_flush(struct tcp_pump *pump)
 {
 	while (pump->n_left || (pump->pipe && pump->pipe->bytes)) {
 		size_t n;
 		int r = pump->pipe ? conn_splice_out(pump->to, pump->pipe, &n)
-				   : block_write(pump, &n);
+				   : pump_write_block(pump, &n);
 		if (r != CONN_OK)
 			return r;
 		pump->n_bytes += n;
@@ -59,14 +59,14 @@ static int write_out(struct tcp_pump *pump)
 }
 
 /* Scarce blocks are reserved for HTTP heads and for output. */
-static bool block_find(struct tcp_pump *pump)
+static bool pump_get_block(struct tcp_pump *pump)
 {
 	if (!pump->block && !slab_is_scarce(pump->slab))
 		pump->block = slab_take(pump->slab);
 	return pump->block != NULL;
 }
 
-static int block_read(struct tcp_pump *pump, bool *ret_full)
+static int pump_read_block(struct tcp_pump *pump, bool *ret_full)
 {
 	size_t n;
 	int r = conn_read(pump->from, pump->block->bytes, BLOCK_BYTES, &n);
@@ -76,7 +76,7 @@ static int block_read(struct tcp_pump *pump, bool *ret_full)
 	return r;
 }
 
-static int pipe_read(struct tcp_pump *pump, bool *ret_full)
+static int pump_read_pipe(struct tcp_pump *pump, bool *ret_full)
 {
 	size_t n;
 	int r = conn_splice_in(pump->from, pump->pipe, pump->pipe->max_bytes, &n);
@@ -86,31 +86,31 @@ static int pipe_read(struct tcp_pump *pump, bool *ret_full)
 }
 
 /* Selects a pipe or a block for the next read. Returns false if neither is available. */
-static bool room_find(struct tcp_pump *pump)
+static bool pump_get_buffer(struct tcp_pump *pump)
 {
 	if (!pump->pipes || pump->n_full < FULL_READS_FOR_PIPE) {
-		splice_give(TAKE(pump->pipe));
-		return block_find(pump);
+		splice_release(TAKE(pump->pipe));
+		return pump_get_block(pump);
 	}
 	if (!pump->pipe)
-		pump->pipe = splice_take(pump->pipes);
+		pump->pipe = splice_acquire(pump->pipes);
 	if (!pump->pipe)
-		return block_find(pump);
+		return pump_get_block(pump);
 	if (pump->block)
 		block_unref(TAKE(pump->block));
 	return true;
 }
 
-static int read_in(struct tcp_pump *pump, bool *ret_full)
+static int pump_read(struct tcp_pump *pump, bool *ret_full)
 {
-	int r = pump->pipe ? pipe_read(pump, ret_full) : block_read(pump, ret_full);
+	int r = pump->pipe ? pump_read_pipe(pump, ret_full) : pump_read_block(pump, ret_full);
 
 	pump->n_full = *ret_full ? pump->n_full + 1 : 0;
 	return r;
 }
 
 /* The buffer is empty, and a read returned no data. */
-static int dry(struct tcp_pump *pump, int r)
+static int pump_on_no_data(struct tcp_pump *pump, int r)
 {
 	tcp_pump_fini(pump);
 	if (r == CONN_EOF) {
@@ -118,7 +118,7 @@ static int dry(struct tcp_pump *pump, int r)
 		conn_finish(pump->to);
 		return TCP_PUMP_ENDED;
 	}
-	return r == CONN_BLOCKED ? TCP_PUMP_WAITS : TCP_PUMP_FROM_BROKEN;
+	return r == CONN_BLOCKED ? TCP_PUMP_WANT_READ : TCP_PUMP_FROM_BROKEN;
 }
 
 int tcp_pump_run(struct tcp_pump *pump)
@@ -129,17 +129,17 @@ int tcp_pump_run(struct tcp_pump *pump)
 	if (pump->ended)
 		return TCP_PUMP_ENDED;
 	for (;;) {
-		int r = write_out(pump);
+		int r = pump_flush(pump);
 		if (r != CONN_OK)
-			return r == CONN_BLOCKED ? TCP_PUMP_HOLDS : TCP_PUMP_TO_BROKEN;
-		if (!more || pump->n_bytes - before >= TURN_BYTES) {
+			return r == CONN_BLOCKED ? TCP_PUMP_WANT_WRITE : TCP_PUMP_TO_BROKEN;
+		if (!more || pump->n_bytes - before >= MAX_RUN_BYTES) {
 			tcp_pump_fini(pump);
-			return TCP_PUMP_WAITS;
+			return TCP_PUMP_WANT_READ;
 		}
-		if (!room_find(pump))
-			return TCP_PUMP_STARVES;
-		r = read_in(pump, &more);
+		if (!pump_get_buffer(pump))
+			return TCP_PUMP_NO_BLOCK;
+		r = pump_read(pump, &more);
 		if (r != CONN_OK)
-			return dry(pump, r);
+			return pump_on_no_data(pump, r);
 	}
 }

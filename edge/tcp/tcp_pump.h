@@ -22,9 +22,9 @@ struct tcp_pump {
 };
 
 enum tcp_pump_outcome {
-	TCP_PUMP_WAITS = 0,       /* waits for `from` to be readable */
-	TCP_PUMP_HOLDS = 1,       /* waits for `to` to be writable, and does not read */
-	TCP_PUMP_STARVES = 2,     /* try again shortly */
+	TCP_PUMP_WANT_READ = 0,       /* waits for `from` to be readable */
+	TCP_PUMP_WANT_WRITE = 1,       /* waits for `to` to be writable, and does not read */
+	TCP_PUMP_NO_BLOCK = 2,     /* try again shortly */
 	TCP_PUMP_ENDED = 3,       /* all data and the FIN were forwarded */
 	TCP_PUMP_FROM_BROKEN = 4, /* all earlier data was forwarded */
 	TCP_PUMP_TO_BROKEN = 5,   /* buffered data is lost; `to` may still be readable */
@@ -34,5 +34,5 @@ int tcp_pump_run(struct tcp_pump *pump);
 /* Queues bytes that were already read. The block is moved, and must hold nothing else. */
 void tcp_pump_begin_with(struct tcp_pump *pump, struct block *block);
 /* Discards buffered data and stops reading, because `to` has failed. */
-void tcp_pump_give_up(struct tcp_pump *pump);
+void tcp_pump_abort(struct tcp_pump *pump);
 void tcp_pump_fini(struct tcp_pump *pump); /* discards buffered data */

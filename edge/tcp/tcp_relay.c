@@ -37,81 +37,81 @@ struct tcp_relay {
 	bool alerted; /* the client was sent a TLS alert */
 	LIST_ENTRY(tcp_relay) link;
 	struct tcp_relays *relays;
-	struct exchange_world *world; /* a reference */
+	struct worker_config *config; /* a reference */
 	const struct tcp_routes *routes;
 	struct conn *client, *origin; /* owned; origin is NULL until connected */
 	struct block *hello;          /* owned; input read before the origin is connected */
 	char *server_name;            /* owned; NULL: no SNI */
 	struct tcp_dial dial;
-	struct tcp_ways ways; /* valid in RELAY_OPEN */
+	struct tcp_duplex duplex; /* valid in RELAY_OPEN */
 	mono_t begun_at;
 };
 
 /* ---- closing ---- */
 
 /* Describes the connection as a request, for log and hash key variables. */
-struct story {
+struct relay_vars {
 	struct http_head head;
 	char local[ADDR_TEXT_MAX];
 	struct map_view maps;
-	struct facts facts;
+	struct request_info info;
 };
 
-static void story_fill(const struct tcp_relay *relay, struct story *story)
+static void relay_fill_vars(const struct tcp_relay *relay, struct relay_vars *vars)
 {
-	const struct exchange_env *env = relay->relays->env;
-	const struct exchange_pool *pool = relay->dial.pool;
-	const struct tcp_ways *ways = &relay->ways;
-	bool answered = ways->down.pump.n_bytes > 0;
+	const struct worker_context *ctx = relay->relays->ctx;
+	const struct worker_pool *pool = relay->dial.pool;
+	const struct tcp_duplex *duplex = &relay->duplex;
+	bool answered = duplex->down.pump.n_bytes > 0;
 
-	story->head = (struct http_head){
+	vars->head = (struct http_head){
 		.method_text = SPAN_LIT("TCP"),
 		.scheme = SPAN_LIT("tcp"),
-		.target = span_str(addr_text(conn_local_addr(relay->client), story->local)),
+		.target = span_str(addr_text(conn_local_addr(relay->client), vars->local)),
 		.host = span_str(relay->server_name),
 	};
-	story->maps = map_view_of(relay->world->maps, relay->world->scratch, env->metrics, NULL);
-	story->facts = (struct facts){
-		.request = &story->head,
+	vars->maps = map_view_of(relay->config->maps, relay->config->scratch, ctx->metrics, NULL);
+	vars->info = (struct request_info){
+		.request = &vars->head,
 		.conn = conn_get_info(relay->client),
 		.client = conn_remote_addr(relay->client),
-		.node = env->node,
-		.region = env->region,
-		.maps = relay->world->maps ? &story->maps.maps : NULL,
+		.node = ctx->node,
+		.region = ctx->region,
+		.maps = relay->config->maps ? &vars->maps.maps : NULL,
 		.pool = pool ? pool->conf->name : NULL,
 		.origin = relay->dial.origin ? origin_addr(relay->dial.origin) : NULL,
-		.request_body_bytes = ways->up.pump.n_bytes,
-		.response_body_bytes = ways->down.pump.n_bytes,
-		.wall_s = loop_wall_s(env->loop),
-		.duration_us = mono_diff_us(loop_now(env->loop), relay->begun_at),
-		.first_byte_us = answered ? mono_diff_us(ways->answered_at, relay->begun_at) : -1,
+		.request_body_bytes = duplex->up.pump.n_bytes,
+		.response_body_bytes = duplex->down.pump.n_bytes,
+		.wall_s = loop_wall_s(ctx->loop),
+		.duration_us = mono_diff_us(loop_now(ctx->loop), relay->begun_at),
+		.first_byte_us = answered ? mono_diff_us(duplex->answered_at, relay->begun_at) : -1,
 		.n_tries = relay->dial.n_tries,
 		.reason = relay->reason,
 	};
 }
 
-static void tell(const struct tcp_relay *relay)
+static void relay_log(const struct tcp_relay *relay)
 {
-	struct exchange_env *env = relay->relays->env;
-	struct story story;
+	struct worker_context *ctx = relay->relays->ctx;
+	struct relay_vars vars;
 
-	edge_metrics_ended(env->metrics, relay->reason);
-	metric_move(env->metrics, EDGE_METRIC_TCP_OPEN, -1);
-	if (!relay->world->logs)
+	edge_metrics_ended(ctx->metrics, relay->reason);
+	metric_move(ctx->metrics, EDGE_METRIC_TCP_OPEN, -1);
+	if (!relay->config->logs)
 		return;
-	story_fill(relay, &story);
-	access_logs_add(relay->world->logs, &story.facts);
+	relay_fill_vars(relay, &vars);
+	access_logs_add(relay->config->logs, &vars.info);
 }
 
 /* If both directions ended but one failed, that side closed before reading everything. The other
  * side gets a lingering close, so that it can read the forwarded data before any reset. */
-static void leave(const struct tcp_relay *relay, struct conn *conn)
+static void relay_close_conn(const struct tcp_relay *relay, struct conn *conn)
 {
 	bool open = relay->state == RELAY_OPEN;
 
 	if (relay->reason == REASON_DONE || (!open && !relay->alerted))
 		conn_close(conn);
-	else if (open && !tcp_ways_have_ended(&relay->ways))
+	else if (open && !tcp_duplex_has_ended(&relay->duplex))
 		conn_reset(conn);
 	else if (conn)
 		conn_close_lingering(conn, relay->relays->limits.linger_ms);
@@ -120,16 +120,16 @@ static void leave(const struct tcp_relay *relay, struct conn *conn)
 static void relay_drop(struct tcp_relay *relay, enum close_reason reason)
 {
 	relay->reason = reason;
-	tell(relay);
-	leave(relay, relay->client);
-	leave(relay, relay->origin);
+	relay_log(relay);
+	relay_close_conn(relay, relay->client);
+	relay_close_conn(relay, relay->origin);
 	LIST_REMOVE(relay, link);
 	relay->relays->n--;
 	if (relay->hello)
 		block_unref(relay->hello);
-	tcp_ways_end(&relay->ways);
+	tcp_duplex_end(&relay->duplex);
 	tcp_dial_end(&relay->dial);
-	exchange_world_unref(relay->world);
+	worker_config_unref(relay->config);
 	free(relay->server_name);
 	OBJ_FREE(relay);
 }
@@ -155,72 +155,72 @@ void tcp_relays_close(struct tcp_relays *relays, enum close_reason reason)
 /* ---- the origin --------------------------------------------------------------------------------
  */
 
-static void on_over(void *arg, enum close_reason reason)
+static void relay_on_done(void *arg, enum close_reason reason)
 {
 	relay_end(OBJ_CAST(struct tcp_relay, arg, RELAY_KIND), reason);
 }
 
-static void on_origin_open(void *arg, struct conn *origin)
+static void relay_on_origin_open(void *arg, struct conn *origin)
 {
 	struct tcp_relay *relay = OBJ_CAST(struct tcp_relay, arg, RELAY_KIND);
 	const struct tcp_conf *conf = tcp_routes_conf(relay->routes);
-	const struct exchange_env *env = relay->relays->env;
+	const struct worker_context *ctx = relay->relays->ctx;
 
 	MUST(relay->state == RELAY_CONNECT);
 	relay->state = RELAY_OPEN;
 	relay->origin = origin;
-	relay->ways = (struct tcp_ways){
-		.loop = env->loop,
-		.slab = env->slab,
-		.pipes = env->pipes,
-		.metrics = env->metrics,
+	relay->duplex = (struct tcp_duplex){
+		.loop = ctx->loop,
+		.slab = ctx->slab,
+		.pipes = ctx->pipes,
+		.metrics = ctx->metrics,
 		.client = relay->client,
 		.origin = origin,
-		.up.patience_ms = relay->dial.pool->conf->send_timeout_ms,
-		.down.patience_ms = relay->relays->limits.write_timeout_ms,
+		.up.timeout_ms = relay->dial.pool->conf->send_timeout_ms,
+		.down.timeout_ms = relay->relays->limits.write_timeout_ms,
 		.idle_ms = conf->idle_timeout_ms,
 		.half_closed_ms = conf->half_closed_timeout_ms ?: conf->idle_timeout_ms,
-		.on_over = on_over,
+		.on_done = relay_on_done,
 		.arg = relay,
 	};
 	if (conf->keep_alive_ms) {
 		conn_keep_alive(relay->client, conf->keep_alive_ms);
 		conn_keep_alive(origin, conf->keep_alive_ms);
 	}
-	tcp_ways_begin(&relay->ways, TAKE(relay->hello));
+	tcp_duplex_begin(&relay->duplex, TAKE(relay->hello));
 }
 
 /* The load balancing hash. */
-static uint64_t hash_of(const struct tcp_relay *relay)
+static uint64_t relay_hash(const struct tcp_relay *relay)
 {
-	const struct exchange_pool *pool = relay->dial.pool;
-	struct story story;
+	const struct worker_pool *pool = relay->dial.pool;
+	struct relay_vars vars;
 	struct arena arena;
 
 	if (pool->conf->balance == POOL_CLIENT_HASH)
-		return choice_client_hash(conn_remote_addr(relay->client));
+		return sticky_client_hash(conn_remote_addr(relay->client));
 	if (pool->conf->balance != POOL_HASH)
 		return 0;
-	story_fill(relay, &story);
+	relay_fill_vars(relay, &vars);
 	arena_init(&arena, KEY_MAX_BYTES);
-	uint64_t hash = choice_key_hash(pool, &story.facts, &arena);
+	uint64_t hash = sticky_key_hash(pool, &vars.info, &arena);
 	arena_fini(&arena);
 	return hash;
 }
 
-static void connect_to(struct tcp_relay *relay, uint32_t pool)
+static void relay_connect(struct tcp_relay *relay, uint32_t pool)
 {
 	struct tcp_dial *dial = &relay->dial;
 
 	relay->state = RELAY_CONNECT;
 	conn_set_deadline(relay->client, MONO_NEVER);
 	conn_want(relay->client, false, false);
-	dial->env = relay->relays->env;
-	dial->pool = &relay->world->pools[pool];
+	dial->ctx = relay->relays->ctx;
+	dial->pool = &relay->config->pools[pool];
 	dial->client = relay->client;
-	dial->choice.key_hash = hash_of(relay);
-	dial->on_open = on_origin_open;
-	dial->on_failed = on_over;
+	dial->request.key_hash = relay_hash(relay);
+	dial->on_open = relay_on_origin_open;
+	dial->on_failed = relay_on_done;
 	dial->arg = relay;
 	tcp_dial_begin(dial);
 }
@@ -228,7 +228,7 @@ static void connect_to(struct tcp_relay *relay, uint32_t pool)
 /* ---- routing ---- */
 
 /* A TLS client that waits for a ServerHello gets an alert. */
-static void refuse(struct tcp_relay *relay, enum close_reason reason, uint8_t description)
+static void relay_reject(struct tcp_relay *relay, enum close_reason reason, uint8_t description)
 {
 	uint8_t alert[] = { TLS_ALERT, 3, 1, 0, 2, TLS_FATAL, description };
 	const struct iovec record = { alert, sizeof(alert) };
@@ -240,20 +240,20 @@ static void refuse(struct tcp_relay *relay, enum close_reason reason, uint8_t de
 }
 
 /* `alpn` is as in struct tls_hello. */
-static void choose(struct tcp_relay *relay, struct span server_name, struct span alpn)
+static void relay_route(struct tcp_relay *relay, struct span server_name, struct span alpn)
 {
 	uint32_t pool = tcp_routes_find(relay->routes, server_name, alpn);
 
 	if (server_name.len)
 		relay->server_name = strndup((const char *)server_name.at, server_name.len);
 	if (pool == TCP_NO_POOL)
-		refuse(relay, REASON_NO_ROUTE, TLS_UNRECOGNIZED_NAME);
+		relay_reject(relay, REASON_NO_ROUTE, TLS_UNRECOGNIZED_NAME);
 	else
-		connect_to(relay, pool);
+		relay_connect(relay, pool);
 }
 
 /* The edge terminated TLS itself. */
-static void choose_by_tls(struct tcp_relay *relay)
+static void relay_route_tls(struct tcp_relay *relay)
 {
 	struct span agreed = conn_alpn(relay->client);
 	uint8_t alpn[1 + UINT8_MAX];
@@ -262,11 +262,11 @@ static void choose_by_tls(struct tcp_relay *relay)
 		alpn[0] = (uint8_t)agreed.len;
 		memcpy(alpn + 1, agreed.at, agreed.len);
 	}
-	choose(relay, conn_server_name(conn_get_info(relay->client)),
+	relay_route(relay, conn_info_server_name(conn_get_info(relay->client)),
 	       span_of(alpn, agreed.len ? 1 + agreed.len : 0));
 }
 
-static void hello_read(struct tcp_relay *relay)
+static void relay_parse_hello(struct tcp_relay *relay)
 {
 	struct tls_hello hello;
 
@@ -275,13 +275,13 @@ static void hello_read(struct tcp_relay *relay)
 	case TLS_HELLO_NEED_MORE:
 		return;
 	case TLS_HELLO_NONE:
-		choose(relay, SPAN_NONE, SPAN_NONE);
+		relay_route(relay, SPAN_NONE, SPAN_NONE);
 		return;
 	case TLS_HELLO_MALFORMED:
-		refuse(relay, REASON_CLIENT_TLS, TLS_DECODE_ERROR);
+		relay_reject(relay, REASON_CLIENT_TLS, TLS_DECODE_ERROR);
 		return;
 	case TLS_HELLO_PARSED:
-		choose(relay, hello.server_name, hello.alpn);
+		relay_route(relay, hello.server_name, hello.alpn);
 		return;
 	}
 	UNREACHABLE();
@@ -294,7 +294,7 @@ static void on_hello_readable(struct conn *conn, void *arg)
 
 	MUST(conn == relay->client && relay->state == RELAY_HELLO);
 	if (!relay->hello)
-		relay->hello = slab_take(relay->relays->env->slab);
+		relay->hello = slab_take(relay->relays->ctx->slab);
 	if (!relay->hello) {
 		relay_end(relay, REASON_MEMORY);
 		return;
@@ -308,7 +308,7 @@ static void on_hello_readable(struct conn *conn, void *arg)
 		return;
 	}
 	block->len += (uint32_t)n;
-	hello_read(relay);
+	relay_parse_hello(relay);
 }
 
 static void on_hello_deadline(struct conn *conn, void *arg)
@@ -317,7 +317,7 @@ static void on_hello_deadline(struct conn *conn, void *arg)
 	relay_end(OBJ_CAST(struct tcp_relay, arg, RELAY_KIND), REASON_CLIENT_HEAD_TIMEOUT);
 }
 
-static void on_unasked(struct conn *conn, void *arg)
+static void relay_on_unexpected(struct conn *conn, void *arg)
 {
 	(void)conn;
 	(void)arg;
@@ -325,14 +325,14 @@ static void on_unasked(struct conn *conn, void *arg)
 }
 
 static const struct conn_events hello_events = {
-	.on_open = on_unasked,
+	.on_open = relay_on_unexpected,
 	.on_readable = on_hello_readable,
-	.on_writable = on_unasked,
+	.on_writable = relay_on_unexpected,
 	.on_deadline = on_hello_deadline,
-	.on_failed = on_unasked,
+	.on_failed = relay_on_unexpected,
 };
 
-int tcp_relay_begin(struct tcp_relays *relays, struct exchange_world *world,
+int tcp_relay_begin(struct tcp_relays *relays, struct worker_config *config,
 		    const struct tcp_routes *routes, struct conn *conn)
 {
 	struct tcp_relay *relay = OBJ_NEW(struct tcp_relay, RELAY_KIND);
@@ -342,19 +342,19 @@ int tcp_relay_begin(struct tcp_relays *relays, struct exchange_world *world,
 		return err_new(-ENOMEM);
 	}
 	relay->relays = relays;
-	relay->world = exchange_world_ref(world);
+	relay->config = worker_config_ref(config);
 	relay->routes = routes;
 	relay->client = conn;
-	relay->begun_at = loop_now(relays->env->loop);
+	relay->begun_at = loop_now(relays->ctx->loop);
 	LIST_INSERT_HEAD(&relays->list, relay, link);
 	relays->n++;
-	metric_add(relays->env->metrics, EDGE_METRIC_TCP, 1);
-	metric_move(relays->env->metrics, EDGE_METRIC_TCP_OPEN, 1);
+	metric_add(relays->ctx->metrics, EDGE_METRIC_TCP, 1);
+	metric_move(relays->ctx->metrics, EDGE_METRIC_TCP_OPEN, 1);
 	conn_set_events(conn, &hello_events, relay);
 	if (conn_has_tls(conn)) {
-		choose_by_tls(relay);
+		relay_route_tls(relay);
 	} else if (tcp_routes_conf(routes)->n_routes == 0) {
-		choose(relay, SPAN_NONE, SPAN_NONE);
+		relay_route(relay, SPAN_NONE, SPAN_NONE);
 	} else {
 		conn_set_deadline(conn,
 				  mono_add_ms(relay->begun_at, relays->limits.hello_timeout_ms));

@@ -21,7 +21,7 @@ struct tcp_limits {
 };
 
 struct tcp_relays {
-	struct exchange_env *env; /* borrowed */
+	struct worker_context *ctx; /* borrowed */
 	struct tcp_limits limits; /* may be changed at any time */
 	/* Called after a connection has ended, never from inside a call by the owner. */
 	void (*on_closed)(void *arg);
@@ -33,7 +33,7 @@ struct tcp_relays {
 
 /* The open `conn` is moved, also on failure. `routes` belongs to `config`, to which the relay holds
  * a reference. Errors: -ENOMEM. */
-int tcp_relay_begin(struct tcp_relays *relays, struct exchange_world *world,
+int tcp_relay_begin(struct tcp_relays *relays, struct worker_config *config,
 		    const struct tcp_routes *routes, struct conn *conn);
 /* Closes all connections now. on_closed is not called. */
 void tcp_relays_close(struct tcp_relays *relays, enum close_reason reason);

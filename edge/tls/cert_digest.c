@@ -12,7 +12,7 @@
 
 enum { PIECE_BYTES = 8192 };
 
-static void add(struct cert_digest *digest, struct span piece)
+static void digest_add(struct cert_digest *digest, struct span piece)
 {
 	uint8_t both[2 * CRYPTO_HASH_BYTES];
 
@@ -21,7 +21,7 @@ static void add(struct cert_digest *digest, struct span piece)
 			    crypto_sha256(span_of(both, sizeof(both)), digest->bytes) == 0;
 }
 
-static bool add_content(struct cert_digest *digest, const char *path)
+static bool digest_add_content(struct cert_digest *digest, const char *path)
 {
 	/* O_NONBLOCK: opening a FIFO would wait for a writer. */
 	CLEANUP(fd_drop) int fd = open(path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
@@ -32,25 +32,25 @@ static bool add_content(struct cert_digest *digest, const char *path)
 	if (fd < 0 || fstat(fd, &st) < 0 || !S_ISREG(st.st_mode))
 		return false;
 	while ((n = read(fd, piece, sizeof(piece))) > 0) {
-		add(digest, span_of(piece, (size_t)n));
+		digest_add(digest, span_of(piece, (size_t)n));
 		crypto_wipe(piece, (size_t)n); /* it may be a private key */
 	}
 	return n == 0;
 }
 
-static void add_file(struct cert_digest *digest, const char *path)
+static void digest_add_file(struct cert_digest *digest, const char *path)
 {
-	if (path && !add_content(digest, path))
+	if (path && !digest_add_content(digest, path))
 		digest->is_valid = false;
-	add(digest, SPAN_NONE);
+	digest_add(digest, SPAN_NONE);
 }
 
 struct cert_digest cert_digest_of_files(const char *certificate_file, const char *key_file)
 {
 	struct cert_digest digest = { .is_valid = true };
 
-	add_file(&digest, certificate_file);
-	add_file(&digest, key_file);
+	digest_add_file(&digest, certificate_file);
+	digest_add_file(&digest, key_file);
 	return digest;
 }
 
@@ -71,10 +71,10 @@ struct cert_digest cert_digest_of_settings(const struct cert_set_conf *conf)
 	struct cert_digest digest =
 		cert_digest_of_files(server->client_ca_file, server->client_crl_file);
 
-	add(&digest, span_of(numbers, sizeof(numbers)));
-	add(&digest, span_of(server->alpn, server->alpn_len));
+	digest_add(&digest, span_of(numbers, sizeof(numbers)));
+	digest_add(&digest, span_of(server->alpn, server->alpn_len));
 	for (size_t i = 0; i < ARRAY_LEN(texts); i++) /* with the NUL: "" differs from NULL */
-		add(&digest, texts[i] ? span_of(texts[i], strlen(texts[i]) + 1) : SPAN_NONE);
+		digest_add(&digest, texts[i] ? span_of(texts[i], strlen(texts[i]) + 1) : SPAN_NONE);
 	return digest;
 }
 

@@ -22,27 +22,27 @@ static const struct metric_def metric_defs[] = {
 };
 /* clang-format on */
 
-struct expiry {
+struct cert_expiry {
 	UT_hash_handle hh;
 	char name[NAME_TEXT];
 	struct validity validity;
 	struct metric_block *metrics;
 };
 
-static int64_t seconds_of(const ASN1_TIME *moment)
+static int64_t asn1_time_to_s(const ASN1_TIME *moment)
 {
 	struct tm parts;
 
 	return ASN1_TIME_to_tm(moment, &parts) == 1 ? timegm(&parts) : 0;
 }
 
-struct validity validity_of(const X509 *certificate)
+struct validity cert_validity(const X509 *certificate)
 {
-	return (struct validity){ .from_s = seconds_of(X509_get0_notBefore(certificate)),
-				  .until_s = seconds_of(X509_get0_notAfter(certificate)) };
+	return (struct validity){ .from_s = asn1_time_to_s(X509_get0_notBefore(certificate)),
+				  .until_s = asn1_time_to_s(X509_get0_notAfter(certificate)) };
 }
 
-static void on_name(struct span name, void *arg)
+static void copy_first_name(struct span name, void *arg)
 {
 	uint8_t *first = arg;
 
@@ -52,9 +52,9 @@ static void on_name(struct span name, void *arg)
 		first[i] = name.at[i] < ' ' || name.at[i] > '~' ? '?' : name.at[i];
 }
 
-static struct expiry *expiry_add(struct expiry **table, const char *name)
+static struct cert_expiry *cert_expiry_add(struct cert_expiry **table, const char *name)
 {
-	CLEANUP(free_drop) struct expiry *expiry = calloc(1, sizeof(*expiry));
+	CLEANUP(free_drop) struct cert_expiry *expiry = calloc(1, sizeof(*expiry));
 	CLEANUP(buf_fini) struct buf labels;
 
 	buf_init(&labels, LABELS_BYTES);
@@ -71,21 +71,21 @@ static struct expiry *expiry_add(struct expiry **table, const char *name)
 	return NULL;
 }
 
-static int context_note(struct expiry **table, const struct tls_context *tls)
+static int expiry_add_context(struct cert_expiry **table, const struct tls_context *tls)
 {
 	char name[NAME_TEXT] = "";
-	struct expiry *expiry;
+	struct cert_expiry *expiry;
 
 	if (tls_server_count(tls) == 0)
 		return 0;
-	tls_server_names(tls, on_name, name);
+	tls_server_names(tls, copy_first_name, name);
 	TABLE_FIND(*table, span_str(name), expiry);
 	if (!expiry)
-		expiry = expiry_add(table, name);
+		expiry = cert_expiry_add(table, name);
 	if (!expiry)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; i < tls_server_count(tls); i++) {
-		struct validity validity = validity_of(tls_server_leaf(tls, i));
+		struct validity validity = cert_validity(tls_server_leaf(tls, i));
 		if (validity.until_s < expiry->validity.until_s)
 			expiry->validity = validity;
 	}
@@ -94,21 +94,21 @@ static int context_note(struct expiry **table, const struct tls_context *tls)
 	return 0;
 }
 
-int expiries_set(struct expiry **table, struct cert_set *const *sets, size_t n_sets)
+int cert_expiry_set(struct cert_expiry **table, struct cert_set *const *sets, size_t n_sets)
 {
 	int r = 0;
 
-	expiries_free(table);
+	cert_expiry_free(table);
 	for (size_t i = 0; i < n_sets; i++) {
 		for (size_t k = 0; r == 0 && sets[i] && k < cert_set_count(sets[i]); k++)
-			r = context_note(table, cert_set_at(sets[i], k));
+			r = expiry_add_context(table, cert_set_at(sets[i], k));
 	}
 	return err_pass(r);
 }
 
-void expiries_free(struct expiry **table)
+void cert_expiry_free(struct cert_expiry **table)
 {
-	struct expiry *expiry, *next;
+	struct cert_expiry *expiry, *next;
 
 	TABLE_FOREACH (*table, expiry, next) {
 		TABLE_DELETE(*table, expiry);
@@ -117,10 +117,10 @@ void expiries_free(struct expiry **table)
 	}
 }
 
-json_t *expiries_json(struct expiry *table)
+json_t *cert_expiry_json(struct cert_expiry *table)
 {
 	json_t *all = json_array();
-	struct expiry *expiry, *next;
+	struct cert_expiry *expiry, *next;
 
 	TABLE_FOREACH (table, expiry, next) {
 		json_array_append_new(

@@ -12,11 +12,11 @@ struct validity {
 	int64_t from_s, until_s; /* Unix time; 0: unreadable */
 };
 struct x509_st;
-struct validity validity_of(const struct x509_st *certificate); /* any thread */
+struct validity cert_validity(const struct x509_st *certificate); /* any thread */
 
-struct expiry; /* a table; NULL is an empty one */
+struct cert_expiry; /* a table; NULL is an empty one */
 
 /* Refills the table. Entries of `sets` may be NULL. Errors: -ENOMEM (some are missing). */
-int expiries_set(struct expiry **table, struct cert_set *const *sets, size_t n_sets);
-void expiries_free(struct expiry **table);
-json_t *expiries_json(struct expiry *table); /* owned by the caller */
+int cert_expiry_set(struct cert_expiry **table, struct cert_set *const *sets, size_t n_sets);
+void cert_expiry_free(struct cert_expiry **table);
+json_t *cert_expiry_json(struct cert_expiry *table); /* owned by the caller */

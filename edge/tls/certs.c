@@ -20,29 +20,29 @@
 
 struct cert_name {
 	UT_hash_handle hh;
-	const struct context *context;
+	const struct cert_context *context;
 	size_t len;
 	uint8_t text[];
 };
 
 /* One certificate with its key. */
-struct source {
+struct cert_source {
 	UT_hash_handle hh;
 	struct cert_digest digest;
 	const char *certificate_file, *key_file; /* borrowed while the set is built */
 	enum tls_key_type key_type;
-	struct context *context;
+	struct cert_context *context;
 };
 
 /* One certificate, or two with different keys for the same names. */
-struct context {
+struct cert_context {
 	UT_hash_handle hh;
 	struct tls_context *tls; /* a reference */
 	uint64_t names_hash;     /* of all its names, whatever their order */
-	struct source sources[2];
+	struct cert_source sources[2];
 	size_t n_sources;
 	bool has_own_name;            /* one that no earlier context has */
-	const struct context *shared; /* while the set is built: the earlier owner of `tls` */
+	const struct cert_context *shared; /* while the set is built: the earlier owner of `tls` */
 };
 
 struct cert_set {
@@ -50,15 +50,15 @@ struct cert_set {
 	_Atomic uint32_t n_refs;
 	struct cert_set_conf conf;
 	struct cert_digest settings;
-	struct context **contexts; /* owned; in the order of addition */
+	struct cert_context **contexts; /* owned; in the order of addition */
 	size_t n_contexts, max_contexts, n_loaded;
 	struct cert_name *names;
-	struct source *sources;        /* by digest: those that a later set may share */
-	struct context *unpaired;      /* by names_hash */
+	struct cert_source *sources;        /* by digest: those that a later set may share */
+	struct cert_context *unpaired;      /* by names_hash */
 	const struct cert_set *before; /* while the set is built; NULL: nothing is shared */
 };
 
-static void set_free(struct cert_set *set)
+static void cert_set_free(struct cert_set *set)
 {
 	struct cert_name *name, *next;
 
@@ -106,18 +106,18 @@ void cert_set_unref(struct cert_set *set)
 		return;
 	MUST(set->kind == CERT_SET_KIND);
 	if (atomic_fetch_sub_explicit(&set->n_refs, 1, memory_order_acq_rel) == 1)
-		set_free(set);
+		cert_set_free(set);
 }
 
 /* ---- building ---- */
 
-struct naming {
+struct name_indexer {
 	struct cert_set *set;
-	struct context *context;
+	struct cert_context *context;
 	bool failed;
 };
 
-static struct cert_name *name_find(const struct cert_set *set, struct span text)
+static struct cert_name *cert_name_find(const struct cert_set *set, struct span text)
 {
 	struct cert_name *name;
 
@@ -126,31 +126,31 @@ static struct cert_name *name_find(const struct cert_set *set, struct span text)
 }
 
 /* An asterisk is valid only as the entire first label (RFC 6125 6.4.3). */
-static void on_name(struct span text, void *arg)
+static void cert_name_add(struct span text, void *arg)
 {
-	struct naming *naming = arg;
+	struct name_indexer *indexer = arg;
 
 	if (span_starts(text, SPAN_LIT("*.")))
 		text = span_from(text, 1);
-	if (naming->failed || text.len == 0 || span_find(text, '*') < text.len ||
-	    name_find(naming->set, text))
+	if (indexer->failed || text.len == 0 || span_find(text, '*') < text.len ||
+	    cert_name_find(indexer->set, text))
 		return;
 	struct cert_name *name = calloc(1, sizeof(*name) + text.len);
 	if (!name) {
-		naming->failed = true;
+		indexer->failed = true;
 		return;
 	}
-	name->context = naming->context;
-	naming->context->has_own_name = true;
+	name->context = indexer->context;
+	indexer->context->has_own_name = true;
 	name->len = text.len;
 	memcpy(name->text, text.at, text.len);
-	if (!TABLE_ADD(naming->set->names, span_of(name->text, name->len), name)) {
+	if (!TABLE_ADD(indexer->set->names, span_of(name->text, name->len), name)) {
 		free(name);
-		naming->failed = true;
+		indexer->failed = true;
 	}
 }
 
-static void names_forget(struct cert_set *set, const struct context *context)
+static void cert_names_remove(struct cert_set *set, const struct cert_context *context)
 {
 	struct cert_name *name, *next;
 
@@ -167,7 +167,7 @@ static struct tls_context *on_sni(struct span name, void *arg)
 	return cert_set_find(OBJ_CAST(struct cert_set, arg, CERT_SET_KIND), name);
 }
 
-static void hash_name(struct span name, void *arg)
+static void hash_cert_name(struct span name, void *arg)
 {
 	uint64_t *hash = arg;
 
@@ -178,7 +178,7 @@ static uint64_t names_hash(const struct tls_context *tls)
 {
 	uint64_t hash = 0;
 
-	tls_server_names(tls, hash_name, &hash);
+	tls_server_names(tls, hash_cert_name, &hash);
 	return hash;
 }
 
@@ -188,7 +188,7 @@ static bool contexts_grow(struct cert_set *set)
 
 	if (set->n_contexts < set->max_contexts)
 		return true;
-	struct context **contexts = reallocarray(set->contexts, max, sizeof(struct context *));
+	struct cert_context **contexts = reallocarray(set->contexts, max, sizeof(struct cert_context *));
 	if (!contexts)
 		return false;
 	set->contexts = contexts;
@@ -196,24 +196,24 @@ static bool contexts_grow(struct cert_set *set)
 	return true;
 }
 
-static struct context *unpaired_find(const struct cert_set *set, uint64_t hash)
+static struct cert_context *unpaired_find(const struct cert_set *set, uint64_t hash)
 {
-	struct context *context;
+	struct cert_context *context;
 
 	TABLE_FIND(set->unpaired, span_of(&hash, sizeof(hash)), context);
 	return context;
 }
 
 /* Returns a context with the same names and no key of this type, or NULL. */
-static struct context *partner_find(const struct cert_set *set, uint64_t hash,
+static struct cert_context *partner_find(const struct cert_set *set, uint64_t hash,
 				    enum tls_key_type key_type)
 {
-	struct context *context = unpaired_find(set, hash);
+	struct cert_context *context = unpaired_find(set, hash);
 
 	return context && context->sources[0].key_type != key_type ? context : NULL;
 }
 
-static void source_add(struct cert_set *set, struct context *context, const struct source *source)
+static void cert_source_add(struct cert_set *set, struct cert_context *context, const struct cert_source *source)
 {
 	MUST(context->n_sources < ARRAY_LEN(context->sources));
 	context->sources[context->n_sources] = *source;
@@ -222,34 +222,34 @@ static void source_add(struct cert_set *set, struct context *context, const stru
 		TABLE_DELETE(set->unpaired, context);
 }
 
-static bool context_index(struct cert_set *set, struct context *context)
+static bool cert_context_index(struct cert_set *set, struct cert_context *context)
 {
-	struct naming naming = { .set = set, .context = context };
+	struct name_indexer indexer = { .set = set, .context = context };
 	struct span hash = span_of(&context->names_hash, sizeof(context->names_hash));
 
-	tls_server_names(context->tls, on_name, &naming);
-	if (!naming.failed &&
+	tls_server_names(context->tls, cert_name_add, &indexer);
+	if (!indexer.failed &&
 	    (unpaired_find(set, context->names_hash) || TABLE_ADD(set->unpaired, hash, context)))
 		return true;
-	names_forget(set, context);
+	cert_names_remove(set, context);
 	return false;
 }
 
 /* Takes over the reference to draft->tls. */
-static int context_add(struct cert_set *set, const struct context *draft,
-		       const struct source *source, char *reterr)
+static int cert_context_add(struct cert_set *set, const struct cert_context *draft,
+		       const struct cert_source *source, char *reterr)
 {
-	struct context *context = contexts_grow(set) ? malloc(sizeof(*context)) : NULL;
+	struct cert_context *context = contexts_grow(set) ? malloc(sizeof(*context)) : NULL;
 
 	if (context)
 		*context = *draft;
-	if (!context || !context_index(set, context)) {
+	if (!context || !cert_context_index(set, context)) {
 		free(context);
 		tls_unref(draft->tls);
 		snprintf(reterr, CERT_ERROR_TEXT, "%s", err_text(-ENOMEM));
 		return err_new(-ENOMEM);
 	}
-	source_add(set, context, source);
+	cert_source_add(set, context, source);
 	set->contexts[set->n_contexts++] = context;
 	if (set->n_contexts == 1)
 		tls_server_set_sni(context->tls, on_sni, set);
@@ -257,14 +257,14 @@ static int context_add(struct cert_set *set, const struct context *draft,
 }
 
 /* Files that changed while they were loaded must not be shared under their old digest. */
-static void source_verify(struct source *source)
+static void cert_source_verify(struct cert_source *source)
 {
 	struct cert_digest now = cert_digest_of_files(source->certificate_file, source->key_file);
 
 	source->digest.is_valid = cert_digest_equal(&now, &source->digest);
 }
 
-static int source_load(struct cert_set *set, struct source *source, struct tls_context **ret_tls,
+static int cert_source_load(struct cert_set *set, struct cert_source *source, struct tls_context **ret_tls,
 		       char *reterr)
 {
 	struct tls_server_conf conf = set->conf.server;
@@ -275,16 +275,16 @@ static int source_load(struct cert_set *set, struct source *source, struct tls_c
 	if (r < 0)
 		return err_pass(r);
 	source->key_type = conf.certificate_file ? tls_server_key_type(*ret_tls) : TLS_KEY_OTHER;
-	source_verify(source);
+	cert_source_verify(source);
 	set->n_loaded++;
 	return 0;
 }
 
 /* Replaces a shared context by a private one with only the first certificate. */
-static int unshare_context(struct cert_set *set, struct context *context, char *reterr)
+static int unshare_context(struct cert_set *set, struct cert_context *context, char *reterr)
 {
 	struct tls_context *tls;
-	int r = source_load(set, &context->sources[0], &tls, reterr);
+	int r = cert_source_load(set, &context->sources[0], &tls, reterr);
 
 	if (r < 0)
 		return err_pass(r);
@@ -294,17 +294,17 @@ static int unshare_context(struct cert_set *set, struct context *context, char *
 	return 0;
 }
 
-static int load(struct cert_set *set, struct source *source, char *reterr)
+static int cert_set_load(struct cert_set *set, struct cert_source *source, char *reterr)
 {
-	struct context draft = { .tls = NULL };
-	int r = source_load(set, source, &draft.tls, reterr);
+	struct cert_context draft = { .tls = NULL };
+	int r = cert_source_load(set, source, &draft.tls, reterr);
 
 	if (r < 0)
 		return err_pass(r);
 	draft.names_hash = names_hash(draft.tls);
-	struct context *partner = partner_find(set, draft.names_hash, source->key_type);
+	struct cert_context *partner = partner_find(set, draft.names_hash, source->key_type);
 	if (!partner)
-		return err_pass(context_add(set, &draft, source, reterr));
+		return err_pass(cert_context_add(set, &draft, source, reterr));
 	tls_unref(draft.tls);
 	r = partner->shared ? unshare_context(set, partner, reterr) : 0;
 	if (r == 0)
@@ -312,15 +312,15 @@ static int load(struct cert_set *set, struct source *source, char *reterr)
 				   reterr);
 	if (r < 0)
 		return err_pass(r);
-	source_verify(source);
-	source_add(set, partner, source);
+	cert_source_verify(source);
+	cert_source_add(set, partner, source);
 	return 0;
 }
 
-static const struct source *source_find(const struct cert_set *set,
+static const struct cert_source *cert_source_find(const struct cert_set *set,
 					const struct cert_digest *digest)
 {
-	struct source *source = NULL;
+	struct cert_source *source = NULL;
 
 	if (set && digest->is_valid)
 		TABLE_FIND(set->sources, span_of(digest->bytes, sizeof(digest->bytes)), source);
@@ -330,27 +330,27 @@ static const struct source *source_find(const struct cert_set *set,
 int cert_set_add(struct cert_set *set, const char *certificate_file, const char *key_file,
 		 char *reterr)
 {
-	struct source source = { .digest = cert_digest_of_files(certificate_file, key_file),
+	struct cert_source source = { .digest = cert_digest_of_files(certificate_file, key_file),
 				 .certificate_file = certificate_file,
 				 .key_file = key_file };
 
 	MUST(set->kind == CERT_SET_KIND);
-	const struct source *old = source_find(set->before, &source.digest);
+	const struct cert_source *old = cert_source_find(set->before, &source.digest);
 	if (!old || set->n_contexts == 0)
-		return err_pass(load(set, &source, reterr));
-	const struct context *shared = old->context;
-	struct context *partner = partner_find(set, shared->names_hash, old->key_type);
+		return err_pass(cert_set_load(set, &source, reterr));
+	const struct cert_context *shared = old->context;
+	struct cert_context *partner = partner_find(set, shared->names_hash, old->key_type);
 	source.key_type = old->key_type;
 	if (partner && partner->shared == shared) {
-		source_add(set, partner, &source);
+		cert_source_add(set, partner, &source);
 		return 0;
 	}
 	if (partner || old != &shared->sources[0])
-		return err_pass(load(set, &source, reterr));
-	const struct context draft = { .tls = tls_ref(shared->tls),
+		return err_pass(cert_set_load(set, &source, reterr));
+	const struct cert_context draft = { .tls = tls_ref(shared->tls),
 				       .names_hash = shared->names_hash,
 				       .shared = shared };
-	return err_pass(context_add(set, &draft, &source, reterr));
+	return err_pass(cert_context_add(set, &draft, &source, reterr));
 }
 
 void cert_set_reuse(struct cert_set *set, const struct cert_set *before)
@@ -360,13 +360,13 @@ void cert_set_reuse(struct cert_set *set, const struct cert_set *before)
 }
 
 /* Without memory, a later set loads the certificates again. */
-static void offer_sources(struct cert_set *set, struct context *context)
+static void index_cert_sources(struct cert_set *set, struct cert_context *context)
 {
 	for (size_t i = 0; i < context->n_sources; i++) {
-		struct source *source = &context->sources[i];
+		struct cert_source *source = &context->sources[i];
 		struct span key = span_of(source->digest.bytes, sizeof(source->digest.bytes));
 
-		if (source->digest.is_valid && !source_find(set, &source->digest))
+		if (source->digest.is_valid && !cert_source_find(set, &source->digest))
 			(void)TABLE_ADD(set->sources, key, source);
 	}
 }
@@ -374,7 +374,7 @@ static void offer_sources(struct cert_set *set, struct context *context)
 int cert_set_finish(struct cert_set *set, char *reterr)
 {
 	for (size_t i = 1; i < set->n_contexts; i++) {
-		struct context *context = set->contexts[i];
+		struct cert_context *context = set->contexts[i];
 		bool lost_partner =
 			context->shared && context->shared->n_sources > context->n_sources;
 		int r = lost_partner ? unshare_context(set, context, reterr) : 0;
@@ -382,7 +382,7 @@ int cert_set_finish(struct cert_set *set, char *reterr)
 		if (r < 0)
 			return err_pass(r);
 		context->shared = NULL;
-		offer_sources(set, context);
+		index_cert_sources(set, context);
 	}
 	/* The files for client certificates may have changed meanwhile. */
 	const struct cert_digest settings = cert_digest_of_settings(&set->conf);
@@ -417,32 +417,32 @@ struct tls_context *cert_set_context(const struct cert_set *set)
 const char *cert_set_unused_file(const struct cert_set *set, size_t i)
 {
 	MUST(i < set->n_contexts);
-	const struct context *context = set->contexts[i];
+	const struct cert_context *context = set->contexts[i];
 	return i == 0 || context->has_own_name ? NULL : context->sources[0].certificate_file;
 }
 
-static const struct cert_name *name_match(const struct cert_set *set, struct span text)
+static const struct cert_name *cert_name_match(const struct cert_set *set, struct span text)
 {
 	struct cert_name *name = NULL;
 
 	if (text.len && text.at[text.len - 1] == '.')
 		text.len--;
 	if (text.len && text.at[0] != '.')
-		name = name_find(set, text);
+		name = cert_name_find(set, text);
 	size_t dot = span_find(text, '.');
 	if (!name && dot > 0 && dot < text.len)
-		name = name_find(set, span_from(text, dot));
+		name = cert_name_find(set, span_from(text, dot));
 	return name;
 }
 
 bool cert_set_covers(const struct cert_set *set, struct span name)
 {
-	return name_match(set, name) != NULL;
+	return cert_name_match(set, name) != NULL;
 }
 
 struct tls_context *cert_set_find(const struct cert_set *set, struct span text)
 {
-	const struct cert_name *name = name_match(set, text);
+	const struct cert_name *name = cert_name_match(set, text);
 
 	if (name)
 		return name->context->tls;

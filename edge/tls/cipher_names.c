@@ -12,7 +12,7 @@
 
 enum { NAME_BYTES = 128 };
 
-static bool is_known(SSL_CTX *ctx, struct span entry, bool is_tls_1_3)
+static bool cipher_is_known(SSL_CTX *ctx, struct span entry, bool is_tls_1_3)
 {
 	char name[NAME_BYTES];
 
@@ -31,7 +31,7 @@ struct span cipher_names_unknown(const char *list, bool is_tls_1_3)
 	while (ctx && *list && !unknown.len) {
 		struct span entry = span_of(list, strcspn(list, ":, "));
 
-		if (isalnum((unsigned char)*list) && !is_known(ctx, entry, is_tls_1_3))
+		if (isalnum((unsigned char)*list) && !cipher_is_known(ctx, entry, is_tls_1_3))
 			unknown = entry;
 		list += entry.len + (list[entry.len] != '\0');
 	}

@@ -14,17 +14,17 @@
 #include "core/base/obj.h"
 
 enum {
-	SKEW_S = 300,
+	CLOCK_SKEW_S = 300,
 	/* For a response without nextUpdate. */
-	USUAL_VALIDITY_S = 3600,
+	DEFAULT_VALIDITY_S = 3600,
 };
 
-static void id_drop(OCSP_CERTID **id)
+static void ocsp_id_drop(OCSP_CERTID **id)
 {
 	OCSP_CERTID_free(*id);
 }
 
-static bool url_find(const X509 *leaf, char url[OCSP_URL_BYTES])
+static bool ocsp_find_url(const X509 *leaf, char url[OCSP_URL_BYTES])
 {
 	union {
 		const X509 *in;
@@ -46,7 +46,7 @@ static bool url_find(const X509 *leaf, char url[OCSP_URL_BYTES])
 	return found;
 }
 
-static bool request_write(const X509 *leaf, const X509 *issuer, struct buf *out)
+static bool ocsp_encode_request(const X509 *leaf, const X509 *issuer, struct buf *out)
 {
 	OCSP_REQUEST *request = OCSP_REQUEST_new();
 	OCSP_CERTID *id = OCSP_cert_to_id(NULL, leaf, issuer);
@@ -65,19 +65,19 @@ static bool request_write(const X509 *leaf, const X509 *issuer, struct buf *out)
 	return len > 0 && !out->failed;
 }
 
-int ocsp_ask(const X509 *leaf, const X509 *issuer, char ret_url[OCSP_URL_BYTES],
+int ocsp_build_request(const X509 *leaf, const X509 *issuer, char ret_url[OCSP_URL_BYTES],
 	     struct buf *request)
 {
-	if (!url_find(leaf, ret_url))
-		return OCSP_NOBODY;
-	if (!request_write(leaf, issuer, request)) {
+	if (!ocsp_find_url(leaf, ret_url))
+		return OCSP_NO_RESPONDER;
+	if (!ocsp_encode_request(leaf, issuer, request)) {
 		ERR_clear_error();
 		return err_new(request->failed ? -ENOMEM : -EIO);
 	}
-	return OCSP_ASK;
+	return OCSP_BUILT;
 }
 
-static OCSP_BASICRESP *basic_read(struct span bytes)
+static OCSP_BASICRESP *ocsp_decode_basic(struct span bytes)
 {
 	const uint8_t *at = bytes.at;
 	OCSP_RESPONSE *response =
@@ -90,7 +90,7 @@ static OCSP_BASICRESP *basic_read(struct span bytes)
 	return basic;
 }
 
-static bool signed_for(OCSP_BASICRESP *basic, X509 *issuer, int64_t now_s)
+static bool ocsp_signature_is_valid(OCSP_BASICRESP *basic, X509 *issuer, int64_t now_s)
 {
 	X509_STORE *store = X509_STORE_new();
 	STACK_OF(X509) *known = sk_X509_new_null();
@@ -108,7 +108,7 @@ static bool signed_for(OCSP_BASICRESP *basic, X509 *issuer, int64_t now_s)
 	return ok;
 }
 
-static bool time_read(const ASN1_GENERALIZEDTIME *text, int64_t *ret_s)
+static bool ocsp_parse_time(const ASN1_GENERALIZEDTIME *text, int64_t *ret_s)
 {
 	struct tm parts;
 
@@ -118,30 +118,30 @@ static bool time_read(const ASN1_GENERALIZEDTIME *text, int64_t *ret_s)
 	return true;
 }
 
-static bool in_time(const ASN1_GENERALIZEDTIME *from, const ASN1_GENERALIZEDTIME *until,
+static bool ocsp_is_current(const ASN1_GENERALIZEDTIME *from, const ASN1_GENERALIZEDTIME *until,
 		    int64_t now_s, struct ocsp_validity *validity)
 {
-	if (!time_read(from, &validity->from_s))
+	if (!ocsp_parse_time(from, &validity->from_s))
 		return false;
 	if (!until)
-		validity->until_s = now_s + USUAL_VALIDITY_S;
-	else if (!time_read(until, &validity->until_s))
+		validity->until_s = now_s + DEFAULT_VALIDITY_S;
+	else if (!ocsp_parse_time(until, &validity->until_s))
 		return false;
-	return validity->from_s <= now_s + SKEW_S && now_s < validity->until_s &&
+	return validity->from_s <= now_s + CLOCK_SKEW_S && now_s < validity->until_s &&
 	       validity->from_s <= validity->until_s;
 }
 
-static enum ocsp_outcome judge(OCSP_BASICRESP *basic, X509 *leaf, X509 *issuer, int64_t now_s,
+static enum ocsp_outcome ocsp_verify_basic(OCSP_BASICRESP *basic, X509 *leaf, X509 *issuer, int64_t now_s,
 			       struct ocsp_validity *validity)
 {
 	ASN1_GENERALIZEDTIME *from = NULL, *until = NULL;
-	CLEANUP(id_drop) OCSP_CERTID *id = OCSP_cert_to_id(NULL, leaf, issuer);
+	CLEANUP(ocsp_id_drop) OCSP_CERTID *id = OCSP_cert_to_id(NULL, leaf, issuer);
 	int status = V_OCSP_CERTSTATUS_UNKNOWN;
 
-	if (!id || !signed_for(basic, issuer, now_s) ||
+	if (!id || !ocsp_signature_is_valid(basic, issuer, now_s) ||
 	    OCSP_resp_find_status(basic, id, &status, NULL, NULL, &from, &until) != 1 ||
-	    !in_time(from, until, now_s, validity))
-		return OCSP_USELESS;
+	    !ocsp_is_current(from, until, now_s, validity))
+		return OCSP_INVALID;
 	switch (status) {
 	case V_OCSP_CERTSTATUS_GOOD:
 		return OCSP_GOOD;
@@ -152,17 +152,17 @@ static enum ocsp_outcome judge(OCSP_BASICRESP *basic, X509 *leaf, X509 *issuer, 
 	}
 }
 
-enum ocsp_outcome ocsp_judge(X509 *leaf, X509 *issuer, struct span response, int64_t now_s,
+enum ocsp_outcome ocsp_verify(X509 *leaf, X509 *issuer, struct span response, int64_t now_s,
 			     struct ocsp_validity *ret_validity)
 {
 	struct ocsp_validity validity = { 0 };
-	OCSP_BASICRESP *basic = basic_read(response);
+	OCSP_BASICRESP *basic = ocsp_decode_basic(response);
 	enum ocsp_outcome outcome =
-		basic ? judge(basic, leaf, issuer, now_s, &validity) : OCSP_USELESS;
+		basic ? ocsp_verify_basic(basic, leaf, issuer, now_s, &validity) : OCSP_INVALID;
 
 	OCSP_BASICRESP_free(basic);
 	ERR_clear_error();
-	if (outcome != OCSP_USELESS)
+	if (outcome != OCSP_INVALID)
 		*ret_validity = validity;
 	return outcome;
 }

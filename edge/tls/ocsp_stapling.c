@@ -27,37 +27,37 @@ enum {
 };
 
 /* A context that has the certificate. */
-struct use {
+struct staple_use {
 	struct tls_context *tls; /* a reference */
 	size_t index;
 };
 
-struct entry {
+struct staple {
 	uint32_t kind;
 	UT_hash_handle hh;
 	uint8_t fingerprint[CRYPTO_HASH_BYTES];
 	struct stapler *stapler;
 	X509 *leaf, *issuer; /* references */
-	struct use *uses;    /* owned */
+	struct staple_use *uses;    /* owned */
 	size_t n_uses;
 	char url[OCSP_URL_BYTES];
 	struct buf request;
 	struct buf response; /* the last good one */
 	int64_t until_s;
 	unsigned n_failures; /* consecutive */
-	struct http_fetch *fetch;
+	struct http_call *fetch;
 	struct loop_timer timer;
-	TAILQ_ENTRY(entry) link;
+	TAILQ_ENTRY(staple) link;
 	bool is_queued;
 };
 
 struct stapler {
 	uint32_t kind;
 	struct loop *loop;
-	struct fetcher *fetcher;
-	struct entry *entries;
+	struct http_client *fetcher;
+	struct staple *entries;
 	unsigned n_fetches;
-	TAILQ_HEAD(, entry) queue; /* due, and waiting for a free slot */
+	TAILQ_HEAD(, staple) queue; /* due, and waiting for a free slot */
 	struct loop_timer queue_timer;
 };
 
@@ -72,7 +72,7 @@ int64_t stapler_retry_s(unsigned n_failures)
 	return n_failures > 7 ? RETRY_MAX_S : MIN(RETRY_MIN_S << (n_failures - 1), RETRY_MAX_S);
 }
 
-static void uses_forget(struct entry *entry)
+static void staple_clear_uses(struct staple *entry)
 {
 	for (size_t i = 0; i < entry->n_uses; i++)
 		tls_unref(entry->uses[i].tls);
@@ -81,7 +81,7 @@ static void uses_forget(struct entry *entry)
 	entry->n_uses = 0;
 }
 
-static void fetch_ended(struct entry *entry)
+static void staple_fetch_ended(struct staple *entry)
 {
 	struct stapler *stapler = entry->stapler;
 
@@ -90,16 +90,16 @@ static void fetch_ended(struct entry *entry)
 	loop_timer_set(&stapler->queue_timer, loop_now(stapler->loop));
 }
 
-static void entry_free(struct entry *entry)
+static void staple_free(struct staple *entry)
 {
 	if (entry->fetch) {
-		fetch_cancel(entry->fetch);
-		fetch_ended(entry);
+		http_call_cancel(entry->fetch);
+		staple_fetch_ended(entry);
 	}
 	if (entry->is_queued)
 		TAILQ_REMOVE(&entry->stapler->queue, entry, link);
 	loop_timer_stop(&entry->timer);
-	uses_forget(entry);
+	staple_clear_uses(entry);
 	buf_fini(&entry->request);
 	buf_fini(&entry->response);
 	X509_free(entry->leaf);
@@ -107,19 +107,19 @@ static void entry_free(struct entry *entry)
 	OBJ_FREE(entry);
 }
 
-static const char *entry_name(const struct entry *entry, char name[NAME_BYTES])
+static const char *staple_subject(const struct staple *entry, char name[NAME_BYTES])
 {
 	return X509_NAME_oneline(X509_get_subject_name(entry->leaf), name, NAME_BYTES);
 }
 
-static void wait_s(struct entry *entry, int64_t s)
+static void staple_schedule(struct staple *entry, int64_t s)
 {
 	struct loop *loop = entry->stapler->loop;
 
 	loop_timer_set(&entry->timer, mono_add_ms(loop_now(loop), s * MS_PER_S));
 }
 
-static void staple(const struct entry *entry, const struct use *use)
+static void staple_apply(const struct staple *entry, const struct staple_use *use)
 {
 	int r = tls_server_staple(use->tls, use->index, buf_span(&entry->response), entry->until_s);
 
@@ -127,81 +127,81 @@ static void staple(const struct entry *entry, const struct use *use)
 		LOG_ERROR("ocsp.staple", kv_err(r));
 }
 
-static void failed(struct entry *entry, const char *reason)
+static void staple_failed(struct staple *entry, const char *reason)
 {
 	char name[NAME_BYTES];
 	int64_t left_s = entry->until_s - loop_wall_s(entry->stapler->loop);
 
 	if (entry->n_failures++ == 0)
-		LOG_WARN("ocsp.failed", kv_str("certificate", entry_name(entry, name)),
+		LOG_WARN("ocsp.failed", kv_str("certificate", staple_subject(entry, name)),
 			 kv_str("url", entry->url), kv_str("reason", reason),
 			 kv_int("answer_holds_s", MAX(left_s, 0)));
-	wait_s(entry, stapler_retry_s(entry->n_failures));
+	staple_schedule(entry, stapler_retry_s(entry->n_failures));
 }
 
-static void good(struct entry *entry, struct span response, const struct ocsp_validity *validity)
+static void staple_update(struct staple *entry, struct span response, const struct ocsp_validity *validity)
 {
 	int64_t now_s = loop_wall_s(entry->stapler->loop);
 	char name[NAME_BYTES];
 
-	buf_empty(&entry->response);
+	buf_reset(&entry->response);
 	buf_add(&entry->response, response);
 	if (entry->response.failed) {
-		failed(entry, "out of memory");
+		staple_failed(entry, "out of memory");
 		return;
 	}
 	entry->until_s = validity->until_s;
 	entry->n_failures = 0;
 	for (size_t i = 0; i < entry->n_uses; i++)
-		staple(entry, &entry->uses[i]);
-	LOG_INFO("ocsp.stapled", kv_str("certificate", entry_name(entry, name)),
+		staple_apply(entry, &entry->uses[i]);
+	LOG_INFO("ocsp.stapled", kv_str("certificate", staple_subject(entry, name)),
 		 kv_int("holds_s", validity->until_s - now_s));
-	wait_s(entry, stapler_refresh_s(now_s, validity->until_s));
+	staple_schedule(entry, stapler_refresh_s(now_s, validity->until_s));
 }
 
 /* Stapling this response would make clients reject the certificate, so it is only logged. */
-static void bad(struct entry *entry, const char *status)
+static void staple_log_bad_status(struct staple *entry, const char *status)
 {
 	char name[NAME_BYTES];
 
-	LOG_ERROR("ocsp.bad", kv_str("certificate", entry_name(entry, name)),
+	LOG_ERROR("ocsp.bad", kv_str("certificate", staple_subject(entry, name)),
 		  kv_str("status", status));
 	entry->n_failures++;
-	wait_s(entry, RETRY_MAX_S);
+	staple_schedule(entry, RETRY_MAX_S);
 }
 
-static void on_answer(const struct fetch_response *response, void *arg)
+static void on_ocsp_response(const struct http_call_response *response, void *arg)
 {
-	struct entry *entry = OBJ_CAST(struct entry, arg, ENTRY_KIND);
+	struct staple *entry = OBJ_CAST(struct staple, arg, ENTRY_KIND);
 	struct ocsp_validity validity;
 
-	fetch_ended(entry);
+	staple_fetch_ended(entry);
 	if (response->r < 0 || response->status != 200) {
-		failed(entry, response->r < 0 ? response->error : "the status is not 200");
+		staple_failed(entry, response->r < 0 ? response->error : "the status is not 200");
 		return;
 	}
-	switch (ocsp_judge(entry->leaf, entry->issuer, response->body,
+	switch (ocsp_verify(entry->leaf, entry->issuer, response->body,
 			   loop_wall_s(entry->stapler->loop), &validity)) {
 	case OCSP_GOOD:
-		good(entry, response->body, &validity);
+		staple_update(entry, response->body, &validity);
 		return;
 	case OCSP_REVOKED:
-		bad(entry, "revoked");
+		staple_log_bad_status(entry, "revoked");
 		return;
 	case OCSP_UNKNOWN:
-		bad(entry, "unknown");
+		staple_log_bad_status(entry, "unknown");
 		return;
-	case OCSP_USELESS:
-		failed(entry, "the response does not verify, or is outside its validity period");
+	case OCSP_INVALID:
+		staple_failed(entry, "the response does not verify, or is outside its validity period");
 		return;
 	}
 	UNREACHABLE();
 }
 
-static void ask(struct entry *entry)
+static void staple_fetch(struct staple *entry)
 {
 	static const char *const headers[] = { "Content-Type: application/ocsp-request", NULL };
-	const struct fetch_request request = {
+	const struct http_call_request request = {
 		.url = entry->url,
 		.method = "POST",
 		.headers = headers,
@@ -212,32 +212,32 @@ static void ask(struct entry *entry)
 	};
 
 	MUST(!entry->fetch);
-	int r = fetch_start(entry->stapler->fetcher, &request, on_answer, entry, &entry->fetch);
+	int r = http_call_start(entry->stapler->fetcher, &request, on_ocsp_response, entry, &entry->fetch);
 	if (r < 0)
-		failed(entry, err_text(r));
+		staple_failed(entry, err_text(r));
 	else
 		entry->stapler->n_fetches++;
 }
 
-static void on_queue_timer(void *arg)
+static void on_staple_queue_timer(void *arg)
 {
 	struct stapler *stapler = OBJ_CAST(struct stapler, arg, STAPLER_KIND);
-	struct entry *entry;
+	struct staple *entry;
 
 	while (stapler->n_fetches < STAPLER_MAX_FETCHES && (entry = TAILQ_FIRST(&stapler->queue))) {
 		TAILQ_REMOVE(&stapler->queue, entry, link);
 		entry->is_queued = false;
-		ask(entry);
+		staple_fetch(entry);
 	}
 }
 
-static void on_timer(void *arg)
+static void on_staple_timer(void *arg)
 {
-	struct entry *entry = OBJ_CAST(struct entry, arg, ENTRY_KIND);
+	struct staple *entry = OBJ_CAST(struct staple, arg, ENTRY_KIND);
 
 	TAILQ_INSERT_TAIL(&entry->stapler->queue, entry, link);
 	entry->is_queued = true;
-	on_queue_timer(entry->stapler);
+	on_staple_queue_timer(entry->stapler);
 }
 
 static bool fingerprint_of(const X509 *leaf, uint8_t ret_hash[CRYPTO_HASH_BYTES])
@@ -247,10 +247,10 @@ static bool fingerprint_of(const X509 *leaf, uint8_t ret_hash[CRYPTO_HASH_BYTES]
 	return X509_digest(leaf, EVP_sha256(), ret_hash, &len) == 1;
 }
 
-static int entry_new(struct stapler *stapler, X509 *leaf, X509 *issuer,
-		     const uint8_t fingerprint[CRYPTO_HASH_BYTES], struct entry **ret_entry)
+static int staple_new(struct stapler *stapler, X509 *leaf, X509 *issuer,
+		     const uint8_t fingerprint[CRYPTO_HASH_BYTES], struct staple **ret_entry)
 {
-	struct entry *entry = OBJ_NEW(struct entry, ENTRY_KIND);
+	struct staple *entry = OBJ_NEW(struct staple, ENTRY_KIND);
 
 	if (!entry)
 		return err_new(-ENOMEM);
@@ -262,67 +262,67 @@ static int entry_new(struct stapler *stapler, X509 *leaf, X509 *issuer,
 	entry->issuer = issuer;
 	buf_init(&entry->request, OCSP_MAX_BYTES);
 	buf_init(&entry->response, OCSP_MAX_BYTES);
-	loop_timer_init(&entry->timer, stapler->loop, on_timer, entry);
-	int r = ocsp_ask(leaf, issuer, entry->url, &entry->request);
-	if (r == OCSP_ASK &&
+	loop_timer_init(&entry->timer, stapler->loop, on_staple_timer, entry);
+	int r = ocsp_build_request(leaf, issuer, entry->url, &entry->request);
+	if (r == OCSP_BUILT &&
 	    !TABLE_ADD(stapler->entries, span_of(entry->fingerprint, CRYPTO_HASH_BYTES), entry))
 		r = err_new(-ENOMEM);
-	if (r != OCSP_ASK) {
-		entry_free(entry);
+	if (r != OCSP_BUILT) {
+		staple_free(entry);
 		return r < 0 ? err_pass(r) : r;
 	}
 	loop_timer_set(&entry->timer, loop_now(stapler->loop));
 	*ret_entry = entry;
-	return OCSP_ASK;
+	return OCSP_BUILT;
 }
 
-static int use_add(struct entry *entry, struct tls_context *tls, size_t index)
+static int staple_add_use(struct staple *entry, struct tls_context *tls, size_t index)
 {
 	MUST(entry);
-	struct use *uses = realloc(entry->uses, (entry->n_uses + 1) * sizeof(*uses));
+	struct staple_use *uses = realloc(entry->uses, (entry->n_uses + 1) * sizeof(*uses));
 	if (!uses)
 		return err_new(-ENOMEM);
 	entry->uses = uses;
-	uses[entry->n_uses++] = (struct use){ tls_ref(tls), index };
+	uses[entry->n_uses++] = (struct staple_use){ tls_ref(tls), index };
 	if (entry->response.len)
-		staple(entry, &uses[entry->n_uses - 1]);
+		staple_apply(entry, &uses[entry->n_uses - 1]);
 	return 0;
 }
 
-static int certificate_set(struct stapler *stapler, struct tls_context *tls, size_t index)
+static int stapler_add_cert(struct stapler *stapler, struct tls_context *tls, size_t index)
 {
 	X509 *leaf = tls_server_leaf(tls, index), *issuer = tls_server_issuer(tls, index);
 	uint8_t fingerprint[CRYPTO_HASH_BYTES];
-	struct entry *entry;
+	struct staple *entry;
 
 	if (!issuer || !fingerprint_of(leaf, fingerprint))
 		return 0;
 	TABLE_FIND(stapler->entries, span_of(fingerprint, CRYPTO_HASH_BYTES), entry);
 	if (!entry) {
-		int r = entry_new(stapler, leaf, issuer, fingerprint, &entry);
-		if (r != OCSP_ASK)
+		int r = staple_new(stapler, leaf, issuer, fingerprint, &entry);
+		if (r != OCSP_BUILT)
 			return r < 0 ? err_pass(r) : 0;
 	}
-	return err_pass(use_add(entry, tls, index));
+	return err_pass(staple_add_use(entry, tls, index));
 }
 
 int stapler_set(struct stapler *stapler, struct tls_context *const *contexts, size_t n_contexts)
 {
-	struct entry *entry, *next;
+	struct staple *entry, *next;
 	int r = 0;
 
 	MUST(stapler->kind == STAPLER_KIND);
 	TABLE_FOREACH (stapler->entries, entry, next)
-		uses_forget(entry);
+		staple_clear_uses(entry);
 	for (size_t i = 0; i < n_contexts && r == 0; i++) {
 		for (size_t k = 0; k < tls_server_count(contexts[i]) && r == 0; k++)
-			r = certificate_set(stapler, contexts[i], k);
+			r = stapler_add_cert(stapler, contexts[i], k);
 	}
 	TABLE_FOREACH (stapler->entries, entry, next) {
 		if (entry->n_uses)
 			continue;
 		TABLE_DELETE(stapler->entries, entry);
-		entry_free(entry);
+		staple_free(entry);
 	}
 	return err_pass(r);
 }
@@ -335,8 +335,8 @@ int stapler_new(struct loop *loop, struct stapler **ret_stapler)
 		return err_new(-ENOMEM);
 	stapler->loop = loop;
 	TAILQ_INIT(&stapler->queue);
-	loop_timer_init(&stapler->queue_timer, loop, on_queue_timer, stapler);
-	int r = fetcher_new(loop, &stapler->fetcher);
+	loop_timer_init(&stapler->queue_timer, loop, on_staple_queue_timer, stapler);
+	int r = http_client_new(loop, &stapler->fetcher);
 	if (r < 0) {
 		OBJ_FREE(stapler);
 		return err_pass(r);
@@ -351,6 +351,6 @@ void stapler_free(struct stapler *stapler)
 		return;
 	stapler_set(stapler, NULL, 0);
 	loop_timer_stop(&stapler->queue_timer);
-	fetcher_free(stapler->fetcher);
+	http_client_free(stapler->fetcher);
 	OBJ_FREE(stapler);
 }

@@ -14,7 +14,7 @@
 
 const char *export_header_read(const char *path, struct buf *value)
 {
-	int r = small_file_check_plain(path);
+	int r = small_file_check_regular(path);
 
 	if (r == 0)
 		r = small_file_read(path, value);
@@ -32,7 +32,7 @@ const char *export_header_read(const char *path, struct buf *value)
 		       : "expected one line without control characters";
 }
 
-static bool line_add(struct export_headers *headers, const char *name, struct span value)
+static bool add_export_header(struct export_headers *headers, const char *name, struct span value)
 {
 	char *line;
 
@@ -45,7 +45,7 @@ static bool line_add(struct export_headers *headers, const char *name, struct sp
 	return true;
 }
 
-static bool file_add(struct export_headers *headers, const char *name, const char *path,
+static bool add_export_header_file(struct export_headers *headers, const char *name, const char *path,
 		     bool may_be_empty)
 {
 	CLEANUP(buf_fini) struct buf value;
@@ -53,7 +53,7 @@ static bool file_add(struct export_headers *headers, const char *name, const cha
 	buf_init(&value, EXPORT_MAX_VALUE_BYTES);
 	const char *cause = export_header_read(path, &value);
 	if (!cause && value.len)
-		return line_add(headers, name, buf_span(&value));
+		return add_export_header(headers, name, buf_span(&value));
 	if (!cause && may_be_empty)
 		return true;
 	snprintf(headers->error, sizeof(headers->error), "cannot read the %s header from %s: %s",
@@ -64,14 +64,14 @@ static bool file_add(struct export_headers *headers, const char *name, const cha
 bool export_headers_init(struct export_headers *headers, const struct trace_conf *conf)
 {
 	*headers = (struct export_headers){ .n_lines = 0 };
-	bool ok = line_add(headers, "Content-Type", SPAN_LIT("application/x-protobuf"));
+	bool ok = add_export_header(headers, "Content-Type", SPAN_LIT("application/x-protobuf"));
 
 	if (ok && conf->authorization_file)
-		ok = file_add(headers, "Authorization", conf->authorization_file, true);
+		ok = add_export_header_file(headers, "Authorization", conf->authorization_file, true);
 	for (size_t i = 0; ok && i < conf->n_headers; i++) {
 		const struct trace_header_conf *header = &conf->headers[i];
-		ok = header->file ? file_add(headers, header->name, header->file, false)
-				  : line_add(headers, header->name, span_str(header->value));
+		ok = header->file ? add_export_header_file(headers, header->name, header->file, false)
+				  : add_export_header(headers, header->name, span_str(header->value));
 	}
 	return ok;
 }

@@ -13,8 +13,8 @@
 #include "edge/trace/export_headers.h"
 #include "edge/trace/otlp.h"
 
-enum { LOOK_MS = 200, AFTER_FAILURE_MS = 1000, LAST_MS = 2000 };
-enum { MAX_BATCH = 1024, MAX_BODY_BYTES = 4 << 20, MAX_ANSWER_BYTES = 4096 };
+enum { POLL_MS = 200, AFTER_FAILURE_MS = 1000, FINAL_FLUSH_MS = 2000 };
+enum { MAX_BATCH = 1024, MAX_BODY_BYTES = 4 << 20, MAX_RESPONSE_BYTES = 4096 };
 
 enum { SENT, FAILED, N_METRICS };
 /* clang-format off */
@@ -26,7 +26,7 @@ static const struct metric_def metric_defs[N_METRICS] = {
 
 #define EXPORTER_KIND OBJ_KIND('o', 't', 'l', 'p')
 
-struct aim {
+struct export_target {
 	struct mail mail;
 	struct trace_exporter *exporter;
 	const struct trace_conf *conf;
@@ -41,191 +41,191 @@ struct trace_exporter {
 	struct trace_ring ring;
 
 	/* Only the exporter thread uses the rest. */
-	struct aim *aim; /* owned; NULL: none yet */
-	struct fetcher *fetcher;
+	struct export_target *target; /* owned; NULL: none yet */
+	struct http_client *fetcher;
 	struct metric_block *metrics;
-	struct loop_timer look, end;
+	struct loop_timer poll, end;
 	const struct trace_record *batch[MAX_BATCH];
 	size_t n_batch; /* 0: no batch is in flight */
-	bool is_failing, is_ending;
+	bool is_failing, is_stopping;
 };
 
-static void look_in(struct trace_exporter *exporter, int64_t wait_ms)
+static void schedule_export(struct trace_exporter *exporter, int64_t wait_ms)
 {
-	loop_timer_set(&exporter->look, mono_add_ms(loop_now(exporter->thread.loop),
-						    exporter->is_ending ? 0 : wait_ms));
+	loop_timer_set(&exporter->poll, mono_add_ms(loop_now(exporter->thread.loop),
+						    exporter->is_stopping ? 0 : wait_ms));
 }
 
-static void batch_end(struct trace_exporter *exporter, size_t outcome, int64_t wait_ms)
+static void export_finish(struct trace_exporter *exporter, size_t outcome, int64_t wait_ms)
 {
 	metric_add(exporter->metrics, outcome, exporter->n_batch);
 	trace_ring_release(&exporter->ring, exporter->n_batch);
 	exporter->n_batch = 0;
 	exporter->is_failing = outcome == FAILED;
-	look_in(exporter, wait_ms);
+	schedule_export(exporter, wait_ms);
 }
 
-static void batch_fail(struct trace_exporter *exporter, const char *why, long status)
+static void export_fail(struct trace_exporter *exporter, const char *why, long status)
 {
-	const char *endpoint = exporter->aim->conf->endpoint;
+	const char *endpoint = exporter->target->conf->endpoint;
 
 	if (endpoint && !exporter->is_failing)
 		LOG_WARN("tracing.failing", kv_str("endpoint", endpoint), kv_str("why", why),
 			 kv_uint("status", (uint64_t)status),
 			 kv_str("then", "spans are dropped until the collector accepts them"));
-	batch_end(exporter, FAILED, AFTER_FAILURE_MS);
+	export_finish(exporter, FAILED, AFTER_FAILURE_MS);
 }
 
 /* Runs only after the export, so that an exemplar points to a trace that exists. */
-static void exemplify(const struct trace_record *record)
+static void record_exemplar(const struct trace_record *record)
 {
 	struct metric_exemplar exemplar = { .us = (uint64_t)record->duration_us,
 					    .wall_us = record->ended_us };
 
 	memcpy(exemplar.trace_id, record->ids.trace, TRACE_ID_BYTES);
-	if (record->timed_in.group)
-		metric_exemplify(record->timed_in, &exemplar);
+	if (record->histogram.group)
+		metric_set_exemplar(record->histogram, &exemplar);
 }
 
-static void on_answer(const struct fetch_response *response, void *arg)
+static void on_export_response(const struct http_call_response *response, void *arg)
 {
 	struct trace_exporter *exporter = OBJ_CAST(struct trace_exporter, arg, EXPORTER_KIND);
 
 	if (response->r < 0 || response->status / 100 != 2) {
-		batch_fail(exporter, response->r < 0 ? response->error : "refused",
+		export_fail(exporter, response->r < 0 ? response->error : "refused",
 			   response->status);
 		return;
 	}
 	if (exporter->is_failing)
 		LOG_INFO("tracing.works", kv_uint("spans", exporter->n_batch));
-	for (size_t i = 0; exporter->aim->conf->exemplars && i < exporter->n_batch; i++)
-		exemplify(exporter->batch[i]);
-	batch_end(exporter, SENT, exporter->n_batch == MAX_BATCH ? 0 : LOOK_MS);
+	for (size_t i = 0; exporter->target->conf->exemplars && i < exporter->n_batch; i++)
+		record_exemplar(exporter->batch[i]);
+	export_finish(exporter, SENT, exporter->n_batch == MAX_BATCH ? 0 : POLL_MS);
 }
 
 /* Returns NULL if the request has started, and otherwise the cause of the failure. */
-static const char *batch_post(struct trace_exporter *exporter, const struct trace_conf *conf,
+static const char *export_start(struct trace_exporter *exporter, const struct trace_conf *conf,
 			      const struct export_headers *headers)
 {
 	const struct otlp_sender sender = { conf->service_name, exporter->node, exporter->region };
 	CLEANUP(buf_fini) struct buf body;
-	struct http_fetch *fetch;
+	struct http_call *fetch;
 
 	buf_init(&body, MAX_BODY_BYTES);
 	if (!conf->endpoint)
 		return "a reload removed the endpoint";
 	int r = otlp_write(&sender, exporter->batch, exporter->n_batch, &body);
-	const struct fetch_request request = {
+	const struct http_call_request request = {
 		.url = conf->endpoint,
 		.method = "POST",
 		.headers = (const char *const *)headers->lines,
 		.body = buf_span(&body),
 		.ca_file = conf->ca,
-		.keep_authorities = !conf->ca,
+		.cache_ca_bundle = !conf->ca,
 		.timeout_ms = conf->timeout_ms,
-		.max_body_bytes = MAX_ANSWER_BYTES,
-		.cut_body = true,
+		.max_body_bytes = MAX_RESPONSE_BYTES,
+		.truncate_body = true,
 	};
 	if (r == 0)
-		r = fetch_start(exporter->fetcher, &request, on_answer, exporter, &fetch);
+		r = http_call_start(exporter->fetcher, &request, on_export_response, exporter, &fetch);
 	return r < 0 ? err_text(r) : NULL;
 }
 
-static void on_look(void *arg)
+static void on_export_poll(void *arg)
 {
 	struct trace_exporter *exporter = OBJ_CAST(struct trace_exporter, arg, EXPORTER_KIND);
 
 	if (exporter->n_batch)
 		return;
-	if (exporter->aim)
+	if (exporter->target)
 		exporter->n_batch = trace_ring_peek(&exporter->ring, MAX_BATCH, exporter->batch);
 	if (exporter->n_batch) {
-		const struct trace_conf *conf = exporter->aim->conf;
+		const struct trace_conf *conf = exporter->target->conf;
 		CLEANUP(export_headers_fini) struct export_headers headers;
 		const char *why = export_headers_init(&headers, conf)
-					  ? batch_post(exporter, conf, &headers)
+					  ? export_start(exporter, conf, &headers)
 					  : headers.error;
 		if (why)
-			batch_fail(exporter, why, 0);
-	} else if (exporter->is_ending) {
+			export_fail(exporter, why, 0);
+	} else if (exporter->is_stopping) {
 		loop_stop(exporter->thread.loop);
 	} else {
-		look_in(exporter, LOOK_MS);
+		schedule_export(exporter, POLL_MS);
 	}
 }
 
 /* ---- messages from the control thread ---- */
 
-static void aim_free(struct aim *aim)
+static void export_target_free(struct export_target *target)
 {
-	if (aim)
-		snapshot_unref(aim->owner);
-	free(aim);
+	if (target)
+		snapshot_unref(target->owner);
+	free(target);
 }
 
-static void on_aim(struct mail *mail, bool dropped)
+static void on_export_target(struct mail *mail, bool dropped)
 {
-	struct aim *aim = CONTAINER_OF(mail, struct aim, mail);
-	struct trace_exporter *exporter = aim->exporter;
+	struct export_target *target = CONTAINER_OF(mail, struct export_target, mail);
+	struct trace_exporter *exporter = target->exporter;
 
 	if (dropped) {
-		aim_free(aim);
+		export_target_free(target);
 		return;
 	}
-	aim_free(exporter->aim);
-	exporter->aim = aim;
+	export_target_free(exporter->target);
+	exporter->target = target;
 	exporter->is_failing = false; /* log again if a reload did not fix the failure */
-	look_in(exporter, 0);
+	schedule_export(exporter, 0);
 }
 
-int trace_exporter_aim(struct trace_exporter *exporter, const struct trace_conf *conf,
+int trace_exporter_configure(struct trace_exporter *exporter, const struct trace_conf *conf,
 		       struct snapshot *owner)
 {
-	struct aim *aim = malloc(sizeof(*aim));
+	struct export_target *target = malloc(sizeof(*target));
 
-	if (!aim)
+	if (!target)
 		return err_new(-ENOMEM);
-	*aim = (struct aim){ { .fn = on_aim }, exporter, conf, snapshot_ref(owner) };
-	mailbox_post(&exporter->thread.mailbox, &aim->mail);
+	*target = (struct export_target){ { .fn = on_export_target }, exporter, conf, snapshot_ref(owner) };
+	mailbox_post(&exporter->thread.mailbox, &target->mail);
 	return 0;
 }
 
-static void on_ending(struct mail *mail, bool dropped)
+static void on_exporter_stop(struct mail *mail, bool dropped)
 {
 	struct trace_exporter *exporter = CONTAINER_OF(mail, struct trace_exporter, end_mail);
 
 	if (dropped)
 		return;
-	exporter->is_ending = true;
-	loop_timer_set(&exporter->end, mono_add_ms(loop_now(exporter->thread.loop), LAST_MS));
-	look_in(exporter, 0);
+	exporter->is_stopping = true;
+	loop_timer_set(&exporter->end, mono_add_ms(loop_now(exporter->thread.loop), FINAL_FLUSH_MS));
+	schedule_export(exporter, 0);
 }
 
 /* ---- life cycle ---- */
 
-static void on_time_over(void *loop)
+static void on_export_deadline(void *loop)
 {
 	loop_stop(loop);
 }
 
-static void on_ended(void *arg)
+static void on_exporter_exit(void *arg)
 {
 	struct trace_exporter *exporter = OBJ_CAST(struct trace_exporter, arg, EXPORTER_KIND);
 
-	loop_timer_stop(&exporter->look);
+	loop_timer_stop(&exporter->poll);
 	loop_timer_stop(&exporter->end);
-	fetcher_free(exporter->fetcher);
+	http_client_free(exporter->fetcher);
 	metric_block_free(exporter->metrics);
-	aim_free(exporter->aim);
+	export_target_free(exporter->target);
 }
 
-static int start(struct trace_exporter *exporter)
+static int start_exporter(struct trace_exporter *exporter)
 {
 	struct loop *loop = exporter->thread.loop;
 
-	loop_timer_init(&exporter->look, loop, on_look, exporter);
-	loop_timer_init(&exporter->end, loop, on_time_over, loop);
-	int r = fetcher_new(loop, &exporter->fetcher);
+	loop_timer_init(&exporter->poll, loop, on_export_poll, exporter);
+	loop_timer_init(&exporter->end, loop, on_export_deadline, loop);
+	int r = http_client_new(loop, &exporter->fetcher);
 	if (r == 0)
 		r = metric_block_new(metric_defs, N_METRICS, NULL, &exporter->metrics);
 	if (r == 0)
@@ -241,10 +241,10 @@ int trace_exporter_new(const char *node, const char *region, struct trace_export
 		return err_new(-ENOMEM);
 	exporter->node = node;
 	exporter->region = region;
-	exporter->end_mail.fn = on_ending;
-	int r = loop_thread_init(&exporter->thread, "traces", on_ended, exporter);
+	exporter->end_mail.fn = on_exporter_stop;
+	int r = loop_thread_init(&exporter->thread, "traces", on_exporter_exit, exporter);
 	if (r == 0)
-		r = start(exporter);
+		r = start_exporter(exporter);
 	if (r < 0) {
 		trace_exporter_free(exporter);
 		return err_pass(r);

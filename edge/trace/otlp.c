@@ -10,40 +10,40 @@
 #include "core/base/small_file.h"
 #include "proto/otlp.pb-c.h"
 
-enum { MAX_ATTRIBUTES = 20, MAX_DRAFT_BYTES = 32 << 20 };
+enum { MAX_ATTRIBUTES = 20, MAX_ARENA_BYTES = 32 << 20 };
 
-struct attributes {
+struct otlp_attributes {
 	struct arena *arena;
 	Otlp__Attribute *list[MAX_ATTRIBUTES], items[MAX_ATTRIBUTES];
 	Otlp__Value values[MAX_ATTRIBUTES];
 	size_t n;
 };
 
-struct draft {
+struct otlp_span {
 	Otlp__Span span;
 	Otlp__Event event;
 	Otlp__Status status;
-	struct attributes attributes;
+	struct otlp_attributes attributes;
 };
 
 /* protobuf-c has no const pointers, but packing modifies nothing. */
-static void *lent(const void *at)
+static void *otlp_unconst(const void *at)
 {
 	union {
-		const void *ours;
-		void *theirs;
+		const void *constant;
+		void *writable;
 	} same = { at };
 
-	return same.theirs;
+	return same.writable;
 }
 
-static ProtobufCBinaryData bytes_of(const void *at, size_t len)
+static ProtobufCBinaryData otlp_bytes(const void *at, size_t len)
 {
-	return (ProtobufCBinaryData){ len, lent(len ? at : "") };
+	return (ProtobufCBinaryData){ len, otlp_unconst(len ? at : "") };
 }
 
 /* Percent-encodes non-ASCII bytes, because a collector rejects a batch with any invalid UTF-8. */
-static ProtobufCBinaryData text_of(struct span text, struct arena *arena)
+static ProtobufCBinaryData otlp_string(struct span text, struct arena *arena)
 {
 	char *out = (char *)arena_take_bytes(arena, 3 * text.len + 1);
 	size_t n = 0;
@@ -57,80 +57,80 @@ static ProtobufCBinaryData text_of(struct span text, struct arena *arena)
 		hex_write(span_of(&text.at[i], 1), &out[n + 1]);
 		n += 3;
 	}
-	return bytes_of(out, n);
+	return otlp_bytes(out, n);
 }
 
-static Otlp__Value *add(struct attributes *all, const char *key)
+static Otlp__Value *otlp_add(struct otlp_attributes *attrs, const char *key)
 {
-	size_t i = all->n++;
+	size_t i = attrs->n++;
 
 	MUST(i < MAX_ATTRIBUTES);
-	otlp__attribute__init(&all->items[i]);
-	otlp__value__init(&all->values[i]);
-	all->items[i].key = lent(key);
-	all->items[i].value = &all->values[i];
-	all->list[i] = &all->items[i];
-	return &all->values[i];
+	otlp__attribute__init(&attrs->items[i]);
+	otlp__value__init(&attrs->values[i]);
+	attrs->items[i].key = otlp_unconst(key);
+	attrs->items[i].value = &attrs->values[i];
+	attrs->list[i] = &attrs->items[i];
+	return &attrs->values[i];
 }
 
 /* This function and the next omit an empty or zero value. */
-static void add_text(struct attributes *all, const char *key, struct span text)
+static void otlp_text(struct otlp_attributes *attrs, const char *key, struct span text)
 {
 	if (!text.len)
 		return;
-	Otlp__Value *value = add(all, key);
+	Otlp__Value *value = otlp_add(attrs, key);
 	value->has_text = true;
-	value->text = text_of(text, all->arena);
+	value->text = otlp_string(text, attrs->arena);
 }
 
-static void add_number(struct attributes *all, const char *key, uint64_t number)
+static void otlp_number(struct otlp_attributes *attrs, const char *key, uint64_t number)
 {
 	if (!number)
 		return;
-	Otlp__Value *value = add(all, key);
+	Otlp__Value *value = otlp_add(attrs, key);
 	value->has_number = true;
 	value->number = (int64_t)number;
 }
 
-static void add_http(struct attributes *all, const struct trace_record *record)
+static void otlp_add_http(struct otlp_attributes *attrs, const struct trace_record *record)
 {
-	const struct scrub scrub = scrub_of(&(struct scrub_conf){ .secrets_set = false });
+	const struct redact redact = redact_of(&(struct redact_conf){ .secrets_set = false });
 	struct span method = http_method_text(record->method);
 	const char *version = record->version_major > 1 ? "2"
 			      : record->version_minor   ? "1.1"
 							: "1.0";
 
-	add_text(all, "http.request.method", method.len ? method : SPAN_LIT("_OTHER"));
-	add_text(all, "url.scheme", trace_record_text(record, TRACE_TEXT_SCHEME));
-	add_text(all, "server.address", trace_record_text(record, TRACE_TEXT_HOST));
-	add_text(all, "url.path",
-		 scrub_text(&scrub, trace_record_text(record, TRACE_TEXT_PATH), all->arena));
-	add_text(all, "http.route", trace_record_text(record, TRACE_TEXT_ROUTE));
-	add_text(all, "network.protocol.version", span_str(version));
-	add_number(all, "http.response.status_code", record->status);
-	add_number(all, "http.request.body.size", record->request_body_bytes);
-	add_number(all, "http.response.body.size", record->response_body_bytes);
+	otlp_text(attrs, "http.request.method", method.len ? method : SPAN_LIT("_OTHER"));
+	otlp_text(attrs, "url.scheme", trace_record_text(record, TRACE_TEXT_SCHEME));
+	otlp_text(attrs, "server.address", trace_record_text(record, TRACE_TEXT_HOST));
+	otlp_text(attrs, "url.path",
+		 redact_text(&redact, trace_record_text(record, TRACE_TEXT_PATH), attrs->arena));
+	otlp_text(attrs, "http.route", trace_record_text(record, TRACE_TEXT_ROUTE));
+	otlp_text(attrs, "network.protocol.version", span_str(version));
+	otlp_number(attrs, "http.response.status_code", record->status);
+	otlp_number(attrs, "http.request.body.size", record->request_body_bytes);
+	otlp_number(attrs, "http.response.body.size", record->response_body_bytes);
 }
 
-static void add_way(struct attributes *all, const struct trace_record *record)
+static void otlp_add_routing(struct otlp_attributes *attrs, const struct trace_record *record)
 {
 	char origin[ADDR_TEXT_MAX];
 
-	add_text(all, "meridian.service", trace_record_text(record, TRACE_TEXT_SERVICE));
-	add_text(all, "meridian.guard", trace_record_text(record, TRACE_TEXT_GUARD));
-	add_text(all, "meridian.cache", trace_record_text(record, TRACE_TEXT_CACHE));
-	add_text(all, "meridian.pool", trace_record_text(record, TRACE_TEXT_POOL));
+	otlp_text(attrs, "meridian.service", trace_record_text(record, TRACE_TEXT_SERVICE));
+	otlp_text(attrs, "meridian.guard", trace_record_text(record, TRACE_TEXT_GUARD));
+	otlp_text(attrs, "meridian.cache", trace_record_text(record, TRACE_TEXT_CACHE));
+	otlp_text(attrs, "meridian.pool", trace_record_text(record, TRACE_TEXT_POOL));
 	if (record->origin.len)
-		add_text(all, "meridian.origin", span_str(addr_text(&record->origin, origin)));
-	add_number(all, "meridian.tries", record->n_tries);
-	add_text(all, "meridian.rescue", trace_record_text(record, TRACE_TEXT_RESCUE));
-	add_text(all, "meridian.rescue_with", trace_record_text(record, TRACE_TEXT_RESCUE_WITH));
-	add_text(all, "meridian.reason", span_str(reason_word(record->reason)));
+		otlp_text(attrs, "meridian.origin", span_str(addr_text(&record->origin, origin)));
+	otlp_number(attrs, "meridian.tries", record->n_tries);
+	otlp_text(attrs, "meridian.rescue", trace_record_text(record, TRACE_TEXT_RESCUE));
+	otlp_text(attrs, "meridian.rescue_with", trace_record_text(record, TRACE_TEXT_RESCUE_WITH));
+	otlp_text(attrs, "meridian.reason", span_str(reason_name(record->reason)));
 }
 
 /* A span's name contains nothing that a client can choose freely, because collectors group by it.
  */
-static struct span name_of(const struct trace_record *record, struct arena *arena)
+static struct span otlp_span_name(const struct trace_record *record, struct arena *arena)
 {
 	struct span method = http_method_text(record->method);
 	struct span route = trace_record_text(record, TRACE_TEXT_ROUTE);
@@ -142,82 +142,82 @@ static struct span name_of(const struct trace_record *record, struct arena *aren
 			 : method;
 }
 
-static void draft_times(struct draft *draft, const struct trace_record *record)
+static void otlp_set_times(struct otlp_span *message, const struct trace_record *record)
 {
 	int64_t began_us = record->ended_us - record->duration_us;
 
-	draft->span.start_time_unix_nano = (uint64_t)(began_us * NS_PER_US);
-	draft->span.end_time_unix_nano = (uint64_t)(record->ended_us * NS_PER_US);
+	message->span.start_time_unix_nano = (uint64_t)(began_us * NS_PER_US);
+	message->span.end_time_unix_nano = (uint64_t)(record->ended_us * NS_PER_US);
 	if (record->first_byte_us < 0)
 		return;
-	otlp__event__init(&draft->event);
-	draft->event.name = lent("origin.first_byte");
-	draft->event.time_unix_nano = (uint64_t)((began_us + record->first_byte_us) * NS_PER_US);
-	draft->span.event = &draft->event;
+	otlp__event__init(&message->event);
+	message->event.name = otlp_unconst("origin.first_byte");
+	message->event.time_unix_nano = (uint64_t)((began_us + record->first_byte_us) * NS_PER_US);
+	message->span.event = &message->event;
 }
 
 /* A response that fails after its head was sent has a success status, so its reason counts too. */
-static void draft_error(struct draft *draft, const struct trace_record *record, struct arena *arena)
+static void otlp_set_error(struct otlp_span *message, const struct trace_record *record, struct arena *arena)
 {
-	bool is_ours = reason_status(record->reason) >= 500;
+	bool is_edge_error = reason_status(record->reason) >= 500;
 
-	if (!is_ours && record->status < 500)
+	if (!is_edge_error && record->status < 500)
 		return;
-	add_text(&draft->attributes, "error.type",
-		 span_str(is_ours ? reason_word(record->reason)
+	otlp_text(&message->attributes, "error.type",
+		 span_str(is_edge_error ? reason_name(record->reason)
 				  : arena_printf(arena, "%u", record->status)));
-	otlp__status__init(&draft->status);
-	draft->status.code = OTLP__STATUS__CODE__ERROR;
-	draft->span.status = &draft->status;
+	otlp__status__init(&message->status);
+	message->status.code = OTLP__STATUS__CODE__ERROR;
+	message->span.status = &message->status;
 }
 
 /* Returns NULL if the arena is full. */
-static Otlp__Span *draft_span(const struct trace_record *record, struct arena *arena)
+static Otlp__Span *otlp_build_span(const struct trace_record *record, struct arena *arena)
 {
-	struct draft *draft = ARENA_NEW(arena, struct draft);
+	struct otlp_span *message = ARENA_NEW(arena, struct otlp_span);
 
-	if (!draft)
+	if (!message)
 		return NULL;
-	Otlp__Span *span = &draft->span;
+	Otlp__Span *span = &message->span;
 	otlp__span__init(span);
-	span->trace_id = bytes_of(record->ids.trace, TRACE_ID_BYTES);
-	span->span_id = bytes_of(record->ids.span, TRACE_SPAN_ID_BYTES);
+	span->trace_id = otlp_bytes(record->ids.trace, TRACE_ID_BYTES);
+	span->span_id = otlp_bytes(record->ids.span, TRACE_SPAN_ID_BYTES);
 	span->has_parent_span_id = record->ids.has_parent;
-	span->parent_span_id = bytes_of(record->ids.parent, TRACE_SPAN_ID_BYTES);
-	span->trace_state = text_of(trace_record_text(record, TRACE_TEXT_STATE), arena);
-	span->name = text_of(name_of(record, arena), arena);
+	span->parent_span_id = otlp_bytes(record->ids.parent, TRACE_SPAN_ID_BYTES);
+	span->trace_state = otlp_string(trace_record_text(record, TRACE_TEXT_STATE), arena);
+	span->name = otlp_string(otlp_span_name(record, arena), arena);
 	span->kind = OTLP__SPAN__KIND__SERVER;
-	draft->attributes.arena = arena;
-	add_http(&draft->attributes, record);
-	add_way(&draft->attributes, record);
-	draft_times(draft, record);
-	draft_error(draft, record, arena);
-	span->attributes = draft->attributes.list;
-	span->n_attributes = draft->attributes.n;
+	message->attributes.arena = arena;
+	otlp_add_http(&message->attributes, record);
+	otlp_add_routing(&message->attributes, record);
+	otlp_set_times(message, record);
+	otlp_set_error(message, record, arena);
+	span->attributes = message->attributes.list;
+	span->n_attributes = message->attributes.n;
 	return span;
 }
 
-static int pack(const struct otlp_sender *sender, Otlp__ScopeSpans *spans, struct arena *arena,
+static int otlp_pack(const struct otlp_sender *sender, Otlp__ScopeSpans *spans, struct arena *arena,
 		struct buf *out)
 {
-	struct attributes about = { .arena = arena };
+	struct otlp_attributes about = { .arena = arena };
 	Otlp__Resource resource = OTLP__RESOURCE__INIT;
-	Otlp__ResourceSpans ours = OTLP__RESOURCE_SPANS__INIT;
+	Otlp__ResourceSpans resource_spans = OTLP__RESOURCE_SPANS__INIT;
 	Otlp__Export message = OTLP__EXPORT__INIT;
 
-	add_text(&about, "service.name", span_str(sender->service_name));
-	add_text(&about, "service.version", SPAN_LIT(MERIDIAN_VERSION));
-	add_text(&about, "service.instance.id", span_str(sender->node));
-	add_text(&about, "cloud.region", span_str(sender->region));
+	otlp_text(&about, "service.name", span_str(sender->service_name));
+	otlp_text(&about, "service.version", SPAN_LIT(MERIDIAN_VERSION));
+	otlp_text(&about, "service.instance.id", span_str(sender->node));
+	otlp_text(&about, "cloud.region", span_str(sender->region));
 	resource.attributes = about.list;
 	resource.n_attributes = about.n;
-	ours.resource = &resource;
-	ours.scope_spans = spans;
-	message.resource_spans = &ours;
-	uint8_t *room = buf_room(out, otlp__export__get_packed_size(&message));
-	if (!room)
+	resource_spans.resource = &resource;
+	resource_spans.scope_spans = spans;
+	message.resource_spans = &resource_spans;
+	uint8_t *packed = buf_reserve(out, otlp__export__get_packed_size(&message));
+	if (!packed)
 		return err_new(-ENOMEM);
-	buf_grew(out, otlp__export__pack(&message, room));
+	buf_grew(out, otlp__export__pack(&message, packed));
 	return 0;
 }
 
@@ -228,17 +228,17 @@ int otlp_write(const struct otlp_sender *sender, const struct trace_record *cons
 	Otlp__Scope scope = OTLP__SCOPE__INIT;
 	Otlp__ScopeSpans spans = OTLP__SCOPE_SPANS__INIT;
 
-	arena_init(&arena, MAX_DRAFT_BYTES);
-	scope.name = lent("meridian");
+	arena_init(&arena, MAX_ARENA_BYTES);
+	scope.name = otlp_unconst("meridian");
 	spans.scope = &scope;
 	spans.n_spans = n;
 	spans.spans = arena_take(&arena, n * sizeof(Otlp__Span *));
 	if (!spans.spans)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; i < n; i++) {
-		spans.spans[i] = draft_span(records[i], &arena);
+		spans.spans[i] = otlp_build_span(records[i], &arena);
 		if (!spans.spans[i])
 			return err_new(-ENOMEM);
 	}
-	return err_pass(pack(sender, &spans, &arena, out));
+	return err_pass(otlp_pack(sender, &spans, &arena, out));
 }

@@ -7,7 +7,7 @@
 
 #include "core/base/obj.h"
 
-static void texts_fill(struct trace_record *record, const struct span *texts)
+static void copy_span_texts(struct trace_record *record, const struct span *texts)
 {
 	size_t at = 0;
 
@@ -24,17 +24,17 @@ static void texts_fill(struct trace_record *record, const struct span *texts)
 }
 
 void trace_record_fill(struct trace_record *record, const struct trace_context *context,
-		       const struct facts *facts, const char *route)
+		       const struct request_info *info, const char *route)
 {
-	const struct http_head *request = facts->request;
+	const struct http_head *request = info->request;
 	const struct span texts[TRACE_N_TEXTS] = {
 		[TRACE_TEXT_SCHEME] = request->scheme,
-		[TRACE_TEXT_SERVICE] = span_str(facts->service),
-		[TRACE_TEXT_POOL] = span_str(facts->pool),
-		[TRACE_TEXT_CACHE] = span_str(facts->cache),
-		[TRACE_TEXT_GUARD] = span_str(facts->guard),
-		[TRACE_TEXT_RESCUE] = span_str(facts->rescue),
-		[TRACE_TEXT_RESCUE_WITH] = span_str(facts->rescue_with),
+		[TRACE_TEXT_SERVICE] = span_str(info->service),
+		[TRACE_TEXT_POOL] = span_str(info->pool),
+		[TRACE_TEXT_CACHE] = span_str(info->cache),
+		[TRACE_TEXT_GUARD] = span_str(info->guard),
+		[TRACE_TEXT_RESCUE] = span_str(info->rescue),
+		[TRACE_TEXT_RESCUE_WITH] = span_str(info->rescue_with),
 		[TRACE_TEXT_ROUTE] = span_str(route),
 		[TRACE_TEXT_HOST] = request->host,
 		[TRACE_TEXT_PATH] = request->path,
@@ -42,18 +42,18 @@ void trace_record_fill(struct trace_record *record, const struct trace_context *
 	};
 
 	record->ids = context->ids;
-	record->duration_us = facts->duration_us;
-	record->first_byte_us = facts->first_byte_us;
-	record->request_body_bytes = facts->request_body_bytes;
-	record->response_body_bytes = facts->response_body_bytes;
+	record->duration_us = info->duration_us;
+	record->first_byte_us = info->first_byte_us;
+	record->request_body_bytes = info->request_body_bytes;
+	record->response_body_bytes = info->response_body_bytes;
 	record->method = request->method;
 	record->version_major = request->version_major;
 	record->version_minor = request->version_minor;
-	record->status = facts->status;
-	record->n_tries = facts->n_tries;
-	record->reason = facts->reason;
-	record->origin = facts->origin ? *facts->origin : (struct addr){ .len = 0 };
-	texts_fill(record, texts);
+	record->status = info->status;
+	record->n_tries = info->n_tries;
+	record->reason = info->reason;
+	record->origin = info->origin ? *info->origin : (struct addr){ .len = 0 };
+	copy_span_texts(record, texts);
 }
 
 struct trace_record *trace_ring_claim(struct trace_ring *ring)

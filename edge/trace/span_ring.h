@@ -31,7 +31,7 @@ enum { TRACE_TEXTS_BYTES = 768 };
 /* A sampled exchange, kept until it is exported. It has a fixed size and borrows nothing. */
 struct trace_record {
 	struct trace_ids ids;
-	struct metric_series timed_in; /* the histogram that recorded the duration */
+	struct metric_series histogram; /* the histogram that recorded the duration */
 	int64_t ended_us;              /* Unix time */
 	/* As in struct request_info. */
 	int64_t duration_us, first_byte_us;
@@ -48,7 +48,7 @@ struct trace_record {
 
 /* Sets all but `histogram` and `ended_us`. `route` is the route's configured path, or NULL. */
 void trace_record_fill(struct trace_record *record, const struct trace_context *context,
-		       const struct facts *facts, const char *route);
+		       const struct request_info *info, const char *route);
 
 static inline struct span trace_record_text(const struct trace_record *record,
 					    enum trace_text which)

@@ -11,7 +11,7 @@
 
 enum { TRACE_AT = 3, SPAN_AT = 36, FLAGS_AT = 53, NO_VERSION = 0xff };
 
-static bool part_read(struct span *rest, uint8_t *ret_bytes, size_t n_bytes)
+static bool parse_trace_part(struct span *rest, uint8_t *ret_bytes, size_t n_bytes)
 {
 	struct span part;
 
@@ -24,26 +24,26 @@ static bool part_read(struct span *rest, uint8_t *ret_bytes, size_t n_bytes)
 	return hex_read(part, ret_bytes, n_bytes);
 }
 
-static bool id_read(struct span *rest, uint8_t *ret_id, size_t n_bytes)
+static bool parse_trace_id(struct span *rest, uint8_t *ret_id, size_t n_bytes)
 {
 	static const uint8_t none[TRACE_ID_BYTES];
 
-	return part_read(rest, ret_id, n_bytes) && memcmp(ret_id, none, n_bytes) != 0;
+	return parse_trace_part(rest, ret_id, n_bytes) && memcmp(ret_id, none, n_bytes) != 0;
 }
 
 /* Later versions may have more parts. */
-static bool parent_read(struct span text, struct trace_ids *ids)
+static bool parse_traceparent(struct span text, struct trace_ids *ids)
 {
 	struct span rest = text;
 	uint8_t version;
 
-	return part_read(&rest, &version, 1) && version != NO_VERSION &&
-	       id_read(&rest, ids->trace, TRACE_ID_BYTES) &&
-	       id_read(&rest, ids->parent, TRACE_SPAN_ID_BYTES) &&
-	       part_read(&rest, &ids->flags, 1) && (version > 0 || text.len == TRACEPARENT_BYTES);
+	return parse_trace_part(&rest, &version, 1) && version != NO_VERSION &&
+	       parse_trace_id(&rest, ids->trace, TRACE_ID_BYTES) &&
+	       parse_trace_id(&rest, ids->parent, TRACE_SPAN_ID_BYTES) &&
+	       parse_trace_part(&rest, &ids->flags, 1) && (version > 0 || text.len == TRACEPARENT_BYTES);
 }
 
-static void text_write(struct trace_context *context)
+static void format_traceparent(struct trace_context *context)
 {
 	char *text = context->text;
 
@@ -55,7 +55,7 @@ static void text_write(struct trace_context *context)
 }
 
 /* An ID is never zero. */
-static void id_draw(struct rng *rng, uint8_t *ret_id, size_t n_bytes)
+static void random_trace_id(struct rng *rng, uint8_t *ret_id, size_t n_bytes)
 {
 	for (size_t at = 0; at < n_bytes; at += sizeof(uint64_t)) {
 		uint64_t bits = rng_u64(rng);
@@ -66,38 +66,38 @@ static void id_draw(struct rng *rng, uint8_t *ret_id, size_t n_bytes)
 }
 
 /* Counts the headers of that name. *ret_value is empty unless there is exactly one. */
-static size_t fields_find(const struct http_head *head, struct span name, struct span *ret_value)
+static size_t find_trace_header(const struct http_head *head, struct span name, struct span *ret_value)
 {
 	size_t n = 0;
 
 	*ret_value = SPAN_NONE;
-	for (size_t i = 0; i < head->n_fields; i++) {
-		if (span_ieq(head->fields[i].name, name))
-			*ret_value = n++ ? SPAN_NONE : head->fields[i].value;
+	for (size_t i = 0; i < head->n_headers; i++) {
+		if (span_ieq(head->headers[i].name, name))
+			*ret_value = n++ ? SPAN_NONE : head->headers[i].value;
 	}
 	return n;
 }
 
-void trace_context_begin(struct trace_context *context, struct http_head *request, bool is_believed,
+void trace_context_begin(struct trace_context *context, struct http_head *request, bool is_trusted,
 			 uint32_t one_in, struct rng *rng)
 {
 	struct trace_ids *ids = &context->ids;
 	struct span parent;
 
-	if (fields_find(request, TRACEPARENT, &parent))
+	if (find_trace_header(request, TRACEPARENT, &parent))
 		http_head_remove_other(request, TRACEPARENT);
-	ids->has_parent = is_believed && parent_read(parent, ids);
-	if (fields_find(request, TRACESTATE, &context->state) && !ids->has_parent) {
+	ids->has_parent = is_trusted && parse_traceparent(parent, ids);
+	if (find_trace_header(request, TRACESTATE, &context->state) && !ids->has_parent) {
 		http_head_remove_other(request, TRACESTATE); /* it belongs to another trace */
 		context->state = SPAN_NONE;
 	}
 	if (!ids->has_parent) {
-		id_draw(rng, ids->trace, TRACE_ID_BYTES);
+		random_trace_id(rng, ids->trace, TRACE_ID_BYTES);
 		ids->flags = one_in && rng_below(rng, one_in) == 0 ? TRACE_SAMPLED : 0;
 	}
 	ids->flags &= TRACE_SAMPLED | TRACE_RANDOM;
-	id_draw(rng, ids->span, TRACE_SPAN_ID_BYTES);
-	text_write(context);
+	random_trace_id(rng, ids->span, TRACE_SPAN_ID_BYTES);
+	format_traceparent(context);
 	/* Tracing never makes a request fail. */
 	(void)http_head_add_other(request, TRACEPARENT, span_of(context->text, TRACEPARENT_BYTES));
 }

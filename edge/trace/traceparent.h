@@ -27,7 +27,7 @@ struct trace_context {
 /* Continues the request's trace if `is_trusted` and its traceparent is valid. Otherwise starts a
  * trace, sampled once in `one_in` (0: never). The request gets a traceparent that names this span,
  * if there is space for it, so the context must live as long as the request. */
-void trace_context_begin(struct trace_context *context, struct http_head *request, bool is_believed,
+void trace_context_begin(struct trace_context *context, struct http_head *request, bool is_trusted,
 			 uint32_t one_in, struct rng *rng);
 
 /* Both return borrowed hexadecimal text. */

@@ -12,34 +12,34 @@
 #include "edge/outcome/recorder.h"
 #include "edge/rescue/target_snapshot.h"
 
-struct worker_setup {
+struct edge_worker_setup {
 	size_t max_blocks;                /* of its slab */
 	_Atomic int64_t *n_open;          /* borrowed; client connections of all workers */
 	int client_max_fd, origin_max_fd; /* the highest descriptors for each use */
-	sampler_fn on_samples;            /* gets the daemon's `arg`; NULL: no sampling */
+	rtt_sampler_fn on_samples;            /* gets the daemon's `arg`; NULL: no sampling */
 	struct outcomes *outcomes;        /* borrowed; NULL: requests are not sampled */
 };
 
 /* Adds a worker to the daemon, without starting it. Errors: -ENOMEM, those of the kernel. */
-int worker_new(struct daemon *daemon, const struct worker_setup *setup);
+int gtm_worker_new(struct daemon *daemon, const struct edge_worker_setup *setup);
 
 struct worker_socket {
 	int fd;
-	bool is_lent; /* from socket activation */
+	bool is_activated; /* from socket activation */
 };
 
 /* Switches the worker to this configuration and these origins. `sockets` has those of all workers.
  * Everything is copied or referenced. Errors: -ENOMEM (nothing changed). */
-int worker_set_plan(struct worker_thread *worker, struct edge_plan *plan,
+int edge_worker_set_config(struct worker_thread *worker, struct edge_config *config,
 		    struct origin_view *origins, const struct worker_socket *sockets);
 /* Updates the origins of the current configuration. Errors: -ENOMEM. */
-int worker_set_origins(struct worker_thread *worker, struct origin_view *origins);
+int edge_worker_set_origins(struct worker_thread *worker, struct origin_view *origins);
 /* Updates the certificates of the current configuration. Errors: -ENOMEM. */
-int worker_set_certs(struct worker_thread *worker, struct edge_certs *certs);
+int edge_worker_set_certs(struct worker_thread *worker, struct edge_certs *certs);
 /* Sets the ACME HTTP-01 tokens (edge/acme/http01_tokens.h). Errors: -ENOMEM. */
-int worker_set_tokens(struct worker_thread *worker, struct snapshot *tokens);
+int edge_worker_set_tokens(struct worker_thread *worker, struct snapshot *tokens);
 /* Sets the rescue targets, which outlive reloads. Errors: -ENOMEM. */
-int worker_set_chart(struct worker_thread *worker, struct chart *chart);
+int edge_worker_set_targets(struct worker_thread *worker, struct target_snapshot *targets);
 /* Holds a reference until the worker's next loop iteration, because it may be reading the snapshot.
  */
-void worker_outlast(struct worker_thread *worker, struct snapshot *snapshot);
+void edge_worker_hold(struct worker_thread *worker, struct snapshot *snapshot);

@@ -11,26 +11,26 @@
 #include "edge/outcome/recorder.h"
 #include "edge/rescue/targets.h"
 
-#define WORLD_KIND OBJ_KIND('w', 'r', 'l', 'd')
+#define CONFIG_NODE_KIND OBJ_KIND('w', 'r', 'l', 'd')
 
-struct worker_world {
+struct worker_config_node {
 	uint32_t kind;
-	struct exchange_world world;
-	struct edge_plan *plan;             /* a reference */
-	struct worker_world *older, *newer; /* this worker's other live ones; not references */
+	struct worker_config base;
+	struct edge_config *compiled;             /* a reference */
+	struct worker_config_node *older, *newer; /* this worker's other live ones; not references */
 };
 
-static void world_free(struct exchange_world *base)
+static void worker_config_free(struct worker_config *base)
 {
-	struct worker_world *world = CONTAINER_OF(base, struct worker_world, world);
+	struct worker_config_node *node = CONTAINER_OF(base, struct worker_config_node, base);
 
-	MUST(world->kind == WORLD_KIND);
-	if (world->older)
-		world->older->newer = world->newer;
-	if (world->newer)
-		world->newer->older = world->older;
+	MUST(node->kind == CONFIG_NODE_KIND);
+	if (node->older)
+		node->older->newer = node->newer;
+	if (node->newer)
+		node->newer->older = node->older;
 	for (size_t i = 0; i < base->n_pools; i++) {
-		queue_free(base->pools[i].queue);
+		wait_queue_free(base->pools[i].queue);
 		free(base->pools[i].latencies);
 		pool_free(base->pools[i].pool);
 		origin_set_free(base->pools[i].origins);
@@ -40,34 +40,34 @@ static void world_free(struct exchange_world *base)
 	for (size_t i = 0; i < base->n_service_metrics; i++)
 		metric_block_free(base->service_metrics[i]);
 	free(base->service_metrics);
-	havens_free(base->havens);
+	rescue_targets_free(base->rescue_targets);
 	regex_scratch_free(base->scratch);
 	access_logs_free(base->logs);
-	edge_plan_unref(world->plan);
-	OBJ_FREE(world);
+	edge_config_unref(node->compiled);
+	OBJ_FREE(node);
 }
 
-static int pool_make(const struct exchange_env *env, const struct edge_plan *plan, size_t i,
-		     struct rng *rng, struct exchange_pool *ret_pool)
+static int init_worker_pool(const struct worker_context *ctx, const struct edge_config *config, size_t i,
+		     struct rng *rng, struct worker_pool *ret_pool)
 {
-	const struct pool_conf *conf = &plan->edge->pools[i];
+	const struct pool_conf *conf = &config->edge->pools[i];
 	const struct origin_setup setup = {
-		.loop = env->loop,
-		.slab = env->slab,
+		.loop = ctx->loop,
+		.slab = ctx->slab,
 		.protocol = (enum pool_protocol)conf->protocol,
-		.metrics = env->metrics,
-		.tls = plan->pool_tls[i],
+		.metrics = ctx->metrics,
+		.tls = config->pool_tls[i],
 		.server_name = conf->tls.server_name,
 		.limits = { .send_timeout_ms = conf->send_timeout_ms,
 			    .first_byte_timeout_ms = conf->first_byte_timeout_ms,
 			    .read_timeout_ms = conf->read_timeout_ms,
-			    .max_head_bytes = plan->edge->limits.response_head_bytes,
-			    .max_fields = (uint16_t)plan->edge->limits.response_fields,
+			    .max_head_bytes = config->edge->limits.response_head_bytes,
+			    .max_headers = (uint16_t)config->edge->limits.response_fields,
 			    .accept_invalid = conf->accept_invalid_responses },
 		.connect_timeout_ms = conf->connect_timeout_ms,
 		.max_idle = conf->proxy_protocol ? 0 : conf->max_idle_connections,
 		.idle_timeout_ms = conf->idle_timeout_ms,
-		.max_fd = env->origin_max_fd,
+		.max_fd = ctx->origin_max_fd,
 	};
 
 	ret_pool->conf = conf;
@@ -79,15 +79,15 @@ static int pool_make(const struct exchange_env *env, const struct edge_plan *pla
 		.slow_start_ms = conf->slow_start_ms,
 		.zone_min_up_pct = conf->zone_min_up,
 		.seed = rng_u64(rng),
-		.records = pool_ejects(conf),
+		.record_results = pool_ejects(conf),
 	};
-	const struct queue_setup queue = {
-		.hall = plan->pool_halls[i],
-		.mailbox = env->mailbox,
+	const struct wait_queue_setup queue = {
+		.shared = config->pool_queues[i],
+		.mailbox = ctx->mailbox,
 		.max = conf->queue.max,
 		.timeout_ms = conf->queue.timeout_ms,
 	};
-	ret_pool->hash_key = plan->pool_keys[i];
+	ret_pool->hash_key = config->pool_keys[i];
 	ret_pool->retry = retry_rules_of(conf);
 	if (conf->hedge.set) {
 		ret_pool->latencies = calloc(1, sizeof(*ret_pool->latencies));
@@ -96,109 +96,109 @@ static int pool_make(const struct exchange_env *env, const struct edge_plan *pla
 	}
 	int r = pool_new(&balance, &ret_pool->pool);
 	if (r == 0 && conf->queue.max)
-		r = queue_new(&queue, &ret_pool->queue);
+		r = wait_queue_new(&queue, &ret_pool->queue);
 	if (r == 0)
 		r = origin_set_new(&setup, &ret_pool->origins);
 	return err_pass(r);
 }
 
-static int havens_make(const struct exchange_env *env, const struct edge_plan *plan,
-		       struct exchange_world *world)
+static int init_rescue_targets(const struct worker_context *ctx, const struct edge_config *config,
+		       struct worker_config *instance)
 {
-	const struct havens_setup setup = {
-		.env = env,
-		.world = world,
-		.n_services = plan->edge->n_services,
-		.max_head_bytes = plan->edge->limits.response_head_bytes,
-		.tls = plan->rescue.client,
-		.budget = plan->rescue.budget,
+	const struct rescue_targets_setup setup = {
+		.ctx = ctx,
+		.config = instance,
+		.n_services = config->edge->n_services,
+		.max_head_bytes = config->edge->limits.response_head_bytes,
+		.tls = config->rescue.client,
+		.budget = config->rescue.budget,
 	};
 
-	return err_pass(havens_new(&setup, &world->havens));
+	return err_pass(rescue_targets_new(&setup, &instance->rescue_targets));
 }
 
-static int service_metrics_make(const struct edge_conf *edge, struct exchange_world *world)
+static int init_service_metrics(const struct edge_conf *edge, struct worker_config *instance)
 {
 	size_t n = MIN(edge->n_services, (size_t)EDGE_METRICS_MAX_SERVICES);
 	int r = 0;
 
-	world->service_metrics = calloc(n + 1, sizeof(struct metric_block *));
-	if (!world->service_metrics)
+	instance->service_metrics = calloc(n + 1, sizeof(struct metric_block *));
+	if (!instance->service_metrics)
 		return err_new(-ENOMEM);
-	world->n_service_metrics = n;
+	instance->n_service_metrics = n;
 	for (size_t i = 0; r == 0 && i < n; i++)
-		r = edge_metrics_new_for(edge->services[i].name, &world->service_metrics[i]);
+		r = edge_metrics_new_for(edge->services[i].name, &instance->service_metrics[i]);
 	return err_pass(r);
 }
 
-int worker_world_new(const struct exchange_env *env, struct edge_plan *plan,
-		     struct exchange_world **ret_world)
+int worker_config_new(const struct worker_context *ctx, struct edge_config *config,
+		     struct worker_config **ret_instance)
 {
-	struct worker_world *world = OBJ_NEW(struct worker_world, WORLD_KIND);
-	const struct edge_conf *edge = plan->edge;
+	struct worker_config_node *node = OBJ_NEW(struct worker_config_node, CONFIG_NODE_KIND);
+	const struct edge_conf *edge = config->edge;
 	struct rng rng;
 
-	if (!world)
+	if (!node)
 		return err_new(-ENOMEM);
 	rng_seed_os(&rng); /* so that workers do not rotate in step */
-	world->plan = edge_plan_ref(plan);
-	world->world = (struct exchange_world){
+	node->compiled = edge_config_ref(config);
+	node->base = (struct worker_config){
 		.n_refs = 1,
-		.free = world_free,
-		.services = plan->services,
-		.maps = plan->maps,
+		.free = worker_config_free,
+		.services = config->services,
+		.maps = config->maps,
 		.forward = &edge->forwarded,
-		.error_pages = plan->error_pages,
+		.error_pages = config->error_pages,
 		.service_confs = edge->services,
-		.brownouts = plan->brownouts,
-		.demand = demand_counters(plan->demand),
+		.brownouts = config->brownouts,
+		.request_rates = request_rate_counters(config->demand),
 		.outcome_rates = calloc(edge->n_services * N_OUTCOME_CLASSES + 1,
 					sizeof(struct outcome_rate)),
-		.tracer = edge->tracing.set ? &plan->tracer : NULL,
+		.tracer = edge->tracing.set ? &config->tracer : NULL,
 		.total_timeout_ms = edge->timeouts.total_ms,
 		.max_lag_us = edge->limits.lag_ms * 1000,
 		.tunnel_idle_ms = edge->timeouts.tunnel_idle_ms,
-		.pools = calloc(edge->n_pools + 1, sizeof(struct exchange_pool)),
+		.pools = calloc(edge->n_pools + 1, sizeof(struct worker_pool)),
 	};
-	int r = world->world.pools && world->world.outcome_rates ? 0 : err_new(-ENOMEM);
+	int r = node->base.pools && node->base.outcome_rates ? 0 : err_new(-ENOMEM);
 	for (size_t i = 0; r == 0 && i < edge->n_pools; i++) {
-		world->world.n_pools = i + 1;
-		r = pool_make(env, plan, i, &rng, &world->world.pools[i]);
+		node->base.n_pools = i + 1;
+		r = init_worker_pool(ctx, config, i, &rng, &node->base.pools[i]);
 	}
 	if (r == 0)
-		r = service_metrics_make(edge, &world->world);
-	if (r == 0 && plan->rescue.budget)
-		r = havens_make(env, plan, &world->world);
+		r = init_service_metrics(edge, &node->base);
+	if (r == 0 && config->rescue.budget)
+		r = init_rescue_targets(ctx, config, &node->base);
 	if (r == 0)
-		r = regex_scratch_new(REGEX_MAX_STEPS, &world->world.scratch);
+		r = regex_scratch_new(REGEX_MAX_STEPS, &node->base.scratch);
 	if (r == 0 && edge->n_access_logs)
-		r = access_logs_new(plan->logs, edge->n_access_logs,
-				    env->world ? env->world->logs : NULL, env->loop, env->metrics,
-				    &world->world.logs);
+		r = access_logs_new(config->logs, edge->n_access_logs,
+				    ctx->config ? ctx->config->logs : NULL, ctx->loop, ctx->metrics,
+				    &node->base.logs);
 	if (r < 0) {
-		exchange_world_unref(&world->world);
+		worker_config_unref(&node->base);
 		return err_pass(r);
 	}
-	if (env->world) {
-		world->older = CONTAINER_OF(env->world, struct worker_world, world);
-		world->older->newer = world;
+	if (ctx->config) {
+		node->older = CONTAINER_OF(ctx->config, struct worker_config_node, base);
+		node->older->newer = node;
 	}
-	*ret_world = &world->world;
+	*ret_instance = &node->base;
 	return 0;
 }
 
 /* Requests that began before a reload still retry and queue in the older pools. Those must follow
  * discovery too, or a retry could reach an address that has been removed since. */
-static int older_worlds_set_origins(struct worker_world *world, const struct origin_view *origins)
+static int older_configs_set_origins(struct worker_config_node *node, const struct origin_view *origins)
 {
-	while ((world = world->older)) {
-		for (size_t i = 0; i < world->world.n_pools; i++) {
-			struct exchange_pool *pool = &world->world.pools[i];
-			const struct origin_pool_fact *facts =
+	while ((node = node->older)) {
+		for (size_t i = 0; i < node->base.n_pools; i++) {
+			struct worker_pool *pool = &node->base.pools[i];
+			const struct origin_pool_info *origin_pool =
 				pool->conf->discover.set
 					? origin_view_pool(origins, pool->conf->name)
 					: NULL;
-			int r = facts ? exchange_pool_set(pool, facts) : 0;
+			int r = origin_pool ? worker_pool_set(pool, origin_pool) : 0;
 			if (r < 0)
 				return err_pass(r);
 		}
@@ -206,14 +206,14 @@ static int older_worlds_set_origins(struct worker_world *world, const struct ori
 	return 0;
 }
 
-int worker_world_set_origins(struct exchange_world *world, const struct origin_view *origins)
+int worker_config_set_origins(struct worker_config *instance, const struct origin_view *origins)
 {
-	MUST(origins->n_pools == world->n_pools);
-	for (size_t i = 0; i < world->n_pools; i++) {
-		int r = exchange_pool_set(&world->pools[i], &origins->pools[i]);
+	MUST(origins->n_pools == instance->n_pools);
+	for (size_t i = 0; i < instance->n_pools; i++) {
+		int r = worker_pool_set(&instance->pools[i], &origins->pools[i]);
 		if (r < 0)
 			return err_pass(r);
 	}
 	return err_pass(
-		older_worlds_set_origins(CONTAINER_OF(world, struct worker_world, world), origins));
+		older_configs_set_origins(CONTAINER_OF(instance, struct worker_config_node, base), origins));
 }

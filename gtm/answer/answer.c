@@ -10,38 +10,38 @@
 #include "gtm/answer/notify_in.h"
 #include "gtm/answer/xfr_out.h"
 
-bool answer_put(struct answer *a, enum section section, const struct rr_image *image,
+bool answer_put(struct dns_response *a, enum section section, const struct rrset_wire *rrset,
 		size_t owner_at)
 {
-	size_t max_at = image->n_names ? IMAGE_MAX_POINTER / 2 : ANSWER_MAX;
+	size_t max_at = rrset->n_names ? WIRE_MAX_POINTER / 2 : ANSWER_MAX;
 	const struct zone *zone = a->question->seek.zone;
 
-	if (a->truncated || image->len > a->room - a->len || owner_at > IMAGE_MAX_POINTER ||
+	if (a->truncated || rrset->len > a->max_len - a->len || owner_at > WIRE_MAX_POINTER ||
 	    a->len > max_at)
 		return false;
-	const struct image_place place = {
+	const struct rrset_dest place = {
 		.packet = a->out,
 		.at = a->len,
 		.owner_at = owner_at,
-		.zone_at = (size_t)IMAGE_QUESTION_AT + a->question->query.name_len -
+		.zone_at = (size_t)WIRE_QUESTION_AT + a->question->query.name_len -
 			   zone_name(zone).len,
 	};
-	image_put(image, &place);
-	a->len += image->len;
-	a->n_records[section] = (uint16_t)(a->n_records[section] + image->n_records);
+	rrset_put(rrset, &place);
+	a->len += rrset->len;
+	a->n_records[section] = (uint16_t)(a->n_records[section] + rrset->n_records);
 	return true;
 }
 
-bool answer_add(struct answer *a, enum section section, const struct rr_image *image,
+bool answer_add(struct dns_response *a, enum section section, const struct rrset_wire *rrset,
 		size_t owner_at)
 {
-	if (!answer_put(a, section, image, owner_at))
+	if (!answer_put(a, section, rrset, owner_at))
 		a->truncated = true;
 	return !a->truncated;
 }
 
 /* RFC 4035 3.1.4.1: the parent zone answers for a DS record, if it is served here too. */
-static const struct zone *find_zone(const struct zone_set *zones, const struct query *query)
+static const struct zone *find_query_zone(const struct zone_set *zones, const struct query *query)
 {
 	struct span name = span_of(query->name, query->name_len);
 	const struct zone *zone = zone_set_find(zones, name), *parent = NULL;
@@ -51,7 +51,7 @@ static const struct zone *find_zone(const struct zone_set *zones, const struct q
 	return parent ? parent : zone;
 }
 
-void answer_read(const struct serving *serving, struct span packet, struct question *question)
+void answer_read(const struct answer_context *ctx, struct span packet, struct dns_request *question)
 {
 	const struct query *query = &question->query;
 
@@ -61,13 +61,13 @@ void answer_read(const struct serving *serving, struct span packet, struct quest
 	if (question->outcome != QUERY_OK || query->class != CLASS_IN ||
 	    query->type == DNS_TYPE_AXFR)
 		return;
-	const struct zone *zone = find_zone(serving->zones, query);
+	const struct zone *zone = find_query_zone(ctx->zones, query);
 	question->is_absent = zone && zone_is_absent(zone);
 	if (zone && !question->is_absent)
 		question->seek = zone_seek(zone, span_of(query->name, query->name_len));
 }
 
-void answer_seek(const struct question *question)
+void answer_seek(const struct dns_request *question)
 {
 	if (question->seek.zone)
 		zone_seek_node(&question->seek);
@@ -75,7 +75,7 @@ void answer_seek(const struct question *question)
 
 /* ---- header and rcode ---- */
 
-static void add_question(struct answer *a)
+static void add_question(struct dns_response *a)
 {
 	const struct query *q = &a->question->query;
 	uint8_t *at = a->out + DNS_HEAD;
@@ -83,13 +83,13 @@ static void add_question(struct answer *a)
 	a->len = DNS_HEAD;
 	if (q->name_len == 0)
 		return;
-	memcpy(at, q->asked.at, q->name_len);
+	memcpy(at, q->raw_name.at, q->name_len);
 	wire_put_u16(at + q->name_len, q->type);
 	wire_put_u16(at + q->name_len + 2, q->class);
 	a->len += q->name_len + 4u;
 }
 
-static void finish_head(struct answer *a)
+static void write_dns_header(struct dns_response *a)
 {
 	const struct query *q = &a->question->query;
 
@@ -101,7 +101,7 @@ static void finish_head(struct answer *a)
 		wire_put_u16(a->out + 6 + 2 * i, a->n_records[i]);
 }
 
-static void count(const struct answer *a)
+static void count_response(const struct dns_response *a)
 {
 	static const enum gtm_metric by_transport[] = {
 		[ANSWER_UDP] = GTM_METRIC_QUERIES_UDP,
@@ -113,12 +113,12 @@ static void count(const struct answer *a)
 		[RCODE_SERVFAIL] = GTM_METRIC_SERVFAIL, [RCODE_NXDOMAIN] = GTM_METRIC_NXDOMAIN,
 		[RCODE_NOTIMP] = GTM_METRIC_OTHER,      [RCODE_REFUSED] = GTM_METRIC_REFUSED,
 	};
-	struct metric_block *metrics = a->serving->metrics;
+	struct metric_block *metrics = a->ctx->metrics;
 
 	metric_add(metrics, by_transport[a->transport], 1);
 	metric_add(metrics, a->rcode < ARRAY_LEN(by_rcode) ? by_rcode[a->rcode] : GTM_METRIC_OTHER,
 		   1);
-	tally_answer(a->serving->tally, a->question->seek.zone, a->question->query.type, a->rcode);
+	query_stats_answer(a->ctx->stats, a->question->seek.zone, a->question->query.type, a->rcode);
 	if (a->truncated)
 		metric_add(metrics, GTM_METRIC_TRUNCATED, 1);
 	if (a->question->query.has_ecs)
@@ -126,52 +126,52 @@ static void count(const struct answer *a)
 }
 
 /* RFC 1996 3.10: accepted only from a primary of the zone, with its TSIG key if it has one. */
-static void answer_notify(struct answer *a)
+static void answer_notify(struct dns_response *a)
 {
 	const struct query *q = &a->question->query;
-	const struct transfer_rule *rule =
-		transfer_rule_find(a->serving->primaries, span_of(q->name, q->name_len));
+	const struct xfr_rule *rule =
+		xfr_rule_find(a->ctx->primaries, span_of(q->name, q->name_len));
 
-	if (!rule || !transfer_is_peer(rule, a->from, a->key)) {
-		a->rcode = rule || zone_set_find(a->serving->zones, span_of(q->name, q->name_len))
+	if (!rule || !xfr_is_peer(rule, a->from, a->key)) {
+		a->rcode = rule || zone_set_find(a->ctx->zones, span_of(q->name, q->name_len))
 				   ? RCODE_REFUSED
 				   : RCODE_NOTAUTH;
 		return;
 	}
 	a->flags |= FLAG_AA;
-	atomic_fetch_add(rule->n_told, 1);
-	notify_bell_ring(a->serving->bell);
+	atomic_fetch_add(rule->n_notifies, 1);
+	notify_wakeup_post(a->ctx->wakeup);
 }
 
 /* Over UDP, an IXFR query gets the public SOA and is retried over TCP (RFC 1995 4). Over TCP,
  * xfr_out.c has already taken the permitted ones. */
-static bool is_refused_transfer(const struct answer *a)
+static bool is_refused_transfer(const struct dns_response *a)
 {
 	return a->question->query.type == DNS_TYPE_IXFR && a->transport != ANSWER_UDP;
 }
 
-static void answer_question(struct answer *a)
+static void answer_question(struct dns_response *a)
 {
 	switch (a->question->outcome) {
 	case QUERY_OK:
 		if (a->question->query.class == CLASS_CH) {
-			answer_from_self(a);
+			answer_chaos(a);
 			return;
 		}
 		if (a->question->is_absent) {
 			a->rcode = RCODE_SERVFAIL;
-			a->why = EDE_NOT_READY;
+			a->ede = EDE_NOT_READY;
 			return;
 		}
 		if (!a->question->seek.zone || is_refused_transfer(a)) {
 			a->rcode = RCODE_REFUSED;
-			a->why = EDE_NOT_AUTHORITATIVE;
+			a->ede = EDE_NOT_AUTHORITATIVE;
 			return;
 		}
 		a->flags |= FLAG_AA;
 		answer_from_zone(a);
 		return;
-	case QUERY_COOKIE_ALONE:
+	case QUERY_COOKIE_ONLY:
 		return;
 	case QUERY_NOTIFY:
 		answer_notify(a);
@@ -198,39 +198,39 @@ static void answer_question(struct answer *a)
 
 /* An attacker must not get new counters by varying the name, so nonexistent names and wildcard
  * matches count under their zone. */
-static enum response_fate limit_ask(const struct answer *a)
+static enum rrl_action check_rrl(const struct dns_response *a)
 {
 	const struct query *q = &a->question->query;
 	const struct zone *zone = a->question->seek.zone;
-	uint8_t alike[1 + ZONE_MAX_NAME] = { a->rcode };
+	uint8_t similar[1 + ZONE_MAX_NAME] = { a->rcode };
 	struct span name = zone ? zone_name(zone) : SPAN_NONE;
 
 	if (a->rcode == RCODE_NOERROR && a->n_records[SECTION_ANSWER] && !a->by_wildcard)
 		name = span_of(q->name, q->name_len);
 	if (name.len)
-		memcpy(alike + 1, name.at, name.len);
-	return response_limit_ask(a->serving->limit, a->from, span_of(alike, 1 + name.len),
-				  loop_now(a->serving->loop));
+		memcpy(similar + 1, name.at, name.len);
+	return rrl_check(a->ctx->limit, a->from, span_of(similar, 1 + name.len),
+				  loop_now(a->ctx->loop));
 }
 
 /* A valid server cookie proves that the source address is not spoofed. */
-static bool has_proved_address(const struct answer *a)
+static bool has_valid_cookie(const struct dns_response *a)
 {
 	struct span cookie = a->question->query.cookie;
 
-	return cookie.len && cookie_is_ours(server_cookies(a->serving->self), cookie, a->from,
-					    loop_wall_s(a->serving->loop));
+	return cookie.len && cookie_is_valid(server_cookies(a->ctx->self), cookie, a->from,
+					    loop_wall_s(a->ctx->loop));
 }
 
 /* Returns false if the response is dropped. */
-static bool pass_limit(struct answer *a)
+static bool apply_rrl(struct dns_response *a)
 {
-	enum response_fate fate = limit_ask(a);
+	enum rrl_action action = check_rrl(a);
 
-	if (fate == RESPONSE_LEAVES || has_proved_address(a))
+	if (action == RRL_SEND || has_valid_cookie(a))
 		return true;
-	metric_add(a->serving->metrics, GTM_METRIC_LIMITED, 1);
-	if (fate == RESPONSE_IS_DROPPED)
+	metric_add(a->ctx->metrics, GTM_METRIC_LIMITED, 1);
+	if (action == RRL_DROP)
 		return false;
 	memset(a->n_records, 0, sizeof(a->n_records));
 	a->len = DNS_HEAD;
@@ -239,23 +239,23 @@ static bool pass_limit(struct answer *a)
 	return true;
 }
 
-struct asker {
+struct query_source {
 	const struct addr *from;
 	enum answer_transport transport;
 	const struct tsig_key *key; /* TSIG; NULL: unsigned */
 };
 
 // NOLINTBEGIN(readability-non-const-parameter): `out` is written, through a.out
-static size_t compose(const struct serving *serving, const struct question *question,
-		      const struct asker *asker, uint8_t *out, size_t out_len)
+static size_t build_response(const struct answer_context *ctx, const struct dns_request *question,
+		      const struct query_source *source, uint8_t *out, size_t out_len)
 // NOLINTEND(readability-non-const-parameter)
 {
 	const struct query *q = &question->query;
-	struct answer a = { .serving = serving,
+	struct dns_response a = { .ctx = ctx,
 			    .question = question,
-			    .from = asker->from,
-			    .key = asker->key,
-			    .transport = asker->transport,
+			    .from = source->from,
+			    .key = source->key,
+			    .transport = source->transport,
 			    .out = out };
 
 	if (a.transport == ANSWER_UDP)
@@ -263,99 +263,99 @@ static size_t compose(const struct serving *serving, const struct question *ques
 	a.flags = q->recursion_desired ? FLAG_RD : 0;
 	add_question(&a);
 	/* The options are sent even if they and the question alone exceed the limit. */
-	a.room = MAX(out_len, a.len + answer_opt_room(&a)) - answer_opt_room(&a);
+	a.max_len = MAX(out_len, a.len + answer_opt_max_len(&a)) - answer_opt_max_len(&a);
 	answer_question(&a);
-	if (serving->limit && a.transport == ANSWER_UDP && !pass_limit(&a))
+	if (ctx->limit && a.transport == ANSWER_UDP && !apply_rrl(&a))
 		return 0;
 	if (a.truncated)
 		a.flags |= FLAG_TC;
 	answer_add_opt(&a);
-	finish_head(&a);
-	count(&a);
+	write_dns_header(&a);
+	count_response(&a);
 	return a.len;
 }
 
 /* ---- TSIG (RFC 8945) ---- */
 
-static size_t answer_signed(const struct serving *serving, const struct question *question,
-			    const struct asker *unknown, uint8_t *out, size_t out_len)
+static size_t answer_signed(const struct answer_context *ctx, const struct dns_request *question,
+			    const struct query_source *unsigned_source, uint8_t *out, size_t out_len)
 {
 	const struct query *q = &question->query;
-	int64_t now_s = loop_wall_s(serving->loop);
-	struct question wrong;
+	int64_t now_s = loop_wall_s(ctx->loop);
+	struct dns_request rejected;
 	struct tsig_session session;
 
-	bool is_signed = tsig_open(serving->keys, q->packet, q->signature_at, now_s, &session);
+	bool is_signed = tsig_verify_query(ctx->keys, q->packet, q->signature_at, now_s, &session);
 	if (!is_signed || session.error) {
-		wrong = *question;
-		wrong.outcome = is_signed ? QUERY_NOTAUTH : QUERY_FORMERR;
-		question = &wrong;
+		rejected = *question;
+		rejected.outcome = is_signed ? QUERY_NOTAUTH : QUERY_FORMERR;
+		question = &rejected;
 	}
 	if (!is_signed)
-		return compose(serving, question, unknown, out, out_len);
-	if (unknown->transport == ANSWER_UDP)
+		return build_response(ctx, question, unsigned_source, out, out_len);
+	if (unsigned_source->transport == ANSWER_UDP)
 		out_len = MIN(out_len, q->udp_bytes);
-	out_len = MAX(out_len, tsig_room(&session)) - tsig_room(&session);
-	const struct asker asker = { unknown->from, unknown->transport, session.key };
-	size_t len = compose(serving, question, &asker, out, out_len);
+	out_len = MAX(out_len, tsig_max_len(&session)) - tsig_max_len(&session);
+	const struct query_source source = { unsigned_source->from, unsigned_source->transport, session.key };
+	size_t len = build_response(ctx, question, &source, out, out_len);
 	return len ? tsig_sign(&session, out, len, now_s) : 0;
 }
 
 /* ---- query log and dnstap ---- */
 
 /* The rcode's upper bits are in the OPT. Of the rcodes sent, only BADVERS has any. */
-static unsigned rcode_of(const struct question *question, struct span answer)
+static unsigned response_rcode(const struct dns_request *question, struct span answer)
 {
 	if (question->outcome == QUERY_BADVERS)
 		return RCODE_BADVERS;
 	return answer.len ? answer.at[3] & 15 : RCODE_NOERROR;
 }
 
-static void tell(const struct serving *serving, const struct question *question,
+static void log_query(const struct answer_context *ctx, const struct dns_request *question,
 		 const struct addr *from, enum answer_transport transport, struct span answer)
 {
 	static const struct {
-		enum dnstap_way way;
-		const char *word;
+		enum dnstap_transport transport;
+		const char *text;
 	} over[] = { [ANSWER_UDP] = { DNSTAP_UDP, "udp" },
 		     [ANSWER_TCP] = { DNSTAP_TCP, "tcp" },
 		     [ANSWER_TLS] = { DNSTAP_TLS, "tls" } };
-	const struct audience *audience = serving->audience;
+	const struct query_sinks *sinks = ctx->sinks;
 	const struct query_line line = { .query = &question->query,
 					 .from = from,
-					 .over = over[transport].word,
-					 .rcode = rcode_of(question, answer),
+					 .transport = over[transport].text,
+					 .rcode = response_rcode(question, answer),
 					 .answer_bytes = answer.len };
 
-	if (audience->log)
-		query_log_tell(audience->log, &line);
-	if (audience->tap &&
-	    !dnstap_tell(audience->tap, from, over[transport].way, question->query.packet, answer))
-		metric_add(serving->metrics, GTM_METRIC_TAP_LOST, 1);
+	if (sinks->log)
+		query_log_write(sinks->log, &line);
+	if (sinks->tap &&
+	    !dnstap_log(sinks->tap, from, over[transport].transport, question->query.packet, answer))
+		metric_add(ctx->metrics, GTM_METRIC_TAP_LOST, 1);
 }
 
-size_t answer_write(const struct serving *serving, const struct question *question,
+size_t answer_write(const struct answer_context *ctx, const struct dns_request *question,
 		    const struct addr *from, enum answer_transport transport, uint8_t *out,
 		    size_t out_len)
 {
 	if (question->outcome == QUERY_IGNORE) {
-		metric_add(serving->metrics, GTM_METRIC_IGNORED, 1);
+		metric_add(ctx->metrics, GTM_METRIC_IGNORED, 1);
 		return 0;
 	}
-	const struct asker asker = { from, transport, NULL };
+	const struct query_source source = { from, transport, NULL };
 	size_t len = question->query.signature_at
-			     ? answer_signed(serving, question, &asker, out, out_len)
-			     : compose(serving, question, &asker, out, out_len);
-	if (serving->audience)
-		tell(serving, question, from, transport, span_of(out, len));
+			     ? answer_signed(ctx, question, &source, out, out_len)
+			     : build_response(ctx, question, &source, out, out_len);
+	if (ctx->sinks)
+		log_query(ctx, question, from, transport, span_of(out, len));
 	return len;
 }
 
-size_t answer_make(const struct serving *serving, struct span packet, const struct addr *from,
+size_t answer_make(const struct answer_context *ctx, struct span packet, const struct addr *from,
 		   enum answer_transport transport, uint8_t *out, size_t out_len)
 {
-	struct question question;
+	struct dns_request question;
 
-	answer_read(serving, packet, &question);
-	return answer_write(serving, &question, from, transport, out, out_len);
+	answer_read(ctx, packet, &question);
+	return answer_write(ctx, &question, from, transport, out, out_len);
 }

@@ -5,7 +5,7 @@
 #include "core/base/obj.h"
 #include "gtm/answer/answer_priv.h"
 
-static struct span text_for(const struct server_self *self, struct span name)
+static struct span chaos_text(const struct server_identity *self, struct span name)
 {
 	const struct {
 		struct span name, text;
@@ -23,25 +23,25 @@ static struct span text_for(const struct server_self *self, struct span name)
 	return SPAN_NONE;
 }
 
-void answer_from_self(struct answer *a)
+void answer_chaos(struct dns_response *a)
 {
 	const struct query *q = &a->question->query;
-	struct span text = text_for(a->serving->self, span_of(q->name, q->name_len));
-	size_t len = IMAGE_RECORD_HEAD + 1 + text.len;
+	struct span text = chaos_text(a->ctx->self, span_of(q->name, q->name_len));
+	size_t len = WIRE_RECORD_HEAD + 1 + text.len;
 
 	if (text.len == 0 || (q->type != DNS_TYPE_TXT && q->type != DNS_TYPE_ANY)) {
 		a->rcode = RCODE_REFUSED;
 		return;
 	}
-	if (len > a->room - a->len) {
+	if (len > a->max_len - a->len) {
 		a->truncated = true;
 		return;
 	}
 	uint8_t *at = a->out + a->len;
 	wire_put_head(at, DNS_TYPE_TXT, 0, 1 + text.len);
 	wire_put_u16(at + 4, CLASS_CH);
-	at[IMAGE_RECORD_HEAD] = (uint8_t)text.len;
-	memcpy(at + IMAGE_RECORD_HEAD + 1, text.at, text.len);
+	at[WIRE_RECORD_HEAD] = (uint8_t)text.len;
+	memcpy(at + WIRE_RECORD_HEAD + 1, text.at, text.len);
 	a->len += len;
 	a->n_records[SECTION_ANSWER]++;
 	a->flags |= FLAG_AA;

@@ -15,17 +15,17 @@ enum {
 };
 
 /* Padding keeps the length from identifying an encrypted response (RFC 8467 4.1). */
-static bool is_padded(const struct answer *a)
+static bool is_padded(const struct dns_response *a)
 {
 	return a->transport == ANSWER_TLS && a->question->query.wants_padding;
 }
 
-size_t answer_opt_room(const struct answer *a)
+size_t answer_opt_max_len(const struct dns_response *a)
 {
 	const struct query *query = &a->question->query;
 	size_t ecs = query->has_ecs ? ECS_BYTES + query->ecs_bytes.len : 0;
 	size_t cookie = query->cookie.len ? OPTION_BYTES + COOKIE_BYTES : 0;
-	size_t nsid = query->wants_nsid ? OPTION_BYTES + a->serving->self->nsid.len : 0;
+	size_t nsid = query->wants_nsid ? OPTION_BYTES + a->ctx->self->nsid.len : 0;
 
 	size_t padding = is_padded(a) ? OPTION_BYTES + PADDED_TO : 0;
 
@@ -41,7 +41,7 @@ static uint8_t *put_option(uint8_t *at, uint16_t code, size_t len)
 	return at + OPTION_BYTES;
 }
 
-static uint8_t *put_ecs(uint8_t *at, const struct answer *a)
+static uint8_t *put_ecs(uint8_t *at, const struct dns_response *a)
 {
 	const struct query *q = &a->question->query;
 
@@ -54,11 +54,11 @@ static uint8_t *put_ecs(uint8_t *at, const struct answer *a)
 	return at + ECS_BYTES + q->ecs_bytes.len;
 }
 
-static uint8_t *put_cookie(uint8_t *at, const struct answer *a)
+static uint8_t *put_cookie(uint8_t *at, const struct dns_response *a)
 {
 	at = put_option(at, OPTION_COOKIE, COOKIE_BYTES);
-	cookie_make(server_cookies(a->serving->self), a->question->query.cookie, a->from,
-		    loop_wall_s(a->serving->loop), at);
+	cookie_make(server_cookies(a->ctx->self), a->question->query.cookie, a->from,
+		    loop_wall_s(a->ctx->loop), at);
 	return at + COOKIE_BYTES;
 }
 
@@ -78,7 +78,7 @@ static uint8_t *put_keepalive(uint8_t *at, int64_t wait_ms)
 }
 
 /* Must be the last option. */
-static uint8_t *put_padding(uint8_t *at, const struct answer *a)
+static uint8_t *put_padding(uint8_t *at, const struct dns_response *a)
 {
 	size_t len = (size_t)(at - a->out) + OPTION_BYTES;
 	size_t padding = (PADDED_TO - len % PADDED_TO) % PADDED_TO;
@@ -88,14 +88,14 @@ static uint8_t *put_padding(uint8_t *at, const struct answer *a)
 	return at + padding;
 }
 
-static uint8_t *put_ede(uint8_t *at, enum extended_error why)
+static uint8_t *put_ede(uint8_t *at, enum extended_error ede)
 {
 	at = put_option(at, OPTION_EDE, EDE_BYTES - OPTION_BYTES);
-	wire_put_u16(at, why);
+	wire_put_u16(at, ede);
 	return at + EDE_BYTES - OPTION_BYTES;
 }
 
-void answer_add_opt(struct answer *a)
+void answer_add_opt(struct dns_response *a)
 {
 	const struct query *q = &a->question->query;
 	uint8_t *start = a->out + a->len, *at = start + OPT_BYTES;
@@ -113,12 +113,12 @@ void answer_add_opt(struct answer *a)
 		at = put_ecs(at, a);
 	if (q->cookie.len && a->rcode != RCODE_FORMERR)
 		at = put_cookie(at, a);
-	if (q->wants_nsid && a->serving->self->nsid.len)
-		at = put_nsid(at, a->serving->self->nsid);
-	if (a->why)
-		at = put_ede(at, a->why);
+	if (q->wants_nsid && a->ctx->self->nsid.len)
+		at = put_nsid(at, a->ctx->self->nsid);
+	if (a->ede)
+		at = put_ede(at, a->ede);
 	if (q->wants_keepalive && a->transport != ANSWER_UDP)
-		at = put_keepalive(at, q->shall_leave ? 0 : a->serving->tcp->idle_timeout_ms);
+		at = put_keepalive(at, q->is_closing ? 0 : a->ctx->tcp->idle_timeout_ms);
 	if (is_padded(a))
 		at = put_padding(at, a);
 	wire_put_u16(start + 9, (uint32_t)(at - start - OPT_BYTES));

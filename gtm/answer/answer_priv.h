@@ -16,19 +16,19 @@ enum extended_error {
 	EDE_NOT_AUTHORITATIVE = 20,
 };
 
-struct answer {
-	const struct serving *serving;
-	const struct question *question;
+struct dns_response {
+	const struct answer_context *ctx;
+	const struct dns_request *question;
 	const struct addr *from;
 	const struct tsig_key *key; /* TSIG; NULL: unsigned */
 	enum answer_transport transport;
 	uint8_t *out;
-	size_t len, room; /* max_len leaves space for the OPT */
+	size_t len, max_len; /* max_len leaves space for the OPT */
 	uint16_t n_records[N_SECTIONS];
 	uint16_t flags;
 	uint8_t rcode;      /* the upper bits go into the OPT */
 	uint8_t scope_bits; /* ECS scope (RFC 7871) */
-	enum extended_error why;
+	enum extended_error ede;
 	bool by_wildcard; /* any name below has the same answer */
 	bool is_compact;  /* NXDOMAIN with a compact denial (RFC 9824 5.1) */
 	bool truncated;   /* a required RRset did not fit; nothing more is added */
@@ -36,43 +36,43 @@ struct answer {
 
 /* Copies an RRset whose owner name is at offset `owner_at` in the packet. Returns false, and
  * changes nothing, if it does not fit. */
-bool answer_put(struct answer *a, enum section section, const struct rr_image *image,
+bool answer_put(struct dns_response *a, enum section section, const struct rrset_wire *rrset,
 		size_t owner_at);
 /* As answer_put(), but truncates the response if the RRset does not fit (RFC 2181 9). */
-bool answer_add(struct answer *a, enum section section, const struct rr_image *image,
+bool answer_add(struct dns_response *a, enum section section, const struct rrset_wire *rrset,
 		size_t owner_at);
 
-void answer_from_zone(struct answer *a);
+void answer_from_zone(struct dns_response *a);
 /* Answers class CH queries for the server's identity; REFUSED if the value is not configured. */
-void answer_from_self(struct answer *a);
+void answer_chaos(struct dns_response *a);
 
 /* ---- denial of existence ---- */
 
 enum { ANSWER_MAX_PROOFS = 24 }; /* one for each wildcard alias, plus those of a denial */
 
 /* The distinct nodes whose NSEC or NSEC3 records a response needs. */
-struct proofs {
+struct denial_proofs {
 	const struct zone *zone; /* NULL: no DO bit, or the zone is unsigned */
-	const struct answer *answer;
+	const struct dns_response *answer;
 	enum sign_online style; /* unless SIGN_AHEAD, covering records are signed now */
 	bool is_missing;        /* online signing failed for one */
-	bool hides_code;        /* the proofs claim that the name exists (RFC 9824) */
+	bool claims_name;        /* the proofs claim that the name exists (RFC 9824) */
 	size_t n;
 	const struct zone_node *deniers[ANSWER_MAX_PROOFS];
 };
-void proofs_init(struct proofs *proofs, const struct answer *a, const struct zone *zone);
+void proofs_init(struct denial_proofs *proofs, const struct dns_response *a, const struct zone *zone);
 /* Proves NXDOMAIN for the name with these `labels`, below its closest encloser. */
-void proofs_of_no_name(struct proofs *proofs, struct span labels, const struct zone_node *encloser);
+void proofs_add_nxdomain(struct denial_proofs *proofs, struct span labels, const struct zone_node *encloser);
 /* Proves NODATA, or that a delegation has no DS. */
-void proofs_of_no_type(struct proofs *proofs, const struct zone_node *node);
+void proofs_add_nodata(struct denial_proofs *proofs, const struct zone_node *node);
 /* Proves NODATA for a steered name, with a node that is not part of the zone. */
-void proofs_of_no_address(struct proofs *proofs, const struct zone_node *denier);
+void proofs_add_steered(struct denial_proofs *proofs, const struct zone_node *denier);
 /* Proves that no name matches more closely than the wildcard. */
-void proofs_of_wildcard(struct proofs *proofs, struct span labels, const struct zone_node *wild,
+void proofs_add_wildcard(struct denial_proofs *proofs, struct span labels, const struct zone_node *wild,
 			bool has_type);
 /* Fills the authority section. A missing proof returns false, and sets TC (UDP) or SERVFAIL. */
-bool proofs_write(const struct proofs *proofs, struct answer *a, size_t zone_at);
+bool proofs_write(const struct denial_proofs *proofs, struct dns_response *a, size_t zone_at);
 
 /* The maximum size of the OPT record (RFC 6891 6.1.1), and its writer. No-ops without EDNS. */
-size_t answer_opt_room(const struct answer *a);
-void answer_add_opt(struct answer *a);
+size_t answer_opt_max_len(const struct dns_response *a);
+void answer_add_opt(struct dns_response *a);

@@ -26,24 +26,24 @@ enum {
 /* Never freed: workers may still read older generations, and only one is added per day. */
 struct generation {
 	struct cookie_secrets secrets;
-	const struct generation *before;
+	const struct generation *previous;
 };
-static struct generation own;
+static struct generation local_secret;
 static _Atomic(const struct generation *) newest;
 
-static void make_own(void)
+static void generate_local_secret(void)
 {
-	if (crypto_random(own.secrets.keys[0], SIPHASH_KEY_BYTES) < 0)
+	if (crypto_random(local_secret.secrets.keys[0], SIPHASH_KEY_BYTES) < 0)
 		return;
-	own.secrets.n = 1;
-	atomic_store_explicit(&newest, &own, memory_order_release);
+	local_secret.secrets.n = 1;
+	atomic_store_explicit(&newest, &local_secret, memory_order_release);
 }
 
 const struct cookie_secrets *cookie_secrets_now(void)
 {
 	static pthread_once_t once = PTHREAD_ONCE_INIT;
 
-	pthread_once(&once, make_own);
+	pthread_once(&once, generate_local_secret);
 	const struct generation *at = atomic_load_explicit(&newest, memory_order_acquire);
 	return at ? &at->secrets : NULL;
 }
@@ -58,7 +58,7 @@ int cookie_secrets_share(const struct cookie_secrets *shared)
 	}
 	MUST(shared->n < COOKIE_MAX_SECRETS);
 	*next = (struct generation){ *shared, atomic_load(&newest) };
-	memcpy(next->secrets.keys[next->secrets.n++], own.secrets.keys[0], SIPHASH_KEY_BYTES);
+	memcpy(next->secrets.keys[next->secrets.n++], local_secret.secrets.keys[0], SIPHASH_KEY_BYTES);
 	atomic_store_explicit(&newest, next, memory_order_release);
 	return 0;
 }
@@ -81,7 +81,7 @@ bool cookie_secrets_read(struct span text, struct cookie_secrets *ret_secrets)
 }
 
 /* Hashes the first HASH_AT bytes of the cookie, and the address. */
-static void put_hash(const uint8_t *key, const uint8_t *cookie, const struct addr *from,
+static void put_cookie_hash(const uint8_t *key, const uint8_t *cookie, const struct addr *from,
 		     uint8_t *ret_hash)
 {
 	uint8_t input[HASH_AT + 16];
@@ -102,10 +102,10 @@ void cookie_make(const struct cookie_secrets *secrets, struct span cookie, const
 	memcpy(ret_cookie, cookie.at, COOKIE_CLIENT_BYTES);
 	wire_put_u32(ret_cookie + COOKIE_CLIENT_BYTES, (uint32_t)VERSION << 24);
 	wire_put_u32(ret_cookie + TIME_AT, (uint32_t)now_s);
-	put_hash(secrets->keys[0], ret_cookie, from, ret_cookie + HASH_AT);
+	put_cookie_hash(secrets->keys[0], ret_cookie, from, ret_cookie + HASH_AT);
 }
 
-bool cookie_is_ours(const struct cookie_secrets *secrets, struct span cookie,
+bool cookie_is_valid(const struct cookie_secrets *secrets, struct span cookie,
 		    const struct addr *from, int64_t now_s)
 {
 	uint8_t hash[COOKIE_BYTES - HASH_AT];
@@ -117,7 +117,7 @@ bool cookie_is_ours(const struct cookie_secrets *secrets, struct span cookie,
 	if (age_s > MAX_AGE_S || age_s < -MAX_AHEAD_S)
 		return false;
 	for (size_t i = 0; i < secrets->n; i++) {
-		put_hash(secrets->keys[i], cookie.at, from, hash);
+		put_cookie_hash(secrets->keys[i], cookie.at, from, hash);
 		if (crypto_equal(span_from(cookie, HASH_AT), span_of(hash, sizeof(hash))))
 			return true;
 	}

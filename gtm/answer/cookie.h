@@ -34,5 +34,5 @@ bool cookie_secrets_read(struct span text, struct cookie_secrets *ret_secrets);
 void cookie_make(const struct cookie_secrets *secrets, struct span cookie, const struct addr *from,
 		 int64_t now_s, uint8_t ret_cookie[COOKIE_BYTES]);
 /* True if one of the secrets made it for this address, at most an hour ago. */
-bool cookie_is_ours(const struct cookie_secrets *secrets, struct span cookie,
+bool cookie_is_valid(const struct cookie_secrets *secrets, struct span cookie,
 		    const struct addr *from, int64_t now_s);

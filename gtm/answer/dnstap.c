@@ -58,7 +58,7 @@ static struct fstrm_writer *tcp_writer(const struct addr *to,
 	return writer;
 }
 
-static struct fstrm_iothr *start(const struct addr *to)
+static struct fstrm_iothr *start_fstrm_thread(const struct addr *to)
 {
 	struct fstrm_writer_options *frames = fstrm_writer_options_init();
 	struct fstrm_iothr_options *options = fstrm_iothr_options_init();
@@ -94,7 +94,7 @@ int dnstap_new(const struct dnstap_conf *conf, struct dnstap **ret_tap)
 		tap->identity_len = MIN(strlen(conf->identity), (size_t)MAX_IDENTITY);
 		memcpy(tap->identity, conf->identity, tap->identity_len);
 	}
-	tap->thread = start(&conf->listener);
+	tap->thread = start_fstrm_thread(&conf->listener);
 	if (!tap->thread) {
 		OBJ_FREE(tap);
 		return err_new(-ENOMEM);
@@ -108,24 +108,24 @@ static struct {
 	pthread_mutex_t lock;
 	pthread_cond_t changed;
 	unsigned n; /* taps that are still closing */
-} ending = { PTHREAD_MUTEX_INITIALIZER, PTHREAD_COND_INITIALIZER, 0 };
+} closing = { PTHREAD_MUTEX_INITIALIZER, PTHREAD_COND_INITIALIZER, 0 };
 
-static void count_ending(int by)
+static void count_closing(int by)
 {
-	pthread_mutex_lock(&ending.lock);
-	ending.n += (unsigned)by;
-	pthread_cond_broadcast(&ending.changed);
-	pthread_mutex_unlock(&ending.lock);
+	pthread_mutex_lock(&closing.lock);
+	closing.n += (unsigned)by;
+	pthread_cond_broadcast(&closing.changed);
+	pthread_mutex_unlock(&closing.lock);
 }
 
 /* Runs on its own thread: libfstrm joins its sender, which may be waiting for the collector. */
-static void *end(void *arg)
+static void *close_tap(void *arg)
 {
 	struct dnstap *tap = arg;
 
 	fstrm_iothr_destroy(&tap->thread);
 	OBJ_FREE(tap);
-	count_ending(-1);
+	count_closing(-1);
 	return NULL;
 }
 
@@ -136,27 +136,27 @@ void dnstap_free(struct dnstap *tap)
 	if (!tap)
 		return;
 	MUST(tap->kind == DNSTAP_KIND);
-	count_ending(1);
-	if (pthread_create(&thread, NULL, end, tap) == 0)
+	count_closing(1);
+	if (pthread_create(&thread, NULL, close_tap, tap) == 0)
 		pthread_detach(thread);
 	else
-		end(tap);
+		close_tap(tap);
 }
 
-void dnstap_wait_for_ends(int64_t max_ms)
+void dnstap_wait_closed(int64_t max_ms)
 {
 	struct timespec until;
 	int r = 0;
 
 	clock_gettime(CLOCK_REALTIME, &until);
 	until.tv_sec += max_ms / 1000;
-	pthread_mutex_lock(&ending.lock);
-	while (ending.n && r == 0)
-		r = pthread_cond_timedwait(&ending.changed, &ending.lock, &until);
-	pthread_mutex_unlock(&ending.lock);
+	pthread_mutex_lock(&closing.lock);
+	while (closing.n && r == 0)
+		r = pthread_cond_timedwait(&closing.changed, &closing.lock, &until);
+	pthread_mutex_unlock(&closing.lock);
 }
 
-static ProtobufCBinaryData bytes_of(struct span s)
+static ProtobufCBinaryData dnstap_bytes(struct span s)
 {
 	union {
 		const uint8_t *in;
@@ -166,14 +166,14 @@ static ProtobufCBinaryData bytes_of(struct span s)
 	return (ProtobufCBinaryData){ s.len, at.out };
 }
 
-static bool submit(struct dnstap *tap, Dnstap__Message *message)
+static bool submit_frame(struct dnstap *tap, Dnstap__Message *message)
 {
 	Dnstap__Dnstap frame = DNSTAP__DNSTAP__INIT;
 
 	frame.type = DNSTAP__DNSTAP__TYPE__MESSAGE;
 	frame.message = message;
 	frame.has_identity = tap->identity_len > 0;
-	frame.identity = bytes_of(span_of(tap->identity, tap->identity_len));
+	frame.identity = dnstap_bytes(span_of(tap->identity, tap->identity_len));
 	size_t len = dnstap__dnstap__get_packed_size(&frame);
 	uint8_t *packed = malloc(len);
 	if (!packed)
@@ -186,7 +186,7 @@ static bool submit(struct dnstap *tap, Dnstap__Message *message)
 	return false;
 }
 
-static void set_asker(Dnstap__Message *message, const struct addr *from, enum dnstap_way way)
+static void set_query_source(Dnstap__Message *message, const struct addr *from, enum dnstap_transport transport)
 {
 	static const Dnstap__SocketProtocol protocols[] = {
 		[DNSTAP_UDP] = DNSTAP__SOCKET_PROTOCOL__UDP,
@@ -198,41 +198,41 @@ static void set_asker(Dnstap__Message *message, const struct addr *from, enum dn
 	message->has_socket_family = message->has_socket_protocol = true;
 	message->socket_family =
 		ip.len == 4 ? DNSTAP__SOCKET_FAMILY__INET : DNSTAP__SOCKET_FAMILY__INET6;
-	message->socket_protocol = protocols[way];
+	message->socket_protocol = protocols[transport];
 	message->has_query_address = message->has_query_port = true;
-	message->query_address = bytes_of(ip);
+	message->query_address = dnstap_bytes(ip);
 	message->query_port = addr_port(from);
 }
 
-bool dnstap_tell(struct dnstap *tap, const struct addr *from, enum dnstap_way way,
+bool dnstap_log(struct dnstap *tap, const struct addr *from, enum dnstap_transport transport,
 		 struct span query, struct span answer)
 {
 	Dnstap__Message message = DNSTAP__MESSAGE__INIT;
 	struct timespec now;
-	bool told = true;
+	bool is_sent = true;
 
 	if (atomic_fetch_add_explicit(&tap->n_seen, 1, memory_order_relaxed) % tap->one_in)
 		return true;
 	clock_gettime(CLOCK_REALTIME, &now);
-	set_asker(&message, from, way);
+	set_query_source(&message, from, transport);
 	message.has_query_time_sec = message.has_query_time_nsec = true;
 	message.query_time_sec = (uint64_t)now.tv_sec;
 	message.query_time_nsec = (uint32_t)now.tv_nsec;
 	if (tap->what & DNSTAP_QUERIES) {
 		message.type = DNSTAP__MESSAGE__TYPE__AUTH_QUERY;
 		message.has_query_message = true;
-		message.query_message = bytes_of(query);
-		told = submit(tap, &message);
+		message.query_message = dnstap_bytes(query);
+		is_sent = submit_frame(tap, &message);
 	}
 	if (tap->what & DNSTAP_ANSWERS && answer.len) {
 		message.type = DNSTAP__MESSAGE__TYPE__AUTH_RESPONSE;
 		message.has_query_message = false;
 		message.has_response_message = true;
-		message.response_message = bytes_of(answer);
+		message.response_message = dnstap_bytes(answer);
 		message.has_response_time_sec = message.has_response_time_nsec = true;
 		message.response_time_sec = message.query_time_sec;
 		message.response_time_nsec = message.query_time_nsec;
-		told &= submit(tap, &message);
+		is_sent &= submit_frame(tap, &message);
 	}
-	return told;
+	return is_sent;
 }

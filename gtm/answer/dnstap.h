@@ -7,8 +7,8 @@
 
 #include "core/base/addr.h"
 
-enum dnstap_what { DNSTAP_QUERIES = 1, DNSTAP_ANSWERS = 2 };
-enum dnstap_way { DNSTAP_UDP, DNSTAP_TCP, DNSTAP_TLS };
+enum dnstap_messages { DNSTAP_QUERIES = 1, DNSTAP_ANSWERS = 2 };
+enum dnstap_transport { DNSTAP_UDP, DNSTAP_TCP, DNSTAP_TLS };
 
 struct dnstap_conf {
 	bool set;
@@ -25,7 +25,7 @@ int dnstap_new(const struct dnstap_conf *conf, struct dnstap **ret_tap);
 /* Does not wait for queued messages. NULL is fine. */
 void dnstap_free(struct dnstap *tap);
 /* At process exit: waits up to `max_ms` for freed taps to finish sending. */
-void dnstap_wait_for_ends(int64_t max_ms);
+void dnstap_wait_closed(int64_t max_ms);
 /* Copies the messages. Returns false if a sampled message was dropped. */
-bool dnstap_tell(struct dnstap *tap, const struct addr *from, enum dnstap_way way,
+bool dnstap_log(struct dnstap *tap, const struct addr *from, enum dnstap_transport transport,
 		 struct span query, struct span answer);

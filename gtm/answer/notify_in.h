@@ -9,15 +9,15 @@
 
 #include "core/event/mailbox.h"
 
-struct notify_bell {
+struct notify_wakeup {
 	struct mailbox *mailbox; /* the control thread's; mail.fn first clears `is_pending` */
 	struct mail mail;
-	_Atomic bool rung;
+	_Atomic bool is_pending;
 };
 
 /* Any thread. */
-static inline void notify_bell_ring(struct notify_bell *bell)
+static inline void notify_wakeup_post(struct notify_wakeup *wakeup)
 {
-	if (!atomic_exchange(&bell->rung, true))
-		mailbox_post(bell->mailbox, &bell->mail);
+	if (!atomic_exchange(&wakeup->is_pending, true))
+		mailbox_post(wakeup->mailbox, &wakeup->mail);
 }

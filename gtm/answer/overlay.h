@@ -10,17 +10,17 @@
 #include "gtm/dnssec/steered_sig_cache.h"
 
 struct overlay_set {
-	const struct rr_image *original;                       /* the zone's */
-	const struct rr_image *records[SIGN_BOOK_MAX_RECORDS]; /* one each; the original's first */
+	const struct rrset_wire *original;                       /* the zone's */
+	const struct rrset_wire *records[SIG_CACHE_MAX_RECORDS]; /* one each; the original's first */
 	size_t n_records;
-	const struct rr_image *signatures; /* NULL: the zone is not signed */
+	const struct rrset_wire *signatures; /* NULL: the zone is not signed */
 	struct overlay_set *next;
 };
 
 struct overlay {
 	struct snapshot snapshot;
 	struct zone_set *zones; /* a reference */
-	struct sign_book *book; /* a reference */
+	struct sig_cache *sigs; /* a reference */
 	struct arena memory;
 	struct overlay_set *sets;
 };
@@ -30,7 +30,7 @@ int overlay_new(struct zone_set *zones, int64_t now_s, struct overlay **ret_over
 void overlay_unref(struct overlay *overlay); /* NULL is fine */
 /* Adds a record of at most 255 bytes to the TXT RRset `original`. The signer is NULL in an unsigned
  * zone. Errors, which leave the answers unchanged: -ENOSPC (the RRset is full), -ENOMEM, -EIO. */
-int overlay_add_text(struct overlay *overlay, const struct sign_whom *whom,
-		     const struct rr_image *original, struct span text);
+int overlay_add_text(struct overlay *overlay, const struct sig_owner *owner,
+		     const struct rrset_wire *original, struct span text);
 /* Returns NULL if the overlay does not change the RRset. */
-struct overlay_set *overlay_find(const struct overlay *overlay, const struct rr_image *original);
+struct overlay_set *overlay_find(const struct overlay *overlay, const struct rrset_wire *original);

@@ -18,32 +18,32 @@ enum {
 	OPTION_HEAD = 4,   /* code, length */
 };
 
-typedef uint8_t letters __attribute__((vector_size(16)));
+typedef uint8_t byte_vector __attribute__((vector_size(16)));
 
 /* Label lengths are below 'A', so a name can be lowercased in wire form. */
-static void lower_some(uint8_t *to, const uint8_t *from)
+static void lower_block(uint8_t *to, const uint8_t *from)
 {
-	letters some;
+	byte_vector block;
 
-	memcpy(&some, from, sizeof(some));
-	some |= (letters)(some - 'A' <= 'Z' - 'A') & ('a' - 'A');
-	memcpy(to, &some, sizeof(some));
+	memcpy(&block, from, sizeof(block));
+	block |= (byte_vector)(block - 'A' <= 'Z' - 'A') & ('a' - 'A');
+	memcpy(to, &block, sizeof(block));
 }
 
 /* The last block may overlap the one before. Reading back the output in differently aligned pieces
  * instead would stall on store forwarding. */
 static void copy_lowered(uint8_t *to, const uint8_t *name, size_t len)
 {
-	const size_t step = sizeof(letters);
+	const size_t lookup = sizeof(byte_vector);
 
-	if (len < step) {
+	if (len < lookup) {
 		memcpy(to, name, len);
-		lower_some(to, to);
+		lower_block(to, to);
 		return;
 	}
-	for (size_t i = 0; i + step < len; i += step)
-		lower_some(to + i, name + i);
-	lower_some(to + len - step, name + len - step);
+	for (size_t i = 0; i + lookup < len; i += lookup)
+		lower_block(to + i, name + i);
+	lower_block(to + len - lookup, name + len - lookup);
 }
 
 /* Skips the name at the cursor and returns its length; 0 if it is invalid. */
@@ -65,7 +65,7 @@ static bool read_question(struct cursor *c, struct query *query)
 	if (c->failed)
 		return false;
 	query->name_len = (uint8_t)len;
-	query->asked = span_of(name, len);
+	query->raw_name = span_of(name, len);
 	query->type = wire_get_u16(kind.at);
 	query->class = wire_get_u16(kind.at + 2);
 	copy_lowered(query->name, name, len);
@@ -161,14 +161,14 @@ static enum query_outcome read_additional(struct cursor *c, struct query *query)
 	query->has_edns = true;
 	query->udp_bytes = (uint16_t)MIN(MAX(class, (uint16_t)DNS_MIN_UDP), DNS_MAX_UDP);
 	query->wants_dnssec = ttl & FLAG_DO;
-	query->takes_compact = ttl & FLAG_CO;
+	query->compact_ok = ttl & FLAG_CO;
 	if (ttl >> 16 & 0xff)
 		return QUERY_BADVERS;
 	return read_options(rdata, query) ? QUERY_OK : QUERY_FORMERR;
 }
 
 /* RFC 1995 3: an IXFR query carries the SOA of the client's version. */
-static bool read_their_soa(struct cursor *c, struct query *query)
+static bool read_ixfr_soa(struct cursor *c, struct query *query)
 {
 	enum { NUMBERS_BYTES = 20 };
 
@@ -178,7 +178,7 @@ static bool read_their_soa(struct cursor *c, struct query *query)
 	struct span rdata = cursor_bytes(c, cursor_u16(c));
 	if (c->failed || type != DNS_TYPE_SOA || rdata.len < NUMBERS_BYTES)
 		return false;
-	query->their_serial = wire_get_u32(rdata.at + rdata.len - NUMBERS_BYTES);
+	query->ixfr_serial = wire_get_u32(rdata.at + rdata.len - NUMBERS_BYTES);
 	return true;
 }
 
@@ -194,13 +194,13 @@ static enum query_outcome read_additionals(struct cursor *c, struct query *query
 	return c->rest.len ? QUERY_FORMERR : QUERY_OK;
 }
 
-static enum query_outcome read_cookie_alone(struct cursor *c, struct query *query, unsigned n)
+static enum query_outcome read_cookie_only(struct cursor *c, struct query *query, unsigned n)
 {
 	enum query_outcome outcome = read_additionals(c, query, n);
 
 	if (outcome != QUERY_OK)
 		return outcome;
-	return query->cookie.len ? QUERY_COOKIE_ALONE : QUERY_FORMERR;
+	return query->cookie.len ? QUERY_COOKIE_ONLY : QUERY_FORMERR;
 }
 
 static void skip_records(struct cursor *c, unsigned n)
@@ -214,7 +214,7 @@ static void skip_records(struct cursor *c, unsigned n)
 
 /* An unsupported opcode, such as UPDATE (RFC 2136). Most have the same layout, and a client that
  * uses TSIG or EDNS expects them in the NOTIMP response too. */
-static enum query_outcome read_other(struct cursor *c, struct query *query, unsigned n_questions,
+static enum query_outcome read_unsupported(struct cursor *c, struct query *query, unsigned n_questions,
 				     unsigned n_records, unsigned n_additionals)
 {
 	for (; n_questions > 0 && !c->failed; n_questions--) {
@@ -264,8 +264,8 @@ enum query_outcome query_parse(struct span packet, struct query *ret_query)
 	query->name_len = 0;
 	query->type = query->class = 0;
 	query->has_edns = query->has_ecs = query->wants_dnssec = query->wants_nsid = false;
-	query->wants_padding = query->wants_keepalive = query->takes_compact = false;
-	query->shall_leave = false;
+	query->wants_padding = query->wants_keepalive = query->compact_ok = false;
+	query->is_closing = false;
 	query->cookie = SPAN_NONE;
 	query->packet = packet;
 	query->signature_at = 0;
@@ -274,16 +274,16 @@ enum query_outcome query_parse(struct span packet, struct query *ret_query)
 		return n_questions == 1 ? read_notify(&c, query, n_answers, n_additionals)
 					: QUERY_FORMERR;
 	if (query->opcode != 0)
-		return read_other(&c, query, n_questions, (unsigned)n_answers + n_authorities,
+		return read_unsupported(&c, query, n_questions, (unsigned)n_answers + n_authorities,
 				  n_additionals);
 	if (n_questions > 1 || n_answers || n_authorities > n_questions)
 		return QUERY_FORMERR;
 	if (n_questions == 0)
-		return read_cookie_alone(&c, query, n_additionals);
+		return read_cookie_only(&c, query, n_additionals);
 	if (!read_question(&c, query))
 		return QUERY_FORMERR;
 	if (n_authorities != (query->type == DNS_TYPE_IXFR) ||
-	    (n_authorities && !read_their_soa(&c, query)))
+	    (n_authorities && !read_ixfr_soa(&c, query)))
 		return QUERY_FORMERR;
 	enum query_outcome outcome = read_additionals(&c, query, n_additionals);
 	/* RFC 9824 3.5 */

@@ -32,7 +32,7 @@ void query_log_free(struct query_log *log)
 	free(log);
 }
 
-static const char *outcome_of(const struct query_line *line)
+static const char *rcode_text(const struct query_line *line)
 {
 	static const char *const codes[] = {
 		[RCODE_NOERROR] = "NOERROR",   [RCODE_FORMERR] = "FORMERR",
@@ -47,7 +47,7 @@ static const char *outcome_of(const struct query_line *line)
 	return line->rcode < ARRAY_LEN(codes) && codes[line->rcode] ? codes[line->rcode] : "other";
 }
 
-void query_log_tell(struct query_log *log, const struct query_line *line)
+void query_log_write(struct query_log *log, const struct query_line *line)
 {
 	const struct query *query = line->query;
 	char name[ZONE_MAX_NAME * 4], type[ZONE_TYPE_TEXT];
@@ -59,10 +59,10 @@ void query_log_tell(struct query_log *log, const struct query_line *line)
 		zone_name_to_text(span_of(query->name, query->name_len), name, sizeof(name));
 	const struct log_field fields[] = {
 		kv_client("client", line->from),
-		kv_str("over", line->over),
+		kv_str("over", line->transport),
 		kv_str("name", query->name_len ? name : "-"),
 		kv_str("type", query->name_len ? zone_type_text(query->type, type) : "-"),
-		kv_str("answer", outcome_of(line)),
+		kv_str("answer", rcode_text(line)),
 		kv_uint("bytes", line->answer_bytes),
 		kv_uint("weight", log->one_in),
 	};

@@ -20,8 +20,8 @@ void query_log_free(struct query_log *log); /* NULL is fine */
 struct query_line {
 	const struct query *query;
 	const struct addr *from;
-	const char *over; /* "udp" */
+	const char *transport; /* "udp" */
 	unsigned rcode;
 	size_t answer_bytes; /* 0: dropped */
 };
-void query_log_tell(struct query_log *log, const struct query_line *line);
+void query_log_write(struct query_log *log, const struct query_line *line);

@@ -11,18 +11,18 @@
 #include "gtm/answer/gtm_metrics.h"
 #include "gtm/answer/query.h"
 
-enum { ZONE_QUERIES, ZONE_NO_NAME, ZONE_FAILED, ZONE_N };
+enum { ZONE_QUERIES, ZONE_NXDOMAINS, ZONE_SERVFAILS, ZONE_N };
 /* clang-format off */
 static const struct metric_def zone_defs[ZONE_N] = {
 	[ZONE_QUERIES]  = { "meridian_gtm_zone_queries_total",  METRIC_COUNTER, "Counts answered DNS queries for names in the zone." },
-	[ZONE_NO_NAME]  = { "meridian_gtm_zone_nxdomain_total", METRIC_COUNTER, "Counts queries for names in the zone that were answered with NXDOMAIN." },
-	[ZONE_FAILED]   = { "meridian_gtm_zone_servfail_total", METRIC_COUNTER, "Counts queries for names in the zone that were answered with SERVFAIL." },
+	[ZONE_NXDOMAINS]  = { "meridian_gtm_zone_nxdomain_total", METRIC_COUNTER, "Counts queries for names in the zone that were answered with NXDOMAIN." },
+	[ZONE_SERVFAILS]   = { "meridian_gtm_zone_servfail_total", METRIC_COUNTER, "Counts queries for names in the zone that were answered with SERVFAIL." },
 };
 static const struct metric_def type_def = { "meridian_gtm_type_queries_total", METRIC_COUNTER, "Counts answered DNS queries, by query type." };
 static const struct metric_def region_def = { "meridian_gtm_region_chosen_total", METRIC_COUNTER, "Counts answers for steered names, by the region that steering chose." };
 
 static const struct {
-	const char *word;
+	const char *text;
 	uint16_t type;
 } types[] = {
 	{ "A", 1 }, { "NS", 2 }, { "CNAME", 5 }, { "SOA", 6 }, { "PTR", 12 }, { "MX", 15 }, { "TXT", 16 }, { "AAAA", 28 },
@@ -31,106 +31,106 @@ static const struct {
 /* clang-format on */
 enum { N_TYPES = ARRAY_LEN(types) + 1, OTHER_TYPES = ARRAY_LEN(types), MAX_TYPE = 257 };
 
-struct tally {
+struct query_stats {
 	uint8_t type_index[MAX_TYPE + 1]; /* into `types`, or OTHER_TYPES */
 	struct metric_block *types[N_TYPES];
 	struct metric_block **zones, **regions; /* owned; the last region is "all" */
 	size_t n_zones, n_regions;
 };
 
-static int make_types(struct tally *tally)
+static int make_type_counters(struct query_stats *stats)
 {
-	int r = metric_block_new_for(&type_def, 1, "type", "other", &tally->types[OTHER_TYPES]);
+	int r = metric_block_new_for(&type_def, 1, "type", "other", &stats->types[OTHER_TYPES]);
 
-	memset(tally->type_index, OTHER_TYPES, sizeof(tally->type_index));
+	memset(stats->type_index, OTHER_TYPES, sizeof(stats->type_index));
 	for (uint8_t i = 0; r == 0 && i < OTHER_TYPES; i++) {
-		tally->type_index[types[i].type] = i;
-		r = metric_block_new_for(&type_def, 1, "type", types[i].word, &tally->types[i]);
+		stats->type_index[types[i].type] = i;
+		r = metric_block_new_for(&type_def, 1, "type", types[i].text, &stats->types[i]);
 	}
 	return err_pass(r);
 }
 
-static int make_zones(struct tally *tally, const struct zone_set *zones)
+static int make_zone_counters(struct query_stats *stats, const struct zone_set *zones)
 {
 	char name[ZONE_MAX_NAME * 4];
 	int r = 0;
 
-	tally->n_zones = zone_set_n_zones(zones);
-	tally->zones = calloc(tally->n_zones + 1, sizeof(struct metric_block *));
-	if (!tally->zones)
+	stats->n_zones = zone_set_n_zones(zones);
+	stats->zones = calloc(stats->n_zones + 1, sizeof(struct metric_block *));
+	if (!stats->zones)
 		return err_new(-ENOMEM);
-	for (size_t i = 0; r == 0 && i < tally->n_zones; i++) {
+	for (size_t i = 0; r == 0 && i < stats->n_zones; i++) {
 		zone_name_to_text(zone_name(zone_set_at(zones, i)), name, sizeof(name));
-		r = metric_block_new_for(zone_defs, ZONE_N, "zone", name, &tally->zones[i]);
+		r = metric_block_new_for(zone_defs, ZONE_N, "zone", name, &stats->zones[i]);
 	}
 	return err_pass(r);
 }
 
-static int make_regions(struct tally *tally, const struct steer_conf *steer)
+static int make_region_counters(struct query_stats *stats, const struct steer_conf *steer)
 {
 	int r = 0;
 
-	tally->n_regions = steer->n_regions + 1;
-	tally->regions = calloc(tally->n_regions, sizeof(struct metric_block *));
-	if (!tally->regions)
+	stats->n_regions = steer->n_regions + 1;
+	stats->regions = calloc(stats->n_regions, sizeof(struct metric_block *));
+	if (!stats->regions)
 		return err_new(-ENOMEM);
-	for (size_t i = 0; r == 0 && i < tally->n_regions; i++)
+	for (size_t i = 0; r == 0 && i < stats->n_regions; i++)
 		r = metric_block_new_for(&region_def, 1, "region",
 					 i < steer->n_regions ? steer->regions[i].name : "all",
-					 &tally->regions[i]);
+					 &stats->regions[i]);
 	return err_pass(r);
 }
 
-int tally_new(const struct zone_set *zones, const struct steer_conf *steer,
-	      struct tally **ret_tally)
+int query_stats_new(const struct zone_set *zones, const struct steer_conf *steer,
+	      struct query_stats **ret_stats)
 {
-	struct tally *tally = calloc(1, sizeof(*tally));
-	int r = tally ? make_types(tally) : err_new(-ENOMEM);
+	struct query_stats *stats = calloc(1, sizeof(*stats));
+	int r = stats ? make_type_counters(stats) : err_new(-ENOMEM);
 
 	if (r == 0)
-		r = make_zones(tally, zones);
+		r = make_zone_counters(stats, zones);
 	if (r == 0)
-		r = make_regions(tally, steer);
+		r = make_region_counters(stats, steer);
 	if (r < 0) {
-		tally_free(tally);
+		query_stats_free(stats);
 		return err_pass(r);
 	}
-	*ret_tally = tally;
+	*ret_stats = stats;
 	return 0;
 }
 
-void tally_free(struct tally *tally)
+void query_stats_free(struct query_stats *stats)
 {
-	if (!tally)
+	if (!stats)
 		return;
 	for (size_t i = 0; i < N_TYPES; i++)
-		metric_block_free(tally->types[i]);
-	for (size_t i = 0; tally->zones && i < tally->n_zones; i++)
-		metric_block_free(tally->zones[i]);
-	for (size_t i = 0; tally->regions && i < tally->n_regions; i++)
-		metric_block_free(tally->regions[i]);
-	free(tally->zones);
-	free(tally->regions);
-	free(tally);
+		metric_block_free(stats->types[i]);
+	for (size_t i = 0; stats->zones && i < stats->n_zones; i++)
+		metric_block_free(stats->zones[i]);
+	for (size_t i = 0; stats->regions && i < stats->n_regions; i++)
+		metric_block_free(stats->regions[i]);
+	free(stats->zones);
+	free(stats->regions);
+	free(stats);
 }
 
-void tally_answer(struct tally *tally, const struct zone *zone, uint16_t type, unsigned rcode)
+void query_stats_answer(struct query_stats *stats, const struct zone *zone, uint16_t type, unsigned rcode)
 {
-	metric_add(tally->types[type <= MAX_TYPE ? tally->type_index[type] : OTHER_TYPES], 0, 1);
+	metric_add(stats->types[type <= MAX_TYPE ? stats->type_index[type] : OTHER_TYPES], 0, 1);
 	if (!zone)
 		return;
-	struct metric_block *block = tally->zones[zone_index(zone)];
+	struct metric_block *block = stats->zones[zone_index(zone)];
 	metric_add(block, ZONE_QUERIES, 1);
 	if (rcode == RCODE_NXDOMAIN)
-		metric_add(block, ZONE_NO_NAME, 1);
+		metric_add(block, ZONE_NXDOMAINS, 1);
 	if (rcode == RCODE_SERVFAIL)
-		metric_add(block, ZONE_FAILED, 1);
+		metric_add(block, ZONE_SERVFAILS, 1);
 }
 
-void tally_region(struct tally *tally, int region)
+void query_stats_region(struct query_stats *stats, int region)
 {
 	if (region >= 0)
-		metric_add(tally->regions[region], 0, 1);
+		metric_add(stats->regions[region], 0, 1);
 }
 
 /* clang-format off */

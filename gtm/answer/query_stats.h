@@ -7,14 +7,14 @@
 #include "core/metrics/metrics.h"
 #include "gtm/steer/steer.h"
 
-struct tally;
+struct query_stats;
 
 /* For the zones and regions of one configuration, whose names are copied. Errors: -ENOMEM. */
-int tally_new(const struct zone_set *zones, const struct steer_conf *steer,
-	      struct tally **ret_tally);
-void tally_free(struct tally *tally); /* NULL is fine; the totals keep its counts */
+int query_stats_new(const struct zone_set *zones, const struct steer_conf *steer,
+	      struct query_stats **ret_stats);
+void query_stats_free(struct query_stats *stats); /* NULL is fine; the totals keep its counts */
 
 /* `zone` is NULL for a name outside all zones. */
-void tally_answer(struct tally *tally, const struct zone *zone, uint16_t type, unsigned rcode);
+void query_stats_answer(struct query_stats *stats, const struct zone *zone, uint16_t type, unsigned rcode);
 /* `region` as in struct steer_answer. */
-void tally_region(struct tally *tally, int region);
+void query_stats_region(struct query_stats *stats, int region);

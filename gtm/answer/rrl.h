@@ -9,7 +9,7 @@
 #include "core/base/addr.h"
 #include "core/base/clock.h"
 
-struct response_limit_conf {
+struct rrl_conf {
 	bool set;
 	double rate_per_s;
 	uint32_t slip; /* 0: all are dropped */
@@ -18,14 +18,14 @@ struct response_limit_conf {
 	size_t n_exempt;
 };
 
-struct response_limit;
+struct rrl;
 
 /* Errors: -ENOMEM. */
-int response_limit_new(const struct response_limit_conf *conf, struct response_limit **ret_limit);
-void response_limit_free(struct response_limit *limit); /* NULL is fine */
+int rrl_new(const struct rrl_conf *conf, struct rrl **ret_limit);
+void rrl_free(struct rrl *limit); /* NULL is fine */
 
-enum response_fate { RESPONSE_LEAVES, RESPONSE_IS_CUT, RESPONSE_IS_DROPPED };
+enum rrl_action { RRL_SEND, RRL_SLIP, RRL_DROP };
 
 /* Responses with equal `similar` bytes share a counter. It holds at most an rcode and a name. */
-enum response_fate response_limit_ask(struct response_limit *limit, const struct addr *to,
-				      struct span alike, mono_t now);
+enum rrl_action rrl_check(struct rrl *limit, const struct addr *to,
+				      struct span similar, mono_t now);

@@ -44,7 +44,7 @@ const struct tsig_key *tsig_key_find(const struct tsig_keys *keys, struct span n
 	return NULL;
 }
 
-struct record {
+struct tsig_record {
 	struct span algorithm, mac, other;
 	uint64_t time_s;
 	uint16_t fudge_s, original_id, error;
@@ -56,8 +56,8 @@ static void put_u48(uint8_t *at, uint64_t value)
 	wire_put_u32(at + 2, (uint32_t)value);
 }
 
-static bool read_record(struct span packet, size_t at, struct tsig_session *session,
-			struct record *ret_record)
+static bool read_tsig_record(struct span packet, size_t at, struct tsig_session *session,
+			struct tsig_record *ret_record)
 {
 	struct cursor c = cursor_over(span_from(packet, at));
 
@@ -83,7 +83,7 @@ static bool read_record(struct span packet, size_t at, struct tsig_session *sess
 }
 
 /* RFC 8945 4.3.3; after a response's first message, only the timers (5.3.1). */
-static size_t put_variables(const struct tsig_session *session, const struct record *record,
+static size_t put_variables(const struct tsig_session *session, const struct tsig_record *record,
 			    uint8_t *to)
 {
 	uint8_t *at = to;
@@ -110,14 +110,14 @@ static size_t put_variables(const struct tsig_session *session, const struct rec
 	return (size_t)(at - to);
 }
 
-struct to_sign {
+struct mac_input {
 	struct span before;     /* earlier unsigned messages */
 	struct span message;    /* without the TSIG record */
 	uint16_t n_additionals; /* not counting the TSIG record */
 };
 
-static bool make_mac(const struct tsig_session *session, const struct to_sign *what,
-		     const struct record *record, uint8_t *ret_mac, size_t *ret_len)
+static bool make_mac(const struct tsig_session *session, const struct mac_input *what,
+		     const struct tsig_record *record, uint8_t *ret_mac, size_t *ret_len)
 {
 	uint8_t before[2], head[MESSAGE_HEAD], variables[VARIABLES_MAX];
 	struct span parts[MAX_PARTS];
@@ -141,9 +141,9 @@ static bool make_mac(const struct tsig_session *session, const struct to_sign *w
 
 /* A MAC truncated to less than half is BADTRUNC (RFC 8945 5.2.2.1). */
 static uint16_t check_mac(const struct tsig_session *session, struct span before_it,
-			  struct span message, const struct record *record)
+			  struct span message, const struct tsig_record *record)
 {
-	const struct to_sign what = { before_it, message,
+	const struct mac_input what = { before_it, message,
 				      (uint16_t)(wire_get_u16(message.at + ADDITIONALS_AT) - 1) };
 	uint8_t mac[CRYPTO_MAX_MAC_BYTES];
 	size_t len;
@@ -155,19 +155,19 @@ static uint16_t check_mac(const struct tsig_session *session, struct span before
 	return crypto_equal(record->mac, span_of(mac, record->mac.len)) ? 0 : TSIG_BADSIG;
 }
 
-static uint16_t check(const struct tsig_session *session, struct span before_it,
-		      struct span message, const struct record *record, int64_t now_s)
+static uint16_t verify_tsig_record(const struct tsig_session *session, struct span before_it,
+		      struct span message, const struct tsig_record *record, int64_t now_s)
 {
 	if (!session->key)
 		return TSIG_BADKEY;
 	uint16_t error = check_mac(session, before_it, message, record);
-	int64_t apart_s = now_s - (int64_t)record->time_s;
-	if (error == 0 && (apart_s > record->fudge_s || apart_s < -(int64_t)record->fudge_s))
+	int64_t skew_s = now_s - (int64_t)record->time_s;
+	if (error == 0 && (skew_s > record->fudge_s || skew_s < -(int64_t)record->fudge_s))
 		return TSIG_BADTIME;
 	return error;
 }
 
-static void keep_mac(struct tsig_session *session, struct span mac)
+static void save_mac(struct tsig_session *session, struct span mac)
 {
 	if (mac.len > sizeof(session->mac))
 		return;
@@ -176,28 +176,28 @@ static void keep_mac(struct tsig_session *session, struct span mac)
 	session->mac_len = mac.len;
 }
 
-bool tsig_open(const struct tsig_keys *keys, struct span packet, size_t signature_at, int64_t now_s,
+bool tsig_verify_query(const struct tsig_keys *keys, struct span packet, size_t signature_at, int64_t now_s,
 	       struct tsig_session *ret_session)
 {
 	struct tsig_session *session = ret_session;
-	struct record record;
+	struct tsig_record record;
 
 	*session = (struct tsig_session){ 0 };
-	if (!read_record(packet, signature_at, session, &record))
+	if (!read_tsig_record(packet, signature_at, session, &record))
 		return false;
 	session->algorithm = record.algorithm;
-	session->their_time_s = record.time_s;
+	session->peer_time_s = record.time_s;
 	const struct tsig_key *key = tsig_key_find(keys, span_of(session->name, session->name_len));
 	if (key && span_ieq(key->algorithm->name, record.algorithm))
 		session->key = key;
 	session->error =
-		check(session, SPAN_NONE, span_first(packet, signature_at), &record, now_s);
-	keep_mac(session, record.mac);
+		verify_tsig_record(session, SPAN_NONE, span_first(packet, signature_at), &record, now_s);
+	save_mac(session, record.mac);
 	return session->error != TSIG_BADTRUNC;
 }
 
 /* Returns the offset of the message's last record if it is a TSIG, else 0. */
-static size_t find_signature(struct span message)
+static size_t find_tsig_record(struct span message)
 {
 	struct cursor c = cursor_over(message);
 	size_t n_questions, n_records = 0, at = 0;
@@ -221,35 +221,35 @@ static size_t find_signature(struct span message)
 	return !c.failed && type == TYPE_TSIG ? at : 0;
 }
 
-bool tsig_check_answer(struct tsig_session *session, struct span message,
+bool tsig_verify_response(struct tsig_session *session, struct span message,
 		       struct buf *unsigned_before, int64_t now_s)
 {
-	size_t at = find_signature(message);
-	struct tsig_session theirs;
-	struct record record;
+	size_t at = find_tsig_record(message);
+	struct tsig_session peer;
+	struct tsig_record record;
 
 	if (at == 0) {
 		buf_add(unsigned_before, message);
 		return session->has_begun && !unsigned_before->failed;
 	}
-	if (!read_record(message, at, &theirs, &record) || record.error ||
-	    !span_eq(span_of(theirs.name, theirs.name_len), session->key->name) ||
-	    check(session, buf_span(unsigned_before), span_first(message, at), &record, now_s))
+	if (!read_tsig_record(message, at, &peer, &record) || record.error ||
+	    !span_eq(span_of(peer.name, peer.name_len), session->key->name) ||
+	    verify_tsig_record(session, buf_span(unsigned_before), span_first(message, at), &record, now_s))
 		return false;
-	keep_mac(session, record.mac);
+	save_mac(session, record.mac);
 	session->has_begun = true;
-	buf_empty(unsigned_before);
+	buf_reset(unsigned_before);
 	return true;
 }
 
-size_t tsig_room(const struct tsig_session *session)
+size_t tsig_max_len(const struct tsig_session *session)
 {
 	return session->name_len + HEAD_BYTES + session->algorithm.len + DATA_BYTES + OTHER_MAX +
 	       CRYPTO_MAX_MAC_BYTES;
 }
 
 /* Returns the end of the record. */
-static uint8_t *put_record(const struct tsig_session *session, const struct record *record,
+static uint8_t *put_tsig_record(const struct tsig_session *session, const struct tsig_record *record,
 			   uint8_t *at)
 {
 	size_t len = session->algorithm.len + DATA_BYTES + record->mac.len + record->other.len;
@@ -285,19 +285,19 @@ size_t tsig_sign(struct tsig_session *session, uint8_t *message, size_t len, int
 {
 	uint16_t n_additionals = wire_get_u16(message + ADDITIONALS_AT);
 	bool late = session->error == TSIG_BADTIME;
-	uint8_t our_time[OTHER_MAX], mac[CRYPTO_MAX_MAC_BYTES];
-	struct record record = {
-		.time_s = late ? session->their_time_s : (uint64_t)now_s,
+	uint8_t server_time[OTHER_MAX], mac[CRYPTO_MAX_MAC_BYTES];
+	struct tsig_record record = {
+		.time_s = late ? session->peer_time_s : (uint64_t)now_s,
 		.fudge_s = FUDGE_S,
 		.original_id = wire_get_u16(message),
 		.error = session->error,
-		.other = late ? span_of(our_time, sizeof(our_time)) : SPAN_NONE,
+		.other = late ? span_of(server_time, sizeof(server_time)) : SPAN_NONE,
 	};
 
-	put_u48(our_time, (uint64_t)now_s);
+	put_u48(server_time, (uint64_t)now_s);
 	if (!session->error || late) {
 		size_t mac_len;
-		const struct to_sign what = { SPAN_NONE, span_of(message, len), n_additionals };
+		const struct mac_input what = { SPAN_NONE, span_of(message, len), n_additionals };
 		if (!make_mac(session, &what, &record, mac, &mac_len))
 			return 0;
 		record.mac = span_of(mac, mac_len);
@@ -306,10 +306,10 @@ size_t tsig_sign(struct tsig_session *session, uint8_t *message, size_t len, int
 	}
 	session->has_begun = true;
 	wire_put_u16(message + ADDITIONALS_AT, n_additionals + 1u);
-	return (size_t)(put_record(session, &record, message + len) - message);
+	return (size_t)(put_tsig_record(session, &record, message + len) - message);
 }
 
-size_t tsig_ask(struct tsig_session *session, const struct tsig_key *key, uint8_t *message,
+size_t tsig_sign_query(struct tsig_session *session, const struct tsig_key *key, uint8_t *message,
 		size_t len, int64_t now_s)
 {
 	*session = (struct tsig_session){ .key = key,

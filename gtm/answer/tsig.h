@@ -17,7 +17,7 @@ enum {
 };
 
 struct tsig_algorithm {
-	const char *word; /* "hmac-sha256" */
+	const char *text; /* "hmac-sha256" */
 	struct span name; /* in wire form */
 	const char *digest;
 };
@@ -39,7 +39,7 @@ struct tsig_session {
 	const struct tsig_key *key; /* borrowed; NULL: the peer's key is unknown */
 	uint16_t error;             /* the request's TSIG error, sent in the response; 0: none */
 	bool has_begun;             /* the first response message is done */
-	uint64_t their_time_s;
+	uint64_t peer_time_s;
 	size_t mac_len; /* of the last message */
 	uint8_t mac[CRYPTO_MAX_MAC_BYTES];
 	uint8_t name[TSIG_MAX_NAME]; /* the key name as received, even if unknown */
@@ -50,18 +50,18 @@ struct tsig_session {
 /* Verifies a query that query.c has parsed, whose TSIG record is at `signature_at`. Returns false
  * (FORMERR) if the record is malformed or its MAC length is impossible. Otherwise
  * ret_session->error says whether the signature is valid. */
-bool tsig_open(const struct tsig_keys *keys, struct span packet, size_t signature_at, int64_t now_s,
+bool tsig_verify_query(const struct tsig_keys *keys, struct span packet, size_t signature_at, int64_t now_s,
 	       struct tsig_session *ret_session);
 /* The maximum size of the TSIG record. */
-size_t tsig_room(const struct tsig_session *session);
+size_t tsig_max_len(const struct tsig_session *session);
 /* Appends a TSIG record to a complete message and counts it in the header. Returns the new length,
  * or 0 if OpenSSL fails. The response's next message chains from this MAC (RFC 8945 5.3.1). */
 size_t tsig_sign(struct tsig_session *session, uint8_t *message, size_t len, int64_t now_s);
 
 /* Signs an outgoing query, and starts the session that verifies its response. */
-size_t tsig_ask(struct tsig_session *session, const struct tsig_key *key, uint8_t *message,
+size_t tsig_sign_query(struct tsig_session *session, const struct tsig_key *key, uint8_t *message,
 		size_t len, int64_t now_s);
 /* Verifies the response messages in order; the first and the last must be signed. `unsigned_before`
  * buffers unsigned ones until the next signature. */
-bool tsig_check_answer(struct tsig_session *session, struct span message,
+bool tsig_verify_response(struct tsig_session *session, struct span message,
 		       struct buf *unsigned_before, int64_t now_s);

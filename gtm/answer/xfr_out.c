@@ -17,9 +17,9 @@ enum {
 	N_ANSWERS_AT = 6,
 };
 
-enum phase { PHASE_FIRST_SOA, PHASE_NODES, PHASE_DIFFS, PHASE_DONE };
+enum xfr_phase { PHASE_FIRST_SOA, PHASE_NODES, PHASE_DIFFS, PHASE_DONE };
 
-struct transfer {
+struct xfr_out {
 	uint32_t kind;
 	uint16_t id;
 	bool is_signed;
@@ -27,16 +27,16 @@ struct transfer {
 	struct snapshot *served; /* a reference that keeps all borrowed data alive */
 	const struct loop *loop;
 	const struct zone *zone;
-	const struct transfer_history *history;
+	const struct xfr_history *history;
 	struct tsig_session session;
 
-	enum phase phase, after_soa;
+	enum xfr_phase phase, after_soa;
 	size_t next_diff;   /* in the history */
 	struct span packed; /* the unsent rest of the diff's removals or additions */
 	const struct zone_node *node;
-	const struct rr_image *next_set;
+	const struct rrset_wire *next_set;
 	size_t n_left; /* RRsets of the node, from next_set on */
-	struct image_reader reader;
+	struct rrset_reader reader;
 
 	/* The next record. */
 	struct span labels; /* its owner, without the zone name */
@@ -45,36 +45,36 @@ struct transfer {
 	uint16_t type;
 	bool is_waiting; /* it did not fit into the last message */
 	uint8_t rdata[UINT16_MAX];
-	uint8_t packet[IMAGE_READ_ROOM];
+	uint8_t packet[RRSET_READ_BYTES];
 	uint8_t question[MAX_QUESTION];
 	size_t question_len;
 };
 
-#define TRANSFER_KIND OBJ_KIND('x', 'f', 'e', 'r')
+#define XFR_OUT_KIND OBJ_KIND('x', 'f', 'e', 'r')
 
-int transfer_rule_compare(const void *a, const void *b)
+int xfr_rule_compare(const void *a, const void *b)
 {
-	const struct transfer_rule *x = a, *y = b;
+	const struct xfr_rule *x = a, *y = b;
 
 	if (x->zone.len != y->zone.len)
 		return x->zone.len < y->zone.len ? -1 : 1;
 	return x->zone.len ? memcmp(x->zone.at, y->zone.at, x->zone.len) : 0;
 }
 
-const struct transfer_rule *transfer_rule_find(const struct transfer_rules *rules, struct span zone)
+const struct xfr_rule *xfr_rule_find(const struct xfr_rules *rules, struct span zone)
 {
-	const struct transfer_rule sought = { .zone = zone };
+	const struct xfr_rule sought = { .zone = zone };
 
 	return rules->n ? bsearch(&sought, rules->rules, rules->n, sizeof(sought),
-				  transfer_rule_compare)
+				  xfr_rule_compare)
 			: NULL;
 }
 
-bool transfer_is_peer(const struct transfer_rule *rule, const struct addr *from,
+bool xfr_is_peer(const struct xfr_rule *rule, const struct addr *from,
 		      const struct tsig_key *key)
 {
 	for (size_t i = 0; i < rule->n_peers; i++) {
-		const struct transfer_peer *peer = &rule->peers[i];
+		const struct xfr_peer *peer = &rule->peers[i];
 		if (addr_ip_eq(&peer->address, from) && (!peer->key || peer->key == key))
 			return true;
 	}
@@ -82,157 +82,157 @@ bool transfer_is_peer(const struct transfer_rule *rule, const struct addr *from,
 }
 
 /* RFC 1995 4. Serials compare as in RFC 1982 3.2. */
-static enum phase phase_for(struct transfer *transfer, const struct query *q)
+static enum xfr_phase choose_xfr_phase(struct xfr_out *xfr, const struct query *q)
 {
-	const struct transfer_history *history = transfer->history;
+	const struct xfr_history *history = xfr->history;
 
 	if (q->type != DNS_TYPE_IXFR)
 		return PHASE_NODES;
-	if (!zone_serial_is_newer(zone_serial(transfer->zone), q->their_serial))
+	if (!zone_serial_is_newer(zone_serial(xfr->zone), q->ixfr_serial))
 		return PHASE_DONE;
 	/* A zone from a primary may have changed since the last diff. */
-	if (history->n && history->diffs[history->n - 1]->to != zone_serial(transfer->zone))
+	if (history->n && history->diffs[history->n - 1]->to != zone_serial(xfr->zone))
 		return PHASE_NODES;
 	for (size_t i = 0; i < history->n; i++) {
-		if (history->diffs[i]->from == q->their_serial) {
-			transfer->next_diff = i;
+		if (history->diffs[i]->from == q->ixfr_serial) {
+			xfr->next_diff = i;
 			return PHASE_DIFFS;
 		}
 	}
 	return PHASE_NODES;
 }
 
-static int begin(struct transfer *transfer, const struct serving *serving,
-		 const struct question *question, const struct addr *from)
+static int authorize_xfr(struct xfr_out *xfr, const struct answer_context *ctx,
+		 const struct dns_request *question, const struct addr *from)
 {
 	const struct query *q = &question->query;
 	struct span name = span_of(q->name, q->name_len);
 
 	if (q->signature_at) {
-		transfer->is_signed = tsig_open(serving->keys, q->packet, q->signature_at,
-						loop_wall_s(serving->loop), &transfer->session);
-		if (!transfer->is_signed || transfer->session.error)
+		xfr->is_signed = tsig_verify_query(ctx->keys, q->packet, q->signature_at,
+						loop_wall_s(ctx->loop), &xfr->session);
+		if (!xfr->is_signed || xfr->session.error)
 			return err_new(-EPERM);
-		transfer->session.algorithm = transfer->session.key->algorithm->name;
+		xfr->session.algorithm = xfr->session.key->algorithm->name;
 	}
-	const struct zone *zone = zone_set_find(serving->zones, name);
-	const struct transfer_rule *rule = transfer_rule_find(serving->transfers, name);
+	const struct zone *zone = zone_set_find(ctx->zones, name);
+	const struct xfr_rule *rule = xfr_rule_find(ctx->transfers, name);
 	if (!zone || zone_is_absent(zone) || !span_eq(zone_name(zone), name) || !rule ||
-	    !transfer_is_peer(rule, from, transfer->session.key))
+	    !xfr_is_peer(rule, from, xfr->session.key))
 		return err_new(-EPERM);
-	transfer->zone = zone_plain(zone);
-	transfer->history = rule->history;
-	transfer->after_soa = phase_for(transfer, q);
+	xfr->zone = zone_static(zone);
+	xfr->history = rule->history;
+	xfr->after_soa = choose_xfr_phase(xfr, q);
 	return 0;
 }
 
-int transfer_new(const struct serving *serving, const struct question *question,
-		 const struct addr *from, struct transfer **ret_transfer)
+int xfr_out_new(const struct answer_context *ctx, const struct dns_request *question,
+		 const struct addr *from, struct xfr_out **ret_xfr)
 {
 	const struct query *q = &question->query;
-	struct transfer *transfer = OBJ_NEW(struct transfer, TRANSFER_KIND);
+	struct xfr_out *xfr = OBJ_NEW(struct xfr_out, XFR_OUT_KIND);
 
-	if (!transfer)
+	if (!xfr)
 		return err_new(-ENOMEM);
-	int r = begin(transfer, serving, question, from);
+	int r = authorize_xfr(xfr, ctx, question, from);
 	if (r < 0) {
-		OBJ_FREE(transfer);
+		OBJ_FREE(xfr);
 		return err_pass(r);
 	}
-	transfer->served = snapshot_ref(serving->snapshot);
-	transfer->loop = serving->loop;
-	transfer->id = q->id;
-	memcpy(transfer->question, q->asked.at, q->name_len);
-	wire_put_u16(transfer->question + q->name_len, q->type);
-	wire_put_u16(transfer->question + q->name_len + 2, q->class);
-	transfer->question_len = q->name_len + 4u;
-	*ret_transfer = transfer;
+	xfr->served = snapshot_ref(ctx->snapshot);
+	xfr->loop = ctx->loop;
+	xfr->id = q->id;
+	memcpy(xfr->question, q->raw_name.at, q->name_len);
+	wire_put_u16(xfr->question + q->name_len, q->type);
+	wire_put_u16(xfr->question + q->name_len + 2, q->class);
+	xfr->question_len = q->name_len + 4u;
+	*ret_xfr = xfr;
 	return 0;
 }
 
-void transfer_free(struct transfer *transfer)
+void xfr_out_free(struct xfr_out *xfr)
 {
-	if (!transfer)
+	if (!xfr)
 		return;
-	MUST(transfer->kind == TRANSFER_KIND);
-	snapshot_unref(transfer->served);
-	OBJ_FREE(transfer);
+	MUST(xfr->kind == XFR_OUT_KIND);
+	snapshot_unref(xfr->served);
+	OBJ_FREE(xfr);
 }
 
-static void read_set(struct transfer *transfer, const struct rr_image *set)
+static void begin_rrset(struct xfr_out *xfr, const struct rrset_wire *set)
 {
-	image_read_begin(&transfer->reader, zone_name(transfer->zone), set, transfer->packet);
-	transfer->type = set->type;
-	transfer->ttl_s = image_ttl_s(set);
-	transfer->labels = SPAN_NONE;
-	if (transfer->node && set->type != DNS_TYPE_SOA)
-		transfer->labels = span_of(transfer->node->name, transfer->node->name_len);
+	rrset_read_begin(&xfr->reader, zone_name(xfr->zone), set, xfr->packet);
+	xfr->type = set->type;
+	xfr->ttl_s = rrset_ttl_s(set);
+	xfr->labels = SPAN_NONE;
+	if (xfr->node && set->type != DNS_TYPE_SOA)
+		xfr->labels = span_of(xfr->node->name, xfr->node->name_len);
 }
 
-static void read_soa(struct transfer *transfer, enum phase then)
+static void begin_soa(struct xfr_out *xfr, enum xfr_phase then)
 {
-	read_set(transfer, zone_node_set(zone_first(transfer->zone), DNS_TYPE_SOA));
-	transfer->phase = then;
+	begin_rrset(xfr, zone_node_rrset(zone_first(xfr->zone), DNS_TYPE_SOA));
+	xfr->phase = then;
 }
 
 /* Returns false after the last node. */
-static bool enter_next_node(struct transfer *transfer)
+static bool enter_next_node(struct xfr_out *xfr)
 {
-	const struct zone_node *node = transfer->node;
+	const struct zone_node *node = xfr->node;
 
-	node = node ? zone_next(transfer->zone, node) : zone_first(transfer->zone);
+	node = node ? zone_next(xfr->zone, node) : zone_first(xfr->zone);
 	if (!node)
 		return false;
-	transfer->node = node;
-	transfer->next_set = zone_node_images(node);
-	transfer->n_left = node->n_sets;
+	xfr->node = node;
+	xfr->next_set = zone_first_rrset(node);
+	xfr->n_left = node->n_rrsets;
 	return true;
 }
 
 /* Yields the removed and then the added records of each diff. */
-static bool next_packed(struct transfer *transfer)
+static bool next_diff_record(struct xfr_out *xfr)
 {
-	const struct transfer_history *history = transfer->history;
+	const struct xfr_history *history = xfr->history;
 	struct packed_record record;
 
-	if (transfer->phase != PHASE_DIFFS)
+	if (xfr->phase != PHASE_DIFFS)
 		return false;
-	while (!packed_record_next(&transfer->packed, &record)) {
-		if (transfer->next_diff == history->n)
+	while (!packed_record_next(&xfr->packed, &record)) {
+		if (xfr->next_diff == history->n)
 			return false;
-		const struct zone_diff *diff = history->diffs[transfer->next_diff];
-		transfer->packed = buf_span(transfer->is_adding ? &diff->added : &diff->removed);
-		transfer->next_diff += transfer->is_adding;
-		transfer->is_adding = !transfer->is_adding;
+		const struct zone_diff *diff = history->diffs[xfr->next_diff];
+		xfr->packed = buf_span(xfr->is_adding ? &diff->added : &diff->removed);
+		xfr->next_diff += xfr->is_adding;
+		xfr->is_adding = !xfr->is_adding;
 	}
-	transfer->labels = record.labels;
-	transfer->type = record.type;
-	transfer->ttl_s = record.ttl_s;
-	transfer->rdata_len = record.rdata.len;
-	memcpy(transfer->rdata, record.rdata.at, record.rdata.len);
+	xfr->labels = record.labels;
+	xfr->type = record.type;
+	xfr->ttl_s = record.ttl_s;
+	xfr->rdata_len = record.rdata.len;
+	memcpy(xfr->rdata, record.rdata.at, record.rdata.len);
 	return true;
 }
 
 /* Advances by one RRset. Returns false at the end of the transfer. */
-static bool next_set(struct transfer *transfer)
+static bool next_xfr_rrset(struct xfr_out *xfr)
 {
-	switch (transfer->phase) {
+	switch (xfr->phase) {
 	case PHASE_FIRST_SOA:
-		read_soa(transfer, transfer->after_soa);
+		begin_soa(xfr, xfr->after_soa);
 		return true;
 	case PHASE_NODES:
-		if (transfer->n_left == 0) {
-			if (!enter_next_node(transfer))
-				read_soa(transfer, PHASE_DONE);
+		if (xfr->n_left == 0) {
+			if (!enter_next_node(xfr))
+				begin_soa(xfr, PHASE_DONE);
 			return true;
 		}
-		if (transfer->next_set->type != DNS_TYPE_SOA)
-			read_set(transfer, transfer->next_set);
-		transfer->next_set = image_next(transfer->next_set);
-		transfer->n_left--;
+		if (xfr->next_set->type != DNS_TYPE_SOA)
+			begin_rrset(xfr, xfr->next_set);
+		xfr->next_set = rrset_next(xfr->next_set);
+		xfr->n_left--;
 		return true;
 	case PHASE_DIFFS:
-		read_soa(transfer, PHASE_DONE);
+		begin_soa(xfr, PHASE_DONE);
 		return true;
 	case PHASE_DONE:
 		return false;
@@ -240,58 +240,58 @@ static bool next_set(struct transfer *transfer)
 	UNREACHABLE();
 }
 
-static bool next_record(struct transfer *transfer)
+static bool next_xfr_record(struct xfr_out *xfr)
 {
-	while (!transfer->is_waiting) {
-		transfer->is_waiting =
-			(transfer->reader.set && image_read_next(&transfer->reader, transfer->rdata,
-								 &transfer->rdata_len)) ||
-			next_packed(transfer);
-		if (!transfer->is_waiting && !next_set(transfer))
+	while (!xfr->is_waiting) {
+		xfr->is_waiting =
+			(xfr->reader.set && rrset_read_next(&xfr->reader, xfr->rdata,
+								 &xfr->rdata_len)) ||
+			next_diff_record(xfr);
+		if (!xfr->is_waiting && !next_xfr_rrset(xfr))
 			return false;
 	}
 	return true;
 }
 
 /* Appends the record after `len` bytes. Returns the new length, or 0 if it does not fit. */
-static size_t put_record(struct transfer *transfer, uint8_t *out, size_t len, size_t room)
+static size_t put_xfr_record(struct xfr_out *xfr, uint8_t *out, size_t len, size_t max_len)
 {
-	struct span labels = transfer->labels;
+	struct span labels = xfr->labels;
 	uint8_t *at = out + len;
 
-	if (labels.len + IMAGE_RECORD_HEAD + transfer->rdata_len > room - len)
+	if (labels.len + WIRE_RECORD_HEAD + xfr->rdata_len > max_len - len)
 		return 0;
 	if (labels.len)
 		memcpy(at, labels.at, labels.len);
 	at += labels.len;
-	wire_put_head(at, transfer->type, transfer->ttl_s, transfer->rdata_len);
-	memcpy(at + IMAGE_RECORD_HEAD, transfer->rdata, transfer->rdata_len);
-	transfer->is_waiting = false;
-	return (size_t)(at - out) + IMAGE_RECORD_HEAD + transfer->rdata_len;
+	wire_put_head(at, xfr->type, xfr->ttl_s, xfr->rdata_len);
+	memcpy(at + WIRE_RECORD_HEAD, xfr->rdata, xfr->rdata_len);
+	xfr->is_waiting = false;
+	return (size_t)(at - out) + WIRE_RECORD_HEAD + xfr->rdata_len;
 }
 
-int transfer_write(struct transfer *transfer, uint8_t *out)
+int xfr_out_write(struct xfr_out *xfr, uint8_t *out)
 {
-	size_t room = ANSWER_MAX - (transfer->is_signed ? tsig_room(&transfer->session) : 0);
-	size_t len = DNS_HEAD + transfer->question_len;
+	size_t max_len = ANSWER_MAX - (xfr->is_signed ? tsig_max_len(&xfr->session) : 0);
+	size_t len = DNS_HEAD + xfr->question_len;
 	uint16_t n = 0;
 
-	while (n < UINT16_MAX && next_record(transfer)) {
-		size_t grown = put_record(transfer, out, len, room);
+	while (n < UINT16_MAX && next_xfr_record(xfr)) {
+		size_t grown = put_xfr_record(xfr, out, len, max_len);
 		if (!grown)
 			break;
 		len = grown;
 		n++;
 	}
 	if (n == 0)
-		return transfer->is_waiting ? err_new(-EMSGSIZE) : 0;
+		return xfr->is_waiting ? err_new(-EMSGSIZE) : 0;
 	memset(out, 0, DNS_HEAD);
-	wire_put_u16(out, transfer->id);
+	wire_put_u16(out, xfr->id);
 	wire_put_u16(out + 2, FLAGS);
 	wire_put_u16(out + 4, 1);
 	wire_put_u16(out + N_ANSWERS_AT, n);
-	memcpy(out + DNS_HEAD, transfer->question, transfer->question_len);
-	if (transfer->is_signed)
-		len = tsig_sign(&transfer->session, out, len, loop_wall_s(transfer->loop));
+	memcpy(out + DNS_HEAD, xfr->question, xfr->question_len);
+	if (xfr->is_signed)
+		len = tsig_sign(&xfr->session, out, len, loop_wall_s(xfr->loop));
 	return len ? (int)len : err_new(-EIO);
 }

@@ -15,55 +15,55 @@
 enum { LONG_TTL_S = 60 };
 
 /* The location of a host's _acme-challenge records. */
-struct spot {
+struct challenge_node {
 	uint8_t wire[ZONE_MAX_NAME];
 	struct span name;
 	const struct zone *zone; /* NULL: outside all zones */
 	const struct zone_node *node;
-	const struct rr_image *texts; /* NULL: no TXT RRset */
+	const struct rrset_wire *texts; /* NULL: no TXT RRset */
 };
 
-static void spot_find(const struct zone_set *zones, const char *host, struct spot *spot)
+static void find_challenge_node(const struct zone_set *zones, const char *host, struct challenge_node *found)
 {
 	char text[sizeof(LABEL) + ACME_HOST_TEXT];
 
 	snprintf(text, sizeof(text), LABEL "%s", host);
-	*spot = (struct spot){ .zone = NULL };
-	spot->name = span_of(spot->wire, zone_name_from_text(text, spot->wire));
-	spot->zone = spot->name.len ? zone_set_find(zones, spot->name) : NULL;
-	if (!spot->zone || zone_is_absent(spot->zone))
+	*found = (struct challenge_node){ .zone = NULL };
+	found->name = span_of(found->wire, zone_name_from_text(text, found->wire));
+	found->zone = found->name.len ? zone_set_find(zones, found->name) : NULL;
+	if (!found->zone || zone_is_absent(found->zone))
 		return;
-	const struct zone_seek seek = zone_seek(spot->zone, spot->name);
-	if (zone_lookup(&seek, &spot->node) == ZONE_FOUND)
-		spot->texts = zone_node_set(spot->node, DNS_TYPE_TXT);
+	const struct zone_seek seek = zone_seek(found->zone, found->name);
+	if (zone_lookup(&seek, &found->node) == ZONE_FOUND)
+		found->texts = zone_node_rrset(found->node, DNS_TYPE_TXT);
 }
 
-static void host_check(struct conf *conf, const struct zone_set *zones, size_t i_zone,
+static void check_acme_host(struct conf *conf, const struct zone_set *zones, size_t i_zone,
 		       const char *const *host)
 {
-	struct spot spot;
+	struct challenge_node found;
 
 	if (!acme_is_host(*host)) {
-		conf_fault(conf, host,
+		conf_error(conf, host,
 			   "expected a host name in lower case, without \"*.\": each name also "
 			   "covers its wildcard");
 		return;
 	}
-	spot_find(zones, *host, &spot);
-	if (spot.zone != zone_set_at(zones, i_zone))
-		conf_fault(conf, host, LABEL "%s is not in this zone", *host);
-	else if (!spot.texts)
-		conf_fault(conf, host,
+	find_challenge_node(zones, *host, &found);
+	if (found.zone != zone_set_at(zones, i_zone))
+		conf_error(conf, host, LABEL "%s is not in this zone", *host);
+	else if (!found.texts)
+		conf_error(conf, host,
 			   "the zone file needs this line: " LABEL "%s. 1 IN TXT \"acme\"", *host);
-	else if (zone_node_signatures(spot.node, spot.texts) && !gtm_signer_of(spot.zone))
-		conf_fault(conf, host,
+	else if (zone_node_signatures(found.node, found.texts) && !gtm_signer_of(found.zone))
+		conf_error(conf, host,
 			   "the GTM cannot add challenges to a pre-signed zone: sign it with "
 			   "`dnssec`, or use http-01");
-	else if (image_ttl_s(spot.texts) > LONG_TTL_S)
+	else if (rrset_ttl_s(found.texts) > LONG_TTL_S)
 		conf_warn(conf, host,
 			  "a CA may cache " LABEL
 			  "%s for %u s and miss a challenge: give the record a TTL of 1",
-			  *host, image_ttl_s(spot.texts));
+			  *host, rrset_ttl_s(found.texts));
 }
 
 void gtm_acme_check(struct conf *conf, const struct gtm_dns_conf *dns, const struct zone_set *zones)
@@ -71,7 +71,7 @@ void gtm_acme_check(struct conf *conf, const struct gtm_dns_conf *dns, const str
 	for (size_t i = 0; i < dns->n_zones; i++) {
 		const struct gtm_zone_conf *zone = &dns->zones[i];
 		if (zone->n_acme && zone->n_primaries) {
-			conf_fault(conf, &zone->acme,
+			conf_error(conf, &zone->acme,
 				   "the GTM cannot add challenges to a zone with `primaries`: "
 				   "delegate " LABEL "HOST to the GTMs, or use http-01");
 			continue;
@@ -82,12 +82,12 @@ void gtm_acme_check(struct conf *conf, const struct gtm_dns_conf *dns, const str
 				  "them, delegate " LABEL "HOST to the GTMs only");
 		for (size_t k = 0; k < zone->n_acme; k++) {
 			for (size_t h = 0; h < zone->acme[k].n_hosts; h++)
-				host_check(conf, zones, i, &zone->acme[k].hosts[h]);
+				check_acme_host(conf, zones, i, &zone->acme[k].hosts[h]);
 		}
 	}
 }
 
-static bool is_allowed(const struct gtm_zone_conf *zone, const struct acme_challenge *challenge)
+static bool is_challenge_allowed(const struct gtm_zone_conf *zone, const struct acme_challenge *challenge)
 {
 	for (size_t i = 0; i < zone->n_acme; i++) {
 		const struct gtm_acme_conf *rule = &zone->acme[i];
@@ -105,14 +105,14 @@ static bool is_allowed(const struct gtm_zone_conf *zone, const struct acme_chall
 int gtm_acme_answer(const struct gtm_dns_conf *dns, const struct acme_challenge *challenge,
 		    struct overlay *overlay)
 {
-	struct spot spot;
+	struct challenge_node found;
 
-	spot_find(overlay->zones, challenge->host, &spot);
-	if (!spot.zone)
+	find_challenge_node(overlay->zones, challenge->host, &found);
+	if (!found.zone)
 		return ACME_FOREIGN;
-	if (!spot.texts || !is_allowed(&dns->zones[zone_index(spot.zone)], challenge))
+	if (!found.texts || !is_challenge_allowed(&dns->zones[zone_index(found.zone)], challenge))
 		return ACME_REFUSED;
-	const struct sign_whom whom = { gtm_signer_of(spot.zone), spot.zone, spot.name };
-	int r = overlay_add_text(overlay, &whom, spot.texts, span_str(challenge->answer));
+	const struct sig_owner owner = { gtm_signer_of(found.zone), found.zone, found.name };
+	int r = overlay_add_text(overlay, &owner, found.texts, span_str(challenge->answer));
 	return r < 0 ? err_pass(r) : ACME_ANSWERED;
 }

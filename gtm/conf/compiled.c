@@ -20,174 +20,174 @@
 #include "gtm/zone/wire.h"
 #include "gtm/zone/zone_load.h"
 
-enum { MAX_ERROR_BYTES = 256 * 1024, MAX_SAID_BYTES = 255, MAX_SECRETS_BYTES = 4096 };
+enum { MAX_ERROR_BYTES = 256 * 1024, MAX_IDENTITY_BYTES = 255, MAX_SECRETS_BYTES = 4096 };
 
-static void plan_free(struct snapshot *snapshot)
+static void gtm_config_free(struct snapshot *snapshot)
 {
-	struct gtm_plan *plan = CONTAINER_OF(snapshot, struct gtm_plan, snapshot);
+	struct gtm_config *config = CONTAINER_OF(snapshot, struct gtm_config, snapshot);
 
-	if (plan->zones)
-		snapshot_unref(zone_set_snapshot(plan->zones));
-	if (plan->book)
-		snapshot_unref(sign_book_snapshot(plan->book));
-	gtm_steering_fini(&plan->steering);
-	gtm_transfers_fini(&plan->transfers);
-	response_limit_free(plan->limit);
-	dnstap_free(plan->audience.tap);
-	query_log_free(plan->audience.log);
-	tls_unref(plan->tls);
-	buf_fini(&plan->included);
-	conf_free(plan->conf);
-	free(plan);
+	if (config->zones)
+		snapshot_unref(zone_set_snapshot(config->zones));
+	if (config->sigs)
+		snapshot_unref(sig_cache_snapshot(config->sigs));
+	gtm_steering_fini(&config->steering);
+	gtm_transfers_fini(&config->transfers);
+	rrl_free(config->limit);
+	dnstap_free(config->sinks.tap);
+	query_log_free(config->sinks.log);
+	tls_unref(config->tls);
+	buf_fini(&config->included);
+	conf_free(config->conf);
+	free(config);
 }
 
-static int begin_keys(const struct gtm_plan *plan)
+static int write_first_keys(const struct gtm_config *config)
 {
 	int r = 0;
 
-	for (size_t i = 0; r == 0 && i < zone_set_n_zones(plan->zones); i++) {
-		struct gtm_signing *signing = gtm_signing_of(zone_set_at(plan->zones, i));
+	for (size_t i = 0; r == 0 && i < zone_set_n_zones(config->zones); i++) {
+		struct gtm_signing *signing = gtm_signing_of(zone_set_at(config->zones, i));
 		if (signing)
-			r = gtm_keys_begin(&plan->gtm->dns.zones[i], &signing->keys);
+			r = gtm_keys_start(&config->gtm->dns.zones[i], &signing->keys);
 	}
 	return err_pass(r);
 }
 
-int gtm_plan_begin(struct gtm_plan *plan)
+int gtm_config_start(struct gtm_config *config)
 {
-	const struct gtm_dns_conf *dns = &plan->gtm->dns;
-	int r = begin_keys(plan);
+	const struct gtm_dns_conf *dns = &config->gtm->dns;
+	int r = write_first_keys(config);
 
 	if (r == 0 && dns->query_log.set)
-		r = query_log_new(&dns->query_log, &plan->audience.log);
+		r = query_log_new(&dns->query_log, &config->sinks.log);
 	if (r == 0 && dns->dnstap.set)
-		r = dnstap_new(&dns->dnstap, &plan->audience.tap);
+		r = dnstap_new(&dns->dnstap, &config->sinks.tap);
 	return err_pass(r);
 }
 
-const struct audience *gtm_plan_audience(const struct gtm_plan *plan)
+const struct query_sinks *gtm_config_sinks(const struct gtm_config *config)
 {
-	return plan->audience.tap || plan->audience.log ? &plan->audience : NULL;
+	return config->sinks.tap || config->sinks.log ? &config->sinks : NULL;
 }
 
-struct gtm_plan *gtm_plan_ref(struct gtm_plan *plan)
+struct gtm_config *gtm_config_ref(struct gtm_config *config)
 {
-	snapshot_ref(&plan->snapshot);
-	return plan;
+	snapshot_ref(&config->snapshot);
+	return config;
 }
 
-void gtm_plan_unref(struct gtm_plan *plan)
+void gtm_config_unref(struct gtm_config *config)
 {
-	if (plan)
-		snapshot_unref(&plan->snapshot);
+	if (config)
+		snapshot_unref(&config->snapshot);
 }
 
-void gtm_plan_set_zones(struct gtm_plan *plan, struct zone_set *zones)
+void gtm_config_set_zones(struct gtm_config *config, struct zone_set *zones)
 {
-	snapshot_unref(zone_set_snapshot(plan->zones));
-	plan->zones = zones;
+	snapshot_unref(zone_set_snapshot(config->zones));
+	config->zones = zones;
 }
 
-void gtm_plan_retire(struct gtm_plan *plan)
+void gtm_config_retire(struct gtm_config *config)
 {
-	snapshot_unref(zone_set_snapshot(TAKE(plan->zones)));
+	snapshot_unref(zone_set_snapshot(TAKE(config->zones)));
 }
 
 /* Only steered names in signed zones need the cache. */
-static int open_book(struct gtm_plan *plan)
+static int open_sig_cache(struct gtm_config *config)
 {
-	const struct gtm_dns_conf *dns = &plan->gtm->dns;
+	const struct gtm_dns_conf *dns = &config->gtm->dns;
 	bool is_needed = false;
 
 	for (size_t i = 0; i < dns->n_zones; i++)
 		is_needed |= dns->zones[i].dnssec.set && dns->zones[i].n_steer;
-	return is_needed ? err_pass(sign_book_new(time(NULL), &plan->book)) : 0;
+	return is_needed ? err_pass(sig_cache_new(time(NULL), &config->sigs)) : 0;
 }
 
-bool gtm_plan_book_is_old(const struct gtm_plan *plan, int64_t now_s)
+bool gtm_config_sigs_are_old(const struct gtm_config *config, int64_t now_s)
 {
-	return plan->book && gtm_signing_is_old(plan->zones, sign_book_began_s(plan->book), now_s);
+	return config->sigs && gtm_signing_is_old(config->zones, sig_cache_began_s(config->sigs), now_s);
 }
 
-void gtm_plan_set_book(struct gtm_plan *plan, struct sign_book *book)
+void gtm_config_set_sig_cache(struct gtm_config *config, struct sig_cache *cache)
 {
-	snapshot_unref(sign_book_snapshot(plan->book));
-	plan->book = book;
+	snapshot_unref(sig_cache_snapshot(config->sigs));
+	config->sigs = cache;
 }
 
-struct gtm_seal {
-	const struct gtm_plan *plan;
+struct table_signing {
+	const struct gtm_config *config;
 	const struct zone_set *zones; /* the current versions */
-	struct sign_book *book;       /* NULL: no steered name is in a signed zone */
+	struct sig_cache *sigs;       /* NULL: no steered name is in a signed zone */
 };
 
 /* Returns false if the GTM does not sign the name's zone. */
-static bool find_whom(const struct gtm_seal *seal, size_t name, uint8_t wire[ZONE_MAX_NAME],
-		      struct sign_whom *ret_whom)
+static bool find_steered_owner(const struct table_signing *context, size_t name, uint8_t wire[ZONE_MAX_NAME],
+		      struct sig_owner *ret_owner)
 {
-	const struct gtm_plan *plan = seal->plan;
-	const struct zone *zone = zone_set_at(seal->zones, plan->steering.zone_of_name[name]);
+	const struct gtm_config *config = context->config;
+	const struct zone *zone = zone_set_at(context->zones, config->steering.zone_of_name[name]);
 	const struct gtm_signing *signing = gtm_signing_of(zone);
 
 	if (!signing)
 		return false;
-	*ret_whom = (struct sign_whom){
+	*ret_owner = (struct sig_owner){
 		.signer = &signing->signer,
 		.zone = zone,
 		.name = span_of(wire,
-				zone_name_from_text(plan->steering.conf.names[name].name, wire)),
+				zone_name_from_text(config->steering.conf.names[name].name, wire)),
 	};
 	return true;
 }
 
-static int sign(const void *arg, size_t name, const struct rr_image *const *records, size_t n,
-		const struct rr_image **ret_signatures)
+static int sign_table_rrset(const void *arg, size_t name, const struct rrset_wire *const *records, size_t n,
+		const struct rrset_wire **ret_signatures)
 {
-	const struct gtm_seal *seal = arg;
+	const struct table_signing *context = arg;
 	uint8_t wire[ZONE_MAX_NAME];
-	struct sign_whom whom;
+	struct sig_owner owner;
 
-	if (!find_whom(seal, name, wire, &whom))
+	if (!find_steered_owner(context, name, wire, &owner))
 		return 0;
-	return err_pass(sign_book_set(seal->book, &whom, records, n, ret_signatures));
+	return err_pass(sig_cache_rrset(context->sigs, &owner, records, n, ret_signatures));
 }
 
-static int deny(const void *arg, size_t name, bool lacks_a, bool lacks_aaaa,
+static int sign_table_denial(const void *arg, size_t name, bool lacks_a, bool lacks_aaaa,
 		const struct zone_node **ret_denier)
 {
-	const struct gtm_seal *seal = arg;
+	const struct table_signing *context = arg;
 	uint8_t wire[ZONE_MAX_NAME];
-	struct sign_whom whom;
+	struct sig_owner owner;
 
-	if (!find_whom(seal, name, wire, &whom))
+	if (!find_steered_owner(context, name, wire, &owner))
 		return 0;
-	return err_pass(sign_book_deny(seal->book, &whom, (struct sign_lack){ lacks_a, lacks_aaaa },
+	return err_pass(sig_cache_nsec(context->sigs, &owner, (struct missing_types){ lacks_a, lacks_aaaa },
 				       ret_denier));
 }
 
 /* Before the table is shared, on the thread that owns the cache. Errors: -ENOMEM, -EIO. */
-static int gtm_seal(const struct gtm_seal *seal, struct steer_table *table)
+static int sign_steer_table(const struct table_signing *context, struct steer_table *table)
 {
 	const struct steer_signer signer = {
-		.sign = sign,
-		.deny = deny,
-		.arg = seal,
-		.keeper = seal->book ? sign_book_snapshot(seal->book) : NULL,
+		.sign = sign_table_rrset,
+		.deny = sign_table_denial,
+		.arg = context,
+		.owner = context->sigs ? sig_cache_snapshot(context->sigs) : NULL,
 	};
 
-	return seal->book ? err_pass(steer_table_sign(table, &signer)) : 0;
+	return context->sigs ? err_pass(steer_table_sign(table, &signer)) : 0;
 }
 
-int gtm_plan_rehearse(const struct gtm_plan *plan, const struct zone_set *zones, struct view *view,
-		      struct sign_book *book)
+int gtm_config_presign(const struct gtm_config *config, const struct zone_set *zones, struct view *view,
+		      struct sig_cache *cache)
 {
-	const struct gtm_seal seal = { plan, zones, book };
+	const struct table_signing context = { config, zones, cache };
 	struct steer_table *table;
-	int r = steer_table_first(&plan->steering.conf, view, &table);
+	int r = steer_table_first(&config->steering.conf, view, &table);
 
 	if (r < 0)
 		return err_pass(r);
-	r = gtm_seal(&seal, table);
+	r = sign_steer_table(&context, table);
 	snapshot_unref(steer_table_snapshot(table));
 	return err_pass(r);
 }
@@ -196,7 +196,7 @@ int gtm_plan_rehearse(const struct gtm_plan *plan, const struct zone_set *zones,
 
 /* A secondary zone can be transferred again, so a missing or corrupt file (after a power cut, for
  * example) does not keep the other zones from being served. */
-static int make_absent(const struct gtm_zone_conf *zone, int error, struct span why,
+static int make_absent_zone(const struct gtm_zone_conf *zone, int error, struct span why,
 		       struct zone **ret_zone)
 {
 	uint8_t name[ZONE_MAX_NAME];
@@ -209,19 +209,19 @@ static int make_absent(const struct gtm_zone_conf *zone, int error, struct span 
 }
 
 /* True for an error that is not caused by the zone file. */
-static bool is_over(int r)
+static bool is_fatal_load_error(int r)
 {
 	return r == -ENOMEM || r == -ECANCELED;
 }
 
 /* `signing` may be NULL. */
-static int finish_zone(struct gtm_plan *plan, const struct gtm_zone_conf *conf,
+static int finish_zone(struct gtm_config *config, const struct gtm_zone_conf *conf,
 		       struct gtm_signing *signing, struct buf *zone_errors, struct zone **zone)
 {
-	int r = signing ? gtm_signing_number(signing, zone) : 0;
+	int r = signing ? gtm_signing_set_serial(signing, zone) : 0;
 
 	if (r == 0)
-		r = gtm_plain_make(plan->gtm, conf, signing, zone_errors, *zone);
+		r = gtm_transfers_make_static(config->gtm, conf, signing, zone_errors, *zone);
 	if (r < 0)
 		return err_pass(r);
 	if (signing)
@@ -230,26 +230,26 @@ static int finish_zone(struct gtm_plan *plan, const struct gtm_zone_conf *conf,
 }
 
 /* Reuses the signatures of unchanged RRsets, from this process or an earlier one. */
-static void recall_signatures(const struct gtm_plan *plan, const char *zone,
+static void load_old_signatures(const struct gtm_config *config, const char *zone,
 			      struct gtm_signing *signing)
 {
 	uint8_t name[ZONE_MAX_NAME];
 
 	signing->signer.ret_n_made = &signing->n_made;
-	if (!signing->signer.old && plan->gtm->state_folder)
-		signing->signer.ledger = ledger_recall(
-			plan->gtm->state_folder, span_of(name, zone_name_from_text(zone, name)));
+	if (!signing->signer.old && config->gtm->state_folder)
+		signing->signer.store = sig_store_load(
+			config->gtm->state_folder, span_of(name, zone_name_from_text(zone, name)));
 }
 
-static void forget_signatures(struct gtm_signing *signing)
+static void drop_old_signatures(struct gtm_signing *signing)
 {
-	ledger_free(signing->signer.ledger);
-	signing->signer.ledger = NULL;
+	sig_store_free(signing->signer.store);
+	signing->signer.store = NULL;
 	signing->signer.old = NULL;
 	signing->signer.ret_n_made = NULL;
 }
 
-static void report_warnings(struct conf *conf, const struct gtm_zone_conf *zone, struct span lines)
+static void report_zone_warnings(struct conf *conf, const struct gtm_zone_conf *zone, struct span lines)
 {
 	struct span line;
 
@@ -260,12 +260,12 @@ static void report_warnings(struct conf *conf, const struct gtm_zone_conf *zone,
 }
 
 /* Errors: as zone_load(). */
-static int sign_and_load(struct gtm_plan *plan, size_t i, const struct gtm_plan_served *served,
+static int sign_and_load(struct gtm_config *config, size_t i, const struct gtm_config_served *served,
 			 struct gtm_signing *signing, struct buf *zone_errors,
 			 struct zone **ret_zone)
 {
-	const struct gtm_zone_conf *zone = &plan->gtm->dns.zones[i];
-	CLEANUP(free_drop) struct zone_steer_name *steer = gtm_signing_steered(plan->gtm, i);
+	const struct gtm_zone_conf *zone = &config->gtm->dns.zones[i];
+	CLEANUP(free_drop) struct zone_steer_name *steer = gtm_signing_steered(config->gtm, i);
 	CLEANUP(buf_fini) struct buf warnings;
 	const struct zone_source source = {
 		.path = zone->file,
@@ -275,7 +275,7 @@ static int sign_and_load(struct gtm_plan *plan, size_t i, const struct gtm_plan_
 		.sign = signing ? zone_sign : NULL,
 		.signer = signing ? &signing->signer : NULL,
 		.stop = served->ending,
-		.included = zone->n_primaries ? NULL : &plan->included,
+		.included = zone->n_primaries ? NULL : &config->included,
 		.warnings = &warnings,
 	};
 	struct zone *loaded;
@@ -285,15 +285,15 @@ static int sign_and_load(struct gtm_plan *plan, size_t i, const struct gtm_plan_
 		return err_new(-ENOMEM);
 	if (signing) {
 		signing->signer.stop = served->ending;
-		recall_signatures(plan, zone->name, signing);
+		load_old_signatures(config, zone->name, signing);
 	}
 	int r = zone_load(&source, zone_errors, &loaded);
 	if (signing)
-		forget_signatures(signing);
-	report_warnings(plan->conf, zone, buf_span(&warnings));
+		drop_old_signatures(signing);
+	report_zone_warnings(config->conf, zone, buf_span(&warnings));
 	if (r < 0)
 		return err_pass(r);
-	r = finish_zone(plan, zone, signing, zone_errors, &loaded);
+	r = finish_zone(config, zone, signing, zone_errors, &loaded);
 	if (signing)
 		signing->signer.stop = NULL;
 	if (r < 0)
@@ -303,10 +303,10 @@ static int sign_and_load(struct gtm_plan *plan, size_t i, const struct gtm_plan_
 	return err_pass(r);
 }
 
-static int load_zone(struct gtm_plan *plan, size_t i, const struct gtm_plan_served *served,
+static int load_zone(struct gtm_config *config, size_t i, const struct gtm_config_served *served,
 		     struct buf *zone_errors)
 {
-	const struct gtm_zone_conf *zone = &plan->gtm->dns.zones[i];
+	const struct gtm_zone_conf *zone = &config->gtm->dns.zones[i];
 	struct gtm_signing *signing = NULL;
 	struct zone *loaded = NULL;
 	int r = zone->dnssec.set ? gtm_signing_read(zone, served->zones, zone_errors, &signing) : 0;
@@ -314,19 +314,19 @@ static int load_zone(struct gtm_plan *plan, size_t i, const struct gtm_plan_serv
 	if (r < 0)
 		return r == -EINVAL ? 0 : err_pass(r); /* -EINVAL is already reported */
 	size_t before = zone_errors->len;
-	r = sign_and_load(plan, i, served, signing, zone_errors, &loaded);
+	r = sign_and_load(config, i, served, signing, zone_errors, &loaded);
 	gtm_signing_unref(signing);
-	if (r < 0 && !is_over(r) && zone->n_primaries) {
-		r = make_absent(zone, r, span_from(buf_span(zone_errors), before), &loaded);
+	if (r < 0 && !is_fatal_load_error(r) && zone->n_primaries) {
+		r = make_absent_zone(zone, r, span_from(buf_span(zone_errors), before), &loaded);
 		zone_errors->len = before;
 	}
 	if (r == 0)
-		return err_pass(zone_set_add(plan->zones, loaded));
-	if (is_over(r))
+		return err_pass(zone_set_add(config->zones, loaded));
+	if (is_fatal_load_error(r))
 		return err_pass(r);
 	if (r != -EINVAL) { /* the file is unreadable: reported at its key */
 		zone_errors->len = before;
-		conf_fault(plan->conf, &zone->file, "%s cannot be read: %s", zone->file,
+		conf_error(config->conf, &zone->file, "%s cannot be read: %s", zone->file,
 			   err_text(r));
 	}
 	return 0;
@@ -337,28 +337,28 @@ static bool is_loadable(const struct gtm_zone_conf *zone)
 {
 	uint8_t apex[ZONE_MAX_NAME], wire[ZONE_MAX_NAME];
 	size_t apex_len = zone->name ? zone_name_from_text(zone->name, apex) : 0;
-	bool right = apex_len && zone->file && (!zone->dnssec.set || zone->dnssec.keys);
+	bool is_valid = apex_len && zone->file && (!zone->dnssec.set || zone->dnssec.keys);
 
-	for (size_t i = 0; right && i < zone->n_steer; i++) {
+	for (size_t i = 0; is_valid && i < zone->n_steer; i++) {
 		const char *name = zone->steer[i].name;
 		size_t len = name ? zone_name_from_text(name, wire) : 0;
 
-		right = len && wire_is_below(span_of(wire, len), span_of(apex, apex_len));
+		is_valid = len && wire_is_below(span_of(wire, len), span_of(apex, apex_len));
 	}
-	return right;
+	return is_valid;
 }
 
-static int load_zones(struct gtm_plan *plan, const struct gtm_plan_served *served,
+static int load_zones(struct gtm_config *config, const struct gtm_config_served *served,
 		      struct buf *zone_errors)
 {
-	int r = zone_set_new(&plan->zones);
+	int r = zone_set_new(&config->zones);
 
-	for (size_t i = 0; r == 0 && i < plan->gtm->dns.n_zones; i++) {
-		const struct gtm_zone_conf *zone = &plan->gtm->dns.zones[i];
+	for (size_t i = 0; r == 0 && i < config->gtm->dns.n_zones; i++) {
+		const struct gtm_zone_conf *zone = &config->gtm->dns.zones[i];
 		if (is_loadable(zone))
-			r = load_zone(plan, i, served, zone_errors);
+			r = load_zone(config, i, served, zone_errors);
 		if (r == -EEXIST)
-			conf_fault(plan->conf, &zone->name,
+			conf_error(config->conf, &zone->name,
 				   "zone \"%s\" is defined twice: remove one", zone->name);
 		if (r == -EEXIST)
 			r = 0;
@@ -368,17 +368,17 @@ static int load_zones(struct gtm_plan *plan, const struct gtm_plan_served *serve
 
 /* ---- compiling ---- */
 
-static struct span said(struct conf *conf, const char *const *value)
+static struct span identity_text(struct conf *conf, const char *const *value)
 {
 	struct span text = *value ? span_str(*value) : SPAN_NONE;
 
-	if (text.len > MAX_SAID_BYTES)
-		conf_fault(conf, value, "expected at most %d bytes, found %zu", MAX_SAID_BYTES,
+	if (text.len > MAX_IDENTITY_BYTES)
+		conf_error(conf, value, "expected at most %d bytes, found %zu", MAX_IDENTITY_BYTES,
 			   text.len);
 	return text;
 }
 
-static int read_secrets(struct conf *conf, const char *const *path,
+static int read_cookie_secrets(struct conf *conf, const char *const *path,
 			struct cookie_secrets *ret_secrets)
 {
 	struct buf text;
@@ -388,11 +388,11 @@ static int read_secrets(struct conf *conf, const char *const *path,
 	if (r == 0)
 		r = small_file_read(*path, &text);
 	if (r == -EPERM)
-		conf_fault(conf, path, "%s: " SMALL_FILE_NOT_PRIVATE, *path);
+		conf_error(conf, path, "%s: " SMALL_FILE_NOT_PRIVATE, *path);
 	else if (r < 0 && r != -ENOMEM)
-		conf_fault(conf, path, "%s cannot be read: %s", *path, err_text(r));
+		conf_error(conf, path, "%s cannot be read: %s", *path, err_text(r));
 	else if (r == 0 && !cookie_secrets_read(buf_span(&text), ret_secrets))
-		conf_fault(conf, path, "%s: expected 1 to %d lines of %d hexadecimal digits", *path,
+		conf_error(conf, path, "%s: expected 1 to %d lines of %d hexadecimal digits", *path,
 			   COOKIE_MAX_SECRETS, 2 * SIPHASH_KEY_BYTES);
 	crypto_wipe(text.at, text.len);
 	buf_fini(&text);
@@ -400,21 +400,21 @@ static int read_secrets(struct conf *conf, const char *const *path,
 }
 
 /* Borrows from the configuration, and adds problems to conf's errors. Errors: -ENOMEM, -EIO. */
-static int gtm_self_read(struct conf *conf, const struct gtm_dns_conf *dns,
-			 struct server_self *ret_self)
+static int read_server_identity(struct conf *conf, const struct gtm_dns_conf *dns,
+			 struct server_identity *ret_self)
 {
-	ret_self->nsid = said(conf, &dns->nsid);
-	ret_self->identity = said(conf, &dns->identity);
-	ret_self->version = said(conf, &dns->version);
+	ret_self->nsid = identity_text(conf, &dns->nsid);
+	ret_self->identity = identity_text(conf, &dns->identity);
+	ret_self->version = identity_text(conf, &dns->version);
 	if (!dns->cookie_secrets)
 		return cookie_secrets_now() ? 0 : err_new(-EIO);
-	return err_pass(read_secrets(conf, &dns->cookie_secrets, &ret_self->cookies));
+	return err_pass(read_cookie_secrets(conf, &dns->cookie_secrets, &ret_self->cookies));
 }
 
-static int load_certificate(struct gtm_plan *plan)
+static int load_dot_certificate(struct gtm_config *config)
 {
 	enum { TLS_1_2 = 0x0303, TLS_1_3 = 0x0304, ERROR_TEXT = 256 };
-	const struct gtm_tls_conf *tls = &plan->gtm->dns.tls;
+	const struct gtm_tls_conf *tls = &config->gtm->dns.tls;
 	const struct tls_server_conf conf = {
 		.certificate_file = tls->certificate,
 		.key_file = tls->key,
@@ -425,129 +425,129 @@ static int load_certificate(struct gtm_plan *plan)
 
 	if (!tls->certificate)
 		return 0;
-	int r = tls_server_new(&conf, &plan->tls, text);
+	int r = tls_server_new(&conf, &config->tls, text);
 	if (r < 0 && r != -ENOMEM) {
-		conf_fault(plan->conf, &tls->certificate, "%s", text);
+		conf_error(config->conf, &tls->certificate, "%s", text);
 		return 0;
 	}
 	return err_pass(r);
 }
 
-static int fill(struct gtm_plan *plan, const struct gtm_plan_served *served,
+static int compile_gtm_sections(struct gtm_config *config, const struct gtm_config_served *served,
 		struct buf *zone_errors)
 {
-	gtm_conf_check(plan->conf, plan->gtm);
-	int r = gtm_self_read(plan->conf, &plan->gtm->dns, &plan->self);
+	gtm_conf_check(config->conf, config->gtm);
+	int r = read_server_identity(config->conf, &config->gtm->dns, &config->self);
 	if (r == 0)
-		r = load_certificate(plan);
+		r = load_dot_certificate(config);
 	if (r == 0)
-		r = gtm_transfers_read(plan->conf, &plan->gtm->dns, &plan->transfers);
+		r = gtm_transfers_read(config->conf, &config->gtm->dns, &config->transfers);
 	if (r == 0)
-		r = load_zones(plan, served, zone_errors);
-	if (r < 0 || conf_n_errors(plan->conf) || zone_errors->len)
+		r = load_zones(config, served, zone_errors);
+	if (r < 0 || conf_n_errors(config->conf) || zone_errors->len)
 		return err_pass(r);
-	gtm_acme_check(plan->conf, &plan->gtm->dns, plan->zones);
-	zone_checks_run(plan, served);
-	signed_zones_check(plan, served);
-	r = gtm_steering_read(plan->conf, plan->gtm, &plan->steering);
-	if (r == 0 && served->has_geography && plan->gtm->geography.database &&
-	    plan->gtm->n_regions && !plan->steering.geo)
-		conf_fault(plan->conf, &plan->gtm->geography.database,
+	gtm_acme_check(config->conf, &config->gtm->dns, config->zones);
+	zone_checks_run(config, served);
+	signed_zones_check(config, served);
+	r = gtm_steering_read(config->conf, config->gtm, &config->steering);
+	if (r == 0 && served->has_geography && config->gtm->geography.database &&
+	    config->gtm->n_regions && !config->steering.geo)
+		conf_error(config->conf, &config->gtm->geography.database,
 			   "%s cannot be used, so clients could no longer be located: replace it "
 			   "with a valid database",
-			   plan->gtm->geography.database);
-	if (r == 0 && conf_n_errors(plan->conf) == 0)
-		r = conf_warnings_add(plan->conf, plan->gtm, &plan->steering);
+			   config->gtm->geography.database);
+	if (r == 0 && conf_n_errors(config->conf) == 0)
+		r = conf_warnings_add(config->conf, config->gtm, &config->steering);
 	if (r == 0)
-		r = open_book(plan);
-	if (r == 0 && plan->gtm->dns.response_limit.set)
-		r = response_limit_new(&plan->gtm->dns.response_limit, &plan->limit);
+		r = open_sig_cache(config);
+	if (r == 0 && config->gtm->dns.response_limit.set)
+		r = rrl_new(&config->gtm->dns.response_limit, &config->limit);
 	return err_pass(r);
 }
 
-int gtm_plan_read(const char *path, const struct gtm_plan_served *served, struct buf *errors,
-		  struct gtm_plan **ret_plan)
+int gtm_config_read(const char *path, const struct gtm_config_served *served, struct buf *errors,
+		  struct gtm_config **ret_config)
 {
 	struct conf *conf;
 	void *root;
 	int r = conf_read_file(path, &gtm_section, &conf, &root);
 
-	return r < 0 ? err_pass(r) : gtm_plan_make(conf, served, errors, ret_plan);
+	return r < 0 ? err_pass(r) : gtm_config_compile(conf, served, errors, ret_config);
 }
 
-int gtm_plan_make(struct conf *conf, const struct gtm_plan_served *served, struct buf *errors,
-		  struct gtm_plan **ret_plan)
+int gtm_config_compile(struct conf *conf, const struct gtm_config_served *served, struct buf *errors,
+		  struct gtm_config **ret_config)
 {
-	static const struct gtm_plan_served nothing;
-	struct gtm_plan *plan = calloc(1, sizeof(*plan));
+	static const struct gtm_config_served nothing;
+	struct gtm_config *config = calloc(1, sizeof(*config));
 	struct buf zone_errors;
 
-	if (!plan) {
+	if (!config) {
 		conf_free(conf);
 		return err_new(-ENOMEM);
 	}
-	snapshot_init(&plan->snapshot, plan_free);
+	snapshot_init(&config->snapshot, gtm_config_free);
 	buf_init(&zone_errors, MAX_ERROR_BYTES);
-	buf_init(&plan->included, SIZE_MAX);
-	plan->conf = conf;
-	plan->gtm = conf_root(conf);
-	int r = fill(plan, served ? served : &nothing, &zone_errors);
+	buf_init(&config->included, SIZE_MAX);
+	config->conf = conf;
+	config->gtm = conf_root(conf);
+	int r = compile_gtm_sections(config, served ? served : &nothing, &zone_errors);
 	if (r == 0)
-		conf_print_warnings(plan->conf, errors);
-	if (r == 0 && (conf_n_errors(plan->conf) || zone_errors.len)) {
+		conf_print_warnings(config->conf, errors);
+	if (r == 0 && (conf_n_errors(config->conf) || zone_errors.len)) {
 		buf_add(errors, buf_span(&zone_errors));
-		if (conf_n_errors(plan->conf))
-			conf_print_errors(plan->conf, errors);
+		if (conf_n_errors(config->conf))
+			conf_print_errors(config->conf, errors);
 		if (served && served->ret_included)
-			buf_add(served->ret_included, buf_span(&plan->included));
-		r = GTM_PLAN_WRONG;
+			buf_add(served->ret_included, buf_span(&config->included));
+		r = GTM_CONFIG_INVALID;
 	}
 	buf_fini(&zone_errors);
 	if (r != 0) {
-		gtm_plan_unref(plan);
+		gtm_config_unref(config);
 		return r < 0 ? err_pass(r) : r;
 	}
-	*ret_plan = plan;
-	return GTM_PLAN_MADE;
+	*ret_config = config;
+	return GTM_CONFIG_OK;
 }
 
 /* ---- worker configuration ---- */
 
-static void world_free(struct snapshot *snapshot)
+static void gtm_worker_config_free(struct snapshot *snapshot)
 {
-	struct gtm_world *world = CONTAINER_OF(snapshot, struct gtm_world, snapshot);
+	struct gtm_worker_config *data = CONTAINER_OF(snapshot, struct gtm_worker_config, snapshot);
 
-	if (world->steer)
-		snapshot_unref(steer_table_snapshot(world->steer));
-	snapshot_unref(zone_set_snapshot(world->zones));
-	overlay_unref(world->overlay);
-	gtm_plan_unref(world->plan);
-	free(world);
+	if (data->steer)
+		snapshot_unref(steer_table_snapshot(data->steer));
+	snapshot_unref(zone_set_snapshot(data->zones));
+	overlay_unref(data->overlay);
+	gtm_config_unref(data->config);
+	free(data);
 }
 
-int gtm_world_new(struct gtm_plan *plan, struct course *course, const struct gtm_world *before,
-		  struct gtm_world **ret_world)
+int gtm_worker_config_new(struct gtm_config *config, struct decision *decision, const struct gtm_worker_config *before,
+		  struct gtm_worker_config **ret_data)
 {
-	struct gtm_world *world = calloc(1, sizeof(*world));
+	struct gtm_worker_config *data = calloc(1, sizeof(*data));
 
-	if (!world)
+	if (!data)
 		return err_new(-ENOMEM);
-	snapshot_init(&world->snapshot, world_free);
-	world->plan = gtm_plan_ref(plan);
-	world->zones = zone_set_of(snapshot_ref(zone_set_snapshot(plan->zones)));
-	int r = steer_table_new(course, before ? before->steer : NULL, &world->steer);
+	snapshot_init(&data->snapshot, gtm_worker_config_free);
+	data->config = gtm_config_ref(config);
+	data->zones = zone_set_of(snapshot_ref(zone_set_snapshot(config->zones)));
+	int r = steer_table_new(decision, before ? before->steer : NULL, &data->steer);
 	if (r == 0)
-		r = gtm_seal(&(struct gtm_seal){ plan, world->zones, plan->book }, world->steer);
+		r = sign_steer_table(&(struct table_signing){ config, data->zones, config->sigs }, data->steer);
 	if (r < 0) {
-		gtm_world_unref(world);
+		gtm_worker_config_unref(data);
 		return err_pass(r);
 	}
-	*ret_world = world;
+	*ret_data = data;
 	return 0;
 }
 
-void gtm_world_unref(struct gtm_world *world)
+void gtm_worker_config_unref(struct gtm_worker_config *data)
 {
-	if (world)
-		snapshot_unref(&world->snapshot);
+	if (data)
+		snapshot_unref(&data->snapshot);
 }

@@ -36,7 +36,7 @@ static struct gtm_signing *signing_new(const struct gtm_zone_conf *zone, int64_t
 							       : SIGN_AHEAD,
 		.now_s = now_s,
 		.validity_s = (uint32_t)(conf->validity_ms / MS_PER_S),
-		.numbers = zone->n_secondaries > 0,
+		.bumps_serial = zone->n_secondaries > 0,
 	};
 	return signing;
 }
@@ -85,12 +85,12 @@ int gtm_signing_read(const struct gtm_zone_conf *zone, const struct zone_set *se
 }
 
 /* Replaces the zone with a new version. */
-static int number(const struct gtm_signing *signing, struct zone **zone)
+static int assign_serial(const struct gtm_signing *signing, struct zone **zone)
 {
 	const struct zone_signer *signer = &signing->signer;
 	struct zone *numbered;
 
-	if (!signer->numbers)
+	if (!signer->bumps_serial)
 		return 0;
 	int r = zone_resign(*zone, signer, signer->now_s, &numbered);
 	if (r < 0)
@@ -100,35 +100,35 @@ static int number(const struct gtm_signing *signing, struct zone **zone)
 	return 0;
 }
 
-int gtm_signing_number(struct gtm_signing *signing, struct zone **zone)
+int gtm_signing_set_serial(struct gtm_signing *signing, struct zone **zone)
 {
 	signing->signer.first_serial = zone_serial(*zone);
-	return err_pass(number(signing, zone));
+	return err_pass(assign_serial(signing, zone));
 }
 
-static int rekey(const struct gtm_conf *gtm, size_t i, const struct zone *zone,
-		 struct gtm_signing *signing, struct zone **ret_fresh)
+static int resign_with_new_keys(const struct gtm_conf *gtm, size_t i, const struct zone *zone,
+		 struct gtm_signing *signing, struct zone **ret_zone)
 {
 	const struct gtm_signing *before = gtm_signing_of(zone);
 	CLEANUP(free_drop) struct zone_steer_name *steer = gtm_signing_steered(gtm, i);
 	const struct rekey_source source = { &before->keys.keys, steer, gtm->dns.zones[i].n_steer };
-	struct zone *fresh;
+	struct zone *resigned;
 
 	if (!steer)
 		return err_new(-ENOMEM);
 	signing->signer.first_serial = before->signer.first_serial;
-	int r = zone_rekey(zone, &source, &signing->signer, &fresh);
+	int r = zone_rekey(zone, &source, &signing->signer, &resigned);
 	if (r < 0)
 		return err_pass(r);
-	r = number(signing, &fresh);
+	r = assign_serial(signing, &resigned);
 	if (r < 0)
-		zone_free(fresh);
+		zone_free(resigned);
 	else
-		*ret_fresh = fresh;
+		*ret_zone = resigned;
 	return err_pass(r);
 }
 
-static void log_changes(const char *zone, const struct dnskeys *before, const struct dnskeys *now)
+static void log_key_changes(const char *zone, const struct dnskeys *before, const struct dnskeys *now)
 {
 	static const struct dnskey none;
 
@@ -139,7 +139,7 @@ static void log_changes(const char *zone, const struct dnskeys *before, const st
 		    key->signs_keys != old->signs_keys)
 			LOG_INFO("dnssec.key", kv_str("zone", zone), kv_uint("key", key->tag),
 				 kv_str("is", key->is_published ? "published" : "not published"),
-				 kv_str("signs", dnskey_work(key)));
+				 kv_str("signs", dnskey_role_text(key)));
 	}
 	for (size_t i = 0; i < before->n; i++) {
 		if (!dnskeys_find(now, &before->keys[i]))
@@ -179,26 +179,26 @@ static void log_awaited_ds(const char *zone, const struct gtm_signing *before,
 				"add the DS record from `meridianctl dnssec` to the parent zone"));
 }
 
-void gtm_signing_follow(const struct gtm_conf *gtm, size_t i, const struct zone *zone,
-			int64_t now_s, const _Atomic bool *stop, struct zone **ret_fresh)
+void gtm_signing_update(const struct gtm_conf *gtm, size_t i, const struct zone *zone,
+			int64_t now_s, const _Atomic bool *stop, struct zone **ret_zone)
 {
 	const struct gtm_zone_conf *conf = &gtm->dns.zones[i];
 	struct gtm_signing *before = gtm_signing_of(zone), *signing = signing_new(conf, now_s);
 
 	if (!signing ||
-	    gtm_keys_follow(conf, &before->keys, now_s, &signing->keys) == GTM_KEYS_SAME) {
+	    gtm_keys_update(conf, &before->keys, now_s, &signing->keys) == GTM_KEYS_SAME) {
 		gtm_signing_unref(signing);
 		return;
 	}
 	signing->signer.stop = stop;
-	int r = rekey(gtm, i, zone, signing, ret_fresh);
+	int r = resign_with_new_keys(gtm, i, zone, signing, ret_zone);
 	signing->signer.stop = NULL;
 	if (r == 0) {
-		log_changes(conf->name, &before->keys.keys, &signing->keys.keys);
+		log_key_changes(conf->name, &before->keys.keys, &signing->keys.keys);
 		log_lost_ksks(conf->name, &before->keys.keys, &signing->keys.keys);
 		if (conf->dnssec.policy != GTM_POLICY_FILES)
 			log_awaited_ds(conf->name, before, signing);
-		zone_attach(*ret_fresh, &signing->snapshot);
+		zone_attach(*ret_zone, &signing->snapshot);
 		return;
 	}
 	if (r != -ECANCELED)
@@ -226,7 +226,7 @@ bool gtm_signs_online(const struct gtm_conf *gtm)
 	return false;
 }
 
-static void add(struct zone_steered *steered, size_t ip_len)
+static void add_address_type(struct zone_steered *steered, size_t ip_len)
 {
 	if (ip_len == 4)
 		steered->has_a = true;
@@ -234,18 +234,18 @@ static void add(struct zone_steered *steered, size_t ip_len)
 		steered->has_aaaa = true;
 }
 
-static void set_types(const struct gtm_conf *gtm, const char *name, struct zone_steered *steered)
+static void set_steered_types(const struct gtm_conf *gtm, const char *name, struct zone_steered *steered)
 {
 	for (size_t i = 0; i < gtm->n_regions; i++) {
 		const struct gtm_region_conf *region = &gtm->regions[i];
 		for (size_t k = 0; k < region->n_addresses; k++)
-			add(steered, region->addresses[k].len);
+			add_address_type(steered, region->addresses[k].len);
 		for (size_t k = 0; k < region->n_static_addresses; k++)
-			add(steered, addr_ip(&region->static_addresses[k]).len);
+			add_address_type(steered, addr_ip(&region->static_addresses[k]).len);
 	}
 	const struct gtm_fallback_conf *fallback = gtm_fallback_of(gtm, name);
 	for (size_t i = 0; fallback && i < fallback->n_addresses; i++)
-		add(steered, addr_ip(&fallback->addresses[i]).len);
+		add_address_type(steered, addr_ip(&fallback->addresses[i]).len);
 }
 
 /* Steering indexes count the names of all zones. */
@@ -261,7 +261,7 @@ struct zone_steer_name *gtm_signing_steered(const struct gtm_conf *gtm, size_t i
 		steer[k].name = zone->steer[k].name;
 		steer[k].steered.index = (int32_t)(index + k);
 		steer[k].steered.has_https = zone->steer[k].https.set;
-		set_types(gtm, steer[k].name, &steer[k].steered);
+		set_steered_types(gtm, steer[k].name, &steer[k].steered);
 	}
 	return steer;
 }

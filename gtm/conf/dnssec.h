@@ -26,12 +26,12 @@ int gtm_signing_read(const struct gtm_zone_conf *zone, const struct zone_set *se
 void gtm_signing_unref(struct gtm_signing *signing); /* NULL is fine */
 /* After loading: gives the zone a serial for its secondaries, which may replace *zone. Blocks.
  * Errors: -ENOMEM, -EIO. */
-int gtm_signing_number(struct gtm_signing *signing, struct zone **zone);
+int gtm_signing_set_serial(struct gtm_signing *signing, struct zone **zone);
 
 /* Updates the keys of the i-th zone. If they changed, sets *ret_zone to a re-signed copy; else
  * leaves it alone. Blocks; one thread at a time. `stop` as in struct zone_signer. */
-void gtm_signing_follow(const struct gtm_conf *gtm, size_t i, const struct zone *zone,
-			int64_t now_s, const _Atomic bool *stop, struct zone **ret_fresh);
+void gtm_signing_update(const struct gtm_conf *gtm, size_t i, const struct zone *zone,
+			int64_t now_s, const _Atomic bool *stop, struct zone **ret_zone);
 
 /* True if any zone signs its denials per query. */
 bool gtm_signs_online(const struct gtm_conf *gtm);

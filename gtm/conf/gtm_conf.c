@@ -111,22 +111,22 @@ static const struct conf_section dnssec_section = {
 };
 
 static const struct conf_key secondary_keys[] = {
-	CONF_SCALAR(struct gtm_secondary_conf, CONF_TYPE_NAME_SERVER, address, CONF_REQUIRED, "The address that NOTIFY is sent to; the port defaults to 53. Zone transfers are allowed from this IP address."),
-	CONF_STRING(struct gtm_secondary_conf, key, CONF_OPTIONAL, CONF_NO_INITIAL, "The name of the TSIG key in `dns.keys` that signs transfers and NOTIFY. Without it, only the source address is checked."),
+	CONF_SCALAR(struct gtm_peer_conf, CONF_TYPE_NAME_SERVER, address, CONF_REQUIRED, "The address that NOTIFY is sent to; the port defaults to 53. Zone transfers are allowed from this IP address."),
+	CONF_STRING(struct gtm_peer_conf, key, CONF_OPTIONAL, CONF_NO_INITIAL, "The name of the TSIG key in `dns.keys` that signs transfers and NOTIFY. Without it, only the source address is checked."),
 	CONF_END
 };
 static const struct conf_section secondary_section = {
-	.name = "dns.zones[].secondaries[]", .struct_size = sizeof(struct gtm_secondary_conf), .keys = secondary_keys,
+	.name = "dns.zones[].secondaries[]", .struct_size = sizeof(struct gtm_peer_conf), .keys = secondary_keys,
 	.help = "A secondary (slave) name server. It receives NOTIFY and may transfer the zone by AXFR or IXFR.",
 };
 
 static const struct conf_key primary_keys[] = {
-	CONF_SCALAR(struct gtm_secondary_conf, CONF_TYPE_NAME_SERVER, address, CONF_REQUIRED, "The address to transfer the zone from, over TCP; the port defaults to 53. NOTIFY is accepted from this IP address."),
-	CONF_STRING(struct gtm_secondary_conf, key, CONF_OPTIONAL, CONF_NO_INITIAL, "The name of the TSIG key in `dns.keys` that signs transfers and NOTIFY. Without it, messages are not signed."),
+	CONF_SCALAR(struct gtm_peer_conf, CONF_TYPE_NAME_SERVER, address, CONF_REQUIRED, "The address to transfer the zone from, over TCP; the port defaults to 53. NOTIFY is accepted from this IP address."),
+	CONF_STRING(struct gtm_peer_conf, key, CONF_OPTIONAL, CONF_NO_INITIAL, "The name of the TSIG key in `dns.keys` that signs transfers and NOTIFY. Without it, messages are not signed."),
 	CONF_END
 };
 static const struct conf_section primary_section = {
-	.name = "dns.zones[].primaries[]", .struct_size = sizeof(struct gtm_secondary_conf), .keys = primary_keys,
+	.name = "dns.zones[].primaries[]", .struct_size = sizeof(struct gtm_peer_conf), .keys = primary_keys,
 	.help = "A primary (master) name server that the GTM transfers the zone from. If it fails, the GTM tries the next one.",
 };
 
@@ -171,15 +171,15 @@ static const struct conf_section zone_section = {
 };
 
 static const struct conf_key response_limit_keys[] = {
-	{ .name = "rate", .type = CONF_TYPE_RATE, .offset = offsetof(struct response_limit_conf, rate_per_s), .has_range = true, .min = 1, .max = 1e6, .initial = "200/s",
+	{ .name = "rate", .type = CONF_TYPE_RATE, .offset = offsetof(struct rrl_conf, rate_per_s), .has_range = true, .min = 1, .max = 1e6, .initial = "200/s",
 	  .help = "The rate of similar responses that one /24 or /56 may receive over UDP. Each name has its own count. Negative, wildcard and error responses share one count per zone and response code." },
-	CONF_COUNT  (struct response_limit_conf, slip, 0, 1000, "2", "One in this many responses over the limit is sent empty with the TC bit, so that real resolvers retry over TCP. The rest are dropped. 0 drops all."),
-	CONF_COUNT  (struct response_limit_conf, max_networks, 1000, 100000000, "100000", "The number of counters, one for each pair of client network and response. Each takes 64 bytes."),
-	CONF_LIST_OF(struct response_limit_conf, exempt, n_exempt, CONF_TYPE_PREFIX, CONF_OPTIONAL, "Client networks that are exempt from response rate limiting."),
+	CONF_COUNT  (struct rrl_conf, slip, 0, 1000, "2", "One in this many responses over the limit is sent empty with the TC bit, so that real resolvers retry over TCP. The rest are dropped. 0 drops all."),
+	CONF_COUNT  (struct rrl_conf, max_networks, 1000, 100000000, "100000", "The number of counters, one for each pair of client network and response. Each takes 64 bytes."),
+	CONF_LIST_OF(struct rrl_conf, exempt, n_exempt, CONF_TYPE_PREFIX, CONF_OPTIONAL, "Client networks that are exempt from response rate limiting."),
 	CONF_END
 };
 static const struct conf_section response_limit_section = {
-	.name = "dns.response_limit", .struct_size = sizeof(struct response_limit_conf), .keys = response_limit_keys,
+	.name = "dns.response_limit", .struct_size = sizeof(struct rrl_conf), .keys = response_limit_keys,
 	.help = "Response rate limiting (RRL) against reflection and amplification attacks. It applies only to UDP queries without a valid DNS cookie.",
 };
 
@@ -312,12 +312,12 @@ const struct conf_section gtm_section = {
 /* ---- checks -------------------------------------------------------------------------------- */
 
 /* Returns the wire form of a configured name. Reports an error if it is invalid. */
-static struct span check_name(struct conf *conf, const char *const *name, uint8_t *wire)
+static struct span check_domain_name(struct conf *conf, const char *const *name, uint8_t *wire)
 {
 	size_t len = *name ? zone_name_from_text(*name, wire) : 0;
 
 	if (*name && len == 0)
-		conf_fault(conf, name, "expected a domain name, found \"%s\"", *name);
+		conf_error(conf, name, "expected a domain name, found \"%s\"", *name);
 	return span_of(wire, len);
 }
 
@@ -397,7 +397,7 @@ static void check_lifetimes(struct conf *conf, const struct gtm_dnssec_conf *dns
 
 	for (size_t i = 0; dnssec->set && i < ARRAY_LEN(lifetimes_ms); i++) {
 		if (*lifetimes_ms[i] && *lifetimes_ms[i] < least_ms)
-			conf_fault(
+			conf_error(
 				conf, lifetimes_ms[i],
 				"the key lifetime is too short for a rollover: expected at least "
 				"%lld s, which is 2 x (the longest TTL + `propagation_delay`)",
@@ -406,18 +406,18 @@ static void check_lifetimes(struct conf *conf, const struct gtm_dnssec_conf *dns
 }
 
 /* Checks for `process.user`, because new keys are created after privileges are dropped. */
-static void check_key_folder(struct conf *conf, const struct gtm_conf *gtm,
+static void check_key_dir(struct conf *conf, const struct gtm_conf *gtm,
 			     const struct gtm_dnssec_conf *dnssec)
 {
-	struct rights_user user;
-	struct stat folder;
+	struct process_user user;
+	struct stat dir;
 
 	if (!dnssec->keys || dnssec->policy == GTM_POLICY_FILES ||
-	    rights_user_find(gtm->process.user, &user) < 0 || user.uid == 0 ||
-	    stat(dnssec->keys, &folder) < 0)
+	    privileges_user_find(gtm->process.user, &user) < 0 || user.uid == 0 ||
+	    stat(dnssec->keys, &dir) < 0)
 		return;
-	if (!(folder.st_uid == user.uid && folder.st_mode & S_IWUSR) &&
-	    !(folder.st_gid == user.gid && folder.st_mode & S_IWGRP))
+	if (!(dir.st_uid == user.uid && dir.st_mode & S_IWUSR) &&
+	    !(dir.st_gid == user.gid && dir.st_mode & S_IWGRP))
 		conf_warn(conf, &dnssec->keys,
 			  "%s: `policy` creates keys in this directory, but %s cannot write to it: "
 			  "chown it to that user, and chmod 750",
@@ -430,12 +430,12 @@ static bool check_steered_name(struct conf *conf, const struct gtm_conf *gtm,
 			       const char *const *text)
 {
 	uint8_t wire[ZONE_MAX_NAME];
-	struct span name = check_name(conf, text, wire);
+	struct span name = check_domain_name(conf, text, wire);
 
 	if (!name.len)
 		return false;
 	if (apex.len && !wire_is_below(name, apex)) {
-		conf_fault(conf, text,
+		conf_error(conf, text,
 			   "\"%s\" is not in the zone \"%s\": write the full name, such as "
 			   "\"%.*s.%s\"",
 			   *text, zone->name, (int)strcspn(*text, "."), *text, zone->name);
@@ -455,22 +455,22 @@ static bool check_zone(struct conf *conf, const struct gtm_conf *gtm, size_t i)
 	const struct gtm_zone_conf *zone = &gtm->dns.zones[i];
 	uint8_t apex_wire[ZONE_MAX_NAME];
 	bool has_valid_names = true;
-	struct span apex = check_name(conf, &zone->name, apex_wire);
+	struct span apex = check_domain_name(conf, &zone->name, apex_wire);
 
 	check_lifetimes(conf, &zone->dnssec);
-	check_key_folder(conf, gtm, &zone->dnssec);
+	check_key_dir(conf, gtm, &zone->dnssec);
 	for (size_t k = 0; k < zone->n_steer; k++)
 		has_valid_names &= check_steered_name(conf, gtm, zone, apex, &zone->steer[k].name);
 	if (zone->dnssec.denial >= GTM_DENIAL_MINIMAL && zone->n_secondaries)
-		conf_fault(conf, &zone->dnssec.denial,
+		conf_error(conf, &zone->dnssec.denial,
 			   "a zone with `secondaries` needs `denial: nsec` or `nsec3`: secondaries "
 			   "have no private key to sign negative answers");
 	if (zone->n_primaries && (zone->n_steer || zone->dnssec.set))
-		conf_fault(conf, &zone->name,
+		conf_error(conf, &zone->name,
 			   "a zone with `primaries` is served unchanged and cannot be signed or "
 			   "steered: remove `dnssec` and `steer`");
 	if (zone->n_steer > 0 && gtm->n_regions == 0)
-		conf_fault(
+		conf_error(
 			conf, &zone->name,
 			"the zone has steered names, but there are no `regions`: add at least one");
 	return has_valid_names;
@@ -479,25 +479,25 @@ static bool check_zone(struct conf *conf, const struct gtm_conf *gtm, size_t i)
 static void check_regions(struct conf *conf, const struct gtm_conf *gtm)
 {
 	if (gtm->n_regions > STEER_MAX_REGIONS)
-		conf_fault(conf, &gtm->regions, "expected at most %d regions, found %zu",
+		conf_error(conf, &gtm->regions, "expected at most %d regions, found %zu",
 			   STEER_MAX_REGIONS, gtm->n_regions);
 	for (size_t i = 0; i < gtm->n_regions; i++) {
 		const struct gtm_region_conf *region = &gtm->regions[i];
 		for (size_t k = 0; region->name && k < i; k++) {
 			if (gtm->regions[k].name && strcmp(gtm->regions[k].name, region->name) == 0)
-				conf_fault(conf, &region->name,
+				conf_error(conf, &region->name,
 					   "region \"%s\" is defined twice: remove or rename one",
 					   region->name);
 		}
 		if (region->n_addresses == 0 && region->n_static_addresses == 0)
-			conf_fault(conf, region,
+			conf_error(conf, region,
 				   "the region has no addresses: set `addresses` to the networks "
 				   "of its edges, or list servers in `static_addresses`");
 	}
 }
 
 /* `by_first_label`: a steered name was reported as invalid, and `name` may be what it should be. */
-static bool is_steered(const struct gtm_conf *gtm, const char *name, bool by_first_label)
+static bool is_steered_name(const struct gtm_conf *gtm, const char *name, bool by_first_label)
 {
 	size_t len = by_first_label ? strcspn(name, ".") : SIZE_MAX;
 
@@ -531,7 +531,7 @@ static void check_listeners(struct conf *conf, const struct addr *listen, size_t
 
 	for (size_t i = 0; i < n; i++) {
 		if (listen[i].any.sa_family == AF_UNIX)
-			conf_fault(conf, &listen[i],
+			conf_error(conf, &listen[i],
 				   "DNS cannot be served on the Unix socket %s: give an IP address "
 				   "and a port, such as 127.0.0.1:53",
 				   addr_text(&listen[i], text));
@@ -555,7 +555,7 @@ void gtm_conf_check(struct conf *conf, const struct gtm_conf *gtm)
 	secret_file_check(conf, gtm->dns.tls.key ? &gtm->dns.tls.key : &gtm->dns.tls.certificate);
 	process_section_check(conf, &gtm->process);
 	if (gtm->dns.query_log.set && gtm->log.level < LOG_LEVEL_INFO)
-		conf_fault(conf, &gtm->dns.query_log,
+		conf_error(conf, &gtm->dns.query_log,
 			   "`query_log` writes at level info, which `log.level` hides: set "
 			   "`log.level` to info or debug");
 	for (size_t i = 0; i < gtm->dns.n_zones; i++)
@@ -570,8 +570,8 @@ void gtm_conf_check(struct conf *conf, const struct gtm_conf *gtm)
 		check_address_count(conf, &gtm->fallback[i].addresses, gtm->fallback[i].n_addresses,
 				    STEER_MAX_ANSWERS);
 		if (gtm->fallback[i].name &&
-		    !is_steered(gtm, gtm->fallback[i].name, !has_valid_names))
-			conf_fault(conf, &gtm->fallback[i].addresses,
+		    !is_steered_name(gtm, gtm->fallback[i].name, !has_valid_names))
+			conf_error(conf, &gtm->fallback[i].addresses,
 				   "\"%s\" is not a steered name: add it to `dns.zones[].steer`, "
 				   "or remove it from `fallback`",
 				   gtm->fallback[i].name);

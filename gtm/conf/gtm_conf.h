@@ -71,7 +71,7 @@ struct gtm_dnssec_conf {
 };
 
 /* A secondary or a primary name server of a zone. */
-struct gtm_secondary_conf {
+struct gtm_peer_conf {
 	struct addr address;
 	const char *key;
 };
@@ -89,7 +89,7 @@ struct gtm_acme_conf {
 
 struct gtm_zone_conf {
 	const char *name, *file;
-	struct gtm_secondary_conf *secondaries, *primaries;
+	struct gtm_peer_conf *secondaries, *primaries;
 	size_t n_secondaries, n_primaries;
 	struct gtm_dnssec_conf dnssec;
 	bool allow_unsigned;
@@ -110,10 +110,10 @@ struct gtm_dns_conf {
 		size_t n_listen;
 		const char *certificate, *key;
 	} tls;
-	struct tcp_limits tcp;
+	struct dns_tcp_limits tcp;
 	double signed_denials_per_s;
 	bool has_signed_denials; /* the key is in the file */
-	struct response_limit_conf response_limit;
+	struct rrl_conf response_limit;
 	struct dnstap_conf dnstap;
 	struct query_log_conf query_log;
 	const char *nsid, *identity, *version, *cookie_secrets;

@@ -14,56 +14,56 @@
 
 enum { MAX_ERROR_BYTES = 16384, MAX_PERIOD_S = 60, NS_PER_S = 1000000000, TICK_S = 1 };
 
-static uint32_t seconds(int64_t ms)
+static uint32_t ms_to_whole_s(int64_t ms)
 {
 	return (uint32_t)(ms / MS_PER_S);
 }
 
 struct key_policy gtm_keys_policy(const struct gtm_dnssec_conf *conf)
 {
-	uint32_t way_s = seconds(conf->propagation_ms);
+	uint32_t propagation_s = ms_to_whole_s(conf->propagation_ms);
 
 	return (struct key_policy){
 		.algorithm = (uint8_t)conf->algorithm,
 		.is_split = conf->policy == GTM_POLICY_KSK_AND_ZSK,
 		.ksk_lifetime_s = conf->ksk_lifetime_ms / MS_PER_S,
 		.zsk_lifetime_s = conf->zsk_lifetime_ms / MS_PER_S,
-		.key_spread_s = seconds(conf->dnskey_ttl_ms) + way_s,
-		.zone_spread_s = seconds(conf->max_zone_ttl_ms) + way_s,
-		.ds_spread_s = seconds(conf->parent_ds_ttl_ms) + way_s,
+		.key_delay_s = ms_to_whole_s(conf->dnskey_ttl_ms) + propagation_s,
+		.zone_delay_s = ms_to_whole_s(conf->max_zone_ttl_ms) + propagation_s,
+		.ds_delay_s = ms_to_whole_s(conf->parent_ds_ttl_ms) + propagation_s,
 	};
 }
 
-static struct span name_of(const struct gtm_zone_conf *zone, uint8_t wire[ZONE_MAX_NAME])
+static struct span zone_wire_name(const struct gtm_zone_conf *zone, uint8_t wire[ZONE_MAX_NAME])
 {
 	return span_of(wire, zone_name_from_text(zone->name, wire));
 }
 
 /* Returns 0 if the mtime is so recent that a further change might get the same timestamp. */
-static int64_t folder_ns(const char *folder, int64_t now_s)
+static int64_t key_dir_mtime_ns(const char *dir, int64_t now_s)
 {
 	struct stat st;
 
-	if (stat(folder, &st) < 0 || st.st_mtim.tv_sec + TICK_S >= now_s)
+	if (stat(dir, &st) < 0 || st.st_mtim.tv_sec + TICK_S >= now_s)
 		return 0;
 	return st.st_mtim.tv_sec * NS_PER_S + st.st_mtim.tv_nsec;
 }
 
-static int read_folder(const struct gtm_zone_conf *zone, const struct gtm_keys *before,
+static int read_zone_keys(const struct gtm_zone_conf *zone, const struct gtm_keys *before,
 		       int64_t now_s, struct buf *errors, struct gtm_keys *ret_keys)
 {
 	const struct gtm_dnssec_conf *conf = &zone->dnssec;
 	uint8_t wire[ZONE_MAX_NAME];
 
-	ret_keys->folder_ns = folder_ns(conf->keys, now_s);
-	int r = dnskeys_read(conf->keys, name_of(zone, wire), errors, &ret_keys->keys);
+	ret_keys->dir_mtime_ns = key_dir_mtime_ns(conf->keys, now_s);
+	int r = dnskeys_read(conf->keys, zone_wire_name(zone, wire), errors, &ret_keys->keys);
 	if (r == 0 && before)
-		key_roles_follow(&ret_keys->keys, &before->keys,
-				 now_s - seconds(conf->propagation_ms));
+		key_roles_inherit(&ret_keys->keys, &before->keys,
+				 now_s - ms_to_whole_s(conf->propagation_ms));
 	return err_pass(r);
 }
 
-static void log_waits(const struct gtm_zone_conf *zone, const struct dnskeys *keys, int64_t now_s,
+static void log_key_waits(const struct gtm_zone_conf *zone, const struct dnskeys *keys, int64_t now_s,
 		      uint32_t spread_s)
 {
 	for (size_t i = 0; i < keys->n; i++) {
@@ -81,13 +81,13 @@ static void log_waits(const struct gtm_zone_conf *zone, const struct dnskeys *ke
 }
 
 /* Returns false if no key can sign. */
-static bool assign(const struct gtm_zone_conf *zone, int64_t now_s, struct gtm_keys *keys)
+static bool assign_key_roles(const struct gtm_zone_conf *zone, int64_t now_s, struct gtm_keys *keys)
 {
 	const struct key_policy policy = gtm_keys_policy(&zone->dnssec);
 
-	if (!key_roles_assign(&keys->keys, now_s, policy.key_spread_s))
+	if (!key_roles_assign(&keys->keys, now_s, policy.key_delay_s))
 		return false;
-	int64_t next_s = key_roles_next_s(&keys->keys, now_s, policy.key_spread_s);
+	int64_t next_s = key_roles_next_s(&keys->keys, now_s, policy.key_delay_s);
 	if (zone->dnssec.policy != GTM_POLICY_FILES)
 		next_s = MIN(next_s, key_policy_next_s(&policy, &keys->keys));
 	keys->next_s = next_s;
@@ -118,22 +118,22 @@ int gtm_keys_read(const struct gtm_zone_conf *zone, const struct gtm_keys *befor
 {
 	const struct key_policy policy = gtm_keys_policy(&zone->dnssec);
 	uint8_t wire[ZONE_MAX_NAME];
-	int r = read_folder(zone, before, now_s, errors, ret_keys);
+	int r = read_zone_keys(zone, before, now_s, errors, ret_keys);
 
 	bool is_first = !before && !has_secret(&ret_keys->keys);
 	if (r == 0 && is_first && zone->dnssec.policy != GTM_POLICY_FILES)
-		r = key_policy_apply(&policy, name_of(zone, wire), &ret_keys->keys, now_s);
+		r = key_policy_apply(&policy, zone_wire_name(zone, wire), &ret_keys->keys, now_s);
 	if (r < 0)
 		return err_pass(r);
-	if (!assign(zone, now_s, ret_keys)) {
+	if (!assign_key_roles(zone, now_s, ret_keys)) {
 		char prefix[DNSKEY_PREFIX_MAX];
 
 		buf_printf(errors, "%s: expected a key that can sign now: %s*.key and .private%s\n",
-			   zone->dnssec.keys, dnskey_file_prefix(name_of(zone, wire), prefix),
+			   zone->dnssec.keys, dnskey_file_prefix(zone_wire_name(zone, wire), prefix),
 			   missing_key_remedy(zone, &ret_keys->keys));
 		return err_new(-EINVAL);
 	}
-	log_waits(zone, &ret_keys->keys, now_s, policy.key_spread_s);
+	log_key_waits(zone, &ret_keys->keys, now_s, policy.key_delay_s);
 	return 0;
 }
 
@@ -142,7 +142,7 @@ void gtm_keys_fini(struct gtm_keys *keys)
 	dnskeys_free(&keys->keys);
 }
 
-static bool has_new(const struct dnskeys *keys)
+static bool has_new_key(const struct dnskeys *keys)
 {
 	for (size_t i = 0; i < keys->n; i++) {
 		if (keys->keys[i].change == DNSKEY_NEW)
@@ -151,36 +151,36 @@ static bool has_new(const struct dnskeys *keys)
 	return false;
 }
 
-static int save_first(const struct gtm_zone_conf *zone, struct gtm_keys *keys)
+static int save_first_keys(const struct gtm_zone_conf *zone, struct gtm_keys *keys)
 {
-	const char *folder = zone->dnssec.keys;
+	const char *dir = zone->dnssec.keys;
 	uint8_t wire[ZONE_MAX_NAME];
-	struct span name = name_of(zone, wire);
-	struct dnskeys there;
+	struct span name = zone_wire_name(zone, wire);
+	struct dnskeys on_disk;
 	struct buf errors;
 	int lock;
-	int r = key_files_lock(folder, &lock);
+	int r = key_files_lock(dir, &lock);
 
 	if (r < 0)
 		return err_pass(r);
 	buf_init(&errors, MAX_ERROR_BYTES);
-	r = dnskeys_read(folder, name, &errors, &there);
-	if (r == 0 && !has_secret(&there))
-		r = key_files_save(folder, name, &keys->keys);
-	dnskeys_free(&there);
+	r = dnskeys_read(dir, name, &errors, &on_disk);
+	if (r == 0 && !has_secret(&on_disk))
+		r = key_files_save(dir, name, &keys->keys);
+	dnskeys_free(&on_disk);
 	buf_fini(&errors);
 	key_files_unlock(lock);
 	return err_pass(r);
 }
 
 /* If another server wrote its keys first, the next poll finds them. */
-int gtm_keys_begin(const struct gtm_zone_conf *zone, struct gtm_keys *keys)
+int gtm_keys_start(const struct gtm_zone_conf *zone, struct gtm_keys *keys)
 {
 	uint8_t wire[ZONE_MAX_NAME];
-	int r = has_new(&keys->keys) ? save_first(zone, keys) : 0;
+	int r = has_new_key(&keys->keys) ? save_first_keys(zone, keys) : 0;
 
 	if (zone->dnssec.policy != GTM_POLICY_FILES)
-		key_files_leave(zone->dnssec.keys, name_of(zone, wire), &keys->keys);
+		key_files_chown(zone->dnssec.keys, zone_wire_name(zone, wire), &keys->keys);
 	if (r == 0 || r == -EWOULDBLOCK)
 		return 0;
 	LOG_ERROR("dnssec.keys", kv_str("zone", zone->name), kv_str("folder", zone->dnssec.keys),
@@ -193,7 +193,7 @@ int gtm_keys_begin(const struct gtm_zone_conf *zone, struct gtm_keys *keys)
 int64_t gtm_keys_wait_s(const struct gtm_zone_conf *zone, const struct gtm_keys *keys,
 			int64_t now_s)
 {
-	int64_t spread_s = gtm_keys_policy(&zone->dnssec).key_spread_s;
+	int64_t spread_s = gtm_keys_policy(&zone->dnssec).key_delay_s;
 	int64_t period_s = MIN(spread_s / 16, (int64_t)MAX_PERIOD_S);
 
 	return MAX(MIN(period_s, keys->next_s - now_s), 1);
@@ -206,7 +206,7 @@ static bool is_same_key(const struct dnskey *a, const struct dnskey *b)
 	       memcmp(&a->times, &b->times, sizeof(a->times)) == 0;
 }
 
-static bool are_same(const struct dnskeys *a, const struct dnskeys *b)
+static bool are_same_keys(const struct dnskeys *a, const struct dnskeys *b)
 {
 	if (a->n != b->n)
 		return false;
@@ -219,7 +219,7 @@ static bool are_same(const struct dnskeys *a, const struct dnskeys *b)
 }
 
 /* A rollover step takes effect only if its key files could be written. */
-static int keep(const struct gtm_zone_conf *zone, const struct gtm_keys *before, int64_t now_s,
+static int apply_key_policy(const struct gtm_zone_conf *zone, const struct gtm_keys *before, int64_t now_s,
 		struct buf *errors, struct gtm_keys *keys)
 {
 	const struct gtm_dnssec_conf *conf = &zone->dnssec;
@@ -228,49 +228,49 @@ static int keep(const struct gtm_zone_conf *zone, const struct gtm_keys *before,
 	int lock;
 
 	if (conf->policy == GTM_POLICY_FILES)
-		return err_pass(read_folder(zone, before, now_s, errors, keys));
+		return err_pass(read_zone_keys(zone, before, now_s, errors, keys));
 	int r = key_files_lock(conf->keys, &lock);
 	if (r < 0)
 		return err_pass(r);
-	r = read_folder(zone, before, now_s, errors, keys);
+	r = read_zone_keys(zone, before, now_s, errors, keys);
 	if (r == 0 && !has_secret(&keys->keys)) { /* new keys would not match the parent's DS */
 		buf_add_str(errors, "the directory has no private keys; check that it is mounted");
 		r = err_new(-ENOENT);
 	}
 	if (r == 0)
-		r = key_policy_apply(&policy, name_of(zone, wire), &keys->keys, now_s);
+		r = key_policy_apply(&policy, zone_wire_name(zone, wire), &keys->keys, now_s);
 	if (r == 0)
-		r = key_files_save(conf->keys, name_of(zone, wire), &keys->keys);
+		r = key_files_save(conf->keys, zone_wire_name(zone, wire), &keys->keys);
 	key_files_unlock(lock);
 	return err_pass(r);
 }
 
-static int look(const struct gtm_zone_conf *zone, const struct gtm_keys *before, int64_t now_s,
+static int poll_key_dir(const struct gtm_zone_conf *zone, const struct gtm_keys *before, int64_t now_s,
 		struct buf *errors, struct gtm_keys *keys)
 {
-	int r = keep(zone, before, now_s, errors, keys);
+	int r = apply_key_policy(zone, before, now_s, errors, keys);
 
 	if (r < 0)
 		return err_pass(r);
-	if (!assign(zone, now_s, keys)) {
+	if (!assign_key_roles(zone, now_s, keys)) {
 		buf_add_str(errors, "no key can sign now; check the key files and their times");
 		return err_new(-EINVAL);
 	}
 	if (keys->next_s <= now_s) /* a due step could not be taken */
 		keys->next_s = now_s + MAX_PERIOD_S;
-	return are_same(&keys->keys, &before->keys) ? GTM_KEYS_SAME : GTM_KEYS_CHANGED;
+	return are_same_keys(&keys->keys, &before->keys) ? GTM_KEYS_SAME : GTM_KEYS_CHANGED;
 }
 
-int gtm_keys_follow(const struct gtm_zone_conf *zone, struct gtm_keys *before, int64_t now_s,
+int gtm_keys_update(const struct gtm_zone_conf *zone, struct gtm_keys *before, int64_t now_s,
 		    struct gtm_keys *ret_keys)
 {
 	struct gtm_keys keys = { 0 };
 	struct buf errors;
 
-	if (before->next_s > now_s && folder_ns(zone->dnssec.keys, now_s) == before->folder_ns)
+	if (before->next_s > now_s && key_dir_mtime_ns(zone->dnssec.keys, now_s) == before->dir_mtime_ns)
 		return GTM_KEYS_SAME;
 	buf_init(&errors, MAX_ERROR_BYTES);
-	int r = look(zone, before, now_s, &errors, &keys);
+	int r = poll_key_dir(zone, before, now_s, &errors, &keys);
 	if (r == -EWOULDBLOCK) { /* another server holds the lock: retry soon */
 		before->next_s = now_s;
 	} else if (r < 0) {
@@ -282,19 +282,19 @@ int gtm_keys_follow(const struct gtm_zone_conf *zone, struct gtm_keys *before, i
 	}
 	buf_fini(&errors);
 	if (r == GTM_KEYS_CHANGED) {
-		log_waits(zone, &keys.keys, now_s, gtm_keys_policy(&zone->dnssec).key_spread_s);
+		log_key_waits(zone, &keys.keys, now_s, gtm_keys_policy(&zone->dnssec).key_delay_s);
 		*ret_keys = keys;
 		return r;
 	}
 	if (r == GTM_KEYS_SAME) {
 		before->next_s = keys.next_s;
-		before->folder_ns = keys.folder_ns;
+		before->dir_mtime_ns = keys.dir_mtime_ns;
 	}
 	gtm_keys_fini(&keys);
 	return GTM_KEYS_SAME;
 }
 
-static int note_ds(const struct gtm_zone_conf *zone, uint16_t tag, int64_t now_s,
+static int record_ds(const struct gtm_zone_conf *zone, uint16_t tag, int64_t now_s,
 		   struct dnskeys *keys)
 {
 	uint8_t wire[ZONE_MAX_NAME];
@@ -304,15 +304,15 @@ static int note_ds(const struct gtm_zone_conf *zone, uint16_t tag, int64_t now_s
 		if (key->tag != tag || !key->secret || !(key->flags & DNSKEY_SEP))
 			continue;
 		if (key->times.ds_publish_s)
-			return GTM_DS_NOTED;
+			return GTM_DS_RECORDED;
 		key->times.ds_publish_s = now_s;
 		key->change = DNSKEY_RETIMED;
-		return err_pass(key_files_save(zone->dnssec.keys, name_of(zone, wire), keys));
+		return err_pass(key_files_save(zone->dnssec.keys, zone_wire_name(zone, wire), keys));
 	}
 	return GTM_DS_NO_KEY;
 }
 
-int gtm_keys_saw_ds(const struct gtm_zone_conf *zone, uint16_t tag, int64_t now_s)
+int gtm_keys_ds_seen(const struct gtm_zone_conf *zone, uint16_t tag, int64_t now_s)
 {
 	uint8_t wire[ZONE_MAX_NAME];
 	struct dnskeys keys;
@@ -325,9 +325,9 @@ int gtm_keys_saw_ds(const struct gtm_zone_conf *zone, uint16_t tag, int64_t now_
 	if (r < 0)
 		return err_pass(r);
 	buf_init(&errors, MAX_ERROR_BYTES);
-	r = dnskeys_read(zone->dnssec.keys, name_of(zone, wire), &errors, &keys);
+	r = dnskeys_read(zone->dnssec.keys, zone_wire_name(zone, wire), &errors, &keys);
 	if (r == 0)
-		r = note_ds(zone, tag, now_s, &keys);
+		r = record_ds(zone, tag, now_s, &keys);
 	dnskeys_free(&keys);
 	buf_fini(&errors);
 	key_files_unlock(lock);

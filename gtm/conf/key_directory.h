@@ -12,7 +12,7 @@
 struct gtm_keys {
 	struct dnskeys keys; /* owned; with their roles at the time of reading */
 	/* The time of the next poll, and the directory's mtime at the last one: */
-	_Atomic int64_t next_s, folder_ns;
+	_Atomic int64_t next_s, dir_mtime_ns;
 };
 
 struct key_policy gtm_keys_policy(const struct gtm_dnssec_conf *conf);
@@ -24,7 +24,7 @@ int gtm_keys_read(const struct gtm_zone_conf *zone, const struct gtm_keys *befor
 		  struct buf *errors, struct gtm_keys *ret_keys);
 void gtm_keys_fini(struct gtm_keys *keys);
 /* Writes the zone's first keys when it starts to be served. Errors: -errno, logged. */
-int gtm_keys_begin(const struct gtm_zone_conf *zone, struct gtm_keys *keys);
+int gtm_keys_start(const struct gtm_zone_conf *zone, struct gtm_keys *keys);
 
 enum gtm_keys_outcome {
 	GTM_KEYS_SAME = 0,
@@ -32,17 +32,17 @@ enum gtm_keys_outcome {
 };
 /* Takes the rollover steps that are due. A failure is logged, and changes nothing until the next
  * poll. Blocks; one thread at a time. */
-int gtm_keys_follow(const struct gtm_zone_conf *zone, struct gtm_keys *before, int64_t now_s,
+int gtm_keys_update(const struct gtm_zone_conf *zone, struct gtm_keys *before, int64_t now_s,
 		    struct gtm_keys *ret_keys);
 /* Seconds until the next poll; at least 1. */
 int64_t gtm_keys_wait_s(const struct gtm_zone_conf *zone, const struct gtm_keys *keys,
 			int64_t now_s);
 
 enum gtm_ds_outcome {
-	GTM_DS_NOTED = 0,    /* all servers that share the directory continue the rollover */
+	GTM_DS_RECORDED = 0,    /* all servers that share the directory continue the rollover */
 	GTM_DS_NO_KEY = 1,   /* no KSK or CSK has that tag */
 	GTM_DS_NO_POLICY = 2 /* `policy: files` does not wait for a DS */
 };
 /* Records that the parent zone has the DS of the key with that tag. Errors: -errno; -EWOULDBLOCK if
  * another server holds the lock, in which case an immediate retry is fine. */
-int gtm_keys_saw_ds(const struct gtm_zone_conf *zone, uint16_t tag, int64_t now_s);
+int gtm_keys_ds_seen(const struct gtm_zone_conf *zone, uint16_t tag, int64_t now_s);

@@ -22,10 +22,10 @@ static const struct conf_key probe_keys[] = {
 	CONF_STRING  (struct probe_conf, host, CONF_OPTIONAL, CONF_NO_INITIAL, "The host name for SNI, certificate verification and the Host header. The default is the steered name."),
 	CONF_STRING  (struct probe_conf, path, CONF_OPTIONAL, "/", "The path of the GET request, with an optional query string."),
 	{ .name = "statuses", .type = CONF_TYPE_LIST, .offset = offsetof(struct probe_conf, statuses), .n_offset = offsetof(struct probe_conf, n_statuses),
-	  .item = CONF_TYPE_STRING, .max_items = ASK_MAX_STATUSES, .help = "The response statuses that pass, such as `[200, 204, 300-399, 4xx]`. The default is 200 to 499." },
-	CONF_DURATION(struct probe_conf, "interval", interval_ms, ASK_MIN_MS, ASK_MAX_MS, "1s", "The time between two probes from one vantage point to one region or address."),
-	CONF_DURATION(struct probe_conf, "timeout", timeout_ms, ASK_MIN_MS, ASK_MAX_MS, "2s", "How long a probe waits for the connection, the TLS handshake and the response together. Allow for the most distant vantage point."),
-	CONF_COUNT   (struct probe_conf, vantage_points, 1, ASK_MAX_VANTAGE_POINTS, "5", "The number of members that probe each region as a whole, or each address with `scheme: tcp`. They are chosen from as many other regions as possible."),
+	  .item = CONF_TYPE_STRING, .max_items = PROBE_MAX_STATUSES, .help = "The response statuses that pass, such as `[200, 204, 300-399, 4xx]`. The default is 200 to 499." },
+	CONF_DURATION(struct probe_conf, "interval", interval_ms, PROBE_MIN_MS, PROBE_MAX_MS, "1s", "The time between two probes from one vantage point to one region or address."),
+	CONF_DURATION(struct probe_conf, "timeout", timeout_ms, PROBE_MIN_MS, PROBE_MAX_MS, "2s", "How long a probe waits for the connection, the TLS handshake and the response together. Allow for the most distant vantage point."),
+	CONF_COUNT   (struct probe_conf, vantage_points, 1, PROBE_MAX_VANTAGE_POINTS, "5", "The number of members that probe each region as a whole, or each address with `scheme: tcp`. They are chosen from as many other regions as possible."),
 	CONF_BOOL    (struct probe_conf, verify, "true", "Verifies the server's certificate and host name. A probe fails if the verification fails."),
 	CONF_PATH    (struct probe_conf, ca, CONF_OPTIONAL, CONF_NO_INITIAL, "A PEM file of at most 8 KiB with the CA certificates to trust. The GTM sends it to the vantage points. Without it, they use their system's CAs."),
 	CONF_END
@@ -36,7 +36,7 @@ const struct conf_section probe_section = {
 };
 /* clang-format on */
 
-static void read_authorities(struct conf *conf, struct probe_conf *probe)
+static void read_probe_ca(struct conf *conf, struct probe_conf *probe)
 {
 	CLEANUP(buf_fini) struct buf pem;
 
@@ -44,7 +44,7 @@ static void read_authorities(struct conf *conf, struct probe_conf *probe)
 	int r = small_file_read(probe->ca, &pem);
 	char *text = r == 0 ? conf_alloc(conf, pem.len + 1) : NULL;
 	if (!text) {
-		conf_fault(conf, &probe->ca,
+		conf_error(conf, &probe->ca,
 			   "cannot read the CA file %s: %s; it must be a readable PEM file of at "
 			   "most %d bytes",
 			   probe->ca, err_text(r < 0 ? r : -ENOMEM), MAX_PEM_BYTES);
@@ -54,7 +54,7 @@ static void read_authorities(struct conf *conf, struct probe_conf *probe)
 		memcpy(text, pem.at, pem.len);
 	text[pem.len] = '\0';
 	if (!strstr(text, "-----BEGIN CERTIFICATE-----") || strstr(text, "PRIVATE KEY-----"))
-		conf_fault(conf, &probe->ca,
+		conf_error(conf, &probe->ca,
 			   "%s must contain PEM certificates and no private key, because it is "
 			   "sent to all members",
 			   probe->ca);
@@ -64,10 +64,10 @@ static void read_authorities(struct conf *conf, struct probe_conf *probe)
 static void check_tcp_probe(struct conf *conf, struct probe_conf *probe)
 {
 	if (!probe->port)
-		conf_fault(conf, &probe->scheme, "a probe with `scheme: tcp` needs a `port`");
+		conf_error(conf, &probe->scheme, "a probe with `scheme: tcp` needs a `port`");
 	if (probe->host || probe->n_statuses || probe->ca || !probe->verify ||
 	    (probe->path && strcmp(probe->path, "/") != 0))
-		conf_fault(conf, &probe->scheme,
+		conf_error(conf, &probe->scheme,
 			   "a probe with `scheme: tcp` sends no request: remove `host`, `path`, "
 			   "`statuses`, `verify` and `ca`");
 }
@@ -85,21 +85,21 @@ static void check_probe(struct conf *conf, struct gtm_steer_conf *steer)
 		probe->port = probe->scheme == PROBE_HTTPS ? https_port : 80;
 	if (!probe->host)
 		probe->host = steer->name;
-	if (probe->host && !ask_host_ok(probe->host))
-		conf_fault(conf, &probe->host,
+	if (probe->host && !probe_host_ok(probe->host))
+		conf_error(conf, &probe->host,
 			   "invalid `host` \"%s\": expected one host name, without a port",
 			   probe->host);
-	if (probe->path && !ask_path_ok(probe->path))
-		conf_fault(conf, &probe->path,
+	if (probe->path && !probe_path_ok(probe->path))
+		conf_error(conf, &probe->path,
 			   "invalid `path`: expected a URL path such as \"/health\", of at most %d "
 			   "bytes",
-			   ASK_MAX_PATH_BYTES);
-	statuses_check(conf, probe->statuses, probe->n_statuses);
+			   PROBE_MAX_PATH_BYTES);
+	status_ranges_check(conf, probe->statuses, probe->n_statuses);
 	if (probe->ca && (probe->scheme == PROBE_HTTP || !probe->verify))
-		conf_fault(conf, &probe->ca,
+		conf_error(conf, &probe->ca,
 			   "`ca` has no effect with `scheme: http` or `verify: false`: remove it");
 	else if (probe->ca)
-		read_authorities(conf, probe);
+		read_probe_ca(conf, probe);
 }
 
 struct probed {
@@ -107,7 +107,7 @@ struct probed {
 	size_t n;
 };
 
-static void check_first(struct conf *conf, struct gtm_steer_conf *steer, struct probed *probed)
+static void check_one_per_service(struct conf *conf, struct gtm_steer_conf *steer, struct probed *probed)
 {
 	for (size_t i = 0; i < probed->n; i++) {
 		if (strcmp(probed->names[i]->service, steer->service) != 0)
@@ -122,7 +122,7 @@ static void check_first(struct conf *conf, struct gtm_steer_conf *steer, struct 
 	if (probed->n < MAX_SERVICES)
 		probed->names[probed->n++] = steer;
 	else
-		conf_fault(conf, &steer->probe, "more than %d services have a `probe`: remove some",
+		conf_error(conf, &steer->probe, "more than %d services have a `probe`: remove some",
 			   MAX_SERVICES);
 }
 
@@ -132,7 +132,7 @@ static void check_request_size(struct conf *conf, const struct gtm_conf *gtm)
 	CLEANUP(buf_fini) struct buf request;
 
 	buf_init(&request, REACH_MAX_REQUEST_BYTES);
-	if (conf_n_errors(conf) == 0 && probe_request_pack(gtm, &request) == -EMSGSIZE)
+	if (conf_n_errors(conf) == 0 && probe_requests_pack_addresses(gtm, &request) == -EMSGSIZE)
 		conf_warn(
 			conf, &gtm->regions,
 			"addresses are not probed one by one: the regions' `addresses` and "
@@ -152,7 +152,7 @@ void probe_conf_check(struct conf *conf, const struct gtm_conf *gtm)
 			if (!steer->probe.set || !steer->name || !steer->service)
 				continue;
 			check_probe(conf, steer);
-			check_first(conf, steer, &probed);
+			check_one_per_service(conf, steer, &probed);
 		}
 	}
 	check_request_size(conf, gtm);

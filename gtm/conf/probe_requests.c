@@ -11,18 +11,18 @@
 #include "core/base/error.h"
 #include "core/base/hash.h"
 
-enum { PER_FAMILY = ASK_MAX_ADDRESSES / 2, SCRATCH_BYTES = 64 * 1024 * 1024 };
-_Static_assert((int)STEER_MAX_REGIONS <= (int)ASK_MAX_TARGETS, "an ask has all regions");
+enum { PER_FAMILY = PROBE_MAX_ADDRESSES / 2, SCRATCH_BYTES = 64 * 1024 * 1024 };
+_Static_assert((int)STEER_MAX_REGIONS <= (int)PROBE_MAX_TARGETS, "an ask has all regions");
 
-enum fitness {
-	NOBODY,
-	UNFIT,  /* unhealthy, draining or stopped: probed to detect its return */
-	SILENT, /* not live, but healthy in its last report */
-	SERVES,
+enum edge_fitness {
+	EDGE_NONE,
+	EDGE_UNFIT,  /* unhealthy, draining or stopped: probed to detect its return */
+	EDGE_SILENT, /* not live, but healthy in its last report */
+	EDGE_SERVING,
 };
 
-struct choice {
-	enum fitness fitness;
+struct target_selection {
+	enum edge_fitness fitness;
 	struct family {
 		struct pick {
 			const struct addr *addr;
@@ -38,16 +38,16 @@ static bool is_v6(const struct addr *addr)
 }
 
 /* `addr` is its edge's `nth` of that family. Every edge gets one pick before any gets two. */
-static void offer(struct choice *choice, enum fitness fitness, const struct addr *addr,
+static void offer_address(struct target_selection *selection, enum edge_fitness fitness, const struct addr *addr,
 		  uint64_t nth)
 {
-	struct family *family = &choice->families[is_v6(addr)];
+	struct family *family = &selection->families[is_v6(addr)];
 	struct pick pick = { addr, nth << 56 | hash_fixed(addr_ip(addr), 0) >> 8 };
 
-	if (fitness < choice->fitness)
+	if (fitness < selection->fitness)
 		return;
-	if (fitness > choice->fitness)
-		*choice = (struct choice){ .fitness = fitness };
+	if (fitness > selection->fitness)
+		*selection = (struct target_selection){ .fitness = fitness };
 	for (size_t i = 0; i < family->n; i++) {
 		if (addr_ip_eq(family->picks[i].addr, addr))
 			return;
@@ -64,38 +64,38 @@ static void offer(struct choice *choice, enum fitness fitness, const struct addr
 		family->picks[family->n++] = pick;
 }
 
-static enum fitness fitness_of(const struct view_member *edge, const char *service_name)
+static enum edge_fitness probe_fitness(const struct view_member *edge, const char *service_name)
 {
 	const struct view_service *service = view_service_by_name(edge, service_name);
 
 	if (!service || edge->state == MEMBER_LEFT)
-		return NOBODY;
+		return EDGE_NONE;
 	if (edge->draining || edge->was_refused ||
 	    (service->health != HEALTH_UP && service->health != HEALTH_DEGRADED))
-		return UNFIT;
-	return member_is_live(edge->state) ? SERVES : SILENT;
+		return EDGE_UNFIT;
+	return member_is_live(edge->state) ? EDGE_SERVING : EDGE_SILENT;
 }
 
-static bool is_allowed(const struct gtm_region_conf *region, const struct addr *addr)
+static bool is_region_address(const struct gtm_region_conf *region, const struct addr *addr)
 {
 	return prefixes_have(region->addresses, region->n_addresses, addr);
 }
 
-static void offer_edge(struct choice *choice, const struct gtm_region_conf *region,
+static void offer_edge(struct target_selection *selection, const struct gtm_region_conf *region,
 		       const struct view_member *edge, const char *service)
 {
-	enum fitness fitness = fitness_of(edge, service);
+	enum edge_fitness fitness = probe_fitness(edge, service);
 	uint64_t n_offered[2] = { 0 };
 
-	for (size_t i = 0; fitness != NOBODY && i < edge->n_addresses; i++) {
+	for (size_t i = 0; fitness != EDGE_NONE && i < edge->n_addresses; i++) {
 		const struct addr *addr = &edge->addresses[i];
 
-		if (is_allowed(region, addr))
-			offer(choice, fitness, addr, n_offered[is_v6(addr)]++);
+		if (is_region_address(region, addr))
+			offer_address(selection, fitness, addr, n_offered[is_v6(addr)]++);
 	}
 }
 
-static bool is_among(const char *region, const char *const *regions, size_t n)
+static bool is_region_listed(const char *region, const char *const *regions, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
 		if (strcmp(regions[i], region) == 0)
@@ -104,84 +104,84 @@ static bool is_among(const char *region, const char *const *regions, size_t n)
 	return false;
 }
 
-static bool name_goes_to(const struct gtm_steer_conf *steer, const char *region)
+static bool name_uses_region(const struct gtm_steer_conf *steer, const char *region)
 {
 	bool goes = (steer->n_regions == 0 && steer->n_weights == 0) ||
-		    is_among(region, steer->regions, steer->n_regions);
+		    is_region_listed(region, steer->regions, steer->n_regions);
 
 	for (size_t i = 0; !goes && i < steer->n_weights; i++)
 		goes = strcmp(steer->weights[i].region, region) == 0;
 	for (size_t i = 0; !goes && i < steer->n_overrides; i++)
-		goes = is_among(region, steer->overrides[i].regions, steer->overrides[i].n_regions);
+		goes = is_region_listed(region, steer->overrides[i].regions, steer->overrides[i].n_regions);
 	return goes;
 }
 
-static bool service_goes_to(const struct gtm_conf *gtm, const char *service, const char *region)
+static bool service_uses_region(const struct gtm_conf *gtm, const char *service, const char *region)
 {
 	for (size_t i = 0; i < gtm->dns.n_zones; i++) {
 		for (size_t k = 0; k < gtm->dns.zones[i].n_steer; k++) {
 			const struct gtm_steer_conf *steer = &gtm->dns.zones[i].steer[k];
 
-			if (strcmp(steer->service, service) == 0 && name_goes_to(steer, region))
+			if (strcmp(steer->service, service) == 0 && name_uses_region(steer, region))
 				return true;
 		}
 	}
 	return false;
 }
 
-struct asking {
+struct request_builder {
 	const struct gtm_conf *gtm;
 	const struct view *view;
-	struct ask *asks;
+	struct probe_request *requests;
 	size_t n;
 	struct arena *arena; /* of their targets */
 };
 
-static int add_target(struct ask *ask, const char *region, const struct choice *choice,
+static int add_probe_target(struct probe_request *request, const char *region, const struct target_selection *selection,
 		      struct arena *arena)
 {
-	struct ask_target *target = ARENA_NEW(arena, struct ask_target);
+	struct probe_target *target = ARENA_NEW(arena, struct probe_target);
 
 	if (!target)
 		return err_new(-ENOMEM);
 	target->region = region;
-	for (size_t i = 0; i < ARRAY_LEN(choice->families); i++) {
-		for (size_t k = 0; k < choice->families[i].n; k++)
+	for (size_t i = 0; i < ARRAY_LEN(selection->families); i++) {
+		for (size_t k = 0; k < selection->families[i].n; k++)
 			target->addresses[target->n_addresses++] =
-				*choice->families[i].picks[k].addr;
+				*selection->families[i].picks[k].addr;
 	}
-	ask->targets[ask->n_targets++] = target;
+	request->targets[request->n_targets++] = target;
 	return 0;
 }
 
-static int add_region(const struct asking *asking, const struct gtm_region_conf *region)
+static int add_region_targets(const struct request_builder *builder, const struct gtm_region_conf *region)
 {
-	CLEANUP(free_drop) struct choice *choices = calloc(asking->n, sizeof(*choices));
+	CLEANUP(free_drop) struct target_selection *selections = calloc(builder->n, sizeof(*selections));
 	int r = 0;
 
-	if (!choices)
+	if (!selections)
 		return err_new(-ENOMEM);
-	for (size_t k = 0; asking->view && k < asking->view->n_members; k++) {
-		const struct view_member *member = &asking->view->members[k];
+	for (size_t k = 0; builder->view && k < builder->view->n_members; k++) {
+		const struct view_member *member = &builder->view->members[k];
 		bool is_here =
 			(member->roles & ROLE_EDGE) && strcmp(member->region, region->name) == 0;
 
-		for (size_t i = 0; is_here && i < asking->n; i++)
-			offer_edge(&choices[i], region, member, asking->asks[i].service);
+		for (size_t i = 0; is_here && i < builder->n; i++)
+			offer_edge(&selections[i], region, member, builder->requests[i].service);
 	}
-	for (size_t i = 0; r == 0 && i < asking->n; i++) {
+	for (size_t i = 0; r == 0 && i < builder->n; i++) {
 		for (size_t k = 0; k < region->n_static_addresses; k++)
-			offer(&choices[i], SERVES, &region->static_addresses[k], 0);
-		if (choices[i].fitness != NOBODY &&
-		    service_goes_to(asking->gtm, asking->asks[i].service, region->name))
-			r = add_target(&asking->asks[i], region->name, &choices[i], asking->arena);
+			offer_address(&selections[i], EDGE_SERVING, &region->static_addresses[k], 0);
+		if (selections[i].fitness != EDGE_NONE &&
+		    service_uses_region(builder->gtm, builder->requests[i].service, region->name))
+			r = add_probe_target(&builder->requests[i], region->name, &selections[i], builder->arena);
 	}
 	return err_pass(r);
 }
 
-static void add_ask(const char *service, const struct probe_conf *probe, struct buf *asks)
+static void add_probe_request(const char *service, const struct probe_conf *probe, struct buf *requests)
 {
-	const struct ask ask = {
+	const struct probe_request request = {
 		.service = service,
 		.host = probe->host,
 		.path = probe->path,
@@ -196,42 +196,42 @@ static void add_ask(const char *service, const struct probe_conf *probe, struct 
 		.n_vantage_points = probe->vantage_points,
 	};
 
-	buf_add(asks, span_of(&ask, sizeof(ask)));
+	buf_add(requests, span_of(&request, sizeof(request)));
 }
 
-int probe_asks_pack(const struct gtm_conf *gtm, const struct view *view, struct buf *out,
+int probe_requests_pack_regions(const struct gtm_conf *gtm, const struct view *view, struct buf *out,
 		    size_t *ret_n_left_out)
 {
 	CLEANUP(arena_fini) struct arena arena;
-	CLEANUP(buf_fini) struct buf asks;
+	CLEANUP(buf_fini) struct buf requests;
 
 	arena_init(&arena, SCRATCH_BYTES);
-	buf_init(&asks, SCRATCH_BYTES);
+	buf_init(&requests, SCRATCH_BYTES);
 	for (size_t i = 0; i < gtm->dns.n_zones; i++) {
 		for (size_t k = 0; k < gtm->dns.zones[i].n_steer; k++) {
 			const struct gtm_steer_conf *steer = &gtm->dns.zones[i].steer[k];
 
 			if (steer->probe.set && steer->probe.scheme != PROBE_TCP)
-				add_ask(steer->service, &steer->probe, &asks);
+				add_probe_request(steer->service, &steer->probe, &requests);
 		}
 	}
-	size_t n = asks.len / sizeof(struct ask);
-	const struct asking asking = { gtm, view, (void *)asks.at, n, &arena };
-	int r = asks.failed ? err_new(-ENOMEM) : 0;
+	size_t n = requests.len / sizeof(struct probe_request);
+	const struct request_builder builder = { gtm, view, (void *)requests.at, n, &arena };
+	int r = requests.failed ? err_new(-ENOMEM) : 0;
 	for (size_t i = 0; r == 0 && n > 0 && i < gtm->n_regions; i++)
-		r = add_region(&asking, &gtm->regions[i]);
+		r = add_region_targets(&builder, &gtm->regions[i]);
 	if (r < 0)
 		return err_pass(r);
-	while ((r = asks_pack(asking.asks, n, out)) == -EMSGSIZE)
+	while ((r = probe_requests_pack(builder.requests, n, out)) == -EMSGSIZE)
 		n -= 1 + n / 8;
 	if (r == 0)
-		*ret_n_left_out = asking.n - n;
+		*ret_n_left_out = builder.n - n;
 	return err_pass(r);
 }
 
 _Static_assert((int)STEER_MAX_REGIONS <= (int)REACH_MAX_REGIONS, "a request has all regions");
 
-static void add_check(const struct gtm_steer_conf *steer, struct reach_request *request)
+static void add_address_check(const struct gtm_steer_conf *steer, struct reach_request *request)
 {
 	const struct probe_conf *probe = &steer->probe;
 
@@ -258,7 +258,7 @@ static void add_default_port(struct reach_request *request, uint32_t port)
 
 /* A region in which nothing is probed keeps its place, without addresses. Returns true if the name
  * has something to probe. */
-static bool add_name(const struct gtm_conf *gtm, const struct gtm_steer_conf *steer,
+static bool add_name_regions(const struct gtm_conf *gtm, const struct gtm_steer_conf *steer,
 		     struct reach_request *request)
 {
 	struct reach_check *check = NULL;
@@ -278,7 +278,7 @@ static bool add_name(const struct gtm_conf *gtm, const struct gtm_steer_conf *st
 		const struct gtm_region_conf *from = &gtm->regions[i];
 		struct reach_region *region = &request->regions[i];
 
-		if (!name_goes_to(steer, from->name))
+		if (!name_uses_region(steer, from->name))
 			continue;
 		region->prefixes = from->addresses;
 		region->n_prefixes = from->n_addresses;
@@ -292,7 +292,7 @@ static bool add_name(const struct gtm_conf *gtm, const struct gtm_steer_conf *st
 	return has_targets;
 }
 
-int probe_request_pack(const struct gtm_conf *gtm, struct buf *out)
+int probe_requests_pack_addresses(const struct gtm_conf *gtm, struct buf *out)
 {
 	struct reach_request request = { .n_regions =
 						 MIN(gtm->n_regions, (size_t)REACH_MAX_REGIONS) };
@@ -302,11 +302,11 @@ int probe_request_pack(const struct gtm_conf *gtm, struct buf *out)
 		request.regions[i].name = gtm->regions[i].name;
 	for (size_t i = 0; i < gtm->dns.n_zones; i++) {
 		for (size_t k = 0; k < gtm->dns.zones[i].n_steer; k++)
-			add_check(&gtm->dns.zones[i].steer[k], &request);
+			add_address_check(&gtm->dns.zones[i].steer[k], &request);
 	}
 	for (size_t i = 0; i < gtm->dns.n_zones; i++) {
 		for (size_t k = 0; k < gtm->dns.zones[i].n_steer; k++)
-			has_targets |= add_name(gtm, &gtm->dns.zones[i].steer[k], &request);
+			has_targets |= add_name_regions(gtm, &gtm->dns.zones[i].steer[k], &request);
 	}
 	return has_targets ? err_pass(reach_request_pack(&request, out)) : 0;
 }

@@ -7,7 +7,7 @@
 #include "core/log/log.h"
 #include "gtm/proximity/coordinates.h"
 
-static int make_regions(struct conf *conf, const struct gtm_conf *gtm, struct steer_conf *steer)
+static int compile_regions(struct conf *conf, const struct gtm_conf *gtm, struct steer_conf *steer)
 {
 	struct steer_region_conf *regions =
 		conf_alloc(conf, (gtm->n_regions + 1) * sizeof(*regions));
@@ -36,7 +36,7 @@ static uint8_t region_index(struct conf *conf, const struct gtm_conf *gtm, const
 		if (gtm->regions[i].name && strcmp(gtm->regions[i].name, *name) == 0)
 			return (uint8_t)i;
 	}
-	conf_fault(conf, name, "no region \"%s\" in `regions`", *name);
+	conf_error(conf, name, "no region \"%s\" in `regions`", *name);
 	return 0;
 }
 
@@ -111,17 +111,17 @@ static size_t add_continent(struct conf *conf, const char *const *code, country_
 		countries[n++] = country_code_of_continent(*code);
 		return n;
 	}
-	conf_fault(conf, code,
+	conf_error(conf, code,
 		   "expected a continent code (AF, AN, AS, EU, NA, OC or SA), found \"%s\"", *code);
 	return 0;
 }
 
-static int make_override(struct conf *conf, const struct gtm_conf *gtm,
-			 const struct gtm_override_conf *from, struct steer_override *to)
+static int compile_override(struct conf *conf, const struct gtm_conf *gtm,
+			 const struct gtm_override_conf *from, struct static_route *to)
 {
 	enum { MOST_ON_A_CONTINENT = 64 };
-	size_t room = from->n_countries + from->n_continents * MOST_ON_A_CONTINENT;
-	country_code *countries = conf_alloc(conf, (room + 1) * sizeof(*countries));
+	size_t max_countries = from->n_countries + from->n_continents * MOST_ON_A_CONTINENT;
+	country_code *countries = conf_alloc(conf, (max_countries + 1) * sizeof(*countries));
 
 	if (!countries)
 		return err_new(-ENOMEM);
@@ -129,7 +129,7 @@ static int make_override(struct conf *conf, const struct gtm_conf *gtm,
 		const char *code = from->countries[i], *problem = country_code_problem(code);
 
 		if (problem)
-			conf_fault(conf, &from->countries[i], "\"%s\" %s%s", code, problem,
+			conf_error(conf, &from->countries[i], "\"%s\" %s%s", code, problem,
 				   strcmp(code, "EU") == 0
 					   ? "; use `continents: [EU]`, or list the countries"
 					   : "");
@@ -144,7 +144,7 @@ static int make_override(struct conf *conf, const struct gtm_conf *gtm,
 	to->n_clients = from->n_clients;
 	to->n_regions = from->n_regions;
 	if (!from->n_clients && !from->n_countries && !from->n_continents)
-		conf_fault(conf, from,
+		conf_error(conf, from,
 			   "the override matches no client: add `clients`, `countries` or "
 			   "`continents`");
 	return err_pass(index_regions(conf, gtm, from->regions, from->n_regions, &to->regions));
@@ -152,7 +152,7 @@ static int make_override(struct conf *conf, const struct gtm_conf *gtm,
 
 /* A name is answered only with its own regions. An override without any of them is an error. */
 static void check_override_regions(struct conf *conf, const struct gtm_override_conf *from,
-				   const struct steer_override *override,
+				   const struct static_route *override,
 				   const struct steer_name_conf *name)
 {
 	region_set usable = steer_name_regions(name);
@@ -162,7 +162,7 @@ static void check_override_regions(struct conf *conf, const struct gtm_override_
 		any_is_usable |= (usable & region_bit(override->regions[i])) != 0;
 	for (size_t i = 0; i < override->n_regions; i++) {
 		if (!(usable & region_bit(override->regions[i])))
-			(any_is_usable ? conf_warn : conf_fault)(
+			(any_is_usable ? conf_warn : conf_error)(
 				conf, &from->regions[i],
 				"the override never sends a client to \"%s\", which is not a "
 				"region of %s: "
@@ -189,15 +189,15 @@ static int set_overrides(struct conf *conf, const struct gtm_conf *gtm,
 			 const struct gtm_steer_conf *steer, struct gtm_steering *steering,
 			 size_t n_errors, struct steer_name_conf *name)
 {
-	struct steer_override *list = conf_alloc(conf, (steer->n_overrides + 1) * sizeof(*list));
-	struct steer_overrides *overrides;
+	struct static_route *list = conf_alloc(conf, (steer->n_overrides + 1) * sizeof(*list));
+	struct static_routes *overrides;
 	int r = list ? 0 : err_new(-ENOMEM);
 	size_t n_countries = 0;
 
 	if (!steer->n_overrides)
 		return 0;
 	for (size_t i = 0; r == 0 && i < steer->n_overrides; i++) {
-		r = make_override(conf, gtm, &steer->overrides[i], &list[i]);
+		r = compile_override(conf, gtm, &steer->overrides[i], &list[i]);
 		if (r == 0 && conf_n_errors(conf) == n_errors)
 			check_override_regions(conf, &steer->overrides[i], &list[i], name);
 		n_countries += list[i].n_countries;
@@ -205,7 +205,7 @@ static int set_overrides(struct conf *conf, const struct gtm_conf *gtm,
 	if (r == 0 && n_countries && !steering->countries)
 		r = read_countries(&gtm->geography, steering);
 	if (r == 0)
-		r = steer_overrides_new(list, steer->n_overrides, steering->countries, &overrides);
+		r = static_routes_new(list, steer->n_overrides, steering->countries, &overrides);
 	if (r == 0)
 		name->overrides = overrides;
 	return err_pass(r);
@@ -236,17 +236,17 @@ static int set_https(struct conf *conf, const struct gtm_https_conf *from,
 		return err_new(-ENOMEM);
 	uint8_t *alpn = (uint8_t *)(https + 1);
 	for (size_t i = 0; i < from->n_alpn; i++) {
-		struct span word = span_str(from->alpn[i]);
-		if (word.len == 0 || word.len + 1 > STEER_MAX_ALPN - len) {
-			conf_fault(conf, &from->alpn[i],
+		struct span id = span_str(from->alpn[i]);
+		if (id.len == 0 || id.len + 1 > STEER_MAX_ALPN - len) {
+			conf_error(conf, &from->alpn[i],
 				   "the `alpn` list is longer than %d bytes, or has an empty "
 				   "protocol name",
 				   STEER_MAX_ALPN);
 			return 0;
 		}
-		alpn[len] = (uint8_t)word.len;
-		memcpy(alpn + len + 1, word.at, word.len);
-		len += word.len + 1;
+		alpn[len] = (uint8_t)id.len;
+		memcpy(alpn + len + 1, id.at, id.len);
+		len += id.len + 1;
 	}
 	https->alpn = span_of(alpn, len);
 	https->port = (uint16_t)from->port;
@@ -254,7 +254,7 @@ static int set_https(struct conf *conf, const struct gtm_https_conf *from,
 	return 0;
 }
 
-static int make_name(struct conf *conf, const struct gtm_conf *gtm,
+static int compile_name(struct conf *conf, const struct gtm_conf *gtm,
 		     const struct gtm_steer_conf *steer, struct gtm_steering *steering,
 		     struct steer_name_conf *name)
 {
@@ -272,10 +272,10 @@ static int make_name(struct conf *conf, const struct gtm_conf *gtm,
 	};
 	name->explores = steer->explore && steer_is_by_distance(name);
 	if (name->policy == STEER_WEIGHTED && (!steer->n_weights || steer->n_regions))
-		conf_fault(conf, &steer->policy,
+		conf_error(conf, &steer->policy,
 			   "`policy: weighted` needs `weights`, and does not take `regions`");
 	if (name->policy != STEER_WEIGHTED && steer->n_weights)
-		conf_fault(
+		conf_error(
 			conf, &steer->weights,
 			"`weights` needs `policy: weighted`: set that policy, or remove `weights`");
 	set_fallback(gtm, name);
@@ -288,7 +288,7 @@ static int make_name(struct conf *conf, const struct gtm_conf *gtm,
 }
 
 /* In file order, so that a name's index matches the one in its zone node. */
-static int make_names(struct conf *conf, const struct gtm_conf *gtm, struct gtm_steering *steering)
+static int compile_names(struct conf *conf, const struct gtm_conf *gtm, struct gtm_steering *steering)
 {
 	size_t n = 0;
 	int r = 0;
@@ -305,7 +305,7 @@ static int make_names(struct conf *conf, const struct gtm_conf *gtm, struct gtm_
 		const struct gtm_zone_conf *zone = &gtm->dns.zones[i];
 		for (size_t k = 0; r == 0 && k < zone->n_steer; k++) {
 			zone_of_name[steering->conf.n_names] = (uint32_t)i;
-			r = make_name(conf, gtm, &zone->steer[k], steering,
+			r = compile_name(conf, gtm, &zone->steer[k], steering,
 				      &names[steering->conf.n_names++]);
 		}
 	}
@@ -320,16 +320,16 @@ static int load_geography(struct conf *conf, const struct geography_conf *geogra
 	const char **path = conf_alloc(conf, (geography->n_country_path + 1) * sizeof(*path));
 	const struct geo_conf geo = { geography->database,
 				      geography->n_country_path ? path : NULL };
-	struct ground *ground = &steering->ground;
+	struct geo_baseline *baseline = &steering->baseline;
 
 	if (!path)
 		return err_new(-ENOMEM);
-	if (!geography->database || ground->n_regions == 0)
+	if (!geography->database || baseline->n_regions == 0)
 		return 0;
 	for (size_t i = 0; i < geography->n_country_path; i++)
 		path[i] = geography->country_path[i];
-	int r = geo_ranking_new(&geo, ground->places, ground->n_regions, &steering->geo);
-	ground->geo = steering->geo;
+	int r = geo_ranking_new(&geo, baseline->places, baseline->n_regions, &steering->geo);
+	baseline->geo = steering->geo;
 	if (r != -ENOMEM && geography->n_country_path && !steering->countries) {
 		const char *why; /* the map shows whether `country_path` finds any country */
 
@@ -338,71 +338,71 @@ static int load_geography(struct conf *conf, const struct geography_conf *geogra
 	return r == -ENOMEM ? err_pass(r) : 0;
 }
 
-static int make_pins(struct conf *conf, const struct gtm_conf *gtm, struct ground *ground)
+static int compile_pins(struct conf *conf, const struct gtm_conf *gtm, struct geo_baseline *baseline)
 {
-	struct near_pin *pins = conf_alloc(conf, (gtm->steering.n_pins + 1) * sizeof(*pins));
+	struct prox_pin *pins = conf_alloc(conf, (gtm->steering.n_pins + 1) * sizeof(*pins));
 	int r = pins ? 0 : err_new(-ENOMEM);
 
 	for (size_t i = 0; pins && r == 0 && i < gtm->steering.n_pins; i++) {
 		const struct steer_pin_conf *pin = &gtm->steering.pins[i];
 
-		pins[i] = (struct near_pin){ pin->clients, pin->n_clients, NULL, pin->n_regions };
+		pins[i] = (struct prox_pin){ pin->clients, pin->n_clients, NULL, pin->n_regions };
 		r = index_regions(conf, gtm, pin->regions, pin->n_regions, &pins[i].regions);
 	}
-	ground->pins = pins;
-	ground->n_pins = gtm->steering.n_pins;
+	baseline->pins = pins;
+	baseline->n_pins = gtm->steering.n_pins;
 	return err_pass(r);
 }
 
-static int make_ground(struct conf *conf, const struct gtm_conf *gtm, struct gtm_steering *steering)
+static int compile_baseline(struct conf *conf, const struct gtm_conf *gtm, struct gtm_steering *steering)
 {
-	struct ground *ground = &steering->ground;
+	struct geo_baseline *baseline = &steering->baseline;
 
-	steering->conf.ground = ground;
-	ground->conf = &gtm->steering.latency;
-	ground->n_regions = gtm->n_regions;
+	steering->conf.baseline = baseline;
+	baseline->conf = &gtm->steering.latency;
+	baseline->n_regions = gtm->n_regions;
 	for (size_t i = 0; i < gtm->n_regions; i++) {
 		const struct node_location *location = &gtm->regions[i].location;
 
-		ground->names[i] = gtm->regions[i].name;
-		ground->places[i] = (struct geo_place){ location->latitude, location->longitude,
+		baseline->names[i] = gtm->regions[i].name;
+		baseline->places[i] = (struct geo_place){ location->latitude, location->longitude,
 							location->set };
 	}
 	for (size_t i = 0; i < steering->conf.n_names; i++)
-		ground->ranks_by_latency |= steering->conf.names[i].policy == STEER_LATENCY;
-	int r = make_pins(conf, gtm, ground);
+		baseline->ranks_by_latency |= steering->conf.names[i].policy == STEER_LATENCY;
+	int r = compile_pins(conf, gtm, baseline);
 	if (r == 0)
 		r = load_geography(conf, &gtm->geography, steering);
-	return err_pass(r == 0 ? ground_lay(ground) : r);
+	return err_pass(r == 0 ? baseline_init(baseline) : r);
 }
 
 int gtm_steering_read(struct conf *conf, const struct gtm_conf *gtm,
 		      struct gtm_steering *ret_steering)
 {
-	int r = make_regions(conf, gtm, &ret_steering->conf);
+	int r = compile_regions(conf, gtm, &ret_steering->conf);
 
 	ret_steering->conf.rules = &gtm->steering;
 	if (r == 0)
-		r = make_names(conf, gtm, ret_steering);
+		r = compile_names(conf, gtm, ret_steering);
 	if (r == 0)
 		r = steer_conf_gather_services(conf, &ret_steering->conf);
 	if (r == 0)
-		r = make_ground(conf, gtm, ret_steering);
+		r = compile_baseline(conf, gtm, ret_steering);
 	return err_pass(r);
 }
 
 void gtm_steering_fini(struct gtm_steering *steering)
 {
 	union {
-		const struct steer_overrides *in;
-		struct steer_overrides *out;
+		const struct static_routes *in;
+		struct static_routes *out;
 	} overrides; /* tables only read them */
 
 	for (size_t i = 0; i < steering->conf.n_names; i++) {
 		overrides.in = steering->conf.names[i].overrides;
-		steer_overrides_free(overrides.out);
+		static_routes_free(overrides.out);
 	}
-	ground_fini(&steering->ground);
+	baseline_fini(&steering->baseline);
 	geo_ranking_free(steering->geo);
 	country_map_unref(steering->countries);
 }

@@ -9,7 +9,7 @@
 struct gtm_steering {
 	struct steer_conf conf;       /* in conf's memory */
 	const uint32_t *zone_of_name; /* in conf's memory; by name index */
-	struct ground ground;
+	struct geo_baseline baseline;
 	struct geo_ranking *geo;       /* a reference; NULL: none */
 	struct country_map *countries; /* a reference; NULL: no override needs one */
 };

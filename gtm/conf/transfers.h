@@ -9,8 +9,8 @@
 
 struct gtm_transfers {
 	struct tsig_keys keys;
-	struct transfer_rules out; /* zones that have secondaries */
-	struct transfer_rules in;  /* zones that have primaries */
+	struct xfr_rules out; /* zones that have secondaries */
+	struct xfr_rules in;  /* zones that have primaries */
 };
 
 /* Allocates in conf's memory, except for the histories, which gtm_transfers_fini() frees. Adds
@@ -19,16 +19,16 @@ int gtm_transfers_read(struct conf *conf, const struct gtm_dns_conf *dns,
 		       struct gtm_transfers *ret_transfers);
 void gtm_transfers_fini(struct gtm_transfers *transfers);
 
-struct transfers_of {
-	const struct transfer_rules *rules;
+struct xfr_zones {
+	const struct xfr_rules *rules;
 	const struct zone_set *zones;
 };
 /* Records the changes since the previous zones, for IXFR. If memory runs out or the changes are too
  * large, secondaries get full transfers. */
-void gtm_transfers_follow(const struct transfers_of *now, const struct transfers_of *before);
+void gtm_transfers_record_diffs(const struct xfr_zones *now, const struct xfr_zones *before);
 
 /* Makes the zone's version for secondaries, in which steered names have their `fallback`; a no-op
  * without steered names or secondaries. The zone must have its serial. Adds a line to `errors` for
  * each problem. `signing` is NULL for an unsigned zone. Blocks. Errors: -ENOMEM, -EIO. */
-int gtm_plain_make(const struct gtm_conf *gtm, const struct gtm_zone_conf *conf,
+int gtm_transfers_make_static(const struct gtm_conf *gtm, const struct gtm_zone_conf *conf,
 		   const struct gtm_signing *signing, struct buf *errors, struct zone *zone);

@@ -17,6 +17,6 @@ bool zone_is_signed(const struct zone *zone);
 
 /* Adds errors and warnings to config->conf. All its zones must be loaded. `served` has no zones in
  * a new process. */
-void signed_zones_check(const struct gtm_plan *plan, const struct gtm_plan_served *served);
+void signed_zones_check(const struct gtm_config *config, const struct gtm_config_served *served);
 /* Writes the file, if it changes, where `first` keeps state. A failure is logged. */
-void signed_zones_save(const struct gtm_conf *first, const struct gtm_plan *plan);
+void signed_zones_save(const struct gtm_conf *first, const struct gtm_config *config);

@@ -46,23 +46,23 @@ static void warn_not_unicast(struct conf *conf, const struct addr *list, size_t 
 /* ---- overrides and pins --------------------------------------------------------------------- */
 
 /* `list` has the prefixes of all rules. */
-static int warn_covered_prefixes(struct conf *conf, const struct steer_override *list, size_t n,
+static int warn_covered_prefixes(struct conf *conf, const struct static_route *list, size_t n,
 				 const char *rule)
 {
-	struct steer_overrides *rules;
+	struct static_routes *rules;
 	char text[PREFIX_TEXT_MAX];
-	int r = steer_overrides_new(list, n, NULL, &rules);
+	int r = static_routes_new(list, n, NULL, &rules);
 
 	if (r < 0)
 		return err_pass(r);
-	for (const struct steer_override *own = list; own < list + n; own++) {
+	for (const struct static_route *own = list; own < list + n; own++) {
 		for (size_t i = 0; i < own->n_clients; i++) {
 			const struct prefix *prefix = &own->clients[i];
 			const struct addr first = addr_from_ip(span_of(prefix->ip, prefix->len), 0);
 			const struct client_net client = client_net_of_addr(&first);
 			uint8_t depth;
 
-			if (steer_overrides_find(rules, &client, &depth) != own &&
+			if (static_routes_find(rules, &client, &depth) != own &&
 			    depth <= prefix->bits)
 				conf_warn(conf, prefix,
 					  "%s never matches, because an earlier %s covers it: put "
@@ -70,11 +70,11 @@ static int warn_covered_prefixes(struct conf *conf, const struct steer_override 
 					  prefix_text(prefix, text), rule);
 		}
 	}
-	steer_overrides_free(rules);
+	static_routes_free(rules);
 	return 0;
 }
 
-static bool has_country(const struct steer_override *list, size_t n, country_code country)
+static bool has_country(const struct static_route *list, size_t n, country_code country)
 {
 	for (size_t i = 0; i < n; i++) {
 		for (size_t k = 0; k < list[i].n_countries; k++) {
@@ -86,7 +86,7 @@ static bool has_country(const struct steer_override *list, size_t n, country_cod
 }
 
 /* Do the rules have both 0.0.0.0/0 and ::/0? */
-static bool match_all_clients(const struct steer_override *list, size_t n)
+static bool match_all_clients(const struct static_route *list, size_t n)
 {
 	bool has_v4 = false, has_v6 = false;
 
@@ -102,7 +102,7 @@ static bool match_all_clients(const struct steer_override *list, size_t n)
 }
 
 static void warn_covered_places(struct conf *conf, const struct gtm_override_conf *override,
-				const struct steer_override *earlier, size_t n_earlier)
+				const struct static_route *earlier, size_t n_earlier)
 {
 	for (size_t i = 0; i < override->n_countries + override->n_continents; i++) {
 		bool is_country = i < override->n_countries;
@@ -127,7 +127,7 @@ static int warn_overrides(struct conf *conf, const struct gtm_steer_conf *steer,
 {
 	if (!name->overrides)
 		return 0;
-	const struct steer_override *list = steer_overrides_list(name->overrides);
+	const struct static_route *list = static_routes_list(name->overrides);
 
 	for (size_t i = 0; i < steer->n_overrides; i++) {
 		const struct gtm_override_conf *override = &steer->overrides[i];
@@ -149,7 +149,7 @@ static int warn_overrides(struct conf *conf, const struct gtm_steer_conf *steer,
 static int warn_pins(struct conf *conf, const struct gtm_conf *gtm, const struct steer_conf *steer)
 {
 	const struct steer_rules *rules = &gtm->steering;
-	CLEANUP(free_drop) struct steer_override *list = calloc(rules->n_pins + 1, sizeof(*list));
+	CLEANUP(free_drop) struct static_route *list = calloc(rules->n_pins + 1, sizeof(*list));
 	region_set used = 0;
 
 	if (!list)
@@ -161,10 +161,10 @@ static int warn_pins(struct conf *conf, const struct gtm_conf *gtm, const struct
 	for (size_t i = 0; i < rules->n_pins; i++) {
 		const struct steer_pin_conf *pin = &rules->pins[i];
 
-		list[i] = (struct steer_override){ .clients = pin->clients,
+		list[i] = (struct static_route){ .clients = pin->clients,
 						   .n_clients = pin->n_clients };
 		for (size_t k = 0; k < pin->n_regions; k++) {
-			if (!(used & region_bit(steer->ground->pins[i].regions[k])))
+			if (!(used & region_bit(steer->baseline->pins[i].regions[k])))
 				conf_warn(
 					conf, &pin->regions[k],
 					"this pin has no effect for \"%s\": no name with `policy: "
@@ -266,7 +266,7 @@ static void warn_health(struct conf *conf, const struct gtm_conf *gtm,
 				"`probe` reports the health of a service. Add one, or remove this",
 				steer->needs[i]);
 	}
-	if (probe->set && probe->scheme != PROBE_HTTPS && conf_is_given(conf, &probe->verify))
+	if (probe->set && probe->scheme != PROBE_HTTPS && conf_is_set(conf, &probe->verify))
 		conf_warn(conf, &probe->verify,
 			  "`verify` has no effect without TLS: use `scheme: https`, or remove it");
 }
@@ -352,13 +352,13 @@ static void warn_dnssec(struct conf *conf, const struct gtm_dnssec_conf *dnssec)
 }
 
 static void warn_acme(struct conf *conf, const struct gtm_conf *gtm,
-		      const struct gtm_acme_conf *acme, const struct ground *ground)
+		      const struct gtm_acme_conf *acme, const struct geo_baseline *baseline)
 {
 	if (!gtm->cluster.set)
 		conf_warn(conf, acme,
 			  "`acme` has no effect without `cluster`: no edge can send a challenge");
 	for (size_t i = 0; gtm->n_regions && i < acme->n_regions; i++) {
-		if (ground_region(ground, span_str(acme->regions[i])) == NO_REGION)
+		if (baseline_region(baseline, span_str(acme->regions[i])) == NO_REGION)
 			conf_warn(conf, &acme->regions[i],
 				  "no region \"%s\" in `regions`: check its spelling",
 				  acme->regions[i]);
@@ -366,7 +366,7 @@ static void warn_acme(struct conf *conf, const struct gtm_conf *gtm,
 }
 
 static void warn_zone(struct conf *conf, const struct gtm_conf *gtm,
-		      const struct gtm_zone_conf *zone, const struct ground *ground)
+		      const struct gtm_zone_conf *zone, const struct geo_baseline *baseline)
 {
 	if (zone->dnssec.set)
 		warn_dnssec(conf, &zone->dnssec);
@@ -378,7 +378,7 @@ static void warn_zone(struct conf *conf, const struct gtm_conf *gtm,
 	for (size_t i = 0; i < zone->n_secondaries; i++)
 		warn_unix(conf, &zone->secondaries[i].address);
 	for (size_t i = 0; i < zone->n_acme; i++)
-		warn_acme(conf, gtm, &zone->acme[i], ground);
+		warn_acme(conf, gtm, &zone->acme[i], baseline);
 }
 
 /* ---- geography ------------------------------------------------------------------------------ */
@@ -527,7 +527,7 @@ static void warn_rules_without_cluster(struct conf *conf, const struct steer_rul
 		for (const struct conf_key *key = part->section->keys; key->type; key++) {
 			const void *value = (const char *)base + key->offset;
 
-			if (conf_is_given(conf, value))
+			if (conf_is_set(conf, value))
 				conf_warn(conf, value,
 					  "`%s.%s` has no effect without `cluster`, because "
 					  "it needs the measurements of edges: remove it",
@@ -567,7 +567,7 @@ int conf_warnings_add(struct conf *conf, const struct gtm_conf *gtm,
 	for (size_t i = 0; i < gtm->dns.n_zones; i++) {
 		const struct gtm_zone_conf *zone = &gtm->dns.zones[i];
 
-		warn_zone(conf, gtm, zone, &steering->ground);
+		warn_zone(conf, gtm, zone, &steering->baseline);
 		for (size_t k = 0; r == 0 && k < zone->n_steer; k++, name++) {
 			warn_steer(conf, gtm, zone, &zone->steer[k]);
 			warn_weights(conf, &zone->steer[k], &steering->conf, name);

@@ -7,4 +7,4 @@
 #include "gtm/conf/compiled.h"
 
 /* Adds errors and warnings to config->conf. All its zones must be loaded. */
-void zone_checks_run(const struct gtm_plan *plan, const struct gtm_plan_served *served);
+void zone_checks_run(const struct gtm_config *config, const struct gtm_config_served *served);

@@ -7,103 +7,103 @@
 #include "gtm/conf/acme_dns01.h"
 #include "gtm/control/control_priv.h"
 
-static void words_say(struct control *control, const struct acme_note *note)
+static void publish_challenge_results(struct gtm_control *control, const struct acme_record *record)
 {
 	CLEANUP(buf_fini) struct buf bytes;
 
-	buf_init(&bytes, NOTE_MAX_BYTES);
-	int r = acme_note_pack(note, &bytes);
+	buf_init(&bytes, GOSSIP_RECORD_MAX_BYTES);
+	int r = acme_record_pack(record, &bytes);
 	if (r == 0 && control->daemon.cluster)
-		r = cluster_report_note(control->daemon.cluster, NOTE_ACME, buf_span(&bytes));
+		r = cluster_report_record(control->daemon.cluster, RECORD_ACME, buf_span(&bytes));
 	if (r < 0)
 		LOG_ERROR("acme.note", kv_err(r));
 }
 
 /* Returns the state unchanged if the challenge could not be added. */
-static enum acme_word challenge_answer(struct control *control, const struct acme_challenge *asked)
+static enum acme_challenge_state add_dns01_record(struct gtm_control *control, const struct acme_challenge *challenge)
 {
-	const struct gtm_plan *plan = control->plan;
+	const struct gtm_config *config = control->config;
 	int r = control->overlay
 			? 0
-			: overlay_new(plan->zones, loop_wall_s(control->loop), &control->overlay);
+			: overlay_new(config->zones, loop_wall_s(control->loop), &control->overlay);
 
 	if (r == 0)
-		r = gtm_acme_answer(&plan->gtm->dns, asked, control->overlay);
+		r = gtm_acme_answer(&config->gtm->dns, challenge, control->overlay);
 	if (r < 0) {
-		LOG_ERROR("acme.unanswered", kv_str("host", asked->host), kv_err(r));
-		return ACME_ASKED;
+		LOG_ERROR("acme.unanswered", kv_str("host", challenge->host), kv_err(r));
+		return ACME_REQUESTED;
 	}
 	if (r == ACME_REFUSED)
-		LOG_WARN("acme.refused", kv_str("host", asked->host),
-			 kv_str("member", asked->member->name),
+		LOG_WARN("acme.refused", kv_str("host", challenge->host),
+			 kv_str("member", challenge->member->name),
 			 kv_str("reason", "dns.zones[].acme does not allow this host for the "
 					  "member's region"));
 	else if (r == ACME_ANSWERED)
-		LOG_INFO("acme.answered", kv_str("host", asked->host),
-			 kv_str("member", asked->member->name));
-	return (enum acme_word)r;
+		LOG_INFO("acme.answered", kv_str("host", challenge->host),
+			 kv_str("member", challenge->member->name));
+	return (enum acme_challenge_state)r;
 }
 
-static bool is_for_us(const struct acme_challenge *challenge)
+static bool is_dns01_request(const struct acme_challenge *challenge)
 {
-	return challenge->kind == ACME_DNS_01 && challenge->word == ACME_ASKED;
+	return challenge->kind == ACME_DNS_01 && challenge->state == ACME_REQUESTED;
 }
 
-static void overlay_renew(struct control *control)
+static void rebuild_acme_overlay(struct gtm_control *control)
 {
-	const struct acme_board *board = &control->acme_board;
-	struct acme_challenge words[ACME_MAX_CHALLENGES];
+	const struct acme_registry *state = &control->acme_state;
+	struct acme_challenge results[ACME_MAX_CHALLENGES];
 	size_t n = 0;
 
 	overlay_unref(TAKE(control->overlay));
-	for (size_t i = 0; i < board->n_challenges && n < ARRAY_LEN(words); i++) {
-		if (!is_for_us(&board->challenges[i]))
+	for (size_t i = 0; i < state->n_challenges && n < ARRAY_LEN(results); i++) {
+		if (!is_dns01_request(&state->challenges[i]))
 			continue;
-		words[n] = board->challenges[i];
-		words[n].word = challenge_answer(control, &words[n]);
-		n += words[n].word != ACME_ASKED;
+		results[n] = state->challenges[i];
+		results[n].state = add_dns01_record(control, &results[n]);
+		n += results[n].state != ACME_REQUESTED;
 	}
-	words_say(control, &(struct acme_note){ .challenges = words, .n_challenges = n });
+	publish_challenge_results(control, &(struct acme_record){ .challenges = results, .n_challenges = n });
 }
 
 /* Covers the requested challenges and their regions; 0 if there are none. */
-static uint64_t asked_stamp(const struct acme_board *board)
+static uint64_t dns01_requests_hash(const struct acme_registry *state)
 {
-	uint64_t stamp = 0;
+	uint64_t hash = 0;
 
-	for (size_t i = 0; i < board->n_challenges; i++) {
-		const struct acme_challenge *challenge = &board->challenges[i];
-		if (!is_for_us(challenge))
+	for (size_t i = 0; i < state->n_challenges; i++) {
+		const struct acme_challenge *challenge = &state->challenges[i];
+		if (!is_dns01_request(challenge))
 			continue;
-		stamp = hash_fixed(span_str(challenge->member->region), stamp);
-		stamp = hash_fixed(span_str(challenge->host), stamp);
-		stamp = hash_fixed(span_str(challenge->answer), stamp);
+		hash = hash_fixed(span_str(challenge->member->region), hash);
+		hash = hash_fixed(span_str(challenge->host), hash);
+		hash = hash_fixed(span_str(challenge->answer), hash);
 	}
-	return stamp;
+	return hash;
 }
 
-void control_review_challenges(struct control *control)
+void gtm_challenges_update(struct gtm_control *control)
 {
-	uint64_t before = asked_stamp(&control->acme_board);
+	uint64_t before = dns01_requests_hash(&control->acme_state);
 
-	if (!acme_board_read(&control->acme_board, control->daemon.view) ||
-	    asked_stamp(&control->acme_board) == before)
+	if (!acme_registry_read(&control->acme_state, control->daemon.view) ||
+	    dns01_requests_hash(&control->acme_state) == before)
 		return;
-	overlay_renew(control);
-	control->lacks_table = true;
+	rebuild_acme_overlay(control);
+	control->table_is_stale = true;
 }
 
-struct overlay *control_overlay(struct control *control)
+struct overlay *gtm_challenges_overlay(struct gtm_control *control)
 {
-	if (control->overlay && control->overlay->zones != control->plan->zones)
-		overlay_renew(control);
+	if (control->overlay && control->overlay->zones != control->config->zones)
+		rebuild_acme_overlay(control);
 	if (control->overlay)
 		snapshot_ref(&control->overlay->snapshot);
 	return control->overlay;
 }
 
-void control_close_challenges(struct control *control)
+void gtm_challenges_close(struct gtm_control *control)
 {
 	overlay_unref(control->overlay);
-	acme_board_fini(&control->acme_board);
+	acme_registry_fini(&control->acme_state);
 }

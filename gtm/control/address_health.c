@@ -17,12 +17,12 @@
 enum { MAX_LISTED = 100, MAX_WARNINGS = 10, REFRESH_MS = 60000 };
 
 struct address_health {
-	struct reachability *reachability;
-	struct verdict_conf conf;
+	struct address_probes *reachability;
+	struct failover_conf conf;
 	struct buf bytes;
 	struct arena arena;
 	const struct reach_request *request; /* in the arena; NULL: nothing is probed */
-	uint64_t stamp;                      /* of the last update's view */
+	uint64_t view_hash;                      /* of the last update's view */
 	mono_t refresh_at;                   /* the next update, even if the hash is the same */
 	uint64_t saved_revision;
 	struct metric_source gauges;
@@ -43,35 +43,35 @@ static const struct metric_def defs[] = {
 };
 /* clang-format on */
 
-static const char *reason_of(const struct unreachable_address *address)
+static const char *unreachable_reason(const struct unreachable_address *address)
 {
 	return address->state == UNREACHABLE_DAMPED ? "flapping"
 						    : reach_outcome_text(address->outcome);
 }
 
-static void on_gauges(struct metric_sheet *sheet, void *arg)
+static void write_address_gauges(struct metric_scrape *sheet, void *arg)
 {
-	const struct reachability_summary *summary = address_health_summary(arg);
+	const struct address_summary *summary = address_health_summary(arg);
 	const struct unreachable *set = summary->unreachable;
 	char text[ADDR_TEXT_MAX];
 
 	for (size_t i = 0; i < N_ADDRESS_STATES; i++)
-		metric_say(sheet, &defs[ADDRESSES], METRIC_LABELS("state", state_names[i]),
+		metric_emit(sheet, &defs[ADDRESSES], METRIC_LABELS("state", state_names[i]),
 			   (double)summary->n_addresses[i]);
 	for (size_t i = 0; set && i < MIN(set->n_left_out, (size_t)MAX_LISTED); i++) {
 		const struct unreachable_address *address = &set->all[i];
 
-		metric_say(sheet, &defs[ADDRESS_DOWN],
+		metric_emit(sheet, &defs[ADDRESS_DOWN],
 			   METRIC_LABELS("region", address->region, "address",
 					 addr_text(&address->addr, text), "service",
-					 address->service ?: "", "reason", reason_of(address)),
+					 address->service ?: "", "reason", unreachable_reason(address)),
 			   1);
 	}
 }
 
 json_t *address_health_to_json(const struct address_health *health)
 {
-	const struct reachability_summary *summary = address_health_summary(health);
+	const struct address_summary *summary = address_health_summary(health);
 	const struct unreachable *set = summary->unreachable;
 	json_t *failing = json_array(), *root = json_pack("{s:o}", "failing", failing);
 	char addr[ADDR_TEXT_MAX], text[UNREACHABLE_TEXT_MAX];
@@ -87,7 +87,7 @@ json_t *address_health_to_json(const struct address_health *health)
 						addr_text(&address->addr, addr), "region",
 						address->region, "edge", address->edge, "service",
 						address->service, "in_dns", i >= set->n_left_out,
-						"reason", reason_of(address), "message",
+						"reason", unreachable_reason(address), "message",
 						unreachable_text(address, text)));
 	}
 	return root;
@@ -110,11 +110,11 @@ void address_health_warn(const struct unreachable *set, json_t *object)
 
 int address_health_configure(struct address_health *health, const struct gtm_conf *gtm)
 {
-	buf_empty(&health->bytes);
-	arena_empty(&health->arena);
+	buf_reset(&health->bytes);
+	arena_reset(&health->arena);
 	health->refresh_at = MONO_ZERO;
 	health->conf = gtm->steering.health;
-	int r = probe_request_pack(gtm, &health->bytes);
+	int r = probe_requests_pack_addresses(gtm, &health->bytes);
 	health->request = reach_request_read(buf_span(&health->bytes), &health->arena);
 	/* The configuration check has warned of a request that is too large. */
 	return r == -EMSGSIZE ? 0 : err_pass(r);
@@ -126,36 +126,36 @@ struct span address_health_request(const struct address_health *health)
 }
 
 /* Most views differ only in load, which does not change this. */
-static uint64_t stamp_of(const struct view *view)
+static uint64_t probe_results_hash(const struct view *view)
 {
-	uint64_t stamp = assignment_stamp(view) + view->is_deaf;
+	uint64_t hash = assignment_hash(view) + view->is_isolated;
 
 	for (size_t i = 0; i < view->n_members; i++)
-		stamp = hash_fixed(view->members[i].notes[NOTE_REACH],
-				   stamp + view->members[i].state);
-	return stamp;
+		hash = hash_fixed(view->members[i].records[RECORD_REACH],
+				   hash + view->members[i].state);
+	return hash;
 }
 
 int address_health_update(struct address_health *health, const struct view *view, mono_t now)
 {
 	static const struct reach_request nothing;
-	uint64_t stamp = stamp_of(view);
+	uint64_t hash = probe_results_hash(view);
 
-	if (stamp == health->stamp && mono_before(now, health->refresh_at))
+	if (hash == health->view_hash && mono_before(now, health->refresh_at))
 		return 0;
-	int r = reachability_update(health->reachability, health->request ?: &nothing, view,
+	int r = address_probes_update(health->reachability, health->request ?: &nothing, view,
 				    &health->conf, now);
 	if (r < 0)
 		return err_pass(r);
-	health->stamp = stamp;
+	health->view_hash = hash;
 	health->refresh_at =
 		mono_min(address_health_summary(health)->update_at, mono_add_ms(now, REFRESH_MS));
 	return 0;
 }
 
-const struct reachability_summary *address_health_summary(const struct address_health *health)
+const struct address_summary *address_health_summary(const struct address_health *health)
 {
-	return reachability_summary(health->reachability);
+	return address_probes_summary(health->reachability);
 }
 
 void address_health_save(struct address_health *health, const char *path)
@@ -163,11 +163,11 @@ void address_health_save(struct address_health *health, const char *path)
 	uint64_t revision = address_health_summary(health)->memory_revision;
 	CLEANUP(buf_fini) struct buf file;
 
-	buf_init(&file, REACHABILITY_MAX_SAVED_BYTES);
+	buf_init(&file, ADDRESS_PROBES_MAX_SAVED_BYTES);
 	if (revision == health->saved_revision)
 		return;
 	health->saved_revision = revision;
-	reachability_save(health->reachability, &file);
+	address_probes_save(health->reachability, &file);
 	int r = file.failed ? -ENOMEM : state_file_save(&state_plain_cache, path, buf_span(&file));
 	if (r < 0)
 		LOG_WARN("steer.unsaved", kv_str("file", path), kv_err(r),
@@ -175,14 +175,14 @@ void address_health_save(struct address_health *health, const char *path)
 					"other members"));
 }
 
-static void load(struct address_health *health, const char *path, mono_t now)
+static void address_health_load(struct address_health *health, const char *path, mono_t now)
 {
 	CLEANUP(buf_fini) struct buf file;
 
-	buf_init(&file, REACHABILITY_MAX_SAVED_BYTES);
+	buf_init(&file, ADDRESS_PROBES_MAX_SAVED_BYTES);
 	int r = state_file_load(&state_plain_cache, path, &file);
 	if (r == 0)
-		reachability_load(health->reachability, buf_span(&file), now);
+		address_probes_load(health->reachability, buf_span(&file), now);
 	else if (r != -ENOENT)
 		LOG_WARN("steer.unread", kv_str("file", path), kv_err(r),
 			 kv_str("then", "the state is rebuilt from probe results"));
@@ -192,16 +192,16 @@ int address_health_new(const char *path, mono_t now, struct address_health **ret
 {
 	struct address_health *health = calloc(1, sizeof(*health));
 
-	if (!health || reachability_new(&health->reachability) < 0) {
+	if (!health || address_probes_new(&health->reachability) < 0) {
 		free(health);
 		return err_new(-ENOMEM);
 	}
 	buf_init(&health->bytes, REACH_MAX_REQUEST_BYTES);
 	arena_init(&health->arena, REACH_ARENA_BYTES);
-	health->gauges = (struct metric_source){ .fn = on_gauges, .arg = health };
+	health->gauges = (struct metric_source){ .fn = write_address_gauges, .arg = health };
 	metric_source_add(&health->gauges);
 	if (path)
-		load(health, path, now);
+		address_health_load(health, path, now);
 	*ret_health = health;
 	return 0;
 }
@@ -211,7 +211,7 @@ void address_health_free(struct address_health *health)
 	if (!health)
 		return;
 	metric_source_remove(&health->gauges);
-	reachability_free(health->reachability);
+	address_probes_free(health->reachability);
 	buf_fini(&health->bytes);
 	arena_fini(&health->arena);
 	free(health);

@@ -19,9 +19,9 @@ void address_health_free(struct address_health *health); /* NULL is fine */
 int address_health_configure(struct address_health *health, const struct gtm_conf *gtm);
 /* For prober_set_request(); borrowed until the next configuration. */
 struct span address_health_request(const struct address_health *health);
-/* As reachability_update(). */
+/* As address_probes_update(). */
 int address_health_update(struct address_health *health, const struct view *view, mono_t now);
-const struct reachability_summary *address_health_summary(const struct address_health *health);
+const struct address_summary *address_health_summary(const struct address_health *health);
 /* Writes the state file if its content has changed. An error is logged. */
 void address_health_save(struct address_health *health, const char *path);
 

@@ -11,7 +11,7 @@
 #include "gtm/steer/steer.h"
 #include "gtm/steer/warnings.h"
 
-static json_t *zones_json(const struct zone_set *zones)
+static json_t *zone_list_json(const struct zone_set *zones)
 {
 	json_t *list = json_array();
 	char text[1024];
@@ -26,15 +26,15 @@ static json_t *zones_json(const struct zone_set *zones)
 	return list;
 }
 
-static void on_status(struct admin_request *request, void *arg)
+static void on_gtm_status_route(struct admin_request *request, void *arg)
 {
-	const struct control *control = arg;
-	const struct node_conf *node = &control->plan->gtm->node;
+	const struct gtm_control *control = arg;
+	const struct node_conf *node = &control->config->gtm->node;
 	CLEANUP(json_drop)
 	json_t *root = json_pack("{s:s, s:s, s:s, s:s, s:o, s:o}", "program", "meridian-gtm",
 				 "version", MERIDIAN_VERSION, "node", node->name, "region",
-				 node->region, "zones", zones_json(control->plan->zones),
-				 "steering", steer_to_json(control->world->steer));
+				 node->region, "zones", zone_list_json(control->config->zones),
+				 "steering", steer_to_json(control->data->steer));
 
 	if (!root) {
 		admin_fail(request, 500, "out of memory");
@@ -42,19 +42,19 @@ static void on_status(struct admin_request *request, void *arg)
 	}
 	json_object_set_new(
 		root, "overrides",
-		orders_to_json(pilot_orders(control->pilot), control_moment(control).now));
-	json_object_set_new(root, "probes", control_probes_json(control));
-	json_object_set_new(root, "addresses", control_addresses_json(control));
-	json_object_set_new(root, "drill_fault", fault_point_to_json(control->daemon.faults));
+		overrides_to_json(planner_overrides(control->planner), gtm_now(control).now));
+	json_object_set_new(root, "probes", gtm_probes_json(control));
+	json_object_set_new(root, "addresses", gtm_addresses_json(control));
+	json_object_set_new(root, "drill_fault", fault_injector_to_json(control->daemon.faults));
 	json_object_set_new(root, "warnings",
-			    steer_warnings(&control->plan->steering.conf, control->daemon.view));
-	address_health_warn(pilot_course(control->pilot)->unreachable, root);
+			    steer_warnings(&control->config->steering.conf, control->daemon.view));
+	address_health_warn(planner_decision(control->planner)->unreachable, root);
 	if (control->daemon.view)
 		json_object_set_new(root, "view", view_to_json(control->daemon.view));
-	admin_say(request, TAKE(root));
+	admin_reply_json(request, TAKE(root));
 }
 
-static bool find_name(const struct steer_conf *steer, const char *name, size_t *ret_index)
+static bool find_steered_name(const struct steer_conf *steer, const char *name, size_t *ret_index)
 {
 	struct span wanted = span_str(name);
 
@@ -70,7 +70,7 @@ static bool find_name(const struct steer_conf *steer, const char *name, size_t *
 }
 
 /* Looks the name up as a query would, so a name that exists in the zone hides the wildcard. */
-static bool find_wildcard(const struct zone_set *zones, const char *text, size_t *ret_index)
+static bool find_steered_wildcard(const struct zone_set *zones, const char *text, size_t *ret_index)
 {
 	uint8_t wire[ZONE_MAX_NAME];
 	struct span name = span_of(wire, zone_name_from_text(text, wire));
@@ -86,7 +86,7 @@ static bool find_wildcard(const struct zone_set *zones, const char *text, size_t
 	return true;
 }
 
-static void fail_unknown(struct admin_request *request, const struct steer_conf *steer,
+static void fail_unknown_name(struct admin_request *request, const struct steer_conf *steer,
 			 const char *name)
 {
 	char text[512];
@@ -119,10 +119,10 @@ static bool client_from_text(const char *text, struct client_net *ret_client)
 	return true;
 }
 
-static void on_explain(struct admin_request *request, void *arg)
+static void on_explain_route(struct admin_request *request, void *arg)
 {
-	const struct control *control = arg;
-	const struct steer_conf *steer = &control->plan->steering.conf;
+	const struct gtm_control *control = arg;
+	const struct steer_conf *steer = &control->config->steering.conf;
 	const char *name = admin_query(request, "name");
 	const char *client_text = admin_query(request, "client");
 	struct client_net client;
@@ -132,39 +132,39 @@ static void on_explain(struct admin_request *request, void *arg)
 		admin_fail(request, 400, "expected ?name=NAME&client=PREFIX, such as 192.0.2.0/24");
 		return;
 	}
-	if (!find_name(steer, name, &index) && !find_wildcard(control->plan->zones, name, &index)) {
-		fail_unknown(request, steer, name);
+	if (!find_steered_name(steer, name, &index) && !find_steered_wildcard(control->config->zones, name, &index)) {
+		fail_unknown_name(request, steer, name);
 		return;
 	}
 	CLEANUP(json_drop)
-	json_t *root = steer_explain(control->world->steer, index, &client,
-				     pilot_survey(control->pilot), control_moment(control).now);
+	json_t *root = steer_explain(control->data->steer, index, &client,
+				     planner_rtts(control->planner), gtm_now(control).now);
 	if (!root) {
 		admin_fail(request, 500, "out of memory");
 		return;
 	}
 	json_object_set_new(root, "client", json_string(client_text));
-	admin_say(request, TAKE(root));
+	admin_reply_json(request, TAKE(root));
 }
 
-static void on_sight(struct admin_request *request, void *arg)
+static void on_drill_sight_route(struct admin_request *request, void *arg)
 {
-	const struct control *control = arg;
-	const struct steer_conf *steer = &control->plan->steering.conf;
+	const struct gtm_control *control = arg;
+	const struct steer_conf *steer = &control->config->steering.conf;
 	const char *name = admin_query(request, "name");
 	size_t index;
 
-	if (!find_name(steer, name, &index)) {
-		fail_unknown(request, steer, name ? name : "");
+	if (!find_steered_name(steer, name, &index)) {
+		fail_unknown_name(request, steer, name ? name : "");
 		return;
 	}
-	json_t *sight = steer_sight(control->world->steer, index, control->daemon.view);
+	json_t *brief = steer_status_brief(control->data->steer, index, control->daemon.view);
 	if (admin_query(request, "addresses"))
-		json_object_set_new(sight, "addresses", steer_owners(steer, control->daemon.view));
-	admin_say(request, sight);
+		json_object_set_new(brief, "addresses", steer_owners(steer, control->daemon.view));
+	admin_reply_json(request, brief);
 }
 
-static void on_drain(struct admin_request *request, void *arg)
+static void on_gtm_drain_route(struct admin_request *request, void *arg)
 {
 	(void)arg;
 	admin_fail(request, 404,
@@ -172,41 +172,41 @@ static void on_drain(struct admin_request *request, void *arg)
 		   "`meridianctl override` shows drained regions");
 }
 
-static void on_pools(struct admin_request *request, void *arg)
+static void on_gtm_pools_route(struct admin_request *request, void *arg)
 {
 	(void)arg;
 	admin_fail(request, 404,
 		   "this is a GTM, and only edges have pools: select an edge with --at");
 }
 
-int gtm_admin_pages(struct admin *admin, struct control *control)
+int gtm_admin_add_routes(struct admin *admin, struct gtm_control *control)
 {
-	int r = admin_page(admin, "/status", ADMIN_GET, on_status, control,
+	int r = admin_route_add(admin, "/status", ADMIN_GET, on_gtm_status_route, control,
 			   "this GTM, its zones, steering and the cluster, as JSON");
 
 	if (r == 0)
-		r = admin_page(admin, "/drain", ADMIN_GET | ADMIN_POST, on_drain, NULL, "");
+		r = admin_route_add(admin, "/drain", ADMIN_GET | ADMIN_POST, on_gtm_drain_route, NULL, "");
 	if (r == 0)
-		r = admin_page(admin, "/pools", ADMIN_GET, on_pools, NULL, "");
+		r = admin_route_add(admin, "/pools", ADMIN_GET, on_gtm_pools_route, NULL, "");
 	if (r == 0)
-		r = admin_page(
-			admin, "/explain", ADMIN_GET, on_explain, control,
+		r = admin_route_add(
+			admin, "/explain", ADMIN_GET, on_explain_route, control,
 			"?name=NAME&client=PREFIX: the region that this client gets, and why");
 	if (r == 0)
-		r = admin_page(
-			admin, "/drill/sight", ADMIN_GET, on_sight, control,
+		r = admin_route_add(
+			admin, "/drill/sight", ADMIN_GET, on_drill_sight_route, control,
 			"?name=NAME: the regions of a steered name, and the unhealthy members");
 	if (r == 0)
-		r = dnssec_page(admin, control);
+		r = gtm_dnssec_add_routes(admin, control);
 	if (r == 0)
-		r = override_page(admin, control);
+		r = gtm_override_add_route(admin, control);
 	if (r < 0)
 		return err_pass(r);
-	admin_share(admin, "/status", 0);
-	admin_share(admin, "/explain", 0);
-	admin_share(admin, "/drill/sight", 0);
-	admin_share(admin, "/dnssec", 0);
-	admin_share(admin, "/drain", ROLE_GTM);
-	admin_share(admin, "/override", ROLE_GTM);
+	admin_route_share(admin, "/status", 0);
+	admin_route_share(admin, "/explain", 0);
+	admin_route_share(admin, "/drill/sight", 0);
+	admin_route_share(admin, "/dnssec", 0);
+	admin_route_share(admin, "/drain", ROLE_GTM);
+	admin_route_share(admin, "/override", ROLE_GTM);
 	return 0;
 }

@@ -28,7 +28,7 @@ static json_t *ds_json(const struct dnskey *key, struct span zone)
 	return json_sprintf("%u %u %u %s", wire_get_u16(rdata), rdata[2], rdata[3], digest);
 }
 
-static json_t *time_json(time_t time_s)
+static json_t *iso_time_json(time_t time_s)
 {
 	char text[32];
 	struct tm tm;
@@ -38,7 +38,7 @@ static json_t *time_json(time_t time_s)
 }
 
 /* The key's next rollover step and its time; NULL if none is scheduled. */
-static const char *next_step(const struct dnskeys *keys, const struct dnskey *key, int64_t now_s,
+static const char *next_rollover_step(const struct dnskeys *keys, const struct dnskey *key, int64_t now_s,
 			     uint32_t spread_s, int64_t *ret_at_s)
 {
 	const struct key_times *times = &key->times;
@@ -64,31 +64,31 @@ static const char *next_step(const struct dnskeys *keys, const struct dnskey *ke
 	return next;
 }
 
-static json_t *key_json(const struct dnskeys *keys, const struct dnskey *key, struct span zone,
+static json_t *dnssec_key_json(const struct dnskeys *keys, const struct dnskey *key, struct span zone,
 			int64_t now_s, uint32_t spread_s)
 {
 	int64_t next_at_s = 0;
-	const char *next = next_step(keys, key, now_s, spread_s, &next_at_s);
+	const char *next = next_rollover_step(keys, key, now_s, spread_s, &next_at_s);
 
 	return json_pack("{s:i, s:s, s:b, s:s, s:o, s:s?, s:o}", "tag", key->tag, "algorithm",
 			 key->algorithm == DNSKEY_ED25519 ? "ED25519" : "ECDSAP256SHA256",
-			 "published", key->is_published, "signs", dnskey_work(key), "ds",
+			 "published", key->is_published, "signs", dnskey_role_text(key), "ds",
 			 ds_json(key, zone), "next", next, "next_at",
-			 next ? time_json(next_at_s) : json_null());
+			 next ? iso_time_json(next_at_s) : json_null());
 }
 
-static const char *denial_of(const struct zone_signer *signer)
+static const char *denial_name(const struct zone_signer *signer)
 {
 	if (signer->online != SIGN_AHEAD)
 		return signer->online == SIGN_MINIMAL ? "minimal" : "compact";
 	return signer->denial_type == DNS_TYPE_NSEC3 ? "nsec3" : "nsec";
 }
 
-static json_t *zone_json(const struct gtm_zone_conf *conf, const struct zone *zone, int64_t now_s)
+static json_t *signed_zone_json(const struct gtm_zone_conf *conf, const struct zone *zone, int64_t now_s)
 {
 	const struct gtm_signing *signing = gtm_signing_of(zone);
 	const struct dnskeys *keys = &signing->keys.keys;
-	uint32_t spread_s = gtm_keys_policy(&conf->dnssec).key_spread_s;
+	uint32_t spread_s = gtm_keys_policy(&conf->dnssec).key_delay_s;
 	const struct dnskey *awaited =
 		conf->dnssec.policy == GTM_POLICY_FILES ? NULL : key_policy_awaits_ds(keys, now_s);
 	json_t *list = json_array();
@@ -96,55 +96,55 @@ static json_t *zone_json(const struct gtm_zone_conf *conf, const struct zone *zo
 
 	for (size_t i = 0; i < keys->n; i++)
 		json_array_append_new(
-			list, key_json(keys, &keys->keys[i], zone_name(zone), now_s, spread_s));
+			list, dnssec_key_json(keys, &keys->keys[i], zone_name(zone), now_s, spread_s));
 	return json_pack("{s:s, s:s, s:o, s:o, s:o}", "name",
 			 zone_name_to_text(zone_name(zone), name, sizeof(name)), "denial",
-			 denial_of(&signing->signer), "signed_until",
-			 time_json(zone_signed_until(zone, now_s)), "awaits_ds_of",
+			 denial_name(&signing->signer), "signed_until",
+			 iso_time_json(zone_signed_until(zone, now_s)), "awaits_ds_of",
 			 awaited ? json_integer(awaited->tag) : json_null(), "keys", list);
 }
 
-static void on_dnssec(struct admin_request *request, void *arg)
+static void on_dnssec_route(struct admin_request *request, void *arg)
 {
-	const struct gtm_plan *plan = OBJ_CAST(struct control, arg, CONTROL_KIND)->plan;
+	const struct gtm_config *config = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND)->config;
 	json_t *zones = json_array();
 
-	for (size_t i = 0; i < plan->gtm->dns.n_zones; i++) {
-		const struct zone *zone = zone_set_at(plan->zones, i);
+	for (size_t i = 0; i < config->gtm->dns.n_zones; i++) {
+		const struct zone *zone = zone_set_at(config->zones, i);
 		if (gtm_signing_of(zone))
 			json_array_append_new(
-				zones, zone_json(&plan->gtm->dns.zones[i], zone, time(NULL)));
+				zones, signed_zone_json(&config->gtm->dns.zones[i], zone, time(NULL)));
 	}
 	CLEANUP(json_drop) json_t *root = json_pack("{s:o}", "signed_zones", zones);
-	admin_say(request, TAKE(root));
+	admin_reply_json(request, TAKE(root));
 }
 
-static const struct gtm_zone_conf *find_zone(const struct gtm_plan *plan, const char *name)
+static const struct gtm_zone_conf *find_signed_zone(const struct gtm_config *config, const char *name)
 {
 	uint8_t wire[ZONE_MAX_NAME];
 	size_t len = name ? zone_name_from_text(name, wire) : 0;
-	const struct zone *zone = len ? zone_set_find(plan->zones, span_of(wire, len)) : NULL;
+	const struct zone *zone = len ? zone_set_find(config->zones, span_of(wire, len)) : NULL;
 
 	if (!zone || !span_eq(zone_name(zone), span_of(wire, len)) || !gtm_signing_of(zone))
 		return NULL;
-	return &plan->gtm->dns.zones[zone_index(zone)];
+	return &config->gtm->dns.zones[zone_index(zone)];
 }
 
 /* Every scan of the key directory locks it briefly, including this GTM's own. The retries block
  * steering for at most 500 ms. */
-static int note_ds(const struct gtm_zone_conf *zone, uint16_t tag)
+static int record_ds_seen(const struct gtm_zone_conf *zone, uint16_t tag)
 {
 	enum { MAX_PAUSES = 50, PAUSE_NS = 10 * 1000 * 1000 };
-	int r = gtm_keys_saw_ds(zone, tag, time(NULL));
+	int r = gtm_keys_ds_seen(zone, tag, time(NULL));
 
 	for (unsigned i = 0; r == -EWOULDBLOCK && i < MAX_PAUSES; i++) {
 		nanosleep(&(struct timespec){ .tv_nsec = PAUSE_NS }, NULL);
-		r = gtm_keys_saw_ds(zone, tag, time(NULL));
+		r = gtm_keys_ds_seen(zone, tag, time(NULL));
 	}
 	return r;
 }
 
-static void fail_to_record(struct admin_request *request, const char *directory, int r)
+static void fail_ds_seen(struct admin_request *request, const char *directory, int r)
 {
 	char text[512];
 
@@ -152,10 +152,10 @@ static void fail_to_record(struct admin_request *request, const char *directory,
 	admin_fail(request, 503, text);
 }
 
-static void on_ds_seen(struct admin_request *request, void *arg)
+static void on_ds_seen_route(struct admin_request *request, void *arg)
 {
-	const struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-	const struct gtm_zone_conf *zone = find_zone(control->plan, admin_query(request, "zone"));
+	const struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+	const struct gtm_zone_conf *zone = find_signed_zone(control->config, admin_query(request, "zone"));
 	uint64_t tag;
 
 	if (!span_to_u64(span_str(admin_query(request, "key")), UINT16_MAX, &tag)) {
@@ -170,7 +170,7 @@ static void on_ds_seen(struct admin_request *request, void *arg)
 			   "signed zones");
 		return;
 	}
-	int r = note_ds(zone, (uint16_t)tag);
+	int r = record_ds_seen(zone, (uint16_t)tag);
 	if (r == GTM_DS_NO_KEY)
 		admin_fail(request, 404,
 			   "the zone has no KSK or CSK with that key tag; `meridianctl dnssec` "
@@ -182,18 +182,18 @@ static void on_ds_seen(struct admin_request *request, void *arg)
 		admin_fail(request, 503,
 			   "the key directory is locked by a GTM that is updating it; try again");
 	else if (r < 0)
-		fail_to_record(request, zone->dnssec.keys, r);
+		fail_ds_seen(request, zone->dnssec.keys, r);
 	else
 		LOG_INFO("dnssec.ds_seen", kv_str("zone", zone->name), kv_uint("key", tag));
 }
 
-int dnssec_page(struct admin *admin, struct control *control)
+int gtm_dnssec_add_routes(struct admin *admin, struct gtm_control *control)
 {
-	int r = admin_page(admin, "/dnssec", ADMIN_GET, on_dnssec, control,
+	int r = admin_route_add(admin, "/dnssec", ADMIN_GET, on_dnssec_route, control,
 			   "the signed zones, with their keys and DS records");
 
 	if (r == 0)
-		r = admin_page(admin, "/dnssec/ds-seen", ADMIN_POST, on_ds_seen, control,
+		r = admin_route_add(admin, "/dnssec/ds-seen", ADMIN_POST, on_ds_seen_route, control,
 			       "?zone=NAME&key=TAG: confirms that the parent zone publishes the DS "
 			       "record of that key");
 	return err_pass(r);

@@ -19,7 +19,7 @@
 enum { STEER_STEP_MS = 1000 }; /* steering runs once a second */
 
 /* NULL selects the first name. Returns n_names if there is no such name. */
-static size_t find_name(const struct steer_conf *steer, const char *name)
+static size_t find_drill_name(const struct steer_conf *steer, const char *name)
 {
 	struct span wanted = span_str(name);
 	size_t i = 0;
@@ -31,7 +31,7 @@ static size_t find_name(const struct steer_conf *steer, const char *name)
 }
 
 /* The address on which this GTM answers DNS. A wildcard is replaced by the gossip address. */
-static json_t *dns_json(const struct gtm_dns_conf *dns, const struct view *view)
+static json_t *dns_address_json(const struct gtm_dns_conf *dns, const struct view *view)
 {
 	const struct view_member *self = view_member_by_id(view, &view->self);
 	const struct addr *listen = &dns->listen[0];
@@ -54,7 +54,7 @@ static json_t *dns_json(const struct gtm_dns_conf *dns, const struct view *view)
 }
 
 /* The time that probes need to detect an address that drops all packets. */
-static int64_t probe_ms(const struct gtm_conf *gtm, const char *service)
+static int64_t probe_detection_ms(const struct gtm_conf *gtm, const char *service)
 {
 	for (size_t i = 0; i < gtm->dns.n_zones; i++) {
 		for (size_t k = 0; k < gtm->dns.zones[i].n_steer; k++) {
@@ -68,7 +68,7 @@ static int64_t probe_ms(const struct gtm_conf *gtm, const char *service)
 	return (int64_t)REACH_FALL * (REACH_INTERVAL_MS + REACH_TIMEOUT_MS);
 }
 
-static json_t *timings_json(const struct gtm_conf *gtm, const char *service)
+static json_t *drill_timings_json(const struct gtm_conf *gtm, const char *service)
 {
 	const struct gossip_times gossip = gossip_times_of(&gtm->cluster.conf.timing);
 
@@ -76,7 +76,7 @@ static json_t *timings_json(const struct gtm_conf *gtm, const char *service)
 			 (json_int_t)gossip.spread_ms + STEER_STEP_MS, "failure_detection_ms",
 			 (json_int_t)gossip.failure_detection_ms, "rejoin_ms",
 			 (json_int_t)gossip.rejoin_ms, "probe_ms",
-			 (json_int_t)probe_ms(gtm, service), "error_detection_ms",
+			 (json_int_t)probe_detection_ms(gtm, service), "error_detection_ms",
 			 (json_int_t)ERROR_DETECTION_MS);
 }
 
@@ -94,7 +94,7 @@ static json_t *error_return_json(const struct steer_conf *steer, const char *ser
 }
 
 /* A live edge of that region that has the service, or NULL. */
-static const char *edge_of(const struct view *view, const char *region, const char *service)
+static const char *find_service_edge(const struct view *view, const char *region, const char *service)
 {
 	for (size_t i = 0; i < view->n_members; i++) {
 		const struct view_member *member = &view->members[i];
@@ -106,21 +106,21 @@ static const char *edge_of(const struct view *view, const char *region, const ch
 	return NULL;
 }
 
-static json_t *regions_json(struct control *control, size_t index)
+static json_t *drill_regions_json(struct gtm_control *control, size_t index)
 {
-	const struct steer_conf *steer = &control->plan->steering.conf;
+	const struct steer_conf *steer = &control->config->steering.conf;
 	const struct steer_name_conf *name = &steer->names[index];
 	struct prefix subnets[STEER_MAX_REGIONS];
 	char text[PREFIX_TEXT_MAX];
 	json_t *regions = json_array();
 
-	steer_find_subnets(control->world->steer, index, subnets);
+	steer_find_subnets(control->data->steer, index, subnets);
 	for (size_t i = 0; i < name->n_regions; i++) {
 		const uint8_t at = name->regions[i];
 		const char *region = steer->regions[at].name;
 		const struct recovery recovery = recovery_after_failure(
-			control->pilot, steer_conf_service(steer, name->service), at,
-			control_moment(control).now);
+			control->planner, steer_conf_service(steer, name->service), at,
+			gtm_now(control).now);
 		const json_int_t return_after_ms =
 			MIN(steer->rules->health.return_after_ms, recovery.wait_ms);
 
@@ -128,7 +128,7 @@ static json_t *regions_json(struct control *control, size_t index)
 			regions,
 			json_pack("{s:s, s:s*, s:s*, s:I, s:I, s:I}", "region", region, "subnet",
 				  subnets[at].len ? prefix_text(&subnets[at], text) : NULL, "edge",
-				  edge_of(control->daemon.view, region, name->service),
+				  find_service_edge(control->daemon.view, region, name->service),
 				  "return_after_ms", return_after_ms, "slow_start_ms",
 				  (json_int_t)recovery.slow_start_ms, "flap_penalty_ms",
 				  recovery.wait_ms - return_after_ms + recovery.damping_ms));
@@ -137,7 +137,7 @@ static json_t *regions_json(struct control *control, size_t index)
 }
 
 /* The live GTMs, and the regions of all live members, each as a set. */
-static void add_members(json_t *root, const struct view *view)
+static void add_drill_members(json_t *root, const struct view *view)
 {
 	json_t *gtms = json_object();
 	json_t *regions = json_object();
@@ -155,14 +155,14 @@ static void add_members(json_t *root, const struct view *view)
 	json_object_set_new(root, "member_regions", regions);
 }
 
-void drill_settings_answer(struct admin_request *request, void *arg)
+void on_gtm_drill_settings_route(struct admin_request *request, void *arg)
 {
-	struct control *control = arg;
-	const struct gtm_plan *plan = control->plan;
-	const struct steer_conf *steer = &plan->steering.conf;
+	struct gtm_control *control = arg;
+	const struct gtm_config *config = control->config;
+	const struct steer_conf *steer = &config->steering.conf;
 	const struct view *view = control->daemon.view;
 	const char *wanted = admin_query(request, "name");
-	const size_t index = find_name(steer, wanted);
+	const size_t index = find_drill_name(steer, wanted);
 	char why[256];
 
 	if (!view) {
@@ -181,11 +181,11 @@ void drill_settings_answer(struct admin_request *request, void *arg)
 	json_t *root = json_pack(
 		"{s:s, s:s, s:I, s:b, s:o, s:o, s:o}", "name", name->name, "service", name->service,
 		"ttl_ms", (json_int_t)name->ttl_s * MS_PER_S, "ipv6",
-		steer_is_ipv6_only(control->world->steer, index), "dns",
-		dns_json(&plan->gtm->dns, view), "timings", timings_json(plan->gtm, name->service),
-		"regions", regions_json(control, index));
+		steer_is_ipv6_only(control->data->steer, index), "dns",
+		dns_address_json(&config->gtm->dns, view), "timings", drill_timings_json(config->gtm, name->service),
+		"regions", drill_regions_json(control, index));
 
 	json_object_set_new(root, "error_return", error_return_json(steer, name->service));
-	add_members(root, view);
-	admin_say(request, root);
+	add_drill_members(root, view);
+	admin_reply_json(request, root);
 }

@@ -8,19 +8,19 @@
 #include "core/base/error.h"
 #include "core/log/log.h"
 
-enum { USUAL_RAMP_S = 60 };
+enum { DEFAULT_RAMP_S = 60 };
 
 /* A missing parameter gives "". */
-static bool read_text(const struct admin_request *request, const char *key, char *ret_text,
+static bool parse_override_text(const struct admin_request *request, const char *key, char *ret_text,
 		      size_t size)
 {
 	const char *text = admin_query(request, key);
 
-	return door_read_text(door_lend(span_str(text ? text : "")), ret_text, size);
+	return pb_read_text(pb_borrow(span_str(text ? text : "")), ret_text, size);
 }
 
 /* A missing parameter leaves *seconds unchanged. */
-static bool read_seconds(const struct admin_request *request, const char *key, int64_t least_s,
+static bool parse_override_seconds(const struct admin_request *request, const char *key, int64_t min_s,
 			 uint32_t *seconds)
 {
 	const char *text = admin_query(request, key);
@@ -28,96 +28,96 @@ static bool read_seconds(const struct admin_request *request, const char *key, i
 
 	if (!text)
 		return true;
-	if (!conf_parse_duration_ms(span_str(text), &ms) || ms < least_s * MS_PER_S ||
-	    ms > ORDER_MAX_S * MS_PER_S)
+	if (!conf_parse_duration_ms(span_str(text), &ms) || ms < min_s * MS_PER_S ||
+	    ms > OVERRIDE_MAX_S * MS_PER_S)
 		return false;
 	*seconds = (uint32_t)(ms / MS_PER_S);
 	return true;
 }
 
-static const char *read_what(const struct admin_request *request, struct order *order)
+static const char *parse_override_action(const struct admin_request *request, struct region_override *override)
 {
 	const char *kind = admin_query(request, "kind"), *share = admin_query(request, "share");
 	uint64_t share_pct = 100;
 
-	while (kind && order->kind < N_ORDER_KINDS &&
-	       strcmp(kind, order_kind_name(order->kind)) != 0)
-		order->kind++;
-	if (!kind || order->kind == N_ORDER_KINDS)
+	while (kind && override->kind < N_OVERRIDE_KINDS &&
+	       strcmp(kind, override_kind_name(override->kind)) != 0)
+		override->kind++;
+	if (!kind || override->kind == N_OVERRIDE_KINDS)
 		return "expected up, down, drain or clear";
-	if (share && (order->kind != ORDER_DRAIN ||
+	if (share && (override->kind != OVERRIDE_DRAIN ||
 		      !span_to_u64(span_str(share), 100, &share_pct) || share_pct == 0))
 		return "share: expected the percentage of clients to move, 1 to 100; only drain "
 		       "takes it";
-	order->to_permille = ALL_PERMILLE;
-	if (order->kind == ORDER_DOWN || order->kind == ORDER_DRAIN)
-		order->to_permille -= 10 * (uint32_t)share_pct;
-	if (!read_seconds(request, "for", 1, &order->lasts_s))
+	override->to_permille = ALL_PERMILLE;
+	if (override->kind == OVERRIDE_DOWN || override->kind == OVERRIDE_DRAIN)
+		override->to_permille -= 10 * (uint32_t)share_pct;
+	if (!parse_override_seconds(request, "for", 1, &override->duration_s))
 		return "for: expected a duration with a unit, such as 30m, from 1s to 366d";
-	if (!read_seconds(request, "ramp", 0, &order->ramp_s))
+	if (!parse_override_seconds(request, "ramp", 0, &override->ramp_s))
 		return "ramp: expected a duration with a unit, such as 60s, from 0s to 366d";
-	if (!read_text(request, "reason", order->reason, sizeof(order->reason)))
+	if (!parse_override_text(request, "reason", override->reason, sizeof(override->reason)))
 		return "reason: expected at most 95 plain ASCII characters";
 	return NULL;
 }
 
 /* An override can be cleared even if its region or service is no longer configured. */
-static const char *read_whom(const struct admin_request *request, const struct control *control,
-			     struct order *order)
+static const char *parse_override_target(const struct admin_request *request, const struct gtm_control *control,
+			     struct region_override *override)
 {
-	const struct steer_conf *conf = &control->plan->steering.conf;
-	bool is_text = read_text(request, "region", order->region, sizeof(order->region)) &&
-		       read_text(request, "service", order->service, sizeof(order->service));
+	const struct steer_conf *conf = &control->config->steering.conf;
+	bool is_text = parse_override_text(request, "region", override->region, sizeof(override->region)) &&
+		       parse_override_text(request, "service", override->service, sizeof(override->service));
 
 	if (!is_text)
 		return "invalid region or service name";
-	if (order->kind == ORDER_CLEAR && orders_name(pilot_orders(control->pilot), order))
+	if (override->kind == OVERRIDE_CLEAR && overrides_have(planner_overrides(control->planner), override))
 		return NULL;
-	if (ground_region(conf->ground, span_str(order->region)) == NO_REGION)
+	if (baseline_region(conf->baseline, span_str(override->region)) == NO_REGION)
 		return "there is no such region in this GTM's `regions`";
-	if (order->service[0] && steer_conf_service(conf, order->service) == conf->n_services)
+	if (override->service[0] && steer_conf_service(conf, override->service) == conf->n_services)
 		return "no such service: it must be the `service` of a steered name on this GTM";
 	return NULL;
 }
 
-static const char *give(const struct admin_request *request, struct control *control)
+static const char *set_override(const struct admin_request *request, struct gtm_control *control)
 {
-	struct order order = { .ramp_s = USUAL_RAMP_S };
-	const char *wrong = read_what(request, &order);
+	struct region_override override = { .ramp_s = DEFAULT_RAMP_S };
+	const char *error = parse_override_action(request, &override);
 
-	wrong = wrong ? wrong : read_whom(request, control, &order);
-	if (wrong)
-		return wrong;
-	if (orders_give(pilot_orders(control->pilot), &order, control_moment(control)) < 0)
+	error = error ? error : parse_override_target(request, control, &override);
+	if (error)
+		return error;
+	if (overrides_add(planner_overrides(control->planner), &override, gtm_now(control)) < 0)
 		return "too many overrides are in force: clear one first";
-	LOG_INFO("steer.override", kv_str("region", order.region), kv_str("service", order.service),
-		 kv_str("kind", order_kind_name(order.kind)),
-		 kv_uint("keeps_pct", order.to_permille / 10), kv_uint("for_s", order.lasts_s),
-		 kv_str("reason", order.reason));
-	control_steer(control);
+	LOG_INFO("steer.override", kv_str("region", override.region), kv_str("service", override.service),
+		 kv_str("kind", override_kind_name(override.kind)),
+		 kv_uint("keeps_pct", override.to_permille / 10), kv_uint("for_s", override.duration_s),
+		 kv_str("reason", override.reason));
+	gtm_steer(control);
 	return NULL;
 }
 
-static void on_override(struct admin_request *request, void *arg)
+static void on_override_route(struct admin_request *request, void *arg)
 {
-	struct control *control = arg;
-	const char *wrong = request->method == ADMIN_POST ? give(request, control) : NULL;
+	struct gtm_control *control = arg;
+	const char *error = request->method == ADMIN_POST ? set_override(request, control) : NULL;
 
-	if (wrong) {
-		admin_fail(request, 400, wrong);
+	if (error) {
+		admin_fail(request, 400, error);
 		return;
 	}
 	CLEANUP(json_drop)
 	json_t *root = json_pack(
 		"{s:o}", "overrides",
-		orders_to_json(pilot_orders(control->pilot), control_moment(control).now));
-	admin_say(request, TAKE(root));
+		overrides_to_json(planner_overrides(control->planner), gtm_now(control).now));
+	admin_reply_json(request, TAKE(root));
 }
 
-int override_page(struct admin *admin, struct control *control)
+int gtm_override_add_route(struct admin *admin, struct gtm_control *control)
 {
-	return err_pass(admin_page(
-		admin, "/override", ADMIN_GET | ADMIN_POST, on_override, control,
+	return err_pass(admin_route_add(
+		admin, "/override", ADMIN_GET | ADMIN_POST, on_override_route, control,
 		"lists the operator overrides of regions; to set one, POST "
 		"?region=&kind=up|down|drain|clear[&service=&share=&for=&ramp=&reason=]"));
 }

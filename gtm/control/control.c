@@ -10,7 +10,7 @@ enum { COOKIE_ROTATION_MS = 24 * 3600 * 1000 };
 /* clang-format off */
 static const struct metric_def metric_defs[CONTROL_METRIC_N] = {
 	[METRIC_TABLES]         = { "meridian_gtm_steer_tables_total",      METRIC_COUNTER, "Counts rebuilds of the steering table, which follow changes of the cluster state and reloads." },
-	[METRIC_CUT_OFF]        = { "meridian_gtm_fail_static",             METRIC_GAUGE,   "Is 1 while this GTM has lost contact with most regions and answers from their last known state, otherwise 0." },
+	[METRIC_FAIL_STATIC]        = { "meridian_gtm_fail_static",             METRIC_GAUGE,   "Is 1 while this GTM has lost contact with most regions and answers from their last known state, otherwise 0." },
 	[METRIC_SITES_DOWN]     = { "meridian_gtm_sites_down",              METRIC_GAUGE,   "Reports the number of service and region pairs (sites) that are down or drained." },
 	[METRIC_SITES_SPILLED]  = { "meridian_gtm_sites_spilled",           METRIC_GAUGE,   "Reports the number of service and region pairs (sites) whose traffic is limited by spillover, error steering, a partial drain or slow start." },
 	[METRIC_NETWORKS]       = { "meridian_gtm_measured_networks",       METRIC_GAUGE,   "Reports the number of client networks for which edges have reported a round-trip time." },
@@ -23,18 +23,18 @@ static const struct metric_def metric_defs[CONTROL_METRIC_N] = {
 
 static struct daemon *gtm_create(const struct program_start *start)
 {
-	struct control *control = OBJ_NEW(struct control, CONTROL_KIND);
+	struct gtm_control *control = OBJ_NEW(struct gtm_control, CONTROL_KIND);
 
 	if (!control)
 		return NULL;
 	control->loop = start->loop;
-	control->first = gtm_plan_ref(start->plan);
-	control->plan = gtm_plan_ref(start->plan);
+	control->initial = gtm_config_ref(start->config);
+	control->config = gtm_config_ref(start->config);
 	buf_init(&control->refused_included, SIZE_MAX);
-	const struct gtm_conf *gtm = control->first->gtm;
+	const struct gtm_conf *gtm = control->initial->gtm;
 	control->daemon.arg = control;
 	control->daemon.conf = (struct daemon_conf){
-		.file = control->first->conf,
+		.file = control->initial->conf,
 		.node = &gtm->node,
 		.admin = &gtm->admin,
 		.process = &gtm->process,
@@ -46,48 +46,48 @@ static struct daemon *gtm_create(const struct program_start *start)
 
 static int gtm_init(void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-	int r = gtm_plan_begin(control->plan);
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+	int r = gtm_config_start(control->config);
 
 	if (r == 0)
-		r = control_renew_pilot(control);
+		r = gtm_replace_planner(control);
 	if (r == 0)
 		r = notifier_new(control->loop, &control->notifier);
 	if (r == 0)
-		r = errands_new_toil(&control->daemon.mailbox, &control->toil);
+		r = thread_pool_new_cpu(&control->daemon.mailbox, &control->background);
 	if (r == 0)
-		r = control_open_zones(control);
-	return err_pass(r < 0 ? r : control_open_probes(control));
+		r = gtm_zones_open(control);
+	return err_pass(r < 0 ? r : gtm_probes_open(control));
 }
 
 static int gtm_listen(void *arg, size_t n_workers)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-	CLEANUP(free_drop) struct port_socket *sockets = NULL;
-	struct worker_setup setup = {
-		.is_pinned = control->first->gtm->dns.pin_workers,
-		.bell = follower_bell(control->follower),
-		.world = control->world,
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+	CLEANUP(free_drop) struct dns_socket *sockets = NULL;
+	struct gtm_worker_setup setup = {
+		.is_pinned = control->initial->gtm->dns.pin_workers,
+		.notify_wakeup = zone_refresh_wakeup(control->secondary),
+		.data = control->data,
 	};
-	int r = control_get_handover(control, &setup.handover_fd);
+	int r = gtm_bind_handover(control, &setup.handover_fd);
 
 	for (size_t i = 0; r == 0 && i < n_workers; i++)
-		r = worker_new(&control->daemon, &setup);
+		r = gtm_worker_new(&control->daemon, &setup);
 	if (r == 0)
-		r = control_get_sockets(control, control->plan, &sockets);
-	return err_pass(r < 0 ? r : control_deal_sockets(control, sockets));
+		r = gtm_bind_sockets(control, control->config, &sockets);
+	return err_pass(r < 0 ? r : gtm_assign_sockets(control, sockets));
 }
 
 static int gtm_add_routes(void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-	int r = gtm_admin_pages(control->daemon.admin, control);
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+	int r = gtm_admin_add_routes(control->daemon.admin, control);
 
-	return err_pass(r < 0 ? r : control_open_drills(control));
+	return err_pass(r < 0 ? r : gtm_drills_open(control));
 }
 
 /* The GTMs share their DNS cookie secrets, so each accepts the cookies of the others. */
-static void on_secrets(const struct cluster_secrets *secrets, void *arg)
+static void on_cookie_secrets(const struct cluster_secrets *secrets, void *arg)
 {
 	struct cookie_secrets cookies = { .n = CLUSTER_SECRETS };
 
@@ -102,16 +102,16 @@ static void on_secrets(const struct cluster_secrets *secrets, void *arg)
 
 static int gtm_start(void *arg)
 {
-	struct daemon *daemon = &OBJ_CAST(struct control, arg, CONTROL_KIND)->daemon;
-	const struct cluster_keeper keeper = { .mailbox = &daemon->mailbox,
-					       .fn = on_secrets,
+	struct daemon *daemon = &OBJ_CAST(struct gtm_control, arg, CONTROL_KIND)->daemon;
+	const struct secrets_subscriber secrets = { .mailbox = &daemon->mailbox,
+					       .fn = on_cookie_secrets,
 					       .rotation_ms = COOKIE_ROTATION_MS };
-	const struct cluster_surveyor surveyor = { &daemon->mailbox, control_on_digest, arg };
-	const struct cluster_start start = { .keeper = &keeper, .surveyor = &surveyor };
+	const struct rtt_subscriber rtts = { &daemon->mailbox, gtm_on_rtt_digest, arg };
+	const struct cluster_start start = { .secrets_subscriber = &secrets, .rtt_subscriber = &rtts };
 	int r = daemon_join_cluster(daemon, start);
 
 	for (size_t i = 0; r == 0 && i < daemon->n_workers; i++)
-		r = worker_start(daemon->workers[i]);
+		r = gtm_worker_start(daemon->workers[i]);
 	return err_pass(r);
 }
 
@@ -119,14 +119,14 @@ static int gtm_start(void *arg)
  * answered correctly. */
 static int gtm_joined(void *arg)
 {
-	control_review_probes_now(arg);
-	control_steer(arg);
+	gtm_probes_update(arg);
+	gtm_steer(arg);
 	return 0;
 }
 
 static void gtm_start_failed(void *arg, int r)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
 
 	LOG_ERROR("gtm.start", kv_err(r));
 	view_unref(TAKE(control->daemon.view)); /* so that no steering state is saved */
@@ -136,14 +136,14 @@ static void gtm_start_failed(void *arg, int r)
 
 static void gtm_phase_changed(void *arg, enum daemon_phase from)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
 
 	(void)from;
 	if (control->daemon.phase != DAEMON_SERVING)
 		return;
-	notifier_tell(control->notifier, control->plan, NULL);
-	control_watch_zones(control);
-	LOG_INFO("gtm.serving", kv_uint("zones", zone_set_n_zones(control->plan->zones)),
+	notifier_update(control->notifier, control->config, NULL);
+	gtm_zones_watch(control);
+	LOG_INFO("gtm.serving", kv_uint("zones", zone_set_n_zones(control->config->zones)),
 		 kv_uint("workers", control->daemon.n_workers));
 }
 
@@ -157,39 +157,39 @@ static void gtm_upgrade_complete(void *arg)
 
 static void gtm_stop(void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
 
-	control->ending = true;
-	errands_free(control->toil);
-	control_close_logbook(control);
+	control->is_stopping = true;
+	thread_pool_free(control->background);
+	gtm_state_save_all(control);
 	notifier_free(control->notifier);
 }
 
 static void gtm_fini(void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
 
 	buf_fini(&control->refused_included);
-	control_close_probes(control);
-	control_close_challenges(control);
-	follower_free(control->follower);
-	parents_free(control->parents);
-	refresher_free(control->refresher);
+	gtm_probes_close(control);
+	gtm_challenges_close(control);
+	zone_refresh_free(control->secondary);
+	ds_check_free(control->ds_check);
+	resigner_free(control->resigner);
 	zone_changes_free(control->changes);
 }
 
 static void gtm_destroy(void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
 
 	free(control->drill);
 	loop_undefer(control->loop, &control->steer_task);
 	loop_timer_stop(&control->steer_timer);
-	pilot_free(control->pilot);
+	planner_free(control->planner);
 	json_decref(control->warnings);
-	gtm_world_unref(control->world);
-	gtm_plan_unref(control->plan);
-	gtm_plan_unref(control->first);
+	gtm_worker_config_unref(control->data);
+	gtm_config_unref(control->config);
+	gtm_config_unref(control->initial);
 	OBJ_FREE(control);
 }
 

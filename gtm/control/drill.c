@@ -12,8 +12,8 @@
 #include "gtm/drill/admin_plan.h"
 #include "gtm/drill/admin_registry.h"
 
-struct control_drill {
-	struct board board;
+struct gtm_drill {
+	struct drill_registry registry;
 	uint64_t saved_hash; /* of the packed registry */
 	uint32_t lost_pct;   /* of queries over UDP */
 };
@@ -22,113 +22,113 @@ struct control_drill {
 
 static const char file_name[] = "drills.json";
 
-static void recall(struct control *control)
+static void load_drill_registry(struct gtm_control *control)
 {
 	char path[SMALL_FILE_PATH_MAX];
 	CLEANUP(buf_fini) struct buf file;
 
-	buf_init(&file, NOTE_MAX_BYTES);
-	int r = control_state_path(control, file_name, path)
+	buf_init(&file, GOSSIP_RECORD_MAX_BYTES);
+	int r = gtm_state_path(control, file_name, path)
 			? state_file_load(&state_json, path, &file)
 			: -ENOENT;
 	if (r == 0)
-		board_recall(&control->drill->board, buf_span(&file), control_moment(control));
+		drills_restore(&control->drill->registry, buf_span(&file), gtm_now(control));
 	else if (r != -ENOENT)
 		LOG_WARN("drill.unread", kv_str("file", path), kv_err(r),
 			 kv_str("then",
 				"past drills and the incident flag are learned from other GTMs"));
 }
 
-static void save(struct control *control, struct span note)
+static void save_drill_registry(struct gtm_control *control, struct span record)
 {
 	char path[SMALL_FILE_PATH_MAX];
-	uint64_t hash = hash_fixed(note, 0);
+	uint64_t hash = hash_fixed(record, 0);
 
-	if (hash == control->drill->saved_hash || !control_state_path(control, file_name, path))
+	if (hash == control->drill->saved_hash || !gtm_state_path(control, file_name, path))
 		return;
 	control->drill->saved_hash = hash;
-	int r = state_file_save(&state_json, path, note);
+	int r = state_file_save(&state_json, path, record);
 	if (r < 0)
 		LOG_WARN("drill.unsaved", kv_str("file", path), kv_err(r),
 			 kv_str("then", "after a restart, past drills and the incident flag are "
 					"fetched from other GTMs"));
 }
 
-static void listen_to_peers(struct board *board, const struct view *view, mono_t now)
+static void merge_peer_drills(struct drill_registry *registry, const struct view *view, mono_t now)
 {
 	for (size_t i = 0; view && i < view->n_members; i++) {
 		const struct view_member *peer = &view->members[i];
 
 		if ((peer->roles & ROLE_GTM) && !member_id_equal(&peer->id, &view->self))
-			board_merge(board, peer->notes[NOTE_DRILLS],
+			drills_merge(registry, peer->records[RECORD_DRILLS],
 				    member_is_known_live(peer) ? peer->name : NULL, now);
 	}
 }
 
 /* This GTM's own fault ends with its drill, so that an abort works on a GTM that is playing dead. A
  * failed report is repeated a second later. */
-void control_review_drills(struct control *control)
+void gtm_drills_update(struct gtm_control *control)
 {
-	struct board *board = &control->drill->board;
-	CLEANUP(buf_fini) struct buf note;
+	struct drill_registry *registry = &control->drill->registry;
+	CLEANUP(buf_fini) struct buf record;
 
-	buf_init(&note, NOTE_MAX_BYTES);
-	listen_to_peers(board, control->daemon.view, loop_now(control->loop));
-	board_review(board, control_moment(control));
-	for (size_t i = 0; i < board->n_drills; i++) {
-		if (board->drills[i].ended_at_ms || board->incident.is_open)
-			fault_point_end(control->daemon.faults, board->drills[i].texts[DRILL_ID],
+	buf_init(&record, GOSSIP_RECORD_MAX_BYTES);
+	merge_peer_drills(registry, control->daemon.view, loop_now(control->loop));
+	drills_abort_due(registry, gtm_now(control));
+	for (size_t i = 0; i < registry->n_drills; i++) {
+		if (registry->drills[i].ended_at_ms || registry->incident.is_open)
+			fault_injector_end(control->daemon.faults, registry->drills[i].texts[DRILL_ID],
 					"the drill has ended");
 	}
-	board_pack(board, &note);
-	if (note.failed || note.len == 0)
+	drills_pack(registry, &record);
+	if (record.failed || record.len == 0)
 		return;
 	if (control->daemon.cluster)
-		(void)cluster_report_note(control->daemon.cluster, NOTE_DRILLS, buf_span(&note));
-	save(control, buf_span(&note));
+		(void)cluster_report_record(control->daemon.cluster, RECORD_DRILLS, buf_span(&record));
+	save_drill_registry(control, buf_span(&record));
 }
 
 /* ---- admin routes ---- */
 
-static void on_drill(struct admin_request *request, void *arg)
+static void on_drill_route(struct admin_request *request, void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-	const struct board_visit visit = { request, &control->drill->board,
-					   control->first->gtm->node.name,
-					   control->plan->gtm->drills.allow,
-					   control_moment(control) };
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+	const struct drills_request req = { request, &control->drill->registry,
+					   control->initial->gtm->node.name,
+					   control->config->gtm->drills.allow,
+					   gtm_now(control) };
 
-	board_review(visit.board, visit.moment);
+	drills_abort_due(req.registry, req.moment);
 	if (request->method == ADMIN_POST) {
-		board_page_change(&visit);
-		control_review_drills(control);
+		drills_serve_post(&req);
+		gtm_drills_update(control);
 	}
 	if (request->status != 200)
 		return;
-	json_t *root = board_to_json(visit.board, visit.moment.now);
-	json_object_set_new(root, "gtm", json_string(visit.gtm));
-	json_object_set_new(root, "allowed", json_boolean(visit.allows_drills));
-	admin_say(request, root);
+	json_t *root = drills_to_json(req.registry, req.moment.now);
+	json_object_set_new(root, "gtm", json_string(req.gtm));
+	json_object_set_new(root, "allowed", json_boolean(req.allows_drills));
+	admin_reply_json(request, root);
 }
 
-json_t *control_drills_json(const struct control *control)
+json_t *gtm_drills_json(const struct gtm_control *control)
 {
-	return board_to_json(&control->drill->board, control_moment(control).now);
+	return drills_to_json(&control->drill->registry, gtm_now(control).now);
 }
 
-static void on_lease(struct admin_request *request, void *arg)
+static void on_drill_lease_route(struct admin_request *request, void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-	const struct drill *drill = board_find(&control->drill->board, admin_query(request, "id"));
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+	const struct drill_lease *drill = drills_find(&control->drill->registry, admin_query(request, "id"));
 
 	buf_printf(request->out, "%" PRId64, drill_fault_lease_ms(drill, loop_now(control->loop)));
 }
 
-static void on_plan(struct admin_request *request, void *arg)
+static void on_drill_plan_route(struct admin_request *request, void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
 
-	plan_page_answer(request, control->pilot, control->daemon.view, control_moment(control));
+	drill_plan_serve(request, control->planner, control->daemon.view, gtm_now(control));
 }
 
 static const struct {
@@ -136,62 +136,62 @@ static const struct {
 	unsigned methods;
 	admin_fn fn;
 	const char *help;
-} pages[] = {
-	{ "/drill", ADMIN_GET | ADMIN_POST, on_drill,
+} routes[] = {
+	{ "/drill", ADMIN_GET | ADMIN_POST, on_drill_route,
 	  "running and recent drills, and any open incident; POST "
 	  "?do=abort|open-incident|close-incident[&reason=]" },
-	{ "/drill/lease", ADMIN_GET, on_lease,
+	{ "/drill/lease", ADMIN_GET, on_drill_lease_route,
 	  "?id=: the remaining lease of that drill's faults, in milliseconds" },
-	{ "/drill/plan", ADMIN_GET, on_plan,
+	{ "/drill/plan", ADMIN_GET, on_drill_plan_route,
 	  "?fault=&region=: dry run: the traffic that a fault would move" },
-	{ "/drill/settings", ADMIN_GET, drill_settings_answer,
+	{ "/drill/settings", ADMIN_GET, on_gtm_drill_settings_route,
 	  "[?name=]: the settings from which a drill derives its clients and objectives" },
 };
 
 /* ---- fault injection hooks ---- */
 
-static int suffer(const struct fault_effect *effect, void *arg)
+static int apply_gtm_fault(const struct fault_effect *effect, void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-	uint32_t pct = effect->dose.error_pct;
-	int r = pct == control->drill->lost_pct ? 0 : sock_lose(control->daemon.socks, "dns", pct);
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+	uint32_t pct = effect->level.error_pct;
+	int r = pct == control->drill->lost_pct ? 0 : sock_fault_set_loss(control->daemon.socks, "dns", pct);
 
 	control->drill->lost_pct = r == 0 ? pct : UINT32_MAX;
 	return err_pass(r);
 }
 
-static const char *judge(struct fault_order *order, void *arg)
+static const char *check_gtm_fault(struct fault_spec *fault, void *arg)
 {
 	(void)arg;
-	if (order->kind == FAULT_DRAIN || order->kind == FAULT_PORT_BLACKHOLE ||
-	    fault_kind_hits_origins(order->kind))
+	if (fault->kind == FAULT_DRAIN || fault->kind == FAULT_PORT_BLACKHOLE ||
+	    fault_kind_hits_origins(fault->kind))
 		return "this fault applies only to edges, and this member is a GTM";
-	if (order->dose.latency_ms || order->dose.capacity_cut_pct || order->dose.service[0])
+	if (fault->level.latency_ms || fault->level.capacity_cut_pct || fault->level.service[0])
 		return "a brownout of a GTM supports only error_pct (fault.errors in a drill file)";
 	return NULL;
 }
 
-static const struct drills_conf *conf_of(void *arg)
+static const struct drills_conf *gtm_drills_conf(void *arg)
 {
-	return &OBJ_CAST(struct control, arg, CONTROL_KIND)->plan->gtm->drills;
+	return &OBJ_CAST(struct gtm_control, arg, CONTROL_KIND)->config->gtm->drills;
 }
 
-int control_open_drills(struct control *control)
+int gtm_drills_open(struct gtm_control *control)
 {
-	const struct fault_host host = {
-		control->daemon.rpc, control->daemon.socks, conf_of, judge, suffer, control
+	const struct fault_hooks host = {
+		control->daemon.rpc, control->daemon.socks, gtm_drills_conf, check_gtm_fault, apply_gtm_fault, control
 	};
 
 	control->drill = calloc(1, sizeof(*control->drill));
 	if (!control->drill)
 		return err_new(-ENOMEM);
-	recall(control);
-	int r = fault_point_new(&host, &control->daemon.faults);
-	for (size_t i = 0; r == 0 && i < ARRAY_LEN(pages); i++) {
-		r = admin_page(control->daemon.admin, pages[i].path, pages[i].methods, pages[i].fn,
-			       control, pages[i].help);
+	load_drill_registry(control);
+	int r = fault_injector_new(&host, &control->daemon.faults);
+	for (size_t i = 0; r == 0 && i < ARRAY_LEN(routes); i++) {
+		r = admin_route_add(control->daemon.admin, routes[i].path, routes[i].methods, routes[i].fn,
+			       control, routes[i].help);
 		if (r == 0)
-			admin_share(control->daemon.admin, pages[i].path, ROLE_GTM);
+			admin_route_share(control->daemon.admin, routes[i].path, ROLE_GTM);
 	}
 	return err_pass(r);
 }

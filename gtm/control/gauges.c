@@ -21,64 +21,64 @@ static const struct metric_def defs[] = {
 };
 /* clang-format on */
 
-static void say_site(struct metric_sheet *sheet, const struct standing *standing,
+static void write_site_gauges(struct metric_scrape *sheet, const struct site_status *site,
 		     const char *const *labels)
 {
-	metric_say(sheet, &defs[UP], labels, standing->is_up);
-	metric_say(sheet, &defs[DRAINED], labels,
-		   standing->is_out || standing->finding == FINDING_RESTING);
-	metric_say(sheet, &defs[EDGES], labels, standing->n_live);
-	metric_say(sheet, &defs[EDGES_UP], labels, standing->n_works);
-	metric_say(sheet, &defs[ADMITTED], labels, standing->admits.own_permille / 1000.0);
-	metric_say(sheet, &defs[SHED], labels, standing->errors.shed_permille / 1000.0);
-	if (standing->has_capacity)
-		metric_say(sheet, &defs[LOAD], labels, standing->full_pct / 100.0);
+	metric_emit(sheet, &defs[UP], labels, site->is_up);
+	metric_emit(sheet, &defs[DRAINED], labels,
+		   site->is_out || site->finding == FINDING_DRAINING);
+	metric_emit(sheet, &defs[EDGES], labels, site->n_live);
+	metric_emit(sheet, &defs[EDGES_UP], labels, site->n_works);
+	metric_emit(sheet, &defs[ADMITTED], labels, site->admits.own_permille / 1000.0);
+	metric_emit(sheet, &defs[SHED], labels, site->errors.shed_permille / 1000.0);
+	if (site->has_capacity)
+		metric_emit(sheet, &defs[LOAD], labels, site->full_pct / 100.0);
 }
 
 /* A region that has never had the service is not down. */
-static void say_service(struct metric_sheet *sheet, const struct course *course, size_t service)
+static void write_service_gauges(struct metric_scrape *sheet, const struct decision *decision, size_t service)
 {
-	const struct steer_conf *conf = course->conf;
-	const struct standing *standings = course_standings(course, service);
+	const struct steer_conf *conf = decision->conf;
+	const struct site_status *states = decision_sites(decision, service);
 
 	for (size_t i = 0; i < conf->n_regions; i++) {
 		if ((conf->services[service].regions & region_bit(i)) &&
-		    standings[i].finding != FINDING_UNKNOWN)
-			say_site(sheet, &standings[i],
+		    states[i].finding != FINDING_UNKNOWN)
+			write_site_gauges(sheet, &states[i],
 				 METRIC_LABELS("service", conf->services[service].name, "region",
 					       conf->regions[i].name));
 	}
 }
 
-static void say_zone(struct metric_sheet *sheet, const struct control *control, size_t i)
+static void write_zone_gauges(struct metric_scrape *sheet, const struct gtm_control *control, size_t i)
 {
-	const struct gtm_plan *plan = control->plan;
-	const struct zone *zone = zone_set_at(plan->zones, i);
+	const struct gtm_config *config = control->config;
+	const struct zone *zone = zone_set_at(config->zones, i);
 	const struct gtm_signing *signing = gtm_signing_of(zone);
-	int64_t until_s = refresher_signed_until(control->refresher, i);
+	int64_t until_s = resigner_signed_until(control->resigner, i);
 	char name[ZONE_MAX_NAME * 4];
 	const char *const *labels =
 		METRIC_LABELS("zone", zone_name_to_text(zone_name(zone), name, sizeof(name)));
 
-	metric_say(sheet, &defs[ZONE_UP], labels, !zone_is_absent(zone));
+	metric_emit(sheet, &defs[ZONE_UP], labels, !zone_is_absent(zone));
 	if (!zone_is_absent(zone))
-		metric_say(sheet, &defs[SERIAL], labels, zone_serial(zone));
+		metric_emit(sheet, &defs[SERIAL], labels, zone_serial(zone));
 	if (!signing || until_s == INT64_MAX)
 		return;
 	int64_t validity_s = signing->signer.validity_s;
-	if (plan->book && plan->gtm->dns.zones[i].n_steer) /* some expire 1/8 earlier */
-		until_s = MIN(until_s, sign_book_began_s(plan->book) + validity_s - validity_s / 8);
-	metric_say(sheet, &defs[EXPIRY], labels, (double)until_s);
-	metric_say(sheet, &defs[VALIDITY], labels, (double)validity_s);
+	if (config->sigs && config->gtm->dns.zones[i].n_steer) /* some expire 1/8 earlier */
+		until_s = MIN(until_s, sig_cache_began_s(config->sigs) + validity_s - validity_s / 8);
+	metric_emit(sheet, &defs[EXPIRY], labels, (double)until_s);
+	metric_emit(sheet, &defs[VALIDITY], labels, (double)validity_s);
 }
 
-void gtm_write_gauges(struct metric_sheet *sheet, void *arg)
+void gtm_write_gauges(struct metric_scrape *sheet, void *arg)
 {
-	const struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-	const struct course *course = pilot_course(control->pilot);
+	const struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+	const struct decision *decision = planner_decision(control->planner);
 
-	for (size_t i = 0; i < course->conf->n_services; i++)
-		say_service(sheet, course, i);
-	for (size_t i = 0; i < zone_set_n_zones(control->plan->zones); i++)
-		say_zone(sheet, control, i);
+	for (size_t i = 0; i < decision->conf->n_services; i++)
+		write_service_gauges(sheet, decision, i);
+	for (size_t i = 0; i < zone_set_n_zones(control->config->zones); i++)
+		write_zone_gauges(sheet, control, i);
 }

@@ -14,34 +14,34 @@
 enum { MAX_NAMES = 4 /* shown for each service */ };
 
 /* An empty object means that the GTM adds nothing to what the edges report. */
-static json_t *site_json(const struct standing *standing)
+static json_t *site_condition_json(const struct site_status *site)
 {
 	char text[ERROR_TEXT_MAX];
 
-	if (standing->is_out || (!standing->is_up && standing->finding == FINDING_RESTING))
-		return condition_to_json(CONDITION_DRAINED, standing->why);
-	if (!standing->is_up)
-		return condition_to_json(CONDITION_DOWN, standing_why(standing, text));
-	if (standing->why_fewer)
-		return condition_to_json(CONDITION_DEGRADED, standing_why_fewer(standing, text));
-	if (standing->finding == FINDING_WORKS)
+	if (site->is_out || (!site->is_up && site->finding == FINDING_DRAINING))
+		return condition_to_json(CONDITION_DRAINED, site->why);
+	if (!site->is_up)
+		return condition_to_json(CONDITION_DOWN, site_why(site, text));
+	if (site->why_limited)
+		return condition_to_json(CONDITION_DEGRADED, site_why_limited(site, text));
+	if (site->finding == FINDING_UP)
 		return json_object();
-	return condition_to_json(standing->finding == FINDING_STATIC ? CONDITION_UP
+	return condition_to_json(site->finding == FINDING_STATIC ? CONDITION_UP
 								     : CONDITION_DEGRADED,
-				 standing->why);
+				 site->why);
 }
 
-static bool has_excluded_edge(const struct crew *crew, const char *service)
+static bool has_excluded_edge(const struct edge_set *edges, const char *service)
 {
-	for (size_t i = crew->n; i < crew->n + crew->n_excluded; i++) {
-		if (view_service_by_name(crew->edges[i], service))
+	for (size_t i = edges->n; i < edges->n + edges->n_excluded; i++) {
+		if (view_service_by_name(edges->edges[i], service))
 			return true;
 	}
 	return false;
 }
 
 /* The regions that have clients of their own. */
-static region_set homes_of(const struct steer_name_conf *name, region_set known)
+static region_set home_regions(const struct steer_name_conf *name, region_set known)
 {
 	for (size_t i = 0; name->policy == STEER_FAILOVER && i < name->n_regions; i++) {
 		if (known & region_bit(name->regions[i]))
@@ -50,16 +50,16 @@ static region_set homes_of(const struct steer_name_conf *name, region_set known)
 	return name->policy == STEER_ALL ? 0 : known;
 }
 
-static json_t *flows_json(struct pilot *pilot, size_t service, region_set homes)
+static json_t *flows_json(struct planner *planner, size_t service, region_set homes)
 {
-	const struct steer_conf *conf = pilot_course(pilot)->conf;
+	const struct steer_conf *conf = planner_decision(planner)->conf;
 	size_t n = conf->n_regions;
 	CLEANUP(free_drop) double *shares = calloc(n * n + 1, sizeof(*shares));
 
 	if (!shares)
 		return NULL;
 	json_t *flows = json_array();
-	pilot_add_shares(pilot, service, shares);
+	planner_add_shares(planner, service, shares);
 	for (size_t i = 0; i < n * n; i++) {
 		int share_pct = (int)lround(100 * shares[i]);
 
@@ -73,40 +73,40 @@ static json_t *flows_json(struct pilot *pilot, size_t service, region_set homes)
 }
 
 /* The service must have a steered name. */
-static json_t *service_json(struct pilot *pilot, size_t index)
+static json_t *steered_service_json(struct planner *planner, size_t index)
 {
-	const struct course *course = pilot_course(pilot);
-	const struct steer_service_conf *service = &course->conf->services[index];
-	const struct standing *standings = course_standings(course, index);
+	const struct decision *decision = planner_decision(planner);
+	const struct steer_service_conf *service = &decision->conf->services[index];
+	const struct site_status *states = decision_sites(decision, index);
 	json_t *sites = json_object();
 	region_set known = 0;
 	bool is_any_up = false;
 
-	for (size_t i = 0; i < course->conf->n_regions; i++) {
-		bool is_known = standings[i].finding != FINDING_UNKNOWN;
+	for (size_t i = 0; i < decision->conf->n_regions; i++) {
+		bool is_known = states[i].finding != FINDING_UNKNOWN;
 
 		if (!(service->regions & region_bit(i)) ||
-		    (!is_known && !has_excluded_edge(course->crews[i].now, service->name)))
+		    (!is_known && !has_excluded_edge(decision->edge_sets[i].now, service->name)))
 			continue;
 		known |= is_known ? region_bit(i) : 0;
-		is_any_up |= standings[i].is_up;
-		json_object_set_new(sites, course->conf->regions[i].name, site_json(&standings[i]));
+		is_any_up |= states[i].is_up;
+		json_object_set_new(sites, decision->conf->regions[i].name, site_condition_json(&states[i]));
 	}
 	return json_pack("{s:[], s:b, s:b, s:o, s:o}", "names", "by_distance",
 			 steer_is_by_distance(service->lead), "fail_open", known && !is_any_up,
 			 "regions", sites, "flows",
-			 flows_json(pilot, index, is_any_up ? homes_of(service->lead, known) : 0));
+			 flows_json(planner, index, is_any_up ? home_regions(service->lead, known) : 0));
 }
 
-static json_t *services_json(struct pilot *pilot)
+static json_t *steered_services_json(struct planner *planner)
 {
-	const struct steer_conf *conf = pilot_course(pilot)->conf;
+	const struct steer_conf *conf = planner_decision(planner)->conf;
 	json_t *services = json_object();
 
 	for (size_t i = 0; i < conf->n_services; i++) {
 		if (conf->services[i].lead)
 			json_object_set_new(services, conf->services[i].name,
-					    service_json(pilot, i));
+					    steered_service_json(planner, i));
 	}
 	for (size_t i = 0; i < conf->n_names; i++) {
 		json_t *names =
@@ -119,48 +119,48 @@ static json_t *services_json(struct pilot *pilot)
 }
 
 /* NULL if no edge is excluded: the overview's own sum over all live edges is then correct. */
-static json_t *capacity_json(const struct crew *crew)
+static json_t *region_capacity_json(const struct edge_set *edges)
 {
 	json_int_t rps = 0;
 
-	for (size_t i = 0; i < crew->n; i++)
-		rps += member_is_live(crew->edges[i]->state) ? crew->edges[i]->capacity_rps : 0;
-	return crew->n_excluded ? json_integer(rps) : NULL;
+	for (size_t i = 0; i < edges->n; i++)
+		rps += member_is_live(edges->edges[i]->state) ? edges->edges[i]->capacity_rps : 0;
+	return edges->n_excluded ? json_integer(rps) : NULL;
 }
 
-static json_t *regions_json(const struct course *course)
+static json_t *steered_regions_json(const struct decision *decision)
 {
-	const struct ground *ground = course->conf->ground;
+	const struct geo_baseline *baseline = decision->conf->baseline;
 	json_t *regions = json_object();
 
-	for (size_t i = 0; i < ground->n_regions; i++) {
-		const struct geo_place *place = &ground->places[i];
+	for (size_t i = 0; i < baseline->n_regions; i++) {
+		const struct geo_place *place = &baseline->places[i];
 		json_t *location = place->known
 					   ? json_pack("{s:f, s:f}", "latitude", place->latitude,
 						       "longitude", place->longitude)
 					   : NULL;
 
-		json_object_set_new(regions, ground->names[i],
+		json_object_set_new(regions, baseline->names[i],
 				    json_pack("{s:o*, s:o*}", "location", location, "capacity_rps",
-					      capacity_json(course->crews[i].now)));
+					      region_capacity_json(decision->edge_sets[i].now)));
 	}
 	return regions;
 }
 
 json_t *gtm_overview(void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-	struct pilot *pilot = control->pilot;
-	const struct course *course = pilot_course(pilot);
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+	struct planner *planner = control->planner;
+	const struct decision *decision = planner_decision(planner);
 	json_t *decided = json_pack(
-		"{s:s, s:o, s:o, s:o, s:o}", "steered_by", control->plan->gtm->node.name, "regions",
-		regions_json(course), "services", services_json(pilot), "overrides",
-		orders_to_json(pilot_orders(pilot), control_moment(control).now), "warnings",
-		steer_warnings(course->conf, control->daemon.view));
+		"{s:s, s:o, s:o, s:o, s:o}", "steered_by", control->config->gtm->node.name, "regions",
+		steered_regions_json(decision), "services", steered_services_json(planner), "overrides",
+		overrides_to_json(planner_overrides(planner), gtm_now(control).now), "warnings",
+		steer_warnings(decision->conf, control->daemon.view));
 
-	address_health_warn(course->unreachable, decided);
-	json_object_set_new(decided, "drills", control_drills_json(control));
-	if (course->is_cut_off)
+	address_health_warn(decision->unreachable, decided);
+	json_object_set_new(decided, "drills", gtm_drills_json(control));
+	if (decision->is_cut_off)
 		overview_warn(decided, "The GTM has lost contact with most regions, and answers "
 				       "from their last known state (fail static).");
 	return decided;

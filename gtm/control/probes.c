@@ -12,22 +12,22 @@
 
 enum { REVIEW_MS = 250, SAVE_MS = 1000 };
 
-struct control_probes {
+struct gtm_probes {
 	struct prober *prober;
 	struct address_health *addresses;
-	struct gtm_plan *plan; /* a reference; `addresses` is configured for it */
+	struct gtm_config *config; /* a reference; `addresses` is configured for it */
 	struct loop_timer review, save;
 	size_t n_left_out;
 };
 
-static int say_to_ourselves(struct control *control, enum note note, struct span bytes)
+static int publish_to_local_view(struct gtm_control *control, enum record_kind record, struct span bytes)
 {
-	const struct node_conf *node = &control->first->gtm->node;
-	struct span notes[N_NOTES] = { 0 };
+	const struct node_conf *node = &control->initial->gtm->node;
+	struct span records[N_RECORD_KINDS] = { 0 };
 
 	if (control->daemon.view)
-		memcpy(notes, control->daemon.view->members[0].notes, sizeof(notes));
-	notes[note] = bytes;
+		memcpy(records, control->daemon.view->members[0].records, sizeof(records));
+	records[record] = bytes;
 	struct view *view = view_new(1);
 	if (!view)
 		return err_new(-ENOMEM);
@@ -36,12 +36,12 @@ static int say_to_ourselves(struct control *control, enum note note, struct span
 				      .region = view_str(view, node->region),
 				      .roles = ROLE_GTM,
 				      .version = MERIDIAN_VERSION };
-	bool whole = self->name && self->region;
-	for (size_t i = 0; whole && i < N_NOTES; i++) {
-		self->notes[i] = view_bytes(view, notes[i]);
-		whole = self->notes[i].len == notes[i].len;
+	bool ok = self->name && self->region;
+	for (size_t i = 0; ok && i < N_RECORD_KINDS; i++) {
+		self->records[i] = view_bytes(view, records[i]);
+		ok = self->records[i].len == records[i].len;
 	}
-	if (!whole) {
+	if (!ok) {
 		view_unref(view);
 		return err_new(-ENOMEM);
 	}
@@ -50,57 +50,57 @@ static int say_to_ourselves(struct control *control, enum note note, struct span
 	return 0;
 }
 
-static int say(struct control *control, enum note note, struct span bytes)
+static int publish_probe_record(struct gtm_control *control, enum record_kind record, struct span bytes)
 {
-	if (!control->first->gtm->cluster.set)
-		return err_pass(say_to_ourselves(control, note, bytes));
+	if (!control->initial->gtm->cluster.set)
+		return err_pass(publish_to_local_view(control, record, bytes));
 	return control->daemon.cluster
-		       ? err_pass(cluster_report_note(control->daemon.cluster, note, bytes))
+		       ? err_pass(cluster_report_record(control->daemon.cluster, record, bytes))
 		       : 0;
 }
 
-static int on_note(enum note note, struct span bytes, void *arg)
+static int on_gtm_probe_record(enum record_kind record, struct span bytes, void *arg)
 {
-	return err_pass(say(OBJ_CAST(struct control, arg, CONTROL_KIND), note, bytes));
+	return err_pass(publish_probe_record(OBJ_CAST(struct gtm_control, arg, CONTROL_KIND), record, bytes));
 }
 
 /* `path` has SMALL_FILE_PATH_MAX bytes. NULL: this process keeps no state on disk. */
-static const char *state_path(const struct control *control, char *path)
+static const char *reachability_path(const struct gtm_control *control, char *path)
 {
-	return control_state_path(control, "steering.reachable", path) ? path : NULL;
+	return gtm_state_path(control, "steering.reachable", path) ? path : NULL;
 }
 
-static void on_save(void *arg)
+static void on_reachability_save_timer(void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
 	char path[SMALL_FILE_PATH_MAX];
 
-	if (state_path(control, path))
+	if (reachability_path(control, path))
 		address_health_save(control->probes->addresses, path);
 }
 
-static int request_addresses(struct control *control)
+static int request_address_probes(struct gtm_control *control)
 {
-	struct control_probes *probes = control->probes;
+	struct gtm_probes *probes = control->probes;
 
-	if (probes->plan != control->plan) {
-		int r = address_health_configure(probes->addresses, control->plan->gtm);
+	if (probes->config != control->config) {
+		int r = address_health_configure(probes->addresses, control->config->gtm);
 
 		if (r < 0)
 			return err_pass(r);
-		gtm_plan_unref(probes->plan);
-		probes->plan = gtm_plan_ref(control->plan);
+		gtm_config_unref(probes->config);
+		probes->config = gtm_config_ref(control->config);
 	}
-	if (control->first->gtm->cluster.set && !control->daemon.cluster)
+	if (control->initial->gtm->cluster.set && !control->daemon.cluster)
 		return 0; /* the first view triggers another review */
 	return err_pass(
 		prober_set_request(probes->prober, address_health_request(probes->addresses)));
 }
 
-static int judge_addresses(struct control *control)
+static int update_address_health(struct gtm_control *control)
 {
-	struct control_probes *probes = control->probes;
-	const struct reachability_summary *summary = address_health_summary(probes->addresses);
+	struct gtm_probes *probes = control->probes;
+	const struct address_summary *summary = address_health_summary(probes->addresses);
 	uint64_t revision = summary->memory_revision;
 	mono_t now = loop_now(control->loop);
 	int r = address_health_update(probes->addresses, control->daemon.view, now);
@@ -110,34 +110,34 @@ static int judge_addresses(struct control *control)
 	loop_timer_set(&probes->review, mono_min(probes->review.at, summary->update_at));
 	if (revision != summary->memory_revision)
 		loop_timer_set(&probes->save, mono_min(probes->save.at, mono_add_ms(now, SAVE_MS)));
-	if (summary->unreachable != pilot_course(control->pilot)->unreachable) {
-		pilot_set_unreachable(control->pilot, summary->unreachable);
+	if (summary->unreachable != planner_decision(control->planner)->unreachable) {
+		planner_set_unreachable(control->planner, summary->unreachable);
 		loop_defer_soon(control->loop, &control->steer_task);
 	}
 	return 0;
 }
 
-static void on_review(void *arg)
+static void on_probes_timer(void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
 	const struct view *view = control->daemon.view;
 	const struct view_member *self = view ? view_member_by_id(view, &view->self) : NULL;
-	CLEANUP(buf_fini) struct buf asks;
+	CLEANUP(buf_fini) struct buf requests;
 	size_t n_left_out = 0;
 
-	buf_init(&asks, NOTE_MAX_BYTES);
+	buf_init(&requests, GOSSIP_RECORD_MAX_BYTES);
 	if (view)
-		prober_take_view(control->probes->prober, view);
-	int r = probe_asks_pack(control->plan->gtm, view, &asks, &n_left_out);
-	if (r == 0 && !span_eq(buf_span(&asks), self ? self->notes[NOTE_ASKS] : SPAN_NONE))
-		r = say(control, NOTE_ASKS, buf_span(&asks));
+		prober_set_view(control->probes->prober, view);
+	int r = probe_requests_pack_regions(control->config->gtm, view, &requests, &n_left_out);
+	if (r == 0 && !span_eq(buf_span(&requests), self ? self->records[RECORD_PROBE_REQUESTS] : SPAN_NONE))
+		r = publish_probe_record(control, RECORD_PROBE_REQUESTS, buf_span(&requests));
 	if (r == 0)
-		r = request_addresses(control);
+		r = request_address_probes(control);
 	if (r == 0 && control->daemon.view)
-		r = judge_addresses(control);
+		r = update_address_health(control);
 	if (r < 0) {
 		LOG_WARN("probe.report", kv_err(r));
-		control_review_probes(control);
+		gtm_probes_schedule(control);
 	}
 	if (n_left_out > control->probes->n_left_out)
 		LOG_ERROR("probe.too_many", kv_uint("left_out", n_left_out),
@@ -145,12 +145,12 @@ static void on_review(void *arg)
 	control->probes->n_left_out = n_left_out;
 }
 
-void control_review_probes_now(struct control *control)
+void gtm_probes_update(struct gtm_control *control)
 {
-	on_review(control);
+	on_probes_timer(control);
 }
 
-void control_review_probes(struct control *control)
+void gtm_probes_schedule(struct gtm_control *control)
 {
 	struct loop_timer *review = &control->probes->review;
 
@@ -158,42 +158,42 @@ void control_review_probes(struct control *control)
 		       mono_min(review->at, mono_add_ms(loop_now(control->loop), REVIEW_MS)));
 }
 
-int control_open_probes(struct control *control)
+int gtm_probes_open(struct gtm_control *control)
 {
 	char path[SMALL_FILE_PATH_MAX];
 
 	control->probes = calloc(1, sizeof(*control->probes));
 	if (!control->probes)
 		return err_new(-ENOMEM);
-	loop_timer_init(&control->probes->review, control->loop, on_review, control);
-	loop_timer_init(&control->probes->save, control->loop, on_save, control);
-	int r = address_health_new(state_path(control, path), loop_now(control->loop),
+	loop_timer_init(&control->probes->review, control->loop, on_probes_timer, control);
+	loop_timer_init(&control->probes->save, control->loop, on_reachability_save_timer, control);
+	int r = address_health_new(reachability_path(control, path), loop_now(control->loop),
 				   &control->probes->addresses);
 	if (r == 0)
-		r = prober_new(control->loop, on_note, control, &control->probes->prober);
+		r = prober_new(control->loop, on_gtm_probe_record, control, &control->probes->prober);
 	return err_pass(r);
 }
 
-void control_close_probes(struct control *control)
+void gtm_probes_close(struct gtm_control *control)
 {
 	if (!control->probes)
 		return;
 	loop_timer_stop(&control->probes->review);
 	loop_timer_stop(&control->probes->save);
 	if (control->probes->addresses)
-		on_save(control);
+		on_reachability_save_timer(control);
 	prober_free(control->probes->prober);
 	address_health_free(control->probes->addresses);
-	gtm_plan_unref(control->probes->plan);
+	gtm_config_unref(control->probes->config);
 	free(TAKE(control->probes));
 }
 
-json_t *control_probes_json(const struct control *control)
+json_t *gtm_probes_json(const struct gtm_control *control)
 {
 	return prober_to_json(control->probes->prober);
 }
 
-json_t *control_addresses_json(const struct control *control)
+json_t *gtm_addresses_json(const struct gtm_control *control)
 {
 	return address_health_to_json(control->probes->addresses);
 }

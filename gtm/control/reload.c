@@ -9,116 +9,116 @@
 
 enum { MAX_ERRORS_BYTES = 64 * 1024 };
 
-struct control_reload {
-	struct errand errand;
-	struct control *control; /* the job may read only `is_stopping` and the path */
+struct gtm_reload_job {
+	struct job job;
+	struct gtm_control *control; /* the job may read only `is_stopping` and the path */
 	struct conf *conf;       /* owned until it is compiled */
-	bool is_trial;
+	bool is_dry_run;
 	/* References to what was in use when the reload began. */
-	struct gtm_plan *before;
+	struct gtm_config *before;
 	struct zone_set *zones_before;
 	struct view *view; /* NULL: none yet */
 	/* Results. */
 	int r;
-	struct gtm_plan *plan; /* a reference, on success */
+	struct gtm_config *config; /* a reference, on success */
 	struct buf errors;
 	struct buf included; /* if the configuration is invalid */
 };
 
 /* ---- on the background thread ---- */
 
-static void run_reload(struct errand *errand)
+static void gtm_reload_run(struct job *base)
 {
-	struct control_reload *reload = CONTAINER_OF(errand, struct control_reload, errand);
-	const struct gtm_plan *before = reload->before;
-	const struct gtm_plan_served served = {
+	struct gtm_reload_job *reload = CONTAINER_OF(base, struct gtm_reload_job, job);
+	const struct gtm_config *before = reload->before;
+	const struct gtm_config_served served = {
 		.gtm = before->gtm,
 		.zones = reload->zones_before,
-		.ending = &reload->control->ending,
+		.ending = &reload->control->is_stopping,
 		.has_geography = before->steering.geo != NULL,
 		.secondaries = &before->transfers.out,
 		.ret_included = &reload->included,
 	};
 
-	reload->r = gtm_plan_make(TAKE(reload->conf), &served, &reload->errors, &reload->plan);
-	if (reload->r != GTM_PLAN_MADE)
+	reload->r = gtm_config_compile(TAKE(reload->conf), &served, &reload->errors, &reload->config);
+	if (reload->r != GTM_CONFIG_OK)
 		return;
-	if (reload->is_trial) {
-		steer_warnings_print(&reload->plan->steering.conf, reload->view,
+	if (reload->is_dry_run) {
+		steer_warnings_print(&reload->config->steering.conf, reload->view,
 				     reload->control->daemon.start.path, &reload->errors);
 		return;
 	}
-	const struct gtm_plan *plan = reload->plan;
-	gtm_transfers_follow(
-		&(struct transfers_of){ &plan->transfers.out, plan->zones },
-		&(struct transfers_of){ &before->transfers.out, reload->zones_before });
-	if (plan->book)
-		reload->r = gtm_plan_rehearse(plan, plan->zones, reload->view, plan->book);
+	const struct gtm_config *config = reload->config;
+	gtm_transfers_record_diffs(
+		&(struct xfr_zones){ &config->transfers.out, config->zones },
+		&(struct xfr_zones){ &before->transfers.out, reload->zones_before });
+	if (config->sigs)
+		reload->r = gtm_config_presign(config, config->zones, reload->view, config->sigs);
 }
 
 /* ---- on the control thread ---- */
 
 /* The new configuration gets the newest view, so changes during the reload are not lost. */
-static int take_plan(struct control *control, struct gtm_plan *plan)
+static int gtm_apply_config(struct gtm_control *control, struct gtm_config *config)
 {
-	struct gtm_plan *old = control->plan;
+	struct gtm_config *old = control->config;
 
-	int r = gtm_plan_begin(plan);
+	int r = gtm_config_start(config);
 	if (r < 0)
 		return err_pass(r);
-	control->plan = gtm_plan_ref(plan);
-	r = control_renew_pilot(control);
+	control->config = gtm_config_ref(config);
+	r = gtm_replace_planner(control);
 	if (r < 0) {
-		control->plan = old;
-		gtm_plan_unref(plan);
+		control->config = old;
+		gtm_config_unref(config);
 		return err_pass(r);
 	}
-	notifier_tell(control->notifier, plan, old);
-	control_watch_zones(control);
-	gtm_plan_retire(old);
-	gtm_plan_unref(old);
+	notifier_update(control->notifier, config, old);
+	gtm_zones_watch(control);
+	gtm_config_retire(old);
+	gtm_config_unref(old);
 	return 0;
 }
 
-static int take_with_sockets(struct control *control, struct gtm_plan *plan)
+static int gtm_apply_with_sockets(struct gtm_control *control, struct gtm_config *config)
 {
-	CLEANUP(free_drop) struct port_socket *sockets = NULL;
+	CLEANUP(free_drop) struct dns_socket *sockets = NULL;
 
-	sock_review_begin(control->daemon.socks, "dns");
-	int r = control_get_sockets(control, plan, &sockets);
+	sock_reload_begin(control->daemon.socks, "dns");
+	int r = gtm_bind_sockets(control, config, &sockets);
 	if (r == 0)
-		r = take_plan(control, plan);
-	sock_review_end(control->daemon.socks, r == 0);
+		r = gtm_apply_config(control, config);
+	sock_reload_end(control->daemon.socks, r == 0);
 	if (r < 0)
 		return err_pass(r);
-	r = control_deal_sockets(control, sockets);
+	r = gtm_assign_sockets(control, sockets);
 	if (r < 0) /* the next reload tries again */
 		LOG_ERROR("listener.open", kv_err(r));
 	return 0;
 }
 
-static void finish(struct control *control, struct control_reload *reload)
+static void gtm_reload_finish(struct gtm_control *control, struct gtm_reload_job *reload)
 {
-	struct gtm_plan *plan = reload->plan;
+	struct gtm_config *config = reload->config;
 	int r = reload->r;
 
-	if (r == GTM_PLAN_MADE && !reload->is_trial)
-		r = sock_offer_has_heir(control->daemon.offer) ? -EBUSY
-							       : take_with_sockets(control, plan);
-	if (plan && conf_n_errors(plan->conf))
-		conf_print_errors(plan->conf, &reload->errors);
-	if (!reload->is_trial) {
-		buf_empty(&control->refused_included);
+	if (r == GTM_CONFIG_OK && !reload->is_dry_run)
+		r = sock_offer_has_successor(control->daemon.offer) ? -EBUSY
+							       : gtm_apply_with_sockets(control, config);
+	if (config && conf_n_errors(config->conf))
+		conf_print_errors(config->conf, &reload->errors);
+	if (!reload->is_dry_run) {
+		buf_reset(&control->refused_included);
 		buf_add(&control->refused_included, buf_span(&reload->included));
 	}
 	reload_end(control->daemon.reload, r, buf_span(&reload->errors));
 }
 
-static void free_reload(struct control_reload *reload)
+static void gtm_reload_free(struct gtm_reload_job *reload)
 {
 	conf_free(reload->conf);
-	gtm_plan_unref(reload->plan);
-	gtm_plan_unref(reload->before);
+	gtm_config_unref(reload->config);
+	gtm_config_unref(reload->before);
 	snapshot_unref(zone_set_snapshot(reload->zones_before));
 	view_unref(reload->view);
 	buf_fini(&reload->errors);
@@ -126,71 +126,71 @@ static void free_reload(struct control_reload *reload)
 	free(reload);
 }
 
-static void on_read(struct mail *mail, bool dropped)
+static void on_gtm_reload_done(struct mail *mail, bool dropped)
 {
-	struct control_reload *reload = CONTAINER_OF(mail, struct control_reload, errand.mail);
-	struct control *control = reload->control;
+	struct gtm_reload_job *reload = CONTAINER_OF(mail, struct gtm_reload_job, job.mail);
+	struct gtm_control *control = reload->control;
 
 	if (!dropped && control->daemon.phase == DAEMON_SERVING)
-		finish(control, reload);
-	free_reload(reload);
+		gtm_reload_finish(control, reload);
+	gtm_reload_free(reload);
 }
 
-static void begin(struct conf *conf, bool is_trial, void *arg)
+static void gtm_reload_begin(struct conf *conf, bool is_dry_run, void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-	struct control_reload *reload = calloc(1, sizeof(*reload));
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+	struct gtm_reload_job *reload = calloc(1, sizeof(*reload));
 
 	if (!reload) {
 		conf_free(conf);
 		reload_end(control->daemon.reload, -ENOMEM, SPAN_NONE);
 		return;
 	}
-	*reload = (struct control_reload){
-		.errand = { .run = run_reload, .mail = { .fn = on_read } },
+	*reload = (struct gtm_reload_job){
+		.job = { .run = gtm_reload_run, .mail = { .fn = on_gtm_reload_done } },
 		.control = control,
 		.conf = conf,
-		.is_trial = is_trial,
-		.before = gtm_plan_ref(control->plan),
-		.zones_before = zone_set_of(snapshot_ref(zone_set_snapshot(control->plan->zones))),
+		.is_dry_run = is_dry_run,
+		.before = gtm_config_ref(control->config),
+		.zones_before = zone_set_of(snapshot_ref(zone_set_snapshot(control->config->zones))),
 		.view = control->daemon.view ? view_ref(control->daemon.view) : NULL,
 	};
 	buf_init(&reload->errors, MAX_ERRORS_BYTES);
 	buf_init(&reload->included, SIZE_MAX);
-	int r = errands_send(control->toil, &reload->errand);
+	int r = thread_pool_submit(control->background, &reload->job);
 	if (r < 0) {
-		free_reload(reload);
+		gtm_reload_free(reload);
 		reload_end(control->daemon.reload, r, SPAN_NONE);
 	}
 }
 
-static void see_paths(struct quiet *quiet, struct span paths)
+static void watch_included_files(struct file_settle *settle, struct span paths)
 {
 	struct span path;
 
 	while (span_cut(&paths, '\0', &path) && paths.at)
-		quiet_see(quiet, (const char *)path.at);
+		file_settle_add(settle, (const char *)path.at);
 }
 
 /* A secondary zone's file is not watched, because this GTM writes it. The files that a refused zone
  * includes are watched, so that correcting or creating one of them triggers the next reload. */
-static void see_zones(struct quiet *quiet, void *arg)
+static void watch_zone_files(struct file_settle *settle, void *arg)
 {
-	const struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-	const struct gtm_conf *gtm = control->plan->gtm;
+	const struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+	const struct gtm_conf *gtm = control->config->gtm;
 
 	for (size_t i = 0; i < gtm->dns.n_zones; i++)
 		if (gtm->dns.zones[i].n_primaries == 0)
-			quiet_see(quiet, gtm->dns.zones[i].file);
-	see_paths(quiet, buf_span(&control->plan->included));
-	see_paths(quiet, buf_span(&control->refused_included));
+			file_settle_add(settle, gtm->dns.zones[i].file);
+	watch_included_files(settle, buf_span(&control->config->included));
+	watch_included_files(settle, buf_span(&control->refused_included));
 }
 
 static const char *const fixed_keys[] = { "dns.workers", "dns.pin_workers", NULL };
 
 const struct reload_program gtm_reload_program = {
 	.section = &gtm_section,
-	.fixed_keys = fixed_keys,
-	.see_files = see_zones,
-	.begin = begin,
+	.restart_keys = fixed_keys,
+	.watch_files = watch_zone_files,
+	.begin = gtm_reload_begin,
 };

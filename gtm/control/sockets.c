@@ -8,47 +8,47 @@
 
 enum { UDP_BUFFER_BYTES = 4 << 20 };
 
-static size_t n_a_worker(const struct gtm_plan *plan)
+static size_t sockets_per_worker(const struct gtm_config *config)
 {
-	return plan->gtm->dns.n_listen * 2 + plan->gtm->dns.tls.n_listen;
+	return config->gtm->dns.n_listen * 2 + config->gtm->dns.tls.n_listen;
 }
 
 /* A worker's sockets are UDP and TCP for each plain address, followed by the TLS addresses. */
-static int get_socket(struct control *control, const struct gtm_plan *plan, unsigned slot, size_t i,
-		      struct port_socket *socket)
+static int bind_dns_socket(struct gtm_control *control, const struct gtm_config *config, unsigned slot, size_t i,
+		      struct dns_socket *socket)
 {
-	const struct gtm_dns_conf *dns = &plan->gtm->dns;
+	const struct gtm_dns_conf *dns = &config->gtm->dns;
 	size_t n_plain = dns->n_listen * 2;
 	const struct addr *addr = i < n_plain ? &dns->listen[i / 2] : &dns->tls.listen[i - n_plain];
-	struct sock_wish wish = {
+	struct sock_request wish = {
 		.purpose = "dns", .type = SOCK_TYPE_STREAM, .addr = *addr, .slot = slot
 	};
 
-	socket->way = i < n_plain ? PORT_TCP : PORT_TLS;
+	socket->transport = i < n_plain ? DNS_SOCKET_TCP : DNS_SOCKET_TLS;
 	if (i < n_plain && i % 2 == 0) {
-		socket->way = PORT_UDP;
+		socket->transport = DNS_SOCKET_UDP;
 		wish.type = SOCK_TYPE_DATAGRAM;
 		wish.receive_bytes = wish.send_bytes = UDP_BUFFER_BYTES;
 	}
 	int r = sock_get(control->daemon.socks, &wish, &socket->fd, &socket->addr);
 	if (r < 0) {
 		sock_error_log(&wish, r);
-		conf_fault(plan->conf, addr, "cannot listen on this address: %s", err_text(r));
+		conf_error(config->conf, addr, "cannot listen on this address: %s", err_text(r));
 	}
 	return err_pass(r);
 }
 
-int control_get_sockets(struct control *control, const struct gtm_plan *plan,
-			struct port_socket **ret_sockets)
+int gtm_bind_sockets(struct gtm_control *control, const struct gtm_config *config,
+			struct dns_socket **ret_sockets)
 {
-	size_t n = n_a_worker(plan);
+	size_t n = sockets_per_worker(config);
 	CLEANUP(free_drop)
-	struct port_socket *all = calloc(control->daemon.n_workers * n + 1, sizeof(*all));
+	struct dns_socket *all = calloc(control->daemon.n_workers * n + 1, sizeof(*all));
 
 	if (!all)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; i < control->daemon.n_workers * n; i++) {
-		int r = get_socket(control, plan, (unsigned)(i / n), i % n, &all[i]);
+		int r = bind_dns_socket(control, config, (unsigned)(i / n), i % n, &all[i]);
 		if (r < 0)
 			return err_pass(r);
 	}
@@ -56,19 +56,19 @@ int control_get_sockets(struct control *control, const struct gtm_plan *plan,
 	return 0;
 }
 
-int control_get_handover(struct control *control, int *ret_fd)
+int gtm_bind_handover(struct gtm_control *control, int *ret_fd)
 {
-	const char *takeover = control->first->gtm->process.takeover;
-	struct sock_wish wish = { .purpose = "dns-clients", .type = SOCK_TYPE_DATAGRAM };
+	const char *upgrade_path = control->initial->gtm->process.takeover;
+	struct sock_request wish = { .purpose = "dns-clients", .type = SOCK_TYPE_DATAGRAM };
 	char text[ADDR_TEXT_MAX];
 	struct addr bound;
 	int fd = HANDOVER_NONE;
 
-	if (!takeover) {
+	if (!upgrade_path) {
 		*ret_fd = fd;
 		return 0;
 	}
-	snprintf(text, sizeof(text), "unix:%s.tcp", takeover);
+	snprintf(text, sizeof(text), "unix:%s.tcp", upgrade_path);
 	int r = addr_parse(span_str(text), &wish.addr) ? 0 : err_new(-ENAMETOOLONG);
 	if (r == 0)
 		r = sock_get(control->daemon.socks, &wish, &fd, &bound);
@@ -82,12 +82,12 @@ int control_get_handover(struct control *control, int *ret_fd)
 	return 0;
 }
 
-int control_deal_sockets(struct control *control, const struct port_socket *sockets)
+int gtm_assign_sockets(struct gtm_control *control, const struct dns_socket *sockets)
 {
-	size_t n = n_a_worker(control->plan);
+	size_t n = sockets_per_worker(control->config);
 	int r = 0;
 
 	for (size_t i = 0; r == 0 && i < control->daemon.n_workers; i++)
-		r = worker_set_sockets(control->daemon.workers[i], &sockets[i * n], n);
+		r = gtm_worker_set_sockets(control->daemon.workers[i], &sockets[i * n], n);
 	return err_pass(r);
 }

@@ -5,83 +5,83 @@
  */
 #include "gtm/control/control_priv.h"
 
-struct renewal {
-	struct errand errand;
-	struct control *control;
+struct resign_job {
+	struct job job;
+	struct gtm_control *control;
 	/* References to what was in use when the job began. */
-	struct gtm_plan *plan;
+	struct gtm_config *config;
 	struct zone_set *zones;
 	struct view *view; /* NULL: none yet */
-	struct sign_book *book;
+	struct sig_cache *sigs;
 	int r;
 };
 
-static void run_renewal(struct errand *errand)
+static void resign_steered_run(struct job *base)
 {
-	struct renewal *renewal = CONTAINER_OF(errand, struct renewal, errand);
+	struct resign_job *resign = CONTAINER_OF(base, struct resign_job, job);
 
-	renewal->r = gtm_plan_rehearse(renewal->plan, renewal->zones, renewal->view, renewal->book);
+	resign->r = gtm_config_presign(resign->config, resign->zones, resign->view, resign->sigs);
 }
 
-static void free_renewal(struct renewal *renewal)
+static void resign_steered_free(struct resign_job *resign)
 {
-	if (renewal->book)
-		snapshot_unref(sign_book_snapshot(renewal->book));
-	snapshot_unref(zone_set_snapshot(renewal->zones));
-	view_unref(renewal->view);
-	gtm_plan_unref(renewal->plan);
-	free(renewal);
+	if (resign->sigs)
+		snapshot_unref(sig_cache_snapshot(resign->sigs));
+	snapshot_unref(zone_set_snapshot(resign->zones));
+	view_unref(resign->view);
+	gtm_config_unref(resign->config);
+	free(resign);
 }
 
-static void say_failed(int r)
+static void log_steered_signing_error(int r)
 {
 	LOG_ERROR("dnssec.refresh", kv_err(r),
 		  kv_str("then", "steered names keep their signatures; signing is retried"));
 }
 
-static void on_renewed(struct mail *mail, bool dropped)
+static void on_steered_resigned(struct mail *mail, bool dropped)
 {
-	struct renewal *renewal = CONTAINER_OF(mail, struct renewal, errand.mail);
-	struct control *control = renewal->control;
+	struct resign_job *resign = CONTAINER_OF(mail, struct resign_job, job.mail);
+	struct gtm_control *control = resign->control;
 
-	if (!dropped && renewal->plan == control->plan) { /* no reload since */
-		int r = renewal->r;
+	if (!dropped && resign->config == control->config) { /* no reload since */
+		int r = resign->r;
 		if (r == 0) {
-			gtm_plan_set_book(control->plan, TAKE(renewal->book));
-			r = control_renew_world(control);
+			gtm_config_set_sig_cache(control->config, TAKE(resign->sigs));
+			r = gtm_publish_table(control);
 		}
 		if (r < 0)
-			say_failed(r);
+			log_steered_signing_error(r);
 	}
-	free_renewal(renewal);
+	resign_steered_free(resign);
 }
 
-static int begin(struct control *control, int64_t now_s)
+static int resign_steered_begin(struct gtm_control *control, int64_t now_s)
 {
-	struct renewal *renewal = calloc(1, sizeof(*renewal));
+	struct resign_job *resign = calloc(1, sizeof(*resign));
 
-	if (!renewal)
+	if (!resign)
 		return err_new(-ENOMEM);
-	*renewal = (struct renewal){
-		.errand = { .run = run_renewal, .mail = { .fn = on_renewed } },
+	*resign = (struct resign_job){
+		.job = { .run = resign_steered_run, .mail = { .fn = on_steered_resigned } },
 		.control = control,
-		.plan = gtm_plan_ref(control->plan),
-		.zones = zone_set_of(snapshot_ref(zone_set_snapshot(control->plan->zones))),
+		.config = gtm_config_ref(control->config),
+		.zones = zone_set_of(snapshot_ref(zone_set_snapshot(control->config->zones))),
 		.view = control->daemon.view ? view_ref(control->daemon.view) : NULL,
 	};
-	int r = sign_book_new(now_s, &renewal->book);
+	int r = sig_cache_new(now_s, &resign->sigs);
 	if (r == 0)
-		r = errands_send(control->toil, &renewal->errand);
+		r = thread_pool_submit(control->background, &resign->job);
 	if (r < 0)
-		free_renewal(renewal);
+		resign_steered_free(resign);
 	return err_pass(r);
 }
 
-void control_look_at_book(struct control *control)
+void gtm_resign_steered(struct gtm_control *control)
 {
 	int64_t now_s = loop_wall_s(control->loop);
-	int r = gtm_plan_book_is_old(control->plan, now_s) ? begin(control, now_s) : 0;
+	int r = gtm_config_sigs_are_old(control->config, now_s) ? resign_steered_begin(control, now_s) : 0;
 
 	if (r < 0)
-		say_failed(r);
+		log_steered_signing_error(r);
 }

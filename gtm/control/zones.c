@@ -7,112 +7,112 @@
 
 #include "gtm/conf/unsign_check.h"
 
-int control_renew_world(struct control *control)
+int gtm_publish_table(struct gtm_control *control)
 {
-	struct gtm_world *world;
-	int r = gtm_world_new(control->plan, pilot_course(control->pilot), control->world, &world);
+	struct gtm_worker_config *data;
+	int r = gtm_worker_config_new(control->config, planner_decision(control->planner), control->data, &data);
 
 	if (r < 0)
 		return err_pass(r);
-	world->overlay = control_overlay(control);
-	steer_table_log_changes(control->world ? control->world->steer : NULL, world->steer);
-	gtm_world_unref(control->world);
-	control->world = world;
+	data->overlay = gtm_challenges_overlay(control);
+	steer_table_log_changes(control->data ? control->data->steer : NULL, data->steer);
+	gtm_worker_config_unref(control->data);
+	control->data = data;
 	metric_add(control->daemon.metrics, METRIC_TABLES, 1);
 	for (size_t i = 0; r == 0 && i < control->daemon.n_workers; i++)
-		r = worker_set_world(control->daemon.workers[i], world);
+		r = gtm_worker_set_data(control->daemon.workers[i], data);
 	return err_pass(r);
 }
 
 /* ---- zone changes ---- */
 
-static void tell_secondaries(struct control *control, const struct zone_set *old)
+static void notify_changed_zones(struct gtm_control *control, const struct zone_set *old)
 {
-	const struct zone_set *now = control->plan->zones;
+	const struct zone_set *now = control->config->zones;
 
 	for (size_t i = 0; i < zone_set_n_zones(now); i++) {
 		const struct zone *zone = zone_set_at(now, i);
 		if (!zone_is_absent(zone) && zone_serial(zone) != zone_serial(zone_set_at(old, i)))
-			notifier_tell_of(control->notifier, zone_name(zone));
+			notifier_zone_changed(control->notifier, zone_name(zone));
 	}
 }
 
-static void on_zones(struct zone_set *zones, void *arg)
+static void on_zones_changed(struct zone_set *zones, void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
-	struct snapshot *old = snapshot_ref(zone_set_snapshot(control->plan->zones));
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+	struct snapshot *old = snapshot_ref(zone_set_snapshot(control->config->zones));
 
-	gtm_plan_set_zones(control->plan, zones);
-	int r = control_renew_world(control);
+	gtm_config_set_zones(control->config, zones);
+	int r = gtm_publish_table(control);
 	if (r < 0)
 		LOG_ERROR("zone.change", kv_err(r),
 			  kv_str("then", "the previous zone versions stay in use"));
 	else
-		tell_secondaries(control, zone_set_of(old));
-	signed_zones_save(control->first->gtm, control->plan); /* a KSK may have rolled over */
+		notify_changed_zones(control, zone_set_of(old));
+	signed_zones_save(control->initial->gtm, control->config); /* a KSK may have rolled over */
 	snapshot_unref(old);
 }
 
-static void on_followed_zone(const struct gtm_plan *plan, size_t i, struct zone *zone, void *arg)
+static void on_zone_transferred(const struct gtm_config *config, size_t i, struct zone *zone, void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
 
-	zone_changes_add(control->changes, plan, i, zone);
+	zone_changes_add(control->changes, config, i, zone);
 }
 
-static void on_look(const struct gtm_plan *plan, struct zone **fresh, void *arg)
+static void on_zones_resigned(const struct gtm_config *config, struct zone **resigned, void *arg)
 {
-	struct control *control = OBJ_CAST(struct control, arg, CONTROL_KIND);
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
 
-	for (size_t i = 0; i < plan->gtm->dns.n_zones; i++) {
-		if (fresh[i])
-			zone_changes_add(control->changes, plan, i, fresh[i]);
+	for (size_t i = 0; i < config->gtm->dns.n_zones; i++) {
+		if (resigned[i])
+			zone_changes_add(control->changes, config, i, resigned[i]);
 	}
-	control_look_at_book(control);
+	gtm_resign_steered(control);
 }
 
 /* ---- set-up ---- */
 
-int control_open_zones(struct control *control)
+int gtm_zones_open(struct gtm_control *control)
 {
-	const struct refresher_setup refreshing = {
+	const struct resigner_setup resigner = {
 		.loop = control->loop,
-		.toil = control->toil,
-		.ending = &control->ending,
-		.on_look = on_look,
+		.pool = control->background,
+		.stopping = &control->is_stopping,
+		.on_pass = on_zones_resigned,
 		.arg = control,
 	};
-	const struct follower_setup following = {
+	const struct zone_refresh_setup secondary = {
 		.loop = control->loop,
 		.mailbox = &control->daemon.mailbox,
-		.toil = control->toil,
-		.ending = &control->ending,
-		.on_zone = on_followed_zone,
+		.pool = control->background,
+		.ending = &control->is_stopping,
+		.on_zone = on_zone_transferred,
 		.arg = control,
 	};
-	int r = zone_changes_new(control->loop, on_zones, control, &control->changes);
+	int r = zone_changes_new(control->loop, on_zones_changed, control, &control->changes);
 
 	if (r == 0)
-		r = refresher_new(&refreshing, &control->refresher);
+		r = resigner_new(&resigner, &control->resigner);
 	if (r == 0)
-		r = follower_new(&following, &control->follower);
+		r = zone_refresh_new(&secondary, &control->secondary);
 	if (r == 0)
-		r = parents_new(control->loop, &control->parents);
+		r = ds_check_new(control->loop, &control->ds_check);
 	return err_pass(r);
 }
 
-void control_watch_zones(struct control *control)
+void gtm_zones_watch(struct gtm_control *control)
 {
 	/* All three run even if one fails, because the previous configuration has no zones left. */
 	const int results[] = {
-		zone_changes_watch(control->changes, control->plan),
-		follower_watch(control->follower, control->plan),
-		parents_watch(control->parents, control->plan),
+		zone_changes_watch(control->changes, control->config),
+		zone_refresh_watch(control->secondary, control->config),
+		ds_check_watch(control->ds_check, control->config),
 	};
 
-	signed_zones_save(control->first->gtm, control->plan);
-	control_review_probes(control);
-	refresher_watch(control->refresher, control->plan);
+	signed_zones_save(control->initial->gtm, control->config);
+	gtm_probes_schedule(control);
+	resigner_watch(control->resigner, control->config);
 	for (size_t i = 0; i < ARRAY_LEN(results); i++) {
 		if (results[i] < 0)
 			LOG_ERROR("zone.watch", kv_err(results[i]),

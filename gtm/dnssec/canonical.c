@@ -27,7 +27,7 @@ static bool has_capitals(uint16_t type, struct span rdata)
 	return false;
 }
 
-static struct span join(const ldns_rr *rr, size_t len, struct arena *arena)
+static struct span join_ldns_rdata(const ldns_rr *rr, size_t len, struct arena *arena)
 {
 	uint8_t *bytes = arena_take_bytes(arena, len), *at = bytes;
 
@@ -61,12 +61,12 @@ struct span canon_rdata(uint16_t type, struct span rdata, struct arena *arena)
 		/* only malformed data fails, and the zone builder reports that */
 		return rdata;
 	ldns_rr2canonical(rr);
-	struct span lowered = join(rr, rdata.len, arena);
+	struct span lowered = join_ldns_rdata(rr, rdata.len, arena);
 	ldns_rr_free(rr);
 	return lowered;
 }
 
-static int in_order(const void *left, const void *right)
+static int compare_rdata(const void *left, const void *right)
 {
 	const struct span *a = left, *b = right;
 
@@ -78,7 +78,7 @@ size_t canon_sort(struct span *rdata, size_t n)
 	size_t n_left = 0;
 
 	if (n > 1)
-		qsort(rdata, n, sizeof(*rdata), in_order);
+		qsort(rdata, n, sizeof(*rdata), compare_rdata);
 	for (size_t i = 0; i < n; i++) {
 		if (n_left == 0 || !span_eq(rdata[n_left - 1], rdata[i]))
 			rdata[n_left++] = rdata[i];
@@ -86,7 +86,7 @@ size_t canon_sort(struct span *rdata, size_t n)
 	return n_left;
 }
 
-static int by_number(const void *left, const void *right)
+static int compare_rr_types(const void *left, const void *right)
 {
 	const uint16_t *a = left, *b = right;
 
@@ -98,7 +98,7 @@ size_t canon_type_maps(uint16_t *types, size_t n, uint8_t *to)
 	uint8_t *window = NULL, *end = to;
 
 	if (n)
-		qsort(types, n, sizeof(*types), by_number);
+		qsort(types, n, sizeof(*types), compare_rr_types);
 	for (size_t i = 0; i < n; i++) {
 		uint8_t low = (uint8_t)types[i];
 		if (!window || window[0] != types[i] >> 8) {

@@ -18,14 +18,14 @@
 
 enum { FLAG_ZONE = 256, HEAD = 4, MAX_FILE_BYTES = 16384 };
 
-struct reader {
-	const char *folder;
+struct key_reader {
+	const char *dir;
 	struct span zone;
 	struct buf *errors;
 	struct dnskeys *keys;
 };
 
-__attribute__((format(printf, 3, 4))) static int wrong(struct reader *reader, const char *file,
+__attribute__((format(printf, 3, 4))) static int key_file_error(struct key_reader *reader, const char *file,
 						       const char *fmt, ...)
 {
 	char text[256];
@@ -35,12 +35,12 @@ __attribute__((format(printf, 3, 4))) static int wrong(struct reader *reader, co
 	// NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized): it was started the line before
 	vsnprintf(text, sizeof(text), fmt, args);
 	va_end(args);
-	buf_printf(reader->errors, "%s/%s: %s\n", reader->folder, file, text);
+	buf_printf(reader->errors, "%s/%s: %s\n", reader->dir, file, text);
 	return err_new(-EINVAL);
 }
 
 /* Skips leading comments and empty lines. */
-static ldns_rr *read_record(FILE *file)
+static ldns_rr *read_dnskey_rr(FILE *file)
 {
 	ldns_status status = LDNS_STATUS_SYNTAX_EMPTY;
 	ldns_rr *rr = NULL;
@@ -50,7 +50,7 @@ static ldns_rr *read_record(FILE *file)
 	return status == LDNS_STATUS_OK ? rr : NULL;
 }
 
-static int take_public(struct reader *reader, const char *name, const ldns_rr *rr,
+static int parse_public_key(struct key_reader *reader, const char *name, const ldns_rr *rr,
 		       struct dnskey *key)
 {
 	const ldns_rdf *owner = ldns_rr_owner(rr);
@@ -58,13 +58,13 @@ static int take_public(struct reader *reader, const char *name, const ldns_rr *r
 
 	if (ldns_rr_get_type(rr) != LDNS_RR_TYPE_DNSKEY ||
 	    !span_ieq(span_of(ldns_rdf_data(owner), ldns_rdf_size(owner)), reader->zone))
-		return wrong(reader, name, "expected a DNSKEY of the zone");
+		return key_file_error(reader, name, "expected a DNSKEY of the zone");
 	for (size_t i = 0; i < ldns_rr_rd_count(rr); i++)
 		len += ldns_rdf_size(ldns_rr_rdf(rr, i));
 	key->algorithm = *ldns_rdf_data(ldns_rr_rdf(rr, 2));
 	if (len != HEAD + (key->algorithm == DNSKEY_ED25519 ? 32u : 64u) ||
 	    (key->algorithm != DNSKEY_ECDSA_P256 && key->algorithm != DNSKEY_ED25519))
-		return wrong(reader, name,
+		return key_file_error(reader, name,
 			     "expected ECDSAP256SHA256 (13) or ED25519 (15), found algorithm %u",
 			     key->algorithm);
 	for (size_t i = 0; i < ldns_rr_rd_count(rr); i++) {
@@ -75,43 +75,43 @@ static int take_public(struct reader *reader, const char *name, const ldns_rr *r
 	key->flags = wire_get_u16(key->rdata);
 	key->tag = dnskey_tag(span_of(key->rdata, key->rdata_len));
 	if (!(key->flags & FLAG_ZONE))
-		return wrong(reader, name,
+		return key_file_error(reader, name,
 			     "the DNSKEY does not have the zone key flag; its flags should be 256 "
 			     "or 257");
 	return 0;
 }
 
 /* BIND's own field, v1.3 today: only the major number makes a format incompatible. */
-static uint64_t file_version(struct span start)
+static uint64_t key_file_version(struct span start)
 {
 	return format_number_in_line(start, "Private-key-format: v");
 }
 
-const struct format dnskey_format = { file_version, FORMAT_PEEK_BYTES };
+const struct format dnskey_format = { key_file_version, FORMAT_PEEK_BYTES };
 
-static int read_public(struct reader *reader, const char *name, const char *path,
+static int read_public_key(struct key_reader *reader, const char *name, const char *path,
 		       struct dnskey *key)
 {
 	struct stat written;
 	int r = format_check(&dnskey_format, path);
 
 	if (r < 0)
-		return wrong(reader, name, "cannot be read: %s", err_text(r));
+		return key_file_error(reader, name, "cannot be read: %s", err_text(r));
 	FILE *file = fopen(path, "re");
 	if (!file)
-		return wrong(reader, name, "cannot be read: %s", err_text(-errno));
-	ldns_rr *rr = read_record(file);
+		return key_file_error(reader, name, "cannot be read: %s", err_text(-errno));
+	ldns_rr *rr = read_dnskey_rr(file);
 	if (fstat(fileno(file), &written) == 0)
 		key->published_s = written.st_mtime;
 	fclose(file);
 	if (!rr)
-		return wrong(reader, name, "expected a DNSKEY");
-	r = take_public(reader, name, rr, key);
+		return key_file_error(reader, name, "expected a DNSKEY");
+	r = parse_public_key(reader, name, rr, key);
 	ldns_rr_free(rr);
 	return err_pass(r);
 }
 
-static bool is_pair(const struct dnskey *key, ldns_key *secret)
+static bool is_key_pair(const struct dnskey *key, ldns_key *secret)
 {
 	bool same = false;
 
@@ -126,7 +126,7 @@ static bool is_pair(const struct dnskey *key, ldns_key *secret)
 	return same;
 }
 
-static int take_private(struct reader *reader, const char *name, const struct buf *text,
+static int parse_private_key(struct key_reader *reader, const char *name, const struct buf *text,
 			struct dnskey *key)
 {
 	FILE *file = text->len ? fmemopen(text->at, text->len, "r") : NULL;
@@ -135,16 +135,16 @@ static int take_private(struct reader *reader, const char *name, const struct bu
 	if (file)
 		fclose(file);
 	if (status != LDNS_STATUS_OK)
-		return wrong(reader, name, "%s", ldns_get_errorstr_by_id(status));
-	if (!is_pair(key, key->secret))
-		return wrong(reader, name,
+		return key_file_error(reader, name, "%s", ldns_get_errorstr_by_id(status));
+	if (!is_key_pair(key, key->secret))
+		return key_file_error(reader, name,
 			     "the private key does not match the .key file of the same name");
 	if (key_times_read(buf_span(text), &key->times) < 0)
-		return wrong(reader, name, "expected times like 20270131120000");
+		return key_file_error(reader, name, "expected times like 20270131120000");
 	return 0;
 }
 
-static int read_private(struct reader *reader, const char *name, const char *path,
+static int read_private_key(struct key_reader *reader, const char *name, const char *path,
 			struct dnskey *key)
 {
 	struct buf text;
@@ -154,30 +154,30 @@ static int read_private(struct reader *reader, const char *name, const char *pat
 	if (r == -ENOENT)
 		r = 0;
 	else if (r < 0)
-		r = wrong(reader, name, "cannot be read: %s", err_text(r));
+		r = key_file_error(reader, name, "cannot be read: %s", err_text(r));
 	else if (small_file_check_private(path) < 0)
-		r = wrong(reader, name, SMALL_FILE_NOT_PRIVATE);
+		r = key_file_error(reader, name, SMALL_FILE_NOT_PRIVATE);
 	else
-		r = take_private(reader, name, &text, key);
+		r = parse_private_key(reader, name, &text, key);
 	if (text.at)
 		explicit_bzero(text.at, text.len);
 	buf_fini(&text);
 	return err_pass(r);
 }
 
-static int read_pair(struct reader *reader, const char *name, struct dnskey *key)
+static int read_key_pair(struct key_reader *reader, const char *name, struct dnskey *key)
 {
 	char path[SMALL_FILE_PATH_MAX], private_name[512];
 
 	snprintf(private_name, sizeof(private_name), "%.*s.private", (int)(strlen(name) - 4), name);
-	if (small_file_path(reader->folder, name, path) < 0)
-		return wrong(reader, name, "the path is too long");
-	int r = read_public(reader, name, path, key);
+	if (small_file_path(reader->dir, name, path) < 0)
+		return key_file_error(reader, name, "the path is too long");
+	int r = read_public_key(reader, name, path, key);
 	if (r < 0)
 		return err_pass(r);
-	if (small_file_path(reader->folder, private_name, path) < 0)
-		return wrong(reader, name, "the path is too long");
-	r = read_private(reader, private_name, path, key);
+	if (small_file_path(reader->dir, private_name, path) < 0)
+		return key_file_error(reader, name, "the path is too long");
+	r = read_private_key(reader, private_name, path, key);
 	if (key->times.publish_s)
 		key->published_s = key->times.publish_s;
 	return err_pass(r);
@@ -194,42 +194,42 @@ const char *dnskey_file_prefix(struct span zone, char text[DNSKEY_PREFIX_MAX])
 }
 
 /* Continues after an error, to report all invalid keys. */
-static int read_all(struct reader *reader, DIR *folder)
+static int read_key_dir(struct key_reader *reader, DIR *dir)
 {
 	char prefix[DNSKEY_PREFIX_MAX];
 	struct dnskeys *keys = reader->keys;
 	int r = 0;
 
 	dnskey_file_prefix(reader->zone, prefix);
-	for (struct dirent *entry = readdir(folder); entry; entry = readdir(folder)) {
+	for (struct dirent *entry = readdir(dir); entry; entry = readdir(dir)) {
 		struct span name = span_str(entry->d_name);
 		if (!span_ieq(span_first(name, strlen(prefix)), span_str(prefix)) ||
 		    !span_ends(name, SPAN_LIT(".key")))
 			continue;
 		if (keys->n == DNSKEYS_MAX)
-			return wrong(reader, entry->d_name, "there are more than %d keys",
+			return key_file_error(reader, entry->d_name, "there are more than %d keys",
 				     DNSKEYS_MAX);
-		int one = read_pair(reader, entry->d_name, &keys->keys[keys->n++]);
+		int one = read_key_pair(reader, entry->d_name, &keys->keys[keys->n++]);
 		r = one < 0 ? one : r;
 	}
 	return err_pass(r);
 }
 
-static int by_tag(const void *left, const void *right)
+static int compare_key_tags(const void *left, const void *right)
 {
 	const struct dnskey *a = left, *b = right;
 
 	return (a->tag > b->tag) - (a->tag < b->tag);
 }
 
-int dnskeys_read(const char *folder, struct span zone, struct buf *errors, struct dnskeys *ret_keys)
+int dnskeys_read(const char *dir_path, struct span zone, struct buf *errors, struct dnskeys *ret_keys)
 {
-	struct reader reader = { folder, zone, errors, ret_keys };
-	DIR *dir = opendir(folder);
+	struct key_reader reader = { dir_path, zone, errors, ret_keys };
+	DIR *dir = opendir(dir_path);
 
 	*ret_keys = (struct dnskeys){ 0 };
 	if (!dir) {
-		buf_printf(errors, "%s: cannot be read: %s\n", folder, err_text(-errno));
+		buf_printf(errors, "%s: cannot be read: %s\n", dir_path, err_text(-errno));
 		return err_new(-EINVAL);
 	}
 	ret_keys->keys = calloc(DNSKEYS_MAX, sizeof(*ret_keys->keys));
@@ -237,10 +237,10 @@ int dnskeys_read(const char *folder, struct span zone, struct buf *errors, struc
 		closedir(dir);
 		return err_new(-ENOMEM);
 	}
-	int r = read_all(&reader, dir);
+	int r = read_key_dir(&reader, dir);
 	closedir(dir);
 	if (r == 0)
-		qsort(ret_keys->keys, ret_keys->n, sizeof(*ret_keys->keys), by_tag);
+		qsort(ret_keys->keys, ret_keys->n, sizeof(*ret_keys->keys), compare_key_tags);
 	if (r < 0)
 		dnskeys_free(ret_keys);
 	return err_pass(r);
@@ -270,7 +270,7 @@ const struct dnskey *dnskeys_find(const struct dnskeys *keys, const struct dnske
 	return NULL;
 }
 
-const char *dnskey_work(const struct dnskey *key)
+const char *dnskey_role_text(const struct dnskey *key)
 {
 	if (key->signs_keys && key->signs_data)
 		return "keys and data";

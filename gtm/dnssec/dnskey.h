@@ -41,7 +41,7 @@ struct dnskeys {
 
 /* Reads the zone's keys (possibly none), without roles. `zone` is in wire form, lower case. Errors:
  * -ENOMEM; -EINVAL, with one line per problem appended to `errors`. */
-int dnskeys_read(const char *folder, struct span zone, struct buf *errors,
+int dnskeys_read(const char *dir, struct span zone, struct buf *errors,
 		 struct dnskeys *ret_keys);
 void dnskeys_free(struct dnskeys *keys);
 void dnskey_drop(struct dnskey *key); /* frees the private key */
@@ -49,7 +49,7 @@ void dnskey_drop(struct dnskey *key); /* frees the private key */
 const struct dnskey *dnskeys_find(const struct dnskeys *keys, const struct dnskey *key);
 
 /* Describes what the key signs. */
-const char *dnskey_work(const struct dnskey *key);
+const char *dnskey_role_text(const struct dnskey *key);
 /* RFC 4034 appendix B */
 uint16_t dnskey_tag(struct span rdata);
 /* Writes the RDATA of the key's SHA-256 DS record (RFC 4509). Errors: -EIO. */

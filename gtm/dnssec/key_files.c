@@ -18,7 +18,7 @@
 
 enum { MAX_BYTES = 16384, SECRET_MODE = 0640, PUBLIC_MODE = 0644, KEY_BITS = 256, HEAD = 4 };
 
-int dnskey_make(uint8_t algorithm, uint16_t flags, struct span zone, struct dnskey *ret_key)
+int dnskey_generate(uint8_t algorithm, uint16_t flags, struct span zone, struct dnskey *ret_key)
 {
 	struct dnskey key = { .algorithm = algorithm, .flags = flags, .change = DNSKEY_NEW };
 
@@ -46,33 +46,33 @@ int dnskey_make(uint8_t algorithm, uint16_t flags, struct span zone, struct dnsk
 	return 0;
 }
 
-static const char *const endings[] = { ".key", ".private" };
+static const char *const suffixes[] = { ".key", ".private" };
 
 #define KEY_FILE(m)                                                                                \
 	(&(struct state_file){ .format = &dnskey_format, .mode = (m), .no_retry = true })
 
-struct place {
-	const char *folder;
+struct key_dir {
+	const char *path;
 	char prefix[DNSKEY_PREFIX_MAX];
 };
 
-static int path_of(const struct place *place, const struct dnskey *key, const char *ending,
+static int key_file_path(const struct key_dir *dir, const struct dnskey *key, const char *suffix,
 		   char path[SMALL_FILE_PATH_MAX])
 {
 	char name[1100];
 
-	snprintf(name, sizeof(name), "%s%03u+%05u%s", place->prefix, key->algorithm, key->tag,
-		 ending);
-	return err_pass(small_file_path(place->folder, name, path));
+	snprintf(name, sizeof(name), "%s%03u+%05u%s", dir->prefix, key->algorithm, key->tag,
+		 suffix);
+	return err_pass(small_file_path(dir->path, name, path));
 }
 
 /* Gives a root-owned file to the directory's owner. That user may have replaced it with a link,
  * whose target must not change owner. In the sandbox, the file stays root's. */
-static int give_away(const char *folder, const char *path)
+static int chown_to_dir_owner(const char *dir, const char *path)
 {
 	struct stat owner, file;
 
-	if (stat(folder, &owner) < 0 || lstat(path, &file) < 0)
+	if (stat(dir, &owner) < 0 || lstat(path, &file) < 0)
 		return err_new(-errno);
 	if (geteuid() != 0 || file.st_uid != 0 || file.st_nlink > 1 ||
 	    (owner.st_uid == 0 && owner.st_gid == file.st_gid))
@@ -80,14 +80,14 @@ static int give_away(const char *folder, const char *path)
 	return lchown(path, owner.st_uid, owner.st_gid) < 0 && errno != EPERM ? err_new(-errno) : 0;
 }
 
-static void wipe(struct buf *text)
+static void wipe_key_text(struct buf *text)
 {
 	if (text->at)
 		explicit_bzero(text->at, text->cap);
 	buf_fini(text);
 }
 
-static void print_secret(const struct dnskey *key, struct buf *out)
+static void print_private_key(const struct dnskey *key, struct buf *out)
 {
 	char text[1024] = "";
 	FILE *file = fmemopen(text, sizeof(text), "w");
@@ -101,27 +101,27 @@ static void print_secret(const struct dnskey *key, struct buf *out)
 	out->failed |= out->len == 0;
 }
 
-static int save_secret(const struct place *place, const struct dnskey *key)
+static int save_private_key(const struct key_dir *dir, const struct dnskey *key)
 {
 	char path[SMALL_FILE_PATH_MAX];
 	struct buf text;
-	int r = path_of(place, key, ".private", path);
+	int r = key_file_path(dir, key, ".private", path);
 
 	if (r < 0)
 		return err_pass(r);
 	buf_init(&text, MAX_BYTES);
-	uint8_t *room = buf_room(&text, MAX_BYTES); /* never reallocated, so no copy remains */
-	print_secret(key, &text);
-	r = room && !text.failed ? state_file_create(KEY_FILE(SECRET_MODE), path, buf_span(&text))
+	uint8_t *space = buf_reserve(&text, MAX_BYTES); /* never reallocated, so no copy remains */
+	print_private_key(key, &text);
+	r = space && !text.failed ? state_file_create(KEY_FILE(SECRET_MODE), path, buf_span(&text))
 				 : err_new(-ENOMEM);
-	wipe(&text);
-	return r < 0 ? err_pass(r) : err_pass(give_away(place->folder, path));
+	wipe_key_text(&text);
+	return r < 0 ? err_pass(r) : err_pass(chown_to_dir_owner(dir->path, path));
 }
 
-static int save_public(const struct place *place, const struct dnskey *key)
+static int save_public_key(const struct key_dir *dir, const struct dnskey *key)
 {
 	char path[SMALL_FILE_PATH_MAX];
-	int r = path_of(place, key, ".key", path);
+	int r = key_file_path(dir, key, ".key", path);
 
 	if (r < 0)
 		return err_pass(r);
@@ -131,43 +131,43 @@ static int save_public(const struct place *place, const struct dnskey *key)
 	if (!line)
 		return err_new(-ENOMEM);
 	r = state_file_create(KEY_FILE(PUBLIC_MODE), path, span_str(line));
-	return r < 0 ? err_pass(r) : err_pass(give_away(place->folder, path));
+	return r < 0 ? err_pass(r) : err_pass(chown_to_dir_owner(dir->path, path));
 }
 
-static int save_times(const struct place *place, const struct dnskey *key)
+static int save_key_times(const struct key_dir *dir, const struct dnskey *key)
 {
 	char path[SMALL_FILE_PATH_MAX];
-	struct buf old, fresh;
+	struct buf old, updated;
 	struct stat file;
-	int r = path_of(place, key, ".private", path);
+	int r = key_file_path(dir, key, ".private", path);
 
 	if (r < 0)
 		return err_pass(r);
 	if (stat(path, &file) < 0)
 		return err_new(-errno);
 	buf_init(&old, MAX_BYTES);
-	buf_init(&fresh, MAX_BYTES);
-	if (!buf_room(&old, MAX_BYTES) || !buf_room(&fresh, MAX_BYTES))
+	buf_init(&updated, MAX_BYTES);
+	if (!buf_reserve(&old, MAX_BYTES) || !buf_reserve(&updated, MAX_BYTES))
 		r = err_new(-ENOMEM);
 	if (r == 0)
 		r = state_file_load(KEY_FILE(SECRET_MODE), path, &old);
-	key_times_write(buf_span(&old), &key->times, &fresh);
+	key_times_write(buf_span(&old), &key->times, &updated);
 	if (r == 0)
-		r = fresh.failed ? err_new(-EFBIG)
+		r = updated.failed ? err_new(-EFBIG)
 				 : state_file_save(KEY_FILE(file.st_mode & SECRET_MODE), path,
-						   buf_span(&fresh));
-	wipe(&old);
-	wipe(&fresh);
-	return r < 0 ? err_pass(r) : err_pass(give_away(place->folder, path));
+						   buf_span(&updated));
+	wipe_key_text(&old);
+	wipe_key_text(&updated);
+	return r < 0 ? err_pass(r) : err_pass(chown_to_dir_owner(dir->path, path));
 }
 
 /* Removes the .key file first, because readers ignore a .private file on its own. */
-static int remove_files(const struct place *place, const struct dnskey *key)
+static int remove_key_files(const struct key_dir *dir, const struct dnskey *key)
 {
 	char path[SMALL_FILE_PATH_MAX];
 
-	for (size_t i = 0; i < ARRAY_LEN(endings); i++) {
-		int r = path_of(place, key, endings[i], path);
+	for (size_t i = 0; i < ARRAY_LEN(suffixes); i++) {
+		int r = key_file_path(dir, key, suffixes[i], path);
 		if (r == 0)
 			r = state_file_remove(KEY_FILE(SECRET_MODE), path);
 		if (r < 0)
@@ -177,22 +177,22 @@ static int remove_files(const struct place *place, const struct dnskey *key)
 }
 
 /* Servers may share the directory, so a later release may have rewritten the key meanwhile. */
-static int check_formats(const struct place *place, const struct dnskey *key)
+static int check_key_formats(const struct key_dir *dir, const struct dnskey *key)
 {
 	char path[SMALL_FILE_PATH_MAX];
 	int r = 0;
 
-	for (size_t i = 0; r == 0 && i < ARRAY_LEN(endings); i++) {
-		r = path_of(place, key, endings[i], path);
+	for (size_t i = 0; r == 0 && i < ARRAY_LEN(suffixes); i++) {
+		r = key_file_path(dir, key, suffixes[i], path);
 		if (r == 0)
 			r = format_check(&dnskey_format, path);
 	}
 	return err_pass(r);
 }
 
-static int save_one(const struct place *place, const struct dnskey *key)
+static int save_key(const struct key_dir *dir, const struct dnskey *key)
 {
-	int r = key->change == DNSKEY_SAVED ? 0 : check_formats(place, key);
+	int r = key->change == DNSKEY_SAVED ? 0 : check_key_formats(dir, key);
 
 	if (r < 0)
 		return err_pass(r);
@@ -200,26 +200,26 @@ static int save_one(const struct place *place, const struct dnskey *key)
 	case DNSKEY_SAVED:
 		return 0;
 	case DNSKEY_NEW:
-		r = save_secret(place, key);
-		return r < 0 ? err_pass(r) : err_pass(save_public(place, key));
+		r = save_private_key(dir, key);
+		return r < 0 ? err_pass(r) : err_pass(save_public_key(dir, key));
 	case DNSKEY_RETIMED:
-		return err_pass(save_times(place, key));
+		return err_pass(save_key_times(dir, key));
 	case DNSKEY_REMOVED:
-		return err_pass(remove_files(place, key));
+		return err_pass(remove_key_files(dir, key));
 	}
 	UNREACHABLE();
 }
 
-int key_files_save(const char *folder, struct span zone, struct dnskeys *keys)
+int key_files_save(const char *dir_path, struct span zone, struct dnskeys *keys)
 {
-	struct place place = { .folder = folder };
-	size_t kept = 0;
+	struct key_dir dir = { .path = dir_path };
+	size_t n_left = 0;
 	int first = 0;
 
-	dnskey_file_prefix(zone, place.prefix);
+	dnskey_file_prefix(zone, dir.prefix);
 	for (size_t i = 0; i < keys->n; i++) {
 		struct dnskey *key = &keys->keys[i];
-		int r = save_one(&place, key);
+		int r = save_key(&dir, key);
 		if (r < 0 && first == 0)
 			first = r;
 		if (r == 0 && key->change == DNSKEY_REMOVED) {
@@ -228,23 +228,23 @@ int key_files_save(const char *folder, struct span zone, struct dnskeys *keys)
 		}
 		if (r == 0)
 			key->change = DNSKEY_SAVED;
-		keys->keys[kept++] = *key;
+		keys->keys[n_left++] = *key;
 	}
-	keys->n = kept;
+	keys->n = n_left;
 	return err_pass(first);
 }
 
-int key_files_lock(const char *folder, int *ret_lock)
+int key_files_lock(const char *dir, int *ret_lock)
 {
 	char path[SMALL_FILE_PATH_MAX];
-	int r = small_file_path(folder, ".lock", path);
+	int r = small_file_path(dir, ".lock", path);
 
 	if (r < 0)
 		return err_pass(r);
 	int fd = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, SECRET_MODE);
 	if (fd < 0)
 		return err_new(-errno);
-	r = flock(fd, LOCK_EX | LOCK_NB) < 0 ? -errno : give_away(folder, path);
+	r = flock(fd, LOCK_EX | LOCK_NB) < 0 ? -errno : chown_to_dir_owner(dir, path);
 	if (r < 0) {
 		close(fd);
 		return err_new(r);
@@ -258,25 +258,25 @@ void key_files_unlock(int lock)
 	close(lock);
 }
 
-static void leave_one(const struct place *place, const struct dnskey *key)
+static void chown_key(const struct key_dir *dir, const struct dnskey *key)
 {
 	char path[SMALL_FILE_PATH_MAX];
 
-	for (size_t i = 0; i < ARRAY_LEN(endings); i++) {
-		if (path_of(place, key, endings[i], path) == 0)
-			(void)give_away(place->folder, path); /* a reload reports unreadable keys */
+	for (size_t i = 0; i < ARRAY_LEN(suffixes); i++) {
+		if (key_file_path(dir, key, suffixes[i], path) == 0)
+			(void)chown_to_dir_owner(dir->path, path); /* a reload reports unreadable keys */
 	}
 }
 
-void key_files_leave(const char *folder, struct span zone, const struct dnskeys *keys)
+void key_files_chown(const char *dir, struct span zone, const struct dnskeys *keys)
 {
-	struct place place = { .folder = folder };
+	struct key_dir key_dir = { .path = dir };
 	int lock = -1;
 
-	if (geteuid() != 0 || key_files_lock(folder, &lock) < 0)
+	if (geteuid() != 0 || key_files_lock(dir, &lock) < 0)
 		return;
-	dnskey_file_prefix(zone, place.prefix);
+	dnskey_file_prefix(zone, key_dir.prefix);
 	for (size_t i = 0; i < keys->n; i++)
-		leave_one(&place, &keys->keys[i]);
+		chown_key(&key_dir, &keys->keys[i]);
 	key_files_unlock(lock);
 }

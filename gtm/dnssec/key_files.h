@@ -8,12 +8,12 @@
 #include "gtm/dnssec/dnskey.h"
 
 /* Generates an unsaved key (DNSKEY_NEW). Errors: -EIO, -ENOMEM. */
-int dnskey_make(uint8_t algorithm, uint16_t flags, struct span zone, struct dnskey *ret_key);
+int dnskey_generate(uint8_t algorithm, uint16_t flags, struct span zone, struct dnskey *ret_key);
 
 /* Locks the directory for writing. Errors: -EWOULDBLOCK if another server has the lock, -errno. */
-int key_files_lock(const char *folder, int *ret_lock);
+int key_files_lock(const char *dir, int *ret_lock);
 void key_files_unlock(int lock);
 /* As root, gives the key files to the directory's owner, which must read and write them later. */
-void key_files_leave(const char *folder, struct span zone, const struct dnskeys *keys);
+void key_files_chown(const char *dir, struct span zone, const struct dnskeys *keys);
 /* Saves and clears each key's `change`; drops removed keys. Retryable. Errors: first -errno. */
-int key_files_save(const char *folder, struct span zone, struct dnskeys *keys);
+int key_files_save(const char *dir, struct span zone, struct dnskeys *keys);

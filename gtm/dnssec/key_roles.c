@@ -8,101 +8,101 @@
 
 enum { TOGETHER_S = 60 }; /* keys created within this time count as created together */
 
-enum fitness {
-	FITNESS_NONE,
-	FITNESS_NEW,     /* not yet known to all resolvers */
-	FITNESS_RETIRED, /* past its inactive time */
-	FITNESS_SECOND,  /* a KSK, ranked for signing data */
-	FITNESS_FIRST,
+enum key_rank {
+	RANK_NONE,
+	RANK_NEW,     /* not yet known to all resolvers */
+	RANK_RETIRED, /* past its inactive time */
+	RANK_SECOND,  /* a KSK, ranked for signing data */
+	RANK_FIRST,
 };
 
-struct moment {
+struct role_time {
 	int64_t now_s, first_s; /* the latter: the earliest publication of a key */
-	uint32_t spread_s;
+	uint32_t delay_s;
 	bool with_deleted;
 };
 
-static bool has_come(int64_t then_s, const struct moment *at)
+static bool time_reached(int64_t then_s, const struct role_time *at)
 {
 	return then_s <= at->now_s;
 }
 
 /* A time of 0 is unset, and never passes. */
-static bool is_over(int64_t then_s, const struct moment *at)
+static bool time_expired(int64_t then_s, const struct role_time *at)
 {
-	return then_s && has_come(then_s, at);
+	return then_s && time_reached(then_s, at);
 }
 
-static bool is_there(const struct dnskey *key, const struct moment *at)
+static bool is_key_published(const struct dnskey *key, const struct role_time *at)
 {
-	return has_come(key->times.publish_s, at) &&
-	       (at->with_deleted || !is_over(key->times.delete_s, at));
+	return time_reached(key->times.publish_s, at) &&
+	       (at->with_deleted || !time_expired(key->times.delete_s, at));
 }
 
 /* A zone's first keys sign at once, because no resolver has cached others. */
-static bool is_known(const struct dnskey *key, const struct moment *at)
+static bool is_key_propagated(const struct dnskey *key, const struct role_time *at)
 {
 	return key->published_s <= at->first_s + TOGETHER_S ||
-	       key->published_s + at->spread_s <= at->now_s;
+	       key->published_s + at->delay_s <= at->now_s;
 }
 
-static bool may_sign(const struct dnskey *key, const struct moment *at)
+static bool may_sign(const struct dnskey *key, const struct role_time *at)
 {
-	return key->secret && is_there(key, at) && has_come(key->times.activate_s, at);
+	return key->secret && is_key_published(key, at) && time_reached(key->times.activate_s, at);
 }
 
-static enum fitness for_data(const struct dnskey *key, const struct moment *at)
+static enum key_rank rank_for_data(const struct dnskey *key, const struct role_time *at)
 {
 	if (!may_sign(key, at) || key->flags & DNSKEY_REVOKED)
-		return FITNESS_NONE;
-	if (!is_known(key, at))
-		return FITNESS_NEW;
-	if (is_over(key->times.inactive_s, at))
-		return FITNESS_RETIRED;
-	return key->flags & DNSKEY_SEP ? FITNESS_SECOND : FITNESS_FIRST;
+		return RANK_NONE;
+	if (!is_key_propagated(key, at))
+		return RANK_NEW;
+	if (time_expired(key->times.inactive_s, at))
+		return RANK_RETIRED;
+	return key->flags & DNSKEY_SEP ? RANK_SECOND : RANK_FIRST;
 }
 
 /* The parent's DS points to a SEP key, so other keys are a last resort. The DNSKEY RRset is sent
  * with its signatures, so a new key may sign it at once. */
-static enum fitness for_keys(const struct dnskey *key, const struct moment *at)
+static enum key_rank rank_for_keys(const struct dnskey *key, const struct role_time *at)
 {
 	if (!may_sign(key, at) || key->flags & DNSKEY_REVOKED)
-		return FITNESS_NONE;
+		return RANK_NONE;
 	if (!(key->flags & DNSKEY_SEP))
-		return FITNESS_NEW;
-	return is_over(key->times.inactive_s, at) ? FITNESS_RETIRED : FITNESS_FIRST;
+		return RANK_NEW;
+	return time_expired(key->times.inactive_s, at) ? RANK_RETIRED : RANK_FIRST;
 }
 
-typedef enum fitness (*fitness_fn)(const struct dnskey *key, const struct moment *at);
+typedef enum key_rank (*rank_fn)(const struct dnskey *key, const struct role_time *at);
 
-static bool is_chosen(const struct dnskeys *keys, const struct dnskey *key, fitness_fn fitness,
-		      const struct moment *at)
+static bool has_top_rank(const struct dnskeys *keys, const struct dnskey *key, rank_fn rank,
+		      const struct role_time *at)
 {
-	enum fitness own = fitness(key, at);
+	enum key_rank key_rank = rank(key, at);
 
 	for (size_t i = 0; i < keys->n; i++) {
-		if (keys->keys[i].algorithm == key->algorithm && fitness(&keys->keys[i], at) > own)
+		if (keys->keys[i].algorithm == key->algorithm && rank(&keys->keys[i], at) > key_rank)
 			return false;
 	}
-	return own > FITNESS_NONE;
+	return key_rank > RANK_NONE;
 }
 
-static bool is_for_parent(const struct dnskey *key, const struct moment *at)
+static bool wants_parent_ds(const struct dnskey *key, const struct role_time *at)
 {
 	const struct key_times *times = &key->times;
 
-	return is_there(key, at) && !(key->flags & DNSKEY_REVOKED) &&
-	       !is_over(times->sync_delete_s, at) &&
-	       (times->sync_publish_s ? has_come(times->sync_publish_s, at) : key->signs_keys);
+	return is_key_published(key, at) && !(key->flags & DNSKEY_REVOKED) &&
+	       !time_expired(times->sync_delete_s, at) &&
+	       (times->sync_publish_s ? time_reached(times->sync_publish_s, at) : key->signs_keys);
 }
 
-static struct moment moment(const struct dnskeys *keys, int64_t now_s, uint32_t spread_s,
+static struct role_time role_time_at(const struct dnskeys *keys, int64_t now_s, uint32_t delay_s,
 			    bool with_deleted)
 {
-	struct moment at = { now_s, INT64_MAX, spread_s, with_deleted };
+	struct role_time at = { now_s, INT64_MAX, delay_s, with_deleted };
 
 	for (size_t i = 0; i < keys->n; i++) {
-		if (is_there(&keys->keys[i], &at))
+		if (is_key_published(&keys->keys[i], &at))
 			at.first_s = MIN(at.first_s, keys->keys[i].published_s);
 	}
 	if (at.first_s == INT64_MAX)
@@ -110,17 +110,17 @@ static struct moment moment(const struct dnskeys *keys, int64_t now_s, uint32_t 
 	return at;
 }
 
-static bool can_sign(const struct dnskeys *keys, const struct moment *at)
+static bool can_sign(const struct dnskeys *keys, const struct role_time *at)
 {
 	for (size_t i = 0; i < keys->n; i++) {
-		if (for_data(&keys->keys[i], at) > FITNESS_NONE)
+		if (rank_for_data(&keys->keys[i], at) > RANK_NONE)
 			return true;
 	}
 	return false;
 }
 
 /* Returns INT64_MAX if there is no private key. */
-static int64_t first_begins_s(const struct dnskeys *keys)
+static int64_t first_activation_s(const struct dnskeys *keys)
 {
 	int64_t first_s = INT64_MAX;
 
@@ -134,37 +134,37 @@ static int64_t first_begins_s(const struct dnskeys *keys)
 
 /* If all keys start in the future, the clock is behind, or was ahead when they were created; the
  * earliest start then counts as now. Returns false if no key can sign data. */
-static bool find_moment(const struct dnskeys *keys, int64_t now_s, uint32_t spread_s,
-			struct moment *ret_at)
+static bool find_role_time(const struct dnskeys *keys, int64_t now_s, uint32_t delay_s,
+			struct role_time *ret_at)
 {
 	for (int with_deleted = 0; with_deleted < 2; with_deleted++) {
-		*ret_at = moment(keys, now_s, spread_s, with_deleted);
+		*ret_at = role_time_at(keys, now_s, delay_s, with_deleted);
 		if (can_sign(keys, ret_at))
 			return true;
 	}
-	*ret_at = moment(keys, MAX(now_s, first_begins_s(keys)), spread_s, false);
+	*ret_at = role_time_at(keys, MAX(now_s, first_activation_s(keys)), delay_s, false);
 	return can_sign(keys, ret_at);
 }
 
-bool key_roles_assign(struct dnskeys *keys, int64_t now_s, uint32_t spread_s)
+bool key_roles_assign(struct dnskeys *keys, int64_t now_s, uint32_t delay_s)
 {
-	struct moment at;
+	struct role_time at;
 
-	if (!find_moment(keys, now_s, spread_s, &at))
+	if (!find_role_time(keys, now_s, delay_s, &at))
 		return false;
 	for (size_t i = 0; i < keys->n; i++) {
 		struct dnskey *key = &keys->keys[i];
-		key->is_published = is_there(key, &at);
-		key->signs_data = is_chosen(keys, key, for_data, &at);
+		key->is_published = is_key_published(key, &at);
+		key->signs_data = has_top_rank(keys, key, rank_for_data, &at);
 		/* A revoked key signs its own revocation (RFC 5011 2.1). */
 		key->signs_keys = key->flags & DNSKEY_REVOKED ? may_sign(key, &at)
-							      : is_chosen(keys, key, for_keys, &at);
-		key->is_for_parent = is_for_parent(key, &at);
+							      : has_top_rank(keys, key, rank_for_keys, &at);
+		key->is_for_parent = wants_parent_ds(key, &at);
 	}
 	return true;
 }
 
-void key_roles_follow(struct dnskeys *keys, const struct dnskeys *before, int64_t seen_s)
+void key_roles_inherit(struct dnskeys *keys, const struct dnskeys *before, int64_t seen_s)
 {
 	for (size_t i = 0; i < keys->n; i++) {
 		struct dnskey *key = &keys->keys[i];
@@ -173,7 +173,7 @@ void key_roles_follow(struct dnskeys *keys, const struct dnskeys *before, int64_
 	}
 }
 
-int64_t key_roles_next_s(const struct dnskeys *keys, int64_t now_s, uint32_t spread_s)
+int64_t key_roles_next_s(const struct dnskeys *keys, int64_t now_s, uint32_t delay_s)
 {
 	int64_t next_s = INT64_MAX;
 
@@ -181,7 +181,7 @@ int64_t key_roles_next_s(const struct dnskeys *keys, int64_t now_s, uint32_t spr
 		const struct dnskey *key = &keys->keys[i];
 		const struct key_times *times = &key->times;
 		const int64_t moments_s[] = {
-			key->published_s,     key->published_s + spread_s,
+			key->published_s,     key->published_s + delay_s,
 			times->activate_s,    times->inactive_s,
 			times->delete_s,      times->sync_publish_s,
 			times->sync_delete_s,
@@ -193,12 +193,12 @@ int64_t key_roles_next_s(const struct dnskeys *keys, int64_t now_s, uint32_t spr
 }
 
 int64_t key_roles_waits_until_s(const struct dnskeys *keys, const struct dnskey *key, int64_t now_s,
-				uint32_t spread_s)
+				uint32_t delay_s)
 {
-	struct moment at;
+	struct role_time at;
 
-	if (key->signs_data || !find_moment(keys, now_s, spread_s, &at) ||
-	    for_data(key, &at) != FITNESS_NEW)
+	if (key->signs_data || !find_role_time(keys, now_s, delay_s, &at) ||
+	    rank_for_data(key, &at) != RANK_NEW)
 		return 0;
-	return key->published_s + spread_s;
+	return key->published_s + delay_s;
 }

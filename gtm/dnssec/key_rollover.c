@@ -10,46 +10,46 @@
 
 enum { FLAG_ZONE = 256 };
 
-static bool is_of(const struct dnskey *key, uint16_t sep)
+static bool is_key_of_kind(const struct dnskey *key, uint16_t sep)
 {
 	return key->secret && !(key->flags & DNSKEY_REVOKED) && (key->flags & DNSKEY_SEP) == sep &&
 	       key->change != DNSKEY_REMOVED;
 }
 
-static int64_t began_s(const struct dnskey *key)
+static int64_t key_start_s(const struct dnskey *key)
 {
 	return key->times.activate_s ? key->times.activate_s : key->published_s;
 }
 
-static bool is_newer(const struct dnskey *a, const struct dnskey *b)
+static bool is_newer_key(const struct dnskey *a, const struct dnskey *b)
 {
-	return began_s(a) != began_s(b) ? began_s(a) > began_s(b) : a->tag > b->tag;
+	return key_start_s(a) != key_start_s(b) ? key_start_s(a) > key_start_s(b) : a->tag > b->tag;
 }
 
-static struct dnskey *find_newest(const struct dnskeys *keys, uint16_t sep)
+static struct dnskey *find_newest_key(const struct dnskeys *keys, uint16_t sep)
 {
 	struct dnskey *newest = NULL;
 
 	for (size_t i = 0; i < keys->n; i++) {
-		if (is_of(&keys->keys[i], sep) && (!newest || is_newer(&keys->keys[i], newest)))
+		if (is_key_of_kind(&keys->keys[i], sep) && (!newest || is_newer_key(&keys->keys[i], newest)))
 			newest = &keys->keys[i];
 	}
 	return newest;
 }
 
 /* True if every older key of the same kind has an inactive time. */
-static bool is_settled(const struct dnskeys *keys, const struct dnskey *newest)
+static bool is_rollover_settled(const struct dnskeys *keys, const struct dnskey *newest)
 {
 	for (size_t i = 0; i < keys->n; i++) {
 		const struct dnskey *key = &keys->keys[i];
-		if (key != newest && is_of(key, newest->flags & DNSKEY_SEP) &&
+		if (key != newest && is_key_of_kind(key, newest->flags & DNSKEY_SEP) &&
 		    !key->times.inactive_s)
 			return false;
 	}
 	return true;
 }
 
-static void retime(struct dnskey *key, int64_t *time_s, int64_t value_s)
+static void set_key_time(struct dnskey *key, int64_t *time_s, int64_t value_s)
 {
 	if (*time_s == value_s)
 		return;
@@ -59,29 +59,29 @@ static void retime(struct dnskey *key, int64_t *time_s, int64_t value_s)
 }
 
 /* Returns INT64_MAX for never. */
-static int64_t ends_s(const struct key_policy *policy, const struct dnskey *key)
+static int64_t key_end_s(const struct key_policy *policy, const struct dnskey *key)
 {
-	int64_t life_s = key->flags & DNSKEY_SEP ? policy->ksk_lifetime_s : policy->zsk_lifetime_s;
+	int64_t lifetime_s = key->flags & DNSKEY_SEP ? policy->ksk_lifetime_s : policy->zsk_lifetime_s;
 
 	if (key->times.inactive_s)
 		return key->times.inactive_s;
-	return life_s ? began_s(key) + life_s : INT64_MAX;
+	return lifetime_s ? key_start_s(key) + lifetime_s : INT64_MAX;
 }
 
 /* Returns when a successor must be published in order to sign when this key retires. */
-static int64_t followed_at_s(const struct key_policy *policy, const struct dnskey *key)
+static int64_t successor_due_s(const struct key_policy *policy, const struct dnskey *key)
 {
-	return key->algorithm == policy->algorithm ? ends_s(policy, key) - policy->key_spread_s : 0;
+	return key->algorithm == policy->algorithm ? key_end_s(policy, key) - policy->key_delay_s : 0;
 }
 
-static int add(const struct key_policy *policy, struct span zone, uint16_t sep,
+static int generate_key(const struct key_policy *policy, struct span zone, uint16_t sep,
 	       const struct key_times *times, struct dnskeys *keys)
 {
 	struct dnskey key;
 
 	if (keys->n == DNSKEYS_MAX)
 		return err_new(-ENOSPC);
-	int r = dnskey_make(policy->algorithm, FLAG_ZONE | sep, zone, &key);
+	int r = dnskey_generate(policy->algorithm, FLAG_ZONE | sep, zone, &key);
 	if (r < 0)
 		return err_pass(r);
 	key.times = *times;
@@ -98,24 +98,24 @@ static int add_successor(const struct key_policy *policy, struct span zone, uint
 
 	/* A key of a new algorithm signs as soon as it is published (RFC 4035 2.2). */
 	if (last && last->algorithm == policy->algorithm)
-		times.activate_s = MAX(now_s + policy->key_spread_s, ends_s(policy, last));
+		times.activate_s = MAX(now_s + policy->key_delay_s, key_end_s(policy, last));
 	if (sep)
-		times.sync_publish_s = times.activate_s + policy->zone_spread_s;
-	return err_pass(add(policy, zone, sep, &times, keys));
+		times.sync_publish_s = times.activate_s + policy->zone_delay_s;
+	return err_pass(generate_key(policy, zone, sep, &times, keys));
 }
 
 /* Keeps a later time that an operator has set. An earlier one only requested a successor. */
-static void end(const struct key_policy *policy, struct dnskey *key, int64_t inactive_s)
+static void retire_key(const struct key_policy *policy, struct dnskey *key, int64_t inactive_s)
 {
 	struct key_times *times = &key->times;
 
-	retime(key, &times->inactive_s, MAX(times->inactive_s, inactive_s));
-	retime(key, &times->delete_s,
-	       MAX(times->delete_s, times->inactive_s + policy->zone_spread_s));
+	set_key_time(key, &times->inactive_s, MAX(times->inactive_s, inactive_s));
+	set_key_time(key, &times->delete_s,
+	       MAX(times->delete_s, times->inactive_s + policy->zone_delay_s));
 }
 
 /* Returns when a newer key first signs (ZSK) or has its DS at the parent (KSK), or 0. */
-static int64_t followed_s(const struct dnskeys *keys, const struct dnskey *key)
+static int64_t replaced_at_s(const struct dnskeys *keys, const struct dnskey *key)
 {
 	uint16_t sep = key->flags & DNSKEY_SEP;
 	int64_t first_s = 0;
@@ -123,126 +123,126 @@ static int64_t followed_s(const struct dnskeys *keys, const struct dnskey *key)
 	for (size_t i = 0; i < keys->n; i++) {
 		const struct dnskey *newer = &keys->keys[i];
 		int64_t at_s = sep ? newer->times.ds_publish_s : newer->times.activate_s;
-		if (at_s && is_of(newer, sep) && is_newer(newer, key))
+		if (at_s && is_key_of_kind(newer, sep) && is_newer_key(newer, key))
 			first_s = first_s ? MIN(first_s, at_s) : at_s;
 	}
 	return first_s;
 }
 
-static void end_older(const struct key_policy *policy, const struct dnskeys *keys,
+static void retire_older_key(const struct key_policy *policy, const struct dnskeys *keys,
 		      const struct dnskey *newest, struct dnskey *key)
 {
 	struct key_times *times = &key->times;
-	int64_t at_s = followed_s(keys, key);
+	int64_t at_s = replaced_at_s(keys, key);
 
 	if (!(key->flags & DNSKEY_SEP)) {
-		end(policy, key, at_s);
+		retire_key(policy, key, at_s);
 		return;
 	}
 	if (!times->sync_delete_s)
-		retime(key, &times->sync_delete_s, newest->times.sync_publish_s);
+		set_key_time(key, &times->sync_delete_s, newest->times.sync_publish_s);
 	if (at_s) {
-		end(policy, key, at_s + policy->ds_spread_s);
+		retire_key(policy, key, at_s + policy->ds_delay_s);
 	} else { /* the parent's DS still points to this key */
-		retime(key, &times->inactive_s, 0);
-		retime(key, &times->delete_s, 0);
+		set_key_time(key, &times->inactive_s, 0);
+		set_key_time(key, &times->delete_s, 0);
 	}
 }
 
-static void clear_away(const struct key_policy *policy, struct dnskey *key, int64_t now_s)
+static void remove_expired_key(const struct key_policy *policy, struct dnskey *key, int64_t now_s)
 {
-	if (key->times.delete_s && key->times.delete_s + policy->zone_spread_s <= now_s)
+	if (key->times.delete_s && key->times.delete_s + policy->zone_delay_s <= now_s)
 		key->change = DNSKEY_REMOVED;
 }
 
-static int apply_to(const struct key_policy *policy, struct span zone, uint16_t sep,
+static int roll_keys(const struct key_policy *policy, struct span zone, uint16_t sep,
 		    struct dnskeys *keys, int64_t now_s)
 {
-	struct dnskey *newest = find_newest(keys, sep);
+	struct dnskey *newest = find_newest_key(keys, sep);
 
-	if (!newest || (is_settled(keys, newest) && followed_at_s(policy, newest) <= now_s)) {
+	if (!newest || (is_rollover_settled(keys, newest) && successor_due_s(policy, newest) <= now_s)) {
 		int r = add_successor(policy, zone, sep, newest, keys, now_s);
 		if (r < 0)
 			return err_pass(r);
-		newest = find_newest(keys, sep);
+		newest = find_newest_key(keys, sep);
 	}
 	for (size_t i = 0; i < keys->n; i++) {
 		struct dnskey *key = &keys->keys[i];
-		if (key == newest || !is_of(key, sep))
+		if (key == newest || !is_key_of_kind(key, sep))
 			continue;
-		end_older(policy, keys, newest, key);
-		clear_away(policy, key, now_s);
+		retire_older_key(policy, keys, newest, key);
+		remove_expired_key(policy, key, now_s);
 	}
 	return 0;
 }
 
 /* A ZSK takes the KSK's algorithm, which changes no faster than the parent's DS. Otherwise, servers
  * that share a directory but disagree on the algorithm would keep replacing each other's keys. */
-static struct key_policy with_present_algorithm(const struct key_policy *policy,
+static struct key_policy with_ksk_algorithm(const struct key_policy *policy,
 						const struct dnskeys *keys)
 {
-	const struct dnskey *newest = find_newest(keys, DNSKEY_SEP);
-	struct key_policy present = *policy;
+	const struct dnskey *newest = find_newest_key(keys, DNSKEY_SEP);
+	struct key_policy zsk_policy = *policy;
 
 	if (newest)
-		present.algorithm = newest->algorithm;
-	return present;
+		zsk_policy.algorithm = newest->algorithm;
+	return zsk_policy;
 }
 
 /* Retires the ZSKs after a change to a CSK. A new ZSK gets a minimum lifetime, because a server
  * that shares the directory and still has the old policy replaces each retired one. */
-static void end_data_keys(const struct key_policy *policy, struct dnskeys *keys, int64_t now_s)
+static void retire_zsks(const struct key_policy *policy, struct dnskeys *keys, int64_t now_s)
 {
 	for (size_t i = 0; i < keys->n; i++) {
 		struct dnskey *key = &keys->keys[i];
-		if (!is_of(key, 0))
+		if (!is_key_of_kind(key, 0))
 			continue;
 		if (!key->times.inactive_s)
-			end(policy, key,
-			    MAX(now_s, began_s(key) + policy->zone_spread_s) +
-				    policy->key_spread_s);
-		clear_away(policy, key, now_s);
+			retire_key(policy, key,
+			    MAX(now_s, key_start_s(key) + policy->zone_delay_s) +
+				    policy->key_delay_s);
+		remove_expired_key(policy, key, now_s);
 	}
 }
 
 int key_policy_apply(const struct key_policy *policy, struct span zone, struct dnskeys *keys,
 		     int64_t now_s)
 {
-	int r = apply_to(policy, zone, DNSKEY_SEP, keys, now_s);
-	const struct key_policy for_data = with_present_algorithm(policy, keys);
+	int r = roll_keys(policy, zone, DNSKEY_SEP, keys, now_s);
+	const struct key_policy for_data = with_ksk_algorithm(policy, keys);
 
 	if (r == 0 && policy->is_split)
-		r = apply_to(&for_data, zone, 0, keys, now_s);
+		r = roll_keys(&for_data, zone, 0, keys, now_s);
 	else if (r == 0)
-		end_data_keys(policy, keys, now_s);
+		retire_zsks(policy, keys, now_s);
 	return err_pass(r);
 }
 
 int64_t key_policy_next_s(const struct key_policy *policy, const struct dnskeys *keys)
 {
-	const struct dnskey *newest[] = { find_newest(keys, DNSKEY_SEP),
-					  policy->is_split ? find_newest(keys, 0) : NULL };
-	const struct key_policy policies[] = { *policy, with_present_algorithm(policy, keys) };
+	const struct dnskey *newest[] = { find_newest_key(keys, DNSKEY_SEP),
+					  policy->is_split ? find_newest_key(keys, 0) : NULL };
+	const struct key_policy policies[] = { *policy, with_ksk_algorithm(policy, keys) };
 	int64_t next_s = INT64_MAX;
 
 	for (size_t i = 0; i < ARRAY_LEN(newest); i++) {
-		if (newest[i] && is_settled(keys, newest[i]))
-			next_s = MIN(next_s, followed_at_s(&policies[i], newest[i]));
+		if (newest[i] && is_rollover_settled(keys, newest[i]))
+			next_s = MIN(next_s, successor_due_s(&policies[i], newest[i]));
 	}
 	for (size_t i = 0; i < keys->n; i++) {
 		int64_t delete_s = keys->keys[i].times.delete_s;
 		if (delete_s && keys->keys[i].secret)
-			next_s = MIN(next_s, delete_s + policy->zone_spread_s);
+			next_s = MIN(next_s, delete_s + policy->zone_delay_s);
 	}
 	return next_s;
 }
 
 const struct dnskey *key_policy_awaits_ds(const struct dnskeys *keys, int64_t now_s)
 {
-	const struct dnskey *newest = find_newest(keys, DNSKEY_SEP);
+	const struct dnskey *newest = find_newest_key(keys, DNSKEY_SEP);
 
 	if (!newest || newest->times.ds_publish_s || newest->times.sync_publish_s > now_s ||
-	    is_settled(keys, newest))
+	    is_rollover_settled(keys, newest))
 		return NULL;
 	return newest;
 }

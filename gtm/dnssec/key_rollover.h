@@ -16,7 +16,7 @@ struct key_policy {
 	int64_t ksk_lifetime_s, zsk_lifetime_s; /* 0: unlimited; a CSK uses the first */
 	/* Propagation delays for a change of the keys, of any other record, and of the parent's DS:
 	 * the time in resolvers' caches plus the time to reach all of the zone's servers. */
-	uint32_t key_spread_s, zone_spread_s, ds_spread_s;
+	uint32_t key_delay_s, zone_delay_s, ds_delay_s;
 };
 
 /* Adds, retimes and removes keys, and records that in each key's `change`. Errors: -ENOMEM, -EIO,

@@ -25,7 +25,7 @@ static const struct {
 };
 
 /* Returns ARRAY_LEN(lines) for any other line. */
-static size_t find_line(struct span line)
+static size_t find_timing_line(struct span line)
 {
 	size_t i = 0;
 
@@ -34,7 +34,7 @@ static size_t find_line(struct span line)
 	return i;
 }
 
-static bool read_time(struct span text, int64_t *ret_s)
+static bool parse_key_time(struct span text, int64_t *ret_s)
 {
 	static const size_t widths[] = { 4, 2, 2, 2, 2, 2 };
 	uint64_t parts[ARRAY_LEN(widths)];
@@ -62,11 +62,11 @@ int key_times_read(struct span text, struct key_times *ret_times)
 	struct span line;
 
 	while (span_cut(&text, '\n', &line)) {
-		size_t i = find_line(line);
+		size_t i = find_timing_line(line);
 		if (i == ARRAY_LEN(lines))
 			continue;
 		struct span value = span_trim(span_from(line, lines[i].name.len));
-		if (!read_time(value, (int64_t *)(void *)((char *)&times + lines[i].offset)))
+		if (!parse_key_time(value, (int64_t *)(void *)((char *)&times + lines[i].offset)))
 			return err_new(-EINVAL);
 	}
 	*ret_times = times;
@@ -78,7 +78,7 @@ void key_times_write(struct span text, const struct key_times *times, struct buf
 	struct span line;
 
 	while (span_cut(&text, '\n', &line)) {
-		if (line.len == 0 || find_line(line) < ARRAY_LEN(lines))
+		if (line.len == 0 || find_timing_line(line) < ARRAY_LEN(lines))
 			continue;
 		if (span_starts(line, SPAN_LIT("Private-key-format: v1.2")))
 			line = SPAN_LIT("Private-key-format: v1.3"); /* v1.2 has no times */

@@ -8,7 +8,7 @@
 
 enum { MAX_LABEL = 63, LAST_OCTET = 255 };
 
-static uint8_t octet_behind(uint8_t octet)
+static uint8_t octet_after(uint8_t octet)
 {
 	return octet == '@' ? '[' : (uint8_t)(octet + 1);
 }
@@ -18,13 +18,13 @@ static uint8_t octet_before(uint8_t octet)
 	return octet == '[' ? '@' : (uint8_t)(octet - 1);
 }
 
-static bool has_room(struct span labels, size_t apex_len)
+static bool label_can_grow(struct span labels, size_t apex_len)
 {
 	return labels.at[0] < MAX_LABEL && labels.len + apex_len < ZONE_MAX_NAME;
 }
 
 /* Copies the name with its first label resized to `len` and ending in `last`. */
-static size_t write(struct span labels, size_t len, uint8_t last, uint8_t *to)
+static size_t write_neighbour(struct span labels, size_t len, uint8_t last, uint8_t *to)
 {
 	size_t rest_at = (size_t)labels.at[0] + 1;
 
@@ -35,24 +35,24 @@ static size_t write(struct span labels, size_t len, uint8_t last, uint8_t *to)
 	return len + 1 + labels.len - rest_at;
 }
 
-size_t near_behind(struct span labels, size_t apex_len, uint8_t behind[ZONE_MAX_NAME])
+size_t neighbour_after(struct span labels, size_t apex_len, uint8_t after[ZONE_MAX_NAME])
 {
 	for (; labels.len; labels = span_from(labels, (size_t)labels.at[0] + 1)) {
 		size_t len = labels.at[0];
-		if (has_room(labels, apex_len))
-			return write(labels, len + 1, 0, behind);
+		if (label_can_grow(labels, apex_len))
+			return write_neighbour(labels, len + 1, 0, after);
 		while (len && labels.at[len] == LAST_OCTET)
 			len--;
 		if (len)
-			return write(labels, len, octet_behind(labels.at[len]), behind);
+			return write_neighbour(labels, len, octet_after(labels.at[len]), after);
 	}
 	return 0;
 }
 
-size_t near_next(struct span labels, size_t apex_len, uint8_t next[ZONE_MAX_NAME])
+size_t neighbour_next(struct span labels, size_t apex_len, uint8_t next[ZONE_MAX_NAME])
 {
 	if (labels.len + 2 + apex_len > ZONE_MAX_NAME)
-		return near_behind(labels, apex_len, next);
+		return neighbour_after(labels, apex_len, next);
 	next[0] = 1;
 	next[1] = 0;
 	if (labels.len)
@@ -69,7 +69,7 @@ static size_t stem_len(struct span labels)
 	return len;
 }
 
-size_t near_below_stem(struct span labels, size_t apex_len, uint8_t below[ZONE_MAX_NAME])
+size_t neighbour_below_stem(struct span labels, size_t apex_len, uint8_t below[ZONE_MAX_NAME])
 {
 	size_t len = stem_len(labels);
 
@@ -78,17 +78,17 @@ size_t near_below_stem(struct span labels, size_t apex_len, uint8_t below[ZONE_M
 		return 0;
 	below[0] = 1;
 	below[1] = LAST_OCTET;
-	return 2 + write(labels, len, labels.at[len], below + 2);
+	return 2 + write_neighbour(labels, len, labels.at[len], below + 2);
 }
 
-size_t near_before(struct span labels, size_t apex_len, uint8_t before[ZONE_MAX_NAME])
+size_t neighbour_before(struct span labels, size_t apex_len, uint8_t before[ZONE_MAX_NAME])
 {
 	size_t len = stem_len(labels);
 
 	if (len == 0)
 		return 0;
-	bool grows = len < labels.at[0] || has_room(labels, apex_len);
-	size_t new_len = write(labels, len + grows, LAST_OCTET, before);
+	bool grows = len < labels.at[0] || label_can_grow(labels, apex_len);
+	size_t new_len = write_neighbour(labels, len + grows, LAST_OCTET, before);
 	before[len] = octet_before(labels.at[len]);
 	return new_len;
 }

@@ -9,11 +9,11 @@
 #include "gtm/zone/zone.h"
 
 /* The immediate successor. After the last possible name, it is the apex (0). */
-size_t near_next(struct span labels, size_t apex_len, uint8_t next[ZONE_MAX_NAME]);
+size_t neighbour_next(struct span labels, size_t apex_len, uint8_t next[ZONE_MAX_NAME]);
 /* The first successor that is not below the name. */
-size_t near_behind(struct span labels, size_t apex_len, uint8_t behind[ZONE_MAX_NAME]);
+size_t neighbour_after(struct span labels, size_t apex_len, uint8_t after[ZONE_MAX_NAME]);
 /* A close predecessor. Little lies between the two except the stem: the name without the trailing
  * zero bytes of its first label. Returns 0 if that label is all zeros. */
-size_t near_before(struct span labels, size_t apex_len, uint8_t before[ZONE_MAX_NAME]);
+size_t neighbour_before(struct span labels, size_t apex_len, uint8_t before[ZONE_MAX_NAME]);
 /* A predecessor near the end of the stem's subtree. 0: the name is its own stem, or is too long. */
-size_t near_below_stem(struct span labels, size_t apex_len, uint8_t below[ZONE_MAX_NAME]);
+size_t neighbour_below_stem(struct span labels, size_t apex_len, uint8_t below[ZONE_MAX_NAME]);

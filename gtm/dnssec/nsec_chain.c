@@ -11,14 +11,14 @@
 
 enum { MAX_MAPS = CANON_MAX_TYPES * 34, N_MORE_TYPES = 5 };
 
-struct denier {
+struct nsec_entry {
 	struct span key, types; /* the name's sort key and type bitmaps */
 	uint8_t hash[NSEC3_HASH];
 };
 
-struct chain {
+struct nsec_chain {
 	struct signing *signing;
-	struct denier *deniers; /* owned */
+	struct nsec_entry *entries; /* owned */
 	size_t n, cap;
 	struct arena maps;
 	struct span last; /* the previous key, to detect empty non-terminals */
@@ -26,7 +26,7 @@ struct chain {
 };
 
 /* At a delegation, only NS and DS are listed. */
-static size_t read_types(const struct chain *chain, const struct name_walk *name,
+static size_t list_nsec_types(const struct nsec_chain *chain, const struct name_walk *name,
 			 uint16_t types[CANON_MAX_TYPES])
 {
 	struct zone_steered steered = { 0 };
@@ -36,7 +36,7 @@ static size_t read_types(const struct chain *chain, const struct name_walk *name
 	for (size_t i = 0; i < name->n_run; i++) {
 		uint16_t type = name->run[i].type;
 		if (n == CANON_MAX_TYPES - N_MORE_TYPES) {
-			zone_fault(chain->signing->faults, &name->run[i],
+			zone_error(chain->signing->errors, &name->run[i],
 				   "the name has too many types to be signed");
 			break;
 		}
@@ -60,56 +60,56 @@ static size_t read_types(const struct chain *chain, const struct name_walk *name
 	return n;
 }
 
-static int make_room(struct chain *chain)
+static int grow_nsec_chain(struct nsec_chain *chain)
 {
 	size_t cap = chain->cap ? chain->cap * 2 : 64;
 
 	if (chain->n < chain->cap)
 		return 0;
-	struct denier *deniers = reallocarray(chain->deniers, cap, sizeof(*deniers));
-	if (!deniers)
+	struct nsec_entry *entries = reallocarray(chain->entries, cap, sizeof(*entries));
+	if (!entries)
 		return err_new(-ENOMEM);
-	chain->deniers = deniers;
+	chain->entries = entries;
 	chain->cap = cap;
 	return 0;
 }
 
-static int add_denier(struct chain *chain, struct span key, uint16_t *types, size_t n_types)
+static int add_nsec_entry(struct nsec_chain *chain, struct span key, uint16_t *types, size_t n_types)
 {
-	static const struct nsec3_params plain;
+	static const struct nsec3_params default_params;
 	uint8_t maps[MAX_MAPS], name[ZONE_MAX_NAME];
-	struct denier denier = { .key = key };
-	int r = make_room(chain);
+	struct nsec_entry entry = { .key = key };
+	int r = grow_nsec_chain(chain);
 
-	denier.types =
+	entry.types =
 		arena_copy(&chain->maps, span_of(maps, canon_type_maps(types, n_types, maps)));
-	if (r == 0 && !denier.types.at)
+	if (r == 0 && !entry.types.at)
 		r = err_new(-ENOMEM);
 	if (r == 0 && chain->is_hashed)
-		r = nsec3_hash(&plain, span_of(name, sign_name_of(chain->signing, key, name)),
-			       denier.hash);
+		r = nsec3_hash(&default_params, span_of(name, sign_name_of(chain->signing, key, name)),
+			       entry.hash);
 	if (r < 0)
 		return err_pass(r);
-	chain->deniers[chain->n++] = denier;
+	chain->entries[chain->n++] = entry;
 	return 0;
 }
 
 /* An empty non-terminal gets an NSEC3 (RFC 5155 7.1), or with online denial an NSEC. */
-static int add_parents(struct chain *chain, struct span key)
+static int add_empty_ancestors(struct nsec_chain *chain, struct span key)
 {
 	uint16_t types[] = { DNS_TYPE_RRSIG, DNS_TYPE_NSEC };
-	bool are_there = chain->is_hashed || chain->is_online;
+	bool are_needed = chain->is_hashed || chain->is_online;
 	int r = 0;
 
-	for (size_t len = 1; r == 0 && are_there && len < key.len; len++) {
+	for (size_t len = 1; r == 0 && are_needed && len < key.len; len++) {
 		if (key.at[len - 1] == 0 && !span_starts(chain->last, span_first(key, len)))
-			r = add_denier(chain, span_first(key, len), types,
+			r = add_nsec_entry(chain, span_first(key, len), types,
 				       chain->is_online ? ARRAY_LEN(types) : 0);
 	}
 	return err_pass(r);
 }
 
-static int collect(struct chain *chain, const struct zone_item *items, size_t n_items)
+static int collect_nsec_names(struct nsec_chain *chain, const struct zone_item *items, size_t n_items)
 {
 	struct name_walk name = name_walk(items, n_items);
 	uint16_t types[CANON_MAX_TYPES];
@@ -117,17 +117,17 @@ static int collect(struct chain *chain, const struct zone_item *items, size_t n_
 
 	while (r == 0 && name_walk_next(&name)) {
 		struct span key = zone_item_key(name.run);
-		r = add_parents(chain, key);
+		r = add_empty_ancestors(chain, key);
 		if (r == 0)
-			r = add_denier(chain, key, types, read_types(chain, &name, types));
+			r = add_nsec_entry(chain, key, types, list_nsec_types(chain, &name, types));
 		chain->last = key;
 	}
 	return err_pass(r);
 }
 
-static int by_hash(const void *left, const void *right)
+static int compare_nsec3_hashes(const void *left, const void *right)
 {
-	const struct denier *a = left, *b = right;
+	const struct nsec_entry *a = left, *b = right;
 
 	return memcmp(a->hash, b->hash, NSEC3_HASH);
 }
@@ -138,32 +138,32 @@ static size_t next_name_of(const struct signing *signing, struct span key,
 {
 	struct span apex = zone_builder_apex(signing->builder);
 	uint8_t labels[ZONE_MAX_NAME];
-	size_t len = near_next(span_of(labels, zone_key_read(key, labels)), apex.len, next);
+	size_t len = neighbour_next(span_of(labels, zone_key_read(key, labels)), apex.len, next);
 
 	memcpy(next + len, apex.at, apex.len);
 	return len + apex.len;
 }
 
-static int add_nsec(const struct chain *chain, const struct denier *denier,
-		    const struct denier *next)
+static int add_nsec(const struct nsec_chain *chain, const struct nsec_entry *entry,
+		    const struct nsec_entry *next)
 {
 	const struct signing *signing = chain->signing;
 	uint8_t name[ZONE_MAX_NAME], rdata[ZONE_MAX_NAME + MAX_MAPS];
-	size_t len = chain->is_online ? next_name_of(signing, denier->key, rdata)
+	size_t len = chain->is_online ? next_name_of(signing, entry->key, rdata)
 				      : sign_name_of(signing, next->key, rdata);
 
-	memcpy(rdata + len, denier->types.at, denier->types.len);
+	memcpy(rdata + len, entry->types.at, entry->types.len);
 	const struct zone_record record = {
-		.name = span_of(name, sign_name_of(signing, denier->key, name)),
+		.name = span_of(name, sign_name_of(signing, entry->key, name)),
 		.type = DNS_TYPE_NSEC,
 		.ttl_s = signing->denial_ttl_s,
-		.rdata = span_of(rdata, len + denier->types.len),
+		.rdata = span_of(rdata, len + entry->types.len),
 	};
 	return err_pass(zone_builder_add(signing->builder, &record));
 }
 
-static int add_nsec3(const struct chain *chain, const struct denier *denier,
-		     const struct denier *next)
+static int add_nsec3(const struct nsec_chain *chain, const struct nsec_entry *entry,
+		     const struct nsec_entry *next)
 {
 	static const uint8_t head[] = { 1, 0, 0, 0, 0, NSEC3_HASH };
 	const struct signing *signing = chain->signing;
@@ -171,22 +171,22 @@ static int add_nsec3(const struct chain *chain, const struct denier *denier,
 	uint8_t name[NSEC3_LABEL + ZONE_MAX_NAME];
 	uint8_t rdata[sizeof(head) + NSEC3_HASH + MAX_MAPS];
 
-	nsec3_label(denier->hash, name);
+	nsec3_label(entry->hash, name);
 	memcpy(name + NSEC3_LABEL, apex.at, apex.len);
 	memcpy(rdata, head, sizeof(head));
 	memcpy(rdata + sizeof(head), next->hash, NSEC3_HASH);
-	if (denier->types.len)
-		memcpy(rdata + sizeof(head) + NSEC3_HASH, denier->types.at, denier->types.len);
+	if (entry->types.len)
+		memcpy(rdata + sizeof(head) + NSEC3_HASH, entry->types.at, entry->types.len);
 	const struct zone_record record = {
 		.name = span_of(name, NSEC3_LABEL + apex.len),
 		.type = DNS_TYPE_NSEC3,
 		.ttl_s = signing->denial_ttl_s,
-		.rdata = span_of(rdata, sizeof(head) + NSEC3_HASH + denier->types.len),
+		.rdata = span_of(rdata, sizeof(head) + NSEC3_HASH + entry->types.len),
 	};
 	return err_pass(zone_builder_add(signing->builder, &record));
 }
 
-static int add_params(struct signing *signing)
+static int add_nsec3param(struct signing *signing)
 {
 	const struct zone_record record = {
 		.name = zone_builder_apex(signing->builder),
@@ -197,40 +197,40 @@ static int add_params(struct signing *signing)
 	return err_pass(zone_builder_add(signing->builder, &record));
 }
 
-static int link_chain(struct chain *chain)
+static int link_nsec_chain(struct nsec_chain *chain)
 {
 	int r = 0;
 
 	if (chain->is_hashed)
-		qsort(chain->deniers, chain->n, sizeof(*chain->deniers), by_hash);
+		qsort(chain->entries, chain->n, sizeof(*chain->entries), compare_nsec3_hashes);
 	for (size_t i = 0; r == 0 && i < chain->n; i++) {
-		const struct denier *next = &chain->deniers[(i + 1) % chain->n];
-		r = chain->is_hashed ? add_nsec3(chain, &chain->deniers[i], next)
-				     : add_nsec(chain, &chain->deniers[i], next);
+		const struct nsec_entry *next = &chain->entries[(i + 1) % chain->n];
+		r = chain->is_hashed ? add_nsec3(chain, &chain->entries[i], next)
+				     : add_nsec(chain, &chain->entries[i], next);
 	}
 	return err_pass(r);
 }
 
 int sign_add_chain(struct signing *signing)
 {
-	struct chain chain = { .signing = signing,
+	struct nsec_chain chain = { .signing = signing,
 			       .is_hashed = signing->signer->denial_type == DNS_TYPE_NSEC3,
 			       .is_online = signing->signer->online != SIGN_AHEAD };
 	size_t n_items;
 
 	if (chain.is_hashed &&
 	    NSEC3_LABEL + zone_builder_apex(signing->builder).len > ZONE_MAX_NAME) {
-		zone_fault(signing->faults, NULL, "the zone's name is too long for NSEC3");
+		zone_error(signing->errors, NULL, "the zone's name is too long for NSEC3");
 		return 0;
 	}
-	int r = chain.is_hashed ? add_params(signing) : 0;
+	int r = chain.is_hashed ? add_nsec3param(signing) : 0;
 	arena_init(&chain.maps, SIZE_MAX);
 	const struct zone_item *items = zone_builder_sort(signing->builder, &n_items);
 	if (r == 0)
-		r = collect(&chain, items, n_items);
+		r = collect_nsec_names(&chain, items, n_items);
 	if (r == 0)
-		r = link_chain(&chain);
+		r = link_nsec_chain(&chain);
 	arena_fini(&chain.maps);
-	free(chain.deniers);
+	free(chain.entries);
 	return err_pass(r);
 }

@@ -14,41 +14,41 @@
 #include "gtm/zone/wire.h"
 
 enum {
-	N_PLACES = 1024,
+	N_SLOTS = 1024,
 	NODE_BYTES = 2048,
 	MAX_TYPES = 256, /* bytes of type bitmaps */
 	BURST_PART = 10, /* the burst is the rate per second divided by this */
 };
 
-struct place {
+struct denial_slot {
 	uint64_t hash; /* 0: free */
 	uint64_t used; /* n_lookups at the last use */
-	int64_t made_s;
+	int64_t signed_s;
 };
 
-struct online {
+struct online_denial {
 	uint32_t kind;
 	struct online_conf conf;
-	struct limit_rate rate;
-	int64_t full_at_ns[ONLINE_N_WAYS];
-	uint64_t n_asked;
-	struct place places[N_PLACES];
+	struct gcra_rate rate;
+	int64_t full_at_ns[ONLINE_N_TRANSPORTS];
+	uint64_t n_lookups;
+	struct denial_slot slots[N_SLOTS];
 	uint8_t *nodes; /* owned; NODE_BYTES per slot */
 	struct buf scratch;
 };
 
 #define ONLINE_KIND OBJ_KIND('o', 'n', 'l', 'n')
 
-int online_new(const struct online_conf *conf, struct online **ret_online)
+int online_new(const struct online_conf *conf, struct online_denial **ret_online)
 {
-	struct online *online = OBJ_NEW(struct online, ONLINE_KIND);
+	struct online_denial *online = OBJ_NEW(struct online_denial, ONLINE_KIND);
 
 	if (!online)
 		return err_new(-ENOMEM);
 	online->conf = *conf;
 	online->rate.interval_ns = (int64_t)(1e9 / conf->rate_per_s);
 	online->rate.burst = (uint32_t)(conf->rate_per_s / BURST_PART);
-	online->nodes = calloc(N_PLACES, NODE_BYTES);
+	online->nodes = calloc(N_SLOTS, NODE_BYTES);
 	buf_init(&online->scratch, SIZE_MAX);
 	if (!online->nodes) {
 		online_free(online);
@@ -58,7 +58,7 @@ int online_new(const struct online_conf *conf, struct online **ret_online)
 	return 0;
 }
 
-void online_free(struct online *online)
+void online_free(struct online_denial *online)
 {
 	if (!online)
 		return;
@@ -67,7 +67,7 @@ void online_free(struct online *online)
 	OBJ_FREE(online);
 }
 
-enum sign_online online_style(const struct online *online, const struct zone *zone)
+enum sign_online online_mode(const struct online_denial *online, const struct zone *zone)
 {
 	const struct zone_signer *signer = online ? online->conf.signer_of(zone) : NULL;
 
@@ -75,16 +75,16 @@ enum sign_online online_style(const struct online *online, const struct zone *zo
 }
 
 /* Returns the slot with this hash, or the one to evict. */
-static struct place *find_place(struct online *online, uint64_t hash)
+static struct denial_slot *find_denial_slot(struct online_denial *online, uint64_t hash)
 {
-	struct place *oldest = NULL;
+	struct denial_slot *oldest = NULL;
 
-	for (size_t i = 0; i < ONLINE_KEPT; i++) {
-		struct place *place = &online->places[(hash + i) % N_PLACES];
-		if (place->hash == hash)
-			return place;
-		if (!oldest || place->used < oldest->used)
-			oldest = place;
+	for (size_t i = 0; i < ONLINE_WINDOW; i++) {
+		struct denial_slot *slot = &online->slots[(hash + i) % N_SLOTS];
+		if (slot->hash == hash)
+			return slot;
+		if (!oldest || slot->used < oldest->used)
+			oldest = slot;
 	}
 	return oldest;
 }
@@ -97,7 +97,7 @@ struct denial {
 	uint32_t ttl_s;
 };
 
-static size_t add_zone(const struct denial *denial, uint8_t *name, size_t len)
+static size_t append_apex(const struct denial *denial, uint8_t *name, size_t len)
 {
 	struct span zone = zone_name(denial->zone);
 
@@ -105,26 +105,26 @@ static size_t add_zone(const struct denial *denial, uint8_t *name, size_t len)
 	return len + zone.len;
 }
 
-static struct rr_image *put_set(struct rr_image *image, uint16_t type)
+static struct rrset_wire *init_denial_rrset(struct rrset_wire *rrset, uint16_t type)
 {
-	*image = (struct rr_image){ .type = type };
-	return image;
+	*rrset = (struct rrset_wire){ .type = type };
+	return rrset;
 }
 
-static void add_record(struct rr_image *image, uint32_t ttl_s, struct span rdata)
+static void add_denial_record(struct rrset_wire *rrset, uint32_t ttl_s, struct span rdata)
 {
-	uint8_t *at = image->bytes + image->len;
+	uint8_t *at = rrset->bytes + rrset->len;
 
-	wire_put_head(at, image->type, ttl_s, rdata.len);
-	memcpy(at + IMAGE_RECORD_HEAD, rdata.at, rdata.len);
-	image->len = (uint16_t)(image->len + IMAGE_RECORD_HEAD + rdata.len);
-	image->n_records++;
+	wire_put_head(at, rrset->type, ttl_s, rdata.len);
+	memcpy(at + WIRE_RECORD_HEAD, rdata.at, rdata.len);
+	rrset->len = (uint16_t)(rrset->len + WIRE_RECORD_HEAD + rdata.len);
+	rrset->n_records++;
 }
 
 /* Signs with each applicable key while space remains. A validator needs only one signature (RFC
  * 6840 5.11), and three fit even with the longest names. */
-static int sign(struct online *online, const struct denial *denial, int64_t wall_s,
-		struct rr_image *signatures, const uint8_t *end)
+static int sign_online_nsec(struct online_denial *online, const struct denial *denial, int64_t wall_s,
+		struct rrset_wire *signatures, const uint8_t *end)
 {
 	struct zone_signer signer = *denial->signer;
 	const struct span rdata = span_of(denial->rdata, denial->rdata_len);
@@ -137,40 +137,40 @@ static int sign(struct online *online, const struct denial *denial, int64_t wall
 
 	signer.now_s = wall_s;
 	memcpy(name, denial->owner, denial->owner_len);
-	set.name = span_of(name, add_zone(denial, name, denial->owner_len));
+	set.name = span_of(name, append_apex(denial, name, denial->owner_len));
 	for (size_t i = 0; r == 0 && i < signer.keys->n; i++) {
 		const struct dnskey *key = &signer.keys->keys[i];
 		const uint8_t *at = signatures->bytes + signatures->len;
-		if (!rrsig_is_due(key, DNS_TYPE_NSEC) || end - at < IMAGE_RECORD_HEAD + RRSIG_MAX)
+		if (!rrsig_key_signs(key, DNS_TYPE_NSEC) || end - at < WIRE_RECORD_HEAD + RRSIG_MAX)
 			continue;
-		struct rrsig_by by =
-			zone_signer_by(&signer, key, zone_name(denial->zone), set.name);
-		r = rrsig_make(&by, &set, &online->scratch, made, &len);
+		struct rrsig_params by =
+			zone_signer_params(&signer, key, zone_name(denial->zone), set.name);
+		r = rrsig_sign(&by, &set, &online->scratch, made, &len);
 		if (r == 0)
-			add_record(signatures, denial->ttl_s, span_of(made, len));
+			add_denial_record(signatures, denial->ttl_s, span_of(made, len));
 	}
 	return err_pass(r);
 }
 
-static int write_node(struct online *online, const struct denial *denial, int64_t wall_s,
+static int write_denial_node(struct online_denial *online, const struct denial *denial, int64_t wall_s,
 		      struct zone_node *node)
 {
 	const uint8_t *end = (uint8_t *)node + NODE_BYTES;
 
 	*node = (struct zone_node){ .name_len = (uint8_t)denial->owner_len,
-				    .n_sets = 2,
+				    .n_rrsets = 2,
 				    .steer = ZONE_NO_STEER };
 	memcpy(node->name, denial->owner, denial->owner_len);
-	uint8_t *at = (uint8_t *)node + image_align(sizeof(*node) + node->name_len);
-	struct rr_image *nsec = put_set((struct rr_image *)(void *)at, DNS_TYPE_NSEC);
-	add_record(nsec, denial->ttl_s, span_of(denial->rdata, denial->rdata_len));
-	at = nsec->bytes + image_align(nsec->len);
-	return err_pass(sign(online, denial, wall_s,
-			     put_set((struct rr_image *)(void *)at, DNS_TYPE_RRSIG), end));
+	uint8_t *at = (uint8_t *)node + rrset_align(sizeof(*node) + node->name_len);
+	struct rrset_wire *nsec = init_denial_rrset((struct rrset_wire *)(void *)at, DNS_TYPE_NSEC);
+	add_denial_record(nsec, denial->ttl_s, span_of(denial->rdata, denial->rdata_len));
+	at = nsec->bytes + rrset_align(nsec->len);
+	return err_pass(sign_online_nsec(online, denial, wall_s,
+			     init_denial_rrset((struct rrset_wire *)(void *)at, DNS_TYPE_RRSIG), end));
 }
 
 /* Adds the types of a name that exists only for this record. */
-static void add_types(struct denial *denial, bool is_name)
+static void add_denial_types(struct denial *denial, bool is_name)
 {
 	uint16_t types[] = { DNS_TYPE_RRSIG, DNS_TYPE_NSEC, DNS_TYPE_NXNAME };
 
@@ -179,19 +179,19 @@ static void add_types(struct denial *denial, bool is_name)
 }
 
 /* Returns the type bitmaps from an existing name's NSEC. */
-static struct span types_of(const struct zone_node *node)
+static struct span nsec_bitmaps(const struct zone_node *node)
 {
-	const struct rr_image *nsec = zone_node_set(node, DNS_TYPE_NSEC);
+	const struct rrset_wire *nsec = zone_node_rrset(node, DNS_TYPE_NSEC);
 	struct span rdata =
-		span_of(nsec->bytes + IMAGE_RECORD_HEAD, (size_t)nsec->len - IMAGE_RECORD_HEAD);
+		span_of(nsec->bytes + WIRE_RECORD_HEAD, (size_t)nsec->len - WIRE_RECORD_HEAD);
 
 	return span_from(rdata, wire_name_len(rdata));
 }
 
 /* Uses the real predecessor as the owner, with all its types. */
-static bool say_last(struct denial *denial, const struct zone_node *last)
+static bool use_real_owner(struct denial *denial, const struct zone_node *last)
 {
-	struct span types = types_of(last);
+	struct span types = nsec_bitmaps(last);
 
 	if (types.len > MAX_TYPES)
 		return false;
@@ -206,21 +206,21 @@ static bool say_last(struct denial *denial, const struct zone_node *last)
 static bool owner_follows(const struct denial *denial, const struct zone_node *last)
 {
 	struct span owner = span_of(denial->owner, denial->owner_len);
-	bool is_there;
+	bool exists;
 
-	return owner.len && zone_denier(denial->zone, owner, &is_there) == last && !is_there;
+	return owner.len && zone_nsec_node(denial->zone, owner, &exists) == last && !exists;
 }
 
 /* Returns false if no owner can be synthesized. A real owner reveals a name, so it should be one
  * that the client already knows. */
-static bool make_owner(struct denial *denial, struct span labels, const struct zone_node *last)
+static bool synthesize_owner(struct denial *denial, struct span labels, const struct zone_node *last)
 {
 	size_t apex_len = zone_name(denial->zone).len;
 
-	denial->owner_len = near_before(labels, apex_len, denial->owner);
+	denial->owner_len = neighbour_before(labels, apex_len, denial->owner);
 	if (owner_follows(denial, last))
 		return true;
-	denial->owner_len = near_below_stem(labels, apex_len, denial->owner);
+	denial->owner_len = neighbour_below_stem(labels, apex_len, denial->owner);
 	if (!owner_follows(denial, last))
 		return false;
 	/* A stem with nothing below it may be a delegation or a DNAME. */
@@ -230,96 +230,96 @@ static bool make_owner(struct denial *denial, struct span labels, const struct z
 
 /* Covers the range from a nonexistent predecessor to the end of the name's subtree. A query may
  * contain any bytes: if there is no such predecessor, the real one is used. */
-static bool say_gap(struct denial *denial, struct span labels)
+static bool fill_gap_nsec(struct denial *denial, struct span labels)
 {
 	size_t apex_len = zone_name(denial->zone).len;
-	bool is_there;
-	const struct zone_node *last = zone_denier(denial->zone, labels, &is_there);
+	bool exists;
+	const struct zone_node *last = zone_nsec_node(denial->zone, labels, &exists);
 
 	denial->rdata_len =
-		add_zone(denial, denial->rdata, near_behind(labels, apex_len, denial->rdata));
-	if (!make_owner(denial, labels, last))
-		return say_last(denial, last);
-	add_types(denial, false);
+		append_apex(denial, denial->rdata, neighbour_after(labels, apex_len, denial->rdata));
+	if (!synthesize_owner(denial, labels, last))
+		return use_real_owner(denial, last);
+	add_denial_types(denial, false);
 	return true;
 }
 
-static bool say_name(struct denial *denial, struct span labels)
+static bool fill_nxname_nsec(struct denial *denial, struct span labels)
 {
 	size_t apex_len = zone_name(denial->zone).len;
 
 	memcpy(denial->owner, labels.at, labels.len);
 	denial->owner_len = labels.len;
 	denial->rdata_len =
-		add_zone(denial, denial->rdata, near_next(labels, apex_len, denial->rdata));
-	add_types(denial, true);
+		append_apex(denial, denial->rdata, neighbour_next(labels, apex_len, denial->rdata));
+	add_denial_types(denial, true);
 	return true;
 }
 
-typedef bool (*say_fn)(struct denial *denial, struct span labels);
+typedef bool (*nsec_fill_fn)(struct denial *denial, struct span labels);
 
 /* Includes the signer's start time, which changes with the keys. */
-static uint64_t hash_of(const struct denial *denial, struct span labels, say_fn say)
+static uint64_t denial_hash(const struct denial *denial, struct span labels, nsec_fill_fn fill)
 {
 	struct {
 		uint64_t zone;
 		int64_t began_s;
 		uint8_t labels[ZONE_MAX_NAME];
-	} key = { zone_index(denial->zone) << 1 | (say == say_name), denial->signer->now_s, { 0 } };
+	} key = { zone_index(denial->zone) << 1 | (fill == fill_nxname_nsec), denial->signer->now_s, { 0 } };
 
 	memcpy(key.labels, labels.at, labels.len);
 	return hash_keyed(span_of(&key, offsetof(typeof(key), labels) + labels.len)) | 1;
 }
 
-static const struct zone_node *ask_for(struct online *online, const struct online_ask *ask,
-				       say_fn say, bool *ret_is_new)
+static const struct zone_node *lookup_denial(struct online_denial *online, const struct online_query *query,
+				       nsec_fill_fn fill, bool *ret_is_new)
 {
-	struct denial denial = { .signer = online->conf.signer_of(ask->zone),
-				 .zone = ask->zone,
-				 .ttl_s = image_ttl_s(zone_node_images(zone_denial(ask->zone))) };
-	uint64_t hash = hash_of(&denial, ask->labels, say);
-	struct place *place = find_place(online, hash);
-	uint8_t *bytes = online->nodes + (size_t)(place - online->places) * NODE_BYTES;
+	struct denial denial = { .signer = online->conf.signer_of(query->zone),
+				 .zone = query->zone,
+				 .ttl_s = rrset_ttl_s(zone_first_rrset(zone_negative_soa(query->zone))) };
+	uint64_t hash = denial_hash(&denial, query->labels, fill);
+	struct denial_slot *slot = find_denial_slot(online, hash);
+	uint8_t *bytes = online->nodes + (size_t)(slot - online->slots) * NODE_BYTES;
 	struct zone_node *node = (struct zone_node *)(void *)bytes;
-	int64_t age_s = ask->wall_s - place->made_s;
+	int64_t age_s = query->wall_s - slot->signed_s;
 
 	*ret_is_new = false;
-	if (place->hash == hash && age_s >= 0 && age_s < denial.signer->validity_s / 4) {
-		place->used = ++online->n_asked;
+	if (slot->hash == hash && age_s >= 0 && age_s < denial.signer->validity_s / 4) {
+		slot->used = ++online->n_lookups;
 		return node;
 	}
-	if (!limit_rate_take(&online->rate, ask->now, &online->full_at_ns[ask->way]).passes ||
-	    !say(&denial, ask->labels))
+	if (!gcra_take(&online->rate, query->now, &online->full_at_ns[query->transport]).passes ||
+	    !fill(&denial, query->labels))
 		return NULL;
-	place->hash = 0;
-	if (write_node(online, &denial, ask->wall_s, node) < 0)
+	slot->hash = 0;
+	if (write_denial_node(online, &denial, query->wall_s, node) < 0)
 		return NULL;
-	*place = (struct place){ hash, ++online->n_asked, ask->wall_s };
+	*slot = (struct denial_slot){ hash, ++online->n_lookups, query->wall_s };
 	*ret_is_new = true;
 	return node;
 }
 
-const struct zone_node *online_gap(struct online *online, const struct online_ask *ask,
+const struct zone_node *online_gap(struct online_denial *online, const struct online_query *query,
 				   bool *ret_is_new)
 {
-	return ask_for(online, ask, say_gap, ret_is_new);
+	return lookup_denial(online, query, fill_gap_nsec, ret_is_new);
 }
 
-const struct zone_node *online_name(struct online *online, const struct online_ask *ask,
+const struct zone_node *online_name(struct online_denial *online, const struct online_query *query,
 				    bool *ret_is_new)
 {
-	return ask_for(online, ask, say_name, ret_is_new);
+	return lookup_denial(online, query, fill_nxname_nsec, ret_is_new);
 }
 
-bool online_gap_claims(const struct zone *zone, struct span labels, struct span other)
+bool online_gap_implies(const struct zone *zone, struct span labels, struct span other)
 {
 	size_t apex_len = zone_name(zone).len;
 	uint8_t owner[ZONE_MAX_NAME], name[ZONE_MAX_NAME];
-	struct span before = span_of(owner, near_before(labels, apex_len, owner));
+	struct span before = span_of(owner, neighbour_before(labels, apex_len, owner));
 
 	if (span_eq(other, labels))
 		return false;
 	return span_eq(other, before) ||
-	       span_eq(other, span_of(name, near_behind(labels, apex_len, name))) ||
-	       span_eq(before, span_of(name, near_before(other, apex_len, name)));
+	       span_eq(other, span_of(name, neighbour_after(labels, apex_len, name))) ||
+	       span_eq(before, span_of(name, neighbour_before(other, apex_len, name)));
 }

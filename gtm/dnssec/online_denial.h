@@ -9,7 +9,7 @@
 #include "core/base/clock.h"
 #include "gtm/dnssec/zone_sign.h"
 
-struct online;
+struct online_denial;
 
 struct online_conf {
 	/* Returns the signer, which lives as long as the zone; NULL if not signed here. */
@@ -17,28 +17,28 @@ struct online_conf {
 	double rate_per_s; /* new denials, per enum online_transport */
 };
 /* The cache is valid for the zones of one configuration only. Errors: -ENOMEM. */
-int online_new(const struct online_conf *conf, struct online **ret_online);
-void online_free(struct online *online); /* accepts NULL */
+int online_new(const struct online_conf *conf, struct online_denial **ret_online);
+void online_free(struct online_denial *online); /* accepts NULL */
 
 /* Returns the zone's denial mode, or SIGN_AHEAD if `online` is NULL. */
-enum sign_online online_style(const struct online *online, const struct zone *zone);
+enum sign_online online_mode(const struct online_denial *online, const struct zone *zone);
 
-enum online_way { ONLINE_UDP, ONLINE_OTHERS, ONLINE_N_WAYS };
-struct online_ask {
+enum online_transport { ONLINE_UDP, ONLINE_OTHERS, ONLINE_N_TRANSPORTS };
+struct online_query {
 	const struct zone *zone;
 	struct span labels; /* of the nonexistent name */
-	enum online_way way;
+	enum online_transport transport;
 	mono_t now;
 	int64_t wall_s;
 };
-enum { ONLINE_KEPT = 32 };
+enum { ONLINE_WINDOW = 32 };
 /* Both return a node with an NSEC and its RRSIGs, valid for the next ONLINE_WINDOW lookups; NULL if
  * the rate limit is exceeded or OpenSSL fails. online_gap() denies the name and all below it.
  * online_name() gives the name only the NXNAME marker (RFC 9824 3.1). *ret_is_new: a cache miss. */
-const struct zone_node *online_gap(struct online *online, const struct online_ask *ask,
+const struct zone_node *online_gap(struct online_denial *online, const struct online_query *query,
 				   bool *ret_is_new);
-const struct zone_node *online_name(struct online *online, const struct online_ask *ask,
+const struct zone_node *online_name(struct online_denial *online, const struct online_query *query,
 				    bool *ret_is_new);
 /* True if the NSEC that covers `labels` implies that `other` exists, as its owner or next name, or
  * if the NSEC that covers `other` would have the same owner. */
-bool online_gap_claims(const struct zone *zone, struct span labels, struct span other);
+bool online_gap_implies(const struct zone *zone, struct span labels, struct span other);

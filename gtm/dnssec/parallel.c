@@ -15,33 +15,33 @@
 enum {
 	MAX_THREADS = 32,
 	PER_THREAD = 256, /* fewer items do not repay the cost of a thread */
-	PER_GRAB = 32,
+	BATCH_SIZE = 32,
 };
 
-struct crew {
+struct parallel_loop {
 	size_t n;
-	crew_fn fn;
+	parallel_fn fn;
 	void *arg;
 	const _Atomic bool *stop;
 	_Atomic size_t next;
 	_Atomic int r;
 };
 
-static void *work(void *arg)
+static void *parallel_work(void *arg)
 {
-	struct crew *crew = arg;
-	struct crew_scratch scratch;
+	struct parallel_loop *loop = arg;
+	struct parallel_scratch scratch;
 
 	arena_init(&scratch.arena, SIZE_MAX);
 	buf_init(&scratch.bytes, SIZE_MAX);
-	for (size_t from; (from = atomic_fetch_add(&crew->next, PER_GRAB)) < crew->n;) {
-		if (crew->stop && *crew->stop)
-			crew->r = err_new(-ECANCELED);
-		for (size_t i = from; i < MIN(from + PER_GRAB, crew->n) && crew->r == 0; i++) {
-			arena_empty(&scratch.arena);
-			int r = crew->fn(crew->arg, i, &scratch);
+	for (size_t from; (from = atomic_fetch_add(&loop->next, BATCH_SIZE)) < loop->n;) {
+		if (loop->stop && *loop->stop)
+			loop->r = err_new(-ECANCELED);
+		for (size_t i = from; i < MIN(from + BATCH_SIZE, loop->n) && loop->r == 0; i++) {
+			arena_reset(&scratch.arena);
+			int r = loop->fn(loop->arg, i, &scratch);
 			if (r < 0)
-				crew->r = r;
+				loop->r = r;
 		}
 	}
 	arena_fini(&scratch.arena);
@@ -49,18 +49,18 @@ static void *work(void *arg)
 	return NULL;
 }
 
-int crew_run(size_t n, crew_fn fn, void *arg, const _Atomic bool *stop)
+int parallel_for(size_t n, parallel_fn fn, void *arg, const _Atomic bool *stop)
 {
-	struct crew crew = { .n = n, .fn = fn, .arg = arg, .stop = stop };
+	struct parallel_loop loop = { .n = n, .fn = fn, .arg = arg, .stop = stop };
 	size_t n_cpus = cpu_count(), n_threads = 0;
 	size_t wanted = MIN(MIN(n / PER_THREAD, n_cpus), (size_t)MAX_THREADS);
 	pthread_t threads[MAX_THREADS];
 
-	while (n_threads < wanted && pthread_create(&threads[n_threads], NULL, work, &crew) == 0)
+	while (n_threads < wanted && pthread_create(&threads[n_threads], NULL, parallel_work, &loop) == 0)
 		n_threads++;
 	if (n_threads == 0)
-		work(&crew);
+		parallel_work(&loop);
 	for (size_t i = 0; i < n_threads; i++)
 		pthread_join(threads[i], NULL);
-	return err_pass(crew.r);
+	return err_pass(loop.r);
 }

@@ -10,20 +10,20 @@
 
 enum { YEAR_2026_S = 1767225600, SERIAL_FROM_END = 20 };
 
-struct span *resign_read_set(struct span zone, const struct rr_image *set,
-			     struct crew_scratch *scratch, size_t *ret_n)
+struct span *resign_read_rrset(struct span zone, const struct rrset_wire *set,
+			     struct parallel_scratch *scratch, size_t *ret_n)
 {
 	struct arena *arena = &scratch->arena;
-	uint8_t *packet = arena_take_bytes(arena, IMAGE_QUESTION_AT + zone.len + set->len);
+	uint8_t *packet = arena_take_bytes(arena, WIRE_QUESTION_AT + zone.len + set->len);
 	uint8_t *out = arena_take_bytes(arena, set->len + (size_t)set->n_names * ZONE_MAX_NAME);
 	struct span *rdata = arena_take(arena, set->n_records * sizeof(*rdata));
-	struct image_reader reader;
+	struct rrset_reader reader;
 	size_t len;
 
 	if (!packet || !out || !rdata)
 		return NULL;
-	image_read_begin(&reader, zone, set, packet);
-	for (size_t i = 0; image_read_next(&reader, out, &len); i++) {
+	rrset_read_begin(&reader, zone, set, packet);
+	for (size_t i = 0; rrset_read_next(&reader, out, &len); i++) {
 		rdata[i] = canon_rdata(set->type, span_of(out, len), arena);
 		if (!rdata[i].at)
 			return NULL;
@@ -44,8 +44,8 @@ const struct dnskey *resign_key(const struct dnskeys *keys, const uint8_t *rrsig
 	return NULL;
 }
 
-int resign_set(const struct zone_signer *signer, struct span zone, struct span name,
-	       const struct rr_image *set, uint8_t *rrsig, struct crew_scratch *scratch)
+int resign_rrset(const struct zone_signer *signer, struct span zone, struct span name,
+	       const struct rrset_wire *set, uint8_t *rrsig, struct parallel_scratch *scratch)
 {
 	const struct dnskey *key = resign_key(signer->keys, rrsig);
 	struct rrset rrset = { .name = name,
@@ -55,11 +55,11 @@ int resign_set(const struct zone_signer *signer, struct span zone, struct span n
 	size_t len;
 
 	MUST(key); /* the key made the old signature */
-	rrset.rdata = resign_read_set(zone, set, scratch, &rrset.n);
+	rrset.rdata = resign_read_rrset(zone, set, scratch, &rrset.n);
 	if (!rrset.rdata)
 		return err_new(-ENOMEM);
-	struct rrsig_by by = zone_signer_by(signer, key, zone, name);
-	int r = rrsig_make(&by, &rrset, &scratch->bytes, made, &len);
+	struct rrsig_params by = zone_signer_params(signer, key, zone, name);
+	int r = rrsig_sign(&by, &rrset, &scratch->bytes, made, &len);
 	if (r == 0)
 		memcpy(rrsig, made, len);
 	return err_pass(r);
@@ -67,11 +67,11 @@ int resign_set(const struct zone_signer *signer, struct span zone, struct span n
 
 /* ---- a whole zone ---- */
 
-static void enter(struct signature_walk *walk, const struct zone_node *node)
+static void enter_signed_node(struct signature_walk *walk, const struct zone_node *node)
 {
 	walk->node = node;
-	walk->n_left = node->n_sets;
-	walk->image = walk->set = zone_node_images(node);
+	walk->n_left = node->n_rrsets;
+	walk->current = walk->set = zone_first_rrset(node);
 	walk->at = 0;
 }
 
@@ -79,16 +79,16 @@ struct signature_walk signature_walk(const struct zone *zone)
 {
 	struct signature_walk walk = { .zone = zone };
 
-	enter(&walk, zone_first(zone));
+	enter_signed_node(&walk, zone_first(zone));
 	return walk;
 }
 
-static bool next_node(struct signature_walk *walk)
+static bool next_signed_node(struct signature_walk *walk)
 {
-	if (walk->node == zone_denial(walk->zone))
+	if (walk->node == zone_negative_soa(walk->zone))
 		return false;
 	const struct zone_node *next = zone_next(walk->zone, walk->node);
-	enter(walk, next ? next : zone_denial(walk->zone));
+	enter_signed_node(walk, next ? next : zone_negative_soa(walk->zone));
 	return true;
 }
 
@@ -96,56 +96,56 @@ bool signature_walk_next(struct signature_walk *walk)
 {
 	for (;;) {
 		if (walk->n_left == 0) {
-			if (!next_node(walk))
+			if (!next_signed_node(walk))
 				return false;
 			continue;
 		}
-		if (walk->image->type == DNS_TYPE_RRSIG && walk->at < walk->image->len) {
-			struct span data = image_record_data(walk->image->bytes + walk->at);
+		if (walk->current->type == DNS_TYPE_RRSIG && walk->at < walk->current->len) {
+			struct span data = rrset_record_data(walk->current->bytes + walk->at);
 			walk->rrsig = data.at;
-			walk->at += IMAGE_RECORD_HEAD + data.len;
+			walk->at += WIRE_RECORD_HEAD + data.len;
 			return true;
 		}
-		if (walk->image->type != DNS_TYPE_RRSIG)
-			walk->set = walk->image;
-		walk->image = image_next(walk->image);
+		if (walk->current->type != DNS_TYPE_RRSIG)
+			walk->set = walk->current;
+		walk->current = rrset_next(walk->current);
 		walk->n_left--;
 		walk->at = 0;
 	}
 }
 
-static int64_t good_until_s(const uint8_t *rrsig, int64_t now_s)
+static int64_t signature_expiry_s(const uint8_t *rrsig, int64_t now_s)
 {
-	return rrsig_good_until_s(wire_get_u32(rrsig + RRSIG_BEGINS_AT),
+	return rrsig_expiry_s(wire_get_u32(rrsig + RRSIG_BEGINS_AT),
 				  wire_get_u32(rrsig + RRSIG_ENDS_AT), now_s);
 }
 
-static const uint8_t *find_by(const struct rr_image *signatures, const struct dnskey *key)
+static const uint8_t *find_rrsig_by_key(const struct rrset_wire *signatures, const struct dnskey *key)
 {
 	for (size_t at = 0; signatures && at < signatures->len;) {
-		struct span rrsig = image_record_data(signatures->bytes + at);
+		struct span rrsig = rrset_record_data(signatures->bytes + at);
 		if (rrsig.at[RRSIG_ALGORITHM_AT] == key->algorithm &&
 		    wire_get_u16(rrsig.at + RRSIG_TAG_AT) == key->tag)
 			return rrsig.at;
-		at += IMAGE_RECORD_HEAD + rrsig.len;
+		at += WIRE_RECORD_HEAD + rrsig.len;
 	}
 	return NULL;
 }
 
 const uint8_t *resign_find(const struct zone_signer *signer, const struct dnskey *key,
-			   const struct rrset *set, int64_t until_s, struct crew_scratch *scratch)
+			   const struct rrset *set, int64_t until_s, struct parallel_scratch *scratch)
 {
 	const struct zone *old = signer->old;
 	struct span zone = zone_name(old), labels = span_first(set->name, set->name.len - zone.len);
 	const struct zone_node *node = zone_signed_node(old, labels);
-	const struct rr_image *image = node ? zone_node_set(node, set->type) : NULL;
-	const uint8_t *rrsig = image ? find_by(zone_node_signatures(node, image), key) : NULL;
+	const struct rrset_wire *rrset = node ? zone_node_rrset(node, set->type) : NULL;
+	const uint8_t *rrsig = rrset ? find_rrsig_by_key(zone_node_signatures(node, rrset), key) : NULL;
 	size_t n;
 
 	if (!rrsig || wire_get_u32(rrsig + RRSIG_TTL_AT) != set->ttl_s ||
-	    good_until_s(rrsig, signer->now_s) < until_s)
+	    signature_expiry_s(rrsig, signer->now_s) < until_s)
 		return NULL;
-	const struct span *rdata = resign_read_set(zone, image, scratch, &n);
+	const struct span *rdata = resign_read_rrset(zone, rrset, scratch, &n);
 	if (!rdata || n != set->n)
 		return NULL;
 	for (size_t i = 0; i < n; i++) {
@@ -155,27 +155,27 @@ const uint8_t *resign_find(const struct zone_signer *signer, const struct dnskey
 	return rrsig;
 }
 
-static int64_t signed_until(const struct zone *zone, int64_t now_s)
+static int64_t earliest_expiry_s(const struct zone *zone, int64_t now_s)
 {
 	struct signature_walk walk = signature_walk(zone);
 	int64_t until_s = INT64_MAX;
 
 	while (signature_walk_next(&walk))
-		until_s = MIN(until_s, good_until_s(walk.rrsig, now_s));
+		until_s = MIN(until_s, signature_expiry_s(walk.rrsig, now_s));
 	return until_s;
 }
 
 int64_t zone_signed_until(const struct zone *zone, int64_t now_s)
 {
-	const struct zone *plain = zone_plain(zone);
-	int64_t until_s = signed_until(zone, now_s);
+	const struct zone *static_zone = zone_static(zone);
+	int64_t until_s = earliest_expiry_s(zone, now_s);
 
-	return plain == zone ? until_s : MIN(until_s, signed_until(plain, now_s));
+	return static_zone == zone ? until_s : MIN(until_s, earliest_expiry_s(static_zone, now_s));
 }
 
-struct again {
+struct renewal {
 	const struct zone_node *node;
-	const struct rr_image *set;
+	const struct rrset_wire *set;
 	size_t rrsig_at; /* offset in zone->nodes */
 };
 
@@ -185,25 +185,25 @@ struct resigning {
 	struct buf list; /* of struct renewal */
 };
 
-static int sign_again(void *arg, size_t i, struct crew_scratch *scratch)
+static int renew_signature(void *arg, size_t i, struct parallel_scratch *scratch)
 {
 	struct resigning *resigning = arg;
-	const struct again *again = (const struct again *)(const void *)resigning->list.at + i;
+	const struct renewal *renewal = (const struct renewal *)(const void *)resigning->list.at + i;
 	const struct zone *zone = resigning->zone;
 	uint8_t name[ZONE_MAX_NAME];
 
-	return err_pass(resign_set(resigning->signer, zone_name(zone),
-				   zone_node_name(zone, again->node, name), again->set,
-				   zone->nodes + again->rrsig_at, scratch));
+	return err_pass(resign_rrset(resigning->signer, zone_name(zone),
+				   zone_node_name(zone, renewal->node, name), renewal->set,
+				   zone->nodes + renewal->rrsig_at, scratch));
 }
 
 /* The zone has a second SOA record, for negative answers. */
-static void set_serial(struct zone *zone, uint32_t serial)
+static void set_soa_serial(struct zone *zone, uint32_t serial)
 {
-	const struct zone_node *nodes[] = { zone_first(zone), zone_denial(zone) };
+	const struct zone_node *nodes[] = { zone_first(zone), zone_negative_soa(zone) };
 
 	for (size_t i = 0; i < ARRAY_LEN(nodes); i++) {
-		const struct rr_image *soa = zone_node_set(nodes[i], DNS_TYPE_SOA);
+		const struct rrset_wire *soa = zone_node_rrset(nodes[i], DNS_TYPE_SOA);
 		size_t end = (size_t)(soa->bytes + soa->len - zone->nodes);
 		wire_put_u32(zone->nodes + end - SERIAL_FROM_END, serial);
 	}
@@ -211,14 +211,14 @@ static void set_serial(struct zone *zone, uint32_t serial)
 }
 
 /* Keys may change within the second in which the zone was signed. */
-static uint32_t next_serial(const struct zone *zone, const struct zone_signer *signer)
+static uint32_t next_soa_serial(const struct zone *zone, const struct zone_signer *signer)
 {
 	uint32_t serial = signer->first_serial + (uint32_t)(signer->now_s - YEAR_2026_S);
 
 	return serial == zone->serial ? serial + 1 : serial;
 }
 
-static int resign(const struct zone *zone, const struct zone_signer *signer, int64_t until_s,
+static int resign_zone(const struct zone *zone, const struct zone_signer *signer, int64_t until_s,
 		  struct zone **ret_zone)
 {
 	struct resigning resigning = { .signer = signer };
@@ -226,19 +226,19 @@ static int resign(const struct zone *zone, const struct zone_signer *signer, int
 
 	if (r < 0)
 		return err_pass(r);
-	if (signer->numbers)
-		set_serial(resigning.zone, next_serial(zone, signer));
+	if (signer->bumps_serial)
+		set_soa_serial(resigning.zone, next_soa_serial(zone, signer));
 	buf_init(&resigning.list, SIZE_MAX);
 	struct signature_walk walk = signature_walk(resigning.zone);
 	while (signature_walk_next(&walk)) {
-		struct again again = { walk.node, walk.set,
+		struct renewal renewal = { walk.node, walk.set,
 				       (size_t)(walk.rrsig - resigning.zone->nodes) };
-		if (good_until_s(walk.rrsig, signer->now_s) < until_s ||
-		    (signer->numbers && walk.set->type == DNS_TYPE_SOA))
-			buf_add(&resigning.list, span_of(&again, sizeof(again)));
+		if (signature_expiry_s(walk.rrsig, signer->now_s) < until_s ||
+		    (signer->bumps_serial && walk.set->type == DNS_TYPE_SOA))
+			buf_add(&resigning.list, span_of(&renewal, sizeof(renewal)));
 	}
 	r = resigning.list.failed ? err_new(-ENOMEM)
-				  : crew_run(resigning.list.len / sizeof(struct again), sign_again,
+				  : parallel_for(resigning.list.len / sizeof(struct renewal), renew_signature,
 					     &resigning, signer->stop);
 	buf_fini(&resigning.list);
 	if (r < 0)
@@ -251,19 +251,19 @@ static int resign(const struct zone *zone, const struct zone_signer *signer, int
 int zone_resign(const struct zone *zone, const struct zone_signer *signer, int64_t until_s,
 		struct zone **ret_zone)
 {
-	const struct zone *plain = zone_plain(zone);
-	struct zone *fresh, *fresh_plain;
-	int r = resign(zone, signer, until_s, &fresh);
+	const struct zone *static_zone = zone_static(zone);
+	struct zone *copy, *static_copy;
+	int r = resign_zone(zone, signer, until_s, &copy);
 
-	if (r == 0 && plain != zone) {
-		r = resign(plain, signer, until_s, &fresh_plain);
+	if (r == 0 && static_zone != zone) {
+		r = resign_zone(static_zone, signer, until_s, &static_copy);
 		if (r < 0)
-			zone_free(fresh);
+			zone_free(copy);
 		else
-			zone_give_plain(fresh, fresh_plain);
+			zone_adopt_static(copy, static_copy);
 	}
 	if (r == 0)
-		*ret_zone = fresh;
+		*ret_zone = copy;
 	return err_pass(r);
 }
 
@@ -275,46 +275,46 @@ struct rekeying {
 };
 
 /* The zone file may have its own DNSKEY, CDS and CDNSKEY records. */
-static bool is_made_by_us(uint16_t type, struct span rdata, void *arg)
+static bool is_signer_record(uint16_t type, struct span rdata, void *arg)
 {
 	const struct rekeying *rekeying = arg;
 	uint8_t ds[DNSKEY_DS];
 
 	if (type != DNS_TYPE_DNSKEY && type != DNS_TYPE_CDS && type != DNS_TYPE_CDNSKEY)
-		return zone_type_is_made(type);
+		return zone_type_is_generated(type);
 	for (size_t i = 0; i < rekeying->before->n; i++) {
 		const struct dnskey *key = &rekeying->before->keys[i];
-		struct span own = span_of(key->rdata, key->rdata_len);
+		struct span key_rdata = span_of(key->rdata, key->rdata_len);
 		if (type == DNS_TYPE_CDS && dnskey_ds(key, zone_name(rekeying->zone), ds) == 0)
-			own = span_of(ds, sizeof(ds));
-		if (span_eq(rdata, own))
+			key_rdata = span_of(ds, sizeof(ds));
+		if (span_eq(rdata, key_rdata))
 			return true;
 	}
 	return false;
 }
 
-static void on_fault(struct zone_place place, const char *why, void *arg)
+static void on_rekey_error(struct zone_pos pos, const char *reason, void *arg)
 {
 	const struct rekeying *rekeying = arg;
 	char name[1024];
 
-	(void)place;
+	(void)pos;
 	LOG_ERROR("dnssec.sign",
 		  kv_str("zone", zone_name_to_text(zone_name(rekeying->zone), name, sizeof(name))),
-		  kv_str("reason", why));
+		  kv_str("reason", reason));
 }
 
-static int rekey(const struct zone *zone, const struct rekey_source *source,
+static int rekey_zone(const struct zone *zone, const struct rekey_source *source,
 		 const struct zone_signer *signer, size_t n_steer, struct zone **ret_zone)
 {
 	struct rekeying rekeying = { zone, source->before };
-	struct zone_signer own = *signer;
+	struct zone_signer zone_signer = *signer;
 	struct zone_builder *builder;
 	int r = zone_builder_new(zone_name(zone), &builder);
 
 	if (r < 0)
 		return err_pass(r);
-	r = zone_builder_add_zone(builder, zone, is_made_by_us, &rekeying);
+	r = zone_builder_add_zone(builder, zone, is_signer_record, &rekeying);
 	for (size_t i = 0; r == 0 && i < n_steer; i++) {
 		uint8_t name[ZONE_MAX_NAME];
 		size_t len = zone_name_from_text(source->steer[i].name, name);
@@ -324,26 +324,26 @@ static int rekey(const struct zone *zone, const struct rekey_source *source,
 		zone_builder_free(builder);
 		return err_pass(r);
 	}
-	own.old = zone;
-	zone_builder_sign_by(builder, zone_sign, &own);
-	return err_pass(zone_builder_finish(builder, on_fault, &rekeying, ret_zone));
+	zone_signer.old = zone;
+	zone_builder_sign_by(builder, zone_sign, &zone_signer);
+	return err_pass(zone_builder_finish(builder, on_rekey_error, &rekeying, ret_zone));
 }
 
 int zone_rekey(const struct zone *zone, const struct rekey_source *source,
 	       const struct zone_signer *signer, struct zone **ret_zone)
 {
-	const struct zone *plain = zone_plain(zone);
-	struct zone *fresh, *fresh_plain;
-	int r = rekey(zone, source, signer, source->n_steer, &fresh);
+	const struct zone *static_zone = zone_static(zone);
+	struct zone *copy, *static_copy;
+	int r = rekey_zone(zone, source, signer, source->n_steer, &copy);
 
-	if (r == 0 && plain != zone) {
-		r = rekey(plain, source, signer, 0, &fresh_plain);
+	if (r == 0 && static_zone != zone) {
+		r = rekey_zone(static_zone, source, signer, 0, &static_copy);
 		if (r < 0)
-			zone_free(fresh);
+			zone_free(copy);
 		else
-			zone_give_plain(fresh, fresh_plain);
+			zone_adopt_static(copy, static_copy);
 	}
 	if (r == 0)
-		*ret_zone = fresh;
+		*ret_zone = copy;
 	return err_pass(r);
 }

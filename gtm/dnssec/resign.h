@@ -9,17 +9,17 @@
 #include "gtm/zone/zone_load.h"
 
 /* Returns the RRset's canonical RDATA, in the scratch arena, or NULL if memory runs out. */
-struct span *resign_read_set(struct span zone, const struct rr_image *set,
-			     struct crew_scratch *scratch, size_t *ret_n);
+struct span *resign_read_rrset(struct span zone, const struct rrset_wire *set,
+			     struct parallel_scratch *scratch, size_t *ret_n);
 /* Returns the key that made this RRSIG, or NULL if no private key matches. */
 const struct dnskey *resign_key(const struct dnskeys *keys, const uint8_t *rrsig);
 /* Overwrites the RDATA at `rrsig` with a new signature by the same key. Errors: -ENOMEM, -EIO. */
-int resign_set(const struct zone_signer *signer, struct span zone, struct span name,
-	       const struct rr_image *set, uint8_t *rrsig, struct crew_scratch *scratch);
+int resign_rrset(const struct zone_signer *signer, struct span zone, struct span name,
+	       const struct rrset_wire *set, uint8_t *rrsig, struct parallel_scratch *scratch);
 
 /* Returns the key's RRSIG over the same RRset in signer->old, if valid now and to `until_s`. */
 const uint8_t *resign_find(const struct zone_signer *signer, const struct dnskey *key,
-			   const struct rrset *set, int64_t until_s, struct crew_scratch *scratch);
+			   const struct rrset *set, int64_t until_s, struct parallel_scratch *scratch);
 
 /* Returns the earliest signature expiry (Unix time) in the zone and its static zone; 0 if a
  * signature is not yet valid; INT64_MAX if there is none. */
@@ -45,10 +45,10 @@ struct signature_walk {
 	const struct zone *zone;
 	/* The current RRSIG's RDATA, the RRset that it covers, and their node. */
 	const uint8_t *rrsig;
-	const struct rr_image *set;
+	const struct rrset_wire *set;
 	const struct zone_node *node;
 	/* Private: */
-	const struct rr_image *image;
+	const struct rrset_wire *current;
 	unsigned n_left; /* RRsets in the node */
 	size_t at;       /* offset of the next record */
 };

@@ -9,7 +9,7 @@
 #include "gtm/zone/wire.h"
 #include "gtm/zone/zone.h"
 
-bool rrsig_is_due(const struct dnskey *key, uint16_t type)
+bool rrsig_key_signs(const struct dnskey *key, uint16_t type)
 {
 	bool is_key = type == DNS_TYPE_DNSKEY || type == DNS_TYPE_CDS || type == DNS_TYPE_CDNSKEY;
 
@@ -28,7 +28,7 @@ static uint8_t count_labels(struct span name)
 	return n;
 }
 
-size_t rrsig_head(const struct rrsig_by *by, const struct rrset *set, uint8_t head[RRSIG_MAX])
+size_t rrsig_head(const struct rrsig_params *by, const struct rrset *set, uint8_t head[RRSIG_MAX])
 {
 	wire_put_u16(head, set->type);
 	head[2] = by->key->algorithm;
@@ -42,7 +42,7 @@ size_t rrsig_head(const struct rrsig_by *by, const struct rrset *set, uint8_t he
 }
 
 /* RFC 4034 3.1.8.1 */
-static void add_record(struct buf *out, const struct rrset *set, struct span rdata)
+static void add_signed_record(struct buf *out, const struct rrset *set, struct span rdata)
 {
 	uint8_t head[10];
 
@@ -55,15 +55,15 @@ static void add_record(struct buf *out, const struct rrset *set, struct span rda
 	buf_add(out, rdata);
 }
 
-int rrsig_make(const struct rrsig_by *by, const struct rrset *set, struct buf *scratch,
+int rrsig_sign(const struct rrsig_params *by, const struct rrset *set, struct buf *scratch,
 	       uint8_t ret_rdata[RRSIG_MAX], size_t *ret_len)
 {
 	size_t len = rrsig_head(by, set, ret_rdata);
 
-	buf_empty(scratch);
+	buf_reset(scratch);
 	buf_add(scratch, span_of(ret_rdata, len));
 	for (size_t i = 0; i < set->n; i++)
-		add_record(scratch, set, set->rdata[i]);
+		add_signed_record(scratch, set, set->rdata[i]);
 	if (scratch->failed)
 		return err_new(-ENOMEM);
 	*ret_len = len + DNSKEY_SIGNATURE;
@@ -71,16 +71,16 @@ int rrsig_make(const struct rrsig_by *by, const struct rrset *set, struct buf *s
 }
 
 /* RFC 4034 3.1.5: times are counted modulo 2^32. */
-int64_t rrsig_good_until_s(uint32_t begins_s, uint32_t ends_s, int64_t now_s)
+int64_t rrsig_expiry_s(uint32_t begins_s, uint32_t ends_s, int64_t now_s)
 {
 	if ((int32_t)((uint32_t)now_s - begins_s) < 0)
 		return 0;
 	return now_s + (int32_t)(ends_s - (uint32_t)now_s);
 }
 
-struct rrsig_made rrsig_read(const uint8_t *rdata, struct span zone)
+struct rrsig_value rrsig_read(const uint8_t *rdata, struct span zone)
 {
-	struct rrsig_made made = { .begins_s = wire_get_u32(rdata + RRSIG_BEGINS_AT),
+	struct rrsig_value made = { .begins_s = wire_get_u32(rdata + RRSIG_BEGINS_AT),
 				   .ends_s = wire_get_u32(rdata + RRSIG_ENDS_AT) };
 
 	memcpy(made.signature, rdata + RRSIG_HEAD + zone.len, DNSKEY_SIGNATURE);
@@ -90,15 +90,15 @@ struct rrsig_made rrsig_read(const uint8_t *rdata, struct span zone)
 int rrsig_id(const struct dnskey *key, struct span zone, const struct rrset *set,
 	     struct buf *scratch, uint8_t ret_id[RRSIG_ID])
 {
-	const struct rrsig_by by = { .key = key, .zone = zone };
+	const struct rrsig_params by = { .key = key, .zone = zone };
 	uint8_t head[RRSIG_MAX], hash[CRYPTO_HASH_BYTES];
 	size_t len = rrsig_head(&by, set, head);
 
-	buf_empty(scratch);
+	buf_reset(scratch);
 	buf_add(scratch, span_of(key->rdata, key->rdata_len));
 	buf_add(scratch, span_of(head, len));
 	for (size_t i = 0; i < set->n; i++)
-		add_record(scratch, set, set->rdata[i]);
+		add_signed_record(scratch, set, set->rdata[i]);
 	int r = scratch->failed ? err_new(-ENOMEM) : crypto_sha256(buf_span(scratch), hash);
 	if (r == 0)
 		memcpy(ret_id, hash, RRSIG_ID);

@@ -23,27 +23,27 @@ struct rrset {
 	size_t n;
 };
 
-struct rrsig_by {
+struct rrsig_params {
 	const struct dnskey *key;
 	struct span zone;
 	uint32_t begins_s, ends_s; /* Unix time, modulo 2^32 (RFC 4034 3.1.5) */
 };
 
-struct rrsig_made {
+struct rrsig_value {
 	uint32_t begins_s, ends_s;
 	uint8_t signature[DNSKEY_SIGNATURE];
 };
 
-bool rrsig_is_due(const struct dnskey *key, uint16_t type);
+bool rrsig_key_signs(const struct dnskey *key, uint16_t type);
 /* Writes the RDATA that precedes the signature, and returns its length. */
-size_t rrsig_head(const struct rrsig_by *by, const struct rrset *set, uint8_t head[RRSIG_MAX]);
+size_t rrsig_head(const struct rrsig_params *by, const struct rrset *set, uint8_t head[RRSIG_MAX]);
 /* Writes the complete RDATA. `scratch` is emptied first. Errors: -EIO, -ENOMEM. */
-int rrsig_make(const struct rrsig_by *by, const struct rrset *set, struct buf *scratch,
+int rrsig_sign(const struct rrsig_params *by, const struct rrset *set, struct buf *scratch,
 	       uint8_t ret_rdata[RRSIG_MAX], size_t *ret_len);
 /* Returns the expiry, or 0 if not yet valid, as after signing with a clock that was ahead. */
-int64_t rrsig_good_until_s(uint32_t begins_s, uint32_t ends_s, int64_t now_s);
+int64_t rrsig_expiry_s(uint32_t begins_s, uint32_t ends_s, int64_t now_s);
 /* `rdata` must come from this signer. */
-struct rrsig_made rrsig_read(const uint8_t *rdata, struct span zone);
+struct rrsig_value rrsig_read(const uint8_t *rdata, struct span zone);
 /* Hashes the key and all signed data but the times. Empties `scratch`. Errors: -EIO, -ENOMEM. */
 int rrsig_id(const struct dnskey *key, struct span zone, const struct rrset *set,
 	     struct buf *scratch, uint8_t ret_id[RRSIG_ID]);

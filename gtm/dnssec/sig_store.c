@@ -26,21 +26,21 @@ enum {
 	NAME_BYTES = 255,
 };
 
-struct ledger {
+struct sig_store {
 	uint32_t kind;
 	struct buf bytes; /* owned; the file's contents */
 	const uint8_t *entries;
 	size_t n;
 };
 
-#define LEDGER_KIND OBJ_KIND('l', 'd', 'g', 'r')
+#define SIG_STORE_KIND OBJ_KIND('l', 'd', 'g', 'r')
 
-static int by_id(const void *a, const void *b)
+static int compare_sig_ids(const void *a, const void *b)
 {
 	return memcmp(a, b, RRSIG_ID);
 }
 
-static bool is_whole(struct span file)
+static bool is_sig_file_intact(struct span file)
 {
 	size_t head_len = FIRST_LINE.len;
 	uint8_t hash[CRYPTO_HASH_BYTES];
@@ -53,56 +53,56 @@ static bool is_whole(struct span file)
 	       memcmp(hash, file.at + summed.len, sizeof(hash)) == 0;
 }
 
-int ledger_open(struct buf *bytes, struct ledger **ret_ledger)
+int sig_store_open(struct buf *bytes, struct sig_store **ret_store)
 {
-	if (!is_whole(buf_span(bytes)))
+	if (!is_sig_file_intact(buf_span(bytes)))
 		return err_new(-EBADMSG);
-	struct ledger *ledger = OBJ_NEW(struct ledger, LEDGER_KIND);
-	if (!ledger)
+	struct sig_store *store = OBJ_NEW(struct sig_store, SIG_STORE_KIND);
+	if (!store)
 		return err_new(-ENOMEM);
-	ledger->bytes = *bytes;
+	store->bytes = *bytes;
 	buf_init(bytes, 0);
-	ledger->entries = ledger->bytes.at + FIRST_LINE.len;
-	ledger->n = (ledger->bytes.len - FIRST_LINE.len - CRYPTO_HASH_BYTES) / ENTRY;
-	*ret_ledger = ledger;
+	store->entries = store->bytes.at + FIRST_LINE.len;
+	store->n = (store->bytes.len - FIRST_LINE.len - CRYPTO_HASH_BYTES) / ENTRY;
+	*ret_store = store;
 	return 0;
 }
 
-void ledger_free(struct ledger *ledger)
+void sig_store_free(struct sig_store *store)
 {
-	if (!ledger)
+	if (!store)
 		return;
-	buf_fini(&ledger->bytes);
-	OBJ_FREE(ledger);
+	buf_fini(&store->bytes);
+	OBJ_FREE(store);
 }
 
-bool ledger_find(const struct ledger *ledger, const struct ledger_wish *wish, struct buf *scratch,
-		 struct rrsig_made *ret_made)
+bool sig_store_find(const struct sig_store *store, const struct sig_query *query, struct buf *scratch,
+		 struct rrsig_value *ret_made)
 {
 	uint8_t id[RRSIG_ID];
 
-	if (rrsig_id(wish->key, wish->zone, wish->set, scratch, id) < 0)
+	if (rrsig_id(query->key, query->zone, query->set, scratch, id) < 0)
 		return false;
-	const uint8_t *entry = bsearch(id, ledger->entries, ledger->n, ENTRY, by_id);
+	const uint8_t *entry = bsearch(id, store->entries, store->n, ENTRY, compare_sig_ids);
 	if (!entry)
 		return false;
 	uint32_t begins_s = wire_get_u32(entry + BEGINS_AT);
 	uint32_t ends_s = wire_get_u32(entry + ENDS_AT);
-	if (rrsig_good_until_s(begins_s, ends_s, wish->now_s) < wish->until_s)
+	if (rrsig_expiry_s(begins_s, ends_s, query->now_s) < query->until_s)
 		return false;
-	*ret_made = (struct rrsig_made){ .begins_s = begins_s, .ends_s = ends_s };
+	*ret_made = (struct rrsig_value){ .begins_s = begins_s, .ends_s = ends_s };
 	memcpy(ret_made->signature, entry + SIGNATURE_AT, DNSKEY_SIGNATURE);
 	return true;
 }
 
-struct writer {
+struct sig_writer {
 	const struct zone *zone;
 	const struct dnskeys *keys;
 	struct buf *out;
-	struct crew_scratch scratch;
+	struct parallel_scratch scratch;
 };
 
-static int add_entry(struct writer *writer, const struct signature_walk *walk)
+static int add_sig_entry(struct sig_writer *writer, const struct signature_walk *walk)
 {
 	const struct dnskey *key = resign_key(writer->keys, walk->rrsig);
 	struct span apex = zone_name(writer->zone);
@@ -113,13 +113,13 @@ static int add_entry(struct writer *writer, const struct signature_walk *walk)
 
 	if (!key) /* made by another signer */
 		return 0;
-	arena_empty(&writer->scratch.arena);
-	set.rdata = resign_read_set(apex, walk->set, &writer->scratch, &set.n);
+	arena_reset(&writer->scratch.arena);
+	set.rdata = resign_read_rrset(apex, walk->set, &writer->scratch, &set.n);
 	int r = set.rdata ? rrsig_id(key, apex, &set, &writer->scratch.bytes, entry)
 			  : err_new(-ENOMEM);
 	if (r < 0)
 		return err_pass(r);
-	struct rrsig_made made = rrsig_read(walk->rrsig, apex);
+	struct rrsig_value made = rrsig_read(walk->rrsig, apex);
 	wire_put_u32(entry + BEGINS_AT, made.begins_s);
 	wire_put_u32(entry + ENDS_AT, made.ends_s);
 	memcpy(entry + SIGNATURE_AT, made.signature, DNSKEY_SIGNATURE);
@@ -127,10 +127,10 @@ static int add_entry(struct writer *writer, const struct signature_walk *walk)
 	return 0;
 }
 
-int ledger_write(const struct zone *zone, const struct dnskeys *keys, struct buf *out)
+int sig_store_write(const struct zone *zone, const struct dnskeys *keys, struct buf *out)
 {
 	struct signature_walk walk = signature_walk(zone);
-	struct writer writer = { .zone = zone, .keys = keys, .out = out };
+	struct sig_writer writer = { .zone = zone, .keys = keys, .out = out };
 	uint8_t hash[CRYPTO_HASH_BYTES];
 	int r = 0;
 
@@ -138,30 +138,30 @@ int ledger_write(const struct zone *zone, const struct dnskeys *keys, struct buf
 	buf_init(&writer.scratch.bytes, SIZE_MAX);
 	buf_add(out, FIRST_LINE);
 	while (r == 0 && signature_walk_next(&walk))
-		r = add_entry(&writer, &walk);
+		r = add_sig_entry(&writer, &walk);
 	arena_fini(&writer.scratch.arena);
 	buf_fini(&writer.scratch.bytes);
 	if (r == 0 && out->failed)
 		r = err_new(-ENOMEM);
 	if (r < 0)
 		return err_pass(r);
-	qsort(out->at + FIRST_LINE.len, (out->len - FIRST_LINE.len) / ENTRY, ENTRY, by_id);
+	qsort(out->at + FIRST_LINE.len, (out->len - FIRST_LINE.len) / ENTRY, ENTRY, compare_sig_ids);
 	r = crypto_sha256(buf_span(out), hash);
 	buf_add(out, span_of(hash, sizeof(hash)));
 	return r == 0 && out->failed ? err_new(-ENOMEM) : err_pass(r);
 }
 
-static uint64_t file_version(struct span start)
+static uint64_t sig_file_version(struct span start)
 {
 	return format_number_after(start, "meridian signatures ");
 }
 
-static const struct format ledger_format = { file_version, FORMAT_PEEK_BYTES };
-static const struct state_file signatures_file = { .format = &ledger_format,
+static const struct format sig_store_format = { sig_file_version, FORMAT_PEEK_BYTES };
+static const struct state_file signatures_file = { .format = &sig_store_format,
 						   .mode = FILE_MODE,
 						   .no_sync = true };
 
-static int path_of(const char *folder, struct span zone, char *ret_path)
+static int sig_file_path(const char *dir, struct span zone, char *ret_path)
 {
 	char text[ZONE_MAX_NAME * 4];
 	struct buf name;
@@ -170,41 +170,41 @@ static int path_of(const char *folder, struct span zone, char *ret_path)
 	buf_add_str(&name, "signatures-");
 	buf_add_percent(&name, span_str(zone_name_to_text(zone, text, sizeof(text))));
 	const char *file = buf_text(&name);
-	int r = file ? small_file_path(folder, file, ret_path) : err_new(-ENAMETOOLONG);
+	int r = file ? small_file_path(dir, file, ret_path) : err_new(-ENAMETOOLONG);
 	buf_fini(&name);
 	return err_pass(r);
 }
 
-struct ledger *ledger_recall(const char *folder, struct span zone)
+struct sig_store *sig_store_load(const char *dir, struct span zone)
 {
-	struct ledger *ledger = NULL;
+	struct sig_store *store = NULL;
 	char path[SMALL_FILE_PATH_MAX];
 	struct buf bytes;
 
 	buf_init(&bytes, SIZE_MAX);
-	int r = path_of(folder, zone, path);
+	int r = sig_file_path(dir, zone, path);
 	if (r == 0)
-		r = small_file_check_plain(path);
+		r = small_file_check_regular(path);
 	if (r == 0)
 		r = state_file_load(&signatures_file, path, &bytes);
 	if (r == 0)
-		r = ledger_open(&bytes, &ledger);
+		r = sig_store_open(&bytes, &store);
 	buf_fini(&bytes);
 	if (r < 0 && r != -ENOENT && r != -ENAMETOOLONG)
 		LOG_WARN("dnssec.recall", kv_str("file", path), kv_err(r),
 			 kv_str("then", "the zone is signed again"));
-	return ledger;
+	return store;
 }
 
-void ledger_keep(const char *folder, const struct zone *zone, const struct dnskeys *keys)
+void sig_store_save(const char *dir, const struct zone *zone, const struct dnskeys *keys)
 {
 	char path[SMALL_FILE_PATH_MAX] = "";
 	struct buf bytes;
 
 	buf_init(&bytes, SIZE_MAX);
-	int r = path_of(folder, zone_name(zone), path);
+	int r = sig_file_path(dir, zone_name(zone), path);
 	if (r == 0)
-		r = ledger_write(zone, keys, &bytes);
+		r = sig_store_write(zone, keys, &bytes);
 	if (r == 0)
 		r = state_file_save(&signatures_file, path, buf_span(&bytes));
 	buf_fini(&bytes);

@@ -10,25 +10,25 @@
 #include "gtm/zone/zone.h"
 
 /* Immutable; any thread. */
-struct ledger;
+struct sig_store;
 
 /* Loads the zone's file. Returns NULL if it is missing or unusable; the latter is logged. */
-struct ledger *ledger_recall(const char *folder, struct span zone);
+struct sig_store *sig_store_load(const char *dir, struct span zone);
 /* Takes ownership of a file's bytes. Errors: -ENOMEM, -EBADMSG (invalid or truncated). */
-int ledger_open(struct buf *bytes, struct ledger **ret_ledger);
-void ledger_free(struct ledger *ledger); /* accepts NULL */
+int sig_store_open(struct buf *bytes, struct sig_store **ret_store);
+void sig_store_free(struct sig_store *store); /* accepts NULL */
 
 /* Selects the key's signature of the RRset, if it is valid from now_s to until_s. */
-struct ledger_wish {
+struct sig_query {
 	const struct dnskey *key;
 	struct span zone;
 	const struct rrset *set;
 	int64_t now_s, until_s;
 };
-bool ledger_find(const struct ledger *ledger, const struct ledger_wish *wish, struct buf *scratch,
-		 struct rrsig_made *ret_made);
+bool sig_store_find(const struct sig_store *store, const struct sig_query *query, struct buf *scratch,
+		 struct rrsig_value *ret_made);
 
 /* Replaces the file with the signatures by `keys`. Logs a failure, which slows a restart. */
-void ledger_keep(const char *folder, const struct zone *zone, const struct dnskeys *keys);
+void sig_store_save(const char *dir, const struct zone *zone, const struct dnskeys *keys);
 /* Writes the file's contents to `out`. Errors: -ENOMEM, -EIO. */
-int ledger_write(const struct zone *zone, const struct dnskeys *keys, struct buf *out);
+int sig_store_write(const struct zone *zone, const struct dnskeys *keys, struct buf *out);

@@ -11,7 +11,7 @@
 struct signing {
 	struct zone_builder *builder;
 	const struct zone_signer *signer;
-	struct zone_faults *faults;
+	struct zone_errors *errors;
 	uint64_t old_keys;     /* one bit per key that may have signed signer->old */
 	uint32_t denial_ttl_s; /* RFC 9077 */
 	bool has_cds;          /* the zone file has its own CDS or CDNSKEY */
@@ -21,8 +21,8 @@ struct signing {
 struct name_walk {
 	const struct zone_item *items;
 	size_t n_items, next;
-	struct span hider; /* sort key of the last delegation or DNAME */
-	bool hides;
+	struct span occluder; /* sort key of the last delegation or DNAME */
+	bool has_occluder;
 	/* The current name: */
 	const struct zone_item *run;
 	size_t n_run;

@@ -9,28 +9,28 @@
 #include "core/event/snapshot.h"
 #include "gtm/dnssec/zone_sign.h"
 
-struct sign_book;
+struct sig_cache;
 
-enum { SIGN_BOOK_MAX_RECORDS = 16 }; /* per RRset */
+enum { SIG_CACHE_MAX_RECORDS = 16 }; /* per RRset */
 
 /* All signatures are dated `now_s`. Errors: -ENOMEM. */
-int sign_book_new(int64_t now_s, struct sign_book **ret_book);
-struct snapshot *sign_book_snapshot(struct sign_book *book);
-int64_t sign_book_began_s(const struct sign_book *book);
+int sig_cache_new(int64_t now_s, struct sig_cache **ret_cache);
+struct snapshot *sig_cache_snapshot(struct sig_cache *cache);
+int64_t sig_cache_began_s(const struct sig_cache *cache);
 
-struct sign_whom {
+struct sig_owner {
 	const struct zone_signer *signer; /* its now_s is ignored */
 	const struct zone *zone;
 	struct span name; /* wire form, lower case */
 };
 /* Returns borrowed RRSIGs for the union of `records` (one record each). Errors: -ENOMEM, -EIO. */
-int sign_book_set(struct sign_book *book, const struct sign_whom *whom,
-		  const struct rr_image *const *records, size_t n,
-		  const struct rr_image **ret_signatures);
+int sig_cache_rrset(struct sig_cache *cache, const struct sig_owner *owner,
+		  const struct rrset_wire *const *records, size_t n,
+		  const struct rrset_wire **ret_signatures);
 /* Returns a borrowed copy of zone_nsec_node() without the A or AAAA bits that the name currently
  * `lacks`, or NULL if the zone's own record is correct. Errors: -ENOMEM, -EIO. */
-struct sign_lack {
+struct missing_types {
 	bool a, aaaa;
 };
-int sign_book_deny(struct sign_book *book, const struct sign_whom *whom, struct sign_lack lacks,
-		   const struct zone_node **ret_denier);
+int sig_cache_nsec(struct sig_cache *cache, const struct sig_owner *owner, struct missing_types lacks,
+		   const struct zone_node **ret_node);

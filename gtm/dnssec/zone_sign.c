@@ -10,20 +10,20 @@
 #include "gtm/dnssec/sig_store.h"
 #include "gtm/dnssec/sign_priv.h"
 
-enum { MINIMUM_BYTES = 4, BEFORE_S = 3600 /* resolvers' clocks may be behind */ };
+enum { MINIMUM_BYTES = 4, BACKDATE_S = 3600 /* resolvers' clocks may be behind */ };
 
 /* Expiry times are jittered, so that renewals do not all fall due together. */
-struct rrsig_by zone_signer_by(const struct zone_signer *signer, const struct dnskey *key,
+struct rrsig_params zone_signer_params(const struct zone_signer *signer, const struct dnskey *key,
 			       struct span zone, struct span name)
 {
-	uint32_t spread_s = signer->validity_s / 8 + 1;
+	uint32_t jitter_s = signer->validity_s / 8 + 1;
 
-	return (struct rrsig_by){
+	return (struct rrsig_params){
 		.key = key,
 		.zone = zone,
-		.begins_s = (uint32_t)signer->now_s - BEFORE_S,
+		.begins_s = (uint32_t)signer->now_s - BACKDATE_S,
 		.ends_s = (uint32_t)signer->now_s + signer->validity_s -
-			  (uint32_t)(hash_fixed(name, 0) % spread_s),
+			  (uint32_t)(hash_fixed(name, 0) % jitter_s),
 	};
 }
 
@@ -35,7 +35,7 @@ bool name_walk_next(struct name_walk *walk)
 		walk->n_run = zone_items_of_name(walk->run, walk->n_items - walk->next);
 		walk->next += walk->n_run;
 		struct span key = zone_item_key(walk->run);
-		if (walk->hides && zone_key_is_below(key, walk->hider))
+		if (walk->has_occluder && zone_key_is_below(key, walk->occluder))
 			continue;
 		walk->is_cut = false;
 		for (size_t i = 0; i < walk->n_run; i++) {
@@ -43,8 +43,8 @@ bool name_walk_next(struct name_walk *walk)
 			has_dname |= walk->run[i].type == DNS_TYPE_DNAME;
 		}
 		if (walk->is_cut || has_dname) {
-			walk->hider = key;
-			walk->hides = true;
+			walk->occluder = key;
+			walk->has_occluder = true;
 		}
 		return true;
 	}
@@ -64,22 +64,22 @@ size_t sign_name_of(const struct signing *signing, struct span key, uint8_t name
 static void check_unsigned(struct signing *signing, const struct zone_item *items, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
-		if (!zone_type_is_made(items[i].type))
+		if (!zone_type_is_generated(items[i].type))
 			continue;
-		zone_fault(signing->faults, &items[i],
+		zone_error(signing->errors, &items[i],
 			   "the zone is signed already: remove its DNSSEC records, or remove "
 			   "`dnssec`");
 		return;
 	}
 }
 
-static void check_ttls(struct signing *signing, const struct zone_item *items, size_t n)
+static void check_max_zone_ttl(struct signing *signing, const struct zone_item *items, size_t n)
 {
 	uint32_t max_ttl_s = signing->signer->max_ttl_s;
 
 	for (size_t i = 0; max_ttl_s && i < n; i++) {
 		if (items[i].ttl_s > max_ttl_s) {
-			zone_fault(signing->faults, &items[i],
+			zone_error(signing->errors, &items[i],
 				   "the TTL is longer than `dnssec.max_zone_ttl`, which makes key "
 				   "rollovers unsafe: lower the TTL, or raise `max_zone_ttl`");
 			return;
@@ -116,7 +116,7 @@ static int add_to_apex(const struct signing *signing, uint16_t type, struct span
 }
 
 /* CDS and CDNSKEY let a registrar update the DS automatically (RFC 7344, 8078). */
-static int add_for_parent(const struct signing *signing, const struct dnskey *key)
+static int add_cds_records(const struct signing *signing, const struct dnskey *key)
 {
 	uint8_t ds[DNSKEY_DS];
 	int r = dnskey_ds(key, zone_builder_apex(signing->builder), ds);
@@ -128,7 +128,7 @@ static int add_for_parent(const struct signing *signing, const struct dnskey *ke
 	return err_pass(r);
 }
 
-static int add_keys(const struct signing *signing)
+static int add_dnskey_records(const struct signing *signing)
 {
 	const struct dnskeys *keys = signing->signer->keys;
 	int r = 0;
@@ -139,84 +139,84 @@ static int add_keys(const struct signing *signing)
 			r = add_to_apex(signing, DNS_TYPE_DNSKEY,
 					span_of(key->rdata, key->rdata_len));
 		if (r == 0 && !signing->has_cds && key->is_for_parent)
-			r = add_for_parent(signing, key);
+			r = add_cds_records(signing, key);
 	}
 	return err_pass(r);
 }
 
 /* An RRSIG identifies its key by tag, and tags can collide. */
-static bool has_key_alone(const struct rr_image *set, const struct dnskey *key)
+static bool has_key_with_unique_tag(const struct rrset_wire *set, const struct dnskey *key)
 {
 	bool has = false;
 
 	for (size_t at = 0; at < set->len;) {
-		struct span rdata = image_record_data(set->bytes + at);
+		struct span rdata = rrset_record_data(set->bytes + at);
 		if (span_eq(rdata, span_of(key->rdata, key->rdata_len)))
 			has = true;
 		else if (dnskey_tag(rdata) == key->tag)
 			return false;
-		at += IMAGE_RECORD_HEAD + rdata.len;
+		at += WIRE_RECORD_HEAD + rdata.len;
 	}
 	return has;
 }
 
-static void find_old(struct signing *signing)
+static void find_old_keys(struct signing *signing)
 {
 	const struct dnskeys *keys = signing->signer->keys;
 	const struct zone *old = signing->signer->old;
-	const struct rr_image *set = old ? zone_node_set(zone_first(old), DNS_TYPE_DNSKEY) : NULL;
+	const struct rrset_wire *set = old ? zone_node_rrset(zone_first(old), DNS_TYPE_DNSKEY) : NULL;
 
 	for (size_t i = 0; set && i < keys->n; i++) {
-		if (has_key_alone(set, &keys->keys[i]))
+		if (has_key_with_unique_tag(set, &keys->keys[i]))
 			signing->old_keys |= UINT64_C(1) << i;
 	}
 }
 
 /* ---- RRSIGs: lists the RRsets, signs them in parallel, then adds the records serially ---- */
 
-struct job {
+struct sign_task {
 	size_t first, n; /* the RRset's range in the items */
 	const struct dnskey *key;
-	struct rrsig_made made;
+	struct rrsig_value made;
 	bool is_new; /* not reused */
 };
 
-struct jobs {
+struct sign_tasks {
 	const struct signing *signing;
 	const struct zone_item *items;
-	struct job *list; /* owned */
+	struct sign_task *list; /* owned */
 	size_t n, cap;
 };
 
-static int add_job(struct jobs *jobs, const struct job *job)
+static int add_sign_task(struct sign_tasks *tasks, const struct sign_task *task)
 {
-	if (jobs->n == jobs->cap) {
-		size_t cap = jobs->cap ? jobs->cap * 2 : 64;
-		struct job *list = reallocarray(jobs->list, cap, sizeof(*list));
+	if (tasks->n == tasks->cap) {
+		size_t cap = tasks->cap ? tasks->cap * 2 : 64;
+		struct sign_task *list = reallocarray(tasks->list, cap, sizeof(*list));
 		if (!list)
 			return err_new(-ENOMEM);
-		jobs->list = list;
-		jobs->cap = cap;
+		tasks->list = list;
+		tasks->cap = cap;
 	}
-	jobs->list[jobs->n++] = *job;
+	tasks->list[tasks->n++] = *task;
 	return 0;
 }
 
-static int list_set(struct jobs *jobs, const struct zone_item *set, size_t n)
+static int list_rrset_tasks(struct sign_tasks *tasks, const struct zone_item *set, size_t n)
 {
-	const struct dnskeys *keys = jobs->signing->signer->keys;
-	struct job job = { .first = (size_t)(set - jobs->items), .n = n };
+	const struct dnskeys *keys = tasks->signing->signer->keys;
+	struct sign_task task = { .first = (size_t)(set - tasks->items), .n = n };
 	int r = 0;
 
 	for (size_t i = 0; r == 0 && i < keys->n; i++) {
-		job.key = &keys->keys[i];
-		if (rrsig_is_due(job.key, set->type))
-			r = add_job(jobs, &job);
+		task.key = &keys->keys[i];
+		if (rrsig_key_signs(task.key, set->type))
+			r = add_sign_task(tasks, &task);
 	}
 	return err_pass(r);
 }
 
-static int list_name(struct jobs *jobs, const struct name_walk *name)
+static int list_name_tasks(struct sign_tasks *tasks, const struct name_walk *name)
 {
 	int r = 0;
 
@@ -224,76 +224,76 @@ static int list_name(struct jobs *jobs, const struct name_walk *name)
 		uint16_t type = name->run[i].type;
 		for (n = 1; i + n < name->n_run && name->run[i + n].type == type;)
 			n++;
-		bool is_ours = !name->is_cut || type == DNS_TYPE_DS || type == DNS_TYPE_NSEC;
-		if (type != ZONE_STEERED && is_ours)
-			r = list_set(jobs, &name->run[i], n);
+		bool is_authoritative = !name->is_cut || type == DNS_TYPE_DS || type == DNS_TYPE_NSEC;
+		if (type != ZONE_STEERED && is_authoritative)
+			r = list_rrset_tasks(tasks, &name->run[i], n);
 	}
 	return err_pass(r);
 }
 
 /* Returns the task's RRset without RDATA. `name` is storage for the owner. */
-static struct rrset set_of(const struct jobs *jobs, const struct job *job,
+static struct rrset task_rrset(const struct sign_tasks *tasks, const struct sign_task *task,
 			   uint8_t name[ZONE_MAX_NAME])
 {
-	const struct zone_item *items = &jobs->items[job->first];
+	const struct zone_item *items = &tasks->items[task->first];
 	struct rrset set = { .type = items->type, .ttl_s = items->ttl_s };
 
-	for (size_t i = 1; i < job->n; i++)
+	for (size_t i = 1; i < task->n; i++)
 		set.ttl_s = MIN(set.ttl_s, items[i].ttl_s);
-	set.name = span_of(name, sign_name_of(jobs->signing, zone_item_key(items), name));
+	set.name = span_of(name, sign_name_of(tasks->signing, zone_item_key(items), name));
 	return set;
 }
 
 /* Reuses a signature from the old zone or the store, if it is valid long enough. */
-static bool find_signature(const struct jobs *jobs, struct job *job, const struct rrset *set,
-			   struct crew_scratch *scratch)
+static bool reuse_signature(const struct sign_tasks *tasks, struct sign_task *task, const struct rrset *set,
+			   struct parallel_scratch *scratch)
 {
-	const struct zone_signer *signer = jobs->signing->signer;
-	const struct ledger_wish wish = {
-		.key = job->key,
-		.zone = zone_builder_apex(jobs->signing->builder),
+	const struct zone_signer *signer = tasks->signing->signer;
+	const struct sig_query query = {
+		.key = task->key,
+		.zone = zone_builder_apex(tasks->signing->builder),
 		.set = set,
 		.now_s = signer->now_s,
 		.until_s = signer->now_s + signer->validity_s / 2,
 	};
-	bool may_be_old = jobs->signing->old_keys >> (job->key - signer->keys->keys) & 1;
+	bool may_be_old = tasks->signing->old_keys >> (task->key - signer->keys->keys) & 1;
 	const uint8_t *old =
-		may_be_old ? resign_find(signer, job->key, set, wish.until_s, scratch) : NULL;
+		may_be_old ? resign_find(signer, task->key, set, query.until_s, scratch) : NULL;
 
 	if (old)
-		job->made = rrsig_read(old, wish.zone);
+		task->made = rrsig_read(old, query.zone);
 	return old ||
-	       (signer->ledger && ledger_find(signer->ledger, &wish, &scratch->bytes, &job->made));
+	       (signer->store && sig_store_find(signer->store, &query, &scratch->bytes, &task->made));
 }
 
-static int make_signature(const struct jobs *jobs, struct job *job, const struct rrset *set,
-			  struct crew_scratch *scratch)
+static int reuse_or_sign(const struct sign_tasks *tasks, struct sign_task *task, const struct rrset *set,
+			  struct parallel_scratch *scratch)
 {
-	struct span zone = zone_builder_apex(jobs->signing->builder);
-	struct rrsig_by by = zone_signer_by(jobs->signing->signer, job->key, zone, set->name);
+	struct span zone = zone_builder_apex(tasks->signing->builder);
+	struct rrsig_params by = zone_signer_params(tasks->signing->signer, task->key, zone, set->name);
 	uint8_t made[RRSIG_MAX];
 	size_t len;
 
-	if (find_signature(jobs, job, set, scratch))
+	if (reuse_signature(tasks, task, set, scratch))
 		return 0;
-	int r = rrsig_make(&by, set, &scratch->bytes, made, &len);
+	int r = rrsig_sign(&by, set, &scratch->bytes, made, &len);
 	if (r < 0)
 		return err_pass(r);
-	job->made = rrsig_read(made, zone);
-	job->is_new = true;
+	task->made = rrsig_read(made, zone);
+	task->is_new = true;
 	return 0;
 }
 
-static int sign_one(void *arg, size_t at, struct crew_scratch *scratch)
+static int run_sign_task(void *arg, size_t at, struct parallel_scratch *scratch)
 {
-	struct jobs *jobs = arg;
-	struct job *job = &jobs->list[at];
+	struct sign_tasks *tasks = arg;
+	struct sign_task *task = &tasks->list[at];
 	uint8_t name[ZONE_MAX_NAME];
-	struct rrset set = set_of(jobs, job, name);
-	struct span *rdata = arena_take(&scratch->arena, job->n * sizeof(*rdata));
+	struct rrset set = task_rrset(tasks, task, name);
+	struct span *rdata = arena_take(&scratch->arena, task->n * sizeof(*rdata));
 
-	for (size_t i = 0; rdata && i < job->n; i++) {
-		struct span bytes = zone_item_rdata(&jobs->items[job->first + i]);
+	for (size_t i = 0; rdata && i < task->n; i++) {
+		struct span bytes = zone_item_rdata(&tasks->items[task->first + i]);
 		rdata[i] = canon_rdata(set.type, bytes, &scratch->arena);
 		if (!rdata[i].at)
 			return err_new(-ENOMEM);
@@ -301,72 +301,72 @@ static int sign_one(void *arg, size_t at, struct crew_scratch *scratch)
 	if (!rdata)
 		return err_new(-ENOMEM);
 	set.rdata = rdata;
-	set.n = canon_sort(rdata, job->n);
-	return err_pass(make_signature(jobs, job, &set, scratch));
+	set.n = canon_sort(rdata, task->n);
+	return err_pass(reuse_or_sign(tasks, task, &set, scratch));
 }
 
-static int add_signature(const struct jobs *jobs, const struct job *job)
+static int add_rrsig_record(const struct sign_tasks *tasks, const struct sign_task *task)
 {
 	uint8_t name[ZONE_MAX_NAME], rdata[RRSIG_MAX];
-	struct rrset set = set_of(jobs, job, name);
-	const struct rrsig_by by = { job->key, zone_builder_apex(jobs->signing->builder),
-				     job->made.begins_s, job->made.ends_s };
+	struct rrset set = task_rrset(tasks, task, name);
+	const struct rrsig_params by = { task->key, zone_builder_apex(tasks->signing->builder),
+				     task->made.begins_s, task->made.ends_s };
 	size_t len = rrsig_head(&by, &set, rdata);
 
-	memcpy(rdata + len, job->made.signature, DNSKEY_SIGNATURE);
+	memcpy(rdata + len, task->made.signature, DNSKEY_SIGNATURE);
 	const struct zone_record record = {
 		.name = set.name,
 		.type = DNS_TYPE_RRSIG,
 		.ttl_s = set.ttl_s,
 		.rdata = span_of(rdata, len + DNSKEY_SIGNATURE),
-		.place = jobs->items[job->first].place,
+		.pos = tasks->items[task->first].pos,
 	};
-	return err_pass(zone_builder_add(jobs->signing->builder, &record));
+	return err_pass(zone_builder_add(tasks->signing->builder, &record));
 }
 
-static size_t count_new(const struct jobs *jobs)
+static size_t count_new_signatures(const struct sign_tasks *tasks)
 {
 	size_t n = 0;
 
-	for (size_t i = 0; i < jobs->n; i++)
-		n += jobs->list[i].is_new;
+	for (size_t i = 0; i < tasks->n; i++)
+		n += tasks->list[i].is_new;
 	return n;
 }
 
 static int sign_add_signatures(struct signing *signing)
 {
-	struct jobs jobs = { .signing = signing };
+	struct sign_tasks tasks = { .signing = signing };
 	size_t n_items;
 	int r = 0;
 
-	jobs.items = zone_builder_sort(signing->builder, &n_items);
-	struct name_walk name = name_walk(jobs.items, n_items);
+	tasks.items = zone_builder_sort(signing->builder, &n_items);
+	struct name_walk name = name_walk(tasks.items, n_items);
 	while (r == 0 && name_walk_next(&name))
-		r = list_name(&jobs, &name);
+		r = list_name_tasks(&tasks, &name);
 	if (r == 0)
-		r = crew_run(jobs.n, sign_one, &jobs, signing->signer->stop);
-	for (size_t i = 0; r == 0 && i < jobs.n; i++) {
-		r = add_signature(&jobs, &jobs.list[i]);
-		jobs.items = zone_builder_items(signing->builder); /* adding may reallocate them */
+		r = parallel_for(tasks.n, run_sign_task, &tasks, signing->signer->stop);
+	for (size_t i = 0; r == 0 && i < tasks.n; i++) {
+		r = add_rrsig_record(&tasks, &tasks.list[i]);
+		tasks.items = zone_builder_items(signing->builder); /* adding may reallocate them */
 	}
 	if (signing->signer->ret_n_made)
-		*signing->signer->ret_n_made = count_new(&jobs);
-	free(jobs.list);
+		*signing->signer->ret_n_made = count_new_signatures(&tasks);
+	free(tasks.list);
 	return err_pass(r);
 }
 
-int zone_sign(struct zone_builder *builder, struct zone_faults *faults, const void *signer)
+int zone_sign(struct zone_builder *builder, struct zone_errors *errors, const void *signer)
 {
-	struct signing signing = { .builder = builder, .signer = signer, .faults = faults };
+	struct signing signing = { .builder = builder, .signer = signer, .errors = errors };
 	size_t n;
 	const struct zone_item *items = zone_builder_sort(builder, &n);
 
-	find_old(&signing);
+	find_old_keys(&signing);
 	check_unsigned(&signing, items, n);
-	check_ttls(&signing, items, n);
-	if (faults->n || !read_apex(&signing, items, n))
+	check_max_zone_ttl(&signing, items, n);
+	if (errors->n || !read_apex(&signing, items, n))
 		return 0;
-	int r = add_keys(&signing);
+	int r = add_dnskey_records(&signing);
 	if (r == 0)
 		r = sign_add_chain(&signing);
 	if (r == 0)

@@ -8,5 +8,5 @@
 #include "gtm/policy/planner.h"
 
 /* `view` may be NULL. */
-void plan_page_answer(struct admin_request *request, struct pilot *pilot, struct view *view,
-		      struct moment moment);
+void drill_plan_serve(struct admin_request *request, struct planner *planner, struct view *view,
+		      struct steer_time moment);

@@ -9,17 +9,17 @@
 
 #include "core/base/rng.h"
 
-enum { SENTENCE_BYTES = 512 };
+enum { MESSAGE_BYTES = 512 };
 
-static const char *word(const struct board_visit *visit, const char *key)
+static const char *drills_param(const struct drills_request *req, const char *key)
 {
-	return admin_query(visit->request, key);
+	return admin_query(req->request, key);
 }
 
-static void refuse_lease(const struct board_visit *visit)
+static void refuse_lease(const struct drills_request *req)
 {
-	const struct drill *other = board_running(visit->board, visit->moment.now);
-	char why[SENTENCE_BYTES];
+	const struct drill_lease *other = drills_running(req->registry, req->moment.now);
+	char why[MESSAGE_BYTES];
 
 	if (other)
 		snprintf(why, sizeof(why),
@@ -29,103 +29,103 @@ static void refuse_lease(const struct board_visit *visit)
 			 other->texts[DRILL_GTM]);
 	else
 		snprintf(why, sizeof(why), "an incident is open: %s",
-			 visit->board->incident.reason);
-	admin_fail(visit->request, 409, why);
+			 req->registry->incident.reason);
+	admin_fail(req->request, 409, why);
 }
 
-static void take(const struct board_visit *visit)
+static void serve_lease_take(const struct drills_request *req)
 {
-	struct drill drill = { .texts[DRILL_PHASE] = "lease" };
+	struct drill_lease drill = { .texts[DRILL_PHASE] = "lease" };
 	uint64_t for_ms = 0;
 	struct rng rng;
 
 	rng_seed_os(&rng);
 	snprintf(drill.texts[DRILL_ID], DRILL_ID_BYTES, "%016" PRIx64, rng_u64(&rng));
-	drill_text_set(drill.texts[DRILL_GTM], visit->gtm);
+	drill_text_set(drill.texts[DRILL_GTM], req->gtm);
 	for (size_t i = DRILL_NAME; i <= DRILL_FAULT; i++)
-		drill_text_set(drill.texts[i], word(visit, drill_text_keys[i]));
-	if (!visit->allows_drills)
-		admin_fail(visit->request, 403,
+		drill_text_set(drill.texts[i], drills_param(req, drill_text_keys[i]));
+	if (!req->allows_drills)
+		admin_fail(req->request, 403,
 			   "this GTM does not allow drills; set drills.allow to true and reload");
-	else if (!span_to_u64(span_str(word(visit, "for_ms")), DRILL_MAX_MS, &for_ms) || !for_ms ||
+	else if (!span_to_u64(span_str(drills_param(req, "for_ms")), DRILL_MAX_MS, &for_ms) || !for_ms ||
 		 !drill.texts[DRILL_NAME][0])
-		admin_fail(visit->request, 400,
+		admin_fail(req->request, 400,
 			   "expected the parameters name and for_ms (1 to 86400000)");
-	else if (!board_take(visit->board, &drill, (int64_t)for_ms, visit->moment))
-		refuse_lease(visit);
+	else if (!drills_take_lease(req->registry, &drill, (int64_t)for_ms, req->moment))
+		refuse_lease(req);
 }
 
-static void renew(const struct board_visit *visit)
+static void serve_lease_renew(const struct drills_request *req)
 {
-	struct drill *drill = board_find(visit->board, word(visit, "id"));
-	char why[SENTENCE_BYTES] = "this GTM did not grant that lease, or has restarted since";
+	struct drill_lease *drill = drills_find(req->registry, drills_param(req, "id"));
+	char why[MESSAGE_BYTES] = "this GTM did not grant that lease, or has restarted since";
 
-	visit->request->is_routine = true;
-	if (drill && drill_renew(drill, word(visit, "phase"), visit->moment.now))
+	req->request->skips_audit = true;
+	if (drill && drill_renew(drill, drills_param(req, "phase"), req->moment.now))
 		return;
 	if (drill && drill->ended_at_ms)
 		snprintf(why, sizeof(why), "the drill has ended (%s): %s",
 			 drill->texts[DRILL_OUTCOME], drill->texts[DRILL_REASON]);
-	admin_fail(visit->request, 409, why);
+	admin_fail(req->request, 409, why);
 }
 
-static void release(const struct board_visit *visit)
+static void serve_lease_release(const struct drills_request *req)
 {
-	struct drill *drill = board_find(visit->board, word(visit, "id"));
-	const char *outcome = word(visit, "outcome");
+	struct drill_lease *drill = drills_find(req->registry, drills_param(req, "id"));
+	const char *outcome = drills_param(req, "outcome");
 
 	if (!drill)
-		admin_fail(visit->request, 404, "this GTM knows no drill with that id");
-	else if (!names_have("pass,fail,aborted,inconclusive", span_str(outcome)))
-		admin_fail(visit->request, 400,
+		admin_fail(req->request, 404, "this GTM knows no drill with that id");
+	else if (!name_list_contains("pass,fail,aborted,inconclusive", span_str(outcome)))
+		admin_fail(req->request, 400,
 			   "outcome: expected pass, fail, aborted or inconclusive");
 	else
-		drill_end(drill, outcome, word(visit, "reason"), visit->moment);
+		drill_end(drill, outcome, drills_param(req, "reason"), req->moment);
 }
 
 /* Also aborts the newest drill if its lease has lapsed here: it may have isolated this GTM. */
-static void pull_lever(const struct board_visit *visit)
+static void serve_drill_abort(const struct drills_request *req)
 {
-	struct board *board = visit->board;
-	struct drill *drill = board_running(board, visit->moment.now);
-	const char *reason = word(visit, "reason");
+	struct drill_registry *registry = req->registry;
+	struct drill_lease *drill = drills_running(registry, req->moment.now);
+	const char *reason = drills_param(req, "reason");
 
-	if (!drill && board->n_drills && !board->drills[0].ended_at_ms)
-		drill = &board->drills[0];
+	if (!drill && registry->n_drills && !registry->drills[0].ended_at_ms)
+		drill = &registry->drills[0];
 	if (drill)
 		drill_end(drill, "aborted", reason ? reason : "an operator aborted it",
-			  visit->moment);
+			  req->moment);
 	else
-		admin_fail(visit->request, 409, "no drill is running");
+		admin_fail(req->request, 409, "no drill is running");
 }
 
-static void flag(const struct board_visit *visit, bool is_open)
+static void serve_incident(const struct drills_request *req, bool is_open)
 {
 	struct incident incident = { .is_open = is_open };
 
-	drill_text_set(incident.reason, word(visit, "reason"));
-	drill_text_set(incident.by, visit->request->caller.who);
-	board_flag(visit->board, incident, visit->moment);
+	drill_text_set(incident.reason, drills_param(req, "reason"));
+	drill_text_set(incident.by, req->request->caller.actor);
+	drills_set_incident(req->registry, incident, req->moment);
 }
 
-void board_page_change(const struct board_visit *visit)
+void drills_serve_post(const struct drills_request *req)
 {
-	struct span verb = span_str(word(visit, "do"));
+	struct span verb = span_str(drills_param(req, "do"));
 
 	if (span_eq(verb, SPAN_LIT("take")))
-		take(visit);
+		serve_lease_take(req);
 	else if (span_eq(verb, SPAN_LIT("renew")))
-		renew(visit);
+		serve_lease_renew(req);
 	else if (span_eq(verb, SPAN_LIT("release")))
-		release(visit);
+		serve_lease_release(req);
 	else if (span_eq(verb, SPAN_LIT("abort")))
-		pull_lever(visit);
+		serve_drill_abort(req);
 	else if (span_eq(verb, SPAN_LIT("open-incident")))
-		flag(visit, true);
+		serve_incident(req, true);
 	else if (span_eq(verb, SPAN_LIT("close-incident")))
-		flag(visit, false);
+		serve_incident(req, false);
 	else
-		admin_fail(visit->request, 400,
+		admin_fail(req->request, 400,
 			   "do: expected take, renew, release, abort, open-incident or "
 			   "close-incident");
 }

@@ -7,13 +7,13 @@
 #include "core/admin/admin.h"
 #include "gtm/drill/registry.h"
 
-struct board_visit {
+struct drills_request {
 	struct admin_request *request;
-	struct board *board;
+	struct drill_registry *registry;
 	const char *gtm; /* this GTM's name */
 	bool allows_drills;
-	struct moment moment;
+	struct steer_time moment;
 };
 
 /* Answers the request only if it is refused. */
-void board_page_change(const struct board_visit *visit);
+void drills_serve_post(const struct drills_request *req);

@@ -10,42 +10,42 @@
 #define KV_DRILL(drill)                                                                            \
 	kv_str("id", (drill)->texts[DRILL_ID]), kv_str("name", (drill)->texts[DRILL_NAME])
 
-static bool runs(const struct drill *drill, mono_t now)
+static bool drill_is_running(const struct drill_lease *drill, mono_t now)
 {
 	return !drill->ended_at_ms && mono_before(now, drill->leased_until);
 }
 
-struct drill *board_find(struct board *board, const char *id)
+struct drill_lease *drills_find(struct drill_registry *registry, const char *id)
 {
-	for (size_t i = 0; id && i < board->n_drills; i++) {
-		if (strcmp(board->drills[i].texts[DRILL_ID], id) == 0)
-			return &board->drills[i];
+	for (size_t i = 0; id && i < registry->n_drills; i++) {
+		if (strcmp(registry->drills[i].texts[DRILL_ID], id) == 0)
+			return &registry->drills[i];
 	}
 	return NULL;
 }
 
-struct drill *board_running(struct board *board, mono_t now)
+struct drill_lease *drills_running(struct drill_registry *registry, mono_t now)
 {
-	for (size_t i = 0; i < board->n_drills; i++) {
-		if (runs(&board->drills[i], now))
-			return &board->drills[i];
+	for (size_t i = 0; i < registry->n_drills; i++) {
+		if (drill_is_running(&registry->drills[i], now))
+			return &registry->drills[i];
 	}
 	return NULL;
 }
 
 /* Inserts in order. A full registry drops the oldest drill, which may be this one. */
-static void add(struct board *board, const struct drill *drill)
+static void insert_drill(struct drill_registry *registry, const struct drill_lease *drill)
 {
 	size_t at = 0;
 
-	while (at < board->n_drills && board->drills[at].began_at_ms >= drill->began_at_ms)
+	while (at < registry->n_drills && registry->drills[at].began_at_ms >= drill->began_at_ms)
 		at++;
-	if (at == BOARD_DRILLS)
+	if (at == REGISTRY_DRILLS)
 		return;
-	board->n_drills += board->n_drills < BOARD_DRILLS;
-	memmove(board->drills + at + 1, board->drills + at,
-		(board->n_drills - at - 1) * sizeof(*drill));
-	board->drills[at] = *drill;
+	registry->n_drills += registry->n_drills < REGISTRY_DRILLS;
+	memmove(registry->drills + at + 1, registry->drills + at,
+		(registry->n_drills - at - 1) * sizeof(*drill));
+	registry->drills[at] = *drill;
 	if (!drill->ended_at_ms)
 		LOG_INFO("drill.began", KV_DRILL(drill), kv_str("owner", drill->texts[DRILL_OWNER]),
 			 kv_str("target", drill->texts[DRILL_TARGET]),
@@ -53,7 +53,7 @@ static void add(struct board *board, const struct drill *drill)
 			 kv_str("gtm", drill->texts[DRILL_GTM]));
 }
 
-static void extend(struct drill *drill, const char *phase, mono_t now)
+static void extend_drill_lease(struct drill_lease *drill, const char *phase, mono_t now)
 {
 	drill->leased_until = mono_min(mono_add_ms(now, DRILL_LEASE_MS), drill->ends_at);
 	if (!phase || strcmp(phase, drill->texts[DRILL_PHASE]) == 0)
@@ -62,30 +62,30 @@ static void extend(struct drill *drill, const char *phase, mono_t now)
 	LOG_INFO("drill.phase", KV_DRILL(drill), kv_str("phase", drill->texts[DRILL_PHASE]));
 }
 
-bool board_take(struct board *board, const struct drill *drill, int64_t for_ms,
-		struct moment moment)
+bool drills_take_lease(struct drill_registry *registry, const struct drill_lease *drill, int64_t for_ms,
+		struct steer_time moment)
 {
-	struct drill ours = { .began_at_ms = MAX(moment.wall_ms, board->drills[0].began_at_ms + 1),
-			      .is_ours = true,
+	struct drill_lease local = { .began_at_ms = MAX(moment.wall_ms, registry->drills[0].began_at_ms + 1),
+			      .is_local = true,
 			      .ends_at = mono_add_ms(moment.now, for_ms) };
 
-	if (board->incident.is_open || board_running(board, moment.now))
+	if (registry->incident.is_open || drills_running(registry, moment.now))
 		return false;
-	memcpy(ours.texts, drill->texts, sizeof(ours.texts));
-	extend(&ours, NULL, moment.now);
-	add(board, &ours);
+	memcpy(local.texts, drill->texts, sizeof(local.texts));
+	extend_drill_lease(&local, NULL, moment.now);
+	insert_drill(registry, &local);
 	return true;
 }
 
-bool drill_renew(struct drill *drill, const char *phase, mono_t now)
+bool drill_renew(struct drill_lease *drill, const char *phase, mono_t now)
 {
-	if (!drill->is_ours || !runs(drill, now))
+	if (!drill->is_local || !drill_is_running(drill, now))
 		return false;
-	extend(drill, phase, now);
+	extend_drill_lease(drill, phase, now);
 	return true;
 }
 
-static void set_end(struct drill *drill, const char *outcome, const char *reason, int64_t at_ms)
+static void set_drill_end(struct drill_lease *drill, const char *outcome, const char *reason, int64_t at_ms)
 {
 	drill_text_set(drill->texts[DRILL_OUTCOME], outcome);
 	drill_text_set(drill->texts[DRILL_REASON], reason);
@@ -95,38 +95,38 @@ static void set_end(struct drill *drill, const char *outcome, const char *reason
 	drill->ended_at_ms = at_ms;
 }
 
-void drill_end(struct drill *drill, const char *outcome, const char *reason, struct moment moment)
+void drill_end(struct drill_lease *drill, const char *outcome, const char *reason, struct steer_time moment)
 {
 	if (!drill->ended_at_ms)
-		set_end(drill, outcome, reason, MAX(moment.wall_ms, drill->began_at_ms));
+		set_drill_end(drill, outcome, reason, MAX(moment.wall_ms, drill->began_at_ms));
 }
 
-int64_t drill_fault_lease_ms(const struct drill *drill, mono_t now)
+int64_t drill_fault_lease_ms(const struct drill_lease *drill, mono_t now)
 {
-	if (!drill || !drill->is_ours || !runs(drill, now) ||
-	    names_have("restore,verify,report", span_str(drill->texts[DRILL_PHASE])))
+	if (!drill || !drill->is_local || !drill_is_running(drill, now) ||
+	    name_list_contains("restore,verify,report", span_str(drill->texts[DRILL_PHASE])))
 		return 0;
 	return mono_diff_ms(drill->leased_until, now);
 }
 
 /* Of two drills that start at once, one or both end: no GTM waits for the other to yield. */
-static const char *why_abort(const struct board *board, const struct drill *ours, mono_t now)
+static const char *why_abort(const struct drill_registry *registry, const struct drill_lease *local, mono_t now)
 {
-	if (!runs(ours, now))
-		return mono_before(now, ours->ends_at) ? "its lease was not renewed"
+	if (!drill_is_running(local, now))
+		return mono_before(now, local->ends_at) ? "its lease was not renewed"
 						       : "its maximum duration has ended";
-	for (size_t i = 0; i < board->n_drills; i++) {
-		if (&board->drills[i] != ours && runs(&board->drills[i], now))
+	for (size_t i = 0; i < registry->n_drills; i++) {
+		if (&registry->drills[i] != local && drill_is_running(&registry->drills[i], now))
 			return "another drill started at the same time";
 	}
-	return board->incident.is_open ? "an incident was opened" : NULL;
+	return registry->incident.is_open ? "an incident was opened" : NULL;
 }
 
-void board_review(struct board *board, struct moment moment)
+void drills_abort_due(struct drill_registry *registry, struct steer_time moment)
 {
-	for (struct drill *drill = board->drills; drill < board->drills + board->n_drills;
+	for (struct drill_lease *drill = registry->drills; drill < registry->drills + registry->n_drills;
 	     drill++) {
-		const char *why = drill->is_ours ? why_abort(board, drill, moment.now) : NULL;
+		const char *why = drill->is_local ? why_abort(registry, drill, moment.now) : NULL;
 
 		if (why)
 			drill_end(drill, "aborted", why, moment);
@@ -134,46 +134,46 @@ void board_review(struct board *board, struct moment moment)
 }
 
 /* `sender` is NULL unless it is another live GTM. Of two reported ends, the earlier wins. */
-static void board_hear_drill(struct board *board, const struct drill *heard, const char *teller,
+static void drills_merge_drill(struct drill_registry *registry, const struct drill_lease *report, const char *sender,
 			     mono_t now)
 {
-	struct drill *known = board_find(board, heard->texts[DRILL_ID]), news = *heard;
+	struct drill_lease *known = drills_find(registry, report->texts[DRILL_ID]), added = *report;
 
-	if (!heard->ended_at_ms && (!teller || strcmp(teller, heard->texts[DRILL_GTM]) != 0))
+	if (!report->ended_at_ms && (!sender || strcmp(sender, report->texts[DRILL_GTM]) != 0))
 		return;
 	if (!known) {
-		news.ends_at = MONO_NEVER;
-		extend(&news, NULL, now);
-		add(board, &news);
-	} else if (!heard->ended_at_ms) {
-		if (!known->ended_at_ms && !known->is_ours)
-			extend(known, heard->texts[DRILL_PHASE], now);
-	} else if (!known->ended_at_ms || heard->ended_at_ms < known->ended_at_ms) {
-		drill_text_set(known->texts[DRILL_PHASE], heard->texts[DRILL_PHASE]);
-		set_end(known, heard->texts[DRILL_OUTCOME], heard->texts[DRILL_REASON],
-			heard->ended_at_ms);
+		added.ends_at = MONO_NEVER;
+		extend_drill_lease(&added, NULL, now);
+		insert_drill(registry, &added);
+	} else if (!report->ended_at_ms) {
+		if (!known->ended_at_ms && !known->is_local)
+			extend_drill_lease(known, report->texts[DRILL_PHASE], now);
+	} else if (!known->ended_at_ms || report->ended_at_ms < known->ended_at_ms) {
+		drill_text_set(known->texts[DRILL_PHASE], report->texts[DRILL_PHASE]);
+		set_drill_end(known, report->texts[DRILL_OUTCOME], report->texts[DRILL_REASON],
+			report->ended_at_ms);
 	}
 }
 
-static void board_hear_incident(struct board *board, const struct incident *heard)
+static void drills_merge_incident(struct drill_registry *registry, const struct incident *report)
 {
-	const struct incident *known = &board->incident;
+	const struct incident *known = &registry->incident;
 
-	if (heard->at_ms < known->at_ms ||
-	    (heard->at_ms == known->at_ms && heard->is_open <= known->is_open))
+	if (report->at_ms < known->at_ms ||
+	    (report->at_ms == known->at_ms && report->is_open <= known->is_open))
 		return;
-	if (heard->is_open)
-		LOG_WARN("drill.incident_opened", kv_str("reason", heard->reason),
-			 kv_str("by", heard->by));
+	if (report->is_open)
+		LOG_WARN("drill.incident_opened", kv_str("reason", report->reason),
+			 kv_str("by", report->by));
 	else if (known->is_open)
-		LOG_INFO("drill.incident_closed", kv_str("by", heard->by));
-	board->incident = *heard;
+		LOG_INFO("drill.incident_closed", kv_str("by", report->by));
+	registry->incident = *report;
 }
 
-void board_flag(struct board *board, struct incident incident, struct moment moment)
+void drills_set_incident(struct drill_registry *registry, struct incident incident, struct steer_time moment)
 {
-	incident.at_ms = MAX(moment.wall_ms, board->incident.at_ms + 1);
-	board_hear_incident(board, &incident);
+	incident.at_ms = MAX(moment.wall_ms, registry->incident.at_ms + 1);
+	drills_merge_incident(registry, &incident);
 }
 
 #define LATEST_MS (INT64_C(1) << 52)
@@ -181,7 +181,7 @@ void board_flag(struct board *board, struct incident incident, struct moment mom
 const char *const drill_text_keys[N_DRILL_TEXTS] = { "id",    "name", "owner",   "target", "fault",
 						     "phase", "gtm",  "outcome", "reason" };
 
-_Static_assert((BOARD_DRILLS + 1) * (N_DRILL_TEXTS + 2) * (DRILL_TEXT_BYTES + 16) < NOTE_MAX_BYTES,
+_Static_assert((REGISTRY_DRILLS + 1) * (N_DRILL_TEXTS + 2) * (DRILL_TEXT_BYTES + 16) < GOSSIP_RECORD_MAX_BYTES,
 	       "a board fits a note, since no text has anything that JSON would escape");
 
 void drill_text_set(char *ret_text, const char *text)
@@ -201,7 +201,7 @@ void drill_text_set(char *ret_text, const char *text)
 	ret_text[len] = '\0';
 }
 
-static json_t *drill_to_json(const struct drill *drill)
+static json_t *drill_to_json(const struct drill_lease *drill)
 {
 	json_t *json = json_object();
 
@@ -220,23 +220,23 @@ static json_t *incident_to_json(const struct incident *incident)
 			 (json_int_t)incident->at_ms);
 }
 
-void board_pack(const struct board *board, struct buf *out)
+void drills_pack(const struct drill_registry *registry, struct buf *out)
 {
-	if (!board->n_drills && !board->incident.at_ms)
+	if (!registry->n_drills && !registry->incident.at_ms)
 		return;
 	json_t *drills = json_array();
-	for (size_t i = 0; i < board->n_drills; i++) {
-		if (board->drills[i].is_ours || board->drills[i].ended_at_ms)
-			json_array_append_new(drills, drill_to_json(&board->drills[i]));
+	for (size_t i = 0; i < registry->n_drills; i++) {
+		if (registry->drills[i].is_local || registry->drills[i].ended_at_ms)
+			json_array_append_new(drills, drill_to_json(&registry->drills[i]));
 	}
 	CLEANUP(json_drop)
-	json_t *note = json_pack("{s:o, s:o}", "drills", drills, "incident",
-				 incident_to_json(&board->incident));
-	json_into(out, note);
+	json_t *record = json_pack("{s:o, s:o}", "drills", drills, "incident",
+				 incident_to_json(&registry->incident));
+	json_into(out, record);
 }
 
 /* A drill that is no longer reported has not ended: this GTM may be the isolated one. */
-static json_t *past_to_json(const struct drill *drill)
+static json_t *past_to_json(const struct drill_lease *drill)
 {
 	json_t *json = drill_to_json(drill);
 
@@ -247,75 +247,75 @@ static json_t *past_to_json(const struct drill *drill)
 	return json;
 }
 
-json_t *board_to_json(struct board *board, mono_t now)
+json_t *drills_to_json(struct drill_registry *registry, mono_t now)
 {
-	const struct drill *running = board_running(board, now);
+	const struct drill_lease *running = drills_running(registry, now);
 	json_t *history = json_array(), *drill = running ? drill_to_json(running) : NULL;
 
-	if (running && running->is_ours)
+	if (running && running->is_local)
 		json_object_set_new(drill, "lease_ms",
 				    json_integer(mono_diff_ms(running->leased_until, now)));
-	for (size_t i = 0; i < board->n_drills; i++) {
-		if (&board->drills[i] != running)
-			json_array_append_new(history, past_to_json(&board->drills[i]));
+	for (size_t i = 0; i < registry->n_drills; i++) {
+		if (&registry->drills[i] != running)
+			json_array_append_new(history, past_to_json(&registry->drills[i]));
 	}
 	return json_pack("{s:o?, s:o?, s:o}", "drill", drill, "incident",
-			 board->incident.is_open ? incident_to_json(&board->incident) : NULL,
+			 registry->incident.is_open ? incident_to_json(&registry->incident) : NULL,
 			 "history", history);
 }
 
 /* Returns 0 for a missing or invalid time. */
-static int64_t time_of(const json_t *json, const char *key)
+static int64_t read_drill_time(const json_t *json, const char *key)
 {
 	int64_t at_ms = json_integer_value(json_object_get(json, key));
 
 	return at_ms > 0 && at_ms < LATEST_MS ? at_ms : 0;
 }
 
-static void read_text(const json_t *json, const char *key, char *ret_text)
+static void read_drill_text(const json_t *json, const char *key, char *ret_text)
 {
 	drill_text_set(ret_text, json_string_value(json_object_get(json, key)));
 }
 
 /* A non-zero `lost_at_ms` ends the unfinished drills at that time. */
-static void hear_note(struct board *board, struct span note, const char *teller, mono_t now,
+static void merge_drills_record(struct drill_registry *registry, struct span record, const char *sender, mono_t now,
 		      int64_t lost_at_ms)
 {
-	char wrong[160];
+	char error[160];
 	CLEANUP(json_drop)
-	json_t *root = note.len ? json_from(note, NOTE_MAX_BYTES, wrong, sizeof(wrong)) : NULL;
+	json_t *root = record.len ? json_from(record, GOSSIP_RECORD_MAX_BYTES, error, sizeof(error)) : NULL;
 	const json_t *drills = json_object_get(root, "drills"),
 		     *flag = json_object_get(root, "incident");
 	struct incident incident = { .is_open = json_is_true(json_object_get(flag, "open")),
-				     .at_ms = time_of(flag, "at_ms") };
+				     .at_ms = read_drill_time(flag, "at_ms") };
 
-	read_text(flag, "reason", incident.reason);
-	read_text(flag, "by", incident.by);
+	read_drill_text(flag, "reason", incident.reason);
+	read_drill_text(flag, "by", incident.by);
 	if (incident.at_ms)
-		board_hear_incident(board, &incident);
-	for (size_t i = 0; i < BOARD_DRILLS && i < json_array_size(drills); i++) {
+		drills_merge_incident(registry, &incident);
+	for (size_t i = 0; i < REGISTRY_DRILLS && i < json_array_size(drills); i++) {
 		const json_t *json = json_array_get(drills, i);
-		struct drill drill = { .began_at_ms = time_of(json, "began_at_ms"),
-				       .ended_at_ms = time_of(json, "ended_at_ms") };
+		struct drill_lease drill = { .began_at_ms = read_drill_time(json, "began_at_ms"),
+				       .ended_at_ms = read_drill_time(json, "ended_at_ms") };
 
 		for (size_t k = 0; k < N_DRILL_TEXTS; k++)
-			read_text(json, drill_text_keys[k], drill.texts[k]);
+			read_drill_text(json, drill_text_keys[k], drill.texts[k]);
 		if (!drill.began_at_ms || !drill.texts[DRILL_ID][0])
 			continue;
 		if (lost_at_ms)
 			drill_end(&drill, "aborted",
 				  "its coordinating GTM was restarted or upgraded",
-				  (struct moment){ now, lost_at_ms });
-		board_hear_drill(board, &drill, teller, now);
+				  (struct steer_time){ now, lost_at_ms });
+		drills_merge_drill(registry, &drill, sender, now);
 	}
 }
 
-void board_merge(struct board *board, struct span note, const char *teller, mono_t now)
+void drills_merge(struct drill_registry *registry, struct span record, const char *sender, mono_t now)
 {
-	hear_note(board, note, teller, now, 0);
+	merge_drills_record(registry, record, sender, now, 0);
 }
 
-void board_recall(struct board *board, struct span note, struct moment moment)
+void drills_restore(struct drill_registry *registry, struct span record, struct steer_time moment)
 {
-	hear_note(board, note, NULL, moment.now, moment.wall_ms);
+	merge_drills_record(registry, record, NULL, moment.now, moment.wall_ms);
 }

@@ -11,7 +11,7 @@
 #include "daemon/drill/fault_lease.h"
 #include "gtm/proximity/rtt_store.h"
 
-enum { BOARD_DRILLS = 16, DRILL_TEXT_BYTES = 121 };
+enum { REGISTRY_DRILLS = 16, DRILL_TEXT_BYTES = 121 };
 
 enum drill_text {
 	DRILL_ID,
@@ -29,16 +29,16 @@ extern const char *const drill_text_keys[N_DRILL_TEXTS];
 /* Copies `text`, truncated to DRILL_TEXT_BYTES, with '?' for unprintable bytes. NULL is "". */
 void drill_text_set(char *ret_text, const char *text);
 
-struct drill {
+struct drill_lease {
 	char texts[N_DRILL_TEXTS][DRILL_TEXT_BYTES];
 	int64_t began_at_ms, ended_at_ms; /* ended_at_ms is 0 until the drill is ended */
-	bool is_ours;
+	bool is_local;
 	mono_t leased_until; /* for another GTM's drill: when its last report expires */
 	mono_t ends_at;      /* for a local drill */
 };
 
-struct board {                             /* initially zeroed */
-	struct drill drills[BOARD_DRILLS]; /* newest first */
+struct drill_registry {                             /* initially zeroed */
+	struct drill_lease drills[REGISTRY_DRILLS]; /* newest first */
 	size_t n_drills;
 	struct incident {
 		bool is_open;
@@ -48,28 +48,28 @@ struct board {                             /* initially zeroed */
 };
 
 /* Both return NULL if there is none. The result is valid until the registry changes. */
-struct drill *board_find(struct board *board, const char *id);
-struct drill *board_running(struct board *board, mono_t now);
+struct drill_lease *drills_find(struct drill_registry *registry, const char *id);
+struct drill_lease *drills_running(struct drill_registry *registry, mono_t now);
 
 /* Uses only the texts of `drill`. Returns false if another drill runs or an incident is open. */
-bool board_take(struct board *board, const struct drill *drill, int64_t for_ms,
-		struct moment moment);
+bool drills_take_lease(struct drill_registry *registry, const struct drill_lease *drill, int64_t for_ms,
+		struct steer_time moment);
 /* A NULL `phase` keeps the phase. Returns false unless the drill is local and running. */
-bool drill_renew(struct drill *drill, const char *phase, mono_t now);
+bool drill_renew(struct drill_lease *drill, const char *phase, mono_t now);
 /* Does nothing if the drill has already ended. */
-void drill_end(struct drill *drill, const char *outcome, const char *reason, struct moment moment);
+void drill_end(struct drill_lease *drill, const char *outcome, const char *reason, struct steer_time moment);
 /* Returns the remaining lease of the drill's faults, or 0. Accepts NULL. */
-int64_t drill_fault_lease_ms(const struct drill *drill, mono_t now);
+int64_t drill_fault_lease_ms(const struct drill_lease *drill, mono_t now);
 
-void board_flag(struct board *board, struct incident incident, struct moment moment);
+void drills_set_incident(struct drill_registry *registry, struct incident incident, struct steer_time moment);
 /* Aborts a local drill that must end. Call it periodically and after any change. */
-void board_review(struct board *board, struct moment moment);
+void drills_abort_due(struct drill_registry *registry, struct steer_time moment);
 
 /* Appends the registry to `out`. The result fits in a gossip record. */
-void board_pack(const struct board *board, struct buf *out);
+void drills_pack(const struct drill_registry *registry, struct buf *out);
 /* Merges the valid parts of a record. `sender` names another live GTM, or is NULL. */
-void board_merge(struct board *board, struct span note, const char *teller, mono_t now);
+void drills_merge(struct drill_registry *registry, struct span record, const char *sender, mono_t now);
 /* Merges the previous process's record. Leases end with their process, so drills are aborted. */
-void board_recall(struct board *board, struct span note, struct moment moment);
+void drills_restore(struct drill_registry *registry, struct span record, struct steer_time moment);
 /* {"drill":…, "incident":…, "history":[…]}. Owned by the caller. */
-json_t *board_to_json(struct board *board, mono_t now);
+json_t *drills_to_json(struct drill_registry *registry, mono_t now);

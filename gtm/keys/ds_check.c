@@ -13,9 +13,9 @@
 enum { MAX_PERIOD_S = 60, DS_TIMEOUT_MS = 2000 };
 
 /* The queries for one key's DS. */
-struct inquiry {
-	LIST_ENTRY(inquiry) link;
-	struct parents *parents;
+struct ds_query {
+	LIST_ENTRY(ds_query) link;
+	struct ds_check *check;
 	const struct gtm_zone_conf *zone; /* borrowed from the configuration */
 	uint16_t tag;
 	uint8_t ds[DNSKEY_DS];
@@ -23,154 +23,154 @@ struct inquiry {
 	bool is_known;
 };
 
-struct parents {
+struct ds_check {
 	uint32_t kind;
 	struct loop *loop;
 	struct loop_timer timer;
-	struct gtm_plan *plan;       /* a reference; initially NULL */
+	struct gtm_config *config;       /* a reference; initially NULL */
 	struct resolver **resolvers; /* owned */
 	size_t n_resolvers;
-	LIST_HEAD(, inquiry) inquiries;
+	LIST_HEAD(, ds_query) queries;
 };
 
-#define PARENTS_KIND OBJ_KIND('p', 'r', 'n', 't')
+#define DS_CHECK_KIND OBJ_KIND('p', 'r', 'n', 't')
 
-static void end_inquiry(struct inquiry *inquiry)
+static void finish_ds_query(struct ds_query *query)
 {
-	const struct gtm_zone_conf *zone = inquiry->zone;
+	const struct gtm_zone_conf *zone = query->zone;
 
-	if (inquiry->is_known) {
-		int r = gtm_keys_saw_ds(zone, inquiry->tag, loop_wall_s(inquiry->parents->loop));
-		if (r == GTM_DS_NOTED)
+	if (query->is_known) {
+		int r = gtm_keys_ds_seen(zone, query->tag, loop_wall_s(query->check->loop));
+		if (r == GTM_DS_RECORDED)
 			LOG_INFO("dnssec.ds_seen", kv_str("zone", zone->name),
-				 kv_uint("key", inquiry->tag));
+				 kv_uint("key", query->tag));
 		else if (r < 0 && r != -EWOULDBLOCK)
 			LOG_ERROR("dnssec.ds_seen", kv_str("zone", zone->name), kv_err(r),
 				  kv_str("then", "this is retried"));
 	}
-	LIST_REMOVE(inquiry, link);
-	free(inquiry);
+	LIST_REMOVE(query, link);
+	free(query);
 }
 
-static void on_answer(const struct resolved_message *answer, void *arg)
+static void on_ds_answer(const struct resolved_message *answer, void *arg)
 {
-	struct inquiry *inquiry = arg;
+	struct ds_query *query = arg;
 
-	inquiry->is_known &=
-		answer->r == 0 && wire_answers(answer->message, DNS_TYPE_DS,
-					       span_of(inquiry->ds, sizeof(inquiry->ds)));
-	if (--inquiry->n_left == 0)
-		end_inquiry(inquiry);
+	query->is_known &=
+		answer->r == 0 && wire_has_answer(answer->message, DNS_TYPE_DS,
+					       span_of(query->ds, sizeof(query->ds)));
+	if (--query->n_left == 0)
+		finish_ds_query(query);
 }
 
-static void ask(struct parents *parents, const struct gtm_zone_conf *zone, const struct dnskey *key,
+static void start_ds_query(struct ds_check *check, const struct gtm_zone_conf *zone, const struct dnskey *key,
 		struct span name)
 {
-	struct inquiry *inquiry = calloc(1, sizeof(*inquiry));
+	struct ds_query *query = calloc(1, sizeof(*query));
 
-	if (!inquiry)
+	if (!query)
 		return; /* retried at the next poll */
-	*inquiry = (struct inquiry){ .parents = parents, .zone = zone, .tag = key->tag };
-	inquiry->is_known = dnskey_ds(key, name, inquiry->ds) == 0;
-	LIST_INSERT_HEAD(&parents->inquiries, inquiry, link);
-	for (size_t i = 0; i < parents->n_resolvers; i++) {
-		int r = resolver_ask_message(parents->resolvers[i], zone->name, DNS_TYPE_DS,
-					     on_answer, inquiry);
-		inquiry->n_left += r == 0;
-		inquiry->is_known &= r == 0;
+	*query = (struct ds_query){ .check = check, .zone = zone, .tag = key->tag };
+	query->is_known = dnskey_ds(key, name, query->ds) == 0;
+	LIST_INSERT_HEAD(&check->queries, query, link);
+	for (size_t i = 0; i < check->n_resolvers; i++) {
+		int r = resolver_query_raw(check->resolvers[i], zone->name, DNS_TYPE_DS,
+					     on_ds_answer, query);
+		query->n_left += r == 0;
+		query->is_known &= r == 0;
 	}
-	if (inquiry->n_left == 0)
-		end_inquiry(inquiry);
+	if (query->n_left == 0)
+		finish_ds_query(query);
 }
 
-static bool is_asked(const struct parents *parents, const struct gtm_zone_conf *zone)
+static bool has_ds_query(const struct ds_check *check, const struct gtm_zone_conf *zone)
 {
-	const struct inquiry *inquiry;
+	const struct ds_query *query;
 
-	LIST_FOREACH (inquiry, &parents->inquiries, link) {
-		if (inquiry->zone == zone)
+	LIST_FOREACH (query, &check->queries, link) {
+		if (query->zone == zone)
 			return true;
 	}
 	return false;
 }
 
-static void on_timer(void *arg)
+static void on_ds_check_timer(void *arg)
 {
-	struct parents *parents = OBJ_CAST(struct parents, arg, PARENTS_KIND);
-	const struct gtm_plan *plan = parents->plan;
-	int64_t now_s = loop_wall_s(parents->loop), period_s = MAX_PERIOD_S;
+	struct ds_check *check = OBJ_CAST(struct ds_check, arg, DS_CHECK_KIND);
+	const struct gtm_config *config = check->config;
+	int64_t now_s = loop_wall_s(check->loop), period_s = MAX_PERIOD_S;
 
-	for (size_t i = 0; i < zone_set_n_zones(plan->zones); i++) {
-		const struct gtm_zone_conf *conf = &plan->gtm->dns.zones[i];
-		const struct zone *zone = zone_set_at(plan->zones, i);
+	for (size_t i = 0; i < zone_set_n_zones(config->zones); i++) {
+		const struct gtm_zone_conf *conf = &config->gtm->dns.zones[i];
+		const struct zone *zone = zone_set_at(config->zones, i);
 		const struct gtm_signing *signing = gtm_signing_of(zone);
 		if (!signing || conf->dnssec.policy == GTM_POLICY_FILES)
 			continue;
 		const struct dnskey *key = key_policy_awaits_ds(&signing->keys.keys, now_s);
 		period_s = MIN(period_s, gtm_keys_wait_s(conf, &signing->keys, now_s));
-		if (key && !is_asked(parents, conf))
-			ask(parents, conf, key, zone_name(zone));
+		if (key && !has_ds_query(check, conf))
+			start_ds_query(check, conf, key, zone_name(zone));
 	}
-	loop_timer_set(&parents->timer, mono_add_ms(loop_now(parents->loop), period_s * MS_PER_S));
+	loop_timer_set(&check->timer, mono_add_ms(loop_now(check->loop), period_s * MS_PER_S));
 }
 
-static void forget(struct parents *parents)
+static void reset_ds_check(struct ds_check *check)
 {
-	struct inquiry *inquiry, *next;
+	struct ds_query *query, *next;
 
-	loop_timer_stop(&parents->timer);
-	for (size_t i = 0; i < parents->n_resolvers; i++)
-		resolver_free(parents->resolvers[i]); /* cancels its queries */
-	free(TAKE(parents->resolvers));
-	parents->n_resolvers = 0;
-	LIST_FOREACH_SAFE (inquiry, &parents->inquiries, link, next)
-		free(inquiry);
-	LIST_INIT(&parents->inquiries);
-	gtm_plan_unref(TAKE(parents->plan));
+	loop_timer_stop(&check->timer);
+	for (size_t i = 0; i < check->n_resolvers; i++)
+		resolver_free(check->resolvers[i]); /* cancels its queries */
+	free(TAKE(check->resolvers));
+	check->n_resolvers = 0;
+	LIST_FOREACH_SAFE (query, &check->queries, link, next)
+		free(query);
+	LIST_INIT(&check->queries);
+	gtm_config_unref(TAKE(check->config));
 }
 
-int parents_watch(struct parents *parents, struct gtm_plan *plan)
+int ds_check_watch(struct ds_check *check, struct gtm_config *config)
 {
-	const struct gtm_dns_conf *dns = &plan->gtm->dns;
+	const struct gtm_dns_conf *dns = &config->gtm->dns;
 
-	forget(parents);
-	parents->plan = gtm_plan_ref(plan);
+	reset_ds_check(check);
+	check->config = gtm_config_ref(config);
 	if (!dns->n_ds_resolvers)
 		return 0;
-	parents->resolvers = calloc(dns->n_ds_resolvers, sizeof(struct resolver *));
-	if (!parents->resolvers)
+	check->resolvers = calloc(dns->n_ds_resolvers, sizeof(struct resolver *));
+	if (!check->resolvers)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; i < dns->n_ds_resolvers; i++) {
 		char server[ADDR_TEXT_MAX];
 		addr_text(&dns->ds_resolvers[i], server);
 		const struct resolver_conf conf = { .servers = server,
 						    .timeout_ms = DS_TIMEOUT_MS };
-		int r = resolver_new(parents->loop, &conf, &parents->resolvers[i]);
+		int r = resolver_new(check->loop, &conf, &check->resolvers[i]);
 		if (r < 0)
 			return err_pass(r);
-		parents->n_resolvers++;
+		check->n_resolvers++;
 	}
-	loop_timer_set(&parents->timer, loop_now(parents->loop));
+	loop_timer_set(&check->timer, loop_now(check->loop));
 	return 0;
 }
 
-int parents_new(struct loop *loop, struct parents **ret_parents)
+int ds_check_new(struct loop *loop, struct ds_check **ret_check)
 {
-	struct parents *parents = OBJ_NEW(struct parents, PARENTS_KIND);
+	struct ds_check *check = OBJ_NEW(struct ds_check, DS_CHECK_KIND);
 
-	if (!parents)
+	if (!check)
 		return err_new(-ENOMEM);
-	parents->loop = loop;
-	LIST_INIT(&parents->inquiries);
-	loop_timer_init(&parents->timer, loop, on_timer, parents);
-	*ret_parents = parents;
+	check->loop = loop;
+	LIST_INIT(&check->queries);
+	loop_timer_init(&check->timer, loop, on_ds_check_timer, check);
+	*ret_check = check;
 	return 0;
 }
 
-void parents_free(struct parents *parents)
+void ds_check_free(struct ds_check *check)
 {
-	if (!parents)
+	if (!check)
 		return;
-	forget(parents);
-	OBJ_FREE(parents);
+	reset_ds_check(check);
+	OBJ_FREE(check);
 }

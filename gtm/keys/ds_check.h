@@ -7,10 +7,10 @@
 
 #include "gtm/conf/compiled.h"
 
-struct parents;
+struct ds_check;
 
 /* Errors: -ENOMEM. */
-int parents_new(struct loop *loop, struct parents **ret_parents);
-void parents_free(struct parents *parents); /* accepts NULL */
+int ds_check_new(struct loop *loop, struct ds_check **ret_check);
+void ds_check_free(struct ds_check *check); /* accepts NULL */
 /* Uses the zones and `ds_resolvers` of `config`. -ENOMEM stops polling until the next call. */
-int parents_watch(struct parents *parents, struct gtm_plan *plan);
+int ds_check_watch(struct ds_check *check, struct gtm_config *config);

@@ -13,65 +13,65 @@
 
 enum { MAX_PERIOD_S = 3600, RETRY_S = 10 };
 
-struct refresher {
+struct resigner {
 	uint32_t kind;
-	struct refresher_setup setup;
+	struct resigner_setup setup;
 	struct loop_timer timer;
-	struct gtm_plan *plan; /* a reference; initially NULL */
-	bool is_looking;
+	struct gtm_config *config; /* a reference; initially NULL */
+	bool is_running;
 	int64_t *until_s;        /* owned; earliest expiry per zone; NULL: unknown */
 	int64_t signatures_at_s; /* Unix time; earlier passes check only the keys */
 };
 
-#define REFRESHER_KIND OBJ_KIND('r', 'f', 's', 'h')
+#define RESIGNER_KIND OBJ_KIND('r', 'f', 's', 'h')
 
-struct look {
-	struct errand errand;
-	struct refresher *refresher;
-	struct gtm_plan *plan;  /* a reference */
+struct resign_pass {
+	struct job job;
+	struct resigner *resigner;
+	struct gtm_config *config;  /* a reference */
 	struct zone_set *zones; /* a reference; the zones at the start of the pass */
-	const _Atomic bool *ending;
+	const _Atomic bool *stopping;
 	int64_t now_s;
 	bool is_first;        /* for this configuration */
 	bool with_signatures; /* scan all signatures too */
-	struct zone **fresh;  /* owned, with the zones */
+	struct zone **updated;  /* owned, with the zones */
 	int64_t *until_s;     /* owned; per zone, set if with_signatures */
 };
 
-int64_t refresh_period_s(uint32_t validity_s)
+int64_t resign_period_s(uint32_t validity_s)
 {
 	return MIN(MAX(validity_s / 16, 1u), (uint32_t)MAX_PERIOD_S);
 }
 
-bool refresh_is_due(int64_t first_ends_s, int64_t now_s, uint32_t validity_s)
+bool resign_is_due(int64_t first_ends_s, int64_t now_s, uint32_t validity_s)
 {
 	return first_ends_s < now_s + validity_s / 2;
 }
 
-bool refresh_is_time(int64_t next_s, int64_t now_s, int64_t period_s)
+bool resign_scan_is_due(int64_t next_s, int64_t now_s, int64_t period_s)
 {
 	return next_s <= now_s || next_s > now_s + period_s;
 }
 
-int64_t refresh_until_s(int64_t now_s, uint32_t validity_s)
+int64_t resign_until_s(int64_t now_s, uint32_t validity_s)
 {
 	return now_s + validity_s / 2 + validity_s / 16;
 }
 
 /* ---- pool thread ---- */
 
-static void refresh_signatures(const struct look *look, const struct zone *zone,
-			       struct zone **ret_fresh)
+static void renew_signatures(const struct resign_pass *pass, const struct zone *zone,
+			       struct zone **ret_updated)
 {
 	struct zone_signer signer = gtm_signing_of(zone)->signer;
 	char text[1024];
 
-	if (!refresh_is_due(zone_signed_until(zone, look->now_s), look->now_s, signer.validity_s))
+	if (!resign_is_due(zone_signed_until(zone, pass->now_s), pass->now_s, signer.validity_s))
 		return;
-	signer.now_s = look->now_s;
-	signer.stop = look->ending;
-	int r = zone_resign(zone, &signer, refresh_until_s(look->now_s, signer.validity_s),
-			    ret_fresh);
+	signer.now_s = pass->now_s;
+	signer.stop = pass->stopping;
+	int r = zone_resign(zone, &signer, resign_until_s(pass->now_s, signer.validity_s),
+			    ret_updated);
 	zone_name_to_text(zone_name(zone), text, sizeof(text));
 	if (r == 0)
 		LOG_INFO("dnssec.refreshed", kv_str("zone", text));
@@ -81,47 +81,47 @@ static void refresh_signatures(const struct look *look, const struct zone *zone,
 }
 
 /* Sets *ret_updated to a new zone if keys or signatures were due. */
-static void refresh_zone(const struct look *look, size_t i, struct zone **ret_fresh)
+static void maintain_zone(const struct resign_pass *pass, size_t i, struct zone **ret_updated)
 {
-	const struct zone *zone = zone_set_at(look->zones, i);
+	const struct zone *zone = zone_set_at(pass->zones, i);
 
 	if (!gtm_signing_of(zone))
 		return;
-	gtm_signing_follow(look->plan->gtm, i, zone, look->now_s, look->ending, ret_fresh);
-	if (!*ret_fresh && look->with_signatures)
-		refresh_signatures(look, zone, ret_fresh);
+	gtm_signing_update(pass->config->gtm, i, zone, pass->now_s, pass->stopping, ret_updated);
+	if (!*ret_updated && pass->with_signatures)
+		renew_signatures(pass, zone, ret_updated);
 }
 
 /* Saves the signatures for the next process, if any are new. */
-static void keep_signatures(const struct look *look, size_t i)
+static void save_signatures(const struct resign_pass *pass, size_t i)
 {
-	const struct zone *zone = look->fresh[i];
+	const struct zone *zone = pass->updated[i];
 
-	if (!look->plan->gtm->state_folder)
+	if (!pass->config->gtm->state_folder)
 		return;
-	if (!zone && look->is_first)
-		zone = zone_set_at(look->zones, i);
+	if (!zone && pass->is_first)
+		zone = zone_set_at(pass->zones, i);
 	const struct gtm_signing *signing = zone ? gtm_signing_of(zone) : NULL;
-	if (signing && (look->fresh[i] || signing->n_made))
-		ledger_keep(look->plan->gtm->state_folder, zone, &signing->keys.keys);
+	if (signing && (pass->updated[i] || signing->n_made))
+		sig_store_save(pass->config->gtm->state_folder, zone, &signing->keys.keys);
 }
 
-static int64_t find_end(const struct look *look, size_t i)
+static int64_t scan_expiry_s(const struct resign_pass *pass, size_t i)
 {
-	const struct zone *zone = look->fresh[i] ? look->fresh[i] : zone_set_at(look->zones, i);
+	const struct zone *zone = pass->updated[i] ? pass->updated[i] : zone_set_at(pass->zones, i);
 
-	return gtm_signing_of(zone) ? zone_signed_until(zone, look->now_s) : INT64_MAX;
+	return gtm_signing_of(zone) ? zone_signed_until(zone, pass->now_s) : INT64_MAX;
 }
 
-static void run_look(struct errand *errand)
+static void run_resign_pass(struct job *job)
 {
-	const struct look *look = CONTAINER_OF(errand, struct look, errand);
+	const struct resign_pass *pass = CONTAINER_OF(job, struct resign_pass, job);
 
-	for (size_t i = 0; i < zone_set_n_zones(look->zones) && !*look->ending; i++) {
-		refresh_zone(look, i, &look->fresh[i]);
-		keep_signatures(look, i);
-		if (look->with_signatures)
-			look->until_s[i] = find_end(look, i);
+	for (size_t i = 0; i < zone_set_n_zones(pass->zones) && !*pass->stopping; i++) {
+		maintain_zone(pass, i, &pass->updated[i]);
+		save_signatures(pass, i);
+		if (pass->with_signatures)
+			pass->until_s[i] = scan_expiry_s(pass, i);
 	}
 }
 
@@ -135,138 +135,138 @@ static int64_t signatures_period_s(const struct zone_set *zones)
 	for (size_t i = 0; i < zone_set_n_zones(zones); i++) {
 		const struct gtm_signing *signing = gtm_signing_of(zone_set_at(zones, i));
 		if (signing)
-			shortest_s = MIN(shortest_s, refresh_period_s(signing->signer.validity_s));
+			shortest_s = MIN(shortest_s, resign_period_s(signing->signer.validity_s));
 	}
 	return shortest_s;
 }
 
-static int64_t next_wait_s(struct refresher *refresher, const struct look *look)
+static int64_t next_pass_wait_s(struct resigner *resigner, const struct resign_pass *pass)
 {
-	const struct gtm_plan *plan = refresher->plan;
-	int64_t now_s = loop_wall_s(refresher->setup.loop);
+	const struct gtm_config *config = resigner->config;
+	int64_t now_s = loop_wall_s(resigner->setup.loop);
 
-	if (look->with_signatures)
-		refresher->signatures_at_s = now_s + signatures_period_s(plan->zones);
-	int64_t wait_s = MAX(refresher->signatures_at_s - now_s, 1);
-	for (size_t i = 0; i < zone_set_n_zones(plan->zones); i++) {
-		const struct gtm_signing *signing = gtm_signing_of(zone_set_at(plan->zones, i));
+	if (pass->with_signatures)
+		resigner->signatures_at_s = now_s + signatures_period_s(config->zones);
+	int64_t wait_s = MAX(resigner->signatures_at_s - now_s, 1);
+	for (size_t i = 0; i < zone_set_n_zones(config->zones); i++) {
+		const struct gtm_signing *signing = gtm_signing_of(zone_set_at(config->zones, i));
 		if (signing)
-			wait_s = MIN(wait_s, gtm_keys_wait_s(&plan->gtm->dns.zones[i],
+			wait_s = MIN(wait_s, gtm_keys_wait_s(&config->gtm->dns.zones[i],
 							     &signing->keys, now_s));
 	}
 	return wait_s;
 }
 
-static void look_in(struct refresher *refresher, int64_t wait_s)
+static void schedule_resign_pass(struct resigner *resigner, int64_t wait_s)
 {
-	loop_timer_set(&refresher->timer,
-		       mono_add_ms(loop_now(refresher->setup.loop), wait_s * MS_PER_S));
+	loop_timer_set(&resigner->timer,
+		       mono_add_ms(loop_now(resigner->setup.loop), wait_s * MS_PER_S));
 }
 
-static void free_look(struct look *look)
+static void free_resign_pass(struct resign_pass *pass)
 {
-	for (size_t i = 0; look->fresh && i < zone_set_n_zones(look->zones); i++)
-		zone_free(look->fresh[i]);
-	free(look->fresh);
-	free(look->until_s);
-	snapshot_unref(zone_set_snapshot(look->zones));
-	gtm_plan_unref(look->plan);
-	free(look);
+	for (size_t i = 0; pass->updated && i < zone_set_n_zones(pass->zones); i++)
+		zone_free(pass->updated[i]);
+	free(pass->updated);
+	free(pass->until_s);
+	snapshot_unref(zone_set_snapshot(pass->zones));
+	gtm_config_unref(pass->config);
+	free(pass);
 }
 
-static void on_looked(struct mail *mail, bool dropped)
+static void on_resign_pass_done(struct mail *mail, bool dropped)
 {
-	struct look *look = CONTAINER_OF(mail, struct look, errand.mail);
+	struct resign_pass *pass = CONTAINER_OF(mail, struct resign_pass, job.mail);
 
 	if (!dropped) {
-		struct refresher *refresher = look->refresher;
-		refresher->is_looking = false;
-		if (look->with_signatures && look->plan == refresher->plan) {
-			free(refresher->until_s);
-			refresher->until_s = TAKE(look->until_s);
+		struct resigner *resigner = pass->resigner;
+		resigner->is_running = false;
+		if (pass->with_signatures && pass->config == resigner->config) {
+			free(resigner->until_s);
+			resigner->until_s = TAKE(pass->until_s);
 		}
-		refresher->setup.on_look(look->plan, look->fresh, refresher->setup.arg);
-		memset(look->fresh, 0, zone_set_n_zones(look->zones) * sizeof(struct zone *));
-		look_in(refresher,
-			look->plan == refresher->plan ? next_wait_s(refresher, look) : 0);
+		resigner->setup.on_pass(pass->config, pass->updated, resigner->setup.arg);
+		memset(pass->updated, 0, zone_set_n_zones(pass->zones) * sizeof(struct zone *));
+		schedule_resign_pass(resigner,
+			pass->config == resigner->config ? next_pass_wait_s(resigner, pass) : 0);
 	}
-	free_look(look);
+	free_resign_pass(pass);
 }
 
-static int begin_look(struct refresher *refresher, int64_t now_s)
+static int start_resign_pass(struct resigner *resigner, int64_t now_s)
 {
-	struct look *look = calloc(1, sizeof(*look));
+	struct resign_pass *pass = calloc(1, sizeof(*pass));
 
-	if (!look)
+	if (!pass)
 		return err_new(-ENOMEM);
-	*look = (struct look){
-		.errand = { .run = run_look, .mail = { .fn = on_looked } },
-		.refresher = refresher,
-		.plan = gtm_plan_ref(refresher->plan),
-		.zones = zone_set_of(snapshot_ref(zone_set_snapshot(refresher->plan->zones))),
-		.ending = refresher->setup.ending,
+	*pass = (struct resign_pass){
+		.job = { .run = run_resign_pass, .mail = { .fn = on_resign_pass_done } },
+		.resigner = resigner,
+		.config = gtm_config_ref(resigner->config),
+		.zones = zone_set_of(snapshot_ref(zone_set_snapshot(resigner->config->zones))),
+		.stopping = resigner->setup.stopping,
 		.now_s = now_s,
-		.with_signatures = refresh_is_time(refresher->signatures_at_s, now_s,
-						   signatures_period_s(refresher->plan->zones)),
-		.is_first = refresher->signatures_at_s == 0,
+		.with_signatures = resign_scan_is_due(resigner->signatures_at_s, now_s,
+						   signatures_period_s(resigner->config->zones)),
+		.is_first = resigner->signatures_at_s == 0,
 	};
-	look->fresh = calloc(zone_set_n_zones(look->zones) + 1, sizeof(struct zone *));
-	look->until_s = calloc(zone_set_n_zones(look->zones) + 1, sizeof(*look->until_s));
-	int r = look->fresh && look->until_s ? errands_send(refresher->setup.toil, &look->errand)
+	pass->updated = calloc(zone_set_n_zones(pass->zones) + 1, sizeof(struct zone *));
+	pass->until_s = calloc(zone_set_n_zones(pass->zones) + 1, sizeof(*pass->until_s));
+	int r = pass->updated && pass->until_s ? thread_pool_submit(resigner->setup.pool, &pass->job)
 					     : err_new(-ENOMEM);
 	if (r < 0)
-		free_look(look);
+		free_resign_pass(pass);
 	return err_pass(r);
 }
 
-static void on_timer(void *arg)
+static void on_resign_timer(void *arg)
 {
-	struct refresher *refresher = OBJ_CAST(struct refresher, arg, REFRESHER_KIND);
+	struct resigner *resigner = OBJ_CAST(struct resigner, arg, RESIGNER_KIND);
 
-	int64_t now_s = loop_wall_s(refresher->setup.loop);
+	int64_t now_s = loop_wall_s(resigner->setup.loop);
 
-	if (refresher->is_looking || signatures_period_s(refresher->plan->zones) == INT64_MAX)
+	if (resigner->is_running || signatures_period_s(resigner->config->zones) == INT64_MAX)
 		return;
-	int r = begin_look(refresher, now_s);
-	refresher->is_looking = r == 0;
+	int r = start_resign_pass(resigner, now_s);
+	resigner->is_running = r == 0;
 	if (r < 0) {
 		LOG_ERROR("dnssec.refresh", kv_err(r), kv_str("then", "this is retried"));
-		look_in(refresher, RETRY_S);
+		schedule_resign_pass(resigner, RETRY_S);
 	}
 }
 
-void refresher_watch(struct refresher *refresher, struct gtm_plan *plan)
+void resigner_watch(struct resigner *resigner, struct gtm_config *config)
 {
-	gtm_plan_unref(refresher->plan);
-	refresher->plan = gtm_plan_ref(plan);
-	refresher->signatures_at_s = 0;
-	free(TAKE(refresher->until_s));
-	look_in(refresher, 0);
+	gtm_config_unref(resigner->config);
+	resigner->config = gtm_config_ref(config);
+	resigner->signatures_at_s = 0;
+	free(TAKE(resigner->until_s));
+	schedule_resign_pass(resigner, 0);
 }
 
-int64_t refresher_signed_until(const struct refresher *refresher, size_t i)
+int64_t resigner_signed_until(const struct resigner *resigner, size_t i)
 {
-	return refresher->until_s ? refresher->until_s[i] : INT64_MAX;
+	return resigner->until_s ? resigner->until_s[i] : INT64_MAX;
 }
 
-int refresher_new(const struct refresher_setup *setup, struct refresher **ret_refresher)
+int resigner_new(const struct resigner_setup *setup, struct resigner **ret_resigner)
 {
-	struct refresher *refresher = OBJ_NEW(struct refresher, REFRESHER_KIND);
+	struct resigner *resigner = OBJ_NEW(struct resigner, RESIGNER_KIND);
 
-	if (!refresher)
+	if (!resigner)
 		return err_new(-ENOMEM);
-	refresher->setup = *setup;
-	loop_timer_init(&refresher->timer, setup->loop, on_timer, refresher);
-	*ret_refresher = refresher;
+	resigner->setup = *setup;
+	loop_timer_init(&resigner->timer, setup->loop, on_resign_timer, resigner);
+	*ret_resigner = resigner;
 	return 0;
 }
 
-void refresher_free(struct refresher *refresher)
+void resigner_free(struct resigner *resigner)
 {
-	if (!refresher)
+	if (!resigner)
 		return;
-	loop_timer_stop(&refresher->timer);
-	gtm_plan_unref(refresher->plan);
-	free(refresher->until_s);
-	OBJ_FREE(refresher);
+	loop_timer_stop(&resigner->timer);
+	gtm_config_unref(resigner->config);
+	free(resigner->until_s);
+	OBJ_FREE(resigner);
 }

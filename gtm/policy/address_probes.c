@@ -26,7 +26,7 @@ enum {
 #define MAX_PENALTY 8.0
 enum { SAVED_HAS_WORKED = 0x80, SAVED_IS_OUT = 0x40, SAVED_OUTCOME = 0x0f };
 
-struct votes {
+struct target_votes {
 	uint16_t n_ok;
 	uint16_t n_failed;    /* from vantage points whose failure counts in any case */
 	uint16_t n_confirmed; /* of these */
@@ -37,7 +37,7 @@ struct votes {
 };
 
 /* What several targets have in common: an IP address, or a probe's port or family. */
-struct group {
+struct target_group {
 	UT_hash_handle hh;
 	uint64_t key;
 	bool any_ok, is_address;
@@ -45,20 +45,20 @@ struct group {
 	enum address_state state;
 };
 
-struct candidate {
-	struct candidate *next;
-	struct entry *entry;
+struct probed_target {
+	struct probed_target *next;
+	struct target_state *entry;
 	struct reach_target target;
 	const char *region;
-	struct votes votes;
-	struct group *address, *port, *family;
+	struct target_votes votes;
+	struct target_group *address, *port, *family;
 };
 
 /* The state of a target that lasts between updates. */
-struct entry {
+struct target_state {
 	UT_hash_handle hh;
 	uint64_t key;
-	struct candidate *candidate; /* NULL outside an update */
+	struct probed_target *candidate; /* NULL outside an update */
 	bool has_worked;             /* and no vantage point was blocked at the time */
 	bool is_out, is_warned;
 	uint16_t n_failing, n_voters; /* at its last failure */
@@ -67,42 +67,42 @@ struct entry {
 	mono_t listed_at, failing_since, failed_at, removed_at;
 };
 
-struct reachability {
-	struct entry *entries;
-	struct reachability_summary summary;
-	uint64_t stamp; /* of summary.unreachable */
+struct address_probes {
+	struct target_state *entries;
+	struct address_summary summary;
+	uint64_t fingerprint; /* of summary.unreachable */
 	bool is_capped; /* REACH_MAX_CHECK_TARGETS has been logged */
 };
 
-struct update {
-	struct reachability *reachability;
+struct probes_update {
+	struct address_probes *probes;
 	const struct reach_request *request;
 	const struct view *view;
-	const struct verdict_conf *conf;
+	const struct failover_conf *conf;
 	mono_t now;
 	struct arena arena;
-	struct candidate *candidates, **last;
+	struct probed_target *candidates, **last;
 	size_t n_candidates;
-	struct group *groups;
+	struct target_group *groups;
 	const struct view_member *voter;
 	uint64_t voter_region;
 	struct buf failing; /* of struct unreachable_address */
-	uint64_t stamp;     /* of these */
+	uint64_t fingerprint;     /* of these */
 	mono_t update_at;
 	bool is_out_of_memory;
 };
 
-static struct entry *entry_find(const struct reachability *reachability, uint64_t key)
+static struct target_state *target_state_find(const struct address_probes *probes, uint64_t key)
 {
-	struct entry *entry;
+	struct target_state *entry;
 
-	TABLE_FIND(reachability->entries, span_of(&key, sizeof(key)), entry);
+	TABLE_FIND(probes->entries, span_of(&key, sizeof(key)), entry);
 	return entry;
 }
 
-static struct entry *entry_for(struct reachability *reachability, uint64_t key)
+static struct target_state *target_state_get(struct address_probes *probes, uint64_t key)
 {
-	struct entry *entry = entry_find(reachability, key);
+	struct target_state *entry = target_state_find(probes, key);
 
 	if (entry)
 		return entry;
@@ -111,35 +111,35 @@ static struct entry *entry_for(struct reachability *reachability, uint64_t key)
 		return NULL;
 	entry->key = key;
 	entry->failing_since = MONO_NEVER;
-	if (TABLE_ADD(reachability->entries, span_of(&entry->key, sizeof(key)), entry))
+	if (TABLE_ADD(probes->entries, span_of(&entry->key, sizeof(key)), entry))
 		return entry;
 	free(entry);
 	return NULL;
 }
 
-static void entry_free(struct reachability *reachability, struct entry *entry)
+static void target_state_free(struct address_probes *probes, struct target_state *entry)
 {
-	reachability->summary.memory_revision += entry->has_worked;
+	probes->summary.memory_revision += entry->has_worked;
 	/* The analyzer believes that a table which is not empty may have no first item. */
-	TABLE_DELETE(reachability->entries,
+	TABLE_DELETE(probes->entries,
 		     entry); /* NOLINT(clang-analyzer-core.NullDereference) */
 	free(entry);
 }
 
 /* ---- targets and votes ---------------------------------------------------------------------- */
 
-static const char *service_of(const struct candidate *candidate)
+static const char *probed_service(const struct probed_target *candidate)
 {
 	return candidate->target.check ? candidate->target.check->service : NULL;
 }
 
-static void on_target(const struct reach_target *target, void *arg)
+static void on_probe_target(const struct reach_target *target, void *arg)
 {
-	struct update *update = arg;
-	struct entry *entry = entry_for(update->reachability, target->key);
+	struct probes_update *update = arg;
+	struct target_state *entry = target_state_get(update->probes, target->key);
 
 	if (entry && !entry->candidate) {
-		entry->candidate = ARENA_NEW(&update->arena, struct candidate);
+		entry->candidate = ARENA_NEW(&update->arena, struct probed_target);
 		if (entry->candidate) {
 			*update->last = entry->candidate;
 			update->last = &entry->candidate->next;
@@ -155,21 +155,21 @@ static void on_target(const struct reach_target *target, void *arg)
 	entry->listed_at = update->now;
 	entry->candidate->entry = entry;
 	entry->candidate->target = *target;
-	entry->candidate->target.is_probed &= !target->edge || !update->view->is_deaf;
+	entry->candidate->target.is_probed &= !target->edge || !update->view->is_isolated;
 	entry->candidate->region = update->request->regions[target->region].name;
 }
 
-static void on_result(const struct reach_result *result, void *arg)
+static void on_probe_vote(const struct reach_result *result, void *arg)
 {
-	struct update *update = arg;
-	const struct entry *entry = entry_find(update->reachability, result->key);
-	struct candidate *candidate = entry ? entry->candidate : NULL;
+	struct probes_update *update = arg;
+	const struct target_state *entry = target_state_find(update->probes, result->key);
+	struct probed_target *candidate = entry ? entry->candidate : NULL;
 
 	if (!candidate || !candidate->target.is_probed ||
 	    ((update->voter->roles & ROLE_EDGE) &&
 	     strcmp(update->voter->region, candidate->region) == 0))
 		return;
-	struct votes *votes = &candidate->votes;
+	struct target_votes *votes = &candidate->votes;
 	if (result->outcome == REACH_OK) {
 		votes->n_ok++;
 		votes->ok_regions |= update->voter_region;
@@ -186,7 +186,7 @@ static void on_result(const struct reach_result *result, void *arg)
 	votes->confirmed_regions |= result->is_confirmed ? update->voter_region : 0;
 }
 
-static void count_votes(struct update *update)
+static void count_votes(struct probes_update *update)
 {
 	const struct view *view = update->view;
 	CLEANUP(arena_fini) struct arena arena;
@@ -194,24 +194,24 @@ static void count_votes(struct update *update)
 	arena_init(&arena, REACH_ARENA_BYTES);
 	for (size_t i = 0; i < view->n_members; i++) {
 		const struct view_member *member = &view->members[i];
-		bool is_heard = member_id_equal(&member->id, &view->self) ||
-				(member_is_known_live(member) && !view->is_deaf);
-		struct reach_note note;
+		bool in_contact = member_id_equal(&member->id, &view->self) ||
+				(member_is_known_live(member) && !view->is_isolated);
+		struct reach_record record;
 
-		arena_empty(&arena);
-		if (!is_heard || !reach_note_read(member->notes[NOTE_REACH], &arena, &note))
+		arena_reset(&arena);
+		if (!in_contact || !reach_record_read(member->records[RECORD_REACH], &arena, &record))
 			continue;
 		update->voter = member;
 		update->voter_region = UINT64_C(1) << hash_fixed(span_str(member->region), 0) % 64;
-		reach_results_each(note.results, on_result, update);
+		reach_results_each(record.results, on_probe_vote, update);
 	}
 }
 
 /* ---- groups --------------------------------------------------------------------------------- */
 
-static struct group *group_new(struct update *update, uint64_t key)
+static struct target_group *target_group_new(struct probes_update *update, uint64_t key)
 {
-	struct group *group = ARENA_NEW(&update->arena, struct group);
+	struct target_group *group = ARENA_NEW(&update->arena, struct target_group);
 
 	if (!group)
 		return NULL;
@@ -219,12 +219,12 @@ static struct group *group_new(struct update *update, uint64_t key)
 	return TABLE_ADD(update->groups, span_of(&group->key, sizeof(key)), group) ? group : NULL;
 }
 
-static struct group *join(struct update *update, const struct candidate *candidate, uint64_t key)
+static struct target_group *join_target_group(struct probes_update *update, const struct probed_target *candidate, uint64_t key)
 {
-	struct group *group;
+	struct target_group *group;
 
 	TABLE_FIND(update->groups, span_of(&key, sizeof(key)), group);
-	group = group ?: group_new(update, key);
+	group = group ?: target_group_new(update, key);
 	if (!group)
 		return NULL;
 	group->any_ok |= candidate->votes.n_ok > 0;
@@ -233,27 +233,27 @@ static struct group *join(struct update *update, const struct candidate *candida
 	return group;
 }
 
-static bool join_groups(struct update *update, struct candidate *candidate)
+static bool join_groups(struct probes_update *update, struct probed_target *candidate)
 {
 	const struct addr *addr = &candidate->target.addr;
-	struct span service = span_str(service_of(candidate) ?: "");
+	struct span service = span_str(probed_service(candidate) ?: "");
 
-	candidate->address = join(update, candidate, hash_keyed(addr_ip(addr)));
-	candidate->port = join(update, candidate, hash_fixed(service, addr_port(addr)));
-	candidate->family = join(update, candidate, hash_fixed(service, addr_ip(addr).len << 16));
+	candidate->address = join_target_group(update, candidate, hash_keyed(addr_ip(addr)));
+	candidate->port = join_target_group(update, candidate, hash_fixed(service, addr_port(addr)));
+	candidate->family = join_target_group(update, candidate, hash_fixed(service, addr_ip(addr).len << 16));
 	if (candidate->address)
 		candidate->address->is_address = true;
 	return candidate->address && candidate->port && candidate->family;
 }
 
-static bool fails_in_many_regions(const struct group *group)
+static bool fails_in_many_regions(const struct target_group *group)
 {
 	return !group->any_ok && __builtin_popcountll(group->regions) > 1;
 }
 
 /* A probe that passes nowhere cannot distinguish addresses. It is more likely misconfigured, or its
  * port has been closed on purpose, or the vantage points have lost that address family. */
-static bool fails_everywhere(const struct candidate *candidate)
+static bool fails_everywhere(const struct probed_target *candidate)
 {
 	if (fails_in_many_regions(candidate->family))
 		return true;
@@ -264,11 +264,11 @@ static bool fails_everywhere(const struct candidate *candidate)
 
 /* ---- one target ----------------------------------------------------------------------------- */
 
-enum evidence { EVIDENCE_NONE, EVIDENCE_WORKS, EVIDENCE_WEAK_FAILURE, EVIDENCE_FAILURE };
+enum probe_evidence { EVIDENCE_NONE, EVIDENCE_WORKS, EVIDENCE_WEAK_FAILURE, EVIDENCE_FAILURE };
 
-static enum evidence weigh(const struct update *update, const struct candidate *candidate)
+static enum probe_evidence weigh_votes(const struct probes_update *update, const struct probed_target *candidate)
 {
-	const struct votes *votes = &candidate->votes;
+	const struct target_votes *votes = &candidate->votes;
 
 	if (votes->n_ok) {
 		int n_regions = __builtin_popcountll(votes->ok_regions | votes->confirmed_regions);
@@ -289,7 +289,7 @@ static enum evidence weigh(const struct update *update, const struct candidate *
 }
 
 /* True if `at` has come; otherwise an update is scheduled for then. */
-static bool has_come(struct update *update, mono_t at)
+static bool is_probe_deadline_due(struct probes_update *update, mono_t at)
 {
 	if (!mono_before(update->now, at))
 		return true;
@@ -297,16 +297,16 @@ static bool has_come(struct update *update, mono_t at)
 	return false;
 }
 
-static struct unreachable_address describe(const struct candidate *candidate,
+static struct unreachable_address describe_address(const struct probed_target *candidate,
 					   enum unreachable_state state)
 {
-	const struct entry *entry = candidate->entry;
+	const struct target_state *entry = candidate->entry;
 
 	return (struct unreachable_address){
 		.addr = candidate->target.addr,
 		.region = candidate->region,
 		.edge = candidate->target.edge ? candidate->target.edge->name : NULL,
-		.service = service_of(candidate),
+		.service = probed_service(candidate),
 		.state = state,
 		.outcome = entry->outcome,
 		.n_failing = entry->n_failing,
@@ -317,36 +317,36 @@ static struct unreachable_address describe(const struct candidate *candidate,
 #define KV_CANDIDATE(candidate)                                                                    \
 	kv_addr("address", &(candidate)->target.addr), kv_str("region", (candidate)->region)
 
-static void take_out(const struct update *update, const struct candidate *candidate)
+static void remove_address(const struct probes_update *update, const struct probed_target *candidate)
 {
-	const struct unreachable_address address = describe(candidate, UNREACHABLE_REMOVED);
-	struct entry *entry = candidate->entry;
+	const struct unreachable_address address = describe_address(candidate, UNREACHABLE_REMOVED);
+	struct target_state *entry = candidate->entry;
 	double half_life_ms = (double)update->conf->flap_half_life_ms;
 	double age_ms = (double)mono_diff_ms(update->now, entry->removed_at);
 	double left = half_life_ms > 0 ? entry->penalty * exp2(-age_ms / half_life_ms) : 0;
 	char text[UNREACHABLE_TEXT_MAX];
 
 	entry->is_out = true;
-	update->reachability->summary.memory_revision++;
+	update->probes->summary.memory_revision++;
 	entry->penalty = fmin(left + 1, MAX_PENALTY);
 	entry->removed_at = update->now;
 	LOG_WARN("steer.address_down", KV_CANDIDATE(candidate),
 		 kv_str("msg", unreachable_text(&address, text)));
 }
 
-static void bring_back(const struct update *update, const struct candidate *candidate,
+static void restore_address(const struct probes_update *update, const struct probed_target *candidate,
 		       const char *reason)
 {
-	update->reachability->summary.memory_revision += candidate->entry->is_out;
+	update->probes->summary.memory_revision += candidate->entry->is_out;
 	if (candidate->entry->is_out)
 		LOG_INFO("steer.address_up", KV_CANDIDATE(candidate), kv_str("reason", reason));
 	candidate->entry->is_out = false;
 }
 
-static void follow(struct update *update, const struct candidate *candidate, enum evidence evidence)
+static void apply_evidence(struct probes_update *update, const struct probed_target *candidate, enum probe_evidence evidence)
 {
 	const struct view_member *edge = candidate->target.edge;
-	struct entry *entry = candidate->entry;
+	struct target_state *entry = candidate->entry;
 	double wait_ms = (double)update->conf->return_after_ms * fmax(0, entry->penalty - 1);
 
 	if (evidence < EVIDENCE_WEAK_FAILURE) {
@@ -354,9 +354,9 @@ static void follow(struct update *update, const struct candidate *candidate, enu
 		if (!entry->is_out)
 			return;
 		bool works = evidence == EVIDENCE_WORKS;
-		if (has_come(update, mono_add_ms(entry->failed_at,
+		if (is_probe_deadline_due(update, mono_add_ms(entry->failed_at,
 						 works ? (int64_t)wait_ms : NO_EVIDENCE_MS)))
-			bring_back(update, candidate,
+			restore_address(update, candidate,
 				   works ? "it passes its probe"
 					 : "no vantage point reports a failure any more");
 		return;
@@ -366,36 +366,36 @@ static void follow(struct update *update, const struct candidate *candidate, enu
 	if (entry->is_out || (edge && edge->state == MEMBER_SUSPECT))
 		return;
 	if (evidence == EVIDENCE_FAILURE ||
-	    has_come(update, mono_add_ms(entry->failing_since, CONFIRM_MS)))
-		take_out(update, candidate);
+	    is_probe_deadline_due(update, mono_add_ms(entry->failing_since, CONFIRM_MS)))
+		remove_address(update, candidate);
 }
 
 /* A target that is not probed keeps its state. But if its edge has fallen silent, the failed probes
  * may have been the start of a partition, and a GTM that fails static must answer as before it. */
-static void hold(const struct update *update, const struct candidate *candidate)
+static void hold_unprobed_target(const struct probes_update *update, const struct probed_target *candidate)
 {
 	const struct view_member *edge = candidate->target.edge;
-	struct entry *entry = candidate->entry;
+	struct target_state *entry = candidate->entry;
 
 	entry->failing_since = MONO_NEVER;
-	if (entry->is_out && (edge->state == MEMBER_DEAD || update->view->is_deaf) &&
+	if (entry->is_out && (edge->state == MEMBER_DEAD || update->view->is_isolated) &&
 	    mono_diff_ms(update->now, entry->removed_at) < SAME_OUTAGE_MS) {
 		entry->penalty--;
-		bring_back(update, candidate,
+		restore_address(update, candidate,
 			   "its edge has stopped responding, so gossip decides its health");
 	}
 }
 
-static void list(struct update *update, const struct candidate *candidate,
+static void list_failing(struct probes_update *update, const struct probed_target *candidate,
 		 enum unreachable_state state)
 {
-	const struct unreachable_address address = describe(candidate, state);
+	const struct unreachable_address address = describe_address(candidate, state);
 	const uint64_t numbers[] = { candidate->entry->key, state, address.outcome,
 				     address.n_failing, address.n_vantage_points };
 	char text[UNREACHABLE_TEXT_MAX];
 
 	buf_add(&update->failing, span_of(&address, sizeof(address)));
-	update->stamp += hash_fixed(span_of(numbers, sizeof(numbers)),
+	update->fingerprint += hash_fixed(span_of(numbers, sizeof(numbers)),
 				    hash_fixed(span_str(address.edge ?: address.region), 0));
 	if (state < UNREACHABLE_NEVER_WORKED || candidate->entry->is_warned)
 		return;
@@ -404,15 +404,15 @@ static void list(struct update *update, const struct candidate *candidate,
 		 kv_str("msg", unreachable_text(&address, text)));
 }
 
-static void remember(struct update *update, const struct candidate *candidate)
+static void remember_votes(struct probes_update *update, const struct probed_target *candidate)
 {
-	const struct votes *votes = &candidate->votes;
-	struct entry *entry = candidate->entry;
+	const struct target_votes *votes = &candidate->votes;
+	struct target_state *entry = candidate->entry;
 
 	/* If a firewall admits only some vantage points, a new one's failure proves nothing. */
 	if (votes->n_ok && !candidate->target.check && entry->has_worked != !votes->n_new) {
 		entry->has_worked = !votes->n_new;
-		update->reachability->summary.memory_revision++;
+		update->probes->summary.memory_revision++;
 	}
 	entry->is_warned &= !votes->n_ok;
 	if (votes->n_failed + votes->n_new > votes->n_ok) {
@@ -422,25 +422,25 @@ static void remember(struct update *update, const struct candidate *candidate)
 	}
 }
 
-static enum address_state judge(struct update *update, const struct candidate *candidate)
+static enum address_state evaluate_target(struct probes_update *update, const struct probed_target *candidate)
 {
-	const struct votes *votes = &candidate->votes;
-	struct entry *entry = candidate->entry;
+	const struct target_votes *votes = &candidate->votes;
+	struct target_state *entry = candidate->entry;
 
-	remember(update, candidate);
-	enum evidence evidence = weigh(update, candidate);
+	remember_votes(update, candidate);
+	enum probe_evidence evidence = weigh_votes(update, candidate);
 	/* Also in the update that first sees the failure's end. */
 	if (evidence >= EVIDENCE_WEAK_FAILURE || entry->failing_since.ns != MONO_NEVER.ns)
 		entry->failed_at = update->now;
 	if (evidence >= EVIDENCE_WEAK_FAILURE && fails_everywhere(candidate)) {
 		entry->failing_since = MONO_NEVER;
-		bring_back(update, candidate, "the probe fails everywhere");
-		list(update, candidate, UNREACHABLE_EVERYWHERE);
+		restore_address(update, candidate, "the probe fails everywhere");
+		list_failing(update, candidate, UNREACHABLE_EVERYWHERE);
 		return ADDRESS_UNVERIFIED;
 	}
-	follow(update, candidate, evidence);
+	apply_evidence(update, candidate, evidence);
 	if (entry->is_out) {
-		list(update, candidate,
+		list_failing(update, candidate,
 		     evidence == EVIDENCE_WORKS ? UNREACHABLE_DAMPED : UNREACHABLE_REMOVED);
 		return ADDRESS_UNREACHABLE;
 	}
@@ -448,95 +448,95 @@ static enum address_state judge(struct update *update, const struct candidate *c
 		return ADDRESS_REACHABLE;
 	if (votes->n_new && !votes->n_failed && !entry->has_worked &&
 	    candidate->target.is_first_port && !candidate->address->any_ok)
-		list(update, candidate, UNREACHABLE_NEVER_WORKED);
+		list_failing(update, candidate, UNREACHABLE_NEVER_WORKED);
 	return votes->n_new || votes->n_failed ? ADDRESS_UNVERIFIED : ADDRESS_UNKNOWN;
 }
 
 /* ---- an update ------------------------------------------------------------------------------ */
 
-static void judge_all(struct update *update)
+static void evaluate_targets(struct probes_update *update)
 {
-	for (const struct candidate *at = update->candidates; at; at = at->next) {
+	for (const struct probed_target *at = update->candidates; at; at = at->next) {
 		if (at->target.is_probed) {
-			enum address_state state = judge(update, at);
+			enum address_state state = evaluate_target(update, at);
 
 			at->address->state = MAX(at->address->state, state);
 			continue;
 		}
-		hold(update, at);
+		hold_unprobed_target(update, at);
 		if (at->entry->is_out)
-			list(update, at, UNREACHABLE_REMOVED);
+			list_failing(update, at, UNREACHABLE_REMOVED);
 	}
 }
 
-static int sum_up(struct update *update)
+static int summarize_addresses(struct probes_update *update)
 {
-	struct reachability *reachability = update->reachability;
-	struct reachability_summary *summary = &reachability->summary;
+	struct address_probes *probes = update->probes;
+	struct address_summary *summary = &probes->summary;
 	size_t n = update->failing.len / sizeof(struct unreachable_address);
-	struct unreachable *unreachable = NULL;
-	struct group *group, *next;
+	struct unreachable *failed = NULL;
+	struct target_group *group, *next;
 
 	memset(summary->n_addresses, 0, sizeof(summary->n_addresses));
 	TABLE_FOREACH (update->groups, group, next)
 		summary->n_addresses[group->state] += group->is_address;
 	summary->update_at = update->update_at;
 	for (size_t i = 0; n > 0 && i < update->request->n_checks; i++)
-		update->stamp += hash_fixed(span_str(update->request->checks[i].service), 0);
+		update->fingerprint += hash_fixed(span_str(update->request->checks[i].service), 0);
 	if (update->failing.failed)
 		return err_new(-ENOMEM);
-	if (update->stamp == reachability->stamp)
+	if (update->fingerprint == probes->fingerprint)
 		return 0;
-	int r = n ? unreachable_new((void *)update->failing.at, n, update->request, &unreachable)
+	int r = n ? unreachable_new((void *)update->failing.at, n, update->request, &failed)
 		  : 0;
 	if (r < 0)
 		return err_pass(r);
 	unreachable_unref(summary->unreachable);
-	summary->unreachable = unreachable;
-	reachability->stamp = update->stamp;
+	summary->unreachable = failed;
+	probes->fingerprint = update->fingerprint;
 	return 0;
 }
 
-static void forget_old(const struct update *update)
+static void expire_targets(const struct probes_update *update)
 {
-	struct reachability *reachability = update->reachability;
-	struct entry *entry, *next;
+	struct address_probes *probes = update->probes;
+	struct target_state *entry, *next;
 
-	TABLE_FOREACH (reachability->entries, entry, next) {
-		bool is_full = TABLE_COUNT(reachability->entries) >
+	TABLE_FOREACH (probes->entries, entry, next) {
+		bool is_full = TABLE_COUNT(probes->entries) >
 			       update->n_candidates + MAX_IDLE_ENTRIES;
 
 		if (!TAKE(entry->candidate) &&
 		    (is_full || mono_diff_ms(update->now, entry->listed_at) > FORGET_MS))
-			entry_free(reachability, entry);
+			target_state_free(probes, entry);
 	}
 }
 
-int reachability_update(struct reachability *reachability, const struct reach_request *request,
-			const struct view *view, const struct verdict_conf *conf, mono_t now)
+int address_probes_update(struct address_probes *probes, const struct reach_request *request,
+			const struct view *view, const struct failover_conf *conf, mono_t now)
 {
-	struct update update = { reachability, request, view, conf, now, .update_at = MONO_NEVER };
+	struct probes_update update = { probes, request, view, conf, now, .update_at = MONO_NEVER };
 
 	update.last = &update.candidates;
 	arena_init(&update.arena, SCRATCH_BYTES);
 	buf_init(&update.failing, SCRATCH_BYTES);
-	if (!reach_targets_each(request, view, 0, on_target, &update) && !reachability->is_capped) {
-		reachability->is_capped = true;
+	if (!reach_targets_each(request, view, 0, on_probe_target, &update) && !probes->is_capped) {
+		probes->is_capped = true;
 		LOG_WARN("probe.too_many", kv_uint("limit", REACH_MAX_CHECK_TARGETS),
 			 kv_str("msg",
 				"services with a `probe` have more addresses than the limit; "
 				"the rest get only the default probe"));
 	}
 	count_votes(&update);
-	for (struct candidate *at = update.candidates; at; at = at->next)
+	for (struct probed_target *at = update.candidates; at; at = at->next)
 		update.is_out_of_memory |= at->target.is_probed && !join_groups(&update, at);
 
 	int r = update.is_out_of_memory ? err_new(-ENOMEM) : 0;
 	if (r == 0) {
-		judge_all(&update);
-		r = sum_up(&update);
+		evaluate_targets(&update);
+		r = summarize_addresses(&update);
 	}
-	forget_old(&update);
+	expire_targets(&update);
 	TABLE_CLEAR(update.groups);
 	buf_fini(&update.failing);
 	arena_fini(&update.arena);
@@ -545,40 +545,40 @@ int reachability_update(struct reachability *reachability, const struct reach_re
 
 /* ---- life cycle ---- */
 
-int reachability_new(struct reachability **ret_reachability)
+int address_probes_new(struct address_probes **ret_probes)
 {
-	struct reachability *reachability = calloc(1, sizeof(*reachability));
+	struct address_probes *probes = calloc(1, sizeof(*probes));
 
-	if (!reachability)
+	if (!probes)
 		return err_new(-ENOMEM);
-	reachability->summary.update_at = MONO_NEVER;
-	*ret_reachability = reachability;
+	probes->summary.update_at = MONO_NEVER;
+	*ret_probes = probes;
 	return 0;
 }
 
-void reachability_free(struct reachability *reachability)
+void address_probes_free(struct address_probes *probes)
 {
-	struct entry *entry, *next;
+	struct target_state *entry, *next;
 
-	if (!reachability)
+	if (!probes)
 		return;
-	TABLE_FOREACH (reachability->entries, entry, next)
-		entry_free(reachability, entry);
-	unreachable_unref(reachability->summary.unreachable);
-	free(reachability);
+	TABLE_FOREACH (probes->entries, entry, next)
+		target_state_free(probes, entry);
+	unreachable_unref(probes->summary.unreachable);
+	free(probes);
 }
 
-const struct reachability_summary *reachability_summary(const struct reachability *reachability)
+const struct address_summary *address_probes_summary(const struct address_probes *probes)
 {
-	return &reachability->summary;
+	return &probes->summary;
 }
 
 /* Each key as 8 bytes, big-endian, and a byte of SAVED_ bits. */
-void reachability_save(const struct reachability *reachability, struct buf *out)
+void address_probes_save(const struct address_probes *probes, struct buf *out)
 {
-	struct entry *entry, *next;
+	struct target_state *entry, *next;
 
-	TABLE_FOREACH (reachability->entries, entry, next) {
+	TABLE_FOREACH (probes->entries, entry, next) {
 		if (!entry->has_worked && !entry->is_out)
 			continue;
 		for (int shift = 56; shift >= 0; shift -= 8)
@@ -588,14 +588,14 @@ void reachability_save(const struct reachability *reachability, struct buf *out)
 	}
 }
 
-void reachability_load(struct reachability *reachability, struct span bytes, mono_t now)
+void address_probes_load(struct address_probes *probes, struct span bytes, mono_t now)
 {
 	struct cursor cursor = cursor_over(bytes);
 
 	for (;;) {
 		uint64_t key = cursor_u64(&cursor);
 		uint8_t bits = cursor_u8(&cursor);
-		struct entry *entry = cursor.failed ? NULL : entry_for(reachability, key);
+		struct target_state *entry = cursor.failed ? NULL : target_state_get(probes, key);
 
 		if (!entry)
 			return;

@@ -10,15 +10,15 @@
 #include "gtm/policy/failed_addresses.h"
 #include "gtm/policy/steer_conf.h"
 
-struct reachability;
+struct address_probes;
 
 /* Errors: -ENOMEM. */
-int reachability_new(struct reachability **ret_reachability);
-void reachability_free(struct reachability *reachability);
+int address_probes_new(struct address_probes **ret_probes);
+void address_probes_free(struct address_probes *probes);
 
 /* Call for each view and request. Keeps no argument. Errors: -ENOMEM; the last summary stays. */
-int reachability_update(struct reachability *reachability, const struct reach_request *request,
-			const struct view *view, const struct verdict_conf *conf, mono_t now);
+int address_probes_update(struct address_probes *probes, const struct reach_request *request,
+			const struct view *view, const struct failover_conf *conf, mono_t now);
 
 enum address_state {
 	ADDRESS_UNKNOWN,    /* no vantage point has a result */
@@ -28,16 +28,16 @@ enum address_state {
 	N_ADDRESS_STATES
 };
 
-struct reachability_summary {
+struct address_summary {
 	struct unreachable
 		*unreachable; /* borrowed until the next update; new only if it changed */
 	size_t n_addresses[N_ADDRESS_STATES]; /* of those that are probed now */
 	mono_t update_at;                     /* update then, even without a new view */
 	uint64_t memory_revision;             /* changes when the saved data does */
 };
-const struct reachability_summary *reachability_summary(const struct reachability *reachability);
+const struct address_summary *address_probes_summary(const struct address_probes *probes);
 
 /* The targets that have been seen working or are removed. Saving appends to `out`. */
-enum { REACHABILITY_MAX_SAVED_BYTES = 16 * 1024 * 1024 };
-void reachability_save(const struct reachability *reachability, struct buf *out);
-void reachability_load(struct reachability *reachability, struct span bytes, mono_t now);
+enum { ADDRESS_PROBES_MAX_SAVED_BYTES = 16 * 1024 * 1024 };
+void address_probes_save(const struct address_probes *probes, struct buf *out);
+void address_probes_load(struct address_probes *probes, struct span bytes, mono_t now);

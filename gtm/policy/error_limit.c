@@ -30,7 +30,7 @@ enum {
 #define CLEAN_RATIO    0.005
 #define USUAL_MEMORY_S 60.0
 
-static int share_of(const struct error_limit *limit)
+static int kept_permille(const struct error_limit *limit)
 {
 	return ALL_PERMILLE - limit->shed_permille;
 }
@@ -51,13 +51,13 @@ struct error_evidence error_evidence_of(const struct error_rate *rate,
 
 /* ---- cuts ----------------------------------------------------------------------------------- */
 
-static void keep_at_most(struct error_limit *limit, const struct error_limit_input *input,
+static void lower_kept_share(struct error_limit *limit, const struct error_limit_input *input,
 			 double ratio)
 {
 	double works = limit->cut_from_permille * (1 - ratio);
 	unsigned share = (unsigned)(works * (1 - ratio) * HEADROOM / SHARE_UNIT) * SHARE_UNIT;
 
-	if ((int)share >= share_of(limit))
+	if ((int)share >= kept_permille(limit))
 		return;
 	limit->shed_permille = (uint16_t)(ALL_PERMILLE - share);
 	limit->careful_permille = share ? (uint16_t)(works * CAREFUL_FACTOR) : 0;
@@ -68,7 +68,7 @@ static void keep_at_most(struct error_limit *limit, const struct error_limit_inp
 }
 
 /* After a failed step, the wait is long enough to keep its failures within the budget. */
-static void plan_step(struct error_limit *limit, const struct errors_conf *conf)
+static void schedule_return_step(struct error_limit *limit, const struct errors_conf *conf)
 {
 	double hold_ms = (double)conf->hold_ms;
 	double cost_ms = limit->step_failed ? MS_PER_S * limit->step_cost /
@@ -81,15 +81,15 @@ static void plan_step(struct error_limit *limit, const struct errors_conf *conf)
 
 static void begin_cut(struct error_limit *limit, const struct error_limit_input *input)
 {
-	limit->cut_from_permille = (uint16_t)share_of(limit);
+	limit->cut_from_permille = (uint16_t)kept_permille(limit);
 	limit->step_failed = limit->is_returning;
 	limit->is_returning = false;
 	limit->is_settling = true;
 	limit->cut_at = input->now;
-	plan_step(limit, input->conf);
+	schedule_return_step(limit, input->conf);
 }
 
-static void cut(struct error_limit *limit, const struct error_limit_input *input, bool is_weak)
+static void cut_share(struct error_limit *limit, const struct error_limit_input *input, bool is_weak)
 {
 	double ratio = error_mean_ratio(input->rate->recent);
 	bool is_no_overload =
@@ -97,17 +97,17 @@ static void cut(struct error_limit *limit, const struct error_limit_input *input
 		(limit->shed_permille && !limit->is_returning && 2 * ratio > limit->ratio);
 
 	begin_cut(limit, input);
-	keep_at_most(limit, input, is_no_overload ? 1 : ratio);
+	lower_kept_share(limit, input, is_no_overload ? 1 : ratio);
 }
 
 /* Failures still belong to the share before the cut, and may show that it was too small. */
-static void settle(struct error_limit *limit, const struct error_limit_input *input)
+static void settle_cut(struct error_limit *limit, const struct error_limit_input *input)
 {
 	int64_t settle_ms = ((int64_t)input->ttl_s + ERROR_WINDOW_S) * MS_PER_S;
 
 	if (error_rate_alarms(input->rate, input->conf))
-		keep_at_most(limit, input, error_mean_ratio(input->rate->recent));
-	plan_step(limit, input->conf);
+		lower_kept_share(limit, input, error_mean_ratio(input->rate->recent));
+	schedule_return_step(limit, input->conf);
 	if (mono_diff_ms(input->now, limit->cut_at) < settle_ms)
 		return;
 	limit->is_settling = false;
@@ -119,7 +119,7 @@ static void settle(struct error_limit *limit, const struct error_limit_input *in
  * row, or one network could keep it out. */
 static bool fails_weakly(const struct error_limit *limit, const struct error_rate *rate)
 {
-	const struct error_tally now = rate->counts.all;
+	const struct error_ratio now = rate->counts.all;
 
 	if (limit->n_weak_failures >= MAX_WEAK_FAILURES || rate->is_one_path || !now.failures)
 		return false;
@@ -144,7 +144,7 @@ static unsigned next_share(const struct error_limit *limit, unsigned share)
 }
 
 /* A fault shows with the first new clients, an overload only when all have arrived. */
-static int64_t step_ms(const struct error_limit *limit, const struct errors_conf *conf,
+static int64_t return_step_ms(const struct error_limit *limit, const struct errors_conf *conf,
 		       uint32_t ttl_s, unsigned share)
 {
 	int64_t follow_ms = (int64_t)ttl_s * MS_PER_S / (share < limit->careful_permille ? 1 : 2);
@@ -158,24 +158,24 @@ static bool is_slightly_overloaded(const struct error_limit *limit,
 {
 	double expected = fmax(limit->settled_ratio, error_mean_ratio(baseline->working));
 
-	return share_of(limit) >= limit->cut_to_permille + CAREFUL_STEP &&
-	       share_of(limit) < limit->careful_permille + CAREFUL_STEP && !limit->is_on_trial &&
+	return kept_permille(limit) >= limit->cut_to_permille + CAREFUL_STEP &&
+	       kept_permille(limit) < limit->careful_permille + CAREFUL_STEP && !limit->is_on_trial &&
 	       limit->since_step.failures >= 1.5 &&
 	       error_mean_ratio(limit->since_step) > CLEAN_RATIO + 2 * expected;
 }
 
-static void step_back(struct error_limit *limit, const struct error_limit_input *input)
+static void revert_return_step(struct error_limit *limit, const struct error_limit_input *input)
 {
-	int share = MAX(share_of(limit) - 2 * CAREFUL_STEP, (int)limit->cut_to_permille);
+	int share = MAX(kept_permille(limit) - 2 * CAREFUL_STEP, (int)limit->cut_to_permille);
 
 	begin_cut(limit, input);
 	limit->step_failed = true;
 	limit->shed_permille = (uint16_t)(ALL_PERMILLE - share);
 }
 
-static void step(struct error_limit *limit, const struct error_limit_input *input)
+static void raise_share(struct error_limit *limit, const struct error_limit_input *input)
 {
-	unsigned share = share_of(limit);
+	unsigned share = kept_permille(limit);
 
 	if (share == limit->cut_to_permille)
 		limit->settled_ratio = error_mean_ratio(limit->since_step);
@@ -186,7 +186,7 @@ static void step(struct error_limit *limit, const struct error_limit_input *inpu
 	limit->is_returning = true;
 	limit->since_step = limit->raw_since_step = (struct error_mean){ 0 };
 	limit->step_cost = 0;
-	limit->step_at = mono_add_ms(input->now, step_ms(limit, input->conf, input->ttl_s, share));
+	limit->step_at = mono_add_ms(input->now, return_step_ms(limit, input->conf, input->ttl_s, share));
 }
 
 int64_t error_limit_return_ms(const struct error_limit *limit, const struct errors_conf *conf,
@@ -201,13 +201,13 @@ int64_t error_limit_return_ms(const struct error_limit *limit, const struct erro
 	if (!limit->shed_permille)
 		return 0;
 	int64_t ms = mono_diff_ms(mono_max(limit->step_at, now), now);
-	for (unsigned share = next_share(limit, share_of(limit)); share < ALL_PERMILLE;
+	for (unsigned share = next_share(limit, kept_permille(limit)); share < ALL_PERMILLE;
 	     share = next_share(limit, share))
-		ms += step_ms(limit, conf, ttl_s, share);
+		ms += return_step_ms(limit, conf, ttl_s, share);
 	return ms;
 }
 
-static void count_requests(struct error_limit *limit, const struct error_rate *rate,
+static void count_since_step(struct error_limit *limit, const struct error_rate *rate,
 			   double elapsed_s)
 {
 	limit->since_step.requests += rate->window.requests * elapsed_s / ERROR_WINDOW_S;
@@ -217,21 +217,21 @@ static void count_requests(struct error_limit *limit, const struct error_rate *r
 	limit->step_cost += rate->failed_rps * elapsed_s;
 }
 
-static void follow(struct error_limit *limit, const struct error_limit_input *input)
+static void adjust_error_limit(struct error_limit *limit, const struct error_limit_input *input)
 {
 	if (limit->is_settling) {
-		settle(limit, input);
+		settle_cut(limit, input);
 	} else if (error_rate_alarms(input->rate, input->conf)) {
 		limit->n_weak_failures = 0;
-		cut(limit, input, false);
+		cut_share(limit, input, false);
 	} else if (fails_weakly(limit, input->rate)) {
 		/* Failures that no step has caused may be any client's, and weigh more. */
 		limit->n_weak_failures += limit->is_returning ? 1 : MAX_WEAK_FAILURES / 2;
-		cut(limit, input, true);
+		cut_share(limit, input, true);
 	} else if (is_slightly_overloaded(limit, input->baseline)) {
-		step_back(limit, input);
+		revert_return_step(limit, input);
 	} else if (!mono_before(input->now, limit->step_at)) {
-		step(limit, input);
+		raise_share(limit, input);
 	}
 }
 
@@ -243,8 +243,8 @@ void error_limit_update(struct error_limit *limit, const struct error_limit_inpu
 	if (limit->shed_permille &&
 	    !error_baseline_fails(input->baseline, input->conf, limit->ratio)) {
 		limit->usual_rps = fmax(limit->usual_rps, rate->load_rps);
-		count_requests(limit, rate, elapsed_s);
-		follow(limit, input);
+		count_since_step(limit, rate, elapsed_s);
+		adjust_error_limit(limit, input);
 		return;
 	}
 	*limit = (struct error_limit){ .usual_rps = fmax(limit->usual_rps *
@@ -252,7 +252,7 @@ void error_limit_update(struct error_limit *limit, const struct error_limit_inpu
 							 rate->load_rps) };
 	if (error_rate_alarms(rate, input->conf) && !input->is_over_capacity &&
 	    error_baseline_is_better(input->baseline, rate))
-		cut(limit, input, false);
+		cut_share(limit, input, false);
 }
 
 void error_limit_adopt(struct error_limit *limit, const struct errors_conf *conf,
@@ -271,7 +271,7 @@ void error_limit_adopt(struct error_limit *limit, const struct errors_conf *conf
 /* ---- status as text and JSON ---- */
 
 static const struct {
-	const char *word, *reason;
+	const char *name, *reason;
 } states[] = {
 	[ERRORS_FEW] = { "below-threshold", "too few requests fail, or not for long enough" },
 	[ERRORS_ONE_NETWORK] = { "one-network", "the failures come from a single client network" },
@@ -284,7 +284,7 @@ static const struct {
 	[ERRORS_RETURNING] = { "returning", NULL },
 };
 
-static void describe(const struct error_status *status, char *text, size_t max)
+static void format_error_evidence(const struct error_status *status, char *text, size_t max)
 {
 	const struct error_evidence *evidence = &status->evidence;
 	char others[64] = "";
@@ -310,7 +310,7 @@ const char *error_status_text(const struct error_status *status, char text[ERROR
 	char numbers[ERROR_TEXT_MAX / 2];
 
 	MUST(status->state != ERRORS_NONE);
-	describe(status, numbers, sizeof(numbers));
+	format_error_evidence(status, numbers, sizeof(numbers));
 	if (states[status->state].reason)
 		snprintf(text, ERROR_TEXT_MAX, "%s; no client is moved: %s", numbers,
 			 states[status->state].reason);
@@ -330,7 +330,7 @@ json_t *error_status_to_json(const struct error_status *status)
 
 	if (status->state == ERRORS_NONE)
 		return NULL;
-	return json_pack("{s:s, s:i, s:I, s:I, s:i, s:o}", "state", states[status->state].word,
+	return json_pack("{s:s, s:i, s:I, s:I, s:i, s:o}", "state", states[status->state].name,
 			 "keeps_pct", (ALL_PERMILLE - status->shed_permille) / 10, "requests",
 			 (json_int_t)evidence->requests, "failures", (json_int_t)evidence->failures,
 			 "networks", (int)evidence->n_networks, "other_regions_pct",

@@ -20,19 +20,19 @@
 #define SIGNIFICANT_G   7.0 /* log likelihood ratio: about 1 in 5,000 by chance */
 #define FORGOTTEN_PATHS 0.01
 
-static void add_to(struct error_mean *mean, struct error_mean window, double elapsed_s,
+static void error_mean_add(struct error_mean *mean, struct error_mean window, double elapsed_s,
 		   double memory_s)
 {
-	double kept = exp(-elapsed_s / memory_s);
+	double decay = exp(-elapsed_s / memory_s);
 	double weight = fmin(elapsed_s, memory_s) / ERROR_WINDOW_S;
 
-	mean->requests = mean->requests * kept + window.requests * weight;
-	mean->failures = mean->failures * kept + window.failures * weight;
+	mean->requests = mean->requests * decay + window.requests * weight;
+	mean->failures = mean->failures * decay + window.failures * weight;
 }
 
-static struct error_mean mean_of(struct error_tally tally)
+static struct error_mean error_mean_of(struct error_ratio count)
 {
-	return (struct error_mean){ tally.requests, tally.failures };
+	return (struct error_mean){ count.requests, count.failures };
 }
 
 /* Edges without failures send no row. Their requests count as if they had been sampled alike. */
@@ -50,8 +50,8 @@ static struct error_mean without_outliers(const struct error_rate *rate)
 	int n_networks = __builtin_popcountll(counts->networks);
 	int n_failed = __builtin_popcountll(counts->failed_networks);
 	struct error_mean mean = {
-		fmax(0, (double)counts->all.requests - counts->worst_network.tally.requests),
-		counts->all.failures - counts->worst_network.tally.failures,
+		fmax(0, (double)counts->all.requests - counts->worst_network.count.requests),
+		counts->all.failures - counts->worst_network.count.failures,
 	};
 
 	mean.failures = n_failed > 1 ? fmin(mean.failures,
@@ -60,21 +60,21 @@ static struct error_mean without_outliers(const struct error_rate *rate)
 	if (rate->is_one_path)
 		mean.failures =
 			fmin(mean.failures,
-			     mean.requests * error_mean_ratio(mean_of(counts->other_paths)));
+			     mean.requests * error_mean_ratio(error_mean_of(counts->other_paths)));
 	return mean;
 }
 
 /* Every window weighs the same, so that a past burst does not outweigh the present. */
-static struct error_mean as_one_request(struct error_tally tally)
+static struct error_mean as_one_request(struct error_ratio count)
 {
-	return (struct error_mean){ tally.requests > 0, error_mean_ratio(mean_of(tally)) };
+	return (struct error_mean){ count.requests > 0, error_mean_ratio(error_mean_of(count)) };
 }
 
 static void track_paths(struct error_rate *rate, double elapsed_s)
 {
-	add_to(&rate->worst_path, as_one_request(rate->counts.worst_path.tally), elapsed_s,
+	error_mean_add(&rate->worst_path, as_one_request(rate->counts.worst_path.count), elapsed_s,
 	       PATHS_S);
-	add_to(&rate->other_paths, as_one_request(rate->counts.other_paths), elapsed_s, PATHS_S);
+	error_mean_add(&rate->other_paths, as_one_request(rate->counts.other_paths), elapsed_s, PATHS_S);
 	if (rate->other_paths.requests < FORGOTTEN_PATHS || !rate->counts.all.failures)
 		rate->other_paths = (struct error_mean){ 0 };
 	rate->is_one_path =
@@ -114,9 +114,9 @@ void error_rate_update(struct error_rate *rate, const struct errors_conf *conf,
 	track_paths(rate, elapsed_s);
 	rate->window = without_outliers(rate);
 	rate->window.requests += unlisted;
-	add_to(&rate->recent, rate->window, elapsed_s, RECENT_S);
+	error_mean_add(&rate->recent, rate->window, elapsed_s, RECENT_S);
 	/* A single network proves neither that its region fails nor that it works. */
-	add_to(&rate->history, rate->window.requests > 0 ? rate->window : mean_of(counts->all),
+	error_mean_add(&rate->history, rate->window.requests > 0 ? rate->window : error_mean_of(counts->all),
 	       elapsed_s, HISTORY_S);
 	rate->score_ms += rate->score > 0 ? elapsed_ms : 0;
 	track_score(rate, conf, elapsed_s);
@@ -164,7 +164,7 @@ static double log_likelihood(struct error_mean mean)
 	return mean.failures * log(ratio) + (mean.requests - mean.failures) * log(1 - ratio);
 }
 
-static bool is_idle(const struct error_baseline *baseline)
+static bool others_are_idle(const struct error_baseline *baseline)
 {
 	return baseline->working.requests < IDLE_REQUESTS;
 }
@@ -176,7 +176,7 @@ bool error_baseline_is_better(const struct error_baseline *baseline, const struc
 					 own.failures + others.failures };
 
 	if (!baseline->n_working || baseline->has_same_path ||
-	    (baseline->n_failing && is_idle(baseline)))
+	    (baseline->n_failing && others_are_idle(baseline)))
 		return false;
 	return others.failures < NO_FAILURES ||
 	       (BETTER_FACTOR * error_mean_ratio(others) <= error_mean_ratio(own) &&
@@ -187,7 +187,7 @@ bool error_baseline_is_better(const struct error_baseline *baseline, const struc
 bool error_baseline_fails(const struct error_baseline *baseline, const struct errors_conf *conf,
 			  double ratio)
 {
-	if (is_idle(baseline))
+	if (others_are_idle(baseline))
 		return baseline->n_failing > 0;
 	return error_mean_ratio(baseline->working) > fmax(conf->threshold_pct / 100.0, ratio / 2);
 }

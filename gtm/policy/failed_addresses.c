@@ -23,7 +23,7 @@ static int compare_ips(const struct addr *a, const struct addr *b)
 	return x.len != y.len ? (int)x.len - (int)y.len : memcmp(x.at, y.at, x.len);
 }
 
-static int compare_addresses(const void *a, const void *b)
+static int compare_failed_addresses(const void *a, const void *b)
 {
 	const struct unreachable_address *x = a, *y = b;
 
@@ -32,12 +32,12 @@ static int compare_addresses(const void *a, const void *b)
 	return compare_ips(&x->addr, &y->addr) ?: addr_port(&x->addr) - addr_port(&y->addr);
 }
 
-static int compare_names(const void *a, const void *b)
+static int compare_probed_services(const void *a, const void *b)
 {
 	return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-static void free_set(struct snapshot *snapshot)
+static void free_unreachable(struct snapshot *snapshot)
 {
 	struct unreachable *set = CONTAINER_OF(snapshot, struct unreachable, snapshot);
 
@@ -46,7 +46,7 @@ static void free_set(struct snapshot *snapshot)
 }
 
 /* Replaces the string, unless it is NULL, by a copy. False: out of memory. */
-static bool keep(struct unreachable *set, const char **text)
+static bool copy_set_string(struct unreachable *set, const char **text)
 {
 	return !*text || (*text = arena_copy_str(&set->arena, span_str(*text)));
 }
@@ -58,7 +58,7 @@ int unreachable_new(const struct unreachable_address *all, size_t n,
 
 	if (!set)
 		return err_new(-ENOMEM);
-	snapshot_init(&set->snapshot, free_set);
+	snapshot_init(&set->snapshot, free_unreachable);
 	arena_init(&set->arena, ARENA_BYTES);
 	set->all = arena_take(&set->arena, (n + 1) * sizeof(*all));
 	set->probed_services = arena_take(&set->arena, (request->n_checks + 1) * sizeof(char *));
@@ -69,18 +69,18 @@ int unreachable_new(const struct unreachable_address *all, size_t n,
 
 		*to = all[set->n];
 		set->n_left_out += is_left_out(to);
-		ok = keep(set, &to->region) && keep(set, &to->edge) && keep(set, &to->service);
+		ok = copy_set_string(set, &to->region) && copy_set_string(set, &to->edge) && copy_set_string(set, &to->service);
 	}
 	for (size_t i = 0; ok && i < request->n_checks; i++) {
 		set->probed_services[set->n_probed_services++] = request->checks[i].service;
-		ok = keep(set, &set->probed_services[i]);
+		ok = copy_set_string(set, &set->probed_services[i]);
 	}
 	if (!ok) {
 		unreachable_unref(set);
 		return err_new(-ENOMEM);
 	}
-	qsort(set->all, n, sizeof(*all), compare_addresses);
-	qsort(set->probed_services, set->n_probed_services, sizeof(char *), compare_names);
+	qsort(set->all, n, sizeof(*all), compare_failed_addresses);
+	qsort(set->probed_services, set->n_probed_services, sizeof(char *), compare_probed_services);
 	*ret_set = set;
 	return 0;
 }
@@ -105,7 +105,7 @@ bool unreachable_applies(const struct unreachable *set, const struct unreachable
 		return service && strcmp(address->service, service) == 0;
 	return address->edge || !service ||
 	       !bsearch(&service, set->probed_services, set->n_probed_services, sizeof(char *),
-			compare_names);
+			compare_probed_services);
 }
 
 bool unreachable_has(const struct unreachable *set, const struct addr *ip, const char *service)

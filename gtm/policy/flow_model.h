@@ -12,42 +12,42 @@
 #include "gtm/policy/steer_conf.h"
 #include "gtm/proximity/rtt_store.h"
 
-struct admits {
-	uint16_t own_permille, guests_permille;
+struct admit_shares {
+	uint16_t own_permille, spill_permille;
 	uint16_t rest; /* priority for clients that no region admits; 0: it is down */
 };
 
 /* The measured clients, grouped by their first two regions. */
-struct clientele {
-	struct client_kind {
+struct client_mix {
+	struct client_class {
 		double weight;
 		uint32_t heaviest; /* the weight of the network that `order` is from */
 		uint8_t order[STEER_MAX_REGIONS];
-	} kinds[STEER_MAX_REGIONS * STEER_MAX_REGIONS];
+	} classes[STEER_MAX_REGIONS * STEER_MAX_REGIONS];
 	size_t n;
 };
-void clientele_count(struct clientele *clientele, const struct ground *ground,
-		     const struct survey *survey);
+void client_mix_count(struct client_mix *mix, const struct geo_baseline *baseline,
+		     const struct rtt_store *rtts);
 
-struct flow {
-	struct flow_kind {
+struct flow_model {
+	struct flow_class {
 		double share; /* of the clients of its home */
 		uint8_t order[STEER_MAX_REGIONS];
 		size_t n_ranked;
-	} kinds[2 * STEER_MAX_REGIONS * STEER_MAX_REGIONS]; /* expected, and measured */
-	size_t n_kinds, n_regions;
+	} classes[2 * STEER_MAX_REGIONS * STEER_MAX_REGIONS]; /* expected, and measured */
+	size_t n_classes, n_regions;
 };
 /* Models a service that has a steered name, in those of its regions that are in `known`. */
-void flow_init(struct flow *flow, const struct steer_conf *conf,
+void flow_init(struct flow_model *flow, const struct steer_conf *conf,
 	       const struct steer_service_conf *service, region_set known,
-	       const struct clientele *clientele);
+	       const struct client_mix *mix);
 /* The most common ranking among the clients of `home`; empty if the region is not in the model. */
-struct span flow_order_of(const struct flow *flow, uint8_t home);
+struct span flow_order_of(const struct flow_model *flow, uint8_t home);
 
 /* Adds each region's share of each home's clients, times `weight`, to shares[home * n_regions +
  * region]. */
-void flow_add_shares(const struct flow *flow, const struct admits *admits, double weight,
+void flow_add_shares(const struct flow_model *flow, const struct admit_shares *admits, double weight,
 		     double *shares);
 /* The load that reaches each region, given the demand of each home. */
-void flow_loads(const struct flow *flow, const struct admits *admits, const double *demand_rps,
+void flow_loads(const struct flow_model *flow, const struct admit_shares *admits, const double *demand_rps,
 		double *ret_loads_rps);

@@ -31,4 +31,4 @@ struct forecast {
 };
 
 /* Errors: -ENOMEM. */
-int forecast_make(struct forecast *forecast, const struct pilot *pilot, struct moment moment);
+int forecast_make(struct forecast *forecast, const struct planner *planner, struct steer_time moment);

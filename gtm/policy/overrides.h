@@ -11,46 +11,46 @@
 #include "core/base/json.h"
 #include "gtm/proximity/rtt_network.h"
 
-enum { MAX_ORDERS = 96, ORDER_REASON_MAX = 96, ORDER_MAX_S = 366 * 86400 };
+enum { MAX_OVERRIDES = 96, OVERRIDE_REASON_MAX = 96, OVERRIDE_MAX_S = 366 * 86400 };
 
-enum order_kind { ORDER_CLEAR, ORDER_UP, ORDER_DOWN, ORDER_DRAIN, N_ORDER_KINDS };
-const char *order_kind_name(enum order_kind kind);
+enum override_kind { OVERRIDE_CLEAR, OVERRIDE_UP, OVERRIDE_DOWN, OVERRIDE_DRAIN, N_OVERRIDE_KINDS };
+const char *override_kind_name(enum override_kind kind);
 
-struct order {
+struct region_override {
 	char region[VIEW_NAME_MAX];
-	char service[CONTENT_NAME_MAX + 1]; /* "": all */
-	char reason[ORDER_REASON_MAX];
-	enum order_kind kind;
+	char service[FACT_NAME_MAX + 1]; /* "": all */
+	char reason[OVERRIDE_REASON_MAX];
+	enum override_kind kind;
 	uint32_t to_permille; /* of its clients that the region keeps */
-	uint32_t lasts_s;     /* 0: until it is cleared */
+	uint32_t duration_s;     /* 0: until it is cleared */
 	uint32_t ramp_s;      /* to reach that share (except for OVERRIDE_DOWN), and to return */
 	/* Set by overrides_add(): */
 	uint64_t number;
 	uint32_t from_permille;
-	mono_t given_at;
+	mono_t issued_at;
 };
 
-struct orders { /* zero-initialized */
-	struct order all[MAX_ORDERS];
+struct overrides { /* zero-initialized */
+	struct region_override all[MAX_OVERRIDES];
 	size_t n;
 	uint64_t revision; /* incremented for each new override */
 };
 
 /* Clearing all services also clears each single one. Errors: -ENOBUFS if the set is full. */
-int orders_give(struct orders *orders, const struct order *order, struct moment moment);
+int overrides_add(struct overrides *set, const struct region_override *entry, struct steer_time moment);
 /* True if an override exists for the region of `like`, and for its service if it names one. */
-bool orders_name(const struct orders *orders, const struct order *like);
+bool overrides_have(const struct overrides *set, const struct region_override *like);
 
-struct ordered {
+struct override_effect {
 	uint16_t permille; /* that the region keeps now */
 	bool is_forced_up;
 };
-struct ordered orders_for(const struct orders *orders, const char *service, const char *region,
+struct override_effect overrides_for(const struct overrides *set, const char *service, const char *region,
 			  mono_t now);
 
 /* Appends to `out`. Errors: -ENOMEM. */
-int orders_pack(const struct orders *orders, mono_t now, struct buf *out);
+int overrides_pack(const struct overrides *set, mono_t now, struct buf *out);
 /* Merges the newer overrides from a record that was packed at `packed_at`. Ignores invalid data. */
-void orders_merge(struct orders *orders, struct span note, mono_t packed_at);
+void overrides_merge(struct overrides *set, struct span record, mono_t packed_at);
 /* Lists the overrides that still have an effect. Owned by the caller. */
-json_t *orders_to_json(const struct orders *orders, mono_t now);
+json_t *overrides_to_json(const struct overrides *set, mono_t now);

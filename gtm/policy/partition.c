@@ -13,25 +13,25 @@ enum {
 	HEAL_MS = 15000, /* from regaining most regions to regaining all live ones */
 };
 
-static void free_crew(struct snapshot *snapshot)
+static void free_edge_set(struct snapshot *snapshot)
 {
-	struct crew *crew = CONTAINER_OF(snapshot, struct crew, snapshot);
+	struct edge_set *edge_set = CONTAINER_OF(snapshot, struct edge_set, snapshot);
 
-	view_unref(crew->view);
-	free(crew);
+	view_unref(edge_set->view);
+	free(edge_set);
 }
 
-struct crew *crew_ref(struct crew *crew)
+struct edge_set *edge_set_ref(struct edge_set *edge_set)
 {
-	if (crew)
-		snapshot_ref(&crew->snapshot);
-	return crew;
+	if (edge_set)
+		snapshot_ref(&edge_set->snapshot);
+	return edge_set;
 }
 
-void crew_unref(struct crew *crew)
+void edge_set_unref(struct edge_set *edge_set)
 {
-	if (crew)
-		snapshot_unref(&crew->snapshot);
+	if (edge_set)
+		snapshot_unref(&edge_set->snapshot);
 }
 
 bool edge_is_excluded(const struct view_member *edge, const struct steer_region_conf *region)
@@ -51,149 +51,149 @@ static bool is_edge_of(const struct view_member *member, const struct steer_regi
 	return (member->roles & ROLE_EDGE) && strcmp(member->region, region->name) == 0;
 }
 
-static struct crew *crew_new(struct view *view, const struct steer_region_conf *region)
+static struct edge_set *edge_set_new(struct view *view, const struct steer_region_conf *region)
 {
 	size_t n_members = view ? view->n_members : 0;
-	struct crew *crew = malloc(sizeof(*crew) + n_members * sizeof(struct view_member *));
+	struct edge_set *edge_set = malloc(sizeof(*edge_set) + n_members * sizeof(struct view_member *));
 
-	if (!crew)
+	if (!edge_set)
 		return NULL;
-	snapshot_init(&crew->snapshot, free_crew);
-	crew->view = view ? view_ref(view) : NULL;
-	crew->n = crew->n_excluded = 0;
+	snapshot_init(&edge_set->snapshot, free_edge_set);
+	edge_set->view = view ? view_ref(view) : NULL;
+	edge_set->n = edge_set->n_excluded = 0;
 	for (size_t i = 0; i < n_members; i++) {
 		const struct view_member *member = &view->members[i];
-		size_t end = crew->n + crew->n_excluded;
+		size_t end = edge_set->n + edge_set->n_excluded;
 
 		if (!is_edge_of(member, region))
 			continue;
-		crew->edges[end] = member;
+		edge_set->edges[end] = member;
 		if (edge_is_excluded(member, region)) {
-			crew->n_excluded++;
+			edge_set->n_excluded++;
 			continue;
 		}
-		crew->edges[end] = crew->edges[crew->n];
-		crew->edges[crew->n++] = member;
+		edge_set->edges[end] = edge_set->edges[edge_set->n];
+		edge_set->edges[edge_set->n++] = member;
 	}
-	return crew;
+	return edge_set;
 }
 
-static void set_crew(struct crew **place, struct crew *crew)
+static void edge_set_assign(struct edge_set **place, struct edge_set *edge_set)
 {
-	crew_ref(crew);
-	crew_unref(*place);
-	*place = crew;
+	edge_set_ref(edge_set);
+	edge_set_unref(*place);
+	*place = edge_set;
 }
 
-static int muster(struct contact *contact, const struct steer_conf *conf, struct view *view)
+static int update_edge_sets(struct partition *partition, const struct steer_conf *conf, struct view *view)
 {
-	struct crew *crews[NEAR_MAX_REGIONS];
+	struct edge_set *edge_sets[PROX_MAX_REGIONS];
 	size_t n = conf->n_regions;
 	bool has_all = true;
 
 	for (size_t i = 0; i < n; i++) {
-		struct crew *had = contact->regions[i].now;
+		struct edge_set *had = partition->regions[i].now;
 
-		crews[i] = contact->has_crews && had->view == view
-				   ? crew_ref(had)
-				   : crew_new(view, &conf->regions[i]);
-		has_all &= crews[i] != NULL;
+		edge_sets[i] = partition->has_edge_sets && had->view == view
+				   ? edge_set_ref(had)
+				   : edge_set_new(view, &conf->regions[i]);
+		has_all &= edge_sets[i] != NULL;
 	}
 	for (size_t i = 0; i < n; i++) {
 		if (has_all)
-			set_crew(&contact->regions[i].now, crews[i]);
-		crew_unref(crews[i]);
+			edge_set_assign(&partition->regions[i].now, edge_sets[i]);
+		edge_set_unref(edge_sets[i]);
 	}
-	contact->has_crews |= has_all;
+	partition->has_edge_sets |= has_all;
 	return has_all ? 0 : err_new(-ENOMEM);
 }
 
 /* ---- one region ----------------------------------------------------------------------------- */
 
-struct roll_call {
-	size_t n_heard, n_remembered; /* among the current edges */
+struct edge_counts {
+	size_t n_live, n_cached; /* among the current edges */
 	size_t n_silent, n_refused;   /* among the live edges of `intact` */
 };
 
-static struct roll_call call_roll(const struct contact_with *region)
+static struct edge_counts count_region_edges(const struct region_contact *region)
 {
-	struct roll_call roll = { 0 };
+	struct edge_counts counts = { 0 };
 
 	for (size_t i = 0; i < region->now->n; i++) {
 		const struct view_member *edge = region->now->edges[i];
 
-		roll.n_heard += member_is_known_live(edge);
-		roll.n_remembered += member_is_live(edge->state) && edge->remembered;
+		counts.n_live += member_is_known_live(edge);
+		counts.n_cached += member_is_live(edge->state) && edge->is_cached;
 	}
-	for (size_t i = 0; region->whole && i < region->whole->n; i++) {
-		const struct view_member *then = region->whole->edges[i];
+	for (size_t i = 0; region->intact && i < region->intact->n; i++) {
+		const struct view_member *then = region->intact->edges[i];
 		const struct view_member *now = view_member_by_id(region->now->view, &then->id);
 
 		if (!member_is_live(then->state))
 			continue;
-		roll.n_refused += now && now->was_refused;
-		roll.n_silent += !now || (now->state == MEMBER_DEAD && !now->was_refused);
+		counts.n_refused += now && now->was_refused;
+		counts.n_silent += !now || (now->state == MEMBER_DEAD && !now->was_refused);
 	}
-	return roll;
+	return counts;
 }
 
-static enum hearing hearing_of(const struct contact_with *region, const struct roll_call *roll)
+static enum contact_state contact_state_of(const struct region_contact *region, const struct edge_counts *counts)
 {
-	if (roll->n_heard)
-		return HEARING_WELL;
-	if (roll->n_remembered ||
-	    (roll->n_silent && !roll->n_refused && region->hearing != HEARING_GONE))
-		return HEARING_SILENT;
-	return region->whole ? HEARING_GONE : HEARING_NEVER;
+	if (counts->n_live)
+		return CONTACT_LIVE;
+	if (counts->n_cached ||
+	    (counts->n_silent && !counts->n_refused && region->state != CONTACT_GONE))
+		return CONTACT_SILENT;
+	return region->intact ? CONTACT_GONE : CONTACT_NEVER;
 }
 
 /* Returns true if the view lists a live edge in the region. */
-static bool listen_to(struct contact_with *region, bool is_deaf, mono_t now)
+static bool update_contact(struct region_contact *region, bool is_deaf, mono_t now)
 {
-	const struct roll_call roll = call_roll(region);
-	enum hearing hearing = hearing_of(region, &roll);
+	const struct edge_counts counts = count_region_edges(region);
+	enum contact_state state = contact_state_of(region, &counts);
 
-	if (hearing == HEARING_WELL && is_deaf)
-		hearing = HEARING_SILENT;
-	if (hearing != region->hearing)
+	if (state == CONTACT_LIVE && is_deaf)
+		state = CONTACT_SILENT;
+	if (state != region->state)
 		region->since = now;
-	region->hearing = hearing;
-	region->is_held = hearing == HEARING_SILENT && (region->is_held || roll.n_remembered);
-	region->shaken_at = roll.n_silent ? mono_min(region->shaken_at, now) : MONO_NEVER;
+	region->state = state;
+	region->is_held = state == CONTACT_SILENT && (region->is_held || counts.n_cached);
+	region->first_loss_at = counts.n_silent ? mono_min(region->first_loss_at, now) : MONO_NEVER;
 
-	bool is_over_it = hearing == HEARING_WELL &&
-			  mono_diff_ms(now, region->shaken_at) > CONTACT_AT_ONCE_MS;
-	if (roll.n_heard + roll.n_remembered > 0 && (!roll.n_silent || is_over_it))
-		set_crew(&region->whole, region->now);
-	return roll.n_heard > 0;
+	bool loss_is_old = state == CONTACT_LIVE &&
+			  mono_diff_ms(now, region->first_loss_at) > LOSS_WINDOW_MS;
+	if (counts.n_live + counts.n_cached > 0 && (!counts.n_silent || loss_is_old))
+		edge_set_assign(&region->intact, region->now);
+	return counts.n_live > 0;
 }
 
 /* ---- all regions ---- */
 
-static bool is_lost(const struct contact_with *region, mono_t now)
+static bool region_is_lost(const struct region_contact *region, mono_t now)
 {
-	return region->is_held || (region->hearing == HEARING_SILENT &&
-				   mono_diff_ms(now, region->since) <= CONTACT_AT_ONCE_MS);
+	return region->is_held || (region->state == CONTACT_SILENT &&
+				   mono_diff_ms(now, region->since) <= LOSS_WINDOW_MS);
 }
 
-static bool is_in_silent_region(const struct contact *contact, const struct steer_conf *conf,
+static bool is_in_silent_region(const struct partition *partition, const struct steer_conf *conf,
 				const struct view_member *member)
 {
-	uint8_t region = ground_region(conf->ground, span_str(member->region));
+	uint8_t region = baseline_region(conf->baseline, span_str(member->region));
 
-	return region != NO_REGION && contact->regions[region].hearing == HEARING_SILENT;
+	return region != NO_REGION && partition->regions[region].state == CONTACT_SILENT;
 }
 
 /* The other GTMs. One that has left or whose host refuses connections is not silent. */
-struct peers {
-	size_t n_heard, n_silent;
+struct peer_gtms {
+	size_t n_live, n_silent;
 	size_t n_unexplained; /* silent, and not located in a silent region */
 };
 
-static struct peers count_peers(const struct contact *contact, const struct steer_conf *conf,
+static struct peer_gtms count_peer_gtms(const struct partition *partition, const struct steer_conf *conf,
 				const struct view *view)
 {
-	struct peers peers = { 0 };
+	struct peer_gtms peers = { 0 };
 
 	for (size_t i = 0; view && i < view->n_members; i++) {
 		const struct view_member *gtm = &view->members[i];
@@ -202,27 +202,27 @@ static struct peers count_peers(const struct contact *contact, const struct stee
 		    gtm->state == MEMBER_LEFT || gtm->was_refused)
 			continue;
 		if (member_is_known_live(gtm)) {
-			peers.n_heard++;
+			peers.n_live++;
 			continue;
 		}
 		peers.n_silent++;
-		peers.n_unexplained += !is_in_silent_region(contact, conf, gtm);
+		peers.n_unexplained += !is_in_silent_region(partition, conf, gtm);
 	}
 	return peers;
 }
 
 /* True if this GTM reaches a region and is not isolated with it: it reaches another GTM, or it
  * reaches a region other than its own and has lost no GTM outside the silent regions. */
-static bool has_witness(const struct contact *contact, const struct steer_conf *conf,
-			const struct view *view, const struct peers *peers)
+static bool has_witness(const struct partition *partition, const struct steer_conf *conf,
+			const struct view *view, const struct peer_gtms *peers)
 {
 	const struct view_member *self = view ? view_member_by_id(view, &view->self) : NULL;
 
 	for (size_t i = 0; self && i < conf->n_regions; i++) {
 		bool is_remote = strcmp(conf->regions[i].name, self->region) != 0;
 
-		if (contact->regions[i].hearing == HEARING_WELL &&
-		    (peers->n_heard || (is_remote && !peers->n_unexplained)))
+		if (partition->regions[i].state == CONTACT_LIVE &&
+		    (peers->n_live || (is_remote && !peers->n_unexplained)))
 			return true;
 	}
 	return false;
@@ -230,67 +230,67 @@ static bool has_witness(const struct contact *contact, const struct steer_conf *
 
 /* While the GTM is deaf but has not declared every region dead, regions that it had lost earlier
  * stay out: a short gap in gossip must not bring a failed region back. */
-static void hold_regions(struct contact *contact, size_t n_regions, bool holds_earlier, mono_t now)
+static void hold_regions(struct partition *partition, size_t n_regions, bool holds_earlier, mono_t now)
 {
 	for (size_t i = 0; i < n_regions; i++) {
-		struct contact_with *region = &contact->regions[i];
-		mono_t doubted_at = mono_max(contact->cut_off_at, region->since);
+		struct region_contact *region = &partition->regions[i];
+		mono_t held_from = mono_max(partition->cut_off_at, region->since);
 
-		if (contact->is_cut_off)
-			region->is_held |= is_lost(region, now) &&
+		if (partition->is_cut_off)
+			region->is_held |= region_is_lost(region, now) &&
 					   (holds_earlier || !mono_before(region->since, now));
-		else if (mono_diff_ms(now, doubted_at) > HEAL_MS)
+		else if (mono_diff_ms(now, held_from) > HEAL_MS)
 			region->is_held = false;
 	}
 }
 
-int contact_look(struct contact *contact, const struct steer_conf *conf, struct view *view,
+int partition_update(struct partition *partition, const struct steer_conf *conf, struct view *view,
 		 mono_t now)
 {
-	size_t n_lost = 0, n_heard = 0;
-	bool is_deaf = view && view->is_deaf, may_be_us = is_deaf || contact->is_cut_off;
+	size_t n_lost = 0, n_live = 0;
+	bool is_deaf = view && view->is_isolated, may_be_isolated = is_deaf || partition->is_cut_off;
 	bool any_live = false;
-	int r = muster(contact, conf, view);
+	int r = update_edge_sets(partition, conf, view);
 
 	if (r < 0)
 		return err_pass(r);
 	for (size_t i = 0; i < conf->n_regions; i++) {
-		bool was_silent = contact->regions[i].hearing == HEARING_SILENT;
+		bool was_silent = partition->regions[i].state == CONTACT_SILENT;
 
-		any_live |= listen_to(&contact->regions[i], is_deaf, now);
-		may_be_us |= !was_silent && contact->regions[i].hearing == HEARING_SILENT;
-		n_lost += is_lost(&contact->regions[i], now);
-		n_heard += contact->regions[i].hearing == HEARING_WELL;
+		any_live |= update_contact(&partition->regions[i], is_deaf, now);
+		may_be_isolated |= !was_silent && partition->regions[i].state == CONTACT_SILENT;
+		n_lost += region_is_lost(&partition->regions[i], now);
+		n_live += partition->regions[i].state == CONTACT_LIVE;
 	}
-	const struct peers peers = count_peers(contact, conf, view);
-	bool is_witnessed = has_witness(contact, conf, view, &peers);
+	const struct peer_gtms peers = count_peer_gtms(partition, conf, view);
+	bool is_witnessed = has_witness(partition, conf, view, &peers);
 
 	/* A partition begins with silence, of a region or of the last witness; not with a leave. */
-	may_be_us |= contact->had_witness && contact->n_silent_gtms < peers.n_silent;
-	contact->had_witness = is_witnessed;
-	contact->n_silent_gtms = peers.n_silent;
-	contact->is_cut_off = may_be_us && n_lost > n_heard && !is_witnessed;
-	if (contact->is_cut_off)
-		contact->cut_off_at = now;
-	hold_regions(contact, conf->n_regions, !is_deaf || !any_live, now);
+	may_be_isolated |= partition->had_witness && partition->n_silent_gtms < peers.n_silent;
+	partition->had_witness = is_witnessed;
+	partition->n_silent_gtms = peers.n_silent;
+	partition->is_cut_off = may_be_isolated && n_lost > n_live && !is_witnessed;
+	if (partition->is_cut_off)
+		partition->cut_off_at = now;
+	hold_regions(partition, conf->n_regions, !is_deaf || !any_live, now);
 	return 0;
 }
 
-bool contact_is_calm(const struct contact *contact, size_t n_regions, mono_t now)
+bool partition_is_calm(const struct partition *partition, size_t n_regions, mono_t now)
 {
 	for (size_t i = 0; i < n_regions; i++) {
-		int64_t shaken_ms = mono_diff_ms(now, contact->regions[i].shaken_at);
+		int64_t since_loss_ms = mono_diff_ms(now, partition->regions[i].first_loss_at);
 
-		if (shaken_ms >= 0 && shaken_ms <= CONTACT_AT_ONCE_MS)
+		if (since_loss_ms >= 0 && since_loss_ms <= LOSS_WINDOW_MS)
 			return false;
 	}
 	return true;
 }
 
-void contact_fini(struct contact *contact)
+void partition_fini(struct partition *partition)
 {
-	for (size_t i = 0; i < ARRAY_LEN(contact->regions); i++) {
-		set_crew(&contact->regions[i].now, NULL);
-		set_crew(&contact->regions[i].whole, NULL);
+	for (size_t i = 0; i < ARRAY_LEN(partition->regions); i++) {
+		edge_set_assign(&partition->regions[i].now, NULL);
+		edge_set_assign(&partition->regions[i].intact, NULL);
 	}
 }

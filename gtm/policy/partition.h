@@ -10,38 +10,38 @@
 #include "gtm/policy/steer_conf.h"
 
 /* The edges of one region in one view. Immutable; any thread. */
-struct crew {
+struct edge_set {
 	struct snapshot snapshot;
 	struct view *view; /* a reference; NULL: there is none yet */
 	size_t n;          /* edges that count as capacity */
 	size_t n_excluded; /* these follow in `edges`: DNS cannot answer with any of them */
 	const struct view_member *edges[];
 };
-struct crew *crew_ref(struct crew *crew); /* both accept NULL */
-void crew_unref(struct crew *crew);
+struct edge_set *edge_set_ref(struct edge_set *edge_set); /* both accept NULL */
+void edge_set_unref(struct edge_set *edge_set);
 
 /* True if the edge has published its addresses and DNS may answer with none of them. Always false
  * in a region with static addresses, whose edges may be behind a load balancer. */
 bool edge_is_excluded(const struct view_member *edge, const struct steer_region_conf *region);
 
-enum { CONTACT_AT_ONCE_MS = 5 * 60 * 1000 }; /* losses within it count together */
+enum { LOSS_WINDOW_MS = 5 * 60 * 1000 }; /* losses within it count together */
 
-enum hearing {
-	HEARING_NEVER,
-	HEARING_WELL,   /* it has a live edge */
-	HEARING_SILENT, /* its edges stopped responding, or are known only from the member cache */
-	HEARING_GONE,   /* its edges have left, or their hosts refuse connections */
+enum contact_state {
+	CONTACT_NEVER,
+	CONTACT_LIVE,   /* it has a live edge */
+	CONTACT_SILENT, /* its edges stopped responding, or are known only from the member cache */
+	CONTACT_GONE,   /* its edges have left, or their hosts refuse connections */
 };
 
-struct contact {
-	struct contact_with {
-		struct crew *now, *whole; /* references; `intact` is from before any silence */
-		enum hearing hearing;
+struct partition {
+	struct region_contact {
+		struct edge_set *now, *intact; /* references; `intact` is from before any silence */
+		enum contact_state state;
 		mono_t since;     /* when `state` last changed */
-		mono_t shaken_at; /* when an edge of `intact` fell silent; or MONO_NEVER */
+		mono_t first_loss_at; /* when an edge of `intact` fell silent; or MONO_NEVER */
 		bool is_held;     /* silent, most likely because this GTM is cut off */
-	} regions[NEAR_MAX_REGIONS];
-	bool has_crews;       /* `now` was built from the present configuration */
+	} regions[PROX_MAX_REGIONS];
+	bool has_edge_sets;       /* `now` was built from the present configuration */
 	bool had_witness;     /* in the previous step: see has_witness() */
 	size_t n_silent_gtms; /* also in the previous step */
 	bool is_cut_off;
@@ -49,8 +49,8 @@ struct contact {
 };
 
 /* The struct starts zeroed, for one `conf`. `view` may be NULL. Errors: -ENOMEM, with no change. */
-int contact_look(struct contact *contact, const struct steer_conf *conf, struct view *view,
+int partition_update(struct partition *partition, const struct steer_conf *conf, struct view *view,
 		 mono_t now);
 /* True if no edge has fallen silent recently, so no partition can be starting. */
-bool contact_is_calm(const struct contact *contact, size_t n_regions, mono_t now);
-void contact_fini(struct contact *contact);
+bool partition_is_calm(const struct partition *partition, size_t n_regions, mono_t now);
+void partition_fini(struct partition *partition);

@@ -14,38 +14,38 @@
 #include "gtm/policy/decision.h"
 #include "gtm/policy/overrides.h"
 
-struct pilot;
+struct planner;
 
 /* `conf` must outlive the planner and its decisions. The planner continues from `before`, which may
  * be NULL and is not modified; only one of the two may be stepped. Errors: -ENOMEM. */
-int pilot_new(const struct steer_conf *conf, const struct pilot *before, struct moment moment,
-	      struct pilot **ret_pilot);
-void pilot_free(struct pilot *pilot);
+int planner_new(const struct steer_conf *conf, const struct planner *before, struct steer_time moment,
+	      struct planner **ret_planner);
+void planner_free(struct planner *planner);
 
 /* Returns the number of rows dropped for lack of space. Unconfigured regions are ignored. */
-size_t pilot_hear(struct pilot *pilot, const char *region, const struct member_id *from,
+size_t planner_add_rtts(struct planner *planner, const char *region, const struct member_id *from,
 		  const struct digest_row *rows, size_t n, mono_t now);
 /* Borrowed; the caller may modify it. */
-struct orders *pilot_orders(struct pilot *pilot);
+struct overrides *planner_overrides(struct planner *planner);
 /* The addresses to leave out from the next step on. Takes a reference; NULL: none. */
-void pilot_set_unreachable(struct pilot *pilot, struct unreachable *unreachable);
-const struct survey *pilot_survey(const struct pilot *pilot);
+void planner_set_unreachable(struct planner *planner, struct unreachable *failed);
+const struct rtt_store *planner_rtts(const struct planner *planner);
 
-enum pilot_outcome { PILOT_SAME_COURSE = 0, PILOT_NEW_COURSE = 1 };
+enum planner_outcome { PLANNER_UNCHANGED = 0, PLANNER_CHANGED = 1 };
 /* `view` is NULL until there is one. Errors: -ENOMEM; the last decision stays. */
-int pilot_step(struct pilot *pilot, struct view *view, struct moment moment);
+int planner_step(struct planner *planner, struct view *view, struct steer_time moment);
 /* Both exist after the first step, and are borrowed until the next. */
-struct course *pilot_course(const struct pilot *pilot);
-struct span pilot_note(const struct pilot *pilot, enum note note);
-static const enum note pilot_notes[] = { NOTE_ORDERS, NOTE_GATES, NOTE_RESCUE };
+struct decision *planner_decision(const struct planner *planner);
+struct span planner_record(const struct planner *planner, enum record_kind record);
+static const enum record_kind planner_records[] = { RECORD_OVERRIDES, RECORD_ADMISSION, RECORD_RESCUE_TARGETS };
 /* Adds where the decision sends a service's clients, in the format of flow_add_shares(). */
-void pilot_add_shares(struct pilot *pilot, size_t service, double *shares);
+void planner_add_shares(struct planner *planner, size_t service, double *shares);
 
 /* Saved apart: the first must not be lost, the second changes often, and the third is large. */
-enum logbook_part { LOGBOOK_ORDERS, LOGBOOK_GATES, LOGBOOK_LATENCY, N_LOGBOOK_PARTS };
-enum { LOGBOOK_MAX_BYTES = 1024 * 1024 * 1024 };
+enum saved_part { SAVED_OVERRIDES, SAVED_ADMISSION, SAVED_LATENCY, N_SAVED_PARTS };
+enum { SAVED_MAX_BYTES = 1024 * 1024 * 1024 };
 /* Appends to `out`. Errors: -ENOMEM. */
-int pilot_write(const struct pilot *pilot, enum logbook_part part, struct moment moment,
+int planner_save(const struct planner *planner, enum saved_part part, struct steer_time moment,
 		struct buf *out);
 /* Loads any part, before the first step. Returns false if the data is invalid. */
-bool pilot_recall(struct pilot *pilot, struct span bytes, struct moment moment);
+bool planner_load(struct planner *planner, struct span bytes, struct steer_time moment);

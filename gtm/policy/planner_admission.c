@@ -10,28 +10,28 @@
 
 #include "proto/steering.pb-c.h"
 
-enum { OTHERS_TTLS = 2 };
+enum { PEER_MOVE_TTLS = 2 };
 
-struct said {
+struct admission_row {
 	Meridian__ServiceGates row;
 	uint32_t closed[STEER_MAX_REGIONS], shed[STEER_MAX_REGIONS];
 	double load_rps;
 };
 
 /* Limits that were loaded from disk have no round. */
-static bool is_worth_saying(const struct room *room)
+static bool has_admission_state(const struct spillover *spill)
 {
 	bool any_closed = false;
 
-	for (size_t i = 0; i < room->n_sites; i++)
-		any_closed |= room->sites[i].closed > 0;
-	return room->round || any_closed;
+	for (size_t i = 0; i < spill->n_sites; i++)
+		any_closed |= spill->sites[i].closed > 0;
+	return spill->round || any_closed;
 }
 
 /* Rows that tie keep their order. */
 static int busiest_first(const void *left, const void *right)
 {
-	const struct said *a = *(const void *const *)left, *b = *(const void *const *)right;
+	const struct admission_row *a = *(const void *const *)left, *b = *(const void *const *)right;
 
 	if (a->load_rps != b->load_rps)
 		return a->load_rps > b->load_rps ? -1 : 1;
@@ -39,29 +39,29 @@ static int busiest_first(const void *left, const void *right)
 }
 
 /* If not all rows fit, those of the busiest services are kept. */
-static int pack_busiest(struct pilot *pilot, Meridian__GatesNote *note, struct buf *out)
+static int pack_busiest(struct planner *planner, Meridian__GatesNote *record, struct buf *out)
 {
-	size_t n = note->n_services;
-	int r = n ? door_pack_note(&note->base, out) : 0;
+	size_t n = record->n_services;
+	int r = n ? pb_pack_record(&record->base, out) : 0;
 
 	if (r == -EMSGSIZE)
-		qsort(note->services, n, sizeof(Meridian__ServiceGates *), busiest_first);
-	while (r == -EMSGSIZE && note->n_services > 0) {
-		note->n_services -= 1 + note->n_services / 8;
-		r = door_pack_note(&note->base, out);
+		qsort(record->services, n, sizeof(Meridian__ServiceGates *), busiest_first);
+	while (r == -EMSGSIZE && record->n_services > 0) {
+		record->n_services -= 1 + record->n_services / 8;
+		r = pb_pack_record(&record->base, out);
 	}
-	pilot_note_rows(pilot, NOTE_GATES, n - note->n_services,
+	planner_warn_full(planner, RECORD_ADMISSION, n - record->n_services,
 			"too many services spill over to share them all with other GTMs; each GTM "
 			"moves the clients of the least busy ones independently");
 	return err_pass(r);
 }
 
-int pilot_pack_gates(struct pilot *pilot, struct buf *out)
+int planner_pack_admission(struct planner *planner, struct buf *out)
 {
-	const struct steer_conf *conf = pilot->conf;
-	Meridian__GatesNote note = MERIDIAN__GATES_NOTE__INIT;
+	const struct steer_conf *conf = planner->conf;
+	Meridian__GatesNote record = MERIDIAN__GATES_NOTE__INIT;
 	ProtobufCBinaryData regions[STEER_MAX_REGIONS];
-	CLEANUP(free_drop) struct said *all = calloc(conf->n_services + 1, sizeof(*all));
+	CLEANUP(free_drop) struct admission_row *all = calloc(conf->n_services + 1, sizeof(*all));
 	CLEANUP(free_drop)
 	Meridian__ServiceGates **rows =
 		calloc(conf->n_services + 1, sizeof(Meridian__ServiceGates *));
@@ -69,85 +69,85 @@ int pilot_pack_gates(struct pilot *pilot, struct buf *out)
 	if (!all || !rows)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; i < conf->n_regions; i++)
-		regions[i] = door_lend(span_str(conf->regions[i].name));
-	note.regions = regions;
-	note.n_regions = conf->n_regions;
-	note.services = rows;
-	EACH_SERVICE (pilot, service) {
-		struct said *said = &all[note.n_services];
+		regions[i] = pb_borrow(span_str(conf->regions[i].name));
+	record.regions = regions;
+	record.n_regions = conf->n_regions;
+	record.services = rows;
+	EACH_SERVICE (planner, service) {
+		struct admission_row *entry = &all[record.n_services];
 
 		bool any_shed = false;
 		for (size_t i = 0; i < conf->n_regions; i++) {
-			said->shed[i] = service->sites[i].errors.shed_permille;
-			any_shed |= said->shed[i] > 0;
+			entry->shed[i] = service->sites[i].errors.shed_permille;
+			any_shed |= entry->shed[i] > 0;
 		}
-		if (!any_shed && !is_worth_saying(&service->room))
+		if (!any_shed && !has_admission_state(&service->spill))
 			continue;
-		meridian__service_gates__init(&said->row);
-		said->row.service = door_lend(span_str(service->conf->name));
-		said->row.round = service->room.round;
-		said->row.closed = said->closed;
-		said->row.n_closed = conf->n_regions;
-		said->row.shed_for_errors = said->shed;
-		said->row.n_shed_for_errors = any_shed ? conf->n_regions : 0;
+		meridian__service_gates__init(&entry->row);
+		entry->row.service = pb_borrow(span_str(service->conf->name));
+		entry->row.round = service->spill.round;
+		entry->row.closed = entry->closed;
+		entry->row.n_closed = conf->n_regions;
+		entry->row.shed_for_errors = entry->shed;
+		entry->row.n_shed_for_errors = any_shed ? conf->n_regions : 0;
 		for (size_t i = 0; i < conf->n_regions; i++) {
-			said->closed[i] = service->room.sites[i].closed;
-			said->load_rps += fmax(service->room.sites[i].usage.load_rps,
+			entry->closed[i] = service->spill.sites[i].closed;
+			entry->load_rps += fmax(service->spill.sites[i].usage.load_rps,
 					       service->sites[i].errors.usual_rps);
 		}
-		rows[note.n_services++] = &said->row;
+		rows[record.n_services++] = &entry->row;
 	}
-	return err_pass(pack_busiest(pilot, &note, out));
+	return err_pass(pack_busiest(planner, &record, out));
 }
 
 /* `regions` maps the record's region indexes to the local ones. */
-static void merge(struct pilot *pilot, const Meridian__ServiceGates *row, const uint8_t *regions,
+static void merge_admission_row(struct planner *planner, const Meridian__ServiceGates *row, const uint8_t *regions,
 		  mono_t now)
 {
-	char name[CONTENT_NAME_MAX + 1];
-	size_t index = door_read_text(row->service, name, sizeof(name))
-			       ? steer_conf_service(pilot->conf, name)
-			       : pilot->conf->n_services;
+	char name[FACT_NAME_MAX + 1];
+	size_t index = pb_read_text(row->service, name, sizeof(name))
+			       ? steer_conf_service(planner->conf, name)
+			       : planner->conf->n_services;
 
-	if (index == pilot->conf->n_services || row->round > INT64_MAX)
+	if (index == planner->conf->n_services || row->round > INT64_MAX)
 		return;
 	for (size_t i = 0; i < MIN(row->n_shed_for_errors, row->n_closed); i++) {
 		if (regions[i] != NO_REGION)
-			pilot_adopt_errors(pilot, &pilot->services[index].sites[regions[i]],
+			planner_adopt_errors(planner, &planner->services[index].sites[regions[i]],
 					   row->shed_for_errors[i], now);
 	}
-	struct room *room = &pilot->services[index].room;
-	for (size_t i = 0; row->round >= room->round && i < row->n_closed; i++) {
-		if (regions[i] == NO_REGION || row->closed[i] > GATE_SHUT)
+	struct spillover *spill = &planner->services[index].spill;
+	for (size_t i = 0; row->round >= spill->round && i < row->n_closed; i++) {
+		if (regions[i] == NO_REGION || row->closed[i] > CLOSED_TO_ALL)
 			continue;
-		struct room_site *site = &room->sites[regions[i]];
+		struct spill_site *site = &spill->sites[regions[i]];
 		/* The peer acted first; stale local loads would make its move seem too small. */
-		if (row->round > room->round &&
-		    row->closed[i] > MAX(site->closed, (uint32_t)GATE_TO_GUESTS) && room->n_past)
-			site->others_until = mono_add_ms(
-				now, OTHERS_TTLS * MS_PER_S * room->epochs[room->n_past - 1].ttl_s);
-		if (row->round > room->round || row->closed[i] > site->closed)
-			room_move_gate(site, &pilot->conf->rules->room, (uint16_t)row->closed[i],
+		if (row->round > spill->round &&
+		    row->closed[i] > MAX(site->closed, (uint32_t)CLOSED_TO_SPILL) && spill->n_past)
+			site->peer_until = mono_add_ms(
+				now, PEER_MOVE_TTLS * MS_PER_S * spill->epochs[spill->n_past - 1].ttl_s);
+		if (row->round > spill->round || row->closed[i] > site->closed)
+			spill_set_limit(site, &planner->conf->rules->room, (uint16_t)row->closed[i],
 				       now);
 	}
-	room->round = MAX(room->round, row->round);
+	spill->round = MAX(spill->round, row->round);
 }
 
-void pilot_merge_gates(struct pilot *pilot, struct span note, mono_t now)
+void planner_merge_admission(struct planner *planner, struct span record, mono_t now)
 {
-	CLEANUP(door_fini) struct door door;
+	CLEANUP(pb_decoder_fini) struct pb_decoder decoder;
 	uint8_t regions[STEER_MAX_REGIONS] = { 0 };
 
-	door_init(&door, NOTE_MAX_BYTES);
+	pb_decoder_init(&decoder, GOSSIP_RECORD_MAX_BYTES);
 	const Meridian__GatesNote *from =
-		note.len ? (void *)door_unpack(&door, &meridian__gates_note__descriptor, note)
+		record.len ? (void *)pb_unpack(&decoder, &meridian__gates_note__descriptor, record)
 			 : NULL;
 	if (!from || from->n_regions > STEER_MAX_REGIONS)
 		return;
 	for (size_t i = 0; i < from->n_regions; i++)
-		regions[i] = ground_region(pilot->conf->ground, door_bytes(&from->regions[i]));
+		regions[i] = baseline_region(planner->conf->baseline, pb_span(&from->regions[i]));
 	for (size_t i = 0; i < from->n_services; i++) {
 		if (from->services[i]->n_closed == from->n_regions)
-			merge(pilot, from->services[i], regions, now);
+			merge_admission_row(planner, from->services[i], regions, now);
 	}
 }

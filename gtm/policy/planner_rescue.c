@@ -10,82 +10,82 @@
 
 enum { FULL_ROW_BYTES = 4 + 3 * RESCUE_MAX_TARGETS };
 
-struct asker {
+struct rescue_source {
 	const struct rescue_row *row;
-	const struct pilot_service *service;
+	const struct planner_service *service;
 	uint8_t targets[RESCUE_MAX_TARGETS];
 	double weight;
 	bool is_in_need;
 };
 
 /* Uses the measured load: the traffic still moving to the target is what it would be rescuing. */
-static double free_rps(const struct pilot *pilot, const struct pilot_service *service,
+static double spare_rps(const struct planner *planner, const struct planner_service *service,
 		       size_t region)
 {
-	const struct usage *its = &service->room.sites[region].usage,
-			   *whole = &pilot->usages[region];
+	const struct usage *its = &service->spill.sites[region].usage,
+			   *total = &planner->usages[region];
 
-	return fmin(its->capacity_rps - its->load_rps, whole->capacity_rps - whole->load_rps);
+	return fmin(its->capacity_rps - its->load_rps, total->capacity_rps - total->load_rps);
 }
 
-static bool can_help(const struct pilot *pilot, const struct pilot_service *service, size_t region)
+static bool can_rescue(const struct planner *planner, const struct planner_service *service, size_t region)
 {
-	return service->sites[region].finding == FINDING_WORKS &&
-	       service->room.sites[region].ceiling_permille &&
+	return service->sites[region].finding == FINDING_UP &&
+	       service->spill.sites[region].ceiling_permille &&
 	       !service->sites[region].error_status.shed_permille &&
-	       free_rps(pilot, service, region) >= 1;
+	       spare_rps(planner, service, region) >= 1;
 }
 
 /* `order` is the ranking of the region's clients, which starts with the region itself. */
-static void choose(const struct pilot *pilot, struct span order, struct asker *asker,
+static void choose_rescue_targets(const struct planner *planner, struct span order, struct rescue_source *source,
 		   struct rescue_row *row)
 {
-	const struct pilot_service *service = asker->service;
-	const struct room_site *site = &service->room.sites[order.at[0]];
+	const struct planner_service *service = source->service;
+	const struct spill_site *site = &service->spill.sites[order.at[0]];
 
-	asker->row = row;
-	asker->weight = site->usage.load_rps + 1;
+	source->row = row;
+	source->weight = site->usage.load_rps + 1;
 	row->forward = service->sites[order.at[0]].forward;
-	asker->is_in_need = site->is_measured && (!site->ceiling_permille || row->forward ||
-						  free_rps(pilot, service, order.at[0]) < 0);
+	source->is_in_need = site->is_measured && (!site->ceiling_permille || row->forward ||
+						  spare_rps(planner, service, order.at[0]) < 0);
 	row->service = service->conf->name;
-	row->region = pilot->conf->regions[order.at[0]].name;
-	row->is_drained = !service->sites[order.at[0]].ordered.permille;
+	row->region = planner->conf->regions[order.at[0]].name;
+	row->is_drained = !service->sites[order.at[0]].override.permille;
 	for (size_t i = 1; i < order.len && row->n_targets < RESCUE_MAX_TARGETS; i++) {
-		if (can_help(pilot, service, order.at[i]))
-			asker->targets[row->n_targets++] = order.at[i];
+		if (can_rescue(planner, service, order.at[i]))
+			source->targets[row->n_targets++] = order.at[i];
 	}
 }
 
 /* Rounds down to a power of 2^(1/4), so that the record does not change with every step. */
-static uint32_t coarse(double rps)
+static uint32_t quantize_rps(double rps)
 {
 	return rps >= INT32_MAX ? RESCUE_ANY_RPS
 				: (uint32_t)exp2(floor(4 * log2(fmax(1, rps))) / 4);
 }
 
-static void share_out(const struct pilot *pilot, const struct asker *askers,
+static void split_spare_capacity(const struct planner *planner, const struct rescue_source *sources,
 		      struct rescue_row *rows, size_t n)
 {
 	double needed[STEER_MAX_REGIONS] = { 0 };
 
 	for (size_t i = 0; i < n; i++) {
-		for (size_t k = 0; askers[i].is_in_need && k < rows[i].n_targets; k++)
-			needed[askers[i].targets[k]] += askers[i].weight;
+		for (size_t k = 0; sources[i].is_in_need && k < rows[i].n_targets; k++)
+			needed[sources[i].targets[k]] += sources[i].weight;
 	}
 	for (size_t i = 0; i < n; i++) {
-		const struct asker *asker = &askers[i];
+		const struct rescue_source *source = &sources[i];
 
 		for (size_t k = 0; k < rows[i].n_targets; k++) {
-			uint8_t target = asker->targets[k];
-			double share = asker->weight /
-				       (needed[target] + (asker->is_in_need ? 0 : asker->weight));
+			uint8_t target = source->targets[k];
+			double share = source->weight /
+				       (needed[target] + (source->is_in_need ? 0 : source->weight));
 
-			share *= asker->service->room.sites[target].ceiling_permille /
+			share *= source->service->spill.sites[target].ceiling_permille /
 				 (double)ALL_PERMILLE;
-			rows[i].targets[k].region = pilot->conf->regions[target].name;
-			rows[i].targets[k].room_rps =
-				coarse(share * free_rps(pilot, asker->service, target));
+			rows[i].targets[k].region = planner->conf->regions[target].name;
+			rows[i].targets[k].spare_rps =
+				quantize_rps(share * spare_rps(planner, source->service, target));
 		}
 	}
 }
@@ -93,7 +93,7 @@ static void share_out(const struct pilot *pilot, const struct asker *askers,
 /* Rows that tie keep their order. */
 static int by_urgency(const void *left, const void *right)
 {
-	const struct asker *a = left, *b = right;
+	const struct rescue_source *a = left, *b = right;
 
 	if (a->is_in_need != b->is_in_need)
 		return a->is_in_need ? -1 : 1;
@@ -103,53 +103,53 @@ static int by_urgency(const void *left, const void *right)
 }
 
 /* Packs as many rows as fit in a record: those in need first, then the busiest. */
-static int pack_urgent(struct asker *askers, size_t n, struct buf *out, size_t *ret_n_unserved)
+static int pack_urgent(struct rescue_source *sources, size_t n, struct buf *out, size_t *ret_n_unserved)
 {
 	CLEANUP(free_drop) struct rescue_row *rows = calloc(n, sizeof(*rows));
 	int r;
 
 	if (!rows)
 		return err_new(-ENOMEM);
-	qsort(askers, n, sizeof(*askers), by_urgency);
+	qsort(sources, n, sizeof(*sources), by_urgency);
 	for (size_t i = 0; i < n; i++)
-		rows[i] = *askers[i].row;
+		rows[i] = *sources[i].row;
 	size_t n_all = n;
-	n = MIN(n, (size_t)NOTE_MAX_BYTES / FULL_ROW_BYTES);
+	n = MIN(n, (size_t)GOSSIP_RECORD_MAX_BYTES / FULL_ROW_BYTES);
 	while ((r = rescue_pack(rows, n, out)) == -EMSGSIZE)
 		n -= 1 + n / 8;
 	for (size_t i = n; i < n_all; i++)
-		*ret_n_unserved += askers[i].is_in_need;
+		*ret_n_unserved += sources[i].is_in_need;
 	return err_pass(r);
 }
 
-int pilot_pack_rescue(struct pilot *pilot, struct buf *out)
+int planner_pack_rescue(struct planner *planner, struct buf *out)
 {
-	size_t most = pilot->conf->n_services * pilot->conf->n_regions + 1, n = 0;
+	size_t most = planner->conf->n_services * planner->conf->n_regions + 1, n = 0;
 	CLEANUP(free_drop) struct rescue_row *rows = calloc(most, sizeof(*rows));
-	CLEANUP(free_drop) struct asker *askers = calloc(most, sizeof(*askers));
+	CLEANUP(free_drop) struct rescue_source *sources = calloc(most, sizeof(*sources));
 
-	if (!rows || !askers)
+	if (!rows || !sources)
 		return err_new(-ENOMEM);
-	EACH_SERVICE (pilot, service) {
-		size_t n_regions = pilot_model(pilot, service) ? pilot->conf->n_regions : 0;
+	EACH_SERVICE (planner, service) {
+		size_t n_regions = planner_model(planner, service) ? planner->conf->n_regions : 0;
 
 		for (size_t i = 0; i < n_regions; i++) {
-			struct span order = flow_order_of(&pilot->flow, (uint8_t)i);
+			struct span order = flow_order_of(&planner->flow, (uint8_t)i);
 
-			if (!order.len || !(service->sites[i].signs.inside.known ||
-					    service->sites[i].signs.inside.any_starts))
+			if (!order.len || !(service->sites[i].signals.edges.known ||
+					    service->sites[i].signals.edges.any_starts))
 				continue;
-			askers[n].service = service;
-			choose(pilot, order, &askers[n], &rows[n]);
+			sources[n].service = service;
+			choose_rescue_targets(planner, order, &sources[n], &rows[n]);
 			n++;
 		}
 	}
-	share_out(pilot, askers, rows, n);
+	split_spare_capacity(planner, sources, rows, n);
 	int r = n ? rescue_pack(rows, n, out) : 0;
 	size_t n_unserved = 0;
 	if (r == -EMSGSIZE)
-		r = pack_urgent(askers, n, out, &n_unserved);
-	pilot_note_rows(pilot, NOTE_RESCUE, n_unserved,
+		r = pack_urgent(sources, n, out, &n_unserved);
+	planner_warn_full(planner, RECORD_RESCUE_TARGETS, n_unserved,
 			"too many services need rescue at once; the least busy ones get no rescue "
 			"targets, and their requests fail until DNS has moved their clients");
 	return err_pass(r);

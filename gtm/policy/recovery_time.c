@@ -18,43 +18,43 @@ const char *recovery_state(const struct recovery *recovery)
 	return recovery->slow_start_ms ? "in slow start" : "damped after flapping";
 }
 
-struct recovery recovery_of_verdict(struct verdict verdict, const struct verdict_conf *conf,
+struct recovery recovery_of_health(struct region_health health, const struct failover_conf *conf,
 				    bool fails_now, mono_t now)
 {
 	struct recovery recovery = { 0 };
 
 	if (fails_now) {
-		verdict_follow(&verdict, conf, FINDING_FAILS, false, now);
-		verdict_follow(&verdict, conf, FINDING_WORKS, false, now);
+		health_follow(&health, conf, FINDING_UNHEALTHY, false, now);
+		health_follow(&health, conf, FINDING_UP, false, now);
 	}
-	for (int i = 0; i < MAX_STEPS && verdict.permille < ALL_PERMILLE; i++) {
+	for (int i = 0; i < MAX_STEPS && health.permille < ALL_PERMILLE; i++) {
 		int64_t step_ms = MAX(recovery_total_ms(&recovery) / STEP_DIVISOR, MIN_STEP_MS);
 
-		if (!verdict.is_up) {
+		if (!health.is_up) {
 			recovery.wait_ms += step_ms;
-		} else if (mono_diff_ms(verdict.starts_until, now) > 0) {
-			step_ms = mono_diff_ms(verdict.starts_until, now);
+		} else if (mono_diff_ms(health.starts_until, now) > 0) {
+			step_ms = mono_diff_ms(health.starts_until, now);
 			recovery.slow_start_ms += step_ms;
 		} else {
 			recovery.damping_ms += step_ms;
 		}
 		now = mono_add_ms(now, step_ms);
-		verdict_follow(&verdict, conf, FINDING_WORKS, false, now);
+		health_follow(&health, conf, FINDING_UP, false, now);
 	}
 	return recovery;
 }
 
-struct recovery recovery_left(const struct pilot *pilot, size_t service, size_t region, mono_t now)
+struct recovery recovery_left(const struct planner *planner, size_t service, size_t region, mono_t now)
 {
-	const struct pilot_site *site = &pilot->services[service].sites[region];
+	const struct planner_site *site = &planner->services[service].sites[region];
 
-	if (!finding_works(site->verdict.finding) || site->ordered.is_forced_up ||
-	    !site->ordered.permille)
+	if (!finding_works(site->health.finding) || site->override.is_forced_up ||
+	    !site->override.permille)
 		return (struct recovery){ 0 };
-	const struct steer_rules *rules = pilot->conf->rules;
-	struct recovery recovery = recovery_of_verdict(site->verdict, &rules->health, false, now);
+	const struct steer_rules *rules = planner->conf->rules;
+	struct recovery recovery = recovery_of_health(site->health, &rules->health, false, now);
 	if (site->errors.shed_permille) {
-		const uint32_t ttl_s = pilot->services[service].conf->lead->ttl_s;
+		const uint32_t ttl_s = planner->services[service].conf->lead->ttl_s;
 		const int64_t left_ms =
 			error_limit_return_ms(&site->errors, &rules->errors, ttl_s, now);
 
@@ -63,9 +63,9 @@ struct recovery recovery_left(const struct pilot *pilot, size_t service, size_t 
 	return recovery;
 }
 
-struct recovery recovery_after_failure(const struct pilot *pilot, size_t service, size_t region,
+struct recovery recovery_after_failure(const struct planner *planner, size_t service, size_t region,
 				       mono_t now)
 {
-	return recovery_of_verdict(pilot->services[service].sites[region].verdict,
-				   &pilot->conf->rules->health, true, now);
+	return recovery_of_health(planner->services[service].sites[region].health,
+				   &planner->conf->rules->health, true, now);
 }

@@ -16,27 +16,27 @@ enum finding {
 bool finding_works(enum finding finding);
 const char *finding_text(enum finding finding);
 
-struct signs {
-	const struct contact_with *contact;
-	struct inside inside; /* the last known, if the region is silent */
-	struct outside outside;
+struct health_signals {
+	const struct region_contact *contact;
+	struct edge_health edges; /* the last known, if the region is silent */
+	struct probe_health probes;
 	bool has_static;
 };
 
 enum { ALL_PERMILLE = 1000 };
 
-struct verdict { /* zero-initialized */
+struct region_health { /* zero-initialized */
 	enum finding finding;
 	bool is_up, was_ever_up, is_flapping;
 	uint16_t permille; /* of its clients that it may get */
-	mono_t known_since, works_since, starts_until, sound_at;
+	mono_t known_since, works_since, starts_until, healthy_at;
 	double penalty; /* 1 for each failure, as of penalty_at */
 	mono_t penalty_at;
-	bool fell_by_silence;
+	bool failed_by_silence;
 };
 
-enum finding verdict_find(struct verdict *verdict, const struct verdict_conf *conf,
-			  const struct signs *signs, mono_t now);
+enum finding health_finding(struct region_health *health, const struct failover_conf *conf,
+			  const struct health_signals *signals, mono_t now);
 /* `is_needed`: most regions are down, so this one returns without delay. */
-void verdict_follow(struct verdict *verdict, const struct verdict_conf *conf, enum finding finding,
+void health_follow(struct region_health *health, const struct failover_conf *conf, enum finding finding,
 		    bool is_needed, mono_t now);

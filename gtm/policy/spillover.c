@@ -10,10 +10,10 @@
 
 #include "core/base/obj.h"
 
-enum { MAX_ROUNDS = 24, MOST_REGRETS = 5, REGRET_HOLDS = 4, LEAST_STEP = 5 };
+enum { MAX_ROUNDS = 24, MAX_REVERTS = 5, REVERT_HOLDS = 4, LEAST_STEP = 5 };
 #define SLACK      0.01 /* of a capacity: too little to move clients for */
 #define CAUTION    0.1
-#define MOST_LEVEL 0.97
+#define MAX_UTILIZATION 0.97
 
 enum {
 	REPORT_LAG_MS = 3000, /* load smoothing at the edges, plus gossip delay */
@@ -21,222 +21,222 @@ enum {
 	N_PASSES = 4,
 };
 #define STRETCHING_SHARE 0.05
-#define TELLING_SHARE    0.25 /* of its own clients: with fewer, load reveals little demand */
+#define MIN_HOME_SHARE    0.25 /* of its own clients: with fewer, load reveals little demand */
 #define LEAST_SHARE      0.01
-#define FAR_TOO_MUCH     4.0
-#define FADING           0.95 /* in each pass */
+#define MAX_OVERESTIMATE     4.0
+#define DEMAND_DECAY           0.95 /* in each pass */
 
 /* ---- load in flight ---- */
 
 /* Clients are where the answers of the last TTL sent them. A history of the admitted shares is
  * therefore kept, to derive each region's own demand from the measured loads. */
 
-struct admits room_admits(const struct room_site *site)
+struct admit_shares spill_admits(const struct spill_site *site)
 {
-	int open = GATE_SHUT - site->closed;
+	int open = CLOSED_TO_ALL - site->closed;
 
-	return (struct admits){
+	return (struct admit_shares){
 		.own_permille = (uint16_t)MIN(open, site->ceiling_permille),
-		.guests_permille =
+		.spill_permille =
 			(uint16_t)MIN(MAX(open - ALL_PERMILLE, 0), site->ceiling_permille),
 		.rest = site->ceiling_permille,
 	};
 }
 
 /* Drops the epoch that was shortest relative to its age. */
-static void forget_one(struct room *room, mono_t now)
+static void drop_epoch(struct spillover *spill, mono_t now)
 {
 	double least = INFINITY;
 	size_t gone = 0;
 
-	for (size_t i = 1; i + 1 < room->n_past; i++) {
-		double worth = (double)mono_diff_ms(room->epochs[i + 1].at, room->epochs[i].at) /
-			       (double)(mono_diff_ms(now, room->epochs[i].at) + 1);
+	for (size_t i = 1; i + 1 < spill->n_past; i++) {
+		double worth = (double)mono_diff_ms(spill->epochs[i + 1].at, spill->epochs[i].at) /
+			       (double)(mono_diff_ms(now, spill->epochs[i].at) + 1);
 
 		gone = worth < least ? i : gone;
 		least = fmin(least, worth);
 	}
-	size_t n_behind = --room->n_past - gone;
-	memmove(&room->epochs[gone], &room->epochs[gone + 1], n_behind * sizeof(room->epochs[0]));
-	for (struct room_site *site = room->sites; site < room->sites + room->n_sites; site++)
+	size_t n_behind = --spill->n_past - gone;
+	memmove(&spill->epochs[gone], &spill->epochs[gone + 1], n_behind * sizeof(spill->epochs[0]));
+	for (struct spill_site *site = spill->sites; site < spill->sites + spill->n_sites; site++)
 		memmove(&site->past[gone], &site->past[gone + 1], n_behind * sizeof(site->past[0]));
 }
 
-bool room_record(struct room *room, uint32_t ttl_s, mono_t now)
+bool spill_record(struct spillover *spill, uint32_t ttl_s, mono_t now)
 {
-	bool is_same = room->n_past > 0;
+	bool is_same = spill->n_past > 0;
 
-	for (size_t i = 0; is_same && i < room->n_sites; i++) {
-		const struct admits admits = room_admits(&room->sites[i]);
+	for (size_t i = 0; is_same && i < spill->n_sites; i++) {
+		const struct admit_shares admits = spill_admits(&spill->sites[i]);
 
-		is_same = memcmp(&admits, &room->sites[i].past[room->n_past - 1], sizeof(admits)) ==
+		is_same = memcmp(&admits, &spill->sites[i].past[spill->n_past - 1], sizeof(admits)) ==
 			  0;
 	}
 	if (is_same)
 		return false;
-	if (room->n_past == ROOM_PAST)
-		forget_one(room, now);
-	for (size_t i = 0; i < room->n_sites; i++)
-		room->sites[i].past[room->n_past] = room_admits(&room->sites[i]);
-	room->epochs[room->n_past++] = (struct room_epoch){ now, ttl_s };
+	if (spill->n_past == SPILL_HISTORY)
+		drop_epoch(spill, now);
+	for (size_t i = 0; i < spill->n_sites; i++)
+		spill->sites[i].past[spill->n_past] = spill_admits(&spill->sites[i]);
+	spill->epochs[spill->n_past++] = (struct spill_epoch){ now, ttl_s };
 	return true;
 }
 
 /* The share of clients that have left an epoch, as far as the reported loads can show it. */
-static double moved_on(const struct room *room, const struct room_conf *conf, size_t epoch,
+static double share_moved_on(const struct spillover *spill, const struct spill_conf *conf, size_t epoch,
 		       mono_t now)
 {
-	if (epoch + 1 == room->n_past)
+	if (epoch + 1 == spill->n_past)
 		return 0;
 	if (conf->lag <= 0)
 		return 1;
-	double since_ms = (double)(mono_diff_ms(now, room->epochs[epoch + 1].at) - REPORT_LAG_MS);
-	double n_ttls = fmax(0, since_ms) / (conf->lag * room->epochs[epoch].ttl_s * MS_PER_S);
+	double since_ms = (double)(mono_diff_ms(now, spill->epochs[epoch + 1].at) - REPORT_LAG_MS);
+	double n_ttls = fmax(0, since_ms) / (conf->lag * spill->epochs[epoch].ttl_s * MS_PER_S);
 
 	return 1 - (1 - STRETCHING_SHARE) * fmax(0, 1 - n_ttls) -
 	       STRETCHING_SHARE * fmax(0, 1 - n_ttls / STRETCH);
 }
 
 /* Where each home's clients are, as far as the reported loads can show it. */
-static void find_shares(const struct room *room, const struct room_conf *conf,
-			const struct flow *flow, mono_t now, double *ret_shares)
+static void find_shares(const struct spillover *spill, const struct spill_conf *conf,
+			const struct flow_model *flow, mono_t now, double *ret_shares)
 {
-	struct admits admits[STEER_MAX_REGIONS];
+	struct admit_shares admits[STEER_MAX_REGIONS];
 	double come = 1;
 
-	memset(ret_shares, 0, room->n_sites * room->n_sites * sizeof(*ret_shares));
-	for (size_t epoch = 0; epoch < room->n_past; epoch++) {
-		double gone = moved_on(room, conf, epoch, now);
+	memset(ret_shares, 0, spill->n_sites * spill->n_sites * sizeof(*ret_shares));
+	for (size_t epoch = 0; epoch < spill->n_past; epoch++) {
+		double gone = share_moved_on(spill, conf, epoch, now);
 
 		if (gone >= come)
 			continue;
-		for (size_t i = 0; i < room->n_sites; i++)
-			admits[i] = room->sites[i].past[epoch];
+		for (size_t i = 0; i < spill->n_sites; i++)
+			admits[i] = spill->sites[i].past[epoch];
 		flow_add_shares(flow, admits, come - gone, ret_shares);
 		come = gone;
 	}
 }
 
-static double unmodelled_rps(const struct room *room, const double *shares, size_t region)
+static double unmodelled_rps(const struct spillover *spill, const double *shares, size_t region)
 {
-	double rps = room->sites[region].usage.load_rps;
+	double rps = spill->sites[region].usage.load_rps;
 
-	for (size_t home = 0; home < room->n_sites; home++)
-		rps -= room->sites[home].demand_rps * shares[home * room->n_sites + region];
+	for (size_t home = 0; home < spill->n_sites; home++)
+		rps -= spill->sites[home].demand_rps * shares[home * spill->n_sites + region];
 	return rps;
 }
 
 /* A region that is down keeps its last demand. So does one that has moved most of its own clients
  * away, unless that demand is zero or far too high. */
-static void learn_demand(struct room *room, const double *shares)
+static void learn_demand(struct spillover *spill, const double *shares)
 {
-	for (size_t i = 0; i < N_PASSES * room->n_sites; i++) {
-		size_t region = i % room->n_sites;
-		struct room_site *site = &room->sites[region];
-		double at_home = shares[region * room->n_sites + region];
-		bool is_by_gate =
-			site->closed > GATE_TO_GUESTS && site->ceiling_permille == ALL_PERMILLE;
+	for (size_t i = 0; i < N_PASSES * spill->n_sites; i++) {
+		size_t region = i % spill->n_sites;
+		struct spill_site *site = &spill->sites[region];
+		double at_home = shares[region * spill->n_sites + region];
+		bool is_shedding =
+			site->closed > CLOSED_TO_SPILL && site->ceiling_permille == ALL_PERMILLE;
 
 		if (!site->is_measured || !site->ceiling_permille)
 			continue;
-		double more_rps = unmodelled_rps(room, shares, region);
-		if (at_home >= TELLING_SHARE ||
-		    (is_by_gate && at_home >= LEAST_SHARE && site->demand_rps <= 0))
+		double more_rps = unmodelled_rps(spill, shares, region);
+		if (at_home >= MIN_HOME_SHARE ||
+		    (is_shedding && at_home >= LEAST_SHARE && site->demand_rps <= 0))
 			site->demand_rps = fmax(0, site->demand_rps + more_rps / at_home);
-		else if (is_by_gate &&
-			 site->demand_rps * at_home > FAR_TOO_MUCH * site->usage.load_rps)
-			site->demand_rps *= FADING;
+		else if (is_shedding &&
+			 site->demand_rps * at_home > MAX_OVERESTIMATE * site->usage.load_rps)
+			site->demand_rps *= DEMAND_DECAY;
 	}
 }
 
-void room_expect(struct room *room, const struct room_conf *conf, const struct flow *flow,
-		 struct room_whole *wholes, mono_t now)
+void spill_expect(struct spillover *spill, const struct spill_conf *conf, const struct flow_model *flow,
+		 struct spill_total *totals, mono_t now)
 {
 	double shares[STEER_MAX_REGIONS * STEER_MAX_REGIONS];
 	double demand_rps[STEER_MAX_REGIONS] = { 0 }, loads_rps[STEER_MAX_REGIONS];
-	struct admits admits[STEER_MAX_REGIONS] = { 0 };
+	struct admit_shares admits[STEER_MAX_REGIONS] = { 0 };
 
-	find_shares(room, conf, flow, now, shares);
-	learn_demand(room, shares);
-	for (size_t i = 0; i < room->n_sites; i++) {
-		admits[i] = room_admits(&room->sites[i]);
-		demand_rps[i] = room->sites[i].demand_rps;
+	find_shares(spill, conf, flow, now, shares);
+	learn_demand(spill, shares);
+	for (size_t i = 0; i < spill->n_sites; i++) {
+		admits[i] = spill_admits(&spill->sites[i]);
+		demand_rps[i] = spill->sites[i].demand_rps;
 	}
 	flow_loads(flow, admits, demand_rps, loads_rps);
-	for (size_t i = 0; i < room->n_sites; i++) {
-		struct room_site *site = &room->sites[i];
+	for (size_t i = 0; i < spill->n_sites; i++) {
+		struct spill_site *site = &spill->sites[i];
 
-		site->unmodelled_rps = site->is_measured ? unmodelled_rps(room, shares, i) : 0;
+		site->unmodelled_rps = site->is_measured ? unmodelled_rps(spill, shares, i) : 0;
 		site->expected_rps = fmax(0, loads_rps[i] + site->unmodelled_rps);
-		wholes[i].expected_rps += site->expected_rps - site->usage.load_rps;
-		wholes[i].movable_rps += site->expected_rps;
+		totals[i].expected_rps += site->expected_rps - site->usage.load_rps;
+		totals[i].movable_rps += site->expected_rps;
 	}
 }
 
 /* ---- admission limits ---- */
 
-struct sketch { /* tentative admission limits */
-	const struct room *room;
-	const struct flow *flow;
-	const struct room_whole *wholes;
+struct spill_draft { /* tentative admission limits */
+	const struct spillover *spill;
+	const struct flow_model *flow;
+	const struct spill_total *totals;
 	uint16_t closed[STEER_MAX_REGIONS];
-	struct admits admits[STEER_MAX_REGIONS];
+	struct admit_shares admits[STEER_MAX_REGIONS];
 	double demand_rps[STEER_MAX_REGIONS], loads_rps[STEER_MAX_REGIONS];
 	double low, target, high; /* utilization thresholds; 1 is 100% */
 };
 
-static void try_gate(struct sketch *sketch, size_t region, int closed)
+static void try_limit(struct spill_draft *draft, size_t region, int closed)
 {
-	const struct room_site site = { .ceiling_permille =
-						sketch->room->sites[region].ceiling_permille,
+	const struct spill_site site = { .ceiling_permille =
+						draft->spill->sites[region].ceiling_permille,
 					.closed = (uint16_t)closed };
 
-	sketch->closed[region] = site.closed;
-	sketch->admits[region] = room_admits(&site);
-	flow_loads(sketch->flow, sketch->admits, sketch->demand_rps, sketch->loads_rps);
-	for (size_t i = 0; i < sketch->room->n_sites; i++)
-		sketch->loads_rps[i] =
-			fmax(0, sketch->loads_rps[i] + sketch->room->sites[i].unmodelled_rps);
+	draft->closed[region] = site.closed;
+	draft->admits[region] = spill_admits(&site);
+	flow_loads(draft->flow, draft->admits, draft->demand_rps, draft->loads_rps);
+	for (size_t i = 0; i < draft->spill->n_sites; i++)
+		draft->loads_rps[i] =
+			fmax(0, draft->loads_rps[i] + draft->spill->sites[i].unmodelled_rps);
 }
 
 /* Binary search for the widest limit in the range that admits at most `most_rps`. */
-static void fit_gate(struct sketch *sketch, size_t region, int widest, int narrowest,
+static void search_limit(struct spill_draft *draft, size_t region, int widest, int narrowest,
 		     double most_rps)
 {
 	while (widest < narrowest) {
 		int middle = (widest + narrowest) / 2;
 
-		try_gate(sketch, region, middle);
-		if (sketch->loads_rps[region] <= most_rps)
+		try_limit(draft, region, middle);
+		if (draft->loads_rps[region] <= most_rps)
 			narrowest = middle;
 		else
 			widest = middle + 1;
 	}
-	try_gate(sketch, region, narrowest);
+	try_limit(draft, region, narrowest);
 }
 
 /* The load that the service may have in a region at utilization `level`. Spare capacity goes to the
  * first service that needs it; an excess is taken from all services in proportion to load. */
-static double allowed_rps(const struct sketch *sketch, size_t region, double level)
+static double allowed_rps(const struct spill_draft *draft, size_t region, double level)
 {
-	const struct room_site *site = &sketch->room->sites[region];
-	const struct room_whole *whole = &sketch->wholes[region];
-	double free_rps = level * whole->capacity_rps - whole->expected_rps;
+	const struct spill_site *site = &draft->spill->sites[region];
+	const struct spill_total *total = &draft->totals[region];
+	double free_rps = level * total->capacity_rps - total->expected_rps;
 
-	if (free_rps < 0 && whole->movable_rps > site->expected_rps)
-		free_rps *= site->expected_rps / whole->movable_rps;
+	if (free_rps < 0 && total->movable_rps > site->expected_rps)
+		free_rps *= site->expected_rps / total->movable_rps;
 	return fmax(0, fmin(level * site->usage.capacity_rps, site->expected_rps + free_rps));
 }
 
 /* ---- utilization thresholds ---- */
 
-static bool fits_at(const struct sketch *sketch, double level)
+static bool has_capacity_at(const struct spill_draft *draft, double level)
 {
 	double free_rps = 0;
 
-	for (size_t i = 0; i < sketch->room->n_sites; i++) {
-		const struct room_site *site = &sketch->room->sites[i];
-		double its_rps = allowed_rps(sketch, i, level) - site->expected_rps;
+	for (size_t i = 0; i < draft->spill->n_sites; i++) {
+		const struct spill_site *site = &draft->spill->sites[i];
+		double its_rps = allowed_rps(draft, i, level) - site->expected_rps;
 
 		if (site->ceiling_permille)
 			free_rps +=
@@ -247,140 +247,140 @@ static bool fits_at(const struct sketch *sketch, double level)
 
 /* If the total load exceeds the target, all regions aim for the same utilization. But none is
  * overloaded to relieve another: a flood at one region would take all of them down. */
-static void find_levels(struct sketch *sketch, const struct room_conf *conf)
+static void find_thresholds(struct spill_draft *draft, const struct spill_conf *conf)
 {
 	double level = conf->target_pct / 100.0;
 
-	while (level < MOST_LEVEL && !fits_at(sketch, level - SLACK))
+	while (level < MAX_UTILIZATION && !has_capacity_at(draft, level - SLACK))
 		level *= 1 + SLACK;
-	sketch->target = level;
-	sketch->low = level * conf->low_pct / conf->target_pct;
-	sketch->high = level * conf->high_pct / conf->target_pct;
-	sketch->high = fmin(sketch->high, fmax(conf->high_pct / 100.0, (level + 1) / 2));
+	draft->target = level;
+	draft->low = level * conf->low_pct / conf->target_pct;
+	draft->high = level * conf->high_pct / conf->target_pct;
+	draft->high = fmin(draft->high, fmax(conf->high_pct / 100.0, (level + 1) / 2));
 }
 
 /* ---- closing and opening -------------------------------------------------------------------- */
 
-static bool is_steered(const struct room_site *site)
+static bool site_can_spill(const struct spill_site *site)
 {
 	return site->is_measured && site->ceiling_permille;
 }
 
-static bool is_over(const struct sketch *sketch, size_t region, double level)
+static bool is_above_level(const struct spill_draft *draft, size_t region, double level)
 {
-	return is_steered(&sketch->room->sites[region]) &&
-	       sketch->loads_rps[region] > allowed_rps(sketch, region, level);
+	return site_can_spill(&draft->spill->sites[region]) &&
+	       draft->loads_rps[region] > allowed_rps(draft, region, level);
 }
 
 /* A large move may overshoot, because networks differ in size, and an undershoot is corrected
  * sooner. So a large move aims above the target, and so does a correction. */
-static double aim_of(const struct sketch *sketch, size_t region)
+static double target_level(const struct spill_draft *draft, size_t region)
 {
-	const struct room_site *site = &sketch->room->sites[region];
+	const struct spill_site *site = &draft->spill->sites[region];
 	double too_much =
-		site->expected_rps / fmax(1, allowed_rps(sketch, region, sketch->high)) - 1;
-	double band = sketch->high - sketch->target;
+		site->expected_rps / fmax(1, allowed_rps(draft, region, draft->high)) - 1;
+	double band = draft->high - draft->target;
 
-	return sketch->target + fmax(site->closed > GATE_TO_GUESTS ? band / 2 : 0,
+	return draft->target + fmax(site->closed > CLOSED_TO_SPILL ? band / 2 : 0,
 				     fmin(CAUTION * too_much, band - SLACK));
 }
 
 /* Closes only as far as it helps: clients that no other region admits arrive anyway. */
-static bool close_gate(struct sketch *sketch, size_t region)
+static bool close_limit(struct spill_draft *draft, size_t region)
 {
-	int closed = sketch->closed[region];
-	double load_rps = sketch->loads_rps[region];
+	int closed = draft->closed[region];
+	double load_rps = draft->loads_rps[region];
 
-	try_gate(sketch, region, GATE_SHUT);
-	fit_gate(sketch, region, closed, GATE_SHUT,
-		 fmax(allowed_rps(sketch, region, aim_of(sketch, region)),
-		      sketch->loads_rps[region] + SLACK * load_rps));
-	return sketch->closed[region] != closed;
+	try_limit(draft, region, CLOSED_TO_ALL);
+	search_limit(draft, region, closed, CLOSED_TO_ALL,
+		 fmax(allowed_rps(draft, region, target_level(draft, region)),
+		      draft->loads_rps[region] + SLACK * load_rps));
+	return draft->closed[region] != closed;
 }
 
-static void close_gates(struct sketch *sketch, mono_t now)
+static void close_limits(struct spill_draft *draft, mono_t now)
 {
 	bool has_moved = true;
 
 	for (size_t round = 0; has_moved && round < MAX_ROUNDS; round++) {
 		has_moved = false;
-		for (size_t i = 0; i < sketch->room->n_sites; i++) {
+		for (size_t i = 0; i < draft->spill->n_sites; i++) {
 			/* A region that gains load now is filled to the target, not to `high`. */
 			bool is_moving =
-				sketch->closed[i] != sketch->room->sites[i].closed ||
-				sketch->loads_rps[i] >
-					sketch->room->sites[i].expected_rps * (1 + 3 * SLACK);
+				draft->closed[i] != draft->spill->sites[i].closed ||
+				draft->loads_rps[i] >
+					draft->spill->sites[i].expected_rps * (1 + 3 * SLACK);
 
-			if (!is_moving && mono_before(now, sketch->room->sites[i].others_until))
+			if (!is_moving && mono_before(now, draft->spill->sites[i].peer_until))
 				continue;
-			if (is_over(sketch, i,
-				    is_moving ? fmin(aim_of(sketch, i) + SLACK, sketch->high)
-					      : sketch->high))
-				has_moved |= close_gate(sketch, i);
+			if (is_above_level(draft, i,
+				    is_moving ? fmin(target_level(draft, i) + SLACK, draft->high)
+					      : draft->high))
+				has_moved |= close_limit(draft, i);
 		}
 	}
 }
 
 /* True if the overload exceeds the spare capacity of the regions that admit spillover. */
-static bool is_pressing(const struct sketch *sketch)
+static bool needs_more_capacity(const struct spill_draft *draft)
 {
 	double over_rps = 0, free_rps = 0;
 
-	for (size_t i = 0; i < sketch->room->n_sites; i++) {
-		double its_rps = allowed_rps(sketch, i, sketch->target) - sketch->loads_rps[i];
+	for (size_t i = 0; i < draft->spill->n_sites; i++) {
+		double its_rps = allowed_rps(draft, i, draft->target) - draft->loads_rps[i];
 
-		if (is_over(sketch, i, sketch->high))
+		if (is_above_level(draft, i, draft->high))
 			over_rps -= its_rps;
-		else if (sketch->admits[i].guests_permille == ALL_PERMILLE)
+		else if (draft->admits[i].spill_permille == ALL_PERMILLE)
 			free_rps += fmax(0, its_rps);
 	}
 	return over_rps > free_rps;
 }
 
 /* Fully opens every region with spare capacity; the closing pass then finds the right limits. */
-static void open_wide(struct sketch *sketch)
+static void open_wide(struct spill_draft *draft)
 {
-	region_set roomy = 0;
+	region_set spare = 0;
 
-	for (size_t i = 0; i < sketch->room->n_sites; i++) {
-		if (is_steered(&sketch->room->sites[i]) &&
-		    !is_over(sketch, i, sketch->target - 2 * SLACK))
-			roomy |= region_bit(i);
+	for (size_t i = 0; i < draft->spill->n_sites; i++) {
+		if (site_can_spill(&draft->spill->sites[i]) &&
+		    !is_above_level(draft, i, draft->target - 2 * SLACK))
+			spare |= region_bit(i);
 	}
-	for (size_t i = 0; i < sketch->room->n_sites; i++) {
-		if (roomy & region_bit(i))
-			try_gate(sketch, i, 0);
+	for (size_t i = 0; i < draft->spill->n_sites; i++) {
+		if (spare & region_bit(i))
+			try_limit(draft, i, 0);
 	}
 }
 
 /* Halfway to just above `low`: a returning client may be a large resolver that brings several times
  * the intended load. */
-static double wanted_rps(const struct sketch *sketch, size_t region, double step)
+static double wanted_rps(const struct spill_draft *draft, size_t region, double step)
 {
-	double load_rps = sketch->loads_rps[region];
-	double end_rps = allowed_rps(sketch, region, fmin(sketch->low + SLACK, sketch->target));
+	double load_rps = draft->loads_rps[region];
+	double end_rps = allowed_rps(draft, region, fmin(draft->low + SLACK, draft->target));
 
 	return fmin((load_rps + end_rps) / 2,
-		    load_rps + step * sketch->room->sites[region].usage.capacity_rps);
+		    load_rps + step * draft->spill->sites[region].usage.capacity_rps);
 }
 
 /* A step is small in load and in width, because the model knows least about absent clients. But it
  * is never zero, or the model's estimate of them would never be corrected. */
-static void open_gates(struct sketch *sketch, const struct room_conf *conf, mono_t now)
+static void open_limits(struct spill_draft *draft, const struct spill_conf *conf, mono_t now)
 {
-	for (size_t i = 0; i < sketch->room->n_sites; i++) {
-		const struct room_site *site = &sketch->room->sites[i];
+	for (size_t i = 0; i < draft->spill->n_sites; i++) {
+		const struct spill_site *site = &draft->spill->sites[i];
 		double step = conf->step_pct / 100.0;
 
-		if (!site->closed || !is_steered(site) || sketch->closed[i] != site->closed ||
-		    mono_before(now, site->opens_at) || is_over(sketch, i, sketch->low))
+		if (!site->closed || !site_can_spill(site) || draft->closed[i] != site->closed ||
+		    mono_before(now, site->opens_at) || is_above_level(draft, i, draft->low))
 			continue;
-		fit_gate(sketch, i, MAX(0, site->closed - (int)(step * GATE_SHUT)),
-			 MAX(0, site->closed - LEAST_STEP), wanted_rps(sketch, i, step));
+		search_limit(draft, i, MAX(0, site->closed - (int)(step * CLOSED_TO_ALL)),
+			 MAX(0, site->closed - LEAST_STEP), wanted_rps(draft, i, step));
 	}
 }
 
-void room_move_gate(struct room_site *site, const struct room_conf *conf, uint16_t closed,
+void spill_set_limit(struct spill_site *site, const struct spill_conf *conf, uint16_t closed,
 		    mono_t now)
 {
 	if (closed < site->closed) {
@@ -388,42 +388,42 @@ void room_move_gate(struct room_site *site, const struct room_conf *conf, uint16
 		site->opens_at = mono_add_ms(now, conf->period_ms);
 	} else if (closed > site->closed) {
 		if (mono_before(MONO_ZERO, site->opened_at)) {
-			bool regrets =
-				mono_diff_ms(now, site->opened_at) < REGRET_HOLDS * conf->hold_ms;
-			site->n_regrets =
-				regrets ? (uint8_t)MIN(site->n_regrets + 1, MOST_REGRETS) : 0;
+			bool is_revert =
+				mono_diff_ms(now, site->opened_at) < REVERT_HOLDS * conf->hold_ms;
+			site->n_reverts =
+				is_revert ? (uint8_t)MIN(site->n_reverts + 1, MAX_REVERTS) : 0;
 		}
 		site->opened_at = MONO_ZERO;
-		site->opens_at = mono_add_ms(now, conf->hold_ms << site->n_regrets);
+		site->opens_at = mono_add_ms(now, conf->hold_ms << site->n_reverts);
 	}
 	site->closed = closed;
 }
 
-void room_settle(struct room *room, const struct room_conf *conf, const struct flow *flow,
-		 struct room_whole *wholes, mono_t now)
+void spill_settle(struct spillover *spill, const struct spill_conf *conf, const struct flow_model *flow,
+		 struct spill_total *totals, mono_t now)
 {
-	struct sketch sketch = { .room = room, .flow = flow, .wholes = wholes };
+	struct spill_draft draft = { .spill = spill, .flow = flow, .totals = totals };
 	bool has_moved = false;
 
-	for (size_t i = 0; i < room->n_sites; i++) {
-		sketch.closed[i] = room->sites[i].closed;
-		sketch.admits[i] = room_admits(&room->sites[i]);
-		sketch.demand_rps[i] = room->sites[i].demand_rps;
-		sketch.loads_rps[i] = room->sites[i].expected_rps;
+	for (size_t i = 0; i < spill->n_sites; i++) {
+		draft.closed[i] = spill->sites[i].closed;
+		draft.admits[i] = spill_admits(&spill->sites[i]);
+		draft.demand_rps[i] = spill->sites[i].demand_rps;
+		draft.loads_rps[i] = spill->sites[i].expected_rps;
 	}
-	find_levels(&sketch, conf);
-	if (is_pressing(&sketch))
-		open_wide(&sketch);
-	close_gates(&sketch, now);
-	open_gates(&sketch, conf, now);
-	for (size_t i = 0; i < room->n_sites; i++) {
-		struct room_site *site = &room->sites[i];
+	find_thresholds(&draft, conf);
+	if (needs_more_capacity(&draft))
+		open_wide(&draft);
+	close_limits(&draft, now);
+	open_limits(&draft, conf, now);
+	for (size_t i = 0; i < spill->n_sites; i++) {
+		struct spill_site *site = &spill->sites[i];
 
-		has_moved |= sketch.closed[i] != site->closed;
-		room_move_gate(site, conf, sketch.closed[i], now);
-		wholes[i].expected_rps += sketch.loads_rps[i] - site->expected_rps;
-		wholes[i].movable_rps -= site->expected_rps;
-		site->expected_rps = sketch.loads_rps[i];
+		has_moved |= draft.closed[i] != site->closed;
+		spill_set_limit(site, conf, draft.closed[i], now);
+		totals[i].expected_rps += draft.loads_rps[i] - site->expected_rps;
+		totals[i].movable_rps -= site->expected_rps;
+		site->expected_rps = draft.loads_rps[i];
 	}
-	room->round += has_moved;
+	spill->round += has_moved;
 }

@@ -12,50 +12,50 @@
 #include "gtm/policy/flow_model.h"
 #include "gtm/policy/region_health.h"
 
-enum { GATE_TO_GUESTS = ALL_PERMILLE, GATE_SHUT = 2 * ALL_PERMILLE, ROOM_PAST = 16 };
+enum { CLOSED_TO_SPILL = ALL_PERMILLE, CLOSED_TO_ALL = 2 * ALL_PERMILLE, SPILL_HISTORY = 16 };
 
-struct room_site { /* zero-initialized */
+struct spill_site { /* zero-initialized */
 	/* Set by the caller. */
 	struct usage usage;
 	uint16_t ceiling_permille; /* from health and overrides; 0: it is down */
 	bool is_measured;          /* `usage` is current */
 
 	uint16_t closed;   /* the admission limit: 0 to CLOSED_TO_ALL */
-	uint8_t n_regrets; /* consecutive openings that had to be reverted */
+	uint8_t n_reverts; /* consecutive openings that had to be reverted */
 	mono_t opened_at, opens_at;
-	mono_t others_until;   /* until then, the GTM that closed it is in charge */
+	mono_t peer_until;   /* until then, the GTM that closed it is in charge */
 	double demand_rps;     /* of the clients with this home, wherever they go */
 	double unmodelled_rps; /* the measured load minus the modelled load */
 	double expected_rps;
-	struct admits past[ROOM_PAST];
+	struct admit_shares past[SPILL_HISTORY];
 };
 
-struct room {                    /* one service; zero-initialized except for `sites` */
-	struct room_site *sites; /* one for each region */
+struct spillover {                    /* one service; zero-initialized except for `sites` */
+	struct spill_site *sites; /* one for each region */
 	size_t n_sites;
 	uint64_t round; /* incremented whenever any GTM changes a limit */
-	struct room_epoch {
+	struct spill_epoch {
 		mono_t at;
 		uint32_t ttl_s;
-	} epochs[ROOM_PAST]; /* the start time and TTL of each entry of `past` */
+	} epochs[SPILL_HISTORY]; /* the start time and TTL of each entry of `past` */
 	size_t n_past;
 };
 
 /* One region, for all services. */
-struct room_whole {
+struct spill_total {
 	double capacity_rps, expected_rps;
 	double movable_rps; /* the part from services that have not been settled yet */
 };
 
-struct admits room_admits(const struct room_site *site);
+struct admit_shares spill_admits(const struct spill_site *site);
 /* Records the shares that are admitted from now on. Returns true if they have changed. */
-bool room_record(struct room *room, uint32_t ttl_s, mono_t now);
-void room_move_gate(struct room_site *site, const struct room_conf *conf, uint16_t closed,
+bool spill_record(struct spillover *spill, uint32_t ttl_s, mono_t now);
+void spill_set_limit(struct spill_site *site, const struct spill_conf *conf, uint16_t closed,
 		    mono_t now);
 
 /* First pass, for each service: computes the load in flight, and adds it to `totals`. */
-void room_expect(struct room *room, const struct room_conf *conf, const struct flow *flow,
-		 struct room_whole *wholes, mono_t now);
+void spill_expect(struct spillover *spill, const struct spill_conf *conf, const struct flow_model *flow,
+		 struct spill_total *totals, mono_t now);
 /* Second pass: adjusts the limits, and updates `totals` for the next service. */
-void room_settle(struct room *room, const struct room_conf *conf, const struct flow *flow,
-		 struct room_whole *wholes, mono_t now);
+void spill_settle(struct spillover *spill, const struct spill_conf *conf, const struct flow_model *flow,
+		 struct spill_total *totals, mono_t now);

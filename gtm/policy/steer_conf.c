@@ -16,30 +16,30 @@
 	{ .name = #name_, .type = CONF_TYPE_COUNT, CONF_AT(type_, name_##_pct), .suffix = "%", .has_range = true, .min = (min_), .max = 100, .initial = (initial_), .help = (help_) }
 
 static const struct conf_key health_keys[] = {
-	PERCENT      (struct verdict_conf, min_share, 1, "30", "A region is down for a service when less than this percentage of its live edges are healthy and reachable. Edges are weighted by capacity."),
-	CONF_DURATION(struct verdict_conf, "return_after", return_after_ms, 0, HOUR, "30s", "How long a recovered region must stay healthy before it gets clients again (failback). The wait is skipped while most regions of a name are down."),
-	CONF_DURATION(struct verdict_conf, "slow_start", slow_start_ms, 0, HOUR, "90s", "How long a region takes to regain all its clients after `failback_delay`. It gets 10%, 25% and 50% of them, each for a third of this time. 0s returns all at once."),
-	CONF_DURATION(struct verdict_conf, "flap_half_life", flap_half_life_ms, 0, 24 * HOUR, "5m", "The half-life of the flap penalty, which rises by 1 with each failure of a region or address and lengthens `failback_delay`. 0s turns flap damping off."),
+	PERCENT      (struct failover_conf, min_share, 1, "30", "A region is down for a service when less than this percentage of its live edges are healthy and reachable. Edges are weighted by capacity."),
+	CONF_DURATION(struct failover_conf, "return_after", return_after_ms, 0, HOUR, "30s", "How long a recovered region must stay healthy before it gets clients again (failback). The wait is skipped while most regions of a name are down."),
+	CONF_DURATION(struct failover_conf, "slow_start", slow_start_ms, 0, HOUR, "90s", "How long a region takes to regain all its clients after `failback_delay`. It gets 10%, 25% and 50% of them, each for a third of this time. 0s returns all at once."),
+	CONF_DURATION(struct failover_conf, "flap_half_life", flap_half_life_ms, 0, 24 * HOUR, "5m", "The half-life of the flap penalty, which rises by 1 with each failure of a region or address and lengthens `failback_delay`. 0s turns flap damping off."),
 	CONF_END
 };
 static const struct conf_section health_section = {
-	.name = "steering.health", .struct_size = sizeof(struct verdict_conf), .keys = health_keys,
+	.name = "steering.health", .struct_size = sizeof(struct failover_conf), .keys = health_keys,
 	.aliases = CONF_ALIASES({ "return_after", "failback_delay" }),
 	.help = "The health threshold for failover, and the timing of failback. See docs/guides/dns/failover.md.",
 };
 
-static const struct conf_key room_keys[] = {
-	CONF_DURATION(struct room_conf, "period", period_ms, S, 600 * S, "10s", "The time between evaluations of load and measured latency. A change of health takes effect at once, without waiting for it."),
-	PERCENT      (struct room_conf, high,   1, "88", "Spillover starts when a region's projected utilization exceeds this percentage of its capacity."),
-	PERCENT      (struct room_conf, target, 1, "82", "The utilization, in percent, that spillover aims for. It must lie between `low` and `high`."),
-	PERCENT      (struct room_conf, low,    1, "72", "A region takes clients back when its utilization is below this percentage of its capacity."),
-	PERCENT      (struct room_conf, step,   1, "5",  "The most load that a region takes back in one `period`, as a percentage of its capacity."),
-	CONF_DURATION(struct room_conf, "hold", hold_ms, 0, HOUR, "1m", "How long a region waits after spilling clients over before it takes any back. The wait doubles, up to 32 times this value, whenever returning clients overload it again."),
-	CONF_REAL    (struct room_conf, lag, CONF_OPTIONAL, 0, 100, "1", "How long clients take to follow a changed DNS answer, as a multiple of the TTL. Raise it if clients keep their connections open much longer than the TTL."),
+static const struct conf_key spillover_keys[] = {
+	CONF_DURATION(struct spill_conf, "period", period_ms, S, 600 * S, "10s", "The time between evaluations of load and measured latency. A change of health takes effect at once, without waiting for it."),
+	PERCENT      (struct spill_conf, high,   1, "88", "Spillover starts when a region's projected utilization exceeds this percentage of its capacity."),
+	PERCENT      (struct spill_conf, target, 1, "82", "The utilization, in percent, that spillover aims for. It must lie between `low` and `high`."),
+	PERCENT      (struct spill_conf, low,    1, "72", "A region takes clients back when its utilization is below this percentage of its capacity."),
+	PERCENT      (struct spill_conf, step,   1, "5",  "The most load that a region takes back in one `period`, as a percentage of its capacity."),
+	CONF_DURATION(struct spill_conf, "hold", hold_ms, 0, HOUR, "1m", "How long a region waits after spilling clients over before it takes any back. The wait doubles, up to 32 times this value, whenever returning clients overload it again."),
+	CONF_REAL    (struct spill_conf, lag, CONF_OPTIONAL, 0, 100, "1", "How long clients take to follow a changed DNS answer, as a multiple of the TTL. Raise it if clients keep their connections open much longer than the TTL."),
 	CONF_END
 };
-static const struct conf_section room_section = {
-	.name = "steering.spillover", .struct_size = sizeof(struct room_conf), .keys = room_keys,
+static const struct conf_section spillover_section = {
+	.name = "steering.spillover", .struct_size = sizeof(struct spill_conf), .keys = spillover_keys,
 	.help = "Spillover (overflow) moves clients from a region near its capacity to their next-best region. It needs capacity limits on the edges, such as `node.capacity`. See docs/guides/dns/capacity.md.",
 };
 
@@ -57,19 +57,19 @@ static const struct conf_section errors_section = {
 };
 
 static const struct conf_key latency_keys[] = {
-	CONF_COUNT   (struct near_conf, min_samples, 1, DIGEST_MOST_SAMPLES, "8", "The GTM uses a client network's round-trip time to a region only after this many samples. Edges round their sample counts down to a power of two."),
-	PERCENT      (struct near_conf, margin, 0, "10", "A region overtakes another in a network's ranking only if its round-trip time is lower by this percentage, after allowing for measurement error."),
-	CONF_DURATION(struct near_conf, "min_margin", margin_ms, 0, 10 * S, "2ms", "A region overtakes another only if its round-trip time is also lower by at least this amount."),
-	CONF_DURATION(struct near_conf, "hold", hold_ms, 0, 24 * HOUR, "5m", "How long a region must remain faster before it overtakes another in a network's ranking."),
-	CONF_DURATION(struct near_conf, "max_age", max_age_ms, S, 2160 * HOUR, "3d", "How long the GTM keeps a latency measurement after its last sample. Use at least 2h, because edges resend unchanged measurements only once an hour."),
-	CONF_DURATION(struct near_conf, "trial", trial_ms, S, HOUR, "1m", "How long the GTM sends a client network to another region to measure its latency there (an exploration). Make it longer than the TTL."),
-	{ .name = "trial_share", .type = CONF_TYPE_REAL, CONF_AT(struct near_conf, trial_pct), .suffix = "%", .has_range = true, .min = 0, .max = 10, .initial = "1",
+	CONF_COUNT   (struct latency_conf, min_samples, 1, DIGEST_MAX_SAMPLES, "8", "The GTM uses a client network's round-trip time to a region only after this many samples. Edges round their sample counts down to a power of two."),
+	PERCENT      (struct latency_conf, margin, 0, "10", "A region overtakes another in a network's ranking only if its round-trip time is lower by this percentage, after allowing for measurement error."),
+	CONF_DURATION(struct latency_conf, "min_margin", margin_ms, 0, 10 * S, "2ms", "A region overtakes another only if its round-trip time is also lower by at least this amount."),
+	CONF_DURATION(struct latency_conf, "hold", hold_ms, 0, 24 * HOUR, "5m", "How long a region must remain faster before it overtakes another in a network's ranking."),
+	CONF_DURATION(struct latency_conf, "max_age", max_age_ms, S, 2160 * HOUR, "3d", "How long the GTM keeps a latency measurement after its last sample. Use at least 2h, because edges resend unchanged measurements only once an hour."),
+	CONF_DURATION(struct latency_conf, "trial", trial_ms, S, HOUR, "1m", "How long the GTM sends a client network to another region to measure its latency there (an exploration). Make it longer than the TTL."),
+	{ .name = "trial_share", .type = CONF_TYPE_REAL, CONF_AT(struct latency_conf, trial_pct), .suffix = "%", .has_range = true, .min = 0, .max = 10, .initial = "1",
 	  .help = "The largest percentage of a day for which a client network is sent to other regions to measure its latency (exploration). 0 turns exploration off." },
-	CONF_COUNT   (struct near_conf, max_networks, 2, 100000000, "1000000", "The most client networks whose measurements the GTM keeps, at about 250 bytes of memory each. Measurements of further networks are dropped."),
+	CONF_COUNT   (struct latency_conf, max_networks, 2, 100000000, "1000000", "The most client networks whose measurements the GTM keeps, at about 250 bytes of memory each. Measurements of further networks are dropped."),
 	CONF_END
 };
 static const struct conf_section latency_section = {
-	.name = "steering.latency", .struct_size = sizeof(struct near_conf), .keys = latency_keys,
+	.name = "steering.latency", .struct_size = sizeof(struct latency_conf), .keys = latency_keys,
 	.aliases = CONF_ALIASES({ "trial", "exploration_time" }, { "trial_share", "exploration_share" }),
 	.help = "Latency-based routing: when measured round-trip times override geography, and how other regions are explored. See docs/guides/dns/steering.md.",
 };
@@ -87,7 +87,7 @@ static const struct conf_section pin_section = {
 static const struct conf_key rules_keys[] = {
 	CONF_BOOL   (struct steer_rules, default_probe, "true", "Probes every address by TCP from other regions. An address that has worked and then fails is left out of DNS answers. See docs/guides/dns/probes.md."),
 	CONF_SECTION(struct steer_rules, health,  &health_section,  CONF_OPTIONAL, "The settings for failover, failback and flap damping."),
-	CONF_SECTION(struct steer_rules, room,    &room_section,    CONF_OPTIONAL, "The utilization thresholds for moving clients out of a region that nears its capacity."),
+	CONF_SECTION(struct steer_rules, room,    &spillover_section,    CONF_OPTIONAL, "The utilization thresholds for moving clients out of a region that nears its capacity."),
 	CONF_SECTION(struct steer_rules, errors,  &errors_section,  CONF_OPTIONAL, "The settings for moving clients out of a region with a high error rate."),
 	CONF_SECTION(struct steer_rules, latency, &latency_section, CONF_OPTIONAL, "The settings for latency-based routing and for latency exploration."),
 	CONF_LIST   (struct steer_rules, pins, n_pins, &pin_section, CONF_OPTIONAL, "Client networks that are sent to fixed regions, regardless of latency and geography."),
@@ -102,14 +102,14 @@ const struct conf_section steer_rules_section = {
 
 void steer_rules_check(struct conf *conf, const struct steer_rules *rules)
 {
-	const struct room_conf *room = &rules->room;
+	const struct spill_conf *spill = &rules->room;
 
-	if (room->low_pct > room->target_pct || room->target_pct > room->high_pct)
-		conf_fault(conf, &room->target_pct,
+	if (spill->low_pct > spill->target_pct || spill->target_pct > spill->high_pct)
+		conf_error(conf, &spill->target_pct,
 			   "`low` (%u), `target` (%u) and `high` (%u) must be in ascending order",
-			   room->low_pct, room->target_pct, room->high_pct);
+			   spill->low_pct, spill->target_pct, spill->high_pct);
 	if (rules->n_pins > UINT16_MAX)
-		conf_fault(conf, &rules->pins,
+		conf_error(conf, &rules->pins,
 			   "more than %d pins: list several networks in the `clients` of one pin",
 			   UINT16_MAX);
 }
@@ -128,7 +128,7 @@ size_t steer_conf_service(const struct steer_conf *conf, const char *name)
 }
 
 /* Inserts the service in name order, unless it is already there. */
-static struct steer_service_conf *add_service(struct steer_conf *steer,
+static struct steer_service_conf *add_steered_service(struct steer_conf *steer,
 					      struct steer_service_conf *services, const char *name)
 {
 	size_t at = steer_conf_service(steer, name);
@@ -142,7 +142,7 @@ static struct steer_service_conf *add_service(struct steer_conf *steer,
 }
 
 /* Returns the name whose clients can spill over to more regions. `first` may be NULL. */
-static const struct steer_name_conf *wider(const struct steer_name_conf *first,
+static const struct steer_name_conf *wider_name(const struct steer_name_conf *first,
 					   const struct steer_name_conf *next)
 {
 	if (!first)
@@ -165,17 +165,17 @@ int steer_conf_gather_services(struct conf *conf, struct steer_conf *steer)
 	steer->n_services = 0;
 	for (const struct steer_name_conf *name = steer->names;
 	     name < steer->names + steer->n_names; name++) {
-		struct steer_service_conf *service = add_service(steer, services, name->service);
+		struct steer_service_conf *service = add_steered_service(steer, services, name->service);
 
-		service->lead = wider(service->lead, name);
+		service->lead = wider_name(service->lead, name);
 		for (size_t i = 0; i < name->n_regions; i++) {
 			uint8_t region = name->regions[i];
 
 			service->regions |= region_bit(region);
-			service->leads[region] = wider(service->leads[region], name);
+			service->leads[region] = wider_name(service->leads[region], name);
 		}
 		for (size_t i = 0; i < name->n_needs; i++)
-			(void)add_service(steer, services, name->needs[i]);
+			(void)add_steered_service(steer, services, name->needs[i]);
 	}
 	return 0;
 }

@@ -7,7 +7,7 @@
 #include "core/conf/conf.h"
 #include "gtm/proximity/geo_baseline.h"
 
-enum { STEER_MAX_ANSWERS = 8, STEER_MAX_REGIONS = NEAR_MAX_REGIONS };
+enum { STEER_MAX_ANSWERS = 8, STEER_MAX_REGIONS = PROX_MAX_REGIONS };
 
 struct steer_region_conf {
 	const char *name;
@@ -42,7 +42,7 @@ struct steer_name_conf {
 	const uint8_t *regions;  /* that it may be answered with, by index */
 	const uint32_t *weights; /* of each of these */
 	size_t n_regions;
-	const struct steer_overrides *overrides; /* NULL: none */
+	const struct static_routes *overrides; /* NULL: none */
 	uint32_t ttl_s;
 	uint32_t failover_ttl_s; /* while one of its regions is down */
 	unsigned n_answers;
@@ -80,11 +80,11 @@ struct steer_service_conf {
 /* The section `steering`. The key tables in steer_conf.c describe each field. */
 struct steer_rules {
 	bool default_probe;
-	struct verdict_conf {
+	struct failover_conf {
 		uint32_t min_share_pct;
 		int64_t return_after_ms, slow_start_ms, flap_half_life_ms;
 	} health;
-	struct room_conf {
+	struct spill_conf {
 		int64_t period_ms, hold_ms;
 		uint32_t high_pct, target_pct, low_pct, step_pct;
 		double lag;
@@ -93,7 +93,7 @@ struct steer_rules {
 		uint32_t threshold_pct, max_capacity_pct;
 		int64_t hold_ms, step_ms;
 	} errors;
-	struct near_conf latency;
+	struct latency_conf latency;
 	struct steer_pin_conf {
 		struct prefix *clients;
 		size_t n_clients;
@@ -114,7 +114,7 @@ struct steer_conf {                              /* must outlive everything that
 	const struct steer_service_conf *services; /* sorted by name */
 	size_t n_services;
 	const struct steer_rules *rules;
-	const struct ground *ground;
+	const struct geo_baseline *baseline;
 };
 /* Builds `services` from the names, in conf's memory. Errors: -ENOMEM. */
 int steer_conf_gather_services(struct conf *conf, struct steer_conf *steer);

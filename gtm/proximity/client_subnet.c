@@ -8,7 +8,7 @@
 
 static const uint8_t v4_mapped[12] = { [10] = 0xff, [11] = 0xff };
 
-static void set_key(struct client_net *net, struct span ip)
+static void set_client_key(struct client_net *net, struct span ip)
 {
 	net->is_v4 = ip.len == 4;
 	if (net->is_v4) {
@@ -24,7 +24,7 @@ struct client_net client_net_of_addr(const struct addr *addr)
 {
 	struct client_net net = { 0 };
 
-	set_key(&net, addr_ip(addr));
+	set_client_key(&net, addr_ip(addr));
 	return net;
 }
 
@@ -32,14 +32,14 @@ struct client_net client_net_resolver(const struct client_net *client)
 {
 	struct client_net net = { 0 };
 
-	set_key(&net, span_of(client->resolver, client->resolver_len));
+	set_client_key(&net, span_of(client->resolver, client->resolver_len));
 	return net;
 }
 
 /* From the IANA special-purpose address registries. */
 static uint8_t reserved_bits(struct span ip)
 {
-	static const struct block {
+	static const struct reserved_block {
 		uint32_t start; /* the first 32 bits */
 		uint8_t bits;
 	} v4[] = {
@@ -65,7 +65,7 @@ static uint8_t reserved_bits(struct span ip)
 		{ 0x3fff0000, 20 }, /* documentation */
 		{ 0 },
 	};
-	const struct block *block = ip.len == 4 ? v4 : v6;
+	const struct reserved_block *block = ip.len == 4 ? v4 : v6;
 	uint32_t start;
 
 	memcpy(&start, ip.at, sizeof(start));

@@ -22,7 +22,7 @@ static const struct country countries[] = {
 #undef COUNTRY
 };
 
-static int by_code(const void *key, const void *item)
+static int compare_country_code(const void *key, const void *item)
 {
 	return memcmp(key, ((const struct country *)item)->code, 2);
 }
@@ -33,7 +33,7 @@ struct geo_place place_of_country(struct span code)
 
 	if (code.len == 2)
 		found = bsearch(code.at, countries, ARRAY_LEN(countries), sizeof(*countries),
-				by_code);
+				compare_country_code);
 	return found ? found->place : (struct geo_place){ 0 };
 }
 
@@ -46,12 +46,12 @@ struct geo_place place_of_continent(const char code[3])
 		{ "SA", { -15, -58, true } },
 	};
 	const struct country *found =
-		bsearch(code, continents, ARRAY_LEN(continents), sizeof(*continents), by_code);
+		bsearch(code, continents, ARRAY_LEN(continents), sizeof(*continents), compare_country_code);
 
 	return found ? found->place : (struct geo_place){ 0 };
 }
 
-static double radians(double degrees)
+static double to_radians(double degrees)
 {
 	return degrees * M_PI / 180.0;
 }
@@ -60,9 +60,9 @@ static double radians(double degrees)
 double place_distance_km(struct geo_place a, struct geo_place b)
 {
 	MUST(a.known && b.known);
-	double dlat = sin(radians(b.latitude - a.latitude) / 2);
-	double dlon = sin(radians(b.longitude - a.longitude) / 2);
-	double h = dlat * dlat + cos(radians(a.latitude)) * cos(radians(b.latitude)) * dlon * dlon;
+	double dlat = sin(to_radians(b.latitude - a.latitude) / 2);
+	double dlon = sin(to_radians(b.longitude - a.longitude) / 2);
+	double h = dlat * dlat + cos(to_radians(a.latitude)) * cos(to_radians(b.latitude)) * dlon * dlon;
 
 	return 2 * earth_radius_km * asin(fmin(1.0, sqrt(h)));
 }

@@ -7,60 +7,60 @@
 #include "core/base/error.h"
 #include "core/base/hash.h"
 
-static void look_around(struct ground *ground, size_t from)
+static void rank_neighbours(struct geo_baseline *baseline, size_t from)
 {
-	double km[NEAR_MAX_REGIONS];
-	uint8_t order[NEAR_MAX_REGIONS], *next = ground->around[from];
+	double km[PROX_MAX_REGIONS];
+	uint8_t order[PROX_MAX_REGIONS], *next = baseline->neighbours[from];
 
-	place_distances_km(ground->places[from], ground->places, ground->n_regions, km);
-	place_order(km, ground->n_regions, order);
+	place_distances_km(baseline->places[from], baseline->places, baseline->n_regions, km);
+	place_order(km, baseline->n_regions, order);
 	*next++ = (uint8_t)from;
-	for (size_t i = 0; i < ground->n_regions; i++) {
-		ground->km[from][i] = (float)km[i];
+	for (size_t i = 0; i < baseline->n_regions; i++) {
+		baseline->km[from][i] = (float)km[i];
 		if (order[i] != from)
 			*next++ = order[i];
 	}
 }
 
-static uint64_t stamp_of(const struct ground *ground)
+static uint64_t baseline_fingerprint(const struct geo_baseline *baseline)
 {
-	uint64_t stamp =
-		(ground->geo ? geo_folded(ground->geo).stamp : 0) + ground->ranks_by_latency;
+	uint64_t fingerprint =
+		(baseline->geo ? geo_trees(baseline->geo).fingerprint : 0) + baseline->ranks_by_latency;
 
-	stamp = hash_fixed(span_of(ground->conf, sizeof(*ground->conf)), stamp);
-	for (size_t i = 0; i < ground->n_regions; i++) {
-		const double place[] = { ground->places[i].latitude, ground->places[i].longitude };
+	fingerprint = hash_fixed(span_of(baseline->conf, sizeof(*baseline->conf)), fingerprint);
+	for (size_t i = 0; i < baseline->n_regions; i++) {
+		const double place[] = { baseline->places[i].latitude, baseline->places[i].longitude };
 
-		stamp = hash_fixed(span_str(ground->names[i]), stamp);
-		stamp = hash_fixed(span_of(place, ground->places[i].known ? sizeof(place) : 0),
-				   stamp);
+		fingerprint = hash_fixed(span_str(baseline->names[i]), fingerprint);
+		fingerprint = hash_fixed(span_of(place, baseline->places[i].known ? sizeof(place) : 0),
+				   fingerprint);
 	}
-	for (const struct near_pin *pin = ground->pins; pin && pin < ground->pins + ground->n_pins;
+	for (const struct prox_pin *pin = baseline->pins; pin && pin < baseline->pins + baseline->n_pins;
 	     pin++)
-		stamp = hash_fixed(span_of(pin->clients, pin->n_clients * sizeof(*pin->clients)),
-				   stamp);
-	return stamp;
+		fingerprint = hash_fixed(span_of(pin->clients, pin->n_clients * sizeof(*pin->clients)),
+				   fingerprint);
+	return fingerprint;
 }
 
-int ground_lay(struct ground *ground)
+int baseline_init(struct geo_baseline *baseline)
 {
-	for (size_t i = 0; i < ground->n_regions; i++)
-		look_around(ground, i);
-	ground->stamp = stamp_of(ground);
-	return err_pass(near_map_new(ground->geo, ground->n_regions, ground->pins, ground->n_pins,
-				     &ground->map));
+	for (size_t i = 0; i < baseline->n_regions; i++)
+		rank_neighbours(baseline, i);
+	baseline->fingerprint = baseline_fingerprint(baseline);
+	return err_pass(prox_map_new(baseline->geo, baseline->n_regions, baseline->pins, baseline->n_pins,
+				     &baseline->map));
 }
 
-void ground_fini(struct ground *ground)
+void baseline_fini(struct geo_baseline *baseline)
 {
-	near_map_unref(ground->map);
-	ground->map = NULL;
+	prox_map_unref(baseline->map);
+	baseline->map = NULL;
 }
 
-uint8_t ground_region(const struct ground *ground, struct span name)
+uint8_t baseline_region(const struct geo_baseline *baseline, struct span name)
 {
-	for (size_t i = 0; i < ground->n_regions; i++) {
-		if (span_eq(span_str(ground->names[i]), name))
+	for (size_t i = 0; i < baseline->n_regions; i++) {
+		if (span_eq(span_str(baseline->names[i]), name))
 			return (uint8_t)i;
 	}
 	return NO_REGION;

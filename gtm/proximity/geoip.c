@@ -18,7 +18,7 @@ enum { DAY_S = 86400, STALE_DAYS = 365 };
 
 enum precision { BY_CITY, BY_COUNTRY, BY_CONTINENT, N_PRECISIONS };
 
-struct order { /* one ranking, while the trees are built */
+struct ranking_entry { /* one ranking, while the trees are built */
 	UT_hash_handle hh;
 	uint32_t index;
 	uint8_t regions[GEO_MAX_REGIONS];
@@ -28,41 +28,41 @@ struct geo_ranking {
 	uint32_t kind;
 	struct geo_place places[GEO_MAX_REGIONS];
 	size_t n_places;
-	uint64_t stamp;
+	uint64_t fingerprint;
 	struct geo_db *db;           /* owned: for geo_locate() */
 	struct prefix_tree *v4, *v6; /* owned */
-	uint8_t *orders;             /* owned; n_places bytes each */
-	size_t n_orders, cap_orders;
-	struct order *by_bytes; /* empty once built */
+	uint8_t *rankings;             /* owned; n_places bytes each */
+	size_t n_rankings, cap_rankings;
+	struct ranking_entry *by_bytes; /* empty once built */
 	size_t n_records[N_PRECISIONS];
 };
 
 #define RANKING_KIND OBJ_KIND('g', 'e', 'o', 'r')
 
-static int keep_order(struct geo_ranking *ranking, const uint8_t *regions)
+static int append_geo_ranking(struct geo_ranking *ranking, const uint8_t *regions)
 {
-	if (ranking->n_orders == ranking->cap_orders) {
-		size_t cap = ranking->cap_orders ? ranking->cap_orders * 2 : 64;
-		uint8_t *orders = reallocarray(ranking->orders, cap, ranking->n_places);
-		if (!orders)
+	if (ranking->n_rankings == ranking->cap_rankings) {
+		size_t cap = ranking->cap_rankings ? ranking->cap_rankings * 2 : 64;
+		uint8_t *rankings = reallocarray(ranking->rankings, cap, ranking->n_places);
+		if (!rankings)
 			return err_new(-ENOMEM);
-		ranking->orders = orders;
-		ranking->cap_orders = cap;
+		ranking->rankings = rankings;
+		ranking->cap_rankings = cap;
 	}
-	memcpy(ranking->orders + ranking->n_orders * ranking->n_places, regions, ranking->n_places);
-	ranking->n_orders++;
+	memcpy(ranking->rankings + ranking->n_rankings * ranking->n_places, regions, ranking->n_places);
+	ranking->n_rankings++;
 	return 0;
 }
 
-static int add_order(struct geo_ranking *ranking, const uint8_t *regions, uint32_t *ret_index)
+static int add_geo_ranking(struct geo_ranking *ranking, const uint8_t *regions, uint32_t *ret_index)
 {
-	struct order *order = calloc(1, sizeof(*order));
+	struct ranking_entry *order = calloc(1, sizeof(*order));
 	if (!order)
 		return err_new(-ENOMEM);
 	memcpy(order->regions, regions, ranking->n_places);
-	order->index = (uint32_t)ranking->n_orders;
+	order->index = (uint32_t)ranking->n_rankings;
 
-	int r = keep_order(ranking, regions);
+	int r = append_geo_ranking(ranking, regions);
 	if (r == 0 &&
 	    !TABLE_ADD(ranking->by_bytes, span_of(order->regions, ranking->n_places), order))
 		r = -ENOMEM;
@@ -75,7 +75,7 @@ static int add_order(struct geo_ranking *ranking, const uint8_t *regions, uint32
 }
 
 /* The most precise location that the record gives. */
-static struct geo_place place_of(const struct geo_record *record, enum precision *ret_precision)
+static struct geo_place geo_record_place(const struct geo_record *record, enum precision *ret_precision)
 {
 	struct geo_place country = place_of_country(span_str(record->country));
 
@@ -86,13 +86,13 @@ static struct geo_place place_of(const struct geo_record *record, enum precision
 }
 
 /* Yields the tree's value for a record: the index of its ranking. */
-static int on_record(const struct geo_record *record, void *arg, uint32_t *ret_value)
+static int on_geoip_record(const struct geo_record *record, void *arg, uint32_t *ret_value)
 {
 	struct geo_ranking *ranking = OBJ_CAST(struct geo_ranking, arg, RANKING_KIND);
 	uint8_t regions[GEO_MAX_REGIONS] = { 0 };
 	enum precision precision;
-	const struct geo_place place = place_of(record, &precision);
-	struct order *found = NULL;
+	const struct geo_place place = geo_record_place(record, &precision);
+	struct ranking_entry *found = NULL;
 
 	if (!place.known) {
 		*ret_value = PREFIX_TREE_NONE;
@@ -107,12 +107,12 @@ static int on_record(const struct geo_record *record, void *arg, uint32_t *ret_v
 		*ret_value = found->index;
 		return 0;
 	}
-	return add_order(ranking, regions, ret_value);
+	return add_geo_ranking(ranking, regions, ret_value);
 }
 
-static void forget_orders(struct geo_ranking *ranking)
+static void free_ranking_index(struct geo_ranking *ranking)
 {
-	struct order *order, *next;
+	struct ranking_entry *order, *next;
 
 	TABLE_FOREACH (ranking->by_bytes, order, next) {
 		TABLE_DELETE(ranking->by_bytes, order);
@@ -120,31 +120,31 @@ static void forget_orders(struct geo_ranking *ranking)
 	}
 }
 
-static int build(struct geo_ranking *ranking, const struct geo_conf *conf)
+static int compile_geoip(struct geo_ranking *ranking, const struct geo_conf *conf)
 {
 	const char *why = "it is damaged";
 
-	ranking->stamp = hash_file_stamp(conf->database, 0);
+	ranking->fingerprint = hash_file_stamp(conf->database, 0);
 	for (size_t i = 0; conf->country_path && conf->country_path[i]; i++)
-		ranking->stamp = hash_fixed(span_str(conf->country_path[i]), ranking->stamp);
+		ranking->fingerprint = hash_fixed(span_str(conf->country_path[i]), ranking->fingerprint);
 	int r = geo_db_open(conf->database, conf->country_path, &ranking->db, &why);
 	if (r == 0)
-		r = geo_db_fold(ranking->db, true, on_record, ranking, &ranking->v4);
+		r = geo_db_to_tree(ranking->db, true, on_geoip_record, ranking, &ranking->v4);
 	if (r == 0)
-		r = geo_db_fold(ranking->db, false, on_record, ranking, &ranking->v6);
-	forget_orders(ranking);
+		r = geo_db_to_tree(ranking->db, false, on_geoip_record, ranking, &ranking->v6);
+	free_ranking_index(ranking);
 	if (r < 0) {
 		LOG_WARN("geo.unavailable", kv_str("file", conf->database), kv_str("reason", why),
 			 kv_err(r), kv_str("then", "the database is not used"));
 		return err_pass(r);
 	}
-	if (ranking->n_orders == 0) {
+	if (ranking->n_rankings == 0) {
 		LOG_WARN("geo.empty", kv_str("file", conf->database),
 			 kv_str("reason", "no record has a location or a known country"),
 			 kv_str("then", "check geography.country_path"));
 		return err_new(-EINVAL);
 	}
-	int64_t age_days = (time(NULL) - geo_db_made_s(ranking->db)) / DAY_S;
+	int64_t age_days = (time(NULL) - geo_db_build_time_s(ranking->db)) / DAY_S;
 	if (age_days > STALE_DAYS)
 		LOG_WARN("geo.stale", kv_str("file", conf->database),
 			 kv_uint("age_days", (uint64_t)age_days),
@@ -156,7 +156,7 @@ static int build(struct geo_ranking *ranking, const struct geo_conf *conf)
 						     : "continent"),
 		 kv_uint("city_records", n[BY_CITY]), kv_uint("country_records", n[BY_COUNTRY]),
 		 kv_uint("continent_records", n[BY_CONTINENT]),
-		 kv_uint("rankings", ranking->n_orders),
+		 kv_uint("rankings", ranking->n_rankings),
 		 kv_uint("nodes_v4", prefix_tree_n_nodes(ranking->v4)),
 		 kv_uint("nodes_v6", prefix_tree_n_nodes(ranking->v6)));
 	return 0;
@@ -172,7 +172,7 @@ int geo_ranking_new(const struct geo_conf *conf, const struct geo_place *places,
 	ranking->n_places = n_places;
 	memcpy(ranking->places, places, n_places * sizeof(*places));
 
-	int r = build(ranking, conf);
+	int r = compile_geoip(ranking, conf);
 	if (r < 0) {
 		geo_ranking_free(ranking);
 		return err_pass(r);
@@ -188,14 +188,14 @@ void geo_ranking_free(struct geo_ranking *ranking)
 	geo_db_close(ranking->db);
 	prefix_tree_free(ranking->v4);
 	prefix_tree_free(ranking->v6);
-	free(ranking->orders);
+	free(ranking->rankings);
 	OBJ_FREE(ranking);
 }
 
-struct geo_folded geo_folded(const struct geo_ranking *ranking)
+struct geo_trees geo_trees(const struct geo_ranking *ranking)
 {
-	return (struct geo_folded){ ranking->v4, ranking->v6, ranking->orders, ranking->n_orders,
-				    ranking->stamp };
+	return (struct geo_trees){ ranking->v4, ranking->v6, ranking->rankings, ranking->n_rankings,
+				    ranking->fingerprint };
 }
 
 void geo_locate(const struct geo_ranking *ranking, const struct client_net *client,
@@ -206,7 +206,7 @@ void geo_locate(const struct geo_ranking *ranking, const struct client_net *clie
 	enum precision precision;
 
 	(void)geo_db_find(ranking->db, &addr, &record);
-	*ret_origin = (struct geo_origin){ .place = place_of(&record, &precision) };
+	*ret_origin = (struct geo_origin){ .place = geo_record_place(&record, &precision) };
 	memcpy(ret_origin->continent, record.continent, sizeof(record.continent));
 	memcpy(ret_origin->country, record.country, sizeof(record.country));
 	place_distances_km(ret_origin->place, ranking->places, ranking->n_places, ret_origin->km);

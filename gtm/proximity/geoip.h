@@ -31,13 +31,13 @@ int geo_ranking_new(const struct geo_conf *conf, const struct geo_place *places,
 void geo_ranking_free(struct geo_ranking *ranking);
 
 /* Borrowed from the ranking. */
-struct geo_folded {
+struct geo_trees {
 	const struct prefix_tree *v4, *v6; /* a leaf's value is the index of a ranking */
-	const uint8_t *orders;             /* each has all region indexes, the nearest first */
-	size_t n_orders;
-	uint64_t stamp; /* of the file and the country path */
+	const uint8_t *rankings;             /* each has all region indexes, the nearest first */
+	size_t n_rankings;
+	uint64_t fingerprint; /* of the file and the country path */
 };
-struct geo_folded geo_folded(const struct geo_ranking *ranking);
+struct geo_trees geo_trees(const struct geo_ranking *ranking);
 
 /* A client's record in the database, and its distance to each region. Reads the database. */
 struct geo_origin {

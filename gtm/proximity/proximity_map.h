@@ -9,7 +9,7 @@
 #include "core/event/snapshot.h"
 #include "gtm/proximity/geoip.h"
 
-enum { NEAR_MAX_REGIONS = GEO_MAX_REGIONS, NO_REGION = UINT8_MAX };
+enum { PROX_MAX_REGIONS = GEO_MAX_REGIONS, NO_REGION = UINT8_MAX };
 
 typedef uint64_t region_set; /* bit i: the i-th configured region */
 static inline region_set region_bit(size_t region)
@@ -18,46 +18,46 @@ static inline region_set region_bit(size_t region)
 }
 
 /* Regions are ranked for a client by latency and geography, or by latency alone. */
-enum near_way { NEAR_BY_ALL, NEAR_BY_LATENCY, N_NEAR_WAYS };
+enum rank_mode { RANK_BY_ALL, RANK_BY_LATENCY, N_RANK_MODES };
 
-struct near_pin {
+struct prox_pin {
 	const struct prefix *clients;
 	size_t n_clients;
 	const uint8_t *regions; /* in the order in which they are tried */
 	size_t n_regions;
 };
 
-struct near_leaf {
+struct prox_leaf {
 	uint32_t base;    /* the index of the leaf that would be here without measurements */
 	uint16_t pin;     /* 1 + the index of the first matching pin; 0: none */
-	uint8_t trial;    /* the region that its clients are exploring; or NO_REGION */
+	uint8_t exploring;    /* the region that its clients are exploring; or NO_REGION */
 	bool is_known;    /* the database locates it, or it is a measured private network */
-	uint8_t orders[]; /* all regions, the best first, once for each enum rank_mode */
+	uint8_t rankings[]; /* all regions, the best first, once for each enum rank_mode */
 };
 
-struct near_map;
+struct prox_map;
 
 /* With `geo` NULL, all clients get the configured order. Keeps no argument. Errors: -ENOMEM. */
-int near_map_new(const struct geo_ranking *geo, size_t n_regions, const struct near_pin *pins,
-		 size_t n_pins, struct near_map **ret_map);
-struct near_map *near_map_ref(struct near_map *map);
-void near_map_unref(struct near_map *map); /* accepts NULL */
+int prox_map_new(const struct geo_ranking *geo, size_t n_regions, const struct prox_pin *pins,
+		 size_t n_pins, struct prox_map **ret_map);
+struct prox_map *prox_map_ref(struct prox_map *map);
+void prox_map_unref(struct prox_map *map); /* accepts NULL */
 
-struct near_match {
-	const struct near_leaf *leaf; /* borrowed from the map */
+struct prox_match {
+	const struct prox_leaf *leaf; /* borrowed from the map */
 	uint8_t scope_bits; /* the shortest prefix of the address that maps only to this leaf */
 };
 /* Of an address of 4 or 16 bytes. No allocation, no lock. */
-struct near_match near_map_match(const struct near_map *map, struct span ip);
+struct prox_match prox_map_match(const struct prox_map *map, struct span ip);
 
 /* The next map, under construction. prox_draft_end() returns its first error. One thread. */
-struct near_draft;
+struct prox_draft;
 
 /* Errors: -ENOMEM. */
-int near_draft_new(const struct near_map *before, struct near_draft **ret_draft);
+int prox_draft_new(const struct prox_map *before, struct prox_draft **ret_draft);
 /* Reverts a prefix to its ranking without measurements. */
-void near_draft_clear(struct near_draft *draft, const struct prefix *where);
-void near_draft_paint(struct near_draft *draft, const struct prefix *where, const uint8_t *orders,
-		      uint8_t trial);
+void prox_draft_clear(struct prox_draft *draft, const struct prefix *where);
+void prox_draft_set(struct prox_draft *draft, const struct prefix *where, const uint8_t *rankings,
+		      uint8_t exploring);
 /* Frees the draft. Errors: -ENOMEM, -ENOBUFS (the tree is too large). */
-int near_draft_end(struct near_draft *draft, struct near_map **ret_map);
+int prox_draft_end(struct prox_draft *draft, struct prox_map **ret_map);

@@ -15,22 +15,22 @@ enum {
 	MAX_READINGS = 24,
 	HALF_LIFE_MS = 20 * 60 * 1000, /* of a reading's weight against newer ones */
 	DAY_MS = 24 * 3600 * 1000,
-	MOST_IN_VAIN = 7,
-	ONE_TURN_IN = 20,
-	ONE_TURN_IN_DOUBT = 5,
+	MAX_FRUITLESS = 7,
+	SLOT_PERIOD = 20,
+	SLOT_PERIOD_IN_DOUBT = 5,
 };
 #define ERROR_OF_MEDIAN 1.86 /* times the spread, over the square root of the sample count */
 
-static const uint8_t *orders_unmeasured(const struct ground *ground, net_key key)
+static const uint8_t *baseline_rankings(const struct geo_baseline *baseline, net_key key)
 {
 	const struct prefix prefix = net_prefix(key);
 
-	return near_map_match(ground->map, span_of(prefix.ip, prefix.len)).leaf->orders;
+	return prox_map_match(baseline->map, span_of(prefix.ip, prefix.len)).leaf->rankings;
 }
 
-struct network *network_new(const struct ground *ground, net_key key)
+struct rtt_network *rtt_network_new(const struct geo_baseline *baseline, net_key key)
 {
-	struct network *network = calloc(1, sizeof(*network) + N_NEAR_WAYS * ground->n_regions);
+	struct rtt_network *network = calloc(1, sizeof(*network) + N_RANK_MODES * baseline->n_regions);
 	const struct prefix prefix = net_prefix(key);
 	const struct addr addr = addr_from_ip(span_of(prefix.ip, prefix.len), 0);
 	const struct client_net client = client_net_of_addr(&addr);
@@ -39,18 +39,18 @@ struct network *network_new(const struct ground *ground, net_key key)
 	if (!network)
 		return NULL;
 	network->key = key;
-	network->trial = NO_REGION;
-	for (size_t way = 0; way < N_NEAR_WAYS; way++)
-		network->challenged_at[way] = MONO_NEVER;
-	memcpy(network->orders, orders_unmeasured(ground, key), N_NEAR_WAYS * ground->n_regions);
-	if (ground->geo) {
-		geo_locate(ground->geo, &client, &origin);
+	network->exploring = NO_REGION;
+	for (size_t mode = 0; mode < N_RANK_MODES; mode++)
+		network->challenged_at[mode] = MONO_NEVER;
+	memcpy(network->rankings, baseline_rankings(baseline, key), N_RANK_MODES * baseline->n_regions);
+	if (baseline->geo) {
+		geo_locate(baseline->geo, &client, &origin);
 		network->place = origin.place;
 	}
 	return network;
 }
 
-void network_free(struct network *network)
+void rtt_network_free(struct rtt_network *network)
 {
 	free(network->readings);
 	free(network);
@@ -59,21 +59,21 @@ void network_free(struct network *network)
 /* ---- readings ------------------------------------------------------------------------------- */
 
 /* The slot of the same reporter, a new one, or the oldest. NULL: out of memory. */
-static struct reading *place_for(struct network *network, const struct reading *reading)
+static struct rtt_reading *reading_slot(struct rtt_network *network, const struct rtt_reading *reading)
 {
-	struct reading *oldest = network->readings;
+	struct rtt_reading *oldest = network->readings;
 
 	for (size_t i = 0; i < network->n_readings; i++) {
-		struct reading *old = &network->readings[i];
+		struct rtt_reading *old = &network->readings[i];
 
 		if (old->region == reading->region &&
-		    (old->teller == reading->teller || old->teller == TELLER_RECALLED))
+		    (old->reporter == reading->reporter || old->reporter == REPORTER_SAVED))
 			return old;
 		oldest = mono_before(old->at, oldest->at) ? old : oldest;
 	}
 	if (network->n_readings == MAX_READINGS)
 		return oldest;
-	struct reading *more =
+	struct rtt_reading *more =
 		reallocarray(network->readings, network->n_readings + 1u, sizeof(*more));
 	if (!more)
 		return NULL;
@@ -82,10 +82,10 @@ static struct reading *place_for(struct network *network, const struct reading *
 	return &more[network->n_readings++];
 }
 
-int network_hear(struct network *network, const struct near_conf *conf,
-		 const struct reading *reading)
+int rtt_network_add(struct rtt_network *network, const struct latency_conf *conf,
+		 const struct rtt_reading *reading)
 {
-	struct reading *place = place_for(network, reading);
+	struct rtt_reading *place = reading_slot(network, reading);
 
 	if (!place)
 		return err_new(-ENOMEM);
@@ -99,228 +99,228 @@ int network_hear(struct network *network, const struct near_conf *conf,
 	return 0;
 }
 
-static void due_by(struct network *network, mono_t at)
+static void review_by(struct rtt_network *network, mono_t at)
 {
 	network->due_at = mono_min(network->due_at, at);
 }
 
-static void forget_old(struct network *network, int64_t max_age_ms, mono_t now)
+static void expire_readings(struct rtt_network *network, int64_t max_age_ms, mono_t now)
 {
 	for (size_t i = network->n_readings; i-- > 0;) {
 		mono_t ends = mono_add_ms(network->readings[i].at, max_age_ms);
 
 		if (mono_before(now, ends))
-			due_by(network, ends);
+			review_by(network, ends);
 		else
 			network->readings[i] = network->readings[--network->n_readings];
 	}
 }
 
-static struct digest_row merge(const struct network *network, const struct reading *newest,
+static struct digest_row merge_readings(const struct rtt_network *network, const struct rtt_reading *newest,
 			       mono_t now)
 {
-	double say = 0, rtt_us = 0, spread_us = 0, n = 0;
+	double weight = 0, rtt_us = 0, spread_us = 0, n = 0;
 
 	for (size_t i = 0; i < network->n_readings; i++) {
-		const struct reading *reading = &network->readings[i];
+		const struct rtt_reading *reading = &network->readings[i];
 
 		if (reading->region != newest->region)
 			continue;
 		double its = reading->n_samples *
 			     exp2((double)mono_diff_ms(reading->at, newest->at) / HALF_LIFE_MS);
-		say += its;
+		weight += its;
 		rtt_us += its * reading->rtt_us;
 		spread_us += its * reading->spread_us;
 		n += reading->n_samples;
 	}
 	return (struct digest_row){
 		.net = network->key,
-		.rtt_us = (uint32_t)(rtt_us / say),
-		.spread_us = (uint32_t)(spread_us / say),
+		.rtt_us = (uint32_t)(rtt_us / weight),
+		.spread_us = (uint32_t)(spread_us / weight),
 		.n_samples = (uint32_t)fmin(n, UINT32_MAX),
 		.age_s = (uint32_t)(mono_diff_ms(now, newest->at) / MS_PER_S),
 	};
 }
 
-region_set network_rows(const struct network *network, mono_t now, struct digest_row *ret_rows)
+region_set rtt_network_rows(const struct rtt_network *network, mono_t now, struct digest_row *ret_rows)
 {
-	const struct reading *newest[NEAR_MAX_REGIONS] = { NULL };
-	region_set told = 0;
+	const struct rtt_reading *newest[PROX_MAX_REGIONS] = { NULL };
+	region_set reported = 0;
 
 	for (size_t i = 0; i < network->n_readings; i++) {
-		const struct reading *reading = &network->readings[i];
+		const struct rtt_reading *reading = &network->readings[i];
 
 		if (!newest[reading->region] ||
 		    mono_before(newest[reading->region]->at, reading->at))
 			newest[reading->region] = reading;
 	}
 	for (size_t i = 0; i < network->n_readings; i++) {
-		const struct reading *reading = &network->readings[i];
+		const struct rtt_reading *reading = &network->readings[i];
 
 		if (reading == newest[reading->region])
-			ret_rows[reading->region] = merge(network, reading, now);
-		told |= region_bit(reading->region);
+			ret_rows[reading->region] = merge_readings(network, reading, now);
+		reported |= region_bit(reading->region);
 	}
-	return told;
+	return reported;
 }
 
-void network_evidence(const struct network *network, const struct ground *ground, mono_t now,
-		      struct evidence *ret_evidence)
+void rtt_network_evidence(const struct rtt_network *network, const struct geo_baseline *baseline, mono_t now,
+		      struct rtt_evidence *ret_evidence)
 {
-	struct digest_row rows[NEAR_MAX_REGIONS] = { 0 };
+	struct digest_row rows[PROX_MAX_REGIONS] = { 0 };
 
-	(void)network_rows(network, now, rows);
+	(void)rtt_network_rows(network, now, rows);
 	ret_evidence->measured = 0;
-	for (size_t i = 0; i < ground->n_regions; i++) {
-		ret_evidence->of[i] = (struct evidence_of){
+	for (size_t i = 0; i < baseline->n_regions; i++) {
+		ret_evidence->of[i] = (struct region_rtt){
 			.rtt_ms = rows[i].rtt_us / 1000.0,
 			.error_ms = ERROR_OF_MEDIAN * rows[i].spread_us / 1000 /
 				    sqrt(fmin(fmax(rows[i].n_samples, 1), DIGEST_MEDIAN_OF)),
 			.n_samples = rows[i].n_samples,
 			.age_s = rows[i].age_s,
 		};
-		if (ret_evidence->of[i].n_samples >= ground->conf->min_samples)
+		if (ret_evidence->of[i].n_samples >= baseline->conf->min_samples)
 			ret_evidence->measured |= region_bit(i);
 	}
 	if (!ret_evidence->measured)
 		return;
-	place_distances_km(network->place, ground->places, ground->n_regions, ret_evidence->km);
-	evidence_weigh(ground, ret_evidence);
+	place_distances_km(network->place, baseline->places, baseline->n_regions, ret_evidence->km);
+	rtt_assess(baseline, ret_evidence);
 }
 
 /* ---- the current ranking ---- */
 
 /* Readings from the saved state have already passed the hold time. */
-static bool is_recalled(const struct network *network)
+static bool is_from_saved_state(const struct rtt_network *network)
 {
 	for (size_t i = 0; network->weight == 0 && i < network->n_readings; i++) {
-		if (network->readings[i].teller == TELLER_RECALLED)
+		if (network->readings[i].reporter == REPORTER_SAVED)
 			return true;
 	}
 	return false;
 }
 
-static bool review_order(struct network *network, const struct ground *ground,
-			 const struct evidence *evidence, enum near_way way, mono_t now)
+static bool review_ranking(struct rtt_network *network, const struct geo_baseline *baseline,
+			 const struct rtt_evidence *evidence, enum rank_mode mode, mono_t now)
 {
-	size_t n = ground->n_regions;
-	uint8_t *order = network->orders + way * n, better[NEAR_MAX_REGIONS];
+	size_t n = baseline->n_regions;
+	uint8_t *order = network->rankings + mode * n, better[PROX_MAX_REGIONS];
 
 	/* Starts from the baseline, so that GTMs with equal readings always agree. */
-	memcpy(better, orders_unmeasured(ground, network->key) + way * n, n);
+	memcpy(better, baseline_rankings(baseline, network->key) + mode * n, n);
 	if (evidence->measured)
-		evidence_rank(ground, evidence, way, better);
+		rtt_rank(baseline, evidence, mode, better);
 	if (memcmp(better, order, n) == 0) {
-		network->challenged_at[way] = MONO_NEVER;
+		network->challenged_at[mode] = MONO_NEVER;
 		return false;
 	}
-	if (mono_before(now, network->challenged_at[way]) || network->challenger[way] != better[0])
-		network->challenged_at[way] = now;
-	network->challenger[way] = better[0];
+	if (mono_before(now, network->challenged_at[mode]) || network->challenger[mode] != better[0])
+		network->challenged_at[mode] = now;
+	network->challenger[mode] = better[0];
 
-	mono_t held_until = mono_add_ms(network->challenged_at[way], ground->conf->hold_ms);
-	if (mono_before(now, held_until) && evidence->measured && !is_recalled(network)) {
-		due_by(network, held_until);
+	mono_t held_until = mono_add_ms(network->challenged_at[mode], baseline->conf->hold_ms);
+	if (mono_before(now, held_until) && evidence->measured && !is_from_saved_state(network)) {
+		review_by(network, held_until);
 		return false;
 	}
 	memcpy(order, better, n);
-	network->challenged_at[way] = MONO_NEVER;
+	network->challenged_at[mode] = MONO_NEVER;
 	return true;
 }
 
 /* ---- exploration ---- */
 
-static bool has_trials_left(struct network *network, const struct near_conf *conf, mono_t now)
+static bool may_explore_today(struct rtt_network *network, const struct latency_conf *conf, mono_t now)
 {
 	if (!mono_before(now, network->day_ends)) {
 		network->day_ends = mono_add_ms(now, DAY_MS);
-		network->n_trials = network->n_in_vain = 0;
+		network->n_explorations = network->n_fruitless = 0;
 	}
-	return network->n_in_vain < MOST_IN_VAIN &&
-	       (double)((network->n_trials + 1) * conf->trial_ms) <= DAY_MS * conf->trial_pct / 100;
+	return network->n_fruitless < MAX_FRUITLESS &&
+	       (double)((network->n_explorations + 1) * conf->trial_ms) <= DAY_MS * conf->trial_pct / 100;
 }
 
 /* A change that lasts less than the hold time does not restart exploration. */
-static bool wants_trial(struct network *network, const struct ground *ground,
-			const struct evidence *evidence, mono_t now)
+static bool wants_exploration(struct rtt_network *network, const struct geo_baseline *baseline,
+			const struct rtt_evidence *evidence, mono_t now)
 {
-	if (evidence_candidate(ground, evidence, ~(region_set)0) == NO_REGION) {
-		network->trials_from = MONO_NEVER;
+	if (rtt_candidate(baseline, evidence, ~(region_set)0) == NO_REGION) {
+		network->explore_from = MONO_NEVER;
 		return false;
 	}
-	network->trials_from =
-		mono_min(network->trials_from, mono_add_ms(now, ground->conf->hold_ms));
-	if (mono_before(now, network->trials_from))
-		due_by(network, network->trials_from);
-	return !mono_before(now, network->trials_from);
+	network->explore_from =
+		mono_min(network->explore_from, mono_add_ms(now, baseline->conf->hold_ms));
+	if (mono_before(now, network->explore_from))
+		review_by(network, network->explore_from);
+	return !mono_before(now, network->explore_from);
 }
 
 /* Adjacent networks explore in the same slot, because they may share a resolver without ECS. */
-static int64_t turns_to_wait(net_key key, enum credit credit, int64_t turn)
+static int64_t slots_to_wait(net_key key, enum geo_trust trust, int64_t slot)
 {
 	const struct prefix around = net_prefix(net_widen(key, NET_WIDE));
-	uint64_t one_in = credit == CREDIT_GOOD ? ONE_TURN_IN : ONE_TURN_IN_DOUBT;
+	uint64_t one_in = trust == TRUST_HIGH ? SLOT_PERIOD : SLOT_PERIOD_IN_DOUBT;
 
-	return (int64_t)((hash_fixed(span_of(around.ip, around.len), 0) - (uint64_t)turn) % one_in);
+	return (int64_t)((hash_fixed(span_of(around.ip, around.len), 0) - (uint64_t)slot) % one_in);
 }
 
-static uint8_t review_trial(struct network *network, const struct ground *ground,
-			    const struct evidence *evidence, struct moment moment, region_set open)
+static uint8_t review_exploration(struct rtt_network *network, const struct geo_baseline *baseline,
+			    const struct rtt_evidence *evidence, struct steer_time moment, region_set open)
 {
-	int64_t turn_ms = ground->conf->trial_ms, turn = moment.wall_ms / turn_ms;
-	mono_t began = mono_add_ms(moment.now, -(moment.wall_ms % turn_ms));
+	int64_t slot_ms = baseline->conf->trial_ms, slot = moment.wall_ms / slot_ms;
+	mono_t began = mono_add_ms(moment.now, -(moment.wall_ms % slot_ms));
 
-	if (network->trial != NO_REGION && network->trial_turn == turn) {
-		due_by(network, mono_add_ms(began, turn_ms));
-		return network->trial;
+	if (network->exploring != NO_REGION && network->explore_slot == slot) {
+		review_by(network, mono_add_ms(began, slot_ms));
+		return network->exploring;
 	}
 	/* No client came: its resolver may query less often than the TTL, and miss every slot. If
 	 * the GeoIP location is in doubt, the network moves to the next slot from now on. */
-	if (network->trial != NO_REGION && evidence->measured && evidence->credit != CREDIT_GOOD &&
-	    !evidence->of[network->trial].n_samples)
-		network->turn_shift++;
-	if (!evidence->measured || !wants_trial(network, ground, evidence, moment.now))
+	if (network->exploring != NO_REGION && evidence->measured && evidence->trust != TRUST_HIGH &&
+	    !evidence->of[network->exploring].n_samples)
+		network->slot_shift++;
+	if (!evidence->measured || !wants_exploration(network, baseline, evidence, moment.now))
 		return NO_REGION;
-	if (!has_trials_left(network, ground->conf, moment.now)) {
-		due_by(network, network->day_ends);
+	if (!may_explore_today(network, baseline->conf, moment.now)) {
+		review_by(network, network->day_ends);
 		return NO_REGION;
 	}
-	int64_t n_turns = turns_to_wait(network->key, evidence->credit, turn - network->turn_shift);
-	bool is_time = n_turns == 0 && moment.wall_ms % turn_ms < turn_ms / 2;
-	uint8_t candidate = is_time ? evidence_candidate(ground, evidence, open) : NO_REGION;
+	int64_t n_slots = slots_to_wait(network->key, evidence->trust, slot - network->slot_shift);
+	bool is_time = n_slots == 0 && moment.wall_ms % slot_ms < slot_ms / 2;
+	uint8_t candidate = is_time ? rtt_candidate(baseline, evidence, open) : NO_REGION;
 
-	due_by(network, mono_add_ms(began, MAX(n_turns, 1) * turn_ms));
+	review_by(network, mono_add_ms(began, MAX(n_slots, 1) * slot_ms));
 	if (candidate != NO_REGION) {
-		network->trial_turn = turn;
-		network->n_trials++;
-		network->n_in_vain++;
+		network->explore_slot = slot;
+		network->n_explorations++;
+		network->n_fruitless++;
 	}
 	return candidate;
 }
 
-bool network_review(struct network *network, const struct ground *ground, struct moment moment,
+bool rtt_network_review(struct rtt_network *network, const struct geo_baseline *baseline, struct steer_time moment,
 		    region_set open)
 {
-	struct evidence evidence;
+	struct rtt_evidence evidence;
 
 	network->due_at = MONO_NEVER;
-	forget_old(network, ground->conf->max_age_ms, moment.now);
-	network_evidence(network, ground, moment.now, &evidence);
+	expire_readings(network, baseline->conf->max_age_ms, moment.now);
+	rtt_network_evidence(network, baseline, moment.now, &evidence);
 
-	bool changed = review_order(network, ground, &evidence, NEAR_BY_ALL, moment.now);
-	if (ground->ranks_by_latency)
-		changed |= review_order(network, ground, &evidence, NEAR_BY_LATENCY, moment.now);
+	bool changed = review_ranking(network, baseline, &evidence, RANK_BY_ALL, moment.now);
+	if (baseline->ranks_by_latency)
+		changed |= review_ranking(network, baseline, &evidence, RANK_BY_LATENCY, moment.now);
 
 	uint8_t n_measured = (uint8_t)__builtin_popcountll(evidence.measured);
 	changed |= !n_measured != !network->n_measured;
-	network->n_in_vain = n_measured > network->n_measured ? 0 : network->n_in_vain;
+	network->n_fruitless = n_measured > network->n_measured ? 0 : network->n_fruitless;
 	network->n_measured = n_measured;
 	network->weight = 0;
-	for (size_t i = 0; n_measured && i < ground->n_regions; i++)
+	for (size_t i = 0; n_measured && i < baseline->n_regions; i++)
 		network->weight = MAX(network->weight, evidence.of[i].n_samples);
 
-	uint8_t trial = review_trial(network, ground, &evidence, moment, open);
-	changed |= trial != network->trial;
-	network->trial = trial;
+	uint8_t exploring = review_exploration(network, baseline, &evidence, moment, open);
+	changed |= exploring != network->exploring;
+	network->exploring = exploring;
 	return changed;
 }

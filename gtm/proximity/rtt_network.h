@@ -10,52 +10,52 @@
 #include "gtm/proximity/rtt_rank.h"
 
 /* The wall clock lets GTMs explore the same network in the same time slot. */
-struct moment {
+struct steer_time {
 	mono_t now;
 	int64_t wall_ms;
 };
 
 /* The latest measurement from one edge, or from a member that reports for several. */
-struct reading {
+struct rtt_reading {
 	mono_t at;
 	uint32_t rtt_us, spread_us, n_samples;
-	uint16_t teller; /* distinguishes the reporters of one region */
+	uint16_t reporter; /* distinguishes the reporters of one region */
 	uint8_t region;
 };
-enum { TELLER_RECALLED = 0 }; /* loaded from this GTM's saved state */
+enum { REPORTER_SAVED = 0 }; /* loaded from this GTM's saved state */
 
-struct network {
+struct rtt_network {
 	net_key key;
 	mono_t due_at;            /* for rtt_network_review() */
-	struct reading *readings; /* owned */
+	struct rtt_reading *readings; /* owned */
 	struct geo_place place;
-	mono_t challenged_at[N_NEAR_WAYS]; /* since when another ranking is better; or MONO_NEVER */
-	mono_t trials_from;                /* MONO_NEVER: no region is worth exploring */
+	mono_t challenged_at[N_RANK_MODES]; /* since when another ranking is better; or MONO_NEVER */
+	mono_t explore_from;                /* MONO_NEVER: no region is worth exploring */
 	mono_t day_ends;    /* the end of the day in which explorations are counted */
-	int64_t trial_turn; /* of the last exploration */
+	int64_t explore_slot; /* of the last exploration */
 	uint32_t weight;    /* samples; 0: too few in any region */
-	uint16_t n_trials, turn_shift;
-	uint8_t n_in_vain; /* explorations since another region was last measured */
+	uint16_t n_explorations, slot_shift;
+	uint8_t n_fruitless; /* explorations since another region was last measured */
 	uint8_t n_measured;
 	uint8_t n_readings;
-	uint8_t challenger[N_NEAR_WAYS]; /* the first region of that better ranking */
-	uint8_t trial;                   /* this and `rankings` are as in struct prox_leaf */
-	uint8_t orders[];
+	uint8_t challenger[N_RANK_MODES]; /* the first region of that better ranking */
+	uint8_t exploring;                   /* this and `rankings` are as in struct prox_leaf */
+	uint8_t rankings[];
 };
 
 /* Returns NULL if out of memory. */
-struct network *network_new(const struct ground *ground, net_key key);
-void network_free(struct network *network);
+struct rtt_network *rtt_network_new(const struct geo_baseline *baseline, net_key key);
+void rtt_network_free(struct rtt_network *network);
 
 /* Errors: -ENOMEM. */
-int network_hear(struct network *network, const struct near_conf *conf,
-		 const struct reading *reading);
+int rtt_network_add(struct rtt_network *network, const struct latency_conf *conf,
+		 const struct rtt_reading *reading);
 /* Merges the readings into one row for each region. Returns the regions that have any. */
-region_set network_rows(const struct network *network, mono_t now, struct digest_row *ret_rows);
+region_set rtt_network_rows(const struct rtt_network *network, mono_t now, struct digest_row *ret_rows);
 /* The same as evidence, which is assessed if any region is measured. */
-void network_evidence(const struct network *network, const struct ground *ground, mono_t now,
-		      struct evidence *ret_evidence);
+void rtt_network_evidence(const struct rtt_network *network, const struct geo_baseline *baseline, mono_t now,
+		      struct rtt_evidence *ret_evidence);
 /* Expires old readings, ranks the regions, and starts or ends an exploration of a region in `open`.
  * Returns true if the map must change. */
-bool network_review(struct network *network, const struct ground *ground, struct moment moment,
+bool rtt_network_review(struct rtt_network *network, const struct geo_baseline *baseline, struct steer_time moment,
 		    region_set open);

@@ -22,17 +22,17 @@ enum {
 	RETRIES = 12,      /* of the nearest region, within `max_age` */
 };
 
-static bool is_measured(const struct evidence *evidence, size_t region)
+static bool is_measured(const struct rtt_evidence *evidence, size_t region)
 {
 	return evidence->measured & region_bit(region);
 }
 
-void evidence_weigh(const struct ground *ground, struct evidence *evidence)
+void rtt_assess(const struct geo_baseline *baseline, struct rtt_evidence *evidence)
 {
 	size_t best = (size_t)__builtin_ctzll(evidence->measured), home = best;
 	bool outruns_light = false;
 
-	for (size_t i = 0; i < ground->n_regions; i++) {
+	for (size_t i = 0; i < baseline->n_regions; i++) {
 		if (!is_measured(evidence, i))
 			continue;
 		best = evidence->of[i].rtt_ms < evidence->of[best].rtt_ms ? i : best;
@@ -43,21 +43,21 @@ void evidence_weigh(const struct ground *ground, struct evidence *evidence)
 	evidence->best = (uint8_t)best;
 	evidence->home = (uint8_t)home;
 	if (outruns_light || evidence->km[best] < 0)
-		evidence->credit = CREDIT_NONE;
+		evidence->trust = TRUST_NONE;
 	else if (evidence->of[home].rtt_ms > evidence->km[home] * WORST_MS_PER_KM + ACCESS_MS)
-		evidence->credit = CREDIT_DOUBTED;
+		evidence->trust = TRUST_LOW;
 	else
-		evidence->credit = CREDIT_GOOD;
+		evidence->trust = TRUST_HIGH;
 }
 
 /* ---- ranking ---- */
 
 /* Estimates an unmeasured region's RTT from how much farther it is than the best measured one.
  * Without a location, the path is assumed to lead through that one. */
-static double guess_ms(const struct ground *ground, const struct evidence *evidence, size_t region,
+static double estimate_rtt_ms(const struct geo_baseline *baseline, const struct rtt_evidence *evidence, size_t region,
 		       bool has_place)
 {
-	double km = has_place ? evidence->km[region] : ground->km[evidence->best][region];
+	double km = has_place ? evidence->km[region] : baseline->km[evidence->best][region];
 
 	if (km < 0)
 		return UNKNOWN_MS;
@@ -65,7 +65,7 @@ static double guess_ms(const struct ground *ground, const struct evidence *evide
 	       (km - (has_place ? evidence->km[evidence->best] : 0)) * USUAL_MS_PER_KM;
 }
 
-static double margin_ms(const struct near_conf *conf, double rtt_ms)
+static double margin_ms(const struct latency_conf *conf, double rtt_ms)
 {
 	return fmax((double)conf->margin_ms, rtt_ms * conf->margin_pct / 100);
 }
@@ -78,35 +78,35 @@ static void move_up(uint8_t *order, size_t from, size_t to)
 	order[to] = region;
 }
 
-void evidence_rank(const struct ground *ground, const struct evidence *evidence, enum near_way way,
+void rtt_rank(const struct geo_baseline *baseline, const struct rtt_evidence *evidence, enum rank_mode mode,
 		   uint8_t *order)
 {
-	enum credit credit = way == NEAR_BY_ALL ? evidence->credit : CREDIT_NONE;
-	double at_worst_ms[NEAR_MAX_REGIONS] = { 0 }, to_beat_ms[NEAR_MAX_REGIONS] = { 0 };
+	enum geo_trust trust = mode == RANK_BY_ALL ? evidence->trust : TRUST_NONE;
+	double at_worst_ms[PROX_MAX_REGIONS] = { 0 }, to_beat_ms[PROX_MAX_REGIONS] = { 0 };
 	size_t first = 0;
 
-	for (size_t i = 0; i < ground->n_regions; i++) {
+	for (size_t i = 0; i < baseline->n_regions; i++) {
 		bool measured = is_measured(evidence, i);
 		double ms = measured ? evidence->of[i].rtt_ms
-				     : guess_ms(ground, evidence, i, credit == CREDIT_GOOD);
+				     : estimate_rtt_ms(baseline, evidence, i, trust == TRUST_HIGH);
 		double error_ms = measured ? evidence->of[i].error_ms : 0;
 
 		at_worst_ms[i] = ms + error_ms;
-		to_beat_ms[i] = ms - error_ms - margin_ms(ground->conf, ms);
+		to_beat_ms[i] = ms - error_ms - margin_ms(baseline->conf, ms);
 	}
 	/* An estimate never wins first place, and an unmeasured nearest region keeps it. */
-	bool is_open = is_measured(evidence, order[0]) || credit == CREDIT_NONE;
+	bool is_open = is_measured(evidence, order[0]) || trust == TRUST_NONE;
 	while (is_open && (at_worst_ms[evidence->best] < to_beat_ms[order[first]] ||
 			   (first && !is_measured(evidence, order[first]))))
 		first++;
 	move_up(order, first, 0);
-	for (size_t i = 2; i < ground->n_regions; i++) {
-		double mine_ms = at_worst_ms[order[i]];
+	for (size_t i = 2; i < baseline->n_regions; i++) {
+		double its_ms = at_worst_ms[order[i]];
 		size_t to = i;
 
 		/* It may pass a near-equal region to overtake a clearly slower one. */
-		for (size_t k = i - 1; k > 0 && mine_ms < at_worst_ms[order[k]]; k--)
-			to = mine_ms < to_beat_ms[order[k]] ? k : to;
+		for (size_t k = i - 1; k > 0 && its_ms < at_worst_ms[order[k]]; k--)
+			to = its_ms < to_beat_ms[order[k]] ? k : to;
 		move_up(order, i, to);
 	}
 }
@@ -115,74 +115,74 @@ void evidence_rank(const struct ground *ground, const struct evidence *evidence,
 
 /* True if light from the network's location would take longer than the best RTT. If the location is
  * in doubt, the bound is the RTT to the nearest measured region. */
-static bool is_absurd(const struct ground *ground, const struct evidence *evidence, size_t region)
+static bool cannot_be_faster(const struct geo_baseline *baseline, const struct rtt_evidence *evidence, size_t region)
 {
 	double best_ms = evidence->of[evidence->best].rtt_ms;
 
-	if (ground->km[evidence->best][region] * LIGHT_MS_PER_KM > 2 * best_ms)
+	if (baseline->km[evidence->best][region] * LIGHT_MS_PER_KM > 2 * best_ms)
 		return true; /* no location is near both regions */
-	if (evidence->credit == CREDIT_NONE)
+	if (evidence->trust == TRUST_NONE)
 		return false;
-	if (evidence->credit == CREDIT_GOOD)
+	if (evidence->trust == TRUST_HIGH)
 		return evidence->km[region] * LIGHT_MS_PER_KM >
-		       best_ms - margin_ms(ground->conf, best_ms);
+		       best_ms - margin_ms(baseline->conf, best_ms);
 	return evidence->km[region] * LIGHT_MS_PER_KM > evidence->of[evidence->home].rtt_ms;
 }
 
 /* How badly the measurements fit a network that is located at this region. */
-static double misfit(const struct ground *ground, const struct evidence *evidence, size_t region)
+static double location_error(const struct geo_baseline *baseline, const struct rtt_evidence *evidence, size_t region)
 {
 	double sum = 0;
 
-	for (size_t i = 0; i < ground->n_regions; i++) {
-		if (!is_measured(evidence, i) || ground->km[i][region] < 0)
+	for (size_t i = 0; i < baseline->n_regions; i++) {
+		if (!is_measured(evidence, i) || baseline->km[i][region] < 0)
 			continue;
 		double off = log((evidence->of[i].rtt_ms + ACCESS_MS / 2.0) /
-				 (ground->km[i][region] * USUAL_MS_PER_KM + ACCESS_MS));
+				 (baseline->km[i][region] * USUAL_MS_PER_KM + ACCESS_MS));
 		sum += off * off;
 	}
 	return sum;
 }
 
 /* The region with the lowest cost is explored first. */
-static double remoteness(const struct ground *ground, const struct evidence *evidence,
+static double exploration_cost(const struct geo_baseline *baseline, const struct rtt_evidence *evidence,
 			 size_t region)
 {
-	if (!ground->places[region].known)
+	if (!baseline->places[region].known)
 		return UNKNOWN_MS;
-	return evidence->credit == CREDIT_GOOD ? evidence->km[region]
-					       : misfit(ground, evidence, region);
+	return evidence->trust == TRUST_HIGH ? evidence->km[region]
+					       : location_error(baseline, evidence, region);
 }
 
 /* The nearest region may have recovered long ago, and no client goes there to measure it. */
-static bool deserves_retry(const struct ground *ground, const struct evidence *evidence)
+static bool deserves_retry(const struct geo_baseline *baseline, const struct rtt_evidence *evidence)
 {
 	int64_t behind_s =
 		(int64_t)evidence->of[evidence->home].age_s - evidence->of[evidence->best].age_s;
 
-	return evidence->credit != CREDIT_NONE &&
-	       behind_s * MS_PER_S > ground->conf->max_age_ms / RETRIES &&
-	       !is_absurd(ground, evidence, evidence->home);
+	return evidence->trust != TRUST_NONE &&
+	       behind_s * MS_PER_S > baseline->conf->max_age_ms / RETRIES &&
+	       !cannot_be_faster(baseline, evidence, evidence->home);
 }
 
-uint8_t evidence_candidate(const struct ground *ground, const struct evidence *evidence,
+uint8_t rtt_candidate(const struct geo_baseline *baseline, const struct rtt_evidence *evidence,
 			   region_set open)
 {
-	int most = evidence->credit == CREDIT_GOOD ? MOST_MEASURED : MOST_SEARCHED;
+	int most = evidence->trust == TRUST_HIGH ? MOST_MEASURED : MOST_SEARCHED;
 	uint8_t candidate = NO_REGION;
 	double least = INFINITY;
 
-	if ((open & region_bit(evidence->home)) && deserves_retry(ground, evidence))
+	if ((open & region_bit(evidence->home)) && deserves_retry(baseline, evidence))
 		return evidence->home;
 	if (__builtin_popcountll(evidence->measured) >= most ||
-	    evidence->of[evidence->best].rtt_ms <= (double)ground->conf->margin_ms)
+	    evidence->of[evidence->best].rtt_ms <= (double)baseline->conf->margin_ms)
 		return NO_REGION;
-	for (size_t i = 0; i < ground->n_regions; i++) {
-		if (!(open & ~evidence->measured & region_bit(i)) || is_absurd(ground, evidence, i))
+	for (size_t i = 0; i < baseline->n_regions; i++) {
+		if (!(open & ~evidence->measured & region_bit(i)) || cannot_be_faster(baseline, evidence, i))
 			continue;
-		double mine = remoteness(ground, evidence, i);
-		if (mine < least) {
-			least = mine;
+		double value = exploration_cost(baseline, evidence, i);
+		if (value < least) {
+			least = value;
 			candidate = (uint8_t)i;
 		}
 	}

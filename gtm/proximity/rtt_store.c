@@ -12,82 +12,82 @@
 #include "core/base/hash_table.h"
 #include "core/base/obj.h"
 
-struct block {
+struct rtt_block {
 	UT_hash_handle hh;
 	net_key key;
 	mono_t due_at;
 	bool is_changed;
-	struct network **networks; /* owned; sorted by key, so each precedes those inside it */
+	struct rtt_network **networks; /* owned; sorted by key, so each precedes those inside it */
 	size_t n;
 };
 
-struct survey {
+struct rtt_store {
 	struct snapshot snapshot; /* for its reference count */
-	struct block *blocks;
-	struct near_map *map; /* a reference */
-	struct survey_counts counts;
+	struct rtt_block *blocks;
+	struct prox_map *map; /* a reference */
+	struct rtt_counts counts;
 };
 
-static void drop_block(struct survey *survey, struct block *block)
+static void drop_block(struct rtt_store *rtts, struct rtt_block *block)
 {
 	/* The analyser believes that a table which is not empty may have no first item. */
 	TABLE_DELETE(
-		survey->blocks,
+		rtts->blocks,
 		block); /* NOLINT(clang-analyzer-core.NullDereference,clang-analyzer-unix.Malloc) */
 	for (size_t i = 0; i < block->n; i++)
-		network_free(block->networks[i]);
+		rtt_network_free(block->networks[i]);
 	free(block->networks);
 	free(block);
 }
 
-static void free_survey(struct snapshot *snapshot)
+static void free_rtt_store(struct snapshot *snapshot)
 {
-	struct survey *survey = CONTAINER_OF(snapshot, struct survey, snapshot);
-	struct block *block, *next;
+	struct rtt_store *rtts = CONTAINER_OF(snapshot, struct rtt_store, snapshot);
+	struct rtt_block *block, *next;
 
-	TABLE_FOREACH (survey->blocks, block, next)
-		drop_block(survey, block);
-	near_map_unref(survey->map);
-	free(survey);
+	TABLE_FOREACH (rtts->blocks, block, next)
+		drop_block(rtts, block);
+	prox_map_unref(rtts->map);
+	free(rtts);
 }
 
-int survey_new(const struct ground *ground, struct survey **ret_survey)
+int rtt_store_new(const struct geo_baseline *baseline, struct rtt_store **ret_rtts)
 {
-	struct survey *survey = calloc(1, sizeof(*survey));
+	struct rtt_store *rtts = calloc(1, sizeof(*rtts));
 
-	if (!survey)
+	if (!rtts)
 		return err_new(-ENOMEM);
-	snapshot_init(&survey->snapshot, free_survey);
-	survey->map = near_map_ref(ground->map);
-	*ret_survey = survey;
+	snapshot_init(&rtts->snapshot, free_rtt_store);
+	rtts->map = prox_map_ref(baseline->map);
+	*ret_rtts = rtts;
 	return 0;
 }
 
-struct survey *survey_ref(struct survey *survey)
+struct rtt_store *rtt_store_ref(struct rtt_store *rtts)
 {
-	snapshot_ref(&survey->snapshot);
-	return survey;
+	snapshot_ref(&rtts->snapshot);
+	return rtts;
 }
 
-void survey_unref(struct survey *survey)
+void rtt_store_unref(struct rtt_store *rtts)
 {
-	if (survey)
-		snapshot_unref(&survey->snapshot);
+	if (rtts)
+		snapshot_unref(&rtts->snapshot);
 }
 
 /* ---- lookup ---- */
 
-static struct block *find_block(const struct survey *survey, net_key inside)
+static struct rtt_block *find_block(const struct rtt_store *rtts, net_key net)
 {
-	net_key key = net_widen(inside, NET_WIDEST);
-	struct block *block;
+	net_key key = net_widen(net, NET_WIDEST);
+	struct rtt_block *block;
 
-	TABLE_FIND(survey->blocks, span_of(&key, sizeof(key)), block);
+	TABLE_FIND(rtts->blocks, span_of(&key, sizeof(key)), block);
 	return block;
 }
 
 /* The index of `key`, or where it would be inserted. */
-static size_t place_of(const struct block *block, net_key key)
+static size_t network_index(const struct rtt_block *block, net_key key)
 {
 	size_t from = 0, to = block->n;
 
@@ -102,168 +102,168 @@ static size_t place_of(const struct block *block, net_key key)
 	return from;
 }
 
-static struct network *find(const struct block *block, net_key key)
+static struct rtt_network *find_network(const struct rtt_block *block, net_key key)
 {
-	size_t at = place_of(block, key);
+	size_t at = network_index(block, key);
 
 	return at < block->n && block->networks[at]->key == key ? block->networks[at] : NULL;
 }
 
-static bool is_one_place(const struct ground *ground, net_key key)
+static bool is_one_location(const struct geo_baseline *baseline, net_key key)
 {
 	const struct prefix prefix = net_prefix(key);
 
-	return near_map_match(ground->map, span_of(prefix.ip, prefix.len)).scope_bits <=
+	return prox_map_match(baseline->map, span_of(prefix.ip, prefix.len)).scope_bits <=
 	       prefix.bits;
 }
 
 /* The network that ranks all of `key`: itself or, for NET_WIDE, the first measured one inside. */
-static const struct network *speaker_of(const struct block *block, const struct ground *ground,
+static const struct rtt_network *ranking_source(const struct rtt_block *block, const struct geo_baseline *baseline,
 					net_key key)
 {
 	if (net_width_of(key) != NET_WIDE) {
-		const struct network *itself = find(block, key);
+		const struct rtt_network *itself = find_network(block, key);
 		return itself && itself->weight ? itself : NULL;
 	}
-	for (size_t i = place_of(block, key);
+	for (size_t i = network_index(block, key);
 	     i < block->n && net_widen(block->networks[i]->key, NET_WIDE) == key; i++) {
 		if (block->networks[i]->weight)
-			return is_one_place(ground, key) ? block->networks[i] : NULL;
+			return is_one_location(baseline, key) ? block->networks[i] : NULL;
 	}
 	return NULL;
 }
 
-const struct network *survey_find(const struct survey *survey, const struct ground *ground,
+const struct rtt_network *rtt_store_find(const struct rtt_store *rtts, const struct geo_baseline *baseline,
 				  struct span ip)
 {
-	const struct block *block = find_block(survey, net_of_ip(ip));
-	const struct network *found = NULL;
+	const struct rtt_block *block = find_block(rtts, net_of_ip(ip));
+	const struct rtt_network *found = NULL;
 
 	for (enum net_width width = NET_NARROW; block && !found && width <= NET_WIDEST; width++)
-		found = speaker_of(block, ground, net_widen(net_of_ip(ip), width));
+		found = ranking_source(block, baseline, net_widen(net_of_ip(ip), width));
 	return found;
 }
 
-void survey_each(const struct survey *survey, void (*fn)(const struct network *network, void *arg),
+void rtt_store_each(const struct rtt_store *rtts, void (*fn)(const struct rtt_network *network, void *arg),
 		 void *arg)
 {
-	struct block *block, *next;
+	struct rtt_block *block, *next;
 
-	TABLE_FOREACH (survey->blocks, block, next) {
+	TABLE_FOREACH (rtts->blocks, block, next) {
 		for (size_t i = 0; i < block->n; i++)
 			fn(block->networks[i], arg);
 	}
 }
 
-struct near_map *survey_map(const struct survey *survey)
+struct prox_map *rtt_store_map(const struct rtt_store *rtts)
 {
-	return survey->map;
+	return rtts->map;
 }
 
-struct survey_counts survey_counts(const struct survey *survey)
+struct rtt_counts rtt_store_counts(const struct rtt_store *rtts)
 {
-	return survey->counts;
+	return rtts->counts;
 }
 
 /* ---- new readings ---- */
 
-static struct block *add_block(struct survey *survey, net_key inside)
+static struct rtt_block *add_block(struct rtt_store *rtts, net_key net)
 {
-	struct block *block = calloc(1, sizeof(*block));
+	struct rtt_block *block = calloc(1, sizeof(*block));
 
 	if (!block)
 		return NULL;
-	block->key = net_widen(inside, NET_WIDEST);
-	if (!TABLE_ADD(survey->blocks, span_of(&block->key, sizeof(block->key)), block))
+	block->key = net_widen(net, NET_WIDEST);
+	if (!TABLE_ADD(rtts->blocks, span_of(&block->key, sizeof(block->key)), block))
 		free(TAKE(block));
 	return block;
 }
 
-static struct network *add_network(struct block *block, const struct ground *ground, net_key key)
+static struct rtt_network *add_network(struct rtt_block *block, const struct geo_baseline *baseline, net_key key)
 {
-	struct network **networks =
-		reallocarray(block->networks, block->n + 1, sizeof(struct network *));
+	struct rtt_network **networks =
+		reallocarray(block->networks, block->n + 1, sizeof(struct rtt_network *));
 
 	if (!networks)
 		return NULL;
 	block->networks = networks;
-	struct network *network = network_new(ground, key);
+	struct rtt_network *network = rtt_network_new(baseline, key);
 	if (!network)
 		return NULL;
-	size_t at = place_of(block, key);
-	memmove(networks + at + 1, networks + at, (block->n++ - at) * sizeof(struct network *));
+	size_t at = network_index(block, key);
+	memmove(networks + at + 1, networks + at, (block->n++ - at) * sizeof(struct rtt_network *));
 	networks[at] = network;
 	return network;
 }
 
 /* The second half of `max_networks` is reserved for networks with enough samples to be ranked. */
-static bool has_room(const struct survey *survey, const struct near_conf *conf,
-		     const struct reading *reading)
+static bool can_add_network(const struct rtt_store *rtts, const struct latency_conf *conf,
+		     const struct rtt_reading *reading)
 {
-	return survey->counts.n_networks <
+	return rtts->counts.n_networks <
 	       conf->max_networks / (reading->n_samples < conf->min_samples ? 2 : 1);
 }
 
-static bool hear(struct survey *survey, const struct ground *ground, net_key key,
-		 const struct reading *reading)
+static bool add_reading(struct rtt_store *rtts, const struct geo_baseline *baseline, net_key key,
+		 const struct rtt_reading *reading)
 {
-	struct block *block = find_block(survey, key);
-	struct network *network = block ? find(block, key) : NULL;
+	struct rtt_block *block = find_block(rtts, key);
+	struct rtt_network *network = block ? find_network(block, key) : NULL;
 
-	if (!network && has_room(survey, ground->conf, reading)) {
-		block = block ? block : add_block(survey, key);
-		network = block ? add_network(block, ground, key) : NULL;
-		survey->counts.n_networks += network != NULL;
+	if (!network && can_add_network(rtts, baseline->conf, reading)) {
+		block = block ? block : add_block(rtts, key);
+		network = block ? add_network(block, baseline, key) : NULL;
+		rtts->counts.n_networks += network != NULL;
 	}
 	if (!network)
 		return false;
 	block->due_at = MONO_ZERO;
-	return network_hear(network, ground->conf, reading) == 0;
+	return rtt_network_add(network, baseline->conf, reading) == 0;
 }
 
-size_t survey_hear(struct survey *survey, const struct ground *ground,
-		   const struct survey_news *news, mono_t now)
+size_t rtt_store_add(struct rtt_store *rtts, const struct geo_baseline *baseline,
+		   const struct rtt_report *report, mono_t now)
 {
 	size_t n_dropped = 0;
 
-	for (size_t i = 0; i < news->n_rows; i++) {
-		const struct digest_row *row = &news->rows[i];
-		const struct reading reading = {
+	for (size_t i = 0; i < report->n_rows; i++) {
+		const struct digest_row *row = &report->rows[i];
+		const struct rtt_reading reading = {
 			.at = mono_add_ms(now, -MS_PER_S * row->age_s),
 			.rtt_us = row->rtt_us,
 			.spread_us = row->spread_us,
 			.n_samples = MAX(row->n_samples, 1u),
-			.teller = news->teller,
-			.region = news->region,
+			.reporter = report->reporter,
+			.region = report->region,
 		};
 
 		/* If a wide network spans several locations, each region sees different clients. */
-		if (net_width_of(row->net) == NET_NARROW || is_one_place(ground, row->net))
-			n_dropped += !hear(survey, ground, row->net, &reading);
+		if (net_width_of(row->net) == NET_NARROW || is_one_location(baseline, row->net))
+			n_dropped += !add_reading(rtts, baseline, row->net, &reading);
 	}
 	return n_dropped;
 }
 
 /* ---- review ---- */
 
-static void review_block(struct survey *survey, struct block *block, const struct ground *ground,
-			 struct moment moment, region_set open)
+static void review_block(struct rtt_store *rtts, struct rtt_block *block, const struct geo_baseline *baseline,
+			 struct steer_time moment, region_set open)
 {
 	size_t n = 0;
 
 	block->due_at = MONO_NEVER;
 	for (size_t i = 0; i < block->n; i++) {
-		struct network *network = block->networks[i];
+		struct rtt_network *network = block->networks[i];
 
-		survey->counts.n_trials -= network->trial != NO_REGION;
+		rtts->counts.n_explorations -= network->exploring != NO_REGION;
 		if (!mono_before(moment.now, network->due_at))
-			block->is_changed |= network_review(network, ground, moment, open);
+			block->is_changed |= rtt_network_review(network, baseline, moment, open);
 		if (network->n_readings == 0) {
-			network_free(network);
-			survey->counts.n_networks--;
+			rtt_network_free(network);
+			rtts->counts.n_networks--;
 			continue;
 		}
-		survey->counts.n_trials += network->trial != NO_REGION;
+		rtts->counts.n_explorations += network->exploring != NO_REGION;
 		block->due_at = mono_min(block->due_at, network->due_at);
 		block->networks[n++] = network;
 	}
@@ -271,77 +271,77 @@ static void review_block(struct survey *survey, struct block *block, const struc
 }
 
 /* `under` is the network that ranks `key` so far, or NULL. Returns the one that does now. */
-static const struct network *paint(struct near_draft *draft, const struct ground *ground,
-				   net_key key, const struct network *speaker,
-				   const struct network *under)
+static const struct rtt_network *write_ranking(struct prox_draft *draft, const struct geo_baseline *baseline,
+				   net_key key, const struct rtt_network *source,
+				   const struct rtt_network *under)
 {
 	const struct prefix where = net_prefix(key);
 
-	if (!speaker ||
-	    (under && under->trial == speaker->trial &&
-	     memcmp(under->orders, speaker->orders, N_NEAR_WAYS * ground->n_regions) == 0))
+	if (!source ||
+	    (under && under->exploring == source->exploring &&
+	     memcmp(under->rankings, source->rankings, N_RANK_MODES * baseline->n_regions) == 0))
 		return under;
-	near_draft_paint(draft, &where, speaker->orders, speaker->trial);
-	return speaker;
+	prox_draft_set(draft, &where, source->rankings, source->exploring);
+	return source;
 }
 
-static void paint_block(struct near_draft *draft, const struct block *block,
-			const struct ground *ground)
+static void write_block_to_map(struct prox_draft *draft, const struct rtt_block *block,
+			const struct geo_baseline *baseline)
 {
-	const struct prefix whole = net_prefix(block->key);
-	const struct network *of_block, *of_wide = NULL;
+	const struct prefix prefix = net_prefix(block->key);
+	const struct rtt_network *of_block, *of_wide = NULL;
 	net_key wide = 0;
 
-	near_draft_clear(draft, &whole);
-	of_block = paint(draft, ground, block->key, speaker_of(block, ground, block->key), NULL);
+	prox_draft_clear(draft, &prefix);
+	of_block = write_ranking(draft, baseline, block->key, ranking_source(block, baseline, block->key), NULL);
 	for (size_t i = 0; i < block->n; i++) {
-		const struct network *network = block->networks[i];
+		const struct rtt_network *network = block->networks[i];
 
 		if (wide != net_widen(network->key, NET_WIDE)) {
 			wide = net_widen(network->key, NET_WIDE);
-			of_wide = paint(draft, ground, wide, speaker_of(block, ground, wide),
+			of_wide = write_ranking(draft, baseline, wide, ranking_source(block, baseline, wide),
 					of_block);
 		}
 		if (network->weight && net_width_of(network->key) == NET_NARROW)
-			(void)paint(draft, ground, network->key, network, of_wide);
+			(void)write_ranking(draft, baseline, network->key, network, of_wide);
 	}
 }
 
-static int renew_map(struct survey *survey, const struct ground *ground)
+static int rebuild_prox_map(struct rtt_store *rtts, const struct geo_baseline *baseline)
 {
-	struct block *block, *next;
-	struct near_draft *draft;
-	struct near_map *map;
-	int r = near_draft_new(survey->map, &draft);
+	struct rtt_block *block, *next;
+	struct prox_draft *draft;
+	struct prox_map *map;
+	int r = prox_draft_new(rtts->map, &draft);
 
 	if (r < 0)
 		return err_pass(r);
-	TABLE_FOREACH (survey->blocks, block, next) {
+	TABLE_FOREACH (rtts->blocks, block, next) {
 		if (block->is_changed)
-			paint_block(draft, block, ground);
+			write_block_to_map(draft, block, baseline);
 	}
-	r = near_draft_end(draft, &map);
+	r = prox_draft_end(draft, &map);
 	if (r < 0)
 		return err_pass(r);
-	near_map_unref(survey->map);
-	survey->map = map;
-	TABLE_FOREACH (survey->blocks, block, next)
+	prox_map_unref(rtts->map);
+	rtts->map = map;
+	TABLE_FOREACH (rtts->blocks, block, next)
 		block->is_changed = false;
 	return 0;
 }
 
-int survey_review(struct survey *survey, const struct ground *ground, struct moment moment,
+int rtt_store_review(struct rtt_store *rtts, const struct geo_baseline *baseline, struct steer_time moment,
 		  region_set open)
 {
-	struct block *block, *next;
+	struct rtt_block *block, *next;
 	bool is_changed = false;
 
-	TABLE_FOREACH (survey->blocks, block, next) {
+	TABLE_FOREACH (rtts->blocks, block, next) {
 		if (!mono_before(moment.now, block->due_at))
-			review_block(survey, block, ground, moment, open);
+			review_block(rtts, block, baseline, moment, open);
 		is_changed |= block->is_changed;
 		if (block->n == 0 && !block->is_changed)
-			drop_block(survey, block);
+			drop_block(rtts, block);
 	}
-	return is_changed ? err_pass(renew_map(survey, ground)) : 0;
+	return is_changed ? err_pass(rebuild_prox_map(rtts, baseline)) : 0;
 }

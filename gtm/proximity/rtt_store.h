@@ -8,38 +8,38 @@
 
 #include "gtm/proximity/rtt_network.h"
 
-struct survey;
+struct rtt_store;
 
 /* Errors: -ENOMEM. */
-int survey_new(const struct ground *ground, struct survey **ret_survey);
-struct survey *survey_ref(struct survey *survey);
-void survey_unref(struct survey *survey); /* accepts NULL */
+int rtt_store_new(const struct geo_baseline *baseline, struct rtt_store **ret_rtts);
+struct rtt_store *rtt_store_ref(struct rtt_store *rtts);
+void rtt_store_unref(struct rtt_store *rtts); /* accepts NULL */
 
 /* Rows of one region's digest. */
-struct survey_news {
+struct rtt_report {
 	uint8_t region;
-	uint16_t teller;
+	uint16_t reporter;
 	const struct digest_row *rows;
 	size_t n_rows;
 };
 /* Returns the number of rows dropped for lack of space. */
-size_t survey_hear(struct survey *survey, const struct ground *ground,
-		   const struct survey_news *news, mono_t now);
+size_t rtt_store_add(struct rtt_store *rtts, const struct geo_baseline *baseline,
+		   const struct rtt_report *report, mono_t now);
 
 /* Reviews the networks that are due, and rebuilds the map if needed. `open` has the regions that
  * may be explored. Errors: as prox_draft_end(); the last map stays, and the next call retries. */
-int survey_review(struct survey *survey, const struct ground *ground, struct moment moment,
+int rtt_store_review(struct rtt_store *rtts, const struct geo_baseline *baseline, struct steer_time moment,
 		  region_set open);
 /* Borrowed until the next review. */
-struct near_map *survey_map(const struct survey *survey);
+struct prox_map *rtt_store_map(const struct rtt_store *rtts);
 
 /* The network whose ranking the map uses for this address, or NULL. Valid until the next review. */
-const struct network *survey_find(const struct survey *survey, const struct ground *ground,
+const struct rtt_network *rtt_store_find(const struct rtt_store *rtts, const struct geo_baseline *baseline,
 				  struct span ip);
-void survey_each(const struct survey *survey, void (*fn)(const struct network *network, void *arg),
+void rtt_store_each(const struct rtt_store *rtts, void (*fn)(const struct rtt_network *network, void *arg),
 		 void *arg);
 
-struct survey_counts {
-	size_t n_networks, n_trials;
+struct rtt_counts {
+	size_t n_networks, n_explorations;
 };
-struct survey_counts survey_counts(const struct survey *survey);
+struct rtt_counts rtt_store_counts(const struct rtt_store *rtts);

@@ -9,7 +9,7 @@
 
 enum { MAX_PROBE_STEPS = 20 };
 
-__attribute__((format(printf, 3, 4))) static void add_step(json_t *steps, const char *step,
+__attribute__((format(printf, 3, 4))) static void add_explain_step(json_t *steps, const char *step,
 							   const char *fmt, ...)
 {
 	char text[2048];
@@ -31,16 +31,16 @@ static void explain_client(json_t *steps, const struct client_net *client,
 	addr_ip_text(&addr, text);
 	const char *country = origin->country[0] ? origin->country : "an unknown country";
 	if (origin->place.known && !origin->country[0] && origin->continent[0])
-		add_step(steps, "client",
+		add_explain_step(steps, "client",
 			 "%s/%u is on the continent %s (GeoIP location %.2f, %.2f)", text, bits,
 			 origin->continent, origin->place.latitude, origin->place.longitude);
 	else if (origin->place.known)
-		add_step(steps, "client", "%s/%u is in %s (GeoIP location %.2f, %.2f)", text, bits,
+		add_explain_step(steps, "client", "%s/%u is in %s (GeoIP location %.2f, %.2f)", text, bits,
 			 country, origin->place.latitude, origin->place.longitude);
 	else
-		add_step(steps, "client", "%s/%u has no GeoIP location", text, bits);
+		add_explain_step(steps, "client", "%s/%u has no GeoIP location", text, bits);
 	if (client->reserved_bits && !origin->place.known)
-		add_step(steps, "client",
+		add_explain_step(steps, "client",
 			 "the subnet is not routable: unless an override, a pin or a measurement "
 			 "covers it, the resolver's address decides; run explain for that address");
 }
@@ -52,54 +52,54 @@ static const char *site_name(const struct steer_table *table, int site)
 	return site == table->everywhere ? "all regions" : table->conf->regions[site].name;
 }
 
-static void explain_measured(json_t *steps, const struct ground *ground,
-			     const struct network *network, mono_t now)
+static void explain_measured(json_t *steps, const struct geo_baseline *baseline,
+			     const struct rtt_network *network, mono_t now)
 {
-	static const char *const credits[] = {
-		[CREDIT_GOOD] = "the latency matches the GeoIP location",
-		[CREDIT_DOUBTED] = "the latency is high for the GeoIP location",
-		[CREDIT_NONE] =
+	static const char *const trust_texts[] = {
+		[TRUST_HIGH] = "the latency matches the GeoIP location",
+		[TRUST_LOW] = "the latency is high for the GeoIP location",
+		[TRUST_NONE] =
 			"the GeoIP location is missing or contradicts the latency, and is ignored",
 	};
 	const struct prefix prefix = net_prefix(network->key);
 	char text[PREFIX_TEXT_MAX];
-	struct evidence evidence;
+	struct rtt_evidence evidence;
 
-	network_evidence(network, ground, now, &evidence);
+	rtt_network_evidence(network, baseline, now, &evidence);
 	prefix_text(&prefix, text);
-	for (size_t i = 0; i < ground->n_regions; i++) {
-		const struct evidence_of *of = &evidence.of[i];
+	for (size_t i = 0; i < baseline->n_regions; i++) {
+		const struct region_rtt *of = &evidence.of[i];
 
 		if (of->n_samples)
-			add_step(steps, "latency",
+			add_explain_step(steps, "latency",
 				 "%s to %s: %.1f ms +/- %.1f, from %u samples%s, last sampled %u s "
 				 "ago",
-				 text, ground->names[i], of->rtt_ms, of->error_ms, of->n_samples,
+				 text, baseline->names[i], of->rtt_ms, of->error_ms, of->n_samples,
 				 evidence.measured & region_bit(i) ? "" : " (too few)", of->age_s);
 	}
 	if (!evidence.measured)
 		return;
-	uint8_t candidate = evidence_candidate(ground, &evidence, ~(region_set)0);
-	add_step(steps, "latency", "%s; next region to explore: %s (explorations today: %u)",
-		 credits[evidence.credit],
-		 candidate == NO_REGION ? "none" : ground->names[candidate], network->n_trials);
-	if (!mono_before(now, network->challenged_at[NEAR_BY_ALL]))
-		add_step(steps, "latency",
+	uint8_t candidate = rtt_candidate(baseline, &evidence, ~(region_set)0);
+	add_explain_step(steps, "latency", "%s; next region to explore: %s (explorations today: %u)",
+		 trust_texts[evidence.trust],
+		 candidate == NO_REGION ? "none" : baseline->names[candidate], network->n_explorations);
+	if (!mono_before(now, network->challenged_at[RANK_BY_ALL]))
+		add_explain_step(steps, "latency",
 			 "a ranking with %s first has been faster for %lld s, and applies after "
 			 "%lld s",
-			 ground->names[network->challenger[NEAR_BY_ALL]],
-			 (long long)(mono_diff_ms(now, network->challenged_at[NEAR_BY_ALL]) /
+			 baseline->names[network->challenger[RANK_BY_ALL]],
+			 (long long)(mono_diff_ms(now, network->challenged_at[RANK_BY_ALL]) /
 				     MS_PER_S),
-			 (long long)(ground->conf->hold_ms / MS_PER_S));
+			 (long long)(baseline->conf->hold_ms / MS_PER_S));
 }
 
-static const char *why_so(const struct steer_route *route, enum steer_policy policy,
+static const char *ranking_reason(const struct steer_route *route, enum steer_policy policy,
 			  bool is_measured, bool is_located)
 {
 	static const char *const exceptions[] = {
 		[STEER_BY_OVERRIDE] = "by the name's overrides",
 		[STEER_BY_PIN] = "by steering.pins",
-		[STEER_BY_TRIAL] = "temporary exploration, to measure the latency",
+		[STEER_BY_EXPLORATION] = "temporary exploration, to measure the latency",
 	};
 	static const char *const policies[] = {
 		[STEER_NEAREST] = "in the configured order",
@@ -128,68 +128,68 @@ static void explain_order(json_t *steps, const struct steer_table *table, const 
 		    origin->km[order.at[i]] >= 0)
 			buf_printf(&text, " (%.0f km)", origin->km[order.at[i]]);
 	}
-	add_step(steps, "rank", "%s: %.*s", why, (int)text.len,
+	add_explain_step(steps, "rank", "%s: %.*s", why, (int)text.len,
 		 text.len ? (const char *)text.at : "");
 }
 
-static const char *selection_text(const struct standing *standing, unsigned hash_permille)
+static const char *selection_text(const struct site_status *status, unsigned hash_permille)
 {
-	bool as_spillover = hash_permille < standing->admits.guests_permille;
+	bool as_spillover = hash_permille < status->admits.spill_permille;
 
-	if (hash_permille < standing->admits.own_permille)
+	if (hash_permille < status->admits.own_permille)
 		return as_spillover ? "selected" : "selected, except as spillover";
 	return as_spillover ? "selected only as spillover" : "not selected";
 }
 
 /* `client` is NULL if no admission limit applies to it. */
-static void explain_standing(json_t *steps, const struct steer_region_conf *region,
-			     const struct standing *standing, const struct client_net *client)
+static void explain_site(json_t *steps, const struct steer_region_conf *region,
+			     const struct site_status *status, const struct client_net *client)
 {
 	char text[ERROR_TEXT_MAX];
 
-	if (standing->why == finding_text(FINDING_WORKS))
-		add_step(steps, "health",
+	if (status->why == finding_text(FINDING_UP))
+		add_explain_step(steps, "health",
 			 "%s is up: %u of %u live edges are healthy (%u%% of the live edges' "
 			 "capacity)",
-			 region->name, standing->n_works, standing->n_live, standing->share_pct);
+			 region->name, status->n_works, status->n_live, status->share_pct);
 	else
-		add_step(steps, "health", "%s is %s: %s", region->name,
-			 standing->is_up ? "up" : "down", standing->why);
-	if (standing->errors.state != ERRORS_NONE)
-		add_step(steps, "errors", "%s: %s", region->name,
-			 error_status_text(&standing->errors, text));
-	if (standing->n_eyes)
-		add_step(steps, "outside", "%s passes the probe from %d of %u vantage points",
-			 region->name, standing->n_eyes - standing->n_failing, standing->n_eyes);
-	if (standing->is_up && standing->has_capacity)
-		add_step(steps, "room", "%s is at %u%% utilization; projected after the TTL: %u%%",
-			 region->name, standing->full_pct, standing->expected_pct);
-	if (standing->why_fewer && client)
-		add_step(steps, "room",
+		add_explain_step(steps, "health", "%s is %s: %s", region->name,
+			 status->is_up ? "up" : "down", status->why);
+	if (status->errors.state != ERRORS_NONE)
+		add_explain_step(steps, "errors", "%s: %s", region->name,
+			 error_status_text(&status->errors, text));
+	if (status->n_voters)
+		add_explain_step(steps, "outside", "%s passes the probe from %d of %u vantage points",
+			 region->name, status->n_voters - status->n_failing, status->n_voters);
+	if (status->is_up && status->has_capacity)
+		add_explain_step(steps, "room", "%s is at %u%% utilization; projected after the TTL: %u%%",
+			 region->name, status->full_pct, status->expected_pct);
+	if (status->why_limited && client)
+		add_explain_step(steps, "room",
 			 "%s admits %.1f%% of its own clients and %.1f%% of spillover (%s); "
 			 "a hash of the subnet selects them, and this client is %s",
-			 region->name, standing->admits.own_permille / 10.0,
-			 standing->admits.guests_permille / 10.0, standing->why_fewer,
-			 selection_text(standing, steer_lot(steer_hash(client), region)));
+			 region->name, status->admits.own_permille / 10.0,
+			 status->admits.spill_permille / 10.0, status->why_limited,
+			 selection_text(status, steer_admit_hash(steer_hash(client), region)));
 }
 
 static void explain_unreachable(json_t *steps, const struct steer_table *table, size_t name)
 {
 	const struct steer_name_conf *conf = &table->conf->names[name];
-	const struct unreachable *set = table->course->unreachable;
+	const struct unreachable *set = table->decision->unreachable;
 	char text[UNREACHABLE_TEXT_MAX];
 	size_t n = 0;
 
 	for (size_t i = 0; set && i < set->n; i++) {
 		const struct unreachable_address *address = &set->all[i];
-		uint8_t region = ground_region(table->conf->ground, span_str(address->region));
+		uint8_t region = baseline_region(table->conf->baseline, span_str(address->region));
 
 		if (region != NO_REGION && (table->rows[name].known & region_bit(region)) &&
 		    unreachable_applies(set, address, conf->service) && n++ < MAX_PROBE_STEPS)
-			add_step(steps, "probe", "%s", unreachable_text(address, text));
+			add_explain_step(steps, "probe", "%s", unreachable_text(address, text));
 	}
 	if (n > MAX_PROBE_STEPS)
-		add_step(steps, "probe", "and %zu more", n - MAX_PROBE_STEPS);
+		add_explain_step(steps, "probe", "and %zu more", n - MAX_PROBE_STEPS);
 }
 
 static void explain_sites(json_t *steps, const struct steer_table *table, size_t name,
@@ -197,17 +197,17 @@ static void explain_sites(json_t *steps, const struct steer_table *table, size_t
 {
 	const struct steer_name_conf *conf = &table->conf->names[name];
 	const struct steer_row *row = &table->rows[name];
-	bool draws = row->is_spilled && by == STEER_BY_POLICY && conf->policy != STEER_ALL;
+	bool is_limited = row->is_spilled && by == STEER_BY_POLICY && conf->policy != STEER_ALL;
 
 	for (size_t i = 0; i < conf->n_regions; i++)
-		explain_standing(steps, &table->conf->regions[conf->regions[i]],
-				 &row->standings[conf->regions[i]], draws ? client : NULL);
+		explain_site(steps, &table->conf->regions[conf->regions[i]],
+				 &row->statuses[conf->regions[i]], is_limited ? client : NULL);
 	explain_unreachable(steps, table, name);
-	if (table->course->is_cut_off)
-		add_step(steps, "fail-static",
+	if (table->decision->is_cut_off)
+		add_explain_step(steps, "fail-static",
 			 "this GTM is cut off from most regions, and uses their last known state");
 	if (row->fail_open)
-		add_step(steps, "fail-open",
+		add_explain_step(steps, "fail-open",
 			 "no region is up, so unhealthy regions are answered too");
 }
 
@@ -220,7 +220,7 @@ static const char *why_skipped(const struct steer_table *table, size_t name,
 		return "not a region of this name";
 	if (row->sites[region].families[family].n_edges)
 		return "does not admit this client";
-	if (!row->standings[region].is_up)
+	if (!row->statuses[region].is_up)
 		return "down";
 	return family == STEER_A ? "no usable IPv4 address" : "no usable IPv6 address";
 }
@@ -239,11 +239,11 @@ static void explain_choice(json_t *steps, const struct steer_table *table, size_
 			   site_name(table, route->order.at[i]),
 			   why_skipped(table, name, family, route->order.at[i]));
 	if (skipped.len)
-		add_step(steps, "choice", "%s, after skipping %.*s",
+		add_explain_step(steps, "choice", "%s, after skipping %.*s",
 			 site_name(table, route->region), (int)skipped.len,
 			 (const char *)skipped.at);
 	else
-		add_step(steps, "choice", "%s, the first in the ranking",
+		add_explain_step(steps, "choice", "%s, the first in the ranking",
 			 site_name(table, route->region));
 }
 
@@ -252,7 +252,7 @@ static uint32_t answer_ttl_s(const struct steer_table *table, size_t name, int r
 {
 	const struct steer_row *row = &table->rows[name];
 
-	if (region >= 0 && region != table->everywhere && row->standings[region].errors.is_on_trial)
+	if (region >= 0 && region != table->everywhere && row->statuses[region].errors.is_on_trial)
 		return MIN(row->ttl_s, (uint32_t)ERROR_TRIAL_TTL_S);
 	return row->ttl_s;
 }
@@ -265,7 +265,7 @@ static json_t *explain_fallback(json_t *steps, const struct steer_name_conf *nam
 	for (size_t i = 0; i < name->n_fallback; i++)
 		json_array_append_new(addresses,
 				      json_string(addr_ip_text(&name->fallback[i], text)));
-	add_step(steps, "fallback",
+	add_explain_step(steps, "fallback",
 		 "no edge with a usable address reports the service '%s', so the answer is %s",
 		 name->service, name->n_fallback ? "the configured fallback" : "SERVFAIL");
 	return json_pack("{s:n, s:o, s:i, s:i}", "region", "addresses", addresses, "ttl_s",
@@ -286,11 +286,11 @@ static json_t *explain_answer(json_t *steps, const struct steer_table *table, si
 		const char *type = family == STEER_A ? "A" : "AAAA";
 
 		if (site && !site->n_edges && steer_has_family(table, &table->rows[name], family))
-			add_step(steps, "family",
+			add_explain_step(steps, "family",
 				 "%s: NODATA, because %s has no working IPv%d address", type,
 				 site_name(table, region), family == STEER_A ? 4 : 6);
 		else if (site && region != route->region)
-			add_step(steps, "family",
+			add_explain_step(steps, "family",
 				 "%s: from %s, because IPv4 and IPv6 are not available in the same "
 				 "regions",
 				 type, site_name(table, region));
@@ -301,7 +301,7 @@ static json_t *explain_answer(json_t *steps, const struct steer_table *table, si
 
 			json_array_append_new(addresses,
 					      json_string(addr_ip_text(&edge->addr, text)));
-			add_step(
+			add_explain_step(
 				steps, "edge",
 				"%s %s (%s), by a hash of the client network, weighted by capacity",
 				type, text, edge->name);
@@ -314,29 +314,29 @@ static json_t *explain_answer(json_t *steps, const struct steer_table *table, si
 }
 
 json_t *steer_explain(const struct steer_table *table, size_t name, const struct client_net *client,
-		      const struct survey *survey, mono_t now)
+		      const struct rtt_store *rtts, mono_t now)
 {
 	const struct steer_name_conf *conf = &table->conf->names[name];
-	const struct ground *ground = table->conf->ground;
+	const struct geo_baseline *baseline = table->conf->baseline;
 	const struct steer_row *row = &table->rows[name];
-	const struct network *network = survey && steer_is_by_distance(conf)
-						? survey_find(survey, ground, client_net_ip(client))
+	const struct rtt_network *network = rtts && steer_is_by_distance(conf)
+						? rtt_store_find(rtts, baseline, client_net_ip(client))
 						: NULL;
 	struct geo_origin origin = { 0 };
 	json_t *steps = json_array(), *answer;
 
-	if (ground->geo)
-		geo_locate(ground->geo, client, &origin);
+	if (baseline->geo)
+		geo_locate(baseline->geo, client, &origin);
 	explain_client(steps, client, &origin);
 	if (network)
-		explain_measured(steps, ground, network, now);
+		explain_measured(steps, baseline, network, now);
 	if (row->known) {
 		enum steer_family family =
 			steer_has_family(table, row, STEER_A) ? STEER_A : STEER_AAAA;
 		const struct steer_route route = steer_route(table, name, family, client);
 
 		explain_order(steps, table,
-			      why_so(&route, conf->policy, network, origin.place.known),
+			      ranking_reason(&route, conf->policy, network, origin.place.known),
 			      route.order, &origin);
 		explain_sites(steps, table, name, client, route.by);
 		explain_choice(steps, table, name, family, &route);

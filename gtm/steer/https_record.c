@@ -29,24 +29,24 @@ static uint8_t *put_param(uint8_t *at, uint16_t key, size_t len)
 
 /* Writes the address hints of one family, copied from their A or AAAA records. */
 static uint8_t *put_addresses(uint8_t *at, uint16_t key, size_t ip_len,
-			      const struct rr_image *const *records, size_t n)
+			      const struct rrset_wire *const *records, size_t n)
 {
 	if (n == 0)
 		return at;
 	at = put_param(at, key, n * ip_len);
 	for (size_t i = 0; i < n; i++, at += ip_len)
-		memcpy(at, records[i]->bytes + IMAGE_RECORD_HEAD, ip_len);
+		memcpy(at, records[i]->bytes + WIRE_RECORD_HEAD, ip_len);
 	return at;
 }
 
-struct addresses {
-	const struct rr_image *records[STEER_N_FAMILIES][STEER_MAX_ANSWERS];
+struct hint_addresses {
+	const struct rrset_wire *records[STEER_N_FAMILIES][STEER_MAX_ANSWERS];
 	size_t n[STEER_N_FAMILIES];
 };
 
 /* The caller frees the result with free(). NULL: out of memory. */
-static struct rr_image *make_record(const struct steer_https_conf *https, uint32_t ttl_s,
-				    const struct addresses *addresses)
+static struct rrset_wire *make_https_record(const struct steer_https_conf *https, uint32_t ttl_s,
+				    const struct hint_addresses *addresses)
 {
 	uint8_t rdata[MAX_RDATA] = { 0, 1, 0 }; /* priority 1, the name itself */
 	uint8_t *at = rdata + 3;
@@ -65,49 +65,49 @@ static struct rr_image *make_record(const struct steer_https_conf *https, uint32
 	at = put_addresses(at, KEY_IPV6HINT, 16, addresses->records[STEER_AAAA],
 			   addresses->n[STEER_AAAA]);
 	size_t len = (size_t)(at - rdata);
-	struct rr_image *image = malloc(sizeof(*image) + image_align(IMAGE_RECORD_HEAD + len));
-	if (!image)
+	struct rrset_wire *wire = malloc(sizeof(*wire) + rrset_align(WIRE_RECORD_HEAD + len));
+	if (!wire)
 		return NULL;
-	*image = (struct rr_image){ .type = DNS_TYPE_HTTPS,
+	*wire = (struct rrset_wire){ .type = DNS_TYPE_HTTPS,
 				    .n_records = 1,
-				    .len = (uint16_t)(IMAGE_RECORD_HEAD + len) };
-	wire_put_head(image->bytes, DNS_TYPE_HTTPS, ttl_s, len);
-	memcpy(image->bytes + IMAGE_RECORD_HEAD, rdata, len);
-	return image;
+				    .len = (uint16_t)(WIRE_RECORD_HEAD + len) };
+	wire_put_head(wire->bytes, DNS_TYPE_HTTPS, ttl_s, len);
+	memcpy(wire->bytes + WIRE_RECORD_HEAD, rdata, len);
+	return wire;
 }
 
 /* ---- the records of a site ---- */
 
-static struct addresses of_bucket(const struct steer_site *site, unsigned bucket)
+static struct hint_addresses bucket_addresses(const struct steer_site *site, unsigned bucket)
 {
-	struct addresses addresses = { .n = { 0 } };
+	struct hint_addresses addresses = { .n = { 0 } };
 
 	for (size_t f = 0; f < STEER_N_FAMILIES; f++) {
 		const struct steer_site_family *family = &site->families[f];
 		const uint16_t *picks = family->buckets + bucket * family->n_picks;
 		for (size_t i = 0; i < family->n_picks; i++)
-			addresses.records[f][addresses.n[f]++] = family->edges[picks[i]].image;
+			addresses.records[f][addresses.n[f]++] = family->edges[picks[i]].wire;
 	}
 	return addresses;
 }
 
 /* Takes ownership of `record`, and frees it if it is a duplicate. Returns its index. */
-static uint16_t keep(struct steer_hints *hints, struct rr_image *record)
+static uint16_t intern_https_record(struct steer_hints *hints, struct rrset_wire *record)
 {
 	for (size_t i = 0; i < hints->n; i++) {
-		const struct rr_image *kept = hints->records[i].image;
-		MUST(kept);
-		if (kept->len == record->len &&
-		    memcmp(kept->bytes, record->bytes, kept->len) == 0) {
+		const struct rrset_wire *other = hints->records[i].wire;
+		MUST(other);
+		if (other->len == record->len &&
+		    memcmp(other->bytes, record->bytes, other->len) == 0) {
 			free(record);
 			return (uint16_t)i;
 		}
 	}
-	hints->records[hints->n].image = record;
+	hints->records[hints->n].wire = record;
 	return (uint16_t)hints->n++;
 }
 
-static int make_site(struct steer_site *site, const struct steer_https_conf *https, uint32_t ttl_s)
+static int make_site_hints(struct steer_site *site, const struct steer_https_conf *https, uint32_t ttl_s)
 {
 	struct steer_hints *hints = &site->hints;
 
@@ -116,11 +116,11 @@ static int make_site(struct steer_site *site, const struct steer_https_conf *htt
 	if (!hints->records || !hints->buckets)
 		return err_new(-ENOMEM);
 	for (unsigned i = 0; i < STEER_BUCKETS; i++) {
-		const struct addresses addresses = of_bucket(site, i);
-		struct rr_image *record = make_record(https, ttl_s, &addresses);
+		const struct hint_addresses addresses = bucket_addresses(site, i);
+		struct rrset_wire *record = make_https_record(https, ttl_s, &addresses);
 		if (!record)
 			return err_new(-ENOMEM);
-		hints->buckets[i] = keep(hints, record);
+		hints->buckets[i] = intern_https_record(hints, record);
 	}
 	return 0;
 }
@@ -129,7 +129,7 @@ int steer_hints_make(const struct steer_table *table, size_t name)
 {
 	const struct steer_name_conf *conf = &table->conf->names[name];
 	struct steer_row *row = &table->rows[name];
-	struct addresses fallback = { .n = { 0 } };
+	struct hint_addresses fallback = { .n = { 0 } };
 	int r = 0;
 
 	if (!conf->https)
@@ -138,13 +138,13 @@ int steer_hints_make(const struct steer_table *table, size_t name)
 		for (size_t i = 0; i < row->n_fallback[f]; i++)
 			fallback.records[f][fallback.n[f]++] = row->fallback[f][i];
 	}
-	row->fallback_hints.image = make_record(conf->https, row->ttl_s, &fallback);
-	if (!row->fallback_hints.image)
+	row->fallback_hints.wire = make_https_record(conf->https, row->ttl_s, &fallback);
+	if (!row->fallback_hints.wire)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; r == 0 && i <= table->conf->n_regions; i++) {
 		struct steer_site *site = &row->sites[i];
 		if (steer_site_n_edges(site))
-			r = make_site(site, conf->https, row->ttl_s);
+			r = make_site_hints(site, conf->https, row->ttl_s);
 	}
 	return err_pass(r);
 }
@@ -152,7 +152,7 @@ int steer_hints_make(const struct steer_table *table, size_t name)
 void steer_hints_free(struct steer_hints *hints)
 {
 	for (size_t i = 0; i < hints->n; i++)
-		free(hints->records[i].image);
+		free(hints->records[i].wire);
 	free(hints->records);
 	free(hints->buckets);
 }

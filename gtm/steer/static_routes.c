@@ -10,13 +10,13 @@
 
 enum { MAX_NODES = 1 << 24 };
 
-struct rule { /* a network, and the index of its route */
+struct route_prefix { /* a network, and the index of its route */
 	struct prefix prefix;
 	uint32_t index;
 };
 
-struct steer_overrides {
-	const struct steer_override *list;
+struct static_routes {
+	const struct static_route *list;
 	size_t n;
 	const struct country_map *countries;
 	struct prefix_tree *v4, *v6; /* owned */
@@ -30,14 +30,14 @@ static bool bit_at(const struct prefix *prefix, unsigned depth)
 }
 
 /* Moves the rules with a 1 at bit `depth` to the end, and returns the index of the first. */
-static size_t split(struct rule *rules, size_t n, unsigned depth)
+static size_t split_by_bit(struct route_prefix *rules, size_t n, unsigned depth)
 {
 	size_t n_zeros = 0;
 
 	for (size_t i = 0; i < n; i++) {
 		if (bit_at(&rules[i].prefix, depth))
 			continue;
-		struct rule rule = rules[i];
+		struct route_prefix rule = rules[i];
 		rules[i] = rules[n_zeros];
 		rules[n_zeros++] = rule;
 	}
@@ -45,7 +45,7 @@ static size_t split(struct rule *rules, size_t n, unsigned depth)
 }
 
 /* All rules share their first `depth` bits. `best` is the first route that covers that prefix. */
-static int build(struct prefix_tree *tree, struct rule *rules, size_t n, unsigned depth,
+static int build_route_subtree(struct prefix_tree *tree, struct route_prefix *rules, size_t n, unsigned depth,
 		 uint32_t best, prefix_part *ret_part)
 {
 	prefix_part zero, one;
@@ -61,58 +61,58 @@ static int build(struct prefix_tree *tree, struct rule *rules, size_t n, unsigne
 		*ret_part = prefix_tree_leaf(best);
 		return 0;
 	}
-	size_t n_zeros = split(rules, deeper, depth);
-	int r = build(tree, rules, n_zeros, depth + 1, best, &zero);
+	size_t n_zeros = split_by_bit(rules, deeper, depth);
+	int r = build_route_subtree(tree, rules, n_zeros, depth + 1, best, &zero);
 	if (r == 0)
-		r = build(tree, rules + n_zeros, deeper - n_zeros, depth + 1, best, &one);
+		r = build_route_subtree(tree, rules + n_zeros, deeper - n_zeros, depth + 1, best, &one);
 	return r == 0 ? err_pass(prefix_tree_join(tree, zero, one, ret_part)) : err_pass(r);
 }
 
-static int make_tree(const struct steer_overrides *overrides, uint8_t ip_len, struct rule *rules,
+static int build_route_tree(const struct static_routes *overrides, uint8_t ip_len, struct route_prefix *rules,
 		     struct prefix_tree **ret_tree)
 {
 	prefix_part root;
 	size_t n = 0;
 
 	for (size_t i = 0; i < overrides->n; i++) {
-		const struct steer_override *override = &overrides->list[i];
+		const struct static_route *override = &overrides->list[i];
 		for (size_t k = 0; k < override->n_clients; k++) {
 			if (override->clients[k].len == ip_len)
-				rules[n++] = (struct rule){ override->clients[k], (uint32_t)i };
+				rules[n++] = (struct route_prefix){ override->clients[k], (uint32_t)i };
 		}
 	}
 	int r = prefix_tree_new(MAX_NODES, ret_tree);
 	if (r == 0)
-		r = build(*ret_tree, rules, n, 0, PREFIX_TREE_NONE, &root);
+		r = build_route_subtree(*ret_tree, rules, n, 0, PREFIX_TREE_NONE, &root);
 	return r == 0 ? err_pass(prefix_tree_finish(*ret_tree, root)) : err_pass(r);
 }
 
-int steer_overrides_new(const struct steer_override *list, size_t n,
-			const struct country_map *countries, struct steer_overrides **ret_overrides)
+int static_routes_new(const struct static_route *list, size_t n,
+			const struct country_map *countries, struct static_routes **ret_overrides)
 {
-	struct steer_overrides *overrides = calloc(1, sizeof(*overrides));
+	struct static_routes *overrides = calloc(1, sizeof(*overrides));
 	size_t n_clients = 0;
 
 	for (size_t i = 0; i < n; i++)
 		n_clients += list[i].n_clients;
-	CLEANUP(free_drop) struct rule *rules = calloc(n_clients + 1, sizeof(*rules));
+	CLEANUP(free_drop) struct route_prefix *rules = calloc(n_clients + 1, sizeof(*rules));
 	if (!overrides || !rules) {
 		free(overrides);
 		return err_new(-ENOMEM);
 	}
-	*overrides = (struct steer_overrides){ .list = list, .n = n, .countries = countries };
-	int r = make_tree(overrides, 4, rules, &overrides->v4);
+	*overrides = (struct static_routes){ .list = list, .n = n, .countries = countries };
+	int r = build_route_tree(overrides, 4, rules, &overrides->v4);
 	if (r == 0)
-		r = make_tree(overrides, 16, rules, &overrides->v6);
+		r = build_route_tree(overrides, 16, rules, &overrides->v6);
 	if (r < 0) {
-		steer_overrides_free(overrides);
+		static_routes_free(overrides);
 		return err_pass(r);
 	}
 	*ret_overrides = overrides;
 	return 0;
 }
 
-void steer_overrides_free(struct steer_overrides *overrides)
+void static_routes_free(struct static_routes *overrides)
 {
 	if (!overrides)
 		return;
@@ -121,17 +121,17 @@ void steer_overrides_free(struct steer_overrides *overrides)
 	free(overrides);
 }
 
-const struct steer_override *steer_overrides_list(const struct steer_overrides *overrides)
+const struct static_route *static_routes_list(const struct static_routes *overrides)
 {
 	return overrides->list;
 }
 
 /* ---- lookup ---- */
 
-static size_t first_of_country(const struct steer_overrides *overrides, country_code country)
+static size_t first_of_country(const struct static_routes *overrides, country_code country)
 {
 	for (size_t i = 0; country != COUNTRY_UNKNOWN && i < overrides->n; i++) {
-		const struct steer_override *override = &overrides->list[i];
+		const struct static_route *override = &overrides->list[i];
 		for (size_t k = 0; k < override->n_countries; k++) {
 			if (override->countries[k] == country)
 				return i;
@@ -140,7 +140,7 @@ static size_t first_of_country(const struct steer_overrides *overrides, country_
 	return overrides->n;
 }
 
-const struct steer_override *steer_overrides_find(const struct steer_overrides *overrides,
+const struct static_route *static_routes_find(const struct static_routes *overrides,
 						  const struct client_net *client,
 						  uint8_t *ret_depth)
 {

@@ -8,7 +8,7 @@
 #include "core/geo/country_map.h"
 #include "gtm/proximity/client_subnet.h"
 
-struct steer_override {
+struct static_route {
 	const struct prefix *clients;
 	size_t n_clients;
 	const country_code *countries;
@@ -17,17 +17,17 @@ struct steer_override {
 	size_t n_regions;
 };
 
-struct steer_overrides;
+struct static_routes;
 
 /* `list` and `countries` (NULL: no database) must outlive the result. Errors: -ENOMEM. */
-int steer_overrides_new(const struct steer_override *list, size_t n,
+int static_routes_new(const struct static_route *list, size_t n,
 			const struct country_map *countries,
-			struct steer_overrides **ret_overrides);
-void steer_overrides_free(struct steer_overrides *overrides);
-const struct steer_override *steer_overrides_list(const struct steer_overrides *overrides);
+			struct static_routes **ret_overrides);
+void static_routes_free(struct static_routes *overrides);
+const struct static_route *static_routes_list(const struct static_routes *overrides);
 
 /* Returns the first route that matches the client, or NULL. `ret_depth` is the shortest prefix
  * length (at most 32 for IPv4) within which all clients get the same result. */
-const struct steer_override *steer_overrides_find(const struct steer_overrides *overrides,
+const struct static_route *static_routes_find(const struct static_routes *overrides,
 						  const struct client_net *client,
 						  uint8_t *ret_depth);

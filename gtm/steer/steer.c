@@ -17,7 +17,7 @@ static int choose_fallback(const struct steer_row *row, enum steer_family family
 	if (row->n_fallback[STEER_A] + row->n_fallback[STEER_AAAA] == 0)
 		return STEER_NOTHING;
 	for (size_t i = 0; i < row->n_fallback[family]; i++)
-		answer->images[answer->n_images++] = row->fallback[family][i];
+		answer->records[answer->n_records++] = row->fallback[family][i];
 	answer->signatures = row->fallback_signatures[family];
 	return STEER_CHOSEN;
 }
@@ -49,7 +49,7 @@ static int choose_hints(const struct steer_table *table, size_t name,
 	}
 	if (!client->from_ecs || client->source_bits > 0)
 		answer->scope_bits = route.scope_bits;
-	answer->images[answer->n_images++] = record->image;
+	answer->records[answer->n_records++] = record->wire;
 	answer->signatures = record->signatures;
 	return STEER_CHOSEN;
 }
@@ -62,7 +62,7 @@ int steer_choose(const struct steer_table *table, size_t name, uint16_t type,
 	enum steer_family family = type == DNS_TYPE_A ? STEER_A : STEER_AAAA;
 	struct steer_answer *answer = ret_answer;
 
-	answer->n_images = 0;
+	answer->n_records = 0;
 	answer->signatures = NULL;
 	answer->denier = row->deniers[family];
 	answer->ttl_s = row->ttl_s;
@@ -90,7 +90,7 @@ int steer_choose(const struct steer_table *table, size_t name, uint16_t type,
 	unsigned bucket = site->n_edges > 1 ? steer_bucket(client) : 0; /* skips the hash */
 	const uint16_t *picks = site->buckets + bucket * site->n_picks;
 	for (size_t i = 0; i < site->n_picks; i++)
-		answer->images[answer->n_images++] = site->edges[picks[i]].image;
+		answer->records[answer->n_records++] = site->edges[picks[i]].wire;
 	answer->signatures =
 		site->signatures ? site->signatures[bucket] : site->edges[picks[0]].signatures;
 	answer->region = region;

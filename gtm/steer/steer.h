@@ -17,7 +17,7 @@
 struct steer_table;
 
 /* Takes a reference to the decision. `before` only saves work, and may be NULL. Errors: -ENOMEM. */
-int steer_table_new(struct course *course, const struct steer_table *before,
+int steer_table_new(struct decision *decision, const struct steer_table *before,
 		    struct steer_table **ret_table);
 /* The table of a GTM that has seen only this view, or none (NULL). Errors: -ENOMEM. */
 int steer_table_first(const struct steer_conf *conf, struct view *view,
@@ -31,14 +31,14 @@ bool steer_weight_has_clients(const struct steer_conf *conf, const struct steer_
 /* Signs a table's answers (DNSSEC). Results live as long as `owner`. Errors: -ENOMEM, -EIO. */
 struct steer_signer {
 	/* Signs an RRset that the name may answer with. Yields NULL if its zone is not signed. */
-	int (*sign)(const void *arg, size_t name, const struct rr_image *const *records, size_t n,
-		    const struct rr_image **ret_signatures);
+	int (*sign)(const void *arg, size_t name, const struct rrset_wire *const *records, size_t n,
+		    const struct rrset_wire **ret_signatures);
 	/* Yields the node that proves NODATA for an address type that a region currently lacks,
 	 * although the zone lists it for the name; NULL if the zone's own proof is correct. */
 	int (*deny)(const void *arg, size_t name, bool lacks_a, bool lacks_aaaa,
 		    const struct zone_node **ret_denier);
 	const void *arg;
-	struct snapshot *keeper; /* the table takes a reference */
+	struct snapshot *owner; /* the table takes a reference */
 };
 /* Call before the table is shared. */
 int steer_table_sign(struct steer_table *table, const struct steer_signer *signer);
@@ -48,9 +48,9 @@ enum steer_outcome {
 	STEER_NOTHING = 1, /* nothing known and no fallback: SERVFAIL with an EDE */
 };
 struct steer_answer {
-	const struct rr_image *images[STEER_MAX_ANSWERS]; /* borrowed from the table */
-	size_t n_images;
-	const struct rr_image *signatures; /* of the whole RRset; NULL: the zone is not signed */
+	const struct rrset_wire *records[STEER_MAX_ANSWERS]; /* borrowed from the table */
+	size_t n_records;
+	const struct rrset_wire *signatures; /* of the whole RRset; NULL: the zone is not signed */
 	const struct zone_node *denier;    /* proves NODATA; NULL: use the zone's proof */
 	uint32_t ttl_s; /* limits a NODATA too; UINT32_MAX if the name can never have the type */
 	uint8_t scope_bits; /* ECS scope, at most 32 for IPv4 (RFC 7871 7.2.1) */
@@ -70,11 +70,11 @@ void steer_table_log_changes(const struct steer_table *old_table,
 /* Explains steer_choose() step by step, for `meridianctl explain`. `rtts` is the store behind the
  * table's map, or NULL. Owned by the caller. */
 json_t *steer_explain(const struct steer_table *table, size_t name, const struct client_net *client,
-		      const struct survey *survey, mono_t now);
+		      const struct rtt_store *rtts, mono_t now);
 /* Regions and services as this GTM sees them, for /status. */
 json_t *steer_to_json(const struct steer_table *table);
 /* One name's status, small enough for a drill to poll several times a second: it lists only members
  * with a problem. docs/internals/drills.md has the format. `view` may be NULL. */
-json_t *steer_sight(const struct steer_table *table, size_t name, const struct view *view);
+json_t *steer_status_brief(const struct steer_table *table, size_t name, const struct view *view);
 /* {ip: {"region", "member"}} for every address that may be answered. */
 json_t *steer_owners(const struct steer_conf *conf, const struct view *view);

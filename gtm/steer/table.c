@@ -15,7 +15,7 @@
 
 /* ---- eligible edges ---- */
 
-static bool is_allowed(const struct steer_region_conf *region, const struct addr *addr)
+static bool region_allows(const struct steer_region_conf *region, const struct addr *addr)
 {
 	return prefixes_have(region->addresses, region->n_addresses, addr);
 }
@@ -33,50 +33,50 @@ bool steer_region_may_have(const struct steer_region_conf *region, enum steer_fa
 }
 
 /* Which regions are answered. Each tier is tried if the previous one yields no address. */
-enum muster {
-	MUSTER_SERVING,
-	MUSTER_PRESENT, /* like the next, without regions whose edges are known to have stopped */
-	MUSTER_WILLING, /* all that were not taken out by an operator */
-	MUSTER_ALL,
+enum answer_tier {
+	TIER_UP,
+	TIER_RUNNING, /* like the next, without regions whose edges are known to have stopped */
+	TIER_ENABLED, /* all that were not taken out by an operator */
+	TIER_ALL,
 };
 
-static bool is_called(const struct standing *region, enum muster muster)
+static bool is_in_tier(const struct site_status *region, enum answer_tier tier)
 {
-	if (muster == MUSTER_SERVING)
+	if (tier == TIER_UP)
 		return region->is_up;
-	return muster == MUSTER_ALL ||
-	       (!region->is_out && (muster == MUSTER_WILLING || !region->has_ended));
+	return tier == TIER_ALL ||
+	       (!region->is_out && (tier == TIER_ENABLED || !region->has_stopped));
 }
 
-enum fitness { FIT_NOT, FIT_DEAD, FIT_LIVES, FIT_SERVES };
+enum edge_grade { GRADE_NONE, GRADE_DEAD, GRADE_LIVE, GRADE_SERVING };
 
-static enum fitness fitness_of(const struct view_member *member, const char *service_name,
-			       enum muster muster)
+static enum edge_grade edge_grade_of(const struct view_member *member, const char *service_name,
+			       enum answer_tier tier)
 {
 	const struct view_service *service = view_service_by_name(member, service_name);
 
-	if (!service || member->state == MEMBER_LEFT || (member->draining && muster != MUSTER_ALL))
-		return FIT_NOT;
-	if (signs_serves(member, service))
-		return FIT_SERVES;
-	return member_is_live(member->state) ? FIT_LIVES : FIT_DEAD;
+	if (!service || member->state == MEMBER_LEFT || (member->draining && tier != TIER_ALL))
+		return GRADE_NONE;
+	if (signals_serves(member, service))
+		return GRADE_SERVING;
+	return member_is_live(member->state) ? GRADE_LIVE : GRADE_DEAD;
 }
 
 /* For when health is ignored. Dead edges stay in views for days, and count only if none is live. */
-static enum fitness least_fitness(const struct crew *crew, const char *service, enum muster muster)
+static enum edge_grade min_edge_grade(const struct edge_set *edge_set, const char *service, enum answer_tier tier)
 {
-	for (size_t i = 0; i < crew->n; i++) {
-		if (fitness_of(crew->edges[i], service, muster) >= FIT_LIVES)
-			return FIT_LIVES;
+	for (size_t i = 0; i < edge_set->n; i++) {
+		if (edge_grade_of(edge_set->edges[i], service, tier) >= GRADE_LIVE)
+			return GRADE_LIVE;
 	}
-	return FIT_DEAD;
+	return GRADE_DEAD;
 }
 
 /* ---- one site ------------------------------------------------------------------------------ */
 
 /* One pass over a name's regions. */
-struct filling {
-	enum muster muster;
+struct fill_options {
+	enum answer_tier tier;
 	const struct unreachable *unreachable; /* left out; NULL: probes are ignored */
 	bool is_ipv4_only;
 	bool is_pooled; /* into the site of all regions */
@@ -84,43 +84,43 @@ struct filling {
 	uint32_t ttl_s;
 };
 
-static int add_edge(struct steer_site *site, const struct steer_edge *edge,
-		    const struct filling *filling)
+static int add_site_edge(struct steer_site *site, const struct steer_edge *edge,
+		    const struct fill_options *opts)
 {
 	bool v4 = addr_ip(&edge->addr).len == 4;
 	struct steer_site_family *family = &site->families[v4 ? STEER_A : STEER_AAAA];
 
-	if (family->n_edges == STEER_MAX_EDGES || (filling->is_ipv4_only && !v4) ||
-	    unreachable_has(filling->unreachable, &edge->addr, filling->service))
+	if (family->n_edges == STEER_MAX_EDGES || (opts->is_ipv4_only && !v4) ||
+	    unreachable_has(opts->unreachable, &edge->addr, opts->service))
 		return 0;
 	struct steer_edge *edges = reallocarray(family->edges, family->n_edges + 1, sizeof(*edges));
 	if (!edges)
 		return err_new(-ENOMEM);
 	family->edges = edges;
 	edges[family->n_edges] = *edge;
-	edges[family->n_edges].image = image_address(&edge->addr, filling->ttl_s);
-	if (!edges[family->n_edges].image)
+	edges[family->n_edges].wire = rrset_address(&edge->addr, opts->ttl_s);
+	if (!edges[family->n_edges].wire)
 		return err_new(-ENOMEM);
 	family->n_edges++;
 	return 0;
 }
 
-static int add_member(struct steer_site *site, const struct steer_region_conf *region,
-		      const struct view_member *member, const struct filling *filling)
+static int add_site_member(struct steer_site *site, const struct steer_region_conf *region,
+		      const struct view_member *member, const struct fill_options *opts)
 {
 	struct steer_edge edge = {
 		.name = member->name,
-		.weight = signs_weight(member),
+		.weight = signals_weight(member),
 		.id_hash = hash_fixed(span_of(member->id.bytes, MEMBER_ID_BYTES), 0),
 	};
 
 	for (size_t i = 0; i < member->n_addresses; i++) {
 		edge.addr = member->addresses[i];
-		if (!is_allowed(region, &edge.addr)) {
+		if (!region_allows(region, &edge.addr)) {
 			site->n_refused++;
 			continue;
 		}
-		int r = add_edge(site, &edge, filling);
+		int r = add_site_edge(site, &edge, opts);
 		if (r < 0)
 			return err_pass(r);
 	}
@@ -128,7 +128,7 @@ static int add_member(struct steer_site *site, const struct steer_region_conf *r
 }
 
 static int add_static(struct steer_site *site, const struct steer_region_conf *region,
-		      const struct filling *filling)
+		      const struct fill_options *opts)
 {
 	for (size_t i = 0; i < region->n_static_addresses; i++) {
 		const struct addr *addr = &region->static_addresses[i];
@@ -138,51 +138,51 @@ static int add_static(struct steer_site *site, const struct steer_region_conf *r
 			.weight = 1,
 			.id_hash = hash_fixed(addr_ip(addr), 0),
 		};
-		int r = add_edge(site, &edge, filling);
+		int r = add_site_edge(site, &edge, opts);
 		if (r < 0)
 			return err_pass(r);
 	}
 	return 0;
 }
 
-static int fill(struct steer_table *table, size_t name, uint8_t region,
-		const struct filling *filling)
+static int fill_site(struct steer_table *table, size_t name, uint8_t region,
+		const struct fill_options *opts)
 {
-	enum muster muster = filling->muster;
+	enum answer_tier tier = opts->tier;
 	const struct steer_name_conf *conf = &table->conf->names[name];
 	struct steer_row *row = &table->rows[name];
-	struct steer_site *site = &row->sites[filling->is_pooled ? table->everywhere : region];
-	const struct standing *standing = &row->standings[region];
-	const struct course_crews *crews = &table->course->crews[region];
-	const struct crew *crew = standing->is_as_it_was ? crews->whole : crews->now;
+	struct steer_site *site = &row->sites[opts->is_pooled ? table->everywhere : region];
+	const struct site_status *status = &row->statuses[region];
+	const struct decision_edges *edge_sets = &table->decision->edge_sets[region];
+	const struct edge_set *edge_set = status->uses_last_known ? edge_sets->intact : edge_sets->now;
 
-	if (!is_called(standing, muster))
+	if (!is_in_tier(status, tier))
 		return 0;
-	struct filling on_trial = *filling;
-	on_trial.ttl_s = MIN(filling->ttl_s, (uint32_t)ERROR_TRIAL_TTL_S);
+	struct fill_options on_trial = *opts;
+	on_trial.ttl_s = MIN(opts->ttl_s, (uint32_t)ERROR_TRIAL_TTL_S);
 	/* The records of one answer must have the same TTL. */
-	if (standing->errors.is_on_trial && !filling->is_pooled)
-		filling = &on_trial;
-	site->n_refused = filling->is_pooled ? site->n_refused : 0;
-	enum fitness least = muster == MUSTER_SERVING && !standing->is_forced
-				     ? FIT_SERVES
-				     : least_fitness(crew, conf->service, muster);
-	for (size_t i = 0; i < crew->n; i++) {
-		if (fitness_of(crew->edges[i], conf->service, muster) < least)
+	if (status->errors.is_on_trial && !opts->is_pooled)
+		opts = &on_trial;
+	site->n_refused = opts->is_pooled ? site->n_refused : 0;
+	enum edge_grade least = tier == TIER_UP && !status->is_forced
+				     ? GRADE_SERVING
+				     : min_edge_grade(edge_set, conf->service, tier);
+	for (size_t i = 0; i < edge_set->n; i++) {
+		if (edge_grade_of(edge_set->edges[i], conf->service, tier) < least)
 			continue;
-		int r = add_member(site, &table->conf->regions[region], crew->edges[i], filling);
+		int r = add_site_member(site, &table->conf->regions[region], edge_set->edges[i], opts);
 		if (r < 0)
 			return err_pass(r);
 	}
-	return err_pass(add_static(site, &table->conf->regions[region], filling));
+	return err_pass(add_static(site, &table->conf->regions[region], opts));
 }
 
 /* A region that an operator has forced up is answered even if all its addresses fail. */
-static int fill_pass(struct steer_table *table, size_t name, const struct filling *filling)
+static int fill_pass(struct steer_table *table, size_t name, const struct fill_options *opts)
 {
 	const struct steer_name_conf *conf = &table->conf->names[name];
 	struct steer_row *row = &table->rows[name];
-	struct filling forced = *filling;
+	struct fill_options forced = *opts;
 	int r = 0;
 
 	forced.unreachable = NULL;
@@ -190,23 +190,23 @@ static int fill_pass(struct steer_table *table, size_t name, const struct fillin
 	for (size_t i = 0; r == 0 && i < conf->n_regions; i++) {
 		uint8_t region = conf->regions[i];
 		const struct steer_site *site =
-			&row->sites[filling->is_pooled ? table->everywhere : region];
+			&row->sites[opts->is_pooled ? table->everywhere : region];
 		size_t n_before = steer_site_n_edges(site);
 
-		r = fill(table, name, region, filling);
-		if (r == 0 && filling->unreachable && row->standings[region].is_forced &&
+		r = fill_site(table, name, region, opts);
+		if (r == 0 && opts->unreachable && row->statuses[region].is_forced &&
 		    steer_site_n_edges(site) == n_before)
-			r = fill(table, name, region, &forced);
+			r = fill_site(table, name, region, &forced);
 	}
 	return err_pass(r);
 }
 
 /* With `policy: all`, only overrides need a site for each region. */
-static int fill_regions(struct steer_table *table, size_t name, const struct filling *filling)
+static int fill_regions(struct steer_table *table, size_t name, const struct fill_options *opts)
 {
 	const struct steer_name_conf *conf = &table->conf->names[name];
-	struct filling pooled = *filling;
-	int r = conf->policy != STEER_ALL || conf->overrides ? fill_pass(table, name, filling) : 0;
+	struct fill_options pooled = *opts;
+	int r = conf->policy != STEER_ALL || conf->overrides ? fill_pass(table, name, opts) : 0;
 
 	pooled.is_pooled = true;
 	return err_pass(r == 0 && conf->policy == STEER_ALL ? fill_pass(table, name, &pooled) : r);
@@ -214,26 +214,26 @@ static int fill_regions(struct steer_table *table, size_t name, const struct fil
 
 /* Probes never leave a name without an address, nor without an IPv4 address if it has one. They may
  * leave it without IPv6: clients then use IPv4. */
-static int fill_muster(struct steer_table *table, size_t name, enum muster muster)
+static int fill_tier(struct steer_table *table, size_t name, enum answer_tier tier)
 {
 	struct steer_row *row = &table->rows[name];
-	struct filling filling = { .muster = muster,
-				   .unreachable = table->course->unreachable,
+	struct fill_options opts = { .tier = tier,
+				   .unreachable = table->decision->unreachable,
 				   .service = table->conf->names[name].service,
 				   .ttl_s = row->ttl_s };
-	int r = fill_regions(table, name, &filling);
+	int r = fill_regions(table, name, &opts);
 
-	if (r < 0 || !filling.unreachable || steer_has_family(table, row, STEER_A))
+	if (r < 0 || !opts.unreachable || steer_has_family(table, row, STEER_A))
 		return err_pass(r);
-	filling.unreachable = NULL;
-	filling.is_ipv4_only = steer_has_family(table, row, STEER_AAAA);
-	return err_pass(fill_regions(table, name, &filling));
+	opts.unreachable = NULL;
+	opts.is_ipv4_only = steer_has_family(table, row, STEER_AAAA);
+	return err_pass(fill_regions(table, name, &opts));
 }
 
 /* ---- the edges of each bucket ---- */
 
 /* Weighted rendezvous (highest random weight): -w / ln(u), where u hashes the ID and bucket. */
-static double score(uint32_t weight, uint64_t id_hash, unsigned bucket)
+static double rendezvous_score(uint32_t weight, uint64_t id_hash, unsigned bucket)
 {
 	uint32_t row = bucket;
 	uint64_t hash = hash_fixed(span_of(&row, sizeof(row)), id_hash);
@@ -249,21 +249,21 @@ static void fill_bucket(struct steer_site_family *family, unsigned bucket)
 	size_t n = 0;
 
 	for (size_t i = 0; i < family->n_edges; i++) {
-		double mine = score(family->edges[i].weight, family->edges[i].id_hash, bucket);
+		double value = rendezvous_score(family->edges[i].weight, family->edges[i].id_hash, bucket);
 		size_t at = n;
-		while (at > 0 && best[at - 1] < mine)
+		while (at > 0 && best[at - 1] < value)
 			at--;
 		if (at == family->n_picks)
 			continue;
 		n = MIN(n + 1, family->n_picks);
 		memmove(best + at + 1, best + at, (n - at - 1) * sizeof(*best));
 		memmove(picks + at + 1, picks + at, (n - at - 1) * sizeof(*picks));
-		best[at] = mine;
+		best[at] = value;
 		picks[at] = (uint16_t)i;
 	}
 }
 
-static bool draws_alike(const struct steer_site_family *a, const struct steer_site_family *b)
+static bool has_same_buckets(const struct steer_site_family *a, const struct steer_site_family *b)
 {
 	bool alike = a->n_edges == b->n_edges && a->n_picks == b->n_picks;
 
@@ -283,7 +283,7 @@ static int make_buckets(struct steer_site_family *family, unsigned n_answers,
 	family->buckets = calloc(STEER_BUCKETS * family->n_picks, sizeof(*family->buckets));
 	if (!family->buckets)
 		return err_new(-ENOMEM);
-	if (before && draws_alike(family, before)) {
+	if (before && has_same_buckets(family, before)) {
 		memcpy(family->buckets, before->buckets,
 		       STEER_BUCKETS * family->n_picks * sizeof(*family->buckets));
 		return 0;
@@ -297,21 +297,21 @@ static int make_buckets(struct steer_site_family *family, unsigned n_answers,
 
 /* The share of a region that is down goes to the others in proportion to their weights. Regions of
  * weight 0 get negative scores: they come last, and share their clients equally. */
-static void fill_order(const struct steer_conf *conf, const struct steer_name_conf *name,
+static void fill_weighted_ranking(const struct steer_conf *conf, const struct steer_name_conf *name,
 		       unsigned bucket, uint8_t *order)
 {
 	double scores[STEER_MAX_REGIONS];
 
 	for (size_t i = 0; i < name->n_regions; i++) {
 		uint64_t hash = conf->regions[name->regions[i]].name_hash;
-		double mine = name->weights[i] ? score(name->weights[i], hash, bucket)
-					       : -score(1, hash, bucket);
+		double value = name->weights[i] ? rendezvous_score(name->weights[i], hash, bucket)
+					       : -rendezvous_score(1, hash, bucket);
 		size_t at = i;
-		for (; at > 0 && scores[at - 1] < mine; at--) {
+		for (; at > 0 && scores[at - 1] < value; at--) {
 			scores[at] = scores[at - 1];
 			order[at] = order[at - 1];
 		}
-		scores[at] = mine;
+		scores[at] = value;
 		order[at] = name->regions[i];
 	}
 }
@@ -322,23 +322,23 @@ bool steer_weight_has_clients(const struct steer_conf *conf, const struct steer_
 	uint8_t order[STEER_MAX_REGIONS] = { 0 };
 
 	for (unsigned bucket = 0; bucket < STEER_BUCKETS; bucket++) {
-		fill_order(conf, name, bucket, order);
+		fill_weighted_ranking(conf, name, bucket, order);
 		if (order[0] == name->regions[i])
 			return true;
 	}
 	return false;
 }
 
-static int make_orders(const struct steer_conf *conf, const struct steer_name_conf *name,
+static int make_weighted_rankings(const struct steer_conf *conf, const struct steer_name_conf *name,
 		       struct steer_row *row)
 {
 	if (name->policy != STEER_WEIGHTED)
 		return 0;
-	row->orders = malloc(STEER_BUCKETS * name->n_regions + 1);
-	if (!row->orders)
+	row->rankings = malloc(STEER_BUCKETS * name->n_regions + 1);
+	if (!row->rankings)
 		return err_new(-ENOMEM);
 	for (unsigned i = 0; i < STEER_BUCKETS; i++)
-		fill_order(conf, name, i, row->orders + i * name->n_regions);
+		fill_weighted_ranking(conf, name, i, row->rankings + i * name->n_regions);
 	return 0;
 }
 
@@ -351,25 +351,25 @@ static int make_fallback(struct steer_row *row, const struct steer_name_conf *na
 		enum steer_family family = v4 ? STEER_A : STEER_AAAA;
 		if (row->n_fallback[family] == STEER_MAX_ANSWERS)
 			continue;
-		struct rr_image *image = image_address(&name->fallback[i], name->ttl_s);
-		if (!image)
+		struct rrset_wire *wire = rrset_address(&name->fallback[i], name->ttl_s);
+		if (!wire)
 			return err_new(-ENOMEM);
-		row->fallback[family][row->n_fallback[family]++] = image;
+		row->fallback[family][row->n_fallback[family]++] = wire;
 	}
 	return 0;
 }
 
-static bool is_empty(const struct steer_table *table, const struct steer_row *row)
+static bool row_is_empty(const struct steer_table *table, const struct steer_row *row)
 {
 	return !steer_has_family(table, row, STEER_A) && !steer_has_family(table, row, STEER_AAAA);
 }
 
 /* Counts the addresses of excluded edges, which fill_site() does not see. */
-static void count_excluded(struct steer_site *site, const struct crew *crew, const char *service)
+static void count_excluded(struct steer_site *site, const struct edge_set *edge_set, const char *service)
 {
-	for (size_t i = crew->n; i < crew->n + crew->n_excluded; i++) {
-		if (fitness_of(crew->edges[i], service, MUSTER_SERVING) >= FIT_LIVES)
-			site->n_refused += (uint16_t)crew->edges[i]->n_addresses;
+	for (size_t i = edge_set->n; i < edge_set->n + edge_set->n_excluded; i++) {
+		if (edge_grade_of(edge_set->edges[i], service, TIER_UP) >= GRADE_LIVE)
+			site->n_refused += (uint16_t)edge_set->edges[i]->n_addresses;
 	}
 }
 
@@ -378,25 +378,25 @@ static bool any_is_ipv4(const struct addr *addresses, size_t n,
 {
 	for (size_t i = 0; i < n; i++) {
 		if (addr_ip(&addresses[i]).len == 4 &&
-		    (!allowed_by || is_allowed(allowed_by, &addresses[i])))
+		    (!allowed_by || region_allows(allowed_by, &addresses[i])))
 			return true;
 	}
 	return false;
 }
 
 /* Distinguishes a region whose IPv4 addresses have failed from one that never had any. */
-static void note_lost_ipv4(const struct steer_table *table, size_t name, uint8_t index)
+static void mark_lost_ipv4(const struct steer_table *table, size_t name, uint8_t index)
 {
 	struct steer_site *site = &table->rows[name].sites[index];
 	const struct steer_region_conf *region = &table->conf->regions[index];
-	const struct crew *crew = table->course->crews[index].now;
+	const struct edge_set *edge_set = table->decision->edge_sets[index].now;
 
 	if (site->families[STEER_A].n_edges || !site->families[STEER_AAAA].n_edges)
 		return;
 	site->has_lost_ipv4 =
 		any_is_ipv4(region->static_addresses, region->n_static_addresses, NULL);
-	for (size_t i = 0; !site->has_lost_ipv4 && i < crew->n; i++) {
-		const struct view_member *edge = crew->edges[i];
+	for (size_t i = 0; !site->has_lost_ipv4 && i < edge_set->n; i++) {
+		const struct view_member *edge = edge_set->edges[i];
 
 		site->has_lost_ipv4 =
 			view_service_by_name(edge, table->conf->names[name].service) &&
@@ -410,17 +410,17 @@ static int fill_sites(struct steer_table *table, size_t name, const struct steer
 	struct steer_row *row = &table->rows[name];
 	int r = 0;
 
-	for (enum muster muster = 0;
-	     r == 0 && row->known && muster <= MUSTER_ALL && is_empty(table, row); muster++) {
-		row->fail_open = muster > MUSTER_SERVING;
-		r = fill_muster(table, name, muster);
+	for (enum answer_tier tier = 0;
+	     r == 0 && row->known && tier <= TIER_ALL && row_is_empty(table, row); tier++) {
+		row->fail_open = tier > TIER_UP;
+		r = fill_tier(table, name, tier);
 	}
 	for (size_t i = 0; i < conf->n_regions; i++) {
 		count_excluded(&row->sites[conf->regions[i]],
-			       table->course->crews[conf->regions[i]].now, conf->service);
-		note_lost_ipv4(table, name, conf->regions[i]);
+			       table->decision->edge_sets[conf->regions[i]].now, conf->service);
+		mark_lost_ipv4(table, name, conf->regions[i]);
 	}
-	if (is_empty(table, row)) { /* resolvers would cache NODATA for too long */
+	if (row_is_empty(table, row)) { /* resolvers would cache NODATA for too long */
 		row->known = 0;
 		row->fail_open = false;
 	}
@@ -434,26 +434,26 @@ static int fill_sites(struct steer_table *table, size_t name, const struct steer
 	return err_pass(r);
 }
 
-static void sum_up(const struct steer_table *table, struct steer_row *row,
+static void summarize_row(const struct steer_table *table, struct steer_row *row,
 		   const struct steer_name_conf *name)
 {
 	bool any_down = false;
 
-	row->standings =
-		course_standings(table->course, steer_conf_service(table->conf, name->service));
+	row->statuses =
+		decision_sites(table->decision, steer_conf_service(table->conf, name->service));
 	for (size_t i = 0; i < name->n_regions; i++) {
-		const struct standing *standing = &row->standings[name->regions[i]];
+		const struct site_status *status = &row->statuses[name->regions[i]];
 
-		if (standing->finding == FINDING_UNKNOWN)
+		if (status->finding == FINDING_UNKNOWN)
 			continue;
 		row->known |= region_bit(name->regions[i]);
-		row->is_spilled |= standing->why_fewer != NULL;
-		any_down |= !standing->is_up;
+		row->is_spilled |= status->why_limited != NULL;
+		any_down |= !status->is_up;
 	}
-	row->ttl_s = steer_name_ttl_s(name, any_down || table->course->is_cut_off);
+	row->ttl_s = steer_name_ttl_s(name, any_down || table->decision->is_cut_off);
 }
 
-static void note_families(const struct steer_conf *conf, const struct steer_name_conf *name,
+static void mark_families(const struct steer_conf *conf, const struct steer_name_conf *name,
 			  struct steer_row *row)
 {
 	for (enum steer_family family = STEER_A; family <= STEER_AAAA; family++) {
@@ -473,11 +473,11 @@ static int make_row(struct steer_table *table, size_t index, const struct steer_
 	row->sites = calloc(table->conf->n_regions + 1, sizeof(*row->sites));
 	if (!row->sites)
 		return err_new(-ENOMEM);
-	sum_up(table, row, name);
+	summarize_row(table, row, name);
 	int r = make_fallback(row, name);
-	note_families(table->conf, name, row);
+	mark_families(table->conf, name, row);
 	if (r == 0)
-		r = make_orders(table->conf, name, row);
+		r = make_weighted_rankings(table->conf, name, row);
 	if (r == 0)
 		r = fill_sites(table, index, before);
 	if (r == 0)
@@ -491,16 +491,16 @@ static void free_row(struct steer_row *row, size_t n_regions)
 		struct steer_site_family *family =
 			&row->sites[i / STEER_N_FAMILIES].families[i % STEER_N_FAMILIES];
 		for (size_t e = 0; e < family->n_edges; e++)
-			free(family->edges[e].image);
+			free(family->edges[e].wire);
 		free(family->edges);
 		free(family->buckets);
 		free(family->signatures);
 	}
 	for (size_t i = 0; row->sites && i <= n_regions; i++)
 		steer_hints_free(&row->sites[i].hints);
-	free(row->fallback_hints.image);
+	free(row->fallback_hints.wire);
 	free(row->sites);
-	free(row->orders);
+	free(row->rankings);
 	for (size_t f = 0; f < STEER_N_FAMILIES; f++) {
 		for (size_t i = 0; i < row->n_fallback[f]; i++)
 			free(row->fallback[f][i]);
@@ -514,15 +514,15 @@ static void free_table(struct snapshot *snapshot)
 	for (size_t i = 0; table->rows && i < table->conf->n_names; i++)
 		free_row(&table->rows[i], table->conf->n_regions);
 	free(table->rows);
-	snapshot_unref(&table->course->snapshot);
-	snapshot_unref(table->keeper);
+	snapshot_unref(&table->decision->snapshot);
+	snapshot_unref(table->owner);
 	OBJ_FREE(table);
 }
 
-int steer_table_new(struct course *course, const struct steer_table *before,
+int steer_table_new(struct decision *decision, const struct steer_table *before,
 		    struct steer_table **ret_table)
 {
-	const struct steer_conf *conf = course->conf;
+	const struct steer_conf *conf = decision->conf;
 	const struct steer_row *like = before && before->conf == conf ? before->rows : NULL;
 	struct steer_table *table = OBJ_NEW(struct steer_table, STEER_TABLE_KIND);
 	if (!table)
@@ -530,8 +530,8 @@ int steer_table_new(struct course *course, const struct steer_table *before,
 
 	snapshot_init(&table->snapshot, free_table);
 	table->conf = conf;
-	table->course = course;
-	snapshot_ref(&course->snapshot);
+	table->decision = decision;
+	snapshot_ref(&decision->snapshot);
 	table->everywhere = (uint8_t)conf->n_regions;
 
 	int r = 0;
@@ -551,15 +551,15 @@ int steer_table_new(struct course *course, const struct steer_table *before,
 int steer_table_first(const struct steer_conf *conf, struct view *view,
 		      struct steer_table **ret_table)
 {
-	const struct moment any = { MONO_ZERO, 0 };
-	struct pilot *pilot = NULL;
-	int r = pilot_new(conf, NULL, any, &pilot);
+	const struct steer_time any = { MONO_ZERO, 0 };
+	struct planner *planner = NULL;
+	int r = planner_new(conf, NULL, any, &planner);
 
 	if (r == 0)
-		r = pilot_step(pilot, view, any);
+		r = planner_step(planner, view, any);
 	if (r >= 0)
-		r = steer_table_new(pilot_course(pilot), NULL, ret_table);
-	pilot_free(pilot);
+		r = steer_table_new(planner_decision(planner), NULL, ret_table);
+	planner_free(planner);
 	return err_pass(r);
 }
 

@@ -18,8 +18,8 @@ struct steer_edge {
 	struct addr addr;
 	uint32_t weight; /* its capacity; 1 if it declares none */
 	uint64_t id_hash;
-	struct rr_image *image;            /* owned */
-	const struct rr_image *signatures; /* of this record alone; belongs to `owner` */
+	struct rrset_wire *wire;            /* owned */
+	const struct rrset_wire *signatures; /* of this record alone; belongs to `owner` */
 };
 
 struct steer_site_family {
@@ -27,12 +27,12 @@ struct steer_site_family {
 	size_t n_edges;
 	uint16_t *buckets; /* owned: STEER_BUCKETS rows of n_picks edge indexes */
 	size_t n_picks;
-	const struct rr_image **signatures; /* owned; one for each bucket, if n_picks > 1 */
+	const struct rrset_wire **signatures; /* owned; one for each bucket, if n_picks > 1 */
 };
 
 struct steer_signed {
-	struct rr_image *image;            /* owned */
-	const struct rr_image *signatures; /* belongs to the table's `owner` */
+	struct rrset_wire *wire;            /* owned */
+	const struct rrset_wire *signatures; /* belongs to the table's `owner` */
 };
 
 struct steer_hints {
@@ -50,12 +50,12 @@ struct steer_site {
 
 struct steer_row {                /* one steered name */
 	struct steer_site *sites; /* owned; one for each region, then a pooled one (STEER_ALL) */
-	uint8_t *orders;          /* owned; a ranking of regions for each bucket (STEER_WEIGHTED) */
-	const struct standing *standings; /* in the decision; one for each region */
+	uint8_t *rankings;          /* owned; a ranking of regions for each bucket (STEER_WEIGHTED) */
+	const struct site_status *statuses; /* in the decision; one for each region */
 	uint32_t ttl_s;
-	struct rr_image *fallback[STEER_N_FAMILIES][STEER_MAX_ANSWERS]; /* owned */
+	struct rrset_wire *fallback[STEER_N_FAMILIES][STEER_MAX_ANSWERS]; /* owned */
 	size_t n_fallback[STEER_N_FAMILIES];
-	const struct rr_image *fallback_signatures[STEER_N_FAMILIES];
+	const struct rrset_wire *fallback_signatures[STEER_N_FAMILIES];
 	struct steer_signed fallback_hints; /* also used when no region has an address */
 	const struct zone_node *deniers[STEER_N_FAMILIES]; /* the owner's; NULL: the zone's */
 	bool may_have[STEER_N_FAMILIES]; /* by the configuration, regardless of health */
@@ -68,8 +68,8 @@ struct steer_table {
 	struct snapshot snapshot;
 	uint32_t kind;
 	const struct steer_conf *conf;
-	struct course *course;   /* a reference */
-	struct snapshot *keeper; /* a reference that keeps the signatures alive; or NULL */
+	struct decision *decision;   /* a reference */
+	struct snapshot *owner; /* a reference that keeps the signatures alive; or NULL */
 	uint8_t everywhere;      /* the index of the pooled site */
 	struct steer_row *rows;  /* owned; conf->n_names */
 };
@@ -95,12 +95,12 @@ static inline unsigned steer_bucket(const struct client_net *client)
 	return (unsigned)(steer_hash(client) % STEER_BUCKETS);
 }
 /* A value from 0 to 999. The region admits the client if it is below the admitted permille. */
-unsigned steer_lot(uint64_t client_hash, const struct steer_region_conf *region);
+unsigned steer_admit_hash(uint64_t client_hash, const struct steer_region_conf *region);
 
 struct steer_route {
 	int region;         /* -1: none. It may have no address of the family: NODATA */
 	uint8_t scope_bits; /* the prefix length within which all clients get this region */
-	enum steer_by { STEER_BY_OVERRIDE, STEER_BY_PIN, STEER_BY_TRIAL, STEER_BY_POLICY } by;
+	enum steer_by { STEER_BY_OVERRIDE, STEER_BY_PIN, STEER_BY_EXPLORATION, STEER_BY_POLICY } by;
 	struct span order; /* the regions that were tried */
 };
 struct steer_route steer_route(const struct steer_table *table, size_t name,

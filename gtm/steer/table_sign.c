@@ -14,7 +14,7 @@ static int sign_edges(const struct steer_signer *signer, size_t name,
 
 	for (size_t i = 0; r == 0 && i < family->n_edges; i++) {
 		struct steer_edge *edge = &family->edges[i];
-		const struct rr_image *record = edge->image;
+		const struct rrset_wire *record = edge->wire;
 		r = signer->sign(signer->arg, name, &record, 1, &edge->signatures);
 	}
 	return err_pass(r);
@@ -23,16 +23,16 @@ static int sign_edges(const struct steer_signer *signer, size_t name,
 static int sign_buckets(const struct steer_signer *signer, size_t name,
 			struct steer_site_family *family)
 {
-	const struct rr_image *records[STEER_MAX_ANSWERS];
+	const struct rrset_wire *records[STEER_MAX_ANSWERS];
 	int r = 0;
 
-	family->signatures = calloc(STEER_BUCKETS, sizeof(struct rr_image *));
+	family->signatures = calloc(STEER_BUCKETS, sizeof(struct rrset_wire *));
 	if (!family->signatures)
 		return err_new(-ENOMEM);
 	for (size_t b = 0; r == 0 && b < STEER_BUCKETS; b++) {
 		const uint16_t *picks = family->buckets + b * family->n_picks;
 		for (size_t i = 0; i < family->n_picks; i++)
-			records[i] = family->edges[picks[i]].image;
+			records[i] = family->edges[picks[i]].wire;
 		r = signer->sign(signer->arg, name, records, family->n_picks,
 				 &family->signatures[b]);
 	}
@@ -44,7 +44,7 @@ static int sign_fallback(const struct steer_signer *signer, size_t name, struct 
 	int r = 0;
 
 	for (size_t f = 0; r == 0 && f < STEER_N_FAMILIES; f++) {
-		const struct rr_image *records[STEER_MAX_ANSWERS];
+		const struct rrset_wire *records[STEER_MAX_ANSWERS];
 		for (size_t i = 0; i < row->n_fallback[f]; i++)
 			records[i] = row->fallback[f][i];
 		if (row->n_fallback[f])
@@ -72,11 +72,11 @@ static bool is_denied(const struct steer_table *table, const struct steer_row *r
 	return !has_family(table, row, family);
 }
 
-static int sign_one(const struct steer_signer *signer, size_t name, struct steer_signed *record)
+static int sign_https_record(const struct steer_signer *signer, size_t name, struct steer_signed *record)
 {
-	const struct rr_image *image = record->image;
+	const struct rrset_wire *wire = record->wire;
 
-	return err_pass(signer->sign(signer->arg, name, &image, 1, &record->signatures));
+	return err_pass(signer->sign(signer->arg, name, &wire, 1, &record->signatures));
 }
 
 static int sign_hints(const struct steer_table *table, const struct steer_signer *signer,
@@ -86,11 +86,11 @@ static int sign_hints(const struct steer_table *table, const struct steer_signer
 
 	if (!table->conf->names[name].https)
 		return 0;
-	int r = sign_one(signer, name, &row->fallback_hints);
+	int r = sign_https_record(signer, name, &row->fallback_hints);
 	for (size_t i = 0; i <= table->conf->n_regions; i++) {
 		struct steer_hints *hints = &row->sites[i].hints;
 		for (size_t k = 0; r == 0 && k < hints->n; k++)
-			r = sign_one(signer, name, &hints->records[k]);
+			r = sign_https_record(signer, name, &hints->records[k]);
 	}
 	return err_pass(r);
 }
@@ -120,8 +120,8 @@ int steer_table_sign(struct steer_table *table, const struct steer_signer *signe
 {
 	int r = 0;
 
-	MUST(!table->keeper);
-	table->keeper = snapshot_ref(signer->keeper);
+	MUST(!table->owner);
+	table->owner = snapshot_ref(signer->owner);
 	for (size_t i = 0; r == 0 && i < table->conf->n_names; i++)
 		r = sign_row(table, signer, i);
 	return err_pass(r);

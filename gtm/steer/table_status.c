@@ -8,23 +8,23 @@
 static json_t *site_to_json(const struct steer_table *table, const struct steer_row *row,
 			    uint8_t region)
 {
-	const struct standing *standing = &row->standings[region];
-	char why[ERROR_TEXT_MAX], why_fewer[ERROR_TEXT_MAX];
+	const struct site_status *status = &row->statuses[region];
+	char why[ERROR_TEXT_MAX], why_limited[ERROR_TEXT_MAX];
 	json_t *site = json_pack(
 		"{s:s, s:b, s:s, s:i, s:i, s:i, s:i, s:i, s:i, s:i, s:i, s:s?}", "region",
-		table->conf->regions[region].name, "up", standing->is_up, "why",
-		standing_why(standing, why), "live_edges", standing->n_live, "working_edges",
-		standing->n_works, "share_pct", standing->share_pct, "refused_addresses",
-		row->sites[region].n_refused, "eyes", standing->n_eyes, "eyes_failing",
-		standing->n_failing, "admits_own_pct", standing->admits.own_permille / 10,
-		"admits_guests_pct", standing->admits.guests_permille / 10, "why_fewer",
-		standing_why_fewer(standing, why_fewer));
+		table->conf->regions[region].name, "up", status->is_up, "why",
+		site_why(status, why), "live_edges", status->n_live, "working_edges",
+		status->n_works, "share_pct", status->share_pct, "refused_addresses",
+		row->sites[region].n_refused, "eyes", status->n_voters, "eyes_failing",
+		status->n_failing, "admits_own_pct", status->admits.own_permille / 10,
+		"admits_guests_pct", status->admits.spill_permille / 10, "why_fewer",
+		site_why_limited(status, why_limited));
 
-	if (standing->errors.state != ERRORS_NONE)
-		json_object_set_new(site, "errors", error_status_to_json(&standing->errors));
-	if (standing->has_capacity) {
-		json_object_set_new(site, "full_pct", json_integer(standing->full_pct));
-		json_object_set_new(site, "expected_pct", json_integer(standing->expected_pct));
+	if (status->errors.state != ERRORS_NONE)
+		json_object_set_new(site, "errors", error_status_to_json(&status->errors));
+	if (status->has_capacity) {
+		json_object_set_new(site, "full_pct", json_integer(status->full_pct));
+		json_object_set_new(site, "expected_pct", json_integer(status->expected_pct));
 	}
 	return site;
 }
@@ -44,36 +44,36 @@ json_t *steer_to_json(const struct steer_table *table)
 			names, json_pack("{s:s, s:s, s:b, s:b, s:b, s:o}", "name", name->name,
 					 "service", name->service, "known", row->known != 0,
 					 "fail_open", row->fail_open, "fail_static",
-					 table->course->is_cut_off, "regions", regions));
+					 table->decision->is_cut_off, "regions", regions));
 	}
 	return names;
 }
 
 /* ---- the brief status for drills ---- */
 
-static json_t *region_json(const struct steer_table *table, size_t name, uint8_t region)
+static json_t *brief_region_json(const struct steer_table *table, size_t name, uint8_t region)
 {
-	const struct standing *standing = &table->rows[name].standings[region];
+	const struct site_status *status = &table->rows[name].statuses[region];
 	uint32_t n_down = 0, full_pct = 0;
 	char text[ERROR_TEXT_MAX];
 
 	for (size_t i = 0; i < table->conf->n_names; i++) {
 		if (!(table->rows[i].known & region_bit(region)))
 			continue;
-		n_down += !table->rows[i].standings[region].is_up;
-		full_pct = MAX(full_pct, table->rows[i].standings[region].full_pct);
+		n_down += !table->rows[i].statuses[region].is_up;
+		full_pct = MAX(full_pct, table->rows[i].statuses[region].full_pct);
 	}
 	return json_pack(
-		"{s:b, s:s?, s:i, s:i, s:i, s:i, s:i, s:I, s:I}", "up", standing->is_up, "why",
-		standing->is_up && standing->why_fewer ? standing_why_fewer(standing, text)
-						       : standing_why(standing, text),
-		"admits_pct", standing->is_up ? standing->admits.own_permille / 10 : 0, "edges",
-		standing->n_works, "eyes", standing->n_eyes, "eyes_failing", standing->n_failing,
+		"{s:b, s:s?, s:i, s:i, s:i, s:i, s:i, s:I, s:I}", "up", status->is_up, "why",
+		status->is_up && status->why_limited ? site_why_limited(status, text)
+						       : site_why(status, text),
+		"admits_pct", status->is_up ? status->admits.own_permille / 10 : 0, "edges",
+		status->n_works, "eyes", status->n_voters, "eyes_failing", status->n_failing,
 		"load_rps", 0, "names_down", (json_int_t)n_down, "full_pct", (json_int_t)full_pct);
 }
 
 /* Returns NULL for a healthy member. */
-static const char *ailment_of(const struct view_member *member, const char *service)
+static const char *brief_member_problem(const struct view_member *member, const char *service)
 {
 	if (member->state != MEMBER_ALIVE)
 		return member->state == MEMBER_LEFT ? "gone" : member_state_name(member->state);
@@ -90,22 +90,22 @@ static const char *ailment_of(const struct view_member *member, const char *serv
 	return NULL;
 }
 
-json_t *steer_sight(const struct steer_table *table, size_t name, const struct view *view)
+json_t *steer_status_brief(const struct steer_table *table, size_t name, const struct view *view)
 {
 	const struct steer_conf *conf = table->conf;
 	json_t *regions = json_object(), *unwell = json_object();
 
 	for (size_t i = 0; i < conf->n_regions; i++)
 		json_object_set_new(regions, conf->regions[i].name,
-				    region_json(table, name, (uint8_t)i));
+				    brief_region_json(table, name, (uint8_t)i));
 	for (size_t i = 0; view && i < view->n_members; i++) {
 		const struct view_member *member = &view->members[i];
-		const char *ailment = ailment_of(member, conf->names[name].service);
+		const char *problem = brief_member_problem(member, conf->names[name].service);
 		json_t *load =
 			json_object_get(json_object_get(regions, member->region), "load_rps");
 
-		if (ailment)
-			json_object_set_new(unwell, member->name, json_string(ailment));
+		if (problem)
+			json_object_set_new(unwell, member->name, json_string(problem));
 		if (member_is_known_live(member))
 			json_integer_set(load, json_integer_value(load) + member->load_rps);
 	}
@@ -142,8 +142,8 @@ json_t *steer_owners(const struct steer_conf *conf, const struct view *view)
 
 /* ---- what changed --------------------------------------------------------------------------- */
 
-static void log_standing(const char *name, const char *region, const struct standing *old,
-			 const struct standing *now)
+static void log_site_change(const char *name, const char *region, const struct site_status *old,
+			 const struct site_status *now)
 {
 	char text[ERROR_TEXT_MAX];
 
@@ -153,15 +153,15 @@ static void log_standing(const char *name, const char *region, const struct stan
 			 kv_uint("share_pct", now->share_pct));
 	if (!now->is_up && old->is_up)
 		LOG_WARN("steer.region_down", kv_str("name", name), kv_str("region", region),
-			 kv_str("reason", standing_why(now, text)),
+			 kv_str("reason", site_why(now, text)),
 			 kv_uint("live_edges", now->n_live), kv_uint("share_pct", now->share_pct),
-			 kv_uint("eyes", now->n_eyes), kv_uint("eyes_failing", now->n_failing));
-	if (now->is_up && (now->why_fewer || old->why_fewer) &&
+			 kv_uint("eyes", now->n_voters), kv_uint("eyes_failing", now->n_failing));
+	if (now->is_up && (now->why_limited || old->why_limited) &&
 	    memcmp(&old->admits, &now->admits, sizeof(now->admits)) != 0)
 		LOG_INFO("steer.admits", kv_str("name", name), kv_str("region", region),
 			 kv_uint("own_pct", now->admits.own_permille / 10),
-			 kv_uint("guests_pct", now->admits.guests_permille / 10),
-			 kv_str("reason", now->why_fewer ? standing_why_fewer(now, text)
+			 kv_uint("guests_pct", now->admits.spill_permille / 10),
+			 kv_str("reason", now->why_limited ? site_why_limited(now, text)
 							 : "it admits all clients again"),
 			 kv_uint("full_pct", now->full_pct));
 }
@@ -170,15 +170,15 @@ static void log_standing(const char *name, const char *region, const struct stan
 static void log_row(const struct steer_conf *conf, const struct steer_name_conf *name,
 		    const struct steer_row *old, const struct steer_row *now)
 {
-	static const struct standing nothing;
+	static const struct site_status nothing;
 	bool was_open = old && old->fail_open;
 
 	for (size_t i = 0; i < name->n_regions; i++) {
 		uint8_t index = name->regions[i];
 		const char *region = conf->regions[index].name;
 
-		log_standing(name->name, region, old ? &old->standings[index] : &nothing,
-			     &now->standings[index]);
+		log_site_change(name->name, region, old ? &old->statuses[index] : &nothing,
+			     &now->statuses[index]);
 		if (now->sites[index].n_refused > (old ? old->sites[index].n_refused : 0))
 			LOG_WARN("steer.address_refused", kv_str("name", name->name),
 				 kv_str("region", region),
@@ -196,14 +196,14 @@ void steer_table_log_changes(const struct steer_table *old_table,
 			     const struct steer_table *new_table)
 {
 	const struct steer_conf *conf = new_table->conf;
-	bool was_cut_off = old_table && old_table->course->is_cut_off;
+	bool was_cut_off = old_table && old_table->decision->is_cut_off;
 
-	if (new_table->course->is_cut_off && !was_cut_off)
+	if (new_table->decision->is_cut_off && !was_cut_off)
 		LOG_WARN("steer.fail_static",
 			 kv_str("then", "unreachable regions keep their last known state"),
 			 kv_str("do", "check this GTM's network; if a region is really down, run "
 				      "`meridianctl override REGION down`"));
-	if (!new_table->course->is_cut_off && was_cut_off)
+	if (!new_table->decision->is_cut_off && was_cut_off)
 		LOG_INFO("steer.fail_static_ended");
 	for (size_t n = 0; n < conf->n_names; n++)
 		log_row(conf, &conf->names[n],

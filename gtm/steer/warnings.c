@@ -12,7 +12,7 @@
 
 enum { MAX_CANDIDATES = 8192, MAX_NAMES_PER_EDGE = 8, HINT_BYTES = 192 };
 
-struct report {
+struct warning_list {
 	const struct steer_conf *conf;
 	const struct view *view;
 	json_t *messages;
@@ -20,12 +20,12 @@ struct report {
 };
 
 /* Counts one more warning. False if it is over the limit and must not be added. */
-static bool count_warning(struct report *report)
+static bool count_warning(struct warning_list *report)
 {
 	return ++report->n_found <= STEER_MAX_WARNINGS;
 }
 
-__attribute__((format(printf, 2, 3))) static void add(struct report *report, const char *fmt, ...)
+__attribute__((format(printf, 2, 3))) static void add_steer_warning(struct warning_list *report, const char *fmt, ...)
 {
 	va_list args;
 
@@ -34,14 +34,14 @@ __attribute__((format(printf, 2, 3))) static void add(struct report *report, con
 	va_end(args);
 }
 
-static void end_kind(struct report *report, const char *what)
+static void end_warning_kind(struct warning_list *report, const char *what)
 {
 	if (report->n_found > STEER_MAX_WARNINGS)
-		add(report, "%zu more %s.", report->n_found - STEER_MAX_WARNINGS, what);
+		add_steer_warning(report, "%zu more %s.", report->n_found - STEER_MAX_WARNINGS, what);
 	report->n_found = 0;
 }
 
-static const char *hint(const char *name, const char *const *names, size_t n, char out[HINT_BYTES])
+static const char *spelling_hint(const char *name, const char *const *names, size_t n, char out[HINT_BYTES])
 {
 	const char *nearest = conf_nearest(name, names, n);
 
@@ -58,23 +58,23 @@ static bool is_live_edge(const struct view_member *member)
 
 /* ---- regions and addresses ------------------------------------------------------------------ */
 
-static void check_region(struct report *report, const struct view_member *edge)
+static void check_region(struct warning_list *report, const struct view_member *edge)
 {
-	const struct ground *ground = report->conf->ground;
+	const struct geo_baseline *baseline = report->conf->baseline;
 	char text[HINT_BYTES];
 
-	if (ground_region(ground, span_str(edge->region)) == NO_REGION && count_warning(report))
-		add(report,
+	if (baseline_region(baseline, span_str(edge->region)) == NO_REGION && count_warning(report))
+		add_steer_warning(report,
 		    "Edge %s is in region \"%s\", which is missing from the GTM's `regions`, so "
 		    "DNS "
 		    "never answers with it. Add the region or correct its name.%s",
 		    edge->name, edge->region,
-		    hint(edge->region, ground->names, ground->n_regions, text));
+		    spelling_hint(edge->region, baseline->names, baseline->n_regions, text));
 }
 
-static void check_addresses(struct report *report, const struct view_member *edge)
+static void check_addresses(struct warning_list *report, const struct view_member *edge)
 {
-	uint8_t index = ground_region(report->conf->ground, span_str(edge->region));
+	uint8_t index = baseline_region(report->conf->baseline, span_str(edge->region));
 	char refused[MEMBER_MAX_ADDRESSES * (IP_TEXT_MAX + 2)], ip[IP_TEXT_MAX];
 	size_t len = 0;
 
@@ -91,7 +91,7 @@ static void check_addresses(struct report *report, const struct view_member *edg
 	}
 	/* Without `addresses`, the region is meant to answer with its static addresses only. */
 	if (len && region->n_addresses && count_warning(report))
-		add(report,
+		add_steer_warning(report,
 		    "Edge %s publishes %s, which `regions[].addresses` of %s does not allow, so "
 		    "DNS "
 		    "never answers with %s. Correct `node.addresses` on the edge or "
@@ -99,22 +99,22 @@ static void check_addresses(struct report *report, const struct view_member *edg
 		    edge->name, refused, region->name,
 		    is_excluded ? "this edge and it does not count as capacity" : "that");
 	if (!len && is_excluded && count_warning(report))
-		add(report,
+		add_steer_warning(report,
 		    "Edge %s in region %s has no `node.addresses`, so DNS never answers with it "
 		    "and "
 		    "it does not count as capacity. Set `node.addresses` on the edge.",
 		    edge->name, region->name);
 }
 
-static void check_edges(struct report *report,
-			void (*check)(struct report *, const struct view_member *),
+static void check_edges(struct warning_list *report,
+			void (*check)(struct warning_list *, const struct view_member *),
 			const char *what)
 {
 	for (size_t i = 0; i < report->view->n_members; i++) {
 		if (is_live_edge(&report->view->members[i]))
 			check(report, &report->view->members[i]);
 	}
-	end_kind(report, what);
+	end_warning_kind(report, what);
 }
 
 /* ---- services ------------------------------------------------------------------------------- */
@@ -158,7 +158,7 @@ static size_t list_reported(const struct view *view, const char **names)
 	return n;
 }
 
-static void check_steered_services(struct report *report, const char **names)
+static void check_steered_services(struct warning_list *report, const char **names)
 {
 	const struct steer_conf *conf = report->conf;
 	char text[HINT_BYTES];
@@ -173,13 +173,13 @@ static void check_steered_services(struct report *report, const char **names)
 		if (!n_names) /* no edge has reported yet */
 			return;
 		if (count_warning(report))
-			add(report,
+			add_steer_warning(report,
 			    "No edge reports the service \"%s\", which %s needs. It must match a "
 			    "`services[].name` on the edges.%s",
 			    service->name, service->lead ? service->lead->name : "a steered name",
-			    hint(service->name, names, n_names, text));
+			    spelling_hint(service->name, names, n_names, text));
 	}
-	end_kind(report, "steered services are reported by no edge");
+	end_warning_kind(report, "steered services are reported by no edge");
 }
 
 static bool has_steered_service(const struct steer_conf *conf, const struct view_member *edge)
@@ -193,7 +193,7 @@ static bool has_steered_service(const struct steer_conf *conf, const struct view
 
 /* An edge may have only services that this GTM does not steer. That is a mistake if one of them
  * resembles a steered service that other edges report. */
-static void check_edge_services(struct report *report, const char **names)
+static void check_edge_services(struct warning_list *report, const char **names)
 {
 	const struct steer_conf *conf = report->conf;
 	size_t n_names = MIN(conf->n_services, (size_t)MAX_CANDIDATES), n_checked = 0;
@@ -212,7 +212,7 @@ static void check_edge_services(struct report *report, const char **names)
 
 			if (!nearest || !is_reported(report->view, nearest))
 				continue;
-			add(report,
+			add_steer_warning(report,
 			    "Edge %s reports no steered service, so DNS never answers with it. It "
 			    "has the service \"%s\". Did you mean \"%s\"?",
 			    edge->name, edge->services[k].name, nearest);
@@ -224,7 +224,7 @@ static void check_edge_services(struct report *report, const char **names)
 json_t *steer_warnings(const struct steer_conf *conf, const struct view *view)
 {
 	CLEANUP(free_drop) const char **names = malloc(MAX_CANDIDATES * sizeof(*names));
-	struct report report = { .conf = conf, .view = view };
+	struct warning_list report = { .conf = conf, .view = view };
 
 	if (!names)
 		return NULL;

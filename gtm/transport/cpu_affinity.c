@@ -12,17 +12,17 @@
 #include "core/base/obj.h"
 #include "core/log/log.h"
 
-static void say_refused(int r)
+static void log_pin_failure(int r)
 {
 	LOG_WARN("worker.pin", kv_err(r), kv_str("then", "the worker runs on any CPU"));
 }
 
-int pin_cpu_of(unsigned slot)
+int affinity_cpu_of(unsigned slot)
 {
 	cpu_set_t cpus;
 
 	if (sched_getaffinity(0, sizeof(cpus), &cpus) < 0) {
-		say_refused(-errno);
+		log_pin_failure(-errno);
 		return PIN_NONE;
 	}
 	unsigned n_before = slot % (unsigned)CPU_COUNT(&cpus);
@@ -33,13 +33,13 @@ int pin_cpu_of(unsigned slot)
 	UNREACHABLE();
 }
 
-void pin_socket(int fd, int cpu)
+void affinity_pin_socket(int fd, int cpu)
 {
 	if (setsockopt(fd, SOL_SOCKET, SO_INCOMING_CPU, &cpu, sizeof(cpu)) < 0 && cpu != PIN_NONE)
-		say_refused(-errno);
+		log_pin_failure(-errno);
 }
 
-void pin_thread(pthread_t thread, int cpu)
+void affinity_pin_thread(pthread_t thread, int cpu)
 {
 	cpu_set_t cpus;
 
@@ -49,5 +49,5 @@ void pin_thread(pthread_t thread, int cpu)
 	CPU_SET(cpu, &cpus);
 	int r = -pthread_setaffinity_np(thread, sizeof(cpus), &cpus);
 	if (r < 0)
-		say_refused(r);
+		log_pin_failure(r);
 }

@@ -10,8 +10,8 @@
 enum { PIN_NONE = -1 };
 
 /* Assigns the allowed CPUs round robin. Returns PIN_NONE if they are unknown. */
-int pin_cpu_of(unsigned slot);
+int affinity_cpu_of(unsigned slot);
 /* Gives this socket the packets for its address that arrive on `cpu`. PIN_NONE undoes the setting
  * of a previous process. */
-void pin_socket(int fd, int cpu);
-void pin_thread(pthread_t thread, int cpu); /* PIN_NONE is fine */
+void affinity_pin_socket(int fd, int cpu);
+void affinity_pin_thread(pthread_t thread, int cpu); /* PIN_NONE is fine */

@@ -8,171 +8,171 @@
 #include "core/base/obj.h"
 #include "gtm/transport/udp.h"
 
-enum { LEAVING_LOOK_MS = 20, LEAVING_MS = 5000 };
+enum { DRAIN_POLL_MS = 20, DRAIN_MS = 5000 };
 
-struct port {
-	LIST_ENTRY(port) link;
-	struct ports *ports;
-	struct port_socket socket;
+struct dns_listener {
+	LIST_ENTRY(dns_listener) link;
+	struct dns_listeners *set;
+	struct dns_socket socket;
 	struct udp_server *udp; /* owned; one of the two */
 	struct tcp_server *tcp;
-	bool is_leaving;
-	mono_t leaves_by;
-	struct loop_timer look;
+	bool is_draining;
+	mono_t drain_deadline;
+	struct loop_timer drain_timer;
 };
 
-static void port_free(struct port *port)
+static void dns_listener_free(struct dns_listener *listener)
 {
-	LIST_REMOVE(port, link);
-	loop_timer_stop(&port->look);
-	udp_server_free(port->udp);
-	tcp_server_free(port->tcp);
-	free(port);
+	LIST_REMOVE(listener, link);
+	loop_timer_stop(&listener->drain_timer);
+	udp_server_free(listener->udp);
+	tcp_server_free(listener->tcp);
+	free(listener);
 }
 
-static void tell_if_drained(struct ports *ports)
+static void post_if_drained(struct dns_listeners *set)
 {
-	if (ports->drained && LIST_EMPTY(&ports->all))
-		mailbox_post(ports->control, TAKE(ports->drained));
+	if (set->drained && LIST_EMPTY(&set->all))
+		mailbox_post(set->control, TAKE(set->drained));
 }
 
-static void on_look(void *arg)
+static void on_dns_drain_timer(void *arg)
 {
-	struct port *port = arg;
-	struct ports *ports = port->ports;
-	mono_t now = loop_now(ports->site.loop);
+	struct dns_listener *listener = arg;
+	struct dns_listeners *set = listener->set;
+	mono_t now = loop_now(set->site.loop);
 
-	if (port->tcp && tcp_server_n_conns(port->tcp) && mono_before(now, port->leaves_by)) {
-		loop_timer_set(&port->look, mono_add_ms(now, LEAVING_LOOK_MS));
+	if (listener->tcp && tcp_server_n_conns(listener->tcp) && mono_before(now, listener->drain_deadline)) {
+		loop_timer_set(&listener->drain_timer, mono_add_ms(now, DRAIN_POLL_MS));
 		return;
 	}
-	port_free(port);
-	tell_if_drained(ports);
+	dns_listener_free(listener);
+	post_if_drained(set);
 }
 
-static void port_leave(struct port *port, int handover_fd)
+static void dns_listener_drain(struct dns_listener *listener, int handover_fd)
 {
-	mono_t now = loop_now(port->ports->site.loop);
+	mono_t now = loop_now(listener->set->site.loop);
 
-	if (port->udp)
-		udp_server_stop(port->udp);
+	if (listener->udp)
+		udp_server_stop(listener->udp);
 	else
-		tcp_server_stop(port->tcp, handover_fd);
-	port->is_leaving = true;
-	port->leaves_by = mono_add_ms(now, LEAVING_MS);
-	loop_timer_set(&port->look, now);
+		tcp_server_stop(listener->tcp, handover_fd);
+	listener->is_draining = true;
+	listener->drain_deadline = mono_add_ms(now, DRAIN_MS);
+	loop_timer_set(&listener->drain_timer, now);
 }
 
-static int port_open(struct ports *ports, const struct port_socket *socket)
+static int dns_listener_open(struct dns_listeners *set, const struct dns_socket *socket)
 {
-	const struct tcp_site *site = &ports->site;
-	struct port *port = calloc(1, sizeof(*port));
+	const struct tcp_shared *site = &set->site;
+	struct dns_listener *listener = calloc(1, sizeof(*listener));
 	int r;
 
-	if (!port)
+	if (!listener)
 		return err_new(-ENOMEM);
-	port->ports = ports;
-	port->socket = *socket;
-	loop_timer_init(&port->look, site->loop, on_look, port);
-	LIST_INSERT_HEAD(&ports->all, port, link);
-	if (socket->way == PORT_UDP)
-		r = udp_server_new(site->loop, socket->fd, &socket->addr, site->serving,
-				   &port->udp);
+	listener->set = set;
+	listener->socket = *socket;
+	loop_timer_init(&listener->drain_timer, site->loop, on_dns_drain_timer, listener);
+	LIST_INSERT_HEAD(&set->all, listener, link);
+	if (socket->transport == DNS_SOCKET_UDP)
+		r = udp_server_new(site->loop, socket->fd, &socket->addr, site->ctx,
+				   &listener->udp);
 	else
-		r = tcp_server_new(site, socket->fd, socket->way == PORT_TLS, &port->tcp);
+		r = tcp_server_new(site, socket->fd, socket->transport == DNS_SOCKET_TLS, &listener->tcp);
 	if (r < 0)
-		port_free(port);
+		dns_listener_free(listener);
 	return err_pass(r);
 }
 
-static bool is_served(const struct ports *ports, int fd)
+static bool is_socket_served(const struct dns_listeners *set, int fd)
 {
-	const struct port *port;
+	const struct dns_listener *listener;
 
-	LIST_FOREACH (port, &ports->all, link)
-		if (!port->is_leaving && port->socket.fd == fd)
+	LIST_FOREACH (listener, &set->all, link)
+		if (!listener->is_draining && listener->socket.fd == fd)
 			return true;
 	return false;
 }
 
-static void leave_unless_wanted(struct port *port, const struct port_socket *sockets, size_t n)
+static void drain_unless_wanted(struct dns_listener *listener, const struct dns_socket *sockets, size_t n)
 {
 	size_t i = 0;
 
-	while (i < n && sockets[i].fd != port->socket.fd)
+	while (i < n && sockets[i].fd != listener->socket.fd)
 		i++;
-	if (i == n || sockets[i].way != port->socket.way)
-		port_leave(port, HANDOVER_NONE);
+	if (i == n || sockets[i].transport != listener->socket.transport)
+		dns_listener_drain(listener, HANDOVER_NONE);
 	if (i == n)
-		sock_give_back(port->ports->socks, port->ports->control, port->socket.fd);
+		sock_release(listener->set->socks, listener->set->control, listener->socket.fd);
 }
 
-int ports_set(struct ports *ports, const struct port_socket *sockets, size_t n)
+int dns_listeners_set(struct dns_listeners *set, const struct dns_socket *sockets, size_t n)
 {
-	struct port *port;
+	struct dns_listener *listener;
 	int r = 0;
 
-	LIST_FOREACH (port, &ports->all, link)
-		if (!port->is_leaving)
-			leave_unless_wanted(port, sockets, n);
+	LIST_FOREACH (listener, &set->all, link)
+		if (!listener->is_draining)
+			drain_unless_wanted(listener, sockets, n);
 	for (size_t i = 0; r == 0 && i < n; i++)
-		if (!is_served(ports, sockets[i].fd))
-			r = port_open(ports, &sockets[i]);
+		if (!is_socket_served(set, sockets[i].fd))
+			r = dns_listener_open(set, &sockets[i]);
 	return err_pass(r);
 }
 
-static bool listens_at(const struct port *port, const struct addr *local)
+static bool listens_at(const struct dns_listener *listener, const struct addr *local)
 {
-	const struct addr *addr = &port->socket.addr;
+	const struct addr *addr = &listener->socket.addr;
 
-	return !port->is_leaving && port->socket.way == PORT_TCP &&
+	return !listener->is_draining && listener->socket.transport == DNS_SOCKET_TCP &&
 	       addr_port(addr) == addr_port(local) &&
 	       (addr_is_any(addr) || addr_ip_eq(addr, local));
 }
 
 /* Takes one connection per loop iteration, to spread them over the workers. */
-static void on_handed(void *arg)
+static void on_handover(void *arg)
 {
-	struct ports *ports = arg;
-	struct handed handed;
-	struct port *port;
+	struct dns_listeners *set = arg;
+	struct handover_conn conn;
+	struct dns_listener *listener;
 
-	if (!handover_take(ports->handover_fd, &handed))
+	if (!handover_receive(set->handover_fd, &conn))
 		return;
-	LIST_FOREACH (port, &ports->all, link)
-		if (listens_at(port, &handed.local))
+	LIST_FOREACH (listener, &set->all, link)
+		if (listens_at(listener, &conn.local))
 			break;
-	if (port)
-		tcp_server_admit(port->tcp, handed.fd, &handed.from);
+	if (listener)
+		tcp_server_admit(listener->tcp, conn.fd, &conn.from);
 	else
-		close(handed.fd);
+		close(conn.fd);
 }
 
-int ports_inherit(struct ports *ports)
+int dns_listeners_inherit(struct dns_listeners *set)
 {
-	if (ports->handover_fd == HANDOVER_NONE)
+	if (set->handover_fd == HANDOVER_NONE)
 		return 0;
-	loop_io_init(&ports->handed, ports->site.loop, ports->handover_fd, on_handed, NULL, ports);
-	return err_pass(loop_io_want(&ports->handed, true, false));
+	loop_io_init(&set->handover_io, set->site.loop, set->handover_fd, on_handover, NULL, set);
+	return err_pass(loop_io_want(&set->handover_io, true, false));
 }
 
-void ports_drain(struct ports *ports, bool has_successor, struct mail *drained)
+void dns_listeners_drain(struct dns_listeners *set, bool has_successor, struct mail *drained)
 {
-	struct port *port;
+	struct dns_listener *listener;
 
-	loop_io_stop(&ports->handed);
-	LIST_FOREACH (port, &ports->all, link)
-		if (!port->is_leaving)
-			port_leave(port, has_successor ? ports->handover_fd : HANDOVER_NONE);
-	ports->drained = drained;
-	tell_if_drained(ports);
+	loop_io_stop(&set->handover_io);
+	LIST_FOREACH (listener, &set->all, link)
+		if (!listener->is_draining)
+			dns_listener_drain(listener, has_successor ? set->handover_fd : HANDOVER_NONE);
+	set->drained = drained;
+	post_if_drained(set);
 }
 
-void ports_fini(struct ports *ports)
+void dns_listeners_fini(struct dns_listeners *set)
 {
-	struct port *port, *next;
+	struct dns_listener *listener, *next;
 
-	loop_io_stop(&ports->handed);
-	LIST_FOREACH_SAFE (port, &ports->all, link, next)
-		port_free(port);
+	loop_io_stop(&set->handover_io);
+	LIST_FOREACH_SAFE (listener, &set->all, link, next)
+		dns_listener_free(listener);
 }

@@ -8,27 +8,27 @@
 #include "core/listen/sock.h"
 #include "gtm/transport/tcp.h"
 
-struct port_socket {
+struct dns_socket {
 	int fd; /* owned by the socket registry */
-	enum port_way { PORT_UDP, PORT_TCP, PORT_TLS } way;
+	enum dns_socket_type { DNS_SOCKET_UDP, DNS_SOCKET_TCP, DNS_SOCKET_TLS } transport;
 	struct addr addr;
 };
 
 /* The caller sets the fields above `all`, which are borrowed, and zeroes the rest. */
-struct ports {
-	struct tcp_site site;
+struct dns_listeners {
+	struct tcp_shared site;
 	struct sock_registry *socks; /* gets back the sockets that are no longer used */
 	struct mailbox *control;
 	int handover_fd; /* owned by the registry, or HANDOVER_NONE */
-	LIST_HEAD(, port) all;
-	struct loop_io handed;
+	LIST_HEAD(, dns_listener) all;
+	struct loop_io handover_io;
 	struct mail *drained; /* NULL: not draining */
 };
 
 /* Serves exactly these sockets. Errors, which leave some unserved: -ENOMEM, the kernel's. */
-int ports_set(struct ports *ports, const struct port_socket *sockets, size_t n);
+int dns_listeners_set(struct dns_listeners *set, const struct dns_socket *sockets, size_t n);
 /* Starts to accept the connections that the previous process hands over. Errors: the kernel's. */
-int ports_inherit(struct ports *ports);
+int dns_listeners_inherit(struct dns_listeners *set);
 /* Drains all servers, then posts `drained` to `control`. A successor gets the movable clients. */
-void ports_drain(struct ports *ports, bool has_successor, struct mail *drained);
-void ports_fini(struct ports *ports);
+void dns_listeners_drain(struct dns_listeners *set, bool has_successor, struct mail *drained);
+void dns_listeners_fini(struct dns_listeners *set);

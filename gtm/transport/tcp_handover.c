@@ -18,12 +18,12 @@ int handover_open(int queue_fd, const struct addr *addr)
 	return connect(queue_fd, &addr->any, addr->len) == 0 ? 0 : err_new(-errno);
 }
 
-bool handover_give(int queue_fd, int fd)
+bool handover_send(int queue_fd, int fd)
 {
 	return sock_send_fds(queue_fd, (struct iovec){ 0 }, &fd, 1);
 }
 
-bool handover_take(int queue_fd, struct handed *ret_handed)
+bool handover_receive(int queue_fd, struct handover_conn *ret_conn)
 {
 	struct sockaddr_storage from;
 	socklen_t from_len = sizeof(from);
@@ -35,7 +35,7 @@ bool handover_take(int queue_fd, struct handed *ret_handed)
 	    getpeername(fd, (struct sockaddr *)&from, &from_len) != 0 ||
 	    sock_bound_read(fd, &local) < 0)
 		return false;
-	*ret_handed = (struct handed){
+	*ret_conn = (struct handover_conn){
 		.fd = TAKE_FD(fd),
 		.from = addr_from_sockaddr((struct sockaddr *)&from, from_len),
 		.local = local,

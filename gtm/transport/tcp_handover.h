@@ -16,11 +16,11 @@ enum { HANDOVER_NONE = -1 };
 /* Connects the socket bound to `addr` to itself, if it is not yet. Errors: the kernel's. */
 int handover_open(int queue_fd, const struct addr *addr);
 /* The caller must then only close `fd`. If the queue is full (false), it keeps the connection. */
-bool handover_give(int queue_fd, int fd);
+bool handover_send(int queue_fd, int fd);
 
-struct handed {
+struct handover_conn {
 	int fd; /* owned */
 	struct addr from, local;
 };
 /* Returns false if the queue is empty, or the connection has closed meanwhile. */
-bool handover_take(int queue_fd, struct handed *ret_handed);
+bool handover_receive(int queue_fd, struct handover_conn *ret_conn);

@@ -14,19 +14,19 @@
 
 enum {
 	BATCH = 64,
-	MAX_BATCHES_A_TURN = 16,
-	MANY = 16, /* a batch this large predicts more queries */
+	MAX_BATCHES = 16,
+	BUSY_BATCH = 16, /* a batch this large predicts more queries */
 	LISTEN_AGAIN_MS = 10,
 	MAX_QUERY = 1024,
 	/* an odd number of cache lines spreads them over all cache sets */
-	QUERY_ROOM = MAX_QUERY + 64,
+	QUERY_STRIDE = MAX_QUERY + 64,
 	CONTROL_BYTES = 64,
 };
 
-struct slot {
+struct udp_slot {
 	struct addr from;
 	struct iovec in_iov, out_iov;
-	struct question question;
+	struct dns_request question;
 	_Alignas(struct cmsghdr) uint8_t control[CONTROL_BYTES];
 };
 
@@ -34,19 +34,19 @@ struct udp_server {
 	uint32_t kind;
 	int fd;
 	bool any_address;
-	const struct serving *serving;
+	const struct answer_context *ctx;
 	struct loop_io io;
 	struct loop_timer listen_timer;
 	struct mmsghdr in[BATCH], out[BATCH];
-	struct slot slots[BATCH];
-	uint8_t queries[BATCH][QUERY_ROOM];
+	struct udp_slot slots[BATCH];
+	uint8_t queries[BATCH][QUERY_STRIDE];
 	uint8_t answers[BATCH * DNS_MAX_UDP]; /* packed back to back */
 };
 
 #define UDP_KIND OBJ_KIND('u', 'd', 'p', 's')
 
 /* The query's destination becomes the response's source. The kernel chooses the interface. */
-static void answer_from_there(struct msghdr *out, struct msghdr *in)
+static void set_response_source(struct msghdr *out, struct msghdr *in)
 {
 	for (struct cmsghdr *c = CMSG_FIRSTHDR(in); c; c = CMSG_NXTHDR(in, c)) {
 		if (c->cmsg_level == IPPROTO_IP && c->cmsg_type == IP_PKTINFO)
@@ -58,21 +58,21 @@ static void answer_from_there(struct msghdr *out, struct msghdr *in)
 	out->msg_controllen = in->msg_controllen;
 }
 
-static void read_one(struct udp_server *server, unsigned i)
+static void read_udp_query(struct udp_server *server, unsigned i)
 {
 	const struct msghdr *in = &server->in[i].msg_hdr;
-	struct slot *slot = &server->slots[i];
+	struct udp_slot *slot = &server->slots[i];
 	size_t len = in->msg_flags & MSG_TRUNC ? 0 : server->in[i].msg_len; /* 0: ignored */
 
 	slot->from.len = in->msg_namelen;
-	answer_read(server->serving, span_of(server->queries[i], len), &slot->question);
+	answer_read(server->ctx, span_of(server->queries[i], len), &slot->question);
 }
 
-static void answer_one(struct udp_server *server, unsigned i, uint8_t **at, unsigned *n_out)
+static void answer_udp_query(struct udp_server *server, unsigned i, uint8_t **at, unsigned *n_out)
 {
 	struct msghdr *in = &server->in[i].msg_hdr, *out = &server->out[*n_out].msg_hdr;
-	struct slot *slot = &server->slots[i];
-	size_t len = answer_write(server->serving, &slot->question, &slot->from, ANSWER_UDP, *at,
+	struct udp_slot *slot = &server->slots[i];
+	size_t len = answer_write(server->ctx, &slot->question, &slot->from, ANSWER_UDP, *at,
 				  DNS_MAX_UDP);
 
 	if (len == 0)
@@ -83,12 +83,12 @@ static void answer_one(struct udp_server *server, unsigned i, uint8_t **at, unsi
 	out->msg_namelen = slot->from.len;
 	out->msg_iov = &slot->out_iov;
 	if (server->any_address)
-		answer_from_there(out, in);
+		set_response_source(out, in);
 	(*n_out)++;
 }
 
 /* A response that the kernel rejects is dropped; the client retries. */
-static void send_all(struct udp_server *server, unsigned n)
+static void send_udp_batch(struct udp_server *server, unsigned n)
 {
 	unsigned at = 0;
 
@@ -100,34 +100,34 @@ static void send_all(struct udp_server *server, unsigned n)
 		}
 		if (sent < 0 && errno == EINTR)
 			continue;
-		metric_add(server->serving->metrics, GTM_METRIC_SEND_FAILED, 1);
+		metric_add(server->ctx->metrics, GTM_METRIC_SEND_FAILED, 1);
 		at++;
 	}
 }
 
 /* Three passes, so that one query's cache misses overlap with work on the next ones. */
-static void answer_all(struct udp_server *server, unsigned n)
+static void answer_udp_batch(struct udp_server *server, unsigned n)
 {
 	uint8_t *at = server->answers;
 	unsigned n_out = 0;
 
 	for (unsigned i = 0; i < n; i++)
-		read_one(server, i);
+		read_udp_query(server, i);
 	for (unsigned i = 0; i < n; i++)
 		answer_seek(&server->slots[i].question);
 	for (unsigned i = 0; i < n; i++)
-		answer_one(server, i, &at, &n_out);
-	send_all(server, n_out);
+		answer_udp_query(server, i, &at, &n_out);
+	send_udp_batch(server, n_out);
 }
 
 /* Returns the number of queries read. */
-static unsigned run_batch(struct udp_server *server)
+static unsigned serve_udp_batch(struct udp_server *server)
 {
 	int n = recvmmsg(server->fd, server->in, BATCH, MSG_DONTWAIT, NULL);
 
 	if (n <= 0)
 		return 0;
-	answer_all(server, (unsigned)n);
+	answer_udp_batch(server, (unsigned)n);
 	for (int i = 0; i < n; i++) { /* the kernel overwrote these */
 		server->in[i].msg_hdr.msg_namelen = sizeof(struct sockaddr_in6);
 		server->in[i].msg_hdr.msg_controllen = server->any_address ? CONTROL_BYTES : 0;
@@ -135,16 +135,16 @@ static unsigned run_batch(struct udp_server *server)
 	return (unsigned)n;
 }
 
-static void run_batches(struct udp_server *server)
+static void serve_udp_batches(struct udp_server *server)
 {
-	for (unsigned i = 0; i < MAX_BATCHES_A_TURN; i++) {
-		if (run_batch(server) == 0)
+	for (unsigned i = 0; i < MAX_BATCHES; i++) {
+		if (serve_udp_batch(server) == 0)
 			return;
 	}
 }
 
 /* Retries shortly if the event cannot be registered for lack of memory. */
-static void listen_on(void *arg)
+static void poll_udp_socket(void *arg)
 {
 	struct udp_server *server = OBJ_CAST(struct udp_server, arg, UDP_KIND);
 
@@ -155,21 +155,21 @@ static void listen_on(void *arg)
 
 /* A polled socket triggers a wake-up for each packet received or sent, which is a tenth of a
  * query's cost. The socket is therefore not polled while it is busy. */
-static void on_readable(void *arg)
+static void on_dns_udp_readable(void *arg)
 {
 	struct udp_server *server = OBJ_CAST(struct udp_server, arg, UDP_KIND);
 
-	if (run_batch(server) < MANY)
+	if (serve_udp_batch(server) < BUSY_BATCH)
 		return;
 	loop_io_want(&server->io, false, false);
-	run_batches(server);
-	listen_on(server);
+	serve_udp_batches(server);
+	poll_udp_socket(server);
 }
 
-static void set_up(struct udp_server *server)
+static void init_udp_batch(struct udp_server *server)
 {
 	for (unsigned i = 0; i < BATCH; i++) {
-		struct slot *slot = &server->slots[i];
+		struct udp_slot *slot = &server->slots[i];
 		slot->in_iov = (struct iovec){ server->queries[i], MAX_QUERY };
 		server->in[i].msg_hdr = (struct msghdr){
 			.msg_name = &slot->from.any,
@@ -183,7 +183,7 @@ static void set_up(struct udp_server *server)
 	}
 }
 
-static int learn_destinations(const struct udp_server *server, const struct addr *listen)
+static int enable_pktinfo(const struct udp_server *server, const struct addr *listen)
 {
 	bool v4 = listen->any.sa_family == AF_INET;
 	int on = 1;
@@ -199,7 +199,7 @@ static int learn_destinations(const struct udp_server *server, const struct addr
 /* An attacker could spoof fragments and the path MTU (RFC 9715 3.1). No response needs fragments,
  * as the largest fits the IPv6 minimum MTU. The kernel then also generates no IP ID, which costs as
  * much as the whole lookup. */
-static int never_fragment(const struct udp_server *server, const struct addr *listen)
+static int disable_fragments(const struct udp_server *server, const struct addr *listen)
 {
 	bool v4 = listen->any.sa_family == AF_INET;
 	int how = IP_PMTUDISC_PROBE; /* IPV6_PMTUDISC_PROBE is the same number */
@@ -211,21 +211,21 @@ static int never_fragment(const struct udp_server *server, const struct addr *li
 }
 
 int udp_server_new(struct loop *loop, int fd, const struct addr *listen,
-		   const struct serving *serving, struct udp_server **ret_server)
+		   const struct answer_context *ctx, struct udp_server **ret_server)
 {
 	struct udp_server *server = OBJ_NEW(struct udp_server, UDP_KIND);
 
 	if (!server)
 		return err_new(-ENOMEM);
 	server->fd = fd;
-	server->serving = serving;
+	server->ctx = ctx;
 	server->any_address = addr_is_any(listen);
-	set_up(server);
-	loop_io_init(&server->io, loop, fd, on_readable, NULL, server);
-	loop_timer_init(&server->listen_timer, loop, listen_on, server);
-	int r = learn_destinations(server, listen);
+	init_udp_batch(server);
+	loop_io_init(&server->io, loop, fd, on_dns_udp_readable, NULL, server);
+	loop_timer_init(&server->listen_timer, loop, poll_udp_socket, server);
+	int r = enable_pktinfo(server, listen);
 	if (r == 0)
-		r = never_fragment(server, listen);
+		r = disable_fragments(server, listen);
 	if (r == 0)
 		r = loop_io_want(&server->io, true, false);
 	if (r < 0) {
@@ -236,7 +236,7 @@ int udp_server_new(struct loop *loop, int fd, const struct addr *listen,
 	return 0;
 }
 
-static void stop_listening(struct udp_server *server)
+static void stop_udp_polling(struct udp_server *server)
 {
 	loop_timer_stop(&server->listen_timer);
 	loop_io_stop(&server->io);
@@ -244,14 +244,14 @@ static void stop_listening(struct udp_server *server)
 
 void udp_server_stop(struct udp_server *server)
 {
-	stop_listening(server);
-	run_batches(server);
+	stop_udp_polling(server);
+	serve_udp_batches(server);
 }
 
 void udp_server_free(struct udp_server *server)
 {
 	if (!server)
 		return;
-	stop_listening(server);
+	stop_udp_polling(server);
 	OBJ_FREE(server);
 }

@@ -13,7 +13,7 @@ struct udp_server;
 /* The socket registry owns `fd`. `ctx` is borrowed, and read again for each batch. Errors: -ENOMEM,
  * those of setsockopt(). */
 int udp_server_new(struct loop *loop, int fd, const struct addr *listen,
-		   const struct serving *serving, struct udp_server **ret_server);
+		   const struct answer_context *ctx, struct udp_server **ret_server);
 /* Answers what the kernel has queued, then reads no more. */
 void udp_server_stop(struct udp_server *server);
 void udp_server_free(struct udp_server *server); /* NULL is fine */

@@ -12,118 +12,118 @@
 #include "gtm/answer/gtm_metrics.h"
 #include "gtm/transport/cpu_affinity.h"
 
-struct worker {
+struct gtm_worker {
 	uint32_t kind;
 	struct worker_thread base;
 	int cpu;                 /* that the thread is pinned to, or PIN_NONE */
-	struct gtm_world *world; /* a reference */
-	struct serving serving;
-	struct ports ports;
+	struct gtm_worker_config *data; /* a reference */
+	struct answer_context serving;
+	struct dns_listeners ports;
 };
 
 #define WORKER_KIND OBJ_KIND('g', 'w', 'r', 'k')
 
 /* Rebuilds the online signer and the query statistics if the configuration has changed. */
-static int renew_own(struct worker *worker, const struct gtm_world *world)
+static int rebuild_worker_state(struct gtm_worker *worker, const struct gtm_worker_config *data)
 {
-	const struct gtm_plan *plan = world->plan;
-	struct online *online = NULL;
-	struct tally *tally = NULL;
+	const struct gtm_config *config = data->config;
+	struct online_denial *online = NULL;
+	struct query_stats *stats = NULL;
 
-	if (worker->world && worker->world->plan == plan)
+	if (worker->data && worker->data->config == config)
 		return 0;
-	const struct online_conf conf = { gtm_signer_of, plan->gtm->dns.signed_denials_per_s };
-	int r = gtm_signs_online(plan->gtm) ? online_new(&conf, &online) : 0;
+	const struct online_conf conf = { gtm_signer_of, config->gtm->dns.signed_denials_per_s };
+	int r = gtm_signs_online(config->gtm) ? online_new(&conf, &online) : 0;
 	if (r == 0)
-		r = tally_new(world->zones, &plan->steering.conf, &tally);
+		r = query_stats_new(data->zones, &config->steering.conf, &stats);
 	if (r < 0) {
 		online_free(online);
 		return err_pass(r);
 	}
-	tally_free(worker->serving.tally);
+	query_stats_free(worker->serving.stats);
 	online_free(worker->serving.online);
-	worker->serving.tally = tally;
+	worker->serving.stats = stats;
 	worker->serving.online = online;
 	return 0;
 }
 
 /* Takes over the reference. Errors: -ENOMEM; the previous data stays in use. */
-static int take_world(struct worker *worker, struct gtm_world *world)
+static int gtm_worker_apply_data(struct gtm_worker *worker, struct gtm_worker_config *data)
 {
-	struct gtm_world *old = worker->world;
-	int r = renew_own(worker, world);
+	struct gtm_worker_config *old = worker->data;
+	int r = rebuild_worker_state(worker, data);
 
 	if (r < 0) {
-		gtm_world_unref(world);
+		gtm_worker_config_unref(data);
 		return err_pass(r);
 	}
-	worker->world = world;
-	worker->serving.zones = world->zones;
-	worker->serving.steer = world->steer;
-	worker->serving.overlay = world->overlay;
-	worker->serving.snapshot = &world->snapshot;
-	worker->serving.keys = &world->plan->transfers.keys;
-	worker->serving.transfers = &world->plan->transfers.out;
-	worker->serving.primaries = &world->plan->transfers.in;
-	worker->serving.self = &world->plan->self;
-	worker->serving.audience = gtm_plan_audience(world->plan);
-	worker->serving.limit = world->plan->limit;
-	worker->serving.tcp = &world->plan->gtm->dns.tcp;
-	worker->serving.tls = world->plan->tls;
-	gtm_world_unref(old);
+	worker->data = data;
+	worker->serving.zones = data->zones;
+	worker->serving.steer = data->steer;
+	worker->serving.overlay = data->overlay;
+	worker->serving.snapshot = &data->snapshot;
+	worker->serving.keys = &data->config->transfers.keys;
+	worker->serving.transfers = &data->config->transfers.out;
+	worker->serving.primaries = &data->config->transfers.in;
+	worker->serving.self = &data->config->self;
+	worker->serving.sinks = gtm_config_sinks(data->config);
+	worker->serving.limit = data->config->limit;
+	worker->serving.tcp = &data->config->gtm->dns.tcp;
+	worker->serving.tls = data->config->tls;
+	gtm_worker_config_unref(old);
 	return 0;
 }
 
-static void on_world(struct snapshot *snapshot, void *arg)
+static void on_serving_data_mail(struct snapshot *snapshot, void *arg)
 {
-	struct worker *worker = OBJ_CAST(struct worker, arg, WORKER_KIND);
+	struct gtm_worker *worker = OBJ_CAST(struct gtm_worker, arg, WORKER_KIND);
 
-	int r = take_world(worker, CONTAINER_OF(snapshot, struct gtm_world, snapshot));
+	int r = gtm_worker_apply_data(worker, CONTAINER_OF(snapshot, struct gtm_worker_config, snapshot));
 
 	if (r < 0)
 		LOG_ERROR("worker.world", kv_err(r),
 			  kv_str("then", "the worker keeps its previous data"));
 }
 
-int worker_set_world(struct worker_thread *base, struct gtm_world *world)
+int gtm_worker_set_data(struct worker_thread *base, struct gtm_worker_config *data)
 {
 	if (base->thread.started)
-		return err_pass(worker_thread_send(base, &world->snapshot, on_world));
-	snapshot_ref(&world->snapshot); /* no mail: a query could arrive before it */
-	return err_pass(take_world(base->arg, world));
+		return err_pass(worker_thread_send(base, &data->snapshot, on_serving_data_mail));
+	snapshot_ref(&data->snapshot); /* no mail: a query could arrive before it */
+	return err_pass(gtm_worker_apply_data(base->arg, data));
 }
 
 struct sockets_mail {
 	struct mail mail;
-	struct ports *ports;
+	struct dns_listeners *ports;
 	size_t n;
-	struct port_socket sockets[];
+	struct dns_socket sockets[];
 };
 
 static void on_sockets_mail(struct mail *mail, bool dropped)
 {
-	struct sockets_mail *order = CONTAINER_OF(mail, struct sockets_mail, mail);
-	int r = dropped ? 0 : ports_set(order->ports, order->sockets, order->n);
+	struct sockets_mail *msg = CONTAINER_OF(mail, struct sockets_mail, mail);
+	int r = dropped ? 0 : dns_listeners_set(msg->ports, msg->sockets, msg->n);
 
 	if (r < 0)
 		LOG_ERROR("listener.open", kv_err(r));
-	free(order);
+	free(msg);
 }
 
-int worker_set_sockets(struct worker_thread *base, const struct port_socket *sockets, size_t n)
+int gtm_worker_set_sockets(struct worker_thread *base, const struct dns_socket *sockets, size_t n)
 {
-	struct worker *worker = OBJ_CAST(struct worker, base->arg, WORKER_KIND);
+	struct gtm_worker *worker = OBJ_CAST(struct gtm_worker, base->arg, WORKER_KIND);
 
 	for (size_t i = 0; i < n; i++)
-		pin_socket(sockets[i].fd, worker->cpu);
+		affinity_pin_socket(sockets[i].fd, worker->cpu);
 	if (!base->thread.started)
-		return err_pass(ports_set(&worker->ports, sockets, n));
-	struct sockets_mail *order = malloc(sizeof(*order) + n * sizeof(*sockets));
-	if (!order)
+		return err_pass(dns_listeners_set(&worker->ports, sockets, n));
+	struct sockets_mail *msg = malloc(sizeof(*msg) + n * sizeof(*sockets));
+	if (!msg)
 		return err_new(-ENOMEM);
-	*order = (struct sockets_mail){ { .fn = on_sockets_mail }, &worker->ports, n };
-	memcpy(order->sockets, sockets, n * sizeof(*sockets));
-	mailbox_post(&base->thread.mailbox, &order->mail);
+	*msg = (struct sockets_mail){ { .fn = on_sockets_mail }, &worker->ports, n };
+	memcpy(msg->sockets, sockets, n * sizeof(*sockets));
+	mailbox_post(&base->thread.mailbox, &msg->mail);
 	return 0;
 }
 
@@ -133,62 +133,62 @@ int worker_set_sockets(struct worker_thread *base, const struct port_socket *soc
  * answer, or passed to the successor. */
 static void gtm_worker_drain(void *arg, bool has_successor)
 {
-	struct worker *worker = OBJ_CAST(struct worker, arg, WORKER_KIND);
+	struct gtm_worker *worker = OBJ_CAST(struct gtm_worker, arg, WORKER_KIND);
 
-	ports_drain(&worker->ports, has_successor, &worker->base.drained);
+	dns_listeners_drain(&worker->ports, has_successor, &worker->base.drained);
 }
 
 static void gtm_worker_end(void *arg)
 {
-	struct worker *worker = OBJ_CAST(struct worker, arg, WORKER_KIND);
+	struct gtm_worker *worker = OBJ_CAST(struct gtm_worker, arg, WORKER_KIND);
 
-	ports_fini(&worker->ports);
+	dns_listeners_fini(&worker->ports);
 	conn_end_lingering(worker->base.thread.loop);
-	gtm_world_unref(TAKE(worker->world));
+	gtm_worker_config_unref(TAKE(worker->data));
 }
 
 static void gtm_worker_destroy(void *arg)
 {
-	struct worker *worker = OBJ_CAST(struct worker, arg, WORKER_KIND);
+	struct gtm_worker *worker = OBJ_CAST(struct gtm_worker, arg, WORKER_KIND);
 
 	metric_block_free(worker->serving.metrics);
-	tally_free(worker->serving.tally);
+	query_stats_free(worker->serving.stats);
 	online_free(worker->serving.online);
 	OBJ_FREE(worker);
 }
 
-int worker_new(struct daemon *daemon, const struct worker_setup *setup)
+int gtm_worker_new(struct daemon *daemon, const struct gtm_worker_setup *setup)
 {
 	static const struct worker_ops ops = { gtm_worker_drain, gtm_worker_end,
 					       gtm_worker_destroy };
-	struct worker *worker = OBJ_NEW(struct worker, WORKER_KIND);
+	struct gtm_worker *worker = OBJ_NEW(struct gtm_worker, WORKER_KIND);
 
 	if (!worker)
 		return err_new(-ENOMEM);
 	int r = worker_thread_init(&worker->base, daemon, &ops, worker);
 	if (r < 0)
 		return err_pass(r);
-	worker->cpu = setup->is_pinned ? pin_cpu_of(worker->base.slot) : PIN_NONE;
-	worker->serving.bell = setup->bell;
+	worker->cpu = setup->is_pinned ? affinity_cpu_of(worker->base.slot) : PIN_NONE;
+	worker->serving.wakeup = setup->notify_wakeup;
 	worker->serving.loop = worker->base.thread.loop;
-	worker->ports = (struct ports){
+	worker->ports = (struct dns_listeners){
 		.site = { worker->base.thread.loop, &worker->serving, daemon->conn_counts },
 		.socks = daemon->socks,
 		.control = &daemon->mailbox,
 		.handover_fd = setup->handover_fd,
 	};
 	r = metric_block_new(gtm_metric_defs, GTM_METRIC_N, NULL, &worker->serving.metrics);
-	return err_pass(r < 0 ? r : worker_set_world(&worker->base, setup->world));
+	return err_pass(r < 0 ? r : gtm_worker_set_data(&worker->base, setup->data));
 }
 
-int worker_start(struct worker_thread *base)
+int gtm_worker_start(struct worker_thread *base)
 {
-	struct worker *worker = OBJ_CAST(struct worker, base->arg, WORKER_KIND);
-	int r = ports_inherit(&worker->ports);
+	struct gtm_worker *worker = OBJ_CAST(struct gtm_worker, base->arg, WORKER_KIND);
+	int r = dns_listeners_inherit(&worker->ports);
 
 	if (r == 0)
 		r = worker_thread_start(base);
 	if (r == 0)
-		pin_thread(base->thread.thread, worker->cpu);
+		affinity_pin_thread(base->thread.thread, worker->cpu);
 	return err_pass(r);
 }

@@ -9,17 +9,17 @@
 #include "gtm/conf/compiled.h"
 #include "gtm/transport/listeners.h"
 
-struct worker_setup {
+struct gtm_worker_setup {
 	bool is_pinned;           /* to one CPU */
 	int handover_fd;          /* the registry's, or HANDOVER_NONE */
-	struct notify_bell *bell; /* borrowed; signalled when a NOTIFY arrives */
-	struct gtm_world *world;  /* a reference is taken */
+	struct notify_wakeup *notify_wakeup; /* borrowed; signalled when a NOTIFY arrives */
+	struct gtm_worker_config *data;  /* a reference is taken */
 };
 
 /* Adds a worker to the daemon, without starting it. Errors: -ENOMEM, those of the kernel. */
-int worker_new(struct daemon *daemon, const struct worker_setup *setup);
-int worker_start(struct worker_thread *base);
+int gtm_worker_new(struct daemon *daemon, const struct gtm_worker_setup *setup);
+int gtm_worker_start(struct worker_thread *base);
 /* The worker answers from this data from its next loop iteration on. Errors: -ENOMEM. */
-int worker_set_world(struct worker_thread *base, struct gtm_world *world);
+int gtm_worker_set_data(struct worker_thread *base, struct gtm_worker_config *data);
 /* Replaces the worker's sockets; the array is copied. Errors: -ENOMEM, those of the kernel. */
-int worker_set_sockets(struct worker_thread *base, const struct port_socket *sockets, size_t n);
+int gtm_worker_set_sockets(struct worker_thread *base, const struct dns_socket *sockets, size_t n);

@@ -23,7 +23,7 @@ enum {
 
 struct notice {
 	struct span zone;
-	const struct transfer_peer *peer;
+	const struct xfr_peer *peer;
 	struct addr source; /* of the last try; none: the kernel's choice */
 	uint16_t id;
 	uint8_t n_tries;
@@ -33,12 +33,12 @@ struct notice {
 struct notifier {
 	uint32_t kind;
 	struct loop *loop;
-	struct gtm_plan *plan;  /* a reference: notices borrow from it */
+	struct gtm_config *config;  /* a reference: notices borrow from it */
 	struct notice *notices; /* space for one per secondary of each zone */
 	size_t n;
 	struct rng rng;
 	struct loop_timer timer;
-	struct side {
+	struct notify_socket {
 		int fd; /* -1: none yet */
 		struct loop_io io;
 	} v4, v6;
@@ -46,12 +46,12 @@ struct notifier {
 
 #define NOTIFIER_KIND OBJ_KIND('n', 't', 'f', 'y')
 
-static void drop(struct notifier *notifier, size_t i)
+static void drop_notify(struct notifier *notifier, size_t i)
 {
 	notifier->notices[i] = notifier->notices[--notifier->n];
 }
 
-static void log_refusal(const struct notice *notice, unsigned rcode)
+static void log_notify_refused(const struct notice *notice, unsigned rcode)
 {
 	static const char *const names[16] = { [1] = "FORMERR", [2] = "SERVFAIL", [3] = "NXDOMAIN",
 					       [4] = "NOTIMP",  [5] = "REFUSED",  [9] = "NOTAUTH" };
@@ -69,7 +69,7 @@ static void log_refusal(const struct notice *notice, unsigned rcode)
 			"key, or set dns.notify_source"));
 }
 
-static void heard(struct notifier *notifier, const struct addr *from, const uint8_t *header)
+static void on_notify_response(struct notifier *notifier, const struct addr *from, const uint8_t *header)
 {
 	uint16_t id = wire_get_u16(header);
 	unsigned rcode = header[3] & 15;
@@ -78,19 +78,19 @@ static void heard(struct notifier *notifier, const struct addr *from, const uint
 		const struct notice *notice = &notifier->notices[i];
 		if (notice->id == id && notice->n_tries && addr_eq(&notice->peer->address, from)) {
 			if (rcode)
-				log_refusal(notice, rcode);
-			drop(notifier, i);
+				log_notify_refused(notice, rcode);
+			drop_notify(notifier, i);
 			return;
 		}
 	}
 }
 
-static void read_answers(struct notifier *notifier, int fd)
+static void read_notify_responses(struct notifier *notifier, int fd)
 {
 	enum { RESPONSE = 0x80 };
 	union {
 		struct sockaddr any;
-		struct sockaddr_storage room;
+		struct sockaddr_storage storage;
 	} sa;
 	uint8_t message[MAX_MESSAGE];
 	socklen_t len = sizeof(sa);
@@ -98,53 +98,53 @@ static void read_answers(struct notifier *notifier, int fd)
 
 	while ((n = recvfrom(fd, message, sizeof(message), 0, &sa.any, &len)) >= 0) {
 		const struct addr from = addr_from_sockaddr(&sa.any, len);
-		if (n >= IMAGE_QUESTION_AT && message[2] & RESPONSE)
-			heard(notifier, &from, message);
+		if (n >= WIRE_QUESTION_AT && message[2] & RESPONSE)
+			on_notify_response(notifier, &from, message);
 		len = sizeof(sa);
 	}
 }
 
-static void on_v4(void *arg)
+static void on_notify_v4(void *arg)
 {
 	struct notifier *notifier = OBJ_CAST(struct notifier, arg, NOTIFIER_KIND);
 
-	read_answers(notifier, notifier->v4.fd);
+	read_notify_responses(notifier, notifier->v4.fd);
 }
 
-static void on_v6(void *arg)
+static void on_notify_v6(void *arg)
 {
 	struct notifier *notifier = OBJ_CAST(struct notifier, arg, NOTIFIER_KIND);
 
-	read_answers(notifier, notifier->v6.fd);
+	read_notify_responses(notifier, notifier->v6.fd);
 }
 
 /* ---- sending ---- */
 
 /* Returns -1, and logs it, if no socket can be opened. */
-static int socket_for(struct notifier *notifier, const struct addr *to)
+static int notify_socket_for(struct notifier *notifier, const struct addr *to)
 {
 	int family = to->any.sa_family;
-	struct side *side = family == AF_INET ? &notifier->v4 : &notifier->v6;
+	struct notify_socket *sock = family == AF_INET ? &notifier->v4 : &notifier->v6;
 
-	if (side->fd >= 0)
-		return side->fd;
-	side->fd = socket(family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-	if (side->fd < 0) {
+	if (sock->fd >= 0)
+		return sock->fd;
+	sock->fd = socket(family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	if (sock->fd < 0) {
 		LOG_ERROR("notify.socket", kv_err(-errno));
 		return -1;
 	}
-	loop_io_init(&side->io, notifier->loop, side->fd, family == AF_INET ? on_v4 : on_v6, NULL,
+	loop_io_init(&sock->io, notifier->loop, sock->fd, family == AF_INET ? on_notify_v4 : on_notify_v6, NULL,
 		     notifier);
-	(void)loop_io_want(&side->io, true, false);
-	return side->fd;
+	(void)loop_io_want(&sock->io, true, false);
+	return sock->fd;
 }
 
-static size_t compose(const struct notifier *notifier, const struct notice *notice, uint8_t *out)
+static size_t build_notify(const struct notifier *notifier, const struct notice *notice, uint8_t *out)
 {
 	size_t len = wire_put_query(out, notice->id, FLAGS, notice->zone, DNS_TYPE_SOA);
 	struct tsig_session session;
 
-	return notice->peer->key ? tsig_ask(&session, notice->peer->key, out, len,
+	return notice->peer->key ? tsig_sign_query(&session, notice->peer->key, out, len,
 					    loop_wall_s(notifier->loop))
 				 : len;
 }
@@ -193,8 +193,8 @@ static int send_from(int fd, struct iovec message, const struct addr *source, st
 {
 	union {
 		struct cmsghdr head;
-		uint8_t room[CMSG_SPACE(sizeof(struct in6_pktinfo))];
-	} control = { .room = { 0 } };
+		uint8_t storage[CMSG_SPACE(sizeof(struct in6_pktinfo))];
+	} control = { .storage = { 0 } };
 	const struct in_pktinfo v4 = { .ipi_spec_dst = source->v4.sin_addr };
 	const struct in6_pktinfo v6 = { .ipi6_addr = source->v6.sin6_addr };
 	bool is_v4 = to.any.sa_family == AF_INET;
@@ -209,11 +209,11 @@ static int send_from(int fd, struct iovec message, const struct addr *source, st
 	control.head.cmsg_len = CMSG_LEN(len);
 	control.head.cmsg_level = is_v4 ? IPPROTO_IP : IPPROTO_IPV6;
 	control.head.cmsg_type = is_v4 ? IP_PKTINFO : IPV6_PKTINFO;
-	memcpy(control.room + CMSG_LEN(0), is_v4 ? (const void *)&v4 : (const void *)&v6, len);
+	memcpy(control.storage + CMSG_LEN(0), is_v4 ? (const void *)&v4 : (const void *)&v6, len);
 	return sendmsg(fd, &header, MSG_DONTWAIT) < 0 ? -errno : 0;
 }
 
-static void log_unsent(const struct notice *notice, int r)
+static void log_notify_unsent(const struct notice *notice, int r)
 {
 	char address[ADDR_TEXT_MAX], source[IP_TEXT_MAX];
 
@@ -226,22 +226,22 @@ static void log_unsent(const struct notice *notice, int r)
 }
 
 /* A failed send is repeated at the next try. */
-static void send_notice(struct notifier *notifier, struct notice *notice)
+static void send_notify(struct notifier *notifier, struct notice *notice)
 {
 	const struct addr *to = &notice->peer->address;
 	uint8_t message[MAX_MESSAGE];
-	int fd = socket_for(notifier, to);
-	const struct iovec bytes = { message, compose(notifier, notice, message) };
+	int fd = notify_socket_for(notifier, to);
+	const struct iovec bytes = { message, build_notify(notifier, notice, message) };
 
-	notice->source = choose_source(&notifier->plan->gtm->dns, to);
+	notice->source = choose_source(&notifier->config->gtm->dns, to);
 	int r = fd < 0 ? 0 : send_from(fd, bytes, &notice->source, *to);
 	if (r < 0 && r != -EAGAIN && notice->n_tries == 0)
-		log_unsent(notice, r);
+		log_notify_unsent(notice, r);
 	notice->at = mono_add_ms(loop_now(notifier->loop), FIRST_WAIT_MS << notice->n_tries);
 	notice->n_tries++;
 }
 
-static void give_up(struct notifier *notifier, size_t i)
+static void abandon_notify(struct notifier *notifier, size_t i)
 {
 	const struct notice *notice = &notifier->notices[i];
 	char zone[ZONE_MAX_NAME * 4], address[ADDR_TEXT_MAX];
@@ -250,10 +250,10 @@ static void give_up(struct notifier *notifier, size_t i)
 		 kv_str("zone", zone_name_to_text(notice->zone, zone, sizeof(zone))),
 		 kv_str("secondary", addr_text(&notice->peer->address, address)),
 		 kv_str("then", "the secondary updates after the SOA refresh time"));
-	drop(notifier, i);
+	drop_notify(notifier, i);
 }
 
-static void on_timer(void *arg)
+static void on_notify_timer(void *arg)
 {
 	struct notifier *notifier = OBJ_CAST(struct notifier, arg, NOTIFIER_KIND);
 	mono_t now = loop_now(notifier->loop), next = MONO_NEVER;
@@ -263,11 +263,11 @@ static void on_timer(void *arg)
 		struct notice *notice = &notifier->notices[i];
 		bool is_due = !mono_before(now, notice->at);
 		if (is_due && notice->n_tries == MAX_TRIES) {
-			give_up(notifier, i);
+			abandon_notify(notifier, i);
 			continue;
 		}
 		if (is_due && n_sent < PER_TICK) {
-			send_notice(notifier, notice);
+			send_notify(notifier, notice);
 			n_sent++;
 		}
 		next = mono_min(next, notice->at);
@@ -279,11 +279,11 @@ static void on_timer(void *arg)
 
 /* ---- zone changes ---- */
 
-static bool has_changed(const struct gtm_plan *plan, const struct gtm_plan *old_plan,
+static bool has_new_serial(const struct gtm_config *config, const struct gtm_config *old_config,
 			struct span name)
 {
-	const struct zone *zone = zone_set_find(plan->zones, name);
-	const struct zone *old = old_plan ? zone_set_find(old_plan->zones, name) : NULL;
+	const struct zone *zone = zone_set_find(config->zones, name);
+	const struct zone *old = old_config ? zone_set_find(old_config->zones, name) : NULL;
 
 	if (zone_is_absent(zone))
 		return false;
@@ -291,7 +291,7 @@ static bool has_changed(const struct gtm_plan *plan, const struct gtm_plan *old_
 }
 
 /* True if a secondary has not yet acknowledged the last change. */
-static bool is_untold(const struct notifier *notifier, struct span zone)
+static bool is_unacknowledged(const struct notifier *notifier, struct span zone)
 {
 	for (size_t i = 0; i < notifier->n; i++) {
 		if (span_eq(notifier->notices[i].zone, zone))
@@ -300,7 +300,7 @@ static bool is_untold(const struct notifier *notifier, struct span zone)
 	return false;
 }
 
-static size_t count_peers(const struct transfer_rules *rules)
+static size_t count_secondaries(const struct xfr_rules *rules)
 {
 	size_t n = 0;
 
@@ -310,7 +310,7 @@ static size_t count_peers(const struct transfer_rules *rules)
 }
 
 /* Appends a notice for each secondary after the first `n`, and returns the new count. */
-static size_t add_notices(struct notifier *notifier, const struct transfer_rule *rule,
+static size_t queue_notifies(struct notifier *notifier, const struct xfr_rule *rule,
 			  struct notice *notices, size_t n)
 {
 	for (size_t i = 0; i < rule->n_peers; i++)
@@ -323,11 +323,11 @@ static size_t add_notices(struct notifier *notifier, const struct transfer_rule 
 	return n;
 }
 
-void notifier_tell(struct notifier *notifier, struct gtm_plan *plan,
-		   const struct gtm_plan *old_plan)
+void notifier_update(struct notifier *notifier, struct gtm_config *config,
+		   const struct gtm_config *old_config)
 {
-	const struct transfer_rules *rules = &plan->transfers.out;
-	struct notice *notices = calloc(count_peers(rules) + 1, sizeof(*notices));
+	const struct xfr_rules *rules = &config->transfers.out;
+	struct notice *notices = calloc(count_secondaries(rules) + 1, sizeof(*notices));
 	size_t n = 0;
 
 	if (!notices) {
@@ -335,32 +335,32 @@ void notifier_tell(struct notifier *notifier, struct gtm_plan *plan,
 		return;
 	}
 	for (size_t i = 0; i < rules->n; i++) {
-		const struct transfer_rule *rule = &rules->rules[i];
-		if (has_changed(plan, old_plan, rule->zone) || is_untold(notifier, rule->zone))
-			n = add_notices(notifier, rule, notices, n);
+		const struct xfr_rule *rule = &rules->rules[i];
+		if (has_new_serial(config, old_config, rule->zone) || is_unacknowledged(notifier, rule->zone))
+			n = queue_notifies(notifier, rule, notices, n);
 	}
 	free(notifier->notices);
 	notifier->notices = notices;
 	notifier->n = n;
-	gtm_plan_ref(plan);
-	gtm_plan_unref(notifier->plan);
-	notifier->plan = plan;
+	gtm_config_ref(config);
+	gtm_config_unref(notifier->config);
+	notifier->config = config;
 	if (notifier->n)
 		loop_timer_set(&notifier->timer, loop_now(notifier->loop));
 }
 
-void notifier_tell_of(struct notifier *notifier, struct span zone)
+void notifier_zone_changed(struct notifier *notifier, struct span zone)
 {
-	const struct transfer_rule *rule =
-		notifier->plan ? transfer_rule_find(&notifier->plan->transfers.out, zone) : NULL;
+	const struct xfr_rule *rule =
+		notifier->config ? xfr_rule_find(&notifier->config->transfers.out, zone) : NULL;
 
 	if (!rule)
 		return;
 	for (size_t i = notifier->n; i > 0; i--) {
 		if (span_eq(notifier->notices[i - 1].zone, zone))
-			drop(notifier, i - 1);
+			drop_notify(notifier, i - 1);
 	}
-	notifier->n = add_notices(notifier, rule, notifier->notices, notifier->n);
+	notifier->n = queue_notifies(notifier, rule, notifier->notices, notifier->n);
 	loop_timer_set(&notifier->timer, loop_now(notifier->loop));
 }
 
@@ -373,17 +373,17 @@ int notifier_new(struct loop *loop, struct notifier **ret_notifier)
 	notifier->loop = loop;
 	notifier->v4.fd = notifier->v6.fd = -1;
 	rng_seed_os(&notifier->rng);
-	loop_timer_init(&notifier->timer, loop, on_timer, notifier);
+	loop_timer_init(&notifier->timer, loop, on_notify_timer, notifier);
 	*ret_notifier = notifier;
 	return 0;
 }
 
-static void side_close(struct side *side)
+static void close_notify_socket(struct notify_socket *sock)
 {
-	if (side->fd < 0)
+	if (sock->fd < 0)
 		return;
-	loop_io_stop(&side->io);
-	close(side->fd);
+	loop_io_stop(&sock->io);
+	close(sock->fd);
 }
 
 void notifier_free(struct notifier *notifier)
@@ -391,9 +391,9 @@ void notifier_free(struct notifier *notifier)
 	if (!notifier)
 		return;
 	loop_timer_stop(&notifier->timer);
-	side_close(&notifier->v4);
-	side_close(&notifier->v6);
+	close_notify_socket(&notifier->v4);
+	close_notify_socket(&notifier->v6);
 	free(notifier->notices);
-	gtm_plan_unref(notifier->plan);
+	gtm_config_unref(notifier->config);
 	OBJ_FREE(notifier);
 }

@@ -9,22 +9,22 @@
 #include "gtm/answer/notify_in.h"
 #include "gtm/conf/compiled.h"
 
-struct follower;
+struct zone_refresh;
 
-struct follower_setup {
+struct zone_refresh_setup {
 	struct loop *loop;
 	struct mailbox *mailbox;    /* the control thread's */
-	struct errands *toil;       /* loads transferred zones */
+	struct thread_pool *pool;       /* loads transferred zones */
 	const _Atomic bool *ending; /* the process is stopping */
 	/* Delivers a new version of the i-th zone; moved. */
-	void (*on_zone)(const struct gtm_plan *plan, size_t i, struct zone *zone, void *arg);
+	void (*on_zone)(const struct gtm_config *config, size_t i, struct zone *zone, void *arg);
 	void *arg;
 };
 
 /* Errors: -ENOMEM. */
-int follower_new(const struct follower_setup *setup, struct follower **ret_follower);
+int zone_refresh_new(const struct zone_refresh_setup *setup, struct zone_refresh **ret_refresh);
 /* Call it after the mailbox and the thread pool are closed. NULL is fine. */
-void follower_free(struct follower *follower);
-struct notify_bell *follower_bell(struct follower *follower);
+void zone_refresh_free(struct zone_refresh *refresh);
+struct notify_wakeup *zone_refresh_wakeup(struct zone_refresh *refresh);
 /* Switches to the zones of this configuration, and refreshes each at once. Errors: -ENOMEM. */
-int follower_watch(struct follower *follower, struct gtm_plan *plan);
+int zone_refresh_watch(struct zone_refresh *refresh, struct gtm_config *config);

@@ -18,7 +18,7 @@ enum {
 	MAX_IN = LENGTH_BYTES + UINT16_MAX,
 	MAX_ZONE_BYTES = 1 << 30,
 	MAX_UNSIGNED_BYTES = 100 * (UINT16_MAX + 1), /* RFC 8945 5.3.1 */
-	PATIENCE_MS = 10000,
+	TIMEOUT_MS = 10000,
 	RCODE_MASK = 15,
 	FLAG_QR_BYTE = 0x80,
 	N_AUTHORITIES_AT = 8,
@@ -26,255 +26,255 @@ enum {
 	SOA_BYTES = SERIAL_AT + 5 * 4,
 };
 
-struct pull {
+struct xfr_in {
 	uint32_t kind;
-	struct pull_conf conf;
-	void (*on_end)(const struct pull_result *result, void *arg);
+	struct xfr_in_conf conf;
+	void (*on_end)(const struct xfr_in_result *result, void *arg);
 	void *arg;
 	struct conn *conn; /* owned */
 	struct buf in, unsigned_before;
-	struct incoming incoming;
+	struct xfr_parser parser;
 	struct tsig_session session;
 	uint8_t query[LENGTH_BYTES + MAX_QUERY];
 	size_t query_len, sent;
 	uint16_t id;
-	uint16_t asked; /* of the last query */
+	uint16_t query_type; /* of the last query */
 };
 
-#define PULL_KIND OBJ_KIND('p', 'u', 'l', 'l')
+#define XFR_IN_KIND OBJ_KIND('p', 'u', 'l', 'l')
 
-void pull_cancel(struct pull *pull)
+void xfr_in_cancel(struct xfr_in *xfr)
 {
-	if (!pull)
+	if (!xfr)
 		return;
-	conn_close(pull->conn);
-	buf_fini(&pull->in);
-	buf_fini(&pull->unsigned_before);
-	incoming_fini(&pull->incoming);
-	OBJ_FREE(pull);
+	conn_close(xfr->conn);
+	buf_fini(&xfr->in);
+	buf_fini(&xfr->unsigned_before);
+	xfr_parse_fini(&xfr->parser);
+	OBJ_FREE(xfr);
 }
 
-static void end(struct pull *pull, enum pull_outcome outcome, const char *why)
+static void finish_xfr(struct xfr_in *xfr, enum xfr_in_outcome outcome, const char *why)
 {
-	const struct pull_result result = { .outcome = outcome,
-					    .serial = pull->incoming.theirs,
+	const struct xfr_in_result result = { .outcome = outcome,
+					    .serial = xfr->parser.new_serial,
 					    .why = why,
-					    .text = &pull->incoming.text,
-					    .by_difference = pull->asked == DNS_TYPE_IXFR };
+					    .text = &xfr->parser.text,
+					    .was_ixfr = xfr->query_type == DNS_TYPE_IXFR };
 
-	pull->on_end(&result, pull->arg);
-	pull_cancel(pull);
+	xfr->on_end(&result, xfr->arg);
+	xfr_in_cancel(xfr);
 }
 
-static void be_patient(struct pull *pull)
+static void reset_xfr_timeout(struct xfr_in *xfr)
 {
-	conn_set_deadline(pull->conn, mono_add_ms(loop_now(pull->conf.loop), PATIENCE_MS));
+	conn_set_deadline(xfr->conn, mono_add_ms(loop_now(xfr->conf.loop), TIMEOUT_MS));
 }
 
 /* Appends an SOA of which only the serial matters (RFC 1995 3). Returns the new length. */
-static size_t add_version(const struct pull *pull, uint8_t *message, size_t len)
+static size_t add_ixfr_soa(const struct xfr_in *xfr, uint8_t *message, size_t len)
 {
-	uint8_t *data = message + len + IMAGE_RECORD_HEAD;
+	uint8_t *data = message + len + WIRE_RECORD_HEAD;
 
 	wire_put_u16(message + N_AUTHORITIES_AT, 1);
 	wire_put_head(message + len, DNS_TYPE_SOA, 0, SOA_BYTES);
 	memset(data, 0, SOA_BYTES);
-	wire_put_u32(data + SERIAL_AT, pull->conf.serial);
-	return len + IMAGE_RECORD_HEAD + SOA_BYTES;
+	wire_put_u32(data + SERIAL_AT, xfr->conf.serial);
+	return len + WIRE_RECORD_HEAD + SOA_BYTES;
 }
 
-static void compose(struct pull *pull, uint16_t type)
+static void build_xfr_query(struct xfr_in *xfr, uint16_t type)
 {
-	uint8_t *message = pull->query + LENGTH_BYTES;
-	size_t len = wire_put_query(message, ++pull->id, 0, pull->conf.zone, type);
+	uint8_t *message = xfr->query + LENGTH_BYTES;
+	size_t len = wire_put_query(message, ++xfr->id, 0, xfr->conf.zone, type);
 
 	if (type == DNS_TYPE_IXFR)
-		len = add_version(pull, message, len);
-	if (pull->conf.key)
-		len = tsig_ask(&pull->session, pull->conf.key, message, len,
-			       loop_wall_s(pull->conf.loop));
-	wire_put_u16(pull->query, (uint32_t)len);
-	pull->query_len = LENGTH_BYTES + len;
-	pull->sent = 0;
+		len = add_ixfr_soa(xfr, message, len);
+	if (xfr->conf.key)
+		len = tsig_sign_query(&xfr->session, xfr->conf.key, message, len,
+			       loop_wall_s(xfr->conf.loop));
+	wire_put_u16(xfr->query, (uint32_t)len);
+	xfr->query_len = LENGTH_BYTES + len;
+	xfr->sent = 0;
 }
 
 /* This and the other bool functions return false if the transfer has ended and is freed. */
-static bool send_query(struct pull *pull)
+static bool send_xfr_query(struct xfr_in *xfr)
 {
-	while (pull->sent < pull->query_len) {
-		struct iovec iov = { pull->query + pull->sent, pull->query_len - pull->sent };
+	while (xfr->sent < xfr->query_len) {
+		struct iovec iov = { xfr->query + xfr->sent, xfr->query_len - xfr->sent };
 		size_t n = 0;
-		int outcome = conn_writev(pull->conn, &iov, 1, &n);
+		int outcome = conn_writev(xfr->conn, &iov, 1, &n);
 		if (outcome == CONN_BLOCKED)
 			break;
 		if (outcome != CONN_OK) {
-			end(pull, PULL_FAILED, conn_reason(pull->conn));
+			finish_xfr(xfr, XFR_IN_FAILED, conn_reason(xfr->conn));
 			return false;
 		}
-		pull->sent += n;
+		xfr->sent += n;
 	}
-	conn_want(pull->conn, true, pull->sent < pull->query_len);
+	conn_want(xfr->conn, true, xfr->sent < xfr->query_len);
 	return true;
 }
 
-static void on_writable(struct conn *conn, void *arg)
+static void on_xfr_writable(struct conn *conn, void *arg)
 {
 	(void)conn;
-	(void)send_query(OBJ_CAST(struct pull, arg, PULL_KIND));
+	(void)send_xfr_query(OBJ_CAST(struct xfr_in, arg, XFR_IN_KIND));
 }
 
-static bool ask(struct pull *pull, uint16_t type)
+static bool start_xfr_query(struct xfr_in *xfr, uint16_t type)
 {
-	pull->asked = type;
-	buf_empty(&pull->unsigned_before);
-	incoming_begin(&pull->incoming, type == DNS_TYPE_IXFR ? &pull->conf.serial : NULL);
-	compose(pull, type);
-	be_patient(pull);
-	return send_query(pull);
+	xfr->query_type = type;
+	buf_reset(&xfr->unsigned_before);
+	xfr_parse_begin(&xfr->parser, type == DNS_TYPE_IXFR ? &xfr->conf.serial : NULL);
+	build_xfr_query(xfr, type);
+	reset_xfr_timeout(xfr);
+	return send_xfr_query(xfr);
 }
 
-static bool is_newer(const struct pull *pull, uint32_t serial)
+static bool is_primary_newer(const struct xfr_in *xfr, uint32_t serial)
 {
-	return !pull->conf.has_zone || zone_serial_is_newer(serial, pull->conf.serial);
+	return !xfr->conf.has_zone || zone_serial_is_newer(serial, xfr->conf.serial);
 }
 
-static bool take_soa(struct pull *pull, struct span message)
+static bool on_soa_response(struct xfr_in *xfr, struct span message)
 {
-	if (!incoming_read_serial(message, &pull->incoming.theirs)) {
-		end(pull, PULL_FAILED, "the primary returned no SOA for the zone");
+	if (!xfr_parse_serial(message, &xfr->parser.new_serial)) {
+		finish_xfr(xfr, XFR_IN_FAILED, "the primary returned no SOA for the zone");
 		return false;
 	}
-	if (!is_newer(pull, pull->incoming.theirs)) {
-		end(pull, PULL_SAME, NULL);
+	if (!is_primary_newer(xfr, xfr->parser.new_serial)) {
+		finish_xfr(xfr, XFR_IN_SAME, NULL);
 		return false;
 	}
-	return ask(pull, pull->conf.has_zone && !pull->conf.whole ? DNS_TYPE_IXFR : DNS_TYPE_AXFR);
+	return start_xfr_query(xfr, xfr->conf.has_zone && !xfr->conf.force_axfr ? DNS_TYPE_IXFR : DNS_TYPE_AXFR);
 }
 
-static bool take_zone(struct pull *pull, struct span message)
+static bool on_xfr_response(struct xfr_in *xfr, struct span message)
 {
-	struct incoming *incoming = &pull->incoming;
-	const char *why = incoming_take(incoming, message);
+	struct xfr_parser *parser = &xfr->parser;
+	const char *why = xfr_parse_message(parser, message);
 
-	if (!why && pull->asked == DNS_TYPE_IXFR && incoming->part == INCOMING_SOA &&
-	    !is_newer(pull, incoming->theirs)) {
-		end(pull, PULL_SAME, NULL);
+	if (!why && xfr->query_type == DNS_TYPE_IXFR && parser->part == XFR_PARSE_SOA &&
+	    !is_primary_newer(xfr, parser->new_serial)) {
+		finish_xfr(xfr, XFR_IN_SAME, NULL);
 		return false;
 	}
-	if (!why && incoming->part != INCOMING_END)
+	if (!why && parser->part != XFR_PARSE_END)
 		return true;
-	if (!why && pull->unsigned_before.len)
+	if (!why && xfr->unsigned_before.len)
 		why = "the last message of the transfer has no TSIG signature";
-	end(pull, why ? PULL_FAILED : incoming->is_difference ? PULL_CHANGES : PULL_NEW, why);
+	finish_xfr(xfr, why ? XFR_IN_FAILED : parser->is_diff ? XFR_IN_DIFF : XFR_IN_FULL, why);
 	return false;
 }
 
 /* Returns NULL if the message is the primary's response, else the reason. */
-static const char *check(struct pull *pull, struct span message)
+static const char *verify_xfr_message(struct xfr_in *xfr, struct span message)
 {
-	if (message.len < IMAGE_QUESTION_AT || wire_get_u16(message.at) != pull->id ||
+	if (message.len < WIRE_QUESTION_AT || wire_get_u16(message.at) != xfr->id ||
 	    !(message.at[2] & FLAG_QR_BYTE))
 		return "the response does not match the query";
-	if (pull->conf.key && !tsig_check_answer(&pull->session, message, &pull->unsigned_before,
-						 loop_wall_s(pull->conf.loop)))
+	if (xfr->conf.key && !tsig_verify_response(&xfr->session, message, &xfr->unsigned_before,
+						 loop_wall_s(xfr->conf.loop)))
 		return "the TSIG signature is invalid; check the key and both clocks";
 	return NULL;
 }
 
-static bool on_message(struct pull *pull, struct span message)
+static bool on_xfr_message(struct xfr_in *xfr, struct span message)
 {
-	const char *why = check(pull, message);
+	const char *why = verify_xfr_message(xfr, message);
 	bool refused = !why && message.at[3] & RCODE_MASK;
 
-	if (refused && pull->asked == DNS_TYPE_IXFR)
-		return ask(pull, DNS_TYPE_AXFR); /* the primary lacks IXFR */
+	if (refused && xfr->query_type == DNS_TYPE_IXFR)
+		return start_xfr_query(xfr, DNS_TYPE_AXFR); /* the primary lacks IXFR */
 	if (refused)
 		why = "the primary refused the request; check that it has the zone and allows this "
 		      "address and key";
 	if (why) {
-		end(pull, PULL_FAILED, why);
+		finish_xfr(xfr, XFR_IN_FAILED, why);
 		return false;
 	}
-	return pull->asked == DNS_TYPE_SOA ? take_soa(pull, message) : take_zone(pull, message);
+	return xfr->query_type == DNS_TYPE_SOA ? on_soa_response(xfr, message) : on_xfr_response(xfr, message);
 }
 
-static void on_readable(struct conn *conn, void *arg)
+static void on_xfr_readable(struct conn *conn, void *arg)
 {
-	struct pull *pull = OBJ_CAST(struct pull, arg, PULL_KIND);
-	uint8_t *room = buf_room(&pull->in, MAX_IN - pull->in.len);
+	struct xfr_in *xfr = OBJ_CAST(struct xfr_in, arg, XFR_IN_KIND);
+	uint8_t *space = buf_reserve(&xfr->in, MAX_IN - xfr->in.len);
 	size_t n = 0;
-	int outcome = room ? conn_read(conn, room, MAX_IN - pull->in.len, &n) : CONN_BROKEN;
+	int outcome = space ? conn_read(conn, space, MAX_IN - xfr->in.len, &n) : CONN_BROKEN;
 
 	if (outcome == CONN_BLOCKED)
 		return;
 	if (outcome != CONN_OK) {
-		end(pull, PULL_FAILED, "the primary closed the connection");
+		finish_xfr(xfr, XFR_IN_FAILED, "the primary closed the connection");
 		return;
 	}
-	buf_grew(&pull->in, n);
-	be_patient(pull);
-	struct span rest = buf_span(&pull->in);
+	buf_grew(&xfr->in, n);
+	reset_xfr_timeout(xfr);
+	struct span rest = buf_span(&xfr->in);
 	while (rest.len >= LENGTH_BYTES) {
 		size_t len = wire_get_u16(rest.at);
 		if (len > rest.len - LENGTH_BYTES)
 			break;
-		if (!on_message(pull, span_of(rest.at + LENGTH_BYTES, len)))
+		if (!on_xfr_message(xfr, span_of(rest.at + LENGTH_BYTES, len)))
 			return;
 		rest = span_from(rest, LENGTH_BYTES + len);
 	}
-	buf_drop_front(&pull->in, pull->in.len - rest.len);
+	buf_drop_front(&xfr->in, xfr->in.len - rest.len);
 }
 
-static void on_open(struct conn *conn, void *arg)
+static void on_xfr_open(struct conn *conn, void *arg)
 {
 	(void)conn;
-	(void)ask(OBJ_CAST(struct pull, arg, PULL_KIND), DNS_TYPE_SOA);
+	(void)start_xfr_query(OBJ_CAST(struct xfr_in, arg, XFR_IN_KIND), DNS_TYPE_SOA);
 }
 
-static void on_failed(struct conn *conn, void *arg)
+static void on_xfr_failed(struct conn *conn, void *arg)
 {
-	end(OBJ_CAST(struct pull, arg, PULL_KIND), PULL_FAILED, conn_reason(conn));
+	finish_xfr(OBJ_CAST(struct xfr_in, arg, XFR_IN_KIND), XFR_IN_FAILED, conn_reason(conn));
 }
 
-static void on_deadline(struct conn *conn, void *arg)
+static void on_xfr_timeout(struct conn *conn, void *arg)
 {
 	(void)conn;
-	end(OBJ_CAST(struct pull, arg, PULL_KIND), PULL_FAILED,
+	finish_xfr(OBJ_CAST(struct xfr_in, arg, XFR_IN_KIND), XFR_IN_FAILED,
 	    "the primary did not respond in time");
 }
 
 static const struct conn_events events = {
-	.on_open = on_open,
-	.on_readable = on_readable,
-	.on_writable = on_writable,
-	.on_deadline = on_deadline,
-	.on_failed = on_failed,
+	.on_open = on_xfr_open,
+	.on_readable = on_xfr_readable,
+	.on_writable = on_xfr_writable,
+	.on_deadline = on_xfr_timeout,
+	.on_failed = on_xfr_failed,
 };
 
-int pull_begin(const struct pull_conf *conf,
-	       void (*on_end)(const struct pull_result *result, void *arg), void *arg,
-	       struct pull **ret_pull)
+int xfr_in_start(const struct xfr_in_conf *conf,
+	       void (*on_end)(const struct xfr_in_result *result, void *arg), void *arg,
+	       struct xfr_in **ret_xfr)
 {
-	struct pull *pull = OBJ_NEW(struct pull, PULL_KIND);
+	struct xfr_in *xfr = OBJ_NEW(struct xfr_in, XFR_IN_KIND);
 	const struct conn_target target = { .addr = conf->primary };
 
-	if (!pull)
+	if (!xfr)
 		return err_new(-ENOMEM);
-	pull->conf = *conf;
-	pull->on_end = on_end;
-	pull->arg = arg;
-	buf_init(&pull->in, MAX_IN);
-	buf_init(&pull->unsigned_before, MAX_UNSIGNED_BYTES);
-	int r = incoming_init(&pull->incoming, MAX_ZONE_BYTES);
+	xfr->conf = *conf;
+	xfr->on_end = on_end;
+	xfr->arg = arg;
+	buf_init(&xfr->in, MAX_IN);
+	buf_init(&xfr->unsigned_before, MAX_UNSIGNED_BYTES);
+	int r = xfr_parse_init(&xfr->parser, MAX_ZONE_BYTES);
 	if (r == 0)
-		r = crypto_random(&pull->id, sizeof(pull->id));
+		r = crypto_random(&xfr->id, sizeof(xfr->id));
 	if (r == 0)
-		r = conn_connect(conf->loop, &target, &events, pull, &pull->conn);
+		r = conn_connect(conf->loop, &target, &events, xfr, &xfr->conn);
 	if (r < 0) {
-		pull_cancel(pull);
+		xfr_in_cancel(xfr);
 		return err_pass(r);
 	}
-	be_patient(pull);
-	*ret_pull = pull;
+	reset_xfr_timeout(xfr);
+	*ret_xfr = xfr;
 	return 0;
 }

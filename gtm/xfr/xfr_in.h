@@ -11,34 +11,34 @@
 #include "core/event/loop.h"
 #include "gtm/answer/tsig.h"
 
-struct pull_conf {
+struct xfr_in_conf {
 	struct loop *loop;
 	struct span zone; /* its name; borrowed, as is the key */
 	struct addr primary;
 	const struct tsig_key *key; /* NULL: no TSIG */
 	bool has_zone;
 	uint32_t serial; /* of the local copy */
-	bool whole;      /* skips IXFR, which has failed before */
+	bool force_axfr;      /* skips IXFR, which has failed before */
 };
 
-enum pull_outcome {
-	PULL_NEW,     /* `text` is the zone file */
-	PULL_CHANGES, /* `text` is a patch for the local zone file */
-	PULL_SAME,    /* the local copy is current */
-	PULL_FAILED,  /* `why` has the reason */
+enum xfr_in_outcome {
+	XFR_IN_FULL,     /* `text` is the zone file */
+	XFR_IN_DIFF, /* `text` is a patch for the local zone file */
+	XFR_IN_SAME,    /* the local copy is current */
+	XFR_IN_FAILED,  /* `why` has the reason */
 };
-struct pull_result {
-	enum pull_outcome outcome;
+struct xfr_in_result {
+	enum xfr_in_outcome outcome;
 	uint32_t serial;    /* the primary's */
 	const char *why;    /* static */
 	struct buf *text;   /* may be moved out, leaving an empty buffer */
-	bool by_difference; /* the last request was IXFR */
+	bool was_ixfr; /* the last request was IXFR */
 };
 
-struct pull;
+struct xfr_in;
 
 /* Calls `on_end` once, and then frees the transfer. Errors: -ENOMEM, those of connect(). */
-int pull_begin(const struct pull_conf *conf,
-	       void (*on_end)(const struct pull_result *result, void *arg), void *arg,
-	       struct pull **ret_pull);
-void pull_cancel(struct pull *pull); /* NULL is fine; no on_end */
+int xfr_in_start(const struct xfr_in_conf *conf,
+	       void (*on_end)(const struct xfr_in_result *result, void *arg), void *arg,
+	       struct xfr_in **ret_xfr);
+void xfr_in_cancel(struct xfr_in *xfr); /* NULL is fine; no on_end */

@@ -13,7 +13,7 @@ struct zone_changes {
 	struct loop_timer timer;
 	void (*on_zones)(struct zone_set *zones, void *arg);
 	void *arg;
-	struct gtm_plan *plan; /* a reference; NULL: none yet */
+	struct gtm_config *config; /* a reference; NULL: none yet */
 	struct zone **changed; /* owned; one for each zone; NULL: unchanged */
 	size_t n;
 };
@@ -21,9 +21,9 @@ struct zone_changes {
 #define CHANGES_KIND OBJ_KIND('z', 'c', 'h', 'g')
 
 /* Moves the changed zones into the new set. */
-static int make_set(struct zone_changes *changes, struct zone_set **ret_zones)
+static int build_changed_set(struct zone_changes *changes, struct zone_set **ret_zones)
 {
-	const struct zone_set *old = changes->plan->zones;
+	const struct zone_set *old = changes->config->zones;
 	struct zone_set *zones;
 	int r = zone_set_new(&zones);
 
@@ -39,11 +39,11 @@ static int make_set(struct zone_changes *changes, struct zone_set **ret_zones)
 	return err_pass(r);
 }
 
-static void on_timer(void *arg)
+static void on_zone_changes_timer(void *arg)
 {
 	struct zone_changes *changes = OBJ_CAST(struct zone_changes, arg, CHANGES_KIND);
 	struct zone_set *zones = NULL;
-	int r = make_set(changes, &zones);
+	int r = build_changed_set(changes, &zones);
 
 	if (r < 0)
 		LOG_ERROR("zone.change", kv_err(r),
@@ -52,31 +52,31 @@ static void on_timer(void *arg)
 		changes->on_zones(zones, changes->arg);
 }
 
-static void forget(struct zone_changes *changes)
+static void drop_zone_changes(struct zone_changes *changes)
 {
 	loop_timer_stop(&changes->timer);
 	for (size_t i = 0; i < changes->n; i++)
 		zone_free(changes->changed[i]);
 	free(TAKE(changes->changed));
-	gtm_plan_unref(TAKE(changes->plan));
+	gtm_config_unref(TAKE(changes->config));
 	changes->n = 0;
 }
 
-int zone_changes_watch(struct zone_changes *changes, struct gtm_plan *plan)
+int zone_changes_watch(struct zone_changes *changes, struct gtm_config *config)
 {
-	forget(changes);
-	changes->changed = calloc(plan->gtm->dns.n_zones + 1, sizeof(struct zone *));
+	drop_zone_changes(changes);
+	changes->changed = calloc(config->gtm->dns.n_zones + 1, sizeof(struct zone *));
 	if (!changes->changed)
 		return err_new(-ENOMEM);
-	changes->n = plan->gtm->dns.n_zones;
-	changes->plan = gtm_plan_ref(plan);
+	changes->n = config->gtm->dns.n_zones;
+	changes->config = gtm_config_ref(config);
 	return 0;
 }
 
-void zone_changes_add(struct zone_changes *changes, const struct gtm_plan *plan, size_t i,
+void zone_changes_add(struct zone_changes *changes, const struct gtm_config *config, size_t i,
 		      struct zone *zone)
 {
-	if (plan != changes->plan) {
+	if (config != changes->config) {
 		zone_free(zone);
 		return;
 	}
@@ -97,7 +97,7 @@ int zone_changes_new(struct loop *loop, void (*on_zones)(struct zone_set *zones,
 	changes->loop = loop;
 	changes->on_zones = on_zones;
 	changes->arg = arg;
-	loop_timer_init(&changes->timer, loop, on_timer, changes);
+	loop_timer_init(&changes->timer, loop, on_zone_changes_timer, changes);
 	*ret_changes = changes;
 	return 0;
 }
@@ -106,6 +106,6 @@ void zone_changes_free(struct zone_changes *changes)
 {
 	if (!changes)
 		return;
-	forget(changes);
+	drop_zone_changes(changes);
 	OBJ_FREE(changes);
 }

@@ -15,7 +15,7 @@ int zone_changes_new(struct loop *loop, void (*on_zones)(struct zone_set *zones,
 void zone_changes_free(struct zone_changes *changes); /* NULL is fine */
 /* Switches to this configuration, and discards pending updates. Errors: -ENOMEM, after which
  * updates are dropped until the next call. */
-int zone_changes_watch(struct zone_changes *changes, struct gtm_plan *plan);
+int zone_changes_watch(struct zone_changes *changes, struct gtm_config *config);
 /* Queues a new version of the i-th zone; moved. It is discarded if `config` has been replaced. */
-void zone_changes_add(struct zone_changes *changes, const struct gtm_plan *plan, size_t i,
+void zone_changes_add(struct zone_changes *changes, const struct gtm_config *config, size_t i,
 		      struct zone *zone);

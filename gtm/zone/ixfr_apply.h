@@ -7,11 +7,11 @@
 
 #include "core/base/buf.h"
 
-enum zone_patch_outcome {
-	ZONE_PATCH_DONE = 0,
-	ZONE_PATCH_OTHER = 1, /* the changes do not apply to this file */
+enum ixfr_outcome {
+	IXFR_APPLIED = 0,
+	IXFR_MISMATCH = 1, /* the changes do not apply to this file */
 };
 
 /* `file` starts with its SOA. `changes` has the new SOA, the old SOA, then removed ("-") and added
  * ("+") lines in version order. Appends to `out`. Errors: -ENOMEM, -EFBIG (out's limit). */
-int zone_patch(struct span file, struct span changes, struct buf *out);
+int ixfr_apply(struct span file, struct span changes, struct buf *out);

@@ -10,73 +10,73 @@
 
 enum { TYPE_A = 1, TYPE_AAAA = 28, CLASS_IN = 1, TTL_AT = 6, LENGTH_AT = 10 };
 
-void image_put(const struct rr_image *image, const struct image_place *place)
+void rrset_put(const struct rrset_wire *rrset, const struct rrset_dest *dest)
 {
-	uint8_t *start = place->packet + place->at;
-	const struct image_name *names = image_names(image);
+	uint8_t *start = dest->packet + dest->at;
+	const struct rrset_name *names = rrset_names(rrset);
 
-	memcpy(start, image->bytes, image->len);
-	if (place->owner_at != IMAGE_QUESTION_AT) {
-		for (uint8_t *at = start; at < start + image->len;
-		     at += IMAGE_RECORD_HEAD + wire_get_u16(at + LENGTH_AT))
-			wire_put_u16(at, (uint32_t)(WIRE_POINTER | place->owner_at));
+	memcpy(start, rrset->bytes, rrset->len);
+	if (dest->owner_at != WIRE_QUESTION_AT) {
+		for (uint8_t *at = start; at < start + rrset->len;
+		     at += WIRE_RECORD_HEAD + wire_get_u16(at + LENGTH_AT))
+			wire_put_u16(at, (uint32_t)(WIRE_POINTER | dest->owner_at));
 	}
-	for (size_t i = 0; i < image->n_names; i++) {
+	for (size_t i = 0; i < rrset->n_names; i++) {
 		if (!names[i].pointer_at)
 			continue;
 		uint8_t *at = start + names[i].pointer_at;
 		wire_put_u16(at, (uint32_t)(wire_get_u16(at) +
-					    (names[i].from_zone ? place->zone_at : place->at)));
+					    (names[i].from_zone ? dest->zone_at : dest->at)));
 	}
 }
 
-uint32_t image_ttl_s(const struct rr_image *image)
+uint32_t rrset_ttl_s(const struct rrset_wire *rrset)
 {
-	return wire_get_u32(image->bytes + TTL_AT);
+	return wire_get_u32(rrset->bytes + TTL_AT);
 }
 
-struct rr_image *image_address(const struct addr *addr, uint32_t ttl_s)
+struct rrset_wire *rrset_address(const struct addr *addr, uint32_t ttl_s)
 {
 	struct span ip = addr_ip(addr);
-	struct rr_image *image = malloc(sizeof(*image) + image_align(IMAGE_RECORD_HEAD + ip.len));
+	struct rrset_wire *rrset = malloc(sizeof(*rrset) + rrset_align(WIRE_RECORD_HEAD + ip.len));
 
-	if (!image)
+	if (!rrset)
 		return NULL;
-	*image = (struct rr_image){ .type = ip.len == 4 ? TYPE_A : TYPE_AAAA,
+	*rrset = (struct rrset_wire){ .type = ip.len == 4 ? TYPE_A : TYPE_AAAA,
 				    .n_records = 1,
-				    .len = (uint16_t)(IMAGE_RECORD_HEAD + ip.len) };
-	wire_put_head(image->bytes, image->type, ttl_s, ip.len);
-	memcpy(image->bytes + IMAGE_RECORD_HEAD, ip.at, ip.len);
-	return image;
+				    .len = (uint16_t)(WIRE_RECORD_HEAD + ip.len) };
+	wire_put_head(rrset->bytes, rrset->type, ttl_s, ip.len);
+	memcpy(rrset->bytes + WIRE_RECORD_HEAD, ip.at, ip.len);
+	return rrset;
 }
 
 /* Places the RRset after the apex, as in an answer, so that its pointers resolve. */
-void image_read_begin(struct image_reader *reader, struct span zone, const struct rr_image *set,
+void rrset_read_begin(struct rrset_reader *reader, struct span zone, const struct rrset_wire *set,
 		      uint8_t *packet)
 {
-	size_t start = IMAGE_QUESTION_AT + zone.len;
+	size_t start = WIRE_QUESTION_AT + zone.len;
 
-	*reader = (struct image_reader){ .set = set, .packet = packet, .start = start };
-	memcpy(packet + IMAGE_QUESTION_AT, zone.at, zone.len);
-	image_put(set,
-		  &(struct image_place){ packet, start, IMAGE_QUESTION_AT, IMAGE_QUESTION_AT });
+	*reader = (struct rrset_reader){ .set = set, .packet = packet, .start = start };
+	memcpy(packet + WIRE_QUESTION_AT, zone.at, zone.len);
+	rrset_put(set,
+		  &(struct rrset_dest){ packet, start, WIRE_QUESTION_AT, WIRE_QUESTION_AT });
 }
 
-bool image_read_next(struct image_reader *reader, uint8_t *rdata, size_t *ret_len)
+bool rrset_read_next(struct rrset_reader *reader, uint8_t *rdata, size_t *ret_len)
 {
-	const struct rr_image *set = reader->set;
+	const struct rrset_wire *set = reader->set;
 	const uint8_t *bytes = reader->packet + reader->start;
-	const struct image_name *names = image_names(set);
+	const struct rrset_name *names = rrset_names(set);
 	struct span packet = span_of(reader->packet, reader->start + set->len);
 	size_t len = 0;
 
 	if (reader->at >= set->len)
 		return false;
-	size_t at = reader->at + IMAGE_RECORD_HEAD;
-	size_t end = at + wire_get_u16(bytes + reader->at + LENGTH_AT);
-	for (; reader->next_name < set->n_names && names[reader->next_name].at < end;
+	size_t at = reader->at + WIRE_RECORD_HEAD;
+	size_t rdata_end = at + wire_get_u16(bytes + reader->at + LENGTH_AT);
+	for (; reader->next_name < set->n_names && names[reader->next_name].at < rdata_end;
 	     reader->next_name++) {
-		const struct image_name *name = &names[reader->next_name];
+		const struct rrset_name *name = &names[reader->next_name];
 		if (!name->pointer_at)
 			continue;
 		memcpy(rdata + len, bytes + at, name->at - at);
@@ -84,8 +84,8 @@ bool image_read_next(struct image_reader *reader, uint8_t *rdata, size_t *ret_le
 		len += wire_copy_name(packet, reader->start + name->at, rdata + len);
 		at = name->pointer_at + 2u;
 	}
-	memcpy(rdata + len, bytes + at, end - at);
-	*ret_len = len + end - at;
-	reader->at = end;
+	memcpy(rdata + len, bytes + at, rdata_end - at);
+	*ret_len = len + rdata_end - at;
+	reader->at = rdata_end;
 	return true;
 }

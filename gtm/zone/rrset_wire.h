@@ -12,12 +12,12 @@
 #include "core/base/buf.h"
 
 enum {
-	IMAGE_QUESTION_AT = 12,     /* offset of the question's name in a packet */
-	IMAGE_MAX_POINTER = 0x3fff, /* RFC 1035 4.1.4 */
-	IMAGE_RECORD_HEAD = 12,     /* owner, type, class, TTL, length */
+	WIRE_QUESTION_AT = 12,     /* offset of the question's name in a packet */
+	WIRE_MAX_POINTER = 0x3fff, /* RFC 1035 4.1.4 */
+	WIRE_RECORD_HEAD = 12,     /* owner, type, class, TTL, length */
 };
 
-struct rr_image {
+struct rrset_wire {
 	uint16_t type;
 	uint16_t n_records;
 	uint16_t len;     /* of the records */
@@ -26,50 +26,50 @@ struct rr_image {
 };
 
 /* A name in RDATA that is compressed, or needs addresses in the additional section. */
-struct image_name {
+struct rrset_name {
 	uint16_t at;            /* offset in `bytes` */
 	uint16_t pointer_at;    /* offset of its compression pointer; 0: uncompressed */
 	uint32_t from_zone : 1; /* the pointer is relative to the apex, not to `bytes` */
 	uint32_t node : 31;     /* the node with its addresses (zone_node_at()); 0: none */
 };
 
-static inline size_t image_align(size_t len)
+static inline size_t rrset_align(size_t len)
 {
 	return (len + 3) & ~(size_t)3;
 }
 
-static inline const struct image_name *image_names(const struct rr_image *image)
+static inline const struct rrset_name *rrset_names(const struct rrset_wire *rrset)
 {
-	return (const struct image_name *)(const void *)(image->bytes + image_align(image->len));
+	return (const struct rrset_name *)(const void *)(rrset->bytes + rrset_align(rrset->len));
 }
 
-static inline const struct rr_image *image_next(const struct rr_image *image)
+static inline const struct rrset_wire *rrset_next(const struct rrset_wire *rrset)
 {
-	return (const struct rr_image *)(const void *)(image_names(image) + image->n_names);
+	return (const struct rrset_wire *)(const void *)(rrset_names(rrset) + rrset->n_names);
 }
 
 /* Returns the record's RDATA. The next record follows it. */
-static inline struct span image_record_data(const uint8_t *record)
+static inline struct span rrset_record_data(const uint8_t *record)
 {
-	return span_of(record + IMAGE_RECORD_HEAD, (size_t)record[10] << 8 | record[11]);
+	return span_of(record + WIRE_RECORD_HEAD, (size_t)record[10] << 8 | record[11]);
 }
 
 /* The destination of a copy, as offsets in the packet. */
-struct image_place {
+struct rrset_dest {
 	uint8_t *packet;
 	size_t at;
 	size_t owner_at;
 	size_t zone_at; /* the apex name */
 };
 /* Copies `len` bytes. If the RRset has names, no offset may exceed WIRE_MAX_POINTER / 2. */
-void image_put(const struct rr_image *image, const struct image_place *place);
+void rrset_put(const struct rrset_wire *rrset, const struct rrset_dest *dest);
 
-uint32_t image_ttl_s(const struct rr_image *image);
+uint32_t rrset_ttl_s(const struct rrset_wire *rrset);
 
 /* Builds one A or AAAA record, which the caller must free(). Returns NULL if memory runs out. */
-struct rr_image *image_address(const struct addr *addr, uint32_t ttl_s);
+struct rrset_wire *rrset_address(const struct addr *addr, uint32_t ttl_s);
 
-struct image_source {
+struct rrset_source {
 	uint16_t type;
 	uint32_t ttl_s;
 	struct span zone;         /* the apex name */
@@ -78,23 +78,23 @@ struct image_source {
 };
 /* Appends the RRset to `out`, whose length is and stays a multiple of 4. Errors: -ENOMEM, -EMSGSIZE
  * (too large for any packet), -EINVAL (invalid name in RDATA). */
-int image_make(const struct image_source *source, struct buf *out);
+int rrset_build(const struct rrset_source *source, struct buf *out);
 /* True if the type's targets get additional addresses (RFC 1034 4.3.2, 2782, 9460 4.1). */
-bool image_wants_addresses(uint16_t type);
+bool rrset_wants_addresses(uint16_t type);
 
 /* ---- reading records with decompressed names, for transfers and signing ---- */
 
-enum { IMAGE_READ_ROOM = 65535 + 512 };
+enum { RRSET_READ_BYTES = 65535 + 512 };
 
-struct image_reader {
-	const struct rr_image *set;
+struct rrset_reader {
+	const struct rrset_wire *set;
 	uint8_t *packet;  /* borrowed; holds the RRset as in an answer */
 	size_t start, at; /* the RRset's offset, and the position within it */
 	size_t next_name;
 };
 
 /* `packet` must hold WIRE_QUESTION_AT bytes, `zone` and the RRset: RRSET_READ_BYTES at most. */
-void image_read_begin(struct image_reader *reader, struct span zone, const struct rr_image *set,
+void rrset_read_begin(struct rrset_reader *reader, struct span zone, const struct rrset_wire *set,
 		      uint8_t *packet);
 /* Copies the next RDATA to `rdata` (65535 bytes). Returns false at the end. */
-bool image_read_next(struct image_reader *reader, uint8_t *rdata, size_t *ret_len);
+bool rrset_read_next(struct rrset_reader *reader, uint8_t *rdata, size_t *ret_len);

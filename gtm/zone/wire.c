@@ -32,9 +32,9 @@ void wire_skip_name(struct cursor *c)
 	cursor_skip(c, c->rest.len && c->rest.at[0] ? 2 : 1);
 }
 
-static size_t pointer_of(const uint8_t *at)
+static size_t pointer_offset(const uint8_t *at)
 {
-	return wire_get_u16(at) & IMAGE_MAX_POINTER;
+	return wire_get_u16(at) & WIRE_MAX_POINTER;
 }
 
 size_t wire_copy_name(struct span packet, size_t at, uint8_t name[WIRE_MAX_NAME])
@@ -45,9 +45,9 @@ size_t wire_copy_name(struct span packet, size_t at, uint8_t name[WIRE_MAX_NAME]
 		uint8_t n = packet.at[at];
 		if (n > WIRE_MAX_LABEL) {
 			if (n < WIRE_POINTER >> 8 || at + 1 >= packet.len ||
-			    pointer_of(packet.at + at) >= before)
+			    pointer_offset(packet.at + at) >= before)
 				return 0;
-			at = before = pointer_of(packet.at + at);
+			at = before = pointer_offset(packet.at + at);
 			continue;
 		}
 		if (n + 1u > packet.len - at || len + n + 1u > WIRE_MAX_NAME)
@@ -70,7 +70,7 @@ size_t wire_read_name(struct span packet, size_t at, uint8_t name[WIRE_MAX_NAME]
 	return len;
 }
 
-bool wire_answers(struct span message, uint16_t type, struct span rdata)
+bool wire_has_answer(struct span message, uint16_t type, struct span rdata)
 {
 	struct cursor c = cursor_over(message);
 
@@ -92,11 +92,11 @@ bool wire_answers(struct span message, uint16_t type, struct span rdata)
 	return false;
 }
 
-size_t wire_find_end(const uint8_t *packet, size_t at, size_t skip)
+size_t wire_find_suffix(const uint8_t *packet, size_t at, size_t skip)
 {
 	for (;;) {
 		while (packet[at] > WIRE_MAX_LABEL)
-			at = pointer_of(packet + at);
+			at = pointer_offset(packet + at);
 		if (skip == 0)
 			return at;
 		skip -= packet[at] + 1u;

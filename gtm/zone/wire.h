@@ -36,13 +36,13 @@ static inline uint32_t wire_get_u32(const uint8_t *at)
 static inline size_t wire_put_query(uint8_t *at, uint16_t id, uint16_t flags, struct span name,
 				    uint16_t type)
 {
-	size_t len = IMAGE_QUESTION_AT + name.len + 4;
+	size_t len = WIRE_QUESTION_AT + name.len + 4;
 
-	memset(at, 0, IMAGE_QUESTION_AT);
+	memset(at, 0, WIRE_QUESTION_AT);
 	wire_put_u16(at, id);
 	wire_put_u16(at + 2, flags);
 	wire_put_u16(at + 4, 1);
-	memcpy(at + IMAGE_QUESTION_AT, name.at, name.len);
+	memcpy(at + WIRE_QUESTION_AT, name.at, name.len);
 	wire_put_u16(at + len - 4, type);
 	wire_put_u16(at + len - 2, 1);
 	return len;
@@ -51,7 +51,7 @@ static inline size_t wire_put_query(uint8_t *at, uint16_t id, uint16_t flags, st
 /* Writes the WIRE_RECORD_HEAD bytes of an IN record whose owner is the question's name. */
 static inline void wire_put_head(uint8_t *at, uint16_t type, uint32_t ttl_s, size_t rdata_len)
 {
-	wire_put_u16(at, WIRE_POINTER | IMAGE_QUESTION_AT);
+	wire_put_u16(at, WIRE_POINTER | WIRE_QUESTION_AT);
 	wire_put_u16(at + 2, type);
 	wire_put_u16(at + 4, 1);
 	wire_put_u32(at + 6, ttl_s);
@@ -80,7 +80,7 @@ size_t wire_read_name(struct span packet, size_t at, uint8_t name[WIRE_MAX_NAME]
 /* Like wire_read_name(), but preserves case. */
 size_t wire_copy_name(struct span packet, size_t at, uint8_t name[WIRE_MAX_NAME]);
 /* True if the answer section has a record with this type and RDATA. */
-bool wire_answers(struct span message, uint16_t type, struct span rdata);
+bool wire_has_answer(struct span message, uint16_t type, struct span rdata);
 /* Returns the offset of the suffix `skip` bytes into the name at `at`. The name must be valid:
  * checked by wire_read_name(), or written by this server. */
-size_t wire_find_end(const uint8_t *packet, size_t at, size_t skip);
+size_t wire_find_suffix(const uint8_t *packet, size_t at, size_t skip);

@@ -62,9 +62,9 @@ static const struct zone_node *find_encloser(const struct zone *zone, struct spa
 }
 
 /* Returns the highest delegation or DNAME above an occluded node. */
-static const struct zone_node *find_hider(const struct zone *zone, const struct zone_node *node)
+static const struct zone_node *find_occluder(const struct zone *zone, const struct zone_node *node)
 {
-	while (node->flags & ZONE_HIDDEN)
+	while (node->flags & ZONE_OCCLUDED)
 		node = find_encloser(zone, span_of(node->name, node->name_len));
 	return node;
 }
@@ -79,7 +79,7 @@ static const struct zone_node *find_wildcard(const struct zone *zone,
 	return zone_find(zone, labels, zone_hash(labels));
 }
 
-static int hidden_by(const struct zone_node *node, const struct zone_node **ret_node)
+static int occluded_outcome(const struct zone_node *node, const struct zone_node **ret_node)
 {
 	*ret_node = node;
 	return node->flags & ZONE_CUT ? ZONE_REFERRAL : ZONE_REDIRECT;
@@ -90,13 +90,13 @@ int zone_lookup(const struct zone_seek *seek, const struct zone_node **ret_node)
 	const struct zone *zone = seek->zone;
 	const struct zone_node *node = zone_find(zone, seek->labels, seek->hash);
 
-	if (node && !(node->flags & (ZONE_CUT | ZONE_HIDDEN))) {
+	if (node && !(node->flags & (ZONE_CUT | ZONE_OCCLUDED))) {
 		*ret_node = node;
 		return ZONE_FOUND;
 	}
 	if (!node) {
 		node = find_encloser(zone, seek->labels);
-		if (!(node->flags & (ZONE_CUT | ZONE_DNAME | ZONE_HIDDEN))) {
+		if (!(node->flags & (ZONE_CUT | ZONE_DNAME | ZONE_OCCLUDED))) {
 			*ret_node = node;
 			if (!(node->flags & ZONE_WILDCARD))
 				return ZONE_NXDOMAIN;
@@ -104,7 +104,7 @@ int zone_lookup(const struct zone_seek *seek, const struct zone_node **ret_node)
 			return ZONE_FOUND_WILDCARD;
 		}
 	}
-	return hidden_by(find_hider(zone, node), ret_node);
+	return occluded_outcome(find_occluder(zone, node), ret_node);
 }
 
 const struct zone_node *zone_exact(const struct zone *zone, struct span name)
@@ -124,34 +124,34 @@ struct span zone_node_name(const struct zone *zone, const struct zone_node *node
 	return span_of(name, node->name_len + apex.len);
 }
 
-const struct rr_image *zone_node_set(const struct zone_node *node, uint16_t type)
+const struct rrset_wire *zone_node_rrset(const struct zone_node *node, uint16_t type)
 {
-	const struct rr_image *image = zone_node_images(node);
+	const struct rrset_wire *rrset = zone_first_rrset(node);
 
-	for (unsigned i = 0; i < node->n_sets; i++, image = image_next(image)) {
-		if (image->type == type)
-			return image;
+	for (unsigned i = 0; i < node->n_rrsets; i++, rrset = rrset_next(rrset)) {
+		if (rrset->type == type)
+			return rrset;
 	}
 	return NULL;
 }
 
-const struct rr_image *zone_node_signatures(const struct zone_node *node,
-					    const struct rr_image *set)
+const struct rrset_wire *zone_node_signatures(const struct zone_node *node,
+					    const struct rrset_wire *set)
 {
-	const struct rr_image *image = zone_node_images(node);
+	const struct rrset_wire *rrset = zone_first_rrset(node);
 
-	for (unsigned i = 1; i < node->n_sets; i++, image = image_next(image)) {
-		if (image == set) {
-			image = image_next(image);
-			return image->type == DNS_TYPE_RRSIG ? image : NULL;
+	for (unsigned i = 1; i < node->n_rrsets; i++, rrset = rrset_next(rrset)) {
+		if (rrset == set) {
+			rrset = rrset_next(rrset);
+			return rrset->type == DNS_TYPE_RRSIG ? rrset : NULL;
 		}
 	}
 	return NULL;
 }
 
-const struct zone_node *zone_denial(const struct zone *zone)
+const struct zone_node *zone_negative_soa(const struct zone *zone)
 {
-	return (const struct zone_node *)(const void *)(zone->nodes + zone->denial_at);
+	return (const struct zone_node *)(const void *)(zone->nodes + zone->negative_soa_at);
 }
 
 const struct zone_node *zone_first(const struct zone *zone)
@@ -161,12 +161,12 @@ const struct zone_node *zone_first(const struct zone *zone)
 
 const struct zone_node *zone_next(const struct zone *zone, const struct zone_node *node)
 {
-	const struct rr_image *image = zone_node_images(node);
+	const struct rrset_wire *rrset = zone_first_rrset(node);
 
-	for (unsigned i = 0; i < node->n_sets; i++)
-		image = image_next(image);
-	const struct zone_node *next = (const struct zone_node *)(const void *)image;
-	return next == zone_denial(zone) ? NULL : next;
+	for (unsigned i = 0; i < node->n_rrsets; i++)
+		rrset = rrset_next(rrset);
+	const struct zone_node *next = (const struct zone_node *)(const void *)rrset;
+	return next == zone_negative_soa(zone) ? NULL : next;
 }
 
 struct span zone_name(const struct zone *zone)

@@ -41,15 +41,15 @@ enum { /* the types that the code refers to (RFC 1035, 3596, 4034, 6672) */
 enum zone_node_flag {
 	ZONE_CUT = 1,      /* a delegation: NS below the apex */
 	ZONE_DNAME = 2,    /* names below it are redirected (RFC 6672) */
-	ZONE_HIDDEN = 4,   /* occluded by a delegation or DNAME; usable only as glue */
+	ZONE_OCCLUDED = 4,   /* occluded by a delegation or DNAME; usable only as glue */
 	ZONE_WILDCARD = 8, /* has a "*" child */
-	ZONE_HASH = 16,    /* an NSEC3 owner, which queries cannot find (RFC 5155 7.2.8) */
+	ZONE_NSEC3_OWNER = 16,    /* an NSEC3 owner, which queries cannot find (RFC 5155 7.2.8) */
 };
 
 struct zone_node {
 	uint8_t flags;
 	uint8_t name_len;
-	uint16_t n_sets; /* including RRSIG RRsets; 0: an empty non-terminal */
+	uint16_t n_rrsets; /* including RRSIG RRsets; 0: an empty non-terminal */
 	int32_t steer;   /* index of the steered name, or ZONE_NO_STEER */
 	uint8_t name[];  /* labels relative to the apex */
 };
@@ -66,7 +66,7 @@ const struct zone *zone_set_at(const struct zone_set *set, size_t i);
 
 struct span zone_name(const struct zone *zone);
 /* Returns the version for secondaries, which cannot steer; `zone` itself if no name is steered. */
-const struct zone *zone_plain(const struct zone *zone);
+const struct zone *zone_static(const struct zone *zone);
 uint32_t zone_serial(const struct zone *zone);
 /* Serial number arithmetic (RFC 1982). */
 static inline bool zone_serial_is_newer(uint32_t serial, uint32_t other)
@@ -106,7 +106,7 @@ const struct zone_node *zone_exact(const struct zone *zone, struct span name);
 /* `at` is a nonzero rrset_name.node. */
 const struct zone_node *zone_node_at(const struct zone *zone, uint32_t at);
 /* Returns a node with only the SOA and its RRSIGs, with the negative TTL (RFC 2308 5). */
-const struct zone_node *zone_denial(const struct zone *zone);
+const struct zone_node *zone_negative_soa(const struct zone *zone);
 /* These iterate in canonical order, from the apex. NULL follows the last node. */
 const struct zone_node *zone_first(const struct zone *zone);
 const struct zone_node *zone_next(const struct zone *zone, const struct zone_node *node);
@@ -114,16 +114,16 @@ const struct zone_node *zone_next(const struct zone *zone, const struct zone_nod
 struct span zone_node_name(const struct zone *zone, const struct zone_node *node,
 			   uint8_t name[ZONE_MAX_NAME]);
 
-static inline const struct rr_image *zone_node_images(const struct zone_node *node)
+static inline const struct rrset_wire *zone_first_rrset(const struct zone_node *node)
 {
-	return (const struct rr_image *)(const void *)((const uint8_t *)node +
-						       image_align(sizeof(*node) + node->name_len));
+	return (const struct rrset_wire *)(const void *)((const uint8_t *)node +
+						       rrset_align(sizeof(*node) + node->name_len));
 }
 /* Returns NULL if the node lacks the type. */
-const struct rr_image *zone_node_set(const struct zone_node *node, uint16_t type);
+const struct rrset_wire *zone_node_rrset(const struct zone_node *node, uint16_t type);
 /* Returns the RRSIGs of one of the node's RRsets, or NULL if it is unsigned. */
-const struct rr_image *zone_node_signatures(const struct zone_node *node,
-					    const struct rr_image *set);
+const struct rrset_wire *zone_node_signatures(const struct zone_node *node,
+					    const struct rrset_wire *set);
 
 /* ---- authenticated denial (RFC 4035 3.1.3, 5155 7.2) ---- */
 
@@ -131,7 +131,7 @@ const struct rr_image *zone_node_signatures(const struct zone_node *node,
 uint16_t zone_denial_type(const struct zone *zone);
 /* Returns the node whose NSEC or NSEC3 matches (*ret_exact) or covers the name. Returns NULL if the
  * zone is unsigned or the name is too long. */
-const struct zone_node *zone_denier(const struct zone *zone, struct span labels, bool *ret_own);
+const struct zone_node *zone_nsec_node(const struct zone *zone, struct span labels, bool *ret_exact);
 /* Returns the node with this name, which may be an NSEC3 owner, or NULL. */
 const struct zone_node *zone_signed_node(const struct zone *zone, struct span labels);
 
@@ -139,7 +139,7 @@ const struct zone_node *zone_signed_node(const struct zone *zone, struct span la
 
 struct zone_builder;
 
-struct zone_place { /* a record's source location, for messages */
+struct zone_pos { /* a record's source location, for messages */
 	uint32_t line;
 	uint16_t file;
 };
@@ -148,7 +148,7 @@ struct zone_record {
 	uint16_t type;
 	uint32_t ttl_s;
 	struct span rdata; /* wire form, uncompressed */
-	struct zone_place place;
+	struct zone_pos pos;
 };
 struct zone_steered {
 	int32_t index; /* the node's `steer` */
@@ -156,7 +156,7 @@ struct zone_steered {
 	bool has_a, has_aaaa, has_https;
 };
 /* `why` is valid during the call. */
-typedef void (*zone_fault_fn)(struct zone_place place, const char *why, void *arg);
+typedef void (*zone_error_fn)(struct zone_pos place, const char *reason, void *arg);
 
 /* Copies `apex`, which is in wire form, lower case. */
 int zone_builder_new(struct span apex, struct zone_builder **ret_builder);
@@ -167,12 +167,12 @@ int zone_builder_add(struct zone_builder *builder, const struct zone_record *rec
 int zone_builder_steer(struct zone_builder *builder, struct span name,
 		       const struct zone_steered *steered);
 /* zone_builder_finish() calls this last to add DNSSEC records, and forwards its error. */
-struct zone_faults;
-typedef int (*zone_sign_fn)(struct zone_builder *builder, struct zone_faults *faults,
+struct zone_errors;
+typedef int (*zone_sign_fn)(struct zone_builder *builder, struct zone_errors *errors,
 			    const void *signer);
 void zone_builder_sign_by(struct zone_builder *builder, zone_sign_fn sign, const void *signer);
 /* Builds the zone and frees the builder. -EINVAL: each error was reported to `on_error`. */
-int zone_builder_finish(struct zone_builder *builder, zone_fault_fn fault, void *arg,
+int zone_builder_finish(struct zone_builder *builder, zone_error_fn on_error, void *arg,
 			struct zone **ret_zone);
 void zone_free(struct zone *zone); /* accepts NULL; the zone must not be in a set */
 /* A placeholder for a configured zone without data. It allows no lookups. Errors: -ENOMEM. */
@@ -186,17 +186,17 @@ int zone_copy(const struct zone *zone, struct zone **ret_copy);
 
 /* Builds zone_static(): the zone with `records` instead of steering, signed by the optional `sign`.
  * Call once, before publishing the zone. Reports errors like zone_builder_finish(). */
-struct zone_plain_source {
+struct zone_static_source {
 	const struct zone_record *records;
 	size_t n_records;
 	zone_sign_fn sign;
 	const void *signer;
-	zone_fault_fn fault;
+	zone_error_fn on_error;
 	void *arg;
 };
-int zone_make_plain(struct zone *zone, const struct zone_plain_source *source);
+int zone_build_static(struct zone *zone, const struct zone_static_source *source);
 /* Takes ownership of a static zone that is already built. */
-void zone_give_plain(struct zone *zone, struct zone *plain);
+void zone_adopt_static(struct zone *zone, struct zone *static_zone);
 
 int zone_set_new(struct zone_set **ret_set);
 /* Takes ownership, even on failure. Returns -EEXIST for a duplicate apex. */

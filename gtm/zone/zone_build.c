@@ -21,7 +21,7 @@ struct zone_builder {
 	size_t last_name_len;
 	zone_sign_fn sign; /* may be NULL */
 	const void *signer;
-	zone_fault_fn warn; /* may be NULL */
+	zone_error_fn warn; /* may be NULL */
 };
 
 #define BUILDER_KIND OBJ_KIND('z', 'b', 'l', 'd')
@@ -59,7 +59,7 @@ void zone_free(struct zone *zone)
 	free(zone->nodes);
 	free(zone->chain.first);
 	free(zone->chain.at);
-	zone_free(zone->plain);
+	zone_free(zone->static_zone);
 	snapshot_unref(zone->attached);
 	OBJ_FREE(zone);
 }
@@ -92,22 +92,22 @@ struct snapshot *zone_attached(const struct zone *zone)
 	return zone->attached;
 }
 
-void *zone_room(size_t len)
+void *zone_alloc(size_t len)
 {
 	enum { PAGE = 2 << 20 };
 	size_t n_pages = (len + PAGE / 2) / PAGE;
 
 	if (n_pages == 0)
 		return malloc(len);
-	void *room = aligned_alloc(PAGE, (n_pages + 1) * PAGE);
-	if (room)
-		(void)madvise(room, n_pages * PAGE, MADV_HUGEPAGE);
-	return room;
+	void *space = aligned_alloc(PAGE, (n_pages + 1) * PAGE);
+	if (space)
+		(void)madvise(space, n_pages * PAGE, MADV_HUGEPAGE);
+	return space;
 }
 
-static void *copy_of(const void *bytes, size_t len)
+static void *copy_zone_block(const void *bytes, size_t len)
 {
-	void *copy = len ? zone_room(len) : NULL;
+	void *copy = len ? zone_alloc(len) : NULL;
 
 	return copy ? memcpy(copy, bytes, len) : NULL;
 }
@@ -121,14 +121,14 @@ int zone_copy(const struct zone *zone, struct zone **ret_copy)
 	if (!copy)
 		return err_new(-ENOMEM);
 	*copy = *zone;
-	copy->n_sets = 0;
-	copy->plain = NULL;
+	copy->n_refs = 0;
+	copy->static_zone = NULL;
 	if (copy->attached)
 		snapshot_ref(copy->attached);
-	copy->slots = copy_of(zone->slots, (zone->mask + 1) * sizeof(*zone->slots));
-	copy->nodes = copy_of(zone->nodes, zone->len);
-	copy->chain.first = copy_of(chain->first, chain->n * sizeof(*chain->first));
-	copy->chain.at = copy_of(chain->at, chain->n * sizeof(*chain->at));
+	copy->slots = copy_zone_block(zone->slots, (zone->mask + 1) * sizeof(*zone->slots));
+	copy->nodes = copy_zone_block(zone->nodes, zone->len);
+	copy->chain.first = copy_zone_block(chain->first, chain->n * sizeof(*chain->first));
+	copy->chain.at = copy_zone_block(chain->at, chain->n * sizeof(*chain->at));
 	if (!copy->slots || !copy->nodes || (chain->n && (!copy->chain.first || !copy->chain.at))) {
 		zone_free(copy);
 		return err_new(-ENOMEM);
@@ -137,7 +137,7 @@ int zone_copy(const struct zone *zone, struct zone **ret_copy)
 	return 0;
 }
 
-static int make_room(struct zone_builder *builder)
+static int grow_zone_items(struct zone_builder *builder)
 {
 	size_t cap = builder->cap ? builder->cap * 2 : FIRST_ITEMS;
 
@@ -152,7 +152,7 @@ static int make_room(struct zone_builder *builder)
 }
 
 /* Shares the previous item's sort key if the name is the same. */
-static int set_key(struct zone_builder *builder, struct span name, struct zone_item *item)
+static int set_sort_key(struct zone_builder *builder, struct span name, struct zone_item *item)
 {
 	uint8_t key[ZONE_KEY_MAX];
 
@@ -181,14 +181,14 @@ int zone_builder_add(struct zone_builder *builder, const struct zone_record *rec
 	struct zone_item item = { .type = record->type,
 				  .ttl_s = record->ttl_s,
 				  .rdata_len = (uint16_t)record->rdata.len,
-				  .place = record->place };
+				  .pos = record->pos };
 
 	MUST(record->rdata.len <= UINT16_MAX);
 	if (!wire_is_below(record->name, zone_name(builder->zone)))
 		return err_new(-ERANGE);
-	int r = make_room(builder);
+	int r = grow_zone_items(builder);
 	if (r == 0)
-		r = set_key(builder, record->name, &item);
+		r = set_sort_key(builder, record->name, &item);
 	if (r < 0)
 		return err_pass(r);
 	item.rdata = arena_copy(&builder->text, record->rdata).at;
@@ -211,7 +211,7 @@ int zone_builder_steer(struct zone_builder *builder, struct span name,
 /* ---- sorting ---- */
 
 /* Ranks by type. An RRSIG follows the type that it covers, which its first two bytes give. */
-static uint32_t rank_of(const struct zone_item *item)
+static uint32_t type_rank(const struct zone_item *item)
 {
 	bool signature = item->type == DNS_TYPE_RRSIG && item->rdata_len >= 2;
 	uint32_t type = signature ? wire_get_u16(item->rdata) : item->type;
@@ -219,7 +219,7 @@ static uint32_t rank_of(const struct zone_item *item)
 	return type << 1 | signature;
 }
 
-static int in_order(const void *left, const void *right)
+static int compare_zone_items(const void *left, const void *right)
 {
 	const struct zone_item *a = left, *b = right;
 
@@ -228,18 +228,18 @@ static int in_order(const void *left, const void *right)
 	int order = a->key == b->key ? 0 : zone_key_compare(zone_item_key(a), zone_item_key(b));
 	if (order)
 		return order;
-	uint32_t left_rank = rank_of(a), right_rank = rank_of(b);
+	uint32_t left_rank = type_rank(a), right_rank = type_rank(b);
 	if (left_rank != right_rank)
 		return left_rank < right_rank ? -1 : 1;
 	return zone_key_compare(zone_item_rdata(a), zone_item_rdata(b));
 }
 
 /* Counts the sorted items that belong to the same RRset as the first. */
-static size_t set_len(const struct zone_item *items, size_t n)
+static size_t rrset_run_len(const struct zone_item *items, size_t n)
 {
 	size_t len = 1;
 
-	while (len < n && rank_of(&items[len]) == rank_of(items) &&
+	while (len < n && type_rank(&items[len]) == type_rank(items) &&
 	       items[len].first == items->first &&
 	       span_eq(zone_item_key(&items[len]), zone_item_key(items)))
 		len++;
@@ -267,12 +267,12 @@ static int compare_folded(const struct zone_item *a, const struct zone_item *b)
 	return order;
 }
 
-static int in_folded_order(const void *left, const void *right)
+static int compare_folded_items(const void *left, const void *right)
 {
 	const struct zone_item *a = left, *b = right;
 
 	return compare_folded(a, b)
-		       ?: (a->place.line > b->place.line) - (a->place.line < b->place.line);
+		       ?: (a->pos.line > b->pos.line) - (a->pos.line < b->pos.line);
 }
 
 /* Records that differ only in the case of a name are duplicates (RFC 4343 3). They all get the
@@ -281,20 +281,20 @@ static void unify_case(struct zone_item *set, size_t n)
 {
 	if (n == 1 || zone_type_names(set->type, zone_item_rdata(set)).len == 0)
 		return;
-	qsort(set, n, sizeof(*set), in_folded_order);
+	qsort(set, n, sizeof(*set), compare_folded_items);
 	for (size_t i = 1; i < n; i++) {
 		if (compare_folded(&set[i - 1], &set[i]) == 0)
 			set[i].rdata = set[i - 1].rdata;
 	}
-	qsort(set, n, sizeof(*set), in_order);
+	qsort(set, n, sizeof(*set), compare_zone_items);
 }
 
 const struct zone_item *zone_builder_sort(struct zone_builder *builder, size_t *ret_n)
 {
 	if (builder->n_items)
-		qsort(builder->items, builder->n_items, sizeof(*builder->items), in_order);
+		qsort(builder->items, builder->n_items, sizeof(*builder->items), compare_zone_items);
 	for (size_t i = 0, len; i < builder->n_items; i += len) {
-		len = set_len(builder->items + i, builder->n_items - i);
+		len = rrset_run_len(builder->items + i, builder->n_items - i);
 		unify_case(builder->items + i, len);
 	}
 	builder->last_name_len = 0; /* sorting changed the last item */
@@ -314,10 +314,10 @@ struct span zone_builder_apex(const struct zone_builder *builder)
 
 /* ---- finishing ---- */
 
-void zone_fault(struct zone_faults *faults, const struct zone_item *item, const char *why)
+void zone_error(struct zone_errors *errors, const struct zone_item *item, const char *reason)
 {
-	faults->n++;
-	faults->fn(item ? item->place : (struct zone_place){ 0 }, why, faults->arg);
+	errors->n++;
+	errors->fn(item ? item->pos : (struct zone_pos){ 0 }, reason, errors->arg);
 }
 
 void zone_builder_sign_by(struct zone_builder *builder, zone_sign_fn sign, const void *signer)
@@ -326,112 +326,112 @@ void zone_builder_sign_by(struct zone_builder *builder, zone_sign_fn sign, const
 	builder->signer = signer;
 }
 
-void zone_builder_warn_by(struct zone_builder *builder, zone_fault_fn warn)
+void zone_builder_warn_by(struct zone_builder *builder, zone_error_fn warn)
 {
 	builder->warn = warn;
 }
 
-static void warn_of_ttls(const struct zone_builder *builder, void *arg)
+static void warn_ttl_mismatch(const struct zone_builder *builder, void *arg)
 {
 	for (size_t i = 0, len; i < builder->n_items; i += len) {
 		const struct zone_item *set = builder->items + i, *highest = set;
 		bool differ = false;
-		len = set_len(set, builder->n_items - i);
+		len = rrset_run_len(set, builder->n_items - i);
 		for (size_t k = 1; k < len; k++) {
 			differ = differ || set[k].ttl_s != set->ttl_s;
 			if (set[k].ttl_s > highest->ttl_s)
 				highest = &set[k];
 		}
-		if (differ && highest->place.line) /* records from the signer have no line */
-			builder->warn(highest->place,
+		if (differ && highest->pos.line) /* records from the signer have no line */
+			builder->warn(highest->pos,
 				      "another record of this name and type has a lower TTL, which "
 				      "is used for all of them; give them the same TTL",
 				      arg);
 	}
 }
 
-int zone_builder_finish(struct zone_builder *builder, zone_fault_fn fault, void *arg,
+int zone_builder_finish(struct zone_builder *builder, zone_error_fn on_error, void *arg,
 			struct zone **ret_zone)
 {
-	struct zone_faults faults = { fault, arg, 0 };
+	struct zone_errors errors = { on_error, arg, 0 };
 	size_t n_items;
 
-	int r = builder->sign ? builder->sign(builder, &faults, builder->signer) : 0;
+	int r = builder->sign ? builder->sign(builder, &errors, builder->signer) : 0;
 	const struct zone_item *items = zone_builder_sort(builder, &n_items);
 	if (r == 0 && builder->warn)
-		warn_of_ttls(builder, arg);
+		warn_ttl_mismatch(builder, arg);
 	if (r == 0)
-		r = zone_nodes_make(builder->zone, items, n_items, &faults);
-	if (r == 0 && faults.n)
+		r = zone_build_nodes(builder->zone, items, n_items, &errors);
+	if (r == 0 && errors.n)
 		r = err_new(-EINVAL);
 	if (r == 0)
-		r = zone_table_make(builder->zone);
+		r = zone_build_table(builder->zone);
 	if (r == 0)
-		r = zone_chain_make(builder->zone);
+		r = zone_build_chain(builder->zone);
 	if (r == 0)
 		*ret_zone = TAKE(builder->zone);
 	zone_builder_free(builder);
 	return err_pass(r);
 }
 
-struct repeat {
+struct zone_copier {
 	struct zone_builder *builder;
 	const struct zone *zone;
-	zone_leave_out_fn leave_out;
+	zone_skip_fn skip;
 	void *arg;
-	uint8_t packet[IMAGE_READ_ROOM], rdata[UINT16_MAX];
+	uint8_t packet[RRSET_READ_BYTES], rdata[UINT16_MAX];
 };
 
-bool zone_type_is_made(uint16_t type)
+bool zone_type_is_generated(uint16_t type)
 {
 	return type == DNS_TYPE_RRSIG || type == DNS_TYPE_NSEC || type == DNS_TYPE_NSEC3 ||
 	       type == DNS_TYPE_NSEC3PARAM;
 }
 
-static int add_set(struct repeat *repeat, struct span name, const struct rr_image *set)
+static int copy_rrset(struct zone_copier *copier, struct span name, const struct rrset_wire *set)
 {
-	struct zone_record record = { .name = name, .type = set->type, .ttl_s = image_ttl_s(set) };
-	struct image_reader reader;
+	struct zone_record record = { .name = name, .type = set->type, .ttl_s = rrset_ttl_s(set) };
+	struct rrset_reader reader;
 	size_t len;
 	int r = 0;
 
-	image_read_begin(&reader, zone_name(repeat->zone), set, repeat->packet);
-	while (r == 0 && image_read_next(&reader, repeat->rdata, &len)) {
-		record.rdata = span_of(repeat->rdata, len);
-		if (!repeat->leave_out ||
-		    !repeat->leave_out(record.type, record.rdata, repeat->arg))
-			r = zone_builder_add(repeat->builder, &record);
+	rrset_read_begin(&reader, zone_name(copier->zone), set, copier->packet);
+	while (r == 0 && rrset_read_next(&reader, copier->rdata, &len)) {
+		record.rdata = span_of(copier->rdata, len);
+		if (!copier->skip ||
+		    !copier->skip(record.type, record.rdata, copier->arg))
+			r = zone_builder_add(copier->builder, &record);
 	}
 	return err_pass(r);
 }
 
-static int add_node(struct repeat *repeat, const struct zone_node *node)
+static int copy_node(struct zone_copier *copier, const struct zone_node *node)
 {
-	const struct rr_image *set = zone_node_images(node);
+	const struct rrset_wire *set = zone_first_rrset(node);
 	uint8_t name[ZONE_MAX_NAME];
-	struct span owner = zone_node_name(repeat->zone, node, name);
+	struct span owner = zone_node_name(copier->zone, node, name);
 	int r = 0;
 
-	for (unsigned i = 0; r == 0 && i < node->n_sets; i++, set = image_next(set))
-		r = add_set(repeat, owner, set);
+	for (unsigned i = 0; r == 0 && i < node->n_rrsets; i++, set = rrset_next(set))
+		r = copy_rrset(copier, owner, set);
 	return err_pass(r);
 }
 
 int zone_builder_add_zone(struct zone_builder *builder, const struct zone *zone,
-			  zone_leave_out_fn leave_out, void *arg)
+			  zone_skip_fn skip, void *arg)
 {
-	struct repeat *repeat = calloc(1, sizeof(*repeat));
+	struct zone_copier *copier = calloc(1, sizeof(*copier));
 	int r = 0;
 
-	if (!repeat)
+	if (!copier)
 		return err_new(-ENOMEM);
-	repeat->builder = builder;
-	repeat->zone = zone;
-	repeat->leave_out = leave_out;
-	repeat->arg = arg;
+	copier->builder = builder;
+	copier->zone = zone;
+	copier->skip = skip;
+	copier->arg = arg;
 	for (const struct zone_node *node = zone_first(zone); r == 0 && node;
 	     node = zone_next(zone, node))
-		r = add_node(repeat, node);
-	free(repeat);
+		r = copy_node(copier, node);
+	free(copier);
 	return err_pass(r);
 }

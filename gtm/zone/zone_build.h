@@ -18,7 +18,7 @@ struct zone_item {
 	uint64_t first; /* the key's first bytes, which decide most comparisons */
 	const uint8_t *key, *rdata;
 	uint32_t ttl_s;
-	struct zone_place place;
+	struct zone_pos pos;
 	uint16_t type;
 	uint16_t key_len, rdata_len;
 };
@@ -42,26 +42,26 @@ const struct zone_item *zone_builder_items(const struct zone_builder *builder);
 struct span zone_builder_apex(const struct zone_builder *builder);
 
 /* zone_builder_finish() reports warnings to `warn`, with the same `arg` as errors. */
-void zone_builder_warn_by(struct zone_builder *builder, zone_fault_fn warn);
+void zone_builder_warn_by(struct zone_builder *builder, zone_error_fn warn);
 
 /* True for the types that only a signer generates. */
-bool zone_type_is_made(uint16_t type);
+bool zone_type_is_generated(uint16_t type);
 /* Adds another zone's records, without steering. The filter is optional. Errors: -ENOMEM. */
-typedef bool (*zone_leave_out_fn)(uint16_t type, struct span rdata, void *arg);
+typedef bool (*zone_skip_fn)(uint16_t type, struct span rdata, void *arg);
 int zone_builder_add_zone(struct zone_builder *builder, const struct zone *zone,
-			  zone_leave_out_fn leave_out, void *arg);
+			  zone_skip_fn skip, void *arg);
 
-struct zone_faults {
-	zone_fault_fn fn;
+struct zone_errors {
+	zone_error_fn fn;
 	void *arg;
 	size_t n;
 };
-void zone_fault(struct zone_faults *faults, const struct zone_item *item, const char *why);
+void zone_error(struct zone_errors *errors, const struct zone_item *item, const char *reason);
 
 /* Builds zone->nodes from sorted items. Reports invalid data to `errors`. Errors: -ENOMEM. */
-int zone_nodes_make(struct zone *zone, const struct zone_item *items, size_t n_items,
-		    struct zone_faults *faults);
+int zone_build_nodes(struct zone *zone, const struct zone_item *items, size_t n_items,
+		    struct zone_errors *errors);
 /* Builds zone->slots and the links between nodes. Errors: -ENOMEM. */
-int zone_table_make(struct zone *zone);
+int zone_build_table(struct zone *zone);
 /* Builds zone->chain if the zone is signed. Errors: -ENOMEM. */
-int zone_chain_make(struct zone *zone);
+int zone_build_chain(struct zone *zone);

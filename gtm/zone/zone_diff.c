@@ -14,28 +14,28 @@
 
 enum { PACKED_HEAD = 8 }; /* type, TTL, length */
 
-struct differ {
+struct diff_builder {
 	const struct zone *old_zone, *new_zone;
 	struct zone_diff *diff;
-	uint8_t packet[IMAGE_READ_ROOM], rdata[UINT16_MAX];
+	uint8_t packet[RRSET_READ_BYTES], rdata[UINT16_MAX];
 };
 
-static void pack_set(struct differ *differ, const struct zone *zone, const struct zone_node *node,
-		     const struct rr_image *set, struct buf *out)
+static void pack_rrset(struct diff_builder *builder, const struct zone *zone, const struct zone_node *node,
+		     const struct rrset_wire *set, struct buf *out)
 {
-	struct image_reader reader;
+	struct rrset_reader reader;
 	uint8_t head[PACKED_HEAD];
 	size_t len;
 
-	image_read_begin(&reader, zone_name(zone), set, differ->packet);
-	while (image_read_next(&reader, differ->rdata, &len)) {
+	rrset_read_begin(&reader, zone_name(zone), set, builder->packet);
+	while (rrset_read_next(&reader, builder->rdata, &len)) {
 		wire_put_u16(head, set->type);
-		wire_put_u32(head + 2, image_ttl_s(set));
+		wire_put_u32(head + 2, rrset_ttl_s(set));
 		wire_put_u16(head + 6, (uint32_t)len);
 		buf_add_byte(out, node->name_len);
 		buf_add(out, span_of(node->name, node->name_len));
 		buf_add(out, span_of(head, sizeof(head)));
-		buf_add(out, span_of(differ->rdata, len));
+		buf_add(out, span_of(builder->rdata, len));
 	}
 }
 
@@ -53,40 +53,40 @@ bool packed_record_next(struct span *packed, struct packed_record *ret_record)
 	return true;
 }
 
-static bool same(const struct rr_image *a, const struct rr_image *b)
+static bool is_same_rrset(const struct rrset_wire *a, const struct rrset_wire *b)
 {
 	return a == b || (a && b && a->type == b->type &&
 			  span_eq(span_of(a->bytes, a->len), span_of(b->bytes, b->len)));
 }
 
 /* Skips the SOA, which is packed first. */
-static void pack(struct differ *differ, const struct zone *zone, const struct zone_node *node,
-		 const struct rr_image *set, struct buf *out)
+static void pack_unless_soa(struct diff_builder *builder, const struct zone *zone, const struct zone_node *node,
+		 const struct rrset_wire *set, struct buf *out)
 {
 	if (set && set->type != DNS_TYPE_SOA)
-		pack_set(differ, zone, node, set, out);
+		pack_rrset(builder, zone, node, set, out);
 }
 
 /* Packs what `node` has and `other` lacks. `other` is the name in the other version, or NULL. */
-static void pack_missing(struct differ *differ, const struct zone *zone,
+static void pack_missing(struct diff_builder *builder, const struct zone *zone,
 			 const struct zone_node *node, const struct zone_node *other,
 			 struct buf *out)
 {
-	const struct rr_image *set = zone_node_images(node);
+	const struct rrset_wire *set = zone_first_rrset(node);
 
-	for (unsigned i = 0; i < node->n_sets; i++, set = image_next(set)) {
+	for (unsigned i = 0; i < node->n_rrsets; i++, set = rrset_next(set)) {
 		if (set->type == DNS_TYPE_RRSIG)
 			continue;
-		const struct rr_image *theirs = other ? zone_node_set(other, set->type) : NULL;
-		const struct rr_image *signatures = zone_node_signatures(node, set);
-		if (!same(set, theirs))
-			pack(differ, zone, node, set, out);
-		if (!same(signatures, theirs ? zone_node_signatures(other, theirs) : NULL))
-			pack(differ, zone, node, signatures, out);
+		const struct rrset_wire *other_set = other ? zone_node_rrset(other, set->type) : NULL;
+		const struct rrset_wire *signatures = zone_node_signatures(node, set);
+		if (!is_same_rrset(set, other_set))
+			pack_unless_soa(builder, zone, node, set, out);
+		if (!is_same_rrset(signatures, other_set ? zone_node_signatures(other, other_set) : NULL))
+			pack_unless_soa(builder, zone, node, signatures, out);
 	}
 }
 
-static int order(const struct zone_node *a, const struct zone_node *b)
+static int compare_nodes(const struct zone_node *a, const struct zone_node *b)
 {
 	if (!a || !b)
 		return a ? -1 : 1;
@@ -96,55 +96,55 @@ static int order(const struct zone_node *a, const struct zone_node *b)
 	return zone_key_compare(span_of(key_a, len_a), span_of(key_b, len_b));
 }
 
-static void walk(struct differ *differ)
+static void diff_nodes(struct diff_builder *builder)
 {
-	const struct zone_node *a = zone_first(differ->old_zone), *b = zone_first(differ->new_zone);
+	const struct zone_node *a = zone_first(builder->old_zone), *b = zone_first(builder->new_zone);
 
 	while (a || b) {
-		int r = order(a, b);
+		int r = compare_nodes(a, b);
 		if (r <= 0)
-			pack_missing(differ, differ->old_zone, a, r ? NULL : b,
-				     &differ->diff->removed);
+			pack_missing(builder, builder->old_zone, a, r ? NULL : b,
+				     &builder->diff->removed);
 		if (r >= 0)
-			pack_missing(differ, differ->new_zone, b, r ? NULL : a,
-				     &differ->diff->added);
+			pack_missing(builder, builder->new_zone, b, r ? NULL : a,
+				     &builder->diff->added);
 		if (r <= 0)
-			a = zone_next(differ->old_zone, a);
+			a = zone_next(builder->old_zone, a);
 		if (r >= 0)
-			b = zone_next(differ->new_zone, b);
+			b = zone_next(builder->new_zone, b);
 	}
 }
 
-static void pack_soa(struct differ *differ, const struct zone *zone, struct buf *out)
+static void pack_soa(struct diff_builder *builder, const struct zone *zone, struct buf *out)
 {
 	const struct zone_node *apex = zone_first(zone);
 
-	pack_set(differ, zone, apex, zone_node_set(apex, DNS_TYPE_SOA), out);
+	pack_rrset(builder, zone, apex, zone_node_rrset(apex, DNS_TYPE_SOA), out);
 }
 
 int zone_diff_new(const struct zone *old_zone, const struct zone *new_zone, size_t max_bytes,
 		  struct zone_diff **ret_diff)
 {
 	struct zone_diff *diff = calloc(1, sizeof(*diff));
-	struct differ *differ = malloc(sizeof(*differ));
+	struct diff_builder *builder = malloc(sizeof(*builder));
 
-	if (!diff || !differ) {
+	if (!diff || !builder) {
 		free(diff);
-		free(differ);
+		free(builder);
 		return err_new(-ENOMEM);
 	}
-	differ->old_zone = old_zone;
-	differ->new_zone = new_zone;
-	differ->diff = diff;
+	builder->old_zone = old_zone;
+	builder->new_zone = new_zone;
+	builder->diff = diff;
 	diff->n_refs = 1;
 	diff->from = zone_serial(old_zone);
 	diff->to = zone_serial(new_zone);
 	buf_init(&diff->removed, max_bytes / 2);
 	buf_init(&diff->added, max_bytes / 2);
-	pack_soa(differ, old_zone, &diff->removed);
-	pack_soa(differ, new_zone, &diff->added);
-	walk(differ);
-	free(differ);
+	pack_soa(builder, old_zone, &diff->removed);
+	pack_soa(builder, new_zone, &diff->added);
+	diff_nodes(builder);
+	free(builder);
 	if (diff->removed.failed || diff->added.failed) {
 		zone_diff_unref(diff);
 		return err_new(-E2BIG);

@@ -40,7 +40,7 @@ bool field_expected(struct field_parser *parser, const char *what)
 }
 
 /* Advances to the next token. `name` starts a new field, unless it is NULL. */
-static bool next(struct field_parser *parser, const char *name)
+static bool next_rdata_token(struct field_parser *parser, const char *name)
 {
 	if (name)
 		parser->field = name;
@@ -48,7 +48,7 @@ static bool next(struct field_parser *parser, const char *name)
 	return zone_text_token(&parser->rest, &parser->token);
 }
 
-static bool is_at_end(const struct field_parser *parser)
+static bool is_rdata_end(const struct field_parser *parser)
 {
 	struct span rest = parser->rest, token;
 
@@ -56,24 +56,24 @@ static bool is_at_end(const struct field_parser *parser)
 }
 
 /* Makes one token of all remaining ones: hex and base64 may be split anywhere. */
-static void join_rest(struct field_parser *parser)
+static void join_tokens(struct field_parser *parser)
 {
-	buf_empty(&parser->scratch);
-	while (next(parser, NULL))
+	buf_reset(&parser->scratch);
+	while (next_rdata_token(parser, NULL))
 		buf_add(&parser->scratch, parser->token);
 	parser->token = parser->scratch.len ? buf_span(&parser->scratch) : SPAN_NONE;
 }
 
 /* ---- numbers ------------------------------------------------------------------------------- */
 
-static bool add_integer(struct field_parser *parser, uint64_t value, size_t n_bytes)
+static bool add_rdata_integer(struct field_parser *parser, uint64_t value, size_t n_bytes)
 {
 	while (n_bytes--)
 		buf_add_byte(&parser->out, (uint8_t)(value >> 8 * n_bytes));
 	return true;
 }
 
-static bool parse_number(struct field_parser *parser, uint64_t max, uint64_t *ret_value)
+static bool parse_rdata_number(struct field_parser *parser, uint64_t max, uint64_t *ret_value)
 {
 	char what[48];
 
@@ -86,21 +86,21 @@ static bool parse_number(struct field_parser *parser, uint64_t max, uint64_t *re
 
 bool field_number(struct field_parser *parser, const char *name, uint64_t max, uint64_t *ret_value)
 {
-	next(parser, name);
-	return parse_number(parser, max, ret_value);
+	next_rdata_token(parser, name);
+	return parse_rdata_number(parser, max, ret_value);
 }
 
-static bool add_number(struct field_parser *parser, size_t n_bytes)
+static bool add_rdata_number(struct field_parser *parser, size_t n_bytes)
 {
 	uint64_t value;
 
-	return parse_number(parser, (UINT64_C(1) << 8 * n_bytes) - 1, &value) &&
-	       add_integer(parser, value, n_bytes);
+	return parse_rdata_number(parser, (UINT64_C(1) << 8 * n_bytes) - 1, &value) &&
+	       add_rdata_integer(parser, value, n_bytes);
 }
 
 bool field_add_u16(struct field_parser *parser)
 {
-	return add_number(parser, 2);
+	return add_rdata_number(parser, 2);
 }
 
 struct mnemonic {
@@ -129,31 +129,31 @@ static bool add_mnemonic(struct field_parser *parser, const struct mnemonic *lis
 {
 	for (; list->name; list++) {
 		if (span_ieq(parser->token, span_str(list->name)))
-			return add_integer(parser, list->value, n_bytes);
+			return add_rdata_integer(parser, list->value, n_bytes);
 	}
-	return add_number(parser, n_bytes);
+	return add_rdata_number(parser, n_bytes);
 }
 
-static bool add_seconds(struct field_parser *parser)
+static bool add_rdata_seconds(struct field_parser *parser)
 {
 	uint32_t seconds;
 
 	if (!zone_text_seconds(parser->token, &seconds))
 		return field_expected(parser, "up to 4294967295 seconds, such as 3600 or 1h");
-	return add_integer(parser, seconds, 4);
+	return add_rdata_integer(parser, seconds, 4);
 }
 
-static bool parse_type(struct field_parser *parser, uint16_t *ret_type)
+static bool parse_rr_type(struct field_parser *parser, uint16_t *ret_type)
 {
 	return zone_type_parse(parser->token, ret_type) ||
 	       field_expected(parser, "a record type such as A or TYPE65280");
 }
 
-static bool add_type(struct field_parser *parser)
+static bool add_rr_type(struct field_parser *parser)
 {
 	uint16_t type = 0;
 
-	return parse_type(parser, &type) && add_integer(parser, type, 2);
+	return parse_rr_type(parser, &type) && add_rdata_integer(parser, type, 2);
 }
 
 /* ---- addresses, names and strings ---------------------------------------------------------- */
@@ -178,7 +178,7 @@ bool field_add_ipv6(struct field_parser *parser)
 	return true;
 }
 
-static bool add_name(struct field_parser *parser)
+static bool add_rdata_name(struct field_parser *parser)
 {
 	uint8_t name[WIRE_MAX_NAME];
 	char shown[ZONE_TEXT_SHOWN];
@@ -230,7 +230,7 @@ static bool add_counted(struct field_parser *parser, bool (*add)(struct field_pa
 }
 
 /* RFC 8659 4.1 */
-static bool add_tag(struct field_parser *parser)
+static bool add_caa_tag(struct field_parser *parser)
 {
 	bool is_valid = parser->token.len > 0;
 
@@ -261,14 +261,14 @@ static bool add_hex_digits(struct field_parser *parser, struct span text, bool h
 	       field_expected(parser, "an even number of hexadecimal digits");
 }
 
-static bool add_hex(struct field_parser *parser)
+static bool add_rdata_hex(struct field_parser *parser)
 {
 	return add_hex_digits(parser, parser->token, false);
 }
 
 static bool add_salt(struct field_parser *parser)
 {
-	return span_eq(parser->token, SPAN_LIT("-")) || add_hex(parser);
+	return span_eq(parser->token, SPAN_LIT("-")) || add_rdata_hex(parser);
 }
 
 bool field_add_base64(struct field_parser *parser)
@@ -350,11 +350,11 @@ static bool add_with_ldns(struct field_parser *parser, ldns_rdf_type type, const
 }
 
 /* RFC 4034 3.2 */
-static bool add_time(struct field_parser *parser)
+static bool add_rrsig_time(struct field_parser *parser)
 {
 	if (parser->token.len == strlen("YYYYMMDDHHMMSS"))
 		return add_with_ldns(parser, LDNS_RDF_TYPE_TIME, "a time as YYYYMMDDHHMMSS");
-	return add_number(parser, 4);
+	return add_rdata_number(parser, 4);
 }
 
 /* RFC 3123 5: [!]family:address/length. Trailing zero bytes of the address are left out. */
@@ -376,9 +376,9 @@ static bool add_apl_item(struct field_parser *parser)
 		return field_expected(parser, "1:IPv4/0 to 32, or 2:IPv6/0 to 128");
 	while (bytes.len && bytes.at[bytes.len - 1] == 0)
 		bytes.len--;
-	add_integer(parser, is_v4 ? 1 : 2, 2);
-	add_integer(parser, bits, 1);
-	add_integer(parser, (is_negated ? 0x80 : 0) | bytes.len, 1);
+	add_rdata_integer(parser, is_v4 ? 1 : 2, 2);
+	add_rdata_integer(parser, bits, 1);
+	add_rdata_integer(parser, (is_negated ? 0x80 : 0) | bytes.len, 1);
 	buf_add(&parser->out, bytes);
 	return true;
 }
@@ -393,14 +393,14 @@ static struct span trim_zeros(const uint8_t *bitmap, size_t len)
 }
 
 /* With windows for NSEC (RFC 4034 4.1.2), without them for NXT (RFC 2535 5.2). */
-static bool read_types(struct field_parser *parser, bool has_windows)
+static bool read_type_bitmap(struct field_parser *parser, bool has_windows)
 {
 	uint8_t bitmap[BITMAP_BYTES] = { 0 };
 	size_t len = 0;
 
-	while (next(parser, NULL)) {
+	while (next_rdata_token(parser, NULL)) {
 		uint16_t type = 0;
-		if (!parse_type(parser, &type))
+		if (!parse_rr_type(parser, &type))
 			return false;
 		bitmap[type / 8] |= (uint8_t)(0x80 >> type % 8);
 		len = MAX(len, type / 8u + 1);
@@ -411,40 +411,40 @@ static bool read_types(struct field_parser *parser, bool has_windows)
 		struct span window = trim_zeros(bitmap + at, WINDOW_BYTES);
 		if (window.len == 0)
 			continue;
-		add_integer(parser, at / WINDOW_BYTES, 1);
-		add_integer(parser, window.len, 1);
+		add_rdata_integer(parser, at / WINDOW_BYTES, 1);
+		add_rdata_integer(parser, window.len, 1);
 		buf_add(&parser->out, window);
 	}
 	return true;
 }
 
-static bool parse_service(struct field_parser *parser, const char *protocol, uint64_t *ret_port)
+static bool parse_wks_service(struct field_parser *parser, const char *protocol, uint64_t *ret_port)
 {
-	char name[64] = "", room[1024];
+	char name[64] = "", space[1024];
 	struct servent entry, *found = NULL;
 
 	if (span_to_u64(parser->token, UINT16_MAX, ret_port))
 		return true;
 	for (size_t i = 0; i < MIN(parser->token.len, sizeof(name) - 1); i++)
 		name[i] = (char)wire_lower(parser->token.at[i]);
-	if (getservbyname_r(name, protocol, &entry, room, sizeof(room), &found) != 0 || !found)
+	if (getservbyname_r(name, protocol, &entry, space, sizeof(space), &found) != 0 || !found)
 		return field_expected(parser, "a port number, or a name from /etc/services");
 	*ret_port = ntohs((uint16_t)found->s_port);
 	return true;
 }
 
 /* WKS (RFC 1035 3.4.2): a protocol and a bitmap of ports. */
-static bool read_services(struct field_parser *parser)
+static bool read_wks_services(struct field_parser *parser)
 {
 	uint8_t bitmap[BITMAP_BYTES] = { 0 };
 
-	next(parser, NULL);
+	next_rdata_token(parser, NULL);
 	if (!add_mnemonic(parser, protocols, 1) || parser->out.failed)
 		return false;
 	bool is_udp = parser->out.at[parser->out.len - 1] == IPPROTO_UDP;
-	while (next(parser, "service")) {
+	while (next_rdata_token(parser, "service")) {
 		uint64_t port = 0;
-		if (!parse_service(parser, is_udp ? "udp" : "tcp", &port))
+		if (!parse_wks_service(parser, is_udp ? "udp" : "tcp", &port))
 			return false;
 		bitmap[port / 8] |= (uint8_t)(0x80 >> port % 8);
 	}
@@ -455,7 +455,7 @@ static bool read_services(struct field_parser *parser)
 /* ---- LOC (RFC 1876 3) ---------------------------------------------------------------------- */
 
 /* Reads "12.5" as 1250 if `scale` is 100. */
-static bool parse_decimal(struct span text, uint64_t scale, uint64_t max, uint64_t *ret_value)
+static bool parse_loc_decimal(struct span text, uint64_t scale, uint64_t max, uint64_t *ret_value)
 {
 	size_t dot = span_find(text, '.');
 	uint64_t value = 0;
@@ -483,10 +483,10 @@ static bool read_angle(struct field_parser *parser, const char *sides, uint64_t 
 
 	if (!field_number(parser, NULL, max_degrees, &degrees))
 		return false;
-	next(parser, NULL);
-	if (span_to_u64(parser->token, 59, &minutes) && next(parser, NULL) &&
-	    parse_decimal(parser->token, 1000, MINUTE - 1, &thousandths))
-		next(parser, NULL);
+	next_rdata_token(parser, NULL);
+	if (span_to_u64(parser->token, 59, &minutes) && next_rdata_token(parser, NULL) &&
+	    parse_loc_decimal(parser->token, 1000, MINUTE - 1, &thousandths))
+		next_rdata_token(parser, NULL);
 	uint64_t angle = degrees * DEGREE + minutes * MINUTE + thousandths;
 	int side = parser->token.len == 1 ? toupper(parser->token.at[0]) : 0;
 	if (side != sides[0] && side != sides[1]) {
@@ -506,10 +506,10 @@ static bool parse_centimeters(struct span text, uint64_t max, uint64_t *ret_cm)
 {
 	if (text.len && wire_lower(text.at[text.len - 1]) == 'm')
 		text.len--;
-	return parse_decimal(text, 100, max, ret_cm);
+	return parse_loc_decimal(text, 100, max, ret_cm);
 }
 
-static bool read_location(struct field_parser *parser)
+static bool read_loc(struct field_parser *parser)
 {
 	enum { BASE_CM = 100000 * 100 };
 	static const char *const names[] = { "size", "horizontal precision", "vertical precision" };
@@ -520,37 +520,37 @@ static bool read_location(struct field_parser *parser)
 	parser->field = "longitude";
 	if (!read_angle(parser, "EW", 180, &longitude))
 		return false;
-	next(parser, "altitude");
+	next_rdata_token(parser, "altitude");
 	bool is_below = span_starts(parser->token, SPAN_LIT("-"));
 	bool has_sign = is_below || span_starts(parser->token, SPAN_LIT("+"));
 	if (!parse_centimeters(span_from(parser->token, has_sign),
 			       is_below ? BASE_CM : UINT32_MAX - BASE_CM, &cm))
 		return field_expected(parser, "meters from -100000.00 to 42849672.95");
-	add_integer(parser, 0, 1); /* version */
+	add_rdata_integer(parser, 0, 1); /* version */
 	for (size_t i = 0; i < ARRAY_LEN(names); i++) {
 		unsigned exponent = 0;
-		if (next(parser, names[i]) &&
+		if (next_rdata_token(parser, names[i]) &&
 		    !parse_centimeters(parser->token, UINT64_C(9000000000), &sizes_cm[i]))
 			return field_expected(parser, "meters from 0 to 90000000.00");
 		for (; sizes_cm[i] > 9; sizes_cm[i] /= 10)
 			exponent++;
-		add_integer(parser, sizes_cm[i] << 4 | exponent, 1);
+		add_rdata_integer(parser, sizes_cm[i] << 4 | exponent, 1);
 	}
-	add_integer(parser, latitude, 4);
-	add_integer(parser, longitude, 4);
-	return add_integer(parser, is_below ? BASE_CM - cm : BASE_CM + cm, 4);
+	add_rdata_integer(parser, latitude, 4);
+	add_rdata_integer(parser, longitude, 4);
+	return add_rdata_integer(parser, is_below ? BASE_CM - cm : BASE_CM + cm, 4);
 }
 
 /* ---- fields that depend on each other ------------------------------------------------------ */
 
-static bool read_gateway(struct field_parser *parser, const char *name, uint64_t type)
+static bool read_rdata_gateway(struct field_parser *parser, const char *name, uint64_t type)
 {
-	next(parser, name);
+	next_rdata_token(parser, name);
 	if (type == 0)
 		return span_eq(parser->token, SPAN_LIT(".")) ||
 		       field_expected(parser, "\".\", because its type is 0");
 	if (type == 3)
-		return add_name(parser);
+		return add_rdata_name(parser);
 	return type == 1 ? field_add_ipv4(parser) : field_add_ipv6(parser);
 }
 
@@ -561,8 +561,8 @@ static bool read_ipsec_gateway(struct field_parser *parser)
 
 	return field_number(parser, NULL, 3, &type) &&
 	       field_number(parser, "algorithm", UINT8_MAX, &algorithm) &&
-	       add_integer(parser, type << 8 | algorithm, 2) &&
-	       read_gateway(parser, "gateway", type);
+	       add_rdata_integer(parser, type << 8 | algorithm, 2) &&
+	       read_rdata_gateway(parser, "gateway", type);
 }
 
 /* RFC 8777 4.3 */
@@ -572,7 +572,7 @@ static bool read_amt_relay(struct field_parser *parser)
 
 	return field_number(parser, NULL, 1, &flag) &&
 	       field_number(parser, "relay type", 3, &type) &&
-	       add_integer(parser, flag << 7 | type, 1) && read_gateway(parser, "relay", type);
+	       add_rdata_integer(parser, flag << 7 | type, 1) && read_rdata_gateway(parser, "relay", type);
 }
 
 /* RFC 8005 5 and 6: both lengths come first. */
@@ -584,14 +584,14 @@ static bool read_hip(struct field_parser *parser)
 
 	if (!field_number(parser, NULL, UINT8_MAX, &algorithm))
 		return false;
-	add_integer(parser, algorithm << 16, HEAD);
-	next(parser, "host identity tag");
-	if (!add_hex(parser) || out->failed)
+	add_rdata_integer(parser, algorithm << 16, HEAD);
+	next_rdata_token(parser, "host identity tag");
+	if (!add_rdata_hex(parser) || out->failed)
 		return false;
 	size_t tag_len = out->len - HEAD;
 	if (tag_len > UINT8_MAX)
 		return field_expected(parser, "at most 255 bytes");
-	next(parser, "public key");
+	next_rdata_token(parser, "public key");
 	if (!field_add_base64(parser))
 		return false;
 	out->at[0] = (uint8_t)tag_len;
@@ -601,18 +601,18 @@ static bool read_hip(struct field_parser *parser)
 
 /* ---- any field ----------------------------------------------------------------------------- */
 
-static bool read_once(struct field_parser *parser, const struct zone_field *field)
+static bool read_field_value(struct field_parser *parser, const struct zone_field *field)
 {
 	if (field->kind < FIELD_HEX)
-		next(parser, NULL);
+		next_rdata_token(parser, NULL);
 	/* clang-format off */
 	switch (field->kind) {
-	case FIELD_U8:            return add_number(parser, 1);
-	case FIELD_U16:           return add_number(parser, 2);
-	case FIELD_U32:           return add_number(parser, 4);
-	case FIELD_SECONDS:       return add_seconds(parser);
-	case FIELD_TIME:          return add_time(parser);
-	case FIELD_TYPE:          return add_type(parser);
+	case FIELD_U8:            return add_rdata_number(parser, 1);
+	case FIELD_U16:           return add_rdata_number(parser, 2);
+	case FIELD_U32:           return add_rdata_number(parser, 4);
+	case FIELD_SECONDS:       return add_rdata_seconds(parser);
+	case FIELD_TIME:          return add_rrsig_time(parser);
+	case FIELD_TYPE:          return add_rr_type(parser);
 	case FIELD_ALGORITHM:     return add_mnemonic(parser, algorithms, 1);
 	case FIELD_DIGEST_TYPE:   return add_mnemonic(parser, digest_types, 1);
 	case FIELD_CERT_TYPE:     return add_mnemonic(parser, cert_types, 2);
@@ -622,33 +622,33 @@ static bool read_once(struct field_parser *parser, const struct zone_field *fiel
 	case FIELD_EUI48:         return add_with_ldns(parser, LDNS_RDF_TYPE_EUI48, "6 bytes such as 00-00-5e-00-53-2a");
 	case FIELD_EUI64:         return add_with_ldns(parser, LDNS_RDF_TYPE_EUI64, "8 bytes such as 00-00-5e-ef-10-00-00-2a");
 	case FIELD_ILNP64:        return add_with_ldns(parser, LDNS_RDF_TYPE_ILNP64, "64 bits such as 2001:0db8:1140:1000");
-	case FIELD_NAME:          return add_name(parser);
+	case FIELD_NAME:          return add_rdata_name(parser);
 	case FIELD_STRING:        return add_counted(parser, add_long_string);
-	case FIELD_TAG:           return add_counted(parser, add_tag);
+	case FIELD_TAG:           return add_counted(parser, add_caa_tag);
 	case FIELD_SALT:          return add_counted(parser, add_salt);
 	case FIELD_BASE32:        return add_counted(parser, add_base32);
 	case FIELD_LONG_STRING:   return add_long_string(parser);
 	case FIELD_NSAP:          return add_nsap(parser);
 	case FIELD_ATMA:          return add_atma(parser);
 	case FIELD_APL:           return add_apl_item(parser);
-	case FIELD_BITMAP:        return read_types(parser, true);
-	case FIELD_NXT_BITMAP:    return read_types(parser, false);
-	case FIELD_SERVICES:      return read_services(parser);
-	case FIELD_LOC:           return read_location(parser);
+	case FIELD_BITMAP:        return read_type_bitmap(parser, true);
+	case FIELD_NXT_BITMAP:    return read_type_bitmap(parser, false);
+	case FIELD_SERVICES:      return read_wks_services(parser);
+	case FIELD_LOC:           return read_loc(parser);
 	case FIELD_IPSEC_GATEWAY: return read_ipsec_gateway(parser);
 	case FIELD_AMT_RELAY:     return read_amt_relay(parser);
 	case FIELD_HIP:           return read_hip(parser);
 	case FIELD_SVC_PARAMS:    return zone_svcb_read(parser);
 	/* clang-format on */
 	case FIELD_HEX:
-		join_rest(parser);
-		return add_hex(parser);
+		join_tokens(parser);
+		return add_rdata_hex(parser);
 	case FIELD_BASE64: /* DOA writes empty data as "-" */
-		join_rest(parser);
+		join_tokens(parser);
 		return (field->is_optional && span_eq(parser->token, SPAN_LIT("-"))) ||
 		       field_add_base64(parser);
 	case FIELD_OPAQUE:
-		next(parser, NULL);
+		next_rdata_token(parser, NULL);
 		return field_expected(parser, "the generic form, such as \\# 2 abcd");
 	case FIELD_END:
 		break;
@@ -659,11 +659,11 @@ static bool read_once(struct field_parser *parser, const struct zone_field *fiel
 bool field_read(struct field_parser *parser, const struct zone_field *field)
 {
 	parser->field = field->name;
-	if (field->is_optional && is_at_end(parser))
+	if (field->is_optional && is_rdata_end(parser))
 		return true;
 	do {
-		if (!read_once(parser, field))
+		if (!read_field_value(parser, field))
 			return false;
-	} while (field->repeats && !is_at_end(parser));
+	} while (field->repeats && !is_rdata_end(parser));
 	return true;
 }

@@ -11,77 +11,77 @@
 
 enum { MAX_WIDTH = 64 };
 
-bool zone_range_read(struct span word, struct zone_range *ret_range, const char **ret_why)
+bool zone_range_read(struct span word, struct zone_range *ret_range, const char **ret_reason)
 {
 	struct span first, last;
 	uint64_t from, to, step = 1;
 
-	*ret_why = "expected a range like 1-100 or 0-254/2";
+	*ret_reason = "expected a range like 1-100 or 0-254/2";
 	if (!span_cut(&word, '-', &first) || !span_cut(&word, '/', &last) ||
 	    !span_to_u64(first, INT32_MAX, &from) || !span_to_u64(last, INT32_MAX, &to) ||
 	    (word.at && !span_to_u64(word, INT32_MAX, &step)) || step == 0 || to < from)
 		return false;
-	*ret_why = "expected a range of at most 1000000 numbers";
+	*ret_reason = "expected a range of at most 1000000 numbers";
 	*ret_range = (struct zone_range){ (uint32_t)from, (uint32_t)to, (uint32_t)step };
 	return (to - from) / step < ZONE_GENERATE_MAX;
 }
 
-struct form {
+struct generate_modifier {
 	int64_t offset;
 	uint64_t width;
 	char base;
 	bool is_label_next; /* the template continues with a letter, a digit or a $ */
 };
 
-static bool read_form(struct span text, struct form *ret_form)
+static bool read_modifier(struct span text, struct generate_modifier *ret_mod)
 {
 	struct span offset = SPAN_NONE, width = SPAN_NONE, base = SPAN_NONE;
 	uint64_t value = 0;
-	struct form *form = ret_form;
+	struct generate_modifier *mod = ret_mod;
 
-	*form = (struct form){ .base = 'd' };
+	*mod = (struct generate_modifier){ .base = 'd' };
 	if (!span_cut(&text, ',', &offset))
 		return false;
 	bool minus = span_starts(offset, SPAN_LIT("-"));
 	bool has_sign = minus || span_starts(offset, SPAN_LIT("+"));
 	if (!span_to_u64(span_from(offset, has_sign), INT32_MAX, &value))
 		return false;
-	form->offset = minus ? -(int64_t)value : (int64_t)value;
-	if (span_cut(&text, ',', &width) && !span_to_u64(width, MAX_WIDTH, &form->width))
+	mod->offset = minus ? -(int64_t)value : (int64_t)value;
+	if (span_cut(&text, ',', &width) && !span_to_u64(width, MAX_WIDTH, &mod->width))
 		return false;
 	if (span_cut(&text, ',', &base)) {
 		if (base.len != 1 || span_find(SPAN_LIT("doxXnN"), base.at[0]) == 6)
 			return false;
-		form->base = (char)base.at[0];
+		mod->base = (char)base.at[0];
 	}
 	return text.at == NULL;
 }
 
 /* The width counts the dots, too. With an even width BIND ends with a dot, which makes a usable
  * name only if a label follows. */
-static void write_nibbles(uint64_t value, const struct form *form, struct buf *out)
+static void write_nibbles(uint64_t value, const struct generate_modifier *mod, struct buf *out)
 {
-	const char *digits = form->base == 'n' ? "0123456789abcdef" : "0123456789ABCDEF";
+	const char *digits = mod->base == 'n' ? "0123456789abcdef" : "0123456789ABCDEF";
 	size_t start = out->len;
 
 	do {
 		if (out->len > start)
 			buf_add_byte(out, '.');
-		if (form->is_label_next && !value && out->len > start &&
-		    out->len - start >= form->width)
+		if (mod->is_label_next && !value && out->len > start &&
+		    out->len - start >= mod->width)
 			return;
 		buf_add_byte(out, (uint8_t)digits[value & 15]);
 		value >>= 4;
-	} while (!out->failed && (value || out->len - start < form->width));
+	} while (!out->failed && (value || out->len - start < mod->width));
 }
 
-static bool write_number(int64_t value, const struct form *form, struct buf *out)
+static bool write_generate_number(int64_t value, const struct generate_modifier *mod, struct buf *out)
 {
-	int width = (int)form->width;
+	int width = (int)mod->width;
 
 	if (value < 0)
 		return false;
-	switch (form->base) {
+	switch (mod->base) {
 	case 'o':
 		buf_printf(out, "%0*lo", width, (unsigned long)value);
 		return true;
@@ -95,7 +95,7 @@ static bool write_number(int64_t value, const struct form *form, struct buf *out
 		buf_printf(out, "%0*lu", width, (unsigned long)value);
 		return true;
 	default:
-		write_nibbles((uint64_t)value, form, out);
+		write_nibbles((uint64_t)value, mod, out);
 		return true;
 	}
 }
@@ -103,8 +103,8 @@ static bool write_number(int64_t value, const struct form *form, struct buf *out
 /* `rest` follows a dollar sign. Returns the bytes consumed, including the sign, or 0 if invalid. */
 static size_t write_dollar(struct span rest, uint32_t number, struct buf *out)
 {
-	struct form form = { .base = 'd' };
-	size_t took = 0;
+	struct generate_modifier mod = { .base = 'd' };
+	size_t used = 0;
 
 	if (span_starts(rest, SPAN_LIT("$"))) {
 		buf_add_byte(out, '$');
@@ -112,29 +112,29 @@ static size_t write_dollar(struct span rest, uint32_t number, struct buf *out)
 	}
 	if (span_starts(rest, SPAN_LIT("{"))) {
 		size_t end = span_find(rest, '}');
-		if (end == rest.len || !read_form(span_of(rest.at + 1, end - 1), &form))
+		if (end == rest.len || !read_modifier(span_of(rest.at + 1, end - 1), &mod))
 			return 0;
-		took = end + 1;
-		form.is_label_next =
-			took < rest.len && (isalnum(rest.at[took]) || rest.at[took] == '$');
+		used = end + 1;
+		mod.is_label_next =
+			used < rest.len && (isalnum(rest.at[used]) || rest.at[used] == '$');
 	}
-	return write_number(number + form.offset, &form, out) ? took + 1 : 0;
+	return write_generate_number(number + mod.offset, &mod, out) ? used + 1 : 0;
 }
 
 bool zone_generate(struct span template, uint32_t number, struct buf *out)
 {
-	for (size_t i = 0, took; i < template.len; i += took) {
+	for (size_t i = 0, used; i < template.len; i += used) {
 		struct span rest = span_from(template, i);
 		if (rest.at[0] == '$') {
-			took = write_dollar(span_from(rest, 1), number, out);
-			if (took == 0)
+			used = write_dollar(span_from(rest, 1), number, out);
+			if (used == 0)
 				return false;
 		} else if (span_starts(rest, SPAN_LIT("\\$"))) {
 			buf_add_byte(out, '$');
-			took = 2;
+			used = 2;
 		} else {
-			took = rest.at[0] == '\\' ? 2 : 1;
-			buf_add(out, span_first(rest, took));
+			used = rest.at[0] == '\\' ? 2 : 1;
+			buf_add(out, span_first(rest, used));
 		}
 	}
 	return true;

@@ -13,7 +13,7 @@ struct zone_range {
 };
 
 /* Parses "1-100" or "0-254/2". On failure, *ret_why is a static message. */
-bool zone_range_read(struct span word, struct zone_range *ret_range, const char **ret_why);
+bool zone_range_read(struct span word, struct zone_range *ret_range, const char **ret_reason);
 /* Expands `template`. $ is the number; ${offset,width,base} adds an offset and pads to a width, in
  * base d, o, x, X, or n and N (dotted nibbles, lowest first). \$ and $$ are a dollar sign. Returns
  * false if a modifier is unclosed or invalid. */

@@ -24,21 +24,21 @@ void zone_text_fini(struct zone_text *text)
 	buf_fini(&text->joined);
 }
 
-static bool is_blank(uint8_t byte)
+static bool is_zone_blank(uint8_t byte)
 {
 	return byte == ' ' || byte == '\t' || byte == '\r';
 }
 
-struct join {
+struct entry_joiner {
 	struct zone_text *text;
 	size_t at; /* in text->rest */
 	unsigned depth;
 	uint32_t n_lines;  /* joined so far */
 	size_t first_line; /* where the first line ends */
-	const char *why;
+	const char *reason;
 };
 
-static void count_line(struct join *join)
+static void count_joined_line(struct entry_joiner *join)
 {
 	if (join->n_lines++ == 0)
 		join->first_line = join->at;
@@ -46,7 +46,7 @@ static void count_line(struct join *join)
 
 /* From a quote to the one that closes it, both included. The string may contain a line break only
  * inside parentheses, as in Knot and NSD, or after a backslash, as in BIND. */
-static void join_quoted(struct join *join)
+static void join_quoted(struct entry_joiner *join)
 {
 	struct span rest = join->text->rest;
 	size_t start = join->at++;
@@ -56,10 +56,10 @@ static void join_quoted(struct join *join)
 			break;
 		join->at += rest.at[join->at] == '\\' && join->at + 1 < rest.len;
 		if (rest.at[join->at] == '\n')
-			count_line(join);
+			count_joined_line(join);
 	}
 	if (join->at >= rest.len || rest.at[join->at] != '"') {
-		join->why = "a quote is not closed on its line";
+		join->reason = "a quote is not closed on its line";
 		join->at = MIN(join->at, rest.len);
 		return;
 	}
@@ -67,10 +67,10 @@ static void join_quoted(struct join *join)
 	buf_add(&join->text->joined, span_of(rest.at + start, join->at - start));
 }
 
-static void join_parenthesis(struct join *join, bool opens)
+static void join_parenthesis(struct entry_joiner *join, bool opens)
 {
 	if (!opens && join->depth == 0)
-		join->why = "a closing parenthesis has no opening one";
+		join->reason = "a closing parenthesis has no opening one";
 	else if (opens)
 		join->depth++;
 	else
@@ -79,15 +79,15 @@ static void join_parenthesis(struct join *join, bool opens)
 	join->at++;
 }
 
-static void join_line_end(struct join *join)
+static void join_line_end(struct entry_joiner *join)
 {
-	count_line(join);
+	count_joined_line(join);
 	buf_add_byte(&join->text->joined, ' ');
 	join->at++;
 }
 
 /* Consumes one byte, escape, quoted string or comment. */
-static void join_step(struct join *join)
+static void join_step(struct entry_joiner *join)
 {
 	struct span rest = join->text->rest;
 	uint8_t byte = rest.at[join->at];
@@ -111,7 +111,7 @@ static void join_step(struct join *join)
 }
 
 /* Moves to the line after the entry, or after its first line if a parenthesis was never closed. */
-static void go_on(struct join *join)
+static void skip_to_next_entry(struct entry_joiner *join)
 {
 	struct zone_text *text = join->text;
 	size_t at = join->at;
@@ -125,37 +125,37 @@ static void go_on(struct join *join)
 	text->line += join->n_lines + 1;
 }
 
-static int join_entry(struct zone_text *text, struct zone_entry *entry, const char **ret_why)
+static int join_entry(struct zone_text *text, struct zone_entry *entry, const char **ret_reason)
 {
-	struct join join = { .text = text };
+	struct entry_joiner join = { .text = text };
 
-	buf_empty(&text->joined);
+	buf_reset(&text->joined);
 	while (!text->joined.failed && join.at < text->rest.len &&
 	       (join.depth || text->rest.at[join.at] != '\n'))
 		join_step(&join);
-	if (join.depth && !join.why)
-		join.why = "a parenthesis is not closed";
+	if (join.depth && !join.reason)
+		join.reason = "a parenthesis is not closed";
 	else if (text->joined.failed)
-		join.why = "the record has more than 1 MiB of text; shorten it";
-	go_on(&join);
-	if (join.why) {
-		*ret_why = join.why;
-		return ZONE_TEXT_WRONG;
+		join.reason = "the record has more than 1 MiB of text; shorten it";
+	skip_to_next_entry(&join);
+	if (join.reason) {
+		*ret_reason = join.reason;
+		return ZONE_TEXT_INVALID;
 	}
 	entry->text = buf_span(&text->joined);
 	return ZONE_TEXT_ENTRY;
 }
 
-static bool is_empty(struct span text)
+static bool is_blank_entry(struct span text)
 {
 	for (size_t i = 0; i < text.len; i++) {
-		if (!is_blank(text.at[i]))
+		if (!is_zone_blank(text.at[i]))
 			return false;
 	}
 	return true;
 }
 
-static bool is_plain(struct span line)
+static bool is_simple_line(struct span line)
 {
 	for (size_t i = 0; i < line.len; i++) {
 		uint8_t byte = line.at[i];
@@ -165,7 +165,7 @@ static bool is_plain(struct span line)
 	return true;
 }
 
-int zone_text_next(struct zone_text *text, struct zone_entry *ret_entry, const char **ret_why)
+int zone_text_next(struct zone_text *text, struct zone_entry *ret_entry, const char **ret_reason)
 {
 	int outcome = ZONE_TEXT_ENTRY;
 
@@ -175,14 +175,14 @@ int zone_text_next(struct zone_text *text, struct zone_entry *ret_entry, const c
 			return ZONE_TEXT_END;
 		entry->line = text->line;
 		entry->text = span_first(text->rest, span_find(text->rest, '\n'));
-		entry->has_owner = entry->text.len && !is_blank(entry->text.at[0]);
-		if (is_plain(entry->text)) {
+		entry->has_owner = entry->text.len && !is_zone_blank(entry->text.at[0]);
+		if (is_simple_line(entry->text)) {
 			text->rest = span_from(text->rest, entry->text.len + 1);
 			text->line++;
 		} else {
-			outcome = join_entry(text, entry, ret_why);
+			outcome = join_entry(text, entry, ret_reason);
 		}
-	} while (outcome == ZONE_TEXT_ENTRY && is_empty(ret_entry->text));
+	} while (outcome == ZONE_TEXT_ENTRY && is_blank_entry(ret_entry->text));
 	return outcome;
 }
 
@@ -191,9 +191,9 @@ bool zone_text_word(struct span *rest, struct span *ret_word)
 	size_t at = 0;
 	bool quoted = false;
 
-	while (rest->len && is_blank(rest->at[0]))
+	while (rest->len && is_zone_blank(rest->at[0]))
 		*rest = span_from(*rest, 1);
-	while (at < rest->len && (quoted || !is_blank(rest->at[at]))) {
+	while (at < rest->len && (quoted || !is_zone_blank(rest->at[at]))) {
 		quoted ^= rest->at[at] == '"';
 		at += rest->at[at] == '\\' ? 2 : 1;
 	}
@@ -204,7 +204,7 @@ bool zone_text_word(struct span *rest, struct span *ret_word)
 
 bool zone_text_token(struct span *rest, struct span *ret_token)
 {
-	while (rest->len && is_blank(rest->at[0]))
+	while (rest->len && is_zone_blank(rest->at[0]))
 		*rest = span_from(*rest, 1);
 	if (rest->len == 0)
 		return false;
@@ -212,7 +212,7 @@ bool zone_text_token(struct span *rest, struct span *ret_token)
 	struct span text = span_from(*rest, quoted);
 	size_t at = 0;
 
-	while (at < text.len && text.at[at] != '"' && (quoted || !is_blank(text.at[at])))
+	while (at < text.len && text.at[at] != '"' && (quoted || !is_zone_blank(text.at[at])))
 		at += text.at[at] == '\\' ? 2 : 1;
 	*ret_token = span_first(text, at);
 	*rest = span_from(text, at + quoted);
@@ -242,7 +242,7 @@ const char *zone_text_show(struct span text, char shown[ZONE_TEXT_SHOWN])
 	return shown;
 }
 
-static uint64_t unit_of(uint8_t byte)
+static uint64_t ttl_unit_s(uint8_t byte)
 {
 	switch (tolower(byte)) {
 	case 's':
@@ -270,8 +270,8 @@ bool zone_text_seconds(struct span word, uint32_t *ret_seconds)
 		if (isdigit(byte)) {
 			number = number * 10 + (uint64_t)(byte - '0');
 			digits = true;
-		} else if (digits && unit_of(byte)) {
-			total += number * unit_of(byte);
+		} else if (digits && ttl_unit_s(byte)) {
+			total += number * ttl_unit_s(byte);
 			number = 0;
 			digits = false;
 		} else {
@@ -285,7 +285,7 @@ bool zone_text_seconds(struct span word, uint32_t *ret_seconds)
 }
 
 /* Decodes one escape. Returns the bytes consumed, or 0 if it is invalid. */
-static size_t read_escape(struct span text, uint8_t *ret_byte)
+static size_t read_zone_escape(struct span text, uint8_t *ret_byte)
 {
 	unsigned value = 0;
 
@@ -307,12 +307,12 @@ bool zone_text_unescape(struct span text, struct buf *out)
 {
 	for (size_t at; (at = span_find(text, '\\')) < text.len;) {
 		uint8_t byte;
-		size_t took = read_escape(span_from(text, at), &byte);
-		if (took == 0)
+		size_t used = read_zone_escape(span_from(text, at), &byte);
+		if (used == 0)
 			return false;
 		buf_add(out, span_first(text, at));
 		buf_add_byte(out, byte);
-		text = span_from(text, at + took);
+		text = span_from(text, at + used);
 	}
 	buf_add(out, text);
 	return true;
@@ -321,21 +321,21 @@ bool zone_text_unescape(struct span text, struct buf *out)
 static const char name_too_long[] = "a name of at most 255 bytes, including the origin";
 
 /* Reads labels up to the end or the final dot. Returns like zone_text_parse_name(). */
-static const char *read_labels(struct span word, uint8_t name[WIRE_MAX_NAME], size_t *len,
+static const char *read_name_labels(struct span word, uint8_t name[WIRE_MAX_NAME], size_t *len,
 			       bool *absolute)
 {
 	size_t label = 0; /* offset of the current label's length byte */
 
 	*len = 1;
 	*absolute = false;
-	for (size_t i = 0, took; i < word.len; i += took) {
+	for (size_t i = 0, used; i < word.len; i += used) {
 		uint8_t byte = word.at[i];
 		if (*len >= WIRE_MAX_NAME)
 			return name_too_long;
-		took = byte == '\\' ? read_escape(span_from(word, i), &byte) : 1;
-		if (took == 0)
+		used = byte == '\\' ? read_zone_escape(span_from(word, i), &byte) : 1;
+		if (used == 0)
 			return "a name whose escapes are \\X or \\000 to \\255";
-		if (took == 1 && byte == '.') {
+		if (used == 1 && byte == '.') {
 			if (*len == label + 1)
 				return "a name without an empty label (remove the extra dot)";
 			*absolute = i + 1 == word.len;
@@ -362,7 +362,7 @@ const char *zone_text_parse_name(struct span word, struct span origin, uint8_t n
 	if (span_eq(word, SPAN_LIT("."))) {
 		origin = SPAN_LIT("\0");
 	} else if (!span_eq(word, SPAN_LIT("@"))) {
-		const char *expected = read_labels(word, name, &len, &absolute);
+		const char *expected = read_name_labels(word, name, &len, &absolute);
 		if (expected)
 			return expected;
 	}

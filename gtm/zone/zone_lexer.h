@@ -25,10 +25,10 @@ void zone_text_fini(struct zone_text *text);
 enum zone_text_outcome {
 	ZONE_TEXT_ENTRY = 0, /* borrowed until the next call */
 	ZONE_TEXT_END = 1,
-	ZONE_TEXT_WRONG = 2, /* *ret_why is a static message; the next call continues */
+	ZONE_TEXT_INVALID = 2, /* *ret_why is a static message; the next call continues */
 };
 /* Errors: -ENOMEM. */
-int zone_text_next(struct zone_text *text, struct zone_entry *ret_entry, const char **ret_why);
+int zone_text_next(struct zone_text *text, struct zone_entry *ret_entry, const char **ret_reason);
 
 /* Cuts off the next word, including its quotes. Returns false at the end. */
 bool zone_text_word(struct span *rest, struct span *ret_word);

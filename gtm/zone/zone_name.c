@@ -16,7 +16,7 @@ static bool is_label_byte(uint8_t byte)
 }
 
 /* Takes one character, \X or \DDD from a label that is not empty. 0: an invalid escape. */
-static uint8_t take_byte(struct span *label)
+static uint8_t read_label_byte(struct span *label)
 {
 	size_t len = label->at[0] != '\\' ? 1 : label->len > 1 && isdigit(label->at[1]) ? 4 : 2;
 	uint64_t byte = 0;
@@ -32,15 +32,15 @@ static uint8_t take_byte(struct span *label)
 }
 
 /* Returns the bytes written, or 0 if the label is invalid. */
-static size_t add_label(struct span label, uint8_t *at, size_t room)
+static size_t add_name_label(struct span label, uint8_t *at, size_t space)
 {
 	size_t len = 0;
 
 	if (label.len == 0)
 		return 0;
 	while (label.len) {
-		uint8_t byte = take_byte(&label);
-		if (!is_label_byte(byte) || ++len > MAX_LABEL || len + 1 > room)
+		uint8_t byte = read_label_byte(&label);
+		if (!is_label_byte(byte) || ++len > MAX_LABEL || len + 1 > space)
 			return 0;
 		at[len] = (uint8_t)tolower(byte);
 	}
@@ -58,7 +58,7 @@ size_t zone_name_from_text(const char *text, uint8_t name[ZONE_MAX_NAME])
 	if (rest.len == 0) /* the root, if it was a dot */
 		rest = SPAN_NONE;
 	while (span_cut(&rest, '.', &label)) {
-		size_t n = add_label(label, name + len, ZONE_MAX_NAME - 1 - len);
+		size_t n = add_name_label(label, name + len, ZONE_MAX_NAME - 1 - len);
 		if (n == 0)
 			return 0;
 		len += n;
@@ -76,8 +76,8 @@ const char *zone_name_to_text(struct span name, char *text, size_t text_len)
 	text[0] = '\0';
 	while (name.len > 1 && name.at[0] > 0 && name.at[0] < name.len) {
 		for (size_t i = 1; i <= name.at[0]; i++) {
-			bool plain = isgraph(name.at[i]) && name.at[i] != '.' && name.at[i] != '\\';
-			int n = snprintf(text + used, text_len - used, plain ? "%c" : "\\%03u",
+			bool is_literal = isgraph(name.at[i]) && name.at[i] != '.' && name.at[i] != '\\';
+			int n = snprintf(text + used, text_len - used, is_literal ? "%c" : "\\%03u",
 					 name.at[i]);
 			if (n < 0 || (size_t)n >= text_len - used)
 				return text;

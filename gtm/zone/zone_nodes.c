@@ -10,18 +10,18 @@
 
 enum { SOA_TAIL = 20, SERIAL_AT = 0, MINIMUM_AT = 16, MAX_RECORDS = 4096 };
 
-struct pass {
+struct node_pass {
 	struct zone *zone;
-	struct zone_faults *faults;
+	struct zone_errors *errors;
 	struct buf out;          /* becomes zone->nodes */
-	struct span last, hider; /* sort keys: the previous name; the last cut or DNAME */
-	bool hides;
+	struct span last, occluder; /* sort keys: the previous name; the last cut or DNAME */
+	bool has_occluder;
 	struct span rdata[MAX_RECORDS]; /* of the current RRset */
 };
 
 /* ---- validation (RFC 1034 3.6.2, 2181 5.2 and 10.1, 6672 2.4) ---- */
 
-static const struct zone_item *find_type(const struct zone_item *run, size_t n, uint16_t type)
+static const struct zone_item *find_item_of_type(const struct zone_item *run, size_t n, uint16_t type)
 {
 	for (size_t i = 0; i < n; i++) {
 		if (run[i].type == type)
@@ -30,18 +30,18 @@ static const struct zone_item *find_type(const struct zone_item *run, size_t n, 
 	return NULL;
 }
 
-static bool stands_beside_cname(uint16_t type)
+static bool may_accompany_cname(uint16_t type)
 {
 	return type == DNS_TYPE_CNAME || type == DNS_TYPE_RRSIG || type == DNS_TYPE_NSEC;
 }
 
-static bool differs(const struct zone_item *a, const struct zone_item *b)
+static bool rdata_differs(const struct zone_item *a, const struct zone_item *b)
 {
 	return a->type == b->type && !span_eq(zone_item_rdata(a), zone_item_rdata(b));
 }
 
 /* Reports "NAME problem". A steered name's own item has no line. */
-static void fault_of_name(struct pass *pass, const struct zone_item *item, const char *problem)
+static void report_name_error(struct node_pass *pass, const struct zone_item *item, const char *problem)
 {
 	uint8_t wire[ZONE_MAX_NAME];
 	char name[ZONE_MAX_NAME + 1], text[2 * sizeof(name)];
@@ -51,7 +51,7 @@ static void fault_of_name(struct pass *pass, const struct zone_item *item, const
 	memcpy(wire + len, apex.at, apex.len);
 	snprintf(text, sizeof(text), "%s %s",
 		 zone_name_to_text(span_of(wire, len + apex.len), name, sizeof(name)), problem);
-	zone_fault(pass->faults, item, text);
+	zone_error(pass->errors, item, text);
 }
 
 static const char *cname_problem(const struct zone_item *other)
@@ -68,76 +68,76 @@ static const char *cname_problem(const struct zone_item *other)
 	return "has a CNAME and other records; remove the CNAME or the others";
 }
 
-static void check_cname(struct pass *pass, const struct zone_item *run, size_t n)
+static void check_cname(struct node_pass *pass, const struct zone_item *run, size_t n)
 {
-	const struct zone_item *cname = find_type(run, n, DNS_TYPE_CNAME);
+	const struct zone_item *cname = find_item_of_type(run, n, DNS_TYPE_CNAME);
 
 	for (size_t i = 0; cname && i < n; i++) {
-		if (stands_beside_cname(run[i].type) && !differs(&run[i], cname))
+		if (may_accompany_cname(run[i].type) && !rdata_differs(&run[i], cname))
 			continue;
-		fault_of_name(pass, cname, cname_problem(&run[i]));
+		report_name_error(pass, cname, cname_problem(&run[i]));
 		return;
 	}
 }
 
-static void check_run(struct pass *pass, const struct zone_item *run, size_t n)
+static void check_name_records(struct node_pass *pass, const struct zone_item *run, size_t n)
 {
-	const struct zone_item *dname = find_type(run, n, DNS_TYPE_DNAME);
+	const struct zone_item *dname = find_item_of_type(run, n, DNS_TYPE_DNAME);
 
 	check_cname(pass, run, n);
 	for (size_t i = 0; dname && i < n; i++) {
-		if (differs(&run[i], dname))
-			zone_fault(pass->faults, &run[i], "there is more than one DNAME");
+		if (rdata_differs(&run[i], dname))
+			zone_error(pass->errors, &run[i], "there is more than one DNAME");
 	}
 	if (run[0].type != ZONE_STEERED)
 		return;
-	const struct zone_item *address = find_type(run, n, DNS_TYPE_A);
+	const struct zone_item *address = find_item_of_type(run, n, DNS_TYPE_A);
 	if (!address)
-		address = find_type(run, n, DNS_TYPE_AAAA);
+		address = find_item_of_type(run, n, DNS_TYPE_AAAA);
 	if (address)
-		fault_of_name(pass, address,
+		report_name_error(pass, address,
 			      "is steered and cannot have A or AAAA records in the zone file; "
 			      "move the addresses to `static_addresses` or `fallback`");
 	struct zone_steered steered;
 	memcpy(&steered, run[0].rdata, sizeof(steered));
-	const struct zone_item *https = find_type(run, n, DNS_TYPE_HTTPS);
+	const struct zone_item *https = find_item_of_type(run, n, DNS_TYPE_HTTPS);
 	if (https && steered.has_https)
-		fault_of_name(pass, https,
+		report_name_error(pass, https,
 			      "is steered with `https` and has an HTTPS record in the zone file; "
 			      "remove one of the two");
-	if (pass->hides && zone_key_is_below(zone_item_key(run), pass->hider))
-		fault_of_name(pass, run,
+	if (pass->has_occluder && zone_key_is_below(zone_item_key(run), pass->occluder))
+		report_name_error(pass, run,
 			      "is below a delegation or a DNAME and cannot be steered; remove that "
 			      "NS or DNAME record, or the name from `steer`");
 }
 
-static void check_apex(struct pass *pass, const struct zone_item *run, size_t n)
+static void check_apex(struct node_pass *pass, const struct zone_item *run, size_t n)
 {
-	const struct zone_item *soa = n ? find_type(run, n, DNS_TYPE_SOA) : NULL;
+	const struct zone_item *soa = n ? find_item_of_type(run, n, DNS_TYPE_SOA) : NULL;
 
 	if (!soa || run->key_len) {
-		zone_fault(pass->faults, NULL, "there is no SOA at the zone apex; add one");
+		zone_error(pass->errors, NULL, "there is no SOA at the zone apex; add one");
 		return;
 	}
 	for (size_t i = 0; i < n; i++) {
-		if (differs(&run[i], soa))
-			zone_fault(pass->faults, &run[i], "there is more than one SOA");
+		if (rdata_differs(&run[i], soa))
+			zone_error(pass->errors, &run[i], "there is more than one SOA");
 	}
-	if (!find_type(run, n, DNS_TYPE_NS))
-		zone_fault(pass->faults, soa, "there is no NS at the zone apex; add one");
+	if (!find_item_of_type(run, n, DNS_TYPE_NS))
+		zone_error(pass->errors, soa, "there is no NS at the zone apex; add one");
 	if (soa->rdata_len < SOA_TAIL + 2)
-		zone_fault(pass->faults, soa, "the SOA is too short");
-	const struct zone_item *params = find_type(run, n, DNS_TYPE_NSEC3PARAM);
+		zone_error(pass->errors, soa, "the SOA is too short");
+	const struct zone_item *params = find_item_of_type(run, n, DNS_TYPE_NSEC3PARAM);
 	struct nsec3_params read;
 	if (params && !nsec3_params_read(zone_item_rdata(params), &read))
-		zone_fault(pass->faults, params,
+		zone_error(pass->errors, params,
 			   "expected SHA-1 and at most 100 iterations (RFC 9276)");
 }
 
 /* ---- RRsets and nodes ---- */
 
 /* Counts the leading items of one type; for RRSIGs, those that cover one type. */
-static size_t set_run(const struct zone_item *items, size_t n)
+static size_t type_run_len(const struct zone_item *items, size_t n)
 {
 	size_t len = 1;
 
@@ -149,9 +149,9 @@ static size_t set_run(const struct zone_item *items, size_t n)
 }
 
 /* Removes duplicates (RFC 2181 5), and gives all records the lowest TTL (RFC 2181 5.2). */
-static int make_set(struct pass *pass, const struct zone_item *items, size_t n, uint32_t max_ttl_s)
+static int build_rrset(struct node_pass *pass, const struct zone_item *items, size_t n, uint32_t max_ttl_s)
 {
-	struct image_source source = { .type = items[0].type,
+	struct rrset_source source = { .type = items[0].type,
 				       .ttl_s = max_ttl_s,
 				       .zone = zone_name(pass->zone),
 				       .rdata = pass->rdata };
@@ -161,28 +161,28 @@ static int make_set(struct pass *pass, const struct zone_item *items, size_t n, 
 		if (i > 0 && span_eq(zone_item_rdata(&items[i]), zone_item_rdata(&items[i - 1])))
 			continue;
 		if (source.n_records == MAX_RECORDS) {
-			zone_fault(pass->faults, &items[i], "the record set is too large");
+			zone_error(pass->errors, &items[i], "the record set is too large");
 			return 0;
 		}
 		pass->rdata[source.n_records++] = zone_item_rdata(&items[i]);
 	}
-	int r = image_make(&source, &pass->out);
+	int r = rrset_build(&source, &pass->out);
 	if (r == -EMSGSIZE)
-		zone_fault(pass->faults, items, "the record set is too large for any answer");
+		zone_error(pass->errors, items, "the record set is too large for any answer");
 	if (r == -EINVAL)
-		zone_fault(pass->faults, items, "the record's data is malformed");
+		zone_error(pass->errors, items, "the record's data is malformed");
 	return r == -ENOMEM ? err_pass(r) : 0;
 }
 
 /* Returns the node's offset in `out`. */
-static size_t begin_node(struct pass *pass, struct span key, uint8_t flags)
+static size_t begin_node(struct node_pass *pass, struct span key, uint8_t flags)
 {
 	uint8_t labels[ZONE_MAX_NAME];
 	struct zone_node node = { .flags = flags, .steer = ZONE_NO_STEER };
 	size_t at = pass->out.len;
 
-	if (pass->hides && zone_key_is_below(key, pass->hider))
-		node.flags |= ZONE_HIDDEN;
+	if (pass->has_occluder && zone_key_is_below(key, pass->occluder))
+		node.flags |= ZONE_OCCLUDED;
 	node.name_len = (uint8_t)zone_key_read(key, labels);
 	buf_add(&pass->out, span_of(&node, sizeof(node)));
 	buf_add(&pass->out, span_of(labels, node.name_len));
@@ -193,7 +193,7 @@ static size_t begin_node(struct pass *pass, struct span key, uint8_t flags)
 }
 
 /* Adds empty non-terminals. Any existing ancestor is the previous name or one of its ancestors. */
-static void make_parents(struct pass *pass, struct span key)
+static void add_empty_non_terminals(struct node_pass *pass, struct span key)
 {
 	for (size_t len = 1; len < key.len; len++) {
 		if (key.at[len - 1] == 0 && !span_starts(pass->last, span_first(key, len)))
@@ -201,75 +201,75 @@ static void make_parents(struct pass *pass, struct span key)
 	}
 }
 
-static uint8_t flags_of(const struct zone_item *run, size_t n)
+static uint8_t node_flags(const struct zone_item *run, size_t n)
 {
 	uint8_t flags = 0;
 
-	if (run->key_len && find_type(run, n, DNS_TYPE_NS))
+	if (run->key_len && find_item_of_type(run, n, DNS_TYPE_NS))
 		flags |= ZONE_CUT;
-	if (find_type(run, n, DNS_TYPE_DNAME))
+	if (find_item_of_type(run, n, DNS_TYPE_DNAME))
 		flags |= ZONE_DNAME;
-	if (find_type(run, n, DNS_TYPE_NSEC3))
-		flags |= ZONE_HASH;
+	if (find_item_of_type(run, n, DNS_TYPE_NSEC3))
+		flags |= ZONE_NSEC3_OWNER;
 	return flags;
 }
 
-static int make_node(struct pass *pass, const struct zone_item *run, size_t n)
+static int build_node(struct node_pass *pass, const struct zone_item *run, size_t n)
 {
 	struct span key = zone_item_key(run);
-	uint8_t flags = flags_of(run, n);
-	uint16_t n_sets = 0;
+	uint8_t flags = node_flags(run, n);
+	uint16_t n_rrsets = 0;
 	struct zone_steered steered = { .index = ZONE_NO_STEER };
 	int r = 0;
 
-	check_run(pass, run, n);
-	make_parents(pass, key);
+	check_name_records(pass, run, n);
+	add_empty_non_terminals(pass, key);
 	size_t at = begin_node(pass, key, flags);
 	for (size_t i = 0, len; r == 0 && i < n; i += len) {
-		len = set_run(run + i, n - i);
+		len = type_run_len(run + i, n - i);
 		if (run[i].type == ZONE_STEERED) {
 			memcpy(&steered, run[i].rdata, sizeof(steered));
 			continue;
 		}
-		r = make_set(pass, run + i, len, UINT32_MAX);
-		n_sets++;
+		r = build_rrset(pass, run + i, len, UINT32_MAX);
+		n_rrsets++;
 	}
 	if (r < 0 || pass->out.failed)
 		return err_new(-ENOMEM);
 	struct zone_node *node = (struct zone_node *)(void *)(pass->out.at + at);
-	node->n_sets = n_sets;
+	node->n_rrsets = n_rrsets;
 	node->steer = steered.index;
 	pass->last = key;
-	if ((flags & (ZONE_CUT | ZONE_DNAME)) && !(node->flags & ZONE_HIDDEN)) {
-		pass->hider = key;
-		pass->hides = true;
+	if ((flags & (ZONE_CUT | ZONE_DNAME)) && !(node->flags & ZONE_OCCLUDED)) {
+		pass->occluder = key;
+		pass->has_occluder = true;
 	}
 	return 0;
 }
 
 /* RFC 2308 5: the negative TTL is the lesser of the SOA's TTL and its MINIMUM. */
-static int make_denial(struct pass *pass, const struct zone_item *run, size_t n)
+static int build_negative_soa(struct node_pass *pass, const struct zone_item *run, size_t n)
 {
-	const struct zone_item *soa = find_type(run, n, DNS_TYPE_SOA);
+	const struct zone_item *soa = find_item_of_type(run, n, DNS_TYPE_SOA);
 	const uint8_t *tail = soa->rdata + soa->rdata_len - SOA_TAIL;
 	uint32_t ttl_s = MIN(soa->ttl_s, wire_get_u32(tail + MINIMUM_AT));
 	size_t at = pass->out.len;
 	int r = 0;
-	uint16_t n_sets = 0;
+	uint16_t n_rrsets = 0;
 
 	begin_node(pass, SPAN_NONE, 0);
 	pass->zone->n_nodes--; /* this node is not a name */
-	for (size_t i = (size_t)(soa - run), len; r == 0 && i < n && n_sets < 2; i += len) {
-		len = set_run(run + i, n - i);
-		if (n_sets && run[i].type != DNS_TYPE_RRSIG)
+	for (size_t i = (size_t)(soa - run), len; r == 0 && i < n && n_rrsets < 2; i += len) {
+		len = type_run_len(run + i, n - i);
+		if (n_rrsets && run[i].type != DNS_TYPE_RRSIG)
 			break;
-		r = make_set(pass, run + i, len, ttl_s);
-		n_sets++;
+		r = build_rrset(pass, run + i, len, ttl_s);
+		n_rrsets++;
 	}
 	if (r < 0 || pass->out.failed)
 		return err_new(-ENOMEM);
-	((struct zone_node *)(void *)(pass->out.at + at))->n_sets = n_sets;
-	pass->zone->denial_at = at;
+	((struct zone_node *)(void *)(pass->out.at + at))->n_rrsets = n_rrsets;
+	pass->zone->negative_soa_at = at;
 	pass->zone->serial = wire_get_u32(tail + SERIAL_AT);
 	return 0;
 }
@@ -284,7 +284,7 @@ size_t zone_items_of_name(const struct zone_item *items, size_t n)
 	return len;
 }
 
-static int run_pass(struct pass *pass, const struct zone_item *items, size_t n_items)
+static int build_all_nodes(struct node_pass *pass, const struct zone_item *items, size_t n_items)
 {
 	size_t n_apex = n_items ? zone_items_of_name(items, n_items) : 0;
 	int r = 0;
@@ -293,27 +293,27 @@ static int run_pass(struct pass *pass, const struct zone_item *items, size_t n_i
 	check_apex(pass, items, n_apex);
 	for (size_t i = 0, len; r == 0 && i < n_items; i += len) {
 		len = zone_items_of_name(items + i, n_items - i);
-		r = make_node(pass, items + i, len);
+		r = build_node(pass, items + i, len);
 	}
-	if (r == 0 && pass->faults->n == 0)
-		r = make_denial(pass, items, n_apex);
+	if (r == 0 && pass->errors->n == 0)
+		r = build_negative_soa(pass, items, n_apex);
 	return err_pass(r);
 }
 
-int zone_nodes_make(struct zone *zone, const struct zone_item *items, size_t n_items,
-		    struct zone_faults *faults)
+int zone_build_nodes(struct zone *zone, const struct zone_item *items, size_t n_items,
+		    struct zone_errors *errors)
 {
-	struct pass *pass = calloc(1, sizeof(*pass));
+	struct node_pass *pass = calloc(1, sizeof(*pass));
 
 	if (!pass)
 		return err_new(-ENOMEM);
 	pass->zone = zone;
-	pass->faults = faults;
+	pass->errors = errors;
 	buf_init(&pass->out, (size_t)UINT32_MAX / 2 * ZONE_UNIT);
-	int r = run_pass(pass, items, n_items);
+	int r = build_all_nodes(pass, items, n_items);
 	if (r == 0) {
 		zone->len = pass->out.len;
-		zone->nodes = zone_room(zone->len);
+		zone->nodes = zone_alloc(zone->len);
 		if (zone->nodes)
 			memcpy(zone->nodes, pass->out.at, zone->len);
 		else
@@ -326,19 +326,19 @@ int zone_nodes_make(struct zone *zone, const struct zone_item *items, size_t n_i
 
 /* ---- hash table, wildcard flags and links to additional addresses ---- */
 
-enum { MIN_SLOTS = 4, SCRATCH_HEAD = IMAGE_QUESTION_AT };
+enum { MIN_SLOTS = 4, SCRATCH_HEAD = WIRE_QUESTION_AT };
 
-static size_t offset_of(const struct zone *zone, const void *part)
+static size_t offset_in_zone(const struct zone *zone, const void *part)
 {
 	return (size_t)((const uint8_t *)part - zone->nodes);
 }
 
-static void put(struct zone *zone, const struct zone_node *node)
+static void insert_node(struct zone *zone, const struct zone_node *node)
 {
 	uint64_t hash = zone_hash(span_of(node->name, node->name_len));
 	size_t at = hash & zone->mask;
 
-	if (node->flags & ZONE_HASH)
+	if (node->flags & ZONE_NSEC3_OWNER)
 		return;
 	while (zone->slots[at].at)
 		at = (at + 1) & zone->mask;
@@ -353,51 +353,51 @@ static void mark_wildcard(struct zone *zone, const struct zone_node *node)
 	if (!span_starts(labels, SPAN_LIT("\1*")))
 		return;
 	labels = wire_parent(labels);
-	size_t parent_at = offset_of(zone, zone_find(zone, labels, zone_hash(labels)));
+	size_t parent_at = offset_in_zone(zone, zone_find(zone, labels, zone_hash(labels)));
 	((struct zone_node *)(void *)(zone->nodes + parent_at))->flags |= ZONE_WILDCARD;
 }
 
-static bool has_address(const struct zone_node *node)
+static bool node_has_address(const struct zone_node *node)
 {
-	return zone_node_set(node, DNS_TYPE_A) || zone_node_set(node, DNS_TYPE_AAAA);
+	return zone_node_rrset(node, DNS_TYPE_A) || zone_node_rrset(node, DNS_TYPE_AAAA);
 }
 
 /* The RRset is placed after the apex, as in an answer, so that its names can be read. */
-static void link_image(struct zone *zone, const struct rr_image *image, struct buf *scratch)
+static void link_rrset(struct zone *zone, const struct rrset_wire *rrset, struct buf *scratch)
 {
-	struct image_name *names = (void *)(zone->nodes + offset_of(zone, image_names(image)));
+	struct rrset_name *names = (void *)(zone->nodes + offset_in_zone(zone, rrset_names(rrset)));
 	size_t start = SCRATCH_HEAD + (size_t)zone->apex_len;
 	uint8_t *packet = scratch->at, wire[ZONE_MAX_NAME];
 
-	image_put(image, &(struct image_place){ packet, start, SCRATCH_HEAD, SCRATCH_HEAD });
-	for (size_t i = 0; i < image->n_names; i++) {
-		size_t len = wire_read_name(span_of(packet, start + image->len),
+	rrset_put(rrset, &(struct rrset_dest){ packet, start, SCRATCH_HEAD, SCRATCH_HEAD });
+	for (size_t i = 0; i < rrset->n_names; i++) {
+		size_t len = wire_read_name(span_of(packet, start + rrset->len),
 					    start + names[i].at, wire);
 		struct span name = span_of(wire, len);
 		if (!len || !wire_is_below(name, zone_name(zone)))
 			continue;
 		const struct zone_node *node = zone_exact(zone, name);
-		if (node && has_address(node))
-			names[i].node = (uint32_t)(offset_of(zone, node) / ZONE_UNIT) & INT32_MAX;
+		if (node && node_has_address(node))
+			names[i].node = (uint32_t)(offset_in_zone(zone, node) / ZONE_UNIT) & INT32_MAX;
 	}
 }
 
 static void link_node(struct zone *zone, const struct zone_node *node, struct buf *scratch)
 {
-	const struct rr_image *image = zone_node_images(node);
+	const struct rrset_wire *rrset = zone_first_rrset(node);
 
-	for (unsigned i = 0; i < node->n_sets; i++, image = image_next(image)) {
-		if (image_wants_addresses(image->type))
-			link_image(zone, image, scratch);
+	for (unsigned i = 0; i < node->n_rrsets; i++, rrset = rrset_next(rrset)) {
+		if (rrset_wants_addresses(rrset->type))
+			link_rrset(zone, rrset, scratch);
 	}
 }
 
-static int link_all(struct zone *zone)
+static int link_all_nodes(struct zone *zone)
 {
 	struct buf scratch;
 
 	buf_init(&scratch, SCRATCH_HEAD + ZONE_MAX_NAME + UINT16_MAX);
-	if (!buf_room(&scratch, SCRATCH_HEAD + ZONE_MAX_NAME + UINT16_MAX))
+	if (!buf_reserve(&scratch, SCRATCH_HEAD + ZONE_MAX_NAME + UINT16_MAX))
 		return err_new(-ENOMEM);
 	memcpy(scratch.at + SCRATCH_HEAD, zone->apex, zone->apex_len);
 	for (const struct zone_node *node = zone_first(zone); node; node = zone_next(zone, node)) {
@@ -408,18 +408,18 @@ static int link_all(struct zone *zone)
 	return 0;
 }
 
-int zone_table_make(struct zone *zone)
+int zone_build_table(struct zone *zone)
 {
 	size_t n_slots = MIN_SLOTS;
 
 	while (n_slots < zone->n_nodes * 2)
 		n_slots *= 2;
-	zone->slots = zone_room(n_slots * sizeof(*zone->slots));
+	zone->slots = zone_alloc(n_slots * sizeof(*zone->slots));
 	if (!zone->slots)
 		return err_new(-ENOMEM);
 	memset(zone->slots, 0, n_slots * sizeof(*zone->slots));
 	zone->mask = n_slots - 1;
 	for (const struct zone_node *node = zone_first(zone); node; node = zone_next(zone, node))
-		put(zone, node);
-	return err_pass(link_all(zone));
+		insert_node(zone, node);
+	return err_pass(link_all_nodes(zone));
 }

@@ -9,7 +9,7 @@
 
 enum { ESCAPE = 1 };
 
-static size_t write_label(struct span label, uint8_t *key)
+static size_t write_key_label(struct span label, uint8_t *key)
 {
 	size_t len = 0;
 
@@ -30,11 +30,11 @@ size_t zone_key_write(struct span labels, uint8_t key[ZONE_KEY_MAX])
 	for (; labels.len; labels = wire_parent(labels))
 		found[n++] = span_of(labels.at + 1, labels.at[0]);
 	while (n > 0)
-		len += write_label(found[--n], key + len);
+		len += write_key_label(found[--n], key + len);
 	return len;
 }
 
-static size_t read_label(struct span label, uint8_t *at)
+static size_t read_key_label(struct span label, uint8_t *at)
 {
 	size_t len = 1;
 
@@ -55,7 +55,7 @@ size_t zone_key_read(struct span key, uint8_t *labels)
 
 	while (key.len && span_cut(&key, 0, &label)) {
 		uint8_t one[WIRE_MAX_LABEL + 1];
-		size_t n = read_label(label, one);
+		size_t n = read_key_label(label, one);
 		memmove(labels + n, labels, len);
 		memcpy(labels, one, n);
 		len += n;

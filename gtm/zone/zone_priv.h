@@ -28,14 +28,14 @@ struct zone_chain {      /* zone_nsec_index.c */
 
 struct zone {
 	uint32_t kind;
-	_Atomic uint32_t n_sets; /* sets that hold it; 0: its creator still owns it */
+	_Atomic uint32_t n_refs; /* sets that hold it; 0: its creator still owns it */
 	struct zone_slot *slots; /* owned; mask + 1 of them, a power of two, at most half full */
 	size_t mask;
 	uint8_t *nodes; /* owned; in canonical order from ZONE_UNIT, then the negative SOA */
-	size_t len, denial_at;
+	size_t len, negative_soa_at;
 	size_t n_nodes;
 	struct zone_chain chain;
-	struct zone *plain;        /* owned; NULL: the zone itself */
+	struct zone *static_zone;        /* owned; NULL: the zone itself */
 	struct snapshot *attached; /* a reference, or NULL */
 	uint32_t serial;
 	uint32_t index; /* the same in every set that holds it */
@@ -58,6 +58,6 @@ static inline uint32_t zone_node_offset(const struct zone *zone, const struct zo
 
 /* Allocates randomly accessed memory, in 2 MiB pages where it fills most of one: a TLB miss costs
  * about 30 ns, half the time of an answer. Not zeroed; release with free(). May return NULL. */
-void *zone_room(size_t len);
+void *zone_alloc(size_t len);
 
 const struct zone_node *zone_find(const struct zone *zone, struct span labels, uint64_t hash);

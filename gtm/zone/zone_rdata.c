@@ -52,7 +52,7 @@ struct span zone_rdata_bytes(const struct zone_rdata *reader)
 	return buf_span(&reader->parser.out);
 }
 
-const char *zone_rdata_why(const struct zone_rdata *reader)
+const char *zone_rdata_message(const struct zone_rdata *reader)
 {
 	return reader->parser.message;
 }
@@ -64,7 +64,7 @@ static bool is_data_type(uint16_t type)
 }
 
 /* RFC 3597 5, after the \#. */
-static bool read_generic(struct field_parser *parser, uint16_t type)
+static bool read_generic_rdata(struct field_parser *parser, uint16_t type)
 {
 	static const struct zone_field data = { FIELD_HEX, .is_optional = true, .name = "data" };
 	uint64_t len;
@@ -80,14 +80,14 @@ static bool read_generic(struct field_parser *parser, uint16_t type)
 			  len);
 }
 
-static bool read_fields(struct field_parser *parser, uint16_t type)
+static bool read_rdata_fields(struct field_parser *parser, uint16_t type)
 {
 	struct span rest = parser->rest, word;
 	char shown[ZONE_TEXT_SHOWN];
 
 	if (zone_text_word(&rest, &word) && span_eq(word, SPAN_LIT("\\#"))) {
 		parser->rest = rest;
-		return read_generic(parser, type);
+		return read_generic_rdata(parser, type);
 	}
 	for (const struct zone_field *field = zone_type_fields(type); field->kind; field++) {
 		if (!field_read(parser, field))
@@ -111,7 +111,7 @@ static const char *unknown_type_problem(struct span type)
 	return "no such type; check the spelling, or use the generic form: TYPE65280 \\# 2 abcd";
 }
 
-static bool read_strictly(struct zone_rdata *reader, struct span type, struct span text,
+static bool read_rdata_strict(struct zone_rdata *reader, struct span type, struct span text,
 			  struct span origin)
 {
 	struct field_parser *parser = &reader->parser;
@@ -119,15 +119,15 @@ static bool read_strictly(struct zone_rdata *reader, struct span type, struct sp
 	parser->rest = text;
 	parser->origin = origin;
 	parser->message[0] = '\0';
-	buf_empty(&parser->out);
-	buf_empty(&parser->scratch);
+	buf_reset(&parser->out);
+	buf_reset(&parser->scratch);
 	if (!zone_type_parse(type, &reader->type))
 		return field_fail(parser, "%s", unknown_type_problem(type));
 	if (!is_data_type(reader->type))
 		return field_fail(
 			parser,
 			"this type is reserved or used only in messages; remove the record");
-	bool is_valid = read_fields(parser, reader->type);
+	bool is_valid = read_rdata_fields(parser, reader->type);
 	if (parser->out.failed)
 		return field_fail(parser, "the data is longer than 65535 bytes; shorten it");
 	return is_valid;
@@ -154,7 +154,7 @@ static bool is_number_field(const ldns_rdf *rdf)
 	return false;
 }
 
-static bool fits(struct span number, size_t n_bytes)
+static bool is_in_range(struct span number, size_t n_bytes)
 {
 	uint64_t value;
 
@@ -164,15 +164,15 @@ static bool fits(struct span number, size_t n_bytes)
 }
 
 /* False if the word is `prefix` followed by anything but a 16-bit number. */
-static bool fits_behind(struct span prefix, struct span word)
+static bool is_suffix_in_range(struct span prefix, struct span word)
 {
 	return !span_ieq(span_first(word, prefix.len), prefix) ||
-	       fits(span_from(word, prefix.len), 2);
+	       is_in_range(span_from(word, prefix.len), 2);
 }
 
 /* ldns silently truncates numbers and pads odd hex digits. Each word is one field, and the last
  * field takes all remaining words. */
-static bool was_changed(const ldns_rr *rr, struct span text)
+static bool ldns_altered_data(const ldns_rr *rr, struct span text)
 {
 	size_t n_fields = ldns_rr_rd_count(rr), n_digits = 0;
 	struct span word;
@@ -182,9 +182,9 @@ static bool was_changed(const ldns_rr *rr, struct span text)
 		ldns_rdf_type type = ldns_rdf_get_type(rdf);
 		if (span_eq(word, SPAN_LIT("\\#")))
 			return false;
-		if (is_number_field(rdf) && !isalpha(word.at[0]) && !fits(word, ldns_rdf_size(rdf)))
+		if (is_number_field(rdf) && !isalpha(word.at[0]) && !is_in_range(word, ldns_rdf_size(rdf)))
 			return true;
-		if (type == LDNS_RDF_TYPE_SVCPARAMS && !fits_behind(SPAN_LIT("port="), word))
+		if (type == LDNS_RDF_TYPE_SVCPARAMS && !is_suffix_in_range(SPAN_LIT("port="), word))
 			return true;
 		if (type == LDNS_RDF_TYPE_HEX)
 			n_digits += word.len;
@@ -218,7 +218,7 @@ static bool ends_with_ipsec_key(const char *text)
 
 /* ldns 1.8 leaks memory when it rejects these records. `line` has the type and then the fields,
  * with one blank before each. */
-static bool would_leak(const char *line)
+static bool ldns_would_leak(const char *line)
 {
 	char name[16];
 	const char *fields = line + strcspn(line, " ");
@@ -231,7 +231,7 @@ static bool would_leak(const char *line)
 	       (type == LDNS_RR_TYPE_IPSECKEY && !ends_with_ipsec_key(fields));
 }
 
-static bool take(const ldns_rr *rr, struct buf *out, uint16_t *ret_type)
+static bool append_ldns_rdata(const ldns_rr *rr, struct buf *out, uint16_t *ret_type)
 {
 	uint16_t type = (uint16_t)ldns_rr_get_type(rr);
 
@@ -247,7 +247,7 @@ static bool take(const ldns_rr *rr, struct buf *out, uint16_t *ret_type)
 }
 
 /* Appends the wire form to `out`. Returns 1 on success, 0 if ldns rejects the text, or -ENOMEM. */
-static int zone_lenient_read(struct span type, struct span text, struct span origin,
+static int read_rdata_lenient(struct span type, struct span text, struct span origin,
 			     struct buf *out, uint16_t *ret_type)
 {
 	static const char head[] = ". 0 IN ";
@@ -265,8 +265,8 @@ static int zone_lenient_read(struct span type, struct span text, struct span ori
 	const char *line = buf_text(&record);
 	if (!line)
 		return err_new(-ENOMEM);
-	if (!fits_behind(SPAN_LIT("TYPE"), type) || strlen(line) != record.len ||
-	    would_leak(line + strlen(head)))
+	if (!is_suffix_in_range(SPAN_LIT("TYPE"), type) || strlen(line) != record.len ||
+	    ldns_would_leak(line + strlen(head)))
 		return 0;
 	ldns_rdf *name = ldns_rdf_new_frm_data(LDNS_RDF_TYPE_DNAME, origin.len, origin.at);
 	ldns_status status =
@@ -274,7 +274,7 @@ static int zone_lenient_read(struct span type, struct span text, struct span ori
 	ldns_rdf_deep_free(name);
 	if (status != LDNS_STATUS_OK)
 		return status == LDNS_STATUS_MEM_ERR ? err_new(-ENOMEM) : 0;
-	bool is_read = !was_changed(rr, text) && take(rr, out, ret_type);
+	bool is_read = !ldns_altered_data(rr, text) && append_ldns_rdata(rr, out, ret_type);
 	ldns_rr_free(rr);
 	return is_read;
 }
@@ -283,18 +283,18 @@ int zone_rdata_read(struct zone_rdata *reader, struct span type, struct span tex
 		    struct span origin)
 {
 	struct field_parser *parser = &reader->parser;
-	bool is_valid = read_strictly(reader, type, text, origin);
+	bool is_valid = read_rdata_strict(reader, type, text, origin);
 
 	if (parser->scratch.failed)
 		return err_new(-ENOMEM);
 	if (is_valid)
 		return parser->message[0] ? ZONE_RDATA_WARNING : ZONE_RDATA_READ;
-	buf_empty(&parser->out);
-	int r = zone_lenient_read(type, text, origin, &parser->out, &reader->type);
+	buf_reset(&parser->out);
+	int r = read_rdata_lenient(type, text, origin, &parser->out, &reader->type);
 	if (r < 0)
 		return err_pass(r);
 	if (r == 0 || !is_data_type(reader->type))
-		return ZONE_RDATA_WRONG;
+		return ZONE_RDATA_INVALID;
 	size_t len = strlen(parser->message);
 	snprintf(parser->message + len, sizeof(parser->message) - len,
 		 "; the record is loaded, but check its data with dig");
@@ -307,13 +307,13 @@ bool zone_rdata_reads_as(struct zone_rdata *reader, struct span type, struct spa
 	const struct span root = SPAN_LIT("\0");
 	struct buf *out = &reader->parser.out;
 
-	if (!read_strictly(reader, type, text, root) || !span_eq(buf_span(out), rdata))
+	if (!read_rdata_strict(reader, type, text, root) || !span_eq(buf_span(out), rdata))
 		return false;
 	if (reader->type == DNS_TYPE_A ||
 	    reader->type == DNS_TYPE_AAAA) /* common, and ldns is slow */
 		return true;
-	buf_empty(out);
-	return zone_lenient_read(type, text, root, out, &reader->type) > 0 &&
+	buf_reset(out);
+	return read_rdata_lenient(type, text, root, out, &reader->type) > 0 &&
 	       span_eq(buf_span(out), rdata);
 }
 

@@ -13,7 +13,7 @@ void zone_rdata_free(struct zone_rdata *reader); /* accepts NULL */
 
 enum zone_rdata_outcome {
 	ZONE_RDATA_READ = 0,
-	ZONE_RDATA_WRONG = 1,   /* zone_rdata_why() has the message; borrowed like the data */
+	ZONE_RDATA_INVALID = 1,   /* zone_rdata_message() has the message; borrowed like the data */
 	ZONE_RDATA_WARNING = 2, /* there is both data and a message */
 };
 /* `type` is as written ("MX", "TYPE731"), and `text` follows it. Names are relative to `origin`
@@ -22,7 +22,7 @@ int zone_rdata_read(struct zone_rdata *reader, struct span type, struct span tex
 		    struct span origin);
 uint16_t zone_rdata_type(const struct zone_rdata *reader);
 struct span zone_rdata_bytes(const struct zone_rdata *reader);
-const char *zone_rdata_why(const struct zone_rdata *reader);
+const char *zone_rdata_message(const struct zone_rdata *reader);
 /* True if both this release and release 0.1.0 read the text as `rdata`. For stored files. */
 bool zone_rdata_reads_as(struct zone_rdata *reader, struct span type, struct span text,
 			 struct span rdata);

@@ -19,18 +19,18 @@ struct zone_set {
 
 #define SET_KIND OBJ_KIND('z', 's', 'e', 't')
 
-static void zone_leave(struct zone *zone)
+static void zone_unref(struct zone *zone)
 {
-	if (atomic_fetch_sub_explicit(&zone->n_sets, 1, memory_order_acq_rel) == 1)
+	if (atomic_fetch_sub_explicit(&zone->n_refs, 1, memory_order_acq_rel) == 1)
 		zone_free(zone);
 }
 
-static void free_set(struct snapshot *snapshot)
+static void free_zone_set(struct snapshot *snapshot)
 {
 	struct zone_set *set = zone_set_of(snapshot);
 
 	for (size_t i = 0; i < set->n_zones; i++)
-		zone_leave(set->zones[i]);
+		zone_unref(set->zones[i]);
 	free(set->zones);
 	free(set->slots);
 	OBJ_FREE(set);
@@ -42,7 +42,7 @@ int zone_set_new(struct zone_set **ret_set)
 
 	if (!set)
 		return err_new(-ENOMEM);
-	snapshot_init(&set->snapshot, free_set);
+	snapshot_init(&set->snapshot, free_zone_set);
 	*ret_set = set;
 	return 0;
 }
@@ -63,7 +63,7 @@ static const struct zone *find_apex(const struct zone_set *set, struct span name
 	return NULL;
 }
 
-static void put(struct zone_set *set, size_t i)
+static void insert_apex(struct zone_set *set, size_t i)
 {
 	struct span name = zone_name(set->zones[i]);
 	size_t at = hash_keyed(name) & set->mask;
@@ -73,7 +73,7 @@ static void put(struct zone_set *set, size_t i)
 	set->slots[at] = (uint32_t)i + 1;
 }
 
-static int grow(struct zone_set *set)
+static int grow_zone_set(struct zone_set *set)
 {
 	size_t cap = set->cap ? set->cap * 2 : FIRST_SLOTS / 2;
 	struct zone **zones = reallocarray(set->zones, cap, sizeof(struct zone *));
@@ -89,23 +89,23 @@ static int grow(struct zone_set *set)
 	set->mask = cap * 2 - 1;
 	set->cap = cap;
 	for (size_t i = 0; i < set->n_zones; i++)
-		put(set, i);
+		insert_apex(set, i);
 	return 0;
 }
 
-static int add(struct zone_set *set, struct zone *zone)
+static int add_zone_to_set(struct zone_set *set, struct zone *zone)
 {
 	int r = find_apex(set, zone_name(zone)) ? err_new(-EEXIST) : 0;
 
 	if (r == 0 && set->n_zones == set->cap)
-		r = grow(set);
+		r = grow_zone_set(set);
 	if (r < 0)
 		return err_pass(r);
-	if (atomic_fetch_add_explicit(&zone->n_sets, 1, memory_order_relaxed) == 0)
+	if (atomic_fetch_add_explicit(&zone->n_refs, 1, memory_order_relaxed) == 0)
 		zone->index = (uint32_t)set->n_zones;
 	MUST(zone->index == set->n_zones); /* query_stats.c relies on this */
 	set->zones[set->n_zones] = zone;
-	put(set, set->n_zones++);
+	insert_apex(set, set->n_zones++);
 	uint32_t *only = &set->by_length[zone->apex_len];
 	*only = *only ? SEVERAL : (uint32_t)set->n_zones;
 	return 0;
@@ -113,7 +113,7 @@ static int add(struct zone_set *set, struct zone *zone)
 
 int zone_set_add(struct zone_set *set, struct zone *zone)
 {
-	int r = add(set, zone);
+	int r = add_zone_to_set(set, zone);
 
 	if (r < 0)
 		zone_free(zone);
@@ -123,7 +123,7 @@ int zone_set_add(struct zone_set *set, struct zone *zone)
 int zone_set_share(struct zone_set *set, const struct zone_set *from, size_t i)
 {
 	MUST(i < from->n_zones);
-	return err_pass(add(set, from->zones[i]));
+	return err_pass(add_zone_to_set(set, from->zones[i]));
 }
 
 const struct zone *zone_set_find(const struct zone_set *set, struct span name)

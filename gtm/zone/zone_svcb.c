@@ -14,7 +14,7 @@
 enum { KEY_MANDATORY, KEY_ALPN, KEY_NO_DEFAULT_ALPN, KEY_PORT, KEY_IPV4, KEY_ECH, KEY_IPV6 };
 enum { PARAM_HEAD = 4 };
 
-static bool add_key(struct field_parser *parser);
+static bool add_svcb_key(struct field_parser *parser);
 
 static bool add_alpn_id(struct field_parser *parser)
 {
@@ -34,40 +34,40 @@ static bool add_alpn_id(struct field_parser *parser)
 	return true;
 }
 
-static bool add_nothing(struct field_parser *parser)
+static bool add_svcb_empty(struct field_parser *parser)
 {
 	return parser->token.len == 0 || field_expected(parser, "no value");
 }
 
-static bool add_bytes(struct field_parser *parser)
+static bool add_svcb_bytes(struct field_parser *parser)
 {
 	buf_add(&parser->out, parser->token);
 	return true;
 }
 
 /* Indexed by key number. */
-static const struct key {
+static const struct svcb_key {
 	const char *name;
 	bool (*add)(struct field_parser *parser);
 	bool is_list;
 } keys[] = {
-	{ "mandatory", add_key, true },
+	{ "mandatory", add_svcb_key, true },
 	{ "alpn", add_alpn_id, true },
-	{ "no-default-alpn", add_nothing, false },
+	{ "no-default-alpn", add_svcb_empty, false },
 	{ "port", field_add_u16, false },
 	{ "ipv4hint", field_add_ipv4, true },
 	{ "ech", field_add_base64, false },
 	{ "ipv6hint", field_add_ipv6, true },
-	{ "dohpath", add_bytes, false },
-	{ "ohttp", add_nothing, false },
+	{ "dohpath", add_svcb_bytes, false },
+	{ "ohttp", add_svcb_empty, false },
 	{ "tls-supported-groups", field_add_u16, true },
 };
 
 /* The value of keyNNNNN is in wire format, even if the key has a name. */
-static const struct key numbered_key = { "parameter", add_bytes, false };
+static const struct svcb_key numbered_key = { "parameter", add_svcb_bytes, false };
 
 /* Returns NULL if the current token is not a key. */
-static const struct key *parse_key(struct field_parser *parser, uint16_t *ret_number)
+static const struct svcb_key *parse_svcb_key(struct field_parser *parser, uint16_t *ret_number)
 {
 	uint64_t number;
 
@@ -86,17 +86,17 @@ static const struct key *parse_key(struct field_parser *parser, uint16_t *ret_nu
 	return NULL;
 }
 
-static bool add_key(struct field_parser *parser)
+static bool add_svcb_key(struct field_parser *parser)
 {
 	uint16_t number;
 
-	if (!parse_key(parser, &number))
+	if (!parse_svcb_key(parser, &number))
 		return false;
 	buf_add_u16(&parser->out, number);
 	return true;
 }
 
-static bool add_value(struct field_parser *parser, const struct key *key, struct span value)
+static bool add_svcb_value(struct field_parser *parser, const struct svcb_key *key, struct span value)
 {
 	for (size_t len = 0;; value = span_from(value, len + 1)) {
 		for (len = 0; len < value.len && !(key->is_list && value.at[len] == ',');)
@@ -132,13 +132,13 @@ static bool is_wire_format(uint16_t key, struct span value)
 	}
 }
 
-static int by_key(const void *left, const void *right)
+static int compare_svcb_keys(const void *left, const void *right)
 {
 	return memcmp(left, right, 2);
 }
 
 /* The offset of the first parameter whose key is at least `key`, or params.len. */
-static size_t find_param(struct span params, uint16_t key)
+static size_t find_svcb_param(struct span params, uint16_t key)
 {
 	size_t at = 0;
 
@@ -147,25 +147,25 @@ static size_t find_param(struct span params, uint16_t key)
 	return at;
 }
 
-static bool has_param(struct span params, uint16_t key)
+static bool has_svcb_param(struct span params, uint16_t key)
 {
-	size_t at = find_param(params, key);
+	size_t at = find_svcb_param(params, key);
 
 	return at < params.len && wire_get_u16(params.at + at) == key;
 }
 
 /* Moves the last parameter, which starts at `last`, to its place among those from `first` on. */
-static bool sort_in(struct field_parser *parser, size_t first, size_t last)
+static bool insert_svcb_param(struct field_parser *parser, size_t first, size_t last)
 {
 	struct buf *out = &parser->out, *copy = &parser->scratch;
 	struct span before = span_of(out->at + first, last - first);
 	uint16_t key = wire_get_u16(out->at + last);
-	size_t at = first + find_param(before, key);
+	size_t at = first + find_svcb_param(before, key);
 
-	if (has_param(before, key))
+	if (has_svcb_param(before, key))
 		return field_fail(parser, "%s: key %u occurs twice; remove one", parser->field,
 				  key);
-	buf_empty(copy);
+	buf_reset(copy);
 	buf_add(copy, span_from(buf_span(out), last));
 	if (copy->failed)
 		return false;
@@ -174,7 +174,7 @@ static bool sort_in(struct field_parser *parser, size_t first, size_t last)
 	return true;
 }
 
-static bool add_param(struct field_parser *parser, struct span word, size_t first)
+static bool add_svcb_param(struct field_parser *parser, struct span word, size_t first)
 {
 	struct buf *out = &parser->out;
 	size_t start = out->len, equals = span_find(word, '=');
@@ -182,7 +182,7 @@ static bool add_param(struct field_parser *parser, struct span word, size_t firs
 
 	parser->field = numbered_key.name;
 	parser->token = span_first(word, equals);
-	const struct key *key = parse_key(parser, &number);
+	const struct svcb_key *key = parse_svcb_key(parser, &number);
 	if (!key)
 		return false;
 	parser->field = key->name;
@@ -192,9 +192,9 @@ static bool add_param(struct field_parser *parser, struct span word, size_t firs
 		return field_fail(parser, "%s: quotes must enclose the whole value", key->name);
 	buf_add_u16(out, number);
 	buf_add_u16(out, 0);
-	buf_empty(&parser->scratch);
+	buf_reset(&parser->scratch);
 	if (!field_unescape(parser, &parser->scratch) ||
-	    !add_value(parser, key,
+	    !add_svcb_value(parser, key,
 		       parser->scratch.len ? buf_span(&parser->scratch) : SPAN_LIT("")) ||
 	    out->failed)
 		return false;
@@ -205,22 +205,22 @@ static bool add_param(struct field_parser *parser, struct span word, size_t firs
 				  number, keys[number].name);
 	wire_put_u16(out->at + start + 2, (uint32_t)len);
 	if (number == KEY_MANDATORY)
-		qsort(out->at + start + PARAM_HEAD, len / 2, 2, by_key);
-	return sort_in(parser, first, start);
+		qsort(out->at + start + PARAM_HEAD, len / 2, 2, compare_svcb_keys);
+	return insert_svcb_param(parser, first, start);
 }
 
 /* Clients ignore a record that breaks these rules (RFC 9460 7.1.1 and 8). */
 static void warn_if_inconsistent(struct field_parser *parser, struct span params)
 {
-	size_t len = has_param(params, KEY_MANDATORY) ? wire_get_u16(params.at + 2) : 0;
+	size_t len = has_svcb_param(params, KEY_MANDATORY) ? wire_get_u16(params.at + 2) : 0;
 
-	if (has_param(params, KEY_NO_DEFAULT_ALPN) && !has_param(params, KEY_ALPN))
+	if (has_svcb_param(params, KEY_NO_DEFAULT_ALPN) && !has_svcb_param(params, KEY_ALPN))
 		field_fail(
 			parser,
 			"no-default-alpn without alpn makes clients ignore the record; add alpn");
 	for (size_t i = 0, previous = KEY_MANDATORY; i + 2 <= len; i += 2) {
 		uint16_t key = wire_get_u16(params.at + PARAM_HEAD + i);
-		if (key == previous || !has_param(params, key)) {
+		if (key == previous || !has_svcb_param(params, key)) {
 			field_fail(parser,
 				   "mandatory: key %u makes clients ignore the record; list only "
 				   "other keys of the record, each once",
@@ -236,7 +236,7 @@ bool zone_svcb_read(struct field_parser *parser)
 	size_t first = parser->out.len;
 
 	for (struct span word; zone_text_word(&parser->rest, &word);) {
-		if (!add_param(parser, word, first))
+		if (!add_svcb_param(parser, word, first))
 			return false;
 	}
 	warn_if_inconsistent(parser, span_from(buf_span(&parser->out), first));

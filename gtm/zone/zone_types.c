@@ -8,7 +8,7 @@
 #include "gtm/zone/wire.h"
 #include "gtm/zone/zone.h"
 
-struct type {
+struct rr_type {
 	uint16_t number;
 	struct span name;
 	const struct zone_field *fields;
@@ -38,7 +38,7 @@ static const struct zone_field association_fields[] = { ONE(U8, "usage"), ONE(U8
 static const struct zone_field service_fields[] = { ONE(U16, "priority"), ONE(NAME, "target"),
 	OPTIONAL(SVC_PARAMS, "parameter"), { 0 } };
 
-static const struct type types[] = {
+static const struct rr_type types[] = {
 	TYPE(1, "A", ONE(IPV4, "address")),
 	TYPE(2, "NS", ONE(NAME, "name server")),
 	TYPE(3, "MD", ONE(NAME, "host")),
@@ -172,7 +172,7 @@ const struct zone_field *zone_type_fields(uint16_t type)
 }
 
 /* Returns the first field's length. 0: it extends to the end. Above rdata.len: it is invalid. */
-static size_t wire_len(enum zone_field_kind kind, struct span rdata)
+static size_t field_wire_len(enum zone_field_kind kind, struct span rdata)
 {
 	static const uint8_t fixed[FIELD_OPAQUE + 1] = {
 		[FIELD_U8] = 1,           [FIELD_ALGORITHM] = 1, [FIELD_DIGEST_TYPE] = 1,
@@ -195,7 +195,7 @@ bool zone_type_accepts(uint16_t type, struct span rdata)
 		if (field->is_optional && rdata.len == 0)
 			return true;
 		do {
-			size_t len = wire_len(field->kind, rdata);
+			size_t len = field_wire_len(field->kind, rdata);
 			if (len == 0 || len > rdata.len)
 				return len == 0;
 			rdata = span_from(rdata, len);
@@ -211,7 +211,7 @@ struct span zone_type_names(uint16_t type, struct span rdata)
 	if (type > DNS_TYPE_DNAME) /* later types are compared byte by byte (RFC 3597 6) */
 		return names;
 	for (const struct zone_field *field = zone_type_fields(type); field->kind; field++) {
-		size_t len = wire_len(field->kind, rdata);
+		size_t len = field_wire_len(field->kind, rdata);
 		if (len == 0 || len > rdata.len)
 			break;
 		if (field->kind == FIELD_NAME) /* the names of a type are adjacent */

@@ -16,7 +16,7 @@ enum { BATCH = 64, BATCHES = 50, ROUNDS = 2000, QUERY_ROOM = 128 };
 struct batch {
 	uint8_t queries[BATCH][QUERY_ROOM];
 	size_t len[BATCH];
-	struct question questions[BATCH];
+	struct dns_request questions[BATCH];
 	uint8_t answers[BATCH * DNS_MAX_UDP];
 };
 

@@ -117,7 +117,7 @@ struct get {
 
 static void get_next(struct get *get);
 
-static void on_piece(void *arg, const struct disk_piece *piece)
+static void on_piece(void *arg, const struct disk_block *piece)
 {
 	struct get *get = arg;
 	uint64_t next = piece->from + piece->bytes.len;
@@ -205,7 +205,7 @@ static void sparse_segment(const char *folder, unsigned number, uint64_t from, u
 	disk_summary_init(&summary);
 	for (uint64_t i = 0; i < n; i++) {
 		const struct disk_entry entry = { .id = id_of(from + i),
-						  .stamp = from + i,
+						  .seq = from + i,
 						  .body_bytes = 1024,
 						  .head_bytes = HEAD_BYTES,
 						  .offset = i * step };

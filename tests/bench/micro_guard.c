@@ -33,7 +33,7 @@ static double now_ns(clockid_t clock)
 static void *bench_run(void *arg)
 {
 	struct bench *bench = arg;
-	struct guard_site site = { 0 };
+	struct guard_worker site = { 0 };
 	struct arena arena;
 	struct rng rng;
 
@@ -47,16 +47,16 @@ static void *bench_run(void *arg)
 			uint32_t ip =
 				htonl(0x0a000000 + (uint32_t)rng_below(&rng, bench->n_clients));
 			struct addr client = addr_from_ip(span_of(&ip, sizeof(ip)), 1);
-			struct facts facts = { .client = &client };
-			struct guard_visit visit = { .chain = bench->chain,
-						     .site = &site,
-						     .facts = &facts,
+			struct request_info facts = { .client = &client };
+			struct guard_request visit = { .chain = bench->chain,
+						     .worker = &site,
+						     .info = &facts,
 						     .arena = &arena };
 			if (bench->chain) {
 				(void)guard_admit(&visit);
-				guard_leave(&visit);
+				guard_finish(&visit);
 			}
-			arena_empty(&arena);
+			arena_reset(&arena);
 		}
 		double ns = (now_ns(CLOCK_THREAD_CPUTIME_ID) - begin) / REQUESTS;
 		bench->best_ns = ns < bench->best_ns ? ns : bench->best_ns;

@@ -51,7 +51,7 @@ static const char origin[] =
 	"\r\n";
 /* clang-format on */
 
-static const struct h1_limits limits = { 8192, 16384, HTTP_MAX_FIELDS };
+static const struct h1_limits limits = { 8192, 16384, HTTP_MAX_HEADERS };
 
 static int once(struct span input, bool response, struct arena *arena)
 {
@@ -60,7 +60,7 @@ static int once(struct span input, bool response, struct arena *arena)
 	struct h1_parsed parsed;
 	size_t len;
 
-	arena_empty(arena);
+	arena_reset(arena);
 	int r = h1_find_end(&scan, input, &limits, &len);
 	if (r != H1_PARSED)
 		return r;

@@ -51,7 +51,7 @@ static void on_samples(const struct rtt_sample *samples, size_t n, void *arg)
 	(void)arg;
 	for (size_t i = 0; i < n; i++)
 		rtt_table_add(table, samples[i].net, samples[i].rtt_us, now);
-	while (rtt_table_next_news(table, now, &row))
+	while (rtt_table_next_change(table, now, &row))
 		;
 }
 
@@ -79,7 +79,7 @@ static void measure_cost(int per_s)
 }
 
 /* To the end, as a GTM does. Returns the bytes of the answers. */
-static size_t read_all(struct rtt_bookmark *mark)
+static size_t read_all(struct rtt_cursor *mark)
 {
 	static struct digest_row rows[DIGEST_MAX_ROWS];
 	size_t bytes = 0;
@@ -93,14 +93,14 @@ static size_t read_all(struct rtt_bookmark *mark)
 		for (size_t i = 0; i < n; i++)
 			if (net_width_of(rows[i].net) == NET_NARROW)
 				heard[(rows[i].net >> 40) / APART] = rows[i];
-		bytes += FEED_OVERHEAD_BYTES + out.len;
+		bytes += RTT_FEED_OVERHEAD_BYTES + out.len;
 		buf_fini(&out);
 	} while (mark->slot != 0);
 	return bytes;
 }
 
 /* Clients of a network differ by up to 35%, and one in twenty is three times as far. */
-static size_t run_hour(struct rtt_bookmark *mark)
+static size_t run_hour(struct rtt_cursor *mark)
 {
 	struct rtt_sample samples[SAMPLES_PER_S];
 	size_t bytes = 0;
@@ -158,17 +158,17 @@ static size_t bytes_held(void)
 
 static void measure_memory(void)
 {
-	struct sampler *sampler;
-	struct feed *feed;
+	struct rtt_sampler *sampler;
+	struct rtt_feed *feed;
 	size_t before = bytes_held();
 
 	MUST(rtt_table_new(RTT_TABLE_EDGE_BYTES, 1, &table) == 0);
-	MUST(feed_new(&(struct feed_conf){ .table = table }, &feed) == 0);
+	MUST(rtt_feed_new(&(struct rtt_feed_conf){ .table = table }, &feed) == 0);
 	size_t shared = bytes_held() - before;
-	MUST(sampler_new(&(struct sampler_setup){ 0 }, &sampler) == 0);
+	MUST(rtt_sampler_new(&(struct rtt_sampler_setup){ 0 }, &sampler) == 0);
 	printf("held: %zu bytes, and %zu a worker\n", shared, bytes_held() - before - shared);
-	sampler_free(sampler);
-	feed_free(feed);
+	rtt_sampler_free(sampler);
+	rtt_feed_free(feed);
 	rtt_table_free(table);
 }
 
@@ -179,11 +179,11 @@ int main(void)
 
 	rng_seed(&rng, 1);
 	measure_memory();
-	measure_cost(SAMPLER_PER_S);
+	measure_cost(RTT_SAMPLER_PER_S);
 	measure_cost(5000);
 	measure_cost(20000);
 	for (unsigned region = 0; region < REGIONS; region++) {
-		struct rtt_bookmark mark = { 0 }, late = { 0 };
+		struct rtt_cursor mark = { 0 }, late = { 0 };
 
 		MUST(rtt_table_new(RTT_TABLE_EDGE_BYTES, region, &table) == 0);
 		memset(heard, 0, sizeof(heard));

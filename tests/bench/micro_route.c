@@ -99,7 +99,7 @@ static void look_up(const struct service_map *map, const struct request *asked, 
 					 .path = span_str(asked->path),
 					 .arena = arena };
 	const struct route *route = NULL;
-	struct facts_captures captures;
+	struct request_captures captures;
 
 	const struct service *service = service_find(map, span_str(asked->host));
 	MUST(service && route_find(&service->routes, &request, &route, &captures) == ROUTE_FOUND);

@@ -11,17 +11,17 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void as_note(struct span bytes)
 {
-	CLEANUP(acme_board_fini) struct acme_board board = { 0 };
+	CLEANUP(acme_registry_fini) struct acme_registry board = { 0 };
 	struct view *view = view_new(1);
 
 	MUST(view);
 	view->members[0] = (struct view_member){ .id = { { 1 } },
 						 .roles = ROLE_EDGE,
-						 .notes[NOTE_ACME] = bytes };
-	acme_board_read(&board, view);
-	for (size_t i = 0; i < board.n_standings; i++)
-		MUST(board.standings[i].edition >= 0 &&
-		     acme_board_find(&board, board.standings[i].id) <= i);
+						 .records[RECORD_ACME] = bytes };
+	acme_registry_read(&board, view);
+	for (size_t i = 0; i < board.n_statuses; i++)
+		MUST(board.statuses[i].version >= 0 &&
+		     acme_registry_find(&board, board.statuses[i].id) <= i);
 	for (size_t i = 0; i < board.n_challenges; i++)
 		MUST(!strpbrk(board.challenges[i].host, "\\*/ ") &&
 		     !strpbrk(board.challenges[i].answer, "<\r\n"));
@@ -51,7 +51,7 @@ static void as_sealed(struct span bytes)
 	CLEANUP(bundle_fini) struct buf bundle;
 
 	bundle_init(&bundle);
-	MUST(!bundle_open(bytes, key, &bundle) && bundle.len == 0);
+	MUST(!bundle_decrypt(bytes, key, &bundle) && bundle.len == 0);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -69,6 +69,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	as_note(span_of(data, size));
 	as_answer(span_of(data, size));
 	as_sealed(span_of(data, size));
-	bundle_read(span_of(data, size), &wanted, &validity);
+	bundle_check(span_of(data, size), &wanted, &validity);
 	return 0;
 }

@@ -15,7 +15,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static const char *const says_names[] = {
 #define X(ID, name) name,
-	CACHE_SAYS(X)
+	CACHE_FLAGS(X)
 #undef X
 };
 static const char *const time_names[] = {
@@ -26,47 +26,47 @@ static const char *const time_names[] = {
 
 static void control_check(const struct cache_control *control, struct span text)
 {
-	const struct span lists[] = { control->no_cache_fields, control->private_fields };
+	const struct span lists[] = { control->no_cache_names, control->private_names };
 
-	MUST(control->says >> CACHE_N_SAYS == 0);
+	MUST(control->flags >> CACHE_N_FLAGS == 0);
 	for (size_t i = 0; i < CACHE_N_TIMES; i++)
-		MUST(control->times_s[i] == CACHE_UNSAID ||
+		MUST(control->times_s[i] == CACHE_UNSET ||
 		     (control->times_s[i] >= 0 && control->times_s[i] <= CACHE_FOREVER_S));
 	for (size_t i = 0; i < ARRAY_LEN(lists); i++)
 		MUST(lists[i].len == 0 ||
 		     (lists[i].at >= text.at && lists[i].at + lists[i].len <= text.at + text.len));
 	if (!control->any)
-		MUST(!control->says);
+		MUST(!control->flags);
 }
 
 /* What `more` says, having read more, is no more than `less` lets through. */
 static void stricter(const struct cache_control *more, const struct cache_control *less)
 {
-	MUST((less->says & ~more->says) == 0);
+	MUST((less->flags & ~more->flags) == 0);
 	for (size_t i = 0; i < CACHE_N_TIMES; i++) {
 		int64_t before_s = less->times_s[i], after_s = more->times_s[i];
-		if (before_s != CACHE_UNSAID)
+		if (before_s != CACHE_UNSET)
 			MUST(i == CACHE_MIN_FRESH ? after_s >= before_s : after_s <= before_s);
-		if (before_s != CACHE_UNSAID)
-			MUST(after_s != CACHE_UNSAID);
+		if (before_s != CACHE_UNSET)
+			MUST(after_s != CACHE_UNSET);
 	}
 }
 
 static void same(const struct cache_control *a, const struct cache_control *b)
 {
-	MUST(a->says == b->says && a->any == b->any);
+	MUST(a->flags == b->flags && a->any == b->any);
 	for (size_t i = 0; i < CACHE_N_TIMES; i++)
 		MUST(a->times_s[i] == b->times_s[i]);
 }
 
 static void write_out(const struct cache_control *control, struct buf *out)
 {
-	for (size_t i = 0; i < CACHE_N_SAYS; i++) {
-		if (cache_control_says(control, (enum cache_says)i))
+	for (size_t i = 0; i < CACHE_N_FLAGS; i++) {
+		if (cache_control_has(control, (enum cache_flag)i))
 			buf_printf(out, "%s%s", out->len ? ", " : "", says_names[i]);
 	}
 	for (size_t i = 0; i < CACHE_N_TIMES; i++) {
-		if (control->times_s[i] != CACHE_UNSAID)
+		if (control->times_s[i] != CACHE_UNSET)
 			buf_printf(out, "%s%s=%" PRId64, out->len ? ", " : "", time_names[i],
 				   control->times_s[i]);
 	}
@@ -92,11 +92,11 @@ static void again_check(const struct cache_control *control)
 
 static void lists_check(const struct cache_control *control)
 {
-	struct span rest = control->no_cache_fields, name;
+	struct span rest = control->no_cache_names, name;
 
-	MUST(!cache_control_names(SPAN_NONE, SPAN_LIT("a")));
+	MUST(!cache_control_lists(SPAN_NONE, SPAN_LIT("a")));
 	while (span_cut(&rest, ',', &name))
-		MUST(cache_control_names(control->no_cache_fields, span_trim(name)));
+		MUST(cache_control_lists(control->no_cache_names, span_trim(name)));
 }
 
 static void targeted_check(struct span text)

@@ -23,10 +23,10 @@ static size_t sign_body(const struct sign_key *key, struct span body, uint8_t *a
 	memcpy(to_sign, domain, sizeof(domain) - 1);
 	if (body.len > 0)
 		memcpy(to_sign + sizeof(domain) - 1, body.at, body.len);
-	MUST(sign_make(key, span_of(to_sign, sizeof(domain) - 1 + body.len), signature) == 0);
-	outer.body = door_lend(body);
-	outer.signature = door_lend(span_of(signature, sizeof(signature)));
-	return door_pack(&outer.base, at, max);
+	MUST(crypto_sign(key, span_of(to_sign, sizeof(domain) - 1 + body.len), signature) == 0);
+	outer.body = pb_borrow(body);
+	outer.signature = pb_borrow(span_of(signature, sizeof(signature)));
+	return pb_pack(&outer.base, at, max);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

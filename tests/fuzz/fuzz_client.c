@@ -30,7 +30,7 @@ static void head_fill(struct span text, struct http_head *head)
 	struct span line;
 
 	MUST(http_head_init(head, &arena) == 0);
-	while (head->n_fields < 20 && span_cut(&text, '\n', &line)) {
+	while (head->n_headers < 20 && span_cut(&text, '\n', &line)) {
 		if (span_find(line, '\r') < line.len)
 			continue;
 		MUST(http_head_add(head, HTTP_NAME_X_FORWARDED_FOR, line) == 0);
@@ -42,10 +42,10 @@ static void head_fill(struct span text, struct http_head *head)
 /* Behind the last line of that name, or on a line of its own. */
 static void hops_add(struct http_head *head, enum http_name id, const char *hops, bool own_line)
 {
-	struct http_field *last = NULL;
+	struct http_header *last = NULL;
 
-	for (uint16_t i = 0; i < head->n_fields; i++)
-		last = head->fields[i].id == id ? &head->fields[i] : last;
+	for (uint16_t i = 0; i < head->n_headers; i++)
+		last = head->headers[i].id == id ? &head->headers[i] : last;
 	if (own_line || !last) {
 		MUST(http_head_add(head, id, span_str(hops)) == 0);
 		return;

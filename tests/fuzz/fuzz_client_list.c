@@ -11,8 +11,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct span text = span_of(data, size), line;
-	struct kept_text *list;
-	char reterr[KEPT_ERROR_BYTES] = "";
+	struct cred_data *list;
+	char reterr[CRED_ERROR_BYTES] = "";
 
 	if (client_list_read(text, 0, &list, reterr) < 0) {
 		MUST(strncmp(reterr, "line ", 5) == 0 || strstr(reterr, "UTF-16"));

@@ -12,8 +12,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 static void check_tree(const struct conf *conf)
 {
 	static const uint8_t salt[SIPHASH_KEY_BYTES];
-	CLEANUP(json_drop) json_t *tree = conf_tree(conf, salt);
-	CLEANUP(json_drop) json_t *changes = diff_trees(tree, tree);
+	CLEANUP(json_drop) json_t *tree = conf_to_json(conf, salt);
+	CLEANUP(json_drop) json_t *changes = conf_diff(tree, tree);
 
 	MUST(tree && changes && json_array_size(changes) == 0);
 }
@@ -51,7 +51,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		check_tree(conf);
 	}
 	buf_init(&out, 1 << 20);
-	conf_fault(conf, root, "at the root");
+	conf_error(conf, root, "at the root");
 	conf_print_errors(conf, &out);
 	MUST(!out.failed && out.len > 0);
 	buf_fini(&out);

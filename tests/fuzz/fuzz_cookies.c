@@ -51,8 +51,8 @@ static struct span harden(const struct cookies_conf *conf, struct span cookie)
 
 	MUST(http_head_init(&response, &arena) == 0);
 	MUST(http_head_add(&response, HTTP_NAME_SET_COOKIE, cookie) == 0);
-	MUST(cookies_harden(conf, true, &response) == 0 && response.n_fields == 1);
-	return response.fields[0].value;
+	MUST(cookies_harden(conf, true, &response) == 0 && response.n_headers == 1);
+	return response.headers[0].value;
 }
 
 static void set_cookie_check(struct span cookie)
@@ -60,7 +60,7 @@ static void set_cookie_check(struct span cookie)
 	static const char *const says[] = { NULL, "Lax", "Strict", "None" };
 	struct span value = SPAN_NONE;
 
-	for (int i = COOKIES_AS_THEY_SAY; i <= COOKIES_CROSS_SITE; i++) {
+	for (int i = COOKIES_UNCHANGED; i <= COOKIES_CROSS_SITE; i++) {
 		const struct cookies_conf conf = {
 			.set = true, .secure = true, .http_only = true, .same_site = i
 		};
@@ -86,7 +86,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		return 0; /* no head has one */
 	arena_init(&arena, (size_t)16 << 20);
 	MUST(http_head_init(&request, &arena) == 0);
-	while (request.n_fields < 20 && span_cut(&rest, '\n', &line)) {
+	while (request.n_headers < 20 && span_cut(&rest, '\n', &line)) {
 		MUST(http_head_add(&request, HTTP_NAME_COOKIE, line) == 0);
 		if (line.len)
 			set_cookie_check(line);

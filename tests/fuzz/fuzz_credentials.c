@@ -23,10 +23,10 @@ static void authorization_line(struct span line)
 	struct span text, pair;
 
 	head_make(&request, HTTP_NAME_AUTHORIZATION, line);
-	if (credentials_find(&request, SPAN_LIT("Basic"), &text) != CREDENTIALS_THERE)
+	if (credentials_find(&request, SPAN_LIT("Basic"), &text) != CREDENTIALS_FOUND)
 		return;
 	MUST(text.len > 0);
-	if (credentials_basic(text, &arena, &pair) != CREDENTIALS_THERE)
+	if (credentials_basic(text, &arena, &pair) != CREDENTIALS_FOUND)
 		return;
 	MUST(span_find(pair, ':') < pair.len && pair.len < text.len);
 	for (size_t i = 0; i < pair.len; i++)
@@ -62,18 +62,18 @@ static void url_line(struct span line)
 {
 	static const struct signed_conf conf = { 0 };
 	struct http_head request;
-	struct signature signature;
+	struct url_signature signature;
 
 	MUST(http_head_init(&request, &arena) == 0);
 	request.target = line;
 	request.path = span_first(line, span_find(line, '?'));
 	request.query = span_from(line, request.path.len + 1);
-	int r = signature_read(&conf, &request, &arena, &signature);
+	int r = url_signature_parse(&conf, &request, &arena, &signature);
 	MUST(r >= 0);
 	if (r == SIGNATURE_READ)
 		MUST(signature.expires_s >= 0 && signature.text.len <= line.len + 2);
-	MUST(signature_drop(&request) == 0);
-	MUST(signature_read(&conf, &request, &arena, &signature) == SIGNATURE_NONE);
+	MUST(url_signature_strip(&request) == 0);
+	MUST(url_signature_parse(&conf, &request, &arena, &signature) == SIGNATURE_NONE);
 	MUST(request.target.len <= line.len && span_starts(request.target, request.path));
 }
 
@@ -88,7 +88,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		authorization_line(line);
 		cookie_line(line);
 		url_line(line);
-		arena_empty(&arena);
+		arena_reset(&arena);
 	}
 	arena_fini(&arena);
 	return 0;

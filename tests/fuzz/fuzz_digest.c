@@ -8,7 +8,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void fuzz_rows(struct span bytes, struct rtt_bookmark mark)
+static void fuzz_rows(struct span bytes, struct rtt_cursor mark)
 {
 	static struct digest_row rows[DIGEST_MAX_ROWS], again[DIGEST_MAX_ROWS];
 	struct rtt_table *table;
@@ -27,7 +27,7 @@ static void fuzz_rows(struct span bytes, struct rtt_bookmark mark)
 		now = mono_add_ms(now, 30000);
 		rtt_table_merge(table, &rows[i], now);
 	}
-	while (rtt_table_next_news(table, now, again))
+	while (rtt_table_next_change(table, now, again))
 		MUST(again->net == net_widen(again->net, net_width_of(again->net)));
 	MUST(rtt_table_read(table, &mark, now, DIGEST_MAX_ROWS, again) <= rtt_table_n_nets(table));
 	rtt_table_free(table);
@@ -35,13 +35,13 @@ static void fuzz_rows(struct span bytes, struct rtt_bookmark mark)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	struct feed_message message;
-	struct door door;
+	struct rtt_feed_message message;
+	struct pb_decoder door;
 
-	fuzz_rows(span_of(data, size), (struct rtt_bookmark){ 0 });
-	door_init(&door, size);
-	if (feed_decode(&door, span_of(data, size), &message) == WIRE_OK)
-		fuzz_rows(message.rows, message.mark);
-	door_fini(&door);
+	fuzz_rows(span_of(data, size), (struct rtt_cursor){ 0 });
+	pb_decoder_init(&door, size);
+	if (rtt_feed_decode(&door, span_of(data, size), &message) == CODEC_OK)
+		fuzz_rows(message.rows, message.cursor);
+	pb_decoder_fini(&door);
 	return 0;
 }

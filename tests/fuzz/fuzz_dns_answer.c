@@ -12,7 +12,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	static const struct span ds = SPAN_LIT("\x30\x39\x0f\2ds");
 
-	if (wire_answers(span_of(data, size), DNS_TYPE_DS, ds))
+	if (wire_has_answer(span_of(data, size), DNS_TYPE_DS, ds))
 		MUST(memmem(data, size, ds.at, ds.len));
 	return 0;
 }

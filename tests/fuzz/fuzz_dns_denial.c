@@ -57,10 +57,10 @@ static int compare(struct span a, struct span b)
 	return zone_key_compare(span_of(x, zone_key_write(a, x)), span_of(y, zone_key_write(b, y)));
 }
 
-static void check_gap(struct online *online, struct span name)
+static void check_gap(struct online_denial *online, struct span name)
 {
 	struct zone_seek seek = zone_seek(zone, name);
-	const struct online_ask ask = { .zone = zone, .labels = seek.labels, .wall_s = NOW_S };
+	const struct online_query ask = { .zone = zone, .labels = seek.labels, .wall_s = NOW_S };
 	const struct zone_node *node;
 	bool is_new;
 
@@ -68,8 +68,8 @@ static void check_gap(struct online *online, struct span name)
 		return;
 	node = online_gap(online, &ask, &is_new);
 	MUST(node && compare(span_of(node->name, node->name_len), seek.labels) < 0);
-	const struct rr_image *nsec = zone_node_set(node, DNS_TYPE_NSEC);
-	struct span next = span_of(nsec->bytes + IMAGE_RECORD_HEAD, nsec->len);
+	const struct rrset_wire *nsec = zone_node_rrset(node, DNS_TYPE_NSEC);
+	struct span next = span_of(nsec->bytes + WIRE_RECORD_HEAD, nsec->len);
 	next = span_first(next, wire_name_len(next));
 	MUST(span_eq(next, apex) ||
 	     compare(seek.labels, span_first(next, next.len - apex.len)) < 0);
@@ -79,11 +79,11 @@ static void ask_for(struct stage *stage, struct span name, uint16_t type)
 {
 	static const uint8_t opt[] = { 0, 0, DNS_TYPE_OPT, 4, 208, 0, 0, 0x80, 0, 0, 0 };
 	static uint8_t out[ANSWER_MAX];
-	uint8_t packet[IMAGE_QUESTION_AT + ZONE_MAX_NAME + 4 + sizeof(opt)];
+	uint8_t packet[WIRE_QUESTION_AT + ZONE_MAX_NAME + 4 + sizeof(opt)];
 	size_t len = wire_put_query(packet, 1, 0, name, type), n_denials = 0;
 	struct reply reply;
 
-	packet[IMAGE_QUESTION_AT - 1] = 1;
+	packet[WIRE_QUESTION_AT - 1] = 1;
 	memcpy(packet + len, opt, sizeof(opt));
 	len = answer_make(&stage->serving, span_of(packet, len + sizeof(opt)), &stage->resolver,
 			  ANSWER_TCP, out, ANSWER_MAX);

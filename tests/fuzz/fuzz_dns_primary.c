@@ -82,7 +82,7 @@ static void hear(struct primary *primary)
 	primary->id = query.id;
 	primary->is_asked = true;
 	if (primary->keys.n) {
-		MUST(tsig_open(&primary->keys, packet, query.signature_at, loop_wall_s(loop),
+		MUST(tsig_verify_query(&primary->keys, packet, query.signature_at, loop_wall_s(loop),
 			       &primary->session));
 		MUST(!primary->session.error);
 		primary->session.algorithm = primary->session.key->algorithm->name;
@@ -118,15 +118,15 @@ static void say(struct primary *primary)
 
 struct ended {
 	bool is_true;
-	enum pull_outcome outcome;
+	enum xfr_in_outcome outcome;
 	struct buf text;
 };
 
-static void on_end(const struct pull_result *result, void *arg)
+static void on_end(const struct xfr_in_result *result, void *arg)
 {
 	struct ended *ended = arg;
 
-	MUST(!ended->is_true && (result->outcome == PULL_FAILED) == (result->why != NULL));
+	MUST(!ended->is_true && (result->outcome == XFR_IN_FAILED) == (result->why != NULL));
 	ended->is_true = true;
 	ended->outcome = result->outcome;
 	ended->text = *result->text;
@@ -155,10 +155,10 @@ static void use(struct ended *ended)
 	struct buf file;
 
 	buf_init(&file, 1 << 20);
-	if (ended->outcome == PULL_NEW)
+	if (ended->outcome == XFR_IN_FULL)
 		load(buf_span(&ended->text));
-	if (ended->outcome == PULL_CHANGES &&
-	    zone_patch(span_str(our_file), buf_span(&ended->text), &file) == ZONE_PATCH_DONE)
+	if (ended->outcome == XFR_IN_DIFF &&
+	    ixfr_apply(span_str(our_file), buf_span(&ended->text), &file) == IXFR_APPLIED)
 		load(buf_span(&file));
 	buf_fini(&file);
 }
@@ -168,23 +168,23 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	static const struct tsig_key key = { SPAN_LIT("\3key\4test\0"), &tsig_algorithms[2],
 					     SPAN_LIT("secret") };
 	struct ended ended = { 0 };
-	struct pull *pull;
+	struct xfr_in *pull;
 
 	if (size == 0)
 		return 0;
 	open_once();
 	bool is_signed = data[0] & HOW_SIGNED;
-	const struct pull_conf conf = { .loop = loop,
+	const struct xfr_in_conf conf = { .loop = loop,
 					.zone = zone_name_wire,
 					.primary = address,
 					.key = is_signed ? &key : NULL,
 					.has_zone = data[0] & HOW_HAS_ZONE,
-					.whole = data[0] & HOW_WHOLE,
+					.force_axfr = data[0] & HOW_WHOLE,
 					.serial = OUR_SERIAL };
 	struct primary primary = { .fd = -1,
 				   .keys = { &key, is_signed },
 				   .script = span_of(data + 1, size - 1) };
-	MUST(pull_begin(&conf, on_end, &ended, &pull) == 0);
+	MUST(xfr_in_start(&conf, on_end, &ended, &pull) == 0);
 	for (unsigned i = 0; !ended.is_true && i < MAX_TURNS; i++) {
 		MUST(loop_turn(loop, 0) == 0);
 		if (primary.fd < 0)
@@ -199,8 +199,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (ended.is_true)
 		use(&ended);
 	else
-		pull_cancel(pull);
-	MUST(!is_signed || !ended.is_true || ended.outcome == PULL_FAILED ||
+		xfr_in_cancel(pull);
+	MUST(!is_signed || !ended.is_true || ended.outcome == XFR_IN_FAILED ||
 	     primary.last_was_signed);
 	buf_fini(&ended.text);
 	close(primary.fd);

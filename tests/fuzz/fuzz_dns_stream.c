@@ -28,7 +28,7 @@ enum {
 };
 
 static struct stage *stage;
-static struct crowd_counts *counts;
+static struct conn_counts *counts;
 static struct tcp_server *servers[2]; /* the second speaks TLS */
 static struct addr addresses[2];
 static SSL_CTX *client_tls;
@@ -65,7 +65,7 @@ static struct tls_context *server_tls(void)
 
 static void open_server(size_t i)
 {
-	const struct tcp_site site = { stage->loop, &stage->serving, counts };
+	const struct tcp_shared site = { stage->loop, &stage->serving, counts };
 	int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
 	MUST(addr_parse(SPAN_LIT("127.0.0.1:0"), &addresses[i]));
@@ -81,7 +81,7 @@ static void open_once(void)
 	stage = stage_new();
 	stage->serving.tls = server_tls();
 	client_tls = SSL_CTX_new(TLS_client_method());
-	MUST(client_tls && crowd_counts_new(&counts) == 0);
+	MUST(client_tls && conn_counts_new(&counts) == 0);
 	open_server(0);
 	open_server(1);
 }
@@ -124,7 +124,7 @@ static void dial(struct client *client, bool tls)
 static void hear(struct client *client)
 {
 	for (;;) {
-		uint8_t *at = buf_room(&client->got, 16384);
+		uint8_t *at = buf_reserve(&client->got, 16384);
 		MUST(at);
 		ssize_t n = client->ssl ? SSL_read(client->ssl, at, 16384)
 					: recv(client->fd, at, 16384, 0);
@@ -187,15 +187,15 @@ static bool next_message(struct span *stream, struct span *ret_message)
 
 static bool is_zone(struct span query, const struct addr *from)
 {
-	struct question question;
-	struct transfer *transfer = NULL;
+	struct dns_request question;
+	struct xfr_out *transfer = NULL;
 
 	answer_read(&stage->serving, query, &question);
 	if (question.outcome != QUERY_OK ||
 	    (question.query.type != DNS_TYPE_AXFR && question.query.type != DNS_TYPE_IXFR))
 		return false;
-	bool given = transfer_new(&stage->serving, &question, from, &transfer) == 0;
-	transfer_free(transfer);
+	bool given = xfr_out_new(&stage->serving, &question, from, &transfer) == 0;
+	xfr_out_free(transfer);
 	return given;
 }
 
@@ -206,8 +206,8 @@ static bool is_of_zone(struct span answer)
 	struct span name;
 
 	MUST(reply_parse(answer, &reply));
-	name = span_from(answer, IMAGE_QUESTION_AT);
-	size_t len = reply.question[0] || answer.len > IMAGE_QUESTION_AT ? wire_name_len(name) : 0;
+	name = span_from(answer, WIRE_QUESTION_AT);
+	size_t len = reply.question[0] || answer.len > WIRE_QUESTION_AT ? wire_name_len(name) : 0;
 	uint16_t type = len ? wire_get_u16(name.at + len) : 0;
 	return reply.rcode == 0 && (type == DNS_TYPE_AXFR || type == DNS_TYPE_IXFR);
 }

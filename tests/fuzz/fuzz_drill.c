@@ -15,13 +15,13 @@ static void as_note(struct span note)
 	struct buf said[2];
 
 	for (size_t i = 0; i < ARRAY_LEN(said); i++) {
-		struct board board = { 0 };
+		struct drill_registry board = { 0 };
 
-		buf_init(&said[i], NOTE_MAX_BYTES);
-		board_merge(&board, i ? buf_span(&said[0]) : note, NULL, now);
-		board_pack(&board, &said[i]);
-		CLEANUP(json_drop) json_t *page = board_to_json(&board, now);
-		MUST(page && !said[i].failed && !board_running(&board, now));
+		buf_init(&said[i], GOSSIP_RECORD_MAX_BYTES);
+		drills_merge(&board, i ? buf_span(&said[0]) : note, NULL, now);
+		drills_pack(&board, &said[i]);
+		CLEANUP(json_drop) json_t *page = drills_to_json(&board, now);
+		MUST(page && !said[i].failed && !drills_running(&board, now));
 	}
 	MUST(span_eq(buf_span(&said[0]), buf_span(&said[1])));
 	buf_fini(&said[0]);
@@ -36,14 +36,14 @@ static const char *word_of(const void *json, const char *key)
 static void as_order(struct span text)
 {
 	char wrong[160];
-	CLEANUP(json_drop) json_t *json = json_from(text, NOTE_MAX_BYTES, wrong, sizeof(wrong));
-	struct fault_order order;
+	CLEANUP(json_drop) json_t *json = json_from(text, GOSSIP_RECORD_MAX_BYTES, wrong, sizeof(wrong));
+	struct fault_spec order;
 
-	if (fault_order_read(word_of, json, &order))
+	if (fault_spec_parse(word_of, json, &order))
 		return;
-	struct fault fault = fault_of(&order, now);
+	struct fault fault = fault_init(&order, now);
 	fault_renew(&fault, now, DRILL_MAX_MS, now);
-	MUST(fault_effect(&fault, mono_add_ms(now, 1000)).dose.error_pct <= 100);
+	MUST(fault_effect(&fault, mono_add_ms(now, 1000)).level.error_pct <= 100);
 	MUST(fault_effect(&fault, mono_add_ms(now, DRILL_LEASE_MS)).strength_pct == 0);
 }
 

@@ -12,22 +12,22 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void fuzz_services(struct door *door, struct span bytes)
+static void fuzz_services(struct pb_decoder *door, struct span bytes)
 {
-	struct view_service services[CONTENT_PAGE_SERVICES];
+	struct view_service services[FACT_PAGE_SERVICES];
 	struct view *view = view_new(0);
 	size_t n = 0;
 
 	MUST(view);
-	if (content_unpack_services(door, bytes, view, services, &n))
-		MUST(n <= CONTENT_PAGE_SERVICES);
+	if (fact_unpack_services(door, bytes, view, services, &n))
+		MUST(n <= FACT_PAGE_SERVICES);
 	view_unref(view);
 }
 
-static void fuzz_service_pages(struct door *door, struct span bytes)
+static void fuzz_service_pages(struct pb_decoder *door, struct span bytes)
 {
 	const struct swim_fact said = {
-		.key = CONTENT_SERVICES, .generation = 1, .version = 1, .bytes = bytes
+		.key = FACT_SERVICES, .generation = 1, .version = 1, .bytes = bytes
 	};
 	struct facts facts = { 0 };
 	struct fact *fact;
@@ -43,17 +43,17 @@ static void fuzz_service_pages(struct door *door, struct span bytes)
 	view_unref(view);
 }
 
-static void fuzz_roster(struct door *door, struct span bytes)
+static void fuzz_roster(struct pb_decoder *door, struct span bytes)
 {
 	static uint8_t packed[SWIM_MAX_FACT_BYTES];
-	struct roster roster, again;
+	struct summary_fact roster, again;
 	struct arena arena;
 
 	arena_init(&arena, SIZE_MAX / 2);
-	if (roster_unpack(door, bytes, &arena, &roster)) {
-		size_t len = roster_pack(door, &roster, packed, sizeof(packed));
+	if (summary_unpack(door, bytes, &arena, &roster)) {
+		size_t len = summary_pack(door, &roster, packed, sizeof(packed));
 
-		MUST(roster_unpack(door, span_of(packed, len), &arena, &again));
+		MUST(summary_unpack(door, span_of(packed, len), &arena, &again));
 		MUST(again.n_rows == roster.n_rows && again.n_services == roster.n_services);
 		MUST(!again.slice == !roster.slice);
 	}
@@ -67,16 +67,16 @@ static void check_keyring(const struct keyring *keyring)
 	MUST(keyring_compare(keyring, keyring) == 0);
 }
 
-static void fuzz_keyring(struct door *door, struct span bytes)
+static void fuzz_keyring(struct pb_decoder *door, struct span bytes)
 {
-	uint8_t packed[CONTENT_MAX_BYTES];
+	uint8_t packed[FACT_MAX_BYTES];
 	struct keyring keyring, again;
 
-	if (!content_unpack_keyring(door, bytes, &keyring))
+	if (!fact_unpack_keyring(door, bytes, &keyring))
 		return;
 	check_keyring(&keyring);
-	size_t len = content_pack_keyring(&keyring, packed);
-	MUST(content_unpack_keyring(door, span_of(packed, len), &again));
+	size_t len = fact_pack_keyring(&keyring, packed);
+	MUST(fact_unpack_keyring(door, span_of(packed, len), &again));
 	MUST(keyring_compare(&keyring, &again) == 0);
 }
 
@@ -102,25 +102,25 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct span bytes = span_of(data, size);
 	struct evictions evictions;
-	struct content_node node;
-	struct content_load load;
-	struct door door;
+	struct node_fact node;
+	struct load_fact load;
+	struct pb_decoder door;
 	bool draining;
 
-	if (size > CONTENT_MAX_BYTES)
+	if (size > FACT_MAX_BYTES)
 		return 0;
-	door_init(&door, SWIM_MAX_FACT_BYTES);
-	if (content_unpack_node(&door, bytes, &node))
+	pb_decoder_init(&door, SWIM_MAX_FACT_BYTES);
+	if (fact_unpack_node(&door, bytes, &node))
 		MUST(node.n_addresses <= MEMBER_MAX_ADDRESSES);
 	fuzz_services(&door, bytes);
 	fuzz_service_pages(&door, bytes);
 	fuzz_roster(&door, bytes);
-	(void)content_unpack_load(&door, bytes, &load);
-	(void)content_unpack_drain(&door, bytes, &draining, &(enum staleness){ REPORT_FRESH });
+	(void)fact_unpack_load(&door, bytes, &load);
+	(void)fact_unpack_drain(&door, bytes, &draining, &(enum staleness){ REPORT_FRESH });
 	fuzz_keyring(&door, bytes);
 	fuzz_keyring_file(bytes);
-	if (evictions_read(fuzz_member_self()->identity->authority, bytes, 0, &evictions))
+	if (evictions_read(fuzz_member_self()->identity->ca, bytes, 0, &evictions))
 		MUST(evictions.number > 0 && evictions.n <= EVICTIONS_MAX);
-	door_fini(&door);
+	pb_decoder_fini(&door);
 	return 0;
 }

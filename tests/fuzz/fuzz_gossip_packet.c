@@ -31,7 +31,7 @@ static void on_deliver(void *arg, const struct member_id *from, const struct add
 	UNREACHABLE(); /* nobody here has a session */
 }
 
-static void on_met(void *arg, const struct proven_member *other, const struct addr *addr)
+static void on_met(void *arg, const struct verified_member *other, const struct addr *addr)
 {
 	(void)arg;
 	(void)other;
@@ -39,7 +39,7 @@ static void on_met(void *arg, const struct proven_member *other, const struct ad
 	UNREACHABLE();
 }
 
-static void on_refused(void *arg, const struct addr *by, enum seal_hint why)
+static void on_refused(void *arg, const struct addr *by, enum envelope_hint why)
 {
 	(void)arg;
 	(void)by;
@@ -51,24 +51,24 @@ static void on_rejected(void *arg, const struct addr *from, enum reject why)
 {
 	(void)arg;
 	(void)from;
-	MUST(reject_word(why));
+	MUST(reject_name(why));
 }
 
 static void fuzz_links(struct span packet)
 {
-	static const struct links_out out = { .send = on_send,
+	static const struct udp_sessions_ops out = { .send = on_send,
 					      .deliver = on_deliver,
-					      .met = on_met,
+					      .established = on_met,
 					      .refused = on_refused,
 					      .rejected = on_rejected };
-	static struct links *links;
+	static struct udp_sessions *links;
 	struct addr from;
 
 	MUST(addr_parse(SPAN_LIT("192.0.2.1:7946"), &from));
 	if (!links)
-		MUST(links_new(fuzz_member_self(), &out, NULL, &links) == 0);
+		MUST(udp_sessions_new(fuzz_member_self(), &out, NULL, &links) == 0);
 	sent_bytes = 0;
-	links_receive(links, mono_read(), 1, &from, packet);
+	udp_sessions_receive(links, mono_read(), 1, &from, packet);
 	MUST(sent_bytes <= packet.len);
 }
 
@@ -77,41 +77,41 @@ static void fuzz_message(struct span bytes)
 {
 	static uint8_t first[SWIM_MAX_STREAM_BYTES], second[SWIM_MAX_STREAM_BYTES];
 	struct swim_message message;
-	struct door in, out;
+	struct pb_decoder in, out;
 
-	door_init(&in, SWIM_MAX_STREAM_BYTES);
-	door_init(&out, SWIM_MAX_STREAM_BYTES);
-	if (wire_decode(&in, bytes, &message) == WIRE_OK) {
+	pb_decoder_init(&in, SWIM_MAX_STREAM_BYTES);
+	pb_decoder_init(&out, SWIM_MAX_STREAM_BYTES);
+	if (swim_decode(&in, bytes, &message) == CODEC_OK) {
 		MUST(swim_message_ok(&message));
-		size_t len = wire_encode(&out, &message, first, sizeof(first));
+		size_t len = swim_encode(&out, &message, first, sizeof(first));
 		if (len > 0) {
-			MUST(wire_decode(&in, span_of(first, len), &message) == WIRE_OK);
-			MUST(wire_encode(&out, &message, second, sizeof(second)) == len);
+			MUST(swim_decode(&in, span_of(first, len), &message) == CODEC_OK);
+			MUST(swim_encode(&out, &message, second, sizeof(second)) == len);
 			MUST(memcmp(first, second, len) == 0);
 		}
 	}
-	door_fini(&in);
-	door_fini(&out);
+	pb_decoder_fini(&in);
+	pb_decoder_fini(&out);
 }
 
 static void fuzz_events(struct span bytes)
 {
 	static uint8_t first[SWIM_MAX_STREAM_BYTES], second[SWIM_MAX_STREAM_BYTES];
 	struct events_message message;
-	struct door in, out;
+	struct pb_decoder in, out;
 
-	door_init(&in, SWIM_MAX_STREAM_BYTES);
-	door_init(&out, SWIM_MAX_STREAM_BYTES);
-	if (events_decode(&in, bytes, &message) == WIRE_OK) {
+	pb_decoder_init(&in, SWIM_MAX_STREAM_BYTES);
+	pb_decoder_init(&out, SWIM_MAX_STREAM_BYTES);
+	if (events_decode(&in, bytes, &message) == CODEC_OK) {
 		MUST(events_message_ok(&message));
 		size_t len = events_encode(&out, &message, first, sizeof(first));
 		MUST(len > 0);
-		MUST(events_decode(&in, span_of(first, len), &message) == WIRE_OK);
+		MUST(events_decode(&in, span_of(first, len), &message) == CODEC_OK);
 		MUST(events_encode(&out, &message, second, sizeof(second)) == len);
 		MUST(memcmp(first, second, len) == 0);
 	}
-	door_fini(&in);
-	door_fini(&out);
+	pb_decoder_fini(&in);
+	pb_decoder_fini(&out);
 }
 
 static void fuzz_secrets(struct span bytes)
@@ -119,15 +119,15 @@ static void fuzz_secrets(struct span bytes)
 	uint8_t at[SWIM_MAX_DATAGRAM_BYTES];
 	struct secrets_ring first, second;
 	enum member_role role;
-	struct door door;
+	struct pb_decoder door;
 
-	door_init(&door, SWIM_MAX_STREAM_BYTES);
-	if (secrets_decode(&door, bytes, &role, &first) == WIRE_OK) {
+	pb_decoder_init(&door, SWIM_MAX_STREAM_BYTES);
+	if (secrets_decode(&door, bytes, &role, &first) == CODEC_OK) {
 		size_t len = secrets_encode(role, &first, at, sizeof(at));
-		MUST(secrets_decode(&door, span_of(at, len), &role, &second) == WIRE_OK);
+		MUST(secrets_decode(&door, span_of(at, len), &role, &second) == CODEC_OK);
 		MUST(memcmp(first.keys, second.keys, sizeof(first.keys)) == 0);
 	}
-	door_fini(&door);
+	pb_decoder_fini(&door);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -23,7 +23,7 @@ static void on_deliver(void *arg, const struct member_id *from, const struct add
 	UNREACHABLE(); /* a stranger has no session */
 }
 
-static void on_met(void *arg, const struct proven_member *other, const struct addr *addr)
+static void on_met(void *arg, const struct verified_member *other, const struct addr *addr)
 {
 	(void)arg;
 	(void)other;
@@ -39,7 +39,7 @@ static void on_lost(void *arg, const struct member_id *id, const struct addr *ad
 	MUST(tcp_loss_name(why));
 }
 
-static void on_refused(void *arg, const struct addr *by, enum seal_hint why)
+static void on_refused(void *arg, const struct addr *by, enum envelope_hint why)
 {
 	(void)arg;
 	(void)by;
@@ -51,12 +51,12 @@ static void on_rejected(void *arg, const struct addr *from, enum reject why)
 {
 	(void)arg;
 	(void)from;
-	MUST(reject_word(why));
+	MUST(reject_name(why));
 	ended = true;
 }
 
-static const struct tcp_out out = { .deliver = on_deliver,
-				    .met = on_met,
+static const struct tcp_ops out = { .deliver = on_deliver,
+				    .established = on_met,
 				    .lost = on_lost,
 				    .refused = on_refused,
 				    .rejected = on_rejected };
@@ -67,7 +67,7 @@ static socklen_t address_len = sizeof(sa_family_t); /* the kernel chooses an abs
 
 static void open_once(void)
 {
-	static struct tcp *tcp;
+	static struct cluster_tcp *tcp;
 	int fd;
 
 	if (tcp)
@@ -78,7 +78,7 @@ static void open_once(void)
 	address_len = sizeof(address);
 	MUST(getsockname(fd, (struct sockaddr *)&address, &address_len) == 0);
 	MUST(loop_new("fuzz", &loop) == 0);
-	MUST(tcp_new(loop, fuzz_member_self(), fd, &out, NULL, &tcp) == 0);
+	MUST(cluster_tcp_new(loop, fuzz_member_self(), fd, &out, NULL, &tcp) == 0);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

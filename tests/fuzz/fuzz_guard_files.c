@@ -32,10 +32,10 @@ static void rules_scan(struct span text)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct span text = span_of(data, size);
-	char reterr[KEPT_ERROR_BYTES] = "";
-	struct kept_text *made;
+	char reterr[CRED_ERROR_BYTES] = "";
+	struct cred_data *made;
 
-	if (users_read(text, 0, &made, reterr) == 0)
+	if (htpasswd_read(text, 0, &made, reterr) == 0)
 		snapshot_unref(&made->snapshot);
 	else
 		MUST(reterr[0]);

@@ -13,7 +13,7 @@ struct result {
 	int outcome;
 	size_t eaten, n_data, n_trailers;
 	uint64_t sum;
-	enum http_fault_kind fault;
+	enum http_error_kind fault;
 };
 
 static struct result decode(struct span input, size_t step, bool lenient)
@@ -41,8 +41,8 @@ static struct result decode(struct span input, size_t step, bool lenient)
 			result.sum = result.sum * 31 + data.at[i];
 	}
 	MUST(h1_body_ended(&body) == (result.outcome == H1_BODY_END));
-	MUST(result.outcome != H1_BODY_MALFORMED || body.fault);
-	result.fault = body.fault;
+	MUST(result.outcome != H1_BODY_MALFORMED || body.error);
+	result.fault = body.error;
 	return result;
 }
 
@@ -65,11 +65,11 @@ static void trailers_read(struct span input, bool lenient)
 		memcpy(in.block->bytes, input.at, in.block->len);
 	h1_body_init(&in.decoder, HTTP_BODY_STREAM, 0);
 	in.decoder.lenient = lenient;
-	while (r == H1_BODY_MORE && h1_in_left(&in).len) {
+	while (r == H1_BODY_MORE && h1_in_unread(&in).len) {
 		r = h1_in_decode(&in);
 		chain_clear(&in.body);
 	}
-	if (r == H1_BODY_END && h1_trailers_take(&in, &arena, &trailers) == H1_PARSED && trailers)
+	if (r == H1_BODY_END && h1_trailers_parse(&in, &arena, &trailers) == H1_PARSED && trailers)
 		MUST(!http_head_find(trailers, HTTP_NAME_CONTENT_LENGTH) &&
 		     !http_head_find(trailers, HTTP_NAME_HOST));
 	h1_in_fini(&in);
@@ -101,7 +101,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct result lenient = check(span_of(data, size), true);
 
 	/* The modes differ only with a fault, after which the connection is not reused. */
-	MUST((strict.outcome == H1_BODY_MALFORMED) == (lenient.fault != HTTP_FAULT_NONE));
+	MUST((strict.outcome == H1_BODY_MALFORMED) == (lenient.fault != HTTP_ERROR_NONE));
 	MUST(lenient.fault || (strict.eaten == lenient.eaten && strict.sum == lenient.sum));
 	return 0;
 }

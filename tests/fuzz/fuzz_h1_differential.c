@@ -101,10 +101,10 @@ static bool same_fields(const struct http_head *head, const struct peer *peer)
 {
 	unsigned at = 0;
 
-	for (unsigned i = 0; i < head->n_fields; i++, at++) {
+	for (unsigned i = 0; i < head->n_headers; i++, at++) {
 		while (at < peer->n_fields &&
-		       !(span_eq(peer->fields[at].name, head->fields[i].name) &&
-			 span_eq(span_trim(peer->fields[at].value), head->fields[i].value)))
+		       !(span_eq(peer->fields[at].name, head->headers[i].name) &&
+			 span_eq(span_trim(peer->fields[at].value), head->headers[i].value)))
 			at++;
 		if (at == peer->n_fields)
 			return false;

@@ -28,10 +28,10 @@ static struct span rewrite(const struct http_head *head, uint8_t *at)
 	add(at, &len, SPAN_LIT(" HTTP/1.1\r\nHost: "));
 	add(at, &len, head->authority.len ? head->authority : SPAN_LIT("none"));
 	add(at, &len, SPAN_LIT("\r\n"));
-	for (size_t i = 0; i < head->n_fields; i++) {
-		add(at, &len, head->fields[i].name);
+	for (size_t i = 0; i < head->n_headers; i++) {
+		add(at, &len, head->headers[i].name);
 		add(at, &len, SPAN_LIT(":"));
-		add(at, &len, head->fields[i].value);
+		add(at, &len, head->headers[i].value);
 		add(at, &len, SPAN_LIT("\r\n"));
 	}
 	if (head->body == HTTP_BODY_LENGTH) {
@@ -47,7 +47,7 @@ static struct span rewrite(const struct http_head *head, uint8_t *at)
 
 static void check(struct span text, const struct http_head *head, struct arena *arena)
 {
-	const struct h1_limits wide = { 2048, 4096, HTTP_MAX_FIELDS };
+	const struct h1_limits wide = { 2048, 4096, HTTP_MAX_HEADERS };
 	uint8_t again_text[4096];
 	struct http_head again;
 	struct h1_parsed parsed;
@@ -63,7 +63,7 @@ static void check(struct span text, const struct http_head *head, struct arena *
 	int r = h1_parse_request(rewrite(head, again_text), head->scheme, &wide, arena, &again,
 				 &parsed);
 	MUST(r == H1_PARSED);
-	MUST(span_eq(again.target, head->target) && again.n_fields == head->n_fields);
+	MUST(span_eq(again.target, head->target) && again.n_headers == head->n_headers);
 	MUST(again.body == head->body && again.body_length == head->body_length);
 	MUST(!head->host.len || span_eq(again.host, head->host));
 }

@@ -57,14 +57,14 @@ static bool has_valid_lines(struct span head)
 /* Without a fault the head goes to the parser as it is, and otherwise after repair. */
 static void repair(struct span head)
 {
-	enum http_fault_kind fault = h1_diagnose(head).kind;
+	enum http_error_kind fault = h1_diagnose(head).kind;
 	struct arena arena;
 
 	if (!fault) {
 		MUST(has_valid_lines(head));
 		parse(head, HTTP_METHOD_GET);
 	}
-	if (!http_fault_is_tolerable(fault))
+	if (!http_error_is_tolerable(fault))
 		return;
 	arena_init(&arena, 65536);
 	struct span repaired = h1_repair(head, &arena);

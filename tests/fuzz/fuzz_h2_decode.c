@@ -41,19 +41,19 @@ static int decode(struct span block, size_t piece, uint8_t how, struct arena *ar
 
 static void same(const struct http_head *a, const struct http_head *b)
 {
-	MUST(a->n_fields == b->n_fields && a->body == b->body && a->status == b->status &&
+	MUST(a->n_headers == b->n_headers && a->body == b->body && a->status == b->status &&
 	     a->body_length == b->body_length);
 	MUST(span_eq(a->target, b->target) && span_eq(a->host, b->host));
-	for (size_t i = 0; i < a->n_fields; i++)
-		MUST(span_eq(a->fields[i].name, b->fields[i].name) &&
-		     span_eq(a->fields[i].value, b->fields[i].value));
+	for (size_t i = 0; i < a->n_headers; i++)
+		MUST(span_eq(a->headers[i].name, b->headers[i].name) &&
+		     span_eq(a->headers[i].value, b->headers[i].value));
 }
 
 static void fields_check(const struct http_head *head)
 {
-	MUST(head->n_fields <= limits.max_fields);
-	for (size_t i = 0; i < head->n_fields; i++) {
-		const struct http_field *field = &head->fields[i];
+	MUST(head->n_headers <= limits.max_headers);
+	for (size_t i = 0; i < head->n_headers; i++) {
+		const struct http_header *field = &head->headers[i];
 		MUST(http_is_token(field->name) && http_all(field->value, HTTP_CHAR_VALUE));
 		MUST(span_trim(field->value).len == field->value.len);
 		MUST(field->id != HTTP_NAME_CONNECTION && field->id != HTTP_NAME_CONTENT_LENGTH &&
@@ -65,7 +65,7 @@ static void fields_check(const struct http_head *head)
 /* To HTTP/1.1 and back: one request, the same. */
 static void forward_check(const struct http_head *head, struct arena *arena)
 {
-	static const struct h1_limits wide = { 16384, 32768, HTTP_MAX_FIELDS };
+	static const struct h1_limits wide = { 16384, 32768, HTTP_MAX_HEADERS };
 	struct http_head again;
 	struct h1_parsed parsed;
 	struct buf text;
@@ -75,12 +75,12 @@ static void forward_check(const struct http_head *head, struct arena *arena)
 	buf_init(&text, 65536);
 	buf_printf(&text, "%.*s %.*s HTTP/1.1\r\nHost: %.*s\r\n", SPAN_FMT(head->method_text),
 		   SPAN_FMT(head->target), SPAN_FMT(head->authority));
-	for (size_t i = 0; i < head->n_fields; i++)
-		buf_printf(&text, "%.*s: %.*s\r\n", SPAN_FMT(head->fields[i].name),
-			   SPAN_FMT(head->fields[i].value));
+	for (size_t i = 0; i < head->n_headers; i++)
+		buf_printf(&text, "%.*s: %.*s\r\n", SPAN_FMT(head->headers[i].name),
+			   SPAN_FMT(head->headers[i].value));
 	buf_add_str(&text, "\r\n");
 	int r = h1_parse_request(buf_span(&text), head->scheme, &wide, arena, &again, &parsed);
-	MUST(r == H1_PARSED && again.n_fields == head->n_fields);
+	MUST(r == H1_PARSED && again.n_headers == head->n_headers);
 	MUST(span_eq(again.target, head->target) && span_eq(again.host, head->host));
 	buf_fini(&text);
 }
@@ -99,7 +99,7 @@ static void encode_check(const struct http_head *head, struct arena *arena)
 	int r = decode(buf_span(&block), SIZE_MAX, H2_BLOCK_REQUEST, arena, &again);
 	MUST(r == H2_DECODED || r == H2_DECODED_LARGE);
 	if (r == H2_DECODED)
-		MUST(span_eq(again.target, head->target) && again.n_fields == head->n_fields);
+		MUST(span_eq(again.target, head->target) && again.n_headers == head->n_headers);
 	buf_fini(&block);
 }
 

@@ -122,7 +122,7 @@ static void on_body(void *arg, struct chain *body, bool end)
 static void on_trailers(void *arg, const struct http_head *trailers)
 {
 	(void)arg;
-	MUST(trailers->n_fields <= HTTP_MAX_FIELDS);
+	MUST(trailers->n_headers <= HTTP_MAX_HEADERS);
 }
 
 static void on_writable(void *arg)
@@ -146,7 +146,7 @@ static const struct request_events events = {
 	.on_body = on_body,
 	.on_trailers = on_trailers,
 	.on_writable = on_writable,
-	.on_fault = on_fault,
+	.on_body_error = on_fault,
 	.on_gone = on_gone,
 	.on_sent = free,
 };
@@ -157,9 +157,9 @@ static void head_check(const struct http_head *head)
 	MUST(head->method_text.len && head->target.len && head->host.len);
 	for (size_t i = 0; i < head->target.len; i++)
 		MUST(head->target.at[i] > ' ' && head->target.at[i] != 0x7f);
-	for (size_t i = 0; i < head->n_fields; i++) {
-		struct span value = head->fields[i].value;
-		MUST(head->fields[i].name.len && head->fields[i].name.at[0] != ':');
+	for (size_t i = 0; i < head->n_headers; i++) {
+		struct span value = head->headers[i].value;
+		MUST(head->headers[i].name.len && head->headers[i].name.at[0] != ':');
 		for (size_t k = 0; k < value.len; k++)
 			MUST(value.at[k] >= ' ' || value.at[k] == '\t');
 	}
@@ -349,7 +349,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	static uint8_t expanded[IN_BYTES];
 	struct block *taken[SLAB_BLOCKS];
-	struct h2_limits limits = h2_limits_usual;
+	struct h2_limits limits = h2_default_limits;
 	struct h2_servers servers;
 	size_t n_taken = 0;
 	struct conn *conn;
@@ -364,7 +364,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		in = span_of(expanded, frames_expand(in, expanded));
 	limits.max_streams = 16;
 	limits.drain_grace_ms = 0;
-	const struct exchange_maker maker = { begin, NULL, slab, loop, metrics };
+	const struct exchange_factory maker = { begin, NULL, slab, loop, metrics };
 	h2_servers_init(&servers, &maker, &limits);
 	MUST(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, fds) == 0);
 	const struct addr from = { .len = 0 };

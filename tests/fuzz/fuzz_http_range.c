@@ -130,8 +130,8 @@ static void tags_line(struct span line, const struct validators *stored)
 	while (entity_tag_next(&rest, &tag)) {
 		MUST(tag.opaque.len > 0 && rest.len < n_rest);
 		n_rest = rest.len;
-		weakly |= stored->has_etag && entity_tag_same_weakly(&tag, &stored->etag);
-		strongly |= stored->has_etag && entity_tag_same_strongly(&tag, &stored->etag);
+		weakly |= stored->has_etag && entity_tag_weak_eq(&tag, &stored->etag);
+		strongly |= stored->has_etag && entity_tag_strong_eq(&tag, &stored->etag);
 	}
 	MUST(weakly || !strongly);
 	MUST(http_head_init(&request, &arena) == 0);
@@ -145,7 +145,7 @@ static void tags_line(struct span line, const struct validators *stored)
 	     (strongly ? PRECONDITION_PASSED : PRECONDITION_FAILED));
 	MUST(http_head_init(&request, &arena) == 0);
 	MUST(http_head_add(&request, HTTP_NAME_IF_RANGE, line) == 0);
-	MUST(strongly || !precondition_takes_range(&request, stored, 0));
+	MUST(strongly || !precondition_allows_range(&request, stored, 0));
 }
 
 /* The text says the same as what it was made of. */
@@ -160,11 +160,11 @@ static void codings_line(struct span line)
 	accept_encoding_read(&request, &accept);
 	for (size_t i = 0; i < HTTP_N_CODINGS; i++)
 		MUST(accept.q_permille[i] <= 1000 &&
-		     (accept.takes >> i & 1) == (accept.q_permille[i] > 0));
+		     (accept.accepted >> i & 1) == (accept.q_permille[i] > 0));
 	struct span said = accept_encoding_text(&accept, HTTP_CODINGS_ALL, text);
 	MUST(http_head_set(&request, HTTP_NAME_ACCEPT_ENCODING, said) == 0);
 	accept_encoding_read(&request, &again);
-	MUST(again.takes == accept.takes);
+	MUST(again.accepted == accept.accepted);
 	MUST(span_eq(accept_encoding_text(&again, HTTP_CODINGS_ALL, again_text), said));
 }
 
@@ -185,7 +185,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		content_range_line(line);
 		tags_line(line, &stored);
 		codings_line(line);
-		arena_empty(&arena);
+		arena_reset(&arena);
 	}
 	arena_fini(&arena);
 	return 0;

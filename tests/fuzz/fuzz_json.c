@@ -24,7 +24,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		json_t *again = json_from(buf_span(&out), 8 << 20, error, sizeof(error));
 		MUST(again && json_equal(json, again));
 	}
-	buf_empty(&out);
+	buf_reset(&out);
 	MUST(object && json_set_span(object, "text", span_of(data, size)) == 0);
 	json_into(&out, object);
 	MUST(!out.failed);

@@ -16,8 +16,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		"eyJhbGciOiJFZERTQSJ9.e30.AAAA", /* EdDSA */
 		"eyJhbGciOiJIUzI1NiJ9.e30.AAAA", /* HS256 */
 	};
-	char reterr[KEPT_ERROR_BYTES] = "";
-	struct kept_text *keys;
+	char reterr[CRED_ERROR_BYTES] = "";
+	struct cred_data *keys;
 
 	if (jwt_keys_read(span_of(data, size), JWT_ALG_NONE, &keys, reterr) < 0) {
 		MUST(reterr[0]);
@@ -26,7 +26,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	for (size_t i = 0; i < ARRAY_LEN(tokens); i++) {
 		struct jwt_token token;
 		MUST(jwt_token_read(span_str(tokens[i]), &token));
-		MUST(jwt_keys_verify(keys, &token) != JWT_KEYS_RIGHT);
+		MUST(jwt_keys_verify(keys, &token) != JWT_KEYS_VALID);
 		jwt_token_fini(&token);
 	}
 	snapshot_unref(&keys->snapshot);

@@ -16,15 +16,15 @@ static void look(struct buf *bytes)
 	static const struct dnskey key = { .tag = 1, .algorithm = DNSKEY_ED25519, .rdata_len = 36 };
 	const struct span rdata[] = { SPAN_LIT("\300\0\2\1") };
 	const struct rrset set = { SPAN_LIT("\3www\4test\0"), DNS_TYPE_A, 60, rdata, 1 };
-	const struct ledger_wish wish = { &key, SPAN_LIT("\4test\0"), &set, NOW_S, NOW_S + DAY_S };
-	struct ledger *ledger = NULL;
-	struct rrsig_made made;
+	const struct sig_query wish = { &key, SPAN_LIT("\4test\0"), &set, NOW_S, NOW_S + DAY_S };
+	struct sig_store *ledger = NULL;
+	struct rrsig_value made;
 	struct buf scratch;
 
 	buf_init(&scratch, SIZE_MAX);
-	if (ledger_open(bytes, &ledger) == 0 && ledger_find(ledger, &wish, &scratch, &made))
+	if (sig_store_open(bytes, &ledger) == 0 && sig_store_find(ledger, &wish, &scratch, &made))
 		MUST((int32_t)(made.ends_s - (uint32_t)wish.until_s) >= 0);
-	ledger_free(ledger);
+	sig_store_free(ledger);
 	buf_fini(&scratch);
 	buf_fini(bytes);
 }

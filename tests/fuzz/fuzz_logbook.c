@@ -11,10 +11,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	BRIDGE bridge = bridge_new("steering: {room: {period: 1s}}", "policy: latency");
 
-	(void)pilot_recall(bridge->pilot, span_of(data, size), bridge->moment);
+	(void)planner_load(bridge->pilot, span_of(data, size), bridge->moment);
 	bridge->edges[DUBLIN].load_rps[WEB] = 2000;
 	bridge_pass(bridge, 1);
-	json_decref(orders_to_json(pilot_orders(bridge->pilot), bridge->moment.now));
+	json_decref(overrides_to_json(planner_overrides(bridge->pilot), bridge->moment.now));
 	bridge_restart(bridge, 1);
 	MUST(bridge_region(bridge, NOWHERE) >= 0);
 	return 0;

@@ -38,7 +38,7 @@ static inline const struct handshake_self *fuzz_member_self(void)
 	MUST(sign_key_new(authority_seed, &authority) == 0);
 	sign_key_public(authority, keyring.cluster_public);
 	MUST(keyring_derive(&keyring) == 0);
-	MUST(verify_key_new(keyring.cluster_public, &identity.authority) == 0);
+	MUST(verify_key_new(keyring.cluster_public, &identity.ca) == 0);
 	MUST(sign_key_new(seed, &identity.key) == 0);
 	fuzz_member_certify(&identity, authority);
 	return &self;

@@ -55,7 +55,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		leaf = read_pem(leaf_pem);
 	}
 	/* Only who has the key can make one that is believed. */
-	if (ocsp_judge(leaf, issuer, span_of(data, size), NOW_S, &validity) != OCSP_USELESS)
+	if (ocsp_verify(leaf, issuer, span_of(data, size), NOW_S, &validity) != OCSP_INVALID)
 		MUST(validity.until_s > NOW_S && validity.from_s <= validity.until_s);
 	return 0;
 }

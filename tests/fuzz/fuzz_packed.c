@@ -21,15 +21,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct http_head head;
 	struct arena arena;
 
-	if (!packed_is_sound(span_of(data, size)))
+	if (!packed_is_valid(span_of(data, size)))
 		return 0;
 	arena_init(&arena, 1 << 20);
 	MUST(http_head_init(&head, &arena) == 0);
 	int r = packed_read(span_of(data, size), &head);
-	for (uint16_t i = 0; i < head.n_fields; i++) {
-		within(head.fields[i].name, data, size);
-		within(head.fields[i].value, data, size);
-		MUST(http_name_lookup(head.fields[i].name) == head.fields[i].id);
+	for (uint16_t i = 0; i < head.n_headers; i++) {
+		within(head.headers[i].name, data, size);
+		within(head.headers[i].value, data, size);
+		MUST(http_name_lookup(head.headers[i].name) == head.headers[i].id);
 	}
 	MUST(r == 0 || r == -ENOBUFS); /* more fields than a head may have */
 	if (r == 0) {

@@ -26,7 +26,7 @@ static void free_reading_check(struct span path, struct arena *arena)
 {
 	struct span read, segment;
 
-	if (path_read_freely(path, arena, &read) < 0 || !span_starts(path, SPAN_LIT("/")))
+	if (path_resolve_lenient(path, arena, &read) < 0 || !span_starts(path, SPAN_LIT("/")))
 		return;
 	MUST(span_starts(read, SPAN_LIT("/")) && read.len <= path.len);
 	while (span_cut(&read, '/', &segment))
@@ -46,7 +46,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		segments_check(normal);
 		(void)path_is_hidden(normal);
 		(void)path_extension(normal);
-		struct span coded = uri_encode(normal, URI_NAMES, &arena);
+		struct span coded = uri_encode(normal, URI_FILE_PATH, &arena);
 		if (coded.at && path_normalize(coded, &arena, &again) == PATH_OK)
 			MUST(span_eq(again, normal));
 		else

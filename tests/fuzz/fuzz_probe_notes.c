@@ -10,25 +10,25 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void on_ask(const struct ask *ask, void *arg)
+static void on_ask(const struct probe_request *ask, void *arg)
 {
 	CLEANUP(buf_fini) struct buf again;
 
 	(void)arg;
-	buf_init(&again, NOTE_MAX_BYTES);
+	buf_init(&again, GOSSIP_RECORD_MAX_BYTES);
 	MUST(!strpbrk(ask->host, "/@:\r\n ") && ask->path[0] == '/' &&
 	     !strpbrk(ask->path, "\r\n "));
-	MUST(ask->interval_ms >= ASK_MIN_MS && ask->timeout_ms >= ASK_MIN_MS);
+	MUST(ask->interval_ms >= PROBE_MIN_MS && ask->timeout_ms >= PROBE_MIN_MS);
 	for (size_t i = 0; i < ask->n_targets; i++)
 		MUST(ask->targets[i]->n_addresses > 0);
 	(void)status_set_of(ask->statuses, ask->n_statuses);
-	MUST(asks_pack(ask, 1, &again) == 0);
+	MUST(probe_requests_pack(ask, 1, &again) == 0);
 }
 
-static void on_sight(const struct sight *sight, void *arg)
+static void on_sight(const struct probe_result *sight, void *arg)
 {
 	(void)arg;
-	MUST(sight->n_failed <= SIGHT_MOST_FAILED && strlen(sight->region) < VIEW_NAME_MAX);
+	MUST(sight->n_failed <= PROBE_MAX_FAILED && strlen(sight->region) < VIEW_NAME_MAX);
 }
 
 static void on_result(const struct reach_result *result, void *arg)
@@ -44,18 +44,18 @@ static void on_target(const struct reach_target *target, void *arg)
 	const struct reach_request *request = arg;
 
 	MUST(addr_port(&target->addr) > 0 && target->region < request->n_regions);
-	MUST(!target->check || target->check->interval_ms >= ASK_MIN_MS);
+	MUST(!target->check || target->check->interval_ms >= PROBE_MIN_MS);
 }
 
 static void read_reach_note(struct span bytes)
 {
 	CLEANUP(arena_fini) struct arena arena;
 	const struct view nobody = { .n_members = 0 };
-	struct reach_note note;
+	struct reach_record note;
 	uint64_t least_key = 0;
 
 	arena_init(&arena, 32768);
-	if (!reach_note_read(bytes, &arena, &note))
+	if (!reach_record_read(bytes, &arena, &note))
 		return;
 	reach_results_each(note.results, on_result, &least_key);
 	const struct reach_request *request = reach_request_read(note.request, &arena);
@@ -70,8 +70,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	CLEANUP(arena_fini) struct arena arena;
 
 	arena_init(&arena, 16384); /* so that it runs out, too */
-	asks_read(span_of(data, size), &arena, on_ask, NULL);
-	sights_read(span_of(data, size), on_sight, NULL);
+	probe_requests_read(span_of(data, size), &arena, on_ask, NULL);
+	probe_results_read(span_of(data, size), on_sight, NULL);
 	read_reach_note(span_of(data, size));
 	return 0;
 }

@@ -20,7 +20,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct span rest = span_of(data, size), line;
 	struct kubernetes_state kubernetes = { .watches = false };
 	struct etcd_state etcd = { .revision = 0 };
-	struct registry_book book = { .n_servers = 0 };
+	struct registry_entries book = { .n_servers = 0 };
 	struct origin_conf *servers = NULL;
 	char reterr[REGISTRY_TEXT];
 
@@ -32,21 +32,21 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	kubernetes_init(&kubernetes, &conf, &book);
 	while (span_cut(&rest, '\n', &line)) {
 		long status = line.len && line.at[0] == '!' ? 410 : 200;
-		struct registry_ask ask = { .streams = false };
+		struct registry_request ask = { .streams = false };
 		buf_init(&ask.path, 4096);
 		buf_init(&ask.body, 8192);
 		buf_init(&ask.header, 8192);
 		line = span_from(line, status == 410);
 		enum registry_outcome outcome;
 		if (is_etcd) {
-			etcd_ask(&etcd, &ask);
-			outcome = etcd_hear(&etcd, status, line, reterr);
+			etcd_build_request(&etcd, &ask);
+			outcome = etcd_parse(&etcd, status, line, reterr);
 		} else {
-			kubernetes_ask(&kubernetes, &ask);
-			outcome = kubernetes_hear(&kubernetes, status, line, reterr);
+			kubernetes_build_request(&kubernetes, &ask);
+			outcome = kubernetes_parse(&kubernetes, status, line, reterr);
 			MUST(kubernetes_fill(&kubernetes, reterr) == 0);
 		}
-		if (outcome == REGISTRY_LOST || outcome == REGISTRY_WRONG) {
+		if (outcome == REGISTRY_RELIST || outcome == REGISTRY_ERROR) {
 			etcd_relist(&etcd);
 			kubernetes_relist(&kubernetes);
 		}
@@ -56,9 +56,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		buf_fini(&ask.body);
 		buf_fini(&ask.header);
 	}
-	MUST(registry_book_read(&book, &servers) == 0);
+	MUST(registry_entries_read(&book, &servers) == 0);
 	free(servers);
 	kubernetes_fini(&kubernetes);
-	registry_book_clear(&book);
+	registry_entries_clear(&book);
 	return 0;
 }

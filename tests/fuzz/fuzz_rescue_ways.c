@@ -10,19 +10,19 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	const struct chart_source source = { .ways = span_of(data, size) };
-	struct chart *chart = chart_new(&source, &(struct member_id){ { 0 } }, "home");
+	const struct target_source source = { .routes = span_of(data, size) };
+	struct target_snapshot *chart = target_snapshot_new(&source, &(struct member_id){ { 0 } }, "home");
 	struct rescue_row *rows;
 	struct buf again;
 	size_t n;
 
-	buf_init(&again, NOTE_MAX_BYTES);
-	if (chart && rescue_pack(chart->ways.rows, chart->ways.n_rows, &again) == 0 &&
+	buf_init(&again, GOSSIP_RECORD_MAX_BYTES);
+	if (chart && rescue_pack(chart->routes.rows, chart->routes.n_rows, &again) == 0 &&
 	    rescue_unpack(buf_span(&again), "home", &chart->arena, &rows, &n))
-		MUST(n == chart->ways.n_rows);
-	for (size_t i = 0; chart && i < chart->ways.n_regions; i++)
-		MUST(chart_region(chart, chart->ways.regions[i].name)->n_edges <= CHART_MAX_EDGES);
+		MUST(n == chart->routes.n_rows);
+	for (size_t i = 0; chart && i < chart->routes.n_regions; i++)
+		MUST(target_snapshot_region(chart, chart->routes.regions[i].name)->n_edges <= TARGET_MAX_EDGES);
 	buf_fini(&again);
-	chart_unref(chart);
+	target_snapshot_unref(chart);
 	return 0;
 }

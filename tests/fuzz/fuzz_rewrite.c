@@ -33,7 +33,7 @@ static const struct route_redirect_conf redirects[] = {
 };
 
 static struct rewrite *rewrite[ARRAY_LEN(rewrites)];
-static struct answer *answer[ARRAY_LEN(redirects)];
+static struct direct_response *answer[ARRAY_LEN(redirects)];
 
 static void open_all(void)
 {
@@ -44,10 +44,10 @@ static void open_all(void)
 	for (size_t i = 0; i < ARRAY_LEN(rewrites) && !rewrite[i]; i++)
 		MUST(rewrite_new(&rewrites[i], SPAN_LIT("/a/"), &rewrite[i], &place, reterr) == 0);
 	for (size_t i = 0; i < ARRAY_LEN(redirects) && !answer[i]; i++)
-		MUST(answer_new(&no_text, &redirects[i], &answer[i], &place, reterr) == 0);
+		MUST(direct_response_new(&no_text, &redirects[i], &answer[i], &place, reterr) == 0);
 }
 
-static void rewrites_check(const struct http_head *request, struct facts *facts,
+static void rewrites_check(const struct http_head *request, struct request_info *facts,
 			   struct arena *arena)
 {
 	for (size_t i = 0; i < ARRAY_LEN(rewrites); i++) {
@@ -59,20 +59,20 @@ static void rewrites_check(const struct http_head *request, struct facts *facts,
 		MUST(span_find(to.path, '?') == to.path.len);
 		MUST(to.target.len == to.path.len + to.query.len + (to.query.len > 0));
 		if (rewrites[i].path || rewrites[i].prefix)
-			MUST(!span_starts(to.path, SPAN_LIT("//")) && !uri_path_climbs(to.path));
+			MUST(!span_starts(to.path, SPAN_LIT("//")) && !uri_path_has_dotdot(to.path));
 	}
 }
 
-static void redirects_check(const struct http_head *request, struct facts *facts,
+static void redirects_check(const struct http_head *request, struct request_info *facts,
 			    struct arena *arena)
 {
-	const struct answer_from from = { .scheme = SPAN_LIT("http"),
+	const struct redirect_base from = { .scheme = SPAN_LIT("http"),
 					  .authority = SPAN_LIT("a.example"),
 					  .target = request->target };
 
 	for (size_t i = 0; i < ARRAY_LEN(redirects); i++) {
 		struct span location;
-		if (answer_location(answer[i], &from, facts, arena, &location) != ANSWER_MADE)
+		if (direct_response_location(answer[i], &from, facts, arena, &location) != REDIRECT_OK)
 			continue;
 		for (size_t at = 0; at < location.len; at++)
 			MUST(location.at[at] > ' ' && location.at[at] < 0x7f);
@@ -84,27 +84,27 @@ static void redirects_check(const struct http_head *request, struct facts *facts
 static void turned_check(struct span location, struct arena *arena)
 {
 	static const char *const instead[] = { "/", "/in/" };
-	struct turn_back way = { .scheme = SPAN_LIT("https"),
+	struct location_mapping way = { .scheme = SPAN_LIT("https"),
 				 .authority = SPAN_LIT("a.example"),
 				 .sent = SPAN_LIT("b"),
 				 .prefix = SPAN_LIT("/a/") };
 
 	for (size_t i = 0; i < ARRAY_LEN(instead); i++) {
-		way.instead = span_str(instead[i]);
+		way.replacement = span_str(instead[i]);
 		way.prefix = i ? SPAN_LIT("/") : SPAN_LIT("/a/");
-		struct span read = turn_back(&way, location, arena);
+		struct span read = location_rewrite(&way, location, arena);
 		MUST(read.at);
 		MUST(span_starts(location, SPAN_LIT("//")) == span_starts(read, SPAN_LIT("//")));
 		MUST(http_value_is_valid(read));
 	}
-	MUST(turn_back_refresh_url(location) <= location.len);
+	MUST(location_refresh_offset(location) <= location.len);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct span rest = span_of(data, size), line;
 	struct http_head head = { .method = HTTP_METHOD_GET, .method_text = SPAN_LIT("GET") };
-	struct facts facts = { .request = &head };
+	struct request_info facts = { .request = &head };
 	struct arena arena;
 
 	open_all();

@@ -60,7 +60,7 @@ static const struct route *look_at_all(struct match_request *request)
 
 	for (size_t i = 0; i < table.n_routes; i++) {
 		const struct route *one = &table.routes[i];
-		if (route_fits_path(one, request) && match_holds(one->match, request, groups) &&
+		if (route_matches_path(one, request) && match_evaluate(one->match, request, groups) &&
 		    (!best || route_is_before(one, best)))
 			best = one;
 	}
@@ -70,7 +70,7 @@ static const struct route *look_at_all(struct match_request *request)
 static void found_check(struct match_request *request)
 {
 	const struct route *route = NULL;
-	struct facts_captures captures;
+	struct request_captures captures;
 
 	int r = route_find(&table, request, &route, &captures);
 	MUST(r == (route ? ROUTE_FOUND : ROUTE_NONE));

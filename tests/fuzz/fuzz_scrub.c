@@ -8,15 +8,15 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static const struct scrub_conf confs[] = {
+static const struct redact_conf confs[] = {
 	{ .drop_query = false },
 	{ .drop_query = true },
 	{ .truncate_addresses = true },
 };
 
-typedef struct span (*scrub_fn)(const struct scrub *, struct span, struct arena *);
+typedef struct span (*scrub_fn)(const struct redact *, struct span, struct arena *);
 
-static void check(const struct scrub *scrub, scrub_fn fn, struct span text, struct arena *arena)
+static void check(const struct redact *scrub, scrub_fn fn, struct span text, struct arena *arena)
 {
 	struct span once = fn(scrub, text, arena);
 
@@ -26,7 +26,7 @@ static void check(const struct scrub *scrub, scrub_fn fn, struct span text, stru
 }
 
 /* `text&token=…`: whatever stands before it, it is a parameter. */
-static void secret_check(const struct scrub *scrub, struct span text, struct arena *arena)
+static void secret_check(const struct redact *scrub, struct span text, struct arena *arena)
 {
 	static const char secret[] = "&token=s3cr3t";
 	uint8_t *all = arena_take_bytes(arena, text.len + sizeof(secret) - 1);
@@ -37,13 +37,13 @@ static void secret_check(const struct scrub *scrub, struct span text, struct are
 	if (text.len)
 		memcpy(all, text.at, text.len);
 	memcpy(all + text.len, secret, sizeof(secret) - 1);
-	struct span out = scrub_text(scrub, span_of(all, text.len + sizeof(secret) - 1), arena);
+	struct span out = redact_text(scrub, span_of(all, text.len + sizeof(secret) - 1), arena);
 	MUST(!span_ends(out, SPAN_LIT("s3cr3t")));
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	static const scrub_fn fns[] = { scrub_text, scrub_query, scrub_field };
+	static const scrub_fn fns[] = { redact_text, redact_query, redact_header };
 	struct span text = span_of(data, size);
 	struct arena arena;
 
@@ -51,7 +51,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		return 0;
 	arena_init(&arena, 1 << 20);
 	for (size_t i = 0; i < sizeof(confs) / sizeof(confs[0]); i++) {
-		struct scrub scrub = scrub_of(&confs[i]);
+		struct redact scrub = redact_of(&confs[i]);
 		for (size_t n = 0; n < sizeof(fns) / sizeof(fns[0]); n++)
 			check(&scrub, fns[n], text, &arena);
 		secret_check(&scrub, text, &arena);

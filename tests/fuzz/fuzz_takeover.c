@@ -18,7 +18,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	if (!sock_message_read(&c, &type))
 		return 0;
-	struct sock_fact *facts = calloc(SOCK_BATCH_MAX, sizeof(*facts));
+	struct sock_desc *facts = calloc(SOCK_BATCH_MAX, sizeof(*facts));
 	if (!facts)
 		return 0;
 	if (sock_batch_read(span_of(data, size), &batch, facts)) {
@@ -26,7 +26,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		buf_init(&out, SOCK_MESSAGE_MAX);
 		sock_batch_write(&out, batch);
 		for (unsigned i = 0; i < batch.n; i++)
-			sock_fact_write(&out, &facts[i]);
+			sock_desc_write(&out, &facts[i]);
 		MUST(!out.failed && span_eq(buf_span(&out), span_of(data, size)));
 		buf_fini(&out);
 	}

@@ -14,7 +14,7 @@ static void span_write(const struct trace_context *context, const struct http_he
 	struct buf out;
 
 	buf_init(&out, 4096);
-	trace_record_fill(&record, context, &(struct facts){ .request = head }, NULL);
+	trace_record_fill(&record, context, &(struct request_info){ .request = head }, NULL);
 	MUST(otlp_write(&(struct otlp_sender){ "a", "b", "c" }, records, 1, &out) == 0);
 	buf_fini(&out);
 }

@@ -19,10 +19,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct buf before;
 
 	buf_init(&before, 1 << 20);
-	MUST(tsig_ask(&session, &key, query, 17, NOW_S) > 17);
-	MUST(!tsig_check_answer(&session, span_of(data, size), &before, NOW_S));
+	MUST(tsig_sign_query(&session, &key, query, 17, NOW_S) > 17);
+	MUST(!tsig_verify_response(&session, span_of(data, size), &before, NOW_S));
 	session.has_begun = true; /* then one may come unsigned, and waits for the next */
-	bool taken = tsig_check_answer(&session, span_of(data, size), &before, NOW_S);
+	bool taken = tsig_verify_response(&session, span_of(data, size), &before, NOW_S);
 	MUST(!taken || before.len >= size);
 	buf_fini(&before);
 	return 0;

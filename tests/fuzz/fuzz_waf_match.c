@@ -15,7 +15,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (!waf_match_read(span_of(data, size), &match))
 		return 0;
 	MUST(match.message.len + match.data.len + match.severity.len <= size);
-	struct span place = waf_match_place(match.data);
+	struct span place = waf_match_variable(match.data);
 	MUST(place.len <= match.data.len);
 	(void)waf_match_has(match.data, words, 1);
 	return 0;

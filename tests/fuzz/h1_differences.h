@@ -14,7 +14,7 @@
 #include "tests/fuzz/h1_text.h"
 
 /* So wide that what is long is rare; http-parser has no limits that could be reached. */
-static const struct h1_limits limits = { 2048, PEER_MAX_BYTES, HTTP_MAX_FIELDS };
+static const struct h1_limits limits = { 2048, PEER_MAX_BYTES, HTTP_MAX_HEADERS };
 
 /* ---- why we refuse what http-parser takes ---- */
 
@@ -250,7 +250,7 @@ static bool is_large(const struct text *text)
 			n_options += text->lines[i].value.at[at] == ',';
 		n_options++;
 	}
-	return text->all.len > limits.max_line_bytes || text->n_lines > limits.max_fields ||
+	return text->all.len > limits.max_line_bytes || text->n_lines > limits.max_headers ||
 	       count(text, "connection") > 8 || n_options > 32;
 }
 

@@ -30,9 +30,9 @@ static inline struct span fuzz_head(struct span input)
 
 static inline void fuzz_head_check(const struct http_head *head)
 {
-	MUST(head->n_fields <= fuzz_limits.max_fields);
-	for (size_t i = 0; i < head->n_fields; i++) {
-		const struct http_field *field = &head->fields[i];
+	MUST(head->n_headers <= fuzz_limits.max_headers);
+	for (size_t i = 0; i < head->n_headers; i++) {
+		const struct http_header *field = &head->headers[i];
 		MUST(http_is_token(field->name) && http_all(field->value, HTTP_CHAR_VALUE));
 		MUST(span_trim(field->value).len == field->value.len);
 		MUST(field->id != HTTP_NAME_HOST && field->id != HTTP_NAME_CONNECTION &&

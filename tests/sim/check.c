@@ -87,7 +87,7 @@ static void check_facts(struct world *world, size_t observer, const struct membe
 	struct seen *seen = &world->hosts[observer].seen[owner];
 
 	for (size_t i = 0; i < member->facts.n; i++) {
-		const struct swim_fact *said = &member->facts.all[i]->said;
+		const struct swim_fact *said = &member->facts.all[i]->record;
 		uint64_t sequence;
 
 		if (said->key >= N_KEYS)

@@ -24,9 +24,9 @@ struct coming {
 	size_t from;
 	struct events_message message;
 	struct events_row rows[EVENTS_MAX_ROWS];
-	size_t carried[EVENTS_MAX_CARRIED]; /* indices of issued */
-	struct view_report report;
-	struct events_todo todo;
+	size_t carried[EVENTS_MAX_BATCH]; /* indices of issued */
+	struct view_ack_report report;
+	struct events_task todo;
 	size_t what; /* index of issued: of the todo, of what was written */
 };
 
@@ -151,9 +151,9 @@ static void transmit(struct world *world, size_t from, const struct events_send 
 	world->n_messages++;
 	if (world->cut && world->hosts[from].side != world->hosts[to].side)
 		return;
-	if (world->breakage == BREAK_REPAIR && send->message.kind == EVENTS_WANT)
+	if (world->breakage == BREAK_REPAIR && send->message.kind == EVENTS_FETCH)
 		return;
-	if (world->breakage == BREAK_TALLY && send->message.kind == EVENTS_TALLY)
+	if (world->breakage == BREAK_TALLY && send->message.kind == EVENTS_ACKS)
 		return;
 	if (send->by_tcp) {
 		while (rng_unit(&world->rng) < world->loss && us < 3000000)
@@ -174,7 +174,7 @@ static void transmit(struct world *world, size_t from, const struct events_send 
 uint64_t world_confirmed(const struct world *world, size_t owner, size_t host)
 {
 	const struct events *events = world->hosts[owner].events;
-	const struct view_report *beyond = events_beyond(events);
+	const struct view_ack_report *beyond = events_remote_acks(events);
 	uint64_t number = events_confirmed(events, &world->hosts[host].id);
 	bool is_reported = world->hosts[host].region != world->hosts[owner].region &&
 			   beyond->n_laggards == beyond->n_lagging;
@@ -219,13 +219,13 @@ static void step(struct world *world, size_t i, const struct events_event *event
 	}
 	for (size_t s = 0; s < actions.n_sends; s++)
 		transmit(world, i, &actions.sends[s]);
-	for (size_t t = 0; t < actions.n_todo; t++) {
+	for (size_t t = 0; t < actions.n_tasks; t++) {
 		/* In their order: the doer has one thread. */
 		struct coming *coming = come(world, COMING_DO, i, DO_US);
 
-		coming->todo = actions.todo[t];
+		coming->todo = actions.tasks[t];
 		if (world->breakage == BREAK_ORDER)
-			coming->todo.doubt = EVENTS_SURE;
+			coming->todo.revalidate = EVENTS_NO_GAP;
 		if (coming->todo.event)
 			coming->what = issued_of(world, coming->todo.event);
 	}
@@ -254,17 +254,17 @@ static void do_one(struct world *world, const struct coming *coming)
 	uint64_t *saved = &host->saved[issued->owner];
 	uint64_t number = issued->event.number;
 
-	if (coming->todo.doubt && world->breakage != BREAK_CONTINUITY)
+	if (coming->todo.revalidate && world->breakage != BREAK_CONTINUITY)
 		doubt_all(world, host);
 	if (coming->todo.event) {
-		told.owner = issued->event.owner;
+		told.issuer = issued->event.issuer;
 		told.number = number;
 		if (rng_below(&world->rng, 50) == 0) {
 			told.kind = EVENTS_FAILED;
 		} else if (number > *saved) {
 			if (coming->todo.after != *saved)
 				told.kind = EVENTS_FAILED; /* one before it has failed */
-			else if (issued->event.after != *saved && !coming->todo.doubt)
+			else if (issued->event.previous != *saved && !coming->todo.revalidate)
 				violate(world, OUT_OF_ORDER, "host %zu: %llu behind %llu",
 					coming->host, (unsigned long long)number,
 					(unsigned long long)*saved);
@@ -280,7 +280,7 @@ static void do_one(struct world *world, const struct coming *coming)
 
 static void hear(struct world *world, struct coming *coming)
 {
-	struct signed_event carried[EVENTS_MAX_CARRIED];
+	struct signed_event carried[EVENTS_MAX_BATCH];
 	struct events_event event = { .kind = EVENTS_RECEIVED,
 				      .from = world->hosts[coming->from].id,
 				      .message = &coming->message };
@@ -306,19 +306,19 @@ static struct events_member seen_by(const struct world *world, size_t observer, 
 	const struct host *host = &world->hosts[i];
 	struct events_member member = { .id = host->id,
 					.is_live = lives_for(world, observer, i),
-					.is_far = host->region != world->hosts[observer].region };
+					.is_remote = host->region != world->hosts[observer].region };
 	size_t n_ahead = 0;
 
-	if (world->n_hosts <= (size_t)REGIONS * GROUPS_REPRESENTATIVES)
+	if (world->n_hosts <= (size_t)REGIONS * GROUPS_GATEWAYS)
 		return member;
 	for (size_t k = host->region; k < i; k += REGIONS) {
 		if (lives_for(world, observer, k) && n_ahead++ == 0)
-			member.told_by = world->hosts[k].id;
+			member.reporter = world->hosts[k].id;
 	}
-	member.post = n_ahead < GROUPS_SPEAKERS          ? POST_SPEAKS
-		      : n_ahead < GROUPS_REPRESENTATIVES ? POST_REPRESENTS
-							 : POST_WARD;
-	member.is_told = member.is_far && member.post == POST_WARD;
+	member.role = n_ahead < GROUPS_REPORTERS          ? GOSSIP_REPORTER
+		      : n_ahead < GROUPS_GATEWAYS ? GOSSIP_GATEWAY
+							 : GOSSIP_LOCAL;
+	member.is_indirect = member.is_remote && member.role == GOSSIP_LOCAL;
 	return member;
 }
 
@@ -328,12 +328,12 @@ static void see_members(struct world *world, size_t i)
 	struct events_member members[MAX_HOSTS];
 	struct events_event event = { .kind = EVENTS_MEMBERS,
 				      .members = members,
-				      .post = seen_by(world, i, i).post };
+				      .role = seen_by(world, i, i).role };
 
 	for (size_t m = 0; m < world->n_hosts; m++) {
 		members[event.n_members] = seen_by(world, i, m);
 		event.n_members +=
-			m != i && (event.post != POST_WARD || !members[event.n_members].is_far);
+			m != i && (event.role != GOSSIP_LOCAL || !members[event.n_members].is_remote);
 	}
 	step(world, i, &event);
 }
@@ -431,7 +431,7 @@ static uint64_t secret_of(const struct member_id *id)
 
 static bool env_verify(void *arg, const struct signed_event *event, struct span bytes)
 {
-	uint64_t hash = hash_fixed(bytes, secret_of(&event->owner));
+	uint64_t hash = hash_fixed(bytes, secret_of(&event->issuer));
 
 	(void)arg;
 	return memcmp(event->signature, &hash, sizeof(hash)) == 0;
@@ -453,7 +453,7 @@ void world_init(struct world *world, uint64_t seed, size_t n_hosts, enum breakag
 	world->breakage = breakage;
 	world->n_hosts = n_hosts;
 	world->now = (mono_t){ INT64_C(1000000000000) };
-	world->conf = events_conf_usual;
+	world->conf = events_conf_default;
 	world->conf.window_ms = 40000;
 	world->conf.max_events = 24;
 	MUST(n_hosts >= 2 && n_hosts <= MAX_HOSTS);
@@ -475,7 +475,7 @@ void world_start(struct world *world, size_t i)
 	struct host *host = &world->hosts[i];
 	struct events_env *env = calloc(1, sizeof(*env));
 	const struct events_self self = { .id = host->id,
-					  .least_number = (uint64_t)world->now.ns / 1000 };
+					  .min_number = (uint64_t)world->now.ns / 1000 };
 
 	MUST(env && !host->events);
 	*env = (struct events_env){
@@ -489,7 +489,7 @@ void world_start(struct world *world, size_t i)
 	}
 	size_t first = host->n_journal - MIN(host->n_journal, world->conf.max_events);
 	for (size_t n = first; n < host->n_journal; n++)
-		MUST(events_recall(host->events, &world->issued[host->journal[n]].event) == 0);
+		MUST(events_restore_local(host->events, &world->issued[host->journal[n]].event) == 0);
 	host->env = env;
 	host->life++;
 	host->timer_at = MONO_ZERO;
@@ -561,7 +561,7 @@ void world_purge(struct world *world, size_t i, size_t page)
 	memcpy(issued->bytes, &index, sizeof(index));
 	world->n_issued++;
 	const struct events_event event = { .kind = EVENTS_ISSUE,
-					    .what = 1,
+					    .event_kind = 1,
 					    .bytes =
 						    span_of(issued->bytes, sizeof(issued->bytes)) };
 	step(world, i, &event);

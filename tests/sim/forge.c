@@ -59,7 +59,7 @@ static bool env_verify(void *arg, void *key, struct span bytes,
 
 static bool env_is_urgent(uint32_t key)
 {
-	return key == URGENT_KEY || content_is_urgent(key);
+	return key == URGENT_KEY || fact_is_urgent(key);
 }
 
 static const struct certificate *certificate_of(void *key)
@@ -75,7 +75,7 @@ void forge_identity(struct host *host)
 				       .key_close = env_key_close,
 				       .verify = env_verify,
 				       .is_urgent = env_is_urgent,
-				       .is_bulk = content_is_roster };
+				       .is_bulk = fact_is_summary };
 	host->conf.env = &host->env;
 	host->conf.certificate = certificate_of;
 	host->certified = (struct certificate){ .id = host->id, .roles = host->conf.role };

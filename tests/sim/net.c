@@ -170,7 +170,7 @@ static bool is_deputy(const struct world *world, size_t speaker)
 		const struct host *host = &world->hosts[i];
 
 		if (host->groups && host->region == world->hosts[speaker].region &&
-		    groups_post(host->groups) == POST_SPEAKS)
+		    groups_role(host->groups) == GOSSIP_REPORTER)
 			return true;
 	}
 	return false;
@@ -182,12 +182,12 @@ static bool is_kept_from(const struct world *world, size_t to, enum swim_kind ki
 	size_t owner = world_host_of(world, &fact->owner);
 	enum breakage breakage = world->breakage;
 
-	if (content_is_roster(fact->key))
+	if (fact_is_summary(fact->key))
 		return breakage == BREAK_ROSTERS ||
 		       (breakage == BREAK_DEPUTIES && is_deputy(world, owner));
 	return breakage == BREAK_GOSSIP || (breakage == BREAK_DISK && owner == to) ||
 	       (breakage == BREAK_RIDERS && kind != SWIM_SYNC_DATA) ||
-	       (breakage == BREAK_POSTS && fact->key == CONTENT_POST);
+	       (breakage == BREAK_POSTS && fact->key == FACT_ROLE);
 }
 
 /* The mutations that are made of a network that meddles. */
@@ -317,27 +317,27 @@ void net_replay(struct world *world, size_t from)
 /* A bit flips on the way. The shipped seal has to make a loss of that. */
 static void corrupt(struct world *world, size_t from, size_t to, const struct swim_message *message)
 {
-	uint8_t plain[SWIM_MAX_DATAGRAM_BYTES], packet[sizeof(plain) + SEAL_OVERHEAD_BYTES];
+	uint8_t plain[SWIM_MAX_DATAGRAM_BYTES], packet[sizeof(plain) + ENVELOPE_OVERHEAD_BYTES];
 	const struct member_id *ids[] = { &world->hosts[from].id, &world->hosts[to].id };
-	struct session ends[ARRAY_LEN(ids)] = { { .key_id = 1 }, { .key_id = 1 } };
-	struct seal_header header;
-	size_t len = wire_encode(&world->door, message, plain, sizeof(plain));
-	struct span sealed = span_of(packet, len + SEAL_OVERHEAD_BYTES);
+	struct cluster_session ends[ARRAY_LEN(ids)] = { { .key_id = 1 }, { .key_id = 1 } };
+	struct envelope_header header;
+	size_t len = swim_encode(&world->door, message, plain, sizeof(plain));
+	struct span sealed = span_of(packet, len + ENVELOPE_OVERHEAD_BYTES);
 	uint64_t bit = rng_below(&world->rng, 8 * sealed.len);
 
 	for (size_t i = 0; i < ARRAY_LEN(ids); i++) {
 		struct session_secret secret = { .initiator = *ids[0], .responder = *ids[1] };
 
-		MUST(session_init(&ends[i], &secret, ids[i]) == 0);
+		MUST(cluster_session_init(&ends[i], &secret, ids[i]) == 0);
 	}
-	MUST(session_seal(&ends[0], span_of(plain, len), packet) == 0);
+	MUST(session_encrypt(&ends[0], span_of(plain, len), packet) == 0);
 	if (world->breakage != BREAK_SEAL)
 		packet[bit / 8] ^= (uint8_t)(1u << bit % 8);
-	if (seal_read_header(sealed, &header) == SEAL_OK &&
-	    session_open(&ends[1], &header, sealed, plain) == SEAL_OK)
+	if (envelope_read_header(sealed, &header) == ENVELOPE_OK &&
+	    session_decrypt(&ends[1], &header, sealed, plain) == ENVELOPE_OK)
 		violate(world, FORGERY, "host %zu opens a packet that was changed", to);
 	for (size_t i = 0; i < ARRAY_LEN(ids); i++)
-		session_fini(&ends[i]);
+		cluster_session_fini(&ends[i]);
 }
 
 static void send_datagram(struct world *world, size_t from, size_t to, const struct swim_send *send)
@@ -405,11 +405,11 @@ static void weigh(struct world *world, size_t from, const struct swim_send *send
 		message.facts = &too_much;
 		message.n_facts = 1;
 	}
-	size_t len = wire_encode(&world->door, &message, bytes, max);
+	size_t len = swim_encode(&world->door, &message, bytes, max);
 
 	if (len == 0)
 		violate(world, OUT_OF_BOUNDS, "a message fits no packet");
-	count_bytes(world, from, len + SEAL_OVERHEAD_BYTES + (by_udp ? 0 : 4));
+	count_bytes(world, from, len + ENVELOPE_OVERHEAD_BYTES + (by_udp ? 0 : 4));
 }
 
 void net_send(struct world *world, size_t from, const struct swim_send *send)
@@ -433,7 +433,7 @@ void net_send(struct world *world, size_t from, const struct swim_send *send)
 		send_datagram(world, from, to, send);
 }
 
-void net_dial(struct world *world, size_t from, const struct swim_keep_line *line)
+void net_dial(struct world *world, size_t from, const struct swim_watched *line)
 {
 	size_t to = host_at(world, &line->addr);
 
@@ -466,7 +466,7 @@ void net_line_lost(struct world *world, size_t at, size_t lost)
 		.event = { .kind = SWIM_EVIDENCE,
 			   .from = world->hosts[lost].id,
 			   .addr = world->hosts[lost].addr,
-			   .evidence = SWIM_LINE_LOST },
+			   .evidence = SWIM_CONN_LOST },
 	};
 
 	while (rng_unit(&world->rng) < world->loss) /* the FIN is sent again */

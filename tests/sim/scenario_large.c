@@ -64,7 +64,7 @@ static void keep_sight(struct world *world, size_t but, int64_t ms)
 
 static void check_posts(struct world *world)
 {
-	if (world->lossless && n_representatives(world) != GROUPS_REPRESENTATIVES)
+	if (world->lossless && n_representatives(world) != GROUPS_GATEWAYS)
 		violate(world, WRONG_POSTS, "a region has %zu representatives",
 			n_representatives(world));
 }
@@ -82,10 +82,10 @@ void run_succession(struct world *world, struct samples *samples)
 	for (size_t i = N_GTMS; i < region_end(world) && world->violated == KEPT; i++) {
 		int64_t ms = 0, bound_ms = world->lossless ? SUCCESSION_BOUND_MS : AGREE_BOUND_MS;
 
-		if (groups_post(world->hosts[i].groups) < POST_REPRESENTS)
+		if (groups_role(world->hosts[i].groups) < GOSSIP_GATEWAY)
 			continue;
 		world_kill(world, i);
-		for (; n_representatives(world) < GROUPS_REPRESENTATIVES && ms <= bound_ms;
+		for (; n_representatives(world) < GROUPS_GATEWAYS && ms <= bound_ms;
 		     ms += LOOK_MS)
 			keep_sight(world, i, LOOK_MS);
 		if (ms > bound_ms)
@@ -155,16 +155,16 @@ static size_t any_edge(struct world *world)
 static void print_costs(const struct world *world)
 {
 	double s = (double)mono_diff_ms(world->now, world->counted_from) / 1e3;
-	double bytes[POST_SPEAKS + 1] = { 0 }, n[POST_SPEAKS + 1] = { 0 };
+	double bytes[GOSSIP_REPORTER + 1] = { 0 }, n[GOSSIP_REPORTER + 1] = { 0 };
 
 	for (size_t i = 0; i < world->n_hosts; i++) {
 		if (!host_up(&world->hosts[i]))
 			continue;
-		bytes[groups_post(world->hosts[i].groups)] += (double)world->hosts[i].n_bytes;
-		n[groups_post(world->hosts[i].groups)]++;
+		bytes[groups_role(world->hosts[i].groups)] += (double)world->hosts[i].n_bytes;
+		n[groups_role(world->hosts[i].groups)]++;
 	}
-	for (enum member_post post = 0; world->n_regions > 0 && post <= POST_SPEAKS; post++)
-		printf("%s sends %.0f bytes\n", post == POST_NONE ? "gtm" : member_post_name(post),
+	for (enum gossip_role post = 0; world->n_regions > 0 && post <= GOSSIP_REPORTER; post++)
+		printf("%s sends %.0f bytes\n", post == GOSSIP_WAN_ONLY ? "gtm" : gossip_role_name(post),
 		       bytes[post] / s / MAX(n[post], 1.0));
 	costs_print(world->n_false_deaths, s * (double)world->n_hosts, world->n_bytes,
 		    world->n_datagrams + world->n_streams);

@@ -23,7 +23,7 @@ bool sight_reaches(const struct world *world, size_t observer, size_t subject)
 
 	if (world->n_regions == 0 || is_gtm(host) || host->region == world->hosts[subject].region)
 		return true;
-	return world->n_hosts <= SMALL_WORLD && groups_post(host->groups) != POST_WARD;
+	return world->n_hosts <= SMALL_WORLD && groups_role(host->groups) != GOSSIP_LOCAL;
 }
 
 static bool is_current(const struct world *world, struct span bytes, size_t owner, uint32_t key)

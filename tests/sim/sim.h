@@ -25,7 +25,7 @@ enum {
 	N_GTMS = 2,              /* the first hosts, where there are regions */
 	CERTIFICATE_BYTES = 150, /* as one with usual names */
 	N_KEYS = 2,
-	URGENT_KEY = CONTENT_NODE, /* which speakers tell as it is */
+	URGENT_KEY = FACT_NODE, /* which speakers tell as it is */
 	MAX_HELD = 256,
 	N_RECORDED = 256,
 };
@@ -110,7 +110,7 @@ struct host {
 	mono_t due_at, timer_at; /* by its own clock; by the world's */
 	mono_t troubled_at;      /* the last time that something befell it */
 	mono_t began_at;
-	struct swim_keep_line kept[GROUPS_MAX_KEPT];
+	struct swim_watched kept[GROUPS_MAX_WATCHED];
 	size_t n_kept;
 	uint64_t sequence[N_KEYS]; /* of what it has published, over all lives */
 	uint64_t top_incarnation;  /* that it has ever had */
@@ -170,7 +170,7 @@ struct world {
 	bool cut;         /* between sides */
 	bool cut_one_way; /* … and only what goes to side 1 */
 	bool weigh;       /* encodes all that is sent, to count its bytes */
-	struct door door;
+	struct pb_decoder door;
 
 	bool all_know_the_dead; /* RISEN is checked */
 	mono_t suspected_at;    /* somebody who is gone was, first; zero: not yet */
@@ -223,7 +223,7 @@ void net_send(struct world *world, size_t from, const struct swim_send *send);
 /* Whoever has listened sends again what a host has said: the seal would drop it, and BREAK_REPLAYS
  * is a world without it. */
 void net_replay(struct world *world, size_t from);
-void net_dial(struct world *world, size_t from, const struct swim_keep_line *line);
+void net_dial(struct world *world, size_t from, const struct swim_watched *line);
 void net_line_lost(struct world *world, size_t at, size_t lost); /* if there was one */
 struct swim_message *message_copy(const struct swim_message *message);
 int64_t net_delay_us(struct world *world, size_t from, size_t to);

@@ -59,7 +59,7 @@ void world_init(struct world *world, uint64_t seed, size_t n_hosts, size_t n_reg
 	};
 	MUST(n_hosts >= 2 && n_hosts <= MAX_HOSTS);
 	rng_seed(&world->rng, seed);
-	door_init(&world->door, SWIM_MAX_STREAM_BYTES);
+	pb_decoder_init(&world->door, SWIM_MAX_STREAM_BYTES);
 	world->hosts = calloc(n_hosts, sizeof(struct host));
 	MUST(world->hosts);
 	for (size_t i = 0; i < n_hosts; i++)
@@ -93,7 +93,7 @@ void world_fini(struct world *world)
 	for (size_t i = 0; i < N_RECORDED; i++)
 		free(world->recorded[i].message);
 	free(world->hosts);
-	door_fini(&world->door);
+	pb_decoder_fini(&world->door);
 }
 
 /* An id ends with its host's number. */
@@ -118,11 +118,11 @@ static void keep_lines(struct world *world, size_t i, const struct swim_actions 
 {
 	struct host *host = &world->hosts[i];
 	size_t n_old = host->n_kept;
-	struct swim_keep_line old[GROUPS_MAX_KEPT];
+	struct swim_watched old[GROUPS_MAX_WATCHED];
 
 	memcpy(old, host->kept, sizeof(old));
-	memcpy(host->kept, actions->keep, actions->n_keep * sizeof(old[0]));
-	host->n_kept = actions->n_keep;
+	memcpy(host->kept, actions->watched, actions->n_watched * sizeof(old[0]));
+	host->n_kept = actions->n_watched;
 	for (size_t k = 0; k < host->n_kept; k++) {
 		bool had = false;
 
@@ -176,7 +176,7 @@ static void on_act(void *arg, const struct swim_actions *actions)
 	check_step(world, i, actions);
 	for (size_t s = 0; s < actions->n_sends; s++)
 		net_send(world, i, &actions->sends[s]);
-	if (actions->keep_changed)
+	if (actions->watched_changed)
 		keep_lines(world, i, actions);
 }
 
@@ -202,8 +202,8 @@ static void begin_life(struct world *world, size_t i, uint64_t incarnation)
 		.incarnation = incarnation,
 	};
 
-	host->conf.numbers[LEVEL_WAN] = world->conf;
-	host->conf.numbers[LEVEL_REGION] = swim_conf_lan;
+	host->conf.timing[LEVEL_WAN] = world->conf;
+	host->conf.timing[LEVEL_REGION] = swim_conf_lan;
 	int r = groups_new(&host->conf, &self, rng_u64(&world->rng), &host->groups);
 	MUST(r == 0);
 	host->running = true;
@@ -236,28 +236,28 @@ static const char *const service_names[] = { "account",  "admin",  "api",    "as
 static void report_services(struct world *world, size_t i)
 {
 	struct view_service services[ARRAY_LEN(service_names)];
-	uint8_t bytes[CONTENT_MAX_BYTES];
+	uint8_t bytes[FACT_MAX_BYTES];
 
 	for (size_t k = 0; k < ARRAY_LEN(services); k++)
 		services[k] =
 			(struct view_service){ .name = service_names[k], .health = HEALTH_UP };
-	publish(world, i, CONTENT_DRAIN,
-		span_of(bytes, content_pack_drain(false, REPORT_FRESH, bytes)));
-	publish(world, i, CONTENT_SERVICES,
-		span_of(bytes, content_pack_services(services, ARRAY_LEN(services), bytes)));
+	publish(world, i, FACT_DRAIN,
+		span_of(bytes, fact_pack_drain(false, REPORT_FRESH, bytes)));
+	publish(world, i, FACT_SERVICES,
+		span_of(bytes, fact_pack_services(services, ARRAY_LEN(services), bytes)));
 }
 
 void world_report_load(struct world *world, size_t i)
 {
 	uint32_t rps = 200 + (uint32_t)rng_below(&world->rng, 200);
-	struct content_load load = { .open_connections = 5000 };
-	uint8_t bytes[CONTENT_MAX_BYTES];
+	struct load_fact load = { .open_connections = 5000 };
+	uint8_t bytes[FACT_MAX_BYTES];
 
 	for (size_t k = 0; k < ARRAY_LEN(service_names); k++) {
-		content_add_service_load(&load, service_names[k], rps);
+		load_fact_add_service(&load, service_names[k], rps);
 		load.requests_per_second += rps;
 	}
-	publish(world, i, CONTENT_LOAD, span_of(bytes, content_pack_load(&load, bytes)));
+	publish(world, i, FACT_LOAD, span_of(bytes, fact_pack_load(&load, bytes)));
 }
 
 void world_start(struct world *world, size_t i, uint64_t incarnation)
@@ -311,7 +311,7 @@ static void take_event(struct world *world, size_t i, const struct swim_event *e
 		       struct swim_message *message)
 {
 	struct swim_event step = *event;
-	struct swim_rest rest = { 0 };
+	struct swim_piece_cursor rest = { 0 };
 	struct swim_message piece;
 
 	step.message = message;

@@ -32,7 +32,7 @@ static uint64_t segment_bytes_for(uint64_t max_bytes)
 	return MIN(MAX(max_bytes / 128, 16 * MIB), 512 * MIB);
 }
 
-static int conf_complete(const struct disk_conf *from, struct disk_conf *to)
+static int disk_conf_defaults(const struct disk_conf *from, struct disk_conf *to)
 {
 	*to = *from;
 	if (to->segment_bytes == 0)
@@ -53,7 +53,7 @@ static int conf_complete(const struct disk_conf *from, struct disk_conf *to)
 	return 0;
 }
 
-static void locks_init(struct disk *disk)
+static void disk_init_locks(struct disk *disk)
 {
 	pthread_condattr_t attr;
 
@@ -92,9 +92,9 @@ void disk_unref(struct disk *disk)
 		disk_free(disk);
 }
 
-static int parts_make(struct disk *disk, const struct disk_conf *conf)
+static int disk_init_parts(struct disk *disk, const struct disk_conf *conf)
 {
-	int r = conf_complete(conf, &disk->conf);
+	int r = disk_conf_defaults(conf, &disk->conf);
 
 	if (r < 0)
 		return err_pass(r);
@@ -113,7 +113,7 @@ static int parts_make(struct disk *disk, const struct disk_conf *conf)
 	return disk->log.staging && disk->readers ? 0 : err_new(-ENOMEM);
 }
 
-static int threads_start(struct disk *disk)
+static int disk_start_threads(struct disk *disk)
 {
 	while (disk->n_readers_started < disk->conf.n_readers) {
 		pthread_t *reader = &disk->readers[disk->n_readers_started];
@@ -139,11 +139,11 @@ int disk_open(const struct disk_conf *conf, struct disk **ret_disk)
 		return err_new(-ENOMEM);
 	atomic_init(&disk->n_refs, 1);
 	disk->log.fd = disk->dir_fd = disk->lock_fd = -1;
-	locks_init(disk);
+	disk_init_locks(disk);
 	disk_summary_init(&disk->log.summary);
-	int r = parts_make(disk, conf);
+	int r = disk_init_parts(disk, conf);
 	if (r == 0)
-		r = threads_start(disk);
+		r = disk_start_threads(disk);
 	if (r < 0) {
 		disk_close(disk);
 		return err_pass(r);
@@ -152,10 +152,10 @@ int disk_open(const struct disk_conf *conf, struct disk **ret_disk)
 	return 0;
 }
 
-void disk_leave(struct disk *disk)
+void disk_release(struct disk *disk)
 {
 	pthread_mutex_lock(&disk->lock);
-	disk->leaving = true;
+	disk->releasing = true;
 	pthread_cond_signal(&disk->wake_writer);
 	pthread_mutex_unlock(&disk->lock);
 }
@@ -165,7 +165,7 @@ void disk_close(struct disk *disk)
 	if (!disk)
 		return;
 	pthread_mutex_lock(&disk->lock);
-	disk->leaving = disk->stopping = true;
+	disk->releasing = disk->stopping = true;
 	pthread_cond_broadcast(&disk->wake_writer);
 	pthread_cond_broadcast(&disk->wake_readers);
 	pthread_mutex_unlock(&disk->lock);
@@ -181,10 +181,10 @@ void disk_status(struct disk *disk, struct disk_status *ret_status)
 	uint64_t n_records = disk_index_count(&disk->index);
 
 	pthread_mutex_lock(&disk->lock);
-	bool is_failing = disk->trouble < 0;
+	bool is_failing = disk->error < 0;
 	*ret_status = (struct disk_status){
 		.state = is_failing ? DISK_OFF : disk->state,
-		.reason = is_failing ? disk->trouble : disk->reason,
+		.reason = is_failing ? disk->error : disk->reason,
 		.n_records = n_records,
 		.bytes = disk->bytes,
 		.n_segments = disk->n_segments,
@@ -197,9 +197,9 @@ void disk_fail(struct disk *disk, const char *step, int r)
 {
 	MUST(r < 0);
 	pthread_mutex_lock(&disk->lock);
-	if (!disk->trouble && disk->state == DISK_ON) {
-		disk->trouble = r;
-		disk->trouble_step = step;
+	if (!disk->error && disk->state == DISK_ON) {
+		disk->error = r;
+		disk->error_step = step;
 		atomic_store(&disk->is_on, false);
 		pthread_cond_signal(&disk->wake_writer);
 	}
@@ -211,32 +211,32 @@ bool disk_find(struct disk *disk, const struct disk_id *id, struct disk_found *r
 	struct disk_entry entry;
 
 	if (!atomic_load_explicit(&disk->is_on, memory_order_acquire) ||
-	    !disk_index_find(&disk->index, id, &entry) || entry.stamp < atomic_load(&disk->floor))
+	    !disk_index_find(&disk->index, id, &entry) || entry.seq < atomic_load(&disk->floor))
 		return false;
-	*ret_found = (struct disk_found){ .stamp = entry.stamp,
+	*ret_found = (struct disk_found){ .seq = entry.seq,
 					  .body_bytes = entry.body_bytes,
 					  .head_bytes = entry.head_bytes };
 	return true;
 }
 
-static unsigned pending_of(const struct disk_id *id)
+static unsigned pending_bucket(const struct disk_id *id)
 {
 	return (id->bytes[0] | (unsigned)id->bytes[1] << 8) % DISK_PENDING_HEADS;
 }
 
 /* The lock must be held. */
-static enum disk_put_result put_queue(struct disk *disk, struct disk_op *op)
+static enum disk_put_result disk_queue_put(struct disk *disk, struct disk_op *op)
 {
-	if (!atomic_load(&disk->is_on) || disk->leaving)
+	if (!atomic_load(&disk->is_on) || disk->releasing)
 		return DISK_PUT_OFF;
-	if (op->record.stamp < atomic_load(&disk->floor))
+	if (op->record.seq < atomic_load(&disk->floor))
 		return DISK_PUT_DROPPED;
 	/* A record above the limit is accepted if the queue is empty. */
 	if (disk->queued_bytes > 0 && disk->queued_bytes + op->charge > disk->conf.max_queued_bytes)
 		return DISK_PUT_BUSY;
 	disk->queued_bytes += op->charge;
 	STAILQ_INSERT_TAIL(&disk->ops, op, link);
-	LIST_INSERT_HEAD(&disk->pending[pending_of(&op->record.id)], op, pending);
+	LIST_INSERT_HEAD(&disk->pending[pending_bucket(&op->record.id)], op, pending);
 	pthread_cond_signal(&disk->wake_writer);
 	return DISK_PUT_STORED;
 }
@@ -258,7 +258,7 @@ void disk_put(struct disk *disk, const struct disk_record *record)
 		op->record = *record;
 		op->body_bytes = body_bytes;
 		op->charge = OP_CHARGE_BYTES + record->head.len + body_bytes;
-		result = put_queue(disk, op);
+		result = disk_queue_put(disk, op);
 	}
 	bool queued = result == DISK_PUT_STORED;
 	if (!queued)
@@ -273,12 +273,12 @@ void disk_put(struct disk *disk, const struct disk_record *record)
 	}
 }
 
-static bool cancel_pending(struct disk *disk, const struct disk_id *id)
+static bool cancel_pending_puts(struct disk *disk, const struct disk_id *id)
 {
 	bool any = false;
 	struct disk_op *op;
 
-	LIST_FOREACH (op, &disk->pending[pending_of(id)], pending) {
+	LIST_FOREACH (op, &disk->pending[pending_bucket(id)], pending) {
 		if (memcmp(op->record.id.bytes, id->bytes, DISK_ID_BYTES) == 0)
 			op->cancelled = any = true;
 	}
@@ -291,11 +291,11 @@ void disk_queue_drop(struct disk *disk, struct disk_op *op)
 {
 	const struct disk_id *id = &op->record.id;
 
-	op->logs = cancel_pending(disk, id) || disk->index_overflowed;
+	op->needs_tombstone = cancel_pending_puts(disk, id) || disk->index_overflowed;
 	if (disk->state == DISK_ON)
-		op->logs |= disk_index_remove(&disk->index, id);
+		op->needs_tombstone |= disk_index_remove(&disk->index, id);
 	else
-		op->logs = true;
+		op->needs_tombstone = true;
 	disk->n_drops++;
 	metric_add(disk->metrics, DISK_METRIC_DROPS, 1);
 	STAILQ_INSERT_TAIL(&disk->ops, op, link);
@@ -303,9 +303,9 @@ void disk_queue_drop(struct disk *disk, struct disk_op *op)
 }
 
 /* Drops the id in memory only, when the drop cannot be queued. The lock must be held. */
-static void drop_for_now(struct disk *disk, const struct disk_id *id)
+static void disk_drop_in_memory(struct disk *disk, const struct disk_id *id)
 {
-	bool any = cancel_pending(disk, id);
+	bool any = cancel_pending_puts(disk, id);
 
 	if (disk->state == DISK_ON)
 		any |= disk_index_remove(&disk->index, id);
@@ -327,7 +327,7 @@ int disk_drop(struct disk *disk, const struct disk_id *id, disk_drop_fn done, vo
 		op->arg = arg;
 		disk_queue_drop(disk, op);
 	} else {
-		drop_for_now(disk, id);
+		disk_drop_in_memory(disk, id);
 	}
 	pthread_mutex_unlock(&disk->lock);
 	if (r < 0) {
@@ -337,20 +337,20 @@ int disk_drop(struct disk *disk, const struct disk_id *id, disk_drop_fn done, vo
 	return 0;
 }
 
-int disk_drop_older(struct disk *disk, uint64_t stamp, disk_drop_fn done, void *arg)
+int disk_drop_older(struct disk *disk, uint64_t seq, disk_drop_fn done, void *arg)
 {
 	uint64_t floor = atomic_load(&disk->floor);
 	struct disk_op *op = calloc(1, sizeof(*op));
 	int r = op ? 0 : -ENOMEM;
 
-	while (floor < stamp && !atomic_compare_exchange_weak(&disk->floor, &floor, stamp))
+	while (floor < seq && !atomic_compare_exchange_weak(&disk->floor, &floor, seq))
 		;
 	pthread_mutex_lock(&disk->lock);
 	if (op && disk->n_drops >= DROPS_MAX)
 		r = -ENOBUFS;
 	if (op && r == 0) {
 		op->type = DISK_OP_FLOOR;
-		op->record.stamp = stamp;
+		op->record.seq = seq;
 		op->on_drop = done;
 		op->arg = arg;
 		disk->n_drops++;
@@ -367,7 +367,7 @@ int disk_drop_older(struct disk *disk, uint64_t stamp, disk_drop_fn done, void *
 
 /* ---- the segment table ----------------------------------------------------------------------- */
 
-static void show(struct disk *disk)
+static void update_segment_metrics(struct disk *disk)
 {
 	metric_set(disk->metrics, DISK_METRIC_BYTES, (int64_t)disk->bytes);
 	metric_set(disk->metrics, DISK_METRIC_SEGMENTS, (int64_t)disk->n_segments);
@@ -389,7 +389,7 @@ struct disk_segment *disk_segment_add(struct disk *disk, uint32_t number, uint64
 	TAILQ_INSERT_TAIL(&disk->by_age, segment, link);
 	disk->bytes += bytes;
 	disk->n_segments++;
-	show(disk);
+	update_segment_metrics(disk);
 	return segment;
 }
 
@@ -405,7 +405,7 @@ void disk_segment_resize(struct disk *disk, struct disk_segment *segment, uint64
 {
 	disk->bytes = disk->bytes - segment->bytes + bytes;
 	segment->bytes = bytes;
-	show(disk);
+	update_segment_metrics(disk);
 }
 
 void disk_segment_retire(struct disk *disk, struct disk_segment *segment, bool deleted)

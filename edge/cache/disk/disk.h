@@ -24,7 +24,7 @@
 enum {
 	DISK_ID_BYTES = 16,
 	DISK_HEAD_BYTES_MAX = 256 * 1024,
-	DISK_PIECE_BYTES = 128 * 1024, /* a body is read and verified in blocks of this size */
+	DISK_BLOCK_BYTES = 128 * 1024, /* a body is read and verified in blocks of this size */
 };
 
 struct disk;
@@ -51,7 +51,7 @@ struct disk_conf {
  * -ENOMEM, -EAGAIN (threads). */
 int disk_open(const struct disk_conf *conf, struct disk **ret_disk);
 /* Stops writing, and soon unlocks the directory for a successor. Reads continue to work. */
-void disk_leave(struct disk *disk);
+void disk_release(struct disk *disk);
 /* Writes pending drops, cancels pending puts, seals the segment for a quick restart, and waits for
  * all of that. Reads must be freed, before or afterwards. Accepts NULL. */
 void disk_close(struct disk *disk);
@@ -65,7 +65,7 @@ struct disk_status {
 void disk_status(struct disk *disk, struct disk_status *ret_status);
 
 struct disk_found {
-	uint64_t stamp;
+	uint64_t seq;
 	uint64_t body_bytes;
 	uint32_t head_bytes;
 };
@@ -84,7 +84,7 @@ enum disk_put_result {
 
 struct disk_record {
 	struct disk_id id;
-	uint64_t stamp;
+	uint64_t seq;
 	struct span head;
 	const struct span *body; /* n_body spans */
 	size_t n_body;
@@ -106,7 +106,7 @@ typedef void (*disk_drop_fn)(void *arg, int r);
  * disk_drop_older(), which applies to this process even if it fails. */
 int disk_drop(struct disk *disk, const struct disk_id *id, disk_drop_fn done, void *arg);
 /* Like disk_drop(), for all present and future records with a lower sequence number. */
-int disk_drop_older(struct disk *disk, uint64_t stamp, disk_drop_fn done, void *arg);
+int disk_drop_older(struct disk *disk, uint64_t seq, disk_drop_fn done, void *arg);
 
 enum disk_read_result {
 	DISK_READ_OK,
@@ -115,9 +115,9 @@ enum disk_read_result {
 	DISK_READ_FAILED, /* the store turned off, or memory or descriptors ran out */
 };
 
-struct disk_piece {
+struct disk_block {
 	enum disk_read_result result; /* the other fields are valid only with DISK_READ_OK */
-	uint64_t stamp;
+	uint64_t seq;
 	uint64_t body_bytes; /* of the whole body */
 	struct span head;    /* only with the first block */
 	uint64_t from;       /* body offset of `bytes` */
@@ -127,7 +127,7 @@ struct disk_piece {
 	struct slice_owner *owner;
 };
 /* Runs on the mailbox's thread, once for disk_get() and once for each disk_read_more(). */
-typedef void (*disk_read_fn)(void *arg, const struct disk_piece *piece);
+typedef void (*disk_read_fn)(void *arg, const struct disk_block *block);
 
 struct disk_reader {
 	struct mailbox *mailbox; /* of the calling thread; borrowed until the read is freed */

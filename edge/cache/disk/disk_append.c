@@ -14,7 +14,7 @@
 
 enum { STAGING_BYTES = 1024 * 1024, WRITE_BEHIND_BYTES = 8 * 1024 * 1024 };
 _Static_assert(DISK_HEADER_BYTES + DISK_HEAD_BYTES_MAX <= STAGING_BYTES &&
-		       DISK_SUM_BYTES + DISK_PIECE_BYTES <= STAGING_BYTES,
+		       DISK_SUM_BYTES + DISK_BLOCK_BYTES <= STAGING_BYTES,
 	       "a head and a piece fit");
 
 int disk_log_flush(struct disk *disk)
@@ -40,9 +40,9 @@ int disk_log_sync(struct disk *disk)
 
 	if (r < 0)
 		return err_pass(r);
-	if (disk->log.owes_sync && fdatasync(disk->log.fd) < 0)
+	if (disk->log.needs_sync && fdatasync(disk->log.fd) < 0)
 		return err_new(-errno);
-	disk->log.owes_sync = false;
+	disk->log.needs_sync = false;
 	return 0;
 }
 
@@ -51,7 +51,7 @@ void disk_log_close(struct disk *disk)
 	fd_drop(&disk->log.fd);
 	disk->log.segment = NULL;
 	disk->log.n_staged = 0;
-	disk->log.owes_sync = false;
+	disk->log.needs_sync = false;
 }
 
 int disk_log_seal(struct disk *disk)
@@ -77,7 +77,7 @@ int disk_log_seal(struct disk *disk)
 }
 
 /* The file is durable before it gets a record, so a gap in the numbers means external deletion. */
-static int begin(struct disk *disk, uint64_t bytes)
+static int disk_log_new_segment(struct disk *disk, uint64_t bytes)
 {
 	struct disk_log *log = &disk->log;
 	char name[DISK_NAME_BYTES];
@@ -89,7 +89,7 @@ static int begin(struct disk *disk, uint64_t bytes)
 	int fd = openat(disk->dir_fd, name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	if (fd < 0)
 		return err_new(-errno);
-	int r = disk_folder_sync(disk);
+	int r = disk_dir_sync(disk);
 	if (r < 0)
 		return err_pass(r);
 	pthread_mutex_lock(&disk->lock);
@@ -99,7 +99,7 @@ static int begin(struct disk *disk, uint64_t bytes)
 		return err_new(-ENOMEM);
 	disk->next_number++;
 	log->fd = TAKE_FD(fd);
-	buf_empty(&log->summary.entries);
+	buf_reset(&log->summary.entries);
 	log->summary.records_end = 0;
 	log->summary.sealed = false;
 	return 0;
@@ -117,9 +117,9 @@ int disk_log_roll(struct disk *disk, uint64_t need, unsigned n_evict)
 	if (outcome < 0)
 		return err_pass(outcome);
 	if (outcome == 0)
-		r = begin(disk, reserve);
+		r = disk_log_new_segment(disk, reserve);
 	else if (victims.n > 0)
-		r = disk_folder_sync(disk);
+		r = disk_dir_sync(disk);
 	if (r == 0)
 		r = disk_evict_end(
 			disk, &victims,
@@ -128,7 +128,7 @@ int disk_log_roll(struct disk *disk, uint64_t need, unsigned n_evict)
 	return r < 0 ? err_pass(r) : outcome;
 }
 
-static bool fits(const struct disk_log *log, uint64_t need)
+static bool disk_log_has_space(const struct disk_log *log, uint64_t need)
 {
 	size_t n = disk_summary_n(&log->summary);
 
@@ -136,17 +136,17 @@ static bool fits(const struct disk_log *log, uint64_t need)
 	       log->summary.records_end + need + disk_summary_bytes(n + 1) <= log->segment->bytes;
 }
 
-static int make_ready(struct disk *disk, uint64_t need)
+static int disk_log_ensure_space(struct disk *disk, uint64_t need)
 {
-	if (fits(&disk->log, need))
+	if (disk_log_has_space(&disk->log, need))
 		return 0;
 	int r = disk_log_roll(disk, need, 0);
-	MUST(r != 0 || fits(&disk->log, need));
+	MUST(r != 0 || disk_log_has_space(&disk->log, need));
 	return err_pass(r);
 }
 
 /* Reserves `len` contiguous bytes in the staging buffer. */
-static int stage(struct disk *disk, size_t len, uint8_t **ret_at)
+static int disk_log_stage(struct disk *disk, size_t len, uint8_t **ret_at)
 {
 	struct disk_log *log = &disk->log;
 
@@ -161,12 +161,12 @@ static int stage(struct disk *disk, size_t len, uint8_t **ret_at)
 	return 0;
 }
 
-struct body {
+struct body_cursor {
 	const struct span *spans;
 	size_t at; /* offset in the first span */
 };
 
-static void body_copy(struct body *body, uint8_t *to, size_t len)
+static void body_cursor_copy(struct body_cursor *body, uint8_t *to, size_t len)
 {
 	while (len > 0) {
 		MUST(body->spans);
@@ -183,57 +183,57 @@ static void body_copy(struct body *body, uint8_t *to, size_t len)
 	}
 }
 
-static int put_body(struct disk *disk, const struct disk_record *record,
+static int disk_log_stage_body(struct disk *disk, const struct disk_record *record,
 		    const struct disk_entry *entry, uint64_t seed)
 {
-	struct body body = { .spans = record->body };
+	struct body_cursor body = { .spans = record->body };
 	size_t len;
 
-	for (uint64_t i = 0; (len = disk_piece_bytes(entry->body_bytes, i)) > 0; i++) {
+	for (uint64_t i = 0; (len = disk_block_bytes(entry->body_bytes, i)) > 0; i++) {
 		uint8_t *at;
-		int r = stage(disk, DISK_SUM_BYTES + len, &at);
+		int r = disk_log_stage(disk, DISK_SUM_BYTES + len, &at);
 		if (r < 0)
 			return err_pass(r);
-		body_copy(&body, at + DISK_SUM_BYTES, len);
-		disk_sum_write(at, disk_piece_sum(seed, i, span_of(at + DISK_SUM_BYTES, len)));
+		body_cursor_copy(&body, at + DISK_SUM_BYTES, len);
+		disk_sum_write(at, disk_block_sum(seed, i, span_of(at + DISK_SUM_BYTES, len)));
 	}
 	return 0;
 }
 
 /* Writes the header, head, body and padding at the position in `entry`. */
-static int put_bytes(struct disk *disk, const struct disk_record *record,
+static int disk_log_stage_record(struct disk *disk, const struct disk_record *record,
 		     const struct disk_entry *entry)
 {
 	uint64_t seed = disk_seed(disk->salt, entry->segment, entry->offset);
 	uint64_t end = entry->offset + disk_record_bytes(entry->head_bytes, entry->body_bytes);
 	uint8_t *at;
 
-	int r = stage(disk, DISK_HEADER_BYTES + record->head.len, &at);
+	int r = disk_log_stage(disk, DISK_HEADER_BYTES + record->head.len, &at);
 	if (r < 0)
 		return err_pass(r);
 	if (record->head.len > 0)
 		memcpy(at + DISK_HEADER_BYTES, record->head.at, record->head.len);
 	disk_header_write(at, entry, seed, disk_head_sum(seed, record->head));
-	r = put_body(disk, record, entry, seed);
+	r = disk_log_stage_body(disk, record, entry, seed);
 	size_t pad = (size_t)(end - disk->log.summary.records_end);
 	if (r == 0 && pad > 0) {
-		r = stage(disk, pad, &at);
+		r = disk_log_stage(disk, pad, &at);
 		if (r == 0)
 			memset(at, 0, pad);
 	}
 	return err_pass(r);
 }
 
-static int put(struct disk *disk, const struct disk_record *record, struct disk_entry *entry)
+static int disk_log_append(struct disk *disk, const struct disk_record *record, struct disk_entry *entry)
 {
 	struct disk_log *log = &disk->log;
-	int r = make_ready(disk, disk_record_bytes(entry->head_bytes, entry->body_bytes));
+	int r = disk_log_ensure_space(disk, disk_record_bytes(entry->head_bytes, entry->body_bytes));
 
 	if (r != 0)
 		return r < 0 ? err_pass(r) : r;
 	entry->segment = log->segment->number;
 	entry->offset = log->summary.records_end;
-	r = put_bytes(disk, record, entry);
+	r = disk_log_stage_record(disk, record, entry);
 	if (r < 0)
 		return err_pass(r);
 	disk_entry_write(&log->summary.entries, entry);
@@ -245,23 +245,23 @@ int disk_log_put(struct disk *disk, const struct disk_record *record, uint64_t b
 {
 	struct disk_entry entry = {
 		.id = record->id,
-		.stamp = record->stamp,
+		.seq = record->seq,
 		.body_bytes = body_bytes,
 		.head_bytes = (uint32_t)record->head.len,
 	};
-	int r = put(disk, record, &entry);
+	int r = disk_log_append(disk, record, &entry);
 
 	if (r == 0)
 		*ret_entry = entry;
 	return r < 0 ? err_pass(r) : r;
 }
 
-int disk_log_tombstone(struct disk *disk, const struct disk_id *id, uint64_t stamp)
+int disk_log_tombstone(struct disk *disk, const struct disk_id *id, uint64_t seq)
 {
-	struct disk_entry entry = { .id = *id, .stamp = stamp, .is_tombstone = true };
+	struct disk_entry entry = { .id = *id, .seq = seq, .is_tombstone = true };
 	const struct disk_record none = { .id = *id };
-	int r = put(disk, &none, &entry);
+	int r = disk_log_append(disk, &none, &entry);
 
-	disk->log.owes_sync |= r == 0;
+	disk->log.needs_sync |= r == 0;
 	return r < 0 ? err_pass(r) : r;
 }

@@ -30,12 +30,12 @@ void disk_segment_name(uint32_t number, char name[DISK_NAME_BYTES])
 	snprintf(name, DISK_NAME_BYTES, "%08" PRIx32 ".seg", number);
 }
 
-int disk_folder_sync(struct disk *disk)
+int disk_dir_sync(struct disk *disk)
 {
 	return fsync(disk->dir_fd) < 0 ? err_new(-errno) : 0;
 }
 
-static int lock_take(struct disk *disk)
+static int disk_dir_lock(struct disk *disk)
 {
 	if (mkdir(disk->conf.path, 0700) < 0 && errno != EEXIST)
 		return err_new(-errno);
@@ -48,7 +48,7 @@ static int lock_take(struct disk *disk)
 	return 0;
 }
 
-int disk_folder_write_store(struct disk *disk)
+int disk_dir_write_store(struct disk *disk)
 {
 	uint8_t bytes[DISK_STORE_BYTES];
 
@@ -62,17 +62,17 @@ int disk_folder_write_store(struct disk *disk)
 		return err_pass(r);
 	if (fsync(fd) < 0 || renameat(disk->dir_fd, "store.new", disk->dir_fd, "store") < 0)
 		return err_new(-errno);
-	return disk_folder_sync(disk);
+	return disk_dir_sync(disk);
 }
 
-struct numbers {
+struct segment_list {
 	uint32_t *at;
 	size_t n;
 };
 
-static void numbers_drop(struct numbers *numbers)
+static void segment_list_drop(struct segment_list *segments)
 {
-	free(numbers->at);
+	free(segments->at);
 }
 
 static void dir_drop(DIR **dir)
@@ -81,7 +81,7 @@ static void dir_drop(DIR **dir)
 		closedir(*dir);
 }
 
-static bool name_number(const char *name, uint32_t *ret_number)
+static bool parse_segment_name(const char *name, uint32_t *ret_number)
 {
 	char again[DISK_NAME_BYTES];
 
@@ -93,14 +93,14 @@ static bool name_number(const char *name, uint32_t *ret_number)
 	return strcmp(again, name) == 0;
 }
 
-static int number_order(const void *a, const void *b)
+static int compare_segment_numbers(const void *a, const void *b)
 {
 	uint32_t x = *(const uint32_t *)a, y = *(const uint32_t *)b;
 
 	return x < y ? -1 : x > y;
 }
 
-static int numbers_read(struct disk *disk, struct numbers *numbers)
+static int segment_list_read(struct disk *disk, struct segment_list *segments)
 {
 	int fd = openat(disk->dir_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	CLEANUP(dir_drop) DIR *dir = fd < 0 ? NULL : fdopendir(fd);
@@ -113,20 +113,20 @@ static int numbers_read(struct disk *disk, struct numbers *numbers)
 	}
 	while (errno = 0, (file = readdir(dir))) {
 		uint32_t number;
-		if (!name_number(file->d_name, &number))
+		if (!parse_segment_name(file->d_name, &number))
 			continue;
-		if (numbers->n == NUMBERS_MAX)
+		if (segments->n == NUMBERS_MAX)
 			return err_new(-E2BIG);
-		uint32_t *more = reallocarray(numbers->at, numbers->n + 1, sizeof(*more));
+		uint32_t *more = reallocarray(segments->at, segments->n + 1, sizeof(*more));
 		if (!more)
 			return err_new(-ENOMEM);
-		numbers->at = more;
-		numbers->at[numbers->n++] = number;
+		segments->at = more;
+		segments->at[segments->n++] = number;
 	}
 	if (errno)
 		return err_new(-errno);
-	if (numbers->n > 0)
-		qsort(numbers->at, numbers->n, sizeof(*numbers->at), number_order);
+	if (segments->n > 0)
+		qsort(segments->at, segments->n, sizeof(*segments->at), compare_segment_numbers);
 	return 0;
 }
 
@@ -140,7 +140,7 @@ static uint64_t segment_version(struct span start)
 	return format_number_after(span_first(start, 4), "mDr");
 }
 
-static int file_check(const struct disk *disk, const char *name, const struct format *format)
+static int disk_check_format(const struct disk *disk, const char *name, const struct format *format)
 {
 	char path[PATH_MAX];
 
@@ -150,16 +150,16 @@ static int file_check(const struct disk *disk, const char *name, const struct fo
 }
 
 /* One file of a newer format keeps the whole store closed: opening it deletes and truncates. */
-static int formats_check(const struct disk *disk, const struct numbers *numbers)
+static int disk_check_formats(const struct disk *disk, const struct segment_list *segments)
 {
 	static const struct format store = { store_version, DISK_STORE_BYTES };
 	static const struct format segment = { segment_version, DISK_HEADER_BYTES };
 	char name[DISK_NAME_BYTES];
-	int r = file_check(disk, "store", &store);
+	int r = disk_check_format(disk, "store", &store);
 
-	for (size_t i = 0; r == 0 && i < numbers->n; i++) {
-		disk_segment_name(numbers->at[i], name);
-		r = file_check(disk, name, &segment);
+	for (size_t i = 0; r == 0 && i < segments->n; i++) {
+		disk_segment_name(segments->at[i], name);
+		r = disk_check_format(disk, name, &segment);
 	}
 	return err_pass(r);
 }
@@ -173,21 +173,21 @@ static int segment_delete(struct disk *disk, uint32_t number)
 }
 
 /* Deletes the oldest first, so that an interruption leaves no gap. */
-static int numbers_delete(struct disk *disk, struct numbers *numbers, size_t n)
+static int segment_list_delete(struct disk *disk, struct segment_list *segments, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
-		int r = segment_delete(disk, numbers->at[i]);
+		int r = segment_delete(disk, segments->at[i]);
 		if (r < 0)
 			return err_pass(r);
 	}
-	numbers->n -= n;
-	if (numbers->n > 0)
-		memmove(numbers->at, numbers->at + n, numbers->n * sizeof(*numbers->at));
-	return n > 0 ? disk_folder_sync(disk) : 0;
+	segments->n -= n;
+	if (segments->n > 0)
+		memmove(segments->at, segments->at + n, segments->n * sizeof(*segments->at));
+	return n > 0 ? disk_dir_sync(disk) : 0;
 }
 
 /* Returns 1 if the file is missing or invalid. */
-static int store_read(struct disk *disk)
+static int store_file_read(struct disk *disk)
 {
 	uint8_t bytes[DISK_STORE_BYTES];
 	CLEANUP(fd_drop) int fd = openat(disk->dir_fd, "store", O_RDONLY | O_CLOEXEC);
@@ -200,28 +200,28 @@ static int store_read(struct disk *disk)
 	return !disk_store_read(span_of(bytes, sizeof(bytes)), &disk->store);
 }
 
-static int store_make(struct disk *disk, struct numbers *numbers)
+static int store_file_create(struct disk *disk, struct segment_list *segments)
 {
-	if (numbers->n > 0)
+	if (segments->n > 0)
 		LOG_WARN("disk.begins_anew", kv_str("store", disk->conf.name),
-			 kv_uint("segments", numbers->n));
-	int r = numbers_delete(disk, numbers, numbers->n);
+			 kv_uint("segments", segments->n));
+	int r = segment_list_delete(disk, segments, segments->n);
 	if (r < 0)
 		return err_pass(r);
 	disk->store = (struct disk_store){ .floor = atomic_load(&disk->floor) };
 	if (getentropy(&disk->store.salt, sizeof(disk->store.salt)) < 0)
 		return err_new(-errno);
-	return err_pass(disk_folder_write_store(disk));
+	return err_pass(disk_dir_write_store(disk));
 }
 
 /* The floor is the higher of the file's and the one in memory. It is made durable before any record
  * is skipped because of it. */
-static int store_open(struct disk *disk, struct numbers *numbers)
+static int store_file_open(struct disk *disk, struct segment_list *segments)
 {
-	int r = store_read(disk);
+	int r = store_file_read(disk);
 
 	if (r > 0)
-		r = store_make(disk, numbers);
+		r = store_file_create(disk, segments);
 	if (r < 0)
 		return err_pass(r);
 	uint64_t floor = atomic_load(&disk->floor);
@@ -230,7 +230,7 @@ static int store_open(struct disk *disk, struct numbers *numbers)
 		;
 	if (floor > disk->store.floor) {
 		disk->store.floor = floor;
-		r = disk_folder_write_store(disk);
+		r = disk_dir_write_store(disk);
 	}
 	pthread_mutex_lock(&disk->lock);
 	disk->salt = disk->store.salt;
@@ -239,45 +239,45 @@ static int store_open(struct disk *disk, struct numbers *numbers)
 }
 
 /* Counts the oldest segments that precede a gap or exceed max_bytes. */
-static int numbers_to_delete(struct disk *disk, const struct numbers *numbers, size_t *ret_n)
+static int count_unusable_segments(struct disk *disk, const struct segment_list *segments, size_t *ret_n)
 {
-	uint64_t room = disk->conf.max_bytes - disk->conf.segment_bytes / 4;
+	uint64_t capacity = disk->conf.max_bytes - disk->conf.segment_bytes / 4;
 	char name[DISK_NAME_BYTES];
 	struct stat st;
-	size_t i = numbers->n;
+	size_t i = segments->n;
 
-	while (i > 0 && (i == numbers->n || numbers->at[i - 1] + 1 == numbers->at[i])) {
-		disk_segment_name(numbers->at[i - 1], name);
+	while (i > 0 && (i == segments->n || segments->at[i - 1] + 1 == segments->at[i])) {
+		disk_segment_name(segments->at[i - 1], name);
 		if (fstatat(disk->dir_fd, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
 			return err_new(-errno);
-		if ((uint64_t)st.st_size > room)
+		if ((uint64_t)st.st_size > capacity)
 			break;
-		room -= (uint64_t)st.st_size;
+		capacity -= (uint64_t)st.st_size;
 		i--;
 	}
 	*ret_n = i;
 	return 0;
 }
 
-static void load_entries(struct disk *disk, const struct disk_summary *summary, uint32_t number)
+static void index_summary_entries(struct disk *disk, const struct disk_summary *summary, uint32_t number)
 {
 	struct disk_entry entries[DECODE_BATCH];
 	uint64_t floor = atomic_load(&disk->floor);
 	size_t n = 0;
-	bool fits = true;
+	bool all_fit = true;
 
 	for (size_t i = 0; i < disk_summary_n(summary); i++) {
 		const uint8_t *at = summary->entries.at + i * DISK_ENTRY_BYTES;
 		if (disk_entry_read(at, number, summary->records_end, &entries[n]) &&
-		    (entries[n].is_tombstone || entries[n].stamp >= floor))
+		    (entries[n].is_tombstone || entries[n].seq >= floor))
 			n++;
 		if (n == DECODE_BATCH) {
-			fits &= disk_index_load(&disk->index, entries, n);
+			all_fit &= disk_index_load(&disk->index, entries, n);
 			n = 0;
 		}
 	}
-	fits &= disk_index_load(&disk->index, entries, n);
-	if (!fits) {
+	all_fit &= disk_index_load(&disk->index, entries, n);
+	if (!all_fit) {
 		pthread_mutex_lock(&disk->lock);
 		disk->index_overflowed = true;
 		pthread_mutex_unlock(&disk->lock);
@@ -285,13 +285,13 @@ static void load_entries(struct disk *disk, const struct disk_summary *summary, 
 }
 
 /* The newest segment is resumed if it has space, so that restarts do not leave small files. */
-static bool goes_on(const struct disk *disk, const struct disk_summary *summary)
+static bool segment_is_resumable(const struct disk *disk, const struct disk_summary *summary)
 {
 	return disk_summary_n(summary) < DISK_SEGMENT_RECORDS_MAX / 2 &&
 	       summary->records_end < disk->conf.segment_bytes / 2;
 }
 
-static int log_resume(struct disk *disk, int *fd, struct disk_segment *segment,
+static int disk_log_resume(struct disk *disk, int *fd, struct disk_segment *segment,
 		      struct disk_summary *summary)
 {
 	struct disk_log *log = &disk->log;
@@ -323,8 +323,8 @@ static int segment_load(struct disk *disk, uint32_t number, bool is_newest,
 	int r = disk_summary_read(fd, disk->salt, number, summary);
 	if (r < 0)
 		return err_pass(r);
-	load_entries(disk, summary, number);
-	bool resume = is_newest && goes_on(disk, summary);
+	index_summary_entries(disk, summary, number);
+	bool resume = is_newest && segment_is_resumable(disk, summary);
 	uint64_t bytes = 0;
 	if (!resume && !summary->sealed)
 		r = disk_summary_seal(fd, disk->salt, number, summary, &bytes);
@@ -337,68 +337,68 @@ static int segment_load(struct disk *disk, uint32_t number, bool is_newest,
 	pthread_mutex_unlock(&disk->lock);
 	if (!segment)
 		return err_new(-ENOMEM);
-	return resume ? log_resume(disk, &fd, segment, summary) : 0;
+	return resume ? disk_log_resume(disk, &fd, segment, summary) : 0;
 }
 
 /* The kernel reads the next summary while the current one is indexed. */
-static void announce(const struct disk *disk, uint32_t number)
+static void segment_prefetch(const struct disk *disk, uint32_t number)
 {
 	char name[DISK_NAME_BYTES];
 
 	disk_segment_name(number, name);
 	CLEANUP(fd_drop) int fd = openat(disk->dir_fd, name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
 	if (fd >= 0)
-		disk_summary_announce(fd, disk->store.salt, number);
+		disk_summary_prefetch(fd, disk->store.salt, number);
 }
 
-static bool is_leaving(struct disk *disk)
+static bool disk_is_releasing(struct disk *disk)
 {
 	pthread_mutex_lock(&disk->lock);
-	bool leaving = disk->leaving;
+	bool releasing = disk->releasing;
 	pthread_mutex_unlock(&disk->lock);
-	return leaving;
+	return releasing;
 }
 
-static int segments_load(struct disk *disk, const struct numbers *numbers)
+static int segments_load(struct disk *disk, const struct segment_list *segments)
 {
 	struct disk_summary summary;
 	int r = 0;
 
 	disk_summary_init(&summary);
-	for (size_t i = 0; r == 0 && i < numbers->n; i++) {
-		if (i + 1 < numbers->n)
-			announce(disk, numbers->at[i + 1]);
-		r = segment_load(disk, numbers->at[i], i + 1 == numbers->n, &summary);
-		if (r == 0 && is_leaving(disk))
+	for (size_t i = 0; r == 0 && i < segments->n; i++) {
+		if (i + 1 < segments->n)
+			segment_prefetch(disk, segments->at[i + 1]);
+		r = segment_load(disk, segments->at[i], i + 1 == segments->n, &summary);
+		if (r == 0 && disk_is_releasing(disk))
 			r = err_new(-ECANCELED);
 	}
 	disk_summary_fini(&summary);
-	disk->next_number = numbers->n > 0 ? numbers->at[numbers->n - 1] + 1 : 1;
+	disk->next_number = segments->n > 0 ? segments->at[segments->n - 1] + 1 : 1;
 	return err_pass(r);
 }
 
-int disk_folder_open(struct disk *disk)
+int disk_dir_open(struct disk *disk)
 {
-	CLEANUP(numbers_drop) struct numbers numbers = { .n = 0 };
+	CLEANUP(segment_list_drop) struct segment_list segments = { .n = 0 };
 	size_t n_gone = 0;
 
-	int r = lock_take(disk);
+	int r = disk_dir_lock(disk);
 	if (r == 0)
-		r = numbers_read(disk, &numbers);
+		r = segment_list_read(disk, &segments);
 	if (r == 0)
-		r = formats_check(disk, &numbers);
+		r = disk_check_formats(disk, &segments);
 	if (r == 0)
-		r = store_open(disk, &numbers);
+		r = store_file_open(disk, &segments);
 	if (r == 0)
-		r = numbers_to_delete(disk, &numbers, &n_gone);
+		r = count_unusable_segments(disk, &segments, &n_gone);
 	if (r == 0)
-		r = numbers_delete(disk, &numbers, n_gone);
+		r = segment_list_delete(disk, &segments, n_gone);
 	if (r == 0)
-		r = segments_load(disk, &numbers);
+		r = segments_load(disk, &segments);
 	return err_pass(r);
 }
 
-void disk_folder_close(struct disk *disk)
+void disk_dir_close(struct disk *disk)
 {
 	struct disk_segment *segment;
 

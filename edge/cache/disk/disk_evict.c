@@ -25,11 +25,11 @@ struct disk_victim {
 /* Retires and returns the oldest segment if it must be evicted. The pin keeps it allocated. */
 static struct disk_segment *next_victim(struct disk *disk, uint64_t reserve, bool must)
 {
-	uint64_t room = disk->conf.max_bytes - disk->conf.segment_bytes / 4;
+	uint64_t capacity = disk->conf.max_bytes - disk->conf.segment_bytes / 4;
 
 	pthread_mutex_lock(&disk->lock);
 	struct disk_segment *oldest = TAILQ_FIRST(&disk->by_age);
-	if (oldest && (must || disk->bytes + reserve > room)) {
+	if (oldest && (must || disk->bytes + reserve > capacity)) {
 		oldest->n_pins++;
 		disk_segment_retire(disk, oldest, true);
 		/* The held-back space covers it from now on, unless a reader pins it. */
@@ -43,7 +43,7 @@ static struct disk_segment *next_victim(struct disk *disk, uint64_t reserve, boo
 	return oldest;
 }
 
-static bool has_room(struct disk *disk, uint64_t reserve)
+static bool disk_has_space(struct disk *disk, uint64_t reserve)
 {
 	pthread_mutex_lock(&disk->lock);
 	bool has = disk->bytes + reserve <= disk->conf.max_bytes - disk->conf.segment_bytes / 4;
@@ -51,7 +51,7 @@ static bool has_room(struct disk *disk, uint64_t reserve)
 	return has;
 }
 
-static int open_and_delete(struct disk *disk, struct disk_victim *victim)
+static int victim_open_and_delete(struct disk *disk, struct disk_victim *victim)
 {
 	char name[DISK_NAME_BYTES];
 
@@ -81,14 +81,14 @@ int disk_evict_begin(struct disk *disk, uint64_t reserve, unsigned n_least,
 		}
 		victims.at = more;
 		victims.at[victims.n] = (struct disk_victim){ .segment = segment, .fd = -1 };
-		r = open_and_delete(disk, &victims.at[victims.n++]);
+		r = victim_open_and_delete(disk, &victims.at[victims.n++]);
 	}
 	if (r < 0) {
 		disk_evict_drop(disk, &victims);
 		return err_pass(r);
 	}
 	*ret_victims = victims;
-	return has_room(disk, reserve) ? 0 : DISK_LOG_FULL;
+	return disk_has_space(disk, reserve) ? 0 : DISK_LOG_FULL;
 }
 
 void disk_evict_drop(struct disk *disk, struct disk_victims *victims)
@@ -104,15 +104,15 @@ void disk_evict_drop(struct disk *disk, struct disk_victims *victims)
 }
 
 /* Splits a record's body into spans between its checksums. Returns false on a mismatch. */
-static bool body_spans(const uint8_t *bytes, const struct disk_entry *entry, uint64_t seed,
+static bool split_verified_body(const uint8_t *bytes, const struct disk_entry *entry, uint64_t seed,
 		       struct span *spans, size_t *ret_n)
 {
 	size_t len, n = 0;
 
-	for (; (len = disk_piece_bytes(entry->body_bytes, n)) > 0; n++) {
-		const uint8_t *at = bytes + disk_piece_at(entry->head_bytes, n);
+	for (; (len = disk_block_bytes(entry->body_bytes, n)) > 0; n++) {
+		const uint8_t *at = bytes + disk_block_at(entry->head_bytes, n);
 		spans[n] = span_of(at + DISK_SUM_BYTES, len);
-		if (disk_sum_read(at) != disk_piece_sum(seed, n, spans[n]))
+		if (disk_sum_read(at) != disk_block_sum(seed, n, spans[n]))
 			return false;
 	}
 	*ret_n = n;
@@ -125,7 +125,7 @@ static int copy_record(struct disk *disk, int fd, const struct disk_entry *from,
 {
 	uint64_t seed = disk_seed(disk->salt, from->segment, from->offset);
 	size_t len = (size_t)disk_record_bytes(from->head_bytes, from->body_bytes);
-	struct span spans[COPY_BYTES_MAX / DISK_PIECE_BYTES + 1];
+	struct span spans[COPY_BYTES_MAX / DISK_BLOCK_BYTES + 1];
 	struct disk_entry entry;
 	uint64_t head_sum;
 	size_t n_spans;
@@ -141,47 +141,47 @@ static int copy_record(struct disk *disk, int fd, const struct disk_entry *from,
 	    memcmp(entry.id.bytes, from->id.bytes, DISK_ID_BYTES) != 0 ||
 	    entry.head_bytes != from->head_bytes || entry.body_bytes != from->body_bytes ||
 	    head_sum != disk_head_sum(seed, head) ||
-	    !body_spans(bytes, from, seed, spans, &n_spans))
+	    !split_verified_body(bytes, from, seed, spans, &n_spans))
 		return 1;
 	const struct disk_record record = {
-		.id = from->id, .stamp = from->stamp, .head = head, .body = spans, .n_body = n_spans
+		.id = from->id, .seq = from->seq, .head = head, .body = spans, .n_body = n_spans
 	};
 	r = disk_log_put(disk, &record, from->body_bytes, ret_to);
 	MUST(r <= 0); /* the budget fits into the current segment */
 	return err_pass(r);
 }
 
-struct move {
+struct record_move {
 	struct disk_entry from, to;
 };
 
 /* True if the record is the current one for its id, has been read, and fits the budget. */
-static bool deserves(struct disk *disk, const struct disk_entry *entry, uint64_t budget)
+static bool gets_second_chance(struct disk *disk, const struct disk_entry *entry, uint64_t budget)
 {
 	uint64_t bytes = disk_record_bytes(entry->head_bytes, entry->body_bytes);
 	struct disk_entry found;
 
 	return !entry->is_tombstone && bytes <= COPY_BYTES_MAX &&
-	       bytes + DISK_ENTRY_BYTES <= budget && entry->stamp >= atomic_load(&disk->floor) &&
+	       bytes + DISK_ENTRY_BYTES <= budget && entry->seq >= atomic_load(&disk->floor) &&
 	       disk_index_find(&disk->index, &entry->id, &found) && found.used &&
 	       found.segment == entry->segment && found.offset == entry->offset &&
 	       disk_summary_n(&disk->log.summary) < DISK_SEGMENT_RECORDS_MAX / 2;
 }
 
-static bool entry_of(const struct disk_summary *summary, size_t i, uint32_t segment,
+static bool summary_entry_at(const struct disk_summary *summary, size_t i, uint32_t segment,
 		     struct disk_entry *ret_entry)
 {
 	return disk_entry_read(summary->entries.at + i * DISK_ENTRY_BYTES, segment,
 			       summary->records_end, ret_entry);
 }
 
-static int copy_used(struct disk *disk, const struct disk_victim *victim,
+static int copy_used_records(struct disk *disk, const struct disk_victim *victim,
 		     const struct disk_summary *summary, uint64_t *budget, struct buf *moves)
 {
 	for (size_t i = 0; i < disk_summary_n(summary); i++) {
-		struct move move;
-		if (!entry_of(summary, i, victim->segment->number, &move.from) ||
-		    !deserves(disk, &move.from, *budget))
+		struct record_move move;
+		if (!summary_entry_at(summary, i, victim->segment->number, &move.from) ||
+		    !gets_second_chance(disk, &move.from, *budget))
 			continue;
 		int r = copy_record(disk, victim->fd, &move.from, &move.to);
 		if (r < 0)
@@ -200,19 +200,19 @@ static void publish_moves(struct disk *disk, const struct buf *moves)
 {
 	uint64_t bytes = 0;
 
-	for (size_t at = 0; at < moves->len; at += sizeof(struct move)) {
-		struct move move;
+	for (size_t at = 0; at < moves->len; at += sizeof(struct record_move)) {
+		struct record_move move;
 		memcpy(&move, moves->at + at, sizeof(move));
 		(void)disk_index_move(&disk->index, &move.from, &move.to);
 		bytes += disk_record_bytes(move.to.head_bytes, move.to.body_bytes);
 	}
 	pthread_mutex_lock(&disk->lock);
-	metric_add(disk->metrics, DISK_METRIC_REWRITTEN, moves->len / sizeof(struct move));
+	metric_add(disk->metrics, DISK_METRIC_REWRITTEN, moves->len / sizeof(struct record_move));
 	metric_add(disk->metrics, DISK_METRIC_REWRITE_BYTES, bytes);
 	pthread_mutex_unlock(&disk->lock);
 }
 
-static int end_one(struct disk *disk, const struct disk_victim *victim,
+static int finish_victim(struct disk *disk, const struct disk_victim *victim,
 		   struct disk_summary *summary, uint64_t *budget)
 {
 	struct disk_entry entry;
@@ -222,14 +222,14 @@ static int end_one(struct disk *disk, const struct disk_victim *victim,
 	if (r < 0)
 		return err_pass(r);
 	if (disk->log.segment) {
-		buf_init(&moves, DISK_SEGMENT_RECORDS_MAX * sizeof(struct move));
-		r = copy_used(disk, victim, summary, budget, &moves);
+		buf_init(&moves, DISK_SEGMENT_RECORDS_MAX * sizeof(struct record_move));
+		r = copy_used_records(disk, victim, summary, budget, &moves);
 		if (r == 0)
 			publish_moves(disk, &moves);
 		buf_fini(&moves);
 	}
 	for (size_t i = 0; r == 0 && i < disk_summary_n(summary); i++) {
-		if (entry_of(summary, i, victim->segment->number, &entry))
+		if (summary_entry_at(summary, i, victim->segment->number, &entry))
 			(void)disk_index_remove_at(&disk->index, &entry);
 	}
 	return err_pass(r);
@@ -242,7 +242,7 @@ int disk_evict_end(struct disk *disk, struct disk_victims *victims, uint64_t bud
 
 	disk_summary_init(&summary);
 	for (size_t i = 0; r == 0 && i < victims->n; i++)
-		r = end_one(disk, &victims->at[i], &summary, &budget);
+		r = finish_victim(disk, &victims->at[i], &summary, &budget);
 	disk_summary_fini(&summary);
 	return err_pass(r);
 }

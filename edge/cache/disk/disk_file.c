@@ -57,7 +57,7 @@ void disk_summary_fini(struct disk_summary *summary)
 }
 
 /* Returns 1 if there is no valid trailer. */
-static int trailer_read(int fd, uint64_t salt, uint32_t segment, uint64_t file_bytes,
+static int read_segment_trailer(int fd, uint64_t salt, uint32_t segment, uint64_t file_bytes,
 			struct disk_trailer *ret_trailer)
 {
 	uint8_t tail[DISK_TRAILER_BYTES];
@@ -71,27 +71,27 @@ static int trailer_read(int fd, uint64_t salt, uint32_t segment, uint64_t file_b
 				  ret_trailer);
 }
 
-void disk_summary_announce(int fd, uint64_t salt, uint32_t segment)
+void disk_summary_prefetch(int fd, uint64_t salt, uint32_t segment)
 {
 	struct disk_trailer trailer;
 	struct stat st;
 
 	if (fstat(fd, &st) == 0 &&
-	    trailer_read(fd, salt, segment, (uint64_t)st.st_size, &trailer) == 0)
+	    read_segment_trailer(fd, salt, segment, (uint64_t)st.st_size, &trailer) == 0)
 		(void)posix_fadvise(fd, (off_t)trailer.entries_at, 0, POSIX_FADV_WILLNEED);
 }
 
 /* Returns 1 if there is no valid summary. */
-static int sealed_read(int fd, uint64_t salt, uint32_t segment, uint64_t file_bytes,
+static int read_sealed_summary(int fd, uint64_t salt, uint32_t segment, uint64_t file_bytes,
 		       struct disk_summary *summary)
 {
 	struct disk_trailer trailer;
-	int r = trailer_read(fd, salt, segment, file_bytes, &trailer);
+	int r = read_segment_trailer(fd, salt, segment, file_bytes, &trailer);
 
 	if (r != 0)
 		return r < 0 ? err_pass(r) : r;
 	size_t len = (size_t)trailer.n_entries * DISK_ENTRY_BYTES;
-	uint8_t *entries = buf_room(&summary->entries, len);
+	uint8_t *entries = buf_reserve(&summary->entries, len);
 	if (!entries && len > 0)
 		return err_new(-ENOMEM);
 	r = disk_file_read(fd, entries, len, trailer.entries_at);
@@ -105,7 +105,7 @@ static int sealed_read(int fd, uint64_t salt, uint32_t segment, uint64_t file_by
 	return 0;
 }
 
-static int scan(int fd, struct disk_scan *scan, uint8_t window[WINDOW_BYTES], struct buf *entries)
+static int scan_segment_file(int fd, struct disk_scan *scan, uint8_t window[WINDOW_BYTES], struct buf *entries)
 {
 	struct span bytes = SPAN_NONE;
 	struct disk_entry entry;
@@ -135,12 +135,12 @@ int disk_summary_read(int fd, uint64_t salt, uint32_t segment, struct disk_summa
 {
 	struct stat st;
 
-	buf_empty(&summary->entries);
+	buf_reset(&summary->entries);
 	summary->records_end = 0;
 	summary->sealed = false;
 	if (fstat(fd, &st) < 0)
 		return err_new(-errno);
-	int r = sealed_read(fd, salt, segment, (uint64_t)st.st_size, summary);
+	int r = read_sealed_summary(fd, salt, segment, (uint64_t)st.st_size, summary);
 	if (r <= 0)
 		return err_pass(r);
 
@@ -152,7 +152,7 @@ int disk_summary_read(int fd, uint64_t salt, uint32_t segment, struct disk_summa
 		.file_bytes = (uint64_t)st.st_size,
 		.segment = segment,
 	};
-	r = scan(fd, &state, window, &summary->entries);
+	r = scan_segment_file(fd, &state, window, &summary->entries);
 	summary->records_end = state.end;
 	return err_pass(r);
 }

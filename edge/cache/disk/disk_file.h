@@ -26,7 +26,7 @@ static inline size_t disk_summary_n(const struct disk_summary *summary)
 /* Errors: -errno. */
 int disk_summary_read(int fd, uint64_t salt, uint32_t segment, struct disk_summary *summary);
 /* Starts kernel readahead of a sealed segment's summary. */
-void disk_summary_announce(int fd, uint64_t salt, uint32_t segment);
+void disk_summary_prefetch(int fd, uint64_t salt, uint32_t segment);
 /* Truncates after the records, appends the summary, and returns the file's size. Errors: -errno. */
 int disk_summary_seal(int fd, uint64_t salt, uint32_t segment, struct disk_summary *summary,
 		      uint64_t *ret_bytes);

@@ -18,19 +18,19 @@ enum {
 	HEAD_BITS = 19,
 };
 
-static void put_u32(uint8_t *to, uint32_t value)
+static void disk_put_le32(uint8_t *to, uint32_t value)
 {
 	value = htole32(value);
 	memcpy(to, &value, sizeof(value));
 }
 
-static void put_u64(uint8_t *to, uint64_t value)
+static void disk_put_le64(uint8_t *to, uint64_t value)
 {
 	value = htole64(value);
 	memcpy(to, &value, sizeof(value));
 }
 
-static uint32_t get_u32(const uint8_t *from)
+static uint32_t disk_get_le32(const uint8_t *from)
 {
 	uint32_t value;
 
@@ -38,7 +38,7 @@ static uint32_t get_u32(const uint8_t *from)
 	return le32toh(value);
 }
 
-static uint64_t get_u64(const uint8_t *from)
+static uint64_t disk_get_le64(const uint8_t *from)
 {
 	uint64_t value;
 
@@ -48,44 +48,44 @@ static uint64_t get_u64(const uint8_t *from)
 
 void disk_sum_write(uint8_t *to, uint64_t sum)
 {
-	put_u64(to, sum);
+	disk_put_le64(to, sum);
 }
 
 uint64_t disk_sum_read(const uint8_t *from)
 {
-	return get_u64(from);
+	return disk_get_le64(from);
 }
 
 uint64_t disk_record_bytes(uint32_t head_bytes, uint64_t body_bytes)
 {
-	uint64_t n_pieces = (body_bytes + DISK_PIECE_BYTES - 1) / DISK_PIECE_BYTES;
-	uint64_t bytes = DISK_HEADER_BYTES + head_bytes + body_bytes + n_pieces * DISK_SUM_BYTES;
+	uint64_t n_blocks = (body_bytes + DISK_BLOCK_BYTES - 1) / DISK_BLOCK_BYTES;
+	uint64_t bytes = DISK_HEADER_BYTES + head_bytes + body_bytes + n_blocks * DISK_SUM_BYTES;
 
 	return (bytes + DISK_ALIGN_BYTES - 1) / DISK_ALIGN_BYTES * DISK_ALIGN_BYTES;
 }
 
-uint64_t disk_piece_at(uint32_t head_bytes, uint64_t i)
+uint64_t disk_block_at(uint32_t head_bytes, uint64_t i)
 {
-	return DISK_HEADER_BYTES + head_bytes + i * (DISK_SUM_BYTES + DISK_PIECE_BYTES);
+	return DISK_HEADER_BYTES + head_bytes + i * (DISK_SUM_BYTES + DISK_BLOCK_BYTES);
 }
 
-size_t disk_piece_bytes(uint64_t body_bytes, uint64_t i)
+size_t disk_block_bytes(uint64_t body_bytes, uint64_t i)
 {
-	uint64_t before = i * DISK_PIECE_BYTES;
+	uint64_t before = i * DISK_BLOCK_BYTES;
 
 	if (before >= body_bytes)
 		return 0;
-	return body_bytes - before < DISK_PIECE_BYTES ? (size_t)(body_bytes - before)
-						      : DISK_PIECE_BYTES;
+	return body_bytes - before < DISK_BLOCK_BYTES ? (size_t)(body_bytes - before)
+						      : DISK_BLOCK_BYTES;
 }
 
 uint64_t disk_seed(uint64_t salt, uint32_t segment, uint64_t offset)
 {
 	uint8_t place[20];
 
-	put_u64(place, salt);
-	put_u64(place + 8, offset);
-	put_u32(place + 16, segment);
+	disk_put_le64(place, salt);
+	disk_put_le64(place + 8, offset);
+	disk_put_le32(place + 16, segment);
 	return hash_fixed(span_of(place, sizeof(place)), salt);
 }
 
@@ -94,7 +94,7 @@ uint64_t disk_head_sum(uint64_t seed, struct span head)
 	return hash_fixed(head, ~seed);
 }
 
-uint64_t disk_piece_sum(uint64_t seed, uint64_t i, struct span bytes)
+uint64_t disk_block_sum(uint64_t seed, uint64_t i, struct span bytes)
 {
 	return hash_fixed(bytes, seed + 1 + i);
 }
@@ -104,13 +104,13 @@ void disk_header_write(uint8_t to[DISK_HEADER_BYTES], const struct disk_entry *e
 {
 	memset(to, 0, DISK_HEADER_BYTES);
 	memcpy(to, header_magic, sizeof(header_magic));
-	put_u32(to + 4, entry->is_tombstone ? FLAG_TOMBSTONE : 0);
+	disk_put_le32(to + 4, entry->is_tombstone ? FLAG_TOMBSTONE : 0);
 	memcpy(to + 8, entry->id.bytes, DISK_ID_BYTES);
-	put_u64(to + 24, entry->stamp);
-	put_u64(to + 32, entry->body_bytes);
-	put_u32(to + 40, entry->head_bytes);
-	put_u64(to + 48, head_sum);
-	put_u64(to + 56, hash_fixed(span_of(to, 56), seed));
+	disk_put_le64(to + 24, entry->seq);
+	disk_put_le64(to + 32, entry->body_bytes);
+	disk_put_le32(to + 40, entry->head_bytes);
+	disk_put_le64(to + 48, head_sum);
+	disk_put_le64(to + 56, hash_fixed(span_of(to, 56), seed));
 }
 
 bool disk_header_read(struct span bytes, uint64_t seed, struct disk_entry *ret_entry,
@@ -120,45 +120,45 @@ bool disk_header_read(struct span bytes, uint64_t seed, struct disk_entry *ret_e
 	struct disk_entry entry = { .segment = 0 };
 
 	if (bytes.len < DISK_HEADER_BYTES || memcmp(at, header_magic, sizeof(header_magic)) != 0 ||
-	    get_u64(at + 56) != hash_fixed(span_of(at, 56), seed))
+	    disk_get_le64(at + 56) != hash_fixed(span_of(at, 56), seed))
 		return false;
-	uint32_t flags = get_u32(at + 4);
+	uint32_t flags = disk_get_le32(at + 4);
 	memcpy(entry.id.bytes, at + 8, DISK_ID_BYTES);
-	entry.stamp = get_u64(at + 24);
-	entry.body_bytes = get_u64(at + 32);
-	entry.head_bytes = get_u32(at + 40);
+	entry.seq = disk_get_le64(at + 24);
+	entry.body_bytes = disk_get_le64(at + 32);
+	entry.head_bytes = disk_get_le32(at + 40);
 	entry.is_tombstone = flags & FLAG_TOMBSTONE;
 	if ((flags & ~(uint32_t)FLAG_TOMBSTONE) || entry.head_bytes > DISK_HEAD_BYTES_MAX ||
 	    entry.body_bytes > DISK_BODY_BYTES_MAX)
 		return false;
 	*ret_entry = entry;
-	*ret_head_sum = get_u64(at + 48);
+	*ret_head_sum = disk_get_le64(at + 48);
 	return true;
 }
 
 void disk_entry_write(struct buf *to, const struct disk_entry *entry)
 {
-	uint8_t *at = buf_room(to, DISK_ENTRY_BYTES);
+	uint8_t *at = buf_reserve(to, DISK_ENTRY_BYTES);
 
 	if (!at)
 		return;
 	MUST(entry->offset % DISK_ALIGN_BYTES == 0 && entry->body_bytes <= DISK_BODY_BYTES_MAX);
 	memcpy(at, entry->id.bytes, DISK_ID_BYTES);
-	put_u64(at + 16, entry->stamp);
-	put_u64(at + 24, entry->body_bytes | (uint64_t)entry->head_bytes << BODY_BITS |
+	disk_put_le64(at + 16, entry->seq);
+	disk_put_le64(at + 24, entry->body_bytes | (uint64_t)entry->head_bytes << BODY_BITS |
 				 (uint64_t)entry->is_tombstone << (BODY_BITS + HEAD_BITS));
-	put_u64(at + 32, entry->offset);
+	disk_put_le64(at + 32, entry->offset);
 	buf_grew(to, DISK_ENTRY_BYTES);
 }
 
 bool disk_entry_read(const uint8_t from[DISK_ENTRY_BYTES], uint32_t segment, uint64_t end,
 		     struct disk_entry *ret_entry)
 {
-	uint64_t lengths = get_u64(from + 24);
+	uint64_t lengths = disk_get_le64(from + 24);
 	struct disk_entry entry = {
-		.stamp = get_u64(from + 16),
+		.seq = disk_get_le64(from + 16),
 		.body_bytes = lengths & ((UINT64_C(1) << BODY_BITS) - 1),
-		.offset = get_u64(from + 32),
+		.offset = disk_get_le64(from + 32),
 		.segment = segment,
 		.head_bytes = (uint32_t)(lengths >> BODY_BITS & ((1U << HEAD_BITS) - 1)),
 		.is_tombstone = lengths >> (BODY_BITS + HEAD_BITS) & 1,
@@ -183,10 +183,10 @@ void disk_trailer_write(uint8_t to[DISK_TRAILER_BYTES], const struct disk_traile
 {
 	memset(to, 0, DISK_TRAILER_BYTES);
 	memcpy(to, trailer_magic, sizeof(trailer_magic));
-	put_u64(to + 8, trailer->entries_at);
-	put_u64(to + 16, trailer->entries_sum);
-	put_u32(to + 24, trailer->n_entries);
-	put_u64(to + 56, hash_fixed(span_of(to, 56), disk_seed(salt, segment, UINT64_MAX - 1)));
+	disk_put_le64(to + 8, trailer->entries_at);
+	disk_put_le64(to + 16, trailer->entries_sum);
+	disk_put_le32(to + 24, trailer->n_entries);
+	disk_put_le64(to + 56, hash_fixed(span_of(to, 56), disk_seed(salt, segment, UINT64_MAX - 1)));
 }
 
 bool disk_trailer_read(struct span bytes, uint64_t salt, uint32_t segment, uint64_t file_bytes,
@@ -196,13 +196,13 @@ bool disk_trailer_read(struct span bytes, uint64_t salt, uint32_t segment, uint6
 
 	if (bytes.len != DISK_TRAILER_BYTES ||
 	    memcmp(at, trailer_magic, sizeof(trailer_magic)) != 0 ||
-	    get_u64(at + 56) !=
+	    disk_get_le64(at + 56) !=
 		    hash_fixed(span_of(at, 56), disk_seed(salt, segment, UINT64_MAX - 1)))
 		return false;
 	const struct disk_trailer trailer = {
-		.entries_at = get_u64(at + 8),
-		.entries_sum = get_u64(at + 16),
-		.n_entries = get_u32(at + 24),
+		.entries_at = disk_get_le64(at + 8),
+		.entries_sum = disk_get_le64(at + 16),
+		.n_entries = disk_get_le32(at + 24),
 	};
 	uint64_t tail_bytes = (uint64_t)trailer.n_entries * DISK_ENTRY_BYTES + DISK_TRAILER_BYTES;
 	if (trailer.n_entries > DISK_SEGMENT_RECORDS_MAX || tail_bytes > file_bytes ||
@@ -216,9 +216,9 @@ void disk_store_write(uint8_t to[DISK_STORE_BYTES], const struct disk_store *sto
 {
 	memset(to, 0, DISK_STORE_BYTES);
 	memcpy(to, store_magic, sizeof(store_magic));
-	put_u64(to + 8, store->salt);
-	put_u64(to + 16, store->floor);
-	put_u64(to + 32, hash_fixed(span_of(to, 32), store->salt));
+	disk_put_le64(to + 8, store->salt);
+	disk_put_le64(to + 16, store->floor);
+	disk_put_le64(to + 32, hash_fixed(span_of(to, 32), store->salt));
 }
 
 bool disk_store_read(struct span bytes, struct disk_store *ret_store)
@@ -227,8 +227,8 @@ bool disk_store_read(struct span bytes, struct disk_store *ret_store)
 
 	if (bytes.len != DISK_STORE_BYTES || memcmp(at, store_magic, sizeof(store_magic)) != 0)
 		return false;
-	struct disk_store store = { .salt = get_u64(at + 8), .floor = get_u64(at + 16) };
-	if (get_u64(at + 32) != hash_fixed(span_of(at, 32), store.salt))
+	struct disk_store store = { .salt = disk_get_le64(at + 8), .floor = disk_get_le64(at + 16) };
+	if (disk_get_le64(at + 32) != hash_fixed(span_of(at, 32), store.salt))
 		return false;
 	*ret_store = store;
 	return true;

@@ -29,7 +29,7 @@ enum {
 /* A record's entry in the index or a summary. */
 struct disk_entry {
 	struct disk_id id;
-	uint64_t stamp;
+	uint64_t seq;
 	uint64_t body_bytes;
 	uint64_t offset; /* in the segment */
 	uint32_t segment;
@@ -40,12 +40,12 @@ struct disk_entry {
 
 uint64_t disk_record_bytes(uint32_t head_bytes, uint64_t body_bytes);
 /* The offset of block `i` in its record, starting at the checksum; and the block's body bytes. */
-uint64_t disk_piece_at(uint32_t head_bytes, uint64_t i);
-size_t disk_piece_bytes(uint64_t body_bytes, uint64_t i);
+uint64_t disk_block_at(uint32_t head_bytes, uint64_t i);
+size_t disk_block_bytes(uint64_t body_bytes, uint64_t i);
 
 uint64_t disk_seed(uint64_t salt, uint32_t segment, uint64_t offset);
 uint64_t disk_head_sum(uint64_t seed, struct span head);
-uint64_t disk_piece_sum(uint64_t seed, uint64_t i, struct span bytes);
+uint64_t disk_block_sum(uint64_t seed, uint64_t i, struct span bytes);
 void disk_sum_write(uint8_t *to, uint64_t sum);
 uint64_t disk_sum_read(const uint8_t *from);
 

@@ -13,7 +13,7 @@
 
 enum {
 	SHARD_BITS = 6,
-	SHARE_SLACK = 512, /* ids are not spread quite evenly */
+	SHARD_SLACK = 512, /* ids are not spread quite evenly */
 	LOAD_BATCH = 32,   /* bucket heads that are prefetched together */
 };
 _Static_assert(1 << SHARD_BITS == DISK_INDEX_SHARDS, "a shard is chosen by bits");
@@ -24,33 +24,33 @@ enum { BODY_BITS = 40 };
 /* Packed to 36 bytes: there may be hundreds of millions. */
 struct disk_slot {
 	uint64_t tag;
-	uint64_t stamp;
+	uint64_t seq;
 	uint64_t lengths; /* body, head << 40, used << 63 */
 	uint32_t segment;
-	uint32_t place; /* offset / 16 */
+	uint32_t offset_units; /* offset / 16 */
 	uint32_t next;  /* number + 1 of the next slot in its chain or the free list */
 } __attribute__((packed, aligned(4)));
 _Static_assert(sizeof(struct disk_slot) == 36, "docs/internals/cache.md states this size");
 
-struct spot {
+struct index_pos {
 	struct disk_shard *shard;
 	uint32_t bucket;
 	uint64_t tag;
 };
 
-static struct spot spot_of(struct disk_index *index, const struct disk_id *id)
+static struct index_pos disk_index_locate(struct disk_index *index, const struct disk_id *id)
 {
 	uint64_t hash = hash_keyed(span_of(id->bytes, DISK_ID_BYTES));
-	struct spot spot = {
+	struct index_pos pos = {
 		.shard = &index->shards[hash >> (64 - SHARD_BITS)],
 		.bucket = (uint32_t)hash & (index->n_buckets - 1),
 	};
 
-	memcpy(&spot.tag, id->bytes + DISK_ID_BYTES - sizeof(spot.tag), sizeof(spot.tag));
-	return spot;
+	memcpy(&pos.tag, id->bytes + DISK_ID_BYTES - sizeof(pos.tag), sizeof(pos.tag));
+	return pos;
 }
 
-static void *map(size_t bytes)
+static void *map_anonymous(size_t bytes)
 {
 	void *at = mmap(NULL, bytes, PROT_READ | PROT_WRITE,
 			MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
@@ -60,18 +60,18 @@ static void *map(size_t bytes)
 
 int disk_index_init(struct disk_index *index, uint64_t max_records)
 {
-	uint64_t share = max_records / DISK_INDEX_SHARDS;
+	uint64_t shard_slots = max_records / DISK_INDEX_SHARDS;
 
-	share += share / 32 + SHARE_SLACK;
-	if (share > UINT32_MAX / 2)
+	shard_slots += shard_slots / 32 + SHARD_SLACK;
+	if (shard_slots > UINT32_MAX / 2)
 		return err_new(-EINVAL);
-	*index = (struct disk_index){ .share = (uint32_t)share, .n_buckets = 256 };
-	while (index->n_buckets < share - share / 3)
+	*index = (struct disk_index){ .shard_slots = (uint32_t)shard_slots, .n_buckets = 256 };
+	while (index->n_buckets < shard_slots - shard_slots / 3)
 		index->n_buckets *= 2;
 	index->heads_bytes = (size_t)index->n_buckets * DISK_INDEX_SHARDS * sizeof(uint32_t);
-	index->slots_bytes = (size_t)share * DISK_INDEX_SHARDS * sizeof(struct disk_slot);
-	index->heads = map(index->heads_bytes);
-	index->slots = index->heads ? map(index->slots_bytes) : NULL;
+	index->slots_bytes = (size_t)shard_slots * DISK_INDEX_SHARDS * sizeof(struct disk_slot);
+	index->heads = map_anonymous(index->heads_bytes);
+	index->slots = index->heads ? map_anonymous(index->slots_bytes) : NULL;
 	if (!index->slots) {
 		if (index->heads)
 			munmap(index->heads, index->heads_bytes);
@@ -83,7 +83,7 @@ int disk_index_init(struct disk_index *index, uint64_t max_records)
 		struct disk_shard *shard = &index->shards[i];
 		pthread_mutex_init(&shard->lock, NULL);
 		shard->heads = (uint32_t *)index->heads + i * index->n_buckets;
-		shard->slots = (struct disk_slot *)index->slots + i * share;
+		shard->slots = (struct disk_slot *)index->slots + i * shard_slots;
 	}
 	return 0;
 }
@@ -122,54 +122,54 @@ uint64_t disk_index_count(struct disk_index *index)
 }
 
 /* Returns the link to the slot, or the chain's empty last link. The lock must be held. */
-static uint32_t *link_of(const struct spot *spot)
+static uint32_t *disk_index_link(const struct index_pos *pos)
 {
-	uint32_t *link = &spot->shard->heads[spot->bucket];
+	uint32_t *link = &pos->shard->heads[pos->bucket];
 
-	while (*link && spot->shard->slots[*link - 1].tag != spot->tag)
-		link = &spot->shard->slots[*link - 1].next;
+	while (*link && pos->shard->slots[*link - 1].tag != pos->tag)
+		link = &pos->shard->slots[*link - 1].next;
 	return link;
 }
 
-static void slot_fill(struct disk_slot *slot, const struct disk_entry *entry)
+static void disk_slot_fill(struct disk_slot *slot, const struct disk_entry *entry)
 {
 	MUST(entry->offset / DISK_ALIGN_BYTES <= UINT32_MAX);
-	slot->stamp = entry->stamp;
+	slot->seq = entry->seq;
 	slot->lengths = entry->body_bytes | (uint64_t)entry->head_bytes << BODY_BITS;
 	slot->segment = entry->segment;
-	slot->place = (uint32_t)(entry->offset / DISK_ALIGN_BYTES);
+	slot->offset_units = (uint32_t)(entry->offset / DISK_ALIGN_BYTES);
 }
 
 static bool slot_is_at(const struct disk_slot *slot, const struct disk_entry *entry)
 {
 	return slot->segment == entry->segment &&
-	       slot->place == (uint32_t)(entry->offset / DISK_ALIGN_BYTES);
+	       slot->offset_units == (uint32_t)(entry->offset / DISK_ALIGN_BYTES);
 }
 
-static bool put_locked(struct disk_index *index, const struct spot *spot,
+static bool disk_index_put_locked(struct disk_index *index, const struct index_pos *pos,
 		       const struct disk_entry *entry)
 {
-	struct disk_shard *shard = spot->shard;
-	uint32_t *link = link_of(spot);
+	struct disk_shard *shard = pos->shard;
+	uint32_t *link = disk_index_link(pos);
 
 	if (!*link) {
-		if (!shard->free && shard->n_slots_used >= index->share)
+		if (!shard->free && shard->n_slots_used >= index->shard_slots)
 			return false;
 		uint32_t number = shard->free;
 		if (number)
 			shard->free = shard->slots[number - 1].next;
 		else
 			number = ++shard->n_slots_used;
-		shard->slots[number - 1].tag = spot->tag;
+		shard->slots[number - 1].tag = pos->tag;
 		shard->slots[number - 1].next = 0;
 		shard->n_records++;
 		*link = number;
 	}
-	slot_fill(&shard->slots[*link - 1], entry);
+	disk_slot_fill(&shard->slots[*link - 1], entry);
 	return true;
 }
 
-static void remove_locked(struct disk_shard *shard, uint32_t *link)
+static void disk_index_remove_locked(struct disk_shard *shard, uint32_t *link)
 {
 	uint32_t number = *link;
 	struct disk_slot *slot = &shard->slots[number - 1];
@@ -182,85 +182,85 @@ static void remove_locked(struct disk_shard *shard, uint32_t *link)
 
 bool disk_index_put(struct disk_index *index, const struct disk_entry *entry)
 {
-	struct spot spot = spot_of(index, &entry->id);
+	struct index_pos pos = disk_index_locate(index, &entry->id);
 
-	pthread_mutex_lock(&spot.shard->lock);
-	bool fits = put_locked(index, &spot, entry);
-	pthread_mutex_unlock(&spot.shard->lock);
-	return fits;
+	pthread_mutex_lock(&pos.shard->lock);
+	bool all_fit = disk_index_put_locked(index, &pos, entry);
+	pthread_mutex_unlock(&pos.shard->lock);
+	return all_fit;
 }
 
-static bool load_one(struct disk_index *index, const struct spot *spot,
+static bool disk_index_load_entry(struct disk_index *index, const struct index_pos *pos,
 		     const struct disk_entry *entry)
 {
-	bool fits = true;
+	bool all_fit = true;
 
-	pthread_mutex_lock(&spot->shard->lock);
+	pthread_mutex_lock(&pos->shard->lock);
 	if (entry->is_tombstone) {
-		uint32_t *link = link_of(spot);
+		uint32_t *link = disk_index_link(pos);
 		if (*link)
-			remove_locked(spot->shard, link);
+			disk_index_remove_locked(pos->shard, link);
 	} else {
-		fits = put_locked(index, spot, entry);
+		all_fit = disk_index_put_locked(index, pos, entry);
 	}
-	pthread_mutex_unlock(&spot->shard->lock);
-	return fits;
+	pthread_mutex_unlock(&pos->shard->lock);
+	return all_fit;
 }
 
 bool disk_index_load(struct disk_index *index, const struct disk_entry *entries, size_t n)
 {
-	struct spot spots[LOAD_BATCH];
-	bool fits = true;
+	struct index_pos positions[LOAD_BATCH];
+	bool all_fit = true;
 
 	for (size_t from = 0; from < n; from += LOAD_BATCH) {
 		size_t n_batch = MIN((size_t)LOAD_BATCH, n - from);
 		for (size_t i = 0; i < n_batch; i++) {
-			spots[i] = spot_of(index, &entries[from + i].id);
-			__builtin_prefetch(&spots[i].shard->heads[spots[i].bucket], 1);
+			positions[i] = disk_index_locate(index, &entries[from + i].id);
+			__builtin_prefetch(&positions[i].shard->heads[positions[i].bucket], 1);
 		}
 		for (size_t i = 0; i < n_batch; i++) {
-			uint32_t first = spots[i].shard->heads[spots[i].bucket];
+			uint32_t first = positions[i].shard->heads[positions[i].bucket];
 			if (first)
-				__builtin_prefetch(&spots[i].shard->slots[first - 1], 1);
+				__builtin_prefetch(&positions[i].shard->slots[first - 1], 1);
 		}
 		for (size_t i = 0; i < n_batch; i++)
-			fits &= load_one(index, &spots[i], &entries[from + i]);
+			all_fit &= disk_index_load_entry(index, &positions[i], &entries[from + i]);
 	}
-	return fits;
+	return all_fit;
 }
 
-bool disk_index_has_room(struct disk_index *index, const struct disk_id *id, uint32_t n)
+bool disk_index_has_space(struct disk_index *index, const struct disk_id *id, uint32_t n)
 {
-	struct spot spot = spot_of(index, id);
+	struct index_pos pos = disk_index_locate(index, id);
 
-	pthread_mutex_lock(&spot.shard->lock);
-	bool has_room = index->share - spot.shard->n_records > n;
-	pthread_mutex_unlock(&spot.shard->lock);
-	return has_room;
+	pthread_mutex_lock(&pos.shard->lock);
+	bool has_space = index->shard_slots - pos.shard->n_records > n;
+	pthread_mutex_unlock(&pos.shard->lock);
+	return has_space;
 }
 
-static bool find(struct disk_index *index, const struct disk_id *id, bool use,
+static bool disk_index_lookup(struct disk_index *index, const struct disk_id *id, bool use,
 		 struct disk_entry *ret_entry)
 {
-	struct spot spot = spot_of(index, id);
+	struct index_pos pos = disk_index_locate(index, id);
 
-	pthread_mutex_lock(&spot.shard->lock);
-	uint32_t number = *link_of(&spot);
+	pthread_mutex_lock(&pos.shard->lock);
+	uint32_t number = *disk_index_link(&pos);
 	struct disk_slot found = { .tag = 0 };
 	if (number) {
-		struct disk_slot *slot = &spot.shard->slots[number - 1];
+		struct disk_slot *slot = &pos.shard->slots[number - 1];
 		found = *slot;
 		if (use)
 			slot->lengths |= USED_BIT;
 	}
-	pthread_mutex_unlock(&spot.shard->lock);
+	pthread_mutex_unlock(&pos.shard->lock);
 	if (!number)
 		return false;
 	*ret_entry = (struct disk_entry){
 		.id = *id,
-		.stamp = found.stamp,
+		.seq = found.seq,
 		.body_bytes = found.lengths & ((UINT64_C(1) << BODY_BITS) - 1),
-		.offset = (uint64_t)found.place * DISK_ALIGN_BYTES,
+		.offset = (uint64_t)found.offset_units * DISK_ALIGN_BYTES,
 		.segment = found.segment,
 		.head_bytes = (uint32_t)((found.lengths & ~USED_BIT) >> BODY_BITS),
 		.used = found.lengths & USED_BIT,
@@ -271,49 +271,49 @@ static bool find(struct disk_index *index, const struct disk_id *id, bool use,
 bool disk_index_find(struct disk_index *index, const struct disk_id *id,
 		     struct disk_entry *ret_entry)
 {
-	return find(index, id, false, ret_entry);
+	return disk_index_lookup(index, id, false, ret_entry);
 }
 
 bool disk_index_use(struct disk_index *index, const struct disk_id *id,
 		    struct disk_entry *ret_entry)
 {
-	return find(index, id, true, ret_entry);
+	return disk_index_lookup(index, id, true, ret_entry);
 }
 
-static bool remove_if(struct disk_index *index, const struct disk_id *id,
+static bool disk_index_remove_if(struct disk_index *index, const struct disk_id *id,
 		      const struct disk_entry *at)
 {
-	struct spot spot = spot_of(index, id);
+	struct index_pos pos = disk_index_locate(index, id);
 
-	pthread_mutex_lock(&spot.shard->lock);
-	uint32_t *link = link_of(&spot);
-	bool found = *link && (!at || slot_is_at(&spot.shard->slots[*link - 1], at));
+	pthread_mutex_lock(&pos.shard->lock);
+	uint32_t *link = disk_index_link(&pos);
+	bool found = *link && (!at || slot_is_at(&pos.shard->slots[*link - 1], at));
 	if (found)
-		remove_locked(spot.shard, link);
-	pthread_mutex_unlock(&spot.shard->lock);
+		disk_index_remove_locked(pos.shard, link);
+	pthread_mutex_unlock(&pos.shard->lock);
 	return found;
 }
 
 bool disk_index_remove(struct disk_index *index, const struct disk_id *id)
 {
-	return remove_if(index, id, NULL);
+	return disk_index_remove_if(index, id, NULL);
 }
 
 bool disk_index_remove_at(struct disk_index *index, const struct disk_entry *entry)
 {
-	return remove_if(index, &entry->id, entry);
+	return disk_index_remove_if(index, &entry->id, entry);
 }
 
 bool disk_index_move(struct disk_index *index, const struct disk_entry *from,
 		     const struct disk_entry *to)
 {
-	struct spot spot = spot_of(index, &from->id);
+	struct index_pos pos = disk_index_locate(index, &from->id);
 
-	pthread_mutex_lock(&spot.shard->lock);
-	uint32_t *link = link_of(&spot);
-	bool found = *link && slot_is_at(&spot.shard->slots[*link - 1], from);
+	pthread_mutex_lock(&pos.shard->lock);
+	uint32_t *link = disk_index_link(&pos);
+	bool found = *link && slot_is_at(&pos.shard->slots[*link - 1], from);
 	if (found)
-		slot_fill(&spot.shard->slots[*link - 1], to);
-	pthread_mutex_unlock(&spot.shard->lock);
+		disk_slot_fill(&pos.shard->slots[*link - 1], to);
+	pthread_mutex_unlock(&pos.shard->lock);
 	return found;
 }

@@ -24,14 +24,14 @@ struct disk_shard {
 	uint32_t n_slots_used;   /* later slots were never touched */
 	uint32_t free;           /* the first free slot's number + 1 */
 	uint32_t n_records;
-	uint8_t apart[56]; /* keeps neighbouring locks on separate cache lines */
+	uint8_t padding[56]; /* keeps neighbouring locks on separate cache lines */
 };
 
 struct disk_index {
 	struct disk_shard shards[DISK_INDEX_SHARDS];
 	void *heads, *slots; /* mappings */
 	size_t heads_bytes, slots_bytes;
-	uint32_t share;
+	uint32_t shard_slots;
 	uint32_t n_buckets; /* per shard; a power of two */
 };
 
@@ -46,7 +46,7 @@ bool disk_index_put(struct disk_index *index, const struct disk_entry *entry);
 /* Applies a summary's entries, including tombstones, in order. False: some did not fit. */
 bool disk_index_load(struct disk_index *index, const struct disk_entry *entries, size_t n);
 /* True if this id and `n` more fit, whatever their ids. */
-bool disk_index_has_room(struct disk_index *index, const struct disk_id *id, uint32_t n);
+bool disk_index_has_space(struct disk_index *index, const struct disk_id *id, uint32_t n);
 
 /* Finds the newest record of the id. */
 bool disk_index_find(struct disk_index *index, const struct disk_id *id,

@@ -54,7 +54,7 @@ struct disk_op {
 	LIST_ENTRY(disk_op) pending; /* lists puts by id */
 	enum disk_op_type type;
 	bool cancelled;            /* a put that a drop cancelled; under disk->lock */
-	bool logs;                 /* a drop that needs a tombstone */
+	bool needs_tombstone;                 /* a drop that needs a tombstone */
 	struct disk_record record; /* a drop uses only `id`, and a floor only `seq` */
 	uint64_t body_bytes, charge;
 	disk_drop_fn on_drop;
@@ -72,7 +72,7 @@ struct disk_log {
 	uint8_t *staging; /* the last n_staged bytes before records_end, not yet written */
 	size_t n_staged;
 	int fd;
-	bool owes_sync; /* it has a tombstone that is not yet durable */
+	bool needs_sync; /* it has a tombstone that is not yet durable */
 };
 
 struct disk {
@@ -89,9 +89,9 @@ struct disk {
 	pthread_cond_t wake_writer, wake_readers;
 	enum disk_state state;
 	int reason;
-	int trouble;              /* -errno: the writer must turn the store off */
-	const char *trouble_step; /* the operation that failed */
-	bool leaving;             /* the directory is being released; nothing more is written */
+	int error;              /* -errno: the writer must turn the store off */
+	const char *error_step; /* the operation that failed */
+	bool releasing;             /* the directory is being released; nothing more is written */
 	bool stopping;
 	bool index_overflowed; /* the disk has records that are not in the index */
 	uint32_t epoch;        /* changes whenever the store turns on or off */
@@ -134,11 +134,11 @@ void *disk_writer_run(void *arg);
 /* disk_directory.c: all on the writer's thread. */
 /* Locks the directory, reads or creates the `store` file, loads the segments and prepares the log.
  * Errors, after which it must still be closed: -errno; -EWOULDBLOCK if locked; -ECANCELED. */
-int disk_folder_open(struct disk *disk);
-void disk_folder_close(struct disk *disk);
+int disk_dir_open(struct disk *disk);
+void disk_dir_close(struct disk *disk);
 /* Makes store.floor durable. */
-int disk_folder_write_store(struct disk *disk);
-int disk_folder_sync(struct disk *disk);
+int disk_dir_write_store(struct disk *disk);
+int disk_dir_sync(struct disk *disk);
 void disk_segment_name(uint32_t number, char name[DISK_NAME_BYTES]);
 
 /* disk.c: the segment table. The lock must be held. */
@@ -155,7 +155,7 @@ enum { DISK_LOG_FULL = 1 };
 /* Appends a record, which disk_log_flush() writes to the file. Errors: -errno; DISK_LOG_FULL. */
 int disk_log_put(struct disk *disk, const struct disk_record *record, uint64_t body_bytes,
 		 struct disk_entry *ret_entry);
-int disk_log_tombstone(struct disk *disk, const struct disk_id *id, uint64_t stamp);
+int disk_log_tombstone(struct disk *disk, const struct disk_id *id, uint64_t seq);
 int disk_log_flush(struct disk *disk);
 int disk_log_sync(struct disk *disk);
 int disk_log_seal(struct disk *disk); /* flushes; no-op without a segment */

@@ -17,7 +17,7 @@
 
 enum read_phase {
 	READ_IDLE,     /* owned by the receiver */
-	READ_ASKED,    /* with the reader threads, or in the mailbox */
+	READ_PENDING,    /* with the reader threads, or in the mailbox */
 	READ_ABANDONED /* pending, but cancelled */
 };
 
@@ -45,23 +45,23 @@ struct disk_bytes {
 	uint8_t at[];
 };
 
-static void bytes_release(struct slice_owner *owner)
+static void disk_bytes_release(struct slice_owner *owner)
 {
 	free(CONTAINER_OF(owner, struct disk_bytes, owner));
 }
 
-static struct disk_bytes *bytes_new(size_t len)
+static struct disk_bytes *disk_bytes_new(size_t len)
 {
 	struct disk_bytes *bytes = malloc(sizeof(*bytes) + len);
 
 	if (bytes)
 		bytes->owner = (struct slice_owner){ .n_refs = 1,
 						     .shared = true,
-						     .release = bytes_release };
+						     .release = disk_bytes_release };
 	return bytes;
 }
 
-static void read_destroy(struct disk_read *read)
+static void disk_read_destroy(struct disk_read *read)
 {
 	struct disk *disk = read->disk;
 
@@ -75,47 +75,47 @@ static void read_destroy(struct disk_read *read)
 	disk_unref(disk);
 }
 
-static void deliver(struct disk_read *read)
+static void disk_read_deliver(struct disk_read *read)
 {
 	struct disk_bytes *bytes = TAKE(read->bytes);
-	const struct disk_piece piece = {
+	const struct disk_block block = {
 		.result = read->result,
-		.stamp = read->entry.stamp,
+		.seq = read->entry.seq,
 		.body_bytes = read->entry.body_bytes,
 		.head = read->head,
-		.from = read->number * DISK_PIECE_BYTES,
+		.from = read->number * DISK_BLOCK_BYTES,
 		.bytes = read->body,
 		.owner = bytes ? &bytes->owner : NULL,
 	};
 
-	read->reader.fn(read->reader.arg, &piece); /* the callback may free the read */
+	read->reader.fn(read->reader.arg, &block); /* the callback may free the read */
 	if (bytes)
 		slice_owner_unref(&bytes->owner);
 }
 
-static void on_mail(struct mail *mail, bool dropped)
+static void on_disk_read_mail(struct mail *mail, bool dropped)
 {
 	struct disk_read *read = CONTAINER_OF(mail, struct disk_read, mail);
-	int phase = READ_ASKED;
+	int phase = READ_PENDING;
 
 	if (!atomic_compare_exchange_strong(&read->phase, &phase, READ_IDLE))
-		read_destroy(read);
+		disk_read_destroy(read);
 	else if (!dropped)
-		deliver(read);
+		disk_read_deliver(read);
 }
 
 void disk_read_free(struct disk_read *read)
 {
-	int phase = READ_ASKED;
+	int phase = READ_PENDING;
 
 	if (read && !atomic_compare_exchange_strong(&read->phase, &phase, READ_ABANDONED)) {
 		MUST(phase == READ_IDLE);
-		read_destroy(OBJ_CAST(struct disk_read, read, DISK_READ_KIND));
+		disk_read_destroy(OBJ_CAST(struct disk_read, read, DISK_READ_KIND));
 	}
 }
 
 /* The lock must be held. */
-static void queue(struct disk *disk, struct disk_read *read)
+static void disk_read_enqueue(struct disk *disk, struct disk_read *read)
 {
 	disk->n_reads++;
 	STAILQ_INSERT_TAIL(&disk->reads, read, link);
@@ -123,11 +123,11 @@ static void queue(struct disk *disk, struct disk_read *read)
 }
 
 /* The lock must be held, so that the segment is not retired between lookup and pinning. */
-static int start(struct disk *disk, const struct disk_id *id, struct disk_read *read)
+static int disk_read_start(struct disk *disk, const struct disk_id *id, struct disk_read *read)
 {
 	if (!atomic_load(&disk->is_on) || disk->stopping ||
 	    !disk_index_use(&disk->index, id, &read->entry) ||
-	    read->entry.stamp < atomic_load(&disk->floor))
+	    read->entry.seq < atomic_load(&disk->floor))
 		return DISK_GET_MISS;
 	if (disk->n_reads >= disk->conf.max_reads) {
 		metric_add(disk->metrics, DISK_METRIC_GETS_BUSY, 1);
@@ -141,7 +141,7 @@ static int start(struct disk *disk, const struct disk_id *id, struct disk_read *
 	read->epoch = disk->epoch;
 	atomic_fetch_add(&disk->n_refs, 1);
 	metric_add(disk->metrics, DISK_METRIC_GETS, 1);
-	queue(disk, read);
+	disk_read_enqueue(disk, read);
 	return DISK_GET_STARTED;
 }
 
@@ -158,10 +158,10 @@ int disk_get(struct disk *disk, const struct disk_id *id, const struct disk_read
 	read->disk = disk;
 	read->fd = -1;
 	read->reader = *reader;
-	read->mail.fn = on_mail;
-	atomic_init(&read->phase, READ_ASKED);
+	read->mail.fn = on_disk_read_mail;
+	atomic_init(&read->phase, READ_PENDING);
 	pthread_mutex_lock(&disk->lock);
-	int outcome = start(disk, id, read);
+	int outcome = disk_read_start(disk, id, read);
 	pthread_mutex_unlock(&disk->lock);
 	if (outcome == DISK_GET_STARTED)
 		*ret_read = read;
@@ -176,13 +176,13 @@ void disk_read_more(struct disk_read *read, uint64_t from)
 	int phase = READ_IDLE;
 
 	MUST(from < read->entry.body_bytes && read->fd >= 0);
-	MUST(atomic_compare_exchange_strong(&read->phase, &phase, READ_ASKED));
-	read->number = from / DISK_PIECE_BYTES;
+	MUST(atomic_compare_exchange_strong(&read->phase, &phase, READ_PENDING));
+	read->number = from / DISK_BLOCK_BYTES;
 	read->head = SPAN_NONE;
 	pthread_mutex_lock(&disk->lock);
 	bool stopping = disk->stopping;
 	if (!stopping)
-		queue(disk, read);
+		disk_read_enqueue(disk, read);
 	pthread_mutex_unlock(&disk->lock);
 	if (stopping) { /* the reader threads have stopped */
 		read->result = DISK_READ_FAILED;
@@ -205,7 +205,7 @@ static int segment_open(struct disk_read *read)
 }
 
 /* Verifies the header and head before the first block. Returns 1 on an id collision. */
-static int head_check(struct disk_read *read, uint64_t seed, const uint8_t *at)
+static int disk_read_verify_head(struct disk_read *read, uint64_t seed, const uint8_t *at)
 {
 	const struct disk_entry *entry = &read->entry;
 	struct span head = span_of(at + DISK_HEADER_BYTES, entry->head_bytes);
@@ -213,7 +213,7 @@ static int head_check(struct disk_read *read, uint64_t seed, const uint8_t *at)
 	uint64_t head_sum;
 
 	if (!disk_header_read(span_of(at, DISK_HEADER_BYTES), seed, &found, &head_sum) ||
-	    found.stamp != entry->stamp || found.body_bytes != entry->body_bytes ||
+	    found.seq != entry->seq || found.body_bytes != entry->body_bytes ||
 	    found.head_bytes != entry->head_bytes || head_sum != disk_head_sum(seed, head))
 		return err_new(-EBADMSG);
 	if (memcmp(found.id.bytes, entry->id.bytes, DISK_ID_BYTES) != 0)
@@ -223,7 +223,7 @@ static int head_check(struct disk_read *read, uint64_t seed, const uint8_t *at)
 }
 
 /* Reads the requested block, and the head with the first. Returns 1 on an id collision. */
-static int piece_read(struct disk_read *read)
+static int disk_read_block(struct disk_read *read)
 {
 	const struct disk_entry *entry = &read->entry;
 	uint64_t seed = disk_seed(read->salt, entry->segment, entry->offset);
@@ -232,27 +232,27 @@ static int piece_read(struct disk_read *read)
 
 	if (r < 0)
 		return err_pass(r);
-	size_t body = disk_piece_bytes(entry->body_bytes, read->number);
-	size_t before = is_first ? (size_t)disk_piece_at(entry->head_bytes, 0) : 0;
+	size_t body = disk_block_bytes(entry->body_bytes, read->number);
+	size_t before = is_first ? (size_t)disk_block_at(entry->head_bytes, 0) : 0;
 	size_t len = before + (body > 0 ? DISK_SUM_BYTES + body : 0);
-	uint64_t at = is_first ? 0 : disk_piece_at(entry->head_bytes, read->number);
-	read->bytes = bytes_new(len);
+	uint64_t at = is_first ? 0 : disk_block_at(entry->head_bytes, read->number);
+	read->bytes = disk_bytes_new(len);
 	if (!read->bytes)
 		return err_new(-ENOMEM);
 	r = disk_file_read(read->fd, read->bytes->at, len, entry->offset + at);
 	if (r == 0 && is_first)
-		r = head_check(read, seed, read->bytes->at);
+		r = disk_read_verify_head(read, seed, read->bytes->at);
 	if (r != 0)
 		return r < 0 ? err_pass(r) : r;
 	read->body =
 		body > 0 ? span_of(read->bytes->at + before + DISK_SUM_BYTES, body) : SPAN_NONE;
 	if (body > 0 && disk_sum_read(read->bytes->at + before) !=
-				disk_piece_sum(seed, read->number, read->body))
+				disk_block_sum(seed, read->number, read->body))
 		return err_new(-EBADMSG);
 	return 0;
 }
 
-static bool is_current(struct disk_read *read)
+static bool disk_read_is_current(struct disk_read *read)
 {
 	pthread_mutex_lock(&read->disk->lock);
 	bool is = read->epoch == read->disk->epoch && atomic_load(&read->disk->is_on);
@@ -261,7 +261,7 @@ static bool is_current(struct disk_read *read)
 }
 
 /* Unindexes the record and logs a tombstone. No caller waits for that, so it is not synced. */
-static void drop_broken(struct disk_read *read)
+static void drop_corrupt_record(struct disk_read *read)
 {
 	struct disk *disk = read->disk;
 	struct disk_op *op = calloc(1, sizeof(*op));
@@ -272,7 +272,7 @@ static void drop_broken(struct disk_read *read)
 		op->record.id = read->entry.id;
 	}
 	pthread_mutex_lock(&disk->lock);
-	metric_add(disk->metrics, DISK_METRIC_GETS_BROKEN, 1);
+	metric_add(disk->metrics, DISK_METRIC_GETS_CORRUPT, 1);
 	bool is_there = op && read->epoch == disk->epoch &&
 			disk_index_find(&disk->index, &read->entry.id, &entry) &&
 			entry.segment == read->entry.segment && entry.offset == read->entry.offset;
@@ -283,7 +283,7 @@ static void drop_broken(struct disk_read *read)
 		free(op);
 }
 
-static bool is_evicted(struct disk_read *read)
+static bool disk_read_is_evicted(struct disk_read *read)
 {
 	pthread_mutex_lock(&read->disk->lock);
 	bool dead = read->segment->dead;
@@ -291,17 +291,17 @@ static bool is_evicted(struct disk_read *read)
 	return dead;
 }
 
-static enum disk_read_result result_of(struct disk_read *read, int r)
+static enum disk_read_result disk_read_classify(struct disk_read *read, int r)
 {
 	if (r >= 0)
 		return r == 0 ? DISK_READ_OK : DISK_READ_GONE;
 	switch (r) {
 	case -EBADMSG:
 	case -ENODATA:
-		drop_broken(read);
+		drop_corrupt_record(read);
 		return DISK_READ_BROKEN;
 	case -ENOENT:
-		if (is_evicted(read))
+		if (disk_read_is_evicted(read))
 			return DISK_READ_GONE;
 		break;
 	case -ENOMEM:
@@ -309,7 +309,7 @@ static enum disk_read_result result_of(struct disk_read *read, int r)
 	case -ENFILE:
 		return DISK_READ_FAILED;
 	case -EIO:
-		drop_broken(read); /* otherwise it would turn the store off repeatedly */
+		drop_corrupt_record(read); /* otherwise it would turn the store off repeatedly */
 		break;
 	default:
 		break;
@@ -318,14 +318,14 @@ static enum disk_read_result result_of(struct disk_read *read, int r)
 	return DISK_READ_FAILED;
 }
 
-static void perform(struct disk_read *read)
+static void disk_read_execute(struct disk_read *read)
 {
 	struct disk *disk = read->disk;
 
-	if (atomic_load(&read->phase) == READ_ABANDONED || !is_current(read))
+	if (atomic_load(&read->phase) == READ_ABANDONED || !disk_read_is_current(read))
 		read->result = DISK_READ_FAILED;
 	else
-		read->result = result_of(read, piece_read(read));
+		read->result = disk_read_classify(read, disk_read_block(read));
 	if (read->result != DISK_READ_OK) {
 		if (read->bytes)
 			slice_owner_unref(&TAKE(read->bytes)->owner);
@@ -353,7 +353,7 @@ void *disk_reader_run(void *arg)
 			break;
 		STAILQ_REMOVE_HEAD(&disk->reads, link);
 		pthread_mutex_unlock(&disk->lock);
-		perform(read);
+		disk_read_execute(read);
 		pthread_mutex_lock(&disk->lock);
 	}
 	pthread_mutex_unlock(&disk->lock);

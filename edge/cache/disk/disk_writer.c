@@ -21,11 +21,11 @@
 enum {
 	LOCK_RETRY_MS = 50,
 	RETRY_DOUBLINGS = 6,
-	ON_WELL_MS = 60 * 1000, /* after this much uptime the retry delay is reset */
+	STABLE_UPTIME_MS = 60 * 1000, /* after this much uptime the retry delay is reset */
 };
 
 /* Takes up to DISK_BATCH_OPS operations, or until BATCH_BYTES. The lock must be held. */
-static void batch_take(struct disk *disk)
+static void disk_batch_take(struct disk *disk)
 {
 	uint64_t bytes = 0;
 	struct disk_op *op;
@@ -40,16 +40,16 @@ static void batch_take(struct disk *disk)
 	}
 }
 
-static bool put_is_dead(struct disk *disk, const struct disk_op *op)
+static bool put_is_cancelled(struct disk *disk, const struct disk_op *op)
 {
 	pthread_mutex_lock(&disk->lock);
 	bool dead = op->cancelled;
 	pthread_mutex_unlock(&disk->lock);
-	return dead || op->record.stamp < atomic_load(&disk->floor);
+	return dead || op->record.seq < atomic_load(&disk->floor);
 }
 
 /* Detects a deleted directory, whose open files would still accept writes. */
-static int folder_check(const struct disk *disk)
+static int disk_dir_check(const struct disk *disk)
 {
 	struct stat st;
 
@@ -58,19 +58,19 @@ static int folder_check(const struct disk *disk)
 	return st.st_nlink == 0 ? err_new(-ENOENT) : 0;
 }
 
-static int put_one(struct disk *disk, struct disk_op *op)
+static int disk_write_put(struct disk *disk, struct disk_op *op)
 {
 	const struct disk_id *id = &op->record.id;
 	uint64_t need = disk_record_bytes((uint32_t)op->record.head.len, op->body_bytes);
 	int r = 0;
 
-	if (put_is_dead(disk, op)) {
+	if (put_is_cancelled(disk, op)) {
 		op->result = DISK_PUT_DROPPED;
 		return 0;
 	}
-	if (!disk_index_has_room(&disk->index, id, DISK_BATCH_OPS))
+	if (!disk_index_has_space(&disk->index, id, DISK_BATCH_OPS))
 		r = disk_log_roll(disk, need, 1);
-	if (r == 0 && !disk_index_has_room(&disk->index, id, DISK_BATCH_OPS))
+	if (r == 0 && !disk_index_has_space(&disk->index, id, DISK_BATCH_OPS))
 		r = DISK_LOG_FULL;
 	if (r == 0)
 		r = disk_log_put(disk, &op->record, op->body_bytes, &op->entry);
@@ -80,35 +80,35 @@ static int put_one(struct disk *disk, struct disk_op *op)
 
 /* Also unindexes the id, in case the store was not on when the drop was queued. If pinned segments
  * leave no space for the tombstone, the store turns off, which makes the readers release them. */
-static int drop_one(struct disk *disk, const struct disk_op *op)
+static int disk_write_drop(struct disk *disk, const struct disk_op *op)
 {
-	if (!op->logs)
+	if (!op->needs_tombstone)
 		return 0;
 	(void)disk_index_remove(&disk->index, &op->record.id);
-	int r = disk_log_tombstone(disk, &op->record.id, op->record.stamp);
+	int r = disk_log_tombstone(disk, &op->record.id, op->record.seq);
 	return r == DISK_LOG_FULL ? err_new(-ENOSPC) : err_pass(r);
 }
 
-static int batch_write(struct disk *disk)
+static int disk_batch_write(struct disk *disk)
 {
 	uint64_t floor = disk->store.floor;
 	bool syncs = false;
 	struct disk_op *op;
-	int r = folder_check(disk);
+	int r = disk_dir_check(disk);
 
 	STAILQ_FOREACH (op, &disk->batch, link) {
 		if (r < 0)
 			return err_pass(r);
 		switch (op->type) {
 		case DISK_OP_PUT:
-			r = put_one(disk, op);
+			r = disk_write_put(disk, op);
 			break;
 		case DISK_OP_DROP:
-			r = drop_one(disk, op);
-			syncs |= op->logs && op->on_drop;
+			r = disk_write_drop(disk, op);
+			syncs |= op->needs_tombstone && op->on_drop;
 			break;
 		case DISK_OP_FLOOR:
-			floor = MAX(floor, op->record.stamp);
+			floor = MAX(floor, op->record.seq);
 			break;
 		}
 	}
@@ -116,17 +116,17 @@ static int batch_write(struct disk *disk)
 		r = syncs ? disk_log_sync(disk) : disk_log_flush(disk);
 	if (r == 0 && floor > disk->store.floor) {
 		disk->store.floor = floor;
-		r = disk_folder_write_store(disk);
+		r = disk_dir_write_store(disk);
 	}
 	return err_pass(r);
 }
 
 /* The lock must be held, so that indexing the put is atomic with respect to drops. */
-static void publish(struct disk *disk, struct disk_op *op)
+static void disk_publish_put(struct disk *disk, struct disk_op *op)
 {
 	LIST_REMOVE(op, pending);
 	if (op->result == DISK_PUT_STORED &&
-	    (op->cancelled || op->record.stamp < atomic_load(&disk->floor)))
+	    (op->cancelled || op->record.seq < atomic_load(&disk->floor)))
 		op->result = DISK_PUT_DROPPED;
 	if (op->result == DISK_PUT_STORED && !disk_segment_find(disk, op->entry.segment))
 		op->result = DISK_PUT_FULL; /* the same batch has already evicted its segment */
@@ -140,7 +140,7 @@ static void publish(struct disk *disk, struct disk_op *op)
 	}
 }
 
-static void op_done(struct disk_op *op, int r)
+static void disk_op_done(struct disk_op *op, int r)
 {
 	if (op->type == DISK_OP_PUT)
 		op->record.done(op->record.arg, op->result);
@@ -149,7 +149,7 @@ static void op_done(struct disk_op *op, int r)
 	free(op);
 }
 
-static void batch_end(struct disk *disk)
+static void disk_batch_finish(struct disk *disk)
 {
 	struct disk_ops done = STAILQ_HEAD_INITIALIZER(done);
 	struct disk_op *op;
@@ -159,7 +159,7 @@ static void batch_end(struct disk *disk)
 	STAILQ_FOREACH (op, &done, link) {
 		disk->queued_bytes -= op->charge;
 		if (op->type == DISK_OP_PUT)
-			publish(disk, op);
+			disk_publish_put(disk, op);
 		else
 			disk->n_drops--;
 	}
@@ -168,12 +168,12 @@ static void batch_end(struct disk *disk)
 	pthread_mutex_unlock(&disk->lock);
 	while ((op = STAILQ_FIRST(&done))) {
 		STAILQ_REMOVE_HEAD(&done, link);
-		op_done(op, 0);
+		disk_op_done(op, 0);
 	}
 }
 
 /* Fails all pending puts. Pending drops fail too with `drops`, and otherwise keep their order. */
-static void give_up(struct disk *disk, enum disk_put_result result, bool drops)
+static void disk_cancel_ops(struct disk *disk, enum disk_put_result result, bool drops)
 {
 	struct disk_ops all = STAILQ_HEAD_INITIALIZER(all), gone = STAILQ_HEAD_INITIALIZER(gone);
 	struct disk_op *op;
@@ -200,17 +200,17 @@ static void give_up(struct disk *disk, enum disk_put_result result, bool drops)
 	pthread_mutex_unlock(&disk->lock);
 	while ((op = STAILQ_FIRST(&gone))) {
 		STAILQ_REMOVE_HEAD(&gone, link);
-		op_done(op, -ECANCELED);
+		disk_op_done(op, -ECANCELED);
 	}
 }
 
-static void go_on(struct disk *disk, mono_t began)
+static void disk_enable(struct disk *disk, mono_t began)
 {
 	uint64_t n_records = disk_index_count(&disk->index);
 
 	pthread_mutex_lock(&disk->lock);
 	disk->state = DISK_ON;
-	disk->reason = disk->trouble = 0;
+	disk->reason = disk->error = 0;
 	disk->epoch++;
 	atomic_store(&disk->is_on, true);
 	metric_set(disk->metrics, DISK_METRIC_ON, 1);
@@ -222,42 +222,42 @@ static void go_on(struct disk *disk, mono_t began)
 }
 
 /* Returns when the store is released or fails. */
-static void serve(struct disk *disk)
+static void disk_writer_loop(struct disk *disk)
 {
 	pthread_mutex_lock(&disk->lock);
 	for (;;) {
-		while (!disk->trouble && !disk->leaving && STAILQ_EMPTY(&disk->ops))
+		while (!disk->error && !disk->releasing && STAILQ_EMPTY(&disk->ops))
 			pthread_cond_wait(&disk->wake_writer, &disk->lock);
-		if (disk->trouble || disk->leaving)
+		if (disk->error || disk->releasing)
 			break;
-		batch_take(disk);
+		disk_batch_take(disk);
 		pthread_mutex_unlock(&disk->lock);
-		int r = batch_write(disk);
+		int r = disk_batch_write(disk);
 		if (r < 0)
 			disk_fail(disk, "write", r);
 		else
-			batch_end(disk);
+			disk_batch_finish(disk);
 		pthread_mutex_lock(&disk->lock);
 	}
 	pthread_mutex_unlock(&disk->lock);
 }
 
 /* Cancels the puts, writes the drops, and seals the segment. */
-static void end_well(struct disk *disk)
+static void disk_writer_drain(struct disk *disk)
 {
 	int r = 0;
 
-	give_up(disk, DISK_PUT_OFF, false);
+	disk_cancel_ops(disk, DISK_PUT_OFF, false);
 	for (;;) {
 		pthread_mutex_lock(&disk->lock);
-		batch_take(disk);
+		disk_batch_take(disk);
 		bool empty = STAILQ_EMPTY(&disk->batch);
 		pthread_mutex_unlock(&disk->lock);
 		if (!empty)
-			r = batch_write(disk);
+			r = disk_batch_write(disk);
 		if (empty || r < 0)
 			break;
-		batch_end(disk);
+		disk_batch_finish(disk);
 	}
 	if (r == 0)
 		r = disk_log_seal(disk);
@@ -266,22 +266,22 @@ static void end_well(struct disk *disk)
 }
 
 /* From now on lookups miss, and pending reads fail. */
-static void turn_off(struct disk *disk, const char *step, int r)
+static void disk_disable(struct disk *disk, const char *step, int r)
 {
 	pthread_mutex_lock(&disk->lock);
-	bool is_news = disk->reason != r;
+	bool changed = disk->reason != r;
 	bool waits = r == -EWOULDBLOCK;
 	disk->state = waits ? DISK_OPENING : DISK_OFF;
 	disk->reason = r;
-	disk->trouble = 0;
+	disk->error = 0;
 	disk->index_overflowed = false;
 	disk->epoch++;
 	atomic_store(&disk->is_on, false);
 	metric_set(disk->metrics, DISK_METRIC_ON, 0);
 	metric_set(disk->metrics, DISK_METRIC_RECORDS, 0);
-	metric_add(disk->metrics, DISK_METRIC_TROUBLES, is_news && !waits);
+	metric_add(disk->metrics, DISK_METRIC_ERRORS, changed && !waits);
 	pthread_mutex_unlock(&disk->lock);
-	if (!is_news)
+	if (!changed)
 		return;
 	if (waits)
 		LOG_WARN("disk.locked", kv_str("store", disk->conf.name),
@@ -292,7 +292,7 @@ static void turn_off(struct disk *disk, const char *step, int r)
 }
 
 /* Returns true, early, if the store is being released. */
-static bool wait_ms(struct disk *disk, int64_t ms)
+static bool disk_writer_sleep(struct disk *disk, int64_t ms)
 {
 	int64_t until_ns = mono_add_ms(mono_read(), ms).ns;
 	const struct timespec until = { .tv_sec = until_ns / (MS_PER_S * NS_PER_MS),
@@ -300,37 +300,37 @@ static bool wait_ms(struct disk *disk, int64_t ms)
 	int r = 0;
 
 	pthread_mutex_lock(&disk->lock);
-	while (!disk->leaving && r == 0)
+	while (!disk->releasing && r == 0)
 		r = pthread_cond_timedwait(&disk->wake_writer, &disk->lock, &until);
-	bool leaving = disk->leaving;
+	bool releasing = disk->releasing;
 	pthread_mutex_unlock(&disk->lock);
-	return leaving;
+	return releasing;
 }
 
 /* Opens the store and runs it. Returns 0 if it was released without an error. */
-static int live_once(struct disk *disk, const char **ret_step, int64_t *ret_on_ms)
+static int disk_open_and_run(struct disk *disk, const char **ret_step, int64_t *ret_on_ms)
 {
 	mono_t began = mono_read();
-	int r = disk_folder_open(disk);
+	int r = disk_dir_open(disk);
 
 	*ret_step = "open";
 	*ret_on_ms = 0;
 	if (r < 0)
 		return err_pass(r);
-	go_on(disk, began);
-	serve(disk);
+	disk_enable(disk, began);
+	disk_writer_loop(disk);
 	*ret_on_ms = mono_diff_ms(mono_read(), began);
 	pthread_mutex_lock(&disk->lock);
-	r = disk->trouble;
-	*ret_step = disk->trouble_step;
+	r = disk->error;
+	*ret_step = disk->error_step;
 	pthread_mutex_unlock(&disk->lock);
 	if (r == 0)
-		end_well(disk);
+		disk_writer_drain(disk);
 	return err_pass(r);
 }
 
 /* Unlocks the directory for another process. Readers continue until the store is closed. */
-static void stand_by(struct disk *disk)
+static void disk_writer_standby(struct disk *disk)
 {
 	fd_drop(&disk->lock_fd);
 	pthread_mutex_lock(&disk->lock);
@@ -338,7 +338,7 @@ static void stand_by(struct disk *disk)
 		if (STAILQ_EMPTY(&disk->ops))
 			pthread_cond_wait(&disk->wake_writer, &disk->lock);
 		pthread_mutex_unlock(&disk->lock);
-		give_up(disk, DISK_PUT_OFF, true);
+		disk_cancel_ops(disk, DISK_PUT_OFF, true);
 		pthread_mutex_lock(&disk->lock);
 	}
 	pthread_mutex_unlock(&disk->lock);
@@ -352,22 +352,22 @@ void *disk_writer_run(void *arg)
 	int64_t on_ms;
 
 	for (;;) {
-		int r = live_once(disk, &step, &on_ms);
+		int r = disk_open_and_run(disk, &step, &on_ms);
 		if (r == 0 || r == -ECANCELED)
 			break;
-		turn_off(disk, step, r);
-		disk_folder_close(disk);
-		give_up(disk, DISK_PUT_FAILED, false);
-		if (on_ms >= ON_WELL_MS || r == -EWOULDBLOCK)
+		disk_disable(disk, step, r);
+		disk_dir_close(disk);
+		disk_cancel_ops(disk, DISK_PUT_FAILED, false);
+		if (on_ms >= STABLE_UPTIME_MS || r == -EWOULDBLOCK)
 			n_doublings = 0;
-		if (wait_ms(disk,
+		if (disk_writer_sleep(disk,
 			    r == -EWOULDBLOCK ? LOCK_RETRY_MS : disk->conf.retry_ms << n_doublings))
 			break;
 		n_doublings = MIN(n_doublings + 1, (unsigned)RETRY_DOUBLINGS);
 	}
-	stand_by(disk);
+	disk_writer_standby(disk);
 	atomic_store(&disk->is_on, false);
-	disk_folder_close(disk);
-	give_up(disk, DISK_PUT_OFF, true);
+	disk_dir_close(disk);
+	disk_cancel_ops(disk, DISK_PUT_OFF, true);
 	return NULL;
 }

@@ -17,57 +17,57 @@
 static void fill_free(struct fill *fill)
 {
 	LIST_REMOVE(fill, link);
-	loop_undefer(fill->env->loop, &fill->task);
+	loop_undefer(fill->ctx->loop, &fill->task);
 	if (fill->leader)
 		lookup_fill_ended(fill->leader);
-	if (fill->wake)
-		wake_drop(fill->wake,
-			  fill->flight && cache_flight_unpause(fill->flight, &fill->wake->waiter));
+	if (fill->wakeup)
+		wakeup_release(fill->wakeup,
+			  fill->inflight && inflight_unpause(fill->inflight, &fill->wakeup->waiter));
 	fetch_leave(fill->fetch);
 	cache_writer_fini(&fill->writer);
-	cache_flight_unref(fill->flight);
+	inflight_unref(fill->inflight);
 	cache_object_unref(fill->stored);
-	exchange_world_unref(fill->world);
+	worker_config_unref(fill->config);
 	arena_fini(&fill->arena);
 	OBJ_FREE(fill);
 }
 
 /* The fill has ended, or this worker's waiters have started to read. */
-static void on_task(void *arg)
+static void on_fill_task(void *arg)
 {
 	struct fill *fill = OBJ_CAST(struct fill, arg, FILL_KIND);
 
-	if (fill->flight)
+	if (fill->inflight)
 		fetch_want_body(fill->fetch);
 	else
 		fill_free(fill);
 }
 
-void fill_drop_flight(struct fill *fill)
+void fill_release(struct fill *fill)
 {
-	if (fill->wake)
-		wake_drop(fill->wake, cache_flight_unpause(fill->flight, &fill->wake->waiter));
-	fill->wake = NULL;
-	cache_flight_unref(TAKE(fill->flight));
-	loop_defer_soon(fill->env->loop, &fill->task);
+	if (fill->wakeup)
+		wakeup_release(fill->wakeup, inflight_unpause(fill->inflight, &fill->wakeup->waiter));
+	fill->wakeup = NULL;
+	inflight_unref(TAKE(fill->inflight));
+	loop_defer_soon(fill->ctx->loop, &fill->task);
 }
 
-void fill_stop_all(struct exchange_env *env)
+void fill_stop_all(struct worker_context *ctx)
 {
 	struct fill *fill;
 
-	while ((fill = LIST_FIRST(&env->fills))) {
-		if (fill->flight && fill->filling) {
-			cache_writer_break(&fill->writer);
-			cache_flight_land(fill->flight, false, 0);
-		} else if (fill->flight) {
-			cache_flight_fail(fill->flight, REASON_SHUTDOWN);
+	while ((fill = LIST_FIRST(&ctx->fills))) {
+		if (fill->inflight && fill->filling) {
+			cache_writer_abort(&fill->writer);
+			inflight_finish(fill->inflight, false, 0);
+		} else if (fill->inflight) {
+			inflight_fail(fill->inflight, REASON_SHUTDOWN);
 		}
 		fill_free(fill);
 	}
 }
 
-void fill_leave(struct fill *fill)
+void fill_detach(struct fill *fill)
 {
 	if (fill)
 		fill->leader = NULL;
@@ -75,50 +75,50 @@ void fill_leave(struct fill *fill)
 
 /* ---- fetch events ---- */
 
-static void on_interim(void *arg, const struct http_head *head)
+static void on_fill_interim(void *arg, const struct http_head *head)
 {
 	struct fill *fill = OBJ_CAST(struct fill, arg, FILL_KIND);
 
-	if (fill->leader && !fill->leader->begun)
+	if (fill->leader && !fill->leader->head_sent)
 		exchange_send_interim(fill->leader, head);
 }
 
-static void on_failed(void *arg, enum close_reason reason)
+static void on_fill_failed(void *arg, enum close_reason reason)
 {
 	struct fill *fill = OBJ_CAST(struct fill, arg, FILL_KIND);
 
 	if (fill->filling)
 		fill_body_fail(fill);
-	else if (fill->flight)
-		fill_failed(fill, reason);
+	else if (fill->inflight)
+		fill_on_failure(fill, reason);
 }
 
-static void on_pipe(void *arg, struct splice_pipe *pipe)
+static void on_fill_pipe(void *arg, struct splice_pipe *pipe)
 {
 	(void)arg;
 	(void)pipe;
 	UNREACHABLE(); /* a fill uses no pipes */
 }
 
-static void on_ready(void *arg)
+static void on_fill_ready(void *arg)
 {
 	(void)arg;
 	UNREACHABLE(); /* the request has no body */
 }
 
 static const struct fetch_events fill_events = {
-	.on_interim = on_interim,
+	.on_interim = on_fill_interim,
 	.on_head = fill_on_head,
 	.on_body = fill_on_body,
-	.on_pipe = on_pipe,
+	.on_pipe = on_fill_pipe,
 	.on_trailers = fill_on_trailers,
-	.on_ready = on_ready,
-	.on_failed = on_failed,
+	.on_ready = on_fill_ready,
+	.on_failed = on_fill_failed,
 };
 
 /* ---- creation ---- */
 
-static int condition_add(struct fill *fill)
+static int fill_add_conditions(struct fill *fill)
 {
 	struct http_head stored;
 	int r = http_head_init(&stored, &fill->arena);
@@ -127,7 +127,7 @@ static int condition_add(struct fill *fill)
 		r = packed_read(cache_object_head(fill->stored), &stored);
 	stored.status = fill->stored->status;
 	if (r == 0)
-		r = freshen_ask(&stored, &fill->request);
+		r = revalidate_add_conditions(&stored, &fill->request);
 	/* The stored body may be another user's. Only an ETag shows that it is this user's too. */
 	if (!cache_object_is_shareable(fill->stored))
 		http_head_remove(&fill->request, HTTP_NAME_IF_MODIFIED_SINCE);
@@ -136,7 +136,7 @@ static int condition_add(struct fill *fill)
 
 /* Adds Range, and copies the slice to the arena. There is no If-Range, because the origin would
  * then send the whole of a changed representation. One slice of it is enough to show the change. */
-static int fill_slice_ask(const struct fill_slice *slice, struct arena *arena,
+static int fill_slice_request(const struct fill_slice *slice, struct arena *arena,
 			  struct http_head *request, struct fill_slice *ret_slice)
 {
 	uint64_t from = slice->index * slice->bytes;
@@ -144,27 +144,27 @@ static int fill_slice_ask(const struct fill_slice *slice, struct arena *arena,
 	const char *range = arena_printf(arena, "bytes=%llu-%llu", (unsigned long long)from,
 					 (unsigned long long)(from + slice->bytes - 1));
 
-	copy.whole.text = arena_copy(arena, slice->whole.text);
-	if (!range || !copy.whole.text.at)
+	copy.url_key.text = arena_copy(arena, slice->url_key.text);
+	if (!range || !copy.url_key.text.at)
 		return err_new(-ENOBUFS);
 	*ret_slice = copy;
 	return err_pass(http_head_add(request, HTTP_NAME_RANGE, span_str(range)));
 }
 
-static int fill_make(struct fill *fill, const struct fill_setup *setup)
+static int fill_copy_request(struct fill *fill, const struct fill_setup *setup)
 {
 	int r = http_head_copy(setup->request, &fill->arena, &fill->request);
 
 	if (r == 0)
-		r = http_head_copy(setup->asked, &fill->arena, &fill->asked);
+		r = http_head_copy(setup->cache_req, &fill->arena, &fill->cache_req);
 	fill->key = *setup->key;
 	fill->key.text = arena_copy(&fill->arena, setup->key->text);
 	if (r == 0 && !fill->key.text.at)
 		r = err_new(-ENOBUFS);
 	if (r == 0 && setup->slice)
-		r = fill_slice_ask(setup->slice, &fill->arena, &fill->request, &fill->slice);
-	if (r == 0 && fill->stored && fill->stored->validates)
-		r = condition_add(fill);
+		r = fill_slice_request(setup->slice, &fill->arena, &fill->request, &fill->slice);
+	if (r == 0 && fill->stored && fill->stored->has_validator)
+		r = fill_add_conditions(fill);
 	return err_pass(r);
 }
 
@@ -173,29 +173,29 @@ int fill_begin(const struct fill_setup *setup, struct fill **ret_fill)
 	struct fill *fill = OBJ_NEW(struct fill, FILL_KIND);
 
 	if (!fill) {
-		cache_flight_fail(setup->flight, REASON_MEMORY);
-		cache_flight_unref(setup->flight);
+		inflight_fail(setup->inflight, REASON_MEMORY);
+		inflight_unref(setup->inflight);
 		return err_new(-ENOMEM);
 	}
-	fill->env = setup->env;
-	fill->world = exchange_world_ref(setup->world);
+	fill->ctx = setup->ctx;
+	fill->config = worker_config_ref(setup->config);
 	fill->rules = setup->rules;
-	fill->flight = setup->flight;
+	fill->inflight = setup->inflight;
 	fill->stored = setup->stored ? cache_object_ref(setup->stored) : NULL;
-	fill->asked_at_s = fill_now_s(fill);
-	fill->task = (struct loop_task){ .fn = on_task, .arg = fill };
+	fill->requested_s = fill_now_s(fill);
+	fill->task = (struct loop_task){ .fn = on_fill_task, .arg = fill };
 	if (setup->from)
 		fill->from = *setup->from;
 	if (setup->to)
 		fill->to = *setup->to;
 	arena_init(&fill->arena, HTTP_ARENA_BYTES);
-	LIST_INSERT_HEAD(&setup->env->fills, fill, link);
-	int r = fill_make(fill, setup);
+	LIST_INSERT_HEAD(&setup->ctx->fills, fill, link);
+	int r = fill_copy_request(fill, setup);
 	const struct fetch_setup fetch = {
-		.env = setup->env,
-		.world = setup->world,
+		.ctx = setup->ctx,
+		.config = setup->config,
 		.pool = setup->pool,
-		.choice = setup->choice,
+		.pool_req = setup->pool_req,
 		.request = &fill->request,
 		.events = &fill_events,
 		.subscriber = fill,
@@ -205,7 +205,7 @@ int fill_begin(const struct fill_setup *setup, struct fill **ret_fill)
 	if (r == 0)
 		r = fetch_begin(&fetch, &fill->fetch);
 	if (r < 0) {
-		cache_flight_fail(fill->flight, REASON_MEMORY);
+		inflight_fail(fill->inflight, REASON_MEMORY);
 		fill_free(fill);
 		return err_pass(r);
 	}

@@ -19,19 +19,19 @@ struct fill_slice {
 	uint64_t bytes; /* of each slice; 0: the whole response is requested */
 	uint64_t index;
 	bool continues;         /* it continues a response that another slice began */
-	struct cache_key whole; /* the URL's key, for a response that is not a slice */
+	struct cache_key url_key; /* the URL's key, for a response that is not a slice */
 };
 
 struct fill_setup {
-	struct exchange_env *env;
-	struct exchange_world *world; /* a reference is taken */
+	struct worker_context *ctx;
+	struct worker_config *config; /* a reference is taken */
 	uint32_t pool;
-	struct pool_request choice;
+	struct pool_request pool_req;
 	const struct cache_rules *rules; /* in `config` */
-	struct cache_flight *flight;     /* the reference moves to the fill */
+	struct cache_inflight *inflight;     /* the reference moves to the fill */
 	const struct cache_key *key;     /* copied */
 	struct cache_object *stored;     /* to revalidate, or NULL; a reference is taken */
-	const struct http_head *asked;   /* as the cache sees it; copied */
+	const struct http_head *cache_req;   /* as the cache sees it; copied */
 	const struct http_head *request; /* for the origin; copied, and made conditional */
 	const struct addr *from, *to;    /* copied; NULL: unknown */
 	const struct fill_slice *slice;  /* copied; NULL: the whole response */
@@ -41,6 +41,6 @@ struct fill_setup {
 /* Errors: -ENOMEM, -ENOBUFS; the in-flight fetch has then failed, and its reference is released. */
 int fill_begin(const struct fill_setup *setup, struct fill **ret_fill);
 /* Detaches the leader. The fill continues. */
-void fill_leave(struct fill *fill);
+void fill_detach(struct fill *fill);
 /* Ends all fills when the worker stops. */
-void fill_stop_all(struct exchange_env *env);
+void fill_stop_all(struct worker_context *ctx);

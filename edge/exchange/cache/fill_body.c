@@ -12,13 +12,13 @@ enum {
 	WINDOW_BYTES = 1 << 20,     /* read-ahead for a body that is not stored */
 };
 
-bool fill_size_fits(struct fill *fill, struct http_head *head)
+bool fill_reserve_size(struct fill *fill, struct http_head *head)
 {
 	if (head->body != HTTP_BODY_LENGTH)
 		return true;
 	if (head->body_length > cache_rules_conf(fill->rules)->max_object_bytes)
 		return false;
-	if (cache_flight_reserve(fill->flight, head->body_length))
+	if (inflight_reserve(fill->inflight, head->body_length))
 		return true;
 	if (!fill_is_slice(fill, head) || !fill->leader)
 		return false;
@@ -29,60 +29,60 @@ bool fill_size_fits(struct fill *fill, struct http_head *head)
 }
 
 /* Returns false if the body is truncated, and therefore broken. */
-static bool writer_end(struct fill *fill)
+static bool fill_end_writer(struct fill *fill)
 {
 	if (fill->length && cache_body_filled(fill->writer.object) != fill->length)
 		return false;
 	return cache_writer_end(&fill->writer);
 }
 
-static void land(struct fill *fill)
+static void fill_complete(struct fill *fill)
 {
-	cache_flight_land(fill->flight, !fill->outgrown && !fill->is_private, fill_now_s(fill));
+	inflight_finish(fill->inflight, !fill->is_oversized && !fill->is_private, fill_now_s(fill));
 	fill->filling = false;
-	fill_drop_flight(fill);
+	fill_release(fill);
 }
 
 void fill_body_fail(struct fill *fill)
 {
-	cache_writer_break(&fill->writer);
-	cache_flight_land(fill->flight, false, fill_now_s(fill));
+	cache_writer_abort(&fill->writer);
+	inflight_finish(fill->inflight, false, fill_now_s(fill));
 	fill->filling = false;
-	fill_drop_flight(fill);
+	fill_release(fill);
 }
 
 void fill_body_end(struct fill *fill)
 {
-	if (writer_end(fill))
-		land(fill);
+	if (fill_end_writer(fill))
+		fill_complete(fill);
 	else
 		fill_body_fail(fill);
 }
 
 /* The body is too large to store. Only its current readers get it. */
-static void outgrow(struct fill *fill)
+static void fill_mark_oversized(struct fill *fill)
 {
-	fill->outgrown = true;
+	fill->is_oversized = true;
 	fill->window_end = cache_body_filled(fill->writer.object) + WINDOW_BYTES;
-	cache_flight_outgrow(fill->flight, &fill->writer);
+	inflight_overflow(fill->inflight, &fill->writer);
 }
 
 /* Checks the object size limit, and reserves in-flight memory for `n` more bytes. */
-static bool fits(struct fill *fill, size_t n)
+static bool fill_reserve_more(struct fill *fill, size_t n)
 {
 	uint64_t filled = cache_body_filled(fill->writer.object) + n;
 
 	if (filled > cache_rules_conf(fill->rules)->max_object_bytes)
 		return false;
 	while (fill->reserved < filled && !fill->writer.object->has_length) {
-		if (!cache_flight_reserve(fill->flight, RESERVE_BYTES))
+		if (!inflight_reserve(fill->inflight, RESERVE_BYTES))
 			return false;
 		fill->reserved += RESERVE_BYTES;
 	}
 	return true;
 }
 
-static void on_caught_up(void *arg)
+static void on_readers_caught_up(void *arg)
 {
 	struct fill *fill = OBJ_CAST(struct fill, arg, FILL_KIND);
 
@@ -91,23 +91,23 @@ static void on_caught_up(void *arg)
 }
 
 /* Returns true if the readers are too far behind. */
-static bool must_pause(struct fill *fill)
+static bool fill_must_pause(struct fill *fill)
 {
-	if (!fill->outgrown || cache_body_filled(fill->writer.object) < fill->window_end)
+	if (!fill->is_oversized || cache_body_filled(fill->writer.object) < fill->window_end)
 		return false;
-	if (!fill->wake)
-		fill->wake = wake_new(fill->env->mailbox, on_caught_up, fill);
-	if (!fill->wake || fill->wake->pending)
-		return fill->wake != NULL;
-	fill->wake->pending = true;
-	if (cache_flight_pause(fill->flight, &fill->wake->waiter))
+	if (!fill->wakeup)
+		fill->wakeup = wakeup_new(fill->ctx->mailbox, on_readers_caught_up, fill);
+	if (!fill->wakeup || fill->wakeup->pending)
+		return fill->wakeup != NULL;
+	fill->wakeup->pending = true;
+	if (inflight_pause(fill->inflight, &fill->wakeup->waiter))
 		return true;
-	fill->wake->pending = false;
+	fill->wakeup->pending = false;
 	fill->window_end = cache_body_filled(fill->writer.object) + WINDOW_BYTES;
 	return false;
 }
 
-static int body_add(struct fill *fill, struct chain *body)
+static int fill_append_body(struct fill *fill, struct chain *body)
 {
 	int r = 0;
 
@@ -127,22 +127,22 @@ void fill_on_body(void *arg, struct chain *body, bool end)
 		chain_clear(body);
 		return;
 	}
-	if (!fill->outgrown && !fits(fill, body->bytes))
-		outgrow(fill);
-	if (fill->outgrown && !fill->leader && cache_flight_n_readers(fill->flight) == 0) {
+	if (!fill->is_oversized && !fill_reserve_more(fill, body->bytes))
+		fill_mark_oversized(fill);
+	if (fill->is_oversized && !fill->leader && inflight_n_readers(fill->inflight) == 0) {
 		chain_clear(body);
 		fill_body_fail(fill); /* no reader is left */
 		return;
 	}
-	if (must_pause(fill))
+	if (fill_must_pause(fill))
 		return;
-	if (body_add(fill, body) < 0) {
+	if (fill_append_body(fill, body) < 0) {
 		chain_clear(body);
 		fill_body_fail(fill);
 	} else if (end) {
 		fill_body_end(fill);
 	} else {
-		cache_flight_more(fill->flight);
+		inflight_notify(fill->inflight);
 	}
 }
 

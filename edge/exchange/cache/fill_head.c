@@ -12,23 +12,23 @@
 
 /* ---- slices ---------------------------------------------------------------------------------- */
 
-enum { REFUSED_S = 60 }; /* before an origin without ranges is sent a Range again */
+enum { UNSLICEABLE_S = 60 }; /* before an origin without ranges is sent a Range again */
 
 /* Marks the URL as hit-for-pass. */
-static void fill_slice_pass(const struct fill_slice *slice, const struct cache_rules *rules,
+static void fill_slice_mark_pass(const struct fill_slice *slice, const struct cache_rules *rules,
 			    int64_t now_s, const struct http_head *head)
 {
 	if (head->status < 500) /* an error does not predict the next response */
-		cache_mark_pass(cache_rules_store(rules), &slice->whole,
+		cache_mark_pass(cache_rules_store(rules), &slice->url_key,
 				cache_rules_pass_until_s(rules, now_s));
 }
 
-static void refuse(const struct fill_slice *slice, const struct cache_rules *rules, int64_t now_s)
+static void mark_unsliceable(const struct fill_slice *slice, const struct cache_rules *rules, int64_t now_s)
 {
-	cache_slices_refuse(cache_rules_store(rules), &slice->whole, now_s + REFUSED_S);
+	cache_slices_refuse(cache_rules_store(rules), &slice->url_key, now_s + UNSLICEABLE_S);
 }
 
-static bool part_take(const struct fill_slice *slice, const struct cache_rules *rules,
+static bool accept_slice_head(const struct fill_slice *slice, const struct cache_rules *rules,
 		      int64_t now_s, struct http_head *head)
 {
 	struct cache_part part;
@@ -36,12 +36,12 @@ static bool part_take(const struct fill_slice *slice, const struct cache_rules *
 	uint64_t length = is_part ? part.end - part.first : 0;
 
 	if (is_part && part.complete > cache_rules_conf(rules)->max_object_bytes) {
-		fill_slice_pass(slice, rules, now_s, head);
+		fill_slice_mark_pass(slice, rules, now_s, head);
 		return false;
 	}
-	if (!is_part || !part.of || !cache_part_is_slice(&part, slice->index, slice->bytes) ||
+	if (!is_part || !part.version || !cache_part_is_slice(&part, slice->index, slice->bytes) ||
 	    (head->body == HTTP_BODY_LENGTH && head->body_length != length)) {
-		refuse(slice, rules, now_s);
+		mark_unsliceable(slice, rules, now_s);
 		return false;
 	}
 	head->body = HTTP_BODY_LENGTH;
@@ -51,15 +51,15 @@ static bool part_take(const struct fill_slice *slice, const struct cache_rules *
 
 /* Returns false if the response is neither the slice nor a response for the whole URL, which an
  * origin without ranges sends. For a slice, it sets the head's length. */
-static bool fill_slice_head(const struct fill_slice *slice, const struct cache_rules *rules,
+static bool fill_slice_check(const struct fill_slice *slice, const struct cache_rules *rules,
 			    int64_t now_s, struct http_head *head)
 {
 	switch (head->status) {
 	case 206:
-		return part_take(slice, rules, now_s, head);
+		return accept_slice_head(slice, rules, now_s, head);
 	case 416:
 		if (slice->index == 0) /* the resource is empty */
-			refuse(slice, rules, now_s);
+			mark_unsliceable(slice, rules, now_s);
 		return false;
 	default:
 		return true;
@@ -68,47 +68,47 @@ static bool fill_slice_head(const struct fill_slice *slice, const struct cache_r
 
 /* Records the representation that the URL's slices now belong to, or that there are no slices.
  * Variants differ from each other, so a response with Vary does not count as a change. */
-static void fill_slice_heard(const struct fill_slice *slice, const struct cache_rules *rules,
+static void fill_slice_record(const struct fill_slice *slice, const struct cache_rules *rules,
 			     int64_t now_s, const struct http_head *head, bool varies)
 {
 	struct cache_part part;
 
 	if (head->status == 200)
-		refuse(slice, rules, now_s);
+		mark_unsliceable(slice, rules, now_s);
 	else if (head->status == 206 && !varies && cache_part_read(head, &part))
-		cache_slices_are_of(cache_rules_store(rules), &slice->whole, part.of);
+		cache_slices_set_version(cache_rules_store(rules), &slice->url_key, part.version);
 }
 
 /* ---- responses that are not stored ---- */
 
 /* The Cache-Control directives of the leader's request, or NULL if the route ignores them. Waiters
  * check their own in lookup_try_stale(). */
-static const struct cache_control *asker_says(const struct fill *fill,
+static const struct cache_control *leader_directives(const struct fill *fill,
 					      struct cache_control *control)
 {
-	reuse_read_request(&fill->asked, control);
+	reuse_read_request(&fill->cache_req, control);
 	return cache_rules_conf(fill->rules)->requests ? control : NULL;
 }
 
 /* Serves the stored object after an error. Returns false if it may not be served stale. */
-static bool stored_serves(struct fill *fill)
+static bool fill_serve_stale(struct fill *fill)
 {
 	struct cache_control control;
-	struct reuse_life life;
+	struct reuse_expiry lifetime;
 
 	if (!fill->stored)
 		return false;
-	cache_object_life(fill->stored, &life);
-	if (!reuse_after_failure(&life, fill_now_s(fill), asker_says(fill, &control)))
+	cache_object_expiry(fill->stored, &lifetime);
+	if (!reuse_after_failure(&lifetime, fill_now_s(fill), leader_directives(fill, &control)))
 		return false;
-	cache_flight_head(fill->flight, fill->stored, &fill->key, SPAN_NONE);
-	cache_flight_land(fill->flight, false, fill_now_s(fill));
-	fill_drop_flight(fill);
+	inflight_publish(fill->inflight, fill->stored, &fill->key, SPAN_NONE);
+	inflight_finish(fill->inflight, false, fill_now_s(fill));
+	fill_release(fill);
 	return true;
 }
 
 /* The leader cannot use a slice, or any response once it has started to send another. */
-static bool answers_leader(const struct fill *fill, const struct http_head *head)
+static bool leader_can_use(const struct fill *fill, const struct http_head *head)
 {
 	return !fill->slice.bytes || (head->status != 206 && head->status != 416 && fill->leader &&
 				      !fill->leader->lookup->served);
@@ -117,17 +117,17 @@ static bool answers_leader(const struct fill *fill, const struct http_head *head
 /* Hands the response to the leader if it can use it. Every other waiter sends its own request.
  * `remember`: later responses will probably be uncacheable too (hit-for-pass). A 5xx does not show
  * that, and fill_slice_mark_pass() marks the URL of a slice. */
-static void pass(struct fill *fill, struct http_head *head, bool end, bool lasts)
+static void fill_pass_response(struct fill *fill, struct http_head *head, bool end, bool remember)
 {
-	bool answers = answers_leader(fill, head);
+	bool is_usable = leader_can_use(fill, head);
 	struct exchange *leader = TAKE(fill->leader);
 	int64_t until_s = fill_now_s(fill);
 
-	if (lasts && head->status < 500 && !fill_is_slice(fill, head))
+	if (remember && head->status < 500 && !fill_is_slice(fill, head))
 		until_s = cache_rules_pass_until_s(fill->rules, until_s);
-	cache_flight_pass(fill->flight, until_s);
-	fill_drop_flight(fill);
-	if (leader && answers)
+	inflight_pass(fill->inflight, until_s);
+	fill_release(fill);
+	if (leader && is_usable)
 		lookup_hand_over(leader, TAKE(fill->fetch), head, end);
 	else if (leader)
 		lookup_fill_ended(leader);
@@ -136,46 +136,46 @@ static void pass(struct fill *fill, struct http_head *head, bool end, bool lasts
 /* ---- the object ------------------------------------------------------------------------------ */
 
 /* Records the headers that this URL's responses vary by, and extends the key to the variant's. */
-static int vary_learn(struct fill *fill, const struct http_head *head, struct span *ret_vary)
+static int fill_learn_vary(struct fill *fill, const struct http_head *head, struct span *ret_vary)
 {
-	static const struct http_head silent;
+	static const struct http_head empty;
 	bool ignored = cache_rules_ignore(fill->rules, SPAN_LIT("Vary"));
 
 	int r = cache_vary_extend(cache_rules_store(fill->rules), &fill->key,
-				  ignored ? &silent : head, &fill->arena, ret_vary);
+				  ignored ? &empty : head, &fill->arena, ret_vary);
 	if (r == 0 && ret_vary->len)
-		r = cache_key_vary(&fill->key, *ret_vary, &fill->asked, &fill->arena, &fill->key);
+		r = cache_key_vary(&fill->key, *ret_vary, &fill->cache_req, &fill->arena, &fill->key);
 	return err_pass(r);
 }
 
 /* Creates the in-flight object. `body_of`: an existing object whose body it shares, or NULL. */
-static int object_begin(struct fill *fill, struct http_head *head, const struct reuse_life *life,
+static int fill_begin_object(struct fill *fill, struct http_head *head, const struct reuse_expiry *lifetime,
 			struct cache_object *body_of)
 {
 	struct cache_object_setup setup = {
-		.stamp = cache_flight_stamp(fill->flight),
-		.begun = cache_flight_begun(fill->flight),
+		.purge_seq = inflight_purge_seq(fill->inflight),
+		.fetch_seq = inflight_fetch_seq(fill->inflight),
 		.head = head,
-		.life = *life,
+		.expiry = *lifetime,
 		.has_length = head->body != HTTP_BODY_STREAM && head->body != HTTP_BODY_UNTIL_CLOSE,
 		.length = head->body == HTTP_BODY_LENGTH ? head->body_length : 0,
-		.body_of = body_of,
+		.body_owner = body_of,
 	};
 	struct cache_object *object;
 	struct cache_stripped stripped = { .n_tags = 0 };
 	struct span vary = SPAN_NONE;
 
 	if (fill->is_private) /* no waiter can reuse it then */
-		setup.life.says |= 1u << CACHE_NO_CACHE;
-	int r = vary_learn(fill, head, &vary);
+		setup.expiry.flags |= 1u << CACHE_NO_CACHE;
+	int r = fill_learn_vary(fill, head, &vary);
 	if (r == 0 && !body_of) /* a stored head already has the proxy headers */
-		r = forward_response(fill->world->forward, head, &fill->arena);
+		r = forward_response(fill->config->forward, head, &fill->arena);
 	if (r == 0)
 		r = cache_rules_strip(fill->rules, head, &fill->arena, &stripped);
 	if (r < 0)
 		return err_pass(r);
-	if (fill->leader && !fill->leader->begun && stripped.own.n_fields)
-		r = lookup_own_fields(fill->leader, &stripped.own);
+	if (fill->leader && !fill->leader->head_sent && stripped.unshared.n_headers)
+		r = lookup_keep_private(fill->leader, &stripped.unshared);
 	if (r < 0)
 		return err_pass(r);
 	setup.tags = stripped.tags;
@@ -195,8 +195,8 @@ static int object_begin(struct fill *fill, struct http_head *head, const struct 
 	fill->filling = true;
 	if (fill->slice
 		    .bytes) /* just before the head is published, so that lookups find the fill */
-		fill_slice_heard(&fill->slice, fill->rules, fill_now_s(fill), head, vary.len > 0);
-	cache_flight_head(fill->flight, object, &fill->key, vary);
+		fill_slice_record(&fill->slice, fill->rules, fill_now_s(fill), head, vary.len > 0);
+	inflight_publish(fill->inflight, object, &fill->key, vary);
 	cache_object_unref(object); /* the in-flight fetch has its own reference */
 	return 0;
 }
@@ -218,10 +218,10 @@ static bool varies_by_client(const struct fill *fill, const struct http_head *he
 
 	if (cache_rules_ignore(fill->rules, SPAN_LIT("Vary")))
 		return false;
-	for (uint16_t i = 0; i < head->n_fields; i++) {
-		for (size_t n = 0; head->fields[i].id == HTTP_NAME_VARY && n < ARRAY_LEN(names);
+	for (uint16_t i = 0; i < head->n_headers; i++) {
+		for (size_t n = 0; head->headers[i].id == HTTP_NAME_VARY && n < ARRAY_LEN(names);
 		     n++) {
-			if (cache_control_names(head->fields[i].value, span_str(names[n])))
+			if (cache_control_lists(head->headers[i].value, span_str(names[n])))
 				return true;
 		}
 	}
@@ -229,152 +229,152 @@ static bool varies_by_client(const struct fill *fill, const struct http_head *he
 }
 
 /* A response that is not shareable is revalidated by ETag only: see fill_add_conditions(). */
-static bool can_be_reused(const struct http_head *head, const struct reuse_life *life)
+static bool can_be_reused(const struct http_head *head, const struct reuse_expiry *lifetime)
 {
-	return reuse_is_shareable(life) || life->sie_s > 0 || http_head_find(head, HTTP_NAME_ETAG);
+	return reuse_is_shareable(lifetime) || lifetime->sie_s > 0 || http_head_find(head, HTTP_NAME_ETAG);
 }
 
 /* A slice is cacheable if the whole response would be. */
-static enum storable judge(const struct fill *fill, const struct http_head *head,
-			   struct reuse_life *ret_life)
+static enum storable fill_check_storable(const struct fill *fill, const struct http_head *head,
+			   struct reuse_expiry *ret_lifetime)
 {
-	struct http_head whole = *head;
+	struct http_head full = *head;
 
 	if (fill_is_slice(fill, head))
-		whole.status = 200;
-	enum storable verdict = cache_rules_judge(fill->rules, &fill->asked, &whole,
-						  fill->asked_at_s, fill_now_s(fill), ret_life);
+		full.status = 200;
+	enum storable verdict = cache_rules_evaluate(fill->rules, &fill->cache_req, &full,
+						  fill->requested_s, fill_now_s(fill), ret_lifetime);
 	if (verdict != STORABLE)
 		return verdict;
 	if (varies_by_client(fill, head))
 		return STORABLE_NOT_VARY;
-	return can_be_reused(head, ret_life) ? STORABLE : STORABLE_NOT_SAID;
+	return can_be_reused(head, ret_lifetime) ? STORABLE : STORABLE_NOT_ALLOWED;
 }
 
 /* The stored object is a different representation despite the 304. It is removed, and the waiters
  * repeat their lookup. */
-static int forget(struct fill *fill)
+static int fill_discard_stored(struct fill *fill)
 {
-	cache_forget(cache_rules_store(fill->rules), fill->stored);
-	cache_flight_again(fill->flight);
-	fill_drop_flight(fill);
+	cache_remove(cache_rules_store(fill->rules), fill->stored);
+	inflight_retry(fill->inflight);
+	fill_release(fill);
 	return 0;
 }
 
-static int freshen(struct fill *fill, const struct http_head *news)
+static int fill_revalidate(struct fill *fill, const struct http_head *update)
 {
 	struct http_head stored, head = { .status = 0 };
-	struct reuse_life life;
+	struct reuse_expiry lifetime;
 	int r = http_head_init(&stored, &fill->arena);
 
 	if (r == 0)
 		r = packed_read(cache_object_head(fill->stored), &stored);
 	stored.status = fill->stored->status;
-	if (r == 0 && fill->slice.bytes && freshen_is_of_other(news, &stored))
-		return forget(fill);
+	if (r == 0 && fill->slice.bytes && revalidate_part_differs(update, &stored))
+		return fill_discard_stored(fill);
 	if (r == 0 && !cache_object_is_shareable(fill->stored) &&
-	    freshen_has_other_tag(news, &stored))
-		return forget(fill);
+	    revalidate_etag_differs(update, &stored))
+		return fill_discard_stored(fill);
 	if (r == 0)
-		r = freshen_head(&stored, news, &fill->arena, &head);
+		r = revalidate_merge(&stored, update, &fill->arena, &head);
 	if (r < 0)
 		return err_pass(r);
-	fill->is_private = judge(fill, &head, &life) != STORABLE;
+	fill->is_private = fill_check_storable(fill, &head, &lifetime) != STORABLE;
 	head.body = HTTP_BODY_LENGTH;
 	head.body_length = fill->stored->length;
-	r = object_begin(fill, &head, &life, fill->stored);
+	r = fill_begin_object(fill, &head, &lifetime, fill->stored);
 	if (r < 0)
 		return err_pass(r);
-	bool stays = !fill->is_private && freshen_is_of(news, &stored);
-	cache_flight_land(fill->flight, stays, fill_now_s(fill));
+	bool stays = !fill->is_private && revalidate_matches(update, &stored);
+	inflight_finish(fill->inflight, stays, fill_now_s(fill));
 	fill->filling = false;
-	fill_drop_flight(fill);
+	fill_release(fill);
 	return 0;
 }
 
 /* ---- fetch events ---- */
 
-static bool is_failure(unsigned status) /* RFC 5861 4 */
+static bool allows_stale_if_error(unsigned status) /* RFC 5861 4 */
 {
 	return status == 500 || (status >= 502 && status <= 504);
 }
 
 /* Returns true if stale-if-error hides the failure, from all clients or only from the leader. */
-static bool failure_hidden(struct fill *fill)
+static bool fill_hide_failure(struct fill *fill)
 {
 	struct exchange *leader = fill->leader;
 
-	if (stored_serves(fill))
+	if (fill_serve_stale(fill))
 		return true;
 	/* slices_lookup.c does this for sliced responses. */
-	if (!leader || fill->slice.bytes || !lookup_outlives(leader)) /* detaches the leader */
+	if (!leader || fill->slice.bytes || !lookup_try_stale(leader)) /* detaches the leader */
 		return false;
-	cache_flight_pass(fill->flight, fill_now_s(fill));
-	fill_drop_flight(fill);
+	inflight_pass(fill->inflight, fill_now_s(fill));
+	fill_release(fill);
 	return true;
 }
 
 /* A response that is uncacheable because of one request must not cause hit-for-pass. */
-static bool is_of_client(uint16_t status, enum storable verdict)
+static bool is_request_specific(uint16_t status, enum storable verdict)
 {
-	return cache_rules_is_of_request(status) || verdict == STORABLE_NOT_AUTHORIZED ||
-	       verdict == STORABLE_NOT_WISHED;
+	return cache_rules_is_request_error(status) || verdict == STORABLE_NOT_AUTHORIZED ||
+	       verdict == STORABLE_NOT_REQUEST;
 }
 
-void fill_failed(struct fill *fill, enum close_reason reason)
+void fill_on_failure(struct fill *fill, enum close_reason reason)
 {
-	if (stored_serves(fill))
+	if (fill_serve_stale(fill))
 		return;
-	cache_flight_fail(fill->flight, reason);
-	fill_drop_flight(fill);
+	inflight_fail(fill->inflight, reason);
+	fill_release(fill);
 }
 
 /* Returns false if the response is not stored. It has then been passed on. */
-static bool is_kept(struct fill *fill, struct http_head *head, bool end,
-		    struct reuse_life *ret_life)
+static bool fill_admit(struct fill *fill, struct http_head *head, bool end,
+		    struct reuse_expiry *ret_lifetime)
 {
 	if (fill->slice.bytes &&
-	    !fill_slice_head(&fill->slice, fill->rules, fill_now_s(fill), head)) {
-		pass(fill, head, end, true);
+	    !fill_slice_check(&fill->slice, fill->rules, fill_now_s(fill), head)) {
+		fill_pass_response(fill, head, end, true);
 		return false;
 	}
 	if (fill->slice.bytes && !fill_is_slice(fill, head))
-		fill->key = fill->slice.whole;
-	enum storable verdict = judge(fill, head, ret_life);
-	bool lasts = !is_of_client(head->status, verdict);
+		fill->key = fill->slice.url_key;
+	enum storable verdict = fill_check_storable(fill, head, ret_lifetime);
+	bool remember = !is_request_specific(head->status, verdict);
 	/* A cookie on a later slice must not cut off the response that the slice continues. */
 	fill->is_private = verdict == STORABLE_NOT_COOKIE && fill_is_slice(fill, head) &&
 			   fill->slice.continues;
-	if ((verdict == STORABLE || fill->is_private) && fill_size_fits(fill, head))
+	if ((verdict == STORABLE || fill->is_private) && fill_reserve_size(fill, head))
 		return true;
-	if (verdict != STORABLE && lasts && fill->slice.bytes)
-		fill_slice_pass(&fill->slice, fill->rules, fill_now_s(fill), head);
-	pass(fill, head, end, lasts);
+	if (verdict != STORABLE && remember && fill->slice.bytes)
+		fill_slice_mark_pass(&fill->slice, fill->rules, fill_now_s(fill), head);
+	fill_pass_response(fill, head, end, remember);
 	return false;
 }
 
 void fill_on_head(void *arg, struct http_head *head, bool end)
 {
 	struct fill *fill = OBJ_CAST(struct fill, arg, FILL_KIND);
-	struct reuse_life life;
+	struct reuse_expiry lifetime;
 
 	if (fill->leader)
-		lookup_asked(fill->leader, fill->fetch);
+		lookup_on_response(fill->leader, fill->fetch);
 	if (head->status == 304 && fill->stored) {
-		if (freshen(fill, head) < 0)
-			fill_failed(fill, REASON_MEMORY);
+		if (fill_revalidate(fill, head) < 0)
+			fill_on_failure(fill, REASON_MEMORY);
 		return;
 	}
-	if (is_failure(head->status) && failure_hidden(fill))
+	if (allows_stale_if_error(head->status) && fill_hide_failure(fill))
 		return;
-	if (!is_kept(fill, head, end, &life))
+	if (!fill_admit(fill, head, end, &lifetime))
 		return;
-	if (object_begin(fill, head, &life, NULL) < 0) {
-		pass(fill, head, end, true);
+	if (fill_begin_object(fill, head, &lifetime, NULL) < 0) {
+		fill_pass_response(fill, head, end, true);
 		return;
 	}
 	if (end)
 		fill_body_end(fill);
 	else /* so that the readers start before the body can exceed the size limit */
-		loop_defer_soon(fill->env->loop, &fill->task);
+		loop_defer_soon(fill->ctx->loop, &fill->task);
 }

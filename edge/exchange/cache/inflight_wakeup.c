@@ -6,69 +6,69 @@
 
 #include "core/base/obj.h"
 
-static void come_back(struct wake *wake)
+static void wakeup_deliver(struct wakeup *wakeup)
 {
-	wake->pending = false;
-	if (wake->left)
-		free(wake);
+	wakeup->pending = false;
+	if (wakeup->is_released)
+		free(wakeup);
 	else
-		wake->fn(wake->arg);
+		wakeup->fn(wakeup->arg);
 }
 
-static void on_mail(struct mail *mail, bool dropped)
+static void on_wakeup_mail(struct mail *mail, bool dropped)
 {
-	struct wake *wake = CONTAINER_OF(mail, struct wake, mail);
+	struct wakeup *wakeup = CONTAINER_OF(mail, struct wakeup, mail);
 
 	if (!dropped) {
-		come_back(wake);
+		wakeup_deliver(wakeup);
 		return;
 	}
-	wake->pending = false;
-	if (wake->left)
-		free(wake);
+	wakeup->pending = false;
+	if (wakeup->is_released)
+		free(wakeup);
 }
 
-static void on_task(void *arg)
+static void on_wakeup_task(void *arg)
 {
-	come_back(arg);
+	wakeup_deliver(arg);
 }
 
 /* Runs on the fill's thread, without a lock. */
-static void on_wake(struct cache_waiter *waiter)
+static void on_inflight_change(struct cache_waiter *waiter)
 {
-	struct wake *wake = CONTAINER_OF(waiter, struct wake, waiter);
+	struct wakeup *wakeup = CONTAINER_OF(waiter, struct wakeup, waiter);
 
-	if (pthread_equal(wake->thread, pthread_self()))
-		loop_defer_soon(wake->mailbox->loop, &wake->task);
+	if (pthread_equal(wakeup->thread, pthread_self()))
+		loop_defer_soon(wakeup->mailbox->loop, &wakeup->task);
 	else
-		mailbox_post(wake->mailbox, &wake->mail);
+		mailbox_post(wakeup->mailbox, &wakeup->mail);
 }
 
-struct wake *wake_new(struct mailbox *mailbox, void (*fn)(void *arg), void *arg)
+struct wakeup *wakeup_new(struct mailbox *mailbox, void (*fn)(void *arg), void *arg)
 {
-	struct wake *wake = calloc(1, sizeof(*wake));
+	struct wakeup *wakeup = calloc(1, sizeof(*wakeup));
 
-	if (!wake)
+	if (!wakeup)
 		return NULL;
-	wake->waiter.wake = on_wake;
-	wake->mail.fn = on_mail;
-	wake->mailbox = mailbox;
-	wake->thread = pthread_self();
-	wake->task = (struct loop_task){ .fn = on_task, .arg = wake };
-	wake->fn = fn;
-	wake->arg = arg;
-	return wake;
+	wakeup->waiter.wake = on_inflight_change;
+	wakeup->mail.fn = on_wakeup_mail;
+	wakeup->mailbox = mailbox;
+	wakeup->thread = pthread_self();
+	wakeup->task = (struct loop_task){ .fn = on_wakeup_task, .arg = wakeup };
+	wakeup->fn = fn;
+	wakeup->arg = arg;
+	return wakeup;
 }
 
-void wake_drop(struct wake *wake, bool given_back)
+void wakeup_release(struct wakeup *wakeup, bool was_removed)
 {
-	if (!wake)
+	if (!wakeup)
 		return;
-	if (wake->pending && wake->task.queued) {
-		loop_undefer(wake->mailbox->loop, &wake->task);
-		given_back = true;
+	if (wakeup->pending && wakeup->task.queued) {
+		loop_undefer(wakeup->mailbox->loop, &wakeup->task);
+		was_removed = true;
 	}
-	wake->left = true;
-	if (!wake->pending || given_back)
-		free(wake);
+	wakeup->is_released = true;
+	if (!wakeup->pending || was_removed)
+		free(wakeup);
 }

@@ -9,7 +9,7 @@
 #include "core/event/mailbox.h"
 #include "edge/cache/store.h"
 
-struct wake {
+struct wakeup {
 	struct cache_waiter waiter;
 	struct mail mail;
 	struct mailbox *mailbox; /* borrowed from the owner's worker */
@@ -18,11 +18,11 @@ struct wake {
 	void (*fn)(void *arg);
 	void *arg;
 	bool pending; /* lent out, or its mail or task is queued */
-	bool left;    /* the owner has released it */
+	bool is_released;    /* the owner has released it */
 };
 
 /* `fn` runs on the mailbox's thread, once for each wait. Returns NULL without memory. */
-struct wake *wake_new(struct mailbox *mailbox, void (*fn)(void *arg), void *arg);
+struct wakeup *wakeup_new(struct mailbox *mailbox, void (*fn)(void *arg), void *arg);
 /* Frees it now, or when its mail arrives; `fn` is not called again. `was_removed`: the in-flight
  * fetch has removed the waiter and will not wake it. Accepts NULL. */
-void wake_drop(struct wake *wake, bool given_back);
+void wakeup_release(struct wakeup *wakeup, bool was_removed);

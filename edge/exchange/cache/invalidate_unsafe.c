@@ -11,58 +11,58 @@
 
 /* Returns the route that caches a GET of this URL, or NULL. The current route may apply only to
  * this method or URL. */
-static const struct route *route_for(struct exchange *x, const struct http_head *get)
+static const struct route *find_caching_route(struct exchange *x, const struct http_head *get)
 {
-	struct http_head asked = *get;
+	struct http_head normalized = *get;
 	struct match_request request = {
-		.head = &asked,
+		.head = &normalized,
 		.path = get->path,
 		.client = x->client.addr,
-		.scratch = x->world->scratch,
+		.scratch = x->config->scratch,
 		.arena = x->arena,
 	};
-	struct facts_captures captures;
+	struct request_captures captures;
 	const struct route *route;
 
-	asked.fields = x->request->fields; /* routes match the headers as received */
-	asked.n_fields = x->request->n_fields;
+	normalized.headers = x->request->headers; /* routes match the headers as received */
+	normalized.n_headers = x->request->n_headers;
 	if (route_find(&x->service->routes, &request, &route, &captures) != ROUTE_FOUND)
 		return NULL;
 	return route->cache ? route : NULL;
 }
 
-static void answer_invalidate(struct exchange *x, const struct route *route, uint32_t pool_at,
+static void invalidate_for_pool(struct exchange *x, const struct route *route, uint32_t pool_at,
 			      const struct http_head *stored)
 {
 	const struct cache_rules *rules = route->cache;
 	struct cache_key key;
 
-	if (alter_key(x, route, pool_at, stored, &key) < 0)
+	if (rewrite_cache_key(x, route, pool_at, stored, &key) < 0)
 		return;
 	cache_invalidate(cache_rules_store(rules), &key);
 	if (cache_rules_conf(rules)->slice_bytes)
 		cache_invalidate_parts(cache_rules_store(rules), &key);
 }
 
-static void url_invalidate(struct exchange *x, const struct http_head *request)
+static void invalidate_request_url(struct exchange *x, const struct http_head *request)
 {
 	struct http_head stored = *request;
 
 	stored.method = HTTP_METHOD_GET; /* only its responses are stored */
 	stored.method_text = SPAN_LIT("GET");
-	const struct route *route = route_for(x, &stored);
+	const struct route *route = find_caching_route(x, &stored);
 	if (!route)
 		return;
 	if (!route->split_pools)
-		answer_invalidate(x, route, route->pool, &stored);
+		invalidate_for_pool(x, route, route->pool, &stored);
 	for (size_t i = 0; route->split_pools && i < route->conf->proxy.split.n_parts; i++)
-		answer_invalidate(x, route, route->split_pools[i], &stored);
+		invalidate_for_pool(x, route, route->split_pools[i], &stored);
 }
 
 /* Invalidates a Location or Content-Location URL of the same server (RFC 9111 4.4). */
-static void named_invalidate(struct exchange *x, struct span url)
+static void invalidate_location(struct exchange *x, struct span url)
 {
-	struct http_head request = *x->asked;
+	struct http_head request = *x->cache_req;
 	size_t colon = span_find(url, ':');
 	struct span rest = span_from(url, colon + 1);
 
@@ -78,18 +78,18 @@ static void named_invalidate(struct exchange *x, struct span url)
 	request.target = span_first(url, span_find(url, '#'));
 	request.path = span_first(request.target, span_find(request.target, '?'));
 	request.query = span_from(request.target, request.path.len + 1);
-	url_invalidate(x, &request);
+	invalidate_request_url(x, &request);
 }
 
-static struct span value_of(const struct http_head *head, enum http_name id)
+static struct span header_value_by_id(const struct http_head *head, enum http_name id)
 {
-	const struct http_field *field = http_head_find(head, id);
+	const struct http_header *header = http_head_find(head, id);
 
-	return field ? field->value : SPAN_NONE;
+	return header ? header->value : SPAN_NONE;
 }
 
 /* Does a HEAD response describe a different representation than the stored one? */
-static bool head_differs(struct exchange *x, const struct http_head *response)
+static bool differs_from_stored(struct exchange *x, const struct http_head *response)
 {
 	const struct cache_object *stored = x->lookup ? x->lookup->stored : NULL;
 	struct http_head head;
@@ -99,26 +99,26 @@ static bool head_differs(struct exchange *x, const struct http_head *response)
 	    packed_read(cache_object_head(stored), &head) < 0)
 		return false;
 	return (response->has_length && response->body_length != stored->length) ||
-	       !span_eq(value_of(response, HTTP_NAME_ETAG), value_of(&head, HTTP_NAME_ETAG)) ||
-	       !span_eq(value_of(response, HTTP_NAME_LAST_MODIFIED),
-			value_of(&head, HTTP_NAME_LAST_MODIFIED));
+	       !span_eq(header_value_by_id(response, HTTP_NAME_ETAG), header_value_by_id(&head, HTTP_NAME_ETAG)) ||
+	       !span_eq(header_value_by_id(response, HTTP_NAME_LAST_MODIFIED),
+			header_value_by_id(&head, HTTP_NAME_LAST_MODIFIED));
 }
 
-int lookup_heard(struct exchange *x, const struct http_head *response)
+int invalidate_on_response(struct exchange *x, const struct http_head *response)
 {
 	if (!x->service->routes.caches)
 		return 0;
-	if (x->request->method == HTTP_METHOD_HEAD && head_differs(x, response))
-		url_invalidate(x, x->asked);
+	if (x->request->method == HTTP_METHOD_HEAD && differs_from_stored(x, response))
+		invalidate_request_url(x, x->cache_req);
 	if (http_method_is_safe(x->request->method) || response->status >= 400)
 		return 0;
-	struct span location = value_of(response, HTTP_NAME_LOCATION);
-	struct span content = value_of(response, HTTP_NAME_CONTENT_LOCATION);
+	struct span location = header_value_by_id(response, HTTP_NAME_LOCATION);
+	struct span content = header_value_by_id(response, HTTP_NAME_CONTENT_LOCATION);
 
-	url_invalidate(x, x->asked);
+	invalidate_request_url(x, x->cache_req);
 	if (location.len)
-		named_invalidate(x, location);
+		invalidate_location(x, location);
 	if (content.len)
-		named_invalidate(x, content);
+		invalidate_location(x, content);
 	return 0;
 }

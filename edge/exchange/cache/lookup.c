@@ -33,7 +33,7 @@ bool lookup_applies(const struct http_head *request)
 
 /* Such an object was stored under `set_cookie: explicit`: by another route, or before a reload or a
  * restart. */
-static bool has_foreign_cookie(const struct lookup *lookup, const struct cache_object *object)
+static bool has_foreign_cookie(const struct cache_lookup *lookup, const struct cache_object *object)
 {
 	return object->sets_cookie && !cache_rules_share_cookies(lookup->rules);
 }
@@ -42,10 +42,10 @@ int lookup_find(struct exchange *x, struct cache_key *key, struct arena *arena,
 		struct cache_found *ret_found)
 {
 	struct cache *store = cache_rules_store(x->lookup->rules);
-	int r = cache_find(store, key, x->asked, arena, lookup_now_s(x), ret_found);
+	int r = cache_find(store, key, x->cache_req, arena, lookup_now_s(x), ret_found);
 
 	if (r == 0 && ret_found->object && has_foreign_cookie(x->lookup, ret_found->object)) {
-		cache_forget(store, ret_found->object);
+		cache_remove(store, ret_found->object);
 		cache_object_unref(TAKE(ret_found->object));
 	}
 	return err_pass(r);
@@ -53,40 +53,40 @@ int lookup_find(struct exchange *x, struct cache_key *key, struct arena *arena,
 
 bool lookup_may_reuse(const struct exchange *x, const struct cache_object *object)
 {
-	const struct lookup *lookup = x->lookup;
-	struct reuse_life life;
+	const struct cache_lookup *lookup = x->lookup;
+	struct reuse_expiry lifetime;
 
 	if (has_foreign_cookie(lookup, object))
 		return false;
-	cache_object_life(object, &life);
+	cache_object_expiry(object, &lifetime);
 	if (object == lookup->stored) /* the origin failed, and the fill fell back on it */
-		return reuse_after_failure(&life, lookup_now_s(x), lookup->say);
-	return reuse_judge(&life, lookup_now_s(x), lookup->say) != REUSE_ASK;
+		return reuse_after_failure(&lifetime, lookup_now_s(x), lookup->directives);
+	return reuse_check(&lifetime, lookup_now_s(x), lookup->directives) != REUSE_REVALIDATE;
 }
 
 /* ---- waiting --------------------------------------------------------------------------------- */
 
-static void on_wake(void *arg)
+static void on_lookup_wakeup(void *arg)
 {
 	exchange_resume(OBJ_CAST(struct exchange, arg, EXCHANGE_KIND), STEP_AGAIN);
 }
 
-int lookup_wait(struct exchange *x, enum flight_state state, uint64_t filled)
+int lookup_wait(struct exchange *x, enum inflight_state state, uint64_t filled)
 {
-	struct lookup *lookup = x->lookup;
+	struct cache_lookup *lookup = x->lookup;
 
-	if (state == FLIGHT_ASKED && lookup->outcome != LOOKUP_HIT && !x->begun)
+	if (state == INFLIGHT_PENDING && lookup->outcome != LOOKUP_HIT && !x->head_sent)
 		outcome_on_origin(x);
-	if (!lookup->wake)
-		lookup->wake = wake_new(x->env->mailbox, on_wake, x);
-	if (!lookup->wake)
+	if (!lookup->wakeup)
+		lookup->wakeup = wakeup_new(x->ctx->mailbox, on_lookup_wakeup, x);
+	if (!lookup->wakeup)
 		return err_new(-ENOMEM);
-	if (lookup->wake->pending)
+	if (lookup->wakeup->pending)
 		return LOOKUP_WAITS;
-	lookup->wake->pending = true;
-	if (cache_flight_wait(lookup->flight, &lookup->wake->waiter, state, filled))
+	lookup->wakeup->pending = true;
+	if (inflight_wait(lookup->inflight, &lookup->wakeup->waiter, state, filled))
 		return LOOKUP_WAITS;
-	lookup->wake->pending = false;
+	lookup->wakeup->pending = false;
 	return LOOKUP_CHANGED;
 }
 
@@ -94,19 +94,19 @@ int lookup_wait(struct exchange *x, enum flight_state state, uint64_t filled)
 
 void lookup_leave(struct exchange *x)
 {
-	struct lookup *lookup = x->lookup;
+	struct cache_lookup *lookup = x->lookup;
 
-	if (!lookup->flight)
+	if (!lookup->inflight)
 		return;
-	if (lookup->wake)
-		wake_drop(lookup->wake, cache_flight_unwait(lookup->flight, &lookup->wake->waiter));
-	lookup->wake = NULL;
-	if (lookup->reads)
-		cache_flight_unread(lookup->flight);
-	lookup->reads = false;
-	fill_leave(TAKE(lookup->fill));
-	cache_flight_unref(TAKE(lookup->flight));
-	lookup->leads = false;
+	if (lookup->wakeup)
+		wakeup_release(lookup->wakeup, inflight_unwait(lookup->inflight, &lookup->wakeup->waiter));
+	lookup->wakeup = NULL;
+	if (lookup->is_reader)
+		inflight_remove_reader(lookup->inflight);
+	lookup->is_reader = false;
+	fill_detach(TAKE(lookup->fill));
+	inflight_unref(TAKE(lookup->inflight));
+	lookup->is_leader = false;
 }
 
 static void lookup_cancel(void *x)
@@ -117,7 +117,7 @@ static void lookup_cancel(void *x)
 static void lookup_fini(void *arg)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
-	struct lookup *lookup = x->lookup;
+	struct cache_lookup *lookup = x->lookup;
 
 	lookup_leave(x);
 	slices_fini(TAKE(lookup->slices));
@@ -128,7 +128,7 @@ static void lookup_fini(void *arg)
 
 /* ---- the origin request ---- */
 
-enum exchange_step lookup_ask_alone(struct exchange *x, enum lookup_outcome outcome)
+enum exchange_step lookup_pass(struct exchange *x, enum lookup_outcome outcome)
 {
 	lookup_leave(x);
 	x->lookup->outcome = outcome;
@@ -137,7 +137,7 @@ enum exchange_step lookup_ask_alone(struct exchange *x, enum lookup_outcome outc
 
 /* Prefixes of headers that frameworks use to override the URL, host or method. The key does not
  * contain them, so a shared response must not depend on them (cache poisoning). */
-static const char *const not_shared[] = {
+static const char *const unkeyed_prefixes[] = {
 	"x-original-",
 	"x-rewrite-",
 	"x-http-",
@@ -153,18 +153,18 @@ static const char *const not_shared[] = {
 };
 
 /* CGI and similar interfaces treat '_' as '-'. */
-static bool begins_as(struct span name, struct span beginning)
+static bool has_header_prefix(struct span name, struct span prefix)
 {
-	if (name.len < beginning.len)
+	if (name.len < prefix.len)
 		return false;
-	for (size_t i = 0; i < beginning.len; i++) {
-		if ((name.at[i] == '_' ? '-' : tolower(name.at[i])) != beginning.at[i])
+	for (size_t i = 0; i < prefix.len; i++) {
+		if ((name.at[i] == '_' ? '-' : tolower(name.at[i])) != prefix.at[i])
 			return false;
 	}
 	return true;
 }
 
-static bool is_not_shared(const struct cache_key_conf *key, struct span name)
+static bool is_unkeyed_override(const struct cache_key_conf *key, struct span name)
 {
 	uint8_t first = name.len ? name.at[0] | 0x20 : 0;
 
@@ -174,15 +174,15 @@ static bool is_not_shared(const struct cache_key_conf *key, struct span name)
 		if (span_ieq(name, span_str(key->headers[i])))
 			return false; /* the key contains it */
 	}
-	for (size_t i = 0; i < ARRAY_LEN(not_shared); i++) {
-		if (begins_as(name, span_str(not_shared[i])))
+	for (size_t i = 0; i < ARRAY_LEN(unkeyed_prefixes); i++) {
+		if (has_header_prefix(name, span_str(unkeyed_prefixes[i])))
 			return true;
 	}
 	return false;
 }
 
 /* The key has only the set of accepted encodings, so the origin gets no more than that. */
-static int encodings_share(struct http_head *upstream, struct arena *arena)
+static int normalize_encodings(struct http_head *upstream, struct arena *arena)
 {
 	char text[ACCEPT_ENCODING_TEXT_BYTES];
 	struct accept_encoding accept;
@@ -196,7 +196,7 @@ static int encodings_share(struct http_head *upstream, struct arena *arena)
 			: err_new(-ENOBUFS);
 }
 
-static int request_share(struct exchange *x, struct http_head *upstream, struct arena *arena)
+static int strip_unkeyed_input(struct exchange *x, struct http_head *upstream, struct arena *arena)
 {
 	static const enum http_name parts[] = {
 		HTTP_NAME_RANGE,         HTTP_NAME_IF_RANGE,          HTTP_NAME_IF_MATCH,
@@ -208,63 +208,63 @@ static int request_share(struct exchange *x, struct http_head *upstream, struct 
 
 	for (size_t i = 0; i < ARRAY_LEN(parts); i++)
 		http_head_remove(upstream, parts[i]);
-	for (uint16_t i = 0; i < upstream->n_fields; i++) {
-		if (!is_not_shared(key, upstream->fields[i].name))
-			upstream->fields[n++] = upstream->fields[i];
+	for (uint16_t i = 0; i < upstream->n_headers; i++) {
+		if (!is_unkeyed_override(key, upstream->headers[i].name))
+			upstream->headers[n++] = upstream->headers[i];
 	}
-	upstream->n_fields = n;
-	int r = encodings_share(upstream, arena);
+	upstream->n_headers = n;
+	int r = normalize_encodings(upstream, arena);
 	return r < 0 ? err_pass(r)
 		     : err_pass(cache_key_target(key, &sent, arena, &upstream->target));
 }
 
 /* Builds the origin request for a shared response. Its host is normalized as in the key. */
-static int shared_make(struct exchange *x, struct arena *arena, struct http_head *ret_upstream)
+static int build_shared_request(struct exchange *x, struct arena *arena, struct http_head *ret_upstream)
 {
-	struct http_head asked = *x->request;
+	struct http_head normalized = *x->request;
 	int r = x->upstream ? 0 : relay_make_upstream(x);
 
-	asked.arena = arena;
-	alter_url(x, &asked);
+	normalized.arena = arena;
+	rewrite_apply_url(x, &normalized);
 	if (r == 0)
-		r = cache_key_authority(x->request, arena, &asked.authority);
+		r = cache_key_authority(x->request, arena, &normalized.authority);
 	if (r == 0)
-		r = forward_request(x->world->forward, &asked, &x->client, x->conn, arena,
+		r = forward_request(x->config->forward, &normalized, &x->client, x->conn, arena,
 				    ret_upstream);
 	if (r == 0)
-		r = request_share(x, ret_upstream, arena);
-	return r < 0 ? err_pass(r) : err_pass(alter_request(x, ret_upstream));
+		r = strip_unkeyed_input(x, ret_upstream, arena);
+	return r < 0 ? err_pass(r) : err_pass(rewrite_request_headers(x, ret_upstream));
 }
 
-int lookup_fill_start(struct exchange *x, struct cache_flight *flight, bool leader,
+int lookup_fill_start(struct exchange *x, struct cache_inflight *inflight, bool leader,
 		      struct cache_object *stored, const struct fill_slice *slice)
 {
-	struct lookup *lookup = x->lookup;
-	bool introduced = x->world->pools[x->pool].conf->proxy_protocol;
+	struct cache_lookup *lookup = x->lookup;
+	bool sends_proxy = x->config->pools[x->pool].conf->proxy_protocol;
 	struct http_head upstream;
 	struct fill *fill;
 
 	/* There may be many slices, so they use an arena that is reset for each. */
 	struct arena *arena = lookup->slices ? slices_arena(lookup->slices) : x->arena;
-	int r = shared_make(x, arena, &upstream);
+	int r = build_shared_request(x, arena, &upstream);
 	if (r < 0) {
-		cache_flight_fail(flight, REASON_CLIENT_HEAD_LARGE);
-		cache_flight_unref(flight);
+		inflight_fail(inflight, REASON_CLIENT_HEAD_LARGE);
+		inflight_unref(inflight);
 		return err_pass(r);
 	}
 	const struct fill_setup setup = {
-		.env = x->env,
-		.world = x->world,
+		.ctx = x->ctx,
+		.config = x->config,
 		.pool = x->pool,
-		.choice = choice_make(x, x->pool),
+		.pool_req = sticky_pool_request(x, x->pool),
 		.rules = lookup->rules,
-		.flight = flight,
+		.inflight = inflight,
 		.key = &lookup->key,
 		.stored = stored,
-		.asked = x->asked,
+		.cache_req = x->cache_req,
 		.request = &upstream,
 		.from = x->client.addr,
-		.to = introduced ? conn_local(x->conn) : NULL,
+		.to = sends_proxy ? conn_info_local_addr(x->conn) : NULL,
 		.slice = slice,
 		.leader = leader ? x : NULL,
 	};
@@ -276,11 +276,11 @@ int lookup_fill_start(struct exchange *x, struct cache_flight *flight, bool lead
 
 /* ---- the lookup ---- */
 
-static int lookup_make(struct exchange *x)
+static int lookup_create(struct exchange *x)
 {
-	struct lookup *lookup = ARENA_NEW(x->arena, struct lookup);
+	struct cache_lookup *lookup = ARENA_NEW(x->arena, struct cache_lookup);
 	const struct cache_rules *rules = x->route->cache;
-	struct facts facts;
+	struct request_info info;
 
 	if (!lookup)
 		return err_new(-ENOBUFS);
@@ -291,26 +291,26 @@ static int lookup_make(struct exchange *x)
 	exchange_add_cleanup(x, &lookup->cleanup);
 	lookup->rules = rules;
 	if (cache_rules_conf(rules)->requests) {
-		reuse_read_request(x->asked, &lookup->control);
-		lookup->say = &lookup->control;
+		reuse_read_request(x->cache_req, &lookup->control);
+		lookup->directives = &lookup->control;
 	}
 	if (cache_rules_conf(rules)->n_bypass || cache_rules_conf(rules)->n_no_store) {
-		exchange_facts(x, &facts);
-		lookup->bypass = cache_rules_bypass(rules, &facts, x->arena);
-		lookup->no_store = cache_rules_no_store(rules, &facts, x->arena);
+		exchange_info(x, &info);
+		lookup->bypass = cache_rules_bypass(rules, &info, x->arena);
+		lookup->no_store = cache_rules_no_store(rules, &info, x->arena);
 	}
-	int r = alter_key(x, x->route, x->pool, x->asked, &lookup->key);
+	int r = rewrite_cache_key(x, x->route, x->pool, x->cache_req, &lookup->key);
 	if (r == 0 && cache_rules_conf(rules)->slice_bytes)
 		r = slices_begin(x);
 	return err_pass(r);
 }
 
 /* Returns true if an error page has replaced this stored or in-flight error response. */
-static bool is_intercepted(struct exchange *x, const struct cache_object *object)
+static bool intercept_cached_error(struct exchange *x, const struct cache_object *object)
 {
 	struct http_head head;
 
-	if (object->status < 400 || !x->world->error_pages || http_head_init(&head, x->arena) < 0 ||
+	if (object->status < 400 || !x->config->error_pages || http_head_init(&head, x->arena) < 0 ||
 	    packed_read(cache_object_head(object), &head) < 0)
 		return false;
 	head.status = object->status;
@@ -320,12 +320,12 @@ static bool is_intercepted(struct exchange *x, const struct cache_object *object
 enum exchange_step lookup_serve(struct exchange *x, struct cache_object *object,
 				enum lookup_outcome outcome)
 {
-	if (is_intercepted(x, object)) {
+	if (intercept_cached_error(x, object)) {
 		x->lookup->outcome = outcome;
 		return STEP_WAIT;
 	}
 	if (!serve_begin(x, object)) /* the start of the body was already discarded */
-		return lookup_ask_alone(x, LOOKUP_PASS);
+		return lookup_pass(x, LOOKUP_PASS);
 	x->lookup->outcome = outcome;
 	return exchange_deliver(x, &cache_source);
 }
@@ -333,106 +333,106 @@ enum exchange_step lookup_serve(struct exchange *x, struct cache_object *object,
 /* stale-while-revalidate: one request whose response may be stored starts a background fill. */
 static enum exchange_step serve_stale(struct exchange *x, struct cache_object *object)
 {
-	struct lookup *lookup = x->lookup;
+	struct cache_lookup *lookup = x->lookup;
 	struct cache *store = cache_rules_store(lookup->rules);
-	struct cache_flight *flight = NULL;
+	struct cache_inflight *inflight = NULL;
 
 	if (lookup->no_store)
 		return lookup_serve(x, object, LOOKUP_STALE);
-	int r = cache_join(store, &lookup->key, object, &flight);
+	int r = cache_join(store, &lookup->key, object, &inflight);
 	if (r == CACHE_JOIN_FOLLOW)
-		cache_flight_unref(flight);
+		inflight_unref(inflight);
 	else if (r == CACHE_JOIN_LEAD)
-		(void)lookup_fill_start(x, flight, false, object,
+		(void)lookup_fill_start(x, inflight, false, object,
 					NULL); /* on failure, the next request retries */
 	return lookup_serve(x, object, LOOKUP_STALE);
 }
 
-static bool only_if_cached(const struct lookup *lookup)
+static bool only_if_cached(const struct cache_lookup *lookup)
 {
-	return lookup->say && cache_control_says(lookup->say, CACHE_ONLY_IF_CACHED);
+	return lookup->directives && cache_control_has(lookup->directives, CACHE_ONLY_IF_CACHED);
 }
 
 /* HEAD is served from a stored GET response, but does not start a fill. */
-static bool may_share(const struct exchange *x)
+static bool may_start_fill(const struct exchange *x)
 {
 	return x->request->method == HTTP_METHOD_GET;
 }
 
-bool lookup_load_start(struct exchange *x, struct cache_flight *flight)
+bool lookup_load_start(struct exchange *x, struct cache_inflight *inflight)
 {
 	const struct cache_load_setup setup = {
-		.flight = flight,
+		.inflight = inflight,
 		.key = x->lookup->key,
-		.loop = x->env->loop,
-		.mailbox = x->env->mailbox,
-		.loads = &x->env->loads,
+		.loop = x->ctx->loop,
+		.mailbox = x->ctx->mailbox,
+		.loads = &x->ctx->loads,
 		.sie_is_configured = cache_rules_conf(x->lookup->rules)->sie_set,
 	};
 
-	cache_flight_ref(flight); /* for the disk load */
+	inflight_ref(inflight); /* for the disk load */
 	if (cache_load_begin(&setup))
 		return true;
-	cache_flight_unref(flight);
+	inflight_unref(inflight);
 	return false;
 }
 
-static enum exchange_step lookup_watch(struct exchange *x);
+static enum exchange_step lookup_poll(struct exchange *x);
 
 /* No usable object is stored: joins an in-flight fetch, or starts one. */
-static enum exchange_step ask(struct exchange *x, bool pass)
+static enum exchange_step lookup_miss(struct exchange *x, bool pass)
 {
-	struct lookup *lookup = x->lookup;
+	struct cache_lookup *lookup = x->lookup;
 	struct cache *store = cache_rules_store(lookup->rules);
 	uint32_t min_uses = cache_rules_conf(lookup->rules)->min_uses;
-	bool alone =
-		lookup->bypass || (lookup->say && cache_control_says(lookup->say, CACHE_NO_CACHE));
+	bool bypass =
+		lookup->bypass || (lookup->directives && cache_control_has(lookup->directives, CACHE_NO_CACHE));
 
 	bool no_store = lookup->no_store ||
-			(lookup->say && cache_control_says(lookup->say, CACHE_NO_STORE));
+			(lookup->directives && cache_control_has(lookup->directives, CACHE_NO_STORE));
 	/* A stored response is revalidated even where waiting for another client is pointless. */
-	bool solo = alone || lookup->solo || (pass && lookup->stored);
-	bool on_disk = !lookup->stored && !solo && cache_load_can(store, &lookup->key);
+	bool solo = bypass || lookup->solo || (pass && lookup->stored);
+	bool on_disk = !lookup->stored && !solo && cache_load_possible(store, &lookup->key);
 
 	if (only_if_cached(lookup) && !on_disk) { /* RFC 9111 5.2.1.7 */
 		return exchange_refuse(x, REASON_NOT_CACHED);
 	}
-	if (!may_share(x) || lookup->n_rounds > MAX_ROUNDS)
-		return lookup_ask_alone(x, LOOKUP_PASS);
+	if (!may_start_fill(x) || lookup->n_rounds > MAX_ROUNDS)
+		return lookup_pass(x, LOOKUP_PASS);
 	if (pass && !solo && !on_disk)
-		return lookup_ask_alone(x, LOOKUP_PASS);
+		return lookup_pass(x, LOOKUP_PASS);
 	if (no_store || (!lookup->stored && !on_disk && min_uses > 1 &&
 			 cache_count_use(store, &lookup->key) < min_uses))
-		return lookup_ask_alone(x, LOOKUP_BYPASS);
-	int r = solo ? cache_lead(store, &lookup->key, &lookup->flight)
-		     : cache_join(store, &lookup->key, lookup->stored, &lookup->flight);
+		return lookup_pass(x, LOOKUP_BYPASS);
+	int r = solo ? cache_lead(store, &lookup->key, &lookup->inflight)
+		     : cache_join(store, &lookup->key, lookup->stored, &lookup->inflight);
 	if (r == CACHE_JOIN_CHANGED)
 		return STEP_AGAIN;
 	if (r < 0)
-		return lookup_ask_alone(x, LOOKUP_PASS);
+		return lookup_pass(x, LOOKUP_PASS);
 	lookup->outcome =
-		alone ? LOOKUP_BYPASS : (r == CACHE_JOIN_LEAD ? LOOKUP_MISS : LOOKUP_COLLAPSED);
-	if (r == CACHE_JOIN_LEAD && on_disk && lookup_load_start(x, lookup->flight)) {
+		bypass ? LOOKUP_BYPASS : (r == CACHE_JOIN_LEAD ? LOOKUP_MISS : LOOKUP_COLLAPSED);
+	if (r == CACHE_JOIN_LEAD && on_disk && lookup_load_start(x, lookup->inflight)) {
 		lookup->outcome = LOOKUP_HIT;
 	} else if (r == CACHE_JOIN_LEAD) {
-		struct cache_flight *flight = lookup->flight;
-		lookup->leads = true;
-		cache_flight_ref(flight); /* for the fill */
-		r = lookup_fill_start(x, flight, true, lookup->stored, NULL);
+		struct cache_inflight *inflight = lookup->inflight;
+		lookup->is_leader = true;
+		inflight_ref(inflight); /* for the fill */
+		r = lookup_fill_start(x, inflight, true, lookup->stored, NULL);
 		if (r < 0) {
 			lookup_leave(x);
 			return exchange_refuse(x, r == -ENOBUFS ? REASON_CLIENT_HEAD_LARGE
 								: REASON_MEMORY);
 		}
 	}
-	return lookup_watch(x);
+	return lookup_poll(x);
 }
 
-static enum exchange_step look(struct exchange *x)
+static enum exchange_step lookup_in_store(struct exchange *x)
 {
-	struct lookup *lookup = x->lookup;
+	struct cache_lookup *lookup = x->lookup;
 	struct cache_found found;
-	struct reuse_life life;
+	struct reuse_expiry lifetime;
 
 	lookup->n_rounds++;
 	cache_object_unref(TAKE(lookup->stored));
@@ -440,15 +440,15 @@ static enum exchange_step look(struct exchange *x)
 		return exchange_refuse(x, REASON_CLIENT_HEAD_LARGE);
 	lookup->stored = found.object;
 	if (!found.object || lookup->bypass)
-		return ask(x, found.pass);
-	cache_object_life(found.object, &life);
-	switch (reuse_judge(&life, lookup_now_s(x), lookup->say)) {
+		return lookup_miss(x, found.pass);
+	cache_object_expiry(found.object, &lifetime);
+	switch (reuse_check(&lifetime, lookup_now_s(x), lookup->directives)) {
 	case REUSE_FRESH:
 		return lookup_serve(x, found.object, LOOKUP_HIT);
 	case REUSE_STALE:
 		return serve_stale(x, found.object);
-	case REUSE_ASK:
-		return ask(x, found.pass);
+	case REUSE_REVALIDATE:
+		return lookup_miss(x, found.pass);
 	}
 	UNREACHABLE();
 }
@@ -456,26 +456,26 @@ static enum exchange_step look(struct exchange *x)
 /* ---- the result of the in-flight fetch ---- */
 
 /* Is it this request's variant? This response may have been the first to show the URL's Vary. */
-static bool is_ours(struct exchange *x, const struct cache_object *object)
+static bool is_own_variant(struct exchange *x, const struct cache_object *object)
 {
-	struct lookup *lookup = x->lookup;
+	struct cache_lookup *lookup = x->lookup;
 
-	if (lookup->leads)
+	if (lookup->is_leader)
 		return true;
-	if (cache_narrow(cache_rules_store(lookup->rules), &lookup->key, x->asked, x->arena) < 0)
+	if (cache_select_variant(cache_rules_store(lookup->rules), &lookup->key, x->cache_req, x->arena) < 0)
 		return false;
 	return span_eq(lookup->key.text, cache_item_key(&object->item));
 }
 
-bool lookup_outlives(struct exchange *x)
+bool lookup_try_stale(struct exchange *x)
 {
-	struct lookup *lookup = x->lookup;
-	struct reuse_life life;
+	struct cache_lookup *lookup = x->lookup;
+	struct reuse_expiry lifetime;
 
 	if (!lookup->stored)
 		return false;
-	cache_object_life(lookup->stored, &life);
-	if (!reuse_after_failure(&life, lookup_now_s(x), lookup->say))
+	cache_object_expiry(lookup->stored, &lifetime);
+	if (!reuse_after_failure(&lifetime, lookup_now_s(x), lookup->directives))
 		return false;
 	lookup_leave(x); /* the fetch has nothing to read */
 	lookup_serve(x, lookup->stored, LOOKUP_STALE);
@@ -483,20 +483,20 @@ bool lookup_outlives(struct exchange *x)
 }
 
 /* The fill has checked stale-if-error for the leader. This checks it for this request. */
-static enum exchange_step flight_failed(struct exchange *x, enum close_reason reason)
+static enum exchange_step lookup_on_failure(struct exchange *x, enum close_reason reason)
 {
-	if (lookup_outlives(x))
+	if (lookup_try_stale(x))
 		return STEP_WAIT;
-	if (carry_if_failed(x, reason, x->lookup->outcome == LOOKUP_COLLAPSED))
-		return lookup_ask_alone(x, LOOKUP_PASS);
+	if (rescue_out_if_failed(x, reason, x->lookup->outcome == LOOKUP_COLLAPSED))
+		return lookup_pass(x, LOOKUP_PASS);
 	return exchange_fail(x, reason);
 }
 
 /* Each waiter that cannot use the object starts a fetch that no other request joins, so they all
  * proceed in parallel. If no client can use it, later requests do not wait either. */
-static enum exchange_step go_solo(struct exchange *x, const struct cache_object *object)
+static enum exchange_step lookup_retry_solo(struct exchange *x, const struct cache_object *object)
 {
-	struct lookup *lookup = x->lookup;
+	struct cache_lookup *lookup = x->lookup;
 
 	if (!cache_object_is_shareable(object))
 		cache_mark_pass(cache_rules_store(lookup->rules), &lookup->key,
@@ -506,48 +506,48 @@ static enum exchange_step go_solo(struct exchange *x, const struct cache_object 
 	return STEP_AGAIN;
 }
 
-static enum exchange_step flight_brought(struct exchange *x, struct cache_object *object)
+static enum exchange_step lookup_on_object(struct exchange *x, struct cache_object *object)
 {
-	struct lookup *lookup = x->lookup;
+	struct cache_lookup *lookup = x->lookup;
 
-	if (!is_ours(x, object)) {
+	if (!is_own_variant(x, object)) {
 		lookup_leave(x);
 		return STEP_AGAIN;
 	}
-	if (!lookup->leads && !lookup_may_reuse(x, object))
-		return go_solo(x, object);
+	if (!lookup->is_leader && !lookup_may_reuse(x, object))
+		return lookup_retry_solo(x, object);
 	if (lookup->stored && object == lookup->stored)
 		return lookup_serve(x, object, LOOKUP_STALE);
-	if (lookup->stored && object->body_of)
+	if (lookup->stored && object->body_owner)
 		return lookup_serve(x, object, LOOKUP_REVALIDATED);
 	return lookup_serve(x, object, lookup->outcome);
 }
 
 /* Checks the in-flight fetch, and then serves its object, bypasses the cache or waits. */
-static enum exchange_step lookup_watch(struct exchange *x)
+static enum exchange_step lookup_poll(struct exchange *x)
 {
 	struct cache_object *object;
 	enum close_reason reason;
 	enum exchange_step step;
 	int r;
 
-	switch (cache_flight_look(x->lookup->flight, &object, &reason)) {
-	case FLIGHT_ASKED:
-		r = lookup_wait(x, FLIGHT_ASKED, 0);
+	switch (inflight_get_state(x->lookup->inflight, &object, &reason)) {
+	case INFLIGHT_PENDING:
+		r = lookup_wait(x, INFLIGHT_PENDING, 0);
 		if (r == LOOKUP_WAITS)
 			return STEP_WAIT;
 		if (r == LOOKUP_CHANGED)
 			return STEP_AGAIN;
-		return lookup_ask_alone(x, LOOKUP_PASS);
-	case FLIGHT_PASSED:
-		return lookup_ask_alone(x, LOOKUP_PASS);
-	case FLIGHT_FAILED:
-		return flight_failed(x, reason);
-	case FLIGHT_AGAIN:
+		return lookup_pass(x, LOOKUP_PASS);
+	case INFLIGHT_PASSED:
+		return lookup_pass(x, LOOKUP_PASS);
+	case INFLIGHT_FAILED:
+		return lookup_on_failure(x, reason);
+	case INFLIGHT_RETRY:
 		lookup_leave(x);
 		return STEP_AGAIN;
-	case FLIGHT_HEAD:
-		step = flight_brought(x, object);
+	case INFLIGHT_HEAD:
+		step = lookup_on_object(x, object);
 		cache_object_unref(object);
 		return step;
 	}
@@ -556,31 +556,31 @@ static enum exchange_step lookup_watch(struct exchange *x)
 
 enum exchange_step step_lookup(struct exchange *x)
 {
-	if (!x->lookup && lookup_make(x) < 0)
+	if (!x->lookup && lookup_create(x) < 0)
 		return exchange_refuse(x, REASON_CLIENT_HEAD_LARGE);
 	MUST(x->lookup);
 	if (x->lookup->slices)
 		return slices_step(x);
-	return x->lookup->flight ? lookup_watch(x) : look(x);
+	return x->lookup->inflight ? lookup_poll(x) : lookup_in_store(x);
 }
 
 /* ---- calls from the fill ---- */
 
-void lookup_asked(struct exchange *x, const struct fetch *fetch)
+void lookup_on_response(struct exchange *x, const struct fetch *fetch)
 {
-	const struct origin *origin = fetch_origin(fetch);
+	const struct demo_origin *origin = fetch_origin(fetch);
 
-	if (!x->begun)
+	if (!x->head_sent)
 		x->first_byte_us = exchange_elapsed_us(x);
 	x->lookup->n_tries = fetch_n_tries(fetch);
 	if (origin)
 		x->lookup->origin = *origin_addr(origin);
 }
 
-int lookup_own_fields(struct exchange *x, const struct http_head *own)
+int lookup_keep_private(struct exchange *x, const struct http_head *headers)
 {
-	x->lookup->own = ARENA_NEW(x->arena, struct http_head);
-	return x->lookup->own ? err_pass(http_head_copy(own, x->arena, x->lookup->own))
+	x->lookup->private_headers = ARENA_NEW(x->arena, struct http_head);
+	return x->lookup->private_headers ? err_pass(http_head_copy(headers, x->arena, x->lookup->private_headers))
 			      : err_new(-ENOBUFS);
 }
 
@@ -606,25 +606,25 @@ bool lookup_is_hit(const struct exchange *x)
 void lookup_count(const struct exchange *x)
 {
 	if (x->lookup)
-		metric_add(x->env->metrics, (size_t)EDGE_METRIC_CACHE_NONE + x->lookup->outcome, 1);
+		metric_add(x->ctx->metrics, (size_t)EDGE_METRIC_CACHE_NONE + x->lookup->outcome, 1);
 }
 
-void lookup_describe(const struct exchange *x, struct facts *facts)
+void lookup_describe(const struct exchange *x, struct request_info *info)
 {
 	static const char *const names[] = {
 #define X(ID, word) word,
 		LOOKUP_OUTCOMES(X)
 #undef X
 	};
-	const struct lookup *lookup = x->lookup;
+	const struct cache_lookup *lookup = x->lookup;
 
 	if (!lookup)
 		return;
-	facts->cache = names[lookup->outcome];
+	info->cache = names[lookup->outcome];
 	if (!x->fetch)
-		facts->n_tries = lookup->n_tries;
+		info->n_tries = lookup->n_tries;
 	if (lookup->origin.len)
-		facts->pool = x->world->pools[x->pool].conf->name;
-	if (lookup->origin.len && !facts->origin)
-		facts->origin = &lookup->origin;
+		info->pool = x->config->pools[x->pool].conf->name;
+	if (lookup->origin.len && !info->origin)
+		info->origin = &lookup->origin;
 }

@@ -34,27 +34,27 @@ enum lookup_outcome {
 struct selected_parts;
 struct slices;
 
-struct lookup {
+struct cache_lookup {
 	const struct cache_rules *rules;
 	struct cache_key key;
 	struct cache_control control;    /* the request's */
-	const struct cache_control *say; /* &control; NULL if the route ignores it */
+	const struct cache_control *directives; /* &control; NULL if the route ignores it */
 	enum lookup_outcome outcome;
 	bool bypass, no_store;
 	bool solo;                    /* it joins no fetch, because another client's was unusable */
 	struct cache_object *stored;  /* a reference; too stale to serve */
-	struct cache_flight *flight;  /* a reference */
-	bool leads;                   /* this exchange started `inflight` */
+	struct cache_inflight *inflight;  /* a reference */
+	bool is_leader;                   /* this exchange started `inflight` */
 	struct fill *fill;            /* NULL: none, or it has ended */
-	struct wake *wake;            /* owned; waits for `inflight` */
+	struct wakeup *wakeup;            /* owned; waits for `inflight` */
 	struct cache_reader reader;   /* valid once an object is selected */
 	struct chain body;            /* read, but not yet sent */
-	struct http_head *own;        /* for this client only; in the arena, or NULL */
+	struct http_head *private_headers;        /* for this client only; in the arena, or NULL */
 	struct selected_parts *parts; /* in the arena; NULL: a single range */
 	struct slices *slices;        /* in the arena; NULL: not sliced */
 	bool served;                  /* the response comes from `reader` */
-	bool reads;                   /* it is registered as a reader of `inflight` */
-	bool trailed;                 /* also set if there are none */
+	bool is_reader;                   /* it is registered as a reader of `inflight` */
+	bool trailers_sent;                 /* also set if there are none */
 	struct addr origin;           /* of the fill; len 0: none */
 	uint32_t n_tries;
 	unsigned n_rounds;
@@ -63,13 +63,13 @@ struct lookup {
 
 static inline int64_t lookup_now_s(const struct exchange *x)
 {
-	return loop_wall_s(x->env->loop);
+	return loop_wall_s(x->ctx->loop);
 }
 /* May a cache answer this request? An unsafe one goes to the origin, and invalidates its URL. */
 bool lookup_applies(const struct http_head *request);
 bool lookup_is_hit(const struct exchange *x); /* needs x->lookup */
 void lookup_count(const struct exchange *x);
-void lookup_describe(const struct exchange *x, struct facts *facts);
+void lookup_describe(const struct exchange *x, struct request_info *info);
 
 enum exchange_step step_lookup(struct exchange *x);
 /* cache_find() for `key`, without an object that this route must not serve. Errors: -ENOBUFS. */
@@ -81,35 +81,35 @@ bool lookup_may_reuse(const struct exchange *x, const struct cache_object *objec
 enum lookup_wait { LOOKUP_WAITS, LOOKUP_CHANGED };
 /* Resumes the exchange when the in-flight fetch leaves (state, filled). Returns LOOKUP_CHANGED if
  * it already has. Errors: -ENOMEM. */
-int lookup_wait(struct exchange *x, enum flight_state state, uint64_t filled);
+int lookup_wait(struct exchange *x, enum inflight_state state, uint64_t filled);
 /* Leaves the cache stage, so that the exchange fetches for this client only. */
-enum exchange_step lookup_ask_alone(struct exchange *x, enum lookup_outcome outcome);
+enum exchange_step lookup_pass(struct exchange *x, enum lookup_outcome outcome);
 /* Serves a stored or in-flight object. */
 enum exchange_step lookup_serve(struct exchange *x, struct cache_object *object,
 				enum lookup_outcome outcome);
 /* Starts the fill for `inflight`, and takes over that reference. `leader`: this exchange waits for
  * it. `stored`: the object to revalidate, or NULL. `slice`: NULL for the whole response. Errors:
  * -ENOMEM, -ENOBUFS; the in-flight fetch has then failed. */
-int lookup_fill_start(struct exchange *x, struct cache_flight *flight, bool leader,
+int lookup_fill_start(struct exchange *x, struct cache_inflight *inflight, bool leader,
 		      struct cache_object *stored, const struct fill_slice *slice);
 /* Fills `inflight` from the disk cache, without a leader. Returns false if it is not on disk. */
-bool lookup_load_start(struct exchange *x, struct cache_flight *flight);
+bool lookup_load_start(struct exchange *x, struct cache_inflight *inflight);
 /* Stops waiting for the in-flight fetch, and releases it. */
 void lookup_leave(struct exchange *x);
 
 /* ---- calls from the fill to its leader ---- */
 
 /* An origin has responded. */
-void lookup_asked(struct exchange *x, const struct fetch *fetch);
+void lookup_on_response(struct exchange *x, const struct fetch *fetch);
 /* Keeps the headers of a shared response that only this client gets. Errors: -ENOBUFS. */
-int lookup_own_fields(struct exchange *x, const struct http_head *own);
+int lookup_keep_private(struct exchange *x, const struct http_head *headers);
 /* The response is for this client only. The exchange takes over the fetch and its head. */
 void lookup_hand_over(struct exchange *x, struct fetch *fetch, struct http_head *head, bool end);
 void lookup_fill_ended(struct exchange *x);
 /* After an origin failure, serves the stored object and stops waiting, if stale-if-error allows it
  * for this client (RFC 5861 4). */
-bool lookup_outlives(struct exchange *x);
+bool lookup_try_stale(struct exchange *x);
 
 /* The head hook for uncached responses. A successful unsafe request invalidates its URL (RFC 9111
  * 4.4), and so does a HEAD that shows a different representation (4.3.5). */
-int lookup_heard(struct exchange *x, const struct http_head *response);
+int invalidate_on_response(struct exchange *x, const struct http_head *response);

@@ -13,12 +13,12 @@
 
 bool serve_begin(struct exchange *x, struct cache_object *object)
 {
-	struct lookup *lookup = x->lookup;
+	struct cache_lookup *lookup = x->lookup;
 
-	if (lookup->flight) {
-		lookup->reads = cache_flight_read(lookup->flight, &lookup->reader, 0, UINT64_MAX);
-		lookup->served = lookup->reads;
-		return lookup->reads;
+	if (lookup->inflight) {
+		lookup->is_reader = inflight_add_reader(lookup->inflight, &lookup->reader, 0, UINT64_MAX);
+		lookup->served = lookup->is_reader;
+		return lookup->is_reader;
 	}
 	lookup->served = true;
 	cache_reader_init(&lookup->reader, object, 0, UINT64_MAX);
@@ -42,9 +42,9 @@ static struct span number_text(struct arena *arena, uint64_t number)
 	return arena_copy(arena, span_of(digits + MAX_DIGITS - n, n));
 }
 
-int serve_status_add(struct exchange *x, struct http_head *head)
+int serve_add_cache_status(struct exchange *x, struct http_head *head)
 {
-	const struct lookup *lookup = x->lookup;
+	const struct cache_lookup *lookup = x->lookup;
 	/* clang-format off */
 	static const struct span texts[] = {
 		[LOOKUP_NONE]        = SPAN_NONE,
@@ -64,13 +64,13 @@ int serve_status_add(struct exchange *x, struct http_head *head)
 	return err_pass(http_head_add(head, HTTP_NAME_CACHE_STATUS, texts[lookup->outcome]));
 }
 
-static int age_add(struct exchange *x, const struct cache_object *object, struct http_head *head)
+static int add_age_header(struct exchange *x, const struct cache_object *object, struct http_head *head)
 {
-	struct reuse_life life;
-	int64_t now_s = loop_wall_s(x->env->loop);
+	struct reuse_expiry lifetime;
+	int64_t now_s = loop_wall_s(x->ctx->loop);
 
-	cache_object_life(object, &life);
-	int64_t age_s = reuse_age_s(&life, now_s);
+	cache_object_expiry(object, &lifetime);
+	int64_t age_s = reuse_age_s(&lifetime, now_s);
 	if (x->lookup->outcome == LOOKUP_MISS && age_s == 0)
 		return 0; /* it has just come from the origin */
 	struct span text = number_text(x->arena, (uint64_t)age_s);
@@ -78,16 +78,16 @@ static int age_add(struct exchange *x, const struct cache_object *object, struct
 }
 
 /* HTTP/1.1 trailers need chunked encoding, so a client that accepts them gets no Content-Length. */
-static void trailers_room(const struct http_head *request, struct http_head *head)
+static void chunk_for_trailers(const struct http_head *request, struct http_head *head)
 {
-	if (request->version_major > 1 || !request->takes_trailers || head->status == 206 ||
+	if (request->version_major > 1 || !request->accepts_trailers || head->status == 206 ||
 	    head->body != HTTP_BODY_LENGTH)
 		return;
 	head->body = HTTP_BODY_STREAM;
 	head->has_length = false;
 }
 
-int serve_compose(struct exchange *x, const struct cache_object *object,
+int serve_build_head(struct exchange *x, const struct cache_object *object,
 		  struct http_head **ret_head)
 {
 	struct slices *slices = x->lookup->slices;
@@ -102,26 +102,26 @@ int serve_compose(struct exchange *x, const struct cache_object *object,
 	head->version_major = 1;
 	head->version_minor = 1;
 	/* Read the state first: the length is final only once the body is complete. */
-	bool whole = cache_object_body(object) == CACHE_BODY_WHOLE;
-	head->has_length = (object->has_length || whole) && http_status_has_body(object->status);
+	bool is_complete = cache_object_body(object) == CACHE_BODY_COMPLETE;
+	head->has_length = (object->has_length || is_complete) && http_status_has_body(object->status);
 	head->body_length = head->has_length ? object->length : 0;
 	if (x->request->method == HTTP_METHOD_HEAD || !http_status_has_body(object->status))
 		head->body = HTTP_BODY_NONE;
 	else
 		head->body = head->has_length ? HTTP_BODY_LENGTH : HTTP_BODY_STREAM;
 	if (slices)
-		slices_widen(slices, head);
-	const struct http_head *own = x->lookup->own;
-	for (uint16_t i = 0; own && r == 0 && i < own->n_fields; i++)
-		r = http_head_add_found(head, own->fields[i]);
+		slices_make_full_head(slices, head);
+	const struct http_head *private_headers = x->lookup->private_headers;
+	for (uint16_t i = 0; private_headers && r == 0 && i < private_headers->n_headers; i++)
+		r = http_head_append(head, private_headers->headers[i]);
 	if (r == 0)
-		r = age_add(x, object, head);
+		r = add_age_header(x, object, head);
 	if (r == 0)
-		r = serve_status_add(x, head);
+		r = serve_add_cache_status(x, head);
 	if (r == 0)
 		r = serve_select(x, head);
-	if (whole && object->trailers && !slices)
-		trailers_room(x->request, head);
+	if (is_complete && object->trailers && !slices)
+		chunk_for_trailers(x->request, head);
 	*ret_head = head;
 	return err_pass(r);
 }
@@ -131,26 +131,26 @@ int serve_compose(struct exchange *x, const struct cache_object *object,
 /* RFC 9110 6.5.1: a client that has not announced support may not expect trailers. */
 static bool takes_trailers(const struct http_head *request)
 {
-	return request->version_major > 1 || request->takes_trailers;
+	return request->version_major > 1 || request->accepts_trailers;
 }
 
 /* Sends them once, and not after a range, because they describe the whole body. */
-static int trailers_give(struct exchange *x)
+static int send_cached_trailers(struct exchange *x)
 {
-	struct lookup *lookup = x->lookup;
+	struct cache_lookup *lookup = x->lookup;
 	const struct cache_object *object = lookup->reader.object;
 	struct http_head *trailers;
 
-	if (lookup->trailed || lookup->reader.end != UINT64_MAX || !takes_trailers(x->request))
+	if (lookup->trailers_sent || lookup->reader.end != UINT64_MAX || !takes_trailers(x->request))
 		return 0;
-	lookup->trailed = true;
-	const struct cache_trailers *kept = (object->body_of ? object->body_of : object)->trailers;
-	if (!kept)
+	lookup->trailers_sent = true;
+	const struct cache_trailers *stored = (object->body_owner ? object->body_owner : object)->trailers;
+	if (!stored)
 		return 0;
 	trailers = ARENA_NEW(x->arena, struct http_head);
 	int r = trailers ? http_head_init(trailers, x->arena) : err_new(-ENOBUFS);
 	if (r == 0)
-		r = packed_read(span_of(kept->bytes, kept->len), trailers);
+		r = packed_read(span_of(stored->bytes, stored->len), trailers);
 	if (r == 0)
 		exchange_send_trailers(x, trailers);
 	return err_pass(r);
@@ -160,7 +160,7 @@ bool serve_push(struct exchange *x, bool end)
 {
 	struct chain *body = &x->lookup->body;
 
-	if ((end && trailers_give(x) < 0) || exchange_send_body(x, body, end) < 0) {
+	if ((end && send_cached_trailers(x) < 0) || exchange_send_body(x, body, end) < 0) {
 		exchange_fail(x, REASON_MEMORY);
 		return false;
 	}
@@ -169,20 +169,20 @@ bool serve_push(struct exchange *x, bool end)
 
 bool serve_wait(struct exchange *x, uint64_t seen)
 {
-	int r = lookup_wait(x, FLIGHT_HEAD, seen);
+	int r = lookup_wait(x, INFLIGHT_HEAD, seen);
 
 	if (r < 0)
 		exchange_fail(x, REASON_MEMORY); /* this may free the exchange */
 	return r != LOOKUP_CHANGED;
 }
 
-static void body_pump(struct exchange *x)
+static void pump_cached_body(struct exchange *x)
 {
-	struct lookup *lookup = x->lookup;
+	struct cache_lookup *lookup = x->lookup;
 
 	for (;;) {
 		uint64_t seen = cache_body_filled(lookup->reader.object);
-		switch (cache_reader_take(&lookup->reader, &lookup->body)) {
+		switch (cache_reader_read(&lookup->reader, &lookup->body)) {
 		case CACHE_READ_FULL:
 			if (!serve_push(x, false))
 				return;
@@ -213,7 +213,7 @@ static bool send_cached_head(struct exchange *x)
 	struct slices *slices = x->lookup->slices;
 	struct http_head *head = slices ? slices_head(slices) : NULL;
 
-	if (slices || serve_compose(x, x->lookup->reader.object, &head) == 0) {
+	if (slices || serve_build_head(x, x->lookup->reader.object, &head) == 0) {
 		MUST(head);
 		bool end = head->body == HTTP_BODY_NONE ||
 			   (head->body == HTTP_BODY_LENGTH && head->body_length == 0);
@@ -226,37 +226,37 @@ static bool send_cached_head(struct exchange *x)
 
 static void pump_cached(struct exchange *x)
 {
-	if (!x->begun && !send_cached_head(x))
+	if (!x->head_sent && !send_cached_head(x))
 		return;
 	if (x->lookup->slices)
 		slices_pump(x);
 	else
-		body_pump(x);
+		pump_cached_body(x);
 }
 
 /* Selects the compressed copy of a complete cached body, which is made only once. */
-static enum serve_coded serve_coded(struct exchange *x, enum coding coding, struct http_head *head)
+static enum encoded_copy serve_encoded_copy(struct exchange *x, enum coding coding, struct http_head *head)
 {
-	struct lookup *lookup = x->lookup;
-	struct cache_coded *coded = NULL;
+	struct cache_lookup *lookup = x->lookup;
+	struct cache_encoded *encoded = NULL;
 
 	if (lookup->slices)
-		return SERVE_CODED_NONE;
+		return ENCODED_COPY_NONE;
 	struct cache_object *object = lookup->reader.object;
-	if (cache_object_body(object) != CACHE_BODY_WHOLE || object->trailers)
-		return SERVE_CODED_NONE;
-	switch (cache_coded_get(cache_rules_store(lookup->rules), object, coding, &coded)) {
-	case CACHE_CODED_NONE:
-		return SERVE_CODED_NONE;
-	case CACHE_CODED_USELESS:
-		return SERVE_CODED_USELESS;
-	case CACHE_CODED_READY:
+	if (cache_object_body(object) != CACHE_BODY_COMPLETE || object->trailers)
+		return ENCODED_COPY_NONE;
+	switch (cache_encoded_get(cache_rules_store(lookup->rules), object, coding, &encoded)) {
+	case CACHE_ENCODED_NONE:
+		return ENCODED_COPY_NONE;
+	case CACHE_ENCODED_USELESS:
+		return ENCODED_COPY_USELESS;
+	case CACHE_ENCODED_READY:
 		break;
 	}
-	cache_reader_set_coded(&lookup->reader, coded);
+	cache_reader_set_encoded(&lookup->reader, encoded);
 	head->has_length = true;
-	head->body_length = coded->length;
-	return SERVE_CODED_READY;
+	head->body_length = encoded->length;
+	return ENCODED_COPY_READY;
 }
 
-const struct response_source cache_source = { .pump = pump_cached, .use_encoded = serve_coded };
+const struct response_source cache_source = { .pump = pump_cached, .use_encoded = serve_encoded_copy };

@@ -11,7 +11,7 @@
 bool serve_begin(struct exchange *x, struct cache_object *object);
 extern const struct response_source cache_source;
 /* Builds the response head from the object's. Errors: -ENOBUFS. */
-int serve_compose(struct exchange *x, const struct cache_object *object,
+int serve_build_head(struct exchange *x, const struct cache_object *object,
 		  struct http_head **ret_head);
 /* Sends what was read. Returns false if the client has no more space, or the exchange has ended. */
 bool serve_push(struct exchange *x, bool end);
@@ -28,4 +28,4 @@ int serve_select(struct exchange *x, struct http_head *head);
 bool serve_next_part(struct exchange *x);
 
 /* Adds Cache-Status (RFC 9211) if the route enables it. Errors: -ENOBUFS. */
-int serve_status_add(struct exchange *x, struct http_head *head);
+int serve_add_cache_status(struct exchange *x, struct http_head *head);

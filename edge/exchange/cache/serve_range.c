@@ -9,7 +9,7 @@
 
 /* A range before the current segment reopens the reader. The start of the body then still exists.
  */
-static void reader_set(struct cache_reader *reader, const struct range *range)
+static void seek_cache_reader(struct cache_reader *reader, const struct range *range)
 {
 	struct cache_object *object = reader->object;
 
@@ -23,69 +23,69 @@ static void reader_set(struct cache_reader *reader, const struct range *range)
 	reader->end = range->last + 1;
 }
 
-static void run_set(struct lookup *lookup, const struct range *range)
+static void select_cached_range(struct cache_lookup *lookup, const struct range *range)
 {
 	if (lookup->slices)
-		slices_run(lookup->slices, range);
+		slices_set_range(lookup->slices, range);
 	else
-		reader_set(&lookup->reader, range);
+		seek_cache_reader(&lookup->reader, range);
 }
 
 /* serve_next_part() selects the first range, together with its delimiter. */
-static void parts_set(struct lookup *lookup, struct selected_parts *parts)
+static void select_cached_parts(struct cache_lookup *lookup, struct selected_parts *parts)
 {
 	lookup->parts = parts;
 	if (lookup->slices)
-		slices_run(lookup->slices, NULL);
+		slices_set_range(lookup->slices, NULL);
 	else
 		lookup->reader.at = lookup->reader.end = 0;
 }
 
 /* Ranges may go backwards in a sliced body, or in a complete one of which nothing was discarded. */
-static bool may_go_back(const struct lookup *lookup)
+static bool can_seek_back(const struct cache_lookup *lookup)
 {
 	const struct cache_object *object = lookup->reader.object;
 
 	if (lookup->slices)
 		return true;
-	return cache_object_body(object) == CACHE_BODY_WHOLE &&
-	       (object->bytes || object->body_of || !lookup->flight);
+	return cache_object_body(object) == CACHE_BODY_COMPLETE &&
+	       (object->bytes || object->body_owner || !lookup->inflight);
 }
 
 int serve_select(struct exchange *x, struct http_head *head)
 {
 	struct selection selection;
 
-	if (head->status != 200 || !selection_is_asked(x->request))
+	if (head->status != 200 || !selection_is_requested(x->request))
 		return 0;
 	const struct selection_setup setup = {
 		.request = x->request,
-		.judge = PRECONDITION_BY_CACHE,
-		.now_s = loop_wall_s(x->env->loop),
-		.goes_back = may_go_back(x->lookup),
-		.rng = &x->env->rng,
+		.role = PRECONDITION_BY_CACHE,
+		.now_s = loop_wall_s(x->ctx->loop),
+		.seekable = can_seek_back(x->lookup),
+		.rng = &x->ctx->rng,
 		.arena = x->arena,
 	};
-	int r = selection_make(&setup, head, &selection);
+	int r = selection_apply(&setup, head, &selection);
 	if (r < 0)
 		return err_pass(r);
 	if (selection.kind == SELECTION_RANGE)
-		run_set(x->lookup, &selection.range);
+		select_cached_range(x->lookup, &selection.range);
 	else if (selection.kind == SELECTION_RANGES)
-		parts_set(x->lookup, selection.parts);
+		select_cached_parts(x->lookup, selection.parts);
 	return 0;
 }
 
 bool serve_next_part(struct exchange *x)
 {
-	struct lookup *lookup = x->lookup;
+	struct cache_lookup *lookup = x->lookup;
 	const struct range *range;
 	struct span text;
 
 	if (!lookup->parts || !selection_next(lookup->parts, &text, &range))
 		return false;
 	if (range)
-		run_set(lookup, range);
+		select_cached_range(lookup, range);
 	chain_push(&lookup->body, (struct slice){ text.at, (uint32_t)text.len, NULL });
 	return true;
 }

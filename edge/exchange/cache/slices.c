@@ -14,15 +14,15 @@ enum {
 	MAX_ROUNDS = 4, /* restarts of the lookup */
 };
 /* No representation is this long, so a range that starts beyond it is a suffix range. */
-#define FAR_AWAY (UINT64_C(1) << 62)
+#define MAX_RANGE_START (UINT64_C(1) << 62)
 
 /* The slice in which the client's range starts; 0 if that depends on the unknown total length. */
-static uint64_t first_index(const struct exchange *x)
+static uint64_t first_slice_index(const struct exchange *x)
 {
 	struct range_set ranges;
 
-	if (range_of_request(x->request, 2 * FAR_AWAY, &ranges) != RANGE_OK ||
-	    ranges.ranges[0].first >= FAR_AWAY)
+	if (range_of_request(x->request, 2 * MAX_RANGE_START, &ranges) != RANGE_OK ||
+	    ranges.ranges[0].first >= MAX_RANGE_START)
 		return 0;
 	return ranges.ranges[0].first / x->lookup->slices->bytes;
 }
@@ -31,15 +31,15 @@ static uint64_t first_index(const struct exchange *x)
 
 int slices_begin(struct exchange *x)
 {
-	struct lookup *lookup = x->lookup;
+	struct cache_lookup *lookup = x->lookup;
 
-	if (lookup->no_store || (lookup->say && cache_control_says(lookup->say, CACHE_NO_STORE)))
+	if (lookup->no_store || (lookup->directives && cache_control_has(lookup->directives, CACHE_NO_STORE)))
 		return 0;
 	struct slices *slices = ARENA_NEW(x->arena, struct slices);
 	if (!slices)
 		return err_new(-ENOBUFS);
 	slices->bytes = cache_rules_conf(lookup->rules)->slice_bytes;
-	slices->whole = lookup->key;
+	slices->url_key = lookup->key;
 	arena_init(&slices->arena, HTTP_ARENA_BYTES);
 	lookup->slices = slices;
 	return 0;
@@ -49,27 +49,27 @@ void slices_fini(struct slices *slices)
 {
 	if (!slices)
 		return;
-	cache_flight_unref(TAKE(slices->ahead));
+	inflight_unref(TAKE(slices->prefetch));
 	arena_fini(&slices->arena);
 }
 
-static void prepared_drop(struct exchange *x)
+static void slices_reset_response(struct exchange *x)
 {
-	struct lookup *lookup = x->lookup;
+	struct cache_lookup *lookup = x->lookup;
 
 	lookup_leave(x);
 	cache_reader_fini(&lookup->reader);
 	chain_clear(&lookup->body);
 	lookup->parts = NULL;
-	lookup->own = NULL;
+	lookup->private_headers = NULL;
 }
 
 /* Continues as on a route without slices. */
 static void slices_end(struct exchange *x)
 {
-	struct lookup *lookup = x->lookup;
+	struct cache_lookup *lookup = x->lookup;
 
-	lookup->key = lookup->slices->whole;
+	lookup->key = lookup->slices->url_key;
 	cache_object_unref(TAKE(lookup->stored));
 	slices_fini(TAKE(lookup->slices));
 }
@@ -78,61 +78,61 @@ static enum exchange_step slices_pass(struct exchange *x)
 {
 	enum lookup_outcome outcome = x->lookup->slices->outcome;
 
-	prepared_drop(x);
+	slices_reset_response(x);
 	slices_end(x);
-	return lookup_ask_alone(x, outcome);
+	return lookup_pass(x, outcome);
 }
 
 /* Is the whole response stored, or is the origin known not to serve ranges of it? */
-static bool goes_whole(struct exchange *x, const struct cache_key *key,
+static bool is_served_unsliced(struct exchange *x, const struct cache_key *key,
 		       const struct cache_found *found)
 {
-	struct reuse_life life;
+	struct reuse_expiry lifetime;
 
-	if (found->slices.whole_until_s > lookup_now_s(x) || cache_load_can(slices_store(x), key))
+	if (found->slices.unsliced_until_s > lookup_now_s(x) || cache_load_possible(slices_store(x), key))
 		return true;
 	if (!found->object)
 		return false;
-	cache_object_life(found->object, &life);
+	cache_object_expiry(found->object, &lifetime);
 	return found->object->status == 200 ||
-	       reuse_judge(&life, lookup_now_s(x), NULL) != REUSE_ASK;
+	       reuse_check(&lifetime, lookup_now_s(x), NULL) != REUSE_REVALIDATE;
 }
 
-enum round { ROUND_SLICES, ROUND_WHOLE, ROUND_PASS };
+enum slices_mode { SLICES_ON, SLICES_OFF, SLICES_PASS };
 
 /* Looks up the URL itself, to decide whether to use slices. */
-static enum round round_begin(struct exchange *x)
+static enum slices_mode slices_choose_mode(struct exchange *x)
 {
-	struct lookup *lookup = x->lookup;
+	struct cache_lookup *lookup = x->lookup;
 	struct slices *slices = lookup->slices;
-	struct cache_key key = slices->whole;
+	struct cache_key key = slices->url_key;
 	struct cache_found found;
-	enum round round = ROUND_SLICES;
+	enum slices_mode mode = SLICES_ON;
 
-	prepared_drop(x);
-	arena_empty(&slices->arena);
+	slices_reset_response(x);
+	arena_reset(&slices->arena);
 	slices->outcome = LOOKUP_PASS;
-	slices->of = 0;
+	slices->version = 0;
 	if (slices->n_rounds++ >= MAX_ROUNDS || lookup_find(x, &key, &slices->arena, &found) < 0)
-		return ROUND_PASS;
-	if (goes_whole(x, &key, &found))
-		round = ROUND_WHOLE;
-	else if (found.pass && !slices_are_alone(lookup))
-		round = ROUND_PASS;
+		return SLICES_PASS;
+	if (is_served_unsliced(x, &key, &found))
+		mode = SLICES_OFF;
+	else if (found.pass && !slices_bypass_cache(lookup))
+		mode = SLICES_PASS;
 	cache_object_unref(found.object);
-	slices->current = found.slices.of;
-	slices_look_for(slices, first_index(x));
-	return round;
+	slices->latest_version = found.slices.version;
+	slices_select(slices, first_slice_index(x));
+	return mode;
 }
 
-static enum exchange_step deliver(struct exchange *x)
+static enum exchange_step slices_deliver(struct exchange *x)
 {
 	x->lookup->served = true;
 	return exchange_deliver(x, &cache_source);
 }
 
 /* Builds the response head from the first slice that was found. Errors: -ENOBUFS. */
-static int head_prepare(struct exchange *x, struct cache_object *object)
+static int slices_prepare_head(struct exchange *x, struct cache_object *object)
 {
 	struct slices *slices = x->lookup->slices;
 	struct http_head *head = NULL;
@@ -140,66 +140,66 @@ static int head_prepare(struct exchange *x, struct cache_object *object)
 
 	if (!slices_part(slices, slices->index, object, &part))
 		return err_new(-ENOBUFS);
-	slices->of = part.of;
-	slices->complete = part.complete;
+	slices->version = part.version;
+	slices->total_bytes = part.complete;
 	x->lookup->outcome = slices->outcome;
-	int r = serve_compose(x, object, &head);
-	struct http_head *kept = ARENA_NEW(x->arena, struct http_head);
+	int r = serve_build_head(x, object, &head);
+	struct http_head *copy = ARENA_NEW(x->arena, struct http_head);
 	if (r < 0)
 		return err_pass(r);
-	if (!kept)
+	if (!copy)
 		return err_new(-ENOBUFS);
-	slices->head = kept; /* a copy, because the object may be released */
-	return err_pass(http_head_copy(head, x->arena, kept));
+	slices->head = copy; /* a copy, because the object may be released */
+	return err_pass(http_head_copy(head, x->arena, copy));
 }
 
 /* Returns STEP_AGAIN if another slice is needed first. */
-static enum exchange_step slice_got(struct exchange *x, struct cache_object *object)
+static enum exchange_step on_slice_found(struct exchange *x, struct cache_object *object)
 {
-	struct lookup *lookup = x->lookup;
+	struct cache_lookup *lookup = x->lookup;
 	struct slices *slices = lookup->slices;
-	bool is_in_doubt = false;
+	bool may_need_rescue = false;
 
-	if (!slices->of) {
-		if (head_prepare(x, object) < 0)
+	if (!slices->version) {
+		if (slices_prepare_head(x, object) < 0)
 			return exchange_fail(x, REASON_MEMORY);
 		MUST(slices->head);
 		if (slices->head->body == HTTP_BODY_NONE) {
 			lookup_leave(x);
-			return deliver(x);
+			return slices_deliver(x);
 		}
 		if (lookup->parts)
 			(void)serve_next_part(x); /* selects the first range */
 		/* A response that has begun cannot be rescued, so provoke the failure now. */
-		is_in_doubt = x->world->havens && x->service->conf->rescue &&
-			      x->world->pools[x->pool].is_failing;
+		may_need_rescue = x->config->rescue_targets && x->service->conf->rescue &&
+			      x->config->pools[x->pool].is_failing;
 	}
-	uint64_t needed = is_in_doubt ? slices_first_missing(x) : slices->at / slices->bytes;
+	uint64_t needed = may_need_rescue ? slices_first_missing(x) : slices->at / slices->bytes;
 	if (needed != slices->index) {
 		lookup_leave(x);
-		slices_look_for(slices, needed);
+		slices_select(slices, needed);
 		return STEP_AGAIN;
 	}
 	if (slices_open(x, object))
-		return deliver(x);
+		return slices_deliver(x);
 	lookup_leave(x);
 	return STEP_AGAIN;
 }
 
 /* The origin's in-flight response is not a slice, and is served like any other. */
-static enum exchange_step whole_got(struct exchange *x, struct cache_object *object)
+static enum exchange_step on_unsliced_response(struct exchange *x, struct cache_object *object)
 {
-	struct lookup *lookup = x->lookup;
-	struct cache_key key = lookup->slices->whole;
-	bool mine =
-		lookup->leads || (cache_narrow(slices_store(x), &key, x->asked, x->arena) == 0 &&
+	struct cache_lookup *lookup = x->lookup;
+	struct cache_key key = lookup->slices->url_key;
+	bool is_variant =
+		lookup->is_leader || (cache_select_variant(slices_store(x), &key, x->cache_req, x->arena) == 0 &&
 				  span_eq(key.text, cache_item_key(&object->item)));
 	enum lookup_outcome outcome = lookup->slices->outcome;
 
 	lookup->parts = NULL;
 	chain_clear(&lookup->body);
 	slices_end(x);
-	if (mine)
+	if (is_variant)
 		return lookup_serve(x, object, outcome);
 	lookup_leave(x);
 	return STEP_AGAIN;
@@ -211,37 +211,37 @@ enum exchange_step slices_step(struct exchange *x)
 	struct cache_object *object = NULL;
 	enum exchange_step step = STEP_WAIT;
 
-	if (!slices->looks) {
-		switch (round_begin(x)) {
-		case ROUND_SLICES:
+	if (!slices->in_lookup) {
+		switch (slices_choose_mode(x)) {
+		case SLICES_ON:
 			break;
-		case ROUND_WHOLE:
+		case SLICES_OFF:
 			slices_end(x);
 			return STEP_AGAIN;
-		case ROUND_PASS:
+		case SLICES_PASS:
 			return slices_pass(x);
 		}
 	}
 	switch (slices_get(x, &object)) {
-	case GOT_SLICE:
-		step = slice_got(x, object);
+	case SLICE_FOUND:
+		step = on_slice_found(x, object);
 		break;
-	case GOT_WHOLE:
-		step = whole_got(x, object);
+	case SLICE_UNSLICED:
+		step = on_unsliced_response(x, object);
 		break;
-	case GOT_CHANGED:
-		slices->looks = false; /* restart */
+	case SLICE_CHANGED:
+		slices->in_lookup = false; /* restart */
 		return STEP_AGAIN;
-	case GOT_PASSED:
+	case SLICE_PASSED:
 		return slices_pass(x);
-	case GOT_FAILED:
-		if (carry_if_failed(x, slices->reason, slices->outcome == LOOKUP_COLLAPSED)) {
+	case SLICE_FAILED:
+		if (rescue_out_if_failed(x, slices->reason, slices->outcome == LOOKUP_COLLAPSED)) {
 			slices->outcome = LOOKUP_PASS;
 			return slices_pass(x);
 		}
 		return exchange_fail(x, slices->reason);
-	case GOT_WAIT:
-	case GOT_AGAIN:
+	case SLICE_WAIT:
+	case SLICE_AGAIN:
 		break;
 	}
 	cache_object_unref(object);
@@ -260,27 +260,27 @@ struct arena *slices_arena(struct slices *slices)
 	return &slices->arena;
 }
 
-void slices_run(struct slices *slices, const struct range *range)
+void slices_set_range(struct slices *slices, const struct range *range)
 {
 	slices->at = range ? range->first : 0;
 	slices->end = range ? range->last + 1 : 0;
 }
 
-void slices_widen(struct slices *slices, struct http_head *head)
+void slices_make_full_head(struct slices *slices, struct http_head *head)
 {
-	const struct range all = { 0, slices->complete - 1 };
+	const struct range all = { 0, slices->total_bytes - 1 };
 
 	head->status = 200;
 	head->reason = http_status_reason(200);
 	head->has_length = true;
-	head->body_length = slices->complete;
+	head->body_length = slices->total_bytes;
 	if (head->body != HTTP_BODY_NONE)
 		head->body = HTTP_BODY_LENGTH;
 	http_head_remove(head, HTTP_NAME_CONTENT_RANGE);
 	/* These digests cover only the slice (RFC 9530 2). */
 	http_head_remove_other(head, SPAN_LIT("Content-Digest"));
 	http_head_remove_other(head, SPAN_LIT("Content-MD5"));
-	slices_run(slices, &all);
+	slices_set_range(slices, &all);
 }
 
 /* ---- DELIVER --------------------------------------------------------------------------------- */
@@ -292,30 +292,30 @@ static bool slice_begin(struct exchange *x)
 	struct cache_object *object = NULL;
 	bool opened;
 
-	if (!slices->looks)
-		slices_look_for(slices, slices->at / slices->bytes);
+	if (!slices->in_lookup)
+		slices_select(slices, slices->at / slices->bytes);
 	for (;;) {
 		switch (slices_get(x, &object)) {
-		case GOT_SLICE:
+		case SLICE_FOUND:
 			opened = slices_open(x, object);
 			cache_object_unref(object);
 			if (opened)
 				return true;
 			lookup_leave(x);
 			break;
-		case GOT_WHOLE:
+		case SLICE_UNSLICED:
 			cache_object_unref(object);
 			exchange_fail(x, REASON_ORIGIN_CHANGED);
 			return false;
-		case GOT_CHANGED:
-		case GOT_PASSED:
+		case SLICE_CHANGED:
+		case SLICE_PASSED:
 			exchange_fail(x, REASON_ORIGIN_CHANGED);
 			return false;
-		case GOT_FAILED:
+		case SLICE_FAILED:
 			exchange_fail(x, slices->reason);
 			return false;
-		case GOT_WAIT:
-		case GOT_AGAIN:
+		case SLICE_WAIT:
+		case SLICE_AGAIN:
 			return false;
 		}
 	}
@@ -326,7 +326,7 @@ static void slice_close(struct exchange *x)
 	struct slices *slices = x->lookup->slices;
 
 	slices->at = slices->index * slices->bytes + x->lookup->reader.at;
-	slices->reads = false;
+	slices->is_reading = false;
 	lookup_leave(x);
 }
 
@@ -338,7 +338,7 @@ static bool slice_retry(struct exchange *x)
 	if (slices->retried)
 		return false;
 	slice_close(x);
-	slices_look_for(slices, slices->index);
+	slices_select(slices, slices->index);
 	slices->retried = true;
 	return true;
 }
@@ -346,9 +346,9 @@ static bool slice_retry(struct exchange *x)
 /* Returns false if the exchange has to wait, or has ended. */
 static bool slice_read(struct exchange *x)
 {
-	struct lookup *lookup = x->lookup;
+	struct cache_lookup *lookup = x->lookup;
 	uint64_t seen = cache_body_filled(lookup->reader.object);
-	enum cache_read read = cache_reader_take(&lookup->reader, &lookup->body);
+	enum cache_read read = cache_reader_read(&lookup->reader, &lookup->body);
 
 	if (read == CACHE_READ_END && lookup->reader.at != lookup->reader.end)
 		read = CACHE_READ_BROKEN;
@@ -373,11 +373,11 @@ static bool slice_read(struct exchange *x)
 
 void slices_pump(struct exchange *x)
 {
-	struct lookup *lookup = x->lookup;
+	struct cache_lookup *lookup = x->lookup;
 	struct slices *slices = lookup->slices;
 
 	for (;;) {
-		if (slices->reads) {
+		if (slices->is_reading) {
 			if (!slice_read(x))
 				return;
 		} else if (slices->at < slices->end) {

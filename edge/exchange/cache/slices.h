@@ -22,9 +22,9 @@ enum exchange_step slices_step(struct exchange *x);
 void slices_pump(struct exchange *x);
 struct http_head *slices_head(const struct slices *slices);
 /* Turns the head of one slice into the head of the whole response. */
-void slices_widen(struct slices *slices, struct http_head *head);
+void slices_make_full_head(struct slices *slices, struct http_head *head);
 /* Selects the range to read; NULL: none for now. */
-void slices_run(struct slices *slices, const struct range *range);
+void slices_set_range(struct slices *slices, const struct range *range);
 /* An arena that is reset for each slice. */
 struct arena *slices_arena(struct slices *slices);
 void slices_fini(struct slices *slices); /* accepts NULL */

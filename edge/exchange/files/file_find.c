@@ -12,13 +12,13 @@
 
 static void release_file_send(void *arg)
 {
-	struct file_send *sending = arg;
+	struct file_send *sender = arg;
 
-	if (sending->errand)
-		sending->errand->x = NULL;
-	loop_timer_stop(&sending->retry);
-	chain_clear(&sending->body);
-	file_unref(sending->file);
+	if (sender->job)
+		sender->job->x = NULL;
+	loop_timer_stop(&sender->retry);
+	chain_clear(&sender->body);
+	file_unref(sender->file);
 }
 
 int file_path_find(struct exchange *x, struct span *ret_path)
@@ -36,35 +36,35 @@ int file_path_find(struct exchange *x, struct span *ret_path)
 
 /* ---- jobs ---- */
 
-static void on_errand_mail(struct mail *mail, bool dropped)
+static void on_file_job_mail(struct mail *mail, bool dropped)
 {
-	struct errand *base = CONTAINER_OF(mail, struct errand, mail);
-	struct file_errand *errand = CONTAINER_OF(base, struct file_errand, errand);
-	struct exchange *x = errand->x;
+	struct job *base = CONTAINER_OF(mail, struct job, mail);
+	struct file_job *job = CONTAINER_OF(base, struct file_job, job);
+	struct exchange *x = job->x;
 
 	if (x)
-		x->file->errand = NULL;
+		x->file->job = NULL;
 	/* A timeout may have prepared a local response. */
-	errand->done(errand, dropped || !x || x->own ? NULL : x);
+	job->done(job, dropped || !x || x->is_local ? NULL : x);
 }
 
-int file_errand_send(struct exchange *x, struct file_errand *errand)
+int file_job_submit(struct exchange *x, struct file_job *job)
 {
-	MUST(!x->file->errand);
-	errand->errand.mail.fn = on_errand_mail;
-	errand->x = x;
-	int r = errands_send(x->env->errands, &errand->errand);
+	MUST(!x->file->job);
+	job->job.mail.fn = on_file_job_mail;
+	job->x = x;
+	int r = thread_pool_submit(x->ctx->disk_pool, &job->job);
 	if (r == 0)
-		x->file->errand = errand;
+		x->file->job = job;
 	return err_pass(r);
 }
 
 /* ---- the result ---- */
 
 /* Without the trailing slash, the page's relative links would be wrong. */
-static enum exchange_step slash_add(struct exchange *x)
+static enum exchange_step redirect_to_directory(struct exchange *x)
 {
-	struct span path = uri_encode(x->file->path, URI_NAMES, x->arena),
+	struct span path = uri_encode(x->file->path, URI_FILE_PATH, x->arena),
 		    query = x->request->query;
 	const char *location = path.at ? arena_printf(x->arena, "%.*s/%s%.*s", SPAN_FMT(path),
 						      query.len ? "?" : "", SPAN_FMT(query))
@@ -76,30 +76,30 @@ static enum exchange_step slash_add(struct exchange *x)
 }
 
 /* `r` is the result of files_find(). */
-static enum exchange_step outcome_take(struct exchange *x, int r, const struct files_found *found)
+static enum exchange_step on_file_result(struct exchange *x, int r, const struct files_found *found)
 {
 	bool proxied = x->route->conf->proxy.set;
 
 	if (r < 0) {
 		if (r == -EMFILE || r == -ENFILE)
-			file_shelf_empty(x->env->shelf);
+			file_cache_clear(x->ctx->open_files);
 		LOG_WARN("files.open", kv_str("root", x->route->conf->files.root), kv_err(r));
 		return exchange_refuse(x, REASON_FILE_FAILED);
 	}
 	switch ((enum files_outcome)r) {
 	case FILES_FOUND:
 		x->file->file = found->file;
-		return exchange_deliver(x, &file_source);
-	case FILES_SLASH:
-		return slash_add(x);
-	case FILES_NONE:
-	case FILES_REFUSED:
+		return exchange_deliver(x, &file_response_source);
+	case FILES_ADD_SLASH:
+		return redirect_to_directory(x);
+	case FILES_NOT_FOUND:
+	case FILES_FORBIDDEN:
 		if (proxied)
 			return STEP_NEXT;
-		if (r == FILES_REFUSED)
+		if (r == FILES_FORBIDDEN)
 			return exchange_refuse(x, REASON_FILE_REFUSED);
 		return exchange_refuse_as(x, REASON_FILE_NONE, found->status);
-	case FILES_LATER:
+	case FILES_WOULD_BLOCK:
 		break;
 	}
 	UNREACHABLE();
@@ -107,97 +107,97 @@ static enum exchange_step outcome_take(struct exchange *x, int r, const struct f
 
 /* ---- in the thread pool ---- */
 
-struct find_errand {
-	struct file_errand base;
-	struct exchange_world *world; /* a reference, which keeps the route alive */
-	const struct files *files;
+struct file_find_job {
+	struct file_job base;
+	struct worker_config *config; /* a reference, which keeps the route alive */
+	const struct document_root *files;
 	int outcome;
 	struct files_found found;
 	size_t path_len;
 	uint8_t path[];
 };
 
-static void find_run(struct errand *errand)
+static void file_find_run(struct job *job)
 {
-	struct find_errand *find = CONTAINER_OF(errand, struct find_errand, base.errand);
+	struct file_find_job *find = CONTAINER_OF(job, struct file_find_job, base.job);
 
 	find->outcome =
 		files_find(find->files, span_of(find->path, find->path_len), NULL, &find->found);
 }
 
-static void find_done(struct file_errand *errand, struct exchange *x)
+static void file_find_done(struct file_job *job, struct exchange *x)
 {
-	struct find_errand *find = CONTAINER_OF(errand, struct find_errand, base);
+	struct file_find_job *find = CONTAINER_OF(job, struct file_find_job, base);
 	struct file *file = find->outcome == FILES_FOUND ? find->found.file : NULL;
 
 	if (x && file)
-		file_shelf_put(x->env->shelf, file);
+		file_cache_put(x->ctx->open_files, file);
 	if (x)
-		exchange_resume(x, outcome_take(x, find->outcome, &find->found));
+		exchange_resume(x, on_file_result(x, find->outcome, &find->found));
 	else
 		file_unref(file);
-	exchange_world_unref(find->world);
+	worker_config_unref(find->config);
 	free(find);
 }
 
-static int find_send(struct exchange *x)
+static int file_find_submit(struct exchange *x)
 {
 	struct span path = x->file->name;
-	struct find_errand *find = calloc(1, sizeof(*find) + path.len);
+	struct file_find_job *find = calloc(1, sizeof(*find) + path.len);
 
 	if (!find)
 		return err_new(-ENOMEM);
-	find->base.errand.run = find_run;
-	find->base.done = find_done;
+	find->base.job.run = file_find_run;
+	find->base.done = file_find_done;
 	find->files = x->route->files;
-	find->outcome = FILES_NONE; /* in case it never runs */
+	find->outcome = FILES_NOT_FOUND; /* in case it never runs */
 	find->path_len = path.len;
 	memcpy(find->path, path.at, path.len);
-	int r = file_errand_send(x, &find->base);
+	int r = file_job_submit(x, &find->base);
 	if (r < 0) {
 		free(find);
 		return err_pass(r);
 	}
-	find->world = exchange_world_ref(x->world);
+	find->config = worker_config_ref(x->config);
 	return 0;
 }
 
 /* ---- the stage ---- */
 
-static enum exchange_step other_method(struct exchange *x)
+static enum exchange_step file_other_method(struct exchange *x)
 {
 	if (x->route->conf->proxy.set)
 		return STEP_NEXT;
 	if (x->request->method == HTTP_METHOD_OPTIONS)
-		return exchange_answer(x, 204, SPAN_NONE, SPAN_NONE);
+		return exchange_respond(x, 204, SPAN_NONE, SPAN_NONE);
 	return exchange_refuse(x, REASON_METHOD_REFUSED);
 }
 
 /* The name stays empty if the path cannot name a file. Errors: -ENOBUFS. */
-static int name_find(struct exchange *x)
+static int file_resolve_name(struct exchange *x)
 {
 	struct file_send *file = x->file;
 
 	file->name = file->path;
-	if (!x->to.target.at || !file->path.len)
+	if (!x->url.target.at || !file->path.len)
 		return 0;
 	file->name = SPAN_NONE;
-	int r = path_normalize(x->to.path, x->arena, &file->name);
+	int r = path_normalize(x->url.path, x->arena, &file->name);
 	return r < 0 ? err_pass(r) : 0;
 }
 
 enum exchange_step step_file(struct exchange *x)
 {
 	struct files_found found = { .status = 404 };
-	int r = FILES_NONE;
+	int r = FILES_NOT_FOUND;
 
 	if (x->request->method != HTTP_METHOD_GET && x->request->method != HTTP_METHOD_HEAD)
-		return other_method(x);
-	if (name_find(x) < 0)
+		return file_other_method(x);
+	if (file_resolve_name(x) < 0)
 		return exchange_refuse(x, REASON_MEMORY);
 	if (x->file->name.len)
-		r = files_find(x->route->files, x->file->name, x->env->shelf, &found);
-	if (r != FILES_LATER)
-		return outcome_take(x, r, &found);
-	return find_send(x) < 0 ? exchange_refuse(x, REASON_MEMORY) : STEP_WAIT;
+		r = files_find(x->route->files, x->file->name, x->ctx->open_files, &found);
+	if (r != FILES_WOULD_BLOCK)
+		return on_file_result(x, r, &found);
+	return file_find_submit(x) < 0 ? exchange_refuse(x, REASON_MEMORY) : STEP_WAIT;
 }

@@ -17,17 +17,17 @@
 
 enum {
 	/* See docs/internals/proxy.md. */
-	PIPE_LEAST_BYTES = 64 * 1024,
-	PIECE_BLOCKS = 4, /* read at once */
-	PIECE_BYTES = PIECE_BLOCKS * BLOCK_BYTES,
-	MAX_PIECES = 8,       /* per loop iteration, so that a fast client starves no other */
-	WARM_BYTES = 1 << 20, /* read by the thread pool */
+	PIPE_MIN_BYTES = 64 * 1024,
+	CHUNK_BLOCKS = 4, /* read at once */
+	FILE_CHUNK_BYTES = CHUNK_BLOCKS * BLOCK_BYTES,
+	MAX_FILE_CHUNKS = 8,       /* per loop iteration, so that a fast client starves no other */
+	READAHEAD_BYTES = 1 << 20, /* read by the thread pool */
 	RETRY_MS = 10,
 };
 
 /* ---- the head -------------------------------------------------------------------------------- */
 
-static int expires_add(struct exchange *x, struct http_head *head)
+static int file_add_expires(struct exchange *x, struct http_head *head)
 {
 	const struct files_conf *conf = files_conf(x->route->files);
 	struct span control = files_cache_control(x->route->files);
@@ -36,28 +36,28 @@ static int expires_add(struct exchange *x, struct http_head *head)
 
 	if (r < 0 || !conf->expires_ms)
 		return err_pass(r);
-	struct span date = http_date(loop_wall_s(x->env->loop) + conf->expires_ms / 1000, text);
+	struct span date = http_date(loop_wall_s(x->ctx->loop) + conf->expires_ms / 1000, text);
 	date = arena_copy(x->arena, date);
 	return date.at ? err_pass(http_head_add(head, HTTP_NAME_EXPIRES, date)) : err_new(-ENOBUFS);
 }
 
-static int coding_add(struct exchange *x, struct http_head *head)
+static int file_select_encoding(struct exchange *x, struct http_head *head)
 {
-	struct file_send *sending = x->file;
+	struct file_send *sender = x->file;
 	struct span coding;
-	struct file *coded = files_coded(x->route->files, sending->file, x->request, &coding);
-	int r = sending->file->is_coded
+	struct file *encoded = files_precompressed(x->route->files, sender->file, x->request, &coding);
+	int r = sender->file->has_encoded
 			? http_head_add(head, HTTP_NAME_VARY, SPAN_LIT("Accept-Encoding"))
 			: 0;
 
-	sending->body_of = coded ? coded : sending->file;
-	if (r < 0 || !coded)
+	sender->body_file = encoded ? encoded : sender->file;
+	if (r < 0 || !encoded)
 		return err_pass(r);
 	return err_pass(http_head_add_other(head, SPAN_LIT("Content-Encoding"), coding));
 }
 
 /* Builds the head for the whole file. */
-static int head_compose(struct exchange *x, struct http_head *head)
+static int file_build_head(struct exchange *x, struct http_head *head)
 {
 	const struct file *file = x->file->file;
 	int r = http_head_init(head, x->arena);
@@ -65,10 +65,10 @@ static int head_compose(struct exchange *x, struct http_head *head)
 	if (r == 0 && file->type.len)
 		r = http_head_add(head, HTTP_NAME_CONTENT_TYPE, file->type);
 	if (r == 0)
-		r = coding_add(x, head);
+		r = file_select_encoding(x, head);
 	if (r < 0)
 		return err_pass(r);
-	file = x->file->body_of;
+	file = x->file->body_file;
 	head->status = 200;
 	head->reason = http_status_reason(200);
 	head->version_major = 1;
@@ -81,33 +81,33 @@ static int head_compose(struct exchange *x, struct http_head *head)
 		r = http_head_add(head, HTTP_NAME_LAST_MODIFIED, span_str(file->last_modified));
 	if (r == 0)
 		r = http_head_add(head, HTTP_NAME_ACCEPT_RANGES, SPAN_LIT("bytes"));
-	return r < 0 ? err_pass(r) : err_pass(expires_add(x, head));
+	return r < 0 ? err_pass(r) : err_pass(file_add_expires(x, head));
 }
 
-static int part_select(struct exchange *x, struct http_head *head)
+static int file_select_range(struct exchange *x, struct http_head *head)
 {
-	struct file_send *sending = x->file;
-	struct selection selection = { .kind = SELECTION_WHOLE };
+	struct file_send *sender = x->file;
+	struct selection selection = { .kind = SELECTION_FULL };
 	const struct selection_setup setup = {
 		.request = x->request,
-		.judge = PRECONDITION_BY_ORIGIN,
-		.now_s = loop_wall_s(x->env->loop),
-		.goes_back = true,
-		.rng = &x->env->rng,
+		.role = PRECONDITION_BY_ORIGIN,
+		.now_s = loop_wall_s(x->ctx->loop),
+		.seekable = true,
+		.rng = &x->ctx->rng,
 		.arena = x->arena,
 	};
-	int r = selection_is_asked(x->request) ? selection_make(&setup, head, &selection) : 0;
+	int r = selection_is_requested(x->request) ? selection_apply(&setup, head, &selection) : 0;
 
 	switch (selection.kind) {
-	case SELECTION_WHOLE:
-		sending->end = sending->body_of->size;
+	case SELECTION_FULL:
+		sender->end = sender->body_file->size;
 		break;
 	case SELECTION_RANGE:
-		sending->at = selection.range.first;
-		sending->end = selection.range.last + 1;
+		sender->at = selection.range.first;
+		sender->end = selection.range.last + 1;
 		break;
 	case SELECTION_RANGES:
-		sending->parts = selection.parts;
+		sender->parts = selection.parts;
 		break;
 	case SELECTION_EMPTY:
 		break;
@@ -116,15 +116,15 @@ static int part_select(struct exchange *x, struct http_head *head)
 }
 
 /* Returns false if no body follows, or if the exchange has ended. */
-static bool head_send(struct exchange *x)
+static bool file_send_head(struct exchange *x)
 {
-	struct file_send *sending = x->file;
+	struct file_send *sender = x->file;
 	struct http_head *head = ARENA_NEW(x->arena, struct http_head);
-	int r = head ? head_compose(x, head) : err_new(-ENOBUFS);
+	int r = head ? file_build_head(x, head) : err_new(-ENOBUFS);
 	bool end = true;
 
 	if (r == 0)
-		r = part_select(x, head);
+		r = file_select_range(x, head);
 	if (r == 0 && x->request->method == HTTP_METHOD_HEAD)
 		head->body = HTTP_BODY_NONE;
 	if (r == 0) {
@@ -135,75 +135,75 @@ static bool head_send(struct exchange *x)
 		exchange_fail(x, REASON_MEMORY);
 		return false;
 	}
-	sending->ended = end;
+	sender->ended = end;
 	return !end;
 }
 
 /* ---- read-ahead ---- */
 
 /* The thread pool reads a range and discards it, which brings it into the page cache. */
-struct warm_errand {
-	struct file_errand base;
+struct readahead_job {
+	struct file_job base;
 	struct file *file; /* a reference */
 	uint64_t from, end;
 };
 
-static void warm_run(struct errand *errand)
+static void readahead_run(struct job *job)
 {
-	struct warm_errand *warm = CONTAINER_OF(errand, struct warm_errand, base.errand);
-	uint8_t bytes[PIECE_BYTES];
-	uint64_t at = warm->from;
+	struct readahead_job *readahead = CONTAINER_OF(job, struct readahead_job, base.job);
+	uint8_t bytes[FILE_CHUNK_BYTES];
+	uint64_t at = readahead->from;
 	ssize_t n = 1;
 
-	while (n > 0 && at < warm->end) {
-		n = pread(warm->file->fd, bytes, MIN(warm->end - at, sizeof(bytes)), (off_t)at);
+	while (n > 0 && at < readahead->end) {
+		n = pread(readahead->file->fd, bytes, MIN(readahead->end - at, sizeof(bytes)), (off_t)at);
 		at += (uint64_t)MAX(n, 0);
 	}
 }
 
-static void warm_done(struct file_errand *errand, struct exchange *x)
+static void readahead_done(struct file_job *job, struct exchange *x)
 {
-	struct warm_errand *warm = CONTAINER_OF(errand, struct warm_errand, base);
+	struct readahead_job *readahead = CONTAINER_OF(job, struct readahead_job, base);
 
 	if (x)
-		x->file->warm_end = warm->end;
-	file_unref(warm->file);
-	free(warm);
+		x->file->readahead_end = readahead->end;
+	file_unref(readahead->file);
+	free(readahead);
 	if (x)
 		exchange_resume(x, STEP_AGAIN);
 }
 
-static int warm_send(struct exchange *x)
+static int readahead_submit(struct exchange *x)
 {
-	struct file_send *sending = x->file;
-	struct warm_errand *warm = calloc(1, sizeof(*warm));
+	struct file_send *sender = x->file;
+	struct readahead_job *readahead = calloc(1, sizeof(*readahead));
 
-	if (!warm)
+	if (!readahead)
 		return err_new(-ENOMEM);
-	warm->base.errand.run = warm_run;
-	warm->base.done = warm_done;
-	warm->from = sending->at;
-	warm->end = sending->at + MIN(sending->end - sending->at, (uint64_t)WARM_BYTES);
-	warm->file = file_ref(sending->body_of);
-	int r = file_errand_send(x, &warm->base);
+	readahead->base.job.run = readahead_run;
+	readahead->base.done = readahead_done;
+	readahead->from = sender->at;
+	readahead->end = sender->at + MIN(sender->end - sender->at, (uint64_t)READAHEAD_BYTES);
+	readahead->file = file_ref(sender->body_file);
+	int r = file_job_submit(x, &readahead->base);
 	if (r < 0) {
-		file_unref(warm->file);
-		free(warm);
+		file_unref(readahead->file);
+		free(readahead);
 	}
 	return err_pass(r);
 }
 
 /* ---- chunks ---- */
 
-enum piece { PIECE_READ, PIECE_WAITS };
+enum file_chunk_status { CHUNK_READ, CHUNK_WAITS };
 
 /* Returns -EAGAIN instead of blocking, unless the range was just read ahead. */
-static ssize_t bytes_read(const struct file_send *sending, const struct iovec *iov, int n_iov,
+static ssize_t file_preadv(const struct file_send *sender, const struct iovec *iov, int n_iov,
 			  size_t len)
 {
-	bool warm = sending->at + len <= sending->warm_end;
-	ssize_t n = preadv2(sending->body_of->fd, iov, n_iov, (off_t)sending->at,
-			    warm ? 0 : RWF_NOWAIT);
+	bool readahead = sender->at + len <= sender->readahead_end;
+	ssize_t n = preadv2(sender->body_file->fd, iov, n_iov, (off_t)sender->at,
+			    readahead ? 0 : RWF_NOWAIT);
 
 	if (n >= 0)
 		return n;
@@ -211,27 +211,27 @@ static ssize_t bytes_read(const struct file_send *sending, const struct iovec *i
 }
 
 /* Reads into blocks on the chain. Returns 0 at the end of the file, or -ENOMEM without a block. */
-static ssize_t blocks_read(struct exchange *x)
+static ssize_t file_read_blocks(struct exchange *x)
 {
-	struct file_send *sending = x->file;
-	struct slab *slab = x->env->slab;
-	struct block *blocks[PIECE_BLOCKS];
-	struct iovec iov[PIECE_BLOCKS];
-	size_t max = slab_is_tight(slab) ? 1 : PIECE_BLOCKS, len = 0;
+	struct file_send *sender = x->file;
+	struct slab *slab = x->ctx->slab;
+	struct block *blocks[CHUNK_BLOCKS];
+	struct iovec iov[CHUNK_BLOCKS];
+	size_t max = slab_is_tight(slab) ? 1 : CHUNK_BLOCKS, len = 0;
 	int n_blocks = 0;
 
-	while ((size_t)n_blocks < max && len < sending->end - sending->at &&
+	while ((size_t)n_blocks < max && len < sender->end - sender->at &&
 	       !slab_is_scarce(slab) && (blocks[n_blocks] = slab_take(slab))) {
-		size_t part = MIN(sending->end - sending->at - len, (uint64_t)BLOCK_BYTES);
+		size_t part = MIN(sender->end - sender->at - len, (uint64_t)BLOCK_BYTES);
 		iov[n_blocks] = (struct iovec){ blocks[n_blocks]->bytes, part };
 		len += part;
 		n_blocks++;
 	}
-	ssize_t n = n_blocks ? bytes_read(sending, iov, n_blocks, len) : -ENOMEM;
+	ssize_t n = n_blocks ? file_preadv(sender, iov, n_blocks, len) : -ENOMEM;
 	size_t left = (size_t)MAX(n, 0);
 	for (int i = 0; i < n_blocks; i++) {
 		blocks[i]->len = (uint32_t)MIN(left, iov[i].iov_len);
-		chain_push_block(&sending->body, blocks[i], 0, blocks[i]->len);
+		chain_push_block(&sender->body, blocks[i], 0, blocks[i]->len);
 		left -= blocks[i]->len;
 		block_unref(blocks[i]);
 	}
@@ -239,135 +239,135 @@ static ssize_t blocks_read(struct exchange *x)
 }
 
 /* splice(2) has no RWF_NOWAIT, so first check that both ends of the range are in the page cache. */
-static ssize_t pipe_fill(const struct file_send *sending, struct splice_pipe *pipe)
+static ssize_t file_fill_pipe(const struct file_send *sender, struct splice_pipe *pipe)
 {
-	size_t len = MIN(sending->end - sending->at, (uint64_t)pipe->max_bytes);
-	struct file_send last = *sending;
+	size_t len = MIN(sender->end - sender->at, (uint64_t)pipe->max_bytes);
+	struct file_send last = *sender;
 	uint8_t byte;
 	const struct iovec iov = { &byte, 1 };
-	off64_t at = (off64_t)sending->at;
+	off64_t at = (off64_t)sender->at;
 
 	last.at += len - 1;
-	if (sending->at + len > sending->warm_end && (bytes_read(&last, &iov, 1, 1) == -EAGAIN ||
-						      bytes_read(sending, &iov, 1, 1) == -EAGAIN))
+	if (sender->at + len > sender->readahead_end && (file_preadv(&last, &iov, 1, 1) == -EAGAIN ||
+						      file_preadv(sender, &iov, 1, 1) == -EAGAIN))
 		return -EAGAIN;
-	ssize_t n = splice(sending->body_of->fd, &at, pipe->in, NULL, len,
+	ssize_t n = splice(sender->body_file->fd, &at, pipe->in, NULL, len,
 			   SPLICE_F_NONBLOCK | SPLICE_F_MOVE);
 	pipe->bytes = (size_t)MAX(n, 0);
 	return n < 0 ? -errno : n;
 }
 
 /* Bytes in the chain, such as a part's header, must be sent before a pipe. */
-static bool pipe_may_do(const struct exchange *x)
+static bool file_can_splice(const struct exchange *x)
 {
-	const struct file_send *sending = x->file;
+	const struct file_send *sender = x->file;
 
-	return !sending->body_of->bytes && chain_empty(&sending->body) &&
-	       sending->end - sending->at >= PIPE_LEAST_BYTES && exchange_can_splice(x);
+	return !sender->body_file->bytes && chain_empty(&sender->body) &&
+	       sender->end - sender->at >= PIPE_MIN_BYTES && exchange_can_splice(x);
 }
 
 /* Appends the next chunk to the chain. */
-static ssize_t piece_take(struct exchange *x)
+static ssize_t file_append_chunk(struct exchange *x)
 {
-	struct file_send *sending = x->file;
-	struct file *file = sending->body_of;
+	struct file_send *sender = x->file;
+	struct file *file = sender->body_file;
 
 	if (file->bytes) {
-		size_t len = sending->end - sending->at;
-		chain_push(&sending->body, (struct slice){ file->bytes + sending->at, (uint32_t)len,
+		size_t len = sender->end - sender->at;
+		chain_push(&sender->body, (struct slice){ file->bytes + sender->at, (uint32_t)len,
 							   &file_ref(file)->owner });
 		return (ssize_t)len;
 	}
-	return blocks_read(x);
+	return file_read_blocks(x);
 }
 
-static void on_retry(void *arg)
+static void on_file_retry(void *arg)
 {
 	exchange_resume(OBJ_CAST(struct exchange, arg, EXCHANGE_KIND), STEP_AGAIN);
 }
 
-static enum piece piece_wait(struct exchange *x, ssize_t n)
+static enum file_chunk_status file_wait_chunk(struct exchange *x, ssize_t n)
 {
-	struct file_send *sending = x->file;
+	struct file_send *sender = x->file;
 
-	if (n == -EAGAIN && warm_send(x) < 0)
+	if (n == -EAGAIN && readahead_submit(x) < 0)
 		n = -ENOMEM;
 	if (n == -EAGAIN)
-		return PIECE_WAITS;
-	loop_timer_init(&sending->retry, x->env->loop, on_retry, x);
-	loop_timer_set(&sending->retry, mono_add_ms(loop_now(x->env->loop), RETRY_MS));
-	return PIECE_WAITS;
+		return CHUNK_WAITS;
+	loop_timer_init(&sender->retry, x->ctx->loop, on_file_retry, x);
+	loop_timer_set(&sender->retry, mono_add_ms(loop_now(x->ctx->loop), RETRY_MS));
+	return CHUNK_WAITS;
 }
 
 /* Is the chunk just read from the same version of the file as the earlier ones? */
-static bool piece_is_good(const struct exchange *x)
+static bool file_chunk_is_valid(const struct exchange *x)
 {
-	const struct file *file = x->file->body_of;
+	const struct file *file = x->file->body_file;
 
 	return file->bytes || file_is_unchanged(file, files_conf(x->route->files)->growing);
 }
 
 /* CHUNK_WAITS is also returned if the exchange has ended. */
-static enum piece piece_read(struct exchange *x)
+static enum file_chunk_status file_read_chunk(struct exchange *x)
 {
-	struct file_send *sending = x->file;
-	struct splice_pipe *pipe = pipe_may_do(x) ? splice_take(x->env->pipes) : NULL;
-	ssize_t n = pipe ? pipe_fill(sending, pipe) : piece_take(x);
-	bool is_valid = n > 0 && piece_is_good(x);
+	struct file_send *sender = x->file;
+	struct splice_pipe *pipe = file_can_splice(x) ? splice_acquire(x->ctx->pipes) : NULL;
+	ssize_t n = pipe ? file_fill_pipe(sender, pipe) : file_append_chunk(x);
+	bool is_valid = n > 0 && file_chunk_is_valid(x);
 
 	if (!is_valid)
-		splice_give(pipe);
+		splice_release(pipe);
 	if (n == -EAGAIN || n == -ENOMEM)
-		return piece_wait(x, n);
+		return file_wait_chunk(x, n);
 	if (!is_valid) {
 		exchange_fail(x, n < 0 ? REASON_FILE_FAILED : REASON_FILE_CHANGED);
-		return PIECE_WAITS;
+		return CHUNK_WAITS;
 	}
-	sending->at += (uint64_t)n;
-	return !pipe || exchange_send_pipe(x, pipe) ? PIECE_READ : PIECE_WAITS;
+	sender->at += (uint64_t)n;
+	return !pipe || exchange_send_pipe(x, pipe) ? CHUNK_READ : CHUNK_WAITS;
 }
 
 /* ---- the body -------------------------------------------------------------------------------- */
 
-static void part_begin(struct file_send *sending)
+static void file_begin_part(struct file_send *sender)
 {
 	const struct range *range = NULL;
 	struct span text;
 
-	if (!sending->parts || !selection_next(sending->parts, &text, &range))
+	if (!sender->parts || !selection_next(sender->parts, &text, &range))
 		return;
-	chain_push(&sending->body, (struct slice){ text.at, (uint32_t)text.len, NULL });
-	sending->at = range ? range->first : 0;
-	sending->end = range ? range->last + 1 : 0;
+	chain_push(&sender->body, (struct slice){ text.at, (uint32_t)text.len, NULL });
+	sender->at = range ? range->first : 0;
+	sender->end = range ? range->last + 1 : 0;
 }
 
 /* Returns false if the client has no more space, the body is complete or the exchange has ended. */
-static bool body_push(struct exchange *x)
+static bool file_push_body(struct exchange *x)
 {
-	struct file_send *sending = x->file;
-	struct chain *body = &sending->body;
-	bool end = sending->at == sending->end && (!sending->parts || sending->parts->ended);
+	struct file_send *sender = x->file;
+	struct chain *body = &sender->body;
+	bool end = sender->at == sender->end && (!sender->parts || sender->parts->ended);
 
 	if (exchange_send_body(x, body, end) < 0) {
 		exchange_fail(x, REASON_MEMORY);
 		return false;
 	}
-	sending->ended = end && chain_empty(body);
+	sender->ended = end && chain_empty(body);
 	return chain_empty(body) && !end;
 }
 
-static void body_pump(struct exchange *x)
+static void pump_file_body(struct exchange *x)
 {
-	struct file_send *sending = x->file;
+	struct file_send *sender = x->file;
 
-	for (int i = 0; i < MAX_PIECES; i++) {
-		if (chain_empty(&sending->body)) {
-			if (sending->at == sending->end)
-				part_begin(sending);
-			if (sending->at < sending->end && piece_read(x) == PIECE_WAITS)
+	for (int i = 0; i < MAX_FILE_CHUNKS; i++) {
+		if (chain_empty(&sender->body)) {
+			if (sender->at == sender->end)
+				file_begin_part(sender);
+			if (sender->at < sender->end && file_read_chunk(x) == CHUNK_WAITS)
 				return;
 		}
-		if (!body_push(x))
+		if (!file_push_body(x))
 			return;
 	}
 	exchange_yield(x);
@@ -376,8 +376,8 @@ static void body_pump(struct exchange *x)
 static void pump_file(struct exchange *x)
 {
 	/* The retry timer, a deferred task and the responder can each call this. */
-	if (!x->file->errand && !x->file->ended && (x->begun || head_send(x)))
-		body_pump(x);
+	if (!x->file->job && !x->file->ended && (x->head_sent || file_send_head(x)))
+		pump_file_body(x);
 }
 
-const struct response_source file_source = { .pump = pump_file };
+const struct response_source file_response_source = { .pump = pump_file };

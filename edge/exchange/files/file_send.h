@@ -8,16 +8,16 @@
 #include "edge/exchange/machine/api.h"
 #include "edge/http/conditional_range.h"
 
-struct file_errand;
+struct file_job;
 
 struct file_send {
 	struct span path;             /* the request's, normalized; empty: names no file */
 	struct span name;             /* the file to find: `path`, or the result of `rewrite` */
-	struct file_errand *errand;   /* a pending disk access, or NULL */
+	struct file_job *job;   /* a pending disk access, or NULL */
 	struct file *file;            /* a reference; NULL: none was found */
-	struct file *body_of;         /* `file`, or its precompressed copy */
+	struct file *body_file;         /* `file`, or its precompressed copy */
 	uint64_t at, end;             /* the unsent part of the current range */
-	uint64_t warm_end;            /* the end of the last read-ahead */
+	uint64_t readahead_end;            /* the end of the last read-ahead */
 	struct selected_parts *parts; /* in the arena; NULL: a single range */
 	struct chain body;            /* read, but not yet sent */
 	bool ended;                   /* the responder has all of it */
@@ -29,15 +29,15 @@ struct file_send {
  * an `a` there. Errors: -ENOBUFS. */
 int file_path_find(struct exchange *x, struct span *ret_path);
 enum exchange_step step_file(struct exchange *x);
-extern const struct response_source file_source;
+extern const struct response_source file_response_source;
 
 /* Work in the thread pool for an exchange, which may end first. */
-struct file_errand {
-	struct errand errand;
+struct file_job {
+	struct job job;
 	struct exchange *x; /* NULL: it has ended */
 	/* Frees the job on the worker's thread. `x` is NULL if the result is no longer needed. */
-	void (*done)(struct file_errand *errand, struct exchange *x);
+	void (*done)(struct file_job *job, struct exchange *x);
 };
 
 /* Takes ownership; `done` resumes the exchange. Errors: -EAGAIN, and the caller keeps the job. */
-int file_errand_send(struct exchange *x, struct file_errand *errand);
+int file_job_submit(struct exchange *x, struct file_job *job);

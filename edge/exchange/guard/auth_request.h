@@ -7,10 +7,10 @@
 
 #include "edge/exchange/machine/api.h"
 
-struct inquiry;
+struct auth_request;
 
 /* Allocates it in the exchange's arena. Unless it is stopped, a later loop iteration calls the
  * guard's response callback and then guard_resume(). Errors: -ENOBUFS, -ENOMEM. */
-int inquiry_begin(struct exchange *x, struct guard_visit *visit,
-		  const struct guard_question *question, struct inquiry **ret_inquiry);
-void inquiry_stop(struct inquiry *inquiry);
+int auth_request_begin(struct exchange *x, struct guard_request *req,
+		  const struct guard_subrequest *subrequest, struct auth_request **ret_auth);
+void auth_request_stop(struct auth_request *auth);

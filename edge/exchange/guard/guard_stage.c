@@ -10,16 +10,16 @@
 #include "edge/exchange/output/bandwidth_limit.h"
 #include "edge/rescue/rescue_header.h"
 
-struct admission {
-	struct guard_visit visit;
+struct exchange_guards {
+	struct guard_request req;
 	struct exchange *x;
 	struct exchange_cleanup cleanup;
-	struct inquiry *inquiry; /* pending forward authentication */
-	struct facts facts;
-	bool open; /* not every rule has run */
+	struct auth_request *auth; /* pending forward authentication */
+	struct request_info info;
+	bool is_pending; /* not every rule has run */
 };
 
-static enum exchange_step refuse(struct exchange *x, const struct guard_refusal *refusal)
+static enum exchange_step guard_stage_refuse(struct exchange *x, const struct guard_refusal *refusal)
 {
 	unsigned status = refusal->status ? refusal->status : reason_status(refusal->reason);
 
@@ -28,56 +28,56 @@ static enum exchange_step refuse(struct exchange *x, const struct guard_refusal 
 	if (!refusal->body.len)
 		return exchange_refuse_as(x, refusal->reason, status);
 	x->reason = refusal->reason;
-	return exchange_answer(x, status, refusal->content_type, refusal->body);
+	return exchange_respond(x, status, refusal->content_type, refusal->body);
 }
 
-static enum exchange_step pass(struct exchange *x)
+static enum exchange_step guard_stage_allow(struct exchange *x)
 {
-	struct guard_pace *paces = x->admission->visit.paces;
+	struct guard_throttle *limits = x->guards->req.throttles;
 
-	if (paces && pace_begin(x, paces) < 0)
+	if (limits && bandwidth_limit_begin(x, limits) < 0)
 		return exchange_refuse(x, REASON_MEMORY);
 	return STEP_NEXT;
 }
 
-static enum exchange_step act(struct exchange *x, enum guard_outcome outcome)
+static enum exchange_step guard_stage_apply(struct exchange *x, enum guard_outcome outcome)
 {
-	struct admission *admission = x->admission;
+	struct exchange_guards *guards = x->guards;
 
-	admission->open = outcome == GUARD_WAITS || outcome == GUARD_WANTS_BODY;
+	guards->is_pending = outcome == GUARD_WAITS || outcome == GUARD_WANTS_BODY;
 	switch (outcome) {
 	case GUARD_WAITS:
 		return STEP_WAIT;
 	case GUARD_WANTS_BODY:
-		return exchange_hold_body(x, admission->visit.max_body_bytes);
+		return exchange_buffer_body(x, guards->req.max_body_bytes);
 	case GUARD_REFUSED:
-		return refuse(x, &admission->visit.refusal);
+		return guard_stage_refuse(x, &guards->req.refusal);
 	case GUARD_PASSED:
 	case GUARD_EXEMPT:
-		return pass(x);
+		return guard_stage_allow(x);
 	}
 	UNREACHABLE();
 }
 
-static void on_decided(struct guard_visit *visit, enum guard_outcome outcome)
+static void on_guard_decision(struct guard_request *req, enum guard_outcome outcome)
 {
-	struct exchange *x = CONTAINER_OF(visit, struct admission, visit)->x;
+	struct exchange *x = CONTAINER_OF(req, struct exchange_guards, req)->x;
 
-	exchange_resume(x, act(x, outcome));
+	exchange_resume(x, guard_stage_apply(x, outcome));
 }
 
-static int on_ask(struct guard_visit *visit, const struct guard_question *question)
+static int on_guard_subrequest(struct guard_request *req, const struct guard_subrequest *subrequest)
 {
-	struct admission *admission = CONTAINER_OF(visit, struct admission, visit);
+	struct exchange_guards *guards = CONTAINER_OF(req, struct exchange_guards, req);
 
-	if (question)
-		return err_pass(inquiry_begin(admission->x, visit, question, &admission->inquiry));
-	inquiry_stop(admission->inquiry);
+	if (subrequest)
+		return err_pass(auth_request_begin(guards->x, req, subrequest, &guards->auth));
+	auth_request_stop(guards->auth);
 	return 0;
 }
 
 /* Returns the name of guard `i` of the chain, or NULL past its end. */
-static const char *name_at(const struct exchange *x, size_t i)
+static const char *guard_name_at(const struct exchange *x, size_t i)
 {
 	const struct service_conf *service = x->service->conf;
 	const struct route_conf *route = x->route->conf;
@@ -88,114 +88,114 @@ static const char *name_at(const struct exchange *x, size_t i)
 						       : NULL;
 }
 
-struct span admission_names(const struct exchange *x)
+struct span guard_stage_names(const struct exchange *x)
 {
 	const char *name;
 	size_t len = 0;
 
-	for (size_t i = 0; (name = name_at(x, i)); i++)
+	for (size_t i = 0; (name = guard_name_at(x, i)); i++)
 		len += strlen(name) + 1;
 	uint8_t *names = arena_take_bytes(x->arena, len + 1), *at = names;
-	for (size_t i = 0; names && (name = name_at(x, i)); i++)
+	for (size_t i = 0; names && (name = guard_name_at(x, i)); i++)
 		at = mempcpy(at, name, strlen(name) + 1);
 	return names ? span_of(names, len) : SPAN_NONE;
 }
 
 /* Skips the guards that the forwarding edge has run, and keeps the identity that they found. */
-static void visit_continue(const struct exchange *x, struct guard_visit *visit)
+static void skip_passed_guards(const struct exchange *x, struct guard_request *req)
 {
 	const char *name;
 
-	visit->identity = x->marker->identity;
-	for (size_t i = 0; i < GUARD_MAX_CHAIN && (name = name_at(x, i)); i++) {
-		struct span rest = x->marker->guards, passed;
+	req->identity = x->rescue_header->identity;
+	for (size_t i = 0; i < GUARD_MAX_CHAIN && (name = guard_name_at(x, i)); i++) {
+		struct span rest = x->rescue_header->guards, passed;
 
 		while (span_cut(&rest, '\0', &passed))
-			visit->exempt |= (uint64_t)span_eq(passed, span_str(name)) << i;
+			req->exempt |= (uint64_t)span_eq(passed, span_str(name)) << i;
 	}
 }
 
-static void cancel_guards(void *visit)
+static void cancel_guards(void *req)
 {
-	guard_cancel(visit);
+	guard_cancel(req);
 }
 
-static void release_guards(void *visit)
+static void release_guards(void *req)
 {
-	guard_leave(visit);
+	guard_finish(req);
 }
 
-int admission_begin(struct exchange *x)
+int guard_stage_begin(struct exchange *x)
 {
-	struct exchange_env *env = x->env;
-	struct admission *admission = ARENA_NEW(x->arena, struct admission);
+	struct worker_context *ctx = x->ctx;
+	struct exchange_guards *guards = ARENA_NEW(x->arena, struct exchange_guards);
 
-	if (!admission)
+	if (!guards)
 		return err_new(-ENOBUFS);
-	exchange_facts(x, &admission->facts);
-	admission->x = x;
-	admission->visit = (struct guard_visit){
+	exchange_info(x, &guards->info);
+	guards->x = x;
+	guards->req = (struct guard_request){
 		.chain = x->route->guards,
-		.site = &env->guard_site,
-		.facts = &admission->facts,
+		.worker = &ctx->guard_site,
+		.info = &guards->info,
 		.request = x->request,
 		.arena = x->arena,
-		.scratch = x->world->scratch,
-		.decided = on_decided,
-		.ask = on_ask,
+		.scratch = x->config->scratch,
+		.decided = on_guard_decision,
+		.subrequest = on_guard_subrequest,
 	};
-	if (x->marker)
-		visit_continue(x, &admission->visit);
-	admission->facts.identity = &admission->visit.identity;
-	admission->cleanup = (struct exchange_cleanup){ .release = release_guards,
+	if (x->rescue_header)
+		skip_passed_guards(x, &guards->req);
+	guards->info.identity = &guards->req.identity;
+	guards->cleanup = (struct exchange_cleanup){ .release = release_guards,
 							.cancel = cancel_guards,
-							.arg = &admission->visit };
-	exchange_add_cleanup(x, &admission->cleanup);
-	x->admission = admission;
+							.arg = &guards->req };
+	exchange_add_cleanup(x, &guards->cleanup);
+	x->guards = guards;
 	return 0;
 }
 
 enum exchange_step step_guard(struct exchange *x)
 {
-	struct guard_visit *visit = &x->admission->visit;
+	struct guard_request *req = &x->guards->req;
 
-	visit->body = x->is_held ? x->buffer : NULL;
-	visit->body_is_large = x->buffer && !x->is_held;
-	return act(x, guard_admit(visit));
+	req->body = x->is_buffered ? x->buffer : NULL;
+	req->body_is_large = x->buffer && !x->is_buffered;
+	return guard_stage_apply(x, guard_admit(req));
 }
 
-bool admission_is_open(const struct exchange *x)
+bool guard_stage_is_pending(const struct exchange *x)
 {
-	return x->admission && x->admission->open;
+	return x->guards && x->guards->is_pending;
 }
 
-bool admission_takes_large(const struct exchange *x)
+bool guard_stage_takes_large(const struct exchange *x)
 {
-	return admission_is_open(x) && x->admission->visit.takes_large;
+	return guard_stage_is_pending(x) && x->guards->req.accepts_large;
 }
 
-int admission_fields(const struct exchange *x, struct http_head *head)
+int guard_stage_add_headers(const struct exchange *x, struct http_head *head)
 {
-	const struct guard_field *field = x->admission ? x->admission->visit.fields : NULL;
+	const struct guard_header *header = x->guards ? x->guards->req.headers : NULL;
 	int r = 0;
 
-	for (; r == 0 && field; field = field->next) {
-		if (!field->beside)
-			http_head_remove_other(head, field->name);
-		r = http_head_add_other(head, field->name, field->value);
+	for (; r == 0 && header; header = header->next) {
+		if (!header->append)
+			http_head_remove_other(head, header->name);
+		r = http_head_add_other(head, header->name, header->value);
 	}
 	return err_pass(r);
 }
 
-void guard_stage_describe(const struct exchange *x, struct facts *facts)
+void guard_stage_describe(const struct exchange *x, struct request_info *info)
 {
-	if (!x->admission)
+	if (!x->guards)
 		return;
-	facts->identity = &x->admission->visit.identity;
-	facts->guard = x->admission->visit.noted ? x->admission->visit.noted->name : NULL;
+	info->identity = &x->guards->req.identity;
+	info->guard = x->guards->req.rejected_by ? x->guards->req.rejected_by->name : NULL;
 }
 
-const struct facts_identity *admission_identity(const struct exchange *x)
+const struct request_identity *guard_stage_identity(const struct exchange *x)
 {
-	return &x->admission->visit.identity;
+	return &x->guards->req.identity;
 }

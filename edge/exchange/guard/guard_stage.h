@@ -8,17 +8,17 @@
 #include "edge/exchange/machine/api.h"
 
 /* For a route with guards. Errors: -ENOBUFS. */
-int admission_begin(struct exchange *x);
+int guard_stage_begin(struct exchange *x);
 enum exchange_step step_guard(struct exchange *x);
 /* Do the guards still have to decide, for example on the request body? */
-bool admission_is_open(const struct exchange *x);
+bool guard_stage_is_pending(const struct exchange *x);
 /* Do they accept a body that does not fit into the buffer? */
-bool admission_takes_large(const struct exchange *x);
+bool guard_stage_takes_large(const struct exchange *x);
 /* Errors: -ENOBUFS. */
-int admission_fields(const struct exchange *x, struct http_head *head);
+int guard_stage_add_headers(const struct exchange *x, struct http_head *head);
 /* Adds the client's identity, and the GUARD/RULE that refused the request or would have. */
-void guard_stage_describe(const struct exchange *x, struct facts *facts);
+void guard_stage_describe(const struct exchange *x, struct request_info *info);
 /* The identity that the client has proved. The route must have guards. */
-const struct facts_identity *admission_identity(const struct exchange *x);
+const struct request_identity *guard_stage_identity(const struct exchange *x);
 /* The names of all its guards, each ending in NUL; .at is NULL if the arena is full. */
-struct span admission_names(const struct exchange *x);
+struct span guard_stage_names(const struct exchange *x);

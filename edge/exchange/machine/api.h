@@ -17,50 +17,50 @@
 struct exchange {
 	uint32_t kind;
 	enum close_reason reason; /* why it ends, or why the edge itself responds */
-	struct exchange_env *env;
-	struct exchange_world *world; /* a reference */
+	struct worker_context *ctx;
+	struct worker_config *config; /* a reference */
 	struct arena *arena;          /* the responder's */
 	const struct conn_info *conn; /* the client's; lives as long as the responder */
 	struct client client;
-	const struct edge_peer *guest; /* the edge that forwarded it; lives as long as `conn` */
-	const struct marker *marker;   /* that edge's Meridian-Rescue header, if it is trusted */
+	const struct edge_peer *from_edge; /* the edge that forwarded it; lives as long as `conn` */
+	const struct rescue_header *rescue_header;   /* that edge's Meridian-Rescue header, if it is trusted */
 	mono_t began_at;
 	int64_t first_byte_us;
 	uint64_t response_bytes; /* of the body, as passed to the responder */
 
 	const struct service *service; /* in `config` */
 	const struct route *route;     /* in `config` */
-	struct facts_captures captures;
+	struct request_captures captures;
 	struct map_view *maps;
 	uint32_t pool;        /* an index into `config` */
 	uint32_t split_point; /* selects the pool, on a route that splits its traffic */
 
 	struct http_head *request;        /* as received */
-	const struct http_head *asked;    /* with the header rules applied; for the cache */
+	const struct http_head *cache_req;    /* with the header rules applied; for the cache */
 	struct http_head *upstream;       /* as sent to the origin */
 	struct span authority;            /* the origin's Host header; empty: the client's */
-	struct url_target to;             /* the origin's URL; .at NULL: the client's */
+	struct url_target url;             /* the origin's URL; .at NULL: the client's */
 	struct span upgrade;              /* the protocol that is requested from the origin */
 	struct body_buffer *buffer;       /* the request body, if it is buffered */
 	const struct http_head *trailers; /* of a buffered request */
 	struct fetch *fetch;              /* a reference; NULL also while the cache fetches */
 
 	bool split_is_new;   /* the client has no cookie for `split_point` yet */
-	bool is_held;        /* the whole request body is in the buffer */
+	bool is_buffered;        /* the whole request body is in the buffer */
 	bool needs_origin;   /* it has waited for an origin of this region */
 	bool is_rescued_out; /* the fetch goes to another region's edge */
-	bool own;            /* the edge generated the response itself */
+	bool is_local;            /* the edge generated the response itself */
 	bool is_head_only;   /* the response has no body; valid from exchange_send_head() on */
-	bool begun;          /* the response head has been sent */
+	bool head_sent;          /* the response head has been sent */
 
 	/* Each feature's private state. */
-	struct admission *admission;
-	struct pace *pace;
-	struct carry *carry;
-	struct lookup *lookup;
+	struct exchange_guards *guards;
+	struct bandwidth_filter *bandwidth;
+	struct rescue_out *rescue;
+	struct cache_lookup *lookup;
 	struct file_send *file;
 	struct mirror *mirror; /* on the heap; NULL once it has the whole request */
-	struct outcome *outcome;
+	struct outcome_tracker *outcome;
 	struct trace_context *trace;
 };
 
@@ -68,18 +68,18 @@ struct exchange {
 
 static inline size_t exchange_service_at(const struct exchange *x)
 {
-	return (size_t)(x->service->conf - x->world->service_confs);
+	return (size_t)(x->service->conf - x->config->service_confs);
 }
 /* The metrics that count its response and duration. */
 static inline struct metric_block *exchange_service_metrics(const struct exchange *x)
 {
 	size_t at = x->service ? exchange_service_at(x) : SIZE_MAX;
 
-	return at < x->world->n_service_metrics ? x->world->service_metrics[at] : x->env->metrics;
+	return at < x->config->n_service_metrics ? x->config->service_metrics[at] : x->ctx->metrics;
 }
 static inline int64_t exchange_elapsed_us(const struct exchange *x)
 {
-	return mono_diff_us(loop_now(x->env->loop), x->began_at);
+	return mono_diff_us(loop_now(x->ctx->loop), x->began_at);
 }
 /* The client, as the owner of private origin connections. Not x->conn, which for a rescued request
  * only describes a connection to another edge. */
@@ -90,7 +90,7 @@ bool exchange_has_connection_auth(const struct exchange *x);
 bool exchange_is_probe(const struct exchange *x);
 struct match_request exchange_match_request(const struct exchange *x);
 /* The current values for variables and logs, borrowed from the exchange. */
-void exchange_facts(const struct exchange *x, struct facts *ret_facts);
+void exchange_info(const struct exchange *x, struct request_info *ret_info);
 
 /* ---- stages ---------------------------------------------------------------------------------- */
 
@@ -105,7 +105,7 @@ void exchange_resume(struct exchange *x, enum exchange_step step);
 /* Runs the current stage again in the loop's next iteration. */
 void exchange_yield(struct exchange *x);
 /* Buffers the whole request body first. A larger body is refused, unless a guard accepts it. */
-enum exchange_step exchange_hold_body(struct exchange *x, uint64_t max_bytes);
+enum exchange_step exchange_buffer_body(struct exchange *x, uint64_t max_bytes);
 /* Lets the responder deliver more of the request body. */
 void exchange_want_body(struct exchange *x);
 /* Takes over the reference to a fetch that the cache started, and leaves the LOOKUP state. */
@@ -130,7 +130,7 @@ void exchange_remove_cleanup(struct exchange *x, struct exchange_cleanup *cleanu
 
 /* Each of these prepares a response of the edge's own, which is sent at the end of the loop
  * iteration. Later events of the fetch are ignored. They return STEP_WAIT. */
-enum exchange_step exchange_answer(struct exchange *x, unsigned status, struct span content_type,
+enum exchange_step exchange_respond(struct exchange *x, unsigned status, struct span content_type,
 				   struct span body);
 enum exchange_step exchange_redirect(struct exchange *x, unsigned status, struct span location);
 /* The configured error page, or else a line of text that names the reason. */
@@ -148,10 +148,10 @@ bool exchange_intercept(struct exchange *x, const struct http_head *head);
 
 /* ---- response sources ------------------------------------------------------------------------ */
 
-enum serve_coded {
-	SERVE_CODED_NONE,    /* the source has no compressed copy, or not yet */
-	SERVE_CODED_READY,   /* it sends the copy, and the head has that length */
-	SERVE_CODED_USELESS, /* compression would not make the body smaller */
+enum encoded_copy {
+	ENCODED_COPY_NONE,    /* the source has no compressed copy, or not yet */
+	ENCODED_COPY_READY,   /* it sends the copy, and the head has that length */
+	ENCODED_COPY_USELESS, /* compression would not make the body smaller */
 };
 
 /* Produces the response: the cache, a file, a fetch or the edge itself. */
@@ -159,7 +159,7 @@ struct response_source {
 	/* Sends as much as the client takes. It is called again when there is space. */
 	void (*pump)(struct exchange *x);
 	/* Switches to a stored compressed copy of the whole body, if there is one. May be NULL. */
-	enum serve_coded (*use_encoded)(struct exchange *x, enum coding coding,
+	enum encoded_copy (*use_encoded)(struct exchange *x, enum coding coding,
 					struct http_head *head);
 };
 
@@ -167,7 +167,7 @@ struct response_source {
 enum exchange_step exchange_deliver(struct exchange *x, const struct response_source *source);
 /* Selects x->fetch as the source. The caller sends its head at once. */
 void exchange_relay(struct exchange *x, const struct response_source *source, bool is_tunnel);
-enum serve_coded exchange_use_encoded(struct exchange *x, enum coding coding,
+enum encoded_copy exchange_use_encoded(struct exchange *x, enum coding coding,
 				      struct http_head *head);
 /* Resumes the body filters and then the source. It can end the exchange. */
 void exchange_pump(struct exchange *x);

@@ -19,13 +19,13 @@ static void pump_local_response(struct exchange *x)
 		exchange_fail(x, x->reason);
 		return;
 	}
-	int r = x->begun ? 0 : exchange_send_head(x, m->response, m->own_body.len == 0);
-	if (r == 0 && m->own_body.len) {
+	int r = x->head_sent ? 0 : exchange_send_head(x, m->response, m->local_body.len == 0);
+	if (r == 0 && m->local_body.len) {
 		/* The bytes are static or in the arena, which lives as long as the responder. */
 		chain_push(&body,
-			   (struct slice){ m->own_body.at, (uint32_t)m->own_body.len, NULL });
+			   (struct slice){ m->local_body.at, (uint32_t)m->local_body.len, NULL });
 		r = exchange_send_body(x, &body, true);
-		m->own_body = span_from(m->own_body, m->own_body.len - body.bytes);
+		m->local_body = span_from(m->local_body, m->local_body.len - body.bytes);
 		chain_clear(&body);
 	}
 	if (r < 0)
@@ -35,7 +35,7 @@ static void pump_local_response(struct exchange *x)
 static const struct response_source local_source = { .pump = pump_local_response };
 
 /* RFC 9110 9.3.7, 15.5.6. */
-static struct span allow_of(const struct exchange *x)
+static struct span allowed_methods(const struct exchange *x)
 {
 	if (x->route && x->route->action == ROUTE_FILES && !x->route->conf->proxy.set)
 		return SPAN_LIT("GET, HEAD, OPTIONS");
@@ -43,17 +43,17 @@ static struct span allow_of(const struct exchange *x)
 }
 
 /* A random delay keeps clients from retrying at the same time. */
-static int retry_later_add(struct exchange *x, struct http_head *head)
+static int add_retry_after(struct exchange *x, struct http_head *head)
 {
 	const char *after_s =
-		arena_printf(x->arena, "%u", 1 + (unsigned)rng_below(&x->env->rng, 5));
+		arena_printf(x->arena, "%u", 1 + (unsigned)rng_below(&x->ctx->rng, 5));
 
 	if (!after_s)
 		return err_new(-ENOBUFS);
 	return err_pass(http_head_add_other(head, SPAN_LIT("Retry-After"), span_str(after_s)));
 }
 
-static int own_head_make(struct exchange *x, unsigned status, struct span content_type,
+static int build_local_head(struct exchange *x, unsigned status, struct span content_type,
 			 struct span body, struct http_head **ret_head)
 {
 	bool has_body = http_status_has_body(status);
@@ -72,17 +72,17 @@ static int own_head_make(struct exchange *x, unsigned status, struct span conten
 									: HTTP_BODY_NONE;
 	if (has_body && content_type.len)
 		r = http_head_add(head, HTTP_NAME_CONTENT_TYPE, content_type);
-	bool asked = status == 204 && x->request->method == HTTP_METHOD_OPTIONS;
-	if (r == 0 && (status == 405 || asked))
-		r = http_head_add_other(head, SPAN_LIT("Allow"), allow_of(x));
+	bool is_options = status == 204 && x->request->method == HTTP_METHOD_OPTIONS;
+	if (r == 0 && (status == 405 || is_options))
+		r = http_head_add_other(head, SPAN_LIT("Allow"), allowed_methods(x));
 	if (r == 0 && x->reason == REASON_OVERLOADED)
-		r = retry_later_add(x, head);
+		r = add_retry_after(x, head);
 	*ret_head = head;
 	return err_pass(r);
 }
 
 /* `r` is the result of building the head. After an error the client gets no response. */
-static enum exchange_step own_head_take(struct exchange *x, int r, struct http_head *head,
+static enum exchange_step deliver_local_head(struct exchange *x, int r, struct http_head *head,
 					struct span body)
 {
 	struct exchange_machine *m = machine_of(x);
@@ -96,35 +96,35 @@ static enum exchange_step own_head_take(struct exchange *x, int r, struct http_h
 	}
 	if (r < 0 || m->pipeline->filter_head(x, head, ON_EDGE) < 0)
 		return exchange_drop(x, REASON_MEMORY);
-	x->own = true;
+	x->is_local = true;
 	m->response = head;
-	m->own_body = head->body == HTTP_BODY_LENGTH ? body : SPAN_NONE;
+	m->local_body = head->body == HTTP_BODY_LENGTH ? body : SPAN_NONE;
 	return exchange_deliver(x, &local_source);
 }
 
-enum exchange_step exchange_answer(struct exchange *x, unsigned status, struct span content_type,
+enum exchange_step exchange_respond(struct exchange *x, unsigned status, struct span content_type,
 				   struct span body)
 {
 	struct http_head *head = NULL;
-	int r = own_head_make(x, status, content_type, body, &head);
+	int r = build_local_head(x, status, content_type, body, &head);
 
-	return own_head_take(x, r, head, body);
+	return deliver_local_head(x, r, head, body);
 }
 
 enum exchange_step exchange_redirect(struct exchange *x, unsigned status, struct span location)
 {
 	struct http_head *head = NULL;
-	int r = own_head_make(x, status, SPAN_NONE, SPAN_NONE, &head);
+	int r = build_local_head(x, status, SPAN_NONE, SPAN_NONE, &head);
 
 	if (r == 0)
 		r = http_head_add(head, HTTP_NAME_LOCATION, location);
-	return own_head_take(x, r, head, SPAN_NONE);
+	return deliver_local_head(x, r, head, SPAN_NONE);
 }
 
-static enum exchange_step grpc_answer(struct exchange *x, enum close_reason reason)
+static enum exchange_step refuse_grpc_call(struct exchange *x, enum close_reason reason)
 {
 	struct http_head *head = NULL;
-	int r = own_head_make(x, 200, SPAN_NONE, SPAN_NONE, &head);
+	int r = build_local_head(x, 200, SPAN_NONE, SPAN_NONE, &head);
 
 	if (r == 0) {
 		MUST(head);
@@ -133,25 +133,25 @@ static enum exchange_step grpc_answer(struct exchange *x, enum close_reason reas
 		r = grpc_refuse(head, reason_status(reason), reason_help(reason));
 	}
 	x->reason = reason;
-	return own_head_take(x, r, head, SPAN_NONE);
+	return deliver_local_head(x, r, head, SPAN_NONE);
 }
 
 /* ---- error pages ----------------------------------------------------------------------------- */
 
-static const struct error_page *page_find(const struct exchange *x, unsigned status)
+static const struct error_page *find_error_page(const struct exchange *x, unsigned status)
 {
-	const struct exchange_world *world = x->world;
+	const struct worker_config *config = x->config;
 	const struct error_page *page = NULL;
 
-	if (!world->error_pages)
+	if (!config->error_pages)
 		return NULL;
 	if (x->service)
-		page = error_pages_find(world->error_pages[exchange_service_at(x) + 1], status);
-	return page ? page : error_pages_find(world->error_pages[0], status);
+		page = error_pages_find(config->error_pages[exchange_service_at(x) + 1], status);
+	return page ? page : error_pages_find(config->error_pages[0], status);
 }
 
 /* Keeps the origin's headers that the status requires (RFC 9110 11.6.1, 15.5.6, 10.2.3). */
-static int demands_keep(struct http_head *head, const struct http_head *theirs)
+static int copy_required_headers(struct http_head *head, const struct http_head *replaced)
 {
 	static const struct span names[] = {
 		{ (const uint8_t *)"WWW-Authenticate", 16 },
@@ -163,33 +163,33 @@ static int demands_keep(struct http_head *head, const struct http_head *theirs)
 
 	for (size_t n = 0; n < ARRAY_LEN(names); n++) {
 		http_head_remove_other(head, names[n]);
-		for (size_t i = 0; r == 0 && i < theirs->n_fields; i++) {
-			if (span_ieq(theirs->fields[i].name, names[n]))
-				r = http_head_add_found(head, theirs->fields[i]);
+		for (size_t i = 0; r == 0 && i < replaced->n_headers; i++) {
+			if (span_ieq(replaced->headers[i].name, names[n]))
+				r = http_head_append(head, replaced->headers[i]);
 		}
 	}
 	return err_pass(r);
 }
 
 /* Returns false without a page, or without space for it. `replaced`: the origin's head, or NULL. */
-static bool page_answer(struct exchange *x, const struct error_page *page,
-			const struct http_head *theirs)
+static bool send_error_page(struct exchange *x, const struct error_page *page,
+			const struct http_head *replaced)
 {
 	struct http_head *head = NULL;
-	struct facts facts;
+	struct request_info info;
 
 	if (!page)
 		return false;
-	exchange_facts(x, &facts);
-	facts.status = page->status;
-	facts.escape = FACTS_ESCAPE_HTML;
-	struct span body = var_expand(page->body, &facts, x->arena);
+	exchange_info(x, &info);
+	info.status = page->status;
+	info.escape = VALUE_ESCAPE_HTML;
+	struct span body = var_expand(page->body, &info, x->arena);
 	if (!body.at)
 		return false;
-	int r = own_head_make(x, page->status, span_str(page->content_type), body, &head);
-	if (r == 0 && theirs)
-		r = demands_keep(head, theirs);
-	own_head_take(x, r, head, body);
+	int r = build_local_head(x, page->status, span_str(page->content_type), body, &head);
+	if (r == 0 && replaced)
+		r = copy_required_headers(head, replaced);
+	deliver_local_head(x, r, head, body);
 	return true;
 }
 
@@ -197,11 +197,11 @@ static bool page_answer(struct exchange *x, const struct error_page *page,
  * origin connection would close if the response were not read to its end. */
 bool exchange_intercept(struct exchange *x, const struct http_head *head)
 {
-	const struct error_page *page = head->status >= 400 ? page_find(x, head->status) : NULL;
+	const struct error_page *page = head->status >= 400 ? find_error_page(x, head->status) : NULL;
 
 	return page && page->intercept && !http_head_is_grpc(x->request) &&
 	       connection_auth_in_response(head) != CONNECTION_AUTH_CONTINUED &&
-	       page_answer(x, page, head);
+	       send_error_page(x, page, head);
 }
 
 enum exchange_step exchange_refuse(struct exchange *x, enum close_reason reason)
@@ -212,21 +212,21 @@ enum exchange_step exchange_refuse(struct exchange *x, enum close_reason reason)
 enum exchange_step exchange_refuse_as(struct exchange *x, enum close_reason reason, unsigned status)
 {
 	if (http_head_is_grpc(x->request))
-		return grpc_answer(x, reason);
+		return refuse_grpc_call(x, reason);
 	const char *page = arena_printf(x->arena, "%u %.*s: %s\n", status,
 					SPAN_FMT(http_status_reason(status)), reason_help(reason));
 
 	MUST(status != 0);
 	x->reason = reason;
-	if (page_answer(x, page_find(x, status), NULL))
+	if (send_error_page(x, find_error_page(x, status), NULL))
 		return STEP_WAIT;
-	return exchange_answer(x, status, SPAN_LIT("text/plain; charset=utf-8"),
+	return exchange_respond(x, status, SPAN_LIT("text/plain; charset=utf-8"),
 			       page ? span_str(page) : SPAN_NONE);
 }
 
 enum exchange_step exchange_drop(struct exchange *x, enum close_reason reason)
 {
-	x->own = true;
+	x->is_local = true;
 	x->reason = reason;
 	return exchange_deliver(x, &local_source);
 }

@@ -11,7 +11,7 @@
 
 #define TO(NAME) (1u << EXCHANGE_##NAME)
 /* clang-format off */
-const unsigned exchange_may_follow[EXCHANGE_N_STATES] = {
+const unsigned exchange_transitions[EXCHANGE_N_STATES] = {
 	[EXCHANGE_ROUTE]   = TO(STALL) | TO(GUARD) | TO(FILE) | TO(LOOKUP) | TO(BUFFER) | TO(FETCH) | TO(DELIVER),
 	[EXCHANGE_STALL]   = TO(ROUTE) | TO(DELIVER) | TO(FINISH),
 	[EXCHANGE_GUARD]   = TO(FILE) | TO(LOOKUP) | TO(BUFFER) | TO(FETCH) | TO(DELIVER) | TO(FINISH),
@@ -42,7 +42,7 @@ void machine_goto(struct exchange *x, enum exchange_state next)
 {
 	struct exchange_machine *m = machine_of(x);
 
-	MUST(exchange_may_follow[m->state] & (1u << next));
+	MUST(exchange_transitions[m->state] & (1u << next));
 	m->state = next;
 }
 
@@ -60,10 +60,10 @@ void exchange_resume(struct exchange *x, enum exchange_step step)
 
 void exchange_yield(struct exchange *x)
 {
-	loop_defer(x->env->loop, &machine_of(x)->task);
+	loop_defer(x->ctx->loop, &machine_of(x)->task);
 }
 
-enum exchange_step exchange_hold_body(struct exchange *x, uint64_t max_bytes)
+enum exchange_step exchange_buffer_body(struct exchange *x, uint64_t max_bytes)
 {
 	if (x->request->has_length && x->request->body_length > max_bytes)
 		return exchange_refuse(x, REASON_CLIENT_BODY_LARGE);
@@ -71,12 +71,12 @@ enum exchange_step exchange_hold_body(struct exchange *x, uint64_t max_bytes)
 		x->buffer = ARENA_NEW(x->arena, struct body_buffer);
 		if (!x->buffer)
 			return exchange_refuse(x, REASON_MEMORY);
-		body_buffer_init(x->buffer, x->env->slab, max_bytes);
+		body_buffer_init(x->buffer, x->ctx->slab, max_bytes);
 	}
 	x->buffer->max_bytes = MAX(x->buffer->max_bytes, max_bytes);
 	machine_goto(x, EXCHANGE_BUFFER);
 	/* Deferred, because exchange_begin() must not call the responder. */
-	loop_defer_soon(x->env->loop, &machine_of(x)->task);
+	loop_defer_soon(x->ctx->loop, &machine_of(x)->task);
 	return STEP_WAIT;
 }
 
@@ -92,7 +92,7 @@ void exchange_adopt_fetch(struct exchange *x, struct fetch *fetch)
 	MUST(machine_of(x)->state == EXCHANGE_LOOKUP && !x->fetch);
 	x->fetch = fetch;
 	machine_goto(x, EXCHANGE_FETCH);
-	loop_undefer(x->env->loop, &machine_of(x)->task);
+	loop_undefer(x->ctx->loop, &machine_of(x)->task);
 }
 
 enum exchange_step exchange_fail(struct exchange *x, enum close_reason reason)
@@ -147,13 +147,13 @@ bool exchange_has_connection_auth(const struct exchange *x)
 {
 	const struct pin_client client = exchange_pin_client(x);
 
-	return pins_exist(&client) || connection_auth_in_request(x->asked);
+	return pins_exist(&client) || connection_auth_in_request(x->cache_req);
 }
 
 bool exchange_is_probe(const struct exchange *x)
 {
-	for (size_t i = 0; i < x->request->n_fields; i++) {
-		if (span_ieq(x->request->fields[i].name, SPAN_LIT("Meridian-Probe")))
+	for (size_t i = 0; i < x->request->n_headers; i++) {
+		if (span_ieq(x->request->headers[i].name, SPAN_LIT("Meridian-Probe")))
 			return true;
 	}
 	return false;
@@ -169,36 +169,36 @@ struct match_request exchange_match_request(const struct exchange *x)
 		.path = has_path ? x->request->path : SPAN_LIT("/"),
 		.client = x->client.addr,
 		.secure = x->client.secure,
-		.scratch = x->world->scratch,
+		.scratch = x->config->scratch,
 		.arena = x->arena,
 	};
 }
 
-void exchange_facts(const struct exchange *x, struct facts *ret_facts)
+void exchange_info(const struct exchange *x, struct request_info *ret_info)
 {
 	const struct exchange_machine *m = machine_of_const(x);
-	const struct origin *origin = x->fetch ? fetch_origin(x->fetch) : NULL;
+	const struct demo_origin *origin = x->fetch ? fetch_origin(x->fetch) : NULL;
 
-	*ret_facts = (struct facts){
+	*ret_info = (struct request_info){
 		.request = x->request,
-		.response = x->begun ? m->response : NULL,
+		.response = x->head_sent ? m->response : NULL,
 		.conn = x->conn,
-		.client = x->client.addr ? x->client.addr : conn_from(x->conn),
+		.client = x->client.addr ? x->client.addr : conn_info_remote_addr(x->conn),
 		.request_id = x->client.id,
-		.node = x->env->node,
-		.region = x->env->region,
+		.node = x->ctx->node,
+		.region = x->ctx->region,
 		.service = x->service ? x->service->conf->name : NULL,
 		.captures = &x->captures,
 		.maps = x->maps ? &x->maps->maps : NULL,
-		.pool = x->fetch && x->route ? x->world->pools[x->pool].conf->name : NULL,
+		.pool = x->fetch && x->route ? x->config->pools[x->pool].conf->name : NULL,
 		.origin = origin ? origin_addr(origin) : NULL,
-		.status = x->begun ? m->response->status : 0,
+		.status = x->head_sent ? m->response->status : 0,
 		.request_body_bytes = m->request_bytes,
 		.response_body_bytes = x->response_bytes,
-		.wall_s = loop_wall_s(x->env->loop),
+		.wall_s = loop_wall_s(x->ctx->loop),
 		.first_byte_us = x->first_byte_us,
 		.n_tries = x->fetch ? fetch_n_tries(x->fetch) : 0,
 		.reason = x->reason,
 	};
-	m->pipeline->describe(x, ret_facts);
+	m->pipeline->describe(x, ret_info);
 }

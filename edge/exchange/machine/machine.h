@@ -28,7 +28,7 @@ enum exchange_state {
 };
 enum { EXCHANGE_N_STATES = EXCHANGE_FINISH + 1 };
 const char *exchange_state_name(enum exchange_state state);
-extern const unsigned exchange_may_follow[EXCHANGE_N_STATES]; /* bits: 1 << state */
+extern const unsigned exchange_transitions[EXCHANGE_N_STATES]; /* bits: 1 << state */
 
 typedef enum exchange_step (*exchange_step_fn)(struct exchange *x);
 
@@ -37,7 +37,7 @@ struct exchange_pipeline {
 		exchange_step_fn run, next; /* `next` follows when `run` returns STEP_NEXT */
 	} stages[EXCHANGE_N_STATES];
 	int (*filter_head)(struct exchange *x, struct http_head *head, unsigned points);
-	void (*describe)(const struct exchange *x, struct facts *facts);
+	void (*describe)(const struct exchange *x, struct request_info *info);
 };
 
 struct exchange_machine {
@@ -49,13 +49,13 @@ struct exchange_machine {
 	struct body_filter *body_filters;     /* the one nearest to the source comes first */
 	SLIST_HEAD(, exchange_cleanup) cleanups;
 	struct http_head *response; /* NULL: none yet */
-	struct span own_body;       /* the unsent part; static, or in the arena */
+	struct span local_body;       /* the unsent part; static, or in the arena */
 	struct splice_pipe *pipe;   /* owned, and lent to the responder; NULL: none */
 	uint64_t max_body_bytes;    /* of the request; 0: no limit */
 	uint64_t request_bytes, piped_bytes;
 	struct loop_task task;   /* resumes the exchange */
-	struct loop_timer total; /* the total timeout; in TUNNEL, the idle timeout */
-	SLIST_ENTRY(exchange_machine) stocked;
+	struct loop_timer timeout; /* the total timeout; in TUNNEL, the idle timeout */
+	SLIST_ENTRY(exchange_machine) free_link;
 };
 
 static inline struct exchange_machine *machine_of(struct exchange *x)

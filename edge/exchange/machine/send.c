@@ -16,7 +16,7 @@ enum exchange_step exchange_deliver(struct exchange *x, const struct response_so
 	machine_goto(x, EXCHANGE_DELIVER);
 	machine_of(x)->source = source;
 	/* Deferred, because exchange_begin() must not call the responder. */
-	loop_defer_soon(x->env->loop, &machine_of(x)->task);
+	loop_defer_soon(x->ctx->loop, &machine_of(x)->task);
 	return STEP_WAIT;
 }
 
@@ -26,12 +26,12 @@ void exchange_relay(struct exchange *x, const struct response_source *source, bo
 	machine_of(x)->source = source;
 }
 
-enum serve_coded exchange_use_encoded(struct exchange *x, enum coding coding,
+enum encoded_copy exchange_use_encoded(struct exchange *x, enum coding coding,
 				      struct http_head *head)
 {
 	const struct response_source *source = machine_of(x)->source;
 
-	return source->use_encoded ? source->use_encoded(x, coding, head) : SERVE_CODED_NONE;
+	return source->use_encoded ? source->use_encoded(x, coding, head) : ENCODED_COPY_NONE;
 }
 
 enum exchange_step machine_deliver(struct exchange *x)
@@ -53,7 +53,7 @@ void exchange_pump(struct exchange *x)
 {
 	struct exchange_machine *m = machine_of(x);
 
-	if (!x->begun)
+	if (!x->head_sent)
 		return;
 	MUST(!m->pipe || !m->pipe->bytes);
 	machine_drop_pipe(x);
@@ -70,22 +70,22 @@ void exchange_send_interim(struct exchange *x, const struct http_head *head)
 {
 	struct responder *responder = machine_of(x)->responder;
 
-	if (!x->own && (x->request->version_major > 1 || x->request->version_minor > 0))
+	if (!x->is_local && (x->request->version_major > 1 || x->request->version_minor > 0))
 		responder->ops->send_interim(responder, head);
 }
 
 void machine_touch_tunnel(struct exchange *x)
 {
 	if (machine_of(x)->state == EXCHANGE_TUNNEL)
-		loop_timer_set(&machine_of(x)->total,
-			       mono_add_ms(loop_now(x->env->loop), x->world->tunnel_idle_ms));
+		loop_timer_set(&machine_of(x)->timeout,
+			       mono_add_ms(loop_now(x->ctx->loop), x->config->tunnel_idle_ms));
 }
 
 static void open_tunnel(struct exchange *x)
 {
-	metric_add(x->env->metrics, EDGE_METRIC_TUNNELS, 1);
-	metric_move(x->env->metrics, EDGE_METRIC_TUNNELS_OPEN, 1);
-	loop_timer_stop(&machine_of(x)->total);
+	metric_add(x->ctx->metrics, EDGE_METRIC_TUNNELS, 1);
+	metric_move(x->ctx->metrics, EDGE_METRIC_TUNNELS_OPEN, 1);
+	loop_timer_stop(&machine_of(x)->timeout);
 	machine_touch_tunnel(x);
 	exchange_want_body(x);
 }
@@ -95,17 +95,17 @@ int exchange_send_head(struct exchange *x, struct http_head *head, bool end)
 	struct exchange_machine *m = machine_of(x);
 	unsigned point = !x->fetch ? ON_EDGE : x->is_rescued_out ? ON_RESCUED : ON_ORIGIN;
 
-	MUST(m->source && !x->begun);
+	MUST(m->source && !x->head_sent);
 	x->is_head_only = end;
 	/* A local response passed ON_EDGE when it was prepared. */
-	int r = m->pipeline->filter_head(x, head, x->own ? ON_SEND : point | ON_SEND);
+	int r = m->pipeline->filter_head(x, head, x->is_local ? ON_SEND : point | ON_SEND);
 	if (r < 0)
 		return err_pass(r);
 	m->response = head;
 	r = m->responder->ops->send_head(m->responder, head, end);
 	if (r < 0)
 		return err_pass(r);
-	x->begun = true;
+	x->head_sent = true;
 	if (m->state == EXCHANGE_TUNNEL)
 		open_tunnel(x);
 	return 0;
@@ -117,7 +117,7 @@ void exchange_add_body_filter(struct exchange *x, struct body_filter *filter)
 {
 	struct body_filter **last = &machine_of(x)->body_filters;
 
-	MUST(machine_of(x)->source && !x->begun && !filter->x);
+	MUST(machine_of(x)->source && !x->head_sent && !filter->x);
 	while (*last)
 		last = &(*last)->next;
 	*last = filter;
@@ -148,7 +148,7 @@ int exchange_send_body(struct exchange *x, struct chain *body, bool end)
 {
 	struct body_filter *first = machine_of(x)->body_filters;
 
-	MUST(x->begun);
+	MUST(x->head_sent);
 	machine_touch_tunnel(x);
 	return err_pass(first ? first->body(first, body, end) : send_to_responder(x, body, end));
 }
@@ -166,15 +166,15 @@ bool exchange_can_splice(const struct exchange *x)
 {
 	const struct exchange_machine *m = machine_of_const(x);
 
-	return !m->body_filters && x->env->pipes && m->state != EXCHANGE_TUNNEL &&
-	       m->responder->ops->takes_pipes && m->responder->ops->takes_pipes(m->responder);
+	return !m->body_filters && x->ctx->pipes && m->state != EXCHANGE_TUNNEL &&
+	       m->responder->ops->accepts_pipes && m->responder->ops->accepts_pipes(m->responder);
 }
 
 bool exchange_send_pipe(struct exchange *x, struct splice_pipe *pipe)
 {
 	struct exchange_machine *m = machine_of(x);
 
-	MUST(!m->pipe && !m->body_filters && !x->own);
+	MUST(!m->pipe && !m->body_filters && !x->is_local);
 	m->pipe = pipe;
 	x->response_bytes += pipe->bytes;
 	m->piped_bytes += pipe->bytes;
@@ -195,5 +195,5 @@ void machine_drop_pipe(struct exchange *x)
 		return;
 	x->response_bytes -= pipe->bytes;
 	machine_of(x)->piped_bytes -= pipe->bytes;
-	splice_give(pipe);
+	splice_release(pipe);
 }

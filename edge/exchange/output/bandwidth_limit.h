@@ -8,5 +8,5 @@
 #include "edge/exchange/machine/api.h"
 
 /* Applies every limit in the list to the response body. Errors: -ENOBUFS. */
-int pace_begin(struct exchange *x, struct guard_pace *paces);
+int bandwidth_limit_begin(struct exchange *x, struct guard_throttle *limits);
 int bandwidth_limit_on_head(struct exchange *x, const struct http_head *head);

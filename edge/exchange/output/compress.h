@@ -11,4 +11,4 @@
 
 /* Compresses the response if the route, the response and the client allow it. Another region's edge
  * has already done so for a rescued request. Errors: -ENOBUFS. */
-int send_coded_head(struct exchange *x, struct http_head *head);
+int compress_on_head(struct exchange *x, struct http_head *head);

@@ -8,74 +8,74 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 
-struct hold {
+struct response_buffer {
 	struct body_filter filter;
 	struct body_buffer buffer;
-	uint64_t max_bytes, n_given;
+	uint64_t max_bytes, n_sent;
 	bool ended; /* the origin has sent the whole body */
 };
 
-static void hold_take(struct hold *hold, struct chain *body)
+static void response_buffer_append(struct response_buffer *buf, struct chain *body)
 {
 	struct chain part = { .n = 0 };
-	uint64_t n_held = hold->buffer.n_bytes - hold->n_given;
+	uint64_t n_buffered = buf->buffer.n_bytes - buf->n_sent;
 
-	if (n_held >= hold->max_bytes || slab_is_tight(hold->filter.x->env->slab))
+	if (n_buffered >= buf->max_bytes || slab_is_tight(buf->filter.x->ctx->slab))
 		return;
-	chain_move(&part, body, hold->max_bytes - n_held);
-	if (body_buffer_take(&hold->buffer, &part) < 0) /* no block */
+	chain_move(&part, body, buf->max_bytes - n_buffered);
+	if (body_buffer_append(&buf->buffer, &part) < 0) /* no block */
 		chain_put_back(body, &part);
 }
 
-static int hold_send(struct body_filter *filter, struct chain *body, bool end)
+static int response_buffer_on_body(struct body_filter *filter, struct chain *body, bool end)
 {
-	struct hold *hold = CONTAINER_OF(filter, struct hold, filter);
+	struct response_buffer *buf = CONTAINER_OF(filter, struct response_buffer, filter);
 
-	if (body_buffer_is_dry(&hold->buffer)) {
+	if (body_buffer_is_drained(&buf->buffer)) {
 		int r = body_filter_pass(filter, body, end);
 		if (r < 0 || chain_empty(body))
 			return err_pass(r);
 	}
-	hold_take(hold, body);
-	hold->ended = end && chain_empty(body);
+	response_buffer_append(buf, body);
+	buf->ended = end && chain_empty(body);
 	return 0;
 }
 
-static int hold_push(struct body_filter *filter)
+static int response_buffer_resume(struct body_filter *filter)
 {
-	struct hold *hold = CONTAINER_OF(filter, struct hold, filter);
+	struct response_buffer *buf = CONTAINER_OF(filter, struct response_buffer, filter);
 
-	while (!body_buffer_is_dry(&hold->buffer)) {
+	while (!body_buffer_is_drained(&buf->buffer)) {
 		bool last;
-		struct chain *front = body_buffer_give(&hold->buffer, &last);
+		struct chain *front = body_buffer_next(&buf->buffer, &last);
 		size_t before = front->bytes;
-		int r = body_filter_pass(filter, front, hold->ended && last);
+		int r = body_filter_pass(filter, front, buf->ended && last);
 		if (r < 0)
 			return err_pass(r);
-		hold->n_given += before - front->bytes;
+		buf->n_sent += before - front->bytes;
 		if (!chain_empty(front))
 			break;
 	}
-	return hold->ended ? FILTER_BUSY : FILTER_READY;
+	return buf->ended ? FILTER_BUSY : FILTER_READY;
 }
 
-static void hold_end(void *filter)
+static void response_buffer_release(void *filter)
 {
-	body_buffer_fini(&CONTAINER_OF(filter, struct hold, filter)->buffer);
+	body_buffer_fini(&CONTAINER_OF(filter, struct response_buffer, filter)->buffer);
 }
 
-int hold_begin(struct exchange *x, const struct http_head *head)
+int response_buffer_on_head(struct exchange *x, const struct http_head *head)
 {
 	uint64_t max_bytes = x->route->conf->proxy.buffer_response_bytes;
-	struct hold *hold;
+	struct response_buffer *buf;
 
 	if (!max_bytes || x->is_head_only || head->body == HTTP_BODY_TUNNEL ||
-	    !(hold = ARENA_NEW(x->arena, struct hold)))
+	    !(buf = ARENA_NEW(x->arena, struct response_buffer)))
 		return 0;
-	hold->filter =
-		(struct body_filter){ .body = hold_send, .resume = hold_push, .release = hold_end };
-	hold->max_bytes = max_bytes;
-	body_buffer_init(&hold->buffer, x->env->slab, UINT64_MAX);
-	exchange_add_body_filter(x, &hold->filter);
+	buf->filter =
+		(struct body_filter){ .body = response_buffer_on_body, .resume = response_buffer_resume, .release = response_buffer_release };
+	buf->max_bytes = max_bytes;
+	body_buffer_init(&buf->buffer, x->ctx->slab, UINT64_MAX);
+	exchange_add_body_filter(x, &buf->filter);
 	return 0;
 }

@@ -14,11 +14,11 @@
 
 #define MIRROR_KIND OBJ_KIND('m', 'i', 'r', 'r')
 
-enum { MAX_ANSWER_BYTES = 1 << 20, TOTAL_MS = 60 * 1000 };
+enum { MAX_RESPONSE_BYTES = 1 << 20, TOTAL_MS = 60 * 1000 };
 
 enum mirror_state {
-	MIRROR_COPIES, /* the request is still arriving */
-	MIRROR_WHOLE,  /* it is ready to be sent */
+	MIRROR_COPYING, /* the request is still arriving */
+	MIRROR_READY,  /* it is ready to be sent */
 	MIRROR_SENT,
 	MIRROR_ENDED,
 };
@@ -27,19 +27,19 @@ struct mirror {
 	uint32_t kind;
 	enum mirror_state state;
 	LIST_ENTRY(mirror) link; /* ctx->mirrors */
-	struct exchange_env *env;
-	struct exchange_world *world; /* a reference */
+	struct worker_context *ctx;
+	struct worker_config *config; /* a reference */
 	struct exchange *exchange;    /* NULL: detached */
 	struct exchange_cleanup cleanup;
 	uint32_t pool;
-	struct pool_request choice;
+	struct pool_request pool_req;
 	struct http_head request;
 	struct addr from, to;
 	struct body_buffer body;
 	struct fetch *fetch; /* a reference; NULL: not begun */
-	uint64_t n_answered;
+	uint64_t response_bytes;
 	struct loop_task task;
-	struct loop_timer total;
+	struct loop_timer timeout;
 	struct arena arena;
 };
 
@@ -56,80 +56,80 @@ static void mirror_detach(struct mirror *mirror)
 static void mirror_free(struct mirror *mirror)
 {
 	LIST_REMOVE(mirror, link);
-	mirror->env->n_mirrors--;
+	mirror->ctx->n_mirrors--;
 	mirror_detach(mirror);
-	loop_undefer(mirror->env->loop, &mirror->task);
-	loop_timer_stop(&mirror->total);
+	loop_undefer(mirror->ctx->loop, &mirror->task);
+	loop_timer_stop(&mirror->timeout);
 	fetch_leave(mirror->fetch);
 	body_buffer_fini(&mirror->body);
-	exchange_world_unref(mirror->world);
+	worker_config_unref(mirror->config);
 	arena_fini(&mirror->arena);
 	OBJ_FREE(mirror);
 }
 
-static void count(const struct mirror *mirror, enum edge_metric metric)
+static void mirror_count(const struct mirror *mirror, enum edge_metric metric)
 {
-	metric_add(mirror->env->metrics, metric, 1);
+	metric_add(mirror->ctx->metrics, metric, 1);
 }
 
-static void end_soon(struct mirror *mirror)
+static void mirror_end_soon(struct mirror *mirror)
 {
 	mirror->state = MIRROR_ENDED;
-	loop_defer_soon(mirror->env->loop, &mirror->task);
+	loop_defer_soon(mirror->ctx->loop, &mirror->task);
 }
 
 /* ---- fetch events ---- */
 
-static void on_interim(void *arg, const struct http_head *head)
+static void on_mirror_interim(void *arg, const struct http_head *head)
 {
 	(void)arg;
 	(void)head;
 }
 
-static void on_head(void *arg, struct http_head *head, bool end)
+static void on_mirror_head(void *arg, struct http_head *head, bool end)
 {
 	struct mirror *mirror = OBJ_CAST(struct mirror, arg, MIRROR_KIND);
 
 	(void)head;
 	if (end)
-		end_soon(mirror);
+		mirror_end_soon(mirror);
 	else
 		fetch_want_body(mirror->fetch);
 }
 
-static void on_body(void *arg, struct chain *body, bool end)
+static void on_mirror_body(void *arg, struct chain *body, bool end)
 {
 	struct mirror *mirror = OBJ_CAST(struct mirror, arg, MIRROR_KIND);
 
-	mirror->n_answered += body->bytes;
+	mirror->response_bytes += body->bytes;
 	chain_clear(body);
-	if (end || mirror->n_answered > MAX_ANSWER_BYTES)
-		end_soon(mirror);
+	if (end || mirror->response_bytes > MAX_RESPONSE_BYTES)
+		mirror_end_soon(mirror);
 }
 
-static void on_pipe(void *arg, struct splice_pipe *pipe)
+static void on_mirror_pipe(void *arg, struct splice_pipe *pipe)
 {
 	(void)arg;
 	(void)pipe;
 	UNREACHABLE(); /* a mirror uses no pipes */
 }
 
-static void on_trailers(void *arg, const struct http_head *trailers)
+static void on_mirror_trailers(void *arg, const struct http_head *trailers)
 {
 	(void)arg;
 	(void)trailers;
 }
 
-static void on_ready(void *arg)
+static void on_mirror_ready(void *arg)
 {
 	struct mirror *mirror = OBJ_CAST(struct mirror, arg, MIRROR_KIND);
 	bool last = false;
 
 	while (!last) {
-		struct chain *body = body_buffer_give(&mirror->body, &last);
+		struct chain *body = body_buffer_next(&mirror->body, &last);
 		if (fetch_send_body(mirror->fetch, body, last) < 0) {
-			count(mirror, EDGE_METRIC_MIRRORS_FAILED);
-			end_soon(mirror);
+			mirror_count(mirror, EDGE_METRIC_MIRRORS_FAILED);
+			mirror_end_soon(mirror);
 			return;
 		}
 		if (!chain_empty(body))
@@ -137,25 +137,25 @@ static void on_ready(void *arg)
 	}
 }
 
-static void on_failed(void *arg, enum close_reason reason)
+static void on_mirror_failed(void *arg, enum close_reason reason)
 {
 	struct mirror *mirror = OBJ_CAST(struct mirror, arg, MIRROR_KIND);
 
 	(void)reason;
 	if (mirror->state == MIRROR_ENDED)
 		return;
-	count(mirror, EDGE_METRIC_MIRRORS_FAILED);
-	end_soon(mirror);
+	mirror_count(mirror, EDGE_METRIC_MIRRORS_FAILED);
+	mirror_end_soon(mirror);
 }
 
 static const struct fetch_events mirror_events = {
-	.on_interim = on_interim,
-	.on_head = on_head,
-	.on_body = on_body,
-	.on_pipe = on_pipe,
-	.on_trailers = on_trailers,
-	.on_ready = on_ready,
-	.on_failed = on_failed,
+	.on_interim = on_mirror_interim,
+	.on_head = on_mirror_head,
+	.on_body = on_mirror_body,
+	.on_pipe = on_mirror_pipe,
+	.on_trailers = on_mirror_trailers,
+	.on_ready = on_mirror_ready,
+	.on_failed = on_mirror_failed,
 };
 
 /* ---- its task and timer ---- */
@@ -163,10 +163,10 @@ static const struct fetch_events mirror_events = {
 static void mirror_send(struct mirror *mirror)
 {
 	const struct fetch_setup setup = {
-		.env = mirror->env,
-		.world = mirror->world,
+		.ctx = mirror->ctx,
+		.config = mirror->config,
 		.pool = mirror->pool,
-		.choice = mirror->choice,
+		.pool_req = mirror->pool_req,
 		.request = &mirror->request,
 		.events = &mirror_events,
 		.subscriber = mirror,
@@ -175,7 +175,7 @@ static void mirror_send(struct mirror *mirror)
 	};
 
 	mirror->state = MIRROR_SENT;
-	count(mirror, EDGE_METRIC_MIRRORS);
+	mirror_count(mirror, EDGE_METRIC_MIRRORS);
 	if (mirror->request.body != HTTP_BODY_NONE) {
 		mirror->request.body = mirror->body.n_bytes ? HTTP_BODY_LENGTH : HTTP_BODY_NONE;
 		mirror->request.body_length = mirror->body.n_bytes;
@@ -185,29 +185,29 @@ static void mirror_send(struct mirror *mirror)
 		mirror_free(mirror);
 }
 
-static void on_task(void *arg)
+static void on_mirror_task(void *arg)
 {
 	struct mirror *mirror = OBJ_CAST(struct mirror, arg, MIRROR_KIND);
 
-	if (mirror->state == MIRROR_WHOLE)
+	if (mirror->state == MIRROR_READY)
 		mirror_send(mirror);
 	else
 		mirror_free(mirror);
 }
 
-static void on_total_timeout(void *arg)
+static void on_mirror_timeout(void *arg)
 {
 	struct mirror *mirror = OBJ_CAST(struct mirror, arg, MIRROR_KIND);
 
-	count(mirror, mirror->fetch ? EDGE_METRIC_MIRRORS_FAILED : EDGE_METRIC_MIRRORS_DROPPED);
+	mirror_count(mirror, mirror->fetch ? EDGE_METRIC_MIRRORS_FAILED : EDGE_METRIC_MIRRORS_DROPPED);
 	mirror_free(mirror);
 }
 
 /* ---- copying --------------------------------------------------------------------------------- */
 
-static void give_up(struct mirror *mirror)
+static void mirror_drop(struct mirror *mirror)
 {
-	count(mirror, EDGE_METRIC_MIRRORS_DROPPED);
+	mirror_count(mirror, EDGE_METRIC_MIRRORS_DROPPED);
 	mirror_free(mirror);
 }
 
@@ -217,21 +217,21 @@ static void mirror_release(void *arg)
 	struct mirror *mirror = OBJ_CAST(struct mirror, arg, MIRROR_KIND);
 
 	mirror->exchange = NULL; /* the entry is already off the list */
-	give_up(mirror);
+	mirror_drop(mirror);
 }
 
-static void is_whole(struct mirror *mirror)
+static void mirror_schedule(struct mirror *mirror)
 {
 	mirror_detach(mirror);
-	mirror->state = MIRROR_WHOLE;
-	loop_defer_soon(mirror->env->loop, &mirror->task);
+	mirror->state = MIRROR_READY;
+	loop_defer_soon(mirror->ctx->loop, &mirror->task);
 }
 
 /* Returns the body without the `n_seen` bytes that were already copied. */
-static struct chain unseen(const struct chain *body, uint64_t n_seen)
+static struct chain mirror_new_bytes(const struct chain *body, uint64_t n_seen)
 {
 	struct iovec iov[CHAIN_SLICES];
-	struct chain fresh = { .n = 0 };
+	struct chain uncopied = { .n = 0 };
 	int n = chain_iov(body, iov, CHAIN_SLICES);
 
 	for (int i = 0; i < n; i++) {
@@ -239,9 +239,9 @@ static struct chain unseen(const struct chain *body, uint64_t n_seen)
 		struct span rest = span_from(bytes, MIN(n_seen, bytes.len));
 		n_seen -= bytes.len - rest.len;
 		if (rest.len) /* no owner: the bytes are copied before they are released */
-			chain_push(&fresh, (struct slice){ rest.at, (uint32_t)rest.len, NULL });
+			chain_push(&uncopied, (struct slice){ rest.at, (uint32_t)rest.len, NULL });
 	}
-	return fresh;
+	return uncopied;
 }
 
 void mirror_body(struct exchange *x, const struct chain *body, uint64_t at, bool end)
@@ -249,17 +249,17 @@ void mirror_body(struct exchange *x, const struct chain *body, uint64_t at, bool
 	struct mirror *mirror = x->mirror;
 
 	MUST(mirror->kind == MIRROR_KIND && at <= mirror->body.n_bytes);
-	struct chain fresh = unseen(body, mirror->body.n_bytes - at);
-	bool fits = !slab_is_tight(mirror->env->slab) &&
-		    body_buffer_take(&mirror->body, &fresh) == BODY_BUFFER_OK;
-	chain_clear(&fresh);
-	if (!fits)
-		give_up(mirror);
+	struct chain uncopied = mirror_new_bytes(body, mirror->body.n_bytes - at);
+	bool copied = !slab_is_tight(mirror->ctx->slab) &&
+		    body_buffer_append(&mirror->body, &uncopied) == BODY_BUFFER_OK;
+	chain_clear(&uncopied);
+	if (!copied)
+		mirror_drop(mirror);
 	else if (end)
-		is_whole(mirror);
+		mirror_schedule(mirror);
 }
 
-static int request_copy(struct exchange *x, struct mirror *mirror)
+static int mirror_copy_head(struct exchange *x, struct mirror *mirror)
 {
 	struct http_head upstream;
 	int r = rewrite_for_origin(x, &upstream);
@@ -269,50 +269,50 @@ static int request_copy(struct exchange *x, struct mirror *mirror)
 }
 
 /* Copies the part of the body that was buffered for a guard. Returns false if it does not fit. */
-static bool held_copy(const struct exchange *x, struct mirror *mirror)
+static bool mirror_copy_buffered(const struct exchange *x, struct mirror *mirror)
 {
-	return !x->buffer || (!slab_is_tight(mirror->env->slab) &&
+	return !x->buffer || (!slab_is_tight(mirror->ctx->slab) &&
 			      body_buffer_copy(&mirror->body, x->buffer) == BODY_BUFFER_OK);
 }
 
 void mirror_begin(struct exchange *x)
 {
 	const struct mirror_conf *conf = &x->route->conf->mirror;
-	struct exchange_env *env = x->env;
+	struct worker_context *ctx = x->ctx;
 
-	if (!conf->set || x->request->upgrade.len || rng_unit(&env->rng) * 100 >= conf->percent)
+	if (!conf->set || x->request->upgrade.len || rng_unit(&ctx->rng) * 100 >= conf->percent)
 		return;
 	struct mirror *mirror =
-		env->n_mirrors < MIRROR_MAX_OPEN ? OBJ_NEW(struct mirror, MIRROR_KIND) : NULL;
+		ctx->n_mirrors < MIRROR_MAX_OPEN ? OBJ_NEW(struct mirror, MIRROR_KIND) : NULL;
 	if (!mirror) {
-		metric_add(env->metrics, EDGE_METRIC_MIRRORS_DROPPED, 1);
+		metric_add(ctx->metrics, EDGE_METRIC_MIRRORS_DROPPED, 1);
 		return;
 	}
-	mirror->env = env;
-	mirror->world = exchange_world_ref(x->world);
+	mirror->ctx = ctx;
+	mirror->config = worker_config_ref(x->config);
 	mirror->pool = x->route->mirror_pool;
-	mirror->choice = choice_make(x, mirror->pool);
+	mirror->pool_req = sticky_pool_request(x, mirror->pool);
 	mirror->from = *x->client.addr;
-	mirror->to = *conn_local(x->conn);
-	mirror->task = (struct loop_task){ .fn = on_task, .arg = mirror };
-	body_buffer_init(&mirror->body, env->slab, conf->max_body_bytes);
+	mirror->to = *conn_info_local_addr(x->conn);
+	mirror->task = (struct loop_task){ .fn = on_mirror_task, .arg = mirror };
+	body_buffer_init(&mirror->body, ctx->slab, conf->max_body_bytes);
 	arena_init(&mirror->arena, HTTP_ARENA_BYTES);
-	loop_timer_init(&mirror->total, env->loop, on_total_timeout, mirror);
-	loop_timer_set(&mirror->total, mono_add_ms(loop_now(env->loop), TOTAL_MS));
-	LIST_INSERT_HEAD(&env->mirrors, mirror, link);
-	env->n_mirrors++;
+	loop_timer_init(&mirror->timeout, ctx->loop, on_mirror_timeout, mirror);
+	loop_timer_set(&mirror->timeout, mono_add_ms(loop_now(ctx->loop), TOTAL_MS));
+	LIST_INSERT_HEAD(&ctx->mirrors, mirror, link);
+	ctx->n_mirrors++;
 	mirror->exchange = x;
 	mirror->cleanup = (struct exchange_cleanup){ .release = mirror_release, .arg = mirror };
 	exchange_add_cleanup(x, &mirror->cleanup);
 	x->mirror = mirror;
-	if (request_copy(x, mirror) < 0 || !held_copy(x, mirror))
-		give_up(mirror);
-	else if (x->request->body == HTTP_BODY_NONE || x->is_held)
-		is_whole(mirror);
+	if (mirror_copy_head(x, mirror) < 0 || !mirror_copy_buffered(x, mirror))
+		mirror_drop(mirror);
+	else if (x->request->body == HTTP_BODY_NONE || x->is_buffered)
+		mirror_schedule(mirror);
 }
 
-void mirror_stop_all(struct exchange_env *env)
+void mirror_stop_all(struct worker_context *ctx)
 {
-	while (!LIST_EMPTY(&env->mirrors))
-		mirror_free(LIST_FIRST(&env->mirrors));
+	while (!LIST_EMPTY(&ctx->mirrors))
+		mirror_free(LIST_FIRST(&ctx->mirrors));
 }

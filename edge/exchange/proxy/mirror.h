@@ -18,4 +18,4 @@ void mirror_begin(struct exchange *x);
 /* Copies request body bytes. `at` is the number of bytes that the exchange has consumed so far. */
 void mirror_body(struct exchange *x, const struct chain *body, uint64_t at, bool end);
 /* Ends all copies when the worker stops. */
-void mirror_stop_all(struct exchange_env *env);
+void mirror_stop_all(struct worker_context *ctx);

@@ -23,35 +23,35 @@ static void pump_fetch(struct exchange *x)
 
 static const struct response_source fetch_source = { .pump = pump_fetch };
 
-static void on_interim(void *arg, const struct http_head *head)
+static void on_relay_interim(void *arg, const struct http_head *head)
 {
 	exchange_send_interim(OBJ_CAST(struct exchange, arg, EXCHANGE_KIND), head);
 }
 
-static void handshake_log(const struct exchange *x, const struct http_head *head)
+static void log_invalid_handshake(const struct exchange *x, const struct http_head *head)
 {
 	LOG_WARN("origin.malformed",
 		 kv_str("msg",
 			"invalid response refused: it does not complete the upgrade handshake; "
 			"check that the origin supports WebSocket and sends a correct "
 			"Sec-WebSocket-Accept"),
-		 kv_str("pool", x->world->pools[x->pool].conf->name),
+		 kv_str("pool", x->config->pools[x->pool].conf->name),
 		 kv_addr("origin", origin_addr(fetch_origin(x->fetch))), kv_bool("accepted", false),
 		 kv_uint("status", head->status));
 }
 
-static void on_head(void *arg, struct http_head *head, bool end)
+static void on_relay_head(void *arg, struct http_head *head, bool end)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 
-	if (x->own)
+	if (x->is_local)
 		return;
 	x->first_byte_us = exchange_elapsed_us(x);
 	int r = x->upgrade.len || head->body == HTTP_BODY_TUNNEL
-			? tunnel_judge(x->request, x->upstream, head, fetch_arena(x->fetch))
+			? tunnel_check_response(x->request, x->upstream, head, fetch_arena(x->fetch))
 			: TUNNEL_NONE;
 	if (r == TUNNEL_BROKEN)
-		handshake_log(x, head);
+		log_invalid_handshake(x, head);
 	if (r < 0 || r == TUNNEL_BROKEN) {
 		exchange_fail(x, r < 0 ? REASON_MEMORY : REASON_ORIGIN_MALFORMED);
 		return;
@@ -64,22 +64,22 @@ static void on_head(void *arg, struct http_head *head, bool end)
 		return;
 	}
 	if (exchange_can_splice(x))
-		fetch_use_pipes(x->fetch, x->env->pipes);
+		fetch_use_pipes(x->fetch, x->ctx->pipes);
 	if (!end)
 		fetch_want_body(x->fetch);
 }
 
-static void on_fetch_body(void *arg, struct chain *body, bool end)
+static void on_relay_body(void *arg, struct chain *body, bool end)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 
-	if (x->own)
+	if (x->is_local)
 		chain_clear(body);
 	else if (exchange_send_body(x, body, end) < 0)
 		exchange_fail(x, REASON_MEMORY);
 }
 
-static void on_fetch_pipe(void *arg, struct splice_pipe *pipe)
+static void on_relay_pipe(void *arg, struct splice_pipe *pipe)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 
@@ -87,60 +87,60 @@ static void on_fetch_pipe(void *arg, struct splice_pipe *pipe)
 		exchange_pump(x);
 }
 
-static void on_fetch_trailers(void *arg, const struct http_head *trailers)
+static void on_relay_trailers(void *arg, const struct http_head *trailers)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 
-	if (!x->own)
+	if (!x->is_local)
 		exchange_send_trailers(x, trailers);
 }
 
-static void on_ready(void *arg)
+static void on_relay_ready(void *arg)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 
-	if (!x->own)
+	if (!x->is_local)
 		exchange_want_body(x);
 }
 
-static bool on_stuck(void *arg, enum close_reason reason, bool untouched,
-		     struct fetch_detour *ret_detour)
+static bool on_relay_stuck(void *arg, enum close_reason reason, bool untouched,
+		     struct fetch_fallback *ret_detour)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 
-	return !x->own && x->world->havens && carry_on(x, reason, untouched, ret_detour);
+	return !x->is_local && x->config->rescue_targets && rescue_out_on_stuck(x, reason, untouched, ret_detour);
 }
 
-static void on_fetch_failed(void *arg, enum close_reason reason)
+static void on_relay_failed(void *arg, enum close_reason reason)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 
-	if (!x->own)
+	if (!x->is_local)
 		exchange_fail(x, rescue_out_failure_reason(x, reason));
 }
 
 static const struct fetch_events relay_events = {
-	.on_interim = on_interim,
-	.on_head = on_head,
-	.on_body = on_fetch_body,
-	.on_pipe = on_fetch_pipe,
-	.on_trailers = on_fetch_trailers,
-	.on_ready = on_ready,
-	.on_stuck = on_stuck,
-	.on_failed = on_fetch_failed,
+	.on_interim = on_relay_interim,
+	.on_head = on_relay_head,
+	.on_body = on_relay_body,
+	.on_pipe = on_relay_pipe,
+	.on_trailers = on_relay_trailers,
+	.on_ready = on_relay_ready,
+	.on_exhausted = on_relay_stuck,
+	.on_failed = on_relay_failed,
 };
 
 void relay_adopt(struct exchange *x, struct fetch *fetch, struct http_head *head, bool end)
 {
 	exchange_adopt_fetch(x, fetch);
 	fetch_hand_over(fetch, x->upstream, &relay_events, x);
-	on_head(x, head, end);
+	on_relay_head(x, head, end);
 }
 
 /* ---- the request ----------------------------------------------------------------------------- */
 
 /* A fully buffered body gets a Content-Length, so that the origin need not decode chunks. */
-static void buffer_frame(const struct exchange *x, struct http_head *upstream)
+static void set_buffered_length(const struct exchange *x, struct http_head *upstream)
 {
 	if (x->trailers)
 		return;
@@ -155,10 +155,10 @@ int relay_make_upstream(struct exchange *x)
 	if (!x->upstream)
 		return err_new(-ENOBUFS);
 	int r = rewrite_for_origin(x, x->upstream);
-	if (r == 0 && x->is_held)
-		buffer_frame(x, x->upstream);
+	if (r == 0 && x->is_buffered)
+		set_buffered_length(x, x->upstream);
 	if (r == 0 && x->upgrade.len)
-		r = tunnel_ask(x->upstream, x->upgrade, x->arena);
+		r = tunnel_request_upgrade(x->upstream, x->upgrade, x->arena);
 	return err_pass(r);
 }
 
@@ -168,25 +168,25 @@ enum exchange_step step_fetch(struct exchange *x)
 
 	if (r < 0)
 		return exchange_refuse(x, REASON_CLIENT_HEAD_LARGE);
-	if (x->world->havens)
-		carry_if_excess(x);
+	if (x->config->rescue_targets)
+		rescue_out_if_excess(x);
 	outcome_on_origin(x);
-	bool introduced = x->world->pools[x->pool].conf->proxy_protocol;
+	bool sends_proxy = x->config->pools[x->pool].conf->proxy_protocol;
 	const struct fetch_setup setup = {
-		.env = x->env,
-		.world = x->world,
+		.ctx = x->ctx,
+		.config = x->config,
 		.pool = x->pool,
-		.choice = choice_make(x, x->pool),
+		.pool_req = sticky_pool_request(x, x->pool),
 		.request = x->upstream,
 		.events = &relay_events,
 		.subscriber = x,
 		.from = x->client.addr,
-		.to = introduced ? conn_local(x->conn) : NULL,
+		.to = sends_proxy ? conn_info_local_addr(x->conn) : NULL,
 		.client = exchange_pin_client(x),
 		.body = x->buffer,
-		.body_goes_on = !x->is_held,
+		.body_is_partial = !x->is_buffered,
 		.trailers = x->trailers,
-		.detour = rescue_out_detour(x),
+		.fallback = rescue_out_detour(x),
 	};
 	return fetch_begin(&setup, &x->fetch) < 0 ? exchange_refuse(x, REASON_MEMORY) : STEP_WAIT;
 }

@@ -17,16 +17,16 @@ static const struct span websocket = { (const uint8_t *)"websocket", 9 };
 static const struct span key_name = { (const uint8_t *)"Sec-WebSocket-Key", 17 };
 static const struct span accept_name = { (const uint8_t *)"Sec-WebSocket-Accept", 20 };
 
-static struct span value_of(const struct http_head *head, struct span name)
+static struct span websocket_header(const struct http_head *head, struct span name)
 {
-	for (uint16_t i = 0; i < head->n_fields; i++) {
-		if (span_ieq(head->fields[i].name, name))
-			return head->fields[i].value;
+	for (uint16_t i = 0; i < head->n_headers; i++) {
+		if (span_ieq(head->headers[i].name, name))
+			return head->headers[i].value;
 	}
 	return SPAN_NONE;
 }
 
-static bool is_let_through(const struct route_proxy_conf *proxy, struct span protocol)
+static bool upgrade_is_allowed(const struct route_proxy_conf *proxy, struct span protocol)
 {
 	if (!proxy->upgrade_set)
 		return span_ieq(protocol, websocket);
@@ -37,7 +37,7 @@ static bool is_let_through(const struct route_proxy_conf *proxy, struct span pro
 	return false;
 }
 
-struct span tunnel_choose(const struct route_proxy_conf *proxy, const struct http_head *request)
+struct span tunnel_select_protocol(const struct route_proxy_conf *proxy, const struct http_head *request)
 {
 	struct span rest = request->upgrade, part;
 
@@ -46,13 +46,13 @@ struct span tunnel_choose(const struct route_proxy_conf *proxy, const struct htt
 	while (span_cut(&rest, ',', &part)) {
 		struct span protocol = span_trim(part);
 		if (protocol.len && protocol.len <= TUNNEL_MAX_PROTOCOL &&
-		    is_let_through(proxy, protocol))
+		    upgrade_is_allowed(proxy, protocol))
 			return protocol;
 	}
 	return SPAN_NONE;
 }
 
-static int key_add(struct http_head *upstream, struct arena *arena)
+static int websocket_add_key(struct http_head *upstream, struct arena *arena)
 {
 	char text[CRYPTO_BASE64_BYTES(KEY_BYTES)];
 	uint8_t key[KEY_BYTES];
@@ -66,16 +66,16 @@ static int key_add(struct http_head *upstream, struct arena *arena)
 			: err_new(-ENOBUFS);
 }
 
-int tunnel_ask(struct http_head *upstream, struct span protocol, struct arena *arena)
+int tunnel_request_upgrade(struct http_head *upstream, struct span protocol, struct arena *arena)
 {
 	upstream->upgrade = protocol;
-	if (!span_ieq(protocol, websocket) || value_of(upstream, key_name).len)
+	if (!span_ieq(protocol, websocket) || websocket_header(upstream, key_name).len)
 		return 0;
-	return err_pass(key_add(upstream, arena));
+	return err_pass(websocket_add_key(upstream, arena));
 }
 
 /* RFC 6455 4.2.2. Returns false without a key, or if OpenSSL fails. */
-static bool accept_make(struct span key, char ret_text[CRYPTO_BASE64_BYTES(CRYPTO_SHA1_BYTES)])
+static bool websocket_make_accept(struct span key, char ret_text[CRYPTO_BASE64_BYTES(CRYPTO_SHA1_BYTES)])
 {
 	static const char guid[] = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 	uint8_t bytes[MAX_KEY_TEXT + sizeof(guid)], hash[CRYPTO_SHA1_BYTES];
@@ -91,31 +91,31 @@ static bool accept_make(struct span key, char ret_text[CRYPTO_BASE64_BYTES(CRYPT
 }
 
 /* HTTP/2 has no key to check. */
-static bool is_accepted(const struct http_head *upstream, const struct http_head *response)
+static bool websocket_is_accepted(const struct http_head *upstream, const struct http_head *response)
 {
 	char expected[CRYPTO_BASE64_BYTES(CRYPTO_SHA1_BYTES)];
 
 	if (response->version_major > 1)
 		return true;
-	return accept_make(value_of(upstream, key_name), expected) &&
-	       span_eq(value_of(response, accept_name), span_str(expected));
+	return websocket_make_accept(websocket_header(upstream, key_name), expected) &&
+	       span_eq(websocket_header(response, accept_name), span_str(expected));
 }
 
 /* Replaces the origin's Sec-WebSocket-Accept with one for the client's key, if it sent one. */
-static int accept_renew(const struct http_head *request, struct http_head *response,
+static int websocket_set_accept(const struct http_head *request, struct http_head *response,
 			struct arena *arena)
 {
 	char text[CRYPTO_BASE64_BYTES(CRYPTO_SHA1_BYTES)];
 
 	http_head_remove_other(response, accept_name);
-	if (!accept_make(value_of(request, key_name), text))
+	if (!websocket_make_accept(websocket_header(request, key_name), text))
 		return 0;
 	struct span value = arena_copy(arena, span_str(text));
 	return value.at ? err_pass(http_head_add_other(response, accept_name, value))
 			: err_new(-ENOBUFS);
 }
 
-int tunnel_judge(const struct http_head *request, const struct http_head *upstream,
+int tunnel_check_response(const struct http_head *request, const struct http_head *upstream,
 		 struct http_head *response, struct arena *arena)
 {
 	if (response->body != HTTP_BODY_TUNNEL) {
@@ -129,8 +129,8 @@ int tunnel_judge(const struct http_head *request, const struct http_head *upstre
 	response->upgrade = upstream->upgrade;
 	if (!span_ieq(upstream->upgrade, websocket))
 		return TUNNEL_OPEN;
-	if (!is_accepted(upstream, response))
+	if (!websocket_is_accepted(upstream, response))
 		return TUNNEL_BROKEN;
-	int r = accept_renew(request, response, arena);
+	int r = websocket_set_accept(request, response, arena);
 	return r < 0 ? err_pass(r) : TUNNEL_OPEN;
 }

@@ -10,81 +10,81 @@
 
 /* Removes and parses the header. Returns NULL if it is missing, invalid or repeated (a second hop).
  */
-static const struct marker *marker_take(struct exchange *x)
+static const struct rescue_header *take_rescue_header(struct exchange *x)
 {
-	const struct http_field *field = http_head_find(x->request, HTTP_NAME_MERIDIAN_RESCUE);
-	struct marker *marker = arena_take(x->arena, sizeof(*marker));
-	uint16_t n_fields = x->request->n_fields;
-	bool is_read = field && marker && marker_read(field->value, x->arena, marker);
+	const struct http_header *header = http_head_find(x->request, HTTP_NAME_MERIDIAN_RESCUE);
+	struct rescue_header *parsed = arena_take(x->arena, sizeof(*parsed));
+	uint16_t n_headers = x->request->n_headers;
+	bool is_valid = header && parsed && rescue_header_read(header->value, x->arena, parsed);
 
 	http_head_remove(x->request, HTTP_NAME_MERIDIAN_RESCUE);
-	return is_read && x->request->n_fields + 1 == n_fields ? marker : NULL;
+	return is_valid && x->request->n_headers + 1 == n_headers ? parsed : NULL;
 }
 
-static void client_take(struct exchange *x)
+static void adopt_rescued_client(struct exchange *x)
 {
-	x->conn = &x->marker->conn.info;
-	x->client = x->marker->client;
-	if (!x->world->forward->client.request_id)
+	x->conn = &x->rescue_header->conn.info;
+	x->client = x->rescue_header->client;
+	if (!x->config->forward->client.request_id)
 		x->client.id = SPAN_NONE;
-	x->request->scheme = conn_is_tls(x->conn) ? SPAN_LIT("https") : SPAN_LIT("http");
+	x->request->scheme = conn_info_is_tls(x->conn) ? SPAN_LIT("https") : SPAN_LIT("http");
 	if (x->request->upgrade.len) /* a tunnel's handshake depends on this hop's version */
 		return;
-	x->request->version_major = x->marker->version_major;
-	x->request->version_minor = x->marker->version_minor;
+	x->request->version_major = x->rescue_header->version_major;
+	x->request->version_minor = x->rescue_header->version_minor;
 }
 
-enum close_reason guest_arrive(struct exchange *x)
+enum close_reason rescue_in_accept(struct exchange *x)
 {
-	struct havens *havens = x->world->havens;
+	struct rescue_targets *targets = x->config->rescue_targets;
 
-	x->client.addr = conn_from(x->conn);
-	if (!havens)
+	x->client.addr = conn_info_remote_addr(x->conn);
+	if (!targets)
 		return REASON_RESCUE_DECLINED;
-	if (havens_believe(havens, x->guest) && x->request->method != HTTP_METHOD_CONNECT)
-		x->marker = marker_take(x);
-	if (!x->marker)
+	if (rescue_targets_trust(targets, x->from_edge) && x->request->method != HTTP_METHOD_CONNECT)
+		x->rescue_header = take_rescue_header(x);
+	if (!x->rescue_header)
 		return REASON_RESCUE_UNTRUSTED;
-	client_take(x);
-	x->service = service_find(x->world->services, x->request->host);
-	bool is_taken = x->service && x->service->conf->rescue &&
-			span_eq(span_str(x->service->conf->name), x->marker->service) &&
-			havens_take(havens, exchange_service_at(x));
-	return is_taken ? REASON_DONE : REASON_RESCUE_DECLINED;
+	adopt_rescued_client(x);
+	x->service = service_find(x->config->services, x->request->host);
+	bool is_accepted = x->service && x->service->conf->rescue &&
+			span_eq(span_str(x->service->conf->name), x->rescue_header->service) &&
+			rescue_targets_accept(targets, exchange_service_at(x));
+	return is_accepted ? REASON_DONE : REASON_RESCUE_DECLINED;
 }
 
 /* Declining means that the request is safe to repeat, and that another edge may do better. */
-static bool is_declined(const struct exchange *x)
+static bool rescue_is_declined(const struct exchange *x)
 {
-	return !x->marker || x->reason == REASON_RESCUE_DECLINED || x->reason == REASON_NO_ROUTE ||
+	return !x->rescue_header || x->reason == REASON_RESCUE_DECLINED || x->reason == REASON_NO_ROUTE ||
 	       x->reason == REASON_OVERLOADED || retry_was_unsent(x->reason);
 }
 
-int guest_head_finish(const struct exchange *x, struct http_head *head)
+int rescue_in_on_head(const struct exchange *x, struct http_head *head)
 {
-	if (!x->guest)
+	if (!x->from_edge)
 		return 0;
 	http_head_remove(head, HTTP_NAME_MERIDIAN_RESCUE); /* an origin must not cause a retry */
-	if (!is_declined(x))
+	if (!rescue_is_declined(x))
 		return 0;
 	return err_pass(
-		http_head_add(head, HTTP_NAME_MERIDIAN_RESCUE, span_str(reason_word(x->reason))));
+		http_head_add(head, HTTP_NAME_MERIDIAN_RESCUE, span_str(reason_name(x->reason))));
 }
 
-void guest_count(const struct exchange *x)
+void rescue_in_count(const struct exchange *x)
 {
-	if (x->guest)
-		metric_add(x->env->metrics,
-			   is_declined(x) ? EDGE_METRIC_RESCUE_DECLINED : EDGE_METRIC_RESCUE_TAKEN,
+	if (x->from_edge)
+		metric_add(x->ctx->metrics,
+			   rescue_is_declined(x) ? EDGE_METRIC_RESCUE_DECLINED : EDGE_METRIC_RESCUE_TAKEN,
 			   1);
 }
 
-void rescue_in_describe(const struct exchange *x, struct facts *facts)
+void rescue_in_describe(const struct exchange *x, struct request_info *info)
 {
-	if (!x->guest)
+	if (!x->from_edge)
 		return;
-	facts->rescue = "from";
-	facts->rescue_with = x->guest->name;
-	if (x->marker && !facts->identity) /* this edge's guards take precedence */
-		facts->identity = &x->marker->identity;
+	info->rescue = "from";
+	info->rescue_with = x->from_edge->name;
+	if (x->rescue_header && !info->identity) /* this edge's guards take precedence */
+		info->identity = &x->rescue_header->identity;
 }

@@ -12,8 +12,8 @@
 
 /* Identifies the client and the service, and replaces x->conn with the original client's
  * connection. Returns REASON_DONE on success. */
-enum close_reason guest_arrive(struct exchange *x);
+enum close_reason rescue_in_accept(struct exchange *x);
 /* Marks a declined response. It must follow the header rules. Errors: -ENOBUFS. */
-int guest_head_finish(const struct exchange *x, struct http_head *head);
-void guest_count(const struct exchange *x);
-void rescue_in_describe(const struct exchange *x, struct facts *facts);
+int rescue_in_on_head(const struct exchange *x, struct http_head *head);
+void rescue_in_count(const struct exchange *x);
+void rescue_in_describe(const struct exchange *x, struct request_info *info);

@@ -12,54 +12,54 @@
 #include "edge/rescue/targets.h"
 
 /* In the order of their metrics. */
-enum carry_cause { CARRY_NO_ORIGIN, CARRY_DRAINED, CARRY_EXCESS, CARRY_ERRORS };
+enum rescue_cause { RESCUE_OUT_NO_ORIGIN, RESCUE_OUT_DRAINED, RESCUE_OUT_EXCESS, RESCUE_OUT_ERRORS };
 
-struct carry {
-	enum carry_cause cause;
-	enum close_reason at_home; /* REASON_DONE: the local origins were not tried */
-	struct haven *haven;       /* NULL: this region */
+struct rescue_out {
+	enum rescue_cause cause;
+	enum close_reason local_failure; /* REASON_DONE: the local origins were not tried */
+	struct rescue_target *target;       /* NULL: this region */
 	bool is_answered;          /* by the target */
-	struct havens_tried tried;
-	struct fetch_detour detour; /* its request is NULL until it is built */
+	struct rescue_tried tried;
+	struct fetch_fallback detour; /* its request is NULL until it is built */
 };
 
 /* ---- the forwarded request ---- */
 
-static bool marker_add(struct exchange *x, struct http_head *head)
+static bool add_rescue_header(struct exchange *x, struct http_head *head)
 {
-	struct marker marker = {
+	struct rescue_header header = {
 		.service = span_str(x->service->conf->name),
-		.guards = admission_names(x),
+		.guards = guard_stage_names(x),
 		.client = x->client,
 		.version_major = x->request->version_major,
 		.version_minor = x->request->version_minor,
 	};
 
-	if (x->admission)
-		marker.identity = *admission_identity(x);
-	conn_info_copy(x->conn, x->arena, &marker.conn);
-	struct span text = marker_write(&marker, x->arena);
-	return marker.guards.at && text.len &&
+	if (x->guards)
+		header.identity = *guard_stage_identity(x);
+	conn_info_copy(x->conn, x->arena, &header.conn);
+	struct span text = rescue_header_write(&header, x->arena);
+	return header.guards.at && text.len &&
 	       http_head_set(head, HTTP_NAME_MERIDIAN_RESCUE, text) == 0;
 }
 
 /* Returns NULL if the arena is full. */
-static const struct http_head *request_make(struct exchange *x)
+static const struct http_head *build_rescue_request(struct exchange *x)
 {
 	struct http_head *head = arena_take(x->arena, sizeof(*head));
-	size_t n = x->request->n_fields;
-	struct http_field *fields = arena_take(x->arena, (n + 1) * sizeof(*fields));
+	size_t n = x->request->n_headers;
+	struct http_header *headers = arena_take(x->arena, (n + 1) * sizeof(*headers));
 
-	if (!head || !fields)
+	if (!head || !headers)
 		return NULL;
 	*head = *x->request;
 	for (size_t i = 0; i < n; i++)
-		fields[i] = head->fields[i];
-	head->fields = fields;
-	head->max_fields = (uint16_t)(n + 1);
+		headers[i] = head->headers[i];
+	head->headers = headers;
+	head->max_headers = (uint16_t)(n + 1);
 	head->expects_continue = false; /* this edge answers it */
 	head->upgrade = x->upgrade;
-	return marker_add(x, head) ? head : NULL;
+	return add_rescue_header(x, head) ? head : NULL;
 }
 
 /* ---- eligibility ---- */
@@ -69,133 +69,133 @@ static const struct http_head *request_make(struct exchange *x)
 static bool keeps_route(const struct exchange *x)
 {
 	struct match_request request = exchange_match_request(x);
-	struct facts_captures captures;
+	struct request_captures captures;
 	const struct route *route;
 
-	return !x->admission ||
+	return !x->guards ||
 	       (route_find(&x->service->routes, &request, &route, &captures) == ROUTE_FOUND &&
 		route == x->route);
 }
 
 /* HTTP/2 needs a host, and its upgrade arrives as a GET, which must be what the guards checked. */
-static bool fits_http2(const struct exchange *x)
+static bool is_valid_in_http2(const struct exchange *x)
 {
 	return x->request->authority.len &&
 	       (!x->upgrade.len || x->request->method == HTTP_METHOD_GET);
 }
 
 /* Returns false if the request must never be forwarded. A probe must test this region. */
-static bool begin(struct exchange *x, enum carry_cause cause)
+static bool rescue_out_begin(struct exchange *x, enum rescue_cause cause)
 {
-	if (!x->carry && !x->guest && x->service->conf->rescue && fits_http2(x) &&
+	if (!x->rescue && !x->from_edge && x->service->conf->rescue && is_valid_in_http2(x) &&
 	    !exchange_is_probe(x) && keeps_route(x))
-		x->carry = ARENA_NEW(x->arena, struct carry);
-	if (x->carry)
-		x->carry->cause = cause;
-	return x->carry != NULL;
+		x->rescue = ARENA_NEW(x->arena, struct rescue_out);
+	if (x->rescue)
+		x->rescue->cause = cause;
+	return x->rescue != NULL;
 }
 
-static void move_on(struct exchange *x)
+static void try_next_target(struct exchange *x)
 {
-	struct carry *carry = x->carry;
-	struct haven *haven = havens_next(x->world->havens, exchange_service_at(x),
-					  carry->at_home != REASON_DONE, &carry->tried);
+	struct rescue_out *rescue = x->rescue;
+	struct rescue_target *target = rescue_targets_next(x->config->rescue_targets, exchange_service_at(x),
+					  rescue->local_failure != REASON_DONE, &rescue->tried);
 
-	if (haven && !carry->detour.request)
-		carry->detour.request = request_make(x);
-	carry->haven = carry->detour.request ? haven : NULL;
-	x->is_rescued_out = carry->haven != NULL;
-	carry->detour.pool = haven ? &haven->pool : NULL;
+	if (target && !rescue->detour.request)
+		rescue->detour.request = build_rescue_request(x);
+	rescue->target = rescue->detour.request ? target : NULL;
+	x->is_rescued_out = rescue->target != NULL;
+	rescue->detour.pool = target ? &target->pool : NULL;
 }
 
 /* The route's own pool decides what may be retried, wherever the request failed. */
-static bool may_repeat(const struct exchange *x, enum close_reason reason, bool untouched)
+static bool rescue_may_retry(const struct exchange *x, enum close_reason reason, bool untouched)
 {
-	const struct retry_case what = { .cause = retry_cause_of(reason, untouched),
+	const struct retry_attempt what = { .cause = retry_cause_of(reason, untouched),
 					 .method = x->request->method };
 
 	return retry_was_unsent(reason) || what.cause == RETRY_REFUSED_STREAM ||
-	       retry_judge(&x->world->pools[x->pool].retry, &what) != RETRY_NOT;
+	       retry_decide(&x->config->pools[x->pool].retry, &what) != RETRY_DENIED;
 }
 
 /* ---- causes ---- */
 
-void carry_if_drained(struct exchange *x)
+void rescue_out_if_drained(struct exchange *x)
 {
-	if (havens_is_drained(x->world->havens, exchange_service_at(x)) && begin(x, CARRY_DRAINED))
-		move_on(x);
+	if (rescue_targets_is_drained(x->config->rescue_targets, exchange_service_at(x)) && rescue_out_begin(x, RESCUE_OUT_DRAINED))
+		try_next_target(x);
 }
 
 /* A client with a session at an origin cannot send some of its requests elsewhere. */
 static bool has_session(const struct exchange *x)
 {
-	return x->world->pools[x->pool].conf->sticky.set || exchange_has_connection_auth(x);
+	return x->config->pools[x->pool].conf->sticky.set || exchange_has_connection_auth(x);
 }
 
-void carry_if_failing(struct exchange *x)
+void rescue_out_if_failing(struct exchange *x)
 {
-	uint32_t forward = havens_forward(x->world->havens, exchange_service_at(x));
+	uint32_t forward = rescue_targets_forward(x->config->rescue_targets, exchange_service_at(x));
 
-	if (forward && !x->carry && rng_below(&x->env->rng, RESCUE_FORWARD_ALL) < forward &&
-	    (forward == RESCUE_FORWARD_ALL || !has_session(x)) && begin(x, CARRY_ERRORS))
-		move_on(x);
+	if (forward && !x->rescue && rng_below(&x->ctx->rng, RESCUE_FORWARD_ALL) < forward &&
+	    (forward == RESCUE_FORWARD_ALL || !has_session(x)) && rescue_out_begin(x, RESCUE_OUT_ERRORS))
+		try_next_target(x);
 }
 
-void carry_if_excess(struct exchange *x)
+void rescue_out_if_excess(struct exchange *x)
 {
-	uint32_t excess = havens_excess(x->world->havens, exchange_service_at(x));
+	uint32_t excess = rescue_targets_excess(x->config->rescue_targets, exchange_service_at(x));
 
-	if (excess && !x->carry && rng_below(&x->env->rng, BUDGET_WHOLE) < excess &&
-	    !has_session(x) && begin(x, CARRY_EXCESS))
-		move_on(x);
+	if (excess && !x->rescue && rng_below(&x->ctx->rng, BUDGET_SCALE) < excess &&
+	    !has_session(x) && rescue_out_begin(x, RESCUE_OUT_EXCESS))
+		try_next_target(x);
 }
 
-static void leave_home(struct exchange *x, enum close_reason reason)
+static void rescue_after_failure(struct exchange *x, enum close_reason reason)
 {
-	if (!begin(x, CARRY_NO_ORIGIN))
+	if (!rescue_out_begin(x, RESCUE_OUT_NO_ORIGIN))
 		return;
-	x->carry->at_home = reason;
-	move_on(x);
+	x->rescue->local_failure = reason;
+	try_next_target(x);
 }
 
-bool carry_if_failed(struct exchange *x, enum close_reason reason, bool untouched)
+bool rescue_out_if_failed(struct exchange *x, enum close_reason reason, bool untouched)
 {
-	if (x->world->havens && may_repeat(x, reason, untouched))
-		leave_home(x, reason);
+	if (x->config->rescue_targets && rescue_may_retry(x, reason, untouched))
+		rescue_after_failure(x, reason);
 	return x->is_rescued_out;
 }
 
-bool carry_on(struct exchange *x, enum close_reason reason, bool untouched,
-	      struct fetch_detour *ret_detour)
+bool rescue_out_on_stuck(struct exchange *x, enum close_reason reason, bool untouched,
+	      struct fetch_fallback *ret_detour)
 {
-	if (!may_repeat(x, reason, untouched))
+	if (!rescue_may_retry(x, reason, untouched))
 		return false;
 	if (x->is_rescued_out) {
 		if (retry_cause_of(reason, untouched) == RETRY_CONNECT_FAILURE)
-			haven_shun(x->carry->haven, loop_now(x->env->loop));
-		move_on(x);
+			rescue_target_back_off(x->rescue->target, loop_now(x->ctx->loop));
+		try_next_target(x);
 	} else {
-		leave_home(x, reason);
+		rescue_after_failure(x, reason);
 	}
 	if (x->is_rescued_out)
-		*ret_detour = x->carry->detour;
-	else if (x->carry && x->carry->at_home == REASON_DONE)
-		*ret_detour = (struct fetch_detour){ &x->world->pools[x->pool], x->upstream };
+		*ret_detour = x->rescue->detour;
+	else if (x->rescue && x->rescue->local_failure == REASON_DONE)
+		*ret_detour = (struct fetch_fallback){ &x->config->pools[x->pool], x->upstream };
 	else
 		return false;
 	return true;
 }
 
-const struct fetch_detour *rescue_out_detour(const struct exchange *x)
+const struct fetch_fallback *rescue_out_detour(const struct exchange *x)
 {
-	return x->is_rescued_out ? &x->carry->detour : NULL;
+	return x->is_rescued_out ? &x->rescue->detour : NULL;
 }
 
 enum close_reason rescue_out_failure_reason(const struct exchange *x, enum close_reason reason)
 {
-	bool is_back = x->carry && !x->is_rescued_out && x->carry->at_home != REASON_DONE;
+	bool is_back = x->rescue && !x->is_rescued_out && x->rescue->local_failure != REASON_DONE;
 
-	return is_back ? x->carry->at_home : reason;
+	return is_back ? x->rescue->local_failure : reason;
 }
 
 /* ---- output filter hooks ---- */
@@ -203,32 +203,32 @@ enum close_reason rescue_out_failure_reason(const struct exchange *x, enum close
 int rescue_out_on_head(struct exchange *x, const struct http_head *head)
 {
 	(void)head;
-	x->carry->is_answered = true;
+	x->rescue->is_answered = true;
 	return 0;
 }
 
-void carry_facts(const struct exchange *x, struct facts *facts)
+void rescue_out_describe(const struct exchange *x, struct request_info *info)
 {
-	static const char *const words[] = {
-		[CARRY_NO_ORIGIN] = "no-origin",
-		[CARRY_DRAINED] = "drained",
-		[CARRY_EXCESS] = "excess",
-		[CARRY_ERRORS] = "errors",
+	static const char *const names[] = {
+		[RESCUE_OUT_NO_ORIGIN] = "no-origin",
+		[RESCUE_OUT_DRAINED] = "drained",
+		[RESCUE_OUT_EXCESS] = "excess",
+		[RESCUE_OUT_ERRORS] = "errors",
 	};
 
 	if (!x->is_rescued_out || !x->fetch)
 		return;
-	facts->rescue = words[x->carry->cause];
-	facts->rescue_with = x->carry->haven->region;
+	info->rescue = names[x->rescue->cause];
+	info->rescue_with = x->rescue->target->region;
 }
 
-void carry_count(const struct exchange *x)
+void rescue_out_count(const struct exchange *x)
 {
-	if (!x->carry)
+	if (!x->rescue)
 		return;
-	if (x->carry->is_answered)
-		metric_add(x->env->metrics, (size_t)EDGE_METRIC_RESCUED_NO_ORIGIN + x->carry->cause,
+	if (x->rescue->is_answered)
+		metric_add(x->ctx->metrics, (size_t)EDGE_METRIC_RESCUED_NO_ORIGIN + x->rescue->cause,
 			   1);
 	else
-		metric_add(x->env->metrics, EDGE_METRIC_RESCUE_MISSED, 1);
+		metric_add(x->ctx->metrics, EDGE_METRIC_RESCUE_MISSED, 1);
 }

@@ -11,20 +11,20 @@
 #include "edge/exchange/machine/api.h"
 
 /* The checks before the fetch, one for each cause. Each may set x->is_rescued_out. */
-void carry_if_drained(struct exchange *x);
-void carry_if_failing(struct exchange *x);
-void carry_if_excess(struct exchange *x);
+void rescue_out_if_drained(struct exchange *x);
+void rescue_out_if_failing(struct exchange *x);
+void rescue_out_if_excess(struct exchange *x);
 /* A cache fill has failed. `untouched`: it was another request's. Returns x->is_rescued_out. */
-bool carry_if_failed(struct exchange *x, enum close_reason reason, bool untouched);
+bool rescue_out_if_failed(struct exchange *x, enum close_reason reason, bool untouched);
 /* Implements fetch_events.on_stuck. */
-bool carry_on(struct exchange *x, enum close_reason reason, bool untouched,
-	      struct fetch_detour *ret_detour);
+bool rescue_out_on_stuck(struct exchange *x, enum close_reason reason, bool untouched,
+	      struct fetch_fallback *ret_detour);
 
 /* For fetch_setup.detour. */
-const struct fetch_detour *rescue_out_detour(const struct exchange *x);
+const struct fetch_fallback *rescue_out_detour(const struct exchange *x);
 /* If no other region could help, the local origins' failure replaces the fetch's last one. */
 enum close_reason rescue_out_failure_reason(const struct exchange *x, enum close_reason reason);
 
 int rescue_out_on_head(struct exchange *x, const struct http_head *head);
-void carry_facts(const struct exchange *x, struct facts *facts);
-void carry_count(const struct exchange *x);
+void rescue_out_describe(const struct exchange *x, struct request_info *info);
+void rescue_out_count(const struct exchange *x);

@@ -16,15 +16,15 @@ int brownouts_new(size_t n_services, struct brownout **ret_brownouts)
 
 uint64_t brownout_drill_client(const struct exchange *x)
 {
-	if (!x->world->brownouts ||
-	    !atomic_load_explicit(&x->world->brownouts[exchange_service_at(x)].has_origin_fault,
+	if (!x->config->brownouts ||
+	    !atomic_load_explicit(&x->config->brownouts[exchange_service_at(x)].has_origin_fault,
 				  memory_order_relaxed))
 		return 0;
-	for (size_t i = 0; i < x->request->n_fields; i++) {
-		const struct http_field *field = &x->request->fields[i];
+	for (size_t i = 0; i < x->request->n_headers; i++) {
+		const struct http_header *header = &x->request->headers[i];
 
-		if (span_ieq(field->name, SPAN_LIT("Meridian-Drill-Client")))
-			return hash_fixed(field->value, 0);
+		if (span_ieq(header->name, SPAN_LIT("Meridian-Drill-Client")))
+			return hash_fixed(header->value, 0);
 	}
 	return 0;
 }
@@ -36,10 +36,10 @@ struct brownout_delay {
 
 static enum exchange_step inject_error(struct exchange *x)
 {
-	const struct brownout *its = &x->world->brownouts[exchange_service_at(x)];
-	uint32_t error_pct = atomic_load_explicit(&its->error_pct, memory_order_relaxed);
+	const struct brownout *brownout = &x->config->brownouts[exchange_service_at(x)];
+	uint32_t error_pct = atomic_load_explicit(&brownout->error_pct, memory_order_relaxed);
 
-	return rng_below(&x->env->rng, 100) < error_pct ? exchange_refuse(x, REASON_DRILL)
+	return rng_below(&x->ctx->rng, 100) < error_pct ? exchange_refuse(x, REASON_DRILL)
 							: STEP_NEXT;
 }
 
@@ -57,13 +57,13 @@ static void stop_delay_timer(void *timer)
 
 enum exchange_step step_stall(struct exchange *x)
 {
-	const struct brownout *its = &x->world->brownouts[exchange_service_at(x)];
-	uint32_t latency_ms = atomic_load_explicit(&its->latency_ms, memory_order_relaxed);
+	const struct brownout *brownout = &x->config->brownouts[exchange_service_at(x)];
+	uint32_t latency_ms = atomic_load_explicit(&brownout->latency_ms, memory_order_relaxed);
 	struct brownout_delay *delay;
 
 	if (!latency_ms || !(delay = ARENA_NEW(x->arena, struct brownout_delay)))
 		return inject_error(x);
-	loop_timer_init(&delay->timer, x->env->loop, on_delay_timer, x);
+	loop_timer_init(&delay->timer, x->ctx->loop, on_delay_timer, x);
 	loop_timer_set(&delay->timer, mono_add_ms(x->began_at, latency_ms));
 	delay->cleanup = (struct exchange_cleanup){ .release = stop_delay_timer,
 						    .cancel = stop_delay_timer,

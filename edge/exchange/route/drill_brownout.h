@@ -17,11 +17,11 @@ int brownouts_new(size_t n_services, struct brownout **ret_brownouts);
 
 static inline bool brownout_is_on(const struct exchange *x)
 {
-	if (!x->world->brownouts)
+	if (!x->config->brownouts)
 		return false;
-	const struct brownout *its = &x->world->brownouts[exchange_service_at(x)];
-	return atomic_load_explicit(&its->latency_ms, memory_order_relaxed) |
-	       atomic_load_explicit(&its->error_pct, memory_order_relaxed);
+	const struct brownout *brownout = &x->config->brownouts[exchange_service_at(x)];
+	return atomic_load_explicit(&brownout->latency_ms, memory_order_relaxed) |
+	       atomic_load_explicit(&brownout->error_pct, memory_order_relaxed);
 }
 
 /* A drill's synthetic clients share one source address, but stand for clients in many networks.

@@ -12,167 +12,167 @@
 
 /* ---- the request ----------------------------------------------------------------------------- */
 
-static bool has_request_fields(const struct exchange *x)
+static bool has_request_rules(const struct exchange *x)
 {
-	return x->service->request_fields || x->route->request_fields;
+	return x->service->request_rules || x->route->request_rules;
 }
 
-static void request_facts(const struct exchange *x, struct facts *ret_facts)
+static void info_with_pool(const struct exchange *x, struct request_info *ret_info)
 {
-	exchange_facts(x, ret_facts);
+	exchange_info(x, ret_info);
 	if (x->route->conf->proxy.set)
-		ret_facts->pool = x->world->pools[x->pool].conf->name;
+		ret_info->pool = x->config->pools[x->pool].conf->name;
 }
 
-static int request_change(const struct exchange *x, struct http_head *head)
+static int apply_request_rules(const struct exchange *x, struct http_head *head)
 {
-	struct facts facts;
+	struct request_info info;
 
-	request_facts(x, &facts);
-	int r = fields_apply(x->service->request_fields, &facts, head);
-	return r < 0 ? err_pass(r) : err_pass(fields_apply(x->route->request_fields, &facts, head));
+	info_with_pool(x, &info);
+	int r = header_rules_apply(x->service->request_rules, &info, head);
+	return r < 0 ? err_pass(r) : err_pass(header_rules_apply(x->route->request_rules, &info, head));
 }
 
 /* Expands a configured Host header. An empty result keeps the client's. */
-static int authority_make(struct exchange *x)
+static int rewrite_host(struct exchange *x)
 {
-	const struct var_template *host = fields_host(x->route->request_fields);
+	const struct var_template *host = header_rules_host(x->route->request_rules);
 	struct http_host parsed;
-	struct facts facts;
+	struct request_info info;
 
 	if (!host)
-		host = fields_host(x->service->request_fields);
+		host = header_rules_host(x->service->request_rules);
 	if (!host)
-		return ALTER_DONE;
-	request_facts(x, &facts);
-	struct span text = var_expand(host, &facts, x->arena);
+		return REWRITE_STAGE_OK;
+	info_with_pool(x, &info);
+	struct span text = var_expand(host, &info, x->arena);
 	if (!text.at)
 		return err_new(-ENOBUFS);
 	if (text.len == 0)
-		return ALTER_DONE;
+		return REWRITE_STAGE_OK;
 	int r = http_host_parse(text, x->arena, &parsed);
 	if (r != HTTP_HOST_OK)
-		return r < 0 ? err_pass(r) : ALTER_REFUSED;
+		return r < 0 ? err_pass(r) : REWRITE_STAGE_INVALID;
 	x->authority = parsed.authority;
-	return ALTER_DONE;
+	return REWRITE_STAGE_OK;
 }
 
 /* Builds the request as the cache sees it. */
-static int asked_make(struct exchange *x)
+static int build_cache_request(struct exchange *x)
 {
-	enum { ROOM_FIELDS = 8 };
-	size_t n_max = MIN((size_t)x->request->n_fields + ROOM_FIELDS, (size_t)HTTP_MAX_FIELDS);
-	struct http_head *asked = arena_take(x->arena, sizeof(*asked));
-	struct http_field *fields = arena_take(x->arena, n_max * sizeof(*fields));
+	enum { SPARE_HEADERS = 8 };
+	size_t n_max = MIN((size_t)x->request->n_headers + SPARE_HEADERS, (size_t)HTTP_MAX_HEADERS);
+	struct http_head *head = arena_take(x->arena, sizeof(*head));
+	struct http_header *headers = arena_take(x->arena, n_max * sizeof(*headers));
 
-	if (!asked || !fields)
+	if (!head || !headers)
 		return err_new(-ENOBUFS);
-	*asked = *x->request;
-	asked->arena = x->arena;
-	asked->fields = fields;
-	asked->max_fields = (uint16_t)n_max;
-	memcpy(fields, x->request->fields, x->request->n_fields * sizeof(*fields));
-	x->asked = asked;
-	return err_pass(request_change(x, asked));
+	*head = *x->request;
+	head->arena = x->arena;
+	head->headers = headers;
+	head->max_headers = (uint16_t)n_max;
+	memcpy(headers, x->request->headers, x->request->n_headers * sizeof(*headers));
+	x->cache_req = head;
+	return err_pass(apply_request_rules(x, head));
 }
 
-static int url_make(struct exchange *x)
+static int rewrite_request_url(struct exchange *x)
 {
-	struct facts facts;
+	struct request_info info;
 
 	if (!x->route->rewrite || !span_starts(x->request->path, SPAN_LIT("/")))
-		return ALTER_DONE;
-	request_facts(x, &facts);
-	switch (rewrite_target(x->route->rewrite, x->request, &facts, x->arena, &x->to)) {
+		return REWRITE_STAGE_OK;
+	info_with_pool(x, &info);
+	switch (rewrite_target(x->route->rewrite, x->request, &info, x->arena, &x->url)) {
 	case REWRITE_DONE:
-		return ALTER_DONE;
-	case REWRITE_CLIMBS:
-		return ALTER_REFUSED;
+		return REWRITE_STAGE_OK;
+	case REWRITE_TRAVERSAL:
+		return REWRITE_STAGE_INVALID;
 	default:
 		return err_new(-ENOBUFS);
 	}
 }
 
-int alter_begin(struct exchange *x)
+int rewrite_stage_begin(struct exchange *x)
 {
 	bool proxied = x->route->conf->proxy.set; /* a files route may fall back to a pool */
-	int r = proxied ? choice_pool_make(x) : 0;
+	int r = proxied ? sticky_select_pool(x) : 0;
 
 	if (r == 0)
-		r = url_make(x);
-	if (r != ALTER_DONE || !proxied || !has_request_fields(x))
+		r = rewrite_request_url(x);
+	if (r != REWRITE_STAGE_OK || !proxied || !has_request_rules(x))
 		return r;
-	r = authority_make(x);
-	if (r == ALTER_DONE && x->route->cache)
-		r = asked_make(x);
+	r = rewrite_host(x);
+	if (r == REWRITE_STAGE_OK && x->route->cache)
+		r = build_cache_request(x);
 	return r;
 }
 
-void alter_url(const struct exchange *x, struct http_head *head)
+void rewrite_apply_url(const struct exchange *x, struct http_head *head)
 {
-	if (!x->to.target.at)
+	if (!x->url.target.at)
 		return;
-	head->target = x->to.target;
-	head->path = x->to.path;
-	head->query = x->to.query;
+	head->target = x->url.target;
+	head->path = x->url.path;
+	head->query = x->url.query;
 }
 
-static int choosing_add(const struct var_template *choosing, struct facts *facts,
+static int key_add_template(const struct var_template *template, struct request_info *info,
 			struct arena *arena, struct cache_key *key)
 {
-	if (!choosing)
+	if (!template)
 		return 0;
-	struct span more = var_expand(choosing, facts, arena);
+	struct span more = var_expand(template, info, arena);
 	return more.at ? err_pass(cache_key_add(key, more, arena, key)) : err_new(-ENOBUFS);
 }
 
 /* The pools of one route may respond differently to the same URL. */
-static int pool_add(const struct exchange *x, uint32_t pool_at, struct cache_key *key)
+static int key_add_pool(const struct exchange *x, uint32_t pool_at, struct cache_key *key)
 {
-	const char *more = arena_printf(x->arena, "\np%s", x->world->pools[pool_at].conf->name);
+	const char *more = arena_printf(x->arena, "\np%s", x->config->pools[pool_at].conf->name);
 
 	return more ? err_pass(cache_key_add(key, span_str(more), x->arena, key))
 		    : err_new(-ENOBUFS);
 }
 
-int alter_key(const struct exchange *x, const struct route *route, uint32_t pool_at,
+int rewrite_cache_key(const struct exchange *x, const struct route *route, uint32_t pool_at,
 	      const struct http_head *request, struct cache_key *ret_key)
 {
 	const struct cache_key_conf *conf = &cache_rules_conf(route->cache)->key;
 	struct http_head known = *request;
-	struct facts facts;
+	struct request_info info;
 
 	int r = cache_key_make(conf, request, x->arena, ret_key);
 	if (r == 0 && route->split_pools)
-		r = pool_add(x, pool_at, ret_key);
-	if (r < 0 || (!x->service->choosing && !route->choosing))
+		r = key_add_pool(x, pool_at, ret_key);
+	if (r < 0 || (!x->service->key_vars && !route->key_vars))
 		return err_pass(r);
 	/* Variables refer to the headers as received, before the header rules. */
-	known.fields = x->request->fields;
-	known.n_fields = x->request->n_fields;
-	request_facts(x, &facts);
-	facts.request = &known;
-	r = choosing_add(x->service->choosing, &facts, x->arena, ret_key);
+	known.headers = x->request->headers;
+	known.n_headers = x->request->n_headers;
+	info_with_pool(x, &info);
+	info.request = &known;
+	r = key_add_template(x->service->key_vars, &info, x->arena, ret_key);
 	return r < 0 ? err_pass(r)
-		     : err_pass(choosing_add(route->choosing, &facts, x->arena, ret_key));
+		     : err_pass(key_add_template(route->key_vars, &info, x->arena, ret_key));
 }
 
-int alter_request(const struct exchange *x, struct http_head *upstream)
+int rewrite_request_headers(const struct exchange *x, struct http_head *upstream)
 {
 	if (x->authority.len)
 		upstream->authority = x->authority;
-	return has_request_fields(x) ? err_pass(request_change(x, upstream)) : 0;
+	return has_request_rules(x) ? err_pass(apply_request_rules(x, upstream)) : 0;
 }
 
 int rewrite_for_origin(struct exchange *x, struct http_head *ret_head)
 {
-	int r = forward_request(x->world->forward, x->request, &x->client, x->conn, x->arena,
+	int r = forward_request(x->config->forward, x->request, &x->client, x->conn, x->arena,
 				ret_head);
 
 	if (r < 0)
 		return err_pass(r);
-	alter_url(x, ret_head);
-	return err_pass(alter_request(x, ret_head));
+	rewrite_apply_url(x, ret_head);
+	return err_pass(rewrite_request_headers(x, ret_head));
 }
 
 /* ---- the response ---------------------------------------------------------------------------- */
@@ -192,9 +192,9 @@ static bool is_public_host(const struct exchange *x, struct span host)
  * origin. */
 static bool names_origin(const struct exchange *x, struct span url, struct span sent)
 {
-	const struct origin_set *origins = x->world->pools[x->pool].origins;
-	struct span authority = turn_back_authority(url);
-	struct http_host named, asked;
+	const struct origin_set *origins = x->config->pools[x->pool].origins;
+	struct span authority = location_authority(url);
+	struct http_host named, requested;
 
 	if (!authority.len || span_ieq(authority, x->request->authority) ||
 	    http_host_parse(authority, x->arena, &named) != HTTP_HOST_OK)
@@ -214,77 +214,77 @@ static bool names_origin(const struct exchange *x, struct span url, struct span 
 	/* Many servers add their own port to the Host header. But a redirect from HTTP to HTTPS may
 	 * mean a listener of the edge that has the same number. */
 	return !is_usual_port && (x->client.secure || !is_https) &&
-	       http_host_parse(sent, x->arena, &asked) == HTTP_HOST_OK &&
-	       span_eq(asked.host, named.host) && origin_set_has(origins, SPAN_NONE, port);
+	       http_host_parse(sent, x->arena, &requested) == HTTP_HOST_OK &&
+	       span_eq(requested.host, named.host) && origin_set_has(origins, SPAN_NONE, port);
 }
 
 /* Returns the URL for the client; .at is NULL if the arena is full. */
-static struct span url_turn(const struct exchange *x, struct span url, struct arena *arena)
+static struct span rewrite_redirect_url(const struct exchange *x, struct span url, struct arena *arena)
 {
-	struct turn_back way = {
+	struct location_mapping rule = {
 		.scheme = x->client.secure ? SPAN_LIT("https") : SPAN_LIT("http"),
 		.authority = x->request->authority,
 		.sent = x->authority.len ? x->authority : x->request->authority,
 		.prefix = x->route->path,
-		.instead = x->to.instead,
+		.replacement = x->url.replacement,
 	};
 	bool lacks_scheme = span_starts(url, SPAN_LIT("//"));
-	const char *scheme = pool_uses_tls(x->world->pools[x->pool].conf) ? "https" : "http";
+	const char *scheme = pool_uses_tls(x->config->pools[x->pool].conf) ? "https" : "http";
 	struct span full = lacks_scheme
 				   ? span_str(arena_printf(arena, "%s:%.*s", scheme, SPAN_FMT(url)))
 				   : url;
 
 	if (!full.at)
 		return full;
-	if (names_origin(x, full, way.sent))
-		way.sent = turn_back_authority(full);
-	else if (lacks_scheme ? !x->authority.len || !span_ieq(turn_back_authority(full), way.sent)
-			      : !x->authority.len && !x->to.instead.at)
+	if (names_origin(x, full, rule.sent))
+		rule.sent = location_authority(full);
+	else if (lacks_scheme ? !x->authority.len || !span_ieq(location_authority(full), rule.sent)
+			      : !x->authority.len && !x->url.replacement.at)
 		return url;
-	return turn_back(&way, full, arena);
+	return location_rewrite(&rule, full, arena);
 }
 
 /* Location and Refresh, like nginx's `proxy_redirect default`. */
-static int redirects_turn(const struct exchange *x, struct http_head *head)
+static int rewrite_redirect_headers(const struct exchange *x, struct http_head *head)
 {
-	for (uint16_t i = 0; i < head->n_fields; i++) {
-		struct http_field *field = &head->fields[i];
-		bool is_location = field->id == HTTP_NAME_LOCATION;
-		if (!is_location && !span_ieq(field->name, SPAN_LIT("Refresh")))
+	for (uint16_t i = 0; i < head->n_headers; i++) {
+		struct http_header *header = &head->headers[i];
+		bool is_location = header->id == HTTP_NAME_LOCATION;
+		if (!is_location && !span_ieq(header->name, SPAN_LIT("Refresh")))
 			continue;
-		size_t at = is_location ? 0 : turn_back_refresh_url(field->value);
-		if (at == field->value.len)
+		size_t at = is_location ? 0 : location_refresh_offset(header->value);
+		if (at == header->value.len)
 			continue;
-		struct span url = url_turn(x, span_from(field->value, at), head->arena);
+		struct span url = rewrite_redirect_url(x, span_from(header->value, at), head->arena);
 		if (url.at && at)
 			url = span_str(arena_printf(head->arena, "%.*s%.*s",
-						    SPAN_FMT(span_first(field->value, at)),
+						    SPAN_FMT(span_first(header->value, at)),
 						    SPAN_FMT(url)));
 		if (!url.at)
 			return err_new(-ENOBUFS);
-		field->value = url;
+		header->value = url;
 	}
 	return 0;
 }
 
-static bool is_turned(const struct exchange *x)
+static bool rewrites_redirects(const struct exchange *x)
 {
 	return x->service && x->route && (x->fetch || x->lookup) &&
 	       x->route->conf->rewrite.redirects;
 }
 
-int alter_response(const struct exchange *x, struct http_head *head)
+int rewrite_response_headers(const struct exchange *x, struct http_head *head)
 {
-	const struct fields *of_service = x->service ? x->service->response_fields : NULL;
-	const struct fields *of_route = x->route ? x->route->response_fields : NULL;
-	struct facts facts;
-	int r = is_turned(x) ? redirects_turn(x, head) : 0;
+	const struct header_rules *of_service = x->service ? x->service->response_rules : NULL;
+	const struct header_rules *of_route = x->route ? x->route->response_rules : NULL;
+	struct request_info info;
+	int r = rewrites_redirects(x) ? rewrite_redirect_headers(x, head) : 0;
 
 	if (r < 0 || (!of_service && !of_route))
 		return err_pass(r);
-	exchange_facts(x, &facts);
-	facts.response = head;
-	facts.status = head->status;
-	r = fields_apply(of_service, &facts, head);
-	return r < 0 ? err_pass(r) : err_pass(fields_apply(of_route, &facts, head));
+	exchange_info(x, &info);
+	info.response = head;
+	info.status = head->status;
+	r = header_rules_apply(of_service, &info, head);
+	return r < 0 ? err_pass(r) : err_pass(header_rules_apply(of_route, &info, head));
 }

@@ -10,22 +10,22 @@
 
 #include "edge/exchange/machine/api.h"
 
-enum alter_outcome {
-	ALTER_DONE = 0,
-	ALTER_REFUSED = 1, /* this request's values give an invalid host or path: 400 */
+enum rewrite_stage_result {
+	REWRITE_STAGE_OK = 0,
+	REWRITE_STAGE_INVALID = 1, /* this request's values give an invalid host or path: 400 */
 };
 
 /* Sets x->pool, x->url, x->authority and x->cache_req. Call it once, after routing and before the
  * cache or an origin is used. Errors: -ENOBUFS. */
-int alter_begin(struct exchange *x);
+int rewrite_stage_begin(struct exchange *x);
 /* Puts x->url into a copy of the request. */
-void alter_url(const struct exchange *x, struct http_head *head);
+void rewrite_apply_url(const struct exchange *x, struct http_head *head);
 /* Builds the cache key of `request` for a caching route and one of its pools. Errors: -ENOBUFS. */
-int alter_key(const struct exchange *x, const struct route *route, uint32_t pool_at,
+int rewrite_cache_key(const struct exchange *x, const struct route *route, uint32_t pool_at,
 	      const struct http_head *request, struct cache_key *ret_key);
 /* Applies the header rules to the origin request, after the proxy headers. Errors: -ENOBUFS. */
-int alter_request(const struct exchange *x, struct http_head *upstream);
+int rewrite_request_headers(const struct exchange *x, struct http_head *upstream);
 /* The request as an origin receives it. It borrows from the client's head. Errors: -ENOBUFS. */
 int rewrite_for_origin(struct exchange *x, struct http_head *ret_head);
 /* Applies Location rewriting and the header rules to the response. Errors: -ENOBUFS. */
-int alter_response(const struct exchange *x, struct http_head *head);
+int rewrite_response_headers(const struct exchange *x, struct http_head *head);

@@ -23,19 +23,19 @@ static const struct pool_sticky_conf split_cookie = {
 
 /* ---- the key --------------------------------------------------------------------------------- */
 
-static uint64_t key_hash(struct span key)
+static uint64_t hash_balance_key(struct span key)
 {
 	return key.len ? hash_fixed(key, 0) | 1 : 0; /* 0 means no key */
 }
 
-uint64_t choice_client_hash(const struct addr *client)
+uint64_t sticky_client_hash(const struct addr *client)
 {
-	return key_hash(addr_ip(client));
+	return hash_balance_key(addr_ip(client));
 }
 
-uint64_t choice_key_hash(const struct exchange_pool *pool, struct facts *facts, struct arena *arena)
+uint64_t sticky_key_hash(const struct worker_pool *pool, struct request_info *info, struct arena *arena)
 {
-	return pool->hash_key ? key_hash(var_expand(pool->hash_key, facts, arena)) : 0;
+	return pool->hash_key ? hash_balance_key(var_expand(pool->hash_key, info, arena)) : 0;
 }
 
 /* ---- the cookie ------------------------------------------------------------------------------ */
@@ -74,10 +74,10 @@ static const char *same_site_text(const struct pool_sticky_conf *conf)
 }
 
 /* `pair` is "name=value". */
-static int cookie_write(const struct exchange *x, const struct pool_sticky_conf *conf,
+static int sticky_write_cookie(const struct exchange *x, const struct pool_sticky_conf *conf,
 			const char *pair, struct http_head *head)
 {
-	bool secure = conf->secure || conn_is_tls(x->conn);
+	bool secure = conf->secure || conn_info_is_tls(x->conn);
 	struct buf text;
 
 	buf_init(&text, COOKIE_BYTES);
@@ -99,11 +99,11 @@ static int split_point_make(struct exchange *x)
 {
 	uint64_t seed = hash_fixed(span_str(x->service->conf->name), 0);
 	struct span key = SPAN_LIT("");
-	struct facts facts;
+	struct request_info info;
 
 	if (x->route->split_by) {
-		exchange_facts(x, &facts);
-		key = var_expand(x->route->split_by, &facts, x->arena);
+		exchange_info(x, &info);
+		key = var_expand(x->route->split_by, &info, x->arena);
 	}
 	if (!key.at)
 		return err_new(-ENOBUFS);
@@ -111,7 +111,7 @@ static int split_point_make(struct exchange *x)
 	return 0;
 }
 
-int choice_pool_make(struct exchange *x)
+int sticky_select_pool(struct exchange *x)
 {
 	const struct split_conf *split = &x->route->conf->proxy.split;
 	struct span value;
@@ -131,7 +131,7 @@ int choice_pool_make(struct exchange *x)
 	return err_pass(r);
 }
 
-int choice_split_add(const struct exchange *x, struct http_head *head)
+int sticky_add_split_cookie(const struct exchange *x, struct http_head *head)
 {
 	char pair[COOKIE_BYTES];
 
@@ -139,38 +139,38 @@ int choice_split_add(const struct exchange *x, struct http_head *head)
 		return 0;
 	snprintf(pair, sizeof(pair), "%s=%0*u", x->route->conf->proxy.split.cookie, SPLIT_DIGITS,
 		 x->split_point);
-	return err_pass(cookie_write(x, &split_cookie, pair, head));
+	return err_pass(sticky_write_cookie(x, &split_cookie, pair, head));
 }
 
 /* ---- the origin ------------------------------------------------------------------------------ */
 
-struct pool_request choice_make(struct exchange *x, uint32_t pool_at)
+struct pool_request sticky_pool_request(struct exchange *x, uint32_t pool_at)
 {
-	const struct exchange_pool *pool = &x->world->pools[pool_at];
+	const struct worker_pool *pool = &x->config->pools[pool_at];
 	const struct pool_conf *conf = pool->conf;
-	struct pool_request choice = { 0 };
-	struct facts facts;
+	struct pool_request pool_req = { 0 };
+	struct request_info info;
 
 	if (conf->balance == POOL_CLIENT_HASH) {
-		choice.key_hash =
-			choice_client_hash(x->client.addr ? x->client.addr : conn_from(x->conn));
+		pool_req.key_hash =
+			sticky_client_hash(x->client.addr ? x->client.addr : conn_info_remote_addr(x->conn));
 	} else if (conf->balance == POOL_HASH) {
-		exchange_facts(x, &facts);
-		choice.key_hash = choice_key_hash(pool, &facts, x->arena);
+		exchange_info(x, &info);
+		pool_req.key_hash = sticky_key_hash(pool, &info, x->arena);
 	}
 	if (conf->sticky.set)
-		choice.sticky = sticky_read(x->request, &conf->sticky);
-	return choice;
+		pool_req.sticky = sticky_read(x->request, &conf->sticky);
+	return pool_req;
 }
 
-int choice_cookie_add(const struct exchange *x, struct http_head *head)
+int sticky_add_cookie(const struct exchange *x, struct http_head *head)
 {
-	const struct pool_conf *conf = x->world->pools[x->pool].conf;
+	const struct pool_conf *conf = x->config->pools[x->pool].conf;
 	uint64_t sticky = fetch_sticky(x->fetch);
 	char pair[COOKIE_BYTES];
 
 	if (!conf->sticky.set || sticky == 0)
 		return 0;
 	snprintf(pair, sizeof(pair), "%s=%016" PRIx64, conf->sticky.cookie, sticky);
-	return err_pass(cookie_write(x, &conf->sticky, pair, head));
+	return err_pass(sticky_write_cookie(x, &conf->sticky, pair, head));
 }

@@ -18,7 +18,7 @@ enum {
 	PEAK_FACTOR = 2,    /* a path may take this many times its longest recent time */
 };
 
-struct outcome {
+struct outcome_tracker {
 	struct outcome_sample sample;
 	struct loop_timer stall;
 	mono_t waits_since; /* MONO_NEVER: the request is not complete */
@@ -51,7 +51,7 @@ static uint64_t hash_parts(struct span text, uint8_t separator, uint64_t hash)
 	return hash;
 }
 
-static struct outcome_sample sample_of(const struct exchange *x, enum outcome_class class)
+static struct outcome_sample build_outcome_sample(const struct exchange *x, enum outcome_class class)
 {
 	const struct http_head *request = x->request;
 	struct span ip = addr_ip(x->client.addr);
@@ -72,44 +72,44 @@ static struct outcome_sample sample_of(const struct exchange *x, enum outcome_cl
 
 static bool is_sampled(struct exchange *x, enum outcome_class class)
 {
-	if (!x->env->outcomes || !x->route || !x->service->conf->error_steering)
+	if (!x->ctx->outcomes || !x->route || !x->service->conf->error_steering)
 		return false;
 	struct outcome_rate *rate =
-		&x->world->outcome_rates[exchange_service_at(x) * N_OUTCOME_CLASSES + class];
-	return outcome_recorder_selects(x->env->outcomes, rate, &x->env->rng) &&
+		&x->config->outcome_rates[exchange_service_at(x) * N_OUTCOME_CLASSES + class];
+	return outcome_recorder_selects(x->ctx->outcomes, rate, &x->ctx->rng) &&
 	       !exchange_is_probe(x);
 }
 
 /* ---- results -------------------------------------------------------------------------------- */
 
 /* 501 and 505 reject the request itself. */
-static bool is_failure(unsigned status)
+static bool is_failure_status(unsigned status)
 {
 	return status >= 500 && status != 501 && status != 505;
 }
 
-static void record(struct exchange *x, bool failed)
+static void record_outcome(struct exchange *x, bool failed)
 {
-	struct outcome *outcome = x->outcome;
+	struct outcome_tracker *outcome = x->outcome;
 
 	loop_timer_stop(&outcome->stall);
 	outcome->sample.request.failed = failed;
 	outcome->sample.evidence = outcome->has_stalled ? OUTCOME_AFTER_STALL : OUTCOME_FINAL;
 	if (!outcome->is_recorded && !x->is_rescued_out)
-		outcome_recorder_add(x->env->outcomes, &outcome->sample);
+		outcome_recorder_add(x->ctx->outcomes, &outcome->sample);
 	outcome->is_recorded = true;
 }
 
-static int64_t waited_ms(const struct exchange *x)
+static int64_t outcome_waited_ms(const struct exchange *x)
 {
-	mono_t now = loop_now(x->env->loop);
+	mono_t now = loop_now(x->ctx->loop);
 
 	return mono_diff_ms(now, mono_min(x->outcome->waits_since, now));
 }
 
-static int64_t peak_ms(const struct exchange *x)
+static int64_t outcome_peak_ms(const struct exchange *x)
 {
-	return path_times_peak_ms(&x->env->outcomes->shared->times,
+	return path_times_peak_ms(&x->ctx->outcomes->shared->times,
 				  x->outcome->sample.request.pattern);
 }
 
@@ -117,38 +117,38 @@ static int64_t peak_ms(const struct exchange *x)
 static void record_success(struct exchange *x, int64_t took_ms)
 {
 	if ((!x->outcome->client_closed || took_ms < ABANDONED_MS) && !x->is_rescued_out)
-		path_times_add(&x->env->outcomes->shared->times, x->outcome->sample.request.pattern,
+		path_times_add(&x->ctx->outcomes->shared->times, x->outcome->sample.request.pattern,
 			       took_ms);
-	record(x, false);
+	record_outcome(x, false);
 }
 
-static bool is_waiting(const struct exchange *x)
+static bool outcome_is_waiting(const struct exchange *x)
 {
-	return !x->begun || !x->response_bytes;
+	return !x->head_sent || !x->response_bytes;
 }
 
-static void on_stall(void *arg)
+static void on_stall_timer(void *arg)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 	struct outcome_sample sample = x->outcome->sample;
 
-	if (!is_waiting(x) || x->is_rescued_out)
+	if (!outcome_is_waiting(x) || x->is_rescued_out)
 		return;
 	x->outcome->has_stalled = sample.request.failed = true;
 	sample.evidence = OUTCOME_STALL;
-	outcome_recorder_add(x->env->outcomes, &sample);
+	outcome_recorder_add(x->ctx->outcomes, &sample);
 }
 
 /* Server-sent events, and RFC 7240's `Prefer: wait`. */
 static bool expects_to_wait(const struct http_head *request)
 {
-	for (size_t i = 0; i < request->n_fields; i++) {
-		const struct http_field *field = &request->fields[i];
+	for (size_t i = 0; i < request->n_headers; i++) {
+		const struct http_header *header = &request->headers[i];
 
-		if ((span_ieq(field->name, SPAN_LIT("Accept")) &&
-		     span_starts(field->value, SPAN_LIT("text/event-stream"))) ||
-		    (span_ieq(field->name, SPAN_LIT("Prefer")) &&
-		     memmem(field->value.at, field->value.len, "wait", 4)))
+		if ((span_ieq(header->name, SPAN_LIT("Accept")) &&
+		     span_starts(header->value, SPAN_LIT("text/event-stream"))) ||
+		    (span_ieq(header->name, SPAN_LIT("Prefer")) &&
+		     memmem(header->value.at, header->value.len, "wait", 4)))
 			return true;
 	}
 	return false;
@@ -164,10 +164,10 @@ static bool may_stall(const struct exchange *x)
 /* A path that was never answered may be a long poll: it fails only when its client gives up. */
 static void begin_waiting(struct exchange *x)
 {
-	struct outcome *outcome = x->outcome;
-	int64_t usual_ms = peak_ms(x);
+	struct outcome_tracker *outcome = x->outcome;
+	int64_t usual_ms = outcome_peak_ms(x);
 
-	outcome->waits_since = loop_now(x->env->loop);
+	outcome->waits_since = loop_now(x->ctx->loop);
 	if (usual_ms != PATH_TIME_UNKNOWN && may_stall(x))
 		loop_timer_set(&outcome->stall, mono_add_ms(outcome->waits_since,
 							    MAX(x->service->conf->stall_timeout_ms,
@@ -179,18 +179,18 @@ void outcome_on_origin(struct exchange *x)
 	if (x->needs_origin || x->is_rescued_out)
 		return;
 	x->needs_origin = true;
-	if (!is_sampled(x, OUTCOME_ORIGIN) || !(x->outcome = ARENA_NEW(x->arena, struct outcome)))
+	if (!is_sampled(x, OUTCOME_ORIGIN) || !(x->outcome = ARENA_NEW(x->arena, struct outcome_tracker)))
 		return;
-	x->outcome->sample = sample_of(x, OUTCOME_ORIGIN);
+	x->outcome->sample = build_outcome_sample(x, OUTCOME_ORIGIN);
 	x->outcome->waits_since = MONO_NEVER;
-	loop_timer_init(&x->outcome->stall, x->env->loop, on_stall, x);
-	if (x->is_held || x->request->body == HTTP_BODY_NONE || x->upgrade.len)
+	loop_timer_init(&x->outcome->stall, x->ctx->loop, on_stall_timer, x);
+	if (x->is_buffered || x->request->body == HTTP_BODY_NONE || x->upgrade.len)
 		begin_waiting(x);
 }
 
 void outcome_on_request_end(struct exchange *x)
 {
-	if (x->outcome && !x->begun && !mono_before(x->outcome->waits_since, MONO_NEVER))
+	if (x->outcome && !x->head_sent && !mono_before(x->outcome->waits_since, MONO_NEVER))
 		begin_waiting(x);
 }
 
@@ -199,30 +199,30 @@ void outcome_on_client_close(struct exchange *x)
 	if (!x->outcome)
 		return;
 	x->outcome->client_closed = true;
-	if (is_waiting(x) && may_stall(x) &&
-	    waited_ms(x) >= MAX((int64_t)ABANDONED_MS, PEAK_FACTOR * peak_ms(x)))
-		record(x, true);
+	if (outcome_is_waiting(x) && may_stall(x) &&
+	    outcome_waited_ms(x) >= MAX((int64_t)ABANDONED_MS, PEAK_FACTOR * outcome_peak_ms(x)))
+		record_outcome(x, true);
 }
 
 /* The edge's own refusal of a gRPC call has status 200. */
-static unsigned status_of(const struct exchange *x, const struct http_head *head, bool end)
+static unsigned outcome_status(const struct exchange *x, const struct http_head *head, bool end)
 {
-	if (x->own && x->reason != REASON_DONE)
+	if (x->is_local && x->reason != REASON_DONE)
 		return reason_status(x->reason);
-	return end ? grpc_status_meant(head) : head->status;
+	return end ? grpc_effective_status(head) : head->status;
 }
 
 /* A configured response and a drill's are intended; only-if-cached is the client's choice. */
 static void sample_edge_response(struct exchange *x, unsigned status)
 {
-	struct outcome_sample sample = sample_of(x, OUTCOME_EDGE);
+	struct outcome_sample sample = build_outcome_sample(x, OUTCOME_EDGE);
 
-	sample.request.failed = x->own && !x->needs_origin && is_failure(status) &&
+	sample.request.failed = x->is_local && !x->needs_origin && is_failure_status(status) &&
 				x->reason != REASON_DONE && x->reason != REASON_DRILL &&
 				x->reason != REASON_NOT_CACHED;
-	if (!sample.request.failed && (x->own || is_failure(status)))
+	if (!sample.request.failed && (x->is_local || is_failure_status(status)))
 		sample.request.path = sample.request.pattern = 0;
-	outcome_recorder_add(x->env->outcomes, &sample);
+	outcome_recorder_add(x->ctx->outcomes, &sample);
 }
 
 int outcome_on_head(struct exchange *x, const struct http_head *head)
@@ -230,13 +230,13 @@ int outcome_on_head(struct exchange *x, const struct http_head *head)
 	bool end = x->is_head_only;
 
 	if (!x->is_rescued_out && is_sampled(x, OUTCOME_EDGE))
-		sample_edge_response(x, status_of(x, head, end));
+		sample_edge_response(x, outcome_status(x, head, end));
 	if (!x->outcome)
 		return 0;
-	x->outcome->header_ms = waited_ms(x);
-	if (is_failure(status_of(x, head, end)))
-		record(x, true);
-	else if (end || !head->has_length || x->own)
+	x->outcome->header_ms = outcome_waited_ms(x);
+	if (is_failure_status(outcome_status(x, head, end)))
+		record_outcome(x, true);
+	else if (end || !head->has_length || x->is_local)
 		record_success(x, x->outcome->header_ms);
 	else
 		x->outcome->awaits_body = true;
@@ -249,9 +249,9 @@ void outcome_on_finish(struct exchange *x)
 		return;
 	if (x->reason == REASON_CLIENT_GONE)
 		outcome_on_client_close(x);
-	if (x->outcome->awaits_body && is_failure(reason_status(x->reason)))
-		record(x, true);
-	else if (x->outcome->awaits_body && !is_waiting(x)) /* any stall was in the body */
-		record_success(x, x->outcome->has_stalled ? waited_ms(x) : x->outcome->header_ms);
+	if (x->outcome->awaits_body && is_failure_status(reason_status(x->reason)))
+		record_outcome(x, true);
+	else if (x->outcome->awaits_body && !outcome_is_waiting(x)) /* any stall was in the body */
+		record_success(x, x->outcome->has_stalled ? outcome_waited_ms(x) : x->outcome->header_ms);
 	loop_timer_stop(&x->outcome->stall);
 }

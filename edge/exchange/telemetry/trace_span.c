@@ -8,15 +8,15 @@
 #include "edge/trace/span_ring.h"
 #include "edge/trace/trace_conf.h"
 
-void traced_begin(struct exchange *x)
+void trace_span_begin(struct exchange *x)
 {
-	const struct trace_conf *conf = x->world->tracer->conf;
-	bool is_believed = x->marker || conf->accept == TRACE_ACCEPT_ALWAYS ||
+	const struct trace_conf *conf = x->config->tracer->conf;
+	bool is_trusted = x->rescue_header || conf->accept == TRACE_ACCEPT_ALWAYS ||
 			   (conf->accept == TRACE_ACCEPT_TRUSTED && x->client.trusted);
 
 	x->trace = ARENA_NEW(x->arena, struct trace_context);
 	if (x->trace)
-		trace_context_begin(x->trace, x->request, is_believed, conf->one_in, &x->env->rng);
+		trace_context_begin(x->trace, x->request, is_trusted, conf->one_in, &x->ctx->rng);
 }
 
 static const char *route_text(const struct route *route)
@@ -28,37 +28,37 @@ static const char *route_text(const struct route *route)
 
 static void export_span(const struct exchange *x)
 {
-	struct trace_ring *ring = x->world->tracer->ring;
-	struct facts facts;
+	struct trace_ring *ring = x->config->tracer->ring;
+	struct request_info info;
 
 	if (!ring || !(x->trace->ids.flags & TRACE_SAMPLED))
 		return;
 	struct trace_record *record = trace_ring_claim(ring);
 	if (!record) {
-		metric_add(x->env->metrics, EDGE_METRIC_SPANS_DROPPED, 1);
+		metric_add(x->ctx->metrics, EDGE_METRIC_SPANS_DROPPED, 1);
 		return;
 	}
-	exchange_facts(x, &facts);
-	facts.duration_us = exchange_elapsed_us(x);
-	trace_record_fill(record, x->trace, &facts, x->route ? route_text(x->route) : NULL);
+	exchange_info(x, &info);
+	info.duration_us = exchange_elapsed_us(x);
+	trace_record_fill(record, x->trace, &info, x->route ? route_text(x->route) : NULL);
 	/* Durations use the loop's clock, which does not advance during an iteration. */
-	record->ended_us = wall_read_us() - mono_diff_us(mono_read(), loop_now(x->env->loop));
-	record->timed_in = facts.status == 101 ? (struct metric_series){ .group = NULL }
+	record->ended_us = wall_read_us() - mono_diff_us(mono_read(), loop_now(x->ctx->loop));
+	record->histogram = info.status == 101 ? (struct metric_series){ .group = NULL }
 					       : metric_series_of(exchange_service_metrics(x),
 								  EDGE_METRIC_REQUEST_TIME);
 	trace_ring_commit(record);
 }
 
-void traced_end(const struct exchange *x)
+void trace_span_end(const struct exchange *x)
 {
 	if (x->trace)
 		export_span(x);
 }
 
-void trace_span_describe(const struct exchange *x, struct facts *facts)
+void trace_span_describe(const struct exchange *x, struct request_info *info)
 {
 	if (!x->trace)
 		return;
-	facts->trace_id = trace_context_trace_id(x->trace);
-	facts->span_id = trace_context_span_id(x->trace);
+	info->trace_id = trace_context_trace_id(x->trace);
+	info->span_id = trace_context_span_id(x->trace);
 }

@@ -10,6 +10,6 @@
 #include "edge/trace/traceparent.h"
 
 /* Needs a tracer and a known client. Sets x->trace, unless the arena is full. */
-void traced_begin(struct exchange *x);
-void traced_end(const struct exchange *x);
-void trace_span_describe(const struct exchange *x, struct facts *facts);
+void trace_span_begin(struct exchange *x);
+void trace_span_end(const struct exchange *x);
+void trace_span_describe(const struct exchange *x, struct request_info *info);

@@ -53,7 +53,7 @@ static void s3_run(const struct trace *trace, uint64_t max_bytes, struct policy_
 	if (policy_tuning.small_percent)
 		evict.small_percent = policy_tuning.small_percent;
 	if (policy_tuning.enough_uses)
-		evict.enough_uses = (uint8_t)policy_tuning.enough_uses;
+		evict.promote_uses = (uint8_t)policy_tuning.enough_uses;
 	for (size_t i = 0; i < trace->n; i++) {
 		struct s3_item *item = &items[trace->ids[i]];
 		uint32_t size = trace->sizes[trace->ids[i]];

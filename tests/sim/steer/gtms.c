@@ -11,9 +11,9 @@
 enum { DEAF_S = 2, BURIAL_S = 2 /* who is cut off finds one dead after the other */, N_EYES = 5 };
 #define EPOCH_MS INT64_C(1798761600000)
 
-static struct moment moment_of(const struct world_traffic *traffic, const struct gtm *gtm)
+static struct steer_time moment_of(const struct world_traffic *traffic, const struct gtm *gtm)
 {
-	return (struct moment){ traffic_now(traffic),
+	return (struct steer_time){ traffic_now(traffic),
 				EPOCH_MS + traffic->now_s * MS_PER_S + gtm->clock_ms };
 }
 
@@ -71,25 +71,25 @@ void gtms_start(struct world_traffic *traffic, const char *rules)
 
 void gtms_restart(struct world_traffic *traffic, struct gtm *gtm, bool has_disk)
 {
-	struct pilot *before = gtm->pilot;
+	struct planner *before = gtm->pilot;
 
-	MUST(pilot_new(&traffic->steering.conf, NULL, moment_of(traffic, gtm), &gtm->pilot) == 0);
-	for (enum logbook_part part = 0; has_disk && part < N_LOGBOOK_PARTS; part++) {
+	MUST(planner_new(&traffic->steering.conf, NULL, moment_of(traffic, gtm), &gtm->pilot) == 0);
+	for (enum saved_part part = 0; has_disk && part < N_SAVED_PARTS; part++) {
 		CLEANUP(buf_fini) struct buf file;
 
-		buf_init(&file, LOGBOOK_MAX_BYTES);
-		MUST(pilot_write(before, part, moment_of(traffic, gtm), &file) == 0);
-		MUST(pilot_recall(gtm->pilot, buf_span(&file), moment_of(traffic, gtm)));
+		buf_init(&file, SAVED_MAX_BYTES);
+		MUST(planner_save(before, part, moment_of(traffic, gtm), &file) == 0);
+		MUST(planner_load(gtm->pilot, buf_span(&file), moment_of(traffic, gtm)));
 	}
 	gtm->remembers = has_disk;
-	pilot_free(before);
+	planner_free(before);
 }
 
 void gtms_stop(struct world_traffic *traffic)
 {
 	for (size_t i = 0; i < N_GTMS; i++) {
 		snapshot_unref(steer_table_snapshot(traffic->gtms[i].table));
-		pilot_free(traffic->gtms[i].pilot);
+		planner_free(traffic->gtms[i].pilot);
 	}
 	gtm_steering_fini(&traffic->steering);
 	conf_free(traffic->conf);
@@ -116,17 +116,17 @@ static bool is_seen_dark(const struct world_traffic *traffic, size_t region)
 
 static struct span sights_of(const struct world_traffic *traffic, size_t from, struct view *view)
 {
-	struct sight sights[N_EYES];
+	struct probe_result sights[N_EYES];
 	CLEANUP(buf_fini) struct buf note;
 
-	buf_init(&note, NOTE_MAX_BYTES);
+	buf_init(&note, GOSSIP_RECORD_MAX_BYTES);
 	for (size_t i = 0; i < N_EYES; i++) {
 		size_t region = (from + 1 + i * N_PLACES / N_EYES) % N_PLACES;
 
-		sights[i] = (struct sight){ "web", places[region].name,
-					    is_seen_dark(traffic, region) ? SIGHT_MOST_FAILED : 0 };
+		sights[i] = (struct probe_result){ "web", places[region].name,
+					    is_seen_dark(traffic, region) ? PROBE_MAX_FAILED : 0 };
 	}
-	MUST(sights_pack(sights, N_EYES, &note) == 0);
+	MUST(probe_results_pack(sights, N_EYES, &note) == 0);
 	return view_bytes(view, buf_span(&note));
 }
 
@@ -170,7 +170,7 @@ static void tell_edge(const struct world_traffic *traffic, const struct gtm *gtm
 		return;
 	if (region->works_pct < 100)
 		edge->services->health = region->works_pct ? HEALTH_DEGRADED : HEALTH_DOWN;
-	edge->remembered = is_unheard && gtm->remembers;
+	edge->is_cached = is_unheard && gtm->remembers;
 	if (is_unheard ? !gtm->remembers && traffic->now_s >= gtm->unheard_s + DETECTION_S +
 								      n_before * BURIAL_S
 		       : is_seen_dark(traffic, number))
@@ -179,7 +179,7 @@ static void tell_edge(const struct world_traffic *traffic, const struct gtm *gtm
 		return;
 	tell_load(traffic, gtm, region, view, edge);
 	if (traffic->scenario->has_probes)
-		edge->notes[NOTE_SIGHTS] = sights_of(traffic, number, view);
+		edge->records[RECORD_PROBE_RESULTS] = sights_of(traffic, number, view);
 }
 
 static struct view *view_of(const struct world_traffic *traffic, const struct gtm *gtm)
@@ -190,7 +190,7 @@ static struct view *view_of(const struct world_traffic *traffic, const struct gt
 	for (size_t i = 0; i < view->n_members; i++)
 		view->members[i].id.bytes[0] = (uint8_t)i;
 	view->self.bytes[0] = (uint8_t)(N_PLACES + (gtm - traffic->gtms));
-	view->is_deaf = gtm->unheard == ALL_REGIONS && traffic->now_s >= gtm->unheard_s + DEAF_S;
+	view->is_isolated = gtm->unheard == ALL_REGIONS && traffic->now_s >= gtm->unheard_s + DEAF_S;
 	for (size_t i = 0; i < N_PLACES; i++)
 		tell_edge(traffic, gtm, i, view);
 	for (size_t i = 0; i < N_GTMS; i++) {
@@ -199,9 +199,9 @@ static struct view *view_of(const struct world_traffic *traffic, const struct gt
 		peer->name = peer->region = "control";
 		peer->roles = ROLE_GTM;
 		peer->state = traffic->gtms[i].unheard == gtm->unheard ? MEMBER_ALIVE : MEMBER_DEAD;
-		for (enum note note = NOTE_GATES; note <= NOTE_ORDERS; note++)
-			peer->notes[note] =
-				view_bytes(view, pilot_note(traffic->gtms[i].pilot, note));
+		for (enum record_kind note = RECORD_ADMISSION; note <= RECORD_OVERRIDES; note++)
+			peer->records[note] =
+				view_bytes(view, planner_record(traffic->gtms[i].pilot, note));
 	}
 	return view;
 }
@@ -211,10 +211,10 @@ static void tell_latency(struct world_traffic *traffic, size_t region)
 	const struct member_id from = { { (uint8_t)region } };
 	struct digest_row row;
 
-	while (rtt_table_next_news(traffic->regions[region].rtts, traffic_now(traffic), &row)) {
+	while (rtt_table_next_change(traffic->regions[region].rtts, traffic_now(traffic), &row)) {
 		for (struct gtm *gtm = traffic->gtms; gtm < traffic->gtms + N_GTMS; gtm++) {
 			if (!(gtm->unheard & region_bit(region)))
-				MUST(pilot_hear(gtm->pilot, places[region].name, &from, &row, 1,
+				MUST(planner_add_rtts(gtm->pilot, places[region].name, &from, &row, 1,
 						traffic_now(traffic)) == 0);
 		}
 	}
@@ -226,13 +226,13 @@ void gtms_catch_up(struct world_traffic *traffic, struct gtm *gtm)
 
 	for (size_t i = 0; i < N_PLACES; i++) {
 		const struct member_id from = { { (uint8_t)i } };
-		struct rtt_bookmark mark = { 0 };
+		struct rtt_cursor mark = { 0 };
 
 		for (bool more = gtm->unheard & region_bit(i); more; more = mark.slot) {
 			size_t n = rtt_table_read(traffic->regions[i].rtts, &mark,
 						  traffic_now(traffic), DIGEST_MAX_ROWS, rows);
 
-			MUST(pilot_hear(gtm->pilot, places[i].name, &from, rows, n,
+			MUST(planner_add_rtts(gtm->pilot, places[i].name, &from, rows, n,
 					traffic_now(traffic)) == 0);
 		}
 	}
@@ -251,8 +251,8 @@ void gtms_step(struct world_traffic *traffic)
 		struct gtm *gtm = &traffic->gtms[i];
 		struct steer_table *before = gtm->table;
 
-		MUST(pilot_step(gtm->pilot, views[i], moment_of(traffic, gtm)) >= 0);
-		MUST(steer_table_new(pilot_course(gtm->pilot), before, &gtm->table) == 0);
+		MUST(planner_step(gtm->pilot, views[i], moment_of(traffic, gtm)) >= 0);
+		MUST(steer_table_new(planner_decision(gtm->pilot), before, &gtm->table) == 0);
 		if (before)
 			snapshot_unref(steer_table_snapshot(before));
 		view_unref(views[i]);

@@ -68,8 +68,8 @@ static void watch_victim(struct world_traffic *traffic, int at_s)
 
 static void watch_errors(struct world_traffic *traffic, int at_s)
 {
-	const struct standing *standings =
-		course_standings(pilot_course(traffic->gtms[0].pilot), 0);
+	const struct site_status *standings =
+		decision_sites(planner_decision(traffic->gtms[0].pilot), 0);
 	const struct region *victim = &traffic->regions[VICTIM];
 	struct score *score = &traffic->score;
 	double all_rps = 0, removed_rps = 0;

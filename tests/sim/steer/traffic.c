@@ -49,7 +49,7 @@ static void resolve(struct world_traffic *traffic, struct provider *provider,
 			   ? 16
 			   : 1u << (24 - MIN(answer.scope_bits, 24));
 	size_t first = (size_t)(asker - provider->clients) / n * n;
-	int keeps_s = MAX((int)image_ttl_s(answer.images[0]), provider->keeps_s);
+	int keeps_s = MAX((int)rrset_ttl_s(answer.records[0]), provider->keeps_s);
 
 	if (asker->region < 0) /* it has asked at some time before we began */
 		keeps_s = 1 + (int)rng_below(&traffic->rng, (uint64_t)keeps_s);
@@ -120,7 +120,7 @@ static void report_load(const struct world_traffic *traffic, struct region *regi
 	     at < (size_t)traffic->now_s + (size_t)traffic->step_s; at++)
 		region->told_rps[(at + 1) % n] =
 			region->is_dark ? region->told_rps[at % n]
-					: demand_smooth(region->told_rps[at % n], region->load_rps);
+					: request_rate_smooth(region->told_rps[at % n], region->load_rps);
 }
 
 static void step(struct world_traffic *traffic)

@@ -77,7 +77,7 @@ struct region {
 };
 
 struct gtm {
-	struct pilot *pilot;
+	struct planner *pilot;
 	struct steer_table *table;
 	region_set unheard; /* by a partition, which also parts it from the other */
 	int unheard_s;      /* since */

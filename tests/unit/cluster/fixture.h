@@ -69,9 +69,9 @@ static inline struct keyring fixture_authority(const char *folder, const char *n
 	char reterr[IDENTITY_ERROR_MAX] = "";
 	struct keyring keyring;
 
-	assert_int_equal(authority_init(fixture_path(folder, name), reterr), 0);
+	assert_int_equal(ca_init(fixture_path(folder, name), reterr), 0);
 	assert_int_equal(
-		keyring_load(fixture_path(fixture_path(folder, name), AUTHORITY_KEYRING_FILE),
+		keyring_load(fixture_path(fixture_path(folder, name), CA_KEYRING_FILE),
 			     &keyring, reterr),
 		0);
 	return keyring;
@@ -81,14 +81,14 @@ static inline void fixture_admit(const char *folder, const char *authority, cons
 				 unsigned roles)
 {
 	char reterr[IDENTITY_ERROR_MAX] = "";
-	struct admission admission = { .name = name,
+	struct cert_request admission = { .name = name,
 				       .region = "eu-west",
 				       .roles = roles,
 				       .not_before_s = FIXTURE_NOW_S,
 				       .days = FIXTURE_DAYS };
 	struct member_id id;
 
-	if (authority_admit(fixture_path(folder, authority), fixture_path(folder, name), &admission,
+	if (ca_admit(fixture_path(folder, authority), fixture_path(folder, name), &admission,
 			    &id, reterr) != 0)
 		fail_msg("%s", reterr);
 }

@@ -76,24 +76,24 @@ static struct world *world_make(void)
 static struct cluster_position *done_by(struct node *node, const struct member_id *owner)
 {
 	for (size_t i = 0; i < node->n_done; i++) {
-		if (member_id_equal(&node->done[i].owner, owner))
+		if (member_id_equal(&node->done[i].issuer, owner))
 			return &node->done[i];
 	}
 	node->done[node->n_done] = (struct cluster_position){ *owner, 0 };
 	return &node->done[node->n_done++];
 }
 
-static void on_todo(const struct cluster_todo *todo, void *arg)
+static void on_todo(const struct cluster_task *todo, void *arg)
 {
 	struct node *node = arg;
-	struct cluster_position *done = done_by(node, &todo->owner);
+	struct cluster_position *done = done_by(node, &todo->issuer);
 
-	node->n_doubts += todo->doubt != NULL;
-	assert_true(todo->number > done->number && todo->after == done->number);
+	node->n_doubts += todo->revalidate != NULL;
+	assert_true(todo->number > done->number && todo->previous == done->number);
 	done->number = todo->number;
 	node->token = todo->token;
 	snprintf(node->text, sizeof(node->text), "%.*s", SPAN_FMT(todo->bytes));
-	assert_int_equal(cluster_done(node->cluster, &todo->owner, todo->number, 0), 0);
+	assert_int_equal(cluster_done(node->cluster, &todo->issuer, todo->number, 0), 0);
 }
 
 static uint64_t own(struct node *node)
@@ -103,7 +103,7 @@ static uint64_t own(struct node *node)
 
 static int node_try(struct node *node)
 {
-	const struct cluster_doer doer = { .mailbox = &node->world->mailbox,
+	const struct cluster_event_handler doer = { .mailbox = &node->world->mailbox,
 					   .fn = on_todo,
 					   .arg = node,
 					   .positions = node->done,
@@ -113,7 +113,7 @@ static int node_try(struct node *node)
 					     .cluster = &node->cluster_conf,
 					     .role = node->role,
 					     .socks = node->socks,
-					     .doer = node->role == ROLE_EDGE ? &doer : NULL };
+					     .event_handler = node->role == ROLE_EDGE ? &doer : NULL };
 
 	return cluster_start(&start, &node->cluster);
 }
@@ -349,13 +349,13 @@ static void who_starts_again_alone_knows_what_it_knew(void **state)
 
 	node_start(a);
 	assert_true(is(a, "b", MEMBER_ALIVE)); /* in the first view */
-	assert_true(seen(a, "b")->remembered);
+	assert_true(seen(a, "b")->is_cached);
 	assert_int_equal(health(a, "b", "web"), HEALTH_UP);
-	assert_false(seen(a, "a")->remembered);
+	assert_false(seen(a, "a")->is_cached);
 
 	addr_text(&view_member_by_id(a->view, &a->view->self)->gossip_addr, b->seed);
 	node_start(b);
-	UNTIL(w, is(a, "b", MEMBER_ALIVE) && !seen(a, "b")->remembered);
+	UNTIL(w, is(a, "b", MEMBER_ALIVE) && !seen(a, "b")->is_cached);
 	world_drop(w);
 }
 

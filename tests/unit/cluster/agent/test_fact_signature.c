@@ -15,7 +15,7 @@ static void signature_is_believed_by_certificate_alone(void **state)
 		       other = fixture_authority(folder, "c2");
 	uint8_t signature[SWIM_SIGNATURE_BYTES];
 	struct span said = SPAN_LIT("said");
-	struct proof proof_a, proof_b;
+	struct fact_signer proof_a, proof_b;
 	struct loop *loop;
 
 	(void)state;
@@ -26,15 +26,15 @@ static void signature_is_believed_by_certificate_alone(void **state)
 	struct identity *b = fixture_identity(folder, "b", &keyring);
 	struct identity *m = fixture_identity(folder, "m", &other);
 	assert_int_equal(loop_new("test", &loop), 0);
-	proof_init(&proof_a, a, loop);
-	proof_init(&proof_b, b, loop);
+	fact_signer_init(&proof_a, a, loop);
+	fact_signer_init(&proof_b, b, loop);
 	struct swim_env *env = &proof_b.env;
 	assert_int_equal(proof_a.env.sign(&proof_a, said, signature), 0);
 	void *key = env->key_open(&proof_b, &a->certificate.id, identity_certificate(a));
 	assert_non_null(key);
 	assert_true(env->verify(&proof_b, key, said, signature));
 	assert_false(env->verify(&proof_b, key, SPAN_LIT("other"), signature));
-	assert_string_equal(proof_certificate(key)->name, "a");
+	assert_string_equal(fact_key_certificate(key)->name, "a");
 	/* Another's id, another cluster's certificate, nonsense. */
 	assert_null(env->key_open(&proof_b, &b->certificate.id, identity_certificate(a)));
 	assert_null(env->key_open(&proof_b, &m->certificate.id, identity_certificate(m)));

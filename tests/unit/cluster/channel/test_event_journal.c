@@ -48,13 +48,13 @@ static void add(struct stage *stage, uint64_t number, bool is_whole)
 {
 	const struct signed_event event = { .number = number, .bytes = SPAN_LIT("text") };
 	struct buf records;
-	struct door door;
+	struct pb_decoder door;
 
-	door_init(&door, DOOR_BYTES);
+	pb_decoder_init(&door, DOOR_BYTES);
 	buf_init(&records, JOURNAL_MAX_BYTES);
 	journal_put(&records, &door, &event);
 	assert_int_equal(journal_write(stage->journal, &records, is_whole, number), 0);
-	door_fini(&door);
+	pb_decoder_fini(&door);
 	while (stage->written != number)
 		loop_turn(stage->loop, 20);
 }
@@ -148,13 +148,13 @@ static void what_could_not_be_written_leaves_no_gap(void **state)
 	for (unsigned mends = 0; mends < 2; mends++) {
 		stage_open(&stage);
 		add(&stage, 1, false);
-		assert_false(journal_wants_all(stage.journal));
+		assert_false(journal_needs_rewrite(stage.journal));
 		add_in_vain(&stage, 2);
-		assert_true(journal_wants_all(stage.journal));
+		assert_true(journal_needs_rewrite(stage.journal));
 		add(&stage, 3, false); /* not behind a gap */
 		if (mends) {
 			add(&stage, 4, true);
-			assert_false(journal_wants_all(stage.journal));
+			assert_false(journal_needs_rewrite(stage.journal));
 			add(&stage, 5, false);
 		}
 		journal_close(stage.journal);

@@ -10,11 +10,11 @@ static uint8_t at[SWIM_MAX_STREAM_BYTES];
 
 static size_t packed(const struct events_message *message)
 {
-	struct door door;
+	struct pb_decoder door;
 
-	door_init(&door, SWIM_MAX_STREAM_BYTES);
+	pb_decoder_init(&door, SWIM_MAX_STREAM_BYTES);
 	size_t len = events_encode(&door, message, at, sizeof(at));
-	door_fini(&door);
+	pb_decoder_fini(&door);
 	assert_true(len > 0);
 	return len;
 }
@@ -22,16 +22,16 @@ static size_t packed(const struct events_message *message)
 static void every_message_comes_back_and_fits(void **state)
 {
 	static const uint8_t text[EVENT_MAX_BYTES] = { 'u', 'g' };
-	struct signed_event events[EVENTS_MAX_CARRIED];
+	struct signed_event events[EVENTS_MAX_BATCH];
 	struct events_row rows[EVENTS_MAX_ROWS];
 	struct events_message came;
-	struct door door;
+	struct pb_decoder door;
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(events); i++)
-		events[i] = (struct signed_event){ .owner = { { 1, 2, 3, [7] = 9 } },
+		events[i] = (struct signed_event){ .issuer = { { 1, 2, 3, [7] = 9 } },
 						   .number = INT64_MAX,
-						   .after = INT64_MAX - 1,
+						   .previous = INT64_MAX - 1,
 						   .kind = UINT32_MAX,
 						   .bytes = span_of(text, sizeof(text) - i),
 						   .signature = { 1, [63] = 2 } };
@@ -50,42 +50,42 @@ static void every_message_comes_back_and_fits(void **state)
 	assert_true(packed(&positions) <= EVENTS_HEAD_BYTES + EVENTS_MAX_ROWS * EVENTS_ROW_BYTES);
 	assert_true(packed(&positions) <= EVENTS_MAX_DATAGRAM_BYTES);
 
-	door_init(&door, SWIM_MAX_STREAM_BYTES);
-	assert_int_equal(events_decode(&door, span_of(at, packed(&positions)), &came), WIRE_OK);
+	pb_decoder_init(&door, SWIM_MAX_STREAM_BYTES);
+	assert_int_equal(events_decode(&door, span_of(at, packed(&positions)), &came), CODEC_OK);
 	assert_true(came.reply_wanted);
 	assert_int_equal(came.n_rows, ARRAY_LEN(rows));
 	assert_memory_equal(came.rows, rows, sizeof(rows));
-	assert_int_equal(events_decode(&door, span_of(at, packed(&push)), &came), WIRE_OK);
+	assert_int_equal(events_decode(&door, span_of(at, packed(&push)), &came), CODEC_OK);
 	assert_int_equal(came.n_events, ARRAY_LEN(events));
 	for (size_t i = 0; i < came.n_events; i++) {
 		const struct signed_event *event = &came.events[i];
 
-		assert_memory_equal(&event->owner, &events[i].owner, MEMBER_ID_BYTES);
-		assert_true(event->number == events[i].number && event->after == events[i].after &&
+		assert_memory_equal(&event->issuer, &events[i].issuer, MEMBER_ID_BYTES);
+		assert_true(event->number == events[i].number && event->previous == events[i].previous &&
 			    event->kind == events[i].kind);
 		assert_true(span_eq(event->bytes, events[i].bytes));
 		assert_memory_equal(event->signature, events[i].signature, EVENT_SIGNATURE_BYTES);
 	}
-	door_fini(&door);
+	pb_decoder_fini(&door);
 }
 
 static void membership_and_events_do_not_take_each_others_messages(void **state)
 {
 	const struct swim_message ping = { .kind = SWIM_PING, .seq = 1 };
-	const struct events_message want = { .kind = EVENTS_WANT };
+	const struct events_message want = { .kind = EVENTS_FETCH };
 	struct swim_message swim;
 	struct events_message events;
-	struct door door;
+	struct pb_decoder door;
 
 	(void)state;
-	door_init(&door, SWIM_MAX_STREAM_BYTES);
+	pb_decoder_init(&door, SWIM_MAX_STREAM_BYTES);
 	size_t len = packed(&want);
-	assert_int_equal(wire_decode(&door, span_of(at, len), &swim), WIRE_UNKNOWN);
-	assert_int_equal(events_decode(&door, span_of(at, len), &events), WIRE_OK);
-	assert_int_equal(events_decode(&door, span_of(at, len - 1), &events), WIRE_MALFORMED);
-	len = wire_encode(&door, &ping, at, sizeof(at));
-	assert_int_equal(events_decode(&door, span_of(at, len), &events), WIRE_UNKNOWN);
-	door_fini(&door);
+	assert_int_equal(swim_decode(&door, span_of(at, len), &swim), CODEC_UNKNOWN);
+	assert_int_equal(events_decode(&door, span_of(at, len), &events), CODEC_OK);
+	assert_int_equal(events_decode(&door, span_of(at, len - 1), &events), CODEC_MALFORMED);
+	len = swim_encode(&door, &ping, at, sizeof(at));
+	assert_int_equal(events_decode(&door, span_of(at, len), &events), CODEC_UNKNOWN);
+	pb_decoder_fini(&door);
 }
 
 int main(void)

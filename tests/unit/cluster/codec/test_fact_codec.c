@@ -11,35 +11,35 @@
 
 static int door_make(void **state)
 {
-	struct door *door = calloc(1, sizeof(*door));
+	struct pb_decoder *door = calloc(1, sizeof(*door));
 
-	door_init(door, CONTENT_MAX_BYTES);
+	pb_decoder_init(door, FACT_MAX_BYTES);
 	*state = door;
 	return 0;
 }
 
 static int door_drop(void **state)
 {
-	door_fini(*state);
+	pb_decoder_fini(*state);
 	free(*state);
 	return 0;
 }
 
 static void node_comes_back(void **state)
 {
-	struct content_node node = { .has_location = true,
+	struct node_fact node = { .has_location = true,
 				     .latitude = 53.35,
 				     .longitude = -6.26,
 				     .n_addresses = 2,
 				     .capacity_rps = 20000,
 				     .version = "0.1.0" },
 			    back;
-	uint8_t bytes[CONTENT_MAX_BYTES];
+	uint8_t bytes[FACT_MAX_BYTES];
 
 	assert_true(addr_parse_ip(SPAN_LIT("203.0.113.10"), &node.addresses[0]));
 	assert_true(addr_parse_ip(SPAN_LIT("2001:db8::1"), &node.addresses[1]));
-	size_t len = content_pack_node(&node, bytes);
-	assert_true(content_unpack_node(*state, span_of(bytes, len), &back));
+	size_t len = fact_pack_node(&node, bytes);
+	assert_true(fact_unpack_node(*state, span_of(bytes, len), &back));
 	assert_int_equal(back.n_addresses, 2);
 	assert_true(addr_eq(&back.addresses[1], &node.addresses[1]));
 	assert_true(back.has_location && back.longitude < -6.25);
@@ -49,24 +49,24 @@ static void node_comes_back(void **state)
 
 static void node_that_makes_no_sense_is_refused(void **state)
 {
-	struct content_node node = { .has_location = true, .latitude = NAN }, back;
-	uint8_t bytes[CONTENT_MAX_BYTES];
+	struct node_fact node = { .has_location = true, .latitude = NAN }, back;
+	uint8_t bytes[FACT_MAX_BYTES];
 
-	assert_false(content_unpack_node(*state, span_of(bytes, content_pack_node(&node, bytes)),
+	assert_false(fact_unpack_node(*state, span_of(bytes, fact_pack_node(&node, bytes)),
 					 &back));
 	node.latitude = 91;
-	assert_false(content_unpack_node(*state, span_of(bytes, content_pack_node(&node, bytes)),
+	assert_false(fact_unpack_node(*state, span_of(bytes, fact_pack_node(&node, bytes)),
 					 &back));
 	node.latitude = 0;
 	snprintf(node.version, sizeof(node.version), "1\n2");
-	assert_false(content_unpack_node(*state, span_of(bytes, content_pack_node(&node, bytes)),
+	assert_false(fact_unpack_node(*state, span_of(bytes, fact_pack_node(&node, bytes)),
 					 &back));
 	/* An address of three bytes; a latitude alone. */
-	assert_false(content_unpack_node(*state,
+	assert_false(fact_unpack_node(*state,
 					 SPAN_LIT("\x1a\x03"
 						  "abc"),
 					 &back));
-	assert_false(content_unpack_node(*state, SPAN_LIT("\x09\0\0\0\0\0\0\0\0"), &back));
+	assert_false(fact_unpack_node(*state, SPAN_LIT("\x09\0\0\0\0\0\0\0\0"), &back));
 }
 
 static void services_come_back(void **state)
@@ -79,44 +79,44 @@ static void services_come_back(void **state)
 		  .n_origins_up = 2 },
 		{ .name = "api", .health = HEALTH_DOWN, .share_pct = 0, .n_origins = 3 },
 	};
-	struct view_service back[CONTENT_PAGE_SERVICES];
+	struct view_service back[FACT_PAGE_SERVICES];
 	struct view *view = view_new(0);
-	uint8_t bytes[CONTENT_MAX_BYTES];
+	uint8_t bytes[FACT_MAX_BYTES];
 	size_t n = 9;
 
-	size_t len = content_pack_services(services, 2, bytes);
-	assert_true(content_unpack_services(*state, span_of(bytes, len), view, back, &n));
+	size_t len = fact_pack_services(services, 2, bytes);
+	assert_true(fact_unpack_services(*state, span_of(bytes, len), view, back, &n));
 	assert_int_equal(n, 2);
 	assert_string_equal(back[0].name, "web");
 	assert_int_equal(back[0].share_pct, 100);
 	assert_int_equal(back[1].health, HEALTH_DOWN);
-	len = content_pack_services(services, 0, bytes);
-	assert_true(content_unpack_services(*state, span_of(bytes, len), view, back, &n));
+	len = fact_pack_services(services, 0, bytes);
+	assert_true(fact_unpack_services(*state, span_of(bytes, len), view, back, &n));
 	assert_int_equal(n, 0);
 	view_unref(view);
 }
 
 static void longest_page_fits(void **state)
 {
-	struct view_service services[CONTENT_PAGE_SERVICES], back[CONTENT_PAGE_SERVICES];
-	char name[CONTENT_NAME_MAX + 1];
+	struct view_service services[FACT_PAGE_SERVICES], back[FACT_PAGE_SERVICES];
+	char name[FACT_NAME_MAX + 1];
 	struct view *view = view_new(0);
-	uint8_t bytes[CONTENT_MAX_BYTES];
+	uint8_t bytes[FACT_MAX_BYTES];
 	size_t n;
 
 	memset(name, 'n', sizeof(name) - 1);
-	name[CONTENT_NAME_MAX] = '\0';
-	for (size_t i = 0; i < CONTENT_PAGE_SERVICES; i++)
+	name[FACT_NAME_MAX] = '\0';
+	for (size_t i = 0; i < FACT_PAGE_SERVICES; i++)
 		services[i] = (struct view_service){ .name = name,
 						     .health = HEALTH_DOWN,
 						     .share_pct = 100,
 						     .n_origins = UINT16_MAX,
 						     .n_origins_up = UINT16_MAX };
-	size_t len = content_pack_services(services, CONTENT_PAGE_SERVICES, bytes);
+	size_t len = fact_pack_services(services, FACT_PAGE_SERVICES, bytes);
 	assert_int_not_equal(len, 0);
-	assert_true(content_unpack_services(*state, span_of(bytes, len), view, back, &n));
-	assert_int_equal(n, CONTENT_PAGE_SERVICES);
-	assert_int_equal(content_pack_services(services, CONTENT_PAGE_SERVICES + 1, bytes), 0);
+	assert_true(fact_unpack_services(*state, span_of(bytes, len), view, back, &n));
+	assert_int_equal(n, FACT_PAGE_SERVICES);
+	assert_int_equal(fact_pack_services(services, FACT_PAGE_SERVICES + 1, bytes), 0);
 	view_unref(view);
 }
 
@@ -129,95 +129,95 @@ static void services_that_make_no_sense_are_refused(void **state)
 		{ .name = "b", .n_origins = 1, .n_origins_up = 2 },
 		{ .name = "b", .health = (enum health_state)4 },
 	};
-	struct view_service back[CONTENT_PAGE_SERVICES];
+	struct view_service back[FACT_PAGE_SERVICES];
 	struct view *view = view_new(0);
-	uint8_t bytes[CONTENT_MAX_BYTES];
+	uint8_t bytes[FACT_MAX_BYTES];
 	size_t n;
 
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-		size_t len = content_pack_services(&rows[i], 1, bytes);
+		size_t len = fact_pack_services(&rows[i], 1, bytes);
 
 		assert_int_not_equal(len, 0);
-		assert_false(content_unpack_services(*state, span_of(bytes, len), view, back, &n));
+		assert_false(fact_unpack_services(*state, span_of(bytes, len), view, back, &n));
 	}
 	view_unref(view);
 }
 
 static void load_and_drain_come_back_whole_or_not_at_all(void **state)
 {
-	const struct content_load load = { .requests_per_second = 1234567, .open_connections = 89 };
-	uint8_t bytes[CONTENT_MAX_BYTES];
-	struct content_load back;
+	const struct load_fact load = { .requests_per_second = 1234567, .open_connections = 89 };
+	uint8_t bytes[FACT_MAX_BYTES];
+	struct load_fact back;
 	bool draining = false;
 
-	size_t len = content_pack_load(&load, bytes);
-	assert_true(content_unpack_load(*state, span_of(bytes, len), &back));
+	size_t len = fact_pack_load(&load, bytes);
+	assert_true(fact_unpack_load(*state, span_of(bytes, len), &back));
 	assert_int_equal(back.requests_per_second, 1234567);
 	assert_int_equal(back.open_connections, 89);
 	for (size_t i = 0; i < len; i++)
-		assert_false(content_unpack_load(*state, span_of(bytes, i), &back));
+		assert_false(fact_unpack_load(*state, span_of(bytes, i), &back));
 	enum staleness staleness;
-	len = content_pack_drain(true, REPORT_LATE, bytes);
-	assert_true(content_unpack_drain(*state, span_of(bytes, len), &draining, &staleness));
+	len = fact_pack_drain(true, REPORT_LATE, bytes);
+	assert_true(fact_unpack_drain(*state, span_of(bytes, len), &draining, &staleness));
 	assert_int_equal(staleness, REPORT_LATE);
 	assert_true(draining);
-	assert_false(content_unpack_drain(*state, SPAN_NONE, &draining, &staleness));
+	assert_false(fact_unpack_drain(*state, SPAN_NONE, &draining, &staleness));
 }
 
 static void keyring_comes_back_whole_or_not_at_all(void **state)
 {
 	struct keyring keyring = { .n_secrets = 1, .secrets = { { .id = 9 } } }, back;
-	uint8_t bytes[CONTENT_MAX_BYTES];
+	uint8_t bytes[FACT_MAX_BYTES];
 
 	while (keyring.n_secrets < KEYRING_MAX_SECRETS)
 		assert_int_equal(keyring_install(&keyring, (uint8_t)keyring.n_secrets), 0);
 	assert_int_equal(keyring_use(&keyring, 3), 0);
-	size_t len = content_pack_keyring(&keyring, bytes);
-	assert_true(content_unpack_keyring(*state, span_of(bytes, len), &back));
+	size_t len = fact_pack_keyring(&keyring, bytes);
+	assert_true(fact_unpack_keyring(*state, span_of(bytes, len), &back));
 	assert_int_equal(keyring_compare(&back, &keyring), 0);
 	assert_int_equal(back.revision, 8);
 	/* A prefix may end between two secrets, but never without the one in use. */
 	for (size_t i = 0; i < len; i++) {
-		if (content_unpack_keyring(*state, span_of(bytes, i), &back))
+		if (fact_unpack_keyring(*state, span_of(bytes, i), &back))
 			assert_int_equal(keyring_nth(&back, 0)->id, 3);
 	}
 	keyring.secrets[1].id = 9;
-	len = content_pack_keyring(&keyring, bytes);
-	assert_false(content_unpack_keyring(*state, span_of(bytes, len), &back));
+	len = fact_pack_keyring(&keyring, bytes);
+	assert_false(fact_unpack_keyring(*state, span_of(bytes, len), &back));
 	keyring.secrets[1].id = 0;
-	len = content_pack_keyring(&keyring, bytes);
-	assert_false(content_unpack_keyring(*state, span_of(bytes, len), &back));
+	len = fact_pack_keyring(&keyring, bytes);
+	assert_false(fact_unpack_keyring(*state, span_of(bytes, len), &back));
 }
 
 static void only_edges_speak_of_services_and_load(void **state)
 {
 	(void)state;
-	assert_true(content_allowed(CONTENT_SERVICES, ROLE_EDGE));
-	assert_false(content_allowed(CONTENT_SERVICES, ROLE_GTM));
-	assert_false(content_allowed(CONTENT_LOAD, ROLE_GTM));
-	assert_true(content_allowed(CONTENT_NODE, ROLE_GTM));
-	assert_true(content_allowed(99, ROLE_GTM));
+	assert_true(fact_is_allowed(FACT_SERVICES, ROLE_EDGE));
+	assert_false(fact_is_allowed(FACT_SERVICES, ROLE_GTM));
+	assert_false(fact_is_allowed(FACT_LOAD, ROLE_GTM));
+	assert_true(fact_is_allowed(FACT_NODE, ROLE_GTM));
+	assert_true(fact_is_allowed(99, ROLE_GTM));
 }
 
 static void the_busiest_services_have_their_load_told_and_summed(void **state)
 {
-	struct content_load load = { .n_services = 0 }, sum;
-	uint8_t bytes[CONTENT_MAX_BYTES];
-	struct door door;
+	struct load_fact load = { .n_services = 0 }, sum;
+	uint8_t bytes[FACT_MAX_BYTES];
+	struct pb_decoder door;
 	char name[16];
 
 	(void)state;
 	for (uint32_t rps = 0; rps <= 100; rps++) {
 		snprintf(name, sizeof(name), "s%u", rps * 37 % 101);
-		content_add_service_load(&load, name, rps * 37 % 101);
+		load_fact_add_service(&load, name, rps * 37 % 101);
 	}
-	door_init(&door, CONTENT_MAX_BYTES);
+	pb_decoder_init(&door, FACT_MAX_BYTES);
 	assert_true(
-		content_unpack_load(&door, span_of(bytes, content_pack_load(&load, bytes)), &sum));
-	door_fini(&door);
-	content_add_load(&sum, &load);
-	assert_int_equal(content_find_service_load(&sum, "s36"), CONTENT_LOAD_SERVICES);
-	assert_int_equal(sum.services_rps[content_find_service_load(&sum, "s37")], 74);
+		fact_unpack_load(&door, span_of(bytes, fact_pack_load(&load, bytes)), &sum));
+	pb_decoder_fini(&door);
+	load_fact_add(&sum, &load);
+	assert_int_equal(load_fact_find_service(&sum, "s36"), FACT_LOAD_SERVICES);
+	assert_int_equal(sum.services_rps[load_fact_find_service(&sum, "s37")], 74);
 }
 
 int main(void)

@@ -39,7 +39,7 @@ static void deliver(struct facts *facts, size_t n, unsigned from, unsigned to)
 
 	assert_int_equal(service_pages_pack(services, n, &pages), 0);
 	for (unsigned i = from; i < MIN(to, pages.n); i++) {
-		const struct swim_fact said = { .key = CONTENT_SERVICES + i,
+		const struct swim_fact said = { .key = FACT_SERVICES + i,
 						.generation = 1,
 						.version = ++version,
 						.bytes = buf_span(&pages.pages[i]) };
@@ -49,30 +49,30 @@ static void deliver(struct facts *facts, size_t n, unsigned from, unsigned to)
 	service_pages_fini(&pages);
 }
 
-/* Release 0.1.0 decodes each page with content_unpack_services(). */
-static void assert_plain_rows(struct door *door, const struct facts *facts, struct view *view,
+/* Release 0.1.0 decodes each page with fact_unpack_services(). */
+static void assert_plain_rows(struct pb_decoder *door, const struct facts *facts, struct view *view,
 			      size_t n)
 {
-	struct view_service rows[CONTENT_PAGE_SERVICES];
+	struct view_service rows[FACT_PAGE_SERVICES];
 	size_t n_read = 0, n_rows;
 
 	for (size_t i = 0; i < facts->n; i++) {
-		assert_true(content_unpack_services(door, facts->all[i]->said.bytes, view, rows,
+		assert_true(fact_unpack_services(door, facts->all[i]->record.bytes, view, rows,
 						    &n_rows));
 		for (size_t k = 0; k < n_rows; k++)
 			assert_string_equal(rows[k].name, services[n_read++].name);
 	}
-	assert_int_equal(n_read, MIN(n, (size_t)CONTENT_MAX_SERVICES));
+	assert_int_equal(n_read, MIN(n, (size_t)FACT_MAX_SERVICES));
 }
 
 static void assert_round_trip(size_t n)
 {
 	struct facts facts = { 0 };
 	struct view *view = view_new(1);
-	struct door door;
+	struct pb_decoder door;
 
-	door_init(&door, SWIM_MAX_FACT_BYTES);
-	deliver(&facts, n, 0, CONTENT_MAX_PAGES);
+	pb_decoder_init(&door, SWIM_MAX_FACT_BYTES);
+	deliver(&facts, n, 0, FACT_MAX_PAGES);
 	assert_true(service_pages_are_complete(&facts));
 	assert_true(service_pages_unpack(&door, &facts, view, view->members));
 	assert_int_equal(view->members->n_services, n);
@@ -83,7 +83,7 @@ static void assert_round_trip(size_t n)
 			    row->capacity_rps == services[i].capacity_rps);
 	}
 	assert_plain_rows(&door, &facts, view, n);
-	door_fini(&door);
+	pb_decoder_fini(&door);
 	view_unref(view);
 	facts_fini(&facts);
 }

@@ -14,16 +14,16 @@ static const uint8_t fact_bytes[SWIM_MAX_FACT_BYTES] = { 'f' };
 
 static int door_make(void **state)
 {
-	struct door *door = calloc(1, sizeof(*door));
+	struct pb_decoder *door = calloc(1, sizeof(*door));
 
-	door_init(door, SWIM_MAX_STREAM_BYTES);
+	pb_decoder_init(door, SWIM_MAX_STREAM_BYTES);
 	*state = door;
 	return 0;
 }
 
 static int door_drop(void **state)
 {
-	door_fini(*state);
+	pb_decoder_fini(*state);
 	free(*state);
 	return 0;
 }
@@ -138,11 +138,11 @@ static void every_message_comes_back(void **state)
 
 	sample_make(&s);
 	for (size_t i = 0; i < ARRAY_LEN(s.messages); i++) {
-		size_t len = wire_encode(*state, &s.messages[i], bytes, sizeof(bytes));
+		size_t len = swim_encode(*state, &s.messages[i], bytes, sizeof(bytes));
 
 		assert_int_not_equal(len, 0);
-		assert_int_equal(wire_encode(*state, &s.messages[i], bytes, len - 1), 0);
-		assert_int_equal(wire_decode(*state, span_of(bytes, len), &back), WIRE_OK);
+		assert_int_equal(swim_encode(*state, &s.messages[i], bytes, len - 1), 0);
+		assert_int_equal(swim_decode(*state, span_of(bytes, len), &back), CODEC_OK);
 		expect_same(&s.messages[i], &back);
 	}
 }
@@ -155,12 +155,12 @@ static void every_truncated_prefix_is_refused_or_has_fewer_riders(void **state)
 
 	sample_make(&s);
 	for (size_t i = 0; i < ARRAY_LEN(s.messages); i++) {
-		size_t len = wire_encode(*state, &s.messages[i], bytes, sizeof(bytes));
+		size_t len = swim_encode(*state, &s.messages[i], bytes, sizeof(bytes));
 
 		for (size_t cut = 0; cut < len; cut++) {
 			/* The seal authenticates the length, so a cut at a rider's end cannot come
 			 * in. */
-			if (wire_decode(*state, span_of(bytes, cut), &back) == WIRE_OK)
+			if (swim_decode(*state, span_of(bytes, cut), &back) == CODEC_OK)
 				assert_true(back.n_claims < 5 || back.n_facts < 2);
 		}
 	}
@@ -174,12 +174,12 @@ static void changed_bytes_do_no_harm(void **state)
 
 	sample_make(&s);
 	for (size_t i = 0; i < ARRAY_LEN(s.messages); i++) {
-		size_t len = wire_encode(*state, &s.messages[i], bytes, sizeof(bytes));
+		size_t len = swim_encode(*state, &s.messages[i], bytes, sizeof(bytes));
 
 		for (size_t at = 0; at < len; at++) {
 			for (unsigned bit = 0; bit < 8; bit++) {
 				bytes[at] ^= (uint8_t)(1 << bit);
-				if (wire_decode(*state, span_of(bytes, len), &back) == WIRE_OK)
+				if (swim_decode(*state, span_of(bytes, len), &back) == CODEC_OK)
 					assert_true(swim_message_ok(&back));
 				bytes[at] ^= (uint8_t)(1 << bit);
 			}
@@ -207,7 +207,7 @@ static void encodings_are_no_longer_than_the_core_counts(void **state)
 
 		message->n_claims = message->n_facts = 0;
 		message->seq = message->kind <= SWIM_NACK ? UINT32_MAX : 0;
-		size_t len = wire_encode(*state, message, bytes, sizeof(bytes));
+		size_t len = swim_encode(*state, message, bytes, sizeof(bytes));
 		assert_true(len > 0 && len <= head);
 		for (size_t k = 0; k < ARRAY_LEN(claims); k++) {
 			claims[k].incarnation = UINT64_MAX;
@@ -217,13 +217,13 @@ static void encodings_are_no_longer_than_the_core_counts(void **state)
 				claims[k].certificate = span_of(certificate, sizeof(certificate));
 			message->claims = &claims[k];
 			message->n_claims = 1;
-			assert_true(wire_encode(*state, message, bytes, sizeof(bytes)) - len <=
+			assert_true(swim_encode(*state, message, bytes, sizeof(bytes)) - len <=
 				    swim_claim_bytes(&claims[k]));
 		}
 		message->n_claims = 0;
 		message->facts = &fact;
 		message->n_facts = 1;
-		assert_true(wire_encode(*state, message, bytes, sizeof(bytes)) - len <=
+		assert_true(swim_encode(*state, message, bytes, sizeof(bytes)) - len <=
 			    swim_fact_bytes(&fact));
 	}
 }
@@ -235,37 +235,37 @@ static void unknown_kinds_are_told_apart(void **state)
 	uint8_t bytes[64];
 
 	message.kind = 200;
-	size_t len = door_pack(&message.base, bytes, sizeof(bytes));
-	assert_int_equal(wire_decode(*state, span_of(bytes, len), &back), WIRE_UNKNOWN);
+	size_t len = pb_pack(&message.base, bytes, sizeof(bytes));
+	assert_int_equal(swim_decode(*state, span_of(bytes, len), &back), CODEC_UNKNOWN);
 	message.kind = SWIM_PING; /* without its seq and target */
-	len = door_pack(&message.base, bytes, sizeof(bytes));
-	assert_int_equal(wire_decode(*state, span_of(bytes, len), &back), WIRE_MALFORMED);
+	len = pb_pack(&message.base, bytes, sizeof(bytes));
+	assert_int_equal(swim_decode(*state, span_of(bytes, len), &back), CODEC_MALFORMED);
 	message.kind = SWIM_SYNC_DATA;
-	len = door_pack(&message.base, bytes, sizeof(bytes));
-	assert_int_equal(wire_decode(*state, span_of(bytes, len), &back), WIRE_MALFORMED);
-	assert_int_equal(wire_decode(*state, SPAN_NONE, &back), WIRE_MALFORMED);
+	len = pb_pack(&message.base, bytes, sizeof(bytes));
+	assert_int_equal(swim_decode(*state, span_of(bytes, len), &back), CODEC_MALFORMED);
+	assert_int_equal(swim_decode(*state, SPAN_NONE, &back), CODEC_MALFORMED);
 }
 
 static void most_riders_that_fit_come_in_and_more_do_not(void **state)
 {
-	static struct swim_fact facts[SWIM_MAX_RIDERS + 1];
+	static struct swim_fact facts[SWIM_MAX_PIGGYBACK + 1];
 	uint8_t *bytes = malloc(2 * SWIM_MAX_STREAM_BYTES);
 	struct swim_message message = { .kind = SWIM_GOSSIP, .facts = facts }, back;
-	struct door big;
+	struct pb_decoder big;
 
 	(void)state;
-	door_init(&big, 4 * SWIM_MAX_STREAM_BYTES);
+	pb_decoder_init(&big, 4 * SWIM_MAX_STREAM_BYTES);
 	for (size_t i = 0; i < ARRAY_LEN(facts); i++)
 		facts[i] = (struct swim_fact){ .owner = one, .generation = 1, .version = 1 };
 	for (message.n_facts = 1000;; message.n_facts += 200) {
-		size_t len = wire_encode(&big, &message, bytes, 2 * SWIM_MAX_STREAM_BYTES);
+		size_t len = swim_encode(&big, &message, bytes, 2 * SWIM_MAX_STREAM_BYTES);
 		bool fits = len <= SWIM_MAX_STREAM_BYTES;
 
-		assert_int_equal(wire_decode(&big, span_of(bytes, len), &back) == WIRE_OK, fits);
+		assert_int_equal(swim_decode(&big, span_of(bytes, len), &back) == CODEC_OK, fits);
 		if (!fits)
 			break;
 	}
-	door_fini(&big);
+	pb_decoder_fini(&big);
 	free(bytes);
 }
 
@@ -284,12 +284,12 @@ static void golden_packets_still_come_in(void **state)
 
 		snprintf(path, sizeof(path), "tests/data/wire/1/%s", names[i]);
 		if (write) {
-			size_t len = wire_encode(*state, &s.messages[i], bytes, sizeof(bytes));
+			size_t len = swim_encode(*state, &s.messages[i], bytes, sizeof(bytes));
 			assert_int_equal(small_file_create(path, span_of(bytes, len), 0644), 0);
 		}
 		buf_init(&golden, SWIM_MAX_STREAM_BYTES);
 		assert_int_equal(small_file_read(path, &golden), 0);
-		assert_int_equal(wire_decode(*state, buf_span(&golden), &back), WIRE_OK);
+		assert_int_equal(swim_decode(*state, buf_span(&golden), &back), CODEC_OK);
 		expect_same(&s.messages[i], &back);
 		buf_fini(&golden);
 	}

@@ -12,7 +12,7 @@
 static void each_field_is_signed_in_a_place_of_its_own(void **state)
 {
 	const struct signed_event first = {
-		.owner = { { 1 } }, .number = 7, .after = 6, .kind = 1, .bytes = SPAN_LIT("ab")
+		.issuer = { { 1 } }, .number = 7, .previous = 6, .kind = 1, .bytes = SPAN_LIT("ab")
 	};
 	struct signed_event others[] = { first, first, first, first, first, first };
 	uint8_t at[EVENT_SIGNED_MAX], other_at[EVENT_SIGNED_MAX];
@@ -21,9 +21,9 @@ static void each_field_is_signed_in_a_place_of_its_own(void **state)
 	(void)state;
 	assert_int_equal(len, 16 + 8 + 8 + 8 + 4 + 2);
 	assert_memory_equal(at, "meridian event 1", 16);
-	others[0].owner.bytes[7] = 1;
+	others[0].issuer.bytes[7] = 1;
 	others[1].number = 8;
-	others[2].after = 5;
+	others[2].previous = 5;
 	others[3].kind = 2;
 	others[4].bytes = SPAN_LIT("ac");
 	others[5].bytes = SPAN_LIT("abc");
@@ -37,7 +37,7 @@ static void each_field_is_signed_in_a_place_of_its_own(void **state)
 static void what_breaks_a_limit_is_no_message(void **state)
 {
 	static const uint8_t bytes[EVENT_MAX_BYTES + 1];
-	struct signed_event event = { .number = 2, .after = 1, .bytes = { bytes, 1 } };
+	struct signed_event event = { .number = 2, .previous = 1, .bytes = { bytes, 1 } };
 	struct events_row row = { .number = INT64_MAX };
 	struct events_message message = {
 		.kind = EVENTS_PUSH, .events = &event, .n_events = 1, .rows = &row, .n_rows = 1
@@ -45,12 +45,12 @@ static void what_breaks_a_limit_is_no_message(void **state)
 
 	(void)state;
 	assert_true(events_message_ok(&message));
-	message.kind = EVENTS_WANT; /* events come by PUSH alone */
+	message.kind = EVENTS_FETCH; /* events come by PUSH alone */
 	assert_false(events_message_ok(&message));
 	message.kind = EVENTS_PUSH;
-	event.after = 2;
+	event.previous = 2;
 	assert_false(events_message_ok(&message));
-	event.after = 0;
+	event.previous = 0;
 	event.number = 0;
 	assert_false(events_message_ok(&message));
 	event.number = (uint64_t)INT64_MAX + 1;

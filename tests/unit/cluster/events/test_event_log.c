@@ -9,10 +9,10 @@
 #include "cluster/events/event_log.h"
 #include "core/base/obj.h"
 
-static struct kept_event *put(struct event_log *log, uint64_t number, const char *text)
+static struct stored_event *put(struct event_log *log, uint64_t number, const char *text)
 {
 	const struct signed_event event = { .number = number, .bytes = span_str(text) };
-	struct kept_event *kept;
+	struct stored_event *kept;
 
 	assert_int_equal(event_log_put(log, &event, MONO_ZERO, &kept), 0);
 	return kept;
@@ -20,9 +20,9 @@ static struct kept_event *put(struct event_log *log, uint64_t number, const char
 
 static uint64_t behind(const struct event_log *log, uint64_t number)
 {
-	const struct kept_event *kept = event_log_behind(log, number);
+	const struct stored_event *kept = event_log_after(log, number);
 
-	return kept ? kept->said.number : 0;
+	return kept ? kept->event.number : 0;
 }
 
 static void events_stand_in_order_however_they_come(void **state)
@@ -38,20 +38,20 @@ static void events_stand_in_order_however_they_come(void **state)
 	for (uint64_t n = 0; n < 9; n++)
 		assert_int_equal(behind(&log, n), n + 1 + n % 2);
 	assert_int_equal(behind(&log, 9), 0);
-	assert_int_equal(event_log_newest(&log)->said.number, 9);
-	assert_int_equal(event_log_oldest(&log)->said.number, 1);
+	assert_int_equal(event_log_newest(&log)->event.number, 9);
+	assert_int_equal(event_log_oldest(&log)->event.number, 1);
 	event_log_fini(&log);
 }
 
 static void one_that_is_there_stays_as_it_is(void **state)
 {
 	struct event_log log = { 0 };
-	struct kept_event *first = put(&log, 4, "first");
+	struct stored_event *first = put(&log, 4, "first");
 	size_t n_bytes = log.n_bytes;
 
 	(void)state;
 	assert_ptr_equal(put(&log, 4, "second"), first);
-	assert_true(span_eq(first->said.bytes, SPAN_LIT("first")));
+	assert_true(span_eq(first->event.bytes, SPAN_LIT("first")));
 	assert_int_equal(log.n_bytes, n_bytes);
 	event_log_fini(&log);
 }
@@ -65,7 +65,7 @@ static void what_goes_in_front_makes_room_behind(void **state)
 		put(&log, n, "text");
 		if (n > 10)
 			event_log_drop_oldest(&log);
-		assert_int_equal(event_log_oldest(&log)->said.number, n > 10 ? n - 9 : 1);
+		assert_int_equal(event_log_oldest(&log)->event.number, n > 10 ? n - 9 : 1);
 	}
 	assert_int_equal(event_log_count(&log), 10);
 	assert_true(log.cap <= 64);

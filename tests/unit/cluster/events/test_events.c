@@ -55,7 +55,7 @@ static void tick(struct stage *stage, int64_t ms)
 static void see(struct stage *stage, bool other_lives)
 {
 	const struct events_member members[] = {
-		{ .id = other, .is_live = other_lives, .is_far = true },
+		{ .id = other, .is_live = other_lives, .is_remote = true },
 		{ .id = third, .is_live = true },
 	};
 	const struct events_event event = { .kind = EVENTS_MEMBERS,
@@ -67,9 +67,9 @@ static void see(struct stage *stage, bool other_lives)
 
 static void stage_open(struct stage *stage, uint32_t strict_ms, uint64_t done)
 {
-	const struct events_self self = { .id = me, .least_number = 1000 };
+	const struct events_self self = { .id = me, .min_number = 1000 };
 
-	*stage = (struct stage){ .conf = events_conf_usual, .now = { 1000 * NS_PER_MS } };
+	*stage = (struct stage){ .conf = events_conf_default, .now = { 1000 * NS_PER_MS } };
 	stage->conf.strict_ms = strict_ms;
 	assert_int_equal(events_new(&stage->conf, &env, &self, 1, &stage->events), 0);
 	if (done)
@@ -92,9 +92,9 @@ static void hear(struct stage *stage, const struct member_id *from,
 static void push_of(struct stage *stage, const struct member_id *owner, uint64_t number,
 		    uint64_t after)
 {
-	const struct signed_event said = { .owner = *owner,
+	const struct signed_event said = { .issuer = *owner,
 					   .number = number,
-					   .after = after,
+					   .previous = after,
 					   .kind = 1,
 					   .bytes = SPAN_LIT("x"),
 					   .signature = { 1 } };
@@ -122,7 +122,7 @@ static void row(struct stage *stage, const struct member_id *from, enum events_m
 static void done(struct stage *stage, const struct member_id *owner, uint64_t number, bool well)
 {
 	const struct events_event event = { .kind = well ? EVENTS_DONE : EVENTS_FAILED,
-					    .owner = *owner,
+					    .issuer = *owner,
 					    .number = number };
 
 	step(stage, &event);
@@ -130,13 +130,13 @@ static void done(struct stage *stage, const struct member_id *owner, uint64_t nu
 
 /* Exactly this is to be done now. */
 static void expect_todo(const struct stage *stage, uint64_t number, uint64_t after,
-			enum events_doubt doubt)
+			enum events_revalidate doubt)
 {
-	assert_int_equal(stage->did.n_todo, 1);
-	const struct events_todo *todo = &stage->did.todo[0];
+	assert_int_equal(stage->did.n_tasks, 1);
+	const struct events_task *todo = &stage->did.tasks[0];
 	assert_int_equal(todo->event ? todo->event->number : 0, number);
 	assert_int_equal(todo->after, after);
-	assert_int_equal(todo->doubt, doubt);
+	assert_int_equal(todo->revalidate, doubt);
 }
 
 static const struct events_send *sent(const struct stage *stage, enum events_message_kind kind,
@@ -156,7 +156,7 @@ static void ours_is_told_when_it_is_written(void **state)
 	struct stage stage;
 	int token;
 	const struct events_event issue = {
-		.kind = EVENTS_ISSUE, .what = 1, .bytes = SPAN_LIT("x"), .token = &token
+		.kind = EVENTS_ISSUE, .event_kind = 1, .bytes = SPAN_LIT("x"), .token = &token
 	};
 	struct events_event written = { .kind = EVENTS_WRITTEN };
 
@@ -166,14 +166,14 @@ static void ours_is_told_when_it_is_written(void **state)
 	assert_non_null(stage.did.issued);
 	written.number = stage.did.issued->number;
 	assert_int_equal(written.number, 1000);
-	assert_int_equal(stage.did.n_todo, 0);
+	assert_int_equal(stage.did.n_tasks, 0);
 	assert_null(sent(&stage, EVENTS_PUSH, &other));
 	assert_int_equal(events_newest(stage.events), 0);
 	step(&stage, &written);
 	assert_non_null(sent(&stage, EVENTS_PUSH, &other));
 	assert_non_null(sent(&stage, EVENTS_PUSH, &third));
-	expect_todo(&stage, 1000, 0, EVENTS_SURE);
-	assert_ptr_equal(stage.did.todo[0].token, &token);
+	expect_todo(&stage, 1000, 0, EVENTS_NO_GAP);
+	assert_ptr_equal(stage.did.tasks[0].token, &token);
 
 	row(&stage, &other, EVENTS_POSITIONS, &me, 1000);
 	assert_true(stage.did.confirmed);
@@ -191,23 +191,23 @@ static void each_is_done_once_in_order_and_confirmed(void **state)
 	(void)state;
 	stage_open(&stage, 0, 0);
 	push(&stage, 6, 5);
-	assert_int_equal(stage.did.n_todo, 0);
+	assert_int_equal(stage.did.n_tasks, 0);
 	tick(&stage, 30); /* the gap is no datagram that was overtaken */
-	assert_non_null(sent(&stage, EVENTS_WANT, &other));
+	assert_non_null(sent(&stage, EVENTS_FETCH, &other));
 	push(&stage, 5, 0);
-	assert_int_equal(stage.did.n_todo, 2);
-	assert_int_equal(stage.did.todo[0].event->number, 5);
-	assert_int_equal(stage.did.todo[1].event->number, 6);
+	assert_int_equal(stage.did.n_tasks, 2);
+	assert_int_equal(stage.did.tasks[0].event->number, 5);
+	assert_int_equal(stage.did.tasks[1].event->number, 6);
 	done(&stage, &other, 5, true);
 	const struct events_send *said = sent(&stage, EVENTS_POSITIONS, &other);
 	assert_non_null(said);
 	assert_int_equal(said->message.rows[0].number, 5);
 	push(&stage, 5, 0);
-	assert_int_equal(stage.did.n_todo, 0);
+	assert_int_equal(stage.did.n_tasks, 0);
 	done(&stage, &other, 6, false);
-	assert_int_equal(stage.did.n_todo, 0);
+	assert_int_equal(stage.did.n_tasks, 0);
 	tick(&stage, 1100);
-	expect_todo(&stage, 6, 5, EVENTS_SURE); /* again */
+	expect_todo(&stage, 6, 5, EVENTS_NO_GAP); /* again */
 	done(&stage, &other, 6, true);
 	assert_int_equal(events_done(stage.events, &other), 6);
 	events_free(stage.events);
@@ -215,7 +215,7 @@ static void each_is_done_once_in_order_and_confirmed(void **state)
 
 static void forged_one_is_not_done(void **state)
 {
-	const struct signed_event said = { .owner = other, .number = 1 };
+	const struct signed_event said = { .issuer = other, .number = 1 };
 	const struct events_message message = { .kind = EVENTS_PUSH,
 						.events = &said,
 						.n_events = 1 };
@@ -224,7 +224,7 @@ static void forged_one_is_not_done(void **state)
 	(void)state;
 	stage_open(&stage, 0, 0);
 	hear(&stage, &third, &message);
-	assert_int_equal(stage.did.n_todo, 0);
+	assert_int_equal(stage.did.n_tasks, 0);
 	events_free(stage.events);
 }
 
@@ -237,13 +237,13 @@ static void what_is_lost_is_made_good_by_doubt(void **state)
 	for (unsigned asked = 0; asked < 2; asked++) {
 		stage_open(&stage, 0, 3);
 		push(&stage, 9, 8);
-		assert_int_equal(stage.did.n_todo, 0);
+		assert_int_equal(stage.did.n_tasks, 0);
 		row(&stage, &third, EVENTS_PUSH, &other, 8); /* another may have lost it alone */
-		assert_int_equal(stage.did.n_todo, 0);
+		assert_int_equal(stage.did.n_tasks, 0);
 		if (asked)
 			row(&stage, &other, EVENTS_PUSH, &other, 8);
 		else
-			tick(&stage, stage.conf.patience_ms + 100);
+			tick(&stage, stage.conf.fetch_timeout_ms + 100);
 		expect_todo(&stage, 9, 3, EVENTS_BEHIND);
 		events_free(stage.events);
 	}
@@ -262,7 +262,7 @@ static void owner_without_memory_is_doubted(void **state)
 
 static void our_own_lost_memory_is_admitted(void **state)
 {
-	const struct events_event issue = { .kind = EVENTS_ISSUE, .what = 1 };
+	const struct events_event issue = { .kind = EVENTS_ISSUE, .event_kind = 1 };
 	struct stage stage;
 
 	(void)state;
@@ -270,7 +270,7 @@ static void our_own_lost_memory_is_admitted(void **state)
 	row(&stage, &other, EVENTS_POSITIONS, &me, 5000);
 	step(&stage, &issue);
 	assert_true(stage.did.issued->number > 5000);
-	assert_int_equal(stage.did.issued->after, 0);
+	assert_int_equal(stage.did.issued->previous, 0);
 	events_free(stage.events);
 }
 
@@ -282,16 +282,16 @@ static void hearsay_is_doubted_once_and_no_more(void **state)
 	(void)state;
 	stage_open(&stage, 0, 3);
 	row(&stage, &third, EVENTS_POSITIONS, &other, 700);
-	tick(&stage, stage.conf.patience_ms + 100);
+	tick(&stage, stage.conf.fetch_timeout_ms + 100);
 	expect_todo(&stage, 0, 0, EVENTS_BEHIND);
 	done(&stage, &(struct member_id){ { 0 } }, 0, true);
 	for (unsigned i = 0; i < 5; i++) {
-		tick(&stage, stage.conf.patience_ms + 100);
-		assert_int_equal(stage.did.n_todo, 0);
+		tick(&stage, stage.conf.fetch_timeout_ms + 100);
+		assert_int_equal(stage.did.n_tasks, 0);
 	}
 	assert_int_equal(events_done(stage.events, &other), 3);
 	push(&stage, 4, 3);
-	expect_todo(&stage, 4, 3, EVENTS_SURE);
+	expect_todo(&stage, 4, 3, EVENTS_NO_GAP);
 	events_free(stage.events);
 }
 
@@ -307,7 +307,7 @@ static void strict_one_doubts_while_it_hears_no_other_region(void **state)
 	tick(&stage, 4000);
 	row(&stage, &other, EVENTS_POSITIONS, &me, 0);
 	tick(&stage, 4000);
-	assert_int_equal(stage.did.n_todo, 0);
+	assert_int_equal(stage.did.n_tasks, 0);
 	row(&stage, &third, EVENTS_POSITIONS, &me, 0); /* of our own region */
 	tick(&stage, 1100);
 	expect_todo(&stage, 0, 0, EVENTS_ISOLATED);
@@ -326,14 +326,14 @@ static void who_asks_gets_what_is_kept_and_is_told_what_is_not(void **state)
 	stage_open(&stage, 0, 6);
 	push(&stage, 7, 6);
 	push(&stage, 8, 7);
-	row(&stage, &third, EVENTS_WANT, &other, 7);
+	row(&stage, &third, EVENTS_FETCH, &other, 7);
 	const struct events_send *answer = sent(&stage, EVENTS_PUSH, &third);
 	assert_non_null(answer);
 	assert_true(answer->by_tcp);
 	assert_int_equal(answer->message.n_events, 1);
 	assert_int_equal(answer->message.events[0].number, 8);
 	assert_int_equal(answer->message.n_rows, 0);
-	row(&stage, &third, EVENTS_WANT, &other, 2);
+	row(&stage, &third, EVENTS_FETCH, &other, 2);
 	answer = sent(&stage, EVENTS_PUSH, &third);
 	assert_int_equal(answer->message.n_events, 2);
 	assert_int_equal(answer->message.rows[0].number, 6);
@@ -358,7 +358,7 @@ static void many_at_once_come_in_several_steps(void **state)
 	}
 	for (unsigned steps = 0; steps < 5; steps++) {
 		tick(&stage, steps ? 1 : stage.conf.retry_ms);
-		n += stage.did.n_todo;
+		n += stage.did.n_tasks;
 	}
 	assert_int_equal(n, OWNERS * EACH);
 	events_free(stage.events);
@@ -366,16 +366,16 @@ static void many_at_once_come_in_several_steps(void **state)
 
 static void recall(struct stage *stage, uint64_t number, uint64_t after)
 {
-	const struct signed_event said = { .owner = me, .number = number, .after = after };
+	const struct signed_event said = { .issuer = me, .number = number, .previous = after };
 
-	assert_int_equal(events_recall(stage->events, &said), 0);
+	assert_int_equal(events_restore_local(stage->events, &said), 0);
 }
 
 /* Whoever was away while we started again has not missed ours. */
 static void what_an_earlier_life_said_is_still_kept(void **state)
 {
-	const struct events_self self = { .id = me, .least_number = 1000 };
-	struct stage stage = { .conf = events_conf_usual };
+	const struct events_self self = { .id = me, .min_number = 1000 };
+	struct stage stage = { .conf = events_conf_default };
 
 	(void)state;
 	stage.now = mono_add_ms(stage.now, 2 * stage.conf.window_ms); /* the machine runs long */
@@ -384,7 +384,7 @@ static void what_an_earlier_life_said_is_still_kept(void **state)
 	recall(&stage, 7, 6);
 	recall(&stage, 8, 7);
 	see(&stage, true);
-	row(&stage, &other, EVENTS_WANT, &me, 6);
+	row(&stage, &other, EVENTS_FETCH, &me, 6);
 	const struct events_send *answer = sent(&stage, EVENTS_PUSH, &other);
 	assert_non_null(answer);
 	assert_int_equal(answer->message.n_events, 2);
@@ -394,8 +394,8 @@ static void what_an_earlier_life_said_is_still_kept(void **state)
 /* Our own journal was lost, and what was stored was not. */
 static void whoever_purged_is_answered_in_doubt_too(void **state)
 {
-	const struct events_self self = { .id = me, .least_number = 1000 };
-	struct stage stage = { .conf = events_conf_usual, .now = { 1000 * NS_PER_MS } };
+	const struct events_self self = { .id = me, .min_number = 1000 };
+	struct stage stage = { .conf = events_conf_default, .now = { 1000 * NS_PER_MS } };
 	int tokens[2];
 
 	(void)state;
@@ -407,18 +407,18 @@ static void whoever_purged_is_answered_in_doubt_too(void **state)
 	}
 	const struct events_event written = { .kind = EVENTS_WRITTEN, .number = 1001 };
 	step(&stage, &written);
-	assert_int_equal(stage.did.n_todo, 2);
-	assert_int_equal(stage.did.todo[0].doubt, EVENTS_UNPROVEN);
-	assert_int_equal(stage.did.todo[1].doubt, EVENTS_SURE);
+	assert_int_equal(stage.did.n_tasks, 2);
+	assert_int_equal(stage.did.tasks[0].revalidate, EVENTS_UNPROVEN);
+	assert_int_equal(stage.did.tasks[1].revalidate, EVENTS_NO_GAP);
 	for (size_t i = 0; i < ARRAY_LEN(tokens); i++)
-		assert_ptr_equal(stage.did.todo[i].token, &tokens[i]);
+		assert_ptr_equal(stage.did.tasks[i].token, &tokens[i]);
 	events_free(stage.events);
 }
 
 static void a_strict_ward_is_sure_as_long_as_its_representatives_hear_of_others(void **state)
 {
-	const struct events_member speaker = { .id = third, .is_live = true, .post = POST_SPEAKS };
-	struct events_message word = { .kind = EVENTS_POSITIONS, .far_silence_ms = 100 };
+	const struct events_member speaker = { .id = third, .is_live = true, .role = GOSSIP_REPORTER };
+	struct events_message word = { .kind = EVENTS_POSITIONS, .remote_silence_ms = 100 };
 	struct stage stage;
 	size_t n_doubts = 0;
 
@@ -428,12 +428,12 @@ static void a_strict_ward_is_sure_as_long_as_its_representatives_hear_of_others(
 	step(&stage, &(struct events_event){ .kind = EVENTS_MEMBERS,
 					     .members = &speaker,
 					     .n_members = 1,
-					     .post = POST_WARD });
+					     .role = GOSSIP_LOCAL });
 	for (int s = 0; s < 15; s++) {
-		word.far_silence_ms += s < 10 ? 0 : 1000;
+		word.remote_silence_ms += s < 10 ? 0 : 1000;
 		hear(&stage, &third, &word);
 		tick(&stage, 1000);
-		n_doubts += stage.did.n_todo;
+		n_doubts += stage.did.n_tasks;
 		assert_int_equal(n_doubts, s >= 12);
 	}
 	events_free(stage.events);

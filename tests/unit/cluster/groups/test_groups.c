@@ -43,9 +43,9 @@ static void start(size_t from, size_t to)
 	world_run(&world, REST_MS);
 }
 
-static size_t with_post(size_t region, enum member_post post)
+static size_t with_post(size_t region, enum gossip_role post)
 {
-	while (!world.hosts[region].groups || groups_post(world.hosts[region].groups) != post)
+	while (!world.hosts[region].groups || groups_role(world.hosts[region].groups) != post)
 		assert_true(++region < N_HOSTS);
 	return region;
 }
@@ -103,7 +103,7 @@ static void five_edges_are_flat_and_the_sixth_makes_a_group(void **state)
 	for (size_t i = 0; i < WEST + 5; i++)
 		assert_null(groups_swim(world.hosts[i].groups, LEVEL_REGION));
 	start(WEST + 5, WEST + 6);
-	assert_null(groups_swim(world.hosts[with_post(WEST, POST_WARD)].groups, LEVEL_WAN));
+	assert_null(groups_swim(world.hosts[with_post(WEST, GOSSIP_LOCAL)].groups, LEVEL_WAN));
 	assert_int_equal(swim_n_live(groups_swim(world.hosts[GTM].groups, LEVEL_WAN)), N_GTMS + 5);
 	assert_int_equal(n_live_in(view_of(GTM), WEST), 6);
 }
@@ -118,11 +118,11 @@ static void all_stay_flat_while_one_cannot_read_rosters(void **state)
 	sign(1, SWIM_WAN, &old);
 	world_stop(&world, 1); /* or it would put that right */
 	hear(GTM, 1, SWIM_WAN, &old);
-	world.conf.suspicion_min_ms = world.hosts[GTM].conf.numbers[LEVEL_WAN].suspicion_min_ms =
+	world.conf.suspicion_min_ms = world.hosts[GTM].conf.timing[LEVEL_WAN].suspicion_min_ms =
 		2 * REST_MS;
 	start(WEST, EAST);
 	assert_int_equal(swim_n_live(groups_swim(world.hosts[GTM].groups, LEVEL_WAN)), EAST);
-	assert_int_equal(groups_post(world.hosts[WEST].groups), POST_NONE);
+	assert_int_equal(groups_role(world.hosts[WEST].groups), GOSSIP_WAN_ONLY);
 }
 
 static void a_ward_is_as_good_a_seed_as_any(void **state)
@@ -133,7 +133,7 @@ static void a_ward_is_as_good_a_seed_as_any(void **state)
 	world_start(&world, EAST, 1);
 	world_step(&world, EAST,
 		   &(struct swim_event){ .kind = SWIM_SEEDS,
-					 .seeds = &world.hosts[with_post(WEST, POST_WARD)].addr,
+					 .seeds = &world.hosts[with_post(WEST, GOSSIP_LOCAL)].addr,
 					 .n_seeds = 1 });
 	world_run(&world, 3000);
 	assert_int_equal(n_live_in(view_of(GTM), EAST), 1);
@@ -144,25 +144,25 @@ static void wards_find_the_world_without_seeds_or_representatives(void **state)
 	(void)state;
 	start(0, N_HOSTS);
 	for (size_t i = WEST; i < EAST; i++) {
-		if (groups_post(world.hosts[i].groups) != POST_WARD)
+		if (groups_role(world.hosts[i].groups) != GOSSIP_LOCAL)
 			world_kill(&world, i);
 		else
 			world_step(&world, i, &(struct swim_event){ .kind = SWIM_SEEDS });
 	}
 	world_run(&world, REST_MS);
-	assert_int_equal(n_live_in(view_of(GTM), WEST), SIZE - GROUPS_REPRESENTATIVES);
+	assert_int_equal(n_live_in(view_of(GTM), WEST), SIZE - GROUPS_GATEWAYS);
 }
 
 static void a_regions_load_is_whole_at_gtms_and_wards(void **state)
 {
-	uint8_t bytes[CONTENT_MAX_BYTES];
+	uint8_t bytes[FACT_MAX_BYTES];
 
 	(void)state;
 	start(0, EAST);
 	for (uint32_t i = 0; i < SIZE; i++)
-		publish(WEST + i, CONTENT_LOAD,
-			span_of(bytes, content_pack_load(
-					       &(struct content_load){
+		publish(WEST + i, FACT_LOAD,
+			span_of(bytes, fact_pack_load(
+					       &(struct load_fact){
 						       .requests_per_second = 1u << i,
 						       .traffic.counts[TRAFFIC_HITS] = 1u << i },
 					       bytes)));
@@ -187,15 +187,15 @@ static void a_wards_health_is_known_service_by_service(void **state)
 {
 	const struct view_service services[] = { { .name = "new", .health = HEALTH_UP },
 						 { .name = "web", .health = HEALTH_DOWN } };
-	uint8_t bytes[CONTENT_MAX_BYTES];
+	uint8_t bytes[FACT_MAX_BYTES];
 
 	(void)state;
 	start(0, EAST);
-	size_t ward = with_post(WEST, POST_WARD);
-	publish(ward, CONTENT_SERVICES, span_of(bytes, content_pack_services(services, 2, bytes)));
+	size_t ward = with_post(WEST, GOSSIP_LOCAL);
+	publish(ward, FACT_SERVICES, span_of(bytes, fact_pack_services(services, 2, bytes)));
 	world_run(&world, 500);
 	const struct view_member *seen = view_member_by_id(view_of(GTM), &world.hosts[ward].id);
-	assert_true(seen->is_told && seen->n_services == 2);
+	assert_true(seen->is_indirect && seen->n_services == 2);
 	assert_int_equal(view_service_by_name(seen, "new")->health, HEALTH_UP);
 	assert_int_equal(view_service_by_name(seen, "web")->health, HEALTH_DOWN);
 }
@@ -219,7 +219,7 @@ static void report_services(size_t host, size_t from, size_t to, size_t down, un
 	}
 	assert_int_equal(service_pages_pack(services + from, to - from, &pages), 0);
 	for (unsigned i = 0; i < n_pages; i++)
-		publish(host, CONTENT_SERVICES + i,
+		publish(host, FACT_SERVICES + i,
 			i < pages.n ? buf_span(&pages.pages[i]) : SPAN_NONE);
 	service_pages_fini(&pages);
 }
@@ -251,9 +251,9 @@ static void a_roster_carries_5000_services_of_every_edge(void **state)
 {
 	(void)state;
 	start(0, EAST);
-	size_t ward = with_post(WEST, POST_WARD);
+	size_t ward = with_post(WEST, GOSSIP_LOCAL);
 	for (size_t i = WEST; i < EAST; i++)
-		report_services(i, i - WEST, MANY, MANY, CONTENT_MAX_PAGES);
+		report_services(i, i - WEST, MANY, MANY, FACT_MAX_PAGES);
 	world_run(&world, REST_MS);
 	for (size_t i = WEST; i < EAST; i++) {
 		const struct view_member *seen = seen_by_gtm(i);
@@ -261,25 +261,25 @@ static void a_roster_carries_5000_services_of_every_edge(void **state)
 		assert_int_equal(seen->n_services, MANY - (i - WEST));
 		assert_false(seen->services_incomplete);
 		assert_int_equal(view_service_by_name(seen, "service-4000")->capacity_rps, i);
-		assert_int_equal(groups_n_untold(world.hosts[i].groups), 0);
+		assert_int_equal(groups_n_omitted(world.hosts[i].groups), 0);
 	}
-	report_services(ward, ward - WEST, MANY, MANY - 1, CONTENT_MAX_PAGES);
+	report_services(ward, ward - WEST, MANY, MANY - 1, FACT_MAX_PAGES);
 	world_run(&world, 3000);
-	assert_true(seen_by_gtm(ward)->is_told);
+	assert_true(seen_by_gtm(ward)->is_indirect);
 	for (size_t i = WEST; i < EAST; i++)
 		assert_int_equal(view_service_by_name(seen_by_gtm(i), "service-4999")->health,
 				 i == ward ? HEALTH_DOWN : HEALTH_UP);
 
 	for (size_t i = WEST; i < EAST; i++)
-		report_services(i, i - WEST, MANY, ALL_DOWN, CONTENT_MAX_PAGES);
+		report_services(i, i - WEST, MANY, ALL_DOWN, FACT_MAX_PAGES);
 	assert_in_range(ms_until_all_down(), 0, 1000);
 
-	report_services(ward, 100, MANY, MANY, CONTENT_MAX_PAGES - 1);
+	report_services(ward, 100, MANY, MANY, FACT_MAX_PAGES - 1);
 	world_run(&world, REST_MS);
 	assert_true(seen_by_gtm(ward)->services_incomplete);
 
 	for (size_t i = WEST; i < EAST; i++)
-		report_services(i, 0, 2, 1, CONTENT_MAX_PAGES);
+		report_services(i, 0, 2, 1, FACT_MAX_PAGES);
 	world_run(&world, REST_MS);
 	assert_int_equal(seen_by_gtm(ward)->n_services, 2);
 	assert_false(seen_by_gtm(ward)->services_incomplete);
@@ -287,17 +287,17 @@ static void a_roster_carries_5000_services_of_every_edge(void **state)
 
 static void say_of_all(size_t liar, enum member_state said)
 {
-	struct roster_row rows[N_HOSTS];
-	uint8_t bytes[CONTENT_MAX_BYTES];
+	struct summary_row rows[N_HOSTS];
+	uint8_t bytes[FACT_MAX_BYTES];
 
 	for (size_t i = 0; i < N_HOSTS; i++)
-		rows[i] = (struct roster_row){ .id = world.hosts[i].id,
+		rows[i] = (struct summary_row){ .id = world.hosts[i].id,
 					       .name = "x",
 					       .state = said,
 					       .gossip_addr = world.hosts[liar].addr };
-	publish(liar, CONTENT_ROSTER,
-		span_of(bytes, roster_pack(&world.door,
-					   &(struct roster){ .rows = rows, .n_rows = N_HOSTS },
+	publish(liar, FACT_SUMMARY,
+		span_of(bytes, summary_pack(&world.door,
+					   &(struct summary_fact){ .rows = rows, .n_rows = N_HOSTS },
 					   bytes, sizeof(bytes))));
 	world_run(&world, 3000);
 }
@@ -308,9 +308,9 @@ static void a_liar_kills_nobody_and_takes_nobody_from_another_region(void **stat
 	start(0, N_HOSTS);
 	say_of_all(1, MEMBER_ALIVE); /* a GTM has no say at all */
 	assert_int_equal(view_of(GTM)->n_members, N_HOSTS);
-	say_of_all(with_post(WEST, POST_REPRESENTS), MEMBER_DEAD);
+	say_of_all(with_post(WEST, GOSSIP_GATEWAY), MEMBER_DEAD);
 	assert_int_equal(n_live_in(view_of(GTM), WEST), SIZE);
-	say_of_all(with_post(WEST, POST_REPRESENTS), MEMBER_ALIVE);
+	say_of_all(with_post(WEST, GOSSIP_GATEWAY), MEMBER_ALIVE);
 	assert_int_equal(n_live_in(view_of(GTM), EAST), SIZE);
 }
 
@@ -320,7 +320,7 @@ static void a_region_hears_neither_strangers_nor_what_was_said_elsewhere(void **
 
 	(void)state;
 	start(0, N_HOSTS);
-	size_t ward = with_post(WEST, POST_WARD), speaker = with_post(WEST, POST_SPEAKS);
+	size_t ward = with_post(WEST, GOSSIP_LOCAL), speaker = with_post(WEST, GOSSIP_REPORTER);
 	struct swim_claim stranger = groups_me(world.hosts[EAST].groups)->alive;
 	sign(EAST, west, &stranger);
 	hear(ward, EAST, west, &stranger);
@@ -353,9 +353,9 @@ static void wards_have_not_left_because_their_speakers_have(void **state)
 {
 	(void)state;
 	start(0, N_HOSTS);
-	size_t ward = with_post(WEST, POST_WARD);
+	size_t ward = with_post(WEST, GOSSIP_LOCAL);
 	for (size_t i = WEST; i < EAST; i++)
-		(groups_post(world.hosts[i].groups) == POST_WARD ? world_stop : world_leave)(&world,
+		(groups_role(world.hosts[i].groups) == GOSSIP_LOCAL ? world_stop : world_leave)(&world,
 											     i);
 	world_run(&world, 1000);
 	assert_int_equal(sight_of(&world, GTM, ward).state, MEMBER_DEAD);
@@ -365,7 +365,7 @@ static void a_ward_whose_farewell_was_missed_says_it_again(void **state)
 {
 	(void)state;
 	start(0, EAST);
-	size_t ward = with_post(WEST, POST_WARD);
+	size_t ward = with_post(WEST, GOSSIP_LOCAL);
 	const struct swim_message ping = { .kind = SWIM_PING, .target = world.hosts[ward].id };
 	uint64_t n_riders = world.n_riders;
 
@@ -384,7 +384,7 @@ static bool speaks_in_the_west(void *arg, const struct member_id *id)
 	size_t i = world_host_of(&world, id);
 
 	(void)arg;
-	return i < EAST && groups_post(world.hosts[i].groups) == POST_SPEAKS;
+	return i < EAST && groups_role(world.hosts[i].groups) == GOSSIP_REPORTER;
 }
 
 static void wards_stay_in_sight_when_both_speakers_are_thrown_out(void **state)
@@ -393,23 +393,23 @@ static void wards_stay_in_sight_when_both_speakers_are_thrown_out(void **state)
 	start(0, N_HOSTS);
 	assert_false(view_of(GTM)->is_incomplete);
 	world.hosts[GTM].conf.is_evicted = speaks_in_the_west;
-	assert_int_equal(n_live_in(view_of(GTM), WEST), SIZE - GROUPS_SPEAKERS);
+	assert_int_equal(n_live_in(view_of(GTM), WEST), SIZE - GROUPS_REPORTERS);
 	assert_true(view_of(GTM)->is_incomplete);
 }
 
 static uint32_t page_of(size_t host)
 {
-	return CONTENT_ROSTER + world.hosts[host].id.bytes[0] % CONTENT_ROSTER_PAGES;
+	return FACT_SUMMARY + world.hosts[host].id.bytes[0] % FACT_SUMMARY_PAGES;
 }
 
 static void whichever_page_of_a_roster_is_missing_is_missed(void **state)
 {
-	uint8_t bytes[CONTENT_MAX_BYTES];
+	uint8_t bytes[FACT_MAX_BYTES];
 
 	(void)state;
 	start(0, EAST - 1);
 	start(EAST - 1, EAST); /* his page comes between others */
-	size_t one = with_post(WEST, POST_SPEAKS), other = with_post(one + 1, POST_SPEAKS);
+	size_t one = with_post(WEST, GOSSIP_REPORTER), other = with_post(one + 1, GOSSIP_REPORTER);
 	const struct facts *said = &swim_me(groups_swim(world.hosts[one].groups, LEVEL_WAN))->facts;
 	for (size_t i = WEST; i < EAST; i++) {
 		struct span page = facts_bytes(said, page_of(i));
@@ -430,10 +430,10 @@ static void a_ward_that_takes_a_post_is_joining_until_it_knows_the_world(void **
 {
 	(void)state;
 	start(0, N_HOSTS);
-	size_t ward = with_post(WEST, POST_WARD);
+	size_t ward = with_post(WEST, GOSSIP_LOCAL);
 	assert_false(view_of(ward)->is_joining);
 	for (size_t i = WEST; i < EAST; i++) {
-		if (groups_post(world.hosts[i].groups) != POST_WARD)
+		if (groups_role(world.hosts[i].groups) != GOSSIP_LOCAL)
 			world_kill(&world, i);
 	}
 	for (int64_t ms = 0; view_of(ward)->is_regional || view_of(ward)->is_joining; ms++) {

@@ -12,7 +12,7 @@ static void second_init_touches_nothing(void **state)
 	struct keyring first = fixture_authority(folder, "c"), again;
 
 	(void)state;
-	assert_int_equal(authority_init(fixture_path(folder, "c"), reterr), -EEXIST);
+	assert_int_equal(ca_init(fixture_path(folder, "c"), reterr), -EEXIST);
 	assert_non_null(strstr(reterr, "cluster.key"));
 	assert_int_equal(keyring_load(fixture_path(fixture_path(folder, "c"), "cluster.keys"),
 				      &again, reterr),
@@ -46,25 +46,25 @@ static void wrong_admission_is_refused(void **state)
 {
 	char *folder = fixture_folder();
 	char reterr[IDENTITY_ERROR_MAX] = "";
-	struct admission admission = { .name = "Bad Name", .region = "r", .roles = 1, .days = 1 };
+	struct cert_request admission = { .name = "Bad Name", .region = "r", .roles = 1, .days = 1 };
 	struct member_id id;
 
 	(void)state;
 	(void)fixture_authority(folder, "c");
 	const char *authority = fixture_path(folder, "c"), *member = fixture_path(folder, "m");
-	assert_int_equal(authority_admit(authority, member, &admission, &id, reterr), -EINVAL);
+	assert_int_equal(ca_admit(authority, member, &admission, &id, reterr), -EINVAL);
 	assert_non_null(strstr(reterr, "a name is"));
 	admission.name = "m";
 	admission.region = "R";
-	assert_int_equal(authority_admit(authority, member, &admission, &id, reterr), -EINVAL);
+	assert_int_equal(ca_admit(authority, member, &admission, &id, reterr), -EINVAL);
 	admission.region = "r";
 	admission.days = 0;
-	assert_int_equal(authority_admit(authority, member, &admission, &id, reterr), -EINVAL);
+	assert_int_equal(ca_admit(authority, member, &admission, &id, reterr), -EINVAL);
 	admission.days = 1;
 	admission.roles = 64;
-	assert_int_equal(authority_admit(authority, member, &admission, &id, reterr), -EINVAL);
+	assert_int_equal(ca_admit(authority, member, &admission, &id, reterr), -EINVAL);
 	admission.roles = ROLE_GTM;
-	assert_int_equal(authority_admit("/nonexistent", member, &admission, &id, reterr), -ENOENT);
+	assert_int_equal(ca_admit("/nonexistent", member, &admission, &id, reterr), -ENOENT);
 	assert_non_null(strstr(reterr, "/nonexistent"));
 	fixture_folder_free(folder);
 }
@@ -79,13 +79,13 @@ static void evictions_add_up_and_a_list_can_be_told_again(void **state)
 	(void)state;
 	(void)fixture_authority(folder, "c");
 	const char *authority = fixture_path(folder, "c");
-	assert_int_equal(authority_evict(authority, &first, &evictions, reterr), 0);
-	assert_int_equal(authority_evict(authority, &second, &evictions, reterr), 0);
+	assert_int_equal(ca_evict(authority, &first, &evictions, reterr), 0);
+	assert_int_equal(ca_evict(authority, &second, &evictions, reterr), 0);
 	assert_true(evictions_has(&evictions, &first) && evictions_has(&evictions, &second));
-	assert_int_equal(authority_evict(authority, &first, &again, reterr), 0);
+	assert_int_equal(ca_evict(authority, &first, &again, reterr), 0);
 	assert_true(span_eq(evictions_bytes(&again), evictions_bytes(&evictions)));
 	fixture_write(authority, "evictions", "garbage");
-	assert_int_equal(authority_evict(authority, &first, &again, reterr), -EINVAL);
+	assert_int_equal(ca_evict(authority, &first, &again, reterr), -EINVAL);
 	assert_non_null(strstr(reterr, "c/evictions"));
 	fixture_folder_free(folder);
 }

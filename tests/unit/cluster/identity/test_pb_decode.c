@@ -11,37 +11,37 @@ static void message_goes_out_and_comes_in(void **state)
 {
 	Meridian__Certificate out = MERIDIAN__CERTIFICATE__INIT;
 	uint8_t bytes[64];
-	struct door door;
+	struct pb_decoder door;
 
 	(void)state;
-	out.body = door_lend(SPAN_LIT("body"));
-	out.signature = door_lend(SPAN_LIT("signature"));
-	size_t len = door_pack(&out.base, bytes, sizeof(bytes));
+	out.body = pb_borrow(SPAN_LIT("body"));
+	out.signature = pb_borrow(SPAN_LIT("signature"));
+	size_t len = pb_pack(&out.base, bytes, sizeof(bytes));
 	assert_int_not_equal(len, 0);
-	assert_int_equal(door_pack(&out.base, bytes, len - 1), 0);
-	door_init(&door, sizeof(bytes));
+	assert_int_equal(pb_pack(&out.base, bytes, len - 1), 0);
+	pb_decoder_init(&door, sizeof(bytes));
 	for (int i = 0; i < 3; i++) {
-		const Meridian__Certificate *in = (void *)door_unpack(
+		const Meridian__Certificate *in = (void *)pb_unpack(
 			&door, &meridian__certificate__descriptor, span_of(bytes, len));
 		assert_non_null(in);
-		assert_true(span_eq(door_bytes(&in->signature), SPAN_LIT("signature")));
-		assert_null(door_unpack(&door, &meridian__certificate__descriptor,
+		assert_true(span_eq(pb_span(&in->signature), SPAN_LIT("signature")));
+		assert_null(pb_unpack(&door, &meridian__certificate__descriptor,
 					span_of(bytes, len - 1)));
 	}
-	door_fini(&door);
+	pb_decoder_fini(&door);
 }
 
 static void cap_is_kept(void **state)
 {
-	struct door door;
+	struct pb_decoder door;
 
 	(void)state;
-	door_init(&door, 0);
-	assert_null(door_take(&door, SIZE_MAX, 2));
-	assert_null(door_take(&door, 1, 2 * DOOR_COST_BASE));
-	assert_non_null(door_take(&door, 0, 8));
-	door_empty(&door);
-	door_fini(&door);
+	pb_decoder_init(&door, 0);
+	assert_null(pb_alloc(&door, SIZE_MAX, 2));
+	assert_null(pb_alloc(&door, 1, 2 * PB_COST_BASE));
+	assert_non_null(pb_alloc(&door, 0, 8));
+	pb_reset(&door);
+	pb_decoder_fini(&door);
 }
 
 int main(void)

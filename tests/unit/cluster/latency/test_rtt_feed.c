@@ -13,7 +13,7 @@ enum { BUDGET = 8192, MAX_NETS = 10000 };
 static struct one {
 	struct view_member member;
 	struct rtt_table *table;
-	struct feed *feed;
+	struct rtt_feed *feed;
 	bool is_old;
 	bool knows[MAX_NETS];
 	size_t n_known, n_rows, bytes_to[N];
@@ -28,13 +28,13 @@ static bool takes_part(void *arg, const struct member_id *id)
 	return !all[id->bytes[0]].is_old;
 }
 
-static void on_send(void *arg, const struct member_id *to, const struct feed_message *message)
+static void on_send(void *arg, const struct member_id *to, const struct rtt_feed_message *message)
 {
 	struct one *one = arg;
 
-	one->bytes_to[to->bytes[0]] += FEED_OVERHEAD_BYTES + message->rows.len;
+	one->bytes_to[to->bytes[0]] += RTT_FEED_OVERHEAD_BYTES + message->rows.len;
 	if (rng_below(&rng, 100) >= loss_pct)
-		assert_true(feed_hear(all[to->bytes[0]].feed, &one->member.id, message, now));
+		assert_true(rtt_feed_receive(all[to->bytes[0]].feed, &one->member.id, message, now));
 }
 
 static void on_take(void *arg, const struct member_id *from, const struct digest_row *rows,
@@ -50,14 +50,14 @@ static void on_take(void *arg, const struct member_id *from, const struct digest
 		one->knows[rows[i].net >> 40] = true;
 		if (one->table) {
 			rtt_table_merge(one->table, &rows[i], now);
-			rtt_table_next_news(one->table, now, &news);
+			rtt_table_next_change(one->table, now, &news);
 		}
 	}
 }
 
 static void end(struct one *one)
 {
-	feed_free(one->feed);
+	rtt_feed_free(one->feed);
 	rtt_table_free(one->table);
 	*one = (struct one){ .member = one->member };
 }
@@ -68,10 +68,10 @@ static void begin(struct one *one)
 	one->member.incarnation++;
 	if (one->member.roles == ROLE_EDGE)
 		assert_int_equal(rtt_table_new(1 << 20, rng_u64(&rng), &one->table), 0);
-	const struct feed_conf conf = { one->table, rng_u64(&rng), BUDGET, takes_part,
+	const struct rtt_feed_conf conf = { one->table, rng_u64(&rng), BUDGET, takes_part,
 					on_send,    on_take,       one };
 
-	assert_int_equal(feed_new(&conf, &one->feed), 0);
+	assert_int_equal(rtt_feed_new(&conf, &one->feed), 0);
 }
 
 static void run(int seconds)
@@ -82,14 +82,14 @@ static void run(int seconds)
 		for (size_t k = 0; k < N; k++)
 			view->members[k] = all[k].member;
 		view->self = all[i].member.id;
-		feed_set_view(all[i].feed, view);
+		rtt_feed_set_view(all[i].feed, view);
 		view_unref(view);
 	}
 	for (int tick = 0; tick < 100 * seconds; tick++) {
 		now = mono_add_ms(now, 10);
 		for (size_t i = 0; i < N; i++)
 			if (all[i].member.state == MEMBER_ALIVE)
-				assert_true(mono_before(now, feed_run(all[i].feed, now)));
+				assert_true(mono_before(now, rtt_feed_run(all[i].feed, now)));
 	}
 }
 
@@ -99,7 +99,7 @@ static void measure(size_t edge, uint64_t first, uint64_t n)
 
 	for (uint64_t i = first; i < first + n; i++) {
 		rtt_table_add(all[edge].table, net_widen(i << 40, NET_NARROW), 50000, now);
-		rtt_table_next_news(all[edge].table, now, &news);
+		rtt_table_next_change(all[edge].table, now, &news);
 	}
 }
 
@@ -113,9 +113,9 @@ static int set_up(void **state)
 			.id = { { i } },
 			.region = i < SPEAKER ? "small" : "large",
 			.roles = i < LONE ? ROLE_GTM : ROLE_EDGE,
-			.post = i < SPEAKER ? POST_NONE
-				: i < WARD  ? POST_SPEAKS
-					    : POST_WARD,
+			.gossip_role = i < SPEAKER ? GOSSIP_WAN_ONLY
+				: i < WARD  ? GOSSIP_REPORTER
+					    : GOSSIP_LOCAL,
 		};
 		begin(&all[i]);
 	}
@@ -186,7 +186,7 @@ static void only_speakers_cross_the_wan_and_a_new_one_has_all(void **state)
 		assert_int_equal(all[i].bytes_to[GTM] + all[GTM].bytes_to[i], 0);
 	assert_int_equal(all[GTM].n_rows, N - WARD);
 	all[SPEAKER].member.state = all[OTHER_SPEAKER].member.state = MEMBER_DEAD;
-	all[WARD].member.post = POST_SPEAKS;
+	all[WARD].member.gossip_role = GOSSIP_REPORTER;
 	begin(&all[GTM]);
 	run(3);
 	assert_int_equal(all[GTM].n_known, N - WARD);
@@ -194,7 +194,7 @@ static void only_speakers_cross_the_wan_and_a_new_one_has_all(void **state)
 
 static void an_old_edge_is_not_asked_and_a_foreign_one_not_answered(void **state)
 {
-	const struct feed_message question = { .kind = FEED_ASK, .seq = 1 };
+	const struct rtt_feed_message question = { .kind = RTT_FEED_REQUEST, .seq = 1 };
 
 	(void)state;
 	all[LONE].is_old = true;

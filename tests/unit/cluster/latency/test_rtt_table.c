@@ -39,7 +39,7 @@ static unsigned add(uint32_t number, uint32_t rtt_ms, unsigned times, int64_t s)
 
 	while (times-- > 0) {
 		rtt_table_add(table, net(number), rtt_ms * 1000, at(s));
-		while (rtt_table_next_news(table, at(s), &last))
+		while (rtt_table_next_change(table, at(s), &last))
 			n++;
 	}
 	return n;
@@ -47,7 +47,7 @@ static unsigned add(uint32_t number, uint32_t rtt_ms, unsigned times, int64_t s)
 
 static size_t n_held(enum net_width width, uint32_t from, uint32_t end)
 {
-	struct rtt_bookmark mark = { 0 };
+	struct rtt_cursor mark = { 0 };
 	struct digest_row row;
 	size_t n = 0;
 
@@ -132,13 +132,13 @@ static void a_row_that_is_merged_comes_out_as_it_was_unless_it_is_outdated(void 
 	(void)state;
 	rtt_table_merge(table, &row, at(1));
 	rtt_table_merge(table, &older, at(1));
-	assert_true(rtt_table_next_news(table, at(1), &last));
+	assert_true(rtt_table_next_change(table, at(1), &last));
 	assert_memory_equal(&last, &row, sizeof(row));
 }
 
 static void a_reader_misses_nothing_that_changes_behind_him(void **state)
 {
-	struct rtt_bookmark mark = { 0 };
+	struct rtt_cursor mark = { 0 };
 	struct digest_row first, rows[8];
 
 	(void)state;
@@ -150,7 +150,7 @@ static void a_reader_misses_nothing_that_changes_behind_him(void **state)
 	assert_int_equal(rtt_table_read(table, &mark, at(9), 8, rows), 1);
 	assert_true(rows[0].net == first.net && rows[0].n_samples == 2 && rows[0].age_s == 9);
 	assert_int_equal(rtt_table_read(table, &mark, at(9), 8, rows), 0);
-	mark = (struct rtt_bookmark){ .slot = UINT32_MAX };
+	mark = (struct rtt_cursor){ .slot = UINT32_MAX };
 	assert_int_equal(rtt_table_read(table, &mark, at(9), 8, rows), 0);
 }
 
@@ -165,7 +165,7 @@ static void who_has_to_go_before_he_was_told_of_leaves_his_own_time(void **state
 
 		rtt_table_merge(table, &row, at(1000));
 	}
-	while (rtt_table_next_news(table, at(1000), &last))
+	while (rtt_table_next_change(table, at(1000), &last))
 		assert_in_range(last.rtt_us, 47000, 53000);
 }
 

@@ -22,7 +22,7 @@ static void paths_that_differ_in_an_id_count_as_one_if_others_succeed(void **sta
 
 	assert_int_equal(counts.worst_network.key, 2);
 	assert_int_equal(counts.worst_path.key, 10);
-	assert_int_equal(counts.worst_path.tally.failures, 4);
+	assert_int_equal(counts.worst_path.count.failures, 4);
 	assert_int_equal(counts.other_paths.requests, 2);
 	assert_int_equal(counts.other_paths.failures, 0);
 
@@ -49,13 +49,13 @@ static struct error_counts random_counts(struct rng *rng, uint32_t service)
 static void sums_stay_consistent_ordered_and_survive_the_wire(void **state)
 {
 	(void)state;
-	CLEANUP(door_fini) struct door door;
-	struct content_load load = { .errors.is_present = true }, back;
-	uint8_t bytes[CONTENT_MAX_BYTES];
+	CLEANUP(pb_decoder_fini) struct pb_decoder door;
+	struct load_fact load = { .errors.is_present = true }, back;
+	uint8_t bytes[FACT_MAX_BYTES];
 	uint32_t n_failures = 0;
 	struct rng rng;
 
-	door_init(&door, CONTENT_MAX_BYTES);
+	pb_decoder_init(&door, FACT_MAX_BYTES);
 	rng_seed(&rng, 1);
 	for (uint32_t i = 0; i < 1000; i++) {
 		const struct error_counts counts = random_counts(&rng, i % ERROR_MAX_SERVICES);
@@ -75,13 +75,13 @@ static void sums_stay_consistent_ordered_and_survive_the_wire(void **state)
 	error_report_add_row(&load.errors, &one_more);
 	assert_null(error_report_find(&load.errors, ERROR_MAX_SERVICES));
 	assert_true(
-		content_unpack_load(&door, span_of(bytes, content_pack_load(&load, bytes)), &back));
+		fact_unpack_load(&door, span_of(bytes, fact_pack_load(&load, bytes)), &back));
 	assert_true(back.errors.is_present && back.errors.is_truncated);
 	assert_memory_equal(back.errors.rows, load.errors.rows, sizeof(load.errors.rows));
 
 	load.errors.rows[0].all.requests = 0;
 	assert_false(
-		content_unpack_load(&door, span_of(bytes, content_pack_load(&load, bytes)), &back));
+		fact_unpack_load(&door, span_of(bytes, fact_pack_load(&load, bytes)), &back));
 }
 
 int main(void)

@@ -22,7 +22,7 @@ static struct view *view_of(const char *edges)
 			.draining = staleness == REPORT_WITHDRAWN,
 			.services = web,
 			.n_services = 1,
-			.notes[NOTE_SIGHTS] = SPAN_LIT("probes"),
+			.records[RECORD_PROBE_RESULTS] = SPAN_LIT("probes"),
 		};
 	}
 	return view;
@@ -83,8 +83,8 @@ static void probe_results_of_a_stale_member_are_dropped(void **state)
 
 	(void)state;
 	stale_apply(view);
-	assert_int_not_equal(view->members[0].notes[NOTE_SIGHTS].len, 0);
-	assert_int_equal(view->members[1].notes[NOTE_SIGHTS].len, 0);
+	assert_int_not_equal(view->members[0].records[RECORD_PROBE_RESULTS].len, 0);
+	assert_int_equal(view->members[1].records[RECORD_PROBE_RESULTS].len, 0);
 	view_unref(view);
 }
 

@@ -15,32 +15,32 @@ static void living_edges_are_heard_as_far_as_they_make_sense(void **state)
 {
 	(void)state;
 	static const uint8_t lock[32];
-	const struct acme_standing standings[] = { { .id = 9, .n_failures = 1, .problem = "no" },
-						   { .id = 3, .edition = 5 } };
+	const struct acme_status standings[] = { { .id = 9, .n_failures = 1, .problem = "no" },
+						   { .id = 3, .version = 5 } };
 	const struct acme_challenge challenges[] = { { .host = "a.test", .answer = "x" },
 						     { .host = "a..test", .answer = "x" },
 						     { .host = "a.test", .answer = "<x>" } };
-	const struct acme_note note = { span_of(lock, sizeof(lock)), standings, 2, challenges, 3 };
-	CLEANUP(acme_board_fini) struct acme_board board = { 0 };
+	const struct acme_record note = { span_of(lock, sizeof(lock)), standings, 2, challenges, 3 };
+	CLEANUP(acme_registry_fini) struct acme_registry board = { 0 };
 	CLEANUP(buf_fini) struct buf bytes;
 	struct view *view = view_new(3); /* we, an edge, a GTM */
 
-	buf_init(&bytes, NOTE_MAX_BYTES);
-	assert_int_equal(acme_note_pack(&note, &bytes), 0);
+	buf_init(&bytes, GOSSIP_RECORD_MAX_BYTES);
+	assert_int_equal(acme_record_pack(&note, &bytes), 0);
 	for (uint8_t i = 0; i < 3; i++)
 		view->members[i] = (struct view_member){ .id = { { i } },
 							 .roles = i < 2 ? ROLE_EDGE : ROLE_GTM,
-							 .notes[NOTE_ACME] = buf_span(&bytes) };
-	assert_true(acme_board_read(&board, view));
-	assert_false(acme_board_read(&board, view));
-	assert_int_equal(board.n_standings, 2);
-	assert_int_equal(board.standings[acme_board_find(&board, 3)].edition, 5);
-	assert_string_equal(board.standings[acme_board_find(&board, 9)].problem, "no");
+							 .records[RECORD_ACME] = buf_span(&bytes) };
+	assert_true(acme_registry_read(&board, view));
+	assert_false(acme_registry_read(&board, view));
+	assert_int_equal(board.n_statuses, 2);
+	assert_int_equal(board.statuses[acme_registry_find(&board, 3)].version, 5);
+	assert_string_equal(board.statuses[acme_registry_find(&board, 9)].problem, "no");
 	assert_int_equal(board.n_challenges, 1);
 
 	view->members[1].state = MEMBER_DEAD;
-	assert_true(acme_board_read(&board, view));
-	assert_int_equal(board.n_standings + board.n_challenges, 0);
+	assert_true(acme_registry_read(&board, view));
+	assert_int_equal(board.n_statuses + board.n_challenges, 0);
 	view_unref(view);
 }
 

@@ -12,7 +12,7 @@
 
 #include "core/base/obj.h"
 
-static const struct ask good = {
+static const struct probe_request good = {
 	.service = "web",
 	.host = "www.example.test",
 	.path = "/a?b=c",
@@ -22,23 +22,23 @@ static const struct ask good = {
 	.n_vantage_points = 5,
 };
 
-static void keep(const struct ask *ask, void *asks)
+static void keep(const struct probe_request *ask, void *asks)
 {
 	buf_add(asks, span_of(ask, sizeof(*ask)));
 }
 
-static size_t n_back(const struct ask *asks, size_t n)
+static size_t n_back(const struct probe_request *asks, size_t n)
 {
 	CLEANUP(buf_fini) struct buf note, back, again;
 	CLEANUP(arena_fini) struct arena arena;
 
-	buf_init(&note, NOTE_MAX_BYTES);
-	buf_init(&again, NOTE_MAX_BYTES);
+	buf_init(&note, GOSSIP_RECORD_MAX_BYTES);
+	buf_init(&again, GOSSIP_RECORD_MAX_BYTES);
 	buf_init(&back, 1 << 20);
 	arena_init(&arena, 1 << 20);
-	assert_int_equal(asks_pack(asks, n, &note), 0);
-	asks_read(buf_span(&note), &arena, keep, &back);
-	assert_int_equal(asks_pack((void *)back.at, back.len / sizeof(*asks), &again), 0);
+	assert_int_equal(probe_requests_pack(asks, n, &note), 0);
+	probe_requests_read(buf_span(&note), &arena, keep, &back);
+	assert_int_equal(probe_requests_pack((void *)back.at, back.len / sizeof(*asks), &again), 0);
 	assert_true(back.len == 0 || span_eq(buf_span(&note), buf_span(&again)));
 	return back.len / sizeof(*asks);
 }
@@ -46,16 +46,16 @@ static size_t n_back(const struct ask *asks, size_t n)
 static void many_services_in_twenty_regions_fit_a_note(void **state)
 {
 	(void)state;
-	static struct ask asks[256];
-	static struct ask_target targets[20];
+	static struct probe_request asks[256];
+	static struct probe_target targets[20];
 	static const uint8_t pem[2000];
-	struct ask ask = good;
+	struct probe_request ask = good;
 
 	ask.ca_pem = span_of(pem, sizeof(pem));
 	for (size_t i = 0; i < ARRAY_LEN(targets); i++) {
-		targets[i] = (struct ask_target){ .region = "ap-southeast",
-						  .n_addresses = ASK_MAX_ADDRESSES };
-		for (size_t k = 0; k < ASK_MAX_ADDRESSES; k++) {
+		targets[i] = (struct probe_target){ .region = "ap-southeast",
+						  .n_addresses = PROBE_MAX_ADDRESSES };
+		for (size_t k = 0; k < PROBE_MAX_ADDRESSES; k++) {
 			const uint8_t ip[16] = { 32, (uint8_t)i, (uint8_t)k };
 
 			targets[i].addresses[k] = addr_from_ip(span_of(ip, k % 2 ? 4 : 16), 0);
@@ -70,7 +70,7 @@ static void many_services_in_twenty_regions_fit_a_note(void **state)
 static void nobody_is_made_to_flood_or_to_smuggle(void **state)
 {
 	(void)state;
-	struct ask bad[] = { good, good, good, good, good, good };
+	struct probe_request bad[] = { good, good, good, good, good, good };
 
 	bad[0].interval_ms = 1;
 	bad[1].path = "/ HTTP/1.1";

@@ -12,7 +12,7 @@
 
 #include "core/base/obj.h"
 
-static void print(const struct sight *sight, void *text)
+static void print(const struct probe_result *sight, void *text)
 {
 	buf_printf(text, "%s@%s=%u ", sight->service, sight->region, sight->n_failed);
 }
@@ -20,18 +20,18 @@ static void print(const struct sight *sight, void *text)
 static void a_member_has_one_voice(void **state)
 {
 	(void)state;
-	const struct sight sights[] = { { "web", "us", 2 },
+	const struct probe_result sights[] = { { "web", "us", 2 },
 					{ "api", "eu", 0 },
 					{ "web", "us", 2 },
 					{ "web", "eu", 99 },
 					{ "\033[2J", "eu", 1 } };
 	CLEANUP(buf_fini) struct buf note, text;
 
-	buf_init(&note, NOTE_MAX_BYTES);
+	buf_init(&note, GOSSIP_RECORD_MAX_BYTES);
 	buf_init(&text, 256);
-	assert_int_equal(sights_pack(sights, ARRAY_LEN(sights), &note), 0);
-	sights_read(span_first(buf_span(&note), note.len - 1), print, &text);
-	sights_read(buf_span(&note), print, &text);
+	assert_int_equal(probe_results_pack(sights, ARRAY_LEN(sights), &note), 0);
+	probe_results_read(span_first(buf_span(&note), note.len - 1), print, &text);
+	probe_results_read(buf_span(&note), print, &text);
 	assert_string_equal(buf_text(&text), "api@eu=0 web@eu=3 web@us=2 ");
 }
 

@@ -21,7 +21,7 @@ static struct {
 	struct view *view;
 	struct buf heard, out;
 	struct arena arena;
-	struct ways ways;
+	struct rescue_routes ways;
 } t;
 
 static void gtm_says(size_t gtm, const char *first, const char *second)
@@ -29,17 +29,17 @@ static void gtm_says(size_t gtm, const char *first, const char *second)
 	const struct rescue_row row = { "web", "home", false, { { first, 10 }, { second, 20 } },
 					2,     0 };
 
-	buf_empty(&t.out);
+	buf_reset(&t.out);
 	assert_int_equal(rescue_pack(&row, 1, &t.out), 0);
 	t.view->members[gtm].roles = ROLE_GTM;
-	t.view->members[gtm].notes[NOTE_RESCUE] = view_bytes(t.view, buf_span(&t.out));
+	t.view->members[gtm].records[RECORD_RESCUE_TARGETS] = view_bytes(t.view, buf_span(&t.out));
 }
 
 static struct view_member *begin(size_t n)
 {
 	t.view = view_new(n);
-	buf_init(&t.heard, NOTE_MAX_BYTES);
-	buf_init(&t.out, NOTE_MAX_BYTES);
+	buf_init(&t.heard, GOSSIP_RECORD_MAX_BYTES);
+	buf_init(&t.out, GOSSIP_RECORD_MAX_BYTES);
 	arena_init(&t.arena, 1 << 20);
 	for (size_t i = 0; i < n; i++) {
 		struct view_member *member = &t.view->members[i];
@@ -69,9 +69,9 @@ static void end(void)
 
 static const char *first_target(void)
 {
-	buf_empty(&t.out);
-	assert_int_equal(ways_find(t.view, &t.heard, &t.out), 0);
-	if (!ways_unpack(buf_span(&t.out), "home", &t.arena, &t.ways))
+	buf_reset(&t.out);
+	assert_int_equal(rescue_routes_find(t.view, &t.heard, &t.out), 0);
+	if (!rescue_routes_unpack(buf_span(&t.out), "home", &t.arena, &t.ways))
 		return "untold";
 	return t.ways.rows[0].targets[0].region;
 }
@@ -112,12 +112,12 @@ static void a_ward_hears_a_speaker_and_can_follow_him(void **state)
 
 	(void)state;
 	assert_string_equal(first_target(), "near");
-	members[SIBLING].notes[NOTE_WAYS] = view_bytes(t.view, buf_span(&t.out));
-	members[GTM_1].notes[NOTE_RESCUE] = members[GTM_2].notes[NOTE_RESCUE] = SPAN_NONE;
-	buf_empty(&t.heard);
+	members[SIBLING].records[RECORD_RESCUE_ROUTES] = view_bytes(t.view, buf_span(&t.out));
+	members[GTM_1].records[RECORD_RESCUE_TARGETS] = members[GTM_2].records[RECORD_RESCUE_TARGETS] = SPAN_NONE;
+	buf_reset(&t.heard);
 	t.view->is_regional = true;
 	assert_string_equal(first_target(), "untold");
-	members[SIBLING].post = POST_SPEAKS;
+	members[SIBLING].gossip_role = GOSSIP_REPORTER;
 	assert_string_equal(first_target(), "near");
 	t.view->is_regional = false;
 	assert_string_equal(first_target(), "near");
@@ -148,10 +148,10 @@ static void a_full_note_leaves_room_for_the_edges(void **state)
 		snprintf(names[i], sizeof(names[i]), "s%04zu", i);
 		rows[i] = (struct rescue_row){ .service = names[i], .region = "home" };
 	}
-	buf_empty(&t.out);
-	for (n = NOTE_MAX_BYTES / 10; rescue_pack(rows, n, &t.out) < 0; n--)
+	buf_reset(&t.out);
+	for (n = GOSSIP_RECORD_MAX_BYTES / 10; rescue_pack(rows, n, &t.out) < 0; n--)
 		continue;
-	members[GTM_1].notes[NOTE_RESCUE] = view_bytes(t.view, buf_span(&t.out));
+	members[GTM_1].records[RECORD_RESCUE_TARGETS] = view_bytes(t.view, buf_span(&t.out));
 	assert_string_equal(first_target(), "near");
 	assert_in_range(t.ways.n_rows, n * 9 / 10, n - 1);
 	end();

@@ -35,7 +35,7 @@ static int world_pack(size_t n_services, struct buf *out)
 					     3,
 					     (uint8_t)(service % (RESCUE_FORWARD_ALL + 1)) };
 	}
-	buf_init(out, NOTE_MAX_BYTES);
+	buf_init(out, GOSSIP_RECORD_MAX_BYTES);
 	return rescue_pack(rows, N_REGIONS * n_services, out);
 }
 
@@ -55,9 +55,9 @@ static void a_region_reads_its_rows_of_a_hundred_services(void **state)
 	assert_int_equal(rows[31].forward, RESCUE_FORWARD_ALL);
 	assert_true(!rows[31].is_drained && rows[31].n_targets == 3);
 	assert_string_equal(rows[7].targets[0].region, "ap-southeast-0");
-	assert_int_equal(rows[7].targets[0].room_rps, 4095);
-	assert_in_range(rows[7].targets[1].room_rps, 999500, 1000001);
-	assert_int_equal(rows[7].targets[2].room_rps, RESCUE_ANY_RPS);
+	assert_int_equal(rows[7].targets[0].spare_rps, 4095);
+	assert_in_range(rows[7].targets[1].spare_rps, 999500, 1000001);
+	assert_int_equal(rows[7].targets[2].spare_rps, RESCUE_ANY_RPS);
 	assert_false(rescue_unpack(span_of(note.at, note.len - 1), "any", &arena, &rows, &n));
 	buf_fini(&note);
 	arena_fini(&arena);

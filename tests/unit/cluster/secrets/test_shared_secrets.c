@@ -127,9 +127,9 @@ static void all_have_the_same_and_change_together(void **state)
 	for (size_t i = 0; i < 5; i++) {
 		const struct secrets_ring *next = ring(&w, i);
 		assert_int_equal(next->version, 2);
-		assert_memory_equal(next->keys[SECRETS_NOW], first.keys[SECRETS_NEXT],
+		assert_memory_equal(next->keys[SECRETS_CURRENT], first.keys[SECRETS_NEXT],
 				    SECRETS_KEY_BYTES);
-		assert_memory_equal(next->keys[SECRETS_BEFORE], first.keys[SECRETS_NOW],
+		assert_memory_equal(next->keys[SECRETS_PREVIOUS], first.keys[SECRETS_CURRENT],
 				    SECRETS_KEY_BYTES);
 		assert_memory_not_equal(next->keys[SECRETS_NEXT], first.keys[SECRETS_NEXT],
 					SECRETS_KEY_BYTES);
@@ -148,7 +148,7 @@ static bool has_key(const struct secrets_ring *ring, const uint8_t key[SECRETS_K
 
 static void who_was_thrown_out_has_no_key_that_counts(void **state)
 {
-	const struct secrets_event event = { .kind = SECRETS_BETRAYED };
+	const struct secrets_event event = { .kind = SECRETS_EVICTED };
 	struct world w = { .now = { NS_PER_MS } };
 
 	(void)state;
@@ -175,7 +175,7 @@ static void who_was_thrown_out_has_no_key_that_counts(void **state)
 /* One that has not heard of it yet makes the next ring in its turn. */
 static void usual_change_does_not_spare_the_thief(void **state)
 {
-	const struct secrets_event betrayed = { .kind = SECRETS_BETRAYED };
+	const struct secrets_event betrayed = { .kind = SECRETS_EVICTED };
 	struct world w = { .now = { NS_PER_MS } };
 
 	(void)state;
@@ -183,12 +183,12 @@ static void usual_change_does_not_spare_the_thief(void **state)
 		begin(&w, i);
 	pass(&w, 3000);
 	struct secrets_ring known = *ring(&w, 0);
-	struct secrets_ring next = { .version = 2, .maker = id_of(2), .keys = { { 0 }, { 1 } } };
+	struct secrets_ring next = { .version = 2, .generator = id_of(2), .keys = { { 0 }, { 1 } } };
 	const struct secrets_event heard = { .kind = SECRETS_RECEIVED,
 					     .from = { .id = id_of(2) },
 					     .ring = &next };
-	memcpy(next.keys[SECRETS_NOW], known.keys[SECRETS_NEXT], SECRETS_KEY_BYTES);
-	memcpy(next.keys[SECRETS_BEFORE], known.keys[SECRETS_NOW], SECRETS_KEY_BYTES);
+	memcpy(next.keys[SECRETS_CURRENT], known.keys[SECRETS_NEXT], SECRETS_KEY_BYTES);
+	memcpy(next.keys[SECRETS_PREVIOUS], known.keys[SECRETS_CURRENT], SECRETS_KEY_BYTES);
 	step(&w, 0, &betrayed);
 	step(&w, 0, &heard);
 	assert_int_equal(ring(&w, 0)->version, 2);
@@ -202,7 +202,7 @@ static void usual_change_does_not_spare_the_thief(void **state)
 /* A member that was broken into wants its keys to stay for ever. */
 static void numbers_cannot_be_used_up(void **state)
 {
-	struct secrets_ring last = { .version = INT64_MAX, .maker = id_of(2), .keys = { { 1 } } };
+	struct secrets_ring last = { .version = INT64_MAX, .generator = id_of(2), .keys = { { 1 } } };
 	const struct secrets_event heard = { .kind = SECRETS_RECEIVED,
 					     .from = { .id = id_of(2) },
 					     .ring = &last };
@@ -248,7 +248,7 @@ static void split_ends_with_one_ring(void **state)
 	see(&w);
 	pass(&w, ROTATION_MS + 20000);
 	assert_false(alike(&w, 0, 2));
-	assert_memory_equal(ring(&w, 0)->keys[SECRETS_NOW], ring(&w, 2)->keys[SECRETS_NOW],
+	assert_memory_equal(ring(&w, 0)->keys[SECRETS_CURRENT], ring(&w, 2)->keys[SECRETS_CURRENT],
 			    SECRETS_KEY_BYTES);
 	w.sides[2] = w.sides[3] = 0;
 	see(&w);
@@ -261,8 +261,8 @@ static void split_ends_with_one_ring(void **state)
 static void a_speaker_passes_a_new_ring_on_to_its_wards(void **state)
 {
 	const struct secrets_member members[] = { { .id = id_of(1) },
-						  { .id = id_of(2), .is_ward = true } };
-	const struct secrets_ring made = { .version = 1, .maker = id_of(1) };
+						  { .id = id_of(2), .is_local_member = true } };
+	const struct secrets_ring made = { .version = 1, .generator = id_of(1) };
 	struct secrets_actions did;
 	struct world w = { .n = 0 };
 
@@ -272,12 +272,12 @@ static void a_speaker_passes_a_new_ring_on_to_its_wards(void **state)
 	     &(struct secrets_event){ .kind = SECRETS_MEMBERS,
 				      .members = members,
 				      .n_members = 2,
-				      .post = POST_SPEAKS });
+				      .role = GOSSIP_REPORTER });
 	secrets_step(w.cores[0], w.now,
 		     &(struct secrets_event){
 			     .kind = SECRETS_RECEIVED, .from = members[0], .ring = &made },
 		     &did);
-	assert_true(did.changed && did.n_sends == 1 && did.sends[0].is_ward);
+	assert_true(did.changed && did.n_sends == 1 && did.sends[0].is_local_member);
 	end(&w);
 }
 

@@ -48,7 +48,7 @@ static void later_replaces_and_earlier_is_refused(void **state)
 	struct fact *before = facts_find(&facts, 1);
 	assert_int_equal(put(&facts, said(1, 1, 3, "three")), FACTS_NEW);
 	assert_ptr_equal(facts_find(&facts, 1), before);
-	assert_true(span_eq(before->said.bytes, SPAN_LIT("three")));
+	assert_true(span_eq(before->record.bytes, SPAN_LIT("three")));
 	assert_int_equal(facts.n_bytes, 5);
 	facts_fini(&facts);
 }
@@ -57,12 +57,12 @@ static void new_generation_empties_the_old_and_its_queue(void **state)
 {
 	(void)state;
 	struct facts facts = { 0 };
-	struct spread spread;
+	struct broadcast_queue spread;
 
-	spread_init(&spread);
+	broadcast_init(&spread);
 	put(&facts, said(1, 1, 1, "a"));
 	put(&facts, said(2, 1, 1, "b"));
-	spread_add(&spread, &facts_find(&facts, 2)->item);
+	broadcast_add(&spread, &facts_find(&facts, 2)->item);
 	assert_int_equal(put(&facts, said(1, 2, 1, "c")), FACTS_NEW);
 	assert_int_equal(facts.n, 1);
 	assert_int_equal(spread.n, 0);
@@ -80,7 +80,7 @@ static void keys_stay_sorted_and_bounded(void **state)
 	assert_int_equal(put(&facts, said(1000, 1, 1, "x")), FACTS_FULL);
 	assert_int_equal(put(&facts, said(5, 1, 2, "y")), FACTS_NEW);
 	for (size_t i = 0; i < facts.n; i++)
-		assert_int_equal(facts.all[i]->said.key, i);
+		assert_int_equal(facts.all[i]->record.key, i);
 	assert_null(facts_find(&facts, 1000));
 	facts_fini(&facts);
 }

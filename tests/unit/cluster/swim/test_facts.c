@@ -5,7 +5,7 @@ static struct span text_of(const struct core *core, unsigned n, uint32_t key)
 {
 	const struct fact *fact = facts_find(&core_member(core, n)->facts, key);
 
-	return fact ? fact->said.bytes : SPAN_NONE;
+	return fact ? fact->record.bytes : SPAN_NONE;
 }
 
 static void later_fact_wins_whoever_brings_it(void **state)

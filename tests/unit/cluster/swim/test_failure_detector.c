@@ -207,7 +207,7 @@ static void refused_line_accuses_and_lost_line_probes(void **state)
 	struct swim_event event = { .kind = SWIM_EVIDENCE,
 				    .from = core_id(1),
 				    .addr = core_addr(1),
-				    .evidence = SWIM_LINE_LOST };
+				    .evidence = SWIM_CONN_LOST };
 
 	core_step(&core, &event);
 	assert_int_equal(core_state(&core, 1), MEMBER_ALIVE);

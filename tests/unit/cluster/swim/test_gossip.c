@@ -14,7 +14,7 @@ static void news_goes_out_so_often_and_then_rests(void **state)
 		for (size_t i = 0; i < core.did.n_sends; i++)
 			n_told += core.did.sends[i].message.n_facts;
 	} while (core_run(&core, 1000, SWIM_GOSSIP) || core_run(&core, 200, SWIM_PING));
-	assert_in_range(n_told, 1, swim_spread_times(&swim_conf_lan, 10));
+	assert_in_range(n_told, 1, swim_retransmit_limit(&swim_conf_lan, 10));
 	core_free(&core);
 }
 

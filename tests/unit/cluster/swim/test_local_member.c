@@ -47,7 +47,7 @@ static void lost_disk_is_made_good_by_what_others_remember(void **state)
 	core_hear(&core, 2, core_alive(CORE_SELF, 40));
 	assert_int_equal(swim_me(core.swim)->incarnation, 41);
 	assert_true(core.did.incarnation_raised);
-	assert_int_equal(swim_me(core.swim)->facts.all[0]->said.generation, 41);
+	assert_int_equal(swim_me(core.swim)->facts.all[0]->record.generation, 41);
 	assert_false(core.did.identity_clash);
 	core_free(&core);
 }
@@ -78,8 +78,8 @@ static void fact_of_an_old_life_makes_ours_win(void **state)
 	publish(&core, 1, "new");
 	core_hear_fact(&core, 2, core_fact(CORE_SELF, 1, 5, 1, "old"));
 	assert_int_equal(swim_me(core.swim)->incarnation, 6);
-	assert_int_equal(swim_me(core.swim)->facts.all[0]->said.generation, 6);
-	assert_true(span_eq(swim_me(core.swim)->facts.all[0]->said.bytes, SPAN_LIT("new")));
+	assert_int_equal(swim_me(core.swim)->facts.all[0]->record.generation, 6);
+	assert_true(span_eq(swim_me(core.swim)->facts.all[0]->record.bytes, SPAN_LIT("new")));
 	core_free(&core);
 }
 
@@ -93,7 +93,7 @@ static void same_bytes_are_not_published_again(void **state)
 	publish(&core, 1, "a");
 	assert_false(core.did.view_changed);
 	publish(&core, 1, "b");
-	assert_int_equal(swim_me(core.swim)->facts.all[0]->said.version, 2);
+	assert_int_equal(swim_me(core.swim)->facts.all[0]->record.version, 2);
 	core_free(&core);
 }
 
@@ -116,8 +116,8 @@ static void farewell_is_told_at_once_and_then_it_is_quiet(void **state)
 
 	core_step(&core, &(struct swim_event){ .kind = SWIM_LEAVE });
 	assert_non_null(core_claim_in(core_sent(&core, SWIM_GOSSIP, 3), SWIM_LEFT, CORE_SELF));
-	assert_true(core.did.keep_changed);
-	assert_int_equal(core.did.n_keep, 0);
+	assert_true(core.did.watched_changed);
+	assert_int_equal(core.did.n_watched, 0);
 	assert_false(core_run(&core, 2000, SWIM_PING));
 	core_hear(&core, 2, core_accuse(SWIM_SUSPECT, 2, CORE_SELF, 5));
 	assert_int_equal(swim_me(core.swim)->incarnation, 5);

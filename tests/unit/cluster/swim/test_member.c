@@ -45,7 +45,7 @@ static void drawing_and_table_have_the_same_edges(void **state)
 	for (int a = 0; a < N_STATES; a++)
 		for (int b = 0; b < N_STATES; b++)
 			assert_int_equal(
-				member_may_follow((enum member_state)a, (enum member_state)b),
+				member_transition_ok((enum member_state)a, (enum member_state)b),
 				drawn[a][b]);
 }
 
@@ -57,16 +57,16 @@ static void the_living_are_in_the_order_of_probes_and_no_others(void **state)
 	members_init(&members);
 	struct member *a = add(&members, 1), *b = add(&members, 2), *me = add(&members, 3);
 	me->is_self = true;
-	member_goto(&members, me, MEMBER_ALIVE, MONO_ZERO);
+	member_set_state(&members, me, MEMBER_ALIVE, MONO_ZERO);
 	assert_int_equal(members.n_live, 0);
-	member_goto(&members, a, MEMBER_ALIVE, MONO_ZERO);
-	member_goto(&members, b, MEMBER_ALIVE, MONO_ZERO);
-	member_goto(&members, a, MEMBER_SUSPECT, MONO_ZERO);
+	member_set_state(&members, a, MEMBER_ALIVE, MONO_ZERO);
+	member_set_state(&members, b, MEMBER_ALIVE, MONO_ZERO);
+	member_set_state(&members, a, MEMBER_SUSPECT, MONO_ZERO);
 	assert_int_equal(members.n_live, 2);
 	assert_ptr_equal(LIST_FIRST(&members.suspects), a);
 	members_swap_live(&members, 0, 1);
 	assert_ptr_equal(members.live[0], b);
-	member_goto(&members, b, MEMBER_DEAD, MONO_ZERO);
+	member_set_state(&members, b, MEMBER_DEAD, MONO_ZERO);
 	assert_int_equal(members.n_live, 1);
 	assert_ptr_equal(members.live[0], a);
 	assert_ptr_equal(LIST_FIRST(&members.gone), b);
@@ -80,8 +80,8 @@ static void since_is_kept_while_the_state_is(void **state)
 
 	members_init(&members);
 	struct member *a = add(&members, 1);
-	member_goto(&members, a, MEMBER_ALIVE, (mono_t){ 5 });
-	member_goto(&members, a, MEMBER_ALIVE, (mono_t){ 9 });
+	member_set_state(&members, a, MEMBER_ALIVE, (mono_t){ 5 });
+	member_set_state(&members, a, MEMBER_ALIVE, (mono_t){ 9 });
 	assert_int_equal(a->since.ns, 5);
 	members_fini(&members);
 }
@@ -94,7 +94,7 @@ static void many_come_are_found_and_go(void **state)
 
 	members_init(&members);
 	for (unsigned i = 0; i < N; i++)
-		member_goto(&members, add(&members, i), MEMBER_ALIVE, MONO_ZERO);
+		member_set_state(&members, add(&members, i), MEMBER_ALIVE, MONO_ZERO);
 	for (unsigned i = 0; i < N; i += 2) {
 		struct member_id id = { { (uint8_t)i, (uint8_t)(i >> 8) } };
 

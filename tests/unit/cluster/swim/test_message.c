@@ -104,7 +104,7 @@ static void pieces_have_all_and_part_no_member_from_its_death(void **state)
 					     .n_claims = ARRAY_LEN(claims),
 					     .facts = facts,
 					     .n_facts = ARRAY_LEN(facts) };
-	struct swim_rest rest = { 0 };
+	struct swim_piece_cursor rest = { 0 };
 	size_t n_claims = 0, n_facts = 0;
 	bool more = true;
 
@@ -125,7 +125,7 @@ static void pieces_have_all_and_part_no_member_from_its_death(void **state)
 	assert_int_equal(n_claims, whole.n_claims);
 	assert_int_equal(n_facts, whole.n_facts);
 	whole.n_claims = whole.n_facts = 0;
-	rest = (struct swim_rest){ 0 };
+	rest = (struct swim_piece_cursor){ 0 };
 	assert_false(swim_message_piece(&whole, &rest, &piece)); /* one, without riders */
 }
 

@@ -69,12 +69,12 @@ static void all_who_live_share_the_calls(void **state)
 	struct core alone = with_one_dead(), core = core_in_group(60);
 
 	core_run(&alone, 4500, 0);
-	assert_in_range(swim_counter(alone.swim, SWIM_N_REDIALS), 1, 4);
+	assert_in_range(swim_counter(alone.swim, SWIM_N_RECONNECTS), 1, 4);
 	core_hear(&core, 2, core_refused(2, 1, 1));
 	core_hear(&core, 3, core_refused(3, 1, 1));
 	assert_int_equal(core_state(&core, 1), MEMBER_DEAD);
 	core_run(&core, 4500, 0);
-	assert_int_equal(swim_counter(core.swim, SWIM_N_REDIALS), 0); /* it is others' turn */
+	assert_int_equal(swim_counter(core.swim, SWIM_N_RECONNECTS), 0); /* it is others' turn */
 	core_free(&alone);
 	core_free(&core);
 }

@@ -81,7 +81,7 @@ static void counters_have_words(void **state)
 {
 	(void)state;
 	for (size_t i = 0; i < SWIM_N_COUNTERS; i++) {
-		assert_non_null(swim_counter_word((enum swim_counter)i));
+		assert_non_null(swim_counter_label((enum swim_counter)i));
 		assert_non_null(swim_counter_help((enum swim_counter)i));
 	}
 }

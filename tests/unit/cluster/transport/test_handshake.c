@@ -49,15 +49,15 @@ static struct span hello_of(const struct handshake *handshake)
 	return span_of(handshake->hello, HANDSHAKE_BYTES);
 }
 
-static void expect_passes(struct session *from, struct session *to)
+static void expect_passes(struct cluster_session *from, struct cluster_session *to)
 {
 	uint8_t packet[64], plain[64];
-	struct span sealed = span_of(packet, SEAL_OVERHEAD_BYTES + 4);
-	struct seal_header header;
+	struct span sealed = span_of(packet, ENVELOPE_OVERHEAD_BYTES + 4);
+	struct envelope_header header;
 
-	assert_int_equal(session_seal(from, SPAN_LIT("ping"), packet), 0);
-	assert_int_equal(seal_read_header(sealed, &header), SEAL_OK);
-	assert_int_equal(session_open(to, &header, sealed, plain), SEAL_OK);
+	assert_int_equal(session_encrypt(from, SPAN_LIT("ping"), packet), 0);
+	assert_int_equal(envelope_read_header(sealed, &header), ENVELOPE_OK);
+	assert_int_equal(session_decrypt(to, &header, sealed, plain), ENVELOPE_OK);
 	assert_memory_equal(plain, "ping", 4);
 }
 
@@ -67,8 +67,8 @@ static void two_members_agree(void **state)
 	struct handshake_self a = { .keyring = &w->keyring, .identity = w->alice },
 			      b = { .keyring = &w->keyring, .identity = w->bob };
 	uint8_t welcome[HANDSHAKE_BYTES], again[HANDSHAKE_BYTES];
-	struct proven_member other_a, other_b;
-	struct session sa, sb, sb2;
+	struct verified_member other_a, other_b;
+	struct cluster_session sa, sb, sb2;
 	struct handshake handshake;
 
 	assert_int_equal(handshake_begin(&a, 0, &handshake), 0);
@@ -82,12 +82,12 @@ static void two_members_agree(void **state)
 			 0);
 	assert_string_equal(other_a.certificate.name, "alice");
 	assert_string_equal(other_b.certificate.name, "bob");
-	assert_memory_equal(sa.id, sb.id, SEAL_SESSION_BYTES);
+	assert_memory_equal(sa.id, sb.id, ENVELOPE_SESSION_BYTES);
 	expect_passes(&sa, &sb);
 	expect_passes(&sb, &sa);
-	session_fini(&sa);
-	session_fini(&sb);
-	session_fini(&sb2);
+	cluster_session_fini(&sa);
+	cluster_session_fini(&sb);
+	cluster_session_fini(&sb2);
 	handshake_wipe(&handshake);
 }
 
@@ -95,17 +95,17 @@ static void two_members_agree(void **state)
 static void rewrite_versions(const struct keyring *keyring, uint8_t *hello, uint8_t min,
 			     uint8_t max)
 {
-	uint8_t plain[HANDSHAKE_BYTES - SEAL_OVERHEAD_BYTES];
+	uint8_t plain[HANDSHAKE_BYTES - ENVELOPE_OVERHEAD_BYTES];
 	struct span packet = span_of(hello, HANDSHAKE_BYTES);
-	struct seal_header header;
+	struct envelope_header header;
 
-	assert_int_equal(seal_read_header(packet, &header), SEAL_OK);
-	assert_int_equal(seal_open_for_group(keyring, &header, packet, plain), SEAL_OK);
+	assert_int_equal(envelope_read_header(packet, &header), ENVELOPE_OK);
+	assert_int_equal(envelope_decrypt(keyring, &header, packet, plain), ENVELOPE_OK);
 	uint8_t *end = plain + 2 + (plain[0] << 8 | plain[1]);
-	assert_int_equal(end[-3], SEAL_VERSION);
+	assert_int_equal(end[-3], ENVELOPE_VERSION);
 	end[-3] = min;
 	end[-1] = max;
-	assert_int_equal(seal_for_group(keyring, &header, span_of(plain, sizeof(plain)), hello), 0);
+	assert_int_equal(envelope_encrypt(keyring, &header, span_of(plain, sizeof(plain)), hello), 0);
 }
 
 static void versions_must_have_one_in_common(void **state)
@@ -114,10 +114,10 @@ static void versions_must_have_one_in_common(void **state)
 		uint8_t min, max;
 		int outcome;
 	} rows[] = {
-		{ SEAL_VERSION, SEAL_VERSION + 1, HANDSHAKE_OK },
-		{ SEAL_VERSION - 1, SEAL_VERSION, HANDSHAKE_OK },
-		{ SEAL_VERSION + 1, SEAL_VERSION + 2, HANDSHAKE_OTHER_VERSION },
-		{ SEAL_VERSION - 1, SEAL_VERSION - 1, HANDSHAKE_OTHER_VERSION },
+		{ ENVELOPE_VERSION, ENVELOPE_VERSION + 1, HANDSHAKE_OK },
+		{ ENVELOPE_VERSION - 1, ENVELOPE_VERSION, HANDSHAKE_OK },
+		{ ENVELOPE_VERSION + 1, ENVELOPE_VERSION + 2, HANDSHAKE_OTHER_VERSION },
+		{ ENVELOPE_VERSION - 1, ENVELOPE_VERSION - 1, HANDSHAKE_OTHER_VERSION },
 	};
 	struct world *w = *state;
 	struct handshake_self a = { .keyring = &w->keyring, .identity = w->alice },
@@ -126,15 +126,15 @@ static void versions_must_have_one_in_common(void **state)
 
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		struct handshake handshake;
-		struct proven_member other;
-		struct session session = { .key_id = 0 };
+		struct verified_member other;
+		struct cluster_session session = { .key_id = 0 };
 
 		assert_int_equal(handshake_begin(&a, 0, &handshake), 0);
 		rewrite_versions(&w->keyring, handshake.hello, rows[i].min, rows[i].max);
 		assert_int_equal(handshake_answer(&b, hello_of(&handshake), NOW_S, welcome,
 						  &session, &other),
 				 rows[i].outcome);
-		session_fini(&session);
+		cluster_session_fini(&session);
 	}
 }
 
@@ -146,8 +146,8 @@ static void welcome_of_another_hello_is_refused(void **state)
 	uint8_t welcome[HANDSHAKE_BYTES];
 	struct span answer = span_of(welcome, sizeof(welcome));
 	struct handshake first, second;
-	struct proven_member other;
-	struct session s, none;
+	struct verified_member other;
+	struct cluster_session s, none;
 
 	assert_int_equal(handshake_begin(&a, 0, &first), 0);
 	assert_int_equal(handshake_begin(&a, 0, &second), 0);
@@ -155,10 +155,10 @@ static void welcome_of_another_hello_is_refused(void **state)
 	assert_int_equal(handshake_finish(&a, &second, answer, NOW_S, &none, &other),
 			 HANDSHAKE_OTHER_SESSION);
 	/* Even under the first one's name: the signature covers the whole HELLO. */
-	memcpy(second.session, first.session, SEAL_SESSION_BYTES);
+	memcpy(second.session, first.session, ENVELOPE_SESSION_BYTES);
 	assert_int_equal(handshake_finish(&a, &second, answer, NOW_S, &none, &other),
 			 HANDSHAKE_FORGED);
-	session_fini(&s);
+	cluster_session_fini(&s);
 }
 
 static void other_cluster_and_other_secret_are_refused(void **state)
@@ -170,8 +170,8 @@ static void other_cluster_and_other_secret_are_refused(void **state)
 	struct handshake_self outdated = { .keyring = &old, .identity = w->bob };
 	uint8_t welcome[HANDSHAKE_BYTES];
 	struct handshake handshake;
-	struct proven_member other;
-	struct session s;
+	struct verified_member other;
+	struct cluster_session s;
 
 	assert_int_equal(handshake_begin(&m, 0, &handshake), 0);
 	assert_int_equal(handshake_answer(&a, hello_of(&handshake), NOW_S, welcome, &s, &other),
@@ -196,8 +196,8 @@ static void group_secret_alone_impersonates_nobody(void **state)
 			      m = { .keyring = &w->keyring, .identity = &thief };
 	uint8_t welcome[HANDSHAKE_BYTES];
 	struct handshake handshake;
-	struct proven_member other;
-	struct session s;
+	struct verified_member other;
+	struct cluster_session s;
 
 	assert_int_equal(handshake_begin(&m, 0, &handshake), 0);
 	assert_int_equal(handshake_answer(&a, hello_of(&handshake), NOW_S, welcome, &s, &other),
@@ -220,8 +220,8 @@ static void expired_member_and_ourselves_are_refused(void **state)
 			      b = { .keyring = &w->keyring, .identity = w->bob };
 	uint8_t welcome[HANDSHAKE_BYTES];
 	struct handshake handshake;
-	struct proven_member other;
-	struct session s;
+	struct verified_member other;
+	struct cluster_session s;
 
 	assert_int_equal(handshake_begin(&b, 0, &handshake), 0);
 	assert_int_equal(handshake_answer(&a, hello_of(&handshake),
@@ -229,7 +229,7 @@ static void expired_member_and_ourselves_are_refused(void **state)
 					  &other),
 			 HANDSHAKE_CERTIFICATE);
 	assert_int_equal(handshake_answer(&b, hello_of(&handshake), NOW_S, welcome, &s, &other),
-			 HANDSHAKE_OURSELVES);
+			 HANDSHAKE_SELF);
 }
 
 static void every_changed_or_missing_byte_is_noticed(void **state)
@@ -239,8 +239,8 @@ static void every_changed_or_missing_byte_is_noticed(void **state)
 			      b = { .keyring = &w->keyring, .identity = w->bob };
 	uint8_t welcome[HANDSHAKE_BYTES];
 	struct handshake handshake;
-	struct proven_member other;
-	struct session s;
+	struct verified_member other;
+	struct cluster_session s;
 
 	assert_int_equal(handshake_begin(&a, 0, &handshake), 0);
 	for (size_t i = 0; i < HANDSHAKE_BYTES; i++) {

@@ -9,18 +9,18 @@
 static void every_outcome_has_a_reason(void **state)
 {
 	(void)state;
-	assert_int_equal(reject_of_seal(SEAL_MALFORMED), REJECT_MALFORMED);
-	assert_int_equal(reject_of_seal(SEAL_OTHER_VERSION), REJECT_OTHER_VERSION);
-	assert_int_equal(reject_of_seal(SEAL_OTHER_GROUP), REJECT_OTHER_GROUP);
-	assert_int_equal(reject_of_seal(SEAL_NO_SECRET), REJECT_NO_SECRET);
-	assert_int_equal(reject_of_seal(SEAL_BROKEN), REJECT_BROKEN);
-	assert_int_equal(reject_of_seal(SEAL_REPLAYED), REJECT_REPLAYED);
+	assert_int_equal(reject_of_envelope(ENVELOPE_MALFORMED), REJECT_MALFORMED);
+	assert_int_equal(reject_of_envelope(ENVELOPE_OTHER_VERSION), REJECT_OTHER_VERSION);
+	assert_int_equal(reject_of_envelope(ENVELOPE_OTHER_GROUP), REJECT_OTHER_GROUP);
+	assert_int_equal(reject_of_envelope(ENVELOPE_NO_SECRET), REJECT_NO_SECRET);
+	assert_int_equal(reject_of_envelope(ENVELOPE_BROKEN), REJECT_BAD_TAG);
+	assert_int_equal(reject_of_envelope(ENVELOPE_REPLAYED), REJECT_REPLAYED);
 	assert_int_equal(reject_of_handshake(HANDSHAKE_MALFORMED), REJECT_MALFORMED);
-	assert_int_equal(reject_of_handshake(HANDSHAKE_OTHER_SESSION), REJECT_UNASKED);
-	assert_int_equal(reject_of_handshake(HANDSHAKE_OURSELVES), REJECT_OURSELVES);
+	assert_int_equal(reject_of_handshake(HANDSHAKE_OTHER_SESSION), REJECT_UNSOLICITED);
+	assert_int_equal(reject_of_handshake(HANDSHAKE_SELF), REJECT_OWN_ID);
 	assert_int_equal(reject_of_handshake(HANDSHAKE_FORGED), REJECT_FORGED);
 	for (int i = 0; i < N_REJECTS; i++)
-		assert_non_null(reject_word((enum reject)i));
+		assert_non_null(reject_name((enum reject)i));
 }
 
 static void what_a_person_can_mend_is_hinted_at(void **state)

@@ -14,13 +14,13 @@ struct end {
 	struct loop *loop;
 	struct identity *identity;
 	struct handshake_self self;
-	struct tcp *tcp;
+	struct cluster_tcp *tcp;
 	int fd;
 	struct addr addr;
 	size_t n_messages, n_bytes;
 	unsigned n_met, n_lost, n_refused, n_rejected[N_REJECTS];
 	enum tcp_loss loss;
-	enum seal_hint why;
+	enum envelope_hint why;
 	bool echo;
 };
 struct world {
@@ -41,7 +41,7 @@ static void on_deliver(void *arg, const struct member_id *from, const struct add
 		assert_int_equal(tcp_send(end->tcp, from, addr, plain), 0);
 }
 
-static void on_met(void *arg, const struct proven_member *other, const struct addr *addr)
+static void on_met(void *arg, const struct verified_member *other, const struct addr *addr)
 {
 	(void)other;
 	(void)addr;
@@ -57,7 +57,7 @@ static void on_lost(void *arg, const struct member_id *id, const struct addr *ad
 	((struct end *)arg)->loss = why;
 }
 
-static void on_refused(void *arg, const struct addr *by, enum seal_hint why)
+static void on_refused(void *arg, const struct addr *by, enum envelope_hint why)
 {
 	(void)by;
 	((struct end *)arg)->n_refused++;
@@ -70,9 +70,9 @@ static void on_rejected(void *arg, const struct addr *from, enum reject why)
 	((struct end *)arg)->n_rejected[why]++;
 }
 
-static const struct tcp_out out = {
+static const struct tcp_ops out = {
 	.deliver = on_deliver,
-	.met = on_met,
+	.established = on_met,
 	.lost = on_lost,
 	.refused = on_refused,
 	.rejected = on_rejected,
@@ -80,7 +80,7 @@ static const struct tcp_out out = {
 
 static void end_start(struct end *end)
 {
-	assert_int_equal(tcp_new(end->loop, &end->self, end->fd, &out, end, &end->tcp), 0);
+	assert_int_equal(cluster_tcp_new(end->loop, &end->self, end->fd, &out, end, &end->tcp), 0);
 }
 
 static void end_make(struct world *w, struct end *end, const char *name, struct keyring *keyring)
@@ -123,7 +123,7 @@ static void world_drop(struct world *w)
 	struct end *const ends[] = { &w->a, &w->b, &w->m };
 
 	for (size_t i = 0; i < ARRAY_LEN(ends); i++) {
-		tcp_free(ends[i]->tcp);
+		cluster_tcp_free(ends[i]->tcp);
 		identity_close(ends[i]->identity);
 		close(ends[i]->fd);
 	}
@@ -186,7 +186,7 @@ static void other_cluster_is_refused_counted_and_told(void **state)
 	(void)state;
 	assert_int_equal(tcp_send(w->m.tcp, id_of(&w->a), &w->a.addr, SPAN_LIT("hello")), 0);
 	TURN_UNTIL(w, w->m.n_refused == 1 && w->m.n_lost == 1);
-	assert_int_equal(w->m.why, SEAL_HINT_GROUP);
+	assert_int_equal(w->m.why, ENVELOPE_HINT_GROUP);
 	assert_int_equal(w->a.n_rejected[REJECT_OTHER_GROUP], 1);
 	assert_int_equal(w->a.n_messages, 0);
 	world_drop(w);
@@ -231,13 +231,13 @@ static void another_at_the_address_gets_nothing(void **state)
 static void end_of_a_kept_line_and_the_dial_behind_it_are_noticed(void **state)
 {
 	struct world *w = world_make();
-	const struct tcp_keep keep = { *id_of(&w->b), w->b.addr };
+	const struct tcp_watch keep = { *id_of(&w->b), w->b.addr };
 
 	(void)state;
-	tcp_keep(w->a.tcp, &keep, 1);
+	tcp_set_watched(w->a.tcp, &keep, 1);
 	TURN_UNTIL(w, w->a.n_met == 1 && w->b.n_met == 1);
 	/* The process ends: its lines and its listener go. */
-	tcp_free(w->b.tcp);
+	cluster_tcp_free(w->b.tcp);
 	w->b.tcp = NULL;
 	close(w->b.fd);
 	TURN_UNTIL(w, w->a.n_lost >= 2);
@@ -249,23 +249,23 @@ static void end_of_a_kept_line_and_the_dial_behind_it_are_noticed(void **state)
 static void kept_line_comes_back_with_the_member(void **state)
 {
 	struct world *w = world_make();
-	const struct tcp_keep keep = { *id_of(&w->b), w->b.addr };
+	const struct tcp_watch keep = { *id_of(&w->b), w->b.addr };
 
 	(void)state;
-	tcp_keep(w->a.tcp, &keep, 1);
+	tcp_set_watched(w->a.tcp, &keep, 1);
 	TURN_UNTIL(w, w->b.n_met == 1);
-	tcp_free(w->b.tcp);
+	cluster_tcp_free(w->b.tcp);
 	end_start(&w->b);
 	TURN_UNTIL(w, w->b.n_met == 2);
-	tcp_keep(w->a.tcp, NULL, 0);
+	tcp_set_watched(w->a.tcp, NULL, 0);
 	world_drop(w);
 }
 
 static void age_line(struct end *end, int64_t ms)
 {
-	struct tcp_line *line = TAILQ_FIRST(&end->tcp->lines);
+	struct tcp_conn *line = TAILQ_FIRST(&end->tcp->conns);
 
-	line->said_at = line->heard_at = mono_add_ms(loop_now(end->loop), -ms);
+	line->sent_at = line->received_at = mono_add_ms(loop_now(end->loop), -ms);
 }
 
 /* A loss is looked into by TCP: the line would be back at once, for ever. */
@@ -284,7 +284,7 @@ static void line_that_is_closed_for_idleness_is_no_loss(void **state)
 		TURN_UNTIL(w, w->b.n_messages == 1);
 		age_line(&w->a, 181000);
 		age_line(&w->b, rows[i].idle_ms);
-		TURN_UNTIL(w, w->b.tcp->n_lines == 0);
+		TURN_UNTIL(w, w->b.tcp->n_conns == 0);
 		assert_int_equal(w->b.n_lost, rows[i].n_lost);
 		world_drop(w);
 	}
@@ -332,7 +332,7 @@ static void recorded_hello_makes_nobodys_line(void **state)
 static void silent_strangers_keep_no_member_out(void **state)
 {
 	struct world *w = world_make();
-	int fds[2 * TCP_MAX_STRANGERS];
+	int fds[2 * TCP_MAX_UNVERIFIED];
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(fds); i++) {
@@ -340,7 +340,7 @@ static void silent_strangers_keep_no_member_out(void **state)
 		TURN_UNTIL(w, true);
 		loop_turn(w->loop, 0);
 	}
-	TURN_UNTIL(w, w->a.n_rejected[REJECT_BUSY] >= TCP_MAX_STRANGERS);
+	TURN_UNTIL(w, w->a.n_rejected[REJECT_BUSY] >= TCP_MAX_UNVERIFIED);
 	assert_int_equal(tcp_send(w->b.tcp, id_of(&w->a), &w->a.addr, SPAN_LIT("hello")), 0);
 	TURN_UNTIL(w, w->a.n_messages == 1);
 	for (size_t i = 0; i < ARRAY_LEN(fds); i++)
@@ -355,7 +355,7 @@ static void line_ends_with_the_certificate(void **state)
 	(void)state;
 	assert_int_equal(tcp_send(w->a.tcp, id_of(&w->b), &w->b.addr, SPAN_LIT("hello")), 0);
 	TURN_UNTIL(w, w->b.n_messages == 1);
-	TAILQ_FIRST(&w->a.tcp->lines)->certificate.not_after_s = 1;
+	TAILQ_FIRST(&w->a.tcp->conns)->certificate.not_after_s = 1;
 	TURN_UNTIL(w, w->a.n_rejected[REJECT_CERTIFICATE] == 1);
 	world_drop(w);
 }
@@ -363,14 +363,14 @@ static void line_ends_with_the_certificate(void **state)
 static void one_member_cannot_take_all_lines(void **state)
 {
 	struct world *w = world_make();
-	struct tcp_line *line;
+	struct tcp_conn *line;
 
 	(void)state;
 	for (unsigned i = 1; i <= 20; i++) {
-		assert_int_equal(tcp_dial(w->a.tcp, id_of(&w->b), &w->b.addr, &line), 0);
+		assert_int_equal(tcp_conn_connect(w->a.tcp, id_of(&w->b), &w->b.addr, &line), 0);
 		TURN_UNTIL(w, w->b.n_met == i);
 	}
-	assert_int_equal(w->b.tcp->n_lines, 8);
+	assert_int_equal(w->b.tcp->n_conns, 8);
 	assert_int_equal(tcp_send(w->a.tcp, id_of(&w->b), &w->b.addr, SPAN_LIT("hello")), 0);
 	TURN_UNTIL(w, w->b.n_messages == 1);
 	world_drop(w);

@@ -10,7 +10,7 @@
 
 struct end {
 	struct loop *loop;
-	struct udp *udp;
+	struct cluster_udp *udp;
 	int fd;
 	struct addr addr;
 	size_t n, last_len, n_of_turn;
@@ -29,7 +29,7 @@ static void on_received(void *arg, const struct addr *from, struct span packet, 
 	end->last_waited_ms = waited_ms;
 }
 
-static const struct udp_out out = { .received = on_received };
+static const struct udp_ops out = { .received = on_received };
 
 static void end_make(struct end *end, struct loop *loop)
 {
@@ -42,12 +42,12 @@ static void end_make(struct end *end, struct loop *loop)
 	assert_int_equal(bind(end->fd, (struct sockaddr *)&any, len), 0);
 	assert_int_equal(getsockname(end->fd, (struct sockaddr *)&any, &len), 0);
 	end->addr = addr_from_sockaddr((struct sockaddr *)&any, len);
-	assert_int_equal(udp_new(loop, end->fd, &out, end, &end->udp), 0);
+	assert_int_equal(cluster_udp_new(loop, end->fd, &out, end, &end->udp), 0);
 }
 
 static void end_drop(struct end *end)
 {
-	udp_free(end->udp);
+	cluster_udp_free(end->udp);
 	close(end->fd);
 }
 
@@ -64,7 +64,7 @@ static void turn_until(struct end *end, size_t n)
 
 static void datagrams_arrive_with_their_sender(void **state)
 {
-	static uint8_t big[SEAL_MAX_DATAGRAM_BYTES + 100];
+	static uint8_t big[ENVELOPE_MAX_DATAGRAM_BYTES + 100];
 	struct loop *loop;
 	struct end a, b;
 
@@ -72,15 +72,15 @@ static void datagrams_arrive_with_their_sender(void **state)
 	assert_int_equal(loop_new("test", &loop), 0);
 	end_make(&a, loop);
 	end_make(&b, loop);
-	assert_int_equal(udp_send(a.udp, &b.addr, span_of(big, SEAL_MAX_DATAGRAM_BYTES)), 0);
+	assert_int_equal(cluster_udp_send(a.udp, &b.addr, span_of(big, ENVELOPE_MAX_DATAGRAM_BYTES)), 0);
 	turn_until(&b, 1);
-	assert_int_equal(b.last_len, SEAL_MAX_DATAGRAM_BYTES);
+	assert_int_equal(b.last_len, ENVELOPE_MAX_DATAGRAM_BYTES);
 	assert_true(addr_eq(&b.last_from, &a.addr));
 	assert_int_equal(sendto(a.fd, big, sizeof(big), 0, &b.addr.any, b.addr.len), sizeof(big));
 	turn_until(&b, 2);
-	assert_true(b.last_len > SEAL_MAX_DATAGRAM_BYTES);
+	assert_true(b.last_len > ENVELOPE_MAX_DATAGRAM_BYTES);
 	for (int i = 0; i < 150; i++)
-		assert_int_equal(udp_send(a.udp, &b.addr, SPAN_LIT("x")), 0);
+		assert_int_equal(cluster_udp_send(a.udp, &b.addr, SPAN_LIT("x")), 0);
 	turn_until(&b, 152);
 	end_drop(&a);
 	end_drop(&b);
@@ -99,7 +99,7 @@ static void a_datagram_tells_how_long_it_waited(void **state)
 	end_make(&a, loop);
 	/* The kernel begins to stamp a little after it was asked to. */
 	while (a.last_waited_ms < 15 && a.n < 500) {
-		assert_int_equal(udp_send(a.udp, &a.addr, SPAN_LIT("x")), 0);
+		assert_int_equal(cluster_udp_send(a.udp, &a.addr, SPAN_LIT("x")), 0);
 		nanosleep(&away, NULL);
 		turn_until(&a, a.n + 1);
 	}
@@ -119,13 +119,13 @@ static void unreachable_is_an_error_and_no_end(void **state)
 	end_make(&b, loop);
 	struct addr nobody = a.addr;
 	addr_set_port(&nobody, 1);
-	(void)udp_send(b.udp, &nobody, SPAN_LIT("x"));
+	(void)cluster_udp_send(b.udp, &nobody, SPAN_LIT("x"));
 	loop_turn(loop, 5);
-	assert_int_equal(udp_send(a.udp, &b.addr, SPAN_LIT("x")), 0);
+	assert_int_equal(cluster_udp_send(a.udp, &b.addr, SPAN_LIT("x")), 0);
 	turn_until(&b, 1);
 	end_drop(&a);
 	end_drop(&b);
-	udp_free(NULL);
+	cluster_udp_free(NULL);
 	loop_free(loop);
 }
 

@@ -13,7 +13,7 @@ struct flight {
 	struct end *from;
 	struct addr to;
 	size_t len;
-	uint8_t bytes[SEAL_MAX_DATAGRAM_BYTES];
+	uint8_t bytes[ENVELOPE_MAX_DATAGRAM_BYTES];
 };
 
 struct world {
@@ -28,12 +28,12 @@ struct world {
 		struct addr addr;
 		struct identity *identity;
 		struct handshake_self self;
-		struct links *links;
+		struct udp_sessions *links;
 		char texts[MAX_TEXTS][32];
 		struct member_id from[MAX_TEXTS];
 		size_t n_texts;
 		unsigned n_met, n_refused, n_rejected[N_REJECTS];
-		enum seal_hint why;
+		enum envelope_hint why;
 	} a, b, m;
 };
 
@@ -42,7 +42,7 @@ static void on_send(void *arg, const struct addr *to, struct span packet)
 	struct end *end = arg;
 	struct world *w = end->world;
 
-	assert_true(w->n_flights < MAX_PACKETS && packet.len <= SEAL_MAX_DATAGRAM_BYTES);
+	assert_true(w->n_flights < MAX_PACKETS && packet.len <= ENVELOPE_MAX_DATAGRAM_BYTES);
 	struct flight *flight = &w->flights[w->n_flights++];
 	*flight = (struct flight){ .from = end, .to = *to, .len = packet.len };
 	memcpy(flight->bytes, packet.at, packet.len);
@@ -60,14 +60,14 @@ static void on_deliver(void *arg, const struct member_id *from, const struct add
 	end->from[end->n_texts++] = *from;
 }
 
-static void on_met(void *arg, const struct proven_member *other, const struct addr *addr)
+static void on_met(void *arg, const struct verified_member *other, const struct addr *addr)
 {
 	(void)other;
 	(void)addr;
 	((struct end *)arg)->n_met++;
 }
 
-static void on_refused(void *arg, const struct addr *by, enum seal_hint why)
+static void on_refused(void *arg, const struct addr *by, enum envelope_hint why)
 {
 	(void)by;
 	((struct end *)arg)->n_refused++;
@@ -80,10 +80,10 @@ static void on_rejected(void *arg, const struct addr *from, enum reject why)
 	((struct end *)arg)->n_rejected[why]++;
 }
 
-static const struct links_out out = {
+static const struct udp_sessions_ops out = {
 	.send = on_send,
 	.deliver = on_deliver,
-	.met = on_met,
+	.established = on_met,
 	.refused = on_refused,
 	.rejected = on_rejected,
 };
@@ -95,7 +95,7 @@ static void end_make(struct world *w, struct end *end, const char *name, const c
 	assert_true(addr_parse(span_str(addr), &end->addr));
 	end->identity = fixture_identity(w->folder, name, keyring);
 	end->self = (struct handshake_self){ .keyring = keyring, .identity = end->identity };
-	assert_int_equal(links_new(&end->self, &out, end, &end->links), 0);
+	assert_int_equal(udp_sessions_new(&end->self, &out, end, &end->links), 0);
 }
 
 static struct world *world_make(void)
@@ -120,7 +120,7 @@ static void world_drop(struct world *w)
 	struct end *const ends[] = { &w->a, &w->b, &w->m };
 
 	for (size_t i = 0; i < ARRAY_LEN(ends); i++) {
-		links_free(ends[i]->links);
+		udp_sessions_free(ends[i]->links);
 		identity_close(ends[i]->identity);
 	}
 	fixture_folder_free(w->folder);
@@ -143,7 +143,7 @@ static void put(struct world *w, const struct flight *flight)
 	struct end *to = end_at(w, &flight->to);
 
 	if (to)
-		links_receive(to->links, w->now, FIXTURE_NOW_S + 1, &flight->from->addr,
+		udp_sessions_receive(to->links, w->now, FIXTURE_NOW_S + 1, &flight->from->addr,
 			      span_of(flight->bytes, flight->len));
 }
 
@@ -161,7 +161,7 @@ static void carry(struct world *w)
 
 static int say(struct end *from, struct end *to, bool by_id, const char *text)
 {
-	return links_send(from->links, from->world->now,
+	return udp_sessions_send(from->links, from->world->now,
 			  by_id ? &to->identity->certificate.id : NULL, &to->addr, span_str(text));
 }
 
@@ -170,16 +170,16 @@ static void only_a_hello_is_ever_overdue(void **state)
 	struct world *w = world_make();
 
 	(void)state;
-	assert_int_equal(say(&w->a, &w->b, true, "one"), LINKS_WAITING);
+	assert_int_equal(say(&w->a, &w->b, true, "one"), UDP_QUEUED);
 	for (size_t i = 0; i < 3; i++) { /* HELLO, WELCOME, DATA */
 		struct span packet = span_of(w->flights[i].bytes, w->flights[i].len);
 
 		assert_int_equal(w->n_flights, i + 1);
-		assert_false(links_is_overdue(packet, 500));
-		assert_int_equal(links_is_overdue(packet, 2000), i == 0);
+		assert_false(udp_hello_is_overdue(packet, 500));
+		assert_int_equal(udp_hello_is_overdue(packet, 2000), i == 0);
 		put(w, &w->flights[i]);
 	}
-	assert_false(links_is_overdue(SPAN_LIT("x"), 2000));
+	assert_false(udp_hello_is_overdue(SPAN_LIT("x"), 2000));
 	world_drop(w);
 }
 
@@ -188,8 +188,8 @@ static void first_message_arrives_behind_a_greeting(void **state)
 	struct world *w = world_make();
 
 	(void)state;
-	assert_int_equal(say(&w->a, &w->b, false, "one"), LINKS_WAITING);
-	assert_int_equal(say(&w->a, &w->b, true, "two"), LINKS_WAITING);
+	assert_int_equal(say(&w->a, &w->b, false, "one"), UDP_QUEUED);
+	assert_int_equal(say(&w->a, &w->b, true, "two"), UDP_QUEUED);
 	assert_int_equal(w->n_flights, 1); /* a single HELLO */
 	carry(w);
 	assert_int_equal(w->b.n_texts, 2);
@@ -197,7 +197,7 @@ static void first_message_arrives_behind_a_greeting(void **state)
 	assert_true(member_id_equal(&w->b.from[1], &w->a.identity->certificate.id));
 	assert_int_equal(w->a.n_met, 1);
 	assert_int_equal(w->b.n_met, 1);
-	assert_int_equal(say(&w->b, &w->a, true, "back"), LINKS_SENT);
+	assert_int_equal(say(&w->b, &w->a, true, "back"), UDP_SENT);
 	carry(w);
 	assert_string_equal(w->a.texts[0], "back");
 	world_drop(w);
@@ -208,12 +208,12 @@ static void both_may_greet_at_once(void **state)
 	struct world *w = world_make();
 
 	(void)state;
-	assert_int_equal(say(&w->a, &w->b, true, "from a"), LINKS_WAITING);
-	assert_int_equal(say(&w->b, &w->a, true, "from b"), LINKS_WAITING);
+	assert_int_equal(say(&w->a, &w->b, true, "from a"), UDP_QUEUED);
+	assert_int_equal(say(&w->b, &w->a, true, "from b"), UDP_QUEUED);
 	carry(w);
 	for (int i = 0; i < 3; i++) {
-		assert_int_equal(say(&w->a, &w->b, true, "a"), LINKS_SENT);
-		assert_int_equal(say(&w->b, &w->a, true, "b"), LINKS_SENT);
+		assert_int_equal(say(&w->a, &w->b, true, "a"), UDP_SENT);
+		assert_int_equal(say(&w->b, &w->a, true, "b"), UDP_SENT);
 		carry(w);
 	}
 	assert_int_equal(w->a.n_texts, 4);
@@ -238,12 +238,12 @@ static void recorded_packets_do_nothing(void **state)
 	assert_int_equal(w->b.n_rejected[REJECT_REPLAYED], 1);
 	/* The HELLO: its session has begun, and begins no second time. */
 	w->now = mono_add_ms(w->now, 10000);
-	links_tick(w->b.links, w->now);
+	udp_sessions_tick(w->b.links, w->now);
 	put(w, &hello);
 	assert_int_equal(w->n_flights, 0);
 	assert_int_equal(w->b.n_rejected[REJECT_REPLAYED], 2);
 	assert_int_equal(w->b.n_met, 1);
-	assert_int_equal(say(&w->b, &w->a, true, "still there"), LINKS_SENT);
+	assert_int_equal(say(&w->b, &w->a, true, "still there"), UDP_SENT);
 	carry(w);
 	assert_string_equal(w->a.texts[0], "still there");
 	world_drop(w);
@@ -257,17 +257,17 @@ static void lost_greeting_is_said_again_then_given_up(void **state)
 	(void)say(&w->a, &w->b, true, "late");
 	w->n_flights = 0;
 	w->now = mono_add_ms(w->now, 100);
-	links_tick(w->a.links, w->now);
+	udp_sessions_tick(w->a.links, w->now);
 	assert_int_equal(w->n_flights, 1);
 	carry(w);
 	assert_string_equal(w->b.texts[0], "late");
-	links_forget(w->a.links, &w->b.identity->certificate.id);
+	udp_sessions_forget(w->a.links, &w->b.identity->certificate.id);
 	(void)say(&w->a, &w->b, true, "never");
 	size_t before = w->n_sent;
 	for (int i = 0; i < 200; i++) {
 		w->n_flights = 0;
 		w->now = mono_add_ms(w->now, 50);
-		links_tick(w->a.links, w->now);
+		udp_sessions_tick(w->a.links, w->now);
 	}
 	assert_int_equal(w->n_sent - before, 4); /* five tries, the first is before */
 	world_drop(w);
@@ -280,8 +280,8 @@ static void restarted_member_is_greeted_again(void **state)
 	(void)state;
 	(void)say(&w->a, &w->b, true, "one");
 	carry(w);
-	links_free(w->b.links);
-	assert_int_equal(links_new(&w->b.self, &out, &w->b, &w->b.links), 0);
+	udp_sessions_free(w->b.links);
+	assert_int_equal(udp_sessions_new(&w->b.self, &out, &w->b, &w->b.links), 0);
 	(void)say(&w->a, &w->b, true, "this one is too short for a reset?");
 	carry(w);
 	assert_int_equal(w->b.n_rejected[REJECT_NO_SESSION], 1);
@@ -300,11 +300,11 @@ static void session_behind_a_reset_outlasts_a_silence(void **state)
 	(void)state;
 	(void)say(&w->a, &w->b, true, "one");
 	carry(w);
-	links_forget(w->b.links, &w->a.identity->certificate.id);
+	udp_sessions_forget(w->b.links, &w->a.identity->certificate.id);
 	(void)say(&w->a, &w->b, true, "long enough to earn a reset");
 	carry(w);
 	w->now = mono_add_ms(w->now, 16000);
-	links_tick(w->b.links, w->now);
+	udp_sessions_tick(w->b.links, w->now);
 	(void)say(&w->a, &w->b, true, "two");
 	carry(w);
 	assert_int_equal(w->b.n_texts, 2);
@@ -319,8 +319,8 @@ static void recorded_reset_is_not_believed(void **state)
 	(void)state;
 	(void)say(&w->a, &w->b, true, "one");
 	carry(w);
-	links_free(w->b.links);
-	assert_int_equal(links_new(&w->b.self, &out, &w->b, &w->b.links), 0);
+	udp_sessions_free(w->b.links);
+	assert_int_equal(udp_sessions_new(&w->b.self, &out, &w->b, &w->b.links), 0);
 	(void)say(&w->a, &w->b, true, "0123456789012345");
 	put(w, &w->flights[0]);
 	struct flight reset = w->flights[1];
@@ -342,14 +342,14 @@ static void member_of_another_cluster_is_refused_counted_and_told(void **state)
 	(void)say(&w->m, &w->a, false, "let me in");
 	size_t hello_len = w->flights[0].len;
 	put(w, &w->flights[0]);
-	assert_int_equal(w->flights[1].len, SEAL_HEADER_BYTES);
+	assert_int_equal(w->flights[1].len, ENVELOPE_HEADER_BYTES);
 	assert_true(w->flights[1].len < hello_len);
 	carry(w);
 	assert_int_equal(w->a.n_texts, 0);
 	assert_int_equal(w->a.n_met, 0);
 	assert_true(w->a.n_rejected[REJECT_OTHER_GROUP] > 0);
 	assert_int_equal(w->m.n_refused, 1);
-	assert_int_equal(w->m.why, SEAL_HINT_GROUP);
+	assert_int_equal(w->m.why, ENVELOPE_HINT_GROUP);
 	world_drop(w);
 }
 
@@ -377,12 +377,12 @@ static void any_common_secret_is_enough(void **state)
 	assert_string_equal(w->b.texts[0], "one");
 	assert_int_equal(w->a.n_refused, 0);
 	assert_int_equal(keyring_remove(&w->rings[1], 1), 0);
-	links_forget(w->a.links, &w->b.identity->certificate.id);
+	udp_sessions_forget(w->a.links, &w->b.identity->certificate.id);
 	(void)say(&w->a, &w->b, true, "two");
 	carry(w);
 	assert_int_equal(w->b.n_texts, 1);
 	assert_int_equal(w->a.n_refused, 1);
-	assert_int_equal(w->a.why, SEAL_HINT_SECRET);
+	assert_int_equal(w->a.why, ENVELOPE_HINT_SECRET);
 	world_drop(w);
 }
 
@@ -396,12 +396,12 @@ static void evicted_member_gets_no_session(void **state)
 	(void)say(&w->b, &w->a, true, "one");
 	carry(w);
 	w->a.self.evictions = &evictions;
-	links_forget(w->a.links, &evictions.ids[0]);
+	udp_sessions_forget(w->a.links, &evictions.ids[0]);
 	(void)say(&w->b, &w->a, true, "the session that it has is of no use: two");
 	carry(w);
 	assert_int_equal(w->a.n_texts, 1);
 	assert_true(w->a.n_rejected[REJECT_EVICTED] > 0);
-	assert_int_equal(w->b.why, SEAL_HINT_CERTIFICATE);
+	assert_int_equal(w->b.why, ENVELOPE_HINT_CERTIFICATE);
 	(void)say(&w->a, &w->b, true, "nor do we greet it");
 	carry(w);
 	assert_int_equal(w->b.n_texts, 0);
@@ -411,15 +411,15 @@ static void evicted_member_gets_no_session(void **state)
 static void hint_that_answers_nothing_is_ignored(void **state)
 {
 	struct world *w = world_make();
-	struct seal_header header = { .kind = SEAL_HINT, .key_id = SEAL_HINT_GROUP };
-	struct flight forged = { .from = &w->m, .to = w->a.addr, .len = SEAL_HEADER_BYTES };
+	struct envelope_header header = { .kind = ENVELOPE_HINT, .key_id = ENVELOPE_HINT_GROUP };
+	struct flight forged = { .from = &w->m, .to = w->a.addr, .len = ENVELOPE_HEADER_BYTES };
 
 	(void)state;
-	seal_write_header(&header, forged.bytes);
+	envelope_write_header(&header, forged.bytes);
 	(void)say(&w->a, &w->b, true, "one");
 	put(w, &forged);
 	assert_int_equal(w->a.n_refused, 0);
-	assert_int_equal(w->a.n_rejected[REJECT_UNASKED], 1);
+	assert_int_equal(w->a.n_rejected[REJECT_UNSOLICITED], 1);
 	world_drop(w);
 }
 
@@ -429,8 +429,8 @@ static void message_for_one_is_not_said_to_another(void **state)
 	struct member_id stranger = { { 1, 2, 3 } };
 
 	(void)state;
-	assert_int_equal(links_send(w->a.links, w->now, &stranger, &w->b.addr, SPAN_LIT("secret")),
-			 LINKS_WAITING);
+	assert_int_equal(udp_sessions_send(w->a.links, w->now, &stranger, &w->b.addr, SPAN_LIT("secret")),
+			 UDP_QUEUED);
 	carry(w);
 	assert_int_equal(w->a.n_met, 1);
 	assert_int_equal(w->b.n_texts, 0);
@@ -444,10 +444,10 @@ static void strangers_make_nothing_grow_without_end(void **state)
 	unsigned n_dropped = 0;
 
 	(void)state;
-	for (int i = 0; i < LINKS_MAX_GREETINGS + 20; i++) {
+	for (int i = 0; i < UDP_MAX_HANDSHAKES + 20; i++) {
 		addr_set_port(&addr, (uint16_t)(1000 + i));
 		n_dropped +=
-			links_send(w->a.links, w->now, NULL, &addr, SPAN_LIT("x")) == LINKS_DROPPED;
+			udp_sessions_send(w->a.links, w->now, NULL, &addr, SPAN_LIT("x")) == UDP_DROPPED;
 		w->n_flights = 0;
 	}
 	assert_int_equal(n_dropped, 20);
@@ -472,11 +472,11 @@ static void flood_of_strangers_keeps_no_member_out(void **state)
 	(void)state;
 	for (int i = 0; i < 2000; i++) {
 		struct flight flight = { .from = &w->m, .to = w->b.addr, .len = HANDSHAKE_BYTES };
-		struct seal_header header = { .kind = SEAL_HELLO, .key_id = 1 };
+		struct envelope_header header = { .kind = ENVELOPE_HELLO, .key_id = 1 };
 
 		memcpy(header.group_tag, w->keyring.group_tag, KEYRING_TAG_BYTES);
 		memcpy(header.session, &i, sizeof(i));
-		seal_write_header(&header, flight.bytes);
+		envelope_write_header(&header, flight.bytes);
 		put(w, &flight);
 		w->n_flights = 0;
 	}
@@ -496,7 +496,7 @@ static void garbage_is_counted_and_dropped(void **state)
 	for (size_t len = 0; len < 100; len++) {
 		for (unsigned kind = 0; kind < 16; kind++) {
 			flight.len = len;
-			flight.bytes[0] = (uint8_t)(SEAL_VERSION << 4 | kind);
+			flight.bytes[0] = (uint8_t)(ENVELOPE_VERSION << 4 | kind);
 			put(w, &flight);
 		}
 	}

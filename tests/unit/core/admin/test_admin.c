@@ -33,7 +33,7 @@ static struct fixture {
 	char folder[64], socket[96], token_file[96];
 	char last_body[64], last_query[64];
 	unsigned n_changes;
-	struct admin_later *later;
+	struct admin_deferred *later;
 	struct buf reply;
 } fix;
 
@@ -59,7 +59,7 @@ static void on_late(struct admin_request *request, void *arg)
 {
 	(void)arg;
 	buf_add_str(request->out, "too early");
-	fix.later = admin_later(request);
+	fix.later = admin_defer(request);
 }
 
 static void late_say(struct admin_request *request, void *arg)
@@ -110,13 +110,13 @@ static int setup(void **state)
 	conf.socket = fix.socket;
 	conf.token_file = fix.token_file;
 	assert_int_equal(admin_open(fix.loop, fix.socks, &conf, &fix.admin), 0);
-	assert_int_equal(admin_page(fix.admin, "/drain", ADMIN_GET | ADMIN_POST | ADMIN_DELETE,
+	assert_int_equal(admin_route_add(fix.admin, "/drain", ADMIN_GET | ADMIN_POST | ADMIN_DELETE,
 				    on_drain, &fix, "drain it"),
 			 0);
-	assert_int_equal(admin_page(fix.admin, "/teapot", ADMIN_GET, on_teapot, NULL, "fails"), 0);
-	assert_int_equal(admin_page(fix.admin, "/late", ADMIN_GET, on_late, NULL, "waits"), 0);
-	assert_int_equal(admin_page(fix.admin, "/huge", ADMIN_GET, on_huge, NULL, "fails"), 0);
-	assert_int_equal(admin_page(fix.admin, "/wide", ADMIN_GET, on_wide, NULL, "long"), 0);
+	assert_int_equal(admin_route_add(fix.admin, "/teapot", ADMIN_GET, on_teapot, NULL, "fails"), 0);
+	assert_int_equal(admin_route_add(fix.admin, "/late", ADMIN_GET, on_late, NULL, "waits"), 0);
+	assert_int_equal(admin_route_add(fix.admin, "/huge", ADMIN_GET, on_huge, NULL, "fails"), 0);
+	assert_int_equal(admin_route_add(fix.admin, "/wide", ADMIN_GET, on_wide, NULL, "long"), 0);
 	return 0;
 }
 
@@ -146,7 +146,7 @@ static int client_new(const struct addr *addr)
 /* Reads what is there. False when the other side has closed. */
 static bool client_read(int fd)
 {
-	uint8_t *room = buf_room(&fix.reply, 65536);
+	uint8_t *room = buf_reserve(&fix.reply, 65536);
 
 	assert_non_null(room);
 	ssize_t n = read(fd, room, 65536);
@@ -161,7 +161,7 @@ static const char *client_talk(int fd, struct span text)
 	mono_t patience = mono_add_ms(mono_read(), PATIENCE_MS);
 	bool open = true;
 
-	buf_empty(&fix.reply);
+	buf_reset(&fix.reply);
 	while (open && mono_before(mono_read(), patience)) {
 		ssize_t n = text.len ? send(fd, text.at, text.len, MSG_NOSIGNAL) : 0;
 		if (n > 0)
@@ -402,7 +402,7 @@ static void expect_too_large(const struct addr *addr, size_t max_bytes)
 	const char *reply = ask(addr, buf_span(&text));
 	assert_true(!strstr(reply, "HTTP/1.1 200") && !strstr(reply, "HTTP/1.1 403"));
 
-	buf_empty(&text);
+	buf_reset(&text);
 	buf_add_str(&text, "POST /drain HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n"
 			   "Transfer-Encoding: chunked\r\n\r\n");
 	for (size_t i = 0; i < max_bytes / 65536 + 4; i++)
@@ -631,7 +631,7 @@ static void answer_may_come_later(void **state)
 
 	(void)state;
 	expect_status(ask_port("GET /healthz HTTP/1.1\r\nConnection: close\r\n\r\n"), 200);
-	admin_answer(fix.later, late_say, "in time");
+	admin_complete(fix.later, late_say, "in time");
 	const char *reply = client_talk(fd, SPAN_NONE);
 	expect_status(reply, 200);
 	assert_non_null(strstr(reply, "\r\n\r\nin time"));
@@ -645,7 +645,7 @@ static void who_has_gone_is_answered_in_vain(void **state)
 	close(fd);
 	for (int turns = 0; turns < 5; turns++)
 		assert_int_equal(loop_turn(fix.loop, 10), 0);
-	admin_answer(fix.later, late_say, "too late");
+	admin_complete(fix.later, late_say, "too late");
 	expect_status(ask_port("GET /healthz HTTP/1.1\r\nConnection: close\r\n\r\n"), 200);
 }
 

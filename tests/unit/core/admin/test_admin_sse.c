@@ -19,12 +19,12 @@ static struct {
 	struct loop *loop;
 	struct sock_registry *socks;
 	struct admin *admin;
-	struct admin_stream stream;
+	struct admin_sse stream;
 } fix;
 
 static void on_page(struct admin_request *request, void *arg)
 {
-	admin_stream_join(arg, request);
+	admin_sse_join(arg, request);
 }
 
 static int setup(void **state)
@@ -36,14 +36,14 @@ static int setup(void **state)
 	assert_int_equal(loop_new("test", &fix.loop), 0);
 	assert_int_equal(sock_registry_new(&fix.socks), 0);
 	assert_int_equal(admin_open(fix.loop, fix.socks, &conf, &fix.admin), 0);
-	admin_stream_init(&fix.stream, fix.loop);
-	return admin_page(fix.admin, "/s", ADMIN_GET, on_page, &fix.stream, "");
+	admin_sse_init(&fix.stream, fix.loop);
+	return admin_route_add(fix.admin, "/s", ADMIN_GET, on_page, &fix.stream, "");
 }
 
 static int teardown(void **state)
 {
 	(void)state;
-	admin_stream_hang_up(&fix.stream);
+	admin_sse_disconnect(&fix.stream);
 	admin_close(fix.admin);
 	sock_registry_free(fix.socks);
 	loop_free(fix.loop);
@@ -81,14 +81,14 @@ static void a_reader_gets_events_and_heartbeats_until_he_leaves(void **state)
 	int fd = ask("GET /s", "text/event-stream");
 
 	(void)state;
-	admin_stream_send(&fix.stream, SPAN_LIT("{}"));
+	admin_sse_send(&fix.stream, SPAN_LIT("{}"));
 	hear(fd, "data: {}\n\n");
 	hear(fd, ": heartbeat\n\n");
 	close(fd);
-	for (mono_t began_at = mono_read(); admin_stream_is_read(&fix.stream);)
+	for (mono_t began_at = mono_read(); admin_sse_has_readers(&fix.stream);)
 		turn(began_at);
 	close(ask("HEAD /s", "200 OK"));
-	assert_false(admin_stream_is_read(&fix.stream));
+	assert_false(admin_sse_has_readers(&fix.stream));
 }
 
 static void who_stalls_is_dropped_and_holds_nobody_up(void **state)
@@ -100,18 +100,18 @@ static void who_stalls_is_dropped_and_holds_nobody_up(void **state)
 	(void)state;
 	memset(data, 'x', sizeof(data));
 	for (; fix.stream.readers[0]; n_sent += sizeof(data)) {
-		assert_true(n_sent / 2 < ADMIN_STREAM_MAX_BACKLOG_BYTES);
-		admin_stream_send(&fix.stream, span_of(data, sizeof(data)));
+		assert_true(n_sent / 2 < ADMIN_SSE_MAX_BACKLOG_BYTES);
+		admin_sse_send(&fix.stream, span_of(data, sizeof(data)));
 		hear(brisk, "x\n\n");
 	}
-	assert_true(n_sent > ADMIN_STREAM_MAX_BACKLOG_BYTES);
+	assert_true(n_sent > ADMIN_SSE_MAX_BACKLOG_BYTES);
 	close(stalled);
 	close(brisk);
 }
 
 static void readers_leave_room_for_operators(void **state)
 {
-	int fds[ADMIN_STREAM_MAX_READERS];
+	int fds[ADMIN_SSE_MAX_READERS];
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(fds); i++)

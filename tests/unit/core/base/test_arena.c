@@ -48,7 +48,7 @@ static void full_arena_says_no_and_stays_usable(void **state)
 	assert_null(arena_printf(&arena, "%90d", 1));
 	assert_non_null(arena_take_bytes(&arena, 10));
 	assert_int_equal(first[89], 7);
-	arena_empty(&arena);
+	arena_reset(&arena);
 	assert_int_equal(arena.used_bytes, 0);
 	assert_non_null(arena_take_bytes(&arena, 100));
 	arena_fini(&arena);
@@ -62,7 +62,7 @@ static void emptied_arena_keeps_its_first_chunk(void **state)
 	arena_init(&arena, 1 << 20);
 	uint8_t *first = arena_take(&arena, 16);
 	assert_non_null(arena_take(&arena, 100000));
-	arena_empty(&arena);
+	arena_reset(&arena);
 	assert_ptr_equal(arena_take(&arena, 16), first);
 	arena_fini(&arena);
 }
@@ -78,8 +78,8 @@ static void large_pieces_leave_the_newest_chunk_in_use(void **state)
 	assert_non_null(large);
 	memset(large, 1, 50000);
 	assert_ptr_equal(arena_take_bytes(&arena, 10), a + 10);
-	arena_empty(&arena);
-	arena_empty(&arena);
+	arena_reset(&arena);
+	arena_reset(&arena);
 	assert_non_null(arena_take_bytes(&arena, 50000)); /* the very first may be large too */
 	arena_fini(&arena);
 	assert_non_null(arena_take_bytes(&arena, 50000));

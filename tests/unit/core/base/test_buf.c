@@ -50,10 +50,10 @@ static void what_passes_the_limit_changes_nothing_and_sticks(void **state)
 	buf_drop_front(&buf, 4);
 	buf_add_str(&buf, "f"); /* would fit, but a piece is missing before it */
 	assert_int_equal(buf.len, 0);
-	buf_empty(&buf);
+	buf_reset(&buf);
 	buf_printf(&buf, "%s", "wxyz");
 	assert_string_equal(buf_text(&buf), "wxyz");
-	assert_null(buf_room(&buf, SIZE_MAX));
+	assert_null(buf_reserve(&buf, SIZE_MAX));
 	assert_true(buf.failed);
 	buf_fini(&buf);
 }
@@ -64,14 +64,14 @@ static void room_is_filled_by_the_caller(void **state)
 
 	(void)state;
 	buf_init(&buf, 1000);
-	uint8_t *at = buf_room(&buf, 1000);
+	uint8_t *at = buf_reserve(&buf, 1000);
 	assert_non_null(at);
 	memset(at, 'a', 1000);
 	buf_grew(&buf, 500);
 	assert_int_equal(buf.len, 500);
-	assert_non_null(buf_room(&buf, 500));
+	assert_non_null(buf_reserve(&buf, 500));
 	buf_grew(&buf, 500);
-	assert_null(buf_room(&buf, 1));
+	assert_null(buf_reserve(&buf, 1));
 	buf_fini(&buf);
 }
 

@@ -225,7 +225,7 @@ static void squeezed_chain_holds_the_same_in_fewer_blocks(void **state)
 	for (int i = 0; i < 6; i++)
 		push_text(&chain, slab, "crumb ");
 	assert_int_equal(slab_n_out(slab), 6);
-	assert_true(chain_squeeze(&chain, slab));
+	assert_true(chain_compact(&chain, slab));
 	assert_int_equal(chain.n, 1);
 	assert_int_equal(slab_n_out(slab), 1);
 	assert_string_equal(chain_text(&chain), "crumb crumb crumb crumb crumb crumb ");

@@ -158,16 +158,16 @@ static void signature_is_that_of_rfc_8032_and_verifies(void **state)
 	assert_int_equal(sign_key_new(seed, &key), 0);
 	sign_key_public(key, public_key);
 	assert_hex(public_key, "3d4017c3e843895a92b70aa74d1b7ebc9c982ccf2ec4968cc0cd55f12af4660c");
-	assert_int_equal(sign_make(key, SPAN_LIT("\x72"), signature), 0);
+	assert_int_equal(crypto_sign(key, SPAN_LIT("\x72"), signature), 0);
 	assert_hex(signature, "92a009a9f0d4cab8720e820b5f642540a2b27b5416503f8fb3762223ebdb69da"
 			      "085ac1e43e15996e458f3613d0f11d8c387b2eaeb4302aeeb00d291612bb0c00");
 
 	assert_int_equal(verify_key_new(public_key, &verify), 0);
-	assert_true(verify_check(verify, SPAN_LIT("\x72"), span_of(signature, 64)));
-	assert_false(verify_check(verify, SPAN_LIT("\x73"), span_of(signature, 64)));
-	assert_false(verify_check(verify, SPAN_LIT("\x72"), span_of(signature, 63)));
+	assert_true(crypto_verify(verify, SPAN_LIT("\x72"), span_of(signature, 64)));
+	assert_false(crypto_verify(verify, SPAN_LIT("\x73"), span_of(signature, 64)));
+	assert_false(crypto_verify(verify, SPAN_LIT("\x72"), span_of(signature, 63)));
 	signature[5] ^= 1;
-	assert_false(verify_check(verify, SPAN_LIT("\x72"), span_of(signature, 64)));
+	assert_false(crypto_verify(verify, SPAN_LIT("\x72"), span_of(signature, 64)));
 	sign_key_free(key);
 	verify_key_free(verify);
 }
@@ -182,9 +182,9 @@ static void empty_text_can_be_signed_with_a_fresh_key(void **state)
 	assert_int_equal(sign_key_generate(seed), 0);
 	assert_int_equal(sign_key_new(seed, &key), 0);
 	sign_key_public(key, public_key);
-	assert_int_equal(sign_make(key, SPAN_NONE, signature), 0);
+	assert_int_equal(crypto_sign(key, SPAN_NONE, signature), 0);
 	assert_int_equal(verify_key_new(public_key, &verify), 0);
-	assert_true(verify_check(verify, SPAN_NONE, span_of(signature, 64)));
+	assert_true(crypto_verify(verify, SPAN_NONE, span_of(signature, 64)));
 	sign_key_free(key);
 	verify_key_free(verify);
 	sign_key_free(NULL);
@@ -196,16 +196,16 @@ static void both_sides_agree_on_one_secret(void **state)
 	uint8_t private_a[32], public_a[32], private_b[32], public_b[32], a[32], b[32];
 
 	(void)state;
-	assert_int_equal(exchange_generate(private_a, public_a), 0);
-	assert_int_equal(exchange_generate(private_b, public_b), 0);
-	assert_int_equal(exchange_agree(private_a, public_b, a), 0);
-	assert_int_equal(exchange_agree(private_b, public_a, b), 0);
+	assert_int_equal(x25519_generate(private_a, public_a), 0);
+	assert_int_equal(x25519_generate(private_b, public_b), 0);
+	assert_int_equal(x25519_derive(private_a, public_b, a), 0);
+	assert_int_equal(x25519_derive(private_b, public_a, b), 0);
 	assert_memory_equal(a, b, 32);
 
 	/* RFC 7748, section 5.2 */
 	unhex("a546e36bf0527c9d3b16154b82465edd62144c0ac1fc5a18506a2244ba449ac4", private_a);
 	unhex("e6db6867583030db3594c1a424b15f7c726624ec26b3353b10a903a6d0ab1c4c", public_b);
-	assert_int_equal(exchange_agree(private_a, public_b, a), 0);
+	assert_int_equal(x25519_derive(private_a, public_b, a), 0);
 	assert_hex(a, "c3da55379de9c6908e94ea4df28d084f32eccf03491c71f754b4075577a28552");
 }
 
@@ -214,8 +214,8 @@ static void public_key_of_small_order_is_refused(void **state)
 	uint8_t private_a[32], public_a[32], public_b[32] = { 0 }, a[32];
 
 	(void)state;
-	assert_int_equal(exchange_generate(private_a, public_a), 0);
-	assert_true(exchange_agree(private_a, public_b, a) < 0);
+	assert_int_equal(x25519_generate(private_a, public_a), 0);
+	assert_true(x25519_derive(private_a, public_b, a) < 0);
 }
 
 static void sealed_bytes_open_with_key_nonce_and_header_alone(void **state)

@@ -15,7 +15,7 @@ static mono_t at_ms(int64_t ms)
 static void test_requests_pass_at_their_rate_and_a_burst_before_their_time(void **state)
 {
 	(void)state;
-	const struct limit_rate rate = { 100 * NS_PER_MS, 2 };
+	const struct gcra_rate rate = { 100 * NS_PER_MS, 2 };
 	const struct {
 		int64_t at_ms;
 		bool passes;
@@ -35,11 +35,11 @@ static void test_requests_pass_at_their_rate_and_a_burst_before_their_time(void 
 	int64_t full_at_ns = 0;
 
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-		struct limit_verdict verdict =
-			limit_rate_take(&rate, at_ms(rows[i].at_ms), &full_at_ns);
+		struct gcra_result verdict =
+			gcra_take(&rate, at_ms(rows[i].at_ms), &full_at_ns);
 		assert_int_equal(verdict.passes, rows[i].passes);
 		assert_int_equal(verdict.ns, rows[i].ms * NS_PER_MS);
-		assert_int_equal(limit_rate_left(&rate, at_ms(rows[i].at_ms), full_at_ns),
+		assert_int_equal(gcra_remaining(&rate, at_ms(rows[i].at_ms), full_at_ns),
 				 rows[i].n_left);
 	}
 }
@@ -51,7 +51,7 @@ static void test_it_is_a_bucket_of_tokens(void **state)
 
 	rng_seed(&rng, 1);
 	for (int round = 0; round < 200; round++) {
-		const struct limit_rate rate = { 1 + (int64_t)rng_below(&rng, 1000000),
+		const struct gcra_rate rate = { 1 + (int64_t)rng_below(&rng, 1000000),
 						 (uint32_t)rng_below(&rng, 20) };
 		int64_t whole_ns = rate.interval_ns * ((int64_t)rate.burst + 1);
 		int64_t full_at_ns = 0, tokens_ns = whole_ns;
@@ -63,8 +63,8 @@ static void test_it_is_a_bucket_of_tokens(void **state)
 			bool passes = tokens_ns >= rate.interval_ns;
 			if (passes)
 				tokens_ns -= rate.interval_ns;
-			assert_int_equal(limit_rate_take(&rate, now, &full_at_ns).passes, passes);
-			assert_int_equal(limit_rate_left(&rate, now, full_at_ns),
+			assert_int_equal(gcra_take(&rate, now, &full_at_ns).passes, passes);
+			assert_int_equal(gcra_remaining(&rate, now, full_at_ns),
 					 tokens_ns / rate.interval_ns);
 		}
 	}
@@ -73,13 +73,13 @@ static void test_it_is_a_bucket_of_tokens(void **state)
 static void test_a_debt_at_a_slower_rate_is_cut_to_the_new_one(void **state)
 {
 	(void)state;
-	const struct limit_rate slow = { 3600 * MS_PER_S * NS_PER_MS, 5 }, fast = { NS_PER_MS, 0 };
+	const struct gcra_rate slow = { 3600 * MS_PER_S * NS_PER_MS, 5 }, fast = { NS_PER_MS, 0 };
 	int64_t full_at_ns = 0;
 
 	for (int i = 0; i < 6; i++)
-		assert_true(limit_rate_take(&slow, at_ms(0), &full_at_ns).passes);
-	assert_false(limit_rate_take(&fast, at_ms(0), &full_at_ns).passes);
-	assert_int_equal(limit_rate_take(&fast, at_ms(0), &full_at_ns).ns, NS_PER_MS);
+		assert_true(gcra_take(&slow, at_ms(0), &full_at_ns).passes);
+	assert_false(gcra_take(&fast, at_ms(0), &full_at_ns).passes);
+	assert_int_equal(gcra_take(&fast, at_ms(0), &full_at_ns).ns, NS_PER_MS);
 }
 
 static void test_bytes_leave_at_their_rate_behind_a_second_s_worth(void **state)
@@ -87,13 +87,13 @@ static void test_bytes_leave_at_their_rate_behind_a_second_s_worth(void **state)
 	(void)state;
 	int64_t full_at_ns = 0;
 
-	assert_int_equal(limit_rate_send(1000, 1000, at_ms(0), &full_at_ns), 0);
-	assert_int_equal(limit_rate_send(1000, 500, at_ms(0), &full_at_ns), 0);
-	assert_int_equal(limit_rate_send(1000, 500, at_ms(0), &full_at_ns), 500 * NS_PER_MS);
-	assert_int_equal(limit_rate_send(1000, 1, at_ms(0), &full_at_ns), 1000 * NS_PER_MS);
-	assert_int_equal(limit_rate_send(1000, 1, at_ms(10000), &full_at_ns), 0);
+	assert_int_equal(gcra_send_delay(1000, 1000, at_ms(0), &full_at_ns), 0);
+	assert_int_equal(gcra_send_delay(1000, 500, at_ms(0), &full_at_ns), 0);
+	assert_int_equal(gcra_send_delay(1000, 500, at_ms(0), &full_at_ns), 500 * NS_PER_MS);
+	assert_int_equal(gcra_send_delay(1000, 1, at_ms(0), &full_at_ns), 1000 * NS_PER_MS);
+	assert_int_equal(gcra_send_delay(1000, 1, at_ms(10000), &full_at_ns), 0);
 	full_at_ns = 0; /* nothing overflows */
-	assert_int_equal(limit_rate_send(1, LIMIT_MAX_PIECE, at_ms(0), &full_at_ns), 0);
+	assert_int_equal(gcra_send_delay(1, GCRA_MAX_SEND_BYTES, at_ms(0), &full_at_ns), 0);
 	assert_true(full_at_ns > 0);
 }
 

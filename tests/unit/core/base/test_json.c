@@ -37,7 +37,7 @@ static void foreign_bytes_are_escaped(void **state)
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
 		CLEANUP(json_drop) json_t *root = json_object();
 		assert_int_equal(json_set_span(root, "a", span_str(cases[i].bytes)), 0);
-		buf_empty(&out);
+		buf_reset(&out);
 		json_into(&out, root);
 		assert_string_equal(buf_text(&out), cases[i].json);
 	}

@@ -16,14 +16,14 @@ static struct span key_of(const uint32_t *number)
 }
 
 /* Adds to the key's number; 0: there was no place. */
-static int64_t add(struct limit_table *table, uint32_t key, int64_t n)
+static int64_t add(struct rate_table *table, uint32_t key, int64_t n)
 {
-	struct limit_place place;
+	struct rate_slot place;
 
-	if (limit_table_enter(table, key_of(&key), 0, false, &place) == LIMIT_FULL)
+	if (rate_table_lock(table, key_of(&key), 0, false, &place) == RATE_FULL)
 		return 0;
 	int64_t number = *place.number += n;
-	limit_table_leave(&place);
+	rate_table_unlock(&place);
 	return number;
 }
 
@@ -31,55 +31,55 @@ static void test_each_key_has_a_number_of_its_own(void **state)
 {
 	(void)state;
 	enum { N_KEYS = 10000 };
-	struct limit_table *table;
+	struct rate_table *table;
 	uint32_t n_without = 0;
 
-	assert_int_equal(limit_table_new(N_KEYS, &table), 0);
+	assert_int_equal(rate_table_new(N_KEYS, &table), 0);
 	for (uint32_t key = 0; key < N_KEYS; key++)
 		n_without += add(table, key, key + 1) != key + 1;
 	assert_in_range(n_without, 0, N_KEYS / 400); /* by chance: mostly none */
 	for (uint32_t key = 0; key < N_KEYS; key++)
 		n_without -= add(table, key, 1) != key + 2;
 	assert_int_equal(n_without, 0);
-	limit_table_unref(table);
+	rate_table_unref(table);
 }
 
 static void test_a_place_is_free_when_its_number_is_idle(void **state)
 {
 	(void)state;
-	struct limit_table *table;
+	struct rate_table *table;
 
-	assert_int_equal(limit_table_new(1, &table), 0);
+	assert_int_equal(rate_table_new(1, &table), 0);
 	for (uint32_t key = 0; key < 1000; key++) {
 		assert_int_equal(add(table, key, 1), 1);
 		assert_int_equal(add(table, key, -1), 0);
 	}
-	limit_table_unref(table);
+	rate_table_unref(table);
 }
 
 static void test_a_full_set_forgets_the_least_or_nobody(void **state)
 {
 	(void)state;
-	struct limit_table *table;
-	struct limit_place place;
+	struct rate_table *table;
+	struct rate_slot place;
 	uint32_t key = 1, n = 0;
 
-	assert_int_equal(limit_table_new(1, &table), 0);
+	assert_int_equal(rate_table_new(1, &table), 0);
 	while (add(table, key, 100 - key) != 0)
 		key++;
 	n = key - 1;
 	assert_int_equal(n, 13);
-	assert_int_equal(limit_table_enter(table, key_of(&key), 0, true, &place), LIMIT_FORGOT);
+	assert_int_equal(rate_table_lock(table, key_of(&key), 0, true, &place), RATE_EVICTED);
 	assert_int_equal(*place.number, 0);
 	*place.number = 200;
-	limit_table_leave(&place);
+	rate_table_unlock(&place);
 	assert_int_equal(add(table, 1, 0), 99); /* the greatest stayed */
 	assert_int_equal(add(table, n, 0), 0);  /* the least is gone, and has no place */
-	limit_table_unref(table);
+	rate_table_unref(table);
 }
 
 struct crowd {
-	struct limit_table *table;
+	struct rate_table *table;
 	_Atomic uint32_t n_passed;
 };
 
@@ -87,16 +87,16 @@ enum { N_THREADS = 4, N_TRIES = 20000, BURST = 999, N_CROWD_KEYS = 8 };
 
 static void *crowd_run(void *arg)
 {
-	const struct limit_rate rate = { NS_PER_MS, BURST };
+	const struct gcra_rate rate = { NS_PER_MS, BURST };
 	struct crowd *crowd = arg;
-	struct limit_place place;
+	struct rate_slot place;
 
 	for (uint32_t i = 0; i < N_TRIES; i++) {
 		uint32_t key = i % N_CROWD_KEYS;
-		limit_table_enter(crowd->table, key_of(&key), 1, true, &place);
-		if (limit_rate_take(&rate, (mono_t){ 1 }, place.number).passes)
+		rate_table_lock(crowd->table, key_of(&key), 1, true, &place);
+		if (gcra_take(&rate, (mono_t){ 1 }, place.number).passes)
 			crowd->n_passed++;
-		limit_table_leave(&place);
+		rate_table_unlock(&place);
 	}
 	return NULL;
 }
@@ -107,13 +107,13 @@ static void test_threads_together_pass_what_one_would(void **state)
 	struct crowd crowd = { 0 };
 	pthread_t threads[N_THREADS];
 
-	assert_int_equal(limit_table_new(100, &crowd.table), 0);
+	assert_int_equal(rate_table_new(100, &crowd.table), 0);
 	for (size_t i = 0; i < N_THREADS; i++)
 		assert_int_equal(pthread_create(&threads[i], NULL, crowd_run, &crowd), 0);
 	for (size_t i = 0; i < N_THREADS; i++)
 		assert_int_equal(pthread_join(threads[i], NULL), 0);
 	assert_int_equal(crowd.n_passed, N_CROWD_KEYS * (BURST + 1));
-	limit_table_unref(crowd.table);
+	rate_table_unref(crowd.table);
 }
 
 int main(void)

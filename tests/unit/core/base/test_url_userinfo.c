@@ -39,7 +39,7 @@ static void users_and_passwords_are_hidden_and_nothing_else(void **state)
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		char text[64];
 		snprintf(text, sizeof(text), "%s", rows[i].text);
-		size_t len = url_users_hide(text, strlen(text), rows[i].is_cut);
+		size_t len = url_userinfo_redact(text, strlen(text), rows[i].is_cut);
 		if (!span_eq(span_of(text, len), span_str(rows[i].left)))
 			fail_msg("%s: %.*s", rows[i].text, (int)len, text);
 	}

@@ -35,12 +35,12 @@ static void each_change_is_named_once(void **state)
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		CLEANUP(json_drop) json_t *from = parse(rows[i][0]);
 		CLEANUP(json_drop) json_t *to = parse(rows[i][1]);
-		CLEANUP(json_drop) json_t *changes = diff_trees(from, to);
+		CLEANUP(json_drop) json_t *changes = conf_diff(from, to);
 		struct buf keys;
 		buf_init(&keys, 100);
 		for (size_t k = 0; k < json_array_size(changes); k++) {
 			const json_t *change = json_array_get(changes, k);
-			buf_printf(&keys, "%c%s", diff_sign(change),
+			buf_printf(&keys, "%c%s", conf_diff_sign(change),
 				   json_string_value(json_object_get(change, "key")));
 		}
 		assert_string_equal(buf_text(&keys), rows[i][2]);
@@ -51,10 +51,10 @@ static void each_change_is_named_once(void **state)
 static void patterns_match_whole_words(void **state)
 {
 	(void)state;
-	assert_true(diff_key_is_under("log", "log"));
-	assert_true(diff_key_is_under("stores[a.b].disk.size", "stores[].disk"));
-	assert_false(diff_key_is_under("stores[a]", "stores[].disk"));
-	assert_false(diff_key_is_under("logs", "log"));
+	assert_true(conf_diff_key_is_under("log", "log"));
+	assert_true(conf_diff_key_is_under("stores[a.b].disk.size", "stores[].disk"));
+	assert_false(conf_diff_key_is_under("stores[a]", "stores[].disk"));
+	assert_false(conf_diff_key_is_under("logs", "log"));
 }
 
 int main(void)

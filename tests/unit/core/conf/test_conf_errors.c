@@ -30,7 +30,7 @@ static void expect_place(const void *value, unsigned line, unsigned column)
 	const struct conf_error *error = NULL;
 	bool found = false;
 
-	conf_fault(conf, value, "here %d", 1);
+	conf_error(conf, value, "here %d", 1);
 	assert_int_equal(conf_n_errors(conf), n + 1);
 	for (size_t i = 0; i <= n; i++) {
 		error = conf_error_at(conf, i);
@@ -83,9 +83,9 @@ static void errors_are_printed_with_a_count(void **state)
 	(void)state;
 	read_text("name: a\nstate: b\n");
 	buf_init(&out, 1 << 16);
-	conf_fault(conf, &root->state, "second");
-	conf_fault(conf, &root->name, "first");
-	conf_fault(conf, conf, "of the file");
+	conf_error(conf, &root->state, "second");
+	conf_error(conf, &root->name, "first");
+	conf_error(conf, conf, "of the file");
 	conf_print_errors(conf, &out);
 	assert_string_equal(buf_text(&out), "x.yaml: of the file\n"
 					    "x.yaml:1:7: first\n"
@@ -102,7 +102,7 @@ static void hundred_errors_are_kept_and_the_rest_is_said(void **state)
 	(void)state;
 	read_text("name: a\n");
 	for (int i = 0; i < CONF_MAX_ERRORS + 5; i++)
-		conf_fault(conf, &root->name, "again");
+		conf_error(conf, &root->name, "again");
 	assert_int_equal(conf_n_errors(conf), CONF_MAX_ERRORS);
 	assert_null(conf_error_at(conf, CONF_MAX_ERRORS));
 	buf_init(&out, 1 << 16);
@@ -173,7 +173,7 @@ static void passwords_in_urls_are_not_told(void **state)
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		char quote[CONF_QUOTE_BYTES];
 		read_text("name: a\n");
-		conf_fault(conf, &root->name, "%s", conf_quote(span_str(rows[i].value), quote));
+		conf_error(conf, &root->name, "%s", conf_quote(span_str(rows[i].value), quote));
 		assert_string_equal(conf_error_at(conf, 0)->text, rows[i].told);
 		conf_free(conf);
 	}

@@ -35,7 +35,7 @@ static char *shown(const char *text)
 	void *bound;
 
 	assert_int_equal(conf_read_text(span_str(text), "a.yaml", &root, &conf, &bound), 0);
-	CLEANUP(json_drop) json_t *tree = conf_tree(conf, salt);
+	CLEANUP(json_drop) json_t *tree = conf_to_json(conf, salt);
 	conf_free(conf);
 	return json_dumps(tree, JSON_COMPACT);
 }

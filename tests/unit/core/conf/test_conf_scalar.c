@@ -169,7 +169,7 @@ static void ranges_are_said_in_the_units_of_people(void **state)
 		const struct conf_key key = { .has_range = true,
 					      .min = cases[i].min,
 					      .max = cases[i].max };
-		buf_empty(&out);
+		buf_reset(&out);
 		conf_range_print(&key, cases[i].type, &out);
 		assert_string_equal(buf_text(&out), cases[i].text);
 	}

@@ -40,7 +40,7 @@ static void expect(const char *error)
 	assert_false(text.failed);
 	if (error && !strstr(yaml.error.text, error))
 		fail_msg("expected \"%s\", found \"%s\"", error, yaml.error.text);
-	buf_empty(&text);
+	buf_reset(&text);
 }
 
 static void nesting_is_limited_in_every_style(void **state)

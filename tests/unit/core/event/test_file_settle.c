@@ -10,14 +10,14 @@
 
 #include "core/event/file_settle.h"
 
-static bool news_within(struct quiet *quiet, const char *path, int n_looks)
+static bool news_within(struct file_settle *quiet, const char *path, int n_looks)
 {
 	bool any = false;
 
 	while (n_looks--) {
-		quiet_begin(quiet);
-		quiet_see(quiet, path);
-		any |= quiet_has_news(quiet);
+		file_settle_begin(quiet);
+		file_settle_add(quiet, path);
+		any |= file_settle_changed(quiet);
 	}
 	return any;
 }
@@ -26,22 +26,22 @@ static void a_file_is_news_when_its_writer_is_done(void **state)
 {
 	char path[] = "/tmp/meridian-quiet-XXXXXX";
 	int fd = mkstemp(path);
-	struct quiet quiet;
+	struct file_settle quiet;
 
 	(void)state;
-	quiet_init(&quiet);
+	file_settle_init(&quiet);
 	assert_false(news_within(&quiet, path, 1));
-	quiet_take(&quiet);
+	file_settle_accept(&quiet);
 	assert_false(news_within(&quiet, path, 100));
 	assert_int_equal(write(fd, "half", 4), 4);
 	assert_false(news_within(&quiet, path, 100));
 	assert_int_equal(write(fd, "rest", 4), 4);
 	close(fd);
-	assert_false(news_within(&quiet, path, QUIET_LOOKS));
+	assert_false(news_within(&quiet, path, SETTLE_POLLS));
 	assert_true(news_within(&quiet, path, 1));
-	quiet_take(&quiet);
+	file_settle_accept(&quiet);
 	assert_false(news_within(&quiet, path, 100));
-	quiet_fini(&quiet);
+	file_settle_fini(&quiet);
 	unlink(path);
 }
 

@@ -18,20 +18,20 @@
 static void what_changes_from_look_to_look_is_waited_for(void **state)
 {
 	(void)state;
-	struct file_age age = { 0 };
+	struct file_stamps age = { 0 };
 
-	assert_int_equal(file_news(&age, 1), FILE_NEWS_READY); /* as it is */
-	age.taken = age.seen;
-	assert_int_equal(file_news(&age, 1), FILE_NEWS_NONE);
-	assert_int_equal(file_news(&age, 2), FILE_NEWS_UNSTEADY);
-	assert_int_equal(file_news(&age, 3), FILE_NEWS_UNSTEADY);
-	assert_int_equal(file_news(&age, 3), FILE_NEWS_READY);
-	assert_int_equal(file_news(&age, 3), FILE_NEWS_READY); /* it was not taken */
-	age.taken = age.seen;
-	assert_int_equal(file_news(&age, 4), FILE_NEWS_UNSTEADY);
-	assert_int_equal(file_news(&age, 3), FILE_NEWS_NONE); /* back again */
+	assert_int_equal(file_change_of(&age, 1), FILE_CHANGED); /* as it is */
+	age.loaded = age.seen;
+	assert_int_equal(file_change_of(&age, 1), FILE_UNCHANGED);
+	assert_int_equal(file_change_of(&age, 2), FILE_CHANGING);
+	assert_int_equal(file_change_of(&age, 3), FILE_CHANGING);
+	assert_int_equal(file_change_of(&age, 3), FILE_CHANGED);
+	assert_int_equal(file_change_of(&age, 3), FILE_CHANGED); /* it was not taken */
+	age.loaded = age.seen;
+	assert_int_equal(file_change_of(&age, 4), FILE_CHANGING);
+	assert_int_equal(file_change_of(&age, 3), FILE_UNCHANGED); /* back again */
 	uint64_t stamp = 4;
-	while (file_news(&age, stamp) == FILE_NEWS_UNSTEADY)
+	while (file_change_of(&age, stamp) == FILE_CHANGING)
 		stamp++; /* but not for ever */
 	assert_true(stamp < 100);
 }
@@ -39,7 +39,7 @@ static void what_changes_from_look_to_look_is_waited_for(void **state)
 struct looker {
 	struct file_watch *watch;
 	const char *path;
-	struct file_age age;
+	struct file_stamps age;
 	unsigned n_ready;
 };
 
@@ -48,12 +48,12 @@ static bool on_look(void *arg)
 	struct looker *looker = arg;
 
 	file_watch_path(looker->watch, looker->path);
-	enum file_news news = file_news(&looker->age, hash_file_stamp(looker->path, 0));
-	if (news == FILE_NEWS_READY) {
+	enum file_change news = file_change_of(&looker->age, hash_file_stamp(looker->path, 0));
+	if (news == FILE_CHANGED) {
 		looker->n_ready++;
-		looker->age.taken = looker->age.seen;
+		looker->age.loaded = looker->age.seen;
 	}
-	return news == FILE_NEWS_UNSTEADY;
+	return news == FILE_CHANGING;
 }
 
 static void a_file_that_was_replaced_is_looked_at(void **state)
@@ -69,7 +69,7 @@ static void a_file_that_was_replaced_is_looked_at(void **state)
 	assert_false(on_look(&looker));
 	assert_int_equal(looker.n_ready, 1);
 	for (unsigned n = 2; n < 5; n++) {
-		assert_int_equal(small_file_write_soon(path, SPAN_LIT("text"), 0600), 0);
+		assert_int_equal(small_file_write_nosync(path, SPAN_LIT("text"), 0600), 0);
 		while (looker.n_ready < n)
 			loop_turn(loop, 1000);
 	}

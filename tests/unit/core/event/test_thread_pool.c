@@ -24,7 +24,7 @@ enum { N_ERRANDS = 100, PATIENCE_MS = 10000 };
 	} while (0)
 
 struct test_job {
-	struct errand errand;
+	struct job errand;
 	pthread_t ran_on;
 	pthread_mutex_t *gate; /* waits for it; NULL: none */
 	bool ran, back, dropped;
@@ -33,7 +33,7 @@ struct test_job {
 
 static size_t n_back;
 
-static void job_run(struct errand *errand)
+static void job_run(struct job *errand)
 {
 	struct test_job *job = CONTAINER_OF(errand, struct test_job, errand);
 
@@ -47,7 +47,7 @@ static void job_run(struct errand *errand)
 
 static void on_back(struct mail *mail, bool dropped)
 {
-	struct errand *errand = CONTAINER_OF(mail, struct errand, mail);
+	struct job *errand = CONTAINER_OF(mail, struct job, mail);
 	struct test_job *job = CONTAINER_OF(errand, struct test_job, errand);
 
 	assert_false(job->back);
@@ -56,11 +56,11 @@ static void on_back(struct mail *mail, bool dropped)
 	job->dropped = dropped;
 }
 
-static void job_send(struct errands *errands, struct test_job *job, pthread_mutex_t *gate)
+static void job_send(struct thread_pool *errands, struct test_job *job, pthread_mutex_t *gate)
 {
 	*job = (struct test_job){ .errand = { .run = job_run, .mail = { .fn = on_back } },
 				  .gate = gate };
-	assert_int_equal(errands_send(errands, &job->errand), 0);
+	assert_int_equal(thread_pool_submit(errands, &job->errand), 0);
 }
 
 static bool all_back(const struct test_job *jobs)
@@ -75,14 +75,14 @@ static bool all_back(const struct test_job *jobs)
 static void all_run_elsewhere_and_come_back(void **state)
 {
 	struct test_job jobs[N_ERRANDS];
-	struct errands *errands;
+	struct thread_pool *errands;
 	struct mailbox mailbox;
 	struct loop *loop;
 
 	(void)state;
 	assert_int_equal(loop_new("test", &loop), 0);
 	assert_int_equal(mailbox_open(&mailbox, loop), 0);
-	assert_int_equal(errands_new(&mailbox, &errands), 0);
+	assert_int_equal(thread_pool_new(&mailbox, &errands), 0);
 	for (int i = 0; i < N_ERRANDS; i++)
 		job_send(errands, &jobs[i], NULL);
 	LOOP_UNTIL(loop, all_back(jobs));
@@ -90,7 +90,7 @@ static void all_run_elsewhere_and_come_back(void **state)
 		assert_true(jobs[i].ran && !jobs[i].dropped);
 		assert_false(pthread_equal(jobs[i].ran_on, pthread_self()));
 	}
-	errands_free(errands);
+	thread_pool_free(errands);
 	mailbox_close(&mailbox);
 	loop_free(loop);
 }
@@ -98,7 +98,7 @@ static void all_run_elsewhere_and_come_back(void **state)
 static void slow_one_does_not_hold_up_the_next(void **state)
 {
 	pthread_mutex_t gate = PTHREAD_MUTEX_INITIALIZER;
-	struct errands *errands;
+	struct thread_pool *errands;
 	struct mailbox mailbox;
 	struct test_job slow, quick;
 	struct loop *loop;
@@ -106,7 +106,7 @@ static void slow_one_does_not_hold_up_the_next(void **state)
 	(void)state;
 	assert_int_equal(loop_new("test", &loop), 0);
 	assert_int_equal(mailbox_open(&mailbox, loop), 0);
-	assert_int_equal(errands_new(&mailbox, &errands), 0);
+	assert_int_equal(thread_pool_new(&mailbox, &errands), 0);
 	pthread_mutex_lock(&gate);
 	job_send(errands, &slow, &gate);
 	job_send(errands, &quick, NULL);
@@ -114,7 +114,7 @@ static void slow_one_does_not_hold_up_the_next(void **state)
 	assert_false(slow.back);
 	pthread_mutex_unlock(&gate);
 	LOOP_UNTIL(loop, slow.back);
-	errands_free(errands);
+	thread_pool_free(errands);
 	mailbox_close(&mailbox);
 	loop_free(loop);
 }
@@ -128,14 +128,14 @@ static void who_sends_little_does_not_wait_for_who_sends_much(void **state)
 	static const size_t order[] = { 0, 3, 5, 4, 1, 2 };
 	pthread_mutex_t gate = PTHREAD_MUTEX_INITIALIZER;
 	struct test_job jobs[ARRAY_LEN(rows)];
-	struct errands *errands;
+	struct thread_pool *errands;
 	struct mailbox mailbox;
 	struct loop *loop;
 
 	(void)state;
 	assert_int_equal(loop_new("test", &loop), 0);
 	assert_int_equal(mailbox_open(&mailbox, loop), 0);
-	assert_int_equal(errands_new_toil(&mailbox, &errands), 0);
+	assert_int_equal(thread_pool_new_cpu(&mailbox, &errands), 0);
 	pthread_mutex_lock(&gate);
 	n_back = 0;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
@@ -144,13 +144,13 @@ static void who_sends_little_does_not_wait_for_who_sends_much(void **state)
 							 .client = rows[i].client,
 							 .cost = rows[i].cost },
 					     .gate = &gate };
-		assert_int_equal(errands_send(errands, &jobs[i].errand), 0);
+		assert_int_equal(thread_pool_submit(errands, &jobs[i].errand), 0);
 	}
 	pthread_mutex_unlock(&gate);
 	LOOP_UNTIL(loop, n_back == ARRAY_LEN(rows));
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++)
 		assert_int_equal(jobs[order[i]].place, i);
-	errands_free(errands);
+	thread_pool_free(errands);
 	mailbox_close(&mailbox);
 	loop_free(loop);
 }
@@ -158,17 +158,17 @@ static void who_sends_little_does_not_wait_for_who_sends_much(void **state)
 static void those_that_are_left_are_dropped(void **state)
 {
 	struct test_job jobs[N_ERRANDS];
-	struct errands *errands;
+	struct thread_pool *errands;
 	struct mailbox mailbox;
 	struct loop *loop;
 
 	(void)state;
 	assert_int_equal(loop_new("test", &loop), 0);
 	assert_int_equal(mailbox_open(&mailbox, loop), 0);
-	assert_int_equal(errands_new(&mailbox, &errands), 0);
+	assert_int_equal(thread_pool_new(&mailbox, &errands), 0);
 	for (int i = 0; i < N_ERRANDS; i++)
 		job_send(errands, &jobs[i], NULL);
-	errands_free(errands);
+	thread_pool_free(errands);
 	mailbox_close(&mailbox);
 	assert_true(all_back(jobs)); /* with whom it ran, and with whom it did not */
 	for (int i = 0; i < N_ERRANDS; i++)

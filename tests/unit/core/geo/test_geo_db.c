@@ -65,11 +65,11 @@ static void a_folded_tree_says_the_same(void **state)
 	struct prefix_tree *tree;
 	unsigned n_records = 0;
 
-	assert_int_equal(geo_db_fold(db, true, first_letter, &n_records, &tree), 0);
+	assert_int_equal(geo_db_to_tree(db, true, first_letter, &n_records, &tree), 0);
 	assert_int_equal(prefix_tree_match(tree, addr_ip(&v4).at, 32).value, 'I');
 	assert_true(n_records > 100 && n_records < 300); /* a country each, not a network each */
 	prefix_tree_free(tree);
-	assert_int_equal(geo_db_fold(db, false, first_letter, &n_records, &tree), 0);
+	assert_int_equal(geo_db_to_tree(db, false, first_letter, &n_records, &tree), 0);
 	assert_int_equal(prefix_tree_match(tree, addr_ip(&v6).at, 128).value, 'I');
 	prefix_tree_free(tree);
 	geo_db_close(db);

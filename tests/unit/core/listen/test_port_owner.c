@@ -24,18 +24,18 @@ static void holder_of_a_port_is_found(void **state)
 	static const int types[] = {
 		[SOCK_TYPE_STREAM] = SOCK_STREAM, [SOCK_TYPE_DATAGRAM] = SOCK_DGRAM
 	};
-	struct sock_holder holder;
+	struct port_owner holder;
 	struct addr addr;
 
 	(void)state;
 	for (int type = SOCK_TYPE_STREAM; type <= SOCK_TYPE_DATAGRAM; type++) {
 		int fd = bound(types[type], "127.0.0.1:0", &addr);
 		holder.pid = 0;
-		assert_true(sock_holder_find(&addr, (enum sock_type)type, &holder));
+		assert_true(port_owner_find(&addr, (enum sock_type)type, &holder));
 		assert_int_equal(holder.pid, getpid());
 		assert_true(strncmp(holder.name, "unit.core.lis", 13) == 0);
 		close(fd);
-		assert_false(sock_holder_find(&addr, (enum sock_type)type, &holder));
+		assert_false(port_owner_find(&addr, (enum sock_type)type, &holder));
 	}
 }
 
@@ -43,7 +43,7 @@ static void holder_of_a_unix_socket_is_found(void **state)
 {
 	static const char *const names[] = { "s", NULL };
 	struct test_folder folder;
-	struct sock_holder holder = { .pid = 0 };
+	struct port_owner holder = { .pid = 0 };
 	char path[NET_TEST_PATH], text[NET_TEST_PATH + 8];
 	struct addr addr;
 
@@ -51,11 +51,11 @@ static void holder_of_a_unix_socket_is_found(void **state)
 	test_folder_make(&folder);
 	snprintf(text, sizeof(text), "unix:%s", test_file(&folder, "s", path));
 	assert_true(addr_parse(span_str(text), &addr));
-	assert_false(sock_holder_find(&addr, SOCK_TYPE_STREAM, &holder));
+	assert_false(port_owner_find(&addr, SOCK_TYPE_STREAM, &holder));
 	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	assert_int_equal(bind(fd, &addr.any, addr.len), 0);
 	assert_int_equal(listen(fd, 1), 0);
-	assert_true(sock_holder_find(&addr, SOCK_TYPE_STREAM, &holder));
+	assert_true(port_owner_find(&addr, SOCK_TYPE_STREAM, &holder));
 	assert_int_equal(holder.pid, getpid());
 	close(fd);
 	test_folder_remove(&folder, names);

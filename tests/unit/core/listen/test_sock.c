@@ -28,10 +28,10 @@ static int registry_drop(void **state)
 	return 0;
 }
 
-static struct sock_wish wish_of(const char *purpose, enum sock_type type, const char *addr,
+static struct sock_request wish_of(const char *purpose, enum sock_type type, const char *addr,
 				unsigned slot)
 {
-	struct sock_wish wish = { .purpose = purpose, .type = type, .slot = slot };
+	struct sock_request wish = { .purpose = purpose, .type = type, .slot = slot };
 
 	assert_true(addr_parse(span_str(addr), &wish.addr));
 	return wish;
@@ -48,8 +48,8 @@ static int option_of(int fd, int level, int name)
 
 static void slots_share_the_port_that_the_kernel_chose(void **state)
 {
-	struct sock_wish first = wish_of("http", SOCK_TYPE_STREAM, "127.0.0.1:0", 0);
-	struct sock_wish second = wish_of("http", SOCK_TYPE_STREAM, "127.0.0.1:0", 1);
+	struct sock_request first = wish_of("http", SOCK_TYPE_STREAM, "127.0.0.1:0", 0);
+	struct sock_request second = wish_of("http", SOCK_TYPE_STREAM, "127.0.0.1:0", 1);
 	struct addr a, b, c;
 	int fd_a, fd_b, fd_c;
 
@@ -69,9 +69,9 @@ static void slots_share_the_port_that_the_kernel_chose(void **state)
 
 static void purposes_and_types_are_kept_apart(void **state)
 {
-	struct sock_wish udp = wish_of("dns", SOCK_TYPE_DATAGRAM, "127.0.0.1:0", 0);
-	struct sock_wish tcp = wish_of("dns", SOCK_TYPE_STREAM, "127.0.0.1:0", 0);
-	struct sock_wish other = wish_of("gossip", SOCK_TYPE_DATAGRAM, "127.0.0.1:0", 0);
+	struct sock_request udp = wish_of("dns", SOCK_TYPE_DATAGRAM, "127.0.0.1:0", 0);
+	struct sock_request tcp = wish_of("dns", SOCK_TYPE_STREAM, "127.0.0.1:0", 0);
+	struct sock_request other = wish_of("gossip", SOCK_TYPE_DATAGRAM, "127.0.0.1:0", 0);
 	struct addr addr;
 	int fd_udp, fd_tcp, fd_other;
 
@@ -89,7 +89,7 @@ static void purposes_and_types_are_kept_apart(void **state)
 static void port_of_a_stranger_is_not_shared_even_if_it_would(void **state)
 {
 	struct sock_registry *stranger = NULL;
-	struct sock_wish wish;
+	struct sock_request wish;
 	struct addr addr;
 	int fd;
 
@@ -107,9 +107,9 @@ static void port_of_a_stranger_is_not_shared_even_if_it_would(void **state)
 
 static void own_sockets_on_a_port_do_not_stand_in_the_way(void **state)
 {
-	struct sock_wish all = wish_of("http", SOCK_TYPE_STREAM, "0.0.0.0:0", 0);
-	struct sock_wish v6 = wish_of("http", SOCK_TYPE_STREAM, "[::]:0", 0);
-	struct sock_wish one = wish_of("http", SOCK_TYPE_STREAM, "127.0.0.1:0", 0);
+	struct sock_request all = wish_of("http", SOCK_TYPE_STREAM, "0.0.0.0:0", 0);
+	struct sock_request v6 = wish_of("http", SOCK_TYPE_STREAM, "[::]:0", 0);
+	struct sock_request one = wish_of("http", SOCK_TYPE_STREAM, "127.0.0.1:0", 0);
 	struct addr addr;
 	int fd;
 
@@ -123,8 +123,8 @@ static void own_sockets_on_a_port_do_not_stand_in_the_way(void **state)
 
 static void one_address_serves_one_purpose(void **state)
 {
-	struct sock_wish admin = wish_of("admin", SOCK_TYPE_STREAM, "127.0.0.1:0", 0);
-	struct sock_wish http = wish_of("http", SOCK_TYPE_STREAM, "127.0.0.1:0", 0);
+	struct sock_request admin = wish_of("admin", SOCK_TYPE_STREAM, "127.0.0.1:0", 0);
+	struct sock_request http = wish_of("http", SOCK_TYPE_STREAM, "127.0.0.1:0", 0);
 	struct addr addr;
 	int fd;
 
@@ -136,7 +136,7 @@ static void one_address_serves_one_purpose(void **state)
 
 static void address_that_is_not_ours_is_an_error(void **state)
 {
-	struct sock_wish wish = wish_of("http", SOCK_TYPE_STREAM, "192.0.2.1:0", 0);
+	struct sock_request wish = wish_of("http", SOCK_TYPE_STREAM, "192.0.2.1:0", 0);
 	struct addr addr;
 	int fd;
 
@@ -156,7 +156,7 @@ static void stale_socket_file_is_replaced_but_a_living_one_is_not(void **state)
 
 	test_folder_make(&folder);
 	snprintf(text, sizeof(text), "unix:%s", test_file(&folder, "s", path));
-	struct sock_wish wish = wish_of("admin", SOCK_TYPE_STREAM, text, 0);
+	struct sock_request wish = wish_of("admin", SOCK_TYPE_STREAM, text, 0);
 	int stale = socket(AF_UNIX, SOCK_STREAM, 0);
 	assert_int_equal(bind(stale, &wish.addr.any, wish.addr.len), 0);
 	close(stale);
@@ -179,7 +179,7 @@ static void stale_socket_file_is_replaced_but_a_living_one_is_not(void **state)
 static void unclaimed_sockets_are_dropped(void **state)
 {
 	struct sock_registry *registry = *state;
-	struct sock_wish wish = wish_of("http", SOCK_TYPE_STREAM, "127.0.0.1:0", 0);
+	struct sock_request wish = wish_of("http", SOCK_TYPE_STREAM, "127.0.0.1:0", 0);
 	struct addr addr;
 	int fd, kept;
 
@@ -196,12 +196,12 @@ static void unclaimed_sockets_are_dropped(void **state)
 static void socket_that_is_given_up_frees_its_address(void **state)
 {
 	struct sock_registry *registry = *state;
-	struct sock_wish wish = wish_of("http", SOCK_TYPE_STREAM, "127.0.0.1:0", 0);
+	struct sock_request wish = wish_of("http", SOCK_TYPE_STREAM, "127.0.0.1:0", 0);
 	struct addr before, after;
 	int fd;
 
 	assert_int_equal(sock_get(registry, &wish, &fd, &before), 0);
-	sock_give_up(registry, fd);
+	sock_close(registry, fd);
 	assert_int_equal(registry->n_entries, 0);
 	assert_int_equal(fcntl(fd, F_GETFD), -1);
 	wish.addr = before;
@@ -224,7 +224,7 @@ static void socket_that_takes_no_more_keeps_who_has_come(void **state)
 	assert_int_equal(listen(listening, 8), 0);
 	assert_int_equal(getsockname(listening, (struct sockaddr *)&sa, &len), 0);
 	assert_int_equal(connect(early, (struct sockaddr *)&sa, len), 0);
-	sock_take_no_more(listening);
+	sock_drop_new_syns(listening);
 	assert_int_equal(connect(late, (struct sockaddr *)&sa, len), -1);
 	assert_int_equal(errno, EINPROGRESS);
 	int accepted = accept(listening, NULL, NULL);

@@ -66,19 +66,19 @@ struct taker {
 	pthread_t thread;
 	atomic_bool done;
 	int r;
-	struct sock_heir *heir;
+	struct sock_successor *heir;
 };
 
 static void *take(void *arg)
 {
 	struct taker *taker = arg;
 
-	taker->r = sock_take_over(taker->bench->fresh, taker->bench->path, &taker->heir);
+	taker->r = sock_inherit(taker->bench->fresh, taker->bench->path, &taker->heir);
 	atomic_store(&taker->done, true);
 	return NULL;
 }
 
-static int take_over(struct bench *bench, struct sock_heir **ret_heir)
+static int take_over(struct bench *bench, struct sock_successor **ret_heir)
 {
 	struct taker taker = { .bench = bench };
 
@@ -91,7 +91,7 @@ static int take_over(struct bench *bench, struct sock_heir **ret_heir)
 
 static void sockets_fill(struct sock_registry *registry, unsigned n)
 {
-	struct sock_wish wish = { .purpose = "http", .type = SOCK_TYPE_STREAM };
+	struct sock_request wish = { .purpose = "http", .type = SOCK_TYPE_STREAM };
 	struct addr addr;
 	int fd;
 
@@ -113,13 +113,13 @@ static void heir_gets_every_socket_and_its_address(void **state)
 {
 	enum { N = 450 }; /* more than two batches */
 	struct bench *bench = *state;
-	struct sock_wish wish = { .purpose = "http", .type = SOCK_TYPE_STREAM };
-	struct sock_heir *heir = NULL;
+	struct sock_request wish = { .purpose = "http", .type = SOCK_TYPE_STREAM };
+	struct sock_successor *heir = NULL;
 	struct addr before, after;
 	int fd_before, fd_after;
 
 	sockets_fill(bench->old, N);
-	assert_int_equal(take_over(bench, &heir), SOCK_TAKEN);
+	assert_int_equal(take_over(bench, &heir), SOCK_INHERITED);
 	assert_int_equal(bench->fresh->n_entries, N);
 	assert_true(addr_parse(SPAN_LIT("127.0.0.1:0"), &wish.addr));
 	for (wish.slot = 0; wish.slot < N; wish.slot += 149) {
@@ -129,10 +129,10 @@ static void heir_gets_every_socket_and_its_address(void **state)
 		assert_int_equal(inode_of(fd_before), inode_of(fd_after));
 	}
 	assert_false(bench->taken);
-	assert_true(sock_offer_has_heir(bench->offer));
-	sock_heir_ready(heir);
+	assert_true(sock_offer_has_successor(bench->offer));
+	sock_successor_ready(heir);
 	LOOP_UNTIL(bench->loop, bench->taken);
-	assert_false(sock_offer_has_heir(bench->offer));
+	assert_false(sock_offer_has_successor(bench->offer));
 	sock_drop_unclaimed(bench->fresh);
 	assert_int_equal(bench->fresh->n_entries, 4);
 }
@@ -140,8 +140,8 @@ static void heir_gets_every_socket_and_its_address(void **state)
 static void connection_that_waits_in_the_queue_is_not_lost(void **state)
 {
 	struct bench *bench = *state;
-	struct sock_wish wish = { .purpose = "http", .type = SOCK_TYPE_STREAM };
-	struct sock_heir *heir = NULL;
+	struct sock_request wish = { .purpose = "http", .type = SOCK_TYPE_STREAM };
+	struct sock_successor *heir = NULL;
 	struct addr addr;
 	int fd;
 
@@ -149,8 +149,8 @@ static void connection_that_waits_in_the_queue_is_not_lost(void **state)
 	assert_int_equal(sock_get(bench->old, &wish, &fd, &addr), 0);
 	int client = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	assert_int_equal(connect(client, &addr.any, addr.len), 0);
-	assert_int_equal(take_over(bench, &heir), SOCK_TAKEN);
-	sock_heir_ready(heir);
+	assert_int_equal(take_over(bench, &heir), SOCK_INHERITED);
+	sock_successor_ready(heir);
 	LOOP_UNTIL(bench->loop, bench->taken);
 	sock_offer_close(TAKE(bench->offer));
 	sock_registry_free(TAKE(bench->old));
@@ -164,21 +164,21 @@ static void connection_that_waits_in_the_queue_is_not_lost(void **state)
 static void nobody_there_is_an_outcome(void **state)
 {
 	struct bench *bench = *state;
-	struct sock_heir *heir = NULL;
+	struct sock_successor *heir = NULL;
 	struct stat st;
 
 	assert_int_equal(stat(bench->path, &st), 0);
 	assert_int_equal(st.st_mode & 0777, 0600);
 	sock_offer_close(TAKE(bench->offer));
 	assert_int_equal(stat(bench->path, &st), -1); /* not taken over: it cleans up */
-	assert_int_equal(sock_take_over(bench->fresh, bench->path, &heir), SOCK_NOBODY);
+	assert_int_equal(sock_inherit(bench->fresh, bench->path, &heir), SOCK_NO_OLD_PROCESS);
 	assert_null(heir);
 }
 
 static void heir_that_dies_leaves_the_old_one_serving(void **state)
 {
 	struct bench *bench = *state;
-	struct sock_heir *heir = NULL;
+	struct sock_successor *heir = NULL;
 
 	sockets_fill(bench->old, 2);
 	/* Says nothing, and goes. */
@@ -192,19 +192,19 @@ static void heir_that_dies_leaves_the_old_one_serving(void **state)
 	assert_int_equal(connect(fd, (struct sockaddr *)&addr, sizeof(addr)), 0);
 	assert_int_equal(send(fd, "hello", 5, 0), 5);
 	/* And the next one is served all the same. */
-	assert_int_equal(take_over(bench, &heir), SOCK_TAKEN);
+	assert_int_equal(take_over(bench, &heir), SOCK_INHERITED);
 	assert_int_equal(bench->fresh->n_entries, 2);
 	assert_false(bench->taken);
 	char byte;
 	assert_int_equal(recv(fd, &byte, 1, MSG_DONTWAIT), 0); /* it was dropped */
 	close(fd);
-	sock_heir_ready(heir);
+	sock_successor_ready(heir);
 	LOOP_UNTIL(bench->loop, bench->taken);
 }
 
 static void socket_file_make(struct bench *bench, char *ret_path)
 {
-	struct sock_wish wish = { .purpose = "admin", .type = SOCK_TYPE_STREAM };
+	struct sock_request wish = { .purpose = "admin", .type = SOCK_TYPE_STREAM };
 	struct addr addr;
 	int fd;
 
@@ -218,49 +218,49 @@ static void socket_file_make(struct bench *bench, char *ret_path)
 static void old_one_that_ends_meanwhile_leaves_the_files_of_sockets(void **state)
 {
 	struct bench *bench = *state;
-	struct sock_heir *heir = NULL;
+	struct sock_successor *heir = NULL;
 	char path[NET_TEST_PATH];
 	struct stat st;
 
 	socket_file_make(bench, path);
-	assert_int_equal(take_over(bench, &heir), SOCK_TAKEN);
+	assert_int_equal(take_over(bench, &heir), SOCK_INHERITED);
 	sock_offer_close(TAKE(bench->offer));
 	sock_registry_free(TAKE(bench->old));
-	sock_heir_ready(heir);
+	sock_successor_ready(heir);
 	assert_int_equal(stat(path, &st), 0);
 }
 
 static void heir_that_gives_up_leaves_the_files_of_sockets(void **state)
 {
 	struct bench *bench = *state;
-	struct sock_heir *heir = NULL;
+	struct sock_successor *heir = NULL;
 	char path[NET_TEST_PATH];
 	struct stat st;
 
 	socket_file_make(bench, path);
-	assert_int_equal(take_over(bench, &heir), SOCK_TAKEN);
-	sock_heir_give_up(heir, bench->fresh);
+	assert_int_equal(take_over(bench, &heir), SOCK_INHERITED);
+	sock_successor_abort(heir, bench->fresh);
 	sock_registry_free(TAKE(bench->fresh));
 	assert_int_equal(loop_turn(bench->loop, 100), 0);
 	assert_false(bench->taken);
 	assert_int_equal(stat(path, &st), 0);
-	sock_heir_give_up(NULL, bench->old);
+	sock_successor_abort(NULL, bench->old);
 }
 
 static void next_process_offers_at_the_same_path(void **state)
 {
 	struct bench *bench = *state;
-	struct sock_heir *heir = NULL;
+	struct sock_successor *heir = NULL;
 	struct sock_offer *second = NULL;
 	struct bench other = { .taken = false };
 	struct stat st;
 
 	sockets_fill(bench->old, 1);
-	assert_int_equal(take_over(bench, &heir), SOCK_TAKEN);
+	assert_int_equal(take_over(bench, &heir), SOCK_INHERITED);
 	assert_int_equal(
 		sock_offer_open(bench->fresh, bench->loop, bench->path, on_taken, &other, &second),
 		0);
-	sock_heir_ready(heir);
+	sock_successor_ready(heir);
 	LOOP_UNTIL(bench->loop, bench->taken);
 	sock_offer_close(TAKE(bench->offer));
 	assert_int_equal(stat(bench->path, &st), 0);
@@ -332,8 +332,8 @@ static int fds_open(void)
 static void descriptor_that_is_not_what_it_is_said_to_be_is_refused(void **state)
 {
 	struct bench *bench = *state;
-	struct sock_fact fact = { .purpose = "http", .type = SOCK_TYPE_STREAM };
-	struct sock_heir *heir = NULL;
+	struct sock_desc fact = { .purpose = "http", .type = SOCK_TYPE_STREAM };
+	struct sock_successor *heir = NULL;
 	struct sockaddr_un addr = { .sun_family = AF_UNIX };
 	pthread_t thread;
 	struct buf answer;
@@ -345,14 +345,14 @@ static void descriptor_that_is_not_what_it_is_said_to_be_is_refused(void **state
 			     .passed_fd = 2 };
 	assert_int_equal(bind(liar.fd, (struct sockaddr *)&addr, sizeof(addr)), 0);
 	assert_int_equal(listen(liar.fd, 1), 0);
-	assert_true(addr_parse(SPAN_LIT("127.0.0.1:0"), &fact.asked));
+	assert_true(addr_parse(SPAN_LIT("127.0.0.1:0"), &fact.requested));
 	assert_true(addr_parse(SPAN_LIT("127.0.0.1:4711"), &fact.bound));
 	buf_init(&answer, SOCK_MESSAGE_MAX);
 	sock_batch_write(&answer, (struct sock_batch){ .n = 1 });
-	sock_fact_write(&answer, &fact);
+	sock_desc_write(&answer, &fact);
 	int n_before = fds_open();
 	assert_int_equal(pthread_create(&thread, NULL, lie, &liar), 0);
-	assert_int_equal(sock_take_over(bench->fresh, bench->path, &heir), -EPROTO);
+	assert_int_equal(sock_inherit(bench->fresh, bench->path, &heir), -EPROTO);
 	pthread_join(thread, NULL);
 	assert_null(heir);
 	assert_int_equal(bench->fresh->n_entries, 0);

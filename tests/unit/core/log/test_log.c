@@ -325,7 +325,7 @@ static void syslog_takes_lines(void **state)
 {
 	struct log_conf conf = { .level = LOG_LEVEL_INFO,
 				 .target = LOG_TARGET_SYSLOG,
-				 .sink = &log_mail_sink,
+				 .sink = &syslog_thread_sink,
 				 .syslog = { .facility = 16 },
 				 .name = "meridian-test" };
 	char got[256];

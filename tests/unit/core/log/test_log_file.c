@@ -109,12 +109,12 @@ static void patience_ends_once_and_not_with_each_line(void **state)
 
 	pipe_open(stage, 1);
 	fill(stage, 700);
-	assert_true(stage->file.given_up);
-	stage->file.patience_ms = LONG_MS; /* who would wait now would wait for long */
+	assert_true(stage->file.timed_out);
+	stage->file.timeout_ms = LONG_MS; /* who would wait now would wait for long */
 	assert_int_equal(log_file_write(&stage->file, &line), -EAGAIN);
 	read_all(stage, stage->reader);
 	assert_int_equal(log_file_write(&stage->file, &line), 0);
-	assert_false(stage->file.given_up);
+	assert_false(stage->file.timed_out);
 }
 
 static void pipe_without_a_reader_is_an_error(void **state)

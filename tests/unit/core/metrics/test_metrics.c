@@ -249,10 +249,10 @@ static void family_is_read_whole_or_by_any_of_its_labels(void **state)
 	metric_block_free(block);
 }
 
-static void say_a_quarter(struct metric_sheet *sheet, void *arg)
+static void say_a_quarter(struct metric_scrape *sheet, void *arg)
 {
 	(void)arg;
-	metric_say(sheet, &defs[IN_FLIGHT], METRIC_LABELS("a", "1", "b", "2"), 0.25);
+	metric_emit(sheet, &defs[IN_FLIGHT], METRIC_LABELS("a", "1", "b", "2"), 0.25);
 }
 
 static void gauges_go_with_their_block_or_source(void **state)
@@ -278,10 +278,10 @@ static void exemplar_stands_at_its_bucket_in_open_metrics_alone(void **state)
 	(void)state;
 	metric_observe_us(block, DURATION, 1500);
 	metric_block_free(block);
-	metric_exemplify(series, &(struct metric_exemplar){ { 0xab }, 1500, 7250000 });
+	metric_set_exemplar(series, &(struct metric_exemplar){ { 0xab }, 1500, 7250000 });
 	assert_null(strstr(render(&buf), "trace_id"));
-	buf_empty(&buf);
-	metrics_render_open(&buf);
+	buf_reset(&buf);
+	metrics_render_openmetrics(&buf);
 	assert_non_null(strstr(buf_text(&buf),
 			       "{le=\"0.002\"} 1 # {trace_id=\"ab000000000000000000000000000000\"} "
 			       "0.001500 7.250\n"));

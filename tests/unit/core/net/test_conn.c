@@ -224,14 +224,14 @@ static void plain_conns_move_bytes_both_ways(void **state)
 
 	exchange_words(bench, false);
 	assert_false(conn_has_tls(bench->server.conn));
-	assert_string_equal(conn_tls_version(conn_get_info(bench->server.conn)), "");
+	assert_string_equal(conn_info_tls_version(conn_get_info(bench->server.conn)), "");
 	assert_int_equal(conn_alpn(bench->server.conn).len, 0);
 	assert_true(addr_eq(conn_remote_addr(bench->client.conn), &bench->addr));
 	assert_true(addr_eq(conn_local_addr(bench->server.conn), &bench->addr));
 	assert_true(
 		addr_eq(conn_local_addr(bench->client.conn), conn_remote_addr(bench->server.conn)));
 	assert_int_equal(conn_rtt(bench->server.conn, &rtt), 0);
-	assert_true(rtt.least_us > 0 && rtt.n_segments > 0);
+	assert_true(rtt.min_us > 0 && rtt.n_segments > 0);
 }
 
 static void tls_conns_move_bytes_both_ways(void **state)
@@ -240,10 +240,10 @@ static void tls_conns_move_bytes_both_ways(void **state)
 
 	exchange_words(bench, true);
 	assert_true(conn_has_tls(bench->server.conn));
-	assert_string_equal(conn_tls_version(conn_get_info(bench->server.conn)), "TLSv1.3");
+	assert_string_equal(conn_info_tls_version(conn_get_info(bench->server.conn)), "TLSv1.3");
 	assert_true(
-		span_eq(conn_server_name(conn_get_info(bench->server.conn)), SPAN_LIT("a.test")));
-	assert_string_equal(conn_tls_cipher(conn_get_info(bench->client.conn)),
+		span_eq(conn_info_server_name(conn_get_info(bench->server.conn)), SPAN_LIT("a.test")));
+	assert_string_equal(conn_info_tls_cipher(conn_get_info(bench->client.conn)),
 			    "TLS_AES_128_GCM_SHA256");
 }
 
@@ -587,11 +587,11 @@ static void what_the_other_side_has_not_taken_is_known(void **state)
 				     &opened, &conn),
 			 0);
 	LOOP_UNTIL(bench->loop, opened);
-	assert_int_equal(conn_unconfirmed(conn), 0);
+	assert_int_equal(conn_unacked_bytes(conn), 0);
 	assert_int_equal(conn_writev(conn, &words, 1, &n), CONN_OK);
-	assert_true(conn_unconfirmed(conn) > 0);
+	assert_true(conn_unacked_bytes(conn) > 0);
 	assert_int_equal(read(fds[1], got, sizeof(got)), 5);
-	assert_int_equal(conn_unconfirmed(conn), 0);
+	assert_int_equal(conn_unacked_bytes(conn), 0);
 	conn_close(conn);
 	close(fds[1]);
 }

@@ -58,7 +58,7 @@ static const void *mock_member(const struct conn_info *info)
 
 static bool mock_covers_host(const struct conn_info *info, struct span host)
 {
-	return span_eq(host, conn_server_name(info));
+	return span_eq(host, conn_info_server_name(info));
 }
 
 static void mock_on_closed(struct conn_attachment *attachment)
@@ -90,49 +90,49 @@ static void only_tls_has_members_and_misdirected_requests(void **state)
 
 	(void)state;
 	mock_init(&mock);
-	assert_ptr_equal(conn_vouched(&mock.info), &mock);
-	assert_true(conn_covers(&mock.info, SPAN_LIT("a.test")));
-	assert_false(conn_covers(&mock.info, SPAN_LIT("b.test")));
+	assert_ptr_equal(conn_info_member(&mock.info), &mock);
+	assert_true(conn_info_covers_host(&mock.info, SPAN_LIT("a.test")));
+	assert_false(conn_info_covers_host(&mock.info, SPAN_LIT("b.test")));
 	mock.info.is_tls = false;
-	assert_null(conn_vouched(&mock.info));
-	assert_true(conn_covers(&mock.info, SPAN_LIT("b.test")));
+	assert_null(conn_info_member(&mock.info));
+	assert_true(conn_info_covers_host(&mock.info, SPAN_LIT("b.test")));
 }
 
 static void a_copy_has_the_values_but_no_member_or_attachment(void **state)
 {
 	struct mock_conn mock;
-	struct conn_told copy;
+	struct conn_info_fixed copy;
 	struct tls_peer peer;
 	struct arena arena;
 
 	(void)state;
 	arena_init(&arena, 65536);
 	mock_init(&mock);
-	conn_attach(&mock.info, &mock.attachment);
+	conn_info_attach(&mock.info, &mock.attachment);
 	conn_info_copy(&mock.info, &arena, &copy);
 	assert_null(copy.info.attachment);
-	assert_null(conn_vouched(&copy.info));
-	assert_true(addr_eq(conn_from(&copy.info), &mock.info.remote));
-	assert_true(addr_eq(conn_local(&copy.info), &mock.local));
-	assert_true(conn_is_tls(&copy.info));
-	assert_string_equal(conn_tls_version(&copy.info), "TLSv1.3");
-	assert_string_equal(conn_tls_cipher(&copy.info), "TLS_AES_128_GCM_SHA256");
-	assert_true(span_eq(conn_server_name(&copy.info), SPAN_LIT("a.test")));
-	assert_true(conn_peer(&copy.info, &arena, &peer));
+	assert_null(conn_info_member(&copy.info));
+	assert_true(addr_eq(conn_info_remote_addr(&copy.info), &mock.info.remote));
+	assert_true(addr_eq(conn_info_local_addr(&copy.info), &mock.local));
+	assert_true(conn_info_is_tls(&copy.info));
+	assert_string_equal(conn_info_tls_version(&copy.info), "TLSv1.3");
+	assert_string_equal(conn_info_tls_cipher(&copy.info), "TLS_AES_128_GCM_SHA256");
+	assert_true(span_eq(conn_info_server_name(&copy.info), SPAN_LIT("a.test")));
+	assert_true(conn_info_peer_cert(&copy.info, &arena, &peer));
 	assert_true(span_eq(peer.subject, SPAN_LIT("CN=alice")));
-	assert_true(conn_covers(&copy.info, SPAN_LIT("b.test")));
+	assert_true(conn_info_covers_host(&copy.info, SPAN_LIT("b.test")));
 	arena_fini(&arena);
 }
 
 static void an_empty_tls_version_means_plain_text(void **state)
 {
-	struct conn_told fixed = { .tls_version = "", .tls_cipher = "" };
+	struct conn_info_fixed fixed = { .tls_version = "", .tls_cipher = "" };
 	struct tls_peer peer;
 
 	(void)state;
 	conn_info_fixed_init(&fixed);
-	assert_false(conn_is_tls(&fixed.info));
-	assert_false(conn_peer(&fixed.info, NULL, &peer));
+	assert_false(conn_info_is_tls(&fixed.info));
+	assert_false(conn_info_peer_cert(&fixed.info, NULL, &peer));
 }
 
 static void closing_releases_the_attachment_once(void **state)
@@ -141,7 +141,7 @@ static void closing_releases_the_attachment_once(void **state)
 
 	(void)state;
 	mock_init(&mock);
-	conn_attach(&mock.info, &mock.attachment);
+	conn_info_attach(&mock.info, &mock.attachment);
 	conn_info_close(&mock.info);
 	conn_info_close(&mock.info);
 	assert_int_equal(mock.n_closed, 1);

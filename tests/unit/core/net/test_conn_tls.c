@@ -20,7 +20,7 @@ struct bench {
 	struct test_folder folder;
 	struct loop *loop;
 	struct tls_context *server, *client;
-	struct tls_pipe pipe; /* the server */
+	struct conn_tls pipe; /* the server */
 	int fds[2];
 	SSL *ssl; /* the client */
 };
@@ -44,7 +44,7 @@ static int bench_open(void **state)
 	assert_int_equal(tls_client_new(&client, &bench.client, error), 0);
 	assert_int_equal(loop_new("test", &bench.loop), 0);
 	assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, bench.fds), 0);
-	assert_int_equal(tls_pipe_init(&bench.pipe, bench.loop, bench.fds[0], bench.server, NULL),
+	assert_int_equal(conn_tls_init(&bench.pipe, bench.loop, bench.fds[0], bench.server, NULL),
 			 0);
 	bench.ssl = tls_ssl_new(bench.client, "a.test");
 	assert_non_null(bench.ssl);
@@ -58,7 +58,7 @@ static int bench_close(void **state)
 	struct bench *bench = *state;
 
 	SSL_free(bench->ssl);
-	tls_pipe_fini(&bench->pipe);
+	conn_tls_fini(&bench->pipe);
 	close(bench->fds[0]);
 	close(bench->fds[1]);
 	loop_free(bench->loop);
@@ -74,9 +74,9 @@ static void shake_hands(struct bench *bench)
 
 	for (int i = 0; i < 10 && (pipe_done != CONN_OK || client_done != 1); i++) {
 		client_done = SSL_do_handshake(bench->ssl);
-		tls_pipe_woken(&bench->pipe);
+		conn_tls_on_readable(&bench->pipe);
 		if (pipe_done != CONN_OK)
-			pipe_done = tls_pipe_handshake(&bench->pipe);
+			pipe_done = conn_tls_handshake(&bench->pipe);
 	}
 	assert_int_equal(client_done, 1);
 	assert_int_equal(pipe_done, CONN_OK);
@@ -93,7 +93,7 @@ static void say(struct bench *bench, const char *text, bool last)
 	const struct iovec iov = { .iov_base = words.out, .iov_len = strlen(text) };
 	size_t n;
 
-	assert_int_equal(tls_pipe_writev(&bench->pipe, &iov, 1, last, &n), CONN_OK);
+	assert_int_equal(conn_tls_writev(&bench->pipe, &iov, 1, last, &n), CONN_OK);
 	assert_int_equal(n, strlen(text));
 }
 
@@ -120,7 +120,7 @@ static void ticket_waits_for_the_first_bytes(void **state)
 
 	shake_hands(bench);
 	assert_int_equal(waiting_bytes(bench->fds[1]), 0);
-	assert_false(tls_pipe_has_left(&bench->pipe));
+	assert_false(conn_tls_has_backlog(&bench->pipe));
 	greet(bench);
 	assert_true(SSL_SESSION_is_resumable(SSL_get_session(bench->ssl)));
 }
@@ -171,7 +171,7 @@ static void last_bytes_leave_with_close_notify(void **state)
 	greet(bench);
 	say(bench, "bye", true);
 	assert_int_equal(waiting_bytes(bench->fds[1]), 0);
-	tls_pipe_finish(&bench->pipe);
+	conn_tls_finish(&bench->pipe);
 	assert_int_equal(SSL_read(bench->ssl, text, sizeof(text)), 3);
 	assert_int_equal(SSL_read(bench->ssl, text, sizeof(text)), 0);
 	assert_int_equal(SSL_get_shutdown(bench->ssl), SSL_RECEIVED_SHUTDOWN);
@@ -189,7 +189,7 @@ static void small_pieces_travel_in_one_record(void **state)
 	greet(bench);
 	for (size_t i = 0; i < ARRAY_LEN(iov); i++)
 		iov[i] = (struct iovec){ .iov_base = piece, .iov_len = 10 };
-	assert_int_equal(tls_pipe_writev(&bench->pipe, iov, ARRAY_LEN(iov), false, &n), CONN_OK);
+	assert_int_equal(conn_tls_writev(&bench->pipe, iov, ARRAY_LEN(iov), false, &n), CONN_OK);
 	assert_int_equal(n, 500);
 	assert_in_range(waiting_bytes(bench->fds[1]), 500, 530);
 	assert_int_equal(SSL_read(bench->ssl, in, sizeof(in)), 500);
@@ -203,9 +203,9 @@ static size_t longest_record(struct bench *bench, size_t len)
 	struct iovec iov = { bytes, len };
 	size_t n, longest = 0;
 
-	assert_int_equal(tls_pipe_writev(&bench->pipe, &iov, 1, false, &n), CONN_OK);
+	assert_int_equal(conn_tls_writev(&bench->pipe, &iov, 1, false, &n), CONN_OK);
 	assert_int_equal(n, len);
-	assert_int_equal(tls_pipe_flush(&bench->pipe), CONN_OK);
+	assert_int_equal(conn_tls_flush(&bench->pipe), CONN_OK);
 	ssize_t got = read(bench->fds[1], wire, sizeof(wire));
 	assert_true(got > (ssize_t)len && got < (ssize_t)sizeof(wire));
 	for (size_t at = 0; at < (size_t)got;) {
@@ -243,7 +243,7 @@ static size_t pour(struct bench *bench, uint8_t *bytes, size_t len, size_t from)
 		size_t second = done + iov[0].iov_len, third = MIN(len, second + 20000);
 		iov[2] = (struct iovec){ bytes + second, third - second };
 		iov[3] = (struct iovec){ bytes + third, MIN(len - third, 50000) };
-		r = tls_pipe_writev(&bench->pipe, iov, 4, false, &n);
+		r = conn_tls_writev(&bench->pipe, iov, 4, false, &n);
 		assert_true(r == CONN_BLOCKED ? n == 0 : n > 0);
 		done += n;
 	}
@@ -265,10 +265,10 @@ static void long_body_arrives_whole_through_a_full_socket(void **state)
 		bytes[i] = (uint8_t)(i * 7 + i / 251);
 	for (int i = 0; i < 1000 && received < LEN; i++) {
 		sent += pour(bench, bytes, LEN, sent);
-		blocked |= tls_pipe_has_left(&bench->pipe);
+		blocked |= conn_tls_has_backlog(&bench->pipe);
 		int n = SSL_read(bench->ssl, got + received, (int)(LEN - received));
 		received += n > 0 ? (size_t)n : 0;
-		assert_int_not_equal(tls_pipe_flush(&bench->pipe), CONN_BROKEN);
+		assert_int_not_equal(conn_tls_flush(&bench->pipe), CONN_BROKEN);
 	}
 	assert_true(blocked);
 	assert_int_equal(received, LEN);
@@ -285,14 +285,14 @@ static void what_is_decrypted_but_unread_is_pending(void **state)
 
 	shake_hands(bench);
 	assert_int_equal(SSL_write(bench->ssl, "0123456789", 10), 10);
-	tls_pipe_woken(&bench->pipe);
-	assert_int_equal(tls_pipe_read(&bench->pipe, in, 4, &n), CONN_OK);
+	conn_tls_on_readable(&bench->pipe);
+	assert_int_equal(conn_tls_read(&bench->pipe, in, 4, &n), CONN_OK);
 	assert_int_equal(n, 4);
-	assert_true(tls_pipe_pending(&bench->pipe));
-	assert_int_equal(tls_pipe_read(&bench->pipe, in, 8, &n), CONN_OK);
+	assert_true(conn_tls_pending(&bench->pipe));
+	assert_int_equal(conn_tls_read(&bench->pipe, in, 8, &n), CONN_OK);
 	assert_int_equal(n, 6);
-	assert_false(tls_pipe_pending(&bench->pipe));
-	assert_int_equal(tls_pipe_read(&bench->pipe, in, 8, &n), CONN_BLOCKED);
+	assert_false(conn_tls_pending(&bench->pipe));
+	assert_int_equal(conn_tls_read(&bench->pipe, in, 8, &n), CONN_BLOCKED);
 	assert_int_equal(n, 0);
 }
 
@@ -311,12 +311,12 @@ static void half_a_record_is_not_pending(void **state)
 	ssize_t len = read(between[1], record, sizeof(record));
 	assert_true(len > 10);
 	assert_int_equal(write(bench->fds[1], record, 10), 10);
-	tls_pipe_woken(&bench->pipe);
-	assert_int_equal(tls_pipe_read(&bench->pipe, in, 8, &n), CONN_BLOCKED);
-	assert_false(tls_pipe_pending(&bench->pipe));
+	conn_tls_on_readable(&bench->pipe);
+	assert_int_equal(conn_tls_read(&bench->pipe, in, 8, &n), CONN_BLOCKED);
+	assert_false(conn_tls_pending(&bench->pipe));
 	assert_int_equal(write(bench->fds[1], record + 10, (size_t)len - 10), len - 10);
-	tls_pipe_woken(&bench->pipe);
-	assert_int_equal(tls_pipe_read(&bench->pipe, in, 8, &n), CONN_OK);
+	conn_tls_on_readable(&bench->pipe);
+	assert_int_equal(conn_tls_read(&bench->pipe, in, 8, &n), CONN_OK);
 	assert_int_equal(n, 8);
 	close(between[0]);
 	close(between[1]);
@@ -331,14 +331,14 @@ static void close_notify_after_bytes_is_told_at_the_next_read(void **state)
 	shake_hands(bench);
 	assert_int_equal(SSL_write(bench->ssl, "bye", 3), 3);
 	SSL_shutdown(bench->ssl);
-	tls_pipe_woken(&bench->pipe);
-	assert_int_equal(tls_pipe_read(&bench->pipe, in, sizeof(in), &n), CONN_OK);
+	conn_tls_on_readable(&bench->pipe);
+	assert_int_equal(conn_tls_read(&bench->pipe, in, sizeof(in), &n), CONN_OK);
 	assert_int_equal(n, 3);
-	assert_true(tls_pipe_pending(&bench->pipe));
-	assert_int_equal(tls_pipe_read(&bench->pipe, in, sizeof(in), &n), CONN_EOF);
-	assert_false(tls_pipe_pending(&bench->pipe));
+	assert_true(conn_tls_pending(&bench->pipe));
+	assert_int_equal(conn_tls_read(&bench->pipe, in, sizeof(in), &n), CONN_EOF);
+	assert_false(conn_tls_pending(&bench->pipe));
 	struct iovec iov = { .iov_base = (char[]){ "still" }, .iov_len = 5 };
-	assert_int_equal(tls_pipe_writev(&bench->pipe, &iov, 1, false, &n), CONN_OK);
+	assert_int_equal(conn_tls_writev(&bench->pipe, &iov, 1, false, &n), CONN_OK);
 }
 
 static void end_without_close_notify_is_a_truncation(void **state)
@@ -349,8 +349,8 @@ static void end_without_close_notify_is_a_truncation(void **state)
 
 	shake_hands(bench);
 	shutdown(bench->fds[1], SHUT_WR);
-	tls_pipe_woken(&bench->pipe);
-	assert_int_equal(tls_pipe_read(&bench->pipe, in, sizeof(in), &n), CONN_BROKEN);
+	conn_tls_on_readable(&bench->pipe);
+	assert_int_equal(conn_tls_read(&bench->pipe, in, sizeof(in), &n), CONN_BROKEN);
 	assert_string_equal(bench->pipe.reason, "ended without close_notify");
 }
 
@@ -359,7 +359,7 @@ static void garbage_breaks_the_handshake_with_a_reason(void **state)
 	struct bench *bench = *state;
 
 	assert_int_equal(write(bench->fds[1], "GET / HTTP/1.1\r\n\r\n", 18), 18);
-	assert_int_equal(tls_pipe_handshake(&bench->pipe), CONN_BROKEN);
+	assert_int_equal(conn_tls_handshake(&bench->pipe), CONN_BROKEN);
 	assert_string_equal(bench->pipe.reason, "http request");
 }
 
@@ -374,12 +374,12 @@ static void ended_pipe_still_delivers_what_is_left(void **state)
 	shake_hands(bench);
 	assert_non_null(bytes);
 	size_t sent = pour(bench, bytes, LEN, 0);
-	assert_true(tls_pipe_has_left(&bench->pipe));
-	tls_pipe_end(&bench->pipe);
+	assert_true(conn_tls_has_backlog(&bench->pipe));
+	conn_tls_end(&bench->pipe);
 	for (int i = 0; i < 1000 && n > 0; i++) {
 		n = SSL_read(bench->ssl, bytes, LEN);
 		received += n > 0 ? (size_t)n : 0;
-		assert_int_not_equal(tls_pipe_flush(&bench->pipe), CONN_BROKEN);
+		assert_int_not_equal(conn_tls_flush(&bench->pipe), CONN_BROKEN);
 	}
 	assert_int_equal(received, sent);
 	assert_int_equal(SSL_get_error(bench->ssl, n), SSL_ERROR_ZERO_RETURN);

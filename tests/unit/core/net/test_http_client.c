@@ -26,7 +26,7 @@ struct server {
 struct bench {
 	struct test_folder folder;
 	struct loop *loop;
-	struct fetcher *fetcher;
+	struct http_client *fetcher;
 	struct server server;
 	unsigned n_told;
 	int r;
@@ -112,7 +112,7 @@ static int bench_open(void **state)
 	bench = (struct bench){ .server.fd = -1 };
 	test_folder_make(&bench.folder);
 	assert_int_equal(loop_new("test", &bench.loop), 0);
-	assert_int_equal(fetcher_new(bench.loop, &bench.fetcher), 0);
+	assert_int_equal(http_client_new(bench.loop, &bench.fetcher), 0);
 	*state = &bench;
 	return 0;
 }
@@ -122,14 +122,14 @@ static int bench_close(void **state)
 	static const char *const names[] = { "s", NULL };
 	struct bench *bench = *state;
 
-	fetcher_free(bench->fetcher);
+	http_client_free(bench->fetcher);
 	server_stop(&bench->server);
 	loop_free(bench->loop);
 	test_folder_remove(&bench->folder, names);
 	return 0;
 }
 
-static void on_told(const struct fetch_response *response, void *arg)
+static void on_told(const struct http_call_response *response, void *arg)
 {
 	struct bench *bench = arg;
 
@@ -139,15 +139,15 @@ static void on_told(const struct fetch_response *response, void *arg)
 	snprintf(bench->body, sizeof(bench->body), "%.*s", SPAN_FMT(response->body));
 	snprintf(bench->error, sizeof(bench->error), "%s", response->error ? response->error : "");
 	if (bench->frees_when_told)
-		fetcher_free(TAKE(bench->fetcher));
+		http_client_free(TAKE(bench->fetcher));
 }
 
-static void fetch_and_wait(struct bench *bench, const struct fetch_request *request)
+static void fetch_and_wait(struct bench *bench, const struct http_call_request *request)
 {
-	struct http_fetch *fetch = NULL;
+	struct http_call *fetch = NULL;
 
 	bench->n_told = 0;
-	assert_int_equal(fetch_start(bench->fetcher, request, on_told, bench, &fetch), 0);
+	assert_int_equal(http_call_start(bench->fetcher, request, on_told, bench, &fetch), 0);
 	assert_int_equal(bench->n_told, 0); /* never from inside */
 	LOOP_UNTIL(bench->loop, bench->n_told);
 	assert_int_equal(bench->n_told, 1);
@@ -156,9 +156,9 @@ static void fetch_and_wait(struct bench *bench, const struct fetch_request *requ
 static const char ok_answer[] =
 	"HTTP/1.1 200 OK\r\nContent-Length: 5\r\nConnection: close\r\n\r\nhello";
 
-static struct fetch_request request_to(const struct bench *bench)
+static struct http_call_request request_to(const struct bench *bench)
 {
-	return (struct fetch_request){ .url = "http://name.test/path?x=1",
+	return (struct http_call_request){ .url = "http://name.test/path?x=1",
 				       .connect_to = &bench->server.addr,
 				       .timeout_ms = 5000,
 				       .max_body_bytes = 100 };
@@ -170,7 +170,7 @@ static void response_is_told_with_status_and_body(void **state)
 	static const char *const headers[] = { "X-One: 1", "Host: other.test", NULL };
 
 	server_start(&bench->server, "127.0.0.1:0", ok_answer);
-	struct fetch_request request = request_to(bench);
+	struct http_call_request request = request_to(bench);
 	request.headers = headers;
 	fetch_and_wait(bench, &request);
 	assert_string_equal(bench->error, "");
@@ -188,7 +188,7 @@ static void connection_may_begin_with_a_proxy_header(void **state)
 	static const char begins[] = "PROXY TCP4 127.0.0.1 127.0.0.1 ";
 
 	server_start(&bench->server, "127.0.0.1:0", ok_answer);
-	struct fetch_request request = request_to(bench);
+	struct http_call_request request = request_to(bench);
 	request.proxy_header = true;
 	fetch_and_wait(bench, &request);
 	assert_int_equal(bench->status, 200);
@@ -201,7 +201,7 @@ static void body_goes_out_with_the_method_that_was_asked(void **state)
 	struct bench *bench = *state;
 
 	server_start(&bench->server, "127.0.0.1:0", ok_answer);
-	struct fetch_request request = request_to(bench);
+	struct http_call_request request = request_to(bench);
 	request.method = "PUT";
 	request.body = SPAN_LIT("some\0body!");
 	fetch_and_wait(bench, &request);
@@ -219,7 +219,7 @@ static void unix_socket_serves_as_well(void **state)
 
 	snprintf(where, sizeof(where), "unix:%s", test_file(&bench->folder, "s", path));
 	server_start(&bench->server, where, ok_answer);
-	struct fetch_request request = request_to(bench);
+	struct http_call_request request = request_to(bench);
 	request.connect_to = NULL;
 	request.unix_socket = path;
 	fetch_and_wait(bench, &request);
@@ -232,7 +232,7 @@ static void what_goes_wrong_is_told_as_what_it_is(void **state)
 	struct bench *bench = *state;
 
 	server_start(&bench->server, "127.0.0.1:0", "nonsense\r\n\r\n");
-	struct fetch_request request = request_to(bench);
+	struct http_call_request request = request_to(bench);
 	fetch_and_wait(bench, &request);
 	assert_int_equal(bench->r, -EPROTO);
 	server_stop(&bench->server);
@@ -249,7 +249,7 @@ static void silent_server_is_a_timeout(void **state)
 	struct bench *bench = *state;
 
 	server_start(&bench->server, "127.0.0.1:0", NULL);
-	struct fetch_request request = request_to(bench);
+	struct http_call_request request = request_to(bench);
 	request.timeout_ms = 50;
 	request.fresh_connection = true;
 	fetch_and_wait(bench, &request);
@@ -261,7 +261,7 @@ static void body_past_the_limit_is_refused(void **state)
 	struct bench *bench = *state;
 
 	server_start(&bench->server, "127.0.0.1:0", ok_answer);
-	struct fetch_request request = request_to(bench);
+	struct http_call_request request = request_to(bench);
 	request.max_body_bytes = 4;
 	fetch_and_wait(bench, &request);
 	assert_int_equal(bench->r, -EMSGSIZE);
@@ -286,8 +286,8 @@ static void body_without_an_end_is_told_as_it_comes(void **state)
 	for (bench->enough = 4; bench->enough < 10; bench->enough += 5) {
 		bench->pieces[0] = '\0';
 		server_start(&bench->server, "127.0.0.1:0", ok_answer);
-		struct fetch_request request = request_to(bench);
-		request.on_piece = on_piece;
+		struct http_call_request request = request_to(bench);
+		request.on_chunk = on_piece;
 		request.max_body_bytes = 1; /* nothing is gathered */
 		fetch_and_wait(bench, &request);
 		assert_string_equal(bench->error, ""); /* whoever ended it */
@@ -304,7 +304,7 @@ static void redirect_is_told_and_not_followed(void **state)
 	server_start(&bench->server, "127.0.0.1:0",
 		     "HTTP/1.1 302 Found\r\nLocation: http://name.test/b\r\nContent-Length: 0\r\n"
 		     "Connection: close\r\n\r\n");
-	struct fetch_request request = request_to(bench);
+	struct http_call_request request = request_to(bench);
 	fetch_and_wait(bench, &request);
 	assert_int_equal(bench->status, 302);
 	assert_int_equal(atomic_load(&bench->server.n_requests), 1);
@@ -313,27 +313,27 @@ static void redirect_is_told_and_not_followed(void **state)
 static void cancelled_fetch_is_not_told(void **state)
 {
 	struct bench *bench = *state;
-	struct http_fetch *fetch = NULL;
+	struct http_call *fetch = NULL;
 
 	server_start(&bench->server, "127.0.0.1:0", ok_answer);
-	struct fetch_request request = request_to(bench);
-	assert_int_equal(fetch_start(bench->fetcher, &request, on_told, bench, &fetch), 0);
+	struct http_call_request request = request_to(bench);
+	assert_int_equal(http_call_start(bench->fetcher, &request, on_told, bench, &fetch), 0);
 	assert_int_equal(loop_turn(bench->loop, 10), 0);
 	assert_int_equal(bench->n_told, 0);
-	fetch_cancel(fetch);
+	http_call_cancel(fetch);
 	fetch_and_wait(bench, &request);
 }
 
 static void fetcher_may_be_freed_when_it_tells(void **state)
 {
 	struct bench *bench = *state;
-	struct http_fetch *other = NULL;
+	struct http_call *other = NULL;
 
 	server_start(&bench->server, "127.0.0.1:0", ok_answer);
-	struct fetch_request request = request_to(bench);
+	struct http_call_request request = request_to(bench);
 	bench->frees_when_told = true;
-	assert_int_equal(fetch_start(bench->fetcher, &request, on_told, bench, &other), 0);
-	assert_int_equal(fetch_start(bench->fetcher, &request, on_told, bench, &other), 0);
+	assert_int_equal(http_call_start(bench->fetcher, &request, on_told, bench, &other), 0);
+	assert_int_equal(http_call_start(bench->fetcher, &request, on_told, bench, &other), 0);
 	LOOP_UNTIL(bench->loop, bench->n_told);
 	assert_int_equal(loop_turn(bench->loop, 10), 0);
 	assert_int_equal(bench->n_told, 1);

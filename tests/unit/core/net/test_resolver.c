@@ -156,7 +156,7 @@ static void on_told(const struct resolved *resolved, void *arg)
 
 static void ask(struct bench *bench, const char *name)
 {
-	assert_int_equal(resolver_ask(bench->resolver, name, on_told, bench), 0);
+	assert_int_equal(resolver_query(bench->resolver, name, on_told, bench), 0);
 	assert_int_equal(bench->n_told, 0); /* never from inside */
 	LOOP_UNTIL(bench->loop, bench->n_told);
 	assert_int_equal(bench->n_told, 1);
@@ -224,8 +224,8 @@ static void freed_resolver_forgets_its_questions(void **state)
 	struct bench *bench = *state;
 
 	bench->silent = true;
-	assert_int_equal(resolver_ask(bench->resolver, "a.test", on_told, bench), 0);
-	assert_int_equal(resolver_ask(bench->resolver, "192.0.2.1", on_told, bench), 0);
+	assert_int_equal(resolver_query(bench->resolver, "a.test", on_told, bench), 0);
+	assert_int_equal(resolver_query(bench->resolver, "192.0.2.1", on_told, bench), 0);
 	resolver_free(TAKE(bench->resolver));
 	assert_int_equal(loop_turn(bench->loop, 10), 0);
 	assert_int_equal(bench->n_told, 0);
@@ -245,18 +245,18 @@ static void srv_records_come_with_their_ttl(void **state)
 {
 	struct bench *bench = *state;
 
-	assert_int_equal(resolver_ask_srv(bench->resolver, "a.test", on_srv_told, bench), 0);
+	assert_int_equal(resolver_query_srv(bench->resolver, "a.test", on_srv_told, bench), 0);
 	LOOP_UNTIL(bench->loop, bench->n_told == 1);
 	assert_int_equal(bench->told_srv.r, 0);
 	assert_int_equal(bench->told_srv.ttl_s, 90);
 	assert_int_equal(bench->told_srv.n_records, 1);
 	assert_int_equal(bench->record.port, 8080);
 	assert_string_equal(bench->record.target, "b.test");
-	assert_int_equal(resolver_ask_srv(bench->resolver, "b.test.", on_srv_told, bench), 0);
+	assert_int_equal(resolver_query_srv(bench->resolver, "b.test.", on_srv_told, bench), 0);
 	LOOP_UNTIL(bench->loop, bench->n_told == 2);
 	assert_int_equal(bench->told_srv.r, -ENOENT);
-	assert_int_equal(resolver_ask_srv(bench->resolver, "a.test", on_srv_told, bench), 0);
-	resolver_forget(bench->resolver, bench);
+	assert_int_equal(resolver_query_srv(bench->resolver, "a.test", on_srv_told, bench), 0);
+	resolver_cancel(bench->resolver, bench);
 	LOOP_UNTIL(bench->loop, bench->n_asked == 3);
 	loop_turn(bench->loop, 10);
 	assert_int_equal(bench->n_told, 2);
@@ -276,12 +276,12 @@ static void a_message_comes_as_it_is(void **state)
 	struct bench *bench = *state;
 
 	assert_int_equal(
-		resolver_ask_message(bench->resolver, "a.test", TYPE_A, on_message_told, bench), 0);
+		resolver_query_raw(bench->resolver, "a.test", TYPE_A, on_message_told, bench), 0);
 	LOOP_UNTIL(bench->loop, bench->n_told == 1);
 	assert_int_equal(bench->told_message_r, 0);
 	assert_int_equal(bench->told_message_bytes, 12 + 12 + 2 * 16);
 	assert_int_equal(
-		resolver_ask_message(bench->resolver, "b.test", TYPE_A, on_message_told, bench), 0);
+		resolver_query_raw(bench->resolver, "b.test", TYPE_A, on_message_told, bench), 0);
 	LOOP_UNTIL(bench->loop, bench->n_told == 2);
 	assert_int_equal(bench->told_message_r, -ENOENT);
 	assert_int_equal(bench->told_message_bytes, 0);
@@ -291,9 +291,9 @@ static void who_has_gone_is_told_nothing(void **state)
 {
 	struct bench *bench = *state;
 
-	assert_int_equal(resolver_ask(bench->resolver, "a.test", on_told, bench), 0);
-	assert_int_equal(resolver_ask(bench->resolver, "192.0.2.1", on_told, bench), 0);
-	resolver_forget(bench->resolver, bench);
+	assert_int_equal(resolver_query(bench->resolver, "a.test", on_told, bench), 0);
+	assert_int_equal(resolver_query(bench->resolver, "192.0.2.1", on_told, bench), 0);
+	resolver_cancel(bench->resolver, bench);
 	ask(bench, "a.test"); /* this one alone */
 }
 

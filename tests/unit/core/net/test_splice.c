@@ -27,16 +27,16 @@ static void pool_gives_so_many_and_takes_them_back(void **state)
 	struct splice_pool *pool = pool_of(2);
 
 	(void)state;
-	struct splice_pipe *a = splice_take(pool), *b = splice_take(pool);
+	struct splice_pipe *a = splice_acquire(pool), *b = splice_acquire(pool);
 	assert_true(a && b && a != b);
-	assert_in_range(a->max_bytes, SPLICE_LEAST_BYTES, SPLICE_PIPE_BYTES);
-	assert_null(splice_take(pool));
-	splice_give(a);
-	assert_int_equal(splice_pool_n_out(pool), 1);
-	assert_ptr_equal(splice_take(pool), a);
-	splice_give(a);
-	splice_give(b);
-	splice_give(NULL);
+	assert_in_range(a->max_bytes, SPLICE_MIN_BYTES, SPLICE_PIPE_BYTES);
+	assert_null(splice_acquire(pool));
+	splice_release(a);
+	assert_int_equal(splice_pool_n_in_use(pool), 1);
+	assert_ptr_equal(splice_acquire(pool), a);
+	splice_release(a);
+	splice_release(b);
+	splice_release(NULL);
 	splice_pool_free(pool);
 	splice_pool_free(NULL);
 }
@@ -44,37 +44,37 @@ static void pool_gives_so_many_and_takes_them_back(void **state)
 static void pipe_that_holds_bytes_is_closed(void **state)
 {
 	struct splice_pool *pool = pool_of(1);
-	struct splice_pipe *pipe = splice_take(pool);
+	struct splice_pipe *pipe = splice_acquire(pool);
 	char byte;
 
 	(void)state;
 	assert_int_equal(write(pipe->in, "x", 1), 1);
 	pipe->bytes = 1;
-	splice_give(pipe);
-	pipe = splice_take(pool);
+	splice_release(pipe);
+	pipe = splice_acquire(pool);
 	assert_non_null(pipe);
 	assert_int_equal(pipe->bytes, 0);
 	assert_int_equal(read(pipe->out, &byte, 1), -1);
 	assert_int_equal(errno, EAGAIN);
-	splice_give(pipe);
+	splice_release(pipe);
 	splice_pool_free(pool);
 }
 
 static void lower_limit_holds_for_pipes_that_come_back(void **state)
 {
 	struct splice_pool *pool = pool_of(2);
-	struct splice_pipe *a = splice_take(pool), *b = splice_take(pool);
+	struct splice_pipe *a = splice_acquire(pool), *b = splice_acquire(pool);
 
 	(void)state;
-	splice_give(a);
+	splice_release(a);
 	splice_pool_set_max(pool, 0);
-	assert_null(splice_take(pool));
-	splice_give(b);
-	assert_null(splice_take(pool));
+	assert_null(splice_acquire(pool));
+	splice_release(b);
+	assert_null(splice_acquire(pool));
 	splice_pool_set_max(pool, 1);
-	a = splice_take(pool);
+	a = splice_acquire(pool);
 	assert_non_null(a);
-	splice_give(a);
+	splice_release(a);
 	splice_pool_free(pool);
 }
 
@@ -88,13 +88,13 @@ static void refusal_of_the_kernel_is_not_tried_again_at_once(void **state)
 	none = before;
 	none.rlim_cur = 3;
 	assert_int_equal(setrlimit(RLIMIT_NOFILE, &none), 0);
-	assert_null(splice_take(pool));
+	assert_null(splice_acquire(pool));
 	assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
-	assert_null(splice_take(pool));
+	assert_null(splice_acquire(pool));
 	splice_pool_set_max(pool, 2); /* another configuration */
-	struct splice_pipe *pipe = splice_take(pool);
+	struct splice_pipe *pipe = splice_acquire(pool);
 	assert_non_null(pipe);
-	splice_give(pipe);
+	splice_release(pipe);
 	splice_pool_free(pool);
 }
 
@@ -160,7 +160,7 @@ static int relay_open(void **state)
 	signal(SIGPIPE, SIG_IGN);
 	assert_int_equal(loop_new("test", &relay->loop), 0);
 	relay->pool = pool_of(1);
-	relay->pipe = splice_take(relay->pool);
+	relay->pipe = splice_acquire(relay->pool);
 	assert_non_null(relay->pipe);
 	relay->source = relay_connect(relay, &relay->in);
 	relay->sink = relay_connect(relay, &relay->out);
@@ -177,7 +177,7 @@ static int relay_close(void **state)
 {
 	struct relay *relay = *state;
 
-	splice_give(relay->pipe);
+	splice_release(relay->pipe);
 	splice_pool_free(relay->pool);
 	conn_close(relay->in);
 	conn_close(relay->out);

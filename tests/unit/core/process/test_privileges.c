@@ -18,10 +18,10 @@
 
 static int become(const char *name)
 {
-	struct rights_user user;
-	int r = rights_user_find(name, &user);
+	struct process_user user;
+	int r = privileges_user_find(name, &user);
 
-	return r < 0 ? r : rights_become(&user);
+	return r < 0 ? r : privileges_drop(&user);
 }
 
 static bool can_bind_port_1(void)
@@ -53,10 +53,10 @@ static int nobody_with_his_groups_alone(void)
 {
 	const gid_t ours[] = { 0, 4, 12345 };
 	gid_t groups[32];
-	struct rights_user user;
+	struct process_user user;
 
-	if (setgroups(ARRAY_LEN(ours), ours) != 0 || rights_user_find("nobody", &user) != 0 ||
-	    rights_become(&user) != 0)
+	if (setgroups(ARRAY_LEN(ours), ours) != 0 || privileges_user_find("nobody", &user) != 0 ||
+	    privileges_drop(&user) != 0)
 		return 1;
 	int n = getgroups(ARRAY_LEN(groups), groups);
 	return n == 1 && groups[0] == user.gid ? 0 : 2;
@@ -122,10 +122,10 @@ static bool cores_are(bool allowed)
 
 static int cores(void)
 {
-	rights_set_core_dumps(false);
+	privileges_set_core_dumps(false);
 	if (!cores_are(false))
 		return 1;
-	rights_set_core_dumps(true);
+	privileges_set_core_dumps(true);
 	return cores_are(true) ? 0 : 2;
 }
 

@@ -267,7 +267,7 @@ static int refusal_is_counted(void)
 
 	if (loop_new("main", &loop) < 0 || process_new(loop, &handlers, &process) < 0 ||
 	    conf_read_text(SPAN_LIT("{}"), "/", &process_section, &conf, &root) < 0 ||
-	    process_settle(process, &section, conf) < 0)
+	    process_confine(process, &section, conf) < 0)
 		return 1;
 	if (personality(0xffffffff) != -1)
 		return 2;

@@ -56,7 +56,7 @@ static void only_a_stated_higher_version_is_newer(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-		assert_int_equal(small_file_write_soon(path, span_str(rows[i].text), 0600), 0);
+		assert_int_equal(small_file_write_nosync(path, span_str(rows[i].text), 0600), 0);
 		assert_int_equal(format_check(rows[i].format, path),
 				 rows[i].is_newer ? -FORMAT_ENEWER : 0);
 	}
@@ -69,7 +69,7 @@ static void newer_file_is_not_read_replaced_or_removed(void **state)
 
 	(void)state;
 	buf_init(&text, 64);
-	assert_int_equal(small_file_write_soon(path, newer, 0600), 0);
+	assert_int_equal(small_file_write_nosync(path, newer, 0600), 0);
 	assert_int_equal(state_file_load(&state_plain, path, &text), -FORMAT_ENEWER);
 	assert_int_equal(state_file_save(&state_plain, path, ours), -FORMAT_ENEWER);
 	assert_int_equal(state_file_save(&state_plain_cache, path, ours), -FORMAT_ENEWER);

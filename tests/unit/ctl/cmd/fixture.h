@@ -27,8 +27,8 @@ static struct {
 	char changed[2048]; /* the last one that was not a GET */
 } fixture;
 
-static inline void fixture_ask(const struct ask_door *door, const struct ask *ask,
-			       struct ask_answer *ret_answer)
+static inline void fixture_ask(const struct api_endpoint *door, const struct api_request *ask,
+			       struct api_response *ret_answer)
 {
 	char why[160];
 
@@ -37,18 +37,18 @@ static inline void fixture_ask(const struct ask_door *door, const struct ask *as
 	if (ask->method)
 		memcpy(fixture.changed, fixture.asked, sizeof(fixture.changed));
 	bool succeeds = fixture.answer && !(fixture.status && ask->method);
-	*ret_answer = (struct ask_answer){ .r = succeeds ? 0 : -EIO, .status = fixture.status };
+	*ret_answer = (struct api_response){ .r = succeeds ? 0 : -EIO, .status = fixture.status };
 	if (succeeds)
 		ret_answer->json =
-			json_from(span_str(fixture.answer), ASK_MAX_BYTES, why, sizeof(why));
+			json_from(span_str(fixture.answer), API_MAX_BYTES, why, sizeof(why));
 	else
-		snprintf(ret_answer->error, ASK_ERROR_MAX, "%s", fixture.error);
+		snprintf(ret_answer->error, API_ERROR_MAX, "%s", fixture.error);
 }
 
 /* Words after "meridianctl", separated by one space. The caller frees ret_output: both streams. */
 static inline int fixture_run(const char *line, char **ret_output)
 {
-	struct ctl ctl = { .ask = fixture_ask };
+	struct ctl ctl = { .send = fixture_ask };
 	char *words[FIXTURE_MAX_WORDS] = { NULL };
 	char *copy = strdup(line), *rest = copy;
 	char program[] = "meridianctl";

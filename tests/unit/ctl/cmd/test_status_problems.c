@@ -119,7 +119,7 @@ static void a_long_list_is_cut_unless_all_is_wanted(void **state)
 	problems_print(&out, status, overview, false);
 	assert_non_null(strstr(buf_text(&out), "ATTENTION: 25 problems\n"));
 	assert_non_null(strstr(buf_text(&out), "m9 in - is dead\n! ... and 15 more about members"));
-	buf_empty(&out);
+	buf_reset(&out);
 	problems_print(&out, status, overview, true);
 	assert_non_null(strstr(buf_text(&out), "m24 in - is dead\n"));
 }

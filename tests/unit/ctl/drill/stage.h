@@ -73,23 +73,23 @@ static inline void stage_sight(struct stage *stage, const char *gtm, const char 
 				"'us': {'up': true, 'why': 'up', 'admits_pct': 100, 'edges': 2}}}");
 
 	json_change(sight, change);
-	sights_take(&stage->record, gtm, sight, stage->now_ms);
+	gtm_status_update(&stage->record, gtm, sight, stage->now_ms);
 }
 
 static inline void stage_visit(struct stage *stage, size_t observer, uint8_t client, const char *ip,
-			       enum fate fate)
+			       enum request_outcome fate)
 {
-	struct visit visit = { .at = mono_add_ms(MONO_ZERO, stage->now_ms),
+	struct synthetic_request visit = { .at = mono_add_ms(MONO_ZERO, stage->now_ms),
 			       .took_us = stage->took_us,
 			       .client = client,
-			       .fate = fate };
+			       .outcome = fate };
 
 	snprintf(visit.ip, sizeof(visit.ip), "%s", ip);
-	record_visit(&stage->record, observer, &visit, stage->now_ms);
+	record_request(&stage->record, observer, &visit, stage->now_ms);
 }
 
 /* So many of the near clients go to `eu`, and meet that fate. All others are served by `us`. */
-static inline void stage_seconds(struct stage *stage, int n_seconds, int n_at_eu, enum fate fate)
+static inline void stage_seconds(struct stage *stage, int n_seconds, int n_at_eu, enum request_outcome fate)
 {
 	for (int i = 0; i < 10 * n_seconds; i++, stage->now_ms += 100) {
 		const uint8_t client = (uint8_t)(i % 10);

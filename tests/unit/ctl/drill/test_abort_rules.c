@@ -11,13 +11,13 @@ static char reason[RECORD_REASON_MAX];
 /* A digit a second: so many of the 20 clients fail. Returns the second of the abort; 0: none. */
 static int play(struct stage *stage, const char *failing, const char *sight)
 {
-	struct aborts aborts = aborts_begin(&stage->record);
+	struct abort_rules aborts = abort_rules_init(&stage->record);
 
 	for (int i = 0; failing[i]; i++) {
 		stage_seconds(stage, 1, failing[i] - '0', OUTCOME_CONNECT);
 		if (sight)
 			stage_sight(stage, "g1", sight);
-		if (aborts_sample(&aborts, &stage->record, stage->now_ms, reason))
+		if (abort_rules_check(&aborts, &stage->record, stage->now_ms, reason))
 			return i + 1;
 	}
 	return 0;
@@ -63,11 +63,11 @@ static void five_blind_seconds(void **state)
 	stage_inject(stage);
 	assert_int_equal(play(stage, "000000", NULL), 5);
 	assert_says(reason, "no data received from g1");
-	struct aborts aborts = aborts_begin(&stage->record);
+	struct abort_rules aborts = abort_rules_init(&stage->record);
 	stage->now_ms += 5000;
 	stage_sight(stage, "g1", "{}");
 	stage_visit(stage, NEAR, 0, US, OUTCOME_SERVED);
-	assert_true(aborts_sample(&aborts, &stage->record, stage->now_ms, reason));
+	assert_true(abort_rules_check(&aborts, &stage->record, stage->now_ms, reason));
 	assert_says(reason, "no data received from far");
 }
 

@@ -8,7 +8,7 @@
 
 static void assert_verdict(const struct stage *stage, const char *outcome, const char *reason)
 {
-	CLEANUP(json_drop) json_t *verdict = judge_verdict(&stage->record);
+	CLEANUP(json_drop) json_t *verdict = evaluate_verdict(&stage->record);
 
 	assert_string_equal(string_at(verdict, "outcome"), outcome);
 	assert_says(string_at(verdict, "reason"), reason);
@@ -21,7 +21,7 @@ static void fail_over(struct stage *stage)
 	for (int i = 0; i < 10; i++)
 		stage_seconds(stage, 1, 10 - 2 * i, OUTCOME_CONNECT);
 	stage_stamp(stage, STAMP_RESTORED);
-	judge_stamps(&stage->record);
+	evaluate_stamps(&stage->record);
 }
 
 static void clients_are_followed_one_by_one(void **state)
@@ -35,7 +35,7 @@ static void clients_are_followed_one_by_one(void **state)
 	assert_int_equal(at_ms[STAMP_MOVED_90], 15000);
 	assert_int_equal(at_ms[STAMP_MOVED_99], 15100);
 	assert_int_equal(at_ms[STAMP_LAST_ERROR], 14100);
-	assert_int_equal((int)(judge_outage_ms(&stage->record) + 0.5), 1500);
+	assert_int_equal((int)(evaluate_outage_ms(&stage->record) + 0.5), 1500);
 }
 
 static void who_comes_back_or_has_no_answer_has_not_moved(void **state)
@@ -46,7 +46,7 @@ static void who_comes_back_or_has_no_answer_has_not_moved(void **state)
 	stage_seconds(stage, 3, 0, OUTCOME_SERVED);
 	stage_seconds(stage, 1, 1, OUTCOME_SERVED);
 	stage_visit(stage, NEAR, 0, "", OUTCOME_DNS);
-	judge_stamps(&stage->record);
+	evaluate_stamps(&stage->record);
 	assert_int_equal(stage->record.stamps_ms[STAMP_MOVED_90], 10900);
 	assert_true(stage->record.stamps_ms[STAMP_MOVED_95] == NEVER_MS);
 }
@@ -107,27 +107,27 @@ static void steady_is_when_the_clients_are_back_and_served(void **state)
 
 	fail_over(stage);
 	stage_seconds(stage, 3, 8, OUTCOME_SERVED);
-	assert_false(judge_is_steady(&stage->record, stage->now_ms));
+	assert_false(evaluate_recovered(&stage->record, stage->now_ms));
 	stage_seconds(stage, 3, 10, OUTCOME_SERVER_ERROR);
-	assert_false(judge_is_steady(&stage->record, stage->now_ms));
+	assert_false(evaluate_recovered(&stage->record, stage->now_ms));
 	stage_seconds(stage, 3, 9, OUTCOME_SERVED);
-	assert_true(judge_is_steady(&stage->record, stage->now_ms));
-	assert_false(judge_is_steady(&stage->record, stage->now_ms + 5000));
+	assert_true(evaluate_recovered(&stage->record, stage->now_ms));
+	assert_false(evaluate_recovered(&stage->record, stage->now_ms + 5000));
 }
 
 static void a_baseline_that_could_show_nothing_is_inconclusive(void **state)
 {
 	struct stage *stage = *state;
 
-	assert_false(judge_baseline(&stage->record));
+	assert_false(evaluate_baseline(&stage->record));
 	stage_seconds(stage, 1, 0, OUTCOME_SERVED);
-	assert_false(judge_baseline(&stage->record));
+	assert_false(evaluate_baseline(&stage->record));
 	assert_verdict(stage, "inconclusive", "no synthetic client uses the target");
 	stage_seconds(stage, 1, 3, OUTCOME_TIMEOUT);
-	assert_false(judge_baseline(&stage->record));
+	assert_false(evaluate_baseline(&stage->record));
 	assert_verdict(stage, "inconclusive", "17 of 20 baseline requests from near");
 	stage_seconds(stage, 1, 10, OUTCOME_SERVED);
-	assert_true(judge_baseline(&stage->record));
+	assert_true(evaluate_baseline(&stage->record));
 }
 
 static void a_fault_that_has_not_held_proves_nothing(void **state)
@@ -153,7 +153,7 @@ static void a_fault_that_has_not_held_proves_nothing(void **state)
 
 		stage->record.inconclusive[0] = '\0';
 		stage->drill->fault.real = rows[i].is_real;
-		judge_target(&stage->record, "a", said);
+		evaluate_target_fault(&stage->record, "a", said);
 		assert_verdict(stage, rows[i].outcome, rows[i].reason);
 	}
 }

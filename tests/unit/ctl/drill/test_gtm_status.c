@@ -43,11 +43,11 @@ static void each_gtm_has_to_be_as_before(void **state)
 
 	stage_inject(stage);
 	stage_sight(stage, "g2", "{'regions': {'eu': {'admits_pct': 50}}}");
-	assert_false(sights_are_as_before(&stage->record));
+	assert_false(gtm_status_recovered(&stage->record));
 	stage_sight(stage, "g2", "{'unwell': {'eu-1': 'dead'}}");
-	assert_false(sights_are_as_before(&stage->record));
+	assert_false(gtm_status_recovered(&stage->record));
 	stage_sight(stage, "g2", "{}");
-	assert_true(sights_are_as_before(&stage->record));
+	assert_true(gtm_status_recovered(&stage->record));
 }
 
 int main(void)

@@ -10,16 +10,16 @@
 
 static void assert_shown(const struct stage *stage, const char *in_page, const char *in_text)
 {
-	CLEANUP(json_drop) json_t *report = report_of(&stage->record, "1d", 0);
+	CLEANUP(json_drop) json_t *report = report_build(&stage->record, "1d", 0);
 	CLEANUP(buf_fini) struct buf out;
 
 	buf_init(&out, 100000);
-	page_write(&out, report);
+	report_html_write(&out, report);
 	assert_false(out.failed);
 	assert_says(buf_text(&out), in_page);
 	assert_null(strstr(buf_text(&out), "<script"));
 	assert_null(strstr(buf_text(&out), "nan"));
-	buf_empty(&out);
+	buf_reset(&out);
 	assert_int_equal(drill_print_report(&out, report), 0);
 	assert_says(buf_text(&out), in_text);
 }

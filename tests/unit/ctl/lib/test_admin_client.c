@@ -57,12 +57,12 @@ static void server_end(struct server *server)
 static int ask_server(struct server *server, bool post, json_t **ret_json, char *reterr)
 {
 	char text[ADDR_TEXT_MAX];
-	struct ask_answer answer;
+	struct api_response answer;
 
-	ask_admin(&(struct ask_door){ .admin = addr_text(&server->addr, text) },
-		  &(struct ask){ .path = "/status", .method = post ? "POST" : NULL }, &answer);
+	api_send(&(struct api_endpoint){ .admin = addr_text(&server->addr, text) },
+		  &(struct api_request){ .path = "/status", .method = post ? "POST" : NULL }, &answer);
 	server_end(server);
-	memcpy(reterr, answer.error, ASK_ERROR_MAX);
+	memcpy(reterr, answer.error, API_ERROR_MAX);
 	json_decref(*ret_json);
 	*ret_json = answer.json;
 	return answer.r;
@@ -70,7 +70,7 @@ static int ask_server(struct server *server, bool post, json_t **ret_json, char 
 
 static void answer_comes_over_tcp(void **state)
 {
-	char reterr[ASK_ERROR_MAX];
+	char reterr[API_ERROR_MAX];
 	struct server server;
 	json_t *json = NULL;
 
@@ -86,7 +86,7 @@ static void answer_comes_over_tcp(void **state)
 static void answer_comes_over_a_unix_socket(void **state)
 {
 	char *folder = fixture_folder();
-	char reterr[ASK_ERROR_MAX], addr[512];
+	char reterr[API_ERROR_MAX], addr[512];
 	struct server server;
 	json_t *json = NULL;
 
@@ -101,7 +101,7 @@ static void answer_comes_over_a_unix_socket(void **state)
 
 static void refusal_is_told_in_its_own_words(void **state)
 {
-	char reterr[ASK_ERROR_MAX];
+	char reterr[API_ERROR_MAX];
 	struct server server;
 	json_t *json = NULL;
 
@@ -120,10 +120,10 @@ static void refusal_is_told_in_its_own_words(void **state)
 
 static void nobody_there_is_said_with_the_address(void **state)
 {
-	struct ask_answer answer;
+	struct api_response answer;
 
 	(void)state;
-	ask_admin(&(struct ask_door){ .admin = "127.0.0.1:1" }, &(struct ask){ .path = "/status" },
+	api_send(&(struct api_endpoint){ .admin = "127.0.0.1:1" }, &(struct api_request){ .path = "/status" },
 		  &answer);
 	assert_int_equal(answer.r, -EHOSTUNREACH);
 	assert_non_null(strstr(answer.error, "127.0.0.1:1: "));

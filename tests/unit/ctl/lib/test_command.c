@@ -41,7 +41,7 @@ static void options_stand_anywhere(void **state)
 						  { "json", NULL, &json },
 						  { .name = NULL } };
 	char *argv[] = { "x", "one", "--admin=a:1", "two", "--json", "--", NULL };
-	struct ctl ctl = { .ask = NULL };
+	struct ctl ctl = { .send = NULL };
 	int argc = 6;
 
 	(void)state;

@@ -17,12 +17,12 @@ static void only_plain_urls_are_taken(void **state)
 		"",           "file:///etc/passwd", "https://",       "https://u:p@a/",
 		"http://a:0", "http://a:",          "http://a:65536", "http://a/b\r\nc"
 	};
-	struct script_place place;
+	struct script_endpoint place;
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(bad); i++)
-		assert_false(script_place_parse(bad[i], &place));
-	assert_true(script_place_parse("https://a.example/x:1", &place));
+		assert_false(script_parse_url(bad[i], &place));
+	assert_true(script_parse_url("https://a.example/x:1", &place));
 	assert_string_equal(place.host, "a.example");
 	assert_int_equal(place.port, 443);
 }

@@ -13,9 +13,9 @@ static mono_t at(int64_t ms)
 	return mono_add_ms((mono_t){ 1 }, ms);
 }
 
-static struct fault confirmed(struct fault_order order)
+static struct fault confirmed(struct fault_spec order)
 {
-	struct fault fault = fault_of(&order, at(0));
+	struct fault fault = fault_init(&order, at(0));
 
 	assert_int_equal(fault_effect(&fault, at(0)).strength_pct, 0);
 	fault_renew(&fault, at(0), DRILL_LEASE_MS, at(0));
@@ -24,8 +24,8 @@ static struct fault confirmed(struct fault_order order)
 
 static bool is_well(struct fault_effect effect)
 {
-	return !effect.drains && !effect.dies && effect.parking == SOCK_SERVES &&
-	       !effect.cut.is_deaf && !effect.cut.is_mute && !effect.dose.error_pct;
+	return !effect.drains && !effect.dies && effect.sock_fault == SOCK_FAULT_NONE &&
+	       !effect.cut.drops_inbound && !effect.cut.drops_outbound && !effect.level.error_pct;
 }
 
 /* Answers are lost, come late, and promise any time. */
@@ -40,7 +40,7 @@ static void live_through(struct fault fault, struct rng *rng)
 			fault_renew(&fault, at(asked_ms), (int64_t)rng_below(rng, DRILL_MAX_MS),
 				    at(ms));
 		}
-		was_over |= ms >= fault.order.for_ms || ms - asked_ms >= DRILL_LEASE_MS;
+		was_over |= ms >= fault.spec.for_ms || ms - asked_ms >= DRILL_LEASE_MS;
 		if (was_over)
 			assert_true(is_well(fault_effect(&fault, at(ms))));
 	}
@@ -54,10 +54,10 @@ static void no_fault_outlives_its_lease_or_its_time_or_comes_back(void **state)
 	rng_seed(&rng, 30);
 	for (unsigned i = 0; i < 700; i++) {
 		const struct fault fault =
-			confirmed((struct fault_order){ .kind = i % N_FAULT_KINDS,
+			confirmed((struct fault_spec){ .kind = i % N_FAULT_KINDS,
 							.for_ms = 60000,
-							.dose.error_pct = 5,
-							.cut.is_deaf = true });
+							.level.error_pct = 5,
+							.cut.drops_inbound = true });
 
 		assert_false(is_well(fault_effect(&fault, at(DRILL_LEASE_MS - 1))));
 		live_through(fault, &rng);
@@ -66,32 +66,32 @@ static void no_fault_outlives_its_lease_or_its_time_or_comes_back(void **state)
 
 static void one_that_is_renewed_holds_to_its_end(void **state)
 {
-	struct fault fault = confirmed((struct fault_order){ .kind = FAULT_KILL, .for_ms = 60000 });
+	struct fault fault = confirmed((struct fault_spec){ .kind = FAULT_KILL, .for_ms = 60000 });
 
 	(void)state;
 	for (int64_t ms = 0; ms < 60000; ms += 500)
 		fault_renew(&fault, at(ms), 7000, at(ms + 300));
-	assert_int_equal(fault_effect(&fault, at(59999)).parking, SOCK_IS_DEAD);
+	assert_int_equal(fault_effect(&fault, at(59999)).sock_fault, SOCK_FAULT_DOWN);
 	assert_string_equal(fault_why_over(&fault, at(60000)), "its duration has ended");
 }
 
 static void a_ramp_raises_a_dose_and_delays_a_stop(void **state)
 {
-	struct fault fault = confirmed((struct fault_order){ .kind = FAULT_BROWNOUT,
+	struct fault fault = confirmed((struct fault_spec){ .kind = FAULT_BROWNOUT,
 							     .for_ms = 7000,
 							     .ramp_ms = 2000,
 							     .notice_ms = 1000,
-							     .dose.latency_ms = 400 });
+							     .level.latency_ms = 400 });
 
 	(void)state;
-	assert_int_equal(fault_effect(&fault, at(500)).dose.latency_ms, 100);
-	assert_int_equal(fault_effect(&fault, at(3000)).dose.latency_ms, 400);
-	fault.order.kind = FAULT_STOP;
+	assert_int_equal(fault_effect(&fault, at(500)).level.latency_ms, 100);
+	assert_int_equal(fault_effect(&fault, at(3000)).level.latency_ms, 400);
+	fault.spec.kind = FAULT_STOP;
 	assert_true(is_well(fault_effect(&fault, at(1999))));
 	assert_true(fault_effect(&fault, at(2000)).drains);
-	assert_int_equal(fault_effect(&fault, at(2999)).parking, SOCK_SERVES);
-	assert_int_equal(fault_effect(&fault, at(3000)).parking, SOCK_REFUSES);
-	assert_int_equal(fault_effect(&fault, at(5000)).parking, SOCK_IS_DEAD);
+	assert_int_equal(fault_effect(&fault, at(2999)).sock_fault, SOCK_FAULT_NONE);
+	assert_int_equal(fault_effect(&fault, at(3000)).sock_fault, SOCK_FAULT_REFUSE);
+	assert_int_equal(fault_effect(&fault, at(5000)).sock_fault, SOCK_FAULT_DOWN);
 }
 
 int main(void)

@@ -16,32 +16,32 @@ static void each_response_has_its_fate(void **state)
 {
 	const struct script script = { .expect = "hello", .max_age_ms = 60000 };
 	const struct span body = SPAN_LIT("oh, hello");
-	const struct fetch_response responses[] = {
-		[OUTCOME_SERVED] = { .status = 200, .body = body, .fields = { "60" } },
+	const struct http_call_response responses[] = {
+		[OUTCOME_SERVED] = { .status = 200, .body = body, .headers = { "60" } },
 		[OUTCOME_CONNECT] = { .r = -EPROTO },
 		[OUTCOME_TIMEOUT] = { .r = -ETIMEDOUT },
 		[OUTCOME_SERVER_ERROR] = { .status = 503 },
 		[OUTCOME_CONTENT] = { .status = 200 },
-		[OUTCOME_STALE] = { .status = 200, .body = body, .fields = { "61" } },
+		[OUTCOME_STALE] = { .status = 200, .body = body, .headers = { "61" } },
 	};
 
 	(void)state;
-	for (enum fate fate = 0; fate < ARRAY_LEN(responses); fate++)
-		assert_true(fate == OUTCOME_DNS || fate_of(&script, &responses[fate]) == fate);
+	for (enum request_outcome fate = 0; fate < ARRAY_LEN(responses); fate++)
+		assert_true(fate == OUTCOME_DNS || outcome_of_response(&script, &responses[fate]) == fate);
 }
 
 static void it_is_as_old_by_another_clock(void **state)
 {
-	struct visit visit = { .at = MONO_ZERO, .fate = OUTCOME_STALE, .error = "a\nb" };
-	CLEANUP(json_drop) json_t *json = visit_to_json(&visit, mono_add_ms(MONO_ZERO, 300));
+	struct synthetic_request visit = { .at = MONO_ZERO, .outcome = OUTCOME_STALE, .error = "a\nb" };
+	CLEANUP(json_drop) json_t *json = synthetic_to_json(&visit, mono_add_ms(MONO_ZERO, 300));
 
 	(void)state;
-	assert_true(visit_from_json(json, mono_add_ms(MONO_ZERO, 9000), &visit));
+	assert_true(synthetic_from_json(json, mono_add_ms(MONO_ZERO, 9000), &visit));
 	assert_int_equal(mono_diff_ms(visit.at, MONO_ZERO), 8700);
-	assert_int_equal(visit.fate, OUTCOME_STALE);
+	assert_int_equal(visit.outcome, OUTCOME_STALE);
 	assert_string_equal(visit.error, "a?b");
 	json_array_set_new(json, 2, json_integer(SCRIPT_MAX_CLIENTS));
-	assert_false(visit_from_json(json, MONO_ZERO, &visit));
+	assert_false(synthetic_from_json(json, MONO_ZERO, &visit));
 }
 
 int main(void)

@@ -23,15 +23,15 @@ static struct span make_note(struct view *view, bool is_gtm)
 	CLEANUP(buf_fini) struct buf note;
 	struct prefix prefixes[2];
 
-	buf_init(&bytes, NOTE_MAX_BYTES);
-	buf_init(&note, NOTE_MAX_BYTES);
+	buf_init(&bytes, GOSSIP_RECORD_MAX_BYTES);
+	buf_init(&note, GOSSIP_RECORD_MAX_BYTES);
 	assert_true(prefix_parse(SPAN_LIT("10.0.0.0/16"), &prefixes[0]) &&
 		    prefix_parse(SPAN_LIT("fd00::/16"), &prefixes[1]));
 	for (size_t i = 0; i < N_REGIONS; i++)
 		request.regions[request.n_regions++] =
 			(struct reach_region){ regions[i], prefixes, .n_prefixes = 2 };
 	assert_int_equal(is_gtm ? reach_request_pack(&request, &bytes) : 0, 0);
-	assert_int_equal(reach_note_pack(true, buf_span(&bytes), NULL, 0, &note), 0);
+	assert_int_equal(reach_record_pack(true, buf_span(&bytes), NULL, 0, &note), 0);
 	assert_true(note.len < 200);
 	return view_bytes(view, buf_span(&note));
 }
@@ -56,12 +56,12 @@ static struct view *make_view(void)
 			{ { high, low } }, "gtm", "control", .roles = ROLE_GTM
 		};
 		if (i >= N_EDGES || i < (size_t)N_REGIONS * N_REPRESENTATIVES)
-			member->notes[NOTE_REACH] = make_note(view, i >= N_EDGES);
+			member->records[RECORD_REACH] = make_note(view, i >= N_EDGES);
 		if (i >= N_EDGES)
 			continue;
 		member->roles = ROLE_EDGE;
 		member->region = regions[i % N_REGIONS];
-		member->post = member->notes[NOTE_REACH].len ? POST_REPRESENTS : POST_WARD;
+		member->gossip_role = member->records[RECORD_REACH].len ? GOSSIP_GATEWAY : GOSSIP_LOCAL;
 		member->addresses[0] = addr_from_ip(span_of((uint8_t[]){ 10, 0, high, low }, 4), 0);
 		member->addresses[1] =
 			addr_from_ip(span_of((uint8_t[16]){ 0xfd, 0, high, low }, 16), 0);
@@ -80,10 +80,10 @@ static void assert_results_fit(const struct assignment *assignment)
 	struct reach_result *results = calloc(assignment->n + 1, sizeof(*results));
 	CLEANUP(buf_fini) struct buf note;
 
-	buf_init(&note, NOTE_MAX_BYTES);
+	buf_init(&note, GOSSIP_RECORD_MAX_BYTES);
 	for (size_t i = 0; i < assignment->n; i++)
 		results[i].key = assignment->all[i].target.key;
-	assert_int_equal(reach_note_pack(true, SPAN_NONE, results, assignment->n, &note), 0);
+	assert_int_equal(reach_record_pack(true, SPAN_NONE, results, assignment->n, &note), 0);
 	assert_true(note.len <= (size_t)25 * 1024);
 }
 
@@ -100,9 +100,9 @@ static void every_address_is_probed_within_the_limits_of_each_member(void **stat
 		const struct view_member *self = &view->members[i];
 
 		view->self = self->id;
-		arena_empty(&arena);
+		arena_reset(&arena);
 		assert_int_equal(assignment_make(view, &arena, &assignment), 0);
-		assert_true(assignment.n <= (self->post == POST_WARD ? 0 : REACH_MAX_RESULTS));
+		assert_true(assignment.n <= (self->gossip_role == GOSSIP_LOCAL ? 0 : REACH_MAX_RESULTS));
 		if (assignment.n > 0)
 			assert_results_fit(&assignment);
 		for (size_t k = 0; k < assignment.n; k++) {
@@ -125,12 +125,12 @@ static void load_does_not_change_the_stamp_but_a_port_does(void **state)
 {
 	(void)state;
 	struct view *view = make_view();
-	uint64_t stamp = assignment_stamp(view);
+	uint64_t stamp = assignment_hash(view);
 
 	view->members[77].load_rps++;
-	assert_true(assignment_stamp(view) == stamp);
+	assert_true(assignment_hash(view) == stamp);
 	view->members[77].ports.at[1].port++;
-	assert_true(assignment_stamp(view) != stamp);
+	assert_true(assignment_hash(view) != stamp);
 	view_unref(view);
 }
 

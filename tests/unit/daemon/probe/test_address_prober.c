@@ -35,17 +35,17 @@ static void on_result(const struct reach_result *result, void *arg)
 	stage->last = *result;
 }
 
-static int on_note(enum note which, struct span bytes, void *arg)
+static int on_note(enum record_kind which, struct span bytes, void *arg)
 {
 	CLEANUP(arena_fini) struct arena arena;
 	struct stage *stage = arg;
-	struct reach_note note;
+	struct reach_record note;
 
 	arena_init(&arena, REACH_ARENA_BYTES);
-	MUST(which == NOTE_REACH && reach_note_read(bytes, &arena, &note));
+	MUST(which == RECORD_REACH && reach_record_read(bytes, &arena, &note));
 	memset(stage->n_results, 0, sizeof(stage->n_results));
 	reach_results_each(note.results, on_result, stage);
-	buf_empty(&stage->note);
+	buf_reset(&stage->note);
 	buf_add(&stage->note, bytes);
 	stage->has_news = true;
 	stage->n_notes++;
@@ -60,8 +60,8 @@ static void turn(struct stage *stage)
 		return;
 	struct view *view = view_new(1);
 	view->members[0] = (struct view_member){ .region = "us", .roles = ROLE_GTM };
-	view->members[0].notes[NOTE_REACH] = buf_span(&stage->note);
-	address_prober_take_view(stage->prober, view);
+	view->members[0].records[RECORD_REACH] = buf_span(&stage->note);
+	address_prober_set_view(stage->prober, view);
 	view_unref(view);
 	stage->has_news = false;
 }
@@ -99,7 +99,7 @@ static void request(struct stage *stage, size_t n_addresses, uint32_t timeout_ms
 	};
 	CLEANUP(buf_fini) struct buf bytes;
 
-	buf_init(&bytes, NOTE_MAX_BYTES);
+	buf_init(&bytes, GOSSIP_RECORD_MAX_BYTES);
 	for (size_t i = 0; i < n_addresses; i++)
 		addrs[i] = addr_from_ip(
 			span_of((uint8_t[]){ 127, 1, (uint8_t)(i >> 8), (uint8_t)i }, 4), 0);
@@ -125,7 +125,7 @@ static int setup(void **state)
 	assert_int_equal(bind(stage->fd, &addr.any, addr.len), 0);
 	assert_int_equal(getsockname(stage->fd, &addr.any, &addr.len), 0);
 	stage->port = addr_port(&addr);
-	buf_init(&stage->note, NOTE_MAX_BYTES);
+	buf_init(&stage->note, GOSSIP_RECORD_MAX_BYTES);
 	assert_int_equal(loop_new("test", &stage->loop), 0);
 	return address_prober_new(stage->loop, NULL, on_note, stage, &stage->prober);
 }

@@ -20,8 +20,8 @@ struct stage {
 	struct loop *loop;
 	struct prober *prober;
 	int fd; /* bound, and never accepts */
-	struct ask_target target;
-	struct ask ask;
+	struct probe_target target;
+	struct probe_request ask;
 	size_t n_notes, n_sights, n_failing;
 };
 
@@ -40,22 +40,22 @@ static int64_t n_failed(void)
 	return metric_read("meridian_probe_looks_failed_total", NULL);
 }
 
-static void on_sight(const struct sight *sight, void *arg)
+static void on_sight(const struct probe_result *sight, void *arg)
 {
 	struct stage *stage = arg;
 
 	stage->n_sights++;
-	stage->n_failing += sight->n_failed == SIGHT_MOST_FAILED;
+	stage->n_failing += sight->n_failed == PROBE_MAX_FAILED;
 }
 
-static int on_note(enum note which, struct span note, void *arg)
+static int on_note(enum record_kind which, struct span note, void *arg)
 {
 	struct stage *stage = arg;
 
-	assert_int_equal(which, NOTE_SIGHTS);
+	assert_int_equal(which, RECORD_PROBE_RESULTS);
 	stage->n_notes++;
 	stage->n_sights = stage->n_failing = 0;
-	sights_read(note, on_sight, stage);
+	probe_results_read(note, on_sight, stage);
 	return 0;
 }
 
@@ -67,8 +67,8 @@ static void stage_init(struct stage *stage)
 	assert_true(addr_parse_ip(SPAN_LIT("127.0.0.1"), &addr));
 	assert_int_equal(bind(stage->fd, &addr.any, addr.len), 0);
 	assert_int_equal(getsockname(stage->fd, &addr.any, &addr.len), 0);
-	stage->target = (struct ask_target){ "eu", { addr }, 1 };
-	stage->ask = (struct ask){
+	stage->target = (struct probe_target){ "eu", { addr }, 1 };
+	stage->ask = (struct probe_request){
 		.host = "a.test",
 		.path = "/",
 		.port = addr_port(&addr),
@@ -92,21 +92,21 @@ static void stage_fini(struct stage *stage)
 
 static void ask_for(struct stage *stage, size_t n_services)
 {
-	CLEANUP(free_drop) struct ask *asks = calloc(n_services + 1, sizeof(*asks));
+	CLEANUP(free_drop) struct probe_request *asks = calloc(n_services + 1, sizeof(*asks));
 	CLEANUP(buf_fini) struct buf note;
 	struct view *view = view_new(1);
 	char name[32];
 
-	buf_init(&note, NOTE_MAX_BYTES);
+	buf_init(&note, GOSSIP_RECORD_MAX_BYTES);
 	for (size_t i = 0; i < n_services; i++) {
 		snprintf(name, sizeof(name), "s%zu", i);
 		asks[i] = stage->ask;
 		asks[i].service = view_str(view, name);
 	}
-	assert_int_equal(asks_pack(asks, n_services, &note), 0);
+	assert_int_equal(probe_requests_pack(asks, n_services, &note), 0);
 	view->members[0] = (struct view_member){ .region = "us", .roles = ROLE_GTM };
-	view->members[0].notes[NOTE_ASKS] = buf_span(&note);
-	prober_take_view(stage->prober, view);
+	view->members[0].records[RECORD_PROBE_REQUESTS] = buf_span(&note);
+	prober_set_view(stage->prober, view);
 	view_unref(view);
 }
 
@@ -136,10 +136,10 @@ static void when_connections_are_short_all_have_their_turn(void **state)
 	stage_init(&stage);
 	assert_int_equal(listen(stage.fd, 1), 0);
 	stage.ask.timeout_ms = 1200;
-	while (stage.target.n_addresses < ASK_MAX_ADDRESSES)
+	while (stage.target.n_addresses < PROBE_MAX_ADDRESSES)
 		stage.target.addresses[stage.target.n_addresses++] = stage.target.addresses[0];
-	ask_for(&stage, PROBER_MAX_CONNECTIONS / ASK_MAX_ADDRESSES + 5);
-	TURN_UNTIL(stage, stage.n_failing == PROBER_MAX_CONNECTIONS / ASK_MAX_ADDRESSES + 5);
+	ask_for(&stage, PROBER_MAX_CONNECTIONS / PROBE_MAX_ADDRESSES + 5);
+	TURN_UNTIL(stage, stage.n_failing == PROBER_MAX_CONNECTIONS / PROBE_MAX_ADDRESSES + 5);
 	assert_true(metric_read("meridian_probe_looks_delayed_total", NULL) > 0);
 	stage_fini(&stage);
 }

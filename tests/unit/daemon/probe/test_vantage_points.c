@@ -35,7 +35,7 @@ static unsigned who_looks(struct view *view, const char *service, uint32_t n_poi
 
 		view->self = view->members[i].id;
 		assert_int_equal(vantage_new(view, &vantage), 0);
-		who |= (unsigned)vantage_is_ours(vantage, service, "a", n_points) << i;
+		who |= (unsigned)vantage_is_selected(vantage, service, "a", n_points) << i;
 		vantage_free(vantage);
 	}
 	return who;
@@ -63,12 +63,12 @@ static void a_gtm_that_hears_nobody_looks_itself(void **state)
 	(void)state;
 	struct view *view = view_of("abcda");
 
-	view->is_deaf = true;
+	view->is_isolated = true;
 	assert_true(who_looks(view, "web", 1) & 1 << 4);
-	view->is_deaf = false;
+	view->is_isolated = false;
 	view->members[1].state = MEMBER_DEAD;
-	view->members[2].remembered = true;
-	view->members[3].post = POST_WARD;
+	view->members[2].is_cached = true;
+	view->members[3].gossip_role = GOSSIP_LOCAL;
 	assert_int_equal(who_looks(view, "web", 1), 1 << 4);
 	view_unref(view);
 }

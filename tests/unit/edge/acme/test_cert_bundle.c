@@ -48,7 +48,7 @@ static const char *judged(const char *names, bool is_own_key, const char *tail)
 	certificate_add(&bundle, buf_span(is_own_key ? &bundle : &other), names);
 	buf_add_str(&bundle, tail);
 	assert_non_null(bundle_verify(buf_span(&bundle), NULL, 1500));
-	const char *wrong = bundle_read(buf_span(&bundle), &wanted, &validity);
+	const char *wrong = bundle_check(buf_span(&bundle), &wanted, &validity);
 	assert_int_equal(validity.until_s, wrong ? 0 : 2000);
 	return wrong;
 }
@@ -73,16 +73,16 @@ static void it_opens_for_one_and_only_whole(void **state)
 
 	bundle_init(&sealed);
 	bundle_init(&opened);
-	assert_true(exchange_generate(other, lock) == 0 && exchange_generate(key, lock) == 0);
-	assert_int_equal(bundle_seal(SPAN_LIT("secret"), lock, &sealed), 0);
-	assert_false(bundle_open(buf_span(&sealed), other, &opened));
+	assert_true(x25519_generate(other, lock) == 0 && x25519_generate(key, lock) == 0);
+	assert_int_equal(bundle_encrypt(SPAN_LIT("secret"), lock, &sealed), 0);
+	assert_false(bundle_decrypt(buf_span(&sealed), other, &opened));
 	for (size_t i = 0; i < sealed.len; i++) {
 		sealed.at[i] ^= 0x80;
-		assert_false(bundle_open(buf_span(&sealed), key, &opened));
+		assert_false(bundle_decrypt(buf_span(&sealed), key, &opened));
 		sealed.at[i] ^= 0x80;
-		assert_false(bundle_open(span_of(sealed.at, i), key, &opened));
+		assert_false(bundle_decrypt(span_of(sealed.at, i), key, &opened));
 	}
-	assert_true(bundle_open(buf_span(&sealed), key, &opened));
+	assert_true(bundle_decrypt(buf_span(&sealed), key, &opened));
 	assert_string_equal(buf_text(&opened), "secret");
 }
 

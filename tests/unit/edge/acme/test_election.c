@@ -18,13 +18,13 @@ static const struct validity validity = { 1000 * DAY, 1090 * DAY };
 static const char *regions[] = { "eu" };
 static const struct acme_certificate_conf wanted = { .id = ID, .regions = regions, .n_regions = 1 };
 static struct view_member members[N];
-static struct acme_standing all[N];
+static struct acme_status all[N];
 
 static void all_stand(uint32_t n_failures, int64_t retry_at_s)
 {
 	for (size_t i = 0; i < N; i++) {
 		members[i] = (struct view_member){ .id = { { (uint8_t)i } }, .region = "eu" };
-		all[i] = (struct acme_standing){ ID, validity.from_s, n_failures, retry_at_s,
+		all[i] = (struct acme_status){ ID, validity.from_s, n_failures, retry_at_s,
 						 .member = &members[i] };
 	}
 }
@@ -32,16 +32,16 @@ static void all_stand(uint32_t n_failures, int64_t retry_at_s)
 /* A bit for each who takes it for his turn. */
 static unsigned orderers(void)
 {
-	struct acme_standing others[N - 1];
-	const struct acme_board board = { .standings = others, .n_standings = N - 1 };
-	const struct acme_circle circle = { &board, &wanted, 1060 * DAY };
+	struct acme_status others[N - 1];
+	const struct acme_registry board = { .statuses = others, .n_statuses = N - 1 };
+	const struct acme_peers circle = { &board, &wanted, 1060 * DAY };
 	unsigned bits = 0;
 
 	for (size_t i = 0; i < N; i++) {
 		for (size_t k = 0; k < N - 1; k++)
 			others[k] = all[k + (k >= i)];
-		if (members[i].post != POST_WARD &&
-		    acme_circle_position(&circle, &members[i].id, &all[i]) == 0)
+		if (members[i].gossip_role != GOSSIP_LOCAL &&
+		    acme_peers_position(&circle, &members[i].id, &all[i]) == 0)
 			bits |= 1u << i;
 	}
 	return bits;
@@ -53,7 +53,7 @@ static void one_orders_and_no_ward(void **state)
 	all_stand(0, 0);
 	for (size_t i = 0; i < N; i++) {
 		assert_int_equal(__builtin_popcount(orderers()), 1);
-		members[__builtin_ctz(orderers())].post = POST_WARD;
+		members[__builtin_ctz(orderers())].gossip_role = GOSSIP_LOCAL;
 	}
 }
 
@@ -81,21 +81,21 @@ static void each_failure_passes_the_turn_on(void **state)
 static void strangers_and_old_failures_do_not_count(void **state)
 {
 	(void)state;
-	const struct acme_board board = { .standings = all + 1, .n_standings = N - 1 };
-	const struct acme_circle circle = { &board, &wanted, 1060 * DAY };
+	const struct acme_registry board = { .statuses = all + 1, .n_statuses = N - 1 };
+	const struct acme_peers circle = { &board, &wanted, 1060 * DAY };
 
 	all_stand(0, 0);
 	members[1].region = "us";
-	all[1].edition++;
-	all[2].edition = 1062 * DAY * 1000;
-	all[3].edition--;
+	all[1].version++;
+	all[2].version = 1062 * DAY * 1000;
+	all[3].version--;
 	all[3].n_failures = 9;
-	assert_null(acme_circle_source(&circle, all[0].edition, 1));
-	assert_null(acme_circle_wiser(&circle, &all[0]));
+	assert_null(acme_peers_source(&circle, all[0].version, 1));
+	assert_null(acme_peers_most_failed(&circle, &all[0]));
 	all[4].n_failures = 1;
-	assert_ptr_equal(acme_circle_wiser(&circle, &all[0]), &all[4]);
-	all[4].edition++;
-	assert_ptr_equal(acme_circle_source(&circle, all[0].edition, 1), &all[4]);
+	assert_ptr_equal(acme_peers_most_failed(&circle, &all[0]), &all[4]);
+	all[4].version++;
+	assert_ptr_equal(acme_peers_source(&circle, all[0].version, 1), &all[4]);
 }
 
 static void renewals_are_spread_over_six_days(void **state)
@@ -118,10 +118,10 @@ static void pauses_allow_four_tries_in_the_first_hour_and_one_a_day_for_ever(voi
 	int64_t fifth_at_s = 0;
 
 	for (uint32_t n = 1; n <= 4; n++)
-		fifth_at_s += acme_pause_s(300, n, validity, 0);
+		fifth_at_s += acme_backoff_s(300, n, validity, 0);
 	assert_true(fifth_at_s > 3600);
-	assert_in_range(acme_pause_s(300, ACME_MAX_FAILURES, validity, UINT64_MAX), DAY / 2, DAY);
-	assert_in_range(acme_pause_s(300, 20, (struct validity){ 0, DAY }, 99), 300, 3600);
+	assert_in_range(acme_backoff_s(300, ACME_MAX_FAILURES, validity, UINT64_MAX), DAY / 2, DAY);
+	assert_in_range(acme_backoff_s(300, 20, (struct validity){ 0, DAY }, 99), 300, 3600);
 }
 
 static void six_day_certificates_are_renewed_at_half_their_lifetime(void **state)
@@ -134,7 +134,7 @@ static void six_day_certificates_are_renewed_at_half_their_lifetime(void **state
 		assert_in_range(acme_renew_at_s(id, six_days) - six_days.from_s, 69 * hour,
 				80 * hour);
 	assert_int_equal(acme_overdue_at_s(six_days), six_days.until_s - 40 * hour);
-	assert_in_range(acme_pause_s(300, 20, six_days, UINT64_MAX), 5 * hour, 7 * hour);
+	assert_in_range(acme_backoff_s(300, 20, six_days, UINT64_MAX), 5 * hour, 7 * hour);
 }
 
 static void renewal_is_spread_over_the_window_but_never_overdue(void **state)

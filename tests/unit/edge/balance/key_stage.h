@@ -17,29 +17,29 @@
 enum { KEY_STAGE_KEYS = 100000, KEY_STAGE_MAX = 100 };
 
 struct key_stage {
-	enum key_table_kind kind;
-	struct key_table_member members[KEY_STAGE_MAX];
+	enum chash_kind kind;
+	struct chash_member members[KEY_STAGE_MAX];
 	size_t n;
-	struct key_table *table;
+	struct chash *table;
 };
 
 static inline void key_stage_make(struct key_stage *stage)
 {
-	key_table_free(TAKE(stage->table));
-	assert_int_equal(key_table_new(stage->kind, stage->members, stage->n, &stage->table), 0);
+	chash_free(TAKE(stage->table));
+	assert_int_equal(chash_new(stage->kind, stage->members, stage->n, &stage->table), 0);
 }
 
-static inline void key_stage_open(struct key_stage *stage, enum key_table_kind kind, size_t n)
+static inline void key_stage_open(struct key_stage *stage, enum chash_kind kind, size_t n)
 {
 	*stage = (struct key_stage){ .kind = kind, .n = n };
 	for (size_t i = 0; i < n; i++)
-		stage->members[i] = (struct key_table_member){ (i + 1) * 1000003, 1 };
+		stage->members[i] = (struct chash_member){ (i + 1) * 1000003, 1 };
 	key_stage_make(stage);
 }
 
 static inline void key_stage_close(struct key_stage *stage)
 {
-	key_table_free(stage->table);
+	chash_free(stage->table);
 }
 
 static inline uint64_t key_stage_hash(uint64_t key)
@@ -50,7 +50,7 @@ static inline uint64_t key_stage_hash(uint64_t key)
 /* The id of who has that key. */
 static inline uint64_t key_stage_find(const struct key_stage *stage, uint64_t key)
 {
-	uint32_t place = key_table_find(stage->table, key_stage_hash(key));
+	uint32_t place = chash_find(stage->table, key_stage_hash(key));
 
 	assert_true(place < stage->n);
 	return stage->members[place].id;
@@ -107,7 +107,7 @@ static inline size_t key_stage_max_share_permille(const struct key_stage *stage)
 	size_t n[KEY_STAGE_MAX] = { 0 }, most = 0;
 
 	for (uint64_t key = 0; key < KEY_STAGE_KEYS; key++)
-		n[key_table_find(stage->table, key_stage_hash(key))]++;
+		n[chash_find(stage->table, key_stage_hash(key))]++;
 	for (size_t i = 0; i < stage->n; i++)
 		most = MAX(most, n[i]);
 	return most * 1000 * stage->n / KEY_STAGE_KEYS;

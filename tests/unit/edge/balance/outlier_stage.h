@@ -19,7 +19,7 @@ struct outlier_stage {
 	struct pool_conf conf;
 	struct outlier_pool pool;
 	struct outlier outliers[OUTLIER_STAGE_MAX];
-	struct origin_record records[OUTLIER_STAGE_MAX];
+	struct origin_outcomes records[OUTLIER_STAGE_MAX];
 	uint64_t n_requests[OUTLIER_STAGE_MAX], n_failed[OUTLIER_STAGE_MAX];
 	struct outlier_member members[OUTLIER_STAGE_MAX]; /* `up`, `weighs`, `passed` stay */
 	size_t n;
@@ -43,24 +43,24 @@ static inline void outlier_stage_open(struct outlier_stage *stage, size_t n)
 	};
 	assert_true(n <= OUTLIER_STAGE_MAX);
 	for (size_t i = 0; i < n; i++) {
-		outlier_begin(&stage->outliers[i], &none);
-		stage->members[i] = (struct outlier_member){ .up = true, .weighs = true };
+		outlier_init(&stage->outliers[i], &none);
+		stage->members[i] = (struct outlier_member){ .up = true, .has_weight = true };
 	}
 }
 
 /* A request, as edge/balance/pool.c would tell it. */
 static inline void outlier_stage_result(struct outlier_stage *stage, size_t i,
-					enum origin_fault fault, uint32_t latency_us)
+					enum origin_result fault, uint32_t latency_us)
 {
-	struct origin_record *record = &stage->records[i];
+	struct origin_outcomes *record = &stage->records[i];
 
 	stage->n_requests[i]++;
-	stage->n_failed[i] += fault != ORIGIN_FINE;
+	stage->n_failed[i] += fault != ORIGIN_OK;
 	origin_record_result(record, fault);
-	if (fault == ORIGIN_FINE)
+	if (fault == ORIGIN_OK)
 		origin_record_latency(record, latency_us);
-	if (origin_trial_take(record))
-		origin_trial_end(record, fault);
+	if (origin_half_open_claim(record))
+		origin_half_open_end(record, fault);
 }
 
 /* n times '.' fine, 'e' error, 'g' gateway error, '-' no answer. */
@@ -71,7 +71,7 @@ static inline void outlier_stage_run(struct outlier_stage *stage, size_t i, cons
 				     *results == 'e'   ? ORIGIN_ERROR
 				     : *results == 'g' ? ORIGIN_GATEWAY_ERROR
 				     : *results == '-' ? ORIGIN_UNANSWERED
-						       : ORIGIN_FINE,
+						       : ORIGIN_OK,
 				     10000);
 }
 
@@ -80,18 +80,18 @@ static inline void outlier_stage_look(struct outlier_stage *stage)
 	for (size_t i = 0; i < stage->n; i++) {
 		struct outlier_member *member = &stage->members[i];
 		member->outlier = &stage->outliers[i];
-		origin_record_read(&stage->records[i], &member->counts);
+		origin_outcomes_read(&stage->records[i], &member->counts);
 		member->counts.n_requests = stage->n_requests[i];
 		member->counts.n_failed = stage->n_failed[i];
-		member->tried = stage->outliers[i].standing == ORIGIN_ON_TRIAL &&
-				origin_trial_result(&stage->records[i], &member->trial);
+		member->trial_done = stage->outliers[i].state == ORIGIN_HALF_OPEN &&
+				origin_half_open_result(&stage->records[i], &member->trial);
 	}
-	outlier_look(&stage->conf, &stage->pool, stage->members, stage->n, stage->now);
+	outlier_evaluate(&stage->conf, &stage->pool, stage->members, stage->n, stage->now);
 	for (size_t i = 0; i < stage->n; i++) {
-		if (stage->members[i].event == OUTLIER_ON_TRIAL)
-			origin_trial_open(&stage->records[i]);
+		if (stage->members[i].event == OUTLIER_HALF_OPEN)
+			origin_half_open_start(&stage->records[i]);
 		if (stage->members[i].event == OUTLIER_RETURNED)
-			origin_record_forget_rows(&stage->records[i]);
+			origin_reset_streaks(&stage->records[i]);
 	}
 }
 

@@ -11,7 +11,7 @@ static void when_one_of_a_hundred_leaves_few_keys_move(void **state)
 	struct key_stage stage;
 
 	(void)state;
-	key_stage_open(&stage, KEY_TABLE_MAGLEV, N_MEMBERS);
+	key_stage_open(&stage, CHASH_MAGLEV, N_MEMBERS);
 	for (size_t gone = 0; gone < N_MEMBERS; gone++)
 		assert_in_range(key_stage_moved(&stage, gone), 1, KEY_STAGE_KEYS * 13 / 1000);
 	key_stage_close(&stage);
@@ -22,7 +22,7 @@ static void shares_follow_the_weights(void **state)
 	struct key_stage stage;
 
 	(void)state;
-	key_stage_open(&stage, KEY_TABLE_MAGLEV, 4);
+	key_stage_open(&stage, CHASH_MAGLEV, 4);
 	stage.members[0].weight = 30;
 	for (size_t i = 1; i < 4; i++)
 		stage.members[i].weight = 10;
@@ -37,7 +37,7 @@ static void shares_are_even_but_for_chance(void **state)
 	struct key_stage stage;
 
 	(void)state;
-	key_stage_open(&stage, KEY_TABLE_MAGLEV, N_MEMBERS);
+	key_stage_open(&stage, CHASH_MAGLEV, N_MEMBERS);
 	/* of the table; the keys themselves are random */
 	assert_in_range(key_stage_max_share_permille(&stage), 1000, 1100);
 	key_stage_close(&stage);

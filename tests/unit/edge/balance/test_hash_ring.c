@@ -11,7 +11,7 @@ static void when_one_of_a_hundred_leaves_few_keys_move(void **state)
 	struct key_stage stage;
 
 	(void)state;
-	key_stage_open(&stage, KEY_TABLE_RING, N_MEMBERS);
+	key_stage_open(&stage, CHASH_RING, N_MEMBERS);
 	for (size_t gone = 0; gone < N_MEMBERS; gone++)
 		assert_in_range(key_stage_moved(&stage, gone), 1, KEY_STAGE_KEYS * 13 / 1000);
 	key_stage_close(&stage);
@@ -22,7 +22,7 @@ static void shares_follow_the_weights(void **state)
 	struct key_stage stage;
 
 	(void)state;
-	key_stage_open(&stage, KEY_TABLE_RING, 4);
+	key_stage_open(&stage, CHASH_RING, 4);
 	stage.members[0].weight = 30;
 	for (size_t i = 1; i < 4; i++)
 		stage.members[i].weight = 10;
@@ -37,7 +37,7 @@ static void when_one_leaves_only_its_keys_move(void **state)
 	struct key_stage stage;
 
 	(void)state;
-	key_stage_open(&stage, KEY_TABLE_RING, N_MEMBERS);
+	key_stage_open(&stage, CHASH_RING, N_MEMBERS);
 	for (size_t gone = 0; gone < N_MEMBERS; gone++)
 		assert_int_equal(key_stage_moved_needlessly(&stage, gone), 0);
 	key_stage_close(&stage);
@@ -48,9 +48,9 @@ static void no_hash_is_too_high_or_too_low(void **state)
 	struct key_stage stage;
 
 	(void)state;
-	key_stage_open(&stage, KEY_TABLE_RING, 3);
+	key_stage_open(&stage, CHASH_RING, 3);
 	/* Past the last point the ring begins anew. */
-	assert_int_equal(key_table_find(stage.table, UINT64_MAX), key_table_find(stage.table, 0));
+	assert_int_equal(chash_find(stage.table, UINT64_MAX), chash_find(stage.table, 0));
 	key_stage_close(&stage);
 }
 

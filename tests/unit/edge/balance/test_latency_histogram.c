@@ -15,11 +15,11 @@ static void percentile_is_at_most_a_quarter_too_high(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-		struct latencies latencies = { .n = 0 };
+		struct latency_hist latencies = { .n = 0 };
 		for (int64_t n = 1; n <= 1000; n++)
-			latencies_add(&latencies, rows[i].slowest_us * n / 1000);
+			latency_hist_add(&latencies, rows[i].slowest_us * n / 1000);
 		int64_t right = rows[i].slowest_us * rows[i].pct / 100;
-		int64_t got = latencies_percentile_us(&latencies, rows[i].pct);
+		int64_t got = latency_hist_percentile_us(&latencies, rows[i].pct);
 		if (got < right || got > right * 5 / 4 + 4)
 			fail_msg("row %zu: %ld for %ld", i, (long)got, (long)right);
 	}
@@ -27,37 +27,37 @@ static void percentile_is_at_most_a_quarter_too_high(void **state)
 
 static void too_few_say_nothing(void **state)
 {
-	struct latencies latencies = { .n = 0 };
+	struct latency_hist latencies = { .n = 0 };
 
 	(void)state;
-	for (int i = 1; i < LATENCIES_MIN; i++)
-		latencies_add(&latencies, 10);
-	assert_int_equal(latencies_percentile_us(&latencies, 95), 0);
-	latencies_add(&latencies, 10);
-	assert_true(latencies_percentile_us(&latencies, 95) > 0);
+	for (int i = 1; i < LATENCY_HIST_MIN; i++)
+		latency_hist_add(&latencies, 10);
+	assert_int_equal(latency_hist_percentile_us(&latencies, 95), 0);
+	latency_hist_add(&latencies, 10);
+	assert_true(latency_hist_percentile_us(&latencies, 95) > 0);
 }
 
 static void the_past_fades(void **state)
 {
-	struct latencies latencies = { .n = 0 };
+	struct latency_hist latencies = { .n = 0 };
 
 	(void)state;
-	for (int i = 0; i < LATENCIES_MAX; i++)
-		latencies_add(&latencies, 1000000);
-	for (int i = 0; i < 8 * LATENCIES_MAX; i++)
-		latencies_add(&latencies, 1000);
-	assert_in_range(latencies_percentile_us(&latencies, 95), 1000, 1300);
+	for (int i = 0; i < LATENCY_HIST_MAX; i++)
+		latency_hist_add(&latencies, 1000000);
+	for (int i = 0; i < 8 * LATENCY_HIST_MAX; i++)
+		latency_hist_add(&latencies, 1000);
+	assert_in_range(latency_hist_percentile_us(&latencies, 95), 1000, 1300);
 }
 
 static void what_no_bucket_is_for_goes_into_the_last(void **state)
 {
-	struct latencies latencies = { .n = 0 };
+	struct latency_hist latencies = { .n = 0 };
 
 	(void)state;
-	for (int i = 0; i < LATENCIES_MIN; i++)
-		latencies_add(&latencies, i % 2 ? INT64_MAX / 2 : -5);
-	assert_true(latencies_percentile_us(&latencies, 95) > 3600 * (int64_t)1000000);
-	assert_in_range(latencies_percentile_us(&latencies, 10), 0, 2);
+	for (int i = 0; i < LATENCY_HIST_MIN; i++)
+		latency_hist_add(&latencies, i % 2 ? INT64_MAX / 2 : -5);
+	assert_true(latency_hist_percentile_us(&latencies, 95) > 3600 * (int64_t)1000000);
+	assert_in_range(latency_hist_percentile_us(&latencies, 10), 0, 2);
 }
 
 int main(void)

@@ -8,9 +8,9 @@
 
 #include "core/base/rng.h"
 
-static enum origin_standing standing(const struct outlier_stage *stage, size_t i)
+static enum ejection_state standing(const struct outlier_stage *stage, size_t i)
 {
-	return stage->outliers[i].standing;
+	return stage->outliers[i].state;
 }
 
 static void rows_eject_as_configured(void **state)
@@ -44,8 +44,8 @@ static void rows_eject_as_configured(void **state)
 		stage.conf.outliers.consecutive_unanswered = rows[i].by_unanswered;
 		outlier_stage_run(&stage, 1, rows[i].results);
 		outlier_stage_look(&stage);
-		assert_int_equal(standing(&stage, 1), rows[i].ejected ? ORIGIN_EJECTED : ORIGIN_IN);
-		assert_int_equal(standing(&stage, 0), ORIGIN_IN);
+		assert_int_equal(standing(&stage, 1), rows[i].ejected ? ORIGIN_EJECTED : ORIGIN_ACTIVE);
+		assert_int_equal(standing(&stage, 0), ORIGIN_ACTIVE);
 		if (rows[i].ejected)
 			assert_int_equal(stage.outliers[1].cause, rows[i].cause);
 	}
@@ -62,13 +62,13 @@ static void fails_count_within_their_time_alone(void **state)
 		outlier_stage_run(&stage, 0, "-...");
 		outlier_stage_wait(&stage, 5600);
 	}
-	assert_int_equal(standing(&stage, 0), ORIGIN_IN);
+	assert_int_equal(standing(&stage, 0), ORIGIN_ACTIVE);
 	for (int i = 0; i < 3; i++) {
 		outlier_stage_run(&stage, 0, "-...");
 		outlier_stage_wait(&stage, 2000);
 	}
 	assert_int_equal(standing(&stage, 0), ORIGIN_EJECTED);
-	assert_string_equal(stage.outliers[0].why, "3 requests without a response within 10 s");
+	assert_string_equal(stage.outliers[0].reason, "3 requests without a response within 10 s");
 }
 
 static void max_fails_puts_out_for_its_time_and_then_one_request_tries(void **state)
@@ -84,18 +84,18 @@ static void max_fails_puts_out_for_its_time_and_then_one_request_tries(void **st
 		outlier_stage_wait(&stage, 9800);
 		assert_int_equal(standing(&stage, 0), ORIGIN_EJECTED);
 		outlier_stage_wait(&stage, 200); /* never longer than that */
-		assert_int_equal(standing(&stage, 0), ORIGIN_ON_TRIAL);
+		assert_int_equal(standing(&stage, 0), ORIGIN_HALF_OPEN);
 		outlier_stage_wait(&stage, 60000);
-		assert_int_equal(standing(&stage, 0), ORIGIN_ON_TRIAL); /* nobody has come */
+		assert_int_equal(standing(&stage, 0), ORIGIN_HALF_OPEN); /* nobody has come */
 		outlier_stage_run(&stage, 0, "-");
 	}
 	outlier_stage_look(&stage);
 	outlier_stage_wait(&stage, 10000);
 	outlier_stage_run(&stage, 0, "e"); /* an answer is an answer */
 	outlier_stage_look(&stage);
-	assert_int_equal(standing(&stage, 0), ORIGIN_IN);
+	assert_int_equal(standing(&stage, 0), ORIGIN_ACTIVE);
 	outlier_stage_wait(&stage, 1000);
-	assert_int_equal(standing(&stage, 0), ORIGIN_IN);
+	assert_int_equal(standing(&stage, 0), ORIGIN_ACTIVE);
 }
 
 /* How long it is out now. */
@@ -143,7 +143,7 @@ static void passing_check_brings_back_who_did_not_answer(void **state)
 	outlier_stage_look(&stage);
 	stage.members[0].passed = stage.members[1].passed = true;
 	outlier_stage_wait(&stage, 1000);
-	assert_int_equal(standing(&stage, 0), ORIGIN_IN);
+	assert_int_equal(standing(&stage, 0), ORIGIN_ACTIVE);
 	assert_int_equal(standing(&stage, 1), ORIGIN_EJECTED);
 
 	stage.conf.outliers.return_on_check = false;
@@ -157,7 +157,7 @@ static size_t n_out(const struct outlier_stage *stage)
 	size_t n = 0;
 
 	for (size_t i = 0; i < stage->n; i++)
-		n += standing(stage, i) != ORIGIN_IN;
+		n += standing(stage, i) != ORIGIN_ACTIVE;
 	return n;
 }
 
@@ -203,13 +203,13 @@ static void who_is_out_is_used_when_nobody_else_is_left(void **state)
 	outlier_stage_open(&stage, 3);
 	stage.conf.outliers.consecutive_5xx = 3;
 	outlier_stage_run(&stage, 0, "eee");
-	stage.members[2].weighs = false; /* new clients cannot go there */
+	stage.members[2].has_weight = false; /* new clients cannot go there */
 	outlier_stage_look(&stage);
 	assert_int_equal(standing(&stage, 0), ORIGIN_EJECTED);
 	stage.members[1].up = false;
 	outlier_stage_look(&stage);
-	assert_int_equal(standing(&stage, 0), ORIGIN_IN);
-	assert_string_equal(stage.outliers[0].why, "no other origin is usable");
+	assert_int_equal(standing(&stage, 0), ORIGIN_ACTIVE);
+	assert_string_equal(stage.outliers[0].reason, "no other origin is usable");
 }
 
 static void who_gets_no_new_clients_needs_no_trial(void **state)
@@ -219,12 +219,12 @@ static void who_gets_no_new_clients_needs_no_trial(void **state)
 	(void)state;
 	outlier_stage_open(&stage, 3);
 	stage.conf.outliers.consecutive_5xx = 3;
-	stage.members[0].weighs = false;
+	stage.members[0].has_weight = false;
 	outlier_stage_run(&stage, 0, "eee");
 	outlier_stage_look(&stage);
 	assert_int_equal(standing(&stage, 0), ORIGIN_EJECTED);
 	outlier_stage_wait(&stage, 30000);
-	assert_int_equal(standing(&stage, 0), ORIGIN_IN);
+	assert_int_equal(standing(&stage, 0), ORIGIN_ACTIVE);
 }
 
 /* ---- compared with the others ------------------------------------------------------------------
@@ -256,7 +256,7 @@ static void failure_rate_is_compared_with_the_median(void **state)
 		}
 		outlier_stage_wait(&stage, 10000);
 		assert_int_equal(n_out(&stage), rows[i].ejected);
-		assert_int_equal(standing(&stage, 0), rows[i].ejected ? ORIGIN_EJECTED : ORIGIN_IN);
+		assert_int_equal(standing(&stage, 0), rows[i].ejected ? ORIGIN_EJECTED : ORIGIN_ACTIVE);
 	}
 }
 
@@ -280,10 +280,10 @@ static void latency_is_compared_with_the_median(void **state)
 		};
 		outlier_stage_look(&stage);
 		for (size_t j = 0; j < 400; j++)
-			outlier_stage_result(&stage, j % 4, ORIGIN_FINE, rows[i].ms[j % 4] * 1000);
+			outlier_stage_result(&stage, j % 4, ORIGIN_OK, rows[i].ms[j % 4] * 1000);
 		outlier_stage_wait(&stage, 10000);
 		assert_int_equal(n_out(&stage), rows[i].n_out);
-		assert_int_equal(strncmp(stage.outliers[0].why, "responses take ", 15) == 0,
+		assert_int_equal(strncmp(stage.outliers[0].reason, "responses take ", 15) == 0,
 				 rows[i].n_out > 0);
 	}
 }
@@ -309,7 +309,7 @@ static void sim_request(struct sim *sim, size_t i)
 
 	if (rng_below(&sim->rng, 50) == 0)
 		latency_us += 3000000;
-	outlier_stage_result(&sim->stage, i, fails ? ORIGIN_ERROR : ORIGIN_FINE,
+	outlier_stage_result(&sim->stage, i, fails ? ORIGIN_ERROR : ORIGIN_OK,
 			     i == 0 ? latency_us * 10 : latency_us);
 }
 
@@ -319,14 +319,14 @@ static void sim_look(struct sim *sim)
 
 	for (unsigned k = 0; k < SIM_REQUESTS_PER_LOOK; k++) {
 		size_t i = rng_below(&sim->rng, SIM_ORIGINS);
-		if (standing(stage, i) == ORIGIN_IN ||
-		    (standing(stage, i) == ORIGIN_ON_TRIAL && k == 0))
+		if (standing(stage, i) == ORIGIN_ACTIVE ||
+		    (standing(stage, i) == ORIGIN_HALF_OPEN && k == 0))
 			sim_request(sim, i);
 	}
 	outlier_stage_wait(stage, OUTLIER_STAGE_LOOK_MS);
 	sim->most_out = MAX(sim->most_out, n_out(stage));
 	for (size_t i = 0; i < SIM_ORIGINS; i++)
-		sim->out_ms[i] += standing(stage, i) == ORIGIN_IN ? 0 : OUTLIER_STAGE_LOOK_MS;
+		sim->out_ms[i] += standing(stage, i) == ORIGIN_ACTIVE ? 0 : OUTLIER_STAGE_LOOK_MS;
 }
 
 static void the_bad_are_out_most_of_the_time_and_the_good_never(void **state)

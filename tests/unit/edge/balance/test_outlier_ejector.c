@@ -25,18 +25,18 @@ static void view_give(struct stage *stage, size_t n_origins)
 	struct origin_view *view = origin_view_new(1);
 
 	assert_non_null(view);
-	struct origin_fact *facts = arena_take(&view->arena, N_ORIGINS * sizeof(*facts));
+	struct origin_info *facts = arena_take(&view->arena, N_ORIGINS * sizeof(*facts));
 	assert_non_null(facts);
 	for (size_t i = 0; i < N_ORIGINS; i++) {
-		facts[i] = (struct origin_fact){ .id = i + 1,
+		facts[i] = (struct origin_info){ .id = i + 1,
 						 .server = "o.test:80",
 						 .weight = 1,
 						 .reason = "",
-						 .standing = stage->stats[i]->record.standing };
+						 .ejection = stage->stats[i]->outcomes.ejection };
 		facts[i].stats = i < n_origins ? origin_stats_ref(stage->stats[i]) : NULL;
 		assert_true(addr_parse(SPAN_LIT("127.0.0.1:1"), &facts[i].addr));
 	}
-	view->pools[0] = (struct origin_pool_fact){ .name = "app",
+	view->pools[0] = (struct origin_pool_info){ .name = "app",
 						    .origins = facts,
 						    .n_origins = n_origins };
 	origin_pool_complete(&view->pools[0], stage->conf.panic_below_pct);
@@ -97,12 +97,12 @@ static void stage_close(struct stage *stage)
 static void leave_hanging(const struct stage *stage, size_t i)
 {
 	for (unsigned k = 0; k < 2; k++)
-		origin_record_result(&stage->stats[i]->record, ORIGIN_UNANSWERED);
+		origin_record_result(&stage->stats[i]->outcomes, ORIGIN_UNANSWERED);
 }
 
-static enum origin_standing standing(const struct stage *stage, size_t i)
+static enum ejection_state standing(const struct stage *stage, size_t i)
 {
-	return stage->view->pools[0].origins[i].standing;
+	return stage->view->pools[0].origins[i].ejection;
 }
 
 static int64_t metric(const char *name)
@@ -120,16 +120,16 @@ static void who_fails_is_out_until_a_request_is_answered(void **state)
 	view_give(&stage, N_ORIGINS);
 	leave_hanging(&stage, 1);
 	EDGE_LOOP_UNTIL(stage.loop, standing(&stage, 1) == ORIGIN_EJECTED);
-	assert_int_equal(standing(&stage, 0), ORIGIN_IN);
+	assert_int_equal(standing(&stage, 0), ORIGIN_ACTIVE);
 	assert_int_equal(metric("meridian_edge_pool_ejections_total"), 1);
 	assert_int_equal(metric("meridian_edge_pool_ejected"), 1);
 	assert_int_equal(metric("meridian_edge_pool_panics"), 1);
-	assert_string_equal(ejector_find(stage.ejector, 2)->why,
+	assert_string_equal(ejector_find(stage.ejector, 2)->reason,
 			    "2 requests without a response within 0.1 s");
-	EDGE_LOOP_UNTIL(stage.loop, standing(&stage, 1) == ORIGIN_ON_TRIAL);
-	assert_true(origin_trial_take(&stage.stats[1]->record));
-	origin_trial_end(&stage.stats[1]->record, ORIGIN_FINE);
-	EDGE_LOOP_UNTIL(stage.loop, standing(&stage, 1) == ORIGIN_IN);
+	EDGE_LOOP_UNTIL(stage.loop, standing(&stage, 1) == ORIGIN_HALF_OPEN);
+	assert_true(origin_half_open_claim(&stage.stats[1]->outcomes));
+	origin_half_open_end(&stage.stats[1]->outcomes, ORIGIN_OK);
+	EDGE_LOOP_UNTIL(stage.loop, standing(&stage, 1) == ORIGIN_ACTIVE);
 	assert_int_equal(stage.n_changes, 3);
 	assert_int_equal(metric("meridian_edge_pool_panics"), 0);
 	stage_close(&stage);
@@ -147,7 +147,7 @@ static void check_that_began_after_it_brings_it_back(void **state)
 	leave_hanging(&stage, 0);
 	EDGE_LOOP_UNTIL(stage.loop, standing(&stage, 0) == ORIGIN_EJECTED);
 	stage.passed_at = mono_add_ms(mono_read(), 1);
-	EDGE_LOOP_UNTIL(stage.loop, standing(&stage, 0) == ORIGIN_IN);
+	EDGE_LOOP_UNTIL(stage.loop, standing(&stage, 0) == ORIGIN_ACTIVE);
 	stage_close(&stage);
 }
 
@@ -167,7 +167,7 @@ static void configuration_that_ejects_nobody_lets_all_back(void **state)
 	assert_int_equal(ejector_set(stage.ejector, &other, stage.view), 0);
 	assert_null(ejector_find(stage.ejector, 1));
 	stage.conf.max_fails = 0;
-	EDGE_LOOP_UNTIL(stage.loop, standing(&stage, 0) == ORIGIN_IN);
+	EDGE_LOOP_UNTIL(stage.loop, standing(&stage, 0) == ORIGIN_ACTIVE);
 	stage_close(&stage);
 }
 

@@ -139,8 +139,8 @@ static void bound_holds_over_all_workers(void **state)
 	assert_non_null(all);
 	pool_stage_open(&one, &bounded, 10);
 	pool_stage_open(&two, &bounded, 10);
-	pool_share(one.pool, all);
-	pool_share(two.pool, all);
+	pool_share_stats(one.pool, all);
+	pool_share_stats(two.pool, all);
 	for (size_t i = 0; i < 10; i++) { /* the same lines for both */
 		origin_stats_unref(two.members[i].stats);
 		two.members[i].stats = origin_stats_ref(one.members[i].stats);

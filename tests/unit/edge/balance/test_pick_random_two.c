@@ -72,7 +72,7 @@ static void one_that_fails_fast_does_not_draw_all(void **state)
 	pool_stage_open(&stage, &two, 1);
 	origin_stats_latency(stage.members[0].stats, 5000, stage.now);
 	assert_int_equal(pool_stage_take(&stage, &pick), POOL_PICKED);
-	pool_heard(&pick, 503, 10, stage.now);
+	pool_on_response(&pick, 503, 10, stage.now);
 	pool_done(&pick, POOL_STATUS);
 	assert_int_equal(origin_stats_latency_us(stage.members[0].stats, stage.now), 5000);
 	pool_stage_close(&stage);

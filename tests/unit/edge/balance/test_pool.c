@@ -97,8 +97,8 @@ static void what_came_of_a_try_is_counted_once(void **state)
 		unsigned n_requests, n_failed;
 	} rows[] = {
 		{ 200, POOL_OK, 1, 0 },        { 503, POOL_STATUS, 1, 1 },
-		{ 200, POOL_LEFT, 1, 0 },      { 0, POOL_BROKEN, 1, 1 },
-		{ 0, POOL_UNREACHABLE, 1, 1 }, { 0, POOL_LEFT, 0, 0 },
+		{ 200, POOL_CANCELLED, 1, 0 },      { 0, POOL_BROKEN, 1, 1 },
+		{ 0, POOL_UNREACHABLE, 1, 1 }, { 0, POOL_CANCELLED, 0, 0 },
 		{ 0, POOL_STATUS, 1, 1 },      { 0, POOL_OK, 1, 0 },
 		{ 200, POOL_BROKEN, 2, 1 }, /* an answer begun, and broken off: that is news */
 	};
@@ -110,7 +110,7 @@ static void what_came_of_a_try_is_counted_once(void **state)
 		pool_stage_open(&stage, &turns, 1);
 		assert_int_equal(pool_stage_take(&stage, &pick), POOL_PICKED);
 		if (rows[i].status)
-			pool_heard(&pick, rows[i].status, 1000, stage.now);
+			pool_on_response(&pick, rows[i].status, 1000, stage.now);
 		pool_done(&pick, rows[i].result);
 		assert_int_equal(stage.members[0].stats->n_requests, rows[i].n_requests);
 		assert_int_equal(stage.members[0].stats->n_failed, rows[i].n_failed);
@@ -121,20 +121,20 @@ static void what_came_of_a_try_is_counted_once(void **state)
 static void one_request_tries_who_is_on_trial(void **state)
 {
 	static const struct pool_setup records = { .policy = POOL_LEAST_CONNECTIONS,
-						   .records = true };
+						   .record_results = true };
 	struct pool_stage stage;
 	struct pool_pick trial, other;
-	enum origin_fault fault;
+	enum origin_result fault;
 
 	(void)state;
 	pool_stage_open(&stage, &records, 2);
 	struct pool_member *member = &stage.members[1];
 	member->up = false;
-	member->on_trial = true;
+	member->half_open = true;
 	pool_stage_set(&stage);
 	for (int i = 0; i < 4; i++)
 		assert_int_equal(pool_stage_pick(&stage), 1);
-	origin_trial_open(&member->stats->record);
+	origin_half_open_start(&member->stats->outcomes);
 	pool_tried_add(&stage.tried, 7); /* it has failed elsewhere: no guinea pig */
 	assert_int_equal(pool_stage_pick(&stage), 1);
 	stage.tried.n = 0;
@@ -143,13 +143,13 @@ static void one_request_tries_who_is_on_trial(void **state)
 	assert_int_equal(pool_stage_take(&stage, &other), POOL_PICKED);
 	assert_int_equal(other.id, 1);
 	pool_done(&other, POOL_OK);
-	pool_done(&trial, POOL_LEFT); /* that said nothing */
-	assert_false(origin_trial_result(&member->stats->record, &fault));
+	pool_done(&trial, POOL_CANCELLED); /* that said nothing */
+	assert_false(origin_half_open_result(&member->stats->outcomes, &fault));
 	assert_int_equal(pool_stage_take(&stage, &trial), POOL_PICKED);
 	assert_int_equal(trial.id, 2);
-	pool_heard(&trial, 503, 1000, stage.now);
+	pool_on_response(&trial, 503, 1000, stage.now);
 	pool_done(&trial, POOL_OK);
-	assert_true(origin_trial_result(&member->stats->record, &fault));
+	assert_true(origin_half_open_result(&member->stats->outcomes, &fault));
 	assert_int_equal(fault, ORIGIN_GATEWAY_ERROR);
 	assert_int_equal(pool_stage_pick(&stage), 1);
 	pool_stage_close(&stage);
@@ -157,7 +157,7 @@ static void one_request_tries_who_is_on_trial(void **state)
 
 static void who_sticks_to_another_tries_nobody(void **state)
 {
-	static const struct pool_setup records = { .records = true };
+	static const struct pool_setup records = { .record_results = true };
 	struct pool_stage stage;
 
 	(void)state;
@@ -165,9 +165,9 @@ static void who_sticks_to_another_tries_nobody(void **state)
 	stage.members[0].sticky = 11;
 	stage.members[1].sticky = 22;
 	stage.members[1].up = false;
-	stage.members[1].on_trial = true;
+	stage.members[1].half_open = true;
 	pool_stage_set(&stage);
-	origin_trial_open(&stage.members[1].stats->record);
+	origin_half_open_start(&stage.members[1].stats->outcomes);
 	stage.request.sticky = 11;
 	assert_int_equal(pool_stage_pick(&stage), 1);
 	stage.request.sticky = 22;
@@ -179,7 +179,7 @@ static void how_a_member_treats_requests_is_recorded_if_asked_for(void **state)
 {
 	(void)state;
 	for (unsigned records = 0; records < 2; records++) {
-		const struct pool_setup setup = { .records = records };
+		const struct pool_setup setup = { .record_results = records };
 		struct pool_stage stage;
 		struct pool_pick pick;
 		struct origin_counts counts;
@@ -188,10 +188,10 @@ static void how_a_member_treats_requests_is_recorded_if_asked_for(void **state)
 		for (unsigned i = 0; i < 3; i++) {
 			assert_int_equal(pool_stage_take(&stage, &pick), POOL_PICKED);
 			if (i > 0)
-				pool_heard(&pick, i == 1 ? 200 : 500, 1000, stage.now);
+				pool_on_response(&pick, i == 1 ? 200 : 500, 1000, stage.now);
 			pool_done(&pick, i == 1 ? POOL_OK : POOL_BROKEN);
 		}
-		origin_record_read(&stage.members[0].stats->record, &counts);
+		origin_outcomes_read(&stage.members[0].stats->outcomes, &counts);
 		assert_int_equal(counts.n_unanswered, 2 * records);
 		assert_int_equal(counts.longest[ORIGIN_ERROR], 2 * records);
 		origin_typical_us(0, counts.latency, &n);

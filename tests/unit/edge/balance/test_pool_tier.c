@@ -31,7 +31,7 @@ static void far_ones_and_backups_wait_until_they_are_needed(void **state)
 		struct pool_setup setup = setup_of(i);
 		struct pool_stage stage;
 		pool_stage_open(&stage, &setup, 3);
-		stage.members[1].far = true;
+		stage.members[1].remote = true;
 		stage.members[2].backup = true;
 		pool_stage_set(&stage);
 		assert_int_equal(picked(&stage, 50), 1U << 1);
@@ -54,7 +54,7 @@ static void far_ones_carry_what_is_missing_near(void **state)
 	(void)state;
 	pool_stage_open(&stage, &setup, 8);
 	for (size_t i = 4; i < 8; i++)
-		stage.members[i].far = true;
+		stage.members[i].remote = true;
 	stage.members[0].up = stage.members[1].up = false;
 	pool_stage_set(&stage);
 	for (size_t i = 0; i < 1000; i++)
@@ -73,7 +73,7 @@ static void full_near_ones_overflow_to_far_ones_but_not_to_backups(void **state)
 	(void)state;
 	pool_stage_open(&stage, &setup, 3);
 	stage.members[0].max_busy = stage.members[1].max_busy = 1;
-	stage.members[1].far = true;
+	stage.members[1].remote = true;
 	stage.members[2].backup = true;
 	pool_stage_set(&stage);
 	assert_int_equal(pool_stage_take(&stage, &near), POOL_PICKED);

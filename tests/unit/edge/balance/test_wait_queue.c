@@ -12,11 +12,11 @@ enum { N_WORKERS = 2, MAX_GUESTS = 8, PATIENT_MS = 60000 };
 struct worker {
 	struct loop *loop;
 	struct mailbox mailbox;
-	struct queue *queue;
+	struct wait_queue *queue;
 };
 
 struct scene {
-	struct queue_hall *hall;
+	struct wait_queue_shared *hall;
 	struct worker workers[N_WORKERS];
 	int n_free; /* seats */
 	int order[MAX_GUESTS];
@@ -26,7 +26,7 @@ struct scene {
 struct guest {
 	struct scene *scene;
 	int id;
-	struct queue_place place;
+	struct wait_queue_entry place;
 	bool refuses; /* the seat that there is */
 	unsigned n_looks;
 	bool late;
@@ -42,7 +42,7 @@ static bool on_seat(void *arg)
 		return false;
 	scene->n_free--;
 	scene->order[scene->n_served++] = guest->id;
-	queue_leave(&guest->place);
+	wait_queue_leave(&guest->place);
 	return true;
 }
 
@@ -54,13 +54,13 @@ static void on_late(void *arg)
 static void open_scene(struct scene *scene, uint32_t max, int64_t timeout_ms)
 {
 	*scene = (struct scene){ .n_free = 0 };
-	assert_int_equal(queue_hall_new(&scene->hall), 0);
+	assert_int_equal(wait_queue_shared_new(&scene->hall), 0);
 	for (size_t i = 0; i < N_WORKERS; i++) {
 		struct worker *worker = &scene->workers[i];
 		assert_int_equal(loop_new("w", &worker->loop), 0);
 		assert_int_equal(mailbox_open(&worker->mailbox, worker->loop), 0);
-		const struct queue_setup setup = { scene->hall, &worker->mailbox, max, timeout_ms };
-		assert_int_equal(queue_new(&setup, &worker->queue), 0);
+		const struct wait_queue_setup setup = { scene->hall, &worker->mailbox, max, timeout_ms };
+		assert_int_equal(wait_queue_new(&setup, &worker->queue), 0);
 	}
 }
 
@@ -68,20 +68,20 @@ static void close_scene(struct scene *scene)
 {
 	for (size_t i = 0; i < N_WORKERS; i++) {
 		struct worker *worker = &scene->workers[i];
-		queue_free(worker->queue);
+		wait_queue_free(worker->queue);
 		mailbox_close(&worker->mailbox);
 		loop_free(worker->loop);
 	}
-	queue_hall_unref(scene->hall);
+	wait_queue_shared_unref(scene->hall);
 }
 
 static int enter(struct scene *scene, size_t worker, struct guest *guest)
 {
 	guest->scene = scene;
-	guest->place.on_seat = on_seat;
-	guest->place.on_late = on_late;
+	guest->place.on_capacity = on_seat;
+	guest->place.on_timeout = on_late;
 	guest->place.arg = guest;
-	return queue_enter(scene->workers[worker].queue, &guest->place);
+	return wait_queue_enter(scene->workers[worker].queue, &guest->place);
 }
 
 /* Nothing is left to do on either worker, but for timers. */
@@ -96,7 +96,7 @@ static void settle(struct scene *scene)
 static void give_back(struct scene *scene, size_t worker)
 {
 	scene->n_free++;
-	queue_seat_freed(scene->workers[worker].queue);
+	wait_queue_signal(scene->workers[worker].queue);
 	settle(scene);
 }
 
@@ -109,15 +109,15 @@ static void the_first_that_came_is_the_first_served_over_all_workers(void **stat
 	(void)state;
 	open_scene(&scene, 8, PATIENT_MS);
 	for (size_t i = 0; i < 4; i++) {
-		assert_int_equal(enter(&scene, i % 2, &guests[i]), QUEUE_WAITS);
-		assert_true(queue_has_line(scene.workers[1 - i % 2].queue));
+		assert_int_equal(enter(&scene, i % 2, &guests[i]), WAIT_QUEUE_ADDED);
+		assert_true(wait_queue_has_backlog(scene.workers[1 - i % 2].queue));
 	}
 	settle(&scene);
 	for (size_t i = 0; i < 4; i++)
 		give_back(&scene, 1);
 	assert_int_equal(scene.n_served, 4);
 	assert_memory_equal(scene.order, order, sizeof(order));
-	assert_false(queue_has_line(scene.workers[0].queue));
+	assert_false(wait_queue_has_backlog(scene.workers[0].queue));
 	close_scene(&scene);
 }
 
@@ -129,13 +129,13 @@ static void who_looks_for_room_does_not_take_the_seat_of_one_before_him(void **s
 	(void)state;
 	open_scene(&scene, 8, PATIENT_MS);
 	for (size_t i = 0; i < 2; i++) {
-		assert_int_equal(enter(&scene, i, &guests[i]), QUEUE_WAITS);
+		assert_int_equal(enter(&scene, i, &guests[i]), WAIT_QUEUE_ADDED);
 		settle(&scene);
 	}
 	scene.n_free++;
-	queue_seat_freed(scene.workers[1].queue);
+	wait_queue_signal(scene.workers[1].queue);
 	for (int i = 0; i < 3; i++) /* the first one's worker is busy for so long */
-		assert_int_equal(loop_turn(scene.workers[1].loop, QUEUE_LOOK_MS), 0);
+		assert_int_equal(loop_turn(scene.workers[1].loop, WAIT_QUEUE_POLL_MS), 0);
 	settle(&scene);
 	assert_int_equal(scene.order[0], 1);
 	give_back(&scene, 0);
@@ -150,7 +150,7 @@ static void one_wake_up_is_enough_for_all_seats_that_there_are(void **state)
 	(void)state;
 	open_scene(&scene, 8, PATIENT_MS);
 	for (size_t i = 0; i < 4; i++)
-		assert_int_equal(enter(&scene, i % 2, &guests[i]), QUEUE_WAITS);
+		assert_int_equal(enter(&scene, i % 2, &guests[i]), WAIT_QUEUE_ADDED);
 	settle(&scene);
 	scene.n_free = 3;
 	give_back(&scene, 0);
@@ -166,28 +166,28 @@ static void who_stays_is_not_asked_for_each_seat_that_is_taken_before_him(void *
 	(void)state;
 	open_scene(&scene, 8, PATIENT_MS);
 	for (size_t i = 0; i < 3; i++)
-		assert_int_equal(enter(&scene, 0, &guests[i]), QUEUE_WAITS);
+		assert_int_equal(enter(&scene, 0, &guests[i]), WAIT_QUEUE_ADDED);
 	settle(&scene);
 	unsigned n_looks = guests[2].n_looks;
 	give_back(&scene, 1);
 	assert_int_equal(scene.n_served, 1);
 	assert_int_equal(guests[2].n_looks, n_looks);
-	queue_leave(&guests[1].place);
-	queue_leave(&guests[2].place);
+	wait_queue_leave(&guests[1].place);
+	wait_queue_leave(&guests[2].place);
 	close_scene(&scene);
 }
 
 static void who_waits_for_one_origin_alone_holds_nobody_up(void **state)
 {
-	struct guest picky = { .id = 1, .refuses = true, .place.choosy = true };
+	struct guest picky = { .id = 1, .refuses = true, .place.restricted = true };
 	struct guest other = { .id = 2 };
 	struct scene scene;
 
 	(void)state;
 	open_scene(&scene, 8, PATIENT_MS);
-	assert_int_equal(enter(&scene, 0, &picky), QUEUE_WAITS);
-	assert_false(queue_has_line(scene.workers[0].queue));
-	assert_int_equal(enter(&scene, 0, &other), QUEUE_WAITS);
+	assert_int_equal(enter(&scene, 0, &picky), WAIT_QUEUE_ADDED);
+	assert_false(wait_queue_has_backlog(scene.workers[0].queue));
+	assert_int_equal(enter(&scene, 0, &other), WAIT_QUEUE_ADDED);
 	settle(&scene);
 	give_back(&scene, 0);
 	assert_int_equal(scene.n_served, 1);
@@ -205,13 +205,13 @@ static void the_queue_has_a_limit_over_all_workers(void **state)
 
 	(void)state;
 	open_scene(&scene, 2, PATIENT_MS);
-	assert_int_equal(enter(&scene, 0, &guests[0]), QUEUE_WAITS);
-	assert_int_equal(enter(&scene, 1, &guests[1]), QUEUE_WAITS);
-	assert_int_equal(enter(&scene, 1, &guests[2]), QUEUE_FULL);
-	queue_leave(&guests[0].place);
-	assert_int_equal(enter(&scene, 1, &guests[2]), QUEUE_WAITS);
-	queue_leave(&guests[1].place);
-	queue_leave(&guests[2].place);
+	assert_int_equal(enter(&scene, 0, &guests[0]), WAIT_QUEUE_ADDED);
+	assert_int_equal(enter(&scene, 1, &guests[1]), WAIT_QUEUE_ADDED);
+	assert_int_equal(enter(&scene, 1, &guests[2]), WAIT_QUEUE_FULL);
+	wait_queue_leave(&guests[0].place);
+	assert_int_equal(enter(&scene, 1, &guests[2]), WAIT_QUEUE_ADDED);
+	wait_queue_leave(&guests[1].place);
+	wait_queue_leave(&guests[2].place);
 	close_scene(&scene);
 }
 
@@ -222,10 +222,10 @@ static void who_waits_too_long_is_told(void **state)
 
 	(void)state;
 	open_scene(&scene, 2, 10);
-	assert_int_equal(enter(&scene, 0, &guest), QUEUE_WAITS);
+	assert_int_equal(enter(&scene, 0, &guest), WAIT_QUEUE_ADDED);
 	EDGE_LOOP_UNTIL(scene.workers[0].loop, guest.late);
 	assert_null(guest.place.queue);
-	assert_false(queue_has_line(scene.workers[0].queue));
+	assert_false(wait_queue_has_backlog(scene.workers[0].queue));
 	close_scene(&scene);
 }
 
@@ -236,7 +236,7 @@ static void room_that_nobody_gave_back_is_found_too(void **state)
 
 	(void)state;
 	open_scene(&scene, 2, PATIENT_MS);
-	assert_int_equal(enter(&scene, 0, &guest), QUEUE_WAITS);
+	assert_int_equal(enter(&scene, 0, &guest), WAIT_QUEUE_ADDED);
 	settle(&scene);
 	scene.n_free = 1; /* an origin has come up */
 	EDGE_LOOP_UNTIL(scene.workers[0].loop, scene.n_served == 1);
@@ -250,12 +250,12 @@ static void seat_goes_to_the_next_when_the_one_who_was_woken_has_left(void **sta
 
 	(void)state;
 	open_scene(&scene, 2, PATIENT_MS);
-	assert_int_equal(enter(&scene, 0, &guests[0]), QUEUE_WAITS);
+	assert_int_equal(enter(&scene, 0, &guests[0]), WAIT_QUEUE_ADDED);
 	settle(&scene);
-	assert_int_equal(enter(&scene, 1, &guests[1]), QUEUE_WAITS);
+	assert_int_equal(enter(&scene, 1, &guests[1]), WAIT_QUEUE_ADDED);
 	scene.n_free = 1;
-	queue_seat_freed(scene.workers[1].queue); /* the mail to worker 0 is on its way */
-	queue_leave(&guests[0].place);
+	wait_queue_signal(scene.workers[1].queue); /* the mail to worker 0 is on its way */
+	wait_queue_leave(&guests[0].place);
 	settle(&scene);
 	assert_int_equal(scene.n_served, 1);
 	assert_int_equal(scene.order[0], 2);
@@ -269,10 +269,10 @@ static void queue_may_go_while_it_is_being_woken(void **state)
 
 	(void)state;
 	open_scene(&scene, 2, PATIENT_MS);
-	assert_int_equal(enter(&scene, 0, &guest), QUEUE_WAITS);
+	assert_int_equal(enter(&scene, 0, &guest), WAIT_QUEUE_ADDED);
 	settle(&scene);
-	queue_seat_freed(scene.workers[1].queue);
-	queue_leave(&guest.place);
+	wait_queue_signal(scene.workers[1].queue);
+	wait_queue_leave(&guest.place);
 	close_scene(&scene); /* a leak, or a use after the end, is for the sanitizer */
 }
 

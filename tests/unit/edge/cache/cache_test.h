@@ -24,9 +24,9 @@ static inline struct http_head head_of_lines(struct arena *arena, const char *co
 		struct span line = span_str(lines[i]);
 		size_t colon = span_find(line, ':');
 		struct span name = span_first(line, colon);
-		struct http_field field = { name, span_trim(span_from(line, colon + 1)),
+		struct http_header field = { name, span_trim(span_from(line, colon + 1)),
 					    (uint16_t)http_name_lookup(name) };
-		assert_int_equal(http_head_add_found(&head, field), 0);
+		assert_int_equal(http_head_append(&head, field), 0);
 	}
 	return head;
 }

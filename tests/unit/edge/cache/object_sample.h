@@ -20,8 +20,8 @@ static inline uint8_t sample_byte(uint64_t at)
 /* With the defaults for what setup leaves out: a head of one field, a life of a minute. */
 static inline struct cache_object *sample_object(struct cache_object_setup setup)
 {
-	struct http_field field = { SPAN_LIT("X-Sample"), SPAN_LIT("1"), HTTP_NAME_OTHER };
-	const struct http_head head = { .status = 200, .fields = &field, .n_fields = 1 };
+	struct http_header field = { SPAN_LIT("X-Sample"), SPAN_LIT("1"), HTTP_NAME_OTHER };
+	const struct http_head head = { .status = 200, .headers = &field, .n_headers = 1 };
 	struct cache_object *object;
 
 	if (!setup.head)
@@ -34,9 +34,9 @@ static inline struct cache_object *sample_object(struct cache_object_setup setup
 		setup.hash = purge_url_hash(setup.key);
 	if (!setup.url_hash)
 		setup.url_hash = purge_url_hash(span_first(setup.key, setup.url_len));
-	if (!setup.life.stale_at_s) {
-		setup.life.born_s = SAMPLE_BORN_S;
-		setup.life.stale_at_s = SAMPLE_BORN_S + 60;
+	if (!setup.expiry.stale_at_s) {
+		setup.expiry.generated_s = SAMPLE_BORN_S;
+		setup.expiry.stale_at_s = SAMPLE_BORN_S + 60;
 	}
 	assert_int_equal(cache_object_new(&setup, &object), 0);
 	return object;
@@ -79,7 +79,7 @@ static inline enum cache_read sample_read(struct cache_reader *reader)
 	enum cache_read r;
 
 	do {
-		r = cache_reader_take(reader, &chain);
+		r = cache_reader_read(reader, &chain);
 		while (!chain_empty(&chain)) {
 			struct span part = chain_front(&chain);
 			for (size_t i = 0; i < part.len; i++) {

@@ -15,14 +15,14 @@
 struct stage {
 	struct cache *cache;
 	struct arena arena;
-	struct reuse_life life; /* of what stage_head() makes; zero: a sample's */
+	struct reuse_expiry life; /* of what stage_head() makes; zero: a sample's */
 };
 
 static inline void stage_init(struct stage *stage, uint64_t memory_bytes)
 {
 	const struct cache_conf conf = { .name = "test", .memory_bytes = memory_bytes };
 
-	stage->life = (struct reuse_life){ 0 };
+	stage->life = (struct reuse_expiry){ 0 };
 	arena_init(&stage->arena, 64 << 20);
 	assert_int_equal(cache_new(&conf, SAMPLE_BORN_S, &stage->cache), 0);
 }
@@ -81,7 +81,7 @@ static inline const struct cache_object *stage_store(struct stage *stage, const 
 	struct cache_key key = stage_key(stage, path);
 	struct cache_object_setup setup = stage_setup(&key);
 
-	setup.stamp = stage_stats(stage).position;
+	setup.purge_seq = stage_stats(stage).position;
 	setup.has_length = true;
 	setup.length = n;
 	struct cache_object *object = sample_whole(setup, n);
@@ -122,7 +122,7 @@ static inline uint64_t stage_purge(struct stage *stage, enum purge_kind kind, bo
 
 /* As an origin's response with "Vary: NAMES" would: the flight's object is made and its head told.
  * NULL: no Vary. A writer that fills it. */
-static inline struct cache_object *stage_head(struct stage *stage, struct cache_flight *flight,
+static inline struct cache_object *stage_head(struct stage *stage, struct cache_inflight *flight,
 					      const char *path, const char *line, const char *vary,
 					      struct cache_writer *writer)
 {
@@ -138,12 +138,12 @@ static inline struct cache_object *stage_head(struct stage *stage, struct cache_
 	if (names.len)
 		assert_int_equal(cache_key_vary(&key, names, &request, &stage->arena, &key), 0);
 	struct cache_object_setup setup = stage_setup(&key);
-	setup.stamp = cache_flight_stamp(flight);
-	setup.begun = cache_flight_begun(flight);
-	setup.life = stage->life;
+	setup.purge_seq = inflight_purge_seq(flight);
+	setup.fetch_seq = inflight_fetch_seq(flight);
+	setup.expiry = stage->life;
 	struct cache_object *object = sample_object(setup);
 	cache_writer_init(writer, object);
-	cache_flight_head(flight, object, &key, names);
+	inflight_publish(flight, object, &key, names);
 	cache_object_unref(object); /* the flight's is enough */
 	return object;
 }
@@ -153,7 +153,7 @@ static inline void stage_bring(struct stage *stage, const char *path, const char
 			       const char *vary, uint64_t n)
 {
 	struct cache_key key = stage_key(stage, path);
-	struct cache_flight *flight;
+	struct cache_inflight *flight;
 	struct cache_writer writer;
 
 	assert_int_equal(cache_lead(stage->cache, &key, &flight), 0);
@@ -161,6 +161,6 @@ static inline void stage_bring(struct stage *stage, const char *path, const char
 	sample_add(&writer, n, 1000);
 	assert_true(cache_writer_end(&writer));
 	cache_writer_fini(&writer);
-	cache_flight_land(flight, true, STAGE_NOW_S);
-	cache_flight_unref(flight);
+	inflight_finish(flight, true, STAGE_NOW_S);
+	inflight_unref(flight);
 }

@@ -104,7 +104,7 @@ static void a_part_ends_before_the_body_is_whole(void **state)
 	sample_add(&writer, 40, 40);
 	assert_int_equal(sample_read(&reader), CACHE_READ_END);
 	assert_int_equal(reader.at, 100);
-	cache_writer_break(&writer);
+	cache_writer_abort(&writer);
 	assert_int_equal(sample_read(&reader), CACHE_READ_END); /* it has what it wanted */
 	cache_reader_fini(&reader);
 	cache_writer_fini(&writer);
@@ -120,11 +120,11 @@ static void a_full_chain_stops_the_reader(void **state)
 
 	(void)state;
 	cache_reader_init(&reader, object, 0, UINT64_MAX);
-	assert_int_equal(cache_reader_take(&reader, &chain), CACHE_READ_FULL);
+	assert_int_equal(cache_reader_read(&reader, &chain), CACHE_READ_FULL);
 	assert_true(chain_full(&chain));
 	first = reader.at;
 	assert_int_equal(first, chain.bytes);
-	assert_int_equal(cache_reader_take(&reader, &chain), CACHE_READ_FULL);
+	assert_int_equal(cache_reader_read(&reader, &chain), CACHE_READ_FULL);
 	assert_int_equal(reader.at, first);
 	chain_clear(&chain);
 	assert_int_equal(sample_read(&reader), CACHE_READ_END);
@@ -144,7 +144,7 @@ static void bytes_in_a_chain_outlive_reader_and_object(void **state)
 		uint64_t at = 0;
 		cache_reader_init(&reader, object, 0, UINT64_MAX);
 		cache_object_unref(object);
-		assert_int_equal(cache_reader_take(&reader, &chain), CACHE_READ_END);
+		assert_int_equal(cache_reader_read(&reader, &chain), CACHE_READ_END);
 		cache_reader_fini(&reader);
 		while (!chain_empty(&chain)) {
 			struct span part = chain_front(&chain);
@@ -267,7 +267,7 @@ static void what_all_have_read_is_given_back_as_it_is_written(void **state)
 	}
 	cache_reader_fini(&reader);
 	sample_add(&writer, 4 << 20, 4096); /* for nobody */
-	cache_writer_break(&writer);
+	cache_writer_abort(&writer);
 	cache_writer_fini(&writer);
 	cache_object_unref(object);
 }
@@ -332,8 +332,8 @@ static void trailers_are_kept_once_and_copied(void **state)
 	assert_int_equal(http_head_init(&again, &arena), 0);
 	assert_int_equal(
 		packed_read(span_of(object->trailers->bytes, object->trailers->len), &again), 0);
-	assert_int_equal(again.n_fields, 1);
-	assert_true(span_eq(again.fields[0].value, SPAN_LIT("1")));
+	assert_int_equal(again.n_headers, 1);
+	assert_true(span_eq(again.headers[0].value, SPAN_LIT("1")));
 	assert_true(cache_writer_end(&writer));
 	cache_writer_fini(&writer);
 	cache_object_unref(object);

@@ -19,7 +19,7 @@ static void describe(const struct cache_control *control, char *out, size_t size
 {
 	static const char *const says[] = {
 #define X(ID, name) name,
-		CACHE_SAYS(X)
+		CACHE_FLAGS(X)
 #undef X
 	};
 	static const char *const times[] = {
@@ -31,19 +31,19 @@ static void describe(const struct cache_control *control, char *out, size_t size
 
 	out[0] = '\0';
 	for (size_t i = 0; i < ARRAY_LEN(says); i++) {
-		if (cache_control_says(control, (enum cache_says)i))
+		if (cache_control_has(control, (enum cache_flag)i))
 			n += (size_t)snprintf(out + n, size - n, "%s ", says[i]);
 	}
 	for (size_t i = 0; i < ARRAY_LEN(times); i++) {
-		if (control->times_s[i] != CACHE_UNSAID)
+		if (control->times_s[i] != CACHE_UNSET)
 			n += (size_t)snprintf(out + n, size - n, "%s=%lld ", times[i],
 					      (long long)control->times_s[i]);
 	}
-	if (control->no_cache_fields.len)
+	if (control->no_cache_names.len)
 		n += (size_t)snprintf(out + n, size - n, "no-cache(%.*s) ",
-				      SPAN_FMT(control->no_cache_fields));
-	if (control->private_fields.len)
-		snprintf(out + n, size - n, "private(%.*s) ", SPAN_FMT(control->private_fields));
+				      SPAN_FMT(control->no_cache_names));
+	if (control->private_names.len)
+		snprintf(out + n, size - n, "private(%.*s) ", SPAN_FMT(control->private_names));
 }
 
 struct row {
@@ -145,16 +145,16 @@ static void lines_add_up(void **state)
 	cache_control_read(&control, SPAN_LIT("max-age=60"));
 	cache_control_read(&control, SPAN_LIT("max-age=7, no-store"));
 	assert_int_equal(control.times_s[CACHE_MAX_AGE], 7);
-	assert_true(cache_control_says(&control, CACHE_NO_STORE));
+	assert_true(cache_control_has(&control, CACHE_NO_STORE));
 }
 
 static void names_are_found_in_lists(void **state)
 {
 	(void)state;
-	assert_true(cache_control_names(SPAN_LIT("Set-Cookie, X-A"), SPAN_LIT("x-a")));
-	assert_true(cache_control_names(SPAN_LIT("Set-Cookie"), SPAN_LIT("set-cookie")));
-	assert_false(cache_control_names(SPAN_LIT("Set-Cookie2"), SPAN_LIT("set-cookie")));
-	assert_false(cache_control_names(SPAN_NONE, SPAN_LIT("x")));
+	assert_true(cache_control_lists(SPAN_LIT("Set-Cookie, X-A"), SPAN_LIT("x-a")));
+	assert_true(cache_control_lists(SPAN_LIT("Set-Cookie"), SPAN_LIT("set-cookie")));
+	assert_false(cache_control_lists(SPAN_LIT("Set-Cookie2"), SPAN_LIT("set-cookie")));
+	assert_false(cache_control_lists(SPAN_NONE, SPAN_LIT("x")));
 }
 
 int main(void)

@@ -22,12 +22,12 @@ static struct cache_object *object_make(struct arena *arena, bool with_trailers)
 	const struct cache_object_setup setup = {
 		.key = SPAN_LIT("https://a/b\nhc"),
 		.url_len = 11,
-		.begun = 10,
+		.fetch_seq = 10,
 		.head = &head,
 		.tags = tags,
 		.n_tags = ARRAY_LEN(tags),
 		.has_length = true,
-		.life = { .born_s = -5, .stale_at_s = 60, .swr_s = 7, .sie_s = 8, .says = 9 },
+		.expiry = { .generated_s = -5, .stale_at_s = 60, .swr_s = 7, .sie_s = 8, .flags = 9 },
 	};
 	assert_int_equal(cache_object_new(&setup, &object), 0);
 	cache_writer_init(&writer, object);
@@ -53,19 +53,19 @@ static void object_comes_back_as_it_was(void **state)
 		assert_true(cache_record_read(buf_span(&out), &record));
 		assert_true(span_eq(record.key, SPAN_LIT("https://a/b\nhc")));
 		assert_int_equal(record.url_len, 11);
-		assert_int_equal(record.begun, 10);
+		assert_int_equal(record.fetch_seq, 10);
 		assert_int_equal(record.status, 203);
 		assert_int_equal(record.n_tags, ARRAY_LEN(tags));
 		assert_memory_equal(record.tags.at, tags, sizeof(tags));
-		assert_int_equal(record.life.born_s, -5);
-		assert_int_equal(record.life.stale_at_s, 60);
-		assert_int_equal(record.life.swr_s, 7);
-		assert_int_equal(record.life.sie_s, 8);
-		assert_int_equal(record.life.says, 9);
+		assert_int_equal(record.expiry.generated_s, -5);
+		assert_int_equal(record.expiry.stale_at_s, 60);
+		assert_int_equal(record.expiry.swr_s, 7);
+		assert_int_equal(record.expiry.sie_s, 8);
+		assert_int_equal(record.expiry.flags, 9);
 		assert_int_equal(http_head_init(&head, &arena), 0);
 		assert_int_equal(packed_read(record.head, &head), 0);
-		assert_int_equal(head.n_fields, 2);
-		assert_true(span_eq(head.fields[1].value, SPAN_LIT("\"x\"")));
+		assert_int_equal(head.n_headers, 2);
+		assert_true(span_eq(head.headers[1].value, SPAN_LIT("\"x\"")));
 		assert_int_equal(record.trailers.len > 0, with_trailers);
 		cache_object_unref(object);
 		buf_fini(&out);

@@ -23,12 +23,12 @@ static void body_fill(uint8_t *body, size_t len, bool noise)
 static void gzip_is_read_by_others(void **state)
 {
 	static uint8_t body[BODY_BYTES], out[BODY_BYTES + 1];
-	struct cache_coded *coded;
+	struct cache_encoded *coded;
 	z_stream stream = { .next_out = out, .avail_out = sizeof(out) };
 
 	(void)state;
 	body_fill(body, sizeof(body), false);
-	assert_int_equal(cache_coded_new(CODING_GZIP, span_of(body, sizeof(body)), &coded), 0);
+	assert_int_equal(cache_encoded_new(CODING_GZIP, span_of(body, sizeof(body)), &coded), 0);
 	assert_true(coded->length > 0 && coded->length < sizeof(body) / 10);
 	assert_int_equal(inflateInit2(&stream, MAX_WBITS + 16), Z_OK);
 	stream.next_in = coded->bytes;
@@ -37,21 +37,21 @@ static void gzip_is_read_by_others(void **state)
 	inflateEnd(&stream);
 	assert_int_equal(stream.total_out, sizeof(body));
 	assert_memory_equal(out, body, sizeof(body));
-	cache_coded_unref(coded);
+	cache_encoded_unref(coded);
 }
 
 static void brotli_is_smaller_yet(void **state)
 {
 	static uint8_t body[BODY_BYTES];
-	struct cache_coded *gzip, *br;
+	struct cache_encoded *gzip, *br;
 
 	(void)state;
 	body_fill(body, sizeof(body), false);
-	assert_int_equal(cache_coded_new(CODING_GZIP, span_of(body, sizeof(body)), &gzip), 0);
-	assert_int_equal(cache_coded_new(CODING_BR, span_of(body, sizeof(body)), &br), 0);
+	assert_int_equal(cache_encoded_new(CODING_GZIP, span_of(body, sizeof(body)), &gzip), 0);
+	assert_int_equal(cache_encoded_new(CODING_BR, span_of(body, sizeof(body)), &br), 0);
 	assert_true(br->length > 0 && br->length < gzip->length);
-	cache_coded_unref(gzip);
-	cache_coded_unref(br);
+	cache_encoded_unref(gzip);
+	cache_encoded_unref(br);
 }
 
 static void what_does_not_shrink_has_no_coded_form(void **state)
@@ -61,12 +61,12 @@ static void what_does_not_shrink_has_no_coded_form(void **state)
 	(void)state;
 	body_fill(body, sizeof(body), true);
 	for (int coding = 0; coding < N_CODINGS; coding++) {
-		struct cache_coded *coded;
+		struct cache_encoded *coded;
 		assert_int_equal(
-			cache_coded_new((enum coding)coding, span_of(body, sizeof(body)), &coded),
+			cache_encoded_new((enum coding)coding, span_of(body, sizeof(body)), &coded),
 			0);
 		assert_int_equal(coded->length, 0);
-		cache_coded_unref(coded);
+		cache_encoded_unref(coded);
 	}
 }
 

@@ -29,7 +29,7 @@ static struct cache_object *store_one(struct cache *cache, bool has_length)
 		.head = &head,
 		.has_length = has_length,
 		.length = has_length ? BODY_BYTES : 0,
-		.life = { .stale_at_s = 1000 },
+		.expiry = { .stale_at_s = 1000 },
 	};
 	assert_int_equal(cache_object_new(&setup, &object), 0);
 	cache_writer_init(&writer, object);
@@ -42,12 +42,12 @@ static struct cache_object *store_one(struct cache *cache, bool has_length)
 	return object;
 }
 
-static struct cache_coded *wait_for(struct cache *cache, struct cache_object *object)
+static struct cache_encoded *wait_for(struct cache *cache, struct cache_object *object)
 {
 	mono_t until = mono_add_ms(mono_read(), DEADLINE_MS);
-	struct cache_coded *coded = NULL;
+	struct cache_encoded *coded = NULL;
 
-	while (cache_coded_get(cache, object, CODING_GZIP, &coded) != CACHE_CODED_READY) {
+	while (cache_encoded_get(cache, object, CODING_GZIP, &coded) != CACHE_ENCODED_READY) {
 		assert_true(mono_before(mono_read(), until));
 		usleep(1000);
 	}
@@ -63,16 +63,16 @@ static void first_who_asks_gets_none_and_later_ones_do(void **state)
 		struct cache *cache;
 		assert_int_equal(cache_new(&conf, 0, &cache), 0);
 		struct cache_object *object = store_one(cache, has_length);
-		struct cache_coded *coded, *again;
-		assert_int_equal(cache_coded_get(cache, object, CODING_GZIP, &coded),
-				 CACHE_CODED_NONE);
+		struct cache_encoded *coded, *again;
+		assert_int_equal(cache_encoded_get(cache, object, CODING_GZIP, &coded),
+				 CACHE_ENCODED_NONE);
 		coded = wait_for(cache, object);
 		assert_true(coded->length > 0 && coded->length < BODY_BYTES / 2);
-		assert_int_equal(cache_coded_get(cache, object, CODING_GZIP, &again),
-				 CACHE_CODED_READY);
+		assert_int_equal(cache_encoded_get(cache, object, CODING_GZIP, &again),
+				 CACHE_ENCODED_READY);
 		assert_ptr_equal(coded, again); /* made once */
-		cache_coded_unref(again);
-		cache_coded_unref(coded);
+		cache_encoded_unref(again);
+		cache_encoded_unref(coded);
 		cache_object_unref(object);
 		cache_unref(cache); /* the thread ends; nothing is left under way */
 	}
@@ -89,12 +89,12 @@ static void coded_body_is_counted(void **state)
 	assert_int_equal(cache_new(&conf, 0, &cache), 0);
 	struct cache_object *object = store_one(cache, true);
 	cache_stats(cache, &before);
-	struct cache_coded *coded = wait_for(cache, object);
+	struct cache_encoded *coded = wait_for(cache, object);
 	do {
 		cache_stats(cache, &after);
 		assert_true(mono_before(mono_read(), until));
 	} while (after.bytes < before.bytes + coded->length);
-	cache_coded_unref(coded);
+	cache_encoded_unref(coded);
 	cache_object_unref(object);
 	cache_unref(cache);
 }

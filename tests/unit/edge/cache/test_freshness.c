@@ -43,10 +43,10 @@ static void lifetimes_are_as_the_clauses_say(void **state)
 		{ "5.3 the past", { "Expires: Sun, 06 Nov 1994 07:00:00 GMT", NOW }, 200, FRESHNESS_EXPIRES, 0 },
 		{ "4.2.2 a tenth", { "Last-Modified: Sun, 06 Nov 1994 07:49:37 GMT", NOW }, 200, FRESHNESS_HEURISTIC, 360 },
 		{ "4.2.2 at most", { "Last-Modified: Sun, 06 Nov 1983 07:49:37 GMT", NOW }, 200, FRESHNESS_HEURISTIC, 86400 },
-		{ "4.2.2 not of any status", { "Last-Modified: Sun, 06 Nov 1994 07:49:37 GMT", NOW }, 500, FRESHNESS_UNSAID, 0 },
+		{ "4.2.2 not of any status", { "Last-Modified: Sun, 06 Nov 1994 07:49:37 GMT", NOW }, 500, FRESHNESS_NONE, 0 },
 		{ "4.2.2 unless public", { "Last-Modified: Sun, 06 Nov 1994 07:49:37 GMT", NOW, "Cache-Control: public" }, 500, FRESHNESS_HEURISTIC, 360 },
-		{ "4.2.2 of the future", { "Last-Modified: Sun, 06 Nov 1994 09:49:37 GMT", NOW }, 200, FRESHNESS_UNSAID, 0 },
-		{ "4.2.2 nothing said", { NOW }, 200, FRESHNESS_UNSAID, 0 },
+		{ "4.2.2 of the future", { "Last-Modified: Sun, 06 Nov 1994 09:49:37 GMT", NOW }, 200, FRESHNESS_NONE, 0 },
+		{ "4.2.2 nothing said", { NOW }, 200, FRESHNESS_NONE, 0 },
 		/* clang-format on */
 	};
 	const struct freshness_heuristic heuristic = { .percent = 10, .max_s = 86400 };
@@ -61,7 +61,7 @@ static void lifetimes_are_as_the_clauses_say(void **state)
 		if (lifetime_s != rows[i].lifetime_s || source != rows[i].source)
 			fail_msg("%s, row %zu: %lld from %d", rows[i].clause, i,
 				 (long long)lifetime_s, (int)source);
-		arena_empty(&arena);
+		arena_reset(&arena);
 	}
 	arena_fini(&arena);
 }
@@ -94,7 +94,7 @@ static void ages_are_as_the_clauses_say(void **state)
 		int64_t age_s = freshness_initial_age_s(&fresh, rows[i].asked_at_s, NOW_S);
 		if (age_s != rows[i].age_s)
 			fail_msg("%s, row %zu: %lld", rows[i].clause, i, (long long)age_s);
-		arena_empty(&arena);
+		arena_reset(&arena);
 	}
 	arena_fini(&arena);
 }

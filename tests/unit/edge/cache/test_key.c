@@ -376,9 +376,9 @@ static void list_note(struct buf *out, const struct http_head *request, const ch
 {
 	bool any = false, there = false;
 
-	for (uint16_t i = 0; i < request->n_fields; i++) {
-		struct span rest = request->fields[i].value, member;
-		if (!span_ieq(request->fields[i].name, span_str(name)))
+	for (uint16_t i = 0; i < request->n_headers; i++) {
+		struct span rest = request->headers[i].value, member;
+		if (!span_ieq(request->headers[i].name, span_str(name)))
 			continue;
 		there = true;
 		if (any && rest.len == 0) /* RFC 9110 5.6.1: an empty element is none */
@@ -391,9 +391,9 @@ static void list_note(struct buf *out, const struct http_head *request, const ch
 
 static void cookies_note(struct buf *out, const struct http_head *request, const char *name)
 {
-	for (uint16_t i = 0; i < request->n_fields; i++) {
-		struct span rest = request->fields[i].value, pair;
-		if (request->fields[i].id != HTTP_NAME_COOKIE)
+	for (uint16_t i = 0; i < request->n_headers; i++) {
+		struct span rest = request->headers[i].value, pair;
+		if (request->headers[i].id != HTTP_NAME_COOKIE)
 			continue;
 		while (span_cut(&rest, ';', &pair)) {
 			pair = span_trim(pair);
@@ -453,7 +453,7 @@ static struct sample sample_make(struct rng *rng, struct buf *out)
 	base = key_of(&conf, &request);
 	struct span vary = span_str(rng_below(rng, 2) ? "x-v,x-w" : "x-v");
 	assert_int_equal(cache_key_vary(&base, vary, &request, &arena, &key), 0);
-	buf_empty(out);
+	buf_reset(out);
 	part_note(out, request.scheme);
 	part_note(out, request.authority);
 	part_note(out, request.target);

@@ -28,18 +28,18 @@ static void all_that_it_is_made_of_is_copied(void **state)
 	struct http_head head = head_of_lines(&arena, lines, 2), again;
 	char key[] = "http://h/a\nhx";
 	uint32_t tags[] = { 7, 8, 9 };
-	struct reuse_life life;
+	struct reuse_expiry life;
 
 	(void)state;
 	head.status = 404;
 	struct cache_object *object = sample_object((struct cache_object_setup){
 		.key = span_str(key),
 		.url_len = 10,
-		.stamp = 5,
+		.purge_seq = 5,
 		.head = &head,
 		.tags = tags,
 		.n_tags = 3,
-		.life = { 100, 200, 300, 400, 1u << CACHE_NO_CACHE },
+		.expiry = { 100, 200, 300, 400, 1u << CACHE_NO_CACHE },
 		.has_length = true,
 		.length = 10,
 	});
@@ -54,15 +54,15 @@ static void all_that_it_is_made_of_is_copied(void **state)
 	assert_int_equal(cache_object_tags(object)[2], 9);
 	assert_int_equal(http_head_init(&again, &arena), 0);
 	assert_int_equal(packed_read(cache_object_head(object), &again), 0);
-	assert_int_equal(again.n_fields, 2);
-	assert_true(span_eq(again.fields[1].value, SPAN_LIT("\"a\"")));
-	cache_object_life(object, &life);
-	assert_int_equal(life.born_s, 100);
+	assert_int_equal(again.n_headers, 2);
+	assert_true(span_eq(again.headers[1].value, SPAN_LIT("\"a\"")));
+	cache_object_expiry(object, &life);
+	assert_int_equal(life.generated_s, 100);
 	assert_int_equal(life.stale_at_s, 200);
 	assert_int_equal(life.swr_s, 300);
 	assert_int_equal(life.sie_s, 400);
-	assert_int_equal(life.says, 1u << CACHE_NO_CACHE);
-	assert_true(object->validates);
+	assert_int_equal(life.flags, 1u << CACHE_NO_CACHE);
+	assert_true(object->has_validator);
 	assert_int_equal(cache_object_body(object), CACHE_BODY_FILLING);
 	cache_object_unref(object);
 }
@@ -84,7 +84,7 @@ static void what_has_a_validator_can_be_asked_about(void **state)
 		struct http_head head = head_of_lines(&arena, rows[i].lines, 2);
 		struct cache_object *object =
 			sample_object((struct cache_object_setup){ .head = &head });
-		assert_int_equal(object->validates, rows[i].validates);
+		assert_int_equal(object->has_validator, rows[i].validates);
 		cache_object_unref(object);
 	}
 }
@@ -137,7 +137,7 @@ static void a_borrowed_body_weighs_as_much_as_an_own(void **state)
 {
 	struct cache_object *object = sample_whole((struct cache_object_setup){ 0 }, 100000);
 	struct cache_object *borrower =
-		sample_object((struct cache_object_setup){ .body_of = object });
+		sample_object((struct cache_object_setup){ .body_owner = object });
 
 	(void)state;
 	assert_true(cache_object_size(borrower) > cache_object_size(object));
@@ -151,16 +151,16 @@ static void coded_forms_weigh_too(void **state)
 	struct cache_object *object = sample_whole((struct cache_object_setup){ 0 }, 10000);
 	uint64_t before = cache_object_size(object);
 	struct cache_object *borrower;
-	struct cache_coded *coded;
+	struct cache_encoded *coded;
 	char text[2000];
 
 	(void)state;
 	memset(text, 'a', sizeof(text));
-	assert_int_equal(cache_coded_new((enum coding)0, span_of(text, sizeof(text)), &coded), 0);
-	object->coded = coded;
+	assert_int_equal(cache_encoded_new((enum coding)0, span_of(text, sizeof(text)), &coded), 0);
+	object->encoded = coded;
 	assert_true(cache_object_size(object) >= before + coded->length);
-	borrower = sample_object((struct cache_object_setup){ .body_of = object });
-	assert_ptr_equal(borrower->coded, coded);
+	borrower = sample_object((struct cache_object_setup){ .body_owner = object });
+	assert_ptr_equal(borrower->encoded, coded);
 	assert_true(cache_object_size(borrower) >= cache_object_size(object));
 	cache_object_unref(object);
 	cache_object_unref(borrower);
@@ -177,14 +177,14 @@ static void a_borrower_reads_the_body_after_its_owner_has_gone(void **state)
 			(struct cache_object_setup){ .has_length = i % 2, .length = length },
 			length);
 		struct cache_object *borrower =
-			sample_object((struct cache_object_setup){ .body_of = object });
+			sample_object((struct cache_object_setup){ .body_owner = object });
 		struct cache_object *second =
-			sample_object((struct cache_object_setup){ .body_of = borrower });
+			sample_object((struct cache_object_setup){ .body_owner = borrower });
 		struct cache_reader reader;
-		assert_ptr_equal(second->body_of, object); /* not a chain */
+		assert_ptr_equal(second->body_owner, object); /* not a chain */
 		cache_object_unref(object);
 		cache_object_unref(borrower);
-		assert_int_equal(cache_object_body(second), CACHE_BODY_WHOLE);
+		assert_int_equal(cache_object_body(second), CACHE_BODY_COMPLETE);
 		assert_int_equal(second->length, length);
 		cache_reader_init(&reader, second, 0, UINT64_MAX);
 		cache_object_unref(second);
@@ -205,15 +205,15 @@ static void compact_is_the_same_in_one_piece(void **state)
 			(struct cache_object_setup){
 				.key = SPAN_LIT("http://h/a\nhx"),
 				.url_len = 10,
-				.stamp = 5,
+				.purge_seq = 5,
 				.tags = tags,
 				.n_tags = 2,
-				.life = { 100, 200, 300, 400, 1u << CACHE_NO_CACHE },
+				.expiry = { 100, 200, 300, 400, 1u << CACHE_NO_CACHE },
 			},
 			lengths[i]);
 		struct cache_object *copy;
 		struct cache_reader reader;
-		struct reuse_life life;
+		struct reuse_expiry life;
 		cache_object_ref(object); /* somebody reads it meanwhile */
 		assert_int_equal(cache_object_compact(object, &copy), 0);
 		cache_object_unref(object);
@@ -225,12 +225,12 @@ static void compact_is_the_same_in_one_piece(void **state)
 		assert_int_equal(copy->url_hash, purge_url_hash(SPAN_LIT("http://h/a")));
 		assert_int_equal(cache_object_tags(copy)[1], 8);
 		assert_int_equal(copy->status, 200);
-		cache_object_life(copy, &life);
-		assert_int_equal(life.born_s, 100);
+		cache_object_expiry(copy, &life);
+		assert_int_equal(life.generated_s, 100);
 		assert_int_equal(life.stale_at_s, 200);
 		assert_int_equal(life.sie_s, 400);
 		assert_null(copy->first);
-		assert_int_equal(cache_object_body(copy), CACHE_BODY_WHOLE);
+		assert_int_equal(cache_object_body(copy), CACHE_BODY_COMPLETE);
 		cache_reader_init(&reader, copy, 0, UINT64_MAX);
 		assert_int_equal(sample_read(&reader), CACHE_READ_END);
 		assert_int_equal(reader.at, lengths[i]);
@@ -242,16 +242,16 @@ static void compact_is_the_same_in_one_piece(void **state)
 static void a_soft_purge_makes_it_stale_now_and_never_fresher(void **state)
 {
 	struct cache_object *object = sample_object((struct cache_object_setup){ 0 });
-	struct reuse_life life;
+	struct reuse_expiry life;
 
 	(void)state;
 	cache_object_expire(object, SAMPLE_BORN_S + 10);
-	cache_object_life(object, &life);
+	cache_object_expiry(object, &life);
 	assert_int_equal(life.stale_at_s, SAMPLE_BORN_S + 10);
 	cache_object_expire(object, SAMPLE_BORN_S + 20);
-	cache_object_life(object, &life);
+	cache_object_expiry(object, &life);
 	assert_int_equal(life.stale_at_s, SAMPLE_BORN_S + 10);
-	assert_int_equal(life.born_s, SAMPLE_BORN_S);
+	assert_int_equal(life.generated_s, SAMPLE_BORN_S);
 	cache_object_unref(object);
 }
 
@@ -259,7 +259,7 @@ static void a_soft_purge_makes_it_stale_now_and_never_fresher(void **state)
 static void times_that_do_not_fit_are_cut(void **state)
 {
 	struct cache_object *object = sample_object((struct cache_object_setup){
-		.life = { 100, 200, CACHE_FOREVER_S, CACHE_FOREVER_S, 0 } });
+		.expiry = { 100, 200, CACHE_FOREVER_S, CACHE_FOREVER_S, 0 } });
 
 	(void)state;
 	assert_int_equal(object->swr_s, INT32_MAX);

@@ -42,11 +42,11 @@ static void run_free(struct span run)
 
 static void same_fields(const struct http_head *a, const struct http_head *b)
 {
-	assert_int_equal(a->n_fields, b->n_fields);
-	for (uint16_t i = 0; i < a->n_fields; i++) {
-		assert_int_equal(a->fields[i].id, b->fields[i].id);
-		assert_true(span_eq(a->fields[i].name, b->fields[i].name));
-		assert_true(span_eq(a->fields[i].value, b->fields[i].value));
+	assert_int_equal(a->n_headers, b->n_headers);
+	for (uint16_t i = 0; i < a->n_headers; i++) {
+		assert_int_equal(a->headers[i].id, b->headers[i].id);
+		assert_true(span_eq(a->headers[i].name, b->headers[i].name));
+		assert_true(span_eq(a->headers[i].value, b->headers[i].value));
 	}
 }
 
@@ -93,8 +93,8 @@ static void reading_appends_to_what_the_head_has(void **state)
 
 	(void)state;
 	assert_int_equal(packed_read(run, &head), 0);
-	assert_int_equal(head.n_fields, 4);
-	assert_true(span_eq(head.fields[2].name, SPAN_LIT("A")));
+	assert_int_equal(head.n_headers, 4);
+	assert_true(span_eq(head.headers[2].name, SPAN_LIT("A")));
 	run_free(run);
 }
 
@@ -116,7 +116,7 @@ static void a_run_that_was_cut_is_refused(void **state)
 		assert_int_equal(packed_read(span_of(cut, len), &again),
 				 len == whole ? 0 : -EBADMSG);
 		free(cut);
-		arena_empty(&arena);
+		arena_reset(&arena);
 	}
 	run_free(run);
 }
@@ -173,18 +173,18 @@ static void only_what_a_parser_would_leave_is_sound(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-		struct http_field fields[2] = {
+		struct http_header fields[2] = {
 			{ SPAN_LIT("a"), SPAN_LIT("b"), HTTP_NAME_OTHER },
 			{ span_str(rows[i].name), rows[i].value, (uint16_t)rows[i].id },
 		};
-		struct http_head head = { .fields = fields, .n_fields = 2 };
+		struct http_head head = { .headers = fields, .n_headers = 2 };
 		struct span run = run_of(&head);
-		if (packed_is_sound(run) != rows[i].sound)
+		if (packed_is_valid(run) != rows[i].sound)
 			fail_msg("row %zu", i);
-		assert_false(packed_is_sound(span_first(run, run.len - 1)));
+		assert_false(packed_is_valid(span_first(run, run.len - 1)));
 		run_free(run);
 	}
-	assert_true(packed_is_sound(SPAN_NONE));
+	assert_true(packed_is_valid(SPAN_NONE));
 }
 
 static void more_fields_than_a_head_may_have_are_refused(void **state)
@@ -193,7 +193,7 @@ static void more_fields_than_a_head_may_have_are_refused(void **state)
 
 	(void)state;
 	assert_int_equal(http_head_init(&head, &arena), 0);
-	for (size_t i = 0; i < HTTP_MAX_FIELDS; i++)
+	for (size_t i = 0; i < HTTP_MAX_HEADERS; i++)
 		assert_int_equal(http_head_add_other(&head, SPAN_LIT("a"), SPAN_LIT("b")), 0);
 	struct span run = run_of(&head);
 	assert_int_equal(http_head_init(&again, &arena), 0);

@@ -41,7 +41,7 @@ static void parts_of_one_representation_are_told_from_others(void **state)
 		struct cache_part a, b;
 		assert_true(part_of(rows[i].a, &a));
 		assert_true(part_of(rows[i].b, &b));
-		if (!a.of || !b.of || (a.of == b.of) != rows[i].same)
+		if (!a.version || !b.version || (a.version == b.version) != rows[i].same)
 			fail_msg("%s", rows[i].why);
 	}
 }
@@ -54,9 +54,9 @@ static void what_names_nothing_strong_is_of_none(void **state)
 
 	(void)state;
 	assert_true(part_of(weak, &part));
-	assert_int_equal(part.of, 0);
+	assert_int_equal(part.version, 0);
 	assert_true(part_of(bare, &part));
-	assert_int_equal(part.of, 0);
+	assert_int_equal(part.version, 0);
 }
 
 static void part_needs_a_range_of_a_known_whole(void **state)

@@ -47,7 +47,7 @@ static enum purge_verdict judge(const char *url, const char *const *tags, size_t
 		.tags = hashes,
 		.n_tags = n_tags,
 	};
-	enum purge_verdict verdict = purge_judge(purges, &subject, after, &position);
+	enum purge_verdict verdict = purge_check(purges, &subject, after, &position);
 	assert_int_equal(position, purge_position(purges));
 	return verdict;
 }
@@ -83,7 +83,7 @@ static void each_kind_means_those_that_it_names(void **state)
 		enum purge_verdict verdict = judge(rows[i / 2].url, &rows[i / 2].tag,
 						   rows[i / 2].tag != NULL, number - 1);
 		enum purge_verdict wanted = soft ? PURGE_SOFT : PURGE_HARD;
-		if (verdict != (meant ? wanted : PURGE_SPARED))
+		if (verdict != (meant ? wanted : PURGE_NO_MATCH))
 			fail_msg("row %zu: %d", i / 2, (int)verdict);
 	}
 }
@@ -95,7 +95,7 @@ static void any_tag_of_several_is_enough(void **state)
 	(void)state;
 	add(PURGE_TAG, false, "c");
 	assert_int_equal(judge("http://h/", tags, 3, 0), PURGE_HARD);
-	assert_int_equal(judge("http://h/", tags, 2, 0), PURGE_SPARED);
+	assert_int_equal(judge("http://h/", tags, 2, 0), PURGE_NO_MATCH);
 }
 
 static void whose_tags_nobody_knows_may_have_any(void **state)
@@ -105,22 +105,22 @@ static void whose_tags_nobody_knows_may_have_any(void **state)
 
 	(void)state;
 	add(PURGE_URL, false, "http://h/a");
-	assert_int_equal(purge_judge(purges, &subject, 0, &position), PURGE_SPARED);
+	assert_int_equal(purge_check(purges, &subject, 0, &position), PURGE_NO_MATCH);
 	add(PURGE_TAG, true, "c");
-	assert_int_equal(purge_judge(purges, &subject, 0, &position), PURGE_SOFT);
+	assert_int_equal(purge_check(purges, &subject, 0, &position), PURGE_SOFT);
 }
 
 static void only_what_came_since_counts(void **state)
 {
 	(void)state;
 	assert_int_equal(purge_position(purges), 0);
-	assert_int_equal(judge("http://h/a", NULL, 0, 0), PURGE_SPARED);
+	assert_int_equal(judge("http://h/a", NULL, 0, 0), PURGE_NO_MATCH);
 	assert_int_equal(add(PURGE_URL, false, "http://h/a"), 1);
 	assert_int_equal(purge_position(purges), 1);
 	assert_int_equal(judge("http://h/a", NULL, 0, 0), PURGE_HARD);
-	assert_int_equal(judge("http://h/a", NULL, 0, 1), PURGE_SPARED);
+	assert_int_equal(judge("http://h/a", NULL, 0, 1), PURGE_NO_MATCH);
 	assert_int_equal(add(PURGE_URL, false, "http://h/b"), 2);
-	assert_int_equal(judge("http://h/a", NULL, 0, 1), PURGE_SPARED);
+	assert_int_equal(judge("http://h/a", NULL, 0, 1), PURGE_NO_MATCH);
 	assert_int_equal(judge("http://h/b", NULL, 0, 1), PURGE_HARD);
 }
 
@@ -134,27 +134,27 @@ static void a_hard_one_among_soft_ones_wins(void **state)
 	assert_int_equal(judge("http://h/a", NULL, 0, 0), PURGE_HARD);
 	assert_int_equal(judge("http://h/a", NULL, 0, 1), PURGE_HARD);
 	assert_int_equal(judge("http://h/a", NULL, 0, 2), PURGE_SOFT);
-	assert_int_equal(judge("http://h/a", NULL, 0, 3), PURGE_SPARED);
+	assert_int_equal(judge("http://h/a", NULL, 0, 3), PURGE_NO_MATCH);
 }
 
 /* Who is older than the log reaches is asked about, not thrown away. */
 static void who_is_older_than_the_log_is_doubted(void **state)
 {
 	(void)state;
-	for (size_t i = 0; i < PURGE_KEPT; i++)
+	for (size_t i = 0; i < PURGE_LOG_SIZE; i++)
 		add(PURGE_URL, false, "http://h/other");
-	assert_int_equal(judge("http://h/a", NULL, 0, 0), PURGE_SPARED); /* all are there */
+	assert_int_equal(judge("http://h/a", NULL, 0, 0), PURGE_NO_MATCH); /* all are there */
 	add(PURGE_URL, false, "http://h/other");
-	assert_int_equal(judge("http://h/a", NULL, 0, 0), PURGE_DOUBT);
-	assert_int_equal(judge("http://h/a", NULL, 0, 1), PURGE_SPARED);
+	assert_int_equal(judge("http://h/a", NULL, 0, 0), PURGE_REVALIDATE);
+	assert_int_equal(judge("http://h/a", NULL, 0, 1), PURGE_NO_MATCH);
 	assert_int_equal(judge("http://h/other", NULL, 0, 0), PURGE_HARD); /* it is known */
-	for (size_t i = 0; i < 3 * PURGE_KEPT; i++)
+	for (size_t i = 0; i < 3 * PURGE_LOG_SIZE; i++)
 		add(PURGE_URL, true, "http://h/more");
-	assert_int_equal(judge("http://h/other", NULL, 0, PURGE_KEPT), PURGE_DOUBT);
-	assert_int_equal(judge("http://h/a", NULL, 0, purge_position(purges) - PURGE_KEPT),
-			 PURGE_SPARED);
-	assert_int_equal(judge("http://h/a", NULL, 0, purge_position(purges) - PURGE_KEPT - 1),
-			 PURGE_DOUBT);
+	assert_int_equal(judge("http://h/other", NULL, 0, PURGE_LOG_SIZE), PURGE_REVALIDATE);
+	assert_int_equal(judge("http://h/a", NULL, 0, purge_position(purges) - PURGE_LOG_SIZE),
+			 PURGE_NO_MATCH);
+	assert_int_equal(judge("http://h/a", NULL, 0, purge_position(purges) - PURGE_LOG_SIZE - 1),
+			 PURGE_REVALIDATE);
 }
 
 static void the_oldest_that_is_kept_still_counts(void **state)
@@ -162,11 +162,11 @@ static void the_oldest_that_is_kept_still_counts(void **state)
 	uint64_t number = add(PURGE_PREFIX, false, "http://h/");
 
 	(void)state;
-	for (size_t i = 1; i < PURGE_KEPT; i++)
+	for (size_t i = 1; i < PURGE_LOG_SIZE; i++)
 		add(PURGE_TAG, false, "t");
 	assert_int_equal(judge("http://h/a", NULL, 0, number - 1), PURGE_HARD);
 	add(PURGE_TAG, false, "t");
-	assert_int_equal(judge("http://h/a", NULL, 0, number - 1), PURGE_DOUBT);
+	assert_int_equal(judge("http://h/a", NULL, 0, number - 1), PURGE_REVALIDATE);
 }
 
 static void numbers_of_another_life_may_have_gaps(void **state)
@@ -182,16 +182,16 @@ static void numbers_of_another_life_may_have_gaps(void **state)
 	assert_int_equal(purge_position(purges), 2000);
 	assert_int_equal(judge("http://h/b", NULL, 0, 0), PURGE_HARD);
 	assert_int_equal(judge("http://h/b", NULL, 0, 999), PURGE_HARD);
-	assert_int_equal(judge("http://h/b", NULL, 0, 1000), PURGE_SPARED);
+	assert_int_equal(judge("http://h/b", NULL, 0, 1000), PURGE_NO_MATCH);
 	assert_int_equal(judge("http://h/a", NULL, 0, 1500), PURGE_HARD);
-	assert_int_equal(judge("http://h/a", NULL, 0, 2000), PURGE_SPARED);
+	assert_int_equal(judge("http://h/a", NULL, 0, 2000), PURGE_NO_MATCH);
 	assert_int_equal(add(PURGE_URL, false, "http://h/c"), 2001);
 }
 
 static void note(struct buf *out, const struct purge *purge, uint64_t number)
 {
 	buf_printf(out, "%llu:%d%d%.*s ", (unsigned long long)number, (int)purge->kind,
-		   (int)purge->how, SPAN_FMT(purge->text));
+		   (int)purge->mode, SPAN_FMT(purge->text));
 }
 
 static void all_that_is_kept_can_be_read_in_order(void **state)
@@ -207,10 +207,10 @@ static void all_that_is_kept_can_be_read_in_order(void **state)
 	add(PURGE_ALL, false, "");
 	assert_int_equal(purge_each(purges, note, &out), 4);
 	assert_string_equal(buf_text(&out), "1:00u 2:11p 3:21t 4:30 ");
-	for (size_t i = 0; i < PURGE_KEPT; i++)
+	for (size_t i = 0; i < PURGE_LOG_SIZE; i++)
 		add(PURGE_URL, false, "v");
-	buf_empty(&out);
-	assert_int_equal(purge_each(purges, note, &out), PURGE_KEPT);
+	buf_reset(&out);
+	assert_int_equal(purge_each(purges, note, &out), PURGE_LOG_SIZE);
 	assert_true(span_starts(buf_span(&out), SPAN_LIT("5:00v 6:00v ")));
 	buf_fini(&out);
 }

@@ -98,7 +98,7 @@ static enum purge_verdict judge(const struct stage *stage, const char *url, uint
 					       .url_hash = purge_url_hash(span_str(url)) };
 	uint64_t position;
 
-	return purge_judge(stage->log, &subject, after, &position);
+	return purge_check(stage->log, &subject, after, &position);
 }
 
 static void purges_are_there_in_the_next_life(void **state)
@@ -116,9 +116,9 @@ static void purges_are_there_in_the_next_life(void **state)
 		stage_open(&stage);
 		assert_int_equal(purge_position(stage.log), second);
 		assert_int_equal(judge(&stage, "https://a/b", begun), PURGE_HARD);
-		assert_int_equal(judge(&stage, "https://a/b", first), PURGE_SPARED);
+		assert_int_equal(judge(&stage, "https://a/b", first), PURGE_NO_MATCH);
 		assert_int_equal(judge(&stage, "https://a/cd", first), PURGE_SOFT);
-		assert_int_equal(judge(&stage, "https://a/d", begun), PURGE_SPARED);
+		assert_int_equal(judge(&stage, "https://a/d", begun), PURGE_NO_MATCH);
 	}
 	assert_true(add(&stage, PURGE_ALL, false, "") > second);
 	stage_end(&stage);
@@ -131,7 +131,7 @@ static void what_is_older_than_the_file_is_doubted(void **state)
 	(void)state;
 	stage_begin(&stage);
 	uint64_t before = purge_position(stage.log) - 1;
-	assert_int_equal(judge(&stage, "https://a/b", before), PURGE_DOUBT);
+	assert_int_equal(judge(&stage, "https://a/b", before), PURGE_REVALIDATE);
 	stage_end(&stage);
 }
 
@@ -152,7 +152,7 @@ static void file_that_is_garbage_is_begun_anew(void **state)
 		assert_int_equal(purge_file_open(stage.path, NOW_S + 10, &stage.file, &stage.log),
 				 0);
 		assert_true(purge_position(stage.log) > last);
-		assert_int_equal(judge(&stage, "https://a/z", last), PURGE_DOUBT);
+		assert_int_equal(judge(&stage, "https://a/z", last), PURGE_REVALIDATE);
 		stage_end(&stage);
 	}
 }
@@ -195,16 +195,16 @@ static void file_does_not_grow_for_ever(void **state)
 	stage_begin(&stage);
 	assert_int_equal(stat(stage.path, &st), 0);
 	one = st.st_size;
-	for (size_t i = 0; i < 3 * (size_t)PURGE_KEPT; i++)
+	for (size_t i = 0; i < 3 * (size_t)PURGE_LOG_SIZE; i++)
 		last = add(&stage, PURGE_TAG, false, "");
 	assert_int_equal(settle(&stage), 0);
 	assert_int_equal(stat(stage.path, &st), 0);
-	assert_true(st.st_size <= one * (2 * PURGE_KEPT + 1));
+	assert_true(st.st_size <= one * (2 * PURGE_LOG_SIZE + 1));
 	stage_close(&stage);
 	stage_open(&stage);
 	assert_int_equal(purge_position(stage.log), last);
-	assert_int_equal(judge(&stage, "https://a/b", last - 1), PURGE_SPARED);
-	assert_int_equal(judge(&stage, "https://a/b", last - 2 * PURGE_KEPT), PURGE_DOUBT);
+	assert_int_equal(judge(&stage, "https://a/b", last - 1), PURGE_NO_MATCH);
+	assert_int_equal(judge(&stage, "https://a/b", last - 2 * PURGE_LOG_SIZE), PURGE_REVALIDATE);
 	stage_end(&stage);
 }
 
@@ -221,17 +221,17 @@ static void what_sources_were_heard_of_is_known_in_the_next_life(void **state)
 	(void)state;
 	stage_begin(&stage);
 	for (uint64_t number = 1; number <= 3; number++)
-		assert_int_equal(purge_file_hear(stage.file, stage.log, SPAN_LIT("cms"), number),
+		assert_int_equal(purge_file_update_source(stage.file, stage.log, SPAN_LIT("cms"), number),
 				 0);
-	assert_int_equal(purge_file_hear(stage.file, stage.log, SPAN_LIT("shop"), 70), 0);
-	assert_int_equal(purge_file_hear(stage.file, stage.log, SPAN_NONE, 1), -EINVAL);
+	assert_int_equal(purge_file_update_source(stage.file, stage.log, SPAN_LIT("shop"), 70), 0);
+	assert_int_equal(purge_file_update_source(stage.file, stage.log, SPAN_NONE, 1), -EINVAL);
 	for (int life = 0; life < 2; life++) {
 		stage_close(&stage);
 		stage_open(&stage);
 		assert_int_equal(heard(&stage, "cms"), 3);
 		assert_int_equal(heard(&stage, "shop"), 70);
 		assert_int_equal(heard(&stage, "other"), 0);
-		for (size_t i = 0; i < 2 * (size_t)PURGE_KEPT; i++)
+		for (size_t i = 0; i < 2 * (size_t)PURGE_LOG_SIZE; i++)
 			add(&stage, PURGE_TAG, false, "");
 	}
 	stage_end(&stage);
@@ -271,11 +271,11 @@ static void disk_without_room_forgets_no_purge(void **state)
 		assert_int_equal(purge_file_open(stage.path, NOW_S + 10, &stage.file, &stage.log),
 				 0);
 		assert_int_equal(judge(&stage, "https://a/b", begun),
-				 recovers ? PURGE_HARD : PURGE_DOUBT);
+				 recovers ? PURGE_HARD : PURGE_REVALIDATE);
 		assert_int_equal(judge(&stage, "https://a/c", begun),
-				 recovers ? PURGE_HARD : PURGE_DOUBT);
+				 recovers ? PURGE_HARD : PURGE_REVALIDATE);
 		assert_int_equal(judge(&stage, "https://a/z", last),
-				 recovers ? PURGE_SPARED : PURGE_DOUBT);
+				 recovers ? PURGE_NO_MATCH : PURGE_REVALIDATE);
 		stage_end(&stage);
 	}
 }

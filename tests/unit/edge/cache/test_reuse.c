@@ -18,39 +18,39 @@ static void stored_ones_are_reused_as_the_clauses_say(void **state)
 	} rows[] = {
 		/* clang-format off */
 		{ "9111 4.2", "max-age=10", "", 9, 0, REUSE_FRESH, true },
-		{ "9111 4.2 at its lifetime", "max-age=10", "", 10, 0, REUSE_ASK, false },
-		{ "9111 5.2.2.4", "max-age=10, no-cache", "", 1, 0, REUSE_ASK, false },
+		{ "9111 4.2 at its lifetime", "max-age=10", "", 10, 0, REUSE_REVALIDATE, false },
+		{ "9111 5.2.2.4", "max-age=10, no-cache", "", 1, 0, REUSE_REVALIDATE, false },
 		{ "9111 5.2.2.4 of a field", "max-age=10, no-cache=\"x\"", "", 1, 0, REUSE_FRESH, true },
-		{ "9111 5.2.1.4", "max-age=10", "no-cache", 1, 0, REUSE_ASK, false },
+		{ "9111 5.2.1.4", "max-age=10", "no-cache", 1, 0, REUSE_REVALIDATE, false },
 		{ "9111 5.2.1 without a say", "max-age=10", NULL, 9, 0, REUSE_FRESH, true },
 		{ "9111 5.2.1.1", "max-age=10", "max-age=5", 4, 0, REUSE_FRESH, true },
-		{ "9111 5.2.1.1", "max-age=10", "max-age=5", 5, 0, REUSE_ASK, true },
-		{ "9111 5.2.1.1 not longer", "max-age=10", "max-age=50", 10, 0, REUSE_ASK, false },
+		{ "9111 5.2.1.1", "max-age=10", "max-age=5", 5, 0, REUSE_REVALIDATE, true },
+		{ "9111 5.2.1.1 not longer", "max-age=10", "max-age=50", 10, 0, REUSE_REVALIDATE, false },
 		{ "9111 5.2.1.3", "max-age=10", "min-fresh=3", 6, 0, REUSE_FRESH, true },
-		{ "9111 5.2.1.3", "max-age=10", "min-fresh=3", 7, 0, REUSE_ASK, true },
+		{ "9111 5.2.1.3", "max-age=10", "min-fresh=3", 7, 0, REUSE_REVALIDATE, true },
 		{ "9111 5.2.1.2", "max-age=10", "max-stale=5", 14, 0, REUSE_FRESH, false },
-		{ "9111 5.2.1.2", "max-age=10", "max-stale=5", 15, 0, REUSE_ASK, false },
+		{ "9111 5.2.1.2", "max-age=10", "max-stale=5", 15, 0, REUSE_REVALIDATE, false },
 		{ "9111 5.2.1.2 however stale", "max-age=10", "max-stale", 1000000, 0, REUSE_FRESH, false },
 		{ "9111 5.2.1.1 beside it", "max-age=10", "max-age=20, max-stale=15", 19, 0, REUSE_FRESH, false },
-		{ "9111 5.2.1.1 beside it", "max-age=10", "max-age=20, max-stale=15", 20, 0, REUSE_ASK, false },
-		{ "9111 5.2.1.1 beside it", "max-age=10", "max-age=5, max-stale", 6, 0, REUSE_ASK, true },
-		{ "9111 5.2.1.3 beside it", "max-age=10", "min-fresh=3, max-stale", 7, 0, REUSE_ASK, true },
-		{ "9111 5.2.2.2 before it", "max-age=10, must-revalidate", "max-stale", 11, 60, REUSE_ASK, false },
-		{ "9111 5.2.2.10 before it", "s-maxage=10", "max-stale", 11, 60, REUSE_ASK, false },
+		{ "9111 5.2.1.1 beside it", "max-age=10", "max-age=20, max-stale=15", 20, 0, REUSE_REVALIDATE, false },
+		{ "9111 5.2.1.1 beside it", "max-age=10", "max-age=5, max-stale", 6, 0, REUSE_REVALIDATE, true },
+		{ "9111 5.2.1.3 beside it", "max-age=10", "min-fresh=3, max-stale", 7, 0, REUSE_REVALIDATE, true },
+		{ "9111 5.2.2.2 before it", "max-age=10, must-revalidate", "max-stale", 11, 60, REUSE_REVALIDATE, false },
+		{ "9111 5.2.2.10 before it", "s-maxage=10", "max-stale", 11, 60, REUSE_REVALIDATE, false },
 		{ "5861 3", "max-age=10, stale-while-revalidate=5", "", 14, 0, REUSE_STALE, false },
-		{ "5861 3", "max-age=10, stale-while-revalidate=5", "", 15, 0, REUSE_ASK, false },
-		{ "5861 3 not for who wants it fresh", "max-age=10, stale-while-revalidate=5", "max-age=3", 11, 0, REUSE_ASK, false },
-		{ "5861 3 its word before ours", "max-age=10, stale-while-revalidate=0", "", 11, 60, REUSE_ASK, true },
-		{ "5861 4", "max-age=10, stale-if-error=5", "", 14, 0, REUSE_ASK, true },
-		{ "5861 4", "max-age=10, stale-if-error=5", "", 15, 0, REUSE_ASK, false },
-		{ "5861 4 of the request", "max-age=10", "stale-if-error=5", 14, 0, REUSE_ASK, true },
-		{ "never fresh", "", "max-stale", 0, 0, REUSE_ASK, false },
-		{ "never fresh", "max-age=0", "max-stale, stale-if-error=60", 1, 0, REUSE_ASK, false },
-		{ "never fresh, origin allows", "max-age=0, stale-if-error=5", "", 4, 0, REUSE_ASK, true },
-		{ "never fresh, origin allows", "max-age=0, stale-if-error=5", "stale-if-error=60", 5, 0, REUSE_ASK, false },
+		{ "5861 3", "max-age=10, stale-while-revalidate=5", "", 15, 0, REUSE_REVALIDATE, false },
+		{ "5861 3 not for who wants it fresh", "max-age=10, stale-while-revalidate=5", "max-age=3", 11, 0, REUSE_REVALIDATE, false },
+		{ "5861 3 its word before ours", "max-age=10, stale-while-revalidate=0", "", 11, 60, REUSE_REVALIDATE, true },
+		{ "5861 4", "max-age=10, stale-if-error=5", "", 14, 0, REUSE_REVALIDATE, true },
+		{ "5861 4", "max-age=10, stale-if-error=5", "", 15, 0, REUSE_REVALIDATE, false },
+		{ "5861 4 of the request", "max-age=10", "stale-if-error=5", 14, 0, REUSE_REVALIDATE, true },
+		{ "never fresh", "", "max-stale", 0, 0, REUSE_REVALIDATE, false },
+		{ "never fresh", "max-age=0", "max-stale, stale-if-error=60", 1, 0, REUSE_REVALIDATE, false },
+		{ "never fresh, origin allows", "max-age=0, stale-if-error=5", "", 4, 0, REUSE_REVALIDATE, true },
+		{ "never fresh, origin allows", "max-age=0, stale-if-error=5", "stale-if-error=60", 5, 0, REUSE_REVALIDATE, false },
 		{ "never fresh, origin allows", "max-age=0, stale-while-revalidate=5", "", 4, 0, REUSE_STALE, false },
 		{ "grace", "max-age=10", "", 69, 60, REUSE_STALE, true },
-		{ "grace", "max-age=10", "", 70, 60, REUSE_ASK, false },
+		{ "grace", "max-age=10", "", 70, 60, REUSE_REVALIDATE, false },
 		/* clang-format on */
 	};
 	const struct freshness_heuristic none = { .percent = 0 };
@@ -66,12 +66,12 @@ static void stored_ones_are_reused_as_the_clauses_say(void **state)
 		cache_control_read(&request, span_str(rows[i].request ?: ""));
 		fresh.date_s = CAME_AT_S;
 		const struct reuse_grace grace = { rows[i].grace_s, rows[i].grace_s };
-		struct reuse_life life;
-		reuse_life_make(&fresh, freshness_lifetime_s(&fresh, &none, &source), &grace,
+		struct reuse_expiry life;
+		reuse_expiry_init(&fresh, freshness_lifetime_s(&fresh, &none, &source), &grace,
 				CAME_AT_S, CAME_AT_S, &life);
 		int64_t now_s = CAME_AT_S + rows[i].age_s;
 		const struct cache_control *say = rows[i].request ? &request : NULL;
-		enum reuse reuse = reuse_judge(&life, now_s, say);
+		enum reuse reuse = reuse_check(&life, now_s, say);
 		bool after_failure = reuse_after_failure(&life, now_s, say);
 		if (reuse != rows[i].reuse || after_failure != rows[i].after_failure)
 			fail_msg("%s, row %zu: %d, %d", rows[i].clause, i, (int)reuse,
@@ -101,14 +101,14 @@ static void a_life_begins_before_the_response_came(void **state)
 		struct freshness fresh = { .status = 200,
 					   .date_s = CAME_AT_S + rows[i].date_s,
 					   .age_s = rows[i].age_s };
-		struct reuse_life life;
+		struct reuse_expiry life;
 		cache_control_init(&fresh.control);
-		reuse_life_make(&fresh, 60, &none, CAME_AT_S + rows[i].asked_at_s, CAME_AT_S,
+		reuse_expiry_init(&fresh, 60, &none, CAME_AT_S + rows[i].asked_at_s, CAME_AT_S,
 				&life);
-		if (life.born_s - CAME_AT_S != rows[i].born_s ||
-		    life.stale_at_s != life.born_s + 60)
+		if (life.generated_s - CAME_AT_S != rows[i].born_s ||
+		    life.stale_at_s != life.generated_s + 60)
 			fail_msg("%s, row %zu: %lld", rows[i].clause, i,
-				 (long long)(life.born_s - CAME_AT_S));
+				 (long long)(life.generated_s - CAME_AT_S));
 		assert_int_equal(reuse_age_s(&life, CAME_AT_S), -rows[i].born_s);
 		assert_int_equal(reuse_age_s(&life, CAME_AT_S - 1000), 0);
 	}
@@ -133,7 +133,7 @@ static void pragma_counts_where_cache_control_is_silent(void **state)
 		struct http_head head = head_of_lines(&arena, rows[i].lines, 2);
 		struct cache_control control;
 		reuse_read_request(&head, &control);
-		assert_int_equal(cache_control_says(&control, CACHE_NO_CACHE), rows[i].no_cache);
+		assert_int_equal(cache_control_has(&control, CACHE_NO_CACHE), rows[i].no_cache);
 	}
 	arena_fini(&arena);
 }
@@ -158,11 +158,11 @@ static void an_unmarked_record_without_a_lifetime_loses_the_default_grace(void *
 	arena_init(&arena, 65536);
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		struct http_head head = head_of_lines(&arena, &rows[i].line, 1);
-		struct reuse_life life = { .born_s = CAME_AT_S,
+		struct reuse_expiry life = { .generated_s = CAME_AT_S,
 					   .stale_at_s = CAME_AT_S + rows[i].lifetime_s,
 					   .sie_s = 3600,
-					   .says = rows[i].says };
-		reuse_life_restore(&life, &head, rows[i].configured);
+					   .flags = rows[i].says };
+		reuse_expiry_restore(&life, &head, rows[i].configured);
 		assert_int_equal(reuse_after_failure(&life, CAME_AT_S + 10, NULL),
 				 rows[i].after_failure);
 		assert_int_equal(reuse_is_shareable(&life), rows[i].lifetime_s > 0);

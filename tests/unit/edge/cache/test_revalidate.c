@@ -32,13 +32,13 @@ static void fields_of_a_304_take_their_places(void **state)
 		struct http_head wanted = head_of_lines(&arena, rows[i].wanted, 4);
 		stored.status = 203;
 		news.status = 304;
-		assert_int_equal(freshen_head(&stored, &news, &arena, &head), 0);
+		assert_int_equal(revalidate_merge(&stored, &news, &arena, &head), 0);
 		assert_int_equal(head.status, 203);
-		if (head.n_fields != wanted.n_fields)
-			fail_msg("%s: %u fields", rows[i].clause, head.n_fields);
-		for (uint16_t n = 0; n < wanted.n_fields; n++) {
-			assert_true(span_eq(head.fields[n].name, wanted.fields[n].name));
-			assert_true(span_eq(head.fields[n].value, wanted.fields[n].value));
+		if (head.n_headers != wanted.n_headers)
+			fail_msg("%s: %u fields", rows[i].clause, head.n_headers);
+		for (uint16_t n = 0; n < wanted.n_headers; n++) {
+			assert_true(span_eq(head.headers[n].name, wanted.headers[n].name));
+			assert_true(span_eq(head.headers[n].value, wanted.headers[n].value));
 		}
 		arena_fini(&arena);
 	}
@@ -61,7 +61,7 @@ static void another_strong_tag_is_of_something_else(void **state)
 		arena_init(&arena, 65536);
 		struct http_head stored = head_of_lines(&arena, &rows[i].stored, 1);
 		struct http_head news = head_of_lines(&arena, &rows[i].news, 1);
-		assert_int_equal(freshen_is_of(&news, &stored), rows[i].is_of);
+		assert_int_equal(revalidate_matches(&news, &stored), rows[i].is_of);
 		arena_fini(&arena);
 	}
 }
@@ -91,12 +91,12 @@ static void part_is_asked_about_by_what_tells_every_change(void **state)
 		struct http_head wanted = head_of_lines(&arena, rows[i].wanted, 3);
 		stored.status = rows[i].status;
 		assert_int_equal(http_head_init(&request, &arena), 0);
-		assert_int_equal(freshen_ask(&stored, &request), 0);
-		if (request.n_fields != wanted.n_fields)
-			fail_msg("%s: %u fields", rows[i].why, request.n_fields);
-		for (uint16_t n = 0; n < wanted.n_fields; n++) {
-			assert_int_equal(request.fields[n].id, wanted.fields[n].id);
-			assert_true(span_eq(request.fields[n].value, wanted.fields[n].value));
+		assert_int_equal(revalidate_add_conditions(&stored, &request), 0);
+		if (request.n_headers != wanted.n_headers)
+			fail_msg("%s: %u fields", rows[i].why, request.n_headers);
+		for (uint16_t n = 0; n < wanted.n_headers; n++) {
+			assert_int_equal(request.headers[n].id, wanted.headers[n].id);
+			assert_true(span_eq(request.headers[n].value, wanted.headers[n].value));
 		}
 		arena_fini(&arena);
 	}
@@ -124,7 +124,7 @@ static void another_tag_or_date_is_of_another_representation(void **state)
 		arena_init(&arena, 65536);
 		struct http_head stored = head_of_lines(&arena, rows[i].stored, 3);
 		struct http_head news = head_of_lines(&arena, rows[i].news, 3);
-		assert_int_equal(freshen_is_of_other(&news, &stored), rows[i].other);
+		assert_int_equal(revalidate_part_differs(&news, &stored), rows[i].other);
 		arena_fini(&arena);
 	}
 }

@@ -44,7 +44,7 @@ static struct cache_rules *rules_of(const struct cache_rules_conf *conf)
 
 /* A GET now, answered at once. */
 static enum storable judge(const struct cache_rules_conf *conf, uint16_t status,
-			   const char *const *lines, struct reuse_life *ret_life)
+			   const char *const *lines, struct reuse_expiry *ret_life)
 {
 	struct cache_rules *rules = rules_of(conf);
 	struct http_head request = { .method = HTTP_METHOD_GET };
@@ -52,7 +52,7 @@ static enum storable judge(const struct cache_rules_conf *conf, uint16_t status,
 
 	response.status = status;
 	enum storable verdict =
-		cache_rules_judge(rules, &request, &response, NOW_S, NOW_S, ret_life);
+		cache_rules_evaluate(rules, &request, &response, NOW_S, NOW_S, ret_life);
 	cache_rules_free(rules);
 	return verdict;
 }
@@ -82,12 +82,12 @@ static void who_said_nothing_lives_as_long_as_his_status_says(void **state)
 		{ 200, { "Cache-Control: max-age=7" }, STORABLE, 7 },
 		{ 200, { "Cache-Control: s-maxage=8, max-age=7" }, STORABLE, 8 },
 		{ 200, { "Expires: Sun, 06 Nov 1994 08:49:46 GMT" }, STORABLE, 9 },
-		{ 200, { "Cache-Control: max-age=0" }, STORABLE_NOT_SAID, 0 },
+		{ 200, { "Cache-Control: max-age=0" }, STORABLE_NOT_ALLOWED, 0 },
 		{ 200, { "Cache-Control: max-age=0", "ETag: \"a\"" }, STORABLE, 0 },
 		{ 200, { "Cache-Control: no-store" }, STORABLE_NOT_NO_STORE, 60 },
 		{ 200, { "Cache-Control: private" }, STORABLE_NOT_PRIVATE, 60 },
 		{ 200, { "Last-Modified: Sat, 06 Nov 1993 08:49:37 GMT" }, STORABLE, 60 },
-		{ 404, { NULL }, STORABLE_NOT_SAID, 0 },
+		{ 404, { NULL }, STORABLE_NOT_ALLOWED, 0 },
 		{ 404, { "ETag: \"a\"" }, STORABLE, 0 },
 		{ 403, { NULL }, STORABLE, 5 },
 		{ 302, { NULL }, STORABLE, 1 },
@@ -99,12 +99,12 @@ static void who_said_nothing_lives_as_long_as_his_status_says(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-		struct reuse_life life;
+		struct reuse_expiry life;
 		enum storable verdict = judge(&conf, rows[i].status, rows[i].lines, &life);
 		if (verdict != rows[i].verdict ||
-		    life.stale_at_s - life.born_s != rows[i].lifetime_s)
+		    life.stale_at_s - life.generated_s != rows[i].lifetime_s)
 			fail_msg("row %zu: %d, %lld", i, (int)verdict,
-				 (long long)(life.stale_at_s - life.born_s));
+				 (long long)(life.stale_at_s - life.generated_s));
 	}
 }
 
@@ -124,8 +124,8 @@ static void without_a_word_a_guess_within_bounds(void **state)
 		{ 0, 86400000, 200, "Last-Modified: Sun, 06 Nov 1994 08:32:57 GMT", 0, STORABLE },
 		{ 10, 86400000, 200, "Last-Modified: Mon, 07 Nov 1994 08:32:57 GMT", 0, STORABLE },
 		{ 10, 86400000, 200, "ETag: \"a\"", 0, STORABLE },
-		{ 10, 86400000, 200, NULL, 0, STORABLE_NOT_SAID },
-		{ 10, 86400000, 302, "Last-Modified: Sun, 06 Nov 1994 08:32:57 GMT", 0, STORABLE_NOT_SAID },
+		{ 10, 86400000, 200, NULL, 0, STORABLE_NOT_ALLOWED },
+		{ 10, 86400000, 302, "Last-Modified: Sun, 06 Nov 1994 08:32:57 GMT", 0, STORABLE_NOT_ALLOWED },
 		/* clang-format on */
 	};
 
@@ -135,12 +135,12 @@ static void without_a_word_a_guess_within_bounds(void **state)
 						       .heuristic_pct_set = true,
 						       .heuristic_max_ms = rows[i].max_ms };
 		const char *const lines[LINES] = { rows[i].line };
-		struct reuse_life life;
+		struct reuse_expiry life;
 		enum storable verdict = judge(&conf, rows[i].status, lines, &life);
 		if (verdict != rows[i].verdict ||
-		    life.stale_at_s - life.born_s != rows[i].lifetime_s)
+		    life.stale_at_s - life.generated_s != rows[i].lifetime_s)
 			fail_msg("row %zu: %d, %lld", i, (int)verdict,
-				 (long long)(life.stale_at_s - life.born_s));
+				 (long long)(life.stale_at_s - life.generated_s));
 	}
 }
 
@@ -163,7 +163,7 @@ static void grace_is_for_who_says_neither_yes_nor_no(void **state)
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		const char *const lines[LINES] = { rows[i].line };
-		struct reuse_life life;
+		struct reuse_expiry life;
 		assert_int_equal(judge(&conf, 200, lines, &life), STORABLE);
 		assert_int_equal(life.swr_s, rows[i].swr_s);
 		assert_int_equal(life.sie_s, rows[i].sie_s);
@@ -186,12 +186,12 @@ static void what_is_ignored_has_no_say(void **state)
 		{ "Cache-Control", 200, { "Cache-Control: max-age=7", "Expires: Sun, 06 Nov 1994 08:49:46 GMT" }, STORABLE, 9, 0 },
 		{ "cache-control", 200, { "Cache-Control: private, no-store", "ETag: \"a\"" }, STORABLE, 0, 0 },
 		{ "Expires", 200, { "Cache-Control: max-age=7", "Expires: 0" }, STORABLE, 7, 0 },
-		{ "Expires", 200, { "Expires: Sun, 06 Nov 1994 08:49:46 GMT" }, STORABLE_NOT_SAID, 0, 0 },
+		{ "Expires", 200, { "Expires: Sun, 06 Nov 1994 08:49:46 GMT" }, STORABLE_NOT_ALLOWED, 0, 0 },
 		{ "Age", 200, { "Cache-Control: max-age=7", "Age: 5" }, STORABLE, 7, 0 },
 		{ "X-Other", 200, { "Cache-Control: max-age=7", "Age: 5" }, STORABLE, 7, 5 },
 		{ "Vary", 200, { "Cache-Control: max-age=7", "Vary: *" }, STORABLE, 7, 0 },
 		{ "X-Other", 200, { "Cache-Control: max-age=7", "Vary: *" }, STORABLE_NOT_VARY, 7, 0 },
-		{ "Vary", 302, { "Vary: *", "ETag: \"a\"" }, STORABLE_NOT_SAID, 0, 0 }, /* the rest of the verdict stands */
+		{ "Vary", 302, { "Vary: *", "ETag: \"a\"" }, STORABLE_NOT_ALLOWED, 0, 0 }, /* the rest of the verdict stands */
 		/* clang-format on */
 	};
 
@@ -199,12 +199,12 @@ static void what_is_ignored_has_no_say(void **state)
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		const char *ignore[] = { rows[i].ignore };
 		const struct cache_rules_conf conf = { .ignore = ignore, .n_ignore = 1 };
-		struct reuse_life life;
+		struct reuse_expiry life;
 		enum storable verdict = judge(&conf, rows[i].status, rows[i].lines, &life);
-		if (verdict != rows[i].verdict || NOW_S - life.born_s != rows[i].age_s ||
-		    life.stale_at_s - life.born_s != rows[i].lifetime_s)
+		if (verdict != rows[i].verdict || NOW_S - life.generated_s != rows[i].age_s ||
+		    life.stale_at_s - life.generated_s != rows[i].lifetime_s)
 			fail_msg("row %zu: %d, %lld", i, (int)verdict,
-				 (long long)(life.stale_at_s - life.born_s));
+				 (long long)(life.stale_at_s - life.generated_s));
 	}
 }
 
@@ -239,12 +239,12 @@ static void the_first_targeted_field_that_is_sound_says_it_all(void **state)
 		const struct cache_rules_conf conf = { .targets_set = rows[i].set,
 						       .targets = ours,
 						       .n_targets = rows[i].n };
-		struct reuse_life life;
+		struct reuse_expiry life;
 		enum storable verdict = judge(&conf, 200, rows[i].lines, &life);
 		if (verdict != rows[i].verdict ||
-		    life.stale_at_s - life.born_s != rows[i].lifetime_s)
+		    life.stale_at_s - life.generated_s != rows[i].lifetime_s)
 			fail_msg("row %zu: %d, %lld", i, (int)verdict,
-				 (long long)(life.stale_at_s - life.born_s));
+				 (long long)(life.stale_at_s - life.generated_s));
 	}
 }
 
@@ -272,7 +272,7 @@ static void a_cookie_is_one_clients_unless_the_origin_says_else(void **state)
 						       .valid = valid,
 						       .n_valid = 1 };
 		const char *lines[LINES] = { rows[i].said, "Set-Cookie: a=1" };
-		struct reuse_life life;
+		struct reuse_expiry life;
 		assert_int_equal(judge(&conf, 200, lines, &life), rows[i].verdict);
 		lines[1] = NULL;
 		assert_int_equal(judge(&conf, 200, lines, &life), STORABLE);
@@ -308,12 +308,12 @@ static void what_is_not_to_be_stored_is_taken_out(void **state)
 		struct buf text;
 		buf_init(&text, 1024);
 		assert_int_equal(cache_rules_strip(rules, &response, &arena, &stripped), 0);
-		for (uint16_t f = 0; f < response.n_fields; f++)
-			buf_printf(&text, "%.*s ", SPAN_FMT(response.fields[f].name));
+		for (uint16_t f = 0; f < response.n_headers; f++)
+			buf_printf(&text, "%.*s ", SPAN_FMT(response.headers[f].name));
 		assert_string_equal(buf_text(&text), rows[i].kept);
-		buf_empty(&text);
-		for (uint16_t f = 0; f < stripped.own.n_fields; f++)
-			buf_printf(&text, "%.*s ", SPAN_FMT(stripped.own.fields[f].name));
+		buf_reset(&text);
+		for (uint16_t f = 0; f < stripped.unshared.n_headers; f++)
+			buf_printf(&text, "%.*s ", SPAN_FMT(stripped.unshared.headers[f].name));
 		assert_string_equal(buf_text(&text), rows[i].own);
 		buf_fini(&text);
 		cache_rules_free(rules);

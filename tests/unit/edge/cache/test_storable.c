@@ -26,7 +26,7 @@ static void only_what_the_clauses_allow_is_stored(void **state)
 		{ "3 final", HTTP_METHOD_GET, { NULL }, 103, { "Cache-Control: max-age=1" }, STORABLE_NOT_STATUS },
 		{ "3.3 a part", HTTP_METHOD_GET, { NULL }, 206, { "Cache-Control: max-age=1" }, STORABLE_NOT_STATUS },
 		{ "3 what another stored response is", HTTP_METHOD_GET, { NULL }, 304, { "Cache-Control: max-age=1" }, STORABLE_NOT_STATUS },
-		{ "3 no status that allows a guess", HTTP_METHOD_GET, { NULL }, 302, { NULL }, STORABLE_NOT_SAID },
+		{ "3 no status that allows a guess", HTTP_METHOD_GET, { NULL }, 302, { NULL }, STORABLE_NOT_ALLOWED },
 		{ "3 max-age says so", HTTP_METHOD_GET, { NULL }, 302, { "Cache-Control: max-age=1" }, STORABLE },
 		{ "3 s-maxage says so", HTTP_METHOD_GET, { NULL }, 302, { "Cache-Control: s-maxage=1" }, STORABLE },
 		{ "3 Expires says so", HTTP_METHOD_GET, { NULL }, 302, { "Expires: 0" }, STORABLE },
@@ -36,7 +36,7 @@ static void only_what_the_clauses_allow_is_stored(void **state)
 		{ "5.2.2.3 understood", HTTP_METHOD_GET, { NULL }, 200, { "Cache-Control: max-age=1, must-understand, no-store" }, STORABLE },
 		{ "5.2.2.5", HTTP_METHOD_GET, { NULL }, 200, { "Cache-Control: max-age=1, no-store" }, STORABLE_NOT_NO_STORE },
 		{ "5.2.2.5 a second line", HTTP_METHOD_GET, { NULL }, 200, { "Cache-Control: max-age=1", "Cache-Control: No-Store" }, STORABLE_NOT_NO_STORE },
-		{ "5.2.1.5 of the request", HTTP_METHOD_GET, { "Cache-Control: no-store" }, 200, { NULL }, STORABLE_NOT_WISHED },
+		{ "5.2.1.5 of the request", HTTP_METHOD_GET, { "Cache-Control: no-store" }, 200, { NULL }, STORABLE_NOT_REQUEST },
 		{ "5.2.2.7", HTTP_METHOD_GET, { NULL }, 200, { "Cache-Control: private, max-age=1" }, STORABLE_NOT_PRIVATE },
 		{ "5.2.2.7 fields alone", HTTP_METHOD_GET, { NULL }, 200, { "Cache-Control: private=\"set-cookie\", max-age=1" }, STORABLE },
 		{ "5.2.2.4 stored, and asked for each time", HTTP_METHOD_GET, { NULL }, 200, { "Cache-Control: no-cache" }, STORABLE },
@@ -60,10 +60,10 @@ static void only_what_the_clauses_allow_is_stored(void **state)
 		request.method = rows[i].method;
 		response.status = rows[i].status;
 		freshness_read(&response, 784111777, &fresh);
-		enum storable verdict = storable(&request, &response, &fresh);
+		enum storable verdict = storable_check(&request, &response, &fresh);
 		if (verdict != rows[i].verdict)
-			fail_msg("%s, row %zu: %s", rows[i].clause, i, storable_word(verdict));
-		arena_empty(&arena);
+			fail_msg("%s, row %zu: %s", rows[i].clause, i, storable_name(verdict));
+		arena_reset(&arena);
 	}
 	arena_fini(&arena);
 }

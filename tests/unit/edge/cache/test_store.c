@@ -83,7 +83,7 @@ static void a_borrowed_body_stays_in_the_account(void **state)
 	stage_store(&stage, "/a", 100000);
 	bytes = stage_stats(&stage).bytes;
 	older = stage_find_at(&stage, "/a", NULL, STAGE_NOW_S);
-	again.body_of = older;
+	again.body_owner = older;
 	fresh = sample_object(again);
 	cache_object_unref(older);
 	cache_store(stage.cache, fresh, STAGE_NOW_S);
@@ -174,7 +174,7 @@ static void a_hard_purge_holds_from_then_on(void **state)
 static void a_soft_purge_makes_stale_once(void **state)
 {
 	struct cache_object *object;
-	struct reuse_life life;
+	struct reuse_expiry life;
 
 	(void)state;
 	stage_store(&stage, "/a", 10);
@@ -182,7 +182,7 @@ static void a_soft_purge_makes_stale_once(void **state)
 	for (int64_t late_s = 0; late_s < 30; late_s += 10) {
 		object = stage_find_at(&stage, "/a", NULL, STAGE_NOW_S + late_s);
 		assert_non_null(object);
-		cache_object_life(object, &life);
+		cache_object_expiry(object, &life);
 		assert_int_equal(life.stale_at_s, STAGE_NOW_S);
 		cache_object_unref(object);
 	}
@@ -206,14 +206,14 @@ static void what_was_purged_while_it_came_is_not_stored(void **state)
 		struct cache_key key = stage_key(&stage, "/a");
 		struct cache_object_setup made = stage_setup(&key);
 		uint32_t tag = purge_tag_hash(SPAN_LIT("t"));
-		struct reuse_life life;
-		made.stamp = stage_stats(&stage).position;
+		struct reuse_expiry life;
+		made.purge_seq = stage_stats(&stage).position;
 		made.tags = &tag;
 		made.n_tags = 1;
 		struct cache_object *object = sample_whole(made, 10);
 		stage_purge(&stage, rows[i].kind, rows[i].soft, rows[i].text);
 		cache_store(stage.cache, object, STAGE_NOW_S);
-		cache_object_life(object, &life);
+		cache_object_expiry(object, &life);
 		assert_int_equal(life.stale_at_s == STAGE_NOW_S, rows[i].soft);
 		cache_object_unref(object);
 		assert_int_equal(stage_has(&stage, "/a", NULL), rows[i].stored);
@@ -395,16 +395,16 @@ static void all_variants_are_invalidated_each_time(void **state)
 static void parts_store(const struct cache_key *key)
 {
 	struct cache_object_setup setup = stage_setup(key);
-	struct cache_flight *flight;
+	struct cache_inflight *flight;
 
 	assert_int_equal(cache_lead(stage.cache, key, &flight), 0);
-	setup.begun = cache_flight_begun(flight);
+	setup.fetch_seq = inflight_fetch_seq(flight);
 	setup.has_length = true;
 	struct cache_object *object = sample_whole(setup, 0);
 	cache_store(stage.cache, object, STAGE_NOW_S);
 	cache_object_unref(object);
-	cache_flight_fail(flight, REASON_DONE);
-	cache_flight_unref(flight);
+	inflight_fail(flight, REASON_DONE);
+	inflight_unref(flight);
 }
 
 static bool parts_has(struct cache_key key)
@@ -508,16 +508,16 @@ static void what_is_known_of_slices_is_of_the_url_and_outlives_its_variants(void
 	struct cache_key key = stage_key(&stage, "/a"), slice;
 
 	(void)state;
-	assert_int_equal(slices_of("/a").of, 0);
-	cache_slices_are_of(stage.cache, &key, 7);
+	assert_int_equal(slices_of("/a").version, 0);
+	cache_slices_set_version(stage.cache, &key, 7);
 	cache_slices_refuse(stage.cache, &key, STAGE_NOW_S + 60);
 	assert_int_equal(cache_key_slice(&key, 0, &stage.arena, &slice), 0);
-	cache_slices_are_of(stage.cache, &slice, 8); /* a key of its own */
-	assert_int_equal(slices_of("/a").of, 7);
-	assert_int_equal(slices_of("/a").whole_until_s, STAGE_NOW_S + 60);
-	assert_int_equal(slices_of("/b").of, 0);
+	cache_slices_set_version(stage.cache, &slice, 8); /* a key of its own */
+	assert_int_equal(slices_of("/a").version, 7);
+	assert_int_equal(slices_of("/a").unsliced_until_s, STAGE_NOW_S + 60);
+	assert_int_equal(slices_of("/b").version, 0);
 	stage_bring(&stage, "/a", "X-V: 1", "X-V", 10); /* another mark takes its place */
-	assert_int_equal(slices_of("/a").of, 7);
+	assert_int_equal(slices_of("/a").version, 7);
 }
 
 static bool passes(const char *path, int64_t now_s)
@@ -534,13 +534,13 @@ static bool passes(const char *path, int64_t now_s)
 static void what_was_not_to_be_shared_is_remembered_for_a_while(void **state)
 {
 	struct cache_key key = stage_key(&stage, "/a");
-	struct cache_flight *flight;
+	struct cache_inflight *flight;
 
 	(void)state;
 	assert_false(passes("/a", STAGE_NOW_S));
 	assert_int_equal(cache_lead(stage.cache, &key, &flight), 0);
-	cache_flight_pass(flight, STAGE_NOW_S + 10);
-	cache_flight_unref(flight);
+	inflight_pass(flight, STAGE_NOW_S + 10);
+	inflight_unref(flight);
 	assert_true(passes("/a", STAGE_NOW_S));
 	assert_true(passes("/a", STAGE_NOW_S + 9));
 	assert_false(passes("/a", STAGE_NOW_S + 10));

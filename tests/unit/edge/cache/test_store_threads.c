@@ -99,13 +99,13 @@ static void sleeper_fini(struct sleeper *sleeper)
 /* ---- leading -----------------------------------------------------------------------------------
  */
 
-static void fill_pause(struct cache_flight *flight, struct sleeper *sleeper)
+static void fill_pause(struct cache_inflight *flight, struct sleeper *sleeper)
 {
-	if (cache_flight_pause(flight, &sleeper->waiter))
+	if (inflight_pause(flight, &sleeper->waiter))
 		sleep_once(sleeper);
 }
 
-static void fill_body(struct thread *thread, struct cache_flight *flight,
+static void fill_body(struct thread *thread, struct cache_inflight *flight,
 		      struct cache_writer *writer, struct sleeper *sleeper)
 {
 	uint64_t n_pieces = rng_below(&thread->rng, 12);
@@ -114,97 +114,97 @@ static void fill_body(struct thread *thread, struct cache_flight *flight,
 	for (uint64_t i = 0; i < n_pieces; i++) {
 		sample_add(writer, 1 + rng_below(&thread->rng, 6000), 4096);
 		if (outgrows && i == n_pieces / 2)
-			cache_flight_outgrow(flight, writer);
+			inflight_overflow(flight, writer);
 		else if (outgrows && i > n_pieces / 2)
 			fill_pause(flight, sleeper);
-		cache_flight_more(flight);
+		inflight_notify(flight);
 	}
 }
 
 /* The reference is given back. */
-static void fill(struct thread *thread, size_t path, const char *line, struct cache_flight *flight)
+static void fill(struct thread *thread, size_t path, const char *line, struct cache_inflight *flight)
 {
 	struct cache_writer writer;
 	struct sleeper sleeper;
 
 	thread->n_led++;
-	thread->stage.life.born_s = __atomic_load_n(&versions[path], __ATOMIC_SEQ_CST);
+	thread->stage.life.generated_s = __atomic_load_n(&versions[path], __ATOMIC_SEQ_CST);
 	thread->stage.life.stale_at_s = INT64_MAX / 2;
 	switch (rng_below(&thread->rng, 16)) {
 	case 0:
-		cache_flight_fail(flight, REASON_DONE);
+		inflight_fail(flight, REASON_DONE);
 		break;
 	case 1:
-		cache_flight_pass(flight, STAGE_NOW_S);
+		inflight_pass(flight, STAGE_NOW_S);
 		break;
 	case 2:
-		cache_flight_again(flight);
+		inflight_retry(flight);
 		break;
 	default:
 		sleeper_init(&sleeper);
 		stage_head(&thread->stage, flight, paths[path], line, vary_of(path), &writer);
 		fill_body(thread, flight, &writer, &sleeper);
 		if (one_in(thread, 16))
-			cache_writer_break(&writer);
+			cache_writer_abort(&writer);
 		else
 			MUST(cache_writer_end(&writer));
-		cache_flight_land(flight, true, STAGE_NOW_S);
+		inflight_finish(flight, true, STAGE_NOW_S);
 		cache_writer_fini(&writer);
 		sleeper_fini(&sleeper);
 	}
-	cache_flight_unref(flight);
+	inflight_unref(flight);
 }
 
 /* ---- following ---------------------------------------------------------------------------------
  */
 
 /* Waits for something new, or thinks better of it. */
-static void follow_wait(struct thread *thread, struct cache_flight *flight, struct sleeper *sleeper,
-			enum flight_state state, uint64_t seen)
+static void follow_wait(struct thread *thread, struct cache_inflight *flight, struct sleeper *sleeper,
+			enum inflight_state state, uint64_t seen)
 {
-	if (!cache_flight_wait(flight, &sleeper->waiter, state, seen))
+	if (!inflight_wait(flight, &sleeper->waiter, state, seen))
 		return;
-	if (one_in(thread, 8) && cache_flight_unwait(flight, &sleeper->waiter))
+	if (one_in(thread, 8) && inflight_unwait(flight, &sleeper->waiter))
 		return;
 	sleep_once(sleeper);
 }
 
-static void follow_read(struct thread *thread, struct cache_flight *flight, struct sleeper *sleeper)
+static void follow_read(struct thread *thread, struct cache_inflight *flight, struct sleeper *sleeper)
 {
 	struct cache_reader reader;
 	enum cache_read r = CACHE_READ_WAIT;
 
-	if (!cache_flight_read(flight, &reader, 0, UINT64_MAX))
+	if (!inflight_add_reader(flight, &reader, 0, UINT64_MAX))
 		return; /* its beginning has gone */
 	while (r == CACHE_READ_WAIT && !one_in(thread, 32)) {
 		uint64_t seen = cache_body_filled(reader.object);
 		r = sample_read(&reader);
 		if (r == CACHE_READ_WAIT)
-			follow_wait(thread, flight, sleeper, FLIGHT_HEAD, seen);
+			follow_wait(thread, flight, sleeper, INFLIGHT_HEAD, seen);
 	}
-	cache_flight_unread(flight);
+	inflight_remove_reader(flight);
 	cache_reader_fini(&reader);
 }
 
 /* The reference is given back. */
-static void follow(struct thread *thread, struct cache_flight *flight, int64_t floor)
+static void follow(struct thread *thread, struct cache_inflight *flight, int64_t floor)
 {
 	struct sleeper sleeper;
 	struct cache_object *object;
 	enum close_reason reason;
-	enum flight_state state;
+	enum inflight_state state;
 
 	thread->n_followed++;
 	sleeper_init(&sleeper);
-	while ((state = cache_flight_look(flight, &object, &reason)) == FLIGHT_ASKED)
-		follow_wait(thread, flight, &sleeper, FLIGHT_ASKED, 0);
-	if (state == FLIGHT_HEAD) {
-		MUST(object->born_s >= floor);
+	while ((state = inflight_get_state(flight, &object, &reason)) == INFLIGHT_PENDING)
+		follow_wait(thread, flight, &sleeper, INFLIGHT_PENDING, 0);
+	if (state == INFLIGHT_HEAD) {
+		MUST(object->generated_s >= floor);
 		follow_read(thread, flight, &sleeper);
 		cache_object_unref(object);
 	}
 	sleeper_fini(&sleeper);
-	cache_flight_unref(flight);
+	inflight_unref(flight);
 }
 
 /* ---- what a thread does ------------------------------------------------------------------------
@@ -215,8 +215,8 @@ static void hit(struct thread *thread, struct cache_object *object, int64_t floo
 	struct cache_reader reader;
 
 	thread->n_hits++;
-	MUST(object->born_s >= floor);
-	MUST(cache_object_body(object) == CACHE_BODY_WHOLE);
+	MUST(object->generated_s >= floor);
+	MUST(cache_object_body(object) == CACHE_BODY_COMPLETE);
 	cache_reader_init(&reader, object, rng_below(&thread->rng, object->length + 1), UINT64_MAX);
 	MUST(sample_read(&reader) == CACHE_READ_END);
 	cache_reader_fini(&reader);
@@ -230,7 +230,7 @@ static void get(struct thread *thread, size_t path)
 	/* Before anything is looked at: what was invalidated by now may not come. */
 	int64_t floor = __atomic_load_n(&floors[path], __ATOMIC_SEQ_CST);
 	struct cache *cache = thread->stage.cache;
-	struct cache_flight *flight = NULL;
+	struct cache_inflight *flight = NULL;
 	struct cache_found found;
 
 	MUST(cache_find(cache, &key, &request, &thread->stage.arena, STAGE_NOW_S, &found) == 0);
@@ -301,7 +301,7 @@ static void *thread_run(void *arg)
 			cache_count_use(thread->stage.cache, &key);
 		else
 			get(thread, path);
-		arena_empty(&thread->stage.arena);
+		arena_reset(&thread->stage.arena);
 	}
 	return NULL;
 }
@@ -334,7 +334,7 @@ static void threads_agree_on_what_is_true(void **state)
 		      n_followed, (unsigned long long)stage_stats(&stage).n_evicted,
 		      (unsigned long long)stage_stats(&stage).n_purged);
 	assert_true(n_hits > 0 && n_led > 0);
-	assert_int_equal(stage_stats(&stage).n_flights, 0);
+	assert_int_equal(stage_stats(&stage).n_inflight, 0);
 	assert_true(stage_stats(&stage).bytes <= MEMORY_BYTES);
 	stage_purge(&stage, PURGE_ALL, false, "");
 	for (int around = 0; around < 2;) /* the first from where it stood */

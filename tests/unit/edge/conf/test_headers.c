@@ -6,10 +6,10 @@
 
 #include "edge/conf/compiled.h"
 
-static void check(const char *keys, struct buf *said, enum edge_plan_outcome expected)
+static void check(const char *keys, struct buf *said, enum edge_config_outcome expected)
 {
 	char path[64], text[4096];
-	struct edge_plan *plan = NULL;
+	struct edge_config *plan = NULL;
 
 	snprintf(text, sizeof(text),
 		 "node: {name: n, region: r}\n"
@@ -20,9 +20,9 @@ static void check(const char *keys, struct buf *said, enum edge_plan_outcome exp
 		 strstr(keys, "pool: a}") ? "pools: [{name: a, origins: [{address: 'a:1'}]}]" : "");
 	edge_test_file(path, text);
 	buf_init(said, 65536);
-	assert_int_equal(edge_plan_read(path, NULL, said, &plan), expected);
+	assert_int_equal(edge_config_read(path, NULL, said, &plan), expected);
 	unlink(path);
-	edge_plan_unref(plan);
+	edge_config_unref(plan);
 }
 
 /* Keys stand from line 4 on. */
@@ -60,7 +60,7 @@ static void each_mistake_is_told_at_its_line(void **state)
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		struct buf said;
-		check(rows[i].keys, &said, EDGE_PLAN_WRONG);
+		check(rows[i].keys, &said, EDGE_CONFIG_INVALID);
 		const char *text = buf_text(&said);
 		if (!strstr(text, ":4:") || !strstr(text, rows[i].word) ||
 		    !strstr(text, ": 1 error"))
@@ -87,7 +87,7 @@ static void redirect_to_itself_is_warned_of(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-		check(rows[i].keys, &said, EDGE_PLAN_MADE);
+		check(rows[i].keys, &said, EDGE_CONFIG_OK);
 		bool warns =
 			strstr(buf_text(&said), ":4:") && strstr(buf_text(&said), "redirect loop");
 		if (warns != rows[i].warns)
@@ -107,7 +107,7 @@ static void what_is_right_is_taken(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-		check(rows[i], &said, EDGE_PLAN_MADE);
+		check(rows[i], &said, EDGE_CONFIG_OK);
 		assert_string_equal(buf_text(&said), "");
 		buf_fini(&said);
 	}

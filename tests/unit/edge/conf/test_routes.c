@@ -6,10 +6,10 @@
 
 #include "edge/conf/compiled.h"
 
-static void check(const char *routes, struct buf *said, enum edge_plan_outcome expected)
+static void check(const char *routes, struct buf *said, enum edge_config_outcome expected)
 {
 	char path[64], text[4096];
-	struct edge_plan *plan = NULL;
+	struct edge_config *plan = NULL;
 
 	snprintf(text, sizeof(text),
 		 "node: {name: n, region: r}\n"
@@ -19,9 +19,9 @@ static void check(const char *routes, struct buf *said, enum edge_plan_outcome e
 		 routes);
 	edge_test_file(path, text);
 	buf_init(said, 65536);
-	assert_int_equal(edge_plan_read(path, NULL, said, &plan), expected);
+	assert_int_equal(edge_config_read(path, NULL, said, &plan), expected);
 	unlink(path);
-	edge_plan_unref(plan);
+	edge_config_unref(plan);
 }
 
 /* Routes stand from line 5 on. */
@@ -82,7 +82,7 @@ static void each_mistake_is_told_at_its_line(void **state)
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		struct buf said;
-		check(rows[i].routes, &said, EDGE_PLAN_WRONG);
+		check(rows[i].routes, &said, EDGE_CONFIG_INVALID);
 		const char *text = buf_text(&said);
 		if (!strstr(text, rows[i].line) || !strstr(text, rows[i].word) ||
 		    !strstr(text, ": 1 error"))
@@ -114,12 +114,12 @@ static void route_that_can_never_match_is_warned_of(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-		check(rows[i].routes, &said, EDGE_PLAN_MADE);
+		check(rows[i].routes, &said, EDGE_CONFIG_OK);
 		if (!strstr(buf_text(&said), rows[i].said))
 			fail_msg("%s: %s", rows[i].routes, buf_text(&said));
 		buf_fini(&said);
 	}
-	check("{path: {prefix: /}, proxy: {pool: app}}", &said, EDGE_PLAN_MADE);
+	check("{path: {prefix: /}, proxy: {pool: app}}", &said, EDGE_CONFIG_OK);
 	assert_string_equal(buf_text(&said), "");
 	buf_fini(&said);
 }

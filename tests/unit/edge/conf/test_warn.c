@@ -279,11 +279,11 @@ static const struct {
 };
 /* clang-format on */
 
-static void check(const char *text, const char *value, enum edge_plan_outcome outcome,
+static void check(const char *text, const char *value, enum edge_config_outcome outcome,
 		  const char *expected)
 {
 	const char *at = strchr(text, '@');
-	struct edge_plan *plan = NULL;
+	struct edge_config *plan = NULL;
 	char path[64], file[2048];
 	struct buf said;
 
@@ -293,12 +293,12 @@ static void check(const char *text, const char *value, enum edge_plan_outcome ou
 		 (int)(at - text), text, value, at + 1);
 	edge_test_file(path, file);
 	buf_init(&said, 65536);
-	int r = edge_plan_read(path, NULL, &said, &plan);
+	int r = edge_config_read(path, NULL, &said, &plan);
 	unlink(path);
-	edge_plan_unref(plan);
+	edge_config_unref(plan);
 	const char *output = buf_text(&said);
 	bool is_right = expected ? strstr(output, expected) != NULL : said.len == 0;
-	if (outcome == EDGE_PLAN_MADE && said.len)
+	if (outcome == EDGE_CONFIG_OK && said.len)
 		is_right &= span_find(buf_span(&said), '\n') == said.len - 1;
 	if (r != (int)outcome || !is_right)
 		fail_msg("%s%s", file, output);
@@ -309,14 +309,14 @@ static void ignored_setting_gets_one_warning(void **state)
 {
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++)
-		check(rows[i].text, rows[i].ignored, EDGE_PLAN_MADE, rows[i].warning);
+		check(rows[i].text, rows[i].ignored, EDGE_CONFIG_OK, rows[i].warning);
 }
 
 static void corrected_setting_gets_no_warning(void **state)
 {
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++)
-		check(rows[i].text, rows[i].corrected, EDGE_PLAN_MADE, NULL);
+		check(rows[i].text, rows[i].corrected, EDGE_CONFIG_OK, NULL);
 }
 
 static void invalid_host_gets_a_remedy(void **state)
@@ -325,12 +325,12 @@ static void invalid_host_gets_a_remedy(void **state)
 		"services: [{name: web, hosts: [@], routes: [{path: {prefix: /}, respond: {}}]}]";
 
 	(void)state;
-	check(text, "bücher.test", EDGE_PLAN_WRONG, "Punycode");
-	check(text, "'https://a.test/'", EDGE_PLAN_WRONG, "only the host name");
-	check(text, "'~^a'", EDGE_PLAN_WRONG, "regular expressions");
-	check(text, "a.test b.test", EDGE_PLAN_WRONG, "as a list");
-	check(text, "a.test, A.test.", EDGE_PLAN_WRONG, "a host belongs to one service");
-	check(text, "'*.'", EDGE_PLAN_WRONG, "is not a valid host");
+	check(text, "bücher.test", EDGE_CONFIG_INVALID, "Punycode");
+	check(text, "'https://a.test/'", EDGE_CONFIG_INVALID, "only the host name");
+	check(text, "'~^a'", EDGE_CONFIG_INVALID, "regular expressions");
+	check(text, "a.test b.test", EDGE_CONFIG_INVALID, "as a list");
+	check(text, "a.test, A.test.", EDGE_CONFIG_INVALID, "a host belongs to one service");
+	check(text, "'*.'", EDGE_CONFIG_INVALID, "is not a valid host");
 }
 
 static void nginx_variable_gets_its_replacement(void **state)
@@ -350,7 +350,7 @@ static void nginx_variable_gets_its_replacement(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++)
-		check(text, cases[i][0], EDGE_PLAN_WRONG, cases[i][1]);
+		check(text, cases[i][0], EDGE_CONFIG_INVALID, cases[i][1]);
 }
 
 int main(void)

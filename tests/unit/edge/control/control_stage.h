@@ -13,8 +13,8 @@
 struct control_stage {
 	char path[64], admin_socket[96];
 	struct loop *loop;
-	struct edge_plan *plan;
-	struct control *control;
+	struct edge_config *plan;
+	struct edge_control *control;
 	int ready_fd; /* reading end */
 };
 
@@ -52,7 +52,7 @@ static inline void control_stage_open(struct control_stage *stage, const char *t
 	snprintf(stage->admin_socket, sizeof(stage->admin_socket), "%s.sock", stage->path);
 	control_stage_write(stage, text);
 	buf_init(&errors, 65536);
-	if (edge_plan_read(stage->path, NULL, &errors, &stage->plan) != EDGE_PLAN_MADE)
+	if (edge_config_read(stage->path, NULL, &errors, &stage->plan) != EDGE_CONFIG_OK)
 		fail_msg("%s", buf_text(&errors));
 	buf_fini(&errors);
 	const struct log_conf quiet = { .level = LOG_LEVEL_ERROR, .name = "test" };
@@ -61,7 +61,7 @@ static inline void control_stage_open(struct control_stage *stage, const char *t
 	stage->ready_fd = fds[0];
 	assert_int_equal(loop_new("control", &stage->loop), 0);
 	const struct program_start setup = {
-		.loop = stage->loop, .path = stage->path, .plan = stage->plan, .ready_fd = fds[1]
+		.loop = stage->loop, .path = stage->path, .config = stage->plan, .ready_fd = fds[1]
 	};
 	assert_int_equal(daemon_new(&edge_daemon_ops, &setup, &daemon, &status), 0);
 	stage->control = daemon->arg;
@@ -79,14 +79,14 @@ static inline void control_stage_reload(struct control_stage *stage)
 {
 	int64_t before = control_stage_n_reloads();
 
-	reload_ask(stage->control->daemon.reload);
+	reload_request(stage->control->daemon.reload);
 	EDGE_LOOP_UNTIL(stage->loop, control_stage_n_reloads() > before);
 }
 
 static inline void control_stage_close(struct control_stage *stage)
 {
 	daemon_free(&stage->control->daemon);
-	edge_plan_unref(stage->plan);
+	edge_config_unref(stage->plan);
 	loop_free(stage->loop);
 	close(stage->ready_fd);
 	unlink(stage->path);
@@ -97,9 +97,9 @@ static inline void control_stage_close(struct control_stage *stage)
 /* Where the first worker's first listener is. */
 static inline struct addr control_stage_addr(const struct control_stage *stage)
 {
-	const struct sock_wish wish = { .purpose = "http",
+	const struct sock_request wish = { .purpose = "http",
 					.type = SOCK_TYPE_STREAM,
-					.addr = stage->control->plan->edge->listeners[0].address };
+					.addr = stage->control->config->edge->listeners[0].address };
 	struct addr addr;
 	int fd;
 

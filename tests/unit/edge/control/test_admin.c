@@ -9,7 +9,7 @@
 static void status_is_json_of_all_that_is_known(void **state)
 {
 	struct control_stage stage;
-	struct answer answer;
+	struct direct_response answer;
 	char reterr[160];
 
 	(void)state;
@@ -35,22 +35,22 @@ static void status_is_json_of_all_that_is_known(void **state)
 static void drain_is_switched_on_and_off(void **state)
 {
 	struct control_stage stage;
-	struct answer answer;
+	struct direct_response answer;
 
 	(void)state;
 	control_stage_open(&stage, control_stage_usual);
 	ask(&stage, "POST", "/drain?on=1", false, &answer);
 	assert_int_equal(answer.status, 403);
-	assert_false(control_is_draining(stage.control));
+	assert_false(edge_is_draining(stage.control));
 	ask(&stage, "POST", "/drain?on=1", true, &answer);
 	assert_int_equal(answer.status, 200);
-	assert_true(control_is_draining(stage.control));
+	assert_true(edge_is_draining(stage.control));
 	ask(&stage, "GET", "/healthz", false, &answer);
 	assert_int_equal(answer.status, 503);
 	ask(&stage, "POST", "/drain?on=2", true, &answer);
 	assert_int_equal(answer.status, 400);
 	ask(&stage, "POST", "/drain?on=0", true, &answer);
-	assert_false(control_is_draining(stage.control));
+	assert_false(edge_is_draining(stage.control));
 	control_stage_close(&stage);
 }
 

@@ -8,14 +8,14 @@
 static const char *servers(const struct control_stage *stage)
 {
 	static char text[1024];
-	const struct origin_pool_fact *pool = &stage->control->origins->pools[0];
+	const struct origin_pool_info *pool = &stage->control->origins->pools[0];
 	size_t len = 0;
 
 	text[0] = '\0';
 	for (size_t i = 0; i < pool->n_origins; i++)
 		len += (size_t)snprintf(text + len, sizeof(text) - len, "%s%s %u %s", i ? ", " : "",
 					pool->origins[i].server, pool->origins[i].weight,
-					pool->origins[i].by);
+					pool->origins[i].listed_by);
 	return text;
 }
 
@@ -45,7 +45,7 @@ static void each_change_is_made_or_refused_with_its_reason(void **state)
 		{ "PUT", "pool=app&server=127.0.0.1:1&reset=1", 200, LISTED("1") ", " OTHER },
 	};
 	struct control_stage stage;
-	struct answer answer;
+	struct direct_response answer;
 
 	(void)state;
 	control_stage_open(&stage, control_stage_usual);
@@ -66,7 +66,7 @@ static void each_change_is_made_or_refused_with_its_reason(void **state)
 static void changes_outlast_a_reload_and_need_the_socket(void **state)
 {
 	struct control_stage stage;
-	struct answer answer;
+	struct direct_response answer;
 
 	(void)state;
 	control_stage_open(&stage, control_stage_usual);

@@ -27,12 +27,12 @@ static void edge_serves_says_so_and_drains_at_sigterm(void **state)
 	assert_string_equal(text, "ready\n");
 	assert_int_equal(kill(getpid(), SIGTERM), 0);
 	assert_int_equal(daemon_run(&stage.control->daemon), PROCESS_EXIT_OK);
-	assert_true(control_is_draining(stage.control));
+	assert_true(edge_is_draining(stage.control));
 	assert_int_equal(stage.control->daemon.n_drained, 2);
 	control_stage_close(&stage);
 }
 
-static void on_purged(struct control *control, void *arg, const struct control_purged *purged)
+static void on_purged(struct edge_control *control, void *arg, const struct purge_result *purged)
 {
 	assert_non_null(control);
 	assert_int_equal(purged->n_records, 0); /* there is no store */
@@ -52,11 +52,11 @@ static void nothing_is_purged_before_it_serves(void **state)
 	control_stage_open(&stage, control_stage_usual);
 	enum daemon_phase phase = stage.control->daemon.phase;
 	stage.control->daemon.phase = DAEMON_STARTING;
-	assert_int_equal(control_purge(stage.control, &purge, reterr, on_purged, &n_purged),
+	assert_int_equal(edge_purge_local(stage.control, &purge, reterr, on_purged, &n_purged),
 			 -EAGAIN);
 	assert_non_null(strstr(reterr, "try again"));
 	stage.control->daemon.phase = phase;
-	assert_int_equal(control_purge(stage.control, &purge, reterr, on_purged, &n_purged), 0);
+	assert_int_equal(edge_purge_local(stage.control, &purge, reterr, on_purged, &n_purged), 0);
 	assert_int_equal(n_purged, 1);
 	assert_int_equal(kill(getpid(), SIGTERM), 0);
 	assert_int_equal(daemon_run(&stage.control->daemon), PROCESS_EXIT_OK);
@@ -82,7 +82,7 @@ static void second_sigterm_ends_at_once(void **state)
 
 static void busy_port_is_told_by_the_exit_status(void **state)
 {
-	struct edge_plan *plan;
+	struct edge_config *plan;
 	struct daemon *daemon;
 	struct loop *loop;
 	struct buf errors;
@@ -99,15 +99,15 @@ static void busy_port_is_told_by_the_exit_status(void **state)
 		addr_text(&addr, where));
 	edge_test_file(path, text);
 	buf_init(&errors, 65536);
-	assert_int_equal(edge_plan_read(path, NULL, &errors, &plan), EDGE_PLAN_MADE);
+	assert_int_equal(edge_config_read(path, NULL, &errors, &plan), EDGE_CONFIG_OK);
 	buf_fini(&errors);
 	assert_int_equal(loop_new("control", &loop), 0);
 	const struct program_start setup = {
-		.loop = loop, .path = path, .plan = plan, .ready_fd = -1
+		.loop = loop, .path = path, .config = plan, .ready_fd = -1
 	};
 	assert_true(daemon_new(&edge_daemon_ops, &setup, &daemon, &status) < 0);
 	assert_int_equal(status, PROCESS_EXIT_BUSY);
-	edge_plan_unref(plan);
+	edge_config_unref(plan);
 	loop_free(loop);
 	metrics_reset();
 	unlink(path);

@@ -8,20 +8,20 @@
 
 /* A control of which only plan and origins are there. */
 struct stage {
-	struct control control;
-	struct edge_plan plan;
+	struct edge_control control;
+	struct edge_config plan;
 	struct edge_conf edge;
 	struct service_conf service;
 	struct route_conf routes[2];
 	struct origin_view view;
-	struct origin_pool_fact pool;
-	struct origin_fact facts[4];
+	struct origin_pool_info pool;
+	struct origin_info facts[4];
 };
 
 static void stage_make(struct stage *stage, const char *states)
 {
 	*stage = (struct stage){ .control = { .kind = CONTROL_KIND } };
-	stage->control.plan = &stage->plan;
+	stage->control.config = &stage->plan;
 	stage->control.origins = &stage->view;
 	stage->plan.edge = &stage->edge;
 	stage->edge.services = &stage->service;
@@ -35,11 +35,11 @@ static void stage_make(struct stage *stage, const char *states)
 						.down_below_pct = 1 };
 	stage->view.n_pools = 1;
 	stage->view.pools = &stage->pool;
-	stage->pool = (struct origin_pool_fact){
+	stage->pool = (struct origin_pool_info){
 		.name = "app", .origins = stage->facts, .n_origins = strlen(states), .checked = true
 	};
 	for (size_t i = 0; states[i]; i++)
-		stage->facts[i] = (struct origin_fact){
+		stage->facts[i] = (struct origin_info){
 			.weight = 1,
 			.state = states[i] == 'u'   ? ORIGIN_UP
 				 : states[i] == 'd' ? ORIGIN_DOWN
@@ -63,7 +63,7 @@ static void health_follows_the_share_of_origins(void **state)
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		struct stage stage;
 		stage_make(&stage, rows[i].states);
-		struct service_report report = control_service_report(&stage.control, 0);
+		struct service_report report = edge_service_report(&stage.control, 0);
 		assert_int_equal(report.health, rows[i].health);
 		assert_int_equal(report.share_pct, rows[i].share_pct);
 		assert_int_equal(report.n_origins_up, rows[i].n_up);
@@ -77,13 +77,13 @@ static void ejected_origin_counts_as_down_and_one_on_trial_does_not(void **state
 
 	(void)state;
 	stage_make(&stage, "uuuu");
-	stage.facts[0].standing = stage.facts[1].standing = stage.facts[2].standing =
+	stage.facts[0].ejection = stage.facts[1].ejection = stage.facts[2].ejection =
 		ORIGIN_EJECTED;
-	struct service_report report = control_service_report(&stage.control, 0);
+	struct service_report report = edge_service_report(&stage.control, 0);
 	assert_int_equal(report.health, HEALTH_DEGRADED);
 	assert_int_equal(report.n_origins_up, 1);
-	stage.facts[0].standing = ORIGIN_ON_TRIAL; /* only a client can try it */
-	assert_int_equal(control_service_report(&stage.control, 0).health, HEALTH_UP);
+	stage.facts[0].ejection = ORIGIN_HALF_OPEN; /* only a client can try it */
+	assert_int_equal(edge_service_report(&stage.control, 0).health, HEALTH_UP);
 }
 
 static void service_of_tcp_is_as_healthy_as_its_pools(void **state)
@@ -98,7 +98,7 @@ static void service_of_tcp_is_as_healthy_as_its_pools(void **state)
 					       .n_pools = 1,
 					       .degraded_below_pct = 50,
 					       .down_below_pct = 1 };
-	assert_int_equal(control_service_report(&stage.control, 0).health, HEALTH_DOWN);
+	assert_int_equal(edge_service_report(&stage.control, 0).health, HEALTH_DOWN);
 }
 
 static void floor_says_when_it_is_down(void **state)
@@ -118,7 +118,7 @@ static void floor_says_when_it_is_down(void **state)
 		struct stage stage;
 		stage_make(&stage, rows[i].states);
 		stage.service.down_below_pct = rows[i].down_below_pct;
-		assert_int_equal(control_service_report(&stage.control, 0).health, rows[i].health);
+		assert_int_equal(edge_service_report(&stage.control, 0).health, rows[i].health);
 	}
 }
 
@@ -129,7 +129,7 @@ static void pool_without_checks_counts_as_up(void **state)
 	(void)state;
 	stage_make(&stage, "??");
 	stage.pool.checked = false;
-	assert_int_equal(control_service_report(&stage.control, 0).health, HEALTH_UP);
+	assert_int_equal(edge_service_report(&stage.control, 0).health, HEALTH_UP);
 }
 
 static void name_that_does_not_resolve_counts_as_down(void **state)
@@ -140,7 +140,7 @@ static void name_that_does_not_resolve_counts_as_down(void **state)
 	stage_make(&stage, "");
 	stage.pool.n_servers_unresolved = 1;
 	stage.pool.unresolved_weight = 1;
-	assert_int_equal(control_service_report(&stage.control, 0).health, HEALTH_DOWN);
+	assert_int_equal(edge_service_report(&stage.control, 0).health, HEALTH_DOWN);
 }
 
 static void service_that_answers_by_itself_is_up(void **state)
@@ -150,8 +150,8 @@ static void service_that_answers_by_itself_is_up(void **state)
 	(void)state;
 	stage_make(&stage, "dd");
 	stage.routes[0] = stage.routes[1] = (struct route_conf){ .respond = { .set = true } };
-	assert_int_equal(control_service_report(&stage.control, 0).health, HEALTH_UP);
-	assert_int_equal(control_service_report(&stage.control, 0).share_pct, 100);
+	assert_int_equal(edge_service_report(&stage.control, 0).health, HEALTH_UP);
+	assert_int_equal(edge_service_report(&stage.control, 0).share_pct, 100);
 }
 
 int main(void)

@@ -10,9 +10,9 @@ static void each_purge_comes_back(void **state)
 {
 	(void)state;
 	for (unsigned kind = 0; kind < PURGE_N_KINDS; kind++) {
-		for (unsigned how = PURGE_GONE; how <= PURGE_DOUBTED; how++) {
+		for (unsigned how = PURGE_MODE_DELETE; how <= PURGE_MODE_REVALIDATE; how++) {
 			const struct edge_purge said = { .kind = (enum purge_kind)kind,
-							 .how = (enum purge_how)how,
+							 .how = (enum purge_mode)how,
 							 .text = SPAN_LIT("//a/b") };
 			struct edge_purge came;
 			struct buf bytes;
@@ -34,7 +34,7 @@ static void form_stays_for_ever(void **state)
 
 	(void)state;
 	assert_true(purge_event_read(SPAN_LIT("us//a/b"), &purge));
-	assert_true(purge.kind == PURGE_URL && purge.how == PURGE_STALE);
+	assert_true(purge.kind == PURGE_URL && purge.how == PURGE_MODE_STALE);
 	assert_true(purge_event_read(SPAN_LIT("pg//a/"), &purge) && purge.kind == PURGE_PREFIX);
 	assert_true(purge_event_read(SPAN_LIT("tgnews"), &purge) && purge.kind == PURGE_TAG);
 	assert_true(purge_event_read(SPAN_LIT("ag"), &purge) && purge.kind == PURGE_ALL);

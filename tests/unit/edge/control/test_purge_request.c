@@ -7,7 +7,7 @@
 
 #include "edge/control/purge_request.h"
 
-static struct edge_plan *plan_read(void)
+static struct edge_config *plan_read(void)
 {
 	static const char text[] =
 		"node: {name: n, region: r}\n"
@@ -25,13 +25,13 @@ static struct edge_plan *plan_read(void)
 		"{query_only: [id]}}}\n"
 		"      - {path: {prefix: /two/}, proxy: {pool: app}, cache: {store: two, key: "
 		"{scheme: false}}}\n";
-	struct edge_plan *plan;
+	struct edge_config *plan;
 	struct buf errors;
 	char path[64];
 
 	edge_test_file(path, text);
 	buf_init(&errors, 65536);
-	assert_int_equal(edge_plan_read(path, NULL, &errors, &plan), EDGE_PLAN_MADE);
+	assert_int_equal(edge_config_read(path, NULL, &errors, &plan), EDGE_CONFIG_OK);
 	buf_fini(&errors);
 	unlink(path);
 	return plan;
@@ -53,7 +53,7 @@ static void store(struct cache *cache, const char *url, struct arena *arena)
 		.url_hash = purge_url_hash(span_str(url)),
 		.head = &head,
 		.has_length = true,
-		.life = { .stale_at_s = 1 << 30 },
+		.expiry = { .stale_at_s = 1 << 30 },
 	};
 	assert_int_equal(cache_object_new(&setup, &object), 0);
 	cache_writer_init(&writer, object);
@@ -118,7 +118,7 @@ static void urls_become_keys(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-		struct edge_plan *plan = plan_read();
+		struct edge_config *plan = plan_read();
 		struct edge_purge purge = { .kind = rows[i].kind, .text = span_str(rows[i].text) };
 		char reterr[EDGE_PURGE_ERROR_MAX];
 		struct arena arena;
@@ -136,7 +136,7 @@ static void urls_become_keys(void **state)
 		assert_int_equal(is_stored(cache, "http://a.example/other", &arena),
 				 rows[i].kind != PURGE_ALL);
 		arena_fini(&arena);
-		edge_plan_unref(plan);
+		edge_config_unref(plan);
 	}
 }
 
@@ -153,7 +153,7 @@ static void what_is_no_url_is_told(void **state)
 		{ "https:///x", "no host" },
 		{ "https://b.example/x", "no service" },
 	};
-	struct edge_plan *plan = plan_read();
+	struct edge_config *plan = plan_read();
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
@@ -164,7 +164,7 @@ static void what_is_no_url_is_told(void **state)
 		if (!strstr(reterr, rows[i].word))
 			fail_msg("%s: %s", rows[i].text, reterr);
 	}
-	edge_plan_unref(plan);
+	edge_config_unref(plan);
 }
 
 static void a_purge_that_would_match_nothing_is_refused(void **state)
@@ -196,7 +196,7 @@ static void a_purge_that_would_match_nothing_is_refused(void **state)
 }
 
 /* "cms" says it: the outcome, and whether what was stored has gone. */
-static void numbered(const struct edge_plan *plan, enum purge_kind kind, uint64_t number,
+static void numbered(const struct edge_config *plan, enum purge_kind kind, uint64_t number,
 		     enum edge_purge_outcome outcome, bool gone)
 {
 	static const char url[] = "https://a.example/one/x";
@@ -221,30 +221,30 @@ static void numbered(const struct edge_plan *plan, enum purge_kind kind, uint64_
 
 static void numbered_purge_is_done_once_and_in_order(void **state)
 {
-	struct edge_plan *plan = plan_read();
+	struct edge_config *plan = plan_read();
 
 	(void)state;
 	numbered(plan, PURGE_URL, 2, EDGE_PURGE_GAP, false);
 	numbered(plan, PURGE_URL, 1, EDGE_PURGE_DONE, true);
-	edge_plan_unref(plan);
+	edge_config_unref(plan);
 	plan = plan_read();
 	numbered(plan, PURGE_ALL, 41, EDGE_PURGE_DONE, true); /* whatever has been before */
-	edge_plan_unref(plan);
+	edge_config_unref(plan);
 }
 
 static void numbered_purge_that_is_known_does_nothing(void **state)
 {
-	struct edge_plan *plan = plan_read();
+	struct edge_config *plan = plan_read();
 
 	(void)state;
 	/* One of the stores has heard of it: a crash came in between. */
-	assert_int_equal(cache_purge_hear(plan->caches[0], SPAN_LIT("cms"), 1), 0);
+	assert_int_equal(cache_purge_update_source(plan->caches[0], SPAN_LIT("cms"), 1), 0);
 	numbered(plan, PURGE_ALL, 1, EDGE_PURGE_DONE, false);
 	assert_int_equal(
 		purge_sources_number(cache_purge_sources(plan->caches[1]), SPAN_LIT("cms")), 1);
 	numbered(plan, PURGE_ALL, 1, EDGE_PURGE_KNOWN, false);
 	numbered(plan, PURGE_TAG, 3, EDGE_PURGE_GAP, false);
-	edge_plan_unref(plan);
+	edge_config_unref(plan);
 }
 
 int main(void)

@@ -40,7 +40,7 @@ static void shares_make_a_whole(void **state)
 		uint32_t sum = 0;
 		for (size_t i = 0; i < 4; i++)
 			sum += share_of(view, i);
-		assert_in_range(sum, REGION_SHARE_WHOLE - 8, REGION_SHARE_WHOLE);
+		assert_in_range(sum, REGION_SHARE_ALL - 8, REGION_SHARE_ALL);
 		view_unref(view);
 	}
 }
@@ -53,7 +53,7 @@ static void who_is_busy_has_more_and_who_rests_has_some(void **state)
 	assert_int_equal(share_of(view, 0), 750);
 	assert_int_equal(share_of(view, 1), 250);
 	view_unref(view);
-	assert_int_equal(region_share(NULL), REGION_SHARE_WHOLE);
+	assert_int_equal(region_share(NULL), REGION_SHARE_ALL);
 }
 
 int main(void)

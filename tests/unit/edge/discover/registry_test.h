@@ -16,13 +16,13 @@
 #include "edge/discover/registry.h"
 
 /* "10.0.0.1:80*3 10.0.0.2:80" */
-static inline void book_is(const struct registry_book *book, const char *expected)
+static inline void book_is(const struct registry_entries *book, const char *expected)
 {
 	struct origin_conf *servers;
 	char text[512] = "";
 	size_t len = 0;
 
-	assert_int_equal(registry_book_read(book, &servers), 0);
+	assert_int_equal(registry_entries_read(book, &servers), 0);
 	for (size_t i = 0; i < book->n_servers; i++) {
 		len += (size_t)snprintf(text + len, sizeof(text) - len, "%s%s", i ? " " : "",
 					servers[i].address);
@@ -37,15 +37,15 @@ static inline void book_is(const struct registry_book *book, const char *expecte
 	assert_string_equal(text, expected);
 }
 
-static inline void ask_init(struct registry_ask *ask)
+static inline void ask_init(struct registry_request *ask)
 {
-	*ask = (struct registry_ask){ .streams = false };
+	*ask = (struct registry_request){ .streams = false };
 	buf_init(&ask->path, 4096);
 	buf_init(&ask->body, 4096);
 	buf_init(&ask->header, 4096);
 }
 
-static inline void ask_fini(struct registry_ask *ask)
+static inline void ask_fini(struct registry_request *ask)
 {
 	buf_fini(&ask->path);
 	buf_fini(&ask->body);

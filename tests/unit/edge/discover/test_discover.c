@@ -31,7 +31,7 @@ static void list_is_copied(void **state)
 
 	(void)state;
 	stage_open(&stage, 1, NULL, 0);
-	discover_tell(stage.discover, servers, 4);
+	discover_publish(stage.discover, servers, 4);
 	EDGE_LOOP_UNTIL(stage.loop, stage.n_changes == 2);
 	assert_string_equal(discover_stage_text(&stage), "a:1 b:1 a:1 c:1");
 	const struct origin_conf *heard = discover_servers(stage.discover, &n);
@@ -47,11 +47,11 @@ static void same_list_again_is_no_change(void **state)
 
 	(void)state;
 	stage_open(&stage, 1, NULL, 0);
-	discover_tell(stage.discover, servers, 2);
-	discover_tell(stage.discover, servers, 2);
+	discover_publish(stage.discover, servers, 2);
+	discover_publish(stage.discover, servers, 2);
 	loop_turn(stage.loop, 0);
 	assert_int_equal(stage.n_changes, 2);
-	discover_tell(stage.discover, servers, 2);
+	discover_publish(stage.discover, servers, 2);
 	loop_turn(stage.loop, 0);
 	assert_int_equal(stage.n_changes, 2);
 	discover_stage_close(&stage);
@@ -75,10 +75,10 @@ static void short_list_changes_nothing_while_a_longer_one_is_known(void **state)
 		struct discover_stage stage;
 		size_t n;
 		stage_open(&stage, rows[i].min_servers, servers, rows[i].n_known);
-		discover_tell(stage.discover, servers, rows[i].n_told);
+		discover_publish(stage.discover, servers, rows[i].n_told);
 		discover_servers(stage.discover, &n);
 		assert_int_equal(n, rows[i].n_now);
-		assert_int_equal(discover_report(stage.discover).trouble[0] != '\0',
+		assert_int_equal(discover_report(stage.discover).error[0] != '\0',
 				 rows[i].trouble);
 		discover_stage_close(&stage);
 	}
@@ -94,10 +94,10 @@ static void failure_leaves_the_last_list_and_its_reason_until_the_next_answer(vo
 	assert_string_equal(discover_stage_text(&stage), "a:1 b:1");
 	discover_fail(stage.discover, "it is %s", "gone");
 	assert_string_equal(discover_stage_text(&stage), "a:1 b:1");
-	assert_string_equal(discover_report(stage.discover).trouble, "it is gone");
+	assert_string_equal(discover_report(stage.discover).error, "it is gone");
 	assert_string_equal(discover_report(stage.discover).source, "file");
-	discover_tell(stage.discover, servers, 1);
-	assert_string_equal(discover_report(stage.discover).trouble, "");
+	discover_publish(stage.discover, servers, 1);
+	assert_string_equal(discover_report(stage.discover).error, "");
 	discover_stage_close(&stage);
 }
 

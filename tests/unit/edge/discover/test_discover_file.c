@@ -83,10 +83,10 @@ static void broken_file_leaves_the_last_list_and_says_where(void **state)
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		replace("list", rows[i].text);
 		EDGE_LOOP_UNTIL(stage.loop,
-				strstr(discover_report(stage.discover).trouble, rows[i].says));
+				strstr(discover_report(stage.discover).error, rows[i].says));
 		assert_string_equal(discover_stage_text(&stage), "a:1");
 		replace("list", "origins: [{address: 'a:1'}]");
-		EDGE_LOOP_UNTIL(stage.loop, !discover_report(stage.discover).trouble[0]);
+		EDGE_LOOP_UNTIL(stage.loop, !discover_report(stage.discover).error[0]);
 	}
 	discover_stage_close(&stage);
 }
@@ -103,7 +103,7 @@ static void file_that_goes_leaves_its_list_and_may_come_back(void **state)
 	replace("late", "origins: [{address: 'a:1'}]");
 	DISCOVER_UNTIL(&stage, "a:1");
 	assert_int_equal(unlink(path_of("late")), 0);
-	EDGE_LOOP_UNTIL(stage.loop, discover_report(stage.discover).trouble[0]);
+	EDGE_LOOP_UNTIL(stage.loop, discover_report(stage.discover).error[0]);
 	assert_string_equal(discover_stage_text(&stage), "a:1");
 	discover_stage_close(&stage);
 }
@@ -121,18 +121,18 @@ static void who_breaks_one_file_of_a_folder_holds_up_no_other(void **state)
 	assert_int_equal(mkfifo(path_of("all/5.yaml"), 0600), 0); /* to open it would wait */
 	open_at(&stage, path_of("all"), NULL, 0);
 	assert_string_equal(discover_stage_text(&stage), "a:1 b:1");
-	assert_non_null(strstr(discover_report(stage.discover).trouble, "5.yaml"));
+	assert_non_null(strstr(discover_report(stage.discover).error, "5.yaml"));
 	assert_int_equal(unlink(path_of("all/5.yaml")), 0);
 	replace("all/2.yaml", "origins: [{");
-	EDGE_LOOP_UNTIL(stage.loop, strstr(discover_report(stage.discover).trouble, "2.yaml"));
+	EDGE_LOOP_UNTIL(stage.loop, strstr(discover_report(stage.discover).error, "2.yaml"));
 	replace("all/3.yaml", "origins: [{address: 'c:1'}]");
 	DISCOVER_UNTIL(&stage, "a:1 b:1 c:1");
-	assert_non_null(strstr(discover_report(stage.discover).trouble, "2.yaml"));
+	assert_non_null(strstr(discover_report(stage.discover).error, "2.yaml"));
 	assert_int_equal(unlink(path_of("all/1.json")), 0);
 	DISCOVER_UNTIL(&stage, "b:1 c:1");
 	assert_int_equal(unlink(path_of("all/2.yaml")), 0);
 	DISCOVER_UNTIL(&stage, "c:1");
-	assert_string_equal(discover_report(stage.discover).trouble, "");
+	assert_string_equal(discover_report(stage.discover).error, "");
 	discover_stage_close(&stage);
 }
 

@@ -10,7 +10,7 @@
 #define KEY_A "L3MvYQ=="
 #define KEY_B "L3MvYg=="
 
-static struct registry_book book;
+static struct registry_entries book;
 static struct etcd_state etcd;
 static struct discover_conf conf = { .etcd = { .set = true, .prefix = "/s/" } };
 static char reterr[REGISTRY_TEXT];
@@ -27,21 +27,21 @@ static int begin(void **state)
 static int end(void **state)
 {
 	(void)state;
-	registry_book_clear(&book);
+	registry_entries_clear(&book);
 	return 0;
 }
 
 static enum registry_outcome hear(const char *text)
 {
-	return etcd_hear(&etcd, 200, span_str(text), reterr);
+	return etcd_parse(&etcd, 200, span_str(text), reterr);
 }
 
 static void asks(const char *path, const char *body, bool streams)
 {
-	struct registry_ask ask;
+	struct registry_request ask;
 
 	ask_init(&ask);
-	etcd_ask(&etcd, &ask);
+	etcd_build_request(&etcd, &ask);
 	assert_string_equal(buf_text(&ask.path), path);
 	assert_non_null(strstr(buf_text(&ask.body), body));
 	assert_int_equal(ask.streams, streams);
@@ -64,7 +64,7 @@ static void list_is_followed_from_its_revision(void **state)
 	list();
 	asks("/v3/watch", "\"start_revision\":\"42\"", true);
 	assert_int_equal(hear("{\"result\":{\"header\":{\"revision\":\"50\"},\"created\":true}}"),
-			 REGISTRY_HEARD);
+			 REGISTRY_UNCHANGED);
 	asks("/v3/watch", "\"start_revision\":\"42\"", true); /* the events up to 50 come yet */
 	/* {"address":"10.0.0.2:80","weight":3} */
 	assert_int_equal(hear("{\"result\":{\"events\":[{\"kv\":{\"key\":\"" KEY_B
@@ -74,7 +74,7 @@ static void list_is_followed_from_its_revision(void **state)
 			      "\",\"mod_revision\":\"52\"}}]}}"),
 			 REGISTRY_CHANGED);
 	book_is(&book, "10.0.0.2:80*3");
-	assert_int_equal(hear("{\"result\":{\"header\":{\"revision\":\"70\"}}}"), REGISTRY_HEARD);
+	assert_int_equal(hear("{\"result\":{\"header\":{\"revision\":\"70\"}}}"), REGISTRY_UNCHANGED);
 	etcd_relist(&etcd);
 	asks("/v3/kv/range", "", false);
 }
@@ -84,9 +84,9 @@ static void watch_at_an_older_revision_than_the_list_is_abandoned(void **state)
 	(void)state;
 	list();
 	assert_int_equal(hear("{\"result\":{\"header\":{\"revision\":\"41\"},\"created\":true}}"),
-			 REGISTRY_HEARD);
+			 REGISTRY_UNCHANGED);
 	assert_int_equal(hear("{\"result\":{\"header\":{\"revision\":\"40\"},\"created\":true}}"),
-			 REGISTRY_LOST);
+			 REGISTRY_RELIST);
 }
 
 static void watch_errors_name_their_cause(void **state)
@@ -94,10 +94,10 @@ static void watch_errors_name_their_cause(void **state)
 	(void)state;
 	list();
 	assert_int_equal(hear("{\"error\":{\"grpc_code\":14,\"message\":\"no leader\"}}"),
-			 REGISTRY_WRONG);
+			 REGISTRY_ERROR);
 	assert_string_equal(reterr, "no leader");
 	assert_int_equal(hear("{\"result\":{\"canceled\":true,\"cancel_reason\":\"denied\"}}"),
-			 REGISTRY_WRONG);
+			 REGISTRY_ERROR);
 	assert_string_equal(reterr, "denied");
 }
 
@@ -106,12 +106,12 @@ static void compacted_revision_asks_for_all_again(void **state)
 	(void)state;
 	list();
 	assert_int_equal(hear("{\"result\":{\"canceled\":true,\"compact_revision\":\"90\"}}"),
-			 REGISTRY_LOST);
+			 REGISTRY_RELIST);
 	etcd_relist(&etcd);
 	asks("/v3/kv/range", "", false);
 	book_is(&book, "10.0.0.1:80"); /* until then */
 	list();
-	assert_int_equal(hear("{\"error\":{\"grpc_code\":14}}"), REGISTRY_LOST);
+	assert_int_equal(hear("{\"error\":{\"grpc_code\":14}}"), REGISTRY_RELIST);
 }
 
 static void value_that_is_no_server_changes_nothing(void **state)
@@ -129,29 +129,29 @@ static void value_that_is_no_server_changes_nothing(void **state)
 static void answer_without_a_revision_is_wrong(void **state)
 {
 	(void)state;
-	assert_int_equal(hear("{\"kvs\":[]}"), REGISTRY_WRONG);
-	assert_int_equal(hear("no JSON"), REGISTRY_WRONG);
+	assert_int_equal(hear("{\"kvs\":[]}"), REGISTRY_ERROR);
+	assert_int_equal(hear("no JSON"), REGISTRY_ERROR);
 	assert_true(reterr[0]);
 }
 
 static void user_logs_in_and_again_when_the_token_is_old(void **state)
 {
-	struct registry_ask ask;
+	struct registry_request ask;
 
 	(void)state;
 	conf.etcd.user = "edge";
 	conf.etcd.password = "secret";
 	etcd_init(&etcd, &conf, &book);
 	asks("/v3/auth/authenticate", "\"password\":\"secret\"", false);
-	assert_int_equal(hear("{\"token\":\"a\\r\\nb\"}"), REGISTRY_WRONG);
-	assert_int_equal(hear("{\"token\":\"abc.1\"}"), REGISTRY_HEARD);
+	assert_int_equal(hear("{\"token\":\"a\\r\\nb\"}"), REGISTRY_ERROR);
+	assert_int_equal(hear("{\"token\":\"abc.1\"}"), REGISTRY_UNCHANGED);
 	ask_init(&ask);
-	etcd_ask(&etcd, &ask);
+	etcd_build_request(&etcd, &ask);
 	assert_string_equal(buf_text(&ask.header), "Authorization: abc.1");
 	ask_fini(&ask);
 	assert_int_equal(
-		etcd_hear(&etcd, 401, SPAN_LIT("{\"message\":\"invalid auth token\"}"), reterr),
-		REGISTRY_WRONG);
+		etcd_parse(&etcd, 401, SPAN_LIT("{\"message\":\"invalid auth token\"}"), reterr),
+		REGISTRY_ERROR);
 	assert_string_equal(reterr, "status 401: invalid auth token");
 	etcd_relist(&etcd);
 	asks("/v3/auth/authenticate", "edge", false);

@@ -13,7 +13,7 @@
 #define READY(ip)   "{\"addresses\":[\"" ip "\"],\"conditions\":{\"ready\":true},\"zone\":\"z1\"}"
 #define UNREADY(ip) "{\"addresses\":[\"" ip "\"],\"conditions\":{\"ready\":false}}"
 
-static struct registry_book book;
+static struct registry_entries book;
 static struct kubernetes_state kubernetes;
 static struct discover_conf conf = {
 	.kubernetes = { .set = true, .service = "app", .name_space = "shop", .port = "http" }
@@ -35,14 +35,14 @@ static int end(void **state)
 {
 	(void)state;
 	kubernetes_fini(&kubernetes);
-	registry_book_clear(&book);
+	registry_entries_clear(&book);
 	return 0;
 }
 
 static enum registry_outcome hear(long status, const char *text)
 {
 	enum registry_outcome outcome =
-		kubernetes_hear(&kubernetes, status, span_str(text), reterr);
+		kubernetes_parse(&kubernetes, status, span_str(text), reterr);
 
 	mismatch[0] = '\0';
 	if (outcome == REGISTRY_CHANGED)
@@ -52,10 +52,10 @@ static enum registry_outcome hear(long status, const char *text)
 
 static void asks(const char *words)
 {
-	struct registry_ask ask;
+	struct registry_request ask;
 
 	ask_init(&ask);
-	kubernetes_ask(&kubernetes, &ask);
+	kubernetes_build_request(&kubernetes, &ask);
 	assert_non_null(strstr(buf_text(&ask.path), words));
 	assert_int_equal(ask.streams, strstr(words, "resourceVersion") != NULL);
 	ask_fini(&ask);
@@ -89,7 +89,7 @@ static void slices_are_listed_then_watched_from_the_lists_version(void **state)
 		REGISTRY_CHANGED);
 	assert_int_equal(hear(200, "{\"type\":\"BOOKMARK\",\"object\":{\"metadata\":{"
 				   "\"resourceVersion\":\"99\"}}}"),
-			 REGISTRY_HEARD);
+			 REGISTRY_UNCHANGED);
 	book_is(&book, "10.1.0.2:8080@z1");
 	kubernetes_relist(&kubernetes);
 	assert_false(kubernetes.watches);
@@ -101,13 +101,13 @@ static void forgotten_version_asks_for_all_again(void **state)
 
 	(void)state;
 	list();
-	assert_int_equal(hear(410, gone), REGISTRY_LOST);
+	assert_int_equal(hear(410, gone), REGISTRY_RELIST);
 	kubernetes_relist(&kubernetes);
 	list();
 	assert_int_equal(hear(200, "{\"type\":\"ERROR\",\"object\":{\"code\":410}}"),
-			 REGISTRY_LOST);
+			 REGISTRY_RELIST);
 	kubernetes_relist(&kubernetes);
-	assert_int_equal(hear(410, gone), REGISTRY_WRONG); /* of a list it would be a circle */
+	assert_int_equal(hear(410, gone), REGISTRY_ERROR); /* of a list it would be a circle */
 	book_is(&book, "10.1.0.1:8080@z1 [fd00::1]:8080@z1");
 }
 
@@ -117,12 +117,12 @@ static void refusals_and_nonsense_leave_what_is_known(void **state)
 	list();
 	asks("&resourceVersion=7");
 	assert_int_equal(hear(403, "{\"message\":\"endpointslices is forbidden\"}"),
-			 REGISTRY_WRONG);
+			 REGISTRY_ERROR);
 	assert_non_null(strstr(reterr, "status 403: endpointslices is forbidden; no token"));
 	kubernetes_relist(&kubernetes);
 	assert_int_equal(hear(200, "{\"metadata\":{\"resourceVersion\":\"1&watch=0\"}}"),
-			 REGISTRY_WRONG);
-	assert_int_equal(hear(200, "{\"items\":"), REGISTRY_WRONG);
+			 REGISTRY_ERROR);
+	assert_int_equal(hear(200, "{\"items\":"), REGISTRY_ERROR);
 	book_is(&book, "10.1.0.1:8080@z1 [fd00::1]:8080@z1");
 }
 

@@ -27,7 +27,7 @@ static int folder_remove(void **state)
 	char path[SMALL_FILE_PATH_MAX];
 
 	(void)state;
-	assert_int_equal(discover_memory_path(folder, "app", path), 0);
+	assert_int_equal(list_cache_path(folder, "app", path), 0);
 	unlink(path);
 	return rmdir(folder);
 }
@@ -43,7 +43,7 @@ static void next_process_begins_with_the_last_list(void **state)
 		stage.state_folder = folder;
 		discover_stage_start(&stage, NULL, 0);
 		if (life == 0)
-			discover_tell(stage.discover, servers, 2);
+			discover_publish(stage.discover, servers, 2);
 		const struct origin_conf *known = discover_servers(stage.discover, &n);
 		assert_int_equal(n, 2);
 		assert_string_equal(known[0].address, "a:1");
@@ -64,10 +64,10 @@ static void torn_file_is_no_list_and_no_fault(void **state)
 
 	(void)state;
 	edge_test_file(path, "{\"origins\": [{\"addr");
-	assert_int_equal(discover_memory_read(path, &conf, &list), 0);
+	assert_int_equal(list_cache_read(path, &conf, &list), 0);
 	assert_null(list);
 	unlink(path);
-	assert_int_equal(discover_memory_read(path, &conf, &list), 0);
+	assert_int_equal(list_cache_read(path, &conf, &list), 0);
 	assert_null(list);
 }
 
@@ -76,11 +76,11 @@ static void name_of_a_pool_leads_to_no_other_folder(void **state)
 	char path[SMALL_FILE_PATH_MAX], name[300];
 
 	(void)state;
-	assert_int_equal(discover_memory_path("/s", "../a b", path), 0);
+	assert_int_equal(list_cache_path("/s", "../a b", path), 0);
 	assert_string_equal(path, "/s/discovered-..%2Fa%20b.json");
 	memset(name, 'a', sizeof(name) - 1);
 	name[sizeof(name) - 1] = '\0';
-	assert_int_equal(discover_memory_path("/s", name, path), -ENAMETOOLONG);
+	assert_int_equal(list_cache_path("/s", name, path), -ENAMETOOLONG);
 }
 
 int main(void)

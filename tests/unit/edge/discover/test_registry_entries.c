@@ -4,16 +4,16 @@
  */
 #include "tests/unit/edge/discover/registry_test.h"
 
-static void put(struct registry_book *book, const char *key, const char *address)
+static void put(struct registry_entries *book, const char *key, const char *address)
 {
 	const struct origin_conf server = { .address = address, .weight = 1 };
 
-	assert_int_equal(registry_book_put(book, span_str(key), &server, address ? 1 : 0), 0);
+	assert_int_equal(registry_entries_put(book, span_str(key), &server, address ? 1 : 0), 0);
 }
 
 static void pages_are_read_in_the_order_of_their_keys(void **state)
 {
-	struct registry_book book = { .n_servers = 0 };
+	struct registry_entries book = { .n_servers = 0 };
 
 	(void)state;
 	book_is(&book, "");
@@ -23,10 +23,10 @@ static void pages_are_read_in_the_order_of_their_keys(void **state)
 	put(&book, "none", NULL);
 	book_is(&book, "a:1 ab:1 b:1");
 	put(&book, "b", "b:2");
-	registry_book_remove(&book, SPAN_LIT("a"));
-	registry_book_remove(&book, SPAN_LIT("unknown"));
+	registry_entries_remove(&book, SPAN_LIT("a"));
+	registry_entries_remove(&book, SPAN_LIT("unknown"));
 	book_is(&book, "ab:1 b:2");
-	registry_book_clear(&book);
+	registry_entries_clear(&book);
 	book_is(&book, "");
 }
 

@@ -54,16 +54,16 @@ struct stage {
 	struct slab *slab;
 	struct metric_block *metrics;
 	int fds[STAGE_ORIGINS];
-	struct origin_fact facts[STAGE_ORIGINS];
+	struct origin_info facts[STAGE_ORIGINS];
 	struct pool_conf pool_conf;
-	struct exchange_pool pool;
+	struct worker_pool pool;
 	struct route_conf routes[2];
 	const char *hosts[1];
 	struct service_conf service;
 	struct service_map *services;
 	struct forward_conf forward;
-	struct exchange_world world;
-	struct exchange_env env;
+	struct worker_config world;
+	struct worker_context env;
 	struct arena arena;
 	struct http_head head;
 	int client_peer;
@@ -147,7 +147,7 @@ static void stage_set_trailers(struct responder *responder, const struct http_he
 {
 	struct stage_client *client = CONTAINER_OF(responder, struct stage_client, responder);
 
-	client->n_trailers = trailers->n_fields;
+	client->n_trailers = trailers->n_headers;
 	client->n_trailers_set++;
 }
 
@@ -175,7 +175,7 @@ static const struct responder_ops stage_responder_ops = {
 	.send_interim = stage_send_interim,
 	.send_head = stage_send_head,
 	.send_body = stage_send_body,
-	.takes_pipes = stage_takes_pipes,
+	.accepts_pipes = stage_takes_pipes,
 	.send_pipe = stage_send_pipe,
 	.set_trailers = stage_set_trailers,
 	.want_body = stage_client_want_body,
@@ -188,7 +188,7 @@ static const struct responder_ops stage_responder_ops = {
 static int stage_request_head(struct requester *requester, const struct http_head *head, bool end)
 {
 	struct stage_origin *origin = CONTAINER_OF(requester, struct stage_origin, requester);
-	const struct http_field *via = http_head_find(head, HTTP_NAME_VIA);
+	const struct http_header *via = http_head_find(head, HTTP_NAME_VIA);
 
 	origin->ended = end;
 	origin->framing = head->body;
@@ -213,7 +213,7 @@ static int stage_request_body(struct requester *requester, struct chain *body, b
 
 static void stage_request_trailers(struct requester *requester, const struct http_head *trailers)
 {
-	CONTAINER_OF(requester, struct stage_origin, requester)->n_trailers = trailers->n_fields;
+	CONTAINER_OF(requester, struct stage_origin, requester)->n_trailers = trailers->n_headers;
 }
 
 static void stage_origin_want_body(struct requester *requester)
@@ -299,7 +299,7 @@ static inline void stage_answer_body(struct stage *stage, struct chain *body, bo
 /* Body comes in a pipe. */
 static inline void stage_answer_pipe(struct stage *stage, const char *text)
 {
-	struct splice_pipe *pipe = splice_take(stage->origin.pipes);
+	struct splice_pipe *pipe = splice_acquire(stage->origin.pipes);
 
 	assert_non_null(pipe);
 	pipe->bytes = strlen(text);
@@ -335,7 +335,7 @@ static void stage_conn_open(struct conn *conn, void *arg)
 }
 static const struct conn_events stage_conn_events = { .on_open = stage_conn_open };
 
-static void stage_world_free(struct exchange_world *world)
+static void stage_world_free(struct worker_config *world)
 {
 	(void)world; /* the stage's own */
 }
@@ -352,7 +352,7 @@ static inline void stage_origins(struct stage *stage, const bool *up)
 			.weight = 1,
 			.up = up[i],
 			.origin = origin_set_at(stage->pool.origins, i),
-			.stats = origin_own_stats(origin_set_at(stage->pool.origins, i)),
+			.stats = origin_get_stats(origin_set_at(stage->pool.origins, i)),
 		};
 	assert_int_equal(pool_set(stage->pool.pool, members, STAGE_ORIGINS), 0);
 }
@@ -379,7 +379,7 @@ static inline void stage_open_pool(struct stage *stage)
 
 	for (size_t i = 0; i < STAGE_ORIGINS; i++) {
 		stage->facts[i] =
-			(struct origin_fact){ .id = i + 1, .server = "o.test:80", .weight = 1 };
+			(struct origin_info){ .id = i + 1, .server = "o.test:80", .weight = 1 };
 		stage->fds[i] = edge_test_listen(&stage->facts[i].addr);
 	}
 	stage->pool_conf = (struct pool_conf){ .name = "app", .retries = 2 };
@@ -417,21 +417,21 @@ static inline void stage_open_world(struct stage *stage, const struct cache_rule
 						.n_routes = 2 };
 	assert_int_equal(service_map_new(&stage->service, 1, &names, &stage->services), 0);
 	stage->forward = (struct forward_conf){ .via = "edge" };
-	stage->world = (struct exchange_world){ .n_refs = 1,
+	stage->world = (struct worker_config){ .n_refs = 1,
 						.free = stage_world_free,
 						.services = stage->services,
 						.forward = &stage->forward,
 						.pools = &stage->pool,
 						.n_pools = 1,
 						.tunnel_idle_ms = 60000 };
-	stage->env = (struct exchange_env){ .loop = stage->loop,
+	stage->env = (struct worker_context){ .loop = stage->loop,
 					    .slab = stage->slab,
 					    .metrics = stage->metrics,
 					    .begin_requester = stage_begin_requester,
 					    .node = "n",
 					    .region = "r",
 					    .mailbox = rules ? &stage->mailbox : NULL,
-					    .world = &stage->world };
+					    .config = &stage->world };
 	if (rules)
 		rng_seed_os(&stage->env.rng);
 }
@@ -504,7 +504,7 @@ static inline void stage_close(struct stage *stage)
 	assert_null(stage->exchange);
 	assert_false(stage->origin.open);
 	assert_int_equal(stage->world.n_refs, 1);
-	exchange_env_fini(&stage->env);
+	worker_context_fini(&stage->env);
 	origin_set_free(stage->pool.origins);
 	pool_free(stage->pool.pool);
 	service_map_free(stage->services);

@@ -14,7 +14,7 @@ static void drawing_and_code_agree(void **state)
 	(void)state;
 	for (size_t i = 0; i < EXCHANGE_N_STATES; i++)
 		names[i] = exchange_state_name((enum exchange_state)i);
-	const struct fsm fsm = { "docs/internals/fsm/exchange.dot", names, exchange_may_follow,
+	const struct fsm fsm = { "docs/internals/fsm/exchange.dot", names, exchange_transitions,
 				 EXCHANGE_N_STATES };
 	fsm_compare(&fsm);
 }
@@ -243,8 +243,8 @@ static void fault_in_a_body_is_answered_unless_an_answer_is_on_its_way(void **st
 		stage.head.body = HTTP_BODY_STREAM;
 		stage_begin(&stage);
 		EDGE_LOOP_UNTIL(stage.loop, stage.client.n_wants == 1);
-		stage.events->on_fault(stage.exchange, REASON_CLIENT_BODY_TIMEOUT);
-		stage.events->on_fault(stage.exchange, REASON_CLIENT_MALFORMED);
+		stage.events->on_body_error(stage.exchange, REASON_CLIENT_BODY_TIMEOUT);
+		stage.events->on_body_error(stage.exchange, REASON_CLIENT_MALFORMED);
 		EDGE_LOOP_UNTIL(stage.loop, stage.client.ended);
 		assert_int_equal(stage.client.status, 408);
 		stage_sent(&stage);
@@ -427,7 +427,7 @@ static void ended_exchanges_serve_again(void **state)
 	stage_begin(&stage);
 	const void *first = stage.exchange;
 	stage.events->on_gone(TAKE(stage.exchange), REASON_CLIENT_GONE);
-	assert_int_equal(stage.env.n_stocked_exchanges, 1);
+	assert_int_equal(stage.env.n_free_exchanges, 1);
 	stage_begin(&stage);
 	assert_ptr_equal(stage.exchange, first);
 	stage.events->on_gone(TAKE(stage.exchange), REASON_CLIENT_GONE);

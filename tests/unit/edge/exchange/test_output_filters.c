@@ -114,7 +114,7 @@ static void proxy_headers_and_buffering_precede_compression(void **state)
 	stage.routes[0].compress = (struct compress_conf){
 		.set = true, .codings = codings, .n_codings = 1, .levels = { .gzip = 1 }
 	};
-	assert_int_equal(coder_pool_new(1 << 20, &stage.env.coders), 0);
+	assert_int_equal(encoder_pool_new(1 << 20, &stage.env.encoders), 0);
 	assert_int_equal(http_head_add(&stage.head, HTTP_NAME_ACCEPT_ENCODING, SPAN_LIT("gzip")),
 			 0);
 	stage_begin(&stage);
@@ -127,14 +127,14 @@ static void proxy_headers_and_buffering_precede_compression(void **state)
 	assert_int_equal(http_head_add(&head, HTTP_NAME_CONTENT_TYPE, SPAN_LIT("text/html")), 0);
 	stage.origin.setup.events->on_head(stage.origin.setup.fetch, &head, false);
 	assert_non_null(http_head_find(&head, HTTP_NAME_VIA));
-	assert_true(span_eq(head.fields[head.n_fields - 1].name, SPAN_LIT("Content-Encoding")));
+	assert_true(span_eq(head.headers[head.n_headers - 1].name, SPAN_LIT("Content-Encoding")));
 
 	chain_push(&body, (struct slice){ text, sizeof(text), NULL });
 	stage_answer_body(&stage, &body, false);
 	assert_true(chain_empty(&body));
 	stage.events->on_gone(TAKE(stage.exchange), REASON_CLIENT_GONE);
 	stage_close(&stage);
-	coder_pool_free(stage.env.coders);
+	encoder_pool_free(stage.env.encoders);
 }
 
 int main(void)

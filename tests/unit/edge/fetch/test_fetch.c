@@ -14,7 +14,7 @@ static void drawing_and_code_agree(void **state)
 	(void)state;
 	for (size_t i = 0; i < FETCH_N_STATES; i++)
 		names[i] = fetch_state_name((enum fetch_state)i);
-	const struct fsm fsm = { "docs/internals/fsm/fetch.dot", names, fetch_may_follow,
+	const struct fsm fsm = { "docs/internals/fsm/fetch.dot", names, fetch_transitions,
 				 FETCH_N_STATES };
 	fsm_compare(&fsm);
 }
@@ -26,7 +26,7 @@ static void drawing_and_code_of_a_try_agree(void **state)
 	(void)state;
 	for (size_t i = 0; i < FETCH_TRY_N_STATES; i++)
 		names[i] = fetch_try_state_name((enum fetch_try_state)i);
-	const struct fsm fsm = { "docs/internals/fsm/fetch_try.dot", names, fetch_try_may_follow,
+	const struct fsm fsm = { "docs/internals/fsm/fetch_try.dot", names, fetch_try_transitions,
 				 FETCH_TRY_N_STATES };
 	fsm_compare(&fsm);
 }
@@ -110,10 +110,10 @@ static void kept_connection_that_was_closed_gets_a_second_chance_at_the_same_ori
 	serve_one(&stage);
 	stage_begin(&stage);
 	assert_int_equal(stage.origin.n_begun, 2); /* at once: it was kept */
-	assert_true(stage.origin.setup.kept);
+	assert_true(stage.origin.setup.reused);
 	stage_fail(&stage, REASON_ORIGIN_CLOSED, true);
 	EDGE_LOOP_UNTIL(stage.loop, stage.origin.n_begun == 3);
-	assert_false(stage.origin.setup.kept);
+	assert_false(stage.origin.setup.reused);
 	stage_answer(&stage, 200, true);
 	stage_done(&stage);
 	stage_sent(&stage);
@@ -171,7 +171,7 @@ static void body_that_comes_between_two_origins_is_not_lost(void **state)
 	stage.head.body_length = 1000;
 	stage.pool.retry.causes |= 1u << RETRY_STATUS;
 	status_set_add(&stage.pool.retry.statuses, (struct status_range){ 503, 503 });
-	stage.pool.retry.repeats = true;
+	stage.pool.retry.may_duplicate = true;
 	stage.pool.retry.max_body_bytes = 100;
 	stage.pool.retry.budget_floor = 10;
 	stage_begin(&stage);
@@ -195,7 +195,7 @@ static unsigned put_and_break(struct stage *stage)
 	stage->head.method = HTTP_METHOD_PUT;
 	stage->head.body = HTTP_BODY_STREAM;
 	stage->pool.retry.causes |= 1u << RETRY_RESET;
-	stage->pool.retry.repeats = true;
+	stage->pool.retry.may_duplicate = true;
 	stage->pool.retry.max_body_bytes = 100;
 	stage->pool.retry.budget_floor = 10;
 	stage_begin(stage);

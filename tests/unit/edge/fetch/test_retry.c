@@ -28,34 +28,34 @@ static void each_cause_has_its_rule(void **state)
 	static const struct {
 		const char **on;
 		size_t n_on;
-		struct retry_case what;
+		struct retry_attempt what;
 		int verdict;
 	} rows[] = {
 		/* Nobody has acted: any method, and it costs nothing. */
 		{ usual, 0, { RETRY_CONNECT_FAILURE, 0, HTTP_METHOD_POST, 1, false }, RETRY_FREE },
 		{ usual, 0, { RETRY_REFUSED_STREAM, 0, HTTP_METHOD_PATCH, 2, false }, RETRY_FREE },
-		{ usual, 0, { RETRY_CONNECT_FAILURE, 0, HTTP_METHOD_GET, 3, false }, RETRY_NOT },
-		{ usual, 0, { RETRY_REFUSED_STREAM, 0, HTTP_METHOD_GET, 1, true }, RETRY_NOT },
-		{ usual, 0, { RETRY_RESET, 0, HTTP_METHOD_GET, 1, false }, RETRY_NOT },
-		{ usual, 0, { RETRY_STATUS, 503, HTTP_METHOD_GET, 1, false }, RETRY_NOT },
-		{ usual, 0, { RETRY_NEVER, 0, HTTP_METHOD_GET, 1, false }, RETRY_NOT },
+		{ usual, 0, { RETRY_CONNECT_FAILURE, 0, HTTP_METHOD_GET, 3, false }, RETRY_DENIED },
+		{ usual, 0, { RETRY_REFUSED_STREAM, 0, HTTP_METHOD_GET, 1, true }, RETRY_DENIED },
+		{ usual, 0, { RETRY_RESET, 0, HTTP_METHOD_GET, 1, false }, RETRY_DENIED },
+		{ usual, 0, { RETRY_STATUS, 503, HTTP_METHOD_GET, 1, false }, RETRY_DENIED },
+		{ usual, 0, { RETRY_NEVER, 0, HTTP_METHOD_GET, 1, false }, RETRY_DENIED },
 		/* Somebody may have: RFC 9110 9.2.2. */
-		{ resets, 2, { RETRY_RESET, 0, HTTP_METHOD_GET, 1, false }, RETRY_COSTS },
-		{ resets, 2, { RETRY_TIMEOUT, 0, HTTP_METHOD_DELETE, 1, false }, RETRY_COSTS },
-		{ resets, 2, { RETRY_RESET, 0, HTTP_METHOD_POST, 1, false }, RETRY_NOT },
-		{ resets, 2, { RETRY_RESET, 0, HTTP_METHOD_OTHER, 1, false }, RETRY_NOT },
-		{ resets, 2, { RETRY_CONNECT_FAILURE, 0, HTTP_METHOD_GET, 1, false }, RETRY_NOT },
-		{ statuses, 2, { RETRY_STATUS, 503, HTTP_METHOD_PUT, 1, false }, RETRY_COSTS },
-		{ statuses, 2, { RETRY_STATUS, 500, HTTP_METHOD_GET, 1, false }, RETRY_NOT },
-		{ statuses, 2, { RETRY_STATUS, 502, HTTP_METHOD_PUT, 1, true }, RETRY_NOT },
-		{ statuses, 2, { RETRY_STATUS, 504, HTTP_METHOD_GET, 3, false }, RETRY_NOT },
+		{ resets, 2, { RETRY_RESET, 0, HTTP_METHOD_GET, 1, false }, RETRY_BUDGETED },
+		{ resets, 2, { RETRY_TIMEOUT, 0, HTTP_METHOD_DELETE, 1, false }, RETRY_BUDGETED },
+		{ resets, 2, { RETRY_RESET, 0, HTTP_METHOD_POST, 1, false }, RETRY_DENIED },
+		{ resets, 2, { RETRY_RESET, 0, HTTP_METHOD_OTHER, 1, false }, RETRY_DENIED },
+		{ resets, 2, { RETRY_CONNECT_FAILURE, 0, HTTP_METHOD_GET, 1, false }, RETRY_DENIED },
+		{ statuses, 2, { RETRY_STATUS, 503, HTTP_METHOD_PUT, 1, false }, RETRY_BUDGETED },
+		{ statuses, 2, { RETRY_STATUS, 500, HTTP_METHOD_GET, 1, false }, RETRY_DENIED },
+		{ statuses, 2, { RETRY_STATUS, 502, HTTP_METHOD_PUT, 1, true }, RETRY_DENIED },
+		{ statuses, 2, { RETRY_STATUS, 504, HTTP_METHOD_GET, 3, false }, RETRY_DENIED },
 	};
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		const struct pool_conf conf = conf_of(rows[i].on, rows[i].n_on);
 		const struct retry_rules rules = retry_rules_of(&conf);
-		if (retry_judge(&rules, &rows[i].what) != rows[i].verdict)
+		if (retry_decide(&rules, &rows[i].what) != rows[i].verdict)
 			fail_msg("row %zu", i);
 	}
 }
@@ -63,15 +63,15 @@ static void each_cause_has_its_rule(void **state)
 static void methods_are_the_configuration_s_if_it_names_some(void **state)
 {
 	struct pool_conf conf = conf_of(resets, 2);
-	const struct retry_case post = { RETRY_RESET, 0, HTTP_METHOD_POST, 1, false };
-	const struct retry_case get = { RETRY_RESET, 0, HTTP_METHOD_GET, 1, false };
+	const struct retry_attempt post = { RETRY_RESET, 0, HTTP_METHOD_POST, 1, false };
+	const struct retry_attempt get = { RETRY_RESET, 0, HTTP_METHOD_GET, 1, false };
 
 	(void)state;
 	conf.retry.methods = posts;
 	conf.retry.n_methods = 1;
 	const struct retry_rules rules = retry_rules_of(&conf);
-	assert_int_equal(retry_judge(&rules, &post), RETRY_COSTS);
-	assert_int_equal(retry_judge(&rules, &get), RETRY_NOT);
+	assert_int_equal(retry_decide(&rules, &post), RETRY_BUDGETED);
+	assert_int_equal(retry_decide(&rules, &get), RETRY_DENIED);
 }
 
 static void bodies_are_held_only_where_that_is_of_use(void **state)
@@ -79,10 +79,10 @@ static void bodies_are_held_only_where_that_is_of_use(void **state)
 	struct pool_conf plain = conf_of(usual, 0), full = conf_of(statuses, 2);
 
 	(void)state;
-	assert_false(retry_rules_of(&plain).repeats);
-	assert_true(retry_rules_of(&full).repeats);
+	assert_false(retry_rules_of(&plain).may_duplicate);
+	assert_true(retry_rules_of(&full).may_duplicate);
 	full.retries = 0;
-	assert_false(retry_rules_of(&full).repeats);
+	assert_false(retry_rules_of(&full).may_duplicate);
 }
 
 static void reasons_have_causes(void **state)
@@ -113,7 +113,7 @@ static unsigned take_all(struct retry_budget *budget, const struct retry_rules *
 {
 	unsigned n = 0;
 
-	while (n < 1000 && retry_budget_take(budget, rules, now))
+	while (n < 1000 && retry_budget_charge(budget, rules, now))
 		n++;
 	return n;
 }

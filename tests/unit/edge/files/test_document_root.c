@@ -9,9 +9,9 @@
 struct site {
 	struct folder folder;
 	struct loop *loop;
-	struct file_shelf *shelf;
+	struct file_cache *shelf;
 	struct files_conf conf;
-	struct files *files;
+	struct document_root *files;
 };
 
 static void site_open(struct site *site)
@@ -29,13 +29,13 @@ static void site_open(struct site *site)
 	for (size_t i = 0; i < ARRAY_LEN(names); i++)
 		folder_text(&site->folder, names[i], names[i]);
 	assert_int_equal(loop_new("test", &site->loop), 0);
-	assert_int_equal(file_shelf_new(site->loop, &site->shelf), 0);
+	assert_int_equal(file_cache_new(site->loop, &site->shelf), 0);
 	site->conf = (struct files_conf){ .set = true, .root = site->folder.path };
 }
 
 static void site_make(struct site *site, const char *prefix)
 {
-	char text[FILES_TEXT] = "";
+	char text[FILES_ERROR_BYTES] = "";
 	const void *place;
 
 	files_free(site->files);
@@ -45,7 +45,7 @@ static void site_make(struct site *site, const char *prefix)
 static void site_close(struct site *site)
 {
 	files_free(site->files);
-	file_shelf_free(site->shelf);
+	file_cache_free(site->shelf);
 	loop_free(site->loop);
 	folder_close(&site->folder);
 }
@@ -56,7 +56,7 @@ static void finds(struct site *site, const char *path, int outcome, const char *
 	for (int i = 0; i < 2; i++) {
 		struct files_found found = { .file = NULL };
 		int r = files_find(site->files, span_str(path), i ? site->shelf : NULL, &found);
-		if (i && r == FILES_LATER)
+		if (i && r == FILES_WOULD_BLOCK)
 			return; /* this disk knows of no "not now" */
 		assert_int_equal(r, outcome);
 		if (r != FILES_FOUND)
@@ -76,13 +76,13 @@ static void path_is_a_file_or_a_folder_with_an_index(void **state)
 	site_make(&site, "/");
 	finds(&site, "/", FILES_FOUND, "index.html");
 	finds(&site, "/a.js", FILES_FOUND, "a.js");
-	finds(&site, "/a.js/", FILES_NONE, NULL);
-	finds(&site, "/b.js", FILES_NONE, NULL);
+	finds(&site, "/a.js/", FILES_NOT_FOUND, NULL);
+	finds(&site, "/b.js", FILES_NOT_FOUND, NULL);
 	finds(&site, "/docs/", FILES_FOUND, "docs/index.html");
-	finds(&site, "/docs", FILES_SLASH, NULL);
+	finds(&site, "/docs", FILES_ADD_SLASH, NULL);
 	finds(&site, "/docs/a.html", FILES_FOUND, "docs/a.html");
-	finds(&site, "/empty/", FILES_REFUSED, NULL);
-	finds(&site, "/empty/x", FILES_NONE, NULL);
+	finds(&site, "/empty/", FILES_FORBIDDEN, NULL);
+	finds(&site, "/empty/x", FILES_NOT_FOUND, NULL);
 	site_close(&site);
 }
 
@@ -93,10 +93,10 @@ static void hidden_files_are_not_there_but_well_known_ones_are(void **state)
 	(void)state;
 	site_open(&site);
 	site_make(&site, "/");
-	finds(&site, "/.env", FILES_NONE, NULL);
-	finds(&site, "/docs/.env", FILES_NONE, NULL);
+	finds(&site, "/.env", FILES_NOT_FOUND, NULL);
+	finds(&site, "/docs/.env", FILES_NOT_FOUND, NULL);
 	finds(&site, "/.well-known/x", FILES_FOUND, ".well-known/x");
-	finds(&site, "/.well-known/.env", FILES_NONE, NULL);
+	finds(&site, "/.well-known/.env", FILES_NOT_FOUND, NULL);
 	site.conf.hidden = true;
 	site_make(&site, "/");
 	finds(&site, "/docs/.env", FILES_FOUND, "docs/.env");
@@ -115,8 +115,8 @@ static void prefix_is_stripped_by_whole_segments(void **state)
 	finds(&site, "/s/", FILES_FOUND, "index.html");
 	site_make(&site, "/s");
 	finds(&site, "/s/a.js", FILES_FOUND, "a.js");
-	finds(&site, "/s", FILES_SLASH, NULL);
-	finds(&site, "/sa.js", FILES_NONE, NULL);
+	finds(&site, "/s", FILES_ADD_SLASH, NULL);
+	finds(&site, "/sa.js", FILES_NOT_FOUND, NULL);
 	site_close(&site);
 }
 
@@ -140,7 +140,7 @@ static void tries_are_taken_in_their_order(void **state)
 	site.conf.try = gone;
 	site.conf.n_try = ARRAY_LEN(gone);
 	site_make(&site, "/");
-	assert_int_equal(files_find(site.files, SPAN_LIT("/x"), NULL, &found), FILES_NONE);
+	assert_int_equal(files_find(site.files, SPAN_LIT("/x"), NULL, &found), FILES_NOT_FOUND);
 	assert_int_equal(found.status, 410);
 	site_close(&site);
 }
@@ -149,8 +149,8 @@ static void odd_tries_are_told(void **state)
 {
 	static const char *const rows[] = { "$uri", "index.html", "$path$path", "x$path", "404" };
 	const char *tries[2] = { NULL, "$path" };
-	char text[FILES_TEXT];
-	struct files *files;
+	char text[FILES_ERROR_BYTES];
+	struct document_root *files;
 	const void *place;
 	struct site site;
 
@@ -181,7 +181,7 @@ static struct file *coded_for(const struct site *site, const char *path, const c
 		assert_int_equal(
 			http_head_add(&request, HTTP_NAME_ACCEPT_ENCODING, span_str(accept)), 0);
 	assert_int_equal(files_find(site->files, span_str(path), NULL, &found), FILES_FOUND);
-	struct file *coded = files_coded(site->files, found.file, &request, ret_name);
+	struct file *coded = files_precompressed(site->files, found.file, &request, ret_name);
 	if (coded)
 		file_ref(coded);
 	file_unref(found.file);

@@ -6,20 +6,20 @@
 
 #include "edge/files/file.h"
 
-static int opened(const struct folder *folder, const char *name, enum file_links links,
+static int opened(const struct folder *folder, const char *name, enum file_symlinks links,
 		  struct file **ret_file)
 {
-	const struct file_place place = { .folder_fd = folder->fd,
+	const struct file_request place = { .dir_fd = folder->fd,
 					  .name = name,
 					  .links = links,
-					  .may_wait = true,
+					  .may_block = true,
 					  .key = span_str(name) };
 
 	*ret_file = NULL;
 	return file_open(&place, ret_file);
 }
 
-static int outcome(const struct folder *folder, const char *name, enum file_links links)
+static int outcome(const struct folder *folder, const char *name, enum file_symlinks links)
 {
 	struct file *file;
 	int r = opened(folder, name, links, &file);
@@ -100,14 +100,14 @@ static void nothing_leads_out_of_the_folder(void **state)
 		int inside, none, anywhere;
 	} rows[] = {
 		{ "in/a", FILE_OPEN, FILE_OPEN, FILE_OPEN },
-		{ "link", FILE_OPEN, FILE_REFUSED, FILE_OPEN },
-		{ "out", FILE_REFUSED, FILE_REFUSED, FILE_OPEN },
-		{ "in/up/hostname", FILE_REFUSED, FILE_REFUSED, FILE_OPEN },
-		{ "loop", FILE_REFUSED, FILE_REFUSED, FILE_REFUSED },
-		{ "../../etc/hostname", FILE_REFUSED, FILE_REFUSED, FILE_OPEN },
-		{ "in", FILE_FOLDER, FILE_FOLDER, FILE_FOLDER },
-		{ "in/b", FILE_NONE, FILE_NONE, FILE_NONE },
-		{ "in/a/b", FILE_NONE, FILE_NONE, FILE_NONE },
+		{ "link", FILE_OPEN, FILE_FORBIDDEN, FILE_OPEN },
+		{ "out", FILE_FORBIDDEN, FILE_FORBIDDEN, FILE_OPEN },
+		{ "in/up/hostname", FILE_FORBIDDEN, FILE_FORBIDDEN, FILE_OPEN },
+		{ "loop", FILE_FORBIDDEN, FILE_FORBIDDEN, FILE_FORBIDDEN },
+		{ "../../etc/hostname", FILE_FORBIDDEN, FILE_FORBIDDEN, FILE_OPEN },
+		{ "in", FILE_IS_DIR, FILE_IS_DIR, FILE_IS_DIR },
+		{ "in/b", FILE_NOT_FOUND, FILE_NOT_FOUND, FILE_NOT_FOUND },
+		{ "in/a/b", FILE_NOT_FOUND, FILE_NOT_FOUND, FILE_NOT_FOUND },
 	};
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		const char *name = rows[i].name;
@@ -125,9 +125,9 @@ static void what_is_no_file_is_refused_and_not_waited_for(void **state)
 	(void)state;
 	folder_open(&folder);
 	assert_int_equal(mkfifoat(folder.fd, "fifo", 0644), 0);
-	assert_int_equal(outcome(&folder, "fifo", FILE_LINKS_NONE), FILE_REFUSED);
+	assert_int_equal(outcome(&folder, "fifo", FILE_LINKS_NONE), FILE_FORBIDDEN);
 	assert_int_equal(symlinkat("/dev/zero", folder.fd, "zero"), 0);
-	assert_int_equal(outcome(&folder, "zero", FILE_LINKS_ANYWHERE), FILE_REFUSED);
+	assert_int_equal(outcome(&folder, "zero", FILE_LINKS_ANYWHERE), FILE_FORBIDDEN);
 	folder_close(&folder);
 }
 
@@ -163,14 +163,14 @@ static void folder_is_opened_by_its_path(void **state)
 	(void)state;
 	folder_open(&folder);
 	folder_text(&folder, "a", "a");
-	assert_int_equal(file_open_folder(folder.path, true, SPAN_NONE, &root), FILE_OPEN);
-	const struct file_place place = { .folder_fd = root->fd, .name = "a", .may_wait = true };
+	assert_int_equal(file_open_dir(folder.path, true, SPAN_NONE, &root), FILE_OPEN);
+	const struct file_request place = { .dir_fd = root->fd, .name = "a", .may_block = true };
 	struct file *file;
 	assert_int_equal(file_open(&place, &file), FILE_OPEN);
 	file_unref(file);
 	file_unref(root);
 	folder_close(&folder);
-	assert_int_equal(file_open_folder(folder.path, true, SPAN_NONE, &root), FILE_NONE);
+	assert_int_equal(file_open_dir(folder.path, true, SPAN_NONE, &root), FILE_NOT_FOUND);
 	assert_true(file_can_open());
 }
 

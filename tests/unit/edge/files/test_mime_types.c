@@ -6,9 +6,9 @@
 
 #include "edge/files/mime_types.h"
 
-static void type_is(const struct file_types *types, const char *extension, const char *type)
+static void type_is(const struct mime_types *types, const char *extension, const char *type)
 {
-	struct span found = file_type_find(types, span_str(extension));
+	struct span found = mime_types_find(types, span_str(extension));
 
 	assert_int_equal(found.len, strlen(type));
 	assert_memory_equal(found.at, type, found.len);
@@ -21,17 +21,17 @@ static void all_that_are_known_are_found(void **state)
 #include "edge/files/mime_types.def"
 #undef X
 	};
-	struct file_types *types;
+	struct mime_types *types;
 
 	(void)state;
-	assert_int_equal(file_types_new(NULL, 0, NULL, "x/y", &types), 0);
+	assert_int_equal(mime_types_new(NULL, 0, NULL, "x/y", &types), 0);
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++)
 		type_is(types, rows[i][0], rows[i][1]);
 	type_is(types, "HTML", "text/html");
 	type_is(types, "", "x/y");
 	type_is(types, "htmlx", "x/y");
 	type_is(types, "ht", "x/y");
-	file_types_free(types);
+	mime_types_free(types);
 }
 
 static void configuration_comes_first_and_text_gets_its_charset(void **state)
@@ -39,17 +39,17 @@ static void configuration_comes_first_and_text_gets_its_charset(void **state)
 	static const struct file_type_conf confs[] = { { "js", "application/javascript" },
 						       { "page", "text/html" },
 						       { "svg", "image/x" } };
-	struct file_types *types;
+	struct mime_types *types;
 
 	(void)state;
-	assert_int_equal(file_types_new(confs, ARRAY_LEN(confs), "utf-8", "text/plain", &types), 0);
+	assert_int_equal(mime_types_new(confs, ARRAY_LEN(confs), "utf-8", "text/plain", &types), 0);
 	type_is(types, "js", "application/javascript");
 	type_is(types, "page", "text/html; charset=utf-8");
 	type_is(types, "svg", "image/x");
 	type_is(types, "xml", "application/xml; charset=utf-8");
 	type_is(types, "png", "image/png");
 	type_is(types, "other", "text/plain; charset=utf-8");
-	file_types_free(types);
+	mime_types_free(types);
 }
 
 int main(void)

@@ -30,9 +30,9 @@ static inline void assert_fields(const struct http_head *head, const char *lines
 	size_t n = 0;
 
 	text[0] = '\0';
-	for (uint16_t i = 0; i < head->n_fields; i++)
+	for (uint16_t i = 0; i < head->n_headers; i++)
 		n += (size_t)snprintf(text + n, sizeof(text) - n, "%.*s: %.*s\n",
-				      SPAN_FMT(head->fields[i].name),
-				      SPAN_FMT(head->fields[i].value));
+				      SPAN_FMT(head->headers[i].name),
+				      SPAN_FMT(head->headers[i].value));
 	assert_string_equal(text, lines);
 }

@@ -75,7 +75,7 @@ static void what_is_worth_it_and_may_be_changed_is_compressed(void **state)
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
 		struct http_head head;
 		head_make(&head, cases[i].fields, 2);
-		if (compress_fits(&usual, &head) != cases[i].fits)
+		if (compress_applies(&usual, &head) != cases[i].fits)
 			fail_msg("%s", cases[i].what);
 	}
 }
@@ -88,16 +88,16 @@ static void parts_and_what_is_small_or_has_no_body_are_left_alone(void **state)
 	(void)state;
 	head_make(&head, &text, 1);
 	head.status = 206;
-	assert_false(compress_fits(&usual, &head));
+	assert_false(compress_applies(&usual, &head));
 	head.status = 204;
-	assert_false(compress_fits(&usual, &head));
+	assert_false(compress_applies(&usual, &head));
 	head.status = 404;
-	assert_true(compress_fits(&usual, &head));
+	assert_true(compress_applies(&usual, &head));
 	head.has_length = true;
 	head.body_length = 999;
-	assert_false(compress_fits(&usual, &head));
+	assert_false(compress_applies(&usual, &head));
 	head.body_length = 1000;
-	assert_true(compress_fits(&usual, &head));
+	assert_true(compress_applies(&usual, &head));
 }
 
 static void types_may_be_chosen(void **state)
@@ -119,10 +119,10 @@ static void types_may_be_chosen(void **state)
 		head_make(&head, &cases[i].field, 1);
 		conf.types = types;
 		conf.n_types = ARRAY_LEN(types);
-		assert_int_equal(compress_fits(&conf, &head), cases[i].fits);
+		assert_int_equal(compress_applies(&conf, &head), cases[i].fits);
 		conf.types = all;
 		conf.n_types = 1;
-		assert_int_equal(compress_fits(&conf, &head), cases[i].fits_all);
+		assert_int_equal(compress_applies(&conf, &head), cases[i].fits_all);
 	}
 }
 

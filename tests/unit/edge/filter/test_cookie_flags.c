@@ -47,7 +47,7 @@ static void cookies_get_what_they_lack(void **state)
 		assert_int_equal(http_head_add(&head, HTTP_NAME_SET_COOKIE, span_str(rows[i].came)),
 				 0);
 		assert_int_equal(cookies_harden(rows[i].conf, rows[i].https, &head), 0);
-		struct span value = head.fields[0].value;
+		struct span value = head.headers[0].value;
 		if (!span_eq(value, span_str(rows[i].goes)))
 			fail_msg("%s: %.*s", rows[i].came, SPAN_FMT(value));
 	}

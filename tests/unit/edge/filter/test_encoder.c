@@ -33,7 +33,7 @@ struct bench {
 	struct rng rng;
 	uint8_t body[MAX_BODY];
 	uint8_t *in_end, *out_end;
-	struct coder *coder;
+	struct encoder *coder;
 	struct decoder decoder;
 	size_t taken, made;
 };
@@ -57,22 +57,22 @@ static size_t body_make(struct bench *bench)
 }
 
 /* Until the coder is done, with any room. */
-static void ask(struct bench *bench, struct span in, enum coder_want want)
+static void ask(struct bench *bench, struct span in, enum encoder_op want)
 {
 	int r;
 
 	do {
-		size_t room = CODER_MIN_ROOM +
+		size_t room = ENCODER_MIN_SPACE +
 			      (size_t)rng_below(&bench->rng, 20000) * rng_below(&bench->rng, 2);
 		uint8_t *out = bench->out_end - room;
-		struct coder_io io = { in, out, room };
-		r = coder_run(bench->coder, &io, want);
-		assert_true(r == CODER_DONE || r == CODER_FULL);
-		assert_true(decoder_take(&bench->decoder, span_of(out, room - io.room)));
+		struct encoder_io io = { in, out, room };
+		r = encoder_run(bench->coder, &io, want);
+		assert_true(r == ENCODER_DONE || r == ENCODER_FULL);
+		assert_true(decoder_take(&bench->decoder, span_of(out, room - io.space)));
 		bench->taken += in.len - io.in.len;
-		bench->made += room - io.room;
+		bench->made += room - io.space;
 		in = io.in;
-	} while (r == CODER_FULL || in.len);
+	} while (r == ENCODER_FULL || in.len);
 }
 
 static void body_run(struct bench *bench, enum coding coding)
@@ -80,25 +80,25 @@ static void body_run(struct bench *bench, enum coding coding)
 	size_t len = body_make(bench), at = 0;
 	size_t max_piece = 1 + (size_t)rng_below(&bench->rng, EDGE_BYTES);
 
-	assert_int_equal(coder_begin(bench->coder), 0);
+	assert_int_equal(encoder_begin(bench->coder), 0);
 	decoder_init(&bench->decoder, coding, MAX_BODY + 1);
 	bench->taken = bench->made = 0;
 	while (at < len) {
 		size_t n = 1 + (size_t)rng_below(&bench->rng, max_piece);
 		n = MIN(n, len - at);
 		memcpy(bench->in_end - n, bench->body + at, n);
-		ask(bench, span_of(bench->in_end - n, n), CODER_TAKE);
+		ask(bench, span_of(bench->in_end - n, n), ENCODER_WRITE);
 		at += n;
 		assert_int_equal(bench->taken, at);
 		if (rng_below(&bench->rng, 4))
 			continue;
-		ask(bench, SPAN_NONE, CODER_FLUSH);
+		ask(bench, SPAN_NONE, ENCODER_FLUSH);
 		assert_int_equal(bench->decoder.len, at); /* all that was taken has arrived */
 		size_t made = bench->made;
-		ask(bench, SPAN_NONE, CODER_FLUSH);
+		ask(bench, SPAN_NONE, ENCODER_FLUSH);
 		assert_int_equal(bench->made, made); /* nothing new, nothing more */
 	}
-	ask(bench, SPAN_NONE, CODER_END);
+	ask(bench, SPAN_NONE, ENCODER_END);
 	assert_true(bench->decoder.ended);
 	assert_int_equal(bench->decoder.len, len);
 	assert_true(span_eq(span_of(bench->decoder.out, len), span_of(bench->body, len)));
@@ -118,10 +118,10 @@ static void whatever_way_a_body_comes_it_is_decoded_to_itself(void **state)
 	for (int coding = 0; coding < N_CODINGS; coding++) {
 		for (unsigned level = 1; level <= max_levels[coding]; level++) {
 			rng_seed(&bench.rng, (uint64_t)coding * 100 + level);
-			assert_int_equal(coder_new((enum coding)coding, level, &bench.coder), 0);
+			assert_int_equal(encoder_new((enum coding)coding, level, &bench.coder), 0);
 			for (int i = 0; i < N_BODIES; i++)
 				body_run(&bench, (enum coding)coding);
-			coder_free(bench.coder);
+			encoder_free(bench.coder);
 		}
 	}
 	edge_free(bench.in_end);
@@ -138,15 +138,15 @@ static void coder_begins_anew_wherever_the_last_body_stood(void **state)
 	bench.out_end = edge_new();
 	for (int coding = 0; coding < N_CODINGS; coding++) {
 		rng_seed(&bench.rng, (uint64_t)coding);
-		assert_int_equal(coder_new((enum coding)coding, 1, &bench.coder), 0);
+		assert_int_equal(encoder_new((enum coding)coding, 1, &bench.coder), 0);
 		for (int i = 0; i < N_BODIES; i++) {
-			struct coder_io io = { span_of(bench.body, body_make(&bench)),
+			struct encoder_io io = { span_of(bench.body, body_make(&bench)),
 					       bench.out_end - 64, 64 };
-			assert_int_equal(coder_begin(bench.coder), 0);
-			assert_true(coder_run(bench.coder, &io, CODER_TAKE) >= 0);
+			assert_int_equal(encoder_begin(bench.coder), 0);
+			assert_true(encoder_run(bench.coder, &io, ENCODER_WRITE) >= 0);
 			body_run(&bench, (enum coding)coding);
 		}
-		coder_free(bench.coder);
+		encoder_free(bench.coder);
 	}
 	edge_free(bench.in_end);
 	edge_free(bench.out_end);

@@ -8,25 +8,25 @@
 
 static const char *star[] = { "*" };
 
-static void assert_polished(const struct polish_conf *service, const struct polish_conf *route,
+static void assert_polished(const struct header_policy_conf *service, const struct header_policy_conf *route,
 			    unsigned status, const char *came, const char *goes)
 {
-	struct polish *polish;
+	struct header_policy *polish;
 	struct arena arena;
 
 	arena_init(&arena, 65536);
 	struct http_head request = head_of(&arena, ""), response = head_of(&arena, came);
 	response.status = (uint16_t)status;
-	assert_int_equal(polish_new(service, route, &polish), 0);
-	assert_int_equal(polish_apply(polish, &request, true, &response), 0);
+	assert_int_equal(header_policy_new(service, route, &polish), 0);
+	assert_int_equal(header_policy_apply(polish, &request, true, &response), 0);
 	assert_fields(&response, goes);
-	polish_free(polish);
+	header_policy_free(polish);
 	arena_fini(&arena);
 }
 
 static void a_set_leaves_what_an_origin_says(void **state)
 {
-	const struct polish_conf basic = { .security_headers = SECURITY_HEADERS_BASIC };
+	const struct header_policy_conf basic = { .security_headers = SECURITY_HEADERS_BASIC };
 
 	(void)state;
 	assert_polished(&basic, NULL, 404, "Referrer-Policy: origin\n",
@@ -37,7 +37,7 @@ static void a_set_leaves_what_an_origin_says(void **state)
 
 static void a_route_says_it_otherwise(void **state)
 {
-	const struct polish_conf service = { .security_headers = SECURITY_HEADERS_BASIC,
+	const struct header_policy_conf service = { .security_headers = SECURITY_HEADERS_BASIC,
 					     .hide_server = true,
 					     .cookies = { .set = true, .http_only = true } },
 				 silent = { 0 },
@@ -57,11 +57,11 @@ static void a_route_says_it_otherwise(void **state)
 
 static void what_says_nothing_is_nothing(void **state)
 {
-	const struct polish_conf silent = { 0 };
-	struct polish *polish;
+	const struct header_policy_conf silent = { 0 };
+	struct header_policy *polish;
 
 	(void)state;
-	assert_int_equal(polish_new(&silent, &silent, &polish), 0);
+	assert_int_equal(header_policy_new(&silent, &silent, &polish), 0);
 	assert_null(polish);
 }
 

@@ -33,13 +33,13 @@ static void test_the_first_that_fits_decides(void **state)
 
 	visitor_init(&visitor, &conf, NULL);
 	assert_int_equal(visitor_comes(&visitor, "192.0.2.1", NULL), GUARD_PASSED);
-	assert_null(visitor.visit.noted);
+	assert_null(visitor.visit.rejected_by);
 	assert_int_equal(visitor_comes(&visitor, "192.0.2.200", NULL), GUARD_REFUSED);
-	assert_string_equal(visitor.visit.refusal.mark->name, "door/guests");
+	assert_string_equal(visitor.visit.refusal.label->name, "door/guests");
 	assert_int_equal(visitor_comes(&visitor, "198.51.100.1", NULL), GUARD_REFUSED);
-	assert_string_equal(visitor.visit.refusal.mark->name, "door/rest");
+	assert_string_equal(visitor.visit.refusal.label->name, "door/rest");
 	assert_int_equal(visitor_comes(&visitor, "2001:db8::1", NULL), GUARD_PASSED);
-	assert_string_equal(visitor.visit.noted->name, "door/watched");
+	assert_string_equal(visitor.visit.rejected_by->name, "door/watched");
 	visitor_fini(&visitor);
 }
 
@@ -75,15 +75,15 @@ static void test_all_that_a_rule_names_must_hold(void **state)
 	visitor_init(&visitor, &conf, NULL);
 	visitor.scratch = scratch;
 	assert_int_equal(visitor_comes(&visitor, "193.1.0.1", NULL), GUARD_REFUSED);
-	assert_string_equal(visitor.visit.refusal.mark->name, "door/ireland");
+	assert_string_equal(visitor.visit.refusal.label->name, "door/ireland");
 	assert_false(visitor.visit.refusal.silent);
 	assert_int_equal(http_head_add(&visitor.request, HTTP_NAME_USER_AGENT, SPAN_LIT("A Bot/1")),
 			 0);
 	assert_int_equal(visitor_comes(&visitor, "193.1.0.1", NULL), GUARD_REFUSED);
-	assert_string_equal(visitor.visit.refusal.mark->name, "door/bots");
+	assert_string_equal(visitor.visit.refusal.label->name, "door/bots");
 	assert_true(visitor.visit.refusal.silent);
 	assert_int_equal(visitor_comes(&visitor, "2001:770::1", NULL), GUARD_REFUSED);
-	assert_string_equal(visitor.visit.refusal.mark->name, "door/ireland");
+	assert_string_equal(visitor.visit.refusal.label->name, "door/ireland");
 	assert_int_equal(visitor_comes(&visitor, "165.21.0.1", NULL), GUARD_PASSED);
 	assert_int_equal(visitor_comes(&visitor, "10.0.0.1", NULL), GUARD_PASSED);
 	visitor_fini(&visitor);
@@ -101,7 +101,7 @@ static void test_a_tarpit_holds_some_and_refuses_the_rest(void **state)
 
 	(void)state;
 	assert_int_equal(loop_new("test", &loop), 0);
-	const struct guard_site site = { .loop = loop };
+	const struct guard_worker site = { .loop = loop };
 	visitor_init(&first, &conf, NULL);
 	visitor_init(&second, &conf, NULL);
 	struct guard_chain *own = second.chain;
@@ -138,10 +138,10 @@ static void test_a_door_knows_no_requests(void **state)
 	(void)state;
 	visitor_init(&visitor, &conf, NULL);
 	struct guard_set set = { &visitor.guard, 1 };
-	assert_int_equal(guard_door_new(&set, &conf.name, 1, &door, reterr), 0);
-	assert_false(guard_lets_in(door, &bad));
-	assert_true(guard_lets_in(door, &good));
-	assert_true(guard_lets_in(NULL, &bad));
+	assert_int_equal(guard_listener_chain_new(&set, &conf.name, 1, &door, reterr), 0);
+	assert_false(guard_admit_connection(door, &bad));
+	assert_true(guard_admit_connection(door, &good));
+	assert_true(guard_admit_connection(NULL, &bad));
 	guard_chain_free(door);
 	visitor_fini(&visitor);
 
@@ -149,7 +149,7 @@ static void test_a_door_knows_no_requests(void **state)
 	access.n_headers = 1;
 	visitor_init(&visitor, &conf, NULL);
 	set.at = &visitor.guard;
-	assert_int_equal(guard_door_new(&set, &conf.name, 1, &door, reterr), -EINVAL);
+	assert_int_equal(guard_listener_chain_new(&set, &conf.name, 1, &door, reterr), -EINVAL);
 	assert_non_null(strstr(reterr, "\"door\" has \"access\" rules that need an HTTP request"));
 	visitor_fini(&visitor);
 }

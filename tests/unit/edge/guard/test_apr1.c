@@ -21,7 +21,7 @@ static void hashes_are_those_of_openssl(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-		assert_int_equal(apr1_make(span_str(rows[i][0]), rows[i][1], made), 0);
+		assert_int_equal(apr1_hash(span_str(rows[i][0]), rows[i][1], made), 0);
 		assert_string_equal(made, rows[i][1]);
 	}
 }

@@ -14,38 +14,38 @@ static void digest_make(uint8_t *digest, uint32_t number)
 
 static void guesses_push_out_nobody(void **state)
 {
-	struct proof_table *table = proof_table_new();
-	const struct proof known = { PROOF_TRUE, SPAN_LIT("alice\0") };
-	const struct proof guess = { PROOF_FALSE, SPAN_NONE };
+	struct auth_table *table = auth_table_new();
+	const struct auth_result known = { AUTH_VALID, SPAN_LIT("alice\0") };
+	const struct auth_result guess = { AUTH_INVALID, SPAN_NONE };
 	uint8_t alice[CRYPTO_HASH_BYTES], other[CRYPTO_HASH_BYTES];
 	struct arena arena;
-	struct proof proof;
+	struct auth_result proof;
 
 	(void)state;
 	assert_non_null(table);
 	arena_init(&arena, 1 << 20);
 	digest_make(alice, 0);
-	assert_false(proof_table_find(table, alice, &arena, &proof));
-	proof_table_put(table, alice, &known);
+	assert_false(auth_table_find(table, alice, &arena, &proof));
+	auth_table_put(table, alice, &known);
 	for (uint32_t i = 1; i < 100; i++) {
 		digest_make(other, i);
-		proof_table_put(table, other, &guess);
-		assert_true(proof_table_find(table, other, &arena, &proof));
-		assert_int_equal(proof.verdict, PROOF_FALSE);
+		auth_table_put(table, other, &guess);
+		assert_true(auth_table_find(table, other, &arena, &proof));
+		assert_int_equal(proof.verdict, AUTH_INVALID);
 	}
-	assert_true(proof_table_find(table, alice, &arena, &proof));
-	assert_int_equal(proof.verdict, PROOF_TRUE);
+	assert_true(auth_table_find(table, alice, &arena, &proof));
+	assert_int_equal(proof.verdict, AUTH_VALID);
 	assert_true(span_eq(proof.identity, known.identity));
 	/* Whoever comes again and again stays; who does not makes room. */
 	for (uint32_t i = 100; i < 200; i++) {
 		digest_make(other, i);
-		proof_table_put(table, other, &known);
-		assert_true(proof_table_find(table, alice, &arena, &proof));
+		auth_table_put(table, other, &known);
+		assert_true(auth_table_find(table, alice, &arena, &proof));
 	}
 	digest_make(other, 100);
-	assert_false(proof_table_find(table, other, &arena, &proof));
+	assert_false(auth_table_find(table, other, &arena, &proof));
 	arena_fini(&arena);
-	proof_table_free(table);
+	auth_table_free(table);
 }
 
 int main(void)

@@ -12,8 +12,8 @@ static void test_comments_and_blanks_are_for_people(void **state)
 				   "2001:db8::/32 ; SBL1\n;\n203.0.113.0/24";
 	const struct addr last = addr_from_ip(SPAN_LIT("\xcb\x00\x71\x01"), 0),
 			  other = addr_from_ip(SPAN_LIT("\xcb\x00\x72\x01"), 0);
-	struct kept_text *list;
-	char reterr[KEPT_ERROR_BYTES];
+	struct cred_data *list;
+	char reterr[CRED_ERROR_BYTES];
 
 	assert_int_equal(client_list_read(SPAN_LIT(text), 0, &list, reterr), 0);
 	assert_true(client_list_has(list, &last));
@@ -31,8 +31,8 @@ static void test_a_bad_line_is_named(void **state)
 		{ "\x01\xff", "line 1: \"?\?\" is not an IP address or CIDR prefix" },
 	};
 	/* clang-format on */
-	struct kept_text *list;
-	char reterr[KEPT_ERROR_BYTES];
+	struct cred_data *list;
+	char reterr[CRED_ERROR_BYTES];
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {

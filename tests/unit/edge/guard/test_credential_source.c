@@ -11,7 +11,7 @@
 #include "edge/guard/credential_source.h"
 
 struct letter {
-	struct kept_text kept;
+	struct cred_data kept;
 	char at;
 };
 
@@ -21,11 +21,11 @@ static void letter_free(struct snapshot *snapshot)
 }
 
 /* One letter, and no `?`. */
-static int letter_read(struct span text, int arg, struct kept_text **ret_made, char *reterr)
+static int letter_read(struct span text, int arg, struct cred_data **ret_made, char *reterr)
 {
 	(void)arg;
 	if (text.len == 0 || text.at[0] == '?') {
-		snprintf(reterr, KEPT_ERROR_BYTES, "expected a letter");
+		snprintf(reterr, CRED_ERROR_BYTES, "expected a letter");
 		return err_new(-EINVAL);
 	}
 	struct letter *letter = calloc(1, sizeof(*letter));
@@ -36,9 +36,9 @@ static int letter_read(struct span text, int arg, struct kept_text **ret_made, c
 	return 0;
 }
 
-static char letter_now(struct kept *kept, uint64_t *ret_version)
+static char letter_now(struct cred_source *kept, uint64_t *ret_version)
 {
-	struct kept_text *now = kept_look(kept);
+	struct cred_data *now = cred_source_data(kept);
 	char at = CONTAINER_OF(now, struct letter, kept)->at;
 
 	*ret_version = now->version;
@@ -51,27 +51,27 @@ static bool look_not(void *arg)
 	return false;
 }
 
-static void write_and_tend(struct kept *kept, struct kept_care *care, const char *path,
+static void write_and_tend(struct cred_source *kept, struct cred_updater *care, const char *path,
 			   const char *text)
 {
 	assert_int_equal(small_file_write(path, span_str(text), 0600), 0);
-	while (kept_tend(kept, care))
+	while (cred_source_update(kept, care))
 		; /* it is read once it has stood still */
 }
 
 static void a_file_is_followed_as_long_as_it_is_good(void **state)
 {
-	char path[64], reterr[KEPT_ERROR_BYTES];
+	char path[64], reterr[CRED_ERROR_BYTES];
 	uint64_t first, second, third;
-	struct kept *kept, *next;
-	struct kept_care care = { 0 };
+	struct cred_source *kept, *next;
+	struct cred_updater care = { 0 };
 
 	(void)state;
 	assert_int_equal(loop_new("test", &care.loop), 0);
 	assert_int_equal(file_watch_new(care.loop, look_not, NULL, &care.watch), 0);
 	edge_test_file(path, "a");
-	const struct kept_setup setup = { .read = letter_read, .file = path, .max_bytes = 100 };
-	assert_int_equal(kept_new(&setup, NULL, &kept, reterr), 0);
+	const struct cred_setup setup = { .read = letter_read, .file = path, .max_bytes = 100 };
+	assert_int_equal(cred_source_new(&setup, NULL, &kept, reterr), 0);
 	assert_int_equal(letter_now(kept, &first), 'a');
 	write_and_tend(kept, &care, path, "b");
 	assert_int_equal(letter_now(kept, &second), 'b');
@@ -79,28 +79,28 @@ static void a_file_is_followed_as_long_as_it_is_good(void **state)
 	write_and_tend(kept, &care, path, "?");
 	assert_int_equal(letter_now(kept, &third), 'b');
 	unlink(path);
-	while (kept_tend(kept, &care))
+	while (cred_source_update(kept, &care))
 		;
 	assert_int_equal(letter_now(kept, &third), 'b');
 	write_and_tend(kept, &care, path, "b");
 	assert_int_equal(letter_now(kept, &third), 'b');
 	assert_int_equal(second, third);
-	assert_false(kept_want(kept));
+	assert_false(cred_source_refresh(kept));
 
 	/* A reload: what is known of the same text stays, and a bad one is an error. */
-	assert_int_equal(kept_new(&setup, kept, &next, reterr), 0);
+	assert_int_equal(cred_source_new(&setup, kept, &next, reterr), 0);
 	assert_ptr_equal(next, kept);
-	kept_unref(next);
+	cred_source_unref(next);
 	assert_int_equal(small_file_write(path, SPAN_LIT("?"), 0600), 0);
-	assert_int_equal(kept_new(&setup, kept, &next, reterr), -EINVAL);
+	assert_int_equal(cred_source_new(&setup, kept, &next, reterr), -EINVAL);
 	assert_non_null(strstr(reterr, "expected a letter"));
 	assert_int_equal(letter_now(kept, &third), 'b');
 	unlink(path);
-	assert_int_equal(kept_new(&setup, kept, &next, reterr), -EINVAL);
+	assert_int_equal(cred_source_new(&setup, kept, &next, reterr), -EINVAL);
 	assert_int_equal(mkfifo(path, 0600), 0);
-	assert_int_equal(kept_new(&setup, kept, &next, reterr), -EINVAL); /* and does not wait */
+	assert_int_equal(cred_source_new(&setup, kept, &next, reterr), -EINVAL); /* and does not wait */
 	unlink(path);
-	kept_unref(kept);
+	cred_source_unref(kept);
 	file_watch_free(care.watch);
 	loop_free(care.loop);
 }
@@ -115,25 +115,25 @@ static void on_outlast(struct snapshot *snapshot, void *arg)
 
 static void what_a_worker_looks_at_outlasts_a_newer_one(void **state)
 {
-	char path[64], reterr[KEPT_ERROR_BYTES];
+	char path[64], reterr[CRED_ERROR_BYTES];
 	struct snapshot *old = NULL;
-	struct kept_care care = { .outlast = on_outlast, .arg = &old };
-	struct kept *kept;
+	struct cred_updater care = { .defer_unref = on_outlast, .arg = &old };
+	struct cred_source *kept;
 
 	(void)state;
 	assert_int_equal(loop_new("test", &care.loop), 0);
 	assert_int_equal(file_watch_new(care.loop, look_not, NULL, &care.watch), 0);
 	edge_test_file(path, "a");
-	const struct kept_setup setup = { .read = letter_read, .file = path, .max_bytes = 100 };
-	assert_int_equal(kept_new(&setup, NULL, &kept, reterr), 0);
-	struct kept_text *before = kept_look(kept);
+	const struct cred_setup setup = { .read = letter_read, .file = path, .max_bytes = 100 };
+	assert_int_equal(cred_source_new(&setup, NULL, &kept, reterr), 0);
+	struct cred_data *before = cred_source_data(kept);
 	write_and_tend(kept, &care, path, "b");
-	assert_int_equal(CONTAINER_OF(kept_look(kept), struct letter, kept)->at, 'b');
+	assert_int_equal(CONTAINER_OF(cred_source_data(kept), struct letter, kept)->at, 'b');
 	assert_ptr_equal(old, &before->snapshot);
 	assert_int_equal(CONTAINER_OF(before, struct letter, kept)->at, 'a');
 	snapshot_unref(old);
 	unlink(path);
-	kept_unref(kept);
+	cred_source_unref(kept);
 	file_watch_free(care.watch);
 	loop_free(care.loop);
 }

@@ -14,8 +14,8 @@ static void one_field_of_the_scheme_shows_them(void **state)
 		const char *text;
 	} rows[] = {
 		{ { NULL }, CREDENTIALS_NONE, NULL },
-		{ { "Basic YTpi" }, CREDENTIALS_THERE, "YTpi" },
-		{ { "basic   YTpi" }, CREDENTIALS_THERE, "YTpi" }, /* RFC 9110 11.1 */
+		{ { "Basic YTpi" }, CREDENTIALS_FOUND, "YTpi" },
+		{ { "basic   YTpi" }, CREDENTIALS_FOUND, "YTpi" }, /* RFC 9110 11.1 */
 		{ { "Bearer YTpi" }, CREDENTIALS_NONE, NULL },
 		{ { "BasicYTpi" }, CREDENTIALS_NONE, NULL },
 		{ { "Basic" }, CREDENTIALS_MALFORMED, NULL },
@@ -50,7 +50,7 @@ static void a_pair_is_decoded(void **state)
 		int outcome;
 		const char *pair;
 	} rows[] = {
-		{ "YTpi", CREDENTIALS_THERE, "a:b" },        { "Og==", CREDENTIALS_THERE, ":" },
+		{ "YTpi", CREDENTIALS_FOUND, "a:b" },        { "Og==", CREDENTIALS_FOUND, ":" },
 		{ "YQ==", CREDENTIALS_MALFORMED, NULL },     /* no colon */
 		{ "YTpi\x01", CREDENTIALS_MALFORMED, NULL }, /* no base64 */
 		{ "YTpiCg==", CREDENTIALS_MALFORMED, NULL }, /* a line's end */

@@ -20,10 +20,10 @@ struct told {
 	struct guard_rule rule;
 	char letter;
 	enum guard_outcome outcome;
-	const struct guard_mark *mark;
+	const struct guard_label *mark;
 };
 
-static enum guard_outcome told_admit(struct guard_rule *rule, struct guard_visit *visit)
+static enum guard_outcome told_admit(struct guard_rule *rule, struct guard_request *visit)
 {
 	const struct told *told = CONTAINER_OF(rule, struct told, rule);
 
@@ -35,7 +35,7 @@ static enum guard_outcome told_admit(struct guard_rule *rule, struct guard_visit
 	return told->outcome;
 }
 
-static void told_cancel(struct guard_rule *rule, struct guard_visit *visit)
+static void told_cancel(struct guard_rule *rule, struct guard_request *visit)
 {
 	(void)rule;
 	(void)visit;
@@ -48,7 +48,7 @@ static void told_free(struct guard_rule *rule)
 }
 
 static const struct guard_kind told_kind = {
-	.word = "told", .admit = told_admit, .cancel = told_cancel, .free = told_free
+	.name = "told", .admit = told_admit, .cancel = told_cancel, .free = told_free
 };
 
 static struct guard *guard_make(const struct guard_conf *conf)
@@ -65,7 +65,7 @@ static struct guard_rule *tell(struct guard *guard, const struct guard_conf *con
 			       enum guard_stage stage, char letter, enum guard_outcome outcome,
 			       bool dry_run)
 {
-	struct guard_make make = { .conf = conf, .guard = guard };
+	struct guard_builder make = { .conf = conf, .guard = guard };
 	const char name[] = { letter, '\0' };
 	struct told *told = calloc(1, sizeof(*told));
 
@@ -73,7 +73,7 @@ static struct guard_rule *tell(struct guard *guard, const struct guard_conf *con
 	*told = (struct told){ { .kind = &told_kind, .stage = stage },
 			       letter,
 			       outcome,
-			       guard_mark(&make, name, dry_run) };
+			       guard_label_new(&make, name, dry_run) };
 	assert_non_null(told->mark);
 	assert_int_equal(guard_add(&make, &told->rule), 0);
 	return &told->rule;
@@ -117,7 +117,7 @@ static void test_stages_come_before_guards(void **state)
 	scene_open(&scene);
 	assert_int_equal(visitor_comes(&scene.visitor, "192.0.2.1", NULL), GUARD_PASSED);
 	assert_string_equal(asked, "abcd");
-	assert_string_equal(scene.visitor.visit.noted->name, "inner/c");
+	assert_string_equal(scene.visitor.visit.rejected_by->name, "inner/c");
 	assert_int_equal(
 		metric_read("meridian_edge_guard_spared_total", "guard=\"inner\",rule=\"c\""), 1);
 	scene_close(&scene);
@@ -131,11 +131,11 @@ static void test_who_is_exempt_is_so_from_its_guard_alone(void **state)
 	tell(scene.guards[0], &outer, GUARD_STAGE_ACCESS, 'a', GUARD_EXEMPT, false);
 	tell(scene.guards[0], &outer, GUARD_STAGE_LIMIT, 'x', GUARD_REFUSED, false);
 	tell(scene.guards[1], &inner, GUARD_STAGE_LIMIT, 'b', GUARD_REFUSED, false);
-	tell(scene.guards[1], &inner, GUARD_STAGE_ASK, 'x', GUARD_PASSED, false);
+	tell(scene.guards[1], &inner, GUARD_STAGE_FORWARD_AUTH, 'x', GUARD_PASSED, false);
 	scene_open(&scene);
 	assert_int_equal(visitor_comes(&scene.visitor, "192.0.2.1", NULL), GUARD_REFUSED);
 	assert_string_equal(asked, "ab");
-	assert_string_equal(scene.visitor.visit.refusal.mark->name, "inner/b");
+	assert_string_equal(scene.visitor.visit.refusal.label->name, "inner/b");
 	scene_close(&scene);
 }
 
@@ -168,7 +168,7 @@ static void test_a_later_guard_s_may_take_the_place_of_all_before(void **state)
 {
 	(void)state;
 	const struct guard_kind last_kind = {
-		.word = "last", .admit = told_admit, .free = told_free, .last_counts = true
+		.name = "last", .admit = told_admit, .free = told_free, .last_wins = true
 	};
 	struct scene scene = { .guards = { guard_make(&outer), guard_make(&inner) } };
 
@@ -201,7 +201,7 @@ static void test_a_guard_that_is_named_twice_is_asked_once(void **state)
 
 static unsigned n_ended;
 
-static void on_end(struct guard_stay *stay)
+static void on_end(struct guard_cleanup *stay)
 {
 	(void)stay;
 	n_ended++;
@@ -211,13 +211,13 @@ static void test_what_stays_ends_once(void **state)
 {
 	(void)state;
 	struct scene scene = { .guards = { guard_make(&outer), guard_make(&inner) } };
-	struct guard_stay stays[2] = { { .end = on_end }, { .end = on_end } };
+	struct guard_cleanup stays[2] = { { .end = on_end }, { .end = on_end } };
 
 	tell(scene.guards[0], &outer, GUARD_STAGE_ACCESS, 'a', GUARD_PASSED, false);
 	scene_open(&scene);
 	assert_int_equal(visitor_comes(&scene.visitor, "192.0.2.1", NULL), GUARD_PASSED);
-	guard_stay(&scene.visitor.visit, &stays[0]);
-	guard_stay(&scene.visitor.visit, &stays[1]);
+	guard_add_cleanup(&scene.visitor.visit, &stays[0]);
+	guard_add_cleanup(&scene.visitor.visit, &stays[1]);
 	visitor_leaves(&scene.visitor);
 	assert_int_equal(n_ended, 2);
 	scene_close(&scene);

@@ -6,23 +6,23 @@
 
 #include "edge/guard/htpasswd.h"
 
-static struct kept_text *read_users(const char *text)
+static struct cred_data *read_users(const char *text)
 {
-	struct kept_text *users;
-	char reterr[KEPT_ERROR_BYTES] = "";
+	struct cred_data *users;
+	char reterr[CRED_ERROR_BYTES] = "";
 
-	assert_int_equal(users_read(span_str(text), 0, &users, reterr), 0);
+	assert_int_equal(htpasswd_read(span_str(text), 0, &users, reterr), 0);
 	return users;
 }
 
-static int check(struct kept_text *users, const char *name, const char *password)
+static int check(struct cred_data *users, const char *name, const char *password)
 {
-	return users_check(users, span_str(name), span_str(password));
+	return htpasswd_check(users, span_str(name), span_str(password));
 }
 
 static void right_passwords_alone_are_right(void **state)
 {
-	struct kept_text *users = read_users(
+	struct cred_data *users = read_users(
 		"# people\r\n"
 		"\n"
 		"bcrypt:$2b$04$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW:a remark\n"
@@ -33,40 +33,40 @@ static void right_passwords_alone_are_right(void **state)
 
 	(void)state;
 	assert_int_equal(users->warnings.n, 0);
-	assert_int_equal(check(users, "bcrypt", "secret"), USERS_RIGHT);
-	assert_int_equal(check(users, "sha512", "secret"), USERS_RIGHT);
-	assert_int_equal(check(users, "apr1", "of apr1"), USERS_RIGHT);
-	assert_int_equal(check(users, "bcrypt", "of apr1"), USERS_WRONG);
-	assert_int_equal(check(users, "bcrypt", ""), USERS_WRONG);
-	assert_int_equal(users_check(users, SPAN_LIT("apr1"), SPAN_LIT("of apr1\0x")), USERS_WRONG);
+	assert_int_equal(check(users, "bcrypt", "secret"), HTPASSWD_MATCH);
+	assert_int_equal(check(users, "sha512", "secret"), HTPASSWD_MATCH);
+	assert_int_equal(check(users, "apr1", "of apr1"), HTPASSWD_MATCH);
+	assert_int_equal(check(users, "bcrypt", "of apr1"), HTPASSWD_MISMATCH);
+	assert_int_equal(check(users, "bcrypt", ""), HTPASSWD_MISMATCH);
+	assert_int_equal(htpasswd_check(users, SPAN_LIT("apr1"), SPAN_LIT("of apr1\0x")), HTPASSWD_MISMATCH);
 	/* Compared with somebody's hash, and wrong even with his password. */
 	for (const char *const *name = (const char *const[]){ "a", "b", "c", "d", "", NULL }; *name;
 	     name++) {
-		assert_int_equal(check(users, *name, "secret"), USERS_WRONG);
-		assert_int_equal(check(users, *name, "of apr1"), USERS_WRONG);
+		assert_int_equal(check(users, *name, "secret"), HTPASSWD_MISMATCH);
+		assert_int_equal(check(users, *name, "of apr1"), HTPASSWD_MISMATCH);
 	}
 	snapshot_unref(&users->snapshot);
 }
 
 static void who_is_known_stays_so_as_long_as_his_line(void **state)
 {
-	struct kept_text *one = read_users("a:$apr1$a$1\nb:$apr1$b$1");
-	struct kept_text *other = read_users("b:$apr1$b$2\na:$apr1$a$1:new");
+	struct cred_data *one = read_users("a:$apr1$a$1\nb:$apr1$b$1");
+	struct cred_data *other = read_users("b:$apr1$b$2\na:$apr1$a$1:new");
 
 	(void)state;
-	assert_int_equal(users_basis(one, SPAN_LIT("a")), users_basis(other, SPAN_LIT("a")));
-	assert_int_not_equal(users_basis(one, SPAN_LIT("b")), users_basis(other, SPAN_LIT("b")));
-	assert_int_equal(users_basis(one, SPAN_LIT("c")), 0);
+	assert_int_equal(htpasswd_version(one, SPAN_LIT("a")), htpasswd_version(other, SPAN_LIT("a")));
+	assert_int_not_equal(htpasswd_version(one, SPAN_LIT("b")), htpasswd_version(other, SPAN_LIT("b")));
+	assert_int_equal(htpasswd_version(one, SPAN_LIT("c")), 0);
 	snapshot_unref(&one->snapshot);
 	snapshot_unref(&other->snapshot);
 }
 
 static void nobody_is_in_an_empty_file(void **state)
 {
-	struct kept_text *users = read_users("");
+	struct cred_data *users = read_users("");
 
 	(void)state;
-	assert_int_equal(check(users, "", ""), USERS_WRONG);
+	assert_int_equal(check(users, "", ""), HTPASSWD_MISMATCH);
 	snapshot_unref(&users->snapshot);
 }
 
@@ -84,12 +84,12 @@ static void what_is_wrong_with_a_file_is_said_by_its_line(void **state)
 		{ "a:$9$x", "line 1: expected a bcrypt" },
 		{ "a:$apr1$a$b\n#\na:$apr1$a$b", "line 3: duplicate name" },
 	};
-	struct kept_text *users;
-	char reterr[KEPT_ERROR_BYTES];
+	struct cred_data *users;
+	char reterr[CRED_ERROR_BYTES];
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-		assert_int_equal(users_read(span_str(rows[i][0]), 0, &users, reterr), -EINVAL);
+		assert_int_equal(htpasswd_read(span_str(rows[i][0]), 0, &users, reterr), -EINVAL);
 		assert_non_null(strstr(reterr, rows[i][1]));
 		assert_null(strstr(reterr, "password"));
 	}
@@ -112,8 +112,8 @@ static void files_are_read_as_editors_save_them(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(files); i++) {
-		struct kept_text *users = read_users(files[i]);
-		assert_int_equal(check(users, "a", "of apr1"), USERS_RIGHT);
+		struct cred_data *users = read_users(files[i]);
+		assert_int_equal(check(users, "a", "of apr1"), HTPASSWD_MATCH);
 		assert_int_equal(users->warnings.n, 0);
 		snapshot_unref(&users->snapshot);
 	}
@@ -134,21 +134,21 @@ static void a_line_that_cannot_match_is_named(void **state)
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		snprintf(text, sizeof(text), "a:" APR1 "\r\n%s\n", rows[i][0]);
-		struct kept_text *users = read_users(text);
+		struct cred_data *users = read_users(text);
 		assert_int_equal(users->warnings.n, 1);
 		assert_non_null(strstr(users->warnings.at[0].text, rows[i][1]));
-		assert_int_equal(check(users, "a", "of apr1"), USERS_RIGHT);
+		assert_int_equal(check(users, "a", "of apr1"), HTPASSWD_MATCH);
 		snapshot_unref(&users->snapshot);
 	}
 }
 
 static void the_line_that_htpasswd_appended_wins(void **state)
 {
-	struct kept_text *users = read_users("\xef\xbb\xbf"
+	struct cred_data *users = read_users("\xef\xbb\xbf"
 					     "a:$apr1$Xy3.salt$AAAAAAAAAAAAAAAAAAAAAA\na:" APR1);
 
 	(void)state;
-	assert_int_equal(check(users, "a", "of apr1"), USERS_RIGHT);
+	assert_int_equal(check(users, "a", "of apr1"), HTPASSWD_MATCH);
 	assert_non_null(strstr(users->warnings.at[0].text, "line 1 is ignored, because line 2"));
 	snapshot_unref(&users->snapshot);
 }

@@ -29,7 +29,7 @@ static const char by_ed[] = "eyJhbGciOiJFZERTQSIsImtpZCI6ImVkIiwidHlwIjoiSldUIn0
 static const char by_secret[] = "eyJhbGciOiJIUzI1NiIsInR5cCI6IkpXVCJ9.eyJzdWIiOiJocyJ9.zdaIQB2DwlMCLV1YHvibUZhLcrLeWg0GDAGZtgoWpJ4";
 /* clang-format on */
 
-static int verify(struct kept_text *keys, const char *text)
+static int verify(struct cred_data *keys, const char *text)
 {
 	struct jwt_token token;
 
@@ -46,22 +46,22 @@ static void each_key_verifies_its_own_algorithm_alone(void **state)
 		enum jwt_alg alg;
 		int rsa, pss, p256, ed, secret;
 	} rows[] = {
-		{ set, JWT_ALG_NONE, JWT_KEYS_RIGHT, JWT_KEYS_WRONG, JWT_KEYS_RIGHT, JWT_KEYS_RIGHT,
-		  JWT_KEYS_WRONG },
-		{ pss_set, JWT_ALG_NONE, JWT_KEYS_WRONG, JWT_KEYS_RIGHT, JWT_KEYS_WRONG,
-		  JWT_KEYS_WRONG, JWT_KEYS_WRONG },
-		{ p256_pem, JWT_ALG_NONE, JWT_KEYS_WRONG, JWT_KEYS_WRONG, JWT_KEYS_RIGHT,
-		  JWT_KEYS_WRONG, JWT_KEYS_WRONG },
-		{ secret, JWT_HS256, JWT_KEYS_WRONG, JWT_KEYS_WRONG, JWT_KEYS_WRONG, JWT_KEYS_WRONG,
-		  JWT_KEYS_RIGHT },
-		{ secret, JWT_HS512, JWT_KEYS_WRONG, JWT_KEYS_WRONG, JWT_KEYS_WRONG, JWT_KEYS_WRONG,
-		  JWT_KEYS_WRONG },
+		{ set, JWT_ALG_NONE, JWT_KEYS_VALID, JWT_KEYS_INVALID, JWT_KEYS_VALID, JWT_KEYS_VALID,
+		  JWT_KEYS_INVALID },
+		{ pss_set, JWT_ALG_NONE, JWT_KEYS_INVALID, JWT_KEYS_VALID, JWT_KEYS_INVALID,
+		  JWT_KEYS_INVALID, JWT_KEYS_INVALID },
+		{ p256_pem, JWT_ALG_NONE, JWT_KEYS_INVALID, JWT_KEYS_INVALID, JWT_KEYS_VALID,
+		  JWT_KEYS_INVALID, JWT_KEYS_INVALID },
+		{ secret, JWT_HS256, JWT_KEYS_INVALID, JWT_KEYS_INVALID, JWT_KEYS_INVALID, JWT_KEYS_INVALID,
+		  JWT_KEYS_VALID },
+		{ secret, JWT_HS512, JWT_KEYS_INVALID, JWT_KEYS_INVALID, JWT_KEYS_INVALID, JWT_KEYS_INVALID,
+		  JWT_KEYS_INVALID },
 	};
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-		struct kept_text *keys;
-		char reterr[KEPT_ERROR_BYTES];
+		struct cred_data *keys;
+		char reterr[CRED_ERROR_BYTES];
 		assert_int_equal(
 			jwt_keys_read(span_str(rows[i].keys), (int)rows[i].alg, &keys, reterr), 0);
 		assert_int_equal(verify(keys, by_rsa), rows[i].rsa);
@@ -99,8 +99,8 @@ static void what_is_no_key_is_refused(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-		struct kept_text *keys;
-		char reterr[KEPT_ERROR_BYTES] = "";
+		struct cred_data *keys;
+		char reterr[CRED_ERROR_BYTES] = "";
 		assert_int_equal(
 			jwt_keys_read(span_str(rows[i].text), (int)rows[i].alg, &keys, reterr),
 			-EINVAL);

@@ -85,13 +85,13 @@ static void claims_become_text(void **state)
 	assert_true(jwt_claim_has(all, SPAN_LIT("yes"), SPAN_LIT("true")));
 	assert_false(jwt_claim_has(all, SPAN_LIT("none"), SPAN_NONE));
 
-	assert_int_equal(jwt_claims_time(all, 49999, 0), JWT_TO_COME);
-	assert_int_equal(jwt_claims_time(all, 49500, 500), JWT_NOW);
-	assert_int_equal(jwt_claims_time(all, 99999, 0), JWT_NOW);
-	assert_int_equal(jwt_claims_time(all, 100000, 0), JWT_OVER);
-	assert_int_equal(jwt_claims_time(all, 100499, 500), JWT_NOW);
-	assert_int_equal(jwt_claims_time(SPAN_NONE, 100, 0), JWT_NOW);
-	assert_int_equal(jwt_claims_time(SPAN_LIT("exp\0soon\0"), 100, 0), JWT_OVER);
+	assert_int_equal(jwt_claims_time(all, 49999, 0), JWT_NOT_YET_VALID);
+	assert_int_equal(jwt_claims_time(all, 49500, 500), JWT_CURRENT);
+	assert_int_equal(jwt_claims_time(all, 99999, 0), JWT_CURRENT);
+	assert_int_equal(jwt_claims_time(all, 100000, 0), JWT_EXPIRED);
+	assert_int_equal(jwt_claims_time(all, 100499, 500), JWT_CURRENT);
+	assert_int_equal(jwt_claims_time(SPAN_NONE, 100, 0), JWT_CURRENT);
+	assert_int_equal(jwt_claims_time(SPAN_LIT("exp\0soon\0"), 100, 0), JWT_EXPIRED);
 	jwt_token_fini(&token);
 	buf_fini(&text);
 	buf_fini(&identity);
@@ -163,11 +163,11 @@ static void a_huge_time_is_in_the_future(void **state)
 	assert_int_equal(jwt_claims_time(SPAN_LIT("exp\0"
 						  "9223372036854775807\0"),
 					 1000, 0),
-			 JWT_NOW);
+			 JWT_CURRENT);
 	assert_int_equal(jwt_claims_time(SPAN_LIT("nbf\0"
 						  "9223372036854775807\0"),
 					 1000, 0),
-			 JWT_TO_COME);
+			 JWT_NOT_YET_VALID);
 }
 
 int main(void)

@@ -9,7 +9,7 @@
 static const char *const here = "192.0.2.1", *const there = "192.0.2.2";
 
 struct fixture {
-	struct guard_site site;
+	struct guard_worker site;
 	struct limit_conf limit;
 	struct guard_conf conf;
 	struct visitor visitor;
@@ -46,7 +46,7 @@ static const char *said(const struct fixture *fixture, const char *name)
 {
 	static char text[200];
 
-	for (const struct guard_field *field = fixture->visitor.visit.fields; field;
+	for (const struct guard_header *field = fixture->visitor.visit.headers; field;
 	     field = field->next) {
 		if (!span_eq(field->name, span_str(name)))
 			continue;
@@ -117,10 +117,10 @@ static void test_a_dry_run_refuses_and_delays_nobody(void **state)
 		     NULL);
 	for (int i = 0; i < 2; i++) {
 		assert_int_equal(comes(&fixture, here), GUARD_PASSED);
-		assert_null(fixture.visitor.visit.noted);
+		assert_null(fixture.visitor.visit.rejected_by);
 	}
 	assert_int_equal(comes(&fixture, here), GUARD_PASSED);
-	assert_string_equal(fixture.visitor.visit.noted->name, "door/most");
+	assert_string_equal(fixture.visitor.visit.rejected_by->name, "door/most");
 	assert_string_equal(said(&fixture, "RateLimit"), "-");
 	assert_int_equal(metric_read("meridian_edge_limit_delayed_total", NULL), 1);
 	fixture_fini(&fixture);
@@ -167,9 +167,9 @@ static void test_so_many_are_in_hand_until_they_end(void **state)
 
 	fixture_init(&fixture, (struct limit_conf){ .concurrent = 2 }, NULL);
 	assert_int_equal(comes(&fixture, here), GUARD_PASSED);
-	struct guard_visit first = fixture.visitor.visit;
+	struct guard_request first = fixture.visitor.visit;
 	assert_int_equal(comes(&fixture, here), GUARD_PASSED);
-	struct guard_visit second = fixture.visitor.visit;
+	struct guard_request second = fixture.visitor.visit;
 	assert_int_equal(comes(&fixture, here), GUARD_REFUSED);
 	assert_string_equal(said(&fixture, "RateLimit"), "\"most\";r=0");
 	assert_string_equal(said(&fixture, "RateLimit-Policy"),
@@ -178,20 +178,20 @@ static void test_so_many_are_in_hand_until_they_end(void **state)
 	assert_int_equal(comes(&fixture, here), GUARD_REFUSED);
 	assert_int_equal(comes(&fixture, there), GUARD_PASSED);
 	visitor_leaves(&fixture.visitor);
-	guard_leave(&first);
+	guard_finish(&first);
 	assert_int_equal(comes(&fixture, here), GUARD_PASSED);
 	visitor_leaves(&fixture.visitor);
-	guard_leave(&second);
+	guard_finish(&second);
 	fixture_fini(&fixture);
 }
 
 /* How long the next so many bytes have to wait. */
 static int64_t ask_ms(const struct fixture *fixture, size_t bytes)
 {
-	struct guard_pace *pace = fixture->visitor.visit.paces;
+	struct guard_throttle *pace = fixture->visitor.visit.throttles;
 
 	assert_non_null(pace);
-	return pace->ask(pace, bytes, (mono_t){ NS_PER_MS }) / NS_PER_MS;
+	return pace->delay(pace, bytes, (mono_t){ NS_PER_MS }) / NS_PER_MS;
 }
 
 static void test_responses_of_a_key_share_their_bandwidth(void **state)

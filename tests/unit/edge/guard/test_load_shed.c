@@ -9,17 +9,17 @@
 enum { MAX_LAG_US = 20000, TURN_MS = 10, EACH = 20 };
 
 struct play {
-	struct overload overload;
+	struct load_shed overload;
 	struct rng rng;
 	mono_t now;
-	unsigned let_in[OVERLOAD_N_PRIORITIES];
+	unsigned let_in[LOAD_SHED_N_PRIORITIES];
 };
 
 static struct play play_new(void)
 {
 	struct play play = { .now = mono_add_ms(MONO_ZERO, 5000) };
 
-	overload_init(&play.overload);
+	load_shed_init(&play.overload);
 	rng_seed(&play.rng, 7);
 	return play;
 }
@@ -30,10 +30,10 @@ static void play_turns(struct play *play, int n, int64_t lag_us)
 	memset(play->let_in, 0, sizeof(play->let_in));
 	for (int turn = 0; turn < n; turn++) {
 		play->now = mono_add_ms(play->now, TURN_MS);
-		for (int i = 0; i < EACH * OVERLOAD_N_PRIORITIES; i++) {
-			enum overload_priority priority = i % OVERLOAD_N_PRIORITIES;
+		for (int i = 0; i < EACH * LOAD_SHED_N_PRIORITIES; i++) {
+			enum load_shed_priority priority = i % LOAD_SHED_N_PRIORITIES;
 			play->let_in[priority] +=
-				overload_admits(&play->overload, priority, lag_us, MAX_LAG_US,
+				load_shed_admits(&play->overload, priority, lag_us, MAX_LAG_US,
 						play->now, &play->rng);
 		}
 	}
@@ -45,7 +45,7 @@ static void all_come_in_while_the_wait_is_short(void **state)
 
 	(void)state;
 	play_turns(&play, 100, MAX_LAG_US);
-	assert_int_equal(play.let_in[OVERLOAD_LOW], 100 * EACH);
+	assert_int_equal(play.let_in[LOAD_SHED_LOW], 100 * EACH);
 }
 
 static void burst_turns_nobody_away(void **state)
@@ -55,7 +55,7 @@ static void burst_turns_nobody_away(void **state)
 	(void)state;
 	for (int i = 0; i < 20; i++) {
 		play_turns(&play, 8, 10 * MAX_LAG_US);
-		assert_int_equal(play.let_in[OVERLOAD_LOW], 8 * EACH);
+		assert_int_equal(play.let_in[LOAD_SHED_LOW], 8 * EACH);
 		play_turns(&play, 1, 0);
 	}
 }
@@ -69,7 +69,7 @@ static void one_long_turn_turns_nobody_away(void **state)
 	play.now = mono_add_ms(play.now, 3000);
 	play_turns(&play, 1, 3000000);
 	play_turns(&play, 20, 0);
-	assert_int_equal(play.let_in[OVERLOAD_LOW], 20 * EACH);
+	assert_int_equal(play.let_in[LOAD_SHED_LOW], 20 * EACH);
 }
 
 static void low_priority_goes_first_and_high_last(void **state)
@@ -79,14 +79,14 @@ static void low_priority_goes_first_and_high_last(void **state)
 	(void)state;
 	play_turns(&play, 30, 2 * MAX_LAG_US);
 	play_turns(&play, 1, 2 * MAX_LAG_US);
-	assert_int_equal(play.let_in[OVERLOAD_HIGH], EACH);
-	assert_int_equal(play.let_in[OVERLOAD_NORMAL], EACH);
-	assert_in_range(play.let_in[OVERLOAD_LOW], 0, EACH - 1);
+	assert_int_equal(play.let_in[LOAD_SHED_HIGH], EACH);
+	assert_int_equal(play.let_in[LOAD_SHED_NORMAL], EACH);
+	assert_in_range(play.let_in[LOAD_SHED_LOW], 0, EACH - 1);
 	play_turns(&play, 50, 2 * MAX_LAG_US);
 	play_turns(&play, 1, 2 * MAX_LAG_US);
-	assert_int_equal(play.let_in[OVERLOAD_HIGH], EACH);
-	assert_in_range(play.let_in[OVERLOAD_NORMAL], 0, EACH - 1);
-	assert_int_equal(play.let_in[OVERLOAD_LOW], 0);
+	assert_int_equal(play.let_in[LOAD_SHED_HIGH], EACH);
+	assert_in_range(play.let_in[LOAD_SHED_NORMAL], 0, EACH - 1);
+	assert_int_equal(play.let_in[LOAD_SHED_LOW], 0);
 }
 
 static void some_come_in_always_and_all_again_when_it_is_over(void **state)
@@ -96,10 +96,10 @@ static void some_come_in_always_and_all_again_when_it_is_over(void **state)
 	(void)state;
 	play_turns(&play, 2000, 2 * MAX_LAG_US);
 	play_turns(&play, 100, 2 * MAX_LAG_US);
-	assert_in_range(play.let_in[OVERLOAD_HIGH], 1, 100 * EACH / 2);
+	assert_in_range(play.let_in[LOAD_SHED_HIGH], 1, 100 * EACH / 2);
 	play_turns(&play, 600, 0);
 	play_turns(&play, 100, 0);
-	assert_int_equal(play.let_in[OVERLOAD_LOW], 100 * EACH);
+	assert_int_equal(play.let_in[LOAD_SHED_LOW], 100 * EACH);
 }
 
 static void who_comes_alone_is_let_in(void **state)
@@ -110,7 +110,7 @@ static void who_comes_alone_is_let_in(void **state)
 	play_turns(&play, 200, 2 * MAX_LAG_US);
 	for (int i = 0; i < 100; i++) {
 		play.now = mono_add_ms(play.now, 25);
-		bool in = overload_admits(&play.overload, OVERLOAD_LOW, 2 * MAX_LAG_US, MAX_LAG_US,
+		bool in = load_shed_admits(&play.overload, LOAD_SHED_LOW, 2 * MAX_LAG_US, MAX_LAG_US,
 					  play.now, &play.rng);
 		assert_true(in || i < 8);
 	}
@@ -124,7 +124,7 @@ static void rest_makes_good(void **state)
 	play_turns(&play, 2000, 2 * MAX_LAG_US);
 	play.now = mono_add_ms(play.now, 10000);
 	play_turns(&play, 1, 0);
-	assert_int_equal(play.let_in[OVERLOAD_LOW], EACH);
+	assert_int_equal(play.let_in[LOAD_SHED_LOW], EACH);
 }
 
 int main(void)

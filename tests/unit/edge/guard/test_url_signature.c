@@ -57,13 +57,13 @@ static void the_rest_of_the_url_is_signed(void **state)
 	arena_init(&arena, 65536);
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		struct http_head request = request_make(&arena, rows[i].target);
-		struct signature signature = { 0 };
-		assert_int_equal(signature_read(rows[i].conf, &request, &arena, &signature),
+		struct url_signature signature = { 0 };
+		assert_int_equal(url_signature_parse(rows[i].conf, &request, &arena, &signature),
 				 rows[i].outcome);
 		assert_true(span_eq(signature.text, span_str(rows[i].text)));
-		assert_int_equal(signature_drop(&request), 0);
+		assert_int_equal(url_signature_strip(&request), 0);
 		assert_true(span_eq(request.target, span_str(rows[i].left)));
-		arena_empty(&arena);
+		arena_reset(&arena);
 	}
 	arena_fini(&arena);
 }

@@ -16,7 +16,7 @@ struct scene {
 	struct guard_conf conf;
 	struct loop *loop;
 	struct mailbox mailbox;
-	struct guard_site site;
+	struct guard_worker site;
 	struct visitor visitor;
 };
 
@@ -48,7 +48,7 @@ static bool scene_open(struct scene *scene, int mode)
 	waf_engine_free(engine);
 	assert_int_equal(loop_new("test", &scene->loop), 0);
 	assert_int_equal(mailbox_open(&scene->mailbox, scene->loop), 0);
-	assert_int_equal(errands_new_toil(&scene->mailbox, &scene->site.inspect), 0);
+	assert_int_equal(thread_pool_new_cpu(&scene->mailbox, &scene->site.waf_pool), 0);
 	visitor_init(&scene->visitor, &scene->conf, NULL);
 	scene->visitor.request.method_text = SPAN_LIT("GET");
 	return true;
@@ -57,7 +57,7 @@ static bool scene_open(struct scene *scene, int mode)
 static void scene_close(struct scene *scene)
 {
 	visitor_fini(&scene->visitor);
-	errands_free(scene->site.inspect);
+	thread_pool_free(scene->site.waf_pool);
 	mailbox_close(&scene->mailbox);
 	loop_free(scene->loop);
 	unlink(scene->path);
@@ -88,10 +88,10 @@ static void test_a_rule_says_how_it_refuses(void **state)
 	assert_int_equal(ask_and_wait(&scene, "/?q=good"), GUARD_PASSED);
 	assert_int_equal(ask_and_wait(&scene, "/?q=bad"), GUARD_REFUSED);
 	assert_int_equal(scene.visitor.visit.refusal.status, 451);
-	assert_string_equal(scene.visitor.visit.noted->name, "site/waf");
+	assert_string_equal(scene.visitor.visit.rejected_by->name, "site/waf");
 	assert_int_equal(ask_and_wait(&scene, "/?q=away"), GUARD_REFUSED);
 	assert_int_equal(scene.visitor.visit.refusal.status, 302);
-	assert_true(span_eq(scene.visitor.visit.fields->value, SPAN_LIT("/elsewhere")));
+	assert_true(span_eq(scene.visitor.visit.headers->value, SPAN_LIT("/elsewhere")));
 	scene_close(&scene);
 }
 
@@ -103,7 +103,7 @@ static void test_it_detects_without_refusing(void **state)
 	if (!scene_open(&scene, WAF_DETECT))
 		SKIP_BECAUSE("libmodsecurity is not installed");
 	assert_int_equal(ask_and_wait(&scene, "/?q=bad"), GUARD_PASSED);
-	assert_string_equal(scene.visitor.visit.noted->name, "site/waf");
+	assert_string_equal(scene.visitor.visit.rejected_by->name, "site/waf");
 	scene_close(&scene);
 }
 

@@ -20,7 +20,7 @@ static void test_a_line_says_what_was_found_and_where(void **state)
 	assert_int_equal(match.rule, 942100);
 	assert_true(span_eq(match.message, SPAN_LIT("SQL Injection")));
 	assert_true(span_eq(match.severity, SPAN_LIT("2")));
-	assert_true(span_eq(waf_match_place(match.data), SPAN_LIT("ARGS:q")));
+	assert_true(span_eq(waf_match_variable(match.data), SPAN_LIT("ARGS:q")));
 }
 
 static void test_a_client_cannot_write_one(void **state)
@@ -50,7 +50,7 @@ static void test_places_hold_no_values(void **state)
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++)
 		assert_true(
-			span_eq(waf_match_place(span_str(rows[i].data)), span_str(rows[i].place)));
+			span_eq(waf_match_variable(span_str(rows[i].data)), span_str(rows[i].place)));
 }
 
 static void test_words_are_found_in_any_case(void **state)

@@ -16,13 +16,13 @@ struct visitor {
 	struct arena arena;
 	struct addr client;
 	struct http_head request;
-	struct facts facts;
-	struct guard_visit visit;
+	struct request_info facts;
+	struct guard_request visit;
 	enum guard_outcome decided; /* what came later */
 	unsigned n_decided;
 };
 
-static inline void visitor_hears(struct guard_visit *visit, enum guard_outcome outcome)
+static inline void visitor_hears(struct guard_request *visit, enum guard_outcome outcome)
 {
 	struct visitor *visitor = CONTAINER_OF(visit, struct visitor, visit);
 
@@ -60,15 +60,15 @@ static inline void visitor_fini(struct visitor *visitor)
 
 /* Comes from there, and is asked. `site` may be NULL, for rules that need nothing of it. */
 static inline enum guard_outcome visitor_comes(struct visitor *visitor, const char *from,
-					       const struct guard_site *site)
+					       const struct guard_worker *site)
 {
 	assert_true(addr_parse_ip(span_str(from), &visitor->client));
-	visitor->facts = (struct facts){
+	visitor->facts = (struct request_info){
 		.request = &visitor->request, .client = &visitor->client, .node = "", .region = ""
 	};
-	visitor->visit = (struct guard_visit){ .chain = visitor->chain,
-					       .site = site,
-					       .facts = &visitor->facts,
+	visitor->visit = (struct guard_request){ .chain = visitor->chain,
+					       .worker = site,
+					       .info = &visitor->facts,
 					       .request = &visitor->request,
 					       .arena = &visitor->arena,
 					       .scratch = visitor->scratch,
@@ -78,5 +78,5 @@ static inline enum guard_outcome visitor_comes(struct visitor *visitor, const ch
 
 static inline void visitor_leaves(struct visitor *visitor)
 {
-	guard_leave(&visitor->visit);
+	guard_finish(&visitor->visit);
 }

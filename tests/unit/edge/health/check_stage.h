@@ -10,11 +10,11 @@
 
 struct check_stage {
 	struct loop *loop;
-	struct fetcher *fetcher;
+	struct http_client *fetcher;
 	struct http_stub stub;
 	struct health_check_conf conf;
 	struct check_target target;
-	struct check *check;
+	struct health_check *check;
 	unsigned n_results;
 	bool passed;
 	char reason[CHECK_REASON_BYTES];
@@ -27,7 +27,7 @@ static inline void check_stage_open(struct check_stage *stage, const char *answe
 	*stage = (struct check_stage){ .conf = { .set = true, .timeout_ms = 5000 } };
 	stage->conf.http = (struct http_check_conf){ .method = "GET", .path = "/h" };
 	assert_int_equal(loop_new("test", &stage->loop), 0);
-	assert_int_equal(fetcher_new(stage->loop, &stage->fetcher), 0);
+	assert_int_equal(http_client_new(stage->loop, &stage->fetcher), 0);
 	http_stub_open(&stage->stub, stage->loop, answer);
 	stage->target = (struct check_target){ .loop = stage->loop,
 					       .fetcher = stage->fetcher,
@@ -41,7 +41,7 @@ static inline void check_stage_open(struct check_stage *stage, const char *answe
 static inline void check_stage_close(struct check_stage *stage)
 {
 	http_stub_close(&stage->stub);
-	fetcher_free(stage->fetcher);
+	http_client_free(stage->fetcher);
 	loop_free(stage->loop);
 }
 

@@ -8,11 +8,11 @@
 
 struct stage {
 	struct loop *loop;
-	struct fetcher *fetcher;
+	struct http_client *fetcher;
 	struct rng rng;
 	struct http_stub stub;
 	struct health_check_conf conf;
-	struct origin_probe *probe;
+	struct check_scheduler *probe;
 	unsigned n_changes, n_checked;
 };
 
@@ -29,7 +29,7 @@ static void on_checked(bool passed, void *arg)
 
 static void probe_start(struct stage *stage)
 {
-	const struct origin_probe_setup setup = { .target = { .loop = stage->loop,
+	const struct check_scheduler_setup setup = { .target = { .loop = stage->loop,
 							      .fetcher = stage->fetcher,
 							      .conf = &stage->conf,
 							      .server = "origin.test:80",
@@ -41,7 +41,7 @@ static void probe_start(struct stage *stage)
 						  .on_checked = on_checked,
 						  .arg = stage };
 
-	assert_int_equal(origin_probe_start(&setup, &stage->probe), 0);
+	assert_int_equal(check_scheduler_start(&setup, &stage->probe), 0);
 }
 
 static void stage_open(struct stage *stage, const char *answer)
@@ -57,7 +57,7 @@ static void stage_open(struct stage *stage, const char *answer)
 					   .rise = 2,
 					   .fall = 2 } };
 	assert_int_equal(loop_new("test", &stage->loop), 0);
-	assert_int_equal(fetcher_new(stage->loop, &stage->fetcher), 0);
+	assert_int_equal(http_client_new(stage->loop, &stage->fetcher), 0);
 	rng_seed(&stage->rng, 1);
 	http_stub_open(&stage->stub, stage->loop, answer);
 	probe_start(stage);
@@ -65,9 +65,9 @@ static void stage_open(struct stage *stage, const char *answer)
 
 static void stage_close(struct stage *stage)
 {
-	origin_probe_stop(stage->probe);
+	check_scheduler_stop(stage->probe);
 	http_stub_close(&stage->stub);
-	fetcher_free(stage->fetcher);
+	http_client_free(stage->fetcher);
 	loop_free(stage->loop);
 }
 
@@ -78,20 +78,20 @@ static void origin_goes_down_and_comes_back(void **state)
 	(void)state;
 	stage_open(&stage, "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n");
 	EDGE_LOOP_UNTIL(stage.loop, stage.n_changes == 1);
-	assert_int_equal(origin_probe_report(stage.probe).health.state, ORIGIN_UP);
+	assert_int_equal(check_scheduler_report(stage.probe).health.state, ORIGIN_UP);
 	assert_non_null(strstr(stage.stub.last, "GET /h HTTP/1.1\r\n"));
 	assert_non_null(strstr(stage.stub.last, "Host: check.test\r\n"));
 	stage.stub.answer = "HTTP/1.1 500 Oops\r\nContent-Length: 0\r\n\r\n";
 	EDGE_LOOP_UNTIL(stage.loop, stage.n_changes == 2);
-	assert_int_equal(origin_probe_report(stage.probe).health.state, ORIGIN_DOWN);
-	assert_string_equal(origin_probe_report(stage.probe).reason, "status 500");
-	assert_string_equal(origin_probe_report(stage.probe).down_reason, "status 500");
-	assert_true(origin_probe_report(stage.probe).checked_s > 0);
+	assert_int_equal(check_scheduler_report(stage.probe).health.state, ORIGIN_DOWN);
+	assert_string_equal(check_scheduler_report(stage.probe).reason, "status 500");
+	assert_string_equal(check_scheduler_report(stage.probe).down_reason, "status 500");
+	assert_true(check_scheduler_report(stage.probe).checked_s > 0);
 	stage.stub.answer = "HTTP/1.1 302 Found\r\nContent-Length: 0\r\n\r\n";
 	EDGE_LOOP_UNTIL(stage.loop, stage.n_changes == 3);
-	assert_int_equal(origin_probe_report(stage.probe).health.state, ORIGIN_UP);
-	assert_string_equal(origin_probe_report(stage.probe).reason, "");
-	assert_string_equal(origin_probe_report(stage.probe).down_reason, "");
+	assert_int_equal(check_scheduler_report(stage.probe).health.state, ORIGIN_UP);
+	assert_string_equal(check_scheduler_report(stage.probe).reason, "");
+	assert_string_equal(check_scheduler_report(stage.probe).down_reason, "");
 	stage_close(&stage);
 }
 
@@ -102,8 +102,8 @@ static void origin_that_closes_is_down_with_a_reason(void **state)
 	(void)state;
 	stage_open(&stage, NULL);
 	EDGE_LOOP_UNTIL(stage.loop, stage.n_changes == 1);
-	assert_int_equal(origin_probe_report(stage.probe).health.state, ORIGIN_DOWN);
-	assert_true(origin_probe_report(stage.probe).reason[0]);
+	assert_int_equal(check_scheduler_report(stage.probe).health.state, ORIGIN_DOWN);
+	assert_true(check_scheduler_report(stage.probe).reason[0]);
 	stage_close(&stage);
 }
 
@@ -113,7 +113,7 @@ static void another_port_may_be_asked_than_is_served(void **state)
 
 	(void)state;
 	stage_open(&stage, "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n");
-	origin_probe_stop(stage.probe);
+	check_scheduler_stop(stage.probe);
 	stage.conf.port = addr_port(&stage.stub.addr);
 	assert_true(addr_parse_ip(SPAN_LIT("127.0.0.1"), &stage.conf.address));
 	struct addr there = stage.stub.addr;
@@ -121,7 +121,7 @@ static void another_port_may_be_asked_than_is_served(void **state)
 	probe_start(&stage);
 	stage.stub.addr = there;
 	EDGE_LOOP_UNTIL(stage.loop, stage.n_changes == 1);
-	assert_int_equal(origin_probe_report(stage.probe).health.state, ORIGIN_UP);
+	assert_int_equal(check_scheduler_report(stage.probe).health.state, ORIGIN_UP);
 	stage_close(&stage);
 }
 
@@ -133,7 +133,7 @@ static void what_was_known_before_stays_until_checks_speak_against_it(void **sta
 	stage_open(&stage, NULL);
 	EDGE_LOOP_UNTIL(stage.loop, stage.n_checked == 3);
 	assert_int_equal(stage.n_changes, 1);
-	assert_int_equal(origin_probe_report(stage.probe).health.state, ORIGIN_DOWN);
+	assert_int_equal(check_scheduler_report(stage.probe).health.state, ORIGIN_DOWN);
 	stage_close(&stage);
 }
 

@@ -23,7 +23,7 @@ static void request_is_a_frame_with_the_service(void **state)
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		struct buf out;
 		buf_init(&out, 1000);
-		grpc_health_ask(rows[i].service, &out);
+		grpc_health_write(rows[i].service, &out);
 		assert_int_equal(buf_span(&out).len, rows[i].n);
 		assert_memory_equal(buf_span(&out).at, rows[i].bytes, rows[i].n);
 		buf_fini(&out);
@@ -38,7 +38,7 @@ static void long_name_has_a_length_of_two_bytes(void **state)
 	(void)state;
 	memset(service, 'x', 200);
 	buf_init(&out, 1000);
-	grpc_health_ask(service, &out);
+	grpc_health_write(service, &out);
 	assert_int_equal(buf_span(&out).len, 5 + 3 + 200);
 	assert_memory_equal(buf_span(&out).at, "\0\0\0\0\xcb\x0a\xc8\1x", 9);
 	buf_fini(&out);

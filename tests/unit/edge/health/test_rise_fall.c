@@ -12,7 +12,7 @@ enum { RISE = 2, FALL = 3 };
 static void run(struct health *health, const char *results, const char *expected)
 {
 	for (size_t i = 0; results[i]; i++) {
-		health_note(health, results[i] == '+', RISE, FALL);
+		health_update(health, results[i] == '+', RISE, FALL);
 		assert_int_equal("?ud"[health->state], expected[i]);
 	}
 }
@@ -48,12 +48,12 @@ static void change_is_told_once(void **state)
 	struct health health = { 0 };
 
 	(void)state;
-	assert_true(health_note(&health, true, RISE, FALL));
-	assert_false(health_note(&health, true, RISE, FALL));
-	assert_false(health_note(&health, false, RISE, FALL));
-	assert_false(health_note(&health, false, RISE, FALL));
-	assert_true(health_note(&health, false, RISE, FALL));
-	assert_false(health_note(&health, false, RISE, FALL));
+	assert_true(health_update(&health, true, RISE, FALL));
+	assert_false(health_update(&health, true, RISE, FALL));
+	assert_false(health_update(&health, false, RISE, FALL));
+	assert_false(health_update(&health, false, RISE, FALL));
+	assert_true(health_update(&health, false, RISE, FALL));
+	assert_false(health_update(&health, false, RISE, FALL));
 }
 
 static int64_t least_and_most(struct health health, const struct health_check_conf *conf,

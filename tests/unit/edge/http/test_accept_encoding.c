@@ -30,7 +30,7 @@ static struct accept_encoding accept_of(const char *const *lines)
 	struct accept_encoding accept;
 
 	accept_encoding_read(&request, &accept);
-	arena_empty(&arena);
+	arena_reset(&arena);
 	return accept;
 }
 
@@ -100,7 +100,7 @@ static void weights_are_kept(void **state)
 	struct accept_encoding accept = accept_of(lines);
 
 	(void)state;
-	assert_true(accept.said);
+	assert_true(accept.present);
 	assert_int_equal(accept.q_permille[HTTP_CODING_GZIP], 500);
 	assert_int_equal(accept.q_permille[HTTP_CODING_BR], 1000);
 	assert_int_equal(accept.q_permille[HTTP_CODING_ZSTD], 250);
@@ -108,7 +108,7 @@ static void weights_are_kept(void **state)
 	accept = accept_of(plain);
 	assert_int_equal(accept.q_permille[HTTP_CODING_GZIP], 7);
 	assert_int_equal(accept.q_permille[HTTP_CODING_IDENTITY], 1);
-	assert_int_equal(accept.takes,
+	assert_int_equal(accept.accepted,
 			 HTTP_CODING_BIT(HTTP_CODING_GZIP) | HTTP_CODING_BIT(HTTP_CODING_IDENTITY));
 }
 
@@ -118,9 +118,9 @@ static void who_says_nothing_is_known_by_it(void **state)
 	static const char *const empty[LINES] = { "Accept-Encoding:" };
 
 	(void)state;
-	assert_false(accept_of(none).said);
-	assert_true(accept_of(empty).said);
-	assert_int_equal(accept_of(none).takes, HTTP_CODING_BIT(HTTP_CODING_IDENTITY));
+	assert_false(accept_of(none).present);
+	assert_true(accept_of(empty).present);
+	assert_int_equal(accept_of(none).accepted, HTTP_CODING_BIT(HTTP_CODING_IDENTITY));
 }
 
 int main(void)

@@ -29,13 +29,13 @@ static void bytes_come_out_as_they_went_in(void **state)
 		size_t n = at % 1000 + 1;
 		n = n < sizeof(bytes) - at ? n : sizeof(bytes) - at;
 		push(&chain, bytes + at, n);
-		assert_int_equal(body_buffer_take(&buffer, &chain), BODY_BUFFER_OK);
+		assert_int_equal(body_buffer_append(&buffer, &chain), BODY_BUFFER_OK);
 		assert_true(chain_empty(&chain));
 		at += n;
 	}
 	assert_int_equal(slab_n_out(slab), 41);
 	while (!last || !chain_empty(&buffer.front)) {
-		struct chain *front = body_buffer_give(&buffer, &last);
+		struct chain *front = body_buffer_next(&buffer, &last);
 		struct span part = span_first(chain_front(front), 5000);
 		assert_true(part.len > 0);
 		assert_memory_equal(part.at, bytes + n_out, part.len);
@@ -56,7 +56,7 @@ static const char *given(struct body_buffer *buffer)
 	bool last;
 
 	do {
-		struct chain *front = body_buffer_give(buffer, &last);
+		struct chain *front = body_buffer_next(buffer, &last);
 		while (!chain_empty(front)) {
 			struct span part = chain_front(front);
 			memcpy(text + len, part.at, part.len);
@@ -73,7 +73,7 @@ static void put(struct body_buffer *buffer, const char *text)
 	struct chain chain = { 0 };
 
 	push(&chain, text, strlen(text));
-	assert_int_equal(body_buffer_take(buffer, &chain), BODY_BUFFER_OK);
+	assert_int_equal(body_buffer_append(buffer, &chain), BODY_BUFFER_OK);
 }
 
 static void what_it_keeps_comes_out_again_and_again(void **state)
@@ -84,18 +84,18 @@ static void what_it_keeps_comes_out_again_and_again(void **state)
 	(void)state;
 	assert_int_equal(slab_new(4, &slab), 0);
 	body_buffer_init(&buffer, slab, 60);
-	buffer.keeps = true;
-	assert_true(body_buffer_is_dry(&buffer));
+	buffer.retain = true;
+	assert_true(body_buffer_is_drained(&buffer));
 	put(&buffer, "one ");
 	assert_string_equal(given(&buffer), "one ");
-	assert_true(body_buffer_is_dry(&buffer));
+	assert_true(body_buffer_is_drained(&buffer));
 	put(&buffer, "two ");
-	assert_false(body_buffer_is_dry(&buffer));
+	assert_false(body_buffer_is_drained(&buffer));
 	assert_string_equal(given(&buffer), "two ");
 	body_buffer_rewind(&buffer);
 	assert_string_equal(given(&buffer), "one two ");
 	put(&buffer, "three ");
-	body_buffer_let_go(&buffer);
+	body_buffer_release(&buffer);
 	assert_string_equal(given(&buffer), "three ");
 	assert_int_equal(slab_n_out(slab), 0);
 	put(&buffer, "four");
@@ -115,12 +115,12 @@ static void more_than_it_may_hold_is_refused(void **state)
 	assert_int_equal(slab_new(4, &slab), 0);
 	body_buffer_init(&buffer, slab, 5);
 	push(&chain, "abc", 3);
-	assert_int_equal(body_buffer_take(&buffer, &chain), BODY_BUFFER_OK);
+	assert_int_equal(body_buffer_append(&buffer, &chain), BODY_BUFFER_OK);
 	push(&chain, "def", 3);
-	assert_int_equal(body_buffer_take(&buffer, &chain), BODY_BUFFER_FULL);
+	assert_int_equal(body_buffer_append(&buffer, &chain), BODY_BUFFER_FULL);
 	chain_clear(&chain);
 	push(&chain, "de", 2);
-	assert_int_equal(body_buffer_take(&buffer, &chain), BODY_BUFFER_OK);
+	assert_int_equal(body_buffer_append(&buffer, &chain), BODY_BUFFER_OK);
 	body_buffer_fini(&buffer);
 	slab_free(slab);
 }
@@ -135,7 +135,7 @@ static void without_a_block_it_says_so(void **state)
 	assert_int_equal(slab_new(0, &slab), 0);
 	body_buffer_init(&buffer, slab, 100);
 	push(&chain, "abc", 3);
-	assert_int_equal(body_buffer_take(&buffer, &chain), -ENOMEM);
+	assert_int_equal(body_buffer_append(&buffer, &chain), -ENOMEM);
 	chain_clear(&chain);
 	body_buffer_fini(&buffer);
 	slab_free(slab);
@@ -150,7 +150,7 @@ static void empty_body_has_one_last_piece(void **state)
 	(void)state;
 	assert_int_equal(slab_new(1, &slab), 0);
 	body_buffer_init(&buffer, slab, 100);
-	assert_true(chain_empty(body_buffer_give(&buffer, &last)));
+	assert_true(chain_empty(body_buffer_next(&buffer, &last)));
 	assert_true(last);
 	body_buffer_fini(&buffer);
 	slab_free(slab);

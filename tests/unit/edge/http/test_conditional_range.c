@@ -17,7 +17,7 @@ struct answer {
 
 static void answer_open(struct answer *answer, const char *name, const char *value)
 {
-	*answer = (struct answer){ .selection = { .kind = SELECTION_WHOLE } };
+	*answer = (struct answer){ .selection = { .kind = SELECTION_FULL } };
 	arena_init(&answer->arena, 65536);
 	rng_seed_os(&answer->rng);
 	assert_int_equal(http_head_init(&answer->request, &answer->arena), 0);
@@ -36,16 +36,16 @@ static void answer_open(struct answer *answer, const char *name, const char *val
 		http_head_add(&answer->head, HTTP_NAME_CONTENT_TYPE, SPAN_LIT("text/plain")), 0);
 }
 
-static void answer_select(struct answer *answer, enum precondition_judge judge, bool goes_back)
+static void answer_select(struct answer *answer, enum precondition_role judge, bool goes_back)
 {
 	const struct selection_setup setup = { .request = &answer->request,
-					       .judge = judge,
+					       .role = judge,
 					       .now_s = NOW_S,
-					       .goes_back = goes_back,
+					       .seekable = goes_back,
 					       .rng = &answer->rng,
 					       .arena = &answer->arena };
 
-	assert_int_equal(selection_make(&setup, &answer->head, &answer->selection), 0);
+	assert_int_equal(selection_apply(&setup, &answer->head, &answer->selection), 0);
 }
 
 static void kind_and_status_follow_the_request(void **state)
@@ -56,20 +56,20 @@ static void kind_and_status_follow_the_request(void **state)
 		unsigned status, by_cache; /* by_cache: the status from who only stores it */
 	} rows[] = {
 		{ "If-None-Match", "\"a\"", SELECTION_EMPTY, 304, 304 },
-		{ "If-None-Match", "\"b\"", SELECTION_WHOLE, 200, 200 },
-		{ "If-Match", "\"a\"", SELECTION_WHOLE, 200, 200 },
+		{ "If-None-Match", "\"b\"", SELECTION_FULL, 200, 200 },
+		{ "If-Match", "\"a\"", SELECTION_FULL, 200, 200 },
 		{ "If-Match", "\"b\"", SELECTION_EMPTY, 412, 200 },
 		{ "Range", "bytes=1-2", SELECTION_RANGE, 206, 206 },
 		{ "Range", "bytes=1000-", SELECTION_EMPTY, 416, 416 },
 		{ "Range", "bytes=0-1,500-501", SELECTION_RANGES, 206, 206 },
-		{ "Range", "lines=1-2", SELECTION_WHOLE, 200, 200 },
+		{ "Range", "lines=1-2", SELECTION_FULL, 200, 200 },
 	};
 	struct answer answer;
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		answer_open(&answer, rows[i].name, rows[i].value);
-		assert_true(selection_is_asked(&answer.request));
+		assert_true(selection_is_requested(&answer.request));
 		answer_select(&answer, PRECONDITION_BY_ORIGIN, true);
 		assert_int_equal(answer.selection.kind, rows[i].kind);
 		assert_int_equal(answer.head.status, rows[i].status);
@@ -82,7 +82,7 @@ static void kind_and_status_follow_the_request(void **state)
 		arena_fini(&answer.arena);
 	}
 	answer_open(&answer, "User-Agent", "x");
-	assert_false(selection_is_asked(&answer.request));
+	assert_false(selection_is_requested(&answer.request));
 	arena_fini(&answer.arena);
 }
 
@@ -113,7 +113,7 @@ static void parts_come_one_after_the_other(void **state)
 
 	answer_open(&answer, "Range", "bytes=500-501,0-9"); /* of what cannot go back: the whole */
 	answer_select(&answer, PRECONDITION_BY_ORIGIN, false);
-	assert_int_equal(answer.selection.kind, SELECTION_WHOLE);
+	assert_int_equal(answer.selection.kind, SELECTION_FULL);
 	arena_fini(&answer.arena);
 }
 

@@ -42,10 +42,10 @@ static void tags_are_compared_as_the_clauses_say(void **state)
 		struct entity_tag a, b;
 		assert_true(entity_tag_parse(span_str(rows[i].a), &a));
 		assert_true(entity_tag_parse(span_str(rows[i].b), &b));
-		if (entity_tag_same_strongly(&a, &b) != rows[i].strongly ||
-		    entity_tag_same_weakly(&a, &b) != rows[i].weakly ||
-		    entity_tag_same_strongly(&b, &a) != rows[i].strongly ||
-		    entity_tag_same_weakly(&b, &a) != rows[i].weakly)
+		if (entity_tag_strong_eq(&a, &b) != rows[i].strongly ||
+		    entity_tag_weak_eq(&a, &b) != rows[i].weakly ||
+		    entity_tag_strong_eq(&b, &a) != rows[i].strongly ||
+		    entity_tag_weak_eq(&b, &a) != rows[i].weakly)
 			fail_msg("%s: %s and %s", rows[i].clause, rows[i].a, rows[i].b);
 	}
 }

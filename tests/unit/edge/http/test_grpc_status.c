@@ -44,7 +44,7 @@ static void answer_without_a_body_says_how_the_origin_is(void **state)
 		assert_int_equal(
 			http_head_add_other(&head, SPAN_LIT("grpc-status"), span_str(rows[i].code)),
 			0);
-		assert_int_equal(grpc_status_meant(&head), rows[i].meant);
+		assert_int_equal(grpc_effective_status(&head), rows[i].meant);
 		arena_fini(&arena);
 	}
 }
@@ -58,11 +58,11 @@ static void message_is_percent_encoded(void **state)
 	arena_init(&arena, 65536);
 	assert_int_equal(http_head_init(&head, &arena), 0);
 	assert_int_equal(grpc_refuse(&head, 503, "100% \xc3\xa9\n"), 0);
-	assert_int_equal(head.n_fields, 3);
-	assert_true(span_eq(head.fields[0].value, SPAN_LIT("application/grpc")));
-	assert_true(span_eq(head.fields[1].name, SPAN_LIT("grpc-status")));
-	assert_true(span_eq(head.fields[1].value, SPAN_LIT("14")));
-	assert_true(span_eq(head.fields[2].value, SPAN_LIT("100%25 %C3%A9%0A")));
+	assert_int_equal(head.n_headers, 3);
+	assert_true(span_eq(head.headers[0].value, SPAN_LIT("application/grpc")));
+	assert_true(span_eq(head.headers[1].name, SPAN_LIT("grpc-status")));
+	assert_true(span_eq(head.headers[1].value, SPAN_LIT("14")));
+	assert_true(span_eq(head.headers[2].value, SPAN_LIT("100%25 %C3%A9%0A")));
 	arena_fini(&arena);
 }
 

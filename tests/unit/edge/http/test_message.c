@@ -89,16 +89,16 @@ static void fields_are_added_found_set_and_removed(void **state)
 	assert_int_equal(http_head_add(&head, HTTP_NAME_VIA, SPAN_LIT("a")), 0);
 	assert_int_equal(http_head_add_other(&head, SPAN_LIT("x-one"), SPAN_LIT("1")), 0);
 	assert_int_equal(http_head_add_other(&head, SPAN_LIT("via"), SPAN_LIT("b")), 0);
-	assert_int_equal(head.n_fields, 3);
+	assert_int_equal(head.n_headers, 3);
 	assert_true(span_eq(http_head_find(&head, HTTP_NAME_VIA)->value, SPAN_LIT("a")));
 	assert_int_equal(http_head_set(&head, HTTP_NAME_VIA, SPAN_LIT("c")), 0);
-	assert_int_equal(head.n_fields, 2);
-	assert_true(span_eq(head.fields[1].value, SPAN_LIT("c")));
+	assert_int_equal(head.n_headers, 2);
+	assert_true(span_eq(head.headers[1].value, SPAN_LIT("c")));
 	http_head_remove_other(&head, SPAN_LIT("X-ONE"));
 	http_head_remove_other(&head, SPAN_LIT("x-two"));
-	assert_int_equal(head.n_fields, 1);
+	assert_int_equal(head.n_headers, 1);
 	http_head_remove_other(&head, SPAN_LIT("VIA"));
-	assert_int_equal(head.n_fields, 0);
+	assert_int_equal(head.n_headers, 0);
 }
 
 static void fields_grow_up_to_the_limit(void **state)
@@ -107,14 +107,14 @@ static void fields_grow_up_to_the_limit(void **state)
 
 	(void)state;
 	assert_int_equal(http_head_init(&head, &arena), 0);
-	for (int i = 0; i < HTTP_MAX_FIELDS; i++) {
+	for (int i = 0; i < HTTP_MAX_HEADERS; i++) {
 		char *name = arena_printf(&arena, "x-%d", i);
 		assert_int_equal(http_head_add_other(&head, span_str(name), SPAN_LIT("v")), 0);
 	}
 	assert_int_equal(http_head_add(&head, HTTP_NAME_VIA, SPAN_LIT("a")), -ENOBUFS);
-	assert_int_equal(head.n_fields, HTTP_MAX_FIELDS);
-	assert_true(span_eq(head.fields[0].name, SPAN_LIT("x-0")));
-	assert_true(span_eq(head.fields[HTTP_MAX_FIELDS - 1].name, SPAN_LIT("x-2303")));
+	assert_int_equal(head.n_headers, HTTP_MAX_HEADERS);
+	assert_true(span_eq(head.headers[0].name, SPAN_LIT("x-0")));
+	assert_true(span_eq(head.headers[HTTP_MAX_HEADERS - 1].name, SPAN_LIT("x-2303")));
 }
 
 static void full_arena_says_no_and_the_head_stays(void **state)
@@ -129,7 +129,7 @@ static void full_arena_says_no_and_the_head_stays(void **state)
 	for (; r == 0; n++)
 		r = http_head_add(&head, HTTP_NAME_COOKIE, SPAN_LIT("a"));
 	assert_int_equal(r, -ENOBUFS);
-	assert_int_equal(head.n_fields, n - 1);
+	assert_int_equal(head.n_headers, n - 1);
 	arena_fini(&small);
 }
 
@@ -140,11 +140,11 @@ static void same_texts(const struct http_head *a, const struct http_head *b)
 	assert_true(span_eq(a->target, b->target) && span_eq(a->path, b->path));
 	assert_true(span_eq(a->query, b->query) && span_eq(a->upgrade, b->upgrade));
 	assert_true(span_eq(a->reason, b->reason));
-	assert_int_equal(a->n_fields, b->n_fields);
-	for (uint16_t i = 0; i < a->n_fields; i++) {
-		assert_int_equal(a->fields[i].id, b->fields[i].id);
-		assert_true(span_eq(a->fields[i].name, b->fields[i].name));
-		assert_true(span_eq(a->fields[i].value, b->fields[i].value));
+	assert_int_equal(a->n_headers, b->n_headers);
+	for (uint16_t i = 0; i < a->n_headers; i++) {
+		assert_int_equal(a->headers[i].id, b->headers[i].id);
+		assert_true(span_eq(a->headers[i].name, b->headers[i].name));
+		assert_true(span_eq(a->headers[i].value, b->headers[i].value));
 	}
 }
 
@@ -200,16 +200,16 @@ static void a_copy_grows_apart_from_the_first(void **state)
 	assert_int_equal(http_head_init(&head, &arena), 0);
 	assert_int_equal(http_head_add_other(&head, SPAN_LIT("x-some"), SPAN_LIT("1")), 0);
 	assert_int_equal(http_head_copy(&head, &arena, &copy), 0);
-	while (copy.n_fields < HTTP_MAX_FIELDS)
+	while (copy.n_headers < HTTP_MAX_HEADERS)
 		assert_int_equal(http_head_add_other(&copy, SPAN_LIT("x"), SPAN_LIT("2")), 0);
 	assert_int_equal(http_head_add_other(&copy, SPAN_LIT("x"), SPAN_LIT("2")), -ENOBUFS);
 	http_head_remove_other(&copy, SPAN_LIT("x-some"));
-	assert_int_equal(head.n_fields, 1);
-	assert_true(span_eq(head.fields[0].value, SPAN_LIT("1")));
+	assert_int_equal(head.n_headers, 1);
+	assert_true(span_eq(head.headers[0].value, SPAN_LIT("1")));
 	/* One that is full can be copied, too. */
 	assert_int_equal(http_head_add_other(&copy, SPAN_LIT("x"), SPAN_LIT("2")), 0);
 	assert_int_equal(http_head_copy(&copy, &arena, &head), 0);
-	assert_int_equal(head.n_fields, HTTP_MAX_FIELDS);
+	assert_int_equal(head.n_headers, HTTP_MAX_HEADERS);
 }
 
 static void a_copy_without_room_says_so(void **state)

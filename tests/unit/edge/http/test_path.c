@@ -47,7 +47,7 @@ static void path_has_one_normal_form(void **state)
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		struct span normal = SPAN_NONE;
 		int r = path_normalize(span_str(rows[i].path), &arena, &normal);
-		assert_int_equal(r, rows[i].normal ? PATH_OK : PATH_NONE);
+		assert_int_equal(r, rows[i].normal ? PATH_OK : PATH_INVALID);
 		assert_true(span_eq(normal, span_str(rows[i].normal)));
 	}
 	arena_fini(&arena);
@@ -86,7 +86,7 @@ static void path_is_read_as_an_obliging_origin_would(void **state)
 	arena_init(&arena, 65536);
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		struct span read;
-		assert_int_equal(path_read_freely(span_str(rows[i][0]), &arena, &read), 0);
+		assert_int_equal(path_resolve_lenient(span_str(rows[i][0]), &arena, &read), 0);
 		if (!span_eq(read, span_str(rows[i][1])))
 			fail_msg("%s: %.*s", rows[i][0], SPAN_FMT(read));
 	}
@@ -107,7 +107,7 @@ static void path_is_coded_again(void **state)
 	(void)state;
 	arena_init(&arena, 65536);
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-		struct span coded = uri_encode(span_str(rows[i][0]), URI_NAMES, &arena);
+		struct span coded = uri_encode(span_str(rows[i][0]), URI_FILE_PATH, &arena);
 		assert_true(span_eq(coded, span_str(rows[i][1])));
 		assert_int_equal(path_normalize(coded, &arena, &again), PATH_OK);
 		assert_true(span_eq(again, span_str(rows[i][0])));

@@ -48,7 +48,7 @@ struct row {
 };
 
 static void check(const struct row *rows, size_t n, enum http_method method,
-		  enum precondition_judge judge)
+		  enum precondition_role judge)
 {
 	for (size_t i = 0; i < n; i++) {
 		struct validators stored = stored_of(rows[i].stored, 200);
@@ -57,7 +57,7 @@ static void check(const struct row *rows, size_t n, enum http_method method,
 		enum precondition r = precondition_evaluate(&request, &stored, judge, NOW_S);
 		if (r != rows[i].outcome)
 			fail_msg("%s, row %zu: %d", rows[i].clause, i, (int)r);
-		arena_empty(&arena);
+		arena_reset(&arena);
 	}
 }
 
@@ -198,9 +198,9 @@ static void parts_are_sent_of_the_very_same_alone(void **state)
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		struct validators stored = stored_of(rows[i].stored, 200);
 		struct http_head request = head_of_lines(&arena, rows[i].request, LINES);
-		if (precondition_takes_range(&request, &stored, NOW_S) != rows[i].takes)
+		if (precondition_allows_range(&request, &stored, NOW_S) != rows[i].takes)
 			fail_msg("%s, row %zu", rows[i].clause, i);
-		arena_empty(&arena);
+		arena_reset(&arena);
 	}
 }
 
@@ -244,7 +244,7 @@ static void not_modified_selects_what_it_is_about(void **state)
 		if (selected != rows[i].selected)
 			fail_msg("9111 4.3.4 %s, row %zu: %#llx", rows[i].clause, i,
 				 (unsigned long long)selected);
-		arena_empty(&arena);
+		arena_reset(&arena);
 	}
 }
 

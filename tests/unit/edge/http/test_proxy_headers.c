@@ -70,7 +70,7 @@ static void forward(struct stage *stage, const struct forward_conf *conf)
 
 static void expect(const struct stage *stage, enum http_name id, const char *value)
 {
-	const struct http_field *field = http_head_find(&stage->out, id);
+	const struct http_header *field = http_head_find(&stage->out, id);
 
 	if (!value) {
 		assert_null(field);
@@ -93,7 +93,7 @@ static void origin_learns_who_asked_and_how(void **state)
 	expect(&stage, HTTP_NAME_X_FORWARDED_HOST, "www.example");
 	expect(&stage, HTTP_NAME_VIA, "1.1 edge");
 	expect(&stage, HTTP_NAME_X_REAL_IP, NULL);
-	assert_int_equal(stage.request.n_fields, 0); /* the client's head stays as it is */
+	assert_int_equal(stage.request.n_headers, 0); /* the client's head stays as it is */
 	stage_close(&stage);
 }
 
@@ -113,7 +113,7 @@ static void address_goes_behind_what_a_trusted_one_said(void **state)
 	stage.client.trusted = true;
 	forward(&stage, &usual);
 	expect(&stage, HTTP_NAME_X_FORWARDED_FOR, "192.0.2.1, 192.0.2.2, 192.0.2.3, 203.0.113.7");
-	assert_int_equal(stage.out.n_fields, 4);
+	assert_int_equal(stage.out.n_headers, 4);
 	stage_close(&stage);
 }
 
@@ -167,9 +167,9 @@ static void trusted_proxy_is_believed(void **state)
 	expect(&stage, HTTP_NAME_X_FORWARDED_PROTO, "http");
 	expect(&stage, HTTP_NAME_X_FORWARDED_HOST, "www.example");
 	expect(&stage, HTTP_NAME_X_REAL_IP, "2001:db8::7");
-	assert_true(span_eq(stage.out.fields[stage.out.n_fields - 1].name, SPAN_LIT("X-Trace")));
-	assert_true(span_eq(stage.out.fields[stage.out.n_fields - 1].value, SPAN_LIT("abc")));
-	assert_int_equal(stage.out.n_fields, 7); /* x_trace has gone, X-Forwarded-For came */
+	assert_true(span_eq(stage.out.headers[stage.out.n_headers - 1].name, SPAN_LIT("X-Trace")));
+	assert_true(span_eq(stage.out.headers[stage.out.n_headers - 1].value, SPAN_LIT("abc")));
+	assert_int_equal(stage.out.n_headers, 7); /* x_trace has gone, X-Forwarded-For came */
 	expect(&stage, HTTP_NAME_FORWARDED,
 	       "for=_x, for=203.0.113.7;by=unix;proto=https;host=\"www.example\"");
 	stage_close(&stage);
@@ -192,7 +192,7 @@ static void claims_about_certificates_are_dropped(void **state)
 			 0);
 	assert_int_equal(http_head_add_other(&stage.request, SPAN_LIT("X-Mine"), SPAN_LIT("1")), 0);
 	forward(&stage, &conf);
-	assert_int_equal(stage.out.n_fields, 2); /* X-Mine, X-Forwarded-For */
+	assert_int_equal(stage.out.n_headers, 2); /* X-Mine, X-Forwarded-For */
 	stage_close(&stage);
 }
 
@@ -228,16 +228,16 @@ static void claims_of_strangers_go_whatever_we_write(void **state)
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		struct stage stage;
 		struct span name = span_str(rows[i].name);
-		const struct http_field field = { name, SPAN_LIT("1.1.1.1"),
+		const struct http_header field = { name, SPAN_LIT("1.1.1.1"),
 						  (uint16_t)http_name_lookup(name) };
 		stage_open(&stage);
-		assert_int_equal(http_head_add_found(&stage.request, field), 0);
+		assert_int_equal(http_head_append(&stage.request, field), 0);
 		forward(&stage, &silent);
-		if (stage.out.n_fields != rows[i].from_stranger)
+		if (stage.out.n_headers != rows[i].from_stranger)
 			fail_msg("%s of a stranger", rows[i].name);
 		stage.client.trusted = true;
 		forward(&stage, &silent);
-		if (stage.out.n_fields != rows[i].from_trusted)
+		if (stage.out.n_headers != rows[i].from_trusted)
 			fail_msg("%s of a trusted one", rows[i].name);
 		stage_close(&stage);
 	}
@@ -254,8 +254,8 @@ static void hops_are_counted_for_options_and_trace_alone(void **state)
 		{ "0", NULL, HTTP_METHOD_OPTIONS, FORWARD_HOPS_NONE },
 		{ "0", NULL, HTTP_METHOD_TRACE, FORWARD_HOPS_NONE },
 		{ "3", "2", HTTP_METHOD_OPTIONS, FORWARD_HOPS_LEFT },
-		{ "x", NULL, HTTP_METHOD_OPTIONS, FORWARD_HOPS_WRONG },
-		{ "99999999999999999999", NULL, HTTP_METHOD_OPTIONS, FORWARD_HOPS_WRONG },
+		{ "x", NULL, HTTP_METHOD_OPTIONS, FORWARD_HOPS_INVALID },
+		{ "99999999999999999999", NULL, HTTP_METHOD_OPTIONS, FORWARD_HOPS_INVALID },
 		{ "0", "0", HTTP_METHOD_GET, FORWARD_HOPS_LEFT },
 		{ "x", "x", HTTP_METHOD_GET, FORWARD_HOPS_LEFT },
 	};
@@ -286,8 +286,8 @@ static void response_gets_our_via_behind_the_others(void **state)
 	stage.request.version_minor = 0; /* as if it were an old origin's response */
 	assert_int_equal(http_head_add(&stage.request, HTTP_NAME_VIA, SPAN_LIT("1.1 inner")), 0);
 	assert_int_equal(forward_response(&usual, &stage.request, &stage.arena), 0);
-	assert_int_equal(stage.request.n_fields, 2);
-	assert_true(span_eq(stage.request.fields[1].value, SPAN_LIT("1.0 edge")));
+	assert_int_equal(stage.request.n_headers, 2);
+	assert_true(span_eq(stage.request.headers[1].value, SPAN_LIT("1.0 edge")));
 	stage_close(&stage);
 }
 

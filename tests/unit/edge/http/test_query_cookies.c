@@ -12,7 +12,7 @@ static const char *all(struct http_pairs pairs, struct buf *text)
 {
 	struct http_pair pair;
 
-	buf_empty(text);
+	buf_reset(text);
 	while (http_pairs_next(&pairs, &pair))
 		buf_printf(text, "%.*s=%.*s|", SPAN_FMT(pair.name), SPAN_FMT(pair.value));
 	return buf_text(text);
@@ -90,8 +90,8 @@ static void what_is_dropped_is_gone_and_the_rest_stays(void **state)
 	assert_int_equal(http_head_add(&head, HTTP_NAME_COOKIE, SPAN_LIT("a=1; t=2;b=3")), 0);
 	assert_int_equal(http_head_add(&head, HTTP_NAME_COOKIE, SPAN_LIT("t=4")), 0);
 	assert_int_equal(http_cookie_drop(&head, SPAN_LIT("t")), 0);
-	assert_int_equal(head.n_fields, 1);
-	assert_true(span_eq(head.fields[0].value, SPAN_LIT("a=1;b=3")));
+	assert_int_equal(head.n_headers, 1);
+	assert_true(span_eq(head.headers[0].value, SPAN_LIT("a=1;b=3")));
 	assert_false(http_pairs_find(http_cookie_pairs(&head), SPAN_LIT("t"), &value));
 	arena_fini(&arena);
 }

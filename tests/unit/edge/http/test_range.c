@@ -154,7 +154,7 @@ static void requests_are_asked_for_their_range(void **state)
 		describe(range_of_request(&head, 10, &set), &set, out, sizeof(out));
 		if (strcmp(out, rows[i].ranges) != 0)
 			fail_msg("%s, row %zu: '%s'", rows[i].clause, i, out);
-		arena_empty(&arena);
+		arena_reset(&arena);
 	}
 	arena_fini(&arena);
 }

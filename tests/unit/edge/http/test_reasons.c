@@ -12,11 +12,11 @@ static void words_are_lower_case_and_differ(void **state)
 {
 	(void)state;
 	for (int i = 0; i < REASON_N; i++) {
-		const char *word = reason_word((enum close_reason)i);
+		const char *word = reason_name((enum close_reason)i);
 		for (const char *at = word; *at; at++)
 			assert_true(islower((unsigned char)*at) || *at == '-');
 		for (int j = 0; j < i; j++)
-			assert_string_not_equal(word, reason_word((enum close_reason)j));
+			assert_string_not_equal(word, reason_name((enum close_reason)j));
 	}
 }
 

@@ -12,9 +12,9 @@ static void what_must_not_stand_there_is_encoded(void **state)
 		enum uri_part part;
 		const char *text, *expected;
 	} rows[] = {
-		{ URI_WHOLE, "https://a.example/b?c=d&e#f", "https://a.example/b?c=d&e#f" },
-		{ URI_WHOLE, "/a b\r\nSet-Cookie: c", "/a%20b%0D%0ASet-Cookie:%20c" },
-		{ URI_WHOLE, "\xc3\xa9\"<>\\^`{|}\x7f", "%C3%A9%22%3C%3E%5C%5E%60%7B%7C%7D%7F" },
+		{ URI_FULL, "https://a.example/b?c=d&e#f", "https://a.example/b?c=d&e#f" },
+		{ URI_FULL, "/a b\r\nSet-Cookie: c", "/a%20b%0D%0ASet-Cookie:%20c" },
+		{ URI_FULL, "\xc3\xa9\"<>\\^`{|}\x7f", "%C3%A9%22%3C%3E%5C%5E%60%7B%7C%7D%7F" },
 		{ URI_PATH, "/a?b#c%41", "/a%3Fb%23c%41" },
 		{ URI_PATH, "%4", "%254" },
 		{ URI_PATH, "%zz%", "%25zz%25" },
@@ -59,9 +59,9 @@ static void path_that_climbs_is_seen_through_its_coding(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(climbing); i++)
-		assert_true(uri_path_climbs(span_str(climbing[i])));
+		assert_true(uri_path_has_dotdot(span_str(climbing[i])));
 	for (size_t i = 0; i < ARRAY_LEN(level); i++)
-		assert_false(uri_path_climbs(span_str(level[i])));
+		assert_false(uri_path_has_dotdot(span_str(level[i])));
 }
 
 int main(void)

@@ -11,7 +11,7 @@
 struct play {
 	struct wire wire;
 	struct metric_block *metrics;
-	struct exchange_maker maker;
+	struct exchange_factory maker;
 	struct h1_servers servers;
 	/* What the exchange shall do. */
 	bool out_of_memory; /* begin() says NULL */
@@ -83,10 +83,10 @@ static void play_on_trailers(void *arg, const struct http_head *trailers)
 	struct play *play = arg;
 
 	assert_false(play->body_ended);
-	for (size_t i = 0; i < trailers->n_fields; i++) {
+	for (size_t i = 0; i < trailers->n_headers; i++) {
 		size_t n = strlen(play->trailers);
 		snprintf(play->trailers + n, sizeof(play->trailers) - n, "%.*s=%.*s;",
-			 SPAN_FMT(trailers->fields[i].name), SPAN_FMT(trailers->fields[i].value));
+			 SPAN_FMT(trailers->headers[i].name), SPAN_FMT(trailers->headers[i].value));
 	}
 }
 
@@ -131,7 +131,7 @@ static void play_on_fault(void *arg, enum close_reason reason)
 }
 
 static const struct request_events play_events = {
-	.on_fault = play_on_fault,
+	.on_body_error = play_on_fault,
 	.on_body = play_on_body,
 	.on_trailers = play_on_trailers,
 	.on_writable = play_on_writable,
@@ -189,12 +189,12 @@ static struct play *play_new(void)
 	assert_non_null(play);
 	wire_init(&play->wire);
 	assert_int_equal(edge_metrics_new(&play->metrics), 0);
-	play->maker = (struct exchange_maker){ .begin = play_begin,
+	play->maker = (struct exchange_factory){ .begin = play_begin,
 					       .arg = play,
 					       .slab = play->wire.slab,
 					       .loop = play->wire.loop,
 					       .metrics = play->metrics };
-	h1_servers_init(&play->servers, &play->maker, &h1_server_limits_usual);
+	h1_servers_init(&play->servers, &play->maker, &h1_server_default_limits);
 	play->servers.limits.linger_ms = 20;
 	play->servers.on_closed = play_on_closed;
 	play->servers.on_closed_arg = play;

@@ -147,20 +147,20 @@ static void bytes_that_go_by_unseen_count(void **state)
 
 	(void)state;
 	h1_body_init(&body, HTTP_BODY_LENGTH, 10);
-	assert_int_equal(h1_body_unseen(&body), 10);
-	h1_body_pass(&body, 4);
+	assert_int_equal(h1_body_spliceable(&body), 10);
+	h1_body_skip(&body, 4);
 	assert_int_equal(h1_body_left(&body), 6);
-	h1_body_pass(&body, 6);
+	h1_body_skip(&body, 6);
 	assert_true(h1_body_ended(&body));
-	assert_int_equal(h1_body_unseen(&body), 0);
+	assert_int_equal(h1_body_spliceable(&body), 0);
 
 	h1_body_init(&body, HTTP_BODY_UNTIL_CLOSE, 0);
-	assert_true(h1_body_unseen(&body) == UINT64_MAX);
-	h1_body_pass(&body, 4);
+	assert_true(h1_body_spliceable(&body) == UINT64_MAX);
+	h1_body_skip(&body, 4);
 	assert_true(h1_body_ends_at_close(&body));
 
 	h1_body_init(&body, HTTP_BODY_STREAM, 0); /* its chunks must be looked at */
-	assert_int_equal(h1_body_unseen(&body), 0);
+	assert_int_equal(h1_body_spliceable(&body), 0);
 }
 
 static void body_until_close_never_ends_by_itself(void **state)

@@ -94,7 +94,7 @@ static void pipe_take(struct fetch *fetch)
 		pipe->bytes -= (size_t)n;
 		fetch->n_piped += (size_t)n;
 	}
-	splice_give(pipe);
+	splice_release(pipe);
 }
 
 static void on_pipe(void *arg, struct splice_pipe *pipe)
@@ -118,10 +118,10 @@ static void on_trailers(void *arg, const struct http_head *trailers)
 	struct fetch *fetch = arg;
 
 	assert_false(fetch->body_end);
-	for (size_t i = 0; i < trailers->n_fields; i++) {
+	for (size_t i = 0; i < trailers->n_headers; i++) {
 		size_t n = strlen(fetch->trailers);
 		snprintf(fetch->trailers + n, sizeof(fetch->trailers) - n, "%.*s=%.*s;",
-			 SPAN_FMT(trailers->fields[i].name), SPAN_FMT(trailers->fields[i].value));
+			 SPAN_FMT(trailers->headers[i].name), SPAN_FMT(trailers->headers[i].value));
 	}
 	if (fetch->cancel_at_trailers)
 		give_up(fetch);
@@ -179,7 +179,7 @@ static void begin(struct fetch *fetch, bool kept)
 		.loop = fetch->wire.loop,
 		.slab = fetch->wire.slab,
 		.conn = TAKE(fetch->wire.conn),
-		.kept = kept,
+		.reused = kept,
 		.arena = &fetch->arena,
 		.limits = { 10000, 10000, 10000, .max_head_bytes = 16384 },
 		.events = &events,
@@ -212,7 +212,7 @@ static int teardown(void **state)
 	conn_close(fetch->wire.conn);
 	arena_fini(&fetch->arena);
 	wire_fini(&fetch->wire);
-	splice_give(fetch->held);
+	splice_release(fetch->held);
 	splice_pool_free(fetch->pipes);
 	free(fetch);
 	return 0;
@@ -304,7 +304,7 @@ static void responses_end_as_their_framing_says(void **state)
 		assert_int_equal(fetch->n_kept - kept, cases[i].kept);
 		assert_true(span_eq(span_of(fetch->body, fetch->n_body), span_str(cases[i].body)));
 		conn_close(TAKE(fetch->wire.conn));
-		arena_empty(&fetch->arena);
+		arena_reset(&fetch->arena);
 		fetch->status = 0;
 		fetch->n_body = 0;
 		fetch->body_end = false;
@@ -382,7 +382,7 @@ static void large_body_comes_in_pipes_and_the_connection_is_kept(void **state)
 	assert_int_equal(fetch->n_body + fetch->n_piped, PIPED_BYTES);
 	assert_true(fetch->n_piped > PIPED_BYTES / 2);
 	assert_int_equal(fetch->n_kept, 1);
-	assert_int_equal(splice_pool_n_out(fetch->pipes), 0);
+	assert_int_equal(splice_pool_n_in_use(fetch->pipes), 0);
 }
 
 static void bytes_that_come_while_reading_is_paused_close_the_connection(void **state)
@@ -469,7 +469,7 @@ static void pipe_that_is_not_taken_stops_the_reading(void **state)
 	EDGE_LOOP_UNTIL(fetch->wire.loop, fetch->held);
 	say_large(fetch, "", 100000);
 	wire_idle(&fetch->wire); /* on_pipe would find that one is held */
-	assert_int_equal(splice_pool_n_out(fetch->pipes), 1);
+	assert_int_equal(splice_pool_n_in_use(fetch->pipes), 1);
 	fetch->holds = false;
 	pipe_take(fetch);
 	fetch->requester->ops->want_body(fetch->requester);
@@ -493,7 +493,7 @@ static void fetch_may_cancel_when_a_pipe_comes(void **state)
 	fetch->requester->ops->want_body(fetch->requester);
 	say_large(fetch, "", 200000);
 	EDGE_LOOP_UNTIL(fetch->wire.loop, !fetch->requester);
-	assert_int_equal(splice_pool_n_out(fetch->pipes), 0);
+	assert_int_equal(splice_pool_n_in_use(fetch->pipes), 0);
 }
 
 static void kept_connection_that_was_closed_is_untouched(void **state)

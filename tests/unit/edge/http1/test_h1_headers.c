@@ -18,13 +18,13 @@ static void connection_takes_what_it_names(void **state)
 	(void)state;
 	arena_init(&arena, 16384);
 	assert_int_equal(http_head_init(&head, &arena), 0);
-	int r = h1_fields_read(
+	int r = h1_headers_parse(
 		SPAN_LIT("X-A: 1\r\nconnection: x-a, ACCEPT,\r\nAccept: b\r\nX-B: 2\r\n"
 			 "Connection: ,keep-alive\r\nX-a: 3\r\n\r\n"),
 		&limits, &head, &special);
 	assert_int_equal(r, H1_PARSED);
-	assert_int_equal(head.n_fields, 1);
-	assert_true(span_eq(head.fields[0].name, SPAN_LIT("X-B")));
+	assert_int_equal(head.n_headers, 1);
+	assert_true(span_eq(head.headers[0].name, SPAN_LIT("X-B")));
 	assert_true(special.keep_alive && !special.close);
 	arena_fini(&arena);
 }
@@ -50,9 +50,9 @@ static void what_is_for_all_readers_stays_though_connection_names_it(void **stat
 			 "%s: 1\r\nContent-Length: 7\r\nHost: a\r\n"
 			 "Connection: close, %s, Host, Content-Length, Transfer-Encoding\r\n\r\n",
 			 names[i], names[i]);
-		assert_int_equal(h1_fields_read(span_str(text), &limits, &head, &special),
+		assert_int_equal(h1_headers_parse(span_str(text), &limits, &head, &special),
 				 H1_PARSED);
-		if (head.n_fields != 1)
+		if (head.n_headers != 1)
 			fail_msg("%s is gone", names[i]);
 		assert_true(special.close && special.n_hosts == 1 && special.n_lengths == 1);
 		arena_fini(&arena);
@@ -73,7 +73,7 @@ static void nine_lines_of_connection_are_too_many(void **state)
 		len += (size_t)snprintf(text + len, sizeof(text) - len, "Connection: a\r\n");
 	snprintf(text + len, sizeof(text) - len, "\r\n");
 	assert_int_equal(http_head_init(&head, &arena), 0);
-	assert_int_equal(h1_fields_read(span_str(text), &limits, &head, &special), H1_HEAD_LARGE);
+	assert_int_equal(h1_headers_parse(span_str(text), &limits, &head, &special), H1_HEAD_LARGE);
 	arena_fini(&arena);
 }
 
@@ -84,12 +84,12 @@ static void framing_is_read_from_what_left(void **state)
 	bool chunked;
 
 	(void)state;
-	assert_int_equal(h1_framing_read(&special, &head, &chunked), H1_PARSED);
+	assert_int_equal(h1_framing_parse(&special, &head, &chunked), H1_PARSED);
 	assert_int_equal(head.body, HTTP_BODY_LENGTH);
 	assert_int_equal(head.body_length, 12);
 	assert_false(chunked);
 	special = (struct h1_special){ .n_codings = 1, .coding = SPAN_LIT("chunked") };
-	assert_int_equal(h1_framing_read(&special, &head, &chunked), H1_PARSED);
+	assert_int_equal(h1_framing_parse(&special, &head, &chunked), H1_PARSED);
 	assert_int_equal(head.body, HTTP_BODY_STREAM);
 	assert_true(chunked);
 }
@@ -113,7 +113,7 @@ static void keep_alive_gives_its_lowest_timeout(void **state)
 	arena_init(&arena, 65536);
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
 		assert_int_equal(http_head_init(&head, &arena), 0);
-		assert_int_equal(h1_fields_read(span_str(cases[i].lines), &wide, &head, &special),
+		assert_int_equal(h1_headers_parse(span_str(cases[i].lines), &wide, &head, &special),
 				 H1_PARSED);
 		assert_int_equal(head.has_idle_timeout ? (int)head.idle_timeout_s : -1,
 				 cases[i].timeout_s);

@@ -21,9 +21,9 @@ static void block_is_held_only_while_bytes_are_left(void **state)
 	wire_say(&wire, "abcdef");
 	assert_int_equal(h1_in_read(&in, wire.conn, false, &more), CONN_OK);
 	assert_false(more);
-	h1_in_use(&in, 2);
-	assert_true(span_eq(h1_in_left(&in), SPAN_LIT("cdef")));
-	h1_in_use(&in, 4);
+	h1_in_consume(&in, 2);
+	assert_true(span_eq(h1_in_unread(&in), SPAN_LIT("cdef")));
+	h1_in_consume(&in, 4);
 	assert_int_equal(slab_n_out(wire.slab), 0);
 	wire_hang_up(&wire);
 	assert_int_equal(h1_in_read(&in, wire.conn, false, &more), CONN_EOF);
@@ -52,7 +52,7 @@ static void body_is_decoded_as_far_as_the_chain_has_room(void **state)
 	chain_clear(&in.body);
 	assert_int_equal(h1_in_decode(&in), H1_BODY_END);
 	assert_int_equal(in.body.bytes, 4);
-	assert_true(span_eq(h1_in_left(&in), SPAN_LIT("rest")));
+	assert_true(span_eq(h1_in_unread(&in), SPAN_LIT("rest")));
 	h1_in_fini(&in);
 	assert_int_equal(slab_n_out(wire.slab), 0);
 	conn_close(wire.conn);
@@ -76,15 +76,15 @@ static void what_is_left_moves_to_the_front_when_the_block_is_full(void **state)
 	chain_clear(&zeros);
 	assert_int_equal(h1_in_read(&in, wire.conn, false, &more), CONN_OK);
 	assert_true(more);
-	assert_false(h1_in_has_room(&in));
+	assert_false(h1_in_has_space(&in));
 	assert_int_equal(h1_in_read(&in, wire.conn, false, &more), CONN_BLOCKED);
 	/* A slice still refers to the block: another one is taken. */
 	chain_push_block(&zeros, in.block, 0, 10);
 	held = zeros.slices[0];
-	h1_in_use(&in, BLOCK_BYTES - 3);
+	h1_in_consume(&in, BLOCK_BYTES - 3);
 	wire_say(&wire, "x");
 	assert_int_equal(h1_in_read(&in, wire.conn, false, &more), CONN_OK);
-	assert_true(span_eq(h1_in_left(&in), SPAN_LIT("000x")));
+	assert_true(span_eq(h1_in_unread(&in), SPAN_LIT("000x")));
 	assert_true(held.at != in.block->bytes);
 	assert_int_equal(slab_n_out(wire.slab), 2);
 	chain_clear(&zeros);

@@ -44,7 +44,7 @@ static void text_that_follows_text_is_one_slice(void **state)
 	h1_out_text(&out, SPAN_LIT("a: "));
 	h1_out_number(&out, 0);
 	h1_out_number(&out, UINT64_MAX);
-	assert_int_equal(out.outlet.chain.n, 1);
+	assert_int_equal(out.queue.chain.n, 1);
 	expect("a: 018446744073709551615");
 	assert_int_equal(slab_n_out(wire.slab), 0);
 }
@@ -80,7 +80,7 @@ static void length_must_be_kept(void **state)
 	out.length_left = 3;
 	wire_push(wire.slab, &body, "abcd");
 	assert_int_equal(h1_out_body(&out, &body, true), -EMSGSIZE);
-	assert_true(out.outlet.failed);
+	assert_true(out.queue.failed);
 
 	chain_clear(&body);
 	h1_out_init(&out, wire.slab);
@@ -107,14 +107,14 @@ static void pipe_leaves_behind_the_text_and_in_its_frame(void **state)
 	out.framing = HTTP_BODY_STREAM;
 	h1_out_text(&out, SPAN_LIT("head "));
 	assert_int_equal(h1_out_pipe(&out, pipe), 0);
-	assert_false(h1_out_empty(&out) || h1_out_has_room(&out));
+	assert_false(h1_out_empty(&out) || h1_out_has_space(&out));
 	expect("head 5\r\nhello\r\n");
 	assert_int_equal(pipe->bytes, 0);
-	assert_true(h1_out_empty(&out) && h1_out_has_room(&out));
-	assert_int_equal(out.outlet.n_written, 5 + 3 + 5 + 2);
+	assert_true(h1_out_empty(&out) && h1_out_has_space(&out));
+	assert_int_equal(out.queue.n_written, 5 + 3 + 5 + 2);
 	assert_int_equal(h1_out_body(&out, &body, true), 0);
 	expect("0\r\n\r\n");
-	splice_give(pipe);
+	splice_release(pipe);
 	splice_pool_free(pool);
 }
 
@@ -138,7 +138,7 @@ static void pipe_counts_towards_the_length(void **state)
 	pipe->bytes = 5;
 	assert_int_equal(h1_out_pipe(&out, pipe), -EMSGSIZE);
 	assert_null(out.pipe);
-	splice_give(pipe);
+	splice_release(pipe);
 	splice_pool_free(pool);
 }
 
@@ -151,9 +151,9 @@ static void full_output_leaves_the_rest_with_its_giver(void **state)
 	wire_push_zeros(wire.slab, &body, 12 * (size_t)BLOCK_BYTES);
 	while (!out.ended) {
 		assert_int_equal(h1_out_body(&out, &body, true), 0);
-		assert_true(out.outlet.chain.bytes <= H1_OUT_MAX_BYTES + BLOCK_BYTES);
-		assert_true(out.ended || !h1_out_has_room(&out));
-		sent += out.outlet.chain.bytes;
+		assert_true(out.queue.chain.bytes <= H1_OUT_MAX_BYTES + BLOCK_BYTES);
+		assert_true(out.ended || !h1_out_has_space(&out));
+		sent += out.queue.chain.bytes;
 		while (h1_out_flush(&out, wire.conn, false) == CONN_BLOCKED)
 			wire_look(&wire);
 		rounds++;
@@ -170,7 +170,7 @@ static void short_message_is_one_slice(void **state)
 	out.framing = HTTP_BODY_STREAM;
 	wire_push(wire.slab, &body, "a");
 	assert_int_equal(h1_out_body(&out, &body, true), 0);
-	assert_int_equal(out.outlet.chain.n, 1);
+	assert_int_equal(out.queue.chain.n, 1);
 	expect("1\r\na\r\n0\r\n\r\n");
 }
 
@@ -179,7 +179,7 @@ static void many_small_slices_do_not_overrun_the_chain(void **state)
 	(void)state;
 	out.framing = HTTP_BODY_STREAM;
 	for (int i = 0; i < 20; i++) {
-		wire_push_zeros(wire.slab, &body, OUTLET_COPY_BYTES + 1);
+		wire_push_zeros(wire.slab, &body, SENDQ_COPY_BYTES + 1);
 		assert_int_equal(h1_out_body(&out, &body, i == 19), 0);
 		if (!chain_empty(&body))
 			break;
@@ -196,10 +196,10 @@ static void failure_sticks(void **state)
 
 	(void)state;
 	assert_int_equal(slab_new(0, &none), 0);
-	out.outlet.slab = none;
+	out.queue.slab = none;
 	h1_out_text(&out, SPAN_LIT("a"));
 	assert_int_equal(h1_out_check(&out), -ENOMEM);
-	out.outlet.slab = wire.slab;
+	out.queue.slab = wire.slab;
 	h1_out_text(&out, SPAN_LIT("b"));
 	assert_int_equal(h1_out_check(&out), -ENOMEM);
 	assert_true(h1_out_empty(&out));

@@ -298,8 +298,8 @@ static void trailers_are_taken_by_who_says_so(void **state)
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
 		struct result result = parse(span_str(cases[i].input), false, HTTP_METHOD_OTHER);
 		assert_int_equal(result.outcome, H1_PARSED);
-		assert_int_equal(result.head.takes_trailers, cases[i].takes);
-		assert_int_equal(result.head.n_fields, 0);
+		assert_int_equal(result.head.accepts_trailers, cases[i].takes);
+		assert_int_equal(result.head.n_headers, 0);
 	}
 }
 
@@ -312,7 +312,7 @@ static void trailer_field_stays_and_what_speaks_of_the_connection_goes(void **st
 
 	(void)state;
 	assert_int_equal(result.outcome, H1_PARSED);
-	assert_int_equal(result.head.n_fields, 1);
+	assert_int_equal(result.head.n_headers, 1);
 	assert_true(
 		span_eq(http_head_find(&result.head, HTTP_NAME_TRAILER)->value, SPAN_LIT("X-Sum")));
 }
@@ -357,8 +357,8 @@ static void head_is_neutral(void **state)
 	assert_int_equal(head->body, HTTP_BODY_LENGTH);
 	assert_int_equal(head->body_length, 7);
 	assert_false(result.parsed.keep_alive);
-	assert_int_equal(head->n_fields, 1);
-	struct http_field field = head->fields ? head->fields[0] : (struct http_field){ 0 };
+	assert_int_equal(head->n_headers, 1);
+	struct http_header field = head->headers ? head->headers[0] : (struct http_header){ 0 };
 	assert_true(span_eq(field.name, SPAN_LIT("Accept")));
 	assert_true(span_eq(field.value, SPAN_LIT("text/*; q=1")));
 }
@@ -424,7 +424,7 @@ static void expectation_and_upgrade_count_where_they_mean_something(void **state
 		parse(SPAN_LIT(LINE H "Upgrade: websocket\r\nConnection: Upgrade\r\n\r\n"), false,
 		      HTTP_METHOD_OTHER);
 	assert_true(span_eq(result.head.upgrade, SPAN_LIT("websocket")));
-	assert_int_equal(result.head.n_fields, 0);
+	assert_int_equal(result.head.n_headers, 0);
 	result = parse(SPAN_LIT(LINE H "Upgrade: websocket\r\n\r\n"), false, HTTP_METHOD_OTHER);
 	assert_int_equal(result.head.upgrade.len, 0);
 }

@@ -167,14 +167,14 @@ static struct splice_pipe *send_piped(struct play *play, uint64_t length,
 	assert_non_null(text);
 	memset(text, 'x', PIPED_BYTES);
 	assert_int_equal(splice_pool_new(1, ret_pool), 0);
-	struct splice_pipe *pipe = splice_take(*ret_pool);
+	struct splice_pipe *pipe = splice_acquire(*ret_pool);
 	assert_non_null(pipe);
 	assert_int_equal(write(pipe->in, text, PIPED_BYTES), PIPED_BYTES);
 	pipe->bytes = PIPED_BYTES;
 	free(text);
 	struct http_head head = play_head(play, 200, HTTP_BODY_LENGTH, length);
 	assert_int_equal(play->responder->ops->send_head(play->responder, &head, false), 0);
-	assert_true(play->responder->ops->takes_pipes(play->responder));
+	assert_true(play->responder->ops->accepts_pipes(play->responder));
 	assert_int_equal(play->responder->ops->send_pipe(play->responder, pipe), 0);
 	return pipe;
 }
@@ -202,7 +202,7 @@ static void pipe_is_emptied_as_the_client_reads_and_the_next_request_follows(voi
 	WIRE_EXPECT(&play->wire, "\r\n\r\nsecond");
 	const char *body = strstr(play->wire.got, "\r\n\r\n") + 4;
 	assert_int_equal(strspn(body, "x"), PIPED_BYTES);
-	splice_give(pipe);
+	splice_release(pipe);
 	splice_pool_free(pool);
 }
 
@@ -214,7 +214,7 @@ static void abort_gives_the_pipe_back_as_it_is(void **state)
 	begin_with(play, GET);
 	struct splice_pipe *pipe = send_piped(play, PIPED_BYTES + 1, &pool);
 	size_t left = pipe->bytes;
-	splice_give(pipe); /* as an exchange that ends does before */
+	splice_release(pipe); /* as an exchange that ends does before */
 	play->responder->ops->abort(play->responder, REASON_ORIGIN_CLOSED);
 	play->responder = NULL;
 	WIRE_EXPECT_END(&play->wire);
@@ -234,7 +234,7 @@ static void client_that_takes_nothing_of_a_pipe_times_out(void **state)
 	EDGE_LOOP_UNTIL(play->wire.loop, play->n_gone == 1);
 	assert_int_equal(play->reason, REASON_CLIENT_WRITE_TIMEOUT);
 	assert_true(pipe->bytes > 0);
-	splice_give(pipe);
+	splice_release(pipe);
 	splice_pool_free(pool);
 }
 
@@ -248,7 +248,7 @@ static void client_that_goes_away_ends_a_pipe(void **state)
 	wire_hang_up(&play->wire);
 	EDGE_LOOP_UNTIL(play->wire.loop, play->n_gone == 1);
 	assert_int_equal(play->reason, REASON_CLIENT_GONE);
-	splice_give(pipe);
+	splice_release(pipe);
 	splice_pool_free(pool);
 }
 
@@ -259,7 +259,7 @@ static void head_takes_no_pipe(void **state)
 	begin_with(play, HEAD);
 	struct http_head head = play_head(play, 200, HTTP_BODY_LENGTH, 200000);
 	assert_int_equal(play->responder->ops->send_head(play->responder, &head, false), 0);
-	assert_false(play->responder->ops->takes_pipes(play->responder));
+	assert_false(play->responder->ops->accepts_pipes(play->responder));
 }
 
 static void conn_is_lent(void **state)
@@ -268,8 +268,8 @@ static void conn_is_lent(void **state)
 
 	begin_with(play, GET);
 	struct conn_info *conn = play->responder->ops->conn(play->responder);
-	assert_false(conn_is_tls(conn));
-	assert_int_equal(addr_port(conn_from(conn)), 1);
+	assert_false(conn_info_is_tls(conn));
+	assert_int_equal(addr_port(conn_info_remote_addr(conn)), 1);
 	assert_true(span_eq(play->head->scheme, SPAN_LIT("http")));
 }
 

@@ -703,7 +703,7 @@ static void http_1_0_is_closed_unless_it_asks_to_live_on(void **state)
 static void states_follow_as_drawn(void **state)
 {
 	const struct fsm fsm = { "docs/internals/fsm/h1_server.dot", h1_server_state_names,
-				 h1_server_may_follow, H1_SERVER_CLOSING + 1 };
+				 h1_server_transitions, H1_SERVER_CLOSING + 1 };
 
 	(void)state;
 	fsm_compare(&fsm);

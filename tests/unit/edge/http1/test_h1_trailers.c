@@ -35,7 +35,7 @@ static int take(struct stand *stand, const char *section, const struct http_head
 	block->len = (uint32_t)strlen(section);
 	memcpy(block->bytes, section, block->len);
 	stand->in.trailers = block;
-	return h1_trailers_take(&stand->in, &stand->arena, ret_head);
+	return h1_trailers_parse(&stand->in, &stand->arena, ret_head);
 }
 
 static void what_is_no_affair_of_a_trailer_is_dropped(void **state)
@@ -78,15 +78,15 @@ static void what_is_left_keeps_its_order(void **state)
 
 	(void)state;
 	stand_open(&stand);
-	assert_int_equal(h1_trailers_take(&stand.in, &stand.arena, &head), H1_PARSED);
+	assert_int_equal(h1_trailers_parse(&stand.in, &stand.arena, &head), H1_PARSED);
 	assert_null(head);
 	assert_int_equal(
 		take(&stand, "grpc-status: 0\r\nHost: a\r\ngrpc-message: \t ok \r\n", &head),
 		H1_PARSED);
 	assert_non_null(head);
-	assert_int_equal(head->n_fields, 2);
-	assert_true(span_eq(head->fields[0].name, SPAN_LIT("grpc-status")));
-	assert_true(span_eq(head->fields[1].value, SPAN_LIT("ok")));
+	assert_int_equal(head->n_headers, 2);
+	assert_true(span_eq(head->headers[0].name, SPAN_LIT("grpc-status")));
+	assert_true(span_eq(head->headers[1].value, SPAN_LIT("ok")));
 	stand_close(&stand);
 }
 
@@ -99,7 +99,7 @@ static void too_many_are_malformed(void **state)
 
 	(void)state;
 	stand_open(&stand);
-	for (int i = 0; i < HTTP_MAX_FIELDS + 1; i++)
+	for (int i = 0; i < HTTP_MAX_HEADERS + 1; i++)
 		n += (size_t)snprintf(section + n, sizeof(section) - n, "a: b\r\n");
 	assert_int_equal(take(&stand, section, &head), H1_MALFORMED);
 	assert_null(head);

@@ -33,12 +33,12 @@ static int teardown(void **state)
 
 static void expect(const char *text)
 {
-	struct span front = chain_front(&out.outlet.chain);
+	struct span front = chain_front(&out.queue.chain);
 
 	assert_int_equal(h1_out_check(&out), 0);
 	if (!span_eq(front, span_str(text)))
 		fail_msg("\"%.*s\" is not \"%s\"", SPAN_FMT(front), text);
-	outlet_clear(&out.outlet);
+	sendq_clear(&out.queue);
 }
 
 static void request_is_written_fresh(void **state)
@@ -113,7 +113,7 @@ static void responses_are_framed_for_their_client(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-		const struct h1_answer answer = { (enum http_method)cases[i].method, cases[i].minor,
+		const struct h1_response_opts answer = { (enum http_method)cases[i].method, cases[i].minor,
 						  cases[i].keep, SPAN_NONE };
 		char text[200];
 		head.status = (uint16_t)cases[i].status;
@@ -130,7 +130,7 @@ static void responses_are_framed_for_their_client(void **state)
 
 static void date_is_added_unless_the_response_has_one(void **state)
 {
-	const struct h1_answer answer = { HTTP_METHOD_GET, 1, true, SPAN_LIT("D1") };
+	const struct h1_response_opts answer = { HTTP_METHOD_GET, 1, true, SPAN_LIT("D1") };
 
 	(void)state;
 	head.status = 204;
@@ -148,10 +148,10 @@ static void interim_and_refusal_are_whole(void **state)
 	assert_int_equal(http_head_add_other(&head, SPAN_LIT("Link"), SPAN_LIT("</a>")), 0);
 	h1_write_interim(&out, &head);
 	expect("HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\n");
-	h1_write_refusal(&out, 400, false, SPAN_LIT("D"));
+	h1_write_error(&out, 400, false, SPAN_LIT("D"));
 	expect("HTTP/1.1 400 Bad Request\r\nDate: D\r\nContent-Type: text/plain\r\n"
 	       "Content-Length: 16\r\nConnection: close\r\n\r\n400 Bad Request\n");
-	h1_write_refusal(&out, 405, true, SPAN_LIT("D"));
+	h1_write_error(&out, 405, true, SPAN_LIT("D"));
 	expect("HTTP/1.1 405 Method Not Allowed\r\nDate: D\r\nContent-Type: text/plain\r\n"
 	       "Content-Length: 23\r\nAllow: GET, HEAD, POST, PUT, DELETE, OPTIONS, PATCH, "
 	       "TRACE\r\n"

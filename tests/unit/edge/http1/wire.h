@@ -187,7 +187,7 @@ static inline void wire_push(struct slab *slab, struct chain *chain, const char 
 static inline struct splice_pipe *wire_pipe(struct splice_pool **ret_pool, struct span bytes)
 {
 	assert_int_equal(splice_pool_new(1, ret_pool), 0);
-	struct splice_pipe *pipe = splice_take(*ret_pool);
+	struct splice_pipe *pipe = splice_acquire(*ret_pool);
 	assert_non_null(pipe);
 	assert_int_equal(write(pipe->in, bytes.at, bytes.len), bytes.len);
 	pipe->bytes = bytes.len;

@@ -29,7 +29,7 @@ struct h2_visit {
 struct h2_play {
 	struct wire wire;
 	struct metric_block *metrics;
-	struct exchange_maker maker;
+	struct exchange_factory maker;
 	struct h2_servers servers;
 	struct h2_visit visits[PLAY_STREAMS];
 	size_t n_visits;
@@ -116,10 +116,10 @@ static void visit_on_trailers(void *arg, const struct http_head *trailers)
 	struct h2_visit *visit = arg;
 
 	assert_false(visit->ended);
-	for (size_t i = 0; i < trailers->n_fields; i++) {
+	for (size_t i = 0; i < trailers->n_headers; i++) {
 		size_t n = strlen(visit->trailers);
 		snprintf(visit->trailers + n, sizeof(visit->trailers) - n, "%.*s=%.*s;",
-			 SPAN_FMT(trailers->fields[i].name), SPAN_FMT(trailers->fields[i].value));
+			 SPAN_FMT(trailers->headers[i].name), SPAN_FMT(trailers->headers[i].value));
 	}
 }
 
@@ -228,7 +228,7 @@ static inline struct h2_play *h2_play_new(const struct h2_limits *limits)
 	assert_non_null(play);
 	wire_init(&play->wire);
 	assert_int_equal(edge_metrics_new(&play->metrics), 0);
-	play->maker = (struct exchange_maker){ visit_begin, play, play->wire.slab, play->wire.loop,
+	play->maker = (struct exchange_factory){ visit_begin, play, play->wire.slab, play->wire.loop,
 					       play->metrics };
 	h2_servers_init(&play->servers, &play->maker, limits);
 	play->servers.on_closed = play_on_closed;

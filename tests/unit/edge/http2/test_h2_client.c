@@ -58,7 +58,7 @@ static void on_trailers(void *arg, const struct http_head *trailers)
 	struct asking *asking = arg;
 
 	snprintf(asking->trailers, sizeof(asking->trailers), "%.*s",
-		 SPAN_FMT(trailers->fields[0].value));
+		 SPAN_FMT(trailers->headers[0].value));
 }
 
 static void on_writable(void *arg)
@@ -121,7 +121,7 @@ static struct asking *asking_new(const struct h2_limits *limits)
 	asking->timeout_ms = 60000;
 	arena_init(&asking->arena, 65536);
 	h2_clients_init(&asking->clients, asking->play->wire.loop, asking->play->wire.slab,
-			asking->play->metrics, &h2_limits_usual);
+			asking->play->metrics, &h2_default_limits);
 	struct addr from;
 	assert_true(addr_parse(SPAN_LIT("192.0.2.1:1"), &from));
 	assert_int_equal(conn_accept(asking->play->wire.loop, asking->play->wire.fd, &from, NULL,
@@ -163,7 +163,7 @@ static void begin(struct asking *asking, struct http_head *head, const char *pat
 		.fetch = asking,
 	};
 
-	assert_true(h2_client_has_room(asking->client));
+	assert_true(h2_client_can_open(asking->client));
 	assert_int_equal(h2_client_begin(asking->client, &setup, &asking->requester), 0);
 	assert_int_equal(http_head_init(head, &asking->arena), 0);
 	head->method = HTTP_METHOD_GET;
@@ -199,7 +199,7 @@ static void ask_for_tunnel(struct asking *asking)
 
 static void answer_comes_and_the_connection_serves_on(void **state)
 {
-	struct asking *asking = asking_new(&h2_limits_usual);
+	struct asking *asking = asking_new(&h2_default_limits);
 
 	(void)state;
 	for (int i = 0; i < 3; i++) {
@@ -217,7 +217,7 @@ static void answer_comes_and_the_connection_serves_on(void **state)
 
 static void body_goes_up(void **state)
 {
-	struct asking *asking = asking_new(&h2_limits_usual);
+	struct asking *asking = asking_new(&h2_default_limits);
 
 	(void)state;
 	ask(asking, "/echo", "what goes up");
@@ -229,7 +229,7 @@ static void body_goes_up(void **state)
 
 static void refused_stream_is_untouched(void **state)
 {
-	struct h2_limits limits = h2_limits_usual;
+	struct h2_limits limits = h2_default_limits;
 	limits.max_streams = 1;
 	struct asking *asking = asking_new(&limits);
 
@@ -240,16 +240,16 @@ static void refused_stream_is_untouched(void **state)
 	turn(asking);
 	assert_int_equal(asking->reason, REASON_ORIGIN_CLOSED);
 	assert_true(asking->untouched);
-	assert_false(h2_client_has_room(asking->client)); /* now they are known */
+	assert_false(h2_client_can_open(asking->client)); /* now they are known */
 	first->ops->cancel(first);
 	turn(asking);
-	assert_true(h2_client_has_room(asking->client));
+	assert_true(h2_client_can_open(asking->client));
 	asking_free(asking);
 }
 
 static void silence_is_a_timeout(void **state)
 {
-	struct asking *asking = asking_new(&h2_limits_usual);
+	struct asking *asking = asking_new(&h2_default_limits);
 
 	(void)state;
 	turn(asking); /* the settings arrive, so the request is sent at once */
@@ -265,7 +265,7 @@ static void silence_is_a_timeout(void **state)
 
 static void cancel_is_heard_at_the_other_end(void **state)
 {
-	struct asking *asking = asking_new(&h2_limits_usual);
+	struct asking *asking = asking_new(&h2_default_limits);
 
 	(void)state;
 	ask(asking, "/hold", NULL);
@@ -280,7 +280,7 @@ static void cancel_is_heard_at_the_other_end(void **state)
 
 static void broken_answer_is_a_failure_and_never_an_end(void **state)
 {
-	struct asking *asking = asking_new(&h2_limits_usual);
+	struct asking *asking = asking_new(&h2_default_limits);
 
 	(void)state;
 	ask(asking, "/big", NULL);
@@ -298,26 +298,26 @@ static void broken_answer_is_a_failure_and_never_an_end(void **state)
 
 static void goaway_closes_it_to_new_requests(void **state)
 {
-	struct asking *asking = asking_new(&h2_limits_usual);
+	struct asking *asking = asking_new(&h2_default_limits);
 
 	(void)state;
 	turn(asking);
-	assert_true(h2_client_has_room(asking->client));
+	assert_true(h2_client_can_open(asking->client));
 	h2_servers_drain(&asking->play->servers);
 	turn(asking);
-	assert_true(!asking->client || !h2_client_has_room(asking->client));
+	assert_true(!asking->client || !h2_client_can_open(asking->client));
 	asking_free(asking);
 }
 
 static void drained_client_ends_with_its_last_request(void **state)
 {
-	struct asking *asking = asking_new(&h2_limits_usual);
+	struct asking *asking = asking_new(&h2_default_limits);
 
 	(void)state;
 	ask(asking, "/hold", NULL);
 	turn(asking);
 	h2_client_drain(asking->client);
-	assert_false(h2_client_has_room(asking->client));
+	assert_false(h2_client_can_open(asking->client));
 	visit_answer(&asking->play->visits[0], "last");
 	turn(asking);
 	assert_true(asking->done);
@@ -327,7 +327,7 @@ static void drained_client_ends_with_its_last_request(void **state)
 
 static void tunnel_waits_for_the_first_settings(void **state)
 {
-	struct asking *asking = asking_new(&h2_limits_usual);
+	struct asking *asking = asking_new(&h2_default_limits);
 
 	(void)state;
 	ask_for_tunnel(asking);
@@ -344,7 +344,7 @@ static void tunnel_waits_for_the_first_settings(void **state)
 
 static void tunnel_that_waits_can_leave(void **state)
 {
-	struct asking *asking = asking_new(&h2_limits_usual);
+	struct asking *asking = asking_new(&h2_default_limits);
 
 	(void)state;
 	ask_for_tunnel(asking);
@@ -357,7 +357,7 @@ static void tunnel_that_waits_can_leave(void **state)
 
 static void tunnel_that_waited_in_vain_is_untouched(void **state)
 {
-	struct asking *asking = asking_new(&h2_limits_usual);
+	struct asking *asking = asking_new(&h2_default_limits);
 
 	(void)state;
 	ask_for_tunnel(asking);

@@ -62,13 +62,13 @@ static void lengths_and_streams_are_checked_by_type(void **state)
 static void long_block_goes_on_in_continuations(void **state)
 {
 	static uint8_t block[40000];
-	struct outlet out;
+	struct send_queue out;
 	struct slab *slab;
 	size_t frames = 0;
 
 	(void)state;
 	assert_int_equal(slab_new(16, &slab), 0);
-	outlet_init(&out, slab);
+	sendq_init(&out, slab);
 	h2_put_headers(&out, 5, span_of(block, sizeof(block)), true);
 	assert_false(out.failed);
 	while (!chain_empty(&out.chain)) {
@@ -82,7 +82,7 @@ static void long_block_goes_on_in_continuations(void **state)
 		frames++;
 	}
 	assert_int_equal(frames, 3);
-	outlet_fini(&out);
+	sendq_fini(&out);
 	slab_free(slab);
 }
 

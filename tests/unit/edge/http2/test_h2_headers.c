@@ -6,7 +6,7 @@
 
 static void block_goes_on_in_continuations(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 	struct span block = h2_play_block(GET("/hello"));
 
 	(void)state;
@@ -20,7 +20,7 @@ static void block_goes_on_in_continuations(void **state)
 
 static void nothing_may_come_between(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 
 	(void)state;
 	h2_play_greet(play);
@@ -33,7 +33,7 @@ static void nothing_may_come_between(void **state)
 /* CVE-2024-27316, CVE-2024-28182 */
 static void endless_continuations_end_the_connection(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 
 	(void)state;
 	h2_play_greet(play);
@@ -49,7 +49,7 @@ static void bomb_ends_the_connection(void **state)
 {
 	/* One field of 4000 bytes into the table, then its number, again and again. */
 	static char lines[5000];
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 	uint8_t block[6000];
 
 	(void)state;
@@ -68,7 +68,7 @@ static void bomb_ends_the_connection(void **state)
 
 static void trailers_without_an_end_reset_the_stream(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 
 	(void)state;
 	h2_play_greet(play);
@@ -83,7 +83,7 @@ static void trailers_without_an_end_reset_the_stream(void **state)
 
 static void stream_numbers_only_grow(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 
 	(void)state;
 	h2_play_greet(play);
@@ -95,7 +95,7 @@ static void stream_numbers_only_grow(void **state)
 
 static void more_than_was_allowed_is_refused_and_nothing_is_lost(void **state)
 {
-	struct h2_limits limits = h2_limits_usual;
+	struct h2_limits limits = h2_default_limits;
 	limits.max_streams = 2;
 	struct h2_play *play = h2_play_new(&limits);
 
@@ -115,7 +115,7 @@ static void more_than_was_allowed_is_refused_and_nothing_is_lost(void **state)
 /* RFC 7540 5.3.1, which h2spec still asks for; also when its exchange is under way. */
 static void stream_that_depends_on_itself_is_reset(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 
 	(void)state;
 	h2_play_greet(play);

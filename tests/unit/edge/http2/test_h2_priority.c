@@ -32,7 +32,7 @@ static void field_is_read_and_nonsense_passed_over(void **state)
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		struct h2_priority priority = H2_PRIORITY_DEFAULT;
-		h2_priority_read(span_str(rows[i].value), &priority);
+		h2_priority_parse(span_str(rows[i].value), &priority);
 		if (priority.urgency != rows[i].urgency ||
 		    priority.incremental != rows[i].incremental)
 			fail_msg("\"%s\": u=%u i=%d", rows[i].value, priority.urgency,

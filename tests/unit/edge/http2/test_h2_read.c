@@ -6,7 +6,7 @@
 
 static void input_may_be_cut_at_any_byte(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 	uint8_t all[512];
 	size_t n = 24;
 
@@ -81,7 +81,7 @@ static void connection_errors_by_clause(void **state)
 		  7,
 		  "GOAWAY 0 1; " }, /* RFC 9218 7.1 */
 	};
-	struct h2_limits limits = h2_limits_usual;
+	struct h2_limits limits = h2_default_limits;
 
 	(void)state;
 	limits.linger_ms = 10;
@@ -99,7 +99,7 @@ static void connection_errors_by_clause(void **state)
 
 static void first_frame_must_be_settings(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 
 	(void)state;
 	wire_send(&play->wire, H2_PREFACE);
@@ -110,7 +110,7 @@ static void first_frame_must_be_settings(void **state)
 
 static void another_preface_is_refused(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 
 	(void)state;
 	wire_say(&play->wire, "GET / HTTP/1.1\r\n\r\n");
@@ -120,7 +120,7 @@ static void another_preface_is_refused(void **state)
 
 static void unknown_frames_are_passed_over(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 
 	(void)state;
 	h2_play_greet(play);
@@ -145,7 +145,7 @@ static void floods_end_the_connection(void **state)
 		{ { .type = H2_WINDOW_UPDATE }, "\0\0\0\1", 4 },
 		{ { .type = 0x77 }, "x", 1 },
 	};
-	struct h2_limits limits = h2_limits_usual;
+	struct h2_limits limits = h2_default_limits;
 
 	(void)state;
 	limits.controls = (struct h2_budget_conf){ .burst = 50, .per_s = 1 };
@@ -168,7 +168,7 @@ static void floods_end_the_connection(void **state)
 
 static void body_must_be_as_long_as_was_said(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 
 	(void)state;
 	h2_play_greet(play);

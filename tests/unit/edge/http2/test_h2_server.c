@@ -6,7 +6,7 @@
 
 static void request_is_answered(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 
 	(void)state;
 	h2_play_greet(play);
@@ -21,7 +21,7 @@ static void request_is_answered(void **state)
 
 static void many_are_answered_at_once(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 
 	(void)state;
 	h2_play_greet(play);
@@ -34,7 +34,7 @@ static void many_are_answered_at_once(void **state)
 
 static void body_and_trailers_reach_the_exchange(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 
 	(void)state;
 	h2_play_greet(play);
@@ -52,7 +52,7 @@ static void body_and_trailers_reach_the_exchange(void **state)
 
 static void malformed_request_resets_its_stream_alone(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 
 	(void)state;
 	h2_play_greet(play);
@@ -67,7 +67,7 @@ static void malformed_request_resets_its_stream_alone(void **state)
 static void refusals_that_can_be_told_are(void **state)
 {
 	static char large[20000];
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 	size_t n = (size_t)snprintf(large, sizeof(large), "%s", GET("/hello"));
 
 	(void)state;
@@ -87,7 +87,7 @@ static void refusals_that_can_be_told_are(void **state)
 
 static void answer_before_the_body_ends_the_stream_without_error(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 
 	(void)state;
 	h2_play_greet(play);
@@ -101,7 +101,7 @@ static void answer_before_the_body_ends_the_stream_without_error(void **state)
 
 static void client_that_waits_for_100_gets_it(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 
 	(void)state;
 	h2_play_greet(play);
@@ -114,7 +114,7 @@ static void client_that_waits_for_100_gets_it(void **state)
 
 static void reset_in_the_same_breath_costs_no_exchange(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 
 	(void)state;
 	h2_play_greet(play);
@@ -130,7 +130,7 @@ static void reset_in_the_same_breath_costs_no_exchange(void **state)
 
 static void reset_later_ends_the_exchange(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 
 	(void)state;
 	h2_play_greet(play);
@@ -145,7 +145,7 @@ static void reset_later_ends_the_exchange(void **state)
 
 static void body_that_does_not_come_is_answered_408(void **state)
 {
-	struct h2_limits limits = h2_limits_usual;
+	struct h2_limits limits = h2_default_limits;
 	limits.body.timeout_ms = 30;
 	struct h2_play *play = h2_play_new(&limits);
 
@@ -160,7 +160,7 @@ static void body_that_does_not_come_is_answered_408(void **state)
 
 static void abort_is_seen_as_a_broken_end(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 
 	(void)state;
 	h2_play_greet(play);
@@ -175,7 +175,7 @@ static void abort_is_seen_as_a_broken_end(void **state)
 
 static void tunnel_may_be_silent_longer_than_a_body(void **state)
 {
-	struct h2_limits limits = h2_limits_usual;
+	struct h2_limits limits = h2_default_limits;
 	limits.body.timeout_ms = 20;
 	struct h2_play *play = h2_play_new(&limits);
 

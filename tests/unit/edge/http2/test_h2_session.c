@@ -9,7 +9,7 @@
 
 static void settings_and_window_come_first(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 
 	(void)state;
 	h2_play_expect(play, "SETTINGS 0; WINDOW 0 983041; "); /* 1 MiB less what there is */
@@ -18,7 +18,7 @@ static void settings_and_window_come_first(void **state)
 
 static void who_says_nothing_is_closed(void **state)
 {
-	struct h2_limits limits = h2_limits_usual;
+	struct h2_limits limits = h2_default_limits;
 	limits.head_timeout_ms = 20;
 	limits.linger_ms = 20;
 	struct h2_play *play = h2_play_new(&limits);
@@ -30,7 +30,7 @@ static void who_says_nothing_is_closed(void **state)
 
 static void idle_connection_is_told_and_closed(void **state)
 {
-	struct h2_limits limits = h2_limits_usual;
+	struct h2_limits limits = h2_default_limits;
 	limits.idle_timeout_ms = 30;
 	limits.linger_ms = 20;
 	struct h2_play *play = h2_play_new(&limits);
@@ -45,7 +45,7 @@ static void idle_connection_is_told_and_closed(void **state)
 
 static void held_exchange_keeps_it_from_being_idle(void **state)
 {
-	struct h2_limits limits = h2_limits_usual;
+	struct h2_limits limits = h2_default_limits;
 	limits.idle_timeout_ms = 20;
 	struct h2_play *play = h2_play_new(&limits);
 
@@ -74,7 +74,7 @@ static void wait_for_second_goaway(struct h2_play *play)
 
 static void drain_says_goaway_twice_and_ends_with_the_last_stream(void **state)
 {
-	struct h2_limits limits = h2_limits_usual;
+	struct h2_limits limits = h2_default_limits;
 	limits.drain_grace_ms = DRAIN_GRACE_MS;
 	limits.linger_ms = 20;
 	struct h2_play *play = h2_play_new(&limits);
@@ -100,7 +100,7 @@ static void drain_says_goaway_twice_and_ends_with_the_last_stream(void **state)
 
 static void lost_connection_ends_all_exchanges(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 
 	(void)state;
 	h2_play_greet(play);
@@ -116,7 +116,7 @@ static void lost_connection_ends_all_exchanges(void **state)
 
 static void who_does_not_read_is_not_heard_for_ever(void **state)
 {
-	struct h2_limits limits = h2_limits_usual;
+	struct h2_limits limits = h2_default_limits;
 	limits.write.timeout_ms = 40;
 	limits.linger_ms = 20;
 	struct h2_play *play = h2_play_new(&limits);
@@ -132,7 +132,7 @@ static void who_does_not_read_is_not_heard_for_ever(void **state)
 
 static void preface_in_hand_is_used(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 	uint8_t first[H2_HEADER_BYTES + 24];
 	const struct h2_header settings = { .type = H2_SETTINGS };
 
@@ -152,7 +152,7 @@ static void preface_in_hand_is_used(void **state)
 
 static void what_comes_after_the_second_goaway_is_passed_over(void **state)
 {
-	struct h2_limits limits = h2_limits_usual;
+	struct h2_limits limits = h2_default_limits;
 	limits.drain_grace_ms = DRAIN_GRACE_MS;
 	struct h2_play *play = h2_play_new(&limits);
 
@@ -178,7 +178,7 @@ static void what_comes_after_the_second_goaway_is_passed_over(void **state)
 
 static void connection_that_comes_during_a_drain_is_drained(void **state)
 {
-	struct h2_limits limits = h2_limits_usual;
+	struct h2_limits limits = h2_default_limits;
 	limits.drain_grace_ms = 10;
 	limits.linger_ms = 10;
 	struct h2_play *play = h2_play_new(&limits);
@@ -215,7 +215,7 @@ static void blocks_give(void)
 
 static void reading_waits_while_blocks_are_scarce(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 
 	(void)state;
 	h2_play_look(play);
@@ -231,7 +231,7 @@ static void reading_waits_while_blocks_are_scarce(void **state)
 
 static void end_for_abuse_is_counted(void **state)
 {
-	struct h2_limits limits = h2_limits_usual;
+	struct h2_limits limits = h2_default_limits;
 	limits.controls = (struct h2_budget_conf){ .burst = 10, .per_s = 1 };
 	struct h2_play *play = h2_play_new(&limits);
 	int64_t before = metric_read("meridian_edge_ended_total", "reason=\"client-abuse\"");
@@ -249,7 +249,7 @@ static void end_for_abuse_is_counted(void **state)
 static void states_follow_as_drawn(void **state)
 {
 	const struct fsm fsm = { "docs/internals/fsm/h2_session.dot", h2_session_state_names,
-				 h2_session_may_follow, H2_SESSION_CLOSING + 1 };
+				 h2_session_transitions, H2_SESSION_CLOSING + 1 };
 
 	(void)state;
 	fsm_compare(&fsm);
@@ -257,7 +257,7 @@ static void states_follow_as_drawn(void **state)
 
 static void who_takes_nothing_is_let_go_sooner_while_blocks_are_scarce(void **state)
 {
-	struct h2_limits limits = h2_limits_usual;
+	struct h2_limits limits = h2_default_limits;
 	limits.pressure_ms = 30;
 	struct h2_play *play = h2_play_new(&limits);
 
@@ -280,7 +280,7 @@ static void who_takes_nothing_is_let_go_sooner_while_blocks_are_scarce(void **st
 
 static void beginning_of_a_frame_holds_no_block(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 	uint8_t bytes[H2_HEADER_BYTES + 8] = { 0, 0, 8, H2_PING };
 
 	(void)state;

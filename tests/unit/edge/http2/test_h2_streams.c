@@ -7,7 +7,7 @@
 static void taken_bytes_are_credited(void **state)
 {
 	static char text[16001];
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 
 	(void)state;
 	memset(text, 'x', sizeof(text) - 1);
@@ -23,7 +23,7 @@ static void taken_bytes_are_credited(void **state)
 static void nobody_takes_more_than_the_window(void **state)
 {
 	static char text[16001];
-	struct h2_limits limits = h2_limits_usual;
+	struct h2_limits limits = h2_default_limits;
 	limits.window_bytes = 65535;
 	struct h2_play *play = h2_play_new(&limits);
 
@@ -41,7 +41,7 @@ static void nobody_takes_more_than_the_window(void **state)
 
 static void crumbs_that_wait_hold_few_blocks(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 
 	(void)state;
 	h2_play_greet(play);
@@ -60,7 +60,7 @@ static void crumbs_that_wait_hold_few_blocks(void **state)
 /* CVE-2023-44487 */
 static void resets_over_budget_end_the_connection(void **state)
 {
-	struct h2_limits limits = h2_limits_usual;
+	struct h2_limits limits = h2_default_limits;
 	limits.resets = (struct h2_budget_conf){ .burst = 20, .per_s = 1 };
 	struct h2_play *play = h2_play_new(&limits);
 
@@ -77,7 +77,7 @@ static void resets_over_budget_end_the_connection(void **state)
 /* CVE-2025-8671: the resets that we are made to send count as well. */
 static void resets_that_we_are_made_to_send_count(void **state)
 {
-	struct h2_limits limits = h2_limits_usual;
+	struct h2_limits limits = h2_default_limits;
 	limits.resets = (struct h2_budget_conf){ .burst = 20, .per_s = 1 };
 	struct h2_play *play = h2_play_new(&limits);
 
@@ -94,7 +94,7 @@ static void resets_that_we_are_made_to_send_count(void **state)
 
 static void frames_for_a_stream_that_we_reset_are_passed_over(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 
 	(void)state;
 	h2_play_greet(play);
@@ -110,7 +110,7 @@ static void frames_for_a_stream_that_we_reset_are_passed_over(void **state)
 
 static void data_after_the_end_is_an_error(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 
 	(void)state;
 	h2_play_greet(play);
@@ -122,7 +122,7 @@ static void data_after_the_end_is_an_error(void **state)
 
 static void smaller_window_of_theirs_counts_for_streams_under_way(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 
 	(void)state;
 	h2_play_greet(play);
@@ -139,7 +139,7 @@ static void smaller_window_of_theirs_counts_for_streams_under_way(void **state)
 
 static void many_that_we_reset_are_remembered(void **state)
 {
-	struct h2_limits limits = h2_limits_usual;
+	struct h2_limits limits = h2_default_limits;
 	limits.max_streams = 256;
 	struct h2_play *play = h2_play_new(&limits);
 

@@ -17,7 +17,7 @@ static size_t data_bytes(const char *log, uint32_t id)
 
 static void windows_are_kept_and_opened(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 	size_t sum;
 
 	(void)state;
@@ -37,7 +37,7 @@ static void windows_are_kept_and_opened(void **state)
 
 static void urgent_goes_before_what_came_first(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 
 	(void)state;
 	h2_play_greet(play);
@@ -51,7 +51,7 @@ static void urgent_goes_before_what_came_first(void **state)
 
 static void first_is_served_whole_and_incremental_ones_take_turns(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 
 	(void)state;
 	h2_play_greet(play);
@@ -61,7 +61,7 @@ static void first_is_served_whole_and_incremental_ones_take_turns(void **state)
 	assert_int_equal(data_bytes(play->log, 1), H2_WINDOW_DEFAULT); /* RFC 9218 10 */
 	h2_play_free(play);
 
-	play = h2_play_new(&h2_limits_usual);
+	play = h2_play_new(&h2_default_limits);
 	h2_play_greet(play);
 	h2_play_headers(play, 1, GET("/big") "priority i\n", true);
 	h2_play_headers(play, 3, GET("/big") "priority i\n", true);
@@ -72,7 +72,7 @@ static void first_is_served_whole_and_incremental_ones_take_turns(void **state)
 
 static void priority_may_change(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 
 	(void)state;
 	h2_play_greet(play);
@@ -91,7 +91,7 @@ static void priority_may_change(void **state)
 static void trailers_end_the_stream(void **state)
 {
 	static const uint8_t body[] = "ok";
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 	struct http_head trailers;
 	struct chain chain = { 0 };
 
@@ -115,7 +115,7 @@ static void trailers_end_the_stream(void **state)
 
 static void long_bodies_go_by_reference_and_slow_readers_wait(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 	size_t sum = 0;
 
 	(void)state;
@@ -141,7 +141,7 @@ static void long_bodies_go_by_reference_and_slow_readers_wait(void **state)
 static void client_that_takes_all_is_given_all(void **state)
 {
 	enum { N = 16 };
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 	size_t sum = 0;
 
 	(void)state;
@@ -177,7 +177,7 @@ static size_t n_sent(const struct h2_play *play)
 static void many_long_heads_wait_for_a_slow_reader(void **state)
 {
 	enum { N = 250 };
-	struct h2_limits limits = h2_limits_usual;
+	struct h2_limits limits = h2_default_limits;
 	limits.max_streams = H2_MAX_STREAMS;
 	struct h2_play *play = h2_play_new(&limits);
 
@@ -198,7 +198,7 @@ static void many_long_heads_wait_for_a_slow_reader(void **state)
 
 static void endless_body_does_not_starve_its_equals(void **state)
 {
-	struct h2_play *play = h2_play_new(&h2_limits_usual);
+	struct h2_play *play = h2_play_new(&h2_default_limits);
 
 	(void)state;
 	h2_play_greet(play);
@@ -215,7 +215,7 @@ static void endless_body_does_not_starve_its_equals(void **state)
 /* CVE-2019-9511, 9517: a client that has itself served byte by byte. */
 static void windows_opened_by_crumbs_cost(void **state)
 {
-	struct h2_limits limits = h2_limits_usual;
+	struct h2_limits limits = h2_default_limits;
 	limits.controls = (struct h2_budget_conf){ .burst = 50, .per_s = 1 };
 	struct h2_play *play = h2_play_new(&limits);
 

@@ -122,10 +122,10 @@ static void head_is_in_the_neutral_form(void **state)
 	assert_true(span_eq(head.scheme, SPAN_LIT("https"))); /* as the connection came */
 	assert_true(span_eq(head.host, SPAN_LIT("a.test")));
 	assert_true(span_eq(head.path, SPAN_LIT("/a")) && span_eq(head.query, SPAN_LIT("b")));
-	assert_int_equal(head.n_fields, 2);
+	assert_int_equal(head.n_headers, 2);
 	assert_true(span_eq(http_head_find(&head, HTTP_NAME_COOKIE)->value,
 			    SPAN_LIT("a=1; b=2"))); /* 8.2.3 */
-	assert_true(head.takes_trailers && head.expects_continue);
+	assert_true(head.accepts_trailers && head.expects_continue);
 	assert_int_equal(head.body, HTTP_BODY_LENGTH);
 	assert_int_equal(head.body_length, 7);
 	assert_int_equal(decode(":method CONNECT\n:scheme https\n:path /c\n:authority a\n"
@@ -207,7 +207,7 @@ static void block_may_come_byte_by_byte(void **state)
 			h2_decode_feed(&decoder, span_of(block.at + i, 1), i + 1 == block.len),
 			H2_DECODED);
 	assert_int_equal(h2_decode_end(&decoder, true), H2_DECODED);
-	assert_int_equal(head.n_fields, 1);
+	assert_int_equal(head.n_headers, 1);
 	h2_decoder_fini(&decoder);
 	arena_fini(&arena);
 }
@@ -227,8 +227,8 @@ static void crumbs_between_other_fields_count_as_one(void **state)
 		len += (size_t)snprintf(expected + len, sizeof(expected) - len, "c=%03d; ", i);
 	}
 	assert_int_equal(decode(lines, true, &arena, &head), H2_DECODED);
-	assert_int_equal(head.n_fields, 11);
-	assert_true(span_eq(head.fields[0].value, span_of(expected, len - 2)));
+	assert_int_equal(head.n_headers, 11);
+	assert_true(span_eq(head.headers[0].value, span_of(expected, len - 2)));
 	for (int i = 0; i < 100; i++)
 		n += (size_t)snprintf(lines + n, sizeof(lines) - n, "cookie c=%03d\n", i);
 	assert_int_equal(decode(lines, true, &arena, &head), H2_DECODED_LARGE);
@@ -245,10 +245,10 @@ static void empty_crumbs_of_a_cookie_leave_nothing_behind(void **state)
 	assert_int_equal(decode(BASE "cookie \ncookie a=1\ncookie \ncookie b=2\ncookie \n", true,
 				&arena, &head),
 			 H2_DECODED);
-	assert_int_equal(head.n_fields, 1);
-	assert_true(span_eq(head.fields[0].value, SPAN_LIT("a=1; b=2")));
+	assert_int_equal(head.n_headers, 1);
+	assert_true(span_eq(head.headers[0].value, SPAN_LIT("a=1; b=2")));
 	assert_int_equal(decode(BASE "cookie \ncookie \n", true, &arena, &head), H2_DECODED);
-	assert_int_equal(head.fields[0].value.len, 0);
+	assert_int_equal(head.headers[0].value.len, 0);
 	arena_fini(&arena);
 }
 

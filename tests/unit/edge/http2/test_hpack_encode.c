@@ -87,7 +87,7 @@ static void request_and_extended_connect(void **state)
 	head.scheme = SPAN_LIT("https");
 	head.target = SPAN_LIT("/a?b");
 	head.authority = SPAN_LIT("a.test");
-	head.takes_trailers = true;
+	head.accepts_trailers = true;
 	http_head_add(&head, HTTP_NAME_AUTHORIZATION, SPAN_LIT("x"));
 	buf_init(&block, 65536);
 	h2_encode_request(&block, &head);
@@ -118,12 +118,12 @@ static void long_values_and_limits(void **state)
 	head.status = 204;
 	for (size_t len = 120; len < 20000; len += len / 2) {
 		buf_init(&block, 65536);
-		head.n_fields = 0;
+		head.n_headers = 0;
 		http_head_add_other(&head, SPAN_LIT("x"), span_of(value, MIN(len, (size_t)4000)));
 		h2_encode_response(&block, &head, SPAN_NONE);
 		assert_int_equal(strlen(decoded(&block)), 12 + 3 + MIN(len, (size_t)4000));
 	}
-	head.n_fields = 0;
+	head.n_headers = 0;
 	http_head_add_other(&head, SPAN_LIT("x"), span_of(value, sizeof(value)));
 	buf_init(&block, 1000);
 	h2_encode_response(&block, &head, SPAN_NONE);

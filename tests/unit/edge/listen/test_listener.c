@@ -11,7 +11,7 @@ struct world {
 	struct loop *loop;
 	struct slab *slab;
 	struct metric_block *metrics;
-	struct exchange_maker maker;
+	struct exchange_factory maker;
 	struct listener *listener;
 	struct listener_conf conf;
 	struct addr addr;
@@ -54,8 +54,8 @@ static void *begin(void *arg, struct responder *responder, struct http_head *hea
 
 	(void)head;
 	world->n_begun += fault == REASON_DONE;
-	addr_text(conn_from(responder->ops->conn(responder)), world->from);
-	addr_text(conn_local(responder->ops->conn(responder)), world->to);
+	addr_text(conn_info_remote_addr(responder->ops->conn(responder)), world->from);
+	addr_text(conn_info_local_addr(responder->ops->conn(responder)), world->to);
 	*ret_events = &request_events;
 	assert_int_equal(http_head_init(&answer, arena), 0);
 	answer.status = (uint16_t)(fault == REASON_DONE ? 204 : reason_status(fault));
@@ -104,12 +104,12 @@ static int setup(void **state)
 	assert_int_equal(loop_new("test", &world->loop), 0);
 	assert_int_equal(slab_new(64, &world->slab), 0);
 	assert_int_equal(edge_metrics_new(&world->metrics), 0);
-	world->maker = (struct exchange_maker){ .begin = begin,
+	world->maker = (struct exchange_factory){ .begin = begin,
 						.arg = world,
 						.slab = world->slab,
 						.loop = world->loop,
 						.metrics = world->metrics };
-	world->conf = (struct listener_conf){ .http1 = h1_server_limits_usual,
+	world->conf = (struct listener_conf){ .http1 = h1_server_default_limits,
 					      .handshake_timeout_ms = 5000,
 					      .max_conns = 10 };
 	world->conf.http1.linger_ms = 20;

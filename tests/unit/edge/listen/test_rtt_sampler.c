@@ -51,13 +51,13 @@ static void a_busy_network_neither_breaks_the_budget_nor_starves_light_ones(void
 		stage_meet(&stage, i % 200 == 7 ? i : 0, mono_add_us(from, 50 * i));
 	turn();
 	assert_in_range(n_light, 370, 400);
-	assert_in_range(n_busy + n_light, 4 * SAMPLER_PER_S, 5 * SAMPLER_PER_S);
+	assert_in_range(n_busy + n_light, 4 * RTT_SAMPLER_PER_S, 5 * RTT_SAMPLER_PER_S);
 }
 
 static void a_connection_that_lasts_is_sampled_again(void **state)
 {
 	(void)state;
-	stage_meet(&stage, 1, mono_add_ms(mono_read(), -SAMPLER_AGAIN_S * MS_PER_S));
+	stage_meet(&stage, 1, mono_add_ms(mono_read(), -RTT_SAMPLER_INTERVAL_S * MS_PER_S));
 	turn();
 	assert_int_equal(n_light, 2);
 }
@@ -70,10 +70,10 @@ static void the_least_time_counts_unless_the_path_has_surely_grown(void **state)
 	const struct conn_rtt grown = { 20000, 200000, 1000, 100, 0 };
 
 	(void)state;
-	assert_int_equal(sampler_path_us(&late_acks), 20000);
-	assert_int_equal(sampler_path_us(&unsteady), 20000);
-	assert_int_equal(sampler_path_us(&young), 20000);
-	assert_in_range(sampler_path_us(&grown), 150000, 200000);
+	assert_int_equal(rtt_sampler_path_us(&late_acks), 20000);
+	assert_int_equal(rtt_sampler_path_us(&unsteady), 20000);
+	assert_int_equal(rtt_sampler_path_us(&young), 20000);
+	assert_in_range(rtt_sampler_path_us(&grown), 150000, 200000);
 }
 
 int main(void)

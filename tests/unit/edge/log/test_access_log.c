@@ -50,7 +50,7 @@ static void stage_end_logs(struct stage *stage)
 {
 	access_logs_free(TAKE(stage->logs));
 	if (stage->rules.writer)
-		access_log_writer_end(stage->rules.writer);
+		access_log_writer_stop(stage->rules.writer);
 	access_log_rules_fini(&stage->rules);
 }
 
@@ -119,7 +119,7 @@ static void built_in_text_line_begins_as_the_usual_tools_expect(void **state)
 	(void)state;
 	stage_open(&stage, (struct access_log_conf){ .format = ACCESS_LOG_TEXT });
 	add(&stage);
-	stage.sample.facts.identity = &(const struct facts_identity){ .user = SPAN_LIT("ann") };
+	stage.sample.facts.identity = &(const struct request_identity){ .user = SPAN_LIT("ann") };
 	add(&stage);
 	stage_end_logs(&stage);
 	struct span rest = file_read(stage.path), line = SPAN_NONE;

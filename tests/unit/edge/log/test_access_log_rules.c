@@ -18,7 +18,7 @@ static const char *refused[] = { "4xx", "503" };
 /* clang-format off */
 static const struct {
 	struct access_log_conf conf;
-	struct facts facts;
+	struct request_info facts;
 	uint64_t draw;
 	uint32_t weight;
 } cases[] = {

@@ -29,7 +29,7 @@ static void writer_is_for_its_own_target_alone(void **state)
 	target.syslog.transport = SYSLOG_TCP;
 	assert_false(access_log_writer_is_for(writer, &target));
 	assert_false(access_log_writer_is_for(writer, &(struct access_log_target){ .file = NULL }));
-	access_log_writer_end(writer);
+	access_log_writer_stop(writer);
 	access_log_writer_unref(writer);
 }
 
@@ -42,10 +42,10 @@ static void writer_may_end_before_its_last_user(void **state)
 	(void)state;
 	assert_int_equal(access_log_writer_new(&target, &writer), 0);
 	struct access_log_writer *user = access_log_writer_ref(writer);
-	assert_false(access_log_writer_is_alone(writer));
-	access_log_writer_end(writer);
+	assert_false(access_log_writer_is_unused(writer));
+	access_log_writer_stop(writer);
 	access_log_writer_unref(writer);
-	assert_true(access_log_writer_is_alone(user));
+	assert_true(access_log_writer_is_unused(user));
 	access_log_writer_unref(user);
 }
 

@@ -6,15 +6,15 @@
 
 #include "edge/log/redact.h"
 
-static const struct scrub_conf usual = { 0 };
-static const struct scrub_conf no_query = { .drop_query = true };
-static const struct scrub_conf no_address = { .truncate_addresses = true };
+static const struct redact_conf usual = { 0 };
+static const struct redact_conf no_query = { .drop_query = true };
+static const struct redact_conf no_address = { .truncate_addresses = true };
 
 enum way { TEXT, QUERY, FIELD };
 
 /* clang-format off */
 static const struct {
-	const struct scrub_conf *conf;
+	const struct redact_conf *conf;
 	enum way way;
 	const char *in, *out;
 } cases[] = {
@@ -67,11 +67,11 @@ static void secrets_and_people_are_not_told(void **state)
 	(void)state;
 	arena_init(&arena, 65536);
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-		struct scrub scrub = scrub_of(cases[i].conf);
+		struct redact scrub = redact_of(cases[i].conf);
 		struct span in = span_str(cases[i].in);
-		struct span out = cases[i].way == TEXT    ? scrub_text(&scrub, in, &arena)
-				  : cases[i].way == QUERY ? scrub_query(&scrub, in, &arena)
-							  : scrub_field(&scrub, in, &arena);
+		struct span out = cases[i].way == TEXT    ? redact_text(&scrub, in, &arena)
+				  : cases[i].way == QUERY ? redact_query(&scrub, in, &arena)
+							  : redact_header(&scrub, in, &arena);
 		if (!span_eq(out, span_str(cases[i].out)))
 			fail_msg("%s: %.*s", cases[i].in, SPAN_FMT(out));
 	}
@@ -81,16 +81,16 @@ static void secrets_and_people_are_not_told(void **state)
 static void names_of_ones_own_replace_the_usual_but_not_all(void **state)
 {
 	const char *own[] = { "Key" };
-	struct scrub scrub = scrub_of(
-		&(struct scrub_conf){ .secrets = own, .n_secrets = 1, .secrets_set = true });
+	struct redact scrub = redact_of(
+		&(struct redact_conf){ .secrets = own, .n_secrets = 1, .secrets_set = true });
 
 	(void)state;
-	assert_true(scrub_hides(&scrub, SPAN_LIT("key")));
-	assert_false(scrub_hides(&scrub, SPAN_LIT("token")));
-	assert_false(scrub_hides(&scrub, SPAN_LIT("authorization")));
-	assert_true(scrub_hides_field(&scrub, SPAN_LIT("Proxy-Authorization")));
-	assert_true(scrub_hides_field(&scrub, SPAN_LIT("set_cookie")));
-	assert_false(scrub_hides_field(&scrub, SPAN_LIT("User-Agent")));
+	assert_true(redact_is_secret(&scrub, SPAN_LIT("key")));
+	assert_false(redact_is_secret(&scrub, SPAN_LIT("token")));
+	assert_false(redact_is_secret(&scrub, SPAN_LIT("authorization")));
+	assert_true(redact_is_secret_header(&scrub, SPAN_LIT("Proxy-Authorization")));
+	assert_true(redact_is_secret_header(&scrub, SPAN_LIT("set_cookie")));
+	assert_false(redact_is_secret_header(&scrub, SPAN_LIT("User-Agent")));
 }
 
 static void addresses_keep_their_network(void **state)
@@ -99,16 +99,16 @@ static void addresses_keep_their_network(void **state)
 						{ "[2001:db8:1:2::7]:80", "2001:db8:1::" },
 						{ "[::ffff:192.0.2.7]:80", "192.0.2.0" },
 						{ "unix:/run/x", "unix" } };
-	struct scrub scrub = scrub_of(&no_address), all = scrub_of(&usual);
+	struct redact scrub = redact_of(&no_address), all = redact_of(&usual);
 	char text[IP_TEXT_MAX];
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(pairs); i++) {
 		struct addr addr, cut, whole;
 		assert_true(addr_parse(span_str(pairs[i][0]), &addr));
-		cut = scrub_addr(&scrub, &addr);
+		cut = redact_addr(&scrub, &addr);
 		assert_string_equal(addr_ip_text(&cut, text), pairs[i][1]);
-		whole = scrub_addr(&all, &addr);
+		whole = redact_addr(&all, &addr);
 		assert_true(addr_eq(&whole, &addr));
 	}
 }

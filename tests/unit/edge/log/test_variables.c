@@ -7,7 +7,7 @@
 #include "core/base/error.h"
 #include "edge/log/variables.h"
 
-static void expect(struct facts_sample *sample, enum facts_escape escape, const char *text,
+static void expect(struct facts_sample *sample, enum value_escape escape, const char *text,
 		   const char *expected)
 {
 	struct var_template *template;
@@ -51,7 +51,7 @@ static void each_variable_says_what_it_is(void **state)
 	(void)state;
 	facts_sample_make(&sample);
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++)
-		expect(&sample, FACTS_ESCAPE_NONE, rows[i].text, rows[i].expected);
+		expect(&sample, VALUE_ESCAPE_NONE, rows[i].text, rows[i].expected);
 	facts_sample_drop(&sample);
 }
 
@@ -61,34 +61,34 @@ static void captures_are_told_by_number_and_name(void **state)
 				      SPAN_LIT("lang") };
 	const struct span values[] = { SPAN_LIT("/ann"), SPAN_LIT("ann"), SPAN_NONE,
 				       SPAN_LIT("\"de"), SPAN_LIT("\"d") };
-	const struct facts_captures captures = { names, values, ARRAY_LEN(names), 3 };
+	const struct request_captures captures = { names, values, ARRAY_LEN(names), 3 };
 	struct facts_sample sample;
 
 	(void)state;
 	facts_sample_make(&sample);
-	expect(&sample, FACTS_ESCAPE_NONE, "[$capture_1]", "[]");
+	expect(&sample, VALUE_ESCAPE_NONE, "[$capture_1]", "[]");
 	sample.facts.captures = &captures;
-	expect(&sample, FACTS_ESCAPE_NONE, "$capture_0 $capture_1 $capture_user", "/ann ann ann");
-	expect(&sample, FACTS_ESCAPE_NONE, "[$capture_2$capture_3$capture_4$capture_no]", "[]");
-	expect(&sample, FACTS_ESCAPE_TEXT, "$capture_lang", "\\\"d");
+	expect(&sample, VALUE_ESCAPE_NONE, "$capture_0 $capture_1 $capture_user", "/ann ann ann");
+	expect(&sample, VALUE_ESCAPE_NONE, "[$capture_2$capture_3$capture_4$capture_no]", "[]");
+	expect(&sample, VALUE_ESCAPE_TEXT, "$capture_lang", "\\\"d");
 	facts_sample_drop(&sample);
 }
 
 static void who_has_proved_to_be_somebody_is_told(void **state)
 {
-	const struct facts_identity identity = {
+	const struct request_identity identity = {
 		SPAN_LIT("ann\""), SPAN_LIT("groups\0staff\x1fnight\0e-mail\0ann@example.com\0")
 	};
 	struct facts_sample sample;
 
 	(void)state;
 	facts_sample_make(&sample);
-	expect(&sample, FACTS_ESCAPE_NONE, "[$user$claim_groups]", "[]");
+	expect(&sample, VALUE_ESCAPE_NONE, "[$user$claim_groups]", "[]");
 	sample.facts.identity = &identity;
-	expect(&sample, FACTS_ESCAPE_TEXT, "$user", "ann\\\"");
-	expect(&sample, FACTS_ESCAPE_NONE, "$claim_groups $claim_e_mail",
+	expect(&sample, VALUE_ESCAPE_TEXT, "$user", "ann\\\"");
+	expect(&sample, VALUE_ESCAPE_NONE, "$claim_groups $claim_e_mail",
 	       "staff,night ann@example.com");
-	expect(&sample, FACTS_ESCAPE_NONE, "[$claim_staff]", "[]");
+	expect(&sample, VALUE_ESCAPE_NONE, "[$claim_staff]", "[]");
 	facts_sample_drop(&sample);
 }
 
@@ -101,10 +101,10 @@ static void a_subscriber_has_one_address_of_ipv4_and_many_of_ipv6(void **state)
 	facts_sample_make(&sample);
 	assert_true(addr_parse_ip(SPAN_LIT("2001:db8:1:2345::6"), &client));
 	sample.facts.client = &client;
-	expect(&sample, FACTS_ESCAPE_NONE, "$client_subscriber $client_net",
+	expect(&sample, VALUE_ESCAPE_NONE, "$client_subscriber $client_net",
 	       "2001:db8:1:2300::/56 2001:db8:1:2300::/56");
 	assert_true(addr_parse_ip(SPAN_LIT("192.0.2.7"), &client));
-	expect(&sample, FACTS_ESCAPE_NONE, "$client_subscriber $client_net",
+	expect(&sample, VALUE_ESCAPE_NONE, "$client_subscriber $client_net",
 	       "192.0.2.7 192.0.2.0/24");
 	facts_sample_drop(&sample);
 }
@@ -121,13 +121,13 @@ static void parameters_and_cookies_are_told_whatever_their_case(void **state)
 	sample.request.query = SPAN_LIT("Page=2&page=3&q=%22");
 	assert_int_equal(
 		http_head_add(&sample.request, HTTP_NAME_COOKIE, SPAN_LIT("lang=de; s-id=7")), 0);
-	expect(&sample, FACTS_ESCAPE_NONE, "$query_page $query_q [$query_none]", "2 %22 []");
-	expect(&sample, FACTS_ESCAPE_NONE, "$cookie_lang ${cookie_s-id} [$cookie_la]", "de 7 []");
+	expect(&sample, VALUE_ESCAPE_NONE, "$query_page $query_q [$query_none]", "2 %22 []");
+	expect(&sample, VALUE_ESCAPE_NONE, "$cookie_lang ${cookie_s-id} [$cookie_la]", "de 7 []");
 	assert_int_equal(http_head_add(&sample.request, HTTP_NAME_COOKIE,
 				       SPAN_LIT("a-b=1; a_b=2; c.sid=3; ..Host-x=4; __Host-y.z=5")),
 			 0);
-	expect(&sample, FACTS_ESCAPE_NONE, "$cookie_s_id $cookie_a_b $cookie_c_sid", "7 2 3");
-	expect(&sample, FACTS_ESCAPE_NONE, "[${cookie___host-x}] ${cookie___host-y_z}", "[] 5");
+	expect(&sample, VALUE_ESCAPE_NONE, "$cookie_s_id $cookie_a_b $cookie_c_sid", "7 2 3");
+	expect(&sample, VALUE_ESCAPE_NONE, "[${cookie___host-x}] ${cookie___host-y_z}", "[] 5");
 	facts_sample_drop(&sample);
 	arena_fini(&arena);
 }
@@ -138,10 +138,10 @@ static void foreign_bytes_are_escaped_for_text_and_for_json(void **state)
 
 	(void)state;
 	facts_sample_make(&sample);
-	expect(&sample, FACTS_ESCAPE_TEXT, "$header_user_agent", "a \\\"b\\\"");
-	expect(&sample, FACTS_ESCAPE_TEXT, "$header_x_high", "\\xc3\\xa9\\\\");
-	expect(&sample, FACTS_ESCAPE_JSON, "$header_x_high", "\\u00c3\\u00a9\\\\");
-	expect(&sample, FACTS_ESCAPE_JSON, "$target", "/a?b=\\\"");
+	expect(&sample, VALUE_ESCAPE_TEXT, "$header_user_agent", "a \\\"b\\\"");
+	expect(&sample, VALUE_ESCAPE_TEXT, "$header_x_high", "\\xc3\\xa9\\\\");
+	expect(&sample, VALUE_ESCAPE_JSON, "$header_x_high", "\\u00c3\\u00a9\\\\");
+	expect(&sample, VALUE_ESCAPE_JSON, "$target", "/a?b=\\\"");
 	facts_sample_drop(&sample);
 }
 
@@ -153,7 +153,7 @@ static void full_arena_gives_less_and_no_crash(void **state)
 	(void)state;
 	facts_sample_make(&sample);
 	arena_init(&arena, 0);
-	sample.facts.escape = FACTS_ESCAPE_JSON;
+	sample.facts.escape = VALUE_ESCAPE_JSON;
 	for (const struct var_def *def = edge_vars; def->name; def++)
 		(void)def->get(&sample.facts, SPAN_LIT("x_high"), &arena);
 	arena_fini(&arena);
@@ -179,11 +179,11 @@ static void what_an_answer_may_hang_on_is_told(void **state)
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		assert_int_equal(var_compile(edge_vars, span_str(rows[i].text), &template, reterr),
 				 0);
-		buf_empty(&out);
+		buf_reset(&out);
 		choosing = NULL;
-		edge_vars_choosing(template, &out);
+		edge_vars_vary_key(template, &out);
 		assert_string_equal(buf_text(&out), rows[i].expected);
-		assert_int_equal(edge_vars_choosing_new(&out, &choosing), 0);
+		assert_int_equal(edge_vars_vary_key_new(&out, &choosing), 0);
 		assert_int_equal(choosing != NULL, rows[i].expected[0] != 0);
 		var_free(choosing);
 		var_free(template);

@@ -44,7 +44,7 @@ static struct match *made(const struct match_conf *conf)
 {
 	struct match *match = NULL;
 	const void *place;
-	char why[REGEX_TEXT];
+	char why[REGEX_ERROR_BYTES];
 
 	assert_int_equal(match_new(conf, &match, &place, why), 0);
 	return match;
@@ -56,7 +56,7 @@ static bool holds(struct stage *stage, const struct match_conf *conf)
 	struct match *match = made(conf);
 
 	assert_true(match_groups(match, NULL) <= ARRAY_LEN(groups));
-	bool is = match_holds(match, &stage->request, groups);
+	bool is = match_evaluate(match, &stage->request, groups);
 	match_free(match);
 	return is;
 }
@@ -182,7 +182,7 @@ static void groups_of_all_expressions_stand_in_a_row(void **state)
 	assert_true(span_eq(names[3], SPAN_LIT("second")));
 	assert_int_equal(http_head_add_other(&stage->head, SPAN_LIT("a"), SPAN_LIT("12")), 0);
 	assert_int_equal(http_head_add_other(&stage->head, SPAN_LIT("c"), SPAN_LIT("34")), 0);
-	assert_true(match_holds(match, &stage->request, groups));
+	assert_true(match_evaluate(match, &stage->request, groups));
 	assert_true(span_eq(groups[1], SPAN_LIT("1")));
 	assert_true(span_eq(groups[3], SPAN_LIT("4")));
 	match_free(match);
@@ -207,7 +207,7 @@ static void expression_that_is_none_is_said(void **state)
 	const struct match_conf conf = { .query = query, .n_query = 2 };
 	struct match *match = NULL;
 	const void *place = NULL;
-	char why[REGEX_TEXT];
+	char why[REGEX_ERROR_BYTES];
 
 	(void)state;
 	assert_int_equal(match_new(&conf, &match, &place, why), -EINVAL);

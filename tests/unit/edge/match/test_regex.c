@@ -24,7 +24,7 @@ static int close_scratch(void **state)
 static struct regex *made(const char *text)
 {
 	struct regex *regex = NULL;
-	char why[REGEX_TEXT] = "";
+	char why[REGEX_ERROR_BYTES] = "";
 
 	assert_int_equal(regex_new(span_str(text), &regex, why), 0);
 	return regex;
@@ -39,14 +39,14 @@ static void groups_are_captured_by_number_and_name(void **state)
 	assert_int_equal(regex_n_groups(regex), 3);
 	assert_true(span_eq(regex_group_name(regex, 1), SPAN_LIT("user")));
 	assert_int_equal(regex_group_name(regex, 2).len, 0);
-	assert_int_equal(regex_match(regex, scratch, SPAN_LIT("/u/ann/17/z"), groups), REGEX_FITS);
+	assert_int_equal(regex_match(regex, scratch, SPAN_LIT("/u/ann/17/z"), groups), REGEX_MATCH);
 	assert_true(span_eq(groups[0], SPAN_LIT("/u/ann/17")));
 	assert_true(span_eq(groups[1], SPAN_LIT("ann")));
 	assert_true(span_eq(groups[2], SPAN_LIT("17")));
 	assert_null(groups[3].at);
-	assert_int_equal(regex_match(regex, scratch, SPAN_LIT("/u/bob"), groups), REGEX_FITS);
+	assert_int_equal(regex_match(regex, scratch, SPAN_LIT("/u/bob"), groups), REGEX_MATCH);
 	assert_null(groups[2].at);
-	assert_int_equal(regex_match(regex, scratch, SPAN_LIT("/v/bob"), groups), REGEX_FITS_NOT);
+	assert_int_equal(regex_match(regex, scratch, SPAN_LIT("/v/bob"), groups), REGEX_NO_MATCH);
 	regex_free(regex);
 }
 
@@ -55,18 +55,18 @@ static void bytes_that_are_no_letters_of_any_code_are_matched(void **state)
 	struct regex *regex = made("^.\\xff$");
 
 	(void)state;
-	assert_int_equal(regex_match(regex, scratch, SPAN_LIT("\xc3\xff"), NULL), REGEX_FITS);
-	assert_int_equal(regex_match(regex, scratch, SPAN_NONE, NULL), REGEX_FITS_NOT);
+	assert_int_equal(regex_match(regex, scratch, SPAN_LIT("\xc3\xff"), NULL), REGEX_MATCH);
+	assert_int_equal(regex_match(regex, scratch, SPAN_NONE, NULL), REGEX_NO_MATCH);
 	regex_free(regex);
 	regex = made("");
-	assert_int_equal(regex_match(regex, scratch, SPAN_NONE, NULL), REGEX_FITS);
+	assert_int_equal(regex_match(regex, scratch, SPAN_NONE, NULL), REGEX_MATCH);
 	regex_free(regex);
 }
 
 static void what_is_wrong_is_said_with_its_place(void **state)
 {
 	struct regex *regex = NULL;
-	char why[REGEX_TEXT] = "", many[256] = "";
+	char why[REGEX_ERROR_BYTES] = "", many[256] = "";
 
 	(void)state;
 	assert_int_equal(regex_new(SPAN_LIT("^/(a"), &regex, why), -EINVAL);
@@ -108,7 +108,7 @@ static void beginnings_that_nothing_can_follow_are_known(void **state)
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		struct regex *regex = made(rows[i].regex);
-		assert_int_equal(regex_may_follow(regex, scratch, span_str(rows[i].begin)),
+		assert_int_equal(regex_may_match_prefix(regex, scratch, span_str(rows[i].begin)),
 				 rows[i].may);
 		regex_free(regex);
 	}

@@ -22,14 +22,14 @@ static void test_a_star_stands_for_anything_between(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-		bool fits = wildcard_fits(span_str(rows[i].text), span_str(rows[i].pattern), &star);
+		bool fits = wildcard_match(span_str(rows[i].text), span_str(rows[i].pattern), &star);
 		assert_int_equal(fits, rows[i].star != NULL);
 		if (fits)
 			assert_true(span_eq(star, span_str(rows[i].star)));
 	}
-	assert_true(wildcard_fits(SPAN_LIT("plain"), SPAN_LIT("plain"), &star));
+	assert_true(wildcard_match(SPAN_LIT("plain"), SPAN_LIT("plain"), &star));
 	assert_null(star.at);
-	assert_false(wildcard_fits(SPAN_LIT("plainer"), SPAN_LIT("plain"), &star));
+	assert_false(wildcard_match(SPAN_LIT("plainer"), SPAN_LIT("plain"), &star));
 }
 
 int main(void)

@@ -13,7 +13,7 @@ struct stage {
 	struct loop *loop;
 	struct metric_block *metrics;
 	struct origin_set *set;
-	struct origin *origin;
+	struct demo_origin *origin;
 	int fd;
 	unsigned n_open, n_failed;
 };
@@ -34,7 +34,7 @@ static const struct conn_events events = { .on_open = on_open, .on_failed = on_f
 
 static void stage_open(struct stage *stage, int64_t idle_timeout_ms)
 {
-	struct origin_fact fact = { .id = 1, .server = "o.test:80", .weight = 1 };
+	struct origin_info fact = { .id = 1, .server = "o.test:80", .weight = 1 };
 
 	*stage = (struct stage){ .fd = edge_test_listen(&fact.addr) };
 	assert_int_equal(loop_new("test", &stage->loop), 0);
@@ -90,9 +90,9 @@ static void hottest_is_taken_first_and_the_surplus_is_closed(void **state)
 		origin_keep(conns[i], stage.origin);
 	assert_int_equal(n_kept(), MAX_IDLE);
 	assert_int_equal(read(peers[2], &byte, 1), 0); /* one too many */
-	assert_ptr_equal(origin_take_kept(stage.origin), conns[1]);
-	assert_ptr_equal(origin_take_kept(stage.origin), conns[0]);
-	assert_null(origin_take_kept(stage.origin));
+	assert_ptr_equal(origin_take_idle(stage.origin), conns[1]);
+	assert_ptr_equal(origin_take_idle(stage.origin), conns[0]);
+	assert_null(origin_take_idle(stage.origin));
 	conn_close(conns[0]);
 	conn_close(conns[1]);
 	for (size_t i = 0; i < 3; i++)
@@ -110,7 +110,7 @@ static void kept_one_that_the_origin_closes_is_dropped(void **state)
 	origin_keep(connect_one(&stage, &peer), stage.origin);
 	close(peer);
 	EDGE_LOOP_UNTIL(stage.loop, n_kept() == 0);
-	assert_null(origin_take_kept(stage.origin));
+	assert_null(origin_take_idle(stage.origin));
 	stage_close(&stage);
 }
 
@@ -178,10 +178,10 @@ static void replacing_idle_connections_is_rate_limited(void **state)
 	for (size_t i = 0; i < ARRAY_LEN(conns); i++)
 		conns[i] = connect_one(&stage, &peers[i]);
 	mono_t next_second = mono_add_ms(loop_now(stage.loop), MS_PER_S);
-	assert_false(origin_replace_kept(stage.origin));
+	assert_false(origin_replace_idle(stage.origin));
 	for (size_t i = 0; i < ARRAY_LEN(conns); i++) {
 		origin_keep(conns[i], stage.origin);
-		bool replaced = origin_replace_kept(stage.origin);
+		bool replaced = origin_replace_idle(stage.origin);
 		assert_int_equal(n_kept(), !replaced);
 		if (mono_before(loop_now(stage.loop), next_second))
 			assert_int_equal(replaced, i < ORIGIN_MAX_REPLACED_PER_S);
@@ -199,7 +199,7 @@ static void nothing_is_kept_for_an_origin_that_has_gone(void **state)
 	(void)state;
 	stage_open(&stage, 60000);
 	struct conn *conn = connect_one(&stage, &peer);
-	struct origin *held = origin_ref(stage.origin);
+	struct demo_origin *held = origin_ref(stage.origin);
 	assert_int_equal(origin_set_update(stage.set, NULL, 0), 0);
 	origin_keep(conn, held);
 	assert_int_equal(read(peer, &byte, 1), 0);

@@ -7,9 +7,9 @@
 #include "edge/http/edge_metrics.h"
 #include "edge/origin/origin.h"
 
-static struct origin_fact fact(uint64_t id)
+static struct origin_info fact(uint64_t id)
 {
-	struct origin_fact fact = { .id = id, .server = "o.test:80", .weight = 1 };
+	struct origin_info fact = { .id = id, .server = "o.test:80", .weight = 1 };
 
 	assert_true(addr_parse(SPAN_LIT("127.0.0.1:80"), &fact.addr));
 	return fact;
@@ -44,18 +44,18 @@ static void stage_close(struct stage *stage)
 static void who_stays_is_the_same_object(void **state)
 {
 	struct stage stage;
-	struct origin_fact facts[] = { fact(1), fact(2) };
+	struct origin_info facts[] = { fact(1), fact(2) };
 
 	(void)state;
 	stage_open(&stage);
 	assert_int_equal(origin_set_update(stage.set, facts, 2), 0);
-	const struct origin *second = origin_set_at(stage.set, 1);
+	const struct demo_origin *second = origin_set_at(stage.set, 1);
 	facts[0] = fact(2);
 	facts[1] = fact(3);
 	assert_int_equal(origin_set_update(stage.set, facts, 2), 0);
 	assert_int_equal(origin_set_count(stage.set), 2);
 	assert_ptr_equal(origin_set_at(stage.set, 0), second);
-	assert_int_equal(origin_own_id(origin_set_at(stage.set, 1)), 3);
+	assert_int_equal(origin_get_id(origin_set_at(stage.set, 1)), 3);
 	assert_false(origin_is_tls(second));
 	stage_close(&stage);
 }
@@ -63,15 +63,15 @@ static void who_stays_is_the_same_object(void **state)
 static void held_origin_outlives_its_set(void **state)
 {
 	struct stage stage;
-	const struct origin_fact facts[] = { fact(1) };
+	const struct origin_info facts[] = { fact(1) };
 
 	(void)state;
 	stage_open(&stage);
 	assert_int_equal(origin_set_update(stage.set, facts, 1), 0);
-	struct origin *held = origin_ref(origin_set_at(stage.set, 0));
+	struct demo_origin *held = origin_ref(origin_set_at(stage.set, 0));
 	origin_set_free(stage.set);
 	stage.set = NULL;
-	assert_int_equal(origin_own_id(held), 1);
+	assert_int_equal(origin_get_id(held), 1);
 	assert_int_equal(addr_port(origin_addr(held)), 80);
 	origin_unref(held);
 	stage_close(&stage);

@@ -72,8 +72,8 @@ static void saved_edits_are_read_again(void **state)
 	assert_int_equal(origin_edits_count(again), 2);
 	const struct origin_edit *edit = origin_edits_find(again, "a \"b", "a:1");
 	assert_non_null(edit);
-	assert_true(edit->says[ORIGIN_WEIGHT] && edit->says[ORIGIN_ZONE]);
-	assert_false(edit->says[ORIGIN_BACKUP] || edit->says[ORIGIN_MAX_CONNECTIONS]);
+	assert_true(edit->has[ORIGIN_WEIGHT] && edit->has[ORIGIN_ZONE]);
+	assert_false(edit->has[ORIGIN_BACKUP] || edit->has[ORIGIN_MAX_CONNECTIONS]);
 	assert_true(edit->added);
 	assert_string_equal(edit->zone, "z: #");
 	assert_true(origin_edits_find(again, "app", "b:1")->removed);

@@ -12,7 +12,7 @@ struct stage {
 	struct slab *slab;
 	struct metric_block *metrics;
 	struct origin_set *set;
-	struct origin *origin;
+	struct demo_origin *origin;
 	int fd, peer;
 	bool opened;
 };
@@ -21,7 +21,7 @@ struct waiter {
 	struct origin_wait wait;
 	unsigned n_told;
 	enum close_reason reason;
-	struct origin *again; /* waits once more when told */
+	struct demo_origin *again; /* waits once more when told */
 };
 
 static void on_wire(struct conn *conn, void *arg)
@@ -34,7 +34,7 @@ static const struct conn_events events = { .on_open = on_wire, .on_failed = on_w
 
 static void stage_open(struct stage *stage, enum pool_protocol protocol)
 {
-	struct origin_fact fact = { .id = 1, .server = "o.test:80", .weight = 1 };
+	struct origin_info fact = { .id = 1, .server = "o.test:80", .weight = 1 };
 
 	*stage = (struct stage){ .fd = edge_test_listen(&fact.addr), .peer = -1 };
 	assert_int_equal(loop_new("test", &stage->loop), 0);
@@ -84,7 +84,7 @@ static void on_told(void *arg, enum close_reason reason)
 	waiter->reason = reason;
 	if (!waiter->again)
 		return;
-	assert_false(origin_http2_is_coming(waiter->again, &lead)); /* now it is ours to make */
+	assert_false(origin_http2_is_connecting(waiter->again, &lead)); /* now it is ours to make */
 	assert_true(lead);
 	waiter->again = NULL;
 }
@@ -101,9 +101,9 @@ static void first_makes_it_and_the_others_wait(void **state)
 	(void)state;
 	stage_open(&stage, POOL_HTTP2);
 	assert_null(origin_http2(stage.origin));
-	assert_false(origin_http2_is_coming(stage.origin, &lead));
+	assert_false(origin_http2_is_connecting(stage.origin, &lead));
 	assert_true(lead);
-	assert_true(origin_http2_is_coming(stage.origin, &lead));
+	assert_true(origin_http2_is_connecting(stage.origin, &lead));
 	assert_false(lead);
 	origin_http2_wait(stage.origin, &a.wait);
 	origin_http2_wait(stage.origin, &b.wait);
@@ -111,9 +111,9 @@ static void first_makes_it_and_the_others_wait(void **state)
 	origin_http2_unwait(&b.wait);
 	origin_http2_unwait(&b.wait); /* twice is fine */
 	struct conn *conn = connect_one(&stage);
-	assert_int_equal(origin_speaks(stage.origin, conn), ORIGIN_SPEAKS_HTTP2);
+	assert_int_equal(origin_conn_protocol(stage.origin, conn), ORIGIN_PROTO_HTTP2);
 	assert_int_equal(origin_http2_add(stage.origin, conn, &client), 0);
-	origin_http2_made(stage.origin, REASON_DONE);
+	origin_http2_connect_done(stage.origin, REASON_DONE);
 	assert_int_equal(a.n_told + b.n_told + c.n_told, 2);
 	assert_int_equal(a.reason, REASON_DONE);
 	assert_ptr_equal(origin_http2(stage.origin), client);
@@ -129,13 +129,13 @@ static void failure_is_told_and_the_next_may_lead(void **state)
 	(void)state;
 	stage_open(&stage, POOL_HTTP2);
 	a.again = stage.origin;
-	assert_false(origin_http2_is_coming(stage.origin, &lead));
-	assert_true(origin_http2_is_coming(stage.origin, &lead));
+	assert_false(origin_http2_is_connecting(stage.origin, &lead));
+	assert_true(origin_http2_is_connecting(stage.origin, &lead));
 	origin_http2_wait(stage.origin, &a.wait);
-	origin_http2_made(stage.origin, REASON_ORIGIN_CONNECT);
+	origin_http2_connect_done(stage.origin, REASON_ORIGIN_CONNECT);
 	assert_int_equal(a.n_told, 1);
 	assert_int_equal(a.reason, REASON_ORIGIN_CONNECT);
-	origin_http2_made(stage.origin, REASON_ORIGIN_CONNECT); /* of the one that a leads */
+	origin_http2_connect_done(stage.origin, REASON_ORIGIN_CONNECT); /* of the one that a leads */
 	stage_close(&stage);
 }
 
@@ -146,10 +146,10 @@ static void nobody_waits_for_http1(void **state)
 
 	(void)state;
 	stage_open(&stage, POOL_HTTP1);
-	assert_false(origin_http2_is_coming(stage.origin, &lead));
+	assert_false(origin_http2_is_connecting(stage.origin, &lead));
 	assert_false(lead);
 	struct conn *conn = connect_one(&stage);
-	assert_int_equal(origin_speaks(stage.origin, conn), ORIGIN_SPEAKS_HTTP1);
+	assert_int_equal(origin_conn_protocol(stage.origin, conn), ORIGIN_PROTO_HTTP1);
 	conn_close(conn);
 	stage_close(&stage);
 }

@@ -10,10 +10,10 @@ static void status_says_how_bad_it_is(void **state)
 {
 	static const struct {
 		unsigned status;
-		enum origin_fault fault;
+		enum origin_result fault;
 	} rows[] = {
-		{ 200, ORIGIN_FINE },          { 404, ORIGIN_FINE },
-		{ 499, ORIGIN_FINE },          { 500, ORIGIN_ERROR },
+		{ 200, ORIGIN_OK },          { 404, ORIGIN_OK },
+		{ 499, ORIGIN_OK },          { 500, ORIGIN_ERROR },
 		{ 501, ORIGIN_ERROR },         { 502, ORIGIN_GATEWAY_ERROR },
 		{ 503, ORIGIN_GATEWAY_ERROR }, { 504, ORIGIN_GATEWAY_ERROR },
 		{ 505, ORIGIN_ERROR },         { 599, ORIGIN_ERROR },
@@ -21,17 +21,17 @@ static void status_says_how_bad_it_is(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++)
-		assert_int_equal(origin_fault_of(rows[i].status), rows[i].fault);
+		assert_int_equal(origin_result_of(rows[i].status), rows[i].fault);
 }
 
 /* '.' fine, 'e' error, 'g' gateway error, '-' no answer. */
-static void run(struct origin_record *record, const char *results)
+static void run(struct origin_outcomes *record, const char *results)
 {
 	for (; *results; results++)
 		origin_record_result(record, *results == 'e'   ? ORIGIN_ERROR
 					     : *results == 'g' ? ORIGIN_GATEWAY_ERROR
 					     : *results == '-' ? ORIGIN_UNANSWERED
-							       : ORIGIN_FINE);
+							       : ORIGIN_OK);
 }
 
 static void rows_are_of_a_fault_or_worse(void **state)
@@ -47,10 +47,10 @@ static void rows_are_of_a_fault_or_worse(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-		struct origin_record record = { 0 };
+		struct origin_outcomes record = { 0 };
 		struct origin_counts counts;
 		run(&record, rows[i].results);
-		origin_record_read(&record, &counts);
+		origin_outcomes_read(&record, &counts);
 		assert_int_equal(counts.longest[ORIGIN_ERROR], rows[i].error);
 		assert_int_equal(counts.longest[ORIGIN_GATEWAY_ERROR], rows[i].gateway);
 		assert_int_equal(counts.longest[ORIGIN_UNANSWERED], rows[i].unanswered);
@@ -60,54 +60,54 @@ static void rows_are_of_a_fault_or_worse(void **state)
 
 static void row_goes_on_over_a_reading_and_is_told_once(void **state)
 {
-	struct origin_record record = { 0 };
+	struct origin_outcomes record = { 0 };
 	struct origin_counts counts;
 
 	(void)state;
 	run(&record, "eee");
-	origin_record_read(&record, &counts);
-	origin_record_read(&record, &counts);
+	origin_outcomes_read(&record, &counts);
+	origin_outcomes_read(&record, &counts);
 	assert_int_equal(counts.longest[ORIGIN_ERROR], 0);
 	run(&record, "e.");
-	origin_record_read(&record, &counts);
+	origin_outcomes_read(&record, &counts);
 	assert_int_equal(counts.longest[ORIGIN_ERROR], 4);
 	run(&record, "eee");
-	origin_record_forget_rows(&record);
+	origin_reset_streaks(&record);
 	run(&record, "e");
-	origin_record_read(&record, &counts);
+	origin_outcomes_read(&record, &counts);
 	assert_int_equal(counts.longest[ORIGIN_ERROR], 1);
 }
 
 static void one_request_alone_is_the_trial(void **state)
 {
-	struct origin_record record = { 0 };
-	enum origin_fault fault = ORIGIN_FINE;
+	struct origin_outcomes record = { 0 };
+	enum origin_result fault = ORIGIN_OK;
 
 	(void)state;
-	assert_false(origin_trial_take(&record));
-	origin_trial_open(&record);
-	assert_true(origin_trial_take(&record));
-	assert_false(origin_trial_take(&record));
-	origin_trial_give_back(&record);
-	assert_true(origin_trial_take(&record));
-	assert_false(origin_trial_result(&record, &fault));
-	origin_trial_end(&record, ORIGIN_GATEWAY_ERROR);
-	assert_true(origin_trial_result(&record, &fault));
+	assert_false(origin_half_open_claim(&record));
+	origin_half_open_start(&record);
+	assert_true(origin_half_open_claim(&record));
+	assert_false(origin_half_open_claim(&record));
+	origin_half_open_release(&record);
+	assert_true(origin_half_open_claim(&record));
+	assert_false(origin_half_open_result(&record, &fault));
+	origin_half_open_end(&record, ORIGIN_GATEWAY_ERROR);
+	assert_true(origin_half_open_result(&record, &fault));
 	assert_int_equal(fault, ORIGIN_GATEWAY_ERROR);
-	assert_false(origin_trial_take(&record));
+	assert_false(origin_half_open_claim(&record));
 }
 
 static void typical_latency_is_near_the_truth(void **state)
 {
 	(void)state;
 	for (uint32_t us = 1; us < 1000000000; us += us / 3 + 1) {
-		struct origin_record record = { .latency = UINT64_MAX - 3 }; /* it wraps around */
+		struct origin_outcomes record = { .latency = UINT64_MAX - 3 }; /* it wraps around */
 		struct origin_counts before, after;
 		uint32_t n;
-		origin_record_read(&record, &before);
+		origin_outcomes_read(&record, &before);
 		for (int i = 0; i < 1000; i++)
 			origin_record_latency(&record, us);
-		origin_record_read(&record, &after);
+		origin_outcomes_read(&record, &after);
 		uint32_t typical = origin_typical_us(before.latency, after.latency, &n);
 		assert_int_equal(n, 1000);
 		assert_in_range(typical, us - us / 16, us + us / 16);
@@ -116,7 +116,7 @@ static void typical_latency_is_near_the_truth(void **state)
 
 static void one_slow_answer_in_a_hundred_does_not_speak_for_all(void **state)
 {
-	struct origin_record record = { 0 };
+	struct origin_outcomes record = { 0 };
 	uint32_t n;
 
 	(void)state;

@@ -6,16 +6,16 @@
 
 #include "edge/origin/origin_view.h"
 
-static struct origin_fact fact(uint32_t weight, enum origin_state state)
+static struct origin_info fact(uint32_t weight, enum origin_state state)
 {
-	return (struct origin_fact){ .weight = weight, .state = state };
+	return (struct origin_info){ .weight = weight, .state = state };
 }
 
 static void share_counts_weights_and_what_is_unresolved(void **state)
 {
-	struct origin_fact facts[] = { fact(3, ORIGIN_UP), fact(1, ORIGIN_DOWN),
+	struct origin_info facts[] = { fact(3, ORIGIN_UP), fact(1, ORIGIN_DOWN),
 				       fact(2, ORIGIN_UNKNOWN) };
-	const struct origin_pool_fact pool = {
+	const struct origin_pool_info pool = {
 		.origins = facts, .n_origins = 3, .n_servers_unresolved = 1, .unresolved_weight = 4
 	};
 	struct origin_share share = { 0 };
@@ -31,8 +31,8 @@ static void share_counts_weights_and_what_is_unresolved(void **state)
 
 static void pool_without_servers_is_missing_one_and_newcomers_take_nothing_away(void **state)
 {
-	struct origin_fact facts[] = { fact(1, ORIGIN_UP), fact(9, ORIGIN_UNKNOWN) };
-	const struct origin_pool_fact nobody = { .n_origins = 0 },
+	struct origin_info facts[] = { fact(1, ORIGIN_UP), fact(9, ORIGIN_UNKNOWN) };
+	const struct origin_pool_info nobody = { .n_origins = 0 },
 				      pool = { .origins = facts, .n_origins = 2, .checked = true };
 	struct origin_share share = { 0 };
 
@@ -49,16 +49,16 @@ static void pool_without_servers_is_missing_one_and_newcomers_take_nothing_away(
 
 static void who_is_ejected_counts_as_down_unless_nobody_else_is_left(void **state)
 {
-	struct origin_fact facts[] = { fact(1, ORIGIN_UP), fact(1, ORIGIN_UP), fact(0, ORIGIN_UP) };
-	struct origin_pool_fact pool = { .origins = facts, .n_origins = 3 };
+	struct origin_info facts[] = { fact(1, ORIGIN_UP), fact(1, ORIGIN_UP), fact(0, ORIGIN_UP) };
+	struct origin_pool_info pool = { .origins = facts, .n_origins = 3 };
 
 	(void)state;
-	facts[0].standing = ORIGIN_EJECTED;
+	facts[0].ejection = ORIGIN_EJECTED;
 	origin_pool_complete(&pool, 0);
 	assert_false(origin_usable(&facts[0]));
 	facts[1].state = ORIGIN_DOWN; /* and no new client gets the third */
 	origin_pool_complete(&pool, 0);
-	assert_true(origin_is_in(&facts[0]));
+	assert_true(origin_is_active(&facts[0]));
 }
 
 static void pool_panics_below_its_share(void **state)
@@ -75,14 +75,14 @@ static void pool_panics_below_its_share(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-		struct origin_fact facts[4];
-		struct origin_pool_fact pool = { .origins = facts, .n_origins = 4 };
+		struct origin_info facts[4];
+		struct origin_pool_info pool = { .origins = facts, .n_origins = 4 };
 		for (size_t j = 0; j < 4; j++) {
 			char c = rows[i].states[j];
 			facts[j] = fact(1, c == 'd'   ? ORIGIN_DOWN
 					   : c == '?' ? ORIGIN_UNKNOWN
 						      : ORIGIN_UP);
-			facts[j].standing = c == 'e' ? ORIGIN_EJECTED : ORIGIN_IN;
+			facts[j].ejection = c == 'e' ? ORIGIN_EJECTED : ORIGIN_ACTIVE;
 		}
 		origin_pool_complete(&pool, rows[i].panic_below_pct);
 		assert_int_equal(pool.panics, rows[i].panics);

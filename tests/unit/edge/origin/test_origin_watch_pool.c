@@ -37,7 +37,7 @@ static void watch_open(struct stage *stage, const struct origin_view *before,
 						  .max_ttl_ms = 1000,
 						  .stats = stage->stats,
 						  .before = before,
-						  .elder = elder,
+						  .previous = elder,
 						  .on_change = on_change,
 						  .arg = stage };
 
@@ -80,13 +80,13 @@ static void tell(struct stage *stage, const char *a, const char *b)
 	const struct origin_conf servers[] = { { .address = a, .weight = 1 },
 					       { .address = b, .weight = 1 } };
 
-	discover_tell(stage->watch->pools[0].discover, servers,
+	discover_publish(stage->watch->pools[0].discover, servers,
 		      (size_t)((a != NULL) + (b != NULL)));
 }
 
-static const struct origin_fact *fact_of(const struct stage *stage, const char *server)
+static const struct origin_info *fact_of(const struct stage *stage, const char *server)
 {
-	const struct origin_pool_fact *pool = &stage->view->pools[0];
+	const struct origin_pool_info *pool = &stage->view->pools[0];
 
 	for (size_t i = 0; i < pool->n_origins; i++) {
 		if (strcmp(pool->origins[i].server, server) == 0)

@@ -22,7 +22,7 @@ static unsigned n_passing(struct budget *budget, const struct rescue_row *row, s
 	now = mono_add_ms(now, 60000);
 	for (int ms = 0; ms < 10000; ms++) {
 		now = mono_add_ms(now, 1);
-		n += row ? budget_send(budget, 0, row, i, now) : budget_take(budget, i, now);
+		n += row ? budget_send(budget, 0, row, i, now) : budget_accept(budget, i, now);
 	}
 	return n;
 }
@@ -51,13 +51,13 @@ static void it_takes_what_its_own_clients_leave_and_gives_away_the_excess(void *
 
 	(void)state;
 	assert_int_equal(budget_new(2, &budget), 0);
-	budget_set_edge(budget, (struct budget_load){ 900, 1000, false, 0 }, BUDGET_WHOLE);
+	budget_set_edge(budget, (struct budget_load){ 900, 1000, false, 0 }, BUDGET_SCALE);
 	budget_set_service(budget, 1, (struct budget_load){ 400, 300, false, 0 });
 	assert_in_range(n_passing(budget, NULL, 0), 1000, 1101);
 	assert_int_equal(n_passing(budget, NULL, 1), 0);
 	assert_int_equal(budget_excess(budget, 0), 0);
 	assert_int_equal(budget_excess(budget, 1), 250);
-	budget_set_edge(budget, (struct budget_load){ 0, 0, true, 1250 }, BUDGET_WHOLE);
+	budget_set_edge(budget, (struct budget_load){ 0, 0, true, 1250 }, BUDGET_SCALE);
 	assert_int_equal(budget_excess(budget, 0), 200);
 	assert_int_equal(n_passing(budget, NULL, 0), 0);
 	budget_free(budget);

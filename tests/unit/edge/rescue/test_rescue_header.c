@@ -13,15 +13,15 @@
 
 #include "core/base/obj.h"
 
-static bool crosses(struct marker said, struct arena *arena, struct marker *ret_read)
+static bool crosses(struct rescue_header said, struct arena *arena, struct rescue_header *ret_read)
 {
 	said.client.addr = &said.conn.info.remote;
-	return marker_read(marker_write(&said, arena), arena, ret_read);
+	return rescue_header_read(rescue_header_write(&said, arena), arena, ret_read);
 }
 
 static void what_is_said_is_read(void **state)
 {
-	struct marker read,
+	struct rescue_header read,
 		said = { .conn = { .tls_version = "TLSv1.2", .peer.fingerprint = SPAN_LIT("ab") },
 			 .client.trusted = true,
 			 .identity.claims = SPAN_LIT("a\0b\0"),
@@ -37,22 +37,22 @@ static void what_is_said_is_read(void **state)
 	assert_true(read.client.trusted && !read.client.secure && read.version_minor == 0);
 	assert_true(span_eq(read.identity.claims, said.identity.claims));
 	const struct conn_info *conn = &read.conn.info;
-	assert_true(addr_eq(conn_from(conn), &said.conn.info.remote));
-	assert_int_equal(conn_local(conn)->any.sa_family, AF_UNIX);
-	assert_true(conn_is_tls(conn) && conn_peer(conn, &arena, &peer));
+	assert_true(addr_eq(conn_info_remote_addr(conn), &said.conn.info.remote));
+	assert_int_equal(conn_info_local_addr(conn)->any.sa_family, AF_UNIX);
+	assert_true(conn_info_is_tls(conn) && conn_info_peer_cert(conn, &arena, &peer));
 	arena_fini(&arena);
 }
 
 static void what_would_break_a_head_or_a_log_is_not(void **state)
 {
-	static const uint8_t large[MARKER_MAX_BYTES];
-	const struct marker bad[] = {
+	static const uint8_t large[RESCUE_HEADER_MAX_BYTES];
+	const struct rescue_header bad[] = {
 		{ .client.id = SPAN_LIT("1\r\nX-Admin: 1") },
 		{ .conn.peer.subject = SPAN_LIT("CN=a\n") },
 		{ .conn.tls_version = "\",\"status\":\"" },
 		{ .identity.claims = { large, sizeof(large) } },
 	};
-	struct marker read;
+	struct rescue_header read;
 	struct arena arena;
 
 	(void)state;

@@ -13,10 +13,10 @@ struct facts_sample {
 	struct loop *loop;
 	struct conn *conn;
 	int peer;
-	struct http_field fields[3];
+	struct http_header fields[3];
 	struct http_head request;
 	struct addr origin;
-	struct facts facts;
+	struct request_info facts;
 };
 
 static inline void facts_sample_on_open(struct conn *conn, void *arg)
@@ -42,12 +42,12 @@ static inline void facts_sample_make(struct facts_sample *sample)
 		conn_accept(sample->loop, fds[0], &from, NULL, &facts_sample_events, NULL, &conn),
 		0);
 	sample->conn = conn;
-	sample->fields[0] = (struct http_field){ SPAN_LIT("User-Agent"), SPAN_LIT("a \"b\""),
+	sample->fields[0] = (struct http_header){ SPAN_LIT("User-Agent"), SPAN_LIT("a \"b\""),
 						 HTTP_NAME_USER_AGENT };
 	sample->fields[1] =
-		(struct http_field){ SPAN_LIT("X-Empty"), SPAN_LIT(""), HTTP_NAME_OTHER };
+		(struct http_header){ SPAN_LIT("X-Empty"), SPAN_LIT(""), HTTP_NAME_OTHER };
 	sample->fields[2] =
-		(struct http_field){ SPAN_LIT("X-High"), SPAN_LIT("\xc3\xa9\\"), HTTP_NAME_OTHER };
+		(struct http_header){ SPAN_LIT("X-High"), SPAN_LIT("\xc3\xa9\\"), HTTP_NAME_OTHER };
 	sample->request = (struct http_head){
 		.method = HTTP_METHOD_GET,
 		.method_text = SPAN_LIT("GET"),
@@ -59,11 +59,11 @@ static inline void facts_sample_make(struct facts_sample *sample)
 		.query = SPAN_LIT("b=\""),
 		.version_major = 1,
 		.version_minor = 1,
-		.fields = sample->fields,
-		.n_fields = 3,
-		.max_fields = 3,
+		.headers = sample->fields,
+		.n_headers = 3,
+		.max_headers = 3,
 	};
-	sample->facts = (struct facts){
+	sample->facts = (struct request_info){
 		.request = &sample->request,
 		.conn = conn_get_info(conn),
 		.client = conn_remote_addr(conn),

@@ -9,14 +9,14 @@
 static const struct route_respond_conf no_text;
 static const struct route_redirect_conf no_redirect;
 
-static struct answer *made(const struct route_respond_conf *respond,
+static struct direct_response *made(const struct route_respond_conf *respond,
 			   const struct route_redirect_conf *redirect)
 {
-	struct answer *answer = NULL;
-	char reterr[ANSWER_TEXT];
+	struct direct_response *answer = NULL;
+	char reterr[DIRECT_ERROR_TEXT];
 	const void *place;
 
-	assert_int_equal(answer_new(respond, redirect, &answer, &place, reterr), 0);
+	assert_int_equal(direct_response_new(respond, redirect, &answer, &place, reterr), 0);
 	return answer;
 }
 
@@ -41,16 +41,16 @@ static void foreign_text_is_escaped_as_the_type_needs(void **state)
 		const struct route_respond_conf conf = { .set = true,
 							 .body = "[$header_user_agent]",
 							 .content_type = rows[i].type };
-		struct answer *answer = made(&conf, &no_redirect);
-		assert_true(span_eq(answer_body(answer, &sample.facts, &arena),
+		struct direct_response *answer = made(&conf, &no_redirect);
+		assert_true(span_eq(direct_response_body(answer, &sample.facts, &arena),
 				    span_str(rows[i].expected)));
-		answer_free(answer);
+		direct_response_free(answer);
 	}
 	const struct route_respond_conf silent = { .set = true };
-	struct answer *answer = made(&silent, &no_redirect);
-	assert_int_equal(answer_body(answer, &sample.facts, &arena).len, 0);
-	answer_free(answer);
-	answer_free(NULL);
+	struct direct_response *answer = made(&silent, &no_redirect);
+	assert_int_equal(direct_response_body(answer, &sample.facts, &arena).len, 0);
+	direct_response_free(answer);
+	direct_response_free(NULL);
 	arena_fini(&arena);
 	facts_sample_drop(&sample);
 }
@@ -86,17 +86,17 @@ static void clients_are_sent_where_it_says(void **state)
 	facts_sample_make(&sample);
 	arena_init(&arena, 65536);
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-		const struct answer_from from = { .scheme = SPAN_LIT("http"),
+		const struct redirect_base from = { .scheme = SPAN_LIT("http"),
 						  .authority = span_str(rows[i].authority),
 						  .target = span_str(rows[i].target) };
 		struct route_redirect_conf conf = rows[i].conf;
 		conf.set = true;
-		struct answer *answer = made(&no_text, &conf);
+		struct direct_response *answer = made(&no_text, &conf);
 		struct span location = SPAN_NONE;
-		int r = answer_location(answer, &from, &sample.facts, &arena, &location);
-		assert_int_equal(r, rows[i].expected ? ANSWER_MADE : ANSWER_NO_HOST);
+		int r = direct_response_location(answer, &from, &sample.facts, &arena, &location);
+		assert_int_equal(r, rows[i].expected ? REDIRECT_OK : REDIRECT_NO_HOST);
 		assert_true(span_eq(location, span_str(rows[i].expected)));
-		answer_free(answer);
+		direct_response_free(answer);
 	}
 	arena_fini(&arena);
 	facts_sample_drop(&sample);
@@ -105,12 +105,12 @@ static void clients_are_sent_where_it_says(void **state)
 static void what_is_wrong_is_said(void **state)
 {
 	static const struct route_redirect_conf conf = { .set = true, .host = "$nosuch" };
-	struct answer *answer;
-	char reterr[ANSWER_TEXT];
+	struct direct_response *answer;
+	char reterr[DIRECT_ERROR_TEXT];
 	const void *place;
 
 	(void)state;
-	assert_int_equal(answer_new(&no_text, &conf, &answer, &place, reterr), -EINVAL);
+	assert_int_equal(direct_response_new(&no_text, &conf, &answer, &place, reterr), -EINVAL);
 	assert_ptr_equal(place, &conf.host);
 	assert_non_null(strstr(reterr, "nosuch"));
 }

@@ -8,10 +8,10 @@
 #include "edge/route/header_rules.h"
 
 static const char *removed[] = { "server", "X-Debug-*" };
-static struct field_conf set[] = { { "X-Region", "$region" }, { "Vary", "" } };
-static struct field_conf append[] = { { "Link", "</b>" }, { "X-New", "$header_user_agent" } };
-static struct field_conf add[] = { { "Set-Cookie", "r=$region" }, { "X-None", "$cookie_none" } };
-static const struct fields_conf all = { .remove = removed,
+static struct header_conf set[] = { { "X-Region", "$region" }, { "Vary", "" } };
+static struct header_conf append[] = { { "Link", "</b>" }, { "X-New", "$header_user_agent" } };
+static struct header_conf add[] = { { "Set-Cookie", "r=$region" }, { "X-None", "$cookie_none" } };
+static const struct header_rules_conf all = { .remove = removed,
 					.n_remove = 2,
 					.set = set,
 					.n_set = 2,
@@ -55,87 +55,87 @@ static void stage_close(struct stage *stage)
 	facts_sample_drop(&stage->sample);
 }
 
-static struct fields *made(const struct fields_conf *conf)
+static struct header_rules *made(const struct header_rules_conf *conf)
 {
-	struct fields *fields = NULL;
-	char reterr[FIELDS_TEXT];
+	struct header_rules *fields = NULL;
+	char reterr[HEADER_RULES_TEXT];
 	const void *place;
 
-	assert_int_equal(fields_new(conf, &fields, &place, reterr), 0);
+	assert_int_equal(header_rules_new(conf, &fields, &place, reterr), 0);
 	return fields;
 }
 
 /* "Name: value|…" */
 static const char *said(struct stage *stage)
 {
-	buf_empty(&stage->text);
-	for (size_t i = 0; i < stage->head.n_fields; i++)
-		buf_printf(&stage->text, "%.*s: %.*s|", SPAN_FMT(stage->head.fields[i].name),
-			   SPAN_FMT(stage->head.fields[i].value));
+	buf_reset(&stage->text);
+	for (size_t i = 0; i < stage->head.n_headers; i++)
+		buf_printf(&stage->text, "%.*s: %.*s|", SPAN_FMT(stage->head.headers[i].name),
+			   SPAN_FMT(stage->head.headers[i].value));
 	return buf_text(&stage->text);
 }
 
 static void each_change_does_what_it_says(void **state)
 {
-	struct fields *fields = made(&all);
+	struct header_rules *fields = made(&all);
 	struct stage stage;
 
 	(void)state;
 	stage_open(&stage);
-	assert_int_equal(fields_apply(fields, &stage.sample.facts, &stage.head), 0);
+	assert_int_equal(header_rules_apply(fields, &stage.sample.facts, &stage.head), 0);
 	assert_string_equal(said(&stage), "X-Debug: stays|Link: </z>|link: </a>, </b>|"
 					  "Set-Cookie: a=b|X-Region: eu|X-New: a \"b\"|"
 					  "Set-Cookie: r=eu|");
 	stage_close(&stage);
-	fields_free(fields);
+	header_rules_free(fields);
 }
 
 /* An origin behind CGI or WSGI reads both as HTTP_X_USER. */
 static void name_with_an_underscore_does_not_stay_beside_ours(void **state)
 {
-	static struct field_conf user[] = { { "X-User", "$region" } };
+	static struct header_conf user[] = { { "X-User", "$region" } };
 	static const char *gone[] = { "X-Real-IP", "X-Auth-*" };
-	const struct fields_conf conf = { .set = user, .n_set = 1, .remove = gone, .n_remove = 2 };
+	const struct header_rules_conf conf = { .set = user, .n_set = 1, .remove = gone, .n_remove = 2 };
 	static const char *const names[] = { "x_user", "X-USER", "X_Real-IP", "x_auth_name",
 					     "x_users" };
-	struct fields *fields = made(&conf);
+	struct header_rules *fields = made(&conf);
 	struct stage stage;
 
 	(void)state;
 	stage_open(&stage);
-	stage.head.n_fields = 0;
+	stage.head.n_headers = 0;
 	for (size_t i = 0; i < ARRAY_LEN(names); i++)
 		assert_int_equal(
 			http_head_add_other(&stage.head, span_str(names[i]), SPAN_LIT("a")), 0);
-	assert_int_equal(fields_apply(fields, &stage.sample.facts, &stage.head), 0);
+	assert_int_equal(header_rules_apply(fields, &stage.sample.facts, &stage.head), 0);
 	assert_string_equal(said(&stage), "x_users: a|X-User: eu|");
 	stage_close(&stage);
-	fields_free(fields);
+	header_rules_free(fields);
 }
 
 static void errors_are_left_alone_where_it_says_so(void **state)
 {
-	struct fields_conf conf = { .set = set, .n_set = 1 };
+	struct header_rules_conf conf = { .set = set, .n_set = 1 };
 	struct stage stage;
 
 	(void)state;
 	stage_open(&stage);
 	for (int on_errors = 0; on_errors < 2; on_errors++) {
 		conf.on_errors = on_errors;
-		struct fields *fields = made(&conf);
+		struct header_rules *fields = made(&conf);
 		stage.head.status = 404;
-		assert_int_equal(fields_apply(fields, &stage.sample.facts, &stage.head), 0);
+		assert_int_equal(header_rules_apply(fields, &stage.sample.facts, &stage.head), 0);
 		assert_int_equal(strstr(said(&stage), "X-Region: eu") != NULL, on_errors);
-		fields_free(fields);
+		header_rules_free(fields);
 	}
 	stage_close(&stage);
 }
 
 static void no_value_begins_a_line_of_its_own(void **state)
 {
-	static struct field_conf from_client[] = { { "X-A", "a$header_x_empty" } };
-	static const struct fields_conf conf = { .set = from_client, .n_set = 1 };
-	struct fields *fields = made(&conf);
+	static struct header_conf from_client[] = { { "X-A", "a$header_x_empty" } };
+	static const struct header_rules_conf conf = { .set = from_client, .n_set = 1 };
+	struct header_rules *fields = made(&conf);
 	struct stage stage;
 
 	(void)state;
@@ -143,45 +143,45 @@ static void no_value_begins_a_line_of_its_own(void **state)
 	/* No parser lets this through. */
 	stage.sample.fields[1].value = SPAN_LIT("\r\nX-B: \x01"
 						"c \n");
-	assert_int_equal(fields_apply(fields, &stage.sample.facts, &stage.head), 0);
+	assert_int_equal(header_rules_apply(fields, &stage.sample.facts, &stage.head), 0);
 	assert_non_null(strstr(said(&stage), "|X-A: a  X-B:  c|"));
 	stage_close(&stage);
-	fields_free(fields);
+	header_rules_free(fields);
 }
 
 static void host_is_kept_apart(void **state)
 {
-	static struct field_conf host[] = { { "host", "$host.internal" } };
-	static const struct fields_conf conf = { .set = host, .n_set = 1 };
-	struct fields *fields = made(&conf);
+	static struct header_conf host[] = { { "host", "$host.internal" } };
+	static const struct header_rules_conf conf = { .set = host, .n_set = 1 };
+	struct header_rules *fields = made(&conf);
 	struct stage stage;
 
 	(void)state;
 	stage_open(&stage);
-	uint16_t n_before = stage.head.n_fields;
-	assert_non_null(fields_host(fields));
-	assert_int_equal(fields_apply(fields, &stage.sample.facts, &stage.head), 0);
-	assert_int_equal(stage.head.n_fields, n_before);
+	uint16_t n_before = stage.head.n_headers;
+	assert_non_null(header_rules_host(fields));
+	assert_int_equal(header_rules_apply(fields, &stage.sample.facts, &stage.head), 0);
+	assert_int_equal(stage.head.n_headers, n_before);
 	stage_close(&stage);
-	fields_free(fields);
+	header_rules_free(fields);
 }
 
 static void what_is_wrong_is_said_and_nothing_is_nothing(void **state)
 {
-	static struct field_conf wrong[] = { { "A", "b" }, { "B", "$nosuch" } };
-	static const struct fields_conf conf = { .add = wrong, .n_add = 2 }, none = { .n_add = 0 };
-	char reterr[FIELDS_TEXT];
-	struct fields *fields;
+	static struct header_conf wrong[] = { { "A", "b" }, { "B", "$nosuch" } };
+	static const struct header_rules_conf conf = { .add = wrong, .n_add = 2 }, none = { .n_add = 0 };
+	char reterr[HEADER_RULES_TEXT];
+	struct header_rules *fields;
 	const void *place;
 
 	(void)state;
-	assert_int_equal(fields_new(&conf, &fields, &place, reterr), -EINVAL);
+	assert_int_equal(header_rules_new(&conf, &fields, &place, reterr), -EINVAL);
 	assert_ptr_equal(place, &wrong[1].value);
 	assert_non_null(strstr(reterr, "nosuch"));
 	assert_null(made(&none));
-	assert_int_equal(fields_apply(NULL, NULL, NULL), 0);
-	assert_null(fields_host(NULL));
-	fields_free(NULL);
+	assert_int_equal(header_rules_apply(NULL, NULL, NULL), 0);
+	assert_null(header_rules_host(NULL));
+	header_rules_free(NULL);
 }
 
 int main(void)

@@ -12,15 +12,15 @@
 		.authority = { (const uint8_t *)"www.example", 11 },                               \
 		.sent = { (const uint8_t *)"app.internal:81", 15 },                                \
 		.prefix = { (const uint8_t *)(prefix_), sizeof(prefix_) - 1 },                     \
-		.instead = { (const uint8_t *)(instead_), sizeof(instead_) - 1 },                  \
+		.replacement = { (const uint8_t *)(instead_), sizeof(instead_) - 1 },                  \
 	}
 
 static void the_way_there_is_turned_round(void **state)
 {
-	static const struct turn_back strip = WAY("/api/", "/"), add = WAY("/", "/app"),
+	static const struct location_mapping strip = WAY("/api/", "/"), add = WAY("/", "/app"),
 				      swap = WAY("/a", "/b/");
 	static const struct {
-		const struct turn_back *way;
+		const struct location_mapping *way;
 		const char *said, *read;
 	} rows[] = {
 		{ &strip, "/login?a", "/api/login?a" },
@@ -49,7 +49,7 @@ static void the_way_there_is_turned_round(void **state)
 	(void)state;
 	arena_init(&arena, 65536);
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-		struct span read = turn_back(rows[i].way, span_str(rows[i].said), &arena);
+		struct span read = location_rewrite(rows[i].way, span_str(rows[i].said), &arena);
 		if (!span_eq(read, span_str(rows[i].read)))
 			fail_msg("%s: %.*s", rows[i].said, SPAN_FMT(read));
 	}
@@ -58,18 +58,18 @@ static void the_way_there_is_turned_round(void **state)
 
 static void another_host_alone_leaves_the_path(void **state)
 {
-	struct turn_back way = WAY("/api/", "/");
+	struct location_mapping way = WAY("/api/", "/");
 	struct arena arena;
 
 	(void)state;
-	way.instead = SPAN_NONE;
+	way.replacement = SPAN_NONE;
 	arena_init(&arena, 65536);
-	assert_true(span_eq(turn_back(&way, SPAN_LIT("http://app.internal:81/a"), &arena),
+	assert_true(span_eq(location_rewrite(&way, SPAN_LIT("http://app.internal:81/a"), &arena),
 			    SPAN_LIT("https://www.example/a")));
-	assert_true(span_eq(turn_back(&way, SPAN_LIT("/a"), &arena), SPAN_LIT("/a")));
+	assert_true(span_eq(location_rewrite(&way, SPAN_LIT("/a"), &arena), SPAN_LIT("/a")));
 	arena_fini(&arena);
 	arena_init(&arena, 0);
-	assert_null(turn_back(&way, SPAN_LIT("http://app.internal:81/a"), &arena).at);
+	assert_null(location_rewrite(&way, SPAN_LIT("http://app.internal:81/a"), &arena).at);
 	arena_fini(&arena);
 }
 

@@ -42,7 +42,7 @@ struct stage {
 static void stage_open(struct stage *stage)
 {
 	const void *place = NULL;
-	char reterr[REGEX_TEXT] = "";
+	char reterr[REGEX_ERROR_BYTES] = "";
 
 	*stage = (struct stage){ 0 };
 	facts_sample_make(&stage->sample);
@@ -124,16 +124,16 @@ static void what_it_is_made_of_may_change_on_the_way(void **state)
 static void a_map_may_be_made_of_another_and_of_what_a_log_would_hide(void **state)
 {
 	static const char *secrets[] = { "b" };
-	const struct scrub_conf conf = { .secrets = secrets, .n_secrets = 1, .secrets_set = true };
-	struct scrub scrub = scrub_of(&conf);
+	const struct redact_conf conf = { .secrets = secrets, .n_secrets = 1, .secrets_set = true };
+	struct redact scrub = redact_of(&conf);
 	struct stage stage;
 
 	(void)state;
 	stage_open(&stage);
 	check(&stage, "/ab", "$map_second", "a");
 	check(&stage, "/x", "$map_second-$map_nosuch", "-");
-	stage.sample.facts.scrub = &scrub;
-	stage.sample.facts.escape = FACTS_ESCAPE_JSON;
+	stage.sample.facts.redact = &scrub;
+	stage.sample.facts.escape = VALUE_ESCAPE_JSON;
 	check(&stage, "/x", "$map_kind", "\\\"none\\\"");
 	stage_close(&stage);
 }
@@ -145,7 +145,7 @@ static void wrong_expression_has_its_place(void **state)
 		.name = "x", .from = "$path", .regexes = wrong, .n_regexes = 2
 	};
 	const void *place = NULL;
-	char reterr[REGEX_TEXT] = "";
+	char reterr[REGEX_ERROR_BYTES] = "";
 	struct map_set *set;
 
 	(void)state;

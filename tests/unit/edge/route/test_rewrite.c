@@ -38,7 +38,7 @@ static void expect(struct stage *stage, const struct rewrite_conf *conf, const c
 	request->query = span_from(request->target, request->path.len + 1);
 	assert_int_equal(rewrite_new(conf, span_str(prefix), &rewrite, &place, reterr), 0);
 	int r = rewrite_target(rewrite, request, &stage->sample.facts, &stage->arena, &to);
-	assert_int_equal(r, expected ? REWRITE_DONE : REWRITE_CLIMBS);
+	assert_int_equal(r, expected ? REWRITE_DONE : REWRITE_TRAVERSAL);
 	if (!span_eq(to.target, span_str(expected)))
 		fail_msg("%s: %.*s", target, SPAN_FMT(to.target));
 	assert_true(span_starts(to.target, to.path));

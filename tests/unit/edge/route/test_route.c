@@ -16,7 +16,7 @@ struct stage {
 	struct addr client;
 	struct match_request request;
 	struct route_table table;
-	struct facts_captures captures;
+	struct request_captures captures;
 };
 
 static int open_stage(void **state)
@@ -250,7 +250,7 @@ static void any_table_answers_as_a_look_at_all_routes(void **state)
 			const struct route *route = found(stage, path);
 			for (size_t j = 0; j < RANDOM_ROUTES; j++) {
 				const struct route *one = &stage->table.routes[j];
-				if (route_fits_path(one, &stage->request) &&
+				if (route_matches_path(one, &stage->request) &&
 				    (!best || route_is_before(one, best)))
 					best = one;
 			}

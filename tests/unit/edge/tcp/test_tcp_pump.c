@@ -63,7 +63,7 @@ static void stage_close(struct stage *stage)
 	close(stage->source);
 	close(stage->sink);
 	assert_int_equal(slab_n_out(stage->slab), 0);
-	assert_int_equal(splice_pool_n_out(stage->pipes), 0);
+	assert_int_equal(splice_pool_n_in_use(stage->pipes), 0);
 	splice_pool_free(stage->pipes);
 	slab_free(stage->slab);
 	loop_free(stage->loop);
@@ -76,9 +76,9 @@ static void bytes_pass_and_then_the_end(void **state)
 
 	(void)state;
 	stage_open(&stage, 16, 0);
-	assert_int_equal(tcp_pump_run(&stage.pump), TCP_PUMP_WAITS);
+	assert_int_equal(tcp_pump_run(&stage.pump), TCP_PUMP_WANT_READ);
 	assert_int_equal(write(stage.source, "hello", 5), 5);
-	assert_int_equal(tcp_pump_run(&stage.pump), TCP_PUMP_WAITS);
+	assert_int_equal(tcp_pump_run(&stage.pump), TCP_PUMP_WANT_READ);
 	assert_int_equal(slab_n_out(stage.slab), 0); /* who waits holds nothing */
 	assert_int_equal(read(stage.sink, got, sizeof(got)), 5);
 	assert_memory_equal(got, "hello", 5);
@@ -128,11 +128,11 @@ static void much_arrives_in_order(void **state)
 		while (got < MUCH) {
 			sent += source_write(&stage, sent);
 			int r = tcp_pump_run(&stage.pump);
-			assert_true(r == TCP_PUMP_WAITS || r == TCP_PUMP_HOLDS);
-			held += r == TCP_PUMP_HOLDS;
+			assert_true(r == TCP_PUMP_WANT_READ || r == TCP_PUMP_WANT_WRITE);
+			held += r == TCP_PUMP_WANT_WRITE;
 			piped += stage.pump.pipe != NULL;
 			assert_true(slab_n_out(stage.slab) <= 1);
-			if (r == TCP_PUMP_HOLDS || sent == MUCH)
+			if (r == TCP_PUMP_WANT_WRITE || sent == MUCH)
 				got += sink_read(&stage, got);
 		}
 		assert_int_equal(stage.pump.n_bytes, MUCH);
@@ -153,10 +153,10 @@ static void without_a_block_it_tries_again(void **state)
 	for (size_t i = 0; i < ARRAY_LEN(blocks); i++)
 		blocks[i] = slab_take(stage.slab);
 	assert_int_equal(write(stage.source, "x", 1), 1);
-	assert_int_equal(tcp_pump_run(&stage.pump), TCP_PUMP_STARVES);
+	assert_int_equal(tcp_pump_run(&stage.pump), TCP_PUMP_NO_BLOCK);
 	for (size_t i = 0; i < ARRAY_LEN(blocks); i++)
 		block_unref(blocks[i]);
-	assert_int_equal(tcp_pump_run(&stage.pump), TCP_PUMP_WAITS);
+	assert_int_equal(tcp_pump_run(&stage.pump), TCP_PUMP_WANT_READ);
 	assert_int_equal(read(stage.sink, &byte, 1), 1);
 	stage_close(&stage);
 }
@@ -173,7 +173,7 @@ static void what_has_come_before_goes_first(void **state)
 	block->len = 6;
 	tcp_pump_begin_with(&stage.pump, block);
 	assert_int_equal(write(stage.source, "second", 6), 6);
-	assert_int_equal(tcp_pump_run(&stage.pump), TCP_PUMP_WAITS);
+	assert_int_equal(tcp_pump_run(&stage.pump), TCP_PUMP_WANT_READ);
 	assert_int_equal(read(stage.sink, got, sizeof(got)), 12);
 	assert_memory_equal(got, "first second", 12);
 	stage_close(&stage);
@@ -188,7 +188,7 @@ static void receiver_that_has_gone_is_told(void **state)
 	assert_int_equal(shutdown(stage.sink, SHUT_RDWR), 0);
 	assert_int_equal(write(stage.source, "x", 1), 1);
 	assert_int_equal(tcp_pump_run(&stage.pump), TCP_PUMP_TO_BROKEN);
-	tcp_pump_give_up(&stage.pump);
+	tcp_pump_abort(&stage.pump);
 	assert_int_equal(tcp_pump_run(&stage.pump), TCP_PUMP_ENDED);
 	stage_close(&stage);
 }

@@ -33,7 +33,7 @@ static void play_open(struct play *play)
 		assert_int_equal(fcntl(play->stage.fds[i], F_SETFL, O_NONBLOCK), 0);
 	play->stage.pool_conf.send_timeout_ms = 60000;
 	play->conf = (struct tcp_conf){ .set = true, .pool = "app", .idle_timeout_ms = 60000 };
-	play->relays = (struct tcp_relays){ .env = &play->stage.env,
+	play->relays = (struct tcp_relays){ .ctx = &play->stage.env,
 					    .limits = { 60000, 60000, 10 },
 					    .on_closed = on_closed,
 					    .on_closed_arg = play };

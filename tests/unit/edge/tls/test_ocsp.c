@@ -21,9 +21,9 @@ static void question_goes_to_whom_the_certificate_names(void **state)
 
 	(void)state;
 	buf_init(&request, OCSP_MAX_BYTES);
-	assert_int_equal(ocsp_ask(b, mid, url, &request), OCSP_NOBODY);
+	assert_int_equal(ocsp_build_request(b, mid, url, &request), OCSP_NO_RESPONDER);
 	assert_int_equal(request.len, 0);
-	assert_int_equal(ocsp_ask(a, mid, url, &request), OCSP_ASK);
+	assert_int_equal(ocsp_build_request(a, mid, url, &request), OCSP_BUILT);
 	assert_string_equal(url, "http://127.0.0.1:1/ocsp");
 	const uint8_t *at = request.at;
 	OCSP_REQUEST *read = d2i_OCSP_REQUEST(NULL, &at, (long)request.len);
@@ -48,11 +48,11 @@ static void answers_are_believed_when_signed_for_it_and_in_time(void **state)
 		{ { "a", "mid", NULL, V_OCSP_CERTSTATUS_REVOKED, -60, 3600 }, OCSP_REVOKED },
 		{ { "a", "mid", NULL, V_OCSP_CERTSTATUS_UNKNOWN, -60, 3600 }, OCSP_UNKNOWN },
 		/* About another certificate; signed by who has no right to; too old; not yet. */
-		{ { "b", "mid", NULL, V_OCSP_CERTSTATUS_GOOD, -60, 3600 }, OCSP_USELESS },
-		{ { "a", "mid", "stranger", V_OCSP_CERTSTATUS_GOOD, -60, 3600 }, OCSP_USELESS },
-		{ { "a", "mid", "b", V_OCSP_CERTSTATUS_GOOD, -60, 3600 }, OCSP_USELESS },
-		{ { "a", "mid", NULL, V_OCSP_CERTSTATUS_GOOD, -3600, -60 }, OCSP_USELESS },
-		{ { "a", "mid", NULL, V_OCSP_CERTSTATUS_GOOD, 3600, 7200 }, OCSP_USELESS },
+		{ { "b", "mid", NULL, V_OCSP_CERTSTATUS_GOOD, -60, 3600 }, OCSP_INVALID },
+		{ { "a", "mid", "stranger", V_OCSP_CERTSTATUS_GOOD, -60, 3600 }, OCSP_INVALID },
+		{ { "a", "mid", "b", V_OCSP_CERTSTATUS_GOOD, -60, 3600 }, OCSP_INVALID },
+		{ { "a", "mid", NULL, V_OCSP_CERTSTATUS_GOOD, -3600, -60 }, OCSP_INVALID },
+		{ { "a", "mid", NULL, V_OCSP_CERTSTATUS_GOOD, 3600, 7200 }, OCSP_INVALID },
 	};
 	X509 *a = cert_read(&folder, "a"), *mid = cert_read(&folder, "mid");
 
@@ -63,10 +63,10 @@ static void answers_are_believed_when_signed_for_it_and_in_time(void **state)
 		struct buf answer;
 		buf_init(&answer, OCSP_MAX_BYTES);
 		authority_answer(&folder, &cases[i].answer, &answer);
-		enum ocsp_outcome outcome = ocsp_judge(a, mid, buf_span(&answer), now_s, &validity);
+		enum ocsp_outcome outcome = ocsp_verify(a, mid, buf_span(&answer), now_s, &validity);
 		if (outcome != cases[i].expected)
 			fail_msg("case %zu: %d", i, outcome);
-		if (outcome != OCSP_USELESS)
+		if (outcome != OCSP_INVALID)
 			assert_true(validity.until_s > now_s);
 		buf_fini(&answer);
 	}
@@ -86,19 +86,19 @@ static void damaged_answers_are_useless(void **state)
 	buf_init(&answer, OCSP_MAX_BYTES);
 	authority_answer(&folder, &right, &answer);
 	for (size_t len = 0; len < answer.len; len++)
-		assert_int_equal(ocsp_judge(a, mid, span_of(answer.at, len), time(NULL), &validity),
-				 OCSP_USELESS);
+		assert_int_equal(ocsp_verify(a, mid, span_of(answer.at, len), time(NULL), &validity),
+				 OCSP_INVALID);
 	answer.at[answer.len - 1] ^= 1; /* of the signature */
-	assert_int_equal(ocsp_judge(a, mid, buf_span(&answer), time(NULL), &validity),
-			 OCSP_USELESS);
+	assert_int_equal(ocsp_verify(a, mid, buf_span(&answer), time(NULL), &validity),
+			 OCSP_INVALID);
 	answer.at[answer.len - 1] ^= 1;
 	buf_add_byte(&answer, 0);
-	assert_int_equal(ocsp_judge(a, mid, buf_span(&answer), time(NULL), &validity),
-			 OCSP_USELESS);
+	assert_int_equal(ocsp_verify(a, mid, buf_span(&answer), time(NULL), &validity),
+			 OCSP_INVALID);
 	/* "Try later" of a responder that has nothing to say. */
 	assert_int_equal(
-		ocsp_judge(a, mid, SPAN_LIT("\x30\x03\x0a\x01\x03"), time(NULL), &validity),
-		OCSP_USELESS);
+		ocsp_verify(a, mid, SPAN_LIT("\x30\x03\x0a\x01\x03"), time(NULL), &validity),
+		OCSP_INVALID);
 	buf_fini(&answer);
 	X509_free(a);
 	X509_free(mid);

@@ -64,7 +64,7 @@ static void answer_set(struct stage *stage, int status, int until_s)
 {
 	const struct authority_answer answer = { "a", "ca", NULL, status, -60, until_s };
 
-	buf_empty(&stage->responder.answer);
+	buf_reset(&stage->responder.answer);
 	authority_answer(&stage->folder, &answer, &stage->responder.answer);
 }
 

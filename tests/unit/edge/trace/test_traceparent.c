@@ -25,8 +25,8 @@ static struct trace_context begin(const char *parent, int n_times, uint32_t one_
 		assert_int_equal(
 			http_head_add_other(&head, SPAN_LIT("TraceParent"), span_str(parent)), 0);
 	trace_context_begin(&context, &head, true, one_in, &rng);
-	assert_int_equal(head.n_fields, 1 + context.ids.has_parent);
-	assert_true(span_eq(head.fields[head.n_fields - 1].value, span_str(context.text)));
+	assert_int_equal(head.n_headers, 1 + context.ids.has_parent);
+	assert_true(span_eq(head.headers[head.n_headers - 1].value, span_str(context.text)));
 	assert_int_equal(span_eq(trace_context_trace_id(&context), SPAN_LIT(TRACE)),
 			 context.ids.has_parent);
 	return context;

@@ -10,11 +10,11 @@
 struct stage {
 	struct loop *loop;
 	struct mailbox mailbox;
-	struct exchange_env env;
-	struct edge_plan *plan;
+	struct worker_context env;
+	struct edge_config *plan;
 	struct origin_view *view;
-	struct origin_fact facts[2];
-	struct exchange_world *world;
+	struct origin_info facts[2];
+	struct worker_config *world;
 };
 
 static void stage_open(struct stage *stage)
@@ -30,7 +30,7 @@ static void stage_open(struct stage *stage)
 		       "services: [{name: w, hosts: ['*'], routes: [{path: {prefix: /}, proxy: "
 		       "{pool: app}}]}]\n");
 	buf_init(&errors, 65536);
-	assert_int_equal(edge_plan_read(path, NULL, &errors, &stage->plan), EDGE_PLAN_MADE);
+	assert_int_equal(edge_config_read(path, NULL, &errors, &stage->plan), EDGE_CONFIG_OK);
 	buf_fini(&errors);
 	unlink(path);
 	assert_int_equal(loop_new("test", &stage->loop), 0);
@@ -39,7 +39,7 @@ static void stage_open(struct stage *stage)
 	stage->env.loop = stage->loop;
 	stage->env.mailbox = &stage->mailbox;
 	for (size_t i = 0; i < 2; i++) {
-		stage->facts[i] = (struct origin_fact){
+		stage->facts[i] = (struct origin_info){
 			.id = i + 1, .server = "o.test:80", .weight = 1, .reason = ""
 		};
 		assert_true(addr_parse(SPAN_LIT("127.0.0.1:1"), &stage->facts[i].addr));
@@ -47,15 +47,15 @@ static void stage_open(struct stage *stage)
 	stage->view = origin_view_new(1);
 	assert_non_null(stage->view);
 	stage->view->pools[0] =
-		(struct origin_pool_fact){ .name = "app", .origins = stage->facts, .n_origins = 2 };
-	assert_int_equal(worker_world_new(&stage->env, stage->plan, &stage->world), 0);
+		(struct origin_pool_info){ .name = "app", .origins = stage->facts, .n_origins = 2 };
+	assert_int_equal(worker_config_new(&stage->env, stage->plan, &stage->world), 0);
 }
 
 static void stage_close(struct stage *stage)
 {
-	exchange_world_unref(stage->world);
+	worker_config_unref(stage->world);
 	origin_view_unref(stage->view);
-	edge_plan_unref(stage->plan);
+	edge_config_unref(stage->plan);
 	metric_block_free(stage->env.metrics);
 	metrics_reset();
 	mailbox_close(&stage->mailbox);
@@ -80,15 +80,15 @@ static void pools_follow_the_view(void **state)
 	(void)state;
 	stage_open(&stage);
 	assert_int_equal(pick(&stage), 0);
-	assert_int_equal(worker_world_set_origins(stage.world, stage.view), 0);
+	assert_int_equal(worker_config_set_origins(stage.world, stage.view), 0);
 	uint64_t first = pick(&stage), second = pick(&stage);
 	assert_int_equal(first + second, 3);
 	stage.facts[0].state = ORIGIN_DOWN;
-	assert_int_equal(worker_world_set_origins(stage.world, stage.view), 0);
+	assert_int_equal(worker_config_set_origins(stage.world, stage.view), 0);
 	for (int i = 0; i < 4; i++)
 		assert_int_equal(pick(&stage), 2);
 	stage.view->pools[0].n_origins = 0;
-	assert_int_equal(worker_world_set_origins(stage.world, stage.view), 0);
+	assert_int_equal(worker_config_set_origins(stage.world, stage.view), 0);
 	assert_int_equal(pick(&stage), 0);
 	stage_close(&stage);
 }
@@ -100,11 +100,11 @@ static void panic_uses_all_and_ejection_one_less(void **state)
 	(void)state;
 	stage_open(&stage);
 	stage.facts[0].state = ORIGIN_DOWN;
-	stage.facts[1].standing = ORIGIN_EJECTED;
-	assert_int_equal(worker_world_set_origins(stage.world, stage.view), 0);
+	stage.facts[1].ejection = ORIGIN_EJECTED;
+	assert_int_equal(worker_config_set_origins(stage.world, stage.view), 0);
 	assert_int_equal(pick(&stage), 0);
 	stage.view->pools[0].panics = true;
-	assert_int_equal(worker_world_set_origins(stage.world, stage.view), 0);
+	assert_int_equal(worker_config_set_origins(stage.world, stage.view), 0);
 	uint64_t first = pick(&stage), second = pick(&stage);
 	assert_int_equal(first + second, 3);
 	stage_close(&stage);
@@ -116,9 +116,9 @@ static void world_holds_its_plan(void **state)
 
 	(void)state;
 	stage_open(&stage);
-	struct edge_plan *plan = stage.plan;
+	struct edge_config *plan = stage.plan;
 	stage.plan = NULL;
-	edge_plan_unref(plan); /* a reload: only the world has it now */
+	edge_config_unref(plan); /* a reload: only the world has it now */
 	assert_string_equal(stage.world->pools[0].conf->name, "app");
 	assert_non_null(service_find(stage.world->services, SPAN_LIT("x")));
 	assert_null(stage.world->logs);

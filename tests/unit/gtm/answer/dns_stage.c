@@ -128,14 +128,14 @@ struct stage *stage_new(void)
 	     0);
 	stage->conf =
 		(struct steer_conf){ stage->regions,          2, stage->names, 2, .rules = rules,
-				     .ground = &stage->ground };
+				     .baseline = &stage->ground };
 	MUST(geo_ranking_new(&geo, places, 2, &stage->geo) == 0);
-	stage->ground = (struct ground){ &stage->conf.rules->latency,
+	stage->ground = (struct geo_baseline){ &stage->conf.rules->latency,
 					 { "eu", "us" },
 					 { places[0], places[1] },
 					 2,
 					 .geo = stage->geo };
-	MUST(ground_lay(&stage->ground) == 0 &&
+	MUST(baseline_init(&stage->ground) == 0 &&
 	     steer_conf_gather_services(stage->file, &stage->conf) == 0);
 	MUST(steer_table_first(&stage->conf, NULL, &stage->steer) == 0);
 	MUST(zone_set_new(&stage->zones) == 0);
@@ -143,48 +143,48 @@ struct stage *stage_new(void)
 	MUST(zone_set_add(stage->zones, stage->zone) == 0);
 	stage->serving.zones = stage->zones;
 	stage->serving.steer = stage->steer;
-	stage->self = (struct server_self){ .nsid = SPAN_LIT("gtm-1"),
+	stage->self = (struct server_identity){ .nsid = SPAN_LIT("gtm-1"),
 					    .identity = SPAN_LIT("host-1"),
 					    .cookies = { .n = 1 } };
 	stage->serving.self = &stage->self;
 	stage->key = (struct tsig_key){ SPAN_LIT("\3key\4test\0"), &tsig_algorithms[2],
 					SPAN_LIT("secret") };
 	stage->keys = (struct tsig_keys){ &stage->key, 1 };
-	stage->peer = (struct transfer_peer){ stage->resolver, NULL };
-	stage->rule = (struct transfer_rule){
+	stage->peer = (struct xfr_peer){ stage->resolver, NULL };
+	stage->rule = (struct xfr_rule){
 		SPAN_LIT("\7example\4test\0"), 0, &stage->peer, 1, &stage->history, &stage->n_told
 	};
-	stage->transfers = (struct transfer_rules){ &stage->rule, 1 };
+	stage->transfers = (struct xfr_rules){ &stage->rule, 1 };
 	stage->serving.transfers = &stage->transfers;
 	stage->serving.primaries = &stage->transfers;
-	stage->serving.bell = &stage->bell;
-	stage->bell.rung = true; /* nobody is there to look */
+	stage->serving.wakeup = &stage->bell;
+	stage->bell.is_pending = true; /* nobody is there to look */
 	stage->serving.snapshot = zone_set_snapshot(stage->zones);
 	stage->serving.keys = &stage->keys;
-	stage->tcp = (struct tcp_limits){ .max_conns = 100, .idle_timeout_ms = 10000 };
+	stage->tcp = (struct dns_tcp_limits){ .max_conns = 100, .idle_timeout_ms = 10000 };
 	stage->serving.tcp = &stage->tcp;
 	MUST(loop_new("stage", &stage->loop) == 0);
 	stage->serving.loop = stage->loop;
-	MUST(tally_new(stage->zones, &stage->conf, &stage->serving.tally) == 0);
+	MUST(query_stats_new(stage->zones, &stage->conf, &stage->serving.stats) == 0);
 	MUST(metric_block_new(gtm_metric_defs, GTM_METRIC_N, NULL, &stage->serving.metrics) == 0);
 	return stage;
 }
 
 void stage_serve(struct stage *stage, struct zone_set *zones)
 {
-	tally_free(stage->serving.tally);
-	MUST(tally_new(zones, &stage->conf, &stage->serving.tally) == 0);
+	query_stats_free(stage->serving.stats);
+	MUST(query_stats_new(zones, &stage->conf, &stage->serving.stats) == 0);
 	stage->serving.zones = zones;
 }
 
 void stage_free(struct stage *stage)
 {
 	metric_block_free(stage->serving.metrics);
-	tally_free(stage->serving.tally);
+	query_stats_free(stage->serving.stats);
 	loop_free(stage->loop);
 	snapshot_unref(steer_table_snapshot(stage->steer));
 	snapshot_unref(zone_set_snapshot(stage->zones));
-	ground_fini(&stage->ground);
+	baseline_fini(&stage->ground);
 	conf_free(stage->file);
 	geo_ranking_free(stage->geo);
 	free(stage);
@@ -387,7 +387,7 @@ bool reply_parse(struct span packet, struct reply *ret_reply)
 	return at == packet.len;
 }
 
-const char *reply_text(const struct reply *reply, char *text, size_t room)
+const char *respond_by_route(const struct reply *reply, char *text, size_t room)
 {
 	size_t used = 0;
 

@@ -17,23 +17,23 @@ struct stage {
 	struct zone *zone; /* the one in it */
 	struct steer_table *steer;
 	struct conf *file;
-	struct ground ground;
+	struct geo_baseline ground;
 	struct geo_ranking *geo;
 	struct addr sites[2];
 	struct steer_region_conf regions[2];
 	struct steer_name_conf names[2];
 	struct steer_conf conf;
-	struct serving serving;
-	struct server_self self;
-	struct tcp_limits tcp;
+	struct answer_context serving;
+	struct server_identity self;
+	struct dns_tcp_limits tcp;
 	struct tsig_key key; /* "key.test", HMAC-SHA256, the secret "secret" */
 	struct tsig_keys keys;
-	struct transfer_peer peer; /* the resolver */
-	struct transfer_rule rule;
-	struct transfer_history history;
+	struct xfr_peer peer; /* the resolver */
+	struct xfr_rule rule;
+	struct xfr_history history;
 	_Atomic uint32_t n_told;
-	struct notify_bell bell;
-	struct transfer_rules transfers;
+	struct notify_wakeup bell;
+	struct xfr_rules transfers;
 	struct loop *loop;
 	struct addr resolver;
 };
@@ -78,6 +78,6 @@ struct reply {
 /* False: no well-formed answer. */
 bool reply_parse(struct span packet, struct reply *ret_reply);
 /* "owner TYPE data" of each record, a section a letter: "a:www.example.test 1 192.0.2.80;". */
-const char *reply_text(const struct reply *reply, char *text, size_t room);
+const char *respond_by_route(const struct reply *reply, char *text, size_t room);
 /* Asks over UDP. */
 void stage_ask(struct stage *stage, const struct ask *ask, struct reply *ret_reply);

@@ -118,7 +118,7 @@ static void each_question_has_the_answer_of_its_rfc(void **state)
 		assert_false(reply.has_opt);
 		assert_true(reply.flags & 0x0100);
 		assert_string_equal(reply.question, row->name);
-		assert_string_equal(reply_text(&reply, text, sizeof(text)), row->records);
+		assert_string_equal(respond_by_route(&reply, text, sizeof(text)), row->records);
 	}
 }
 
@@ -236,7 +236,7 @@ static void a_name_with_nothing_known_is_servfail_and_says_why(void **state)
 	snapshot_unref(steer_table_snapshot(steer));
 	assert_int_equal(reply.rcode, RCODE_SERVFAIL);
 	assert_false(reply.aa);
-	assert_string_equal(reply_text(&reply, text, sizeof(text)), "");
+	assert_string_equal(respond_by_route(&reply, text, sizeof(text)), "");
 	assert_int_equal(reply.options_len, 6);
 	assert_memory_equal(reply.options, "\0\x0f\0\x02\0\x0e", 6);
 }

@@ -79,7 +79,7 @@ static void a_cookie_comes_back_with_ours(void **state)
 	stage_ask(stage, &ask, &reply);
 	assert_int_equal(reply.options_len, 4 + COOKIE_BYTES);
 	assert_memory_equal(reply.options, "\0\x0a\0\x18\1\2\3\4\5\6\7\10\1", 13);
-	assert_true(cookie_is_ours(&stage->self.cookies, span_of(reply.options + 4, COOKIE_BYTES),
+	assert_true(cookie_is_valid(&stage->self.cookies, span_of(reply.options + 4, COOKIE_BYTES),
 				   &stage->resolver, loop_wall_s(stage->loop)));
 }
 

@@ -57,10 +57,10 @@ static void each_denial_has_its_proof_and_only_for_who_wants_it(void **state)
 		struct reply reply;
 		print_message("%s: %s %u\n", rows[i].clause, rows[i].name, rows[i].type);
 		stage_ask(stage, &ask, &reply);
-		assert_null(strstr(reply_text(&reply, text, sizeof(text)), " 47 "));
+		assert_null(strstr(respond_by_route(&reply, text, sizeof(text)), " 47 "));
 		ask.dnssec = true;
 		stage_ask(stage, &ask, &reply);
-		assert_string_equal(reply_text(&reply, text, sizeof(text)), rows[i].records);
+		assert_string_equal(respond_by_route(&reply, text, sizeof(text)), rows[i].records);
 	}
 }
 

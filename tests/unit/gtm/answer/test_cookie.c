@@ -62,7 +62,7 @@ static void the_vectors_of_the_rfc_come_out(void **state)
 		cookie_make(&secrets, cookie, &from, v->now_s, made);
 		hex_write(span_of(made, sizeof(made)), text);
 		assert_string_equal(text, v->made);
-		assert_int_equal(cookie_is_ours(&secrets, cookie, &from, v->now_s), v->ours);
+		assert_int_equal(cookie_is_valid(&secrets, cookie, &from, v->now_s), v->ours);
 	}
 }
 
@@ -77,13 +77,13 @@ static void a_cookie_proves_one_address_for_an_hour(void **state)
 	(void)state;
 	assert_non_null(secrets);
 	cookie_make(secrets, span_of(client, sizeof(client)), &from, 1000000, made);
-	assert_true(cookie_is_ours(secrets, cookie, &from, 1000000));
-	assert_true(cookie_is_ours(secrets, cookie, &from, 1000000 + 3600));
-	assert_false(cookie_is_ours(secrets, cookie, &from, 1000000 + 3601));
-	assert_false(cookie_is_ours(secrets, cookie, &from, 1000000 - 301));
-	assert_false(cookie_is_ours(secrets, cookie, &other, 1000000));
+	assert_true(cookie_is_valid(secrets, cookie, &from, 1000000));
+	assert_true(cookie_is_valid(secrets, cookie, &from, 1000000 + 3600));
+	assert_false(cookie_is_valid(secrets, cookie, &from, 1000000 + 3601));
+	assert_false(cookie_is_valid(secrets, cookie, &from, 1000000 - 301));
+	assert_false(cookie_is_valid(secrets, cookie, &other, 1000000));
 	made[0] ^= 1;
-	assert_false(cookie_is_ours(secrets, cookie, &from, 1000000));
+	assert_false(cookie_is_valid(secrets, cookie, &from, 1000000));
 }
 
 static void shared_secrets_take_over_and_our_own_still_prove(void **state)
@@ -100,7 +100,7 @@ static void shared_secrets_take_over_and_our_own_still_prove(void **state)
 	cookie_make(cookie_secrets_now(), span_of(client, sizeof(client)), &from, 1000000, now);
 	assert_memory_equal(now, theirs, sizeof(now));
 	assert_true(
-		cookie_is_ours(cookie_secrets_now(), span_of(ours, sizeof(ours)), &from, 1000001));
+		cookie_is_valid(cookie_secrets_now(), span_of(ours, sizeof(ours)), &from, 1000001));
 }
 
 static void wrong_secrets_are_refused(void **state)

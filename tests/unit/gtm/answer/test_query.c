@@ -23,7 +23,7 @@ static void a_name_keeps_its_case_and_has_a_lower_one(void **state)
 	assert_true(query.recursion_desired);
 	assert_int_equal(query.name_len, 10);
 	assert_memory_equal(query.name, "\3www\4test", 10);
-	assert_memory_equal(query.asked.at, "\3WWW\4Test", 10);
+	assert_memory_equal(query.raw_name.at, "\3WWW\4Test", 10);
 	assert_int_equal(query.udp_bytes, 512);
 	assert_false(query.has_edns);
 }

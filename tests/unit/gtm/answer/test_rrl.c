@@ -19,19 +19,19 @@ static struct addr ip(const char *text)
 	return addr;
 }
 
-static struct response_limit *limit_new(double rate_per_s, uint32_t slip)
+static struct rrl *limit_new(double rate_per_s, uint32_t slip)
 {
 	static struct prefix exempt;
-	const struct response_limit_conf conf = { true, rate_per_s, slip, 1000, &exempt, 1 };
-	struct response_limit *limit;
+	const struct rrl_conf conf = { true, rate_per_s, slip, 1000, &exempt, 1 };
+	struct rrl *limit;
 
 	assert_true(prefix_parse(SPAN_LIT("203.0.113.0/24"), &exempt));
-	assert_int_equal(response_limit_new(&conf, &limit), 0);
+	assert_int_equal(rrl_new(&conf, &limit), 0);
 	return limit;
 }
 
 /* Of n answers at the same moment; ret_cut: those that were cut. */
-static unsigned leave_of(struct response_limit *limit, const char *to, struct span alike,
+static unsigned leave_of(struct rrl *limit, const char *to, struct span alike,
 			 int64_t now_ms, unsigned n, unsigned *ret_cut)
 {
 	struct addr addr = ip(to);
@@ -39,17 +39,17 @@ static unsigned leave_of(struct response_limit *limit, const char *to, struct sp
 
 	*ret_cut = 0;
 	for (; n > 0; n--) {
-		enum response_fate fate =
-			response_limit_ask(limit, &addr, alike, mono_add_ms(MONO_ZERO, now_ms));
-		left += fate == RESPONSE_LEAVES;
-		*ret_cut += fate == RESPONSE_IS_CUT;
+		enum rrl_action fate =
+			rrl_check(limit, &addr, alike, mono_add_ms(MONO_ZERO, now_ms));
+		left += fate == RRL_SEND;
+		*ret_cut += fate == RRL_SLIP;
 	}
 	return left;
 }
 
 static void a_network_gets_a_seconds_worth_at_once_and_then_the_rate(void **state)
 {
-	struct response_limit *limit = limit_new(10, 4);
+	struct rrl *limit = limit_new(10, 4);
 	unsigned cut;
 
 	(void)state;
@@ -60,7 +60,7 @@ static void a_network_gets_a_seconds_worth_at_once_and_then_the_rate(void **stat
 	assert_int_equal(leave_of(limit, "192.0.3.1", SPAN_LIT("a"), 5000, 5, &cut), 5);
 	assert_int_equal(leave_of(limit, "192.0.2.1", SPAN_LIT("a"), 5500, 20, &cut), 5);
 	assert_int_equal(leave_of(limit, "203.0.113.9", SPAN_LIT("a"), 5000, 50, &cut), 50);
-	response_limit_free(limit);
+	rrl_free(limit);
 }
 
 enum { N_ASKED = 100 };
@@ -121,7 +121,7 @@ static void names_that_strangers_make_up_count_together(void **state)
 		assert_in_range(outcome.cut, N_ASKED / 5, N_ASKED / 2);
 		assert_in_range(outcome.dropped, N_ASKED / 5, N_ASKED / 2);
 	}
-	response_limit_free(stage->serving.limit);
+	rrl_free(stage->serving.limit);
 	stage_free(stage);
 }
 
@@ -141,7 +141,7 @@ static void who_has_proved_its_address_gets_all(void **state)
 	options[strlen(options) - 1] ^= 1;
 	assert_in_range(ask_often(stage, "www.example.test", false, options).answered, 0,
 			N_ASKED / 2);
-	response_limit_free(stage->serving.limit);
+	rrl_free(stage->serving.limit);
 	stage_free(stage);
 }
 

@@ -35,7 +35,7 @@ static struct message ask(const struct tsig_key *key, int64_t now_s, struct tsig
 
 	message.len = message.signature_at = stage_query(
 		&(struct ask){ .name = "www.example.test", .type = 1 }, message.bytes, 512);
-	message.len = tsig_ask(session, key, message.bytes, message.len, now_s);
+	message.len = tsig_sign_query(session, key, message.bytes, message.len, now_s);
 	assert_int_not_equal(message.len, 0);
 	return message;
 }
@@ -44,7 +44,7 @@ static uint16_t error_of(const struct stage *stage, const struct message *messag
 {
 	struct tsig_session session;
 
-	assert_true(tsig_open(&stage->keys, span_of(message->bytes, message->len),
+	assert_true(tsig_verify_query(&stage->keys, span_of(message->bytes, message->len),
 			      message->signature_at, now_s, &session));
 	return session.error;
 }
@@ -81,7 +81,7 @@ static void a_packet_cut_anywhere_is_no_signature(void **state)
 	struct message good = ask(&stage->key, NOW_S, &session);
 
 	for (size_t len = good.signature_at; len < good.len; len++)
-		assert_false(tsig_open(&stage->keys, span_of(good.bytes, len), good.signature_at,
+		assert_false(tsig_verify_query(&stage->keys, span_of(good.bytes, len), good.signature_at,
 				       NOW_S, &session));
 }
 
@@ -106,7 +106,7 @@ static void half_a_signature_is_enough_and_less_is_none(void **state)
 	shorten_mac(&half, stage->key.name.len, 16);
 	assert_int_equal(error_of(stage, &half, NOW_S), 0);
 	shorten_mac(&less, stage->key.name.len, 15);
-	assert_false(tsig_open(&stage->keys, span_of(less.bytes, less.len), less.signature_at,
+	assert_false(tsig_verify_query(&stage->keys, span_of(less.bytes, less.len), less.signature_at,
 			       NOW_S, &session));
 }
 

@@ -23,20 +23,20 @@ static int tear_down(void **state)
 }
 
 static int begin(const struct stage *stage, const char *zone, uint8_t *packet,
-		 struct transfer **ret_transfer)
+		 struct xfr_out **ret_transfer)
 {
-	static struct question question;
+	static struct dns_request question;
 	size_t len = stage_query(&(struct ask){ .name = zone, .type = DNS_TYPE_AXFR }, packet, 512);
 
 	answer_read(&stage->serving, span_of(packet, len), &question);
-	return transfer_new(&stage->serving, &question, &stage->resolver, ret_transfer);
+	return xfr_out_new(&stage->serving, &question, &stage->resolver, ret_transfer);
 }
 
 static void a_zone_comes_between_two_soas_and_steered_names_with_their_fallback(void **state)
 {
 	static uint8_t out[ANSWER_MAX], packet[512];
 	struct stage *stage = *state; /* RFC 5936 2.2 */
-	struct transfer *transfer;
+	struct xfr_out *transfer;
 	unsigned n_soa = 0, n_steered = 0;
 	static const char address[2][16] = { "203.0.113.1", "2001:db8::1" };
 	struct addr fallback[2];
@@ -51,14 +51,14 @@ static void a_zone_comes_between_two_soas_and_steered_names_with_their_fallback(
 		};
 	}
 	assert_int_equal(
-		zone_make_plain(stage->zone,
-				&(struct zone_plain_source){ .records = records, .n_records = 2 }),
+		zone_build_static(stage->zone,
+				&(struct zone_static_source){ .records = records, .n_records = 2 }),
 		0);
 	assert_int_equal(begin(stage, "example.test", packet, &transfer), 0);
-	int len = transfer_write(transfer, out);
+	int len = xfr_out_write(transfer, out);
 	assert_in_range(len, 500, ANSWER_MAX);
-	assert_int_equal(transfer_write(transfer, out + len), 0);
-	transfer_free(transfer);
+	assert_int_equal(xfr_out_write(transfer, out + len), 0);
+	xfr_out_free(transfer);
 
 	static struct reply reply;
 	assert_true(reply_parse(span_of(out, (size_t)len), &reply));
@@ -80,7 +80,7 @@ static void only_peers_may_and_only_what_is_theirs(void **state)
 {
 	static uint8_t packet[512];
 	struct stage *stage = *state;
-	struct transfer *transfer;
+	struct xfr_out *transfer;
 
 	assert_int_equal(begin(stage, "www.example.test", packet, &transfer), -EPERM);
 	assert_int_equal(begin(stage, "example.net", packet, &transfer), -EPERM);

@@ -14,8 +14,8 @@
 
 /* `other`: the name of a second zone with the same file; NULL: there is none. */
 static int read_plan_of_two(const char *zone, const char *other,
-			    const struct gtm_plan_served *served, struct buf *errors,
-			    struct gtm_plan **ret_plan)
+			    const struct gtm_config_served *served, struct buf *errors,
+			    struct gtm_config **ret_plan)
 {
 	char folder[] = "/tmp/test-plan-XXXXXX", conf[64], file[64];
 
@@ -40,14 +40,14 @@ static int read_plan_of_two(const char *zone, const char *other,
 		fclose(out);
 	}
 	buf_init(errors, 65536);
-	int r = gtm_plan_read(conf, served, errors, ret_plan);
+	int r = gtm_config_read(conf, served, errors, ret_plan);
 	unlink(file);
 	unlink(conf);
 	rmdir(folder);
 	return r;
 }
 
-static int read_plan(const char *zone, struct buf *errors, struct gtm_plan **ret_plan)
+static int read_plan(const char *zone, struct buf *errors, struct gtm_config **ret_plan)
 {
 	return read_plan_of_two(zone, NULL, NULL, errors, ret_plan);
 }
@@ -55,37 +55,37 @@ static int read_plan(const char *zone, struct buf *errors, struct gtm_plan **ret
 static void a_right_file_is_a_plan_and_a_world(void **state)
 {
 	(void)state;
-	struct gtm_plan *plan;
-	struct gtm_world *world;
+	struct gtm_config *plan;
+	struct gtm_worker_config *world;
 	struct buf errors;
 
 	assert_int_equal(
 		read_plan("@ 60 SOA ns h 1 1 1 1 1\n@ 60 NS ns.example.net.\n", &errors, &plan),
-		GTM_PLAN_MADE);
+		GTM_CONFIG_OK);
 	assert_int_equal(zone_set_n_zones(plan->zones), 1);
 	assert_int_equal(plan->steering.conf.n_names, 1);
 	assert_int_equal(plan->steering.conf.names[0].n_fallback, 1);
 	assert_int_equal(plan->steering.conf.names[0].ttl_s, 30);
-	struct pilot *pilot;
-	assert_int_equal(pilot_new(&plan->steering.conf, NULL, (struct moment){ 0 }, &pilot), 0);
-	assert_int_equal(pilot_step(pilot, NULL, (struct moment){ 0 }), PILOT_NEW_COURSE);
-	assert_int_equal(gtm_world_new(plan, pilot_course(pilot), NULL, &world), 0);
-	pilot_free(pilot);
-	gtm_plan_unref(plan);
-	gtm_world_unref(world);
+	struct planner *pilot;
+	assert_int_equal(planner_new(&plan->steering.conf, NULL, (struct steer_time){ 0 }, &pilot), 0);
+	assert_int_equal(planner_step(pilot, NULL, (struct steer_time){ 0 }), PLANNER_CHANGED);
+	assert_int_equal(gtm_worker_config_new(plan, planner_decision(pilot), NULL, &world), 0);
+	planner_free(pilot);
+	gtm_config_unref(plan);
+	gtm_worker_config_unref(world);
 	buf_fini(&errors);
 }
 
 static void a_wrong_or_missing_zone_is_told(void **state)
 {
 	(void)state;
-	struct gtm_plan *plan;
+	struct gtm_config *plan;
 	struct buf errors;
 
-	assert_int_equal(read_plan("@ 60 NS ns\nx A 1\n", &errors, &plan), GTM_PLAN_WRONG);
+	assert_int_equal(read_plan("@ 60 NS ns\nx A 1\n", &errors, &plan), GTM_CONFIG_INVALID);
 	assert_non_null(strstr(buf_text(&errors), "zone:2: "));
 	buf_fini(&errors);
-	assert_int_equal(read_plan(NULL, &errors, &plan), GTM_PLAN_WRONG);
+	assert_int_equal(read_plan(NULL, &errors, &plan), GTM_CONFIG_INVALID);
 	assert_non_null(strstr(buf_text(&errors), "cannot be read"));
 	buf_fini(&errors);
 }
@@ -93,12 +93,12 @@ static void a_wrong_or_missing_zone_is_told(void **state)
 static void a_zone_is_there_once_however_it_is_written(void **state)
 {
 	(void)state;
-	struct gtm_plan *plan;
+	struct gtm_config *plan;
 	struct buf errors;
 
 	assert_int_equal(read_plan_of_two("@ 60 SOA ns h 1 1 1 1 1\n@ 60 NS ns.example.net.\n",
 					  "Example.TEST.", NULL, &errors, &plan),
-			 GTM_PLAN_WRONG);
+			 GTM_CONFIG_INVALID);
 	assert_non_null(strstr(buf_text(&errors), "is defined twice"));
 	buf_fini(&errors);
 }
@@ -107,8 +107,8 @@ static void nobody_waits_for_a_plan_at_the_end(void **state)
 {
 	(void)state;
 	const _Atomic bool ending = true;
-	const struct gtm_plan_served served = { .ending = &ending };
-	struct gtm_plan *plan;
+	const struct gtm_config_served served = { .ending = &ending };
+	struct gtm_config *plan;
 	struct buf errors;
 
 	assert_int_equal(

@@ -22,7 +22,7 @@ static const char config[] = "node: {name: gtm-1, region: eu}\n"
 			     "  - {name: old, static_addresses: [10.1.0.1]}\n"
 			     "  - {name: other, static_addresses: [10.2.0.1]}\n";
 
-static void print(const struct ask *ask, void *text)
+static void print(const struct probe_request *ask, void *text)
 {
 	char ip[IP_TEXT_MAX];
 
@@ -43,16 +43,16 @@ static size_t n_asked(const struct view *view, const char *part)
 	struct conf *conf;
 	void *gtm;
 
-	buf_init(&note, NOTE_MAX_BYTES);
+	buf_init(&note, GOSSIP_RECORD_MAX_BYTES);
 	buf_init(&text, 1024);
 	arena_init(&arena, 65536);
 	assert_int_equal(conf_read_text(span_str(config), "gtm.yaml", &gtm_section, &conf, &gtm),
 			 0);
 	gtm_conf_check(conf, gtm);
 	assert_int_equal(conf_n_errors(conf), 0);
-	assert_int_equal(probe_asks_pack(gtm, view, &note, &n_left_out), 0);
+	assert_int_equal(probe_requests_pack_regions(gtm, view, &note, &n_left_out), 0);
 	conf_free(conf);
-	asks_read(buf_span(&note), &arena, print, &text);
+	probe_requests_read(buf_span(&note), &arena, print, &text);
 	for (const char *at = buf_text(&text); (at = strstr(at, part)); at++)
 		n++;
 	return n;

@@ -42,7 +42,7 @@ static int write_files(void **state)
 	assert_non_null(mkdtemp(directory));
 	for (size_t i = 0; i < ARRAY_LEN(files); i++) {
 		assert_int_equal(small_file_path(directory, files[i][0], path), 0);
-		assert_int_equal(small_file_write_soon(path, span_str(files[i][1]), 0600), 0);
+		assert_int_equal(small_file_write_nosync(path, span_str(files[i][1]), 0600), 0);
 	}
 	return 0;
 }
@@ -76,7 +76,7 @@ static size_t count_lines(const char *text)
 static void check_row(const struct row *row)
 {
 	char text[2048], path[SMALL_FILE_PATH_MAX];
-	struct gtm_plan *plan = NULL;
+	struct gtm_config *plan = NULL;
 	struct buf messages;
 	struct conf *conf;
 	void *root;
@@ -95,7 +95,7 @@ static void check_row(const struct row *row)
 	assert_int_equal(small_file_path(directory, "gtm.yaml", path), 0);
 	assert_int_equal(conf_read_text(span_str(text), path, &gtm_section, &conf, &root), 0);
 	buf_init(&messages, 65536);
-	int r = gtm_plan_make(conf, NULL, &messages, &plan);
+	int r = gtm_config_compile(conf, NULL, &messages, &plan);
 	const char *said = buf_text(&messages);
 	bool has_count = strstr(said, "gtm.yaml: ") != NULL; /* not after errors in a zone */
 	size_t n_lines = (row->expected != NULL) + has_count;
@@ -103,7 +103,7 @@ static void check_row(const struct row *row)
 	if (r != row->is_error || count_lines(said) != n_lines ||
 	    !strstr(said, or_empty(row->expected)))
 		fail_msg("expected \"%s\" for\n%s\nfound\n%s", or_empty(row->expected), text, said);
-	gtm_plan_unref(plan);
+	gtm_config_unref(plan);
 	buf_fini(&messages);
 }
 
@@ -196,7 +196,7 @@ static void presigned_zones_need_valid_signatures(void **state)
 	(void)state;
 	assert_int_equal(small_file_path(directory, "more", path), 0);
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-		assert_int_equal(small_file_write_soon(path, span_str(rows[i][0]), 0600), 0);
+		assert_int_equal(small_file_write_nosync(path, span_str(rows[i][0]), 0600), 0);
 		check_row(
 			&(struct row){ rows[i][1], .more_zones = "{name: y.test, file: signed}" });
 	}

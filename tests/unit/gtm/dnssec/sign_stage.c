@@ -29,13 +29,13 @@ void key_folder_put(struct key_folder *folder, const char *name, const char *tex
 	char path[SMALL_FILE_PATH_MAX];
 
 	MUST(small_file_path(folder->path, name, path) == 0);
-	MUST(small_file_write_soon(path, span_str(text), 0600) == 0);
+	MUST(small_file_write_nosync(path, span_str(text), 0600) == 0);
 }
 
 int key_folder_read(struct key_folder *folder)
 {
 	dnskeys_free(&folder->keys);
-	buf_empty(&folder->errors);
+	buf_reset(&folder->errors);
 	int r = dnskeys_read(folder->path, SPAN_LIT("\7example\3com\0"), &folder->errors,
 			     &folder->keys);
 	if (r == 0)
@@ -84,7 +84,7 @@ int key_folder_try(struct key_folder *folder, const char *text, const struct zon
 					    .n_steer = 1,
 					    .sign = zone_sign,
 					    .signer = signer };
-	buf_empty(&folder->errors);
+	buf_reset(&folder->errors);
 	return zone_load(&source, &folder->errors, ret_zone);
 }
 

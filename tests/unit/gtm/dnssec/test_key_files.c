@@ -36,7 +36,7 @@ static void make(struct key_folder *folder, uint8_t algorithm, uint16_t flags)
 	if (!keys->keys)
 		keys->keys = calloc(DNSKEYS_MAX, sizeof(*keys->keys));
 	assert_non_null(keys->keys);
-	assert_int_equal(dnskey_make(algorithm, flags, ZONE, &keys->keys[keys->n]), 0);
+	assert_int_equal(dnskey_generate(algorithm, flags, ZONE, &keys->keys[keys->n]), 0);
 	keys->keys[keys->n++].times = (struct key_times){ .publish_s = 5, .activate_s = 7 };
 }
 
@@ -154,7 +154,7 @@ static void what_root_has_made_is_left_to_whom_the_folder_belongs(void **state)
 	make(folder, DNSKEY_ED25519, 257);
 	assert_int_equal(key_files_save(folder->path, ZONE, &folder->keys), 0);
 	assert_int_equal(chown(folder->path, SOMEBODY, SOMEBODY), 0);
-	key_files_leave(folder->path, ZONE, &folder->keys);
+	key_files_chown(folder->path, ZONE, &folder->keys);
 	char name[64];
 	snprintf(name, sizeof(name), "Kexample.com.+015+%05u.private", folder->keys.keys[0].tag);
 	assert_owner(folder, name, SOMEBODY);

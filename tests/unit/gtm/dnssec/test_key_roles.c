@@ -150,7 +150,7 @@ static void a_key_that_comes_late_is_as_new(void **state)
 				{ .rdata = "c", .rdata_len = 1, .published_s = NOW_S } };
 	struct dnskeys keys = { now, 3 };
 
-	key_roles_follow(&keys, &(struct dnskeys){ before, 1 }, NOW_S - 50);
+	key_roles_inherit(&keys, &(struct dnskeys){ before, 1 }, NOW_S - 50);
 	assert_int_equal(now[0].published_s, 5);
 	assert_int_equal(now[1].published_s, NOW_S - 50);
 	assert_int_equal(now[2].published_s, NOW_S);

@@ -129,7 +129,7 @@ static void serve(struct world *world, int64_t now_s)
 {
 	struct version dnskeys = { 0 }, data = { 0 };
 
-	assert_true(key_roles_assign(&world->keys, now_s, world->policy.key_spread_s));
+	assert_true(key_roles_assign(&world->keys, now_s, world->policy.key_delay_s));
 	for (size_t i = 0; i < world->keys.n; i++) {
 		const struct dnskey *key = &world->keys.keys[i];
 		if (key->is_published)
@@ -193,9 +193,9 @@ static const struct key_policy policy = {
 	.algorithm = DNSKEY_ED25519,
 	.ksk_lifetime_s = 365 * DAY_S,
 	.zsk_lifetime_s = 30 * DAY_S,
-	.key_spread_s = 2 * HOUR_S,
-	.zone_spread_s = DAY_S + HOUR_S,
-	.ds_spread_s = 2 * DAY_S,
+	.key_delay_s = 2 * HOUR_S,
+	.zone_delay_s = DAY_S + HOUR_S,
+	.ds_delay_s = 2 * DAY_S,
 };
 
 static void live(struct world *world, int64_t from_s, int64_t until_s)
@@ -317,9 +317,9 @@ static void servers_that_disagree_make_no_heap_of_keys(void **state)
 static void without_a_wait_a_chain_breaks(void **state)
 {
 	(void)state;
-	static const size_t waits[] = { offsetof(struct key_policy, key_spread_s),
-					offsetof(struct key_policy, zone_spread_s),
-					offsetof(struct key_policy, ds_spread_s) };
+	static const size_t waits[] = { offsetof(struct key_policy, key_delay_s),
+					offsetof(struct key_policy, zone_delay_s),
+					offsetof(struct key_policy, ds_delay_s) };
 
 	for (size_t i = 0; i < ARRAY_LEN(waits); i++) {
 		struct key_policy hasty = policy;

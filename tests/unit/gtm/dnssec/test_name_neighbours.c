@@ -33,11 +33,11 @@ static void names_beside_a_name_leave_no_room_for_others(void **state)
 	uint8_t made[ZONE_MAX_NAME];
 
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-		size_t len = near_next(rows[i].name, APEX, made);
+		size_t len = neighbour_next(rows[i].name, APEX, made);
 		assert_true(span_eq(span_of(made, len), rows[i].next));
-		len = near_behind(rows[i].name, APEX, made);
+		len = neighbour_after(rows[i].name, APEX, made);
 		assert_true(span_eq(span_of(made, len), rows[i].behind));
-		len = near_before(rows[i].name, APEX, made);
+		len = neighbour_before(rows[i].name, APEX, made);
 		assert_true(span_eq(span_of(made, len), rows[i].before));
 	}
 }
@@ -63,19 +63,19 @@ static void names_that_are_full_have_others_behind_them(void **state)
 	size_t most = ZONE_MAX_NAME - APEX;
 	struct span labels = longest('z', most, name);
 
-	assert_int_equal(near_next(labels, APEX, made), most);
+	assert_int_equal(neighbour_next(labels, APEX, made), most);
 	assert_int_equal(made[63], '{');
 	labels = longest('@', most, name);
-	assert_int_equal(near_behind(labels, APEX, made), most);
+	assert_int_equal(neighbour_after(labels, APEX, made), most);
 	assert_int_equal(made[63], '[');
 	labels = longest(255, most, name); /* labels that can be no greater fall away */
 	size_t last = most % 64;
-	assert_int_equal(near_next(labels, APEX, made), last + 1);
+	assert_int_equal(neighbour_next(labels, APEX, made), last + 1);
 	assert_int_equal(made[0], last);
 	assert_int_equal(made[last], 0);
 	labels = longest('a', most - 1, name);
-	assert_int_equal(near_next(labels, APEX, made), most - 1);
-	assert_int_equal(near_before(labels, APEX, made), most - 1);
+	assert_int_equal(neighbour_next(labels, APEX, made), most - 1);
+	assert_int_equal(neighbour_before(labels, APEX, made), most - 1);
 	assert_int_equal(made[63], '`');
 }
 
@@ -124,9 +124,9 @@ static void names_of_any_bytes_keep_their_order(void **state)
 	rng_seed(&rng, 7);
 	for (unsigned i = 0; i < 20000; i++) {
 		struct span labels = span_of(name, random_labels(&rng, name));
-		struct span follows = span_of(next, near_next(labels, APEX, next));
-		struct span past = span_of(behind, near_behind(labels, APEX, behind));
-		struct span precedes = span_of(before, near_before(labels, APEX, before));
+		struct span follows = span_of(next, neighbour_next(labels, APEX, next));
+		struct span past = span_of(behind, neighbour_after(labels, APEX, behind));
+		struct span precedes = span_of(before, neighbour_before(labels, APEX, before));
 		if (follows.len) {
 			assert_name(follows);
 			assert_true(compare(labels, follows) < 0);
@@ -139,7 +139,7 @@ static void names_of_any_bytes_keep_their_order(void **state)
 			assert_name(precedes);
 			assert_true(compare(precedes, labels) < 0);
 		}
-		struct span below = span_of(next, near_below_stem(labels, APEX, next));
+		struct span below = span_of(next, neighbour_below_stem(labels, APEX, next));
 		if (below.len) {
 			assert_name(below);
 			assert_true(compare(precedes, below) < 0 && compare(below, labels) < 0);

@@ -20,8 +20,8 @@ struct scene {
 	struct key_folder *folder;
 	struct zone_signer signer;
 	struct zone *zone;
-	struct online *online;
-	struct online_ask ask;
+	struct online_denial *online;
+	struct online_query ask;
 };
 
 static const struct zone_signer *signer;
@@ -47,7 +47,7 @@ static int set_up(void **state)
 	scene->zone = key_folder_sign(scene->folder, zone_text, &scene->signer);
 	const struct online_conf conf = { signer_of, RATE_PER_S };
 	assert_int_equal(online_new(&conf, &scene->online), 0);
-	scene->ask = (struct online_ask){
+	scene->ask = (struct online_query){
 		.zone = scene->zone, .labels = SPAN_LIT("\1d"), .now = { 1 }, .wall_s = NOW_S
 	};
 	*state = scene;
@@ -68,11 +68,11 @@ static int tear_down(void **state)
 /* The data of its NSEC. */
 static struct span data_of(const struct zone_node *node)
 {
-	const struct rr_image *nsec = zone_node_set(node, DNS_TYPE_NSEC);
+	const struct rrset_wire *nsec = zone_node_rrset(node, DNS_TYPE_NSEC);
 
 	assert_non_null(zone_node_signatures(node, nsec));
-	assert_int_equal(image_ttl_s(nsec), 30);
-	return span_of(nsec->bytes + IMAGE_RECORD_HEAD, (size_t)nsec->len - IMAGE_RECORD_HEAD);
+	assert_int_equal(rrset_ttl_s(nsec), 30);
+	return span_of(nsec->bytes + WIRE_RECORD_HEAD, (size_t)nsec->len - WIRE_RECORD_HEAD);
 }
 
 static void assert_denial(const struct zone_node *node, struct span owner, struct span data)
@@ -138,9 +138,9 @@ static void so_many_are_signed_in_a_second_and_more_are_not(void **state)
 		n++;
 	assert_in_range(n, RATE_PER_S / 10, RATE_PER_S / 10 + 2);
 	assert_non_null(ask_for_number(scene, 0, &is_new)); /* it is there already */
-	scene->ask.way = ONLINE_OTHERS;
+	scene->ask.transport = ONLINE_OTHERS;
 	assert_non_null(ask_for_number(scene, n, &is_new));
-	scene->ask.way = ONLINE_UDP;
+	scene->ask.transport = ONLINE_UDP;
 	assert_null(ask_for_number(scene, n + 1, &is_new));
 	scene->ask.now = mono_add_ms(scene->ask.now, 1000);
 	assert_non_null(ask_for_number(scene, n + 1, &is_new));
@@ -149,16 +149,16 @@ static void so_many_are_signed_in_a_second_and_more_are_not(void **state)
 static void none_goes_while_an_answer_may_need_it(void **state)
 {
 	struct scene *scene = *state;
-	const struct zone_node *kept[ONLINE_KEPT];
+	const struct zone_node *kept[ONLINE_WINDOW];
 	bool is_new;
 
 	for (unsigned i = 0; i < 5000; i++) { /* far more than there are places */
 		scene->ask.now = mono_add_ms(scene->ask.now, 1000);
 		const struct zone_node *node = ask_for_number(scene, i, &is_new);
 		assert_non_null(node);
-		for (unsigned k = 1; k < MIN(i, (unsigned)ONLINE_KEPT); k++)
-			assert_ptr_not_equal(kept[(i - k) % ONLINE_KEPT], node);
-		kept[i % ONLINE_KEPT] = node;
+		for (unsigned k = 1; k < MIN(i, (unsigned)ONLINE_WINDOW); k++)
+			assert_ptr_not_equal(kept[(i - k) % ONLINE_WINDOW], node);
+		kept[i % ONLINE_WINDOW] = node;
 	}
 }
 

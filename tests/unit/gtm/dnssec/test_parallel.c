@@ -10,7 +10,7 @@
 
 enum { MANY = 5000 };
 
-static int count(void *arg, size_t i, struct crew_scratch *scratch)
+static int count(void *arg, size_t i, struct parallel_scratch *scratch)
 {
 	_Atomic int *counts = arg;
 
@@ -24,14 +24,14 @@ static void each_is_done_once(void **state)
 	(void)state;
 	static _Atomic int counts[MANY];
 
-	assert_int_equal(crew_run(0, count, counts, NULL), 0);
-	assert_int_equal(crew_run(MANY, count, counts, NULL), 0);
-	assert_int_equal(crew_run(3, count, counts, NULL), 0); /* by this thread alone */
+	assert_int_equal(parallel_for(0, count, counts, NULL), 0);
+	assert_int_equal(parallel_for(MANY, count, counts, NULL), 0);
+	assert_int_equal(parallel_for(3, count, counts, NULL), 0); /* by this thread alone */
 	for (size_t i = 0; i < MANY; i++)
 		assert_int_equal(counts[i], i < 3 ? 2 : 1);
 }
 
-static int break_at_700(void *arg, size_t i, struct crew_scratch *scratch)
+static int break_at_700(void *arg, size_t i, struct parallel_scratch *scratch)
 {
 	(void)arg;
 	(void)scratch;
@@ -41,10 +41,10 @@ static int break_at_700(void *arg, size_t i, struct crew_scratch *scratch)
 static void an_error_comes_back(void **state)
 {
 	(void)state;
-	assert_int_equal(crew_run(MANY, break_at_700, NULL, NULL), -EIO);
+	assert_int_equal(parallel_for(MANY, break_at_700, NULL, NULL), -EIO);
 }
 
-static int stop_at_700(void *arg, size_t i, struct crew_scratch *scratch)
+static int stop_at_700(void *arg, size_t i, struct parallel_scratch *scratch)
 {
 	(void)scratch;
 	if (i == 700)
@@ -57,7 +57,7 @@ static void who_is_not_waited_for_any_more_gives_up(void **state)
 	(void)state;
 	_Atomic bool stop = false;
 
-	assert_int_equal(crew_run(MANY, stop_at_700, &stop, &stop), -ECANCELED);
+	assert_int_equal(parallel_for(MANY, stop_at_700, &stop, &stop), -ECANCELED);
 }
 
 int main(void)

@@ -26,15 +26,15 @@ static void assert_same(const struct zone *a, const struct zone *b)
 
 	assert_int_equal(zone_n_nodes(a), zone_n_nodes(b));
 	for (; x; x = zone_next(a, x), y = zone_next(b, y)) {
-		const struct rr_image *one = zone_node_images(x), *other = zone_node_images(y);
-		assert_int_equal(x->n_sets, y->n_sets);
+		const struct rrset_wire *one = zone_first_rrset(x), *other = zone_first_rrset(y);
+		assert_int_equal(x->n_rrsets, y->n_rrsets);
 		assert_int_equal(x->steer, y->steer);
-		for (unsigned i = 0; i < x->n_sets; i++) {
+		for (unsigned i = 0; i < x->n_rrsets; i++) {
 			print_message("%.*s %u\n", x->name_len, x->name, one->type);
 			assert_int_equal(one->len, other->len);
 			assert_memory_equal(one->bytes, other->bytes, one->len);
-			one = image_next(one);
-			other = image_next(other);
+			one = rrset_next(one);
+			other = rrset_next(other);
 		}
 	}
 }
@@ -59,7 +59,7 @@ static void other_keys_sign_the_same_zone(void **state)
 					      .validity_s = 80000 };
 		struct zone *old = key_folder_sign(folder, zone_text, &signer);
 		assert_int_equal(
-			dnskey_make(DNSKEY_ED25519, 256, SPAN_LIT("\7example\3com\0"), &both[1]),
+			dnskey_generate(DNSKEY_ED25519, 256, SPAN_LIT("\7example\3com\0"), &both[1]),
 			0);
 		both[0].signs_data = both[0].is_for_parent = false;
 		both[1].signs_data = both[1].is_published = true;

@@ -29,17 +29,17 @@ static void assert_same(const struct zone *a, const struct zone *b)
 
 	assert_int_equal(zone_n_nodes(a), zone_n_nodes(b));
 	for (; x; x = zone_next(a, x), y = zone_next(b, y)) {
-		const struct rr_image *one = zone_node_images(x), *other = zone_node_images(y);
-		for (unsigned i = 0; i < x->n_sets; i++) {
+		const struct rrset_wire *one = zone_first_rrset(x), *other = zone_first_rrset(y);
+		for (unsigned i = 0; i < x->n_rrsets; i++) {
 			print_message("%.*s %u\n", x->name_len, x->name, one->type);
 			assert_int_equal(one->len, other->len);
 			assert_memory_equal(one->bytes, other->bytes, one->len);
-			one = image_next(one);
-			other = image_next(other);
+			one = rrset_next(one);
+			other = rrset_next(other);
 		}
 	}
-	const struct rr_image *one = image_next(zone_node_images(zone_denial(a)));
-	assert_memory_equal(one->bytes, image_next(zone_node_images(zone_denial(b)))->bytes,
+	const struct rrset_wire *one = rrset_next(zone_first_rrset(zone_negative_soa(a)));
+	assert_memory_equal(one->bytes, rrset_next(zone_first_rrset(zone_negative_soa(b)))->bytes,
 			    one->len);
 }
 
@@ -99,13 +99,13 @@ static void a_zone_that_others_have_is_another_version_each_time(void **state)
 	struct zone_signer signer = signer_of(folder, DNS_TYPE_NSEC);
 	struct zone *old = key_folder_sign(folder, zone_text, &signer), *first, *second;
 
-	signer.numbers = true;
+	signer.bumps_serial = true;
 	signer.first_serial = UINT32_MAX - 5; /* RFC 1982: then comes 0 */
 	assert_int_equal(zone_resign(old, &signer, 0, &first), 0);
 	signer.now_s += 7;
 	assert_int_equal(zone_resign(first, &signer, 0, &second), 0);
 	assert_int_equal((uint32_t)(zone_serial(second) - zone_serial(first)), 7);
-	const struct rr_image *soa = zone_node_set(zone_first(second), DNS_TYPE_SOA);
+	const struct rrset_wire *soa = zone_node_rrset(zone_first(second), DNS_TYPE_SOA);
 	assert_int_equal(wire_get_u32(soa->bytes + soa->len - 20), zone_serial(second));
 	assert_true(zone_signed_until(second, NOW_S) >= zone_signed_until(old, NOW_S));
 	zone_free(old);
@@ -114,12 +114,12 @@ static void a_zone_that_others_have_is_another_version_each_time(void **state)
 	key_folder_free(folder);
 }
 
-static const struct rr_image *signatures_of(const struct zone *zone, struct span name,
+static const struct rrset_wire *signatures_of(const struct zone *zone, struct span name,
 					    uint16_t type)
 {
 	const struct zone_node *node = zone_exact(zone, name);
 
-	return zone_node_signatures(node, zone_node_set(node, type));
+	return zone_node_signatures(node, zone_node_rrset(node, type));
 }
 
 static void a_reload_signs_what_has_changed(void **state)
@@ -140,7 +140,7 @@ static void a_reload_signs_what_has_changed(void **state)
 		struct zone *same = key_folder_sign(folder, zone_text, &signer);
 		struct zone *changed = key_folder_sign(folder, text, &signer);
 		assert_same(old, same);
-		const struct rr_image *before = signatures_of(old, ns1, 1);
+		const struct rrset_wire *before = signatures_of(old, ns1, 1);
 		assert_memory_not_equal(before->bytes, signatures_of(changed, ns1, 1)->bytes,
 					before->len);
 		before = signatures_of(old, mail, 1);

@@ -17,7 +17,7 @@ static void a_signature_is_that_of_the_rfc(void **state)
 	(void)state; /* RFC 8080 6.1 */
 	static const struct span mx = { (const uint8_t *)"\0\x0a\4mail\7example\3com", 20 };
 	struct key_folder *folder = key_folder_ready();
-	const struct rrsig_by by = { folder->keys.keys, ZONE, 1438207200, 1440021600 };
+	const struct rrsig_params by = { folder->keys.keys, ZONE, 1438207200, 1440021600 };
 	const struct rrset set = { ZONE, 15, 3600, &mx, 1 };
 	uint8_t rdata[RRSIG_MAX];
 	char text[CRYPTO_BASE64_BYTES(DNSKEY_SIGNATURE)];
@@ -25,7 +25,7 @@ static void a_signature_is_that_of_the_rfc(void **state)
 	size_t len;
 
 	buf_init(&scratch, 65536);
-	assert_int_equal(rrsig_make(&by, &set, &scratch, rdata, &len), 0);
+	assert_int_equal(rrsig_sign(&by, &set, &scratch, rdata, &len), 0);
 	assert_int_equal(len, RRSIG_HEAD + ZONE.len + DNSKEY_SIGNATURE);
 	crypto_base64(span_of(rdata + len - DNSKEY_SIGNATURE, DNSKEY_SIGNATURE), text);
 	assert_string_equal(text, "oL9krJun7xfBOIWcGHi7mag5/hdZrKWw15jPGrHpjQeRAvTdszaPD+QLs3fx8A4M"
@@ -38,7 +38,7 @@ static void a_wildcard_and_the_root_are_no_labels(void **state)
 {
 	(void)state; /* RFC 4034 3.1.3 */
 	const struct dnskey key = { .algorithm = 13, .tag = 7 };
-	const struct rrsig_by by = { &key, ZONE, 1, 2 };
+	const struct rrsig_params by = { &key, ZONE, 1, 2 };
 	struct rrset set = { SPAN_LIT("\1*\1a\7example\3com\0"), 1, 60, NULL, 0 };
 	uint8_t head[RRSIG_MAX];
 
@@ -54,9 +54,9 @@ static void keys_sign_what_they_are_for(void **state)
 	(void)state; /* RFC 7344 4.1: CDS and CDNSKEY like DNSKEY */
 	const struct dnskey ksk = { .signs_keys = true }, zsk = { .signs_data = true };
 
-	assert_true(rrsig_is_due(&ksk, DNS_TYPE_DNSKEY) && rrsig_is_due(&ksk, 59));
-	assert_false(rrsig_is_due(&ksk, DNS_TYPE_A) || rrsig_is_due(&zsk, DNS_TYPE_DNSKEY));
-	assert_true(rrsig_is_due(&zsk, DNS_TYPE_A));
+	assert_true(rrsig_key_signs(&ksk, DNS_TYPE_DNSKEY) && rrsig_key_signs(&ksk, 59));
+	assert_false(rrsig_key_signs(&ksk, DNS_TYPE_A) || rrsig_key_signs(&zsk, DNS_TYPE_DNSKEY));
+	assert_true(rrsig_key_signs(&zsk, DNS_TYPE_A));
 }
 
 int main(void)

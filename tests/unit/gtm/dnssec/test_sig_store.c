@@ -42,7 +42,7 @@ static void write_ledger(struct scene *scene, struct buf *bytes)
 	struct zone *zone = key_folder_sign(scene->folder, zone_text, &scene->signer);
 
 	buf_init(bytes, SIZE_MAX);
-	assert_int_equal(ledger_write(zone, &scene->folder->keys, bytes), 0);
+	assert_int_equal(sig_store_write(zone, &scene->folder->keys, bytes), 0);
 	zone_free(zone);
 }
 
@@ -57,7 +57,7 @@ static void what_is_the_same_is_not_signed_again(void **state)
 	write_ledger(&scene, &bytes);
 	size_t n_all = scene.n_made;
 	assert_true(n_all > 10);
-	assert_int_equal(ledger_open(&bytes, &scene.signer.ledger), 0);
+	assert_int_equal(sig_store_open(&bytes, &scene.signer.store), 0);
 	scene.signer.now_s += 100;
 	assert_int_equal(sign(&scene, zone_text), 0);
 
@@ -70,7 +70,7 @@ static void what_is_the_same_is_not_signed_again(void **state)
 	assert_int_equal(sign(&scene, zone_text), n_all);
 	scene.signer.now_s = NOW_S - 86400; /* the clock was wrong, or is: they do not hold yet */
 	assert_int_equal(sign(&scene, zone_text), n_all);
-	ledger_free(scene.signer.ledger);
+	sig_store_free(scene.signer.store);
 	key_folder_free(scene.folder);
 }
 
@@ -82,18 +82,18 @@ static void another_key_finds_nothing(void **state)
 
 	scene_set(&scene);
 	write_ledger(&scene, &bytes);
-	assert_int_equal(ledger_open(&bytes, &scene.signer.ledger), 0);
+	assert_int_equal(sig_store_open(&bytes, &scene.signer.store), 0);
 	size_t n_all = scene.n_made;
 	scene.folder->keys.keys[0].rdata[0] ^= 0x80; /* other flags: its tag stays */
 	assert_int_equal(sign(&scene, zone_text), n_all);
-	ledger_free(scene.signer.ledger);
+	sig_store_free(scene.signer.store);
 	key_folder_free(scene.folder);
 }
 
 static void what_was_spoiled_is_not_opened(void **state)
 {
 	(void)state;
-	struct ledger *ledger;
+	struct sig_store *ledger;
 	struct scene scene;
 	struct buf bytes;
 
@@ -102,14 +102,14 @@ static void what_was_spoiled_is_not_opened(void **state)
 	size_t len = bytes.len;
 	for (size_t i = 0; i < len; i++) {
 		bytes.at[i] ^= 1;
-		assert_int_equal(ledger_open(&bytes, &ledger), -EBADMSG);
+		assert_int_equal(sig_store_open(&bytes, &ledger), -EBADMSG);
 		bytes.at[i] ^= 1;
 		bytes.len = i;
-		assert_int_equal(ledger_open(&bytes, &ledger), -EBADMSG);
+		assert_int_equal(sig_store_open(&bytes, &ledger), -EBADMSG);
 		bytes.len = len;
 	}
-	assert_int_equal(ledger_open(&bytes, &ledger), 0);
-	ledger_free(ledger);
+	assert_int_equal(sig_store_open(&bytes, &ledger), 0);
+	sig_store_free(ledger);
 	key_folder_free(scene.folder);
 }
 

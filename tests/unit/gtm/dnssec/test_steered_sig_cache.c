@@ -11,7 +11,7 @@
 #include "gtm/zone/wire.h"
 #include "tests/unit/gtm/dnssec/sign_stage.h"
 
-enum { NOW_S = 1000000000, VALIDITY_S = 80000, ENDS_AT = IMAGE_RECORD_HEAD + 8 };
+enum { NOW_S = 1000000000, VALIDITY_S = 80000, ENDS_AT = WIRE_RECORD_HEAD + 8 };
 
 static const char zone_text[] = "$TTL 60\n@ SOA ns h 1 1 1 1 30\n@ NS ns\nns A 192.0.2.1\n";
 
@@ -19,17 +19,17 @@ struct scene {
 	struct key_folder *folder;
 	struct zone_signer signer;
 	struct zone *zone;
-	struct sign_book *book;
-	struct sign_whom whom;
-	struct rr_image *a, *b;
+	struct sig_cache *book;
+	struct sig_owner whom;
+	struct rrset_wire *a, *b;
 };
 
-static struct rr_image *address(const char *text)
+static struct rrset_wire *address(const char *text)
 {
 	struct addr addr;
 
 	assert_true(addr_parse_ip(span_str(text), &addr));
-	return image_address(&addr, 30);
+	return rrset_address(&addr, 30);
 }
 
 static struct scene *scene_new(uint16_t denial_type)
@@ -42,10 +42,10 @@ static struct scene *scene_new(uint16_t denial_type)
 					  .now_s = NOW_S,
 					  .validity_s = VALIDITY_S };
 	s->zone = key_folder_sign(s->folder, zone_text, &s->signer);
-	s->whom = (struct sign_whom){ &s->signer, s->zone, SPAN_LIT("\3www\7example\3com\0") };
+	s->whom = (struct sig_owner){ &s->signer, s->zone, SPAN_LIT("\3www\7example\3com\0") };
 	s->a = address("192.0.2.7");
 	s->b = address("192.0.2.8");
-	assert_int_equal(sign_book_new(NOW_S + 500, &s->book), 0);
+	assert_int_equal(sig_cache_new(NOW_S + 500, &s->book), 0);
 	return s;
 }
 
@@ -53,7 +53,7 @@ static void scene_free(struct scene *s)
 {
 	free(s->a);
 	free(s->b);
-	snapshot_unref(sign_book_snapshot(s->book));
+	snapshot_unref(sig_cache_snapshot(s->book));
 	zone_free(s->zone);
 	key_folder_free(s->folder);
 	free(s);
@@ -63,18 +63,18 @@ static void a_set_is_signed_once_whatever_its_order(void **state)
 {
 	(void)state;
 	struct scene *s = scene_new(DNS_TYPE_NSEC);
-	const struct rr_image *set[] = { s->a, s->b }, *turned[] = { s->b, s->a };
-	const struct rr_image *first, *second, *alone;
+	const struct rrset_wire *set[] = { s->a, s->b }, *turned[] = { s->b, s->a };
+	const struct rrset_wire *first, *second, *alone;
 
-	assert_int_equal(sign_book_set(s->book, &s->whom, set, 2, &first), 0);
-	assert_int_equal(sign_book_set(s->book, &s->whom, turned, 2, &second), 0);
-	assert_int_equal(sign_book_set(s->book, &s->whom, set, 1, &alone), 0);
+	assert_int_equal(sig_cache_rrset(s->book, &s->whom, set, 2, &first), 0);
+	assert_int_equal(sig_cache_rrset(s->book, &s->whom, turned, 2, &second), 0);
+	assert_int_equal(sig_cache_rrset(s->book, &s->whom, set, 1, &alone), 0);
 	assert_ptr_equal(first, second);
 	assert_ptr_not_equal(first, alone);
 	assert_int_equal(first->type, DNS_TYPE_RRSIG);
 	assert_int_equal(first->n_records, 1);
-	assert_int_equal(image_ttl_s(first), 30);
-	assert_memory_equal(first->bytes + IMAGE_RECORD_HEAD, "\0\1\x0f\3\0\0\0\x1e", 8);
+	assert_int_equal(rrset_ttl_s(first), 30);
+	assert_memory_equal(first->bytes + WIRE_RECORD_HEAD, "\0\1\x0f\3\0\0\0\x1e", 8);
 	assert_in_range(wire_get_u32(first->bytes + ENDS_AT), NOW_S + 500 + VALIDITY_S / 8 * 7 - 1,
 			NOW_S + 500 + VALIDITY_S);
 	scene_free(s);
@@ -84,15 +84,15 @@ static void other_keys_sign_anew(void **state)
 {
 	(void)state;
 	struct scene *s = scene_new(DNS_TYPE_NSEC);
-	const struct rr_image *set[] = { s->a, s->b }, *first, *second;
-	const struct sign_lack lack = { .aaaa = true };
+	const struct rrset_wire *set[] = { s->a, s->b }, *first, *second;
+	const struct missing_types lack = { .aaaa = true };
 	const struct zone_node *denier, *other;
 
-	assert_int_equal(sign_book_set(s->book, &s->whom, set, 2, &first), 0);
-	assert_int_equal(sign_book_deny(s->book, &s->whom, lack, &denier), 0);
+	assert_int_equal(sig_cache_rrset(s->book, &s->whom, set, 2, &first), 0);
+	assert_int_equal(sig_cache_nsec(s->book, &s->whom, lack, &denier), 0);
 	s->folder->keys.keys[0].rdata[4] ^= 1;
-	assert_int_equal(sign_book_set(s->book, &s->whom, set, 2, &second), 0);
-	assert_int_equal(sign_book_deny(s->book, &s->whom, lack, &other), 0);
+	assert_int_equal(sig_cache_rrset(s->book, &s->whom, set, 2, &second), 0);
+	assert_int_equal(sig_cache_nsec(s->book, &s->whom, lack, &other), 0);
 	assert_ptr_not_equal(first, second);
 	assert_ptr_not_equal(denier, other);
 	scene_free(s);
@@ -107,18 +107,18 @@ static void a_type_that_nobody_has_today_is_denied(void **state)
 		struct scene *s = scene_new(denials[i]);
 		const struct zone_node *denier, *again;
 		bool own;
-		const struct zone_node *from = zone_denier(s->zone, SPAN_LIT("\3www"), &own);
-		assert_int_equal(sign_book_deny(s->book, &s->whom,
-						(struct sign_lack){ .aaaa = true }, &denier),
+		const struct zone_node *from = zone_nsec_node(s->zone, SPAN_LIT("\3www"), &own);
+		assert_int_equal(sig_cache_nsec(s->book, &s->whom,
+						(struct missing_types){ .aaaa = true }, &denier),
 				 0);
-		assert_int_equal(sign_book_deny(s->book, &s->whom,
-						(struct sign_lack){ .aaaa = true }, &again),
+		assert_int_equal(sig_cache_nsec(s->book, &s->whom,
+						(struct missing_types){ .aaaa = true }, &again),
 				 0);
 		assert_ptr_equal(denier, again);
 		assert_int_equal(denier->name_len, from->name_len);
-		const struct rr_image *old = zone_node_set(from, denials[i]);
-		const struct rr_image *set = zone_node_set(denier, denials[i]);
-		const struct rr_image *signatures = zone_node_signatures(denier, set);
+		const struct rrset_wire *old = zone_node_rrset(from, denials[i]);
+		const struct rrset_wire *set = zone_node_rrset(denier, denials[i]);
+		const struct rrset_wire *signatures = zone_node_signatures(denier, set);
 		assert_int_equal(set->len, old->len);
 		size_t n_changed = 0;
 		for (size_t k = 0; k < set->len; k++)
@@ -138,7 +138,7 @@ static void what_the_zone_does_not_claim_needs_no_other_denial(void **state)
 
 	s->whom.name = SPAN_LIT("\2ns\7example\3com\0");
 	assert_int_equal(
-		sign_book_deny(s->book, &s->whom, (struct sign_lack){ .aaaa = true }, &denier), 0);
+		sig_cache_nsec(s->book, &s->whom, (struct missing_types){ .aaaa = true }, &denier), 0);
 	assert_null(denier);
 	scene_free(s);
 }

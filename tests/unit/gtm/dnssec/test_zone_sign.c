@@ -12,7 +12,7 @@
 #include "gtm/zone/wire.h"
 #include "tests/unit/gtm/dnssec/sign_stage.h"
 
-enum { NOW_S = 1000000000, VALIDITY_S = 80000, ENDS_AT = IMAGE_RECORD_HEAD + 8 };
+enum { NOW_S = 1000000000, VALIDITY_S = 80000, ENDS_AT = WIRE_RECORD_HEAD + 8 };
 
 static const char zone_text[] = "$TTL 60\n"
 				"@ SOA ns h 1 1 1 1 30\n@ NS ns\nns A 192.0.2.1\n"
@@ -36,12 +36,12 @@ static const char *sets_of(const struct zone *zone, const char *name, char text[
 	uint8_t wire[ZONE_MAX_NAME];
 	const struct zone_node *node =
 		zone_exact(zone, span_of(wire, zone_name_from_text(name, wire)));
-	const struct rr_image *image = zone_node_images(node);
+	const struct rrset_wire *image = zone_first_rrset(node);
 
 	size_t used = 0;
 
 	text[0] = '\0';
-	for (unsigned i = 0; i < node->n_sets; i++, image = image_next(image)) {
+	for (unsigned i = 0; i < node->n_rrsets; i++, image = rrset_next(image)) {
 		if (image->type != DNS_TYPE_RRSIG)
 			used += (size_t)snprintf(text + used, 256 - used, "%u%s ", image->type,
 						 zone_node_signatures(node, image) ? "+" : "");
@@ -85,12 +85,12 @@ static void the_chain_names_types_and_the_next(void **state)
 	struct zone *zone = sign(*state, DNS_TYPE_NSEC);
 	bool own;
 
-	const struct zone_node *last = zone_denier(zone, SPAN_LIT("\3www"), &own);
-	const struct rr_image *nsec = zone_node_set(last, DNS_TYPE_NSEC);
+	const struct zone_node *last = zone_nsec_node(zone, SPAN_LIT("\3www"), &own);
+	const struct rrset_wire *nsec = zone_node_rrset(last, DNS_TYPE_NSEC);
 	assert_true(own);
-	assert_int_equal(image_ttl_s(nsec), 30); /* RFC 9077 */
-	assert_int_equal(nsec->len, IMAGE_RECORD_HEAD + sizeof(expected) - 1);
-	assert_memory_equal(nsec->bytes + IMAGE_RECORD_HEAD, expected, sizeof(expected) - 1);
+	assert_int_equal(rrset_ttl_s(nsec), 30); /* RFC 9077 */
+	assert_int_equal(nsec->len, WIRE_RECORD_HEAD + sizeof(expected) - 1);
+	assert_memory_equal(nsec->bytes + WIRE_RECORD_HEAD, expected, sizeof(expected) - 1);
 	zone_free(zone);
 }
 
@@ -100,7 +100,7 @@ static void signatures_do_not_all_end_at_once(void **state)
 	struct zone *zone = sign(*state, DNS_TYPE_NSEC);
 
 	for (const struct zone_node *node = zone_first(zone); node; node = zone_next(zone, node)) {
-		const struct rr_image *signatures = zone_node_set(node, DNS_TYPE_RRSIG);
+		const struct rrset_wire *signatures = zone_node_rrset(node, DNS_TYPE_RRSIG);
 		if (!signatures)
 			continue;
 		uint32_t ends_s = wire_get_u32(signatures->bytes + ENDS_AT);

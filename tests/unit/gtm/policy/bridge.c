@@ -13,10 +13,10 @@ static void tell_edge(const struct bridge *bridge, size_t number, struct view *v
 {
 	const struct bridge_edge *edge = &bridge->edges[number];
 	struct view_member *member = &view->members[number];
-	struct sight sights[2 * N_REGIONS];
+	struct probe_result sights[2 * N_REGIONS];
 	CLEANUP(buf_fini) struct buf note;
 
-	buf_init(&note, NOTE_MAX_BYTES);
+	buf_init(&note, GOSSIP_RECORD_MAX_BYTES);
 	*member = (struct view_member){
 		.id.bytes = { (uint8_t)(number + 1) },
 		.name = regions[number % N_REGIONS],
@@ -46,12 +46,12 @@ static void tell_edge(const struct bridge *bridge, size_t number, struct view *v
 			(struct view_service){ view_str(view, name), HEALTH_UP, .share_pct = 100 };
 	}
 	for (size_t i = 0; i < N_REGIONS; i++) {
-		sights[i] = (struct sight){ "web", regions[i], edge->n_failed[i] };
-		sights[N_REGIONS + i] = (struct sight){ "api", regions[i], 0 };
+		sights[i] = (struct probe_result){ "web", regions[i], edge->n_failed[i] };
+		sights[N_REGIONS + i] = (struct probe_result){ "api", regions[i], 0 };
 	}
 	size_t n_sights = edge->reaches_api ? ARRAY_LEN(sights) : N_REGIONS;
-	MUST(sights_pack(sights, edge->looks ? n_sights : 0, &note) == 0);
-	member->notes[NOTE_SIGHTS] = view_bytes(view, buf_span(&note));
+	MUST(probe_results_pack(sights, edge->looks ? n_sights : 0, &note) == 0);
+	member->records[RECORD_PROBE_RESULTS] = view_bytes(view, buf_span(&note));
 }
 
 static void step(struct bridge *bridge)
@@ -62,17 +62,17 @@ static void step(struct bridge *bridge)
 	MUST(view);
 	for (size_t i = 0; i < n_edges; i++)
 		tell_edge(bridge, i, view);
-	view->is_deaf = bridge->is_deaf;
+	view->is_isolated = bridge->is_deaf;
 	view->members[n_edges] =
 		(struct view_member){ { { 9 } }, "peer", "control", .roles = ROLE_GTM };
-	for (enum note note = 0; bridge->peer && note < N_NOTES; note++)
-		view->members[n_edges].notes[note] =
-			view_bytes(view, pilot_note(bridge->peer->pilot, note));
-	MUST(pilot_step(bridge->pilot, view, bridge->moment) >= 0);
+	for (enum record_kind note = 0; bridge->peer && note < N_RECORD_KINDS; note++)
+		view->members[n_edges].records[note] =
+			view_bytes(view, planner_record(bridge->peer->pilot, note));
+	MUST(planner_step(bridge->pilot, view, bridge->moment) >= 0);
 	view_unref(view);
 	if (bridge->table)
 		snapshot_unref(steer_table_snapshot(bridge->table));
-	MUST(steer_table_new(pilot_course(bridge->pilot), NULL, &bridge->table) == 0);
+	MUST(steer_table_new(planner_decision(bridge->pilot), NULL, &bridge->table) == 0);
 }
 
 void bridge_pass(struct bridge *bridge, int seconds)
@@ -87,7 +87,7 @@ void bridge_pass(struct bridge *bridge, int seconds)
 
 static void retire(struct bridge *bridge)
 {
-	pilot_free(bridge->pilot);
+	planner_free(bridge->pilot);
 	if (bridge->steering)
 		gtm_steering_fini(bridge->steering);
 	free(bridge->steering);
@@ -118,7 +118,7 @@ void bridge_reload(struct bridge *bridge, const char *top, const char *www)
 	     conf_read_text(span_str(text), "gtm.yaml", &gtm_section, &bridge->file, &root) == 0);
 	MUST(gtm_steering_read(bridge->file, root, bridge->steering) == 0 &&
 	     conf_n_errors(bridge->file) == 0);
-	MUST(pilot_new(&bridge->steering->conf, before.pilot, bridge->moment, &bridge->pilot) == 0);
+	MUST(planner_new(&bridge->steering->conf, before.pilot, bridge->moment, &bridge->pilot) == 0);
 	step(bridge);
 	retire(&before);
 }
@@ -128,7 +128,7 @@ struct bridge *bridge_new(const char *top, const char *www)
 	struct bridge *bridge = calloc(1, sizeof(*bridge));
 
 	MUST(bridge);
-	bridge->moment = (struct moment){ mono_add_ms(MONO_ZERO, 1), INT64_C(1798761600000) };
+	bridge->moment = (struct steer_time){ mono_add_ms(MONO_ZERO, 1), INT64_C(1798761600000) };
 	for (size_t i = 0; i <= SECOND; i++)
 		bridge->edges[i].health[API] = bridge->edges[i].health[WEB] = HEALTH_UP;
 	bridge_reload(bridge, top, www);
@@ -139,14 +139,14 @@ void bridge_restart(struct bridge *bridge, int64_t later_s)
 {
 	CLEANUP(buf_fini) struct buf file;
 
-	buf_init(&file, LOGBOOK_MAX_BYTES);
-	for (enum logbook_part part = 0; part < N_LOGBOOK_PARTS; part++)
-		MUST(pilot_write(bridge->pilot, part, bridge->moment, &file) == 0);
-	pilot_free(bridge->pilot);
-	bridge->moment = (struct moment){ mono_add_ms(MONO_ZERO, 1),
+	buf_init(&file, SAVED_MAX_BYTES);
+	for (enum saved_part part = 0; part < N_SAVED_PARTS; part++)
+		MUST(planner_save(bridge->pilot, part, bridge->moment, &file) == 0);
+	planner_free(bridge->pilot);
+	bridge->moment = (struct steer_time){ mono_add_ms(MONO_ZERO, 1),
 					  bridge->moment.wall_ms + later_s * MS_PER_S };
-	MUST(pilot_new(&bridge->steering->conf, NULL, bridge->moment, &bridge->pilot) == 0);
-	MUST(pilot_recall(bridge->pilot, buf_span(&file), bridge->moment));
+	MUST(planner_new(&bridge->steering->conf, NULL, bridge->moment, &bridge->pilot) == 0);
+	MUST(planner_load(bridge->pilot, buf_span(&file), bridge->moment));
 	step(bridge);
 }
 
@@ -164,13 +164,13 @@ void bridge_measure(struct bridge *bridge, uint32_t ip, int region, uint32_t rtt
 	const struct digest_row row = { net_of_ip(span_of(&bytes, 4)), rtt_ms * 1000, 500,
 					n_samples, 0 };
 
-	(void)pilot_hear(bridge->pilot, regions[region], &(struct member_id){ { 1 } }, &row, 1,
+	(void)planner_add_rtts(bridge->pilot, regions[region], &(struct member_id){ { 1 } }, &row, 1,
 			 bridge->moment.now);
 }
 
-void bridge_order(struct bridge *bridge, struct order order)
+void bridge_order(struct bridge *bridge, struct region_override order)
 {
-	MUST(orders_give(pilot_orders(bridge->pilot), &order, bridge->moment) == 0);
+	MUST(overrides_add(planner_overrides(bridge->pilot), &order, bridge->moment) == 0);
 	step(bridge);
 }
 
@@ -181,7 +181,7 @@ struct steer_answer bridge_ask(const struct bridge *bridge, size_t service, stru
 	struct steer_answer answer;
 
 	MUST(steer_choose(bridge->table, service, DNS_TYPE_A, &client, &answer) == STEER_CHOSEN &&
-	     answer.n_images == 1);
+	     answer.n_records == 1);
 	return answer;
 }
 
@@ -202,7 +202,7 @@ int bridge_share_pct(const struct bridge *bridge, size_t service, int region)
 	return (100 * n + N / 2) / N;
 }
 
-const struct standing *bridge_standing(const struct bridge *bridge, int region)
+const struct site_status *bridge_standing(const struct bridge *bridge, int region)
 {
-	return &course_standings(pilot_course(bridge->pilot), WEB)[region];
+	return &decision_sites(planner_decision(bridge->pilot), WEB)[region];
 }

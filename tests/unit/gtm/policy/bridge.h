@@ -31,11 +31,11 @@ struct bridge {
 	size_t n_more; /* idle services that edges have besides: "x000" … */
 	bool is_deaf;
 	const struct bridge *peer; /* another GTM that it hears; or NULL */
-	struct moment moment;
+	struct steer_time moment;
 
 	struct conf *file;
 	struct gtm_steering *steering;
-	struct pilot *pilot;
+	struct planner *pilot;
 	struct steer_table *table;
 };
 
@@ -52,11 +52,11 @@ void bridge_drop(struct bridge **bridge);
 void bridge_pass(struct bridge *bridge, int seconds);
 void bridge_measure(struct bridge *bridge, uint32_t ip, int region, uint32_t rtt_ms,
 		    uint32_t n_samples);
-void bridge_order(struct bridge *bridge, struct order order);
+void bridge_order(struct bridge *bridge, struct region_override order);
 
 struct steer_answer bridge_ask(const struct bridge *bridge, size_t service, struct span subnet);
 /* Where www.test sends that /24. */
 int bridge_region(const struct bridge *bridge, uint32_t ip);
 /* The percent of the networks in NOWHERE that are sent there. */
 int bridge_share_pct(const struct bridge *bridge, size_t service, int region);
-const struct standing *bridge_standing(const struct bridge *bridge, int region);
+const struct site_status *bridge_standing(const struct bridge *bridge, int region);

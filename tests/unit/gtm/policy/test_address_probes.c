@@ -37,8 +37,8 @@ struct stage {
 	struct conf *file;
 	struct gtm_steering steering;
 	struct buf request;
-	struct reachability *reachability;
-	struct pilot *pilot;
+	struct address_probes *reachability;
+	struct planner *pilot;
 	struct steer_table *table;
 };
 
@@ -57,13 +57,13 @@ static void publish(const struct stage *stage, struct view *view, size_t i,
 {
 	CLEANUP(buf_fini) struct buf note;
 
-	buf_init(&note, NOTE_MAX_BYTES);
-	assert_int_equal(reach_note_pack(!(stage->without_ipv6 >> i & 1),
+	buf_init(&note, GOSSIP_RECORD_MAX_BYTES);
+	assert_int_equal(reach_record_pack(!(stage->without_ipv6 >> i & 1),
 					 i >= GTM ? buf_span(&stage->request) : SPAN_NONE, results,
 					 n, &note),
 			 0);
 	if (!(stage->released >> i & 1))
-		view->members[i].notes[NOTE_REACH] = view_bytes(view, buf_span(&note));
+		view->members[i].records[RECORD_REACH] = view_bytes(view, buf_span(&note));
 }
 
 static struct view *make_view(const struct stage *stage)
@@ -143,21 +143,21 @@ static void pass(struct stage *stage, int seconds)
 	for (size_t i = 0; i < N_MEMBERS; i++)
 		probe(stage, view, i);
 	view->self = view->members[GTM].id;
-	view->is_deaf = stage->is_deaf;
+	view->is_isolated = stage->is_deaf;
 	for (; seconds > 0; seconds -= step_s) {
 		stage->now = mono_add_ms(stage->now, step_s * MS_PER_S);
-		assert_int_equal(reachability_update(stage->reachability, request, view,
+		assert_int_equal(address_probes_update(stage->reachability, request, view,
 						     &stage->steering.conf.rules->health,
 						     stage->now),
 				 0);
-		pilot_set_unreachable(stage->pilot,
-				      reachability_summary(stage->reachability)->unreachable);
-		assert_true(pilot_step(stage->pilot, view, (struct moment){ stage->now, 0 }) >= 0);
+		planner_set_unreachable(stage->pilot,
+				      address_probes_summary(stage->reachability)->unreachable);
+		assert_true(planner_step(stage->pilot, view, (struct steer_time){ stage->now, 0 }) >= 0);
 	}
 	view_unref(view);
 	if (stage->table)
 		snapshot_unref(steer_table_snapshot(stage->table));
-	assert_int_equal(steer_table_new(pilot_course(stage->pilot), NULL, &stage->table), 0);
+	assert_int_equal(steer_table_new(planner_decision(stage->pilot), NULL, &stage->table), 0);
 }
 
 static int setup(void **state)
@@ -177,10 +177,10 @@ static int setup(void **state)
 	struct gtm_conf *gtm = root;
 	gtm->cluster.set = true;
 	assert_int_equal(gtm_steering_read(stage->file, gtm, &stage->steering), 0);
-	buf_init(&stage->request, NOTE_MAX_BYTES);
-	assert_int_equal(probe_request_pack(gtm, &stage->request), 0);
-	assert_int_equal(reachability_new(&stage->reachability), 0);
-	return pilot_new(&stage->steering.conf, NULL, (struct moment){ stage->now, 0 },
+	buf_init(&stage->request, GOSSIP_RECORD_MAX_BYTES);
+	assert_int_equal(probe_requests_pack_addresses(gtm, &stage->request), 0);
+	assert_int_equal(address_probes_new(&stage->reachability), 0);
+	return planner_new(&stage->steering.conf, NULL, (struct steer_time){ stage->now, 0 },
 			 &stage->pilot);
 }
 
@@ -189,8 +189,8 @@ static int teardown(void **state)
 	struct stage *stage = *state;
 
 	snapshot_unref(steer_table_snapshot(stage->table));
-	pilot_free(stage->pilot);
-	reachability_free(stage->reachability);
+	planner_free(stage->pilot);
+	address_probes_free(stage->reachability);
 	buf_fini(&stage->request);
 	gtm_steering_fini(&stage->steering);
 	conf_free(stage->file);
@@ -229,7 +229,7 @@ static void block_both(struct stage *stage, unsigned edges, uint8_t from)
 
 static size_t n_listed(const struct stage *stage, enum unreachable_state state)
 {
-	const struct unreachable *set = reachability_summary(stage->reachability)->unreachable;
+	const struct unreachable *set = address_probes_summary(stage->reachability)->unreachable;
 	size_t n = 0;
 
 	for (size_t i = 0; set && i < set->n; i++)
@@ -247,11 +247,11 @@ static void an_unreachable_edge_is_neither_answered_nor_capacity(void **state)
 	struct stage *stage = *state;
 
 	pass(stage, 1);
-	assert_int_equal(stage->table->rows[0].standings[0].full_pct, 10);
+	assert_int_equal(stage->table->rows[0].statuses[0].full_pct, 10);
 	block_both(stage, 0x01, ALL);
 	pass(stage, 1);
 	assert_int_equal(answered(stage, V4), ALL_EDGES & ~0x01);
-	assert_int_equal(stage->table->rows[0].standings[0].full_pct, 20);
+	assert_int_equal(stage->table->rows[0].statuses[0].full_pct, 20);
 	block_both(stage, 0x01, 0);
 	pass(stage, 1);
 	assert_int_equal(answered(stage, V4), ALL_EDGES);
@@ -265,7 +265,7 @@ static void two_of_three_regions_can_be_black_holed(void **state)
 	block_both(stage, A | B, ALL);
 	pass(stage, DECISION_S);
 	assert_int_equal(answered(stage, V4), C);
-	assert_int_equal(stage->table->rows[0].standings[0].finding, FINDING_ADDRESSES_FAIL);
+	assert_int_equal(stage->table->rows[0].statuses[0].finding, FINDING_ADDRESSES_FAIL);
 	block_both(stage, C, ALL);
 	pass(stage, 200);
 	assert_int_equal(answered(stage, V4), ALL_EDGES);
@@ -376,12 +376,12 @@ static void what_has_worked_survives_new_vantage_points_and_a_restart(void **sta
 	struct stage *stage = *state;
 	CLEANUP(buf_fini) struct buf file;
 
-	buf_init(&file, REACHABILITY_MAX_SAVED_BYTES);
+	buf_init(&file, ADDRESS_PROBES_MAX_SAVED_BYTES);
 	pass(stage, 1);
-	reachability_save(stage->reachability, &file);
-	reachability_free(stage->reachability);
-	assert_int_equal(reachability_new(&stage->reachability), 0);
-	reachability_load(stage->reachability, buf_span(&file), stage->now);
+	address_probes_save(stage->reachability, &file);
+	address_probes_free(stage->reachability);
+	assert_int_equal(address_probes_new(&stage->reachability), 0);
+	address_probes_load(stage->reachability, buf_span(&file), stage->now);
 	memset(stage->has_worked, 0, sizeof(stage->has_worked));
 	block(stage, 0x01, V4, ALL);
 	pass(stage, DECISION_S);
@@ -427,7 +427,7 @@ static void a_draining_edge_may_close_its_ports(void **state)
 		stage->draining = 0x01;
 		block_both(stage, 0x01, ALL);
 		pass(stage, 10);
-		assert_null(reachability_summary(stage->reachability)->unreachable);
+		assert_null(address_probes_summary(stage->reachability)->unreachable);
 		stage->draining = 0;
 		block_both(stage, 0x01, 0);
 		pass(stage, 1);
@@ -459,21 +459,21 @@ static void a_gtm_that_is_cut_off_answers_as_before(void **state)
 	pass(stage, 1);
 	stage->dead = ALL & ~(1 << GTM);
 	pass(stage, 600);
-	assert_true(stage->table->course->is_cut_off);
+	assert_true(stage->table->decision->is_cut_off);
 	assert_int_equal(answered(stage, V4), ALL_EDGES & ~0x01);
 }
 
 static void an_operator_can_force_an_unreachable_region_up(void **state)
 {
 	struct stage *stage = *state;
-	const struct order up = { .region = "a", .kind = ORDER_UP, .to_permille = 1000 };
+	const struct region_override up = { .region = "a", .kind = OVERRIDE_UP, .to_permille = 1000 };
 
 	pass(stage, 1);
 	block_both(stage, A, ALL);
 	pass(stage, DECISION_S);
 	assert_int_equal(answered(stage, V4), B | C);
 	assert_int_equal(
-		orders_give(pilot_orders(stage->pilot), &up, (struct moment){ stage->now, 0 }), 0);
+		overrides_add(planner_overrides(stage->pilot), &up, (struct steer_time){ stage->now, 0 }), 0);
 	pass(stage, 1);
 	assert_int_equal(answered(stage, V4), ALL_EDGES);
 }

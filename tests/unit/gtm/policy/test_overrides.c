@@ -14,7 +14,7 @@ static void a_drain_ramps_there_ends_by_itself_and_ramps_back(void **state)
 	BRIDGE b = bridge_new("", "");
 	static const int shares_pct[] = { 70, 40, 40, 40, 70, 100 };
 
-	bridge_order(b, (struct order){ "dublin", "web", "", ORDER_DRAIN, 400, .lasts_s = 120,
+	bridge_order(b, (struct region_override){ "dublin", "web", "", OVERRIDE_DRAIN, 400, .duration_s = 120,
 					.ramp_s = 60 });
 	for (size_t i = 0; i < ARRAY_LEN(shares_pct); i++) {
 		bridge_pass(b, 20);
@@ -34,10 +34,10 @@ static void the_later_order_holds_whatever_the_clocks_say(void **state)
 	a->moment.wall_ms *= 2;
 	a->peer = b;
 	b->peer = a;
-	bridge_order(a, (struct order){ "dublin", "web", .kind = ORDER_DOWN });
+	bridge_order(a, (struct region_override){ "dublin", "web", .kind = OVERRIDE_DOWN });
 	bridge_pass(b, 1);
 	assert_int_equal(bridge_region(b, NOWHERE), PARIS);
-	bridge_order(b, (struct order){ "dublin", .kind = ORDER_CLEAR, .to_permille = 1000 });
+	bridge_order(b, (struct region_override){ "dublin", .kind = OVERRIDE_CLEAR, .to_permille = 1000 });
 	bridge_pass(a, 1);
 	assert_int_equal(bridge_region(a, NOWHERE), DUBLIN);
 	assert_int_equal(bridge_region(b, NOWHERE), DUBLIN);
@@ -50,30 +50,30 @@ static void up_is_up_and_what_was_taken_out_stays_out_when_all_fail(void **state
 
 	for (int i = 0; i < N_REGIONS; i++)
 		b->edges[i].health[WEB] = HEALTH_DOWN;
-	bridge_order(b, (struct order){ "dublin", .kind = ORDER_DOWN });
+	bridge_order(b, (struct region_override){ "dublin", .kind = OVERRIDE_DOWN });
 	assert_int_equal(bridge_region(b, NOWHERE), PARIS);
-	bridge_order(b, (struct order){ "virginia", .kind = ORDER_UP, .to_permille = 1000 });
+	bridge_order(b, (struct region_override){ "virginia", .kind = OVERRIDE_UP, .to_permille = 1000 });
 	assert_int_equal(bridge_region(b, NOWHERE), VIRGINIA);
 }
 
 static void as_many_as_there_may_be_fit_a_note(void **state)
 {
 	(void)state;
-	static struct orders orders;
-	struct order order = { .kind = ORDER_DOWN, .lasts_s = ORDER_MAX_S, .ramp_s = ORDER_MAX_S };
+	static struct overrides orders;
+	struct region_override order = { .kind = OVERRIDE_DOWN, .duration_s = OVERRIDE_MAX_S, .ramp_s = OVERRIDE_MAX_S };
 	CLEANUP(buf_fini) struct buf note;
 
-	buf_init(&note, NOTE_MAX_BYTES);
+	buf_init(&note, GOSSIP_RECORD_MAX_BYTES);
 	memset(order.region, 'r', sizeof(order.region) - 1);
 	memset(order.service, 's', sizeof(order.service) - 1);
 	memset(order.reason, 'w', sizeof(order.reason) - 1);
-	for (int i = 0; i <= MAX_ORDERS; i++) {
+	for (int i = 0; i <= MAX_OVERRIDES; i++) {
 		order.region[0] = (char)(1 + i);
 		assert_int_equal(
-			orders_give(&orders, &order, (struct moment){ .wall_ms = INT64_MAX }),
-			i < MAX_ORDERS ? 0 : -ENOBUFS);
+			overrides_add(&orders, &order, (struct steer_time){ .wall_ms = INT64_MAX }),
+			i < MAX_OVERRIDES ? 0 : -ENOBUFS);
 	}
-	assert_int_equal(orders_pack(&orders, MONO_NEVER, &note), 0);
+	assert_int_equal(overrides_pack(&orders, MONO_NEVER, &note), 0);
 }
 
 static void up_and_failing_open_answer_no_dead_edge_beside_a_live_one(void **state)
@@ -85,11 +85,11 @@ static void up_and_failing_open_answer_no_dead_edge_beside_a_live_one(void **sta
 	b->edges[SECOND].state = MEMBER_DEAD;
 	for (int i = 0; i < N_REGIONS; i++)
 		b->edges[i].health[WEB] = HEALTH_DOWN;
-	for (enum order_kind kind = ORDER_CLEAR; kind <= ORDER_UP; kind++) {
-		bridge_order(b, (struct order){ "dublin", .kind = kind, .to_permille = 1000 });
+	for (enum override_kind kind = OVERRIDE_CLEAR; kind <= OVERRIDE_UP; kind++) {
+		bridge_order(b, (struct region_override){ "dublin", .kind = kind, .to_permille = 1000 });
 		for (uint8_t i = 0; i < 50; i++) {
-			const struct rr_image *record =
-				bridge_ask(b, WEB, span_of((uint8_t[]){ 10, 0, i }, 3)).images[0];
+			const struct rrset_wire *record =
+				bridge_ask(b, WEB, span_of((uint8_t[]){ 10, 0, i }, 3)).records[0];
 
 			assert_int_equal(record->bytes[record->len - 1], DUBLIN);
 		}
@@ -103,7 +103,7 @@ static void explain_tells_of_no_lot_where_none_is_drawn(void **state)
 	const struct client_net client =
 		client_net_of_ecs(1, 8, span_of((uint8_t[]){ 10 }, 1), NULL);
 
-	bridge_order(b, (struct order){ "dublin", .kind = ORDER_DRAIN, .to_permille = 500 });
+	bridge_order(b, (struct region_override){ "dublin", .kind = OVERRIDE_DRAIN, .to_permille = 500 });
 	for (size_t name = API; name <= WEB; name++) {
 		CLEANUP(json_drop)
 		json_t *told = steer_explain(b->table, name, &client, NULL, b->moment.now);

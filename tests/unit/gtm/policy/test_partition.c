@@ -21,7 +21,7 @@ static void who_loses_most_one_by_one_goes_back_to_what_he_knew(void **state)
 	}
 	bridge_pass(b, 3600);
 	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 100);
-	assert_null(bridge_standing(b, VIRGINIA)->why_fewer);
+	assert_null(bridge_standing(b, VIRGINIA)->why_limited);
 	b->edges[PARIS].state = b->edges[VIRGINIA].state = MEMBER_ALIVE;
 	bridge_pass(b, 5);
 	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN),

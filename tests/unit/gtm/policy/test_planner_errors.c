@@ -99,7 +99,7 @@ static void send_requests(struct world *w)
 				w->bridge, WEB, span_of(&(uint32_t){ htonl(from->ip) }, 3));
 
 			from->region = answer.region;
-			from->expires_s = w->now_s + (int)image_ttl_s(answer.images[0]);
+			from->expires_s = w->now_s + (int)rrset_ttl_s(answer.records[0]);
 		}
 		w->n_requests++;
 		w->n_failed += request(w, from->region, from->ip, any_path(w), false);
@@ -118,7 +118,7 @@ static void report(struct world *w, size_t edge)
 {
 	struct error_counts counts;
 
-	w->load_rps[edge] = demand_smooth(w->load_rps[edge], w->n_now[edge]);
+	w->load_rps[edge] = request_rate_smooth(w->load_rps[edge], w->n_now[edge]);
 	w->n_now[edge] = 0;
 	w->bridge->edges[edge].load_rps[WEB] = (uint32_t)lround(w->load_rps[edge]);
 	w->reports[edge].n_rows = 0;
@@ -322,13 +322,13 @@ static void edges_are_told_to_forward_what_still_arrives(void **state)
 	WORLD w = world_new(1);
 	w->fails[DUBLIN] = 1;
 	pass(w, 8);
-	assert_true(rescue_unpack(pilot_note(w->bridge->pilot, NOTE_RESCUE), "dublin", &arena,
+	assert_true(rescue_unpack(planner_record(w->bridge->pilot, RECORD_RESCUE_TARGETS), "dublin", &arena,
 				  &rows, &n));
 	assert_int_equal(rows[API].forward, 0);
 	assert_int_equal(rows[WEB].forward, RESCUE_FORWARD_ALL);
 	assert_false(rows[WEB].is_drained);
 	assert_string_equal(rows[WEB].targets[0].region, "paris");
-	assert_true(rescue_unpack(pilot_note(w->bridge->pilot, NOTE_RESCUE), "paris", &arena, &rows,
+	assert_true(rescue_unpack(planner_record(w->bridge->pilot, RECORD_RESCUE_TARGETS), "paris", &arena, &rows,
 				  &n));
 	assert_string_equal(rows[WEB].targets[0].region, "virginia");
 }
@@ -355,7 +355,7 @@ static void an_operator_can_force_the_region_up(void **state)
 
 	w->fails[DUBLIN] = 1;
 	pass(w, 15);
-	bridge_order(w->bridge, (struct order){ "dublin", "web", .kind = ORDER_UP,
+	bridge_order(w->bridge, (struct region_override){ "dublin", "web", .kind = OVERRIDE_UP,
 						.to_permille = ALL_PERMILLE });
 	pass(w, 70);
 	assert_int_equal(bridge_share_pct(w->bridge, WEB, DUBLIN), 100);

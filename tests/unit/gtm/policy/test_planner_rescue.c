@@ -17,7 +17,7 @@ static struct rescue_row advice(const struct bridge *b, const char *region, cons
 	size_t n;
 
 	arena_init(&arena, 1 << 20);
-	assert_true(rescue_unpack(pilot_note(b->pilot, NOTE_RESCUE), region, &arena, &rows, &n));
+	assert_true(rescue_unpack(planner_record(b->pilot, RECORD_RESCUE_TARGETS), region, &arena, &rows, &n));
 	for (size_t i = 0; i < n; i++) {
 		if (strcmp(rows[i].service, service) == 0)
 			return rows[i];
@@ -36,7 +36,7 @@ static void the_nearest_are_named_ahead_of_any_need(void **state)
 	assert_false(row.is_drained);
 	assert_int_equal(row.n_targets, 3);
 	assert_string_equal(row.targets[0].region, "paris");
-	assert_in_range(row.targets[0].room_rps, 330, 400);
+	assert_in_range(row.targets[0].spare_rps, 330, 400);
 	assert_string_equal(row.targets[1].region, "virginia");
 }
 
@@ -47,7 +47,7 @@ static void who_is_down_full_or_drained_is_no_target(void **state)
 
 	b->edges[PARIS].health[WEB] = HEALTH_DOWN;
 	b->edges[VIRGINIA].load_rps[API] = 1000;
-	bridge_order(b, (struct order){ "singapore", "web", .kind = ORDER_DRAIN });
+	bridge_order(b, (struct region_override){ "singapore", "web", .kind = OVERRIDE_DRAIN });
 	assert_int_equal(advice(b, "dublin", "web").n_targets, 0);
 	assert_int_equal(advice(b, "dublin", "api").n_targets, 2);
 	assert_true(advice(b, "singapore", "web").is_drained);
@@ -63,8 +63,8 @@ static void those_in_need_share_a_room_by_their_loads(void **state)
 	b->edges[DUBLIN].load_rps[WEB] = 600;
 	b->edges[PARIS].load_rps[WEB] = b->edges[VIRGINIA].load_rps[WEB] = 200;
 	bridge_pass(b, 1);
-	assert_in_range(advice(b, "dublin", "web").targets[0].room_rps, 500, 600);
-	assert_in_range(advice(b, "paris", "web").targets[0].room_rps, 165, 200);
+	assert_in_range(advice(b, "dublin", "web").targets[0].spare_rps, 500, 600);
+	assert_in_range(advice(b, "paris", "web").targets[0].spare_rps, 165, 200);
 }
 
 static void a_name_keeps_to_its_regions_and_their_order(void **state)
@@ -90,7 +90,7 @@ static void of_too_many_the_needy_and_the_busy_are_told(void **state)
 		buf_printf(&names, "}, {name: x%zu.test, service: x%03zu", b->n_more, b->n_more);
 	b->edges[DUBLIN].load_rps[WEB] = 100;
 	bridge_reload(b, "", buf_text(&names));
-	bridge_order(b, (struct order){ "singapore", "x699", .kind = ORDER_DOWN });
+	bridge_order(b, (struct region_override){ "singapore", "x699", .kind = OVERRIDE_DOWN });
 	assert_int_equal(advice(b, "dublin", "web").n_targets, 3);
 	assert_int_equal(advice(b, "singapore", "x699").n_targets, 3);
 }

@@ -77,7 +77,7 @@ static void a_service_is_down_where_what_it_needs_is(void **state)
 	b->edges[DUBLIN].health[API] = HEALTH_DOWN;
 	bridge_pass(b, 1);
 	assert_int_equal(bridge_region(b, NOWHERE), PARIS);
-	assert_int_equal(bridge_standing(b, DUBLIN)->finding, FINDING_NEEDS);
+	assert_int_equal(bridge_standing(b, DUBLIN)->finding, FINDING_DEPENDENCY_DOWN);
 }
 
 static void it_takes_most_eyes_three_times(void **state)
@@ -189,7 +189,7 @@ static void falls_during_maintenance_are_not_held_against_it(void **state)
 	(void)state;
 	BRIDGE b = bridge_new("", "");
 
-	bridge_order(b, (struct order){ "dublin", .kind = ORDER_DOWN, .lasts_s = 700 });
+	bridge_order(b, (struct region_override){ "dublin", .kind = OVERRIDE_DOWN, .duration_s = 700 });
 	for (int i = 0; i < 6; i++) {
 		fail_for(b, 1);
 		bridge_pass(b, 110);

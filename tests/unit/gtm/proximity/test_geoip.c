@@ -43,14 +43,14 @@ struct geo_match {
 
 static struct geo_match geo_rank(const struct geo_ranking *ranking, const struct client_net *net)
 {
-	const struct geo_folded folded = geo_folded(ranking);
+	const struct geo_trees folded = geo_trees(ranking);
 	const struct span ip = client_net_ip(net);
 	const struct prefix_match found =
 		prefix_tree_match(net->is_v4 ? folded.v4 : folded.v6, ip.at, (unsigned)ip.len * 8);
 
 	return (struct geo_match){ found.value == PREFIX_TREE_NONE
 					   ? NULL
-					   : folded.orders + found.value * 3,
+					   : folded.rankings + found.value * 3,
 				   found.depth };
 }
 

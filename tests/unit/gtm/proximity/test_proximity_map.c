@@ -32,7 +32,7 @@ static void measure_some(struct bridge *b, struct rng *rng)
 			.n_samples = 4u << rng_below(rng, 4),
 		};
 
-		(void)pilot_hear(b->pilot,
+		(void)planner_add_rtts(b->pilot,
 				 b->steering->conf.regions[rng_below(rng, N_REGIONS)].name,
 				 &(struct member_id){ { 1 } }, &row, 1, b->moment.now);
 	}
@@ -64,18 +64,18 @@ static int resolve_many(const struct bridge *b, struct rng *rng, uint8_t widened
 /* After any number of changes it is what the networks say. */
 static void check_painting(const struct bridge *b, struct rng *rng)
 {
-	const struct ground *ground = &b->steering->ground;
+	const struct geo_baseline *ground = &b->steering->baseline;
 
 	for (int i = 0; i < 500; i++) {
 		const struct prefix client = draw_client(rng);
 		const struct span ip = span_of(client.ip, client.len);
-		const struct network *network = survey_find(pilot_survey(b->pilot), ground, ip);
-		const struct near_leaf *leaf = near_map_match(pilot_course(b->pilot)->map, ip).leaf;
-		const struct near_leaf *base = near_map_match(ground->map, ip).leaf;
+		const struct rtt_network *network = rtt_store_find(planner_rtts(b->pilot), ground, ip);
+		const struct prox_leaf *leaf = prox_map_match(planner_decision(b->pilot)->map, ip).leaf;
+		const struct prox_leaf *base = prox_map_match(ground->map, ip).leaf;
 
-		assert_memory_equal(leaf->orders, network ? network->orders : base->orders,
+		assert_memory_equal(leaf->rankings, network ? network->rankings : base->rankings,
 				    N_REGIONS);
-		assert_int_equal(leaf->trial, network ? network->trial : NO_REGION);
+		assert_int_equal(leaf->exploring, network ? network->exploring : NO_REGION);
 		assert_int_equal(leaf->pin, base->pin);
 	}
 }
@@ -99,8 +99,8 @@ static void a_resolver_that_keeps_to_scopes_never_differs_from_us(void **state)
 		check_painting(b, &rng);
 		assert_int_equal(resolve_many(b, &rng, 0, &n_hits), 0);
 		assert_true(resolve_many(b, &rng, 1, &unused) > 0);
-		n_spilled += bridge_standing(b, DUBLIN)->why_fewer != NULL;
-		n_trials += survey_counts(pilot_survey(b->pilot)).n_trials > 0;
+		n_spilled += bridge_standing(b, DUBLIN)->why_limited != NULL;
+		n_trials += rtt_store_counts(planner_rtts(b->pilot)).n_explorations > 0;
 	}
 	assert_true(n_hits > 10000 && n_spilled == 12 && n_trials > 0);
 	assert_int_equal(bridge_ask(b, WEB, SPAN_LIT("\xc1\x01\x08\x80")).region, SINGAPORE);

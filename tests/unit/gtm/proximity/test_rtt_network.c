@@ -34,7 +34,7 @@ static void a_ranking_needs_samples_a_margin_and_time_and_ages_into_geography(vo
 	assert_int_equal(bridge_region(b, IRISH), PARIS);
 	bridge_pass(b, 1500);
 	assert_int_equal(bridge_region(b, IRISH), DUBLIN);
-	assert_int_equal(survey_counts(pilot_survey(b->pilot)).n_networks, 0);
+	assert_int_equal(rtt_store_counts(planner_rtts(b->pilot)).n_networks, 0);
 }
 
 static void measurements_outlast_any_reload(void **state)
@@ -56,7 +56,7 @@ static int minutes_at(struct bridge *b, int region, int n_minutes)
 	int n = 0;
 
 	for (int i = 0; i < n_minutes; i++) {
-		b->moment = (struct moment){ mono_add_ms(b->moment.now, 59000),
+		b->moment = (struct steer_time){ mono_add_ms(b->moment.now, 59000),
 					     b->moment.wall_ms + 59000 };
 		bridge_pass(b, 1);
 		int its = bridge_ask(b, API, SPAN_LIT("\xc1\x01\x00")).region;
@@ -91,10 +91,10 @@ static void memory_is_bounded_and_half_of_it_is_for_those_who_count(void **state
 
 	for (uint32_t i = 0; i < 400; i++) {
 		bridge_measure(b, NOWHERE + 256 * i, PARIS, 20, i < 200 ? 1 : 8);
-		assert_in_range(survey_counts(pilot_survey(b->pilot)).n_networks, 1,
+		assert_in_range(rtt_store_counts(planner_rtts(b->pilot)).n_networks, 1,
 				i < 200 ? 50 : 100);
 	}
-	assert_int_equal(survey_counts(pilot_survey(b->pilot)).n_networks, 100);
+	assert_int_equal(rtt_store_counts(planner_rtts(b->pilot)).n_networks, 100);
 }
 
 int main(void)

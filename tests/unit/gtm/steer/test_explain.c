@@ -55,7 +55,7 @@ static void the_choice_says_why_better_regions_were_skipped(void **state)
 	world_build(w);
 	expect_text(w, "eu-west, the first in the ranking");
 	w->table->rows[0].is_spilled = true;
-	w->table->course->standings[0].admits.own_permille = 0;
+	w->table->decision->statuses[0].admits.own_permille = 0;
 	expect_text(w, "us-east, after skipping eu-west (does not admit this client)");
 	world_free(w);
 }
@@ -67,7 +67,7 @@ static void a_region_returning_from_errors_is_shown_with_its_short_ttl(void **st
 	world_edges(w, "eu-west", 1, HEALTH_UP);
 	world_build(w);
 	expect_text(w, "\"ttl_s\":30,");
-	w->table->course->standings[0].errors.is_on_trial = true;
+	w->table->decision->statuses[0].errors.is_on_trial = true;
 	expect_text(w, "\"ttl_s\":1,");
 	world_free(w);
 }

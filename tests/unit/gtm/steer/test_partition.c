@@ -16,8 +16,8 @@ enum { EU, US, AP, SELF, PEER };
 enum { ONLY_EU = 1 << EU, EVERY_REGION = 7 };
 
 static struct world *w;
-static struct pilot *pilot;
-static struct moment moment;
+static struct planner *pilot;
+static struct steer_time moment;
 
 static void pass(int seconds)
 {
@@ -26,9 +26,9 @@ static void pass(int seconds)
 
 		memcpy(view->members, w->view->members, view->n_members * sizeof(*view->members));
 		view->self = w->view->members[SELF].id;
-		view->is_deaf = w->view->is_deaf;
+		view->is_isolated = w->view->is_isolated;
 		moment.now = mono_add_ms(moment.now, MS_PER_S);
-		assert_true(pilot_step(pilot, view, moment) >= 0);
+		assert_true(planner_step(pilot, view, moment) >= 0);
 		view_unref(view);
 	}
 }
@@ -46,21 +46,21 @@ static void add_gtm(const char *region)
 static void start(const char *own_region, const char *peer_region)
 {
 	w->view->n_members = 0;
-	w->view->is_deaf = false;
+	w->view->is_isolated = false;
 	for (size_t i = EU; i <= AP; i++)
 		world_edges(w, w->regions[i].name, 1, HEALTH_UP);
 	add_gtm(own_region);
 	if (peer_region)
 		add_gtm(peer_region);
 	assert_int_equal(steer_conf_gather_services(w->file, &w->conf), 0);
-	assert_int_equal(pilot_new(&w->conf, NULL, moment, &pilot), 0);
+	assert_int_equal(planner_new(&w->conf, NULL, moment, &pilot), 0);
 	pass(2);
 }
 
 static int stop(void **state)
 {
 	(void)state;
-	pilot_free(pilot);
+	planner_free(pilot);
 	return 0;
 }
 
@@ -72,11 +72,11 @@ static void silence(size_t member)
 
 static void expect(unsigned regions, bool fails_static)
 {
-	const struct course *course = pilot_course(pilot);
+	const struct decision *course = planner_decision(pilot);
 	unsigned up = 0;
 
 	for (size_t i = EU; i <= AP; i++)
-		up |= (unsigned)course_standings(course, 0)[i].is_up << i;
+		up |= (unsigned)decision_sites(course, 0)[i].is_up << i;
 	assert_int_equal(up, regions);
 	assert_int_equal(course->is_cut_off, fails_static);
 }
@@ -139,10 +139,10 @@ static void a_gap_in_gossip_brings_no_region_back(void **state)
 	start("control", "control");
 	silence(US);
 	silence(AP);
-	w->view->is_deaf = true;
+	w->view->is_isolated = true;
 	pass(2);
 	expect(ONLY_EU, true);
-	w->view->is_deaf = false;
+	w->view->is_isolated = false;
 	pass(1);
 	expect(ONLY_EU, false);
 }

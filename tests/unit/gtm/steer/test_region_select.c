@@ -74,7 +74,7 @@ static void while_a_region_is_down_answers_live_shorter(void **state)
 	world_build(w);
 	struct steer_answer answer = choose(w, "193.1.0.1");
 	assert_int_equal(answer.ttl_s, 10);
-	assert_int_equal(image_ttl_s(answer.images[0]), 10);
+	assert_int_equal(rrset_ttl_s(answer.records[0]), 10);
 	world_free(w);
 }
 
@@ -111,11 +111,11 @@ static void all_regions_answer_together(void **state)
 	w->name.policy = STEER_ALL;
 	w->name.n_answers = 8;
 	world_build(w);
-	assert_int_equal(choose(w, "193.1.0.1").n_images, 3);
+	assert_int_equal(choose(w, "193.1.0.1").n_records, 3);
 	assert_string_equal(world_choose(w, "193.1.0.1"), "all");
 	w->view->members[1].state = MEMBER_DEAD;
 	world_build(w);
-	assert_int_equal(choose(w, "193.1.0.1").n_images, 2);
+	assert_int_equal(choose(w, "193.1.0.1").n_records, 2);
 	world_free(w);
 }
 
@@ -133,18 +133,18 @@ static void an_override_goes_before_what_is_nearest(void **state)
 	const struct geography_conf geography = { .database = "deploy/geo/country.mmdb" };
 	const struct prefix office[] = { net("193.1.7.0/24"), net("2001:db8::/32") };
 	const country_code countries[] = { country_code_of("DE"), country_code_of("IE") };
-	const struct steer_override list[] = {
+	const struct static_route list[] = {
 		{ .clients = office, .n_clients = 2, .regions = us, .n_regions = 1 },
 		{ .countries = countries, .n_countries = 2, .regions = ap, .n_regions = 1 },
 	};
 	struct world *w = full_world();
-	struct steer_overrides *overrides;
+	struct static_routes *overrides;
 	struct country_map *map;
 	const char *why;
 
 	(void)state;
 	assert_int_equal(country_map_new(&geography, NULL, &map, &why), 0);
-	assert_int_equal(steer_overrides_new(list, 2, map, &overrides), 0);
+	assert_int_equal(static_routes_new(list, 2, map, &overrides), 0);
 	w->name.overrides = overrides;
 	world_build(w);
 	assert_string_equal(world_choose(w, "193.1.7.1"), "us-east");
@@ -158,7 +158,7 @@ static void an_override_goes_before_what_is_nearest(void **state)
 	world_build(w);
 	assert_string_equal(world_choose(w, "193.1.7.1"), "eu-west");
 	world_free(w);
-	steer_overrides_free(overrides);
+	static_routes_free(overrides);
 	country_map_unref(map);
 }
 

@@ -149,9 +149,9 @@ static void before_anything_is_known_there_is_the_fallback_or_nothing(void **sta
 	w->name.n_fallback = 2;
 	world_build(w);
 	assert_int_equal(steer_choose(w->table, 0, 1, &net, &answer), STEER_CHOSEN);
-	assert_int_equal(answer.n_images, 1);
+	assert_int_equal(answer.n_records, 1);
 	assert_int_equal(answer.region, -1);
-	assert_int_equal(answer.images[0]->type, 1);
+	assert_int_equal(answer.records[0]->type, 1);
 	world_free(w);
 }
 
@@ -164,7 +164,7 @@ static void a_family_that_nobody_has_is_nodata(void **state)
 	struct steer_answer answer;
 	struct client_net net = world_client("193.1.0.1");
 	assert_int_equal(steer_choose(w->table, 0, 28, &net, &answer), STEER_CHOSEN);
-	assert_int_equal(answer.n_images, 0);
+	assert_int_equal(answer.n_records, 0);
 	world_free(w);
 }
 
@@ -183,7 +183,7 @@ static void edges_share_a_region_by_their_capacity(void **state)
 		net.key[14] = (uint8_t)i;
 		struct steer_answer answer;
 		steer_choose(w->table, 0, 1, &net, &answer);
-		n_first += world_is_image_of(answer.images[0], &w->view->members[0]);
+		n_first += world_is_image_of(answer.records[0], &w->view->members[0]);
 	}
 	assert_in_range(n_first, 65536 * 68 / 100, 65536 * 82 / 100);
 	world_free(w);
@@ -220,8 +220,8 @@ static void several_answers_are_distinct_edges(void **state)
 	struct steer_answer answer;
 	struct client_net net = world_client("193.1.0.1");
 	assert_int_equal(steer_choose(w->table, 0, 1, &net, &answer), STEER_CHOSEN);
-	assert_int_equal(answer.n_images, 2);
-	assert_ptr_not_equal(answer.images[0], answer.images[1]);
+	assert_int_equal(answer.n_records, 2);
+	assert_ptr_not_equal(answer.records[0], answer.records[1]);
 	world_free(w);
 }
 

@@ -20,13 +20,13 @@ static void a_site_says_why_it_is_up_or_down(void **state)
 	world_edges(w, "eu-west", 2, HEALTH_UP);
 	world_edges(w, "us-east", 1, HEALTH_DOWN);
 	world_build(w);
-	assert_string_equal(w->table->rows[0].standings[0].why, "up");
-	assert_string_equal(w->table->rows[0].standings[1].why,
+	assert_string_equal(w->table->rows[0].statuses[0].why, "up");
+	assert_string_equal(w->table->rows[0].statuses[1].why,
 			    "its edges report the service as unhealthy");
-	assert_string_equal(w->table->rows[0].standings[2].why, "no edge reports this service");
+	assert_string_equal(w->table->rows[0].statuses[2].why, "no edge reports this service");
 	w->view->members[0].state = w->view->members[1].state = MEMBER_DEAD;
 	world_build(w);
-	assert_string_equal(w->table->rows[0].standings[0].why, "no live edge");
+	assert_string_equal(w->table->rows[0].statuses[0].why, "no live edge");
 	world_free(w);
 }
 
@@ -39,8 +39,8 @@ static void share_is_weighed_by_capacity(void **state)
 	w->view->members[0].capacity_rps = 100;
 	w->view->members[1].capacity_rps = 900;
 	world_build(w);
-	assert_int_equal(w->table->rows[0].standings[0].share_pct, 10);
-	assert_false(w->table->rows[0].standings[0].is_up);
+	assert_int_equal(w->table->rows[0].statuses[0].share_pct, 10);
+	assert_false(w->table->rows[0].statuses[0].is_up);
 	world_free(w);
 }
 
@@ -51,7 +51,7 @@ static void a_suspect_is_used_until_it_is_dead(void **state)
 	world_edges(w, "eu-west", 1, HEALTH_UP);
 	w->view->members[0].state = MEMBER_SUSPECT;
 	world_build(w);
-	assert_true(w->table->rows[0].standings[0].is_up);
+	assert_true(w->table->rows[0].statuses[0].is_up);
 	world_free(w);
 }
 

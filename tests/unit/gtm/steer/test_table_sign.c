@@ -16,8 +16,8 @@ enum { A = 1, AAAA = 28 };
 static const struct zone_node nobody_has_aaaa;
 
 /* The first record stands for the signatures of a set. */
-static int sign(const void *arg, size_t name, const struct rr_image *const *records, size_t n,
-		const struct rr_image **ret_signatures)
+static int sign(const void *arg, size_t name, const struct rrset_wire *const *records, size_t n,
+		const struct rrset_wire **ret_signatures)
 {
 	const size_t *expected_n = arg;
 
@@ -51,20 +51,20 @@ static void each_choice_comes_with_its_signature(void **state)
 		w->name.n_answers = (unsigned)n;
 		world_edges(w, "eu-west", 4, HEALTH_UP);
 		world_build(w);
-		snapshot_init(signer.keeper, free_keeper);
+		snapshot_init(signer.owner, free_keeper);
 		assert_int_equal(steer_table_sign(w->table, &signer), 0);
-		snapshot_unref(signer.keeper); /* the table has its own reference */
+		snapshot_unref(signer.owner); /* the table has its own reference */
 		for (unsigned i = 0; i < 64; i++) {
 			char ip[32];
 			snprintf(ip, sizeof(ip), "193.1.%u.1", i);
 			struct client_net client = world_client(ip);
 			assert_int_equal(steer_choose(w->table, 0, A, &client, &answer),
 					 STEER_CHOSEN);
-			assert_int_equal(answer.n_images, n);
-			assert_ptr_equal(answer.signatures, answer.images[0]);
+			assert_int_equal(answer.n_records, n);
+			assert_ptr_equal(answer.signatures, answer.records[0]);
 			assert_int_equal(steer_choose(w->table, 0, AAAA, &client, &answer),
 					 STEER_CHOSEN);
-			assert_int_equal(answer.n_images, 0);
+			assert_int_equal(answer.n_records, 0);
 			assert_ptr_equal(answer.denier, &nobody_has_aaaa);
 		}
 		world_free(w);

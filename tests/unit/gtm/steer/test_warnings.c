@@ -40,9 +40,9 @@ static void expect(size_t n, const char *text)
 		assert_non_null(strstr(json_string_value(json_array_get(warnings, n - 1)), text));
 }
 
-static const struct standing *eu_west(void)
+static const struct site_status *eu_west(void)
 {
-	return &w->table->rows[0].standings[0];
+	return &w->table->rows[0].statuses[0];
 }
 
 static void an_edge_without_addresses_is_no_capacity(void **state)

@@ -63,13 +63,13 @@ struct world *world_new(void)
 	MUST(conf_read_text(SPAN_LIT("{}"), "rules", &steer_rules_section, &w->file, &rules) == 0);
 	w->rules = rules;
 	w->conf = (struct steer_conf){ w->regions,          3, &w->name, 1, .rules = rules,
-				       .ground = &w->ground };
+				       .baseline = &w->ground };
 	struct geo_conf geo = { .database = "deploy/geo/country.mmdb" };
 	MUST(geo_ranking_new(&geo, w->ground.places, 3, &w->geo) == 0);
 	w->ground.conf = &w->rules->latency;
 	w->ground.n_regions = 3;
 	w->ground.geo = w->geo;
-	MUST(ground_lay(&w->ground) == 0);
+	MUST(baseline_init(&w->ground) == 0);
 	w->view = view_new(WORLD_MAX_MEMBERS);
 	MUST(w->view);
 	w->view->n_members = 0;
@@ -81,7 +81,7 @@ void world_free(struct world *w)
 	if (w->table)
 		snapshot_unref(steer_table_snapshot(w->table));
 	view_unref(w->view);
-	ground_fini(&w->ground);
+	baseline_fini(&w->ground);
 	conf_free(w->file);
 	geo_ranking_free(w->geo);
 	free(w);
@@ -139,7 +139,7 @@ const char *world_choose(struct world *w, const char *ip)
 	return answer.region < 0 ? "none" : w->regions[answer.region].name;
 }
 
-bool world_is_image_of(const struct rr_image *image, const struct view_member *member)
+bool world_is_image_of(const struct rrset_wire *image, const struct view_member *member)
 {
 	struct span ip = addr_ip(&member->addresses[0]);
 
@@ -150,9 +150,9 @@ static const struct view_member *edge_of(struct world *w, const struct client_ne
 {
 	struct steer_answer answer;
 
-	MUST(steer_choose(w->table, 0, 1, net, &answer) == STEER_CHOSEN && answer.n_images > 0);
+	MUST(steer_choose(w->table, 0, 1, net, &answer) == STEER_CHOSEN && answer.n_records > 0);
 	for (size_t i = 0; i < w->view->n_members; i++) {
-		if (world_is_image_of(answer.images[0], &w->view->members[i]))
+		if (world_is_image_of(answer.records[0], &w->view->members[i]))
 			return &w->view->members[i];
 	}
 	UNREACHABLE();

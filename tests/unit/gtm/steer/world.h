@@ -16,7 +16,7 @@ struct world {
 	struct steer_conf conf;
 	struct conf *file;
 	struct steer_rules *rules; /* as they are by default */
-	struct ground ground;
+	struct geo_baseline ground;
 	struct geo_ranking *geo;
 	struct view *view;
 	struct steer_table *table;
@@ -35,6 +35,6 @@ struct client_net world_client(const char *ip);
 const char *world_choose(struct world *w, const char *ip);
 /* The member that client number i, in eu-west, gets. */
 const struct view_member *world_edge_for(struct world *w, unsigned i);
-bool world_is_image_of(const struct rr_image *image, const struct view_member *member);
+bool world_is_image_of(const struct rrset_wire *image, const struct view_member *member);
 /* How many different edges 256 clients of eu-west get. */
 size_t world_distinct(struct world *w);

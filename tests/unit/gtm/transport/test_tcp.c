@@ -12,7 +12,7 @@
 struct scene {
 	struct stage *stage;
 	struct loop *loop;
-	struct crowd_counts *counts;
+	struct conn_counts *counts;
 	struct tcp_server *server;
 	struct addr addr;
 	int fd;
@@ -25,15 +25,15 @@ static int set_up(void **state)
 	static struct scene scene;
 
 	scene.stage = stage_new();
-	scene.stage->tcp = (struct tcp_limits){ .max_conns = 2, .idle_timeout_ms = 60000 };
-	assert_int_equal(crowd_counts_new(&scene.counts), 0);
+	scene.stage->tcp = (struct dns_tcp_limits){ .max_conns = 2, .idle_timeout_ms = 60000 };
+	assert_int_equal(conn_counts_new(&scene.counts), 0);
 	assert_true(addr_parse(SPAN_LIT("127.0.0.1:0"), &scene.addr));
 	scene.fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
 	assert_int_equal(bind(scene.fd, &scene.addr.any, scene.addr.len), 0);
 	assert_int_equal(listen(scene.fd, 16), 0);
 	assert_int_equal(getsockname(scene.fd, &scene.addr.any, &scene.addr.len), 0);
 	assert_int_equal(loop_new("test", &scene.loop), 0);
-	const struct tcp_site site = { scene.loop, &scene.stage->serving, scene.counts };
+	const struct tcp_shared site = { scene.loop, &scene.stage->serving, scene.counts };
 	assert_int_equal(tcp_server_new(&site, scene.fd, false, &scene.server), 0);
 	scene.len = stage_query(&(struct ask){ .name = "www.example.test", .type = 1 },
 				scene.query + 2, 510) +
@@ -50,7 +50,7 @@ static int tear_down(void **state)
 
 	tcp_server_free(s->server);
 	loop_free(s->loop);
-	crowd_counts_free(s->counts);
+	conn_counts_free(s->counts);
 	close(s->fd);
 	stage_free(s->stage);
 	return 0;

@@ -26,19 +26,19 @@ static void what_a_client_says_on_the_way_is_read_by_who_takes_him(void **state)
 {
 	struct addr addr;
 	CLEANUP(fd_drop) int queue = queue_new(&addr);
-	struct handed handed;
+	struct handover_conn handed;
 	int pair[2];
 	char said;
 
 	(void)state;
 	assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, pair), 0);
-	assert_true(handover_give(queue, pair[0]));
+	assert_true(handover_send(queue, pair[0]));
 	close(pair[0]);
 	assert_int_equal(write(pair[1], "?", 1), 1);
-	assert_true(handover_take(queue, &handed));
+	assert_true(handover_receive(queue, &handed));
 	assert_int_equal(read(handed.fd, &said, 1), 1);
 	assert_int_equal(said, '?');
-	assert_false(handover_take(queue, &handed));
+	assert_false(handover_receive(queue, &handed));
 	close(handed.fd);
 	close(pair[1]);
 }
@@ -62,7 +62,7 @@ static void a_full_queue_does_not_make_a_worker_wait(void **state)
 	unsigned n = 0;
 
 	(void)state;
-	while (n < 100000 && handover_give(queue, client))
+	while (n < 100000 && handover_send(queue, client))
 		n++;
 	assert_in_range(n, 1, 99999);
 }

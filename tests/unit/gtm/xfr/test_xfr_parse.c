@@ -48,26 +48,26 @@ struct fact {
 };
 
 /* In one message, or each record in one of its own. */
-static void take(struct incoming *incoming, const struct fact *fact, bool in_one)
+static void take(struct xfr_parser *incoming, const struct fact *fact, bool in_one)
 {
 	static const uint32_t ours = 1;
 	uint8_t message[4096];
 	const char *why = NULL;
 	size_t len;
 
-	incoming_begin(incoming, &ours);
+	xfr_parse_begin(incoming, &ours);
 	if (in_one)
-		why = incoming_take(incoming,
+		why = xfr_parse_message(incoming,
 				    span_of(message, message_of(fact->records, ALL, message)));
 	for (size_t i = 0; !in_one && !why && (len = message_of(fact->records, i, message)); i++)
-		why = incoming_take(incoming, span_of(message, len));
+		why = xfr_parse_message(incoming, span_of(message, len));
 	if (!fact->text) {
 		assert_non_null(why);
 		return;
 	}
 	assert_null(why);
-	assert_int_equal(incoming->part, INCOMING_END);
-	assert_int_equal(incoming->is_difference, fact->is_difference);
+	assert_int_equal(incoming->part, XFR_PARSE_END);
+	assert_int_equal(incoming->is_diff, fact->is_difference);
 	assert_string_equal(buf_text(&incoming->text), fact->text);
 }
 
@@ -92,13 +92,13 @@ static void zones_and_differences_become_lines(void **state)
 		{ SOA("3") SOA("1") A SOA("1") B SOA("3"), NULL, false }, /* leads nowhere */
 		{ SOA("4") SOA("1") A SOA("2") B SOA("3") A SOA("4"), NULL, false }, /* a gap */
 	};
-	struct incoming incoming;
+	struct xfr_parser incoming;
 
 	(void)state;
-	assert_int_equal(incoming_init(&incoming, 65536), 0);
+	assert_int_equal(xfr_parse_init(&incoming, 65536), 0);
 	for (size_t i = 0; i < 2 * ARRAY_LEN(facts); i++)
 		take(&incoming, &facts[i / 2], i % 2);
-	incoming_fini(&incoming);
+	xfr_parse_fini(&incoming);
 }
 
 static void a_message_says_which_version_there_is(void **state)
@@ -109,12 +109,12 @@ static void a_message_says_which_version_there_is(void **state)
 	uint32_t serial = 0;
 
 	(void)state;
-	assert_true(incoming_read_serial(span_of(message, message_of(SOA("7"), ALL, message)),
+	assert_true(xfr_parse_serial(span_of(message, message_of(SOA("7"), ALL, message)),
 					 &serial));
 	assert_int_equal(serial, 7);
-	assert_false(incoming_read_serial(span_of(message, message_of(NS, ALL, message)), &serial));
-	assert_false(incoming_read_serial(span_of(without_data, sizeof(without_data)), &serial));
-	assert_false(incoming_read_serial(SPAN_LIT("none"), &serial));
+	assert_false(xfr_parse_serial(span_of(message, message_of(NS, ALL, message)), &serial));
+	assert_false(xfr_parse_serial(span_of(without_data, sizeof(without_data)), &serial));
+	assert_false(xfr_parse_serial(SPAN_LIT("none"), &serial));
 }
 
 int main(void)

@@ -14,10 +14,10 @@
 enum { N_ZONES = 3, PATIENCE_MS = 10000 };
 
 /* Zones that we do not have yet: they need no files. */
-static struct gtm_plan *read_plan(void)
+static struct gtm_config *read_plan(void)
 {
 	char path[] = "/tmp/test-changes-XXXXXX";
-	struct gtm_plan *plan;
+	struct gtm_config *plan;
 	struct buf errors;
 	FILE *out = fdopen(mkstemp(path), "w");
 
@@ -31,7 +31,7 @@ static struct gtm_plan *read_plan(void)
 			c);
 	fclose(out);
 	buf_init(&errors, 65536);
-	assert_int_equal(gtm_plan_read(path, NULL, &errors, &plan), GTM_PLAN_MADE);
+	assert_int_equal(gtm_config_read(path, NULL, &errors, &plan), GTM_CONFIG_OK);
 	buf_fini(&errors);
 	unlink(path);
 	return plan;
@@ -64,7 +64,7 @@ static void on_zones(struct zone_set *zones, void *arg)
 static void all_that_change_together_make_one_set(void **state)
 {
 	(void)state;
-	struct gtm_plan *plan = read_plan(), *other = read_plan();
+	struct gtm_config *plan = read_plan(), *other = read_plan();
 	struct zone_changes *changes;
 	struct seen seen = { 0 };
 	struct loop *loop;
@@ -92,8 +92,8 @@ static void all_that_change_together_make_one_set(void **state)
 	snapshot_unref(zone_set_snapshot(seen.zones));
 	zone_changes_free(changes);
 	loop_free(loop);
-	gtm_plan_unref(plan);
-	gtm_plan_unref(other);
+	gtm_config_unref(plan);
+	gtm_config_unref(other);
 }
 
 int main(void)

@@ -29,8 +29,8 @@ static void what_has_changed_makes_the_next_file(void **state)
 	for (size_t i = 0; i < ARRAY_LEN(facts); i++) {
 		struct buf out;
 		buf_init(&out, 1000);
-		assert_int_equal(zone_patch(SPAN_LIT(FILE_TEXT), span_str(facts[i].changes), &out),
-				 ZONE_PATCH_DONE);
+		assert_int_equal(ixfr_apply(SPAN_LIT(FILE_TEXT), span_str(facts[i].changes), &out),
+				 IXFR_APPLIED);
 		assert_string_equal(buf_text(&out), facts[i].expected);
 		buf_fini(&out);
 	}
@@ -52,8 +52,8 @@ static void what_is_no_change_to_this_file_is_refused(void **state)
 	for (size_t i = 0; i < ARRAY_LEN(changes); i++) {
 		struct buf out;
 		buf_init(&out, 1000);
-		assert_int_equal(zone_patch(SPAN_LIT(FILE_TEXT), span_str(changes[i]), &out),
-				 ZONE_PATCH_OTHER);
+		assert_int_equal(ixfr_apply(SPAN_LIT(FILE_TEXT), span_str(changes[i]), &out),
+				 IXFR_MISMATCH);
 		buf_fini(&out);
 	}
 }
@@ -64,7 +64,7 @@ static void a_file_that_would_be_too_large_is_an_error(void **state)
 
 	(void)state;
 	buf_init(&out, 10);
-	assert_int_equal(zone_patch(SPAN_LIT(FILE_TEXT), SPAN_LIT("soa 2\nsoa 1\n"), &out), -EFBIG);
+	assert_int_equal(ixfr_apply(SPAN_LIT(FILE_TEXT), SPAN_LIT("soa 2\nsoa 1\n"), &out), -EFBIG);
 	buf_fini(&out);
 }
 

@@ -13,7 +13,7 @@ static void an_address_is_one_record_at_the_question(void **state)
 	struct addr addr;
 
 	assert_true(addr_parse_ip(SPAN_LIT("192.0.2.1"), &addr));
-	struct rr_image *image = image_address(&addr, 0x01020304);
+	struct rrset_wire *image = rrset_address(&addr, 0x01020304);
 	assert_non_null(image);
 	assert_int_equal(image->n_records, 1);
 	assert_int_equal(image->len, 16);
@@ -27,11 +27,11 @@ static void an_ipv6_address_is_aaaa(void **state)
 	struct addr addr;
 
 	assert_true(addr_parse_ip(SPAN_LIT("2001:db8::1"), &addr));
-	struct rr_image *image = image_address(&addr, 30);
+	struct rrset_wire *image = rrset_address(&addr, 30);
 	assert_non_null(image);
 	assert_int_equal(image->type, 28);
-	assert_int_equal(image->len, IMAGE_RECORD_HEAD + 16);
-	assert_int_equal(image_ttl_s(image), 30);
+	assert_int_equal(image->len, WIRE_RECORD_HEAD + 16);
+	assert_int_equal(rrset_ttl_s(image), 30);
 	free(image);
 }
 

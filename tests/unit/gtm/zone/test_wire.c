@@ -41,10 +41,10 @@ static void an_end_is_found_behind_pointers(void **state)
 	(void)state;
 	static const uint8_t packet[] = "\1a\4test\0\3www\xc0\2\xc0\10";
 
-	assert_int_equal(wire_find_end(packet, 14, 0), 8);
-	assert_int_equal(wire_find_end(packet, 14, 4), 2);
-	assert_int_equal(wire_find_end(packet, 14, 9), 7);
-	assert_int_equal(wire_find_end(packet, 0, 2), 2);
+	assert_int_equal(wire_find_suffix(packet, 14, 0), 8);
+	assert_int_equal(wire_find_suffix(packet, 14, 4), 2);
+	assert_int_equal(wire_find_suffix(packet, 14, 9), 7);
+	assert_int_equal(wire_find_suffix(packet, 0, 2), 2);
 }
 
 static void a_plain_name_has_a_length(void **state)
@@ -73,11 +73,11 @@ static void a_record_is_found_among_answers(void **state)
 				      "\xc0\x0c\0\x2b\0\1\0\0\0\1\0\3xyz";
 	const struct span whole = span_of(message, sizeof(message) - 1);
 
-	assert_true(wire_answers(whole, 43, SPAN_LIT("xyz")));
-	assert_false(wire_answers(whole, 43, SPAN_LIT("ab")));
-	assert_false(wire_answers(whole, 43, SPAN_LIT("xy")));
+	assert_true(wire_has_answer(whole, 43, SPAN_LIT("xyz")));
+	assert_false(wire_has_answer(whole, 43, SPAN_LIT("ab")));
+	assert_false(wire_has_answer(whole, 43, SPAN_LIT("xy")));
 	for (size_t len = 0; len < whole.len; len++)
-		assert_false(wire_answers(span_first(whole, len), 43, SPAN_LIT("xyz")));
+		assert_false(wire_has_answer(span_first(whole, len), 43, SPAN_LIT("xyz")));
 }
 
 int main(void)

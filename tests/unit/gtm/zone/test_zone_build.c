@@ -36,7 +36,7 @@ static struct zone_builder *begin(void)
 }
 
 /* Keeps the first fault. */
-static void on_fault(struct zone_place place, const char *why, void *arg)
+static void on_fault(struct zone_pos place, const char *why, void *arg)
 {
 	const char **first = arg;
 
@@ -56,11 +56,11 @@ static void equal_records_are_one_with_the_least_ttl(void **state)
 	add(builder, WWW, 1, 30, SPAN_LIT("\1\2\3\4"));
 	add(builder, WWW, 1, 60, SPAN_LIT("\1\2\3\5"));
 	assert_int_equal(zone_builder_finish(builder, on_fault, &why, &zone), 0);
-	const struct rr_image *set = zone_node_set(zone_exact(zone, WWW), 1);
+	const struct rrset_wire *set = zone_node_rrset(zone_exact(zone, WWW), 1);
 	assert_int_equal(set->n_records, 2);
-	assert_int_equal(image_ttl_s(set), 30);
+	assert_int_equal(rrset_ttl_s(set), 30);
 	assert_int_equal(zone_serial(zone), 5);
-	assert_int_equal(image_ttl_s(zone_node_images(zone_denial(zone))), 60);
+	assert_int_equal(rrset_ttl_s(zone_first_rrset(zone_negative_soa(zone))), 60);
 	zone_free(zone);
 }
 
@@ -158,7 +158,7 @@ static void nodes_lie_in_canonical_order_with_those_between(void **state)
 	for (const struct zone_node *node = zone_first(zone); node; node = zone_next(zone, node)) {
 		assert_true(n < ARRAY_LEN(names));
 		assert_true(span_ieq(span_of(node->name, node->name_len), span_str(names[n])));
-		assert_int_equal(node->n_sets == 0, n == 1 || n == 5);
+		assert_int_equal(node->n_rrsets == 0, n == 1 || n == 5);
 		assert_int_equal((node->flags & ZONE_WILDCARD) != 0, n == 5);
 		n++;
 	}
@@ -181,16 +181,16 @@ static void signatures_lie_behind_what_they_sign(void **state)
 	add(builder, APEX, 46, 300, SPAN_LIT("\0\6 of SOA"));
 	assert_int_equal(zone_builder_finish(builder, on_fault, &why, &zone), 0);
 	const struct zone_node *node = zone_exact(zone, WWW);
-	assert_int_equal(node->n_sets, 4);
+	assert_int_equal(node->n_rrsets, 4);
 	for (uint16_t type = 1; type <= 28; type += 27) {
-		const struct rr_image *signatures =
-			zone_node_signatures(node, zone_node_set(node, type));
+		const struct rrset_wire *signatures =
+			zone_node_signatures(node, zone_node_rrset(node, type));
 		assert_non_null(signatures);
 		assert_int_equal(signatures->bytes[13], type);
 	}
-	node = zone_denial(zone);
-	assert_int_equal(node->n_sets, 2);
-	assert_int_equal(image_ttl_s(zone_node_signatures(node, zone_node_images(node))), 60);
+	node = zone_negative_soa(zone);
+	assert_int_equal(node->n_rrsets, 2);
+	assert_int_equal(rrset_ttl_s(zone_node_signatures(node, zone_first_rrset(node))), 60);
 	zone_free(zone);
 }
 

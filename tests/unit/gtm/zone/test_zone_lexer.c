@@ -19,8 +19,8 @@ static void tell(const char *file, struct buf *out)
 	for (int r; (r = zone_text_next(&text, &entry, &why)) != ZONE_TEXT_END;) {
 		struct span word;
 		assert_true(r >= 0);
-		buf_printf(out, "%u%s", entry.line, r == ZONE_TEXT_WRONG ? "!" : ":");
-		if (r == ZONE_TEXT_WRONG)
+		buf_printf(out, "%u%s", entry.line, r == ZONE_TEXT_INVALID ? "!" : ":");
+		if (r == ZONE_TEXT_INVALID)
 			buf_printf(out, "%s", why);
 		else if (!entry.has_owner)
 			buf_add_byte(out, '|');

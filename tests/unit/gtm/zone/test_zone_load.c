@@ -138,16 +138,16 @@ static void a_record_without_a_ttl_has_the_one_before_or_the_soas_minimum(void *
 			      &errors, &zone),
 			 0);
 	const struct zone_node *node = zone_exact(zone, SPAN_LIT("\7example\4test\0"));
-	assert_int_equal(image_ttl_s(zone_node_set(node, DNS_TYPE_NS)), 77);
+	assert_int_equal(rrset_ttl_s(zone_node_rrset(node, DNS_TYPE_NS)), 77);
 	node = zone_exact(zone, SPAN_LIT("\1b\7example\4test\0"));
-	assert_int_equal(image_ttl_s(zone_node_set(node, DNS_TYPE_A)), 5);
+	assert_int_equal(rrset_ttl_s(zone_node_rrset(node, DNS_TYPE_A)), 5);
 	zone_free(zone);
 	buf_fini(&errors);
 	assert_int_equal(load("@ SOA ns h 1 1 1 1 77\n@ NS ns\na 5 A 192.0.2.1\nb A 192.0.2.1\n",
 			      &errors, &zone),
 			 0);
 	node = zone_exact(zone, SPAN_LIT("\1b\7example\4test\0"));
-	assert_int_equal(image_ttl_s(zone_node_set(node, DNS_TYPE_A)), 77);
+	assert_int_equal(rrset_ttl_s(zone_node_rrset(node, DNS_TYPE_A)), 77);
 	assert_non_null(strstr(buf_text(&errors), "gets 77 from the SOA minimum; add a $TTL line"));
 	zone_free(zone);
 	buf_fini(&errors);

@@ -43,7 +43,7 @@ static void a_name_is_denied_by_the_one_before_it(void **state)
 	assert_int_equal(zone_denial_type(zone), DNS_TYPE_NSEC);
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		bool own;
-		const struct zone_node *node = zone_denier(zone, labels(rows[i].name, name), &own);
+		const struct zone_node *node = zone_nsec_node(zone, labels(rows[i].name, name), &own);
 		struct span expected =
 			rows[i].denier[0] ? labels(rows[i].denier, denier) : SPAN_NONE;
 		print_message("%s\n", rows[i].name);
@@ -68,7 +68,7 @@ static void hashes_are_a_ring_and_no_names(void **state)
 		 low, high, high, low);
 	struct zone *zone = stage_zone("example.test", text, NULL, 0);
 	assert_int_equal(zone_denial_type(zone), DNS_TYPE_NSEC3);
-	node = zone_denier(zone, labels("www", name), &own);
+	node = zone_nsec_node(zone, labels("www", name), &own);
 	assert_false(own);
 	assert_memory_equal(node->name + 1, high, 32);
 	snprintf(hashed, sizeof(hashed), "%s.example.test", high);
@@ -84,7 +84,7 @@ static void an_unsigned_zone_proves_nothing(void **state)
 	bool own;
 
 	assert_int_equal(zone_denial_type(zone), 0);
-	assert_null(zone_denier(zone, SPAN_NONE, &own));
+	assert_null(zone_nsec_node(zone, SPAN_NONE, &own));
 	zone_free(zone);
 }
 

@@ -83,9 +83,9 @@ static void text_of_every_type_becomes_data(void **state)
 		print_message("%s: %s %s\n", row->clause, row->type, row->text);
 		int r = zone_rdata_read(reader, span_str(row->type), span_str(row->text),
 					SPAN_LIT("\4test\0"));
-		assert_int_equal(r, row->hex ? ZONE_RDATA_READ : ZONE_RDATA_WRONG);
-		if (r == ZONE_RDATA_WRONG) {
-			print_message("    %s\n", zone_rdata_why(reader));
+		assert_int_equal(r, row->hex ? ZONE_RDATA_READ : ZONE_RDATA_INVALID);
+		if (r == ZONE_RDATA_INVALID) {
+			print_message("    %s\n", zone_rdata_message(reader));
 			continue;
 		}
 		assert_int_equal(zone_rdata_type(reader), row->number);
@@ -132,9 +132,9 @@ static void messages_name_the_field_the_value_and_the_remedy(void **state)
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
 		int r = zone_rdata_read(reader, span_str(cases[i].type), span_str(cases[i].text),
 					SPAN_LIT("\4test\0"));
-		print_message("%s %s: %s\n", cases[i].type, cases[i].text, zone_rdata_why(reader));
-		assert_int_equal(r, cases[i].hex ? ZONE_RDATA_WARNING : ZONE_RDATA_WRONG);
-		assert_non_null(strstr(zone_rdata_why(reader), cases[i].message));
+		print_message("%s %s: %s\n", cases[i].type, cases[i].text, zone_rdata_message(reader));
+		assert_int_equal(r, cases[i].hex ? ZONE_RDATA_WARNING : ZONE_RDATA_INVALID);
+		assert_non_null(strstr(zone_rdata_message(reader), cases[i].message));
 		if (cases[i].hex) {
 			hex_write(zone_rdata_bytes(reader), text);
 			assert_string_equal(text, cases[i].hex);
@@ -143,9 +143,9 @@ static void messages_name_the_field_the_value_and_the_remedy(void **state)
 	memset(text, 'A', sizeof(text));
 	assert_int_equal(
 		zone_rdata_read(reader, SPAN_LIT("TXT"), span_of(text, 256), SPAN_LIT("\0")),
-		ZONE_RDATA_WRONG);
-	assert_non_null(strstr(zone_rdata_why(reader), "a string has at most 255 bytes"));
-	assert_non_null(strstr(zone_rdata_why(reader), "has 256; split it"));
+		ZONE_RDATA_INVALID);
+	assert_non_null(strstr(zone_rdata_message(reader), "a string has at most 255 bytes"));
+	assert_non_null(strstr(zone_rdata_message(reader), "has 256; split it"));
 	zone_rdata_free(reader);
 }
 

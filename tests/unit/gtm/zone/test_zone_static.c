@@ -22,7 +22,7 @@ static const struct zone_record fallback = {
 	.rdata = SPAN_LIT("\300\0\2\120"),
 };
 
-static void on_fault(struct zone_place place, const char *why, void *arg)
+static void on_fault(struct zone_pos place, const char *why, void *arg)
 {
 	(void)place;
 	(void)arg;
@@ -33,9 +33,9 @@ static void on_fault(struct zone_place place, const char *why, void *arg)
 static struct span types_of(const struct zone *zone)
 {
 	const struct zone_node *node = zone_exact(zone, fallback.name);
-	const struct rr_image *nsec = zone_node_set(node, DNS_TYPE_NSEC);
+	const struct rrset_wire *nsec = zone_node_rrset(node, DNS_TYPE_NSEC);
 	struct span rdata =
-		span_of(nsec->bytes + IMAGE_RECORD_HEAD, (size_t)nsec->len - IMAGE_RECORD_HEAD);
+		span_of(nsec->bytes + WIRE_RECORD_HEAD, (size_t)nsec->len - WIRE_RECORD_HEAD);
 
 	while (rdata.at[0])
 		rdata = span_from(rdata, (size_t)rdata.at[0] + 1);
@@ -51,28 +51,28 @@ static void others_have_what_a_steered_name_falls_back_to_and_all_of_it_is_signe
 				      .now_s = NOW_S,
 				      .validity_s = VALIDITY_S };
 	struct zone *zone = key_folder_sign(folder, zone_text, &signer), *fresh;
-	const struct zone_plain_source source = {
+	const struct zone_static_source source = {
 		&fallback, 1, zone_sign, &signer, on_fault, NULL
 	};
 
-	assert_ptr_equal(zone_plain(zone), zone);
-	assert_int_equal(zone_make_plain(zone, &source), 0);
-	const struct zone *plain = zone_plain(zone);
+	assert_ptr_equal(zone_static(zone), zone);
+	assert_int_equal(zone_build_static(zone, &source), 0);
+	const struct zone *plain = zone_static(zone);
 	const struct zone_node *node = zone_exact(plain, fallback.name);
-	const struct rr_image *address = zone_node_set(node, DNS_TYPE_A);
+	const struct rrset_wire *address = zone_node_rrset(node, DNS_TYPE_A);
 	assert_non_null(address);
 	assert_non_null(zone_node_signatures(node, address));
-	assert_non_null(zone_node_set(node, TXT));
-	assert_null(zone_node_set(zone_exact(zone, fallback.name), DNS_TYPE_A));
+	assert_non_null(zone_node_rrset(node, TXT));
+	assert_null(zone_node_rrset(zone_exact(zone, fallback.name), DNS_TYPE_A));
 	/* A, TXT, RRSIG and NSEC there; here AAAA as well, which it may have one day. */
 	assert_true(span_eq(types_of(plain), SPAN_LIT("\0\6\100\0\200\0\0\3")));
 	assert_true(span_eq(types_of(zone), SPAN_LIT("\0\6\100\0\200\10\0\3")));
 
 	signer.now_s += VALIDITY_S / 2;
-	signer.numbers = true;
+	signer.bumps_serial = true;
 	assert_int_equal(zone_resign(zone, &signer, INT64_MAX, &fresh), 0);
-	assert_int_equal(zone_serial(zone_plain(fresh)), zone_serial(fresh));
-	assert_true(zone_plain(fresh) != fresh && !zone_is_same(zone_plain(fresh), plain));
+	assert_int_equal(zone_serial(zone_static(fresh)), zone_serial(fresh));
+	assert_true(zone_static(fresh) != fresh && !zone_is_same(zone_static(fresh), plain));
 	assert_true(zone_signed_until(fresh, signer.now_s) > NOW_S + VALIDITY_S);
 	zone_free(zone);
 	zone_free(fresh);

@@ -106,7 +106,7 @@ static inline int stage_put(struct disk *disk, const struct stage_record *r)
 		span_of(bytes + r->head_bytes + first, r->body_bytes - first),
 	};
 	const struct disk_record record = { .id = stage_id(r->n),
-					    .stamp = r->stamp,
+					    .seq = r->stamp,
 					    .head = span_of(bytes, r->head_bytes),
 					    .body = body,
 					    .n_body = ARRAY_LEN(body),
@@ -167,7 +167,7 @@ struct stage_read {
 	unsigned n_pieces;
 };
 
-static inline void stage_on_piece(void *arg, const struct disk_piece *piece)
+static inline void stage_on_piece(void *arg, const struct disk_block *piece)
 {
 	struct stage_read *r = arg;
 

@@ -36,8 +36,8 @@ static void what_is_put_is_read_whatever_its_size(void **state)
 		{ .n = 2, .head_bytes = 100,    .body_bytes = 0 },
 		{ .n = 3, .head_bytes = 0,      .body_bytes = 1 },
 		{ .n = 4, .head_bytes = 333,    .body_bytes = 1024 },
-		{ .n = 5, .head_bytes = 1,      .body_bytes = DISK_PIECE_BYTES },
-		{ .n = 6, .head_bytes = 7,      .body_bytes = DISK_PIECE_BYTES + 1 },
+		{ .n = 5, .head_bytes = 1,      .body_bytes = DISK_BLOCK_BYTES },
+		{ .n = 6, .head_bytes = 7,      .body_bytes = DISK_BLOCK_BYTES + 1 },
 		{ .n = 7, .head_bytes = DISK_HEAD_BYTES_MAX, .body_bytes = 5 },
 		{ .n = 8, .head_bytes = 900,    .body_bytes = 390000 }, /* larger than a segment */
 	};
@@ -64,7 +64,7 @@ static void find_tells_lengths_and_stamp(void **state)
 
 	assert_int_equal(stage_put(stage->disk, &record), DISK_PUT_STORED);
 	assert_true(disk_find(stage->disk, &id, &found));
-	assert_true(found.stamp == UINT64_MAX && found.head_bytes == 12 && found.body_bytes == 345);
+	assert_true(found.seq == UINT64_MAX && found.head_bytes == 12 && found.body_bytes == 345);
 }
 
 static void newer_record_takes_the_place_of_the_older_for_good(void **state)
@@ -211,7 +211,7 @@ static void what_is_read_gets_a_second_chance(void **state)
 	assert_false(stage_finds(stage->disk, loved.n));
 }
 
-static void one_piece(void *arg, const struct disk_piece *piece)
+static void one_piece(void *arg, const struct disk_block *piece)
 {
 	struct stage_read *r = arg;
 
@@ -245,7 +245,7 @@ static void segment_stays_readable_under_a_reader(void **state)
 	disk_read_more(r.read, 300000);
 	stage_turn_until(stage, &r.result);
 	assert_int_equal(r.result, DISK_READ_OK);
-	assert_true(r.len == 2 * DISK_PIECE_BYTES && r.body_bytes == 390000 - r.len);
+	assert_true(r.len == 2 * DISK_BLOCK_BYTES && r.body_bytes == 390000 - r.len);
 	disk_read_free(r.read);
 }
 
@@ -264,7 +264,7 @@ static void reads_can_be_cancelled_at_any_time(void **state)
 			loop_turn(stage->loop, 0);
 		if (i % 3 == 2) {
 			stage_turn_until(stage, &r.result);
-			disk_read_more(r.read, DISK_PIECE_BYTES);
+			disk_read_more(r.read, DISK_BLOCK_BYTES);
 		}
 		unsigned n_pieces = r.n_pieces;
 		disk_read_free(r.read);
@@ -287,7 +287,7 @@ static void reads_outlive_the_store(void **state)
 	stage_turn_until(stage, &r.result);
 	disk_close(TAKE(stage->disk));
 	r.result = -1;
-	disk_read_more(r.read, DISK_PIECE_BYTES);
+	disk_read_more(r.read, DISK_BLOCK_BYTES);
 	stage_turn_until(stage, &r.result);
 	assert_int_equal(r.result, DISK_READ_FAILED);
 	disk_read_free(r.read);
@@ -474,7 +474,7 @@ static void second_opener_waits_for_the_first(void **state)
 	assert_int_equal(disk_drop(third, &id, stage_on_drop, &cancelled), 0);
 	disk_close(third);
 	assert_int_equal(stage_wait(&cancelled), ECANCELED);
-	disk_leave(stage->disk);
+	disk_release(stage->disk);
 	assert_int_equal(stage_wait(&dropped), 0);
 	assert_int_equal(stage_put(stage->disk, &record), DISK_PUT_OFF);
 	assert_true(stage_has(stage, &record)); /* who has left reads on */

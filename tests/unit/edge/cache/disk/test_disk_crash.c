@@ -85,7 +85,7 @@ static void put(struct disk *disk, struct notes *notes, uint64_t n)
 	content(letter->bytes, n, version);
 	letter->body = span_of(letter->bytes + HEAD_BYTES, body_bytes_of(version));
 	const struct disk_record record = { .id = stage_id(n),
-					    .stamp = version,
+					    .seq = version,
 					    .head = span_of(letter->bytes, HEAD_BYTES),
 					    .body = &letter->body,
 					    .n_body = 1,

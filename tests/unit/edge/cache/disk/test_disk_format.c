@@ -16,7 +16,7 @@ enum { SALT = 4711, SEGMENT = 3 };
 
 static const struct disk_entry one = {
 	.id = { "abcdefghijklmnop" },
-	.stamp = UINT64_MAX - 5,
+	.seq = UINT64_MAX - 5,
 	.body_bytes = 300000,
 	.head_bytes = DISK_HEAD_BYTES_MAX,
 	.offset = 4096,
@@ -26,7 +26,7 @@ static const struct disk_entry one = {
 static void expect_same(const struct disk_entry *a, const struct disk_entry *b)
 {
 	assert_memory_equal(a->id.bytes, b->id.bytes, DISK_ID_BYTES);
-	assert_true(a->stamp == b->stamp && a->body_bytes == b->body_bytes &&
+	assert_true(a->seq == b->seq && a->body_bytes == b->body_bytes &&
 		    a->head_bytes == b->head_bytes && a->is_tombstone == b->is_tombstone);
 }
 
@@ -124,14 +124,14 @@ static void store_file_is_read_as_it_was_written(void **state)
 static void lengths_of_records_and_pieces_add_up(void **state)
 {
 	static const uint64_t bodies[] = {
-		0, 1, 15, 16, DISK_PIECE_BYTES, DISK_PIECE_BYTES + 1, UINT64_C(1) << 30
+		0, 1, 15, 16, DISK_BLOCK_BYTES, DISK_BLOCK_BYTES + 1, UINT64_C(1) << 30
 	};
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(bodies); i++) {
 		uint64_t sum = 0, n = 0;
 		size_t len;
-		for (; (len = disk_piece_bytes(bodies[i], n)) > 0; n++)
+		for (; (len = disk_block_bytes(bodies[i], n)) > 0; n++)
 			sum += len;
 		assert_true(sum == bodies[i]);
 		uint64_t exact = DISK_HEADER_BYTES + 77 + sum + n * DISK_SUM_BYTES;
@@ -149,7 +149,7 @@ static void file_make(uint8_t file[FILE_BYTES])
 	memset(file, 'x', FILE_BYTES);
 	assert_int_equal(disk_record_bytes(0, 100), RECORD);
 	for (uint64_t at = 0; at < FILE_BYTES; at += RECORD) {
-		struct disk_entry entry = { .stamp = at, .body_bytes = 100 };
+		struct disk_entry entry = { .seq = at, .body_bytes = 100 };
 		disk_header_write(file + at, &entry, disk_seed(SALT, SEGMENT, at), 0);
 	}
 }
@@ -168,7 +168,7 @@ static unsigned scan(const uint8_t *file, size_t file_bytes, size_t step, unsign
 	for (unsigned guard = 0; guard < 1000; guard++) {
 		switch ((enum disk_scan_outcome)disk_scan_next(&scan, window, window_at, &entry)) {
 		case DISK_SCAN_RECORD:
-			assert_true(entry.stamp == entry.offset && entry.segment == SEGMENT);
+			assert_true(entry.seq == entry.offset && entry.segment == SEGMENT);
 			*ret_which |= 1U << entry.offset / RECORD;
 			n++;
 			break;

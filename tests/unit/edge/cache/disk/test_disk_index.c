@@ -33,7 +33,7 @@ static int end(void **state)
 static struct disk_entry entry_of(uint64_t n)
 {
 	struct disk_entry entry = {
-		.stamp = n * 3,
+		.seq = n * 3,
 		.body_bytes = DISK_BODY_BYTES_MAX - n,
 		.offset = (n % 1000) * DISK_ALIGN_BYTES,
 		.segment = UINT32_MAX - (uint32_t)(n / 1000),
@@ -50,7 +50,7 @@ static void expect_found(struct disk_index *index, const struct disk_entry *entr
 	struct disk_entry found;
 
 	assert_true(disk_index_find(index, &entry->id, &found));
-	assert_true(found.stamp == entry->stamp && found.body_bytes == entry->body_bytes &&
+	assert_true(found.seq == entry->seq && found.body_bytes == entry->body_bytes &&
 		    found.offset == entry->offset && found.segment == entry->segment &&
 		    found.head_bytes == entry->head_bytes && found.used == used);
 }
@@ -142,11 +142,11 @@ static void full_index_says_so_and_keeps_what_it_has(void **state)
 	struct disk_entry first = entry_of(0), entry = first;
 	uint64_t n = 0;
 
-	assert_true(disk_index_has_room(index, &first.id, 100));
+	assert_true(disk_index_has_space(index, &first.id, 100));
 	for (; disk_index_put(index, &entry); entry = entry_of(++n))
 		assert_true(n < 10 * MANY);
 	assert_true(n > MANY);
-	assert_false(disk_index_has_room(index, &entry.id, 0));
+	assert_false(disk_index_has_space(index, &entry.id, 0));
 	assert_false(disk_index_load(index, &entry, 1));
 	expect_found(index, &first, false);
 	assert_true(disk_index_put(index, &first)); /* needs no room */
@@ -168,7 +168,7 @@ static void *use_and_remove(void *arg)
 	for (unsigned i = 0; i < MANY; i++) {
 		struct disk_entry entry = entry_of(rng_below(&rng, 100));
 		if (disk_index_use(worker->index, &entry.id, &found))
-			MUST(found.stamp == entry.stamp && found.segment == entry.segment);
+			MUST(found.seq == entry.seq && found.segment == entry.segment);
 		if (i % 4 == 0)
 			(void)disk_index_put(worker->index, &entry);
 		if (i % 4 == 2)

@@ -50,15 +50,15 @@ static inline void guest_init(struct guest *guest, struct stage *stage, const ch
 	arena_init(&guest->arena, 65536);
 	assert_int_equal(http_head_copy(&stage->head, &guest->arena, &guest->head), 0);
 	guest->head.target = guest->head.path = span_str(target);
-	guest->head.takes_trailers = true;
+	guest->head.accepts_trailers = true;
 }
 
 static inline void guest_says(struct guest *guest, const char *name, const char *value)
 {
-	const struct http_field field = { span_str(name), span_str(value),
+	const struct http_header field = { span_str(name), span_str(value),
 					  (uint16_t)http_name_lookup(span_str(name)) };
 
-	assert_int_equal(http_head_add_found(&guest->head, field), 0);
+	assert_int_equal(http_head_append(&guest->head, field), 0);
 }
 
 static inline void guest_method(struct guest *guest, enum http_method method)
@@ -115,9 +115,9 @@ static inline void guest_got(struct guest *guest, unsigned status, const char *b
 
 static inline struct span head_field(const struct http_head *head, const char *name)
 {
-	for (uint16_t i = 0; i < head->n_fields; i++) {
-		if (span_ieq(head->fields[i].name, span_str(name)))
-			return head->fields[i].value;
+	for (uint16_t i = 0; i < head->n_headers; i++) {
+		if (span_ieq(head->headers[i].name, span_str(name)))
+			return head->headers[i].value;
 	}
 	return SPAN_NONE;
 }
@@ -164,14 +164,14 @@ static inline void origin_heads(struct stage_origin *origin, unsigned status, co
 	while (span_cut(&rest, '\n', &line)) {
 		size_t colon = span_find(line, ':');
 		struct span name = span_first(line, colon);
-		struct http_field field = { name, span_trim(span_from(line, colon + 1)),
+		struct http_header field = { name, span_trim(span_from(line, colon + 1)),
 					    (uint16_t)http_name_lookup(name) };
 		if (span_ieq(name, SPAN_LIT("Content-Length"))) {
 			assert_true(span_to_u64(field.value, UINT64_MAX, &head->body_length));
 			head->has_length = true;
 			head->body = head->body_length ? HTTP_BODY_LENGTH : HTTP_BODY_NONE;
 		} else if (line.len) {
-			assert_int_equal(http_head_add_found(head, field), 0);
+			assert_int_equal(http_head_append(head, field), 0);
 		}
 	}
 	setup->events->on_head(setup->fetch, head, head->body == HTTP_BODY_NONE);

@@ -434,7 +434,7 @@ static void worker_that_ends_takes_its_fills_along(void **state)
 	assert_true(origin_sends(&stage.more[0], "hello", 5, false));
 	stage_settle(&stage);
 	guest_leaves(&guest);
-	exchange_env_fini(&stage.env);
+	worker_context_fini(&stage.env);
 	assert_false(stage.origin.open || stage.more[0].open);
 	assert_int_equal(stage.world.n_refs, 1);
 	stage_end(&stage);

@@ -9,7 +9,7 @@
 struct home {
 	struct loop *loop;
 	struct mailbox mailbox;
-	struct wake *wake;
+	struct wakeup *wake;
 	pthread_t thread;
 	unsigned n_woken;
 };
@@ -27,7 +27,7 @@ static void home_open(struct home *home)
 	*home = (struct home){ .thread = pthread_self() };
 	assert_int_equal(loop_new("home", &home->loop), 0);
 	assert_int_equal(mailbox_open(&home->mailbox, home->loop), 0);
-	home->wake = wake_new(&home->mailbox, on_woken, home);
+	home->wake = wakeup_new(&home->mailbox, on_woken, home);
 	assert_non_null(home->wake);
 }
 
@@ -45,13 +45,13 @@ static void home_settle(struct home *home)
 /* As a flight does. */
 static void *wake_up(void *arg)
 {
-	struct wake *wake = arg;
+	struct wakeup *wake = arg;
 
 	wake->waiter.wake(&wake->waiter);
 	return NULL;
 }
 
-static void wake_up_elsewhere(struct wake *wake)
+static void wake_up_elsewhere(struct wakeup *wake)
 {
 	pthread_t thread;
 
@@ -73,7 +73,7 @@ static void on_its_own_thread_it_comes_soon_but_not_from_inside(void **state)
 		assert_int_equal(home.n_woken, i);
 		assert_false(home.wake->pending);
 	}
-	wake_drop(home.wake, false);
+	wakeup_release(home.wake, false);
 	mailbox_close(&home.mailbox);
 	home_close(&home);
 }
@@ -92,7 +92,7 @@ static void from_another_thread_it_comes_by_mail(void **state)
 		assert_int_equal(home.n_woken, i - 1);
 		EDGE_LOOP_UNTIL(home.loop, home.n_woken == i);
 	}
-	wake_drop(home.wake, false);
+	wakeup_release(home.wake, false);
 	mailbox_close(&home.mailbox);
 	home_close(&home);
 }
@@ -103,26 +103,26 @@ static void owner_that_goes_is_not_woken(void **state)
 
 	(void)state;
 	home_open(&home); /* it was not lent */
-	wake_drop(home.wake, false);
-	wake_drop(NULL, false);
+	wakeup_release(home.wake, false);
+	wakeup_release(NULL, false);
 
-	home.wake = wake_new(&home.mailbox, on_woken, &home); /* the flight gives it back */
+	home.wake = wakeup_new(&home.mailbox, on_woken, &home); /* the flight gives it back */
 	home.wake->pending = true;
-	wake_drop(home.wake, true);
+	wakeup_release(home.wake, true);
 
-	home.wake = wake_new(&home.mailbox, on_woken, &home); /* it is to come this turn */
+	home.wake = wakeup_new(&home.mailbox, on_woken, &home); /* it is to come this turn */
 	home.wake->pending = true;
 	wake_up(home.wake);
-	wake_drop(home.wake, false);
+	wakeup_release(home.wake, false);
 
-	home.wake = wake_new(&home.mailbox, on_woken, &home); /* its mail is on its way */
+	home.wake = wakeup_new(&home.mailbox, on_woken, &home); /* its mail is on its way */
 	home.wake->pending = true;
 	wake_up_elsewhere(home.wake);
-	wake_drop(home.wake, false);
+	wakeup_release(home.wake, false);
 
-	struct wake *late = wake_new(&home.mailbox, on_woken, &home); /* it is about to be woken */
+	struct wakeup *late = wakeup_new(&home.mailbox, on_woken, &home); /* it is about to be woken */
 	late->pending = true;
-	wake_drop(late, false);
+	wakeup_release(late, false);
 	wake_up_elsewhere(late);
 
 	home_settle(&home);
@@ -139,16 +139,16 @@ static void mailbox_that_is_dropped_wakes_nobody(void **state)
 	home_open(&home);
 	home.wake->pending = true; /* the owner is there, and hears nothing */
 	wake_up_elsewhere(home.wake);
-	struct wake *left = wake_new(&home.mailbox, on_woken, &home);
+	struct wakeup *left = wakeup_new(&home.mailbox, on_woken, &home);
 	left->pending = true;
 	wake_up_elsewhere(left);
-	wake_drop(left, false);
-	struct wake *late = wake_new(&home.mailbox, on_woken, &home);
+	wakeup_release(left, false);
+	struct wakeup *late = wakeup_new(&home.mailbox, on_woken, &home);
 	late->pending = true;
-	wake_drop(late, false);
+	wakeup_release(late, false);
 	mailbox_close(&home.mailbox);
 	assert_false(home.wake->pending);
-	wake_drop(home.wake, false);
+	wakeup_release(home.wake, false);
 	wake_up_elsewhere(late); /* after it has closed */
 	assert_int_equal(home.n_woken, 0);
 	home_close(&home);
@@ -160,7 +160,7 @@ static void mailbox_that_is_dropped_wakes_nobody(void **state)
 enum { ROUNDS = 300, PIECES = 20, PIECE_BYTES = 700 };
 
 struct leader {
-	struct cache_flight *flight;
+	struct cache_inflight *flight;
 	struct cache_key key;
 	pthread_t thread;
 };
@@ -190,33 +190,33 @@ static void *lead(void *arg)
 
 	MUST(cache_object_new(&setup, &object) == 0);
 	cache_writer_init(&writer, object);
-	cache_flight_head(leader->flight, object, &leader->key, SPAN_NONE);
+	inflight_publish(leader->flight, object, &leader->key, SPAN_NONE);
 	for (int i = 0; i < PIECES; i++) {
 		MUST(cache_writer_add(&writer, span_of(piece, PIECE_BYTES)) == 0);
-		cache_flight_more(leader->flight);
+		inflight_notify(leader->flight);
 	}
 	cache_writer_end(&writer);
-	cache_flight_land(leader->flight, false, 0);
+	inflight_finish(leader->flight, false, 0);
 	cache_writer_fini(&writer);
 	cache_object_unref(object);
-	cache_flight_unref(leader->flight);
+	inflight_unref(leader->flight);
 	return NULL;
 }
 
 struct follower {
 	struct home home;
-	struct cache_flight *flight;
+	struct cache_inflight *flight;
 	struct cache_reader reader;
 	bool reads, ended;
 	size_t n_bytes;
 };
 
-static bool waits(struct follower *follower, enum flight_state state, uint64_t filled)
+static bool waits(struct follower *follower, enum inflight_state state, uint64_t filled)
 {
-	struct wake *wake = follower->home.wake;
+	struct wakeup *wake = follower->home.wake;
 
 	wake->pending = true;
-	if (cache_flight_wait(follower->flight, &wake->waiter, state, filled))
+	if (inflight_wait(follower->flight, &wake->waiter, state, filled))
 		return true;
 	wake->pending = false;
 	return false;
@@ -227,12 +227,12 @@ static bool begins(struct follower *follower)
 	struct cache_object *object;
 	enum close_reason reason;
 
-	while (cache_flight_look(follower->flight, &object, &reason) != FLIGHT_HEAD) {
-		if (waits(follower, FLIGHT_ASKED, 0))
+	while (inflight_get_state(follower->flight, &object, &reason) != INFLIGHT_HEAD) {
+		if (waits(follower, INFLIGHT_PENDING, 0))
 			return false;
 	}
 	cache_object_unref(object);
-	follower->reads = cache_flight_read(follower->flight, &follower->reader, 0, UINT64_MAX);
+	follower->reads = inflight_add_reader(follower->flight, &follower->reader, 0, UINT64_MAX);
 	assert_true(follower->reads);
 	return true;
 }
@@ -248,13 +248,13 @@ static void follow(void *arg)
 		return;
 	for (;;) {
 		uint64_t seen = cache_body_filled(follower->reader.object);
-		enum cache_read read = cache_reader_take(&follower->reader, &chain);
+		enum cache_read read = cache_reader_read(&follower->reader, &chain);
 		follower->n_bytes += chain.bytes;
 		chain_clear(&chain);
 		if (read == CACHE_READ_END)
 			break;
 		assert_int_not_equal(read, CACHE_READ_BROKEN);
-		if (read == CACHE_READ_WAIT && waits(follower, FLIGHT_HEAD, seen))
+		if (read == CACHE_READ_WAIT && waits(follower, INFLIGHT_HEAD, seen))
 			return;
 	}
 	follower->ended = true;
@@ -262,13 +262,13 @@ static void follow(void *arg)
 
 static void follower_leave(struct follower *follower)
 {
-	struct wake *wake = follower->home.wake;
+	struct wakeup *wake = follower->home.wake;
 
-	wake_drop(wake, cache_flight_unwait(follower->flight, &wake->waiter));
+	wakeup_release(wake, inflight_unwait(follower->flight, &wake->waiter));
 	if (follower->reads)
-		cache_flight_unread(follower->flight);
+		inflight_remove_reader(follower->flight);
 	cache_reader_fini(&follower->reader);
-	cache_flight_unref(follower->flight);
+	inflight_unref(follower->flight);
 }
 
 /* `stays`: until it has all; else it leaves after so many turns, whatever is on its way. */

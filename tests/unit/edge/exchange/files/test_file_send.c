@@ -38,8 +38,8 @@ static void site_open(struct site *site, bool in_memory)
 	assert_int_equal(service_map_new(&stage->service, 1, &names, &stage->services), 0);
 	stage->world.services = stage->services;
 	assert_int_equal(mailbox_open(&stage->mailbox, stage->loop), 0);
-	assert_int_equal(errands_new(&stage->mailbox, &stage->env.errands), 0);
-	assert_int_equal(file_shelf_new(stage->loop, &stage->env.shelf), 0);
+	assert_int_equal(thread_pool_new(&stage->mailbox, &stage->env.disk_pool), 0);
+	assert_int_equal(file_cache_new(stage->loop, &stage->env.open_files), 0);
 	assert_int_equal(splice_pool_new(SITE_PIPES, &site->pipes), 0);
 	stage->env.pipes = site->pipes;
 	rng_seed_os(&stage->env.rng);
@@ -47,7 +47,7 @@ static void site_open(struct site *site, bool in_memory)
 
 static void site_close(struct site *site)
 {
-	exchange_env_fini(&site->stage.env);
+	worker_context_fini(&site->stage.env);
 	mailbox_close(&site->stage.mailbox);
 	splice_pool_free(site->pipes);
 	folder_close(&site->folder);
@@ -141,13 +141,13 @@ static void pipe_is_emptied_before_the_next_is_filled(void **state)
 		site_asks(&site, "/large");
 		EDGE_LOOP_UNTIL(site.stage.loop, client->pipe);
 		while (client->pipe) { /* it is ours until it is empty */
-			assert_int_equal(splice_pool_n_out(site.pipes), 1);
+			assert_int_equal(splice_pool_n_in_use(site.pipes), 1);
 			assert_false(client->ended);
 			stage_send_pipe(&client->responder, client->pipe);
 		}
 		reads(&site, 0);
 		EDGE_LOOP_UNTIL(site.stage.loop, client->ended);
-		assert_int_equal(splice_pool_n_out(site.pipes), 0);
+		assert_int_equal(splice_pool_n_in_use(site.pipes), 0);
 		stage_sent(&site.stage);
 		site_close(&site);
 	}
@@ -214,10 +214,10 @@ static void file_that_comes_too_late_is_not_sent(void **state)
 	(void)state;
 	site_open(&site, true);
 	site_asks(&site, "/small");
-	site.stage.events->on_fault(site.stage.exchange, REASON_CLIENT_BODY_TIMEOUT);
+	site.stage.events->on_body_error(site.stage.exchange, REASON_CLIENT_BODY_TIMEOUT);
 	EDGE_LOOP_UNTIL(site.stage.loop, site.stage.client.ended);
 	assert_int_equal(site.stage.client.status, 408);
-	errands_free(TAKE(site.stage.env.errands)); /* its mail has come */
+	thread_pool_free(TAKE(site.stage.env.disk_pool)); /* its mail has come */
 	loop_turn(site.stage.loop, 0);
 	assert_int_equal(site.stage.client.n_heads, 1);
 	stage_sent(&site.stage);

@@ -49,16 +49,16 @@ static void open_coded(struct stage *stage, enum coding coding, uint64_t coders_
 	snprintf(accept, sizeof(accept), "%.*s", SPAN_FMT(coding_name(coding)));
 	assert_int_equal(http_head_add(&stage->head, HTTP_NAME_ACCEPT_ENCODING, span_str(accept)),
 			 0);
-	assert_int_equal(coder_pool_new(coders_bytes, &stage->env.coders), 0);
+	assert_int_equal(encoder_pool_new(coders_bytes, &stage->env.encoders), 0);
 	decoder_init(&decoder, coding, BODY_BYTES + 1);
 }
 
 static void close_coded(struct stage *stage)
 {
-	struct coder_pool *coders = stage->env.coders;
+	struct encoder_pool *coders = stage->env.encoders;
 
 	stage_close(stage);
-	coder_pool_free(coders); /* all have come back */
+	encoder_pool_free(coders); /* all have come back */
 	decoder_fini(&decoder);
 }
 

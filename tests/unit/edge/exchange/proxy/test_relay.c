@@ -52,7 +52,7 @@ static void close_piped(struct stage *stage)
 	struct splice_pool *pipes = stage->env.pipes;
 
 	stage_close(stage);
-	assert_int_equal(splice_pool_n_out(pipes), 0);
+	assert_int_equal(splice_pool_n_in_use(pipes), 0);
 	splice_pool_free(pipes);
 }
 
@@ -79,7 +79,7 @@ static void pipe_goes_back_when_it_is_empty_and_more_is_wanted(void **state)
 	begin_piped(&stage, true);
 	assert_ptr_equal(stage.origin.pipes, stage.env.pipes);
 	stage_answer_pipe(&stage, "abcdef"); /* at once */
-	assert_int_equal(splice_pool_n_out(stage.env.pipes), 0);
+	assert_int_equal(splice_pool_n_in_use(stage.env.pipes), 0);
 	assert_int_equal(stage.origin.n_wants, 2);
 	stage.client.room = 2;
 	stage_answer_pipe(&stage, "abcdef");
@@ -88,7 +88,7 @@ static void pipe_goes_back_when_it_is_empty_and_more_is_wanted(void **state)
 	stage.client.room = SIZE_MAX;
 	stage_send_pipe(&stage.client.responder, stage.client.pipe);
 	stage.events->on_writable(stage.exchange);
-	assert_int_equal(splice_pool_n_out(stage.env.pipes), 0);
+	assert_int_equal(splice_pool_n_in_use(stage.env.pipes), 0);
 	assert_int_equal(stage.origin.n_wants, 3);
 	stage_answer_body(&stage, &none, true);
 	assert_true(stage.client.ended);
@@ -224,8 +224,8 @@ static void page_takes_the_place_of_an_origins_error_and_keeps_what_it_demands(v
 	EDGE_LOOP_UNTIL(stage.loop, stage.client.ended);
 	assert_int_equal(stage.client.status, 405);
 	assert_memory_equal(stage.client.body, "405 GET\n", 8);
-	assert_int_equal(stage.client.head->n_fields, 2); /* Content-Type, and theirs */
-	assert_true(span_eq(stage.client.head->fields[1].value, SPAN_LIT("PURGE")));
+	assert_int_equal(stage.client.head->n_headers, 2); /* Content-Type, and theirs */
+	assert_true(span_eq(stage.client.head->headers[1].value, SPAN_LIT("PURGE")));
 	stage_done(&stage);
 	stage_sent(&stage);
 	error_pages_free(pages[0]);

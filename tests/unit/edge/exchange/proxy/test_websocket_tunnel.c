@@ -49,16 +49,16 @@ static void add(struct http_head *head, const char *name, const char *value)
 
 static struct span value_of(const struct http_head *head, const char *name)
 {
-	for (uint16_t i = 0; i < head->n_fields; i++) {
-		if (span_ieq(head->fields[i].name, span_str(name)))
-			return head->fields[i].value;
+	for (uint16_t i = 0; i < head->n_headers; i++) {
+		if (span_ieq(head->headers[i].name, span_str(name)))
+			return head->headers[i].value;
 	}
 	return SPAN_NONE;
 }
 
 static int judge(struct heads *heads)
 {
-	return tunnel_judge(&heads->request, &heads->upstream, &heads->response, &heads->arena);
+	return tunnel_check_response(&heads->request, &heads->upstream, &heads->response, &heads->arena);
 }
 
 static void route_decides_which_protocols_pass(void **state)
@@ -86,28 +86,28 @@ static void route_decides_which_protocols_pass(void **state)
 
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		heads->request.upgrade = span_str(rows[i].asked);
-		assert_true(span_eq(tunnel_choose(rows[i].proxy, &heads->request),
+		assert_true(span_eq(tunnel_select_protocol(rows[i].proxy, &heads->request),
 				    span_str(rows[i].chosen)));
 	}
 	heads->request.upgrade = SPAN_LIT("websocket");
 	heads->request.body = HTTP_BODY_STREAM;
-	assert_int_equal(tunnel_choose(&usual, &heads->request).len, 0);
+	assert_int_equal(tunnel_select_protocol(&usual, &heads->request).len, 0);
 }
 
 static void key_of_the_client_goes_on_and_another_is_made_when_there_is_none(void **state)
 {
 	struct heads *heads = *state;
 
-	assert_int_equal(tunnel_ask(&heads->upstream, SPAN_LIT("websocket"), &heads->arena), 0);
+	assert_int_equal(tunnel_request_upgrade(&heads->upstream, SPAN_LIT("websocket"), &heads->arena), 0);
 	assert_int_equal(value_of(&heads->upstream, "sec-websocket-key").len, 24);
 	assert_int_equal(http_head_init(&heads->upstream, &heads->arena), 0);
 	add(&heads->upstream, "Sec-WebSocket-Key", KEY);
-	assert_int_equal(tunnel_ask(&heads->upstream, SPAN_LIT("websocket"), &heads->arena), 0);
-	assert_int_equal(heads->upstream.n_fields, 1);
+	assert_int_equal(tunnel_request_upgrade(&heads->upstream, SPAN_LIT("websocket"), &heads->arena), 0);
+	assert_int_equal(heads->upstream.n_headers, 1);
 	assert_true(span_eq(heads->upstream.upgrade, SPAN_LIT("websocket")));
 	assert_int_equal(http_head_init(&heads->upstream, &heads->arena), 0);
-	assert_int_equal(tunnel_ask(&heads->upstream, SPAN_LIT("chat/2"), &heads->arena), 0);
-	assert_int_equal(heads->upstream.n_fields, 0);
+	assert_int_equal(tunnel_request_upgrade(&heads->upstream, SPAN_LIT("chat/2"), &heads->arena), 0);
+	assert_int_equal(heads->upstream.n_headers, 0);
 }
 
 static void answer_must_fit_the_key(void **state)
@@ -122,7 +122,7 @@ static void answer_must_fit_the_key(void **state)
 	assert_int_equal(judge(heads), TUNNEL_OPEN);
 	assert_true(span_eq(value_of(&heads->response, "Sec-WebSocket-Accept"), SPAN_LIT(ACCEPT)));
 	assert_true(span_eq(heads->response.upgrade, SPAN_LIT("websocket")));
-	heads->upstream.fields[0].value = SPAN_LIT("AAAAAAAAAAAAAAAAAAAAAA==");
+	heads->upstream.headers[0].value = SPAN_LIT("AAAAAAAAAAAAAAAAAAAAAA==");
 	assert_int_equal(judge(heads), TUNNEL_BROKEN);
 }
 
@@ -135,7 +135,7 @@ static void client_without_a_key_hears_no_answer_to_one(void **state)
 	add(&heads->upstream, "Sec-WebSocket-Key", KEY);
 	add(&heads->response, "Sec-WebSocket-Accept", ACCEPT);
 	assert_int_equal(judge(heads), TUNNEL_OPEN);
-	assert_int_equal(heads->response.n_fields, 0);
+	assert_int_equal(heads->response.n_headers, 0);
 }
 
 static void origin_of_http_2_has_no_key_but_the_client_gets_its_answer(void **state)
