@@ -23,8 +23,9 @@ static int read_gtm_config(const char *path, struct buf *errors, void **ret_conf
 static void check_gtm_config(const void *arg, const char *path, struct buf *warnings)
 {
 	const struct gtm_config *config = arg;
-	struct view *view =
-		config->gtm->cluster.set ? member_cache_read_view(&config->gtm->cluster.conf) : NULL;
+	struct view *view = config->gtm->cluster.set
+				    ? member_cache_read_view(&config->gtm->cluster.conf)
+				    : NULL;
 
 	steer_warnings_print(&config->steering.conf, view, path, warnings);
 	view_unref(view);

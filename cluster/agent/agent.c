@@ -119,7 +119,8 @@ void agent_disconnect(struct agent *agent, const struct member_id *id)
 	tcp_forget(cluster_of(agent)->tcp, id);
 }
 
-static void on_member_change(struct cluster *cluster, uint32_t group, const struct swim_change *change)
+static void on_member_change(struct cluster *cluster, uint32_t group,
+			     const struct swim_change *change)
 {
 	const struct member *member = groups_member(cluster->agent.groups, &change->id);
 	const struct certificate *certificate = agent_certificate(&cluster->agent, &change->id);
@@ -253,8 +254,8 @@ void agent_publish(struct agent *agent, uint32_t key, struct span bytes)
 /* Networks duplicate packets and members restart, so these are logged only in large numbers. */
 static bool reject_is_routine(enum reject reason)
 {
-	return reason == REJECT_REPLAYED || reason == REJECT_NO_SESSION || reason == REJECT_UNSOLICITED ||
-	       reason == REJECT_OWN_ID;
+	return reason == REJECT_REPLAYED || reason == REJECT_NO_SESSION ||
+	       reason == REJECT_UNSOLICITED || reason == REJECT_OWN_ID;
 }
 
 /* Allows one log line for each reason in each interval. */
@@ -307,10 +308,12 @@ static void on_handshake_refused(void *arg, const struct addr *by, enum envelope
 		return;
 	cluster->refused_log_at = mono_add_ms(now, REFUSED_LOG_MS);
 	LOG_ERROR("cluster.refused", kv_addr("by", by),
-		  kv_str("keyring", cluster->agent.conf->keyring), kv_str("do", refusal_text(reason)));
+		  kv_str("keyring", cluster->agent.conf->keyring),
+		  kv_str("do", refusal_text(reason)));
 }
 
-static void on_gossip_session(void *arg, const struct verified_member *other, const struct addr *addr)
+static void on_gossip_session(void *arg, const struct verified_member *other,
+			      const struct addr *addr)
 {
 	struct cluster *cluster = cluster_enter(arg);
 
@@ -322,7 +325,7 @@ static void on_gossip_session(void *arg, const struct verified_member *other, co
 
 /* Removes the facts that their owner's roles do not allow, before gossip can forward them. */
 static void drop_disallowed_facts(struct cluster *cluster, struct pb_decoder *decoder,
-			    struct swim_message *message, const struct addr *from)
+				  struct swim_message *message, const struct addr *from)
 {
 	struct swim_fact *allowed = pb_alloc(decoder, message->n_facts, sizeof(*allowed));
 	size_t n = 0;
@@ -356,8 +359,9 @@ static bool offer_to_channels(struct cluster *cluster, const struct member_id *f
 }
 
 /* Returns false if the message went to a channel, or was dropped or rejected. */
-static bool decode_gossip(struct cluster *cluster, struct pb_decoder *decoder, const struct member_id *from,
-		   const struct addr *addr, struct span plain, struct swim_message *message)
+static bool decode_gossip(struct cluster *cluster, struct pb_decoder *decoder,
+			  const struct member_id *from, const struct addr *addr, struct span plain,
+			  struct swim_message *message)
 {
 	int r = swim_decode(decoder, plain, message);
 
@@ -377,7 +381,7 @@ static bool decode_gossip(struct cluster *cluster, struct pb_decoder *decoder, c
 }
 
 static void on_udp_message(void *arg, const struct member_id *from, const struct addr *addr,
-				struct span plain)
+			   struct span plain)
 {
 	struct cluster *cluster = cluster_enter(arg);
 	struct swim_message message;
@@ -392,7 +396,8 @@ static void on_udp_message(void *arg, const struct member_id *from, const struct
 	agent_step(&cluster->agent, &event);
 }
 
-static void on_gossip_datagram(void *arg, const struct addr *from, struct span packet, int64_t waited_ms)
+static void on_gossip_datagram(void *arg, const struct addr *from, struct span packet,
+			       int64_t waited_ms)
 {
 	struct cluster *cluster = cluster_enter(arg);
 
@@ -403,7 +408,7 @@ static void on_gossip_datagram(void *arg, const struct addr *from, struct span p
 		return;
 	}
 	udp_sessions_receive(cluster->links, loop_now(cluster->thread.loop),
-		      loop_wall_s(cluster->thread.loop), from, packet);
+			     loop_wall_s(cluster->thread.loop), from, packet);
 }
 
 static void send_gossip_packet(void *arg, const struct addr *to, struct span packet)
@@ -432,7 +437,7 @@ static void inbox_drop_first(struct cluster *cluster)
 }
 
 static void on_tcp_message(void *arg, const struct member_id *from, const struct addr *addr,
-			    struct span plain)
+			   struct span plain)
 {
 	struct cluster *cluster = cluster_enter(arg);
 	struct inbox_item *item =
@@ -505,7 +510,7 @@ static void on_inbox_task(void *arg)
 /* This can be called during a membership step, so the evidence waits for the end of the iteration.
  */
 static void on_tcp_conn_lost(void *arg, const struct member_id *id, const struct addr *addr,
-		    enum tcp_loss reason)
+			     enum tcp_loss reason)
 {
 	struct cluster *cluster = cluster_enter(arg);
 
@@ -641,8 +646,7 @@ int agent_new_swim(struct agent *agent, const struct swim_env *env, struct swim 
 	const struct cluster *cluster = cluster_of(agent);
 	const struct swim_self self = agent_swim_self(cluster);
 
-	return err_pass(
-		swim_new(&cluster->groups_conf.timing[LEVEL_WAN], env, &self, 1, ret_swim));
+	return err_pass(swim_new(&cluster->groups_conf.timing[LEVEL_WAN], env, &self, 1, ret_swim));
 }
 
 static bool agent_has_evicted(void *arg, const struct member_id *id)
@@ -681,7 +685,7 @@ static int start_transport(struct cluster *cluster)
 		r = udp_sessions_new(&cluster->self, &links_out, cluster, &cluster->links);
 	if (r == 0)
 		r = cluster_tcp_new(loop, &cluster->self, cluster->tcp_fd, &tcp_out, cluster,
-			    &cluster->tcp);
+				    &cluster->tcp);
 	if (r == 0)
 		r = seeds_new(loop, cluster->agent.conf->join, cluster->agent.conf->n_join,
 			      on_seeds, cluster, &cluster->seeds);

@@ -36,5 +36,6 @@ static void on_partition_change(struct agent *agent, const void *args, struct sp
 
 int cluster_set_partition(struct cluster *cluster, const struct cluster_partition *partition)
 {
-	return err_pass(agent_post(cluster, on_partition_change, AGENT_ARGS(*partition), SPAN_NONE));
+	return err_pass(
+		agent_post(cluster, on_partition_change, AGENT_ARGS(*partition), SPAN_NONE));
 }

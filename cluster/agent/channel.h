@@ -44,7 +44,7 @@ struct agent {
 
 	struct cluster_metrics metrics;
 	struct pb_decoder in, out; /* scratch memory for decoding and encoding one message */
-	uint8_t *send_buf;   /* SWIM_MAX_STREAM_BYTES */
+	uint8_t *send_buf;         /* SWIM_MAX_STREAM_BYTES */
 	void *channel_states[CLUSTER_MAX_CHANNELS]; /* for CHANNEL_STATE() */
 };
 

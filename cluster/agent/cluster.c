@@ -193,7 +193,8 @@ static void on_leave_timer(void *arg)
 
 static void on_cluster_stop_mail(struct mail *mail, bool dropped)
 {
-	struct cluster_stop_request *request = CONTAINER_OF(mail, struct cluster_stop_request, mail);
+	struct cluster_stop_request *request =
+		CONTAINER_OF(mail, struct cluster_stop_request, mail);
 	const struct swim_event event = { .kind = SWIM_LEAVE };
 	struct cluster *cluster = request->cluster;
 
@@ -254,8 +255,9 @@ int cluster_subscribe(struct cluster *cluster, struct mailbox *mailbox, cluster_
 
 	if (!subscriber)
 		return err_new(-ENOMEM);
-	*subscriber =
-		(struct view_subscriber){ .cluster = cluster, .mailbox = mailbox, .fn = fn, .arg = arg };
+	*subscriber = (struct view_subscriber){
+		.cluster = cluster, .mailbox = mailbox, .fn = fn, .arg = arg
+	};
 	subscriber->mail.fn = on_subscribe_mail;
 	mailbox_post(&cluster->thread.mailbox, &subscriber->mail);
 	return 0;

@@ -25,11 +25,11 @@ struct cluster_task {
 	const char *revalidate;
 	/* 0: there is no event; with a token, cluster_issue() could not issue it. */
 	uint64_t number;
-	uint64_t previous;         /* the number of the issuer's previous applied event */
+	uint64_t previous;       /* the number of the issuer's previous applied event */
 	struct member_id issuer; /* may be this member */
-	uint32_t kind;          /* enum cluster_event */
-	struct span bytes;      /* borrowed for the call */
-	void *token;            /* from cluster_issue() */
+	uint32_t kind;           /* enum cluster_event */
+	struct span bytes;       /* borrowed for the call */
+	void *token;             /* from cluster_issue() */
 };
 struct cluster_position {
 	struct member_id issuer;
@@ -101,9 +101,9 @@ struct cluster_start {
 	struct public_ports ports;          /* until cluster_report_ports() */
 	bool is_draining;                   /* until cluster_report_drain() */
 	struct sock_registry *socks;
-	const struct cluster_event_handler *event_handler;         /* NULL: none */
-	const struct secrets_subscriber *secrets_subscriber;     /* NULL: none */
-	const struct rtt_subscriber *rtt_subscriber; /* NULL: none */
+	const struct cluster_event_handler *event_handler;   /* NULL: none */
+	const struct secrets_subscriber *secrets_subscriber; /* NULL: none */
+	const struct rtt_subscriber *rtt_subscriber;         /* NULL: none */
 	struct direct_msg_handler direct_handler;            /* fn NULL: none */
 	/* If not NULL, receives a reference to the first view (the member cache) or NULL, even if
 	 * the start then fails. */

@@ -61,7 +61,7 @@ struct cluster {
 	struct fact_signer signer;
 	struct groups_conf groups_conf;
 	enum gossip_role gossip_role; /* as last logged */
-	size_t n_omitted;       /* as last logged */
+	size_t n_omitted;             /* as last logged */
 	struct cluster_udp *udp;
 	struct udp_sessions *links;
 	struct cluster_tcp *tcp;
@@ -86,7 +86,7 @@ struct cluster {
 		mono_t until; /* the count restarts then */
 		unsigned n;
 	} rejections[N_REJECTS];
-	bool had_session;      /* a session with any member was established */
+	bool had_session;  /* a session with any member was established */
 	bool is_only_seed; /* `join` names only this member */
 	struct cluster_partition partition;
 };

@@ -23,7 +23,8 @@ enum { EDGE_TLS_NAME_MAX = 2 * MEMBER_ID_BYTES + 1 + VIEW_NAME_MAX };
 void edge_tls_name(const struct member_id *id, const char *region,
 		   char ret_name[EDGE_TLS_NAME_MAX]);
 
-static inline bool edge_tls_peer_is_valid(const struct edge_peer *peer, struct span evicted, int64_t wall_s)
+static inline bool edge_tls_peer_is_valid(const struct edge_peer *peer, struct span evicted,
+					  int64_t wall_s)
 {
 	return wall_s <= peer->until_s && !member_ids_contain(evicted, &peer->id);
 }

@@ -55,7 +55,7 @@ static void member_key_close(void *arg, void *opened)
 }
 
 static bool verify_member_signature(void *arg, void *opened, struct span bytes,
-		   const uint8_t signature[SWIM_SIGNATURE_BYTES])
+				    const uint8_t signature[SWIM_SIGNATURE_BYTES])
 {
 	const struct member_key *key = OBJ_CAST(struct member_key, opened, MEMBER_KEY_KIND);
 
@@ -63,16 +63,17 @@ static bool verify_member_signature(void *arg, void *opened, struct span bytes,
 	return crypto_verify(key->key, bytes, span_of(signature, SWIM_SIGNATURE_BYTES));
 }
 
-void fact_signer_init(struct fact_signer *signer, const struct identity *identity, struct loop *loop)
+void fact_signer_init(struct fact_signer *signer, const struct identity *identity,
+		      struct loop *loop)
 {
 	*signer = (struct fact_signer){ .identity = identity, .loop = loop };
 	signer->env = (struct swim_env){ .arg = signer,
-					.sign = sign_as_member,
-					.key_open = member_key_open,
-					.key_close = member_key_close,
-					.verify = verify_member_signature,
-					.is_urgent = fact_is_urgent,
-					.is_bulk = fact_is_summary };
+					 .sign = sign_as_member,
+					 .key_open = member_key_open,
+					 .key_close = member_key_close,
+					 .verify = verify_member_signature,
+					 .is_urgent = fact_is_urgent,
+					 .is_bulk = fact_is_summary };
 }
 
 const struct certificate *fact_key_certificate(void *key)

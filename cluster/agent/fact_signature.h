@@ -14,6 +14,7 @@ struct fact_signer {
 	struct swim_env env;
 };
 
-void fact_signer_init(struct fact_signer *signer, const struct identity *identity, struct loop *loop);
+void fact_signer_init(struct fact_signer *signer, const struct identity *identity,
+		      struct loop *loop);
 /* Returns the certificate of a key that `env` has opened. It is borrowed from that key. */
 const struct certificate *fact_key_certificate(void *key);

@@ -17,7 +17,8 @@ static void keep_node_fact(struct view_member *edge, const struct view_member *b
 }
 
 /* While an edge's report is incomplete, the services that it lacks keep their previous state. */
-static void keep_missing_services(const struct view *last, struct view *view, struct view_member *edge)
+static void keep_missing_services(const struct view *last, struct view *view,
+				  struct view_member *edge)
 {
 	if (!edge->services_incomplete || !member_is_known_live(edge))
 		return;

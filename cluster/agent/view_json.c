@@ -64,13 +64,14 @@ static json_t *member_roles_json(unsigned roles)
 static json_t *member_json(const struct view_member *member)
 {
 	char id[ID_TEXT_MAX], gossip[ADDR_TEXT_MAX];
-	json_t *json = json_pack(
-		"{s:s, s:s, s:s, s:o, s:s, s:I, s:s, s:o, s:s, s:b}", "id",
-		view_id_text(&member->id, id), "name", member->name, "region", member->region, "roles",
-		member_roles_json(member->roles), "state", member_state_name(member->state), "incarnation",
-		(json_int_t)member->incarnation, "gossip", addr_text(&member->gossip_addr, gossip),
-		"addresses", member_addresses_json(member), "version", member->version, "draining",
-		member->draining);
+	json_t *json = json_pack("{s:s, s:s, s:s, s:o, s:s, s:I, s:s, s:o, s:s, s:b}", "id",
+				 view_id_text(&member->id, id), "name", member->name, "region",
+				 member->region, "roles", member_roles_json(member->roles), "state",
+				 member_state_name(member->state), "incarnation",
+				 (json_int_t)member->incarnation, "gossip",
+				 addr_text(&member->gossip_addr, gossip), "addresses",
+				 member_addresses_json(member), "version", member->version,
+				 "draining", member->draining);
 
 	if (!json)
 		return NULL;
@@ -79,9 +80,11 @@ static json_t *member_json(const struct view_member *member)
 	if (member->is_cached)
 		json_object_set_new(json, "remembered", json_true());
 	if (member->gossip_role != GOSSIP_WAN_ONLY)
-		json_object_set_new(json, "post", json_string(gossip_role_name(member->gossip_role)));
+		json_object_set_new(json, "post",
+				    json_string(gossip_role_name(member->gossip_role)));
 	if (member->is_indirect)
-		json_object_set_new(json, "told_by", json_string(view_id_text(&member->reporter, id)));
+		json_object_set_new(json, "told_by",
+				    json_string(view_id_text(&member->reporter, id)));
 	if (member->load_is_share)
 		json_object_set_new(json, "load_is_share", json_true());
 	if (member->has_location)

@@ -60,8 +60,8 @@ static bool direct_channel_receive(struct agent *agent, const struct member_id *
 		return false;
 	metric_add(agent->metrics.block, CLUSTER_METRIC_MESSAGES_IN, 1);
 	struct direct_msg_mail *in = channel->handler.fn && unread_bytes < MAX_UNREAD_BYTES
-					 ? calloc(1, sizeof(*in) + msg.bytes.len)
-					 : NULL;
+					     ? calloc(1, sizeof(*in) + msg.bytes.len)
+					     : NULL;
 	if (!in) {
 		cluster_metrics_rejected(&agent->metrics, REJECT_BUSY);
 		return true;

@@ -16,7 +16,7 @@
 extern const struct cluster_channel event_channel;
 struct event_channel {
 	struct cluster_event_handler handler; /* constant; fn NULL: this member handles no events */
-	struct events *events;    /* NULL without a handler */
+	struct events *events;                /* NULL without a handler */
 	struct events_conf conf;
 	struct events_env env;
 	struct journal *journal;
@@ -201,7 +201,9 @@ static void on_posted_event(struct agent *agent, const void *args, struct span b
 
 int cluster_issue(struct cluster *cluster, enum cluster_event kind, struct span bytes, void *token)
 {
-	const struct events_event event = { .kind = EVENTS_ISSUE, .event_kind = kind, .token = token };
+	const struct events_event event = { .kind = EVENTS_ISSUE,
+					    .event_kind = kind,
+					    .token = token };
 
 	_Static_assert((int)CLUSTER_EVENT_BYTES == (int)EVENT_MAX_BYTES, "the core takes them");
 	MUST(bytes.len <= CLUSTER_EVENT_BYTES);
@@ -280,15 +282,15 @@ static bool verify_event(void *arg, const struct signed_event *event, struct spa
 	const struct swim_env *env = agent->signer;
 	const struct member *issuer = groups_member(agent->groups, &event->issuer);
 	bool is_known = issuer && (event->certificate.len == 0 ||
-				  span_eq(event->certificate, issuer->alive.certificate));
-	void *key =
-		is_known ? issuer->key : env->key_open(env->arg, &event->issuer, event->certificate);
+				   span_eq(event->certificate, issuer->alive.certificate));
+	void *key = is_known ? issuer->key
+			     : env->key_open(env->arg, &event->issuer, event->certificate);
 
 	if (!key)
 		return false;
 	bool is_valid = (fact_key_certificate(key)->roles & ROLE_EDGE) != 0 &&
-		      !evictions_has(&agent->evictions, &event->issuer) &&
-		      env->verify(env->arg, key, bytes, event->signature);
+			!evictions_has(&agent->evictions, &event->issuer) &&
+			env->verify(env->arg, key, bytes, event->signature);
 	if (!is_known)
 		env->key_close(env->arg, key);
 	return is_valid;
@@ -333,8 +335,9 @@ static int start_events(struct agent *agent, struct event_channel *channel)
 	channel->conf = events_conf_default;
 	channel->conf.window_ms = channel->handler.keep_ms;
 	channel->conf.strict_ms = channel->handler.strict_ms;
-	channel->env =
-		(struct events_env){ .arg = agent, .sign = sign_event, .verify = verify_event, .name = name_laggard };
+	channel->env = (struct events_env){
+		.arg = agent, .sign = sign_event, .verify = verify_event, .name = name_laggard
+	};
 	if (r == 0)
 		r = events_new(&channel->conf, &channel->env, &self, seed, &channel->events);
 	for (size_t i = 0; r == 0 && i < channel->handler.n_positions; i++)

@@ -124,7 +124,7 @@ size_t journal_read(struct span file, void (*fn)(void *arg, const struct signed_
 }
 
 static int journal_load(struct journal *journal,
-		     void (*fn)(void *arg, const struct signed_event *event), void *arg)
+			void (*fn)(void *arg, const struct signed_event *event), void *arg)
 {
 	struct buf all;
 
@@ -306,11 +306,11 @@ int journal_write(struct journal *journal, struct buf *records, bool is_rewrite,
 		return err_new(-ENOMEM);
 	}
 	*batch = (struct journal_batch){ .mail = { .fn = on_journal_batch },
-				 .journal = journal,
-				 .out = journal->out,
-				 .records = *records,
-				 .is_rewrite = is_rewrite,
-				 .number = number };
+					 .journal = journal,
+					 .out = journal->out,
+					 .records = *records,
+					 .is_rewrite = is_rewrite,
+					 .number = number };
 	if (is_rewrite) {
 		journal->n_bytes = 0;
 		journal->compact_bytes = MAX(2 * records->len, (size_t)COMPACT_BYTES);

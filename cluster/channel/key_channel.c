@@ -25,7 +25,7 @@ enum {
 extern const struct cluster_channel key_channel;
 struct key_channel {
 	struct file_stamps keyring_age; /* of the configured file */
-	int64_t keyring_saves_ns;    /* the rate limiter's state */
+	int64_t keyring_saves_ns;       /* the rate limiter's state */
 	bool keyring_unsaved;
 	mono_t expiry_log_at;
 };
@@ -132,7 +132,8 @@ static void reload_keyring_file(struct agent *agent)
 }
 
 /* Returns the member's fact, or an empty span if it is missing or equals this member's. */
-static struct span differing_fact(const struct agent *agent, const struct member *member, uint32_t key)
+static struct span differing_fact(const struct agent *agent, const struct member *member,
+				  uint32_t key)
 {
 	struct span remote = facts_bytes(&member->facts, key);
 
@@ -229,8 +230,7 @@ static int load_evictions(struct agent *agent)
 	if (r == 0)
 		r = state_file_load(&state_plain, path, &bytes);
 	/* Another cluster's list is ignored; the other members will supply the right one. */
-	if (r == 0 &&
-	    !evictions_read(agent->identity->ca, buf_span(&bytes), 0, &agent->evictions))
+	if (r == 0 && !evictions_read(agent->identity->ca, buf_span(&bytes), 0, &agent->evictions))
 		LOG_WARN("cluster.evictions_unusable", kv_str("file", path));
 	buf_fini(&bytes);
 	if (r == 0 || r == -ENOENT)
@@ -260,7 +260,7 @@ static int key_channel_start(struct agent *agent, const struct cluster_start *st
 /* Adopting a fact publishes it, which may change the member list, so the list is fetched each time.
  */
 static void check_all_peers(struct agent *agent, enum group_level level,
-			void (*check)(struct agent *agent, const struct member *member))
+			    void (*check)(struct agent *agent, const struct member *member))
 {
 	for (size_t i = 0;; i++) {
 		const struct swim *swim = groups_swim(agent->groups, level);

@@ -12,7 +12,7 @@ extern const struct cluster_channel latency_channel;
 struct latency_channel {
 	struct rtt_table *rtts;           /* only on an edge */
 	struct rtt_subscriber subscriber; /* fn NULL: there is none */
-	struct rtt_feed *feed;                /* NULL with neither a table nor a subscriber */
+	struct rtt_feed *feed;            /* NULL with neither a table nor a subscriber */
 	struct loop_timer timer;
 };
 
@@ -74,8 +74,8 @@ static void on_rtt_rows_mail(struct mail *mail, bool dropped)
 	free(batch);
 }
 
-static void deliver_rtt_rows(struct agent *agent, const struct member_id *from, const struct digest_row *rows,
-		 size_t n)
+static void deliver_rtt_rows(struct agent *agent, const struct member_id *from,
+			     const struct digest_row *rows, size_t n)
 {
 	struct latency_channel *channel = CHANNEL_STATE(agent, latency_channel);
 	const struct certificate *certificate = agent_certificate(agent, from);
@@ -94,7 +94,7 @@ static void deliver_rtt_rows(struct agent *agent, const struct member_id *from, 
 /* ---- the feed's callbacks, and hooks ---- */
 
 static void on_rtt_feed_rows(void *arg, const struct member_id *from, const struct digest_row *rows,
-		    size_t n)
+			     size_t n)
 {
 	struct agent *agent = OBJ_CAST(struct agent, arg, AGENT_KIND);
 	struct latency_channel *channel = CHANNEL_STATE(agent, latency_channel);
@@ -109,7 +109,8 @@ static void on_rtt_feed_rows(void *arg, const struct member_id *from, const stru
 	collect_rtt_changes(agent, channel->rtts);
 }
 
-static void on_rtt_feed_send(void *arg, const struct member_id *to, const struct rtt_feed_message *message)
+static void on_rtt_feed_send(void *arg, const struct member_id *to,
+			     const struct rtt_feed_message *message)
 {
 	struct agent *agent = OBJ_CAST(struct agent, arg, AGENT_KIND);
 	const struct member *member = groups_member(agent->groups, to);
@@ -159,10 +160,10 @@ static int latency_channel_start(struct agent *agent, const struct cluster_start
 {
 	struct latency_channel *channel = CHANNEL_STATE(agent, latency_channel);
 	struct rtt_feed_conf conf = { .bytes_per_s = agent->conf->latency_bytes_per_s,
-				  .is_supported = supports_rtt_feed,
-				  .send = on_rtt_feed_send,
-				  .on_rows = on_rtt_feed_rows,
-				  .arg = agent };
+				      .is_supported = supports_rtt_feed,
+				      .send = on_rtt_feed_send,
+				      .on_rows = on_rtt_feed_rows,
+				      .arg = agent };
 	uint64_t seed;
 
 	if (start->rtt_subscriber)

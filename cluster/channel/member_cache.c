@@ -25,7 +25,7 @@ enum {
 	SAVE_MS = 30000,
 	MIN_SAVE_MS = 2000, /* the least time between two saves, plus for each member: */
 	MIN_SAVE_MEMBER_MS = 10,
-	CONFIRM_MS = 10000,        /* the longest that gossip needs to report all members */
+	CONFIRM_MS = 10000,     /* the longest that gossip needs to report all members */
 	REPORT_WAIT_MS = 10000, /* the longest delay of a save for a restarted edge's report */
 	MAX_FILE_BYTES = 64 * 1024 * 1024,
 	MAX_MEMBERS = 16384, /* that --check reads */
@@ -53,7 +53,8 @@ struct member_cache_save {
 
 /* ---- saving ---- */
 
-static void member_cache_add_message(struct agent *agent, const struct swim_message *message, struct buf *out)
+static void member_cache_add_message(struct agent *agent, const struct swim_message *message,
+				     struct buf *out)
 {
 	size_t len = swim_encode(&agent->out, message, agent->send_buf, SWIM_MAX_STREAM_BYTES);
 	uint32_t prefix = (uint32_t)len;
@@ -64,7 +65,8 @@ static void member_cache_add_message(struct agent *agent, const struct swim_mess
 	buf_add(out, span_of(agent->send_buf, len));
 }
 
-static void member_cache_add_member(struct agent *agent, const struct member *member, struct buf *out)
+static void member_cache_add_member(struct agent *agent, const struct member *member,
+				    struct buf *out)
 {
 	struct swim_fact facts[FACTS_PER_MESSAGE];
 	size_t next = 0;
@@ -84,7 +86,8 @@ static void member_cache_add_member(struct agent *agent, const struct member *me
 static struct member_cache_save *member_cache_save_new(struct agent *agent)
 {
 	struct member_cache_save *save = calloc(1, sizeof(*save));
-	enum group_level level = groups_role(agent->groups) == GOSSIP_LOCAL ? LEVEL_REGION : LEVEL_WAN;
+	enum group_level level =
+		groups_role(agent->groups) == GOSSIP_LOCAL ? LEVEL_REGION : LEVEL_WAN;
 	size_t n;
 	const struct member *const *all = swim_members(groups_swim(agent->groups, level), &n);
 
@@ -186,11 +189,11 @@ static uint64_t hash_steering_state(const struct view *view)
 		if (!member_is_live(member->state))
 			continue;
 		hash = hash_fixed(span_of(member->id.bytes, MEMBER_ID_BYTES),
-				   hash + member->draining);
+				  hash + member->draining);
 		hash = hash_fixed(member->records[RECORD_RESCUE_TARGETS], hash);
 		for (size_t k = 0; k < member->n_services; k++)
 			hash = hash_fixed(span_str(member->services[k].name),
-					   hash + member->services[k].health);
+					  hash + member->services[k].health);
 	}
 	return hash;
 }
@@ -213,7 +216,7 @@ static void member_cache_save_async(struct agent *agent, struct member_cache *ch
 
 /* Signatures are not verified: write access to the directory also exposes the private key. */
 static bool accept_any_signature(void *arg, void *key, struct span bytes,
-		  const uint8_t signature[SWIM_SIGNATURE_BYTES])
+				 const uint8_t signature[SWIM_SIGNATURE_BYTES])
 {
 	(void)arg;
 	(void)key;
@@ -272,7 +275,8 @@ static int member_cache_start(struct agent *agent, const struct cluster_start *s
 	buf_fini(&file);
 	agent->cached_members = channel->cached;
 	if (channel->cached && swim_n_live(channel->cached) > 1)
-		LOG_INFO("cluster.remembered", kv_uint("members", swim_n_live(channel->cached) - 1));
+		LOG_INFO("cluster.remembered",
+			 kv_uint("members", swim_n_live(channel->cached) - 1));
 	return err_pass(thread_pool_new(agent->mailbox, &channel->pool));
 }
 
@@ -371,7 +375,8 @@ static void end_cached_member(struct member_cache_reader *reader)
 }
 
 /* Returns the last member, or a new one after it, or NULL if its certificate is invalid. */
-static struct view_member *cached_member_of(struct member_cache_reader *reader, const struct swim_claim *claim)
+static struct view_member *cached_member_of(struct member_cache_reader *reader,
+					    const struct swim_claim *claim)
 {
 	struct view *view = reader->view;
 	struct certificate certificate;
@@ -394,7 +399,7 @@ static struct view_member *cached_member_of(struct member_cache_reader *reader, 
 }
 
 static void read_cached_fact(struct member_cache_reader *reader, struct view_member *member,
-		      const struct swim_fact *fact)
+			     const struct swim_fact *fact)
 {
 	struct node_fact node;
 	size_t n;
@@ -409,7 +414,7 @@ static void read_cached_fact(struct member_cache_reader *reader, struct view_mem
 	if (fact_is_services(fact->key) &&
 	    reader->n_services + FACT_PAGE_SERVICES <= ARRAY_LEN(reader->services) &&
 	    fact_unpack_services(&reader->fact_decoder, fact->bytes, reader->view,
-				    reader->services + reader->n_services, &n))
+				 reader->services + reader->n_services, &n))
 		reader->n_services += n;
 }
 

@@ -48,13 +48,12 @@ static struct span pack_node_fact(const struct agent *agent, const struct public
 {
 	const struct node_conf *conf = agent->node;
 	struct node_fact node = { .has_location = conf->location.set,
-				     .latitude = conf->location.latitude,
-				     .longitude = conf->location.longitude,
-				     .capacity_rps = conf->capacity.requests_per_second,
-				     .rescue_addr =
-					     CHANNEL_STATE(agent, report_channel)->rescue_addr,
-				     .ports = *ports,
-				     .version = MERIDIAN_VERSION };
+				  .latitude = conf->location.latitude,
+				  .longitude = conf->location.longitude,
+				  .capacity_rps = conf->capacity.requests_per_second,
+				  .rescue_addr = CHANNEL_STATE(agent, report_channel)->rescue_addr,
+				  .ports = *ports,
+				  .version = MERIDIAN_VERSION };
 
 	node.n_addresses = MIN(conf->n_addresses, (size_t)MEMBER_MAX_ADDRESSES);
 	if (node.n_addresses > 0)
@@ -89,17 +88,17 @@ int cluster_report_load(struct cluster *cluster, const struct load_report *all,
 			const struct service_load *services, size_t n)
 {
 	struct load_fact load = { .requests_per_second = all->requests_per_second,
-				     .open_connections = all->open_connections,
-				     .busy_permille = all->busy_permille,
-				     .traffic = all->traffic };
+				  .open_connections = all->open_connections,
+				  .busy_permille = all->busy_permille,
+				  .traffic = all->traffic };
 	uint8_t bytes[FACT_MAX_BYTES];
 
 	if (all->errors)
 		load.errors = *all->errors;
 	for (size_t i = 0; i < n; i++)
 		load_fact_add_service(&load, services[i].name, services[i].requests_per_second);
-	return send_fact_report(cluster, FACT_LOAD,
-				span_of(bytes, fact_pack_load(&load, bytes)), 0);
+	return send_fact_report(cluster, FACT_LOAD, span_of(bytes, fact_pack_load(&load, bytes)),
+				0);
 }
 
 int cluster_report_ports(struct cluster *cluster, const struct public_ports *ports)

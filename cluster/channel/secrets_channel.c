@@ -39,7 +39,8 @@ static void deliver_secrets(const struct agent *agent, const struct secrets_chan
 
 	_Static_assert(sizeof(mail->secrets.keys) == sizeof(ring->keys), "they are the same");
 	LOG_INFO("cluster.secrets", kv_uint("version", ring->version),
-		 kv_bool("ours", member_id_equal(&ring->generator, &agent->identity->certificate.id)));
+		 kv_bool("ours",
+			 member_id_equal(&ring->generator, &agent->identity->certificate.id)));
 	if (!mail)
 		return; /* the subscriber gets the next ring */
 	mail->mail.fn = on_secrets_mail;

@@ -34,7 +34,7 @@ static void publish_drain_fact(struct agent *agent)
 	if (staleness == REPORT_WITHDRAWN && channel->is_draining)
 		staleness = REPORT_STALE;
 	size_t len = fact_pack_drain(channel->is_draining || staleness == REPORT_WITHDRAWN,
-					staleness, bytes);
+				     staleness, bytes);
 	if (!agent->leaving)
 		agent_publish(agent, FACT_DRAIN, span_of(bytes, len));
 }

@@ -25,7 +25,8 @@ struct packed_report {
 	Meridian__Laggard laggards[VIEW_MAX_LAGGARDS], *pointers[VIEW_MAX_LAGGARDS];
 };
 
-static Meridian__Report *encode_ack_report(const struct view_ack_report *report, struct packed_report *storage)
+static Meridian__Report *encode_ack_report(const struct view_ack_report *report,
+					   struct packed_report *storage)
 {
 	Meridian__Report *to = &storage->report;
 
@@ -96,16 +97,17 @@ static bool decode_event(const Meridian__Event *from, struct signed_event *event
 }
 
 /* Returns NULL if the report is missing or invalid. */
-static const struct view_ack_report *decode_ack_report(struct pb_decoder *decoder, const Meridian__Report *from)
+static const struct view_ack_report *decode_ack_report(struct pb_decoder *decoder,
+						       const Meridian__Report *from)
 {
 	struct view_ack_report *report = pb_alloc(decoder, 1, sizeof(*report));
 
 	if (!report || !from || from->n_laggards > VIEW_MAX_LAGGARDS)
 		return NULL;
 	*report = (struct view_ack_report){ .number = from->number,
-					.n_edges = from->n_edges,
-					.n_lagging = from->n_lagging,
-					.n_laggards = from->n_laggards };
+					    .n_edges = from->n_edges,
+					    .n_lagging = from->n_lagging,
+					    .n_laggards = from->n_laggards };
 	for (size_t i = 0; i < from->n_laggards; i++) {
 		struct view_laggard *laggard = &report->laggards[i];
 
@@ -118,7 +120,7 @@ static const struct view_ack_report *decode_ack_report(struct pb_decoder *decode
 }
 
 static bool decode_events_body(struct pb_decoder *decoder, const Meridian__Message *from,
-		    struct events_message *message)
+			       struct events_message *message)
 {
 	if (from->n_events > EVENTS_MAX_BATCH || from->n_positions > EVENTS_MAX_ROWS)
 		return false;

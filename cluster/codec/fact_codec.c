@@ -13,14 +13,15 @@
 bool fact_is_urgent(uint32_t key)
 {
 	return key == FACT_DRAIN || key == FACT_ROLE || fact_is_services(key) ||
-	       key == FACT_RECORDS + RECORD_PROBE_RESULTS || key == FACT_RECORDS + RECORD_OVERRIDES ||
-	       key == FACT_RECORDS + RECORD_DRILLS || key == FACT_RECORDS + RECORD_REACH;
+	       key == FACT_RECORDS + RECORD_PROBE_RESULTS ||
+	       key == FACT_RECORDS + RECORD_OVERRIDES || key == FACT_RECORDS + RECORD_DRILLS ||
+	       key == FACT_RECORDS + RECORD_REACH;
 }
 
 bool fact_is_allowed(uint32_t key, unsigned roles)
 {
 	bool is_edge_only = key == FACT_LOAD || key == FACT_ROLE || fact_is_services(key) ||
-			   fact_is_summary(key);
+			    fact_is_summary(key);
 
 	if (key == FACT_RECORDS + RECORD_ACME || key == FACT_RECORDS + RECORD_REACH)
 		return true;
@@ -135,7 +136,7 @@ static bool service_row_ok(const Meridian__ServiceRow *row)
 }
 
 bool fact_unpack_services(struct pb_decoder *decoder, struct span bytes, struct view *view,
-			     struct view_service *services, size_t *ret_n)
+			  struct view_service *services, size_t *ret_n)
 {
 	const Meridian__ServicesFact *fact =
 		(void *)pb_unpack(decoder, &meridian__services_fact__descriptor, bytes);
@@ -241,7 +242,7 @@ static void encode_error_counts(const struct error_counts *counts, Meridian__Err
 
 /* The message lives in `storage`. Returns NULL if the report is not present. */
 static Meridian__ErrorReport *encode_error_report(const struct error_report *report,
-						struct packed_errors *storage)
+						  struct packed_errors *storage)
 {
 	if (!report->is_present)
 		return NULL;
@@ -314,8 +315,8 @@ bool fact_unpack_load(struct pb_decoder *decoder, struct span bytes, struct load
 	    fact->n_services_rps != fact->n_services)
 		return false;
 	*ret_load = (struct load_fact){ .requests_per_second = fact->requests_per_second,
-					   .open_connections = fact->open_connections,
-					   .n_services = (uint32_t)fact->n_services };
+					.open_connections = fact->open_connections,
+					.n_services = (uint32_t)fact->n_services };
 	ret_load->busy_permille = MIN(fact->busy_permille, (uint32_t)MEMBER_MAX_BUSY_PERMILLE);
 	for (size_t i = 0; i < fact->n_services; i++) {
 		ret_load->services[i] = fact->services[i];
@@ -337,7 +338,7 @@ size_t fact_pack_drain(bool draining, enum staleness staleness, uint8_t *at)
 }
 
 bool fact_unpack_drain(struct pb_decoder *decoder, struct span bytes, bool *ret_draining,
-			  enum staleness *ret_staleness)
+		       enum staleness *ret_staleness)
 {
 	const Meridian__DrainFact *fact =
 		(void *)pb_unpack(decoder, &meridian__drain_fact__descriptor, bytes);

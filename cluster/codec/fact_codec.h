@@ -39,9 +39,9 @@ enum fact_key {
 	FACT_KEYRING = 4,
 	FACT_EVICTIONS = 5,
 	FACT_ROLE = 6,
-	FACT_RECORDS = 7,     /* plus enum record_kind */
+	FACT_RECORDS = 7,   /* plus enum record_kind */
 	FACT_SERVICES = 16, /* plus the page index */
-	FACT_SUMMARY = 32,   /* plus the page index */
+	FACT_SUMMARY = 32,  /* plus the page index */
 };
 static inline bool fact_is_record(uint32_t key)
 {
@@ -97,9 +97,10 @@ size_t fact_pack_keyring(const struct keyring *keyring, uint8_t *at);
 bool fact_unpack_node(struct pb_decoder *decoder, struct span bytes, struct node_fact *ret_node);
 /* `services` needs space for FACT_PAGE_SERVICES entries. The names are allocated in `view`. */
 bool fact_unpack_services(struct pb_decoder *decoder, struct span bytes, struct view *view,
-			     struct view_service *services, size_t *ret_n);
+			  struct view_service *services, size_t *ret_n);
 bool fact_unpack_load(struct pb_decoder *decoder, struct span bytes, struct load_fact *ret_load);
 bool fact_unpack_drain(struct pb_decoder *decoder, struct span bytes, bool *ret_draining,
-			  enum staleness *ret_staleness);
+		       enum staleness *ret_staleness);
 /* Does not set the constant fields: the CA's public key and the group tag. */
-bool fact_unpack_keyring(struct pb_decoder *decoder, struct span bytes, struct keyring *ret_keyring);
+bool fact_unpack_keyring(struct pb_decoder *decoder, struct span bytes,
+			 struct keyring *ret_keyring);

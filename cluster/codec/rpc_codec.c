@@ -70,7 +70,8 @@ int rpc_encode(const struct rpc_message *message, struct buf *payload)
 	return 0;
 }
 
-static const char *decode_rpc_text(struct pb_decoder *decoder, ProtobufCBinaryData from, size_t size)
+static const char *decode_rpc_text(struct pb_decoder *decoder, ProtobufCBinaryData from,
+				   size_t size)
 {
 	char *text = pb_alloc(decoder, size, 1);
 
@@ -87,7 +88,8 @@ static bool rpc_kind_ok(const Meridian__Call *call)
 
 bool rpc_decode(struct pb_decoder *decoder, struct span payload, struct rpc_message *ret_message)
 {
-	const Meridian__Call *from = (void *)pb_unpack(decoder, &meridian__call__descriptor, payload);
+	const Meridian__Call *from =
+		(void *)pb_unpack(decoder, &meridian__call__descriptor, payload);
 
 	if (!from || !rpc_kind_ok(from) || from->body_bytes > RPC_MAX_BODY_BYTES)
 		return false;

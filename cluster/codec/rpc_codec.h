@@ -25,9 +25,9 @@ struct rpc_message {
 	enum admin_method method; /* 0: a response */
 	const char *target;
 	const char *forward_to; /* the member that a reporter forwards it to; empty: the receiver */
-	const char *actor;    /* the user on whose behalf it is sent; empty: the sender */
-	bool may_change;    /* that user may make changes */
-	struct addr sender; /* the address for calling back; len 0: unset */
+	const char *actor;      /* the user on whose behalf it is sent; empty: the sender */
+	bool may_change;        /* that user may make changes */
+	struct addr sender;     /* the address for calling back; len 0: unset */
 
 	int status;
 	bool is_json, is_routine;

@@ -21,7 +21,8 @@ size_t rtt_feed_encode(const struct rtt_feed_message *message, uint8_t *at, size
 	return pb_pack(&to.base, at, max);
 }
 
-int rtt_feed_decode(struct pb_decoder *decoder, struct span bytes, struct rtt_feed_message *ret_message)
+int rtt_feed_decode(struct pb_decoder *decoder, struct span bytes,
+		    struct rtt_feed_message *ret_message)
 {
 	const Meridian__Message *from =
 		(void *)pb_unpack(decoder, &meridian__message__descriptor, bytes);

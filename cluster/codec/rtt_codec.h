@@ -8,6 +8,7 @@
 #include "cluster/latency/rtt_feed.h"
 
 /* Returns enum codec_outcome. The rows live in the decoder and are not validated. */
-int rtt_feed_decode(struct pb_decoder *decoder, struct span bytes, struct rtt_feed_message *ret_message);
+int rtt_feed_decode(struct pb_decoder *decoder, struct span bytes,
+		    struct rtt_feed_message *ret_message);
 /* Returns the length, or 0 if it exceeds `max`. */
 size_t rtt_feed_encode(const struct rtt_feed_message *message, uint8_t *at, size_t max);

@@ -22,7 +22,7 @@ _Static_assert((int)SERVICE_REPORT_MAX_NAME_BYTES == (int)FACT_NAME_MAX, "one li
 _Static_assert(SERVICE_REPORT_MAX_BYTES / FACT_MAX_PAGES + 1024 < SWIM_MAX_FACT_BYTES,
 	       "a page has room for its share, one more row and the framing");
 
-/* --- packing -------------------------------------------------------------------------------- */
+/* ---- packing ---- */
 
 static size_t service_rows_bytes(const struct view_service *rows, size_t n)
 {
@@ -48,8 +48,8 @@ static size_t compress_service_rows(const struct view_service *rows, size_t n, u
 
 	buf_init(&plain, SWIM_MAX_FACT_BYTES);
 	for (size_t i = 0; i < n; i += FACT_PAGE_SERVICES) {
-		size_t chunk_len = fact_pack_services(
-			rows + i, MIN(n - i, (size_t)FACT_PAGE_SERVICES), chunk);
+		size_t chunk_len =
+			fact_pack_services(rows + i, MIN(n - i, (size_t)FACT_PAGE_SERVICES), chunk);
 
 		buf_add_u16(&plain, chunk_len);
 		buf_add(&plain, span_of(chunk, chunk_len));
@@ -60,7 +60,7 @@ static size_t compress_service_rows(const struct view_service *rows, size_t n, u
 }
 
 static void add_page_header(struct buf *page, uint64_t layout, const struct view_service *more,
-		       size_t n_more)
+			    size_t n_more)
 {
 	Meridian__ServicesFact fact = MERIDIAN__SERVICES_FACT__INIT;
 	uint8_t compressed[SWIM_MAX_FACT_BYTES];
@@ -69,7 +69,8 @@ static void add_page_header(struct buf *page, uint64_t layout, const struct view
 	fact.layout = layout;
 	if (n_more > 0) {
 		fact.has_more = true;
-		fact.more = pb_borrow(span_of(compressed, compress_service_rows(more, n_more, compressed)));
+		fact.more = pb_borrow(
+			span_of(compressed, compress_service_rows(more, n_more, compressed)));
 		page->failed |= fact.more.len == 0;
 	}
 	uint8_t *at = buf_reserve(page, protobuf_c_message_get_packed_size(&fact.base));
@@ -106,8 +107,7 @@ int service_pages_pack(const struct view_service *services, size_t n,
 		buf_init(page, SWIM_MAX_FACT_BYTES);
 		if (n_pages > 1)
 			add_page_header(page, layout, services + first, next - first);
-		buf_add(page,
-			span_of(plain, fact_pack_services(services + from, n_rows, plain)));
+		buf_add(page, span_of(plain, fact_pack_services(services + from, n_rows, plain)));
 		if (page->failed)
 			return err_new(-ENOMEM);
 	}
@@ -121,7 +121,7 @@ void service_pages_fini(struct service_pages *pages)
 		buf_fini(&pages->pages[--pages->n]);
 }
 
-/* --- unpacking ------------------------------------------------------------------------------ */
+/* ---- unpacking ---- */
 
 /* 0: the report has one page, or comes from release 0.1.0. */
 static uint64_t page_layout(const struct facts *facts, uint32_t page)
@@ -145,7 +145,8 @@ bool service_pages_are_complete(const struct facts *facts)
 	return facts_find(facts, FACT_SERVICES) != NULL;
 }
 
-static void unpack_service_rows(struct pb_decoder *decoder, struct span bytes, struct view *view, struct buf *rows)
+static void unpack_service_rows(struct pb_decoder *decoder, struct span bytes, struct view *view,
+				struct buf *rows)
 {
 	struct view_service chunk[FACT_PAGE_SERVICES];
 	size_t n;

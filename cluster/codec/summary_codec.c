@@ -10,7 +10,7 @@ struct packed_row {
 };
 
 static Meridian__RosterRow *encode_summary_row(const struct summary_row *row, size_t n_services,
-				    struct packed_row *storage)
+					       struct packed_row *storage)
 {
 	Meridian__RosterRow *to = &storage->row;
 
@@ -26,13 +26,14 @@ static Meridian__RosterRow *encode_summary_row(const struct summary_row *row, si
 	to->health = pb_borrow(span_of(row->health, n_services));
 	to->capacities_rps = row->capacities_rps;
 	to->n_capacities_rps = row->capacities_rps ? n_services : 0;
-	to->secrets = pb_borrow(
-		span_of(row->secrets.fingerprints, row->secrets.n * sizeof(row->secrets.fingerprints[0])));
+	to->secrets = pb_borrow(span_of(row->secrets.fingerprints,
+					row->secrets.n * sizeof(row->secrets.fingerprints[0])));
 	return to;
 }
 
 /* Returns NULL if the decoder's memory is used up. */
-static ProtobufCBinaryData *encode_service_names(struct pb_decoder *decoder, const char *const *names, size_t n)
+static ProtobufCBinaryData *encode_service_names(struct pb_decoder *decoder,
+						 const char *const *names, size_t n)
 {
 	ProtobufCBinaryData *to = pb_alloc(decoder, n, sizeof(*to));
 
@@ -42,7 +43,7 @@ static ProtobufCBinaryData *encode_service_names(struct pb_decoder *decoder, con
 }
 
 static bool encode_summary_slice(struct pb_decoder *decoder, const struct summary_slice *slice,
-		      Meridian__RosterSlice *to)
+				 Meridian__RosterSlice *to)
 {
 	Meridian__RosterGroup *groups = pb_alloc(decoder, slice->n_groups, sizeof(*groups));
 
@@ -64,7 +65,8 @@ static bool encode_summary_slice(struct pb_decoder *decoder, const struct summar
 	return true;
 }
 
-size_t summary_pack(struct pb_decoder *decoder, const struct summary_fact *page, uint8_t *at, size_t max)
+size_t summary_pack(struct pb_decoder *decoder, const struct summary_fact *page, uint8_t *at,
+		    size_t max)
 {
 	Meridian__RosterFact to = MERIDIAN__ROSTER_FACT__INIT;
 	Meridian__RosterSlice slice = MERIDIAN__ROSTER_SLICE__INIT;
@@ -81,7 +83,8 @@ size_t summary_pack(struct pb_decoder *decoder, const struct summary_fact *page,
 	    (page->slice && !encode_summary_slice(decoder, page->slice, &slice)))
 		return 0;
 	for (size_t i = 0; i < page->n_rows; i++)
-		to.rows[to.n_rows++] = encode_summary_row(&page->rows[i], page->n_services, &storage[i]);
+		to.rows[to.n_rows++] =
+			encode_summary_row(&page->rows[i], page->n_services, &storage[i]);
 	to.has_next_key = page->next_key != 0;
 	to.next_key = page->next_key;
 	return pb_pack(&to.base, at, max);
@@ -96,8 +99,8 @@ static bool summary_health_ok(struct span health, size_t n_services)
 	return health.len == n_services;
 }
 
-static bool decode_capacities(const uint32_t *from, size_t n, size_t n_services, struct arena *arena,
-			   uint32_t **ret_capacities_rps)
+static bool decode_capacities(const uint32_t *from, size_t n, size_t n_services,
+			      struct arena *arena, uint32_t **ret_capacities_rps)
 {
 	if (n == 0)
 		return true;
@@ -108,8 +111,8 @@ static bool decode_capacities(const uint32_t *from, size_t n, size_t n_services,
 	return true;
 }
 
-static bool decode_summary_row(const Meridian__RosterRow *from, size_t n_services, struct arena *arena,
-		    struct summary_row *row)
+static bool decode_summary_row(const Meridian__RosterRow *from, size_t n_services,
+			       struct arena *arena, struct summary_row *row)
 {
 	if (from->state > MEMBER_LEFT || from->node.len > SUMMARY_MAX_NODE_BYTES ||
 	    from->secrets.len > sizeof(row->secrets.fingerprints) ||
@@ -127,14 +130,15 @@ static bool decode_summary_row(const Meridian__RosterRow *from, size_t n_service
 		memcpy(row->secrets.fingerprints, from->secrets.data, from->secrets.len);
 	return row->node.at && row->health &&
 	       decode_capacities(from->capacities_rps, from->n_capacities_rps, n_services, arena,
-			      &row->capacities_rps) &&
+				 &row->capacities_rps) &&
 	       pb_read_id(from->id, &row->id) &&
 	       pb_read_text(from->name, row->name, sizeof(row->name)) &&
 	       pb_read_addr(from->addr, &row->gossip_addr);
 }
 
 /* Returns NULL if the names are invalid or not ascending, or the arena is full. */
-static const char **decode_service_names(const ProtobufCBinaryData *from, size_t n, struct arena *arena)
+static const char **decode_service_names(const ProtobufCBinaryData *from, size_t n,
+					 struct arena *arena)
 {
 	const char **names = arena_take(arena, (n + 1) * sizeof(*names));
 	char name[FACT_NAME_MAX + 1];
@@ -150,8 +154,8 @@ static const char **decode_service_names(const ProtobufCBinaryData *from, size_t
 	return names;
 }
 
-static bool decode_summary_group(const Meridian__RosterGroup *from, size_t n_services, struct arena *arena,
-		      struct summary_group *group)
+static bool decode_summary_group(const Meridian__RosterGroup *from, size_t n_services,
+				 struct arena *arena, struct summary_group *group)
 {
 	*group = (struct summary_group){
 		.ids = arena_take(arena, from->ids.len + 1),
@@ -164,10 +168,11 @@ static bool decode_summary_group(const Meridian__RosterGroup *from, size_t n_ser
 	memcpy(group->ids, from->ids.data, from->ids.len);
 	return summary_health_ok(pb_span(&from->health), n_services) &&
 	       decode_capacities(from->capacities_rps, from->n_capacities_rps, n_services, arena,
-			      &group->capacities_rps);
+				 &group->capacities_rps);
 }
 
-static const struct summary_slice *decode_summary_slice(const Meridian__RosterSlice *from, struct arena *arena)
+static const struct summary_slice *decode_summary_slice(const Meridian__RosterSlice *from,
+							struct arena *arena)
 {
 	struct summary_slice *slice = ARENA_NEW(arena, struct summary_slice);
 
@@ -182,14 +187,15 @@ static const struct summary_slice *decode_summary_slice(const Meridian__RosterSl
 	if (!slice->services || !slice->groups)
 		return NULL;
 	for (size_t i = 0; i < slice->n_groups; i++) {
-		if (!decode_summary_group(from->groups[i], slice->n_services, arena, &slice->groups[i]))
+		if (!decode_summary_group(from->groups[i], slice->n_services, arena,
+					  &slice->groups[i]))
 			return NULL;
 	}
 	return slice;
 }
 
 bool summary_unpack(struct pb_decoder *decoder, struct span bytes, struct arena *arena,
-		   struct summary_fact *ret_page)
+		    struct summary_fact *ret_page)
 {
 	const Meridian__RosterFact *from =
 		(void *)pb_unpack(decoder, &meridian__roster_fact__descriptor, bytes);

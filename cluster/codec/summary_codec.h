@@ -63,7 +63,8 @@ struct summary_fact {
 };
 
 /* Returns the length, or 0 if over `max` or out of memory. Uses the decoder as scratch space. */
-size_t summary_pack(struct pb_decoder *decoder, const struct summary_fact *page, uint8_t *at, size_t max);
+size_t summary_pack(struct pb_decoder *decoder, const struct summary_fact *page, uint8_t *at,
+		    size_t max);
 /* The result lives in `arena`. Returns false if the bytes are invalid or the arena is full. */
 bool summary_unpack(struct pb_decoder *decoder, struct span bytes, struct arena *arena,
-		   struct summary_fact *ret_page);
+		    struct summary_fact *ret_page);

@@ -51,7 +51,8 @@ static void encode_fact(const struct swim_fact *fact, Meridian__Fact *to)
 	to->signature = pb_borrow(span_of(fact->signature, SWIM_SIGNATURE_BYTES));
 }
 
-static bool encode_piggyback(struct pb_decoder *decoder, const struct swim_message *message, Meridian__Message *to)
+static bool encode_piggyback(struct pb_decoder *decoder, const struct swim_message *message,
+			     Meridian__Message *to)
 {
 	size_t n_claims = message->n_claims, n_facts = message->n_facts;
 	Meridian__Claim *claims = pb_alloc(decoder, n_claims, sizeof(*claims));
@@ -75,7 +76,8 @@ static bool encode_piggyback(struct pb_decoder *decoder, const struct swim_messa
 	return true;
 }
 
-static bool encode_sync_hashes(struct pb_decoder *decoder, const struct swim_message *message, Meridian__Message *to)
+static bool encode_sync_hashes(struct pb_decoder *decoder, const struct swim_message *message,
+			       Meridian__Message *to)
 {
 	to->hashes = pb_alloc(decoder, SWIM_BUCKETS, sizeof(uint64_t));
 	if (!to->hashes)
@@ -85,7 +87,8 @@ static bool encode_sync_hashes(struct pb_decoder *decoder, const struct swim_mes
 	return true;
 }
 
-static bool encode_swim_body(struct pb_decoder *decoder, const struct swim_message *message, Meridian__Message *to)
+static bool encode_swim_body(struct pb_decoder *decoder, const struct swim_message *message,
+			     Meridian__Message *to)
 {
 	enum swim_kind kind = message->kind;
 
@@ -105,7 +108,8 @@ static bool encode_swim_body(struct pb_decoder *decoder, const struct swim_messa
 	return kind != SWIM_SYNC_OPEN || encode_sync_hashes(decoder, message, to);
 }
 
-size_t swim_encode(struct pb_decoder *decoder, const struct swim_message *message, uint8_t *at, size_t max)
+size_t swim_encode(struct pb_decoder *decoder, const struct swim_message *message, uint8_t *at,
+		   size_t max)
 {
 	Meridian__Message to = MERIDIAN__MESSAGE__INIT;
 	uint8_t addr[PB_ADDR_BYTES];
@@ -114,7 +118,8 @@ size_t swim_encode(struct pb_decoder *decoder, const struct swim_message *messag
 	to.has_addr = message->addr.len != 0;
 	if (to.has_addr)
 		to.addr = pb_borrow_addr(&message->addr, addr);
-	bool ok = encode_swim_body(decoder, message, &to) && encode_piggyback(decoder, message, &to);
+	bool ok =
+		encode_swim_body(decoder, message, &to) && encode_piggyback(decoder, message, &to);
 	return ok ? pb_pack(&to.base, at, max) : 0;
 }
 
@@ -130,9 +135,9 @@ static bool decode_signature(ProtobufCBinaryData from, uint8_t ret_signature[SWI
 
 static int decode_alive_claim(const Meridian__Claim *from, struct swim_claim *claim)
 {
-	if (!from->has_addr || !pb_read_addr(from->addr, &claim->addr) ||
-	    !from->has_certificate || !from->has_protocol_min || !from->has_protocol_max ||
-	    from->protocol_min > UINT8_MAX || from->protocol_max > UINT8_MAX)
+	if (!from->has_addr || !pb_read_addr(from->addr, &claim->addr) || !from->has_certificate ||
+	    !from->has_protocol_min || !from->has_protocol_max || from->protocol_min > UINT8_MAX ||
+	    from->protocol_max > UINT8_MAX)
 		return CODEC_MALFORMED;
 	claim->certificate = pb_span(&from->certificate);
 	claim->protocol_min = (uint8_t)from->protocol_min;
@@ -174,7 +179,7 @@ static int decode_fact(const Meridian__Fact *from, struct swim_fact *fact)
 }
 
 static int decode_piggyback(struct pb_decoder *decoder, const Meridian__Message *from,
-		      struct swim_message *message)
+			    struct swim_message *message)
 {
 	if (from->n_claims > SWIM_MAX_PIGGYBACK || from->n_facts > SWIM_MAX_PIGGYBACK)
 		return CODEC_MALFORMED;

@@ -17,4 +17,5 @@ enum codec_outcome {
 /* The message and its spans are valid until the decoder's next use. */
 int swim_decode(struct pb_decoder *decoder, struct span bytes, struct swim_message *ret_message);
 /* Returns the length, or 0 if over `max` or out of memory. Uses the decoder as scratch space. */
-size_t swim_encode(struct pb_decoder *decoder, const struct swim_message *message, uint8_t *at, size_t max);
+size_t swim_encode(struct pb_decoder *decoder, const struct swim_message *message, uint8_t *at,
+		   size_t max);

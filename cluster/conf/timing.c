@@ -53,7 +53,8 @@ struct swim_conf timing_in_region(const struct cluster_timing *timing)
 	struct swim_conf conf;
 
 	regional.preset = TIMING_LAN;
-	if (timing_resolve(&regional, &conf)) /* the overrides are valid only with the other preset */
+	if (timing_resolve(&regional,
+			   &conf)) /* the overrides are valid only with the other preset */
 		(void)timing_resolve(timing, &conf);
 	return conf;
 }

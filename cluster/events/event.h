@@ -16,7 +16,7 @@ enum {
 	EVENT_MAX_CERTIFICATE_BYTES = 320,
 	EVENT_SIGNED_MAX = 64 + EVENT_MAX_BYTES,
 
-	EVENTS_MAX_ROWS = 44,    /* fits one datagram */
+	EVENTS_MAX_ROWS = 44,  /* fits one datagram */
 	EVENTS_MAX_BATCH = 32, /* 32 signatures take 3 ms to verify */
 
 	/* Upper bounds on encoded sizes, which decide what fits a datagram. */
@@ -28,9 +28,9 @@ enum {
 
 struct signed_event {
 	struct member_id issuer;
-	uint64_t number; /* from 1 to INT64_MAX */
-	uint64_t previous;  /* the issuer's previous number; 0: none, or its log was lost */
-	uint32_t kind;   /* the operation; opaque here, like the bytes */
+	uint64_t number;   /* from 1 to INT64_MAX */
+	uint64_t previous; /* the issuer's previous number; 0: none, or its log was lost */
+	uint32_t kind;     /* the operation; opaque here, like the bytes */
 	struct span bytes;
 	uint8_t signature[EVENT_SIGNATURE_BYTES]; /* the issuer's, over event_signed_bytes() */
 	struct span certificate; /* the issuer's, for members outside its groups; opaque here */
@@ -39,10 +39,10 @@ struct signed_event {
 enum events_message_kind {
 	EVENTS_PUSH = 32,      /* events; a row means that the sender has none up to that number */
 	EVENTS_POSITIONS = 33, /* rows: the last event applied from each issuer */
-	EVENTS_FETCH = 34,      /* rows: requests the events after these; answered with PUSH */
+	EVENTS_FETCH = 34,     /* rows: requests the events after these; answered with PUSH */
 	/* Acknowledgements across groups. The first row identifies the event. */
 	EVENTS_POLL = 35,   /* requests the recipient's position for that issuer */
-	EVENTS_ACKS = 36,  /* further rows: the position of each member */
+	EVENTS_ACKS = 36,   /* further rows: the position of each member */
 	EVENTS_REPORT = 37, /* a summary of other regions' acks, for a local member; no rows */
 };
 

@@ -102,7 +102,8 @@ int event_log_put(struct event_log *log, const struct signed_event *event, mono_
 		return err_new(-ENOMEM);
 	*stored = (struct stored_event){ .event = *event, .stored_at = now };
 	stored->event.bytes = copy_event_bytes(stored->bytes, event->bytes);
-	stored->event.certificate = copy_event_bytes(stored->bytes + event->bytes.len, event->certificate);
+	stored->event.certificate =
+		copy_event_bytes(stored->bytes + event->bytes.len, event->certificate);
 
 	at = index_after(log, event->number); /* the array may have been compacted */
 	memmove(&log->all[at + 1], &log->all[at], (log->end - at) * sizeof(struct stored_event *));

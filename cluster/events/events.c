@@ -73,8 +73,7 @@ void events_free(struct events *events)
 	OBJ_FREE(events);
 }
 
-/* ---- tables ------------------------------------------------------------------------------------
- */
+/* ---- tables ---- */
 
 static int compare_event_peer(const void *id, const void *peer)
 {
@@ -83,19 +82,21 @@ static int compare_event_peer(const void *id, const void *peer)
 
 struct event_peer *events_peer(const struct events *events, const struct member_id *id)
 {
-	return events->n_peers ? bsearch(id, events->peers, events->n_peers, sizeof(struct event_peer),
-					 compare_event_peer)
+	return events->n_peers ? bsearch(id, events->peers, events->n_peers,
+					 sizeof(struct event_peer), compare_event_peer)
 			       : NULL;
 }
 
-struct event_peer *events_random_peer(struct events *events, bool (*filter)(const struct event_peer *peer))
+struct event_peer *events_random_peer(struct events *events,
+				      bool (*filter)(const struct event_peer *peer))
 {
 	struct event_peer *picked = NULL;
 
 	for (size_t i = 0, n = 0; i < events->n_peers; i++) {
 		struct event_peer *peer = &events->peers[i];
 
-		if (peer_is_reachable(peer) && (!filter || filter(peer)) && rng_below(&events->rng, ++n) == 0)
+		if (peer_is_reachable(peer) && (!filter || filter(peer)) &&
+		    rng_below(&events->rng, ++n) == 0)
 			picked = peer;
 	}
 	return picked;
@@ -157,7 +158,7 @@ int events_restore(struct events *events, const struct member_id *id, uint64_t d
 }
 
 struct stored_event *events_store(struct events *events, struct event_issuer *issuer,
-			       const struct signed_event *event)
+				  const struct signed_event *event)
 {
 	size_t before = issuer->log.n_bytes;
 	struct stored_event *stored;
@@ -218,8 +219,8 @@ static void trim_event_logs(struct events *events)
 /* After a restart, a local member's cache lists gateways but no member of another region. */
 static bool implies_remote_region(const struct events *events, const struct events_member *member)
 {
-	return !member->has_left &&
-	       (member->is_remote || (events->role == GOSSIP_WAN_ONLY && member->role >= GOSSIP_GATEWAY));
+	return !member->has_left && (member->is_remote || (events->role == GOSSIP_WAN_ONLY &&
+							   member->role >= GOSSIP_GATEWAY));
 }
 
 /* Syncs immediately with peers that have become reachable, up to MAX_EAGER_SYNCS of them. */
@@ -241,7 +242,8 @@ static void set_event_peers(struct events *events, const struct events_event *ev
 		const struct event_peer *known = events_peer(events, &member->id);
 		struct event_peer *peer = &peers[i];
 
-		peers_changed = peers_changed || !member_id_equal(&events->peers[i].member.id, &member->id);
+		peers_changed =
+			peers_changed || !member_id_equal(&events->peers[i].member.id, &member->id);
 		if (known)
 			*peer = *known;
 		if (member->is_live && !peer->member.is_live) {
@@ -251,8 +253,8 @@ static void set_event_peers(struct events *events, const struct events_event *ev
 		if (member->is_live && member->is_indirect &&
 		    !(peer->member.is_live && peer->member.is_indirect))
 			acks_poll_soon(events);
-		bool syncs_now = member->is_live && !member->is_indirect && !peer_is_reachable(peer) &&
-			      n_synced < MAX_EAGER_SYNCS;
+		bool syncs_now = member->is_live && !member->is_indirect &&
+				 !peer_is_reachable(peer) && n_synced < MAX_EAGER_SYNCS;
 		peer->member = *member;
 		events->has_remote |= implies_remote_region(events, member);
 		if (syncs_now) {
@@ -306,8 +308,10 @@ static void on_events_written(struct events *events, uint64_t number)
 {
 	struct stored_event *unwritten;
 
-	while ((unwritten = event_log_oldest(&events->unwritten)) && unwritten->event.number <= number) {
-		struct stored_event *stored = events_store(events, &events->issuers[0], &unwritten->event);
+	while ((unwritten = event_log_oldest(&events->unwritten)) &&
+	       unwritten->event.number <= number) {
+		struct stored_event *stored =
+			events_store(events, &events->issuers[0], &unwritten->event);
 
 		if (!stored)
 			return; /* the next one tries again */

@@ -17,13 +17,13 @@
 #include "core/base/clock.h"
 
 struct events_conf {
-	uint32_t sync_ms;             /* interval between position comparisons with one peer */
+	uint32_t sync_ms;                  /* interval between position comparisons with one peer */
 	uint32_t resend_ms, resend_max_ms; /* backoff for peers that have not acked */
-	uint32_t fetch_retry_ms;                 /* interval between requests for missing events */
-	uint32_t fetch_timeout_ms;             /* after this, missing events count as lost */
-	uint32_t retry_ms;                /* delay after a failed task */
-	int64_t window_ms;                /* how long events are kept */
-	size_t max_events, max_bytes;     /* per issuer; for all issuers */
+	uint32_t fetch_retry_ms;           /* interval between requests for missing events */
+	uint32_t fetch_timeout_ms;         /* after this, missing events count as lost */
+	uint32_t retry_ms;                 /* delay after a failed task */
+	int64_t window_ms;                 /* how long events are kept */
+	size_t max_events, max_bytes;      /* per issuer; for all issuers */
 	uint32_t strict_ms; /* revalidate after this long without other regions; 0: never */
 };
 extern const struct events_conf events_conf_default;
@@ -62,8 +62,8 @@ struct events_member {
 	struct member_id id;
 	struct addr addr;
 	bool is_live;
-	bool has_left; /* its ack is not awaited; its events still apply */
-	bool is_remote;   /* in another region */
+	bool has_left;  /* its ack is not awaited; its events still apply */
+	bool is_remote; /* in another region */
 	enum gossip_role role;
 	bool is_indirect; /* in no group with this member: reached through `reporter` */
 	struct member_id reporter;
@@ -86,11 +86,11 @@ struct events_event {
 	const struct events_message *message; /* RECEIVED; events_message_ok() */
 	const struct events_member *members;  /* MEMBERS; sorted by id */
 	size_t n_members;
-	enum gossip_role role;  /* MEMBERS: this member's */
-	bool is_incomplete;     /* MEMBERS: more members exist that are not known yet */
-	uint32_t event_kind;          /* ISSUE */
-	struct span bytes;      /* ISSUE: at most EVENT_MAX_BYTES */
-	void *token;            /* ISSUE: returned in the event's task */
+	enum gossip_role role;   /* MEMBERS: this member's */
+	bool is_incomplete;      /* MEMBERS: more members exist that are not known yet */
+	uint32_t event_kind;     /* ISSUE */
+	struct span bytes;       /* ISSUE: at most EVENT_MAX_BYTES */
+	void *token;             /* ISSUE: returned in the event's task */
 	struct member_id issuer; /* DONE, FAILED: as in the task */
 	uint64_t number;
 };
@@ -105,7 +105,7 @@ enum events_revalidate {
 const char *events_revalidate_name(enum events_revalidate reason);
 
 struct events_task {
-	enum events_revalidate revalidate;          /* unless NO_GAP: first revalidate everything */
+	enum events_revalidate revalidate; /* unless NO_GAP: first revalidate everything */
 	const struct signed_event *event; /* NULL: only revalidate; report issuer and number as 0 */
 	uint64_t after; /* the issuer's previous position, as the handler saved it */
 	void *token;

@@ -9,11 +9,12 @@
 
 enum {
 	POLLS_PER_EVENT = 3, /* before a later event is polled, since replies take time */
-	EAGER_POLLS = 10,   /* an operator may be waiting; later, polls about the dead slow down */
+	EAGER_POLLS = 10,    /* an operator may be waiting; later, polls about the dead slow down */
 	POLL_SLOW_MS = 30000,
 };
 
-static void send_ack_rows(struct events *events, const struct event_peer *to, struct events_message message)
+static void send_ack_rows(struct events *events, const struct event_peer *to,
+			  struct events_message message)
 {
 	struct events_row *rows = arena_take(&events->arena, message.n_rows * sizeof(*rows));
 
@@ -26,14 +27,15 @@ static void send_ack_rows(struct events *events, const struct event_peer *to, st
 
 /* One poll per step covers all members of the reporter's region. */
 static void poll_reporter(struct events *events, struct event_peer *reporter,
-			 const struct events_row *about)
+			  const struct events_row *about)
 {
 	if (!peer_is_reachable(reporter) || reporter->polled_in_step == events->n_steps)
 		return;
 	reporter->polled_in_step = events->n_steps;
-	send_ack_rows(events, reporter,
-		 (struct events_message){
-			 .kind = EVENTS_POLL, .reply_wanted = true, .rows = about, .n_rows = 1 });
+	send_ack_rows(
+		events, reporter,
+		(struct events_message){
+			.kind = EVENTS_POLL, .reply_wanted = true, .rows = about, .n_rows = 1 });
 }
 
 static void poll_peer(struct events *events, const struct event_peer *peer,
@@ -55,7 +57,8 @@ static bool is_on_other_side(const struct event_peer *requester, const struct ev
 	return requester->member.is_remote != peer->member.is_remote;
 }
 
-static void send_acks(struct events *events, const struct event_peer *requester, const struct event_issuer *issuer)
+static void send_acks(struct events *events, const struct event_peer *requester,
+		      const struct event_issuer *issuer)
 {
 	struct events_row rows[EVENTS_MAX_ROWS] = { { issuer->id, issuer->acks->number } };
 	struct events_message message = { .kind = EVENTS_ACKS, .rows = rows, .n_rows = 1 };
@@ -74,7 +77,7 @@ static void send_acks(struct events *events, const struct event_peer *requester,
 }
 
 static void add_to_ack_report(const struct events *events, const struct event_acks *acks, bool live,
-		      struct view_ack_report *report)
+			      struct view_ack_report *report)
 {
 	for (size_t i = 0; i < events->n_peers; i++) {
 		const struct events_member *member = &events->peers[i].member;
@@ -90,7 +93,8 @@ static void add_to_ack_report(const struct events *events, const struct event_ac
 	}
 }
 
-static void send_ack_report(struct events *events, const struct event_peer *local_member, const struct event_acks *acks)
+static void send_ack_report(struct events *events, const struct event_peer *local_member,
+			    const struct event_acks *acks)
 {
 	struct view_ack_report *report = ARENA_NEW(&events->arena, struct view_ack_report);
 
@@ -100,7 +104,7 @@ static void send_ack_report(struct events *events, const struct event_peer *loca
 	add_to_ack_report(events, acks, true, report);
 	add_to_ack_report(events, acks, false, report);
 	events_send_to(events, local_member, true,
-		 &(struct events_message){ .kind = EVENTS_REPORT, .report = report });
+		       &(struct events_message){ .kind = EVENTS_REPORT, .report = report });
 }
 
 static void answer_ack_poll(struct events *events, const struct event_issuer *issuer)
@@ -114,11 +118,12 @@ static void answer_ack_poll(struct events *events, const struct event_issuer *is
 }
 
 /* Replies once all live peers have acked. A repeated poll gets the acks collected so far. */
-static void gather_acks(struct events *events, const struct event_peer *requester, struct event_issuer *issuer,
-		   const struct events_row *about)
+static void gather_acks(struct events *events, const struct event_peer *requester,
+			struct event_issuer *issuer, const struct events_row *about)
 {
 	if (!issuer->acks)
-		issuer->acks = calloc(1, sizeof(struct event_acks) + events->n_peers * sizeof(uint64_t));
+		issuer->acks =
+			calloc(1, sizeof(struct event_acks) + events->n_peers * sizeof(uint64_t));
 	struct event_acks *acks = issuer->acks;
 	if (!acks)
 		return;
@@ -140,7 +145,7 @@ static void gather_acks(struct events *events, const struct event_peer *requeste
 }
 
 void acks_on_poll(struct events *events, const struct event_peer *from,
-		   const struct events_message *message)
+		  const struct events_message *message)
 {
 	const struct events_row *about = &message->rows[0];
 	struct event_issuer *issuer = events_issuer(events, &about->issuer);
@@ -150,13 +155,15 @@ void acks_on_poll(struct events *events, const struct event_peer *from,
 	const struct events_row rows[] = { *about, { events->self, issuer->done } };
 	if (!message->reply_wanted)
 		send_ack_rows(events, from,
-			 (struct events_message){
-				 .kind = EVENTS_ACKS, .rows = rows, .n_rows = ARRAY_LEN(rows) });
+			      (struct events_message){ .kind = EVENTS_ACKS,
+						       .rows = rows,
+						       .n_rows = ARRAY_LEN(rows) });
 	else if (events->role >= GOSSIP_GATEWAY)
 		gather_acks(events, from, issuer, about);
 }
 
-static void count_ack(struct events *events, struct event_issuer *issuer, struct event_peer *peer, uint64_t done)
+static void count_ack(struct events *events, struct event_issuer *issuer, struct event_peer *peer,
+		      uint64_t done)
 {
 	struct event_acks *acks = issuer->acks;
 
@@ -176,7 +183,7 @@ static void count_ack(struct events *events, struct event_issuer *issuer, struct
 
 /* A peer is trusted for its own position and for those of the members that it reports. */
 void acks_on_reply(struct events *events, const struct event_peer *from,
-		    const struct events_message *message)
+		   const struct events_message *message)
 {
 	struct event_issuer *issuer = events_issuer(events, &message->rows[0].issuer);
 
@@ -184,8 +191,8 @@ void acks_on_reply(struct events *events, const struct event_peer *from,
 		struct event_peer *peer = events_peer(events, &message->rows[i].issuer);
 
 		if (peer &&
-		    (peer == from ||
-		     (peer->member.is_indirect && member_id_equal(&peer->member.reporter, &from->member.id))))
+		    (peer == from || (peer->member.is_indirect &&
+				      member_id_equal(&peer->member.reporter, &from->member.id))))
 			count_ack(events, issuer, peer, message->rows[i].number);
 	}
 }
@@ -199,7 +206,7 @@ void acks_clear(struct events *events)
 /* ---- polling for local events ---- */
 
 void acks_on_report(struct events *events, const struct event_peer *from,
-		     const struct view_ack_report *report)
+		    const struct view_ack_report *report)
 {
 	if (from->member.role < GOSSIP_GATEWAY || from->member.is_remote ||
 	    report->number != events->polled)
@@ -214,7 +221,8 @@ void acks_on_report(struct events *events, const struct event_peer *from,
 static struct event_peer *first_reachable_reporter(const struct events *events)
 {
 	for (size_t i = 0; i < events->n_peers; i++) {
-		if (peer_is_reachable(&events->peers[i]) && events->peers[i].member.role == GOSSIP_REPORTER)
+		if (peer_is_reachable(&events->peers[i]) &&
+		    events->peers[i].member.role == GOSSIP_REPORTER)
 			return &events->peers[i];
 	}
 	return NULL;
@@ -256,7 +264,8 @@ mono_t acks_run(struct events *events)
 	if (!events_is_due(events, events->poll_at))
 		return events->poll_at;
 	if (events->polled != events_newest(events) &&
-	    (events->n_polls >= POLLS_PER_EVENT || acks_awaited(events, events->polled) != AWAIT_LIVE)) {
+	    (events->n_polls >= POLLS_PER_EVENT ||
+	     acks_awaited(events, events->polled) != AWAIT_LIVE)) {
 		events->polled = events_newest(events);
 		events->n_polls = 0;
 	}
@@ -273,9 +282,9 @@ mono_t acks_run(struct events *events)
 	}
 	events->n_polls++;
 	uint32_t wait_ms = events->n_polls < POLLS_PER_EVENT ? events->conf->fetch_retry_ms
-							    : events->conf->resend_max_ms;
-	events->poll_at = mono_add_ms(events->now, awaited == AWAIT_DEAD && events->n_polls > EAGER_POLLS
-							   ? POLL_SLOW_MS
-							   : wait_ms);
+							     : events->conf->resend_max_ms;
+	events->poll_at = mono_add_ms(
+		events->now,
+		awaited == AWAIT_DEAD && events->n_polls > EAGER_POLLS ? POLL_SLOW_MS : wait_ms);
 	return events->poll_at;
 }

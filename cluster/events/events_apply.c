@@ -22,8 +22,8 @@ static bool has_task_space(const struct events *events)
 	return events->n_tasks + 1 < MAX_TASKS;
 }
 
-static void dispatch_event(struct events *events, struct event_issuer *issuer, struct stored_event *stored,
-		 enum events_revalidate reason)
+static void dispatch_event(struct events *events, struct event_issuer *issuer,
+			   struct stored_event *stored, enum events_revalidate reason)
 {
 	const struct events_task task = { .revalidate = reason,
 					  .event = &stored->event,
@@ -38,8 +38,8 @@ static void dispatch_event(struct events *events, struct event_issuer *issuer, s
 }
 
 /* No local event is skipped, because a caller may be waiting for it. */
-static void dispatch_after_gap(struct events *events, struct event_issuer *issuer, struct stored_event *next,
-			 enum events_revalidate reason)
+static void dispatch_after_gap(struct events *events, struct event_issuer *issuer,
+			       struct stored_event *next, enum events_revalidate reason)
 {
 	bool is_local = issuer == &events->issuers[0];
 
@@ -84,7 +84,8 @@ static void request_revalidation(struct events *events, enum events_revalidate r
 }
 
 /* An advertised event that no peer can supply may have purged anything. */
-static void give_up_on_gap(struct events *events, struct event_issuer *issuer, const struct stored_event *next)
+static void give_up_on_gap(struct events *events, struct event_issuer *issuer,
+			   const struct stored_event *next)
 {
 	if (next) {
 		issuer->lost = MAX(issuer->lost, next->event.previous);
@@ -96,12 +97,14 @@ static void give_up_on_gap(struct events *events, struct event_issuer *issuer, c
 }
 
 /* Rotates between the issuer, the peer that advertised the event, and a random peer. */
-static const struct event_peer *pick_fetch_peer(struct events *events, const struct event_issuer *issuer)
+static const struct event_peer *pick_fetch_peer(struct events *events,
+						const struct event_issuer *issuer)
 {
 	const struct event_peer *peer = NULL;
 
 	if (issuer->n_fetches % 3 < 2)
-		peer = events_peer(events, issuer->n_fetches % 3 ? &issuer->advertiser : &issuer->id);
+		peer = events_peer(events,
+				   issuer->n_fetches % 3 ? &issuer->advertiser : &issuer->id);
 	return peer_is_reachable(peer) ? peer : events_random_peer(events, NULL);
 }
 
@@ -112,8 +115,8 @@ static void fetch_missing_events(struct events *events, struct event_issuer *iss
 	bool written_off = issuer->advertised <= issuer->written_off;
 
 	issuer->n_fetches++;
-	issuer->fetch_at =
-		mono_add_ms(events->now, (int64_t)events->conf->fetch_retry_ms * (written_off ? 8 : 1));
+	issuer->fetch_at = mono_add_ms(events->now, (int64_t)events->conf->fetch_retry_ms *
+							    (written_off ? 8 : 1));
 	if (peer)
 		events_fetch(events, peer, issuer);
 }

@@ -13,8 +13,8 @@
 enum {
 	EVENTS_KIND = OBJ_KIND('e', 'v', 't', 's'),
 	MAX_ISSUERS = 1024,
-	MAX_DISPATCHED = 64,  /* unfinished tasks per issuer */
-	MAX_TASKS = 256,  /* per step */
+	MAX_DISPATCHED = 64, /* unfinished tasks per issuer */
+	MAX_TASKS = 256,     /* per step */
 	MAX_EAGER_SYNCS = 8, /* new peers that are synced immediately, per step */
 	STEP_MAX_BYTES = 16 * 1024 * 1024,
 	STREAM_EVENTS_BYTES = 64 * 1024, /* per reply */
@@ -32,19 +32,19 @@ struct event_acks {
 struct event_issuer {
 	struct member_id id;
 	struct event_log log;
-	uint64_t done;    /* applied and saved */
-	uint64_t dispatched;   /* passed to the handler; at least `done` */
-	size_t n_dispatched;   /* dispatched and not done */
-	uint64_t contiguous; /* no event is missing between `dispatched` and this one */
-	uint64_t advertised;    /* the highest position that any peer claims; unproven */
+	uint64_t done;        /* applied and saved */
+	uint64_t dispatched;  /* passed to the handler; at least `done` */
+	size_t n_dispatched;  /* dispatched and not done */
+	uint64_t contiguous;  /* no event is missing between `dispatched` and this one */
+	uint64_t advertised;  /* the highest position that any peer claims; unproven */
 	uint64_t written_off; /* advertised events up to here have caused a revalidation */
-	uint64_t lost;    /* missing events up to here cannot be fetched */
+	uint64_t lost;        /* missing events up to here cannot be fetched */
 	struct member_id advertiser;
 	mono_t retry_at;
 	mono_t behind_since; /* NEVER: no event is missing */
 	mono_t fetch_at;
 	unsigned n_fetches;
-	bool owes_ack;       /* an ack is sent at the end of this step */
+	bool owes_ack;           /* an ack is sent at the end of this step */
 	struct event_acks *acks; /* owned; NULL: no poll has arrived */
 };
 
@@ -66,7 +66,7 @@ struct events {
 	struct span certificate;
 	enum gossip_role role;
 	uint64_t min_number;
-	bool log_was_lost;              /* peers have applied local events that the log lacks */
+	bool log_was_lost;          /* peers have applied local events that the log lacks */
 	struct event_log unwritten; /* local events that are not on disk yet */
 	struct rng rng;
 	mono_t now;
@@ -80,7 +80,7 @@ struct events {
 	bool knows_of_remote; /* local member: stays set if it is cut off from its reporters */
 	size_t stored_bytes;
 	mono_t sync_at, remote_contact_at;
-	mono_t validated_at;          /* strict mode: the last remote contact or revalidation */
+	mono_t validated_at; /* strict mode: the last remote contact or revalidation */
 	enum events_revalidate revalidate; /* a pending revalidation that has no event */
 	mono_t revalidate_at;
 
@@ -110,35 +110,37 @@ static inline bool peer_is_reachable(const struct event_peer *peer)
 	return peer && peer->member.is_live && !peer->member.is_indirect;
 }
 /* Picks a random reachable peer that passes `filter` (NULL: any). NULL: there is none. */
-struct event_peer *events_random_peer(struct events *events, bool (*filter)(const struct event_peer *peer));
+struct event_peer *events_random_peer(struct events *events,
+				      bool (*filter)(const struct event_peer *peer));
 struct event_peer *events_peer(const struct events *events, const struct member_id *id);
 struct event_issuer *events_issuer(const struct events *events, const struct member_id *id);
 /* NULL: out of memory, or the table is full. */
 struct event_issuer *events_issuer_add(struct events *events, const struct member_id *id);
 /* Adds the event to the issuer's log. The caller has verified it. */
 struct stored_event *events_store(struct events *events, struct event_issuer *issuer,
-			       const struct signed_event *event);
+				  const struct signed_event *event);
 
 /* events_sync.c: the messages between members. */
 /* Whatever `message` points to must stay valid until the next step. */
 void events_send_to(struct events *events, const struct event_peer *to, bool by_tcp,
-	      const struct events_message *message);
+		    const struct events_message *message);
 void events_push(struct events *events, const struct signed_event *event);
 void events_receive(struct events *events, const struct events_event *event);
 /* Sends this member's positions and requests the peer's. */
 void events_sync_with(struct events *events, const struct event_peer *peer);
 /* Requests the issuer's missing events. */
-void events_fetch(struct events *events, const struct event_peer *peer, const struct event_issuer *issuer);
+void events_fetch(struct events *events, const struct event_peer *peer,
+		  const struct event_issuer *issuer);
 /* Sends acks, and syncs with lagging peers and with one random peer. */
 mono_t events_sync_run(struct events *events);
 
 /* events_acks.c: acks from members that share no group with the issuer. */
 void acks_on_poll(struct events *events, const struct event_peer *from,
-		   const struct events_message *message);
+		  const struct events_message *message);
 void acks_on_reply(struct events *events, const struct event_peer *from,
-		    const struct events_message *message);
+		   const struct events_message *message);
 void acks_on_report(struct events *events, const struct event_peer *from,
-		     const struct view_ack_report *report);
+		    const struct view_ack_report *report);
 void acks_clear(struct events *events); /* the peer list has changed */
 void acks_poll_soon(struct events *events);
 mono_t acks_run(struct events *events);

@@ -6,8 +6,7 @@
  */
 #include "cluster/events/events_priv.h"
 
-/* ---- sending -----------------------------------------------------------------------------------
- */
+/* ---- sending ---- */
 
 static void *grow_send_array(void *all, size_t n, size_t size, size_t *cap)
 {
@@ -20,8 +19,9 @@ static void *grow_send_array(void *all, size_t n, size_t size, size_t *cap)
 	return at;
 }
 
-static void queue_events_message(struct events *events, const struct member_id *to, const struct addr *addr,
-		bool by_tcp, const struct events_message *message)
+static void queue_events_message(struct events *events, const struct member_id *to,
+				 const struct addr *addr, bool by_tcp,
+				 const struct events_message *message)
 {
 	struct events_send *sends =
 		grow_send_array(events->sends, events->n_sends, sizeof(*sends), &events->cap_sends);
@@ -35,12 +35,13 @@ static void queue_events_message(struct events *events, const struct member_id *
 }
 
 void events_send_to(struct events *events, const struct event_peer *to, bool by_tcp,
-	      const struct events_message *message)
+		    const struct events_message *message)
 {
 	queue_events_message(events, &to->member.id, &to->member.addr, by_tcp, message);
 }
 
-static void push_event_to(struct events *events, const struct event_peer *to, const struct signed_event *event)
+static void push_event_to(struct events *events, const struct event_peer *to,
+			  const struct signed_event *event)
 {
 	const struct events_message message = { .kind = EVENTS_PUSH,
 						.events = event,
@@ -102,7 +103,7 @@ static uint64_t issuer_position(const struct events *events, const struct event_
 
 /* Sends this member's position and as many others as fit, in rotation. */
 static void send_positions(struct events *events, const struct member_id *to,
-			  const struct addr *addr, bool reply_wanted)
+			   const struct addr *addr, bool reply_wanted)
 {
 	struct events_row *rows = arena_take(&events->arena, EVENTS_MAX_ROWS * sizeof(*rows));
 	size_t n = 0, n_others = events->n_issuers - 1;
@@ -111,13 +112,15 @@ static void send_positions(struct events *events, const struct member_id *to,
 		return;
 	rows[n++] = (struct events_row){ events->self, events_newest(events) };
 	for (size_t i = 0; i < n_others && n < EVENTS_MAX_ROWS; i++) {
-		const struct event_issuer *issuer = &events->issuers[1 + events->next_row++ % n_others];
+		const struct event_issuer *issuer =
+			&events->issuers[1 + events->next_row++ % n_others];
 
 		/* Local members trust a gateway, and would fetch a forgotten issuer's events
 		 * forever. */
 		if (issuer->done &&
 		    (events->role < GOSSIP_GATEWAY || events_peer(events, &issuer->id)))
-			rows[n++] = (struct events_row){ issuer->id, issuer_position(events, issuer) };
+			rows[n++] =
+				(struct events_row){ issuer->id, issuer_position(events, issuer) };
 	}
 	const struct events_message message = {
 		.kind = EVENTS_POSITIONS,
@@ -134,7 +137,8 @@ void events_sync_with(struct events *events, const struct event_peer *peer)
 	send_positions(events, &peer->member.id, &peer->member.addr, true);
 }
 
-void events_fetch(struct events *events, const struct event_peer *peer, const struct event_issuer *issuer)
+void events_fetch(struct events *events, const struct event_peer *peer,
+		  const struct event_issuer *issuer)
 {
 	struct events_row *row = arena_take(&events->arena, sizeof(*row));
 
@@ -172,7 +176,7 @@ static void receive_event(struct events *events, const struct signed_event *even
 
 /* Events that the issuer itself has dropped count as lost. */
 static void receive_log_start(struct events *events, const struct member_id *from,
-		       const struct events_row *row)
+			      const struct events_row *row)
 {
 	struct event_issuer *issuer = events_issuer(events, &row->issuer);
 
@@ -180,7 +184,8 @@ static void receive_log_start(struct events *events, const struct member_id *fro
 		issuer->lost = MAX(issuer->lost, row->number);
 }
 
-static void receive_event_ack(struct events *events, const struct events_event *event, uint64_t number)
+static void receive_event_ack(struct events *events, const struct events_event *event,
+			      uint64_t number)
 {
 	struct event_peer *peer = events_peer(events, &event->from);
 
@@ -199,7 +204,7 @@ static void receive_event_ack(struct events *events, const struct events_event *
 }
 
 static void receive_position(struct events *events, const struct events_event *event,
-			  const struct events_row *row)
+			     const struct events_row *row)
 {
 	if (member_id_equal(&row->issuer, &events->self)) {
 		receive_event_ack(events, event, row->number);
@@ -220,11 +225,12 @@ static void receive_position(struct events *events, const struct events_event *e
 
 /* Sends one batch. The peer requests the rest. */
 static void answer_event_fetch(struct events *events, const struct events_event *event,
-			const struct events_row *row)
+			       const struct events_row *row)
 {
 	const struct event_issuer *issuer = events_issuer(events, &row->issuer);
 	const struct stored_event *oldest = issuer ? event_log_oldest(&issuer->log) : NULL;
-	const struct stored_event *stored = issuer ? event_log_after(&issuer->log, row->number) : NULL;
+	const struct stored_event *stored =
+		issuer ? event_log_after(&issuer->log, row->number) : NULL;
 	struct signed_event *all = arena_take(&events->arena, EVENTS_MAX_BATCH * sizeof(*all));
 	struct events_row *floor = arena_take(&events->arena, sizeof(*floor));
 	struct events_message message = { .kind = EVENTS_PUSH, .events = all, .rows = floor };
@@ -245,7 +251,7 @@ static void answer_event_fetch(struct events *events, const struct events_event 
 
 /* A local member is in contact with other regions while one of its gateways is. */
 static void track_remote_contact(struct events *events, const struct event_peer *from,
-		     const struct events_message *message)
+				 const struct events_message *message)
 {
 	if (from->member.is_remote) {
 		events->remote_contact_at = events->now;
@@ -318,7 +324,8 @@ static void send_event_ack(struct events *events, struct event_issuer *issuer)
 
 static mono_t resync_lagging_peer(struct events *events, struct event_peer *peer, uint64_t newest)
 {
-	if (!peer_is_reachable(peer) || newest == 0 || (peer->has_replied && peer->confirmed >= newest))
+	if (!peer_is_reachable(peer) || newest == 0 ||
+	    (peer->has_replied && peer->confirmed >= newest))
 		return MONO_NEVER;
 	if (events_is_due(events, peer->resend_at)) {
 		events_sync_with(events, peer);
@@ -341,7 +348,8 @@ static const struct event_peer *pick_sync_peer(struct events *events)
 	bool outwards =
 		(is_strict && has_role) || ((is_strict || has_role) && rng_below(&events->rng, 2));
 	const struct event_peer *peer =
-		outwards ? events_random_peer(events, events->role == GOSSIP_LOCAL ? peer_is_gateway : peer_is_remote)
+		outwards ? events_random_peer(events, events->role == GOSSIP_LOCAL ? peer_is_gateway
+										   : peer_is_remote)
 			 : NULL;
 
 	return peer ? peer : events_random_peer(events, NULL);
@@ -368,8 +376,8 @@ mono_t events_sync_run(struct events *events)
 		if (peer)
 			events_sync_with(events, peer);
 		double part = 0.75 + 0.5 * rng_unit(&events->rng);
-		events->sync_at =
-			mono_add_us(events->now, (int64_t)(events_sync_period_ms(events) * 1000.0 * part));
+		events->sync_at = mono_add_us(
+			events->now, (int64_t)(events_sync_period_ms(events) * 1000.0 * part));
 	}
 	mono_t next_at = events->sync_at;
 	for (size_t i = 0; i < events->n_peers; i++)

@@ -8,9 +8,9 @@
 
 enum {
 	REVIEW_SPACING_MS = 50,
-	REVIEW_MS = 1000,   /* while this member is in both groups */
-	OVERLAP_MS = 8000,  /* until all members know the successors */
-	LEAVE_MS = 2000, /* several gossip rounds */
+	REVIEW_MS = 1000,  /* while this member is in both groups */
+	OVERLAP_MS = 8000, /* until all members know the successors */
+	LEAVE_MS = 2000,   /* several gossip rounds */
 };
 
 uint64_t gateway_rank(const struct member_id *id)
@@ -23,7 +23,7 @@ enum gossip_role gateway_role_of(const struct member *member)
 	struct span fact = facts_bytes(&member->facts, FACT_ROLE);
 
 	return fact.len == 1 && fact.at[0] <= GOSSIP_REPORTER ? (enum gossip_role)fact.at[0]
-							  : GOSSIP_WAN_ONLY;
+							      : GOSSIP_WAN_ONLY;
 }
 
 const struct member *gateway_first_reporter(const struct groups *groups)
@@ -141,7 +141,8 @@ static void leave_wan(struct groups *groups, const struct higher_ranked *ahead)
 }
 
 /* A role requires a settled group, or the member would publish wrong data about it. */
-static enum gossip_role next_gateway_role(const struct groups *groups, const struct higher_ranked *ahead)
+static enum gossip_role next_gateway_role(const struct groups *groups,
+					  const struct higher_ranked *ahead)
 {
 	const struct gossip_group *wan = &groups->in[LEVEL_WAN];
 
@@ -149,7 +150,7 @@ static enum gossip_role next_gateway_role(const struct groups *groups, const str
 		return GOSSIP_LOCAL;
 	if (groups->role == GOSSIP_REPORTER)
 		return overlap_has_passed(groups, groups->needed_as_reporter_at) ? GOSSIP_GATEWAY
-								       : GOSSIP_REPORTER;
+										 : GOSSIP_REPORTER;
 	return ahead->n_gateways < GROUPS_REPORTERS && groups->in[LEVEL_REGION].is_settled
 		       ? GOSSIP_REPORTER
 		       : GOSSIP_GATEWAY;

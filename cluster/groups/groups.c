@@ -54,7 +54,8 @@ static bool group_watches(const struct gossip_group *group, const struct member_
 
 static size_t merge_watch_lists(const struct groups *groups, struct swim_watched *watched)
 {
-	const struct gossip_group *wan = &groups->in[LEVEL_WAN], *region = &groups->in[LEVEL_REGION];
+	const struct gossip_group *wan = &groups->in[LEVEL_WAN],
+				  *region = &groups->in[LEVEL_REGION];
 	size_t n = wan->n_watched;
 
 	memcpy(watched, wan->watched, n * sizeof(*watched));
@@ -92,7 +93,7 @@ void groups_view_changed(struct groups *groups)
 	emit_group_actions(groups, (struct swim_actions){ .view_changed = true });
 }
 
-/* --- one group ------------------------------------------------------------------------------ */
+/* ---- one group ---- */
 
 /* A group that keeps changing counts as settled after a timeout. True: it has just settled. */
 static bool update_settled(struct groups *groups, struct gossip_group *group)
@@ -120,7 +121,8 @@ void group_step(struct groups *groups, enum group_level level, const struct swim
 	group->due_at = actions.next_at;
 	if (actions.watched_changed) {
 		group->n_watched = actions.n_watched;
-		memcpy(group->watched, actions.watched, actions.n_watched * sizeof(*actions.watched));
+		memcpy(group->watched, actions.watched,
+		       actions.n_watched * sizeof(*actions.watched));
 	}
 	if (level == LEVEL_REGION && actions.view_changed) {
 		groups->region_changed = true;
@@ -157,8 +159,9 @@ bool group_enter(struct groups *groups, enum group_level level)
 	if (groups->in[level].swim)
 		return true;
 	/* This member may have left the group before. Adding 1 would look like a refutation. */
-	emit_group_actions(groups, (struct swim_actions){ .incarnation_raised = true,
-					   .incarnation = groups->self.incarnation + 2 });
+	emit_group_actions(groups,
+			   (struct swim_actions){ .incarnation_raised = true,
+						  .incarnation = groups->self.incarnation + 2 });
 	if (group_begin(groups, level) < 0)
 		return false;
 	for (size_t i = 0; i < local->n; i++) {
@@ -179,7 +182,8 @@ void group_end(struct groups *groups, enum group_level level)
 		groups->past_counters[i] += swim_counter(group->swim, (enum swim_counter)i);
 	swim_free(group->swim);
 	*group = (struct gossip_group){ .met_at = MONO_NEVER, .leaves_at = MONO_NEVER };
-	emit_group_actions(groups, (struct swim_actions){ .watched_changed = true, .view_changed = true });
+	emit_group_actions(groups,
+			   (struct swim_actions){ .watched_changed = true, .view_changed = true });
 }
 
 const struct member *const *group_members(const struct groups *groups, enum group_level level,

@@ -56,14 +56,14 @@ struct groups {
 	struct addr seeds[SWIM_MAX_SEEDS];
 	size_t n_seeds;
 	bool is_newcomer;
-	mono_t redirected_at;  /* the first redirect; NEVER: none */
+	mono_t redirected_at;    /* the first redirect; NEVER: none */
 	struct addr remote_peer; /* the member of another region that the reporter named last */
 	mono_t join_at;
 
 	/* gateway_role.c */
 	enum gossip_role role;
 	mono_t review_at, reviewed_at;
-	mono_t needed_at, needed_as_reporter_at;           /* when the rank last required the role */
+	mono_t needed_at, needed_as_reporter_at; /* when the rank last required the role */
 	struct member_id first[GROUPS_GATEWAYS]; /* the best-ranked live edges */
 	size_t n_first;
 	struct swim_claim leave_claim; /* for the WAN group; incarnation 0: none */
@@ -98,7 +98,7 @@ static inline bool groups_due(const struct groups *groups, mono_t at)
 	return !mono_before(groups->now, at);
 }
 static inline const struct certificate *member_certificate(const struct groups *groups,
-						       const struct member *member)
+							   const struct member *member)
 {
 	return groups->conf->certificate(member->key);
 }
@@ -162,7 +162,7 @@ bool slices_build(const struct view *edges, struct arena *arena,
 /* The slices of one reporter. */
 struct slice_index {
 	const struct summary_slice *slices[FACT_SUMMARY_PAGES]; /* NULL: not received */
-	struct slice_column *columns;                            /* all services, by name */
+	struct slice_column *columns;                           /* all services, by name */
 	size_t n_columns;
 };
 /* Fills `columns` from `slices`, and copies the names into `view`. */
@@ -184,10 +184,11 @@ mono_t merged_view_run(struct groups *groups);
 /* member_view.c: decodes facts. Invalid facts, and those that the member's role may not publish,
  * are ignored. Strings belong to the view. False: out of memory. */
 bool member_view_from_facts(struct groups *groups, const struct member *member, struct view *view,
-		     struct view_member *out);
+			    struct view_member *out);
 /* The service names in `summary` must already belong to the view. */
-bool member_view_from_row(struct groups *groups, const struct summary_fact *summary, const struct summary_row *row,
-		  struct view *view, struct view_member *out);
+bool member_view_from_row(struct groups *groups, const struct summary_fact *summary,
+			  const struct summary_row *row, struct view *view,
+			  struct view_member *out);
 struct summary_secrets member_view_secrets(struct groups *groups, const struct member *member);
 /* Drops the reports that were not used since the last sweep, or all. */
 void service_cache_sweep(struct groups *groups, bool drop_all);

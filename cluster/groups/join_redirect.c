@@ -7,8 +7,8 @@
 #include "cluster/groups/groups_priv.h"
 
 enum {
-	REDIRECT_TIMEOUT_MS = 5000,      /* for a region that does not answer */
-	FOLLOW_SPACING_MS = 200, /* rate-limits a redirect loop */
+	REDIRECT_TIMEOUT_MS = 5000, /* for a region that does not answer */
+	FOLLOW_SPACING_MS = 200,    /* rate-limits a redirect loop */
 };
 
 /* The living edges of one region in the WAN group. */
@@ -38,8 +38,8 @@ static struct wan_edges count_wan_edges(struct groups *groups, const char *regio
 
 /* ---- sending redirects ---- */
 
-static void send_join_redirect(struct groups *groups, const struct swim_event *request, uint32_t group,
-		  const struct member *to)
+static void send_join_redirect(struct groups *groups, const struct swim_event *request,
+			       uint32_t group, const struct member *to)
 {
 	const struct swim_message message = { .kind = SWIM_REDIRECT,
 					      .group = group,
@@ -163,7 +163,8 @@ static void join_region_group(struct groups *groups)
 		join_group_at(groups, LEVEL_REGION, &all[i]->alive.addr);
 		n_called++;
 	}
-	join_group_at(groups, LEVEL_REGION, &edges.random->alive.addr); /* it may have left earlier */
+	join_group_at(groups, LEVEL_REGION,
+		      &edges.random->alive.addr); /* it may have left earlier */
 }
 
 static void join_wan_group(struct groups *groups)

@@ -40,8 +40,8 @@ static bool load_equal(const struct load_fact *a, const struct load_fact *b)
 }
 
 /* True: the load has changed. */
-static bool store_load(struct groups *groups, struct load_entry **table, const struct member_id *from,
-		 const struct load_fact *load)
+static bool store_load(struct groups *groups, struct load_entry **table,
+		       const struct member_id *from, const struct load_fact *load)
 {
 	struct load_entry *entry = find_load_entry(*table, from);
 	bool changed = !entry || !load_equal(&entry->load, load);
@@ -83,7 +83,7 @@ void load_report_fini(struct groups *groups)
 /* ---- messages ---- */
 
 static void send_load(struct groups *groups, const struct member *to, struct swim_message message,
-		const struct load_fact *load)
+		      const struct load_fact *load)
 {
 	uint8_t bytes[FACT_MAX_BYTES];
 	struct load_fact sent = *load;
@@ -178,7 +178,8 @@ static void send_region_load(struct groups *groups)
 		const struct member *member = all[(first + i) % n];
 		const struct certificate *certificate = member_certificate(groups, member);
 
-		if (!member_is_live(member->state) || is_edge_in_region(certificate, groups->region))
+		if (!member_is_live(member->state) ||
+		    is_edge_in_region(certificate, groups->region))
 			continue;
 		if (n_seen++ < N_ROTATING_RECIPIENTS) {
 			groups->next_recipient = first + i + 1;
@@ -200,15 +201,16 @@ mono_t load_report_run(struct groups *groups)
 	expire_loads(&groups->loads, mono_add_ms(groups->now, -LOAD_EXPIRY_MS));
 	expire_loads(&groups->totals, mono_add_ms(groups->now, -LOAD_EXPIRY_MS));
 
-	const struct member *reporter = is_large_region(groups) ? gateway_first_reporter(groups) : NULL;
+	const struct member *reporter =
+		is_large_region(groups) ? gateway_first_reporter(groups) : NULL;
 	bool sums_here = reporter && reporter->is_self;
 	groups->sums_from =
 		sums_here ? mono_min(groups->sums_from, mono_add_ms(groups->now, GATHER_MS))
-		       : MONO_NEVER;
+			  : MONO_NEVER;
 	if (reporter && !sums_here)
 		send_load(groups, reporter,
-		    (struct swim_message){ .kind = SWIM_LOAD, .group = groups->region_group },
-		    &groups->load);
+			  (struct swim_message){ .kind = SWIM_LOAD, .group = groups->region_group },
+			  &groups->load);
 	if (groups_due(groups, groups->sums_from))
 		send_region_load(groups);
 	return groups->load_at;
@@ -259,7 +261,8 @@ struct load_pools {
 	struct load_pool services[FACT_LOAD_SERVICES + 1];
 };
 
-static void for_each_load_pool(struct load_pools *pools, struct view_member *member, load_pool_fn fn)
+static void for_each_load_pool(struct load_pools *pools, struct view_member *member,
+			       load_pool_fn fn)
 {
 	uint64_t capacity = MAX(member->capacity_rps, 1U);
 
@@ -274,13 +277,13 @@ static void for_each_load_pool(struct load_pools *pools, struct view_member *mem
 }
 
 /* This member keeps its exact load. `edges` is scratch space for all members. */
-static void distribute_region_load(struct view *view, const char *region, const struct load_fact *total,
-		      struct view_member **edges)
+static void distribute_region_load(struct view *view, const char *region,
+				   const struct load_fact *total, struct view_member **edges)
 {
 	const struct view_member *self = view_member_by_id(view, &view->self);
 	struct load_pools pools = { .total = total,
-			     .requests.left = total->requests_per_second,
-			     .connections.left = total->open_connections };
+				    .requests.left = total->requests_per_second,
+				    .connections.left = total->open_connections };
 	size_t n = 0;
 
 	for (size_t i = 0; i < view->n_members; i++) {
@@ -292,7 +295,8 @@ static void distribute_region_load(struct view *view, const char *region, const 
 	for (size_t i = 0; i < total->n_services; i++)
 		pools.services[i].left = total->services_rps[i];
 	for (size_t i = 0; i < n; i++)
-		for_each_load_pool(&pools, edges[i], edges[i] == self ? subtract_known_load : add_pool_capacity);
+		for_each_load_pool(&pools, edges[i],
+				   edges[i] == self ? subtract_known_load : add_pool_capacity);
 	for (size_t i = 0; i < n; i++) {
 		edges[i]->traffic = i == 0 ? total->traffic : (struct traffic){ 0 };
 		edges[i]->errors = i == 0 ? view_errors(view, &total->errors) : NULL;
@@ -314,13 +318,14 @@ static const char *load_sender_region(const struct groups *groups, const struct 
 }
 
 static bool is_latest_total(const struct groups *groups, const struct load_entry *total,
-		      const char *region)
+			    const char *region)
 {
 	struct load_entry *other, *next;
 
 	TABLE_FOREACH (groups->totals, other, next) {
-		const char *value =
-			mono_before(total->at, other->at) ? load_sender_region(groups, other) : NULL;
+		const char *value = mono_before(total->at, other->at)
+					    ? load_sender_region(groups, other)
+					    : NULL;
 
 		if (value && strcmp(value, region) == 0)
 			return false;

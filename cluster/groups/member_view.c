@@ -35,7 +35,8 @@ static struct cached_services *find_cached_services(const struct groups *groups,
 }
 
 /* NULL: out of memory. */
-static struct cached_services *find_or_decode_services(struct groups *groups, const struct facts *facts)
+static struct cached_services *find_or_decode_services(struct groups *groups,
+						       const struct facts *facts)
 {
 	uint64_t key = service_report_key(facts);
 	struct cached_services *entry = find_cached_services(groups, key);
@@ -48,7 +49,8 @@ static struct cached_services *find_or_decode_services(struct groups *groups, co
 	entry->key = key;
 	entry->decoded = view_new(1);
 	if (entry->decoded &&
-	    service_pages_unpack(&groups->decoder, facts, entry->decoded, entry->decoded->members) &&
+	    service_pages_unpack(&groups->decoder, facts, entry->decoded,
+				 entry->decoded->members) &&
 	    TABLE_ADD(groups->service_cache, span_of(&entry->key, sizeof(key)), entry))
 		return entry;
 	view_unref(entry->decoded);
@@ -95,7 +97,7 @@ void service_cache_sweep(struct groups *groups, bool drop_all)
 }
 
 static void decode_node_fact(struct pb_decoder *decoder, struct span bytes, struct view *view,
-		     struct view_member *out)
+			     struct view_member *out)
 {
 	struct node_fact node;
 
@@ -116,7 +118,7 @@ static void decode_node_fact(struct pb_decoder *decoder, struct span bytes, stru
 }
 
 static void decode_load_fact(struct groups *groups, const struct member *member, struct view *view,
-		     struct view_member *out)
+			     struct view_member *out)
 {
 	struct load_fact load = groups->load;
 
@@ -136,17 +138,18 @@ static void decode_load_fact(struct groups *groups, const struct member *member,
 	}
 }
 
-static void copy_member_records(const struct member *member, struct view *view, struct view_member *out)
+static void copy_member_records(const struct member *member, struct view *view,
+				struct view_member *out)
 {
 	for (uint32_t record = 0; record < N_RECORD_KINDS; record++) {
 		if (fact_is_allowed(FACT_RECORDS + record, out->roles))
-			out->records[record] =
-				view_bytes(view, facts_bytes(&member->facts, FACT_RECORDS + record));
+			out->records[record] = view_bytes(
+				view, facts_bytes(&member->facts, FACT_RECORDS + record));
 	}
 }
 
 bool member_view_from_facts(struct groups *groups, const struct member *member, struct view *view,
-		     struct view_member *out)
+			    struct view_member *out)
 {
 	const struct certificate *certificate = member_certificate(groups, member);
 
@@ -164,12 +167,12 @@ bool member_view_from_facts(struct groups *groups, const struct member *member, 
 	decode_load_fact(groups, member, view, out);
 	copy_member_records(member, view, out);
 	(void)fact_unpack_drain(&groups->decoder, facts_bytes(&member->facts, FACT_DRAIN),
-				   &out->draining, &out->staleness);
+				&out->draining, &out->staleness);
 	return out->name && out->region;
 }
 
-bool member_view_from_row(struct groups *groups, const struct summary_fact *summary, const struct summary_row *row,
-		  struct view *view, struct view_member *out)
+bool member_view_from_row(struct groups *groups, const struct summary_fact *summary,
+			  const struct summary_row *row, struct view *view, struct view_member *out)
 {
 	out->id = row->id;
 	out->gossip_addr = row->gossip_addr;
@@ -197,7 +200,7 @@ struct summary_secrets member_view_secrets(struct groups *groups, const struct m
 	struct keyring keyring;
 
 	if (!fact_unpack_keyring(&groups->decoder, facts_bytes(&member->facts, FACT_KEYRING),
-				    &keyring))
+				 &keyring))
 		return secrets;
 	for (; secrets.n < keyring.n_secrets; secrets.n++) {
 		const struct keyring_secret *secret = &keyring.secrets[secrets.n];

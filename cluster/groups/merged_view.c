@@ -7,8 +7,8 @@
 #include "cluster/groups/groups_priv.h"
 
 enum {
-	SUCCESSION_MS = 10000, /* the longest wait for a new reporter */
-	RESTART_GRACE_MS = 3000,    /* from a restarted member's alive claim to its new facts */
+	SUCCESSION_MS = 10000,   /* the longest wait for a new reporter */
+	RESTART_GRACE_MS = 3000, /* from a restarted member's alive claim to its new facts */
 };
 
 /* Best first. Each side of a partitioned region reports the other as dead, so live sources win. */
@@ -20,9 +20,9 @@ enum source_rank {
 	WAN_JOINING, /* live, but its facts have not all arrived */
 	SUMMARY_GONE,
 	WAN_DEAD,
-	SUMMARY_RECENT,   /* from a reporter that has just gone, in a live region */
+	SUMMARY_RECENT,  /* from a reporter that has just gone, in a live region */
 	SUMMARY_EXPIRED, /* no reporter covers the member, so it counts as dead */
-	WAN_LEFT,      /* includes an edge that only gave up the gateway role */
+	WAN_LEFT,        /* includes an edge that only gave up the gateway role */
 };
 
 struct received_page {
@@ -37,7 +37,7 @@ struct view_source {
 	bool is_cached;
 	enum source_rank rank;
 	const struct member *member; /* the member itself, or its reporter */
-	struct received_page *page;           /* NULL: the member itself */
+	struct received_page *page;  /* NULL: the member itself */
 	const struct summary_row *row;
 };
 
@@ -63,23 +63,23 @@ static void add_view_source(struct view_merge *merge, struct view_source source)
 
 /* A reporter cannot list a member that is known to be in another region, or not an edge. */
 static bool may_report_row(const struct groups *groups, const struct member *reporter,
-		     const struct summary_row *row)
+			   const struct summary_row *row)
 {
 	const struct member *known = groups_member(groups, &row->id);
 
-	return !known ||
-	       is_edge_in_region(member_certificate(groups, known), member_certificate(groups, reporter)->region);
+	return !known || is_edge_in_region(member_certificate(groups, known),
+					   member_certificate(groups, reporter)->region);
 }
 
 /* False: the reporter's next page has not arrived. */
 static bool add_summary_page(struct view_merge *merge, const struct member *reporter, uint32_t key,
-		     struct slice_index *slices, enum source_rank rank)
+			     struct slice_index *slices, enum source_rank rank)
 {
 	struct received_page *page = ARENA_NEW(&merge->arena, struct received_page);
 
 	if (!page || !slices ||
-	    !summary_unpack(&merge->groups->decoder, facts_bytes(&reporter->facts, key), &merge->arena,
-			   &page->summary))
+	    !summary_unpack(&merge->groups->decoder, facts_bytes(&reporter->facts, key),
+			    &merge->arena, &page->summary))
 		return true;
 	page->slices = slices;
 	slices->slices[key - FACT_SUMMARY] = page->summary.slice;
@@ -90,10 +90,11 @@ static bool add_summary_page(struct view_merge *merge, const struct member *repo
 		if (rank != SUMMARY_LIVE && member_id_equal(&row->id, &reporter->id))
 			continue; /* the WAN group has the reporter's real state */
 		if (may_report_row(merge->groups, reporter, row))
-			add_view_source(merge, (struct view_source){ .rank = is_gone ? SUMMARY_GONE : rank,
-						   .member = reporter,
-						   .page = page,
-						   .row = row });
+			add_view_source(merge,
+					(struct view_source){ .rank = is_gone ? SUMMARY_GONE : rank,
+							      .member = reporter,
+							      .page = page,
+							      .row = row });
 	}
 	return page->summary.next_key == 0 ||
 	       facts_bytes(&reporter->facts, page->summary.next_key).len > 0;
@@ -132,12 +133,12 @@ static bool has_summary(const struct member *member)
 static bool gateway_precedes(const struct member *a, const struct member *b)
 {
 	return has_summary(a) != has_summary(b) ? has_summary(a)
-					      : gateway_rank(&a->id) < gateway_rank(&b->id);
+						: gateway_rank(&a->id) < gateway_rank(&b->id);
 }
 
 /* Returns the best-ranked live gateway, preferring those with a summary. NULL: none is live. */
 static const struct member *first_gateway(struct groups *groups, const struct swim *wan,
-						 const char *region)
+					  const char *region)
 {
 	const struct member *first = NULL;
 	size_t n;
@@ -146,7 +147,8 @@ static const struct member *first_gateway(struct groups *groups, const struct sw
 	for (size_t i = 0; i < n; i++) {
 		if (is_live_and_current(groups, all[i]) &&
 		    is_edge_in_region(member_certificate(groups, all[i]), region) &&
-		    gateway_role_of(all[i]) >= GOSSIP_GATEWAY && !groups_is_evicted(groups, &all[i]->id) &&
+		    gateway_role_of(all[i]) >= GOSSIP_GATEWAY &&
+		    !groups_is_evicted(groups, &all[i]->id) &&
 		    (!first || gateway_precedes(all[i], first)))
 			first = all[i];
 	}
@@ -160,18 +162,19 @@ static bool is_of_another_group(const struct groups *groups, const struct certif
 }
 
 static enum source_rank summary_source_rank(struct groups *groups, const struct member *reporter,
-				     bool region_is_live)
+					    bool region_is_live)
 {
 	if (groups_is_evicted(groups, &reporter->id))
 		return SUMMARY_RECENT;
 	if (is_live_and_current(groups, reporter))
 		return SUMMARY_LIVE;
 	bool is_recent = region_is_live && !member_is_live(reporter->state) &&
-		      is_within_grace(groups, reporter->since, SUCCESSION_MS);
+			 is_within_grace(groups, reporter->since, SUCCESSION_MS);
 	return is_recent ? SUMMARY_RECENT : SUMMARY_EXPIRED;
 }
 
-static void add_summary_sources(struct view_merge *merge, const struct swim *wan, const struct member *reporter)
+static void add_summary_sources(struct view_merge *merge, const struct swim *wan,
+				const struct member *reporter)
 {
 	struct groups *groups = merge->groups;
 	const struct certificate *certificate = member_certificate(groups, reporter);
@@ -185,7 +188,8 @@ static void add_summary_sources(struct view_merge *merge, const struct swim *wan
 
 	merge->is_incomplete |= awaits_summary && !merge->is_cached;
 	/* An evicted reporter's summary is used only until its successor publishes one. */
-	if (groups_is_evicted(groups, &reporter->id) && !(awaits_summary && member_is_live(reporter->state)))
+	if (groups_is_evicted(groups, &reporter->id) &&
+	    !(awaits_summary && member_is_live(reporter->state)))
 		return;
 	struct slice_index *slices = ARENA_NEW(&merge->arena, struct slice_index);
 	for (uint32_t key = FACT_SUMMARY; fact_is_summary(key); key++) {
@@ -193,7 +197,8 @@ static void add_summary_sources(struct view_merge *merge, const struct swim *wan
 		bool is_echo = first && first != reporter &&
 			       span_eq(bytes, facts_bytes(&first->facts, key));
 
-		if (bytes.len > 0 && !is_echo && !add_summary_page(merge, reporter, key, slices, rank))
+		if (bytes.len > 0 && !is_echo &&
+		    !add_summary_page(merge, reporter, key, slices, rank))
 			merge->is_incomplete |= reporter == first && !merge->is_cached;
 	}
 }
@@ -210,8 +215,9 @@ static enum source_rank wan_source_rank(struct groups *groups, const struct memb
 {
 	if (!member_is_live(member->state))
 		return member->state == MEMBER_DEAD ? WAN_DEAD : WAN_LEFT;
-	return groups_edge_has_reported(member) && is_live_and_current(groups, member) ? WAN_LIVE
-									      : WAN_JOINING;
+	return groups_edge_has_reported(member) && is_live_and_current(groups, member)
+		       ? WAN_LIVE
+		       : WAN_JOINING;
 }
 
 static void add_wan_sources(struct view_merge *merge, const struct swim *wan)
@@ -220,8 +226,9 @@ static void add_wan_sources(struct view_merge *merge, const struct swim *wan)
 	const struct member *const *all = wan ? swim_members(wan, &n) : NULL;
 
 	for (size_t i = 0; i < n; i++) {
-		add_view_source(merge, (struct view_source){ .rank = wan_source_rank(merge->groups, all[i]),
-					   .member = all[i] });
+		add_view_source(
+			merge, (struct view_source){ .rank = wan_source_rank(merge->groups, all[i]),
+						     .member = all[i] });
 		add_summary_sources(merge, wan, all[i]);
 	}
 }
@@ -232,9 +239,10 @@ static void add_region_sources(struct view_merge *merge)
 	const struct member *const *all = group_members(merge->groups, LEVEL_REGION, &n);
 
 	for (size_t i = 0; i < n; i++)
-		add_view_source(merge, (struct view_source){ .rank = member_is_live(all[i]->state) ? REGION_LIVE
-										     : REGION_GONE,
-					   .member = all[i] });
+		add_view_source(merge, (struct view_source){ .rank = member_is_live(all[i]->state)
+									     ? REGION_LIVE
+									     : REGION_GONE,
+							     .member = all[i] });
 }
 
 /* ---- choosing sources ---- */
@@ -285,7 +293,8 @@ static size_t keep_best_sources(struct view_source *sources, size_t n_sources)
 
 /* ---- filling the view ---- */
 
-static uint8_t secrets_held(const struct summary_secrets *local, const struct summary_secrets *remote)
+static uint8_t secrets_held(const struct summary_secrets *local,
+			    const struct summary_secrets *remote)
 {
 	unsigned held = 0;
 
@@ -298,14 +307,15 @@ static uint8_t secrets_held(const struct summary_secrets *local, const struct su
 	return (uint8_t)held;
 }
 
-static bool fill_from_facts(struct view_merge *merge, const struct view_source *source, struct view *view,
-			 struct view_member *out)
+static bool fill_from_facts(struct view_merge *merge, const struct view_source *source,
+			    struct view *view, struct view_member *out)
 {
 	const struct summary_secrets remote = member_view_secrets(merge->groups, source->member);
 	bool is_regional = source->rank == REGION_LIVE || source->rank == REGION_GONE;
 
 	out->has_secrets = secrets_held(&merge->local_secrets, &remote);
-	out->gossip_role = MAX(gateway_role_of(source->member), is_regional ? GOSSIP_LOCAL : GOSSIP_WAN_ONLY);
+	out->gossip_role =
+		MAX(gateway_role_of(source->member), is_regional ? GOSSIP_LOCAL : GOSSIP_WAN_ONLY);
 	return member_view_from_facts(merge->groups, source->member, view, out);
 }
 
@@ -331,15 +341,15 @@ static bool index_slices(struct view_merge *merge, const struct member *reporter
 
 		if (!index->slices[i] &&
 		    summary_unpack(&merge->groups->decoder,
-				  facts_bytes(&reporter->facts, FACT_SUMMARY + i), &merge->arena,
-				  &summary))
+				   facts_bytes(&reporter->facts, FACT_SUMMARY + i), &merge->arena,
+				   &summary))
 			index->slices[i] = summary.slice;
 	}
 	return slices_index(index, &merge->arena, view);
 }
 
-static bool fill_from_summary(struct view_merge *merge, const struct view_source *source, struct view *view,
-		      struct view_member *out)
+static bool fill_from_summary(struct view_merge *merge, const struct view_source *source,
+			      struct view *view, struct view_member *out)
 {
 	bool is_orphan = source->rank == SUMMARY_EXPIRED && member_is_live(source->row->state);
 
@@ -368,8 +378,8 @@ static struct view *build_merged_view(struct view_merge *merge)
 
 	for (size_t i = 0; view && i < n; i++) {
 		view->members[i].is_cached = sources[i].is_cached;
-		if (!(sources[i].page ? fill_from_summary : fill_from_facts)(merge, &sources[i], view,
-								&view->members[i]))
+		if (!(sources[i].page ? fill_from_summary : fill_from_facts)(
+			    merge, &sources[i], view, &view->members[i]))
 			view_unref(TAKE(view));
 	}
 	return view;
@@ -378,7 +388,8 @@ static struct view *build_merged_view(struct view_merge *merge)
 struct view *groups_view(struct groups *groups, const struct swim *cached)
 {
 	struct view_merge merge = { .groups = groups,
-				 .local_secrets = member_view_secrets(groups, groups_me(groups)) };
+				    .local_secrets =
+					    member_view_secrets(groups, groups_me(groups)) };
 
 	arena_init(&merge.arena, GROUPS_SCRATCH_BYTES);
 	buf_init(&merge.sources, GROUPS_SCRATCH_BYTES);

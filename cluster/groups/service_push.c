@@ -19,7 +19,8 @@ void service_push_mark(struct groups *groups, uint32_t key, struct span bytes)
 	groups->pages_to_push |= 1U << (key - FACT_SERVICES);
 }
 
-static bool is_push_recipient(const struct groups *groups, enum group_level level, const struct member *member)
+static bool is_push_recipient(const struct groups *groups, enum group_level level,
+			      const struct member *member)
 {
 	if (member->is_self || !member_is_live(member->state))
 		return false;
@@ -27,7 +28,8 @@ static bool is_push_recipient(const struct groups *groups, enum group_level leve
 				  : gateway_role_of(member) == GOSSIP_REPORTER;
 }
 
-static void push_to_recipients(struct groups *groups, enum group_level level, const struct swim_message *message)
+static void push_to_recipients(struct groups *groups, enum group_level level,
+			       const struct swim_message *message)
 {
 	size_t n;
 	const struct member *const *all = group_members(groups, level, &n);

@@ -14,8 +14,8 @@ struct summary_page {
 	size_t n;
 	uint32_t next_key;
 	const struct summary_slice *slice; /* NULL: the region is not sliced */
-	size_t max_services;              /* the rows list only this many, by name */
-	struct view *view;                /* of `members`, in the same order */
+	size_t max_services;               /* the rows list only this many, by name */
+	struct view *view;                 /* of `members`, in the same order */
 	struct arena *arena;
 };
 
@@ -38,7 +38,7 @@ static int compare_page_services(const void *a, const void *b)
 	return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-/* --- one page ------------------------------------------------------------------------------- */
+/* ---- one page ---- */
 
 static bool collect_page_services(const struct summary_page *page, struct summary_fact *summary)
 {
@@ -66,7 +66,7 @@ static bool collect_page_services(const struct summary_page *page, struct summar
 
 /* A suspect is reported as alive, because suspicion is temporary. */
 static bool fill_summary_row(struct groups *groups, const struct summary_page *page, size_t i,
-		     struct summary_fact *summary)
+			     struct summary_fact *summary)
 {
 	const struct member *member = page->members[i];
 	const struct view_member *described = &page->view->members[i];
@@ -103,25 +103,26 @@ static bool fill_summary_row(struct groups *groups, const struct summary_page *p
 }
 
 /* Returns an empty span if that many rows do not fit. */
-static struct span pack_first_rows(struct groups *groups, const struct summary_page *page, size_t n_rows)
+static struct span pack_first_rows(struct groups *groups, const struct summary_page *page,
+				   size_t n_rows)
 {
 	struct summary_fact summary = { .rows = arena_take(page->arena,
-						    n_rows * sizeof(struct summary_row)),
-				 .n_rows = n_rows,
-				 .next_key = page->next_key,
-				 .slice = page->slice };
+							   n_rows * sizeof(struct summary_row)),
+					.n_rows = n_rows,
+					.next_key = page->next_key,
+					.slice = page->slice };
 	uint8_t *at = arena_take_bytes(page->arena, SWIM_MAX_FACT_BYTES);
 	bool ok = summary.rows && at && collect_page_services(page, &summary);
 
 	for (size_t i = 0; ok && i < n_rows; i++)
 		ok = fill_summary_row(groups, page, i, &summary);
 	return ok ? span_of(at, summary_pack(&groups->decoder, &summary, at, SWIM_MAX_FACT_BYTES))
-		     : SPAN_NONE;
+		  : SPAN_NONE;
 }
 
 /* Sorts the members, live ones first, and decodes up to `max` of them. NULL: out of memory. */
-static struct view *decode_first_members(struct groups *groups, const struct member **members, size_t n,
-				   size_t max)
+static struct view *decode_first_members(struct groups *groups, const struct member **members,
+					 size_t n, size_t max)
 {
 	struct view *view = view_new(MIN(n, max));
 
@@ -135,8 +136,8 @@ static struct view *decode_first_members(struct groups *groups, const struct mem
 
 /* Packs as many rows as fit, dropping dead and departed edges first. Beside a slice, the rows give
  * up services before any edge is left out. False: out of memory. */
-static bool pack_summary_page(struct groups *groups, struct summary_page *page, struct span *ret_bytes,
-		 size_t *ret_n_omitted)
+static bool pack_summary_page(struct groups *groups, struct summary_page *page,
+			      struct span *ret_bytes, size_t *ret_n_omitted)
 {
 	page->view = decode_first_members(groups, page->members, page->n, SUMMARY_MAX_ROWS);
 	if (!page->view)
@@ -200,7 +201,8 @@ static void push_summary_to_gtms(struct groups *groups, struct summary_changes *
 	changes->n = changes->n_bytes = 0;
 }
 
-static void publish_summary_page(struct groups *groups, uint32_t key, struct span bytes, struct summary_changes *changes)
+static void publish_summary_page(struct groups *groups, uint32_t key, struct span bytes,
+				 struct summary_changes *changes)
 {
 	size_t n_bytes = SWIM_FACT_BYTES + bytes.len;
 
@@ -243,10 +245,11 @@ static bool draft_page(struct groups *groups, uint32_t number, const struct summ
 	const struct member *const *all = group_members(groups, LEVEL_REGION, &n);
 
 	arena_init(&arena, GROUPS_SCRATCH_BYTES);
-	struct summary_page page = { .members = arena_take(&arena, (n + 1) * sizeof(const struct member *)),
-			     .next_key = draft->state.next_key,
-			     .slice = slice,
-			     .arena = &arena };
+	struct summary_page page = { .members = arena_take(&arena,
+							   (n + 1) * sizeof(const struct member *)),
+				     .next_key = draft->state.next_key,
+				     .slice = slice,
+				     .arena = &arena };
 	for (size_t i = 0; page.members && groups->role == GOSSIP_REPORTER && i < n; i++) {
 		if (summary_page_of(all[i]) == number)
 			page.members[page.n++] = all[i];
@@ -297,7 +300,8 @@ static bool draft_sliced(struct groups *groups, struct summary_draft *drafts)
 }
 
 /* Slices are used only if a live edge would be left out without them. False: out of memory. */
-static bool draft_summary_pages(struct groups *groups, struct summary_draft *drafts, bool *ret_is_sliced)
+static bool draft_summary_pages(struct groups *groups, struct summary_draft *drafts,
+				bool *ret_is_sliced)
 {
 	bool may_slice = group_n_live(groups, LEVEL_REGION) <= SLICES_MAX_EDGES;
 
@@ -324,7 +328,8 @@ static bool drafts_init(const struct groups *groups, struct summary_draft *draft
 	const struct member *const *all = group_members(groups, LEVEL_REGION, &n);
 
 	for (size_t i = 0; groups->role == GOSSIP_REPORTER && i < n; i++)
-		sums[summary_page_of(all[i])] += all[i]->hash + 1; /* an expiring tombstone's hash is 0 */
+		sums[summary_page_of(all[i])] +=
+			all[i]->hash + 1; /* an expiring tombstone's hash is 0 */
 	for (uint32_t number = 0; number < FACT_SUMMARY_PAGES; number++) {
 		const struct summary_page_state *page = &groups->pages[number];
 		uint32_t next_key = next_key_of(sums, number);
@@ -377,8 +382,8 @@ mono_t summary_run(struct groups *groups)
 	bool done = draft_summary_pages(groups, drafts, &is_sliced);
 	for (uint32_t number = 0; number < FACT_SUMMARY_PAGES; number++) {
 		if (done && drafts[number].is_due) {
-			publish_summary_page(groups, FACT_SUMMARY + number, buf_span(&drafts[number].bytes),
-			    &changes);
+			publish_summary_page(groups, FACT_SUMMARY + number,
+					     buf_span(&drafts[number].bytes), &changes);
 			groups->pages[number] = drafts[number].state;
 		}
 		buf_fini(&drafts[number].bytes);

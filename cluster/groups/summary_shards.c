@@ -43,16 +43,18 @@ static size_t slice_of(const char *name)
 }
 
 /* Merges the edge's sorted names into `names`. */
-static void merge_service_names(const struct buf *names, const struct view_member *edge, struct buf *merged)
+static void merge_service_names(const struct buf *names, const struct view_member *edge,
+				struct buf *merged)
 {
 	const char *const *old = (const void *)names->at;
 	size_t n_old = names->len / sizeof(*old), i = 0, k = 0;
 
 	buf_reset(merged);
 	while (i < n_old || k < edge->n_services) {
-		int order = i == n_old              ? 1
-			    : k == edge->n_services ? -1
-						    : compare_slice_services(old[i], edge->services[k].name);
+		int order = i == n_old ? 1
+			    : k == edge->n_services
+				    ? -1
+				    : compare_slice_services(old[i], edge->services[k].name);
 
 		buf_add(merged, span_of(order <= 0 ? &old[i] : &edge->services[k].name,
 					sizeof(const char *)));
@@ -69,7 +71,8 @@ static bool collect_service_names(struct slices_builder *builder)
 	buf_init(&lists[0], GROUPS_SCRATCH_BYTES);
 	buf_init(&lists[1], GROUPS_SCRATCH_BYTES);
 	for (; i < builder->edges->n_members && !lists[i % 2].failed; i++)
-		merge_service_names(&lists[i % 2], &builder->edges->members[i], &lists[(i + 1) % 2]);
+		merge_service_names(&lists[i % 2], &builder->edges->members[i],
+				    &lists[(i + 1) % 2]);
 	const struct buf *names = &lists[i % 2];
 	builder->n_names = names->len / sizeof(const char *);
 	builder->names = names->failed ? NULL : arena_take(builder->arena, names->len + 1);
@@ -142,8 +145,8 @@ static size_t capacities_bytes(const uint32_t *capacities_rps, size_t n)
 	return has_any ? n_bytes : 0;
 }
 
-static struct summary_group *find_slice_group(const struct summary_slice *slice, const uint8_t *health,
-				       const uint32_t *capacities_rps)
+static struct summary_group *find_slice_group(const struct summary_slice *slice,
+					      const uint8_t *health, const uint32_t *capacities_rps)
 {
 	for (size_t i = 0; i < slice->n_groups; i++) {
 		struct summary_group *group = &slice->groups[i];
@@ -158,8 +161,9 @@ static struct summary_group *find_slice_group(const struct summary_slice *slice,
 }
 
 /* NULL: out of memory. */
-static struct summary_group *add_slice_group(struct slices_builder *builder, struct summary_slice *slice,
-				      const uint8_t *health, const uint32_t *capacities_rps)
+static struct summary_group *add_slice_group(struct slices_builder *builder,
+					     struct summary_slice *slice, const uint8_t *health,
+					     const uint32_t *capacities_rps)
 {
 	struct summary_group *group = &slice->groups[slice->n_groups++];
 	size_t n = slice->n_services;
@@ -179,8 +183,8 @@ static struct summary_group *add_slice_group(struct slices_builder *builder, str
 
 /* Adds the current row to one slice. If its values do not fit, the edge is listed without these
  * services and `*is_truncated` is set. False: out of memory. */
-static bool add_edge_to_slice(struct slices_builder *builder, struct slice_builder *to, const struct member_id *id,
-		     bool *is_truncated)
+static bool add_edge_to_slice(struct slices_builder *builder, struct slice_builder *to,
+			      const struct member_id *id, bool *is_truncated)
 {
 	size_t n = to->slice->n_services;
 	uint8_t *health = builder->health + to->first;
@@ -229,7 +233,8 @@ bool slices_build(const struct view *edges, struct arena *arena,
 		bool is_truncated = !fill_slice_row(&builder, edge);
 
 		for (size_t k = 0; k < FACT_SUMMARY_PAGES; k++) {
-			if (!add_edge_to_slice(&builder, &builder.slices[k], &edge->id, &is_truncated))
+			if (!add_edge_to_slice(&builder, &builder.slices[k], &edge->id,
+					       &is_truncated))
 				return false;
 		}
 		*ret_n_truncated += is_truncated && member_is_live(edge->state);
@@ -237,7 +242,7 @@ bool slices_build(const struct view *edges, struct arena *arena,
 	return true;
 }
 
-/* --- reading -------------------------------------------------------------------------------- */
+/* ---- reading ---- */
 
 struct slice_column {
 	const char *name;
@@ -277,7 +282,7 @@ bool slices_index(struct slice_index *index, struct arena *arena, struct view *v
 }
 
 static const struct summary_group *slice_group_of(const struct summary_slice *slice,
-					     const struct member_id *id)
+						  const struct member_id *id)
 {
 	for (size_t i = 0; slice && i < slice->n_groups; i++) {
 		const struct summary_group *group = &slice->groups[i];

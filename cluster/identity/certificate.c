@@ -134,12 +134,14 @@ const char *certificate_problem(enum certificate_outcome outcome,
 			 "the member certificate is not valid until %s, but this host's clock says "
 			 "%s; "
 			 "check NTP here and on the host that issued it",
-			 format_cert_time(certificate->not_before_s, limit), format_cert_time(wall_s, now));
+			 format_cert_time(certificate->not_before_s, limit),
+			 format_cert_time(wall_s, now));
 	else if (outcome == CERTIFICATE_EXPIRED)
 		snprintf(ret_text, CERTIFICATE_PROBLEM_BYTES,
 			 "the member certificate expired at %s, and this host's clock says %s; "
 			 "check NTP, or renew the certificate with meridianctl cluster admit",
-			 format_cert_time(certificate->not_after_s, limit), format_cert_time(wall_s, now));
+			 format_cert_time(certificate->not_after_s, limit),
+			 format_cert_time(wall_s, now));
 	else
 		snprintf(ret_text, CERTIFICATE_PROBLEM_BYTES,
 			 "the member certificate is %s; check cluster.keyring, or issue a new "
@@ -189,8 +191,8 @@ static int check_cert_dates(const struct certificate *certificate, int64_t wall_
 	return CERTIFICATE_OK;
 }
 
-static int verify_cert_bytes(struct pb_decoder *decoder, const struct verify_key *ca, struct span bytes,
-		      struct certificate *certificate)
+static int verify_cert_bytes(struct pb_decoder *decoder, const struct verify_key *ca,
+			     struct span bytes, struct certificate *certificate)
 {
 	uint8_t packed[CERTIFICATE_MAX_BYTES], to_sign[SIGNED_MAX_BYTES];
 	const Meridian__Certificate *outer =
@@ -200,8 +202,7 @@ static int verify_cert_bytes(struct pb_decoder *decoder, const struct verify_key
 		return CERTIFICATE_MALFORMED;
 	struct span body_bytes = span_of(packed, outer->body.len);
 	memcpy(packed, outer->body.data, outer->body.len);
-	if (!crypto_verify(ca, cert_signing_input(body_bytes, to_sign),
-			  pb_span(&outer->signature)))
+	if (!crypto_verify(ca, cert_signing_input(body_bytes, to_sign), pb_span(&outer->signature)))
 		return CERTIFICATE_FORGED;
 	const Meridian__CertificateBody *body =
 		(void *)pb_unpack(decoder, &meridian__certificate_body__descriptor, body_bytes);

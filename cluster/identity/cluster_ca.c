@@ -60,7 +60,7 @@ static int ca_mkdir_parents(const char *dir, char *reterr)
 }
 
 static int write_ca_file(const char *dir, const char *name, struct span bytes, mode_t mode,
-		      char *reterr)
+			 char *reterr)
 {
 	char path[SMALL_FILE_PATH_MAX];
 	const struct state_file file = { .format = identity_file_kind(name)->format, .mode = mode };
@@ -73,7 +73,7 @@ static int write_ca_file(const char *dir, const char *name, struct span bytes, m
 
 /* A private key is never overwritten: -EEXIST. */
 static int create_key_file(const char *dir, const char *name, uint8_t ret_seed[CRYPTO_KEY_BYTES],
-		    char *reterr)
+			   char *reterr)
 {
 	char path[SMALL_FILE_PATH_MAX], text[2 * CRYPTO_KEY_BYTES + 2];
 	int r = sign_key_generate(ret_seed);
@@ -90,7 +90,7 @@ static int create_key_file(const char *dir, const char *name, uint8_t ret_seed[C
 }
 
 static int read_key_file(const char *dir, const char *name, uint8_t ret_seed[CRYPTO_KEY_BYTES],
-		     char *reterr)
+			 char *reterr)
 {
 	char path[SMALL_FILE_PATH_MAX];
 	struct buf buf;
@@ -218,7 +218,7 @@ static int load_ca_key(const char *dir, struct sign_key **ret_key, char *reterr)
 }
 
 static int issue_member_cert(const char *dir, const char *member_dir,
-		 const struct certificate *certificate, char *reterr)
+			     const struct certificate *certificate, char *reterr)
 {
 	uint8_t bytes[CERTIFICATE_MAX_BYTES];
 	struct sign_key *ca = NULL;
@@ -231,11 +231,11 @@ static int issue_member_cert(const char *dir, const char *member_dir,
 	if (r < 0)
 		return err_pass(r);
 	return write_ca_file(member_dir, IDENTITY_CERTIFICATE_FILE, span_of(bytes, len), 0644,
-			  reterr);
+			     reterr);
 }
 
-int ca_admit(const char *dir, const char *member_dir,
-		    const struct cert_request *request, struct member_id *ret_id, char *reterr)
+int ca_admit(const char *dir, const char *member_dir, const struct cert_request *request,
+	     struct member_id *ret_id, char *reterr)
 {
 	struct certificate certificate = {
 		.roles = request->roles,
@@ -262,7 +262,7 @@ int ca_admit(const char *dir, const char *member_dir,
 }
 
 static int load_ca_evictions(const char *dir, const struct sign_key *key,
-			  struct evictions *ret_evictions, char *reterr)
+			     struct evictions *ret_evictions, char *reterr)
 {
 	uint8_t public_key[CRYPTO_KEY_BYTES];
 	char path[SMALL_FILE_PATH_MAX];
@@ -287,7 +287,7 @@ static int load_ca_evictions(const char *dir, const struct sign_key *key,
 }
 
 int ca_evict(const char *dir, const struct member_id *id, struct evictions *ret_evictions,
-		    char *reterr)
+	     char *reterr)
 {
 	struct evictions evictions = { .number = 0 };
 	struct sign_key *key = NULL;
@@ -300,7 +300,7 @@ int ca_evict(const char *dir, const struct member_id *id, struct evictions *ret_
 	sign_key_free(key);
 	if (r == 0)
 		r = write_ca_file(dir, CA_EVICTIONS_FILE, evictions_bytes(&evictions), 0600,
-			       reterr);
+				  reterr);
 	else if (r == -ENOSPC)
 		snprintf(reterr, IDENTITY_ERROR_MAX,
 			 "%.300s/" CA_EVICTIONS_FILE

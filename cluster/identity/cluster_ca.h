@@ -34,10 +34,10 @@ struct cert_request {
 };
 /* Issues a certificate into `member_dir`. Creates the member's key unless it exists, so a renewal
  * keeps the member ID. Errors: -EINVAL, -ENOENT, -EACCES, … */
-int ca_admit(const char *dir, const char *member_dir,
-		    const struct cert_request *request, struct member_id *ret_id, char *reterr);
+int ca_admit(const char *dir, const char *member_dir, const struct cert_request *request,
+	     struct member_id *ret_id, char *reterr);
 
 /* Adds the member to the eviction list and returns the list. A member that is already on it is no
  * error, so that an undelivered list can be sent again. Errors: -ENOSPC, -ENOENT, -EACCES, … */
 int ca_evict(const char *dir, const struct member_id *id, struct evictions *ret_evictions,
-		    char *reterr);
+	     char *reterr);

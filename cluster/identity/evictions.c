@@ -59,7 +59,8 @@ int evictions_add(struct evictions *evictions, const struct sign_key *ca,
 	return err_pass(sign_evictions(evictions, ca));
 }
 
-static bool decode_evictions_body(struct pb_decoder *decoder, struct span bytes, struct evictions *evictions)
+static bool decode_evictions_body(struct pb_decoder *decoder, struct span bytes,
+				  struct evictions *evictions)
 {
 	const Meridian__EvictionsBody *body =
 		(void *)pb_unpack(decoder, &meridian__evictions_body__descriptor, bytes);
@@ -75,8 +76,8 @@ static bool decode_evictions_body(struct pb_decoder *decoder, struct span bytes,
 }
 
 /* Checks the number first, because old lists arrive often and signature checks are expensive. */
-static bool verify_evictions(struct pb_decoder *decoder, const struct verify_key *ca, uint64_t known,
-		      struct evictions *evictions)
+static bool verify_evictions(struct pb_decoder *decoder, const struct verify_key *ca,
+			     uint64_t known, struct evictions *evictions)
 {
 	uint8_t packed[EVICTIONS_MAX_BYTES], to_sign[SIGNED_MAX_BYTES];
 	uint8_t signature[CRYPTO_SIGNATURE_BYTES];
@@ -91,7 +92,7 @@ static bool verify_evictions(struct pb_decoder *decoder, const struct verify_key
 	memcpy(signature, outer->signature.data, sizeof(signature));
 	return decode_evictions_body(decoder, body, evictions) && evictions->number > known &&
 	       crypto_verify(ca, evictions_signing_input(body, to_sign),
-			    span_of(signature, sizeof(signature)));
+			     span_of(signature, sizeof(signature)));
 }
 
 bool evictions_read(const struct verify_key *ca, struct span bytes, uint64_t known,

@@ -36,10 +36,11 @@ static int read_identity_file(const char *dir, const char *name, struct buf *buf
 	if (r == 0)
 		r = state_file_load(&state_plain, path, buf);
 	if (r < 0) {
-		(void)identity_file_error(reterr, dir, name,
-			    r == -ENOENT ? "the file is missing; check cluster.identity, or create "
-					   "the identity with meridianctl cluster admit"
-					 : err_text(r));
+		(void)identity_file_error(
+			reterr, dir, name,
+			r == -ENOENT ? "the file is missing; check cluster.identity, or create "
+				       "the identity with meridianctl cluster admit"
+				     : err_text(r));
 		return err_pass(r);
 	}
 	return 0;
@@ -61,9 +62,10 @@ static int load_member_key(struct identity *identity, const char *dir, char *ret
 	if (text.len > 0 && text.at[text.len - 1] == '\n')
 		text.len--;
 	if (r == 0 && !hex_read(text, seed, sizeof(seed)))
-		r = identity_file_error(reterr, dir, IDENTITY_KEY_FILE,
-			  "expected 64 hexadecimal digits; restore the file, or remove it and run "
-			  "meridianctl cluster admit");
+		r = identity_file_error(
+			reterr, dir, IDENTITY_KEY_FILE,
+			"expected 64 hexadecimal digits; restore the file, or remove it and run "
+			"meridianctl cluster admit");
 	if (r == 0)
 		r = sign_key_new(seed, &identity->key);
 	crypto_wipe(seed, sizeof(seed));
@@ -85,13 +87,14 @@ static int check_member_cert(struct identity *identity, const char *dir, int64_t
 		return err_pass(r);
 	if (r != CERTIFICATE_OK)
 		return identity_file_error(reterr, dir, IDENTITY_CERTIFICATE_FILE,
-			     certificate_problem((enum certificate_outcome)r,
-						 &identity->certificate, wall_s, text));
+					   certificate_problem((enum certificate_outcome)r,
+							       &identity->certificate, wall_s,
+							       text));
 	sign_key_public(identity->key, public_key);
 	if (memcmp(public_key, identity->certificate.public_key, sizeof(public_key)) != 0)
 		return identity_file_error(reterr, dir, IDENTITY_CERTIFICATE_FILE,
-			     "it is for another key than " IDENTITY_KEY_FILE
-			     "; run meridianctl cluster admit again");
+					   "it is for another key than " IDENTITY_KEY_FILE
+					   "; run meridianctl cluster admit again");
 	return 0;
 }
 
@@ -129,7 +132,7 @@ static int load_incarnation(struct identity *identity, const char *dir, char *re
 		(void)identity_file_error(reterr, dir, IDENTITY_INCARNATION_FILE, err_text(r));
 	else if (!span_to_u64(text, UINT64_MAX / 2, &saved))
 		r = identity_file_error(reterr, dir, IDENTITY_INCARNATION_FILE,
-			  "expected a number; remove the file");
+					"expected a number; remove the file");
 	buf_fini(&buf);
 	if (r < 0)
 		return err_pass(r);
@@ -140,7 +143,7 @@ static int load_incarnation(struct identity *identity, const char *dir, char *re
 }
 
 static int load_key_and_cert(struct identity *identity, const char *dir,
-			    const struct keyring *keyring, int64_t wall_s, char *reterr)
+			     const struct keyring *keyring, int64_t wall_s, char *reterr)
 {
 	int r = verify_key_new(keyring->cluster_public, &identity->ca);
 
@@ -168,7 +171,7 @@ int identity_check(const char *dir, const struct keyring *keyring, int64_t wall_
 }
 
 static int load_identity(struct identity *identity, const char *dir, const struct keyring *keyring,
-		      int64_t wall_s, char *reterr)
+			 int64_t wall_s, char *reterr)
 {
 	char path[SMALL_FILE_PATH_MAX];
 	int r = load_key_and_cert(identity, dir, keyring, wall_s, reterr);

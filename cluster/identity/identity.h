@@ -33,7 +33,7 @@ const struct state_file *identity_file_kind(const char *name);
 
 struct identity {
 	uint32_t kind;
-	struct sign_key *key;         /* owned */
+	struct sign_key *key;  /* owned */
 	struct verify_key *ca; /* owned: the CA's public key */
 	struct certificate certificate;
 	uint8_t certificate_bytes[CERTIFICATE_MAX_BYTES];

@@ -52,7 +52,8 @@ static int parse_secret_line(struct keyring_parser *parser, struct span value)
 	uint8_t id = 0;
 
 	if (!span_cut(&value, ' ', &id_token))
-		return keyring_error(parser, "expected `secret`, a number and 64 hexadecimal digits");
+		return keyring_error(parser,
+				     "expected `secret`, a number and 64 hexadecimal digits");
 	int r = parse_secret_id(parser, id_token, &id);
 	if (r < 0)
 		return err_pass(r);

@@ -23,7 +23,8 @@ static void pb_arena_free(void *arg, void *ptr)
 
 void pb_decoder_init(struct pb_decoder *decoder, size_t max_bytes)
 {
-	*decoder = (struct pb_decoder){ .allocator = { .alloc = pb_arena_alloc, .free = pb_arena_free } };
+	*decoder = (struct pb_decoder){ .allocator = { .alloc = pb_arena_alloc,
+						       .free = pb_arena_free } };
 	decoder->allocator.allocator_data = decoder;
 	arena_init(&decoder->arena, max_bytes * PB_COST_FACTOR + PB_COST_BASE);
 }
@@ -34,7 +35,7 @@ void pb_decoder_fini(struct pb_decoder *decoder)
 }
 
 ProtobufCMessage *pb_unpack(struct pb_decoder *decoder, const ProtobufCMessageDescriptor *schema,
-			      struct span bytes)
+			    struct span bytes)
 {
 	MUST(decoder->allocator.allocator_data == decoder);
 	arena_reset(&decoder->arena);

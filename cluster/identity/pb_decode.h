@@ -26,7 +26,7 @@ void pb_decoder_fini(struct pb_decoder *decoder);
 /* Invalidates the previous message. Returns NULL if the bytes violate the schema or exceed the cap.
  * The decoder owns the result: never free it. */
 ProtobufCMessage *pb_unpack(struct pb_decoder *decoder, const ProtobufCMessageDescriptor *schema,
-			      struct span bytes);
+			    struct span bytes);
 /* Returns zeroed memory, valid until the next pb_unpack() or pb_reset(); NULL at the cap. */
 void *pb_alloc(struct pb_decoder *decoder, size_t n, size_t size);
 void pb_reset(struct pb_decoder *decoder);

@@ -121,7 +121,8 @@ static uint64_t digest_read_varint(struct cursor *in)
 	return 0;
 }
 
-static bool digest_unpack_run(struct cursor *in, unsigned run, size_t n, struct digest_row *ret_rows)
+static bool digest_unpack_run(struct cursor *in, unsigned run, size_t n,
+			      struct digest_row *ret_rows)
 {
 	net_key zero = net_widen(run < N_WIDTHS ? 0 : 0x100, run % N_WIDTHS);
 	uint64_t number = 0;

@@ -14,12 +14,12 @@
 
 enum {
 	PACE_MS = 4,          /* between two runs that send, which spreads the replies out */
-	BATCH_MS = 1000,     /* a reader that is up to date lets changes accumulate */
-	CHECK_MS = 500,        /* between checks for changes while a request waits */
+	BATCH_MS = 1000,      /* a reader that is up to date lets changes accumulate */
+	CHECK_MS = 500,       /* between checks for changes while a request waits */
 	FIRST_RETRY_MS = 500, /* a source may not know this member yet */
 	RETRY_MS = 8000,
 	HOLD_MS = RETRY_MS + 2000, /* how long a request waits */
-	MAX_REPORTERS = 8,          /* two, and some that are about to give up the role */
+	MAX_REPORTERS = 8,         /* two, and some that are about to give up the role */
 };
 
 struct rtt_source {
@@ -76,12 +76,13 @@ void rtt_feed_free(struct rtt_feed *feed)
 }
 
 /* Returns when the bandwidth budget has recovered from a reply. */
-static mono_t rtt_budget_free_at(const struct rtt_feed *feed, const struct rtt_feed_message *reply, mono_t now)
+static mono_t rtt_budget_free_at(const struct rtt_feed *feed, const struct rtt_feed_message *reply,
+				 mono_t now)
 {
 	mono_t at = now;
 
-	(void)gcra_send_delay(feed->conf.bytes_per_s, RTT_FEED_OVERHEAD_BYTES + reply->rows.len, now,
-			      &at.ns);
+	(void)gcra_send_delay(feed->conf.bytes_per_s, RTT_FEED_OVERHEAD_BYTES + reply->rows.len,
+			      now, &at.ns);
 	return at;
 }
 
@@ -94,10 +95,10 @@ struct rtt_reporters {
 
 /* A NULL `region` matches any region. */
 static bool is_readable_edge(const struct rtt_feed *feed, const struct view_member *member,
-			    const char *region)
+			     const char *region)
 {
-	return (member->roles & ROLE_EDGE) && member_is_known_live(member) && !member->is_indirect &&
-	       (!region || strcmp(member->region, region) == 0) &&
+	return (member->roles & ROLE_EDGE) && member_is_known_live(member) &&
+	       !member->is_indirect && (!region || strcmp(member->region, region) == 0) &&
 	       feed->conf.is_supported(feed->conf.arg, &member->id);
 }
 
@@ -108,7 +109,8 @@ static struct rtt_reporters rtt_reporters_of(const struct rtt_feed *feed, const 
 	for (size_t i = 0; i < feed->view->n_members && reporters.n < MAX_REPORTERS; i++) {
 		const struct view_member *member = &feed->view->members[i];
 
-		if (member->gossip_role == GOSSIP_REPORTER && is_readable_edge(feed, member, region))
+		if (member->gossip_role == GOSSIP_REPORTER &&
+		    is_readable_edge(feed, member, region))
 			reporters.of[reporters.n++] = member;
 	}
 	return reporters;
@@ -116,7 +118,7 @@ static struct rtt_reporters rtt_reporters_of(const struct rtt_feed *feed, const 
 
 /* Uses rendezvous hashing. */
 static const struct view_member *rtt_reporter_for(const struct rtt_reporters *reporters,
-					     const struct member_id *id)
+						  const struct member_id *id)
 {
 	const struct view_member *best = NULL;
 	uint64_t best_score = 0;
@@ -135,9 +137,10 @@ static const struct view_member *rtt_reporter_for(const struct rtt_reporters *re
 
 /* No reporter reads another reporter, so rows cannot loop. */
 static bool is_rtt_source(const struct rtt_feed *feed, const struct view_member *self,
-		      const struct rtt_reporters *reporters, const struct view_member *member)
+			  const struct rtt_reporters *reporters, const struct view_member *member)
 {
-	bool has_reporter = member->gossip_role == GOSSIP_LOCAL || member->gossip_role == GOSSIP_GATEWAY;
+	bool has_reporter =
+		member->gossip_role == GOSSIP_LOCAL || member->gossip_role == GOSSIP_GATEWAY;
 
 	if (!feed->conf.table)
 		return member != self && !has_reporter && is_readable_edge(feed, member, NULL);
@@ -155,10 +158,12 @@ static struct rtt_source *rtt_source_find(const struct rtt_feed *feed, const str
 {
 	if (feed->n_sources == 0)
 		return NULL;
-	return bsearch(id, feed->sources, feed->n_sources, sizeof(struct rtt_source), compare_rtt_source);
+	return bsearch(id, feed->sources, feed->n_sources, sizeof(struct rtt_source),
+		       compare_rtt_source);
 }
 
-static struct rtt_source rtt_source_of(const struct rtt_feed *feed, const struct view_member *member)
+static struct rtt_source rtt_source_of(const struct rtt_feed *feed,
+				       const struct view_member *member)
 {
 	const struct rtt_source *known = rtt_source_find(feed, &member->id);
 	struct rtt_source source = known ? *known : (struct rtt_source){ .id = member->id };
@@ -194,7 +199,7 @@ void rtt_feed_set_view(struct rtt_feed *feed, struct view *view)
 /* ---- as a reader ---- */
 
 static bool on_rtt_reply(struct rtt_feed *feed, const struct member_id *from,
-		    const struct rtt_feed_message *reply, mono_t now)
+			 const struct rtt_feed_message *reply, mono_t now)
 {
 	struct rtt_source *source = rtt_source_find(feed, from);
 	size_t n;
@@ -208,7 +213,7 @@ static bool on_rtt_reply(struct rtt_feed *feed, const struct member_id *from,
 	source->cursor = reply->cursor;
 	source->retry_ms = RETRY_MS;
 	source->request_at = mono_max(rtt_budget_free_at(feed, reply, now),
-				  mono_add_ms(now, reply->cursor.slot == 0 ? BATCH_MS : 0));
+				      mono_add_ms(now, reply->cursor.slot == 0 ? BATCH_MS : 0));
 	if (n > 0)
 		feed->conf.on_rows(feed->conf.arg, from, feed->rows, n);
 	return true;
@@ -230,9 +235,10 @@ static mono_t send_due_request(struct rtt_feed *feed, mono_t now)
 		source->seq = ++feed->seq;
 	source->request_at = mono_add_ms(now, source->retry_ms);
 	source->retry_ms = MIN(2 * source->retry_ms, RETRY_MS);
-	const struct rtt_feed_message request = {
-		.kind = RTT_FEED_REQUEST, .seq = source->seq, .epoch = source->epoch, .cursor = source->cursor
-	};
+	const struct rtt_feed_message request = { .kind = RTT_FEED_REQUEST,
+						  .seq = source->seq,
+						  .epoch = source->epoch,
+						  .cursor = source->cursor };
 
 	feed->conf.send(feed->conf.arg, &source->id, &request);
 	return now;
@@ -251,7 +257,7 @@ static bool may_read_rtts(const struct view *view, const struct member_id *id)
 }
 
 static void on_rtt_request(struct rtt_feed *feed, const struct member_id *from,
-		   const struct rtt_feed_message *request, mono_t now)
+			   const struct rtt_feed_message *request, mono_t now)
 {
 	size_t i = 0;
 
@@ -283,10 +289,10 @@ static bool send_rtt_reply(struct rtt_feed *feed, struct rtt_reader *reader, mon
 	if (digest_pack(feed->rows, n, &feed->packed) < 0)
 		return true; /* treated as a lost reply */
 	const struct rtt_feed_message reply = { .kind = RTT_FEED_ROWS,
-					     .seq = reader->seq,
-					     .epoch = feed->conf.epoch,
-					     .cursor = reader->cursor,
-					     .rows = buf_span(&feed->packed) };
+						.seq = reader->seq,
+						.epoch = feed->conf.epoch,
+						.cursor = reader->cursor,
+						.rows = buf_span(&feed->packed) };
 
 	feed->reply_from = rtt_budget_free_at(feed, &reply, now);
 	feed->conf.send(feed->conf.arg, &reader->id, &reply);
@@ -314,8 +320,8 @@ static mono_t send_due_reply(struct rtt_feed *feed, mono_t now)
 	return now;
 }
 
-bool rtt_feed_receive(struct rtt_feed *feed, const struct member_id *from, const struct rtt_feed_message *message,
-	       mono_t now)
+bool rtt_feed_receive(struct rtt_feed *feed, const struct member_id *from,
+		      const struct rtt_feed_message *message, mono_t now)
 {
 	MUST(feed->kind == RTT_FEED_KIND);
 	if (message->kind == RTT_FEED_ROWS)

@@ -23,7 +23,7 @@ enum rtt_feed_kind { RTT_FEED_REQUEST = 48, RTT_FEED_ROWS = 49 }; /* on the wire
 
 struct rtt_feed_message {
 	enum rtt_feed_kind kind;
-	uint32_t seq;  /* matches a reply to its request */
+	uint32_t seq;   /* matches a reply to its request */
 	uint64_t epoch; /* identifies the table that the cursor refers to */
 	struct rtt_cursor cursor;
 	struct span rows; /* from digest_pack() */
@@ -31,13 +31,13 @@ struct rtt_feed_message {
 
 struct rtt_feed_conf {
 	struct rtt_table *table; /* an edge's, borrowed; NULL on a GTM */
-	uint64_t epoch;           /* random, for this process */
+	uint64_t epoch;          /* random, for this process */
 	uint64_t bytes_per_s;    /* to all readers together, and from each source */
 	/* These must not call back into the feed. Their arguments are borrowed. */
 	bool (*is_supported)(void *arg, const struct member_id *id); /* by its protocol version */
 	void (*send)(void *arg, const struct member_id *to, const struct rtt_feed_message *message);
 	void (*on_rows)(void *arg, const struct member_id *from, const struct digest_row *rows,
-		     size_t n);
+			size_t n);
 	void *arg;
 };
 
@@ -50,7 +50,7 @@ void rtt_feed_free(struct rtt_feed *feed); /* NULL is fine */
 /* Updates the sources and the permitted readers. Takes a reference to the view. */
 void rtt_feed_set_view(struct rtt_feed *feed, struct view *view);
 /* Returns false if the message's rows are malformed. */
-bool rtt_feed_receive(struct rtt_feed *feed, const struct member_id *from, const struct rtt_feed_message *message,
-	       mono_t now);
+bool rtt_feed_receive(struct rtt_feed *feed, const struct member_id *from,
+		      const struct rtt_feed_message *message, mono_t now);
 /* Sends at most one request and one reply. Returns when to run again. */
 mono_t rtt_feed_run(struct rtt_feed *feed, mono_t now);

@@ -31,8 +31,8 @@ struct rtt_entry {
 	int32_t created_s, last_s;
 	uint32_t next_touched; /* belongs to the slot, as does is_touched */
 	bool is_touched;
-	uint8_t weight;                               /* at last_s */
-	uint8_t credit;                               /* samples that may be stored now */
+	uint8_t weight; /* at last_s */
+	uint8_t credit; /* samples that may be stored now */
 	uint8_t reported_step, reported_spread, reported_samples; /* no samples: never reported */
 	bool is_due;
 	uint8_t n_samples;
@@ -49,7 +49,7 @@ struct rtt_table {
 	struct rtt_entry *entries;
 	uint32_t first_touched, last_touched; /* the queue of slots that may have changed */
 	uint32_t version;                     /* the latest that a reader has started to read */
-	bool has_changes;                        /* since that version */
+	bool has_changes;                     /* since that version */
 };
 
 int rtt_table_new(size_t max_bytes, uint64_t seed, struct rtt_table **ret_table)
@@ -107,7 +107,8 @@ static int32_t rtt_periods_since(const struct rtt_entry *entry, int32_t now_s, i
 {
 	if (now_s <= entry->last_s)
 		return 0;
-	return (now_s - entry->created_s) / period_s - (entry->last_s - entry->created_s) / period_s;
+	return (now_s - entry->created_s) / period_s -
+	       (entry->last_s - entry->created_s) / period_s;
 }
 
 static uint8_t rtt_decayed(const struct rtt_entry *entry, int32_t now_s, uint8_t count)
@@ -207,11 +208,12 @@ static struct digest_row rtt_row_of(const struct rtt_table *table, uint32_t slot
 /* Returns the slot with the lowest weight among `other` and the evictable slots of a full bucket.
  */
 static uint32_t rtt_pick_victim(const struct rtt_table *table, uint32_t first, uint32_t other,
-			 int32_t now_s)
+				int32_t now_s)
 {
 	const struct rtt_entry *entries = table->entries;
-	unsigned least = other == NO_SLOT ? MAX_WEIGHT + 1
-					  : rtt_decayed(&entries[other], now_s, entries[other].weight);
+	unsigned least = other == NO_SLOT
+				 ? MAX_WEIGHT + 1
+				 : rtt_decayed(&entries[other], now_s, entries[other].weight);
 	unsigned n_in_grace = 0;
 	uint32_t found = other;
 
@@ -247,11 +249,13 @@ static uint32_t rtt_slot_for(const struct rtt_table *table, net_key net, int32_t
 		if (table->nets[slot] == net || table->nets[slot] == 0)
 			return slot;
 	}
-	return rtt_pick_victim(table, first[1], rtt_pick_victim(table, first[0], NO_SLOT, now_s), now_s);
+	return rtt_pick_victim(table, first[1], rtt_pick_victim(table, first[0], NO_SLOT, now_s),
+			       now_s);
 }
 
 /* Assigns the slot to the network, and prepares it for samples from the time `at_s`. */
-static struct rtt_entry *rtt_slot_touch(struct rtt_table *table, uint32_t slot, net_key net, int32_t at_s)
+static struct rtt_entry *rtt_slot_touch(struct rtt_table *table, uint32_t slot, net_key net,
+					int32_t at_s)
 {
 	struct rtt_entry *entry = &table->entries[slot];
 
@@ -267,9 +271,9 @@ static struct rtt_entry *rtt_slot_touch(struct rtt_table *table, uint32_t slot, 
 		table->n_nets += table->nets[slot] == 0;
 		table->nets[slot] = net;
 		*entry = (struct rtt_entry){ .created_s = at_s,
-					 .last_s = at_s,
-					 .next_touched = entry->next_touched,
-					 .credit = MAX_SAMPLES };
+					     .last_s = at_s,
+					     .next_touched = entry->next_touched,
+					     .credit = MAX_SAMPLES };
 	}
 	entry->is_touched = true;
 	rtt_entry_age(entry, at_s);
@@ -317,7 +321,8 @@ void rtt_table_merge(struct rtt_table *table, const struct digest_row *row, mono
 	struct digest_row rest = *row;
 
 	MUST(net_width_of(rest.net) <= NET_WIDEST);
-	while (!rtt_table_insert(table, &rest, rtt_clock_s(now)) && net_width_of(rest.net) < NET_WIDEST) {
+	while (!rtt_table_insert(table, &rest, rtt_clock_s(now)) &&
+	       net_width_of(rest.net) < NET_WIDEST) {
 		rest.net = net_widen(rest.net, net_width_of(rest.net) + 1);
 		rest.n_samples = 1; /* it counts once among its neighbours */
 	}

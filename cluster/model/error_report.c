@@ -17,7 +17,7 @@ uint32_t error_service_key(const char *service)
 	return (uint32_t)hash_fixed(span_str(service), 0);
 }
 
-/* ---- from samples --------------------------------------------------------------------------- */
+/* ---- from samples ---- */
 
 enum group_by { BY_NETWORK, BY_PATH, BY_PATTERN };
 
@@ -110,7 +110,7 @@ bool error_counts_valid(const struct error_counts *counts)
 	       counts->load_rps <= MAX_REQUESTS && !(counts->failed_networks & ~counts->networks);
 }
 
-/* ---- sums ----------------------------------------------------------------------------------- */
+/* ---- sums ---- */
 
 static void add_error_ratio(struct error_ratio *sum, struct error_ratio more)
 {

@@ -13,7 +13,7 @@ enum { PARTITION_REGIONS_BYTES = 1024 };
 
 struct cluster_partition { /* all zeros: no partition */
 	bool drops_inbound, drops_outbound;
-	bool closes_tcp;                   /* closes TCP connections, as a crashed process does */
+	bool closes_tcp; /* closes TCP connections, as a crashed process does */
 	char regions[PARTITION_REGIONS_BYTES]; /* the far side, as "a,b"; "": all members */
 };
 

@@ -56,7 +56,8 @@ static bool edge_takes_clients(const struct view_member *member)
 	return member_is_known_live(member) && !member->draining;
 }
 
-static struct service_freshness *freshness_find(struct service_freshness *table, const char *service)
+static struct service_freshness *freshness_find(struct service_freshness *table,
+						const char *service)
 {
 	struct service_freshness *freshness;
 
@@ -65,7 +66,8 @@ static struct service_freshness *freshness_find(struct service_freshness *table,
 }
 
 /* NULL: out of memory. */
-static struct service_freshness *freshness_get(struct service_freshness **table, const char *service)
+static struct service_freshness *freshness_get(struct service_freshness **table,
+					       const char *service)
 {
 	struct service_freshness *freshness = freshness_find(*table, service);
 
@@ -81,7 +83,8 @@ static void count_fresh_services(struct service_freshness **table, const struct 
 {
 	for (size_t i = 0; edge_takes_clients(edge) && i < edge->n_services; i++) {
 		const struct view_service *service = &edge->services[i];
-		struct service_freshness *freshness = service_is_working(service) ? freshness_get(table, service->name) : NULL;
+		struct service_freshness *freshness =
+			service_is_working(service) ? freshness_get(table, service->name) : NULL;
 
 		if (!freshness)
 			continue;

@@ -34,7 +34,8 @@ static struct view_storage *view_storage_of(struct view *view)
 
 static void free_view(struct snapshot *snapshot)
 {
-	struct view_storage *storage = view_storage_of(CONTAINER_OF(snapshot, struct view, snapshot));
+	struct view_storage *storage =
+		view_storage_of(CONTAINER_OF(snapshot, struct view, snapshot));
 
 	for (const struct held_view *held = storage->held; held; held = held->next)
 		view_unref(held->view);
@@ -84,7 +85,8 @@ struct view_service *view_services(struct view *view, size_t n)
 
 	if (__builtin_mul_overflow(n, sizeof(struct view_service), &len))
 		return NULL;
-	struct view_service *services = arena_take(&view_storage_of(view)->arena, MAX(len, (size_t)1));
+	struct view_service *services =
+		arena_take(&view_storage_of(view)->arena, MAX(len, (size_t)1));
 	if (services)
 		memset(services, 0, len);
 	return services;
@@ -140,9 +142,10 @@ static int compare_view_service_name(const void *a, const void *b)
 
 const struct view_service *view_service_by_name(const struct view_member *member, const char *name)
 {
-	return member->n_services == 0 ? NULL
-				       : bsearch(name, member->services, member->n_services,
-						 sizeof(member->services[0]), compare_view_service_name);
+	return member->n_services == 0
+		       ? NULL
+		       : bsearch(name, member->services, member->n_services,
+				 sizeof(member->services[0]), compare_view_service_name);
 }
 
 const char *member_state_name(enum member_state state)

@@ -20,10 +20,10 @@ static inline bool member_is_live(enum member_state state)
 
 /* A member's role in its region (docs/internals/gossip.md). The values are on the wire. */
 enum gossip_role {
-	GOSSIP_WAN_ONLY = 0,       /* a GTM, or an edge of a small region */
-	GOSSIP_LOCAL = 1,       /* only in its region's group */
-	GOSSIP_GATEWAY = 2, /* in both groups */
-	GOSSIP_REPORTER = 3,     /* a gateway that publishes the region's summary */
+	GOSSIP_WAN_ONLY = 0, /* a GTM, or an edge of a small region */
+	GOSSIP_LOCAL = 1,    /* only in its region's group */
+	GOSSIP_GATEWAY = 2,  /* in both groups */
+	GOSSIP_REPORTER = 3, /* a gateway that publishes the region's summary */
 };
 const char *gossip_role_name(enum gossip_role role); /* as in JSON: "ward" … */
 
@@ -67,15 +67,15 @@ struct view_service {
 /* The records that members gossip. The cluster carries them as opaque bytes, and cluster/records
  * decodes them. Only GTMs publish a record, unless stated otherwise. */
 enum record_kind {
-	RECORD_PROBE_RESULTS, /* any member's: its probes of other regions */
-	RECORD_PROBE_REQUESTS,   /* what to probe */
+	RECORD_PROBE_RESULTS,  /* any member's: its probes of other regions */
+	RECORD_PROBE_REQUESTS, /* what to probe */
 	RECORD_RESCUE_TARGETS, /* where a region forwards what it cannot serve */
-	RECORD_ADMISSION,  /* the share of its clients that each region gets */
-	RECORD_OVERRIDES, /* operators' overrides */
-	RECORD_RESCUE_ROUTES,   /* a reporter's: where its local members forward requests */
-	RECORD_DRILLS, /* drills, and the incident flag */
-	RECORD_ACME,   /* any member's: wanted and held certificates, and challenges */
-	RECORD_REACH,  /* any member's: per-address probes; a GTM's also requests them */
+	RECORD_ADMISSION,      /* the share of its clients that each region gets */
+	RECORD_OVERRIDES,      /* operators' overrides */
+	RECORD_RESCUE_ROUTES,  /* a reporter's: where its local members forward requests */
+	RECORD_DRILLS,         /* drills, and the incident flag */
+	RECORD_ACME,           /* any member's: wanted and held certificates, and challenges */
+	RECORD_REACH,          /* any member's: per-address probes; a GTM's also requests them */
 	N_RECORD_KINDS,
 };
 enum { GOSSIP_RECORD_MAX_BYTES = 32 * 1024 };
@@ -97,7 +97,7 @@ struct view_member {
 	unsigned roles;
 	enum member_state state;
 	bool was_refused; /* dead because its host refused connections, not by timeout */
-	bool is_cached;  /* from the member cache, and not confirmed by gossip yet */
+	bool is_cached;   /* from the member cache, and not confirmed by gossip yet */
 	enum gossip_role gossip_role;
 	/* The member is known only from the region summary of `reporter`. It has no incarnation,
 	 * and its services have only health, load and capacity. */
@@ -126,9 +126,9 @@ struct view_member {
 	const char *version;           /* of its software */
 	struct view_service *services; /* sorted by name */
 	size_t n_services;
-	bool services_incomplete;   /* part of its report has not arrived yet */
+	bool services_incomplete;            /* part of its report has not arrived yet */
 	struct span records[N_RECORD_KINDS]; /* empty: not published */
-	uint8_t has_secrets;        /* bit i: it has the view's i-th secret */
+	uint8_t has_secrets;                 /* bit i: it has the view's i-th secret */
 };
 
 /* True if the member is live according to gossip, not just the member cache. */
@@ -164,7 +164,7 @@ struct view {
 	bool is_regional;   /* a local member's view: it lists only the edges of its region */
 	bool is_incomplete; /* a large region's summary has not fully arrived */
 	bool is_joining;    /* this member is new in the WAN group, or alone: more may exist */
-	bool is_isolated;       /* nothing is being received, so members listed as dead may be live */
+	bool is_isolated;   /* nothing is being received, so members listed as dead may be live */
 	struct view_ack_report remote_acks;
 	struct span evicted; /* packed ids */
 	uint64_t keyring_revision;

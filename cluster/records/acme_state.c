@@ -47,8 +47,7 @@ bool acme_region_is_among(const char *region, const char *const *regions, size_t
 /* ---- encoding ---- */
 
 struct packed_acme_rows {
-	Meridian__AcmeStanding statuses[ACME_MAX_CERTIFICATES],
-		*to_statuses[ACME_MAX_CERTIFICATES];
+	Meridian__AcmeStanding statuses[ACME_MAX_CERTIFICATES], *to_statuses[ACME_MAX_CERTIFICATES];
 	Meridian__AcmeChallenge challenges[ACME_MAX_CHALLENGES],
 		*to_challenges[ACME_MAX_CHALLENGES];
 };
@@ -103,7 +102,8 @@ int acme_record_pack(const struct acme_record *record, struct buf *out)
 	to.n_standings = record->n_statuses;
 	to.challenges = rows->to_challenges;
 	to.n_challenges = record->n_challenges;
-	while (to.n_challenges && meridian__acme_note__get_packed_size(&to) > GOSSIP_RECORD_MAX_BYTES)
+	while (to.n_challenges &&
+	       meridian__acme_note__get_packed_size(&to) > GOSSIP_RECORD_MAX_BYTES)
 		to.n_challenges--;
 	return pb_pack_record(&to.base, out);
 }
@@ -125,7 +125,7 @@ static const char *copy_acme_text(struct acme_reader *reader, struct span text)
 }
 
 static void decode_acme_statuses(struct acme_reader *reader, const struct view_member *member,
-			   const Meridian__AcmeNote *record)
+				 const Meridian__AcmeNote *record)
 {
 	char problem[ACME_PROBLEM_TEXT];
 
@@ -152,7 +152,7 @@ static void decode_acme_statuses(struct acme_reader *reader, const struct view_m
 
 /* Only an edge may request challenges, and only for one order at a time. */
 static void decode_acme_challenges(struct acme_reader *reader, const struct view_member *member,
-			    const Meridian__AcmeNote *record)
+				   const Meridian__AcmeNote *record)
 {
 	char host[ACME_HOST_TEXT], answer[ACME_ANSWER_TEXT];
 	size_t n_requested = 0, max_requested = member->roles & ROLE_EDGE ? ACME_MAX_HOSTS : 0;
@@ -210,7 +210,7 @@ static uint64_t hash_acme_records(const struct view *view)
 		if (!has_peer_acme_record(view, member))
 			continue;
 		hash = hash_fixed(span_of(member->id.bytes, MEMBER_ID_BYTES),
-				   hash + member->gossip_role);
+				  hash + member->gossip_role);
 		hash = hash_fixed(member->records[RECORD_ACME], hash);
 	}
 	return hash;
@@ -278,8 +278,9 @@ size_t acme_registry_find(const struct acme_registry *registry, uint64_t id)
 	return first;
 }
 
-enum acme_challenge_state acme_registry_state(const struct acme_registry *registry, const struct member_id *member_id,
-			       const struct acme_challenge *challenge)
+enum acme_challenge_state acme_registry_state(const struct acme_registry *registry,
+					      const struct member_id *member_id,
+					      const struct acme_challenge *challenge)
 {
 	for (size_t i = 0; i < registry->n_challenges; i++) {
 		const struct acme_challenge *entry = &registry->challenges[i];

@@ -83,8 +83,9 @@ bool acme_registry_read(struct acme_registry *registry, struct view *view);
 /* Returns the index of the first status whose id is at least `id`. */
 size_t acme_registry_find(const struct acme_registry *registry, uint64_t id);
 /* Returns how a member handled a challenge, or ACME_REQUESTED if it has not yet. */
-enum acme_challenge_state acme_registry_state(const struct acme_registry *registry, const struct member_id *member_id,
-			       const struct acme_challenge *challenge);
+enum acme_challenge_state acme_registry_state(const struct acme_registry *registry,
+					      const struct member_id *member_id,
+					      const struct acme_challenge *challenge);
 
 /* Accepts dot-separated labels of a-z, 0-9 and '-'. */
 bool acme_is_host(const char *text);

@@ -38,9 +38,10 @@ const char *reach_outcome_text(enum reach_outcome outcome)
 	return texts[outcome];
 }
 
-/* ---- encoding a request --------------------------------------------------------------------- */
+/* ---- encoding a request ---- */
 
-static Meridian__ReachRegion *encode_reach_region(struct pb_decoder *decoder, const struct reach_region *region)
+static Meridian__ReachRegion *encode_reach_region(struct pb_decoder *decoder,
+						  const struct reach_region *region)
 {
 	Meridian__ReachRegion *to = pb_alloc(decoder, 1, sizeof(*to));
 	size_t n = region->n_prefixes;
@@ -68,7 +69,8 @@ static Meridian__ReachRegion *encode_reach_region(struct pb_decoder *decoder, co
 	return to;
 }
 
-static Meridian__ReachCheck *encode_reach_check(struct pb_decoder *decoder, const struct reach_check *check)
+static Meridian__ReachCheck *encode_reach_check(struct pb_decoder *decoder,
+						const struct reach_check *check)
 {
 	Meridian__ReachCheck *to = pb_alloc(decoder, 1, sizeof(*to));
 
@@ -96,9 +98,11 @@ int reach_request_pack(const struct reach_request *request, struct buf *out)
 
 	pb_decoder_init(&decoder, GOSSIP_RECORD_MAX_BYTES);
 	for (; ok && to.n_regions < request->n_regions; to.n_regions++)
-		ok = (regions[to.n_regions] = encode_reach_region(&decoder, &request->regions[to.n_regions]));
+		ok = (regions[to.n_regions] =
+			      encode_reach_region(&decoder, &request->regions[to.n_regions]));
 	for (; ok && to.n_checks < request->n_checks; to.n_checks++)
-		ok = (checks[to.n_checks] = encode_reach_check(&decoder, &request->checks[to.n_checks]));
+		ok = (checks[to.n_checks] =
+			      encode_reach_check(&decoder, &request->checks[to.n_checks]));
 	for (; to.n_default_ports < request->n_default_ports; to.n_default_ports++)
 		ports[to.n_default_ports] = request->default_ports[to.n_default_ports];
 	to.regions = regions;
@@ -109,10 +113,10 @@ int reach_request_pack(const struct reach_request *request, struct buf *out)
 	return err_pass(pb_pack_record(&to.base, out));
 }
 
-/* ---- decoding a request --------------------------------------------------------------------- */
+/* ---- decoding a request ---- */
 
 static bool decode_reach_region(const Meridian__ReachRegion *from, struct arena *arena,
-		       struct reach_region *region)
+				struct reach_region *region)
 {
 	struct prefix *prefixes = arena_take(arena, (from->n_prefixes + 1) * sizeof(*prefixes));
 	struct addr *addrs = arena_take(arena, (from->n_static_addresses + 1) * sizeof(*addrs));
@@ -148,7 +152,7 @@ static bool is_probe_port(uint32_t port)
 }
 
 static bool decode_reach_check(const Meridian__ReachCheck *from, struct arena *arena,
-		      struct reach_check *check)
+			       struct reach_check *check)
 {
 	*check = (struct reach_check){
 		.service = pb_copy_text(from->service, FACT_NAME_MAX, arena),
@@ -179,7 +183,8 @@ const struct reach_request *reach_request_read(struct span bytes, struct arena *
 		  from->n_checks <= REACH_MAX_CHECKS && from->n_default_ports <= MAX_PUBLIC_PORTS;
 
 	for (size_t i = 0; ok && i < from->n_regions; i++)
-		ok = decode_reach_region(from->regions[i], arena, &request->regions[request->n_regions++]);
+		ok = decode_reach_region(from->regions[i], arena,
+					 &request->regions[request->n_regions++]);
 	for (size_t i = 0; ok && i < from->n_default_ports; i++) {
 		ok = is_probe_port(from->default_ports[i]);
 		request->default_ports[request->n_default_ports++] =
@@ -187,8 +192,8 @@ const struct reach_request *reach_request_read(struct span bytes, struct arena *
 	}
 	/* An invalid check does not stop the others. */
 	for (size_t i = 0; ok && i < from->n_checks; i++)
-		request->n_checks +=
-			decode_reach_check(from->checks[i], arena, &request->checks[request->n_checks]);
+		request->n_checks += decode_reach_check(from->checks[i], arena,
+							&request->checks[request->n_checks]);
 	return ok ? request : NULL;
 }
 
@@ -202,14 +207,15 @@ static int compare_reach_results(const void *a, const void *b)
 }
 
 int reach_record_pack(bool has_ipv6, struct span request, struct reach_result *results, size_t n,
-		    struct buf *out)
+		      struct buf *out)
 {
 	Meridian__ReachNote record = MERIDIAN__REACH_NOTE__INIT;
 	CLEANUP(buf_fini) struct buf bytes;
 
 	buf_init(&bytes, GOSSIP_RECORD_MAX_BYTES);
 	MUST(request.len <= REACH_MAX_REQUEST_BYTES);
-	size_t n_packed = MIN(n, (GOSSIP_RECORD_MAX_BYTES - RECORD_HEADER_BYTES - request.len) / RESULT_BYTES);
+	size_t n_packed = MIN(n, (GOSSIP_RECORD_MAX_BYTES - RECORD_HEADER_BYTES - request.len) /
+					 RESULT_BYTES);
 	if (n_packed > 0)
 		qsort(results, n_packed, sizeof(*results), compare_reach_results);
 	for (size_t i = 0; i < n_packed; i++) {
@@ -240,8 +246,8 @@ bool reach_record_read(struct span bytes, struct arena *arena, struct reach_reco
 	if (!from)
 		return false;
 	const struct reach_record record = { from->has_ipv6,
-					 arena_copy(arena, pb_span(&from->request)),
-					 arena_copy(arena, pb_span(&from->results)) };
+					     arena_copy(arena, pb_span(&from->request)),
+					     arena_copy(arena, pb_span(&from->results)) };
 	if (!record.request.at || !record.results.at)
 		return false;
 	*ret_record = record;
@@ -268,7 +274,7 @@ void reach_results_each(struct span results, reach_result_fn fn, void *arg)
 	}
 }
 
-/* ---- targets ------- */
+/* ---- targets ---- */
 
 struct target_walk {
 	const struct reach_request *request;
@@ -284,7 +290,8 @@ uint64_t reach_key(const struct addr *addr, const char *service)
 	return (service ? hash_fixed(span_str(service), hash) : hash) >> 24;
 }
 
-static void emit_reach_target(const struct target_walk *walk, struct reach_target *target, uint16_t port)
+static void emit_reach_target(const struct target_walk *walk, struct reach_target *target,
+			      uint16_t port)
 {
 	addr_set_port(&target->addr, port);
 	target->key = reach_key(&target->addr, target->check ? target->check->service : NULL);
@@ -293,7 +300,8 @@ static void emit_reach_target(const struct target_walk *walk, struct reach_targe
 }
 
 /* `nth` is the address's index at its edge. */
-static void emit_default_targets(const struct target_walk *walk, struct reach_target target, size_t nth)
+static void emit_default_targets(const struct target_walk *walk, struct reach_target target,
+				 size_t nth)
 {
 	const struct reach_request *request = walk->request;
 	const struct public_ports *ports = target.edge ? &target.edge->ports : NULL;

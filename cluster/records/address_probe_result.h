@@ -27,7 +27,7 @@ enum {
 	REACH_RISE = 2,          /* successes in a row until it passes again */
 };
 
-/* ---- the request ---------------------------------------------------------------------------- */
+/* ---- the request ---- */
 
 struct reach_region {
 	const char *name;
@@ -62,7 +62,7 @@ int reach_request_pack(const struct reach_request *request, struct buf *out);
 /* The result is in `arena`. NULL: the bytes are empty or invalid, or the arena is full. */
 const struct reach_request *reach_request_read(struct span bytes, struct arena *arena);
 
-/* ---- targets -------------------------------------------------------------------------------- */
+/* ---- targets ---- */
 
 struct reach_target {
 	uint64_t key;                    /* names it in results */
@@ -115,7 +115,7 @@ struct reach_record {
 /* Appends to `out`. Results that do not fit beside the request are left out, the last first; the
  * others are sorted in place. Returns the number left out. Errors: -ENOMEM. */
 int reach_record_pack(bool has_ipv6, struct span request, struct reach_result *results, size_t n,
-		    struct buf *out);
+		      struct buf *out);
 /* The spans are in `arena`. False: the member has no valid record, and so runs no such probes. */
 bool reach_record_read(struct span bytes, struct arena *arena, struct reach_record *ret_record);
 /* Calls fn for each result of a record. No key repeats: a member has one vote. */

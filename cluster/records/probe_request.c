@@ -32,7 +32,8 @@ bool probe_path_ok(const char *path)
 
 /* ---- encoding ---- */
 
-static bool is_same_probe_target(const Meridian__AskTarget *packed, const struct probe_target *target)
+static bool is_same_probe_target(const Meridian__AskTarget *packed,
+				 const struct probe_target *target)
 {
 	bool same = packed->n_addresses == target->n_addresses &&
 		    span_eq(pb_span(&packed->region), span_str(target->region));
@@ -42,8 +43,8 @@ static bool is_same_probe_target(const Meridian__AskTarget *packed, const struct
 	return same;
 }
 
-static bool encode_probe_target(struct pb_decoder *decoder, const struct probe_target *target, Meridian__AsksNote *record,
-		       Meridian__Ask *request)
+static bool encode_probe_target(struct pb_decoder *decoder, const struct probe_target *target,
+				Meridian__AsksNote *record, Meridian__Ask *request)
 {
 	uint32_t at = 0;
 
@@ -76,7 +77,8 @@ static uint32_t intern_probe_ca(struct span pem, Meridian__AsksNote *record)
 	return at;
 }
 
-static bool encode_probe_request(struct pb_decoder *decoder, const struct probe_request *request, Meridian__AsksNote *record)
+static bool encode_probe_request(struct pb_decoder *decoder, const struct probe_request *request,
+				 Meridian__AsksNote *record)
 {
 	Meridian__Ask *to = pb_alloc(decoder, 1, sizeof(*to));
 
@@ -131,7 +133,8 @@ struct request_tables {
 	size_t n_targets, n_cas;
 };
 
-static const struct probe_target *decode_probe_target(const Meridian__AskTarget *from, struct arena *arena)
+static const struct probe_target *decode_probe_target(const Meridian__AskTarget *from,
+						      struct arena *arena)
 {
 	if (from->n_addresses == 0 || from->n_addresses > PROBE_MAX_ADDRESSES)
 		return NULL;
@@ -171,10 +174,12 @@ static bool probe_limits_ok(const Meridian__Ask *from, const struct request_tabl
 	       from->authorities < tables->n_cas;
 }
 
-static const struct probe_request *decode_probe_request(const Meridian__Ask *from, const struct request_tables *tables,
-				 struct arena *arena)
+static const struct probe_request *decode_probe_request(const Meridian__Ask *from,
+							const struct request_tables *tables,
+							struct arena *arena)
 {
-	struct probe_request *request = probe_limits_ok(from, tables) ? arena_take(arena, sizeof(*request)) : NULL;
+	struct probe_request *request =
+		probe_limits_ok(from, tables) ? arena_take(arena, sizeof(*request)) : NULL;
 
 	if (!request)
 		return NULL;
@@ -196,7 +201,8 @@ static const struct probe_request *decode_probe_request(const Meridian__Ask *fro
 		if (from->targets[i] < tables->n_targets && tables->targets[from->targets[i]])
 			request->targets[request->n_targets++] = tables->targets[from->targets[i]];
 	}
-	bool ok = request->service && request->host && request->path && request->ca_pem.at && request->statuses;
+	bool ok = request->service && request->host && request->path && request->ca_pem.at &&
+		  request->statuses;
 	return ok && probe_host_ok(request->host) && probe_path_ok(request->path) ? request : NULL;
 }
 
@@ -220,10 +226,10 @@ void probe_requests_read(struct span record, struct arena *arena, probe_request_
 	for (size_t i = 0; i < from->n_targets; i++)
 		tables.targets[tables.n_targets++] = decode_probe_target(from->targets[i], arena);
 	for (size_t i = 0; i < from->n_authorities; i++)
-		tables.cas[tables.n_cas++] =
-			arena_copy(arena, pb_span(&from->authorities[i]));
+		tables.cas[tables.n_cas++] = arena_copy(arena, pb_span(&from->authorities[i]));
 	for (size_t i = 0; i < from->n_asks; i++) {
-		const struct probe_request *request = decode_probe_request(from->asks[i], &tables, arena);
+		const struct probe_request *request =
+			decode_probe_request(from->asks[i], &tables, arena);
 
 		if (request)
 			fn(request, arg);

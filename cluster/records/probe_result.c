@@ -48,8 +48,9 @@ static void emit_probe_result(const Meridian__Sight *row, probe_result_fn fn, vo
 {
 	char service[FACT_NAME_MAX + 1], region[VIEW_NAME_MAX];
 	const struct probe_result result = { .service = service,
-				     .region = region,
-				     .n_failed = MIN(row->n_failed, (uint32_t)PROBE_MAX_FAILED) };
+					     .region = region,
+					     .n_failed = MIN(row->n_failed,
+							     (uint32_t)PROBE_MAX_FAILED) };
 
 	if (pb_read_text(row->service, service, sizeof(service)) &&
 	    pb_read_text(row->region, region, sizeof(region)))

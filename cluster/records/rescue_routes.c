@@ -41,7 +41,8 @@ void rescue_region_subset(struct rescue_region *region, size_t max_edges, uint64
 
 /* ---- decoding ---- */
 
-static bool decode_rescue_region(struct cursor *c, struct arena *arena, struct rescue_region *region)
+static bool decode_rescue_region(struct cursor *c, struct arena *arena,
+				 struct rescue_region *region)
 {
 	struct span name = cursor_bytes(c, span_find(c->rest, 0) + 1);
 
@@ -62,7 +63,8 @@ static bool decode_rescue_region(struct cursor *c, struct arena *arena, struct r
 	return region->edges != NULL;
 }
 
-bool rescue_routes_unpack(struct span bytes, const char *region, struct arena *arena, struct rescue_routes *ret_routes)
+bool rescue_routes_unpack(struct span bytes, const char *region, struct arena *arena,
+			  struct rescue_routes *ret_routes)
 {
 	struct cursor c = cursor_over(bytes);
 	struct rescue_routes routes = { .n_regions = cursor_u8(&c) };
@@ -152,8 +154,8 @@ static void drop_down_targets(struct route_search *search, struct rescue_row *ro
 	row->n_targets = n;
 }
 
-static void encode_rescue_region(struct route_search *search, const struct region_edges *edges, size_t max_edges,
-		      struct buf *out)
+static void encode_rescue_region(struct route_search *search, const struct region_edges *edges,
+				 size_t max_edges, struct buf *out)
 {
 	struct rescue_region region = { .n_edges = edges->n };
 
@@ -163,8 +165,8 @@ static void encode_rescue_region(struct route_search *search, const struct regio
 		return;
 	}
 	for (size_t i = 0; i < edges->n; i++)
-		region.edges[i] =
-			(struct rescue_edge){ edges->members[i]->id, edges->members[i]->rescue_addr };
+		region.edges[i] = (struct rescue_edge){ edges->members[i]->id,
+							edges->members[i]->rescue_addr };
 	rescue_region_subset(&region, max_edges, hash_fixed(span_str(search->home), 0));
 	buf_add(out, span_of(edges->name, strlen(edges->name) + 1));
 	buf_add_u16(out, region.n_edges);
@@ -181,7 +183,8 @@ static void encode_rescue_region(struct route_search *search, const struct regio
 /* The regions share the space that the rows leave. */
 static int encode_rescue_routes(struct route_search *search, struct span record, struct buf *out)
 {
-	size_t each_bytes = (GOSSIP_RECORD_MAX_BYTES - record.len) / MAX(search->n_regions, (size_t)1);
+	size_t each_bytes =
+		(GOSSIP_RECORD_MAX_BYTES - record.len) / MAX(search->n_regions, (size_t)1);
 
 	if (each_bytes < MAX_REGION_BYTES + MAX_EDGE_BYTES)
 		return err_new(-EMSGSIZE);
@@ -219,15 +222,16 @@ static void cache_gtm_targets(struct route_search *search, struct buf *last_targ
 }
 
 /* Leaves space for the edges. A GTM whose record is full lists the most urgent rows first. */
-static int pack_rescue_rows(const struct route_search *search, const struct rescue_row *rows, size_t n,
-		     struct buf *record)
+static int pack_rescue_rows(const struct route_search *search, const struct rescue_row *rows,
+			    size_t n, struct buf *record)
 {
 	size_t edges_bytes =
 		MIN(search->n_regions * (MAX_REGION_BYTES + RESERVED_EDGES * MAX_EDGE_BYTES),
 		    (size_t)GOSSIP_RECORD_MAX_BYTES / 2);
 	int r;
 
-	while ((r = rescue_pack(rows, n, record)) == 0 && record->len + edges_bytes > GOSSIP_RECORD_MAX_BYTES) {
+	while ((r = rescue_pack(rows, n, record)) == 0 &&
+	       record->len + edges_bytes > GOSSIP_RECORD_MAX_BYTES) {
 		buf_reset(record);
 		n -= 1 + n / 64;
 	}
@@ -241,10 +245,11 @@ static int routes_from_view(struct route_search *search, struct buf *last_target
 	size_t n = 0;
 
 	cache_gtm_targets(search, last_targets);
-	search->next_free = arena_take(&search->arena,
-				  search->view->n_members * sizeof(const struct view_member *));
-	if (!search->next_free || (last_targets->len && !rescue_unpack(buf_span(last_targets), search->home,
-							   &search->arena, &rows, &n)))
+	search->next_free = arena_take(&search->arena, search->view->n_members *
+							       sizeof(const struct view_member *));
+	if (!search->next_free ||
+	    (last_targets->len &&
+	     !rescue_unpack(buf_span(last_targets), search->home, &search->arena, &rows, &n)))
 		return err_new(-ENOMEM);
 	(void)region_edges_of(search, search->home);
 	for (size_t i = 0; i < n; i++)
@@ -259,20 +264,23 @@ static int routes_from_view(struct route_search *search, struct buf *last_target
 
 /* ---- routes from a reporter ---- */
 
-static void routes_from_reporter(struct route_search *search, struct buf *last_targets, struct buf *out)
+static void routes_from_reporter(struct route_search *search, struct buf *last_targets,
+				 struct buf *out)
 {
 	for (size_t i = 0; i < search->view->n_members; i++) {
 		const struct view_member *member = &search->view->members[i];
 		struct rescue_routes routes;
 
 		if (member->gossip_role != GOSSIP_REPORTER || !member_is_live(member->state) ||
-		    !rescue_routes_unpack(member->records[RECORD_RESCUE_ROUTES], search->home, &search->arena, &routes))
+		    !rescue_routes_unpack(member->records[RECORD_RESCUE_ROUTES], search->home,
+					  &search->arena, &routes))
 			continue;
 		if (routes.n_rows == 0 && last_targets->len)
 			continue; /* it has just started, and has no GTM record yet */
 		replace_record(out, member->records[RECORD_RESCUE_ROUTES]);
 		if (routes.n_rows > 0) {
-			replace_record(last_targets, routes.record); /* in case of promotion to reporter */
+			replace_record(last_targets,
+				       routes.record); /* in case of promotion to reporter */
 			return;
 		}
 	}

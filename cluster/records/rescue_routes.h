@@ -30,7 +30,8 @@ struct rescue_routes {
  * no GTM is alive. Both buffers need GOSSIP_RECORD_MAX_BYTES. Errors: -ENOMEM, -EMSGSIZE. */
 int rescue_routes_find(const struct view *view, struct buf *last_targets, struct buf *out);
 /* The result is in `arena`; names point into `bytes`. False: invalid bytes, or a full arena. */
-bool rescue_routes_unpack(struct span bytes, const char *region, struct arena *arena, struct rescue_routes *ret_routes);
+bool rescue_routes_unpack(struct span bytes, const char *region, struct arena *arena,
+			  struct rescue_routes *ret_routes);
 /* Keeps at most `max_edges`, chosen by rendezvous hashing: the subset depends on the seed, and
  * changes little when edges come and go. */
 void rescue_region_subset(struct rescue_region *region, size_t max_edges, uint64_t seed);

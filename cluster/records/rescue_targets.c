@@ -62,8 +62,8 @@ static void encode_spare_rps(struct buf *out, uint32_t rps)
 	buf_add_u16(out, shift > 15 ? ANY_CAPACITY : shift << CAPACITY_BITS | rps >> shift);
 }
 
-static void encode_rescue_row(struct buf *out, const struct rescue_row *row, struct name_table *regions,
-		    struct name_table *services)
+static void encode_rescue_row(struct buf *out, const struct rescue_row *row,
+			      struct name_table *regions, struct name_table *services)
 {
 	MUST(row->n_targets <= RESCUE_MAX_TARGETS && row->forward <= RESCUE_FORWARD_ALL);
 	buf_add_u16(out, name_table_index(services, row->service));
@@ -103,7 +103,8 @@ int rescue_pack(const struct rescue_row *rows, size_t n, struct buf *out)
 	for (size_t i = 0; i < n; i++)
 		encode_rescue_row(&table, &rows[i], &regions, &services);
 	bool ok = regions.n <= MAX_REGIONS &&
-		    name_table_bytes(&regions) + name_table_bytes(&services) + table.len <= GOSSIP_RECORD_MAX_BYTES;
+		  name_table_bytes(&regions) + name_table_bytes(&services) + table.len <=
+			  GOSSIP_RECORD_MAX_BYTES;
 	if (ok) {
 		encode_name_table(out, &regions);
 		encode_name_table(out, &services);
@@ -129,7 +130,8 @@ static struct name_table decode_name_table(struct cursor *c, struct arena *arena
 	return (struct name_table){ .at = at, .n = c->failed ? 0 : n };
 }
 
-static const char *decode_name_index(struct cursor *c, const struct name_table *names, size_t n_bytes)
+static const char *decode_name_index(struct cursor *c, const struct name_table *names,
+				     size_t n_bytes)
 {
 	size_t number = cursor_uint(c, n_bytes);
 
@@ -141,7 +143,9 @@ static uint32_t decode_spare_rps(struct cursor *c)
 {
 	uint32_t capacity = cursor_u16(c);
 
-	return capacity == ANY_CAPACITY ? RESCUE_ANY_RPS : capacity % (1u << CAPACITY_BITS) << (capacity >> CAPACITY_BITS);
+	return capacity == ANY_CAPACITY
+		       ? RESCUE_ANY_RPS
+		       : capacity % (1u << CAPACITY_BITS) << (capacity >> CAPACITY_BITS);
 }
 
 bool rescue_unpack(struct span record, const char *region, struct arena *arena,

@@ -17,7 +17,7 @@ struct rescue_row {
 	bool is_drained; /* an operator drained the region, so it must serve no request itself */
 	struct rescue_row_target {
 		const char *region;
-		uint32_t spare_rps;     /* shared by all edges of the forwarding region */
+		uint32_t spare_rps;    /* shared by all edges of the forwarding region */
 	} targets[RESCUE_MAX_TARGETS]; /* best first */
 	size_t n_targets;
 	/* While requests fail: forward this many of RESCUE_FORWARD_ALL without trying an origin. */

@@ -16,8 +16,8 @@ struct rpc_call {
 	char at[VIEW_NAME_MAX];
 	struct member_id peer; /* zero: this member */
 	bool is_forwarded;
-	struct buf local_request;  /* a request to this member, until the next loop iteration */
-	const char *route_error; /* to be reported in the next loop iteration */
+	struct buf local_request; /* a request to this member, until the next loop iteration */
+	const char *route_error;  /* to be reported in the next loop iteration */
 	struct loop_timer timer;
 	rpc_fn fn;
 	void *arg;
@@ -52,7 +52,7 @@ static const struct view_member *rpc_find_target(const struct view *view, const 
 	for (size_t i = 0; i < view->n_members; i++) {
 		const struct view_member *member = &view->members[i];
 		bool matches = at ? rpc_target_matches(at, member->name, member->roles)
-			       : member->gossip_role == GOSSIP_REPORTER;
+				  : member->gossip_role == GOSSIP_REPORTER;
 
 		if (matches && !member_id_equal(&member->id, &view->self) &&
 		    (!best || rpc_target_rank(member) < rpc_target_rank(best)))
@@ -63,7 +63,7 @@ static const struct view_member *rpc_find_target(const struct view *view, const 
 
 /* Returns NULL, or why the target is unreachable. */
 static const char *rpc_route_request(const struct rpc *rpc, const struct rpc_request *request,
-			   struct rpc_message *message, struct direct_msg *msg)
+				     struct rpc_message *message, struct direct_msg *msg)
 {
 	const struct view *view = *rpc->conf.view;
 	const char *at = request->at;
@@ -74,7 +74,8 @@ static const char *rpc_route_request(const struct rpc *rpc, const struct rpc_req
 	if (self && message->method != ADMIN_GET)
 		message->sender = self->gossip_addr;
 	if (request->peer) {
-		*msg = (struct direct_msg){ .peer = request->peer->id, .addr = request->peer->addr };
+		*msg = (struct direct_msg){ .peer = request->peer->id,
+					    .addr = request->peer->addr };
 		return NULL;
 	}
 	const struct view_member *to = rpc_find_target(view, at);
@@ -125,8 +126,8 @@ static void rpc_call_fail(struct rpc_call *call, int status, const char *why)
 	buf_init(&body, 4096);
 	snprintf(text, sizeof(text), "%s %s", call->at, why);
 	admin_fail(&(struct admin_request){ .out = &body }, status, text);
-	rpc_call_finish(call,
-	       &(struct rpc_response){ .status = status, .body = buf_span(&body), .is_json = true });
+	rpc_call_finish(call, &(struct rpc_response){
+				      .status = status, .body = buf_span(&body), .is_json = true });
 }
 
 static void rpc_call_set_timer(struct rpc_call *call, int64_t ms)
@@ -144,23 +145,24 @@ static void on_rpc_call_timer(void *arg)
 		rpc_call_fail(call, 502, call->route_error);
 	} else if (local_request.len == 0) {
 		rpc_call_fail(call, 504,
-		     "did not answer in time: it is down, unreachable, or runs an older version");
+			      "did not answer in time: it is down, unreachable, or runs an older "
+			      "version");
 	} else {
 		rpc_call_set_timer(call, RPC_TIMEOUT_MS);
-		rpc_receive(&(struct direct_msg){ .bytes = buf_span(&local_request) }, &call->rpc->self,
-			   call->rpc);
+		rpc_receive(&(struct direct_msg){ .bytes = buf_span(&local_request) },
+			    &call->rpc->self, call->rpc);
 	}
 }
 
 static int rpc_call_send(struct rpc_call *call, const struct rpc_request *request,
-		    const struct admin_caller *caller)
+			 const struct admin_caller *caller)
 {
 	struct rpc_message message = { .number = call->number,
-					.method = request->method,
-					.target = request->target,
-					.body = request->body,
-					.actor = caller->actor,
-					.may_change = caller->may_change };
+				       .method = request->method,
+				       .target = request->target,
+				       .body = request->body,
+				       .actor = caller->actor,
+				       .may_change = caller->may_change };
 	struct direct_msg msg = { .bytes = SPAN_NONE };
 	CLEANUP(buf_fini) struct buf bytes;
 
@@ -179,7 +181,8 @@ static int rpc_call_send(struct rpc_call *call, const struct rpc_request *reques
 }
 
 static int rpc_call_new(struct rpc *rpc, const struct rpc_request *request,
-		 const struct admin_caller *caller, rpc_fn fn, void *arg, struct rpc_call **ret_call)
+			const struct admin_caller *caller, rpc_fn fn, void *arg,
+			struct rpc_call **ret_call)
 {
 	MUST(rpc->kind == RPC_KIND && request->method);
 	if (rpc->n_pending >= (caller->may_change ? MAX_PENDING : MAX_PENDING / 2))
@@ -188,10 +191,10 @@ static int rpc_call_new(struct rpc *rpc, const struct rpc_request *request,
 	if (!call)
 		return err_new(-ENOMEM);
 	*call = (struct rpc_call){ .rpc = rpc,
-			       .number = rpc->next_number++,
-			       .is_forwarded = caller->actor != NULL,
-			       .fn = fn,
-			       .arg = arg };
+				   .number = rpc->next_number++,
+				   .is_forwarded = caller->actor != NULL,
+				   .fn = fn,
+				   .arg = arg };
 	snprintf(call->at, sizeof(call->at), "%s", request->at);
 	buf_init(&call->local_request, DIRECT_MSG_MAX_BYTES);
 	loop_timer_init(&call->timer, rpc->conf.loop, on_rpc_call_timer, call);
@@ -207,14 +210,14 @@ static int rpc_call_new(struct rpc *rpc, const struct rpc_request *request,
 }
 
 int rpc_call_start(struct rpc *rpc, const struct rpc_request *request, rpc_fn fn, void *arg,
-	       struct rpc_call **ret_call)
+		   struct rpc_call **ret_call)
 {
-	return err_pass(rpc_call_new(rpc, request, &(struct admin_caller){ .may_change = true }, fn, arg,
-			      ret_call));
+	return err_pass(rpc_call_new(rpc, request, &(struct admin_caller){ .may_change = true }, fn,
+				     arg, ret_call));
 }
 
 int rpc_call_forward(struct rpc *rpc, const struct rpc_request *request,
-		 const struct admin_caller *caller, rpc_fn fn, void *arg)
+		     const struct admin_caller *caller, rpc_fn fn, void *arg)
 {
 	struct rpc_call *call;
 
@@ -223,15 +226,16 @@ int rpc_call_forward(struct rpc *rpc, const struct rpc_request *request,
 }
 
 void rpc_on_response(struct rpc *rpc, const struct member_id *from,
-		       const struct rpc_message *response)
+		     const struct rpc_message *response)
 {
 	struct rpc_call *call;
 
 	LIST_FOREACH (call, &rpc->pending, link) {
 		if (call->number != response->number || !member_id_equal(&call->peer, from))
 			continue;
-		rpc_call_finish(call, &(struct rpc_response){ response->status, response->body, response->is_json,
-						    response->is_routine });
+		rpc_call_finish(call,
+				&(struct rpc_response){ response->status, response->body,
+							response->is_json, response->is_routine });
 		return;
 	}
 }
@@ -246,7 +250,8 @@ void rpc_on_admin_close(void *arg)
 	rpc->conf.admin = NULL;
 	LIST_FOREACH_SAFE (call, &rpc->pending, link, next) {
 		if (call->is_forwarded)
-			rpc_call_fail(call, 504, "had not answered when the forwarding member shut down");
+			rpc_call_fail(call, 504,
+				      "had not answered when the forwarding member shut down");
 	}
 }
 

@@ -61,5 +61,5 @@ typedef void (*rpc_fn)(const struct rpc_response *response, void *arg);
  * local route also runs later. Errors: -ENOMEM, -EMSGSIZE, -EBUSY (thousands of calls are pending).
  */
 int rpc_call_start(struct rpc *rpc, const struct rpc_request *request, rpc_fn fn, void *arg,
-	       struct rpc_call **ret_call);
+		   struct rpc_call **ret_call);
 void rpc_call_cancel(struct rpc_call *call); /* only before its fn starts; NULL is fine */

@@ -14,7 +14,7 @@ enum { RPC_MAX_DEBTS = 16 };
 
 struct rpc {
 	uint32_t kind;
-	struct rpc_conf conf; /* its admin is NULL once closed */
+	struct rpc_conf conf;    /* its admin is NULL once closed */
 	struct certificate self; /* for local calls: name, region and role; the id is zero */
 	LIST_HEAD(, rpc_call) pending;
 	size_t n_pending;
@@ -22,17 +22,17 @@ struct rpc {
 	mono_t debt_until; /* when the time spent serving calls is paid off */
 	struct rpc_debt {
 		struct member_id id;
-		mono_t debt_until;    /* the same, for all messages of this member */
-	} debts[RPC_MAX_DEBTS]; /* the members that used the most time */
+		mono_t debt_until; /* the same, for all messages of this member */
+	} debts[RPC_MAX_DEBTS];    /* the members that used the most time */
 };
 
 bool rpc_targets_self(const struct rpc *rpc, const char *at);
 /* Like rpc_call_start(), for another caller. fn always runs, at the latest in rpc_on_admin_close().
  */
 int rpc_call_forward(struct rpc *rpc, const struct rpc_request *request,
-		 const struct admin_caller *caller, rpc_fn fn, void *arg);
+		     const struct admin_caller *caller, rpc_fn fn, void *arg);
 void rpc_on_admin_close(void *rpc);
 void rpc_on_response(struct rpc *rpc, const struct member_id *from,
-		       const struct rpc_message *response);
+		     const struct rpc_message *response);
 
 bool rpc_relay(struct admin_request *request, const char *at, void *rpc);

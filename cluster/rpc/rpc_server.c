@@ -53,7 +53,7 @@ bool rpc_relay(struct admin_request *request, const char *at, void *arg)
 {
 	struct rpc *rpc = OBJ_CAST(struct rpc, arg, RPC_KIND);
 	const struct rpc_request call = { at, request->method, request->target,
-					   .body = request->body };
+					  .body = request->body };
 
 	if (rpc_targets_self(rpc, at))
 		return false;
@@ -80,10 +80,10 @@ struct rpc_return_route {
 static int rpc_send_response(struct rpc_return_route *route, const struct rpc_response *response)
 {
 	const struct rpc_message message = { .number = route->number,
-					      .status = response->status,
-					      .body = response->body,
-					      .is_json = response->is_json,
-					      .is_routine = response->is_routine };
+					     .status = response->status,
+					     .body = response->body,
+					     .is_json = response->is_json,
+					     .is_routine = response->is_routine };
 	struct cluster *cluster = *route->rpc->conf.cluster;
 	CLEANUP(buf_fini) struct buf bytes;
 
@@ -114,24 +114,25 @@ static void on_rpc_served(struct admin_request *request, void *route)
 	bool is_json = span_eq(span_str(request->content_type), SPAN_LIT("application/json"));
 
 	rpc_respond(&(struct rpc_response){ request->status, buf_span(request->out), is_json,
-					 request->skips_audit },
-		  route);
+					    request->skips_audit },
+		    route);
 }
 
 static void rpc_serve(struct rpc_return_route *route, const struct certificate *from,
-		  const struct rpc_message *message)
+		      const struct rpc_message *message)
 {
 	bool for_itself = !message->actor[0];
 	char caller_name[ADMIN_ACTOR_MAX];
 
-	snprintf(caller_name, sizeof(caller_name), "%.180s%s%s", message->actor, for_itself ? "" : " through ",
-		 from->name);
+	snprintf(caller_name, sizeof(caller_name), "%.180s%s%s", message->actor,
+		 for_itself ? "" : " through ", from->name);
 	if (message->forward_to[0]) { /* it gets none of this member's permissions */
 		const struct rpc_request call = { .at = message->forward_to,
-						   .method = ADMIN_GET,
-						   .target = message->target };
-		int r = rpc_call_forward(route->rpc, &call, &(struct admin_caller){ .actor = caller_name },
-				     rpc_respond, route);
+						  .method = ADMIN_GET,
+						  .target = message->target };
+		int r = rpc_call_forward(route->rpc, &call,
+					 &(struct admin_caller){ .actor = caller_name },
+					 rpc_respond, route);
 
 		if (r < 0)
 			rpc_respond(rpc_error_response(r), route);
@@ -168,7 +169,7 @@ static void rpc_add_debt(mono_t *until, mono_t began)
 }
 
 static void rpc_handle_message(struct rpc *rpc, const struct direct_msg *msg,
-			const struct certificate *from)
+			       const struct certificate *from)
 {
 	CLEANUP(pb_decoder_fini) struct pb_decoder decoder;
 	struct rpc_message message;

@@ -17,11 +17,12 @@
 
 enum {
 	FIRST_MS = 2000,   /* until a member without a ring generates the first */
-	STAGGER_MS = 3000,    /* added for each member that ranks earlier */
-	SYNC_MS = 5000, /* between exchanges with a random member */
+	STAGGER_MS = 3000, /* added for each member that ranks earlier */
+	SYNC_MS = 5000,    /* between exchanges with a random member */
 	REKEY_MS = 5000,   /* until all know of an eviction, so that none sends it the new keys */
-	FAST_SYNC_MS = 250,      /* without a ring: one lost datagram must not suggest that none exists */
-	MAX_EAGER_SYNCS = 4,   /* new members that get the ring in one step */
+	FAST_SYNC_MS =
+		250, /* without a ring: one lost datagram must not suggest that none exists */
+	MAX_EAGER_SYNCS = 4, /* new members that get the ring in one step */
 };
 
 struct secrets {
@@ -205,11 +206,12 @@ static void generate_ring(struct secrets *secrets)
 
 static mono_t secrets_run_timers(struct secrets *secrets)
 {
-	int64_t wait_ms = secrets->is_compromised       ? REKEY_MS
+	int64_t wait_ms = secrets->is_compromised ? REKEY_MS
 			  : secrets->ring.version ? secrets->conf.rotation_ms
 						  : FIRST_MS;
-	mono_t generate_at = mono_add_ms(secrets->is_compromised ? secrets->evicted_at : secrets->changed_at,
-				     wait_ms + (int64_t)secrets_rank(secrets) * STAGGER_MS);
+	mono_t generate_at =
+		mono_add_ms(secrets->is_compromised ? secrets->evicted_at : secrets->changed_at,
+			    wait_ms + (int64_t)secrets_rank(secrets) * STAGGER_MS);
 
 	if (!mono_before(secrets->now, generate_at)) {
 		generate_ring(secrets);
@@ -217,8 +219,9 @@ static mono_t secrets_run_timers(struct secrets *secrets)
 	}
 	if (!mono_before(secrets->now, secrets->sync_at)) {
 		if (secrets->n_members)
-			queue_ring_send(secrets,
-			     &secrets->members[rng_below(&secrets->rng, secrets->n_members)]);
+			queue_ring_send(
+				secrets,
+				&secrets->members[rng_below(&secrets->rng, secrets->n_members)]);
 		secrets->sync_at =
 			mono_add_ms(secrets->now, secrets->ring.version ? SYNC_MS : FAST_SYNC_MS);
 	}

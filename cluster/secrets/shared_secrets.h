@@ -46,7 +46,7 @@ enum secrets_event_kind {
 	SECRETS_TICK,
 	SECRETS_RECEIVED, /* a ring, from a member of the same role */
 	SECRETS_MEMBERS,  /* the other live members of the role; replaces the previous list */
-	SECRETS_EVICTED, /* a member that may have the keys was evicted: replace them all soon */
+	SECRETS_EVICTED,  /* a member that may have the keys was evicted: replace them all soon */
 };
 
 struct secrets_event {

@@ -108,8 +108,8 @@ static bool may_send_bulk(struct swim *swim, const struct swim_fact *fact)
 	const struct swim_conf *conf = swim->conf;
 	double us_a_byte = 1e6 / (double)conf->big_bytes_per_s;
 
-	if (!swim_is_due(swim,
-		 mono_add_us(swim->bulk_at, -(int64_t)((double)conf->sync_max_bytes * us_a_byte))))
+	if (!swim_is_due(swim, mono_add_us(swim->bulk_at,
+					   -(int64_t)((double)conf->sync_max_bytes * us_a_byte))))
 		return false;
 	swim->bulk_at = mono_add_us(mono_max(swim->bulk_at, swim->now),
 				    (int64_t)((double)swim_fact_bytes(fact) * us_a_byte));
@@ -217,8 +217,9 @@ static void mark_known_to_peer(struct swim *swim, const struct swim_message *mes
 
 		if (member && claim->incarnation == member->incarnation)
 			member->sync_stamp =
-				(int)claim->kind == (int)member->state || swim_is_live(member) ? stamp
-											  : 0;
+				(int)claim->kind == (int)member->state || swim_is_live(member)
+					? stamp
+					: 0;
 	}
 	for (size_t i = 0; i < message->n_facts; i++) {
 		const struct member *owner = members_find(&swim->members, &message->facts[i].owner);
@@ -257,8 +258,9 @@ mono_t sync_run(struct swim *swim)
 		swim->n_arrived = 0;
 		swim->n_fast_syncs -= swim->n_fast_syncs > 0;
 		swim->sync_at = swim_jittered(
-			swim, swim->n_fast_syncs ? fast_sync_period_ms(swim)
-					     : swim_sync_period_ms(swim->conf, swim_n_live(swim)));
+			swim, swim->n_fast_syncs
+				      ? fast_sync_period_ms(swim)
+				      : swim_sync_period_ms(swim->conf, swim_n_live(swim)));
 	}
 	return swim->sync_at;
 }

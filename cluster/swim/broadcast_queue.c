@@ -42,7 +42,8 @@ void broadcast_remove(struct broadcast *item)
 }
 
 /* Sent items wait in `sent`, so that one pass does not offer them twice. */
-static void requeue_sent_broadcasts(struct broadcast_queue *queue, struct broadcast_list *sent, size_t n_transmits)
+static void requeue_sent_broadcasts(struct broadcast_queue *queue, struct broadcast_list *sent,
+				    size_t n_transmits)
 {
 	struct broadcast *item, *next;
 
@@ -58,7 +59,8 @@ static void requeue_sent_broadcasts(struct broadcast_queue *queue, struct broadc
 	}
 }
 
-void broadcast_select(struct broadcast_queue *queue, size_t n_transmits, size_t max_scanned, broadcast_fn fn, void *arg)
+void broadcast_select(struct broadcast_queue *queue, size_t n_transmits, size_t max_scanned,
+		      broadcast_fn fn, void *arg)
 {
 	enum broadcast_result result = BROADCAST_SKIPPED;
 	struct broadcast_list sent = TAILQ_HEAD_INITIALIZER(sent);

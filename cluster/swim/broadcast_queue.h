@@ -20,7 +20,7 @@ struct broadcast {
 	uint32_t key; /* of a fact */
 	bool is_fact;
 	struct broadcast_queue *queue; /* NULL: not queued */
-	uint8_t n_sent;    /* while queued */
+	uint8_t n_sent;                /* while queued */
 };
 
 TAILQ_HEAD(broadcast_list, broadcast);
@@ -40,4 +40,5 @@ void broadcast_remove(struct broadcast *item); /* it need not be queued */
  * packet is full, and must not change the queue. An item is removed after `n_transmits` sends. */
 enum broadcast_result { BROADCAST_SENT, BROADCAST_SKIPPED, BROADCAST_FULL };
 typedef enum broadcast_result (*broadcast_fn)(void *arg, struct broadcast *item);
-void broadcast_select(struct broadcast_queue *queue, size_t n_transmits, size_t max_scanned, broadcast_fn fn, void *arg);
+void broadcast_select(struct broadcast_queue *queue, size_t n_transmits, size_t max_scanned,
+		      broadcast_fn fn, void *arg);

@@ -20,12 +20,13 @@ static uint64_t ring_distance(const struct swim *swim, const struct member_id *i
 }
 
 /* Inserts into the sorted array. If that is full, the farthest member drops out. */
-static size_t insert_by_distance(const struct swim *swim, struct member **nearest, size_t n, size_t max,
-		     struct member *member)
+static size_t insert_by_distance(const struct swim *swim, struct member **nearest, size_t n,
+				 size_t max, struct member *member)
 {
 	size_t at = n;
 
-	while (at > 0 && ring_distance(swim, &nearest[at - 1]->id) > ring_distance(swim, &member->id))
+	while (at > 0 &&
+	       ring_distance(swim, &nearest[at - 1]->id) > ring_distance(swim, &member->id))
 		at--;
 	if (at >= max)
 		return n;
@@ -59,8 +60,8 @@ void crash_watch_on_change(struct swim *swim, const struct member *member)
 {
 	size_t n = swim->n_watched, max = MIN(swim->conf->n_watched, (uint32_t)SWIM_MAX_WATCHED);
 
-	swim->ring_changed |=
-		n < max || ring_distance(swim, &member->id) <= ring_distance(swim, &swim->watched[n - 1].id);
+	swim->ring_changed |= n < max || ring_distance(swim, &member->id) <=
+						 ring_distance(swim, &swim->watched[n - 1].id);
 }
 
 bool crash_watch_run(struct swim *swim)

@@ -12,8 +12,8 @@
 
 struct fact {
 	struct swim_fact record; /* record.bytes points to `bytes` */
-	uint8_t *bytes;        /* owned */
-	uint32_t sync_stamp;   /* for anti_entropy.c */
+	uint8_t *bytes;          /* owned */
+	uint32_t sync_stamp;     /* for anti_entropy.c */
 	struct broadcast item;
 };
 

@@ -23,19 +23,21 @@ void facts_queue(struct swim *swim, struct member *member, struct fact *fact)
 	fact->item.key = fact->record.key;
 	fact->item.is_fact = true;
 	broadcast_add(big      ? &swim->tcp_queue
-		   : urgent ? &swim->urgent_queue
-			    : &swim->queue,
-		   &fact->item);
+		      : urgent ? &swim->urgent_queue
+			       : &swim->queue,
+		      &fact->item);
 	if (swim_is_bulk(swim, fact->record.key)) {
 		uint32_t n_transmits = swim_retransmit_limit(swim->conf, swim_n_live(swim));
 
-		broadcast_skip(&fact->item, n_transmits - MIN(n_transmits, (uint32_t)BULK_TRANSMITS));
+		broadcast_skip(&fact->item,
+			       n_transmits - MIN(n_transmits, (uint32_t)BULK_TRANSMITS));
 	}
 	if (urgent)
 		gossip_soon(swim);
 }
 
-static void store_received_fact(struct swim *swim, struct member *owner, const struct swim_fact *record)
+static void store_received_fact(struct swim *swim, struct member *owner,
+				const struct swim_fact *record)
 {
 	struct fact *fact;
 	size_t before = owner->facts.n_bytes, n_before = owner->facts.n;

@@ -41,7 +41,7 @@ static uint32_t direct_ping_timeout_ms(const struct swim *swim, const struct mem
 
 /* Allows for the TCP and session handshakes, or for the detour through the slowest helper. */
 static uint32_t indirect_ping_timeout_ms(const struct swim *swim, const struct member *member,
-			    struct member *const *helpers, size_t n_helpers)
+					 struct member *const *helpers, size_t n_helpers)
 {
 	uint32_t srtt_us = member->srtt_us, slowest_us = 4 * srtt_us;
 
@@ -69,7 +69,7 @@ static struct swim_probe *find_swim_probe(struct swim *swim, const struct member
 
 /* A ping to an accused member carries the accusation (Lifeguard's buddy system). */
 static void swim_send_ping(struct swim *swim, const struct member *to, uint32_t seq,
-		      enum swim_transport via)
+			   enum swim_transport via)
 {
 	struct swim_packet packet;
 
@@ -131,10 +131,12 @@ static void update_loss_ratio(struct swim *swim, double loss_ratio)
 	enum { MIN_LOSS_SAMPLES = 3, MAX_LOSS_SAMPLES = 64 };
 
 	swim->n_loss_samples = MIN(swim->n_loss_samples + 1, (unsigned)MAX_LOSS_SAMPLES);
-	swim->loss_ratio += (loss_ratio - swim->loss_ratio) / MAX(swim->n_loss_samples, (unsigned)MIN_LOSS_SAMPLES);
+	swim->loss_ratio += (loss_ratio - swim->loss_ratio) /
+			    MAX(swim->n_loss_samples, (unsigned)MIN_LOSS_SAMPLES);
 }
 
-static void start_indirect_probe(struct swim *swim, struct swim_probe *probe, const struct member *member)
+static void start_indirect_probe(struct swim *swim, struct swim_probe *probe,
+				 const struct member *member)
 {
 	struct member *helpers[MAX_HELPERS];
 
@@ -206,7 +208,7 @@ static struct swim_relay *find_unused_relay(struct swim *swim)
 }
 
 static void send_ack_or_nack(struct swim *swim, enum swim_kind kind, uint32_t seq,
-		   const struct swim_event *request)
+			     const struct swim_event *request)
 {
 	struct swim_packet packet;
 	const struct member *requester = members_find(&swim->members, &request->from);
@@ -262,7 +264,8 @@ static void answer_ping_req(struct swim *swim, const struct swim_relay *relay, e
 	send_ack_or_nack(swim, kind, relay->requester_seq, &request);
 }
 
-static void update_member_rtt(struct swim *swim, const struct swim_probe *probe, struct member *member)
+static void update_member_rtt(struct swim *swim, const struct swim_probe *probe,
+			      struct member *member)
 {
 	int64_t us = mono_diff_us(swim->now, probe->sent_at);
 	uint32_t rtt_us = (uint32_t)MIN(MAX(us, 1), INT64_C(10000000));
@@ -383,7 +386,8 @@ static void relay_failed(struct swim *swim, struct swim_relay *relay)
 	struct member *target = members_find(&swim->members, &relay->target);
 
 	relay->used = false;
-	if (!target || !swim_is_live(target) || mono_before(relay->sent_at, target->last_contact_at))
+	if (!target || !swim_is_live(target) ||
+	    mono_before(relay->sent_at, target->last_contact_at))
 		return;
 	target->missed_at = swim->now;
 	if (target->state == MEMBER_SUSPECT)
@@ -401,7 +405,8 @@ static void relay_send_nack(struct swim *swim, struct swim_relay *relay)
 	if (!target || !swim_is_live(target))
 		return;
 	swim_send_ping(swim, target, relay->seq, SWIM_TCP);
-	relay->until = mono_add_ms(swim->now, indirect_ping_timeout_ms(swim, target, NULL, 0) + swim_lag_margin_ms(swim));
+	relay->until = mono_add_ms(swim->now, indirect_ping_timeout_ms(swim, target, NULL, 0) +
+						      swim_lag_margin_ms(swim));
 }
 
 static mono_t run_relay(struct swim *swim, struct swim_relay *relay)

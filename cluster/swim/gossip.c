@@ -5,7 +5,8 @@
  */
 #include "cluster/swim/swim_priv.h"
 
-static void gossip_claims_to(struct swim *swim, const struct member *to, const struct member *about, bool with_alive)
+static void gossip_claims_to(struct swim *swim, const struct member *to, const struct member *about,
+			     bool with_alive)
 {
 	struct swim_packet packet;
 
@@ -45,7 +46,7 @@ void gossip_answer(struct swim *swim, const struct swim_event *event, struct mem
 }
 
 void gossip_notify_accused(struct swim *swim, struct member *accused,
-			 const struct swim_claim *accusation)
+			   const struct swim_claim *accusation)
 {
 	struct swim_packet packet;
 
@@ -80,7 +81,7 @@ static void gossip_large_facts(struct swim *swim)
 		return;
 	packet_begin(&packet, swim, SWIM_GOSSIP, SWIM_TCP);
 	broadcast_select(&swim->tcp_queue, swim_retransmit_limit(swim->conf, swim_n_live(swim)),
-		     MAX_SCANNED, add_large_fact, &packet);
+			 MAX_SCANNED, add_large_fact, &packet);
 	packet_send(&packet, &to->id, &to->alive.addr);
 	swim->big_at = mono_add_ms(swim->now, (int64_t)(packet.used_bytes * (size_t)MS_PER_S /
 							swim->conf->big_bytes_per_s));

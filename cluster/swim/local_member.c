@@ -199,9 +199,10 @@ void local_member_on_claim(struct swim *swim, const struct swim_claim *claim)
 void local_member_on_fact(struct swim *swim, const struct swim_fact *record)
 {
 	const struct fact *local = facts_find(&swim->me->facts, record->key);
-	bool foreign = record->generation == swim->generation &&
-		       (!local || record->version > local->record.version ||
-			(record->version == local->record.version && !fact_same(record, &local->record)));
+	bool foreign =
+		record->generation == swim->generation &&
+		(!local || record->version > local->record.version ||
+		 (record->version == local->record.version && !fact_same(record, &local->record)));
 
 	if (swim->leaving || (record->generation <= swim->generation && !foreign)) {
 		swim_count(swim, SWIM_N_FACTS_OLD);

@@ -133,7 +133,8 @@ static void gone_insert(struct members *members, struct member *member)
 		LIST_INSERT_HEAD(&members->gone, member, by_state);
 }
 
-void member_set_state(struct members *members, struct member *member, enum member_state to, mono_t since)
+void member_set_state(struct members *members, struct member *member, enum member_state to,
+		      mono_t since)
 {
 	if (member->state == to)
 		return;

@@ -32,21 +32,21 @@ struct member {
 	/* Private to cluster/swim. */
 	uint8_t certificate[SWIM_MAX_CERTIFICATE_BYTES];
 	void *key;        /* from swim_env.key_open(); owned */
-	uint64_t hash;     /* its contribution to its bucket's hash */
+	uint64_t hash;    /* its contribution to its bucket's hash */
 	uint32_t srtt_us; /* 0: not measured */
 	uint32_t rttvar_us;
 	uint32_t sync_stamp;
 	uint64_t met_in_step;
-	mono_t suspect_until; /* SUSPECT: the suspicion timeout */
-	mono_t last_contact_at;      /* the last message from it */
+	mono_t suspect_until;   /* SUSPECT: the suspicion timeout */
+	mono_t last_contact_at; /* the last message from it */
 	/* No probe, direct or indirect, has been answered since this member accused it at this
 	 * time. MONO_NEVER: one has. */
 	mono_t unanswered_since;
-	mono_t missed_at;       /* the last failure of a ping relayed to it */
+	mono_t missed_at;        /* the last failure of a ping relayed to it */
 	mono_t distrusted_until; /* until then, its confirmations are ignored */
-	mono_t away_until;      /* until then, its accusations may date from a partition */
-	mono_t alive_at;        /* when `alive` arrived */
-	mono_t answer_at;       /* earliest time to correct the next stale claim about it */
+	mono_t away_until;       /* until then, its accusations may date from a partition */
+	mono_t alive_at;         /* when `alive` arrived */
+	mono_t answer_at;        /* earliest time to correct the next stale claim about it */
 	struct broadcast item;
 	size_t at_all, at_live; /* indexes in the table's arrays; SIZE_MAX: absent */
 	LIST_ENTRY(member) by_state, by_bucket;
@@ -78,6 +78,6 @@ void members_remove(struct members *members, struct member *member);
 /* Changes the state and updates the lists. `since` may be in the past, if other members knew
  * earlier. Setting the current state changes nothing. */
 void member_set_state(struct members *members, struct member *member, enum member_state to,
-		 mono_t since);
+		      mono_t since);
 /* Swaps two live members in the probe order. */
 void members_swap_live(struct members *members, size_t a, size_t b);

@@ -39,7 +39,9 @@ static uint64_t member_state_hash(const struct swim *swim, const struct member *
 	uint64_t sum = base;
 	for (size_t i = 0; i < member->facts.n; i++) {
 		const struct swim_fact *record = &member->facts.all[i]->record;
-		struct fact_hash_input fact = { record->key, record->generation, record->version, { 0 } };
+		struct fact_hash_input fact = {
+			record->key, record->generation, record->version, { 0 }
+		};
 
 		memcpy(fact.signature, record->signature, sizeof(fact.signature));
 		sum += hash_fixed(span_of(&fact, sizeof(fact)), base ^ SEED_FACT);
@@ -101,7 +103,8 @@ static void keep_probe_order(struct swim *swim, struct member *member, enum memb
 	}
 }
 
-void member_list_set_state(struct swim *swim, struct member *member, enum member_state to, mono_t since)
+void member_list_set_state(struct swim *swim, struct member *member, enum member_state to,
+			   mono_t since)
 {
 	if (member->state == to)
 		return;

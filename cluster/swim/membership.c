@@ -17,7 +17,8 @@ _Static_assert((int)SWIM_ALIVE == (int)MEMBER_ALIVE && (int)SWIM_SUSPECT == (int
  * deaths, which indicate a partition. */
 static void distrust_accusers(struct swim *swim, const struct member *member)
 {
-	if (!swim_is_live(member) && mono_diff_ms(swim->now, member->since) >= swim->conf->old_news_ms)
+	if (!swim_is_live(member) &&
+	    mono_diff_ms(swim->now, member->since) >= swim->conf->old_news_ms)
 		return;
 	for (size_t i = 0; i < member->n_against; i++) {
 		const struct swim_claim *claim = &member->against[i];
@@ -35,7 +36,7 @@ static void mark_returned(struct swim *swim, struct member *member)
 {
 	const struct swim_conf *conf = swim->conf;
 	uint32_t ms = swim_is_live(member) ? conf->suspicion_min_ms * conf->suspicion_max_factor
-				      : conf->old_news_ms;
+					   : conf->old_news_ms;
 
 	if (member->incarnation || mono_diff_ms(swim->now, swim->me->since) >= conf->old_news_ms)
 		member->away_until = mono_max(member->away_until, mono_add_ms(swim->now, ms));
@@ -43,7 +44,7 @@ static void mark_returned(struct swim *swim, struct member *member)
 
 /* The claim is verified and newer than the stored one. Takes ownership of `key`. */
 static void accept_alive(struct swim *swim, struct member *member, const struct swim_claim *claim,
-		       void *key)
+			 void *key)
 {
 	bool is_update = !swim->catching_up || member->incarnation != 0;
 	bool is_refutation = claim->incarnation == member->incarnation + 1;
@@ -120,7 +121,7 @@ static void apply_alive(struct swim *swim, const struct swim_event *event,
 }
 
 static const struct swim_claim *other_accusation(const struct member *member,
-					       const struct member_id *signer)
+						 const struct member_id *signer)
 {
 	for (size_t i = 0; i < member->n_against; i++)
 		if (!member_id_equal(&member->against[i].signer, signer))
@@ -196,7 +197,8 @@ void claims_declare_dead(struct swim *swim, struct member *member)
 
 static uint32_t min_suspicion_ms(const struct swim *swim, const struct member *member)
 {
-	return swim_suspicion_min_ms(swim->conf, member->srtt_us, swim->loss_ratio) + swim_lag_margin_ms(swim);
+	return swim_suspicion_min_ms(swim->conf, member->srtt_us, swim->loss_ratio) +
+	       swim_lag_margin_ms(swim);
 }
 
 static void set_suspect_until(struct swim *swim, struct member *member)
@@ -206,9 +208,9 @@ static void set_suspect_until(struct swim *swim, struct member *member)
 	uint32_t min_ms = min_suspicion_ms(swim, member);
 
 	member->suspect_until = mono_add_ms(
-		member->since,
-		swim_suspicion_ms(min_ms, min_ms * conf->suspicion_max_factor, member->n_against - 1,
-			     MIN(conf->suspicion_confirmations, n_others)));
+		member->since, swim_suspicion_ms(min_ms, min_ms * conf->suspicion_max_factor,
+						 member->n_against - 1,
+						 MIN(conf->suspicion_confirmations, n_others)));
 }
 
 /* Runs after an accusation was added, or upgraded to a refused connection. */
@@ -258,7 +260,8 @@ void claims_accuse(struct swim *swim, struct member *member, bool refused)
 		.refused = refused,
 	};
 
-	if (swim->leaving || !swim_is_live(member) || member->is_self || !swim_sign_claim(swim, &claim))
+	if (swim->leaving || !swim_is_live(member) || member->is_self ||
+	    !swim_sign_claim(swim, &claim))
 		return;
 	if (!accusation_by(member, &swim->me->id) || !swim_is_due(swim, member->unanswered_since))
 		member->unanswered_since = swim->now;
@@ -324,7 +327,7 @@ static void apply_suspect(struct swim *swim, const struct swim_claim *claim, str
  * therefore not enough, and an expired claim does not count against a live member. The exception is
  * a member first seen in this same message, about which nothing better is known. */
 static bool death_is_corroborated(const struct swim *swim, const struct swim_claim *claim,
-			      const struct member *member)
+				  const struct member *member)
 {
 	bool is_new = member->met_in_step == swim->n_steps;
 	bool is_expired = claim_is_expired(swim, claim);
@@ -375,7 +378,7 @@ static void apply_dead(struct swim *swim, const struct swim_claim *claim, struct
 		swim_count(swim, SWIM_N_CLAIMS_USED);
 		set_death(member, claim);
 		member_list_set_state(swim, member, MEMBER_DEAD,
-			    mono_add_ms(swim->now, -MS_PER_S * (int64_t)claim->age_s));
+				      mono_add_ms(swim->now, -MS_PER_S * (int64_t)claim->age_s));
 		if (is_expired)
 			skip_broadcast(swim, member);
 		else
@@ -439,7 +442,7 @@ static void apply_left(struct swim *swim, const struct swim_claim *claim)
 	member->against[0] = *claim;
 	member->n_against = 1;
 	member_list_set_state(swim, member, MEMBER_LEFT,
-		    mono_add_ms(swim->now, -MS_PER_S * (int64_t)claim->age_s));
+			      mono_add_ms(swim->now, -MS_PER_S * (int64_t)claim->age_s));
 	if (claim_is_expired(swim, claim))
 		skip_broadcast(swim, member);
 	else

@@ -28,8 +28,9 @@ bool swim_message_piece(const struct swim_message *message, struct swim_piece_cu
 
 	*ret_piece = *message;
 	ret_piece->claims = message->claims + rest->next_claim;
-	ret_piece->n_claims =
-		rest->next_claim < message->n_claims ? claims_in_piece(message, rest->next_claim) : 0;
+	ret_piece->n_claims = rest->next_claim < message->n_claims
+				      ? claims_in_piece(message, rest->next_claim)
+				      : 0;
 	ret_piece->facts = message->facts + rest->next_fact;
 	ret_piece->n_facts = ret_piece->n_claims > 0 ? 0 : n_facts;
 	rest->next_claim += ret_piece->n_claims;
@@ -182,7 +183,9 @@ size_t claim_signed_bytes(const struct swim_claim *claim, uint32_t group,
 			  uint8_t at[SWIM_SIGNED_CLAIM_MAX])
 {
 	static const char domain[] = "meridian claim 1";
-	struct signed_writer w = { .at = at, .len = sizeof(domain) - 1, .max = SWIM_SIGNED_CLAIM_MAX };
+	struct signed_writer w = { .at = at,
+				   .len = sizeof(domain) - 1,
+				   .max = SWIM_SIGNED_CLAIM_MAX };
 
 	memcpy(at, domain, sizeof(domain) - 1);
 	put_signed_uint(&w, claim->kind, 1);
@@ -208,7 +211,9 @@ size_t fact_signed_bytes(const struct swim_fact *fact, uint32_t group,
 			 uint8_t at[SWIM_SIGNED_FACT_MAX])
 {
 	static const char domain[] = "meridian fact 1";
-	struct signed_writer w = { .at = at, .len = sizeof(domain) - 1, .max = SWIM_SIGNED_FACT_MAX };
+	struct signed_writer w = { .at = at,
+				   .len = sizeof(domain) - 1,
+				   .max = SWIM_SIGNED_FACT_MAX };
 
 	memcpy(at, domain, sizeof(domain) - 1);
 	put_signed_bytes(&w, span_of(fact->owner.bytes, MEMBER_ID_BYTES));

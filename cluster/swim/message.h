@@ -84,9 +84,9 @@ enum swim_kind {
 	SWIM_SYNC_OPEN = 6, /* the sender's hash of each bucket; by TCP */
 	SWIM_SYNC_DATA = 7, /* the sender's state in `buckets`; by TCP */
 	/* Handled by cluster/groups. These carry no piggybacked data and reach no group. */
-	SWIM_REDIRECT = 8,  /* to a SYNC_OPEN: join `group` at `addr` instead */
-	SWIM_LOAD = 9,   /* an edge's load, sent to its region's reporter */
-	SWIM_TOTAL = 10, /* a region's load; `addr`, if set, is a member of the WAN group */
+	SWIM_REDIRECT = 8, /* to a SYNC_OPEN: join `group` at `addr` instead */
+	SWIM_LOAD = 9,     /* an edge's load, sent to its region's reporter */
+	SWIM_TOTAL = 10,   /* a region's load; `addr`, if set, is a member of the WAN group */
 };
 
 enum { SWIM_WAN = 0 }; /* any other group is a region's, identified by a hash */

@@ -19,7 +19,8 @@ void packet_begin(struct swim_packet *packet, struct swim *swim, enum swim_kind 
 }
 
 /* Makes space for one more element. The old array stays in the arena until the next step. */
-static void *grow_packet_array(struct swim_packet *packet, void *old, size_t size, size_t n, size_t *cap)
+static void *grow_packet_array(struct swim_packet *packet, void *old, size_t size, size_t n,
+			       size_t *cap)
 {
 	if (n < *cap)
 		return old;
@@ -43,11 +44,12 @@ static bool copy_to_packet(struct swim_packet *packet, struct span *bytes)
 }
 
 /* The caller has checked that the claim fits. */
-static void append_packet_claim(struct swim_packet *packet, const struct swim_claim *claim, uint32_t age_s)
+static void append_packet_claim(struct swim_packet *packet, const struct swim_claim *claim,
+				uint32_t age_s)
 {
 	struct swim_message *message = &packet->send.message;
 	struct swim_claim *claims = grow_packet_array(packet, packet->claims, sizeof(*claims),
-					  message->n_claims, &packet->cap_claims);
+						      message->n_claims, &packet->cap_claims);
 
 	if (!claims)
 		return;
@@ -77,8 +79,8 @@ bool packet_add_fact(struct swim_packet *packet, const struct swim_fact *fact)
 	if (swim_fact_bytes(fact) > packet->max_bytes - packet->used_bytes ||
 	    message->n_facts >= SWIM_MAX_PIGGYBACK)
 		return false;
-	struct swim_fact *facts =
-		grow_packet_array(packet, packet->facts, sizeof(*facts), message->n_facts, &packet->cap_facts);
+	struct swim_fact *facts = grow_packet_array(packet, packet->facts, sizeof(*facts),
+						    message->n_facts, &packet->cap_facts);
 	if (!facts)
 		return false;
 	message->facts = packet->facts = facts;
@@ -132,7 +134,8 @@ void packet_send(struct swim_packet *packet, const struct member_id *to, const s
 		packet->send.to = *to;
 	packet->send.addr = *addr;
 	swim->sends[swim->n_sends++] = packet->send;
-	swim_count(swim, packet->send.via == SWIM_UDP ? SWIM_N_SENT_DATAGRAMS : SWIM_N_SENT_STREAMS);
+	swim_count(swim,
+		   packet->send.via == SWIM_UDP ? SWIM_N_SENT_DATAGRAMS : SWIM_N_SENT_STREAMS);
 }
 
 static enum broadcast_result piggyback_broadcast(void *arg, struct broadcast *item)
@@ -143,7 +146,8 @@ static enum broadcast_result piggyback_broadcast(void *arg, struct broadcast *it
 	if (packet->max_bytes - packet->used_bytes < SWIM_LEFT_BYTES || packet->failed)
 		return BROADCAST_FULL;
 	if (!item->is_fact)
-		return packet_add_member(packet, member, false) ? BROADCAST_SENT : BROADCAST_SKIPPED;
+		return packet_add_member(packet, member, false) ? BROADCAST_SENT
+								: BROADCAST_SKIPPED;
 
 	const struct fact *fact = facts_find(&member->facts, item->key);
 	MUST(fact);
@@ -155,7 +159,8 @@ void packet_fill(struct swim_packet *packet)
 	struct swim *swim = packet->swim;
 	uint32_t n_transmits = swim_retransmit_limit(swim->conf, swim_n_live(swim));
 
-	broadcast_select(&swim->urgent_queue, n_transmits, MAX_SCANNED, piggyback_broadcast, packet);
+	broadcast_select(&swim->urgent_queue, n_transmits, MAX_SCANNED, piggyback_broadcast,
+			 packet);
 	broadcast_select(&swim->queue, n_transmits, MAX_SCANNED, piggyback_broadcast, packet);
 }
 

@@ -106,7 +106,8 @@ static mono_t retry_seed(struct swim *swim, struct swim_seed *seed)
 	if (!swim_is_due(swim, seed->redial_at))
 		return seed->redial_at;
 	reconnect_join(swim, &seed->addr);
-	seed->redial_at = swim_jittered(swim, alone ? swim->conf->join_retry_ms : swim->conf->redial_ms);
+	seed->redial_at =
+		swim_jittered(swim, alone ? swim->conf->join_retry_ms : swim->conf->redial_ms);
 	return seed->redial_at;
 }
 

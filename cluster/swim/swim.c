@@ -93,7 +93,7 @@ static bool is_picked(struct member *const *members, size_t n, const struct memb
 }
 
 size_t swim_pick_live(struct swim *swim, const struct member *except, size_t n,
-		 struct member *ret_members[])
+		      struct member *ret_members[])
 {
 	size_t n_live = swim->members.n_live, n_picked = 0;
 

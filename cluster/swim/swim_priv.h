@@ -20,9 +20,9 @@ enum {
 	MAX_HELPERS = 8,
 	MAX_SENDS = 1024, /* per step */
 	MAX_CHANGES = 1024,
-	MAX_URGENT = 8,   /* recipients of an urgent update */
-	BULK_TRANSMITS = 4,   /* reaches 98% of members; anti-entropy covers the rest */
-	MAX_SCANNED = 256, /* queue items examined per packet */
+	MAX_URGENT = 8,     /* recipients of an urgent update */
+	BULK_TRANSMITS = 4, /* reaches 98% of members; anti-entropy covers the rest */
+	MAX_SCANNED = 256,  /* queue items examined per packet */
 	STEP_MAX_BYTES = 32 * 1024 * 1024,
 	MIN_BIG_BYTES = 16 * 1024, /* target size of a TCP message of large facts */
 	ANSWER_SPACING_MS = 1000,
@@ -39,7 +39,7 @@ enum swim_probe_stage { PROBE_FREE, PROBE_DIRECT, PROBE_INDIRECT };
 struct swim_probe {
 	enum swim_probe_stage stage;
 	bool is_periodic; /* false: an extra probe that checks a suspicion */
-	bool is_last; /* see swim_probe_final() */
+	bool is_last;     /* see swim_probe_final() */
 	struct member_id target;
 	uint32_t seq;
 	mono_t sent_at, indirect_at, until;
@@ -89,13 +89,13 @@ struct swim {
 	mono_t bulk_at; /* rate limit for bulk facts in syncs, with a burst of one full sync */
 	mono_t probe_at, gossip_at, gossiped_at, sync_at, want_sync_at, redial_at, sweep_at;
 	uint32_t sync_stamp;
-	bool sync_continues; /* more pieces follow for the current stamp */
-	size_t n_arrived;  /* new members and new fact keys since the last periodic sync */
+	bool sync_continues;   /* more pieces follow for the current stamp */
+	size_t n_arrived;      /* new members and new fact keys since the last periodic sync */
 	unsigned n_fast_syncs; /* remaining syncs at the short interval */
 	struct swim_seed seeds[SWIM_MAX_SEEDS];
 	size_t n_seeds;
 	bool is_newcomer;
-	bool has_updates;     /* not yet sent to the ring successor */
+	bool has_updates;  /* not yet sent to the ring successor */
 	bool ring_changed; /* the ring successors or their addresses changed */
 	struct swim_watched watched[SWIM_MAX_WATCHED];
 	size_t n_watched;
@@ -109,8 +109,8 @@ struct swim {
 	struct swim_change *changes;
 	size_t n_changes;
 	bool view_changed, incarnation_raised, identity_clash;
-	bool catching_up; /* the input is new only to this member, so it is not gossiped */
-	bool refutation_unseen;   /* the sender has not seen this member's refutation */
+	bool catching_up;       /* the input is new only to this member, so it is not gossiped */
+	bool refutation_unseen; /* the sender has not seen this member's refutation */
 	uint64_t signed_bytes[SWIM_SIGNED_FACT_MAX / 8 + 1]; /* scratch space */
 };
 
@@ -129,7 +129,7 @@ mono_t swim_jittered(struct swim *swim, uint32_t ms);
 uint32_t swim_lag_margin_ms(const struct swim *swim);
 /* Picks up to n distinct live members other than `except` (or NULL). Returns how many. */
 size_t swim_pick_live(struct swim *swim, const struct member *except, size_t n,
-		 struct member *ret_members[]);
+		      struct member *ret_members[]);
 static inline bool swim_is_live(const struct member *member)
 {
 	return member_is_live(member->state);
@@ -142,7 +142,8 @@ static inline bool swim_is_bulk(const struct swim *swim, uint32_t key)
 
 /* member_list.c: changes to the member table. */
 struct member *member_list_add(struct swim *swim, const struct member_id *id);
-void member_list_set_state(struct swim *swim, struct member *member, enum member_state to, mono_t since);
+void member_list_set_state(struct swim *swim, struct member *member, enum member_state to,
+			   mono_t since);
 /* Call after any change to a member or its facts. */
 void member_list_rehash(struct swim *swim, struct member *member);
 void member_list_remove(struct swim *swim, struct member *member);
@@ -218,7 +219,7 @@ void gossip_urgent(struct swim *swim, struct member *about);
 void gossip_answer(struct swim *swim, const struct swim_event *event, struct member *about);
 /* Sends an accusation to its subject, under the same rate limit. */
 void gossip_notify_accused(struct swim *swim, struct member *accused,
-			 const struct swim_claim *accusation);
+			   const struct swim_claim *accusation);
 void gossip_soon(struct swim *swim); /* brings the next round forward */
 mono_t gossip_run(struct swim *swim);
 
@@ -237,5 +238,6 @@ void reconnect_sooner(struct swim *swim); /* a member has died or left */
 mono_t reconnect_run(struct swim *swim);
 
 /* crash_watch.c: which TCP connections to keep. */
-bool crash_watch_run(struct swim *swim);                               /* true: the set changed */
-void crash_watch_on_change(struct swim *swim, const struct member *member); /* joined, went or moved */
+bool crash_watch_run(struct swim *swim); /* true: the set changed */
+void crash_watch_on_change(struct swim *swim,
+			   const struct member *member); /* joined, went or moved */

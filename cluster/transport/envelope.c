@@ -41,7 +41,8 @@ int envelope_read_header(struct span packet, struct envelope_header *ret_header)
 		return ENVELOPE_OTHER_VERSION;
 	if (header.kind < ENVELOPE_HELLO || header.kind > ENVELOPE_HINT)
 		return ENVELOPE_MALFORMED;
-	if (header.kind == ENVELOPE_HINT ? cursor.rest.len != 0 : cursor.rest.len < CRYPTO_TAG_BYTES)
+	if (header.kind == ENVELOPE_HINT ? cursor.rest.len != 0
+					 : cursor.rest.len < CRYPTO_TAG_BYTES)
 		return ENVELOPE_MALFORMED;
 	memcpy(header.group_tag, tag.at, tag.len);
 	memcpy(header.sender.bytes, sender.at, sender.len);
@@ -80,7 +81,7 @@ static int group_aead(const struct keyring_secret *secret, const struct envelope
 }
 
 int envelope_encrypt(const struct keyring *keyring, const struct envelope_header *header,
-		   struct span plain, uint8_t *at)
+		     struct span plain, uint8_t *at)
 {
 	const struct keyring_secret *secret = keyring_find(keyring, header->key_id);
 	uint8_t nonce[CRYPTO_NONCE_BYTES];
@@ -93,13 +94,14 @@ int envelope_encrypt(const struct keyring *keyring, const struct envelope_header
 		return err_pass(r);
 	envelope_write_header(header, at);
 	counter_to_nonce(header->counter, nonce);
-	r = aead_seal(aead, nonce, span_of(at, ENVELOPE_HEADER_BYTES), plain, at + ENVELOPE_HEADER_BYTES);
+	r = aead_seal(aead, nonce, span_of(at, ENVELOPE_HEADER_BYTES), plain,
+		      at + ENVELOPE_HEADER_BYTES);
 	aead_free(aead);
 	return r < 0 ? err_pass(r) : 0;
 }
 
 int envelope_decrypt(const struct keyring *keyring, const struct envelope_header *header,
-			struct span packet, uint8_t *ret_plain)
+		     struct span packet, uint8_t *ret_plain)
 {
 	const struct keyring_secret *secret = keyring_find(keyring, header->key_id);
 	uint8_t nonce[CRYPTO_NONCE_BYTES];
@@ -115,7 +117,7 @@ int envelope_decrypt(const struct keyring *keyring, const struct envelope_header
 		return err_pass(r);
 	counter_to_nonce(header->counter, nonce);
 	bool ok = aead_open(aead, nonce, envelope_header_bytes(packet),
-				span_from(packet, ENVELOPE_HEADER_BYTES), ret_plain);
+			    span_from(packet, ENVELOPE_HEADER_BYTES), ret_plain);
 	aead_free(aead);
 	return ok ? ENVELOPE_OK : ENVELOPE_BROKEN;
 }
@@ -148,7 +150,7 @@ void replay_window_mark(struct replay_window *window, uint64_t counter)
 }
 
 static int derive_session_key(const struct session_secret *secret, const struct member_id *from,
-		  const struct member_id *to, struct aead **ret_aead)
+			      const struct member_id *to, struct aead **ret_aead)
 {
 	uint8_t info[2 * MEMBER_ID_BYTES], key[CRYPTO_KEY_BYTES];
 
@@ -164,7 +166,7 @@ static int derive_session_key(const struct session_secret *secret, const struct 
 }
 
 int cluster_session_init(struct cluster_session *session, struct session_secret *secret,
-		 const struct member_id *self)
+			 const struct member_id *self)
 {
 	bool initiated = memcmp(self->bytes, secret->initiator.bytes, MEMBER_ID_BYTES) == 0;
 
@@ -209,8 +211,8 @@ int session_encrypt(struct cluster_session *session, struct span plain, uint8_t 
 	return r < 0 ? err_pass(r) : 0;
 }
 
-int session_decrypt(struct cluster_session *session, const struct envelope_header *header, struct span packet,
-		 uint8_t *ret_plain)
+int session_decrypt(struct cluster_session *session, const struct envelope_header *header,
+		    struct span packet, uint8_t *ret_plain)
 {
 	uint8_t nonce[CRYPTO_NONCE_BYTES];
 

@@ -67,11 +67,11 @@ void envelope_write_header(const struct envelope_header *header, uint8_t at[ENVE
  * plain.len bytes to `at`, which must not overlap `plain`. Never reuse a (key ID, sender, session,
  * kind, counter). Errors: -EIO, -ENOMEM. */
 int envelope_encrypt(const struct keyring *keyring, const struct envelope_header *header,
-		   struct span plain, uint8_t *at);
+		     struct span plain, uint8_t *at);
 /* Writes packet.len - ENVELOPE_OVERHEAD_BYTES bytes. Returns OK, OTHER_GROUP, NO_SECRET or BROKEN.
  */
 int envelope_decrypt(const struct keyring *keyring, const struct envelope_header *header,
-			struct span packet, uint8_t *ret_plain);
+		     struct span packet, uint8_t *ret_plain);
 
 struct replay_window {
 	uint64_t next; /* the highest counter seen, plus 1 */
@@ -98,11 +98,11 @@ struct session_secret {
 };
 /* The caller sets id, group_tag and key_id first. Errors: -EIO, -ENOMEM. */
 int cluster_session_init(struct cluster_session *session, struct session_secret *secret,
-		 const struct member_id *self);
+			 const struct member_id *self);
 void cluster_session_fini(struct cluster_session *session); /* accepts a zeroed session */
 /* Writes ENVELOPE_OVERHEAD_BYTES + plain.len bytes to `at`, which must not overlap `plain`. Errors:
  * -EIO; -EOVERFLOW (after 2^48 packets; start a new session). */
 int session_encrypt(struct cluster_session *session, struct span plain, uint8_t *at);
 /* Decrypts and advances the replay window. Returns ENVELOPE_OK, BROKEN or REPLAYED. */
-int session_decrypt(struct cluster_session *session, const struct envelope_header *header, struct span packet,
-		 uint8_t *ret_plain);
+int session_decrypt(struct cluster_session *session, const struct envelope_header *header,
+		    struct span packet, uint8_t *ret_plain);

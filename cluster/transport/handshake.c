@@ -21,10 +21,11 @@ const struct gcra_rate handshake_rate = { .interval_ns = 5000000, .burst = 200 }
 
 /* For a WELCOME, `hello` is the HELLO that it answers. For a HELLO it is empty. */
 static int handshake_signing_input(const struct envelope_header *header, struct span ephemeral,
-			 struct span hello, uint8_t at[TO_SIGN_MAX_BYTES], size_t *ret_len)
+				   struct span hello, uint8_t at[TO_SIGN_MAX_BYTES],
+				   size_t *ret_len)
 {
 	struct span domain = header->kind == ENVELOPE_HELLO ? SPAN_LIT("meridian hello 1")
-							: SPAN_LIT("meridian welcome 1");
+							    : SPAN_LIT("meridian welcome 1");
 	uint8_t hash[CRYPTO_HASH_BYTES];
 	size_t len = 0;
 	int r = crypto_sha256(hello, hash);
@@ -48,15 +49,17 @@ static int handshake_signing_input(const struct envelope_header *header, struct 
 	return 0;
 }
 
-static int build_handshake_packet(const struct handshake_self *self, const struct envelope_header *header,
-		       const uint8_t ephemeral[CRYPTO_KEY_BYTES], struct span hello,
-		       uint8_t ret_packet[HANDSHAKE_BYTES])
+static int build_handshake_packet(const struct handshake_self *self,
+				  const struct envelope_header *header,
+				  const uint8_t ephemeral[CRYPTO_KEY_BYTES], struct span hello,
+				  uint8_t ret_packet[HANDSHAKE_BYTES])
 {
 	Meridian__Greeting greeting = MERIDIAN__GREETING__INIT;
 	uint8_t to_sign[TO_SIGN_MAX_BYTES], signature[CRYPTO_SIGNATURE_BYTES];
 	uint8_t plain[PLAIN_BYTES] = { 0 };
 	size_t len = 0;
-	int r = handshake_signing_input(header, span_of(ephemeral, CRYPTO_KEY_BYTES), hello, to_sign, &len);
+	int r = handshake_signing_input(header, span_of(ephemeral, CRYPTO_KEY_BYTES), hello,
+					to_sign, &len);
 
 	if (r == 0)
 		r = crypto_sign(self->identity->key, span_of(to_sign, len), signature);
@@ -91,8 +94,9 @@ struct handshake_input {
 	int64_t wall_s;
 };
 
-static int verify_handshake_peer(const struct handshake_self *self, const struct handshake_input *in,
-			  const Meridian__Greeting *greeting, struct verified_member *peer)
+static int verify_handshake_peer(const struct handshake_self *self,
+				 const struct handshake_input *in,
+				 const Meridian__Greeting *greeting, struct verified_member *peer)
 {
 	struct span bytes = pb_span(&greeting->certificate);
 	uint8_t to_sign[TO_SIGN_MAX_BYTES];
@@ -103,8 +107,7 @@ static int verify_handshake_peer(const struct handshake_self *self, const struct
 		return HANDSHAKE_OTHER_VERSION;
 	if (greeting->ephemeral.len != CRYPTO_KEY_BYTES || bytes.len > CERTIFICATE_MAX_BYTES)
 		return HANDSHAKE_MALFORMED;
-	int r = certificate_check(self->identity->ca, bytes, in->wall_s,
-				  &peer->certificate);
+	int r = certificate_check(self->identity->ca, bytes, in->wall_s, &peer->certificate);
 	certificate_warn_of_dates(r, &peer->certificate, in->wall_s);
 	if (r != CERTIFICATE_OK)
 		return r < 0 ? err_pass(r) : HANDSHAKE_CERTIFICATE;
@@ -114,7 +117,8 @@ static int verify_handshake_peer(const struct handshake_self *self, const struct
 	peer->certificate_len = bytes.len;
 	if (!member_id_equal(&peer->certificate.id, &in->header->sender))
 		return HANDSHAKE_FORGED;
-	r = handshake_signing_input(in->header, pb_span(&greeting->ephemeral), in->hello, to_sign, &len);
+	r = handshake_signing_input(in->header, pb_span(&greeting->ephemeral), in->hello, to_sign,
+				    &len);
 	if (r == 0)
 		r = verify_key_new(peer->certificate.public_key, &key);
 	if (r < 0)
@@ -125,7 +129,7 @@ static int verify_handshake_peer(const struct handshake_self *self, const struct
 }
 
 static int decrypt_handshake(const struct handshake_self *self, const struct handshake_input *in,
-		     uint8_t ret_plain[PLAIN_BYTES])
+			     uint8_t ret_plain[PLAIN_BYTES])
 {
 	if (in->packet.len != HANDSHAKE_BYTES)
 		return HANDSHAKE_MALFORMED;
@@ -133,8 +137,10 @@ static int decrypt_handshake(const struct handshake_self *self, const struct han
 	return r < 0 ? err_pass(r) : r == ENVELOPE_OK ? HANDSHAKE_OK : handshake_outcome_of(r);
 }
 
-static int read_handshake_packet(const struct handshake_self *self, const struct handshake_input *in,
-		       uint8_t ret_ephemeral[CRYPTO_KEY_BYTES], struct verified_member *ret_peer)
+static int read_handshake_packet(const struct handshake_self *self,
+				 const struct handshake_input *in,
+				 uint8_t ret_ephemeral[CRYPTO_KEY_BYTES],
+				 struct verified_member *ret_peer)
 {
 	uint8_t plain[PLAIN_BYTES];
 	struct pb_decoder decoder;
@@ -165,7 +171,7 @@ struct key_agreement {
 
 /* The keys depend on a hash of both packets, so tampering with either gives different keys. */
 static int agree_session_keys(const struct handshake_self *self, const struct key_agreement *input,
-		 struct cluster_session *session)
+			      struct cluster_session *session)
 {
 	const struct keyring_secret *secret = keyring_find(self->keyring, session->key_id);
 	uint8_t both[2 * HANDSHAKE_BYTES], transcript[CRYPTO_HASH_BYTES];
@@ -173,7 +179,8 @@ static int agree_session_keys(const struct handshake_self *self, const struct ke
 	struct session_secret agreed = { .initiator = input->initiator,
 					 .responder = input->responder };
 
-	MUST(secret && input->hello.len == HANDSHAKE_BYTES && input->welcome.len == HANDSHAKE_BYTES);
+	MUST(secret && input->hello.len == HANDSHAKE_BYTES &&
+	     input->welcome.len == HANDSHAKE_BYTES);
 	memcpy(both, input->hello.at, HANDSHAKE_BYTES);
 	memcpy(both + HANDSHAKE_BYTES, input->welcome.at, HANDSHAKE_BYTES);
 	int r = crypto_sha256(span_of(both, sizeof(both)), transcript);
@@ -192,7 +199,8 @@ static int agree_session_keys(const struct handshake_self *self, const struct ke
 }
 
 static struct cluster_session handshake_session(const struct handshake_self *self,
-				    const uint8_t id[ENVELOPE_SESSION_BYTES], uint8_t key_id)
+						const uint8_t id[ENVELOPE_SESSION_BYTES],
+						uint8_t key_id)
 {
 	struct cluster_session session = { .key_id = key_id };
 
@@ -201,8 +209,10 @@ static struct cluster_session handshake_session(const struct handshake_self *sel
 	return session;
 }
 
-static struct envelope_header handshake_header(const struct handshake_self *self, enum envelope_kind kind,
-				       const uint8_t session[ENVELOPE_SESSION_BYTES], uint8_t key_id)
+static struct envelope_header handshake_header(const struct handshake_self *self,
+					       enum envelope_kind kind,
+					       const uint8_t session[ENVELOPE_SESSION_BYTES],
+					       uint8_t key_id)
 {
 	struct envelope_header header = { .kind = kind, .key_id = key_id };
 
@@ -215,7 +225,8 @@ static struct envelope_header handshake_header(const struct handshake_self *self
 void handshake_write_hint(const struct handshake_self *self, const struct envelope_header *hello,
 			  enum envelope_hint hint, uint8_t ret_packet[ENVELOPE_HEADER_BYTES])
 {
-	struct envelope_header header = handshake_header(self, ENVELOPE_HINT, hello->session, (uint8_t)hint);
+	struct envelope_header header =
+		handshake_header(self, ENVELOPE_HINT, hello->session, (uint8_t)hint);
 
 	envelope_write_header(&header, ret_packet);
 }
@@ -234,7 +245,8 @@ int handshake_begin(const struct handshake_self *self, size_t nth, struct handsh
 		r = x25519_generate(handshake.private_key, public_key);
 	if (r < 0)
 		return err_pass(r);
-	struct envelope_header header = handshake_header(self, ENVELOPE_HELLO, handshake.session, handshake.key_id);
+	struct envelope_header header =
+		handshake_header(self, ENVELOPE_HELLO, handshake.session, handshake.key_id);
 	r = build_handshake_packet(self, &header, public_key, SPAN_NONE, handshake.hello);
 	if (r == 0)
 		*ret_handshake = handshake;
@@ -255,12 +267,13 @@ static int random_welcome_counter(uint64_t *ret_counter)
 	return 0;
 }
 
-static int build_welcome(const struct handshake_self *self, const struct envelope_header *hello_header,
-		   struct key_agreement *input, uint8_t packet[HANDSHAKE_BYTES], struct cluster_session *session)
+static int build_welcome(const struct handshake_self *self,
+			 const struct envelope_header *hello_header, struct key_agreement *input,
+			 uint8_t packet[HANDSHAKE_BYTES], struct cluster_session *session)
 {
 	uint8_t private_key[CRYPTO_KEY_BYTES], public_key[CRYPTO_KEY_BYTES];
-	struct envelope_header header =
-		handshake_header(self, ENVELOPE_WELCOME, hello_header->session, hello_header->key_id);
+	struct envelope_header header = handshake_header(
+		self, ENVELOPE_WELCOME, hello_header->session, hello_header->key_id);
 	int r = random_welcome_counter(&header.counter);
 
 	if (r == 0)
@@ -285,7 +298,8 @@ static size_t hello_cache_slot(const uint8_t session[ENVELOPE_SESSION_BYTES])
 
 bool hello_cache_has(const struct hello_cache *cache, const uint8_t session[ENVELOPE_SESSION_BYTES])
 {
-	return memcmp(cache->sessions[hello_cache_slot(session)], session, ENVELOPE_SESSION_BYTES) == 0;
+	return memcmp(cache->sessions[hello_cache_slot(session)], session,
+		      ENVELOPE_SESSION_BYTES) == 0;
 }
 
 void hello_cache_add(struct hello_cache *cache, const uint8_t session[ENVELOPE_SESSION_BYTES])
@@ -320,9 +334,9 @@ int handshake_answer(const struct handshake_self *self, struct span hello, int64
 	if (r != HANDSHAKE_OK)
 		return r;
 	struct key_agreement input = { .public_key = ephemeral,
-				  .hello = hello,
-				  .initiator = header.sender,
-				  .responder = self->identity->certificate.id };
+				       .hello = hello,
+				       .initiator = header.sender,
+				       .responder = self->identity->certificate.id };
 	r = build_welcome(self, &header, &input, packet, &session);
 	if (r < 0)
 		return err_pass(r);
@@ -333,15 +347,16 @@ int handshake_answer(const struct handshake_self *self, struct span hello, int64
 }
 
 int handshake_finish(const struct handshake_self *self, const struct handshake *handshake,
-		     struct span welcome_packet, int64_t wall_s, struct cluster_session *ret_session,
-		     struct verified_member *ret_peer)
+		     struct span welcome_packet, int64_t wall_s,
+		     struct cluster_session *ret_session, struct verified_member *ret_peer)
 {
 	struct span hello = span_of(handshake->hello, HANDSHAKE_BYTES);
 	uint8_t ephemeral[CRYPTO_KEY_BYTES];
 	struct verified_member peer;
 	struct envelope_header header;
 
-	if (envelope_read_header(welcome_packet, &header) != ENVELOPE_OK || header.kind != ENVELOPE_WELCOME)
+	if (envelope_read_header(welcome_packet, &header) != ENVELOPE_OK ||
+	    header.kind != ENVELOPE_WELCOME)
 		return HANDSHAKE_MALFORMED;
 	if (memcmp(header.session, handshake->session, ENVELOPE_SESSION_BYTES) != 0 ||
 	    header.key_id != handshake->key_id)
@@ -353,11 +368,11 @@ int handshake_finish(const struct handshake_self *self, const struct handshake *
 	if (r != HANDSHAKE_OK)
 		return r;
 	struct key_agreement input = { .private_key = handshake->private_key,
-				  .public_key = ephemeral,
-				  .hello = hello,
-				  .welcome = welcome_packet,
-				  .initiator = self->identity->certificate.id,
-				  .responder = header.sender };
+				       .public_key = ephemeral,
+				       .hello = hello,
+				       .welcome = welcome_packet,
+				       .initiator = self->identity->certificate.id,
+				       .responder = header.sender };
 	struct cluster_session session = handshake_session(self, header.session, header.key_id);
 	r = agree_session_keys(self, &input, &session);
 	if (r < 0)

@@ -48,7 +48,7 @@ enum handshake_outcome {
 	HANDSHAKE_MALFORMED = 3,
 	HANDSHAKE_CERTIFICATE = 4,   /* not issued by this CA, expired or not valid yet */
 	HANDSHAKE_FORGED = 5,        /* the signature or sender does not match the certificate */
-	HANDSHAKE_SELF = 6,     /* this member's identity: its own address, or a clone */
+	HANDSHAKE_SELF = 6,          /* this member's identity: its own address, or a clone */
 	HANDSHAKE_OTHER_SESSION = 7, /* a WELCOME that answers another HELLO */
 	HANDSHAKE_EVICTED = 8,
 	HANDSHAKE_OTHER_VERSION = 9, /* no protocol version in common */
@@ -72,7 +72,8 @@ enum { HELLO_CACHE_SLOTS = 4096 };
 struct hello_cache {
 	uint8_t sessions[HELLO_CACHE_SLOTS][ENVELOPE_SESSION_BYTES];
 };
-bool hello_cache_has(const struct hello_cache *cache, const uint8_t session[ENVELOPE_SESSION_BYTES]);
+bool hello_cache_has(const struct hello_cache *cache,
+		     const uint8_t session[ENVELOPE_SESSION_BYTES]);
 void hello_cache_add(struct hello_cache *cache, const uint8_t session[ENVELOPE_SESSION_BYTES]);
 
 /* Answers a HELLO with a WELCOME. On HANDSHAKE_OK the caller owns the session. */

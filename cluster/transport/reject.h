@@ -16,7 +16,7 @@ enum reject {
 /* clang-format on */
 
 const char *reject_name(enum reject reject);
-enum reject reject_of_envelope(int outcome);      /* for a failure only */
+enum reject reject_of_envelope(int outcome);  /* for a failure only */
 enum reject reject_of_handshake(int outcome); /* for a failure only */
 /* Returns the enum envelope_hint to send to the initiator, or 0 for none. */
 int reject_hint(enum reject reject);

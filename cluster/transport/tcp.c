@@ -120,7 +120,7 @@ static void on_gossip_accept(void *arg)
 }
 
 int tcp_conn_connect(struct cluster_tcp *tcp, const struct member_id *to, const struct addr *addr,
-	     struct tcp_conn **ret_conn)
+		     struct tcp_conn **ret_conn)
 {
 	struct conn_target target = { .addr = *addr };
 
@@ -184,7 +184,8 @@ int tcp_send(struct cluster_tcp *tcp, const struct member_id *to, const struct a
 	return tcp_conn_send(conn, plain);
 }
 
-const struct certificate *tcp_certificate(const struct cluster_tcp *tcp, const struct member_id *member)
+const struct certificate *tcp_certificate(const struct cluster_tcp *tcp,
+					  const struct member_id *member)
 {
 	const struct tcp_conn *conn;
 
@@ -203,7 +204,8 @@ void tcp_set_watched(struct cluster_tcp *tcp, const struct tcp_watch *peers, siz
 	MUST(n <= TCP_MAX_WATCHED);
 	memcpy(old, tcp->watched, sizeof(old));
 	for (size_t i = 0; i < n; i++) {
-		tcp->watched[i] = (struct tcp_watch_state){ .peer = peers[i], .next_at = loop_now(tcp->loop) };
+		tcp->watched[i] = (struct tcp_watch_state){ .peer = peers[i],
+							    .next_at = loop_now(tcp->loop) };
 		for (size_t k = 0; k < n_old; k++) {
 			if (!member_id_equal(&old[k].peer.id, &peers[i].id))
 				continue;
@@ -286,7 +288,7 @@ void tcp_tick(struct cluster_tcp *tcp)
 }
 
 int cluster_tcp_new(struct loop *loop, const struct handshake_self *self, int listen_fd,
-	    const struct tcp_ops *ops, void *arg, struct cluster_tcp **ret_tcp)
+		    const struct tcp_ops *ops, void *arg, struct cluster_tcp **ret_tcp)
 {
 	struct cluster_tcp *tcp = OBJ_NEW(struct cluster_tcp, TCP_KIND);
 

@@ -46,8 +46,9 @@ struct cluster_tcp;
 
 /* The socket registry owns `listen_fd`. `self` and `ops` are borrowed. Errors: -ENOMEM. */
 int cluster_tcp_new(struct loop *loop, const struct handshake_self *self, int listen_fd,
-	    const struct tcp_ops *ops, void *arg, struct cluster_tcp **ret_tcp);
-void cluster_tcp_free(struct cluster_tcp *tcp); /* closes all connections without callbacks; NULL is fine */
+		    const struct tcp_ops *ops, void *arg, struct cluster_tcp **ret_tcp);
+void cluster_tcp_free(
+	struct cluster_tcp *tcp); /* closes all connections without callbacks; NULL is fine */
 
 /* Sends over a connection to the member, or opens one to `addr`. If `to` is NULL, any member at
  * `addr` will do, and an outgoing connection there is reused. Undeliverable data is dropped and
@@ -57,7 +58,8 @@ int tcp_send(struct cluster_tcp *tcp, const struct member_id *to, const struct a
 	     struct span plain);
 
 /* Returns the member's certificate from an open connection, whatever its group, or NULL. */
-const struct certificate *tcp_certificate(const struct cluster_tcp *tcp, const struct member_id *member);
+const struct certificate *tcp_certificate(const struct cluster_tcp *tcp,
+					  const struct member_id *member);
 
 struct tcp_watch {
 	struct member_id id;

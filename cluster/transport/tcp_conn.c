@@ -18,7 +18,7 @@ enum {
 	OUT_MAX_BYTES = 2 * (FRAME_PREFIX_BYTES + FRAME_MAX_BYTES),
 	SMALL_BUF_BYTES = 64 * 1024, /* an idle connection frees a larger buffer */
 	HANDSHAKE_MS = 3000,
-	FRAME_MS = 10000,                 /* to receive the rest of a frame */
+	FRAME_MS = 10000,                     /* to receive the rest of a frame */
 	UNUSED_MS = TCP_CONN_IDLE_MS - 10000, /* the peer's idle timer may fire first */
 	HELLO_BATCH = 4,
 	MAX_CONNS_PER_MEMBER = 8, /* accepted connections; two are usual */
@@ -89,9 +89,9 @@ void tcp_conn_end(struct tcp_conn *conn, enum tcp_loss reason)
 		if (!member_id_equal(&watch->peer.id, &conn->id))
 			continue;
 		watch->wait_ms = reason == TCP_CLOSED || reason == TCP_RESET
-					? 0
-					: MIN(MAX(2 * watch->wait_ms, (int64_t)RECONNECT_FIRST_MS),
-					      (int64_t)RECONNECT_MAX_MS);
+					 ? 0
+					 : MIN(MAX(2 * watch->wait_ms, (int64_t)RECONNECT_FIRST_MS),
+					       (int64_t)RECONNECT_MAX_MS);
 		watch->next_at = mono_add_ms(loop_now(tcp->loop), watch->wait_ms);
 	}
 	if (conn->knows_id && !(reason == TCP_CLOSED && tcp_conn_is_idle(conn)))
@@ -127,8 +127,8 @@ static void tcp_conn_flush(struct tcp_conn *conn)
 			break;
 		if (r != CONN_OK) {
 			tcp_conn_end(conn, strcmp(conn_reason(conn->stream), "reset") == 0
-					       ? TCP_RESET
-					       : TCP_TIMED_OUT);
+						   ? TCP_RESET
+						   : TCP_TIMED_OUT);
 			return;
 		}
 		buf_drop_front(&conn->output, n);
@@ -232,7 +232,8 @@ static void tcp_conn_established(struct tcp_conn *conn, const struct verified_me
 
 /* ---- reading ---- */
 
-static void refuse_tcp_handshake(struct tcp_conn *conn, const struct envelope_header *header, int outcome)
+static void refuse_tcp_handshake(struct tcp_conn *conn, const struct envelope_header *header,
+				 int outcome)
 {
 	enum reject reason = reject_of_handshake(outcome);
 	int hint = reject_hint(reason);
@@ -248,7 +249,8 @@ static void refuse_tcp_handshake(struct tcp_conn *conn, const struct envelope_he
 		tcp_conn_reject(conn, reason);
 }
 
-static void on_tcp_hello(struct tcp_conn *conn, const struct envelope_header *header, struct span packet)
+static void on_tcp_hello(struct tcp_conn *conn, const struct envelope_header *header,
+			 struct span packet)
 {
 	struct cluster_tcp *tcp = conn->tcp;
 	uint8_t welcome[HANDSHAKE_BYTES];
@@ -282,7 +284,8 @@ static void on_tcp_hello(struct tcp_conn *conn, const struct envelope_header *he
 	tcp_conn_flush(conn);
 }
 
-static void on_tcp_welcome(struct tcp_conn *conn, const struct envelope_header *header, struct span packet)
+static void on_tcp_welcome(struct tcp_conn *conn, const struct envelope_header *header,
+			   struct span packet)
 {
 	struct verified_member peer;
 	int r = handshake_finish(conn->tcp->self, &conn->handshake, packet,
@@ -333,7 +336,8 @@ static void on_tcp_hint(struct tcp_conn *conn, const struct envelope_header *hea
 	tcp_conn_end(conn, TCP_REJECTED);
 }
 
-static void on_tcp_data(struct tcp_conn *conn, const struct envelope_header *header, struct span packet)
+static void on_tcp_data(struct tcp_conn *conn, const struct envelope_header *header,
+			struct span packet)
 {
 	struct cluster_tcp *tcp = conn->tcp;
 	size_t len = packet.len - ENVELOPE_OVERHEAD_BYTES;
@@ -384,7 +388,7 @@ static void parse_tcp_frames(struct tcp_conn *conn)
 		struct cursor cursor = cursor_over(buf_span(&conn->input));
 		size_t len = cursor_u32(&cursor);
 		size_t max = conn->state >= TCP_AWAIT_DATA ? (size_t)FRAME_MAX_BYTES
-						       : (size_t)HANDSHAKE_BYTES;
+							   : (size_t)HANDSHAKE_BYTES;
 
 		if (cursor.failed)
 			break;

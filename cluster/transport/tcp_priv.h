@@ -8,12 +8,19 @@
 #include "core/base/obj.h"
 #include "core/net/conn.h"
 
-#define TCP_KIND  OBJ_KIND('c', 't', 'c', 'p')
+#define TCP_KIND      OBJ_KIND('c', 't', 'c', 'p')
 #define TCP_CONN_KIND OBJ_KIND('l', 'i', 'n', 'e')
 
 enum { TCP_CONN_IDLE_MS = 180000 }; /* an idle connection is closed after this */
 
-enum tcp_conn_state { TCP_CONNECTING, TCP_AWAIT_HELLO, TCP_AWAIT_WELCOME, TCP_AWAIT_DATA, TCP_OPEN, TCP_ENDED };
+enum tcp_conn_state {
+	TCP_CONNECTING,
+	TCP_AWAIT_HELLO,
+	TCP_AWAIT_WELCOME,
+	TCP_AWAIT_DATA,
+	TCP_OPEN,
+	TCP_ENDED
+};
 
 struct tcp_conn {
 	uint32_t kind;
@@ -69,7 +76,7 @@ static inline bool tcp_conn_is_unverified(const struct tcp_conn *conn)
 
 /* Starts connecting; `to` NULL accepts any member. Errors: -EBUSY, -ENOMEM, connect errors. */
 int tcp_conn_connect(struct cluster_tcp *tcp, const struct member_id *to, const struct addr *addr,
-	     struct tcp_conn **ret_conn);
+		     struct tcp_conn **ret_conn);
 /* Adds a connection in state TCP_CONNECTING; the caller sets `stream`. NULL: out of memory. */
 struct tcp_conn *tcp_conn_new(struct cluster_tcp *tcp, const struct addr *addr);
 void tcp_conn_free(struct tcp_conn *conn);

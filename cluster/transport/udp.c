@@ -60,11 +60,13 @@ static int64_t datagram_wait_ms(const struct msghdr *message)
 	const struct cmsghdr *timestamp = CMSG_FIRSTHDR(message);
 	struct timespec arrived, now;
 
-	if (!timestamp || timestamp->cmsg_level != SOL_SOCKET || timestamp->cmsg_type != SCM_TIMESTAMPNS)
+	if (!timestamp || timestamp->cmsg_level != SOL_SOCKET ||
+	    timestamp->cmsg_type != SCM_TIMESTAMPNS)
 		return 0;
 	memcpy(&arrived, CMSG_DATA(timestamp), sizeof(arrived));
 	clock_gettime(CLOCK_REALTIME, &now);
-	return (now.tv_sec - arrived.tv_sec) * MS_PER_S + (now.tv_nsec - arrived.tv_nsec) / NS_PER_MS;
+	return (now.tv_sec - arrived.tv_sec) * MS_PER_S +
+	       (now.tv_nsec - arrived.tv_nsec) / NS_PER_MS;
 }
 
 static void deliver_gossip_datagram(struct cluster_udp *udp)
@@ -95,7 +97,8 @@ static void on_gossip_readable(void *arg)
 		loop_defer(udp->io.loop, &udp->more);
 }
 
-int cluster_udp_new(struct loop *loop, int fd, const struct udp_ops *ops, void *arg, struct cluster_udp **ret_udp)
+int cluster_udp_new(struct loop *loop, int fd, const struct udp_ops *ops, void *arg,
+		    struct cluster_udp **ret_udp)
 {
 	const int on = 1;
 

@@ -19,7 +19,8 @@ struct udp_ops {
 
 /* The socket registry owns `fd`, which is non-blocking and bound. Errors: -ENOMEM, setsockopt()'s.
  */
-int cluster_udp_new(struct loop *loop, int fd, const struct udp_ops *ops, void *arg, struct cluster_udp **ret_udp);
+int cluster_udp_new(struct loop *loop, int fd, const struct udp_ops *ops, void *arg,
+		    struct cluster_udp **ret_udp);
 void cluster_udp_free(struct cluster_udp *udp); /* NULL is fine */
 /* Errors: -EAGAIN, -ENOBUFS, -ENETUNREACH, … */
 int cluster_udp_send(struct cluster_udp *udp, const struct addr *to, struct span packet);

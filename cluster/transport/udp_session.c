@@ -60,7 +60,7 @@ struct pending_session {
 struct udp_session {
 	UT_hash_handle hh; /* by id */
 	struct member_id id;
-	struct addr addr;           /* of the last send or handshake */
+	struct addr addr;                         /* of the last send or handshake */
 	struct cluster_session current, previous; /* `previous` is zeroed if there is none */
 	int64_t not_after_s;
 	mono_t used_at;
@@ -78,7 +78,8 @@ struct udp_sessions {
 	struct udp_handshake *handshakes;
 	TAILQ_HEAD(, pending_session) pending;
 	size_t n_pending;
-	uint8_t reset_session[ENVELOPE_SESSION_BYTES]; /* random per process; selects the RESET key */
+	uint8_t reset_session[ENVELOPE_SESSION_BYTES]; /* random per process; selects the RESET key
+							*/
 	uint64_t reset_counter;
 	struct hello_cache hello_cache;
 	int64_t answers_ns, resets_ns, hints_ns; /* state of gcra_take() */
@@ -89,8 +90,8 @@ static void udp_reject(struct udp_sessions *sessions, const struct addr *from, e
 	sessions->ops->rejected(sessions->arg, from, reason);
 }
 
-int udp_sessions_new(const struct handshake_self *self, const struct udp_sessions_ops *ops, void *arg,
-	      struct udp_sessions **ret_sessions)
+int udp_sessions_new(const struct handshake_self *self, const struct udp_sessions_ops *ops,
+		     void *arg, struct udp_sessions **ret_sessions)
 {
 	struct udp_sessions *sessions = OBJ_NEW(struct udp_sessions, UDP_SESSIONS_KIND);
 
@@ -154,7 +155,8 @@ void udp_sessions_free(struct udp_sessions *sessions)
 	OBJ_FREE(sessions);
 }
 
-static struct udp_session *udp_session_find(struct udp_sessions *sessions, const struct member_id *id)
+static struct udp_session *udp_session_find(struct udp_sessions *sessions,
+					    const struct member_id *id)
 {
 	struct udp_session *peer;
 
@@ -176,8 +178,10 @@ static void evict_lru_session(struct udp_sessions *sessions)
 }
 
 /* Takes ownership of the session, even on failure. */
-static struct udp_session *udp_session_adopt(struct udp_sessions *sessions, mono_t now, struct cluster_session *session,
-			       const struct verified_member *member, const struct addr *addr)
+static struct udp_session *udp_session_adopt(struct udp_sessions *sessions, mono_t now,
+					     struct cluster_session *session,
+					     const struct verified_member *member,
+					     const struct addr *addr)
 {
 	struct udp_session *peer = udp_session_find(sessions, &session->peer);
 
@@ -205,15 +209,16 @@ static struct udp_session *udp_session_adopt(struct udp_sessions *sessions, mono
 	return peer;
 }
 
-static int udp_session_send(struct udp_sessions *sessions, struct udp_session *peer, const struct addr *addr,
-		     struct span plain)
+static int udp_session_send(struct udp_sessions *sessions, struct udp_session *peer,
+			    const struct addr *addr, struct span plain)
 {
 	uint8_t packet[ENVELOPE_MAX_DATAGRAM_BYTES];
 	int r = session_encrypt(&peer->current, plain, packet);
 
 	if (r < 0)
 		return err_pass(r);
-	sessions->ops->send(sessions->arg, addr, span_of(packet, ENVELOPE_OVERHEAD_BYTES + plain.len));
+	sessions->ops->send(sessions->arg, addr,
+			    span_of(packet, ENVELOPE_OVERHEAD_BYTES + plain.len));
 	return 0;
 }
 
@@ -231,7 +236,8 @@ static void udp_handshake_key(const struct addr *addr, uint8_t key[ADDR_KEY_BYTE
 	key[17] = (uint8_t)port;
 }
 
-static struct udp_handshake *udp_handshake_find(struct udp_sessions *sessions, const struct addr *addr)
+static struct udp_handshake *udp_handshake_find(struct udp_sessions *sessions,
+						const struct addr *addr)
 {
 	uint8_t key[ADDR_KEY_BYTES];
 	struct udp_handshake *attempt;
@@ -246,11 +252,12 @@ static void send_udp_hello(struct udp_sessions *sessions, struct udp_handshake *
 	attempt->next_at = mono_add_ms(now, (int64_t)HELLO_FIRST_WAIT_MS << attempt->n_tries);
 	attempt->n_tries++;
 	sessions->ops->send(sessions->arg, &attempt->addr,
-			 span_of(attempt->handshake.hello, HANDSHAKE_BYTES));
+			    span_of(attempt->handshake.hello, HANDSHAKE_BYTES));
 }
 
-static int udp_handshake_start(struct udp_sessions *sessions, mono_t now, const struct member_id *to,
-			  const struct addr *addr, struct udp_handshake **ret_attempt)
+static int udp_handshake_start(struct udp_sessions *sessions, mono_t now,
+			       const struct member_id *to, const struct addr *addr,
+			       struct udp_handshake **ret_attempt)
 {
 	struct udp_handshake *attempt = calloc(1, sizeof(*attempt));
 
@@ -291,8 +298,8 @@ static int queue_udp_message(struct udp_handshake *attempt, mono_t now, struct s
 	return UDP_QUEUED;
 }
 
-int udp_sessions_send(struct udp_sessions *sessions, mono_t now, const struct member_id *to, const struct addr *addr,
-	       struct span plain)
+int udp_sessions_send(struct udp_sessions *sessions, mono_t now, const struct member_id *to,
+		      const struct addr *addr, struct span plain)
 {
 	struct udp_session *peer = to ? udp_session_find(sessions, to) : NULL;
 
@@ -319,7 +326,8 @@ int udp_sessions_send(struct udp_sessions *sessions, mono_t now, const struct me
 	return queue_udp_message(attempt, now, plain);
 }
 
-static void flush_udp_queue(struct udp_sessions *sessions, struct udp_handshake *attempt, struct udp_session *peer, mono_t now)
+static void flush_udp_queue(struct udp_sessions *sessions, struct udp_handshake *attempt,
+			    struct udp_session *peer, mono_t now)
 {
 	uint64_t first_counter = peer->current.next_counter;
 	struct queued_message *queued;
@@ -329,7 +337,7 @@ static void flush_udp_queue(struct udp_sessions *sessions, struct udp_handshake 
 	STAILQ_FOREACH (queued, &attempt->queue, entry) {
 		if (mono_diff_ms(now, queued->at) <= UDP_QUEUE_TIMEOUT_MS)
 			(void)udp_session_send(sessions, peer, &attempt->addr,
-					span_of(queued->bytes, queued->len));
+					       span_of(queued->bytes, queued->len));
 	}
 	/* The responder drops a session that gets no data soon, and would reject the next message.
 	 */
@@ -337,19 +345,22 @@ static void flush_udp_queue(struct udp_sessions *sessions, struct udp_handshake 
 		(void)udp_session_send(sessions, peer, &attempt->addr, SPAN_NONE);
 }
 
-static struct udp_handshake *udp_handshake_by_session(struct udp_sessions *sessions, const struct envelope_header *header)
+static struct udp_handshake *udp_handshake_by_session(struct udp_sessions *sessions,
+						      const struct envelope_header *header)
 {
 	struct udp_handshake *attempt, *next;
 
 	TABLE_FOREACH (sessions->handshakes, attempt, next) {
-		if (memcmp(attempt->handshake.session, header->session, ENVELOPE_SESSION_BYTES) == 0)
+		if (memcmp(attempt->handshake.session, header->session, ENVELOPE_SESSION_BYTES) ==
+		    0)
 			return attempt;
 	}
 	return NULL;
 }
 
-static void on_udp_welcome(struct udp_sessions *sessions, mono_t now, int64_t wall_s, const struct addr *from,
-		       const struct envelope_header *header, struct span packet)
+static void on_udp_welcome(struct udp_sessions *sessions, mono_t now, int64_t wall_s,
+			   const struct addr *from, const struct envelope_header *header,
+			   struct span packet)
 {
 	struct udp_handshake *attempt = udp_handshake_by_session(sessions, header);
 	struct verified_member member;
@@ -366,7 +377,8 @@ static void on_udp_welcome(struct udp_sessions *sessions, mono_t now, int64_t wa
 			udp_reject(sessions, from, reject_of_handshake(r));
 		return;
 	}
-	struct udp_session *peer = udp_session_adopt(sessions, now, &session, &member, &attempt->addr);
+	struct udp_session *peer =
+		udp_session_adopt(sessions, now, &session, &member, &attempt->addr);
 	if (peer)
 		flush_udp_queue(sessions, attempt, peer, now);
 	udp_handshake_drop(sessions, attempt);
@@ -374,7 +386,8 @@ static void on_udp_welcome(struct udp_sessions *sessions, mono_t now, int64_t wa
 
 /* Retries with the next secret: during key rotation or after a partition, the peer may have that
  * one but lack the one in use. */
-static bool hello_next_secret(struct udp_sessions *sessions, mono_t now, struct udp_handshake *attempt)
+static bool hello_next_secret(struct udp_sessions *sessions, mono_t now,
+			      struct udp_handshake *attempt)
 {
 	if (!keyring_nth(sessions->self->keyring, attempt->nth_secret + 1) ||
 	    handshake_begin(sessions->self, attempt->nth_secret + 1, &attempt->handshake) < 0)
@@ -386,18 +399,20 @@ static bool hello_next_secret(struct udp_sessions *sessions, mono_t now, struct 
 }
 
 static void on_udp_hint(struct udp_sessions *sessions, mono_t now, const struct addr *from,
-		    const struct envelope_header *header)
+			const struct envelope_header *header)
 {
 	struct udp_handshake *attempt = udp_handshake_by_session(sessions, header);
 
-	if (!attempt || header->key_id < ENVELOPE_HINT_GROUP || header->key_id > ENVELOPE_HINT_LAST) {
+	if (!attempt || header->key_id < ENVELOPE_HINT_GROUP ||
+	    header->key_id > ENVELOPE_HINT_LAST) {
 		udp_reject(sessions, from, REJECT_UNSOLICITED);
 		return;
 	}
 	if (header->key_id == ENVELOPE_HINT_SECRET && hello_next_secret(sessions, now, attempt))
 		return;
 	if (!attempt->was_refused)
-		sessions->ops->refused(sessions->arg, &attempt->addr, (enum envelope_hint)header->key_id);
+		sessions->ops->refused(sessions->arg, &attempt->addr,
+				       (enum envelope_hint)header->key_id);
 	attempt->was_refused = true;
 }
 
@@ -414,7 +429,7 @@ static bool reset_is_recent(const struct udp_session *peer, const uint8_t plain[
 }
 
 static void on_udp_reset(struct udp_sessions *sessions, mono_t now, const struct addr *from,
-		     const struct envelope_header *header, struct span packet)
+			 const struct envelope_header *header, struct span packet)
 {
 	struct udp_session *peer = udp_session_find(sessions, &header->sender);
 	uint8_t plain[RESET_PLAIN_BYTES];
@@ -422,7 +437,7 @@ static void on_udp_reset(struct udp_sessions *sessions, mono_t now, const struct
 
 	if (packet.len != RESET_BYTES || !peer) {
 		udp_reject(sessions, from,
-			     packet.len != RESET_BYTES ? REJECT_MALFORMED : REJECT_UNSOLICITED);
+			   packet.len != RESET_BYTES ? REJECT_MALFORMED : REJECT_UNSOLICITED);
 		return;
 	}
 	int r = envelope_decrypt(sessions->self->keyring, header, packet, plain);
@@ -447,7 +462,8 @@ static void on_udp_reset(struct udp_sessions *sessions, mono_t now, const struct
 static const struct gcra_rate hint_rate = { .interval_ns = NS_PER_S / 20, .burst = 20 };
 static const struct gcra_rate reset_rate = { .interval_ns = NS_PER_S / 200, .burst = 200 };
 
-static struct pending_session *pending_session_find(struct udp_sessions *sessions, const struct envelope_header *header)
+static struct pending_session *pending_session_find(struct udp_sessions *sessions,
+						    const struct envelope_header *header)
 {
 	struct pending_session *pending;
 
@@ -460,7 +476,7 @@ static struct pending_session *pending_session_find(struct udp_sessions *session
 }
 
 static void refuse_udp_hello(struct udp_sessions *sessions, mono_t now, const struct addr *from,
-			 const struct envelope_header *header, int outcome)
+			     const struct envelope_header *header, int outcome)
 {
 	enum reject reason = reject_of_handshake(outcome);
 	int hint = reject_hint(reason);
@@ -492,16 +508,17 @@ static bool admit_udp_hello(struct udp_sessions *sessions, mono_t now, const str
 }
 
 /* Returns NULL if the HELLO is refused or memory is short. */
-static struct pending_session *pending_session_new(struct udp_sessions *sessions, mono_t now, int64_t wall_s,
-			      const struct addr *from, const struct envelope_header *header,
-			      struct span packet)
+static struct pending_session *pending_session_new(struct udp_sessions *sessions, mono_t now,
+						   int64_t wall_s, const struct addr *from,
+						   const struct envelope_header *header,
+						   struct span packet)
 {
 	struct pending_session *pending = calloc(1, sizeof(*pending));
 
 	if (!pending)
 		return NULL;
-	int r = handshake_answer(sessions->self, packet, wall_s, pending->welcome, &pending->session,
-				 &pending->peer);
+	int r = handshake_answer(sessions->self, packet, wall_s, pending->welcome,
+				 &pending->session, &pending->peer);
 	if (r != HANDSHAKE_OK) {
 		free(pending);
 		if (r > 0)
@@ -519,8 +536,8 @@ static struct pending_session *pending_session_new(struct udp_sessions *sessions
 
 /* Answers an untrusted HELLO with a WELCOME, a hint or nothing. */
 static void on_udp_hello(struct udp_sessions *sessions, mono_t now, int64_t wall_s,
-			       const struct addr *from, const struct envelope_header *header,
-			       struct span packet)
+			 const struct addr *from, const struct envelope_header *header,
+			 struct span packet)
 {
 	struct pending_session *pending = pending_session_find(sessions, header);
 
@@ -531,17 +548,19 @@ static void on_udp_hello(struct udp_sessions *sessions, mono_t now, int64_t wall
 	if (!pending && admit_udp_hello(sessions, now, from, header, packet))
 		pending = pending_session_new(sessions, now, wall_s, from, header, packet);
 	if (pending)
-		sessions->ops->send(sessions->arg, from, span_of(pending->welcome, HANDSHAKE_BYTES));
+		sessions->ops->send(sessions->arg, from,
+				    span_of(pending->welcome, HANDSHAKE_BYTES));
 }
 
 /* Reports an unknown session to a peer, which may have it from before this member's restart. */
 static void send_udp_reset(struct udp_sessions *sessions, mono_t now, const struct addr *to,
-			       const struct envelope_header *refused, size_t refused_len)
+			   const struct envelope_header *refused, size_t refused_len)
 {
 	const struct keyring *keyring = sessions->self->keyring;
 	const struct keyring_secret *peer_secret = keyring_find(keyring, refused->key_id);
 	struct envelope_header header = { .kind = ENVELOPE_RESET,
-				      .key_id = peer_secret ? peer_secret->id : keyring_nth(keyring, 0)->id };
+					  .key_id = peer_secret ? peer_secret->id
+								: keyring_nth(keyring, 0)->id };
 	uint8_t plain[RESET_PLAIN_BYTES], packet[RESET_BYTES];
 
 	if (refused_len < sizeof(packet) ||
@@ -558,15 +577,17 @@ static void send_udp_reset(struct udp_sessions *sessions, mono_t now, const stru
 		sessions->ops->send(sessions->arg, to, span_of(packet, sizeof(packet)));
 }
 
-/* --- data ----------------------------------------------------------------------------------- */
+/* ---- data ---- */
 
-static bool header_matches_session(const struct cluster_session *session, const struct envelope_header *header)
+static bool header_matches_session(const struct cluster_session *session,
+				   const struct envelope_header *header)
 {
-	return session->receive && memcmp(session->id, header->session, ENVELOPE_SESSION_BYTES) == 0;
+	return session->receive &&
+	       memcmp(session->id, header->session, ENVELOPE_SESSION_BYTES) == 0;
 }
 
 static int decrypt_pending(struct udp_sessions *sessions, mono_t now, const struct addr *from,
-			const struct envelope_header *header, struct span packet, uint8_t *plain)
+			   const struct envelope_header *header, struct span packet, uint8_t *plain)
 {
 	struct pending_session *pending = pending_session_find(sessions, header);
 
@@ -583,7 +604,7 @@ static int decrypt_pending(struct udp_sessions *sessions, mono_t now, const stru
 /* Detects two hosts with one identity. A member that moves changes address and session once, but
  * clones alternate. They may never see each other, since both are answered in one session. */
 static bool detect_cloned_identity(struct udp_session *peer, const struct addr *from,
-			 const struct envelope_header *header)
+				   const struct envelope_header *header)
 {
 	bool has_moved = !addr_eq(&peer->last_source, from) &&
 			 memcmp(peer->last_session, header->session, ENVELOPE_SESSION_BYTES) != 0;
@@ -593,8 +614,9 @@ static bool detect_cloned_identity(struct udp_session *peer, const struct addr *
 	return has_moved && ++peer->n_moves % CLONE_MOVES == 0;
 }
 
-static void on_udp_data(struct udp_sessions *sessions, mono_t now, int64_t wall_s, const struct addr *from,
-		    const struct envelope_header *header, struct span packet)
+static void on_udp_data(struct udp_sessions *sessions, mono_t now, int64_t wall_s,
+			const struct addr *from, const struct envelope_header *header,
+			struct span packet)
 {
 	struct udp_session *peer = udp_session_find(sessions, &header->sender);
 	uint8_t plain[ENVELOPE_MAX_PLAIN_BYTES];
@@ -622,8 +644,9 @@ static void on_udp_data(struct udp_sessions *sessions, mono_t now, int64_t wall_
 		if (peer)
 			peer->used_at = now;
 		if (packet.len > ENVELOPE_OVERHEAD_BYTES) /* an empty packet only authenticates */
-			sessions->ops->deliver(sessions->arg, &header->sender, from,
-					    span_of(plain, packet.len - ENVELOPE_OVERHEAD_BYTES));
+			sessions->ops->deliver(
+				sessions->arg, &header->sender, from,
+				span_of(plain, packet.len - ENVELOPE_OVERHEAD_BYTES));
 	}
 }
 
@@ -631,18 +654,19 @@ bool udp_hello_is_overdue(struct span packet, int64_t waited_ms)
 {
 	struct envelope_header header;
 
-	return waited_ms > HELLO_OVERDUE_MS && envelope_read_header(packet, &header) == ENVELOPE_OK &&
+	return waited_ms > HELLO_OVERDUE_MS &&
+	       envelope_read_header(packet, &header) == ENVELOPE_OK &&
 	       header.kind == ENVELOPE_HELLO;
 }
 
-void udp_sessions_receive(struct udp_sessions *sessions, mono_t now, int64_t wall_s, const struct addr *from,
-		   struct span packet)
+void udp_sessions_receive(struct udp_sessions *sessions, mono_t now, int64_t wall_s,
+			  const struct addr *from, struct span packet)
 {
 	struct envelope_header header;
 
 	MUST(sessions->kind == UDP_SESSIONS_KIND);
 	int r = packet.len > ENVELOPE_MAX_DATAGRAM_BYTES ? ENVELOPE_MALFORMED
-						     : envelope_read_header(packet, &header);
+							 : envelope_read_header(packet, &header);
 	if (r != ENVELOPE_OK) {
 		udp_reject(sessions, from, reject_of_envelope(r));
 		return;

@@ -57,7 +57,8 @@ static void admin_conns_sweep(struct admin_listener *listener)
 	}
 	listener->n_conns = n;
 	if (n)
-		loop_timer_set(&listener->sweep, mono_add_ms(loop_now(listener->admin->loop), SWEEP_MS));
+		loop_timer_set(&listener->sweep,
+			       mono_add_ms(loop_now(listener->admin->loop), SWEEP_MS));
 }
 
 static void on_admin_sweep(void *arg)
@@ -79,7 +80,8 @@ static void admin_conn_admit(struct admin_listener *listener)
 		return;
 	if (listener->n_conns < ADMIN_MAX_CONNS) {
 		listener->conns[listener->n_conns++] = TAKE(bev);
-		loop_timer_set(&listener->sweep, mono_add_ms(loop_now(listener->admin->loop), SWEEP_MS));
+		loop_timer_set(&listener->sweep,
+			       mono_add_ms(loop_now(listener->admin->loop), SWEEP_MS));
 		return;
 	}
 	LOG_WARN("admin.full", kv_uint("connections", listener->n_conns));
@@ -130,8 +132,8 @@ static struct bufferevent *admin_tls_accept(struct admin *admin, struct event_ba
 
 /* evhttp keeps reading while a response is pending, and buffers a chunk-size line without limit.
  * Any client could otherwise exhaust the memory. */
-static void admin_limit_input(struct evbuffer *input, const struct evbuffer_cb_info *info, void *bev,
-			size_t max_body_bytes)
+static void admin_limit_input(struct evbuffer *input, const struct evbuffer_cb_info *info,
+			      void *bev, size_t max_body_bytes)
 {
 	static const struct linger reset = { .l_onoff = 1 };
 
@@ -141,12 +143,14 @@ static void admin_limit_input(struct evbuffer *input, const struct evbuffer_cb_i
 	shutdown(bufferevent_getfd(bev), SHUT_RDWR);
 }
 
-static void on_admin_port_input(struct evbuffer *input, const struct evbuffer_cb_info *info, void *bev)
+static void on_admin_port_input(struct evbuffer *input, const struct evbuffer_cb_info *info,
+				void *bev)
 {
 	admin_limit_input(input, info, bev, ADMIN_MAX_BODY_BYTES);
 }
 
-static void on_admin_socket_input(struct evbuffer *input, const struct evbuffer_cb_info *info, void *bev)
+static void on_admin_socket_input(struct evbuffer *input, const struct evbuffer_cb_info *info,
+				  void *bev)
 {
 	admin_limit_input(input, info, bev, ADMIN_MAX_SOCKET_BODY_BYTES);
 }
@@ -160,11 +164,12 @@ static struct bufferevent *on_admin_accepted(struct event_base *base, void *arg)
 
 	admin_conn_admit(listener);
 	listener->accepted = listener->kind == ADMIN_VIA_TLS
-				 ? admin_tls_accept(listener->admin, base)
-				 : bufferevent_socket_new(base, -1, BEV_OPT_CLOSE_ON_FREE);
+				     ? admin_tls_accept(listener->admin, base)
+				     : bufferevent_socket_new(base, -1, BEV_OPT_CLOSE_ON_FREE);
 	if (listener->accepted) {
 		evbuffer_add_cb(bufferevent_get_input(listener->accepted),
-				listener->kind == ADMIN_VIA_SOCKET ? on_admin_socket_input : on_admin_port_input,
+				listener->kind == ADMIN_VIA_SOCKET ? on_admin_socket_input
+								   : on_admin_port_input,
 				listener->accepted);
 		bufferevent_incref(listener->accepted);
 		loop_defer(listener->admin->loop, &listener->admit_task);
@@ -252,7 +257,8 @@ static void on_admin_request(struct evhttp_request *req, void *arg)
 		.reply_arg = req,
 	};
 
-	evhttp_connection_set_closecb(evhttp_request_get_connection(req), on_admin_conn_closed, NULL);
+	evhttp_connection_set_closecb(evhttp_request_get_connection(req), on_admin_conn_closed,
+				      NULL);
 	const char *refusal = admin_authorize(listener, &request, actor);
 	if (!request.body.at)
 		evhttp_send_error(req, 500, NULL);
@@ -285,7 +291,8 @@ static int admin_listener_bind(struct admin_listener *listener, struct event_bas
 	return 0;
 }
 
-static int admin_listener_open(struct admin_listener *listener, struct sock_registry *socks, const struct addr *addr)
+static int admin_listener_open(struct admin_listener *listener, struct sock_registry *socks,
+			       const struct addr *addr)
 {
 	struct event_base *base = loop_base(listener->admin->loop);
 	const struct sock_request wish = {
@@ -313,11 +320,12 @@ static int admin_listener_open(struct admin_listener *listener, struct sock_regi
 		return err_new(-ENOMEM);
 	evhttp_set_max_headers_size(listener->http, MAX_HEADER_BYTES);
 	evhttp_set_max_body_size(listener->http, listener->kind == ADMIN_VIA_SOCKET
-						     ? ADMIN_MAX_SOCKET_BODY_BYTES
-						     : ADMIN_MAX_BODY_BYTES);
+							 ? ADMIN_MAX_SOCKET_BODY_BYTES
+							 : ADMIN_MAX_BODY_BYTES);
 	evhttp_set_timeout(listener->http, IDLE_S);
-	evhttp_set_allowed_methods(listener->http, EVHTTP_REQ_GET | EVHTTP_REQ_HEAD | EVHTTP_REQ_POST |
-						       EVHTTP_REQ_PUT | EVHTTP_REQ_DELETE);
+	evhttp_set_allowed_methods(listener->http, EVHTTP_REQ_GET | EVHTTP_REQ_HEAD |
+							   EVHTTP_REQ_POST | EVHTTP_REQ_PUT |
+							   EVHTTP_REQ_DELETE);
 	evhttp_set_gencb(listener->http, on_admin_request, listener);
 	evhttp_set_bevcb(listener->http, on_admin_accepted, listener);
 	return err_pass(admin_listener_bind(listener, base, fd));
@@ -385,8 +393,9 @@ int admin_open(struct loop *loop, struct sock_registry *socks, const struct admi
 		struct admin_listener *listener = &admin->listeners[kind];
 
 		*listener = (struct admin_listener){ .admin = admin,
-					     .kind = (enum admin_listener_kind)kind,
-					     .admit_task = { .fn = on_admin_admit, .arg = listener } };
+						     .kind = (enum admin_listener_kind)kind,
+						     .admit_task = { .fn = on_admin_admit,
+								     .arg = listener } };
 		loop_timer_init(&listener->sweep, loop, on_admin_sweep, listener);
 	}
 	int r = admin_routes_open(admin);

@@ -53,13 +53,13 @@ struct admin_request {
 	const char *target; /* path and query, as received */
 	enum admin_method method;
 	struct span body;
-	struct evkeyvalq *query;     /* see admin_query() */
-	struct buf *out;             /* the response body */
-	const char *content_type;    /* set by the handler; NULL: text/plain */
-	int status;                  /* set by the handler; default 200 */
-	bool skips_audit;             /* set by the handler to keep a change out of the audit log */
-	struct admin_deferred *deferred;   /* set by admin_defer() */
-	struct evhttp_request *http; /* NULL: not from a local listener */
+	struct evkeyvalq *query;  /* see admin_query() */
+	struct buf *out;          /* the response body */
+	const char *content_type; /* set by the handler; NULL: text/plain */
+	int status;               /* set by the handler; default 200 */
+	bool skips_audit;         /* set by the handler to keep a change out of the audit log */
+	struct admin_deferred *deferred; /* set by admin_defer() */
+	struct evhttp_request *http;     /* NULL: not from a local listener */
 	struct admin *admin;
 	admin_fn reply; /* receives the response, once */
 	void *reply_arg;
@@ -69,7 +69,7 @@ struct admin_request {
  * without write permission; GET of the same path needs only read permission. `help` is the route's
  * line in the index; "" hides it. */
 int admin_route_add(struct admin *admin, const char *path, unsigned methods, admin_fn fn, void *arg,
-	       const char *help);
+		    const char *help);
 /* Lets other members read the route. Those with one of `roles` may also make changes. */
 void admin_route_share(struct admin *admin, const char *path, unsigned roles);
 /* Returns a request header's value, or NULL if it is absent. */

@@ -83,7 +83,8 @@ static const char *authorize_at_socket(struct admin_request *request, struct buf
 	struct ucred peer = { .uid = (uid_t)-1 };
 	socklen_t len = sizeof(peer);
 
-	(void)getsockopt(bufferevent_getfd(request_bufferevent(request)), SOL_SOCKET, SO_PEERCRED, &peer, &len);
+	(void)getsockopt(bufferevent_getfd(request_bufferevent(request)), SOL_SOCKET, SO_PEERCRED,
+			 &peer, &len);
 	buf_printf(actor, "uid %u", (unsigned)peer.uid);
 	request->caller.is_at_socket = true;
 	request->caller.may_change = peer.uid == 0 || peer.uid == geteuid();
@@ -138,7 +139,8 @@ static const char *authorize_at_port(struct admin_request *request, struct buf *
 	if (!by_token && !by_certificate && !is_local &&
 	    !prefixes_have(conf->allow, conf->n_allow, &from))
 		return "this address is not in admin.allow";
-	if (!ssl && !host_is_ip_or_localhost(request->http) && (is_local || !is_monitoring_path(request)))
+	if (!ssl && !host_is_ip_or_localhost(request->http) &&
+	    (is_local || !is_monitoring_path(request)))
 		return "the Host header must be an IP address or localhost";
 	if (request->method == ADMIN_GET || request->caller.may_change)
 		return NULL;
@@ -148,14 +150,15 @@ static const char *authorize_at_port(struct admin_request *request, struct buf *
 }
 
 const char *admin_authorize(const struct admin_listener *listener, struct admin_request *request,
-			char actor[ADMIN_ACTOR_MAX])
+			    char actor[ADMIN_ACTOR_MAX])
 {
 	const char *claimed = admin_header(request, "From"); /* RFC 9110 10.1.2 */
 	CLEANUP(buf_fini) struct buf text;
 
 	buf_init(&text, ADMIN_ACTOR_MAX - 1);
 	const char *refusal =
-		(listener->kind == ADMIN_VIA_SOCKET ? authorize_at_socket : authorize_at_port)(request, &text);
+		(listener->kind == ADMIN_VIA_SOCKET ? authorize_at_socket
+						    : authorize_at_port)(request, &text);
 	if (claimed)
 		buf_printf(&text, " (says %.32s)", claimed);
 	for (size_t i = 0; i < text.len; i++)

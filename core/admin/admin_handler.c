@@ -58,9 +58,10 @@ static void admin_route_free(struct admin_route *route)
 }
 
 int admin_route_add(struct admin *admin, const char *path, unsigned methods, admin_fn fn, void *arg,
-	       const char *help)
+		    const char *help)
 {
-	MUST(admin->kind == ADMIN_KIND && path[0] == '/' && !admin_route_find(admin, span_str(path)));
+	MUST(admin->kind == ADMIN_KIND && path[0] == '/' &&
+	     !admin_route_find(admin, span_str(path)));
 	struct admin_route *route = calloc(1, sizeof(*route));
 	if (!route)
 		return err_new(-ENOMEM);
@@ -204,7 +205,8 @@ static void admin_dispatch(struct admin_request *request, void *arg)
 {
 	struct admin *admin = OBJ_CAST(struct admin, arg, ADMIN_KIND);
 	size_t path_len = strcspn(request->target, "?");
-	const struct admin_route *route = admin_route_find(admin, span_of(request->target, path_len));
+	const struct admin_route *route =
+		admin_route_find(admin, span_of(request->target, path_len));
 	struct evkeyvalq pairs = { 0 };
 
 	request->admin = admin;
@@ -236,7 +238,8 @@ struct admin_deferred *admin_defer(struct admin_request *request)
 	if (!deferred)
 		return NULL;
 	memcpy(deferred->target, request->target, target_size);
-	memcpy(deferred->actor, request->caller.actor, strnlen(request->caller.actor, ADMIN_ACTOR_MAX - 1));
+	memcpy(deferred->actor, request->caller.actor,
+	       strnlen(request->caller.actor, ADMIN_ACTOR_MAX - 1));
 	deferred->request = (struct admin_request){
 		.caller = { .actor = deferred->actor, .may_change = request->caller.may_change },
 		.target = deferred->target,
@@ -291,8 +294,8 @@ static void serve_route_index(struct admin_request *request, void *arg)
 	TAILQ_FOREACH (route, &admin->routes, link) {
 		for (unsigned method = ADMIN_GET; method <= ADMIN_DELETE; method <<= 1) {
 			if ((route->methods & method) && route->help[0])
-				buf_printf(request->out, "%-6s %-24s %s\n", admin_method_name(method),
-					   route->path, route->help);
+				buf_printf(request->out, "%-6s %-24s %s\n",
+					   admin_method_name(method), route->path, route->help);
 		}
 	}
 }
@@ -309,7 +312,8 @@ static void serve_audit(struct admin_request *request, void *arg)
 		admin_fail(request, 404,
 			   "admin.audit_log is not set; look for admin.change events in the log");
 	else
-		admin_reply_json(request, json_pack("{s:o}", "changes", audit_latest(admin->audit)));
+		admin_reply_json(request,
+				 json_pack("{s:o}", "changes", audit_latest(admin->audit)));
 }
 
 static void serve_shutdown(struct admin_request *request, void *arg)
@@ -326,13 +330,13 @@ int admin_routes_open(struct admin *admin)
 
 	if (r == 0)
 		r = admin_route_add(admin, "/healthz", ADMIN_GET, serve_healthz, admin,
-			       "health check: 200, or 503 while an edge is draining");
+				    "health check: 200, or 503 while an edge is draining");
 	if (r == 0)
 		r = admin_route_add(admin, "/metrics", ADMIN_GET, serve_metrics, NULL,
-			       "Prometheus metrics");
+				    "Prometheus metrics");
 	if (r == 0)
 		r = admin_route_add(admin, "/audit", ADMIN_GET, serve_audit, admin,
-			       "the latest entries of the audit log");
+				    "the latest entries of the audit log");
 	return err_pass(r);
 }
 

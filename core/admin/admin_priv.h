@@ -54,7 +54,7 @@ struct admin {
 int admin_token_read(struct admin *admin, const char *path);
 /* Fills in request->caller, using `who` as storage. Returns NULL, or the reason to refuse. */
 const char *admin_authorize(const struct admin_listener *listener, struct admin_request *request,
-			char actor[ADMIN_ACTOR_MAX]);
+			    char actor[ADMIN_ACTOR_MAX]);
 
 /* Adds the headers of every response. `content_type` NULL: plain text. */
 void admin_add_headers(struct evhttp_request *req, const char *content_type);

@@ -28,7 +28,8 @@ static void sse_reader_send(struct evhttp_request *reader, const char *field, st
 	struct evhttp_connection *conn = evhttp_request_get_connection(reader);
 	size_t backlog_bytes = evbuffer_get_length(
 		bufferevent_get_output(evhttp_connection_get_bufferevent(conn)));
-	struct evbuffer *chunk = backlog_bytes <= ADMIN_SSE_MAX_BACKLOG_BYTES ? evbuffer_new() : NULL;
+	struct evbuffer *chunk =
+		backlog_bytes <= ADMIN_SSE_MAX_BACKLOG_BYTES ? evbuffer_new() : NULL;
 
 	if (chunk && evbuffer_add_printf(chunk, "%s: %.*s\n\n", field, SPAN_FMT(text)) > 0) {
 		evhttp_send_reply_chunk(reader, chunk);

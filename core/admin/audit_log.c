@@ -69,9 +69,9 @@ static void audit_format_line(const struct audit_entry *entry, const char *after
 
 	(void)strftime(when, sizeof(when), "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&at, &tm));
 	CLEANUP(json_drop)
-	json_t *line = json_pack("{s:s, s:s, s:s, s:s, s:i, s:s}", "time", when, "who", entry->actor,
-				 "method", entry->method, "target", "", "status", entry->status,
-				 "after", after);
+	json_t *line = json_pack("{s:s, s:s, s:s, s:s, s:i, s:s}", "time", when, "who",
+				 entry->actor, "method", entry->method, "target", "", "status",
+				 entry->status, "after", after);
 	if (line && json_set_span(line, "target", span_str(entry->target)) == 0)
 		json_into(out, line);
 	else

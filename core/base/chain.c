@@ -139,7 +139,7 @@ static struct slice *slice_at(struct chain *chain, unsigned i)
 /* True if the bytes extend the last slice, which already references their owner. The parameters are
  * not a struct, because copying a freshly built slice stalls on store forwarding. */
 static inline bool chain_extend_last(struct chain *chain, const uint8_t *at, uint32_t len,
-			  const struct slice_owner *owner)
+				     const struct slice_owner *owner)
 {
 	struct slice *last = chain->n ? slice_at(chain, chain->n - 1u) : NULL;
 
@@ -152,7 +152,7 @@ static inline bool chain_extend_last(struct chain *chain, const uint8_t *at, uin
 }
 
 static inline void chain_append_slice(struct chain *chain, const uint8_t *at, uint32_t len,
-			  struct slice_owner *owner)
+				      struct slice_owner *owner)
 {
 	MUST(!chain_full(chain));
 	struct slice *slice = slice_at(chain, chain->n++);

@@ -36,7 +36,8 @@ static uint64_t read_cgroup_number(const char *directory, const char *name, size
 static size_t quota_of(const char *directory, bool is_v2)
 {
 	uint64_t quota = read_cgroup_number(directory, is_v2 ? "cpu.max" : "cpu.cfs_quota_us", 0);
-	uint64_t period = read_cgroup_number(directory, is_v2 ? "cpu.max" : "cpu.cfs_period_us", is_v2);
+	uint64_t period =
+		read_cgroup_number(directory, is_v2 ? "cpu.max" : "cpu.cfs_period_us", is_v2);
 
 	return quota && period ? (quota + period - 1) / period : SIZE_MAX;
 }

@@ -243,7 +243,7 @@ int crypto_hmac(const char *digest, struct span secret, const struct span *parts
 		OSSL_PARAM_construct_end(),
 	};
 	bool ok = ctx &&
-		    EVP_MAC_init(ctx, secret.len ? secret.at : &nothing, secret.len, params) == 1;
+		  EVP_MAC_init(ctx, secret.len ? secret.at : &nothing, secret.len, params) == 1;
 	for (size_t i = 0; ok && i < n_parts; i++)
 		ok = EVP_MAC_update(ctx, parts[i].at, parts[i].len) == 1;
 	return ok && EVP_MAC_final(ctx, ret_mac, ret_len, CRYPTO_MAX_MAC_BYTES) == 1
@@ -321,7 +321,7 @@ void sign_key_public(const struct sign_key *key, uint8_t ret_public[CRYPTO_KEY_B
 }
 
 int crypto_sign(const struct sign_key *key, struct span bytes,
-	      uint8_t ret_signature[CRYPTO_SIGNATURE_BYTES])
+		uint8_t ret_signature[CRYPTO_SIGNATURE_BYTES])
 {
 	size_t len = CRYPTO_SIGNATURE_BYTES;
 
@@ -378,7 +378,7 @@ int x25519_generate(uint8_t ret_private[CRYPTO_KEY_BYTES], uint8_t ret_public[CR
 
 /* A public key of small order gives an all-zero secret. OpenSSL rejects it (RFC 7748 6.1). */
 int x25519_derive(const uint8_t private_key[CRYPTO_KEY_BYTES],
-		   const uint8_t public_key[CRYPTO_KEY_BYTES], uint8_t ret_secret[CRYPTO_KEY_BYTES])
+		  const uint8_t public_key[CRYPTO_KEY_BYTES], uint8_t ret_secret[CRYPTO_KEY_BYTES])
 {
 	size_t len = CRYPTO_KEY_BYTES;
 	CLEANUP(pkey_drop)
@@ -387,7 +387,8 @@ int x25519_derive(const uint8_t private_key[CRYPTO_KEY_BYTES],
 	CLEANUP(pkey_drop)
 	EVP_PKEY *peer_key =
 		EVP_PKEY_new_raw_public_key(EVP_PKEY_X25519, NULL, public_key, CRYPTO_KEY_BYTES);
-	CLEANUP(pkey_ctx_drop) EVP_PKEY_CTX *ctx = local_key ? EVP_PKEY_CTX_new(local_key, NULL) : NULL;
+	CLEANUP(pkey_ctx_drop)
+	EVP_PKEY_CTX *ctx = local_key ? EVP_PKEY_CTX_new(local_key, NULL) : NULL;
 
 	if (!ctx || !peer_key || EVP_PKEY_derive_init(ctx) != 1 ||
 	    EVP_PKEY_derive_set_peer(ctx, peer_key) != 1 ||

@@ -51,15 +51,14 @@ void sign_key_free(struct sign_key *key);
 void sign_key_public(const struct sign_key *key, uint8_t ret_public[CRYPTO_KEY_BYTES]);
 struct evp_pkey_st *sign_key_pkey(const struct sign_key *key); /* for TLS; borrowed */
 int crypto_sign(const struct sign_key *key, struct span bytes,
-	      uint8_t ret_signature[CRYPTO_SIGNATURE_BYTES]);
+		uint8_t ret_signature[CRYPTO_SIGNATURE_BYTES]);
 int verify_key_new(const uint8_t public_key[CRYPTO_KEY_BYTES], struct verify_key **ret_key);
 void verify_key_free(struct verify_key *key);
 bool crypto_verify(const struct verify_key *key, struct span bytes, struct span signature);
 
 int x25519_generate(uint8_t ret_private[CRYPTO_KEY_BYTES], uint8_t ret_public[CRYPTO_KEY_BYTES]);
 int x25519_derive(const uint8_t private_key[CRYPTO_KEY_BYTES],
-		   const uint8_t public_key[CRYPTO_KEY_BYTES],
-		   uint8_t ret_secret[CRYPTO_KEY_BYTES]);
+		  const uint8_t public_key[CRYPTO_KEY_BYTES], uint8_t ret_secret[CRYPTO_KEY_BYTES]);
 
 /* AES-256-GCM; a context keeps its key schedule. */
 struct aead;

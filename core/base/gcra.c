@@ -28,7 +28,8 @@ uint32_t gcra_remaining(const struct gcra_rate *rate, mono_t now, int64_t full_a
 	int64_t capacity_ns = rate->interval_ns * ((int64_t)rate->burst + 1);
 	int64_t ahead_ns = MAX(full_at_ns - now.ns, 0);
 
-	return ahead_ns < capacity_ns ? (uint32_t)((capacity_ns - ahead_ns) / rate->interval_ns) : 0;
+	return ahead_ns < capacity_ns ? (uint32_t)((capacity_ns - ahead_ns) / rate->interval_ns)
+				      : 0;
 }
 
 int64_t gcra_send_delay(uint64_t bytes_per_s, uint64_t bytes, mono_t now, int64_t *full_at_ns)

@@ -19,8 +19,7 @@ struct gcra_result {
 };
 
 /* Counts one request, unless it is refused. */
-struct gcra_result gcra_take(const struct gcra_rate *rate, mono_t now,
-				     int64_t *full_at_ns);
+struct gcra_result gcra_take(const struct gcra_rate *rate, mono_t now, int64_t *full_at_ns);
 /* How many more requests would pass now. */
 uint32_t gcra_remaining(const struct gcra_rate *rate, mono_t now, int64_t full_at_ns);
 

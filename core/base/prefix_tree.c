@@ -96,7 +96,7 @@ static unsigned bit_of(const uint8_t *key, unsigned depth)
 
 /* NOLINTNEXTLINE(misc-no-recursion): no deeper than a key is long */
 static int map_subtree(struct prefix_tree *tree, const struct prefix_tree *from,
-		   const struct prefix_mapper *mapper, prefix_part *part)
+		       const struct prefix_mapper *mapper, prefix_part *part)
 {
 	if (part->ref & LEAF) {
 		*part = prefix_tree_leaf(mapper->fn(part->ref & ~LEAF, mapper->arg));
@@ -132,7 +132,7 @@ static int replace_child(struct prefix_tree *tree, uint32_t above, unsigned bit,
 }
 
 int prefix_tree_update(struct prefix_tree *tree, prefix_part *root, const uint8_t *key,
-		      unsigned bits, struct prefix_mapper mapper)
+		       unsigned bits, struct prefix_mapper mapper)
 {
 	uint32_t path[MAX_BITS];
 	prefix_part part = *root;

@@ -38,7 +38,7 @@ int prefix_tree_copy(struct prefix_tree *tree, const struct prefix_tree *from,
 		     struct prefix_mapper mapper, prefix_part *ret_part);
 /* Maps all leaves inside the prefix `key`/`bits`. `root` must not contain a subtree twice. */
 int prefix_tree_update(struct prefix_tree *tree, prefix_part *root, const uint8_t *key,
-		      unsigned bits, struct prefix_mapper mapper);
+		       unsigned bits, struct prefix_mapper mapper);
 
 /* Sets the root. The tree is then read-only. Errors: -ENOMEM. */
 int prefix_tree_finish(struct prefix_tree *tree, prefix_part root);

@@ -83,7 +83,7 @@ static size_t rate_set_find(const struct rate_set *set, uint64_t hash)
 }
 
 enum rate_lookup rate_table_lock(struct rate_table *table, struct span key, int64_t idle,
-				  bool may_evict, struct rate_slot *ret_slot)
+				 bool may_evict, struct rate_slot *ret_slot)
 {
 	uint64_t hash = hash_keyed(key);
 	struct rate_set *set = &table->sets[(hash >> 32) * table->n_sets >> 32];

@@ -24,9 +24,9 @@ struct rate_table *rate_table_ref(struct rate_table *table);
 void rate_table_unref(struct rate_table *table); /* NULL is fine */
 
 enum rate_lookup {
-	RATE_FOUND,  /* or a new key, whose number is `idle` */
+	RATE_FOUND,   /* or a new key, whose number is `idle` */
 	RATE_EVICTED, /* a new key, which replaced one in use */
-	RATE_FULL,   /* a new key without a slot; no lock is held */
+	RATE_FULL,    /* a new key without a slot; no lock is held */
 };
 
 struct rate_slot {
@@ -37,7 +37,7 @@ struct rate_slot {
 /* Finds or adds the key, and locks its set. A number up to `idle` marks a free slot.
  * `may_evict`: if no slot is free, the key replaces the one with the lowest number. */
 enum rate_lookup rate_table_lock(struct rate_table *table, struct span key, int64_t idle,
-				  bool may_evict, struct rate_slot *ret_slot);
+				 bool may_evict, struct rate_slot *ret_slot);
 void rate_table_unlock(struct rate_slot *slot);
 
 /* This edge's share of a regional limit, in thousandths; initially all of it. It follows the load

@@ -54,7 +54,7 @@ uint64_t siphash(const uint8_t key[SIPHASH_KEY_BYTES], struct span bytes)
 {
 	uint64_t k0 = load_le64(key, 8), k1 = load_le64(key + 8, 8);
 	struct sip_state s = { k0 ^ 0x736f6d6570736575, k1 ^ 0x646f72616e646f6d,
-			   k0 ^ 0x6c7967656e657261, k1 ^ 0x7465646279746573 };
+			       k0 ^ 0x6c7967656e657261, k1 ^ 0x7465646279746573 };
 	uint64_t len = bytes.len;
 
 	for (; bytes.len >= 8; bytes = span_from(bytes, 8))

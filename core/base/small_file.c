@@ -86,7 +86,8 @@ static int write_temp_file(const char *path, struct span bytes, mode_t mode, enu
 	return 0;
 }
 
-static int write_atomically(const char *path, struct span bytes, mode_t mode, enum write_mode method)
+static int write_atomically(const char *path, struct span bytes, mode_t mode,
+			    enum write_mode method)
 {
 	char temp_path[SMALL_FILE_PATH_MAX + 16];
 	int r;

@@ -121,7 +121,7 @@ static void conf_parse(struct conf *conf, struct span text, const struct conf_se
 }
 
 static int parse_conf_text(struct span text, const char *name, const struct conf_section *section,
-		     bool skips_unknown_keys, struct conf **ret_conf, void **ret_root)
+			   bool skips_unknown_keys, struct conf **ret_conf, void **ret_root)
 {
 	CLEANUP(conf_drop) struct conf *conf = NULL;
 	void *root = NULL;

@@ -73,7 +73,7 @@ struct conf_key {
 	size_t n_offset;     /* LIST, MAP: of the size_t count */
 	size_t set_offset;   /* of a bool that is set when the key was given; 0: none */
 	uint32_t max_items;  /* LIST, MAP; 0: 65536 */
-	bool allows_single;    /* LIST: a mapping is one item, even if it has no known key */
+	bool allows_single;  /* LIST: a mapping is one item, even if it has no known key */
 	const char *help;
 };
 

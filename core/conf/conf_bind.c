@@ -17,7 +17,8 @@ struct node_ref {
 	yaml_mark_t mark;
 };
 
-static void bind_value(struct conf *conf, const struct conf_key *key, struct node_ref ref, void *base);
+static void bind_value(struct conf *conf, const struct conf_key *key, struct node_ref ref,
+		       void *base);
 
 /* YAML's null: an unquoted empty value, ~ or null. */
 static bool node_is_null(const yaml_node_t *node)
@@ -45,7 +46,7 @@ static const char *describe_node(const yaml_node_t *node, char *out)
 }
 
 __attribute__((format(printf, 3, 4))) static void bind_error(struct conf *conf, yaml_mark_t mark,
-							   const char *fmt, ...)
+							     const char *fmt, ...)
 {
 	char text[sizeof(((struct conf_error *)NULL)->text)];
 	va_list args;
@@ -65,8 +66,8 @@ static void report_wrong_type(struct conf *conf, struct node_ref ref, enum conf_
 	bool needs_quotes = is_address && ref.node->type != YAML_SCALAR_NODE;
 
 	bind_error(conf, ref.mark, "expected %s, found %s%s", conf_type_example(expected),
-		 describe_node(ref.node, quote),
-		 needs_quotes ? "; write one address, and put it in quotes" : "");
+		   describe_node(ref.node, quote),
+		   needs_quotes ? "; write one address, and put it in quotes" : "");
 }
 
 /* Checks anywhere in the file refer to names, and to top-level lists and sections. */
@@ -87,9 +88,9 @@ static bool may_bind(struct conf *conf, struct node_ref ref, size_t more_bytes)
 	if (!conf->is_too_large && conf->arena.used_bytes + more_bytes > CONF_MAX_BOUND_BYTES) {
 		conf->is_too_large = true;
 		bind_error(conf, ref.mark,
-			 "the configuration needs more than %d MiB of memory, the limit for one "
-			 "file; use fewer list items or aliases",
-			 CONF_MAX_BOUND_BYTES >> 20);
+			   "the configuration needs more than %d MiB of memory, the limit for one "
+			   "file; use fewer list items or aliases",
+			   CONF_MAX_BOUND_BYTES >> 20);
 	}
 	return !conf->is_too_large && !conf->errors.more && !conf->no_memory;
 }
@@ -141,14 +142,14 @@ static void report_bad_choice(struct conf *conf, const struct conf_key *key, str
 		snprintf(word, sizeof(word), "%.*s",
 			 SPAN_FMT(span_first(conf_node_text(ref.node), 63)));
 	const char *nearest = word[0] ? conf_nearest(word, words, n) : NULL;
-	bind_error(conf, ref.mark, "expected one of %.*s, found %s%s%s%s", SPAN_FMT(buf_span(&list)),
-		 describe_node(ref.node, quote), nearest ? ": did you mean " : "", nearest ? nearest : "",
-		 nearest ? "?" : "");
+	bind_error(conf, ref.mark, "expected one of %.*s, found %s%s%s%s",
+		   SPAN_FMT(buf_span(&list)), describe_node(ref.node, quote),
+		   nearest ? ": did you mean " : "", nearest ? nearest : "", nearest ? "?" : "");
 	buf_fini(&list);
 }
 
 static void report_out_of_range(struct conf *conf, const struct conf_key *key, enum conf_type type,
-			struct node_ref ref)
+				struct node_ref ref)
 {
 	char quote[CONF_QUOTE_BYTES];
 	struct buf range;
@@ -156,13 +157,13 @@ static void report_out_of_range(struct conf *conf, const struct conf_key *key, e
 	buf_init(&range, 100);
 	conf_range_print(key, type, &range);
 	bind_error(conf, ref.mark, "expected %s %s: %.*s, found %s",
-		 type == CONF_TYPE_COUNT ? "an" : "a", conf_type_name(type),
-		 SPAN_FMT(buf_span(&range)), describe_node(ref.node, quote));
+		   type == CONF_TYPE_COUNT ? "an" : "a", conf_type_name(type),
+		   SPAN_FMT(buf_span(&range)), describe_node(ref.node, quote));
 	buf_fini(&range);
 }
 
 static void report_bad_scalar(struct conf *conf, const struct conf_key *key, enum conf_type type,
-			 struct node_ref ref)
+			      struct node_ref ref)
 {
 	mark_key_unset(conf, key);
 	if (type == CONF_TYPE_CHOICE)
@@ -196,8 +197,9 @@ static bool bind_scalar(struct conf *conf, const struct conf_key *key, enum conf
 		return false;
 	}
 	if (span_starts(text, SPAN_LIT(CONF_HIDDEN))) {
-		bind_error(conf, ref.mark,
-			 "this is the placeholder for a hidden secret; replace it with the secret");
+		bind_error(
+			conf, ref.mark,
+			"this is the placeholder for a hidden secret; replace it with the secret");
 		return false;
 	}
 	if (!conf_scalar_parse(conf, key, type, text, &value)) {
@@ -247,23 +249,23 @@ static void list_section_keys(const struct conf_section *section, struct buf *li
 }
 
 static void report_not_section(struct conf *conf, const struct conf_section *section,
-			      struct node_ref ref)
+			       struct node_ref ref)
 {
 	char quote[CONF_QUOTE_BYTES];
 	struct buf list;
 
 	list_section_keys(section, &list);
 	bind_error(conf, ref.mark,
-		 "expected a section of keys and values, found %s; its keys are %.*s%s",
-		 describe_node(ref.node, quote), SPAN_FMT(buf_span(&list)),
-		 list.failed ? ", ..." : "");
+		   "expected a section of keys and values, found %s; its keys are %.*s%s",
+		   describe_node(ref.node, quote), SPAN_FMT(buf_span(&list)),
+		   list.failed ? ", ..." : "");
 	buf_fini(&list);
 }
 
 /* Returns the key that was probably meant, or NULL. */
 static const struct conf_key *report_unknown_key(struct conf *conf,
-						const struct conf_section *section,
-						struct span name, yaml_mark_t mark)
+						 const struct conf_section *section,
+						 struct span name, yaml_mark_t mark)
 {
 	const char *words[2 * CONF_MAX_KEYS];
 	char quote[CONF_QUOTE_BYTES];
@@ -283,11 +285,11 @@ static const struct conf_key *report_unknown_key(struct conf *conf,
 	const struct conf_key *meant = nearest ? conf_key_find(section, span_str(nearest)) : NULL;
 	if (meant)
 		bind_error(conf, mark, "unknown key %s: did you mean \"%s\"?",
-			 conf_quote(name, quote), conf_key_name(section, meant));
+			   conf_quote(name, quote), conf_key_name(section, meant));
 	else
 		bind_error(conf, mark, "unknown key %s: expected one of %.*s%s",
-			 conf_quote(name, quote), SPAN_FMT(buf_span(&list)),
-			 list.failed ? ", ..." : "");
+			   conf_quote(name, quote), SPAN_FMT(buf_span(&list)),
+			   list.failed ? ", ..." : "");
 	buf_fini(&list);
 	return meant;
 }
@@ -318,7 +320,8 @@ struct section_binding {
 	bool merging; /* in a `<<` mapping, whose keys do not override those already set */
 };
 
-static void bind_pair(struct conf *conf, struct section_binding *binding, const yaml_node_pair_t *pair)
+static void bind_pair(struct conf *conf, struct section_binding *binding,
+		      const yaml_node_pair_t *pair)
 {
 	const struct conf_section *section = binding->section;
 	yaml_node_t *key_node = doc_node(conf, pair->key);
@@ -334,8 +337,7 @@ static void bind_pair(struct conf *conf, struct section_binding *binding, const 
 		key = report_unknown_key(conf, section, name, key_node->start_mark);
 		if (key)
 			binding->misspelt[key - section->keys] = pair;
-		conf->lacks_names |=
-			!key && conf->depth == 1 && ref.node->type != YAML_SCALAR_NODE;
+		conf->lacks_names |= !key && conf->depth == 1 && ref.node->type != YAML_SCALAR_NODE;
 		return;
 	}
 	size_t *given = &binding->key_lines[key - section->keys];
@@ -343,7 +345,7 @@ static void bind_pair(struct conf *conf, struct section_binding *binding, const 
 		return;
 	if (*given) {
 		bind_error(conf, key_node->start_mark, "\"%s\" is given twice: first on line %zu",
-			 conf_key_name(section, key), *given);
+			   conf_key_name(section, key), *given);
 		mark_key_unset(conf, key);
 		return;
 	}
@@ -380,8 +382,8 @@ static const yaml_node_pair_t *bind_pairs(struct conf *conf, struct section_bind
 
 /* A key that the section does not have. If it was misspelt and others refer to it, its value is
  * bound anyway, so that they can be checked. */
-static void bind_absent(struct conf *conf, struct section_binding *binding, const struct conf_key *key,
-			yaml_mark_t mark)
+static void bind_absent(struct conf *conf, struct section_binding *binding,
+			const struct conf_key *key, yaml_mark_t mark)
 {
 	const yaml_node_pair_t *misspelt = binding->misspelt[key - binding->section->keys];
 
@@ -395,8 +397,9 @@ static void bind_absent(struct conf *conf, struct section_binding *binding, cons
 		/* The keys that are present can still be checked. */
 		conf->current = (struct conf_pos){ .at = section.at + key->offset, .len = 1 };
 		conf->lacks_names |= strcmp(key->name, "name") == 0;
-		bind_error(conf, mark, "\"%s\" is missing: %s", conf_key_name(binding->section, key),
-			 key->help ? key->help : "it is required");
+		bind_error(conf, mark, "\"%s\" is missing: %s",
+			   conf_key_name(binding->section, key),
+			   key->help ? key->help : "it is required");
 		conf->current = section;
 	}
 }
@@ -412,8 +415,8 @@ static void bind_mapping(struct conf *conf, const struct conf_section *section, 
 		const yaml_node_t *other = doc_node(conf, merge->value);
 		if (other->type != YAML_MAPPING_NODE) {
 			bind_error(conf, doc_node(conf, merge->key)->start_mark,
-				 "expected an alias of a mapping: \"<<: *name\", where "
-				 "\"&name\" is an earlier anchor");
+				   "expected an alias of a mapping: \"<<: *name\", where "
+				   "\"&name\" is an earlier anchor");
 			break;
 		}
 		merge = bind_pairs(conf, &binding, other);
@@ -481,7 +484,7 @@ static size_t list_item_size(const struct conf_key *key)
 
 /* Allocates the items of a list or map, and sets its field. NULL: nothing can be bound. */
 static uint8_t *alloc_list_items(struct conf *conf, const struct conf_key *key, struct node_ref ref,
-			  size_t n_items, void *base)
+				 size_t n_items, void *base)
 {
 	uint32_t max = key->max_items ? key->max_items : 65536;
 	size_t size = list_item_size(key);
@@ -520,7 +523,8 @@ static bool is_single_item(struct conf *conf, const struct conf_key *key, const 
 }
 
 /* Returns how many items it has written at `at`. */
-static size_t bind_item(struct conf *conf, const struct conf_key *key, struct node_ref ref, void *at)
+static size_t bind_item(struct conf *conf, const struct conf_key *key, struct node_ref ref,
+			void *at)
 {
 	struct addr *addrs = at;
 
@@ -539,7 +543,8 @@ static size_t bind_item(struct conf *conf, const struct conf_key *key, struct no
 	return 2;
 }
 
-static void bind_list(struct conf *conf, const struct conf_key *key, struct node_ref ref, void *base)
+static void bind_list(struct conf *conf, const struct conf_key *key, struct node_ref ref,
+		      void *base)
 {
 	size_t *n = (size_t *)(void *)((uint8_t *)base + key->n_offset);
 	size_t size = list_item_size(key);
@@ -564,14 +569,15 @@ static void bind_list(struct conf *conf, const struct conf_key *key, struct node
 		*n = at ? bind_item(conf, key, ref, at) : 0;
 	} else if (key->section && key->section->keys->name[0]) {
 		bind_error(conf, ref.mark,
-			 "expected a list, found %s; write each item as \"- {%s: ...}\"",
-			 describe_node(ref.node, quote), key->section->keys->name);
+			   "expected a list, found %s; write each item as \"- {%s: ...}\"",
+			   describe_node(ref.node, quote), key->section->keys->name);
 		mark_key_unset(conf, key);
 	} else {
-		bind_error(conf, ref.mark,
-			 "expected a list, found %s; write [a, b], or begin each item's line with "
-			 "\"- \"",
-			 describe_node(ref.node, quote));
+		bind_error(
+			conf, ref.mark,
+			"expected a list, found %s; write [a, b], or begin each item's line with "
+			"\"- \"",
+			describe_node(ref.node, quote));
 		mark_key_unset(conf, key);
 	}
 }
@@ -601,7 +607,7 @@ static void report_duplicates(struct conf *conf, struct map_name *names, size_t 
 	for (size_t i = 1; i < n; i++) {
 		if (span_eq(names[i].name, names[i - 1].name))
 			bind_error(conf, names[i].mark, "%s is given twice: first on line %zu",
-				 conf_quote(names[i].name, quote), names[i - 1].mark.line + 1);
+				   conf_quote(names[i].name, quote), names[i - 1].mark.line + 1);
 	}
 }
 
@@ -655,7 +661,8 @@ static void bind_map(struct conf *conf, const struct conf_key *key, struct node_
 		report_duplicates(conf, names, *n);
 }
 
-static void bind_value(struct conf *conf, const struct conf_key *key, struct node_ref ref, void *base)
+static void bind_value(struct conf *conf, const struct conf_key *key, struct node_ref ref,
+		       void *base)
 {
 	void *at = (uint8_t *)base + key->offset;
 

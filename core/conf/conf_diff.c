@@ -28,8 +28,7 @@ static json_t *names_in_both(json_t *object, const json_t *other)
 	json_t *names = json_array(), *value;
 	const char *name;
 
-	json_object_foreach(object, name, value)
-	{
+	json_object_foreach (object, name, value) {
 		if (json_object_get(other, name))
 			json_array_append_new(names, json_string(name));
 	}
@@ -46,7 +45,7 @@ static void diff_items(struct diff_state *diff, json_t *from, json_t *to)
 }
 
 static void diff_named(struct diff_state *diff, const char *name, json_t *from, json_t *to,
-			  bool is_item)
+		       bool is_item)
 {
 	size_t len = diff->key.len;
 
@@ -70,12 +69,10 @@ static void diff_objects(struct diff_state *diff, json_t *from, json_t *to, bool
 
 	if (!json_equal(order_from, order_to))
 		diff_add_change(diff, order_from, order_to, true);
-	json_object_foreach(from, name, value)
-	{
+	json_object_foreach (from, name, value) {
 		diff_named(diff, name, value, json_object_get(to, name), are_lists);
 	}
-	json_object_foreach(to, name, value)
-	{
+	json_object_foreach (to, name, value) {
 		if (!json_object_get(from, name))
 			diff_named(diff, name, NULL, value, are_lists);
 	}
@@ -107,7 +104,7 @@ static void diff_by_index(struct diff_state *diff, const json_t *from, const jso
 	for (size_t i = 0; i < MAX(n_from, n_to); i++) {
 		buf_printf(&diff->key, "[%zu]", i);
 		diff_items(diff, i < n_from ? json_array_get(from, i) : NULL,
-			      i < n_to ? json_array_get(to, i) : NULL);
+			   i < n_to ? json_array_get(to, i) : NULL);
 		diff->key.len = len;
 	}
 }

@@ -16,9 +16,9 @@
 enum { MAX_WORD = 64, SWAP_ROWS = 3 };
 
 __attribute__((format(printf, 4, 0))) static void insert_conf_error(const struct conf *conf,
-							       struct conf_errors *errors,
-							       const struct conf_pos *pos,
-							       const char *fmt, va_list args)
+								    struct conf_errors *errors,
+								    const struct conf_pos *pos,
+								    const char *fmt, va_list args)
 {
 	unsigned line = pos ? pos->line : 0, column = pos ? pos->column : 0;
 	size_t i = errors->n;
@@ -87,8 +87,8 @@ static const struct conf_pos *conf_pos_find(const struct conf *conf, const uint8
 }
 
 /* Skips the linear search, and returns NULL, if the list is full. */
-static const struct conf_pos *error_pos(const struct conf *conf,
-					    const struct conf_errors *errors, const void *value)
+static const struct conf_pos *error_pos(const struct conf *conf, const struct conf_errors *errors,
+					const void *value)
 {
 	return errors->n < CONF_MAX_ERRORS ? conf_pos_find(conf, value) : NULL;
 }
@@ -128,7 +128,8 @@ void conf_warn(struct conf *conf, const void *value, const char *fmt, ...)
 	if (conf->warnings.more || in_damaged_section(conf, value))
 		return;
 	va_start(args, fmt);
-	insert_conf_error(conf, &conf->warnings, error_pos(conf, &conf->warnings, value), fmt, args);
+	insert_conf_error(conf, &conf->warnings, error_pos(conf, &conf->warnings, value), fmt,
+			  args);
 	va_end(args);
 }
 

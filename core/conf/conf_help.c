@@ -104,7 +104,7 @@ static void presets_print(struct buf *out, const struct conf_key *key)
 }
 
 static void print_key_row(struct conf_reference *ref, const struct conf_section *section,
-		      const struct conf_key *key)
+			  const struct conf_key *key)
 {
 	const char *name = conf_key_name(section, key);
 	struct buf *out = ref->out;
@@ -130,7 +130,8 @@ static void print_key_row(struct conf_reference *ref, const struct conf_section 
 	buf_add_str(out, " |\n");
 }
 
-static void print_section_table(struct conf_reference *ref, const struct conf_section *section, bool is_root)
+static void print_section_table(struct conf_reference *ref, const struct conf_section *section,
+				bool is_root)
 {
 	struct buf *out = ref->out;
 

@@ -14,7 +14,8 @@ struct json_walk {
 	bool is_secret; /* strings in this subtree are hidden */
 };
 
-static json_t *value_to_json(struct json_walk walk, const struct conf_key *key, const yaml_node_t *node);
+static json_t *value_to_json(struct json_walk walk, const struct conf_key *key,
+			     const yaml_node_t *node);
 
 /* Matches by name, so that a new key is safe by default. Headers, queries and the payload of a
  * health check can carry credentials. */
@@ -47,7 +48,8 @@ static bool has_url_user(const char *text)
 	return false;
 }
 
-static json_t *scalar_to_json(struct json_walk walk, const struct conf_key *key, const yaml_node_t *node)
+static json_t *scalar_to_json(struct json_walk walk, const struct conf_key *key,
+			      const yaml_node_t *node)
 {
 	enum conf_type type = key->type == CONF_TYPE_LIST ? key->item : key->type;
 	struct span text = conf_node_text(node);
@@ -69,8 +71,8 @@ static const yaml_node_t *walk_node(struct json_walk walk, int index)
 }
 
 /* Searches the mapping and those that it merges. NULL: absent. */
-static const yaml_node_t *mapping_lookup(struct json_walk walk, const yaml_node_t *mapping, const char *name,
-				   const char *alias)
+static const yaml_node_t *mapping_lookup(struct json_walk walk, const yaml_node_t *mapping,
+					 const char *name, const char *alias)
 {
 	while (mapping && mapping->type == YAML_MAPPING_NODE) {
 		const yaml_node_t *merged = NULL;
@@ -88,7 +90,7 @@ static const yaml_node_t *mapping_lookup(struct json_walk walk, const yaml_node_
 }
 
 static json_t *section_to_json(struct json_walk walk, const struct conf_section *section,
-			    const yaml_node_t *node)
+			       const yaml_node_t *node)
 {
 	const struct conf_key *key = conf_direct_key(section, node);
 
@@ -100,20 +102,23 @@ static json_t *section_to_json(struct json_walk walk, const struct conf_section 
 	for (key = section->keys; key->type != CONF_TYPE_END; key++) {
 		const yaml_node_t *value =
 			mapping_lookup(walk, node, key->name, conf_key_name(section, key));
-		if (value && json_object_set_new(tree, key->name, value_to_json(walk, key, value)) < 0)
+		if (value &&
+		    json_object_set_new(tree, key->name, value_to_json(walk, key, value)) < 0)
 			return NULL;
 	}
 	return TAKE(tree);
 }
 
-static json_t *item_to_json(struct json_walk walk, const struct conf_key *key, const yaml_node_t *node)
+static json_t *item_to_json(struct json_walk walk, const struct conf_key *key,
+			    const yaml_node_t *node)
 {
 	walk.is_secret &= key->item == CONF_TYPE_SECTION; /* scalar lists hold only names */
 	return key->item == CONF_TYPE_SECTION ? section_to_json(walk, key->section, node)
 					      : scalar_to_json(walk, key, node);
 }
 
-static json_t *list_to_json(struct json_walk walk, const struct conf_key *key, const yaml_node_t *node)
+static json_t *list_to_json(struct json_walk walk, const struct conf_key *key,
+			    const yaml_node_t *node)
 {
 	if (node->type != YAML_SEQUENCE_NODE)
 		return json_pack("[o]", item_to_json(walk, key, node));
@@ -126,7 +131,8 @@ static json_t *list_to_json(struct json_walk walk, const struct conf_key *key, c
 	return TAKE(tree);
 }
 
-static json_t *map_to_json(struct json_walk walk, const struct conf_key *key, const yaml_node_t *node)
+static json_t *map_to_json(struct json_walk walk, const struct conf_key *key,
+			   const yaml_node_t *node)
 {
 	CLEANUP(json_drop) json_t *tree = json_object();
 
@@ -140,7 +146,8 @@ static json_t *map_to_json(struct json_walk walk, const struct conf_key *key, co
 	return TAKE(tree);
 }
 
-static json_t *value_to_json(struct json_walk walk, const struct conf_key *key, const yaml_node_t *node)
+static json_t *value_to_json(struct json_walk walk, const struct conf_key *key,
+			     const yaml_node_t *node)
 {
 	walk.is_secret =
 		holds_secrets(key->name) || (walk.is_secret && strcmp(key->name, "name") != 0);

@@ -45,7 +45,7 @@ struct conf {
 	void *root;                         /* the bound struct */
 	const struct conf_section *section; /* the root's table */
 	struct span text;                   /* the source, in the arena */
-	char *dir;                       /* of the file, absolute; paths are relative to it */
+	char *dir;                          /* of the file, absolute; paths are relative to it */
 	char file[sizeof(((struct conf_error *)NULL)->file)];
 	struct conf_errors errors, warnings;
 	struct conf_pos *positions; /* owned; inner after outer */
@@ -53,7 +53,7 @@ struct conf {
 	struct conf_path *paths; /* all bound paths */
 	bool no_memory;          /* sticky: reading ends with -ENOMEM */
 	bool skips_unknown_keys;
-	bool is_unbound;   /* nothing is bound, so later findings would mislead */
+	bool is_unbound;  /* nothing is bound, so later findings would mislead */
 	bool lacks_names; /* a referenced name may be missing: only findings about paths count */
 	struct conf_pos damaged[CONF_MAX_ERRORS]; /* sections with an error from binding */
 	size_t n_damaged;

@@ -290,7 +290,8 @@ bool conf_scalar_parse(struct conf *conf, const struct conf_key *key, enum conf_
 	case CONF_TYPE_ADDRESS:
 		return parse_conf_address(text, at);
 	case CONF_TYPE_LISTEN:
-		return ip_with_port_parse(text, key->default_port, at) || parse_conf_listen(text, at);
+		return ip_with_port_parse(text, key->default_port, at) ||
+		       parse_conf_listen(text, at);
 	case CONF_TYPE_NAME_SERVER:
 		return ip_with_port_parse(text, DNS_PORT, at) || parse_conf_address(text, at);
 	case CONF_TYPE_IP:

@@ -41,9 +41,9 @@ static int add_yaml_mapping(yaml_document_t *document, json_t *object, bool in_o
 	const char *name;
 	json_t *json;
 
-	json_object_foreach(object, name, json)
-	{
-		int key = add_yaml_string(document, name), value = add_yaml_node(document, json, in_one_line);
+	json_object_foreach (object, name, json) {
+		int key = add_yaml_string(document, name),
+		    value = add_yaml_node(document, json, in_one_line);
 		if (!node || !key || !value ||
 		    !yaml_document_append_mapping_pair(document, node, key, value))
 			return 0;

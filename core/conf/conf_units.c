@@ -72,7 +72,8 @@ struct unit_term {
 };
 
 /* Removes one number with its unit, such as `1.5 s`, from the start of `text`. */
-static bool consume_term(struct span *text, const struct conf_unit *units, struct unit_term *ret_term)
+static bool consume_term(struct span *text, const struct conf_unit *units,
+			 struct unit_term *ret_term)
 {
 	uint64_t integer, fraction = 0, scale = 1;
 

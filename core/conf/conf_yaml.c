@@ -12,7 +12,7 @@
 #include "core/base/hash_table.h"
 #include "core/base/obj.h"
 
-/* ---- events --------------------------------------------------------------------------------- */
+/* ---- events ---- */
 
 /* Always returns false. `mark` NULL: the error is about the whole file. */
 __attribute__((format(printf, 3, 4))) static bool
@@ -68,7 +68,8 @@ static const char *syntax_advice(struct span text, size_t line_index)
 		if (!span_cut(&text, '\n', &line))
 			return "";
 	}
-	if (line_matches_glob(line, "\t*") || line_matches_glob(line, " * \t*") || line_matches_glob(line, " \t*"))
+	if (line_matches_glob(line, "\t*") || line_matches_glob(line, " * \t*") ||
+	    line_matches_glob(line, " \t*"))
 		return "; indent with spaces, not tabs";
 	if (line_matches_glob(line, "*\xc2\xa0*"))
 		return "; replace the non-breaking spaces on this line with plain ones";
@@ -76,7 +77,8 @@ static const char *syntax_advice(struct span text, size_t line_index)
 		return "; remove the Markdown fence";
 	if (line_matches_glob(line, "*[[ ,]\\*[!a-zA-Z]*") || line_matches_glob(line, "* \\*"))
 		return "; put a value that begins with * in quotes, as in \"*.example.com\"";
-	if (line_matches_glob(line, "*[[ ,]:[0-9]*") || line_matches_glob(line, "*[[ ,]\\[[0-9a-f:]*]:[0-9]*"))
+	if (line_matches_glob(line, "*[[ ,]:[0-9]*") ||
+	    line_matches_glob(line, "*[[ ,]\\[[0-9a-f:]*]:[0-9]*"))
 		return "; put an address that begins with : or [ in quotes, as in \"[::]:443\"";
 	if (line_matches_glob(line, "*\"*\\\\[.dw]*\"*"))
 		return "; put a regular expression in single quotes";
@@ -99,8 +101,8 @@ static bool fail_yaml_parser(struct conf_yaml_reader *reader)
 
 	if (!parser->context)
 		return fail_yaml(reader, &mark, "YAML syntax error: %s%s", problem, advice);
-	return fail_yaml(reader, &mark, "YAML syntax error: %s, %s that began on line %zu%s", problem,
-		    parser->context, parser->context_mark.line + 1, advice);
+	return fail_yaml(reader, &mark, "YAML syntax error: %s, %s that began on line %zu%s",
+			 problem, parser->context, parser->context_mark.line + 1, advice);
 }
 
 /* libyaml reads all %TAG directives in one call, in quadratic time. Only this callback can stop
@@ -112,8 +114,9 @@ static int on_yaml_read(void *arg, unsigned char *buffer, size_t size, size_t *r
 
 	if (parser->tag_directives.top - parser->tag_directives.start >
 	    CONF_YAML_MAX_TAG_DIRECTIVES)
-		return fail_yaml(reader, &parser->mark, "more than %d %%TAG directives; remove them",
-			    CONF_YAML_MAX_TAG_DIRECTIVES);
+		return fail_yaml(reader, &parser->mark,
+				 "more than %d %%TAG directives; remove them",
+				 CONF_YAML_MAX_TAG_DIRECTIVES);
 	*ret_len = MIN(size, reader->text.len - reader->offset);
 	if (*ret_len)
 		memcpy(buffer, reader->text.at + reader->offset, *ret_len);
@@ -153,13 +156,14 @@ struct node_properties {
 static struct node_properties properties_of(const yaml_event_t *event)
 {
 	if (event->type == YAML_SCALAR_EVENT)
-		return (struct node_properties){ event->data.scalar.anchor, event->data.scalar.tag };
+		return (struct node_properties){ event->data.scalar.anchor,
+						 event->data.scalar.tag };
 	if (event->type == YAML_SEQUENCE_START_EVENT)
 		return (struct node_properties){ event->data.sequence_start.anchor,
-					    event->data.sequence_start.tag };
+						 event->data.sequence_start.tag };
 	if (event->type == YAML_MAPPING_START_EVENT)
 		return (struct node_properties){ event->data.mapping_start.anchor,
-					    event->data.mapping_start.tag };
+						 event->data.mapping_start.tag };
 	return (struct node_properties){ 0 };
 }
 
@@ -180,21 +184,21 @@ bool conf_yaml_next(struct conf_yaml_reader *reader)
 			   event->type == YAML_ALIAS_EVENT;
 	if (reader->depth > CONF_YAML_MAX_DEPTH)
 		return fail_yaml(reader, &event->start_mark,
-			    "nested deeper than the limit of %d levels; look for an unclosed "
-			    "bracket or wrong indentation",
-			    CONF_YAML_MAX_DEPTH);
+				 "nested deeper than the limit of %d levels; look for an unclosed "
+				 "bracket or wrong indentation",
+				 CONF_YAML_MAX_DEPTH);
 	if (reader->n_nodes > CONF_YAML_MAX_NODES)
 		return fail_yaml(reader, &event->start_mark,
-			    "more than %d keys and values, the limit for one file",
-			    CONF_YAML_MAX_NODES);
+				 "more than %d keys and values, the limit for one file",
+				 CONF_YAML_MAX_NODES);
 	if (tag && strlen(tag) > CONF_YAML_MAX_TAG_BYTES)
 		return fail_yaml(reader, &event->start_mark,
-			    "a YAML tag is longer than the limit of %d bytes; remove it",
-			    CONF_YAML_MAX_TAG_BYTES);
+				 "a YAML tag is longer than the limit of %d bytes; remove it",
+				 CONF_YAML_MAX_TAG_BYTES);
 	return event->type != YAML_STREAM_END_EVENT && event->type != YAML_NO_EVENT;
 }
 
-/* ---- the tree ------------------------------------------------------------------------------- */
+/* ---- the tree ---- */
 
 /* With aliases expanded. Keys count as text, but not as values. */
 struct expanded_size {
@@ -247,15 +251,17 @@ static bool tree_add_child(struct tree_builder *builder, int index, struct expan
 	builder->size.n_values += is_key ? 0 : size.n_values;
 	builder->size.text_bytes += size.text_bytes;
 	if (builder->size.n_values > CONF_YAML_MAX_VALUES)
-		return fail_yaml(&builder->reader, mark,
-			    "aliases expand to more than %d values, the limit for one file; use "
-			    "fewer or smaller aliases",
-			    CONF_YAML_MAX_VALUES);
+		return fail_yaml(
+			&builder->reader, mark,
+			"aliases expand to more than %d values, the limit for one file; use "
+			"fewer or smaller aliases",
+			CONF_YAML_MAX_VALUES);
 	if (builder->size.text_bytes > CONF_YAML_MAX_TEXT_BYTES)
-		return fail_yaml(&builder->reader, mark,
-			    "aliases expand to more than %d MiB of text, the limit for one file; "
-			    "use fewer or smaller aliases",
-			    CONF_YAML_MAX_TEXT_BYTES >> 20);
+		return fail_yaml(
+			&builder->reader, mark,
+			"aliases expand to more than %d MiB of text, the limit for one file; "
+			"use fewer or smaller aliases",
+			CONF_YAML_MAX_TEXT_BYTES >> 20);
 	if (builder->n_children == builder->cap_children) {
 		size_t cap = MAX(2 * builder->cap_children, (size_t)256);
 		int *children = reallocarray(builder->children, cap, sizeof(*children));
@@ -304,7 +310,8 @@ static bool index_anchor(struct tree_builder *builder, struct span name, struct 
 }
 
 /* Sets *ret_anchor only if the current event has an anchor. */
-static bool add_anchor(struct tree_builder *builder, struct tree_anchor value, struct tree_anchor **ret_anchor)
+static bool add_anchor(struct tree_builder *builder, struct tree_anchor value,
+		       struct tree_anchor **ret_anchor)
 {
 	struct conf_yaml_reader *reader = &builder->reader;
 	const char *name = (const char *)properties_of(&reader->event).anchor;
@@ -314,14 +321,16 @@ static bool add_anchor(struct tree_builder *builder, struct tree_anchor value, s
 		return true;
 	anchor = find_anchor(builder, name);
 	if (anchor)
-		return fail_yaml(reader, &reader->event.start_mark,
-			    "found duplicate anchor &%.64s, first defined on line %zu; rename one",
-			    name, tree_node(builder, anchor->node)->start_mark.line + 1);
+		return fail_yaml(
+			reader, &reader->event.start_mark,
+			"found duplicate anchor &%.64s, first defined on line %zu; rename one",
+			name, tree_node(builder, anchor->node)->start_mark.line + 1);
 	if (TABLE_COUNT(builder->anchors) == CONF_YAML_MAX_ANCHORS)
-		return fail_yaml(reader, &reader->event.start_mark,
-			    "more than %d anchors, the limit for one file; remove those that no "
-			    "alias uses",
-			    CONF_YAML_MAX_ANCHORS);
+		return fail_yaml(
+			reader, &reader->event.start_mark,
+			"more than %d anchors, the limit for one file; remove those that no "
+			"alias uses",
+			CONF_YAML_MAX_ANCHORS);
 	struct span key = arena_copy(&builder->yaml->arena, span_str(name));
 
 	anchor = arena_take(&builder->yaml->arena, sizeof(*anchor));
@@ -383,8 +392,8 @@ static bool on_yaml_alias(struct tree_builder *builder)
 		return tree_add_child(builder, anchor->node, anchor->size);
 	return drop_self_merge(builder, anchor) ||
 	       fail_yaml(&builder->reader, &event->start_mark,
-		    "the alias *%.64s is inside its own anchor and would expand without limit",
-		    name);
+			 "the alias *%.64s is inside its own anchor and would expand without limit",
+			 name);
 }
 
 static bool on_yaml_start(struct tree_builder *builder)
@@ -455,11 +464,12 @@ static bool build_document(struct tree_builder *builder)
 		return false;
 	size_t max = MAX((size_t)CONF_YAML_MIN_VALUES, CONF_YAML_VALUES_PER_NODE * reader->n_nodes);
 
-	return builder->size.n_values <= max || fail_yaml(reader, NULL,
-						     "aliases expand to more than %zu values, the "
-						     "limit for a file with %zu keys and "
-						     "values; use fewer or smaller aliases",
-						     max, reader->n_nodes);
+	return builder->size.n_values <= max ||
+	       fail_yaml(reader, NULL,
+			 "aliases expand to more than %zu values, the "
+			 "limit for a file with %zu keys and "
+			 "values; use fewer or smaller aliases",
+			 max, reader->n_nodes);
 }
 
 bool conf_yaml_load(struct conf_yaml *yaml, struct span text)
@@ -475,7 +485,7 @@ bool conf_yaml_load(struct conf_yaml *yaml, struct span text)
 	/* The second event is the root of a document that would be ignored. */
 	if (is_loaded && conf_yaml_next(reader) && conf_yaml_next(reader))
 		(void)fail_yaml(reader, &reader->event.start_mark,
-			   "a second YAML document begins here; a file may have only one");
+				"a second YAML document begins here; a file may have only one");
 	yaml->error = reader->error;
 	conf_yaml_reader_fini(reader);
 	TABLE_CLEAR(builder.anchors);

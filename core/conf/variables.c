@@ -67,7 +67,7 @@ static bool is_family(const struct var_def *def)
 
 /* The definition of that name, else of the family with the longest prefix. */
 static const struct var_def *var_def_find(const struct var_def *defs, struct span name,
-				      struct span *ret_rest)
+					  struct span *ret_rest)
 {
 	const struct var_def *family = NULL;
 	size_t family_len = 0;
@@ -256,7 +256,7 @@ void var_set_missing(struct var_template *template, const char *text)
 }
 
 static struct span var_part_value(const struct var_template *template, size_t i, void *subject,
-			      struct arena *arena)
+				  struct arena *arena)
 {
 	const struct var_part *part = &template->parts[i];
 

@@ -13,7 +13,7 @@
 enum { SETTLE_POLL_MS = 250, SETTLE_POLLS = 4, SETTLE_MAX_WRITERS = 32 };
 
 struct file_settle {
-	int notify_fd;                  /* -1: no inotify, so only polling applies */
+	int notify_fd;                   /* -1: no inotify, so only polling applies */
 	int written[SETTLE_MAX_WRITERS]; /* watches of files written but not yet closed */
 	size_t n_written;
 	uint64_t stamp, stamp_before, stamp_accepted;

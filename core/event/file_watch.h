@@ -28,6 +28,6 @@ struct file_stamps {
 enum file_change {
 	FILE_UNCHANGED,
 	FILE_CHANGING, /* wait for the next check */
-	FILE_CHANGED,    /* load them, then set `loaded` to `seen` */
+	FILE_CHANGED,  /* load them, then set `loaded` to `seen` */
 };
 enum file_change file_change_of(struct file_stamps *stamps, uint64_t stamp);

@@ -44,7 +44,7 @@ static void on_syslog_line(struct mail *mail, bool dropped)
 }
 
 static void syslog_thread_post(enum syslog_severity severity, const char *event, struct span line,
-			  uint32_t n_reported)
+			       uint32_t n_reported)
 {
 	struct line_mail *message = NULL;
 
@@ -68,7 +68,9 @@ static void syslog_thread_post(enum syslog_severity severity, const char *event,
  * synchronous ones, so that the main thread receives them. */
 static int syslog_thread_start(void)
 {
-	static const int synchronous[] = { SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGABRT, SIGSYS };
+	static const int synchronous[] = {
+		SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGABRT, SIGSYS
+	};
 	sigset_t others, before;
 
 	sigfillset(&others);
@@ -102,4 +104,5 @@ static int syslog_thread_open(const struct syslog_conf *conf, const char *progra
 	return err_pass(r);
 }
 
-const struct log_sink syslog_thread_sink = { syslog_thread_open, syslog_thread_post, syslog_thread_close };
+const struct log_sink syslog_thread_sink = { syslog_thread_open, syslog_thread_post,
+					     syslog_thread_close };

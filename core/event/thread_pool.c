@@ -21,7 +21,7 @@ struct thread_pool {
 	pthread_mutex_t lock;
 	pthread_cond_t wake;
 	TAILQ_HEAD(job_queue, job) queue;
-	uint64_t start_tag;                 /* of the job that started last */
+	uint64_t start_tag;           /* of the job that started last */
 	uint64_t next_tag[N_CLIENTS]; /* the finish tag of each client's last job */
 	size_t n_queued, n_idle;
 	bool stopping;
@@ -116,8 +116,7 @@ static void job_enqueue(struct thread_pool *pool, struct job *job)
 int thread_pool_submit(struct thread_pool *pool, struct job *job)
 {
 	pthread_mutex_lock(&pool->lock);
-	bool wanted =
-		pool->n_queued >= pool->n_idle && pool->n_threads < pool->max_threads;
+	bool wanted = pool->n_queued >= pool->n_idle && pool->n_threads < pool->max_threads;
 	pthread_mutex_unlock(&pool->lock);
 	if (wanted &&
 	    pthread_create(&pool->threads[pool->n_threads], NULL, thread_pool_main, pool) == 0)

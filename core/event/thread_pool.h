@@ -15,8 +15,8 @@ struct job {
 	/* For fair queueing: a hash of the client, and the cost in the submitter's unit. A light
 	 * client does not wait for a heavy one's backlog. Jobs of cost 0 run in order. */
 	uint64_t client, cost;
-	uint64_t start_tag;    /* private */
-	struct mail mail; /* its fn then runs on the loop's thread, and owns the job */
+	uint64_t start_tag; /* private */
+	struct mail mail;   /* its fn then runs on the loop's thread, and owns the job */
 };
 
 struct thread_pool;

@@ -51,7 +51,8 @@ static int country_code_of_record(const struct geo_record *record, void *arg, ui
 	return 0;
 }
 
-static int country_trees_build(const struct geography_conf *conf, struct country_map *map, const char **ret_why)
+static int country_trees_build(const struct geography_conf *conf, struct country_map *map,
+			       const char **ret_why)
 {
 	CLEANUP(free_drop) const char **path = calloc(conf->n_country_path + 1, sizeof(*path));
 	struct geo_db *db;

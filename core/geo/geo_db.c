@@ -99,7 +99,7 @@ int64_t geo_db_build_time_s(const struct geo_db *db)
 	return (int64_t)MIN(db->mmdb.metadata.build_epoch, (uint64_t)INT64_MAX);
 }
 
-/* ---- records ------------------------------------------------------------------------------- */
+/* ---- records ---- */
 
 typedef const char *const field_path[3];
 
@@ -117,7 +117,8 @@ static field_path coordinate_paths[][2] = {
 	{ { "lat" }, { "lon" } },
 };
 
-static bool mmdb_read_value(MMDB_entry_s *entry, const char *const *path, MMDB_entry_data_s *ret_data)
+static bool mmdb_read_value(MMDB_entry_s *entry, const char *const *path,
+			    MMDB_entry_data_s *ret_data)
 {
 	return MMDB_aget_value(entry, ret_data, path) == MMDB_SUCCESS && ret_data->has_data;
 }
@@ -171,7 +172,8 @@ static double mmdb_read_degrees(MMDB_entry_s *entry, const char *const *path)
 }
 
 /* 0, 0 is in the Atlantic: it is a placeholder for an unknown location. */
-static bool mmdb_read_coordinates(MMDB_entry_s *entry, field_path paths[2], struct geo_record *record)
+static bool mmdb_read_coordinates(MMDB_entry_s *entry, field_path paths[2],
+				  struct geo_record *record)
 {
 	double latitude = mmdb_read_degrees(entry, paths[0]);
 	double longitude = isnan(latitude) ? NAN : mmdb_read_degrees(entry, paths[1]);
@@ -186,7 +188,8 @@ static bool mmdb_read_coordinates(MMDB_entry_s *entry, field_path paths[2], stru
 static void mmdb_read_record(const struct geo_db *db, MMDB_entry_s entry, struct geo_record *record)
 {
 	*record = (struct geo_record){ 0 };
-	if (db->country_path && !mmdb_read_code(&entry, db->country_path, record->country) && db->dotted)
+	if (db->country_path && !mmdb_read_code(&entry, db->country_path, record->country) &&
+	    db->dotted)
 		mmdb_read_code(&entry, db->dotted_keys, record->country);
 	for (size_t i = 0; !db->country_path && !record->country[0] && i < ARRAY_LEN(country_paths);
 	     i++)
@@ -289,7 +292,8 @@ static int mmdb_walk_descend(struct mmdb_walk *walk, uint64_t node)
 	return 0;
 }
 
-static int mmdb_walk_child(struct mmdb_walk *walk, uint8_t type, uint64_t record, MMDB_entry_s entry)
+static int mmdb_walk_child(struct mmdb_walk *walk, uint8_t type, uint64_t record,
+			   MMDB_entry_s entry)
 {
 	uint32_t value = PREFIX_TREE_NONE;
 	int r;
@@ -316,9 +320,9 @@ static int mmdb_walk_step(struct mmdb_walk *walk)
 		return err_new(-EINVAL);
 	if (top->n_started++ == 0)
 		return mmdb_walk_child(walk, node.left_record_type, node.left_record,
-				   node.left_record_entry);
+				       node.left_record_entry);
 	return mmdb_walk_child(walk, node.right_record_type, node.right_record,
-			   node.right_record_entry);
+			       node.right_record_entry);
 }
 
 static int mmdb_walk_start(struct mmdb_walk *walk, bool v4)
@@ -337,7 +341,7 @@ static int mmdb_walk_start(struct mmdb_walk *walk, bool v4)
 }
 
 int geo_db_to_tree(const struct geo_db *db, bool v4, geo_value_fn value, void *arg,
-		struct prefix_tree **ret_tree)
+		   struct prefix_tree **ret_tree)
 {
 	struct mmdb_walk *walk = calloc(1, sizeof(*walk));
 	if (!walk)

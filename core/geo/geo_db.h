@@ -32,6 +32,6 @@ typedef int (*geo_value_fn)(const struct geo_record *record, void *arg, uint32_t
 /* Converts the IPv4 or IPv6 networks into a new, finished tree. Errors: those of value(), -EINVAL
  * (the database is damaged), -ENOMEM. */
 int geo_db_to_tree(const struct geo_db *db, bool v4, geo_value_fn value, void *arg,
-		struct prefix_tree **ret_tree);
+		   struct prefix_tree **ret_tree);
 /* Returns false if the address has no record. */
 bool geo_db_find(const struct geo_db *db, const struct addr *addr, struct geo_record *ret_record);

@@ -30,7 +30,8 @@ static void proc_dir_drop(DIR **dir)
 
 /* A line is `sl local:port remote:port state tx:rx tr:when retrans uid timeout inode …`, in hex
  * except for uid, timeout and inode. Returns false for another port or a non-listening socket. */
-static bool proc_net_line_matches(char *line, unsigned port, bool is_stream, unsigned long *ret_inode)
+static bool proc_net_line_matches(char *line, unsigned port, bool is_stream,
+				  unsigned long *ret_inode)
 {
 	char *words[10], *rest = line, *word;
 	size_t n = 0;
@@ -49,7 +50,8 @@ static bool proc_net_line_matches(char *line, unsigned port, bool is_stream, uns
 	return *ret_inode != 0;
 }
 
-static bool proc_net_find_inode(const char *path, unsigned port, bool is_stream, unsigned long *ret_inode)
+static bool proc_net_find_inode(const char *path, unsigned port, bool is_stream,
+				unsigned long *ret_inode)
 {
 	char line[512];
 	CLEANUP(proc_file_drop) FILE *file = fopen(path, "re");

@@ -88,8 +88,7 @@ struct sock_entry *sock_find(const struct sock_entries *entries, const struct so
 	return NULL;
 }
 
-/* ---- binding ----------------------------------------------------------------------------------
- */
+/* ---- binding ---- */
 
 static int sock_option_enable(int fd, int level, int name)
 {
@@ -128,7 +127,7 @@ static int sock_bind_addr(int fd, struct addr addr)
 }
 
 static bool entries_have_port(const struct sock_entries *entries, enum sock_type type,
-		     const struct addr *addr)
+			      const struct addr *addr)
 {
 	const struct sock_entry *entry;
 
@@ -150,7 +149,7 @@ static bool serves_another_purpose(const struct sock_entry *entry, const struct 
  * first slot tries a bind without it. The test is skipped if this process already has a socket on
  * the port, at any address. */
 static int port_check_unused(const struct sock_registry *registry, const struct sock_desc *desc,
-			  const struct addr *addr)
+			     const struct addr *addr)
 {
 	CLEANUP(fd_drop) int fd = -1;
 
@@ -184,19 +183,22 @@ static int socket_tune(int fd, const struct sock_request *request)
 {
 	bool is_inet = request->addr.any.sa_family != AF_UNIX;
 	/* Accepted connections inherit it, which saves each a system call. */
-	int r = is_inet && request->type == SOCK_TYPE_STREAM ? sock_option_enable(fd, IPPROTO_TCP, TCP_NODELAY)
-							  : 0;
+	int r = is_inet && request->type == SOCK_TYPE_STREAM
+			? sock_option_enable(fd, IPPROTO_TCP, TCP_NODELAY)
+			: 0;
 
 	if (r < 0)
 		return err_pass(r);
 	/* Without privileges the size is capped at net.core.rmem_max, which is not fatal. */
-	if (request->receive_bytes && setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, &request->receive_bytes,
-					      sizeof(request->receive_bytes)) != 0)
+	if (request->receive_bytes &&
+	    setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, &request->receive_bytes,
+		       sizeof(request->receive_bytes)) != 0)
 		setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &request->receive_bytes,
 			   sizeof(request->receive_bytes));
 	if (request->send_bytes && setsockopt(fd, SOL_SOCKET, SO_SNDBUFFORCE, &request->send_bytes,
-					   sizeof(request->send_bytes)) != 0)
-		setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &request->send_bytes, sizeof(request->send_bytes));
+					      sizeof(request->send_bytes)) != 0)
+		setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &request->send_bytes,
+			   sizeof(request->send_bytes));
 	return 0;
 }
 
@@ -273,7 +275,8 @@ static int socket_bind(const struct sock_registry *registry, const struct sock_r
 static int socket_open(const struct sock_registry *registry, const struct sock_request *request,
 		       struct sock_desc *desc, int *ret_fd)
 {
-	struct sock_entry *activated = sock_activated_find(registry, request->type, &request->addr), *entry;
+	struct sock_entry *activated = sock_activated_find(registry, request->type, &request->addr),
+			  *entry;
 
 	TAILQ_FOREACH (entry, &registry->entries, link)
 		if (entry != activated && serves_another_purpose(entry, desc))
@@ -291,7 +294,9 @@ static int socket_open(const struct sock_registry *registry, const struct sock_r
 int sock_get(struct sock_registry *registry, const struct sock_request *request, int *ret_fd,
 	     struct addr *ret_addr)
 {
-	struct sock_desc desc = { .type = request->type, .slot = request->slot, .requested = request->addr };
+	struct sock_desc desc = { .type = request->type,
+				  .slot = request->slot,
+				  .requested = request->addr };
 	size_t purpose_len = strlen(request->purpose);
 
 	MUST(registry->kind == REGISTRY_KIND && request->addr.len);
@@ -321,7 +326,8 @@ int sock_get(struct sock_registry *registry, const struct sock_request *request,
 		setsockopt(entry->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &request->unsent_bytes,
 			   sizeof(request->unsent_bytes));
 	/* The previous process may have left an injected fault on the socket. */
-	int cleared = !is_inherited || entry->claimed || entry->was_claimed ? 0 : sock_fault_clear(entry);
+	int cleared =
+		!is_inherited || entry->claimed || entry->was_claimed ? 0 : sock_fault_clear(entry);
 	if (cleared < 0)
 		return err_pass(cleared);
 	entry->claimed = true;
@@ -353,7 +359,7 @@ static struct sock_entry *sock_find_by_fd(const struct sock_entries *entries, in
 }
 
 static void sock_entry_move(struct sock_registry *registry, struct sock_entry *entry,
-		       struct sock_entries *to)
+			    struct sock_entries *to)
 {
 	entry_unlink_file(registry, entry);
 	TAILQ_REMOVE(&registry->entries, entry, link);
@@ -496,10 +502,12 @@ void sock_error_log(const struct sock_request *request, int r)
 	if (r == -EADDRINUSE && port_owner_find(&request->addr, request->type, &owner))
 		LOG_ERROR("listen.failed", kv_str("purpose", request->purpose),
 			  kv_str("type", request->type == SOCK_TYPE_STREAM ? "stream" : "datagram"),
-			  kv_addr("address", &request->addr), kv_err(r), kv_str("holder", owner.name),
-			  kv_int("holder_pid", owner.pid), kv_str("advice", bind_error_advice(r)));
+			  kv_addr("address", &request->addr), kv_err(r),
+			  kv_str("holder", owner.name), kv_int("holder_pid", owner.pid),
+			  kv_str("advice", bind_error_advice(r)));
 	else
 		LOG_ERROR("listen.failed", kv_str("purpose", request->purpose),
 			  kv_str("type", request->type == SOCK_TYPE_STREAM ? "stream" : "datagram"),
-			  kv_addr("address", &request->addr), kv_err(r), kv_str("advice", bind_error_advice(r)));
+			  kv_addr("address", &request->addr), kv_err(r),
+			  kv_str("advice", bind_error_advice(r)));
 }

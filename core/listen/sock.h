@@ -93,7 +93,8 @@ void sock_offer_close(struct sock_offer *offer);
 enum sock_inherit_outcome { SOCK_INHERITED = 0, SOCK_NO_OLD_PROCESS = 1 };
 struct sock_successor; /* the connection to the old process */
 /* Blocks for at most 5 s. Returns SOCK_NO_OLD_PROCESS if nothing listens at `path`. */
-int sock_inherit(struct sock_registry *registry, const char *path, struct sock_successor **ret_successor);
+int sock_inherit(struct sock_registry *registry, const char *path,
+		 struct sock_successor **ret_successor);
 /* Reports to the old process that this one is serving. Frees `successor`. NULL is fine. */
 void sock_successor_ready(struct sock_successor *successor);
 /* For a new process that exits before serving: the old process continues, and the Unix socket files

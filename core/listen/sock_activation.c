@@ -14,8 +14,9 @@
 
 enum { FIRST_FD = 3 };
 
-static struct sock_entry *sock_find_by_addr(const struct sock_registry *registry, enum sock_type type,
-			       const struct addr *addr, bool is_original)
+static struct sock_entry *sock_find_by_addr(const struct sock_registry *registry,
+					    enum sock_type type, const struct addr *addr,
+					    bool is_original)
 {
 	struct sock_entry *entry;
 
@@ -27,7 +28,7 @@ static struct sock_entry *sock_find_by_addr(const struct sock_registry *registry
 }
 
 struct sock_entry *sock_activated_find(const struct sock_registry *registry, enum sock_type type,
-				  const struct addr *addr)
+				       const struct addr *addr)
 {
 	return sock_find_by_addr(registry, type, addr, true);
 }
@@ -47,7 +48,8 @@ void sock_activated_warn_unused(const struct sock_registry *registry)
 	const struct sock_entry *entry;
 
 	TAILQ_FOREACH (entry, &registry->entries, link)
-		if (!entry->claimed && !sock_find_by_addr(registry, entry->desc.type, &entry->desc.bound, false))
+		if (!entry->claimed &&
+		    !sock_find_by_addr(registry, entry->desc.type, &entry->desc.bound, false))
 			LOG_WARN("listen.unused", kv_addr("address", &entry->desc.bound),
 				 kv_str("advice", "use the same address in the socket unit and in "
 						  "the configuration"));
@@ -71,7 +73,8 @@ static const char *activated_desc_read(int fd, struct sock_desc *desc)
 		return "use ListenStream= or ListenDatagram=, with an address or a path";
 	if (type == SOCK_STREAM && !activated_get_option(fd, SOL_SOCKET, SO_ACCEPTCONN))
 		return "the socket is not a listening socket: set Accept=no";
-	if (desc->bound.any.sa_family == AF_INET6 && !activated_get_option(fd, IPPROTO_IPV6, IPV6_V6ONLY))
+	if (desc->bound.any.sa_family == AF_INET6 &&
+	    !activated_get_option(fd, IPPROTO_IPV6, IPV6_V6ONLY))
 		return "set BindIPv6Only=ipv6-only, and give IPv4 a line of its own";
 	desc->type = type == SOCK_STREAM ? SOCK_TYPE_STREAM : SOCK_TYPE_DATAGRAM;
 	desc->requested = desc->bound;

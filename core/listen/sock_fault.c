@@ -50,12 +50,13 @@ static bool is_fault_exempt(const struct sock_desc *desc)
 
 /* Returns the fault that applies to one socket and its connections. */
 static enum sock_fault fault_for_socket(const struct sock_desc *desc, enum sock_fault fault,
-				     const struct addr *exempt)
+					const struct addr *exempt)
 {
 	if (fault != SOCK_FAULT_BLACKHOLE_CLIENTS)
 		return fault;
-	return strcmp(desc->purpose, "gossip") == 0 || addr_eq(&desc->requested, exempt) ? SOCK_FAULT_NONE
-										     : SOCK_FAULT_BLACKHOLE;
+	return strcmp(desc->purpose, "gossip") == 0 || addr_eq(&desc->requested, exempt)
+		       ? SOCK_FAULT_NONE
+		       : SOCK_FAULT_BLACKHOLE;
 }
 
 int sock_fault_clear(const struct sock_entry *entry)
@@ -68,12 +69,13 @@ int sock_fault_clear(const struct sock_entry *entry)
 	return err_pass(loss_filter_set(entry->fd, 0));
 }
 
-static int fault_apply_listener(const struct sock_registry *registry, const struct sock_entry *entry,
-		      enum sock_fault fault)
+static int fault_apply_listener(const struct sock_registry *registry,
+				const struct sock_entry *entry, enum sock_fault fault)
 {
 	/* shutdown() would release a port that the kernel chose. It would also leave a supervisor's
 	 * socket broken if this process died during the fault. */
-	bool can_refuse = entry->desc.type == SOCK_TYPE_STREAM && addr_port(&entry->desc.requested) &&
+	bool can_refuse = entry->desc.type == SOCK_TYPE_STREAM &&
+			  addr_port(&entry->desc.requested) &&
 			  !sock_is_activated(registry, entry->fd);
 
 	if (fault == SOCK_FAULT_NONE)
@@ -118,7 +120,7 @@ static const struct sock_desc *listener_of_fd(const struct sock_registry *regist
 /* The owning thread may close and reuse the descriptor at any time, so this works on a duplicate. A
  * connection whose filter cannot be set or removed is shut down. */
 static void fault_apply_conn(const struct sock_registry *registry, int number,
-			    enum sock_fault fault, const struct addr *exempt)
+			     enum sock_fault fault, const struct addr *exempt)
 {
 	CLEANUP(fd_drop) int fd = fcntl(number, F_DUPFD_CLOEXEC, 0);
 	const struct sock_desc *listener = fd >= 0 ? listener_of_fd(registry, fd) : NULL;
@@ -126,12 +128,13 @@ static void fault_apply_conn(const struct sock_registry *registry, int number,
 	if (!listener)
 		return;
 	fault = fault_for_socket(listener, fault, exempt);
-	if (fault == SOCK_FAULT_DOWN || loss_filter_set(fd, fault == SOCK_FAULT_BLACKHOLE ? 100 : 0) < 0)
+	if (fault == SOCK_FAULT_DOWN ||
+	    loss_filter_set(fd, fault == SOCK_FAULT_BLACKHOLE ? 100 : 0) < 0)
 		shutdown(fd, SHUT_RDWR);
 }
 
 static int fault_apply_conns(const struct sock_registry *registry, enum sock_fault fault,
-			    const struct addr *exempt)
+			     const struct addr *exempt)
 {
 	DIR *dir = opendir("/proc/self/fd");
 	const struct dirent *file;
@@ -157,7 +160,7 @@ int sock_fault_set(struct sock_registry *registry, enum sock_fault fault, const 
 		r = is_fault_exempt(&entry->desc)
 			    ? 0
 			    : fault_apply_listener(registry, entry,
-					 fault_for_socket(&entry->desc, fault, exempt));
+						   fault_for_socket(&entry->desc, fault, exempt));
 		last = r < 0 ? r : last;
 	}
 	if (fault == SOCK_FAULT_DOWN || drops || registry->has_blackholed_clients) {

@@ -11,8 +11,8 @@
 enum sock_fault {
 	SOCK_FAULT_NONE,
 	SOCK_FAULT_REFUSE,            /* refuses new connections; drops datagrams */
-	SOCK_FAULT_DOWN,            /* also closes client connections */
-	SOCK_FAULT_BLACKHOLE,            /* drops all packets, on client connections too */
+	SOCK_FAULT_DOWN,              /* also closes client connections */
+	SOCK_FAULT_BLACKHOLE,         /* drops all packets, on client connections too */
 	SOCK_FAULT_BLACKHOLE_CLIENTS, /* the same, except for gossip and `exempt` */
 };
 
@@ -22,6 +22,7 @@ enum { SOCK_FAULT_PAUSE_MS = 100 };
 
 /* Continues after errors, and may be repeated. `exempt` is a listen address; its length may be 0.
  * Returns the kernel's last error; -EADDRINUSE means that another process has taken the port. */
-int sock_fault_set(struct sock_registry *registry, enum sock_fault fault, const struct addr *exempt);
+int sock_fault_set(struct sock_registry *registry, enum sock_fault fault,
+		   const struct addr *exempt);
 /* Drops `pct` percent of the purpose's datagrams at random. Errors: the kernel's. */
 int sock_fault_set_loss(struct sock_registry *registry, const char *purpose, uint32_t pct);

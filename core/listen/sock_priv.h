@@ -41,7 +41,7 @@ struct sock_registry {
 	struct sock_entries entries;
 	struct sock_entries removed; /* removed by a reload, not released yet */
 	size_t n_entries;
-	uint64_t n_changes;    /* lets an offer detect that its list position is stale */
+	uint64_t n_changes;          /* lets an offer detect that its list position is stale */
 	bool has_blackholed_clients; /* set by sock_fault_set() */
 	bool handed_over;            /* the Unix socket files belong to another process */
 };
@@ -56,15 +56,15 @@ void sock_entries_close(struct sock_entries *entries);
 
 /* Returns the supervisor's original socket with this type and bound address, or NULL. */
 struct sock_entry *sock_activated_find(const struct sock_registry *registry, enum sock_type type,
-				  const struct addr *addr);
+				       const struct addr *addr);
 void sock_activated_warn_unused(const struct sock_registry *registry);
 
 /* ---- sock_upgrade_codec.c: a message is one packet of a SOCK_SEQPACKET socket ---- */
 
 enum sock_message {
-	SOCK_MESSAGE_REQUEST = 1,   /* new process: requests the next batch */
-	SOCK_MESSAGE_BATCH = 2, /* old process: descriptions and their descriptors */
-	SOCK_MESSAGE_READY = 3, /* new process: it is serving */
+	SOCK_MESSAGE_REQUEST = 1, /* new process: requests the next batch */
+	SOCK_MESSAGE_BATCH = 2,   /* old process: descriptions and their descriptors */
+	SOCK_MESSAGE_READY = 3,   /* new process: it is serving */
 };
 /* Reads the message header. Returns false for another protocol or version. */
 bool sock_message_read(struct cursor *c, enum sock_message *ret_type);

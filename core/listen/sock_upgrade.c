@@ -21,8 +21,8 @@
 #include "core/log/log.h"
 #include "core/state/state_file.h"
 
-#define OFFER_KIND OBJ_KIND('s', 'o', 'f', 'r')
-#define SUCCESSOR_KIND  OBJ_KIND('h', 'e', 'i', 'r')
+#define OFFER_KIND     OBJ_KIND('s', 'o', 'f', 'r')
+#define SUCCESSOR_KIND OBJ_KIND('h', 'e', 'i', 'r')
 
 /* Between the last batch and READY, the successor loads its configuration and zones. */
 enum { READY_MS = 60 * 1000, SMALL_MESSAGE_MAX = 64 };
@@ -72,8 +72,7 @@ static int upgrade_path_addr(const char *path, struct sockaddr_un *ret_addr)
 	return 0;
 }
 
-/* ---- the old process --------------------------------------------------------------------------
- */
+/* ---- the old process ---- */
 
 static void successor_disconnect(struct sock_offer *offer, const char *why)
 {
@@ -97,8 +96,8 @@ bool sock_send_fds(int fd, struct iovec bytes, const int *fds, unsigned n_fds)
 {
 	size_t fds_bytes = n_fds * sizeof(int);
 	union fd_control control = { .header = { .cmsg_len = CMSG_LEN(fds_bytes),
-					      .cmsg_level = SOL_SOCKET,
-					      .cmsg_type = SCM_RIGHTS } };
+						 .cmsg_level = SOL_SOCKET,
+						 .cmsg_type = SCM_RIGHTS } };
 	const struct msghdr message = { .msg_iov = &bytes,
 					.msg_iovlen = 1,
 					.msg_control = &control,
@@ -135,8 +134,8 @@ static void next_batch_send(struct sock_offer *offer)
 		sock_desc_write(&text, &entry->desc);
 	}
 	bool sent =
-		!text.failed &&
-		sock_send_fds(offer->successor_fd, (struct iovec){ text.at, text.len }, fds, batch.n);
+		!text.failed && sock_send_fds(offer->successor_fd,
+					      (struct iovec){ text.at, text.len }, fds, batch.n);
 	buf_fini(&text);
 	if (!sent) {
 		successor_disconnect(offer, "cannot send");
@@ -145,7 +144,8 @@ static void next_batch_send(struct sock_offer *offer)
 	offer->n_sent += batch.n;
 	offer->all_sent = !batch.more;
 	loop_timer_set(&offer->successor_deadline,
-		       mono_add_ms(loop_now(offer->loop), batch.more ? SOCK_UPGRADE_TIMEOUT_MS : READY_MS));
+		       mono_add_ms(loop_now(offer->loop),
+				   batch.more ? SOCK_UPGRADE_TIMEOUT_MS : READY_MS));
 }
 
 static void upgrade_complete(struct sock_offer *offer)
@@ -213,7 +213,8 @@ static void on_offer_readable(void *arg)
 	offer->n_sent = 0;
 	offer->all_sent = false;
 	offer->n_changes = offer->registry->n_changes;
-	loop_timer_set(&offer->successor_deadline, mono_add_ms(loop_now(offer->loop), SOCK_UPGRADE_TIMEOUT_MS));
+	loop_timer_set(&offer->successor_deadline,
+		       mono_add_ms(loop_now(offer->loop), SOCK_UPGRADE_TIMEOUT_MS));
 	loop_io_want(&offer->io, false, false); /* other successors wait */
 	if (offer->on_successor)
 		offer->on_successor(offer->arg);
@@ -339,8 +340,7 @@ void sock_offer_close(struct sock_offer *offer)
 	OBJ_FREE(offer);
 }
 
-/* ---- the new process --------------------------------------------------------------------------
- */
+/* ---- the new process ---- */
 
 struct batch_in {
 	struct sock_batch batch;
@@ -433,11 +433,12 @@ static bool sock_desc_matches(int fd, const struct sock_desc *desc)
 	    sock_bound_read(fd, &bound) < 0)
 		return false;
 	return addr_eq(&bound, &desc->bound) && addr_ip_eq(&bound, &desc->requested) &&
-	       (addr_port(&desc->requested) == 0 || addr_port(&desc->requested) == addr_port(&bound));
+	       (addr_port(&desc->requested) == 0 ||
+		addr_port(&desc->requested) == addr_port(&bound));
 }
 
 static int sock_batch_adopt(struct batch_in *in, const struct sock_registry *registry,
-		      struct sock_entries *received, size_t *n_received)
+			    struct sock_entries *received, size_t *n_received)
 {
 	for (unsigned i = 0; i < in->batch.n; i++) {
 		const struct sock_desc *desc = &in->descs[i];
@@ -457,7 +458,7 @@ static int sock_batch_adopt(struct batch_in *in, const struct sock_registry *reg
 
 /* Requests and receives one batch. Returns 1 if another follows. */
 static int sock_batch_request(int fd, mono_t until, const struct sock_registry *registry,
-		      struct sock_entries *received, size_t *n_received)
+			      struct sock_entries *received, size_t *n_received)
 {
 	struct batch_in in = { .descs = calloc(SOCK_BATCH_MAX, sizeof(struct sock_desc)),
 			       .bytes = malloc(SOCK_MESSAGE_MAX) };
@@ -475,7 +476,8 @@ static int sock_batch_request(int fd, mono_t until, const struct sock_registry *
 	return r < 0 ? err_pass(r) : r;
 }
 
-int sock_inherit(struct sock_registry *registry, const char *path, struct sock_successor **ret_successor)
+int sock_inherit(struct sock_registry *registry, const char *path,
+		 struct sock_successor **ret_successor)
 {
 	struct sock_entries received = TAILQ_HEAD_INITIALIZER(received);
 	mono_t until = mono_add_ms(mono_read(), SOCK_UPGRADE_TIMEOUT_MS);

@@ -111,8 +111,8 @@ static void line_add_str(struct log_line *line, const char *text)
 	log_line_add(line, text, strlen(text));
 }
 
-__attribute__((format(printf, 2, 3))) static void line_printf(struct log_line *line, const char *fmt,
-							      ...)
+__attribute__((format(printf, 2, 3))) static void line_printf(struct log_line *line,
+							      const char *fmt, ...)
 {
 	char text[64];
 	va_list args;
@@ -340,7 +340,8 @@ static void log_line_end(struct log_line *line, bool is_truncated)
 	line->len += (size_t)len;
 }
 
-static void line_compose(struct log_line *line, const struct log_record *record, enum log_format format)
+static void line_compose(struct log_line *line, const struct log_record *record,
+			 enum log_format format)
 {
 	bool is_truncated = false;
 

@@ -27,7 +27,8 @@ int log_file_open(const char *path, int64_t timeout_ms, struct log_file *ret_fil
 	if (fd < 0)
 		return err_new(-errno);
 	bool is_regular = fstat(fd, &stat) == 0 && S_ISREG(stat.st_mode);
-	*ret_file = (struct log_file){ .fd = fd, .timeout_ms = timeout_ms, .is_regular = is_regular };
+	*ret_file =
+		(struct log_file){ .fd = fd, .timeout_ms = timeout_ms, .is_regular = is_regular };
 	return 0;
 }
 

@@ -13,7 +13,7 @@ struct log_file {
 	const char *deferred_path; /* borrowed; each write tries to open it; NULL: it is open */
 	int64_t timeout_ms;
 	bool is_regular;
-	bool is_cut;   /* the last line was written only in part */
+	bool is_cut;    /* the last line was written only in part */
 	bool timed_out; /* the last wait timed out */
 };
 

@@ -77,7 +77,8 @@ static struct span log_field_text(const struct log_field *field)
 	return field && field->type == LOG_FIELD_SPAN ? field->span : SPAN_NONE;
 }
 
-static void message_add_expanded(struct message_text *text, struct span pattern, struct log_fields fields)
+static void message_add_expanded(struct message_text *text, struct span pattern,
+				 struct log_fields fields)
 {
 	char addr[ADDR_TEXT_MAX];
 	struct span part;
@@ -132,8 +133,8 @@ void log_message_compose(enum log_level level, const char *event, const struct l
 	if (r < 0) {
 		message_add_span(&text, SPAN_LIT(": "));
 		message_add_span(&text, row && row->is_summary && last_error_explains(r)
-					? span_str(last_error.text.at)
-					: cause_of(r, all));
+						? span_str(last_error.text.at)
+						: cause_of(r, all));
 	}
 	if (row)
 		message_add_expanded(&text, span_from(pattern, cut), all);

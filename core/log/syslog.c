@@ -23,7 +23,7 @@
 enum {
 	HOST_BYTES = 256,
 	IDENTITY_BYTES = 400,
-	ID_BYTES = 32,                          /* RFC 5424 6 */
+	ID_BYTES = 32,                                 /* RFC 5424 6 */
 	HEADER_BYTES = 64 + IDENTITY_BYTES + ID_BYTES, /* of a message */
 	MESSAGE_BYTES = HEADER_BYTES + SYSLOG_LINE_BYTES + 8 /* with framing */,
 	BATCH_BYTES = 64 * 1024,
@@ -40,9 +40,9 @@ struct syslog {
 	bool is_rfc5424, is_stream;
 	int64_t timeout_ms;
 	char identity[IDENTITY_BYTES]; /* host, program and PID */
-	int fd;              /* -1: none */
+	int fd;                        /* -1: none */
 	bool is_connected;
-	bool timed_out;    /* sends do not wait until the server is back */
+	bool timed_out;   /* sends do not wait until the server is back */
 	mono_t deadline;  /* of the current call */
 	uint32_t n_lost;  /* in the current call */
 	uint32_t n, next; /* messages in the batch; the first unsent one */
@@ -58,8 +58,7 @@ bool syslog_conf_eq(const struct syslog_conf *a, const struct syslog_conf *b)
 	       a->transport == b->transport && a->format == b->format && a->framing == b->framing;
 }
 
-/* ---- messages ----------------------------------------------------------------------------------
- */
+/* ---- messages ---- */
 
 /* A local server adds the host name itself, and would read one as the program name. */
 static void syslog_format_identity(struct syslog *syslog, const char *program, bool is_local)
@@ -79,8 +78,8 @@ static void syslog_format_identity(struct syslog *syslog, const char *program, b
 }
 
 /* RFC 5424 6 or RFC 3164 4.1. */
-static size_t syslog_format_header(const struct syslog *syslog, enum syslog_severity severity, struct span id,
-			 char *header)
+static size_t syslog_format_header(const struct syslog *syslog, enum syslog_severity severity,
+				   struct span id, char *header)
 {
 	int priority = syslog->conf.facility << 3 | (int)severity;
 	struct timespec now;
@@ -98,7 +97,8 @@ static size_t syslog_format_header(const struct syslog *syslog, enum syslog_seve
 	} else {
 		localtime_r(&now.tv_sec, &tm);
 		strftime(second, sizeof(second), "%b %e %H:%M:%S", &tm);
-		len = snprintf(header, HEADER_BYTES, "<%d>%s %s ", priority, second, syslog->identity);
+		len = snprintf(header, HEADER_BYTES, "<%d>%s %s ", priority, second,
+			       syslog->identity);
 	}
 	MUST(len > 0 && len < HEADER_BYTES);
 	return (size_t)len;
@@ -130,8 +130,7 @@ static void message_add(struct syslog *syslog, struct span header, struct span l
 	syslog->n++;
 }
 
-/* ---- the socket --------------------------------------------------------------------------------
- */
+/* ---- the socket ---- */
 
 static void syslog_disconnect(struct syslog *syslog)
 {
@@ -175,7 +174,8 @@ static void syslog_set_keepalive(int fd, bool is_tcp)
 	if (!is_tcp)
 		return;
 	(void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof(on));
-	(void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &user_timeout_ms, sizeof(user_timeout_ms));
+	(void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &user_timeout_ms,
+			 sizeof(user_timeout_ms));
 }
 
 static bool syslog_connect(struct syslog *syslog)
@@ -216,8 +216,7 @@ static enum send_result send_result_of(int error)
 	return error == EAGAIN || error == ENOBUFS ? SEND_BLOCKED : SEND_FAILED;
 }
 
-/* ---- sending -----------------------------------------------------------------------------------
- */
+/* ---- sending ---- */
 
 /* After the server has closed, one more write would succeed and be lost. */
 static bool has_closed(const struct syslog *syslog)

@@ -73,7 +73,8 @@ static bool event_has_prefix(const char *event, const char *const *prefixes, siz
 bool timeline_wants(enum log_level level, const char *event)
 {
 	return timeline_is_open() && level != LOG_LEVEL_DEBUG &&
-	       (level == LOG_LEVEL_ERROR || event_has_prefix(event, kept_events, ARRAY_LEN(kept_events)) ||
+	       (level == LOG_LEVEL_ERROR ||
+		event_has_prefix(event, kept_events, ARRAY_LEN(kept_events)) ||
 		event_has_prefix(event, merged_events, ARRAY_LEN(merged_events)));
 }
 
@@ -101,7 +102,8 @@ static void merge_repeats(struct timeline_entry *last)
 	struct timeline_entry *entry;
 
 	TAILQ_FOREACH (entry, &timeline.entries, link) {
-		if (entry->subject == last->subject && last->at_us - entry->at_us <= MERGE_WINDOW_US) {
+		if (entry->subject == last->subject &&
+		    last->at_us - entry->at_us <= MERGE_WINDOW_US) {
 			last->n_times += entry->n_times;
 			timeline_remove(entry);
 			return;

@@ -168,7 +168,7 @@ static struct span group_key(const struct metric_group *group)
 
 /* Not yet in the table. NULL: out of memory. */
 static struct metric_group *metric_group_new(const struct metric_def *defs, size_t n_defs,
-				      const char *labels)
+					     const char *labels)
 {
 	struct metric_group *group = calloc(1, sizeof(*group));
 	struct span text = span_str(labels);
@@ -349,7 +349,7 @@ static void consume_matching_labels(struct span labels, struct span *wanted)
 }
 
 static bool series_matches(const struct metric_group *group, size_t which, const char *name,
-		      struct span labels)
+			   struct span labels)
 {
 	if (!span_eq(def_name(&group->defs[which]), span_str(name)))
 		return false;
@@ -421,7 +421,7 @@ static void group_copy(const struct metric_group *group, struct metric_scrape *s
 			continue; /* a gauge without blocks is absent, not 0 */
 		series_add(group, i, cells);
 		metric_scrape_add(scrape, &group->defs[i], group->labels, cells,
-				 group->exemplars ? group->exemplars + group->cell_of[i] : NULL);
+				  group->exemplars ? group->exemplars + group->cell_of[i] : NULL);
 	}
 }
 

@@ -74,8 +74,8 @@ void metric_source_add(struct metric_source *source);    /* borrowed */
 void metric_source_remove(struct metric_source *source); /* safe if it was never added */
 
 /* Emits a counter or gauge from a source. `labels`: METRIC_LABELS("pool", name), or NULL. */
-void metric_emit(struct metric_scrape *scrape, const struct metric_def *def, const char *const *labels,
-		double value);
+void metric_emit(struct metric_scrape *scrape, const struct metric_def *def,
+		 const char *const *labels, double value);
 #define METRIC_LABELS(...) ((const char *const[]){ __VA_ARGS__, NULL })
 
 /* The sum over all series of this name whose labels include `labels`, in this order (NULL: any).

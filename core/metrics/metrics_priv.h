@@ -33,5 +33,6 @@ static inline struct span def_label(const struct metric_def *def)
 /* Copies the current values of all series. */
 void metrics_gather(struct metric_scrape *scrape);
 /* Copies one series. `exemplars`: one per cell, or NULL. */
-void metric_scrape_add(struct metric_scrape *scrape, const struct metric_def *def, const char *labels,
-		      const uint64_t *cells, const struct metric_exemplar *exemplars);
+void metric_scrape_add(struct metric_scrape *scrape, const struct metric_def *def,
+		       const char *labels, const uint64_t *cells,
+		       const struct metric_exemplar *exemplars);

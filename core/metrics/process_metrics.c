@@ -67,10 +67,11 @@ static void emit_process_metrics(struct metric_scrape *scrape, void *arg)
 	struct rlimit limit;
 
 	metric_emit(scrape, &defs[BUILD],
-		   METRIC_LABELS("program", metrics->program, "version", MERIDIAN_VERSION), 1);
+		    METRIC_LABELS("program", metrics->program, "version", MERIDIAN_VERSION), 1);
 	metric_emit(scrape, &defs[STARTED], NULL, (double)metrics->started_s);
 	if (clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &cpu) == 0)
-		metric_emit(scrape, &defs[CPU], NULL, (double)cpu.tv_sec + (double)cpu.tv_nsec / 1e9);
+		metric_emit(scrape, &defs[CPU], NULL,
+			    (double)cpu.tv_sec + (double)cpu.tv_nsec / 1e9);
 	if (n_fds > 0)
 		metric_emit(scrape, &defs[OPEN_FDS], NULL, (double)n_fds);
 	if (getrlimit(RLIMIT_NOFILE, &limit) == 0)

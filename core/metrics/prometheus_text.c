@@ -24,8 +24,8 @@ struct scrape_row {
 
 struct metric_scrape {
 	struct arena arena;
-	struct buf rows; /* of struct scrape_row; `failed` if one is missing */
-	bool openmetrics;    /* for OpenMetrics */
+	struct buf rows;  /* of struct scrape_row; `failed` if one is missing */
+	bool openmetrics; /* for OpenMetrics */
 };
 
 /* ---- collecting ---- */
@@ -43,27 +43,29 @@ static void row_add(struct metric_scrape *scrape, struct scrape_row row, const c
 	struct span def_labels = def_label(row.def);
 
 	row.name = arena_copy_str(&scrape->arena, def_name(row.def));
-	row.labels = def_labels.len ? arena_printf(&scrape->arena, "%s%s%.*s", labels, *labels ? "," : "",
-					    SPAN_FMT(def_labels))
-			     : scrape_copy(scrape, labels, strlen(labels) + 1);
+	row.labels = def_labels.len ? arena_printf(&scrape->arena, "%s%s%.*s", labels,
+						   *labels ? "," : "", SPAN_FMT(def_labels))
+				    : scrape_copy(scrape, labels, strlen(labels) + 1);
 	scrape->rows.failed |= !row.name || !row.labels;
 	buf_add(&scrape->rows, span_of(&row, sizeof(row)));
 }
 
-void metric_scrape_add(struct metric_scrape *scrape, const struct metric_def *def, const char *labels,
-		      const uint64_t *cells, const struct metric_exemplar *exemplars)
+void metric_scrape_add(struct metric_scrape *scrape, const struct metric_def *def,
+		       const char *labels, const uint64_t *cells,
+		       const struct metric_exemplar *exemplars)
 {
 	struct scrape_row row = { .def = def, .value = (double)(int64_t)cells[0] };
 
 	if (def->kind == METRIC_HISTOGRAM)
 		row.cells = scrape_copy(scrape, cells, HISTOGRAM_CELLS * sizeof(*cells));
 	if (row.cells && exemplars && scrape->openmetrics)
-		row.exemplars = scrape_copy(scrape, exemplars, HISTOGRAM_CELLS * sizeof(*exemplars));
+		row.exemplars =
+			scrape_copy(scrape, exemplars, HISTOGRAM_CELLS * sizeof(*exemplars));
 	row_add(scrape, row, labels);
 }
 
-void metric_emit(struct metric_scrape *scrape, const struct metric_def *def, const char *const *labels,
-		double value)
+void metric_emit(struct metric_scrape *scrape, const struct metric_def *def,
+		 const char *const *labels, double value)
 {
 	CLEANUP(buf_fini) struct buf all;
 
@@ -120,7 +122,8 @@ static void print_family(struct buf *out, const struct scrape_row *row, bool ope
 }
 
 /* Prints `name_suffix{labels} value`, without braces if there are no labels. */
-static void print_sample(struct buf *out, const struct scrape_row *row, const char *suffix, double value)
+static void print_sample(struct buf *out, const struct scrape_row *row, const char *suffix,
+			 double value)
 {
 	buf_printf(out, "%s%s", row->name, suffix);
 	if (*row->labels)

@@ -584,14 +584,14 @@ static int writev_plain(struct conn *conn, const struct iovec *iov, int n_iov, b
 }
 
 static int conn_write_iov(struct conn *conn, const struct iovec *iov, int n_iov, bool last,
-			size_t *ret_n)
+			  size_t *ret_n)
 {
 	MUST(conn->kind == CONN_KIND && conn->state == STATE_OPEN && n_iov > 0);
 	*ret_n = 0;
 	if (conn->reason)
 		return CONN_BROKEN;
 	return conn->tls ? writev_tls(conn, iov, n_iov, last, ret_n)
-			  : writev_plain(conn, iov, n_iov, last, ret_n);
+			 : writev_plain(conn, iov, n_iov, last, ret_n);
 }
 
 int conn_writev(struct conn *conn, const struct iovec *iov, int n_iov, size_t *ret_n)

@@ -27,9 +27,9 @@ enum conn_outcome {
 
 /* Whether a conn can be evicted at the connection limit. Higher values are evicted first. */
 enum conn_evictability {
-	CONN_BUSY,  /* must stay */
+	CONN_BUSY,    /* must stay */
 	CONN_PARTIAL, /* has sent part of a handshake or request, and would have to repeat it */
-	CONN_IDLE,   /* loses nothing */
+	CONN_IDLE,    /* loses nothing */
 };
 
 struct conn_events {
@@ -142,7 +142,7 @@ struct conn_rtt {
 	uint32_t min_us; /* over the last five minutes with traffic */
 	uint32_t smoothed_us, deviation_us;
 	uint32_t n_segments; /* data segments sent */
-	uint32_t idle_ms;   /* since the last of them */
+	uint32_t idle_ms;    /* since the last of them */
 };
 /* Errors: -ENODATA (no sample yet), those of getsockopt(2). */
 int conn_rtt(const struct conn *conn, struct conn_rtt *ret_rtt);

@@ -57,7 +57,8 @@ void conn_info_fixed_init(struct conn_info_fixed *fixed)
 	fixed->info.is_tls = fixed->tls_version[0] != '\0';
 }
 
-void conn_info_copy(const struct conn_info *info, struct arena *arena, struct conn_info_fixed *ret_fixed)
+void conn_info_copy(const struct conn_info *info, struct arena *arena,
+		    struct conn_info_fixed *ret_fixed)
 {
 	*ret_fixed = (struct conn_info_fixed){
 		.info.remote = info->remote,

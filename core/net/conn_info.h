@@ -49,7 +49,8 @@ struct conn_info_fixed {
 /* Makes `fixed->info` usable, after the caller has set info.remote and the other values. */
 void conn_info_fixed_init(struct conn_info_fixed *fixed);
 /* Copies the values of `info`. The certificate's strings go into the arena. */
-void conn_info_copy(const struct conn_info *info, struct arena *arena, struct conn_info_fixed *ret_fixed);
+void conn_info_copy(const struct conn_info *info, struct arena *arena,
+		    struct conn_info_fixed *ret_fixed);
 
 /* A connection takes at most one attachment, and a fixed conn_info takes none. */
 void conn_info_attach(struct conn_info *info, struct conn_attachment *attachment);
@@ -85,7 +86,7 @@ static inline struct span conn_info_server_name(const struct conn_info *info)
 }
 /* Reads the peer's verified certificate into the arena. Returns false if it presented none. */
 static inline bool conn_info_peer_cert(const struct conn_info *info, struct arena *arena,
-			     struct tls_peer *ret_peer)
+				       struct tls_peer *ret_peer)
 {
 	return info->ops->peer_cert(info, arena, ret_peer);
 }

@@ -105,8 +105,7 @@ struct conn_set_entry *conn_get_set_entry(struct conn *conn)
 static enum conn_evictability conn_evict(struct conn *conn, bool evict)
 {
 	MUST(conn->kind == CONN_KIND && conn->state != STATE_LINGERING);
-	return conn->events->on_evict ? conn->events->on_evict(conn, conn->arg, evict)
-					: CONN_BUSY;
+	return conn->events->on_evict ? conn->events->on_evict(conn, conn->arg, evict) : CONN_BUSY;
 }
 
 static uint32_t conn_client_count(const struct conn *conn)

@@ -39,7 +39,7 @@ struct conn {
 	enum conn_state state;
 	int fd; /* owned */
 	bool want_read, want_write;
-	bool write_failed; /* without TLS: received data can still be read */
+	bool write_failed;  /* without TLS: received data can still be read */
 	bool fin_requested; /* send FIN once the backlog is flushed */
 	bool established;
 	struct loop *loop;

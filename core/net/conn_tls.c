@@ -108,7 +108,8 @@ int conn_tls_flush(struct conn_tls *tls)
 
 	if (!conn_tls_has_backlog(tls))
 		return CONN_OK;
-	int r = conn_tls_send(tls, tls->backlog + tls->backlog_at, tls->backlog_len - tls->backlog_at, &n);
+	int r = conn_tls_send(tls, tls->backlog + tls->backlog_at,
+			      tls->backlog_len - tls->backlog_at, &n);
 	tls->backlog_at += n;
 	if (r != CONN_BLOCKED)
 		backlog_free(tls);
@@ -314,8 +315,8 @@ int conn_tls_handshake(struct conn_tls *tls)
 	int result = SSL_do_handshake(tls->ssl);
 	int r = result == 1 ? CONN_OK : ssl_error_outcome(tls, result);
 	/* A TLS 1.3 server's handshake ends with tickets, which the client does not wait for. */
-	bool tickets = r == CONN_OK && SSL_is_server(tls->ssl) &&
-		       SSL_version(tls->ssl) == TLS1_3_VERSION;
+	bool tickets =
+		r == CONN_OK && SSL_is_server(tls->ssl) && SSL_version(tls->ssl) == TLS1_3_VERSION;
 	if ((tickets ? scratch_delay(tls) : scratch_send(tls)) == CONN_BROKEN)
 		return CONN_BROKEN;
 	if (tickets && !SSL_has_pending(tls->ssl))

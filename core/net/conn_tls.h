@@ -13,9 +13,9 @@
 struct conn_tls {
 	struct ssl_st *ssl; /* owned; NULL after conn_tls_end() */
 	struct loop *loop;
-	int fd;       /* borrowed */
+	int fd;           /* borrowed */
 	bool wants_input; /* OpenSSL needs more input than the socket had */
-	int ended;    /* how reading ended: CONN_EOF, CONN_BROKEN; 0: not yet */
+	int ended;        /* how reading ended: CONN_EOF, CONN_BROKEN; 0: not yet */
 	bool end_is_reported;
 	const char *reason; /* static text */
 	mono_t drained_at;  /* the loop iteration in which recv() returned a short read */

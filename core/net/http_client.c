@@ -32,7 +32,7 @@ struct http_call {
 	struct curl_slist *connect_to;
 	struct buf body;
 	char response_headers[HTTP_CALL_MAX_HEADERS][HEADER_NAME_TEXT]; /* names; "": unused */
-	http_call_chunk_fn on_chunk;                        /* NULL: the body is buffered */
+	http_call_chunk_fn on_chunk; /* NULL: the body is buffered */
 	http_call_fn fn;
 	void *arg;
 	CURLcode code; /* when finished */
@@ -64,8 +64,7 @@ static void libcurl_init(void)
 	curl_global_init(CURL_GLOBAL_DEFAULT);
 }
 
-/* ---- libcurl and the loop ---------------------------------------------------------------------
- */
+/* ---- libcurl and the loop ---- */
 
 static void http_client_collect(struct http_client *client)
 {
@@ -78,7 +77,8 @@ static void http_client_collect(struct http_client *client)
 			continue;
 		CURLcode code = message->data.result;
 		curl_easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, &private);
-		struct http_call *call = OBJ_CAST(struct http_call, (void *)private, HTTP_CALL_KIND);
+		struct http_call *call =
+			OBJ_CAST(struct http_call, (void *)private, HTTP_CALL_KIND);
 		call->code = code;
 		call->is_finished = true;
 		curl_multi_remove_handle(client->multi, call->easy);
@@ -99,7 +99,8 @@ static void http_client_process(struct http_client *client, curl_socket_t fd, in
 
 static void on_curl_timer(void *arg)
 {
-	http_client_process(OBJ_CAST(struct http_client, arg, HTTP_CLIENT_KIND), CURL_SOCKET_TIMEOUT, 0);
+	http_client_process(OBJ_CAST(struct http_client, arg, HTTP_CLIENT_KIND),
+			    CURL_SOCKET_TIMEOUT, 0);
 }
 
 static void on_curl_readable(void *arg)
@@ -212,8 +213,7 @@ static bool http_call_is_local_error(const struct http_call *call)
 
 	if (call->code != CURLE_COULDNT_CONNECT)
 		return call->code == CURLE_OUT_OF_MEMORY ||
-		       call->code == CURLE_SSL_CACERT_BADFILE ||
-		       call->code == CURLE_URL_MALFORMAT;
+		       call->code == CURLE_SSL_CACERT_BADFILE || call->code == CURLE_URL_MALFORMAT;
 	curl_easy_getinfo(call->easy, CURLINFO_OS_ERRNO, &error);
 	return error == 0 || error == EMFILE || error == ENFILE || error == EADDRNOTAVAIL ||
 	       error == ENOBUFS || error == ENOMEM;
@@ -241,8 +241,8 @@ static bool http_call_copy_header(const struct http_call *call, size_t i, char *
 	struct curl_header *header;
 
 	if (!call->response_headers[i][0] ||
-	    curl_easy_header(call->easy, call->response_headers[i], 0, CURLH_HEADER | CURLH_TRAILER, -1,
-			     &header) != CURLHE_OK)
+	    curl_easy_header(call->easy, call->response_headers[i], 0, CURLH_HEADER | CURLH_TRAILER,
+			     -1, &header) != CURLHE_OK)
 		return false;
 	snprintf(value, HTTP_CALL_HEADER_TEXT, "%s", header->value);
 	return true;
@@ -256,7 +256,8 @@ static void on_http_call_finished(void *arg)
 
 	if (!call)
 		return; /* it was cancelled */
-	struct http_call_response response = { .r = http_call_errno(call), .body = buf_span(&call->body) };
+	struct http_call_response response = { .r = http_call_errno(call),
+					       .body = buf_span(&call->body) };
 	if (response.r < 0)
 		response.error = call->error[0] ? call->error : curl_easy_strerror(call->code);
 	if (response.r == -EMSGSIZE)
@@ -337,8 +338,7 @@ void http_client_free(struct http_client *client)
 	OBJ_FREE(client);
 }
 
-/* ---- one request ------------------------------------------------------------------------------
- */
+/* ---- one request ---- */
 
 static bool http_call_deliver_chunk(struct http_call *call, struct span chunk)
 {
@@ -486,11 +486,12 @@ static bool http_call_configure(struct http_call *call, const struct http_call_r
 	       curl_easy_setopt(easy, CURLOPT_USERAGENT, "meridian/" MERIDIAN_VERSION) ==
 		       CURLE_OK &&
 	       http_call_set_method(easy, request) && http_call_set_tls(easy, request) &&
-	       http_call_set_headers(call, request->headers) && http_call_set_address(call, request);
+	       http_call_set_headers(call, request->headers) &&
+	       http_call_set_address(call, request);
 }
 
-int http_call_start(struct http_client *client, const struct http_call_request *request, http_call_fn fn,
-		void *arg, struct http_call **ret_call)
+int http_call_start(struct http_client *client, const struct http_call_request *request,
+		    http_call_fn fn, void *arg, struct http_call **ret_call)
 {
 	MUST(client->kind == HTTP_CLIENT_KIND && request->timeout_ms > 0);
 	struct http_call *call = OBJ_NEW(struct http_call, HTTP_CALL_KIND);
@@ -504,7 +505,8 @@ int http_call_start(struct http_client *client, const struct http_call_request *
 	call->on_chunk = request->on_chunk;
 	buf_init(&call->body, request->max_body_bytes);
 	for (size_t i = 0; i < HTTP_CALL_MAX_HEADERS && request->response_headers[i]; i++)
-		snprintf(call->response_headers[i], HEADER_NAME_TEXT, "%s", request->response_headers[i]);
+		snprintf(call->response_headers[i], HEADER_NAME_TEXT, "%s",
+			 request->response_headers[i]);
 	TAILQ_INSERT_TAIL(&client->running, call, link);
 	call->easy = curl_easy_init();
 	if (!call->easy || !http_call_configure(call, request) ||

@@ -9,8 +9,8 @@
 #include "core/base/buf.h"
 #include "core/event/loop.h"
 
-struct http_client;    /* one per loop */
-struct http_call; /* one request in flight */
+struct http_client; /* one per loop */
+struct http_call;   /* one request in flight */
 
 int http_client_new(struct loop *loop, struct http_client **ret_client);
 void http_client_free(struct http_client *client); /* aborts requests, without callbacks */
@@ -23,12 +23,13 @@ enum { HTTP_CALL_MAX_HEADERS = 3, HTTP_CALL_HEADER_TEXT = 1024 };
 
 struct http_call_request {
 	const char *url;
-	const char *method;                   /* NULL: GET */
-	const char *const *headers;           /* "Name: value"…, NULL-terminated; may be NULL */
-	struct span body;                     /* copied */
-	const char *response_headers[HTTP_CALL_MAX_HEADERS]; /* response headers or trailers to return */
-	const char *unix_socket;              /* overrides the URL's address; may be NULL */
-	const struct addr *connect_to;        /* the same; keeps the URL's host and SNI */
+	const char *method;         /* NULL: GET */
+	const char *const *headers; /* "Name: value"…, NULL-terminated; may be NULL */
+	struct span body;           /* copied */
+	const char *response_headers[HTTP_CALL_MAX_HEADERS]; /* response headers or trailers to
+								return */
+	const char *unix_socket;       /* overrides the URL's address; may be NULL */
+	const struct addr *connect_to; /* the same; keeps the URL's host and SNI */
 	const char *ca_file;
 	struct span ca_pem; /* instead of ca_file: trust only these CAs */
 	/* Without either: reads the system's CA bundle once a day, not for each connection. */
@@ -37,29 +38,29 @@ struct http_call_request {
 	int tls_version;              /* use only this one, 0x0303 or 0x0304; 0: either */
 	const char *certificate_file; /* client certificate, PEM; NULL: none */
 	const char *key_file;         /* NULL: the key is in certificate_file */
-	int64_t timeout_ms;      /* total, > 0; with on_chunk an idle timeout, in whole seconds */
+	int64_t timeout_ms; /* total, > 0; with on_chunk an idle timeout, in whole seconds */
 	http_call_chunk_fn on_chunk; /* streams the body; NULL: fn gets all of it */
 	size_t max_body_bytes;
-	bool truncate_body;         /* stop at max_body_bytes without an error */
+	bool truncate_body;    /* stop at max_body_bytes without an error */
 	bool fresh_connection; /* health checks: no reuse */
-	bool want_cert_expiry;      /* report the expiry of the server's certificate */
+	bool want_cert_expiry; /* report the expiry of the server's certificate */
 	bool http2;            /* HTTP/2 also without TLS, by prior knowledge */
 	bool proxy_header;     /* sends a PROXY v1 header with the connection's own addresses */
 };
 
 struct http_call_response {
 	int r; /* 0, or -ETIMEDOUT, -ECONNREFUSED, -EPROTO, -EMSGSIZE (body too long), -EIO */
-	const char *error; /* libcurl's text when r < 0 */
+	const char *error;   /* libcurl's text when r < 0 */
 	bool is_local_error; /* no descriptor, port, memory or CA file: not the server's fault */
 	long status;
 	struct span body; /* this and the headers are valid during the callback */
 	const char *headers[HTTP_CALL_MAX_HEADERS]; /* truncated if long; NULL: absent */
-	int64_t cert_expiry_s;          /* 0: not requested or not seen */
+	int64_t cert_expiry_s;                      /* 0: not requested or not seen */
 	uint64_t elapsed_us;
 };
 typedef void (*http_call_fn)(const struct http_call_response *response, void *arg);
 
 /* Copies all of `request`. fn runs once, in a later loop iteration, unless cancelled. */
-int http_call_start(struct http_client *client, const struct http_call_request *request, http_call_fn fn,
-		void *arg, struct http_call **ret_call);
+int http_call_start(struct http_client *client, const struct http_call_request *request,
+		    http_call_fn fn, void *arg, struct http_call **ret_call);
 void http_call_cancel(struct http_call *call); /* only before its fn has run */

@@ -17,7 +17,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 
-#define RESOLVER_KIND OBJ_KIND('r', 's', 'l', 'v')
+#define RESOLVER_KIND       OBJ_KIND('r', 's', 'l', 'v')
 #define RESOLVER_QUERY_KIND OBJ_KIND('q', 's', 't', 'n')
 
 enum { TIMEOUT_MS = 2000, TRIES = 3, MIN_TTL_MS = 1000, EDNS_BYTES = 1232 };
@@ -75,7 +75,8 @@ static void resolver_update_timer(struct resolver *resolver)
 	loop_timer_set(&resolver->timer, mono_add_us(loop_now(resolver->loop), us));
 }
 
-static void resolver_process(struct resolver *resolver, ares_socket_t readable, ares_socket_t writable)
+static void resolver_process(struct resolver *resolver, ares_socket_t readable,
+			     ares_socket_t writable)
 {
 	ares_process_fd(resolver->channel, readable, writable);
 	resolver_update_timer(resolver);
@@ -83,7 +84,8 @@ static void resolver_process(struct resolver *resolver, ares_socket_t readable, 
 
 static void on_resolver_timer(void *arg)
 {
-	resolver_process(OBJ_CAST(struct resolver, arg, RESOLVER_KIND), ARES_SOCKET_BAD, ARES_SOCKET_BAD);
+	resolver_process(OBJ_CAST(struct resolver, arg, RESOLVER_KIND), ARES_SOCKET_BAD,
+			 ARES_SOCKET_BAD);
 }
 
 static void on_resolver_readable(void *arg)
@@ -114,7 +116,8 @@ static struct resolver_socket *resolver_socket_new(struct resolver *resolver, in
 	if (!sock)
 		return NULL; /* the query then times out */
 	sock->resolver = resolver;
-	loop_io_init(&sock->io, resolver->loop, fd, on_resolver_readable, on_resolver_writable, sock);
+	loop_io_init(&sock->io, resolver->loop, fd, on_resolver_readable, on_resolver_writable,
+		     sock);
 	LIST_INSERT_HEAD(&resolver->sockets, sock, link);
 	return sock;
 }
@@ -139,7 +142,8 @@ static void on_socket_state(void *arg, ares_socket_t fd, int readable, int writa
 		loop_io_want(&sock->io, readable, writable);
 }
 
-static int resolver_channel_open(struct resolver *resolver, const struct resolver_conf *conf, int flags)
+static int resolver_channel_open(struct resolver *resolver, const struct resolver_conf *conf,
+				 int flags)
 {
 	char lookups[] = "fb"; /* /etc/hosts, then DNS */
 	struct ares_options options = {
@@ -291,21 +295,23 @@ static void on_resolver_query_done(void *arg)
 	if (query->srv_fn)
 		query->srv_fn(&query->srv, query->arg);
 	if (query->message_fn)
-		query->message_fn(&(struct resolved_message){ query->message_r,
-								 buf_span(&query->message) },
-				     query->arg);
+		query->message_fn(
+			&(struct resolved_message){ query->message_r, buf_span(&query->message) },
+			query->arg);
 	free(query->srv.records);
 	buf_fini(&query->message);
 	buf_fini(&query->addrs);
 	OBJ_FREE(query);
 }
 
-static void result_add_addrs(struct resolver_query *query, const struct ares_addrinfo_node *nodes, int family)
+static void result_add_addrs(struct resolver_query *query, const struct ares_addrinfo_node *nodes,
+			     int family)
 {
 	for (; nodes; nodes = nodes->ai_next) {
 		if (nodes->ai_family == family)
-			result_add_addr(query, addr_from_sockaddr(nodes->ai_addr, nodes->ai_addrlen),
-				 (uint32_t)MAX(nodes->ai_ttl, 0));
+			result_add_addr(query,
+					addr_from_sockaddr(nodes->ai_addr, nodes->ai_addrlen),
+					(uint32_t)MAX(nodes->ai_ttl, 0));
 	}
 }
 
@@ -396,17 +402,20 @@ static void on_ecs_answer(void *arg, int status, int n_timeouts, unsigned char *
 	if (resolved->r < 0 || ares_parse_aaaa_reply(message, len, NULL, v6, &n_v6) != ARES_SUCCESS)
 		n_v6 = 0;
 	for (int i = 0; i < n_v4; i++)
-		result_add_addr(query, addr_from_ip(span_of(&v4[i].ipaddr, sizeof(v4[i].ipaddr)), 0),
-			 (uint32_t)MAX(v4[i].ttl, 0));
+		result_add_addr(query,
+				addr_from_ip(span_of(&v4[i].ipaddr, sizeof(v4[i].ipaddr)), 0),
+				(uint32_t)MAX(v4[i].ttl, 0));
 	for (int i = 0; i < n_v6; i++)
-		result_add_addr(query, addr_from_ip(span_of(&v6[i].ip6addr, sizeof(v6[i].ip6addr)), 0),
-			 (uint32_t)MAX(v6[i].ttl, 0));
+		result_add_addr(query,
+				addr_from_ip(span_of(&v6[i].ip6addr, sizeof(v6[i].ip6addr)), 0),
+				(uint32_t)MAX(v6[i].ttl, 0));
 	loop_defer(query->resolver->loop, &query->task);
 }
 
 /* c-ares has no API for EDNS options. Its query ends with an empty OPT record, whose length is
  * rewritten here. */
-static int ecs_query_write(struct buf *query, const char *name, int family, const struct prefix *subnet)
+static int ecs_query_write(struct buf *query, const char *name, int family,
+			   const struct prefix *subnet)
 {
 	const struct span ip = span_of(subnet->ip, (subnet->bits + 7U) / 8);
 	unsigned char *bare;
@@ -434,7 +443,7 @@ static int ecs_query_write(struct buf *query, const char *name, int family, cons
 }
 
 int resolver_query_ecs(struct resolver *resolver, const char *name, int family,
-		     const struct prefix *subnet, resolver_fn fn, void *arg)
+		       const struct prefix *subnet, resolver_fn fn, void *arg)
 {
 	CLEANUP(buf_fini) struct buf query;
 
@@ -495,7 +504,7 @@ static void on_raw_answer(void *arg, int status, int n_timeouts, unsigned char *
 }
 
 int resolver_query_raw(struct resolver *resolver, const char *name, uint16_t type,
-			 resolver_message_fn fn, void *arg)
+		       resolver_message_fn fn, void *arg)
 {
 	struct resolver_query *query = resolver_query_new(resolver, arg);
 

@@ -44,7 +44,7 @@ int resolver_query(struct resolver *resolver, const char *name, resolver_fn fn, 
 /* Looks up one family (AF_INET, AF_INET6) with `subnet` as the EDNS Client Subnet (RFC 7871; len 0:
  * no option). Uses no search list or hosts file. Errors: -ENOMEM, -EINVAL (invalid name). */
 int resolver_query_ecs(struct resolver *resolver, const char *name, int family,
-		     const struct prefix *subnet, resolver_fn fn, void *arg);
+		       const struct prefix *subnet, resolver_fn fn, void *arg);
 
 struct resolved_srv {
 	int r; /* as above; -EPROTO: the answer is malformed */
@@ -64,7 +64,7 @@ struct resolved_message {
 typedef void (*resolver_message_fn)(const struct resolved_message *resolved, void *arg);
 /* Looks up any record type, in DNS only. The caller parses the response. */
 int resolver_query_raw(struct resolver *resolver, const char *name, uint16_t type,
-			 resolver_message_fn fn, void *arg);
+		       resolver_message_fn fn, void *arg);
 
 /* Cancels the callbacks of all queries that were made with `arg`. */
 void resolver_cancel(struct resolver *resolver, const void *arg);

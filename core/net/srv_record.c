@@ -62,7 +62,7 @@ static bool srv_is_host_name(const char *target)
 }
 
 static void srv_read_record(struct cursor *c, struct span message, size_t len,
-			struct srv_record *ret_record)
+			    struct srv_record *ret_record)
 {
 	size_t end = cursor_offset(c) + len;
 
@@ -73,7 +73,8 @@ static void srv_read_record(struct cursor *c, struct span message, size_t len,
 	c->failed |= cursor_offset(c) != end || !srv_is_host_name(ret_record->target);
 }
 
-static void srv_read_records(struct cursor *c, struct span message, size_t n, struct srv_answer *answer)
+static void srv_read_records(struct cursor *c, struct span message, size_t n,
+			     struct srv_answer *answer)
 {
 	for (size_t i = 0; i < n && !c->failed; i++) {
 		struct srv_rr_header head = srv_read_rr_header(c, message);

@@ -79,7 +79,7 @@ static bool set_exit_ok(int *ret_exit)
 
 /* False: *ret_exit is the exit status. */
 static bool parse_daemon_option(const struct program *program, int c, struct cli_options *options,
-			int *ret_exit)
+				int *ret_exit)
 {
 	uint64_t fd = 0;
 
@@ -110,7 +110,7 @@ static bool parse_daemon_option(const struct program *program, int c, struct cli
 }
 
 static bool parse_daemon_options(const struct program *program, int argc, char **argv,
-			 struct cli_options *options, int *ret_exit)
+				 struct cli_options *options, int *ret_exit)
 {
 	static const struct option known[] = {
 		{ "check", no_argument, NULL, 'c' },
@@ -149,7 +149,8 @@ static int print_config_help(const struct program *program)
 }
 
 /* NULL: *ret_exit is the exit status. */
-static void *load_startup_config(const struct program *program, const struct cli_options *options, int *ret_exit)
+static void *load_startup_config(const struct program *program, const struct cli_options *options,
+				 int *ret_exit)
 {
 	const char *path = options->path;
 	void *config = NULL;
@@ -174,7 +175,8 @@ static void *load_startup_config(const struct program *program, const struct cli
 	return config;
 }
 
-static int run_program(const struct program *program, const struct cli_options *options, void *config)
+static int run_program(const struct program *program, const struct cli_options *options,
+		       void *config)
 {
 	const struct log_section *log = program->log(config);
 	struct program_start start = { .path = options->path,

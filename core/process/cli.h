@@ -17,12 +17,12 @@
 struct program_start {
 	struct loop *loop;
 	const char *path; /* of the configuration; for reloads */
-	void *config;       /* from read(); the program takes its own reference */
+	void *config;     /* from read(); the program takes its own reference */
 	int ready_fd;     /* -1: none */
 };
 
 enum program_read_outcome {
-	PROGRAM_CONFIG_OK = 0,  /* `errors` has the warnings, one per line */
+	PROGRAM_CONFIG_OK = 0,      /* `errors` has the warnings, one per line */
 	PROGRAM_CONFIG_INVALID = 1, /* `errors` has the errors, one per line */
 };
 

@@ -331,7 +331,8 @@ static int sandbox_start(struct process *process, const struct process_section *
 				"use a kernel with seccomp, or set `process.sandbox: off`"));
 	if (sandbox_fd() < 0)
 		return 0;
-	loop_io_init(&process->refused, process->loop, sandbox_fd(), on_sandbox_readable, NULL, process);
+	loop_io_init(&process->refused, process->loop, sandbox_fd(), on_sandbox_readable, NULL,
+		     process);
 	return err_pass(loop_io_want(&process->refused, true, false));
 }
 
@@ -367,7 +368,7 @@ static void warn_if_unreadable(const char *path)
 }
 
 int process_confine(struct process *process, const struct process_section *section,
-		   const struct conf *conf)
+		    const struct conf *conf)
 {
 	int r = process_pid_file(process, section->pid_file);
 

@@ -63,4 +63,4 @@ int process_sockets(const struct process_section *section, struct sock_registry 
  * then logged and counted. It logs failures, and each file in `conf` that a reload could no longer
  * read. */
 int process_confine(struct process *process, const struct process_section *section,
-		   const struct conf *conf);
+		    const struct conf *conf);

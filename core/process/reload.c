@@ -26,20 +26,25 @@
 #include "core/process/process.h"
 #include "core/process/upgrade.h"
 
-enum { LOGGED_KEYS_BYTES = 500, MAX_MESSAGE_BYTES = 64 * 1024, NS_PER_USEC = 1000, MAX_WAITING = 16 };
+enum {
+	LOGGED_KEYS_BYTES = 500,
+	MAX_MESSAGE_BYTES = 64 * 1024,
+	NS_PER_USEC = 1000,
+	MAX_WAITING = 16
+};
 
 /* One reload or dry run, from the request to the result. */
 struct reload_attempt {
 	STAILQ_ENTRY(reload_attempt) link;
 	char file[PATH_MAX];
-	struct buf text;      /* the request body; empty: `file` is read */
-	struct conf *conf;    /* owned until the program gets it */
-	struct job job; /* reads, parses and compares it */
+	struct buf text;   /* the request body; empty: `file` is read */
+	struct conf *conf; /* owned until the program gets it */
+	struct job job;    /* reads, parses and compares it */
 	struct reload *reload;
 	bool is_reading; /* the job owns it */
 	int read_r;
 	bool is_dry_run;
-	bool is_remote;         /* a dry run for a client without access to local files */
+	bool is_remote;                  /* a dry run for a client without access to local files */
 	struct admin_deferred *deferred; /* NULL: no client waits */
 	/* Owned; NULL until it is read, or if it is invalid: */
 	json_t *tree, *changes;
@@ -54,7 +59,7 @@ struct reload {
 	const struct reload_program *program;
 	void *arg;
 	char path[PATH_MAX - sizeof(RELOAD_STAGED)]; /* absolute */
-	uint64_t exe_version;                      /* of the running executable */
+	uint64_t exe_version;                        /* of the running executable */
 	uint8_t salt[SIPHASH_KEY_BYTES];
 	const struct conf *first, *running;  /* borrowed from the compiled configurations */
 	json_t *first_tree, *tree, *restart; /* owned */
@@ -93,12 +98,12 @@ static bool key_needs_restart(const struct reload *reload, const char *key)
 	static const char *const fixed[] = { "node", "cluster",      "admin", "process",
 					     "log",  "state_folder", NULL };
 	static const char *const exceptions[] = { "node.capacity.connections",
-					   "node.capacity.cpu",
-					   "node.capacity.metric",
-					   "node.zone",
-					   "process.watch",
-					   "log.level",
-					   NULL };
+						  "node.capacity.cpu",
+						  "node.capacity.metric",
+						  "node.zone",
+						  "process.watch",
+						  "log.level",
+						  NULL };
 
 	return is_under_any(key, reload->program->restart_keys) ||
 	       (is_under_any(key, fixed) && !is_under_any(key, exceptions));
@@ -123,7 +128,7 @@ static json_t *list_restart_keys(const struct reload *reload, const struct reloa
 	}
 	if (reload->program->restart_key)
 		one_more = reload->program->restart_key(conf_root(reload->first),
-						      conf_root(attempt->conf));
+							conf_root(attempt->conf));
 	if (one_more)
 		json_array_append_new(keys, json_string(one_more));
 	return keys;
@@ -231,7 +236,8 @@ static void log_changed_keys(const json_t *changes)
 	buf_init(&keys, 2 * (size_t)LOGGED_KEYS_BYTES + 4);
 	json_array_foreach(changes, i, change)
 	{
-		buf_printf(&keys, " %c%.*s", conf_diff_sign(change), LOGGED_KEYS_BYTES, change_key(change));
+		buf_printf(&keys, " %c%.*s", conf_diff_sign(change), LOGGED_KEYS_BYTES,
+			   change_key(change));
 		if (keys.len < LOGGED_KEYS_BYTES && i + 1 < json_array_size(changes))
 			continue;
 		LOG_INFO("config.changed", kv_span("keys", span_trim(buf_span(&keys))));
@@ -361,8 +367,9 @@ static void end_syntax_check(struct reload *reload, struct conf *conf)
 	if (conf_n_errors(conf))
 		conf_print_errors(conf, &messages);
 	else
-		buf_add_str(&messages, "only the syntax was checked; a full check needs the member's "
-				   "admin socket\n");
+		buf_add_str(&messages,
+			    "only the syntax was checked; a full check needs the member's "
+			    "admin socket\n");
 	reload_end(reload, conf_n_errors(conf) > 0, buf_span(&messages));
 	conf_free(conf);
 }
@@ -451,17 +458,19 @@ static void serve_config(struct admin_request *request, void *arg)
 			   "socket, a token or a client certificate");
 		return;
 	}
-	admin_reply_json(request, json_pack("{s:s, s:I, s:I, s:I, s:O, s:O*}", "file", reload->path,
-				     "file_stamp", (json_int_t)hash_file_stamp(reload->path, 0),
-				     "program_stamp", (json_int_t)reload->exe_version,
-				     "watchdog_usec", (json_int_t)env_number("WATCHDOG_USEC"),
-				     "restart_needed", reload->restart, "config",
-				     admin_query(request, "brief") ? NULL : reload->tree));
+	admin_reply_json(request,
+			 json_pack("{s:s, s:I, s:I, s:I, s:O, s:O*}", "file", reload->path,
+				   "file_stamp", (json_int_t)hash_file_stamp(reload->path, 0),
+				   "program_stamp", (json_int_t)reload->exe_version,
+				   "watchdog_usec", (json_int_t)env_number("WATCHDOG_USEC"),
+				   "restart_needed", reload->restart, "config",
+				   admin_query(request, "brief") ? NULL : reload->tree));
 }
 
 /* NULL: an error response has been written. */
-static struct reload_attempt *enqueue_for_request(struct reload *reload, struct admin_request *request,
-				   const char *suffix, bool is_dry_run)
+static struct reload_attempt *enqueue_for_request(struct reload *reload,
+						  struct admin_request *request, const char *suffix,
+						  bool is_dry_run)
 {
 	if (reload->phase == RELOAD_STOPPED || reload->n_waiting >= MAX_WAITING) {
 		admin_fail(request, 503,
@@ -501,19 +510,20 @@ static void serve_config_apply(struct admin_request *request, void *arg)
 			   "a reload does not accept a configuration in the request; edit the "
 			   "member's file");
 	else
-		(void)enqueue_for_request(arg, request, admin_query(request, "staged") ? RELOAD_STAGED : "",
-				  false);
+		(void)enqueue_for_request(
+			arg, request, admin_query(request, "staged") ? RELOAD_STAGED : "", false);
 }
 
 int reload_add_routes(struct reload *reload, struct admin *admin)
 {
 	int r = admin_route_add(admin, "/config", ADMIN_GET, serve_config, reload,
-			   "the running configuration, with secrets hidden");
+				"the running configuration, with secrets hidden");
 
 	if (r == 0)
-		r = admin_route_add(admin, "/config/check", ADMIN_POST, serve_config_check, reload,
-			       "the changes that a reload would make, from the request body or the "
-			       "member's file");
+		r = admin_route_add(
+			admin, "/config/check", ADMIN_POST, serve_config_check, reload,
+			"the changes that a reload would make, from the request body or the "
+			"member's file");
 	if (r == 0)
 		r = admin_route_add(
 			admin, "/config/apply", ADMIN_POST, serve_config_apply, reload,
@@ -528,8 +538,8 @@ static void reload_set_path(struct reload *reload, const char *path)
 {
 	CLEANUP(free_drop) char *dir = path[0] == '/' ? NULL : getcwd(NULL, 0);
 
-	snprintf(reload->path, sizeof(reload->path), "%s%s%s", dir ? dir : "",
-		 dir ? "/" : "", path);
+	snprintf(reload->path, sizeof(reload->path), "%s%s%s", dir ? dir : "", dir ? "/" : "",
+		 path);
 }
 
 int reload_new(struct loop *loop, const struct reload_program *program, const char *path,

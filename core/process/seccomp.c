@@ -64,7 +64,7 @@ static const struct syscall_rule calls[] = {
 static struct {
 	int fd;
 	_Atomic uint32_t refused[MAX_CALLS + 1]; /* by number; the last counts higher ones */
-	bool is_reported[MAX_CALLS + 1];             /* main thread only */
+	bool is_reported[MAX_CALLS + 1];         /* main thread only */
 } the_sandbox = { .fd = -1 };
 
 /* ---- blocked calls ---- */
@@ -133,7 +133,8 @@ static void sandbox_filter_drop(scmp_filter_ctx *filter)
 		seccomp_release(*filter);
 }
 
-static int add_syscall_rule(scmp_filter_ctx filter, const struct syscall_rule *call, bool is_enforced)
+static int add_syscall_rule(scmp_filter_ctx filter, const struct syscall_rule *call,
+			    bool is_enforced)
 {
 	int number = seccomp_syscall_resolve_name(call->name);
 	uint32_t action = call->refusal && is_enforced ? SCMP_ACT_ERRNO((uint32_t)call->refusal)

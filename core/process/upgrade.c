@@ -51,13 +51,14 @@ static void on_daemon_reply(const struct http_call_response *response, void *arg
 }
 
 /* Returns false, after printing the error, unless the status is 200. */
-static bool request_daemon(const char *socket, const char *method, const char *url, struct daemon_reply *reply)
+static bool request_daemon(const char *socket, const char *method, const char *url,
+			   struct daemon_reply *reply)
 {
 	const struct http_call_request request = { .url = url,
-					       .method = method,
-					       .unix_socket = socket,
-					       .timeout_ms = RELOAD_TIMEOUT_MS,
-					       .max_body_bytes = MAX_TEXT_BYTES };
+						   .method = method,
+						   .unix_socket = socket,
+						   .timeout_ms = RELOAD_TIMEOUT_MS,
+						   .max_body_bytes = MAX_TEXT_BYTES };
 	struct http_client *fetcher = NULL;
 	struct http_call *fetch;
 	const char *messages = "",
@@ -136,20 +137,24 @@ static enum process_exit upgrade_running_process(const struct conf *conf, const 
 	if (!request_daemon(admin->socket, "GET", "http://localhost/config?brief=1", &running))
 		return PROCESS_EXIT_FAILED;
 	if ((uint64_t)reply_integer(&running, "file_stamp") != hash_file_stamp(path, 0))
-		return upgrade_fail(path, "the process at admin.socket uses another configuration file");
+		return upgrade_fail(path,
+				    "the process at admin.socket uses another configuration file");
 	if ((uint64_t)reply_integer(&running, "program_stamp") == upgrade_exe_version()) {
-		if (!request_daemon(admin->socket, "POST", "http://localhost/config/apply", &applied))
+		if (!request_daemon(admin->socket, "POST", "http://localhost/config/apply",
+				    &applied))
 			return applied.status == RELOAD_STATUS_INVALID ? PROCESS_EXIT_CONFIG
-								     : PROCESS_EXIT_FAILED;
+								       : PROCESS_EXIT_FAILED;
 		if (json_array_size(json_object_get(applied.json, "restart_needed")) == 0)
 			return PROCESS_EXIT_OK;
 	}
 	if (!process->takeover)
-		return upgrade_fail(path, "the change needs a new process, and process.upgrade_socket is "
-				  "not set; restart the process");
+		return upgrade_fail(path,
+				    "the change needs a new process, and process.upgrade_socket is "
+				    "not set; restart the process");
 	if (!spawn_successor(path, reply_integer(&running, "watchdog_usec")))
-		return upgrade_fail(path, "the new process did not start (see its log); the old process "
-				  "keeps running");
+		return upgrade_fail(path,
+				    "the new process did not start (see its log); the old process "
+				    "keeps running");
 	return PROCESS_EXIT_OK;
 }
 
@@ -175,8 +180,9 @@ enum process_exit upgrade_or_reload(const struct conf_section *section, const ch
 	/* An invalid file is also sent to the daemon if possible, because alerts use its metrics.
 	 */
 	const struct admin_section *admin = conf_section_get(conf, &admin_section);
-	enum process_exit status =
-		conf_n_errors(conf) && !admin->socket ? print_config_errors(conf) : upgrade_running_process(conf, path);
+	enum process_exit status = conf_n_errors(conf) && !admin->socket
+					   ? print_config_errors(conf)
+					   : upgrade_running_process(conf, path);
 	conf_free(conf);
 	return status;
 }

@@ -52,7 +52,8 @@ static void on_watchdog_round(void *arg)
 	all_live &= ping_thread(watched);
 	if (all_live)
 		process_notify("WATCHDOG=1");
-	loop_timer_set(&watchdog->timer, mono_add_ms(loop_now(watchdog->loop), watchdog->period_ms));
+	loop_timer_set(&watchdog->timer,
+		       mono_add_ms(loop_now(watchdog->loop), watchdog->period_ms));
 }
 
 void watchdog_start(struct watchdog *watchdog, struct loop *loop)
@@ -63,7 +64,8 @@ void watchdog_start(struct watchdog *watchdog, struct loop *loop)
 	if (!timeout_ms || (pid && pid != (uint64_t)getpid()))
 		return;
 	watchdog->loop = loop;
-	watchdog->period_ms = (int64_t)MIN(timeout_ms, (uint64_t)INT32_MAX) / ROUNDS_PER_TIMEOUT + 1;
+	watchdog->period_ms =
+		(int64_t)MIN(timeout_ms, (uint64_t)INT32_MAX) / ROUNDS_PER_TIMEOUT + 1;
 	loop_timer_init(&watchdog->timer, loop, on_watchdog_round, watchdog);
 	on_watchdog_round(watchdog);
 }

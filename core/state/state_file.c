@@ -29,7 +29,7 @@ const struct state_file state_plain = { .format = &format_plain, .mode = 0600 },
 					     .mode = 0600,
 					     .no_sync = true };
 
-/* ---- retries --------------------------------------------------------------------------------- */
+/* ---- retries ---- */
 
 struct pending_save {
 	LIST_ENTRY(pending_save) link;
@@ -127,7 +127,9 @@ void state_file_retry(const struct state_file *kind, const char *path, struct sp
 	MUST(!kind->no_retry);
 	if (!file)
 		return;
-	*file = (struct pending_save){ .format = kind->format, .mode = kind->mode, .len = bytes.len };
+	*file = (struct pending_save){ .format = kind->format,
+				       .mode = kind->mode,
+				       .len = bytes.len };
 	snprintf(file->path, sizeof(file->path), "%s", path);
 	if (bytes.len)
 		memcpy(file->bytes, bytes.at, bytes.len);
@@ -142,7 +144,7 @@ void state_file_retry(const struct state_file *kind, const char *path, struct sp
 	pthread_mutex_unlock(&retries.lock);
 }
 
-/* ---- loading and saving ---------------------------------------------------------------------- */
+/* ---- loading and saving ---- */
 
 int state_file_load(const struct state_file *file, const char *path, struct buf *buf)
 {
@@ -222,7 +224,7 @@ int state_file_load_json(const char *path, const struct conf_section *section,
 	return 0;
 }
 
-/* ---- background writes ----------------------------------------------------------------------- */
+/* ---- background writes ---- */
 
 static struct {
 	pthread_mutex_t lock; /* protects what follows */

@@ -23,8 +23,8 @@
 #include "core/base/obj.h"
 #include "core/tls/tls_priv.h"
 
-static void on_tls_context_free(void *parent, void *pointer, CRYPTO_EX_DATA *ad, int index, long argl,
-			    void *argp)
+static void on_tls_context_free(void *parent, void *pointer, CRYPTO_EX_DATA *ad, int index,
+				long argl, void *argp)
 {
 	struct tls_context *tls = pointer;
 
@@ -120,8 +120,7 @@ static int no_password(char *at, int size, int for_writing, void *arg)
 	return -1;
 }
 
-/* ---- the key log --------------------------------------------------------------------------------
- */
+/* ---- the key log ---- */
 
 /* Never closed, because a thread may be about to write. */
 static _Atomic int key_log_fd = -1;
@@ -233,7 +232,8 @@ int tls_client_new(const struct tls_client_conf *conf, struct tls_context **ret_
 		if (r < 0)
 			return err_pass(r);
 		if (SSL_CTX_load_verify_file(ctx, conf->ca_file) != 1)
-			return tls_error_from_ssl(reterr, conf->ca_file, "no certificates in PEM form");
+			return tls_error_from_ssl(reterr, conf->ca_file,
+						  "no certificates in PEM form");
 	} else if (!conf->insecure && SSL_CTX_set_default_verify_paths(ctx) != 1) {
 		return tls_error_from_ssl(reterr, source, "not found");
 	}

@@ -16,7 +16,7 @@
 static _Atomic int member_ex_index = -1;
 
 static void on_member_ex_free(void *parent, void *pointer, CRYPTO_EX_DATA *ad, int index, long argl,
-			    void *argp)
+			      void *argp)
 {
 	(void)parent, (void)ad, (void)index, (void)argl, (void)argp;
 	free(pointer);
@@ -70,7 +70,8 @@ static int on_member_verify(X509_STORE_CTX *store, void *arg)
 static bool x509_add_member_cert(X509 *certificate, struct span member_cert)
 {
 	ASN1_OCTET_STRING *data = ASN1_OCTET_STRING_new();
-	bool done = data && ASN1_OCTET_STRING_set(data, member_cert.at, (int)member_cert.len) == 1 &&
+	bool done = data &&
+		    ASN1_OCTET_STRING_set(data, member_cert.at, (int)member_cert.len) == 1 &&
 		    X509_add1_ext_i2d(certificate, NID_subject_key_identifier, data, 0, 0) == 1;
 
 	ASN1_OCTET_STRING_free(data);
@@ -83,7 +84,8 @@ static bool self_signed_cert_use(SSL_CTX *ctx, EVP_PKEY *key, struct span member
 	bool done = certificate && X509_set_version(certificate, X509_VERSION_3) == 1 &&
 		    ASN1_TIME_set(X509_getm_notBefore(certificate), 0) &&
 		    ASN1_TIME_set(X509_getm_notAfter(certificate), 0) &&
-		    X509_set_pubkey(certificate, key) == 1 && x509_add_member_cert(certificate, member_cert) &&
+		    X509_set_pubkey(certificate, key) == 1 &&
+		    x509_add_member_cert(certificate, member_cert) &&
 		    X509_sign(certificate, key, NULL) > 0 &&
 		    SSL_CTX_use_cert_and_key(ctx, certificate, key, NULL, 1) == 1;
 

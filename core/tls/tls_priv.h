@@ -49,7 +49,7 @@ int tls_certificate_load(SSL_CTX *ctx, const char *certificate_file, const char 
 /* Sets reterr to "FILE: why" and returns r. */
 int tls_error(char *reterr, const char *file, const char *why, int r);
 int tls_error_from_ssl(char *reterr, const char *file, const char *what); /* -EINVAL */
-int tls_file_check(const char *file, char *reterr);                    /* a readable regular file */
+int tls_file_check(const char *file, char *reterr); /* a readable regular file */
 static inline void tls_ctx_drop(SSL_CTX **ctx)
 {
 	SSL_CTX_free(*ctx);

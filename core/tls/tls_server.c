@@ -52,11 +52,10 @@ int tls_alpn_select(SSL *ssl, const uint8_t **ret_out, uint8_t *ret_len, const u
 	return SSL_TLSEXT_ERR_OK;
 }
 
-/* ---- tickets -----------------------------------------------------------------------------------
- */
+/* ---- tickets ---- */
 
-static int ticket_cipher_init(EVP_CIPHER_CTX *cipher, EVP_MAC_CTX *mac, const struct tls_ticket_key *key,
-			const uint8_t *iv, int encrypt)
+static int ticket_cipher_init(EVP_CIPHER_CTX *cipher, EVP_MAC_CTX *mac,
+			      const struct tls_ticket_key *key, const uint8_t *iv, int encrypt)
 {
 	char digest[] = "SHA256";
 	union {
@@ -76,8 +75,8 @@ static int ticket_cipher_init(EVP_CIPHER_CTX *cipher, EVP_MAC_CTX *mac, const st
 
 /* Returns, as OpenSSL requires: 0 unknown key, -1 error, 1 success, 2 success and renew the ticket.
  */
-static int on_session_ticket(SSL *ssl, uint8_t *name, uint8_t *iv, EVP_CIPHER_CTX *cipher, EVP_MAC_CTX *mac,
-		     int encrypt)
+static int on_session_ticket(SSL *ssl, uint8_t *name, uint8_t *iv, EVP_CIPHER_CTX *cipher,
+			     EVP_MAC_CTX *mac, int encrypt)
 {
 	const struct tls_context *tls = tls_context_of(SSL_get_SSL_CTX(ssl));
 	struct tls_ticket_key key;
@@ -185,7 +184,8 @@ static int client_auth_configure(SSL_CTX *ctx, const struct tls_server_conf *con
 	STACK_OF(X509_NAME) *names = SSL_load_client_CA_file(conf->client_ca_file);
 	if (!names || SSL_CTX_load_verify_file(ctx, conf->client_ca_file) != 1) {
 		sk_X509_NAME_pop_free(names, X509_NAME_free);
-		return tls_error_from_ssl(reterr, conf->client_ca_file, "no certificates in PEM form");
+		return tls_error_from_ssl(reterr, conf->client_ca_file,
+					  "no certificates in PEM form");
 	}
 	SSL_CTX_set_client_CA_list(ctx, names);
 	SSL_CTX_set_verify(ctx, mode, NULL);
@@ -231,8 +231,7 @@ static int on_ocsp_status(SSL *ssl, void *arg)
 	return SSL_TLSEXT_ERR_NOACK;
 }
 
-/* ---- contexts ----------------------------------------------------------------------------------
- */
+/* ---- contexts ---- */
 
 /* OpenSSL accepts "NULL" and "aNULL" in a list, and applies its security level only later, in each
  * handshake. */
@@ -278,7 +277,7 @@ static int tls_ciphers_set(SSL_CTX *ctx, const struct tls_server_conf *conf, cha
 	}
 	if (has_weak_cipher(ctx))
 		return tls_error(reterr, ciphers,
-				  "has a cipher without encryption or authentication", -EINVAL);
+				 "has a cipher without encryption or authentication", -EINVAL);
 	if (SSL_CTX_set_ciphersuites(ctx, suites) != 1) {
 		ERR_clear_error();
 		return tls_error(reterr, suites, "not cipher suites of TLS 1.3", -EINVAL);
@@ -333,11 +332,11 @@ static X509 *chain_find_issuer(SSL_CTX *ctx, X509 *leaf)
 }
 
 static int tls_certificate_add(struct tls_context *tls, const char *certificate_file,
-			   const char *key_file, char *reterr)
+			       const char *key_file, char *reterr)
 {
 	if (tls->n_certificates == TLS_MAX_CERTIFICATES)
 		return tls_error(reterr, certificate_file, "exceeds the limit on certificates",
-				  -EINVAL);
+				 -EINVAL);
 	int r = tls_certificate_load(tls->ctx, certificate_file, key_file, reterr);
 	if (r < 0)
 		return err_pass(r);
@@ -436,8 +435,7 @@ bool tls_server_covers(const struct tls_context *tls, const char *host)
 	       X509_check_ip_asc(certificate, host, 0) == 1;
 }
 
-/* ---- SNI ---------------------------------------------------------------------------------------
- */
+/* ---- SNI ---- */
 
 /* Reads the ClientHello's server_name extension (RFC 6066 3) in lower case. The name is empty if
  * the extension is absent. Returns false if it is malformed. */
@@ -543,6 +541,7 @@ void tls_server_names(const struct tls_context *tls, void (*fn)(struct span name
 	const X509_NAME *subject = X509_get_subject_name(certificate);
 	int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
 	if (at >= 0)
-		cert_name_emit(asn1_span(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at))), fn,
-			  arg);
+		cert_name_emit(
+			asn1_span(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at))), fn,
+			arg);
 }

@@ -102,7 +102,8 @@ static bool certificates_ok(const json_t *root)
 	bool healthy = true;
 
 	for (size_t i = 0; i < json_array_size(served); i++)
-		healthy &= number_at(json_array_get(served, i), "expires_at") > number_at(root, "now");
+		healthy &=
+			number_at(json_array_get(served, i), "expires_at") > number_at(root, "now");
 	for (size_t i = 0; i < json_array_size(acme); i++)
 		healthy &= has_text(json_array_get(acme, i), "state", "valid");
 	return healthy;
@@ -111,8 +112,8 @@ static bool certificates_ok(const json_t *root)
 static int show_certificates(struct ctl *ctl)
 {
 	CLEANUP(json_drop) json_t *root = NULL;
-	int status =
-		command_send(ctl, &(struct api_request){ .path = "/certificates", .at = "@edge" }, &root);
+	int status = command_send(
+		ctl, &(struct api_request){ .path = "/certificates", .at = "@edge" }, &root);
 
 	if (status != COMMAND_OK)
 		return status;
@@ -130,9 +131,10 @@ static int request_renewal(struct ctl *ctl, const char *name)
 	buf_init(&path, COMMAND_MAX_PATH_BYTES);
 	buf_add_str(&path, "/certificates");
 	path_add(&path, "name", name);
-	return command_do(ctl,
-			  &(struct api_request){ .path = buf_text(&path), .method = "POST", .at = "@edge" },
-			  "ordering %s; follow the progress with: meridianctl certificates", name);
+	return command_do(
+		ctl,
+		&(struct api_request){ .path = buf_text(&path), .method = "POST", .at = "@edge" },
+		"ordering %s; follow the progress with: meridianctl certificates", name);
 }
 
 static int cmd_certificates(struct ctl *ctl, int argc, char **argv)

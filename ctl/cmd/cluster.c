@@ -30,14 +30,11 @@ static int cmd_cluster_init(struct ctl *ctl, int argc, char **argv)
 	if (ca_init(argv[1], error) < 0)
 		return command_fail(ctl, COMMAND_FAILED, "%s", error);
 	if (ctl->as_json)
-		return print_result(ctl,
-				json_pack("{s:s+, s:s+}", "key", argv[1], "/" CA_KEY_FILE,
-					  "keyring", argv[1], "/" CA_KEYRING_FILE));
+		return print_result(ctl, json_pack("{s:s+, s:s+}", "key", argv[1], "/" CA_KEY_FILE,
+						   "keyring", argv[1], "/" CA_KEYRING_FILE));
 	buf_printf(&ctl->out,
-		   "%s/" CA_KEY_FILE
-		   "   the cluster key: keep it off the members, and back it up\n"
-		   "%s/" CA_KEYRING_FILE
-		   "  the keyring: copy it to every member, with mode 0600\n",
+		   "%s/" CA_KEY_FILE "   the cluster key: keep it off the members, and back it up\n"
+		   "%s/" CA_KEYRING_FILE "  the keyring: copy it to every member, with mode 0600\n",
 		   argv[1], argv[1]);
 	return COMMAND_OK;
 }
@@ -60,7 +57,7 @@ static unsigned parse_role_list(const char *text)
 }
 
 static int admit_member(struct ctl *ctl, const char *dir, const char *out,
-		    const struct cert_request *request)
+			const struct cert_request *request)
 {
 	char error[IDENTITY_ERROR_MAX] = "", id_text[2 * MEMBER_ID_BYTES + 1];
 	struct member_id id;
@@ -69,11 +66,12 @@ static int admit_member(struct ctl *ctl, const char *dir, const char *out,
 		return command_fail(ctl, COMMAND_FAILED, "%s", error);
 	hex_write(span_of(id.bytes, MEMBER_ID_BYTES), id_text);
 	if (ctl->as_json)
-		return print_result(ctl, json_pack("{s:s, s:s, s:s, s:I, s:s}", "id", id_text, "name",
-					       request->name, "region", request->region, "days",
-					       (json_int_t)request->days, "identity", out));
-	buf_printf(&ctl->out, "%s admitted as %s in %s for %lld days: %s\n", id_text,
-		   request->name, request->region, (long long)request->days, out);
+		return print_result(ctl,
+				    json_pack("{s:s, s:s, s:s, s:I, s:s}", "id", id_text, "name",
+					      request->name, "region", request->region, "days",
+					      (json_int_t)request->days, "identity", out));
+	buf_printf(&ctl->out, "%s admitted as %s in %s for %lld days: %s\n", id_text, request->name,
+		   request->region, (long long)request->days, out);
 	return COMMAND_OK;
 }
 
@@ -83,8 +81,8 @@ static int cmd_cluster_admit(struct ctl *ctl, int argc, char **argv)
 	const char *role = NULL, *out = NULL, *days = NULL;
 	const struct command_option options[] = {
 		{ "name", &request.name, NULL }, { "region", &request.region, NULL },
-		{ "role", &role, NULL },           { "out", &out, NULL },
-		{ "days", &days, NULL },           { .name = NULL },
+		{ "role", &role, NULL },         { "out", &out, NULL },
+		{ "days", &days, NULL },         { .name = NULL },
 	};
 	uint64_t n_days;
 
@@ -106,7 +104,7 @@ static int cmd_cluster_admit(struct ctl *ctl, int argc, char **argv)
 
 /* Returns the number of members with this name. `ret_id` is the ID of the last one. */
 static size_t match_member_name(const json_t *status, const char *name, struct buf *ids,
-			  struct member_id *ret_id)
+				struct member_id *ret_id)
 {
 	const json_t *members = json_object_get(json_object_get(status, "view"), "members");
 	size_t n = 0;
@@ -167,8 +165,8 @@ static int cmd_cluster_evict(struct ctl *ctl, int argc, char **argv)
 	if (ca_evict(argv[1], &id, &evictions, error) < 0)
 		return command_fail(ctl, COMMAND_FAILED, "%s", error);
 	const struct api_request req = { .path = "/evictions",
-				 .method = "POST",
-				 .body = evictions_bytes(&evictions) };
+					 .method = "POST",
+					 .body = evictions_bytes(&evictions) };
 	status = command_do(
 		ctl, &req,
 		"%s is evicted, and all members now ignore it.\nIt still has the cluster's "

@@ -53,7 +53,8 @@ static void grammar_add(struct grammar *grammar, const char *usage)
 }
 
 /* Returns the nth part with this option. An empty option selects positional arguments. */
-static const struct usage_part *grammar_find(const struct grammar *grammar, struct span option, size_t nth)
+static const struct usage_part *grammar_find(const struct grammar *grammar, struct span option,
+					     size_t nth)
 {
 	for (size_t i = 0; i < grammar->n; i++) {
 		if (span_eq(grammar->parts[i].option, option) && nth-- == 0)
@@ -88,7 +89,8 @@ static void complete_members(struct completion *line, const char *key)
 		return;
 	line->has_queried = true;
 	line->ctl->send(&line->ctl->api,
-		       &(struct api_request){ .path = "/status", .timeout_ms = STATUS_TIMEOUT_MS }, &answer);
+			&(struct api_request){ .path = "/status", .timeout_ms = STATUS_TIMEOUT_MS },
+			&answer);
 	const json_t *members = json_object_get(json_object_get(answer.json, "view"), "members");
 	for (size_t i = 0; i < json_array_size(members); i++) {
 		struct span name = span_str(string_at(json_array_get(members, i), key));
@@ -126,9 +128,9 @@ static void complete_next(struct completion *line, const struct grammar *grammar
 
 		if (TAKE(open))
 			continue;
-		const struct usage_part *part = is_option
-						  ? grammar_find(grammar, span_first(word, name_len), 0)
-						  : grammar_find(grammar, SPAN_NONE, n_placed++);
+		const struct usage_part *part =
+			is_option ? grammar_find(grammar, span_first(word, name_len), 0)
+				  : grammar_find(grammar, SPAN_NONE, n_placed++);
 		if (!part || (!is_option && !value_matches(part->value, word)))
 			return;
 		open = is_option && part->value.len && name_len == word.len ? part : NULL;
@@ -147,8 +149,8 @@ static int cmd_complete(struct ctl *ctl, int argc, char **argv)
 	if (argc < 3 || strcmp(argv[1], "--") != 0)
 		return command_usage(ctl);
 	CLEANUP(json_drop) json_t *matches = json_object();
-	struct completion line = { ctl,    argv + 2, (size_t)argc - 3, span_str(argv[argc - 1]),
-			     matches, false };
+	struct completion line = { ctl,     argv + 2, (size_t)argc - 3, span_str(argv[argc - 1]),
+				   matches, false };
 
 	for (const struct command *const *command = commands; *command; command++) {
 		for (const struct command_form *form = (*command)->forms; form->usage; form++) {

@@ -57,7 +57,8 @@ static void print_restart_keys(struct buf *out, const char *mark, const json_t *
 }
 
 /* Error locations get the operator's path in place of the member's. */
-static void print_check_messages(struct buf *err, const json_t *result, const struct config_input *input)
+static void print_check_messages(struct buf *err, const json_t *result,
+				 const struct config_input *input)
 {
 	struct span rest = span_str(string_at(result, "messages")), line;
 	struct span file = span_str(string_at(result, "file"));
@@ -72,7 +73,8 @@ static void print_check_messages(struct buf *err, const json_t *result, const st
 }
 
 /* Submits a configuration to the member. If `ret_differs` is set, also prints the changes. */
-static int submit_config(struct ctl *ctl, struct api_request req, const struct config_input *input, bool *ret_differs)
+static int submit_config(struct ctl *ctl, struct api_request req, const struct config_input *input,
+			 bool *ret_differs)
 {
 	struct api_response answer;
 
@@ -130,7 +132,8 @@ static int spawn_config_check(const char *program, const char *path, int err_fd,
 	char sibling[SMALL_FILE_PATH_MAX];
 	posix_spawn_file_actions_t actions;
 
-	if (self && small_file_path(dirname(self), program, sibling) == 0 && access(sibling, X_OK) == 0)
+	if (self && small_file_path(dirname(self), program, sibling) == 0 &&
+	    access(sibling, X_OK) == 0)
 		program = sibling;
 	const union {
 		const char *readonly[5];
@@ -191,7 +194,8 @@ static int config_validate(struct ctl *ctl, const struct config_input *input)
 {
 	int status = input->path
 			     ? check_config_locally(ctl, input)
-			     : submit_config(ctl, (struct api_request){ .path = "/config/check" }, input, NULL);
+			     : submit_config(ctl, (struct api_request){ .path = "/config/check" },
+					     input, NULL);
 
 	if (status == COMMAND_OK && !ctl->as_json)
 		buf_printf(&ctl->out, "%s is valid\n",
@@ -216,7 +220,8 @@ static int request_reload(struct ctl *ctl, const char *path, const struct config
 }
 
 /* The staged file gets the owner and mode of the file that it will replace. */
-static int stage_config_file(const char *staged, const struct config_input *input, const struct stat *like)
+static int stage_config_file(const char *staged, const struct config_input *input,
+			     const struct stat *like)
 {
 	int r = small_file_create(staged, buf_span(&input->text), like->st_mode & ACCESSPERMS);
 
@@ -262,7 +267,8 @@ static int replace_config_file(struct ctl *ctl, const char *file, const struct c
 
 /* Blocks signals, because the member reloads even if meridianctl dies. Ctrl-C or a hangup would
  * leave it with one configuration in use and another in its file. */
-static int replace_signals_blocked(struct ctl *ctl, const char *file, const struct config_input *input)
+static int replace_signals_blocked(struct ctl *ctl, const char *file,
+				   const struct config_input *input)
 {
 	sigset_t held, before;
 
@@ -290,7 +296,8 @@ static bool is_member_config(const char *file)
 static int apply_config_file(struct ctl *ctl, const struct config_input *input)
 {
 	CLEANUP(json_drop) json_t *running = NULL;
-	int status = command_send(ctl, &(struct api_request){ .path = "/config?brief=1" }, &running);
+	int status =
+		command_send(ctl, &(struct api_request){ .path = "/config?brief=1" }, &running);
 
 	if (status != COMMAND_OK)
 		return status;
@@ -314,7 +321,8 @@ static int apply_config_file(struct ctl *ctl, const struct config_input *input)
 
 static int config_apply(struct ctl *ctl, const struct config_input *input)
 {
-	int status = input->path ? apply_config_file(ctl, input) : request_reload(ctl, "/config/apply", input);
+	int status = input->path ? apply_config_file(ctl, input)
+				 : request_reload(ctl, "/config/apply", input);
 
 	if (status == COMMAND_CONFIG)
 		return command_fail(
@@ -353,7 +361,10 @@ static int cmd_config(struct ctl *ctl, int argc, char **argv)
 	static const struct {
 		const char *name;
 		verb_fn fn;
-	} verbs[] = { { "show", config_show }, { "check", config_validate }, { "diff", config_compare }, { "apply", config_apply } };
+	} verbs[] = { { "show", config_show },
+		      { "check", config_validate },
+		      { "diff", config_compare },
+		      { "apply", config_apply } };
 	int status = command_options(ctl, command_no_options, &argc, argv);
 
 	if (status != COMMAND_OK)

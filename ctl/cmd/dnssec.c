@@ -84,7 +84,8 @@ static int cmd_dnssec(struct ctl *ctl, int argc, char **argv)
 		return send_ds_seen(ctl, argv[2], argv[3]);
 	if (argc != 1)
 		return command_usage(ctl);
-	return command_show(ctl, &(struct api_request){ .path = "/dnssec", .at = "@gtm" }, &zones_view);
+	return command_show(ctl, &(struct api_request){ .path = "/dnssec", .at = "@gtm" },
+			    &zones_view);
 }
 
 /* clang-format off */

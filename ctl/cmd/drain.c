@@ -73,8 +73,8 @@ static int send_to_edge(struct ctl *ctl, const struct drain_args *args, const ch
 	path_add(&path, "reason", args->spec.reason);
 	return command_show_done(ctl,
 				 &(struct api_request){ .path = buf_text(&path),
-						.method = args->on ? "POST" : NULL,
-						.at = edge },
+							.method = args->on ? "POST" : NULL,
+							.at = edge },
 				 &view, done);
 }
 
@@ -153,7 +153,8 @@ static int list_drains(struct ctl *ctl, const char *region)
 		return status;
 	ctl->api.at = NULL;
 	CLEANUP(json_drop)
-	json_t *root = command_try_get(ctl, (struct api_request){ .path = "/override", .at = "@gtm" });
+	json_t *root =
+		command_try_get(ctl, (struct api_request){ .path = "/override", .at = "@gtm" });
 
 	if (!root && region && status == COMMAND_OK)
 		command_warn(
@@ -175,7 +176,7 @@ static int cmd_drain(struct ctl *ctl, int argc, char **argv)
 	struct override *spec = &args.spec;
 	const struct command_option options[] = {
 		{ "region", &spec->region, NULL }, { "share", &spec->share, NULL },
-		{ "for", &spec->duration, NULL },     { "ramp", &spec->ramp, NULL },
+		{ "for", &spec->duration, NULL },  { "ramp", &spec->ramp, NULL },
 		{ "reason", &spec->reason, NULL }, { .name = NULL },
 	};
 

@@ -18,8 +18,8 @@ struct drill_args {
 	bool as_html;
 };
 
-static int show_drill(struct ctl *ctl, const json_t *json, int (*print)(struct buf *, const json_t *),
-		bool passed)
+static int show_drill(struct ctl *ctl, const json_t *json,
+		      int (*print)(struct buf *, const json_t *), bool passed)
 {
 	if (ctl->as_json)
 		report_add_json(&ctl->out, json);
@@ -28,8 +28,8 @@ static int show_drill(struct ctl *ctl, const json_t *json, int (*print)(struct b
 	return passed ? COMMAND_OK : COMMAND_NO;
 }
 
-static int run_and_report(struct ctl *ctl, const struct drill *drill, const struct precheck *precheck,
-			  const char *dir)
+static int run_and_report(struct ctl *ctl, const struct drill *drill,
+			  const struct precheck *precheck, const char *dir)
 {
 	CLEANUP(json_drop) json_t *report = NULL;
 	int r = report_store_prepare(dir);
@@ -37,8 +37,8 @@ static int run_and_report(struct ctl *ctl, const struct drill *drill, const stru
 	if (r < 0)
 		return command_fail(
 			ctl, COMMAND_FAILED,
-			"cannot write reports to %s: %s; choose another directory with --out",
-			dir, err_text(r));
+			"cannot write reports to %s: %s; choose another directory with --out", dir,
+			err_text(r));
 	int status = drill_run(ctl, drill, precheck, &report);
 	if (status != COMMAND_OK)
 		return status;
@@ -55,8 +55,8 @@ static int run_and_report(struct ctl *ctl, const struct drill *drill, const stru
 }
 
 /* A NULL `dir` makes this a dry run. */
-static int precheck_and_run(struct ctl *ctl, struct conf *conf, struct drill *drill, const char *target,
-		    const char *dir)
+static int precheck_and_run(struct ctl *ctl, struct conf *conf, struct drill *drill,
+			    const char *target, const char *dir)
 {
 	CLEANUP(precheck_fini) struct precheck precheck;
 	int status = precheck_run(ctl, conf, drill, target, &precheck);
@@ -120,26 +120,29 @@ static int post_drill(struct ctl *ctl, const char *what, const char *reason, con
 	buf_init(&path, COMMAND_MAX_PATH_BYTES);
 	buf_printf(&path, "/drill?do=%s", what);
 	path_add(&path, "reason", reason);
-	return command_do(ctl,
-			  &(struct api_request){ .path = buf_text(&path), .method = "POST", .at = "@gtm" },
-			  "%s", done);
+	return command_do(
+		ctl,
+		&(struct api_request){ .path = buf_text(&path), .method = "POST", .at = "@gtm" },
+		"%s", done);
 }
 
 /* A drill name is accepted and ignored, because only one drill runs at a time. */
 static int cmd_drill_abort(struct ctl *ctl, const struct drill_args *args)
 {
 	return post_drill(ctl, "abort", args->reason,
-		     "the drill was aborted; the members are removing the fault");
+			  "the drill was aborted; the members are removing the fault");
 }
 
 static int cmd_drill_incident(struct ctl *ctl, const struct drill_args *args)
 {
 	if (args->arg && strcmp(args->arg, "open") == 0 && args->reason)
-		return post_drill(ctl, "open-incident", args->reason,
-			     "an incident is open: drills are blocked until `meridianctl drill "
-			     "incident close`");
+		return post_drill(
+			ctl, "open-incident", args->reason,
+			"an incident is open: drills are blocked until `meridianctl drill "
+			"incident close`");
 	if (args->arg && strcmp(args->arg, "close") == 0)
-		return post_drill(ctl, "close-incident", NULL, "no incident is open: drills can run");
+		return post_drill(ctl, "close-incident", NULL,
+				  "no incident is open: drills can run");
 	return command_usage(ctl);
 }
 
@@ -156,7 +159,8 @@ static int cmd_drill_report(struct ctl *ctl, const struct drill_args *args)
 {
 	const bool is_file = args->arg && strpbrk(args->arg, "./");
 	CLEANUP(json_drop)
-	json_t *report = is_file ? report_store_read(args->arg) : report_store_find(args->dir, args->arg);
+	json_t *report =
+		is_file ? report_store_read(args->arg) : report_store_find(args->dir, args->arg);
 
 	if (!report && is_file)
 		return command_fail(ctl, COMMAND_FAILED,
@@ -188,8 +192,9 @@ static int cmd_drill(struct ctl *ctl, int argc, char **argv)
 		const char *arg;
 		int (*fn)(struct ctl *ctl, const struct drill_args *args);
 	} verbs[] = {
-		{ "plan", cmd_drill_plan },           { "run", cmd_drill_run },       { "abort", cmd_drill_abort },
-		{ "list", cmd_drill_list },           { "report", cmd_drill_report }, { "incident", cmd_drill_incident },
+		{ "plan", cmd_drill_plan },           { "run", cmd_drill_run },
+		{ "abort", cmd_drill_abort },         { "list", cmd_drill_list },
+		{ "report", cmd_drill_report },       { "incident", cmd_drill_incident },
 		{ "reference", cmd_drill_reference },
 	};
 	struct drill_args args = { .dir = DEFAULT_DIR };

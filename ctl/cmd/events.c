@@ -12,9 +12,9 @@ enum { MAX_MEMBERS = 100, US_PER_MS = 1000, US_PER_S = 1000000 };
 struct event_reader {
 	bool all_members;
 	int64_t since_us;
-	json_t *last_us; /* newest event time by member; "": the connected or --at member */
-	json_t *unreachable;  /* members already reported as unreachable */
-	json_t *batch;    /* the events of this round */
+	json_t *last_us;     /* newest event time by member; "": the connected or --at member */
+	json_t *unreachable; /* members already reported as unreachable */
+	json_t *batch;       /* the events of this round */
 };
 
 static void events_path(const struct event_reader *reader, const char *at, struct buf *path)
@@ -36,7 +36,8 @@ static void collect_events(struct event_reader *reader, const char *at, const js
 }
 
 /* `first` names the member that was already queried. `at` may resolve to the same one. */
-static void query_member_events(struct ctl *ctl, struct event_reader *reader, const char *at, const char *first)
+static void query_member_events(struct ctl *ctl, struct event_reader *reader, const char *at,
+				const char *first)
 {
 	CLEANUP(buf_fini) struct buf path;
 	struct api_response answer;
@@ -117,8 +118,7 @@ static void print_event(struct ctl *ctl, const json_t *event)
 	buf_printf(&line, "%s.%03lldZ  %-14s  %-5s  %s", second, at_us % US_PER_S / US_PER_MS,
 		   string_at(event, "member"), string_at(event, "level"),
 		   string_at(event, "event"));
-	json_object_foreach(json_object_get(event, "fields"), key, value)
-	{
+	json_object_foreach (json_object_get(event, "fields"), key, value) {
 		if (strcmp(key, "hash") != 0) /* the audit log's hash chain */
 			print_event_field(&line, field_label(key), value);
 	}
@@ -164,7 +164,9 @@ static int cmd_events(struct ctl *ctl, int argc, char **argv)
 {
 	CLEANUP(json_drop)
 	json_t *last_us = json_object(), *unreachable = json_object(), *batch = json_array();
-	struct event_reader reader = { .last_us = last_us, .unreachable = unreachable, .batch = batch };
+	struct event_reader reader = { .last_us = last_us,
+				       .unreachable = unreachable,
+				       .batch = batch };
 	const char *since = NULL;
 	bool follows = false;
 	int64_t since_ms = 0;
@@ -185,7 +187,8 @@ static int cmd_events(struct ctl *ctl, int argc, char **argv)
 	int64_t now_ms = wall_read_us() / US_PER_MS;
 	if (since && since_ms < now_ms)
 		reader.since_us = (now_ms - since_ms) * US_PER_MS;
-	return follows ? crash_watch_run(ctl, &(struct watch){ .round = show_events, .arg = &reader })
+	return follows ? crash_watch_run(ctl,
+					 &(struct watch){ .round = show_events, .arg = &reader })
 		       : show_events(ctl, &reader);
 }
 

@@ -29,7 +29,7 @@ struct help_style {
 	const char *form, *line;
 };
 static const struct help_style terminal = { "  ", "      " }, roff = { ".TP\n.B ", "\\&" },
-			  roff_option = { ".TP\n.I ", "\\&" };
+			       roff_option = { ".TP\n.I ", "\\&" };
 
 /* roff prints a bare '-' as a hyphen, which does not work when pasted into a shell. */
 static void print_help_line(struct buf *out, const struct help_style *style, struct span line)

@@ -107,7 +107,8 @@ static int cmd_keyring(struct ctl *ctl, int argc, char **argv)
 			break;
 		snprintf(path, sizeof(path), "%s%.0llu%s", verb->path, (unsigned long long)id,
 			 force ? "&force=1" : "");
-		return command_show(ctl, &(struct api_request){ .path = path, .method = verb->method },
+		return command_show(ctl,
+				    &(struct api_request){ .path = path, .method = verb->method },
 				    &verb->view);
 	}
 	return command_usage(ctl);

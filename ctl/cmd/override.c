@@ -104,8 +104,7 @@ static bool has_healthy_region(json_t *sites, const json_t *overrides, const cha
 	const json_t *site;
 	const char *region;
 
-	json_object_foreach(sites, region, site)
-	{
+	json_object_foreach (sites, region, site) {
 		if ((has_text(site, "state", "up") || has_text(site, "state", "degraded")) &&
 		    !is_emptied(overrides, service, region))
 			return true;
@@ -118,9 +117,11 @@ static void warn_of_effects(struct ctl *ctl, const char *name)
 {
 	(void)command_flush(ctl);
 	CLEANUP(json_drop)
-	json_t *overview = command_try_get(ctl, (struct api_request){ .path = "/overview", .at = "@gtm" });
+	json_t *overview =
+		command_try_get(ctl, (struct api_request){ .path = "/overview", .at = "@gtm" });
 	CLEANUP(json_drop)
-	json_t *active = command_try_get(ctl, (struct api_request){ .path = "/override", .at = "@gtm" });
+	json_t *active =
+		command_try_get(ctl, (struct api_request){ .path = "/override", .at = "@gtm" });
 	const json_t *region = json_object_get(json_object_get(overview, "regions"), name);
 	const json_t *overrides = json_object_get(active, "overrides"), *service;
 	const char *key;
@@ -131,8 +132,7 @@ static void warn_of_effects(struct ctl *ctl, const char *name)
 			     "warning: the GTM knows no edge in region '%s'; the override is "
 			     "active anyway",
 			     name);
-	json_object_foreach(json_object_get(overview, "services"), key, service)
-	{
+	json_object_foreach (json_object_get(overview, "services"), key, service) {
 		json_t *sites = json_object_get(service, "regions");
 
 		if (json_object_get(service, "names") && json_object_get(sites, name) &&
@@ -167,7 +167,8 @@ int override_send(struct ctl *ctl, const struct override *override)
 			 override->service ? override->service : "",
 			 override->service ? " in " : "", override->region);
 	int status = command_show_done(
-		ctl, &(struct api_request){ .path = buf_text(&path), .method = "POST", .at = "@gtm" },
+		ctl,
+		&(struct api_request){ .path = buf_text(&path), .method = "POST", .at = "@gtm" },
 		&overrides_view, done);
 	if (status == COMMAND_OK && !clears)
 		warn_of_effects(ctl, override->region);
@@ -179,7 +180,7 @@ static int cmd_override(struct ctl *ctl, int argc, char **argv)
 	struct override override = { .region = NULL };
 	const struct command_option options[] = {
 		{ "service", &override.service, NULL }, { "share", &override.share, NULL },
-		{ "for", &override.duration, NULL },       { "ramp", &override.ramp, NULL },
+		{ "for", &override.duration, NULL },    { "ramp", &override.ramp, NULL },
 		{ "reason", &override.reason, NULL },   { .name = NULL },
 	};
 

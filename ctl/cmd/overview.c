@@ -11,7 +11,7 @@ typedef void (*rows_fn)(struct grid *table, const char *name, const json_t *item
 
 /* Prints a table, calling `rows` for each key of the object `items`. */
 static int print_keyed_table(struct buf *out, const char *const *headings, size_t n_headings,
-		       json_t *items, rows_fn rows)
+			     json_t *items, rows_fn rows)
 {
 	struct grid *table;
 	const char *name;
@@ -20,7 +20,8 @@ static int print_keyed_table(struct buf *out, const char *const *headings, size_
 
 	if (r < 0)
 		return err_pass(r);
-	json_object_foreach(items, name, item) rows(table, name, item);
+	json_object_foreach (items, name, item)
+		rows(table, name, item);
 	return grid_finish(table, out);
 }
 
@@ -140,7 +141,7 @@ int overview_print_flows(struct buf *out, const json_t *overview)
 		return 0;
 	buf_add_byte(out, '\n');
 	int r = print_keyed_table(out, headings, ARRAY_LEN(headings),
-			    json_object_get(overview, "services"), flow_rows);
+				  json_object_get(overview, "services"), flow_rows);
 	if (number_at(overview, "services_left_out") > 0)
 		buf_printf(out, "... and %lld more services\n",
 			   number_at(overview, "services_left_out"));

@@ -8,7 +8,8 @@
 #include "ctl/lib/table.h"
 
 int overview_print_regions(struct buf *out, const json_t *overview); /* state and utilization */
-int overview_print_traffic(struct buf *out, const json_t *overview); /* cache hits, errors, latency */
+int overview_print_traffic(struct buf *out,
+			   const json_t *overview); /* cache hits, errors, latency */
 /* Prints an empty line, then the regions that each region's clients get. Needs data from a GTM. */
 int overview_print_flows(struct buf *out, const json_t *overview);
 

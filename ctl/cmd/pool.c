@@ -134,7 +134,8 @@ static int list_pools(struct ctl *ctl, const char *pool)
 	return COMMAND_OK;
 }
 
-static int send_pool_change(struct ctl *ctl, const struct pool_args *args, const struct pool_verb *verb, char **argv)
+static int send_pool_change(struct ctl *ctl, const struct pool_args *args,
+			    const struct pool_verb *verb, char **argv)
 {
 	CLEANUP(buf_fini) struct buf path;
 
@@ -147,7 +148,8 @@ static int send_pool_change(struct ctl *ctl, const struct pool_args *args, const
 	path_add(&path, "zone", args->zone);
 	path_add(&path, "backup", args->backup ? "true" : NULL);
 	buf_add_str(&path, verb->query);
-	return command_do(ctl, &(struct api_request){ .path = buf_text(&path), .method = verb->method },
+	return command_do(ctl,
+			  &(struct api_request){ .path = buf_text(&path), .method = verb->method },
 			  "pool %s: %s %s", argv[2], argv[3], verb->done);
 }
 
@@ -168,7 +170,8 @@ static int cmd_pool(struct ctl *ctl, int argc, char **argv)
 	if (strcmp(word, "list") == 0 && argc <= 3)
 		return list_pools(ctl, argc == 3 ? argv[2] : NULL);
 	if (strcmp(word, "save") == 0 && argc == 2)
-		return command_do(ctl, &(struct api_request){ .path = "/pools/save", .method = "POST" },
+		return command_do(ctl,
+				  &(struct api_request){ .path = "/pools/save", .method = "POST" },
 				  "saved: the pool changes will survive a restart");
 	for (size_t i = 0; i < ARRAY_LEN(verbs); i++) {
 		if (strcmp(word, verbs[i].name) == 0 && argc == 4)

@@ -113,7 +113,8 @@ static int wait_for_purge(struct ctl *ctl, json_t *answer)
 	return count_confirmed(answer).is_complete ? COMMAND_OK : COMMAND_FAILED;
 }
 
-static void print_purge_outcome(struct ctl *ctl, const struct purge_args *args, const json_t *answer)
+static void print_purge_outcome(struct ctl *ctl, const struct purge_args *args,
+				const json_t *answer)
 {
 	const struct purge_progress progress = count_confirmed(answer);
 	size_t n = progress.n;
@@ -138,7 +139,8 @@ static int send_purge(struct ctl *ctl, const struct purge_args *args)
 	buf_init(&path, COMMAND_MAX_PATH_BYTES);
 	build_purge_path(args, &path);
 	int status = command_send(
-		ctl, &(struct api_request){ .path = buf_text(&path), .method = "POST", .at = "@edge" },
+		ctl,
+		&(struct api_request){ .path = buf_text(&path), .method = "POST", .at = "@edge" },
 		&answer);
 	if (status != COMMAND_OK)
 		return status;

@@ -260,8 +260,7 @@ static void remove_edge_lists(json_t *overview)
 	const char *name;
 	json_t *region;
 
-	json_object_foreach(json_object_get(overview, "regions"), name, region)
-	{
+	json_object_foreach (json_object_get(overview, "regions"), name, region) {
 		json_object_del(region, "edge_list");
 		json_object_del(region, "edges_left_out");
 	}
@@ -270,12 +269,13 @@ static void remove_edge_lists(json_t *overview)
 /* For the text output only. Only an edge, which has pools, reloads listener certificates. */
 static void add_reload_state(struct ctl *ctl, json_t *root)
 {
-	json_object_set_new(
-		root, "metrics",
-		command_try_get(ctl, (struct api_request){ .path = "/metrics", .wants_text = true }));
+	json_object_set_new(root, "metrics",
+			    command_try_get(ctl, (struct api_request){ .path = "/metrics",
+								       .wants_text = true }));
 	if (json_object_get(root, "pools"))
-		json_object_set_new(root, "timeline",
-				    command_try_get(ctl, (struct api_request){ .path = "/events" }));
+		json_object_set_new(
+			root, "timeline",
+			command_try_get(ctl, (struct api_request){ .path = "/events" }));
 }
 
 /* If the overview is unavailable, the error is printed and the rest is still shown. */

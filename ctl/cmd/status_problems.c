@@ -17,8 +17,8 @@ struct problems {
 	size_t n_of_kind, max_of_kind; /* of the kind that is being added */
 };
 
-__attribute__((format(printf, 2, 3))) static void add_problem(struct problems *problems, const char *fmt,
-						      ...)
+__attribute__((format(printf, 2, 3))) static void add_problem(struct problems *problems,
+							      const char *fmt, ...)
 {
 	char text[LINE_BYTES];
 	va_list args;
@@ -63,15 +63,15 @@ static void report_notices(struct problems *problems, const json_t *overview)
 		add_problem(problems, "An incident is open: %s", string_at(incident, "reason"));
 	if (json_is_object(drill))
 		add_problem(problems, "Drill %s is running, started by %s: %s of %s",
-		    string_at(drill, "name"), string_at(drill, "owner"), string_at(drill, "fault"),
-		    string_at(drill, "target"));
-	json_object_foreach(json_object_get(overview, "services"), name, item)
-	{
+			    string_at(drill, "name"), string_at(drill, "owner"),
+			    string_at(drill, "fault"), string_at(drill, "target"));
+	json_object_foreach (json_object_get(overview, "services"), name, item) {
 		if (flag_at(item, "fail_open"))
 			add_problem(problems,
-			    "Service %s is up in no region: DNS answers as if all were up (fail "
-			    "open)",
-			    name);
+				    "Service %s is up in no region: DNS answers as if all were up "
+				    "(fail "
+				    "open)",
+				    name);
 	}
 	end_problem_kind(problems, "services");
 	json_array_foreach(json_object_get(overview, "overrides"), i, item)
@@ -104,8 +104,7 @@ static bool is_uniform(json_t *services, const char *name, const json_t *region)
 	const char *key;
 	size_t n = 0, n_up = 0, n_alike = 0;
 
-	json_object_foreach(services, key, service)
-	{
+	json_object_foreach (services, key, service) {
 		const json_t *site = service_in_region(service, name);
 
 		n += site != NULL;
@@ -121,24 +120,22 @@ static void report_regions(struct problems *problems, const json_t *overview)
 	const json_t *region, *service;
 	const char *name, *key;
 
-	json_object_foreach(json_object_get(overview, "regions"), name, region)
-	{
+	json_object_foreach (json_object_get(overview, "regions"), name, region) {
 		if (has_text(region, "state", "up"))
 			continue;
 		bool one_line = is_uniform(services, name, region);
 
 		if ((one_line || has_text(region, "state", "down")) && !is_overridden(region))
-			add_problem(problems, "Region %s is %s: %s", name, string_at(region, "state"),
-			    string_at(region, "why"));
+			add_problem(problems, "Region %s is %s: %s", name,
+				    string_at(region, "state"), string_at(region, "why"));
 		if (one_line)
 			continue;
-		json_object_foreach(services, key, service)
-		{
+		json_object_foreach (services, key, service) {
 			const json_t *site = service_in_region(service, name);
 
 			if (site && !has_text(site, "state", "up") && !is_overridden(site))
 				add_problem(problems, "Service %s is %s in region %s: %s", key,
-				    string_at(site, "state"), name, string_at(site, "why"));
+					    string_at(site, "state"), name, string_at(site, "why"));
 		}
 	}
 	end_problem_kind(problems, "regions");
@@ -191,7 +188,7 @@ static void report_edge_services(struct problems *problems, const json_t *edge, 
 	if (n > 1)
 		snprintf(others, sizeof(others), " (%zu services affected)", n);
 	add_problem(problems, "Edge %s reports service %s %s%s%s", name, string_at(worst, "name"),
-	    string_at(worst, "health"), origins, others);
+		    string_at(worst, "health"), origins, others);
 }
 
 static void report_members(struct problems *problems, const json_t *view, const json_t *overview)
@@ -201,16 +198,16 @@ static void report_members(struct problems *problems, const json_t *view, const 
 	json_t *gtms = flag_at(view, "regional") ? json_object_get(overview, "gtms") : NULL;
 	const char *name;
 
-	json_object_foreach(gtms, name, state)
-	{
+	json_object_foreach (gtms, name, state) {
 		if (span_eq(span_str(json_string_value(state)), SPAN_LIT("dead")))
 			add_problem(problems, "GTM %s is dead", name);
 	}
 	JSON_EACH (member, members) {
 		if (member_problem(member))
-			add_problem(problems, "%s %s in %s %s", has_role(member, "edge") ? "Edge" : "GTM",
-			    string_at(member, "name"), string_at(member, "region"),
-			    member_problem(member));
+			add_problem(problems, "%s %s in %s %s",
+				    has_role(member, "edge") ? "Edge" : "GTM",
+				    string_at(member, "name"), string_at(member, "region"),
+				    member_problem(member));
 	}
 	end_problem_kind(problems, "members");
 	JSON_EACH (member, members) {
@@ -229,10 +226,10 @@ static void report_origin(struct problems *problems, const char *pool, const jso
 
 	if (has_text(origin, "health", "down"))
 		add_problem(problems, "Origin %s in pool %s is down: %s", server, pool,
-		    string_at(origin, "reason"));
+			    string_at(origin, "reason"));
 	else if (json_is_object(ejected))
 		add_problem(problems, "Origin %s in pool %s is ejected: %s", server, pool,
-		    string_at(ejected, "reason"));
+			    string_at(ejected, "reason"));
 	else if (flag_at(origin, "draining"))
 		add_problem(problems, "Origin %s in pool %s is draining", server, pool);
 }
@@ -244,14 +241,16 @@ static void report_pool(struct problems *problems, const json_t *pool)
 		json_string_value(json_object_get(json_object_get(pool, "discover"), "trouble"));
 
 	if (flag_at(pool, "panics"))
-		add_problem(problems, "Pool %s is in panic mode: too few origins are up, so all are used",
-		    name);
+		add_problem(problems,
+			    "Pool %s is in panic mode: too few origins are up, so all are used",
+			    name);
 	if (number_at(pool, "unresolved") > 0)
 		add_problem(problems, "Pool %s has server names that do not resolve: %lld", name,
-		    number_at(pool, "unresolved"));
+			    number_at(pool, "unresolved"));
 	if (error && error[0])
-		add_problem(problems, "Pool %s may be out of date, because service discovery fails: %s",
-		    name, error);
+		add_problem(problems,
+			    "Pool %s may be out of date, because service discovery fails: %s", name,
+			    error);
 }
 
 static void report_pools(struct problems *problems, const json_t *pools)
@@ -274,8 +273,9 @@ static void report_certificates(struct problems *problems, const json_t *certifi
 	}
 	JSON_EACH (row, json_object_get(certificates, "acme")) {
 		if (!has_text(row, "state", "valid"))
-			add_problem(problems, "ACME certificate %s is %s: see meridianctl certificates",
-			    string_at(row, "name"), string_at(row, "state"));
+			add_problem(problems,
+				    "ACME certificate %s is %s: see meridianctl certificates",
+				    string_at(row, "name"), string_at(row, "state"));
 	}
 	end_problem_kind(problems, "certificates");
 }
@@ -321,21 +321,24 @@ static void report_reloads(struct problems *problems, const json_t *status)
 	long n_keys = metric_value(metrics, "\nmeridian_config_restart_needed ");
 
 	if (metric_value(metrics, "\nmeridian_config_last_reload_successful ") == 0)
-		add_problem(problems,
-		    "The last reload of %s failed, so it uses its previous configuration: see "
-		    "meridianctl events",
-		    node);
+		add_problem(
+			problems,
+			"The last reload of %s failed, so it uses its previous configuration: see "
+			"meridianctl events",
+			node);
 	if (n_keys > 0)
-		add_problem(problems,
-		    "%s needs a restart or a binary upgrade to apply %ld changed key%s: see "
-		    "meridianctl events",
-		    node, n_keys, n_keys == 1 ? "" : "s");
+		add_problem(
+			problems,
+			"%s needs a restart or a binary upgrade to apply %ld changed key%s: see "
+			"meridianctl events",
+			node, n_keys, n_keys == 1 ? "" : "s");
 	if (failure)
 		add_problem(problems,
-		    "The last certificate reload of %s failed, so it uses its previous "
-		    "certificates: %s",
-		    node,
-		    string_at(failure, json_object_get(failure, "reason") ? "reason" : "error"));
+			    "The last certificate reload of %s failed, so it uses its previous "
+			    "certificates: %s",
+			    node,
+			    string_at(failure,
+				      json_object_get(failure, "reason") ? "reason" : "error"));
 	end_problem_kind(problems, "reloads");
 }
 
@@ -353,7 +356,8 @@ void problems_print(struct buf *out, const json_t *status, const json_t *overvie
 
 	buf_init(&problems.lines, COMMAND_MAX_OUTPUT_BYTES);
 	if (!overview)
-		add_problem(&problems, "The state of the regions is unknown: the request for it failed");
+		add_problem(&problems,
+			    "The state of the regions is unknown: the request for it failed");
 	report_regions(&problems, overview);
 	report_notices(&problems, overview);
 	if (view)

@@ -33,16 +33,16 @@ static bool errors_too_high(const struct abort_sample *sample, char *ret_reason)
 
 	return pct > max_pct &&
 	       set_reason(ret_reason, "%s of the synthetic requests failed (abort.errors: %g)",
-		       human_pct(pct).text, max_pct);
+			  human_pct(pct).text, max_pct);
 }
 
 static bool latency_too_high(const struct abort_sample *sample, char *ret_reason)
 {
 	return sample->stats.p99_ms > sample->max_p99_ms &&
 	       set_reason(ret_reason,
-		       "the p99 latency is %s, above the limit of %s (abort.p99_factor, "
-		       "abort.p99_floor)",
-		       human_ms(sample->stats.p99_ms).text, human_ms(sample->max_p99_ms).text);
+			  "the p99 latency is %s, above the limit of %s (abort.p99_factor, "
+			  "abort.p99_floor)",
+			  human_ms(sample->stats.p99_ms).text, human_ms(sample->max_p99_ms).text);
 }
 
 static bool is_drill_region(const struct record *record, const char *region)
@@ -57,13 +57,12 @@ static bool region_is_overloaded(const struct abort_sample *sample, char *ret_re
 
 	for (size_t i = 0; i < record_n_regions(record); i++) {
 		const char *name = record_region_name(record, i);
-		const long long pct =
-			number_at(gtm_region(record->gtms, gtm, name), "full_pct");
+		const long long pct = number_at(gtm_region(record->gtms, gtm, name), "full_pct");
 
 		if (!is_drill_region(record, name) && pct > record->drill->abort.full)
 			return set_reason(ret_reason,
-				       "%s is at %lld%% utilization (abort.utilization: %u)", name,
-				       pct, record->drill->abort.full);
+					  "%s is at %lld%% utilization (abort.utilization: %u)",
+					  name, pct, record->drill->abort.full);
 	}
 	return false;
 }
@@ -80,14 +79,12 @@ static bool region_is_down(const struct abort_sample *sample, char *ret_reason)
 
 		if (is_drill_region(record, name) || !flag_at(region, "up_after"))
 			continue;
-		json_object_foreach(record->gtms_before, gtm, status)
-		{
+		json_object_foreach (record->gtms_before, gtm, status) {
 			if (number_at(gtm_region(record->gtms, gtm, name), "names_down") >
-			    number_at(gtm_region(record->gtms_before, gtm, name),
-				      "names_down"))
+			    number_at(gtm_region(record->gtms_before, gtm, name), "names_down"))
 				return set_reason(ret_reason,
-					       "%s went down unexpectedly, according to %s", name,
-					       gtm);
+						  "%s went down unexpectedly, according to %s",
+						  name, gtm);
 		}
 	}
 	return false;
@@ -97,14 +94,16 @@ static bool observer_timed_out(const struct record *record, int64_t now_ms, char
 {
 	const struct drill *drill = record->drill;
 	const int64_t since_ms = now_ms - drill->abort.blind_ms;
-	const char *source = record->gtm_seen_ms <= since_ms ? string_at(record->plan, "gtm") : NULL;
+	const char *source =
+		record->gtm_seen_ms <= since_ms ? string_at(record->plan, "gtm") : NULL;
 
 	for (size_t i = 0; !source && i < drill->n_observers; i++) {
 		if (record->received_ms[i] <= since_ms)
 			source = drill->observers[i].name;
 	}
-	return source && set_reason(ret_reason, "no data received from %s (abort.observer_timeout: %s)",
-			      source, human_ms((double)drill->abort.blind_ms).text);
+	return source &&
+	       set_reason(ret_reason, "no data received from %s (abort.observer_timeout: %s)",
+			  source, human_ms((double)drill->abort.blind_ms).text);
 }
 
 struct abort_rules abort_rules_init(const struct record *record)
@@ -119,7 +118,7 @@ struct abort_rules abort_rules_init(const struct record *record)
 }
 
 bool abort_rules_check(struct abort_rules *rules, const struct record *record, int64_t now_ms,
-		   char *ret_reason)
+		       char *ret_reason)
 {
 	/* Causes are checked before their symptoms. */
 	static bool (*const conditions[ABORT_N_CONDITIONS])(const struct abort_sample *, char *) = {
@@ -129,7 +128,8 @@ bool abort_rules_check(struct abort_rules *rules, const struct record *record, i
 		latency_too_high,
 	};
 	const struct window recent = { .until_ms = NEVER_MS, .first_entry = rules->first_entry };
-	const struct abort_sample sample = { record, record_stats(record, recent), rules->max_p99_ms };
+	const struct abort_sample sample = { record, record_stats(record, recent),
+					     rules->max_p99_ms };
 
 	rules->first_entry = record->n_entries;
 	for (size_t i = 0; i < ARRAY_LEN(conditions); i++) {

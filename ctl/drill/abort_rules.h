@@ -17,4 +17,4 @@ struct abort_rules {
 struct abort_rules abort_rules_init(const struct record *record); /* call when the baseline ends */
 /* Call every ABORT_SAMPLE_MS. Returns true to abort, with `ret_reason` (RECORD_REASON_MAX). */
 bool abort_rules_check(struct abort_rules *rules, const struct record *record, int64_t now_ms,
-		   char *ret_reason);
+		       char *ret_reason);

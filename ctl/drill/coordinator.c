@@ -53,8 +53,8 @@ static void on_drill_call_due(void *arg)
 	call->request.path = buf_text(&call->path);
 	call->request.body = buf_span(&call->body);
 	if (call->request.path && !call->body.failed)
-		failure.r = api_start(coord->fetcher, coord->endpoint, &call->request, on_drill_call_done,
-				      call, &call->pending);
+		failure.r = api_start(coord->fetcher, coord->endpoint, &call->request,
+				      on_drill_call_done, call, &call->pending);
 	if (failure.r < 0) {
 		snprintf(failure.error, sizeof(failure.error), "%s", err_text(failure.r));
 		on_drill_call_done(&failure, call);
@@ -64,7 +64,8 @@ static void on_drill_call_due(void *arg)
 void drill_call_init(struct drill_call *call, struct coordinator *coord, const char *member)
 {
 	*call = (struct drill_call){ .coord = coord,
-			       .request = { .at = member, .timeout_ms = member ? 0 : GTM_TIMEOUT_MS } };
+				     .request = { .at = member,
+						  .timeout_ms = member ? 0 : GTM_TIMEOUT_MS } };
 	buf_init(&call->path, COMMAND_MAX_PATH_BYTES);
 	buf_init(&call->body, SCRIPT_MAX_BYTES);
 	loop_timer_init(&call->timer, coord->loop, on_drill_call_due, call);
@@ -85,7 +86,8 @@ void drill_call_fini(struct drill_call *call)
 	buf_fini(&call->body);
 }
 
-void events_sync_with(struct drill_call *call, drill_call_fn fn, const char *method, const char *path_fmt, ...)
+void events_sync_with(struct drill_call *call, drill_call_fn fn, const char *method,
+		      const char *path_fmt, ...)
 {
 	char path[COMMAND_MAX_PATH_BYTES];
 	va_list args;

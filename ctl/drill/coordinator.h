@@ -18,8 +18,8 @@ struct coordinator {
 };
 int64_t coord_now_ms(const struct coordinator *coord);
 /* Aborts the drill. The first reason is kept. */
-__attribute__((format(printf, 2, 3))) void coord_abort(struct coordinator *coord,
-							   const char *fmt, ...);
+__attribute__((format(printf, 2, 3))) void coord_abort(struct coordinator *coord, const char *fmt,
+						       ...);
 
 struct drill_call;
 typedef void (*drill_call_fn)(struct drill_call *call, const struct api_response *answer);
@@ -29,17 +29,18 @@ struct drill_call {
 	struct coordinator *coord;
 	struct api_request request;
 	struct buf path, body; /* may be extended until the next loop iteration */
-	bool can_queue;         /* may be queued: an admin port accepts few connections */
+	bool can_queue;        /* may be queued: an admin port accepts few connections */
 	bool is_busy;          /* a request is scheduled or in flight */
 	drill_call_fn fn;
 	struct loop_timer timer;
 	struct api_call *pending;
 };
 void drill_call_init(struct drill_call *call, struct coordinator *coord,
-	       const char *member); /* A NULL member is the coordinating GTM. */
-void drill_call_fini(struct drill_call *call);  /* accepts a zeroed call */
+		     const char *member);      /* A NULL member is the coordinating GTM. */
+void drill_call_fini(struct drill_call *call); /* accepts a zeroed call */
 /* Cancels the current request, and sends this one in the next loop iteration. fn may be NULL. */
-__attribute__((format(printf, 4, 5))) void events_sync_with(struct drill_call *call, drill_call_fn fn,
-						    const char *method, const char *path_fmt, ...);
+__attribute__((format(printf, 4, 5))) void events_sync_with(struct drill_call *call,
+							    drill_call_fn fn, const char *method,
+							    const char *path_fmt, ...);
 /* Sends the last request after `pause_ms`, which either repeats or delays it. */
 void drill_call_after(struct drill_call *call, int64_t pause_ms);

@@ -41,8 +41,8 @@ static char *defaults_strdup(struct defaults *ctx, const char *text)
 }
 
 /* Returns NULL if the member does not answer. */
-static json_t *get_drill_settings(struct ctl *ctl, const char *member, const char *key, const char *value,
-			    struct api_response *ret_answer)
+static json_t *get_drill_settings(struct ctl *ctl, const char *member, const char *key,
+				  const char *value, struct api_response *ret_answer)
 {
 	CLEANUP(buf_fini) struct buf path;
 
@@ -52,12 +52,12 @@ static json_t *get_drill_settings(struct ctl *ctl, const char *member, const cha
 	*ret_answer = (struct api_response){ .r = -E2BIG, .error = "the name is too long" };
 	if (buf_text(&path))
 		ctl->send(&ctl->api, &(struct api_request){ .path = buf_text(&path), .at = member },
-			 ret_answer);
+			  ret_answer);
 	return ret_answer->r == 0 ? TAKE(ret_answer->json) : NULL;
 }
 
 static json_t *get_member_settings(const struct defaults *ctx, const char *member, const char *key,
-			  const char *value)
+				   const char *value)
 {
 	struct api_response answer;
 	json_t *settings = get_drill_settings(ctx->ctl, member, key, value, &answer);
@@ -112,8 +112,7 @@ static int pick_gtm(struct defaults *ctx)
 	const char *name;
 	json_t *value;
 
-	json_object_foreach(gtms, name, value)
-	{
+	json_object_foreach (gtms, name, value) {
 		if (strcmp(name, ctx->gtm) != 0 && (!first || strcmp(name, first) < 0))
 			first = name;
 	}
@@ -133,8 +132,7 @@ static void cut_from_all_others(struct defaults *ctx)
 	json_t *value;
 
 	fault->from = defaults_alloc(ctx, (json_object_size(regions) + 1) * sizeof(*fault->from));
-	json_object_foreach(regions, name, value)
-	{
+	json_object_foreach (regions, name, value) {
 		if (fault->from && !span_eq(span_str(name), span_str(ctx->drill->target.region)))
 			fault->from[fault->n_from++] = defaults_strdup(ctx, name);
 	}
@@ -148,8 +146,7 @@ static int fill_target(struct defaults *ctx)
 	if (!drill->target.pick)
 		return COMMAND_OK;
 	if (!drill->target.region && !drill->target.n_members)
-		status = drill->target.pick == DRILL_PICK_GTM ? pick_gtm(ctx)
-							      : pick_region(ctx);
+		status = drill->target.pick == DRILL_PICK_GTM ? pick_gtm(ctx) : pick_region(ctx);
 	drill->target.pick = DRILL_PICK_NONE;
 	if (drill_hits_origins(drill) && !drill->target.service)
 		drill->target.service = defaults_strdup(ctx, string_at(ctx->settings, "service"));
@@ -168,9 +165,9 @@ static json_t *get_edge_settings(const struct defaults *ctx)
 		JSON_EACH (region, json_object_get(ctx->settings, "regions")) {
 			if (!edge && json_object_get(region, "edge") &&
 			    is_target_region(ctx->drill, region) == (pass == 0))
-				edge = get_member_settings(ctx, string_at(region, "edge"), "service",
-						  service ? service
-							  : string_at(ctx->settings, "service"));
+				edge = get_member_settings(
+					ctx, string_at(region, "edge"), "service",
+					service ? service : string_at(ctx->settings, "service"));
 		}
 	}
 	return edge;
@@ -215,8 +212,7 @@ static void add_resolvers(struct defaults *ctx, bool are_targets)
 	const char *name;
 	json_t *value;
 
-	json_object_foreach(gtms, name, value)
-	{
+	json_object_foreach (gtms, name, value) {
 		if (is_target_member(ctx->drill, name) != are_targets ||
 		    clients->n_resolvers + are_targets >= MAX_RESOLVERS)
 			continue;
@@ -286,8 +282,7 @@ static void fill_observers(struct defaults *ctx)
 	const size_t n_at_target = drill->n_observers;
 	JSON_EACH (region, regions) {
 		if (json_object_get(region, "subnet") && !is_target_region(drill, region))
-			add_observer(ctx, string_at(region, "region"),
-				     string_at(region, "subnet"),
+			add_observer(ctx, string_at(region, "region"), string_at(region, "subnet"),
 				     (OTHER_CLIENTS + n_others - 1) / MAX(n_others, 1U));
 	}
 	for (size_t i = n_at_target; i < drill->n_observers; i++)
@@ -337,7 +332,8 @@ int defaults_discover(struct ctl *ctl, const struct discovery *discovery, json_t
 				    !drill->n_observers || drill_has_auto(drill);
 	struct api_response answer;
 	CLEANUP(json_drop)
-	json_t *settings = get_drill_settings(ctl, NULL, "name", drill->clients.steered_name, &answer);
+	json_t *settings =
+		get_drill_settings(ctl, NULL, "name", drill->clients.steered_name, &answer);
 	struct defaults ctx = { ctl, discovery->conf, drill, discovery->gtm, settings, false };
 	int status =
 		!settings && needs_settings ? fail_without_settings(&ctx, &answer) : COMMAND_OK;

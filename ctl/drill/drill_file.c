@@ -274,7 +274,7 @@ static void check_drill_fault(struct conf *conf, const struct drill *drill)
 
 /* Both return 0 for a key that is missing, `auto` or invalid. */
 static int64_t parse_auto_duration(struct conf *conf, const char *const *text, int64_t min_ms,
-			      int64_t max_ms)
+				   int64_t max_ms)
 {
 	int64_t ms = 0;
 
@@ -309,7 +309,8 @@ static void parse_auto_keys(struct conf *conf, struct drill *drill)
 	drill->abort.errors = parse_auto_percent(conf, &drill->abort.errors_text);
 	stated->decided_ms = parse_auto_duration(conf, &stated->decided_within, 1, 3 * hour_ms);
 	stated->moved_ms = parse_auto_duration(conf, &stated->moved_within, 1, 3 * hour_ms);
-	stated->errors_end_ms = parse_auto_duration(conf, &stated->errors_end_within, 1, 3 * hour_ms);
+	stated->errors_end_ms =
+		parse_auto_duration(conf, &stated->errors_end_within, 1, 3 * hour_ms);
 	stated->availability = parse_auto_percent(conf, &stated->availability_text);
 	stated->recovered_ms =
 		stated->recovered_within
@@ -412,7 +413,8 @@ static struct script check_clients(struct conf *conf, struct drill_clients *clie
 		conf_error(conf, &clients->url,
 			   "expected a URL such as https://NAME[:PORT][/PATH] or http://NAME");
 	else if (clients->url && !clients->steered_name)
-		clients->steered_name = copy_drill_text(conf, &clients->url, span_str(endpoint.host));
+		clients->steered_name =
+			copy_drill_text(conf, &clients->url, span_str(endpoint.host));
 	return (struct script){
 		.url = clients->url,
 		.resolvers = join_resolvers(conf, clients->resolvers, clients->n_resolvers),

@@ -50,7 +50,8 @@ bool evaluate_baseline(struct record *record)
 }
 
 /* Returns NULL if the fault ran in full. A process that was really killed has no history. */
-static const char *why_fault_incomplete(const struct drill *drill, const char *id, const json_t *last)
+static const char *why_fault_incomplete(const struct drill *drill, const char *id,
+					const json_t *last)
 {
 	if (strcmp(string_at(last, "id"), id) != 0)
 		return drill->fault.real ? NULL : "the member was restarted or upgraded";
@@ -63,12 +64,13 @@ static const char *why_fault_incomplete(const struct drill *drill, const char *i
 
 void evaluate_target_fault(struct record *record, const char *id, const json_t *response)
 {
-	const char *why = why_fault_incomplete(record->drill, id, json_object_get(response, "last"));
+	const char *why =
+		why_fault_incomplete(record->drill, id, json_object_get(response, "last"));
 
 	if (why && !record->inconclusive[0])
 		snprintf(record->inconclusive, sizeof(record->inconclusive),
-			 "the fault did not run to completion on %s: %s", string_at(response, "member"),
-			 why);
+			 "the fault did not run to completion on %s: %s",
+			 string_at(response, "member"), why);
 }
 
 static size_t client_index(const struct drill_entry *entry)
@@ -77,7 +79,8 @@ static size_t client_index(const struct drill_entry *entry)
 }
 
 /* Counts each client's last request in the window, or its last successful one. */
-static struct drill_stats last_requests(const struct record *record, struct window window, bool only_served)
+static struct drill_stats last_requests(const struct record *record, struct window window,
+					bool only_served)
 {
 	bool is_counted[MAX_CLIENTS] = { false };
 	struct drill_stats stats = { 0 };
@@ -132,8 +135,9 @@ static void follow_clients(const struct record *record, struct client_move *move
 
 		if (entry->is_at_target && entry->at_ms >= fault.from_ms - MS_PER_S &&
 		    entry->at_ms < fault.until_ms)
-			*move = (struct client_move){ true, MAX(move->last_at_target_ms, entry->at_ms),
-					     NEVER_MS };
+			*move = (struct client_move){ true,
+						      MAX(move->last_at_target_ms, entry->at_ms),
+						      NEVER_MS };
 	}
 	for (size_t i = 0; i < record->n_entries; i++) {
 		const struct drill_entry *entry = &record->entries[i];
@@ -211,8 +215,7 @@ static void explain_decided(struct buf *out, const struct record *record)
 	else
 		buf_printf(out, "; a GTM saw the first sign after %s",
 			   since_fault(record, STAMP_EVIDENCE).text);
-	json_object_foreach(record->gtms, gtm, status)
-	{
+	json_object_foreach (record->gtms, gtm, status) {
 		if (!json_object_get(record->decided, gtm))
 			buf_printf(out, "; %s did not steer away", gtm);
 		else
@@ -249,11 +252,12 @@ static void explain_moved(struct buf *out, const struct record *record)
 
 static void add_failures(struct buf *out, const struct drill_stats *stats, const char *when)
 {
-	buf_printf(out, "; %u of %u requests failed %s the fault", stats->n_failed, stats->n_requests,
-		   when);
+	buf_printf(out, "; %u of %u requests failed %s the fault", stats->n_failed,
+		   stats->n_requests, when);
 	for (enum request_outcome outcome = OUTCOME_SERVED + 1; outcome < N_OUTCOMES; outcome++) {
 		if (stats->by_outcome[outcome])
-			buf_printf(out, ", %s: %u", outcome_text(outcome), stats->by_outcome[outcome]);
+			buf_printf(out, ", %s: %u", outcome_text(outcome),
+				   stats->by_outcome[outcome]);
 	}
 }
 
@@ -286,8 +290,7 @@ static void explain_admitted(struct buf *out, const struct record *record, const
 	const char *gtm;
 	json_t *status;
 
-	json_object_foreach(record->gtms, gtm, status)
-	{
+	json_object_foreach (record->gtms, gtm, status) {
 		const json_t *now = gtm_region(record->gtms, gtm, region);
 
 		if (number_at(now, "admits_pct") >=
@@ -315,8 +318,7 @@ static void explain_recovery(struct buf *out, const struct record *record)
 		buf_add_str(out, "; not all targets confirmed the end of the fault");
 	for (size_t i = 0; i < record_n_regions(record); i++)
 		explain_admitted(out, record, record_region_name(record, i));
-	json_object_foreach(unhealthy, member, state)
-	{
+	json_object_foreach (unhealthy, member, state) {
 		if (plan_targets(record->plan, member)) {
 			buf_printf(out, "; %s was still %s", member, string_at(unhealthy, member));
 			break;
@@ -358,7 +360,7 @@ static void explain_distance(struct buf *out, const struct record *record, const
 
 /* Explains a missed objective: its distance from the limit, then the cause. NULL: no memory. */
 static json_t *explain_objective(const struct record *record, const json_t *objective,
-			const json_t *measures)
+				 const json_t *measures)
 {
 	static const struct {
 		const char *measure;
@@ -395,7 +397,8 @@ static json_t *measures_json(const struct record *record)
 {
 	const struct drill_stats stats = record_stats(record, record_fault(record));
 	const uint32_t n_served = stats.by_outcome[OUTCOME_SERVED];
-	const bool is_clean = stats.n_requests > 0 && record->stamps_ms[STAMP_LAST_ERROR] == NEVER_MS;
+	const bool is_clean =
+		stats.n_requests > 0 && record->stamps_ms[STAMP_LAST_ERROR] == NEVER_MS;
 
 	return json_pack(
 		"{s:o?, s:o?, s:o?, s:o?, s:o?, s:o?}", "decided_ms",

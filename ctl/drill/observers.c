@@ -26,8 +26,8 @@ static const struct drill_observer *observer_of(const struct observer_state *sta
 
 static void observer_call(struct observer_state *state, drill_call_fn fn, const char *method)
 {
-	events_sync_with(&state->call, fn, method, "/drill/clients?observer=%s.%s", state->call.coord->id,
-		 observer_of(state)->name);
+	events_sync_with(&state->call, fn, method, "/drill/clients?observer=%s.%s",
+			 state->call.coord->id, observer_of(state)->name);
 }
 
 /* The response with the shortest transit time gives the best estimate of the clock offset. */
@@ -61,7 +61,7 @@ static void on_observer_started(struct drill_call *call, const struct api_respon
 		on_observer_poll(call, answer);
 	else
 		coord_abort(call->coord, "cannot start synthetic clients on %s: %s",
-				call->request.at, error_text_of(answer));
+			    call->request.at, error_text_of(answer));
 }
 
 static void observer_open(struct observer_state *state, int64_t for_ms)
@@ -77,12 +77,13 @@ static void observer_open(struct observer_state *state, int64_t for_ms)
 		json_into(&state->call.body, script);
 		return;
 	}
-	int r = clients_new(coord->loop, &observer->script, on_observer_result, state, &state->clients);
+	int r = clients_new(coord->loop, &observer->script, on_observer_result, state,
+			    &state->clients);
 	if (r < 0)
 		coord_abort(coord,
-				"cannot start the synthetic clients of observer %s: %s; check its "
-				"resolvers and CA file",
-				observer->name, err_text(r));
+			    "cannot start the synthetic clients of observer %s: %s; check its "
+			    "resolvers and CA file",
+			    observer->name, err_text(r));
 }
 
 static void on_gtm_status(struct drill_call *call, const struct api_response *answer)
@@ -91,7 +92,7 @@ static void on_gtm_status(struct drill_call *call, const struct api_response *an
 
 	if (answer->r == 0)
 		gtm_status_update(&coord->record, call->request.at, answer->json,
-			    coord_now_ms(coord));
+				  coord_now_ms(coord));
 	drill_call_after(call, STATUS_POLL_MS);
 }
 
@@ -109,8 +110,10 @@ void observers_open(struct observers *observers, struct coordinator *coord, int6
 	size_t n_gtms = 0;
 
 	for (size_t i = 0; i < record->drill->n_observers; i++) {
-		observers->observers[i] = (struct observer_state){ .observer = i, .began = MONO_NEVER };
-		drill_call_init(&observers->observers[i].call, coord, record->drill->observers[i].member);
+		observers->observers[i] =
+			(struct observer_state){ .observer = i, .began = MONO_NEVER };
+		drill_call_init(&observers->observers[i].call, coord,
+				record->drill->observers[i].member);
 		observer_open(&observers->observers[i], for_ms);
 	}
 	watch_gtm(&observers->gtms[n_gtms++], coord, own_gtm);

@@ -13,7 +13,7 @@ struct observers { /* initially zeroed */
 	struct observer_state {
 		struct drill_call call;
 		size_t observer;
-		mono_t began;            /* upper bound on when the member's `clock_ms` was 0 */
+		mono_t began; /* upper bound on when the member's `clock_ms` was 0 */
 		struct synthetic_clients *clients; /* NULL: a member runs them */
 	} observers[DRILL_MAX_OBSERVERS];
 	struct drill_call gtms[OBSERVERS_MAX_GTMS];

@@ -37,8 +37,8 @@ int64_t plan_baseline_ms(const json_t *plan, const struct drill *drill)
 				  : MIN(MAX(two_ttls_ms, MIN_BASELINE_MS), MAX_BASELINE_MS);
 }
 
-__attribute__((format(printf, 4, 5))) static void add_check(json_t *plan, const char *check, bool is_ok,
-						      const char *fmt, ...)
+__attribute__((format(printf, 4, 5))) static void add_check(json_t *plan, const char *check,
+							    bool is_ok, const char *fmt, ...)
 {
 	json_t *row = json_pack("{s:s, s:b}", "check", check, "ok", is_ok);
 	va_list args;
@@ -57,17 +57,17 @@ static void check_no_conflict(json_t *plan)
 
 	if (!flag_at(lease, "allowed"))
 		add_check(plan, "allowed", false,
-		    "%s does not allow drills; set `drills.allow: true` there and reload",
-		    string_at(plan, "gtm"));
+			  "%s does not allow drills; set `drills.allow: true` there and reload",
+			  string_at(plan, "gtm"));
 	if (json_is_object(other))
 		add_check(plan, "alone", false,
-		    "the drill %s (owner: %s) is running; wait for it or abort it",
-		    string_at(other, "name"), string_at(other, "owner"));
+			  "the drill %s (owner: %s) is running; wait for it or abort it",
+			  string_at(other, "name"), string_at(other, "owner"));
 	else
 		add_check(plan, "alone", true, "no other drill is running");
 	if (json_is_object(incident))
 		add_check(plan, "incident", false, "an incident is open: %s",
-		    string_at(incident, "reason"));
+			  string_at(incident, "reason"));
 	else
 		add_check(plan, "incident", true, "no incident is open");
 }
@@ -85,7 +85,7 @@ static void check_in_schedule(json_t *plan, const struct drill_schedule *schedul
 			   (schedule->from_hour <= schedule->until_hour ? is_after && is_before
 									: is_after || is_before);
 	add_check(plan, "schedule", is_ok, "%s UTC is %s the schedule", text,
-	    is_ok ? "within" : "outside");
+		  is_ok ? "within" : "outside");
 }
 
 /* Passes if the {member: reason} object at `key` is empty. */
@@ -94,7 +94,7 @@ static void check_no_members(json_t *plan, const char *check, const char *key, c
 	json_t *members = json_object_get(plan, key), *why;
 	const char *member;
 
-	json_object_foreach(members, member, why)
+	json_object_foreach (members, member, why)
 		add_check(plan, check, false, "%s: %s", member, string_at(members, member));
 	if (json_object_size(members) == 0)
 		add_check(plan, check, true, "%s", ok_text);
@@ -104,19 +104,19 @@ static void check_fresh_health(json_t *plan)
 {
 	if (flag_at(plan, "cut_off")) {
 		add_check(plan, "fresh", false, "%s has lost contact with most regions",
-		    string_at(plan, "gtm"));
+			  string_at(plan, "gtm"));
 		return;
 	}
 	JSON_EACH (region, json_object_get(plan, "regions")) {
 		if (flag_at(region, "targeted") && !flag_at(region, "up")) {
 			add_check(plan, "fresh", false, "%s is already down",
-			    string_at(region, "region"));
+				  string_at(region, "region"));
 			return;
 		}
 		if (flag_at(region, "up") && !flag_at(region, "fresh")) {
 			add_check(plan, "fresh", false,
-			    "some edges of %s are suspect or have not reported",
-			    string_at(region, "region"));
+				  "some edges of %s are suspect or have not reported",
+				  string_at(region, "region"));
 			return;
 		}
 	}
@@ -129,10 +129,11 @@ static void check_drains(json_t *plan)
 	JSON_EACH (override, json_object_get(plan, "overrides")) {
 		if (number_at(override, "will_keep_pct") < number_at(override, "keeps_pct")) {
 			add_check(plan, "drains", false,
-			    "%s is being drained, from %lld%% to %lld%%; wait until the drain's "
-			    "ramp ends",
-			    string_at(override, "region"), number_at(override, "keeps_pct"),
-			    number_at(override, "will_keep_pct"));
+				  "%s is being drained, from %lld%% to %lld%%; wait until the "
+				  "drain's "
+				  "ramp ends",
+				  string_at(override, "region"), number_at(override, "keeps_pct"),
+				  number_at(override, "will_keep_pct"));
 			return;
 		}
 	}
@@ -146,11 +147,12 @@ static void check_recovering(json_t *plan)
 
 	JSON_EACH (region, recovering)
 		add_check(plan, "recovered", false,
-		    "%s is %s (service %s): it gets all of its clients in about %s",
-		    string_at(region, "region"), string_at(region, "state"),
-		    string_at(region, "service"), human_at(region, "left_ms").text);
+			  "%s is %s (service %s): it gets all of its clients in about %s",
+			  string_at(region, "region"), string_at(region, "state"),
+			  string_at(region, "service"), human_at(region, "left_ms").text);
 	if (recovering && json_array_size(recovering) == 0)
-		add_check(plan, "recovered", true, "no region is in slow start or waiting to return");
+		add_check(plan, "recovered", true,
+			  "no region is in slow start or waiting to return");
 }
 
 /* The end of the fault would trivially meet an objective that is due later. */
@@ -160,10 +162,11 @@ static void check_fault_duration(json_t *plan, const struct drill *drill)
 
 	if (longest_ms >= drill_fault_ms(drill))
 		add_check(plan, "duration", false,
-		    "the fault lasts %s, but a derived objective allows %s: raise `duration`, or "
-		    "set it to auto",
-		    human_ms((double)drill_fault_ms(drill)).text,
-		    human_ms((double)longest_ms).text);
+			  "the fault lasts %s, but a derived objective allows %s: raise "
+			  "`duration`, or "
+			  "set it to auto",
+			  human_ms((double)drill_fault_ms(drill)).text,
+			  human_ms((double)longest_ms).text);
 }
 
 static void check_headroom(json_t *plan, const struct drill *drill)
@@ -183,12 +186,13 @@ static void check_headroom(json_t *plan, const struct drill *drill)
 	}
 	if (fullest)
 		add_check(plan, "headroom", full_pct <= drill->limits.full,
-		    "the busiest region, %s, would be at %lld%% utilization (limits.utilization: "
-		    "%u)",
-		    fullest, full_pct, drill->limits.full);
+			  "the busiest region, %s, would be at %lld%% utilization "
+			  "(limits.utilization: "
+			  "%u)",
+			  fullest, full_pct, drill->limits.full);
 	else
 		add_check(plan, "headroom", true,
-		    "utilization is unknown because no edge reports a capacity");
+			  "utilization is unknown because no edge reports a capacity");
 }
 
 static void check_blast_radius(json_t *plan, const struct drill_limits *limits)
@@ -201,11 +205,12 @@ static void check_blast_radius(json_t *plan, const struct drill_limits *limits)
 	JSON_EACH (region, json_object_get(plan, "regions"))
 		n_regions += flag_at(region, "targeted");
 	add_check(plan, "regions", n_regions <= limits->regions,
-	    "regions affected: %u (limits.regions: %u)", n_regions, limits->regions);
+		  "regions affected: %u (limits.regions: %u)", n_regions, limits->regions);
 	add_check(plan, "regions_up", n_up >= limits->regions_up,
-	    "regions that stay up: %lld (limits.regions_up: %u)", n_up, limits->regions_up);
+		  "regions that stay up: %lld (limits.regions_up: %u)", n_up, limits->regions_up);
 	add_check(plan, "capacity", capacity_pct <= limits->capacity,
-	    "capacity affected: %lld%% (limits.capacity: %u)", capacity_pct, limits->capacity);
+		  "capacity affected: %lld%% (limits.capacity: %u)", capacity_pct,
+		  limits->capacity);
 	add_check(plan, "gtms", n_gtms > 0, "GTMs that stay up: %lld", n_gtms);
 }
 
@@ -213,12 +218,13 @@ static void check_observer(json_t *plan, const struct drill_observer *observer)
 {
 	if (observer->member && plan_targets(plan, observer->member))
 		add_check(plan, "observers", false,
-		    "observer %s runs on %s, which is a target; choose another member",
-		    observer->name, observer->member);
+			  "observer %s runs on %s, which is a target; choose another member",
+			  observer->name, observer->member);
 	for (size_t i = 0; i < observer->n_regions; i++) {
 		if (!rows_have(json_object_get(plan, "regions"), "region", observer->regions[i]))
-			add_check(plan, "observers", false, "observer %s lists an unknown region: %s",
-			    observer->name, observer->regions[i]);
+			add_check(plan, "observers", false,
+				  "observer %s lists an unknown region: %s", observer->name,
+				  observer->regions[i]);
 	}
 }
 

@@ -48,8 +48,8 @@ static json_t *find_refusals(struct ctl *ctl, const struct drill *drill, const j
 
 	JSON_EACH (member, json_object_get(plan, "members")) {
 		const struct api_request request = { .path = check_path,
-					 .method = "POST",
-					 .at = string_at(member, "name") };
+						     .method = "POST",
+						     .at = string_at(member, "name") };
 
 		if (strcmp(request.at, string_at(plan, "gtm")) == 0)
 			json_object_set_new(refusals, request.at,
@@ -60,7 +60,7 @@ static json_t *find_refusals(struct ctl *ctl, const struct drill *drill, const j
 	}
 	for (size_t i = 0; i < drill->n_observers; i++) {
 		const struct api_request request = { .path = "/drill/clients",
-					 .at = drill->observers[i].member };
+						     .at = drill->observers[i].member };
 
 		if (request.at)
 			json_decref(query_member(ctl, &request, refusals));
@@ -75,7 +75,7 @@ static int get_drill_lease(struct ctl *ctl, json_t **ret_lease)
 
 	if (status == COMMAND_OK)
 		status = command_send(ctl, &(struct api_request){ .path = "/drill", .at = "@gtm" },
-				     ret_lease);
+				      ret_lease);
 	if (status != COMMAND_OK)
 		return status;
 	if (ctl->api.at || strcmp(string_at(endpoint, "member"), string_at(*ret_lease, "gtm")) != 0)
@@ -105,15 +105,19 @@ static int get_drill_plan(struct ctl *ctl, const struct drill *drill, json_t **r
 	drill_add_fault_query(drill, &path);
 	drill_add_target_query(drill, &path);
 	buf_init(&check_path, COMMAND_MAX_PATH_BYTES);
-	buf_printf(&check_path, "/drill/fault?check=1&for_ms=%lld&", (long long)drill_fault_ms(drill));
+	buf_printf(&check_path, "/drill/fault?check=1&for_ms=%lld&",
+		   (long long)drill_fault_ms(drill));
 	drill_add_fault_query(drill, &check_path);
 	int status = command_send(
-		ctl, &(struct api_request){ .path = buf_text(&check_path) ? buf_text(&path) : NULL }, ret_plan);
+		ctl,
+		&(struct api_request){ .path = buf_text(&check_path) ? buf_text(&path) : NULL },
+		ret_plan);
 	if (status != COMMAND_OK)
 		return status;
 	json_t *plan = *ret_plan;
 	json_object_set_new(plan, "dissent", find_dissent(ctl, plan, buf_text(&path)));
-	json_object_set_new(plan, "refusals", find_refusals(ctl, drill, plan, buf_text(&check_path)));
+	json_object_set_new(plan, "refusals",
+			    find_refusals(ctl, drill, plan, buf_text(&check_path)));
 	return COMMAND_OK;
 }
 
@@ -137,7 +141,7 @@ static json_t *clients_json(const struct drill *drill)
 }
 
 int precheck_run(struct ctl *ctl, struct conf *conf, struct drill *drill, const char *target,
-		struct precheck *precheck)
+		 struct precheck *precheck)
 {
 	CLEANUP(json_drop) json_t *lease = NULL, *brief = NULL, *settings = NULL;
 	int status = get_drill_lease(ctl, &lease);

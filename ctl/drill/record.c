@@ -85,7 +85,8 @@ static bool record_grow(struct record *record)
 	return true;
 }
 
-static void record_error(struct record *record, const struct drill_entry *entry, const struct synthetic_request *req)
+static void record_error(struct record *record, const struct drill_entry *entry,
+			 const struct synthetic_request *req)
 {
 	char text[320];
 
@@ -96,7 +97,8 @@ static void record_error(struct record *record, const struct drill_entry *entry,
 		json_object_set_new(record->errors, text, json_integer(n + 1));
 }
 
-void record_request(struct record *record, size_t observer, const struct synthetic_request *req, int64_t now_ms)
+void record_request(struct record *record, size_t observer, const struct synthetic_request *req,
+		    int64_t now_ms)
 {
 	const json_t *owner = json_object_get(record->addresses, req->ip);
 	const char *region = string_at(owner, "region");

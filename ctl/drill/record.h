@@ -30,19 +30,19 @@ struct drill_entry {
 struct record {
 	const struct drill *drill;
 	json_t *plan;
-	const json_t *addresses; /* {ip: {"region", "member"}} */
-	struct drill_entry *entries;   /* in order of receipt */
-	uint32_t *scratch;       /* sort buffer of the same length */
+	const json_t *addresses;     /* {ip: {"region", "member"}} */
+	struct drill_entry *entries; /* in order of receipt */
+	uint32_t *scratch;           /* sort buffer of the same length */
 	size_t n_entries, max_entries;
 	int64_t received_ms[DRILL_MAX_OBSERVERS];
 	json_t *errors; /* {text: count} for the first 16 texts */
 
 	/* Written by gtm_status.c. */
 	json_t *gtms, *gtms_before; /* {GTM: its last status}, now and before the fault */
-	json_t *decided;                /* {GTM: time} */
-	json_t *events;                 /* [{"at_ms", "gtm", "subject", "text", "why"}] */
-	json_t *loads;                  /* per second: [requests per second, by region] */
-	int64_t gtm_seen_ms;               /* time of the coordinating GTM's last status */
+	json_t *decided;            /* {GTM: time} */
+	json_t *events;             /* [{"at_ms", "gtm", "subject", "text", "why"}] */
+	json_t *loads;              /* per second: [requests per second, by region] */
+	int64_t gtm_seen_ms;        /* time of the coordinating GTM's last status */
 
 	int64_t stamps_ms[N_STAMPS]; /* or NEVER_MS */
 	int64_t end_ms;
@@ -59,7 +59,7 @@ const char *record_region_name(const struct record *record, size_t region);
 
 /* `req->at` is relative to the drill's start. Without memory, the request is dropped. */
 void record_request(struct record *record, size_t observer, const struct synthetic_request *req,
-		  int64_t now_ms);
+		    int64_t now_ms);
 void record_stamp(struct record *record, enum stamp stamp, int64_t at_ms); /* keeps the earliest */
 
 struct window {

@@ -32,7 +32,8 @@ static void add_html_escaped(struct buf *out, const char *text)
 }
 
 /* A printf for HTML that supports only %s, and escapes its arguments. */
-__attribute__((format(printf, 2, 3))) static void markup_printf(struct buf *out, const char *fmt, ...)
+__attribute__((format(printf, 2, 3))) static void markup_printf(struct buf *out, const char *fmt,
+								...)
 {
 	va_list args;
 
@@ -84,15 +85,15 @@ static double round_up_tick(double value)
 	return power * (digit <= 1 ? 1 : digit <= 2 ? 2 : digit <= 5 ? 5 : 10);
 }
 
-static struct chart_frame chart_open(struct buf *out, const json_t *report, double height, double margin,
-			       const char *title)
+static struct chart_frame chart_open(struct buf *out, const json_t *report, double height,
+				     double margin, const char *title)
 {
 	const json_t *series = json_object_get(report, "series");
 	struct chart_frame frame = { .out = out,
-			       .from_ms = real_at(series, "from_ms"),
-			       .step_ms = real_at(series, "step_ms"),
-			       .top = margin,
-			       .bottom = margin + height };
+				     .from_ms = real_at(series, "from_ms"),
+				     .step_ms = real_at(series, "step_ms"),
+				     .top = margin,
+				     .bottom = margin + height };
 
 	frame.until_ms = frame.from_ms + MAX(real_at(report, "took_ms"), 1);
 	JSON_EACH (stamp, json_object_get(report, "timeline")) {
@@ -105,7 +106,8 @@ static struct chart_frame chart_open(struct buf *out, const json_t *report, doub
 	return frame;
 }
 
-static void draw_phase(const struct chart_frame *frame, const char *name, double from_ms, double until_ms)
+static void draw_phase(const struct chart_frame *frame, const char *name, double from_ms,
+		       double until_ms)
 {
 	const double left = x_of(frame, from_ms), right = x_of(frame, until_ms);
 
@@ -238,7 +240,7 @@ static void chart_series(struct buf *out, const json_t *report, const json_t *li
 	if (!is_strip)
 		draw_legend(out, list);
 	struct chart_frame frame = chart_open(out, report, is_strip ? STRIP_HEIGHT : PLOT_HEIGHT,
-					is_strip ? 0 : MARGIN, title);
+					      is_strip ? 0 : MARGIN, title);
 	frame.max = form == CHART_LINES ? 1 : fmax(peak_of(list, 0, n), 1);
 	for (size_t i = 0; i < n; i++)
 		frame.max = fmax(frame.max, peak_of(list, i, i + 1));
@@ -254,7 +256,7 @@ static void chart_series(struct buf *out, const json_t *report, const json_t *li
 		else
 			draw_bars(&frame, list, i);
 		markup_printf(out, "'><title>%s</title></path>",
-		       string_at(json_array_get(list, i), "name"));
+			      string_at(json_array_get(list, i), "name"));
 	}
 	buf_add_str(out, "</svg></div>\n");
 }
@@ -272,7 +274,7 @@ static void draw_stamp(const struct chart_frame *frame, const json_t *stamp, dou
 		   "<text x='%.1f' y='%.0f' text-anchor=%s>",
 		   root, y, x, x, y, is_left ? x - 12 : x + 12, y + 4, is_left ? "end" : "start");
 	markup_printf(frame->out, "<tspan>%s</tspan>&ensp;%s</text></g>", human_ms(at_ms).text,
-	       string_at(stamp, "text"));
+		      string_at(stamp, "text"));
 }
 
 static void chart_timeline(struct buf *out, const json_t *report)
@@ -313,28 +315,29 @@ static void write_html_head(struct buf *out, const json_t *report)
 	const char *name = string_at(report, "name"), *outcome = string_at(report, "outcome");
 
 	markup_printf(out,
-	       "<!doctype html>\n<html lang=en><meta charset=utf-8>"
-	       "<meta name=viewport content='width=device-width, initial-scale=1'>"
-	       "<meta http-equiv=Content-Security-Policy "
-	       "content=\"default-src 'none'; style-src 'unsafe-inline'\">"
-	       "<title>%s: %s &middot; Meridian drill</title>\n<style>",
-	       name, outcome);
+		      "<!doctype html>\n<html lang=en><meta charset=utf-8>"
+		      "<meta name=viewport content='width=device-width, initial-scale=1'>"
+		      "<meta http-equiv=Content-Security-Policy "
+		      "content=\"default-src 'none'; style-src 'unsafe-inline'\">"
+		      "<title>%s: %s &middot; Meridian drill</title>\n<style>",
+		      name, outcome);
 	buf_add(out, drill_page_css);
 	markup_printf(out,
-	       "</style>\n<main><header><p class=brand>Meridian &middot; failover drill</p>"
-	       "<h1>%s</h1><p class=hypothesis>%s</p>"
-	       "<p class='verdict %s'><b>%s</b><span>%s</span></p>\n",
-	       name, string_at(report, "hypothesis"), outcome, outcome,
-	       string_at(report, "reason"));
+		      "</style>\n<main><header><p class=brand>Meridian &middot; failover drill</p>"
+		      "<h1>%s</h1><p class=hypothesis>%s</p>"
+		      "<p class='verdict %s'><b>%s</b><span>%s</span></p>\n",
+		      name, string_at(report, "hypothesis"), outcome, outcome,
+		      string_at(report, "reason"));
 	markup_printf(out, "<dl><div><dt>Fault<dd>%s, for %s", string_at(report, "fault"),
-	       human_at(report, "duration_ms").text);
+		      human_at(report, "duration_ms").text);
 	if (number_at(report, "ramp_ms") > 0)
 		markup_printf(out, " after a ramp of %s", human_at(report, "ramp_ms").text);
 	markup_printf(out,
-	       "</div><div><dt>Target<dd>%s</div><div><dt>Owner<dd>%s</div><div><dt>Started<dd>%s</"
-	       "div><div><dt>Test URL<dd>%s</div></dl></header>\n",
-	       string_at(report, "target"), string_at(report, "owner"),
-	       human_date(number_at(report, "began_at_ms")).text, string_at(report, "url"));
+		      "</div><div><dt>Target<dd>%s</div><div><dt>Owner<dd>%s</"
+		      "div><div><dt>Started<dd>%s</"
+		      "div><div><dt>Test URL<dd>%s</div></dl></header>\n",
+		      string_at(report, "target"), string_at(report, "owner"),
+		      human_date(number_at(report, "began_at_ms")).text, string_at(report, "url"));
 }
 
 static void write_measures(struct buf *out, const json_t *report)
@@ -342,8 +345,8 @@ static void write_measures(struct buf *out, const json_t *report)
 	buf_add_str(out, "<ul class=measures>");
 	for (size_t i = 0; i < ARRAY_LEN(measures); i++)
 		markup_printf(out, "<li>%s<b>%s</b><small>%s</small>", measures[i].name,
-		       human_at(json_object_get(report, "measures"), measures[i].key).text,
-		       measures[i].note);
+			      human_at(json_object_get(report, "measures"), measures[i].key).text,
+			      measures[i].note);
 	buf_add_str(out, "</ul>\n");
 }
 
@@ -358,19 +361,20 @@ static void write_check_row(struct buf *out, const json_t *row)
 static void write_objectives(struct buf *out, const json_t *report)
 {
 	open_section(out, "objectives", "Objectives",
-		"The limits were set or derived before the drill started.");
+		     "The limits were set or derived before the drill started.");
 	buf_add_str(out, "<table>");
 	JSON_EACH (objective, json_object_get(report, "objectives")) {
 		write_check_row(out, objective);
 		if (json_object_get(objective, "why"))
 			markup_printf(out, "<p class=why><b>Why it failed:</b> %s</p>",
-			       string_at(objective, "why"));
+				      string_at(objective, "why"));
 		if (json_object_get(objective, "derivation"))
-			markup_printf(out, "<p class=note>%s</p>", string_at(objective, "derivation"));
+			markup_printf(out, "<p class=note>%s</p>",
+				      string_at(objective, "derivation"));
 		markup_printf(out, "<td class=n><b>%s</b>",
-		       human_at(json_object_get(report, "measures"),
-				string_at(objective, "measure"))
-			       .text);
+			      human_at(json_object_get(report, "measures"),
+				       string_at(objective, "measure"))
+				      .text);
 	}
 	buf_add_str(out, "</table></section>\n");
 }
@@ -380,16 +384,16 @@ static void write_budget(struct buf *out, const json_t *budget)
 	const double pct = real_at(budget, "spent_pct");
 
 	open_section(out, "budget", "Error budget",
-		"This estimate assumes that all users saw the same errors as the synthetic "
-		"clients.");
+		     "This estimate assumes that all users saw the same errors as the synthetic "
+		     "clients.");
 	markup_printf(out, "<p class=spent><b>%s</b> spent</p>", human_pct(pct).text);
 	buf_printf(out, "<div class=meter><i style='width:%.1f%%'></i></div>",
 		   pct > 0 ? MAX(MIN(pct, 100), 0.8) : 0);
 	markup_printf(out,
-	       "<p>The errors equal a full outage of <b>%s</b>. An SLO of %s allows %s in "
-	       "%s.</p></section>\n",
-	       human_at(budget, "spent_ms").text, human_at(budget, "availability_pct").text,
-	       human_at(budget, "allowed_ms").text, human_at(budget, "period_ms").text);
+		      "<p>The errors equal a full outage of <b>%s</b>. An SLO of %s allows %s in "
+		      "%s.</p></section>\n",
+		      human_at(budget, "spent_ms").text, human_at(budget, "availability_pct").text,
+		      human_at(budget, "allowed_ms").text, human_at(budget, "period_ms").text);
 }
 
 /* Leaves the section open. */
@@ -410,11 +414,11 @@ static void write_traffic(struct buf *out, const json_t *report)
 		const json_t *fault = json_object_get(json_object_get(observer, "visits"), "fault");
 
 		markup_printf(out,
-		       "<p class=observer><span><b>%s</b> %s clients, run by %s</span>"
-		       "<span>during the fault %s of %s failed &middot; p99 %s</span></p>",
-		       string_at(observer, "name"), human_at(observer, "clients").text,
-		       string_at(observer, "run_by"), human_at(fault, "failed").text,
-		       human_at(fault, "visits").text, human_at(fault, "p99_ms").text);
+			      "<p class=observer><span><b>%s</b> %s clients, run by %s</span>"
+			      "<span>during the fault %s of %s failed &middot; p99 %s</span></p>",
+			      string_at(observer, "name"), human_at(observer, "clients").text,
+			      string_at(observer, "run_by"), human_at(fault, "failed").text,
+			      human_at(fault, "visits").text, human_at(fault, "p99_ms").text);
 		chart_series(out, report, json_object_get(observer, "traffic"), CHART_STRIP,
 			     string_at(observer, "name"));
 	}
@@ -432,8 +436,9 @@ static void write_client_errors(struct buf *out, const json_t *report)
 		write_chart(out, report, "errors", CHART_BARS, "Client errors",
 			    "Failed synthetic requests per second. The clients do not retry.");
 	buf_add_str(out, "<table>");
-	json_object_foreach(errors, text, count)
-		markup_printf(out, "<tr><td>%s<td class=n>%s &times;", text, human_at(errors, text).text);
+	json_object_foreach (errors, text, count)
+		markup_printf(out, "<tr><td>%s<td class=n>%s &times;", text,
+			      human_at(errors, text).text);
 	buf_add_str(out, "</table></section>\n");
 }
 
@@ -447,10 +452,11 @@ static void write_latency(struct buf *out, const json_t *report)
 		    "the handshake.");
 	buf_add_str(out, "<table><tr><th><th class=n>Requests<th class=n>Failed<th class=n>p50<th "
 			 "class=n>p99");
-	json_object_foreach(json_object_get(report, "visits"), name, period)
-		markup_printf(out, "<tr><td>%s<td class=n>%s<td class=n>%s<td class=n>%s<td class=n>%s",
-		       name, human_at(period, "visits").text, human_at(period, "failed").text,
-		       human_at(period, "p50_ms").text, human_at(period, "p99_ms").text);
+	json_object_foreach (json_object_get(report, "visits"), name, period)
+		markup_printf(
+			out, "<tr><td>%s<td class=n>%s<td class=n>%s<td class=n>%s<td class=n>%s",
+			name, human_at(period, "visits").text, human_at(period, "failed").text,
+			human_at(period, "p50_ms").text, human_at(period, "p99_ms").text);
 	buf_add_str(out, "</table></section>\n");
 }
 
@@ -476,9 +482,9 @@ static void write_gtm_events(struct buf *out, json_t *all)
 		const bool is_decision = json_object_get(event, "why");
 
 		markup_printf(out, "<tr class=%s><td class=n>%s<td><b>%s</b> %s<td>%s<td>%s",
-		       is_decision ? "decision" : "sign", human_at(event, "at_ms").text,
-		       string_at(event, "subject"), string_at(event, "text"),
-		       is_decision ? string_at(event, "why") : "", string_at(event, "gtm"));
+			      is_decision ? "decision" : "sign", human_at(event, "at_ms").text,
+			      string_at(event, "subject"), string_at(event, "text"),
+			      is_decision ? string_at(event, "why") : "", string_at(event, "gtm"));
 		for (size_t i = 1; i < json_array_size(events); i++) {
 			if (!is_duplicate_event(event, json_array_get(events, i)))
 				continue;
@@ -499,23 +505,23 @@ static void write_steering(struct buf *out, const json_t *steering)
 		return;
 	}
 	open_section(out, "steering", "Steering decisions",
-		"The changes that the GTMs saw, and their decisions.");
+		     "The changes that the GTMs saw, and their decisions.");
 	buf_add_str(out, "<div class=wide><table><tr><th class=n>Time<th>Event<th>Reason<th>GTM");
 	write_gtm_events(out, events);
 	buf_add_str(out, "</table></div><p class=note>");
-	json_object_foreach(json_object_get(steering, "answer_changed_ms"), gtm, at_ms)
+	json_object_foreach (json_object_get(steering, "answer_changed_ms"), gtm, at_ms)
 		markup_printf(out, "%s changed its answer after %s. ", gtm,
-		       human_ms(json_number_value(at_ms)).text);
+			      human_ms(json_number_value(at_ms)).text);
 	buf_add_str(out, "</p></section>\n");
 }
 
 static void write_run(struct buf *out, const json_t *run, const char *name)
 {
 	markup_printf(out, "<tr><td>%s<td><span class='pill %s'>%s</span>", name,
-	       string_at(run, "outcome"), string_at(run, "outcome"));
+		      string_at(run, "outcome"), string_at(run, "outcome"));
 	for (size_t i = 0; i < ARRAY_LEN(measures); i++)
 		markup_printf(out, "<td class=n>%s",
-		       human_at(json_object_get(run, "measures"), measures[i].key).text);
+			      human_at(json_object_get(run, "measures"), measures[i].key).text);
 }
 
 static void write_earlier(struct buf *out, const json_t *report)
@@ -523,9 +529,9 @@ static void write_earlier(struct buf *out, const json_t *report)
 	const json_t *earlier = json_object_get(report, "earlier");
 
 	open_section(out, "earlier", "Compared with earlier drills",
-		json_array_size(earlier)
-			? "Runs of the same drill, newest first."
-			: "The report directory has no earlier run of this drill.");
+		     json_array_size(earlier)
+			     ? "Runs of the same drill, newest first."
+			     : "The report directory has no earlier run of this drill.");
 	buf_add_str(out, "<div class=wide><table><tr><th>Run<th>Outcome");
 	for (size_t i = 0; i < ARRAY_LEN(measures); i++)
 		markup_printf(out, "<th class=n>%s", measures[i].name);
@@ -537,7 +543,8 @@ static void write_earlier(struct buf *out, const json_t *report)
 
 static void write_plan(struct buf *out, const json_t *plan)
 {
-	open_section(out, "checks", "Pre-checks", "The results of the checks before the drill started.");
+	open_section(out, "checks", "Pre-checks",
+		     "The results of the checks before the drill started.");
 	buf_add_str(out, "<table>");
 	JSON_EACH (check, json_object_get(plan, "checks"))
 		write_check_row(out, check);
@@ -546,17 +553,19 @@ static void write_plan(struct buf *out, const json_t *plan)
 	buf_add_str(out, "<table><tr><th>Region<th>Predicted state<th class=n>Requests/s<th "
 			 "class=n>Utilization");
 	JSON_EACH (region, json_object_get(plan, "regions"))
-		markup_printf(out, "<tr><td>%s<td>%s<td class=n>%s &rarr; %s<td class=n>%s &rarr; %s",
-		       string_at(region, "region"), flag_at(region, "up_after") ? "up" : "down",
-		       human_at(region, "load_rps").text, human_at(region, "load_after_rps").text,
-		       human_at(region, "full_pct").text, human_at(region, "full_after_pct").text);
+		markup_printf(
+			out, "<tr><td>%s<td>%s<td class=n>%s &rarr; %s<td class=n>%s &rarr; %s",
+			string_at(region, "region"), flag_at(region, "up_after") ? "up" : "down",
+			human_at(region, "load_rps").text, human_at(region, "load_after_rps").text,
+			human_at(region, "full_pct").text, human_at(region, "full_after_pct").text);
 	buf_add_str(out, "</table>");
 	JSON_EACH (move, json_object_get(plan, "moves"))
-		markup_printf(out,
-		       "<p>%s: %s of the clients near %s move from <b>%s</b> to <b>%s</b>.</p>",
-		       string_at(move, "service"), human_at(move, "share_pct").text,
-		       string_at(move, "clients_of"), string_at(move, "from"),
-		       string_at(move, "to"));
+		markup_printf(
+			out,
+			"<p>%s: %s of the clients near %s move from <b>%s</b> to <b>%s</b>.</p>",
+			string_at(move, "service"), human_at(move, "share_pct").text,
+			string_at(move, "clients_of"), string_at(move, "from"),
+			string_at(move, "to"));
 	buf_add_str(out, "</section>\n");
 }
 
@@ -572,7 +581,7 @@ void report_html_write(struct buf *out, const json_t *report)
 		write_budget(out, json_object_get(report, "budget"));
 		buf_add_str(out, "</div>");
 		open_section(out, "timeline", "Timeline",
-			"Times are measured from the start of the fault.");
+			     "Times are measured from the start of the fault.");
 		chart_timeline(out, report);
 		buf_add_str(out, "</section>\n");
 	}
@@ -587,7 +596,7 @@ void report_html_write(struct buf *out, const json_t *report)
 	buf_add_str(out, "<div class=pair>");
 	write_plan(out, plan);
 	markup_printf(out,
-	       "</div><footer>Drill %s, coordinated through %s &middot; "
-	       "<code>%s</code></footer></main></html>\n",
-	       string_at(report, "id"), string_at(plan, "gtm"), string_at(report, "order"));
+		      "</div><footer>Drill %s, coordinated through %s &middot; "
+		      "<code>%s</code></footer></main></html>\n",
+		      string_at(report, "id"), string_at(plan, "gtm"), string_at(report, "order"));
 }

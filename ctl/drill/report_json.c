@@ -118,7 +118,7 @@ static json_t *series_json(const struct steps *steps)
 }
 
 static json_t *window_stats_json(const struct record *record, struct window window,
-			  const struct drill_observer *observer)
+				 const struct drill_observer *observer)
 {
 	json_t *outcomes = json_object(), *regions = json_object();
 
@@ -135,8 +135,8 @@ static json_t *window_stats_json(const struct record *record, struct window wind
 					    json_integer(stats.by_region[i]));
 	}
 	return json_pack("{s:I, s:I, s:o, s:o, s:o, s:o}", "visits", (json_int_t)stats.n_requests,
-			 "failed", (json_int_t)stats.n_failed, "errors", outcomes, "regions", regions,
-			 "p50_ms", latency_json(&stats, stats.p50_ms), "p99_ms",
+			 "failed", (json_int_t)stats.n_failed, "errors", outcomes, "regions",
+			 regions, "p50_ms", latency_json(&stats, stats.p50_ms), "p99_ms",
 			 latency_json(&stats, stats.p99_ms));
 }
 
@@ -208,7 +208,7 @@ static json_t *steering_json(const struct record *record, int64_t zero_ms)
 	JSON_EACH (event, events)
 		json_integer_set(json_object_get(event, "at_ms"),
 				 number_at(event, "at_ms") - zero_ms);
-	json_object_foreach(decided, gtm, at_ms)
+	json_object_foreach (decided, gtm, at_ms)
 		json_integer_set(at_ms, json_integer_value(at_ms) - zero_ms);
 	return json_pack("{s:o, s:o}", "answer_changed_ms", decided, "events", events);
 }

@@ -72,7 +72,8 @@ static json_t *read_newest_reports(const char *dir, const char *which, size_t ma
 	char path[SMALL_FILE_PATH_MAX];
 
 	for (int i = scandir(dir, &files, NULL, alphasort) - 1; i >= 0; i--) {
-		if (json_array_size(reports) < max && report_name_matches(files[i]->d_name, which) &&
+		if (json_array_size(reports) < max &&
+		    report_name_matches(files[i]->d_name, which) &&
 		    small_file_path(dir, files[i]->d_name, path) == 0)
 			json_array_append_new(reports, report_store_read(path));
 		free(files[i]);
@@ -89,7 +90,7 @@ json_t *report_store_find(const char *dir, const char *which)
 }
 
 static int write_report_file(const char *dir, const json_t *report, const char *suffix,
-		  void (*compose)(struct buf *, const json_t *), char *ret_path)
+			     void (*compose)(struct buf *, const json_t *), char *ret_path)
 {
 	const time_t began_s = number_at(report, "began_at_ms") / MS_PER_S;
 	CLEANUP(buf_fini) struct buf name, text;

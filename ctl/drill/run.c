@@ -61,8 +61,8 @@ static int64_t run_now_ms(const struct drill_runner *run)
 	return coord_now_ms(&run->coord);
 }
 
-__attribute__((format(printf, 3, 4))) static void print_progress(struct drill_runner *run, const char *phase,
-						       const char *fmt, ...)
+__attribute__((format(printf, 3, 4))) static void
+print_progress(struct drill_runner *run, const char *phase, const char *fmt, ...)
 {
 	char text[2 * RECORD_REASON_MAX];
 	va_list args;
@@ -83,7 +83,7 @@ static void print_gtm_events(struct drill_runner *run)
 
 		if (strcmp(string_at(event, "gtm"), string_at(run->record->plan, "gtm")) == 0)
 			print_progress(run, "", "%s %s%s%s", string_at(event, "subject"),
-			     string_at(event, "text"), why ? ": " : "", why ? why : "");
+				       string_at(event, "text"), why ? ": " : "", why ? why : "");
 		run->n_events_shown++;
 	}
 }
@@ -93,8 +93,7 @@ static void run_loop_once(struct drill_runner *run)
 	loop_turn(run->coord.loop, LOOP_WAIT_MS);
 	print_gtm_events(run);
 	if (caught_signal) {
-		coord_abort(&run->coord, "interrupted by SIG%s",
-				sigabbrev_np(caught_signal));
+		coord_abort(&run->coord, "interrupted by SIG%s", sigabbrev_np(caught_signal));
 		run->is_cut_short = true;
 	}
 	if (run_now_ms(run) - run->renewed_ms > LAPSED_MS) {
@@ -130,8 +129,9 @@ static int take_lease(struct drill_runner *run, json_t **ret_answer)
 	path_add(&path, "owner", drill->owner);
 	path_add(&path, "target", drill->target_text);
 	path_add(&path, "fault", drill_kind_name(drill));
-	return command_send(run->ctl, &(struct api_request){ .path = buf_text(&path), .method = "POST" },
-			   ret_answer);
+	return command_send(run->ctl,
+			    &(struct api_request){ .path = buf_text(&path), .method = "POST" },
+			    ret_answer);
 }
 
 static void on_lease_renewed(struct drill_call *call, const struct api_response *answer)
@@ -149,10 +149,11 @@ static void on_lease_renewed(struct drill_call *call, const struct api_response 
 }
 
 /* Publishes the phase in the lease. From `restore` on, members remove their faults. */
-static void enter_phase(struct drill_runner *run, const char *phase, const char *subject, const char *text)
+static void enter_phase(struct drill_runner *run, const char *phase, const char *subject,
+			const char *text)
 {
 	events_sync_with(&run->lease, on_lease_renewed, "POST", "/drill?do=renew&id=%s&phase=%s",
-		 run->coord.id, phase);
+			 run->coord.id, phase);
 	print_progress(run, phase, "%s %s", subject, text);
 }
 
@@ -162,11 +163,12 @@ static void release_lease(struct drill_runner *run)
 	const int64_t until_ms = run_now_ms(run) + RELEASE_WAIT_MS;
 
 	events_sync_with(&run->lease, NULL, "POST",
-		 "/drill?do=release&id=%s&outcome=%s&reason=", run->coord.id,
-		 string_at(verdict, "outcome"));
+			 "/drill?do=release&id=%s&outcome=%s&reason=", run->coord.id,
+			 string_at(verdict, "outcome"));
 	buf_add_percent(&run->lease.path,
 			span_first(span_str(string_at(verdict, "reason")), DRILL_TEXT_MAX - 1));
-	while ((run->lease.is_busy || !observers_are_closed(&run->observers)) && run_now_ms(run) < until_ms)
+	while ((run->lease.is_busy || !observers_are_closed(&run->observers)) &&
+	       run_now_ms(run) < until_ms)
 		loop_turn(run->coord.loop, LOOP_WAIT_MS);
 }
 
@@ -227,7 +229,7 @@ static void on_fault_injected(struct drill_call *call, const struct api_response
 {
 	if (answer->r < 0)
 		coord_abort(call->coord, "cannot inject the fault on %s: %s", call->request.at,
-				error_text_of(answer));
+			    error_text_of(answer));
 }
 
 static void phase_inject(struct drill_runner *run)
@@ -245,8 +247,9 @@ static void phase_inject(struct drill_runner *run)
 			ramp_ms = ramp_ms * (long long)i / (long long)MAX(run->n_targets - 1, 1);
 		drill_call_init(call, &run->coord, string_at(json_array_get(members, i), "name"));
 		call->can_queue = true;
-		events_sync_with(call, on_fault_injected, "POST", "/drill/fault?id=%s&for_ms=%lld&ramp_ms=%lld&",
-			 run->coord.id, (long long)drill_fault_ms(drill), ramp_ms);
+		events_sync_with(call, on_fault_injected, "POST",
+				 "/drill/fault?id=%s&for_ms=%lld&ramp_ms=%lld&", run->coord.id,
+				 (long long)drill_fault_ms(drill), ramp_ms);
 		drill_add_fault_query(drill, &call->path);
 	}
 }
@@ -276,7 +279,7 @@ static void phase_observe(struct drill_runner *run)
 			coord_abort(&run->coord, "%s", reason);
 		if (is_injecting && !busy_target(run)) {
 			enter_phase(run, "observe", "press Ctrl-C to abort; the fault ends in",
-			      human_ms((double)(until_ms - due_ms)).text);
+				    human_ms((double)(until_ms - due_ms)).text);
 			is_injecting = false;
 		}
 	}
@@ -302,16 +305,18 @@ static bool phase_restore(struct drill_runner *run)
 	const int64_t timeout_ms = MAX(record->drill->objectives.recovered_ms, RESTORE_WAIT_MS);
 
 	enter_phase(run, "restore", record->aborted[0] ? "ABORTED:" : "removing the fault:",
-	      record->aborted[0] ? record->aborted : "its duration has ended");
+		    record->aborted[0] ? record->aborted : "its duration has ended");
 	record_stamp(record, STAMP_RESTORED, began_ms);
 	for (size_t i = 0; i < run->n_targets; i++)
 		events_sync_with(&run->targets[i], on_restore_poll, "GET", "/drill/fault");
 	for (const char *member; (member = busy_target(run)); run_loop_once(run)) {
-		if (run_now_ms(run) - began_ms > (run->is_cut_short ? RESTORE_WAIT_MS : timeout_ms)) {
-			print_progress(run, "WARNING",
-			     "%s has not confirmed that its fault was removed; a fault ends "
-			     "automatically when the lease expires; check `meridianctl status`",
-			     member);
+		if (run_now_ms(run) - began_ms >
+		    (run->is_cut_short ? RESTORE_WAIT_MS : timeout_ms)) {
+			print_progress(
+				run, "WARNING",
+				"%s has not confirmed that its fault was removed; a fault ends "
+				"automatically when the lease expires; check `meridianctl status`",
+				member);
 			return false;
 		}
 	}
@@ -326,7 +331,7 @@ static void phase_verify(struct drill_runner *run)
 	const int64_t for_ms = record->drill->objectives.recovered_ms;
 
 	enter_phase(run, "verify", "waiting for traffic to return to the baseline, for at most",
-	      human_ms((double)for_ms).text);
+		    human_ms((double)for_ms).text);
 	for (int64_t due_ms = run_now_ms(run);
 	     !run->is_cut_short && due_ms <= record->stamps_ms[STAMP_RESTORED] + for_ms;
 	     run_loop_once(run)) {
@@ -378,8 +383,8 @@ int drill_run(struct ctl *ctl, const struct drill *drill, const struct precheck 
 	CLEANUP(json_drop) json_t *lease = NULL;
 	CLEANUP(run_fini)
 	struct drill_runner run = { .coord.endpoint = &ctl->api,
-			   .record = &run.coord.record,
-			   .ctl = ctl };
+				    .record = &run.coord.record,
+				    .ctl = ctl };
 
 	record_init(run.record, drill, precheck->plan, precheck->addresses);
 	run.n_targets = json_array_size(json_object_get(precheck->plan, "members"));

@@ -44,9 +44,9 @@ static void api_set_error(struct api_response *resp, int r, const char *address,
 static void set_status_error(struct api_response *resp, const char *admin)
 {
 	const char *error = json_string_value(json_object_get(resp->json, "error"));
-	int r = resp->status == 403                            ? -EACCES
+	int r = resp->status == 403                          ? -EACCES
 		: resp->status == 502 || resp->status == 504 ? -EHOSTUNREACH
-								 : -EIO;
+							     : -EIO;
 	char text[64];
 
 	snprintf(text, sizeof(text), "the admin endpoint answered with HTTP status %ld",
@@ -56,13 +56,14 @@ static void set_status_error(struct api_response *resp, const char *admin)
 
 static const char *unix_socket_of(const struct api_endpoint *endpoint)
 {
-	return span_starts(span_str(api_address(endpoint)), SPAN_LIT("unix:")) ? api_address(endpoint) + 5
-									   : NULL;
+	return span_starts(span_str(api_address(endpoint)), SPAN_LIT("unix:"))
+		       ? api_address(endpoint) + 5
+		       : NULL;
 }
 
 /* libcurl reports every unix socket failure as "Couldn't connect to server". */
 static void set_connect_error(struct api_response *resp, const struct api_endpoint *endpoint,
-			const struct http_call_response *response)
+			      const struct http_call_response *response)
 {
 	const char *path = unix_socket_of(endpoint);
 	const char *cause = response->error ? response->error : err_text(response->r);
@@ -102,16 +103,17 @@ static void on_api_response(const struct http_call_response *response, void *arg
 
 	if (response->r == 0 && response->body.len)
 		resp.json = call->wants_text
-				      ? json_stringn_nocheck((const char *)response->body.at,
-							     response->body.len)
-				      : json_from(response->body, API_MAX_BYTES, why, sizeof(why));
+				    ? json_stringn_nocheck((const char *)response->body.at,
+							   response->body.len)
+				    : json_from(response->body, API_MAX_BYTES, why, sizeof(why));
 	if (response->r < 0)
 		set_connect_error(&resp, call->endpoint, response);
 	else if (response->status != 200)
 		set_status_error(&resp, admin);
 	else if (!resp.json && response->body.len)
-		api_set_error(&resp, -EIO, admin,
-		      "the response is not JSON; check that this is a Meridian admin endpoint");
+		api_set_error(
+			&resp, -EIO, admin,
+			"the response is not JSON; check that this is a Meridian admin endpoint");
 	if (resp.r < 0)
 		add_socket_hint(&resp, call->endpoint->local);
 	call->fn(&resp, call->arg);
@@ -120,7 +122,8 @@ static void on_api_response(const struct http_call_response *response, void *arg
 
 /* ---- the request ---- */
 
-static void build_admin_url(const struct api_endpoint *endpoint, const struct api_request *req, struct buf *url)
+static void build_admin_url(const struct api_endpoint *endpoint, const struct api_request *req,
+			    struct buf *url)
 {
 	bool is_named = req->at && req->at[0] != '@';
 
@@ -167,8 +170,8 @@ static const char *build_from_header(char header[MAX_HEADER_BYTES])
 	return header;
 }
 
-int api_start(struct http_client *client, const struct api_endpoint *endpoint, const struct api_request *req,
-	      api_done_fn fn, void *arg, struct api_call **ret_call)
+int api_start(struct http_client *client, const struct api_endpoint *endpoint,
+	      const struct api_request *req, api_done_fn fn, void *arg, struct api_call **ret_call)
 {
 	CLEANUP(free_drop) struct api_call *call = malloc(sizeof(*call));
 	CLEANUP(buf_fini) struct buf url;
@@ -186,8 +189,8 @@ int api_start(struct http_client *client, const struct api_endpoint *endpoint, c
 	int r = buf_text(&url) ? build_token_header(endpoint, &token) : err_new(-E2BIG);
 	if (r < 0)
 		return err_pass(r);
-	const char *const headers[] = { build_from_header(from), token.len ? buf_text(&token) : NULL,
-					NULL };
+	const char *const headers[] = { build_from_header(from),
+					token.len ? buf_text(&token) : NULL, NULL };
 	const struct http_call_request request = {
 		.url = buf_text(&url),
 		.method = req->method,
@@ -232,7 +235,8 @@ static void on_blocking_call_done(const struct api_response *resp, void *arg)
 	loop_stop(waiter->loop);
 }
 
-void api_send(const struct api_endpoint *endpoint, const struct api_request *req, struct api_response *ret_resp)
+void api_send(const struct api_endpoint *endpoint, const struct api_request *req,
+	      struct api_response *ret_resp)
 {
 	struct api_waiter waiter = { .response = ret_resp };
 	struct http_client *client = NULL;

@@ -40,15 +40,16 @@ struct api_response {
 
 /* Blocks. The caller owns the response's JSON. */
 typedef void (*api_send_fn)(const struct api_endpoint *endpoint, const struct api_request *req,
-		       struct api_response *ret_resp);
-void api_send(const struct api_endpoint *endpoint, const struct api_request *req, struct api_response *ret_resp);
+			    struct api_response *ret_resp);
+void api_send(const struct api_endpoint *endpoint, const struct api_request *req,
+	      struct api_response *ret_resp);
 
 /* Runs on the HTTP client's loop. Unless cancelled, `fn` runs once, in a later iteration, and
  * borrows the response. `endpoint` must live until then. Errors: -ENOMEM, -E2BIG, file errors. */
 struct api_call;
 typedef void (*api_done_fn)(const struct api_response *resp, void *arg);
-int api_start(struct http_client *client, const struct api_endpoint *endpoint, const struct api_request *req,
-	      api_done_fn fn, void *arg, struct api_call **ret_call);
+int api_start(struct http_client *client, const struct api_endpoint *endpoint,
+	      const struct api_request *req, api_done_fn fn, void *arg, struct api_call **ret_call);
 void api_cancel(struct api_call *call); /* only before `fn` starts and the client is freed */
 
 /* Appends "?key=value" or "&key=value" to a path, unless `value` is NULL. */

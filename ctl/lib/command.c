@@ -16,7 +16,12 @@
 #include "ctl/lib/suggest.h"
 #include "ctl/lib/table.h"
 
-enum { LOOKUP_TIMEOUT_MS = 2000, DEFAULT_EVERY_MS = 1000, MIN_EVERY_MS = 100, MAX_EVERY_MS = 3600 * 1000 };
+enum {
+	LOOKUP_TIMEOUT_MS = 2000,
+	DEFAULT_EVERY_MS = 1000,
+	MIN_EVERY_MS = 100,
+	MAX_EVERY_MS = 3600 * 1000
+};
 
 const struct command *const commands[] = {
 #define X(name) &command_##name,
@@ -91,7 +96,8 @@ void command_print_json(struct ctl *ctl, const json_t *json)
 
 /* ---- the command line ---- */
 
-static const struct command_option *find_option(const struct command_option *options, struct span name)
+static const struct command_option *find_option(const struct command_option *options,
+						struct span name)
 {
 	for (; options->name; options++) {
 		if (span_eq(span_str(options->name), name))
@@ -102,7 +108,7 @@ static const struct command_option *find_option(const struct command_option *opt
 
 /* Unknown options stay in argv, as does everything after "--". */
 static int consume_options(struct ctl *ctl, const struct command_option *options, int *argc,
-			char **argv)
+			   char **argv)
 {
 	bool has_ended = false;
 	int n = 1;
@@ -157,16 +163,19 @@ static int resolve_api_options(struct ctl *ctl)
 {
 	struct api_endpoint *endpoint = &ctl->api;
 
-	if (endpoint->at && !endpoint->at[0]) /* an empty shell variable must not select another member */
+	if (endpoint->at &&
+	    !endpoint->at[0]) /* an empty shell variable must not select another member */
 		return command_fail(ctl, COMMAND_USAGE, "--at needs a value");
-#define X(field, option, value, variable, help) endpoint->field = value_or_env(endpoint->field, variable);
+#define X(field, option, value, variable, help)                                                    \
+	endpoint->field = value_or_env(endpoint->field, variable);
 #include "ctl/lib/admin_options.def"
 #undef X
 	if (endpoint->admin)
 		endpoint->local = NULL;
 	else
 		endpoint->admin = LOCAL_ADMIN_PORT;
-	const char *const files[] = { endpoint->token_file, endpoint->ca, endpoint->certificate, endpoint->key };
+	const char *const files[] = { endpoint->token_file, endpoint->ca, endpoint->certificate,
+				      endpoint->key };
 	for (size_t i = 0; i < ARRAY_LEN(files); i++) {
 		if (files[i] && access(files[i], R_OK) < 0)
 			return command_fail(ctl, COMMAND_USAGE, "cannot read %s: %s", files[i],
@@ -287,7 +296,8 @@ bool is_standalone_error(const struct api_response *answer)
 	return answer->r < 0 && strstr(answer->error, "this member is in no cluster");
 }
 
-int command_failure(struct ctl *ctl, const struct api_request *req, const struct api_response *answer)
+int command_failure(struct ctl *ctl, const struct api_request *req,
+		    const struct api_response *answer)
 {
 	if (is_standalone_error(answer))
 		command_warn(ctl,
@@ -338,8 +348,8 @@ int command_show(struct ctl *ctl, const struct api_request *req, const struct co
 	return r < 0 ? command_fail(ctl, COMMAND_FAILED, "out of memory") : COMMAND_OK;
 }
 
-int command_show_done(struct ctl *ctl, const struct api_request *req, const struct command_view *view,
-		      const char *done)
+int command_show_done(struct ctl *ctl, const struct api_request *req,
+		      const struct command_view *view, const char *done)
 {
 	size_t start = ctl->out.len;
 

@@ -83,7 +83,8 @@ json_t *command_try_get(struct ctl *ctl, struct api_request req);
 /* Whether the request failed because it needs a cluster and the member is standalone. */
 bool is_standalone_error(const struct api_response *answer);
 /* Prints the error of a failed request, and returns its enum command_exit. */
-int command_failure(struct ctl *ctl, const struct api_request *req, const struct api_response *answer);
+int command_failure(struct ctl *ctl, const struct api_request *req,
+		    const struct api_response *answer);
 /* Sends a request. On success, prints this line, or the response with --json. */
 __attribute__((format(printf, 3, 4))) int command_do(struct ctl *ctl, const struct api_request *req,
 						     const char *fmt, ...);
@@ -96,8 +97,8 @@ struct command_view {
 /* Sends a request, and prints the response through `view` or as JSON. Returns enum command_exit. */
 int command_show(struct ctl *ctl, const struct api_request *req, const struct command_view *view);
 /* Like command_show(). On success, the line `done` precedes the view, unless it is empty. */
-int command_show_done(struct ctl *ctl, const struct api_request *req, const struct command_view *view,
-		      const char *done);
+int command_show_done(struct ctl *ctl, const struct api_request *req,
+		      const struct command_view *view, const char *done);
 
 struct watch {
 	const char *every, *count;                /* option values; NULL: 1 s, unlimited */

@@ -78,7 +78,8 @@ const char *local_admin_address(struct local_admin *local)
 {
 	if (local->address)
 		return local->address;
-	int edge_error = probe_admin_socket(edge_socket), gtm_error = probe_admin_socket(gtm_socket);
+	int edge_error = probe_admin_socket(edge_socket),
+	    gtm_error = probe_admin_socket(gtm_socket);
 
 	local->address = choose_admin_socket(local->choice, edge_error, gtm_error);
 	if (local->address)

@@ -182,7 +182,8 @@ static json_t *known_servers(const json_t *pools)
 	json_t *known = json_object();
 
 	for (size_t i = 0; i < json_array_size(pools); i++)
-		add_known_names(known, json_object_get(json_array_get(pools, i), "origins"), "server");
+		add_known_names(known, json_object_get(json_array_get(pools, i), "origins"),
+				"server");
 	return known;
 }
 
@@ -241,17 +242,20 @@ static struct span without_final_dot(const char *name)
 }
 
 /* True: the word is a typo. A difference in case or in the final dot may be valid in a DNS name. */
-static bool check_for_typo(struct ctl *ctl, const char *at, const struct name_source *lookup, const char *word)
+static bool check_for_typo(struct ctl *ctl, const char *at, const struct name_source *lookup,
+			   const char *word)
 {
 	CLEANUP(json_drop)
-	json_t *answer = command_try_get(ctl, (struct api_request){ .path = lookup->source, .at = at });
+	json_t *answer =
+		command_try_get(ctl, (struct api_request){ .path = lookup->source, .at = at });
 	CLEANUP(json_drop) json_t *known = lookup->names(answer);
 
 	return suggest_if_near(ctl, lookup->noun, word, known) &&
 	       !span_ieq(without_final_dot(word), without_final_dot(nearest_key(word, known)));
 }
 
-bool suggest_names(struct ctl *ctl, const struct api_request *req, const struct api_response *answer)
+bool suggest_names(struct ctl *ctl, const struct api_request *req,
+		   const struct api_response *answer)
 {
 	const char *member = req->at && req->at[0] != '@' ? req->at : ctl->api.at;
 	bool is_adding = span_starts(span_str(req->path), SPAN_LIT("/pools?")) &&

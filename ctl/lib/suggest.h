@@ -19,7 +19,8 @@ void suggest_subcommand(struct ctl *ctl);
 
 /* Looks up the names in a refused request, and reports those that are near a name in the cluster.
  * Returns true if a report explains the refusal. */
-bool suggest_names(struct ctl *ctl, const struct api_request *req, const struct api_response *answer);
+bool suggest_names(struct ctl *ctl, const struct api_request *req,
+		   const struct api_response *answer);
 
 /* An object whose keys are the `field` of each item of a JSON list. Owned by the caller. */
 json_t *names_in(const json_t *items, const char *field);

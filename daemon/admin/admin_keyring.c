@@ -59,8 +59,8 @@ static void list_secrets(struct admin_request *request, const struct view *view)
 		json_array_append_new(secrets, secret_json(view, i));
 	CLEANUP(json_drop)
 	json_t *root = json_pack("{s:I, s:I, s:o}", "revision", (json_int_t)view->keyring_revision,
-				 "members", (json_int_t)count_live_members(view, 0, &n_having), "secrets",
-				 secrets);
+				 "members", (json_int_t)count_live_members(view, 0, &n_having),
+				 "secrets", secrets);
 	admin_reply_json(request, TAKE(root));
 }
 
@@ -72,7 +72,8 @@ struct keyring_request {
 	bool force;
 };
 
-static bool parse_keyring_request(const struct admin_request *request, struct keyring_request *ret_req)
+static bool parse_keyring_request(const struct admin_request *request,
+				  struct keyring_request *ret_req)
 {
 	static const char *const names[] = { "install", "use", "remove" };
 	const char *force = admin_query(request, "force");
@@ -118,7 +119,8 @@ static int refuse_keyring_change(char *reterr, const char *text)
 	return -EBUSY;
 }
 
-static int check_secret_use(const struct view *view, const struct keyring_request *req, char *reterr)
+static int check_secret_use(const struct view *view, const struct keyring_request *req,
+			    char *reterr)
 {
 	size_t n_having, n = count_live_members(view, secret_index(view, req->id), &n_having);
 
@@ -132,15 +134,17 @@ static int check_secret_use(const struct view *view, const struct keyring_reques
 }
 
 /* No member may be left without a secret. */
-static int check_secret_removal(const struct keyring_routes *routes, const struct keyring_request *req, char *reterr)
+static int check_secret_removal(const struct keyring_routes *routes,
+				const struct keyring_request *req, char *reterr)
 {
 	const struct view *view = *routes->view;
 	size_t at = secret_index(view, req->id);
 	bool is_pending = routes->used_revision > view->keyring_revision;
 
 	if (is_pending ? routes->used == req->id : view->secrets[at].in_use)
-		return refuse_keyring_change(reterr, "the secret is in use: switch to another with `meridianctl "
-				      "keyring use` first");
+		return refuse_keyring_change(
+			reterr, "the secret is in use: switch to another with `meridianctl "
+				"keyring use` first");
 	for (size_t i = 0; i < view->n_members && !req->force; i++) {
 		const struct view_member *member = &view->members[i];
 
@@ -155,7 +159,8 @@ static int check_secret_removal(const struct keyring_routes *routes, const struc
 	return 0;
 }
 
-static int check_keyring_request(const struct keyring_routes *routes, struct keyring_request *req, char *reterr)
+static int check_keyring_request(const struct keyring_routes *routes, struct keyring_request *req,
+				 char *reterr)
 {
 	const struct view *view = *routes->view;
 
@@ -163,15 +168,16 @@ static int check_keyring_request(const struct keyring_routes *routes, struct key
 		req->id = unused_secret_id(view);
 		return view->n_secrets < VIEW_MAX_SECRETS
 			       ? 0
-			       : refuse_keyring_change(reterr,
-					"the keyring is full with 8 secrets: remove one first");
+			       : refuse_keyring_change(
+					 reterr,
+					 "the keyring is full with 8 secrets: remove one first");
 	}
 	if (secret_index(view, req->id) == view->n_secrets) {
 		snprintf(reterr, 256, "the keyring has no secret %u", (unsigned)req->id);
 		return -ENOENT;
 	}
 	return req->change == KEYRING_USE ? check_secret_use(view, req, reterr)
-					   : check_secret_removal(routes, req, reterr);
+					  : check_secret_removal(routes, req, reterr);
 }
 
 static void on_keyring_route(struct admin_request *request, void *arg)
@@ -236,12 +242,13 @@ static void on_evictions_route(struct admin_request *request, void *arg)
 
 int keyring_add_routes(struct admin *admin, struct keyring_routes *routes)
 {
-	int r = admin_route_add(admin, "/keyring", ADMIN_GET | ADMIN_POST, on_keyring_route, routes,
-			   "the gossip secrets and the members that have them; ?install=1, ?use=N, "
-			   "?remove=N and &force=1 change them on all members");
+	int r = admin_route_add(
+		admin, "/keyring", ADMIN_GET | ADMIN_POST, on_keyring_route, routes,
+		"the gossip secrets and the members that have them; ?install=1, ?use=N, "
+		"?remove=N and &force=1 change them on all members");
 
 	if (r == 0)
 		r = admin_route_add(admin, "/evictions", ADMIN_POST, on_evictions_route, routes,
-			       "accepts a list of evicted members, signed by the cluster key");
+				    "accepts a list of evicted members, signed by the cluster key");
 	return err_pass(r);
 }

@@ -30,7 +30,7 @@ struct dashboard {
 	size_t n_waiting;
 	struct admin_sse stream;
 	uint64_t streamed;       /* hash of the overview that all stream readers have */
-	struct rpc_call *call;       /* to a GTM; NULL: no round is in progress */
+	struct rpc_call *call;   /* to a GTM; NULL: no round is in progress */
 	struct loop_timer timer; /* the next round, or this round's timeout */
 	mono_t next_round_at;
 };
@@ -50,7 +50,7 @@ static void hide_author(json_t *event)
 }
 
 static json_t *local_events(const struct dashboard *dashboard, int64_t after_us, size_t max,
-			  bool may_audit)
+			    bool may_audit)
 {
 	json_t *events = timeline_to_json(after_us, max);
 
@@ -73,9 +73,9 @@ static void serve_events(struct admin_request *request, void *arg)
 		return;
 	}
 	json_t *events = local_events(dashboard, (int64_t)after_us, TIMELINE_MAX_EVENTS,
-				    request->caller.may_change);
-	admin_reply_json(request,
-		  json_pack("{s:s, s:o}", "member", dashboard->setup.name, "events", events));
+				      request->caller.may_change);
+	admin_reply_json(request, json_pack("{s:s, s:o}", "member", dashboard->setup.name, "events",
+					    events));
 }
 
 /* Uses CPU time, so that preemption does not count as work. */
@@ -119,7 +119,8 @@ static void round_end(struct dashboard *dashboard, json_t *overview, int64_t beg
 	buf_init(&text, MAX_BYTES);
 	json_into(&text, overview);
 	while (dashboard->n_waiting > 0)
-		admin_complete(dashboard->waiting[--dashboard->n_waiting], write_overview_body, &text);
+		admin_complete(dashboard->waiting[--dashboard->n_waiting], write_overview_body,
+			       &text);
 	stream_overview(dashboard, &text);
 
 	mono_t now = mono_read();
@@ -162,14 +163,16 @@ static void on_gtm_overview(const struct rpc_response *answer, void *arg)
 static void on_overview_timer(void *arg)
 {
 	static const struct rpc_request request = { .at = "@gtm",
-						 .method = ADMIN_GET,
-						 .target = "/overview" };
+						    .method = ADMIN_GET,
+						    .target = "/overview" };
 	struct dashboard *dashboard = OBJ_CAST(struct dashboard, arg, DASHBOARD_KIND);
 	const struct dashboard_setup *setup = &dashboard->setup;
 
 	if (!dashboard->call && !setup->decide &&
-	    rpc_call_start(setup->calls, &request, on_gtm_overview, dashboard, &dashboard->call) == 0) {
-		loop_timer_set(&dashboard->timer, mono_add_ms(loop_now(setup->loop), GTM_TIMEOUT_MS));
+	    rpc_call_start(setup->calls, &request, on_gtm_overview, dashboard, &dashboard->call) ==
+		    0) {
+		loop_timer_set(&dashboard->timer,
+			       mono_add_ms(loop_now(setup->loop), GTM_TIMEOUT_MS));
 		return;
 	}
 	rpc_call_cancel(TAKE(dashboard->call));
@@ -240,17 +243,17 @@ static int add_dashboard_routes(struct dashboard *dashboard, struct admin *admin
 	int r = 0;
 
 	for (size_t i = 0; r == 0 && i < ARRAY_LEN(files); i++)
-		r = admin_route_add(admin, files[i].path, ADMIN_GET, serve_dashboard_file, &files[i],
-			       i == 0 ? "the status page, for a browser" : "");
+		r = admin_route_add(admin, files[i].path, ADMIN_GET, serve_dashboard_file,
+				    &files[i], i == 0 ? "the status page, for a browser" : "");
 	if (r == 0)
 		r = admin_route_add(admin, "/overview", ADMIN_GET, serve_overview, dashboard,
-			       "regions, services, traffic and steering, as JSON");
+				    "regions, services, traffic and steering, as JSON");
 	if (r == 0)
 		r = admin_route_add(admin, "/overview/stream", ADMIN_GET, serve_stream, dashboard,
-			       "the same whenever it changes, as server-sent events");
+				    "the same whenever it changes, as server-sent events");
 	if (r == 0)
 		r = admin_route_add(admin, "/events", ADMIN_GET, serve_events, dashboard,
-			       "[?after=AT_US]: this member's recent events");
+				    "[?after=AT_US]: this member's recent events");
 	if (r < 0)
 		return err_pass(r);
 	admin_route_share(admin, "/overview", 0);

@@ -267,7 +267,8 @@ static void list_edges(json_t *region, const struct edge_row *rows, size_t n_row
 }
 
 /* Returns false without memory. */
-static bool add_member_overview(json_t *overview, const struct view_member *members, size_t n_members)
+static bool add_member_overview(json_t *overview, const struct view_member *members,
+				size_t n_members)
 {
 	CLEANUP(free_drop) struct edge_row *rows = calloc(n_members + 1, sizeof(*rows));
 	CLEANUP(arena_fini) struct arena arena;
@@ -311,8 +312,7 @@ static json_t *region_condition(json_t *services, const char *name, const json_t
 	const char *key, *why = NULL;
 	json_t *service;
 
-	json_object_foreach(services, key, service)
-	{
+	json_object_foreach (services, key, service) {
 		const json_t *site = json_object_get(json_object_get(service, "regions"), name);
 		enum site_state state = condition_of(site);
 
@@ -340,8 +340,7 @@ static bool is_up_everywhere(json_t *service)
 	const char *region;
 	json_t *site;
 
-	json_object_foreach(json_object_get(service, "regions"), region, site)
-	{
+	json_object_foreach (json_object_get(service, "regions"), region, site) {
 		if (condition_of(site) != CONDITION_UP)
 			return false;
 	}
@@ -354,8 +353,7 @@ static void omit_services(json_t *services, size_t max, bool also_unhealthy)
 	json_t *service;
 	void *next;
 
-	json_object_foreach_safe(services, next, name, service)
-	{
+	json_object_foreach_safe (services, next, name, service) {
 		if (json_object_size(services) > max &&
 		    (also_unhealthy || is_up_everywhere(service)))
 			json_object_del(services, name);
@@ -370,8 +368,7 @@ static void overview_finish(json_t *overview)
 	       max = OVERVIEW_MAX_SITES / MAX(n_regions, 1);
 	const char *name;
 
-	json_object_foreach(regions, name, region)
-	{
+	json_object_foreach (regions, name, region) {
 		json_object_update_missing_new(region, edges_json(&(struct edges_sum){ 0 }));
 		json_object_update_new(region, region_condition(services, name, region));
 	}
@@ -406,7 +403,8 @@ json_t *overview_new(const struct view *view, json_t *decided)
 	json_t *overview =
 		json_pack("{s:{}, s:[], s:[], s:[]}", "gtms", "overrides", "warnings", "events");
 
-	if (!add_member_overview(overview, view ? view->members : NULL, view ? view->n_members : 0) ||
+	if (!add_member_overview(overview, view ? view->members : NULL,
+				 view ? view->n_members : 0) ||
 	    (decided && json_object_update_recursive(overview, decided) < 0))
 		return NULL;
 	overview_finish(overview);

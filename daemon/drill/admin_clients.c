@@ -11,7 +11,7 @@
 #include "core/log/log.h"
 #include "daemon/drill/synthetic_clients.h"
 
-#define HANDLER_KIND     OBJ_KIND('c', 'l', 'p', 'g')
+#define HANDLER_KIND  OBJ_KIND('c', 'l', 'p', 'g')
 #define OBSERVER_KIND OBJ_KIND('o', 'b', 's', 'v')
 
 enum {
@@ -101,7 +101,8 @@ static uint32_t n_free_clients(const struct clients_handler *handler)
 	return n_free;
 }
 
-static void serve_observer_start(struct clients_handler *handler, struct admin_request *request, const char *name)
+static void serve_observer_start(struct clients_handler *handler, struct admin_request *request,
+				 const char *name)
 {
 	char error[160];
 	CLEANUP(json_drop)
@@ -124,7 +125,8 @@ static void serve_observer_start(struct clients_handler *handler, struct admin_r
 		admin_reply_json(request, json_object());
 }
 
-static void serve_observer_results(struct observer *observer, struct admin_request *request, mono_t now)
+static void serve_observer_results(struct observer *observer, struct admin_request *request,
+				   mono_t now)
 {
 	json_t *results = json_array();
 	uint64_t from = 0;
@@ -132,11 +134,12 @@ static void serve_observer_results(struct observer *observer, struct admin_reque
 	span_to_u64(span_str(admin_query(request, "from")), UINT64_MAX, &from);
 	from = MAX(from, observer->n_requests - MIN(observer->n_requests, RING_SIZE));
 	for (uint64_t i = from; i < observer->n_requests; i++)
-		json_array_append_new(results, synthetic_to_json(&observer->results[i % RING_SIZE], now));
+		json_array_append_new(results,
+				      synthetic_to_json(&observer->results[i % RING_SIZE], now));
 	observer_renew(observer, now);
 	admin_reply_json(request, json_pack("{s:I, s:I, s:o}", "clock_ms",
-				     (json_int_t)mono_diff_ms(now, observer->began), "next",
-				     (json_int_t)observer->n_requests, "visits", results));
+					    (json_int_t)mono_diff_ms(now, observer->began), "next",
+					    (json_int_t)observer->n_requests, "visits", results));
 }
 
 static void on_drill_clients_route(struct admin_request *request, void *arg)
@@ -166,18 +169,20 @@ static void on_drill_clients_route(struct admin_request *request, void *arg)
 }
 
 int clients_handler_new(struct loop *loop, struct admin *admin, bool (*is_allowed)(void *arg),
-		     void *arg, struct clients_handler **ret_handler)
+			void *arg, struct clients_handler **ret_handler)
 {
-	CLEANUP(free_drop) struct clients_handler *handler = OBJ_NEW(struct clients_handler, HANDLER_KIND);
+	CLEANUP(free_drop)
+	struct clients_handler *handler = OBJ_NEW(struct clients_handler, HANDLER_KIND);
 
 	if (!handler)
 		return err_new(-ENOMEM);
 	handler->loop = loop;
 	handler->is_allowed = is_allowed;
 	handler->arg = arg;
-	int r = admin_route_add(admin, "/drill/clients", ADMIN_GET | ADMIN_PUT | ADMIN_DELETE,
-			   on_drill_clients_route, handler,
-			   "the synthetic clients that this member runs for `meridianctl drill`");
+	int r = admin_route_add(
+		admin, "/drill/clients", ADMIN_GET | ADMIN_PUT | ADMIN_DELETE,
+		on_drill_clients_route, handler,
+		"the synthetic clients that this member runs for `meridianctl drill`");
 	if (r < 0)
 		return err_pass(r);
 	admin_route_share(admin, "/drill/clients", ROLE_GTM);

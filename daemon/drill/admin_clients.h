@@ -11,5 +11,5 @@ struct clients_handler;
 
 /* `is_allowed` is called for each request. Errors: -ENOMEM. */
 int clients_handler_new(struct loop *loop, struct admin *admin, bool (*is_allowed)(void *arg),
-		     void *arg, struct clients_handler **ret_handler);
+			void *arg, struct clients_handler **ret_handler);
 void clients_handler_free(struct clients_handler *handler); /* after admin stops; accepts NULL */

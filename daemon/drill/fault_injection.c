@@ -39,7 +39,7 @@ struct fault_injector {
 	struct rpc_peer gtm;
 	int64_t began_at_ms;   /* 0: not started */
 	const char *cut_short; /* why the fault ended early while its drill ran, or NULL */
-	struct rpc_call *call;     /* NULL: none in flight */
+	struct rpc_call *call; /* NULL: none in flight */
 	mono_t polled_at;
 
 	enum sock_fault sock_fault; /* with `cut`, the state that is in effect */
@@ -50,7 +50,7 @@ struct fault_injector {
 static struct fault_effect effect_now(const struct fault_injector *inj)
 {
 	return inj->has_fault ? fault_effect(&inj->fault, loop_now(inj->rpc_conf->loop))
-				: (struct fault_effect){ 0 };
+			      : (struct fault_effect){ 0 };
 }
 
 /* Sockets change first, so that a peer that reconnects after the cut is refused. */
@@ -60,7 +60,8 @@ static int apply_fault_effect(struct fault_injector *inj, const struct fault_eff
 	int sock_r = 0, cut = 0;
 
 	if (inj->apply_failed || effect->sock_fault != inj->sock_fault)
-		sock_r = sock_fault_set(hooks->socks, effect->sock_fault, &inj->fault.spec.rescue_addr);
+		sock_r = sock_fault_set(hooks->socks, effect->sock_fault,
+					&inj->fault.spec.rescue_addr);
 	int hook_r = hooks->apply(effect, hooks->arg);
 	if (*inj->rpc_conf->cluster &&
 	    (inj->apply_failed || memcmp(&effect->cut, &inj->cut, sizeof(inj->cut)) != 0))
@@ -110,7 +111,7 @@ static void end_fault(struct fault_injector *inj, const char *why)
 static void end_fault_early(struct fault_injector *inj, const char *why)
 {
 	if (inj->has_fault && mono_diff_ms(loop_now(inj->rpc_conf->loop), inj->fault.accepted_at) <
-					inj->fault.spec.for_ms)
+				      inj->fault.spec.for_ms)
 		inj->cut_short = why;
 	end_fault(inj, why);
 }
@@ -155,9 +156,8 @@ static void on_fault_tick(void *arg)
 {
 	struct fault_injector *inj = OBJ_CAST(struct fault_injector, arg, INJECTOR_KIND);
 	mono_t now = loop_now(inj->rpc_conf->loop);
-	const char *why = inj->hooks.conf(inj->hooks.arg)->allow
-				  ? fault_why_over(&inj->fault, now)
-				  : "a reload disabled drills.allow";
+	const char *why = inj->hooks.conf(inj->hooks.arg)->allow ? fault_why_over(&inj->fault, now)
+								 : "a reload disabled drills.allow";
 
 	if (why)
 		end_fault_early(inj, why);
@@ -186,7 +186,7 @@ bool fault_spec_from_query(struct admin_request *request, struct fault_spec *ret
 }
 
 static bool may_accept_fault(const struct fault_injector *inj, struct admin_request *request,
-		     const struct fault_spec *spec)
+			     const struct fault_spec *spec)
 {
 	const struct drills_conf *conf = inj->hooks.conf(inj->hooks.arg);
 
@@ -196,12 +196,12 @@ static bool may_accept_fault(const struct fault_injector *inj, struct admin_requ
 			"this member does not allow drills; set drills.allow to true and reload");
 	if (spec->is_real && !conf->supervised)
 		return refuse_fault(request, 403,
-			      "a real kill needs drills.supervised, which confirms that a "
-			      "supervisor restarts this member");
+				    "a real kill needs drills.supervised, which confirms that a "
+				    "supervisor restarts this member");
 	if (!request->caller.peer) /* only GTMs may forward requests to this route */
 		return refuse_fault(request, 403,
-			      "send the request to the coordinating GTM with at=MEMBER; the "
-			      "coordinating GTM cannot be a target");
+				    "send the request to the coordinating GTM with at=MEMBER; the "
+				    "coordinating GTM cannot be a target");
 	return !inj->is_closed || refuse_fault(request, 409, "this member is stopping");
 }
 
@@ -223,15 +223,14 @@ static bool accept_fault(struct fault_injector *inj, struct admin_request *reque
 	if (error)
 		return refuse_fault(request, 400, error);
 	if (inj->has_fault)
-		return (id && strcmp(id, inj->id) == 0 &&
-			spec.kind == inj->fault.spec.kind) ||
+		return (id && strcmp(id, inj->id) == 0 && spec.kind == inj->fault.spec.kind) ||
 		       refuse_fault(request, 409, "another fault is already active on this member");
 	request->skips_audit = admin_query(request, "check") != NULL;
 	if (request->skips_audit)
 		return true;
 	if (!is_drill_id(id) || !spec.for_ms)
 		return refuse_fault(request, 400,
-			      "expected the parameters id (the drill's lease) and for_ms");
+				    "expected the parameters id (the drill's lease) and for_ms");
 	snprintf(inj->id, sizeof(inj->id), "%s", id);
 	inj->gtm = *request->caller.peer;
 	inj->fault = fault_init(&spec, now);
@@ -277,9 +276,9 @@ static void on_drill_fault_route(struct admin_request *request, void *arg)
 	else if (request->method == ADMIN_POST && !accept_fault(inj, request))
 		return;
 	admin_reply_json(request,
-		  json_pack("{s:s, s:b, s:b, s:o, s:o}", "member", inj->rpc_conf->node->name,
-			    "allowed", conf->allow, "supervised", conf->supervised, "fault",
-			    fault_injector_to_json(inj), "last", last_fault_to_json(inj)));
+			 json_pack("{s:s, s:b, s:b, s:o, s:o}", "member", inj->rpc_conf->node->name,
+				   "allowed", conf->allow, "supervised", conf->supervised, "fault",
+				   fault_injector_to_json(inj), "last", last_fault_to_json(inj)));
 }
 
 static bool allows_drills(void *arg)
@@ -301,11 +300,12 @@ int fault_injector_new(const struct fault_hooks *hooks, struct fault_injector **
 	int r = metric_block_new(metric_defs, N_METRICS, NULL, &inj->metrics);
 	if (r == 0)
 		r = admin_route_add(
-			inj->rpc_conf->admin, "/drill/fault", ADMIN_GET | ADMIN_POST, on_drill_fault_route, inj,
+			inj->rpc_conf->admin, "/drill/fault", ADMIN_GET | ADMIN_POST,
+			on_drill_fault_route, inj,
 			"the drill fault that is active on this member; POST ?do=end removes it");
 	if (r == 0)
-		r = clients_handler_new(inj->rpc_conf->loop, inj->rpc_conf->admin, allows_drills, inj,
-				     &inj->clients);
+		r = clients_handler_new(inj->rpc_conf->loop, inj->rpc_conf->admin, allows_drills,
+					inj, &inj->clients);
 	if (r < 0) {
 		fault_injector_free(inj);
 		return err_pass(r);

@@ -47,7 +47,8 @@ static bool read_fault_text(const char *text, char *ret_text, size_t size)
 	return !text || pb_read_text(pb_borrow(span_str(text)), ret_text, size);
 }
 
-static const char *read_partition(fault_param_fn param, const void *arg, struct cluster_partition *cut)
+static const char *read_partition(fault_param_fn param, const void *arg,
+				  struct cluster_partition *cut)
 {
 	const char *direction = param(arg, "direction");
 	bool is_both = !direction || strcmp(direction, "both") == 0;
@@ -85,7 +86,8 @@ static const char *read_fault_level(fault_param_fn param, const void *arg, struc
 	if (spec->kind == FAULT_BROWNOUT)
 		return read_brownout(param, arg, level);
 	level->origins_fault = spec->kind;
-	if (!read_fault_number(param(arg, "share_pct"), 100, &level->origins_pct) || !level->origins_pct)
+	if (!read_fault_number(param(arg, "share_pct"), 100, &level->origins_pct) ||
+	    !level->origins_pct)
 		return "share_pct: expected the share of the origins that fail, 1 to 100";
 	return level->service[0] ? NULL : "service: expected the service whose origins fail";
 }
@@ -96,8 +98,7 @@ const char *fault_spec_parse(fault_param_fn param, const void *arg, struct fault
 	const char *kind = param(arg, "fault");
 	uint32_t real;
 
-	while (kind && spec->kind < N_FAULT_KINDS &&
-	       strcmp(kind, fault_kind_name(spec->kind)) != 0)
+	while (kind && spec->kind < N_FAULT_KINDS && strcmp(kind, fault_kind_name(spec->kind)) != 0)
 		spec->kind++;
 	if (!kind || spec->kind == N_FAULT_KINDS)
 		return "fault: expected drain, stop, kill, blackhole, partition, brownout, "
@@ -105,7 +106,7 @@ const char *fault_spec_parse(fault_param_fn param, const void *arg, struct fault
 	if (!read_fault_number(param(arg, "for_ms"), DRILL_MAX_MS, &spec->for_ms))
 		return "for_ms: expected 0 to 86400000 (one day)";
 	if (!read_fault_number(param(arg, "ramp_ms"), spec->for_ms ? spec->for_ms : DRILL_MAX_MS,
-			 &spec->ramp_ms))
+			       &spec->ramp_ms))
 		return "ramp_ms: expected no more than for_ms";
 	if (!read_fault_number(param(arg, "real"), 1, &real) || (real && spec->kind != FAULT_KILL))
 		return "real: expected 0 or 1, and 1 only with fault=kill";
@@ -153,7 +154,7 @@ static enum sock_fault sock_fault_of(const struct fault *fault, int64_t since_ms
 
 	if (kind == FAULT_STOP && since_ms >= fault->spec.notice_ms)
 		return since_ms < fault->spec.notice_ms + FAULT_STOP_GRACE_MS ? SOCK_FAULT_REFUSE
-									       : SOCK_FAULT_DOWN;
+									      : SOCK_FAULT_DOWN;
 	if (kind == FAULT_BLACKHOLE)
 		return SOCK_FAULT_BLACKHOLE;
 	if (kind == FAULT_PORT_BLACKHOLE)
@@ -171,7 +172,8 @@ struct fault_effect fault_effect(const struct fault *fault, mono_t now)
 	if (!fault->is_confirmed || fault_why_over(fault, now))
 		return effect;
 	if (fault_kind_has_level(spec->kind))
-		return scaled_effect(spec->level, ramps ? (uint32_t)(100 * age_ms / spec->ramp_ms) : 100);
+		return scaled_effect(spec->level,
+				     ramps ? (uint32_t)(100 * age_ms / spec->ramp_ms) : 100);
 	if (ramps)
 		return effect;
 	effect.strength_pct = 100;
@@ -179,9 +181,11 @@ struct fault_effect fault_effect(const struct fault *fault, mono_t now)
 	effect.dies = spec->is_real;
 	effect.sock_fault = sock_fault_of(fault, age_ms - spec->ramp_ms);
 	effect.cut = spec->cut;
-	if (effect.sock_fault != SOCK_FAULT_NONE && effect.sock_fault != SOCK_FAULT_BLACKHOLE_CLIENTS)
+	if (effect.sock_fault != SOCK_FAULT_NONE &&
+	    effect.sock_fault != SOCK_FAULT_BLACKHOLE_CLIENTS)
 		effect.cut = (struct cluster_partition){ .drops_inbound = true,
-						   .drops_outbound = true,
-						   .closes_tcp = effect.sock_fault != SOCK_FAULT_BLACKHOLE };
+							 .drops_outbound = true,
+							 .closes_tcp = effect.sock_fault !=
+								       SOCK_FAULT_BLACKHOLE };
 	return effect;
 }

@@ -10,7 +10,7 @@
 #include "core/net/resolver.h"
 
 #define CLIENTS_KIND OBJ_KIND('c', 'l', 't', 's')
-#define ATTEMPT_KIND    OBJ_KIND('t', 'r', 'i', 'p')
+#define ATTEMPT_KIND OBJ_KIND('t', 'r', 'i', 'p')
 
 enum {
 	ROUND_US = 1000000,
@@ -56,7 +56,8 @@ static void attempt_free(struct client_attempt *attempt)
 	OBJ_FREE(attempt);
 }
 
-static void attempt_end(struct client_attempt *attempt, enum request_outcome outcome, const char *error)
+static void attempt_end(struct client_attempt *attempt, enum request_outcome outcome,
+			const char *error)
 {
 	const struct synthetic_clients *clients = attempt->clients;
 
@@ -73,7 +74,7 @@ static void on_attempt_timeout(void *arg)
 	struct client_attempt *attempt = OBJ_CAST(struct client_attempt, arg, ATTEMPT_KIND);
 
 	attempt_end(attempt, attempt->fetch ? OUTCOME_TIMEOUT : OUTCOME_DNS,
-		 "no response within clients.timeout");
+		    "no response within clients.timeout");
 }
 
 static void on_attempt_response(const struct http_call_response *response, void *arg)
@@ -87,10 +88,11 @@ static void on_attempt_response(const struct http_call_response *response, void 
 		attempt_free(attempt);
 	else if (response->r ==
 		 -ECONNREFUSED) /* libcurl's text has timings, so it would never repeat */
-		attempt_end(attempt, OUTCOME_CONNECT, "connection refused, or no route to the host");
+		attempt_end(attempt, OUTCOME_CONNECT,
+			    "connection refused, or no route to the host");
 	else
 		attempt_end(attempt, outcome_of_response(&attempt->clients->script, response),
-			 response->r < 0 ? response->error : status);
+			    response->r < 0 ? response->error : status);
 }
 
 static void attempt_fetch(struct client_attempt *attempt)
@@ -123,8 +125,8 @@ static void attempt_fetch(struct client_attempt *attempt)
 	};
 
 	addr_ip_text(request.connect_to, attempt->req.ip);
-	if (!request.url ||
-	    http_call_start(clients->fetcher, &request, on_attempt_response, attempt, &attempt->fetch) < 0)
+	if (!request.url || http_call_start(clients->fetcher, &request, on_attempt_response,
+					    attempt, &attempt->fetch) < 0)
 		attempt_free(attempt);
 }
 
@@ -137,14 +139,15 @@ static void on_attempt_resolved(const struct resolved *resolved, void *arg)
 
 	if (resolved->r < 0) {
 		attempt_end(attempt, OUTCOME_DNS,
-			 resolved->r == -ENOENT ? "the name has no address"
-						: "no resolver answered");
+			    resolved->r == -ENOENT ? "the name has no address"
+						   : "no resolver answered");
 		return;
 	}
 	/* Real users do not arrive in the same second, so first answers expire across a TTL. */
 	if (answer->addr.len == 0)
 		ttl_ms = ttl_ms * (attempt->req.client + 1) / clients->script.n_clients;
-	*answer = (struct cached_answer){ resolved->addrs[0], mono_add_ms(attempt->req.at, ttl_ms) };
+	*answer =
+		(struct cached_answer){ resolved->addrs[0], mono_add_ms(attempt->req.at, ttl_ms) };
 	addr_set_port(&answer->addr, clients->endpoint.port);
 	attempt_fetch(attempt);
 }
@@ -158,15 +161,17 @@ static void attempt_start(struct synthetic_clients *clients)
 	if (!attempt)
 		return;
 	attempt->clients = clients;
-	attempt->req = (struct synthetic_request){ .at = clients->due, .client = (uint8_t)clients->next_client };
+	attempt->req = (struct synthetic_request){ .at = clients->due,
+						   .client = (uint8_t)clients->next_client };
 	LIST_INSERT_HEAD(&clients->attempts, attempt, link);
 	loop_timer_init(&attempt->deadline, clients->loop, on_attempt_timeout, attempt);
-	loop_timer_set(&attempt->deadline, mono_add_ms(loop_now(clients->loop), script->timeout_ms));
+	loop_timer_set(&attempt->deadline,
+		       mono_add_ms(loop_now(clients->loop), script->timeout_ms));
 	if (mono_before(clients->due, clients->answers[clients->next_client].until))
 		attempt_fetch(attempt);
 	else if (resolver_query_ecs(clients->resolver, clients->endpoint.host,
-				  script->ipv6 ? AF_INET6 : AF_INET, &subnet, on_attempt_resolved,
-				  attempt) < 0)
+				    script->ipv6 ? AF_INET6 : AF_INET, &subnet, on_attempt_resolved,
+				    attempt) < 0)
 		attempt_free(attempt);
 }
 

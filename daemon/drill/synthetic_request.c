@@ -34,7 +34,8 @@ static bool body_contains(struct span body, struct span text)
 	return text.len == 0 || (body.len > 0 && memmem(body.at, body.len, text.at, text.len));
 }
 
-enum request_outcome outcome_of_response(const struct script *script, const struct http_call_response *response)
+enum request_outcome outcome_of_response(const struct script *script,
+					 const struct http_call_response *response)
 {
 	uint64_t age_s;
 
@@ -63,8 +64,8 @@ void synthetic_set_error(struct synthetic_request *req, const char *error)
 json_t *synthetic_to_json(const struct synthetic_request *req, mono_t now)
 {
 	return json_pack("[I, I, i, s, s, s]", (json_int_t)mono_diff_ms(now, req->at),
-			 (json_int_t)req->took_us, req->client, outcome_name(req->outcome),
-			 req->ip, req->error);
+			 (json_int_t)req->took_us, req->client, outcome_name(req->outcome), req->ip,
+			 req->error);
 }
 
 bool synthetic_from_json(json_t *json, mono_t now, struct synthetic_request *ret_req)
@@ -82,9 +83,9 @@ bool synthetic_from_json(json_t *json, mono_t now, struct synthetic_request *ret
 	    took_us > UINT32_MAX || client < 0 || client >= SCRIPT_MAX_CLIENTS)
 		return false;
 	*ret_req = (struct synthetic_request){ .at = mono_add_ms(now, -age_ms),
-				     .took_us = (uint32_t)took_us,
-				     .client = (uint8_t)client,
-				     .outcome = outcome };
+					       .took_us = (uint32_t)took_us,
+					       .client = (uint8_t)client,
+					       .outcome = outcome };
 	snprintf(ret_req->ip, sizeof(ret_req->ip), "%s", ip);
 	synthetic_set_error(ret_req, error);
 	return true;

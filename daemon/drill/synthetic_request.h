@@ -17,7 +17,8 @@ enum request_outcome {
 const char *outcome_name(enum request_outcome outcome);
 const char *outcome_text(enum request_outcome outcome);
 /* The response's first captured header must be Age. */
-enum request_outcome outcome_of_response(const struct script *script, const struct http_call_response *response);
+enum request_outcome outcome_of_response(const struct script *script,
+					 const struct http_call_response *response);
 
 struct synthetic_request {
 	mono_t at; /* when it was due */
@@ -30,4 +31,5 @@ struct synthetic_request {
 void synthetic_set_error(struct synthetic_request *req, const char *error);
 
 json_t *synthetic_to_json(const struct synthetic_request *req, mono_t now);
-bool synthetic_from_json(json_t *json, mono_t now, struct synthetic_request *ret_req); /* false: malformed */
+bool synthetic_from_json(json_t *json, mono_t now,
+			 struct synthetic_request *ret_req); /* false: malformed */

@@ -18,7 +18,7 @@
 
 enum { SUCCESSOR_POLL_MS = 100 };
 
-/* ---- phases ---------------------------------------------------------------------------------- */
+/* ---- phases ---- */
 
 const char *const daemon_phase_names[] = { "STARTING", "SERVING", "NOTICE", "DRAINING", "ENDED" };
 
@@ -50,7 +50,7 @@ bool daemon_is_settled(const struct daemon *daemon)
 	return daemon->phase != DAEMON_STARTING && !sock_offer_has_successor(daemon->offer);
 }
 
-/* ---- shutdown and binary upgrade ------------------------------------------------------------- */
+/* ---- shutdown and binary upgrade ---- */
 
 static void daemon_end(struct daemon *daemon)
 {
@@ -153,7 +153,7 @@ static void on_upgrade_complete(void *arg)
 		drain_workers(daemon);
 }
 
-/* ---- start-up -------------------------------------------------------------------------------- */
+/* ---- start-up ---- */
 
 void daemon_set_view(struct view *view, void *arg)
 {
@@ -173,7 +173,8 @@ int daemon_join_cluster(struct daemon *daemon, struct cluster_start start)
 	start.cluster = daemon->conf.cluster;
 	start.role = daemon->ops->role;
 	start.socks = daemon->socks;
-	start.direct_handler = (struct direct_msg_handler){ &daemon->mailbox, rpc_receive, daemon->rpc };
+	start.direct_handler =
+		(struct direct_msg_handler){ &daemon->mailbox, rpc_receive, daemon->rpc };
 	start.ret_view = &daemon->view;
 	int r = cluster_start(&start, &daemon->cluster);
 	if (r == 0)

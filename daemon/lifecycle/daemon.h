@@ -52,16 +52,17 @@ struct daemon {
 	struct watchdog watchdog;
 	struct reload *reload;
 	struct sock_registry *socks;
-	struct sock_successor *predecessor; /* the old process, until this one serves; may be NULL */
-	struct sock_offer *offer;      /* of the sockets, to a new process; may be NULL */
-	bool has_successor;            /* a new process has taken over the sockets and serves */
-	struct admin *admin;           /* NULL after a binary upgrade */
+	struct sock_successor
+		*predecessor;     /* the old process, until this one serves; may be NULL */
+	struct sock_offer *offer; /* of the sockets, to a new process; may be NULL */
+	bool has_successor;       /* a new process has taken over the sockets and serves */
+	struct admin *admin;      /* NULL after a binary upgrade */
 	struct rpc *rpc;
 	struct dashboard *dashboard;
 	struct keyring_routes keyring;
 	struct fault_injector *faults; /* created by add_routes() */
-	struct cluster *cluster;    /* NULL: none, not joined yet, or handed over */
-	struct view *view;          /* the latest; NULL: none yet */
+	struct cluster *cluster;       /* NULL: none, not joined yet, or handed over */
+	struct view *view;             /* the latest; NULL: none yet */
 	struct worker_thread **workers;
 	size_t n_workers, n_drained;
 	struct conn_counts *conn_counts; /* open connections by client, for all workers */

@@ -33,7 +33,7 @@ struct chooser {
 };
 
 static bool read_member_reach(const struct view *view, const struct view_member *member,
-		      struct arena *arena, struct reach_record *ret_record)
+			      struct arena *arena, struct reach_record *ret_record)
 {
 	return vantage_is_eligible(view, member) &&
 	       reach_record_read(member->records[RECORD_REACH], arena, ret_record);
@@ -63,7 +63,7 @@ static bool is_assigned_here(struct chooser *chooser, const struct reach_target 
 	if (!*rank) {
 		snprintf(name, sizeof(name), "%u", shard);
 		size_t position = vantage_rank(chooser->vantages[is_v6], name,
-					  chooser->request->regions[target->region].name);
+					       chooser->request->regions[target->region].name);
 		*rank = (uint8_t)(1 + MIN(position, (size_t)PROBE_MAX_VANTAGE_POINTS));
 	}
 	return *rank <=
@@ -85,15 +85,16 @@ static void on_reach_target(const struct reach_target *target, void *arg)
 	struct chooser *chooser = arg;
 	const struct reach_check *check = target->check;
 	bool is_v6 = addr_ip(&target->addr).len == 16, is_http = check && check->is_http;
-	const struct assigned assigned = { *target,
-					   is_http ? chooser->http_requests[check - chooser->request->checks]
-						   : NULL };
+	const struct assigned assigned = {
+		*target, is_http ? chooser->http_requests[check - chooser->request->checks] : NULL
+	};
 	enum target_class class = target->is_first_port ? CLASS_FIRST_PORT : CLASS_OTHER_PORT;
 	struct buf *list = &chooser->classes[check ? CLASS_EXPLICIT : class];
 
 	if (is_v6)
 		sample_ipv6(chooser, target);
-	if (!target->is_probed || (is_http && !assigned.request) || !is_assigned_here(chooser, target, is_v6))
+	if (!target->is_probed || (is_http && !assigned.request) ||
+	    !is_assigned_here(chooser, target, is_v6))
 		return;
 	chooser->n_found++;
 	chooser->n_http += is_http;
@@ -114,7 +115,8 @@ static void on_http_check_request(const struct probe_request *request, void *arg
 	}
 }
 
-static void assign_request(struct chooser *chooser, const struct view_member *gtm, struct span bytes)
+static void assign_request(struct chooser *chooser, const struct view_member *gtm,
+			   struct span bytes)
 {
 	const struct view *view = chooser->view;
 
@@ -125,7 +127,8 @@ static void assign_request(struct chooser *chooser, const struct view_member *gt
 	memset(chooser->http_requests, 0, sizeof(chooser->http_requests));
 	memset(chooser->ranks, 0, sizeof(chooser->ranks));
 	chooser->sampled_regions = 0;
-	probe_requests_read(gtm->records[RECORD_PROBE_REQUESTS], chooser->arena, on_http_check_request, chooser);
+	probe_requests_read(gtm->records[RECORD_PROBE_REQUESTS], chooser->arena,
+			    on_http_check_request, chooser);
 	/* Members start at different edges, so those with too many targets drop different ones. */
 	size_t first = hash_fixed(span_of(view->self.bytes, MEMBER_ID_BYTES), 0) % view->n_members;
 	(void)reach_targets_each(chooser->request, view, first, on_reach_target, chooser);
@@ -143,7 +146,8 @@ static void assign_requests(struct chooser *chooser)
 		struct reach_record record;
 		size_t at = 0;
 
-		if (!(gtm->roles & ROLE_GTM) || !read_member_reach(view, gtm, chooser->arena, &record))
+		if (!(gtm->roles & ROLE_GTM) ||
+		    !read_member_reach(view, gtm, chooser->arena, &record))
 			continue;
 		while (at < n_taken && !span_eq(taken[at], record.request))
 			at++;
@@ -205,10 +209,10 @@ static uint64_t hash_edge_targets(const struct view_member *edge, bool has_check
 		hash = hash_fixed(addr_ip(&edge->addresses[i]), hash);
 	for (size_t i = 0; i < edge->ports.n; i++)
 		hash = hash * 31 +
-			((uint64_t)edge->ports.at[i].port << 8 | edge->ports.at[i].addresses);
+		       ((uint64_t)edge->ports.at[i].port << 8 | edge->ports.at[i].addresses);
 	for (size_t i = 0; has_checks && i < edge->n_services; i++)
 		hash = hash_fixed(span_str(edge->services[i].name),
-				   hash + edge->services[i].health);
+				  hash + edge->services[i].health);
 	return hash * 31 + (edge->draining ? 2U : 0U) + edge->ports.is_published;
 }
 
@@ -229,14 +233,16 @@ uint64_t assignment_hash(const struct view *view)
 		const struct reach_request *request = reach_request_read(record.request, &arena);
 		has_checks |= request && request->n_checks > 0;
 		hash = hash_fixed(span_of(member->id.bytes, MEMBER_ID_BYTES),
-				   hash + record.has_ipv6);
-		hash = hash_fixed(record.request, hash_fixed(member->records[RECORD_PROBE_REQUESTS], hash));
+				  hash + record.has_ipv6);
+		hash = hash_fixed(record.request,
+				  hash_fixed(member->records[RECORD_PROBE_REQUESTS], hash));
 	}
 	for (size_t i = 0; i < view->n_members; i++) {
 		const struct view_member *member = &view->members[i];
 
 		if (member_is_known_live(member))
-			hash = hash_edge_targets(member, has_checks, hash + (member->gossip_role == GOSSIP_LOCAL));
+			hash = hash_edge_targets(member, has_checks,
+						 hash + (member->gossip_role == GOSSIP_LOCAL));
 	}
 	return hash;
 }

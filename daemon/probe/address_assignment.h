@@ -14,8 +14,8 @@ enum {
 };
 
 struct assigned {
-	struct reach_target target; /* its `edge` is borrowed from the view */
-	const struct probe_request *request;      /* the HTTP request; NULL: a TCP probe */
+	struct reach_target target;          /* its `edge` is borrowed from the view */
+	const struct probe_request *request; /* the HTTP request; NULL: a TCP probe */
 };
 
 struct assignment {

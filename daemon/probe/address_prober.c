@@ -20,7 +20,7 @@
 #define TARGET_KIND OBJ_KIND('a', 'p', 't', 'g')
 
 enum {
-	BURST_MS = 100,  /* of the rate limits */
+	BURST_MS = 100, /* of the rate limits */
 	BATCH_MS = 100, /* results that change together are published together */
 	RETRY_MS = 10000,
 	/* While its result is steady, an HTTP probe runs this much less often if the default probe
@@ -116,7 +116,7 @@ static void on_reach_publish(void *arg)
 	}
 	if (r == 0 && (prober->assignment.is_requested || prober->request.len))
 		r = reach_record_pack(prober->has_ipv6, buf_span(&prober->request), results, n,
-				    &record);
+				      &record);
 	if (r >= 0) {
 		metric_set(prober->metrics, METRIC_LEFT_OUT,
 			   (int64_t)prober->assignment.n_left_out + r);
@@ -128,7 +128,8 @@ static void on_reach_publish(void *arg)
 	}
 }
 
-static void set_address_result(struct address_target *target, enum reach_outcome outcome, bool is_confirmed)
+static void set_address_result(struct address_target *target, enum reach_outcome outcome,
+			       bool is_confirmed)
 {
 	struct reach_result *result = &target->result;
 
@@ -235,7 +236,8 @@ static void start_address_probe(struct address_target *target)
 	if (!target->request)
 		tcp_probe_start(&target->tcp, prober->loop, &target->addr, target->timeout_ms,
 				on_address_result, target);
-	else if (http_probe_new(prober->fetcher, target->request, &one, on_address_http_result, target, &target->probe) < 0)
+	else if (http_probe_new(prober->fetcher, target->request, &one, on_address_http_result,
+				target, &target->probe) < 0)
 		on_address_result(-ENOMEM, target);
 }
 
@@ -277,8 +279,9 @@ static void address_target_free(struct address_prober *prober, struct address_ta
 }
 
 /* Returns NULL without memory. */
-static struct address_target *address_target_new(struct address_prober *prober, const struct reach_target *from,
-				 struct probe_queue *queue)
+static struct address_target *address_target_new(struct address_prober *prober,
+						 const struct reach_target *from,
+						 struct probe_queue *queue)
 {
 	struct address_target *target = OBJ_NEW(struct address_target, TARGET_KIND);
 	uint64_t slot = hash_fixed(from->check ? span_str(from->check->service) : SPAN_NONE,
@@ -388,10 +391,12 @@ int address_prober_set_request(struct address_prober *prober, struct span reques
 	return prober->request.failed ? err_new(-ENOMEM) : 0;
 }
 
-static void probe_queue_init(struct probe_queue *queue, struct address_prober *prober, size_t max_open,
-		       size_t max_per_s)
+static void probe_queue_init(struct probe_queue *queue, struct address_prober *prober,
+			     size_t max_open, size_t max_per_s)
 {
-	*queue = (struct probe_queue){ .prober = prober, .max_open = max_open, .max_per_s = max_per_s };
+	*queue = (struct probe_queue){ .prober = prober,
+				       .max_open = max_open,
+				       .max_per_s = max_per_s };
 	TAILQ_INIT(&queue->waiting);
 	loop_timer_init(&queue->timer, prober->loop, on_probe_queue_timer, queue);
 }
@@ -410,9 +415,10 @@ int address_prober_new(struct loop *loop, struct http_client *fetcher, prober_fn
 	rng_seed_os(&prober->rng);
 	buf_init(&prober->request, REACH_MAX_REQUEST_BYTES);
 	arena_init(&prober->arena, ARENA_BYTES);
-	probe_queue_init(&prober->tcp, prober, ADDRESS_PROBER_MAX_TCP_OPEN, ADDRESS_PROBER_MAX_TCP_PER_S);
+	probe_queue_init(&prober->tcp, prober, ADDRESS_PROBER_MAX_TCP_OPEN,
+			 ADDRESS_PROBER_MAX_TCP_PER_S);
 	probe_queue_init(&prober->http, prober, ADDRESS_PROBER_MAX_HTTP_OPEN,
-		   ADDRESS_PROBER_MAX_HTTP_PER_S);
+			 ADDRESS_PROBER_MAX_HTTP_PER_S);
 	loop_timer_init(&prober->publish, loop, on_reach_publish, prober);
 	loop_timer_init(&prober->route_check, loop, on_route_check, prober);
 	int r = metric_block_new(metric_defs, N_METRICS, NULL, &prober->metrics);

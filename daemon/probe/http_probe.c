@@ -33,8 +33,8 @@ struct http_probe {
 	void *arg;
 };
 
-static struct http_probe_result probe_attempt_result(const struct probe_attempt *attempt, enum probe_outcome outcome,
-				    const char *reason)
+static struct http_probe_result probe_attempt_result(const struct probe_attempt *attempt,
+						     enum probe_outcome outcome, const char *reason)
 {
 	struct http_probe_result result = { .outcome = outcome, .addr = attempt->addr };
 
@@ -44,7 +44,8 @@ static struct http_probe_result probe_attempt_result(const struct probe_attempt 
 	return result;
 }
 
-static struct http_probe_result classify_probe_response(const struct probe_attempt *attempt, const struct http_call_response *response)
+static struct http_probe_result classify_probe_response(const struct probe_attempt *attempt,
+							const struct http_call_response *response)
 {
 	const struct http_probe *probe = attempt->probe;
 	char status[32];
@@ -54,11 +55,14 @@ static struct http_probe_result classify_probe_response(const struct probe_attem
 		return probe_attempt_result(
 			attempt, PROBE_INCONCLUSIVE,
 			"this host has no route to the address, or no free file descriptor");
-	if (response->r == -ETIMEDOUT && response->elapsed_us / 1000 > probe->timeout_ms + STALLED_MS)
-		return probe_attempt_result(attempt, PROBE_INCONCLUSIVE, "the probing process was stalled");
+	if (response->r == -ETIMEDOUT &&
+	    response->elapsed_us / 1000 > probe->timeout_ms + STALLED_MS)
+		return probe_attempt_result(attempt, PROBE_INCONCLUSIVE,
+					    "the probing process was stalled");
 	if (response->r < 0)
-		return probe_attempt_result(attempt, response->is_local_error ? PROBE_INCONCLUSIVE : PROBE_FAILED,
-				 response->error);
+		return probe_attempt_result(
+			attempt, response->is_local_error ? PROBE_INCONCLUSIVE : PROBE_FAILED,
+			response->error);
 	if (status_set_has(&probe->statuses, response->status))
 		return probe_attempt_result(attempt, PROBE_PASSED, "");
 	snprintf(status, sizeof(status), "status %ld", response->status);
@@ -97,7 +101,8 @@ static void on_probe_response(const struct http_call_response *response, void *a
 	probe->fn(&result, probe->arg);
 }
 
-static int probe_attempt_start(struct http_client *fetcher, const struct probe_request *query, struct probe_attempt *attempt)
+static int probe_attempt_start(struct http_client *fetcher, const struct probe_request *query,
+			       struct probe_attempt *attempt)
 {
 	static const char *const headers[] = { "Meridian-Probe: 1", NULL };
 	char url[sizeof("https://:65535") + PROBE_MAX_HOST_BYTES + PROBE_MAX_PATH_BYTES];
@@ -117,11 +122,13 @@ static int probe_attempt_start(struct http_client *fetcher, const struct probe_r
 	addr_set_port(&attempt->addr, query->port);
 	snprintf(url, sizeof(url), "%s://%s:%u%s", query->tls ? "https" : "http", query->host,
 		 (unsigned)query->port, query->path);
-	return err_pass(http_call_start(fetcher, &request, on_probe_response, attempt, &attempt->fetch));
+	return err_pass(
+		http_call_start(fetcher, &request, on_probe_response, attempt, &attempt->fetch));
 }
 
-int http_probe_new(struct http_client *fetcher, const struct probe_request *request, const struct probe_target *target,
-	     http_probe_fn fn, void *arg, struct http_probe **ret_probe)
+int http_probe_new(struct http_client *fetcher, const struct probe_request *request,
+		   const struct probe_target *target, http_probe_fn fn, void *arg,
+		   struct http_probe **ret_probe)
 {
 	MUST(target->n_addresses > 0 && target->n_addresses <= PROBE_MAX_ADDRESSES);
 	struct http_probe *probe = OBJ_NEW(struct http_probe, HTTP_PROBE_KIND);
@@ -137,7 +144,8 @@ int http_probe_new(struct http_client *fetcher, const struct probe_request *requ
 	probe->fn = fn;
 	probe->arg = arg;
 	for (size_t i = 0; i < target->n_addresses; i++) {
-		probe->attempts[i] = (struct probe_attempt){ .probe = probe, .addr = target->addresses[i] };
+		probe->attempts[i] =
+			(struct probe_attempt){ .probe = probe, .addr = target->addresses[i] };
 		int r = probe_attempt_start(fetcher, request, &probe->attempts[i]);
 		if (r < 0) {
 			http_probe_free(probe);

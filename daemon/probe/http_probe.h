@@ -19,8 +19,8 @@ enum probe_outcome {
 enum { HTTP_PROBE_REASON_MAX = 160 };
 struct http_probe_result {
 	enum probe_outcome outcome;
-	enum reach_outcome detail;    /* unless PROBE_INCONCLUSIVE */
-	struct addr addr;             /* the address that gave the outcome */
+	enum reach_outcome detail;          /* unless PROBE_INCONCLUSIVE */
+	struct addr addr;                   /* the address that gave the outcome */
 	char reason[HTTP_PROBE_REASON_MAX]; /* printable; "" on success */
 };
 
@@ -28,6 +28,7 @@ struct http_probe;
 typedef void (*http_probe_fn)(const struct http_probe_result *result, void *arg);
 
 /* Borrows nothing. fn runs once, from the loop, and may free the probe. Errors: -ENOMEM. */
-int http_probe_new(struct http_client *fetcher, const struct probe_request *request, const struct probe_target *target,
-	     http_probe_fn fn, void *arg, struct http_probe **ret_probe);
+int http_probe_new(struct http_client *fetcher, const struct probe_request *request,
+		   const struct probe_target *target, http_probe_fn fn, void *arg,
+		   struct http_probe **ret_probe);
 void http_probe_free(struct http_probe *probe); /* at any time; accepts NULL */

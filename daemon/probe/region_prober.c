@@ -19,15 +19,15 @@
 #include "daemon/probe/http_probe.h"
 #include "daemon/probe/vantage_points.h"
 
-#define PROBER_KIND OBJ_KIND('p', 'r', 'b', 'r')
-#define MONITOR_KIND  OBJ_KIND('p', 'w', 't', 'c')
+#define PROBER_KIND  OBJ_KIND('p', 'r', 'b', 'r')
+#define MONITOR_KIND OBJ_KIND('p', 'w', 't', 'c')
 
 enum {
 	MAX_MONITORS = 1024,
 	MAX_PROBES_PER_S = 50, /* a handshake takes milliseconds, and the thread has other work */
 	ARENA_BYTES = 16 * 1024 * 1024,
 	STALE_PROBES = 3, /* a result expires after this many probes fail to refresh it */
-	BATCH_MS = 50,  /* results that change together are published together */
+	BATCH_MS = 50,    /* results that change together are published together */
 	RETRY_MS = 10000,
 };
 
@@ -72,7 +72,7 @@ struct site_monitor {
 	struct inflight_probe inflight[PROBE_MAX_FAILED];
 	size_t n_inflight;
 	struct http_probe_result last; /* zeroed: none yet */
-	uint32_t n_failed;       /* consecutive */
+	uint32_t n_failed;             /* consecutive */
 	bool has_result;
 	uint32_t n_failed_sent;
 };
@@ -133,7 +133,7 @@ static void on_site_publish(void *arg)
 		if (!mon->has_result)
 			continue;
 		results[n++] = (struct probe_result){ mon->request->service, mon->target->region,
-					      mon->n_failed_sent };
+						      mon->n_failed_sent };
 		n_failing += mon->n_failed_sent == PROBE_MAX_FAILED;
 	}
 	metric_set(prober->metrics, METRIC_FAILING, n_failing);
@@ -146,8 +146,8 @@ static void on_site_publish(void *arg)
 	}
 }
 
-#define KV_MONITOR(watch)                                                                            \
-	kv_str("service", (watch)->request->service), kv_str("region", (watch)->target->region),       \
+#define KV_MONITOR(watch)                                                                          \
+	kv_str("service", (watch)->request->service), kv_str("region", (watch)->target->region),   \
 		kv_addr("address", &(watch)->last.addr)
 
 static void refresh_site_result(struct site_monitor *mon)
@@ -245,10 +245,12 @@ static void start_site_probe(struct site_monitor *mon)
 	while (slot->probe)
 		slot++;
 	*slot = (struct inflight_probe){ .mon = mon,
-				   .began_at = loop_now(prober->loop),
-				   .n_addresses = target.n_addresses,
-				   .probes_all = target.n_addresses == mon->target->n_addresses };
-	int r = http_probe_new(prober->fetcher, mon->request, &target, on_site_probe_done, slot, &slot->probe);
+					 .began_at = loop_now(prober->loop),
+					 .n_addresses = target.n_addresses,
+					 .probes_all =
+						 target.n_addresses == mon->target->n_addresses };
+	int r = http_probe_new(prober->fetcher, mon->request, &target, on_site_probe_done, slot,
+			       &slot->probe);
 	if (r < 0) {
 		LOG_WARN("probe.blind", KV_MONITOR(mon), kv_err(r));
 		return;
@@ -289,8 +291,8 @@ static void on_monitor_due(void *arg)
 static struct site_monitor *monitor_new(struct prober *prober, uint64_t key)
 {
 	struct site_monitor *mon = TABLE_COUNT(prober->monitors) < MAX_MONITORS
-				      ? OBJ_NEW(struct site_monitor, MONITOR_KIND)
-				      : NULL;
+					   ? OBJ_NEW(struct site_monitor, MONITOR_KIND)
+					   : NULL;
 
 	if (!mon)
 		return NULL;
@@ -346,8 +348,9 @@ static void on_site_probe_request(const struct probe_request *request, void *arg
 		struct site_monitor *mon;
 
 		TABLE_FIND(selection->prober->monitors, span_of(&key, sizeof(key)), mon);
-		if ((mon && mon->request) || !vantage_is_selected(selection->vantage, request->service,
-							      region, request->n_vantage_points))
+		if ((mon && mon->request) ||
+		    !vantage_is_selected(selection->vantage, request->service, region,
+					 request->n_vantage_points))
 			continue;
 		if (!mon)
 			mon = monitor_new(selection->prober, key);
@@ -470,8 +473,7 @@ json_t *prober_to_json(const struct prober *prober)
 	if (!prober)
 		return list;
 	TABLE_FOREACH (prober->monitors, mon, next) {
-		json_t *failed =
-			mon->has_result ? json_integer(mon->n_failed_sent) : json_null();
+		json_t *failed = mon->has_result ? json_integer(mon->n_failed_sent) : json_null();
 
 		json_array_append_new(list, json_pack("{s:s, s:s, s:o, s:s, s:s}", "service",
 						      mon->request->service, "region",

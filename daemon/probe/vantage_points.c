@@ -87,13 +87,14 @@ static void score_vantage_points(struct vantage *vantage, const char *service, c
 			continue;
 		}
 		point->round = 0;
-		for (struct vantage_point *other = &vantage->points[point->first]; other < point; other++)
+		for (struct vantage_point *other = &vantage->points[point->first]; other < point;
+		     other++)
 			(other->score < point->score ? point : other)->round++;
 	}
 }
 
 bool vantage_is_selected(struct vantage *vantage, const char *service, const char *region,
-		     uint32_t n_points)
+			 uint32_t n_points)
 {
 	return vantage_rank(vantage, service, region) < n_points;
 }

@@ -22,6 +22,6 @@ void vantage_free(struct vantage *vantage); /* accepts NULL */
 /* Returns true if this member is among the first `n_points`. An edge of the probed region never is,
  * and a GTM there only for lack of others. */
 bool vantage_is_selected(struct vantage *vantage, const char *service, const char *region,
-		     uint32_t n_points);
+			 uint32_t n_points);
 /* Returns how many members rank before this one, or SIZE_MAX if it is never chosen. */
 size_t vantage_rank(struct vantage *vantage, const char *service, const char *region);

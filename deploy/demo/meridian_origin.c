@@ -144,8 +144,8 @@ static const struct request_events demo_request_events = {
 };
 
 static void *demo_request_begin(void *arg, struct responder *responder, struct http_head *head,
-			 enum close_reason error, struct arena *arena,
-			 const struct request_events **ret_events)
+				enum close_reason error, struct arena *arena,
+				const struct request_events **ret_events)
 {
 	struct demo_request *req = calloc(1, sizeof(*req));
 
@@ -190,14 +190,16 @@ static void ignore_signal(void *arg)
 	(void)arg;
 }
 
-static int demo_serve(struct demo_origin *origin, struct sock_registry *socks, struct metric_block *metrics)
+static int demo_serve(struct demo_origin *origin, struct sock_registry *socks,
+		      struct metric_block *metrics)
 {
-	const struct process_handlers handlers = { on_demo_stop, ignore_signal, ignore_signal, origin };
+	const struct process_handlers handlers = { on_demo_stop, ignore_signal, ignore_signal,
+						   origin };
 	const struct sock_request spec = { .purpose = "http",
-					.type = SOCK_TYPE_STREAM,
-					.addr = origin->listen };
-	const struct exchange_factory factory = { demo_request_begin, origin, origin->slab, origin->loop,
-					      metrics };
+					   .type = SOCK_TYPE_STREAM,
+					   .addr = origin->listen };
+	const struct exchange_factory factory = { demo_request_begin, origin, origin->slab,
+						  origin->loop, metrics };
 	const struct listener_conf conf = { .http1 = h1_server_default_limits,
 					    .http2 = h2_default_limits,
 					    .handshake_timeout_ms = HANDSHAKE_MS,

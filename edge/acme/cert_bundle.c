@@ -41,8 +41,7 @@ int bundle_add_key(struct buf *bundle)
 {
 	EVP_PKEY *key = EVP_PKEY_Q_keygen(NULL, NULL, "EC", "P-256");
 	BIO *pem = BIO_new(BIO_s_secmem());
-	bool ok =
-		key && pem && PEM_write_bio_PrivateKey(pem, key, NULL, NULL, 0, NULL, NULL) == 1;
+	bool ok = key && pem && PEM_write_bio_PrivateKey(pem, key, NULL, NULL, 0, NULL, NULL) == 1;
 
 	if (ok) {
 		char *text;
@@ -91,7 +90,7 @@ int bundle_make_csr(struct span bundle, const struct acme_certificate_conf *spec
 	X509_REQ *request = X509_REQ_new();
 	uint8_t *der = NULL;
 	bool ok = key && request && X509_REQ_set_pubkey(request, key) == 1 &&
-		    csr_add_hosts(request, spec) && X509_REQ_sign(request, key, EVP_sha256()) > 0;
+		  csr_add_hosts(request, spec) && X509_REQ_sign(request, key, EVP_sha256()) > 0;
 	int len = ok ? i2d_X509_REQ(request, &der) : 0;
 
 	if (len > 0)
@@ -173,7 +172,7 @@ static bool leaf_matches_key(const X509 *leaf, struct span bundle)
 }
 
 const char *bundle_check(struct span bundle, const struct acme_certificate_conf *spec,
-			struct validity *ret_validity)
+			 struct validity *ret_validity)
 {
 	CLEANUP(cert_chain_fini) struct cert_chain certs = cert_chain_read(bundle);
 
@@ -187,7 +186,8 @@ const char *bundle_check(struct span bundle, const struct acme_certificate_conf 
 	return NULL;
 }
 
-static const char *cert_chain_verify(const struct cert_chain *certs, X509_STORE *roots, int64_t at_s)
+static const char *cert_chain_verify(const struct cert_chain *certs, X509_STORE *roots,
+				     int64_t at_s)
 {
 	X509_STORE_CTX *context = X509_STORE_CTX_new();
 	const char *error = "out of memory";
@@ -243,7 +243,8 @@ void bundle_cert_id(struct span bundle, char ret_id[BUNDLE_CERT_ID_TEXT])
 
 static const uint8_t zero_nonce[CRYPTO_NONCE_BYTES]; /* each key encrypts only once */
 
-static int bundle_cipher_new(const uint8_t *private_key, const uint8_t *public_key, struct aead **ret_aead)
+static int bundle_cipher_new(const uint8_t *private_key, const uint8_t *public_key,
+			     struct aead **ret_aead)
 {
 	uint8_t secret[CRYPTO_KEY_BYTES], key[CRYPTO_KEY_BYTES];
 	int r = x25519_derive(private_key, public_key, secret);

@@ -25,7 +25,7 @@ int bundle_make_csr(struct span bundle, const struct acme_certificate_conf *spec
 /* Both functions return NULL, or the reason for rejecting the bundle as static text. */
 /* Checks that the certificate matches the key and covers exactly the configured hosts. */
 const char *bundle_check(struct span bundle, const struct acme_certificate_conf *spec,
-			struct validity *ret_validity);
+			 struct validity *ret_validity);
 /* Verifies the chain at `at_s` against the CA file `roots` (NULL: the system's trust store). */
 const char *bundle_verify(struct span bundle, const char *roots, int64_t at_s);
 

@@ -71,16 +71,15 @@ static void cert_state_load(struct cert_state *state)
 void cert_state_init(struct cert_state *state, const struct acme_certificate_conf *spec)
 {
 	*state = (struct cert_state){ .spec = spec,
-				     .status = { .id = spec->id, .problem = state->problem },
-				     .file_stamp = hash_file_stamp(spec->file, 0) };
+				      .status = { .id = spec->id, .problem = state->problem },
+				      .file_stamp = hash_file_stamp(spec->file, 0) };
 	bundle_init(&state->bundle);
 	cert_state_load(state);
 	if (state->status.version == 0)
 		return;
 	int r = state_file_load(&bundle_file, spec->file, &state->bundle);
-	const char *error =
-		r < 0 ? err_text(r)
-		      : bundle_check(buf_span(&state->bundle), spec, &state->validity);
+	const char *error = r < 0 ? err_text(r)
+				  : bundle_check(buf_span(&state->bundle), spec, &state->validity);
 	if (!error)
 		return;
 	if (r != -FORMAT_ENEWER)
@@ -158,8 +157,8 @@ static bool reject_bundle(char *reterr, const char *what, const char *why)
 	return false;
 }
 
-bool cert_state_install(struct cert_state *state, struct span bundle, int64_t version, const char *roots,
-		  int64_t now_s, char *reterr)
+bool cert_state_install(struct cert_state *state, struct span bundle, int64_t version,
+			const char *roots, int64_t now_s, char *reterr)
 {
 	struct validity validity;
 	const char *error = bundle_check(bundle, state->spec, &validity);

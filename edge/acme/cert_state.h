@@ -24,12 +24,12 @@ void cert_state_init(struct cert_state *state, const struct acme_certificate_con
 void cert_state_fini(struct cert_state *state);
 /* Unprintable characters are replaced. */
 __attribute__((format(printf, 2, 3))) void cert_state_set_problem(struct cert_state *state,
-							       const char *fmt, ...);
+								  const char *fmt, ...);
 /* Saves the status that the next process starts with. Errors: -errno, logged. */
 int cert_state_save(const struct cert_state *state, const struct acme_status *status);
 /* Validates and stores a bundle from the CA or another edge, and resets the failure count. Returns
  * false, with the reason in `reterr` (ACME_PROBLEM_TEXT), if nothing was changed. */
-bool cert_state_install(struct cert_state *state, struct span bundle, int64_t version, const char *roots,
-		  int64_t now_s, char *reterr);
+bool cert_state_install(struct cert_state *state, struct span bundle, int64_t version,
+			const char *roots, int64_t now_s, char *reterr);
 /* Writes NAME.pem again if it has been changed or removed. */
 void cert_state_restore(struct cert_state *state);

@@ -52,7 +52,8 @@ static const char *acme_phase_url(const struct acme_session *session)
 }
 
 /* `refusal` is NULL if the request did not fail at the HTTP level. */
-static void acme_request_fail(struct acme_session *session, const char *why, const struct acme_reply *failure)
+static void acme_request_fail(struct acme_session *session, const char *why,
+			      const struct acme_reply *failure)
 {
 	char problem[ACME_PROBLEM_TEXT];
 	struct acme_reply reply = failure ? *failure : (struct acme_reply){ .location = "" };
@@ -62,12 +63,14 @@ static void acme_request_fail(struct acme_session *session, const char *why, con
 	session->setup.fn(&reply, session->setup.arg);
 }
 
-static void handle_acme_error(struct acme_session *session, const struct http_call_response *response,
-			 const struct acme_reply *reply)
+static void handle_acme_error(struct acme_session *session,
+			      const struct http_call_response *response,
+			      const struct acme_reply *reply)
 {
 	const char *type = acme_problem_type(reply->json);
-	bool may_retry = reply->is_transient ? session->is_idempotent || session->phase != PHASE_POST
-					    : reply->status == 429 && reply->retry_after_s;
+	bool may_retry = reply->is_transient
+				 ? session->is_idempotent || session->phase != PHASE_POST
+				 : reply->status == 429 && reply->retry_after_s;
 	char why[ACME_PROBLEM_TEXT];
 
 	if (strcmp(type, "badNonce") == 0 && session->n_bad_nonces++ < MAX_BAD_NONCES) {
@@ -87,7 +90,8 @@ static void handle_acme_success(struct acme_session *session, const struct acme_
 	switch (session->phase) {
 	case PHASE_DIRECTORY:
 		if (!acme_is_url(acme_text(reply->json, "newNonce"))) {
-			acme_request_fail(session,
+			acme_request_fail(
+				session,
 				"the response is not an ACME directory; check acme.directory",
 				NULL);
 			return;
@@ -155,13 +159,14 @@ static int acme_phase_start(struct acme_session *session)
 		.headers = body.len ? headers : NULL,
 		.body = buf_span(&body),
 		.response_headers = { [HDR_NONCE] = "Replay-Nonce",
-			    [HDR_LOCATION] = "Location",
-			    [HDR_RETRY_AFTER] = "Retry-After" },
+				      [HDR_LOCATION] = "Location",
+				      [HDR_RETRY_AFTER] = "Retry-After" },
 		.ca_file = session->setup.conf->directory_ca,
 		.timeout_ms = TIMEOUT_MS,
 		.max_body_bytes = MAX_BODY_BYTES,
 	};
-	return err_pass(http_call_start(session->fetcher, &request, on_acme_response, session, &fetch));
+	return err_pass(
+		http_call_start(session->fetcher, &request, on_acme_response, session, &fetch));
 }
 
 static void on_acme_send_timer(void *arg)
@@ -173,7 +178,8 @@ static void on_acme_send_timer(void *arg)
 	else if (session->directory)
 		session->phase = session->nonce[0] ? PHASE_POST : PHASE_NONCE;
 	if (!acme_is_url(acme_phase_url(session))) {
-		acme_request_fail(session, "the CA returned no https:// URL for the next step", NULL);
+		acme_request_fail(session, "the CA returned no https:// URL for the next step",
+				  NULL);
 		return;
 	}
 	int r = acme_phase_start(session);

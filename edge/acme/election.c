@@ -18,7 +18,7 @@ enum {
 };
 
 const struct acme_status *acme_peers_next(const struct acme_peers *peers,
-					     const struct acme_status *before)
+					  const struct acme_status *before)
 {
 	const struct acme_registry *registry = peers->registry;
 	const struct acme_certificate_conf *spec = peers->spec;
@@ -40,21 +40,21 @@ static uint64_t election_rank(const struct member_id *member, uint64_t seed)
 }
 
 const struct acme_status *acme_peers_source(const struct acme_peers *peers, int64_t version,
-					       uint64_t seed)
+					    uint64_t seed)
 {
 	const struct acme_status *peer = NULL, *source = NULL;
 
 	while ((peer = acme_peers_next(peers, peer))) {
 		if (peer->version > version &&
-		    (!source ||
-		     election_rank(&peer->member->id, seed) < election_rank(&source->member->id, seed)))
+		    (!source || election_rank(&peer->member->id, seed) <
+					election_rank(&source->member->id, seed)))
 			source = peer;
 	}
 	return source;
 }
 
 const struct acme_status *acme_peers_most_failed(const struct acme_peers *peers,
-					      const struct acme_status *own)
+						 const struct acme_status *own)
 {
 	const struct acme_status *peer = NULL, *worst = own;
 
@@ -67,7 +67,7 @@ const struct acme_status *acme_peers_most_failed(const struct acme_peers *peers,
 
 /* Each failure rotates the queue, because the next edge may be able to reach the CA. */
 int acme_peers_position(const struct acme_peers *peers, const struct member_id *self,
-			 const struct acme_status *own)
+			const struct acme_status *own)
 {
 	const struct acme_status *peer = NULL;
 	uint32_t n_all = 1, n_before = 0;
@@ -78,7 +78,8 @@ int acme_peers_position(const struct acme_peers *peers, const struct member_id *
 		if (peer->version != own->version || peer->member->gossip_role == GOSSIP_LOCAL)
 			continue;
 		n_all++;
-		n_before += election_rank(&peer->member->id, own->id) < election_rank(self, own->id);
+		n_before +=
+			election_rank(&peer->member->id, own->id) < election_rank(self, own->id);
 	}
 	return (int)((n_before + n_all - own->n_failures % n_all) % n_all);
 }
@@ -100,7 +101,8 @@ static uint64_t renewal_seed(uint64_t id, struct validity validity)
 
 int64_t acme_renew_at_s(uint64_t id, struct validity validity)
 {
-	int64_t lifetime = lifetime_s(validity), left_s = lifetime / (lifetime < SHORT_LIFETIME_S ? 2 : 3);
+	int64_t lifetime = lifetime_s(validity),
+		left_s = lifetime / (lifetime < SHORT_LIFETIME_S ? 2 : 3);
 
 	return validity.until_s - left_s - jitter_up_to(lifetime / 15, renewal_seed(id, validity));
 }
@@ -131,10 +133,11 @@ int64_t acme_overdue_at_s(struct validity validity)
 }
 
 int64_t acme_backoff_s(int64_t first_s, uint32_t n_failures, struct validity validity,
-		     uint64_t seed)
+		       uint64_t seed)
 {
 	MUST(n_failures > 0);
-	int64_t delay_s = MIN(first_s << MIN(n_failures - 1, (uint32_t)MAX_DOUBLINGS), MAX_BACKOFF_S);
+	int64_t delay_s =
+		MIN(first_s << MIN(n_failures - 1, (uint32_t)MAX_DOUBLINGS), MAX_BACKOFF_S);
 
 	if (lifetime_s(validity)) /* even a short lifetime allows several attempts */
 		delay_s = MIN(delay_s, lifetime_s(validity) / 30);

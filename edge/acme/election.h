@@ -18,17 +18,17 @@ struct acme_peers {
 };
 /* Returns the peer after `before`, the first peer if that is NULL, or NULL at the end. */
 const struct acme_status *acme_peers_next(const struct acme_peers *peers,
-					     const struct acme_status *before);
+					  const struct acme_status *before);
 /* Returns a random peer that has a newer version, or NULL. */
 const struct acme_status *acme_peers_source(const struct acme_peers *peers, int64_t version,
-					       uint64_t seed);
+					    uint64_t seed);
 /* Returns the peer that counts the most failures to replace this version; NULL: this edge. */
 const struct acme_status *acme_peers_most_failed(const struct acme_peers *peers,
-					      const struct acme_status *own);
+						 const struct acme_status *own);
 /* Returns this edge's position in the queue of edges that may order: 0 is first, and -1 means that
  * another edge is ordering. Not for a local member. */
 int acme_peers_position(const struct acme_peers *peers, const struct member_id *self,
-			 const struct acme_status *own);
+			const struct acme_status *own);
 
 /* Returns a time between 60% and two thirds of the lifetime (43% and half if that is under 10
  * days). It is the same on all edges, and differs between certificates. */
@@ -43,4 +43,4 @@ int64_t acme_poll_delay_s(int64_t first_s, int64_t retry_after_s, uint32_t n_tra
 int64_t acme_overdue_at_s(struct validity validity);
 /* The backoff after consecutive failures. `validity` is the current certificate's, or zeroes. */
 int64_t acme_backoff_s(int64_t first_s, uint32_t n_failures, struct validity validity,
-		     uint64_t seed);
+		       uint64_t seed);

@@ -55,7 +55,7 @@ static bool jwk_write_coordinate(const EVP_PKEY *pkey, const char *name, char *r
 	uint8_t bytes[NUMBER_BYTES];
 	BIGNUM *number = NULL;
 	bool ok = EVP_PKEY_get_bn_param(pkey, name, &number) == 1 &&
-		    BN_bn2binpad(number, bytes, NUMBER_BYTES) == NUMBER_BYTES;
+		  BN_bn2binpad(number, bytes, NUMBER_BYTES) == NUMBER_BYTES;
 
 	BN_free(number);
 	if (ok)
@@ -120,11 +120,11 @@ static bool es256_sign(EVP_PKEY *pkey, struct span text, uint8_t *ret_numbers)
 	size_t len = sizeof(der);
 	EVP_MD_CTX *context = EVP_MD_CTX_new();
 	bool ok = context && EVP_DigestSignInit(context, NULL, EVP_sha256(), NULL, pkey) == 1 &&
-		    EVP_DigestSign(context, der, &len, text.at, text.len) == 1;
+		  EVP_DigestSign(context, der, &len, text.at, text.len) == 1;
 	ECDSA_SIG *pair = ok ? d2i_ECDSA_SIG(NULL, &at, (long)len) : NULL;
 
 	ok = pair && BN_bn2binpad(ECDSA_SIG_get0_r(pair), ret_numbers, NUMBER_BYTES) > 0 &&
-	       BN_bn2binpad(ECDSA_SIG_get0_s(pair), ret_numbers + NUMBER_BYTES, NUMBER_BYTES) > 0;
+	     BN_bn2binpad(ECDSA_SIG_get0_s(pair), ret_numbers + NUMBER_BYTES, NUMBER_BYTES) > 0;
 	ECDSA_SIG_free(pair);
 	EVP_MD_CTX_free(context);
 	return ok;

@@ -8,7 +8,8 @@
 
 enum {
 	TICK_MS = 250,
-	ISOLATED_MS = 120000,  /* extra wait of an edge without peers, which may have a certificate */
+	ISOLATED_MS =
+		120000,      /* extra wait of an edge without peers, which may have a certificate */
 	GRACE_MS = 120000,   /* until a newly configured certificate is reported missing */
 	STANDBY_SETTLES = 6, /* times acme.settle for each edge that is ahead in the queue */
 };
@@ -29,12 +30,12 @@ bool manager_has_waited(const struct acme_manager *mgr, mono_t *since, int64_t w
 }
 
 bool manager_install(struct acme_manager *mgr, struct acme_cert *cert, struct span bundle,
-		 int64_t version, char *reterr)
+		     int64_t version, char *reterr)
 {
 	int64_t age_s = (version - cert->state.status.version) / MS_PER_S;
 
 	if (!cert_state_install(&cert->state, bundle, version, mgr->conf->roots,
-			  manager_wall_s(mgr), reterr))
+				manager_wall_s(mgr), reterr))
 		return false;
 	manager_renewal_reset(mgr, cert, age_s);
 	cert->n_misses = 0;
@@ -172,7 +173,7 @@ static void acme_certs_free(struct acme_manager *mgr)
 
 /* Removes the matching certificate from the list, or creates one. Returns NULL without memory. */
 static struct acme_cert *acme_cert_reuse_or_new(struct acme_manager *mgr,
-				  const struct acme_certificate_conf *spec)
+						const struct acme_certificate_conf *spec)
 {
 	struct acme_cert *cert;
 
@@ -198,7 +199,7 @@ static struct acme_cert *acme_cert_reuse_or_new(struct acme_manager *mgr,
 }
 
 void acme_manager_set(struct acme_manager *mgr, const struct acme_conf *conf,
-		     struct snapshot *owner)
+		      struct snapshot *owner)
 {
 	struct acme_cert *certs[ACME_MAX_CERTIFICATES] = { 0 };
 	size_t n = 0;

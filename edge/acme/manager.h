@@ -30,7 +30,7 @@ void acme_manager_free(struct acme_manager *mgr); /* accepts NULL */
 /* Applies a configuration. Work on unchanged certificates continues. Takes a reference to `owner`,
  * which holds `conf`. */
 void acme_manager_set(struct acme_manager *mgr, const struct acme_conf *conf,
-		     struct snapshot *owner);
+		      struct snapshot *owner);
 /* Rewrites certificate files that another program has changed or removed. */
 void acme_manager_restore(struct acme_manager *mgr);
 

@@ -11,7 +11,8 @@
 #include "edge/acme/manager_priv.h"
 
 /* An answered challenge yields a certificate, so the requester must be allowed to hold it. */
-static bool may_answer_challenge(const struct acme_manager *mgr, const struct acme_challenge *challenge)
+static bool may_answer_challenge(const struct acme_manager *mgr,
+				 const struct acme_challenge *challenge)
 {
 	const struct acme_cert *cert = manager_find(mgr, challenge->id);
 	bool is_relayed = challenge->state == ACME_ANSWERED && manager_is_local(mgr);
@@ -25,7 +26,7 @@ static bool may_answer_challenge(const struct acme_manager *mgr, const struct ac
 }
 
 static bool challenge_is_listed(const struct acme_challenge *list, size_t n,
-		      const struct acme_challenge *challenge)
+				const struct acme_challenge *challenge)
 {
 	for (size_t i = 0; i < n; i++) {
 		if (acme_challenge_is_same(&list[i], challenge))
@@ -46,7 +47,8 @@ static size_t challenges_list(const struct acme_manager *mgr, struct acme_challe
 	}
 	for (size_t i = 0; i < mgr->registry.n_challenges && n < ACME_MAX_CHALLENGES; i++) {
 		const struct acme_challenge *challenge = &mgr->registry.challenges[i];
-		if (!may_answer_challenge(mgr, challenge) || challenge_is_listed(list, n, challenge))
+		if (!may_answer_challenge(mgr, challenge) ||
+		    challenge_is_listed(list, n, challenge))
 			continue;
 		list[n] = *challenge;
 		list[n++].state = ACME_ANSWERED;
@@ -54,7 +56,8 @@ static size_t challenges_list(const struct acme_manager *mgr, struct acme_challe
 	return n;
 }
 
-static void publish_http01_tokens(struct acme_manager *mgr, const struct acme_challenge *list, size_t n)
+static void publish_http01_tokens(struct acme_manager *mgr, const struct acme_challenge *list,
+				  size_t n)
 {
 	uint64_t hash = 0;
 
@@ -69,12 +72,13 @@ static void publish_http01_tokens(struct acme_manager *mgr, const struct acme_ch
 }
 
 /* Without memory, the next tick tries again. */
-static void publish_acme_record(struct acme_manager *mgr, const struct acme_challenge *list, size_t n)
+static void publish_acme_record(struct acme_manager *mgr, const struct acme_challenge *list,
+				size_t n)
 {
 	struct acme_status statuses[ACME_MAX_CERTIFICATES];
 	bool is_local = manager_is_local(mgr);
-	const struct acme_record record = { span_of(mgr->public_key, sizeof(mgr->public_key)), statuses,
-					mgr->n_certs, list, is_local ? 0 : n };
+	const struct acme_record record = { span_of(mgr->public_key, sizeof(mgr->public_key)),
+					    statuses, mgr->n_certs, list, is_local ? 0 : n };
 	CLEANUP(buf_fini) struct buf bytes;
 
 	buf_init(&bytes, GOSSIP_RECORD_MAX_BYTES);
@@ -103,7 +107,7 @@ void manager_publish(struct acme_manager *mgr)
 /* ---- challenge propagation ---- */
 
 static enum acme_readiness report_unanswered(const struct view_member *member,
-				   const struct acme_challenge *challenge, char *reterr)
+					     const struct acme_challenge *challenge, char *reterr)
 {
 	snprintf(reterr, ACME_PROBLEM_TEXT,
 		 "%s does not answer the challenge for %s: check that it has the same ACME "
@@ -113,7 +117,7 @@ static enum acme_readiness report_unanswered(const struct view_member *member,
 }
 
 static enum acme_readiness dns01_readiness(const struct acme_manager *mgr,
-				  const struct acme_challenge *challenge, char *reterr)
+					   const struct acme_challenge *challenge, char *reterr)
 {
 	const struct view *view = *mgr->setup.view;
 	bool is_answered = false;
@@ -122,8 +126,10 @@ static enum acme_readiness dns01_readiness(const struct acme_manager *mgr,
 		const struct view_member *gtm = &view->members[i];
 		if (!(gtm->roles & ROLE_GTM) || !member_is_known_live(gtm))
 			continue;
-		enum acme_challenge_state state = acme_registry_state(&mgr->registry, &gtm->id, challenge);
-		if (state == ACME_REQUESTED && !(gtm->roles & ROLE_EDGE)) /* else it may not run a GTM */
+		enum acme_challenge_state state =
+			acme_registry_state(&mgr->registry, &gtm->id, challenge);
+		if (state == ACME_REQUESTED &&
+		    !(gtm->roles & ROLE_EDGE)) /* else it may not run a GTM */
 			return report_unanswered(gtm, challenge, reterr);
 		if (state == ACME_REFUSED) {
 			snprintf(reterr, ACME_PROBLEM_TEXT,
@@ -141,14 +147,15 @@ static enum acme_readiness dns01_readiness(const struct acme_manager *mgr,
 }
 
 static enum acme_readiness http01_readiness(const struct acme_manager *mgr,
-				   const struct acme_challenge *challenge, char *reterr)
+					    const struct acme_challenge *challenge, char *reterr)
 {
 	const struct acme_peers peers = manager_peers(mgr, mgr->ordering.cert);
 	const struct acme_status *peer = NULL;
 
 	while ((peer = acme_peers_next(&peers, peer))) {
 		if (peer->member->gossip_role != GOSSIP_LOCAL &&
-		    acme_registry_state(&mgr->registry, &peer->member->id, challenge) != ACME_ANSWERED)
+		    acme_registry_state(&mgr->registry, &peer->member->id, challenge) !=
+			    ACME_ANSWERED)
 			return report_unanswered(peer->member, challenge, reterr);
 	}
 	return READY_ALL;
@@ -161,8 +168,9 @@ enum acme_readiness manager_readiness(const struct acme_manager *mgr, char *rete
 
 	for (size_t i = 0; readiness == READY_ALL && i < progress->n_challenges; i++) {
 		const struct acme_challenge *challenge = &progress->challenges[i];
-		readiness = challenge->kind == ACME_DNS_01 ? dns01_readiness(mgr, challenge, reterr)
-						      : http01_readiness(mgr, challenge, reterr);
+		readiness = challenge->kind == ACME_DNS_01
+				    ? dns01_readiness(mgr, challenge, reterr)
+				    : http01_readiness(mgr, challenge, reterr);
 	}
 	return readiness;
 }

@@ -12,14 +12,14 @@
 enum { READY_TIMEOUT_MS = 60000, ORDER_TIMEOUT_MS = 15 * 60000 };
 
 static int64_t order_backoff_s(struct acme_manager *mgr, const struct cert_state *state,
-			     uint32_t n_failures)
+			       uint32_t n_failures)
 {
 	return acme_backoff_s(manager_retry_s(mgr), n_failures, state->validity,
-			    rng_u64(&mgr->rng));
+			      rng_u64(&mgr->rng));
 }
 
 static struct acme_status status_after_failure(struct acme_manager *mgr,
-					    const struct cert_state *state, int64_t min_delay_s)
+					       const struct cert_state *state, int64_t min_delay_s)
 {
 	struct acme_status failed = state->status;
 
@@ -47,8 +47,7 @@ static void manager_order_fail(struct acme_manager *mgr, const char *why, int64_
 	struct cert_state *state = &cert->state;
 
 	state->status = status_after_failure(mgr, state, min_delay_s);
-	manager_report_failure(mgr, cert, why,
-			      state->status.retry_at_s - manager_wall_s(mgr));
+	manager_report_failure(mgr, cert, why, state->status.retry_at_s - manager_wall_s(mgr));
 	cert_state_save(state, &state->status);
 	manager_order_stop(mgr);
 }
@@ -84,10 +83,10 @@ void manager_order_start(struct acme_manager *mgr, struct acme_cert *cert)
 
 	MUST(!mgr->ordering.cert);
 	mgr->ordering = (struct acme_ordering){ .cert = cert,
-						     .owner = snapshot_ref(mgr->owner),
-						     .began_at = manager_now(mgr),
-						     .paused_at = MONO_NEVER,
-						     .answered_at = MONO_NEVER };
+						.owner = snapshot_ref(mgr->owner),
+						.began_at = manager_now(mgr),
+						.paused_at = MONO_NEVER,
+						.answered_at = MONO_NEVER };
 	state->status.is_ordering = true;
 	cert->elected_at = MONO_NEVER;
 	LOG_INFO("acme.ordering", kv_cert(cert), kv_str("directory", mgr->conf->directory));
@@ -158,8 +157,8 @@ static void install_issued_cert(struct acme_manager *mgr, struct span bundle)
 	struct cert_state *state = &cert->state;
 	int64_t now_ms = wall_read_us() / 1000, now_s = manager_wall_s(mgr);
 	char why[ACME_PROBLEM_TEXT];
-	bool installed = manager_install(mgr, cert, bundle,
-				    MAX(now_ms, state->status.version + 1), why);
+	bool installed =
+		manager_install(mgr, cert, bundle, MAX(now_ms, state->status.version + 1), why);
 	int64_t longest_s = order_backoff_s(mgr, state, ACME_MAX_FAILURES);
 
 	if (!installed) {
@@ -181,8 +180,9 @@ void manager_order_poll(struct acme_manager *mgr)
 	switch (progress->state) {
 	case ACME_ORDER_BUSY:
 		if (manager_has_waited(mgr, &mgr->ordering.began_at, ORDER_TIMEOUT_MS))
-			manager_order_fail(mgr, "the CA did not complete the order within 15 minutes",
-			     progress->retry_after_s);
+			manager_order_fail(mgr,
+					   "the CA did not complete the order within 15 minutes",
+					   progress->retry_after_s);
 		return;
 	case ACME_ORDER_PAUSED:
 		await_challenges(mgr);

@@ -43,8 +43,9 @@ struct acme_manager {
 	struct acme_registry registry;
 	struct loop_timer tick;
 	struct rng rng;
-	uint8_t private_key[CRYPTO_KEY_BYTES], public_key[CRYPTO_KEY_BYTES]; /* X25519, per process */
-	uint64_t record_hash, tokens_hash;                     /* of what was last published */
+	uint8_t private_key[CRYPTO_KEY_BYTES],
+		public_key[CRYPTO_KEY_BYTES]; /* X25519, per process */
+	uint64_t record_hash, tokens_hash;    /* of what was last published */
 	bool has_new_files, has_peers;
 
 	struct acme_ordering {
@@ -61,7 +62,7 @@ struct acme_manager {
 	} fetching;
 	struct acme_polling {
 		struct acme_session *session; /* NULL: none */
-		struct acme_cert *cert;        /* of the request in flight; NULL: the directory */
+		struct acme_cert *cert;       /* of the request in flight; NULL: the directory */
 		int64_t version;
 		bool is_done;
 	} polling;
@@ -85,10 +86,9 @@ static inline bool manager_is_local(const struct acme_manager *mgr)
 	return *mgr->setup.view && (*mgr->setup.view)->is_regional;
 }
 static inline struct acme_peers manager_peers(const struct acme_manager *mgr,
-					       const struct acme_cert *cert)
+					      const struct acme_cert *cert)
 {
-	return (struct acme_peers){ &mgr->registry, cert->state.spec,
-				     manager_wall_s(mgr) };
+	return (struct acme_peers){ &mgr->registry, cert->state.spec, manager_wall_s(mgr) };
 }
 static inline struct log_field kv_cert(const struct acme_cert *cert)
 {
@@ -101,7 +101,7 @@ struct acme_cert *manager_find(const struct acme_manager *mgr, uint64_t id); /* 
 bool manager_has_waited(const struct acme_manager *mgr, mono_t *since, int64_t wait_ms);
 /* Calls cert_state_install(), and has the listeners reload. */
 bool manager_install(struct acme_manager *mgr, struct acme_cert *cert, struct span bundle,
-		 int64_t version, char *reterr);
+		     int64_t version, char *reterr);
 
 /* manager_order.c */
 void manager_order_start(struct acme_manager *mgr, struct acme_cert *cert);
@@ -133,4 +133,4 @@ enum acme_readiness manager_readiness(const struct acme_manager *mgr, char *rete
 int manager_metrics_new(struct acme_cert *cert); /* Errors: -ENOMEM. */
 void manager_report(const struct acme_manager *mgr, struct acme_cert *cert);
 void manager_report_failure(const struct acme_manager *mgr, struct acme_cert *cert, const char *why,
-			   int64_t delay_s);
+			    int64_t delay_s);

@@ -21,14 +21,14 @@ int64_t manager_next_order_at_s(const struct acme_manager *mgr, const struct acm
 	if (cert->n_early == 0)
 		return at_s;
 	/* A CA that wants every new certificate replaced at once must not cause an order loop. */
-	return MAX(at_s, own->version / MS_PER_S + acme_backoff_s(manager_retry_s(mgr),
-								cert->n_early, validity, 0));
+	return MAX(at_s, own->version / MS_PER_S +
+				 acme_backoff_s(manager_retry_s(mgr), cert->n_early, validity, 0));
 }
 
 void manager_renewal_reset(const struct acme_manager *mgr, struct acme_cert *cert, int64_t age_s)
 {
-	int64_t longest_s = acme_backoff_s(manager_retry_s(mgr), ACME_MAX_FAILURES,
-					 cert->state.validity, 0);
+	int64_t longest_s =
+		acme_backoff_s(manager_retry_s(mgr), ACME_MAX_FAILURES, cert->state.validity, 0);
 
 	cert->n_early = age_s < 2 * longest_s ? cert->n_early + 1 : 0;
 	cert->renewal = (struct acme_renewal){ .poll_at = MONO_ZERO };
@@ -51,7 +51,7 @@ static void ari_poll_after(const struct acme_manager *mgr, struct acme_cert *cer
 }
 
 static void ari_set_window(const struct acme_manager *mgr, struct acme_cert *cert,
-		       struct acme_window window, const char *url)
+			   struct acme_window window, const char *url)
 {
 	struct acme_renewal *renewal = &cert->renewal;
 	bool is_same =
@@ -63,14 +63,13 @@ static void ari_set_window(const struct acme_manager *mgr, struct acme_cert *cer
 	if (!is_same)
 		LOG_INFO("acme.renewal_window", kv_cert(cert),
 			 kv_int("renew_in_s",
-				MAX(manager_next_order_at_s(mgr, cert) - manager_wall_s(mgr),
-				    0)),
+				MAX(manager_next_order_at_s(mgr, cert) - manager_wall_s(mgr), 0)),
 			 kv_str("explanation_url", renewal->explanation_url));
 }
 
 /* After an error, the last valid window stays in use. */
 static void ari_apply_reply(const struct acme_manager *mgr, struct acme_cert *cert,
-			const struct acme_reply *reply)
+			    const struct acme_reply *reply)
 {
 	struct acme_renewal *renewal = &cert->renewal;
 	struct acme_window window;
@@ -87,9 +86,9 @@ static void ari_apply_reply(const struct acme_manager *mgr, struct acme_cert *ce
 				       "time stays as it is, and the request will be retried"));
 	}
 	ari_poll_after(mgr, cert,
-		   acme_poll_delay_s(manager_retry_s(mgr), reply->retry_after_s,
-				     reply->is_transient ? renewal->n_errors : 0,
-				     cert->state.validity));
+		       acme_poll_delay_s(manager_retry_s(mgr), reply->retry_after_s,
+					 reply->is_transient ? renewal->n_errors : 0,
+					 cert->state.validity));
 }
 
 /* False: the CA or the certificate does not support ARI, which is not an error. */

@@ -30,7 +30,7 @@ int manager_metrics_new(struct acme_cert *cert)
 }
 
 void manager_report_failure(const struct acme_manager *mgr, struct acme_cert *cert, const char *why,
-			   int64_t delay_s)
+			    int64_t delay_s)
 {
 	cert_state_set_problem(&cert->state, "%s: %s", mgr->setup.node, why);
 	metric_add(cert->metrics, METRIC_FAILURES, 1);
@@ -40,17 +40,18 @@ void manager_report_failure(const struct acme_manager *mgr, struct acme_cert *ce
 
 struct cert_summary {
 	int n_others;        /* excluding local members */
-	int n_same;         /* those that have this edge's version */
+	int n_same;          /* those that have this edge's version */
 	const char *orderer; /* NULL: no edge is ordering */
 	const char *problem; /* NULL: none */
 };
 
-static struct cert_summary summarize_cert(const struct acme_manager *mgr, const struct acme_cert *cert)
+static struct cert_summary summarize_cert(const struct acme_manager *mgr,
+					  const struct acme_cert *cert)
 {
 	const struct acme_peers peers = manager_peers(mgr, cert);
 	const struct acme_status *own = &cert->state.status, *peer = NULL;
 	struct cert_summary summary = { .orderer = own->is_ordering ? mgr->setup.node : NULL,
-				 .problem = own->problem[0] ? own->problem : NULL };
+					.problem = own->problem[0] ? own->problem : NULL };
 
 	while ((peer = acme_peers_next(&peers, peer))) {
 		summary.n_others += peer->member->gossip_role != GOSSIP_LOCAL;
@@ -60,7 +61,7 @@ static struct cert_summary summarize_cert(const struct acme_manager *mgr, const 
 	}
 	if (manager_is_local(mgr) && summary.n_others == 0)
 		summary.problem = "no gateway of this region serves the certificate: configure it "
-				 "on all edges of the region";
+				  "on all edges of the region";
 	return summary;
 }
 
@@ -75,7 +76,7 @@ static bool cert_is_failing(const struct cert_state *state)
 }
 
 static const char *cert_state_name(const struct acme_manager *mgr, const struct cert_state *state,
-			    const struct cert_summary *summary)
+				   const struct cert_summary *summary)
 {
 	if (state->status.version == 0)
 		return state->validity.until_s ? "expired" : "missing";

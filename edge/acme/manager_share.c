@@ -11,8 +11,8 @@
 #include "edge/acme/objects.h"
 
 enum {
-	SILENT_MISSES = 3,    /* the peer may not have this edge's record yet */
-	MAX_MISSES = 9, /* about four minutes; then this edge may order */
+	SILENT_MISSES = 3, /* the peer may not have this edge's record yet */
+	MAX_MISSES = 9,    /* about four minutes; then this edge may order */
 	TARGET_TEXT = 64,
 };
 
@@ -53,13 +53,13 @@ static void on_bundle_reply(const struct rpc_response *answer, void *arg)
 }
 
 static void bundle_fetch_start(struct acme_manager *mgr, struct acme_cert *cert,
-			const struct acme_status *source)
+			       const struct acme_status *source)
 {
 	struct acme_fetching *fetching = &mgr->fetching;
 	char target[TARGET_TEXT];
 	const struct rpc_request request = { .at = fetching->from,
-					      .method = ADMIN_POST,
-					      .target = target };
+					     .method = ADMIN_POST,
+					     .target = target };
 
 	snprintf(target, sizeof(target), ACME_BUNDLE_ROUTE "?id=%" PRIu64, source->id);
 	snprintf(fetching->from, sizeof(fetching->from), "%s", source->member->name);
@@ -74,16 +74,15 @@ static void bundle_fetch_start(struct acme_manager *mgr, struct acme_cert *cert,
 bool manager_fetch(struct acme_manager *mgr, struct acme_cert *cert)
 {
 	const struct acme_peers peers = manager_peers(mgr, cert);
-	const struct acme_status *source = acme_peers_source(
-		&peers, cert->state.status.version, rng_u64(&mgr->rng));
+	const struct acme_status *source =
+		acme_peers_source(&peers, cert->state.status.version, rng_u64(&mgr->rng));
 
 	if (!source && cert->n_misses) { /* the peer that failed is gone */
 		cert->n_misses = 0;
 		if (cert->state.status.n_failures == 0)
 			cert->state.problem[0] = '\0';
 	}
-	if (source && !mgr->fetching.cert &&
-	    !mono_before(manager_now(mgr), cert->fetch_at))
+	if (source && !mgr->fetching.cert && !mono_before(manager_now(mgr), cert->fetch_at))
 		bundle_fetch_start(mgr, cert, source);
 	return source && cert->n_misses < MAX_MISSES;
 }
@@ -97,7 +96,8 @@ void manager_fetch_stop(struct acme_manager *mgr)
 /* ---- server ---- */
 
 /* Returns NULL unless the caller is an edge that serves the certificate and calls for itself. */
-static const uint8_t *caller_public_key(const struct acme_peers *peers, const struct admin_caller *caller)
+static const uint8_t *caller_public_key(const struct acme_peers *peers,
+					const struct admin_caller *caller)
 {
 	const struct acme_status *peer = NULL;
 
@@ -113,8 +113,8 @@ void acme_manager_send_bundle(struct acme_manager *mgr, struct admin_request *re
 {
 	uint64_t id;
 	struct acme_cert *cert = span_to_u64(span_str(admin_query(request, "id")), UINT64_MAX, &id)
-					? manager_find(mgr, id)
-					: NULL;
+					 ? manager_find(mgr, id)
+					 : NULL;
 
 	request->skips_audit = request->caller.member != NULL;
 	if (!cert || cert->state.status.version == 0) {

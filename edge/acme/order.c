@@ -25,8 +25,9 @@ enum { MAX_POLL_S = 10, MAX_RESENDS = 5 };
 
 typedef void step_fn(struct acme_order *order, const struct acme_reply *reply);
 static step_fn step_account, step_unregistered, step_binding_error, step_contact, step_placed,
-	step_not_placed, step_authorization, step_next_challenge, step_challenge_error, step_challenge_checked,
-	step_validated, step_order, step_finalized, step_finalize_checked, step_chain;
+	step_not_placed, step_authorization, step_next_challenge, step_challenge_error,
+	step_challenge_checked, step_validated, step_order, step_finalized, step_finalize_checked,
+	step_chain;
 
 /* An authorization that is not valid yet. */
 struct pending_authz {
@@ -60,8 +61,8 @@ struct acme_order {
 	struct acme_progress progress;
 };
 
-__attribute__((format(printf, 2, 3))) static void order_fail(struct acme_order *order, const char *fmt,
-						       ...)
+__attribute__((format(printf, 2, 3))) static void order_fail(struct acme_order *order,
+							     const char *fmt, ...)
 {
 	va_list args;
 
@@ -80,7 +81,7 @@ static void order_expect(struct acme_order *order, step_fn *step, step_fn *on_er
 
 /* Takes over the payload. NULL means that its allocation failed. */
 static void order_post(struct acme_order *order, const char *url, json_t *payload, step_fn *step,
-		 step_fn *on_error)
+		       step_fn *on_error)
 {
 	order_expect(order, step, on_error);
 	if (payload)
@@ -89,8 +90,8 @@ static void order_post(struct acme_order *order, const char *url, json_t *payloa
 		order_fail(order, "out of memory");
 }
 
-static void order_post_once(struct acme_order *order, const char *url, json_t *payload, step_fn *step,
-		      step_fn *on_error)
+static void order_post_once(struct acme_order *order, const char *url, json_t *payload,
+			    step_fn *step, step_fn *on_error)
 {
 	order_expect(order, step, on_error);
 	if (payload)
@@ -117,8 +118,8 @@ static void order_poll(struct acme_order *order, const char *url)
 }
 
 /* After an error from order_post_once(), fetches the resource that it would have changed. */
-static void order_check_outcome(struct acme_order *order, const struct acme_reply *reply, const char *url,
-			  step_fn *step)
+static void order_check_outcome(struct acme_order *order, const struct acme_reply *reply,
+				const char *url, step_fn *step)
 {
 	if (reply->status == 429) {
 		order_fail(order, "%s", reply->problem);
@@ -140,7 +141,7 @@ static bool may_resend(struct acme_order *order)
 	return false;
 }
 
-/* ---- account and order ---------------------------------------------------------------------- */
+/* ---- account and order ---- */
 
 /* A client must not request a profile that the directory does not list. */
 static bool order_check_profile(struct acme_order *order)
@@ -152,10 +153,11 @@ static bool order_check_profile(struct acme_order *order)
 	buf_init(&names, ACME_PROBLEM_TEXT);
 	if (!profile || json_object_get(profiles, profile))
 		return true;
-	json_object_foreach(profiles, name, value)
+	json_object_foreach (profiles, name, value)
 		buf_printf(&names, "%s%s", names.len ? ", " : "", name);
-	order_fail(order, "the CA has no profile \"%s\": change or remove `profile`; the CA offers: %.*s",
-	     profile, SPAN_FMT(names.len ? buf_span(&names) : SPAN_LIT("none")));
+	order_fail(order,
+		   "the CA has no profile \"%s\": change or remove `profile`; the CA offers: %.*s",
+		   profile, SPAN_FMT(names.len ? buf_span(&names) : SPAN_LIT("none")));
 	return false;
 }
 
@@ -167,9 +169,10 @@ static json_t *contact_json(const struct acme_conf *conf)
 static void step_not_registered(struct acme_order *order, const struct acme_reply *reply)
 {
 	if (strcmp(acme_problem_type(reply->json), "externalAccountRequired") == 0)
-		order_fail(order,
-		     "the CA requires external account binding; set acme.external_account: %s",
-		     reply->problem);
+		order_fail(
+			order,
+			"the CA requires external account binding; set acme.external_account: %s",
+			reply->problem);
 	else
 		order_fail(order, "%s", reply->problem);
 }
@@ -183,7 +186,7 @@ static void account_register(struct acme_order *order)
 
 	if (cause) {
 		order_fail(order, "cannot use acme.external_account.hmac_key_file %s: %s",
-		     external->hmac_key_file, cause);
+			   external->hmac_key_file, cause);
 		return;
 	}
 	json_t *payload =
@@ -204,7 +207,7 @@ static void account_register(struct acme_order *order)
 static void account_lookup(struct acme_order *order)
 {
 	order_post(order, acme_session_url(order->session, "newAccount"),
-	     json_pack("{s:b}", "onlyReturnExisting", true), step_account, step_unregistered);
+		   json_pack("{s:b}", "onlyReturnExisting", true), step_account, step_unregistered);
 }
 
 static void step_directory(struct acme_order *order, const struct acme_reply *reply)
@@ -250,9 +253,10 @@ static void order_place(struct acme_order *order)
 		json_array_append_new(hosts, json_pack("{s:s, s:s}", "type", "dns", "value",
 						       order->spec->hosts[i]));
 	order_post(order, acme_session_url(order->session, "newOrder"),
-	     json_pack("{s:o, s:s*, s:s*}", "identifiers", hosts, "profile", order->spec->profile,
-		       "replaces", order->replaces[0] ? order->replaces : NULL),
-	     step_placed, step_not_placed);
+		   json_pack("{s:o, s:s*, s:s*}", "identifiers", hosts, "profile",
+			     order->spec->profile, "replaces",
+			     order->replaces[0] ? order->replaces : NULL),
+		   step_placed, step_not_placed);
 }
 
 static void step_account(struct acme_order *order, const struct acme_reply *reply)
@@ -261,7 +265,7 @@ static void step_account(struct acme_order *order, const struct acme_reply *repl
 
 	if (!reply->location[0] || !acme_has_status(reply->json, "valid")) {
 		order_fail(order, "the ACME account is \"%s\": remove %s to create a new one",
-		     acme_text(reply->json, "status"), order->spec->account_file);
+			   acme_text(reply->json, "status"), order->spec->account_file);
 		return;
 	}
 	acme_session_set_account(order->session, reply->location);
@@ -269,8 +273,8 @@ static void step_account(struct acme_order *order, const struct acme_reply *repl
 	/* The CA ignores the fields of newAccount for an account that exists (7.3.1). */
 	if (contact && reply->status != 201 &&
 	    !json_equal(contact, json_object_get(reply->json, "contact")))
-		order_post(order, reply->location, json_pack("{s:O}", "contact", contact), step_contact,
-		     step_contact);
+		order_post(order, reply->location, json_pack("{s:O}", "contact", contact),
+			   step_contact, step_contact);
 	else
 		order_place(order);
 }
@@ -337,7 +341,7 @@ static void step_placed(struct acme_order *order, const struct acme_reply *reply
 	next_authorization(order);
 }
 
-/* ---- challenges (8.1, 8.3, 8.4) ------------------------------------------------------------- */
+/* ---- challenges (8.1, 8.3, 8.4) ---- */
 
 static bool authorization_add(struct acme_order *order, json_t *authorization)
 {
@@ -348,8 +352,8 @@ static bool authorization_add(struct acme_order *order, json_t *authorization)
 	task->json = json_incref(authorization);
 	if (!acme_offer_read(authorization, kind, &task->offer) ||
 	    !acme_certificate_has(order->spec, task->offer.host)) {
-		order_fail(order, "the CA offers no usable %s challenge for \"%s\"", acme_kind_name(kind),
-		     task->offer.host);
+		order_fail(order, "the CA offers no usable %s challenge for \"%s\"",
+			   acme_kind_name(kind), task->offer.host);
 		return false;
 	}
 	snprintf(task->answer, sizeof(task->answer), "%s.%s", task->offer.token,
@@ -370,8 +374,8 @@ static void step_authorization(struct acme_order *order, const struct acme_reply
 
 static void challenge_send(struct acme_order *order)
 {
-	order_post_once(order, order->tasks[order->at - 1].offer.url, json_object(), step_next_challenge,
-		  step_challenge_error);
+	order_post_once(order, order->tasks[order->at - 1].offer.url, json_object(),
+			step_next_challenge, step_challenge_error);
 }
 
 /* All validations are started before the first is polled. */
@@ -395,7 +399,7 @@ static void step_challenge_error(struct acme_order *order, const struct acme_rep
 		step_next_challenge(order, reply);
 	else
 		order_check_outcome(order, reply, order->tasks[order->at - 1].url,
-			      step_challenge_checked);
+				    step_challenge_checked);
 }
 
 static void step_challenge_checked(struct acme_order *order, const struct acme_reply *reply)
@@ -426,7 +430,7 @@ static void step_validated(struct acme_order *order, const struct acme_reply *re
 	} else if (!acme_has_status(reply->json, "valid")) {
 		acme_offer_read(reply->json, (enum acme_kind)order->spec->challenge, &offer);
 		order_fail(order, "%s was not validated: %s: %s", offer.host,
-		     acme_problem_type(offer.problem), acme_text(offer.problem, "detail"));
+			   acme_problem_type(offer.problem), acme_text(offer.problem, "detail"));
 	} else if (++order->at < order->n_tasks) {
 		order_get(order, order->tasks[order->at].url, step_validated);
 	} else {
@@ -434,7 +438,7 @@ static void step_validated(struct acme_order *order, const struct acme_reply *re
 	}
 }
 
-/* ---- the certificate ------------------------------------------------------------------------ */
+/* ---- the certificate ---- */
 
 /* A repeated request has the same key, so it does not matter which one the CA executes. */
 static void csr_send(struct acme_order *order, const char *url)
@@ -479,7 +483,7 @@ static void step_finalize_checked(struct acme_order *order, const struct acme_re
 		step_finalized(order, reply);
 	else if (!acme_has_status(reply->json, "ready"))
 		order_fail(order, "the order is \"%s\" after finalize failed: %s",
-		     acme_text(reply->json, "status"), order->error.problem);
+			   acme_text(reply->json, "status"), order->error.problem);
 	else if (may_resend(order))
 		csr_send(order, acme_text(reply->json, "finalize"));
 }
@@ -498,7 +502,7 @@ static void step_order(struct acme_order *order, const struct acme_reply *reply)
 		order_get(order, acme_text(json, "certificate"), step_chain);
 	else
 		order_fail(order, "the order is \"%s\": %s: %s", acme_text(json, "status"),
-		     acme_problem_type(problem), acme_text(problem, "detail"));
+			   acme_problem_type(problem), acme_text(problem, "detail"));
 }
 
 static void step_chain(struct acme_order *order, const struct acme_reply *reply)

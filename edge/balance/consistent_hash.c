@@ -58,7 +58,8 @@ static uint32_t chash_max_weight(const struct chash_member *members, size_t n_me
 enum { POINTS = 256, POINTS_LARGE = 64, LARGE_POOL = 256, DIGITS = 256, DIGIT_BITS = 8 };
 
 /* The heaviest member gets `max_points`, so removing a lighter one changes no other points. */
-static size_t ring_member_points(const struct chash_member *member, uint32_t max_weight, size_t max_points)
+static size_t ring_member_points(const struct chash_member *member, uint32_t max_weight,
+				 size_t max_points)
 {
 	size_t n = (max_points * member->weight + max_weight / 2) / max_weight;
 
@@ -66,7 +67,7 @@ static size_t ring_member_points(const struct chash_member *member, uint32_t max
 }
 
 static void ring_add_points(struct hash_ring *ring, const struct chash_member *members,
-			size_t n_members, size_t max_points)
+			    size_t n_members, size_t max_points)
 {
 	uint32_t max_weight = chash_max_weight(members, n_members);
 
@@ -113,7 +114,7 @@ static void ring_build_index(struct hash_ring *ring, size_t n_starts)
 }
 
 static int hash_ring_init(struct hash_ring *ring, const struct chash_member *members,
-			 size_t n_members)
+			  size_t n_members)
 {
 	size_t max_points = n_members > LARGE_POOL ? POINTS_LARGE : POINTS;
 	unsigned bits = 1;
@@ -162,7 +163,7 @@ static void maglev_claim_entry(struct maglev *maglev, struct permutation *perm, 
 }
 
 static void maglev_populate(struct maglev *maglev, struct permutation *perms,
-		       const struct chash_member *members, size_t n_members)
+			    const struct chash_member *members, size_t n_members)
 {
 	uint32_t max_weight = chash_max_weight(members, n_members);
 	size_t n_filled = 0;
@@ -177,8 +178,7 @@ static void maglev_populate(struct maglev *maglev, struct permutation *perms,
 	}
 }
 
-static int maglev_init(struct maglev *maglev, const struct chash_member *members,
-			   size_t n_members)
+static int maglev_init(struct maglev *maglev, const struct chash_member *members, size_t n_members)
 {
 	CLEANUP(free_drop) struct permutation *perms = calloc(n_members, sizeof(*perms));
 
@@ -202,8 +202,8 @@ static uint32_t maglev_find(const struct maglev *maglev, uint64_t hash)
 
 /* ---- public functions ---- */
 
-int chash_new(enum chash_kind kind, const struct chash_member *members,
-		  size_t n_members, struct chash **ret_table)
+int chash_new(enum chash_kind kind, const struct chash_member *members, size_t n_members,
+	      struct chash **ret_table)
 {
 	struct chash *table = OBJ_NEW(struct chash, CHASH_KIND);
 	int r = 0;

@@ -22,8 +22,8 @@ struct chash_member {
 
 /* `members` must be non-empty and sorted by id, so that all edges build the same table. Errors:
  * -ENOMEM. */
-int chash_new(enum chash_kind kind, const struct chash_member *members,
-		  size_t n_members, struct chash **ret_table);
+int chash_new(enum chash_kind kind, const struct chash_member *members, size_t n_members,
+	      struct chash **ret_table);
 void chash_free(struct chash *table); /* accepts NULL */
 /* Returns an index into `members`. */
 uint32_t chash_find(const struct chash *table, uint64_t hash);

@@ -41,7 +41,8 @@ static bool outlier_is_usable(const struct outlier_member *member)
 
 /* ---- ejection ---- */
 
-static void outlier_eject(const struct outlier_pass *pass, struct outlier_member *member, enum outlier_cause cause)
+static void outlier_eject(const struct outlier_pass *pass, struct outlier_member *member,
+			  enum outlier_cause cause)
 {
 	struct outlier *outlier = member->outlier;
 	const struct outliers_conf *conf = &pass->conf->outliers;
@@ -58,7 +59,8 @@ static void outlier_eject(const struct outlier_pass *pass, struct outlier_member
 	member->event = OUTLIER_EJECTED;
 }
 
-static void outlier_restore(const struct outlier_pass *pass, struct outlier_member *member, const char *reason)
+static void outlier_restore(const struct outlier_pass *pass, struct outlier_member *member,
+			    const char *reason)
 {
 	struct outlier *outlier = member->outlier;
 
@@ -71,7 +73,7 @@ static void outlier_restore(const struct outlier_pass *pass, struct outlier_memb
 }
 
 static bool outlier_may_eject(const struct outlier_pass *pass, const struct outlier_member *member,
-		      enum outlier_cause cause)
+			      enum outlier_cause cause)
 {
 	size_t n_ejected = 0, n_usable = 0;
 
@@ -88,7 +90,7 @@ static bool outlier_may_eject(const struct outlier_pass *pass, const struct outl
 
 /* Ejects the member if the limits allow it. */
 static void outlier_try_eject(const struct outlier_pass *pass, struct outlier_member *member,
-		    enum outlier_cause cause, const char *reason)
+			      enum outlier_cause cause, const char *reason)
 {
 	struct outlier *outlier = member->outlier;
 
@@ -186,7 +188,8 @@ static bool at_threshold(uint32_t n, uint32_t limit)
 	return limit && n >= limit;
 }
 
-static void evaluate_failures(const struct outlier_pass *pass, struct outlier_member *member, uint32_t n_unanswered)
+static void evaluate_failures(const struct outlier_pass *pass, struct outlier_member *member,
+			      uint32_t n_unanswered)
 {
 	const struct outliers_conf *conf = &pass->conf->outliers;
 	const uint32_t *longest = member->counts.longest;
@@ -248,7 +251,7 @@ struct outlier_metric {
 };
 
 static bool measure_failure_rate(const struct outlier_member *member, uint32_t min_requests,
-			      uint32_t *ret_value)
+				 uint32_t *ret_value)
 {
 	const struct origin_counts *since = &member->outlier->window;
 	uint64_t n = member->counts.n_requests - since->n_requests;
@@ -260,7 +263,7 @@ static bool measure_failure_rate(const struct outlier_member *member, uint32_t m
 }
 
 static bool measure_latency_us(const struct outlier_member *member, uint32_t min_requests,
-		       uint32_t *ret_value)
+			       uint32_t *ret_value)
 {
 	uint32_t n;
 
@@ -277,8 +280,9 @@ static void describe_failure_rate(uint32_t value, uint32_t median, char *ret_rea
 
 static void describe_latency(uint32_t value, uint32_t median, char *ret_reason)
 {
-	snprintf(ret_reason, OUTLIER_REASON_BYTES, "responses take %.3g ms, the pool's median is %.3g ms",
-		 (double)value / US_PER_MS, (double)median / US_PER_MS);
+	snprintf(ret_reason, OUTLIER_REASON_BYTES,
+		 "responses take %.3g ms, the pool's median is %.3g ms", (double)value / US_PER_MS,
+		 (double)median / US_PER_MS);
 }
 
 static int compare_outlier_values(const void *a, const void *b)
@@ -289,14 +293,16 @@ static int compare_outlier_values(const void *a, const void *b)
 }
 
 /* Computes the lower median. Returns false if too few origins can be compared. */
-static bool outlier_median(const struct outlier_pass *pass, const struct outlier_metric *metric, uint32_t *ret_median)
+static bool outlier_median(const struct outlier_pass *pass, const struct outlier_metric *metric,
+			   uint32_t *ret_median)
 {
 	CLEANUP(free_drop) uint32_t *values = calloc(pass->n + 1, sizeof(*values));
 	size_t n = 0;
 
 	for (size_t i = 0; values && i < pass->n; i++) {
 		const struct outlier_member *member = &pass->members[i];
-		n += outlier_is_usable(member) && metric->measure(member, metric->min_requests, &values[n]);
+		n += outlier_is_usable(member) &&
+		     metric->measure(member, metric->min_requests, &values[n]);
 	}
 	if (n < MIN_COMPARED)
 		return false;
@@ -306,16 +312,17 @@ static bool outlier_median(const struct outlier_pass *pass, const struct outlier
 }
 
 /* Returns NULL if no member exceeds `limit`. */
-static struct outlier_member *outlier_find_worst(const struct outlier_pass *pass, const struct outlier_metric *metric,
-				       uint64_t limit, uint32_t *ret_value)
+static struct outlier_member *outlier_find_worst(const struct outlier_pass *pass,
+						 const struct outlier_metric *metric,
+						 uint64_t limit, uint32_t *ret_value)
 {
 	struct outlier_member *worst = NULL;
 	uint32_t value;
 
 	for (size_t i = 0; i < pass->n; i++) {
 		struct outlier_member *member = &pass->members[i];
-		if (!outlier_is_usable(member) || !metric->measure(member, metric->min_requests, &value) ||
-		    value <= limit)
+		if (!outlier_is_usable(member) ||
+		    !metric->measure(member, metric->min_requests, &value) || value <= limit)
 			continue;
 		worst = member;
 		limit = *ret_value = value;
@@ -332,7 +339,8 @@ static void eject_above_median(const struct outlier_pass *pass, const struct out
 
 	if (!outlier_median(pass, metric, &median))
 		return;
-	while ((worst = outlier_find_worst(pass, metric, MAX(metric->factor * median, metric->floor), &value))) {
+	while ((worst = outlier_find_worst(pass, metric,
+					   MAX(metric->factor * median, metric->floor), &value))) {
 		metric->describe(value, median, reason);
 		outlier_try_eject(pass, worst, metric->cause, reason);
 		if (outlier_in_rotation(worst))
@@ -385,7 +393,7 @@ void outlier_init(struct outlier *outlier, const struct origin_counts *counts)
 }
 
 void outlier_evaluate(const struct pool_conf *conf, struct outlier_pool *pool,
-		  struct outlier_member *members, size_t n_members, mono_t now)
+		      struct outlier_member *members, size_t n_members, mono_t now)
 {
 	const struct outlier_pass pass = { conf, pool, members, n_members, now };
 

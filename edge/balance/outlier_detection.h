@@ -33,8 +33,8 @@ struct outlier {
 	uint32_t n_ejections; /* consecutive; drops by one per ejection time without an ejection */
 	mono_t ejected_at, until;
 	mono_t decay_at, withhold_at; /* earliest next decay; earliest next OUTLIER_WITHHELD */
-	struct origin_counts seen;     /* at the last evaluation */
-	struct origin_counts window;   /* at the window's start, or at a later return */
+	struct origin_counts seen;    /* at the last evaluation */
+	struct origin_counts window;  /* at the window's start, or at a later return */
 	uint32_t unanswered[OUTLIER_SLICES]; /* within fail_timeout */
 };
 
@@ -50,9 +50,9 @@ struct outlier_member {
 	struct outlier *outlier;
 	struct origin_counts counts; /* current */
 	bool up;                     /* active health checks do not fail */
-	bool has_weight;                 /* may receive new clients */
+	bool has_weight;             /* may receive new clients */
 	bool passed;                 /* a check that began after the ejection has passed */
-	bool trial_done;                  /* the trial request has ended with `trial` */
+	bool trial_done;             /* the trial request has ended with `trial` */
 	enum origin_result trial;
 	enum outlier_event event; /* output */
 };
@@ -67,4 +67,4 @@ struct outlier_pool {
 void outlier_init(struct outlier *outlier, const struct origin_counts *counts);
 /* Call this several times a second. */
 void outlier_evaluate(const struct pool_conf *conf, struct outlier_pool *pool,
-		  struct outlier_member *members, size_t n_members, mono_t now);
+		      struct outlier_member *members, size_t n_members, mono_t now);

@@ -151,7 +151,7 @@ const struct outlier *ejector_find(const struct ejector *ejector, uint64_t id)
 /* ---- logs and metrics ---- */
 
 static void ejector_report_event(const struct ejector_pool *pool, const struct origin_info *info,
-		       const struct outlier *outlier, enum outlier_event event)
+				 const struct outlier *outlier, enum outlier_event event)
 {
 	struct log_field name = kv_str("pool", pool->conf->name);
 	struct log_field server = kv_str("server", info->server);
@@ -195,7 +195,8 @@ static void ejector_report_panic(struct ejector_pool *pool)
 /* ---- evaluation ---- */
 
 static struct outlier_member ejector_member(const struct ejector *ejector,
-				       const struct origin_info *info, struct ejector_entry *entry)
+					    const struct origin_info *info,
+					    struct ejector_entry *entry)
 {
 	const struct ejector_setup *setup = &ejector->setup;
 	struct outlier_member member = {
@@ -215,7 +216,7 @@ static struct outlier_member ejector_member(const struct ejector *ejector,
 
 /* Returns true if the origin's ejection state changed. */
 static bool ejector_apply_event(const struct ejector_pool *pool, const struct origin_info *info,
-		       struct ejector_entry *entry, enum outlier_event event)
+				struct ejector_entry *entry, enum outlier_event event)
 {
 	struct origin_outcomes *record = &entry->stats->outcomes;
 
@@ -240,7 +241,8 @@ static bool ejector_evaluate_pool(const struct ejector *ejector, struct ejector_
 	if (!members || !infos)
 		return false;
 	for (size_t i = 0; i < n_all; i++) {
-		struct ejector_entry *entry = ejector_find_entry(ejector, pool->info->origins[i].id);
+		struct ejector_entry *entry =
+			ejector_find_entry(ejector, pool->info->origins[i].id);
 		if (!entry)
 			continue;
 		infos[n] = &pool->info->origins[i];
@@ -249,7 +251,8 @@ static bool ejector_evaluate_pool(const struct ejector *ejector, struct ejector_
 	}
 	outlier_evaluate(pool->conf, &pool->state, members, n, loop_now(ejector->setup.loop));
 	for (size_t i = 0; i < n; i++) {
-		struct ejector_entry *entry = CONTAINER_OF(members[i].outlier, struct ejector_entry, outlier);
+		struct ejector_entry *entry =
+			CONTAINER_OF(members[i].outlier, struct ejector_entry, outlier);
 		changed |= ejector_apply_event(pool, infos[i], entry, members[i].event);
 		n_ejected += entry->outlier.state != ORIGIN_ACTIVE;
 	}

@@ -36,7 +36,7 @@ static bool accept_drawn_slot(const struct pick_ctx *ctx, const struct pool_slot
 }
 
 static struct pool_slot *cheaper_slot(const struct pick_ctx *ctx, struct pool_slot *a,
-				struct pool_slot *b)
+				      struct pool_slot *b)
 {
 	double latency_a = origin_stats_latency_us(a->member.stats, ctx->now);
 	double latency_b = origin_stats_latency_us(b->member.stats, ctx->now);

@@ -101,13 +101,13 @@ static struct pool_slot *pool_slot_by_sticky(const struct pool *pool, uint64_t s
 	struct pool_slot **found = NULL;
 
 	if (sticky && pool->n_sticky)
-		found = bsearch(&key_ptr, pool->by_sticky, pool->n_sticky, sizeof(struct pool_slot *),
-				compare_slot_stickies);
+		found = bsearch(&key_ptr, pool->by_sticky, pool->n_sticky,
+				sizeof(struct pool_slot *), compare_slot_stickies);
 	return found ? *found : NULL;
 }
 
 static void pool_slot_init(const struct pool *old, const struct pool_member *member,
-		      struct pool_slot *slot)
+			   struct pool_slot *slot)
 {
 	const struct pool_slot *known = pool_slot_by_id(old, member->id);
 
@@ -122,7 +122,7 @@ static void pool_slot_init(const struct pool *old, const struct pool_member *mem
 }
 
 static int pool_build_slots(struct pool *pool, const struct pool *old,
-		      const struct pool_member *members, size_t n_members)
+			    const struct pool_member *members, size_t n_members)
 {
 	pool->slots = calloc(n_members + 1, sizeof(*pool->slots));
 	pool->by_id = calloc(n_members + 1, sizeof(struct pool_slot *));

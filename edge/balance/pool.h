@@ -38,7 +38,7 @@ struct pool_setup {
 	int64_t slow_start_ms;    /* time for a recovered origin to reach full weight; 0: none */
 	uint32_t zone_min_up_pct; /* remote origins idle if this much is up locally; 0: any */
 	uint64_t seed;            /* differs per worker */
-	bool record_results;             /* record results for outlier detection */
+	bool record_results;      /* record results for outlier detection */
 };
 
 struct pool_member {
@@ -48,9 +48,9 @@ struct pool_member {
 	bool up;
 	bool half_open; /* not up, except for one trial request */
 	bool backup;
-	bool remote;                   /* in another zone */
+	bool remote;                /* in another zone */
 	uint64_t sticky;            /* its sticky cookie value; 0: none */
-	struct demo_origin *origin;      /* borrowed while it is a member */
+	struct demo_origin *origin; /* borrowed while it is a member */
 	struct origin_stats *stats; /* borrowed like `origin` */
 };
 
@@ -103,7 +103,7 @@ enum pool_result {
 	POOL_STATUS,      /* 5xx */
 	POOL_UNREACHABLE, /* the connection or TLS handshake failed */
 	POOL_BROKEN,      /* timeout, reset or protocol error */
-	POOL_CANCELLED,        /* not the origin's fault: cancelled, or a local error */
+	POOL_CANCELLED,   /* not the origin's fault: cancelled, or a local error */
 };
 /* Records a response head. `latency_us` counts from the start of sending the request. */
 void pool_on_response(struct pool_pick *pick, unsigned status, int64_t latency_us, mono_t now);

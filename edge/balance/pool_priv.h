@@ -30,9 +30,9 @@ struct pool_tier {
 	size_t n_up, n_heap;
 	uint64_t *sums; /* cumulative weights of up[] */
 	uint64_t weight, weight_up;
-	uint64_t vtime;           /* of the last pick; new members start here */
+	uint64_t vtime;      /* of the last pick; new members start here */
 	struct chash *table; /* owned; NULL: no hashing, or no members */
-	size_t cursor;           /* where the next scan starts */
+	size_t cursor;       /* where the next scan starts */
 };
 
 struct pool {
@@ -40,7 +40,7 @@ struct pool {
 	struct pool_setup setup;
 	struct rng rng;
 	struct origin_stats *all; /* a reference; the pool's n_busy over all workers */
-	uint32_t generation;         /* changes whenever the slots are replaced */
+	uint32_t generation;      /* changes whenever the slots are replaced */
 	struct pool_slot *slots;  /* owned, as are the tiers' arrays */
 	struct pool_slot **by_id, **by_sticky, **trials;
 	size_t n_slots, n_sticky, n_trials;
@@ -86,7 +86,7 @@ struct pool_slot *server_heap_first(const struct pick_ctx *ctx, slot_refresh_fn 
 void server_heap_advance(const struct pick_ctx *ctx, struct pool_slot *slot);
 /* Returns the virtual time of a newly healthy slot: `offset` / 2^32 into its first round. */
 uint64_t server_heap_start_vtime(const struct pool_tier *tier, const struct pool_slot *slot,
-			 uint32_t offset);
+				 uint32_t offset);
 
 /* ---- policies: NULL if no slot is found in a few steps ---- */
 

@@ -112,9 +112,8 @@ static int tier_build_table(const struct pool *pool, struct pool_tier *tier)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; i < tier->n_slots; i++)
 		members[i] = (struct chash_member){ tier->slots[i]->member.id,
-							tier->slots[i]->member.weight };
-	enum chash_kind kind =
-		pool->setup.table == POOL_RING ? CHASH_RING : CHASH_MAGLEV;
+						    tier->slots[i]->member.weight };
+	enum chash_kind kind = pool->setup.table == POOL_RING ? CHASH_RING : CHASH_MAGLEV;
 	return err_pass(chash_new(kind, members, tier->n_slots, &tier->table));
 }
 

@@ -127,7 +127,7 @@ void server_heap_advance(const struct pick_ctx *ctx, struct pool_slot *slot)
 }
 
 uint64_t server_heap_start_vtime(const struct pool_tier *tier, const struct pool_slot *slot,
-			 uint32_t offset)
+				 uint32_t offset)
 {
 	return tier->vtime + (vtime_stride(slot->member.weight, 100) * offset >> 32);
 }

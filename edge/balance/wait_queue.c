@@ -12,7 +12,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 
-#define SHARED_KIND  OBJ_KIND('h', 'a', 'l', 'l')
+#define SHARED_KIND     OBJ_KIND('h', 'a', 'l', 'l')
 #define WAIT_QUEUE_KIND OBJ_KIND('q', 'u', 'e', 'u')
 
 LIST_HEAD(wait_queue_list, wait_queue);
@@ -22,7 +22,7 @@ struct wait_queue_shared {
 	_Atomic uint32_t n_refs;
 	_Atomic uint32_t n_waiting;
 	_Atomic uint32_t n_unrestricted;
-	pthread_mutex_t lock;     /* guards `queues` and the marked fields of each queue */
+	pthread_mutex_t lock;          /* guards `queues` and the marked fields of each queue */
 	struct wait_queue_list queues; /* the non-empty ones */
 };
 
@@ -40,7 +40,7 @@ struct wait_queue {
 	bool first_restricted;
 	bool listed;
 	bool waking; /* `mail` or `task` is pending */
-	bool freed; /* the pending mail releases the memory */
+	bool freed;  /* the pending mail releases the memory */
 };
 
 /* ---- shared state ---- */

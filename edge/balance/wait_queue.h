@@ -29,12 +29,13 @@ uint32_t wait_queue_shared_length(const struct wait_queue_shared *shared);
 
 struct wait_queue_setup {
 	struct wait_queue_shared *shared; /* a reference is taken */
-	struct mailbox *mailbox; /* the worker's; borrowed for the queue's life */
-	uint32_t max;            /* waiters over all workers */
+	struct mailbox *mailbox;          /* the worker's; borrowed for the queue's life */
+	uint32_t max;                     /* waiters over all workers */
 	int64_t timeout_ms;
 };
-int wait_queue_new(const struct wait_queue_setup *setup, struct wait_queue **ret_queue); /* Errors: -ENOMEM */
-void wait_queue_free(struct wait_queue *queue); /* must be empty; accepts NULL */
+int wait_queue_new(const struct wait_queue_setup *setup,
+		   struct wait_queue **ret_queue); /* Errors: -ENOMEM */
+void wait_queue_free(struct wait_queue *queue);    /* must be empty; accepts NULL */
 
 /* Embedded in the waiter, which sets the last four fields. */
 struct wait_queue_entry {

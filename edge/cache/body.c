@@ -40,7 +40,7 @@ struct cache_segment *cache_segment_new(uint64_t filled)
 	return segment;
 }
 
-/* ---- writing --------------------------------------------------------------------------------- */
+/* ---- writing ---- */
 
 void cache_writer_init(struct cache_writer *writer, struct cache_object *object)
 {
@@ -156,7 +156,7 @@ void cache_writer_fini(struct cache_writer *writer)
 	*writer = (struct cache_writer){ 0 };
 }
 
-/* ---- reading --------------------------------------------------------------------------------- */
+/* ---- reading ---- */
 
 void cache_reader_init(struct cache_reader *reader, struct cache_object *object, uint64_t from,
 		       uint64_t end)

@@ -42,7 +42,7 @@ struct cache_reader {
 	struct cache_object *object;   /* a reference */
 	struct cache_segment *segment; /* a reference; NULL: the body is contiguous */
 	uint64_t segment_from;
-	uint64_t at, end;          /* `end` is UINT64_MAX to read to the end */
+	uint64_t at, end;              /* `end` is UINT64_MAX to read to the end */
 	struct cache_encoded *encoded; /* a reference; read instead of the object's body */
 };
 /* While the object is filling, the caller must hold the lock of its in-flight fetch. */

@@ -44,7 +44,8 @@ int64_t cache_delta_seconds(struct span text)
 }
 
 /* Of duplicates the stricter applies: the larger min-fresh, and otherwise the smaller time. */
-static void apply_time_directive(struct cache_control *control, enum cache_time what, int64_t value_s)
+static void apply_time_directive(struct cache_control *control, enum cache_time what,
+				 int64_t value_s)
 {
 	int64_t *time_s = &control->times_s[what];
 
@@ -56,7 +57,7 @@ static void apply_time_directive(struct cache_control *control, enum cache_time 
 
 /* A second list is rare. It sets the unqualified directive, which covers both lists. */
 static void apply_name_list(struct cache_control *control, enum cache_flag what, struct span *list,
-			struct span names)
+			    struct span names)
 {
 	if (list->len)
 		control->flags |= 1u << what;
@@ -76,10 +77,10 @@ static bool apply_flag_directive(struct cache_control *control, const struct dir
 			continue;
 		if (i == CACHE_NO_CACHE && has_names)
 			apply_name_list(control, CACHE_NO_CACHE, &control->no_cache_names,
-				    directive->argument);
+					directive->argument);
 		else if (i == CACHE_PRIVATE && has_names)
 			apply_name_list(control, CACHE_PRIVATE, &control->private_names,
-				    directive->argument);
+					directive->argument);
 		else
 			control->flags |= 1u << i;
 		return true;
@@ -97,7 +98,8 @@ static void apply_directive(struct cache_control *control, const struct directiv
 			continue;
 		bool any = i == CACHE_MAX_STALE && !directive->has_argument;
 		apply_time_directive(control, (enum cache_time)i,
-			  any ? CACHE_FOREVER_S : cache_delta_seconds(directive->argument));
+				     any ? CACHE_FOREVER_S
+					 : cache_delta_seconds(directive->argument));
 		return;
 	}
 }

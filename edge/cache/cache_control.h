@@ -54,10 +54,10 @@ enum { CACHE_UNSET = -1 };
 #define CACHE_FOREVER_S INT64_C(2147483648)
 
 struct cache_control {
-	uint32_t flags;                  /* bits: 1 << enum cache_flag */
+	uint32_t flags;                 /* bits: 1 << enum cache_flag */
 	int64_t times_s[CACHE_N_TIMES]; /* CACHE_UNSET if absent */
-	struct span no_cache_names;    /* from no-cache="a, b", which does not set the flag */
-	struct span private_names;     /* from private="a, b", which does not set the flag */
+	struct span no_cache_names;     /* from no-cache="a, b", which does not set the flag */
+	struct span private_names;      /* from private="a, b", which does not set the flag */
 	bool any;                       /* any directive was present, known or not */
 };
 

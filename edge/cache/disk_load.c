@@ -72,14 +72,15 @@ static void cache_load_finish(struct cache_load *load)
 	if (load->published) {
 		inflight_finish(load->inflight, true, now_s);
 	} else {
-		(void)cache_store_unless(load->cache, load->object, now_s, &load->inflight->invalidated);
+		(void)cache_store_unless(load->cache, load->object, now_s,
+					 &load->inflight->invalidated);
 		inflight_retry(load->inflight);
 	}
 	cache_load_free(load);
 }
 
 static int cache_load_object(struct cache_load *load, const struct cache_record *record,
-		       const struct disk_block *block)
+			     const struct disk_block *block)
 {
 	struct cache_object_setup setup = {
 		.key = record->key,

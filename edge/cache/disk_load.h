@@ -15,11 +15,11 @@ LIST_HEAD(cache_loads, cache_load);
 
 struct cache_load_setup {
 	struct cache_inflight *inflight; /* the load takes over the reference */
-	struct cache_key key;        /* copied */
-	struct loop *loop;           /* supplies the time */
-	struct mailbox *mailbox;     /* of the calling thread */
-	struct cache_loads *loads;   /* lists the load while it runs */
-	bool sie_is_configured;      /* the route sets `stale_if_error` */
+	struct cache_key key;            /* copied */
+	struct loop *loop;               /* supplies the time */
+	struct mailbox *mailbox;         /* of the calling thread */
+	struct cache_loads *loads;       /* lists the load while it runs */
+	bool sie_is_configured;          /* the route sets `stale_if_error` */
 };
 
 /* Returns whether the key may be on disk. Does no I/O. */

@@ -89,8 +89,8 @@ bool cache_record_read(struct span packed, struct cache_record *ret_record)
 		return false;
 	memcpy(&prefix, packed.at, sizeof(prefix));
 	packed = span_from(packed, sizeof(prefix));
-	uint64_t want = (uint64_t)prefix.key_len + prefix.n_tags * sizeof(uint32_t) + prefix.head_len +
-			prefix.trailers_len;
+	uint64_t want = (uint64_t)prefix.key_len + prefix.n_tags * sizeof(uint32_t) +
+			prefix.head_len + prefix.trailers_len;
 	if (prefix.version != VERSION || want != packed.len || prefix.url_len > prefix.key_len ||
 	    (prefix.status && (prefix.status < 200 || prefix.status > 599)))
 		return false;
@@ -98,10 +98,10 @@ bool cache_record_read(struct span packed, struct cache_record *ret_record)
 		.key = cut_record_part(&packed, prefix.key_len),
 		.url_len = prefix.url_len,
 		.expiry = { .flags = prefix.flags,
-			  .generated_s = prefix.generated_s,
-			  .stale_at_s = prefix.stale_at_s,
-			  .swr_s = prefix.swr_s,
-			  .sie_s = prefix.sie_s },
+			    .generated_s = prefix.generated_s,
+			    .stale_at_s = prefix.stale_at_s,
+			    .swr_s = prefix.swr_s,
+			    .sie_s = prefix.sie_s },
 		.fetch_seq = prefix.fetch_seq,
 		.status = prefix.status,
 		.n_tags = prefix.n_tags,

@@ -56,7 +56,8 @@ int cache_encoded_new(enum coding coding, struct span body, struct cache_encoded
 	size_t len = r == ENCODER_DONE ? max_bytes - io.space : 0;
 	struct cache_encoded *shrunk = realloc(encoded, sizeof(*encoded) + len);
 	encoded = shrunk ? shrunk : encoded;
-	encoded->owner = (struct slice_owner){ .n_refs = 1, .shared = true, .release = encoded_release };
+	encoded->owner =
+		(struct slice_owner){ .n_refs = 1, .shared = true, .release = encoded_release };
 	encoded->next = NULL;
 	encoded->length = len;
 	encoded->coding = coding;

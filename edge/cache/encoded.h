@@ -11,7 +11,7 @@
 struct cache_encoded {
 	struct slice_owner owner;
 	struct cache_encoded *next; /* a reference to the next content coding, or NULL */
-	uint64_t length;          /* 0: compression would not save enough */
+	uint64_t length;            /* 0: compression would not save enough */
 	enum coding coding;
 	uint8_t bytes[];
 };

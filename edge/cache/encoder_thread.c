@@ -19,7 +19,7 @@ struct encode_mail {
 };
 
 static int encode_object(struct cache_object *object, enum coding coding,
-		       struct cache_encoded **ret_encoded)
+			 struct cache_encoded **ret_encoded)
 {
 	CLEANUP(free_drop) uint8_t *joined = object->bytes ? NULL : malloc(object->length);
 	const uint8_t *bytes = object->bytes ? object->bytes : joined;
@@ -86,7 +86,7 @@ static void queue_encode_job(struct cache *cache, struct cache_object *object, e
 }
 
 enum cache_encoded_outcome cache_encoded_get(struct cache *cache, struct cache_object *object,
-					 enum coding coding, struct cache_encoded **ret_encoded)
+					     enum coding coding, struct cache_encoded **ret_encoded)
 {
 	struct cache_encoded *encoded = __atomic_load_n(&object->encoded, __ATOMIC_ACQUIRE);
 

@@ -15,4 +15,5 @@ enum cache_encoded_outcome {
 };
 /* The caller owns one reference to the result. The object must be complete. Any thread. */
 enum cache_encoded_outcome cache_encoded_get(struct cache *cache, struct cache_object *object,
-					 enum coding coding, struct cache_encoded **ret_encoded);
+					     enum coding coding,
+					     struct cache_encoded **ret_encoded);

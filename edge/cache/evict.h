@@ -38,9 +38,9 @@ struct evict {
 	uint64_t max_bytes;
 	struct evict_ghost *ghosts; /* owned */
 	uint32_t n_ghosts;          /* a power of two */
-	uint32_t n_evicted;            /* total evictions from the small queue */
+	uint32_t n_evicted;         /* total evictions from the small queue */
 	uint32_t small_percent;     /* the small queue's share of max_bytes */
-	uint8_t promote_uses;        /* hits needed to move to the main queue */
+	uint8_t promote_uses;       /* hits needed to move to the main queue */
 };
 
 /* Errors: -ENOMEM. */

@@ -10,7 +10,8 @@
 /* Stands for an invalid date. */
 #define LONG_AGO_S INT64_C(0)
 
-static bool parse_date_header(const struct http_head *head, enum http_name id, int64_t now_s, int64_t *ret_s)
+static bool parse_date_header(const struct http_head *head, enum http_name id, int64_t now_s,
+			      int64_t *ret_s)
 {
 	const struct http_header *header = http_head_find(head, id);
 
@@ -30,15 +31,16 @@ void freshness_read(const struct http_head *response, int64_t now_s, struct fres
 {
 	struct freshness *fresh = ret_fresh;
 
-	*fresh = (struct freshness){ .status = response->status, .age_s = parse_age_header(response) };
+	*fresh = (struct freshness){ .status = response->status,
+				     .age_s = parse_age_header(response) };
 	cache_control_of(response, &fresh->control);
 	if (!parse_date_header(response, HTTP_NAME_DATE, now_s, &fresh->date_s))
 		fresh->date_s = now_s;
 	fresh->has_expires = http_head_find(response, HTTP_NAME_EXPIRES) != NULL;
 	if (!parse_date_header(response, HTTP_NAME_EXPIRES, now_s, &fresh->expires_s))
 		fresh->expires_s = LONG_AGO_S;
-	fresh->has_last_modified =
-		parse_date_header(response, HTTP_NAME_LAST_MODIFIED, now_s, &fresh->last_modified_s);
+	fresh->has_last_modified = parse_date_header(response, HTTP_NAME_LAST_MODIFIED, now_s,
+						     &fresh->last_modified_s);
 }
 
 bool freshness_status_is_heuristic(uint16_t status)
@@ -54,7 +56,8 @@ bool freshness_status_is_heuristic(uint16_t status)
 }
 
 /* Returns -1 if the heuristic does not apply. */
-static int64_t heuristic_lifetime_s(const struct freshness *fresh, const struct freshness_heuristic *heuristic)
+static int64_t heuristic_lifetime_s(const struct freshness *fresh,
+				    const struct freshness_heuristic *heuristic)
 {
 	bool allowed = freshness_status_is_heuristic(fresh->status) ||
 		       cache_control_has(&fresh->control, CACHE_PUBLIC);

@@ -85,7 +85,7 @@ void inflight_invalidate_url(struct cache_shard *shard, uint64_t url_hash)
 	}
 }
 
-/* ---- joining --------------------------------------------------------------------------------- */
+/* ---- joining ---- */
 
 /* True if a purge since the fetch began may match it, so that new requests must not join. */
 static bool inflight_is_purged(const struct cache_inflight *inflight)
@@ -149,7 +149,8 @@ int cache_join(struct cache *cache, const struct cache_key *key, const struct ca
 	return (int)outcome;
 }
 
-int cache_lead(struct cache *cache, const struct cache_key *key, struct cache_inflight **ret_inflight)
+int cache_lead(struct cache *cache, const struct cache_key *key,
+	       struct cache_inflight **ret_inflight)
 {
 	struct cache_inflight *inflight = inflight_new(cache, key);
 
@@ -163,7 +164,7 @@ int cache_lead(struct cache *cache, const struct cache_key *key, struct cache_in
 	return 0;
 }
 
-/* ---- leading --------------------------------------------------------------------------------- */
+/* ---- leading ---- */
 
 /* Dequeues all waiters, which the caller must wake. The shard's lock must be held. */
 static void waiters_dequeue(struct cache_inflight *inflight, struct cache_waiters *ret_woken)
@@ -206,7 +207,7 @@ static void waiters_wake(struct cache_waiters *woken)
 }
 
 void inflight_publish(struct cache_inflight *inflight, struct cache_object *object,
-		       const struct cache_key *key, struct span vary)
+		      const struct cache_key *key, struct span vary)
 {
 	struct cache_dropped dropped = TAILQ_HEAD_INITIALIZER(dropped);
 	struct cache_meta *meta = NULL;
@@ -240,7 +241,7 @@ void inflight_notify(struct cache_inflight *inflight)
 }
 
 static void inflight_end(struct cache_inflight *inflight, enum inflight_state state,
-		       enum close_reason reason)
+			 enum close_reason reason)
 {
 	struct cache_waiters woken;
 
@@ -286,7 +287,8 @@ static void inflight_store_object(struct cache_inflight *inflight, int64_t now_s
 	if (object->first && !object->trailers && object->length <= COMPACT_MAX_BYTES &&
 	    cache_object_compact(object, &compact) == 0)
 		object = compact;
-	if (cache_store_unless(inflight->cache, object, now_s, &inflight->invalidated) && !inflight->from_disk) {
+	if (cache_store_unless(inflight->cache, object, now_s, &inflight->invalidated) &&
+	    !inflight->from_disk) {
 		cache_disk_put(inflight->cache, object);
 		/* A concurrent invalidation may have dropped the record before it was queued. */
 		if (inflight_is_invalidated(inflight))
@@ -300,7 +302,8 @@ void inflight_finish(struct cache_inflight *inflight, bool store, int64_t now_s)
 	MUST(inflight->state == INFLIGHT_HEAD);
 	if (store && cache_object_body(inflight->object) == CACHE_BODY_COMPLETE) {
 		inflight_store_object(inflight, now_s);
-		inflight_unreserve(inflight); /* it now counts as stored, however slow its readers are */
+		inflight_unreserve(
+			inflight); /* it now counts as stored, however slow its readers are */
 	}
 	inflight_end(inflight, INFLIGHT_HEAD, REASON_DONE);
 }
@@ -357,7 +360,7 @@ void inflight_overflow(struct cache_inflight *inflight, struct cache_writer *wri
 	pthread_mutex_unlock(&inflight->shard->lock);
 }
 
-/* ---- following ------------------------------------------------------------------------------- */
+/* ---- following ---- */
 
 bool inflight_is_from_disk(struct cache_inflight *inflight)
 {
@@ -367,8 +370,9 @@ bool inflight_is_from_disk(struct cache_inflight *inflight)
 	return from_disk;
 }
 
-enum inflight_state inflight_get_state(struct cache_inflight *inflight, struct cache_object **ret_object,
-				    enum close_reason *ret_reason)
+enum inflight_state inflight_get_state(struct cache_inflight *inflight,
+				       struct cache_object **ret_object,
+				       enum close_reason *ret_reason)
 {
 	pthread_mutex_lock(&inflight->shard->lock);
 	enum inflight_state state = inflight->state;
@@ -378,8 +382,8 @@ enum inflight_state inflight_get_state(struct cache_inflight *inflight, struct c
 	return state;
 }
 
-bool inflight_add_reader(struct cache_inflight *inflight, struct cache_reader *reader, uint64_t from,
-		       uint64_t end)
+bool inflight_add_reader(struct cache_inflight *inflight, struct cache_reader *reader,
+			 uint64_t from, uint64_t end)
 {
 	pthread_mutex_lock(&inflight->shard->lock);
 	struct cache_object *object = inflight->object;
@@ -402,13 +406,14 @@ void inflight_remove_reader(struct cache_inflight *inflight)
 }
 
 bool inflight_wait(struct cache_inflight *inflight, struct cache_waiter *waiter,
-		       enum inflight_state state, uint64_t filled)
+		   enum inflight_state state, uint64_t filled)
 {
 	pthread_mutex_lock(&inflight->shard->lock);
 	const struct cache_object *object = inflight->object;
-	bool unchanged = inflight->state == state &&
-		      (state != INFLIGHT_HEAD || (cache_body_filled(object) == filled &&
-						cache_object_body(object) == CACHE_BODY_FILLING));
+	bool unchanged =
+		inflight->state == state &&
+		(state != INFLIGHT_HEAD || (cache_body_filled(object) == filled &&
+					    cache_object_body(object) == CACHE_BODY_FILLING));
 	if (unchanged) {
 		waiter->queued = true;
 		TAILQ_INSERT_TAIL(&inflight->waiters, waiter, link);

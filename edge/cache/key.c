@@ -37,7 +37,8 @@ static void key_append_lower(struct key_writer *writer, struct span bytes)
 
 typedef void (*write_fn)(struct key_writer *writer, const void *what);
 
-static int key_build_text(write_fn write, const void *what, struct arena *arena, struct span *ret_text)
+static int key_build_text(write_fn write, const void *what, struct arena *arena,
+			  struct span *ret_text)
 {
 	struct key_writer writer = { 0 };
 
@@ -52,7 +53,7 @@ static int key_build_text(write_fn write, const void *what, struct arena *arena,
 	return 0;
 }
 
-/* ---- the URL --------------------------------------------------------------------------------- */
+/* ---- the URL ---- */
 
 struct key_input {
 	const struct cache_key_conf *conf;
@@ -70,8 +71,9 @@ static struct span key_port(const struct http_head *request)
 	if (colon == 0 || colon == authority.len || authority.at[colon - 1] != ':')
 		return SPAN_NONE;
 	struct span port = span_from(authority, colon - 1);
-	bool is_default = span_eq(port, span_eq(request->scheme, SPAN_LIT("https")) ? SPAN_LIT(":443")
-									       : SPAN_LIT(":80"));
+	bool is_default =
+		span_eq(port, span_eq(request->scheme, SPAN_LIT("https")) ? SPAN_LIT(":443")
+									  : SPAN_LIT(":80"));
 	return is_default ? SPAN_NONE : port;
 }
 
@@ -176,10 +178,11 @@ int cache_key_target(const struct cache_key_conf *conf, const struct http_head *
 	return err_pass(key_build_text(key_put_target, &input, arena, ret_target));
 }
 
-/* ---- configured headers and cookies ---------------------------------------------------------- */
+/* ---- configured headers and cookies ---- */
 
 /* Writes all headers of that name as one list (RFC 9110 5.3), without spaces around commas. */
-static void key_put_values(struct key_writer *writer, const struct http_head *request, struct span name)
+static void key_put_values(struct key_writer *writer, const struct http_head *request,
+			   struct span name)
 {
 	bool any = false;
 
@@ -212,7 +215,8 @@ static bool key_has_header(const struct http_head *request, struct span name)
 	return false;
 }
 
-static void key_put_cookie(struct key_writer *writer, const struct http_head *request, const char *pattern)
+static void key_put_cookie(struct key_writer *writer, const struct http_head *request,
+			   const char *pattern)
 {
 	/* What a final "*" matches goes into the key with the value. */
 	size_t fixed_len = strlen(pattern) - span_ends(span_str(pattern), SPAN_LIT("*"));
@@ -278,7 +282,7 @@ int cache_key_make(const struct cache_key_conf *conf, const struct http_head *re
 	return 0;
 }
 
-/* ---- variants -------------------------------------------------------------------------------- */
+/* ---- variants ---- */
 
 /* Case and spaces are insignificant in these headers (RFC 9110 12.5). */
 static bool is_preference_header(struct span name)
@@ -311,7 +315,8 @@ static bool vary_insert_sorted(struct span *members, size_t *n, size_t max, stru
 }
 
 /* Keeps the order, because some origins choose the first whatever the weights (RFC 9110 12.5.4). */
-static void key_put_preference(struct key_writer *writer, const struct http_head *request, struct span name)
+static void key_put_preference(struct key_writer *writer, const struct http_head *request,
+			       struct span name)
 {
 	bool any = false;
 

@@ -11,7 +11,7 @@
 #include "edge/cache/packed_headers.h"
 
 enum {
-	MALLOC_BYTES = 16,       /* overhead of one allocation */
+	MALLOC_BYTES = 16,              /* overhead of one allocation */
 	CONTIGUOUS_MAX_BYTES = 1 << 20, /* a larger body is segmented even if its length is known */
 };
 
@@ -88,7 +88,7 @@ static void object_init(struct cache_object *object, const struct cache_object_s
 		.has_length = setup->has_length,
 		.length = setup->has_length ? setup->length : 0,
 		.has_validator = http_head_find(setup->head, HTTP_NAME_ETAG) ||
-			     http_head_find(setup->head, HTTP_NAME_LAST_MODIFIED),
+				 http_head_find(setup->head, HTTP_NAME_LAST_MODIFIED),
 		.sets_cookie = http_head_find(setup->head, HTTP_NAME_SET_COOKIE) != NULL,
 	};
 	at = object_put_bytes(at, setup->tags, setup->n_tags * sizeof(uint32_t));
@@ -101,8 +101,10 @@ int cache_object_new(const struct cache_object_setup *setup, struct cache_object
 {
 	size_t head_len = packed_size(setup->head);
 	size_t data = setup->n_tags * sizeof(uint32_t) + setup->key.len + head_len;
-	bool contiguous = setup->has_length && !setup->body_owner && setup->length <= CONTIGUOUS_MAX_BYTES;
-	struct cache_object *object = malloc(sizeof(*object) + data + (contiguous ? setup->length : 0));
+	bool contiguous =
+		setup->has_length && !setup->body_owner && setup->length <= CONTIGUOUS_MAX_BYTES;
+	struct cache_object *object =
+		malloc(sizeof(*object) + data + (contiguous ? setup->length : 0));
 
 	if (!object)
 		return err_new(-ENOMEM);
@@ -148,8 +150,8 @@ uint64_t cache_object_size(const struct cache_object *object)
 	/* The body's owner has usually left the index, and only this object keeps it alive. */
 	if (object->body_owner)
 		return size + cache_object_size(object->body_owner);
-	for (const struct cache_encoded *at = __atomic_load_n(&object->encoded, __ATOMIC_ACQUIRE); at;
-	     at = at->next)
+	for (const struct cache_encoded *at = __atomic_load_n(&object->encoded, __ATOMIC_ACQUIRE);
+	     at; at = at->next)
 		size += MALLOC_BYTES + sizeof(*at) + at->length;
 	if (!object->first)
 		return size + object->length;
@@ -208,7 +210,8 @@ void cache_object_copy_body(struct cache_object *object, uint8_t *at)
 
 int cache_object_compact(struct cache_object *object, struct cache_object **ret_object)
 {
-	struct cache_object *copy = malloc(sizeof(*copy) + object_data_len(object) + object->length);
+	struct cache_object *copy =
+		malloc(sizeof(*copy) + object_data_len(object) + object->length);
 
 	MUST(object->body == CACHE_BODY_COMPLETE && object->first && !object->trailers);
 	if (!copy)

@@ -57,27 +57,27 @@ struct cache_object {
 	struct cache_item item;
 	uint64_t url_hash;               /* hash of the key's URL part */
 	uint64_t checked;                /* purge log position up to which it was checked; atomic */
-	uint64_t fetch_seq;                  /* the sequence number of its fetch */
-	int64_t generated_s;                  /* wall time at which its age was 0 */
+	uint64_t fetch_seq;              /* the sequence number of its fetch */
+	int64_t generated_s;             /* wall time at which its age was 0 */
 	int64_t stale_at_s;              /* a soft purge lowers it; atomic */
 	uint64_t length;                 /* of the body; valid with has_length or once complete */
 	uint64_t filled;                 /* body bytes received; atomic */
 	uint8_t *bytes;                  /* a contiguous body; NULL if segmented */
 	struct cache_segment *first;     /* a reference; NULL if contiguous */
-	struct cache_object *body_owner;    /* a reference to the owner of a shared body, or NULL */
+	struct cache_object *body_owner; /* a reference to the owner of a shared body, or NULL */
 	struct cache_trailers *trailers; /* owned; set before the body is complete; may be NULL */
-	uint32_t flags;                   /* bits: 1 << enum cache_flag */
+	uint32_t flags;                  /* bits: 1 << enum cache_flag */
 	int32_t swr_s, sie_s;            /* stale-while-revalidate and stale-if-error periods */
 	uint32_t used_at_s;              /* wall time; atomic */
 	uint32_t url_len;                /* length of the key's URL part */
 	uint32_t head_len;
 	uint16_t n_tags;
 	uint16_t status;
-	uint8_t body;              /* enum cache_body; atomic */
-	uint8_t codings;            /* bits: the content codings requested so far; atomic */
-	bool has_length : 1;       /* bit fields, because each byte counts in every object */
+	uint8_t body;                  /* enum cache_body; atomic */
+	uint8_t codings;               /* bits: the content codings requested so far; atomic */
+	bool has_length : 1;           /* bit fields, because each byte counts in every object */
 	bool has_validator : 1;        /* it has an ETag or Last-Modified for revalidation */
-	bool sets_cookie : 1;      /* its headers include Set-Cookie */
+	bool sets_cookie : 1;          /* its headers include Set-Cookie */
 	struct cache_encoded *encoded; /* a reference to a list; the encoder thread adds; atomic */
 	/* Tags, key, packed headers, and the body if it is contiguous. */
 	_Alignas(uint32_t) uint8_t data[];
@@ -88,8 +88,8 @@ struct cache_object_setup {
 	struct span key; /* the whole key, starting with the URL part */
 	uint32_t url_len;
 	uint64_t hash, url_hash;
-	uint64_t purge_seq;               /* the purge log's position when its fetch began */
-	uint64_t fetch_seq;               /* see inflight_fetch_seq() */
+	uint64_t purge_seq;           /* the purge log's position when its fetch began */
+	uint64_t fetch_seq;           /* see inflight_fetch_seq() */
 	const struct http_head *head; /* the status and the headers to store */
 	const uint32_t *tags;         /* hashes */
 	uint16_t n_tags;

@@ -35,7 +35,7 @@ void packed_write(const struct http_head *head, uint8_t *at)
 	for (uint16_t i = 0; i < head->n_headers; i++) {
 		const struct http_header *header = &head->headers[i];
 		const struct packed_prefix prefix = { header->id, (uint16_t)header->name.len,
-					       (uint32_t)header->value.len };
+						      (uint32_t)header->value.len };
 		memcpy(at, &prefix, sizeof(prefix));
 		at = packed_put_bytes(at + sizeof(prefix), header->name);
 		at = packed_put_bytes(at, header->value);

@@ -100,7 +100,7 @@ static int purge_record_init(const struct purge *purge, struct purge_record *rec
 
 /* A `number` of 0 assigns the next one. */
 static int purge_record_add(struct purge_log *log, const struct purge *purge, uint64_t number,
-		      uint64_t *ret_number)
+			    uint64_t *ret_number)
 {
 	struct purge_record record;
 	int r = purge_record_init(purge, &record);
@@ -199,7 +199,8 @@ enum purge_verdict purge_check(struct purge_log *log, const struct purge_subject
 		verdict = PURGE_REVALIDATE; /* an overwritten purge may have matched */
 	/* Newest first, because usually few records follow `after`. */
 	for (size_t i = 0; i < n && verdict != PURGE_HARD; i++) {
-		const struct purge_record *record = &log->records[(log->n - 1 - i) % PURGE_LOG_SIZE];
+		const struct purge_record *record =
+			&log->records[(log->n - 1 - i) % PURGE_LOG_SIZE];
 		if (record->number <= after)
 			break;
 		if (purge_matches(record, subject))

@@ -24,9 +24,9 @@ enum purge_kind {
 
 enum purge_verdict {
 	PURGE_NO_MATCH,
-	PURGE_SOFT,  /* the object is stale from now on */
+	PURGE_SOFT,       /* the object is stale from now on */
 	PURGE_REVALIDATE, /* it must be revalidated, and is never served stale */
-	PURGE_HARD,  /* it is deleted */
+	PURGE_HARD,       /* it is deleted */
 };
 /* The effect on matching objects. */
 enum purge_mode { PURGE_MODE_DELETE, PURGE_MODE_STALE, PURGE_MODE_REVALIDATE };

@@ -47,9 +47,9 @@ struct purge_file {
 	/* Used by the file's thread once it runs: */
 	int fd;
 	struct buf text; /* pending entries */
-	bool is_rewrite;   /* `text` is the whole log, and replaces the file */
+	bool is_rewrite; /* `text` is the whole log, and replaces the file */
 	bool is_empty;   /* truncated; appends are ignored until the whole log is rewritten */
-	int truncate_r;       /* with `is_empty`; 0 if the truncation is durable */
+	int truncate_r;  /* with `is_empty`; 0 if the truncation is durable */
 	STAILQ_HEAD(, mail) syncs;
 	struct loop_task task;
 };
@@ -93,11 +93,13 @@ static void purge_put(struct buf *out, const struct purge *purge, uint64_t numbe
 
 static void purge_put_source(struct buf *out, struct span source, uint64_t number)
 {
-	purge_entry_write(out, (struct purge_entry){ .number = number, .kind = KIND_SOURCE }, source);
+	purge_entry_write(out, (struct purge_entry){ .number = number, .kind = KIND_SOURCE },
+			  source);
 }
 
 /* Consumes one entry of any version. Returns false if it is torn, as after a crash. */
-static bool purge_entry_next(struct span *rest, struct purge_entry *ret_entry, struct span *ret_text)
+static bool purge_entry_next(struct span *rest, struct purge_entry *ret_entry,
+			     struct span *ret_text)
 {
 	struct purge_entry entry;
 
@@ -116,12 +118,14 @@ static bool purge_entry_next(struct span *rest, struct purge_entry *ret_entry, s
 	return true;
 }
 
-static int purge_entry_apply(const struct purge_entry *entry, struct span text, struct purge_log *log)
+static int purge_entry_apply(const struct purge_entry *entry, struct span text,
+			     struct purge_log *log)
 {
 	const struct purge purge = { (enum purge_kind)entry->kind, (enum purge_mode)entry->mode,
 				     text };
 
-	if (entry->kind > KIND_SOURCE || entry->mode > PURGE_MODE_REVALIDATE || text.len > PURGE_MAX_BYTES)
+	if (entry->kind > KIND_SOURCE || entry->mode > PURGE_MODE_REVALIDATE ||
+	    text.len > PURGE_MAX_BYTES)
 		return 0; /* a kind of entry that a later release added */
 	if (entry->kind == KIND_SOURCE)
 		return err_pass(purge_sources_update(purge_log_sources(log), text, entry->number));
@@ -139,7 +143,7 @@ static size_t purge_put_log(struct buf *out, struct purge_log *log)
 	return n + sources->n;
 }
 
-/* ---- the file -------------------------------------------------------------------------------- */
+/* ---- the file ---- */
 
 static int purge_file_append(int fd, struct span bytes)
 {
@@ -256,12 +260,13 @@ static int purge_file_replace(struct purge_file *file, struct span text)
 	return 0;
 }
 
-/* ---- the thread ------------------------------------------------------------------------------ */
+/* ---- the thread ---- */
 
 /* After a failed write, an empty file tells the next run that purges are missing. */
 static int purge_file_truncate(struct purge_file *file, int error)
 {
-	int r = file->fd >= 0 && (ftruncate(file->fd, 0) < 0 || fdatasync(file->fd) < 0) ? error : 0;
+	int r = file->fd >= 0 && (ftruncate(file->fd, 0) < 0 || fdatasync(file->fd) < 0) ? error
+											 : 0;
 
 	if (!__atomic_exchange_n(&file->needs_rewrite, true, __ATOMIC_RELEASE))
 		LOG_ERROR("cache.purges", kv_str("path", file->path), kv_err(error),
@@ -279,7 +284,7 @@ static void purge_file_write(struct purge_file *file)
 		return;
 	if (r == 0 && file->text.len)
 		r = file->is_rewrite ? purge_file_replace(file, buf_span(&file->text))
-				   : purge_file_append(file->fd, buf_span(&file->text));
+				     : purge_file_append(file->fd, buf_span(&file->text));
 	file->is_empty = r < 0;
 	if (r < 0)
 		file->truncate_r = purge_file_truncate(file, r);
@@ -322,7 +327,7 @@ static void on_purge_mail(struct mail *mail, bool dropped)
 	free(job);
 }
 
-/* ---- the purging thread ---------------------------------------------------------------------- */
+/* ---- the purging thread ---- */
 
 int purge_file_open(const char *path, int64_t now_s, struct purge_file **ret_file,
 		    struct purge_log **ret_log)
@@ -417,11 +422,11 @@ int purge_file_add(struct purge_file *file, struct purge_log *log, const struct 
 }
 
 int purge_file_update_source(struct purge_file *file, struct purge_log *log, struct span source,
-		    uint64_t number)
+			     uint64_t number)
 {
 	struct purge_mail *job = purge_mail_new(file);
 	int r = job ? purge_sources_update(purge_log_sources(log), source, number)
-		      : err_new(-ENOMEM);
+		    : err_new(-ENOMEM);
 
 	if (r < 0) {
 		free(job);

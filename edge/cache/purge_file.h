@@ -33,6 +33,6 @@ int purge_file_add(struct purge_file *file, struct purge_log *log, const struct 
 		   uint64_t *ret_number);
 /* Like purge_sources_update() on the log's sources. The entry is written asynchronously. */
 int purge_file_update_source(struct purge_file *file, struct purge_log *log, struct span source,
-		    uint64_t number);
+			     uint64_t number);
 /* Posts the mail when all earlier entries are durable or have failed. */
 void purge_file_sync(struct purge_file *file, struct purge_sync *sync);

@@ -30,7 +30,7 @@ uint64_t purge_sources_number(const struct purge_sources *sources, struct span n
 }
 
 enum purge_order purge_sources_check(const struct purge_sources *sources, struct span name,
-				   uint64_t number, uint64_t after)
+				     uint64_t number, uint64_t after)
 {
 	uint64_t last = purge_sources_number(sources, name);
 

@@ -27,9 +27,9 @@ struct purge_sources {
 };
 
 enum purge_order {
-	PURGE_ORDER_NEXT,  /* the purge must be applied */
+	PURGE_ORDER_NEXT,      /* the purge must be applied */
 	PURGE_ORDER_DUPLICATE, /* it was already applied */
-	PURGE_ORDER_GAP,   /* an earlier one is missing */
+	PURGE_ORDER_GAP,       /* an earlier one is missing */
 };
 
 void purge_sources_fini(struct purge_sources *sources);
@@ -37,7 +37,7 @@ void purge_sources_fini(struct purge_sources *sources);
 uint64_t purge_sources_number(const struct purge_sources *sources, struct span name);
 /* `after` is the number of the sender's previous purge, because numbers may jump. */
 enum purge_order purge_sources_check(const struct purge_sources *sources, struct span name,
-				   uint64_t number, uint64_t after);
+				     uint64_t number, uint64_t after);
 /* Records that all purges up to `number` are applied. Errors: -EINVAL for an invalid name; -ENOBUFS
  * if there are too many senders; -ENOMEM. */
 int purge_sources_update(struct purge_sources *sources, struct span name, uint64_t number);

@@ -49,7 +49,7 @@ bool reuse_is_shareable(const struct reuse_expiry *expiry)
 }
 
 void reuse_expiry_restore(struct reuse_expiry *expiry, const struct http_head *response,
-			bool sie_is_configured)
+			  bool sie_is_configured)
 {
 	struct cache_control control;
 
@@ -62,8 +62,8 @@ void reuse_expiry_restore(struct reuse_expiry *expiry, const struct http_head *r
 }
 
 void reuse_expiry_init(const struct freshness *fresh, int64_t lifetime_s,
-		     const struct reuse_grace *grace, int64_t sent_at_s, int64_t now_s,
-		     struct reuse_expiry *ret_expiry)
+		       const struct reuse_grace *grace, int64_t sent_at_s, int64_t now_s,
+		       struct reuse_expiry *ret_expiry)
 {
 	int64_t age_s = freshness_initial_age_s(fresh, sent_at_s, now_s);
 	uint32_t flags = fresh->control.flags & (FLAG(NO_CACHE) | FLAG(MUST_REVALIDATE));
@@ -98,7 +98,8 @@ static bool must_revalidate(const struct reuse_expiry *expiry, const struct cach
 
 /* Checks the client's max-age and min-fresh (RFC 9111 5.2.1.1, 5.2.1.3). max-stale relaxes neither.
  */
-static bool meets_client_limits(const struct reuse_expiry *expiry, int64_t now_s, const struct cache_control *request)
+static bool meets_client_limits(const struct reuse_expiry *expiry, int64_t now_s,
+				const struct cache_control *request)
 {
 	int64_t max_age_s = request ? request->times_s[CACHE_MAX_AGE] : CACHE_UNSET;
 	int64_t min_fresh_s = request ? request->times_s[CACHE_MIN_FRESH] : CACHE_UNSET;
@@ -130,7 +131,7 @@ enum reuse reuse_check(const struct reuse_expiry *expiry, int64_t now_s,
 		return REUSE_FRESH; /* stale, but acceptable to this client */
 	/* stale-while-revalidate must not override the client's freshness requirements. */
 	bool has_limits = request && (request->times_s[CACHE_MAX_AGE] != CACHE_UNSET ||
-				    request->times_s[CACHE_MIN_FRESH] != CACHE_UNSET);
+				      request->times_s[CACHE_MIN_FRESH] != CACHE_UNSET);
 	return !has_limits && staleness < expiry->swr_s ? REUSE_STALE : REUSE_REVALIDATE;
 }
 

@@ -9,8 +9,8 @@
 
 enum reuse {
 	REUSE_FRESH,
-	REUSE_STALE, /* serve it, and revalidate in the background (stale-while-revalidate) */
-	REUSE_REVALIDATE,   /* revalidate it with the origin first */
+	REUSE_STALE,      /* serve it, and revalidate in the background (stale-while-revalidate) */
+	REUSE_REVALIDATE, /* revalidate it with the origin first */
 };
 
 /* A bit of reuse_expiry.flags, stored on disk: see reuse_is_never_fresh(). */
@@ -18,10 +18,10 @@ enum reuse {
 
 /* When a response expires, in wall time. Calculated when it is received. */
 struct reuse_expiry {
-	int64_t generated_s;       /* when its age was 0 */
+	int64_t generated_s;  /* when its age was 0 */
 	int64_t stale_at_s;   /* it is fresh before this time */
 	int64_t swr_s, sie_s; /* stale-while-revalidate and stale-if-error periods */
-	uint32_t flags;        /* restrictions, as bits: 1 << enum cache_flag */
+	uint32_t flags;       /* restrictions, as bits: 1 << enum cache_flag */
 };
 
 /* The configured stale periods, for a response that neither sets nor forbids them. */
@@ -39,12 +39,12 @@ bool reuse_is_shareable(const struct reuse_expiry *expiry);
 /* Corrects the expiry from a disk record that predates REUSE_NEVER_FRESH, whose `sie_s` may be the
  * default. `sie_is_configured`: the route sets `stale_if_error`. */
 void reuse_expiry_restore(struct reuse_expiry *expiry, const struct http_head *response,
-			bool sie_is_configured);
+			  bool sie_is_configured);
 
 /* Calculates the expiry of a response that was requested at `sent_at_s` and received now. */
 void reuse_expiry_init(const struct freshness *fresh, int64_t lifetime_s,
-		     const struct reuse_grace *grace, int64_t sent_at_s, int64_t now_s,
-		     struct reuse_expiry *ret_expiry);
+		       const struct reuse_grace *grace, int64_t sent_at_s, int64_t now_s,
+		       struct reuse_expiry *ret_expiry);
 /* Never negative, even if the clock was set back. */
 int64_t reuse_age_s(const struct reuse_expiry *expiry, int64_t now_s);
 

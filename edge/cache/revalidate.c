@@ -33,8 +33,8 @@ static int compare_header_names(const void *left, const void *right)
 	return strncasecmp((const char *)a->at, (const char *)b->at, a->len);
 }
 
-int revalidate_merge(const struct http_head *stored, const struct http_head *update, struct arena *arena,
-		 struct http_head *ret_head)
+int revalidate_merge(const struct http_head *stored, const struct http_head *update,
+		     struct arena *arena, struct http_head *ret_head)
 {
 	/* Sorted, because both heads may have a thousand headers. */
 	struct span *updated = arena_take(arena, update->n_headers * sizeof(*updated));
@@ -50,7 +50,8 @@ int revalidate_merge(const struct http_head *stored, const struct http_head *upd
 	qsort(updated, n, sizeof(*updated), compare_header_names);
 	ret_head->status = stored->status;
 	for (uint16_t i = 0; r == 0 && i < stored->n_headers; i++) {
-		if (!bsearch(&stored->headers[i].name, updated, n, sizeof(*updated), compare_header_names))
+		if (!bsearch(&stored->headers[i].name, updated, n, sizeof(*updated),
+			     compare_header_names))
 			r = http_head_append(ret_head, stored->headers[i]);
 	}
 	for (uint16_t i = 0; r == 0 && i < update->n_headers; i++) {
@@ -69,7 +70,8 @@ bool revalidate_matches(const struct http_head *update, const struct http_head *
 	       (old_etag && span_eq(new_etag->value, old_etag->value));
 }
 
-static bool validator_differs(const struct http_head *a, const struct http_head *b, enum http_name id)
+static bool validator_differs(const struct http_head *a, const struct http_head *b,
+			      enum http_name id)
 {
 	const struct http_header *in_a = http_head_find(a, id), *in_b = http_head_find(b, id);
 
@@ -92,7 +94,8 @@ bool revalidate_etag_differs(const struct http_head *update, const struct http_h
 	const struct http_header *new_etag = http_head_find(update, HTTP_NAME_ETAG);
 	const struct http_header *old_etag = http_head_find(stored, HTTP_NAME_ETAG);
 
-	return new_etag && !(old_etag && span_eq(opaque_tag(new_etag->value), opaque_tag(old_etag->value)));
+	return new_etag &&
+	       !(old_etag && span_eq(opaque_tag(new_etag->value), opaque_tag(old_etag->value)));
 }
 
 static bool etag_is_weak(struct span etag)

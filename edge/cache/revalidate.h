@@ -18,5 +18,5 @@ bool revalidate_etag_differs(const struct http_head *update, const struct http_h
  * omitted. Errors: -ENOBUFS. */
 int revalidate_add_conditions(const struct http_head *stored, struct http_head *request);
 /* Returns the stored headers, updated with those of the 304. Errors: -ENOBUFS. */
-int revalidate_merge(const struct http_head *stored, const struct http_head *update, struct arena *arena,
-		 struct http_head *ret_head);
+int revalidate_merge(const struct http_head *stored, const struct http_head *update,
+		     struct arena *arena, struct http_head *ret_head);

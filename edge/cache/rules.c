@@ -21,9 +21,10 @@ struct status_ttl {
 
 struct cache_rules {
 	const struct cache_rules_conf *conf;
-	struct cache *store;       /* a reference */
-	struct status_ttl *valid;       /* owned, conf->n_valid elements */
-	struct var_template **conditions; /* owned: the `bypass` templates, then those of `no_store` */
+	struct cache *store;      /* a reference */
+	struct status_ttl *valid; /* owned, conf->n_valid elements */
+	struct var_template *
+		*conditions; /* owned: the `bypass` templates, then those of `no_store` */
 };
 
 static const struct http_head no_headers;
@@ -56,7 +57,8 @@ static int compile_cache_conditions(struct cache_rules *rules, char *reterr)
 {
 	const struct cache_rules_conf *conf = rules->conf;
 
-	rules->conditions = calloc(conf->n_bypass + conf->n_no_store + 1, sizeof(struct var_template *));
+	rules->conditions =
+		calloc(conf->n_bypass + conf->n_no_store + 1, sizeof(struct var_template *));
 	if (!rules->conditions)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; i < conf->n_bypass + conf->n_no_store; i++) {
@@ -100,7 +102,8 @@ void cache_rules_free(struct cache_rules *rules)
 {
 	if (!rules)
 		return;
-	for (size_t i = 0; rules->conditions && i < rules->conf->n_bypass + rules->conf->n_no_store; i++)
+	for (size_t i = 0; rules->conditions && i < rules->conf->n_bypass + rules->conf->n_no_store;
+	     i++)
 		var_free(rules->conditions[i]);
 	free(rules->conditions);
 	free(rules->valid);
@@ -119,7 +122,7 @@ struct cache *cache_rules_store(const struct cache_rules *rules)
 }
 
 static bool any_condition_true(struct var_template *const *templates, size_t n, void *info,
-		      struct arena *arena)
+			       struct arena *arena)
 {
 	for (size_t i = 0; i < n; i++) {
 		struct span value = var_expand(templates[i], info, arena);
@@ -137,7 +140,8 @@ bool cache_rules_bypass(const struct cache_rules *rules, void *info, struct aren
 
 bool cache_rules_no_store(const struct cache_rules *rules, void *info, struct arena *arena)
 {
-	return any_condition_true(rules->conditions + rules->conf->n_bypass, rules->conf->n_no_store, info, arena);
+	return any_condition_true(rules->conditions + rules->conf->n_bypass,
+				  rules->conf->n_no_store, info, arena);
 }
 
 bool cache_rules_ignore(const struct cache_rules *rules, struct span name)
@@ -150,7 +154,8 @@ bool cache_rules_ignore(const struct cache_rules *rules, struct span name)
 }
 
 /* Joins all headers of one name. Returns an empty span if there are none or they do not fit. */
-static struct span join_header_values(const struct http_head *head, struct span name, struct buf *text)
+static struct span join_header_values(const struct http_head *head, struct span name,
+				      struct buf *text)
 {
 	for (uint16_t i = 0; i < head->n_headers; i++) {
 		if (!span_ieq(head->headers[i].name, name))
@@ -164,7 +169,7 @@ static struct span join_header_values(const struct http_head *head, struct span 
 
 /* RFC 9213 2.2: the first valid targeted header replaces Cache-Control and Expires. */
 static void read_targeted_header(const struct cache_rules *rules, const struct http_head *response,
-			  struct freshness *fresh)
+				 struct freshness *fresh)
 {
 	const struct cache_rules_conf *conf = rules->conf;
 	const char *const *names = conf->targets_set ? conf->targets : default_targets;
@@ -189,8 +194,9 @@ static void read_targeted_header(const struct cache_rules *rules, const struct h
 	buf_fini(&text);
 }
 
-static void read_response_freshness(const struct cache_rules *rules, const struct http_head *response,
-		      int64_t now_s, struct freshness *fresh)
+static void read_response_freshness(const struct cache_rules *rules,
+				    const struct http_head *response, int64_t now_s,
+				    struct freshness *fresh)
 {
 	freshness_read(response, now_s, fresh);
 	if (rules->conf->n_ignore) {
@@ -226,8 +232,8 @@ static int64_t configured_ttl_s(const struct cache_rules *rules, uint16_t status
 }
 
 /* RFC 9111 7.3: a cookie is private, unless the origin explicitly makes the response cacheable. */
-static bool set_cookie_is_storable(const struct cache_rules *rules, const struct http_head *response,
-		       enum freshness_source source)
+static bool set_cookie_is_storable(const struct cache_rules *rules,
+				   const struct http_head *response, enum freshness_source source)
 {
 	if (rules->conf->set_cookie == CACHE_COOKIE_STRIP ||
 	    !http_head_find(response, HTTP_NAME_SET_COOKIE))
@@ -256,8 +262,8 @@ static bool has_token_header(const struct cache_rules_conf *conf, const struct h
 }
 
 enum storable cache_rules_evaluate(const struct cache_rules *rules, const struct http_head *request,
-				const struct http_head *response, int64_t sent_at_s, int64_t now_s,
-				struct reuse_expiry *ret_expiry)
+				   const struct http_head *response, int64_t sent_at_s,
+				   int64_t now_s, struct reuse_expiry *ret_expiry)
 {
 	const struct cache_rules_conf *conf = rules->conf;
 	enum freshness_source source;
@@ -270,10 +276,12 @@ enum storable cache_rules_evaluate(const struct cache_rules *rules, const struct
 	const struct freshness_heuristic heuristic = { heuristic_applies ? conf->heuristic_pct : 0,
 						       conf->heuristic_max_ms / 1000 };
 	int64_t lifetime_s = freshness_lifetime_s(&fresh, &heuristic, &source);
-	int64_t configured_s = source < FRESHNESS_EXPIRES ? configured_ttl_s(rules, response->status) : -1;
+	int64_t configured_s =
+		source < FRESHNESS_EXPIRES ? configured_ttl_s(rules, response->status) : -1;
 	if (configured_s >= 0) {
 		lifetime_s = configured_s;
-		fresh.control.times_s[CACHE_MAX_AGE] = configured_s; /* as if the response had set it */
+		fresh.control.times_s[CACHE_MAX_AGE] =
+			configured_s; /* as if the response had set it */
 	}
 	bool sie_applies = conf->sie_set || !reuse_is_never_fresh(&fresh, lifetime_s, now_s);
 	const struct reuse_grace grace = { conf->swr_ms / 1000,
@@ -293,8 +301,9 @@ enum storable cache_rules_evaluate(const struct cache_rules *rules, const struct
 		return STORABLE_NOT_COOKIE;
 	/* A stale response is useless if it has no validator and may not be served stale. */
 	bool has_validator = http_head_find(response, HTTP_NAME_ETAG) ||
-			 http_head_find(response, HTTP_NAME_LAST_MODIFIED);
-	if (verdict == STORABLE && !has_validator && ret_expiry->swr_s <= 0 && ret_expiry->sie_s <= 0 &&
+			     http_head_find(response, HTTP_NAME_LAST_MODIFIED);
+	if (verdict == STORABLE && !has_validator && ret_expiry->swr_s <= 0 &&
+	    ret_expiry->sie_s <= 0 &&
 	    (ret_expiry->stale_at_s <= now_s || (ret_expiry->flags & 1u << CACHE_NO_CACHE)))
 		return STORABLE_NOT_ALLOWED;
 	return verdict;
@@ -326,7 +335,8 @@ static void surrogate_keys_read(struct surrogate_keys *tags, struct span list)
 }
 
 /* Allocates for every tag, because a purge would miss a dropped one. Errors: -ENOBUFS. */
-static int surrogate_keys_init(struct surrogate_keys *tags, const struct http_head *response, struct arena *arena)
+static int surrogate_keys_init(struct surrogate_keys *tags, const struct http_head *response,
+			       struct arena *arena)
 {
 	struct surrogate_keys counted = { 0 };
 
@@ -347,7 +357,7 @@ bool cache_rules_share_cookies(const struct cache_rules *rules)
 
 /* True if only the client that caused the fetch may receive the header. */
 static bool is_unshared_header(const struct cache_rules *rules, const struct cache_control *control,
-		   const struct http_header *header)
+			       const struct http_header *header)
 {
 	if (header->id == HTTP_NAME_SET_COOKIE && !cache_rules_share_cookies(rules))
 		return true;

@@ -69,8 +69,8 @@ bool cache_rules_is_request_error(uint16_t status);
 /* Decides whether the response may be stored, and calculates its expiry. `sent_at_s` is the time of
  * the origin request. */
 enum storable cache_rules_evaluate(const struct cache_rules *rules, const struct http_head *request,
-				const struct http_head *response, int64_t sent_at_s, int64_t now_s,
-				struct reuse_expiry *ret_expiry);
+				   const struct http_head *response, int64_t sent_at_s,
+				   int64_t now_s, struct reuse_expiry *ret_expiry);
 
 /* When a hit-for-pass mark that is made now expires. It lasts at least as long as `pass`. */
 int64_t cache_rules_pass_until_s(const struct cache_rules *rules, int64_t now_s);
@@ -81,7 +81,7 @@ bool cache_rules_share_cookies(const struct cache_rules *rules);
 /* What cache_rules_strip() has removed from a response. */
 struct cache_stripped {
 	struct http_head unshared; /* headers only for the client that caused the fetch */
-	uint32_t *tags;       /* hashes of its surrogate keys; in the arena */
+	uint32_t *tags;            /* hashes of its surrogate keys; in the arena */
 	uint16_t n_tags;
 };
 /* Removes what must not be stored: Age, the headers named by no-cache="…" and private="…",

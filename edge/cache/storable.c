@@ -68,7 +68,7 @@ static bool storing_is_allowed(const struct freshness *fresh)
 }
 
 enum storable storable_check(const struct http_head *request, const struct http_head *response,
-		       const struct freshness *fresh)
+			     const struct freshness *fresh)
 {
 	if (request->method != HTTP_METHOD_GET && request->method != HTTP_METHOD_HEAD)
 		return STORABLE_NOT_METHOD;

@@ -33,4 +33,4 @@ bool storable_with_credentials(const struct freshness *fresh);
 /* `request` is the request as received, with its Cache-Control; `fresh` describes the response. The
  * store checks the body's size and completeness. */
 enum storable storable_check(const struct http_head *request, const struct http_head *response,
-		       const struct freshness *fresh);
+			     const struct freshness *fresh);

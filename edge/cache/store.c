@@ -15,8 +15,8 @@ enum {
 	TYPICAL_OBJECT_BYTES = 4096, /* assumed object size, for sizing the index */
 	MIN_BUCKETS = 64,
 	SWEEP_BUCKETS = 512,
-	SEQS_PER_S_BITS = 20, /* keeps the sequence numbers of different runs apart */
-	GENERATION_BYTES = 32,   /* maximum length of a generation's text */
+	SEQS_PER_S_BITS = 20,  /* keeps the sequence numbers of different runs apart */
+	GENERATION_BYTES = 32, /* maximum length of a generation's text */
 };
 
 uint64_t cache_next_seq(struct cache *cache)
@@ -39,7 +39,8 @@ static bool object_is_invalidated(const struct cache *cache, const struct cache_
 	/* An object whose key is only the URL was dropped directly. */
 	if (object->item.key_len == object->url_len)
 		return false;
-	return __atomic_load_n(invalidation_slot(cache, object->url_hash), __ATOMIC_ACQUIRE) > object->fetch_seq;
+	return __atomic_load_n(invalidation_slot(cache, object->url_hash), __ATOMIC_ACQUIRE) >
+	       object->fetch_seq;
 }
 
 void cache_invalidate_parts(struct cache *cache, const struct cache_key *key)
@@ -50,7 +51,7 @@ void cache_invalidate_parts(struct cache *cache, const struct cache_key *key)
 	cache_disk_invalidate(cache, span_first(key->text, key->url_len), seq);
 }
 
-/* ---- lookup ---------------------------------------------------------------------------------- */
+/* ---- lookup ---- */
 
 int cache_vary(struct cache *cache, const struct cache_key *key, struct arena *arena,
 	       struct span *ret_vary)
@@ -72,8 +73,8 @@ int cache_vary(struct cache *cache, const struct cache_key *key, struct arena *a
 	return r;
 }
 
-int cache_select_variant(struct cache *cache, struct cache_key *key, const struct http_head *request,
-		 struct arena *arena)
+int cache_select_variant(struct cache *cache, struct cache_key *key,
+			 const struct http_head *request, struct arena *arena)
 {
 	struct span vary;
 	int r = cache_vary(cache, key, arena, &vary);
@@ -108,7 +109,7 @@ int cache_vary_extend(struct cache *cache, const struct cache_key *key,
 
 /* Finds the object and metadata of exactly this key. Returns true if its responses vary. */
 static bool cache_find_exact(struct cache *cache, const struct cache_key *key, int64_t now_s,
-		 struct cache_found *found)
+			     struct cache_found *found)
 {
 	struct cache_shard *shard = cache_shard_of(cache, key->url_hash);
 	struct cache_item *item;
@@ -158,7 +159,8 @@ void cache_remove(struct cache *cache, struct cache_object *object)
 	object_drop(cache, object);
 }
 
-enum purge_verdict cache_check_purges(struct cache *cache, struct cache_object *object, int64_t now_s)
+enum purge_verdict cache_check_purges(struct cache *cache, struct cache_object *object,
+				      int64_t now_s)
 {
 	/* Acquire: a thread that sees a soft purge as checked also sees the new `stale_at_s`. */
 	uint64_t checked = __atomic_load_n(&object->checked, __ATOMIC_ACQUIRE), position;
@@ -209,7 +211,7 @@ int cache_find(struct cache *cache, struct cache_key *key, const struct http_hea
 	return 0;
 }
 
-/* ---- storing --------------------------------------------------------------------------------- */
+/* ---- storing ---- */
 
 bool cache_store_unless(struct cache *cache, struct cache_object *object, int64_t now_s,
 			const bool *invalidated)
@@ -250,8 +252,8 @@ void cache_store(struct cache *cache, struct cache_object *object, int64_t now_s
 
 /* Starts a new generation. Variants under the old one become unreachable, and are evicted later. */
 static struct cache_meta *vary_new_generation(struct cache *cache, struct cache_shard *shard,
-					   const struct cache_key *key, struct span vary,
-					   struct cache_dropped *dropped)
+					      const struct cache_key *key, struct span vary,
+					      struct cache_dropped *dropped)
 {
 	char text[CACHE_MAX_VARY_BYTES + GENERATION_BYTES];
 	size_t begin = span_starts(vary, SPAN_LIT("#")) ? span_find(vary, ',') + 1 : 0;
@@ -289,7 +291,7 @@ void cache_invalidate(struct cache *cache, const struct cache_key *key)
 		cache_invalidate_parts(cache, key);
 }
 
-/* ---- purging and sweeping -------------------------------------------------------------------- */
+/* ---- purging and sweeping ---- */
 
 int cache_purge(struct cache *cache, const struct purge *purge, uint64_t *ret_number)
 {
@@ -311,7 +313,8 @@ const struct purge_sources *cache_purge_sources(const struct cache *cache)
 int cache_purge_update_source(struct cache *cache, struct span source, uint64_t number)
 {
 	if (cache->purge_file)
-		return err_pass(purge_file_update_source(cache->purge_file, cache->purges, source, number));
+		return err_pass(
+			purge_file_update_source(cache->purge_file, cache->purges, source, number));
 	return err_pass(purge_sources_update(purge_log_sources(cache->purges), source, number));
 }
 
@@ -322,7 +325,8 @@ bool cache_purge_sync(struct cache *cache, struct purge_sync *sync)
 	return cache->purge_file != NULL;
 }
 
-static bool object_is_inactive(const struct cache *cache, const struct cache_object *object, int64_t now_s)
+static bool object_is_inactive(const struct cache *cache, const struct cache_object *object,
+			       int64_t now_s)
 {
 	int64_t inactive_s = (__atomic_load_n(&cache->inactive_ms, __ATOMIC_RELAXED) + 999) / 1000;
 	uint32_t used_at_s = __atomic_load_n(&object->used_at_s, __ATOMIC_RELAXED);
@@ -347,7 +351,8 @@ static void bucket_sweep(struct cache *cache, struct cache_bucket *bucket, int64
 }
 
 /* Otherwise the next request would load the inactive object from disk. */
-static void drop_inactive_from_disk(struct cache *cache, struct cache_dropped *dropped, int64_t now_s)
+static void drop_inactive_from_disk(struct cache *cache, struct cache_dropped *dropped,
+				    int64_t now_s)
 {
 	struct evict_item *link;
 
@@ -389,7 +394,7 @@ void cache_stats(struct cache *cache, struct cache_stats *ret_stats)
 	pthread_mutex_unlock(&cache->evict_lock);
 }
 
-/* ---- life cycle ------------------------------------------------------------------------------ */
+/* ---- life cycle ---- */
 
 static void cache_free(struct cache *cache)
 {

@@ -45,7 +45,7 @@ const char *cache_name(const struct cache *cache);
 
 /* The state of a URL that is fetched in slices. It is stored under the base key, not a slice's. */
 struct cache_slices {
-	uint64_t version;           /* the representation of its slices (partial.h); 0: unknown */
+	uint64_t version;         /* the representation of its slices (partial.h); 0: unknown */
 	int64_t unsliced_until_s; /* it is fetched without slicing until this time */
 };
 
@@ -59,14 +59,14 @@ struct cache_found {
 int cache_find(struct cache *cache, struct cache_key *key, const struct http_head *request,
 	       struct arena *arena, int64_t now_s, struct cache_found *ret_found);
 
-/* ---- in-flight fetches (request collapsing) -------------------------------------------------- */
+/* ---- in-flight fetches (request collapsing) ---- */
 
 enum inflight_state {
-	INFLIGHT_PENDING,  /* the response head has not arrived */
-	INFLIGHT_HEAD,   /* the object exists, and may still be filling */
-	INFLIGHT_PASSED, /* the response cannot be shared; each waiter fetches its own */
-	INFLIGHT_FAILED, /* no response arrived */
-	INFLIGHT_RETRY,  /* the stored object has changed; repeat the lookup */
+	INFLIGHT_PENDING, /* the response head has not arrived */
+	INFLIGHT_HEAD,    /* the object exists, and may still be filling */
+	INFLIGHT_PASSED,  /* the response cannot be shared; each waiter fetches its own */
+	INFLIGHT_FAILED,  /* no response arrived */
+	INFLIGHT_RETRY,   /* the stored object has changed; repeat the lookup */
 };
 
 /* A waiting request. Either it is queued on the fetch, or its wake-up is on the way. */
@@ -88,7 +88,8 @@ enum cache_join {
 int cache_join(struct cache *cache, const struct cache_key *key, const struct cache_object *seen,
 	       struct cache_inflight **ret_inflight);
 /* Starts a fetch that no other request can join. Its response replaces the stored one. */
-int cache_lead(struct cache *cache, const struct cache_key *key, struct cache_inflight **ret_inflight);
+int cache_lead(struct cache *cache, const struct cache_key *key,
+	       struct cache_inflight **ret_inflight);
 void inflight_ref(struct cache_inflight *inflight);
 void inflight_unref(struct cache_inflight *inflight); /* accepts NULL */
 
@@ -102,7 +103,7 @@ uint64_t inflight_fetch_seq(const struct cache_inflight *inflight);
 /* Publishes the object to the waiters, and takes a reference to it. `key` is the object's key.
  * `vary` has the URL's current Vary names, and is empty if none are known. */
 void inflight_publish(struct cache_inflight *inflight, struct cache_object *object,
-		       const struct cache_key *key, struct span vary);
+		      const struct cache_key *key, struct span vary);
 /* Wakes the waiters, because more of the body has arrived. */
 void inflight_notify(struct cache_inflight *inflight);
 /* Ends the fetch with an unshareable response, and sets hit-for-pass until `until_s`. */
@@ -131,19 +132,20 @@ uint32_t inflight_n_readers(struct cache_inflight *inflight);
 /* True if the object comes from the disk cache. Valid once the object exists. */
 bool inflight_is_from_disk(struct cache_inflight *inflight);
 /* Returns the state. *ret_object is a reference with INFLIGHT_HEAD, and otherwise NULL. */
-enum inflight_state inflight_get_state(struct cache_inflight *inflight, struct cache_object **ret_object,
-				    enum close_reason *ret_reason);
+enum inflight_state inflight_get_state(struct cache_inflight *inflight,
+				       struct cache_object **ret_object,
+				       enum close_reason *ret_reason);
 /* Starts a reader at `from`. Returns false if the start of the body has been released. */
-bool inflight_add_reader(struct cache_inflight *inflight, struct cache_reader *reader, uint64_t from,
-		       uint64_t end);
+bool inflight_add_reader(struct cache_inflight *inflight, struct cache_reader *reader,
+			 uint64_t from, uint64_t end);
 void inflight_remove_reader(struct cache_inflight *inflight);
 /* Waits for `state` or `filled` to change. Returns false if one already has. */
 bool inflight_wait(struct cache_inflight *inflight, struct cache_waiter *waiter,
-		       enum inflight_state state, uint64_t filled);
+		   enum inflight_state state, uint64_t filled);
 /* Returns true if the wait was cancelled, and false if a wake-up is on the way. */
 bool inflight_unwait(struct cache_inflight *inflight, struct cache_waiter *waiter);
 
-/* ---- storing, invalidation and purges -------------------------------------------------------- */
+/* ---- storing, invalidation and purges ---- */
 
 /* Sets hit-for-pass: until `until_s`, requests for this key are not collapsed. */
 void cache_mark_pass(struct cache *cache, const struct cache_key *key, int64_t until_s);
@@ -161,8 +163,8 @@ void cache_remove(struct cache *cache, struct cache_object *object);
 void cache_invalidate(struct cache *cache, const struct cache_key *key);
 void cache_invalidate_parts(struct cache *cache, const struct cache_key *key);
 /* Extends `key` to the request's variant, by the known Vary names. Errors: -ENOBUFS. */
-int cache_select_variant(struct cache *cache, struct cache_key *key, const struct http_head *request,
-		 struct arena *arena);
+int cache_select_variant(struct cache *cache, struct cache_key *key,
+			 const struct http_head *request, struct arena *arena);
 /* Copies the Vary names of this key's URL into the arena. Errors: -ENOBUFS. */
 int cache_vary(struct cache *cache, const struct cache_key *key, struct arena *arena,
 	       struct span *ret_vary);

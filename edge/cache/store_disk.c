@@ -20,7 +20,7 @@ enum {
 };
 
 static int open_purge_log(const struct cache_disk_conf *conf, int64_t now_s,
-		       struct purge_file **ret_file, struct purge_log **ret_log)
+			  struct purge_file **ret_file, struct purge_log **ret_log)
 {
 	char path[PATH_BYTES];
 	int len = snprintf(path, sizeof(path), "%s/purges", conf->path);
@@ -32,7 +32,8 @@ static int open_purge_log(const struct cache_disk_conf *conf, int64_t now_s,
 	return err_pass(purge_file_open(path, now_s, ret_file, ret_log));
 }
 
-static int open_disk_and_purge_log(struct cache *cache, const struct cache_disk_conf *conf, int64_t now_s)
+static int open_disk_and_purge_log(struct cache *cache, const struct cache_disk_conf *conf,
+				   int64_t now_s)
 {
 	const struct disk_conf disk = {
 		.path = conf->path,
@@ -182,7 +183,7 @@ void cache_disk_put_vary(struct cache *cache, const struct cache_meta *meta)
 {
 	if (cache->disk && meta->vary_len)
 		disk_put_meta(cache, cache_item_key(&meta->item), cache_meta_vary(meta),
-			  purge_position(cache->purges));
+			      purge_position(cache->purges));
 }
 
 /* Builds a key that no request has: the URL, a newline and "!". False: it does not fit. */

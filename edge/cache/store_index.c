@@ -64,7 +64,7 @@ void cache_drop(struct cache *cache, struct cache_dropped *dropped)
 	}
 }
 
-/* ---- eviction -------------------------------------------------------------------------------- */
+/* ---- eviction ---- */
 
 /* The caller owns the index's reference to an evicted item, whether or not it is still linked. */
 static void evicted_unlink(struct cache *cache, struct cache_item *item)

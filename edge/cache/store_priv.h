@@ -41,10 +41,10 @@ struct cache {
 	struct disk *disk;             /* may be NULL */
 	bool opened;                   /* cache_open_disk() has been called */
 	int64_t inactive_ms;           /* atomic */
-	uint64_t n_inflight;            /* atomic, like the counters below */
+	uint64_t n_inflight;           /* atomic, like the counters below */
 	uint64_t reserved, max_reserved;
 	uint64_t n_evicted, n_purged, n_objects;
-	uint64_t last_seq;  /* the last result of cache_next_seq() */
+	uint64_t last_seq;     /* the last result of cache_next_seq() */
 	uint64_t *invalidated; /* owned, CACHE_INVALIDATED_SLOTS elements; atomic */
 	pthread_mutex_t evict_lock;
 	struct evict evict;
@@ -75,10 +75,10 @@ struct cache_inflight {
 	struct cache_key key; /* points into `text`, or into the object */
 	enum inflight_state state;
 	enum close_reason reason;
-	bool from_disk;                 /* the object comes from the disk cache */
+	bool from_disk;              /* the object comes from the disk cache */
 	bool listed;                 /* true until the fetch ends */
 	bool closed;                 /* no further request may join */
-	bool invalidated;                /* the response must not be stored */
+	bool invalidated;            /* the response must not be stored */
 	struct cache_object *object; /* a reference */
 	struct cache_waiters waiters;
 	uint32_t n_readers, n_waiters;
@@ -113,7 +113,7 @@ static inline struct cache_bucket *cache_bucket_of(const struct cache *cache,
 	return &shard->buckets[hash & (cache->n_buckets - 1)];
 }
 
-/* ---- store_index.c: under the shard's lock --------------------------------------------------- */
+/* ---- store_index.c: under the shard's lock ---- */
 
 struct cache_item *cache_index_find(const struct cache *cache, const struct cache_shard *shard,
 				    enum cache_item_kind kind, uint64_t hash, struct span key);
@@ -124,7 +124,7 @@ void cache_index_link(const struct cache *cache, struct cache_shard *shard,
 void cache_index_unlink(struct cache *cache, struct cache_item *item,
 			struct cache_dropped *dropped);
 
-/* ---- store_index.c: under no lock ------------------------------------------------------------ */
+/* ---- store_index.c: under no lock ---- */
 
 /* Adds the item to the eviction queue, and evicts to make space. The caller holds a reference. */
 void cache_admit(struct cache *cache, struct cache_item *item, uint64_t bytes);
@@ -133,7 +133,7 @@ void cache_item_grow(struct cache *cache, struct cache_item *item, uint64_t byte
 void cache_set_max(struct cache *cache, uint64_t max_bytes);
 void cache_drop(struct cache *cache, struct cache_dropped *dropped);
 
-/* ---- vary_index.c ---------------------------------------------------------------------------- */
+/* ---- vary_index.c ---- */
 
 /* Sets the Vary names of this key's URL, and drops the object under its base key. The shard's lock
  * must be held. Returns a reference for cache_vary_done(), or NULL on no change or no memory. */
@@ -145,17 +145,18 @@ void cache_vary_done(struct cache *cache, struct cache_meta *meta);
 /* Sets the Vary names of the fetch's URL from a disk record, unless the fetch was invalidated. */
 void cache_vary_learn(struct cache_inflight *inflight, struct span vary);
 
-/* ---- store.c: under no lock ------------------------------------------------------------------ */
+/* ---- store.c: under no lock ---- */
 
 /* Returns a sequence number above all earlier ones, including those of earlier runs. */
 uint64_t cache_next_seq(struct cache *cache);
-enum purge_verdict cache_check_purges(struct cache *cache, struct cache_object *object, int64_t now_s);
+enum purge_verdict cache_check_purges(struct cache *cache, struct cache_object *object,
+				      int64_t now_s);
 /* Like cache_store(), unless *invalidated, which is read under the shard's lock, is true. The
  * pointer may be NULL. Returns whether the object was stored. */
 bool cache_store_unless(struct cache *cache, struct cache_object *object, int64_t now_s,
 			const bool *invalidated);
 
-/* ---- store_disk.c: under no lock ------------------------------------------------------------- */
+/* ---- store_disk.c: under no lock ---- */
 
 void cache_disk_close(struct cache *cache);
 /* The puts and the drop do nothing without a disk. */
@@ -166,11 +167,11 @@ void cache_disk_invalidate(struct cache *cache, struct span url, uint64_t seq);
 bool cache_disk_is_invalidated(struct cache *cache, const struct cache_object *object);
 void cache_disk_drop(struct cache *cache, struct span key);
 
-/* ---- encoder_thread.c ------------------------------------------------------------------------ */
+/* ---- encoder_thread.c ---- */
 
 void cache_encoder_stop(struct cache *cache);
 
-/* ---- inflight.c: under the shard's lock ------------------------------------------------------ */
+/* ---- inflight.c: under the shard's lock ---- */
 
 /* Prevents the URL's in-flight fetches from being stored or joined. */
 void inflight_invalidate_url(struct cache_shard *shard, uint64_t url_hash);

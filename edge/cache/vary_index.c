@@ -42,7 +42,7 @@ static uint64_t meta_size(const struct cache_meta *meta)
 /* Finds or creates the key's metadata. Returns a reference for meta_done(), or NULL without
  * memory. The shard's lock must be held. */
 static struct cache_meta *meta_acquire(struct cache *cache, struct cache_shard *shard,
-				    const struct cache_key *key, bool *ret_is_new)
+				       const struct cache_key *key, bool *ret_is_new)
 {
 	struct cache_meta *meta = cache_meta_of(
 		cache_index_find(cache, shard, CACHE_ITEM_META, key->hash, key->text));
@@ -176,7 +176,8 @@ void cache_vary_learn(struct cache_inflight *inflight, struct span vary)
 
 	pthread_mutex_lock(&inflight->shard->lock);
 	if (!inflight->invalidated)
-		meta = cache_vary_set(inflight->cache, inflight->shard, &inflight->key, vary, &dropped);
+		meta = cache_vary_set(inflight->cache, inflight->shard, &inflight->key, vary,
+				      &dropped);
 	pthread_mutex_unlock(&inflight->shard->lock);
 	meta_done(inflight->cache, meta, true);
 	cache_drop(inflight->cache, &dropped);

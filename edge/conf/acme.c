@@ -62,7 +62,7 @@ const struct conf_section acme_section = {
 enum { MAX_NAME_BYTES = 100, DEFAULT_SETTLE_MS = 10000 };
 
 static const char *acme_file_path(struct conf *conf, const struct edge_conf *edge, const char *name,
-			   const char *suffix)
+				  const char *suffix)
 {
 	size_t size = strlen(edge->state_folder) + sizeof("/acme/") + strlen(name) + strlen(suffix);
 	char *path = conf_alloc(conf, size);
@@ -75,7 +75,7 @@ static const char *acme_file_path(struct conf *conf, const struct edge_conf *edg
 }
 
 static void acme_host_warn(struct conf *conf, const struct acme_certificate_conf *cert,
-		      const char *const *host)
+			   const char *const *host)
 {
 	const char *parent = **host == '*' ? NULL : strchr(*host, '.');
 	struct addr ip;
@@ -120,7 +120,8 @@ static uint64_t acme_hosts_check(struct conf *conf, const struct acme_certificat
 }
 
 /* Sets the file in each listener that names the certificate. Returns false if none does. */
-static bool acme_assign_to_listeners(const struct edge_conf *edge, const struct acme_certificate_conf *cert)
+static bool acme_assign_to_listeners(const struct edge_conf *edge,
+				     const struct acme_certificate_conf *cert)
 {
 	bool is_served = false;
 
@@ -155,7 +156,7 @@ static void acme_profile_check(struct conf *conf, const char *const *profile)
 }
 
 static void acme_certificate_check(struct conf *conf, const struct edge_conf *edge,
-			 struct acme_certificate_conf *cert)
+				   struct acme_certificate_conf *cert)
 {
 	cert->id = hash_fixed(span_str(edge->acme.directory), acme_hosts_check(conf, cert));
 	acme_profile_check(conf, &cert->profile);

@@ -212,7 +212,7 @@ static void cache_key_query_warn(struct conf *conf, const char *const *names, si
 }
 
 static void cache_key_name_warn(struct conf *conf, const char *const *name, const char *foreign,
-			  const char *kind, const char *example)
+				const char *kind, const char *example)
 {
 	/* "_.*" is a regular expression, whereas ".AspNetCore.*" is a prefix. */
 	if (strpbrk(*name, foreign) || strspn(*name, "$~^") || strstr(*name, "_.*"))
@@ -275,7 +275,7 @@ void cache_warn(struct conf *conf, const struct route_conf *route)
 
 	for (size_t i = 0; i < route->match.n_methods; i++)
 		matches_reads |= strcmp(route->match.methods[i], "GET") == 0 ||
-			       strcmp(route->match.methods[i], "HEAD") == 0;
+				 strcmp(route->match.methods[i], "HEAD") == 0;
 	if (!matches_reads)
 		conf_warn(conf, &cache->store,
 			  "only GET and HEAD are cached, and `match.methods` has neither: remove "

@@ -198,8 +198,8 @@ static int compile_tcp_routes(struct edge_config *config)
 }
 
 /* Pools rarely change order, so the search starts at *from, which is set to follow the match. */
-static struct wait_queue_shared *previous_wait_queue(const struct edge_config *before, const char *pool,
-				      size_t *from)
+static struct wait_queue_shared *previous_wait_queue(const struct edge_config *before,
+						     const char *pool, size_t *from)
 {
 	size_t n = before ? before->edge->n_pools : 0;
 
@@ -224,7 +224,8 @@ static int compile_wait_queues(struct edge_config *config, const struct edge_con
 	if (!config->pool_queues)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; r == 0 && i < config->edge->n_pools; i++) {
-		struct wait_queue_shared *previous = previous_wait_queue(before, config->edge->pools[i].name, &from);
+		struct wait_queue_shared *previous =
+			previous_wait_queue(before, config->edge->pools[i].name, &from);
 		if (previous)
 			config->pool_queues[i] = wait_queue_shared_ref(previous);
 		else
@@ -241,7 +242,7 @@ static void on_certs_error(void *arg, const void *place, const char *text)
 }
 
 static int compile_access_log(struct edge_config *config, const struct access_log_conf *conf,
-		    struct access_log_rules *rules)
+			      struct access_log_rules *rules)
 {
 	char text[RETERR_BYTES] = "";
 	int r = access_log_rules_init(rules, conf, text);
@@ -280,10 +281,13 @@ static int compile_services(struct edge_config *config)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; i < edge->n_pools; i++)
 		names[i] = edge->pools[i].name;
-	const struct route_pools pools = {
-		names, edge->n_pools, config->caches, edge->n_stores, { config->guards, edge->n_guards }
-	};
-	return err_pass(service_map_new(edge->services, edge->n_services, &pools, &config->services));
+	const struct route_pools pools = { names,
+					   edge->n_pools,
+					   config->caches,
+					   edge->n_stores,
+					   { config->guards, edge->n_guards } };
+	return err_pass(
+		service_map_new(edge->services, edge->n_services, &pools, &config->services));
 }
 
 static int compile_maps(struct edge_config *config)
@@ -316,8 +320,8 @@ static int unreachable_routes_warn(struct edge_config *config)
 	return 0;
 }
 
-static int compile_page_list(struct edge_config *config, const struct error_page_conf *confs, size_t n_confs,
-		      struct error_pages **ret_pages)
+static int compile_page_list(struct edge_config *config, const struct error_page_conf *confs,
+			     size_t n_confs, struct error_pages **ret_pages)
 {
 	char text[ERROR_PAGE_TEXT] = "";
 	size_t item = 0;
@@ -341,11 +345,12 @@ static int compile_error_pages(struct edge_config *config)
 	config->error_pages = calloc(edge->n_services + 1, sizeof(struct error_pages *));
 	if (!config->error_pages)
 		return err_new(-ENOMEM);
-	int r = compile_page_list(config, edge->error_pages, edge->n_error_pages, &config->error_pages[0]);
+	int r = compile_page_list(config, edge->error_pages, edge->n_error_pages,
+				  &config->error_pages[0]);
 	for (size_t i = 0; r == 0 && i < edge->n_services; i++) {
 		const struct service_conf *service = &edge->services[i];
 		r = compile_page_list(config, service->error_pages, service->n_error_pages,
-			       &config->error_pages[i + 1]);
+				      &config->error_pages[i + 1]);
 	}
 	return err_pass(r);
 }
@@ -434,7 +439,8 @@ static int compile_guards(struct edge_config *config, const struct edge_config *
 		if (r < 0)
 			conf_error(config->conf, place, "%s", text);
 		else
-			guard_warnings_report(config->conf, conf, guard_warnings(config->guards[i]));
+			guard_warnings_report(config->conf, conf,
+					      guard_warnings(config->guards[i]));
 	}
 	return 0;
 }
@@ -443,14 +449,15 @@ static int compile_listener_guards(struct edge_config *config)
 {
 	const struct guard_set set = { config->guards, config->edge->n_guards };
 
-	config->listener_guards = calloc(config->edge->n_listeners + 1, sizeof(struct guard_chain *));
+	config->listener_guards =
+		calloc(config->edge->n_listeners + 1, sizeof(struct guard_chain *));
 	if (!config->listener_guards)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; i < config->edge->n_listeners; i++) {
 		const struct listener_section *listener = &config->edge->listeners[i];
 		char text[RETERR_BYTES] = "";
-		int r = guard_listener_chain_new(&set, listener->guards, listener->n_guards, &config->listener_guards[i],
-				       text);
+		int r = guard_listener_chain_new(&set, listener->guards, listener->n_guards,
+						 &config->listener_guards[i], text);
 		if (r == -ENOMEM)
 			return err_pass(r);
 		if (r < 0)
@@ -460,7 +467,7 @@ static int compile_listener_guards(struct edge_config *config)
 }
 
 static int compile_sections(struct edge_config *config, const struct edge_config *before,
-		     struct edge_certs_reload certs)
+			    struct edge_certs_reload certs)
 {
 	config->pool_tls = calloc(config->edge->n_pools + 1, sizeof(struct tls_context *));
 	if (!config->pool_tls)
@@ -526,7 +533,7 @@ static void key_log_open(struct edge_config *config)
 }
 
 int edge_config_read(const char *path, const struct edge_config *before, struct buf *errors,
-		   struct edge_config **ret_config)
+		     struct edge_config **ret_config)
 {
 	const struct edge_certs_reload certs = { .before = before ? before->certs : NULL };
 	struct conf *conf;
@@ -537,7 +544,8 @@ int edge_config_read(const char *path, const struct edge_config *before, struct 
 }
 
 int edge_config_compile(struct conf *conf, const struct edge_config *before,
-		   struct edge_certs_reload certs, struct buf *errors, struct edge_config **ret_config)
+			struct edge_certs_reload certs, struct buf *errors,
+			struct edge_config **ret_config)
 {
 	struct edge_config *config = calloc(1, sizeof(*config));
 

@@ -16,22 +16,22 @@ struct edge_config {
 	struct snapshot snapshot;
 	struct conf *conf; /* owned; holds all memory that `edge` points to */
 	const struct edge_conf *edge;
-	struct cache **caches;         /* references, one per entry of edge->stores */
-	struct country_map *countries; /* a reference; NULL without a GeoIP database */
-	struct guard **guards;         /* one per entry of edge->guards */
-	struct guard_chain **listener_guards;    /* per listener; NULL: no guards */
+	struct cache **caches;                /* references, one per entry of edge->stores */
+	struct country_map *countries;        /* a reference; NULL without a GeoIP database */
+	struct guard **guards;                /* one per entry of edge->guards */
+	struct guard_chain **listener_guards; /* per listener; NULL: no guards */
 	struct service_map *services;
-	struct brownout *brownouts;       /* per service: faults that a drill injects */
+	struct brownout *brownouts;             /* per service: faults that a drill injects */
 	struct request_rate *demand;            /* per service: the workers' request counts */
-	struct map_set *maps;             /* NULL without `maps` */
-	struct error_pages **error_pages; /* global, then per service; NULL: none */
-	struct access_log_rules *logs;    /* per access log */
-	struct tls_context **pool_tls;    /* per pool; NULL: no TLS */
-	struct var_template **pool_keys;  /* per pool: `hash.key`, or NULL */
-	struct tcp_routes **tcp;          /* per listener; NULL for HTTP */
-	struct wait_queue_shared **pool_queues;   /* references to each pool's wait queue */
-	struct edge_certs *certs;         /* a reference */
-	struct tls_tickets *tickets;      /* a reference, kept across reloads */
+	struct map_set *maps;                   /* NULL without `maps` */
+	struct error_pages **error_pages;       /* global, then per service; NULL: none */
+	struct access_log_rules *logs;          /* per access log */
+	struct tls_context **pool_tls;          /* per pool; NULL: no TLS */
+	struct var_template **pool_keys;        /* per pool: `hash.key`, or NULL */
+	struct tcp_routes **tcp;                /* per listener; NULL for HTTP */
+	struct wait_queue_shared **pool_queues; /* references to each pool's wait queue */
+	struct edge_certs *certs;               /* a reference */
+	struct tls_tickets *tickets;            /* a reference, kept across reloads */
 	/* Set by the control thread before publishing. All NULL without a `rescue` listener. */
 	struct edge_config_rescue {
 		struct tls_context *server, *client; /* references */
@@ -41,18 +41,19 @@ struct edge_config {
 };
 
 enum edge_config_outcome {
-	EDGE_CONFIG_OK = 0,  /* `errors` has the warnings, one per line */
+	EDGE_CONFIG_OK = 0,      /* `errors` has the warnings, one per line */
 	EDGE_CONFIG_INVALID = 1, /* `errors` has the warnings and the errors */
 };
 
 /* Reads the file and all files that it names. State that survives a reload is taken from `before`,
  * which may be NULL. Returns an outcome or -ENOMEM. The caller owns one reference. */
 int edge_config_read(const char *path, const struct edge_config *before, struct buf *errors,
-		   struct edge_config **ret_config);
+		     struct edge_config **ret_config);
 /* The same for a parsed file, which may have errors. Takes ownership of `conf`. Runs on any thread,
  * one call at a time, even while `before` is in use. May also return -ECANCELED. */
 int edge_config_compile(struct conf *conf, const struct edge_config *before,
-		   struct edge_certs_reload certs, struct buf *errors, struct edge_config **ret_config);
+			struct edge_certs_reload certs, struct buf *errors,
+			struct edge_config **ret_config);
 static inline struct edge_config *edge_config_ref(struct edge_config *config)
 {
 	snapshot_ref(&config->snapshot);

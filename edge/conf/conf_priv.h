@@ -46,7 +46,8 @@ void name_set_free(struct name_set **names);
 bool name_set_has(struct name_set *names, struct span text);
 /* Allocates from `conf`. Returns false for a duplicate, and true if out of memory. */
 bool name_set_add(struct conf *conf, struct name_set **names, struct span text);
-void unique_name_check(struct conf *conf, struct name_set **names, const char *const *value, const char *what);
+void unique_name_check(struct conf *conf, struct name_set **names, const char *const *value,
+		       const char *what);
 
 /* These values are written into HTTP messages, so none may contain a line break. */
 void header_value_check(struct conf *conf, const char *const *value);
@@ -59,7 +60,8 @@ bool host_pattern_is_valid(struct span host); /* also accepts "*.name" */
 /* Reports an error unless the pool exists. */
 void pool_name_check(struct conf *conf, const struct edge_conf *edge, const char *const *name);
 
-void tcp_listener_check(struct conf *conf, const struct edge_conf *edge, const struct tcp_conf *tcp);
+void tcp_listener_check(struct conf *conf, const struct edge_conf *edge,
+			const struct tcp_conf *tcp);
 /* Checks text that may contain variables. */
 void template_check(struct conf *conf, const char *const *text);
 /* The template may refer only to the first `n_known` maps. */
@@ -69,7 +71,8 @@ void maps_check(struct conf *conf, const struct edge_conf *edge);
 /* Rejects invalid names, and hop-by-hop and framing headers other than Upgrade. */
 void header_name_check(struct conf *conf, const char *const *name);
 enum headers_side { HEADERS_OF_REQUEST, HEADERS_OF_RESPONSE };
-void headers_check(struct conf *conf, const struct header_rules_conf *headers, enum headers_side side);
+void headers_check(struct conf *conf, const struct header_rules_conf *headers,
+		   enum headers_side side);
 void redirect_check(struct conf *conf, const struct route_conf *route);
 /* Warns of a redirect loop. */
 void redirect_warn(struct conf *conf, const struct edge_conf *edge,
@@ -113,8 +116,8 @@ void guard_uses_check(struct conf *conf, const struct edge_conf *edge);
 void guard_jwt_check(struct conf *conf, const struct jwt_conf *jwt);
 void security_headers_check(struct conf *conf, const struct header_policy_conf *security);
 void guards_check(struct conf *conf, const struct edge_conf *edge);
-void guard_forward_auth_check(struct conf *conf, const struct edge_conf *edge, const struct forward_auth_conf *auth,
-		     struct name_set **rules);
+void guard_forward_auth_check(struct conf *conf, const struct edge_conf *edge,
+			      const struct forward_auth_conf *auth, struct name_set **rules);
 void guard_waf_check(struct conf *conf, const struct waf_conf *waf, struct name_set **rules);
 /* Reports unknown guards, and a list that is too long. */
 void guard_names_check(struct conf *conf, const struct edge_conf *edge, const char *const *names,
@@ -147,7 +150,7 @@ void route_warn(struct conf *conf, const struct listener_summary *listeners,
 void cache_warn(struct conf *conf, const struct route_conf *route);
 void headers_warn(struct conf *conf, const struct header_rules_conf *headers);
 void security_headers_warn(struct conf *conf, const struct listener_summary *listeners,
-		 const struct header_policy_conf *security);
+			   const struct header_policy_conf *security);
 void maps_warn(struct conf *conf, const struct edge_conf *edge);
 /* Warns of misspelt and always empty variables. Also marks the maps that the template uses. */
 void variables_warn(struct conf *conf, const struct var_template *template,

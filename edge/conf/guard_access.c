@@ -44,7 +44,7 @@ const struct conf_section guard_access_section = {
 /* clang-format on */
 
 static void access_countries_check(struct conf *conf, const struct edge_conf *edge,
-			    const struct access_conf *access)
+				   const struct access_conf *access)
 {
 	for (size_t i = 0; i < access->n_countries; i++) {
 		const char *code = access->countries[i];
@@ -137,7 +137,8 @@ static void access_action_warn(struct conf *conf, const struct access_conf *acce
 			  "in; remove `dry_run`, or the rule");
 }
 
-static void access_certificate_check(struct conf *conf, const struct access_certificate_conf *certificate)
+static void access_certificate_check(struct conf *conf,
+				     const struct access_certificate_conf *certificate)
 {
 	for (size_t i = 0; i < certificate->n_fingerprints; i++) {
 		const char *const *text = &certificate->fingerprints[i];
@@ -152,7 +153,7 @@ static void access_certificate_check(struct conf *conf, const struct access_cert
 	access_empty_list_warn(conf, &certificate->subjects, certificate->n_subjects, "subjects");
 	access_empty_list_warn(conf, &certificate->issuers, certificate->n_issuers, "issuers");
 	access_empty_list_warn(conf, &certificate->fingerprints, certificate->n_fingerprints,
-			 "fingerprints");
+			       "fingerprints");
 	if (certificate->missing &&
 	    certificate->n_subjects + certificate->n_issuers + certificate->n_fingerprints)
 		conf_error(conf, &certificate->missing,
@@ -174,7 +175,8 @@ void guard_access_check(struct conf *conf, const struct edge_conf *edge,
 {
 	access_countries_check(conf, edge, access);
 	access_action_warn(conf, access);
-	access_empty_list_warn(conf, &access->clients, access->n_clients + access->n_lists, "clients");
+	access_empty_list_warn(conf, &access->clients, access->n_clients + access->n_lists,
+			       "clients");
 	access_empty_list_warn(conf, &access->lists, access->n_clients + access->n_lists, "lists");
 	access_empty_list_warn(conf, &access->countries, access->n_countries, "countries");
 	access_empty_list_warn(conf, &access->headers, access->n_headers, "headers");

@@ -37,8 +37,8 @@ const struct conf_section forward_auth_section = {
 		"401, 403 or a redirect.",
 };
 
-void guard_forward_auth_check(struct conf *conf, const struct edge_conf *edge, const struct forward_auth_conf *auth,
-		     struct name_set **rules)
+void guard_forward_auth_check(struct conf *conf, const struct edge_conf *edge,
+			      const struct forward_auth_conf *auth, struct name_set **rules)
 {
 	if (!auth->set)
 		return;

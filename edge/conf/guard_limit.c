@@ -70,7 +70,7 @@ static void limit_rate_check(struct conf *conf, const struct limit_conf *limit)
 }
 
 static void limit_ignored_warn(struct conf *conf, const struct edge_conf *edge,
-			  const struct limit_conf *limit)
+			       const struct limit_conf *limit)
 {
 	if (limit->bandwidth_bytes) {
 		guard_ignored_warn(conf, &limit->status, "status", "`rate` or `concurrent`");

@@ -20,7 +20,7 @@ static const struct guard_conf *guard_conf_find(const struct edge_conf *edge, co
 }
 
 static void guard_uses_add_route(const struct edge_conf *edge, const struct service_conf *service,
-		       const struct route_conf *route, struct guard_use *uses)
+				 const struct route_conf *route, struct guard_use *uses)
 {
 	const struct guard_conf *guards[GUARD_MAX_CHAIN];
 	bool has_identity = false, has_basic = false;
@@ -79,7 +79,7 @@ static bool map_uses_identity(const struct edge_conf *edge, struct span name)
 }
 
 static void limit_key_use_warn(struct conf *conf, const struct limit_conf *limit,
-			    const struct guard_use *use)
+			       const struct guard_use *use)
 {
 	bool is_after_identity = template_uses_identity(limit->key);
 	static const char *const response[] = { "status", "origin", "cache_status",
@@ -115,7 +115,7 @@ static void limit_key_use_warn(struct conf *conf, const struct limit_conf *limit
 }
 
 static void guard_use_warn(struct conf *conf, const struct guard_conf *guard,
-			    const struct guard_use *use)
+			   const struct guard_use *use)
 {
 	const struct jwt_conf *jwt = &guard->jwt;
 
@@ -129,7 +129,7 @@ static void guard_use_warn(struct conf *conf, const struct guard_conf *guard,
 }
 
 static void listener_tarpit_warn(struct conf *conf, const struct guard_conf *guard,
-			       const struct guard_use *use)
+				 const struct guard_use *use)
 {
 	for (size_t i = 0; !use->is_on_route && i < guard->n_access; i++) {
 		if (guard->access[i].action == ACCESS_TARPIT)
@@ -147,7 +147,8 @@ void guard_uses_check(struct conf *conf, const struct edge_conf *edge)
 		return;
 	for (size_t i = 0; i < edge->n_services; i++) {
 		for (size_t k = 0; k < edge->services[i].n_routes; k++)
-			guard_uses_add_route(edge, &edge->services[i], &edge->services[i].routes[k], uses);
+			guard_uses_add_route(edge, &edge->services[i], &edge->services[i].routes[k],
+					     uses);
 	}
 	for (size_t i = 0; i < edge->n_guards; i++)
 		guard_use_warn(conf, &edge->guards[i], &uses[i]);

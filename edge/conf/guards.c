@@ -68,7 +68,7 @@ static void realm_check(struct conf *conf, const char *const *value)
 }
 
 static void guard_auth_check(struct conf *conf, const struct guard_conf *guard,
-				 struct name_set **rules)
+			     struct name_set **rules)
 {
 	if (guard->basic.set) {
 		unique_name_check(conf, rules, &guard->basic.name, "rule");
@@ -137,7 +137,7 @@ static bool guard_is_used(const struct edge_conf *edge, const char *name)
 
 /* Warns of an unused guard or a final `allow` rule: both look like protection and give none. */
 static void guard_no_effect_warn(struct conf *conf, const struct edge_conf *edge,
-		       const struct guard_conf *guard)
+				 const struct guard_conf *guard)
 {
 	const struct access_conf *last =
 		guard->n_access ? &guard->access[guard->n_access - 1] : NULL;

@@ -53,9 +53,8 @@ void header_name_check(struct conf *conf, const char *const *name)
 		return;
 	if (!http_token_is_valid(text))
 		conf_error(conf, name, "\"%s\" is not a valid header name", *name);
-	else if (id != HTTP_NAME_UPGRADE &&
-		 (id == HTTP_NAME_CONTENT_LENGTH || id == HTTP_NAME_TE ||
-		  http2_header_is_hop_by_hop(id, text, SPAN_NONE)))
+	else if (id != HTTP_NAME_UPGRADE && (id == HTTP_NAME_CONTENT_LENGTH || id == HTTP_NAME_TE ||
+					     http2_header_is_hop_by_hop(id, text, SPAN_NONE)))
 		conf_error(conf, name,
 			   "\"%s\" is a hop-by-hop or framing header, which the edge handles "
 			   "itself: remove it",
@@ -124,7 +123,8 @@ static void host_header_reject(struct conf *conf, const struct header_conf *valu
 	}
 }
 
-void headers_check(struct conf *conf, const struct header_rules_conf *headers, enum headers_side side)
+void headers_check(struct conf *conf, const struct header_rules_conf *headers,
+		   enum headers_side side)
 {
 	for (size_t i = 0; i < headers->n_remove; i++) {
 		const char *const *name = &headers->remove[i];

@@ -84,7 +84,7 @@ const struct conf_section health_check_section = {
 static bool is_reserved_health_header(struct span name)
 {
 	static const char *const reserved[] = { "host", "connection", "content-length",
-					    "transfer-encoding" };
+						"transfer-encoding" };
 
 	for (size_t i = 0; i < ARRAY_LEN(reserved); i++) {
 		if (span_ieq(name, span_str(reserved[i])))

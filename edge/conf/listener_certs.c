@@ -66,8 +66,8 @@ static struct span listener_alpn(const struct listener_section *listener, struct
 }
 
 static struct cert_set_conf listener_cert_set_conf(const struct edge_conf *edge,
-				     const struct listener_section *listener,
-				     struct tls_tickets *tickets, struct buf *storage)
+						   const struct listener_section *listener,
+						   struct tls_tickets *tickets, struct buf *storage)
 {
 	const struct listener_tls_conf *tls = &listener->tls;
 	const struct client_certificate_conf *client = &tls->client_certificate;
@@ -100,15 +100,16 @@ struct certs_loader {
 };
 
 /* Reports a failure at `place`. Only -ENOMEM is passed on to the caller. */
-static int cert_error_report(const struct certs_loader *loader, int r, const void *place, const char *text)
+static int cert_error_report(const struct certs_loader *loader, int r, const void *place,
+			     const char *text)
 {
 	if (r < 0 && r != -ENOMEM)
 		loader->on_error(loader->arg, place, text);
 	return r == -ENOMEM ? err_pass(r) : 0;
 }
 
-static int listener_certs_add(const struct certs_loader *loader, const struct listener_tls_conf *tls,
-		    struct cert_set *set)
+static int listener_certs_add(const struct certs_loader *loader,
+			      const struct listener_tls_conf *tls, struct cert_set *set)
 {
 	const struct certificate_conf *pending = NULL; /* edge/acme orders it and logs that */
 	char text[CERT_ERROR_TEXT] = "";
@@ -127,14 +128,15 @@ static int listener_certs_add(const struct certs_loader *loader, const struct li
 			r = cert_error_report(loader, added, &certificate->certificate, text);
 	}
 	if (r == 0 && pending && cert_set_count(set) == 0)
-		r = cert_error_report(loader, cert_set_add(set, NULL, NULL, text), &pending->acme, text);
+		r = cert_error_report(loader, cert_set_add(set, NULL, NULL, text), &pending->acme,
+				      text);
 	if (r == 0)
 		r = cert_error_report(loader, cert_set_finish(set, text), &tls->certificates, text);
 	return err_pass(r);
 }
 
 static int listener_certs_load(const struct certs_loader *loader, const struct cert_set_conf *conf,
-		    const struct listener_tls_conf *tls, struct cert_set **ret_set)
+			       const struct listener_tls_conf *tls, struct cert_set **ret_set)
 {
 	const struct edge_certs *before = loader->reload.before;
 	int r = cert_set_new(conf, ret_set);
@@ -165,9 +167,11 @@ int edge_certs_new(const struct edge_conf *edge, struct tls_tickets *tickets,
 			continue;
 		struct buf storage; /* `conf` points into it */
 		buf_init(&storage, ALPN_MAX_BYTES);
-		const struct cert_set_conf conf = listener_cert_set_conf(edge, listener, tickets, &storage);
+		const struct cert_set_conf conf =
+			listener_cert_set_conf(edge, listener, tickets, &storage);
 		int r = storage.failed ? err_new(-ENOMEM)
-				    : listener_certs_load(&loader, &conf, &listener->tls, &certs->sets[i]);
+				       : listener_certs_load(&loader, &conf, &listener->tls,
+							     &certs->sets[i]);
 		buf_fini(&storage);
 		if (r < 0) {
 			edge_certs_unref(certs);
@@ -188,12 +192,12 @@ static uint64_t cert_file_stamp(const char *path, uint64_t seed)
 	if (!path || stat(path, &st) < 0)
 		st = (struct stat){ 0 };
 	const uint64_t values[] = { st.st_dev,
-				   st.st_ino,
-				   (uint64_t)st.st_size,
-				   (uint64_t)st.st_mtim.tv_sec,
-				   (uint64_t)st.st_mtim.tv_nsec,
-				   (uint64_t)st.st_ctim.tv_sec,
-				   (uint64_t)st.st_ctim.tv_nsec };
+				    st.st_ino,
+				    (uint64_t)st.st_size,
+				    (uint64_t)st.st_mtim.tv_sec,
+				    (uint64_t)st.st_mtim.tv_nsec,
+				    (uint64_t)st.st_ctim.tv_sec,
+				    (uint64_t)st.st_ctim.tv_nsec };
 	return hash_fixed(span_of(values, sizeof(values)), seed);
 }
 
@@ -227,7 +231,7 @@ static bool listener_is_https(const struct listener_section *listener)
 
 /* `host` may be a wildcard, which only the same wildcard covers. */
 static bool host_has_certificate(const struct edge_conf *edge, const struct edge_certs *certs,
-		       const struct acme_hosts *acme_hosts, const char *host)
+				 const struct acme_hosts *acme_hosts, const char *host)
 {
 	struct span name = span_str(host);
 
@@ -243,13 +247,14 @@ static bool host_has_certificate(const struct edge_conf *edge, const struct edge
 
 /* Clients send no SNI for an IP address, and get the first certificate of the listener. */
 static bool ip_has_certificate(const struct edge_conf *edge, const struct edge_certs *certs,
-			  const struct addr *ip)
+			       const struct addr *ip)
 {
 	char text[IP_TEXT_MAX];
 
 	for (size_t i = 0; i < edge->n_listeners; i++) {
-		const struct tls_context *first =
-			listener_is_https(&edge->listeners[i]) ? cert_set_context(certs->sets[i]) : NULL;
+		const struct tls_context *first = listener_is_https(&edge->listeners[i])
+							  ? cert_set_context(certs->sets[i])
+							  : NULL;
 
 		if (first && tls_server_count(first) &&
 		    tls_server_covers(first, addr_ip_text(ip, text)))
@@ -259,7 +264,7 @@ static bool ip_has_certificate(const struct edge_conf *edge, const struct edge_c
 }
 
 static void uncovered_host_warn(struct conf *conf, const struct edge_certs *certs,
-		      const struct acme_hosts *acme_hosts, const char *const *host)
+				const struct acme_hosts *acme_hosts, const char *const *host)
 {
 	const struct edge_conf *edge = conf_root(conf);
 	struct span text = span_str(*host);
@@ -278,7 +283,8 @@ static void uncovered_host_warn(struct conf *conf, const struct edge_certs *cert
 	} else {
 		if (name[0] == '.') {
 			snprintf(wildcard, sizeof(wildcard), "*%s", name);
-			name = host_has_certificate(edge, certs, acme_hosts, wildcard) ? name + 1 : wildcard;
+			name = host_has_certificate(edge, certs, acme_hosts, wildcard) ? name + 1
+										       : wildcard;
 		}
 		if (host_has_certificate(edge, certs, acme_hosts, name))
 			return;
@@ -298,8 +304,9 @@ static void uncovered_hosts_warn(struct conf *conf, const struct edge_certs *cer
 		for (size_t k = 0; k < edge->acme.certificates[i].n_hosts; k++) {
 			const char *host = edge->acme.certificates[i].hosts[k];
 
-			(void)name_set_add(conf, host[0] == '*' ? &acme_hosts.wildcards : &acme_hosts.exact,
-				       span_str(host + (host[0] == '*')));
+			(void)name_set_add(
+				conf, host[0] == '*' ? &acme_hosts.wildcards : &acme_hosts.exact,
+				span_str(host + (host[0] == '*')));
 		}
 	}
 	for (size_t i = 0; i < edge->n_services; i++) {

@@ -94,7 +94,7 @@ const struct conf_section tls_section = {
 /* clang-format on */
 
 static void listener_certificates_check(struct conf *conf, const struct edge_conf *edge,
-			       const struct listener_section *listener)
+					const struct listener_section *listener)
 {
 	for (size_t i = 0; i < listener->tls.n_certificates; i++) {
 		const struct certificate_conf *at = &listener->tls.certificates[i];
@@ -133,7 +133,7 @@ struct addr edge_conf_rescue_addr(const struct edge_conf *edge)
 }
 
 static void rescue_listener_check(struct conf *conf, const struct edge_conf *edge,
-			 const struct listener_section *listener)
+				  const struct listener_section *listener)
 {
 	const struct addr *advertised =
 		listener->advertise.len ? &listener->advertise : &listener->address;
@@ -180,7 +180,7 @@ void listeners_check(struct conf *conf, const struct edge_conf *edge)
 		listener_certificates_check(conf, edge, listener);
 		if (listener->tls.set)
 			tls_versions_check(conf, &listener->tls.min_version,
-				       &listener->tls.max_version);
+					   &listener->tls.max_version);
 		if (listener->tls.set && listener->tls.n_certificates == 0)
 			conf_error(conf, &listener->tls.certificates,
 				   "expected at least one certificate");

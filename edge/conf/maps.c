@@ -64,7 +64,7 @@ static void map_value_check(struct conf *conf, const char *const *value)
 }
 
 static void map_entries_check(struct conf *conf, const struct map_entry_conf *entries, size_t n,
-			  struct span begin)
+			      struct span begin)
 {
 	for (size_t i = 0; i < n; i++) {
 		map_value_check(conf, &entries[i].value);

@@ -23,7 +23,8 @@ static uint16_t listener_public_port(const struct listener_section *listener)
 				     : addr_port(&listener->address);
 }
 
-static bool listener_is_bound_to(const struct listener_section *listener, const struct addr *address)
+static bool listener_is_bound_to(const struct listener_section *listener,
+				 const struct addr *address)
 {
 	if (addr_is_any(&listener->address))
 		return addr_is_dual_stack(&listener->address) ||
@@ -32,7 +33,7 @@ static bool listener_is_bound_to(const struct listener_section *listener, const 
 }
 
 static bool listener_serves(const struct edge_conf *edge, const struct listener_section *listener,
-		   const struct addr *address)
+			    const struct addr *address)
 {
 	if (listener_is_bound_to(listener, address))
 		return true;
@@ -43,22 +44,25 @@ static bool listener_serves(const struct edge_conf *edge, const struct listener_
 	if (listener->public_port)
 		return true;
 	for (size_t i = 0; i < edge->n_listeners; i++) {
-		if (!edge->listeners[i].rescue && listener_is_bound_to(&edge->listeners[i], address))
+		if (!edge->listeners[i].rescue &&
+		    listener_is_bound_to(&edge->listeners[i], address))
 			return false;
 	}
 	return !addr_is_loopback(&listener->address) || addr_is_loopback(address);
 }
 
 /* Returns false if the port list is full. */
-static bool public_ports_add_listener(const struct edge_conf *edge, const struct listener_section *listener,
-			 struct public_ports *ports)
+static bool public_ports_add_listener(const struct edge_conf *edge,
+				      const struct listener_section *listener,
+				      struct public_ports *ports)
 {
 	uint8_t addresses = 0, at = 0;
 
 	if (listener->rescue || !listener->probe || !listener_public_port(listener))
 		return true;
 	for (size_t i = 0; i < edge->node.n_addresses; i++)
-		addresses |= (uint8_t)(listener_serves(edge, listener, &edge->node.addresses[i]) << i);
+		addresses |=
+			(uint8_t)(listener_serves(edge, listener, &edge->node.addresses[i]) << i);
 	while (at < ports->n && ports->at[at].port != listener_public_port(listener))
 		at++;
 	if (!addresses || at == MAX_PUBLIC_PORTS)
@@ -72,7 +76,7 @@ static bool public_ports_add_listener(const struct edge_conf *edge, const struct
 
 /* Returns a listener that was left out, or NULL. */
 static const struct listener_section *public_ports_collect(const struct edge_conf *edge,
-					      struct public_ports *ret_ports)
+							   struct public_ports *ret_ports)
 {
 	const struct listener_section *left_out = NULL;
 
@@ -81,7 +85,8 @@ static const struct listener_section *public_ports_collect(const struct edge_con
 		for (size_t i = 0; i < edge->n_listeners; i++) {
 			const struct listener_section *listener = &edge->listeners[i];
 
-			if (listener_port_rank(listener) == rank && !public_ports_add_listener(edge, listener, ret_ports))
+			if (listener_port_rank(listener) == rank &&
+			    !public_ports_add_listener(edge, listener, ret_ports))
 				left_out = left_out ?: listener;
 		}
 	}
@@ -99,7 +104,8 @@ struct public_ports edge_conf_public_ports(const struct edge_conf *edge)
 void public_ports_check(struct conf *conf, const struct edge_conf *edge)
 {
 	struct public_ports ports;
-	const struct listener_section *left_out = edge->cluster.set ? public_ports_collect(edge, &ports) : NULL;
+	const struct listener_section *left_out =
+		edge->cluster.set ? public_ports_collect(edge, &ports) : NULL;
 
 	if (left_out)
 		conf_warn(conf, &left_out->address,

@@ -79,7 +79,8 @@ static void retry_cause_check(struct conf *conf, const char *const *word, bool *
 	conf_error(conf, word,
 		   "expected connect_failure, refused_stream, reset, timeout or statuses, found "
 		   "\"%s\"%s%s%s",
-		   *word, nearest ? ": did you mean \"" : "", nearest ? nearest : "", nearest ? "\"?" : "");
+		   *word, nearest ? ": did you mean \"" : "", nearest ? nearest : "",
+		   nearest ? "\"?" : "");
 }
 
 void retry_check(struct conf *conf, const struct pool_retry_conf *retry)

@@ -245,7 +245,7 @@ void routes_check(struct conf *conf, const struct edge_conf *edge,
 }
 
 static void on_unreachable_route(void *arg, enum route_shadow reason, const void *place,
-		      const struct route *by)
+				 const struct route *by)
 {
 	struct conf *conf = arg;
 
@@ -356,7 +356,7 @@ static bool service_serves_files(const struct service_conf *service)
 }
 
 static void route_path_warn(struct conf *conf, const struct service_conf *service,
-		      const struct route_path_conf *path)
+			    const struct route_path_conf *path)
 {
 	const char *const *text = path->exact ? &path->exact : &path->prefix;
 
@@ -372,7 +372,8 @@ static void route_path_warn(struct conf *conf, const struct service_conf *servic
 			  "\"\\?\" never matches, because the path excludes the query: use "
 			  "`match.query`");
 	/* Paths of files are matched again after decoding. */
-	if (!text_is_ascii(path->regex) && !strchr(path->regex, '%') && !service_serves_files(service))
+	if (!text_is_ascii(path->regex) && !strchr(path->regex, '%') &&
+	    !service_serves_files(service))
 		conf_warn(conf, &path->regex,
 			  "a regular expression sees the path percent-encoded, as clients send it: "
 			  "write non-ASCII characters as their UTF-8 escapes, such as %%C3%%BC");
@@ -417,7 +418,7 @@ static void route_match_warn(struct conf *conf, const struct match_conf *match)
 }
 
 static void match_scheme_warn(struct conf *conf, const struct listener_summary *listeners,
-			const struct service_conf *service, const struct route_conf *route)
+			      const struct service_conf *service, const struct route_conf *route)
 {
 	const char *path = route->path.exact ?: route->path.prefix ?: route->path.regex ?: "";
 

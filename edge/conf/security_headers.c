@@ -40,7 +40,8 @@ const struct conf_section cookies_section = {
 };
 /* clang-format on */
 
-static void http_tokens_check(struct conf *conf, const char *const *words, size_t n, const char *what)
+static void http_tokens_check(struct conf *conf, const char *const *words, size_t n,
+			      const char *what)
 {
 	for (size_t i = 0; i < n; i++) {
 		if (words[i] && !http_token_is_valid(span_str(words[i])))
@@ -115,7 +116,7 @@ static void cors_warn(struct conf *conf, const struct cors_conf *cors)
 }
 
 void security_headers_warn(struct conf *conf, const struct listener_summary *listeners,
-		 const struct header_policy_conf *security)
+			   const struct header_policy_conf *security)
 {
 	const struct cookies_conf *cookies = &security->cookies;
 

@@ -92,7 +92,8 @@ static bool is_service_host(struct span host)
 	return span_eq(host, SPAN_LIT("*")) || host_pattern_is_valid(host);
 }
 
-static void service_hosts_check(struct conf *conf, const struct service_conf *service, struct name_set **hosts)
+static void service_hosts_check(struct conf *conf, const struct service_conf *service,
+				struct name_set **hosts)
 {
 	for (size_t i = 0; i < service->n_hosts; i++) {
 		const char **host = &service->hosts[i];
@@ -202,7 +203,8 @@ bool authority_is_valid(struct span text, uint16_t *ret_port)
 }
 
 /* `wildcards` has the hosts that begin with an asterisk, without it. */
-static void service_host_warn(struct conf *conf, const char *const *host, struct name_set *wildcards)
+static void service_host_warn(struct conf *conf, const char *const *host,
+			      struct name_set *wildcards)
 {
 	struct span text = span_str(*host);
 	uint16_t port;

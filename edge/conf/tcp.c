@@ -49,8 +49,8 @@ static bool alpn_covers(const struct tcp_route_conf *wide, const struct tcp_rout
 }
 
 /* Returns a route before `last` that takes all its connections for this name, or NULL. */
-static const struct tcp_route_conf *earlier_tcp_route(const struct tcp_conf *tcp,
-					    const struct tcp_route_conf *last, struct span name)
+static const struct tcp_route_conf *
+earlier_tcp_route(const struct tcp_conf *tcp, const struct tcp_route_conf *last, struct span name)
 {
 	for (const struct tcp_route_conf *route = tcp->routes; route < last; route++) {
 		if (alpn_covers(route, last) && tcp_route_has_name(route, name))
@@ -60,14 +60,15 @@ static const struct tcp_route_conf *earlier_tcp_route(const struct tcp_conf *tcp
 }
 
 static void tcp_server_names_check(struct conf *conf, const struct tcp_conf *tcp,
-			const struct tcp_route_conf *route)
+				   const struct tcp_route_conf *route)
 {
 	for (size_t i = 0; i < route->n_server_names; i++) {
 		const char **name = &route->server_names[i];
 		if (!*name)
 			continue;
 		spelling_fix_host(conf, name);
-		const struct tcp_route_conf *before = earlier_tcp_route(tcp, route, span_str(*name));
+		const struct tcp_route_conf *before =
+			earlier_tcp_route(tcp, route, span_str(*name));
 		if (!host_pattern_is_valid(span_str(*name)))
 			conf_error(conf, name, "\"%s\" is not a valid server name: %s", *name,
 				   spelling_host_advice(*name)
@@ -81,15 +82,16 @@ static void tcp_server_names_check(struct conf *conf, const struct tcp_conf *tcp
 }
 
 static void tcp_route_check(struct conf *conf, const struct tcp_conf *tcp,
-			const struct tcp_route_conf *route)
+			    const struct tcp_route_conf *route)
 {
 	if (!route->n_server_names && !route->n_alpn)
 		conf_error(conf, &route->pool,
 			   "this route has no condition: add \"server_names\" or \"alpn\", or set "
 			   "\"tcp.pool\" as the default pool");
 	tcp_server_names_check(conf, tcp, route);
-	const struct tcp_route_conf *before =
-		route->n_alpn && !route->n_server_names ? earlier_tcp_route(tcp, route, SPAN_NONE) : NULL;
+	const struct tcp_route_conf *before = route->n_alpn && !route->n_server_names
+						      ? earlier_tcp_route(tcp, route, SPAN_NONE)
+						      : NULL;
 	if (before)
 		conf_warn(conf, &route->alpn,
 			  "this route can never match: the route on line %u takes the same "

@@ -92,7 +92,7 @@ static bool has_placeholder(const char *value)
 }
 
 static void tracing_header_check(struct conf *conf, const struct trace_conf *tracing,
-			 const struct trace_header_conf *header)
+				 const struct trace_header_conf *header)
 {
 	struct span value = span_str(header->value);
 

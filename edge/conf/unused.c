@@ -12,8 +12,8 @@ static void used_name_add(struct conf *conf, struct name_set **used, const char 
 		(void)name_set_add(conf, used, span_str(name));
 }
 
-static void service_uses_add(struct conf *conf, const struct service_conf *service, struct name_set **pools,
-			 struct name_set **stores)
+static void service_uses_add(struct conf *conf, const struct service_conf *service,
+			     struct name_set **pools, struct name_set **stores)
 {
 	for (size_t i = 0; i < service->n_pools; i++)
 		used_name_add(conf, pools, service->pools[i]);
@@ -66,7 +66,7 @@ static void maps_unused_warn(struct conf *conf, const struct edge_conf *edge)
 
 	for (size_t i = 0; i < edge->n_services; i++)
 		is_unknown |= has_error_page_file(edge->services[i].error_pages,
-					    edge->services[i].n_error_pages);
+						  edge->services[i].n_error_pages);
 	for (size_t i = 0; !is_unknown && i < edge->n_maps; i++) {
 		if (!edge->maps[i].is_used)
 			conf_warn(conf, &edge->maps[i].name,

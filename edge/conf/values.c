@@ -47,7 +47,8 @@ bool name_set_add(struct conf *conf, struct name_set **names, struct span text)
 	return true;
 }
 
-void unique_name_check(struct conf *conf, struct name_set **names, const char *const *value, const char *what)
+void unique_name_check(struct conf *conf, struct name_set **names, const char *const *value,
+		       const char *what)
 {
 	if (!*value)
 		return;

@@ -156,7 +156,8 @@ static void variable_tail_warn(struct conf *conf, const char *const *text, struc
 {
 	const char *separators = variable_separators(name);
 	const char *tail = (const char *)name.at + name.len, *end = tail;
-	bool keeps_hyphens = variable_has_prefix(name, "cookie_") || variable_has_prefix(name, "query_");
+	bool keeps_hyphens =
+		variable_has_prefix(name, "cookie_") || variable_has_prefix(name, "query_");
 	char intended[NAME_BYTES];
 
 	while (*end && strchr(separators, *end) && variable_word_len(end + 1))
@@ -212,7 +213,8 @@ static bool variable_is_one_of(struct span name, const char *const *names)
 }
 
 /* The cause and the remedy if the variable is always empty, else NULL. */
-static const char *empty_variable_cause(const struct edge_conf *edge, struct span name, struct span rest)
+static const char *empty_variable_cause(const struct edge_conf *edge, struct span name,
+					struct span rest)
 {
 	static const char *const trace_ids[] = { "trace_id", "span_id", NULL };
 	static const char *const framing[] = { "connection", "content_length", "transfer_encoding",
@@ -230,12 +232,13 @@ static const char *empty_variable_cause(const struct edge_conf *edge, struct spa
 		return NULL;
 	if (span_eq(rest, SPAN_LIT("host")))
 		return "use $authority or $host";
-	return variable_is_one_of(rest, framing) ? "the edge handles this header itself; remove the variable"
-					: NULL;
+	return variable_is_one_of(rest, framing)
+		       ? "the edge handles this header itself; remove the variable"
+		       : NULL;
 }
 
 static void empty_variable_warn(struct conf *conf, const void *place, const struct var_def *def,
-		       struct span rest, const char *cause)
+				struct span rest, const char *cause)
 {
 	conf_warn(conf, place, "$%.*s%.*s is always empty here: %s", (int)strcspn(def->name, "*"),
 		  def->name, SPAN_FMT(rest), cause);
@@ -309,7 +312,7 @@ static bool route_has_group(const struct route_conf *route, struct span name)
 enum template_phase { BEFORE_RESPONSE, WITH_RESPONSE };
 
 static void route_template_warn(struct conf *conf, const struct route_conf *route,
-			  const char *const *text, enum template_phase phase)
+				const char *const *text, enum template_phase phase)
 {
 	static const char *const of_response[] = { "response_header_*",   "status",
 						   "cache_status",        "origin",
@@ -325,8 +328,9 @@ static void route_template_warn(struct conf *conf, const struct route_conf *rout
 	for (size_t i = 0; (def = var_at(template, i, &rest)); i++) {
 		if (strcmp(def->name, "capture_*") == 0 && !route_has_group(route, rest))
 			empty_variable_warn(conf, text, def, rest,
-				   "the route has no such group; add it to `path.regex`");
-		if (phase == BEFORE_RESPONSE && variable_is_one_of(span_str(def->name), of_response))
+					    "the route has no such group; add it to `path.regex`");
+		if (phase == BEFORE_RESPONSE &&
+		    variable_is_one_of(span_str(def->name), of_response))
 			conf_warn(conf, text,
 				  "$%.*s%.*s has no value yet, because this is evaluated before "
 				  "the origin responds: use a variable of the request",
@@ -336,7 +340,8 @@ static void route_template_warn(struct conf *conf, const struct route_conf *rout
 }
 
 static void header_templates_warn(struct conf *conf, const struct route_conf *route,
-			const struct header_rules_conf *headers, enum template_phase phase)
+				  const struct header_rules_conf *headers,
+				  enum template_phase phase)
 {
 	for (size_t i = 0; i < headers->n_set; i++)
 		route_template_warn(conf, route, &headers->set[i].value, phase);
@@ -355,7 +360,8 @@ void route_variables_warn(struct conf *conf, const struct route_conf *route)
 	for (size_t i = 0; i < ARRAY_LEN(early); i++)
 		route_template_warn(conf, route, early[i], BEFORE_RESPONSE);
 	for (size_t i = 0; i < route->rewrite.query.n_set; i++)
-		route_template_warn(conf, route, &route->rewrite.query.set[i].value, BEFORE_RESPONSE);
+		route_template_warn(conf, route, &route->rewrite.query.set[i].value,
+				    BEFORE_RESPONSE);
 	for (size_t i = 0; i < route->cache.n_bypass; i++)
 		route_template_warn(conf, route, &route->cache.bypass[i], BEFORE_RESPONSE);
 	for (size_t i = 0; i < route->cache.n_no_store; i++)
@@ -374,7 +380,7 @@ void route_variables_warn(struct conf *conf, const struct route_conf *route)
 
 /* `pattern`: the entry's regular expression; NULL: it has none. */
 static void map_value_warn(struct conf *conf, const struct map_conf *map, const char *pattern,
-		       const char *const *value)
+			   const char *const *value)
 {
 	const struct edge_conf *edge = conf_root(conf);
 	struct var_template *template = NULL;
@@ -399,7 +405,7 @@ static void map_value_warn(struct conf *conf, const struct map_conf *map, const 
 }
 
 static void map_entries_warn(struct conf *conf, const struct map_conf *map,
-			 const struct map_entry_conf *entries, size_t n)
+			     const struct map_entry_conf *entries, size_t n)
 {
 	bool is_host = strcmp(map->from, "$host") == 0;
 

@@ -29,7 +29,7 @@ static void close_unused_log_writers(struct edge_control *control)
 }
 
 static int get_log_writer(struct edge_control *control, const struct access_log_target *target,
-		      struct access_log_writer **ret_writer)
+			  struct access_log_writer **ret_writer)
 {
 	for (size_t i = 0; i < control->n_logs; i++) {
 		if (access_log_writer_is_for(control->logs[i], target)) {

@@ -39,7 +39,7 @@ int edge_acme_start(struct edge_control *control)
 
 	if (r == 0)
 		acme_manager_set(control->acme, &control->config->edge->acme,
-				&control->config->snapshot);
+				 &control->config->snapshot);
 	return err_pass(r);
 }
 
@@ -83,13 +83,15 @@ static void on_acme_bundle_route(struct admin_request *request, void *arg)
 
 int edge_acme_add_routes(struct edge_control *control)
 {
-	int r = admin_route_add(control->daemon.admin, "/certificates", ADMIN_GET | ADMIN_POST,
-			   on_certificates_route, control,
-			   "certificates and their expiry dates; POST ?name= starts an ACME order");
+	int r = admin_route_add(
+		control->daemon.admin, "/certificates", ADMIN_GET | ADMIN_POST,
+		on_certificates_route, control,
+		"certificates and their expiry dates; POST ?name= starts an ACME order");
 
 	if (r == 0)
-		r = admin_route_add(control->daemon.admin, ACME_BUNDLE_ROUTE, ADMIN_POST, on_acme_bundle_route,
-			       control, "certificate transfer between edges");
+		r = admin_route_add(control->daemon.admin, ACME_BUNDLE_ROUTE, ADMIN_POST,
+				    on_acme_bundle_route, control,
+				    "certificate transfer between edges");
 	if (r < 0)
 		return err_pass(r);
 	admin_route_share(control->daemon.admin, "/certificates", ROLE_GTM);

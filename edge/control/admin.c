@@ -51,8 +51,9 @@ static json_t *stores_json(const struct edge_control *control)
 				  config->edge->stores[i].name, "objects",
 				  (json_int_t)stats.n_objects, "bytes", (json_int_t)stats.bytes,
 				  "evicted", (json_int_t)stats.n_evicted, "flights",
-				  (json_int_t)stats.n_inflight, "purges", (json_int_t)stats.position,
-				  "sources", purge_sources_json(cache_purge_sources(config->caches[i]))));
+				  (json_int_t)stats.n_inflight, "purges",
+				  (json_int_t)stats.position, "sources",
+				  purge_sources_json(cache_purge_sources(config->caches[i]))));
 	}
 	return stores;
 }
@@ -63,20 +64,19 @@ static void on_edge_status_route(struct admin_request *request, void *arg)
 	const struct node_conf *node = &control->config->edge->node;
 	const struct view *view = control->daemon.view;
 	CLEANUP(json_drop)
-	json_t *root =
-		json_pack("{s:s, s:s, s:s, s:s, s:b, s:o, s:o}", "program", "meridian-edge",
-			  "version", MERIDIAN_VERSION, "node", node->name, "region", node->region,
-			  "draining", edge_is_draining(control), "pools",
-			  edge_pools_json(control), "services", edge_services_json(control));
+	json_t *root = json_pack("{s:s, s:s, s:s, s:s, s:b, s:o, s:o}", "program", "meridian-edge",
+				 "version", MERIDIAN_VERSION, "node", node->name, "region",
+				 node->region, "draining", edge_is_draining(control), "pools",
+				 edge_pools_json(control), "services", edge_services_json(control));
 
 	if (root) {
 		json_object_set_new(root, "stores", stores_json(control));
 		json_object_set_new(root, "probes", prober_to_json(control->prober));
 		json_object_set_new(root, "drill_fault",
 				    fault_injector_to_json(control->daemon.faults));
-		json_object_set_new(
-			root, "busy_permille",
-			utilization_to_json(&control->utilization, &control->config->edge->node.capacity));
+		json_object_set_new(root, "busy_permille",
+				    utilization_to_json(&control->utilization,
+							&control->config->edge->node.capacity));
 		json_object_set_new(root, "certificates", edge_certificates_json(control));
 		json_object_set_new(root, "rescue", edge_rescue_json(control));
 	}
@@ -179,14 +179,14 @@ static void add_remote_acks(json_t *edges, const struct view_ack_report *remote,
 		const struct view_laggard *laggard = &remote->laggards[i];
 
 		json_array_append_new(
-			edges,
-			purge_ack_json(laggard->name, laggard->region,
-				  member_state_name(laggard->is_live ? MEMBER_ALIVE : MEMBER_DEAD),
-				  false));
+			edges, purge_ack_json(laggard->name, laggard->region,
+					      member_state_name(laggard->is_live ? MEMBER_ALIVE
+										 : MEMBER_DEAD),
+					      false));
 	}
 	if (remote->n_lagging > remote->n_laggards)
-		add_unnamed_acks(edges, remote->n_lagging - (uint32_t)remote->n_laggards, "not named",
-			    false);
+		add_unnamed_acks(edges, remote->n_lagging - (uint32_t)remote->n_laggards,
+				 "not named", false);
 	add_unnamed_acks(edges, remote->n_edges - remote->n_lagging, "not named", true);
 }
 
@@ -203,8 +203,9 @@ static json_t *purge_acks_json(const struct edge_control *control, uint64_t numb
 			    (done_here && member == view_member_by_id(view, &view->self));
 		if (!(member->roles & ROLE_EDGE) || member->state == MEMBER_LEFT)
 			continue;
-		json_array_append_new(edges, purge_ack_json(member->name, member->region,
-						       member_state_name(member->state), done));
+		json_array_append_new(edges,
+				      purge_ack_json(member->name, member->region,
+						     member_state_name(member->state), done));
 	}
 	if (view && view->is_regional)
 		add_remote_acks(edges, &view->remote_acks, number);
@@ -230,9 +231,10 @@ static void reply_purge_done(struct admin_request *request, void *arg)
 			   "purged, but the disk cache could not record the purge; the responses "
 			   "may return after a restart");
 	} else if (purged->number) {
-		admin_reply_json(request, json_pack("{s:i, s:I, s:o}", "records", (int)purged->n_records,
-					     "number", (json_int_t)purged->number, "edges",
-					     purge_acks_json(reply->control, purged->number, true)));
+		admin_reply_json(request,
+				 json_pack("{s:i, s:I, s:o}", "records", (int)purged->n_records,
+					   "number", (json_int_t)purged->number, "edges",
+					   purge_acks_json(reply->control, purged->number, true)));
 	} else {
 		request->content_type = "application/json";
 		buf_printf(request->out, "{\"records\":%u}", purged->n_records);
@@ -252,12 +254,13 @@ static void reply_purge_refused(struct admin_request *request, void *arg)
 		   reply->r == EDGE_PURGE_GAP ? 409
 		   : reply->r == -EAGAIN      ? 503
 		   : reply->r == -ENOMEM      ? 500
-					     : 400,
+					      : 400,
 		   reply->reterr[0] ? reply->reterr
-				   : "the purge is too long, or the edge is out of memory");
+				    : "the purge is too long, or the edge is out of memory");
 }
 
-static void on_admin_purge_done(struct edge_control *control, void *arg, const struct purge_result *purged)
+static void on_admin_purge_done(struct edge_control *control, void *arg,
+				const struct purge_result *purged)
 {
 	struct purge_reply reply = { .purged = purged, .control = control };
 
@@ -295,8 +298,8 @@ static void on_purge_post(struct admin_request *request, void *arg)
 	bool only_here =
 		!control->daemon.cluster || purge.source.len || (here && strcmp(here, "1") == 0);
 	struct purge_reply reply = {
-		.r = (only_here ? edge_purge_local : edge_purge_cluster)(control, &purge, reterr,
-								     on_admin_purge_done, later),
+		.r = (only_here ? edge_purge_local : edge_purge_cluster)(
+			control, &purge, reterr, on_admin_purge_done, later),
 		.reterr = reterr,
 	};
 	if (reply.r != EDGE_PURGE_DONE)
@@ -314,23 +317,24 @@ static void on_purge_route(struct admin_request *request, void *arg)
 	else if (!text || !span_to_u64(span_str(text), INT64_MAX, &number))
 		admin_fail(request, 400, "expected ?number=, from the response to a purge");
 	else
-		admin_reply_json(request, json_pack("{s:I, s:o}", "number", (json_int_t)number, "edges",
-					     purge_acks_json(arg, number, false)));
+		admin_reply_json(request, json_pack("{s:I, s:o}", "number", (json_int_t)number,
+						    "edges", purge_acks_json(arg, number, false)));
 }
 
 int edge_admin_add_routes(struct admin *admin, struct edge_control *control)
 {
 	int r = admin_route_add(admin, "/status", ADMIN_GET, on_edge_status_route, control,
-			   "this edge, its origins and the cluster, as JSON");
+				"this edge, its origins and the cluster, as JSON");
 
 	if (r == 0)
 		r = edge_pools_add_routes(admin, control);
 	if (r == 0)
-		r = admin_route_add(admin, "/purge", ADMIN_GET | ADMIN_POST, on_purge_route, control,
-			       "?url=, ?prefix=, ?tag= or ?all=1, and &soft=1: purges cached "
-			       "responses on all edges, or marks them stale; &here=1: only this "
-			       "edge; &source= and &number=: only this edge, exactly once. GET "
-			       "?number=: which edges have confirmed");
+		r = admin_route_add(
+			admin, "/purge", ADMIN_GET | ADMIN_POST, on_purge_route, control,
+			"?url=, ?prefix=, ?tag= or ?all=1, and &soft=1: purges cached "
+			"responses on all edges, or marks them stale; &here=1: only this "
+			"edge; &source= and &number=: only this edge, exactly once. GET "
+			"?number=: which edges have confirmed");
 	if (r < 0)
 		return err_pass(r);
 	admin_route_share(admin, "/status", 0);

@@ -49,13 +49,14 @@ static void add_drill_listener(json_t *root, const struct edge_conf *edge)
 }
 
 /* The longest time for `n` checks that fail or pass without delay. */
-static int64_t health_checks_ms(const struct health_check_conf *check, int64_t interval_ms, uint32_t n)
+static int64_t health_checks_ms(const struct health_check_conf *check, int64_t interval_ms,
+				uint32_t n)
 {
 	return n * MAX(interval_ms, check->fast_interval_ms) * (100 + check->jitter_pct) / 100;
 }
 
 static void add_health_check_times(json_t *root, const struct edge_conf *edge,
-			      const struct service_conf *service)
+				   const struct service_conf *service)
 {
 	int64_t down_ms = 0;
 	int64_t up_ms = 0;
@@ -75,7 +76,8 @@ static void add_health_check_times(json_t *root, const struct edge_conf *edge,
 
 static void on_edge_drill_settings_route(struct admin_request *request, void *arg)
 {
-	const struct edge_conf *edge = OBJ_CAST(struct edge_control, arg, CONTROL_KIND)->config->edge;
+	const struct edge_conf *edge =
+		OBJ_CAST(struct edge_control, arg, CONTROL_KIND)->config->edge;
 	const char *service = admin_query(request, "service");
 	json_t *root = json_object();
 
@@ -92,8 +94,9 @@ static void on_edge_drill_settings_route(struct admin_request *request, void *ar
 
 int edge_drill_add_route(struct edge_control *control)
 {
-	int r = admin_route_add(control->daemon.admin, "/drill/settings", ADMIN_GET, on_edge_drill_settings_route, control,
-			   "?service=: the public port and health check timings, for drills");
+	int r = admin_route_add(control->daemon.admin, "/drill/settings", ADMIN_GET,
+				on_edge_drill_settings_route, control,
+				"?service=: the public port and health check timings, for drills");
 
 	if (r == 0)
 		admin_route_share(control->daemon.admin, "/drill/settings", ROLE_GTM);

@@ -35,7 +35,8 @@ static const char *origin_tier_name(const struct origin_info *origin)
 }
 
 /* The last health check, or JSON null. */
-static json_t *health_check_json(const struct edge_control *control, const struct origin_info *origin)
+static json_t *health_check_json(const struct edge_control *control,
+				 const struct origin_info *origin)
 {
 	struct check_report report;
 
@@ -69,11 +70,12 @@ static json_t *origin_json(const struct edge_control *control, const struct orig
 
 	return json_pack("{s:s, s:s, s:i, s:s, s:s, s:b, s:s, s:s, s:o, s:o, s:o}", "server",
 			 origin->server, "address", addr_text(&origin->addr, text), "weight",
-			 (int)origin->weight, "tier", origin_tier_name(origin), "by", origin->listed_by, "draining",
-			 origin->draining, "health", origin_state_name(origin->state), "reason",
+			 (int)origin->weight, "tier", origin_tier_name(origin), "by",
+			 origin->listed_by, "draining", origin->draining, "health",
+			 origin_state_name(origin->state), "reason",
 			 origin->held ? "not checked yet" : origin->reason, "check",
-			 health_check_json(control, origin), "ejected", ejection_json(control, origin), "load",
-			 origin_load_json(origin));
+			 health_check_json(control, origin), "ejected",
+			 ejection_json(control, origin), "load", origin_load_json(origin));
 }
 
 /* The pool's service discovery source, or JSON null. */
@@ -131,8 +133,8 @@ static void query_to_origin_edit(const struct admin_request *request, struct buf
 	static const struct {
 		const char *query, *key;
 	} params[] = { { "pool", "pool" },     { "server", "address" },
-		      { "weight", "weight" }, { "max_connections", "max_connections" },
-		      { "backup", "backup" }, { "zone", "zone" } };
+		       { "weight", "weight" }, { "max_connections", "max_connections" },
+		       { "backup", "backup" }, { "zone", "zone" } };
 	CLEANUP(json_drop) json_t *edit = json_object();
 
 	for (size_t i = 0; edit && i < ARRAY_LEN(params); i++) {
@@ -161,7 +163,7 @@ static void fail_pools_request(struct admin_request *request, const char *what, 
 }
 
 static void apply_pools_request(struct admin_request *request, struct edge_control *control,
-		   const struct origin_edit *edit)
+				const struct origin_edit *edit)
 {
 	int r = edge_change_origin(control, origin_change_of(request), edit);
 
@@ -233,14 +235,15 @@ static void on_pools_save_route(struct admin_request *request, void *arg)
 
 int edge_pools_add_routes(struct admin *admin, struct edge_control *control)
 {
-	int r = admin_route_add(admin, "/pools", ADMIN_GET | ADMIN_POST | ADMIN_PUT | ADMIN_DELETE,
-			   on_edge_pools_route, control,
-			   "lists pools and origins; with ?pool=&server=, POST adds an origin, "
-			   "DELETE removes it, and PUT sets its weight, max_connections, backup "
-			   "or zone (reset=1 undoes manual changes)");
+	int r = admin_route_add(
+		admin, "/pools", ADMIN_GET | ADMIN_POST | ADMIN_PUT | ADMIN_DELETE,
+		on_edge_pools_route, control,
+		"lists pools and origins; with ?pool=&server=, POST adds an origin, "
+		"DELETE removes it, and PUT sets its weight, max_connections, backup "
+		"or zone (reset=1 undoes manual changes)");
 
 	if (r == 0)
 		r = admin_route_add(admin, "/pools/save", ADMIN_POST, on_pools_save_route, control,
-			       "saves manual pool changes in the state directory");
+				    "saves manual pool changes in the state directory");
 	return err_pass(r);
 }

@@ -23,8 +23,8 @@ static void on_cert_error(void *arg, const void *place, const char *text)
 }
 
 /* Lists the TLS contexts of listeners with OCSP stapling. With NULL, only counts them. */
-static size_t list_stapling_contexts(const struct edge_control *control, const struct edge_certs *certs,
-			    struct tls_context **contexts)
+static size_t list_stapling_contexts(const struct edge_control *control,
+				     const struct edge_certs *certs, struct tls_context **contexts)
 {
 	size_t n = 0;
 
@@ -79,7 +79,7 @@ static void certs_send(struct edge_control *control, struct edge_certs *certs)
 struct certs_job {
 	struct job job;
 	struct edge_control *control;
-	struct edge_config *config;            /* a reference */
+	struct edge_config *config;      /* a reference */
 	uint64_t hash_loaded, hash_seen; /* copies of the loader's, which the job updates */
 	bool must_load;
 	struct edge_certs *certs; /* a reference; NULL: unchanged, or refused */
@@ -89,8 +89,8 @@ static void certs_load(struct edge_loader *loader, struct certs_job *job)
 {
 	const struct edge_certs_reload reload = { loader->certs, &loader->is_stopping };
 	unsigned n_errors = 0;
-	int r = edge_certs_new(job->config->edge, job->config->tickets, reload, on_cert_error, &n_errors,
-			       &job->certs);
+	int r = edge_certs_new(job->config->edge, job->config->tickets, reload, on_cert_error,
+			       &n_errors, &job->certs);
 
 	if (r < 0 && r != -ECANCELED)
 		LOG_ERROR("certificates.kept", kv_err(r));
@@ -193,7 +193,7 @@ static void schedule_ticket_rotation(struct edge_control *control)
 }
 
 static bool derive_ticket_key(const uint8_t secret[CLUSTER_SECRET_BYTES],
-			    struct tls_ticket_key *ret_key)
+			      struct tls_ticket_key *ret_key)
 {
 	return crypto_hkdf_sha256(span_of(secret, CLUSTER_SECRET_BYTES), SPAN_NONE,
 				  SPAN_LIT("meridian session ticket 1"), (uint8_t *)ret_key,
@@ -237,7 +237,7 @@ void cert_reload_apply(struct edge_control *control)
 	certs_watch(control, control->config->certs);
 	if (control->acme)
 		acme_manager_set(control->acme, &control->config->edge->acme,
-				&control->config->snapshot);
+				 &control->config->snapshot);
 }
 
 void cert_reload_start(struct edge_control *control)

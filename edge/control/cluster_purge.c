@@ -42,7 +42,8 @@ struct pending_purge {
 	uint64_t number;
 };
 
-static struct pending_purge *pending_purge_new(struct edge_control *control, purge_done_fn fn, void *arg)
+static struct pending_purge *pending_purge_new(struct edge_control *control, purge_done_fn fn,
+					       void *arg)
 {
 	struct pending_purge *pending = calloc(1, sizeof(*pending));
 
@@ -61,7 +62,8 @@ static void pending_purge_free(struct pending_purge *pending)
 	free(pending);
 }
 
-static void pending_purge_reply(const struct pending_purge *pending, const struct purge_result *purged)
+static void pending_purge_reply(const struct pending_purge *pending,
+				const struct purge_result *purged)
 {
 	struct purge_result result = *purged;
 
@@ -107,7 +109,7 @@ static void log_revalidation(const struct edge_config *config, const char *why)
  * revalidated. So is everything if a URL's cache key is too long for a purge record: that purge
  * would fail for ever, and block those after it. */
 static int apply_cluster_purge(const struct edge_config *config, const struct edge_purge *purge,
-			unsigned *ret_n)
+			       unsigned *ret_n)
 {
 	char reterr[EDGE_PURGE_ERROR_MAX];
 	int r = edge_purge(config, purge, ret_n, reterr);
@@ -128,7 +130,7 @@ static int apply_cluster_purge(const struct edge_config *config, const struct ed
 
 /* An event from a later version. A purge that cannot be parsed may refer to any cached response. */
 static int apply_unknown_event(const struct edge_config *config, const struct cluster_task *task,
-			  const struct edge_purge *purge)
+			       const struct edge_purge *purge)
 {
 	LOG_WARN("cluster.event_unknown", kv_uint("kind", task->kind));
 	if (task->kind != CLUSTER_PURGE)
@@ -137,7 +139,8 @@ static int apply_unknown_event(const struct edge_config *config, const struct cl
 	return err_pass(revalidate_stores(config, purge->source, purge->number));
 }
 
-static int apply_cluster_task(struct edge_control *control, const struct cluster_task *task, unsigned *ret_n)
+static int apply_cluster_task(struct edge_control *control, const struct cluster_task *task,
+			      unsigned *ret_n)
 {
 	char name[SOURCE_BYTES];
 	struct edge_purge purge = { .kind = PURGE_ALL };
@@ -166,8 +169,8 @@ static int apply_cluster_task(struct edge_control *control, const struct cluster
 	return err_pass(r);
 }
 
-static void confirm_cluster_task(const struct edge_control *control, const struct member_id *owner, uint64_t number,
-		 int r)
+static void confirm_cluster_task(const struct edge_control *control, const struct member_id *owner,
+				 uint64_t number, int r)
 {
 	if (control->daemon.cluster && cluster_done(control->daemon.cluster, owner, number, r) < 0)
 		LOG_ERROR("cluster.event_untold", kv_uint("number", number));
@@ -175,7 +178,8 @@ static void confirm_cluster_task(const struct edge_control *control, const struc
 
 /* A failed disk write does not hold up later purges. The position is stored on the same disk, so
  * the purge is requested again after a restart. */
-static void on_cluster_purge_synced(struct edge_control *control, void *arg, const struct purge_result *purged)
+static void on_cluster_purge_synced(struct edge_control *control, void *arg,
+				    const struct purge_result *purged)
 {
 	struct pending_purge *pending = arg;
 
@@ -187,7 +191,8 @@ static void on_cluster_purge_synced(struct edge_control *control, void *arg, con
 static void on_cluster_purge_task(const struct cluster_task *task, void *arg)
 {
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
-	struct pending_purge *pending = task->token ? task->token : pending_purge_new(control, NULL, NULL);
+	struct pending_purge *pending =
+		task->token ? task->token : pending_purge_new(control, NULL, NULL);
 	struct purge_result failed = { .r = -ENOMEM };
 	unsigned n = 0;
 
@@ -201,7 +206,8 @@ static void on_cluster_purge_task(const struct cluster_task *task, void *arg)
 		return;
 	}
 	if (task->number || !task->token)
-		confirm_cluster_task(control, &task->issuer, task->number, failed.r); /* it is delivered again */
+		confirm_cluster_task(control, &task->issuer, task->number,
+				     failed.r); /* it is delivered again */
 	if (pending) {
 		pending_purge_reply(pending, &failed);
 		pending_purge_free(pending);
@@ -227,7 +233,7 @@ void cluster_purge_stop(struct edge_control *control)
 /* ---- issuing ---- */
 
 int edge_purge_cluster(struct edge_control *control, const struct edge_purge *purge, char *reterr,
-		      purge_done_fn fn, void *arg)
+		       purge_done_fn fn, void *arg)
 {
 	struct buf bytes;
 
@@ -241,9 +247,9 @@ int edge_purge_cluster(struct edge_control *control, const struct edge_purge *pu
 		return err_new(-ENOMEM);
 	buf_init(&bytes, CLUSTER_EVENT_BYTES);
 	purge_event_put(&bytes, purge);
-	r = bytes.failed
-		    ? err_new(-ENOMEM)
-		    : cluster_issue(control->daemon.cluster, CLUSTER_PURGE, buf_span(&bytes), pending);
+	r = bytes.failed ? err_new(-ENOMEM)
+			 : cluster_issue(control->daemon.cluster, CLUSTER_PURGE, buf_span(&bytes),
+					 pending);
 	buf_fini(&bytes);
 	if (r < 0)
 		pending_purge_free(pending);
@@ -253,7 +259,7 @@ int edge_purge_cluster(struct edge_control *control, const struct edge_purge *pu
 /* ---- positions ---- */
 
 static struct cluster_position *find_purge_position(struct cluster_position *all, size_t n,
-				     const struct member_id *owner)
+						    const struct member_id *owner)
 {
 	for (size_t i = 0; i < n; i++) {
 		if (member_id_equal(&all[i].issuer, owner))
@@ -264,13 +270,14 @@ static struct cluster_position *find_purge_position(struct cluster_position *all
 
 /* A crash may have come between two stores, so the lowest position counts and later purges are
  * repeated. A store without a position for an owner is empty, or is revalidated from now on. */
-static void align_purge_positions(const struct edge_control *control, const struct cluster_position *all,
-			     size_t n)
+static void align_purge_positions(const struct edge_control *control,
+				  const struct cluster_position *all, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
 		char name[SOURCE_BYTES];
 
-		(void)revalidate_stores(control->config, member_source_name(&all[i].issuer, name), all[i].number);
+		(void)revalidate_stores(control->config, member_source_name(&all[i].issuer, name),
+					all[i].number);
 	}
 }
 
@@ -297,7 +304,7 @@ static size_t read_purge_positions(const struct edge_control *control, struct cl
 }
 
 int cluster_purge_start(struct edge_control *control, struct cluster_event_handler *ret_handler,
-			 struct cluster_position **ret_positions)
+			struct cluster_position **ret_positions)
 {
 	struct cluster_position *positions = calloc(PURGE_SOURCES_MAX, sizeof(*positions));
 

@@ -29,7 +29,7 @@ static const struct metric_def metric_defs[CONTROL_METRIC_N] = {
 };
 /* clang-format on */
 
-/* ---- start-up -------------------------------------------------------------------------------- */
+/* ---- start-up ---- */
 
 static struct daemon *edge_create(const struct program_start *start)
 {
@@ -141,9 +141,9 @@ static int edge_join_cluster(struct edge_control *control)
 	CLEANUP(free_drop) struct cluster_position *positions = NULL;
 	struct cluster_event_handler handler = { .fn = NULL };
 	const struct secrets_subscriber secrets = { .mailbox = &control->daemon.mailbox,
-					       .fn = edge_set_ticket_keys,
-					       .arg = control,
-					       .rotation_ms = edge->tls.ticket_rotation_ms };
+						    .fn = edge_set_ticket_keys,
+						    .arg = control,
+						    .rotation_ms = edge->tls.ticket_rotation_ms };
 	const struct cluster_start start = {
 		.rescue_addr = edge_conf_rescue_addr(edge),
 		.ports = edge_conf_public_ports(edge),
@@ -186,8 +186,8 @@ static int edge_start(void *arg)
 	edge_rescue_update(control); /* from the member cache, for the first request */
 	r = edge_bind_sockets(control, control->config, &sockets);
 	for (size_t i = 0; r == 0 && i < control->daemon.n_workers; i++) {
-		r = edge_worker_set_config(control->daemon.workers[i], control->config, control->origins,
-				    sockets);
+		r = edge_worker_set_config(control->daemon.workers[i], control->config,
+					   control->origins, sockets);
 		if (r == 0)
 			r = worker_thread_start(control->daemon.workers[i]);
 	}
@@ -206,7 +206,7 @@ static void edge_start_failed(void *arg, int r)
 	LOG_ERROR("edge.start", kv_err(r));
 }
 
-/* ---- events ---------------------------------------------------------------------------------- */
+/* ---- events ---- */
 
 static void edge_phase_changed(void *arg, enum daemon_phase from)
 {
@@ -267,7 +267,7 @@ static void edge_upgrade_complete(void *arg)
 	edge_cache_hand_over(control);
 }
 
-/* ---- shutdown -------------------------------------------------------------------------------- */
+/* ---- shutdown ---- */
 
 static void edge_stop(void *arg)
 {

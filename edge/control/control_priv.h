@@ -33,7 +33,7 @@ struct edge_control {
 	uint8_t secret[CRYPTO_KEY_BYTES]; /* for cookies, unless one is configured */
 	struct origin_stats_table *stats; /* outlives reloads */
 	struct origin_edits *edits;       /* outlives reloads; origin_edits.c */
-	uint64_t addresses_hash;              /* hash of the addresses last saved */
+	uint64_t addresses_hash;          /* hash of the addresses last saved */
 	struct origin_watch *watch;
 	struct origin_view *previous_origins; /* a reference; `watch` borrows it */
 	struct origin_view *origins;
@@ -55,9 +55,9 @@ struct edge_control {
 	struct trace_exporter *exporter; /* tracing.c; NULL until needed */
 	_Atomic int64_t n_open;          /* client connections of all workers */
 
-	struct loop_timer sweep;              /* cache.c */
-	LIST_HEAD(, pending_purge) pending_purges;              /* cluster_purge.c */
-	TAILQ_HEAD(, purge_wait) purge_waits; /* oldest first; purge.c */
+	struct loop_timer sweep;                   /* cache.c */
+	LIST_HEAD(, pending_purge) pending_purges; /* cluster_purge.c */
+	TAILQ_HEAD(, purge_wait) purge_waits;      /* oldest first; purge.c */
 
 	/* drain.c. */
 	json_t *drains;
@@ -71,9 +71,9 @@ struct edge_control {
 
 	/* rescue.c. */
 	struct edge_rescue {
-		struct buf scratch;    /* scratch for finding the routes */
+		struct buf scratch;              /* scratch for finding the routes */
 		struct target_snapshot *targets; /* a reference; the workers have it too */
-		bool is_reporter;         /* this edge publishes the routes for its region */
+		bool is_reporter;                /* this edge publishes the routes for its region */
 	} rescue;
 
 	/* Refreshes the guards' files and URLs: guards.c. */
@@ -100,12 +100,12 @@ enum edge_control_metric {
 	CONTROL_METRIC_N
 };
 
-/* ---- reload.c -------------------------------------------------------------------------------- */
+/* ---- reload.c ---- */
 
 /* Binds the listeners, as sockets[worker * n_listeners + listener]. The caller frees the array; the
  * registry keeps the descriptors. Errors: those of sock_get(), which are logged. */
 int edge_bind_sockets(struct edge_control *control, const struct edge_config *config,
-		    struct worker_socket **ret_sockets);
+		      struct worker_socket **ret_sockets);
 /* Starts resolving and health-checking the origins, in place of the previous watch. */
 int edge_watch_origins(struct edge_control *control, const struct edge_config *config);
 int edge_start_ejector(struct edge_control *control);
@@ -113,7 +113,7 @@ int edge_start_ejector(struct edge_control *control);
 void edge_origins_changed(struct edge_control *control);
 extern const struct reload_program edge_reload_program;
 
-/* ---- admin*.c, gauges.c ---------------------------------------------------------------------- */
+/* ---- admin*.c, gauges.c ---- */
 
 /* These three register routes. Errors: -ENOMEM. */
 int edge_admin_add_routes(struct admin *admin, struct edge_control *control);
@@ -122,7 +122,7 @@ int edge_drill_add_route(struct edge_control *control);
 json_t *edge_pools_json(const struct edge_control *control); /* owned by the caller */
 void edge_write_gauges(struct metric_scrape *sheet, void *control);
 
-/* ---- access_logs.c --------------------------------------------------------------------------- */
+/* ---- access_logs.c ---- */
 
 /* Gives each access log a writer, reusing open ones. Errors are logged. */
 int edge_logs_open(struct edge_control *control, struct edge_config *config);
@@ -130,14 +130,14 @@ void edge_logs_reopen(void *control); /* SIGUSR1 */
 /* Flushes and closes the writers, after the workers have stopped. */
 void edge_logs_close(struct edge_control *control);
 
-/* ---- tracing.c ------------------------------------------------------------------------------- */
+/* ---- tracing.c ---- */
 
 /* Fills in config->tracer. Errors: those of trace_exporter_new(). */
 int edge_tracing_prepare(struct edge_control *control, struct edge_config *config);
 /* Points the exporter at the current configuration's collector. */
 void edge_tracing_apply(struct edge_control *control);
 
-/* ---- origin_edits.c -------------------------------------------------------------------------- */
+/* ---- origin_edits.c ---- */
 
 /* An operator's change to a pool at run time. */
 enum origin_change { ORIGIN_ADD, ORIGIN_SET, ORIGIN_RESET, ORIGIN_REMOVE };
@@ -146,11 +146,11 @@ enum origin_change_result {
 	ORIGIN_CHANGED = 0,
 	ORIGIN_NO_POOL = 1,
 	ORIGIN_NO_SERVER = 2, /* for the other changes */
-	ORIGIN_EXISTS = 3,  /* for ORIGIN_ADD */
+	ORIGIN_EXISTS = 3,    /* for ORIGIN_ADD */
 };
 /* Errors: those of origin_edits_put(). */
 int edge_change_origin(struct edge_control *control, enum origin_change change,
-			  const struct origin_edit *edit);
+		       const struct origin_edit *edit);
 /* Saves the changes for the next process. Errors: -ENOENT (no state directory), -errno. */
 int edge_save_origin_edits(const struct edge_control *control);
 /* Loads saved changes and addresses, before the first watch. Errors: -ENOMEM, -ENAMETOOLONG. */
@@ -161,7 +161,7 @@ void edge_save_addresses(struct edge_control *control);
 /* Saves addresses and health for a starting successor, which serves before it has checked. */
 void edge_save_for_successor(const struct edge_control *control);
 
-/* ---- drain.c --------------------------------------------------------------------------------- */
+/* ---- drain.c ---- */
 
 /* The edge drains while any cause is set. */
 enum drain_cause { DRAIN_BY_OPERATOR = 1, DRAIN_TO_STOP = 2, DRAIN_FOR_DRILL = 4 };
@@ -175,7 +175,7 @@ static inline bool edge_is_draining(const struct edge_control *control)
 int edge_drains_start(struct edge_control *control);
 void edge_drains_stop(struct edge_control *control);
 
-/* ---- cert_reload.c --------------------------------------------------------------------------- */
+/* ---- cert_reload.c ---- */
 
 /* Call after control->config has changed. */
 void cert_reload_apply(struct edge_control *control);
@@ -186,7 +186,7 @@ void cert_reload_stop(struct edge_control *control);
 /* Reads the certificate files as soon as the loader is free. */
 void cert_reload_now(struct edge_control *control);
 
-/* ---- acme.c ---------------------------------------------------------------------------------- */
+/* ---- acme.c ---- */
 
 /* Expiry dates and ACME state. Owned by the caller. */
 json_t *edge_certificates_json(const struct edge_control *control);
@@ -195,7 +195,7 @@ int edge_acme_add_routes(struct edge_control *control);
 int edge_acme_start(struct edge_control *control);
 void edge_acme_stop(struct edge_control *control);
 
-/* ---- guards.c -------------------------------------------------------------------------------- */
+/* ---- guards.c ---- */
 
 /* Starts refreshing the guards' files and URLs. Errors: -ENOMEM. */
 int edge_guards_start(struct edge_control *control);
@@ -203,7 +203,7 @@ void edge_guards_stop(struct edge_control *control);
 /* Sets this edge's share of region-wide rate limits from the current view. */
 void edge_guards_set_share(const struct edge_control *control);
 
-/* ---- rescue.c -------------------------------------------------------------------------------- */
+/* ---- rescue.c ---- */
 
 /* Owned by the caller. JSON null if rescue is off. */
 json_t *edge_rescue_json(const struct edge_control *control);
@@ -216,23 +216,23 @@ void edge_rescue_update(struct edge_control *control);
 /* Call once a second, with the load of the first n services. */
 void edge_rescue_set_load(struct edge_control *control, const struct service_load *loads, size_t n);
 
-/* ---- drill_faults.c -------------------------------------------------------------------------- */
+/* ---- drill_faults.c ---- */
 
 int edge_drill_open(struct edge_control *control); /* Errors: -ENOMEM. */
 /* The capacity to report for a service, which a drill may reduce. */
 uint32_t edge_drill_capacity_rps(const struct edge_control *control,
-				    const struct service_conf *service);
+				 const struct service_conf *service);
 /* Utilization of the edge's capacity as reduced by a drill; 0 if it is not reduced. */
 uint32_t edge_drill_busy_permille(const struct edge_control *control);
 
-/* ---- cache.c --------------------------------------------------------------------------------- */
+/* ---- cache.c ---- */
 
 void edge_cache_start(struct edge_control *control);
 void edge_cache_hand_over(struct edge_control *control); /* releases the disks */
 /* Applies the current configuration's store sizes, and opens new disks. */
 void edge_cache_apply(struct edge_control *control);
 
-/* ---- purge.c --------------------------------------------------------------------------------- */
+/* ---- purge.c ---- */
 
 struct purge_result {
 	unsigned n_records; /* as from edge_purge() */
@@ -242,33 +242,32 @@ struct purge_result {
 	uint64_t number; /* of the cluster event; 0: none was issued */
 };
 typedef void (*purge_done_fn)(struct edge_control *control, void *arg,
-				  const struct purge_result *purged);
+			      const struct purge_result *purged);
 /* Calls edge_purge() on this edge only. If that succeeds, `fn` runs once, possibly before this
  * returns, unless the process ends first. Errors: also -EAGAIN with `reterr`, while this process or
  * its successor is starting and would miss the purge. */
 int edge_purge_local(struct edge_control *control, const struct edge_purge *purge, char *reterr,
-		  purge_done_fn fn, void *arg);
+		     purge_done_fn fn, void *arg);
 /* Fails the purges that have waited too long for a disk. Call often. */
 void edge_purge_expire(struct edge_control *control);
 /* Drops the callbacks of pending purges, because the admin port closes. */
 void edge_purge_cancel(struct edge_control *control);
 int edge_purge_refuse(char *reterr); /* sets `reterr`; returns -EAGAIN */
 /* Runs `fn` once, when all purges so far are on disk. */
-void edge_purge_sync(struct edge_control *control, unsigned n_records, purge_done_fn fn,
-			void *arg);
+void edge_purge_sync(struct edge_control *control, unsigned n_records, purge_done_fn fn, void *arg);
 
-/* ---- cluster_purge.c ------------------------------------------------------------------------- */
+/* ---- cluster_purge.c ---- */
 
 /* Purges on all edges, including those that are down now. `fn` gets this edge's result. */
 int edge_purge_cluster(struct edge_control *control, const struct edge_purge *purge, char *reterr,
-		      purge_done_fn fn, void *arg);
+		       purge_done_fn fn, void *arg);
 /* Prepares the handler of cluster purges. Free *ret_positions after joining. Errors: -ENOMEM. */
 int cluster_purge_start(struct edge_control *control, struct cluster_event_handler *ret_handler,
-			 struct cluster_position **ret_positions);
+			struct cluster_position **ret_positions);
 void cluster_purge_cancel(struct edge_control *control); /* drops the callbacks */
 void cluster_purge_stop(struct edge_control *control);   /* after the mailbox has closed */
 
-/* ---- load_report.c, service_health.c --------------------------------------------------------- */
+/* ---- load_report.c, service_health.c ---- */
 
 /* The health of the i-th service, as it is reported to the cluster. */
 struct service_report edge_service_report(const struct edge_control *control, size_t i);

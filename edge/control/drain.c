@@ -106,7 +106,8 @@ static void on_drains_timer(void *arg)
 	}
 	if (json_array_size(control->drains) != n)
 		(void)save_drains(control);
-	loop_timer_set(&control->drains_timer, mono_add_ms(loop_now(control->loop), EXPIRY_CHECK_MS));
+	loop_timer_set(&control->drains_timer,
+		       mono_add_ms(loop_now(control->loop), EXPIRY_CHECK_MS));
 }
 
 /* Returns an empty array if nothing can be read, and NULL without memory. */
@@ -132,7 +133,8 @@ static json_t *load_drains(const struct edge_control *control)
 /* ---- the admin route ---- */
 
 /* Returns an error message, or NULL. */
-static const char *parse_drain_query(const struct admin_request *request, int64_t now_s, json_t *drain)
+static const char *parse_drain_query(const struct admin_request *request, int64_t now_s,
+				     json_t *drain)
 {
 	static const char *const keys[] = { "pool", "server", "reason" };
 	const char *duration = admin_query(request, "for");
@@ -178,15 +180,16 @@ static const char *update_drain_list(struct edge_control *control, json_t *drain
 	return NULL;
 }
 
-static const char *handle_drain_post(const struct admin_request *request, struct edge_control *control)
+static const char *handle_drain_post(const struct admin_request *request,
+				     struct edge_control *control)
 {
 	const char *on = admin_query(request, "on");
 	CLEANUP(json_drop) json_t *drain = json_object();
 
 	if (!on || (strcmp(on, "0") != 0 && strcmp(on, "1") != 0))
 		return "expected ?on=1 or ?on=0";
-	const char *error =
-		drain ? parse_drain_query(request, loop_wall_s(control->loop), drain) : "out of memory";
+	const char *error = drain ? parse_drain_query(request, loop_wall_s(control->loop), drain)
+				  : "out of memory";
 	return error ? error : update_drain_list(control, drain, on[0] == '1');
 }
 
@@ -198,7 +201,8 @@ static void on_edge_drain_route(struct admin_request *request, void *arg)
 		admin_fail(request, 503, CONTROL_UNSETTLED);
 		return;
 	}
-	const char *error = request->method == ADMIN_POST ? handle_drain_post(request, control) : NULL;
+	const char *error =
+		request->method == ADMIN_POST ? handle_drain_post(request, control) : NULL;
 	if (error) {
 		admin_fail(request, 400, error);
 		return;
@@ -211,21 +215,22 @@ static void on_edge_drain_route(struct admin_request *request, void *arg)
 		if (!request->caller.may_change) /* as in the audit log */
 			json_object_del(drain, "who");
 		if (drain_left_s(control, drain) != INT64_MAX)
-			json_object_set_new(drain, "left_s",
-					    json_integer(MAX(drain_left_s(control, drain), INT64_C(0))));
+			json_object_set_new(
+				drain, "left_s",
+				json_integer(MAX(drain_left_s(control, drain), INT64_C(0))));
 	}
-	admin_reply_json(request,
-		  json_pack("{s:s, s:b, s:o, s:o*}", "node", control->initial->edge->node.name,
-			    "draining", edge_is_draining(control), "drains", drains, "unsaved",
-			    is_unsaved ? json_true() : NULL));
+	admin_reply_json(request, json_pack("{s:s, s:b, s:o, s:o*}", "node",
+					    control->initial->edge->node.name, "draining",
+					    edge_is_draining(control), "drains", drains, "unsaved",
+					    is_unsaved ? json_true() : NULL));
 }
 
 int edge_drains_start(struct edge_control *control)
 {
-	int r = admin_route_add(control->daemon.admin, "/drain", ADMIN_GET | ADMIN_POST, on_edge_drain_route,
-			   control,
-			   "the drains of this edge and its origins; POST "
-			   "?on=1|0[&pool=&server=][&for=&reason=]");
+	int r = admin_route_add(control->daemon.admin, "/drain", ADMIN_GET | ADMIN_POST,
+				on_edge_drain_route, control,
+				"the drains of this edge and its origins; POST "
+				"?on=1|0[&pool=&server=][&for=&reason=]");
 
 	if (r < 0)
 		return err_pass(r);

@@ -10,14 +10,15 @@
 
 /* ---- capacity ---- */
 
-static uint32_t service_capacity_rps(const struct edge_conf *edge, const struct service_conf *service)
+static uint32_t service_capacity_rps(const struct edge_conf *edge,
+				     const struct service_conf *service)
 {
 	return service->capacity.requests_per_second ? service->capacity.requests_per_second
 						     : edge->node.capacity.requests_per_second;
 }
 
 uint32_t edge_drill_capacity_rps(const struct edge_control *control,
-				    const struct service_conf *service)
+				 const struct service_conf *service)
 {
 	const struct fault_level *dose = &control->drill.dose;
 
@@ -50,7 +51,8 @@ static bool is_failing_origin(const struct origin_pool_info *pool, uint64_t id, 
 	return n_before < n;
 }
 
-static void mark_failing_in_pool(const struct origin_pool_info *pool, size_t n_failing, enum fault_kind kind)
+static void mark_failing_in_pool(const struct origin_pool_info *pool, size_t n_failing,
+				 enum fault_kind kind)
 {
 	const enum origin_drill drill = kind == FAULT_ORIGIN_ERRORS ? ORIGIN_DRILL_ERRORS
 					: kind == FAULT_ORIGIN_HANG ? ORIGIN_DRILL_HANG
@@ -68,7 +70,7 @@ static void mark_failing_in_pool(const struct origin_pool_info *pool, size_t n_f
 }
 
 static bool fault_hits_pool(const struct edge_conf *edge, const struct fault_level *dose,
-			   const char *pool)
+			    const char *pool)
 {
 	for (size_t i = 0; i < edge->n_services; i++) {
 		if (fault_level_is_for(dose, edge->services[i].name) &&
@@ -91,8 +93,9 @@ static void mark_failing_origins(struct edge_control *control)
 		const struct origin_pool_info *pool = &origins->pools[i];
 
 		if (fault_hits_pool(control->config->edge, &drill->dose, pool->name))
-			mark_failing_in_pool(pool, fault_level_n_failing(&drill->dose, pool->n_origins),
-				  drill->dose.origins_fault);
+			mark_failing_in_pool(pool,
+					     fault_level_n_failing(&drill->dose, pool->n_origins),
+					     drill->dose.origins_fault);
 	}
 	if (origins)
 		snapshot_ref(&origins->snapshot);
@@ -149,7 +152,7 @@ static const char *check_edge_fault(struct fault_spec *msg, void *arg)
 		return "this edge has no configured capacity to reduce; set "
 		       "node.capacity.requests_per_second";
 	return msg->level.origins_pct && !has_origins ? "that service has no origins on this edge"
-						       : NULL;
+						      : NULL;
 }
 
 static const struct drills_conf *edge_drills_conf(void *arg)
@@ -159,9 +162,9 @@ static const struct drills_conf *edge_drills_conf(void *arg)
 
 int edge_drill_open(struct edge_control *control)
 {
-	const struct fault_hooks host = {
-		control->daemon.rpc, control->daemon.socks, edge_drills_conf, check_edge_fault, apply_edge_fault, control
-	};
+	const struct fault_hooks host = { control->daemon.rpc, control->daemon.socks,
+					  edge_drills_conf,    check_edge_fault,
+					  apply_edge_fault,    control };
 	int r = fault_injector_new(&host, &control->daemon.faults);
 
 	return err_pass(r < 0 ? r : edge_drill_add_route(control));

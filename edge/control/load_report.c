@@ -29,8 +29,8 @@ static uint32_t sample_utilization(struct edge_control *control, uint32_t n_open
 	for (size_t i = 0; i < control->daemon.n_workers; i++)
 		sample.cpu_ns += loop_thread_cpu_ns(&control->daemon.workers[i]->thread) /
 				 (int64_t)MIN(control->daemon.n_workers, n_cpus);
-	control->busy_permille =
-		utilization_update(&control->utilization, &control->config->edge->node.capacity, &sample);
+	control->busy_permille = utilization_update(&control->utilization,
+						    &control->config->edge->node.capacity, &sample);
 	control->busy_permille = MAX(control->busy_permille, edge_drill_busy_permille(control));
 	return control->busy_permille;
 }
@@ -64,8 +64,8 @@ static struct traffic sample_traffic(struct edge_control *control)
 
 /* A service that is down here already gets no new clients, so its failures say nothing about the
  * region's other edges. */
-static void sample_service_errors(struct edge_control *control, const struct service_load *loads, size_t n,
-			struct error_report *report)
+static void sample_service_errors(struct edge_control *control, const struct service_load *loads,
+				  size_t n, struct error_report *report)
 {
 	struct error_counts counts;
 

@@ -33,8 +33,9 @@ bool edge_has_pool(const struct edge_control *control, const char *name)
 }
 
 /* Returns the server's edit after the change. `lister` is the source that lists it now, or NULL. */
-static struct origin_edit next_origin_edit(enum origin_change change, const struct origin_edit *before,
-				    const struct origin_edit *edit, const char *source)
+static struct origin_edit next_origin_edit(enum origin_change change,
+					   const struct origin_edit *before,
+					   const struct origin_edit *edit, const char *source)
 {
 	const struct origin_edit empty = { .pool = edit->pool, .address = edit->address };
 	struct origin_edit next = before ? *before : empty;
@@ -59,7 +60,7 @@ static struct origin_edit next_origin_edit(enum origin_change change, const stru
 }
 
 int edge_change_origin(struct edge_control *control, enum origin_change change,
-			  const struct origin_edit *edit)
+		       const struct origin_edit *edit)
 {
 	if (!edge_has_pool(control, edit->pool))
 		return ORIGIN_NO_POOL;
@@ -130,8 +131,9 @@ void edge_save_addresses(struct edge_control *control)
 	CLEANUP(free_drop) struct addresses_write *job = malloc(sizeof(*job));
 	if (!job)
 		return; /* the next change tries again */
-	*job = (struct addresses_write){ { .run = addresses_write_run, .free = addresses_write_free },
-				      control->origins };
+	*job = (struct addresses_write){
+		{ .run = addresses_write_run, .free = addresses_write_free }, control->origins
+	};
 	control->addresses_hash = hash;
 	int r = edge_state_path(control, addresses_name, job->write.path);
 	if (r < 0) {

@@ -83,14 +83,14 @@ static bool purge_disk_hangs(const struct edge_control *control)
 	return oldest && !oldest->fn;
 }
 
-void edge_purge_sync(struct edge_control *control, unsigned n_records, purge_done_fn fn,
-			void *arg)
+void edge_purge_sync(struct edge_control *control, unsigned n_records, purge_done_fn fn, void *arg)
 {
 	const struct purge_result hangs = { .n_records = n_records, .r = -ETIMEDOUT };
 	const struct edge_config *config = control->config;
 	size_t n = config->edge->n_stores;
-	struct purge_wait *wait =
-		purge_disk_hangs(control) ? NULL : calloc(1, sizeof(*wait) + n * sizeof(wait->parts[0]));
+	struct purge_wait *wait = purge_disk_hangs(control)
+					  ? NULL
+					  : calloc(1, sizeof(*wait) + n * sizeof(wait->parts[0]));
 
 	if (!wait) {
 		fn(control, arg, &hangs);
@@ -126,7 +126,7 @@ int edge_purge_refuse(char *reterr)
 }
 
 int edge_purge_local(struct edge_control *control, const struct edge_purge *purge, char *reterr,
-		  purge_done_fn fn, void *arg)
+		     purge_done_fn fn, void *arg)
 {
 	unsigned n;
 

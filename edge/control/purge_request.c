@@ -32,7 +32,7 @@ static void set_purge_target(struct http_head *head, struct span target)
 
 /* Parses "https://host/path?query" as a request. The scheme is left empty for "//host/path". */
 static int parse_purge_url(struct span url, struct arena *arena, struct http_head *ret_head,
-			char *reterr)
+			   char *reterr)
 {
 	struct http_head *head = ret_head;
 	size_t slashes = 0;
@@ -46,7 +46,7 @@ static int parse_purge_url(struct span url, struct arena *arena, struct http_hea
 		span_eq(head->scheme, SPAN_LIT("http")) || span_eq(head->scheme, SPAN_LIT("https"));
 	if (slashes + 2 > url.len || (slashes && (!schemed || url.at[slashes - 1] != ':')))
 		return reject_purge(reterr,
-			      "expected https://host/path, http://host/path or //host/path");
+				    "expected https://host/path, http://host/path or //host/path");
 	url = span_from(url, slashes + 2);
 	head->authority = span_first(url, span_find(url, '/'));
 	struct span target = span_from(url, head->authority.len);
@@ -94,11 +94,12 @@ static int check_purge_tag(struct span tag, char *reterr)
 {
 	if (tag.len == 0 || has_any_byte(tag, ", \r\n"))
 		return reject_purge(reterr,
-			      "expected one tag: spaces and commas separate tags, so no tag "
-			      "contains them; send one purge for each tag");
+				    "expected one tag: spaces and commas separate tags, so no tag "
+				    "contains them; send one purge for each tag");
 	if (has_any_byte(tag, "*"))
-		return reject_purge(reterr, "tags do not support wildcards; purge each tag, or give the "
-				      "responses a common tag");
+		return reject_purge(reterr,
+				    "tags do not support wildcards; purge each tag, or give the "
+				    "responses a common tag");
 	return 0;
 }
 
@@ -118,17 +119,18 @@ int edge_purge_normalize(struct edge_purge *purge, char *reterr)
 		return err_pass(check_purge_tag(text, reterr));
 	text = span_first(text, span_find(text, '#')); /* clients do not send the fragment */
 	if (is_url_pattern(span_first(text, span_find(text, '?'))))
-		return reject_purge(reterr,
-			      "regular expressions and {a,b} lists are not supported; end the URL "
-			      "in /* to purge a directory, or send one purge for each URL");
+		return reject_purge(
+			reterr,
+			"regular expressions and {a,b} lists are not supported; end the URL "
+			"in /* to purge a directory, or send one purge for each URL");
 	while (span_ends(text, SPAN_LIT("*"))) {
 		purge->kind = PURGE_PREFIX;
 		text.len--;
 	}
 	if (has_any_byte(span_first(text, span_find(text, '?')), "*"))
-		return reject_purge(reterr,
-			      "a * is supported only at the end of the path; name one host and "
-			      "purge the prefix before the *, or purge by tag");
+		return reject_purge(
+			reterr, "a * is supported only at the end of the path; name one host and "
+				"purge the prefix before the *, or purge by tag");
 	if (has_any_byte(text, " \t\r\n"))
 		return reject_purge(
 			reterr,
@@ -147,7 +149,8 @@ static bool is_purge_applied(const struct cache *cache, const struct edge_purge 
 }
 
 /* EDGE_PURGE_DONE: the purge is next in sequence. */
-static int check_purge_sequence(const struct edge_config *config, const struct edge_purge *purge, char *reterr)
+static int check_purge_sequence(const struct edge_config *config, const struct edge_purge *purge,
+				char *reterr)
 {
 	size_t n_known = 0;
 
@@ -178,11 +181,10 @@ static int record_purge_number(const struct edge_config *config, const struct ed
 	return err_pass(r);
 }
 
-/* ---- records -----------------------------------------------------------------------------------
- */
+/* ---- records ---- */
 
 static int add_url_purge_record(const struct cache_rules *rules, const struct edge_purge *purge,
-		   const struct http_head *request, struct arena *arena)
+				const struct http_head *request, struct arena *arena)
 {
 	struct cache_key_conf conf = cache_rules_conf(rules)->key;
 	struct purge record = { purge->kind, purge->how, SPAN_NONE };
@@ -200,7 +202,7 @@ static int add_url_purge_record(const struct cache_rules *rules, const struct ed
 
 /* Adds a record for http and one for https, unless the URL has a scheme. */
 static int purge_each_scheme(const struct cache_rules *rules, const struct edge_purge *purge,
-		       const struct http_head *request, struct arena *arena, unsigned *n)
+			     const struct http_head *request, struct arena *arena, unsigned *n)
 {
 	static const struct span schemes[] = { { (const uint8_t *)"https", 5 },
 					       { (const uint8_t *)"http", 4 } };
@@ -225,7 +227,8 @@ static bool prefix_may_match(const struct route *route, struct span path)
 }
 
 /* The first route that matches this path unconditionally, or NULL. No later route is reached. */
-static const struct route *last_reachable_route(const struct route_table *table, struct match_request *request)
+static const struct route *last_reachable_route(const struct route_table *table,
+						struct match_request *request)
 {
 	const struct route *last = NULL;
 
@@ -240,7 +243,7 @@ static const struct route *last_reachable_route(const struct route_table *table,
 
 /* The original request is unknown, so a route's other conditions are assumed to have matched. */
 static bool url_may_match(const struct route *route, const struct route *last,
-			 struct match_request *request)
+			  struct match_request *request)
 {
 	if (route == last)
 		return true;
@@ -249,7 +252,7 @@ static bool url_may_match(const struct route *route, const struct route *last,
 }
 
 static int purge_matching_routes(const struct service *service, const struct edge_purge *purge,
-			struct match_request *request, unsigned *n)
+				 struct match_request *request, unsigned *n)
 {
 	const struct route_table *table = &service->routes;
 	const struct route *last = last_reachable_route(table, request);
@@ -260,14 +263,15 @@ static int purge_matching_routes(const struct service *service, const struct edg
 		if (route->cache &&
 		    (purge->kind == PURGE_URL ? url_may_match(route, last, request)
 					      : prefix_may_match(route, request->path)))
-			r = purge_each_scheme(route->cache, purge, request->head, request->arena, n);
+			r = purge_each_scheme(route->cache, purge, request->head, request->arena,
+					      n);
 	}
 	return err_pass(r);
 }
 
 static int find_purge_service(const struct edge_config *config, const struct edge_purge *purge,
-			struct arena *arena, struct http_head *ret_head,
-			const struct service **ret_service, char *reterr)
+			      struct arena *arena, struct http_head *ret_head,
+			      const struct service **ret_service, char *reterr)
 {
 	int r = parse_purge_url(purge->text, arena, ret_head, reterr);
 
@@ -315,8 +319,8 @@ static int encode_purge_target(struct http_head *head, const char *hex)
 /* Purges the URL as it was typed, and in each other spelling under which it may be stored. Browsers
  * percent-encode in upper case, curl in lower case. */
 static int purge_each_spelling(const struct edge_config *config, const struct service *service,
-			   const struct edge_purge *purge, struct match_request *request,
-			   unsigned *n)
+			       const struct edge_purge *purge, struct match_request *request,
+			       unsigned *n)
 {
 	static const char *const digits[] = { "0123456789ABCDEF", "0123456789abcdef" };
 	struct http_head heads[2 * (1 + ARRAY_LEN(digits))] = { *request->head, *request->head };
@@ -341,7 +345,7 @@ static int purge_each_spelling(const struct edge_config *config, const struct se
 }
 
 static int purge_url_or_prefix(const struct edge_config *config, const struct edge_purge *purge,
-		     struct arena *arena, unsigned *n, char *reterr)
+			       struct arena *arena, unsigned *n, char *reterr)
 {
 	struct http_head head;
 	const struct service *service;
@@ -358,7 +362,8 @@ static int purge_url_or_prefix(const struct edge_config *config, const struct ed
 	return err_pass(r);
 }
 
-static int purge_each_store(const struct edge_config *config, const struct edge_purge *purge, unsigned *n)
+static int purge_each_store(const struct edge_config *config, const struct edge_purge *purge,
+			    unsigned *n)
 {
 	const struct purge record = { purge->kind, purge->how, purge->text };
 	int r = 0;
@@ -374,7 +379,7 @@ static int purge_each_store(const struct edge_config *config, const struct edge_
 }
 
 static int add_purge_records(const struct edge_config *config, const struct edge_purge *purge,
-		       unsigned *ret_n, char *reterr)
+			     unsigned *ret_n, char *reterr)
 {
 	struct arena arena;
 
@@ -394,8 +399,8 @@ int edge_purge(const struct edge_config *config, const struct edge_purge *purge,
 	*ret_n = 0;
 	reterr[0] = '\0';
 	if (numbered && (purge->source.len > PURGE_SOURCE_BYTES || !purge->number))
-		return reject_purge(reterr,
-			      "expected a source of at most 64 bytes, and a number of 1 or more");
+		return reject_purge(
+			reterr, "expected a source of at most 64 bytes, and a number of 1 or more");
 	int r = numbered ? check_purge_sequence(config, purge, reterr) : 0;
 	if (r != EDGE_PURGE_DONE)
 		return r;

@@ -40,6 +40,7 @@ int edge_purge_normalize(struct edge_purge *purge, char *reterr);
 int edge_purge(const struct edge_config *config, const struct edge_purge *purge, unsigned *ret_n,
 	       char *reterr);
 /* Checks the syntax, and that a service has the host. Errors: -EINVAL with `reterr`, -ENOMEM. */
-int edge_purge_check(const struct edge_config *config, const struct edge_purge *purge, char *reterr);
+int edge_purge_check(const struct edge_config *config, const struct edge_purge *purge,
+		     char *reterr);
 /* Records a numbered purge that does not apply here as done. Errors: as edge_purge(). */
 int edge_purge_skip(const struct edge_config *config, const struct edge_purge *purge);

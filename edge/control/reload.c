@@ -13,11 +13,10 @@ enum { MAX_ERRORS_BYTES = 64 * 1024, SERVERS_BYTES = 4096 };
 /* Without this limit, each slow reader queues megabytes in the kernel and delays other clients. */
 enum { UNSENT_BYTES = 64 * 1024 };
 
-/* ---- sockets -----------------------------------------------------------------------------------
- */
+/* ---- sockets ---- */
 
 int edge_bind_sockets(struct edge_control *control, const struct edge_config *config,
-		    struct worker_socket **ret_sockets)
+		      struct worker_socket **ret_sockets)
 {
 	size_t n_listeners = config->edge->n_listeners;
 	CLEANUP(free_drop)
@@ -48,8 +47,7 @@ int edge_bind_sockets(struct edge_control *control, const struct edge_config *co
 	return 0;
 }
 
-/* ---- origins -----------------------------------------------------------------------------------
- */
+/* ---- origins ---- */
 
 static void on_origins_change(void *arg)
 {
@@ -164,8 +162,7 @@ int edge_watch_origins(struct edge_control *control, const struct edge_config *c
 	return 0;
 }
 
-/* ---- reload ------------------------------------------------------------------------------------
- */
+/* ---- reload ---- */
 
 /* The rescue address is published only when the edge joins, so a change needs a restart. */
 static const char *changed_rescue_key(const void *first, const void *next)
@@ -200,7 +197,8 @@ static int edge_apply_config(struct edge_control *control, struct edge_config *c
 	edge_tracing_apply(control);
 	edge_guards_set_share(control);
 	for (size_t i = 0; i < control->daemon.n_workers; i++) {
-		r = edge_worker_set_config(control->daemon.workers[i], config, control->origins, sockets);
+		r = edge_worker_set_config(control->daemon.workers[i], config, control->origins,
+					   sockets);
 		if (r < 0) /* this worker keeps its configuration until the next reload */
 			LOG_ERROR("worker.plan", kv_uint("worker", i), kv_err(r));
 	}
@@ -211,7 +209,7 @@ static int edge_apply_config(struct edge_control *control, struct edge_config *c
 struct edge_reload_job {
 	struct job job;
 	struct edge_control *control;
-	struct conf *conf;        /* owned until it is compiled */
+	struct conf *conf;          /* owned until it is compiled */
 	struct edge_config *before; /* a reference */
 	bool is_dry_run;
 	int r;
@@ -226,7 +224,8 @@ static void edge_reload_run(struct job *base)
 	struct edge_loader *loader = &job->control->loader;
 	const struct edge_certs_reload certs = { loader->certs, &loader->is_stopping };
 
-	job->r = edge_config_compile(TAKE(job->conf), job->before, certs, &job->errors, &job->config);
+	job->r = edge_config_compile(TAKE(job->conf), job->before, certs, &job->errors,
+				     &job->config);
 	if (job->is_dry_run)
 		edge_config_unref(TAKE(job->config));
 	if (job->config)
@@ -239,7 +238,9 @@ static void edge_reload_finish(struct edge_control *control, struct edge_reload_
 	int r = job->r;
 
 	if (config)
-		r = sock_offer_has_successor(control->daemon.offer) ? -EBUSY : edge_apply_config(control, config);
+		r = sock_offer_has_successor(control->daemon.offer)
+			    ? -EBUSY
+			    : edge_apply_config(control, config);
 	if (config && conf_n_errors(config->conf))
 		conf_print_errors(config->conf, &job->errors);
 	reload_end(control->daemon.reload, r, buf_span(&job->errors));

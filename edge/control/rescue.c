@@ -22,7 +22,8 @@ void edge_rescue_fini(struct edge_control *control)
 
 /* ---- the budget ---- */
 
-static void update_rescue_budget(const struct edge_control *control, const struct edge_config *config)
+static void update_rescue_budget(const struct edge_control *control,
+				 const struct edge_config *config)
 {
 	const struct view *view = control->daemon.view;
 	const struct view_member *self = view ? view_member_by_id(view, &view->self) : NULL;
@@ -30,7 +31,8 @@ static void update_rescue_budget(const struct edge_control *control, const struc
 		.load_rps = (uint32_t)control->requests_per_s,
 		.capacity_rps = config->edge->node.capacity.requests_per_second,
 		.is_full = self && self->busy_permille >= BUDGET_SCALE,
-		.metric_permille = (uint32_t)(control->utilization.shares[CAPACITY_METRIC] * BUDGET_SCALE),
+		.metric_permille =
+			(uint32_t)(control->utilization.shares[CAPACITY_METRIC] * BUDGET_SCALE),
 	};
 
 	_Static_assert((int)REGION_SHARE_ALL == (int)BUDGET_SCALE, "thousandths");
@@ -87,8 +89,8 @@ static int update_rescue_targets(struct edge_control *control, struct span route
 
 	if (rescue->targets && target_snapshot_matches(rescue->targets, &source))
 		return 0;
-	struct target_snapshot *snapshot =
-		target_snapshot_new(&source, &control->daemon.view->self, control->initial->edge->node.region);
+	struct target_snapshot *snapshot = target_snapshot_new(&source, &control->daemon.view->self,
+							       control->initial->edge->node.region);
 	int r = snapshot ? 0 : err_new(-ENOMEM);
 	for (size_t i = 0; r == 0 && i < control->daemon.n_workers; i++)
 		r = edge_worker_set_targets(control->daemon.workers[i], snapshot);
@@ -113,14 +115,14 @@ static int publish_rescue_routes(struct edge_control *control, struct span route
 	const struct view_member *self =
 		view_member_by_id(control->daemon.view, &control->daemon.view->self);
 	bool is_reporter = self && self->gossip_role == GOSSIP_REPORTER &&
-		      region_has_rescue(control->daemon.view, self->region);
+			   region_has_rescue(control->daemon.view, self->region);
 	bool was_reporter = control->rescue.is_reporter;
 
 	control->rescue.is_reporter = is_reporter;
 	if (!is_reporter && !was_reporter)
 		return 0;
-	return err_pass(
-		cluster_report_record(control->daemon.cluster, RECORD_RESCUE_ROUTES, is_reporter ? routes : SPAN_NONE));
+	return err_pass(cluster_report_record(control->daemon.cluster, RECORD_RESCUE_ROUTES,
+					      is_reporter ? routes : SPAN_NONE));
 }
 
 void edge_rescue_update(struct edge_control *control)
@@ -141,13 +143,15 @@ void edge_rescue_update(struct edge_control *control)
 
 /* ---- /status ---- */
 
-static json_t *rescue_targets_json(const struct target_snapshot *snapshot, const struct rescue_row *row)
+static json_t *rescue_targets_json(const struct target_snapshot *snapshot,
+				   const struct rescue_row *row)
 {
 	json_t *targets = json_array();
 
 	for (size_t i = 0; row && i < row->n_targets; i++) {
 		const struct rescue_row_target *target = &row->targets[i];
-		const struct rescue_region *region = target_snapshot_region(snapshot, target->region);
+		const struct rescue_region *region =
+			target_snapshot_region(snapshot, target->region);
 
 		json_array_append_new(
 			targets, json_pack("{s:s, s:o, s:i}", "region", target->region, "room_rps",

@@ -71,7 +71,7 @@ static void count_pool_once(const char *name, void *arg)
 
 /* Each pool counts once; out of memory, once for each reference. */
 static struct origin_share service_origin_share(const struct edge_control *control,
-				    const struct service_conf *service)
+						const struct service_conf *service)
 {
 	CLEANUP(free_drop) uint8_t *is_counted = calloc(control->origins->n_pools / 8 + 1, 1);
 	struct pool_sum sum = { .origins = control->origins, .is_counted = is_counted };
@@ -81,7 +81,7 @@ static struct origin_share service_origin_share(const struct edge_control *contr
 }
 
 static enum health_state service_health_state(const struct service_conf *service,
-				   const struct origin_share *share, uint16_t share_pct)
+					      const struct origin_share *share, uint16_t share_pct)
 {
 	if (share->n_origins == 0)
 		return HEALTH_UP; /* the service needs no origin */

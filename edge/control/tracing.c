@@ -27,7 +27,8 @@ void edge_tracing_apply(struct edge_control *control)
 
 	if (!control->exporter)
 		return;
-	int r = trace_exporter_configure(control->exporter, &config->edge->tracing, &config->snapshot);
+	int r = trace_exporter_configure(control->exporter, &config->edge->tracing,
+					 &config->snapshot);
 	if (r < 0)
 		LOG_ERROR("tracing.kept", kv_err(r), kv_str("do", "reload again"));
 }

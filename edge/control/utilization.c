@@ -39,8 +39,8 @@ static const char *read_metric_file(struct custom_metric *metric, const char *pa
 	return NULL;
 }
 
-static const char *read_internal_metric(struct custom_metric *metric, const struct node_metric *conf,
-			    double past_s)
+static const char *read_internal_metric(struct custom_metric *metric,
+					const struct node_metric *conf, double past_s)
 {
 	enum metric_kind kind;
 
@@ -56,7 +56,8 @@ static const char *read_internal_metric(struct custom_metric *metric, const stru
 	return NULL;
 }
 
-static double sample_custom_metric(struct custom_metric *metric, const struct node_metric *conf, double past_s)
+static double sample_custom_metric(struct custom_metric *metric, const struct node_metric *conf,
+				   double past_s)
 {
 	const char *which = conf->file ? conf->file : conf->name;
 	uint64_t hash = hash_fixed(span_str(which), hash_fixed(span_str(conf->labels), 0));
@@ -65,8 +66,8 @@ static double sample_custom_metric(struct custom_metric *metric, const struct no
 		*metric = (struct custom_metric){ .hash = hash };
 	if (!conf->set)
 		return 0;
-	const char *why =
-		conf->file ? read_metric_file(metric, conf->file) : read_internal_metric(metric, conf, past_s);
+	const char *why = conf->file ? read_metric_file(metric, conf->file)
+				     : read_internal_metric(metric, conf, past_s);
 	metric->n_missed = why ? metric->n_missed + 1 : 0;
 	if (metric->n_missed == MAX_MISSED) {
 		LOG_WARN("capacity.no_metric", kv_str("metric", which), kv_str("reason", why),
@@ -89,13 +90,14 @@ static double capacity_limit_of(const struct node_capacity *capacity, size_t whi
 }
 
 uint32_t utilization_update(struct utilization *util, const struct node_capacity *capacity,
-		   const struct utilization_sample *now)
+			    const struct utilization_sample *now)
 {
 	double past_ns = (double)MAX(now->at.ns - util->last.at.ns, NS_PER_MS);
 	const double values[N_CAPACITY_LIMITS] = {
 		[CAPACITY_CONNECTIONS] = now->n_open,
 		[CAPACITY_CPU] = (double)(now->cpu_ns - util->last.cpu_ns) / past_ns,
-		[CAPACITY_METRIC] = sample_custom_metric(&util->metric, &capacity->metric, past_ns / 1e9),
+		[CAPACITY_METRIC] =
+			sample_custom_metric(&util->metric, &capacity->metric, past_ns / 1e9),
 	};
 	double most_permille = 0;
 	bool has_limit = false;

@@ -30,7 +30,7 @@ struct utilization {
 /* Call once a second; reads the custom metric. Returns the highest utilization in permille, at
  * least 1 if any limit is set. The value moves in steps of 1%, because each change is gossiped. */
 uint32_t utilization_update(struct utilization *util, const struct node_capacity *capacity,
-		   const struct utilization_sample *now);
+			    const struct utilization_sample *now);
 
 /* The utilization of each configured limit, in permille. Owned by the caller. */
 json_t *utilization_to_json(const struct utilization *util, const struct node_capacity *capacity);

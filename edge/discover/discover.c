@@ -220,7 +220,7 @@ static void log_empty_list(struct discover *discover, bool is_empty)
 
 /* `servers`: the answer's, and any unready ones that stay. */
 static void apply_answer(struct discover *discover, const struct discover_answer *answer,
-		 const struct origin_conf *servers, size_t n)
+			 const struct origin_conf *servers, size_t n)
 {
 	uint32_t min_servers = discover->setup.conf->min_servers;
 	char error[ERROR_BYTES] = "";
@@ -247,8 +247,8 @@ static void apply_answer(struct discover *discover, const struct discover_answer
 
 void discover_publish(struct discover *discover, const struct origin_conf *servers, size_t n)
 {
-	discover_publish_answer(discover,
-			     &(struct discover_answer){ .servers = servers, .n = n, .error = "" });
+	discover_publish_answer(
+		discover, &(struct discover_answer){ .servers = servers, .n = n, .error = "" });
 }
 
 void discover_publish_answer(struct discover *discover, const struct discover_answer *answer)

@@ -21,8 +21,8 @@ struct discover_setup {
 	struct resolver *resolver;
 	int64_t max_ttl_ms; /* caps DNS TTLs */
 	const char *pool;
-	const char *state_dir; /* where the last list is saved; NULL: nowhere */
-	struct thread_pool *readers;  /* parse files and large responses; NULL: the loop does */
+	const char *state_dir;       /* where the last list is saved; NULL: nowhere */
+	struct thread_pool *readers; /* parse files and large responses; NULL: the loop does */
 	const struct discover_conf *conf;
 	const struct origin_conf *known; /* the list before a reload; copied. NULL: none */
 	size_t n_known;
@@ -53,7 +53,7 @@ enum discover_overlap {
 enum discover_overlap discover_overlap(const struct discover *discover);
 
 struct discover_report {
-	const char *source;  /* "file" */
-	const char *error; /* why the list may be stale or wrong; "": none. Valid this turn */
+	const char *source; /* "file" */
+	const char *error;  /* why the list may be stale or wrong; "": none. Valid this turn */
 };
 struct discover_report discover_report(const struct discover *discover);

@@ -182,7 +182,8 @@ static int list_file_read(struct list_file *file, struct list_file *before, char
 }
 
 /* `files` is sorted and is searched in order, so the search resumes at *from. */
-static struct list_file *find_previous_file(const struct list_files *files, const char *path, size_t *from)
+static struct list_file *find_previous_file(const struct list_files *files, const char *path,
+					    size_t *from)
 {
 	while (*from < files->n && strcmp(files->at[*from].path, path) < 0)
 		(*from)++;
@@ -198,7 +199,8 @@ static void list_files_read(struct job *work)
 	for (size_t i = 0; job->r == 0 && i < job->files.n; i++) {
 		struct list_file *file = &job->files.at[i];
 
-		job->r = list_file_read(file, find_previous_file(&job->before, file->path, &from), job->reason);
+		job->r = list_file_read(file, find_previous_file(&job->before, file->path, &from),
+					job->reason);
 	}
 }
 
@@ -299,10 +301,11 @@ static void start_read_job(struct file_source *source, struct list_files *files)
 
 	if (!job)
 		return;
-	*job = (struct list_read_job){ .work = { .run = list_files_read, .mail = { .fn = on_lists_read } },
-				  .source = source,
-				  .before = source->files,
-				  .files = *files };
+	*job = (struct list_read_job){ .work = { .run = list_files_read,
+						 .mail = { .fn = on_lists_read } },
+				       .source = source,
+				       .before = source->files,
+				       .files = *files };
 	source->files = *files = (struct list_files){ .n = 0 };
 	source->job = job;
 	if (source->readers && thread_pool_submit(source->readers, &job->work) == 0)
@@ -345,7 +348,7 @@ static void file_source_stop(void *arg)
 }
 
 static int file_source_start(struct discover *discover, const struct discover_setup *setup,
-		      void **ret_source)
+			     void **ret_source)
 {
 	struct file_source *source = OBJ_NEW(struct file_source, FILE_KIND);
 

@@ -48,7 +48,8 @@ static uint32_t srv_weight(const struct srv_record *record, uint32_t heaviest)
 	return MAX((uint32_t)record->weight * MAX_WEIGHT / MAX(heaviest, (uint32_t)MAX_WEIGHT), 1U);
 }
 
-static int publish_srv_records(struct srv_source *source, struct srv_record *records, size_t n_records)
+static int publish_srv_records(struct srv_source *source, struct srv_record *records,
+			       size_t n_records)
 {
 	CLEANUP(free_drop) struct origin_conf *servers = calloc(n_records + 1, sizeof(*servers));
 	CLEANUP(free_drop) char(*addresses)[ADDRESS_BYTES] = calloc(n_records + 1, ADDRESS_BYTES);
@@ -85,9 +86,9 @@ static void handle_srv_answer(struct srv_source *source, const struct resolved_s
 		r = publish_srv_records(source, resolved->records, resolved->n_records);
 	if (r < 0)
 		discover_fail(source->discover, "%s: %s", source->setup->conf->srv, err_text(r));
-	schedule_srv_query(source, resolved->n_records
-				  ? resolver_ttl_ms(resolved->ttl_s, source->setup->max_ttl_ms)
-				  : RETRY_MS);
+	schedule_srv_query(source, resolved->n_records ? resolver_ttl_ms(resolved->ttl_s,
+									 source->setup->max_ttl_ms)
+						       : RETRY_MS);
 }
 
 /* `resolver`: NULL: out of memory. */

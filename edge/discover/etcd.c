@@ -68,8 +68,8 @@ void etcd_build_request(void *arg, struct registry_request *request)
 	switch (state->phase) {
 	case ETCD_LOG_IN:
 		set_json_request(request, "/v3/auth/authenticate",
-			 json_pack("{s:s, s:s}", "name", state->conf->user, "password",
-				   state->conf->password));
+				 json_pack("{s:s, s:s}", "name", state->conf->user, "password",
+					   state->conf->password));
 		return;
 	case ETCD_LIST:
 		set_json_request(request, "/v3/kv/range", range_json(state->conf->prefix));
@@ -99,7 +99,7 @@ static uint64_t etcd_get_u64(const json_t *object, const char *key)
 }
 
 static bool etcd_get_bytes(const json_t *object, const char *key, uint8_t *out, size_t max_bytes,
-		     struct span *ret_bytes)
+			   struct span *ret_bytes)
 {
 	struct span text = span_str(json_string_value(json_object_get(object, key)));
 	size_t len;
@@ -164,7 +164,8 @@ static int etcd_put_pair(struct registry_entries *entries, const json_t *pair, b
 	return err_pass(etcd_put_server(entries, key, value));
 }
 
-static enum registry_outcome etcd_parse_list(struct etcd_state *state, const json_t *response, char *reterr)
+static enum registry_outcome etcd_parse_list(struct etcd_state *state, const json_t *response,
+					     char *reterr)
 {
 	const json_t *header = json_object_get(response, "header");
 	const json_t *pair;
@@ -199,7 +200,7 @@ static bool is_delete(const json_t *event)
 }
 
 static enum registry_outcome etcd_parse_events(struct etcd_state *state, const json_t *events,
-					 char *reterr)
+					       char *reterr)
 {
 	const json_t *event;
 	size_t i;
@@ -213,7 +214,8 @@ static enum registry_outcome etcd_parse_events(struct etcd_state *state, const j
 	return REGISTRY_CHANGED;
 }
 
-static enum registry_outcome etcd_parse_watch(struct etcd_state *state, const json_t *line, char *reterr)
+static enum registry_outcome etcd_parse_watch(struct etcd_state *state, const json_t *line,
+					      char *reterr)
 {
 	const json_t *result = json_object_get(line, "result");
 	const json_t *events = json_object_get(result, "events");
@@ -228,7 +230,8 @@ static enum registry_outcome etcd_parse_watch(struct etcd_state *state, const js
 		return REGISTRY_RELIST;
 	if (revision && revision < state->revision)
 		return REGISTRY_RELIST; /* restored since the list, or a member that lags */
-	return json_array_size(events) ? etcd_parse_events(state, events, reterr) : REGISTRY_UNCHANGED;
+	return json_array_size(events) ? etcd_parse_events(state, events, reterr)
+				       : REGISTRY_UNCHANGED;
 }
 
 static enum registry_outcome etcd_parse_error(long status, const json_t *response, char *reterr)
@@ -244,7 +247,7 @@ static enum registry_outcome etcd_parse_error(long status, const json_t *respons
 }
 
 static enum registry_outcome etcd_parse_token(struct etcd_state *state, const json_t *response,
-					char *reterr)
+					      char *reterr)
 {
 	const char *token = json_string_value(json_object_get(response, "token"));
 

@@ -76,7 +76,8 @@ void kubernetes_build_request(void *arg, struct registry_request *request)
 	char token[MAX_FILE_BYTES], path[128];
 
 	snprintf(path, sizeof(path), "%stoken", account);
-	read_first_word(state->conf->token_file ? state->conf->token_file : path, token, sizeof(token));
+	read_first_word(state->conf->token_file ? state->conf->token_file : path, token,
+			sizeof(token));
 	state->lacks_token = !token[0];
 	if (token[0])
 		buf_printf(&request->header, "Authorization: Bearer %s", token);
@@ -174,7 +175,8 @@ static const char *meta_of(const json_t *object, const char *key)
 }
 
 static int endpoints_put(const json_t *slice, unsigned port,
-			 bool (*is_wanted)(const json_t *endpoint), struct registry_entries *entries)
+			 bool (*is_wanted)(const json_t *endpoint),
+			 struct registry_entries *entries)
 {
 	const json_t *endpoints = json_object_get(slice, "endpoints"), *endpoint;
 	size_t max = MIN(json_array_size(endpoints), (size_t)MAX_ENDPOINTS), n = 0, i;
@@ -189,7 +191,8 @@ static int endpoints_put(const json_t *slice, unsigned port,
 		    endpoint_read(endpoint, port, addresses[n], &servers[n]))
 			n++;
 	}
-	return err_pass(registry_entries_put(entries, span_str(meta_of(slice, "name")), servers, n));
+	return err_pass(
+		registry_entries_put(entries, span_str(meta_of(slice, "name")), servers, n));
 }
 
 /* ---- all slices: the address family and the port ---- */
@@ -212,8 +215,7 @@ static const char *unused_type(struct kubernetes_state *state)
 	const char *name;
 	const json_t *slice;
 
-	json_object_foreach(state->slices, name, slice)
-	{
+	json_object_foreach (state->slices, name, slice) {
 		has_ipv4 |= has_type(slice, "IPv4");
 		state->has_had_ipv4 |= has_type(slice, "IPv4") && has_endpoints(slice);
 	}
@@ -282,8 +284,8 @@ static bool is_ambiguous(const struct kubernetes_state *state, const struct slic
 }
 
 /* Leaves `ret_error` unchanged if there is no mismatch. A Service without pods is no error. */
-static void mismatch_describe(const struct kubernetes_state *state, const struct slice_summary *summary,
-			      bool has_port, char *ret_error)
+static void mismatch_describe(const struct kubernetes_state *state,
+			      const struct slice_summary *summary, bool has_port, char *ret_error)
 {
 	const int ports_len = (int)strlen(summary->ports) - 1; /* without the last comma */
 	char service[144], fallback[48] = "";
@@ -291,7 +293,8 @@ static void mismatch_describe(const struct kubernetes_state *state, const struct
 	snprintf(service, sizeof(service), "Service %.63s/%.63s", state->name_space,
 		 state->conf->service);
 	if (has_port)
-		snprintf(fallback, sizeof(fallback), "; until then port %u stays in use", state->port_used);
+		snprintf(fallback, sizeof(fallback), "; until then port %u stays in use",
+			 state->port_used);
 	if (!json_object_size(state->slices))
 		snprintf(ret_error, REGISTRY_TEXT,
 			 "%s does not exist, or has no EndpointSlice (no selector, or type "
@@ -324,8 +327,7 @@ int kubernetes_fill(void *arg, char *ret_error)
 	char port_used[24];
 	bool has_port = false;
 
-	json_object_foreach(state->slices, name, slice)
-	{
+	json_object_foreach (state->slices, name, slice) {
 		if (!is_unused(&summary, slice))
 			summarize_slice(&summary, slice);
 	}
@@ -338,8 +340,7 @@ int kubernetes_fill(void *arg, char *ret_error)
 		state->port_used = tcp_port_of(summary.first_port);
 	}
 	registry_entries_clear(state->entries);
-	json_object_foreach(state->slices, name, slice)
-	{
+	json_object_foreach (state->slices, name, slice) {
 		unsigned port = slice_port(slice, wanted);
 		if (!port || is_unused(&summary, slice) || !has_endpoints(slice))
 			continue;
@@ -387,7 +388,7 @@ static const char *remedy_for(const struct kubernetes_state *state, long code)
 
 /* Handles a Status object, from a response or a watch event. */
 static enum registry_outcome parse_api_status(const struct kubernetes_state *state, long code,
-					  const json_t *status, char *reterr)
+					      const json_t *status, char *reterr)
 {
 	const char *text = slice_str(status, "message");
 
@@ -399,7 +400,7 @@ static enum registry_outcome parse_api_status(const struct kubernetes_state *sta
 }
 
 static enum registry_outcome parse_slice_list(struct kubernetes_state *state, const json_t *list,
-				       char *reterr)
+					      char *reterr)
 {
 	json_t *slice;
 	size_t i;
@@ -419,7 +420,7 @@ static enum registry_outcome parse_slice_list(struct kubernetes_state *state, co
 }
 
 static enum registry_outcome parse_slice_event(struct kubernetes_state *state, const json_t *event,
-					char *reterr)
+					       char *reterr)
 {
 	json_t *object = json_object_get(event, "object");
 	const char *type = json_string_value(json_object_get(event, "type"));
@@ -428,8 +429,8 @@ static enum registry_outcome parse_slice_event(struct kubernetes_state *state, c
 		return registry_error(reterr, "a watch event has no type");
 	if (strcmp(type, "ERROR") == 0)
 		return parse_api_status(state,
-				    (long)json_integer_value(json_object_get(object, "code")),
-				    object, reterr);
+					(long)json_integer_value(json_object_get(object, "code")),
+					object, reterr);
 	if (strcmp(type, "BOOKMARK") == 0)
 		return REGISTRY_UNCHANGED;
 	if (strcmp(type, "DELETED") == 0)
@@ -455,7 +456,8 @@ enum registry_outcome kubernetes_parse(void *arg, long status, struct span text,
 
 	if (status != 200)
 		return parse_api_status(state, status, response, reterr);
-	return response ? kubernetes_parse_json(state, response, reterr) : registry_error(reterr, error);
+	return response ? kubernetes_parse_json(state, response, reterr)
+			: registry_error(reterr, error);
 }
 
 /* ---- the discovery source ---- */

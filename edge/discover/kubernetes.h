@@ -22,7 +22,8 @@ struct kubernetes_state {
 	bool lacks_token;   /* the last request was sent without one */
 };
 
-void kubernetes_init(void *state, const struct discover_conf *conf, struct registry_entries *entries);
+void kubernetes_init(void *state, const struct discover_conf *conf,
+		     struct registry_entries *entries);
 void kubernetes_fini(void *state);
 void kubernetes_resume(void *state, const struct origin_conf *server);
 void kubernetes_build_request(void *state, struct registry_request *request);

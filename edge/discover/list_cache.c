@@ -24,7 +24,7 @@ int list_cache_path(const char *dir, const char *pool, char *ret_path)
 }
 
 int list_cache_read(const char *path, struct conf **ret_conf,
-			 const struct origin_list_conf **ret_list)
+		    const struct origin_list_conf **ret_list)
 {
 	void *list;
 
@@ -45,7 +45,7 @@ static json_t *server_json(const struct origin_conf *server)
 }
 
 int list_cache_write(const char *path, const struct origin_conf *servers, size_t n,
-			  bool has_removal)
+		     bool has_removal)
 {
 	CLEANUP(json_drop) json_t *root = json_object();
 	json_t *origins = json_array();

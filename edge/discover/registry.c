@@ -33,9 +33,9 @@ struct registry {
 	struct registry_entries entries, unready;
 	struct registry_request request;
 	struct http_call *fetch; /* NULL: none is in flight */
-	struct parse_job *job;    /* NULL: none is in flight */
-	struct buf line;          /* the unparsed part of a watch response */
-	size_t server;            /* number of the server in use */
+	struct parse_job *job;   /* NULL: none is in flight */
+	struct buf line;         /* the unparsed part of a watch response */
+	size_t server;           /* number of the server in use */
 	struct buf url;
 	enum registry_outcome last; /* of the last watch line */
 	char reason[REGISTRY_TEXT];
@@ -61,8 +61,7 @@ static void registry_publish(struct registry *registry)
 		.n = registry->entries.n_servers,
 		.unready = registry->type->tracks_unready ? unready : NULL,
 		.n_unready = registry->unready.n_servers,
-		.error = registry->watch_failed ? discover_report(registry->discover).error
-						: error,
+		.error = registry->watch_failed ? discover_report(registry->discover).error : error,
 	};
 	discover_publish_answer(registry->discover, &response);
 }
@@ -173,7 +172,7 @@ static enum registry_outcome watch_end_outcome(struct registry *registry, long s
 	if (status == 200)
 		return REGISTRY_RELIST;
 	return registry->type->parse(registry->state, status, buf_span(&registry->line),
-				    registry->reason);
+				     registry->reason);
 }
 
 /* ---- requests ---- */
@@ -203,8 +202,8 @@ static void on_registry_parsed(struct mail *mail, bool dropped)
 	if (registry)
 		registry->job = NULL;
 	if (registry && !dropped && job->answer)
-		registry_advance(registry,
-		      registry->type->parse_json(registry->state, job->answer, registry->reason));
+		registry_advance(registry, registry->type->parse_json(registry->state, job->answer,
+								      registry->reason));
 	else if (registry && !dropped)
 		registry_fail(registry, job->error);
 	json_decref(job->answer);
@@ -212,7 +211,8 @@ static void on_registry_parsed(struct mail *mail, bool dropped)
 }
 
 /* False: the caller has to parse it. */
-static bool parse_in_background(struct registry *registry, const struct http_call_response *response)
+static bool parse_in_background(struct registry *registry,
+				const struct http_call_response *response)
 {
 	struct thread_pool *readers = registry->setup->readers;
 	const struct span text = response->body;
@@ -222,7 +222,8 @@ static bool parse_in_background(struct registry *registry, const struct http_cal
 	struct parse_job *job = malloc(sizeof(*job) + text.len);
 	if (!job)
 		return false;
-	*job = (struct parse_job){ .work = { .run = parse_job_run, .mail = { .fn = on_registry_parsed } },
+	*job = (struct parse_job){ .work = { .run = parse_job_run,
+					     .mail = { .fn = on_registry_parsed } },
 				   .registry = registry,
 				   .len = text.len };
 	memcpy(job->text, text.at, text.len);
@@ -245,7 +246,7 @@ static void on_registry_response(const struct http_call_response *response, void
 		registry_fail(registry, response->error);
 	else if (!parse_in_background(registry, response))
 		registry_advance(registry, registry->type->parse(registry->state, response->status,
-						     response->body, registry->reason));
+								 response->body, registry->reason));
 }
 
 static int registry_start_call(struct registry *registry)
@@ -276,8 +277,8 @@ static int registry_start_call(struct registry *registry)
 		.on_chunk = req->streams ? on_watch_data : NULL,
 		.max_body_bytes = MAX_TEXT_BYTES,
 	};
-	return err_pass(http_call_start(registry->setup->fetcher, &request, on_registry_response, registry,
-				    &registry->fetch));
+	return err_pass(http_call_start(registry->setup->fetcher, &request, on_registry_response,
+					registry, &registry->fetch));
 }
 
 static void registry_send(struct registry *registry)
@@ -292,7 +293,8 @@ static void registry_send(struct registry *registry)
 	registry->watch_works = false;
 	registry->last = REGISTRY_UNCHANGED;
 	registry->type->build_request(registry->state, request);
-	bool is_complete = !request->path.failed && !request->body.failed && !request->header.failed;
+	bool is_complete =
+		!request->path.failed && !request->body.failed && !request->header.failed;
 	int r = is_complete ? registry_start_call(registry) : err_new(-ENOMEM);
 	if (r < 0)
 		registry_fail(registry, err_text(r));

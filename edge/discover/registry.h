@@ -20,10 +20,10 @@ struct registry_request {
 };
 
 enum registry_outcome {
-	REGISTRY_UNCHANGED = 0,   /* continue */
-	REGISTRY_CHANGED = 1, /* continue; the entries have changed, and are complete */
+	REGISTRY_UNCHANGED = 0, /* continue */
+	REGISTRY_CHANGED = 1,   /* continue; the entries have changed, and are complete */
 	REGISTRY_RELIST = 2,    /* the watch has ended: list again; not an error */
-	REGISTRY_ERROR = 3,   /* `reterr` has the reason; retry later */
+	REGISTRY_ERROR = 3,     /* `reterr` has the reason; retry later */
 };
 enum { REGISTRY_TEXT = 400 };
 
@@ -36,7 +36,8 @@ static inline enum registry_outcome registry_error(char *reterr, const char *rea
 struct registry_kind {
 	size_t state_bytes;
 	/* `state` is zeroed. */
-	void (*init)(void *state, const struct discover_conf *conf, struct registry_entries *entries);
+	void (*init)(void *state, const struct discover_conf *conf,
+		     struct registry_entries *entries);
 	void (*fini)(void *state); /* may be NULL */
 	/* After a reload or an upgrade: one of the servers in use. May be NULL. */
 	void (*resume)(void *state, const struct origin_conf *server);
@@ -54,7 +55,7 @@ struct registry_kind {
 	/* Appends the URL of the server with this number, without a final slash. */
 	void (*server)(const struct discover_conf *conf, size_t number, struct buf *url);
 	struct registry_tls_conf (*tls)(const struct discover_conf *conf);
-	const char *header; /* sent with every request; NULL: none */
+	const char *header;  /* sent with every request; NULL: none */
 	bool tracks_unready; /* it fills registry_entries.unready */
 };
 

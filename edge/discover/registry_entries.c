@@ -85,7 +85,7 @@ static struct registry_entry *registry_entry_new(struct registry_entries *entrie
 }
 
 int registry_entries_put(struct registry_entries *entries, struct span key,
-		      const struct origin_conf *servers, size_t n)
+			 const struct origin_conf *servers, size_t n)
 {
 	struct registry_entry *entry;
 	struct server_list list;

@@ -16,7 +16,7 @@ struct registry_entries {
 
 /* Replaces the key's servers. Errors: -ENOMEM. */
 int registry_entries_put(struct registry_entries *entries, struct span key,
-		      const struct origin_conf *servers, size_t n);
+			 const struct origin_conf *servers, size_t n);
 void registry_entries_remove(struct registry_entries *entries, struct span key);
 void registry_entries_clear(struct registry_entries *entries); /* accepts a zeroed struct */
 /* For a new full list: mark each key that it has, then sweep, which removes all other keys. */

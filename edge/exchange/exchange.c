@@ -27,7 +27,7 @@
 
 enum { MAX_FREE_EXCHANGES = 256 };
 
-/* ---- which stage comes next ------------------------------------------------------------------ */
+/* ---- which stage comes next ---- */
 
 static enum exchange_step enter_state(struct exchange *x, enum exchange_state state)
 {
@@ -101,7 +101,7 @@ static enum exchange_step leave_stall(struct exchange *x)
 	return admit_request(x);
 }
 
-/* ---- ROUTE ----------------------------------------------------------------------------------- */
+/* ---- ROUTE ---- */
 
 /* Sets the limit on the request body. Returns false if Content-Length already exceeds it. */
 static bool check_body_limit(struct exchange *x)
@@ -177,14 +177,14 @@ static bool passes_load_shedding(struct exchange *x)
 
 	return !x->config->max_lag_us ||
 	       load_shed_admits(&ctx->overload, priority, loop_lag_us(ctx->loop),
-			       x->config->max_lag_us, loop_now(ctx->loop), &ctx->rng);
+				x->config->max_lag_us, loop_now(ctx->loop), &ctx->rng);
 }
 
 /* Identifies the client and the service. Returns REASON_DONE on success. */
 static enum close_reason identify_client(struct exchange *x)
 {
-	if (client_find(&x->config->forward->client, x->request, conn_info_remote_addr(x->conn), &x->ctx->rng,
-			x->arena, &x->client) < 0)
+	if (client_find(&x->config->forward->client, x->request, conn_info_remote_addr(x->conn),
+			&x->ctx->rng, x->arena, &x->client) < 0)
 		return REASON_CLIENT_HEAD_LARGE;
 	if (x->request->method == HTTP_METHOD_CONNECT)
 		return REASON_METHOD_REFUSED;
@@ -227,7 +227,7 @@ static enum exchange_step step_route(struct exchange *x)
 	return enter_state(x, EXCHANGE_STALL);
 }
 
-/* ---- BUFFER ---------------------------------------------------------------------------------- */
+/* ---- BUFFER ---- */
 
 static enum exchange_step step_buffer(struct exchange *x)
 {
@@ -251,12 +251,12 @@ static void buffer_request_body(struct exchange *x, struct chain *body, bool end
 		exchange_fail(x, r < 0 ? REASON_MEMORY : REASON_CLIENT_BODY_LARGE);
 	} else if (end) {
 		x->is_buffered = true;
-		exchange_resume(
-			x, enter_state(x, guard_stage_is_pending(x) ? EXCHANGE_GUARD : EXCHANGE_FETCH));
+		exchange_resume(x, enter_state(x, guard_stage_is_pending(x) ? EXCHANGE_GUARD
+									    : EXCHANGE_FETCH));
 	}
 }
 
-/* ---- FINISH ---------------------------------------------------------------------------------- */
+/* ---- FINISH ---- */
 
 static void count_exchange(const struct exchange *x, int64_t duration_us)
 {
@@ -331,7 +331,7 @@ static enum exchange_step step_finish(struct exchange *x)
 	return STEP_WAIT;
 }
 
-/* ---- the pipeline ---------------------------------------------------------------------------- */
+/* ---- the pipeline ---- */
 
 /* clang-format off */
 static const struct exchange_pipeline pipeline = {
@@ -445,7 +445,8 @@ static bool waits_for_origin(const struct exchange *x)
 
 	if (x->is_local || m->state == EXCHANGE_TUNNEL)
 		return false;
-	if (x->head_sent && m->response->has_length && x->response_bytes >= m->response->body_length)
+	if (x->head_sent && m->response->has_length &&
+	    x->response_bytes >= m->response->body_length)
 		return false; /* it has the whole body; only an HTTP/2 stream's end is missing */
 	if (x->fetch)
 		return !fetch_has_ended(x->fetch);

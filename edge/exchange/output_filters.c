@@ -69,8 +69,8 @@ static int add_hsts(const struct exchange *x, struct http_head *head)
 static int apply_header_policy(const struct exchange *x, struct http_head *head)
 {
 	const struct header_policy *headers = x->route     ? x->route->security
-				      : x->service ? x->service->security
-						   : NULL;
+					      : x->service ? x->service->security
+							   : NULL;
 
 	return err_pass(header_policy_apply(headers, x->request, x->client.secure, head));
 }

@@ -132,7 +132,8 @@ static void fetch_fall_back_or_fail(struct fetch *fetch)
 
 	fetch->pool->is_failing |= retry_was_unsent(fetch->reason);
 	if (fetch->events->on_exhausted && !fetch->sent_interim && !fetch->body.lost &&
-	    fetch->events->on_exhausted(fetch->subscriber, fetch->reason, !fetch->touched, &fallback))
+	    fetch->events->on_exhausted(fetch->subscriber, fetch->reason, !fetch->touched,
+					&fallback))
 		fetch_fall_back(fetch, &fallback);
 	else
 		fetch_fail(fetch, fetch->reason);

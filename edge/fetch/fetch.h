@@ -35,7 +35,7 @@ extern const unsigned fetch_transitions[FETCH_N_STATES]; /* bits: 1 << state */
 
 /* A pool and a request that replace the original ones. */
 struct fetch_fallback {
-	struct worker_pool *pool;      /* in the fetch's worker_config */
+	struct worker_pool *pool;        /* in the fetch's worker_config */
 	const struct http_head *request; /* borrowed as in fetch_setup; has the same body */
 };
 
@@ -56,7 +56,7 @@ struct fetch_events {
 	/* Precedes on_failed if nothing was delivered and the body can be resent. `untouched`: the
 	 * last origin cannot have acted. Returns true to go on with *ret_fallback. May be NULL. */
 	bool (*on_exhausted)(void *subscriber, enum close_reason reason, bool untouched,
-			 struct fetch_fallback *ret_fallback);
+			     struct fetch_fallback *ret_fallback);
 	/* The response is missing or incomplete. No callback follows. */
 	void (*on_failed)(void *subscriber, enum close_reason reason);
 };
@@ -110,7 +110,7 @@ void fetch_use_pipes(struct fetch *fetch, struct splice_pool *pool);
 /* Ends the detached fetches and empties the free list, for worker_context_fini(). */
 void fetch_free_all(struct worker_context *ctx);
 
-struct arena *fetch_arena(struct fetch *fetch);               /* holds the response head */
+struct arena *fetch_arena(struct fetch *fetch);                    /* holds the response head */
 const struct demo_origin *fetch_origin(const struct fetch *fetch); /* the last one tried, or NULL */
 /* Returns the sticky cookie value to set for that origin; 0: unchanged or none. */
 uint64_t fetch_sticky(const struct fetch *fetch);

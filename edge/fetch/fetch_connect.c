@@ -62,7 +62,8 @@ bool fetch_breaker_allows(const struct fetch_try *try, bool is_retry)
 {
 	const struct pool_breaker_conf *conf = &try->fetch->pool->conf->breaker;
 
-	return !conf->set || try_passes_breaker(try, breaker_for_request(conf, try->pick.stats, is_retry));
+	return !conf->set ||
+	       try_passes_breaker(try, breaker_for_request(conf, try->pick.stats, is_retry));
 }
 
 /* ---- sending ---- */
@@ -75,7 +76,8 @@ static void on_try_conn_reusable(struct conn *conn, void *arg)
 	origin_keep_until(conn, try->origin, try->reusable_until);
 }
 
-static struct requester_setup try_requester_setup(struct fetch_try *try, struct conn *conn, bool reused)
+static struct requester_setup try_requester_setup(struct fetch_try *try, struct conn *conn,
+						  bool reused)
 {
 	struct fetch *fetch = try->fetch;
 
@@ -124,11 +126,12 @@ static enum close_reason try_send_http1(struct fetch_try *try, struct conn *conn
 {
 	const struct requester_setup setup = try_requester_setup(try, conn, reused);
 
-	return try_send_head(try, try->fetch->ctx->begin_requester(&setup, &try->requester), reused);
+	return try_send_head(try, try->fetch->ctx->begin_requester(&setup, &try->requester),
+			     reused);
 }
 
 static enum close_reason try_send_http2(struct fetch_try *try, struct h2_client *client,
-					    bool reused)
+					bool reused)
 {
 	const struct requester_setup setup = try_requester_setup(try, NULL, reused);
 
@@ -256,7 +259,8 @@ static enum close_reason try_open_connection(struct fetch_try *try)
 	uint8_t header[PROXY_WRITE_BYTES];
 	size_t len = version ? proxy_write(version, fetch->from, fetch->to, header) : 0;
 
-	if (breaker->set && !try_passes_breaker(try, breaker_for_connection(breaker, try->pick.stats)))
+	if (breaker->set &&
+	    !try_passes_breaker(try, breaker_for_connection(breaker, try->pick.stats)))
 		return REASON_BREAKER_OPEN;
 	int r = origin_connect(try->origin, span_of(header, len), &connect_events, try, &try->conn);
 	if (r < 0) /* a lack of local resources is not the origin's fault */
@@ -322,7 +326,8 @@ static enum close_reason try_get_connection(struct fetch_try *try)
 bool fetch_try_pin(struct fetch_try *try)
 {
 	struct fetch *fetch = try->fetch;
-	struct demo_origin *copy = pins_acquire(&fetch->client, fetch->pool->conf->name, try->origin);
+	struct demo_origin *copy =
+		pins_acquire(&fetch->client, fetch->pool->conf->name, try->origin);
 
 	if (!copy)
 		return false;
@@ -351,7 +356,8 @@ enum close_reason fetch_try_begin(struct fetch_try *try)
 	if (origin_stats_drill(try->pick.stats))
 		return try_send_head(try, fetch_drill_begin(try), false);
 	/* A simulated outage bypasses keep-alive connections, and refuses the new one. */
-	return origin_stats_drill_down(try->pick.stats) ? try_start_connect(try) : try_get_connection(try);
+	return origin_stats_drill_down(try->pick.stats) ? try_start_connect(try)
+							: try_get_connection(try);
 }
 
 enum pool_result fetch_try_result(enum close_reason reason)

@@ -24,13 +24,14 @@ static void fetch_fail_later(struct fetch *fetch, enum close_reason reason)
 
 /* ---- retry policy ---- */
 
-static enum retry_verdict fetch_retry_verdict(const struct fetch *fetch, enum retry_cause cause, unsigned status)
+static enum retry_verdict fetch_retry_verdict(const struct fetch *fetch, enum retry_cause cause,
+					      unsigned status)
 {
 	const struct retry_attempt attempt = { .cause = cause,
-					 .status = status,
-					 .method = fetch->request->method,
-					 .n_tries = fetch->n_tries,
-					 .body_lost = fetch->body.lost };
+					       .status = status,
+					       .method = fetch->request->method,
+					       .n_tries = fetch->n_tries,
+					       .body_lost = fetch->body.lost };
 
 	return (enum retry_verdict)retry_decide(&fetch->pool->retry, &attempt);
 }
@@ -95,9 +96,9 @@ static void fetch_enqueue(struct fetch *fetch)
 	struct wait_queue *queue = fetch->pool->queue;
 
 	fetch->waiter = (struct wait_queue_entry){ .restricted = fetch_is_restricted(fetch),
-					     .on_capacity = on_fetch_capacity,
-					     .on_timeout = on_fetch_queue_timeout,
-					     .arg = fetch };
+						   .on_capacity = on_fetch_capacity,
+						   .on_timeout = on_fetch_queue_timeout,
+						   .arg = fetch };
 	if (!queue || wait_queue_enter(queue, &fetch->waiter) == WAIT_QUEUE_FULL) {
 		fetch_fail_later(fetch, REASON_ORIGINS_BUSY);
 		return;
@@ -193,7 +194,8 @@ static void fetch_dispatch(struct fetch_try *try, enum pool_outcome outcome)
 			return;
 		fetch_try_end_failed(try);
 		if (!fetch_skip_open_breaker(fetch) &&
-		    fetch_retry_verdict(fetch, retry_cause_of(fetch->reason, true), 0) == RETRY_DENIED) {
+		    fetch_retry_verdict(fetch, retry_cause_of(fetch->reason, true), 0) ==
+			    RETRY_DENIED) {
 			fetch_fail_later(fetch, fetch->reason);
 			return;
 		}
@@ -215,7 +217,8 @@ void fetch_start_tries(struct fetch *fetch)
 
 	fetch->has_conn_auth = connection_auth_in_request(fetch->request);
 	fetch->pool_req.pinned = pins_origin_id(&fetch->client, pool->conf->name);
-	bool behind = pool->queue && !fetch_is_restricted(fetch) && wait_queue_has_backlog(pool->queue);
+	bool behind =
+		pool->queue && !fetch_is_restricted(fetch) && wait_queue_has_backlog(pool->queue);
 	if (pool->retry.may_duplicate || pool->latencies)
 		retry_budget_count(&pool->budget, loop_now(fetch->ctx->loop));
 	/* A new request must not overtake queued ones. */
@@ -316,7 +319,8 @@ void fetch_try_failed(struct fetch_try *try, enum close_reason reason, bool unto
 		return;
 	}
 	fetch_goto(fetch, FETCH_IDLE);
-	enum retry_verdict verdict = fetch->sent_interim ? RETRY_DENIED : fetch_retry_verdict(fetch, cause, 0);
+	enum retry_verdict verdict =
+		fetch->sent_interim ? RETRY_DENIED : fetch_retry_verdict(fetch, cause, 0);
 	enum pool_outcome outcome = verdict == RETRY_DENIED ? POOL_ALL_TRIED : fetch_pick(try);
 	if (outcome == POOL_PICKED && !fetch_admit_retry(try, verdict)) {
 		fetch_try_end(try, POOL_CANCELLED);

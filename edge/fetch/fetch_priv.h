@@ -35,23 +35,23 @@ struct fetch_try {
 	enum fetch_try_state state;
 	struct fetch *fetch;
 	struct pool_pick pick;       /* outstanding while the try is active */
-	struct demo_origin *origin;       /* a reference; outlives the try, for fetch_origin() */
+	struct demo_origin *origin;  /* a reference; outlives the try, for fetch_origin() */
 	struct conn *conn;           /* CONNECT: owned; NULL while another fetch connects */
 	struct origin_wait wait;     /* CONNECT: for another fetch's connection */
 	struct requester *requester; /* HEAD, BODY: until it has failed or is done */
 	mono_t sent_at;
 	mono_t reusable_until;     /* BODY: from the origin's Keep-Alive header */
-	bool reused;              /* on a keep-alive connection */
-	bool is_leader;                /* other fetches wait for this try's connection */
+	bool reused;               /* on a keep-alive connection */
+	bool is_leader;            /* other fetches wait for this try's connection */
 	bool connecting, retrying; /* counted for the circuit breaker */
 };
 
 struct fetch_body {
 	struct body_buffer *buffer; /* the copy for retries; NULL: the body is streamed */
 	bool owned;                 /* `buffer` is in the fetch's arena, not the subscriber's */
-	bool complete;               /* the body's end is in `buffer` */
-	bool sent;                /* the end was sent to the current origin */
-	bool lost;                /* a part was streamed, so the body cannot be resent */
+	bool complete;              /* the body's end is in `buffer` */
+	bool sent;                  /* the end was sent to the current origin */
+	bool lost;                  /* a part was streamed, so the body cannot be resent */
 	const struct http_head *trailers; /* borrowed; NULL: none */
 };
 

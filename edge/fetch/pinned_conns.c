@@ -117,7 +117,8 @@ static struct pin *pin_add(struct pins *pins, const struct addr *client, const c
 	return pin;
 }
 
-struct demo_origin *pins_acquire(const struct pin_client *client, const char *pool, struct demo_origin *origin)
+struct demo_origin *pins_acquire(const struct pin_client *client, const char *pool,
+				 struct demo_origin *origin)
 {
 	if (!client->conn)
 		return origin_private_new(origin);

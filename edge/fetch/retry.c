@@ -105,7 +105,7 @@ struct retry_rules retry_rules_of(const struct pool_conf *conf)
 		}
 	}
 	rules.may_duplicate = rules.max_tries > 1 &&
-			(rules.causes & (CAUSE(RESET) | CAUSE(TIMEOUT) | CAUSE(STATUS)));
+			      (rules.causes & (CAUSE(RESET) | CAUSE(TIMEOUT) | CAUSE(STATUS)));
 	return rules;
 }
 

@@ -60,7 +60,7 @@ struct retry_attempt {
 };
 enum retry_verdict {
 	RETRY_DENIED = 0,
-	RETRY_FREE = 1,  /* no origin can have acted */
+	RETRY_FREE = 1,     /* no origin can have acted */
 	RETRY_BUDGETED = 2, /* allowed if the retry budget covers it */
 };
 int retry_decide(const struct retry_rules *rules, const struct retry_attempt *attempt);

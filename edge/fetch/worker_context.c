@@ -27,7 +27,7 @@ int worker_pool_set(struct worker_pool *pool, const struct origin_pool_info *poo
 			.max_busy = info->max_connections,
 			.up = origin_is_active(info) || (pool_info->panics && !info->held),
 			.half_open = origin_usable(info) && !pool_info->panics &&
-				    info->ejection == ORIGIN_HALF_OPEN,
+				     info->ejection == ORIGIN_HALF_OPEN,
 			.backup = info->backup,
 			.remote = info->far,
 			.sticky = info->sticky,

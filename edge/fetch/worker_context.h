@@ -34,10 +34,10 @@ struct worker_pool {
 	struct wait_queue *queue; /* NULL: requests fail while all origins are full */
 	struct retry_rules retry;
 	struct retry_budget budget;
-	struct latency_hist *latencies;         /* owned; NULL: no hedging */
+	struct latency_hist *latencies;      /* owned; NULL: no hedging */
 	const struct var_template *hash_key; /* of edge_vars; NULL: none */
 	struct origin_set *origins;
-	bool is_failing;  /* no origin was up or reachable, and none has responded since */
+	bool is_failing;        /* no origin was up or reachable, and none has responded since */
 	bool origins_are_edges; /* they may decline a request: edge/rescue/targets.h */
 };
 /* Replaces the pool's origins. Errors: -ENOMEM. */
@@ -51,7 +51,7 @@ struct worker_config {
 	struct error_pages *const *error_pages;   /* the edge's, then each service's; NULL: none */
 	const struct service_conf *service_confs; /* per service */
 	const struct brownout *brownouts;         /* per service */
-	_Atomic uint32_t *request_rates;                 /* per service: edge/log/request_rate.h */
+	_Atomic uint32_t *request_rates;          /* per service: edge/log/request_rate.h */
 	struct outcome_rate *outcome_rates;       /* owned; per service and outcome_class */
 	struct metric_block **service_metrics;    /* owned; for the first services only */
 	size_t n_service_metrics;
@@ -63,8 +63,8 @@ struct worker_config {
 	int64_t max_lag_us; /* load is shed above this; 0: never */
 	struct worker_pool *pools;
 	size_t n_pools;
-	struct rescue_targets *rescue_targets;         /* owned; NULL: rescue is off */
-	struct regex_scratch *scratch; /* NULL: no route has a regular expression */
+	struct rescue_targets *rescue_targets; /* owned; NULL: rescue is off */
+	struct regex_scratch *scratch;         /* NULL: no route has a regular expression */
 };
 
 static inline struct worker_config *worker_config_ref(struct worker_config *config)
@@ -104,13 +104,13 @@ struct worker_context {
 	struct load_shed overload;
 	struct outcome_recorder *outcomes; /* the worker's; NULL: the edge is in no cluster */
 	struct mailbox *mailbox;           /* the worker's, for wake-ups from other threads */
-	struct thread_pool *disk_pool;           /* owned; jobs that may block on a disk */
-	struct thread_pool *cpu_pool;              /* owned; CPU-bound jobs */
-	struct thread_pool *inspect_pool;           /* owned; short CPU-bound jobs */
-	struct file_cache *open_files;          /* owned; recently sent files */
+	struct thread_pool *disk_pool;     /* owned; jobs that may block on a disk */
+	struct thread_pool *cpu_pool;      /* owned; CPU-bound jobs */
+	struct thread_pool *inspect_pool;  /* owned; short CPU-bound jobs */
+	struct file_cache *open_files;     /* owned; recently sent files */
 	struct cache_loads loads;          /* responses being read from disk */
 	struct fill_list fills;            /* responses being stored in a cache */
-	struct fetch_list detached;           /* tunnels that flush their last bytes to an origin */
+	struct fetch_list detached;        /* tunnels that flush their last bytes to an origin */
 	struct mirror_list mirrors;
 	uint32_t n_mirrors;
 };

@@ -14,8 +14,7 @@
 #include "edge/http/path.h"
 
 /* An entry of `try`: the text before and after the request path. */
-struct
-try_entry {
+struct try_entry {
 	struct span before, after;
 	bool has_path;
 	bool is_dir; /* ends with a slash: look for an index file */
@@ -72,7 +71,7 @@ static const char *try_parse(const char *text, struct try_entry *try)
 	size_t dollar = span_find(pattern, '$');
 
 	*try = (struct try_entry){ .before = span_first(pattern, dollar),
-			     .is_dir = span_ends(pattern, SPAN_LIT("/")) };
+				   .is_dir = span_ends(pattern, SPAN_LIT("/")) };
 	if (dollar == pattern.len)
 		return text[0] == '/'
 			       ? NULL
@@ -282,7 +281,8 @@ static int search_precompressed(struct file_search *search, struct file *file)
 static int search_file(struct file_search *search, struct file **ret_file)
 {
 	const struct document_root *files = search->files;
-	struct file *file = search->cache ? file_cache_find(search->cache, search_key(search)) : NULL;
+	struct file *file =
+		search->cache ? file_cache_find(search->cache, search_key(search)) : NULL;
 
 	if (file) {
 		*ret_file = file_ref(file);
@@ -296,8 +296,8 @@ static int search_file(struct file_search *search, struct file **ret_file)
 		file_unref(file);
 		return r;
 	}
-	file->type =
-		mime_types_find(files->types, path_extension(span_of(search_name(search), search->len)));
+	file->type = mime_types_find(files->types,
+				     path_extension(span_of(search_name(search), search->len)));
 	if (search->cache)
 		file_cache_put(search->cache, file);
 	*ret_file = file;
@@ -307,7 +307,8 @@ static int search_file(struct file_search *search, struct file **ret_file)
 static int search_root(struct file_search *search)
 {
 	const struct document_root *files = search->files;
-	struct file *root = search->cache ? file_cache_find(search->cache, search_key(search)) : NULL;
+	struct file *root =
+		search->cache ? file_cache_find(search->cache, search_key(search)) : NULL;
 
 	if (root) {
 		search->root = file_ref(root);
@@ -318,8 +319,9 @@ static int search_root(struct file_search *search)
 		file_cache_put(search->cache, search->root);
 	if (r == FILE_NOT_FOUND || r == FILE_FORBIDDEN)
 		LOG_WARN("files.root", kv_str("root", files->conf->root),
-			 kv_str("trouble", r == FILE_NOT_FOUND ? "the directory does not exist"
-							  : "the directory is not accessible"));
+			 kv_str("trouble", r == FILE_NOT_FOUND
+						   ? "the directory does not exist"
+						   : "the directory is not accessible"));
 	return err_pass(r);
 }
 
@@ -395,7 +397,8 @@ static bool try_compose(struct file_search *search, const struct try_entry *try)
 	return search_append(search, len, SPAN_NONE);
 }
 
-static int search_try(struct file_search *search, const struct try_entry *try, struct file **ret_file)
+static int search_try(struct file_search *search, const struct try_entry *try,
+		      struct file **ret_file)
 {
 	if (!try_compose(search, try))
 		return FILES_NOT_FOUND;
@@ -447,11 +450,11 @@ int files_find(const struct document_root *files, struct span path, struct file_
 		r = search_try(&search, &files->tries[i], &ret_found->file);
 	file_unref(search.root);
 	return r == FILES_NOT_FOUND && search.refused && files->status == 404 ? FILES_FORBIDDEN
-									 : err_pass(r);
+									      : err_pass(r);
 }
 
 struct file *files_precompressed(const struct document_root *files, const struct file *file,
-			 const struct http_head *request, struct span *ret_name)
+				 const struct http_head *request, struct span *ret_name)
 {
 	enum http_coding available[HTTP_N_CODINGS];
 	size_t n = 0;

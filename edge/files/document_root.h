@@ -46,10 +46,10 @@ struct span files_cache_control(const struct document_root *files);
 
 enum files_outcome {
 	FILES_FOUND = 0,
-	FILES_ADD_SLASH = 1,   /* a directory with an index, but the path lacks its trailing slash */
-	FILES_NOT_FOUND = 2,    /* respond with `status` */
+	FILES_ADD_SLASH = 1, /* a directory with an index, but the path lacks its trailing slash */
+	FILES_NOT_FOUND = 2, /* respond with `status` */
 	FILES_FORBIDDEN = 3, /* the path exists but must not be served */
-	FILES_WOULD_BLOCK = 4,   /* the search would block on the disk */
+	FILES_WOULD_BLOCK = 4, /* the search would block on the disk */
 };
 
 struct files_found {
@@ -63,6 +63,6 @@ int files_find(const struct document_root *files, struct span path, struct file_
 	       struct files_found *ret_found);
 /* Returns the precompressed variant that the client prefers, or NULL for the file itself. */
 struct file *files_precompressed(const struct document_root *files, const struct file *file,
-			 const struct http_head *request, struct span *ret_name);
+				 const struct http_head *request, struct span *ret_name);
 /* Parses "br", "gzip" or "zstd". Returns false for any other name. */
 bool files_coding_find(struct span name, enum http_coding *ret_coding);

@@ -198,13 +198,14 @@ static int file_from_fd(const struct file_request *request, int fd, struct file 
 
 int file_open(const struct file_request *request, struct file **ret_file)
 {
-	uint64_t resolve = resolve_flags(request->links) | (request->may_block ? 0 : RESOLVE_CACHED);
+	uint64_t resolve =
+		resolve_flags(request->links) | (request->may_block ? 0 : RESOLVE_CACHED);
 	int r = -EAGAIN;
 
 	/* Do not wait for a FIFO's writer, and do not acquire a controlling terminal. */
 	for (int i = 0; i < MAX_TRIES && r == -EAGAIN; i++) {
-		int fd = openat2_retry(request->dir_fd, request->name, O_RDONLY | O_NONBLOCK | O_NOCTTY,
-				 resolve);
+		int fd = openat2_retry(request->dir_fd, request->name,
+				       O_RDONLY | O_NONBLOCK | O_NOCTTY, resolve);
 		if (fd < 0)
 			return open_error_outcome(fd, request->name, request->may_block);
 		r = file_from_fd(request, fd, ret_file);
@@ -214,7 +215,8 @@ int file_open(const struct file_request *request, struct file **ret_file)
 
 int file_open_dir(const char *path, bool may_block, struct span key, struct file **ret_dir)
 {
-	int fd = openat2_retry(AT_FDCWD, path, O_PATH | O_DIRECTORY, may_block ? 0 : RESOLVE_CACHED);
+	int fd =
+		openat2_retry(AT_FDCWD, path, O_PATH | O_DIRECTORY, may_block ? 0 : RESOLVE_CACHED);
 
 	if (fd < 0)
 		return open_error_outcome(fd, path, may_block);

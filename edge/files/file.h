@@ -34,8 +34,8 @@ struct file {
 	char etag[FILE_ETAG_BYTES];
 	char last_modified[HTTP_DATE_BYTES + 1]; /* "": no meaningful modification time */
 	struct span type;                        /* borrowed: Content-Type; empty: none */
-	struct file *encoded[HTTP_N_CODINGS];      /* references: precompressed variants */
-	bool has_encoded;                           /* at least one variant exists */
+	struct file *encoded[HTTP_N_CODINGS];    /* references: precompressed variants */
+	bool has_encoded;                        /* at least one variant exists */
 	/* ---- for open_file_cache.c ---- */
 	UT_hash_handle hh;
 	TAILQ_ENTRY(file) link;
@@ -47,8 +47,8 @@ enum file_outcome {
 	FILE_OPEN = 0,
 	FILE_NOT_FOUND = 1,
 	FILE_IS_DIR = 2,
-	FILE_FORBIDDEN = 3, /* no permission, a forbidden symlink, or a special file */
-	FILE_WOULD_BLOCK = 4,   /* opening would block on the disk */
+	FILE_FORBIDDEN = 3,   /* no permission, a forbidden symlink, or a special file */
+	FILE_WOULD_BLOCK = 4, /* opening would block on the disk */
 };
 
 enum file_symlinks { FILE_LINKS_INSIDE, FILE_LINKS_NONE, FILE_LINKS_ANYWHERE };

@@ -47,7 +47,8 @@ static char *mime_with_charset(const char *type, const char *charset)
 	return asprintf(&text, "%s; charset=%s", type, charset) < 0 ? NULL : text;
 }
 
-static bool mime_add(struct mime_types *types, const struct file_type_conf *conf, const char *charset)
+static bool mime_add(struct mime_types *types, const struct file_type_conf *conf,
+		     const char *charset)
 {
 	struct mime_entry *entry = &types->entries[types->n];
 
@@ -57,7 +58,8 @@ static bool mime_add(struct mime_types *types, const struct file_type_conf *conf
 	return entry->type;
 }
 
-static bool mime_is_configured(const struct file_type_conf *confs, size_t n_confs, const char *extension)
+static bool mime_is_configured(const struct file_type_conf *confs, size_t n_confs,
+			       const char *extension)
 {
 	for (size_t i = 0; i < n_confs; i++) {
 		if (strcasecmp(confs[i].extension, extension) == 0)
@@ -77,7 +79,8 @@ int mime_types_new(const struct file_type_conf *confs, size_t n_confs, const cha
 	for (size_t i = 0; ok && i < n_confs; i++)
 		ok = mime_add(types, &confs[i], charset);
 	for (size_t i = 0; ok && i < ARRAY_LEN(builtin_types); i++)
-		ok = mime_is_configured(confs, n_confs, builtin_types[i].extension) || mime_add(types, &builtin_types[i], charset);
+		ok = mime_is_configured(confs, n_confs, builtin_types[i].extension) ||
+		     mime_add(types, &builtin_types[i], charset);
 	if (!ok) {
 		mime_types_free(types);
 		return err_new(-ENOMEM);

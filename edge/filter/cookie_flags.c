@@ -63,7 +63,7 @@ static struct span same_site_remove(struct span cookie, struct arena *arena)
 }
 
 static int cookie_add_flags(const struct cookies_conf *conf, bool https, struct arena *arena,
-		  struct http_header *header)
+			    struct http_header *header)
 {
 	static const char *const same_site[] = {
 		[COOKIES_UNCHANGED] = "",

@@ -109,7 +109,8 @@ bool cors_origin_is_valid(struct span origin)
 		struct span port = span_from(host, colon + 1);
 		host = span_first(host, colon);
 		uint64_t number;
-		if (!span_to_u64(port, 65535, &number) && (is_wildcard || !span_eq(port, SPAN_LIT("*"))))
+		if (!span_to_u64(port, 65535, &number) &&
+		    (is_wildcard || !span_eq(port, SPAN_LIT("*"))))
 			return false;
 	}
 	return end ? end == host.len - 1 : is_host_or_port(host);
@@ -170,19 +171,20 @@ static int cors_add_header(struct http_head *response, struct span name, struct 
 }
 
 static int cors_add_preflight_headers(const struct cors *cors, const struct http_head *request,
-			 struct http_head *response)
+				      struct http_head *response)
 {
 	struct span headers = span_str(cors->headers);
 
 	/* Browsers do not apply "*" to Authorization, or to requests with credentials. */
 	if (cors->all_headers)
 		headers = single_header_value(request, SPAN_LIT("Access-Control-Request-Headers"));
-	int r = cors_add_header(response, SPAN_LIT("Access-Control-Allow-Methods"), span_str(cors->methods));
+	int r = cors_add_header(response, SPAN_LIT("Access-Control-Allow-Methods"),
+				span_str(cors->methods));
 	if (r == 0)
 		r = cors_add_header(response, SPAN_LIT("Access-Control-Allow-Headers"), headers);
 	return r < 0 ? err_pass(r)
 		     : err_pass(cors_add_header(response, SPAN_LIT("Access-Control-Max-Age"),
-				    span_str(cors->max_age)));
+						span_str(cors->max_age)));
 }
 
 int cors_apply(const struct cors *cors, const struct http_head *request, struct http_head *response)
@@ -197,11 +199,13 @@ int cors_apply(const struct cors *cors, const struct http_head *request, struct 
 		return err_pass(r);
 	r = cors_add_header(response, SPAN_LIT("Access-Control-Allow-Origin"), origin);
 	if (r == 0 && cors->conf->credentials && !cors->all_origins)
-		r = cors_add_header(response, SPAN_LIT("Access-Control-Allow-Credentials"), SPAN_LIT("true"));
+		r = cors_add_header(response, SPAN_LIT("Access-Control-Allow-Credentials"),
+				    SPAN_LIT("true"));
 	if (r < 0)
 		return err_pass(r);
 	return cors_is_preflight(request)
 		       ? err_pass(cors_add_preflight_headers(cors, request, response))
-		       : err_pass(cors_add_header(response, SPAN_LIT("Access-Control-Expose-Headers"),
-				      span_str(cors->expose)));
+		       : err_pass(cors_add_header(response,
+						  SPAN_LIT("Access-Control-Expose-Headers"),
+						  span_str(cors->expose)));
 }

@@ -40,7 +40,7 @@ void encoder_free(struct encoder *encoder); /* NULL is fine */
 int encoder_begin(struct encoder *encoder);
 
 enum encoder_op {
-	ENCODER_WRITE,  /* consumes input; the output may be buffered */
+	ENCODER_WRITE, /* consumes input; the output may be buffered */
 	ENCODER_FLUSH, /* no input; makes everything consumed so far decodable */
 	ENCODER_END,   /* no input; ends the stream */
 };
@@ -53,7 +53,7 @@ enum encoder_outcome {
 struct encoder_io {
 	struct span in; /* advanced past the consumed input */
 	uint8_t *out;   /* advanced past the output */
-	size_t space;    /* at least ENCODER_MIN_SPACE, to guarantee progress */
+	size_t space;   /* at least ENCODER_MIN_SPACE, to guarantee progress */
 };
 enum { ENCODER_MIN_SPACE = 64 };
 

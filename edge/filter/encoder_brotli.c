@@ -76,7 +76,8 @@ static int brotli_begin(struct encoder *base)
 	struct brotli_encoder *encoder = brotli_of(base);
 
 	brotli_end(encoder);
-	encoder->state = BrotliEncoderCreateInstance(brotli_alloc_block, brotli_release_block, encoder);
+	encoder->state =
+		BrotliEncoderCreateInstance(brotli_alloc_block, brotli_release_block, encoder);
 	if (!encoder->state)
 		return err_new(-ENOMEM);
 	if (!BrotliEncoderSetParameter(encoder->state, BROTLI_PARAM_QUALITY, base->level) ||
@@ -94,8 +95,8 @@ static int brotli_run(struct encoder *base, struct encoder_io *io, enum encoder_
 	};
 	BrotliEncoderState *state = brotli_of(base)->state;
 
-	if (!BrotliEncoderCompressStream(state, operations[op], &io->in.len, &io->in.at,
-					 &io->space, &io->out, NULL))
+	if (!BrotliEncoderCompressStream(state, operations[op], &io->in.len, &io->in.at, &io->space,
+					 &io->out, NULL))
 		return err_new(-EIO);
 	bool more = io->in.len || BrotliEncoderHasMoreOutput(state) ||
 		    (op == ENCODER_END && !BrotliEncoderIsFinished(state));
@@ -112,7 +113,9 @@ static void brotli_free(struct encoder *base)
 	free(encoder);
 }
 
-static const struct encoder_ops ops = { .begin = brotli_begin, .run = brotli_run, .free = brotli_free };
+static const struct encoder_ops ops = { .begin = brotli_begin,
+					.run = brotli_run,
+					.free = brotli_free };
 
 /* Measured. */
 static size_t brotli_state_bytes(unsigned level)

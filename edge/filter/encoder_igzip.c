@@ -70,7 +70,9 @@ static void igzip_free(struct encoder *encoder)
 	free(igzip_of(encoder));
 }
 
-static const struct encoder_ops ops = { .begin = igzip_begin, .run = igzip_run, .free = igzip_free };
+static const struct encoder_ops ops = { .begin = igzip_begin,
+					.run = igzip_run,
+					.free = igzip_free };
 
 int igzip_encoder_new(unsigned level, struct encoder **ret_encoder)
 {
@@ -78,7 +80,8 @@ int igzip_encoder_new(unsigned level, struct encoder **ret_encoder)
 
 	if (!encoder)
 		return err_new(-ENOMEM);
-	encoder->base = (struct encoder){ .ops = &ops, .bytes = sizeof(*encoder) + igzip_level_size(level) };
+	encoder->base = (struct encoder){ .ops = &ops,
+					  .bytes = sizeof(*encoder) + igzip_level_size(level) };
 	isal_deflate_init(&encoder->stream);
 	encoder->stream.level = level;
 	encoder->stream.level_buf = encoder->level_bytes;

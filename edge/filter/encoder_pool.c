@@ -58,7 +58,8 @@ void encoder_pool_set_max(struct encoder_pool *pool, uint64_t max_bytes)
 		encoder_idle_shrink(pool, 0);
 }
 
-static struct encoder *encoder_idle_pop(struct encoder_pool *pool, enum coding coding, unsigned level)
+static struct encoder *encoder_idle_pop(struct encoder_pool *pool, enum coding coding,
+					unsigned level)
 {
 	struct encoder *encoder;
 

@@ -19,8 +19,8 @@ struct encoder {
 	const struct encoder_ops *ops;
 	enum coding coding;
 	unsigned level;
-	size_t bytes;            /* approximate memory use */
-	bool unflushed;               /* input was consumed since the last flush */
+	size_t bytes;              /* approximate memory use */
+	bool unflushed;            /* input was consumed since the last flush */
 	TAILQ_ENTRY(encoder) idle; /* encoder_pool.c */
 	struct encoder_pool *pool; /* encoder_pool.c */
 };

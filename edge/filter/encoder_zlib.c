@@ -32,9 +32,9 @@ static int zlib_begin(struct encoder *encoder)
 
 static int zlib_run(struct encoder *encoder, struct encoder_io *io, enum encoder_op op)
 {
-	static const int flushes[] = {
-		[ENCODER_WRITE] = Z_NO_FLUSH, [ENCODER_FLUSH] = Z_SYNC_FLUSH, [ENCODER_END] = Z_FINISH
-	};
+	static const int flushes[] = { [ENCODER_WRITE] = Z_NO_FLUSH,
+				       [ENCODER_FLUSH] = Z_SYNC_FLUSH,
+				       [ENCODER_END] = Z_FINISH };
 	z_stream *stream = &zlib_of(encoder)->stream;
 
 	stream->next_in = io->in.at;

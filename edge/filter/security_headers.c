@@ -41,8 +41,8 @@ static const struct preset_header preset_headers[] = {
 };
 /* clang-format on */
 
-int header_policy_new(const struct header_policy_conf *service, const struct header_policy_conf *route,
-	       struct header_policy **ret_policy)
+int header_policy_new(const struct header_policy_conf *service,
+		      const struct header_policy_conf *route, struct header_policy **ret_policy)
 {
 	const struct cors_conf *cors = route && route->cors.set ? &route->cors : &service->cors;
 	const struct cookies_conf *cookies =
@@ -58,8 +58,8 @@ int header_policy_new(const struct header_policy_conf *service, const struct hea
 			route && route->hide_server_set ? route->hide_server : service->hide_server,
 	};
 	*ret_policy = NULL;
-	if (merged.security_headers <= SECURITY_HEADERS_NONE && !merged.cookies && !merged.hide_server &&
-	    !cors->set)
+	if (merged.security_headers <= SECURITY_HEADERS_NONE && !merged.cookies &&
+	    !merged.hide_server && !cors->set)
 		return 0;
 	struct header_policy *policy = malloc(sizeof(*policy));
 	if (!policy)
@@ -116,8 +116,8 @@ static void remove_server_headers(struct http_head *response)
 	http_head_remove_other(response, SPAN_LIT("X-AspNetMvc-Version"));
 }
 
-int header_policy_apply(const struct header_policy *policy, const struct http_head *request, bool https,
-		 struct http_head *response)
+int header_policy_apply(const struct header_policy *policy, const struct http_head *request,
+			bool https, struct http_head *response)
 {
 	/* A 304 updates the client's stored headers (RFC 9111 4.3.4) and omits many that the 200
 	 * had, so a preset could overwrite the origin's value. */

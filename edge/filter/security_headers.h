@@ -28,12 +28,13 @@ struct header_policy;
 
 /* Builds the policy of a route, or with `route` NULL that for unmatched requests. *ret_policy is
  * NULL if there is nothing to apply. Borrows the configuration. Errors: -ENOMEM. */
-int header_policy_new(const struct header_policy_conf *service, const struct header_policy_conf *route,
-	       struct header_policy **ret_policy);
+int header_policy_new(const struct header_policy_conf *service,
+		      const struct header_policy_conf *route, struct header_policy **ret_policy);
 void header_policy_free(struct header_policy *policy); /* NULL is fine */
 
 /* True for a CORS preflight: the edge answers 204, and header_policy_apply() adds the headers. */
-bool header_policy_is_preflight(const struct header_policy *policy, const struct http_head *request);
+bool header_policy_is_preflight(const struct header_policy *policy,
+				const struct http_head *request);
 /* Errors: -ENOBUFS. */
-int header_policy_apply(const struct header_policy *policy, const struct http_head *request, bool https,
-		 struct http_head *response);
+int header_policy_apply(const struct header_policy *policy, const struct http_head *request,
+			bool https, struct http_head *response);

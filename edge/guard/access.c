@@ -23,7 +23,7 @@ struct access_entry {
 	const struct access_conf *conf; /* borrowed */
 	const struct guard_label *label;
 	struct prefix_set *clients; /* owned; NULL: none configured */
-	struct cred_source **lists;        /* owned; conf->n_lists references */
+	struct cred_source **lists; /* owned; conf->n_lists references */
 	country_code *countries;    /* owned */
 	struct match_conf match_conf;
 	struct match *match; /* owned; matches the headers; NULL: none configured */
@@ -126,8 +126,8 @@ static bool access_cert_matches(const struct access_entry *entry, struct access_
 	if (!conf->set)
 		return true;
 	if (!lookup->peer_read) {
-		lookup->has_certificate =
-			conn_info_peer_cert(lookup->req->info->conn, lookup->req->arena, &lookup->peer);
+		lookup->has_certificate = conn_info_peer_cert(lookup->req->info->conn,
+							      lookup->req->arena, &lookup->peer);
 		lookup->peer_read = true;
 	}
 	if (!lookup->has_certificate || conf->missing)
@@ -140,8 +140,7 @@ static bool access_cert_matches(const struct access_entry *entry, struct access_
 	       dn_matches(lookup->peer.issuer, conf->issuers, conf->n_issuers);
 }
 
-/* ---- the tarpit --------------------------------------------------------------------------------
- */
+/* ---- the tarpit ---- */
 
 struct tarpit {
 	struct loop_timer timer;
@@ -190,8 +189,7 @@ static void access_cancel(struct guard_rule *rule, struct guard_request *req)
 	tarpit_end(req->waiting);
 }
 
-/* ---- the rule ----------------------------------------------------------------------------------
- */
+/* ---- the rule ---- */
 
 static enum guard_outcome access_refuse(struct access_entry *entry, struct guard_request *req)
 {
@@ -200,7 +198,8 @@ static enum guard_outcome access_refuse(struct access_entry *entry, struct guard
 	if (outcome != GUARD_REFUSED)
 		return outcome;
 	req->refusal.silent = entry->conf->action == ACCESS_DROP;
-	return entry->conf->action == ACCESS_TARPIT && tarpit_start(entry, req) ? GUARD_WAITS : outcome;
+	return entry->conf->action == ACCESS_TARPIT && tarpit_start(entry, req) ? GUARD_WAITS
+										: outcome;
 }
 
 static enum guard_outcome access_admit(struct guard_rule *rule, struct guard_request *req)
@@ -210,8 +209,9 @@ static enum guard_outcome access_admit(struct guard_rule *rule, struct guard_req
 
 	for (size_t i = 0; i < access->n; i++) {
 		struct access_entry *entry = &access->entries[i];
-		if (!access_client_matches(entry, req->info->client) || !access_country_matches(entry, &lookup) ||
-		    !access_headers_match(entry, req) || !access_cert_matches(entry, &lookup))
+		if (!access_client_matches(entry, req->info->client) ||
+		    !access_country_matches(entry, &lookup) || !access_headers_match(entry, req) ||
+		    !access_cert_matches(entry, &lookup))
 			continue;
 		if (entry->conf->action == ACCESS_ALLOW)
 			return GUARD_PASSED;
@@ -274,7 +274,8 @@ static const struct guard_kind access_kind = { .name = "access",
 
 /* ---- configuration ---- */
 
-static const struct access_entry *access_previous_entry(const struct guard_builder *builder, const char *name)
+static const struct access_entry *access_previous_entry(const struct guard_builder *builder,
+							const char *name)
 {
 	struct guard_rule *rule = guard_previous_rule(builder, &access_kind, 0);
 	const struct access *before = rule ? CONTAINER_OF(rule, struct access, rule) : NULL;
@@ -300,14 +301,15 @@ static int access_load_lists(struct guard_builder *builder, struct access_entry 
 						  .file = conf->lists[i],
 						  .max_bytes = MAX_FILE_BYTES };
 		builder->place = &conf->lists[i];
-		r = cred_source_new(&setup, before && i < before->conf->n_lists ? before->lists[i] : NULL,
-			     &entry->lists[i], builder->error);
+		r = cred_source_new(&setup,
+				    before && i < before->conf->n_lists ? before->lists[i] : NULL,
+				    &entry->lists[i], builder->error);
 	}
 	return err_pass(r);
 }
 
 static int access_parse_countries(struct guard_builder *builder, struct access *access,
-			  struct access_entry *entry)
+				  struct access_entry *entry)
 {
 	const struct access_conf *conf = entry->conf;
 
@@ -333,7 +335,8 @@ static int access_compile_headers(struct guard_builder *builder, struct access_e
 		return 0;
 	entry->match_conf =
 		(struct match_conf){ .headers = conf->headers, .n_headers = conf->n_headers };
-	return err_pass(match_new(&entry->match_conf, &entry->match, &builder->place, builder->error));
+	return err_pass(
+		match_new(&entry->match_conf, &entry->match, &builder->place, builder->error));
 }
 
 /* Strips the colons. The fingerprints have already been validated. */
@@ -354,7 +357,8 @@ static int access_parse_fingerprints(struct access_entry *entry)
 	return 0;
 }
 
-static int access_entry_init(struct guard_builder *builder, struct access *access, struct access_entry *entry)
+static int access_entry_init(struct guard_builder *builder, struct access *access,
+			     struct access_entry *entry)
 {
 	entry->label = guard_label_new(builder, entry->conf->name, entry->conf->dry_run);
 	if (!entry->label)

@@ -32,8 +32,8 @@ struct auth_check {
 	struct job job;
 	LIST_ENTRY(auth_check) link;
 	const struct guard_worker *worker; /* of the owning worker */
-	struct auth_cache *cache;         /* a reference */
-	struct cred_data *data;          /* a reference */
+	struct auth_cache *cache;          /* a reference */
+	struct cred_data *data;            /* a reference */
 	uint8_t digest[CRYPTO_HASH_BYTES];
 	size_t client; /* index into n_by_client */
 	TAILQ_HEAD(, auth_waiter) waiters;
@@ -103,8 +103,7 @@ static bool waiter_await_data(struct auth_waiter *waiter)
 	return true;
 }
 
-/* ---- a check -----------------------------------------------------------------------------------
- */
+/* ---- a check ---- */
 
 static void auth_check_link(struct auth_check *check)
 {
@@ -183,14 +182,15 @@ static void on_auth_check_done(struct mail *mail, bool dropped)
 }
 
 /* Finds only checks of this worker. */
-static struct auth_check *auth_check_find(struct auth_cache *cache, const struct guard_worker *worker,
-				const uint8_t *digest)
+static struct auth_check *auth_check_find(struct auth_cache *cache,
+					  const struct guard_worker *worker, const uint8_t *digest)
 {
 	struct auth_check *check;
 
 	pthread_mutex_lock(&cache->lock);
 	LIST_FOREACH (check, &cache->checks, link) {
-		if (check->worker == worker && memcmp(check->digest, digest, CRYPTO_HASH_BYTES) == 0)
+		if (check->worker == worker &&
+		    memcmp(check->digest, digest, CRYPTO_HASH_BYTES) == 0)
 			break;
 	}
 	pthread_mutex_unlock(&cache->lock);
@@ -198,7 +198,7 @@ static struct auth_check *auth_check_find(struct auth_cache *cache, const struct
 }
 
 static struct auth_check *auth_check_new(const struct auth_waiter *waiter, struct cred_data *data,
-			       const uint8_t *digest)
+					 const uint8_t *digest)
 {
 	struct span credentials = waiter->credentials;
 	struct auth_check *check = calloc(1, sizeof(*check) + credentials.len);
@@ -206,9 +206,9 @@ static struct auth_check *auth_check_new(const struct auth_waiter *waiter, struc
 	if (!check)
 		return NULL;
 	check->job = (struct job){ .run = auth_check_run,
-					 .mail = { .fn = on_auth_check_done },
-					 .client = guard_client_hash(waiter->req),
-					 .cost = 1 };
+				   .mail = { .fn = on_auth_check_done },
+				   .client = guard_client_hash(waiter->req),
+				   .cost = 1 };
 	check->worker = waiter->req->worker;
 	check->cache = waiter->cache;
 	atomic_fetch_add_explicit(&check->cache->n_refs, 1, memory_order_relaxed);
@@ -224,7 +224,8 @@ static struct auth_check *auth_check_new(const struct auth_waiter *waiter, struc
 	return check;
 }
 
-static int auth_check_start(struct auth_waiter *waiter, struct cred_data *data, const uint8_t *digest)
+static int auth_check_start(struct auth_waiter *waiter, struct cred_data *data,
+			    const uint8_t *digest)
 {
 	const struct auth_cache *cache = waiter->cache;
 	size_t client = guard_client_hash(waiter->req) % N_CLIENTS;
@@ -250,10 +251,11 @@ static int auth_check_start(struct auth_waiter *waiter, struct cred_data *data, 
 /* ---- a request ---- */
 
 /* The digest includes the version, so a new version invalidates the cached results. */
-static int auth_cache_digest(const struct auth_cache *cache, struct cred_data *data, struct span credentials,
-		       uint8_t *ret_digest)
+static int auth_cache_digest(const struct auth_cache *cache, struct cred_data *data,
+			     struct span credentials, uint8_t *ret_digest)
 {
-	uint64_t version = cache->kind->version ? cache->kind->version(data, credentials) : data->version;
+	uint64_t version =
+		cache->kind->version ? cache->kind->version(data, credentials) : data->version;
 	uint8_t mixed[CRYPTO_HASH_BYTES + sizeof(version) + CRYPTO_KEY_BYTES];
 
 	int r = crypto_sha256(credentials, mixed);
@@ -266,14 +268,15 @@ static int auth_cache_digest(const struct auth_cache *cache, struct cred_data *d
 }
 
 /* For checks that are too fast to be worth a thread. */
-static void auth_check_inline(const struct auth_waiter *waiter, struct cred_data *data, const uint8_t *digest,
-		      struct auth_result *ret_result)
+static void auth_check_inline(const struct auth_waiter *waiter, struct cred_data *data,
+			      const uint8_t *digest, struct auth_result *ret_result)
 {
 	struct auth_cache *cache = waiter->cache;
 	struct buf identity;
 
 	buf_init(&identity, AUTH_MAX_IDENTITY);
-	struct auth_result result = { .verdict = cache->kind->check(data, waiter->credentials, &identity) };
+	struct auth_result result = { .verdict = cache->kind->check(data, waiter->credentials,
+								    &identity) };
 	result.identity = buf_span(&identity);
 	if (identity.failed)
 		result.verdict = err_new(-ENOMEM);
@@ -284,13 +287,13 @@ static void auth_check_inline(const struct auth_waiter *waiter, struct cred_data
 }
 
 /* Returns true if *ret_result is set, and false if the waiter was queued on a check. */
-static bool waiter_verify_with(struct auth_waiter *waiter, struct cred_data *data, struct auth_result *ret_result)
+static bool waiter_verify_with(struct auth_waiter *waiter, struct cred_data *data,
+			       struct auth_result *ret_result)
 {
 	uint8_t digest[CRYPTO_HASH_BYTES];
 
 	int r = auth_cache_digest(waiter->cache, data, waiter->credentials, digest);
-	if (r == 0 &&
-	    auth_table_find(waiter->cache->table, digest, waiter->req->arena, ret_result))
+	if (r == 0 && auth_table_find(waiter->cache->table, digest, waiter->req->arena, ret_result))
 		return true;
 	if (r == 0 && !data->slow) {
 		auth_check_inline(waiter, data, digest, ret_result);
@@ -318,7 +321,7 @@ static bool waiter_verify(struct auth_waiter *waiter, struct auth_result *ret_re
 }
 
 bool auth_cache_verify(struct auth_cache *cache, struct guard_rule *rule, struct guard_request *req,
-		struct span credentials, struct auth_result *ret_result)
+		       struct span credentials, struct auth_result *ret_result)
 {
 	struct auth_waiter *waiter = ARENA_NEW(req->arena, struct auth_waiter);
 
@@ -358,7 +361,8 @@ void auth_set_identity(const struct auth_result *result, struct guard_request *r
 
 /* ---- life cycle ---- */
 
-static struct auth_cache *auth_cache_alloc(const struct auth_method *kind, struct cred_source *source)
+static struct auth_cache *auth_cache_alloc(const struct auth_method *kind,
+					   struct cred_source *source)
 {
 	struct auth_cache *cache = calloc(1, sizeof(*cache));
 
@@ -378,7 +382,7 @@ static struct auth_cache *auth_cache_alloc(const struct auth_method *kind, struc
 }
 
 int auth_cache_new(const struct auth_method *kind, const struct cred_setup *setup,
-	       struct auth_cache *previous, struct auth_cache **ret_cache, char *reterr)
+		   struct auth_cache *previous, struct auth_cache **ret_cache, char *reterr)
 {
 	struct auth_cache *cache = previous;
 	struct cred_source *source;

@@ -12,12 +12,12 @@
 #include "edge/guard/rule.h"
 
 enum auth_verdict { /* or negative: -ENOMEM, -ENOBUFS */
-		     AUTH_VALID,
-		     AUTH_INVALID,
-		     AUTH_UNKNOWN_KEY,     /* unknown key; newer source data may have it */
-		     AUTH_NO_DATA,     /* the source has not been loaded yet */
-		     AUTH_CLIENT_BUSY, /* this client has too many pending checks */
-		     AUTH_BUSY,        /* too many checks are pending */
+		    AUTH_VALID,
+		    AUTH_INVALID,
+		    AUTH_UNKNOWN_KEY, /* unknown key; newer source data may have it */
+		    AUTH_NO_DATA,     /* the source has not been loaded yet */
+		    AUTH_CLIENT_BUSY, /* this client has too many pending checks */
+		    AUTH_BUSY,        /* too many checks are pending */
 };
 
 struct auth_result {
@@ -36,7 +36,7 @@ struct auth_method {
 	/* Runs on the worker after auth_cache_verify() had to wait. Returns the outcome for
 	 * guard_resume(). */
 	enum guard_outcome (*on_result)(struct guard_rule *rule, struct guard_request *req,
-				     const struct auth_result *result);
+					const struct auth_result *result);
 	unsigned max_waiting, max_waiting_client; /* pending checks */
 };
 
@@ -46,14 +46,14 @@ struct auth_cache;
 
 /* `setup` describes the source of users or keys. Otherwise like cred_source_new(). */
 int auth_cache_new(const struct auth_method *kind, const struct cred_setup *setup,
-	       struct auth_cache *previous, struct auth_cache **ret_cache, char *reterr);
-void auth_cache_unref(struct auth_cache *cache);              /* any thread; NULL is fine */
+		   struct auth_cache *previous, struct auth_cache **ret_cache, char *reterr);
+void auth_cache_unref(struct auth_cache *cache); /* any thread; NULL is fine */
 struct cred_source *auth_cache_source(const struct auth_cache *cache); /* borrowed */
 
 /* Returns true if *ret_result is set. Otherwise the rule must return GUARD_WAITS, and on_result()
  * follows. The credentials are borrowed for the life of the request. */
 bool auth_cache_verify(struct auth_cache *cache, struct guard_rule *rule, struct guard_request *req,
-		struct span credentials, struct auth_result *ret_result);
+		       struct span credentials, struct auth_result *ret_result);
 /* For on_result(): the credentials that were checked. */
 struct span auth_cache_credentials(const struct guard_request *req);
 /* Only for a request that is waiting. */

@@ -51,7 +51,7 @@ void auth_table_free(struct auth_table *table)
 }
 
 bool auth_table_find(struct auth_table *table, const uint8_t digest[CRYPTO_HASH_BYTES],
-		      struct arena *arena, struct auth_result *ret_result)
+		     struct arena *arena, struct auth_result *ret_result)
 {
 	struct auth_shard *shard = &table->shards[digest[0] % N_SHARDS];
 	struct auth_slot *set = shard->sets[digest[1]];
@@ -86,12 +86,12 @@ static struct auth_slot *auth_table_victim(struct auth_slot *set, int verdict)
 }
 
 void auth_table_put(struct auth_table *table, const uint8_t digest[CRYPTO_HASH_BYTES],
-		     const struct auth_result *result)
+		    const struct auth_result *result)
 {
 	struct auth_shard *shard = &table->shards[digest[0] % N_SHARDS];
 	struct auth_slot filled = { .verdict = result->verdict,
-				.identity = malloc(result->identity.len + 1),
-				.identity_bytes = result->identity.len };
+				    .identity = malloc(result->identity.len + 1),
+				    .identity_bytes = result->identity.len };
 
 	if (!filled.identity)
 		return;

@@ -16,7 +16,7 @@ void auth_table_free(struct auth_table *table); /* NULL is fine */
 /* Returns false on a miss. Copies the identity into the arena; if that is full, the verdict is
  * -ENOBUFS. */
 bool auth_table_find(struct auth_table *table, const uint8_t digest[CRYPTO_HASH_BYTES],
-		      struct arena *arena, struct auth_result *ret_result);
+		     struct arena *arena, struct auth_result *ret_result);
 /* Stores nothing if there is no memory. */
 void auth_table_put(struct auth_table *table, const uint8_t digest[CRYPTO_HASH_BYTES],
-		     const struct auth_result *result);
+		    const struct auth_result *result);

@@ -50,7 +50,7 @@ static enum guard_outcome basic_challenge(const struct basic *basic, struct guar
 }
 
 static enum guard_outcome on_basic_result(struct guard_rule *rule, struct guard_request *req,
-				 const struct auth_result *result)
+					  const struct auth_result *result)
 {
 	const struct basic *basic = CONTAINER_OF(rule, struct basic, rule);
 
@@ -100,7 +100,8 @@ static void basic_free(struct guard_rule *rule)
 
 static bool basic_update(struct guard_rule *rule, struct cred_updater *updater)
 {
-	return cred_source_update(auth_cache_source(CONTAINER_OF(rule, struct basic, rule)->cache), updater);
+	return cred_source_update(auth_cache_source(CONTAINER_OF(rule, struct basic, rule)->cache),
+				  updater);
 }
 
 static const struct auth_method basic_method = { .check = basic_verify,
@@ -131,9 +132,11 @@ int basic_rules_make(struct guard_builder *builder)
 	basic->rule = (struct guard_rule){ &basic_kind, GUARD_STAGE_IDENTITY };
 	basic->conf = conf;
 	basic->label = guard_label_new(builder, conf->name, conf->dry_run);
-	struct auth_cache *previous = before ? CONTAINER_OF(before, struct basic, rule)->cache : NULL;
-	int r = basic->label ? auth_cache_new(&basic_method, &setup, previous, &basic->cache, builder->error)
-			    : err_new(-ENOMEM);
+	struct auth_cache *previous =
+		before ? CONTAINER_OF(before, struct basic, rule)->cache : NULL;
+	int r = basic->label ? auth_cache_new(&basic_method, &setup, previous, &basic->cache,
+					      builder->error)
+			     : err_new(-ENOMEM);
 	if (r < 0) {
 		builder->place = &conf->users;
 		basic_free(&basic->rule);

@@ -31,7 +31,8 @@ static int client_list_append(struct list_parser *parser, const struct prefix *p
 {
 	if (parser->n == parser->capacity) {
 		size_t capacity = parser->capacity ? parser->capacity * 2 : 256;
-		struct prefix *prefixes = reallocarray(parser->prefixes, capacity, sizeof(*prefixes));
+		struct prefix *prefixes =
+			reallocarray(parser->prefixes, capacity, sizeof(*prefixes));
 		if (!prefixes)
 			return err_new(-ENOMEM);
 		parser->prefixes = prefixes;

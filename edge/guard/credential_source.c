@@ -22,15 +22,15 @@ enum {
 
 struct cred_source {
 	_Atomic uint32_t n_refs;
-	struct cred_setup setup;       /* its strings point to these copies */
-	char *file, *url, *ca_file;    /* owned */
+	struct cred_setup setup;           /* its strings point to these copies */
+	char *file, *url, *ca_file;        /* owned */
 	struct cred_data *_Atomic current; /* a reference; NULL: not loaded yet */
-	pthread_mutex_t lock;          /* guards setup.refresh_ms and the next fields */
+	pthread_mutex_t lock;              /* guards setup.refresh_ms and the next fields */
 	uint64_t n_fetches;
 	bool wanted, fetching;
-	mono_t fetched_at;       /* MONO_ZERO: never */
-	struct cred_data *old; /* references: workers may still be using them */
-	struct file_stamps age;   /* of the file */
+	mono_t fetched_at;      /* MONO_ZERO: never */
+	struct cred_data *old;  /* references: workers may still be using them */
+	struct file_stamps age; /* of the file */
 
 	/* Guarded by read_lock for a file; used only by the control thread for a URL. */
 	pthread_mutex_t read_lock;
@@ -67,7 +67,8 @@ static bool optional_str_eq(const char *a, const char *b)
 static bool source_matches(const struct cred_source *source, const struct cred_setup *setup)
 {
 	return source->setup.read == setup->read && source->setup.arg == setup->arg &&
-	       optional_str_eq(source->setup.file, setup->file) && optional_str_eq(source->setup.url, setup->url) &&
+	       optional_str_eq(source->setup.file, setup->file) &&
+	       optional_str_eq(source->setup.url, setup->url) &&
 	       optional_str_eq(source->setup.ca_file, setup->ca_file);
 }
 
@@ -117,7 +118,8 @@ struct cred_data *cred_source_data(struct cred_source *source)
 	return atomic_load_explicit(&source->current, memory_order_acquire);
 }
 
-void cred_source_warn(struct cred_source *source, const void *place, struct guard_warnings *warnings)
+void cred_source_warn(struct cred_source *source, const void *place,
+		      struct guard_warnings *warnings)
 {
 	pthread_mutex_lock(&source->read_lock); /* no other thread replaces the data meanwhile */
 	const struct cred_data *text = source->setup.file ? cred_source_data(source) : NULL;
@@ -152,8 +154,7 @@ uint64_t cred_source_n_fetches(struct cred_source *source)
 	return n;
 }
 
-/* ---- a file ------------------------------------------------------------------------------------
- */
+/* ---- a file ---- */
 
 static int source_read_text(const char *path, struct buf *text, char *reterr)
 {
@@ -228,7 +229,7 @@ static bool read_job_send(struct cred_source *source, struct thread_pool *reader
 	if (!job)
 		return false;
 	*job = (struct cred_read_job){ { .run = read_job_run, .mail = { .fn = on_read_job_done } },
-				  source };
+				       source };
 	if (thread_pool_submit(readers, &job->job) < 0) {
 		free(job);
 		return false;
@@ -251,10 +252,10 @@ static bool source_poll_file(struct cred_source *source, const struct cred_updat
 	return news == FILE_CHANGING || source->is_reading;
 }
 
-/* ---- a URL -------------------------------------------------------------------------------------
- */
+/* ---- a URL ---- */
 
-static int source_apply_response(struct cred_source *source, const struct http_call_response *response, char *reterr)
+static int source_apply_response(struct cred_source *source,
+				 const struct http_call_response *response, char *reterr)
 {
 	if (response->r < 0) {
 		snprintf(reterr, CRED_ERROR_BYTES, "%s", response->error);
@@ -267,7 +268,8 @@ static int source_apply_response(struct cred_source *source, const struct http_c
 	return err_pass(source_publish(source, response->body, reterr));
 }
 
-static void source_fetch_done(struct cred_source *source, const struct cred_updater *updater, int64_t wait_ms)
+static void source_fetch_done(struct cred_source *source, const struct cred_updater *updater,
+			      int64_t wait_ms)
 {
 	source->next_at = mono_add_ms(loop_now(updater->loop), wait_ms);
 	pthread_mutex_lock(&source->lock);
@@ -298,14 +300,15 @@ static void on_source_response(const struct http_call_response *response, void *
 static int source_start_fetch(struct cred_source *source, struct cred_updater *updater)
 {
 	const struct http_call_request request = { .url = source->setup.url,
-					       .ca_file = source->setup.ca_file,
-					       .timeout_ms = FETCH_TIMEOUT_MS,
-					       .max_body_bytes = source->setup.max_bytes };
+						   .ca_file = source->setup.ca_file,
+						   .timeout_ms = FETCH_TIMEOUT_MS,
+						   .max_body_bytes = source->setup.max_bytes };
 	struct cred_fetch *fetch = calloc(1, sizeof(*fetch));
 
 	if (!fetch)
 		return err_new(-ENOMEM);
-	int r = http_call_start(updater->fetcher, &request, on_source_response, fetch, &fetch->fetch);
+	int r = http_call_start(updater->fetcher, &request, on_source_response, fetch,
+				&fetch->fetch);
 	if (r < 0) {
 		free(fetch);
 		return err_pass(r);
@@ -396,7 +399,8 @@ static struct cred_source *cred_source_alloc(const struct cred_setup *setup)
 	atomic_init(&source->n_refs, 1);
 	pthread_mutex_init(&source->lock, NULL);
 	pthread_mutex_init(&source->read_lock, NULL);
-	if (!optional_strdup(setup->file, &source->file) || !optional_strdup(setup->url, &source->url) ||
+	if (!optional_strdup(setup->file, &source->file) ||
+	    !optional_strdup(setup->url, &source->url) ||
 	    !optional_strdup(setup->ca_file, &source->ca_file)) {
 		cred_source_unref(source);
 		return NULL;
@@ -408,11 +412,13 @@ static struct cred_source *cred_source_alloc(const struct cred_setup *setup)
 	return source;
 }
 
-int cred_source_new(const struct cred_setup *setup, struct cred_source *previous, struct cred_source **ret_source,
-	     char *reterr)
+int cred_source_new(const struct cred_setup *setup, struct cred_source *previous,
+		    struct cred_source **ret_source, char *reterr)
 {
 	char text[CRED_ERROR_BYTES] = "";
-	struct cred_source *source = previous && source_matches(previous, setup) ? cred_source_ref(previous) : cred_source_alloc(setup);
+	struct cred_source *source = previous && source_matches(previous, setup)
+					     ? cred_source_ref(previous)
+					     : cred_source_alloc(setup);
 
 	if (!source)
 		return err_new(-ENOMEM);
@@ -421,7 +427,8 @@ int cred_source_new(const struct cred_setup *setup, struct cred_source *previous
 	pthread_mutex_unlock(&source->lock);
 	int r = setup->file ? source_load_file(source, text) : 0;
 	if (r < 0) {
-		size_t len = strlen(source_location(source)), cut = len > 60 ? len - 60 : 0; /* keeps the end */
+		size_t len = strlen(source_location(source)),
+		       cut = len > 60 ? len - 60 : 0; /* keeps the end */
 
 		snprintf(reterr, CRED_ERROR_BYTES, "%s%.60s: %.90s", cut ? "..." : "",
 			 source_location(source) + cut, text);

@@ -53,22 +53,22 @@ struct cred_updater {
 /* Reads a file at once; a URL is fetched by cred_source_update(). Shares `previous` (may be NULL)
  * if it is the same source. Returns one reference. Any thread. Errors: -ENOMEM; -EINVAL with a
  * message in `reterr`. */
-int cred_source_new(const struct cred_setup *setup, struct cred_source *previous, struct cred_source **ret_source,
-	     char *reterr);
+int cred_source_new(const struct cred_setup *setup, struct cred_source *previous,
+		    struct cred_source **ret_source, char *reterr);
 struct cred_source *cred_source_ref(struct cred_source *source);
 void cred_source_unref(struct cred_source *source); /* any thread; NULL is fine */
 /* Returns the current data, or NULL before the first load. It is valid until the worker's callback
  * returns, unless the caller takes a reference. */
 struct cred_data *cred_source_data(struct cred_source *source);
 /* Adds the warnings about the file's current content. `place`: the value that names the file. */
-void cred_source_warn(struct cred_source *source, const void *place, struct guard_warnings *warnings);
+void cred_source_warn(struct cred_source *source, const void *place,
+		      struct guard_warnings *warnings);
 /* Requests an early fetch. Returns true if one is due soon, so that a retry is worthwhile once
  * cred_source_n_fetches() has grown, and false if the last one was too recent. Any thread. */
 bool cred_source_refresh(struct cred_source *source);
 uint64_t cred_source_n_fetches(struct cred_source *source); /* successful or not; any thread */
 
-/* ---- the control thread ------------------------------------------------------------------------
- */
+/* ---- the control thread ---- */
 
 /* Call it when `updater->watch` fires. Reads a changed file, or fetches a URL that is due. Returns
  * true while the file is being written or read. */

@@ -74,8 +74,8 @@ static enum close_reason retry_later_reason(int verdict)
 	}
 }
 
-enum guard_outcome credentials_retry_later(struct guard_request *req, const struct guard_label *label,
-				       int verdict)
+enum guard_outcome credentials_retry_later(struct guard_request *req,
+					   const struct guard_label *label, int verdict)
 {
 	enum guard_outcome outcome = guard_refuse(req, label, retry_later_reason(verdict));
 

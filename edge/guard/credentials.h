@@ -21,5 +21,5 @@ int credentials_basic(struct span text, struct arena *arena, struct span *ret_pa
 enum guard_outcome credentials_refuse(struct guard_request *req, const struct guard_label *label,
 				      enum close_reason reason, struct span challenge);
 /* Rejects with Retry-After, for a verdict that means the credentials could not be checked. */
-enum guard_outcome credentials_retry_later(struct guard_request *req, const struct guard_label *label,
-				       int verdict);
+enum guard_outcome credentials_retry_later(struct guard_request *req,
+					   const struct guard_label *label, int verdict);

@@ -17,7 +17,8 @@ struct forward_auth {
 };
 
 /* Copies all headers with this name to the client's response. */
-static int forward_auth_copy_headers(struct guard_request *req, const struct http_head *response, struct span name)
+static int forward_auth_copy_headers(struct guard_request *req, const struct http_head *response,
+				     struct span name)
 {
 	int r = 0;
 
@@ -41,7 +42,7 @@ static struct span first_header_value(const struct http_head *response, const ch
 
 /* Sets the user, and adds claims to those that earlier rules found. */
 static int forward_auth_identify(const struct forward_auth_conf *conf, struct guard_request *req,
-		    const struct http_head *response)
+				 const struct http_head *response)
 {
 	struct span user = first_header_value(response, conf->user);
 	struct buf claims;
@@ -69,17 +70,19 @@ static int forward_auth_identify(const struct forward_auth_conf *conf, struct gu
 	return 0;
 }
 
-static enum guard_outcome forward_auth_failed(const struct forward_auth *auth, struct guard_request *req, unsigned status)
+static enum guard_outcome forward_auth_failed(const struct forward_auth *auth,
+					      struct guard_request *req, unsigned status)
 {
-	LOG_WARN("guard.unheard", kv_str("rule", auth->label->name), kv_str("pool", auth->conf->pool),
-		 kv_uint("status", status));
+	LOG_WARN("guard.unheard", kv_str("rule", auth->label->name),
+		 kv_str("pool", auth->conf->pool), kv_uint("status", status));
 	if (auth->conf->when_unheard == FORWARD_AUTH_PASS)
 		return GUARD_PASSED;
 	return guard_refuse(req, auth->label, REASON_AUTH_UNAVAILABLE);
 }
 
-static enum guard_outcome forward_auth_refuse(const struct forward_auth *auth, struct guard_request *req,
-				 const struct http_head *response)
+static enum guard_outcome forward_auth_refuse(const struct forward_auth *auth,
+					      struct guard_request *req,
+					      const struct http_head *response)
 {
 	enum guard_outcome outcome = guard_refuse(req, auth->label, REASON_AUTH_DENIED);
 
@@ -93,7 +96,8 @@ static enum guard_outcome forward_auth_refuse(const struct forward_auth *auth, s
 	return outcome;
 }
 
-static enum guard_outcome on_forward_auth_response(struct guard_request *req, const struct http_head *response)
+static enum guard_outcome on_forward_auth_response(struct guard_request *req,
+						   const struct http_head *response)
 {
 	const struct forward_auth *auth = req->waiting;
 	unsigned status = response ? response->status : 0;
@@ -105,7 +109,7 @@ static enum guard_outcome on_forward_auth_response(struct guard_request *req, co
 		return GUARD_PASSED;
 	}
 	bool is_redirect = (status == 302 || status == 303 || status == 307) &&
-			  http_head_find(response, HTTP_NAME_LOCATION);
+			   http_head_find(response, HTTP_NAME_LOCATION);
 	if (status == 401 || status == 403 || is_redirect)
 		return forward_auth_refuse(auth, req, response);
 	return forward_auth_failed(auth, req, status);
@@ -138,9 +142,10 @@ static void forward_auth_free(struct guard_rule *rule)
 	free(CONTAINER_OF(rule, struct forward_auth, rule));
 }
 
-static const struct guard_kind forward_auth_kind = {
-	.name = "forward_auth", .admit = forward_auth_admit, .cancel = forward_auth_cancel, .free = forward_auth_free
-};
+static const struct guard_kind forward_auth_kind = { .name = "forward_auth",
+						     .admit = forward_auth_admit,
+						     .cancel = forward_auth_cancel,
+						     .free = forward_auth_free };
 
 int forward_auth_rules_make(struct guard_builder *builder)
 {

@@ -133,7 +133,8 @@ int guard_metrics_new(const struct guard_builder *builder, const char *name,
 	return err_pass(r);
 }
 
-const struct guard_label *guard_label_new(struct guard_builder *builder, const char *name, bool dry_run)
+const struct guard_label *guard_label_new(struct guard_builder *builder, const char *name,
+					  bool dry_run)
 {
 	struct guard_label *label = calloc(1, sizeof(*label));
 	char *text = NULL;
@@ -142,14 +143,16 @@ const struct guard_label *guard_label_new(struct guard_builder *builder, const c
 		free(label);
 		return NULL;
 	}
-	*label = (struct guard_label){ .name = text, .dry_run = dry_run, .next = builder->guard->labels };
+	*label = (struct guard_label){ .name = text,
+				       .dry_run = dry_run,
+				       .next = builder->guard->labels };
 	builder->guard->labels = label;
 	int r = guard_metrics_new(builder, name, metric_defs, GUARD_METRIC_N, &label->metrics);
 	return r < 0 ? NULL : label;
 }
 
-struct guard_rule *guard_previous_rule(const struct guard_builder *builder, const struct guard_kind *kind,
-				size_t i)
+struct guard_rule *guard_previous_rule(const struct guard_builder *builder,
+				       const struct guard_kind *kind, size_t i)
 {
 	for (size_t at = 0; builder->previous && at < builder->previous->n_rules; at++) {
 		struct guard_rule *rule = builder->previous->rules[at];
@@ -180,8 +183,7 @@ bool guard_update(struct guard *guard, struct cred_updater *updater)
 	return is_pending;
 }
 
-/* ---- a chain -----------------------------------------------------------------------------------
- */
+/* ---- a chain ---- */
 
 static const struct guard *guard_find(const struct guard_set *set, const char *name)
 {
@@ -194,7 +196,8 @@ static const struct guard *guard_find(const struct guard_set *set, const char *n
 
 /* True if a later guard overrides the rule. A guard that is listed twice, such as by a service and
  * its route, runs once, or it would count each request twice. guards[0] is the rule's own. */
-static bool rule_is_overridden(const struct guard_rule *rule, const struct guard *const *guards, size_t n)
+static bool rule_is_overridden(const struct guard_rule *rule, const struct guard *const *guards,
+			       size_t n)
 {
 	for (size_t i = 1; i < n; i++) {
 		if (guards[i] == guards[0])
@@ -208,8 +211,8 @@ static bool rule_is_overridden(const struct guard_rule *rule, const struct guard
 }
 
 /* Appends the rules of one stage, in the order of the guards. */
-static void guard_chain_add_stage(struct guard_chain *chain, const struct guard *const *guards, size_t n,
-			enum guard_stage stage)
+static void guard_chain_add_stage(struct guard_chain *chain, const struct guard *const *guards,
+				  size_t n, enum guard_stage stage)
 {
 	for (size_t i = 0; i < n; i++) {
 		for (size_t at = 0; at < guards[i]->n_rules; at++) {
@@ -264,7 +267,7 @@ int guard_chain_new(const struct guard_set *set, const char *const *service_name
 }
 
 int guard_listener_chain_new(const struct guard_set *set, const char *const *names, size_t n,
-		   struct guard_chain **ret_chain, char *reterr)
+			     struct guard_chain **ret_chain, char *reterr)
 {
 	struct guard_chain *chain;
 	int r = guard_chain_new(set, names, n, NULL, 0, &chain);
@@ -292,8 +295,7 @@ void guard_chain_free(struct guard_chain *chain)
 	free(chain);
 }
 
-/* ---- a request ---------------------------------------------------------------------------------
- */
+/* ---- a request ---- */
 
 /* Returns true if the next rule should run. */
 static bool rule_passed(struct guard_request *req, enum guard_outcome outcome)
@@ -383,15 +385,16 @@ enum guard_outcome guard_refuse(struct guard_request *req, const struct guard_la
 				enum close_reason reason)
 {
 	req->rejected_by = label;
-	metric_add_shared(label->metrics, label->dry_run ? GUARD_METRIC_DRY_RUN : GUARD_METRIC_REFUSED,
-			  1);
+	metric_add_shared(label->metrics,
+			  label->dry_run ? GUARD_METRIC_DRY_RUN : GUARD_METRIC_REFUSED, 1);
 	if (label->dry_run)
 		return GUARD_PASSED;
 	req->refusal = (struct guard_refusal){ .label = label, .reason = reason };
 	return GUARD_REFUSED;
 }
 
-static int push_response_header(struct guard_request *req, struct span name, struct span value, bool append)
+static int push_response_header(struct guard_request *req, struct span name, struct span value,
+				bool append)
 {
 	struct guard_header *header = ARENA_NEW(req->arena, struct guard_header);
 

@@ -32,7 +32,7 @@ int guard_chain_new(const struct guard_set *set, const char *const *service_name
 /* Builds a listener's chain, which runs on each new connection. Errors: as above; also -EINVAL,
  * with a message in `reterr` (160 bytes), if a rule needs a request. */
 int guard_listener_chain_new(const struct guard_set *set, const char *const *names, size_t n,
-		   struct guard_chain **ret_chain, char *reterr);
+			     struct guard_chain **ret_chain, char *reterr);
 void guard_chain_free(struct guard_chain *chain); /* NULL is fine */
 
 /* Runs a listener's chain (NULL allows all) on a worker's thread, and counts rejections. */

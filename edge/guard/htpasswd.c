@@ -104,7 +104,8 @@ static int apr1_check(const char *hash, const char *password)
 
 	if (r < 0)
 		return err_pass(r);
-	return crypto_equal(span_str(computed), span_str(hash)) ? HTPASSWD_MATCH : HTPASSWD_MISMATCH;
+	return crypto_equal(span_str(computed), span_str(hash)) ? HTPASSWD_MATCH
+								: HTPASSWD_MISMATCH;
 }
 
 static int htpasswd_check_hash(const char *hash, const char *password)
@@ -116,7 +117,8 @@ static int htpasswd_check_hash(const char *hash, const char *password)
 	if (!data)
 		return err_new(-ENOMEM);
 	const char *computed = crypt_r(password, hash, data);
-	bool equal = computed && computed[0] != '*' && crypto_equal(span_str(computed), span_str(hash));
+	bool equal =
+		computed && computed[0] != '*' && crypto_equal(span_str(computed), span_str(hash));
 	crypto_wipe(data, sizeof(*data));
 	free(data);
 	return equal ? HTPASSWD_MATCH : HTPASSWD_MISMATCH;

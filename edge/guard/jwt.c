@@ -52,7 +52,7 @@ struct bearer_error {
 };
 
 static enum guard_outcome jwt_refuse(const struct jwt *jwt, struct guard_request *req,
-				   const struct bearer_error *error)
+				     const struct bearer_error *error)
 {
 	const char *realm = jwt->conf->realm;
 	const char *challenge =
@@ -71,19 +71,19 @@ static enum guard_outcome jwt_refuse(const struct jwt *jwt, struct guard_request
 
 static const struct bearer_error no_token = { .reason = REASON_GUARD_BAD_LOGIN };
 static const struct bearer_error malformed = { REASON_GUARD_BAD_LOGIN, 400, "invalid_request",
-					    "expected exactly one token" };
+					       "expected exactly one token" };
 static const struct bearer_error invalid = { REASON_GUARD_BAD_LOGIN, 0, "invalid_token",
-					"the token is malformed or its signature is invalid" };
+					     "the token is malformed or its signature is invalid" };
 static const struct bearer_error too_large = { REASON_GUARD_BAD_LOGIN, 0, "invalid_token",
-					    "the token exceeds the limit of 16 KiB" };
+					       "the token exceeds the limit of 16 KiB" };
 static const struct bearer_error expired = { REASON_GUARD_BAD_LOGIN, 0, "invalid_token",
-				       "the token has expired" };
+					     "the token has expired" };
 static const struct bearer_error not_yet_valid = { REASON_GUARD_BAD_LOGIN, 0, "invalid_token",
-					"the token is not valid yet" };
+						   "the token is not valid yet" };
 static const struct bearer_error wrong_audience = { REASON_GUARD_BAD_LOGIN, 0, "invalid_token",
-					  "the token has the wrong issuer or audience" };
+						    "the token has the wrong issuer or audience" };
 static const struct bearer_error missing_claim = { REASON_GUARD_CLAIMS, 0, "insufficient_scope",
-				       "the token lacks a required claim" };
+						   "the token lacks a required claim" };
 
 static bool jwt_issuer_audience_match(const struct jwt_conf *conf, struct span claims)
 {
@@ -110,7 +110,7 @@ static bool jwt_has_required_claims(const struct jwt_conf *conf, struct span cla
 
 /* Returns NULL if the claims are acceptable. */
 static const struct bearer_error *jwt_check_claims(const struct jwt_conf *conf, struct span claims,
-					    int64_t now_ms)
+						   int64_t now_ms)
 {
 	switch (jwt_claims_time(claims, now_ms, conf->leeway_ms)) {
 	case JWT_EXPIRED:
@@ -134,7 +134,8 @@ static const char *custom_header(const struct jwt_conf *conf)
 }
 
 /* Like credentials_find(), but the scheme is optional. */
-static int jwt_find_in_header(const struct http_head *request, struct span name, struct span *ret_token)
+static int jwt_find_in_header(const struct http_head *request, struct span name,
+			      struct span *ret_token)
 {
 	const struct span scheme = SPAN_LIT("Bearer ");
 	struct span token = SPAN_NONE;
@@ -158,7 +159,7 @@ static int jwt_find_in_header(const struct http_head *request, struct span name,
 
 /* A token in the query is removed at once, because it would leak to logs and through Referer. */
 static int jwt_find_token(const struct jwt_conf *conf, struct http_head *request,
-		      struct span *ret_token)
+			  struct span *ret_token)
 {
 	const char *header = custom_header(conf);
 	int r = header ? jwt_find_in_header(request, span_str(header), ret_token)
@@ -187,7 +188,8 @@ static int jwt_find_token(const struct jwt_conf *conf, struct http_head *request
 
 /* Leaves at most one such header, with the verified token. A look-alike with `_` for `-` could
  * replace it at a CGI origin. */
-static int jwt_forward_header(const struct jwt_conf *conf, struct http_head *request, struct span token)
+static int jwt_forward_header(const struct jwt_conf *conf, struct http_head *request,
+			      struct span token)
 {
 	struct span name = span_str(conf->header), value = token;
 
@@ -203,7 +205,8 @@ static int jwt_forward_header(const struct jwt_conf *conf, struct http_head *req
 
 /* A forwarded token is put into Authorization, wherever it came from, so that the cache treats the
  * response as private (RFC 9111 3.5). A header with another scheme stays unchanged. */
-static int jwt_forward_token(const struct jwt_conf *conf, struct http_head *request, struct span token)
+static int jwt_forward_token(const struct jwt_conf *conf, struct http_head *request,
+			     struct span token)
 {
 	struct span text;
 
@@ -222,8 +225,7 @@ static int jwt_forward_token(const struct jwt_conf *conf, struct http_head *requ
 	return conf->cookie ? err_pass(http_cookie_drop(request, span_str(conf->cookie))) : 0;
 }
 
-/* ---- the rule ----------------------------------------------------------------------------------
- */
+/* ---- the rule ---- */
 
 /* As many whole claims as fit. Top-level claims come first, and a token has at most 12 KiB of them.
  */
@@ -241,14 +243,15 @@ static struct span claims_for_variables(struct span claims)
 }
 
 static enum guard_outcome jwt_authorize(const struct jwt *jwt, struct guard_request *req,
-				const struct auth_result *result, struct span token)
+					const struct auth_result *result, struct span token)
 {
 	if (result->verdict == AUTH_INVALID || result->verdict == AUTH_UNKNOWN_KEY)
 		return jwt_refuse(jwt, req, &invalid);
 	if (result->verdict != AUTH_VALID)
 		return credentials_retry_later(req, jwt->label, result->verdict);
 	struct span claims = span_from(result->identity, span_find(result->identity, '\0') + 1);
-	const struct bearer_error *error = jwt_check_claims(jwt->conf, claims, wall_read_us() / 1000);
+	const struct bearer_error *error =
+		jwt_check_claims(jwt->conf, claims, wall_read_us() / 1000);
 	if (error)
 		return jwt_refuse(jwt, req, error);
 	auth_set_identity(result, req);
@@ -258,9 +261,10 @@ static enum guard_outcome jwt_authorize(const struct jwt *jwt, struct guard_requ
 }
 
 static enum guard_outcome on_jwt_result(struct guard_rule *rule, struct guard_request *req,
-				 const struct auth_result *result)
+					const struct auth_result *result)
 {
-	return jwt_authorize(CONTAINER_OF(rule, struct jwt, rule), req, result, auth_cache_credentials(req));
+	return jwt_authorize(CONTAINER_OF(rule, struct jwt, rule), req, result,
+			     auth_cache_credentials(req));
 }
 
 static enum guard_outcome jwt_admit(struct guard_rule *rule, struct guard_request *req)
@@ -297,7 +301,8 @@ static void jwt_rule_free(struct guard_rule *rule)
 
 static bool jwt_update(struct guard_rule *rule, struct cred_updater *updater)
 {
-	return cred_source_update(auth_cache_source(CONTAINER_OF(rule, struct jwt, rule)->cache), updater);
+	return cred_source_update(auth_cache_source(CONTAINER_OF(rule, struct jwt, rule)->cache),
+				  updater);
 }
 
 static const struct auth_method jwt_method = { .check = jwt_verify,
@@ -332,8 +337,9 @@ int jwt_rules_make(struct guard_builder *builder)
 	jwt->conf = conf;
 	jwt->label = guard_label_new(builder, conf->name, conf->dry_run);
 	struct auth_cache *previous = before ? CONTAINER_OF(before, struct jwt, rule)->cache : NULL;
-	int r = jwt->label ? auth_cache_new(&jwt_method, &setup, previous, &jwt->cache, builder->error)
-			  : err_new(-ENOMEM);
+	int r = jwt->label
+			? auth_cache_new(&jwt_method, &setup, previous, &jwt->cache, builder->error)
+			: err_new(-ENOMEM);
 	if (r < 0) {
 		builder->place = &conf->keys;
 		jwt_rule_free(&jwt->rule);

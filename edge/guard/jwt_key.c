@@ -81,7 +81,7 @@ static bool alg_matches_key(enum jwt_alg alg, const EVP_PKEY *pkey)
 static enum jwt_alg alg_choose(enum jwt_alg alg, const EVP_PKEY *pkey)
 {
 	static const enum jwt_alg defaults[] = { JWT_RS256, JWT_ES256, JWT_ES384, JWT_ES512,
-					      JWT_EDDSA };
+						 JWT_EDDSA };
 
 	for (size_t i = 0; alg == JWT_ALG_NONE && i < ARRAY_LEN(defaults); i++) {
 		if (alg_matches_key(defaults[i], pkey))
@@ -91,7 +91,8 @@ static enum jwt_alg alg_choose(enum jwt_alg alg, const EVP_PKEY *pkey)
 }
 
 /* Takes ownership of `pkey`, even on failure. NULL stands for a key that could not be parsed. */
-static int jwt_key_from_pkey(EVP_PKEY *pkey, enum jwt_alg alg, struct jwt_key *ret_key, char *reterr)
+static int jwt_key_from_pkey(EVP_PKEY *pkey, enum jwt_alg alg, struct jwt_key *ret_key,
+			     char *reterr)
 {
 	int bits = pkey ? EVP_PKEY_get_bits(pkey) : 0;
 	struct jwt_key key = { .pkey = pkey };
@@ -114,17 +115,19 @@ static int jwt_key_from_pkey(EVP_PKEY *pkey, enum jwt_alg alg, struct jwt_key *r
 	return 0;
 }
 
-/* ---- secrets and PEM ---------------------------------------------------------------------------
- */
+/* ---- secrets and PEM ---- */
 
 int jwt_key_from_secret(struct span text, enum jwt_alg alg, struct jwt_key *ret_key, char *reterr)
 {
 	if (algs[alg].pkey != EVP_PKEY_HMAC)
-		return jwt_key_error(reterr, "expected a public key for this algorithm, not a secret");
+		return jwt_key_error(reterr,
+				     "expected a public key for this algorithm, not a secret");
 	if (text.len < CRYPTO_HASH_BYTES)
-		return jwt_key_error(reterr, "expected a secret of 32 bytes or more (RFC 7518 3.2)");
+		return jwt_key_error(reterr,
+				     "expected a secret of 32 bytes or more (RFC 7518 3.2)");
 	if (memmem(text.at, text.len, "-----BEGIN", 10) || memmem(text.at, text.len, "\"kty\"", 5))
-		return jwt_key_error(reterr, "a public key cannot be an HMAC secret, because it would let "
+		return jwt_key_error(reterr,
+				     "a public key cannot be an HMAC secret, because it would let "
 				     "any client sign tokens");
 	uint8_t *secret = malloc(text.len);
 	if (!secret)
@@ -169,7 +172,7 @@ static bool pem_next(BIO *bio, EVP_PKEY **ret_pkey, bool *ret_is_certificate)
 }
 
 static int jwt_parse_pem(struct span text, enum jwt_alg alg, bool certificates,
-		    int (*fn)(void *arg, struct jwt_key *key), void *arg, char *reterr)
+			 int (*fn)(void *arg, struct jwt_key *key), void *arg, char *reterr)
 {
 	BIO *bio = BIO_new_mem_buf(text.at, (int)text.len);
 	EVP_PKEY *pkey;
@@ -204,8 +207,7 @@ int jwt_keys_from_pem(struct span text, enum jwt_alg alg, int (*fn)(void *arg, s
 	return err_pass(MIN(n, 0));
 }
 
-/* ---- JWK ---------------------------------------------------------------------------------------
- */
+/* ---- JWK ---- */
 
 struct jwk_number {
 	uint8_t at[MAX_NUMBER];
@@ -232,7 +234,7 @@ static bool jwk_decode_base64(const char *text, uint8_t *ret_bytes, size_t max, 
 static bool jwk_read_number(const json_t *jwk, const char *name, struct jwk_number *ret_number)
 {
 	return jwk_decode_base64(json_string_value(json_object_get(jwk, name)), ret_number->at,
-			   MAX_NUMBER, &ret_number->len);
+				 MAX_NUMBER, &ret_number->len);
 }
 
 /* Big-number libraries drop leading zeros or add a sign byte. `ret_bytes` is zeroed. */
@@ -309,7 +311,8 @@ static EVP_PKEY *jwk_read_ec(const json_t *jwk)
 	    OSSL_PARAM_BLD_push_octet_string(build, OSSL_PKEY_PARAM_PUB_KEY, point, 1 + 2 * half) ==
 		    1)
 		params = OSSL_PARAM_BLD_to_param(build);
-	EVP_PKEY *pkey = pkey_from_params("EC", params); /* refuses a point that is not on its curve */
+	EVP_PKEY *pkey =
+		pkey_from_params("EC", params); /* refuses a point that is not on its curve */
 	OSSL_PARAM_free(params);
 	OSSL_PARAM_BLD_free(build);
 	return pkey;

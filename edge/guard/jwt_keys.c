@@ -60,8 +60,7 @@ static int pem_map_read(struct jwt_keys *keys, json_t *map, enum jwt_alg alg, ch
 	const char *kid;
 	json_t *value;
 
-	json_object_foreach(map, kid, value)
-	{
+	json_object_foreach (map, kid, value) {
 		struct span pem = span_str(json_string_value(value));
 		size_t first = keys->n;
 		if (!span_starts(pem, SPAN_LIT("-----BEGIN")))
@@ -79,7 +78,8 @@ static int pem_map_read(struct jwt_keys *keys, json_t *map, enum jwt_alg alg, ch
 }
 
 /* {"keys": […]}, one key alone, or a map of certificates. Unknown members are ignored. */
-static int jwt_keys_parse_json(struct jwt_keys *keys, struct span text, enum jwt_alg alg, char *reterr)
+static int jwt_keys_parse_json(struct jwt_keys *keys, struct span text, enum jwt_alg alg,
+			       char *reterr)
 {
 	CLEANUP(json_drop)
 	json_t *json = json_from(text, JWT_KEYS_MAX_BYTES, reterr, CRED_ERROR_BYTES);
@@ -130,7 +130,8 @@ static bool is_multiline_text(struct span text)
 
 /* A secret may be binary, so a byte order mark or whitespace around it may or may not be part of
  * it. Both readings are accepted. */
-static int jwt_keys_parse_secret(struct jwt_keys *keys, struct span text, enum jwt_alg alg, char *reterr)
+static int jwt_keys_parse_secret(struct jwt_keys *keys, struct span text, enum jwt_alg alg,
+				 char *reterr)
 {
 	struct span verbatim = without_end_of_line(text), trimmed = without_whitespace(text);
 	struct jwt_key key;

@@ -133,8 +133,7 @@ void jwt_token_fini(struct jwt_token *token)
 	json_decref(token->header);
 }
 
-/* ---- claims as text ----------------------------------------------------------------------------
- */
+/* ---- claims as text ---- */
 
 /* Replaces control characters, so that a value cannot end its claim or a header. */
 static void claim_add_text(struct buf *out, const char *text)
@@ -182,8 +181,7 @@ static void claim_add_nested(struct buf *out, char path[JWT_MAX_CLAIM_PATH], jso
 	const char *name;
 	json_t *value;
 
-	json_object_foreach(object, name, value)
-	{
+	json_object_foreach (object, name, value) {
 		size_t capacity = JWT_MAX_CLAIM_PATH - len, before = out->len;
 		if ((size_t)snprintf(path + len, capacity, ".%s", name) >= capacity)
 			continue;
@@ -208,10 +206,10 @@ bool jwt_token_identity(const struct jwt_token *token, struct buf *identity)
 	if (json_is_string(subject))
 		claim_add_value(identity, subject);
 	buf_add_byte(identity, '\0');
-	json_object_foreach(payload, name, value) claim_add(identity, name, value);
+	json_object_foreach (payload, name, value)
+		claim_add(identity, name, value);
 	/* Nested claims come last: the first of a name wins, and top-level names may have dots. */
-	json_object_foreach(payload, name, value)
-	{
+	json_object_foreach (payload, name, value) {
 		char path[JWT_MAX_CLAIM_PATH];
 		if (!identity->failed && json_is_object(value) &&
 		    (size_t)snprintf(path, sizeof(path), "%s", name) < sizeof(path))

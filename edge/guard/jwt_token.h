@@ -36,7 +36,7 @@ struct jwt_token {
 	uint8_t signature[JWT_MAX_SIGNATURE];
 	size_t signature_bytes;
 	struct span payload; /* in base64url */
-	json_t *header;        /* owned; kid points into it */
+	json_t *header;      /* owned; kid points into it */
 };
 
 /* Borrows `text`. Returns false for a malformed token, one with `crit`, or if memory runs out. */

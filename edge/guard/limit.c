@@ -20,7 +20,7 @@ struct limit {
 	const struct limit_conf *conf; /* borrowed */
 	const struct guard_label *label;
 	struct metric_block *metrics;
-	struct var_template *key;  /* NULL: each response is limited separately */
+	struct var_template *key; /* NULL: each response is limited separately */
 	struct rate_table *table; /* a reference; NULL without a key */
 	struct gcra_rate rate;
 	char *policy; /* the value of RateLimit-Policy */
@@ -60,8 +60,8 @@ static void limit_set_share(struct guard_rule *rule, uint32_t share)
 
 	if (limit->table)
 		rate_table_set_share(limit->table, limit->conf->scope == LIMIT_SCOPE_REGION
-							    ? share
-							    : RATE_FULL_SHARE);
+							   ? share
+							   : RATE_FULL_SHARE);
 }
 
 /* An empty key is exempt from the limit. Returns false without memory. */
@@ -73,7 +73,7 @@ static bool limit_key(const struct limit *limit, const struct guard_request *req
 }
 
 static enum rate_lookup limit_enter(const struct limit *limit, struct span key, int64_t idle,
-				   bool may_evict, struct rate_slot *ret_place)
+				    bool may_evict, struct rate_slot *ret_place)
 {
 	enum rate_lookup found = rate_table_lock(limit->table, key, idle, may_evict, ret_place);
 
@@ -148,7 +148,7 @@ static void requests_cancel(struct guard_rule *rule, struct guard_request *req)
 }
 
 static enum guard_outcome requests_delay(const struct limit *limit, struct guard_request *req,
-			       int64_t wait_ns)
+					 int64_t wait_ns)
 {
 	metric_add_shared(limit->metrics, LIMIT_METRIC_DELAYED, 1);
 	if (limit->conf->dry_run)
@@ -176,7 +176,7 @@ static struct gcra_rate edge_rate(const struct limit *limit)
 
 /* Formats the remaining requests and their window, or with none left the time until the next. */
 static const char *remaining_text(const struct guard_request *req, const struct gcra_rate *rate,
-			     uint32_t n_left, int64_t wait_ns)
+				  uint32_t n_left, int64_t wait_ns)
 {
 	int64_t ns = n_left ? n_left * rate->interval_ns : wait_ns;
 
@@ -225,7 +225,7 @@ static const struct guard_kind limit_requests_kind = { .name = "rate",
 struct limit_hold {
 	struct guard_cleanup cleanup;
 	struct rate_table *table; /* of the rule, which outlives the exchange */
-	struct span key;           /* in the arena */
+	struct span key;          /* in the arena */
 };
 
 static void concurrent_release(struct guard_cleanup *cleanup)
@@ -269,15 +269,16 @@ static enum guard_outcome concurrent_admit(struct guard_rule *rule, struct guard
 		guard_add_cleanup(req, &hold->cleanup);
 	}
 	bool announces = passes ? conf->announce == LIMIT_ANNOUNCE_ALWAYS
-			   : conf->announce != LIMIT_ANNOUNCE_NEVER;
+				: conf->announce != LIMIT_ANNOUNCE_NEVER;
 	if (announces && !conf->dry_run)
 		concurrent_announce(limit, req, n);
 	return passes ? GUARD_PASSED : limit_refuse(limit, req, REASON_GUARD_CONCURRENT, 1);
 }
 
-static const struct guard_kind limit_concurrent_kind = {
-	.name = "concurrent", .admit = concurrent_admit, .free = limit_free, .set_share = limit_set_share
-};
+static const struct guard_kind limit_concurrent_kind = { .name = "concurrent",
+							 .admit = concurrent_admit,
+							 .free = limit_free,
+							 .set_share = limit_set_share };
 
 /* ---- bandwidth of response bodies: responses with the same key share it in turn ---- */
 
@@ -342,14 +343,15 @@ static enum guard_outcome bandwidth_admit(struct guard_rule *rule, struct guard_
 	flow->free_bytes = limit->conf->after_bytes;
 	uint64_t piece_bytes = MAX(bytes_per_s(limit) / PIECES_PER_S, (uint64_t)MIN_PIECE_BYTES);
 	flow->throttle = (struct guard_throttle){ .piece_bytes = MIN(piece_bytes, MAX_PIECE_BYTES),
-					  .delay = flow_delay };
+						  .delay = flow_delay };
 	guard_add_throttle(req, &flow->throttle);
 	return GUARD_PASSED;
 }
 
-static const struct guard_kind limit_bandwidth_kind = {
-	.name = "bandwidth", .admit = bandwidth_admit, .free = limit_free, .set_share = limit_set_share
-};
+static const struct guard_kind limit_bandwidth_kind = { .name = "bandwidth",
+							.admit = bandwidth_admit,
+							.free = limit_free,
+							.set_share = limit_set_share };
 
 /* ---- configuration ---- */
 
@@ -374,7 +376,8 @@ static enum guard_stage limit_stage(const struct var_template *key)
 }
 
 /* Returns the table of the previous limit with this name, if max_keys is unchanged. */
-static struct rate_table *limit_previous_table(const struct guard_builder *builder, const struct limit *limit)
+static struct rate_table *limit_previous_table(const struct guard_builder *builder,
+					       const struct limit *limit)
 {
 	struct guard_rule *rule;
 
@@ -428,8 +431,8 @@ static int limit_build(struct guard_builder *builder, const struct limit_conf *c
 	limit->conf = conf;
 	if (conf->rate_per_s > 0)
 		limit->rate = (struct gcra_rate){ (int64_t)llround((double)(MS_PER_S * NS_PER_MS) /
-								    conf->rate_per_s),
-						   conf->burst };
+								   conf->rate_per_s),
+						  conf->burst };
 	limit->label = guard_label_new(builder, conf->name, conf->dry_run);
 	int r = limit->label ? limit_compile_key(builder, limit) : err_new(-ENOMEM);
 	if (r == 0)

@@ -20,9 +20,10 @@ static const double shrink = 0.9, growth = 0.02, min_fraction = 0.02;
 
 void load_shed_init(struct load_shed *shed)
 {
-	*shed = (struct load_shed){
-		.until = MONO_ZERO, .over_since = MONO_NEVER, .fraction = 1, .admit_ratio = { 1, 1, 1 }
-	};
+	*shed = (struct load_shed){ .until = MONO_ZERO,
+				    .over_since = MONO_NEVER,
+				    .fraction = 1,
+				    .admit_ratio = { 1, 1, 1 } };
 }
 
 static void divide_by_priority(struct load_shed *shed)
@@ -54,7 +55,7 @@ static void load_shed_end_interval(struct load_shed *shed, mono_t now)
 }
 
 bool load_shed_admits(struct load_shed *shed, enum load_shed_priority priority, int64_t lag_us,
-		     int64_t max_lag_us, mono_t now, struct rng *rng)
+		      int64_t max_lag_us, mono_t now, struct rng *rng)
 {
 	if (lag_us <= max_lag_us)
 		shed->over_since = MONO_NEVER;

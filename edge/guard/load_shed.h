@@ -25,4 +25,4 @@ struct load_shed {
 void load_shed_init(struct load_shed *shed);
 /* Returns false if the request must be rejected. */
 bool load_shed_admits(struct load_shed *shed, enum load_shed_priority priority, int64_t lag_us,
-		     int64_t max_lag_us, mono_t now, struct rng *rng);
+		      int64_t max_lag_us, mono_t now, struct rng *rng);

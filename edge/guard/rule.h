@@ -79,7 +79,7 @@ struct guard_label {
 
 struct guard_builder {
 	const struct guard_conf *conf;
-	const struct guard *previous;          /* the running guard of this name; NULL: none */
+	const struct guard *previous;        /* the running guard of this name; NULL: none */
 	const struct country_map *countries; /* borrowed for the guard's life; NULL: none */
 	struct guard *guard;
 	/* With -EINVAL: the invalid configuration value, and the message. */
@@ -95,24 +95,24 @@ struct guard_builder {
 /* Takes ownership of the rule, even on failure. Errors: -ENOMEM, -E2BIG. */
 int guard_add(struct guard_builder *builder, struct guard_rule *rule);
 /* The label lives as long as the guard. Returns NULL without memory. */
-const struct guard_label *guard_label_new(struct guard_builder *builder, const char *name, bool dry_run);
+const struct guard_label *guard_label_new(struct guard_builder *builder, const char *name,
+					  bool dry_run);
 /* Creates a kind's own metrics, labelled with the guard and the rule. Errors: -ENOMEM. */
 int guard_metrics_new(const struct guard_builder *builder, const char *name,
 		      const struct metric_def *defs, size_t n_defs,
 		      struct metric_block **ret_block);
 /* Returns the i-th rule of this kind before the reload, or NULL after the last. */
-struct guard_rule *guard_previous_rule(const struct guard_builder *builder, const struct guard_kind *kind,
-				size_t i);
+struct guard_rule *guard_previous_rule(const struct guard_builder *builder,
+				       const struct guard_kind *kind, size_t i);
 
-/* ---- a request ---------------------------------------------------------------------------------
- */
+/* ---- a request ---- */
 
 /* The resources of the worker that runs the rules. */
 struct guard_worker {
 	struct loop *loop;
 	struct mailbox *mailbox;
-	struct thread_pool *io_pool; /* for jobs that may block on the disk */
-	struct thread_pool *cpu_pool;    /* for CPU-bound jobs */
+	struct thread_pool *io_pool;  /* for jobs that may block on the disk */
+	struct thread_pool *cpu_pool; /* for CPU-bound jobs */
 	struct thread_pool *waf_pool; /* for short CPU jobs, never queued behind a password hash */
 	struct metric_block *metrics;
 	struct rng *rng;
@@ -152,7 +152,7 @@ struct guard_chain;
 
 /* Evaluates a subrequest's response, which is NULL on failure and valid only during the call. */
 typedef enum guard_outcome (*guard_response_fn)(struct guard_request *req,
-					     const struct http_head *response);
+						const struct http_head *response);
 
 /* A GET with the client's headers and another target. */
 struct guard_subrequest {
@@ -166,7 +166,7 @@ struct guard_request {
 	/* Set by the caller. */
 	const struct guard_chain *chain;
 	const struct guard_worker *worker;
-	struct request_info *info;       /* used to expand templates of edge_vars */
+	struct request_info *info; /* used to expand templates of edge_vars */
 	struct http_head *request; /* writable, so that a rule can remove its credentials */
 	struct arena *arena;
 	struct regex_scratch *scratch;
@@ -186,7 +186,7 @@ struct guard_request {
 	struct guard_cleanup *cleanups;
 	struct guard_throttle *throttles;
 	uint64_t max_body_bytes; /* with GUARD_WANTS_BODY: a larger one gets 413 */
-	bool accepts_large;        /* instead of 413, admit() is called with body_is_large */
+	bool accepts_large;      /* instead of 413, admit() is called with body_is_large */
 	void *waiting;           /* the waiting rule's state */
 
 	/* For guard.c. */

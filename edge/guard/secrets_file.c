@@ -59,7 +59,8 @@ static bool secrets_file_add(struct secrets_file *list, struct secret_item *item
 
 /* `htpasswd` does not find a name behind a byte order mark or blanks, and appends a second line for
  * it. That line has the current password. */
-static const char *duplicate_resolve(struct secrets_file *list, struct secret_item *first, const struct secret_item *item)
+static const char *duplicate_resolve(struct secrets_file *list, struct secret_item *first,
+				     const struct secret_item *item)
 {
 	if (!first->is_trimmed && !item->is_trimmed)
 		return "duplicate name; remove one of the lines";
@@ -77,8 +78,8 @@ static const char *duplicate_resolve(struct secrets_file *list, struct secret_it
 	return NULL;
 }
 
-static const char *secrets_file_parse_line(struct secrets_file *list, struct span line, size_t number,
-			     const struct secret_checks *checks)
+static const char *secrets_file_parse_line(struct secrets_file *list, struct span line,
+					   size_t number, const struct secret_checks *checks)
 {
 	struct secret_item *item = &list->items[list->n], *first;
 	struct span content = span_trim(span_skip_bom(line)), name, secret;
@@ -88,10 +89,10 @@ static const char *secrets_file_parse_line(struct secrets_file *list, struct spa
 	if (!span_cut(&line, ':', &name) || !span_cut(&line, ':', &secret))
 		return "expected NAME:SECRET";
 	*item = (struct secret_item){ .line = number,
-			       .entry = { .name = span_trim(span_skip_bom(name)),
-					  .secret = span_trim(secret),
-					  .verbatim = secret,
-					  .has_remark = line.at != NULL } };
+				      .entry = { .name = span_trim(span_skip_bom(name)),
+						 .secret = span_trim(secret),
+						 .verbatim = secret,
+						 .has_remark = line.at != NULL } };
 	item->is_trimmed = item->entry.name.len != name.len;
 	if (item->entry.name.len == 0)
 		return "expected NAME:SECRET";
@@ -107,8 +108,8 @@ static const char *secrets_file_parse_line(struct secrets_file *list, struct spa
 	return secrets_file_add(list, item) ? NULL : "out of memory";
 }
 
-static const char *secrets_file_parse(struct secrets_file *list, size_t len, const struct secret_checks *checks,
-			      size_t *ret_line)
+static const char *secrets_file_parse(struct secrets_file *list, size_t len,
+				      const struct secret_checks *checks, size_t *ret_line)
 {
 	struct span rest = span_str(list->text), line;
 	bool has_nul = rest.len < len;
@@ -129,8 +130,8 @@ static const char *secrets_file_parse(struct secrets_file *list, size_t len, con
 	return error;
 }
 
-int secrets_file_read(struct span text, const struct secret_checks *checks, struct cred_data **ret_data,
-	       char *reterr)
+int secrets_file_read(struct span text, const struct secret_checks *checks,
+		      struct cred_data **ret_data, char *reterr)
 {
 	size_t n_lines = 1, line;
 

@@ -17,13 +17,14 @@ struct secret_entry {
 
 /* Each returns a static text that does not show the secret, or NULL. */
 struct secret_checks {
-	const char *(*error)(const struct secret_entry *line);   /* the file is refused */
-	const char *(*warning)(const struct secret_entry *line); /* the line will not work as meant */
+	const char *(*error)(const struct secret_entry *line); /* the file is refused */
+	const char *(*warning)(
+		const struct secret_entry *line); /* the line will not work as meant */
 };
 
 /* For a cred_setup's read(). */
-int secrets_file_read(struct span text, const struct secret_checks *checks, struct cred_data **ret_data,
-	       char *reterr);
+int secrets_file_read(struct span text, const struct secret_checks *checks,
+		      struct cred_data **ret_data, char *reterr);
 /* The entry is borrowed from the data. Returns NULL for an unknown name. */
 const struct secret_entry *secrets_file_find(struct cred_data *data, struct span name);
 /* Picks an arbitrary entry, always the same for one name. Returns NULL if the file has none. */

@@ -121,7 +121,8 @@ int signed_rules_make(struct guard_builder *builder)
 	url->rule = (struct guard_rule){ &signed_kind, GUARD_STAGE_IDENTITY };
 	url->conf = conf;
 	url->label = guard_label_new(builder, conf->name, conf->dry_run);
-	int r = url->label ? cred_source_new(&setup, NULL, &url->keys, builder->error) : err_new(-ENOMEM);
+	int r = url->label ? cred_source_new(&setup, NULL, &url->keys, builder->error)
+			   : err_new(-ENOMEM);
 	if (r < 0) {
 		builder->place = &conf->keys;
 		signed_free(&url->rule);

@@ -48,8 +48,8 @@ static bool param_is_signed(const struct signed_conf *conf, struct span part, st
 }
 
 /* Returns false if one of the signature's parameters is repeated. */
-static bool signature_parse_query(const struct signed_conf *conf, struct span query, struct span *params,
-			    uint8_t *text, size_t *len)
+static bool signature_parse_query(const struct signed_conf *conf, struct span query,
+				  struct span *params, uint8_t *text, size_t *len)
 {
 	uint8_t before = '?';
 	struct span part;
@@ -73,7 +73,7 @@ static bool signature_parse_query(const struct signed_conf *conf, struct span qu
 }
 
 int url_signature_parse(const struct signed_conf *conf, const struct http_head *request,
-		   struct arena *arena, struct url_signature *ret_signature)
+			struct arena *arena, struct url_signature *ret_signature)
 {
 	size_t capacity = request->host.len + 1 + request->path.len + 1 + request->query.len + 1;
 	struct span params[N_PARAMS] = { 0 }, host = request->host, path = request->path;
@@ -104,8 +104,8 @@ int url_signature_parse(const struct signed_conf *conf, const struct http_head *
 	text[len++] = '\n';
 	memcpy(text + len, expires.at, expires.len);
 	*ret_signature = (struct url_signature){ .key_id = params[PARAM_KEY_ID],
-					     .expires_s = (int64_t)expires_s,
-					     .text = span_of(text, len + expires.len) };
+						 .expires_s = (int64_t)expires_s,
+						 .text = span_of(text, len + expires.len) };
 	memcpy(ret_signature->code, code, CRYPTO_HASH_BYTES);
 	return SIGNATURE_READ;
 }

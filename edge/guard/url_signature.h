@@ -24,6 +24,6 @@ struct url_signature {
 enum signature_outcome { SIGNATURE_READ = 0, SIGNATURE_NONE = 1, SIGNATURE_MALFORMED = 2 };
 /* Errors: -ENOBUFS. */
 int url_signature_parse(const struct signed_conf *conf, const struct http_head *request,
-		   struct arena *arena, struct url_signature *ret_signature);
+			struct arena *arena, struct url_signature *ret_signature);
 /* Removes the three parameters from the request. Errors: -ENOBUFS. */
 int url_signature_strip(struct http_head *request);

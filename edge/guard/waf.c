@@ -51,7 +51,7 @@ struct waf_audit {
 	char *path;
 	pthread_mutex_t lock; /* guards the next fields */
 	struct log_file file; /* .fd is -1 while closed */
-	mono_t check_at;       /* the next check for rotation */
+	mono_t check_at;      /* the next check for rotation */
 };
 
 static void waf_audit_free(struct waf_audit *audit)
@@ -171,8 +171,7 @@ static void waf_unref(struct waf *waf)
 	free(waf);
 }
 
-/* ---- a job -------------------------------------------------------------------------------------
- */
+/* ---- a job ---- */
 
 static void waf_job_free(struct waf_job *job)
 {
@@ -273,9 +272,9 @@ static struct waf_job *waf_job_new(struct waf *waf, struct guard_request *req)
 	if (!job)
 		return NULL;
 	job->job = (struct job){ .run = waf_job_run,
-				       .mail = { .fn = on_waf_job_done },
-				       .client = guard_client_hash(req),
-				       .cost = HEAD_COST + info->request->target.len };
+				 .mail = { .fn = on_waf_job_done },
+				 .client = guard_client_hash(req),
+				 .cost = HEAD_COST + info->request->target.len };
 	for (size_t i = 0; i < info->request->n_headers; i++)
 		job->job.cost += info->request->headers[i].value.len;
 	job->waf = waf;
@@ -304,8 +303,7 @@ static struct waf_job *waf_job_new(struct waf *waf, struct guard_request *req)
 	return job;
 }
 
-/* ---- the rule ----------------------------------------------------------------------------------
- */
+/* ---- the rule ---- */
 
 static enum guard_outcome waf_overloaded(const struct waf *waf, struct guard_request *req)
 {
@@ -368,11 +366,9 @@ static void waf_free(struct guard_rule *rule)
 	waf_unref(CONTAINER_OF(rule, struct waf, rule));
 }
 
-static const struct guard_kind waf_kind = { .name = "waf",
-					    .admit = waf_admit,
-					    .cancel = waf_cancel,
-					    .free = waf_free,
-					    .last_wins = true };
+static const struct guard_kind waf_kind = {
+	.name = "waf", .admit = waf_admit, .cancel = waf_cancel, .free = waf_free, .last_wins = true
+};
 
 /* ---- configuration ---- */
 
@@ -384,7 +380,8 @@ static int waf_init(struct waf *waf, struct guard_builder *builder, const struct
 		return err_new(-ENOMEM);
 	int r = guard_metrics_new(builder, conf->name, metric_defs, WAF_METRIC_N, &waf->metrics);
 	if (r == 0 && conf->mode != WAF_OFF)
-		r = waf_engine_new(conf, &waf->engine, builder->warnings, &builder->place, builder->error);
+		r = waf_engine_new(conf, &waf->engine, builder->warnings, &builder->place,
+				   builder->error);
 	if (r == 0 && conf->audit_log)
 		r = waf_audit_new(conf->audit_log, &waf->audit);
 	return err_pass(r);

@@ -45,7 +45,8 @@ static int waf_init_masked(struct waf_engine *engine, const struct waf_conf *con
 	size_t n = ARRAY_LEN(always_masked) + conf->n_masked + conf->n_token_headers;
 
 	engine->masked = calloc(n, sizeof(char *));
-	return engine->masked && waf_copy_keywords(engine, always_masked, ARRAY_LEN(always_masked)) &&
+	return engine->masked &&
+			       waf_copy_keywords(engine, always_masked, ARRAY_LEN(always_masked)) &&
 			       waf_copy_keywords(engine, conf->masked, conf->n_masked) &&
 			       waf_copy_keywords(engine, conf->token_headers, conf->n_token_headers)
 		       ? 0
@@ -101,14 +102,14 @@ static void on_waf_match(void *arg, const void *text)
 }
 
 static int waf_add_header(const struct waf_lib *lib, Transaction *tx, struct span name,
-		      struct span value)
+			  struct span value)
 {
 	return lib->msc_add_n_request_header(tx, name.at, name.len,
 					     value.len ? value.at : (const uint8_t *)"", value.len);
 }
 
 static void waf_add_framing(const struct waf_lib *lib, Transaction *tx,
-			const struct waf_input *input)
+			    const struct waf_input *input)
 {
 	const struct http_head *request = input->request;
 	char text[24];
@@ -121,14 +122,13 @@ static void waf_add_framing(const struct waf_lib *lib, Transaction *tx,
 		return;
 	}
 	snprintf(text, sizeof(text), "%llu",
-		 (unsigned long long)(input->has_body ? input->body.len
-							 : request->body_length));
+		 (unsigned long long)(input->has_body ? input->body.len : request->body_length));
 	waf_add_header(lib, tx, SPAN_LIT("Content-Length"), span_str(text));
 }
 
 /* Passes the head as the client sent it, restoring the headers that the parser removed. */
 static int waf_process_head(const struct waf_lib *lib, Transaction *tx,
-		    const struct waf_input *input)
+			    const struct waf_input *input)
 {
 	const struct http_head *request = input->request;
 	char version[8];
@@ -170,7 +170,7 @@ static bool waf_intervened(struct waf_matches *found, Transaction *tx, struct wa
 }
 
 int waf_engine_inspect(struct waf_engine *engine, const struct waf_input *input,
-		   struct waf_result *ret_result)
+		       struct waf_result *ret_result)
 {
 	const struct waf_lib *lib = engine->lib;
 	struct waf_matches found = { .engine = engine, .arena = input->arena };
@@ -182,9 +182,9 @@ int waf_engine_inspect(struct waf_engine *engine, const struct waf_input *input,
 
 	if (!tx)
 		return err_new(-ENOMEM);
-	lib->msc_process_connection(
-		tx, addr_ip_text(input->client, client), addr_port(input->client),
-		addr_ip_text(input->server, server), addr_port(input->server));
+	lib->msc_process_connection(tx, addr_ip_text(input->client, client),
+				    addr_port(input->client), addr_ip_text(input->server, server),
+				    addr_port(input->server));
 	int r = waf_process_head(lib, tx, input);
 	if (r == 0 && !waf_intervened(&found, tx, &result)) {
 		if (input->has_body && input->body.len)

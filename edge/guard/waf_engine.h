@@ -41,5 +41,5 @@ struct waf_result {
 
 /* Takes 0.5 to 2 ms of CPU for a typical request. Errors: -ENOMEM. */
 int waf_engine_inspect(struct waf_engine *engine, const struct waf_input *input,
-		   struct waf_result *ret_result);
+		       struct waf_result *ret_result);
 void waf_result_fini(struct waf_result *result);

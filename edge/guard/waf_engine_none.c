@@ -24,7 +24,7 @@ void waf_engine_free(struct waf_engine *engine)
 }
 
 int waf_engine_inspect(struct waf_engine *engine, const struct waf_input *input,
-		   struct waf_result *ret_result)
+		       struct waf_result *ret_result)
 {
 	(void)engine;
 	(void)input;

@@ -17,7 +17,8 @@ static size_t waf_match_find(struct span text, struct span needle, size_t from)
 }
 
 /* Consumes `before`, which must come next, and the value up to `after`, which stays. */
-static bool waf_match_cut(struct span *rest, struct span before, struct span after, struct span *ret_value)
+static bool waf_match_cut(struct span *rest, struct span before, struct span after,
+			  struct span *ret_value)
 {
 	if (!span_starts(*rest, before))
 		return false;
@@ -43,8 +44,10 @@ bool waf_match_read(struct span text, struct waf_match *ret_match)
 	if (!waf_match_cut(&rest, id, SPAN_LIT("\"] [rev \""), &number) ||
 	    !span_to_u64(number, UINT32_MAX, &match.rule) ||
 	    !waf_match_cut(&rest, SPAN_LIT("\"] [rev \""), SPAN_LIT("\"] [msg \""), &revision) ||
-	    !waf_match_cut(&rest, SPAN_LIT("\"] [msg \""), SPAN_LIT("\"] [data \""), &match.message) ||
-	    !waf_match_cut(&rest, SPAN_LIT("\"] [data \""), SPAN_LIT("\"] [severity \""), &match.data) ||
+	    !waf_match_cut(&rest, SPAN_LIT("\"] [msg \""), SPAN_LIT("\"] [data \""),
+			   &match.message) ||
+	    !waf_match_cut(&rest, SPAN_LIT("\"] [data \""), SPAN_LIT("\"] [severity \""),
+			   &match.data) ||
 	    !waf_match_cut(&rest, SPAN_LIT("\"] [severity \""), SPAN_LIT("\""), &match.severity))
 		return false;
 	*ret_match = match;

@@ -98,7 +98,8 @@ static int ruleset_error(const struct waf_loader *loader, const void *place, con
 }
 
 /* Reports why the library refused rules. The library allocated its message with strdup(). */
-static int ruleset_lib_error(const struct waf_loader *loader, const void *place, const char *message)
+static int ruleset_lib_error(const struct waf_loader *loader, const void *place,
+			     const char *message)
 {
 	int r = ruleset_error(loader, place, message);
 
@@ -116,7 +117,8 @@ static int ruleset_add_text(const struct waf_loader *loader, const void *place, 
 }
 
 /* Inserts `more` after each `needle`, unless the byte `except` follows it. */
-static void insert_after_each(struct buf *text, struct span needle, struct span more, uint8_t except)
+static void insert_after_each(struct buf *text, struct span needle, struct span more,
+			      uint8_t except)
 {
 	struct buf before = *text;
 	struct span rest = span_of(before.at, before.len);
@@ -137,18 +139,21 @@ static void insert_after_each(struct buf *text, struct span needle, struct span 
 
 /* Loads the changed text of a file. The library cannot find data files relative to a text. */
 static int ruleset_add_edited(const struct waf_loader *loader, const void *place, const char *path,
-			    struct buf *text)
+			      struct buf *text)
 {
 	struct span directory = span_of(path, (size_t)(basename(path) - path));
 
 	insert_after_each(text, SPAN_LIT("FromFile "), directory, '/');
 	const char *content = buf_text(text);
 	if (!content)
-		return ruleset_error(loader, place, "a rule file exceeds the limit of 4 MiB; split it");
-	return err_pass(ruleset_add_text(loader, place, (const char *)span_skip_bom(span_str(content)).at));
+		return ruleset_error(loader, place,
+				     "a rule file exceeds the limit of 4 MiB; split it");
+	return err_pass(
+		ruleset_add_text(loader, place, (const char *)span_skip_bom(span_str(content)).at));
 }
 
-static int ruleset_read_error(const struct waf_loader *loader, const void *place, const char *path, int error)
+static int ruleset_read_error(const struct waf_loader *loader, const void *place, const char *path,
+			      int error)
 {
 	char text[RETERR_BYTES];
 
@@ -158,7 +163,7 @@ static int ruleset_read_error(const struct waf_loader *loader, const void *place
 }
 
 static int ruleset_add_file(const struct waf_loader *loader, const void *place, const char *path,
-		    enum waf_file kind)
+			    enum waf_file kind)
 {
 	CLEANUP(buf_fini) struct buf text;
 	const char *error = NULL;
@@ -166,7 +171,7 @@ static int ruleset_add_file(const struct waf_loader *loader, const void *place, 
 	buf_init(&text, MAX_FILE_BYTES);
 	if (small_file_check_regular(path) < 0) /* the library would block forever on a pipe */
 		return ruleset_error(loader, place,
-			      "expected a regular file, not a directory, pipe or device");
+				     "expected a regular file, not a directory, pipe or device");
 	int r = small_file_read(path, &text);
 	struct span content = r == 0 ? buf_span(&text) : SPAN_NONE;
 	loader->scan->has_include |= r < 0;
@@ -191,7 +196,7 @@ static int ruleset_add_file(const struct waf_loader *loader, const void *place, 
 
 /* Returns how many files match. */
 static int ruleset_add_glob(const struct waf_loader *loader, const void *place, const char *pattern,
-		     enum waf_file kind)
+			    enum waf_file kind)
 {
 	glob_t files = { 0 };
 	int n = glob(pattern, 0, NULL, &files) == 0 ? (int)files.gl_pathc : 0, r = 0;
@@ -206,7 +211,7 @@ static int ruleset_add_glob(const struct waf_loader *loader, const void *place, 
 }
 
 static int ruleset_add_globs(const struct waf_loader *loader, const char *const *patterns, size_t n,
-		     enum waf_file kind)
+			     enum waf_file kind)
 {
 	char text[RETERR_BYTES];
 
@@ -325,14 +330,16 @@ static int paranoia_add(const struct waf_loader *loader, const uint32_t *paranoi
 	return err_pass(r);
 }
 
-static int ruleset_add_builtin(const struct waf_loader *loader, const struct waf_conf *conf, const char *text)
+static int ruleset_add_builtin(const struct waf_loader *loader, const struct waf_conf *conf,
+			       const char *text)
 {
 	waf_scan_file(loader->scan, WAF_FILE_CRS, conf, "", span_str(text));
 	return err_pass(ruleset_add_text(loader, conf, text));
 }
 
 /* Loads the CRS's setup file, then the configured values that override it. */
-static int crs_setup_add(const struct waf_loader *loader, const struct waf_conf *conf, struct crs *crs)
+static int crs_setup_add(const struct waf_loader *loader, const struct waf_conf *conf,
+			 struct crs *crs)
 {
 	char text[256];
 	int r = crs_find(loader, conf, crs);
@@ -412,7 +419,9 @@ int waf_ruleset_fill(const struct waf_lib *lib, RulesSet *set, const struct waf_
 	struct waf_scan scan = { .conf = conf,
 				 .warnings = warnings,
 				 .is_excluded_found = calloc(conf->n_exclude + 1, sizeof(bool)) };
-	struct waf_loader loader = { .lib = lib, .set = set, .scan = &scan, .ret_place = ret_place };
+	struct waf_loader loader = {
+		.lib = lib, .set = set, .scan = &scan, .ret_place = ret_place
+	};
 
 	loader.reterr = reterr;
 	int r = scan.is_excluded_found ? ruleset_add_all(&loader, conf) : err_new(-ENOMEM);

@@ -75,7 +75,8 @@ enum waf_crs waf_scan_version(struct span text, struct span *ret_version)
 
 static void waf_scan_ids(struct waf_scan *scan, struct span line)
 {
-	scan->has_include |= starts_with_nocase(line, "Include") || starts_with_nocase(line, "SecRemoteRules");
+	scan->has_include |=
+		starts_with_nocase(line, "Include") || starts_with_nocase(line, "SecRemoteRules");
 	while (scan->conf->n_exclude && (line = text_after_word(line, "id:")).at) {
 		uint64_t id = action_number(line);
 		for (size_t i = 0; i < scan->conf->n_exclude; i++)
@@ -90,31 +91,40 @@ static void record_first_line(size_t *first, bool is_found, size_t number)
 }
 
 static void waf_scan_line(const struct waf_scan *scan, struct waf_findings *found, struct span line,
-		      size_t number)
+			  size_t number)
 {
-	struct span phase = starts_with_nocase(line, "SecDefaultAction") ? SPAN_NONE : text_after_word(line, "phase:");
+	struct span phase = starts_with_nocase(line, "SecDefaultAction")
+				    ? SPAN_NONE
+				    : text_after_word(line, "phase:");
 	struct span setup = text_after_word(line, "tx.crs_setup_version=");
 	struct span action = text_after_word(line, "setvar:");
 
 	if (phase.at)
 		found->is_phase_1 = action_number(phase) == 1;
 	record_first_line(&found->response_rule,
-	     action_number(phase) > 2 || starts_with_nocase(phase, "response") || starts_with_nocase(phase, "logging"), number);
-	record_first_line(&found->engine_off, starts_with_nocase(line, "SecRuleEngine") && !text_after_word(line, "On").at, number);
-	record_first_line(&found->other_setup, setup.at && !starts_with_nocase(setup, scan->crs == WAF_CRS_3 ? "3" : "4"),
-	     number);
+			  action_number(phase) > 2 || starts_with_nocase(phase, "response") ||
+				  starts_with_nocase(phase, "logging"),
+			  number);
+	record_first_line(&found->engine_off,
+			  starts_with_nocase(line, "SecRuleEngine") &&
+				  !text_after_word(line, "On").at,
+			  number);
+	record_first_line(
+		&found->other_setup,
+		setup.at && !starts_with_nocase(setup, scan->crs == WAF_CRS_3 ? "3" : "4"), number);
 	for (size_t i = 0; i < N_VARIABLES; i++) {
 		for (int crs = WAF_CRS_3; crs <= WAF_CRS_4; crs++) {
 			bool is_set = text_after_word(action, variables[i][crs]).at;
 			record_first_line(&found->sets[i][crs], is_set, number);
 			record_first_line(&found->late_score,
-			     is_set && i == VARIABLE_SCORE && !found->is_phase_1, number);
+					  is_set && i == VARIABLE_SCORE && !found->is_phase_1,
+					  number);
 		}
 	}
 }
 
 static void waf_warn_version(const struct waf_scan *scan, const struct waf_findings *found,
-			   const void *place, const char *name)
+			     const void *place, const char *name)
 {
 	enum waf_crs loaded = scan->crs, other = loaded == WAF_CRS_3 ? WAF_CRS_4 : WAF_CRS_3;
 	const char *version = loaded == WAF_CRS_3 ? "3.3" : "4";

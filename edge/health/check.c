@@ -6,7 +6,8 @@
 
 #include "core/base/error.h"
 
-int check_start(const struct check_target *target, check_fn fn, void *arg, struct health_check **ret_check)
+int check_start(const struct check_target *target, check_fn fn, void *arg,
+		struct health_check **ret_check)
 {
 	if (target->conf->http.set)
 		return err_pass(check_http_start(target, fn, arg, ret_check));

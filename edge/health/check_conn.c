@@ -104,19 +104,20 @@ static void on_check_readable(struct conn *conn, void *arg)
 
 	for (;;) {
 		size_t n = 0;
-		int r = conn_read(conn, check->reply + check->n_reply, MAX_REPLY_BYTES - check->n_reply,
-				  &n);
+		int r = conn_read(conn, check->reply + check->n_reply,
+				  MAX_REPLY_BYTES - check->n_reply, &n);
 		if (r == CONN_BLOCKED)
 			return;
 		if (r != CONN_OK) {
 			conn_check_finish(check, r == CONN_EOF ? "closed before the expected reply"
-						    : conn_reason(conn));
+							       : conn_reason(conn));
 			return;
 		}
 		check->n_reply += n;
 		if (has_expected_reply(check) || check->n_reply == MAX_REPLY_BYTES) {
-			conn_check_finish(check,
-			       has_expected_reply(check) ? NULL : "the reply lacks the expected text");
+			conn_check_finish(check, has_expected_reply(check)
+							 ? NULL
+							 : "the reply lacks the expected text");
 			return;
 		}
 	}
@@ -130,8 +131,9 @@ static void on_check_deadline(struct conn *conn, void *arg)
 	if (!check->open)
 		conn_check_finish(check, "timeout while connecting");
 	else
-		conn_check_finish(check, check->n_reply ? "timeout: the reply lacks the expected text"
-					   : "timeout while waiting for the reply");
+		conn_check_finish(check, check->n_reply
+						 ? "timeout: the reply lacks the expected text"
+						 : "timeout while waiting for the reply");
 }
 
 static void on_check_failed(struct conn *conn, void *arg)

@@ -22,7 +22,7 @@ enum {
 
 /* Does the response pass? If not, writes `reason`, which has CHECK_REASON_BYTES. */
 typedef bool (*check_verify_fn)(const struct check_target *target,
-			       const struct http_call_response *response, char *reason);
+				const struct http_call_response *response, char *reason);
 
 /* Needed only until check_fetch_start() returns. */
 struct check_spec {
@@ -75,7 +75,8 @@ static void fetch_check_cancel(struct health_check *base)
 static const struct check_ops ops = { .cancel = fetch_check_cancel };
 
 /* With TLS, the URL's host is the name for SNI and verification. */
-static void write_check_url(const struct check_target *target, const char *path, char *url, size_t len)
+static void write_check_url(const struct check_target *target, const char *path, char *url,
+			    size_t len)
 {
 	if (target->tls && strchr(target->server_name, ':'))
 		snprintf(url, len, "https://[%s]:%u%s", target->server_name,
@@ -100,7 +101,7 @@ static void write_check_host(struct buf *text, const char *host)
 
 /* Writes "Name: value" strings to `text`, and a NULL-terminated list of them. False: too long. */
 static bool write_check_headers(const struct check_target *target, const struct check_spec *spec,
-			  struct buf *text, const char **headers)
+				struct buf *text, const char **headers)
 {
 	size_t n = MIN(spec->n_headers, MAX_HEADERS - 2);
 	bool has_agent = false;
@@ -124,7 +125,7 @@ static bool write_check_headers(const struct check_target *target, const struct 
 }
 
 static int send_check_request(struct check_fetch *check, const struct check_spec *spec,
-			 const char *const *headers)
+			      const char *const *headers)
 {
 	const struct check_target *target = check->target;
 	char url[URL_BYTES];
@@ -151,12 +152,12 @@ static int send_check_request(struct check_fetch *check, const struct check_spec
 	};
 
 	write_check_url(target, spec->path, url, sizeof(url));
-	return err_pass(http_call_start(target->fetcher, &request, on_check_response, check, &check->fetch));
+	return err_pass(http_call_start(target->fetcher, &request, on_check_response, check,
+					&check->fetch));
 }
 
-static int check_fetch_start(const struct check_target *target,
-			     const struct check_spec *spec, check_fn fn, void *arg,
-			     struct health_check **ret_check)
+static int check_fetch_start(const struct check_target *target, const struct check_spec *spec,
+			     check_fn fn, void *arg, struct health_check **ret_check)
 {
 	struct check_fetch *check = OBJ_NEW(struct check_fetch, CHECK_FETCH_KIND);
 	const char *headers[MAX_HEADERS + 1];

@@ -104,8 +104,10 @@ static void on_check_timer(void *arg)
 
 	MUST(!sched->check);
 	sched->begun_at = loop_now(sched->setup.target.loop);
-	if (sched->setup.is_drill_down && sched->setup.is_drill_down(sched->setup.id, sched->setup.arg)) {
-		on_check_result(&(struct check_result){ .reason = "failure injected by a drill" }, sched);
+	if (sched->setup.is_drill_down &&
+	    sched->setup.is_drill_down(sched->setup.id, sched->setup.arg)) {
+		on_check_result(&(struct check_result){ .reason = "failure injected by a drill" },
+				sched);
 		return;
 	}
 	int r = check_start(&sched->setup.target, on_check_result, sched, &sched->check);
@@ -137,7 +139,8 @@ static void init_check_target(struct check_scheduler *sched)
 		tls_ref(target->tls);
 }
 
-int check_scheduler_start(const struct check_scheduler_setup *setup, struct check_scheduler **ret_sched)
+int check_scheduler_start(const struct check_scheduler_setup *setup,
+			  struct check_scheduler **ret_sched)
 {
 	struct check_scheduler *sched = OBJ_NEW(struct check_scheduler, CHECK_SCHEDULER_KIND);
 	int64_t spread_ms = MIN(setup->target.conf->interval_ms / 10, SPREAD_MS);

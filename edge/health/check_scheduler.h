@@ -29,7 +29,8 @@ struct check_scheduler_setup {
 };
 
 /* The first check starts within a tenth of the interval, at most 1 s. Errors: -ENOMEM. */
-int check_scheduler_start(const struct check_scheduler_setup *setup, struct check_scheduler **ret_sched);
+int check_scheduler_start(const struct check_scheduler_setup *setup,
+			  struct check_scheduler **ret_sched);
 void check_scheduler_stop(struct check_scheduler *sched); /* accepts NULL; frees */
 
 struct check_report {

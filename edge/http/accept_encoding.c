@@ -61,8 +61,8 @@ static void parse_coding_element(struct span element, uint16_t q_values[N_NAMES]
 	size_t name = coding_lookup(span_trim(span_first(element, semicolon)));
 	uint16_t permille = Q_MAX;
 
-	if (name == N_NAMES ||
-	    (semicolon < element.len && !parse_coding_weight(span_from(element, semicolon + 1), &permille)))
+	if (name == N_NAMES || (semicolon < element.len &&
+				!parse_coding_weight(span_from(element, semicolon + 1), &permille)))
 		return;
 	q_values[name] = MIN(q_values[name], permille);
 }

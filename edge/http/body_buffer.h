@@ -17,10 +17,10 @@ struct body_buffer {
 	struct slab *slab; /* borrowed */
 	uint64_t max_bytes, n_bytes;
 	struct body_buffer_list pieces;
-	bool retain;                    /* retain read bytes for body_buffer_rewind() */
+	bool retain;                       /* retain read bytes for body_buffer_rewind() */
 	struct body_buffer_piece *current; /* last retained piece that was read; NULL: none */
-	uint32_t n_read;              /* bytes read from `current` */
-	struct chain front;            /* the bytes being read */
+	uint32_t n_read;                   /* bytes read from `current` */
+	struct chain front;                /* the bytes being read */
 };
 
 void body_buffer_init(struct body_buffer *buffer, struct slab *slab, uint64_t max_bytes);

@@ -109,7 +109,7 @@ static bool scan_hops(const struct client_conf *conf, enum http_name id, struct 
 }
 
 static int find_forwarded_client(const struct client_conf *conf, const struct http_head *request,
-			  struct arena *arena, struct client *client)
+				 struct arena *arena, struct client *client)
 {
 	enum http_name id = conf->from == CLIENT_FROM_FORWARDED ||
 					    (conf->from == CLIENT_FROM_ANY &&
@@ -146,7 +146,7 @@ static bool request_id_is_valid(struct span id)
 }
 
 static const struct http_header *find_request_id_header(const struct client_conf *conf,
-					 const struct http_head *request)
+							const struct http_head *request)
 {
 	struct span name = span_str(conf->request_id_header);
 
@@ -157,8 +157,8 @@ static const struct http_header *find_request_id_header(const struct client_conf
 	return NULL;
 }
 
-static int assign_request_id(const struct client_conf *conf, const struct http_head *request, struct rng *rng,
-		   struct arena *arena, struct client *client)
+static int assign_request_id(const struct client_conf *conf, const struct http_head *request,
+			     struct rng *rng, struct arena *arena, struct client *client)
 {
 	static const char digits[] = "0123456789abcdef";
 	const struct http_header *header = find_request_id_header(conf, request);

@@ -54,7 +54,7 @@ static void set_partial_status(struct http_head *head, uint64_t length)
 }
 
 static int select_single_range(const struct selection_setup *setup, struct http_head *head,
-		    const struct range *range, struct selection *selection)
+			       const struct range *range, struct selection *selection)
 {
 	struct span value;
 	int r = content_range_compose(range, head->body_length, setup->arena, &value);
@@ -68,7 +68,7 @@ static int select_single_range(const struct selection_setup *setup, struct http_
 }
 
 static int select_multipart(const struct selection_setup *setup, struct http_head *head,
-		      const struct range_set *ranges, struct selection *selection)
+			    const struct range_set *ranges, struct selection *selection)
 {
 	const struct http_header *type = http_head_find(head, HTTP_NAME_CONTENT_TYPE);
 	struct selected_parts *parts = ARENA_NEW(setup->arena, struct selected_parts);
@@ -101,7 +101,8 @@ static int range_select(const struct selection_setup *setup, struct http_head *h
 		return err_pass(set_unsatisfiable(setup, head));
 	case RANGE_OK:
 		if (ranges.n == 1)
-			return err_pass(select_single_range(setup, head, &ranges.ranges[0], selection));
+			return err_pass(
+				select_single_range(setup, head, &ranges.ranges[0], selection));
 		if (!ranges.ascending && !setup->seekable)
 			return 0;
 		return err_pass(select_multipart(setup, head, &ranges, selection));
@@ -127,7 +128,7 @@ bool selection_is_requested(const struct http_head *request)
 }
 
 int selection_apply(const struct selection_setup *setup, struct http_head *head,
-		   struct selection *ret_selection)
+		    struct selection *ret_selection)
 {
 	struct selection selection = { .kind = SELECTION_FULL };
 	struct validators validators;

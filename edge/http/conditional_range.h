@@ -17,7 +17,7 @@ struct selected_parts {
 };
 
 enum selection_kind {
-	SELECTION_FULL,  /* the head is unchanged */
+	SELECTION_FULL,   /* the head is unchanged */
 	SELECTION_EMPTY,  /* 304, 412 or 416 */
 	SELECTION_RANGE,  /* 206, of `range` */
 	SELECTION_RANGES, /* 206, of `parts` */
@@ -43,7 +43,7 @@ bool selection_is_requested(const struct http_head *request);
 /* `head` is the full 200 response. Ranges are ignored if its length is unknown. Errors: -ENOBUFS.
  */
 int selection_apply(const struct selection_setup *setup, struct http_head *head,
-		   struct selection *ret_selection);
+		    struct selection *ret_selection);
 /* Returns the next part's delimiter text and range; after the last part, the closing text and a
  * NULL range. Returns false when nothing is left. */
 bool selection_next(struct selected_parts *parts, struct span *ret_text,

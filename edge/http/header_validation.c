@@ -117,7 +117,8 @@ bool http_trailer_is_barred(enum http_name id, struct span name)
 		/* A content digest is a legitimate trailer (RFC 9530 2). */
 		if (header_name_starts(name, SPAN_LIT("content-")))
 			return !span_ieq(name, SPAN_LIT("content-digest"));
-		return header_name_starts(name, SPAN_LIT("if-")) || header_name_starts(name, SPAN_LIT("x-forwarded-")) ||
+		return header_name_starts(name, SPAN_LIT("if-")) ||
+		       header_name_starts(name, SPAN_LIT("x-forwarded-")) ||
 		       is_barred_trailer_name(name);
 	}
 }

@@ -98,7 +98,8 @@ int http_host_parse(struct span text, struct arena *arena, struct http_host *ret
 	uint8_t *lower = arena_take_bytes(arena, text.len);
 	if (!lower)
 		return err_new(-ENOBUFS);
-	size_t n = text.at[0] == '[' ? lower_ipv6_literal(text, lower) : lower_host_name(text, lower);
+	size_t n =
+		text.at[0] == '[' ? lower_ipv6_literal(text, lower) : lower_host_name(text, lower);
 	if (n == 0 || !parse_host_port(span_from(text, n), &host))
 		return HTTP_HOST_BAD;
 	host.host = span_of(lower, n - (lower[n - 1] == '.'));
@@ -109,7 +110,8 @@ int http_host_parse(struct span text, struct arena *arena, struct http_host *ret
 bool http_host_same(const struct http_host *a, const struct http_host *b, struct span scheme)
 {
 	uint16_t default_port = span_ieq(scheme, SPAN_LIT("https")) ? 443 : 80;
-	uint16_t a_port = a->port ? a->port : default_port, b_port = b->port ? b->port : default_port;
+	uint16_t a_port = a->port ? a->port : default_port,
+		 b_port = b->port ? b->port : default_port;
 
 	return span_eq(a->host, b->host) && a_port == b_port;
 }

@@ -18,7 +18,7 @@ struct http_literal {
 	const char *text;
 	uint8_t len;
 };
-#define LITERAL(literal)                                                                              \
+#define LITERAL(literal)                                                                           \
 	{                                                                                          \
 		(literal), sizeof(literal) - 1                                                     \
 	}
@@ -145,7 +145,9 @@ int http_head_init(struct http_head *head, struct arena *arena)
 
 	if (!headers)
 		return err_new(-ENOBUFS);
-	*head = (struct http_head){ .arena = arena, .headers = headers, .max_headers = INITIAL_HEADERS };
+	*head = (struct http_head){ .arena = arena,
+				    .headers = headers,
+				    .max_headers = INITIAL_HEADERS };
 	return 0;
 }
 
@@ -211,7 +213,8 @@ static int head_grow(struct http_head *head)
 	/* Outgrown arrays stay in the arena, and HPACK sends a header in one byte. One large step
 	 * keeps a head of a thousand headers at 47 KB; doubling would take 122 KB. */
 	int minimum = head->max_headers >= 4 * INITIAL_HEADERS ? MANY_HEADERS : 0;
-	uint16_t capacity = (uint16_t)MIN(MAX(2 * head->max_headers, minimum), (int)HTTP_MAX_HEADERS);
+	uint16_t capacity =
+		(uint16_t)MIN(MAX(2 * head->max_headers, minimum), (int)HTTP_MAX_HEADERS);
 
 	if (capacity <= head->n_headers)
 		return err_new(-ENOBUFS);
@@ -238,7 +241,7 @@ int http_head_add(struct http_head *head, enum http_name id, struct span value)
 {
 	MUST(id != HTTP_NAME_OTHER);
 	return http_head_append(head,
-				   (struct http_header){ http_name_text(id), value, (uint16_t)id });
+				(struct http_header){ http_name_text(id), value, (uint16_t)id });
 }
 
 int http_head_add_other(struct http_head *head, struct span name, struct span value)
@@ -351,12 +354,15 @@ static bool known_name_equals(const uint8_t *name, const char *known, size_t len
 
 	if (len >= 8) {
 		for (size_t i = 0; i < len - 8; i += 8)
-			found |= diff_ignoring_case(load_8_bytes(name + i), load_8_bytes(known + i));
-		return (found | diff_ignoring_case(load_8_bytes(name + len - 8), load_8_bytes(known + len - 8))) == 0;
+			found |=
+				diff_ignoring_case(load_8_bytes(name + i), load_8_bytes(known + i));
+		return (found | diff_ignoring_case(load_8_bytes(name + len - 8),
+						   load_8_bytes(known + len - 8))) == 0;
 	}
 	if (len >= 4) {
 		found = diff_ignoring_case(load_4_bytes(name), load_4_bytes(known));
-		return (found | diff_ignoring_case(load_4_bytes(name + len - 4), load_4_bytes(known + len - 4))) == 0;
+		return (found | diff_ignoring_case(load_4_bytes(name + len - 4),
+						   load_4_bytes(known + len - 4))) == 0;
 	}
 	for (size_t i = 0; i < len; i++)
 		found |= diff_ignoring_case(name[i], (uint8_t)known[i]);

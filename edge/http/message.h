@@ -77,7 +77,7 @@ struct http_head {
 	struct span path;      /* the target before the '?', not decoded */
 	struct span query;     /* after the '?'; empty when there is none */
 	bool expects_continue; /* Expect: 100-continue */
-	bool accepts_trailers;   /* TE: trailers; Connection need not have named TE */
+	bool accepts_trailers; /* TE: trailers; Connection need not have named TE */
 	/* the requested protocol, or empty: Upgrade if Connection names it, or :protocol (RFC
 	 * 8441), in which case CONNECT becomes GET */
 	struct span upgrade;

@@ -42,8 +42,8 @@ static int parts_compose(const struct range_set *set, uint64_t complete, struct 
 		if (r < 0)
 			return err_pass(r);
 		r = text_or_enobufs(arena_printf(arena, "%.*sContent-Range: %.*s\r\n\r\n",
-					   SPAN_FMT(part_head), SPAN_FMT(content_range)),
-			      &multipart->before[i]);
+						 SPAN_FMT(part_head), SPAN_FMT(content_range)),
+				    &multipart->before[i]);
 		if (r < 0)
 			return err_pass(r);
 		if (i == 0)
@@ -69,10 +69,12 @@ int multipart_compose(const struct range_set *set, struct span content_type, uin
 	if (r >= 0)
 		r = parts_compose(set, complete, part_head, arena, &multipart);
 	if (r >= 0)
-		r = text_or_enobufs(arena_printf(arena, "\r\n--%s--\r\n", boundary), &multipart.closing);
+		r = text_or_enobufs(arena_printf(arena, "\r\n--%s--\r\n", boundary),
+				    &multipart.closing);
 	if (r >= 0)
-		r = text_or_enobufs(arena_printf(arena, "multipart/byteranges; boundary=%s", boundary),
-			      &multipart.content_type);
+		r = text_or_enobufs(
+			arena_printf(arena, "multipart/byteranges; boundary=%s", boundary),
+			&multipart.content_type);
 	if (r < 0)
 		return err_pass(r);
 	if (!add_length(&multipart.length, multipart.closing.len))

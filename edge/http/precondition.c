@@ -8,7 +8,7 @@
 #include "edge/http/date.h"
 
 static bool read_validator_date(const struct http_head *head, enum http_name id, int64_t now_s,
-		      int64_t *ret_date_s)
+				int64_t *ret_date_s)
 {
 	const struct http_header *header = http_head_find(head, id);
 
@@ -22,9 +22,10 @@ void validators_read(const struct http_head *response, int64_t received_s,
 	struct validators validators = { .status = response->status, .date_s = received_s };
 
 	validators.has_etag = etag && entity_tag_parse(etag->value, &validators.etag);
-	validators.has_date = read_validator_date(response, HTTP_NAME_DATE, received_s, &validators.date_s);
-	validators.has_last_modified = read_validator_date(response, HTTP_NAME_LAST_MODIFIED, received_s,
-						 &validators.last_modified_s);
+	validators.has_date =
+		read_validator_date(response, HTTP_NAME_DATE, received_s, &validators.date_s);
+	validators.has_last_modified = read_validator_date(response, HTTP_NAME_LAST_MODIFIED,
+							   received_s, &validators.last_modified_s);
 	*ret_validators = validators;
 }
 
@@ -38,7 +39,7 @@ static bool date_is_strong(const struct validators *validators)
 enum presence { ABSENT, ONCE, REPEATED };
 
 static enum presence find_single_header(const struct http_head *request, enum http_name id,
-				struct span *ret_value)
+					struct span *ret_value)
 {
 	enum presence presence = ABSENT;
 
@@ -53,7 +54,7 @@ static enum presence find_single_header(const struct http_head *request, enum ht
 
 /* Returns false if the header is absent, repeated or invalid (RFC 9110 13.1.3, 13.1.4). */
 static bool parse_since_header(const struct http_head *request, enum http_name id, int64_t now_s,
-		       int64_t *ret_since_s)
+			       int64_t *ret_since_s)
 {
 	struct span value;
 
@@ -95,7 +96,7 @@ static bool tags_compare(const struct http_head *request, enum http_name id,
 
 /* Steps 1 and 2 of RFC 9110 13.2.2. */
 static bool origin_conditions_pass(const struct http_head *request, const struct validators *stored,
-			  int64_t now_s)
+				   int64_t now_s)
 {
 	int64_t since_s;
 	bool matched;
@@ -134,8 +135,7 @@ enum precondition precondition_evaluate(const struct http_head *request,
 		return PRECONDITION_PASSED;
 	if (role == PRECONDITION_BY_ORIGIN && !origin_conditions_pass(request, stored, now_s))
 		return PRECONDITION_FAILED;
-	if (tags_compare(request, HTTP_NAME_IF_NONE_MATCH, stored, entity_tag_weak_eq,
-			 &matched)) {
+	if (tags_compare(request, HTTP_NAME_IF_NONE_MATCH, stored, entity_tag_weak_eq, &matched)) {
 		if (!matched)
 			return PRECONDITION_PASSED;
 		return reads ? PRECONDITION_NOT_MODIFIED : PRECONDITION_FAILED;
@@ -146,7 +146,7 @@ enum precondition precondition_evaluate(const struct http_head *request,
 }
 
 bool precondition_allows_range(const struct http_head *request, const struct validators *stored,
-			      int64_t now_s)
+			       int64_t now_s)
 {
 	struct entity_tag tag;
 	struct span value;
@@ -172,7 +172,8 @@ bool precondition_allows_range(const struct http_head *request, const struct val
 enum validator_match { NO_MATCH, WEAK_MATCH, STRONG_MATCH };
 
 /* Entity tags take precedence over Last-Modified. */
-static enum validator_match compare_validators(const struct validators *response, const struct validators *stored)
+static enum validator_match compare_validators(const struct validators *response,
+					       const struct validators *stored)
 {
 	bool both_tagged = response->has_etag && stored->has_etag;
 	bool one_date = response->has_last_modified && stored->has_last_modified &&
@@ -186,8 +187,8 @@ static enum validator_match compare_validators(const struct validators *response
 	return both_tagged || one_date ? WEAK_MATCH : NO_MATCH;
 }
 
-static uint64_t select_strong_matches(const struct validators *response, const struct validators *stored,
-				  size_t n_stored)
+static uint64_t select_strong_matches(const struct validators *response,
+				      const struct validators *stored, size_t n_stored)
 {
 	uint64_t selected = 0;
 
@@ -199,8 +200,8 @@ static uint64_t select_strong_matches(const struct validators *response, const s
 }
 
 /* Selects the most recent match. */
-static uint64_t select_weak_match(const struct validators *response, const struct validators *stored,
-				size_t n_stored)
+static uint64_t select_weak_match(const struct validators *response,
+				  const struct validators *stored, size_t n_stored)
 {
 	size_t newest = n_stored;
 

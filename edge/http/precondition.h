@@ -36,7 +36,7 @@ enum precondition precondition_evaluate(const struct http_head *request,
 /* Returns true if If-Range is absent or matches. A date must be equal and strong: Date is at least
  * a second after Last-Modified (RFC 9110 13.1.5, 8.8.2.2). */
 bool precondition_allows_range(const struct http_head *request, const struct validators *stored,
-			      int64_t now_s);
+			       int64_t now_s);
 
 enum { PRECONDITION_MAX_STORED = 64 };
 /* Returns a bit mask of the stored responses that a 304 updates; 0: none, so fetch unconditionally.

@@ -20,14 +20,15 @@ struct progress_limit {
 	uint64_t min_bytes; /* 0: any byte is progress */
 };
 
-static inline void progress_begin(struct progress_timer *progress, mono_t now, struct progress_limit limit)
+static inline void progress_begin(struct progress_timer *progress, mono_t now,
+				  struct progress_limit limit)
 {
 	*progress = (struct progress_timer){ mono_add_ms(now, limit.timeout_ms), limit.min_bytes };
 }
 
 /* Records that `n` bytes have moved. `limit` may have changed since the timeout started. */
-static inline void progress_record(struct progress_timer *progress, mono_t now, struct progress_limit limit,
-				 uint64_t n)
+static inline void progress_record(struct progress_timer *progress, mono_t now,
+				   struct progress_limit limit, uint64_t n)
 {
 	uint64_t due_bytes = MIN(progress->due_bytes, limit.min_bytes);
 

@@ -90,7 +90,7 @@ static void response_limit_log(struct log_site *site, const struct requester_set
 			       const struct conn *origin, enum http_error_kind kind)
 {
 	size_t limit = kind == HTTP_ERROR_HEADER_COUNT ? requester_max_headers(&setup->limits)
-						 : setup->limits.max_head_bytes;
+						       : setup->limits.max_head_bytes;
 	struct limit_text text;
 
 	limit_describe("response", kind, limit, &text);

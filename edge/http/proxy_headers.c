@@ -52,7 +52,8 @@ static void forward_add_other(struct forward_builder *builder, struct span name,
 }
 
 /* Adds one header: with `append`, the values that a trusted proxy sent, and then `own_value`. */
-static void forward_add_list(struct forward_builder *builder, enum http_name id, bool append, struct span own_value)
+static void forward_add_list(struct forward_builder *builder, enum http_name id, bool append,
+			     struct span own_value)
 {
 	const struct http_head *request = builder->request;
 	size_t n_headers = append && builder->client->trusted ? request->n_headers : 0, len = 0;
@@ -182,13 +183,15 @@ static struct span node_span(struct forward_builder *builder, struct span ip)
 {
 	const struct span parts[] = { SPAN_LIT("\"["), ip, SPAN_LIT("]\"") };
 
-	return span_find(ip, ':') < ip.len ? concat_spans(builder->arena, parts, ARRAY_LEN(parts)) : ip;
+	return span_find(ip, ':') < ip.len ? concat_spans(builder->arena, parts, ARRAY_LEN(parts))
+					   : ip;
 }
 
 static void add_forwarded(struct forward_builder *builder)
 {
 	const struct http_head *request = builder->request;
-	struct span by = node_span(builder, ip_span(conn_info_local_addr(builder->conn), builder->arena));
+	struct span by =
+		node_span(builder, ip_span(conn_info_local_addr(builder->conn), builder->arena));
 	const struct span parts[] = {
 		SPAN_LIT("for="),     node_span(builder, builder->peer),
 		SPAN_LIT(";by="),     by,
@@ -198,14 +201,15 @@ static void add_forwarded(struct forward_builder *builder)
 	};
 
 	forward_add_list(builder, HTTP_NAME_FORWARDED, true,
-		 concat_spans(builder->arena, parts, request->authority.len ? 9 : 6));
+			 concat_spans(builder->arena, parts, request->authority.len ? 9 : 6));
 }
 
 static void add_forwarded_port(struct forward_builder *builder)
 {
 	unsigned port = addr_port(conn_info_local_addr(builder->conn));
 
-	forward_add(builder, HTTP_NAME_X_FORWARDED_PORT, span_str(arena_printf(builder->arena, "%u", port)));
+	forward_add(builder, HTTP_NAME_X_FORWARDED_PORT,
+		    span_str(arena_printf(builder->arena, "%u", port)));
 }
 
 static void add_cert_headers(struct forward_builder *builder)
@@ -216,13 +220,14 @@ static void add_cert_headers(struct forward_builder *builder)
 		return;
 	bool has_cert = conn_info_peer_cert(builder->conn, builder->arena, &peer);
 	forward_add_other(builder, SPAN_LIT("X-SSL-Client-Verify"),
-		  has_cert ? SPAN_LIT("SUCCESS") : SPAN_LIT("NONE"));
+			  has_cert ? SPAN_LIT("SUCCESS") : SPAN_LIT("NONE"));
 	if (!has_cert)
 		return;
 	const struct span parts[] = { SPAN_LIT(":"), peer.der_base64, SPAN_LIT(":") };
 	forward_add_other(builder, SPAN_LIT("X-SSL-Client-Subject"), peer.subject);
 	forward_add_other(builder, SPAN_LIT("X-SSL-Client-Fingerprint"), peer.fingerprint);
-	forward_add_other(builder, SPAN_LIT("Client-Cert"), concat_spans(builder->arena, parts, ARRAY_LEN(parts)));
+	forward_add_other(builder, SPAN_LIT("Client-Cert"),
+			  concat_spans(builder->arena, parts, ARRAY_LEN(parts)));
 }
 
 static void add_client_headers(struct forward_builder *builder)
@@ -232,9 +237,10 @@ static void add_client_headers(struct forward_builder *builder)
 
 	if (conf->x_forwarded_for != FORWARD_FOR_OFF)
 		forward_add_list(builder, HTTP_NAME_X_FORWARDED_FOR,
-			 conf->x_forwarded_for == FORWARD_FOR_APPEND, builder->peer);
+				 conf->x_forwarded_for == FORWARD_FOR_APPEND, builder->peer);
 	if (conf->x_real_ip)
-		forward_add(builder, HTTP_NAME_X_REAL_IP, ip_span(builder->client->addr, builder->arena));
+		forward_add(builder, HTTP_NAME_X_REAL_IP,
+			    ip_span(builder->client->addr, builder->arena));
 	if (conf->x_forwarded_proto && !builder->has_proto)
 		forward_add(builder, HTTP_NAME_X_FORWARDED_PROTO, request->scheme);
 	if (conf->x_forwarded_host && !builder->has_host && request->authority.len)
@@ -266,8 +272,7 @@ static int via_add(const struct forward_conf *conf, struct http_head *head, stru
 	return err_pass(http_head_add(head, HTTP_NAME_VIA, value));
 }
 
-/* ---- Max-Forwards ------------------------------------------------------------------------------
- */
+/* ---- Max-Forwards ---- */
 
 static bool uses_max_forwards(const struct http_head *request)
 {
@@ -308,11 +313,11 @@ int forward_request(const struct forward_conf *conf, const struct http_head *req
 		    struct http_head *ret_head)
 {
 	struct forward_builder builder = { .conf = conf,
-			       .request = request,
-			       .client = client,
-			       .conn = conn,
-			       .arena = arena,
-			       .head = ret_head };
+					   .request = request,
+					   .client = client,
+					   .conn = conn,
+					   .arena = arena,
+					   .head = ret_head };
 	if (conf->client.request_id)
 		builder.id_name = span_str(conf->client.request_id_header);
 	int r = copy_client_headers(&builder);

@@ -30,8 +30,8 @@ int forward_response(const struct forward_conf *conf, struct http_head *response
 
 /* Max-Forwards applies only to OPTIONS and TRACE (RFC 9110 7.6.2). */
 enum forward_hops {
-	FORWARD_HOPS_LEFT = 0,  /* absent, or above 0 */
-	FORWARD_HOPS_NONE = 1,  /* 0: the edge must answer */
+	FORWARD_HOPS_LEFT = 0,    /* absent, or above 0 */
+	FORWARD_HOPS_NONE = 1,    /* 0: the edge must answer */
 	FORWARD_HOPS_INVALID = 2, /* not a number: 400 */
 };
 int forward_hops(const struct http_head *request);

@@ -24,8 +24,7 @@ enum {
 	UNIX_PATH_BYTES = 108,
 };
 
-/* ---- version 1 ---------------------------------------------------------------------------------
- */
+/* ---- version 1 ---- */
 
 static bool v1_address(struct span ip, struct span port, bool v6, struct addr *ret_addr)
 {
@@ -72,8 +71,7 @@ static int v1_parse(struct span bytes, struct proxy_header *header)
 	return v1_line(span_first(seen, end - 1), header);
 }
 
-/* ---- version 2 ---------------------------------------------------------------------------------
- */
+/* ---- version 2 ---- */
 
 static uint32_t proxy_crc32c(struct span bytes, uint32_t crc)
 {
@@ -107,7 +105,8 @@ static bool tlvs_check(struct span header, struct span tlvs)
 		struct span value = cursor_bytes(&c, cursor_u16(&c));
 		if (c.failed)
 			return false;
-		if (type == TLV_CRC32C && (value.len != 4 || !v2_checksum_is_valid(header, value.at)))
+		if (type == TLV_CRC32C &&
+		    (value.len != 4 || !v2_checksum_is_valid(header, value.at)))
 			return false;
 	}
 	return true;
@@ -188,8 +187,7 @@ int proxy_parse(struct span bytes, struct proxy_header *ret_header)
 	return PROXY_MALFORMED;
 }
 
-/* ---- writing -----------------------------------------------------------------------------------
- */
+/* ---- writing ---- */
 
 /* Returns the larger of the two IP address lengths, or 0 if either address is not IP. */
 static size_t common_ip_len(const struct addr *from, const struct addr *to)

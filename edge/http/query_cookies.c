@@ -65,7 +65,8 @@ bool http_pairs_find(struct http_pairs pairs, struct span name, struct span *ret
 
 /* Appends `text` without the pairs of that name to the `n` bytes in `out`. Returns the new length.
  */
-static size_t copy_other_pairs(struct span text, uint8_t separator, struct span name, uint8_t *out, size_t n)
+static size_t copy_other_pairs(struct span text, uint8_t separator, struct span name, uint8_t *out,
+			       size_t n)
 {
 	size_t begin = n;
 	struct span part;

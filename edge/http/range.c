@@ -36,7 +36,7 @@ static bool parse_range_offset(struct span text, uint64_t *ret_position)
 
 /* Parses the 5 of "-5", the last five bytes. Returns false if it is malformed. */
 static bool parse_suffix_range(struct span text, uint64_t complete, struct range *ret_range,
-			bool *ret_satisfiable)
+			       bool *ret_satisfiable)
 {
 	uint64_t n_bytes;
 
@@ -48,7 +48,8 @@ static bool parse_suffix_range(struct span text, uint64_t complete, struct range
 }
 
 /* Parses "5-", "5-9" or "-5". Returns false if it is malformed. */
-static bool parse_range_spec(struct span text, uint64_t complete, struct range *ret_range, bool *ret_satisfiable)
+static bool parse_range_spec(struct span text, uint64_t complete, struct range *ret_range,
+			     bool *ret_satisfiable)
 {
 	size_t dash = span_find(text, '-');
 	struct span first = span_first(text, dash), last = span_from(text, dash + 1);
@@ -67,8 +68,8 @@ static bool parse_range_spec(struct span text, uint64_t complete, struct range *
 }
 
 /* Returns false for malformed or too many ranges. *ret_n is 0 if none is satisfiable. */
-static bool parse_range_specs(struct span rest, uint64_t complete, struct range_spec specs[RANGE_MAX],
-		       size_t *ret_n)
+static bool parse_range_specs(struct span rest, uint64_t complete,
+			      struct range_spec specs[RANGE_MAX], size_t *ret_n)
 {
 	size_t n_specs = 0, n = 0;
 	struct span part;
@@ -79,7 +80,8 @@ static bool parse_range_specs(struct span rest, uint64_t complete, struct range_
 		bool satisfiable;
 		if (spec.len == 0)
 			continue; /* RFC 9110 5.6.1.2 */
-		if (++n_specs > RANGE_MAX || !parse_range_spec(spec, complete, &range, &satisfiable))
+		if (++n_specs > RANGE_MAX ||
+		    !parse_range_spec(spec, complete, &range, &satisfiable))
 			return false;
 		if (!satisfiable)
 			continue;

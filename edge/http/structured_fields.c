@@ -147,7 +147,8 @@ static bool sf_parse_bytes(struct span *rest, struct sf_member *member)
 		return false;
 	for (size_t i = 0; i < n; i++) {
 		uint8_t byte = after.at[i];
-		if (!sf_is_alpha(byte) && !sf_is_digit(byte) && span_find(SPAN_LIT("+/="), byte) == 3)
+		if (!sf_is_alpha(byte) && !sf_is_digit(byte) &&
+		    span_find(SPAN_LIT("+/="), byte) == 3)
 			return false;
 	}
 	member->type = SF_BYTES;
@@ -218,7 +219,8 @@ static bool sf_parse_value(struct span *rest, struct sf_member *member)
 		member->boolean = true;
 		return true;
 	}
-	return sf_peek(rest, '(') ? sf_parse_inner_list(rest, member) : sf_parse_bare_item(rest, member);
+	return sf_peek(rest, '(') ? sf_parse_inner_list(rest, member)
+				  : sf_parse_bare_item(rest, member);
 }
 
 enum sf_outcome sf_dictionary_next(struct span *rest, struct sf_member *ret_member)

@@ -159,7 +159,7 @@ struct requester_limits {
 	int64_t read_timeout_ms;       /* no progress in the body */
 	size_t max_head_bytes;
 	uint16_t max_headers; /* 0: HTTP_MAX_HEADERS */
-	bool accept_invalid; /* HTTP/1: tolerate what edge/http/protocol_error.def allows */
+	bool accept_invalid;  /* HTTP/1: tolerate what edge/http/protocol_error.def allows */
 };
 
 static inline uint16_t requester_max_headers(const struct requester_limits *limits)

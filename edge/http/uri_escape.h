@@ -10,7 +10,7 @@
 enum uri_part {
 	URI_FULL, /* a complete URL, with its delimiters */
 	URI_PATH,
-	URI_FILE_PATH,     /* a path of raw file names, in which '%' is literal */
+	URI_FILE_PATH, /* a path of raw file names, in which '%' is literal */
 	URI_PARAMETER, /* a name or a value in a query */
 };
 

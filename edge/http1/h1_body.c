@@ -79,7 +79,7 @@ static enum h1_body_state reject_chunk(struct h1_body *body, enum http_error_kin
 }
 
 static enum h1_body_state tolerate_chunk(struct h1_body *body, enum http_error_kind error,
-				   enum h1_body_state next)
+					 enum h1_body_state next)
 {
 	if (!body->lenient)
 		return reject_chunk(body, error);
@@ -188,7 +188,8 @@ static enum h1_body_state on_chunk_byte(struct h1_body *body, uint8_t byte)
 	case STATE_EXTENSION:
 		return on_extension_byte(body, byte);
 	case STATE_SIZE_LF:
-		return byte == '\n' ? size_line_end(body) : reject_chunk(body, HTTP_ERROR_CR_OR_NUL);
+		return byte == '\n' ? size_line_end(body)
+				    : reject_chunk(body, HTTP_ERROR_CR_OR_NUL);
 	case STATE_DATA_CR:
 		if (byte == '\n')
 			return tolerate_chunk(body, HTTP_ERROR_CHUNK_BARE_LF, STATE_SIZE);
@@ -220,8 +221,8 @@ static size_t consume_trailers(struct h1_body *body, struct span input)
 	return at;
 }
 
-static int emit_body_data(struct h1_body *body, struct span input, size_t consumed, size_t *ret_consumed,
-		     struct span *ret_data)
+static int emit_body_data(struct h1_body *body, struct span input, size_t consumed,
+			  size_t *ret_consumed, struct span *ret_data)
 {
 	struct span data = span_from(input, consumed);
 
@@ -236,7 +237,8 @@ static int emit_body_data(struct h1_body *body, struct span input, size_t consum
 	return H1_BODY_DATA;
 }
 
-int h1_body_next(struct h1_body *body, struct span input, size_t *ret_consumed, struct span *ret_data)
+int h1_body_next(struct h1_body *body, struct span input, size_t *ret_consumed,
+		 struct span *ret_data)
 {
 	size_t at = 0;
 

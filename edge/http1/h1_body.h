@@ -37,7 +37,8 @@ struct h1_body {
 void h1_body_init(struct h1_body *body, enum http_body kind, uint64_t length);
 /* Consumes *ret_consumed bytes of `input`, *ret_data included. END and MALFORMED are sticky. The
  * trailer pieces add up to complete "token:value" lines that end in CRLF, or in LF if `lenient`. */
-int h1_body_next(struct h1_body *body, struct span input, size_t *ret_consumed, struct span *ret_data);
+int h1_body_next(struct h1_body *body, struct span input, size_t *ret_consumed,
+		 struct span *ret_data);
 bool h1_body_ended(const struct h1_body *body);
 bool h1_body_ends_at_close(const struct h1_body *body);
 /* How many of the next bytes are body data that needs no decoding; 0 for a chunked body. */

@@ -59,18 +59,18 @@ struct h1_client {
 	bool bulk;                 /* the last read returned at least a full block */
 	bool piped;                /* part of this body was spliced */
 	uint8_t n_interims;
-	bool got_bytes; /* of a response */
-	bool keep_alive;      /* the origin allows keep-alive */
-	bool tolerated; /* an invalid response was accepted: the connection is not reused */
+	bool got_bytes;  /* of a response */
+	bool keep_alive; /* the origin allows keep-alive */
+	bool tolerated;  /* an invalid response was accepted: the connection is not reused */
 	bool eof;
 	bool wants_body;
-	bool blocked; /* send_body() did not take everything */
-	bool no_block;  /* reading or the request body waits for a free block */
+	bool blocked;  /* send_body() did not take everything */
+	bool no_block; /* reading or the request body waits for a free block */
 	bool head_sent;
-	bool write_failed;     /* the origin stopped reading, but may still respond */
-	bool request_sent;    /* completely */
-	bool tunnel;   /* after a 101, both directions carry raw bytes */
-	bool fin_sent; /* the tunnel was half-closed towards the origin */
+	bool write_failed; /* the origin stopped reading, but may still respond */
+	bool request_sent; /* completely */
+	bool tunnel;       /* after a 101, both directions carry raw bytes */
+	bool fin_sent;     /* the tunnel was half-closed towards the origin */
 	mono_t send_at, read_at;
 	mono_t drained_at; /* when a read last emptied the socket, or MONO_NEVER */
 };
@@ -90,11 +90,11 @@ static void h1c_run_later(struct h1_client *client)
 #define CALL_BACK(client, event, ...)                                                              \
 	({                                                                                         \
 		bool gone_ = false;                                                                \
-		bool *outer_ = (client)->destroyed;                                                     \
-		(client)->destroyed = &gone_;                                                           \
+		bool *outer_ = (client)->destroyed;                                                \
+		(client)->destroyed = &gone_;                                                      \
 		(client)->setup.events->event((client)->setup.fetch, ##__VA_ARGS__);               \
 		if (!gone_)                                                                        \
-			(client)->destroyed = outer_;                                                   \
+			(client)->destroyed = outer_;                                              \
 		else if (outer_)                                                                   \
 			*outer_ = true;                                                            \
 		!gone_;                                                                            \
@@ -197,8 +197,7 @@ static void h1c_finish(struct h1_client *client)
 	events->on_done(fetch);
 }
 
-/* ---- the response -----------------------------------------------------------------------------
- */
+/* ---- the response ---- */
 
 /* The fetch has received the end of the response. */
 static bool h1c_end_response(struct h1_client *client)
@@ -207,7 +206,8 @@ static bool h1c_end_response(struct h1_client *client)
 	client->wants_body = false;
 	if (client->tunnel && !client->fin_sent)
 		return true; /* the other direction continues */
-	if (client->out.ended && client->head_sent && !client->request_sent && !client->write_failed)
+	if (client->out.ended && client->head_sent && !client->request_sent &&
+	    !client->write_failed)
 		return true; /* the request's last bytes are still queued */
 	h1c_finish(client);
 	return false;
@@ -317,7 +317,7 @@ static bool h1c_start_tunnel(struct h1_client *client, const struct h1_parsed *p
 
 /* The parser has rejected `bytes`, the head as it arrived. */
 static bool h1c_reject_head(struct h1_client *client, struct span bytes, int r,
-			const struct h1_parsed *parsed)
+			    const struct h1_parsed *parsed)
 {
 	if (r < 0 && client->n_interims == 0) {
 		h1c_fail(client, REASON_MEMORY);
@@ -356,7 +356,8 @@ static bool h1c_parse_head(struct h1_client *client, size_t len, const struct h1
 	h1_in_consume(&client->in, len);
 	if (client->head.status == 101)
 		return h1c_start_tunnel(client, &parsed);
-	return client->head.status < 200 ? h1c_deliver_interim(client) : h1c_deliver_head(client, &parsed);
+	return client->head.status < 200 ? h1c_deliver_interim(client)
+					 : h1c_deliver_head(client, &parsed);
 }
 
 static bool h1c_find_heads(struct h1_client *client)
@@ -383,8 +384,7 @@ static bool h1c_find_heads(struct h1_client *client)
 	return true;
 }
 
-/* ---- reading ----------------------------------------------------------------------------------
- */
+/* ---- reading ---- */
 
 /* How many of the next bytes may be spliced. */
 static size_t h1c_splice_max(const struct h1_client *client)
@@ -542,8 +542,8 @@ static bool h1c_after_flush(struct h1_client *client)
 	}
 	if (client->tunnel)
 		return h1c_tunnel_flushed(client);
-	if (client->request_sent || client->write_failed || !client->head_sent || !client->out.ended ||
-	    !h1_out_empty(&client->out))
+	if (client->request_sent || client->write_failed || !client->head_sent ||
+	    !client->out.ended || !h1_out_empty(&client->out))
 		return true;
 	client->request_sent = true;
 	if (client->state == STATE_HEAD)
@@ -599,8 +599,7 @@ static const struct conn_events client_events = {
 	.on_deadline = h1c_on_deadline,
 };
 
-/* ---- the requester ----------------------------------------------------------------------------
- */
+/* ---- the requester ---- */
 
 static struct h1_client *h1c_of(struct requester *requester)
 {
@@ -630,7 +629,7 @@ static int h1c_send_body(struct requester *requester, struct chain *body, bool e
 
 	MUST(client->head_sent);
 	if (client->write_failed || (client->state == STATE_TAIL &&
-			     !client->tunnel)) { /* the origin no longer wants the body */
+				     !client->tunnel)) { /* the origin no longer wants the body */
 		chain_clear(body);
 		return 0;
 	}

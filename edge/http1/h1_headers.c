@@ -52,7 +52,8 @@ static bool is_special_header(unsigned id)
 	return special >> id & 1;
 }
 
-static int save_special_header(struct h1_special *special, struct http_head *head, struct http_header header)
+static int save_special_header(struct h1_special *special, struct http_head *head,
+			       struct http_header header)
 {
 	switch ((unsigned)header.id) {
 	case HTTP_NAME_HOST:
@@ -95,7 +96,7 @@ static int save_special_header(struct h1_special *special, struct http_head *hea
 /* One line: name ":" OWS value OWS CRLF. Leading whitespace (obs-fold, RFC 9112 5.2) and a space
  * before the colon (5.1) are malformed. Control characters were rejected earlier. */
 static int parse_header_line(struct span bytes, size_t *at, struct http_head *head,
-		     struct h1_special *special)
+			     struct h1_special *special)
 {
 	size_t n = http_token_len(bytes, *at), colon = *at + n;
 
@@ -114,7 +115,8 @@ static int parse_header_line(struct span bytes, size_t *at, struct http_head *he
 	return http_head_append(head, header);
 }
 
-static void apply_connection_option(struct span option, struct http_head *head, struct h1_special *special)
+static void apply_connection_option(struct span option, struct http_head *head,
+				    struct h1_special *special)
 {
 	if (span_ieq(option, SPAN_LIT("close")))
 		special->close = true;
@@ -149,7 +151,7 @@ static int apply_connection(struct http_head *head, struct h1_special *special)
 }
 
 int h1_headers_parse(struct span bytes, const struct h1_limits *limits, struct http_head *head,
-		   struct h1_special *special)
+		     struct h1_special *special)
 {
 	unsigned n_lines = 0;
 	size_t at = 0;

@@ -24,7 +24,7 @@ struct h1_special {
  * trailers, has checked that the lines end in CRLF and contain no control character but HTAB.
  * Outcomes: H1_PARSED (fills `special`), H1_MALFORMED, H1_HEAD_LARGE. Errors: -ENOBUFS. */
 int h1_headers_parse(struct span bytes, const struct h1_limits *limits, struct http_head *head,
-		   struct h1_special *special);
+		     struct h1_special *special);
 /* Content-Length and Transfer-Encoding into head->body, body_length and has_length (RFC 9112 6.3,
  * without the cases that depend on method and status). Outcomes: H1_PARSED, H1_MALFORMED,
  * H1_CODING_UNKNOWN. */

@@ -11,9 +11,9 @@
 enum { H1_OUT_CHUNK_LINE = 20 }; /* 16 digits, CRLF */
 
 struct h1_out {
-	struct send_queue queue;   /* if `failed`, the message is lost */
-	enum http_body framing; /* of the current message */
-	uint64_t length_left;   /* HTTP_BODY_LENGTH */
+	struct send_queue queue; /* if `failed`, the message is lost */
+	enum http_body framing;  /* of the current message */
+	uint64_t length_left;    /* HTTP_BODY_LENGTH */
 	/* Sent after a chunked body; borrowed until its end; NULL: none. */
 	const struct http_head *trailers;
 	/* Body that is sent after everything queued; borrowed until empty; NULL: none. */

@@ -57,7 +57,7 @@ static bool has_http_version(struct span line)
 
 /* Checks the control characters in the next n bytes, at most 64. H1_PARSED: the head has ended. */
 static int scan_control_chars(struct h1_scan *scan, struct span input, size_t n,
-			 const struct h1_limits *limits)
+			      const struct h1_limits *limits)
 {
 	size_t from = scan->at, line = scan->line;
 	uint64_t mask = http_controls(input.at + from, n);
@@ -73,7 +73,8 @@ static int scan_control_chars(struct h1_scan *scan, struct span input, size_t n,
 			return r;
 		if (!is_line_end(input, at))
 			return H1_MALFORMED;
-		if (!scan->has_line && !has_http_version(span_from(span_first(input, at), scan->start)))
+		if (!scan->has_line &&
+		    !has_http_version(span_from(span_first(input, at), scan->start)))
 			return H1_MALFORMED;
 		scan->has_line = true;
 		scan->line = end;
@@ -124,7 +125,8 @@ static int parse_http_version(const uint8_t *at, struct http_head *head)
 	head->version_minor = 1;
 	if (memcmp(at, "HTTP/1.1", 8) == 0)
 		return H1_PARSED;
-	if (memcmp(at, "HTTP/", 5) != 0 || !h1_is_digit(at[5]) || at[6] != '.' || !h1_is_digit(at[7]))
+	if (memcmp(at, "HTTP/", 5) != 0 || !h1_is_digit(at[5]) || at[6] != '.' ||
+	    !h1_is_digit(at[7]))
 		return H1_MALFORMED;
 	head->version_minor = at[7] != '0';
 	return at[5] == '1' ? H1_PARSED : H1_VERSION;
@@ -135,14 +137,15 @@ static bool allows_keep_alive(const struct http_head *head, const struct h1_spec
 	return !special->close && (head->version_minor > 0 || special->keep_alive);
 }
 
-static int parse_head_headers(struct span bytes, const struct h1_limits *limits, struct http_head *head,
-		       struct h1_special *special, struct h1_parsed *parsed)
+static int parse_head_headers(struct span bytes, const struct h1_limits *limits,
+			      struct http_head *head, struct h1_special *special,
+			      struct h1_parsed *parsed)
 {
 	int r = h1_headers_parse(bytes, limits, head, special);
 
 	if (r == H1_HEAD_LARGE)
 		parsed->error = special->too_many_headers ? HTTP_ERROR_HEADER_COUNT
-							 : HTTP_ERROR_CONNECTION_OPTIONS;
+							  : HTTP_ERROR_CONNECTION_OPTIONS;
 	return r;
 }
 
@@ -210,7 +213,8 @@ static size_t scheme_len(struct span target)
 }
 
 /* RFC 9112 3.2.2. The authority must match Host, or two hops could choose different servers. */
-static int parse_absolute_form(struct http_head *head, const struct http_host *host, struct arena *arena)
+static int parse_absolute_form(struct http_head *head, const struct http_host *host,
+			       struct arena *arena)
 {
 	struct http_host target_host;
 	size_t scheme = scheme_len(head->target);
@@ -238,7 +242,8 @@ static int parse_absolute_form(struct http_head *head, const struct http_host *h
 }
 
 /* RFC 9112 3.2. */
-static int parse_request_target(struct http_head *head, const struct http_host *host, struct arena *arena)
+static int parse_request_target(struct http_head *head, const struct http_host *host,
+				struct arena *arena)
 {
 	int r = H1_PARSED;
 
@@ -255,8 +260,8 @@ static int parse_request_target(struct http_head *head, const struct http_host *
 }
 
 /* RFC 9112 3.2: exactly one Host; HTTP/1.0 may omit it. */
-static int parse_host_header(const struct h1_special *special, struct arena *arena, struct http_head *head,
-		     struct http_host *ret_host)
+static int parse_host_header(const struct h1_special *special, struct arena *arena,
+			     struct http_head *head, struct http_host *ret_host)
 {
 	*ret_host = (struct http_host){ 0 };
 	if (special->n_hosts == 0)
@@ -324,8 +329,9 @@ static int parse_status_line(struct span *bytes, struct http_head *head)
 
 	if (bytes->len - end < 2 || bytes->at[end] != '\r' || bytes->at[end + 1] != '\n')
 		return H1_MALFORMED;
-	if (line.len < 12 || line.at[8] != ' ' || !h1_is_digit(line.at[9]) || !h1_is_digit(line.at[10]) ||
-	    !h1_is_digit(line.at[11]) || (line.len > 12 && line.at[12] != ' '))
+	if (line.len < 12 || line.at[8] != ' ' || !h1_is_digit(line.at[9]) ||
+	    !h1_is_digit(line.at[10]) || !h1_is_digit(line.at[11]) ||
+	    (line.len > 12 && line.at[12] != ' '))
 		return H1_MALFORMED;
 	head->status = (uint16_t)((line.at[9] - '0') * 100 + (line.at[10] - '0') * 10 +
 				  (line.at[11] - '0'));
@@ -361,7 +367,7 @@ static bool is_unknown_coding(const struct h1_special *special)
 
 /* RFC 9112 6.3. Invalid framing is rejected even if the response has no body. */
 static int parse_response_framing(const struct h1_special *special, enum http_method method,
-			 struct http_head *head, struct h1_parsed *parsed)
+				  struct http_head *head, struct h1_parsed *parsed)
 {
 	bool until_close = is_unknown_coding(special);
 

@@ -101,8 +101,8 @@ static void repair_status_line(struct repair *repair, struct span line)
 	struct span rest = span_trim(span_from(line, 8));
 	uint64_t status;
 
-	if (line.len < 12 || !repair_is_digit(line.at[5]) || line.at[5] == '0' || line.at[6] != '.' ||
-	    !repair_is_digit(line.at[7]) || !repair_is_blank(line.at[8]) ||
+	if (line.len < 12 || !repair_is_digit(line.at[5]) || line.at[5] == '0' ||
+	    line.at[6] != '.' || !repair_is_digit(line.at[7]) || !repair_is_blank(line.at[8]) ||
 	    !span_to_u64(span_first(rest, 3), 999, &status) || status < 100 ||
 	    (rest.len > 3 && !repair_is_blank(rest.at[3]))) {
 		repair_flag(repair, HTTP_ERROR_STATUS);
@@ -110,7 +110,8 @@ static void repair_status_line(struct repair *repair, struct span line)
 	}
 	if (line.at[5] != '1')
 		repair_flag(repair, HTTP_ERROR_VERSION);
-	if (line.at[8] != ' ' || repair_is_blank(line.at[9]) || (line.len > 12 && line.at[12] != ' '))
+	if (line.at[8] != ' ' || repair_is_blank(line.at[9]) ||
+	    (line.len > 12 && line.at[12] != ' '))
 		repair_flag(repair, HTTP_ERROR_STATUS_SPACING);
 	repair->is_1_0 = span_starts(line, SPAN_LIT("HTTP/1.0"));
 	repair_put(repair, repair->is_1_0 ? SPAN_LIT("HTTP/1.0 ") : SPAN_LIT("HTTP/1.1 "));
@@ -184,7 +185,8 @@ static void repair_folded_line(struct repair *repair, struct span line)
 {
 	if (repair->name.len == 0)
 		repair_flag(repair, HTTP_ERROR_NAME);
-	repair_flag(repair, is_framing(repair->name) ? HTTP_ERROR_FRAMING_HEADER : HTTP_ERROR_FOLDED);
+	repair_flag(repair,
+		    is_framing(repair->name) ? HTTP_ERROR_FRAMING_HEADER : HTTP_ERROR_FOLDED);
 	repair_put(repair, SPAN_LIT(" "));
 	repair_value(repair, span_trim(line));
 }

@@ -76,9 +76,10 @@ static void h1s_set_deadline(struct h1_server *server)
 	switch ((enum h1_server_state)server->state) {
 	case H1_SERVER_IDLE:
 		at = h1s_in_ms(server,
-			   server->used ? limits->idle_timeout_ms : limits->head_timeout_ms);
+			       server->used ? limits->idle_timeout_ms : limits->head_timeout_ms);
 		if (server->used && server->servers->draining)
-			at = h1s_in_ms(server, MIN(limits->drain_grace_ms, limits->idle_timeout_ms));
+			at = h1s_in_ms(server,
+				       MIN(limits->drain_grace_ms, limits->idle_timeout_ms));
 		break;
 	case H1_SERVER_HEAD:
 		at = request->read.until;
@@ -154,8 +155,8 @@ static void h1s_close_conn(const struct h1_server *server)
 {
 	const struct h1_request *request = server->request;
 	bool is_truncated = request && request->head_sent &&
-			   request->out.framing == HTTP_BODY_UNTIL_CLOSE &&
-			   !(request->out.ended && h1_out_empty(&request->out));
+			    request->out.framing == HTTP_BODY_UNTIL_CLOSE &&
+			    !(request->out.ended && h1_out_empty(&request->out));
 
 	if (is_truncated)
 		conn_reset(server->conn);
@@ -196,8 +197,7 @@ static void h1s_respond_no_memory(struct h1_server *server)
 	edge_metrics_ended(metrics, REASON_MEMORY);
 	metric_add(metrics, EDGE_METRIC_RESPONSES_5XX, 1);
 	h1_write_error(&request->out, reason_status(REASON_MEMORY),
-			 request->head.method == HTTP_METHOD_HEAD,
-			 h1_servers_date(server->servers));
+		       request->head.method == HTTP_METHOD_HEAD, h1_servers_date(server->servers));
 	h1_server_run_later(request);
 }
 
@@ -221,8 +221,7 @@ static bool h1s_fail_exchange(struct h1_server *server, enum close_reason reason
 	return false;
 }
 
-/* ---- requests ---------------------------------------------------------------------------------
- */
+/* ---- requests ---- */
 
 static void h1s_enter_idle(struct h1_server *server)
 {
@@ -245,7 +244,7 @@ static void h1s_begin_exchange(struct h1_server *server, enum close_reason error
 	request->continue_due = request->head.expects_continue;
 	h1_body_init(&request->in.decoder, request->head.body, request->head.body_length);
 	void *exchange = factory->begin(factory->arg, &request->responder, &request->head, error,
-				      &request->arena, &events);
+					&request->arena, &events);
 	if (!exchange) {
 		h1s_respond_no_memory(server);
 		return;
@@ -387,8 +386,7 @@ static bool h1s_next_request(struct h1_server *server)
 	return h1s_find_head(server);
 }
 
-/* ---- bodies -----------------------------------------------------------------------------------
- */
+/* ---- bodies ---- */
 
 /* Runs before the end of the body is delivered. Returns REASON_DONE, or why the exchange fails. */
 static enum close_reason h1s_deliver_trailers(struct h1_request *request)
@@ -506,8 +504,7 @@ static bool h1s_finish_exchange(struct h1_server *server)
 	return h1s_discard_body(server);
 }
 
-/* ---- output ------------------------------------------------------------------------------------
- */
+/* ---- output ---- */
 
 static bool h1s_response_sent(struct h1_server *server)
 {

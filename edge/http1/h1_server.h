@@ -19,7 +19,7 @@ struct h1_request;
 struct h1_server_limits {
 	size_t max_line_bytes;   /* request line: 414 */
 	size_t max_head_bytes;   /* all of the head: 431 */
-	uint16_t max_headers;     /* at most HTTP_MAX_HEADERS: 431 */
+	uint16_t max_headers;    /* at most HTTP_MAX_HEADERS: 431 */
 	int64_t head_timeout_ms; /* from accept or a request's first byte to the end of the head */
 	int64_t idle_timeout_ms; /* between requests */
 	struct progress_limit body;  /* minimum progress of a request body that is being read */
@@ -36,7 +36,7 @@ SLIST_HEAD(h1_request_list, h1_request);
 /* The connections of one listener in one worker. */
 struct h1_servers {
 	const struct exchange_factory *factory; /* borrowed */
-	struct h1_server_limits limits;     /* may be changed at any time */
+	struct h1_server_limits limits;         /* may be changed at any time */
 	/* A plaintext connection sent the HTTP/2 preface (RFC 9113 3.3). `first` is its input,
 	 * borrowed. True: conn was moved, and on_closed does not follow. NULL: reject HTTP/2. */
 	bool (*on_http2)(void *arg, struct conn *conn, struct span first);

@@ -34,8 +34,8 @@ struct h1_server {
 	bool used;     /* has received a complete head */
 	bool eof;
 	bool reading;               /* the read interest last passed to conn_want() */
-	bool no_block;                /* reading or the response body waits for a free block */
-	bool aborted;                   /* CLOSING: the response was aborted, so do not linger */
+	bool no_block;              /* reading or the response body waits for a free block */
+	bool aborted;               /* CLOSING: the response was aborted, so do not linger */
 	struct h1_servers *servers; /* borrowed */
 	struct conn *conn;          /* owned */
 	struct h1_request *request; /* owned; NULL while IDLE */
@@ -56,11 +56,11 @@ struct h1_request {
 	struct h1_in in;
 	struct h1_out out;
 	const struct request_events *events;
-	void *exchange; /* NULL: not started, or ended */
-	bool keep_alive;      /* the connection is reused afterwards */
-	bool is_final;  /* the client announced that this is its last request */
-	bool broken;    /* after a client error, no more input is read */
-	bool pipelined;    /* follows another request in this loop iteration, so it yields */
+	void *exchange;  /* NULL: not started, or ended */
+	bool keep_alive; /* the connection is reused afterwards */
+	bool is_final;   /* the client announced that this is its last request */
+	bool broken;     /* after a client error, no more input is read */
+	bool pipelined;  /* follows another request in this loop iteration, so it yields */
 	bool head_sent;
 	bool tunnel;   /* after a 101, both directions carry raw bytes */
 	bool fin_sent; /* the tunnel was half-closed towards the client */

@@ -35,7 +35,7 @@ static struct span copy_trailer_section(const struct block *block, struct arena 
 }
 
 static int parse_trailer_section(const struct block *block, struct arena *arena,
-			const struct http_head **ret_trailers)
+				 const struct http_head **ret_trailers)
 {
 	const struct h1_limits limits = { BLOCK_BYTES, BLOCK_BYTES, HTTP_MAX_HEADERS };
 	struct span bytes = copy_trailer_section(block, arena);

@@ -47,7 +47,7 @@ static void write_hop_headers(struct h1_out *out, const struct http_head *head)
 		h1_puts(out, "Upgrade: ");
 		h1_out_text(out, head->upgrade);
 		h1_puts(out, head->accepts_trailers ? "\r\nConnection: Upgrade, TE\r\n"
-					       : "\r\nConnection: Upgrade\r\n");
+						    : "\r\nConnection: Upgrade\r\n");
 	} else if (head->accepts_trailers) {
 		h1_puts(out, "Connection: TE\r\n");
 	}
@@ -102,7 +102,7 @@ static enum http_body response_framing(const struct http_head *head, bool end,
 
 /* Without a body: HEAD and 304 keep the declared length; others get 0 if a client would wait. */
 static void write_bodiless_length(struct h1_out *out, const struct http_head *head,
-			  const struct h1_response_opts *opts)
+				  const struct h1_response_opts *opts)
 {
 	bool instead = opts->method == HTTP_METHOD_HEAD || head->status == 304;
 

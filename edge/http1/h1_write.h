@@ -12,7 +12,7 @@ void h1_write_request(struct h1_out *out, const struct http_head *head, bool end
 struct h1_response_opts {
 	enum http_method method; /* of the request */
 	uint8_t version_minor;   /* of the client */
-	bool keep_alive;               /* the edge is willing to reuse the connection */
+	bool keep_alive;         /* the edge is willing to reuse the connection */
 	struct span date;        /* added if the response has none; empty: omit */
 };
 

@@ -22,10 +22,10 @@ struct h2_client_stream {
 	enum http_method method;
 	const struct http_head *request; /* borrowed while `waits` */
 	bool tunnel;                     /* the request is an extended CONNECT */
-	bool waits;    /* a tunnel that has no stream ID until the origin's SETTINGS arrive */
-	bool request_sent;    /* completely */
+	bool waits;        /* a tunnel that has no stream ID until the origin's SETTINGS arrive */
+	bool request_sent; /* completely */
 	bool has_response; /* the final response head was delivered */
-	bool live;     /* the fetch may be called */
+	bool live;         /* the fetch may be called */
 };
 
 struct h2_client {
@@ -67,8 +67,7 @@ static void h2c_reject(struct h2_client_stream *s, struct http_error cause)
 	h2c_fail(s, reason, false);
 }
 
-/* ---- the response ------------------------------------------------------------------------------
- */
+/* ---- the response ---- */
 
 static void h2c_finish(struct h2_client_stream *s)
 {
@@ -82,9 +81,9 @@ static void h2c_deliver_body(struct h2_stream *stream)
 {
 	struct h2_client_stream *s = h2c_stream(stream);
 	const struct h2_body_sink sink = { s->setup.events->on_trailers,
-					s->setup.events->on_body,
-					s->setup.fetch,
-					{ s->setup.limits.read_timeout_ms, 0 } };
+					   s->setup.events->on_body,
+					   s->setup.fetch,
+					   { s->setup.limits.read_timeout_ms, 0 } };
 
 	if (!s->live || !s->has_response)
 		return;
@@ -126,13 +125,13 @@ static void h2c_on_head(struct h2_stream *stream, enum h2_decoded outcome)
 	}
 	if (stream->head.status < 200) {
 		h2_stream_set_timer(stream, mono_add_ms(loop_now(s->setup.loop),
-						   s->setup.limits.first_byte_timeout_ms));
+							s->setup.limits.first_byte_timeout_ms));
 		events->on_interim(s->setup.fetch, &stream->head);
 		return;
 	}
 	if (!h2c_set_body_kind(s)) {
 		h2c_reject(s, (struct http_error){ .kind = s->tunnel ? HTTP_ERROR_H2_FRAME
-								: HTTP_ERROR_H2_BODY_LENGTH });
+								     : HTTP_ERROR_H2_BODY_LENGTH });
 		return;
 	}
 	bool end = stream->in_ended || stream->head.body == HTTP_BODY_NONE;
@@ -162,7 +161,7 @@ static void h2c_on_sent(struct h2_stream *stream)
 		h2c_finish(s);
 	else if (!s->has_response)
 		h2_stream_set_timer(stream, mono_add_ms(loop_now(s->setup.loop),
-						   s->setup.limits.first_byte_timeout_ms));
+							s->setup.limits.first_byte_timeout_ms));
 }
 
 static void h2c_on_reset(struct h2_stream *stream, enum close_reason reason, bool refused)
@@ -301,8 +300,7 @@ static const struct h2_role client_role = {
 	.on_closed = h2c_on_closed,
 };
 
-/* ---- the requester -----------------------------------------------------------------------------
- */
+/* ---- the requester ---- */
 
 static struct h2_client_stream *h2c_stream_of(struct requester *requester)
 {

@@ -132,7 +132,8 @@ void h2_put_goaway(struct send_queue *out, uint32_t last_id, enum h2_error error
 	h2_u32_put(at + 4, error);
 }
 
-static void h2_put_u32_frame(struct send_queue *out, uint8_t type, uint32_t stream_id, uint32_t value)
+static void h2_put_u32_frame(struct send_queue *out, uint8_t type, uint32_t stream_id,
+			     uint32_t value)
 {
 	uint8_t *at = h2_put_frame(
 		out, (struct h2_header){ .length = 4, .type = type, .stream_id = stream_id });

@@ -142,7 +142,7 @@ static void h2_expect_body(struct h2_stream *stream, bool end)
 }
 
 static void end_response_block(struct h2_session *session, struct h2_stream *stream, int outcome,
-			  bool end)
+			       bool end)
 {
 	bool interim = outcome == H2_DECODED && stream->head.status < 200;
 
@@ -165,8 +165,8 @@ static void end_trailer_block(struct h2_session *session, struct h2_stream *stre
 	    (stream->length_left && stream->length_left != UINT64_MAX)) {
 		stream->in_ended = true;
 		h2_stream_reject(stream, H2_PROTOCOL_ERROR,
-				outcome == H2_DECODED_MALFORMED ? session->error
-								: HTTP_ERROR_H2_BODY_LENGTH);
+				 outcome == H2_DECODED_MALFORMED ? session->error
+								 : HTTP_ERROR_H2_BODY_LENGTH);
 		return;
 	}
 	if (outcome != H2_DECODED)

@@ -20,5 +20,6 @@ void h2_priority_parse(struct span value, struct h2_priority *priority)
 	struct span member;
 
 	while (span_cut(&value, ',', &member))
-		parse_priority_member(span_trim(span_first(member, span_find(member, ';'))), priority);
+		parse_priority_member(span_trim(span_first(member, span_find(member, ';'))),
+				      priority);
 }

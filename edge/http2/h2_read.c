@@ -49,8 +49,7 @@ static void h2_stream_error(struct h2_stream *stream, enum h2_error error)
 	h2_stream_reject(stream, error, h2_error_kind(error));
 }
 
-/* ---- DATA --------------------------------------------------------------------------------------
- */
+/* ---- DATA ---- */
 
 /* The whole frame counts, even padding and discarded data (RFC 9113 6.9). It is credited at once,
  * because the stream windows already bound what a connection can buffer. */
@@ -295,8 +294,7 @@ static const frame_handler_fn frame_handlers[] = {
 	[H2_PRIORITY_UPDATE] = on_priority_update,
 };
 
-/* ---- frames ------------------------------------------------------------------------------------
- */
+/* ---- frames ---- */
 
 static bool is_streamed_frame(uint8_t type)
 {
@@ -340,7 +338,8 @@ static void h2_begin_frame(struct h2_session *session)
 	else if (header.type == H2_HEADERS || header.type == H2_CONTINUATION)
 		h2_headers_begin(session, &header);
 	else
-		frame->skip = header.type >= ARRAY_LEN(frame_handlers) || !frame_handlers[header.type];
+		frame->skip =
+			header.type >= ARRAY_LEN(frame_handlers) || !frame_handlers[header.type];
 	if (frame->skip && !is_streamed_frame(header.type))
 		h2_session_spend(session);
 }
@@ -464,7 +463,8 @@ static bool h2_read_step(struct h2_session *session)
 	}
 	if (frame->skip)
 		return skip_frame_rest(session);
-	return is_streamed_frame(frame->header.type) ? read_frame_piece(session) : read_control_frame(session);
+	return is_streamed_frame(frame->header.type) ? read_frame_piece(session)
+						     : read_control_frame(session);
 }
 
 static bool h2_read_preface(struct h2_session *session)

@@ -75,7 +75,8 @@ static struct progress_limit h2s_body_limit(const struct h2_server_stream *s)
 	return span;
 }
 
-static int h2s_send_block(struct h2_server_stream *s, const struct http_head *head, bool date, bool end)
+static int h2s_send_block(struct h2_server_stream *s, const struct http_head *head, bool date,
+			  bool end)
 {
 	struct h2_servers *servers = h2s_servers(s);
 	struct buf *block = &servers->shared.scratch;
@@ -116,8 +117,7 @@ static void h2s_reject(struct h2_server_stream *s, enum close_reason reason)
 	h2_stream_defer(&s->stream);
 }
 
-/* ---- the role ----------------------------------------------------------------------------------
- */
+/* ---- the role ---- */
 
 static struct h2_server_stream *h2s_alloc_stream(struct h2_servers *servers)
 {
@@ -172,7 +172,7 @@ static void h2s_on_head(struct h2_stream *stream, enum h2_decoded outcome)
 	if (outcome == H2_DECODED_LARGE || outcome == H2_DECODED_EXPECTATION) {
 		h2_session_log_limit(stream->session, h2_session_last_error(stream->session).kind);
 		h2s_reject(s, outcome == H2_DECODED_LARGE ? REASON_CLIENT_HEAD_LARGE
-						      : REASON_EXPECTATION_UNKNOWN);
+							  : REASON_EXPECTATION_UNKNOWN);
 		return;
 	}
 	if (outcome != H2_DECODED) {
@@ -209,7 +209,7 @@ static void h2s_deliver_body(struct h2_stream *stream)
 	if (!s->exchange)
 		return;
 	const struct h2_body_sink sink = { s->events->on_trailers, s->events->on_body, s->exchange,
-					h2s_body_limit(s) };
+					   h2s_body_limit(s) };
 	h2_stream_deliver(&s->stream, &sink);
 	if (s->sent && h2s_is_tunnel(s) && s->stream.body_done && !s->stream.closed)
 		h2s_finish_exchange(s);
@@ -222,7 +222,7 @@ static void h2s_begin_exchange(struct h2_server_stream *s)
 
 	s->begun = true;
 	void *exchange = factory->begin(factory->arg, &s->responder, &s->stream.head, s->error,
-				      &s->arena, &events);
+					&s->arena, &events);
 	if (!exchange) {
 		h2s_respond_no_memory(s);
 		return;
@@ -326,8 +326,7 @@ static const struct h2_role server_role = {
 	.on_closed = h2s_on_closed,
 };
 
-/* ---- the responder -----------------------------------------------------------------------------
- */
+/* ---- the responder ---- */
 
 static struct h2_server_stream *h2s_stream_of(struct responder *responder)
 {

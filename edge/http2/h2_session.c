@@ -88,7 +88,7 @@ mono_t h2_in_ms(const struct h2_session *session, int64_t ms)
 void h2_session_arm_write(struct h2_session *session, mono_t until)
 {
 	h2_session_arm(session,
-			mono_min(until, h2_in_ms(session, session->shared->limits.pressure_ms)));
+		       mono_min(until, h2_in_ms(session, session->shared->limits.pressure_ms)));
 }
 
 void h2_session_run_later(struct h2_session *session)
@@ -105,7 +105,7 @@ void h2_session_arm(struct h2_session *session, mono_t at)
 }
 
 static bool h2_spend_token(struct h2_session *session, struct h2_budget *budget,
-		  const struct h2_budget_conf *conf)
+			   const struct h2_budget_conf *conf)
 {
 	if (session->state == H2_SESSION_CLOSING)
 		return false;
@@ -449,7 +449,7 @@ static bool h2_on_input_end(struct h2_session *session, int r)
 
 	if (r == CONN_BLOCKED)
 		return true;
-	if (r < 0) {                  /* no block; the current timeouts keep running */
+	if (r < 0) {                   /* no block; the current timeouts keep running */
 		session->n_silent = 0; /* the silence is not the peer's */
 		session->read_at = h2_in_ms(session, BLOCK_RETRY_MS);
 		h2_session_arm(session, session->read_at);
@@ -489,8 +489,7 @@ static void h2_on_writable(struct conn *conn, void *arg)
 	h2_session_run(arg);
 }
 
-/* ---- deadlines ---------------------------------------------------------------------------------
- */
+/* ---- deadlines ---- */
 
 static bool h2_is_due(const struct h2_session *session, mono_t at)
 {
@@ -712,7 +711,7 @@ static bool h2_copy_first_input(struct h2_session *session, struct span first)
 }
 
 static void h2_session_init(struct h2_session *session, const struct h2_role *role,
-			 struct h2_shared *shared)
+			    struct h2_shared *shared)
 {
 	session->role = role;
 	session->shared = shared;
@@ -790,8 +789,9 @@ void h2_session_drain(struct h2_session *session)
 
 bool h2_session_can_open(const struct h2_session *session)
 {
-	return !session->draining && !session->goaway_received && session->state != H2_SESSION_CLOSING &&
-	       session->next_id < H2_STREAM_MAX && session->n_silent < TICKS_SUSPECT &&
+	return !session->draining && !session->goaway_received &&
+	       session->state != H2_SESSION_CLOSING && session->next_id < H2_STREAM_MAX &&
+	       session->n_silent < TICKS_SUSPECT &&
 	       h2_session_n_streams(session) <
 		       MIN(session->peer_max_streams, (uint32_t)H2_MAX_STREAMS);
 }

@@ -27,11 +27,11 @@ struct h2_limits {
 	uint32_t window_bytes; /* the receive window of a stream */
 	size_t max_line_bytes; /* method and :path: 414 */
 	struct h2_decode_limits head;
-	int64_t head_timeout_ms;    /* preface, settings, and each header block */
-	int64_t idle_timeout_ms;    /* without a stream */
+	int64_t head_timeout_ms;     /* preface, settings, and each header block */
+	int64_t idle_timeout_ms;     /* without a stream */
 	struct progress_limit body;  /* minimum progress of a body that is being read */
 	struct progress_limit write; /* minimum progress of pending output */
-	int64_t pressure_ms;        /* the write timeout while blocks are scarce */
+	int64_t pressure_ms;         /* the write timeout while blocks are scarce */
 	int64_t linger_ms;
 	int64_t drain_grace_ms;         /* between the two GOAWAYs of a drain */
 	struct h2_budget_conf resets;   /* streams that the peer resets or causes to be reset */
@@ -105,8 +105,8 @@ struct h2_stream {
 	struct h2_priority priority;
 	struct h2_held_block *held;  /* header blocks that wait for space; in the head's arena */
 	mono_t wake_at;              /* when on_timeout is due */
-	struct progress_timer body;        /* of the incoming body, while it is wanted */
-	struct progress_timer stall;       /* deadline for the peer to open the window, or MONO_NEVER */
+	struct progress_timer body;  /* of the incoming body, while it is wanted */
+	struct progress_timer stall; /* deadline for the peer to open the window, or MONO_NEVER */
 	bool head_read, in_ended;    /* a final head, and END_STREAM, have arrived */
 	bool head_sent, out_closing; /* the head is queued; END_STREAM follows `out` */
 	bool out_ended;              /* END_STREAM is queued */
@@ -154,7 +154,7 @@ struct http_error h2_session_last_error(const struct h2_session *session);
 /* ---- client only ---- */
 
 bool h2_session_can_open(const struct h2_session *session);
-bool h2_session_has_settings(const struct h2_session *session);    /* the peer's first SETTINGS */
+bool h2_session_has_settings(const struct h2_session *session);   /* the peer's first SETTINGS */
 bool h2_session_allows_connect(const struct h2_session *session); /* RFC 8441 */
 /* Assigns the stream ID. Requires h2_session_can_open(). Errors: -ENOMEM. */
 int h2_session_open(struct h2_session *session, struct h2_stream *stream);

@@ -27,11 +27,11 @@ extern const char *const h2_session_state_names[];
 /* The frame that is being received. */
 struct h2_incoming {
 	struct h2_header header;
-	uint32_t left; /* of the payload, padding included */
-	uint32_t pad;  /* bytes of padding */
-	bool begun;    /* the frame header was read */
-	bool prefix_read;  /* the Pad Length and priority fields were read */
-	bool skip;   /* the rest is discarded */
+	uint32_t left;    /* of the payload, padding included */
+	uint32_t pad;     /* bytes of padding */
+	bool begun;       /* the frame header was read */
+	bool prefix_read; /* the Pad Length and priority fields were read */
+	bool skip;        /* the rest is discarded */
 };
 
 struct h2_slot {
@@ -61,7 +61,7 @@ struct h2_session {
 	/* Input. */
 	struct block *block; /* owned reference; NULL: nothing is held */
 	uint32_t from;       /* offset of the first unread byte in the block */
-	uint8_t *stash;     /* owned; a partial frame, held instead of a block */
+	uint8_t *stash;      /* owned; a partial frame, held instead of a block */
 	uint32_t n_stashed;
 	struct h2_incoming frame;
 	struct h2_incoming_block headers;

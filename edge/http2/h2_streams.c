@@ -206,8 +206,8 @@ void h2_stream_set_timer(struct h2_stream *stream, mono_t at)
 
 static void h2_arm_body_timer(struct h2_stream *stream, struct progress_limit span)
 {
-	h2_stream_set_timer(stream,
-		       stream->wants_body && span.timeout_ms ? stream->body.until : MONO_NEVER);
+	h2_stream_set_timer(stream, stream->wants_body && span.timeout_ms ? stream->body.until
+									  : MONO_NEVER);
 }
 
 void h2_stream_want_body(struct h2_stream *stream, struct progress_limit span)

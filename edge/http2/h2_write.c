@@ -91,8 +91,7 @@ static bool h2_has_space(const struct h2_session *session)
 	       sendq_free_slices(&session->out) > SPARE_SLICES + 1;
 }
 
-/* ---- header blocks -----------------------------------------------------------------------------
- */
+/* ---- header blocks ---- */
 
 /* Each frame of a large block takes a slice, and one stays free for control frames. */
 static bool has_space_for_block(const struct h2_session *session, struct span block)
@@ -167,8 +166,7 @@ static void pump_held_blocks(struct h2_session *session)
 	}
 }
 
-/* ---- bodies ------------------------------------------------------------------------------------
- */
+/* ---- bodies ---- */
 
 void h2_stream_send_body(struct h2_stream *stream, struct chain *body, bool end)
 {

@@ -62,7 +62,8 @@ void h2_decode_begin(struct h2_decoder *decoder, enum h2_block kind, struct http
 	head->version_minor = 0;
 }
 
-static void hpack_fail(struct h2_decoder *decoder, enum h2_decoded outcome, enum http_error_kind kind)
+static void hpack_fail(struct h2_decoder *decoder, enum h2_decoded outcome,
+		       enum http_error_kind kind)
 {
 	if (decoder->outcome != H2_DECODED)
 		return;
@@ -266,7 +267,7 @@ static bool hpack_on_special(struct h2_decoder *decoder, enum http_name id, stru
 }
 
 static void hpack_add_header(struct h2_decoder *decoder, enum http_name id, struct span name,
-		      struct span value)
+			     struct span value)
 {
 	struct http_head *head = decoder->head;
 	struct span value_copy = hpack_copy(decoder, value);
@@ -359,8 +360,7 @@ int h2_decode_feed(struct h2_decoder *decoder, struct span piece, bool last)
 	}
 }
 
-/* ---- the whole head ----------------------------------------------------------------------------
- */
+/* ---- the whole head ---- */
 
 static int hpack_end_authority(struct h2_decoder *decoder)
 {

@@ -28,7 +28,7 @@ enum h2_decoded {
 };
 
 struct h2_decode_limits {
-	size_t max_bytes;    /* of names and values; all cookies count as one header */
+	size_t max_bytes;     /* of names and values; all cookies count as one header */
 	uint16_t max_headers; /* without pseudo-headers */
 };
 

@@ -89,13 +89,14 @@ static void hpack_put_indexed(struct buf *block, uint8_t index)
 
 /* Writes the name as its static table index or, if that is 0, as a literal. */
 static void hpack_put_header(struct buf *block, struct known_name known, struct span name,
-		      struct span value)
+			     struct span value)
 {
 	uint8_t *from = buf_reserve(block, (size_t)3 * INT_MAX_BYTES + name.len + value.len);
 
 	if (!from)
 		return;
-	uint8_t *at = hpack_put_int(from, known.secret ? NEVER_INDEXED : NOT_INDEXED, 4, known.index);
+	uint8_t *at =
+		hpack_put_int(from, known.secret ? NEVER_INDEXED : NOT_INDEXED, 4, known.index);
 	if (!known.index)
 		at = hpack_put_lower(at, name);
 	at = hpack_put_string(at, value);
@@ -128,7 +129,7 @@ static void hpack_put_length(struct buf *block, uint64_t length)
 		length /= 10;
 	} while (length);
 	hpack_put_known(block, known_names[HTTP_NAME_CONTENT_LENGTH].index,
-		  span_of(text + at, sizeof(text) - at));
+			span_of(text + at, sizeof(text) - at));
 }
 
 static void hpack_put_status(struct buf *block, unsigned status)
@@ -184,12 +185,14 @@ void h2_encode_request(struct buf *block, const struct http_head *head)
 	if (head->authority.len)
 		hpack_put_known(block, STATIC_AUTHORITY, head->authority);
 	if (head->upgrade.len)
-		hpack_put_header(block, (struct known_name){ 0 }, SPAN_LIT(":protocol"), head->upgrade);
+		hpack_put_header(block, (struct known_name){ 0 }, SPAN_LIT(":protocol"),
+				 head->upgrade);
 	hpack_put_headers(block, head);
 	if (head->has_length && !head->upgrade.len)
 		hpack_put_length(block, head->body_length);
 	if (head->accepts_trailers)
-		hpack_put_header(block, (struct known_name){ 0 }, SPAN_LIT("te"), SPAN_LIT("trailers"));
+		hpack_put_header(block, (struct known_name){ 0 }, SPAN_LIT("te"),
+				 SPAN_LIT("trailers"));
 }
 
 void h2_encode_trailers(struct buf *block, const struct http_head *trailers)

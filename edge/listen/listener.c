@@ -36,10 +36,10 @@ struct listen_socket {
 struct pending_conn {
 	LIST_ENTRY(pending_conn) link;
 	struct listener *listener;
-	struct conn *conn;        /* owned; NULL while waiting for the PROXY header */
-	struct cert_set *certs;   /* a reference; NULL without TLS or for an edge */
+	struct conn *conn;                  /* owned; NULL while waiting for the PROXY header */
+	struct cert_set *certs;             /* a reference; NULL without TLS or for an edge */
 	struct proxy_header_reader *header; /* owned; NULL unless waiting for it */
-	bool is_proxied;          /* the peer is a PROXY protocol sender */
+	bool is_proxied;                    /* the peer is a PROXY protocol sender */
 };
 
 /* The state of reading a PROXY header. */
@@ -119,7 +119,7 @@ static void client_count_release(_Atomic uint32_t *count)
 
 /* Counts a connection until client_count_release(). Returns false if the client is at its limit. */
 static bool client_count_acquire(struct listener *listener, const struct addr *from,
-			 _Atomic uint32_t **ret_count)
+				 _Atomic uint32_t **ret_count)
 {
 	const struct listener_conf *conf = &listener->conf;
 	bool is_v6 = addr_ip(from).len == 16;
@@ -203,8 +203,8 @@ static struct conn *pending_conn_end(struct pending_conn *pending)
 static int listener_dispatch(struct listener *listener, struct conn *conn)
 {
 	if (listener->conf.tcp)
-		return tcp_relay_begin(&listener->tcp, listener->conf.worker_config, listener->conf.tcp,
-				       conn);
+		return tcp_relay_begin(&listener->tcp, listener->conf.worker_config,
+				       listener->conf.tcp, conn);
 	bool http2 = conn_has_tls(conn) ? span_eq(conn_alpn(conn), SPAN_LIT("h2"))
 					: listener->conf.http == LISTENER_HTTP2;
 	return http2 ? h2_server_begin(&listener->http2, conn, SPAN_NONE)
@@ -285,7 +285,7 @@ static const struct conn_events pending_conn_events = {
 /* Passes fd and count (may be NULL) to a new conn. On -ENOMEM, `pending` is unchanged, fd is closed
  * and the count is decremented. */
 static int pending_conn_open(struct pending_conn *pending, int fd, const struct addr *from,
-			_Atomic uint32_t *count)
+			     _Atomic uint32_t *count)
 {
 	struct listener *listener = pending->listener;
 	struct cert_set *certs = listener->conf.certs;
@@ -331,7 +331,8 @@ static void on_proxy_header_timeout(void *arg)
 }
 
 /* The header is complete. The connection starts with the bytes after it. */
-static void proxy_reader_finish(struct proxy_header_reader *header, const struct proxy_header *parsed)
+static void proxy_reader_finish(struct proxy_header_reader *header,
+				const struct proxy_header *parsed)
 {
 	struct pending_conn *pending = header->pending;
 	struct listener *listener = pending->listener;
@@ -419,7 +420,7 @@ static int proxy_reader_start(struct pending_conn *pending, int fd, const struct
 
 /* Takes ownership of fd and count. Errors: -ENOMEM. */
 static int pending_conn_begin(struct listener *listener, int fd, const struct addr *from,
-			 _Atomic uint32_t *count)
+			      _Atomic uint32_t *count)
 {
 	struct pending_conn *pending = calloc(1, sizeof(*pending));
 
@@ -430,7 +431,7 @@ static int pending_conn_begin(struct listener *listener, int fd, const struct ad
 	}
 	pending->listener = listener;
 	int r = sends_proxy_header(listener, from) ? proxy_reader_start(pending, fd, from)
-					 : pending_conn_open(pending, fd, from, count);
+						   : pending_conn_open(pending, fd, from, count);
 	if (r < 0) {
 		free(pending);
 		return err_pass(r);
@@ -506,8 +507,9 @@ static bool listener_accept_one(struct listener *listener, int listen_fd)
 	const struct addr from = addr_from_sockaddr(&sa.any, len);
 	_Atomic uint32_t *count = NULL;
 	/* A client behind a proxy is checked once the PROXY header has named it. */
-	if (!sends_proxy_header(listener, &from) && (!guard_admit_connection(listener->conf.guards, &from) ||
-					   !client_count_acquire(listener, &from, &count))) {
+	if (!sends_proxy_header(listener, &from) &&
+	    (!guard_admit_connection(listener->conf.guards, &from) ||
+	     !client_count_acquire(listener, &from, &count))) {
 		close(fd);
 		return true;
 	}

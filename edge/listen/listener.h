@@ -20,8 +20,9 @@ struct listener;
 enum listener_http { LISTENER_HTTP_BOTH, LISTENER_HTTP1, LISTENER_HTTP2 };
 
 struct listener_conf {
-	struct cert_set *certs;    /* NULL: no TLS; a reference is taken */
-	struct tls_context *member_tls; /* instead of certs, for other edges; borrowed like `proxies` */
+	struct cert_set *certs; /* NULL: no TLS; a reference is taken */
+	struct tls_context
+		*member_tls; /* instead of certs, for other edges; borrowed like `proxies` */
 	struct h1_server_limits http1;
 	struct h2_limits http2;
 	/* Applies without TLS. With TLS, the ALPN list of `certs` decides. */
@@ -52,15 +53,16 @@ struct listener_setup {
 	/* listening sockets, usually one; the array is copied, and the registry owns the
 	 * descriptors */
 	const int *fds;
-	size_t n_fds;                       /* at most LISTENER_MAX_FDS */
-	const struct exchange_factory *maker; /* borrowed; its loop, slab and metrics are used, too */
+	size_t n_fds; /* at most LISTENER_MAX_FDS */
+	const struct exchange_factory
+		*maker;             /* borrowed; its loop, slab and metrics are used, too */
 	struct worker_context *ctx; /* borrowed, for the TCP relay; may be NULL without one */
 	/* Counts the open connections of all listeners that share it, across workers; borrowed.
 	 * NULL: the listener has its own counter. */
 	_Atomic int64_t *n_open;
-	struct conn_set *conn_set;         /* this worker's; borrowed. NULL: no eviction */
-	struct conn_counts *counts; /* shared by all workers; borrowed. NULL: not counted */
-	struct rtt_sampler *sampler;     /* for that set; borrowed. NULL: no sampling */
+	struct conn_set *conn_set;   /* this worker's; borrowed. NULL: no eviction */
+	struct conn_counts *counts;  /* shared by all workers; borrowed. NULL: not counted */
+	struct rtt_sampler *sampler; /* for that set; borrowed. NULL: no sampling */
 	int max_fd;                  /* the highest descriptor that a client may use; 0: no limit */
 	/* Runs as a deferred task when no connection is left after listener_drain(); may be NULL.
 	 */

@@ -28,7 +28,7 @@ enum {
 };
 
 static const struct gcra_rate rate = { .interval_ns = MS_PER_S * NS_PER_MS / RTT_SAMPLER_PER_S,
-					.burst = RTT_SAMPLER_PER_S };
+				       .burst = RTT_SAMPLER_PER_S };
 
 struct rtt_sampler {
 	uint32_t kind;
@@ -63,7 +63,8 @@ static void on_rtt_batch(struct mail *mail, bool dropped)
 static void rtt_sampler_flush(struct rtt_sampler *sampler)
 {
 	size_t n = sampler->n_waiting;
-	struct rtt_sample_batch *batch = n > 0 ? malloc(sizeof(*batch) + n * sizeof(struct rtt_sample)) : NULL;
+	struct rtt_sample_batch *batch =
+		n > 0 ? malloc(sizeof(*batch) + n * sizeof(struct rtt_sample)) : NULL;
 
 	sampler->n_waiting = 0;
 	if (!batch)
@@ -79,13 +80,16 @@ static void rtt_sampler_flush(struct rtt_sampler *sampler)
  * more than those explain, which means that the minimum belongs to an earlier path. */
 uint32_t rtt_sampler_path_us(const struct conn_rtt *rtt)
 {
-	int64_t lower_bound_us = (int64_t)rtt->smoothed_us - 4 * (int64_t)rtt->deviation_us - DELAYED_ACK_US;
+	int64_t lower_bound_us =
+		(int64_t)rtt->smoothed_us - 4 * (int64_t)rtt->deviation_us - DELAYED_ACK_US;
 
-	return rtt->n_segments >= MIN_SEGMENTS && lower_bound_us > rtt->min_us ? (uint32_t)lower_bound_us
-									     : rtt->min_us;
+	return rtt->n_segments >= MIN_SEGMENTS && lower_bound_us > rtt->min_us
+		       ? (uint32_t)lower_bound_us
+		       : rtt->min_us;
 }
 
-static void rtt_sampler_record(struct rtt_sampler *sampler, const struct conn *conn, const struct conn_rtt *rtt)
+static void rtt_sampler_record(struct rtt_sampler *sampler, const struct conn *conn,
+			       const struct conn_rtt *rtt)
 {
 	const struct rtt_sample sample = { net_of_ip(addr_ip(conn_remote_addr(conn))),
 					   rtt_sampler_path_us(rtt) };
@@ -133,7 +137,8 @@ void rtt_sampler_add(struct rtt_sampler *sampler, struct conn *conn, mono_t now)
 
 	if (ip.len == 0)
 		return;
-	conn_get_set_entry(conn)->sample_at_s = (mono_whole_seconds(now) + RTT_SAMPLER_INTERVAL_S) & INT32_MAX;
+	conn_get_set_entry(conn)->sample_at_s =
+		(mono_whole_seconds(now) + RTT_SAMPLER_INTERVAL_S) & INT32_MAX;
 	if (sampler->tick.at.ns == MONO_NEVER.ns)
 		loop_timer_set(&sampler->tick, mono_add_ms(now, TICK_MS));
 	if (!rtt_token_take_for_net(sampler, ip, now))
@@ -158,7 +163,9 @@ static void rtt_sampler_resample(struct rtt_sampler *sampler, struct conn *conn,
 			pinged = conn_ping(conn);
 	}
 	entry->is_pinged = pinged;
-	entry->sample_at_s = (mono_whole_seconds(now) + (pinged ? PING_WAIT_S : RTT_SAMPLER_INTERVAL_S)) & INT32_MAX;
+	entry->sample_at_s =
+		(mono_whole_seconds(now) + (pinged ? PING_WAIT_S : RTT_SAMPLER_INTERVAL_S)) &
+		INT32_MAX;
 }
 
 static void on_rtt_sampler_tick(void *arg)

@@ -12,7 +12,7 @@
 #include "core/net/conn.h"
 
 enum {
-	RTT_SAMPLER_PER_S = 250,  /* rate and burst of TCP_INFO calls */
+	RTT_SAMPLER_PER_S = 250,     /* rate and burst of TCP_INFO calls */
 	RTT_SAMPLER_INTERVAL_S = 30, /* the minimum interval for one connection */
 };
 

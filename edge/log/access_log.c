@@ -10,7 +10,7 @@
 #include "core/base/rng.h"
 #include "edge/http/edge_metrics.h"
 
-#define LOGS_KIND  OBJ_KIND('a', 'l', 'o', 'g')
+#define LOGS_KIND   OBJ_KIND('a', 'l', 'o', 'g')
 #define BUFFER_KIND OBJ_KIND('a', 'l', 'o', 's')
 
 enum {
@@ -128,7 +128,7 @@ static struct access_log_chunk *chunk_with_space(struct line_buffer *buffer, siz
 }
 
 static void format_access_line(struct access_logs *logs, const struct access_log_rules *rules,
-		       struct request_info *info)
+			       struct request_info *info)
 {
 	buf_reset(&logs->line);
 	arena_reset(&logs->scratch);
@@ -171,7 +171,7 @@ void access_logs_add(struct access_logs *logs, struct request_info *info)
 }
 
 static struct line_buffer *line_buffer_find(const struct access_logs *logs,
-			      const struct access_log_writer *writer)
+					    const struct access_log_writer *writer)
 {
 	for (size_t i = 0; logs && i < logs->n; i++) {
 		if (logs->buffers[i] && logs->buffers[i]->writer == writer)
@@ -184,7 +184,8 @@ int access_logs_new(const struct access_log_rules *rules, size_t n_rules,
 		    const struct access_logs *before, struct loop *loop,
 		    struct metric_block *metrics, struct access_logs **ret_logs)
 {
-	struct access_logs *logs = calloc(1, sizeof(*logs) + n_rules * sizeof(struct line_buffer *));
+	struct access_logs *logs =
+		calloc(1, sizeof(*logs) + n_rules * sizeof(struct line_buffer *));
 
 	if (!logs)
 		return err_new(-ENOMEM);

@@ -161,8 +161,8 @@ static int writer_open(struct access_log_writer *writer, const struct access_log
 	if (target->file && !(writer->target.file = strdup(target->file)))
 		return err_new(-ENOMEM);
 	if (target->to_syslog)
-		return err_pass(
-			syslog_new(&target->syslog, "meridian-edge", WRITE_TIMEOUT_MS, &writer->syslog));
+		return err_pass(syslog_new(&target->syslog, "meridian-edge", WRITE_TIMEOUT_MS,
+					   &writer->syslog));
 	int r = log_file_open(target->file, WRITE_TIMEOUT_MS, &writer->file);
 	if (!storage_is_unwritable(r))
 		return err_pass(r);
@@ -205,7 +205,7 @@ bool access_log_writer_is_for(const struct access_log_writer *writer,
 		return current->to_syslog && target->to_syslog &&
 		       syslog_conf_eq(&current->syslog, &target->syslog);
 	return current->file && target->file ? strcmp(current->file, target->file) == 0
-					 : current->file == target->file;
+					     : current->file == target->file;
 }
 
 struct access_log_writer *access_log_writer_ref(struct access_log_writer *writer)

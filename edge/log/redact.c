@@ -24,10 +24,10 @@ static const char *const secret_headers[] = {
 struct redact redact_of(const struct redact_conf *conf)
 {
 	struct redact redact = { .secrets = redact_default_secrets,
-			       .token_headers = conf->token_headers,
-			       .n_token_headers = conf->n_token_headers,
-			       .truncate_addresses = conf->truncate_addresses,
-			       .drop_query = conf->drop_query };
+				 .token_headers = conf->token_headers,
+				 .n_token_headers = conf->n_token_headers,
+				 .truncate_addresses = conf->truncate_addresses,
+				 .drop_query = conf->drop_query };
 
 	if (conf->secrets_set) {
 		redact.secrets = conf->secrets;
@@ -48,7 +48,8 @@ static bool secret_name_equals(struct span name, const char *secret)
 {
 	size_t i = 0;
 
-	while (i < name.len && secret[i] && fold_secret_char(name.at[i]) == fold_secret_char((uint8_t)secret[i]))
+	while (i < name.len && secret[i] &&
+	       fold_secret_char(name.at[i]) == fold_secret_char((uint8_t)secret[i]))
 		i++;
 	return i == name.len && !secret[i];
 }
@@ -95,7 +96,7 @@ struct redaction {
 };
 
 static struct redaction parameter_redaction(const struct redact *redact, struct span text,
-					 uint8_t before)
+					    uint8_t before)
 {
 	struct span name = until_any(text, "=?#&;");
 
@@ -120,7 +121,7 @@ static bool may_need_redaction(const struct redact *redact, struct span text)
 /* `before` is the byte that preceded the text, or 0. A mask is never longer than what it replaces,
  * so the copy needs at most text.len bytes. */
 static struct span redact_after(const struct redact *redact, struct span text, uint8_t before,
-			       struct arena *arena)
+				struct arena *arena)
 {
 	if (!may_need_redaction(redact, text))
 		return text;
@@ -165,7 +166,8 @@ struct addr redact_addr(const struct redact *redact, const struct addr *addr)
 /* "192.0.2.1", "192.0.2.1:4711", "[2001:db8::1]:4711" */
 static bool parse_address_token(struct span token, struct addr *ret_addr)
 {
-	return token.len >= 2 && (isxdigit(token.at[0]) || token.at[0] == ':' || token.at[0] == '[') &&
+	return token.len >= 2 &&
+	       (isxdigit(token.at[0]) || token.at[0] == ':' || token.at[0] == '[') &&
 	       (addr_parse_ip(token, ret_addr) || addr_parse(token, ret_addr)) &&
 	       addr_ip(ret_addr).len > 0;
 }

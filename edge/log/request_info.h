@@ -40,8 +40,8 @@ struct request_identity {
 /* Resolves the `$map_*` variables; see edge/route/map.h. */
 struct request_maps {
 	/* Returns the unescaped value, or an empty one. It is valid as long as `arena`. */
-	struct span (*find)(struct request_maps *maps, struct span name, const struct request_info *info,
-			    struct arena *arena);
+	struct span (*find)(struct request_maps *maps, struct span name,
+			    const struct request_info *info, struct arena *arena);
 };
 
 struct request_info {
@@ -64,8 +64,8 @@ struct request_info {
 	enum close_reason reason;
 	enum value_escape escape;
 	const struct redact *redact;             /* NULL: no redaction */
-	uint32_t max_value_bytes;              /* truncates untrusted values; 0: no limit */
-	uint32_t log_weight;                   /* the requests that one log line represents */
+	uint32_t max_value_bytes;                /* truncates untrusted values; 0: no limit */
+	uint32_t log_weight;                     /* the requests that one log line represents */
 	const struct request_captures *captures; /* NULL: none */
 	struct request_maps *maps;               /* NULL: none */
 	const struct request_identity *identity; /* NULL: no authentication */

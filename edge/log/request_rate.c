@@ -45,8 +45,7 @@ void request_rate_free(struct request_rate *rate)
 
 _Atomic uint32_t *request_rate_counters(struct request_rate *rate)
 {
-	return rate->counters +
-	       atomic_fetch_add(&rate->n_workers, 1) % N_STRIPES * rate->stride;
+	return rate->counters + atomic_fetch_add(&rate->n_workers, 1) % N_STRIPES * rate->stride;
 }
 
 /* After a reload the average starts at the first sample, not at 0. */

@@ -17,7 +17,7 @@
 #define GETTER(name, value)                                                                        \
 	static struct span name(void *subject, struct span rest, struct arena *arena)              \
 	{                                                                                          \
-		const struct request_info *info = subject;                                                \
+		const struct request_info *info = subject;                                         \
 		(void)rest;                                                                        \
 		(void)arena;                                                                       \
 		return (value);                                                                    \
@@ -96,7 +96,8 @@ static struct span escape_backslash(struct span value, enum value_escape how, st
 	return span_of(out, n);
 }
 
-static struct span sanitize_value(const struct request_info *info, struct span value, struct arena *arena)
+static struct span sanitize_value(const struct request_info *info, struct span value,
+				  struct arena *arena)
 {
 	size_t i = 0;
 
@@ -114,8 +115,8 @@ static struct span sanitize_value(const struct request_info *info, struct span v
 }
 
 /* Sanitizes the value of a parameter, cookie or capture, and masks it if `name` is a secret's. */
-static struct span sanitize_named(const struct request_info *info, struct span name, struct span value,
-			 struct arena *arena)
+static struct span sanitize_named(const struct request_info *info, struct span name,
+				  struct span value, struct arena *arena)
 {
 	return info->redact && value.len && redact_is_secret(info->redact, name)
 		       ? REDACT_MASK
@@ -124,7 +125,8 @@ static struct span sanitize_named(const struct request_info *info, struct span n
 
 /* ---- the client ---- */
 
-static struct span format_logged_ip(const struct request_info *info, const struct addr *addr, struct arena *arena)
+static struct span format_logged_ip(const struct request_info *info, const struct addr *addr,
+				    struct arena *arena)
 {
 	char text[IP_TEXT_MAX];
 	struct addr shown = info->redact ? redact_addr(info->redact, addr) : *addr;
@@ -154,7 +156,8 @@ static struct span get_client_subscriber(void *subject, struct span rest, struct
 
 GETTER(get_peer_address, format_logged_ip(info, conn_info_remote_addr(info->conn), arena))
 GETTER(get_request_id, sanitize_value(info, info->request_id, arena))
-GETTER(get_client_port, var_text(arena_printf(arena, "%u", addr_port(conn_info_remote_addr(info->conn)))))
+GETTER(get_client_port,
+       var_text(arena_printf(arena, "%u", addr_port(conn_info_remote_addr(info->conn)))))
 
 static struct span get_server_address(void *subject, struct span rest, struct arena *arena)
 {
@@ -166,7 +169,8 @@ static struct span get_server_address(void *subject, struct span rest, struct ar
 }
 
 /* Returns the member of struct tls_peer at `offset`; empty without a client certificate. */
-static struct span client_cert_member(const struct request_info *info, size_t offset, struct arena *arena)
+static struct span client_cert_member(const struct request_info *info, size_t offset,
+				      struct arena *arena)
 {
 	struct tls_peer peer;
 	struct span value;
@@ -180,7 +184,8 @@ static struct span client_cert_member(const struct request_info *info, size_t of
 GETTER(get_tls_client_subject, client_cert_member(info, offsetof(struct tls_peer, subject), arena))
 GETTER(get_tls_client_issuer, client_cert_member(info, offsetof(struct tls_peer, issuer), arena))
 GETTER(get_tls_client_serial, client_cert_member(info, offsetof(struct tls_peer, serial), arena))
-GETTER(get_tls_client_fingerprint, client_cert_member(info, offsetof(struct tls_peer, fingerprint), arena))
+GETTER(get_tls_client_fingerprint,
+       client_cert_member(info, offsetof(struct tls_peer, fingerprint), arena))
 
 static struct span get_tls_client_verify(void *subject, struct span rest, struct arena *arena)
 {
@@ -188,7 +193,8 @@ static struct span get_tls_client_verify(void *subject, struct span rest, struct
 	struct tls_peer peer;
 
 	(void)rest;
-	return conn_info_peer_cert(request->conn, arena, &peer) ? SPAN_LIT("success") : SPAN_LIT("none");
+	return conn_info_peer_cert(request->conn, arena, &peer) ? SPAN_LIT("success")
+								: SPAN_LIT("none");
 }
 
 GETTER(get_tls_version, var_text(conn_info_tls_version(info->conn)))
@@ -199,7 +205,8 @@ static struct span get_tls_cipher(void *subject, struct span rest, struct arena 
 
 	(void)rest;
 	(void)arena;
-	return conn_info_is_tls(request->conn) ? var_text(conn_info_tls_cipher(request->conn)) : SPAN_NONE;
+	return conn_info_is_tls(request->conn) ? var_text(conn_info_tls_cipher(request->conn))
+					       : SPAN_NONE;
 }
 
 GETTER(get_tls_server_name, sanitize_value(info, conn_info_server_name(info->conn), arena))
@@ -263,7 +270,7 @@ static bool name_is_similar(struct span name, struct span wanted)
 }
 
 static struct span header_variable(const struct request_info *info, const struct http_head *head,
-			    struct span name, struct arena *arena)
+				   struct span name, struct arena *arena)
 {
 	for (size_t i = 0; head && i < head->n_headers; i++) {
 		struct span value = head->headers[i].value;
@@ -282,8 +289,8 @@ GETTER(get_header, header_variable(info, info->request, rest, arena))
 GETTER(get_response_header, header_variable(info, info->response, rest, arena))
 
 /* Finds the first pair of that name, ignoring case because variable names are lower case. */
-static struct span pair_variable(const struct request_info *request, struct http_pairs pairs, struct span name,
-			   struct arena *arena)
+static struct span pair_variable(const struct request_info *request, struct http_pairs pairs,
+				 struct span name, struct arena *arena)
 {
 	struct http_pair pair;
 
@@ -350,9 +357,9 @@ static struct span get_map(void *subject, struct span rest, struct arena *arena)
 {
 	const struct request_info *info = subject;
 
-	return info->maps
-		       ? sanitize_value(info, info->maps->find(info->maps, rest, info, arena), arena)
-		       : SPAN_NONE;
+	return info->maps ? sanitize_value(info, info->maps->find(info->maps, rest, info, arena),
+					   arena)
+			  : SPAN_NONE;
 }
 
 /* ---- routing and tracing ---- */
@@ -367,11 +374,12 @@ static struct span get_rescue(void *subject, struct span rest, struct arena *are
 	const struct request_info *request = subject;
 
 	(void)rest;
-	return request->rescue ? sanitize_value(request,
-				       var_text(arena_printf(arena, "%s:%s", request->rescue,
-							    request->rescue_with)),
-				       arena)
-			     : SPAN_NONE;
+	return request->rescue
+		       ? sanitize_value(request,
+					var_text(arena_printf(arena, "%s:%s", request->rescue,
+							      request->rescue_with)),
+					arena)
+		       : SPAN_NONE;
 }
 
 GETTER(get_region, var_text(info->region))
@@ -448,7 +456,8 @@ static struct span get_first_byte_ms(void *subject, struct span rest, struct are
 	const struct request_info *request = subject;
 
 	(void)rest;
-	return request->first_byte_us >= 0 ? format_us_as_ms(arena, request->first_byte_us) : SPAN_LIT("-1");
+	return request->first_byte_us >= 0 ? format_us_as_ms(arena, request->first_byte_us)
+					   : SPAN_LIT("-1");
 }
 
 static struct span get_time(void *subject, struct span rest, struct arena *arena)

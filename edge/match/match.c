@@ -35,11 +35,13 @@ struct match {
 /* ---- compilation ---- */
 
 static int compile_condition(struct match *match, const struct match_value_conf *conf,
-			  enum match_source source, char *reterr)
+			     enum match_source source, char *reterr)
 {
 	struct match_condition *c = &match->conditions[match->n_conditions++];
 
-	*c = (struct match_condition){ .conf = conf, .source = source, .name = span_str(conf->name) };
+	*c = (struct match_condition){ .conf = conf,
+				       .source = source,
+				       .name = span_str(conf->name) };
 	if (source == MATCH_HEADER)
 		c->id = http_name_lookup(c->name);
 	if (conf->value) {
@@ -62,7 +64,7 @@ static int compile_condition(struct match *match, const struct match_value_conf 
 }
 
 static int compile_conditions(struct match *match, const struct match_value_conf *confs, size_t n,
-			   enum match_source source, const void **ret_place, char *reterr)
+			      enum match_source source, const void **ret_place, char *reterr)
 {
 	for (size_t i = 0; i < n; i++) {
 		int r = compile_condition(match, &confs[i], source, reterr);
@@ -86,13 +88,13 @@ int match_new(const struct match_conf *conf, struct match **ret_match, const voi
 	for (size_t i = 0; i < conf->n_methods; i++)
 		match->methods |= 1u << http_method_lookup(span_str(conf->methods[i]));
 	int r = compile_conditions(match, conf->headers, conf->n_headers, MATCH_HEADER, ret_place,
-				reterr);
+				   reterr);
 	if (r == 0)
 		r = compile_conditions(match, conf->query, conf->n_query, MATCH_QUERY, ret_place,
-				    reterr);
+				       reterr);
 	if (r == 0)
-		r = compile_conditions(match, conf->cookies, conf->n_cookies, MATCH_COOKIE, ret_place,
-				    reterr);
+		r = compile_conditions(match, conf->cookies, conf->n_cookies, MATCH_COOKIE,
+				       ret_place, reterr);
 	if (r < 0) {
 		match_free(match);
 		return err_pass(r);
@@ -189,8 +191,8 @@ static bool match_client(const struct match_conf *conf, const struct addr *clien
 	return conf->n_clients == 0 || prefixes_have(conf->clients, conf->n_clients, client);
 }
 
-static bool match_value(const struct match_condition *c, struct span value, struct match_request *request,
-		       struct span *groups)
+static bool match_value(const struct match_condition *c, struct span value,
+			struct match_request *request, struct span *groups)
 {
 	enum regex_outcome outcome;
 
@@ -216,7 +218,7 @@ static bool match_header_name(const struct match_condition *c, const struct http
 }
 
 static bool match_any_header(const struct match_condition *c, struct match_request *request,
-			   struct span *groups)
+			     struct span *groups)
 {
 	const struct http_head *head = request->head;
 
@@ -234,7 +236,7 @@ static bool match_any_header(const struct match_condition *c, struct match_reque
 }
 
 static bool match_any_pair(const struct match_condition *c, struct http_pairs pairs,
-			  struct match_request *request, struct span *groups)
+			   struct match_request *request, struct span *groups)
 {
 	struct http_pair pair;
 
@@ -246,7 +248,7 @@ static bool match_any_pair(const struct match_condition *c, struct http_pairs pa
 }
 
 static bool match_one_condition(const struct match_condition *c, struct match_request *request,
-			   struct span *groups)
+				struct span *groups)
 {
 	switch (c->source) {
 	case MATCH_HEADER:
@@ -263,7 +265,8 @@ bool match_evaluate(const struct match *match, struct match_request *request, st
 {
 	if (!match)
 		return true;
-	if (!match_method(match, request->head) || !match_client_scheme(match->conf, request->secure) ||
+	if (!match_method(match, request->head) ||
+	    !match_client_scheme(match->conf, request->secure) ||
 	    !match_client(match->conf, request->client))
 		return false;
 	for (size_t i = 0; i < match->n_conditions; i++) {
@@ -297,7 +300,8 @@ static bool test_covers(const struct match_condition *wide, const struct match_c
 	return wide->test == narrow->test && span_eq(wide->text, narrow->text);
 }
 
-static bool condition_covers(const struct match_condition *wide, const struct match_condition *narrow)
+static bool condition_covers(const struct match_condition *wide,
+			     const struct match_condition *narrow)
 {
 	if (!same_match_subject(wide, narrow) || wide->conf->invert != narrow->conf->invert)
 		return false;

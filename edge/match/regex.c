@@ -57,8 +57,9 @@ static int regex_compile(struct regex *regex, struct span text, char *reterr)
 	regex->code = pcre2_compile(text.at, text.len, options, &number, &at, NULL);
 	if (!regex->code) {
 		pcre2_get_error_message(number, why, sizeof(why));
-		snprintf(reterr, REGEX_ERROR_BYTES, "invalid regular expression: %.100s, at byte %zu",
-			 (const char *)why, at + 1);
+		snprintf(reterr, REGEX_ERROR_BYTES,
+			 "invalid regular expression: %.100s, at byte %zu", (const char *)why,
+			 at + 1);
 		return err_new(-EINVAL);
 	}
 	pcre2_pattern_info(regex->code, PCRE2_INFO_CAPTURECOUNT, &regex->n_groups);
@@ -180,7 +181,8 @@ enum regex_outcome regex_match(const struct regex *regex, struct regex_scratch *
 	return REGEX_MATCH;
 }
 
-bool regex_may_match_prefix(const struct regex *regex, struct regex_scratch *scratch, struct span prefix)
+bool regex_may_match_prefix(const struct regex *regex, struct regex_scratch *scratch,
+			    struct span prefix)
 {
 	uint32_t options = 0;
 

@@ -42,4 +42,5 @@ enum regex_outcome {
 enum regex_outcome regex_match(const struct regex *regex, struct regex_scratch *scratch,
 			       struct span text, struct span *groups);
 /* Returns true if a text with this prefix could match. Configuration checks use it. */
-bool regex_may_match_prefix(const struct regex *regex, struct regex_scratch *scratch, struct span prefix);
+bool regex_may_match_prefix(const struct regex *regex, struct regex_scratch *scratch,
+			    struct span prefix);

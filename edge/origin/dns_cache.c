@@ -63,7 +63,8 @@ uint64_t dns_cache_hash(const struct origin_view *view)
 	return any ? hash : 0;
 }
 
-static void save_pool_addrs(const struct origin_pool_info *pool, bool with_health, json_t *addresses)
+static void save_pool_addrs(const struct origin_pool_info *pool, bool with_health,
+			    json_t *addresses)
 {
 	char text[ADDR_TEXT_MAX];
 
@@ -100,7 +101,7 @@ static size_t count_pool_addrs(const struct cached_addrs *cached, size_t from)
 }
 
 static int load_cached_pool(struct origin_view *view, struct origin_pool_info *pool,
-		     const struct cached_addr *cached, size_t n)
+			    const struct cached_addr *cached, size_t n)
 {
 	pool->name = arena_copy_str(&view->arena, span_str(cached[0].pool));
 	pool->origins = arena_take(&view->arena, n * sizeof(*pool->origins));

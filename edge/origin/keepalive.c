@@ -141,8 +141,8 @@ void origin_close_idle(struct demo_origin *origin)
 		conn_close(idle_conn_remove(idle));
 }
 
-int origin_connect(struct demo_origin *origin, struct span preamble, const struct conn_events *events,
-		   void *arg, struct conn **ret_conn)
+int origin_connect(struct demo_origin *origin, struct span preamble,
+		   const struct conn_events *events, void *arg, struct conn **ret_conn)
 {
 	const struct origin_setup *setup = &origin->shared->setup;
 	const struct conn_target target = {

@@ -66,8 +66,8 @@ void origin_private_inherit(struct demo_origin *copy, struct demo_origin *older)
 /* Returns the most recently used idle connection, or NULL. The caller owns it. */
 struct conn *origin_take_idle(struct demo_origin *origin);
 /* The deadline is the connect timeout. `preamble` may be empty. Errors: as conn_connect(). */
-int origin_connect(struct demo_origin *origin, struct span preamble, const struct conn_events *events,
-		   void *arg, struct conn **ret_conn);
+int origin_connect(struct demo_origin *origin, struct span preamble,
+		   const struct conn_events *events, void *arg, struct conn **ret_conn);
 /* For requester_setup.keep: takes `conn`, and keeps it idle, or closes it if enough are. */
 void origin_keep(struct conn *conn, void *origin);
 /* Like origin_keep(), but closes it at `until` if that is before the pool's idle timeout. */

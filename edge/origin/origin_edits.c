@@ -155,9 +155,9 @@ const struct origin_edit *origin_edits_find(const struct origin_edits *edits, co
 static int edit_entry_init(const struct origin_edit *edit, struct edit_entry *ret_entry)
 {
 	struct edit_entry entry = { .edit = *edit,
-			       .pool = strdup(edit->pool),
-			       .address = strdup(edit->address),
-			       .zone = edit->zone ? strdup(edit->zone) : NULL };
+				    .pool = strdup(edit->pool),
+				    .address = strdup(edit->address),
+				    .zone = edit->zone ? strdup(edit->zone) : NULL };
 
 	if (!entry.pool || !entry.address || (edit->zone && !entry.zone)) {
 		edit_entry_fini(&entry);

@@ -24,10 +24,10 @@ struct origin_edit {
 	uint32_t weight, max_connections;
 	bool backup;
 	const char *zone;
-	bool draining;             /* gets no new clients, whatever its weight */
+	bool draining;               /* gets no new clients, whatever its weight */
 	bool has[ORIGIN_N_SETTINGS]; /* which of the settings above apply */
-	bool added;                /* in the pool even if no list has it */
-	bool removed;              /* out of the pool even if a list has it */
+	bool added;                  /* in the pool even if no list has it */
+	bool removed;                /* out of the pool even if a list has it */
 };
 
 struct origin_edits;

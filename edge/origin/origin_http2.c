@@ -62,12 +62,14 @@ int origin_http2_add(struct demo_origin *origin, struct conn *conn, struct h2_cl
 		return err_new(-ENOMEM);
 	}
 	entry->origin = origin;
-	int r = h2_client_new(&origin->shared->http2, conn, on_origin_h2_closed, entry, &entry->client);
+	int r = h2_client_new(&origin->shared->http2, conn, on_origin_h2_closed, entry,
+			      &entry->client);
 	if (r < 0) {
 		free(entry);
 		return err_pass(r);
 	}
-	h2_client_set_owner_ref(entry->client, (struct h2_owner_ref){ origin_ref_cb, origin_unref_cb, origin });
+	h2_client_set_owner_ref(entry->client,
+				(struct h2_owner_ref){ origin_ref_cb, origin_unref_cb, origin });
 	LIST_INSERT_HEAD(&origin->clients, entry, link);
 	*ret_client = entry->client;
 	return 0;

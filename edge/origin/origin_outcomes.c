@@ -14,9 +14,9 @@ enum { SUM_BITS = 36, FRACTION_BITS = 4, FINE_BITS = 8 };
 
 enum half_open_state {
 	TRIAL_NONE,
-	TRIAL_READY,  /* the next request claims it */
+	TRIAL_READY,   /* the next request claims it */
 	TRIAL_CLAIMED, /* the request is in flight */
-	TRIAL_ENDED, /* plus the enum origin_result */
+	TRIAL_ENDED,   /* plus the enum origin_result */
 };
 
 _Static_assert(sizeof(struct origin_outcomes) == ORIGIN_OUTCOMES_LINE, "a line of cache each");
@@ -30,7 +30,8 @@ enum origin_result origin_result_of(unsigned status)
 
 static void extend_streak(struct origin_outcomes *outcomes, enum origin_result result)
 {
-	uint32_t n = atomic_fetch_add_explicit(&outcomes->streak[result], 1, memory_order_relaxed) + 1;
+	uint32_t n =
+		atomic_fetch_add_explicit(&outcomes->streak[result], 1, memory_order_relaxed) + 1;
 	uint32_t longest = atomic_load_explicit(&outcomes->longest[result], memory_order_relaxed);
 
 	while (n > longest &&
@@ -114,7 +115,8 @@ static uint32_t log2_sixteenths(uint32_t us)
 
 void origin_record_latency(struct origin_outcomes *outcomes, uint32_t latency_us)
 {
-	atomic_fetch_add_explicit(&outcomes->latency, (UINT64_C(1) << SUM_BITS) + log2_sixteenths(latency_us),
+	atomic_fetch_add_explicit(&outcomes->latency,
+				  (UINT64_C(1) << SUM_BITS) + log2_sixteenths(latency_us),
 				  memory_order_relaxed);
 }
 

@@ -13,7 +13,7 @@
 
 /* In order of increasing severity. */
 enum origin_result {
-	ORIGIN_OK,          /* a status below 500 */
+	ORIGIN_OK,            /* a status below 500 */
 	ORIGIN_ERROR,         /* any other 5xx */
 	ORIGIN_GATEWAY_ERROR, /* 502, 503, 504 */
 	ORIGIN_UNANSWERED,    /* no connection, a timeout, or a truncated response */
@@ -35,7 +35,7 @@ struct origin_outcomes {
 	/* Consecutive results this bad or worse, and the longest streak since the last read. */
 	_Atomic uint32_t streak[ORIGIN_N_RESULTS], longest[ORIGIN_N_RESULTS];
 	_Atomic uint32_t n_unanswered;
-	_Atomic uint32_t trial;        /* enum half_open_state */
+	_Atomic uint32_t trial;       /* enum half_open_state */
 	enum ejection_state ejection; /* control thread only; workers get it from views */
 };
 
@@ -62,7 +62,8 @@ void origin_outcomes_read(struct origin_outcomes *outcomes, struct origin_counts
 void origin_reset_streaks(struct origin_outcomes *outcomes);
 void origin_half_open_start(struct origin_outcomes *outcomes);
 /* True: the trial has ended, with *ret_result. */
-bool origin_half_open_result(const struct origin_outcomes *outcomes, enum origin_result *ret_result);
+bool origin_half_open_result(const struct origin_outcomes *outcomes,
+			     enum origin_result *ret_result);
 
 /* The geometric mean of the *ret_n samples between two readings of `latency`, so that a rare slow
  * response does not dominate. Returns 0 if there are none. */

@@ -57,5 +57,6 @@ struct demo_origin {
 #define ORIGIN_KIND OBJ_KIND('o', 'r', 'i', 'g')
 
 void origin_close_idle(struct demo_origin *origin);
-void origin_http2_retire(struct demo_origin *origin); /* connections close after their last request */
-void origin_http2_close(struct demo_origin *origin);  /* at once */
+void origin_http2_retire(
+	struct demo_origin *origin); /* connections close after their last request */
+void origin_http2_close(struct demo_origin *origin); /* at once */

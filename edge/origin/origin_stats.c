@@ -14,7 +14,8 @@
 
 enum { HALF_LIFE_MS = 5000, DOUBLE_LIFE_MS = 2 * HALF_LIFE_MS, LINGER_MS = 600 * 1000 };
 
-_Static_assert(offsetof(struct origin_stats, outcomes) == ORIGIN_STATS_LINE, "a line of cache each");
+_Static_assert(offsetof(struct origin_stats, outcomes) == ORIGIN_STATS_LINE,
+	       "a line of cache each");
 
 struct origin_stats *origin_stats_new(uint64_t id)
 {

@@ -100,7 +100,7 @@ struct pool_view {
 };
 
 static int fill_origin_info(const struct pool_view *to, struct origin_info *info,
-		     const struct watched_server *server, const struct endpoint *endpoint)
+			    const struct watched_server *server, const struct endpoint *endpoint)
 {
 	const struct check_report health = endpoint_report(endpoint);
 	const struct origin_watch_setup *setup = &server->pool->watch->setup;
@@ -140,7 +140,8 @@ static int fill_server_infos(const struct pool_view *to, const struct watched_se
 		pool->unresolved_weight += server->conf.weight;
 	}
 	for (size_t i = 0; r == 0 && i < server->n_endpoints; i++)
-		r = fill_origin_info(to, &pool->origins[pool->n_origins++], server, &server->endpoints[i]);
+		r = fill_origin_info(to, &pool->origins[pool->n_origins++], server,
+				     &server->endpoints[i]);
 	return err_pass(r);
 }
 
@@ -154,7 +155,7 @@ static size_t pool_endpoints(const struct watched_pool *pool)
 }
 
 static int fill_pool_info(const struct watched_pool *pool, struct origin_view *view,
-		     struct origin_pool_info *ret_pool)
+			  struct origin_pool_info *ret_pool)
 {
 	const struct origin_watch_setup *setup = &pool->watch->setup;
 	const struct pool_view to = { view, ret_pool, watched_pool_works(pool) };
@@ -220,8 +221,7 @@ static const struct endpoint *watch_endpoint(struct origin_watch *watch, uint64_
 	return NULL;
 }
 
-bool origin_watch_report(struct origin_watch *watch, uint64_t id,
-			 struct check_report *ret_report)
+bool origin_watch_report(struct origin_watch *watch, uint64_t id, struct check_report *ret_report)
 {
 	const struct endpoint *endpoint = watch_endpoint(watch, id);
 
@@ -247,9 +247,10 @@ void origin_watch_edited(struct origin_watch *watch, const char *pool)
 }
 
 const char *origin_watch_listed_by(const struct origin_watch *watch, const char *pool,
-				const char *address)
+				   const char *address)
 {
-	const struct watched_server *server = watched_pool_server(find_watched_pool(watch, pool), address);
+	const struct watched_server *server =
+		watched_pool_server(find_watched_pool(watch, pool), address);
 
 	return server ? server->listed_by : NULL;
 }

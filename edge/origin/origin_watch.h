@@ -24,7 +24,7 @@ struct origin_watch_setup {
 	const struct origin_edits *edits; /* may be NULL */
 	const char *zone;                 /* this edge's; NULL: none */
 	bool is_upgrade;                  /* the first watch of a process that replaces another */
-	const char *state_dir;         /* NULL: nothing is saved */
+	const char *state_dir;            /* NULL: nothing is saved */
 	struct thread_pool *readers;
 	struct span secret; /* the process's sticky secret, for pools that have none */
 	/* the previous view, borrowed for the watch's lifetime; may be NULL */
@@ -41,13 +41,12 @@ void origin_watch_free(struct origin_watch *watch); /* accepts NULL */
 /* Builds the current view. The caller owns the reference. Errors: -ENOMEM. */
 int origin_watch_view(const struct origin_watch *watch, struct origin_view **ret_view);
 /* The origin's health check results; the strings are valid this turn. False: it has no checks. */
-bool origin_watch_report(struct origin_watch *watch, uint64_t id,
-			 struct check_report *ret_report);
+bool origin_watch_report(struct origin_watch *watch, uint64_t id, struct check_report *ret_report);
 /* Call it after the operator has edited the pool's servers. */
 void origin_watch_edited(struct origin_watch *watch, const char *pool);
 /* Returns "configuration", "operator", or a source's name. NULL: the server is not in the pool. */
 const char *origin_watch_listed_by(const struct origin_watch *watch, const char *pool,
-				const char *address);
+				   const char *address);
 /* NULL: pool i has no service discovery. */
 const struct discover *origin_watch_discover(const struct origin_watch *watch, size_t i);
 /* Has every name and source answered or failed at least once? */

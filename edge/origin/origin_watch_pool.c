@@ -24,7 +24,8 @@ static const struct origin_pool_info *watched_pool_before(const struct watched_p
 	return before && !pool->is_running ? origin_view_pool(before, pool->conf->name) : NULL;
 }
 
-static const struct origin_info *previous_origin_info(const struct watched_server *server, uint64_t id)
+static const struct origin_info *previous_origin_info(const struct watched_server *server,
+						      uint64_t id)
 {
 	const struct origin_pool_info *pool = watched_pool_before(server->pool);
 
@@ -132,7 +133,8 @@ static int endpoint_begin(const struct watched_server *server, const struct addr
 		.id = origin_id(pool->conf->name, server->conf.address, addr),
 		.addr = *addr,
 	};
-	if ((pool->is_running || watched_pool_before(pool)) && !previous_origin_info(server, ret_endpoint->id))
+	if ((pool->is_running || watched_pool_before(pool)) &&
+	    !previous_origin_info(server, ret_endpoint->id))
 		endpoint_joins(server, ret_endpoint);
 	return err_pass(endpoint_start_checks(server, ret_endpoint));
 }
@@ -268,7 +270,7 @@ static void watched_server_free(struct watched_server *server)
 
 /* `conf` is copied. Errors: -ENOMEM, -EINVAL (no host:port). */
 static int watched_server_new(struct watched_pool *pool, const struct origin_conf *conf,
-		      struct watched_server **ret_server)
+			      struct watched_server **ret_server)
 {
 	struct watched_server *server = OBJ_NEW(struct watched_server, SERVER_KIND);
 
@@ -309,7 +311,8 @@ static bool server_works(const struct watched_server *server)
 
 /* ---- the pool ---- */
 
-const struct watched_server *watched_pool_server(const struct watched_pool *pool, const char *address)
+const struct watched_server *watched_pool_server(const struct watched_pool *pool,
+						 const char *address)
 {
 	const struct watched_server *server;
 
@@ -347,7 +350,8 @@ static void origin_log(const char *event, const struct watched_server *server)
 			 kv_str("server", server->conf.address));
 }
 
-static struct watched_server *watched_server_find(const struct watched_pool *pool, const char *address)
+static struct watched_server *watched_server_find(const struct watched_pool *pool,
+						  const char *address)
 {
 	struct watched_server *server;
 
@@ -356,7 +360,7 @@ static struct watched_server *watched_server_find(const struct watched_pool *poo
 }
 
 static int watched_server_add(struct watched_pool *pool, const struct origin_conf *conf,
-			struct watched_server **ret_server)
+			      struct watched_server **ret_server)
 {
 	struct watched_server *server;
 	int r = watched_server_new(pool, conf, &server);
@@ -392,7 +396,8 @@ static const struct origin_edit *edit_of(const struct watched_pool *pool, const 
 }
 
 /* Appends to pool->servers, which has space. Skips duplicates. `listed_by` NULL: the operator. */
-static int pool_put_server(struct watched_pool *pool, const struct origin_conf *conf, const char *listed_by)
+static int pool_put_server(struct watched_pool *pool, const struct origin_conf *conf,
+			   const char *listed_by)
 {
 	struct watched_server *server = watched_server_find(pool, conf->address);
 	const struct origin_edit *edit = edit_of(pool, conf->address);
@@ -402,7 +407,8 @@ static int pool_put_server(struct watched_pool *pool, const struct origin_conf *
 		return 0;
 	if (edit)
 		origin_edit_apply(edit, &edited);
-	int r = server ? server_set_conf(server, &edited) : watched_server_add(pool, &edited, &server);
+	int r = server ? server_set_conf(server, &edited)
+		       : watched_server_add(pool, &edited, &server);
 	if (r < 0) {
 		LOG_ERROR("origin.start", kv_str("pool", pool->conf->name),
 			  kv_str("server", conf->address), kv_err(r));
@@ -420,7 +426,7 @@ static int pool_put_server(struct watched_pool *pool, const struct origin_conf *
 
 /* Logs each failure, and returns the first. */
 static int pool_put_servers(struct watched_pool *pool, const struct origin_conf *confs, size_t n,
-		       const char *listed_by)
+			    const char *listed_by)
 {
 	int r = 0;
 
@@ -476,8 +482,8 @@ int watched_pool_update(struct watched_pool *pool)
 	const struct origin_conf *discovered =
 		pool->discover ? discover_servers(pool->discover, &n_discovered) : NULL;
 	const struct origin_edits *edits = pool->watch->setup.edits;
-	size_t n_max = pool->conf->n_origins + n_discovered + (edits ? origin_edits_count(edits) : 0) +
-		       TABLE_COUNT(pool->table) + 1;
+	size_t n_max = pool->conf->n_origins + n_discovered +
+		       (edits ? origin_edits_count(edits) : 0) + TABLE_COUNT(pool->table) + 1;
 	struct watched_server **servers = calloc(n_max, sizeof(struct watched_server *));
 
 	if (!servers)
@@ -488,7 +494,8 @@ int watched_pool_update(struct watched_pool *pool)
 	pool->round++;
 	int r = pool_put_servers(pool, pool->conf->origins, pool->conf->n_origins, "configuration");
 	if (discovered)
-		pool_put_servers(pool, discovered, n_discovered, discover_report(pool->discover).source);
+		pool_put_servers(pool, discovered, n_discovered,
+				 discover_report(pool->discover).source);
 	pool_put_added(pool);
 	pool_put_leaving(pool);
 	return err_pass(r);

@@ -18,7 +18,7 @@ struct endpoint {
 	uint64_t id;
 	struct addr addr;
 	struct check_scheduler *checker; /* owned; NULL: the pool has no health check */
-	bool joined;                /* it was added to a running pool */
+	bool joined;                     /* it was added to a running pool */
 };
 
 struct watched_server {
@@ -27,7 +27,7 @@ struct watched_server {
 	struct watched_pool *pool;
 	struct origin_conf conf; /* its strings point to these: */
 	char *address, *zone;    /* owned */
-	const char *listed_by;          /* as in struct origin_info */
+	const char *listed_by;   /* as in struct origin_info */
 	bool by_operator, draining;
 	struct resolve *resolve; /* owned */
 	size_t n_endpoints;
@@ -39,13 +39,13 @@ struct watched_pool {
 	uint32_t kind;
 	struct origin_watch *watch;
 	const struct pool_conf *conf;
-	struct discover *discover;   /* owned; NULL: no service discovery */
-	struct watched_server *table;        /* owned: all servers */
-	struct watched_server **servers;     /* the same, in the order of the lists */
-	size_t n_servers, n_leaving; /* leaving servers come last */
-	struct loop_timer overlap;   /* ends the use of leaving servers */
-	bool overlaps;               /* that timer is set */
-	uint32_t round;              /* counts list updates */
+	struct discover *discover;       /* owned; NULL: no service discovery */
+	struct watched_server *table;    /* owned: all servers */
+	struct watched_server **servers; /* the same, in the order of the lists */
+	size_t n_servers, n_leaving;     /* leaving servers come last */
+	struct loop_timer overlap;       /* ends the use of leaving servers */
+	bool overlaps;                   /* that timer is set */
+	uint32_t round;                  /* counts list updates */
 	bool is_running; /* the initial names and source have answered: new servers now join */
 };
 
@@ -74,7 +74,8 @@ void watched_pool_settle(struct watched_pool *pool);
 /* Call it when the discovered list or the operator's edits have changed. */
 int watched_pool_update(struct watched_pool *pool);
 /* NULL: there is no such server, or it is leaving. */
-const struct watched_server *watched_pool_server(const struct watched_pool *pool, const char *address);
+const struct watched_server *watched_pool_server(const struct watched_pool *pool,
+						 const char *address);
 /* Is server_works() true of any of its servers? */
 bool watched_pool_works(const struct watched_pool *pool);
 bool watched_pool_answered(const struct watched_pool *pool);

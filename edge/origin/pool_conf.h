@@ -104,8 +104,9 @@ static inline bool pool_ejects(const struct pool_conf *pool)
 {
 	const struct outliers_conf *listed_by = &pool->outliers;
 
-	return pool->max_fails || listed_by->consecutive_5xx || listed_by->consecutive_gateway_errors ||
-	       listed_by->consecutive_unanswered || listed_by->failure_rate.set || listed_by->latency.set;
+	return pool->max_fails || listed_by->consecutive_5xx ||
+	       listed_by->consecutive_gateway_errors || listed_by->consecutive_unanswered ||
+	       listed_by->failure_rate.set || listed_by->latency.set;
 }
 
 static inline bool pool_uses_tls(const struct pool_conf *pool)

@@ -135,7 +135,8 @@ static void on_origin_resolved(const struct resolved *resolved, void *arg)
 	} else {
 		resolve->failing = false;
 		log_too_many_addrs(resolve, resolved);
-		schedule_resolve(resolve, resolver_ttl_ms(resolved->ttl_s, resolve->setup.max_ttl_ms));
+		schedule_resolve(resolve,
+				 resolver_ttl_ms(resolved->ttl_s, resolve->setup.max_ttl_ms));
 	}
 	if (first || r > 0)
 		resolve->setup.on_change(resolve->setup.arg);

@@ -19,7 +19,7 @@ int64_t path_times_peak_ms(const struct path_times *times, uint32_t path)
 		atomic_load_explicit(&times->slots[path % PATH_TIMES_SLOTS], memory_order_relaxed);
 
 	return slot && path_slot_tag(slot) == path_slot_tag(path) ? (int64_t)(slot & PEAK_MASK)
-						    : PATH_TIME_UNKNOWN;
+								  : PATH_TIME_UNKNOWN;
 }
 
 void path_times_add(struct path_times *times, uint32_t path, int64_t took_ms)

@@ -86,8 +86,8 @@ void outcome_windows_add(struct outcome_windows *windows, const struct outcome_s
 	for (size_t i = 0; i < n; i++) {
 		struct outcome_window *window = outcome_window_get(windows, samples[i].service);
 		const struct window_sample sample = { windows->second, samples[i].class,
-						    samples[i].request, samples[i].evidence,
-						    samples[i].pool };
+						      samples[i].request, samples[i].evidence,
+						      samples[i].pool };
 
 		if (!window)
 			continue;

@@ -20,7 +20,8 @@ struct budget {
 
 int budget_new(size_t n_services, struct budget **ret_budget)
 {
-	struct budget *budget = calloc(1, sizeof(*budget) + n_services * sizeof(struct budget_account));
+	struct budget *budget =
+		calloc(1, sizeof(*budget) + n_services * sizeof(struct budget_account));
 
 	if (!budget)
 		return err_new(-ENOMEM);
@@ -85,7 +86,7 @@ static bool budget_take_token(_Atomic int64_t *full_at_ns, uint32_t rps, uint32_
 	if (rps == 0 || rps == RESCUE_ANY_RPS)
 		return rps != 0;
 	const struct gcra_rate rate = { BUDGET_SCALE * MS_PER_S * NS_PER_MS / per_1000_s,
-					 (uint32_t)(per_1000_s / BUDGET_SCALE) };
+					(uint32_t)(per_1000_s / BUDGET_SCALE) };
 	int64_t before = *full_at_ns, after;
 	do {
 		after = before;
@@ -100,7 +101,7 @@ bool budget_send(struct budget *budget, size_t service, const struct rescue_row 
 {
 	MUST(i < row->n_targets);
 	return budget_take_token(&budget->services[service].sent_ns[i], row->targets[i].spare_rps,
-			  budget->share, now);
+				 budget->share, now);
 }
 
 bool budget_accept(struct budget *budget, size_t service, mono_t now)

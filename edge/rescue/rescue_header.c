@@ -103,8 +103,9 @@ static bool rescue_part_is_valid(enum rescue_part part, struct span text)
 
 static bool rescue_parts_decode(struct span text, struct arena *arena, struct span *parts)
 {
-	uint8_t *bytes =
-		text.len <= RESCUE_HEADER_MAX_BYTES ? arena_take_bytes(arena, text.len / 4 * 3 + 1) : NULL;
+	uint8_t *bytes = text.len <= RESCUE_HEADER_MAX_BYTES
+				 ? arena_take_bytes(arena, text.len / 4 * 3 + 1)
+				 : NULL;
 	size_t len;
 
 	if (!bytes || !crypto_from_base64(text, bytes, &len))

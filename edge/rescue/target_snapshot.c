@@ -18,7 +18,7 @@ static void target_snapshot_free(struct snapshot *snapshot)
 }
 
 static void select_region_edges(struct rescue_region *region, const struct member_id *self,
-			struct span evicted)
+				struct span evicted)
 {
 	size_t n = 0;
 
@@ -29,7 +29,8 @@ static void select_region_edges(struct rescue_region *region, const struct membe
 			region->edges[n++] = region->edges[i];
 	}
 	region->n_edges = n;
-	rescue_region_subset(region, TARGET_MAX_EDGES, hash_fixed(span_of(self->bytes, MEMBER_ID_BYTES), 0));
+	rescue_region_subset(region, TARGET_MAX_EDGES,
+			     hash_fixed(span_of(self->bytes, MEMBER_ID_BYTES), 0));
 }
 
 static int compare_rows_by_service(const void *a, const void *b)
@@ -39,8 +40,8 @@ static int compare_rows_by_service(const void *a, const void *b)
 	return strcmp(x->service, y->service);
 }
 
-struct target_snapshot *target_snapshot_new(const struct target_source *source, const struct member_id *self,
-			const char *region)
+struct target_snapshot *target_snapshot_new(const struct target_source *source,
+					    const struct member_id *self, const char *region)
 {
 	struct target_snapshot *snap = calloc(1, sizeof(*snap));
 
@@ -71,16 +72,19 @@ bool target_snapshot_matches(const struct target_snapshot *snap, const struct ta
 	       snap->source.is_drained == source->is_drained;
 }
 
-const struct rescue_row *target_snapshot_row(const struct target_snapshot *snap, const char *service)
+const struct rescue_row *target_snapshot_row(const struct target_snapshot *snap,
+					     const char *service)
 {
 	const struct rescue_row key = { .service = service };
 
 	if (snap->routes.n_rows == 0)
 		return NULL;
-	return bsearch(&key, snap->routes.rows, snap->routes.n_rows, sizeof(key), compare_rows_by_service);
+	return bsearch(&key, snap->routes.rows, snap->routes.n_rows, sizeof(key),
+		       compare_rows_by_service);
 }
 
-const struct rescue_region *target_snapshot_region(const struct target_snapshot *snap, const char *name)
+const struct rescue_region *target_snapshot_region(const struct target_snapshot *snap,
+						   const char *name)
 {
 	for (size_t i = 0; i < snap->routes.n_regions; i++) {
 		if (strcmp(snap->routes.regions[i].name, name) == 0)

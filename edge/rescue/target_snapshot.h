@@ -23,14 +23,17 @@ struct target_snapshot {
 };
 
 /* Copies the source. The caller owns one reference. Returns NULL without memory. */
-struct target_snapshot *target_snapshot_new(const struct target_source *source, const struct member_id *self,
-			const char *region);
+struct target_snapshot *target_snapshot_new(const struct target_source *source,
+					    const struct member_id *self, const char *region);
 static inline void target_snapshot_unref(struct target_snapshot *snap)
 {
 	if (snap)
 		snapshot_unref(&snap->snapshot);
 }
-bool target_snapshot_matches(const struct target_snapshot *snap, const struct target_source *source);
+bool target_snapshot_matches(const struct target_snapshot *snap,
+			     const struct target_source *source);
 /* Both functions return NULL if there is no match. */
-const struct rescue_row *target_snapshot_row(const struct target_snapshot *snap, const char *service);
-const struct rescue_region *target_snapshot_region(const struct target_snapshot *snap, const char *name);
+const struct rescue_row *target_snapshot_row(const struct target_snapshot *snap,
+					     const char *service);
+const struct rescue_region *target_snapshot_region(const struct target_snapshot *snap,
+						   const char *name);

@@ -50,7 +50,8 @@ static struct requester_limits rescue_limits(const struct rescue_targets_setup *
 	};
 }
 
-int rescue_targets_new(const struct rescue_targets_setup *setup, struct rescue_targets **ret_targets)
+int rescue_targets_new(const struct rescue_targets_setup *setup,
+		       struct rescue_targets **ret_targets)
 {
 	struct rescue_targets *targets =
 		calloc(1, sizeof(*targets) + setup->n_services * sizeof(const struct rescue_row *));
@@ -82,7 +83,8 @@ void rescue_targets_free(struct rescue_targets *targets)
 	free(targets);
 }
 
-static struct rescue_target *rescue_target_find(const struct rescue_targets *targets, const char *region)
+static struct rescue_target *rescue_target_find(const struct rescue_targets *targets,
+						const char *region)
 {
 	struct rescue_target *target;
 
@@ -117,11 +119,11 @@ static int rescue_target_add(struct rescue_targets *targets, const char *region)
 	snprintf(target->region, sizeof(target->region), "%s", region);
 	snprintf(target->name, sizeof(target->name), "rescue:%s", region);
 	target->conf = (struct pool_conf){ .name = target->name,
-					  .retries = 1,
-					  .retry.max_body_bytes = HELD_BODY_BYTES };
+					   .retries = 1,
+					   .retry.max_body_bytes = HELD_BODY_BYTES };
 	target->pool = (struct worker_pool){ .conf = &target->conf,
-					      .retry = retry_rules_of(&target->conf),
-					      .origins_are_edges = true };
+					     .retry = retry_rules_of(&target->conf),
+					     .origins_are_edges = true };
 	int r = pool_new(&balance, &target->pool.pool);
 	if (r == 0)
 		r = origin_set_new(&origins, &target->pool.origins);
@@ -167,7 +169,8 @@ int rescue_targets_update(struct rescue_targets *targets, struct target_snapshot
 	target_snapshot_unref(targets->snap);
 	targets->snap = snap;
 	for (size_t i = 0; i < targets->setup.n_services; i++)
-		targets->rows[i] = target_snapshot_row(snap, targets->setup.config->service_confs[i].name);
+		targets->rows[i] =
+			target_snapshot_row(snap, targets->setup.config->service_confs[i].name);
 	for (size_t i = 0; i < snap->routes.n_regions; i++) {
 		const struct rescue_region *region = &snap->routes.regions[i];
 
@@ -202,7 +205,8 @@ uint32_t rescue_targets_forward(const struct rescue_targets *targets, size_t ser
 	return targets->rows[service] ? targets->rows[service]->forward : 0;
 }
 
-static bool target_is_usable(const struct rescue_target *target, const struct rescue_tried *tried, mono_t at)
+static bool target_is_usable(const struct rescue_target *target, const struct rescue_tried *tried,
+			     mono_t at)
 {
 	for (size_t i = 0; i < tried->n; i++) {
 		if (tried->at[i] == target)
@@ -214,7 +218,7 @@ static bool target_is_usable(const struct rescue_target *target, const struct re
 
 /* Skips targets that are in backoff at time `at`. */
 static struct rescue_target *best_rescue_target(struct rescue_targets *targets, size_t service,
-			     const struct rescue_tried *tried, mono_t at)
+						const struct rescue_tried *tried, mono_t at)
 {
 	const struct worker_context *ctx = targets->setup.ctx;
 	const struct rescue_row *row = targets->rows[service];
@@ -232,12 +236,13 @@ static struct rescue_target *best_rescue_target(struct rescue_targets *targets, 
 	return NULL;
 }
 
-struct rescue_target *rescue_targets_next(struct rescue_targets *targets, size_t service, bool is_last_resort,
-			  struct rescue_tried *tried)
+struct rescue_target *rescue_targets_next(struct rescue_targets *targets, size_t service,
+					  bool is_last_resort, struct rescue_tried *tried)
 {
 	if (!targets->snap || tried->n == ARRAY_LEN(tried->at))
 		return NULL;
-	struct rescue_target *target = best_rescue_target(targets, service, tried, loop_now(targets->setup.ctx->loop));
+	struct rescue_target *target =
+		best_rescue_target(targets, service, tried, loop_now(targets->setup.ctx->loop));
 	if (!target && is_last_resort)
 		target = best_rescue_target(targets, service, tried, MONO_NEVER);
 	if (target)
@@ -255,11 +260,12 @@ void rescue_target_back_off(struct rescue_target *target, mono_t now)
 bool rescue_targets_trust(const struct rescue_targets *targets, const struct edge_peer *peer)
 {
 	return targets->snap && edge_tls_peer_is_valid(peer, targets->snap->source.evicted,
-					       loop_wall_s(targets->setup.ctx->loop));
+						       loop_wall_s(targets->setup.ctx->loop));
 }
 
 bool rescue_targets_accept(struct rescue_targets *targets, size_t service)
 {
-	return !rescue_targets_is_drained(targets, service) && !rescue_targets_forward(targets, service) &&
+	return !rescue_targets_is_drained(targets, service) &&
+	       !rescue_targets_forward(targets, service) &&
 	       budget_accept(targets->setup.budget, service, loop_now(targets->setup.ctx->loop));
 }

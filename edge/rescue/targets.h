@@ -36,16 +36,20 @@ struct rescue_targets_setup {
 	struct budget *budget;
 };
 /* Borrows everything in `setup`. Errors: -ENOMEM. */
-int rescue_targets_new(const struct rescue_targets_setup *setup, struct rescue_targets **ret_targets);
+int rescue_targets_new(const struct rescue_targets_setup *setup,
+		       struct rescue_targets **ret_targets);
 void rescue_targets_free(struct rescue_targets *targets); /* accepts NULL */
 /* Takes a reference. Errors: -ENOMEM (some regions are then not used). */
 int rescue_targets_update(struct rescue_targets *targets, struct target_snapshot *snap);
 
 /* ---- sending; `service` is an index into the configuration ---- */
 
-bool rescue_targets_is_drained(const struct rescue_targets *targets, size_t service);  /* the edge, or its region */
-uint32_t rescue_targets_excess(const struct rescue_targets *targets, size_t service);  /* as budget_excess() */
-uint32_t rescue_targets_forward(const struct rescue_targets *targets, size_t service); /* as rescue_row.forward */
+bool rescue_targets_is_drained(const struct rescue_targets *targets,
+			       size_t service); /* the edge, or its region */
+uint32_t rescue_targets_excess(const struct rescue_targets *targets,
+			       size_t service); /* as budget_excess() */
+uint32_t rescue_targets_forward(const struct rescue_targets *targets,
+				size_t service); /* as rescue_row.forward */
 
 struct rescue_tried {
 	struct rescue_target *at[RESCUE_MAX_TARGETS + 1];
@@ -54,8 +58,8 @@ struct rescue_tried {
 /* Returns the best untried target with spare capacity, or NULL, and adds it to `tried`. An edge
  * that is drained individually prefers its own region. A target that was recently unreachable is
  * returned only if `is_last_resort`. */
-struct rescue_target *rescue_targets_next(struct rescue_targets *targets, size_t service, bool is_last_resort,
-			  struct rescue_tried *tried);
+struct rescue_target *rescue_targets_next(struct rescue_targets *targets, size_t service,
+					  bool is_last_resort, struct rescue_tried *tried);
 void rescue_target_back_off(struct rescue_target *target, mono_t now); /* it was unreachable */
 
 /* ---- receiving ---- */

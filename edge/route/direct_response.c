@@ -27,11 +27,11 @@ static enum value_escape escape_for_type(const char *type)
 	if (content_type_has(type, "json") || content_type_has(type, "javascript"))
 		return VALUE_ESCAPE_JSON;
 	return content_type_has(type, "html") || content_type_has(type, "xml") ? VALUE_ESCAPE_HTML
-							       : VALUE_ESCAPE_NONE;
+									       : VALUE_ESCAPE_NONE;
 }
 
 static int compile_direct_template(const char *const *text, struct var_template **ret_template,
-			 const void **ret_place, char *reterr)
+				   const void **ret_place, char *reterr)
 {
 	if (!*text)
 		return 0;
@@ -39,8 +39,9 @@ static int compile_direct_template(const char *const *text, struct var_template 
 	return err_pass(var_compile(edge_vars, span_str(*text), ret_template, reterr));
 }
 
-int direct_response_new(const struct route_respond_conf *respond, const struct route_redirect_conf *redirect,
-	       struct direct_response **ret_direct, const void **ret_place, char *reterr)
+int direct_response_new(const struct route_respond_conf *respond,
+			const struct route_redirect_conf *redirect,
+			struct direct_response **ret_direct, const void **ret_place, char *reterr)
 {
 	struct direct_response *direct = calloc(1, sizeof(*direct));
 	int r = 0;
@@ -53,7 +54,8 @@ int direct_response_new(const struct route_respond_conf *respond, const struct r
 		r = compile_direct_template(&respond->body, &direct->body, ret_place, reterr);
 	}
 	if (redirect->set)
-		r = compile_direct_template(&redirect->location, &direct->location, ret_place, reterr);
+		r = compile_direct_template(&redirect->location, &direct->location, ret_place,
+					    reterr);
 	if (r == 0 && redirect->set)
 		r = compile_direct_template(&redirect->host, &direct->host, ret_place, reterr);
 	if (r < 0) {
@@ -82,7 +84,8 @@ void direct_response_free(struct direct_response *direct)
 	free(direct);
 }
 
-struct span direct_response_body(const struct direct_response *direct, struct request_info *info, struct arena *arena)
+struct span direct_response_body(const struct direct_response *direct, struct request_info *info,
+				 struct arena *arena)
 {
 	if (!direct->body)
 		return SPAN_LIT("");
@@ -92,7 +95,7 @@ struct span direct_response_body(const struct direct_response *direct, struct re
 
 /* RFC 9110 10.2.2: an absolute URL or a relative reference. */
 static struct span expand_location(const struct direct_response *direct, struct request_info *info,
-				  struct arena *arena)
+				   struct arena *arena)
 {
 	struct span text = var_expand(direct->location, info, arena);
 
@@ -105,7 +108,7 @@ static struct span expand_location(const struct direct_response *direct, struct 
 
 /* HTTP/1.0 does not require Host; the local address is used then. */
 static struct span requested_host(const struct redirect_base *from, const struct request_info *info,
-			      struct arena *arena)
+				  struct arena *arena)
 {
 	char text[ADDR_TEXT_MAX];
 
@@ -114,7 +117,8 @@ static struct span requested_host(const struct redirect_base *from, const struct
 	return arena_copy(arena, span_str(addr_text(conn_info_local_addr(info->conn), text)));
 }
 
-static struct span redirect_scheme(const struct route_redirect_conf *redirect, struct span requested)
+static struct span redirect_scheme(const struct route_redirect_conf *redirect,
+				   struct span requested)
 {
 	if (redirect->scheme == SCHEME_ANY)
 		return requested;
@@ -122,12 +126,13 @@ static struct span redirect_scheme(const struct route_redirect_conf *redirect, s
 }
 
 /* Builds the request's own URL, with the configured scheme and host. */
-static int location_from_request(const struct direct_response *direct, const struct redirect_base *from,
-			    struct request_info *info, struct arena *arena, struct span *ret_location)
+static int location_from_request(const struct direct_response *direct,
+				 const struct redirect_base *from, struct request_info *info,
+				 struct arena *arena, struct span *ret_location)
 {
 	struct span scheme = redirect_scheme(direct->redirect, from->scheme);
 	struct span requested = direct->host ? var_expand(direct->host, info, arena)
-					 : requested_host(from, info, arena);
+					     : requested_host(from, info, arena);
 	struct span target = uri_encode(from->target, URI_FULL, arena);
 	struct http_host host;
 
@@ -145,7 +150,8 @@ static int location_from_request(const struct direct_response *direct, const str
 }
 
 int direct_response_location(const struct direct_response *direct, const struct redirect_base *from,
-		    struct request_info *info, struct arena *arena, struct span *ret_location)
+			     struct request_info *info, struct arena *arena,
+			     struct span *ret_location)
 {
 	if (!direct->location)
 		return location_from_request(direct, from, info, arena, ret_location);

@@ -54,8 +54,8 @@ static int error_page_check_size(const struct var_template *body, size_t n_bytes
 	return err_new(-EFBIG);
 }
 
-static int error_page_compile(const struct error_page_conf *conf, struct var_template **ret_template,
-			 char *reterr)
+static int error_page_compile(const struct error_page_conf *conf,
+			      struct var_template **ret_template, char *reterr)
 {
 	struct buf text;
 	int r = 0;
@@ -83,7 +83,8 @@ void error_pages_free(struct error_pages *pages)
 }
 
 /* Each status has its own template, which avoids reference counts. */
-static int error_pages_add(struct error_pages *pages, const struct error_page_conf *conf, char *reterr)
+static int error_pages_add(struct error_pages *pages, const struct error_page_conf *conf,
+			   char *reterr)
 {
 	for (size_t i = 0; i < conf->n_status; i++) {
 		struct error_page *page = &pages->pages[pages->n];

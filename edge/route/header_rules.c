@@ -11,7 +11,13 @@
 
 enum { STATUS_ERROR = 400 }; /* and above */
 
-enum header_op { HEADER_OP_REMOVE, HEADER_OP_REMOVE_PREFIX, HEADER_OP_SET, HEADER_OP_APPEND, HEADER_OP_ADD };
+enum header_op {
+	HEADER_OP_REMOVE,
+	HEADER_OP_REMOVE_PREFIX,
+	HEADER_OP_SET,
+	HEADER_OP_APPEND,
+	HEADER_OP_ADD
+};
 
 struct header_rule {
 	enum header_op kind;
@@ -34,8 +40,8 @@ static void compile_remove_rule(struct header_rules *rules, const char *name)
 
 	rules->list[rules->n++] =
 		(struct header_rule){ .kind = open ? HEADER_OP_REMOVE_PREFIX : HEADER_OP_REMOVE,
-				 .id = open ? HTTP_NAME_OTHER : http_name_lookup(text),
-				 .name = span_first(text, text.len - open) };
+				      .id = open ? HTTP_NAME_OTHER : http_name_lookup(text),
+				      .name = span_first(text, text.len - open) };
 }
 
 struct header_values {
@@ -44,15 +50,15 @@ struct header_values {
 	size_t n;
 };
 
-static int compile_value_rules(struct header_rules *rules, const struct header_values *values, const void **ret_place,
-		      char *reterr)
+static int compile_value_rules(struct header_rules *rules, const struct header_values *values,
+			       const void **ret_place, char *reterr)
 {
 	for (size_t i = 0; i < values->n; i++) {
 		const struct header_conf *conf = &values->at[i];
 		struct span name = span_str(conf->name);
 		struct header_rule rule = { .kind = values->kind,
-					 .id = http_name_lookup(name),
-					 .name = name };
+					    .id = http_name_lookup(name),
+					    .name = name };
 		int r = var_compile(edge_vars, span_str(conf->value), &rule.value, reterr);
 		if (r < 0) {
 			*ret_place = &conf->value;
@@ -68,12 +74,12 @@ static int compile_value_rules(struct header_rules *rules, const struct header_v
 	return 0;
 }
 
-int header_rules_new(const struct header_rules_conf *conf, struct header_rules **ret_rules, const void **ret_place,
-	       char *reterr)
+int header_rules_new(const struct header_rules_conf *conf, struct header_rules **ret_rules,
+		     const void **ret_place, char *reterr)
 {
 	const struct header_values values[] = { { HEADER_OP_SET, conf->set, conf->n_set },
-					 { HEADER_OP_APPEND, conf->append, conf->n_append },
-					 { HEADER_OP_ADD, conf->add, conf->n_add } };
+						{ HEADER_OP_APPEND, conf->append, conf->n_append },
+						{ HEADER_OP_ADD, conf->add, conf->n_add } };
 	size_t n = conf->n_remove + conf->n_set + conf->n_append + conf->n_add;
 	struct header_rules *rules;
 	int r = 0;
@@ -134,14 +140,16 @@ static struct span sanitize_header_value(struct span value, struct arena *arena)
 	return span_trim(span_of(copy, copy ? value.len : 0));
 }
 
-static int add_rule_header(struct http_head *head, const struct header_rule *rule, struct span value)
+static int add_rule_header(struct http_head *head, const struct header_rule *rule,
+			   struct span value)
 {
 	return err_pass(http_head_append(
 		head, (struct http_header){ rule->name, value, (uint16_t)rule->id }));
 }
 
 /* "a" becomes "a, b" in the last header of that name. */
-static int append_rule_header(struct http_head *head, const struct header_rule *rule, struct span value)
+static int append_rule_header(struct http_head *head, const struct header_rule *rule,
+			      struct span value)
 {
 	struct http_header *last = NULL;
 
@@ -161,7 +169,8 @@ static int append_rule_header(struct http_head *head, const struct header_rule *
 	return 0;
 }
 
-static int apply_header_rule(const struct header_rule *rule, struct request_info *info, struct http_head *head)
+static int apply_header_rule(const struct header_rule *rule, struct request_info *info,
+			     struct http_head *head)
 {
 	struct span value = SPAN_NONE;
 
@@ -190,7 +199,8 @@ static int apply_header_rule(const struct header_rule *rule, struct request_info
 	return value.len ? err_pass(add_rule_header(head, rule, value)) : 0;
 }
 
-int header_rules_apply(const struct header_rules *rules, struct request_info *info, struct http_head *head)
+int header_rules_apply(const struct header_rules *rules, struct request_info *info,
+		       struct http_head *head)
 {
 	if (!rules || (head->status >= STATUS_ERROR && !rules->on_errors))
 		return 0;

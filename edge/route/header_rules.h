@@ -31,12 +31,13 @@ struct header_rules;
 
 /* Borrows the configuration; an empty one yields NULL. `reterr` (HEADER_RULES_TEXT) describes the
  * invalid value at *ret_place. Errors: -EINVAL, -ENOMEM. */
-int header_rules_new(const struct header_rules_conf *conf, struct header_rules **ret_rules, const void **ret_place,
-	       char *reterr);
+int header_rules_new(const struct header_rules_conf *conf, struct header_rules **ret_rules,
+		     const void **ret_place, char *reterr);
 void header_rules_free(struct header_rules *rules); /* accepts NULL */
 
 /* Allocates from the head's arena. NULL rules change nothing. Errors: -ENOBUFS. */
-int header_rules_apply(const struct header_rules *rules, struct request_info *info, struct http_head *head);
+int header_rules_apply(const struct header_rules *rules, struct request_info *info,
+		       struct http_head *head);
 /* Appends the variables of the values that the cache key must include. */
 enum { KEY_VARS_MAX_BYTES = 32 << 10 };
 void header_rules_key_vars(const struct header_rules *rules, struct buf *out);

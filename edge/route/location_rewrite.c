@@ -72,16 +72,20 @@ static bool strip_origin(struct span sent, struct span *location)
 	return true;
 }
 
-struct span location_rewrite(const struct location_mapping *mapping, struct span location, struct arena *arena)
+struct span location_rewrite(const struct location_mapping *mapping, struct span location,
+			     struct arena *arena)
 {
 	struct span path = location, prefix = SPAN_LIT("");
-	struct span internal = trim_trailing_slashes(mapping->replacement), public = trim_trailing_slashes(mapping->prefix);
+	struct span internal = trim_trailing_slashes(mapping->replacement),
+		    public = trim_trailing_slashes(mapping->prefix);
 	bool is_absolute = strip_origin(mapping->sent, &path);
 
 	/* The reference is relative to the request, or names another host. */
-	if (!is_absolute && (!span_starts(path, SPAN_LIT("/")) || span_starts(path, SPAN_LIT("//"))))
+	if (!is_absolute &&
+	    (!span_starts(path, SPAN_LIT("/")) || span_starts(path, SPAN_LIT("//"))))
 		return location;
-	if (mapping->replacement.at && path_is_below(path, internal) && (!public.len || !path_is_below(path, public))) {
+	if (mapping->replacement.at && path_is_below(path, internal) &&
+	    (!public.len || !path_is_below(path, public))) {
 		prefix = public;
 		path = span_from(path, internal.len);
 	} else if (!is_absolute) {
@@ -94,8 +98,8 @@ struct span location_rewrite(const struct location_mapping *mapping, struct span
 		return span_str(
 			arena_printf(arena, "%.*s%s%.*s", SPAN_FMT(prefix), slash, SPAN_FMT(path)));
 	/* A redirect to HTTPS on the client's own host would loop if it lost its scheme. */
-	bool is_upgrade =
-		span_ieq(mapping->sent, mapping->authority) && starts_nocase(location, SPAN_LIT("https:"));
+	bool is_upgrade = span_ieq(mapping->sent, mapping->authority) &&
+			  starts_nocase(location, SPAN_LIT("https:"));
 	struct span scheme = is_upgrade ? SPAN_LIT("https") : mapping->scheme;
 	return span_str(arena_printf(arena, "%.*s://%.*s%.*s%s%.*s", SPAN_FMT(scheme),
 				     SPAN_FMT(mapping->authority), SPAN_FMT(prefix), slash,

@@ -11,7 +11,7 @@ struct location_mapping {
 	struct span scheme, authority; /* the client's; authority is empty without Host */
 	struct span sent;              /* the authority sent to the origin */
 	struct span prefix;            /* of the client's paths */
-	struct span replacement;           /* the prefix sent to the origin; .at NULL: the same */
+	struct span replacement;       /* the prefix sent to the origin; .at NULL: the same */
 };
 
 /* The authority of an absolute http or https URL; empty for any other. */
@@ -21,4 +21,5 @@ size_t location_refresh_offset(struct span refresh);
 
 /* Returns the Location for the client. It is unchanged if it names another host or is already in
  * the client's form. .at is NULL if the arena is full. */
-struct span location_rewrite(const struct location_mapping *mapping, struct span location, struct arena *arena);
+struct span location_rewrite(const struct location_mapping *mapping, struct span location,
+			     struct arena *arena);

@@ -28,9 +28,9 @@ struct map_entry {
 
 struct map {
 	const struct map_conf *conf;
-	struct var_template *from;                  /* owned */
+	struct var_template *from;                      /* owned */
 	struct map_entry *exact, *wildcards, *prefixes; /* in the set's arena */
-	size_t *lengths, n_lengths;                 /* of the prefixes, longest first */
+	size_t *lengths, n_lengths;                     /* of the prefixes, longest first */
 	struct map_entry *regexes, otherwise;           /* conf->n_regexes, in the set's arena */
 };
 
@@ -81,7 +81,7 @@ static void groups_translate(const struct regex *regex, struct span text, struct
 
 /* A value names only earlier maps, so that no lookup can loop. */
 static int map_check_variables(const struct map_conf *confs, size_t at, const struct regex *regex,
-			    const struct var_template *template, char *reterr)
+			       const struct var_template *template, char *reterr)
 {
 	const struct var_def *def;
 	struct span rest;
@@ -90,8 +90,8 @@ static int map_check_variables(const struct map_conf *confs, size_t at, const st
 		size_t m = 0;
 
 		if (regex && strcmp(def->name, "capture_*") == 0 && !regex_has_group(regex, rest)) {
-			snprintf(reterr, REGEX_ERROR_BYTES, "the regular expression has no group \"%.*s\"",
-				 SPAN_FMT(rest));
+			snprintf(reterr, REGEX_ERROR_BYTES,
+				 "the regular expression has no group \"%.*s\"", SPAN_FMT(rest));
 			return err_new(-EINVAL);
 		}
 		if (strcmp(def->name, "map_*") != 0)
@@ -99,8 +99,8 @@ static int map_check_variables(const struct map_conf *confs, size_t at, const st
 		while (m < at && !span_eq(span_str(confs[m].name), rest))
 			m++;
 		if (m == at) {
-			snprintf(reterr, REGEX_ERROR_BYTES, "there is no map \"%.*s\" before this one",
-				 SPAN_FMT(rest));
+			snprintf(reterr, REGEX_ERROR_BYTES,
+				 "there is no map \"%.*s\" before this one", SPAN_FMT(rest));
 			return err_new(-EINVAL);
 		}
 	}
@@ -142,7 +142,7 @@ static int map_entry_compile(const struct map_set *set, struct map_entry *entry,
 /* ---- compilation ---- */
 
 static int map_add_entries(struct map_set *set, struct map_entry **table,
-		       const struct map_entry_conf *confs, size_t n, size_t skipped)
+			   const struct map_entry_conf *confs, size_t n, size_t skipped)
 {
 	for (size_t i = 0; i < n; i++) {
 		struct map_entry *entry = ARENA_NEW(&set->arena, struct map_entry);
@@ -182,7 +182,8 @@ static int map_index_prefixes(struct map_set *set, struct map *map)
 	return 0;
 }
 
-static int map_compile_regexes(struct map_set *set, struct map *map, const void **ret_place, char *reterr)
+static int map_compile_regexes(struct map_set *set, struct map *map, const void **ret_place,
+			       char *reterr)
 {
 	const struct map_conf *conf = map->conf;
 	int r = 0;
@@ -304,7 +305,7 @@ static const struct map_entry *map_find_prefix(const struct map *map, struct spa
 }
 
 static const struct map_entry *map_find_regex(const struct map_view *view, const struct map *map,
-				      struct span text)
+					      struct span text)
 {
 	for (size_t i = 0; i < map->conf->n_regexes; i++) {
 		enum regex_outcome outcome =
@@ -319,7 +320,7 @@ static const struct map_entry *map_find_regex(const struct map_view *view, const
 
 /* Without memory, the result is not cached. */
 static const struct map_entry *map_find_regex_cached(struct map_view *view, const struct map *map,
-					   struct span text)
+						     struct span text)
 {
 	size_t bytes = view->set->n * sizeof(struct map_result);
 
@@ -330,7 +331,7 @@ static const struct map_entry *map_find_regex_cached(struct map_view *view, cons
 	struct map_result *found = &view->found[map - view->set->maps];
 	if (!found->text.at || !span_eq(found->text, text))
 		*found = (struct map_result){ .text = arena_copy(view->arena, text),
-					     .entry = map_find_regex(view, map, text) };
+					      .entry = map_find_regex(view, map, text) };
 	return found->entry;
 }
 
@@ -345,7 +346,8 @@ static const struct map *map_named(const struct map_set *set, struct span name)
 
 /* For a log, the groups are taken from the redacted text, so that secrets stay hidden. */
 static struct span map_entry_expand(const struct map_view *view, const struct map *map,
-				const struct map_entry *entry, struct request_info info, struct arena *arena)
+				    const struct map_entry *entry, struct request_info info,
+				    struct arena *arena)
 {
 	struct span names[REGEX_MAX_GROUPS + 1], groups[REGEX_MAX_GROUPS + 1];
 	struct request_captures captures = { .names = names, .values = groups };
@@ -361,8 +363,8 @@ static struct span map_entry_expand(const struct map_view *view, const struct ma
 	return var_expand(entry->template, &info, arena);
 }
 
-static struct span map_lookup(struct request_maps *maps, struct span name, const struct request_info *info,
-			struct arena *arena)
+static struct span map_lookup(struct request_maps *maps, struct span name,
+			      const struct request_info *info, struct arena *arena)
 {
 	struct map_view *view = CONTAINER_OF(maps, struct map_view, maps);
 	const struct map *map = map_named(view->set, name);
@@ -380,7 +382,8 @@ static struct span map_lookup(struct request_maps *maps, struct span name, const
 	if (!entry)
 		entry = map_find_prefix(map, text);
 	if (!entry)
-		entry = map->conf->n_regexes ? map_find_regex_cached(view, map, text) : &map->otherwise;
+		entry = map->conf->n_regexes ? map_find_regex_cached(view, map, text)
+					     : &map->otherwise;
 	bare.redact = info->redact;
 	return entry->template ? map_entry_expand(view, map, entry, bare, arena) : entry->value;
 }

@@ -31,18 +31,18 @@ int map_value_compile(const struct map_conf *confs, size_t at, const struct rege
 
 struct map_set;
 
-/* Borrows a checked configuration, in which `from` names only earlier maps. `reterr` (REGEX_ERROR_BYTES)
- * describes the invalid value at *ret_place. Errors: -EINVAL, -ENOMEM. */
+/* Borrows a checked configuration, in which `from` names only earlier maps. `reterr`
+ * (REGEX_ERROR_BYTES) describes the invalid value at *ret_place. Errors: -EINVAL, -ENOMEM. */
 int map_set_new(const struct map_conf *confs, size_t n, struct map_set **ret_set,
 		const void **ret_place, char *reterr);
 void map_set_free(struct map_set *set); /* accepts NULL */
 
 struct map_view {
-	struct request_maps maps;    /* for request_info.maps */
+	struct request_maps maps;  /* for request_info.maps */
 	const struct map_set *set; /* all of these are borrowed */
 	struct regex_scratch *scratch;
 	struct metric_block *metrics;
-	struct arena *arena;     /* outlives the view; NULL: no caching */
+	struct arena *arena;      /* outlives the view; NULL: no caching */
 	struct map_result *found; /* cached regex results, in the arena */
 };
 

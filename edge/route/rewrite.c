@@ -17,7 +17,7 @@ struct rewrite {
 };
 
 static int compile_rewrite_template(const char *const *text, struct var_template **ret_template,
-			 const void **ret_place, char *reterr)
+				    const void **ret_place, char *reterr)
 {
 	int r = var_compile(edge_vars, span_str(*text), ret_template, reterr);
 
@@ -41,11 +41,11 @@ static int rewrite_compile(struct rewrite *rewrite, const void **ret_place, char
 	if (!rewrite->values)
 		return err_new(-ENOMEM);
 	if (conf->path || conf->prefix)
-		r = compile_rewrite_template(conf->path ? &conf->path : &conf->prefix, &rewrite->path,
-				  ret_place, reterr);
+		r = compile_rewrite_template(conf->path ? &conf->path : &conf->prefix,
+					     &rewrite->path, ret_place, reterr);
 	for (size_t i = 0; r == 0 && i < conf->query.n_set; i++)
-		r = compile_rewrite_template(&conf->query.set[i].value, &rewrite->values[i], ret_place,
-				  reterr);
+		r = compile_rewrite_template(&conf->query.set[i].value, &rewrite->values[i],
+					     ret_place, reterr);
 	return err_pass(r);
 }
 
@@ -103,7 +103,7 @@ static struct span after_prefix(struct span path, struct span prefix)
 }
 
 static int rewrite_path(const struct rewrite *rewrite, const struct http_head *request,
-		     struct request_info *info, struct arena *arena, struct url_target *to)
+			struct request_info *info, struct arena *arena, struct url_target *to)
 {
 	struct span rest =
 		rewrite->conf->path ? SPAN_LIT("") : after_prefix(request->path, rewrite->prefix);
@@ -163,8 +163,8 @@ static void query_separate(struct query_buf *text)
 }
 
 /* `ret_bytes` is the space that the parameters need in a query. Errors: -ENOBUFS. */
-static int expand_parameters(const struct rewrite *rewrite, struct request_info *info, struct arena *arena,
-		       struct span *ret_values, size_t *ret_bytes)
+static int expand_parameters(const struct rewrite *rewrite, struct request_info *info,
+			     struct arena *arena, struct span *ret_values, size_t *ret_bytes)
 {
 	const struct rewrite_query_conf *conf = &rewrite->conf->query;
 
@@ -180,7 +180,7 @@ static int expand_parameters(const struct rewrite *rewrite, struct request_info 
 }
 
 static int rewrite_query(const struct rewrite *rewrite, const struct http_head *request,
-		      struct request_info *info, struct arena *arena, struct span *ret_query)
+			 struct request_info *info, struct arena *arena, struct span *ret_query)
 {
 	const struct rewrite_query_conf *conf = &rewrite->conf->query;
 	struct span rest = request->query, parameter;
@@ -188,7 +188,8 @@ static int rewrite_query(const struct rewrite *rewrite, const struct http_head *
 	struct query_buf query = { 0 };
 	size_t n_bytes;
 
-	int r = values ? expand_parameters(rewrite, info, arena, values, &n_bytes) : err_new(-ENOBUFS);
+	int r = values ? expand_parameters(rewrite, info, arena, values, &n_bytes)
+		       : err_new(-ENOBUFS);
 	if (r < 0)
 		return err_pass(r);
 	query.at = arena_take_bytes(arena, rest.len + n_bytes + 1);

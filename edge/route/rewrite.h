@@ -42,7 +42,7 @@ void rewrite_key_vars(const struct rewrite *rewrite, struct buf *out);
 
 struct url_target {
 	struct span target, path, query; /* as in struct http_head */
-	struct span replacement;             /* what replaced the prefix; .at NULL: nothing */
+	struct span replacement;         /* what replaced the prefix; .at NULL: nothing */
 };
 enum rewrite_outcome { REWRITE_DONE = 0, REWRITE_TRAVERSAL = 1 };
 /* Errors: -ENOBUFS. */

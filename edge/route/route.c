@@ -97,7 +97,8 @@ static int route_init_rewrites(struct route *route)
 	buf_init(&text, KEY_VARS_MAX_BYTES);
 	int r = header_rules_new(&conf->request_headers, &route->request_rules, &place, reterr);
 	if (r == 0)
-		r = header_rules_new(&conf->response_headers, &route->response_rules, &place, reterr);
+		r = header_rules_new(&conf->response_headers, &route->response_rules, &place,
+				     reterr);
 	if (r == 0)
 		r = rewrite_new(&conf->rewrite, route->path, &route->rewrite, &place, reterr);
 	if (r < 0)
@@ -143,8 +144,8 @@ static int route_init_action(struct route *route, const struct route_pools *pool
 
 	if (conf->respond.set || conf->redirect.set) {
 		route->action = conf->redirect.set ? ROUTE_REDIRECT : ROUTE_RESPOND;
-		return err_pass(direct_response_new(&conf->respond, &conf->redirect, &route->direct, &place,
-					   reterr));
+		return err_pass(direct_response_new(&conf->respond, &conf->redirect, &route->direct,
+						    &place, reterr));
 	}
 	route->action = ROUTE_PROXY;
 	int r = conf->files.set ? route_init_files(route) : 0;
@@ -324,7 +325,7 @@ static void index_route_paths(struct route_table *table)
 }
 
 static int compile_routes(struct route_table *table, const struct route_conf *confs,
-		       const struct route_pools *pools)
+			  const struct route_pools *pools)
 {
 	for (size_t i = 0, n_confs = table->n_routes; i < n_confs; i++) {
 		table->routes[i].conf = &confs[i];
@@ -413,7 +414,7 @@ const struct route_path *route_path_find(const struct route_table *table, struct
 }
 
 static bool route_regex_matches(const struct route *route, struct match_request *request,
-			struct span *groups)
+				struct span *groups)
 {
 	if (!span_starts(request->path, route->path))
 		return false;
@@ -424,8 +425,8 @@ static bool route_regex_matches(const struct route *route, struct match_request 
 }
 
 /* Returns the first route whose conditions match, or NULL. */
-static const struct route *route_list_find(const struct route_list *list, struct match_request *request,
-				    struct span *groups)
+static const struct route *route_list_find(const struct route_list *list,
+					   struct match_request *request, struct span *groups)
 {
 	for (size_t i = 0; i < list->n; i++) {
 		const struct route *route = list->at[i];
@@ -440,7 +441,7 @@ static const struct route *route_list_find(const struct route_list *list, struct
 
 /* Tries this prefix, then its parents. */
 static const struct route *route_find_prefix(const struct route_path *path, bool first,
-				       struct match_request *request, struct span *groups)
+					     struct match_request *request, struct span *groups)
 {
 	const struct route *route = NULL;
 
@@ -450,7 +451,7 @@ static const struct route *route_find_prefix(const struct route_path *path, bool
 }
 
 static const struct route *route_table_find(const struct route_table *table,
-				      struct match_request *request, struct span *groups)
+					    struct match_request *request, struct span *groups)
 {
 	const struct route_path *path = path_search(table, request->path);
 	const struct route *route = NULL;
@@ -480,9 +481,9 @@ int route_find(const struct route_table *table, struct match_request *request,
 		return ROUTE_NONE;
 	*ret_route = route;
 	*ret_captures = (struct request_captures){ .names = route->captures,
-						 .values = groups,
-						 .n = route->n_captures,
-						 .n_numbered = route->n_path_captures };
+						   .values = groups,
+						   .n = route->n_captures,
+						   .n_numbered = route->n_path_captures };
 	return ROUTE_FOUND;
 }
 

@@ -77,18 +77,18 @@ struct route {
 	struct match *match;   /* owned; NULL: no other conditions */
 	struct span *captures; /* owned; group names, those of the path first */
 	uint32_t n_captures, n_path_captures;
-	struct guard_chain *guards; /* owned; includes the service's; NULL: none */
-	struct header_policy *security;      /* owned; merged with the service's; NULL: none */
+	struct guard_chain *guards;     /* owned; includes the service's; NULL: none */
+	struct header_policy *security; /* owned; merged with the service's; NULL: none */
 	enum route_action action;
-	uint32_t pool;                 /* a pool index, with `proxy` */
-	uint32_t mirror_pool;          /* a pool index, with `mirror` */
-	uint32_t *split_pools;         /* owned; a pool index for each part; NULL: no split */
-	struct var_template *split_by; /* owned; NULL: the client's address */
-	struct cache_rules *cache;     /* owned; NULL: no caching */
-	struct document_root *files;           /* owned; ROUTE_FILES */
-	struct direct_response *direct;         /* owned; with ROUTE_RESPOND and ROUTE_REDIRECT */
+	uint32_t pool;                  /* a pool index, with `proxy` */
+	uint32_t mirror_pool;           /* a pool index, with `mirror` */
+	uint32_t *split_pools;          /* owned; a pool index for each part; NULL: no split */
+	struct var_template *split_by;  /* owned; NULL: the client's address */
+	struct cache_rules *cache;      /* owned; NULL: no caching */
+	struct document_root *files;    /* owned; ROUTE_FILES */
+	struct direct_response *direct; /* owned; with ROUTE_RESPOND and ROUTE_REDIRECT */
 	struct header_rules *request_rules, *response_rules; /* owned; NULL: none */
-	struct rewrite *rewrite;                         /* owned; NULL: none */
+	struct rewrite *rewrite;                             /* owned; NULL: none */
 	/* Owned; NULL: none. The request variables that the route's conditions and rewrites make
 	 * the response depend on. The cache key includes them. */
 	struct var_template *key_vars;

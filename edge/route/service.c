@@ -45,7 +45,7 @@ static struct span service_copy_host(struct service_map *map, struct span name)
 
 /* A name that the table has already changes its service only if `replaces`. */
 static int service_add_name(struct service_map *map, struct service_host **table, struct span name,
-		    const struct service *service, bool replaces)
+			    const struct service *service, bool replaces)
 {
 	struct service_host *host = ARENA_NEW(&map->arena, struct service_host), *known;
 
@@ -61,18 +61,21 @@ static int service_add_name(struct service_map *map, struct service_host **table
 	return known || TABLE_ADD(*table, host->name, host) ? 0 : err_new(-ENOMEM);
 }
 
-static int service_add_host(struct service_map *map, struct span name, const struct service *service)
+static int service_add_host(struct service_map *map, struct span name,
+			    const struct service *service)
 {
 	if (span_eq(name, SPAN_LIT("*")) || (span_eq(name, SPAN_LIT("_")) && !map->fallback)) {
 		map->fallback = service;
 		return 0;
 	}
 	if (span_starts(name, SPAN_LIT("*.")))
-		return err_pass(service_add_name(map, &map->wildcards, span_from(name, 1), service, true));
+		return err_pass(
+			service_add_name(map, &map->wildcards, span_from(name, 1), service, true));
 	if (!span_starts(name, SPAN_LIT(".")))
 		return err_pass(service_add_name(map, &map->exact, name, service, true));
 	int r = service_add_name(map, &map->wildcards, name, service, false);
-	return err_pass(r < 0 ? r : service_add_name(map, &map->exact, span_from(name, 1), service, false));
+	return err_pass(
+		r < 0 ? r : service_add_name(map, &map->exact, span_from(name, 1), service, false));
 }
 
 static int service_init_hsts(struct service_map *map, struct service *service)
@@ -95,10 +98,10 @@ static int service_init_headers(struct service *service)
 	struct buf text;
 
 	int r = header_rules_new(&service->conf->request_headers, &service->request_rules, &place,
-			   reterr);
+				 reterr);
 	if (r == 0)
-		r = header_rules_new(&service->conf->response_headers, &service->response_rules, &place,
-			       reterr);
+		r = header_rules_new(&service->conf->response_headers, &service->response_rules,
+				     &place, reterr);
 	buf_init(&text, KEY_VARS_MAX_BYTES);
 	header_rules_key_vars(service->request_rules, &text);
 	if (r == 0)
@@ -118,7 +121,8 @@ static int service_init_policies(struct service *service, const struct guard_set
 		r = guard_chain_new(guards, conf->guards, conf->n_guards, route->conf->guards,
 				    route->conf->n_guards, &route->guards);
 		if (r == 0)
-			r = header_policy_new(&conf->security, &route->conf->security, &route->security);
+			r = header_policy_new(&conf->security, &route->conf->security,
+					      &route->security);
 	}
 	return err_pass(r);
 }

@@ -40,17 +40,17 @@ struct service_conf {
 	int64_t stall_timeout_ms; /* 0: a stall is not a failure */
 	bool stall_timeout_set, degraded_below_set;
 	struct header_rules_conf request_headers, response_headers; /* before its routes' */
-	struct header_policy_conf security;                            /* the default for its routes */
+	struct header_policy_conf security;                         /* the default for its routes */
 	struct error_page_conf *error_pages;
 	size_t n_error_pages;
 	uint32_t degraded_below_pct, down_below_pct; /* of the capacity of its origins */
 };
 
 struct service {
-	const struct service_conf *conf;                 /* borrowed */
-	struct span hsts;                                /* the header's value; empty: none */
+	const struct service_conf *conf;                     /* borrowed */
+	struct span hsts;                                    /* the header's value; empty: none */
 	struct header_rules *request_rules, *response_rules; /* owned; NULL: none */
-	struct var_template *key_vars;                   /* owned; as in struct route */
+	struct var_template *key_vars;                       /* owned; as in struct route */
 	struct header_policy *security; /* owned; for requests that match no route */
 	struct route_table routes;
 };

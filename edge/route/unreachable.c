@@ -54,7 +54,8 @@ static bool regex_covers(const struct route *wide, const struct route *narrow)
 }
 
 /* Searches the routes of the same path that precede `route`. */
-static const struct route *find_covering_in_list(const struct route_list *list, const struct route *route)
+static const struct route *find_covering_in_list(const struct route_list *list,
+						 const struct route *route)
 {
 	for (size_t i = 0; i < list->n && list->at[i] != route; i++) {
 		if (match_covers(list->at[i]->match, route->match))
@@ -63,7 +64,8 @@ static const struct route *find_covering_in_list(const struct route_list *list, 
 	return NULL;
 }
 
-static const struct route *find_covering_regex(const struct route_table *table, const struct route *route)
+static const struct route *find_covering_regex(const struct route_table *table,
+					       const struct route *route)
 {
 	for (size_t i = 0; i < table->regexes.n && table->regexes.at[i] != route; i++) {
 		const struct route *wide = table->regexes.at[i];
@@ -74,7 +76,8 @@ static const struct route *find_covering_regex(const struct route_table *table, 
 }
 
 /* Searches the `before_regex` prefixes of this path. */
-static const struct route *find_covering_prefix(const struct route_path *path, const struct route *route)
+static const struct route *find_covering_prefix(const struct route_path *path,
+						const struct route *route)
 {
 	const struct route *by = NULL;
 
@@ -83,7 +86,8 @@ static const struct route *find_covering_prefix(const struct route_path *path, c
 	return by;
 }
 
-static const struct route *find_covering_route(const struct route_table *table, const struct route *route)
+static const struct route *find_covering_route(const struct route_table *table,
+					       const struct route *route)
 {
 	struct span text =
 		route->kind == ROUTE_REGEX && !route->path.len ? SPAN_LIT("/") : route->path;
@@ -94,7 +98,8 @@ static const struct route *find_covering_route(const struct route_table *table, 
 	case ROUTE_EXACT:
 		return find_covering_in_list(&path->exact, route);
 	case ROUTE_PREFIX_FIRST:
-		return find_covering_in_list(&path->first, route); /* longer prefixes take precedence */
+		return find_covering_in_list(&path->first,
+					     route); /* longer prefixes take precedence */
 	case ROUTE_REGEX:
 		by = find_covering_prefix(path, route);
 		return by ? by : find_covering_regex(table, route);

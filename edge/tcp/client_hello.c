@@ -21,8 +21,7 @@ enum {
 	NAME_MAX_BYTES = 255,
 };
 
-/* ---- records -----------------------------------------------------------------------------------
- */
+/* ---- records ---- */
 
 static enum tls_hello_outcome check_tls_prefix(struct span bytes)
 {
@@ -82,8 +81,7 @@ static enum tls_hello_outcome reassemble_hello(struct span bytes, uint8_t *messa
 	return bytes.len < TLS_HELLO_MAX_BYTES ? TLS_HELLO_NEED_MORE : TLS_HELLO_MALFORMED;
 }
 
-/* ---- the message -------------------------------------------------------------------------------
- */
+/* ---- the message ---- */
 
 /* RFC 6066 3: the list must hold exactly one host name. */
 static bool parse_sni_extension(struct span body, struct span *ret_name)
@@ -178,5 +176,5 @@ int tls_hello_parse(struct span bytes, struct tls_hello *hello)
 		return (int)outcome;
 	hello->server_name = hello->alpn = SPAN_NONE;
 	return parse_hello_message(span_of(hello->message, len), hello) ? TLS_HELLO_PARSED
-								 : TLS_HELLO_MALFORMED;
+									: TLS_HELLO_MALFORMED;
 }

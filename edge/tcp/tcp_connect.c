@@ -87,7 +87,8 @@ static void dial_continue(struct tcp_dial *dial, enum pool_outcome outcome)
 		if (r == 0)
 			return;
 		dial_end_attempt(dial, r == -ENOMEM ? REASON_MEMORY : REASON_ORIGIN_CONNECT);
-		outcome = dial->n_tries <= dial->pool->conf->retries ? dial_pick(dial) : POOL_ALL_TRIED;
+		outcome = dial->n_tries <= dial->pool->conf->retries ? dial_pick(dial)
+								     : POOL_ALL_TRIED;
 	}
 	if (outcome == POOL_ALL_BUSY)
 		dial_enqueue(dial);
@@ -98,7 +99,8 @@ static void dial_continue(struct tcp_dial *dial, enum pool_outcome outcome)
 static void dial_retry(struct tcp_dial *dial, enum close_reason reason)
 {
 	dial_end_attempt(dial, reason);
-	dial_continue(dial, dial->n_tries <= dial->pool->conf->retries ? dial_pick(dial) : POOL_ALL_TRIED);
+	dial_continue(dial, dial->n_tries <= dial->pool->conf->retries ? dial_pick(dial)
+								       : POOL_ALL_TRIED);
 }
 
 static void dial_on_open(struct conn *conn, void *arg)
@@ -173,9 +175,10 @@ static void dial_enqueue(struct tcp_dial *dial)
 {
 	struct wait_queue *queue = dial->pool->queue;
 
-	dial->place = (struct wait_queue_entry){
-		.restricted = dial->tried.n > 0, .on_capacity = dial_on_capacity, .on_timeout = dial_on_queue_timeout, .arg = dial
-	};
+	dial->place = (struct wait_queue_entry){ .restricted = dial->tried.n > 0,
+						 .on_capacity = dial_on_capacity,
+						 .on_timeout = dial_on_queue_timeout,
+						 .arg = dial };
 	if (!queue || wait_queue_enter(queue, &dial->place) == WAIT_QUEUE_FULL) {
 		dial_fail_later(dial, REASON_ORIGINS_BUSY);
 		return;
@@ -190,7 +193,8 @@ void tcp_dial_begin(struct tcp_dial *dial)
 
 	dial->task = (struct loop_task){ .fn = dial_report_failure, .arg = dial };
 	/* A new connection must not overtake those in the queue. */
-	dial_continue(dial, queue && wait_queue_has_backlog(queue) ? POOL_ALL_BUSY : dial_pick(dial));
+	dial_continue(dial,
+		      queue && wait_queue_has_backlog(queue) ? POOL_ALL_BUSY : dial_pick(dial));
 }
 
 void tcp_dial_end(struct tcp_dial *dial)

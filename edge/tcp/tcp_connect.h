@@ -8,8 +8,8 @@
 #include "edge/fetch/worker_context.h"
 
 struct tcp_dial {
-	struct worker_context *ctx;   /* borrowed, like `pool` and `client` */
-	struct worker_pool *pool; /* NULL: none was chosen */
+	struct worker_context *ctx; /* borrowed, like `pool` and `client` */
+	struct worker_pool *pool;   /* NULL: none was chosen */
 	struct pool_request request;
 	struct conn *client; /* its addresses go into the PROXY header */
 	/* The connection is established, and `conn` moves to the callee. */
@@ -20,10 +20,10 @@ struct tcp_dial {
 	struct pool_pick pick;
 	struct pool_tried tried;
 	struct demo_origin *origin; /* a reference to the last one tried; NULL: none */
-	struct conn *conn;     /* owned while connecting */
-	mono_t begun_at;       /* of this attempt */
+	struct conn *conn;          /* owned while connecting */
+	mono_t begun_at;            /* of this attempt */
 	uint32_t n_tries;
-	enum close_reason reason; /* of the last failure */
+	enum close_reason reason;      /* of the last failure */
 	struct wait_queue_entry place; /* while `waits` */
 	bool waits;
 	struct loop_task task;

@@ -42,10 +42,13 @@ static void duplex_wait(struct tcp_duplex *duplex)
 {
 	const struct tcp_direction *up = &duplex->up, *down = &duplex->down;
 
-	conn_want(duplex->client, up->outcome == TCP_PUMP_WANT_READ, down->outcome == TCP_PUMP_WANT_WRITE);
-	conn_want(duplex->origin, down->outcome == TCP_PUMP_WANT_READ, up->outcome == TCP_PUMP_WANT_WRITE);
+	conn_want(duplex->client, up->outcome == TCP_PUMP_WANT_READ,
+		  down->outcome == TCP_PUMP_WANT_WRITE);
+	conn_want(duplex->origin, down->outcome == TCP_PUMP_WANT_READ,
+		  up->outcome == TCP_PUMP_WANT_WRITE);
 	conn_set_deadline(duplex->client, mono_min(duplex_idle_at(duplex),
-						 mono_min(duplex_check_at(duplex, up), duplex_check_at(duplex, down))));
+						   mono_min(duplex_check_at(duplex, up),
+							    duplex_check_at(duplex, down))));
 }
 
 /* After one side fails, a reset would discard data that the other has not acknowledged yet. */
@@ -89,7 +92,8 @@ static void duplex_pump(struct tcp_duplex *duplex, struct tcp_direction *dir)
 	dir->moved_at = loop_now(duplex->loop);
 }
 
-static void direction_run(struct tcp_duplex *duplex, struct tcp_direction *dir, struct tcp_direction *back)
+static void direction_run(struct tcp_duplex *duplex, struct tcp_direction *dir,
+			  struct tcp_direction *back)
 {
 	bool is_up = dir == &duplex->up;
 
@@ -178,8 +182,8 @@ static const struct conn_events events = {
 	.on_failed = duplex_on_unexpected,
 };
 
-static void direction_init(const struct tcp_duplex *duplex, struct tcp_direction *dir, struct conn *from,
-		      struct conn *to)
+static void direction_init(const struct tcp_duplex *duplex, struct tcp_direction *dir,
+			   struct conn *from, struct conn *to)
 {
 	bool plain = !conn_has_tls(from) && !conn_has_tls(to);
 

@@ -16,7 +16,7 @@ struct tcp_direction {
 	struct tcp_pump pump;
 	enum tcp_pump_outcome outcome; /* of its last run */
 	mono_t moved_at;               /* when bytes were last forwarded */
-	int64_t timeout_ms;           /* how long the receiver may accept nothing */
+	int64_t timeout_ms;            /* how long the receiver may accept nothing */
 };
 
 struct tcp_duplex {
@@ -25,9 +25,10 @@ struct tcp_duplex {
 	struct splice_pool *pipes;    /* NULL: none */
 	struct metric_block *metrics; /* edge_metrics.h */
 	struct conn *client, *origin; /* open; tcp_duplex_begin() takes over their events */
-	struct tcp_direction up, down;      /* to the origin, to the client; the caller sets timeout_ms */
-	int64_t idle_ms;              /* without a byte in either direction */
-	int64_t half_closed_ms;       /* the idle timeout after one side's FIN */
+	struct tcp_direction up,
+		down;           /* to the origin, to the client; the caller sets timeout_ms */
+	int64_t idle_ms;        /* without a byte in either direction */
+	int64_t half_closed_ms; /* the idle timeout after one side's FIN */
 	/* The relay has ended. May be called from inside tcp_duplex_begin(). */
 	void (*on_done)(void *arg, enum close_reason reason);
 	void *arg;

@@ -8,8 +8,8 @@
 #include "core/base/obj.h"
 
 enum {
-	MAX_RUN_BYTES = 256 * 1024,  /* per call, for fairness */
-	FULL_READS_FOR_PIPE = 16, /* 256 KiB without a pause */
+	MAX_RUN_BYTES = 256 * 1024, /* per call, for fairness */
+	FULL_READS_FOR_PIPE = 16,   /* 256 KiB without a pause */
 };
 
 void tcp_pump_begin_with(struct tcp_pump *pump, struct block *block)

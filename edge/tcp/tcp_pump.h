@@ -22,9 +22,9 @@ struct tcp_pump {
 };
 
 enum tcp_pump_outcome {
-	TCP_PUMP_WANT_READ = 0,       /* waits for `from` to be readable */
-	TCP_PUMP_WANT_WRITE = 1,       /* waits for `to` to be writable, and does not read */
-	TCP_PUMP_NO_BLOCK = 2,     /* try again shortly */
+	TCP_PUMP_WANT_READ = 0,   /* waits for `from` to be readable */
+	TCP_PUMP_WANT_WRITE = 1,  /* waits for `to` to be writable, and does not read */
+	TCP_PUMP_NO_BLOCK = 2,    /* try again shortly */
 	TCP_PUMP_ENDED = 3,       /* all data and the FIN were forwarded */
 	TCP_PUMP_FROM_BROKEN = 4, /* all earlier data was forwarded */
 	TCP_PUMP_TO_BROKEN = 5,   /* buffered data is lost; `to` may still be readable */

@@ -152,8 +152,7 @@ void tcp_relays_close(struct tcp_relays *relays, enum close_reason reason)
 	MUST(relays->n == 0);
 }
 
-/* ---- the origin --------------------------------------------------------------------------------
- */
+/* ---- the origin ---- */
 
 static void relay_on_done(void *arg, enum close_reason reason)
 {
@@ -263,7 +262,7 @@ static void relay_route_tls(struct tcp_relay *relay)
 		memcpy(alpn + 1, agreed.at, agreed.len);
 	}
 	relay_route(relay, conn_info_server_name(conn_get_info(relay->client)),
-	       span_of(alpn, agreed.len ? 1 + agreed.len : 0));
+		    span_of(alpn, agreed.len ? 1 + agreed.len : 0));
 }
 
 static void relay_parse_hello(struct tcp_relay *relay)

@@ -22,7 +22,7 @@ struct tcp_limits {
 
 struct tcp_relays {
 	struct worker_context *ctx; /* borrowed */
-	struct tcp_limits limits; /* may be changed at any time */
+	struct tcp_limits limits;   /* may be changed at any time */
 	/* Called after a connection has ended, never from inside a call by the owner. */
 	void (*on_closed)(void *arg);
 	void *on_closed_arg;

@@ -41,7 +41,7 @@ struct cert_context {
 	uint64_t names_hash;     /* of all its names, whatever their order */
 	struct cert_source sources[2];
 	size_t n_sources;
-	bool has_own_name;            /* one that no earlier context has */
+	bool has_own_name;                 /* one that no earlier context has */
 	const struct cert_context *shared; /* while the set is built: the earlier owner of `tls` */
 };
 
@@ -53,8 +53,8 @@ struct cert_set {
 	struct cert_context **contexts; /* owned; in the order of addition */
 	size_t n_contexts, max_contexts, n_loaded;
 	struct cert_name *names;
-	struct cert_source *sources;        /* by digest: those that a later set may share */
-	struct cert_context *unpaired;      /* by names_hash */
+	struct cert_source *sources;   /* by digest: those that a later set may share */
+	struct cert_context *unpaired; /* by names_hash */
 	const struct cert_set *before; /* while the set is built; NULL: nothing is shared */
 };
 
@@ -188,7 +188,8 @@ static bool contexts_grow(struct cert_set *set)
 
 	if (set->n_contexts < set->max_contexts)
 		return true;
-	struct cert_context **contexts = reallocarray(set->contexts, max, sizeof(struct cert_context *));
+	struct cert_context **contexts =
+		reallocarray(set->contexts, max, sizeof(struct cert_context *));
 	if (!contexts)
 		return false;
 	set->contexts = contexts;
@@ -206,14 +207,15 @@ static struct cert_context *unpaired_find(const struct cert_set *set, uint64_t h
 
 /* Returns a context with the same names and no key of this type, or NULL. */
 static struct cert_context *partner_find(const struct cert_set *set, uint64_t hash,
-				    enum tls_key_type key_type)
+					 enum tls_key_type key_type)
 {
 	struct cert_context *context = unpaired_find(set, hash);
 
 	return context && context->sources[0].key_type != key_type ? context : NULL;
 }
 
-static void cert_source_add(struct cert_set *set, struct cert_context *context, const struct cert_source *source)
+static void cert_source_add(struct cert_set *set, struct cert_context *context,
+			    const struct cert_source *source)
 {
 	MUST(context->n_sources < ARRAY_LEN(context->sources));
 	context->sources[context->n_sources] = *source;
@@ -237,7 +239,7 @@ static bool cert_context_index(struct cert_set *set, struct cert_context *contex
 
 /* Takes over the reference to draft->tls. */
 static int cert_context_add(struct cert_set *set, const struct cert_context *draft,
-		       const struct cert_source *source, char *reterr)
+			    const struct cert_source *source, char *reterr)
 {
 	struct cert_context *context = contexts_grow(set) ? malloc(sizeof(*context)) : NULL;
 
@@ -264,8 +266,8 @@ static void cert_source_verify(struct cert_source *source)
 	source->digest.is_valid = cert_digest_equal(&now, &source->digest);
 }
 
-static int cert_source_load(struct cert_set *set, struct cert_source *source, struct tls_context **ret_tls,
-		       char *reterr)
+static int cert_source_load(struct cert_set *set, struct cert_source *source,
+			    struct tls_context **ret_tls, char *reterr)
 {
 	struct tls_server_conf conf = set->conf.server;
 
@@ -318,7 +320,7 @@ static int cert_set_load(struct cert_set *set, struct cert_source *source, char 
 }
 
 static const struct cert_source *cert_source_find(const struct cert_set *set,
-					const struct cert_digest *digest)
+						  const struct cert_digest *digest)
 {
 	struct cert_source *source = NULL;
 
@@ -331,8 +333,8 @@ int cert_set_add(struct cert_set *set, const char *certificate_file, const char 
 		 char *reterr)
 {
 	struct cert_source source = { .digest = cert_digest_of_files(certificate_file, key_file),
-				 .certificate_file = certificate_file,
-				 .key_file = key_file };
+				      .certificate_file = certificate_file,
+				      .key_file = key_file };
 
 	MUST(set->kind == CERT_SET_KIND);
 	const struct cert_source *old = cert_source_find(set->before, &source.digest);
@@ -348,8 +350,8 @@ int cert_set_add(struct cert_set *set, const char *certificate_file, const char 
 	if (partner || old != &shared->sources[0])
 		return err_pass(cert_set_load(set, &source, reterr));
 	const struct cert_context draft = { .tls = tls_ref(shared->tls),
-				       .names_hash = shared->names_hash,
-				       .shared = shared };
+					    .names_hash = shared->names_hash,
+					    .shared = shared };
 	return err_pass(cert_context_add(set, &draft, &source, reterr));
 }
 

@@ -66,7 +66,7 @@ static bool ocsp_encode_request(const X509 *leaf, const X509 *issuer, struct buf
 }
 
 int ocsp_build_request(const X509 *leaf, const X509 *issuer, char ret_url[OCSP_URL_BYTES],
-	     struct buf *request)
+		       struct buf *request)
 {
 	if (!ocsp_find_url(leaf, ret_url))
 		return OCSP_NO_RESPONDER;
@@ -119,7 +119,7 @@ static bool ocsp_parse_time(const ASN1_GENERALIZEDTIME *text, int64_t *ret_s)
 }
 
 static bool ocsp_is_current(const ASN1_GENERALIZEDTIME *from, const ASN1_GENERALIZEDTIME *until,
-		    int64_t now_s, struct ocsp_validity *validity)
+			    int64_t now_s, struct ocsp_validity *validity)
 {
 	if (!ocsp_parse_time(from, &validity->from_s))
 		return false;
@@ -131,8 +131,8 @@ static bool ocsp_is_current(const ASN1_GENERALIZEDTIME *from, const ASN1_GENERAL
 	       validity->from_s <= validity->until_s;
 }
 
-static enum ocsp_outcome ocsp_verify_basic(OCSP_BASICRESP *basic, X509 *leaf, X509 *issuer, int64_t now_s,
-			       struct ocsp_validity *validity)
+static enum ocsp_outcome ocsp_verify_basic(OCSP_BASICRESP *basic, X509 *leaf, X509 *issuer,
+					   int64_t now_s, struct ocsp_validity *validity)
 {
 	ASN1_GENERALIZEDTIME *from = NULL, *until = NULL;
 	CLEANUP(ocsp_id_drop) OCSP_CERTID *id = OCSP_cert_to_id(NULL, leaf, issuer);
@@ -153,7 +153,7 @@ static enum ocsp_outcome ocsp_verify_basic(OCSP_BASICRESP *basic, X509 *leaf, X5
 }
 
 enum ocsp_outcome ocsp_verify(X509 *leaf, X509 *issuer, struct span response, int64_t now_s,
-			     struct ocsp_validity *ret_validity)
+			      struct ocsp_validity *ret_validity)
 {
 	struct ocsp_validity validity = { 0 };
 	OCSP_BASICRESP *basic = ocsp_decode_basic(response);

@@ -16,8 +16,8 @@ enum ocsp_request_outcome {
 	OCSP_NO_RESPONDER = 1, /* the certificate names no responder */
 };
 /* Appends the body of the POST request to `request`. Errors: -ENOMEM, -EIO. */
-int ocsp_build_request(const struct x509_st *leaf, const struct x509_st *issuer, char ret_url[OCSP_URL_BYTES],
-	     struct buf *request);
+int ocsp_build_request(const struct x509_st *leaf, const struct x509_st *issuer,
+		       char ret_url[OCSP_URL_BYTES], struct buf *request);
 
 enum ocsp_outcome {
 	OCSP_GOOD = 0,
@@ -30,4 +30,4 @@ struct ocsp_validity {
 };
 /* *ret_validity is not set for OCSP_INVALID. */
 enum ocsp_outcome ocsp_verify(struct x509_st *leaf, struct x509_st *issuer, struct span response,
-			     int64_t now_s, struct ocsp_validity *ret_validity);
+			      int64_t now_s, struct ocsp_validity *ret_validity);

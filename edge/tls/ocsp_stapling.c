@@ -37,8 +37,8 @@ struct staple {
 	UT_hash_handle hh;
 	uint8_t fingerprint[CRYPTO_HASH_BYTES];
 	struct stapler *stapler;
-	X509 *leaf, *issuer; /* references */
-	struct staple_use *uses;    /* owned */
+	X509 *leaf, *issuer;     /* references */
+	struct staple_use *uses; /* owned */
 	size_t n_uses;
 	char url[OCSP_URL_BYTES];
 	struct buf request;
@@ -139,7 +139,8 @@ static void staple_failed(struct staple *entry, const char *reason)
 	staple_schedule(entry, stapler_retry_s(entry->n_failures));
 }
 
-static void staple_update(struct staple *entry, struct span response, const struct ocsp_validity *validity)
+static void staple_update(struct staple *entry, struct span response,
+			  const struct ocsp_validity *validity)
 {
 	int64_t now_s = loop_wall_s(entry->stapler->loop);
 	char name[NAME_BYTES];
@@ -181,7 +182,7 @@ static void on_ocsp_response(const struct http_call_response *response, void *ar
 		return;
 	}
 	switch (ocsp_verify(entry->leaf, entry->issuer, response->body,
-			   loop_wall_s(entry->stapler->loop), &validity)) {
+			    loop_wall_s(entry->stapler->loop), &validity)) {
 	case OCSP_GOOD:
 		staple_update(entry, response->body, &validity);
 		return;
@@ -192,7 +193,8 @@ static void on_ocsp_response(const struct http_call_response *response, void *ar
 		staple_log_bad_status(entry, "unknown");
 		return;
 	case OCSP_INVALID:
-		staple_failed(entry, "the response does not verify, or is outside its validity period");
+		staple_failed(entry,
+			      "the response does not verify, or is outside its validity period");
 		return;
 	}
 	UNREACHABLE();
@@ -212,7 +214,8 @@ static void staple_fetch(struct staple *entry)
 	};
 
 	MUST(!entry->fetch);
-	int r = http_call_start(entry->stapler->fetcher, &request, on_ocsp_response, entry, &entry->fetch);
+	int r = http_call_start(entry->stapler->fetcher, &request, on_ocsp_response, entry,
+				&entry->fetch);
 	if (r < 0)
 		staple_failed(entry, err_text(r));
 	else
@@ -248,7 +251,7 @@ static bool fingerprint_of(const X509 *leaf, uint8_t ret_hash[CRYPTO_HASH_BYTES]
 }
 
 static int staple_new(struct stapler *stapler, X509 *leaf, X509 *issuer,
-		     const uint8_t fingerprint[CRYPTO_HASH_BYTES], struct staple **ret_entry)
+		      const uint8_t fingerprint[CRYPTO_HASH_BYTES], struct staple **ret_entry)
 {
 	struct staple *entry = OBJ_NEW(struct staple, ENTRY_KIND);
 

@@ -45,8 +45,8 @@ static bool add_export_header(struct export_headers *headers, const char *name, 
 	return true;
 }
 
-static bool add_export_header_file(struct export_headers *headers, const char *name, const char *path,
-		     bool may_be_empty)
+static bool add_export_header_file(struct export_headers *headers, const char *name,
+				   const char *path, bool may_be_empty)
 {
 	CLEANUP(buf_fini) struct buf value;
 
@@ -67,11 +67,13 @@ bool export_headers_init(struct export_headers *headers, const struct trace_conf
 	bool ok = add_export_header(headers, "Content-Type", SPAN_LIT("application/x-protobuf"));
 
 	if (ok && conf->authorization_file)
-		ok = add_export_header_file(headers, "Authorization", conf->authorization_file, true);
+		ok = add_export_header_file(headers, "Authorization", conf->authorization_file,
+					    true);
 	for (size_t i = 0; ok && i < conf->n_headers; i++) {
 		const struct trace_header_conf *header = &conf->headers[i];
-		ok = header->file ? add_export_header_file(headers, header->name, header->file, false)
-				  : add_export_header(headers, header->name, span_str(header->value));
+		ok = header->file
+			     ? add_export_header_file(headers, header->name, header->file, false)
+			     : add_export_header(headers, header->name, span_str(header->value));
 	}
 	return ok;
 }

@@ -93,7 +93,7 @@ static void on_export_response(const struct http_call_response *response, void *
 
 	if (response->r < 0 || response->status / 100 != 2) {
 		export_fail(exporter, response->r < 0 ? response->error : "refused",
-			   response->status);
+			    response->status);
 		return;
 	}
 	if (exporter->is_failing)
@@ -105,7 +105,7 @@ static void on_export_response(const struct http_call_response *response, void *
 
 /* Returns NULL if the request has started, and otherwise the cause of the failure. */
 static const char *export_start(struct trace_exporter *exporter, const struct trace_conf *conf,
-			      const struct export_headers *headers)
+				const struct export_headers *headers)
 {
 	const struct otlp_sender sender = { conf->service_name, exporter->node, exporter->region };
 	CLEANUP(buf_fini) struct buf body;
@@ -127,7 +127,8 @@ static const char *export_start(struct trace_exporter *exporter, const struct tr
 		.truncate_body = true,
 	};
 	if (r == 0)
-		r = http_call_start(exporter->fetcher, &request, on_export_response, exporter, &fetch);
+		r = http_call_start(exporter->fetcher, &request, on_export_response, exporter,
+				    &fetch);
 	return r < 0 ? err_text(r) : NULL;
 }
 
@@ -179,13 +180,15 @@ static void on_export_target(struct mail *mail, bool dropped)
 }
 
 int trace_exporter_configure(struct trace_exporter *exporter, const struct trace_conf *conf,
-		       struct snapshot *owner)
+			     struct snapshot *owner)
 {
 	struct export_target *target = malloc(sizeof(*target));
 
 	if (!target)
 		return err_new(-ENOMEM);
-	*target = (struct export_target){ { .fn = on_export_target }, exporter, conf, snapshot_ref(owner) };
+	*target = (struct export_target){
+		{ .fn = on_export_target }, exporter, conf, snapshot_ref(owner)
+	};
 	mailbox_post(&exporter->thread.mailbox, &target->mail);
 	return 0;
 }
@@ -197,7 +200,8 @@ static void on_exporter_stop(struct mail *mail, bool dropped)
 	if (dropped)
 		return;
 	exporter->is_stopping = true;
-	loop_timer_set(&exporter->end, mono_add_ms(loop_now(exporter->thread.loop), FINAL_FLUSH_MS));
+	loop_timer_set(&exporter->end,
+		       mono_add_ms(loop_now(exporter->thread.loop), FINAL_FLUSH_MS));
 	schedule_export(exporter, 0);
 }
 

@@ -19,4 +19,4 @@ void trace_exporter_free(struct trace_exporter *exporter);
 struct trace_ring *trace_exporter_ring(struct trace_exporter *exporter);
 /* Sets the destination. `conf` lives in `owner`, to which a reference is taken. Errors: -ENOMEM. */
 int trace_exporter_configure(struct trace_exporter *exporter, const struct trace_conf *conf,
-		       struct snapshot *owner);
+			     struct snapshot *owner);

@@ -104,7 +104,7 @@ static void otlp_add_http(struct otlp_attributes *attrs, const struct trace_reco
 	otlp_text(attrs, "url.scheme", trace_record_text(record, TRACE_TEXT_SCHEME));
 	otlp_text(attrs, "server.address", trace_record_text(record, TRACE_TEXT_HOST));
 	otlp_text(attrs, "url.path",
-		 redact_text(&redact, trace_record_text(record, TRACE_TEXT_PATH), attrs->arena));
+		  redact_text(&redact, trace_record_text(record, TRACE_TEXT_PATH), attrs->arena));
 	otlp_text(attrs, "http.route", trace_record_text(record, TRACE_TEXT_ROUTE));
 	otlp_text(attrs, "network.protocol.version", span_str(version));
 	otlp_number(attrs, "http.response.status_code", record->status);
@@ -157,15 +157,16 @@ static void otlp_set_times(struct otlp_span *message, const struct trace_record 
 }
 
 /* A response that fails after its head was sent has a success status, so its reason counts too. */
-static void otlp_set_error(struct otlp_span *message, const struct trace_record *record, struct arena *arena)
+static void otlp_set_error(struct otlp_span *message, const struct trace_record *record,
+			   struct arena *arena)
 {
 	bool is_edge_error = reason_status(record->reason) >= 500;
 
 	if (!is_edge_error && record->status < 500)
 		return;
 	otlp_text(&message->attributes, "error.type",
-		 span_str(is_edge_error ? reason_name(record->reason)
-				  : arena_printf(arena, "%u", record->status)));
+		  span_str(is_edge_error ? reason_name(record->reason)
+					 : arena_printf(arena, "%u", record->status)));
 	otlp__status__init(&message->status);
 	message->status.code = OTLP__STATUS__CODE__ERROR;
 	message->span.status = &message->status;
@@ -198,7 +199,7 @@ static Otlp__Span *otlp_build_span(const struct trace_record *record, struct are
 }
 
 static int otlp_pack(const struct otlp_sender *sender, Otlp__ScopeSpans *spans, struct arena *arena,
-		struct buf *out)
+		     struct buf *out)
 {
 	struct otlp_attributes about = { .arena = arena };
 	Otlp__Resource resource = OTLP__RESOURCE__INIT;

@@ -32,7 +32,7 @@ enum { TRACE_TEXTS_BYTES = 768 };
 struct trace_record {
 	struct trace_ids ids;
 	struct metric_series histogram; /* the histogram that recorded the duration */
-	int64_t ended_us;              /* Unix time */
+	int64_t ended_us;               /* Unix time */
 	/* As in struct request_info. */
 	int64_t duration_us, first_byte_us;
 	uint64_t request_body_bytes, response_body_bytes;

@@ -40,7 +40,8 @@ static bool parse_traceparent(struct span text, struct trace_ids *ids)
 	return parse_trace_part(&rest, &version, 1) && version != NO_VERSION &&
 	       parse_trace_id(&rest, ids->trace, TRACE_ID_BYTES) &&
 	       parse_trace_id(&rest, ids->parent, TRACE_SPAN_ID_BYTES) &&
-	       parse_trace_part(&rest, &ids->flags, 1) && (version > 0 || text.len == TRACEPARENT_BYTES);
+	       parse_trace_part(&rest, &ids->flags, 1) &&
+	       (version > 0 || text.len == TRACEPARENT_BYTES);
 }
 
 static void format_traceparent(struct trace_context *context)
@@ -66,7 +67,8 @@ static void random_trace_id(struct rng *rng, uint8_t *ret_id, size_t n_bytes)
 }
 
 /* Counts the headers of that name. *ret_value is empty unless there is exactly one. */
-static size_t find_trace_header(const struct http_head *head, struct span name, struct span *ret_value)
+static size_t find_trace_header(const struct http_head *head, struct span name,
+				struct span *ret_value)
 {
 	size_t n = 0;
 

@@ -61,8 +61,7 @@ struct edge_worker {
 	struct loop_timer linger_timer;
 };
 
-/* ---- ports -------------------------------------------------------------------------------------
- */
+/* ---- ports ---- */
 
 static void edge_port_free(struct edge_port *port)
 {
@@ -110,7 +109,7 @@ static void on_edge_port_empty(void *arg)
 static struct progress_limit min_client_progress(const struct edge_conf *edge, int64_t timeout_ms)
 {
 	return (struct progress_limit){ timeout_ms, edge->limits.client_rate_bytes *
-							   (uint64_t)timeout_ms / MS_PER_S };
+							    (uint64_t)timeout_ms / MS_PER_S };
 }
 
 static struct h2_limits listener_http2_limits(const struct edge_conf *edge)
@@ -156,8 +155,8 @@ static void listener_conf_for_rescue(struct tls_context *tls, struct listener_co
 	http2->resets = http2->controls = (struct h2_budget_conf){ ANY, ANY };
 }
 
-static void listener_conf_fill(const struct edge_config *config, size_t i, struct worker_config *instance,
-			       struct listener_conf *ret_conf)
+static void listener_conf_fill(const struct edge_config *config, size_t i,
+			       struct worker_config *instance, struct listener_conf *ret_conf)
 {
 	const struct timeouts_conf *timeouts = &config->edge->timeouts;
 	const struct limits_conf *limits = &config->edge->limits;
@@ -181,8 +180,9 @@ static void listener_conf_fill(const struct edge_config *config, size_t i, struc
 		.guards = config->listener_guards[i],
 		.proxies = config->edge->listeners[i].proxy_protocol.trusted,
 		.n_proxies = config->edge->listeners[i].proxy_protocol.n_trusted,
-		.rtt_clients = config->edge->listeners[i].measure_latency ? &config->edge->forwarded.client
-								     : NULL,
+		.rtt_clients = config->edge->listeners[i].measure_latency
+				       ? &config->edge->forwarded.client
+				       : NULL,
 		.handshake_timeout_ms = timeouts->tls_handshake_ms,
 		.max_conns = limits->connections,
 		.max_client_conns = limits->client_connections,
@@ -204,7 +204,7 @@ static void on_edge_port_closing(void *arg)
 }
 
 static int edge_port_open(struct edge_worker *worker, const struct edge_config *config, size_t i,
-		     struct worker_socket socket)
+			  struct worker_socket socket)
 {
 	const struct listener_section *section = &config->edge->listeners[i];
 	struct edge_port *port = OBJ_NEW(struct edge_port, PORT_KIND);
@@ -213,13 +213,13 @@ static int edge_port_open(struct edge_worker *worker, const struct edge_config *
 	if (!port)
 		return err_new(-ENOMEM);
 	*port = (struct edge_port){ .kind = PORT_KIND,
-			       .worker = worker,
-			       .index = i,
-			       .address = section->address,
-			       .name = strdup(section->name),
-			       .fd = socket.fd,
-			       .is_activated = socket.is_activated,
-			       .config = worker_config_ref(worker->ctx.config) };
+				    .worker = worker,
+				    .index = i,
+				    .address = section->address,
+				    .name = strdup(section->name),
+				    .fd = socket.fd,
+				    .is_activated = socket.is_activated,
+				    .config = worker_config_ref(worker->ctx.config) };
 	TAILQ_INSERT_TAIL(&worker->ports, port, link);
 	loop_timer_init(&port->closing, worker->base.thread.loop, on_edge_port_closing, port);
 	const struct listener_setup setup = {
@@ -289,7 +289,7 @@ static void edge_port_update(struct edge_port *port, const struct edge_config *c
 }
 
 static void edge_ports_update(struct edge_worker *worker, const struct edge_config *config,
-			const struct worker_socket *sockets)
+			      const struct worker_socket *sockets)
 {
 	struct edge_port *port, *next;
 
@@ -312,8 +312,7 @@ static void edge_ports_update(struct edge_worker *worker, const struct edge_conf
 	}
 }
 
-/* ---- mail --------------------------------------------------------------------------------------
- */
+/* ---- mail ---- */
 
 struct config_mail {
 	struct mail mail;
@@ -325,7 +324,8 @@ struct config_mail {
 
 static void worker_apply_targets(struct edge_worker *worker)
 {
-	struct rescue_targets *targets = worker->ctx.config ? worker->ctx.config->rescue_targets : NULL;
+	struct rescue_targets *targets =
+		worker->ctx.config ? worker->ctx.config->rescue_targets : NULL;
 	int r = targets && worker->targets ? rescue_targets_update(targets, worker->targets) : 0;
 
 	if (r < 0)
@@ -380,7 +380,7 @@ static void on_config_mail(struct mail *mail, bool dropped)
 }
 
 int edge_worker_set_config(struct worker_thread *worker, struct edge_config *config,
-		    struct origin_view *origins, const struct worker_socket *sockets)
+			   struct origin_view *origins, const struct worker_socket *sockets)
 {
 	size_t n = config->edge->n_listeners;
 	struct config_mail *msg = calloc(1, sizeof(*msg) + n * sizeof(struct worker_socket));
@@ -457,7 +457,7 @@ void edge_worker_hold(struct worker_thread *worker, struct snapshot *snapshot)
 		snapshot_unref(snapshot);
 }
 
-/* ---- life cycle ------------------------------------------------------------------------------ */
+/* ---- life cycle ---- */
 
 static void edge_worker_drain(void *arg, bool has_successor)
 {
@@ -507,7 +507,8 @@ static int edge_worker_init(struct edge_worker *worker, struct daemon *daemon)
 {
 	int r = slab_new(worker->setup.max_blocks, &worker->slab);
 
-	loop_timer_init(&worker->linger_timer, worker->base.thread.loop, on_drain_linger_timer, worker);
+	loop_timer_init(&worker->linger_timer, worker->base.thread.loop, on_drain_linger_timer,
+			worker);
 	if (r == 0)
 		r = splice_pool_new(0, &worker->pipes);
 	if (r == 0)

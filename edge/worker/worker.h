@@ -16,7 +16,7 @@ struct edge_worker_setup {
 	size_t max_blocks;                /* of its slab */
 	_Atomic int64_t *n_open;          /* borrowed; client connections of all workers */
 	int client_max_fd, origin_max_fd; /* the highest descriptors for each use */
-	rtt_sampler_fn on_samples;            /* gets the daemon's `arg`; NULL: no sampling */
+	rtt_sampler_fn on_samples;        /* gets the daemon's `arg`; NULL: no sampling */
 	struct outcomes *outcomes;        /* borrowed; NULL: requests are not sampled */
 };
 
@@ -31,7 +31,7 @@ struct worker_socket {
 /* Switches the worker to this configuration and these origins. `sockets` has those of all workers.
  * Everything is copied or referenced. Errors: -ENOMEM (nothing changed). */
 int edge_worker_set_config(struct worker_thread *worker, struct edge_config *config,
-		    struct origin_view *origins, const struct worker_socket *sockets);
+			   struct origin_view *origins, const struct worker_socket *sockets);
 /* Updates the origins of the current configuration. Errors: -ENOMEM. */
 int edge_worker_set_origins(struct worker_thread *worker, struct origin_view *origins);
 /* Updates the certificates of the current configuration. Errors: -ENOMEM. */

@@ -16,8 +16,9 @@
 struct worker_config_node {
 	uint32_t kind;
 	struct worker_config base;
-	struct edge_config *compiled;             /* a reference */
-	struct worker_config_node *older, *newer; /* this worker's other live ones; not references */
+	struct edge_config *compiled; /* a reference */
+	struct worker_config_node *older,
+		*newer; /* this worker's other live ones; not references */
 };
 
 static void worker_config_free(struct worker_config *base)
@@ -47,8 +48,8 @@ static void worker_config_free(struct worker_config *base)
 	OBJ_FREE(node);
 }
 
-static int init_worker_pool(const struct worker_context *ctx, const struct edge_config *config, size_t i,
-		     struct rng *rng, struct worker_pool *ret_pool)
+static int init_worker_pool(const struct worker_context *ctx, const struct edge_config *config,
+			    size_t i, struct rng *rng, struct worker_pool *ret_pool)
 {
 	const struct pool_conf *conf = &config->edge->pools[i];
 	const struct origin_setup setup = {
@@ -103,7 +104,7 @@ static int init_worker_pool(const struct worker_context *ctx, const struct edge_
 }
 
 static int init_rescue_targets(const struct worker_context *ctx, const struct edge_config *config,
-		       struct worker_config *instance)
+			       struct worker_config *instance)
 {
 	const struct rescue_targets_setup setup = {
 		.ctx = ctx,
@@ -132,7 +133,7 @@ static int init_service_metrics(const struct edge_conf *edge, struct worker_conf
 }
 
 int worker_config_new(const struct worker_context *ctx, struct edge_config *config,
-		     struct worker_config **ret_instance)
+		      struct worker_config **ret_instance)
 {
 	struct worker_config_node *node = OBJ_NEW(struct worker_config_node, CONFIG_NODE_KIND);
 	const struct edge_conf *edge = config->edge;
@@ -189,7 +190,8 @@ int worker_config_new(const struct worker_context *ctx, struct edge_config *conf
 
 /* Requests that began before a reload still retry and queue in the older pools. Those must follow
  * discovery too, or a retry could reach an address that has been removed since. */
-static int older_configs_set_origins(struct worker_config_node *node, const struct origin_view *origins)
+static int older_configs_set_origins(struct worker_config_node *node,
+				     const struct origin_view *origins)
 {
 	while ((node = node->older)) {
 		for (size_t i = 0; i < node->base.n_pools; i++) {
@@ -214,6 +216,6 @@ int worker_config_set_origins(struct worker_config *instance, const struct origi
 		if (r < 0)
 			return err_pass(r);
 	}
-	return err_pass(
-		older_configs_set_origins(CONTAINER_OF(instance, struct worker_config_node, base), origins));
+	return err_pass(older_configs_set_origins(
+		CONTAINER_OF(instance, struct worker_config_node, base), origins));
 }

@@ -10,7 +10,7 @@
 
 /* Takes a reference to `config`. The caller owns one reference to the result. Errors: -ENOMEM. */
 int worker_config_new(const struct worker_context *ctx, struct edge_config *config,
-		     struct worker_config **ret_instance);
+		      struct worker_config **ret_instance);
 /* Gives the pools these origins, and also the discovery pools of older configurations that are
  * still in use. Errors: -ENOMEM, after which only some pools may have them. */
 int worker_config_set_origins(struct worker_config *instance, const struct origin_view *origins);

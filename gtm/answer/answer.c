@@ -118,7 +118,8 @@ static void count_response(const struct dns_response *a)
 	metric_add(metrics, by_transport[a->transport], 1);
 	metric_add(metrics, a->rcode < ARRAY_LEN(by_rcode) ? by_rcode[a->rcode] : GTM_METRIC_OTHER,
 		   1);
-	query_stats_answer(a->ctx->stats, a->question->seek.zone, a->question->query.type, a->rcode);
+	query_stats_answer(a->ctx->stats, a->question->seek.zone, a->question->query.type,
+			   a->rcode);
 	if (a->truncated)
 		metric_add(metrics, GTM_METRIC_TRUNCATED, 1);
 	if (a->question->query.has_ecs)
@@ -210,7 +211,7 @@ static enum rrl_action check_rrl(const struct dns_response *a)
 	if (name.len)
 		memcpy(similar + 1, name.at, name.len);
 	return rrl_check(a->ctx->limit, a->from, span_of(similar, 1 + name.len),
-				  loop_now(a->ctx->loop));
+			 loop_now(a->ctx->loop));
 }
 
 /* A valid server cookie proves that the source address is not spoofed. */
@@ -219,7 +220,7 @@ static bool has_valid_cookie(const struct dns_response *a)
 	struct span cookie = a->question->query.cookie;
 
 	return cookie.len && cookie_is_valid(server_cookies(a->ctx->self), cookie, a->from,
-					    loop_wall_s(a->ctx->loop));
+					     loop_wall_s(a->ctx->loop));
 }
 
 /* Returns false if the response is dropped. */
@@ -247,16 +248,16 @@ struct query_source {
 
 // NOLINTBEGIN(readability-non-const-parameter): `out` is written, through a.out
 static size_t build_response(const struct answer_context *ctx, const struct dns_request *question,
-		      const struct query_source *source, uint8_t *out, size_t out_len)
+			     const struct query_source *source, uint8_t *out, size_t out_len)
 // NOLINTEND(readability-non-const-parameter)
 {
 	const struct query *q = &question->query;
 	struct dns_response a = { .ctx = ctx,
-			    .question = question,
-			    .from = source->from,
-			    .key = source->key,
-			    .transport = source->transport,
-			    .out = out };
+				  .question = question,
+				  .from = source->from,
+				  .key = source->key,
+				  .transport = source->transport,
+				  .out = out };
 
 	if (a.transport == ANSWER_UDP)
 		out_len = MIN(out_len, q->udp_bytes);
@@ -278,7 +279,8 @@ static size_t build_response(const struct answer_context *ctx, const struct dns_
 /* ---- TSIG (RFC 8945) ---- */
 
 static size_t answer_signed(const struct answer_context *ctx, const struct dns_request *question,
-			    const struct query_source *unsigned_source, uint8_t *out, size_t out_len)
+			    const struct query_source *unsigned_source, uint8_t *out,
+			    size_t out_len)
 {
 	const struct query *q = &question->query;
 	int64_t now_s = loop_wall_s(ctx->loop);
@@ -296,7 +298,8 @@ static size_t answer_signed(const struct answer_context *ctx, const struct dns_r
 	if (unsigned_source->transport == ANSWER_UDP)
 		out_len = MIN(out_len, q->udp_bytes);
 	out_len = MAX(out_len, tsig_max_len(&session)) - tsig_max_len(&session);
-	const struct query_source source = { unsigned_source->from, unsigned_source->transport, session.key };
+	const struct query_source source = { unsigned_source->from, unsigned_source->transport,
+					     session.key };
 	size_t len = build_response(ctx, question, &source, out, out_len);
 	return len ? tsig_sign(&session, out, len, now_s) : 0;
 }
@@ -312,7 +315,7 @@ static unsigned response_rcode(const struct dns_request *question, struct span a
 }
 
 static void log_query(const struct answer_context *ctx, const struct dns_request *question,
-		 const struct addr *from, enum answer_transport transport, struct span answer)
+		      const struct addr *from, enum answer_transport transport, struct span answer)
 {
 	static const struct {
 		enum dnstap_transport transport;
@@ -329,8 +332,8 @@ static void log_query(const struct answer_context *ctx, const struct dns_request
 
 	if (sinks->log)
 		query_log_write(sinks->log, &line);
-	if (sinks->tap &&
-	    !dnstap_log(sinks->tap, from, over[transport].transport, question->query.packet, answer))
+	if (sinks->tap && !dnstap_log(sinks->tap, from, over[transport].transport,
+				      question->query.packet, answer))
 		metric_add(ctx->metrics, GTM_METRIC_TAP_LOST, 1);
 }
 

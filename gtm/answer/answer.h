@@ -59,9 +59,9 @@ struct answer_context {
 	const struct xfr_rules *transfers;
 	const struct xfr_rules *primaries; /* the allowed senders of NOTIFY */
 	struct notify_wakeup *wakeup;
-	struct rrl *limit;    /* NULL: none */
+	struct rrl *limit;               /* NULL: none */
 	const struct query_sinks *sinks; /* NULL: none */
-	struct online_denial *online;           /* NULL: no zone signs denials online */
+	struct online_denial *online;    /* NULL: no zone signs denials online */
 	const struct dns_tcp_limits *tcp;
 	struct tls_context *tls; /* NULL: none */
 	const struct loop *loop; /* for the time */
@@ -82,7 +82,8 @@ struct dns_request {
 
 /* Three steps let a batch overlap its cache misses: read all queries, seek all names, then write
  * all responses. `packet` and the context's data must stay valid until the last step. */
-void answer_read(const struct answer_context *ctx, struct span packet, struct dns_request *question);
+void answer_read(const struct answer_context *ctx, struct span packet,
+		 struct dns_request *question);
 void answer_seek(const struct dns_request *question);
 /* Writes the response into `out` (out_len is at least 1232, or 65535 for TCP). Returns its length,
  * or 0 to send nothing. `from` is the resolver's address. */

@@ -40,8 +40,9 @@ static void replace_proof(struct denial_proofs *proofs, const struct zone_node *
 		add_proof(proofs, denier);
 }
 
-typedef const struct zone_node *(*online_proof_fn)(struct online_denial *online, const struct online_query *request,
-					   bool *ret_is_new);
+typedef const struct zone_node *(*online_proof_fn)(struct online_denial *online,
+						   const struct online_query *request,
+						   bool *ret_is_new);
 
 static void add_online_proof(struct denial_proofs *proofs, struct span labels, online_proof_fn make)
 {
@@ -112,7 +113,8 @@ static void add_encloser(struct denial_proofs *proofs, struct span labels, size_
 	add_gap(proofs, labels, encloser.len);
 }
 
-void proofs_init(struct denial_proofs *proofs, const struct dns_response *a, const struct zone *zone)
+void proofs_init(struct denial_proofs *proofs, const struct dns_response *a,
+		 const struct zone *zone)
 {
 	bool are_wanted = a->question->query.wants_dnssec && zone_denial_type(zone);
 
@@ -120,20 +122,22 @@ void proofs_init(struct denial_proofs *proofs, const struct dns_response *a, con
 	proofs->answer = a;
 	proofs->n = 0;
 	proofs->is_missing = proofs->claims_name = false;
-	proofs->style = are_wanted && a->ctx->online ? online_mode(a->ctx->online, zone)
-							 : SIGN_AHEAD;
+	proofs->style =
+		are_wanted && a->ctx->online ? online_mode(a->ctx->online, zone) : SIGN_AHEAD;
 }
 
 /* True if one record denies the name, by claiming that it exists without types. This is also needed
  * where two records would contradict each other, as for "*\000". */
-static bool is_denied_alone(const struct denial_proofs *proofs, struct span labels, struct span wildcard)
+static bool is_denied_alone(const struct denial_proofs *proofs, struct span labels,
+			    struct span wildcard)
 {
 	struct span name = next_closer(labels, wire_parent(wildcard).len);
 
 	return proofs->style == SIGN_COMPACT || online_gap_implies(proofs->zone, wildcard, name);
 }
 
-void proofs_add_nxdomain(struct denial_proofs *proofs, struct span labels, const struct zone_node *encloser)
+void proofs_add_nxdomain(struct denial_proofs *proofs, struct span labels,
+			 const struct zone_node *encloser)
 {
 	uint8_t wild[ZONE_MAX_NAME + 2];
 	struct span wildcard = span_of(wild, encloser->name_len + 2u);
@@ -172,8 +176,8 @@ void proofs_add_steered(struct denial_proofs *proofs, const struct zone_node *de
 		replace_proof(proofs, denier);
 }
 
-void proofs_add_wildcard(struct denial_proofs *proofs, struct span labels, const struct zone_node *wild,
-			bool has_type)
+void proofs_add_wildcard(struct denial_proofs *proofs, struct span labels,
+			 const struct zone_node *wild, bool has_type)
 {
 	size_t encloser_len = wire_parent(node_labels(wild)).len;
 
@@ -186,7 +190,8 @@ void proofs_add_wildcard(struct denial_proofs *proofs, struct span labels, const
 }
 
 /* The owner is not in the packet yet: its labels precede the record's pointer to the zone name. */
-static bool write_proof(struct dns_response *a, const struct zone_node *denier, uint16_t type, size_t zone_at)
+static bool write_proof(struct dns_response *a, const struct zone_node *denier, uint16_t type,
+			size_t zone_at)
 {
 	const struct rrset_wire *set = zone_node_rrset(denier, type);
 	const struct rrset_wire *signatures = zone_node_signatures(denier, set);

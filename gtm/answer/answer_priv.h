@@ -56,20 +56,22 @@ struct denial_proofs {
 	const struct dns_response *answer;
 	enum sign_online style; /* unless SIGN_AHEAD, covering records are signed now */
 	bool is_missing;        /* online signing failed for one */
-	bool claims_name;        /* the proofs claim that the name exists (RFC 9824) */
+	bool claims_name;       /* the proofs claim that the name exists (RFC 9824) */
 	size_t n;
 	const struct zone_node *deniers[ANSWER_MAX_PROOFS];
 };
-void proofs_init(struct denial_proofs *proofs, const struct dns_response *a, const struct zone *zone);
+void proofs_init(struct denial_proofs *proofs, const struct dns_response *a,
+		 const struct zone *zone);
 /* Proves NXDOMAIN for the name with these `labels`, below its closest encloser. */
-void proofs_add_nxdomain(struct denial_proofs *proofs, struct span labels, const struct zone_node *encloser);
+void proofs_add_nxdomain(struct denial_proofs *proofs, struct span labels,
+			 const struct zone_node *encloser);
 /* Proves NODATA, or that a delegation has no DS. */
 void proofs_add_nodata(struct denial_proofs *proofs, const struct zone_node *node);
 /* Proves NODATA for a steered name, with a node that is not part of the zone. */
 void proofs_add_steered(struct denial_proofs *proofs, const struct zone_node *denier);
 /* Proves that no name matches more closely than the wildcard. */
-void proofs_add_wildcard(struct denial_proofs *proofs, struct span labels, const struct zone_node *wild,
-			bool has_type);
+void proofs_add_wildcard(struct denial_proofs *proofs, struct span labels,
+			 const struct zone_node *wild, bool has_type);
 /* Fills the authority section. A missing proof returns false, and sets TC (UDP) or SERVFAIL. */
 bool proofs_write(const struct denial_proofs *proofs, struct dns_response *a, size_t zone_at);
 

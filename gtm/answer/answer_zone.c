@@ -46,13 +46,15 @@ static size_t zone_name_offset(const struct dns_response *a)
 /* The packet offset of the owner of the node, which is the current name or an ancestor. */
 static size_t owner_offset(const struct dns_response *a, const struct name_lookup *lookup)
 {
-	return wire_find_suffix(a->out, lookup->at, lookup->seek.labels.len - lookup->node->name_len);
+	return wire_find_suffix(a->out, lookup->at,
+				lookup->seek.labels.len - lookup->node->name_len);
 }
 
 /* ---- RRsets, signatures and additional records ---- */
 
-static bool add_signed_rrset(struct dns_response *a, enum section section, const struct zone_node *node,
-		    const struct rrset_wire *set, size_t owner_at)
+static bool add_signed_rrset(struct dns_response *a, enum section section,
+			     const struct zone_node *node, const struct rrset_wire *set,
+			     size_t owner_at)
 {
 	if (!answer_add(a, section, set, owner_at))
 		return false;
@@ -72,7 +74,8 @@ static bool is_repeated_target(const struct rrset_name *names, size_t i)
 }
 
 /* A target's addresses are optional, except for glue below the zone cut itself (RFC 9471 3). */
-static bool add_target_addresses(struct dns_response *a, const struct zone_node *node, size_t owner_at)
+static bool add_target_addresses(struct dns_response *a, const struct zone_node *node,
+				 size_t owner_at)
 {
 	static const uint16_t types[] = { DNS_TYPE_A, DNS_TYPE_AAAA };
 	bool all = true;
@@ -118,12 +121,14 @@ static void answer_negative(struct dns_response *a, struct name_lookup *lookup, 
 		else
 			proofs_add_nodata(&lookup->proofs, lookup->node);
 		if (lookup->by_wildcard)
-			proofs_add_wildcard(&lookup->proofs, lookup->seek.labels, lookup->node, false);
+			proofs_add_wildcard(&lookup->proofs, lookup->seek.labels, lookup->node,
+					    false);
 	}
-	add_signed_rrset(a, SECTION_AUTHORITY, denial, zone_first_rrset(denial), zone_name_offset(a));
+	add_signed_rrset(a, SECTION_AUTHORITY, denial, zone_first_rrset(denial),
+			 zone_name_offset(a));
 }
 
-/* ---- steered names ------------------------------------------------------------------------- */
+/* ---- steered names ---- */
 
 static struct client_net query_client_net(const struct dns_response *a)
 {
@@ -158,8 +163,8 @@ static void answer_steered(struct dns_response *a, struct name_lookup *lookup, u
 		a->ede = EDE_NOT_READY;
 		return;
 	}
-	metric_add(a->ctx->metrics,
-		   chosen.region < 0 ? GTM_METRIC_FALLBACK : GTM_METRIC_STEERED, 1);
+	metric_add(a->ctx->metrics, chosen.region < 0 ? GTM_METRIC_FALLBACK : GTM_METRIC_STEERED,
+		   1);
 	query_stats_region(a->ctx->stats, chosen.region);
 	a->scope_bits = chosen.scope_bits;
 	for (size_t i = 0; i < chosen.n_records; i++)
@@ -174,7 +179,7 @@ static void answer_steered(struct dns_response *a, struct name_lookup *lookup, u
 	answer_negative(a, lookup, false);
 }
 
-/* ---- aliases ------------------------------------------------------------------------------- */
+/* ---- aliases ---- */
 
 /* Continues with the name at offset `at`. Returns false if it is outside this zone. */
 static bool enter_alias_target(struct dns_response *a, struct name_lookup *lookup, size_t at)
@@ -201,11 +206,13 @@ static bool record_alias(struct name_lookup *lookup)
 	return true;
 }
 
-static bool follow_cname(struct dns_response *a, struct name_lookup *lookup, const struct rrset_wire *cname)
+static bool follow_cname(struct dns_response *a, struct name_lookup *lookup,
+			 const struct rrset_wire *cname)
 {
 	size_t target_at = a->len + WIRE_RECORD_HEAD;
 
-	return record_alias(lookup) && add_signed_rrset(a, SECTION_ANSWER, lookup->node, cname, lookup->at) &&
+	return record_alias(lookup) &&
+	       add_signed_rrset(a, SECTION_ANSWER, lookup->node, cname, lookup->at) &&
 	       enter_alias_target(a, lookup, target_at);
 }
 
@@ -231,8 +238,8 @@ static bool follow_dname(struct dns_response *a, struct name_lookup *lookup)
 	size_t len = before + target.len, at = a->len + WIRE_RECORD_HEAD;
 	uint8_t *bytes = cname.rrset.bytes;
 	cname.rrset = (struct rrset_wire){ .type = DNS_TYPE_CNAME,
-					 .n_records = 1,
-					 .len = (uint16_t)(WIRE_RECORD_HEAD + len) };
+					   .n_records = 1,
+					   .len = (uint16_t)(WIRE_RECORD_HEAD + len) };
 	wire_put_head(bytes, DNS_TYPE_CNAME, rrset_ttl_s(dname), len);
 	memcpy(bytes + WIRE_RECORD_HEAD, lookup->seek.labels.at, before);
 	memcpy(bytes + WIRE_RECORD_HEAD + before, target.at, target.len);
@@ -303,7 +310,8 @@ static bool answer_node(struct dns_response *a, struct name_lookup *lookup)
 		answer_steered(a, lookup, type == DNS_TYPE_ANY ? DNS_TYPE_A : type);
 		return false;
 	}
-	const struct rrset_wire *set = select_rrset(node, type == DNS_TYPE_IXFR ? DNS_TYPE_SOA : type);
+	const struct rrset_wire *set =
+		select_rrset(node, type == DNS_TYPE_IXFR ? DNS_TYPE_SOA : type);
 	if (set) {
 		if (a->ctx->overlay && answer_overlaid(a, lookup, set))
 			return false;
@@ -322,7 +330,8 @@ static bool answer_node(struct dns_response *a, struct name_lookup *lookup)
 /* At a zone cut, the parent is authoritative only for the DS (RFC 4035 3.1.4.1). */
 static bool is_ds_query(const struct dns_response *a, const struct name_lookup *lookup)
 {
-	return query_of(a)->type == DNS_TYPE_DS && lookup->seek.labels.len == lookup->node->name_len;
+	return query_of(a)->type == DNS_TYPE_DS &&
+	       lookup->seek.labels.len == lookup->node->name_len;
 }
 
 static bool answer_name(struct dns_response *a, struct name_lookup *lookup)
@@ -366,7 +375,8 @@ void answer_from_zone(struct dns_response *a)
 	proofs_init(&lookup.proofs, a, lookup.seek.zone);
 	for (unsigned i = 0; i < MAX_ALIASES && answer_name(a, &lookup); i++)
 		continue;
-	if ((lookup.proofs.n || lookup.proofs.is_missing) && !proofs_write(&lookup.proofs, a, zone_name_offset(a)))
+	if ((lookup.proofs.n || lookup.proofs.is_missing) &&
+	    !proofs_write(&lookup.proofs, a, zone_name_offset(a)))
 		return;
 	if (lookup.nodata.ttl_s != UINT32_MAX) /* resolvers reuse the proofs too (RFC 8198) */
 		cap_ttls(a, lookup.nodata.at, lookup.nodata.ttl_s);

@@ -58,7 +58,8 @@ int cookie_secrets_share(const struct cookie_secrets *shared)
 	}
 	MUST(shared->n < COOKIE_MAX_SECRETS);
 	*next = (struct generation){ *shared, atomic_load(&newest) };
-	memcpy(next->secrets.keys[next->secrets.n++], local_secret.secrets.keys[0], SIPHASH_KEY_BYTES);
+	memcpy(next->secrets.keys[next->secrets.n++], local_secret.secrets.keys[0],
+	       SIPHASH_KEY_BYTES);
 	atomic_store_explicit(&newest, next, memory_order_release);
 	return 0;
 }
@@ -82,7 +83,7 @@ bool cookie_secrets_read(struct span text, struct cookie_secrets *ret_secrets)
 
 /* Hashes the first HASH_AT bytes of the cookie, and the address. */
 static void put_cookie_hash(const uint8_t *key, const uint8_t *cookie, const struct addr *from,
-		     uint8_t *ret_hash)
+			    uint8_t *ret_hash)
 {
 	uint8_t input[HASH_AT + 16];
 	struct span ip = addr_ip(from);
@@ -106,7 +107,7 @@ void cookie_make(const struct cookie_secrets *secrets, struct span cookie, const
 }
 
 bool cookie_is_valid(const struct cookie_secrets *secrets, struct span cookie,
-		    const struct addr *from, int64_t now_s)
+		     const struct addr *from, int64_t now_s)
 {
 	uint8_t hash[COOKIE_BYTES - HASH_AT];
 

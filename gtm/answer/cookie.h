@@ -35,4 +35,4 @@ void cookie_make(const struct cookie_secrets *secrets, struct span cookie, const
 		 int64_t now_s, uint8_t ret_cookie[COOKIE_BYTES]);
 /* True if one of the secrets made it for this address, at most an hour ago. */
 bool cookie_is_valid(const struct cookie_secrets *secrets, struct span cookie,
-		    const struct addr *from, int64_t now_s);
+		     const struct addr *from, int64_t now_s);

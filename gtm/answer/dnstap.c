@@ -186,7 +186,8 @@ static bool submit_frame(struct dnstap *tap, Dnstap__Message *message)
 	return false;
 }
 
-static void set_query_source(Dnstap__Message *message, const struct addr *from, enum dnstap_transport transport)
+static void set_query_source(Dnstap__Message *message, const struct addr *from,
+			     enum dnstap_transport transport)
 {
 	static const Dnstap__SocketProtocol protocols[] = {
 		[DNSTAP_UDP] = DNSTAP__SOCKET_PROTOCOL__UDP,
@@ -205,7 +206,7 @@ static void set_query_source(Dnstap__Message *message, const struct addr *from, 
 }
 
 bool dnstap_log(struct dnstap *tap, const struct addr *from, enum dnstap_transport transport,
-		 struct span query, struct span answer)
+		struct span query, struct span answer)
 {
 	Dnstap__Message message = DNSTAP__MESSAGE__INIT;
 	struct timespec now;

@@ -28,4 +28,4 @@ void dnstap_free(struct dnstap *tap);
 void dnstap_wait_closed(int64_t max_ms);
 /* Copies the messages. Returns false if a sampled message was dropped. */
 bool dnstap_log(struct dnstap *tap, const struct addr *from, enum dnstap_transport transport,
-		 struct span query, struct span answer);
+		struct span query, struct span answer);

@@ -59,7 +59,8 @@ static int overlay_add_record(struct overlay *overlay, struct overlay_set *set, 
 	}
 	if (set->n_records == ARRAY_LEN(set->records))
 		return err_new(-ENOSPC);
-	struct rrset_wire *record = arena_take(&overlay->memory, sizeof(*record) + rrset_align(len));
+	struct rrset_wire *record =
+		arena_take(&overlay->memory, sizeof(*record) + rrset_align(len));
 	if (!record)
 		return err_new(-ENOMEM);
 	*record = (struct rrset_wire){ .type = DNS_TYPE_TXT, .n_records = 1, .len = (uint16_t)len };
@@ -97,7 +98,7 @@ int overlay_add_text(struct overlay *overlay, const struct sig_owner *owner,
 		r = overlay_add_record(overlay, &grown, span_of(rdata, 1 + text.len));
 	if (r == 0 && owner->signer)
 		r = sig_cache_rrset(overlay->sigs, owner, grown.records, grown.n_records,
-				  &grown.signatures);
+				    &grown.signatures);
 	if (r < 0)
 		return err_pass(r);
 	if (!set) {

@@ -10,8 +10,9 @@
 #include "gtm/dnssec/steered_sig_cache.h"
 
 struct overlay_set {
-	const struct rrset_wire *original;                       /* the zone's */
-	const struct rrset_wire *records[SIG_CACHE_MAX_RECORDS]; /* one each; the original's first */
+	const struct rrset_wire *original; /* the zone's */
+	const struct rrset_wire
+		*records[SIG_CACHE_MAX_RECORDS]; /* one each; the original's first */
 	size_t n_records;
 	const struct rrset_wire *signatures; /* NULL: the zone is not signed */
 	struct overlay_set *next;

@@ -214,8 +214,9 @@ static void skip_records(struct cursor *c, unsigned n)
 
 /* An unsupported opcode, such as UPDATE (RFC 2136). Most have the same layout, and a client that
  * uses TSIG or EDNS expects them in the NOTIMP response too. */
-static enum query_outcome read_unsupported(struct cursor *c, struct query *query, unsigned n_questions,
-				     unsigned n_records, unsigned n_additionals)
+static enum query_outcome read_unsupported(struct cursor *c, struct query *query,
+					   unsigned n_questions, unsigned n_records,
+					   unsigned n_additionals)
 {
 	for (; n_questions > 0 && !c->failed; n_questions--) {
 		wire_skip_name(c);
@@ -275,7 +276,7 @@ enum query_outcome query_parse(struct span packet, struct query *ret_query)
 					: QUERY_FORMERR;
 	if (query->opcode != 0)
 		return read_unsupported(&c, query, n_questions, (unsigned)n_answers + n_authorities,
-				  n_additionals);
+					n_additionals);
 	if (n_questions > 1 || n_answers || n_authorities > n_questions)
 		return QUERY_FORMERR;
 	if (n_questions == 0)

@@ -45,14 +45,14 @@ struct query {
 	bool compact_ok; /* the CO flag: accepts NXDOMAIN with a compact denial (RFC 9824 5.1) */
 	bool has_ecs, wants_nsid;
 	bool wants_padding, wants_keepalive; /* RFC 7830, 7828 */
-	bool is_closing;   /* set by the transport: the connection is about to be closed */
+	bool is_closing;    /* set by the transport: the connection is about to be closed */
 	struct span cookie; /* RFC 7873; empty, or at least the client cookie */
 	uint8_t ecs_source_bits;
 	uint16_t ecs_family;
 	uint32_t ixfr_serial; /* IXFR: the client's version (RFC 1995 3) */
-	struct span packet;    /* borrowed, like the next two spans and `cookie` */
+	struct span packet;   /* borrowed, like the next two spans and `cookie` */
 	struct span ecs_bytes;
-	struct span raw_name;           /* the name in its original case */
+	struct span raw_name;        /* the name in its original case */
 	uint8_t name[ZONE_MAX_NAME]; /* in lower case */
 };
 
@@ -62,9 +62,9 @@ enum query_outcome {
 	QUERY_FORMERR = 2,
 	QUERY_NOTIMP = 3,
 	QUERY_BADVERS = 4,
-	QUERY_NOTIFY = 6,       /* RFC 1996 */
+	QUERY_NOTIFY = 6,      /* RFC 1996 */
 	QUERY_COOKIE_ONLY = 5, /* no question, only a request for a cookie (RFC 7873 5.4) */
-	QUERY_NOTAUTH = 7,      /* TSIG verification failed; not set by the parser */
+	QUERY_NOTAUTH = 7,     /* TSIG verification failed; not set by the parser */
 };
 /* Fills *ret_query as far as it could be parsed, except for QUERY_IGNORE. */
 enum query_outcome query_parse(struct span packet, struct query *ret_query);

@@ -82,7 +82,7 @@ static int make_region_counters(struct query_stats *stats, const struct steer_co
 }
 
 int query_stats_new(const struct zone_set *zones, const struct steer_conf *steer,
-	      struct query_stats **ret_stats)
+		    struct query_stats **ret_stats)
 {
 	struct query_stats *stats = calloc(1, sizeof(*stats));
 	int r = stats ? make_type_counters(stats) : err_new(-ENOMEM);
@@ -114,7 +114,8 @@ void query_stats_free(struct query_stats *stats)
 	free(stats);
 }
 
-void query_stats_answer(struct query_stats *stats, const struct zone *zone, uint16_t type, unsigned rcode)
+void query_stats_answer(struct query_stats *stats, const struct zone *zone, uint16_t type,
+			unsigned rcode)
 {
 	metric_add(stats->types[type <= MAX_TYPE ? stats->type_index[type] : OTHER_TYPES], 0, 1);
 	if (!zone)

@@ -55,8 +55,7 @@ void rrl_free(struct rrl *limit)
 	free(limit);
 }
 
-enum rrl_action rrl_check(struct rrl *limit, const struct addr *to,
-				      struct span similar, mono_t now)
+enum rrl_action rrl_check(struct rrl *limit, const struct addr *to, struct span similar, mono_t now)
 {
 	struct {
 		struct prefix network;
@@ -68,7 +67,7 @@ enum rrl_action rrl_check(struct rrl *limit, const struct addr *to,
 	key.network = prefix_of(to, addr_ip(to).len == 4 ? V4_BITS : V6_BITS);
 	memcpy(key.similar, similar.at, similar.len);
 	(void)rate_table_lock(limit->table, span_of(&key, sizeof(key.network) + similar.len),
-				now.ns, true, &place);
+			      now.ns, true, &place);
 	bool passes = gcra_take(&limit->rate, now, place.number).passes;
 	rate_table_unlock(&place);
 	if (passes || prefix_set_has(limit->exempt, to))

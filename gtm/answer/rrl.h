@@ -27,5 +27,5 @@ void rrl_free(struct rrl *limit); /* NULL is fine */
 enum rrl_action { RRL_SEND, RRL_SLIP, RRL_DROP };
 
 /* Responses with equal `similar` bytes share a counter. It holds at most an rcode and a name. */
-enum rrl_action rrl_check(struct rrl *limit, const struct addr *to,
-				      struct span similar, mono_t now);
+enum rrl_action rrl_check(struct rrl *limit, const struct addr *to, struct span similar,
+			  mono_t now);

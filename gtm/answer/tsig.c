@@ -57,7 +57,7 @@ static void put_u48(uint8_t *at, uint64_t value)
 }
 
 static bool read_tsig_record(struct span packet, size_t at, struct tsig_session *session,
-			struct tsig_record *ret_record)
+			     struct tsig_record *ret_record)
 {
 	struct cursor c = cursor_over(span_from(packet, at));
 
@@ -144,7 +144,7 @@ static uint16_t check_mac(const struct tsig_session *session, struct span before
 			  struct span message, const struct tsig_record *record)
 {
 	const struct mac_input what = { before_it, message,
-				      (uint16_t)(wire_get_u16(message.at + ADDITIONALS_AT) - 1) };
+					(uint16_t)(wire_get_u16(message.at + ADDITIONALS_AT) - 1) };
 	uint8_t mac[CRYPTO_MAX_MAC_BYTES];
 	size_t len;
 
@@ -156,7 +156,8 @@ static uint16_t check_mac(const struct tsig_session *session, struct span before
 }
 
 static uint16_t verify_tsig_record(const struct tsig_session *session, struct span before_it,
-		      struct span message, const struct tsig_record *record, int64_t now_s)
+				   struct span message, const struct tsig_record *record,
+				   int64_t now_s)
 {
 	if (!session->key)
 		return TSIG_BADKEY;
@@ -176,8 +177,8 @@ static void save_mac(struct tsig_session *session, struct span mac)
 	session->mac_len = mac.len;
 }
 
-bool tsig_verify_query(const struct tsig_keys *keys, struct span packet, size_t signature_at, int64_t now_s,
-	       struct tsig_session *ret_session)
+bool tsig_verify_query(const struct tsig_keys *keys, struct span packet, size_t signature_at,
+		       int64_t now_s, struct tsig_session *ret_session)
 {
 	struct tsig_session *session = ret_session;
 	struct tsig_record record;
@@ -190,8 +191,8 @@ bool tsig_verify_query(const struct tsig_keys *keys, struct span packet, size_t 
 	const struct tsig_key *key = tsig_key_find(keys, span_of(session->name, session->name_len));
 	if (key && span_ieq(key->algorithm->name, record.algorithm))
 		session->key = key;
-	session->error =
-		verify_tsig_record(session, SPAN_NONE, span_first(packet, signature_at), &record, now_s);
+	session->error = verify_tsig_record(session, SPAN_NONE, span_first(packet, signature_at),
+					    &record, now_s);
 	save_mac(session, record.mac);
 	return session->error != TSIG_BADTRUNC;
 }
@@ -222,7 +223,7 @@ static size_t find_tsig_record(struct span message)
 }
 
 bool tsig_verify_response(struct tsig_session *session, struct span message,
-		       struct buf *unsigned_before, int64_t now_s)
+			  struct buf *unsigned_before, int64_t now_s)
 {
 	size_t at = find_tsig_record(message);
 	struct tsig_session peer;
@@ -234,7 +235,8 @@ bool tsig_verify_response(struct tsig_session *session, struct span message,
 	}
 	if (!read_tsig_record(message, at, &peer, &record) || record.error ||
 	    !span_eq(span_of(peer.name, peer.name_len), session->key->name) ||
-	    verify_tsig_record(session, buf_span(unsigned_before), span_first(message, at), &record, now_s))
+	    verify_tsig_record(session, buf_span(unsigned_before), span_first(message, at), &record,
+			       now_s))
 		return false;
 	save_mac(session, record.mac);
 	session->has_begun = true;
@@ -249,8 +251,8 @@ size_t tsig_max_len(const struct tsig_session *session)
 }
 
 /* Returns the end of the record. */
-static uint8_t *put_tsig_record(const struct tsig_session *session, const struct tsig_record *record,
-			   uint8_t *at)
+static uint8_t *put_tsig_record(const struct tsig_session *session,
+				const struct tsig_record *record, uint8_t *at)
 {
 	size_t len = session->algorithm.len + DATA_BYTES + record->mac.len + record->other.len;
 
@@ -310,7 +312,7 @@ size_t tsig_sign(struct tsig_session *session, uint8_t *message, size_t len, int
 }
 
 size_t tsig_sign_query(struct tsig_session *session, const struct tsig_key *key, uint8_t *message,
-		size_t len, int64_t now_s)
+		       size_t len, int64_t now_s)
 {
 	*session = (struct tsig_session){ .key = key,
 					  .algorithm = key->algorithm->name,

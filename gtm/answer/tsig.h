@@ -50,8 +50,8 @@ struct tsig_session {
 /* Verifies a query that query.c has parsed, whose TSIG record is at `signature_at`. Returns false
  * (FORMERR) if the record is malformed or its MAC length is impossible. Otherwise
  * ret_session->error says whether the signature is valid. */
-bool tsig_verify_query(const struct tsig_keys *keys, struct span packet, size_t signature_at, int64_t now_s,
-	       struct tsig_session *ret_session);
+bool tsig_verify_query(const struct tsig_keys *keys, struct span packet, size_t signature_at,
+		       int64_t now_s, struct tsig_session *ret_session);
 /* The maximum size of the TSIG record. */
 size_t tsig_max_len(const struct tsig_session *session);
 /* Appends a TSIG record to a complete message and counts it in the header. Returns the new length,
@@ -60,8 +60,8 @@ size_t tsig_sign(struct tsig_session *session, uint8_t *message, size_t len, int
 
 /* Signs an outgoing query, and starts the session that verifies its response. */
 size_t tsig_sign_query(struct tsig_session *session, const struct tsig_key *key, uint8_t *message,
-		size_t len, int64_t now_s);
+		       size_t len, int64_t now_s);
 /* Verifies the response messages in order; the first and the last must be signed. `unsigned_before`
  * buffers unsigned ones until the next signature. */
 bool tsig_verify_response(struct tsig_session *session, struct span message,
-		       struct buf *unsigned_before, int64_t now_s);
+			  struct buf *unsigned_before, int64_t now_s);

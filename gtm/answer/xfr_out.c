@@ -65,13 +65,11 @@ const struct xfr_rule *xfr_rule_find(const struct xfr_rules *rules, struct span 
 {
 	const struct xfr_rule sought = { .zone = zone };
 
-	return rules->n ? bsearch(&sought, rules->rules, rules->n, sizeof(sought),
-				  xfr_rule_compare)
+	return rules->n ? bsearch(&sought, rules->rules, rules->n, sizeof(sought), xfr_rule_compare)
 			: NULL;
 }
 
-bool xfr_is_peer(const struct xfr_rule *rule, const struct addr *from,
-		      const struct tsig_key *key)
+bool xfr_is_peer(const struct xfr_rule *rule, const struct addr *from, const struct tsig_key *key)
 {
 	for (size_t i = 0; i < rule->n_peers; i++) {
 		const struct xfr_peer *peer = &rule->peers[i];
@@ -103,14 +101,14 @@ static enum xfr_phase choose_xfr_phase(struct xfr_out *xfr, const struct query *
 }
 
 static int authorize_xfr(struct xfr_out *xfr, const struct answer_context *ctx,
-		 const struct dns_request *question, const struct addr *from)
+			 const struct dns_request *question, const struct addr *from)
 {
 	const struct query *q = &question->query;
 	struct span name = span_of(q->name, q->name_len);
 
 	if (q->signature_at) {
 		xfr->is_signed = tsig_verify_query(ctx->keys, q->packet, q->signature_at,
-						loop_wall_s(ctx->loop), &xfr->session);
+						   loop_wall_s(ctx->loop), &xfr->session);
 		if (!xfr->is_signed || xfr->session.error)
 			return err_new(-EPERM);
 		xfr->session.algorithm = xfr->session.key->algorithm->name;
@@ -127,7 +125,7 @@ static int authorize_xfr(struct xfr_out *xfr, const struct answer_context *ctx,
 }
 
 int xfr_out_new(const struct answer_context *ctx, const struct dns_request *question,
-		 const struct addr *from, struct xfr_out **ret_xfr)
+		const struct addr *from, struct xfr_out **ret_xfr)
 {
 	const struct query *q = &question->query;
 	struct xfr_out *xfr = OBJ_NEW(struct xfr_out, XFR_OUT_KIND);
@@ -243,10 +241,9 @@ static bool next_xfr_rrset(struct xfr_out *xfr)
 static bool next_xfr_record(struct xfr_out *xfr)
 {
 	while (!xfr->is_waiting) {
-		xfr->is_waiting =
-			(xfr->reader.set && rrset_read_next(&xfr->reader, xfr->rdata,
-								 &xfr->rdata_len)) ||
-			next_diff_record(xfr);
+		xfr->is_waiting = (xfr->reader.set &&
+				   rrset_read_next(&xfr->reader, xfr->rdata, &xfr->rdata_len)) ||
+				  next_diff_record(xfr);
 		if (!xfr->is_waiting && !next_xfr_rrset(xfr))
 			return false;
 	}

@@ -36,12 +36,10 @@ struct xfr_rules {
 /* For qsort(). Any client can trigger a rule lookup, and there may be thousands of rules. */
 int xfr_rule_compare(const void *a, const void *b);
 /* Returns NULL if the zone has no peers. */
-const struct xfr_rule *xfr_rule_find(const struct xfr_rules *rules,
-					       struct span zone);
+const struct xfr_rule *xfr_rule_find(const struct xfr_rules *rules, struct span zone);
 
 /* True if the address and the TSIG key (NULL: unsigned) match one of the rule's peers. */
-bool xfr_is_peer(const struct xfr_rule *rule, const struct addr *from,
-		      const struct tsig_key *key);
+bool xfr_is_peer(const struct xfr_rule *rule, const struct addr *from, const struct tsig_key *key);
 
 struct xfr_out;
 
@@ -49,7 +47,7 @@ struct xfr_out;
  * the full zone if the history does not reach back. Errors: -EPERM (not allowed; answer_write()
  * makes the refusal), -ENOMEM. */
 int xfr_out_new(const struct answer_context *ctx, const struct dns_request *question,
-		 const struct addr *from, struct xfr_out **ret_xfr);
+		const struct addr *from, struct xfr_out **ret_xfr);
 void xfr_out_free(struct xfr_out *xfr); /* NULL is fine */
 /* Writes the next message into `out` (ANSWER_MAX bytes). Returns its length, or 0 after the last.
  * Errors, which end the transfer: -EMSGSIZE, -EIO. */

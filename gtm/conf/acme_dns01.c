@@ -23,7 +23,8 @@ struct challenge_node {
 	const struct rrset_wire *texts; /* NULL: no TXT RRset */
 };
 
-static void find_challenge_node(const struct zone_set *zones, const char *host, struct challenge_node *found)
+static void find_challenge_node(const struct zone_set *zones, const char *host,
+				struct challenge_node *found)
 {
 	char text[sizeof(LABEL) + ACME_HOST_TEXT];
 
@@ -39,7 +40,7 @@ static void find_challenge_node(const struct zone_set *zones, const char *host, 
 }
 
 static void check_acme_host(struct conf *conf, const struct zone_set *zones, size_t i_zone,
-		       const char *const *host)
+			    const char *const *host)
 {
 	struct challenge_node found;
 
@@ -87,7 +88,8 @@ void gtm_acme_check(struct conf *conf, const struct gtm_dns_conf *dns, const str
 	}
 }
 
-static bool is_challenge_allowed(const struct gtm_zone_conf *zone, const struct acme_challenge *challenge)
+static bool is_challenge_allowed(const struct gtm_zone_conf *zone,
+				 const struct acme_challenge *challenge)
 {
 	for (size_t i = 0; i < zone->n_acme; i++) {
 		const struct gtm_acme_conf *rule = &zone->acme[i];

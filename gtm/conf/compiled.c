@@ -106,7 +106,8 @@ static int open_sig_cache(struct gtm_config *config)
 
 bool gtm_config_sigs_are_old(const struct gtm_config *config, int64_t now_s)
 {
-	return config->sigs && gtm_signing_is_old(config->zones, sig_cache_began_s(config->sigs), now_s);
+	return config->sigs &&
+	       gtm_signing_is_old(config->zones, sig_cache_began_s(config->sigs), now_s);
 }
 
 void gtm_config_set_sig_cache(struct gtm_config *config, struct sig_cache *cache)
@@ -122,8 +123,8 @@ struct table_signing {
 };
 
 /* Returns false if the GTM does not sign the name's zone. */
-static bool find_steered_owner(const struct table_signing *context, size_t name, uint8_t wire[ZONE_MAX_NAME],
-		      struct sig_owner *ret_owner)
+static bool find_steered_owner(const struct table_signing *context, size_t name,
+			       uint8_t wire[ZONE_MAX_NAME], struct sig_owner *ret_owner)
 {
 	const struct gtm_config *config = context->config;
 	const struct zone *zone = zone_set_at(context->zones, config->steering.zone_of_name[name]);
@@ -140,8 +141,8 @@ static bool find_steered_owner(const struct table_signing *context, size_t name,
 	return true;
 }
 
-static int sign_table_rrset(const void *arg, size_t name, const struct rrset_wire *const *records, size_t n,
-		const struct rrset_wire **ret_signatures)
+static int sign_table_rrset(const void *arg, size_t name, const struct rrset_wire *const *records,
+			    size_t n, const struct rrset_wire **ret_signatures)
 {
 	const struct table_signing *context = arg;
 	uint8_t wire[ZONE_MAX_NAME];
@@ -153,7 +154,7 @@ static int sign_table_rrset(const void *arg, size_t name, const struct rrset_wir
 }
 
 static int sign_table_denial(const void *arg, size_t name, bool lacks_a, bool lacks_aaaa,
-		const struct zone_node **ret_denier)
+			     const struct zone_node **ret_denier)
 {
 	const struct table_signing *context = arg;
 	uint8_t wire[ZONE_MAX_NAME];
@@ -161,8 +162,8 @@ static int sign_table_denial(const void *arg, size_t name, bool lacks_a, bool la
 
 	if (!find_steered_owner(context, name, wire, &owner))
 		return 0;
-	return err_pass(sig_cache_nsec(context->sigs, &owner, (struct missing_types){ lacks_a, lacks_aaaa },
-				       ret_denier));
+	return err_pass(sig_cache_nsec(context->sigs, &owner,
+				       (struct missing_types){ lacks_a, lacks_aaaa }, ret_denier));
 }
 
 /* Before the table is shared, on the thread that owns the cache. Errors: -ENOMEM, -EIO. */
@@ -178,8 +179,8 @@ static int sign_steer_table(const struct table_signing *context, struct steer_ta
 	return context->sigs ? err_pass(steer_table_sign(table, &signer)) : 0;
 }
 
-int gtm_config_presign(const struct gtm_config *config, const struct zone_set *zones, struct view *view,
-		      struct sig_cache *cache)
+int gtm_config_presign(const struct gtm_config *config, const struct zone_set *zones,
+		       struct view *view, struct sig_cache *cache)
 {
 	const struct table_signing context = { config, zones, cache };
 	struct steer_table *table;
@@ -192,12 +193,12 @@ int gtm_config_presign(const struct gtm_config *config, const struct zone_set *z
 	return err_pass(r);
 }
 
-/* ---- zones --------------------------------------------------------------------------------- */
+/* ---- zones ---- */
 
 /* A secondary zone can be transferred again, so a missing or corrupt file (after a power cut, for
  * example) does not keep the other zones from being served. */
 static int make_absent_zone(const struct gtm_zone_conf *zone, int error, struct span why,
-		       struct zone **ret_zone)
+			    struct zone **ret_zone)
 {
 	uint8_t name[ZONE_MAX_NAME];
 
@@ -231,7 +232,7 @@ static int finish_zone(struct gtm_config *config, const struct gtm_zone_conf *co
 
 /* Reuses the signatures of unchanged RRsets, from this process or an earlier one. */
 static void load_old_signatures(const struct gtm_config *config, const char *zone,
-			      struct gtm_signing *signing)
+				struct gtm_signing *signing)
 {
 	uint8_t name[ZONE_MAX_NAME];
 
@@ -249,7 +250,8 @@ static void drop_old_signatures(struct gtm_signing *signing)
 	signing->signer.ret_n_made = NULL;
 }
 
-static void report_zone_warnings(struct conf *conf, const struct gtm_zone_conf *zone, struct span lines)
+static void report_zone_warnings(struct conf *conf, const struct gtm_zone_conf *zone,
+				 struct span lines)
 {
 	struct span line;
 
@@ -260,9 +262,9 @@ static void report_zone_warnings(struct conf *conf, const struct gtm_zone_conf *
 }
 
 /* Errors: as zone_load(). */
-static int sign_and_load(struct gtm_config *config, size_t i, const struct gtm_config_served *served,
-			 struct gtm_signing *signing, struct buf *zone_errors,
-			 struct zone **ret_zone)
+static int sign_and_load(struct gtm_config *config, size_t i,
+			 const struct gtm_config_served *served, struct gtm_signing *signing,
+			 struct buf *zone_errors, struct zone **ret_zone)
 {
 	const struct gtm_zone_conf *zone = &config->gtm->dns.zones[i];
 	CLEANUP(free_drop) struct zone_steer_name *steer = gtm_signing_steered(config->gtm, i);
@@ -379,7 +381,7 @@ static struct span identity_text(struct conf *conf, const char *const *value)
 }
 
 static int read_cookie_secrets(struct conf *conf, const char *const *path,
-			struct cookie_secrets *ret_secrets)
+			       struct cookie_secrets *ret_secrets)
 {
 	struct buf text;
 
@@ -401,7 +403,7 @@ static int read_cookie_secrets(struct conf *conf, const char *const *path,
 
 /* Borrows from the configuration, and adds problems to conf's errors. Errors: -ENOMEM, -EIO. */
 static int read_server_identity(struct conf *conf, const struct gtm_dns_conf *dns,
-			 struct server_identity *ret_self)
+				struct server_identity *ret_self)
 {
 	ret_self->nsid = identity_text(conf, &dns->nsid);
 	ret_self->identity = identity_text(conf, &dns->identity);
@@ -434,7 +436,7 @@ static int load_dot_certificate(struct gtm_config *config)
 }
 
 static int compile_gtm_sections(struct gtm_config *config, const struct gtm_config_served *served,
-		struct buf *zone_errors)
+				struct buf *zone_errors)
 {
 	gtm_conf_check(config->conf, config->gtm);
 	int r = read_server_identity(config->conf, &config->gtm->dns, &config->self);
@@ -466,7 +468,7 @@ static int compile_gtm_sections(struct gtm_config *config, const struct gtm_conf
 }
 
 int gtm_config_read(const char *path, const struct gtm_config_served *served, struct buf *errors,
-		  struct gtm_config **ret_config)
+		    struct gtm_config **ret_config)
 {
 	struct conf *conf;
 	void *root;
@@ -475,8 +477,8 @@ int gtm_config_read(const char *path, const struct gtm_config_served *served, st
 	return r < 0 ? err_pass(r) : gtm_config_compile(conf, served, errors, ret_config);
 }
 
-int gtm_config_compile(struct conf *conf, const struct gtm_config_served *served, struct buf *errors,
-		  struct gtm_config **ret_config)
+int gtm_config_compile(struct conf *conf, const struct gtm_config_served *served,
+		       struct buf *errors, struct gtm_config **ret_config)
 {
 	static const struct gtm_config_served nothing;
 	struct gtm_config *config = calloc(1, sizeof(*config));
@@ -525,8 +527,9 @@ static void gtm_worker_config_free(struct snapshot *snapshot)
 	free(data);
 }
 
-int gtm_worker_config_new(struct gtm_config *config, struct decision *decision, const struct gtm_worker_config *before,
-		  struct gtm_worker_config **ret_data)
+int gtm_worker_config_new(struct gtm_config *config, struct decision *decision,
+			  const struct gtm_worker_config *before,
+			  struct gtm_worker_config **ret_data)
 {
 	struct gtm_worker_config *data = calloc(1, sizeof(*data));
 
@@ -537,7 +540,8 @@ int gtm_worker_config_new(struct gtm_config *config, struct decision *decision, 
 	data->zones = zone_set_of(snapshot_ref(zone_set_snapshot(config->zones)));
 	int r = steer_table_new(decision, before ? before->steer : NULL, &data->steer);
 	if (r == 0)
-		r = sign_steer_table(&(struct table_signing){ config, data->zones, config->sigs }, data->steer);
+		r = sign_steer_table(&(struct table_signing){ config, data->zones, config->sigs },
+				     data->steer);
 	if (r < 0) {
 		gtm_worker_config_unref(data);
 		return err_pass(r);

@@ -21,9 +21,9 @@ struct gtm_config {
 	/* A reference; control thread only. NULL: no steered name is signed. */
 	struct sig_cache *sigs;
 	struct gtm_steering steering;   /* owned */
-	struct server_identity self;        /* in conf's memory */
+	struct server_identity self;    /* in conf's memory */
 	struct gtm_transfers transfers; /* in conf's memory */
-	struct rrl *limit;   /* owned; NULL: none */
+	struct rrl *limit;              /* owned; NULL: none */
 	struct query_sinks sinks;       /* owned */
 	struct tls_context *tls;        /* a reference; NULL: none */
 	struct buf included;            /* the paths of $INCLUDE files, each NUL-terminated */
@@ -45,10 +45,10 @@ struct gtm_config_served {
 };
 /* Also reads the files it names. Blocks. `served` may be NULL. Errors: -ENOMEM, -ECANCELED. */
 int gtm_config_read(const char *path, const struct gtm_config_served *served, struct buf *errors,
-		  struct gtm_config **ret_config);
+		    struct gtm_config **ret_config);
 /* Compiles a file that is already parsed, with or without errors. `conf` is moved. */
-int gtm_config_compile(struct conf *conf, const struct gtm_config_served *served, struct buf *errors,
-		  struct gtm_config **ret_config);
+int gtm_config_compile(struct conf *conf, const struct gtm_config_served *served,
+		       struct buf *errors, struct gtm_config **ret_config);
 /* Starts the query log and dnstap, and writes the zones' first keys. Call it once, before making a
  * worker configuration. Errors: -ENOMEM; for keys, -errno, logged. */
 int gtm_config_start(struct gtm_config *config);
@@ -66,17 +66,18 @@ bool gtm_config_sigs_are_old(const struct gtm_config *config, int64_t now_s);
 void gtm_config_set_sig_cache(struct gtm_config *config, struct sig_cache *cache);
 /* Signs all steered answers for these zones and this view (NULL: none) into the cache, ahead of the
  * next worker configuration. Any thread with sole use of the cache. Errors: -ENOMEM, -EIO. */
-int gtm_config_presign(const struct gtm_config *config, const struct zone_set *zones, struct view *view,
-		      struct sig_cache *cache);
+int gtm_config_presign(const struct gtm_config *config, const struct zone_set *zones,
+		       struct view *view, struct sig_cache *cache);
 
 struct gtm_worker_config {
 	struct snapshot snapshot;
-	struct gtm_config *config;     /* a reference */
+	struct gtm_config *config; /* a reference */
 	struct zone_set *zones;    /* a reference; the configuration's zones at creation */
 	struct steer_table *steer; /* a reference */
 	struct overlay *overlay;   /* a reference, added before workers see it; NULL: none */
 };
 /* `decision` must belong to `config`. `before` (may be NULL) saves work. Errors: -ENOMEM. */
-int gtm_worker_config_new(struct gtm_config *config, struct decision *decision, const struct gtm_worker_config *before,
-		  struct gtm_worker_config **ret_data);
+int gtm_worker_config_new(struct gtm_config *config, struct decision *decision,
+			  const struct gtm_worker_config *before,
+			  struct gtm_worker_config **ret_data);
 void gtm_worker_config_unref(struct gtm_worker_config *data); /* NULL is fine */

@@ -107,7 +107,7 @@ int gtm_signing_set_serial(struct gtm_signing *signing, struct zone **zone)
 }
 
 static int resign_with_new_keys(const struct gtm_conf *gtm, size_t i, const struct zone *zone,
-		 struct gtm_signing *signing, struct zone **ret_zone)
+				struct gtm_signing *signing, struct zone **ret_zone)
 {
 	const struct gtm_signing *before = gtm_signing_of(zone);
 	CLEANUP(free_drop) struct zone_steer_name *steer = gtm_signing_steered(gtm, i);
@@ -128,7 +128,8 @@ static int resign_with_new_keys(const struct gtm_conf *gtm, size_t i, const stru
 	return err_pass(r);
 }
 
-static void log_key_changes(const char *zone, const struct dnskeys *before, const struct dnskeys *now)
+static void log_key_changes(const char *zone, const struct dnskeys *before,
+			    const struct dnskeys *now)
 {
 	static const struct dnskey none;
 
@@ -234,7 +235,8 @@ static void add_address_type(struct zone_steered *steered, size_t ip_len)
 		steered->has_aaaa = true;
 }
 
-static void set_steered_types(const struct gtm_conf *gtm, const char *name, struct zone_steered *steered)
+static void set_steered_types(const struct gtm_conf *gtm, const char *name,
+			      struct zone_steered *steered)
 {
 	for (size_t i = 0; i < gtm->n_regions; i++) {
 		const struct gtm_region_conf *region = &gtm->regions[i];

@@ -309,7 +309,7 @@ const struct conf_section gtm_section = {
 };
 /* clang-format on */
 
-/* ---- checks -------------------------------------------------------------------------------- */
+/* ---- checks ---- */
 
 /* Returns the wire form of a configured name. Reports an error if it is invalid. */
 static struct span check_domain_name(struct conf *conf, const char *const *name, uint8_t *wire)
@@ -407,7 +407,7 @@ static void check_lifetimes(struct conf *conf, const struct gtm_dnssec_conf *dns
 
 /* Checks for `process.user`, because new keys are created after privileges are dropped. */
 static void check_key_dir(struct conf *conf, const struct gtm_conf *gtm,
-			     const struct gtm_dnssec_conf *dnssec)
+			  const struct gtm_dnssec_conf *dnssec)
 {
 	struct process_user user;
 	struct stat dir;

@@ -50,7 +50,7 @@ static int64_t key_dir_mtime_ns(const char *dir, int64_t now_s)
 }
 
 static int read_zone_keys(const struct gtm_zone_conf *zone, const struct gtm_keys *before,
-		       int64_t now_s, struct buf *errors, struct gtm_keys *ret_keys)
+			  int64_t now_s, struct buf *errors, struct gtm_keys *ret_keys)
 {
 	const struct gtm_dnssec_conf *conf = &zone->dnssec;
 	uint8_t wire[ZONE_MAX_NAME];
@@ -59,12 +59,12 @@ static int read_zone_keys(const struct gtm_zone_conf *zone, const struct gtm_key
 	int r = dnskeys_read(conf->keys, zone_wire_name(zone, wire), errors, &ret_keys->keys);
 	if (r == 0 && before)
 		key_roles_inherit(&ret_keys->keys, &before->keys,
-				 now_s - ms_to_whole_s(conf->propagation_ms));
+				  now_s - ms_to_whole_s(conf->propagation_ms));
 	return err_pass(r);
 }
 
-static void log_key_waits(const struct gtm_zone_conf *zone, const struct dnskeys *keys, int64_t now_s,
-		      uint32_t spread_s)
+static void log_key_waits(const struct gtm_zone_conf *zone, const struct dnskeys *keys,
+			  int64_t now_s, uint32_t spread_s)
 {
 	for (size_t i = 0; i < keys->n; i++) {
 		const struct dnskey *key = &keys->keys[i];
@@ -129,7 +129,8 @@ int gtm_keys_read(const struct gtm_zone_conf *zone, const struct gtm_keys *befor
 		char prefix[DNSKEY_PREFIX_MAX];
 
 		buf_printf(errors, "%s: expected a key that can sign now: %s*.key and .private%s\n",
-			   zone->dnssec.keys, dnskey_file_prefix(zone_wire_name(zone, wire), prefix),
+			   zone->dnssec.keys,
+			   dnskey_file_prefix(zone_wire_name(zone, wire), prefix),
 			   missing_key_remedy(zone, &ret_keys->keys));
 		return err_new(-EINVAL);
 	}
@@ -219,8 +220,8 @@ static bool are_same_keys(const struct dnskeys *a, const struct dnskeys *b)
 }
 
 /* A rollover step takes effect only if its key files could be written. */
-static int apply_key_policy(const struct gtm_zone_conf *zone, const struct gtm_keys *before, int64_t now_s,
-		struct buf *errors, struct gtm_keys *keys)
+static int apply_key_policy(const struct gtm_zone_conf *zone, const struct gtm_keys *before,
+			    int64_t now_s, struct buf *errors, struct gtm_keys *keys)
 {
 	const struct gtm_dnssec_conf *conf = &zone->dnssec;
 	const struct key_policy policy = gtm_keys_policy(conf);
@@ -245,8 +246,8 @@ static int apply_key_policy(const struct gtm_zone_conf *zone, const struct gtm_k
 	return err_pass(r);
 }
 
-static int poll_key_dir(const struct gtm_zone_conf *zone, const struct gtm_keys *before, int64_t now_s,
-		struct buf *errors, struct gtm_keys *keys)
+static int poll_key_dir(const struct gtm_zone_conf *zone, const struct gtm_keys *before,
+			int64_t now_s, struct buf *errors, struct gtm_keys *keys)
 {
 	int r = apply_key_policy(zone, before, now_s, errors, keys);
 
@@ -267,7 +268,8 @@ int gtm_keys_update(const struct gtm_zone_conf *zone, struct gtm_keys *before, i
 	struct gtm_keys keys = { 0 };
 	struct buf errors;
 
-	if (before->next_s > now_s && key_dir_mtime_ns(zone->dnssec.keys, now_s) == before->dir_mtime_ns)
+	if (before->next_s > now_s &&
+	    key_dir_mtime_ns(zone->dnssec.keys, now_s) == before->dir_mtime_ns)
 		return GTM_KEYS_SAME;
 	buf_init(&errors, MAX_ERROR_BYTES);
 	int r = poll_key_dir(zone, before, now_s, &errors, &keys);
@@ -295,7 +297,7 @@ int gtm_keys_update(const struct gtm_zone_conf *zone, struct gtm_keys *before, i
 }
 
 static int record_ds(const struct gtm_zone_conf *zone, uint16_t tag, int64_t now_s,
-		   struct dnskeys *keys)
+		     struct dnskeys *keys)
 {
 	uint8_t wire[ZONE_MAX_NAME];
 
@@ -307,7 +309,8 @@ static int record_ds(const struct gtm_zone_conf *zone, uint16_t tag, int64_t now
 			return GTM_DS_RECORDED;
 		key->times.ds_publish_s = now_s;
 		key->change = DNSKEY_RETIMED;
-		return err_pass(key_files_save(zone->dnssec.keys, zone_wire_name(zone, wire), keys));
+		return err_pass(
+			key_files_save(zone->dnssec.keys, zone_wire_name(zone, wire), keys));
 	}
 	return GTM_DS_NO_KEY;
 }

@@ -39,7 +39,7 @@ int64_t gtm_keys_wait_s(const struct gtm_zone_conf *zone, const struct gtm_keys 
 			int64_t now_s);
 
 enum gtm_ds_outcome {
-	GTM_DS_RECORDED = 0,    /* all servers that share the directory continue the rollover */
+	GTM_DS_RECORDED = 0, /* all servers that share the directory continue the rollover */
 	GTM_DS_NO_KEY = 1,   /* no KSK or CSK has that tag */
 	GTM_DS_NO_POLICY = 2 /* `policy: files` does not wait for a DS */
 };

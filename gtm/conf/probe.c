@@ -107,7 +107,8 @@ struct probed {
 	size_t n;
 };
 
-static void check_one_per_service(struct conf *conf, struct gtm_steer_conf *steer, struct probed *probed)
+static void check_one_per_service(struct conf *conf, struct gtm_steer_conf *steer,
+				  struct probed *probed)
 {
 	for (size_t i = 0; i < probed->n; i++) {
 		if (strcmp(probed->names[i]->service, steer->service) != 0)

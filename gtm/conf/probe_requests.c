@@ -38,8 +38,8 @@ static bool is_v6(const struct addr *addr)
 }
 
 /* `addr` is its edge's `nth` of that family. Every edge gets one pick before any gets two. */
-static void offer_address(struct target_selection *selection, enum edge_fitness fitness, const struct addr *addr,
-		  uint64_t nth)
+static void offer_address(struct target_selection *selection, enum edge_fitness fitness,
+			  const struct addr *addr, uint64_t nth)
 {
 	struct family *family = &selection->families[is_v6(addr)];
 	struct pick pick = { addr, nth << 56 | hash_fixed(addr_ip(addr), 0) >> 8 };
@@ -112,7 +112,8 @@ static bool name_uses_region(const struct gtm_steer_conf *steer, const char *reg
 	for (size_t i = 0; !goes && i < steer->n_weights; i++)
 		goes = strcmp(steer->weights[i].region, region) == 0;
 	for (size_t i = 0; !goes && i < steer->n_overrides; i++)
-		goes = is_region_listed(region, steer->overrides[i].regions, steer->overrides[i].n_regions);
+		goes = is_region_listed(region, steer->overrides[i].regions,
+					steer->overrides[i].n_regions);
 	return goes;
 }
 
@@ -137,8 +138,8 @@ struct request_builder {
 	struct arena *arena; /* of their targets */
 };
 
-static int add_probe_target(struct probe_request *request, const char *region, const struct target_selection *selection,
-		      struct arena *arena)
+static int add_probe_target(struct probe_request *request, const char *region,
+			    const struct target_selection *selection, struct arena *arena)
 {
 	struct probe_target *target = ARENA_NEW(arena, struct probe_target);
 
@@ -154,9 +155,11 @@ static int add_probe_target(struct probe_request *request, const char *region, c
 	return 0;
 }
 
-static int add_region_targets(const struct request_builder *builder, const struct gtm_region_conf *region)
+static int add_region_targets(const struct request_builder *builder,
+			      const struct gtm_region_conf *region)
 {
-	CLEANUP(free_drop) struct target_selection *selections = calloc(builder->n, sizeof(*selections));
+	CLEANUP(free_drop)
+	struct target_selection *selections = calloc(builder->n, sizeof(*selections));
 	int r = 0;
 
 	if (!selections)
@@ -171,15 +174,18 @@ static int add_region_targets(const struct request_builder *builder, const struc
 	}
 	for (size_t i = 0; r == 0 && i < builder->n; i++) {
 		for (size_t k = 0; k < region->n_static_addresses; k++)
-			offer_address(&selections[i], EDGE_SERVING, &region->static_addresses[k], 0);
+			offer_address(&selections[i], EDGE_SERVING, &region->static_addresses[k],
+				      0);
 		if (selections[i].fitness != EDGE_NONE &&
 		    service_uses_region(builder->gtm, builder->requests[i].service, region->name))
-			r = add_probe_target(&builder->requests[i], region->name, &selections[i], builder->arena);
+			r = add_probe_target(&builder->requests[i], region->name, &selections[i],
+					     builder->arena);
 	}
 	return err_pass(r);
 }
 
-static void add_probe_request(const char *service, const struct probe_conf *probe, struct buf *requests)
+static void add_probe_request(const char *service, const struct probe_conf *probe,
+			      struct buf *requests)
 {
 	const struct probe_request request = {
 		.service = service,
@@ -199,8 +205,8 @@ static void add_probe_request(const char *service, const struct probe_conf *prob
 	buf_add(requests, span_of(&request, sizeof(request)));
 }
 
-int probe_requests_pack_regions(const struct gtm_conf *gtm, const struct view *view, struct buf *out,
-		    size_t *ret_n_left_out)
+int probe_requests_pack_regions(const struct gtm_conf *gtm, const struct view *view,
+				struct buf *out, size_t *ret_n_left_out)
 {
 	CLEANUP(arena_fini) struct arena arena;
 	CLEANUP(buf_fini) struct buf requests;
@@ -259,7 +265,7 @@ static void add_default_port(struct reach_request *request, uint32_t port)
 /* A region in which nothing is probed keeps its place, without addresses. Returns true if the name
  * has something to probe. */
 static bool add_name_regions(const struct gtm_conf *gtm, const struct gtm_steer_conf *steer,
-		     struct reach_request *request)
+			     struct reach_request *request)
 {
 	struct reach_check *check = NULL;
 	bool has_targets = false;

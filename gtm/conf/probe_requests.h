@@ -10,8 +10,8 @@
 
 /* Appends the record with the per-region probe requests to `out`. `view` may be NULL. Services that
  * do not fit are left out, the last first. Errors: -ENOMEM. */
-int probe_requests_pack_regions(const struct gtm_conf *gtm, const struct view *view, struct buf *out,
-		    size_t *ret_n_left_out);
+int probe_requests_pack_regions(const struct gtm_conf *gtm, const struct view *view,
+				struct buf *out, size_t *ret_n_left_out);
 
 /* The request for per-address probes (cluster/records/address_probe_result.h), appended to `out`;
  * nothing if no address is to be probed. Errors: -ENOMEM, -EMSGSIZE. */

@@ -88,7 +88,7 @@ static int set_regions(struct conf *conf, const struct gtm_conf *gtm,
 	return 0;
 }
 
-/* ---- overrides ------------------------------------------------------------------------------ */
+/* ---- overrides ---- */
 
 static const struct {
 	const char *code, *countries;
@@ -117,7 +117,7 @@ static size_t add_continent(struct conf *conf, const char *const *code, country_
 }
 
 static int compile_override(struct conf *conf, const struct gtm_conf *gtm,
-			 const struct gtm_override_conf *from, struct static_route *to)
+			    const struct gtm_override_conf *from, struct static_route *to)
 {
 	enum { MOST_ON_A_CONTINENT = 64 };
 	size_t max_countries = from->n_countries + from->n_continents * MOST_ON_A_CONTINENT;
@@ -211,7 +211,7 @@ static int set_overrides(struct conf *conf, const struct gtm_conf *gtm,
 	return err_pass(r);
 }
 
-/* ---- names ---------------------------------------------------------------------------------- */
+/* ---- names ---- */
 
 static void set_fallback(const struct gtm_conf *gtm, struct steer_name_conf *name)
 {
@@ -255,8 +255,8 @@ static int set_https(struct conf *conf, const struct gtm_https_conf *from,
 }
 
 static int compile_name(struct conf *conf, const struct gtm_conf *gtm,
-		     const struct gtm_steer_conf *steer, struct gtm_steering *steering,
-		     struct steer_name_conf *name)
+			const struct gtm_steer_conf *steer, struct gtm_steering *steering,
+			struct steer_name_conf *name)
 {
 	size_t n_errors = conf_n_errors(conf);
 
@@ -288,7 +288,8 @@ static int compile_name(struct conf *conf, const struct gtm_conf *gtm,
 }
 
 /* In file order, so that a name's index matches the one in its zone node. */
-static int compile_names(struct conf *conf, const struct gtm_conf *gtm, struct gtm_steering *steering)
+static int compile_names(struct conf *conf, const struct gtm_conf *gtm,
+			 struct gtm_steering *steering)
 {
 	size_t n = 0;
 	int r = 0;
@@ -306,13 +307,13 @@ static int compile_names(struct conf *conf, const struct gtm_conf *gtm, struct g
 		for (size_t k = 0; r == 0 && k < zone->n_steer; k++) {
 			zone_of_name[steering->conf.n_names] = (uint32_t)i;
 			r = compile_name(conf, gtm, &zone->steer[k], steering,
-				      &names[steering->conf.n_names++]);
+					 &names[steering->conf.n_names++]);
 		}
 	}
 	return err_pass(r);
 }
 
-/* ---- distances ------------------------------------------------------------------------------ */
+/* ---- distances ---- */
 
 static int load_geography(struct conf *conf, const struct geography_conf *geography,
 			  struct gtm_steering *steering)
@@ -338,7 +339,8 @@ static int load_geography(struct conf *conf, const struct geography_conf *geogra
 	return r == -ENOMEM ? err_pass(r) : 0;
 }
 
-static int compile_pins(struct conf *conf, const struct gtm_conf *gtm, struct geo_baseline *baseline)
+static int compile_pins(struct conf *conf, const struct gtm_conf *gtm,
+			struct geo_baseline *baseline)
 {
 	struct prox_pin *pins = conf_alloc(conf, (gtm->steering.n_pins + 1) * sizeof(*pins));
 	int r = pins ? 0 : err_new(-ENOMEM);
@@ -354,7 +356,8 @@ static int compile_pins(struct conf *conf, const struct gtm_conf *gtm, struct ge
 	return err_pass(r);
 }
 
-static int compile_baseline(struct conf *conf, const struct gtm_conf *gtm, struct gtm_steering *steering)
+static int compile_baseline(struct conf *conf, const struct gtm_conf *gtm,
+			    struct gtm_steering *steering)
 {
 	struct geo_baseline *baseline = &steering->baseline;
 
@@ -366,7 +369,7 @@ static int compile_baseline(struct conf *conf, const struct gtm_conf *gtm, struc
 
 		baseline->names[i] = gtm->regions[i].name;
 		baseline->places[i] = (struct geo_place){ location->latitude, location->longitude,
-							location->set };
+							  location->set };
 	}
 	for (size_t i = 0; i < steering->conf.n_names; i++)
 		baseline->ranks_by_latency |= steering->conf.names[i].policy == STEER_LATENCY;

@@ -58,7 +58,8 @@ static int read_tsig_secret(struct conf *conf, const char *const *path, struct s
 	return r == -ENOMEM ? err_pass(r) : 0;
 }
 
-static int read_tsig_keys(struct conf *conf, const struct gtm_dns_conf *dns, struct tsig_keys *ret_keys)
+static int read_tsig_keys(struct conf *conf, const struct gtm_dns_conf *dns,
+			  struct tsig_keys *ret_keys)
 {
 	struct tsig_key *keys = conf_alloc(conf, (dns->n_keys + 1) * sizeof(*keys));
 
@@ -81,7 +82,7 @@ static int read_tsig_keys(struct conf *conf, const struct gtm_dns_conf *dns, str
 }
 
 static const struct tsig_key *find_tsig_key(struct conf *conf, const struct gtm_dns_conf *dns,
-				     const struct tsig_keys *keys, const char *const *name)
+					    const struct tsig_keys *keys, const char *const *name)
 {
 	for (size_t i = 0; *name && i < dns->n_keys; i++) {
 		if (dns->keys[i].name && strcasecmp(dns->keys[i].name, *name) == 0)
@@ -98,8 +99,8 @@ struct peer_list { /* secondaries or primaries of a zone */
 };
 
 static int make_xfr_rule(struct conf *conf, const struct gtm_dns_conf *dns, size_t zone,
-		     const struct tsig_keys *keys, const struct peer_list *list,
-		     struct xfr_rule *ret_rule)
+			 const struct tsig_keys *keys, const struct peer_list *list,
+			 struct xfr_rule *ret_rule)
 {
 	size_t n = list->n;
 	struct xfr_peer *peers = conf_alloc(conf, n * sizeof(*peers));
@@ -134,13 +135,14 @@ int gtm_transfers_read(struct conf *conf, const struct gtm_dns_conf *dns,
 	for (size_t i = 0; r == 0 && i < dns->n_zones; i++) {
 		const struct gtm_zone_conf *zone = &dns->zones[i];
 		if (zone->n_secondaries)
-			r = make_xfr_rule(conf, dns, i, keys,
-				      &(struct peer_list){ zone->secondaries, zone->n_secondaries },
-				      &out[n_out++]);
+			r = make_xfr_rule(
+				conf, dns, i, keys,
+				&(struct peer_list){ zone->secondaries, zone->n_secondaries },
+				&out[n_out++]);
 		if (r == 0 && zone->n_primaries)
 			r = make_xfr_rule(conf, dns, i, keys,
-				      &(struct peer_list){ zone->primaries, zone->n_primaries },
-				      &in[n_in++]);
+					  &(struct peer_list){ zone->primaries, zone->n_primaries },
+					  &in[n_in++]);
 	}
 	if (r < 0)
 		return err_pass(r);
@@ -184,7 +186,7 @@ static size_t history_bytes(const struct xfr_history *history)
 }
 
 static void record_diff(struct xfr_history *history, const struct zone *before,
-		     const struct zone *now)
+			const struct zone *now)
 {
 	uint32_t from = zone_serial(before);
 	struct zone_diff *diff;
@@ -216,7 +218,7 @@ static const struct zone *find_zone_by_apex(const struct zone_set *zones, struct
 /* True if the old history still applies. If a zone changes but its serial does not, secondaries
  * with that serial may have either version, and no diff is right for all of them. */
 static bool history_continues(struct xfr_history *now, const struct xfr_history *before,
-		    const struct zone *old_zone, const struct zone *new_zone)
+			      const struct zone *old_zone, const struct zone *new_zone)
 {
 	if (zone_serial(old_zone) != zone_serial(new_zone))
 		return !before->is_ambiguous;
@@ -258,13 +260,14 @@ static void on_secondary_view_error(struct zone_pos place, const char *why, void
 	const struct view_errors *sink = arg;
 
 	(void)place; /* the zone file itself was valid */
-	buf_printf(sink->errors, "zone %s, in the version for secondaries: %s\n", sink->zone,
-		   why);
+	buf_printf(sink->errors, "zone %s, in the version for secondaries: %s\n", sink->zone, why);
 }
 
 /* Appends the records of one name after the first `n`, and returns the new count. */
-static size_t add_fallback_records(const struct gtm_steer_conf *steer, const struct gtm_fallback_conf *fallback,
-		       uint8_t wire[ZONE_MAX_NAME], struct zone_record *records, size_t n)
+static size_t add_fallback_records(const struct gtm_steer_conf *steer,
+				   const struct gtm_fallback_conf *fallback,
+				   uint8_t wire[ZONE_MAX_NAME], struct zone_record *records,
+				   size_t n)
 {
 	struct span name = span_of(wire, zone_name_from_text(steer->name, wire));
 
@@ -281,7 +284,7 @@ static size_t add_fallback_records(const struct gtm_steer_conf *steer, const str
 }
 
 static int collect_fallbacks(const struct gtm_conf *gtm, const struct gtm_zone_conf *conf,
-		   struct arena *arena, struct zone_static_source *source)
+			     struct arena *arena, struct zone_static_source *source)
 {
 	size_t n_all = 0;
 
@@ -298,21 +301,22 @@ static int collect_fallbacks(const struct gtm_conf *gtm, const struct gtm_zone_c
 		if (fallback && !wire)
 			return err_new(-ENOMEM);
 		if (fallback)
-			source->n_records = add_fallback_records(&conf->steer[i], fallback, wire, records,
-						     source->n_records);
+			source->n_records = add_fallback_records(&conf->steer[i], fallback, wire,
+								 records, source->n_records);
 	}
 	return 0;
 }
 
 int gtm_transfers_make_static(const struct gtm_conf *gtm, const struct gtm_zone_conf *conf,
-		   const struct gtm_signing *signing, struct buf *errors, struct zone *zone)
+			      const struct gtm_signing *signing, struct buf *errors,
+			      struct zone *zone)
 {
 	struct zone_signer signer = signing ? signing->signer : (struct zone_signer){ 0 };
 	struct view_errors sink = { conf->name, errors };
 	struct zone_static_source source = { .sign = signing ? zone_sign : NULL,
-					    .signer = &signer,
-					    .on_error = on_secondary_view_error,
-					    .arg = &sink };
+					     .signer = &signer,
+					     .on_error = on_secondary_view_error,
+					     .arg = &sink };
 	struct arena arena;
 
 	if (!conf->n_steer || !conf->n_secondaries)

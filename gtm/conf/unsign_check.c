@@ -56,7 +56,8 @@ static bool has_sep_flag(const struct rrset_wire *keys, uint16_t tag)
 static struct key_tags find_ksks(const struct zone *zone)
 {
 	const struct rrset_wire *keys = zone_node_rrset(zone_first(zone), DNS_TYPE_DNSKEY);
-	const struct rrset_wire *rrsigs = keys ? zone_node_signatures(zone_first(zone), keys) : NULL;
+	const struct rrset_wire *rrsigs =
+		keys ? zone_node_signatures(zone_first(zone), keys) : NULL;
 	struct key_tags all = { 0 }, flagged = { 0 };
 	struct span rrsig;
 
@@ -148,8 +149,8 @@ static const char *key_directory(const struct gtm_zone_conf *zone)
 
 /* `before` is NULL in a new process. Only a reload that takes the keys from another place is
  * refused: replacing them in place may be a double-DS rollover, or the response to a compromise. */
-static void check_ksks(const struct gtm_config *config, struct span name, const struct key_tags *old,
-		       const struct gtm_zone_conf *before)
+static void check_ksks(const struct gtm_config *config, struct span name,
+		       const struct key_tags *old, const struct gtm_zone_conf *before)
 {
 	const struct zone *zone = find_loaded_zone(config, name);
 	char text[TAGS_TEXT];
@@ -222,7 +223,8 @@ static void check_stored_signatures(const struct gtm_config *config)
 	for (size_t i = 0; config->gtm->state_folder && i < zone_set_n_zones(config->zones); i++) {
 		struct span name = zone_name(zone_set_at(config->zones, i));
 		const struct gtm_zone_conf *zone = find_unsigned(config, name);
-		struct sig_store *store = zone ? sig_store_load(config->gtm->state_folder, name) : NULL;
+		struct sig_store *store =
+			zone ? sig_store_load(config->gtm->state_folder, name) : NULL;
 
 		if (store)
 			conf_warn(config->conf, &zone->name,

@@ -43,7 +43,7 @@ static void warn_not_unicast(struct conf *conf, const struct addr *list, size_t 
 	}
 }
 
-/* ---- overrides and pins --------------------------------------------------------------------- */
+/* ---- overrides and pins ---- */
 
 /* `list` has the prefixes of all rules. */
 static int warn_covered_prefixes(struct conf *conf, const struct static_route *list, size_t n,
@@ -162,7 +162,7 @@ static int warn_pins(struct conf *conf, const struct gtm_conf *gtm, const struct
 		const struct steer_pin_conf *pin = &rules->pins[i];
 
 		list[i] = (struct static_route){ .clients = pin->clients,
-						   .n_clients = pin->n_clients };
+						 .n_clients = pin->n_clients };
 		for (size_t k = 0; k < pin->n_regions; k++) {
 			if (!(used & region_bit(steer->baseline->pins[i].regions[k])))
 				conf_warn(
@@ -176,7 +176,7 @@ static int warn_pins(struct conf *conf, const struct gtm_conf *gtm, const struct
 	return err_pass(warn_covered_prefixes(conf, list, rules->n_pins, "pin"));
 }
 
-/* ---- steered names -------------------------------------------------------------------------- */
+/* ---- steered names ---- */
 
 static void warn_weights(struct conf *conf, const struct gtm_steer_conf *steer,
 			 const struct steer_conf *all, const struct steer_name_conf *name)
@@ -316,7 +316,7 @@ static void warn_steer(struct conf *conf, const struct gtm_conf *gtm,
 		warn_alpn(conf, &steer->https.alpn[i]);
 }
 
-/* ---- zones ---------------------------------------------------------------------------------- */
+/* ---- zones ---- */
 
 static void warn_dnssec(struct conf *conf, const struct gtm_dnssec_conf *dnssec)
 {
@@ -381,7 +381,7 @@ static void warn_zone(struct conf *conf, const struct gtm_conf *gtm,
 		warn_acme(conf, gtm, &zone->acme[i], baseline);
 }
 
-/* ---- geography ------------------------------------------------------------------------------ */
+/* ---- geography ---- */
 
 static void warn_database(struct conf *conf, const struct gtm_conf *gtm,
 			  const struct gtm_steering *steering)

@@ -132,7 +132,8 @@ static void check_signatures(struct conf *conf, const struct gtm_zone_conf *zone
 		for (unsigned i = 0; i < node->n_rrsets; i++, set = rrset_next(set)) {
 			if (!needs_signature(node, set->type))
 				continue;
-			enum signed_state state = rrsig_state(zone_node_signatures(node, set), now_s);
+			enum signed_state state =
+				rrsig_state(zone_node_signatures(node, set), now_s);
 			if (state != VALID && found[state].n++ == 0)
 				found[state] = (struct bad_rrsets){ 1, node, set->type };
 		}

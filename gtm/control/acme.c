@@ -20,7 +20,8 @@ static void publish_challenge_results(struct gtm_control *control, const struct 
 }
 
 /* Returns the state unchanged if the challenge could not be added. */
-static enum acme_challenge_state add_dns01_record(struct gtm_control *control, const struct acme_challenge *challenge)
+static enum acme_challenge_state add_dns01_record(struct gtm_control *control,
+						  const struct acme_challenge *challenge)
 {
 	const struct gtm_config *config = control->config;
 	int r = control->overlay
@@ -63,7 +64,8 @@ static void rebuild_acme_overlay(struct gtm_control *control)
 		results[n].state = add_dns01_record(control, &results[n]);
 		n += results[n].state != ACME_REQUESTED;
 	}
-	publish_challenge_results(control, &(struct acme_record){ .challenges = results, .n_challenges = n });
+	publish_challenge_results(
+		control, &(struct acme_record){ .challenges = results, .n_challenges = n });
 }
 
 /* Covers the requested challenges and their regions; 0 if there are none. */

@@ -22,7 +22,7 @@ struct address_health {
 	struct buf bytes;
 	struct arena arena;
 	const struct reach_request *request; /* in the arena; NULL: nothing is probed */
-	uint64_t view_hash;                      /* of the last update's view */
+	uint64_t view_hash;                  /* of the last update's view */
 	mono_t refresh_at;                   /* the next update, even if the hash is the same */
 	uint64_t saved_revision;
 	struct metric_source gauges;
@@ -57,15 +57,16 @@ static void write_address_gauges(struct metric_scrape *sheet, void *arg)
 
 	for (size_t i = 0; i < N_ADDRESS_STATES; i++)
 		metric_emit(sheet, &defs[ADDRESSES], METRIC_LABELS("state", state_names[i]),
-			   (double)summary->n_addresses[i]);
+			    (double)summary->n_addresses[i]);
 	for (size_t i = 0; set && i < MIN(set->n_left_out, (size_t)MAX_LISTED); i++) {
 		const struct unreachable_address *address = &set->all[i];
 
 		metric_emit(sheet, &defs[ADDRESS_DOWN],
-			   METRIC_LABELS("region", address->region, "address",
-					 addr_text(&address->addr, text), "service",
-					 address->service ?: "", "reason", unreachable_reason(address)),
-			   1);
+			    METRIC_LABELS("region", address->region, "address",
+					  addr_text(&address->addr, text), "service",
+					  address->service ?: "", "reason",
+					  unreachable_reason(address)),
+			    1);
 	}
 }
 
@@ -132,7 +133,7 @@ static uint64_t probe_results_hash(const struct view *view)
 
 	for (size_t i = 0; i < view->n_members; i++)
 		hash = hash_fixed(view->members[i].records[RECORD_REACH],
-				   hash + view->members[i].state);
+				  hash + view->members[i].state);
 	return hash;
 }
 
@@ -144,7 +145,7 @@ int address_health_update(struct address_health *health, const struct view *view
 	if (hash == health->view_hash && mono_before(now, health->refresh_at))
 		return 0;
 	int r = address_probes_update(health->reachability, health->request ?: &nothing, view,
-				    &health->conf, now);
+				      &health->conf, now);
 	if (r < 0)
 		return err_pass(r);
 	health->view_hash = hash;

@@ -87,7 +87,7 @@ static bool find_steered_wildcard(const struct zone_set *zones, const char *text
 }
 
 static void fail_unknown_name(struct admin_request *request, const struct steer_conf *steer,
-			 const char *name)
+			      const char *name)
 {
 	char text[512];
 	int used = snprintf(text, sizeof(text),
@@ -132,7 +132,8 @@ static void on_explain_route(struct admin_request *request, void *arg)
 		admin_fail(request, 400, "expected ?name=NAME&client=PREFIX, such as 192.0.2.0/24");
 		return;
 	}
-	if (!find_steered_name(steer, name, &index) && !find_steered_wildcard(control->config->zones, name, &index)) {
+	if (!find_steered_name(steer, name, &index) &&
+	    !find_steered_wildcard(control->config->zones, name, &index)) {
 		fail_unknown_name(request, steer, name);
 		return;
 	}
@@ -182,10 +183,11 @@ static void on_gtm_pools_route(struct admin_request *request, void *arg)
 int gtm_admin_add_routes(struct admin *admin, struct gtm_control *control)
 {
 	int r = admin_route_add(admin, "/status", ADMIN_GET, on_gtm_status_route, control,
-			   "this GTM, its zones, steering and the cluster, as JSON");
+				"this GTM, its zones, steering and the cluster, as JSON");
 
 	if (r == 0)
-		r = admin_route_add(admin, "/drain", ADMIN_GET | ADMIN_POST, on_gtm_drain_route, NULL, "");
+		r = admin_route_add(admin, "/drain", ADMIN_GET | ADMIN_POST, on_gtm_drain_route,
+				    NULL, "");
 	if (r == 0)
 		r = admin_route_add(admin, "/pools", ADMIN_GET, on_gtm_pools_route, NULL, "");
 	if (r == 0)

@@ -38,8 +38,8 @@ static json_t *iso_time_json(time_t time_s)
 }
 
 /* The key's next rollover step and its time; NULL if none is scheduled. */
-static const char *next_rollover_step(const struct dnskeys *keys, const struct dnskey *key, int64_t now_s,
-			     uint32_t spread_s, int64_t *ret_at_s)
+static const char *next_rollover_step(const struct dnskeys *keys, const struct dnskey *key,
+				      int64_t now_s, uint32_t spread_s, int64_t *ret_at_s)
 {
 	const struct key_times *times = &key->times;
 	const struct {
@@ -64,8 +64,8 @@ static const char *next_rollover_step(const struct dnskeys *keys, const struct d
 	return next;
 }
 
-static json_t *dnssec_key_json(const struct dnskeys *keys, const struct dnskey *key, struct span zone,
-			int64_t now_s, uint32_t spread_s)
+static json_t *dnssec_key_json(const struct dnskeys *keys, const struct dnskey *key,
+			       struct span zone, int64_t now_s, uint32_t spread_s)
 {
 	int64_t next_at_s = 0;
 	const char *next = next_rollover_step(keys, key, now_s, spread_s, &next_at_s);
@@ -84,7 +84,8 @@ static const char *denial_name(const struct zone_signer *signer)
 	return signer->denial_type == DNS_TYPE_NSEC3 ? "nsec3" : "nsec";
 }
 
-static json_t *signed_zone_json(const struct gtm_zone_conf *conf, const struct zone *zone, int64_t now_s)
+static json_t *signed_zone_json(const struct gtm_zone_conf *conf, const struct zone *zone,
+				int64_t now_s)
 {
 	const struct gtm_signing *signing = gtm_signing_of(zone);
 	const struct dnskeys *keys = &signing->keys.keys;
@@ -95,8 +96,8 @@ static json_t *signed_zone_json(const struct gtm_zone_conf *conf, const struct z
 	char name[1024];
 
 	for (size_t i = 0; i < keys->n; i++)
-		json_array_append_new(
-			list, dnssec_key_json(keys, &keys->keys[i], zone_name(zone), now_s, spread_s));
+		json_array_append_new(list, dnssec_key_json(keys, &keys->keys[i], zone_name(zone),
+							    now_s, spread_s));
 	return json_pack("{s:s, s:s, s:o, s:o, s:o}", "name",
 			 zone_name_to_text(zone_name(zone), name, sizeof(name)), "denial",
 			 denial_name(&signing->signer), "signed_until",
@@ -112,14 +113,15 @@ static void on_dnssec_route(struct admin_request *request, void *arg)
 	for (size_t i = 0; i < config->gtm->dns.n_zones; i++) {
 		const struct zone *zone = zone_set_at(config->zones, i);
 		if (gtm_signing_of(zone))
-			json_array_append_new(
-				zones, signed_zone_json(&config->gtm->dns.zones[i], zone, time(NULL)));
+			json_array_append_new(zones, signed_zone_json(&config->gtm->dns.zones[i],
+								      zone, time(NULL)));
 	}
 	CLEANUP(json_drop) json_t *root = json_pack("{s:o}", "signed_zones", zones);
 	admin_reply_json(request, TAKE(root));
 }
 
-static const struct gtm_zone_conf *find_signed_zone(const struct gtm_config *config, const char *name)
+static const struct gtm_zone_conf *find_signed_zone(const struct gtm_config *config,
+						    const char *name)
 {
 	uint8_t wire[ZONE_MAX_NAME];
 	size_t len = name ? zone_name_from_text(name, wire) : 0;
@@ -155,7 +157,8 @@ static void fail_ds_seen(struct admin_request *request, const char *directory, i
 static void on_ds_seen_route(struct admin_request *request, void *arg)
 {
 	const struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
-	const struct gtm_zone_conf *zone = find_signed_zone(control->config, admin_query(request, "zone"));
+	const struct gtm_zone_conf *zone =
+		find_signed_zone(control->config, admin_query(request, "zone"));
 	uint64_t tag;
 
 	if (!span_to_u64(span_str(admin_query(request, "key")), UINT16_MAX, &tag)) {
@@ -190,11 +193,12 @@ static void on_ds_seen_route(struct admin_request *request, void *arg)
 int gtm_dnssec_add_routes(struct admin *admin, struct gtm_control *control)
 {
 	int r = admin_route_add(admin, "/dnssec", ADMIN_GET, on_dnssec_route, control,
-			   "the signed zones, with their keys and DS records");
+				"the signed zones, with their keys and DS records");
 
 	if (r == 0)
-		r = admin_route_add(admin, "/dnssec/ds-seen", ADMIN_POST, on_ds_seen_route, control,
-			       "?zone=NAME&key=TAG: confirms that the parent zone publishes the DS "
-			       "record of that key");
+		r = admin_route_add(
+			admin, "/dnssec/ds-seen", ADMIN_POST, on_ds_seen_route, control,
+			"?zone=NAME&key=TAG: confirms that the parent zone publishes the DS "
+			"record of that key");
 	return err_pass(r);
 }

@@ -94,7 +94,8 @@ static json_t *error_return_json(const struct steer_conf *steer, const char *ser
 }
 
 /* A live edge of that region that has the service, or NULL. */
-static const char *find_service_edge(const struct view *view, const char *region, const char *service)
+static const char *find_service_edge(const struct view *view, const char *region,
+				     const char *service)
 {
 	for (size_t i = 0; i < view->n_members; i++) {
 		const struct view_member *member = &view->members[i];
@@ -178,12 +179,13 @@ void on_gtm_drill_settings_route(struct admin_request *request, void *arg)
 		return;
 	}
 	const struct steer_name_conf *name = &steer->names[index];
-	json_t *root = json_pack(
-		"{s:s, s:s, s:I, s:b, s:o, s:o, s:o}", "name", name->name, "service", name->service,
-		"ttl_ms", (json_int_t)name->ttl_s * MS_PER_S, "ipv6",
-		steer_is_ipv6_only(control->data->steer, index), "dns",
-		dns_address_json(&config->gtm->dns, view), "timings", drill_timings_json(config->gtm, name->service),
-		"regions", drill_regions_json(control, index));
+	json_t *root =
+		json_pack("{s:s, s:s, s:I, s:b, s:o, s:o, s:o}", "name", name->name, "service",
+			  name->service, "ttl_ms", (json_int_t)name->ttl_s * MS_PER_S, "ipv6",
+			  steer_is_ipv6_only(control->data->steer, index), "dns",
+			  dns_address_json(&config->gtm->dns, view), "timings",
+			  drill_timings_json(config->gtm, name->service), "regions",
+			  drill_regions_json(control, index));
 
 	json_object_set_new(root, "error_return", error_return_json(steer, name->service));
 	add_drill_members(root, view);

@@ -11,8 +11,8 @@
 enum { DEFAULT_RAMP_S = 60 };
 
 /* A missing parameter gives "". */
-static bool parse_override_text(const struct admin_request *request, const char *key, char *ret_text,
-		      size_t size)
+static bool parse_override_text(const struct admin_request *request, const char *key,
+				char *ret_text, size_t size)
 {
 	const char *text = admin_query(request, key);
 
@@ -20,8 +20,8 @@ static bool parse_override_text(const struct admin_request *request, const char 
 }
 
 /* A missing parameter leaves *seconds unchanged. */
-static bool parse_override_seconds(const struct admin_request *request, const char *key, int64_t min_s,
-			 uint32_t *seconds)
+static bool parse_override_seconds(const struct admin_request *request, const char *key,
+				   int64_t min_s, uint32_t *seconds)
 {
 	const char *text = admin_query(request, key);
 	int64_t ms;
@@ -35,7 +35,8 @@ static bool parse_override_seconds(const struct admin_request *request, const ch
 	return true;
 }
 
-static const char *parse_override_action(const struct admin_request *request, struct region_override *override)
+static const char *parse_override_action(const struct admin_request *request,
+					 struct region_override *override)
 {
 	const char *kind = admin_query(request, "kind"), *share = admin_query(request, "share");
 	uint64_t share_pct = 100;
@@ -62,16 +63,20 @@ static const char *parse_override_action(const struct admin_request *request, st
 }
 
 /* An override can be cleared even if its region or service is no longer configured. */
-static const char *parse_override_target(const struct admin_request *request, const struct gtm_control *control,
-			     struct region_override *override)
+static const char *parse_override_target(const struct admin_request *request,
+					 const struct gtm_control *control,
+					 struct region_override *override)
 {
 	const struct steer_conf *conf = &control->config->steering.conf;
-	bool is_text = parse_override_text(request, "region", override->region, sizeof(override->region)) &&
-		       parse_override_text(request, "service", override->service, sizeof(override->service));
+	bool is_text = parse_override_text(request, "region", override->region,
+					   sizeof(override->region)) &&
+		       parse_override_text(request, "service", override->service,
+					   sizeof(override->service));
 
 	if (!is_text)
 		return "invalid region or service name";
-	if (override->kind == OVERRIDE_CLEAR && overrides_have(planner_overrides(control->planner), override))
+	if (override->kind == OVERRIDE_CLEAR &&
+	    overrides_have(planner_overrides(control->planner), override))
 		return NULL;
 	if (baseline_region(conf->baseline, span_str(override->region)) == NO_REGION)
 		return "there is no such region in this GTM's `regions`";
@@ -90,10 +95,11 @@ static const char *set_override(const struct admin_request *request, struct gtm_
 		return error;
 	if (overrides_add(planner_overrides(control->planner), &override, gtm_now(control)) < 0)
 		return "too many overrides are in force: clear one first";
-	LOG_INFO("steer.override", kv_str("region", override.region), kv_str("service", override.service),
+	LOG_INFO("steer.override", kv_str("region", override.region),
+		 kv_str("service", override.service),
 		 kv_str("kind", override_kind_name(override.kind)),
-		 kv_uint("keeps_pct", override.to_permille / 10), kv_uint("for_s", override.duration_s),
-		 kv_str("reason", override.reason));
+		 kv_uint("keeps_pct", override.to_permille / 10),
+		 kv_uint("for_s", override.duration_s), kv_str("reason", override.reason));
 	gtm_steer(control);
 	return NULL;
 }

@@ -19,7 +19,7 @@ static const struct metric_def metric_defs[CONTROL_METRIC_N] = {
 };
 /* clang-format on */
 
-/* ---- start-up -------------------------------------------------------------------------------- */
+/* ---- start-up ---- */
 
 static struct daemon *gtm_create(const struct program_start *start)
 {
@@ -104,10 +104,11 @@ static int gtm_start(void *arg)
 {
 	struct daemon *daemon = &OBJ_CAST(struct gtm_control, arg, CONTROL_KIND)->daemon;
 	const struct secrets_subscriber secrets = { .mailbox = &daemon->mailbox,
-					       .fn = on_cookie_secrets,
-					       .rotation_ms = COOKIE_ROTATION_MS };
+						    .fn = on_cookie_secrets,
+						    .rotation_ms = COOKIE_ROTATION_MS };
 	const struct rtt_subscriber rtts = { &daemon->mailbox, gtm_on_rtt_digest, arg };
-	const struct cluster_start start = { .secrets_subscriber = &secrets, .rtt_subscriber = &rtts };
+	const struct cluster_start start = { .secrets_subscriber = &secrets,
+					     .rtt_subscriber = &rtts };
 	int r = daemon_join_cluster(daemon, start);
 
 	for (size_t i = 0; r == 0 && i < daemon->n_workers; i++)
@@ -132,7 +133,7 @@ static void gtm_start_failed(void *arg, int r)
 	view_unref(TAKE(control->daemon.view)); /* so that no steering state is saved */
 }
 
-/* ---- events ---------------------------------------------------------------------------------- */
+/* ---- events ---- */
 
 static void gtm_phase_changed(void *arg, enum daemon_phase from)
 {
@@ -153,7 +154,7 @@ static void gtm_upgrade_complete(void *arg)
 	LOG_INFO("gtm.succeeded");
 }
 
-/* ---- shutdown -------------------------------------------------------------------------------- */
+/* ---- shutdown ---- */
 
 static void gtm_stop(void *arg)
 {

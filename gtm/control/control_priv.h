@@ -34,38 +34,38 @@ enum gtm_control_metric {
 struct gtm_control {
 	uint32_t kind;
 	struct daemon daemon;
-	struct loop *loop;      /* the daemon's */
+	struct loop *loop;          /* the daemon's */
 	struct gtm_config *initial; /* for settings that need a restart */
 	struct gtm_config *config;
 	struct buf refused_included; /* as config->included, of the last reload if it was refused */
 	struct gtm_worker_config *data;
-	struct planner *planner;           /* owned; for `config` */
+	struct planner *planner;       /* owned; for `config` */
 	struct loop_task steer_task;   /* runs it after a new view */
 	struct loop_timer steer_timer; /* and once a second */
-	bool table_is_stale;              /* the table must be rebuilt */
+	bool table_is_stale;           /* the table must be rebuilt */
 	json_t *warnings;              /* owned; of the last check: message -> is logged */
 	mono_t warnings_at;            /* the next check */
-	uint64_t overrides_saved;         /* revision last saved */
-	uint64_t admission_saved;          /* hash last saved */
-	mono_t admission_at;               /* the next comparison */
-	mono_t save_at;             /* the next full save */
+	uint64_t overrides_saved;      /* revision last saved */
+	uint64_t admission_saved;      /* hash last saved */
+	mono_t admission_at;           /* the next comparison */
+	mono_t save_at;                /* the next full save */
 	/* Owned. One thread for slow jobs: reloads, loading transferred zones, signing. */
 	struct thread_pool *background;
-	_Atomic bool is_stopping;           /* the running job should give up */
-	struct zone_changes *changes;  /* owned */
-	struct resigner *resigner;   /* owned */
-	struct notifier *notifier;     /* owned */
-	struct zone_refresh *secondary;     /* owned */
-	struct ds_check *ds_check;       /* owned */
-	struct gtm_probes *probes; /* owned */
-	struct gtm_drill *drill;   /* owned */
+	_Atomic bool is_stopping;       /* the running job should give up */
+	struct zone_changes *changes;   /* owned */
+	struct resigner *resigner;      /* owned */
+	struct notifier *notifier;      /* owned */
+	struct zone_refresh *secondary; /* owned */
+	struct ds_check *ds_check;      /* owned */
+	struct gtm_probes *probes;      /* owned */
+	struct gtm_drill *drill;        /* owned */
 	struct acme_registry acme_state;
 	struct overlay *overlay; /* a reference: the ACME challenge records, or NULL */
 };
 
 #define CONTROL_KIND OBJ_KIND('g', 'c', 't', 'l')
 
-/* ---- zones.c --------------------------------------------------------------------------------- */
+/* ---- zones.c ---- */
 
 /* Rebuilds the steering table, and sends it and the zones to the workers. Errors: -ENOMEM, -EIO. */
 int gtm_publish_table(struct gtm_control *control);
@@ -74,7 +74,7 @@ int gtm_zones_open(struct gtm_control *control);
 /* Points re-signing, zone transfers, DS checks and probes at the current configuration. */
 void gtm_zones_watch(struct gtm_control *control);
 
-/* ---- steering.c ------------------------------------------------------------------------------ */
+/* ---- steering.c ---- */
 
 struct steer_time gtm_now(const struct gtm_control *control);
 /* Runs the planner now, updates the answers and publishes the results. */
@@ -86,7 +86,7 @@ void gtm_view_changed(void *control);
 void gtm_on_rtt_digest(const char *region, const struct member_id *from,
 		       const struct digest_row *rows, size_t n, void *arg);
 
-/* ---- admin*.c, overview.c, gauges.c ---------------------------------------------------------- */
+/* ---- admin*.c, overview.c, gauges.c ---- */
 
 /* These three register routes. Errors: those of admin_route_add(). */
 int gtm_admin_add_routes(struct admin *admin, struct gtm_control *control);
@@ -96,7 +96,7 @@ void on_gtm_drill_settings_route(struct admin_request *request, void *control);
 json_t *gtm_overview(void *control); /* owned by the caller; NULL: out of memory */
 void gtm_write_gauges(struct metric_scrape *sheet, void *control);
 
-/* ---- saved_state.c --------------------------------------------------------------------------- */
+/* ---- saved_state.c ---- */
 
 /* Writes a state file's path into SMALL_FILE_PATH_MAX bytes. False if there is no directory for it,
  * or a successor owns the files. */
@@ -108,12 +108,12 @@ void gtm_state_save_due(struct gtm_control *control);
 /* Writes all parts, and waits for the disk. */
 void gtm_state_save_all(struct gtm_control *control);
 
-/* ---- steered_signing.c ----------------------------------------------------------------------- */
+/* ---- steered_signing.c ---- */
 
 /* Starts re-signing the steered names if that is due. The answers change when it has finished. */
 void gtm_resign_steered(struct gtm_control *control);
 
-/* ---- drill.c --------------------------------------------------------------------------------- */
+/* ---- drill.c ---- */
 
 /* The running and past drills, and the incident flag. Owned by the caller. */
 json_t *gtm_drills_json(const struct gtm_control *control);
@@ -121,7 +121,7 @@ int gtm_drills_open(struct gtm_control *control); /* Errors: -ENOMEM. */
 /* Call with each view, and once a second. */
 void gtm_drills_update(struct gtm_control *control);
 
-/* ---- acme.c ---------------------------------------------------------------------------------- */
+/* ---- acme.c ---- */
 
 /* Call with each view. The next steering step serves the changes. */
 void gtm_challenges_update(struct gtm_control *control);
@@ -129,7 +129,7 @@ void gtm_challenges_update(struct gtm_control *control);
 struct overlay *gtm_challenges_overlay(struct gtm_control *control);
 void gtm_challenges_close(struct gtm_control *control);
 
-/* ---- probes.c -------------------------------------------------------------------------------- */
+/* ---- probes.c ---- */
 
 /* This member's probe results. Owned by the caller. */
 json_t *gtm_probes_json(const struct gtm_control *control);
@@ -142,18 +142,18 @@ void gtm_probes_close(struct gtm_control *control);
 void gtm_probes_schedule(struct gtm_control *control);
 void gtm_probes_update(struct gtm_control *control);
 
-/* ---- sockets.c ------------------------------------------------------------------------------- */
+/* ---- sockets.c ---- */
 
 /* Binds the sockets of all workers; the caller frees the array. Errors: those of sock_get(), which
  * are logged and added to the configuration's errors. */
 int gtm_bind_sockets(struct gtm_control *control, const struct gtm_config *config,
-			struct dns_socket **ret_sockets);
+		     struct dns_socket **ret_sockets);
 /* The socket of gtm/transport/tcp_handover.h, or HANDOVER_NONE if binary upgrades are off. Errors:
  * those of sock_get(), which are logged. */
 int gtm_bind_handover(struct gtm_control *control, int *ret_fd);
 /* Gives each worker its sockets. Errors: those of gtm_worker_set_sockets(). */
 int gtm_assign_sockets(struct gtm_control *control, const struct dns_socket *sockets);
 
-/* ---- reload.c -------------------------------------------------------------------------------- */
+/* ---- reload.c ---- */
 
 extern const struct reload_program gtm_reload_program;

@@ -28,9 +28,8 @@ static void load_drill_registry(struct gtm_control *control)
 	CLEANUP(buf_fini) struct buf file;
 
 	buf_init(&file, GOSSIP_RECORD_MAX_BYTES);
-	int r = gtm_state_path(control, file_name, path)
-			? state_file_load(&state_json, path, &file)
-			: -ENOENT;
+	int r = gtm_state_path(control, file_name, path) ? state_file_load(&state_json, path, &file)
+							 : -ENOENT;
 	if (r == 0)
 		drills_restore(&control->drill->registry, buf_span(&file), gtm_now(control));
 	else if (r != -ENOENT)
@@ -61,7 +60,7 @@ static void merge_peer_drills(struct drill_registry *registry, const struct view
 
 		if ((peer->roles & ROLE_GTM) && !member_id_equal(&peer->id, &view->self))
 			drills_merge(registry, peer->records[RECORD_DRILLS],
-				    member_is_known_live(peer) ? peer->name : NULL, now);
+				     member_is_known_live(peer) ? peer->name : NULL, now);
 	}
 }
 
@@ -77,14 +76,16 @@ void gtm_drills_update(struct gtm_control *control)
 	drills_abort_due(registry, gtm_now(control));
 	for (size_t i = 0; i < registry->n_drills; i++) {
 		if (registry->drills[i].ended_at_ms || registry->incident.is_open)
-			fault_injector_end(control->daemon.faults, registry->drills[i].texts[DRILL_ID],
-					"the drill has ended");
+			fault_injector_end(control->daemon.faults,
+					   registry->drills[i].texts[DRILL_ID],
+					   "the drill has ended");
 	}
 	drills_pack(registry, &record);
 	if (record.failed || record.len == 0)
 		return;
 	if (control->daemon.cluster)
-		(void)cluster_report_record(control->daemon.cluster, RECORD_DRILLS, buf_span(&record));
+		(void)cluster_report_record(control->daemon.cluster, RECORD_DRILLS,
+					    buf_span(&record));
 	save_drill_registry(control, buf_span(&record));
 }
 
@@ -94,9 +95,8 @@ static void on_drill_route(struct admin_request *request, void *arg)
 {
 	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
 	const struct drills_request req = { request, &control->drill->registry,
-					   control->initial->gtm->node.name,
-					   control->config->gtm->drills.allow,
-					   gtm_now(control) };
+					    control->initial->gtm->node.name,
+					    control->config->gtm->drills.allow, gtm_now(control) };
 
 	drills_abort_due(req.registry, req.moment);
 	if (request->method == ADMIN_POST) {
@@ -119,7 +119,8 @@ json_t *gtm_drills_json(const struct gtm_control *control)
 static void on_drill_lease_route(struct admin_request *request, void *arg)
 {
 	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
-	const struct drill_lease *drill = drills_find(&control->drill->registry, admin_query(request, "id"));
+	const struct drill_lease *drill =
+		drills_find(&control->drill->registry, admin_query(request, "id"));
 
 	buf_printf(request->out, "%" PRId64, drill_fault_lease_ms(drill, loop_now(control->loop)));
 }
@@ -154,7 +155,9 @@ static int apply_gtm_fault(const struct fault_effect *effect, void *arg)
 {
 	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
 	uint32_t pct = effect->level.error_pct;
-	int r = pct == control->drill->lost_pct ? 0 : sock_fault_set_loss(control->daemon.socks, "dns", pct);
+	int r = pct == control->drill->lost_pct
+			? 0
+			: sock_fault_set_loss(control->daemon.socks, "dns", pct);
 
 	control->drill->lost_pct = r == 0 ? pct : UINT32_MAX;
 	return err_pass(r);
@@ -178,9 +181,9 @@ static const struct drills_conf *gtm_drills_conf(void *arg)
 
 int gtm_drills_open(struct gtm_control *control)
 {
-	const struct fault_hooks host = {
-		control->daemon.rpc, control->daemon.socks, gtm_drills_conf, check_gtm_fault, apply_gtm_fault, control
-	};
+	const struct fault_hooks host = { control->daemon.rpc, control->daemon.socks,
+					  gtm_drills_conf,     check_gtm_fault,
+					  apply_gtm_fault,     control };
 
 	control->drill = calloc(1, sizeof(*control->drill));
 	if (!control->drill)
@@ -188,8 +191,8 @@ int gtm_drills_open(struct gtm_control *control)
 	load_drill_registry(control);
 	int r = fault_injector_new(&host, &control->daemon.faults);
 	for (size_t i = 0; r == 0 && i < ARRAY_LEN(routes); i++) {
-		r = admin_route_add(control->daemon.admin, routes[i].path, routes[i].methods, routes[i].fn,
-			       control, routes[i].help);
+		r = admin_route_add(control->daemon.admin, routes[i].path, routes[i].methods,
+				    routes[i].fn, control, routes[i].help);
 		if (r == 0)
 			admin_route_share(control->daemon.admin, routes[i].path, ROLE_GTM);
 	}

@@ -22,11 +22,11 @@ static const struct metric_def defs[] = {
 /* clang-format on */
 
 static void write_site_gauges(struct metric_scrape *sheet, const struct site_status *site,
-		     const char *const *labels)
+			      const char *const *labels)
 {
 	metric_emit(sheet, &defs[UP], labels, site->is_up);
 	metric_emit(sheet, &defs[DRAINED], labels,
-		   site->is_out || site->finding == FINDING_DRAINING);
+		    site->is_out || site->finding == FINDING_DRAINING);
 	metric_emit(sheet, &defs[EDGES], labels, site->n_live);
 	metric_emit(sheet, &defs[EDGES_UP], labels, site->n_works);
 	metric_emit(sheet, &defs[ADMITTED], labels, site->admits.own_permille / 1000.0);
@@ -36,7 +36,8 @@ static void write_site_gauges(struct metric_scrape *sheet, const struct site_sta
 }
 
 /* A region that has never had the service is not down. */
-static void write_service_gauges(struct metric_scrape *sheet, const struct decision *decision, size_t service)
+static void write_service_gauges(struct metric_scrape *sheet, const struct decision *decision,
+				 size_t service)
 {
 	const struct steer_conf *conf = decision->conf;
 	const struct site_status *states = decision_sites(decision, service);
@@ -45,12 +46,13 @@ static void write_service_gauges(struct metric_scrape *sheet, const struct decis
 		if ((conf->services[service].regions & region_bit(i)) &&
 		    states[i].finding != FINDING_UNKNOWN)
 			write_site_gauges(sheet, &states[i],
-				 METRIC_LABELS("service", conf->services[service].name, "region",
-					       conf->regions[i].name));
+					  METRIC_LABELS("service", conf->services[service].name,
+							"region", conf->regions[i].name));
 	}
 }
 
-static void write_zone_gauges(struct metric_scrape *sheet, const struct gtm_control *control, size_t i)
+static void write_zone_gauges(struct metric_scrape *sheet, const struct gtm_control *control,
+			      size_t i)
 {
 	const struct gtm_config *config = control->config;
 	const struct zone *zone = zone_set_at(config->zones, i);
@@ -67,7 +69,8 @@ static void write_zone_gauges(struct metric_scrape *sheet, const struct gtm_cont
 		return;
 	int64_t validity_s = signing->signer.validity_s;
 	if (config->sigs && config->gtm->dns.zones[i].n_steer) /* some expire 1/8 earlier */
-		until_s = MIN(until_s, sig_cache_began_s(config->sigs) + validity_s - validity_s / 8);
+		until_s =
+			MIN(until_s, sig_cache_began_s(config->sigs) + validity_s - validity_s / 8);
 	metric_emit(sheet, &defs[EXPIRY], labels, (double)until_s);
 	metric_emit(sheet, &defs[VALIDITY], labels, (double)validity_s);
 }

@@ -26,9 +26,8 @@ static json_t *site_condition_json(const struct site_status *site)
 		return condition_to_json(CONDITION_DEGRADED, site_why_limited(site, text));
 	if (site->finding == FINDING_UP)
 		return json_object();
-	return condition_to_json(site->finding == FINDING_STATIC ? CONDITION_UP
-								     : CONDITION_DEGRADED,
-				 site->why);
+	return condition_to_json(
+		site->finding == FINDING_STATIC ? CONDITION_UP : CONDITION_DEGRADED, site->why);
 }
 
 static bool has_excluded_edge(const struct edge_set *edges, const char *service)
@@ -90,12 +89,14 @@ static json_t *steered_service_json(struct planner *planner, size_t index)
 			continue;
 		known |= is_known ? region_bit(i) : 0;
 		is_any_up |= states[i].is_up;
-		json_object_set_new(sites, decision->conf->regions[i].name, site_condition_json(&states[i]));
+		json_object_set_new(sites, decision->conf->regions[i].name,
+				    site_condition_json(&states[i]));
 	}
-	return json_pack("{s:[], s:b, s:b, s:o, s:o}", "names", "by_distance",
-			 steer_is_by_distance(service->lead), "fail_open", known && !is_any_up,
-			 "regions", sites, "flows",
-			 flows_json(planner, index, is_any_up ? home_regions(service->lead, known) : 0));
+	return json_pack(
+		"{s:[], s:b, s:b, s:o, s:o}", "names", "by_distance",
+		steer_is_by_distance(service->lead), "fail_open", known && !is_any_up, "regions",
+		sites, "flows",
+		flows_json(planner, index, is_any_up ? home_regions(service->lead, known) : 0));
 }
 
 static json_t *steered_services_json(struct planner *planner)
@@ -153,8 +154,9 @@ json_t *gtm_overview(void *arg)
 	struct planner *planner = control->planner;
 	const struct decision *decision = planner_decision(planner);
 	json_t *decided = json_pack(
-		"{s:s, s:o, s:o, s:o, s:o}", "steered_by", control->config->gtm->node.name, "regions",
-		steered_regions_json(decision), "services", steered_services_json(planner), "overrides",
+		"{s:s, s:o, s:o, s:o, s:o}", "steered_by", control->config->gtm->node.name,
+		"regions", steered_regions_json(decision), "services",
+		steered_services_json(planner), "overrides",
 		overrides_to_json(planner_overrides(planner), gtm_now(control).now), "warnings",
 		steer_warnings(decision->conf, control->daemon.view));
 

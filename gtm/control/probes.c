@@ -20,7 +20,8 @@ struct gtm_probes {
 	size_t n_left_out;
 };
 
-static int publish_to_local_view(struct gtm_control *control, enum record_kind record, struct span bytes)
+static int publish_to_local_view(struct gtm_control *control, enum record_kind record,
+				 struct span bytes)
 {
 	const struct node_conf *node = &control->initial->gtm->node;
 	struct span records[N_RECORD_KINDS] = { 0 };
@@ -50,7 +51,8 @@ static int publish_to_local_view(struct gtm_control *control, enum record_kind r
 	return 0;
 }
 
-static int publish_probe_record(struct gtm_control *control, enum record_kind record, struct span bytes)
+static int publish_probe_record(struct gtm_control *control, enum record_kind record,
+				struct span bytes)
 {
 	if (!control->initial->gtm->cluster.set)
 		return err_pass(publish_to_local_view(control, record, bytes));
@@ -61,7 +63,8 @@ static int publish_probe_record(struct gtm_control *control, enum record_kind re
 
 static int on_gtm_probe_record(enum record_kind record, struct span bytes, void *arg)
 {
-	return err_pass(publish_probe_record(OBJ_CAST(struct gtm_control, arg, CONTROL_KIND), record, bytes));
+	return err_pass(publish_probe_record(OBJ_CAST(struct gtm_control, arg, CONTROL_KIND),
+					     record, bytes));
 }
 
 /* `path` has SMALL_FILE_PATH_MAX bytes. NULL: this process keeps no state on disk. */
@@ -129,7 +132,8 @@ static void on_probes_timer(void *arg)
 	if (view)
 		prober_set_view(control->probes->prober, view);
 	int r = probe_requests_pack_regions(control->config->gtm, view, &requests, &n_left_out);
-	if (r == 0 && !span_eq(buf_span(&requests), self ? self->records[RECORD_PROBE_REQUESTS] : SPAN_NONE))
+	if (r == 0 &&
+	    !span_eq(buf_span(&requests), self ? self->records[RECORD_PROBE_REQUESTS] : SPAN_NONE))
 		r = publish_probe_record(control, RECORD_PROBE_REQUESTS, buf_span(&requests));
 	if (r == 0)
 		r = request_address_probes(control);
@@ -170,7 +174,8 @@ int gtm_probes_open(struct gtm_control *control)
 	int r = address_health_new(reachability_path(control, path), loop_now(control->loop),
 				   &control->probes->addresses);
 	if (r == 0)
-		r = prober_new(control->loop, on_gtm_probe_record, control, &control->probes->prober);
+		r = prober_new(control->loop, on_gtm_probe_record, control,
+			       &control->probes->prober);
 	return err_pass(r);
 }
 

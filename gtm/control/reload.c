@@ -12,7 +12,7 @@ enum { MAX_ERRORS_BYTES = 64 * 1024 };
 struct gtm_reload_job {
 	struct job job;
 	struct gtm_control *control; /* the job may read only `is_stopping` and the path */
-	struct conf *conf;       /* owned until it is compiled */
+	struct conf *conf;           /* owned until it is compiled */
 	bool is_dry_run;
 	/* References to what was in use when the reload began. */
 	struct gtm_config *before;
@@ -40,7 +40,8 @@ static void gtm_reload_run(struct job *base)
 		.ret_included = &reload->included,
 	};
 
-	reload->r = gtm_config_compile(TAKE(reload->conf), &served, &reload->errors, &reload->config);
+	reload->r =
+		gtm_config_compile(TAKE(reload->conf), &served, &reload->errors, &reload->config);
 	if (reload->r != GTM_CONFIG_OK)
 		return;
 	if (reload->is_dry_run) {
@@ -103,8 +104,9 @@ static void gtm_reload_finish(struct gtm_control *control, struct gtm_reload_job
 	int r = reload->r;
 
 	if (r == GTM_CONFIG_OK && !reload->is_dry_run)
-		r = sock_offer_has_successor(control->daemon.offer) ? -EBUSY
-							       : gtm_apply_with_sockets(control, config);
+		r = sock_offer_has_successor(control->daemon.offer)
+			    ? -EBUSY
+			    : gtm_apply_with_sockets(control, config);
 	if (config && conf_n_errors(config->conf))
 		conf_print_errors(config->conf, &reload->errors);
 	if (!reload->is_dry_run) {
@@ -152,7 +154,8 @@ static void gtm_reload_begin(struct conf *conf, bool is_dry_run, void *arg)
 		.conf = conf,
 		.is_dry_run = is_dry_run,
 		.before = gtm_config_ref(control->config),
-		.zones_before = zone_set_of(snapshot_ref(zone_set_snapshot(control->config->zones))),
+		.zones_before =
+			zone_set_of(snapshot_ref(zone_set_snapshot(control->config->zones))),
 		.view = control->daemon.view ? view_ref(control->daemon.view) : NULL,
 	};
 	buf_init(&reload->errors, MAX_ERRORS_BYTES);

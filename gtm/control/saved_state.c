@@ -20,15 +20,15 @@ bool gtm_state_path(const struct gtm_control *control, const char *name, char *r
 	const struct gtm_conf *gtm = control->initial->gtm;
 	const char *dir = gtm->state_folder ? gtm->state_folder : gtm->cluster.conf.identity;
 
-	return dir && !control->daemon.has_successor &&
-	       small_file_path(dir, name, ret_path) == 0;
+	return dir && !control->daemon.has_successor && small_file_path(dir, name, ret_path) == 0;
 }
 
 /* False if there is no state directory or no steered name. */
-static bool steering_state_path(const struct gtm_control *control, enum saved_part part, char *ret_path)
+static bool steering_state_path(const struct gtm_control *control, enum saved_part part,
+				char *ret_path)
 {
 	static const char *const names[N_SAVED_PARTS] = { "steering.orders", "steering.gates",
-							    "steering.latency" };
+							  "steering.latency" };
 
 	return control->config->steering.conf.n_names &&
 	       gtm_state_path(control, names[part], ret_path);
@@ -42,10 +42,10 @@ void gtm_state_load(struct gtm_control *control)
 		CLEANUP(buf_fini) struct buf file;
 
 		buf_init(&file, SAVED_MAX_BYTES);
-		int r = steering_state_path(control, part, path) ? state_file_load(&state_plain, path, &file)
-						       : -ENOENT;
-		if (r == 0 &&
-		    !planner_load(control->planner, buf_span(&file), gtm_now(control)))
+		int r = steering_state_path(control, part, path)
+				? state_file_load(&state_plain, path, &file)
+				: -ENOENT;
+		if (r == 0 && !planner_load(control->planner, buf_span(&file), gtm_now(control)))
 			r = -EBADMSG;
 		if (r < 0 && r != -ENOENT)
 			LOG_WARN("steer.unread", kv_str("file", path), kv_err(r),

@@ -14,8 +14,8 @@ static size_t sockets_per_worker(const struct gtm_config *config)
 }
 
 /* A worker's sockets are UDP and TCP for each plain address, followed by the TLS addresses. */
-static int bind_dns_socket(struct gtm_control *control, const struct gtm_config *config, unsigned slot, size_t i,
-		      struct dns_socket *socket)
+static int bind_dns_socket(struct gtm_control *control, const struct gtm_config *config,
+			   unsigned slot, size_t i, struct dns_socket *socket)
 {
 	const struct gtm_dns_conf *dns = &config->gtm->dns;
 	size_t n_plain = dns->n_listen * 2;
@@ -39,7 +39,7 @@ static int bind_dns_socket(struct gtm_control *control, const struct gtm_config 
 }
 
 int gtm_bind_sockets(struct gtm_control *control, const struct gtm_config *config,
-			struct dns_socket **ret_sockets)
+		     struct dns_socket **ret_sockets)
 {
 	size_t n = sockets_per_worker(config);
 	CLEANUP(free_drop)

@@ -80,7 +80,9 @@ static int resign_steered_begin(struct gtm_control *control, int64_t now_s)
 void gtm_resign_steered(struct gtm_control *control)
 {
 	int64_t now_s = loop_wall_s(control->loop);
-	int r = gtm_config_sigs_are_old(control->config, now_s) ? resign_steered_begin(control, now_s) : 0;
+	int r = gtm_config_sigs_are_old(control->config, now_s)
+			? resign_steered_begin(control, now_s)
+			: 0;
 
 	if (r < 0)
 		log_steered_signing_error(r);

@@ -22,7 +22,8 @@ static void update_steering_metrics(struct gtm_control *control)
 
 	for (size_t i = 0; i < decision->conf->n_services * decision->conf->n_regions; i++) {
 		const struct site_status *site = &decision->statuses[i];
-		region_set steered = decision->conf->services[i / decision->conf->n_regions].regions;
+		region_set steered =
+			decision->conf->services[i / decision->conf->n_regions].regions;
 
 		n_down += (steered & region_bit(i % decision->conf->n_regions)) &&
 			  site->finding != FINDING_UNKNOWN && !site->is_up;
@@ -39,7 +40,7 @@ static void publish_planner_records(struct gtm_control *control)
 {
 	for (size_t i = 0; control->daemon.cluster && i < ARRAY_LEN(planner_records); i++) {
 		int r = cluster_report_record(control->daemon.cluster, planner_records[i],
-					    planner_record(control->planner, planner_records[i]));
+					      planner_record(control->planner, planner_records[i]));
 
 		if (r < 0)
 			LOG_WARN("cluster.report", kv_err(r));
@@ -115,8 +116,9 @@ void gtm_on_rtt_digest(const char *region, const struct member_id *from,
 {
 	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
 
-	metric_add(control->daemon.metrics, METRIC_ROWS_DROPPED,
-		   planner_add_rtts(control->planner, region, from, rows, n, loop_now(control->loop)));
+	metric_add(
+		control->daemon.metrics, METRIC_ROWS_DROPPED,
+		planner_add_rtts(control->planner, region, from, rows, n, loop_now(control->loop)));
 }
 
 static void start_steering(struct gtm_control *control)
@@ -131,7 +133,7 @@ int gtm_replace_planner(struct gtm_control *control)
 {
 	struct planner *before = control->planner;
 	int r = planner_new(&control->config->steering.conf, before, gtm_now(control),
-			  &control->planner);
+			    &control->planner);
 
 	if (r < 0)
 		return err_pass(r);

@@ -10,7 +10,8 @@
 int gtm_publish_table(struct gtm_control *control)
 {
 	struct gtm_worker_config *data;
-	int r = gtm_worker_config_new(control->config, planner_decision(control->planner), control->data, &data);
+	int r = gtm_worker_config_new(control->config, planner_decision(control->planner),
+				      control->data, &data);
 
 	if (r < 0)
 		return err_pass(r);
@@ -53,7 +54,8 @@ static void on_zones_changed(struct zone_set *zones, void *arg)
 	snapshot_unref(old);
 }
 
-static void on_zone_transferred(const struct gtm_config *config, size_t i, struct zone *zone, void *arg)
+static void on_zone_transferred(const struct gtm_config *config, size_t i, struct zone *zone,
+				void *arg)
 {
 	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
 

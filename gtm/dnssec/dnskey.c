@@ -25,8 +25,8 @@ struct key_reader {
 	struct dnskeys *keys;
 };
 
-__attribute__((format(printf, 3, 4))) static int key_file_error(struct key_reader *reader, const char *file,
-						       const char *fmt, ...)
+__attribute__((format(printf, 3, 4))) static int
+key_file_error(struct key_reader *reader, const char *file, const char *fmt, ...)
 {
 	char text[256];
 	va_list args;
@@ -51,7 +51,7 @@ static ldns_rr *read_dnskey_rr(FILE *file)
 }
 
 static int parse_public_key(struct key_reader *reader, const char *name, const ldns_rr *rr,
-		       struct dnskey *key)
+			    struct dnskey *key)
 {
 	const ldns_rdf *owner = ldns_rr_owner(rr);
 	size_t len = 0;
@@ -64,9 +64,10 @@ static int parse_public_key(struct key_reader *reader, const char *name, const l
 	key->algorithm = *ldns_rdf_data(ldns_rr_rdf(rr, 2));
 	if (len != HEAD + (key->algorithm == DNSKEY_ED25519 ? 32u : 64u) ||
 	    (key->algorithm != DNSKEY_ECDSA_P256 && key->algorithm != DNSKEY_ED25519))
-		return key_file_error(reader, name,
-			     "expected ECDSAP256SHA256 (13) or ED25519 (15), found algorithm %u",
-			     key->algorithm);
+		return key_file_error(
+			reader, name,
+			"expected ECDSAP256SHA256 (13) or ED25519 (15), found algorithm %u",
+			key->algorithm);
 	for (size_t i = 0; i < ldns_rr_rd_count(rr); i++) {
 		const ldns_rdf *rdf = ldns_rr_rdf(rr, i);
 		memcpy(key->rdata + key->rdata_len, ldns_rdf_data(rdf), ldns_rdf_size(rdf));
@@ -75,9 +76,10 @@ static int parse_public_key(struct key_reader *reader, const char *name, const l
 	key->flags = wire_get_u16(key->rdata);
 	key->tag = dnskey_tag(span_of(key->rdata, key->rdata_len));
 	if (!(key->flags & FLAG_ZONE))
-		return key_file_error(reader, name,
-			     "the DNSKEY does not have the zone key flag; its flags should be 256 "
-			     "or 257");
+		return key_file_error(
+			reader, name,
+			"the DNSKEY does not have the zone key flag; its flags should be 256 "
+			"or 257");
 	return 0;
 }
 
@@ -90,7 +92,7 @@ static uint64_t key_file_version(struct span start)
 const struct format dnskey_format = { key_file_version, FORMAT_PEEK_BYTES };
 
 static int read_public_key(struct key_reader *reader, const char *name, const char *path,
-		       struct dnskey *key)
+			   struct dnskey *key)
 {
 	struct stat written;
 	int r = format_check(&dnskey_format, path);
@@ -127,7 +129,7 @@ static bool is_key_pair(const struct dnskey *key, ldns_key *secret)
 }
 
 static int parse_private_key(struct key_reader *reader, const char *name, const struct buf *text,
-			struct dnskey *key)
+			     struct dnskey *key)
 {
 	FILE *file = text->len ? fmemopen(text->at, text->len, "r") : NULL;
 	ldns_status status = file ? ldns_key_new_frm_fp(&key->secret, file) : LDNS_STATUS_ERR;
@@ -137,15 +139,16 @@ static int parse_private_key(struct key_reader *reader, const char *name, const 
 	if (status != LDNS_STATUS_OK)
 		return key_file_error(reader, name, "%s", ldns_get_errorstr_by_id(status));
 	if (!is_key_pair(key, key->secret))
-		return key_file_error(reader, name,
-			     "the private key does not match the .key file of the same name");
+		return key_file_error(
+			reader, name,
+			"the private key does not match the .key file of the same name");
 	if (key_times_read(buf_span(text), &key->times) < 0)
 		return key_file_error(reader, name, "expected times like 20270131120000");
 	return 0;
 }
 
 static int read_private_key(struct key_reader *reader, const char *name, const char *path,
-			struct dnskey *key)
+			    struct dnskey *key)
 {
 	struct buf text;
 
@@ -208,7 +211,7 @@ static int read_key_dir(struct key_reader *reader, DIR *dir)
 			continue;
 		if (keys->n == DNSKEYS_MAX)
 			return key_file_error(reader, entry->d_name, "there are more than %d keys",
-				     DNSKEYS_MAX);
+					      DNSKEYS_MAX);
 		int one = read_key_pair(reader, entry->d_name, &keys->keys[keys->n++]);
 		r = one < 0 ? one : r;
 	}
@@ -222,7 +225,8 @@ static int compare_key_tags(const void *left, const void *right)
 	return (a->tag > b->tag) - (a->tag < b->tag);
 }
 
-int dnskeys_read(const char *dir_path, struct span zone, struct buf *errors, struct dnskeys *ret_keys)
+int dnskeys_read(const char *dir_path, struct span zone, struct buf *errors,
+		 struct dnskeys *ret_keys)
 {
 	struct key_reader reader = { dir_path, zone, errors, ret_keys };
 	DIR *dir = opendir(dir_path);

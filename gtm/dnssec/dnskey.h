@@ -41,8 +41,7 @@ struct dnskeys {
 
 /* Reads the zone's keys (possibly none), without roles. `zone` is in wire form, lower case. Errors:
  * -ENOMEM; -EINVAL, with one line per problem appended to `errors`. */
-int dnskeys_read(const char *dir, struct span zone, struct buf *errors,
-		 struct dnskeys *ret_keys);
+int dnskeys_read(const char *dir, struct span zone, struct buf *errors, struct dnskeys *ret_keys);
 void dnskeys_free(struct dnskeys *keys);
 void dnskey_drop(struct dnskey *key); /* frees the private key */
 /* Returns the key with the same RDATA, or NULL. */

@@ -57,7 +57,7 @@ struct key_dir {
 };
 
 static int key_file_path(const struct key_dir *dir, const struct dnskey *key, const char *suffix,
-		   char path[SMALL_FILE_PATH_MAX])
+			 char path[SMALL_FILE_PATH_MAX])
 {
 	char name[1100];
 
@@ -113,7 +113,7 @@ static int save_private_key(const struct key_dir *dir, const struct dnskey *key)
 	uint8_t *space = buf_reserve(&text, MAX_BYTES); /* never reallocated, so no copy remains */
 	print_private_key(key, &text);
 	r = space && !text.failed ? state_file_create(KEY_FILE(SECRET_MODE), path, buf_span(&text))
-				 : err_new(-ENOMEM);
+				  : err_new(-ENOMEM);
 	wipe_key_text(&text);
 	return r < 0 ? err_pass(r) : err_pass(chown_to_dir_owner(dir->path, path));
 }
@@ -154,8 +154,8 @@ static int save_key_times(const struct key_dir *dir, const struct dnskey *key)
 	key_times_write(buf_span(&old), &key->times, &updated);
 	if (r == 0)
 		r = updated.failed ? err_new(-EFBIG)
-				 : state_file_save(KEY_FILE(file.st_mode & SECRET_MODE), path,
-						   buf_span(&updated));
+				   : state_file_save(KEY_FILE(file.st_mode & SECRET_MODE), path,
+						     buf_span(&updated));
 	wipe_key_text(&old);
 	wipe_key_text(&updated);
 	return r < 0 ? err_pass(r) : err_pass(chown_to_dir_owner(dir->path, path));
@@ -264,7 +264,8 @@ static void chown_key(const struct key_dir *dir, const struct dnskey *key)
 
 	for (size_t i = 0; i < ARRAY_LEN(suffixes); i++) {
 		if (key_file_path(dir, key, suffixes[i], path) == 0)
-			(void)chown_to_dir_owner(dir->path, path); /* a reload reports unreadable keys */
+			(void)chown_to_dir_owner(dir->path,
+						 path); /* a reload reports unreadable keys */
 	}
 }
 

@@ -76,12 +76,13 @@ static enum key_rank rank_for_keys(const struct dnskey *key, const struct role_t
 typedef enum key_rank (*rank_fn)(const struct dnskey *key, const struct role_time *at);
 
 static bool has_top_rank(const struct dnskeys *keys, const struct dnskey *key, rank_fn rank,
-		      const struct role_time *at)
+			 const struct role_time *at)
 {
 	enum key_rank key_rank = rank(key, at);
 
 	for (size_t i = 0; i < keys->n; i++) {
-		if (keys->keys[i].algorithm == key->algorithm && rank(&keys->keys[i], at) > key_rank)
+		if (keys->keys[i].algorithm == key->algorithm &&
+		    rank(&keys->keys[i], at) > key_rank)
 			return false;
 	}
 	return key_rank > RANK_NONE;
@@ -97,7 +98,7 @@ static bool wants_parent_ds(const struct dnskey *key, const struct role_time *at
 }
 
 static struct role_time role_time_at(const struct dnskeys *keys, int64_t now_s, uint32_t delay_s,
-			    bool with_deleted)
+				     bool with_deleted)
 {
 	struct role_time at = { now_s, INT64_MAX, delay_s, with_deleted };
 
@@ -135,7 +136,7 @@ static int64_t first_activation_s(const struct dnskeys *keys)
 /* If all keys start in the future, the clock is behind, or was ahead when they were created; the
  * earliest start then counts as now. Returns false if no key can sign data. */
 static bool find_role_time(const struct dnskeys *keys, int64_t now_s, uint32_t delay_s,
-			struct role_time *ret_at)
+			   struct role_time *ret_at)
 {
 	for (int with_deleted = 0; with_deleted < 2; with_deleted++) {
 		*ret_at = role_time_at(keys, now_s, delay_s, with_deleted);
@@ -157,8 +158,9 @@ bool key_roles_assign(struct dnskeys *keys, int64_t now_s, uint32_t delay_s)
 		key->is_published = is_key_published(key, &at);
 		key->signs_data = has_top_rank(keys, key, rank_for_data, &at);
 		/* A revoked key signs its own revocation (RFC 5011 2.1). */
-		key->signs_keys = key->flags & DNSKEY_REVOKED ? may_sign(key, &at)
-							      : has_top_rank(keys, key, rank_for_keys, &at);
+		key->signs_keys = key->flags & DNSKEY_REVOKED
+					  ? may_sign(key, &at)
+					  : has_top_rank(keys, key, rank_for_keys, &at);
 		key->is_for_parent = wants_parent_ds(key, &at);
 	}
 	return true;

@@ -31,7 +31,8 @@ static struct dnskey *find_newest_key(const struct dnskeys *keys, uint16_t sep)
 	struct dnskey *newest = NULL;
 
 	for (size_t i = 0; i < keys->n; i++) {
-		if (is_key_of_kind(&keys->keys[i], sep) && (!newest || is_newer_key(&keys->keys[i], newest)))
+		if (is_key_of_kind(&keys->keys[i], sep) &&
+		    (!newest || is_newer_key(&keys->keys[i], newest)))
 			newest = &keys->keys[i];
 	}
 	return newest;
@@ -61,7 +62,8 @@ static void set_key_time(struct dnskey *key, int64_t *time_s, int64_t value_s)
 /* Returns INT64_MAX for never. */
 static int64_t key_end_s(const struct key_policy *policy, const struct dnskey *key)
 {
-	int64_t lifetime_s = key->flags & DNSKEY_SEP ? policy->ksk_lifetime_s : policy->zsk_lifetime_s;
+	int64_t lifetime_s =
+		key->flags & DNSKEY_SEP ? policy->ksk_lifetime_s : policy->zsk_lifetime_s;
 
 	if (key->times.inactive_s)
 		return key->times.inactive_s;
@@ -71,11 +73,12 @@ static int64_t key_end_s(const struct key_policy *policy, const struct dnskey *k
 /* Returns when a successor must be published in order to sign when this key retires. */
 static int64_t successor_due_s(const struct key_policy *policy, const struct dnskey *key)
 {
-	return key->algorithm == policy->algorithm ? key_end_s(policy, key) - policy->key_delay_s : 0;
+	return key->algorithm == policy->algorithm ? key_end_s(policy, key) - policy->key_delay_s
+						   : 0;
 }
 
 static int generate_key(const struct key_policy *policy, struct span zone, uint16_t sep,
-	       const struct key_times *times, struct dnskeys *keys)
+			const struct key_times *times, struct dnskeys *keys)
 {
 	struct dnskey key;
 
@@ -111,7 +114,7 @@ static void retire_key(const struct key_policy *policy, struct dnskey *key, int6
 
 	set_key_time(key, &times->inactive_s, MAX(times->inactive_s, inactive_s));
 	set_key_time(key, &times->delete_s,
-	       MAX(times->delete_s, times->inactive_s + policy->zone_delay_s));
+		     MAX(times->delete_s, times->inactive_s + policy->zone_delay_s));
 }
 
 /* Returns when a newer key first signs (ZSK) or has its DS at the parent (KSK), or 0. */
@@ -130,7 +133,7 @@ static int64_t replaced_at_s(const struct dnskeys *keys, const struct dnskey *ke
 }
 
 static void retire_older_key(const struct key_policy *policy, const struct dnskeys *keys,
-		      const struct dnskey *newest, struct dnskey *key)
+			     const struct dnskey *newest, struct dnskey *key)
 {
 	struct key_times *times = &key->times;
 	int64_t at_s = replaced_at_s(keys, key);
@@ -156,11 +159,12 @@ static void remove_expired_key(const struct key_policy *policy, struct dnskey *k
 }
 
 static int roll_keys(const struct key_policy *policy, struct span zone, uint16_t sep,
-		    struct dnskeys *keys, int64_t now_s)
+		     struct dnskeys *keys, int64_t now_s)
 {
 	struct dnskey *newest = find_newest_key(keys, sep);
 
-	if (!newest || (is_rollover_settled(keys, newest) && successor_due_s(policy, newest) <= now_s)) {
+	if (!newest ||
+	    (is_rollover_settled(keys, newest) && successor_due_s(policy, newest) <= now_s)) {
 		int r = add_successor(policy, zone, sep, newest, keys, now_s);
 		if (r < 0)
 			return err_pass(r);
@@ -179,7 +183,7 @@ static int roll_keys(const struct key_policy *policy, struct span zone, uint16_t
 /* A ZSK takes the KSK's algorithm, which changes no faster than the parent's DS. Otherwise, servers
  * that share a directory but disagree on the algorithm would keep replacing each other's keys. */
 static struct key_policy with_ksk_algorithm(const struct key_policy *policy,
-						const struct dnskeys *keys)
+					    const struct dnskeys *keys)
 {
 	const struct dnskey *newest = find_newest_key(keys, DNSKEY_SEP);
 	struct key_policy zsk_policy = *policy;
@@ -199,8 +203,8 @@ static void retire_zsks(const struct key_policy *policy, struct dnskeys *keys, i
 			continue;
 		if (!key->times.inactive_s)
 			retire_key(policy, key,
-			    MAX(now_s, key_start_s(key) + policy->zone_delay_s) +
-				    policy->key_delay_s);
+				   MAX(now_s, key_start_s(key) + policy->zone_delay_s) +
+					   policy->key_delay_s);
 		remove_expired_key(policy, key, now_s);
 	}
 }

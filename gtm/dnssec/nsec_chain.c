@@ -27,7 +27,7 @@ struct nsec_chain {
 
 /* At a delegation, only NS and DS are listed. */
 static size_t list_nsec_types(const struct nsec_chain *chain, const struct name_walk *name,
-			 uint16_t types[CANON_MAX_TYPES])
+			      uint16_t types[CANON_MAX_TYPES])
 {
 	struct zone_steered steered = { 0 };
 	size_t n = 0;
@@ -74,7 +74,8 @@ static int grow_nsec_chain(struct nsec_chain *chain)
 	return 0;
 }
 
-static int add_nsec_entry(struct nsec_chain *chain, struct span key, uint16_t *types, size_t n_types)
+static int add_nsec_entry(struct nsec_chain *chain, struct span key, uint16_t *types,
+			  size_t n_types)
 {
 	static const struct nsec3_params default_params;
 	uint8_t maps[MAX_MAPS], name[ZONE_MAX_NAME];
@@ -86,8 +87,8 @@ static int add_nsec_entry(struct nsec_chain *chain, struct span key, uint16_t *t
 	if (r == 0 && !entry.types.at)
 		r = err_new(-ENOMEM);
 	if (r == 0 && chain->is_hashed)
-		r = nsec3_hash(&default_params, span_of(name, sign_name_of(chain->signing, key, name)),
-			       entry.hash);
+		r = nsec3_hash(&default_params,
+			       span_of(name, sign_name_of(chain->signing, key, name)), entry.hash);
 	if (r < 0)
 		return err_pass(r);
 	chain->entries[chain->n++] = entry;
@@ -104,12 +105,13 @@ static int add_empty_ancestors(struct nsec_chain *chain, struct span key)
 	for (size_t len = 1; r == 0 && are_needed && len < key.len; len++) {
 		if (key.at[len - 1] == 0 && !span_starts(chain->last, span_first(key, len)))
 			r = add_nsec_entry(chain, span_first(key, len), types,
-				       chain->is_online ? ARRAY_LEN(types) : 0);
+					   chain->is_online ? ARRAY_LEN(types) : 0);
 	}
 	return err_pass(r);
 }
 
-static int collect_nsec_names(struct nsec_chain *chain, const struct zone_item *items, size_t n_items)
+static int collect_nsec_names(struct nsec_chain *chain, const struct zone_item *items,
+			      size_t n_items)
 {
 	struct name_walk name = name_walk(items, n_items);
 	uint16_t types[CANON_MAX_TYPES];
@@ -214,8 +216,8 @@ static int link_nsec_chain(struct nsec_chain *chain)
 int sign_add_chain(struct signing *signing)
 {
 	struct nsec_chain chain = { .signing = signing,
-			       .is_hashed = signing->signer->denial_type == DNS_TYPE_NSEC3,
-			       .is_online = signing->signer->online != SIGN_AHEAD };
+				    .is_hashed = signing->signer->denial_type == DNS_TYPE_NSEC3,
+				    .is_online = signing->signer->online != SIGN_AHEAD };
 	size_t n_items;
 
 	if (chain.is_hashed &&

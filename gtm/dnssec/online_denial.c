@@ -123,8 +123,8 @@ static void add_denial_record(struct rrset_wire *rrset, uint32_t ttl_s, struct s
 
 /* Signs with each applicable key while space remains. A validator needs only one signature (RFC
  * 6840 5.11), and three fit even with the longest names. */
-static int sign_online_nsec(struct online_denial *online, const struct denial *denial, int64_t wall_s,
-		struct rrset_wire *signatures, const uint8_t *end)
+static int sign_online_nsec(struct online_denial *online, const struct denial *denial,
+			    int64_t wall_s, struct rrset_wire *signatures, const uint8_t *end)
 {
 	struct zone_signer signer = *denial->signer;
 	const struct span rdata = span_of(denial->rdata, denial->rdata_len);
@@ -152,8 +152,8 @@ static int sign_online_nsec(struct online_denial *online, const struct denial *d
 	return err_pass(r);
 }
 
-static int write_denial_node(struct online_denial *online, const struct denial *denial, int64_t wall_s,
-		      struct zone_node *node)
+static int write_denial_node(struct online_denial *online, const struct denial *denial,
+			     int64_t wall_s, struct zone_node *node)
 {
 	const uint8_t *end = (uint8_t *)node + NODE_BYTES;
 
@@ -165,8 +165,9 @@ static int write_denial_node(struct online_denial *online, const struct denial *
 	struct rrset_wire *nsec = init_denial_rrset((struct rrset_wire *)(void *)at, DNS_TYPE_NSEC);
 	add_denial_record(nsec, denial->ttl_s, span_of(denial->rdata, denial->rdata_len));
 	at = nsec->bytes + rrset_align(nsec->len);
-	return err_pass(sign_online_nsec(online, denial, wall_s,
-			     init_denial_rrset((struct rrset_wire *)(void *)at, DNS_TYPE_RRSIG), end));
+	return err_pass(sign_online_nsec(
+		online, denial, wall_s,
+		init_denial_rrset((struct rrset_wire *)(void *)at, DNS_TYPE_RRSIG), end));
 }
 
 /* Adds the types of a name that exists only for this record. */
@@ -213,7 +214,8 @@ static bool owner_follows(const struct denial *denial, const struct zone_node *l
 
 /* Returns false if no owner can be synthesized. A real owner reveals a name, so it should be one
  * that the client already knows. */
-static bool synthesize_owner(struct denial *denial, struct span labels, const struct zone_node *last)
+static bool synthesize_owner(struct denial *denial, struct span labels,
+			     const struct zone_node *last)
 {
 	size_t apex_len = zone_name(denial->zone).len;
 
@@ -236,8 +238,8 @@ static bool fill_gap_nsec(struct denial *denial, struct span labels)
 	bool exists;
 	const struct zone_node *last = zone_nsec_node(denial->zone, labels, &exists);
 
-	denial->rdata_len =
-		append_apex(denial, denial->rdata, neighbour_after(labels, apex_len, denial->rdata));
+	denial->rdata_len = append_apex(denial, denial->rdata,
+					neighbour_after(labels, apex_len, denial->rdata));
 	if (!synthesize_owner(denial, labels, last))
 		return use_real_owner(denial, last);
 	add_denial_types(denial, false);
@@ -265,18 +267,22 @@ static uint64_t denial_hash(const struct denial *denial, struct span labels, nse
 		uint64_t zone;
 		int64_t began_s;
 		uint8_t labels[ZONE_MAX_NAME];
-	} key = { zone_index(denial->zone) << 1 | (fill == fill_nxname_nsec), denial->signer->now_s, { 0 } };
+	} key = { zone_index(denial->zone) << 1 | (fill == fill_nxname_nsec),
+		  denial->signer->now_s,
+		  { 0 } };
 
 	memcpy(key.labels, labels.at, labels.len);
 	return hash_keyed(span_of(&key, offsetof(typeof(key), labels) + labels.len)) | 1;
 }
 
-static const struct zone_node *lookup_denial(struct online_denial *online, const struct online_query *query,
-				       nsec_fill_fn fill, bool *ret_is_new)
+static const struct zone_node *lookup_denial(struct online_denial *online,
+					     const struct online_query *query, nsec_fill_fn fill,
+					     bool *ret_is_new)
 {
 	struct denial denial = { .signer = online->conf.signer_of(query->zone),
 				 .zone = query->zone,
-				 .ttl_s = rrset_ttl_s(zone_first_rrset(zone_negative_soa(query->zone))) };
+				 .ttl_s = rrset_ttl_s(
+					 zone_first_rrset(zone_negative_soa(query->zone))) };
 	uint64_t hash = denial_hash(&denial, query->labels, fill);
 	struct denial_slot *slot = find_denial_slot(online, hash);
 	uint8_t *bytes = online->nodes + (size_t)(slot - online->slots) * NODE_BYTES;

@@ -56,7 +56,8 @@ int parallel_for(size_t n, parallel_fn fn, void *arg, const _Atomic bool *stop)
 	size_t wanted = MIN(MIN(n / PER_THREAD, n_cpus), (size_t)MAX_THREADS);
 	pthread_t threads[MAX_THREADS];
 
-	while (n_threads < wanted && pthread_create(&threads[n_threads], NULL, parallel_work, &loop) == 0)
+	while (n_threads < wanted &&
+	       pthread_create(&threads[n_threads], NULL, parallel_work, &loop) == 0)
 		n_threads++;
 	if (n_threads == 0)
 		parallel_work(&loop);

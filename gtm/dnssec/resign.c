@@ -11,7 +11,7 @@
 enum { YEAR_2026_S = 1767225600, SERIAL_FROM_END = 20 };
 
 struct span *resign_read_rrset(struct span zone, const struct rrset_wire *set,
-			     struct parallel_scratch *scratch, size_t *ret_n)
+			       struct parallel_scratch *scratch, size_t *ret_n)
 {
 	struct arena *arena = &scratch->arena;
 	uint8_t *packet = arena_take_bytes(arena, WIRE_QUESTION_AT + zone.len + set->len);
@@ -45,7 +45,7 @@ const struct dnskey *resign_key(const struct dnskeys *keys, const uint8_t *rrsig
 }
 
 int resign_rrset(const struct zone_signer *signer, struct span zone, struct span name,
-	       const struct rrset_wire *set, uint8_t *rrsig, struct parallel_scratch *scratch)
+		 const struct rrset_wire *set, uint8_t *rrsig, struct parallel_scratch *scratch)
 {
 	const struct dnskey *key = resign_key(signer->keys, rrsig);
 	struct rrset rrset = { .name = name,
@@ -117,10 +117,11 @@ bool signature_walk_next(struct signature_walk *walk)
 static int64_t signature_expiry_s(const uint8_t *rrsig, int64_t now_s)
 {
 	return rrsig_expiry_s(wire_get_u32(rrsig + RRSIG_BEGINS_AT),
-				  wire_get_u32(rrsig + RRSIG_ENDS_AT), now_s);
+			      wire_get_u32(rrsig + RRSIG_ENDS_AT), now_s);
 }
 
-static const uint8_t *find_rrsig_by_key(const struct rrset_wire *signatures, const struct dnskey *key)
+static const uint8_t *find_rrsig_by_key(const struct rrset_wire *signatures,
+					const struct dnskey *key)
 {
 	for (size_t at = 0; signatures && at < signatures->len;) {
 		struct span rrsig = rrset_record_data(signatures->bytes + at);
@@ -133,13 +134,15 @@ static const uint8_t *find_rrsig_by_key(const struct rrset_wire *signatures, con
 }
 
 const uint8_t *resign_find(const struct zone_signer *signer, const struct dnskey *key,
-			   const struct rrset *set, int64_t until_s, struct parallel_scratch *scratch)
+			   const struct rrset *set, int64_t until_s,
+			   struct parallel_scratch *scratch)
 {
 	const struct zone *old = signer->old;
 	struct span zone = zone_name(old), labels = span_first(set->name, set->name.len - zone.len);
 	const struct zone_node *node = zone_signed_node(old, labels);
 	const struct rrset_wire *rrset = node ? zone_node_rrset(node, set->type) : NULL;
-	const uint8_t *rrsig = rrset ? find_rrsig_by_key(zone_node_signatures(node, rrset), key) : NULL;
+	const uint8_t *rrsig =
+		rrset ? find_rrsig_by_key(zone_node_signatures(node, rrset), key) : NULL;
 	size_t n;
 
 	if (!rrsig || wire_get_u32(rrsig + RRSIG_TTL_AT) != set->ttl_s ||
@@ -188,13 +191,14 @@ struct resigning {
 static int renew_signature(void *arg, size_t i, struct parallel_scratch *scratch)
 {
 	struct resigning *resigning = arg;
-	const struct renewal *renewal = (const struct renewal *)(const void *)resigning->list.at + i;
+	const struct renewal *renewal =
+		(const struct renewal *)(const void *)resigning->list.at + i;
 	const struct zone *zone = resigning->zone;
 	uint8_t name[ZONE_MAX_NAME];
 
 	return err_pass(resign_rrset(resigning->signer, zone_name(zone),
-				   zone_node_name(zone, renewal->node, name), renewal->set,
-				   zone->nodes + renewal->rrsig_at, scratch));
+				     zone_node_name(zone, renewal->node, name), renewal->set,
+				     zone->nodes + renewal->rrsig_at, scratch));
 }
 
 /* The zone has a second SOA record, for negative answers. */
@@ -219,7 +223,7 @@ static uint32_t next_soa_serial(const struct zone *zone, const struct zone_signe
 }
 
 static int resign_zone(const struct zone *zone, const struct zone_signer *signer, int64_t until_s,
-		  struct zone **ret_zone)
+		       struct zone **ret_zone)
 {
 	struct resigning resigning = { .signer = signer };
 	int r = zone_copy(zone, &resigning.zone);
@@ -232,14 +236,14 @@ static int resign_zone(const struct zone *zone, const struct zone_signer *signer
 	struct signature_walk walk = signature_walk(resigning.zone);
 	while (signature_walk_next(&walk)) {
 		struct renewal renewal = { walk.node, walk.set,
-				       (size_t)(walk.rrsig - resigning.zone->nodes) };
+					   (size_t)(walk.rrsig - resigning.zone->nodes) };
 		if (signature_expiry_s(walk.rrsig, signer->now_s) < until_s ||
 		    (signer->bumps_serial && walk.set->type == DNS_TYPE_SOA))
 			buf_add(&resigning.list, span_of(&renewal, sizeof(renewal)));
 	}
 	r = resigning.list.failed ? err_new(-ENOMEM)
-				  : parallel_for(resigning.list.len / sizeof(struct renewal), renew_signature,
-					     &resigning, signer->stop);
+				  : parallel_for(resigning.list.len / sizeof(struct renewal),
+						 renew_signature, &resigning, signer->stop);
 	buf_fini(&resigning.list);
 	if (r < 0)
 		zone_free(resigning.zone);
@@ -305,7 +309,7 @@ static void on_rekey_error(struct zone_pos pos, const char *reason, void *arg)
 }
 
 static int rekey_zone(const struct zone *zone, const struct rekey_source *source,
-		 const struct zone_signer *signer, size_t n_steer, struct zone **ret_zone)
+		      const struct zone_signer *signer, size_t n_steer, struct zone **ret_zone)
 {
 	struct rekeying rekeying = { zone, source->before };
 	struct zone_signer zone_signer = *signer;

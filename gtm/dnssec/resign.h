@@ -10,16 +10,17 @@
 
 /* Returns the RRset's canonical RDATA, in the scratch arena, or NULL if memory runs out. */
 struct span *resign_read_rrset(struct span zone, const struct rrset_wire *set,
-			     struct parallel_scratch *scratch, size_t *ret_n);
+			       struct parallel_scratch *scratch, size_t *ret_n);
 /* Returns the key that made this RRSIG, or NULL if no private key matches. */
 const struct dnskey *resign_key(const struct dnskeys *keys, const uint8_t *rrsig);
 /* Overwrites the RDATA at `rrsig` with a new signature by the same key. Errors: -ENOMEM, -EIO. */
 int resign_rrset(const struct zone_signer *signer, struct span zone, struct span name,
-	       const struct rrset_wire *set, uint8_t *rrsig, struct parallel_scratch *scratch);
+		 const struct rrset_wire *set, uint8_t *rrsig, struct parallel_scratch *scratch);
 
 /* Returns the key's RRSIG over the same RRset in signer->old, if valid now and to `until_s`. */
 const uint8_t *resign_find(const struct zone_signer *signer, const struct dnskey *key,
-			   const struct rrset *set, int64_t until_s, struct parallel_scratch *scratch);
+			   const struct rrset *set, int64_t until_s,
+			   struct parallel_scratch *scratch);
 
 /* Returns the earliest signature expiry (Unix time) in the zone and its static zone; 0 if a
  * signature is not yet valid; INT64_MAX if there is none. */

@@ -81,7 +81,7 @@ int64_t rrsig_expiry_s(uint32_t begins_s, uint32_t ends_s, int64_t now_s)
 struct rrsig_value rrsig_read(const uint8_t *rdata, struct span zone)
 {
 	struct rrsig_value made = { .begins_s = wire_get_u32(rdata + RRSIG_BEGINS_AT),
-				   .ends_s = wire_get_u32(rdata + RRSIG_ENDS_AT) };
+				    .ends_s = wire_get_u32(rdata + RRSIG_ENDS_AT) };
 
 	memcpy(made.signature, rdata + RRSIG_HEAD + zone.len, DNSKEY_SIGNATURE);
 	return made;

@@ -76,8 +76,8 @@ void sig_store_free(struct sig_store *store)
 	OBJ_FREE(store);
 }
 
-bool sig_store_find(const struct sig_store *store, const struct sig_query *query, struct buf *scratch,
-		 struct rrsig_value *ret_made)
+bool sig_store_find(const struct sig_store *store, const struct sig_query *query,
+		    struct buf *scratch, struct rrsig_value *ret_made)
 {
 	uint8_t id[RRSIG_ID];
 
@@ -145,7 +145,8 @@ int sig_store_write(const struct zone *zone, const struct dnskeys *keys, struct 
 		r = err_new(-ENOMEM);
 	if (r < 0)
 		return err_pass(r);
-	qsort(out->at + FIRST_LINE.len, (out->len - FIRST_LINE.len) / ENTRY, ENTRY, compare_sig_ids);
+	qsort(out->at + FIRST_LINE.len, (out->len - FIRST_LINE.len) / ENTRY, ENTRY,
+	      compare_sig_ids);
 	r = crypto_sha256(buf_span(out), hash);
 	buf_add(out, span_of(hash, sizeof(hash)));
 	return r == 0 && out->failed ? err_new(-ENOMEM) : err_pass(r);

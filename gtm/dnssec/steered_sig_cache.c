@@ -84,7 +84,7 @@ static int sig_cache_insert(struct sig_cache *cache, struct span key, const void
 }
 
 static int sign_steered_rrset(struct sig_cache *cache, const struct sig_owner *owner,
-			   const struct rrset *set, const struct rrset_wire **ret_signatures)
+			      const struct rrset *set, const struct rrset_wire **ret_signatures)
 {
 	struct zone_signer signer = *owner->signer;
 	struct rrset_source source = { .type = DNS_TYPE_RRSIG,
@@ -143,8 +143,8 @@ static void rrset_cache_key(const struct sig_owner *owner, const struct rrset *s
 }
 
 int sig_cache_rrset(struct sig_cache *cache, const struct sig_owner *owner,
-		  const struct rrset_wire *const *records, size_t n,
-		  const struct rrset_wire **ret_signatures)
+		    const struct rrset_wire *const *records, size_t n,
+		    const struct rrset_wire **ret_signatures)
 {
 	struct span rdata[SIG_CACHE_MAX_RECORDS];
 	struct rrset set = { owner->name, records[0]->type, rrset_ttl_s(records[0]), rdata, 0 };
@@ -193,8 +193,8 @@ static bool clear_address_types(struct rrset_wire *set, struct missing_types lac
 }
 
 static int sign_steered_nsec(struct sig_cache *cache, const struct sig_owner *sig_owner,
-		       const struct zone_node *node, const struct rrset_wire *set,
-		       struct rrset_wire *signatures)
+			     const struct zone_node *node, const struct rrset_wire *set,
+			     struct rrset_wire *signatures)
 {
 	struct zone_signer signer = *sig_owner->signer;
 	struct span apex = zone_name(sig_owner->zone);
@@ -206,7 +206,7 @@ static int sign_steered_nsec(struct sig_cache *cache, const struct sig_owner *si
 	for (size_t at = 0; r == 0 && at < signatures->len;
 	     at += WIRE_RECORD_HEAD + rrset_record_data(signatures->bytes + at).len) {
 		r = resign_rrset(&signer, apex, owner, set,
-			       signatures->bytes + at + WIRE_RECORD_HEAD, &cache->scratch);
+				 signatures->bytes + at + WIRE_RECORD_HEAD, &cache->scratch);
 		arena_reset(&cache->scratch.arena);
 	}
 	return err_pass(r);
@@ -214,8 +214,8 @@ static int sign_steered_nsec(struct sig_cache *cache, const struct sig_owner *si
 
 /* Builds a node with only the NSEC or NSEC3 and its signatures. */
 static int build_steered_nsec(struct sig_cache *cache, const struct sig_owner *owner,
-		       const struct zone_node *from, struct missing_types lacks,
-		       const struct zone_node **ret_node)
+			      const struct zone_node *from, struct missing_types lacks,
+			      const struct zone_node **ret_node)
 {
 	const struct rrset_wire *set = zone_node_rrset(from, zone_denial_type(owner->zone));
 	const struct rrset_wire *signatures = zone_node_signatures(from, set);
@@ -233,14 +233,14 @@ static int build_steered_nsec(struct sig_cache *cache, const struct sig_owner *o
 	if (!clear_address_types(nsec, lacks))
 		return 0;
 	int r = sign_steered_nsec(cache, owner, node, nsec,
-			    (struct rrset_wire *)(void *)((uint8_t *)nsec + set_len));
+				  (struct rrset_wire *)(void *)((uint8_t *)nsec + set_len));
 	if (r == 0)
 		*ret_node = node;
 	return err_pass(r);
 }
 
 static struct span nsec_cache_key(const struct sig_owner *owner, struct missing_types lacks,
-				 const struct zone_node *from, struct buf *key)
+				  const struct zone_node *from, struct buf *key)
 {
 	const uint8_t head[] = { UINT8_MAX, (uint8_t)(lacks.a | lacks.aaaa << 1) };
 	const struct rrset_wire *set = zone_node_rrset(from, zone_denial_type(owner->zone));
@@ -253,8 +253,8 @@ static struct span nsec_cache_key(const struct sig_owner *owner, struct missing_
 	return buf_span(key);
 }
 
-int sig_cache_nsec(struct sig_cache *cache, const struct sig_owner *owner, struct missing_types lacks,
-		   const struct zone_node **ret_node)
+int sig_cache_nsec(struct sig_cache *cache, const struct sig_owner *owner,
+		   struct missing_types lacks, const struct zone_node **ret_node)
 {
 	struct span labels = span_first(owner->name, owner->name.len - zone_name(owner->zone).len);
 	struct buf key;

@@ -25,12 +25,12 @@ struct sig_owner {
 };
 /* Returns borrowed RRSIGs for the union of `records` (one record each). Errors: -ENOMEM, -EIO. */
 int sig_cache_rrset(struct sig_cache *cache, const struct sig_owner *owner,
-		  const struct rrset_wire *const *records, size_t n,
-		  const struct rrset_wire **ret_signatures);
+		    const struct rrset_wire *const *records, size_t n,
+		    const struct rrset_wire **ret_signatures);
 /* Returns a borrowed copy of zone_nsec_node() without the A or AAAA bits that the name currently
  * `lacks`, or NULL if the zone's own record is correct. Errors: -ENOMEM, -EIO. */
 struct missing_types {
 	bool a, aaaa;
 };
-int sig_cache_nsec(struct sig_cache *cache, const struct sig_owner *owner, struct missing_types lacks,
-		   const struct zone_node **ret_node);
+int sig_cache_nsec(struct sig_cache *cache, const struct sig_owner *owner,
+		   struct missing_types lacks, const struct zone_node **ret_node);

@@ -14,7 +14,7 @@ enum { MINIMUM_BYTES = 4, BACKDATE_S = 3600 /* resolvers' clocks may be behind *
 
 /* Expiry times are jittered, so that renewals do not all fall due together. */
 struct rrsig_params zone_signer_params(const struct zone_signer *signer, const struct dnskey *key,
-			       struct span zone, struct span name)
+				       struct span zone, struct span name)
 {
 	uint32_t jitter_s = signer->validity_s / 8 + 1;
 
@@ -164,7 +164,8 @@ static void find_old_keys(struct signing *signing)
 {
 	const struct dnskeys *keys = signing->signer->keys;
 	const struct zone *old = signing->signer->old;
-	const struct rrset_wire *set = old ? zone_node_rrset(zone_first(old), DNS_TYPE_DNSKEY) : NULL;
+	const struct rrset_wire *set =
+		old ? zone_node_rrset(zone_first(old), DNS_TYPE_DNSKEY) : NULL;
 
 	for (size_t i = 0; set && i < keys->n; i++) {
 		if (has_key_with_unique_tag(set, &keys->keys[i]))
@@ -224,7 +225,8 @@ static int list_name_tasks(struct sign_tasks *tasks, const struct name_walk *nam
 		uint16_t type = name->run[i].type;
 		for (n = 1; i + n < name->n_run && name->run[i + n].type == type;)
 			n++;
-		bool is_authoritative = !name->is_cut || type == DNS_TYPE_DS || type == DNS_TYPE_NSEC;
+		bool is_authoritative =
+			!name->is_cut || type == DNS_TYPE_DS || type == DNS_TYPE_NSEC;
 		if (type != ZONE_STEERED && is_authoritative)
 			r = list_rrset_tasks(tasks, &name->run[i], n);
 	}
@@ -233,7 +235,7 @@ static int list_name_tasks(struct sign_tasks *tasks, const struct name_walk *nam
 
 /* Returns the task's RRset without RDATA. `name` is storage for the owner. */
 static struct rrset task_rrset(const struct sign_tasks *tasks, const struct sign_task *task,
-			   uint8_t name[ZONE_MAX_NAME])
+			       uint8_t name[ZONE_MAX_NAME])
 {
 	const struct zone_item *items = &tasks->items[task->first];
 	struct rrset set = { .type = items->type, .ttl_s = items->ttl_s };
@@ -245,8 +247,8 @@ static struct rrset task_rrset(const struct sign_tasks *tasks, const struct sign
 }
 
 /* Reuses a signature from the old zone or the store, if it is valid long enough. */
-static bool reuse_signature(const struct sign_tasks *tasks, struct sign_task *task, const struct rrset *set,
-			   struct parallel_scratch *scratch)
+static bool reuse_signature(const struct sign_tasks *tasks, struct sign_task *task,
+			    const struct rrset *set, struct parallel_scratch *scratch)
 {
 	const struct zone_signer *signer = tasks->signing->signer;
 	const struct sig_query query = {
@@ -262,15 +264,16 @@ static bool reuse_signature(const struct sign_tasks *tasks, struct sign_task *ta
 
 	if (old)
 		task->made = rrsig_read(old, query.zone);
-	return old ||
-	       (signer->store && sig_store_find(signer->store, &query, &scratch->bytes, &task->made));
+	return old || (signer->store &&
+		       sig_store_find(signer->store, &query, &scratch->bytes, &task->made));
 }
 
-static int reuse_or_sign(const struct sign_tasks *tasks, struct sign_task *task, const struct rrset *set,
-			  struct parallel_scratch *scratch)
+static int reuse_or_sign(const struct sign_tasks *tasks, struct sign_task *task,
+			 const struct rrset *set, struct parallel_scratch *scratch)
 {
 	struct span zone = zone_builder_apex(tasks->signing->builder);
-	struct rrsig_params by = zone_signer_params(tasks->signing->signer, task->key, zone, set->name);
+	struct rrsig_params by =
+		zone_signer_params(tasks->signing->signer, task->key, zone, set->name);
 	uint8_t made[RRSIG_MAX];
 	size_t len;
 
@@ -310,7 +313,7 @@ static int add_rrsig_record(const struct sign_tasks *tasks, const struct sign_ta
 	uint8_t name[ZONE_MAX_NAME], rdata[RRSIG_MAX];
 	struct rrset set = task_rrset(tasks, task, name);
 	const struct rrsig_params by = { task->key, zone_builder_apex(tasks->signing->builder),
-				     task->made.begins_s, task->made.ends_s };
+					 task->made.begins_s, task->made.ends_s };
 	size_t len = rrsig_head(&by, &set, rdata);
 
 	memcpy(rdata + len, task->made.signature, DNSKEY_SIGNATURE);

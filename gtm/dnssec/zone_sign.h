@@ -22,16 +22,16 @@ struct zone_signer {
 	uint32_t validity_s;        /* of signatures; jitter takes off up to an eighth */
 	const struct zone *old;   /* optional; signatures of unchanged RRsets are reused if at least
 				     half of their validity remains */
-	struct sig_store *store;    /* optional; reused like `old`, after a restart */
+	struct sig_store *store;  /* optional; reused like `old`, after a restart */
 	size_t *ret_n_made;       /* optional; the number of new signatures */
-	bool bumps_serial;             /* for secondaries: zone_resign() sets a new serial */
+	bool bumps_serial;        /* for secondaries: zone_resign() sets a new serial */
 	uint32_t first_serial;    /* the zone file's serial, for bumps_serial */
 	const _Atomic bool *stop; /* optional; true cancels the signing */
 };
 
 /* Returns the parameters for signing an RRset of `name` now. */
 struct rrsig_params zone_signer_params(const struct zone_signer *signer, const struct dnskey *key,
-			       struct span zone, struct span name);
+				       struct span zone, struct span name);
 
 /* A zone_sign_fn; `signer` is a struct zone_signer. Errors: -ENOMEM, -EIO (OpenSSL), -ECANCELED. */
 int zone_sign(struct zone_builder *builder, struct zone_errors *errors, const void *signer);

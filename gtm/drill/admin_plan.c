@@ -61,7 +61,8 @@ static void fail_origins(struct view_service *service, const struct fault_level 
 		service->health = n_up ? HEALTH_DEGRADED : HEALTH_DOWN;
 }
 
-static bool apply_fault_level(struct view *view, struct view_member *edge, const struct fault_level *level)
+static bool apply_fault_level(struct view *view, struct view_member *edge,
+			      const struct fault_level *level)
 {
 	struct view_service *services = view_services(view, edge->n_services);
 
@@ -129,8 +130,8 @@ static void plan_append(const struct dry_run *run, const char *list, json_t *ite
 }
 
 /* A misspelt name would make the drill meaningless. Returns false after answering the request. */
-static bool all_names_live(struct admin_request *request, const struct view *view, const char *names,
-		     bool are_regions)
+static bool all_names_live(struct admin_request *request, const struct view *view,
+			   const char *names, bool are_regions)
 {
 	struct span rest = span_str(names), name;
 	char why[256];
@@ -182,8 +183,8 @@ static void add_plan_members(const struct dry_run *run)
 			continue;
 		if (is_hit)
 			plan_append(run, "members",
-			       json_pack("{s:s, s:s, s:s}", "name", member->name, "region",
-					 member->region, "role", is_gtm ? "gtm" : "edge"));
+				    json_pack("{s:s, s:s, s:s}", "name", member->name, "region",
+					      member->region, "role", is_gtm ? "gtm" : "edge"));
 		if (is_gtm) {
 			plan_append(run, "gtms", json_string(member->name));
 			n_gtms_left += !is_hit;
@@ -195,7 +196,7 @@ static void add_plan_members(const struct dry_run *run)
 	json_object_set_new(run->root, "gtms_left", json_integer(n_gtms_left));
 	json_object_set_new(run->root, "capacity_affected_pct",
 			    rounded_json(affected_pct(&run->what_if.spec.level) * hit_weight /
-				  fmax(1, all_weight)));
+					 fmax(1, all_weight)));
 }
 
 static void on_forecast_move(const struct forecast_move *move, void *arg)
@@ -204,10 +205,10 @@ static void on_forecast_move(const struct forecast_move *move, void *arg)
 	const struct steer_region_conf *regions = run->decision->conf->regions;
 
 	plan_append(run, "moves",
-	       json_pack("{s:s, s:s, s:s, s:s, s:o, s:o}", "service", move->service, "clients_of",
-			 regions[move->home].name, "from", regions[move->from].name, "to",
-			 regions[move->to].name, "share_pct", rounded_json(100 * move->share), "rps",
-			 rounded_json(move->rps)));
+		    json_pack("{s:s, s:s, s:s, s:s, s:o, s:o}", "service", move->service,
+			      "clients_of", regions[move->home].name, "from",
+			      regions[move->from].name, "to", regions[move->to].name, "share_pct",
+			      rounded_json(100 * move->share), "rps", rounded_json(move->rps)));
 }
 
 static json_t *plan_region_json(const struct dry_run *run, size_t at)
@@ -218,14 +219,15 @@ static json_t *plan_region_json(const struct dry_run *run, size_t at)
 	};
 	const struct steer_region_conf *conf = &run->decision->conf->regions[at];
 	const struct edge_set *edge_set = run->decision->edge_sets[at].now;
-	bool is_there = conf->n_static_addresses, is_uncertain = run->view->is_isolated, is_hit = false;
+	bool is_there = conf->n_static_addresses, is_uncertain = run->view->is_isolated,
+	     is_hit = false;
 
 	for (size_t i = 0; i < edge_set->n; i++) {
 		const struct view_member *edge = edge_set->edges[i];
 
 		is_there |= member_is_known_live(edge);
 		is_uncertain |= edge->state == MEMBER_SUSPECT ||
-			      (member_is_live(edge->state) && edge->is_cached);
+				(member_is_live(edge->state) && edge->is_cached);
 		is_hit |= what_if_targets(&run->what_if, edge);
 	}
 	json_t *json = json_pack("{s:s, s:b, s:b}", "region", conf->name, "fresh",
@@ -235,11 +237,12 @@ static json_t *plan_region_json(const struct dry_run *run, size_t at)
 		double capacity_rps = region->usage.capacity_rps;
 
 		json_object_update_new(
-			json, json_pack("{s:b, s:o, s:o?, s:o?}", keys[i][0], region->is_up,
-					keys[i][1], rounded_json(region->usage.load_rps), keys[i][2],
-					capacity_rps < NO_LIMIT_RPS ? rounded_json(capacity_rps) : NULL,
-					keys[i][3],
-					region->has_limit ? rounded_json(100 * region->full) : NULL));
+			json,
+			json_pack("{s:b, s:o, s:o?, s:o?}", keys[i][0], region->is_up, keys[i][1],
+				  rounded_json(region->usage.load_rps), keys[i][2],
+				  capacity_rps < NO_LIMIT_RPS ? rounded_json(capacity_rps) : NULL,
+				  keys[i][3],
+				  region->has_limit ? rounded_json(100 * region->full) : NULL));
 	}
 	return json;
 }
@@ -265,9 +268,9 @@ static void add_plan_steering(const struct dry_run *run)
 
 	for (size_t i = 0; i < conf->n_names; i++)
 		plan_append(run, "names",
-		       json_pack("{s:s, s:s, s:I}", "name", conf->names[i].name, "service",
-				 conf->names[i].service, "ttl_s",
-				 (json_int_t)conf->names[i].ttl_s));
+			    json_pack("{s:s, s:s, s:I}", "name", conf->names[i].name, "service",
+				      conf->names[i].service, "ttl_s",
+				      (json_int_t)conf->names[i].ttl_s));
 	for (size_t i = 0; i < conf->n_services * conf->n_regions; i++) {
 		if (run->decision->statuses[i].is_up)
 			digest += hash_fixed(span_str(conf->services[i / conf->n_regions].name),
@@ -296,15 +299,15 @@ static void add_recovering(const struct dry_run *run, const struct planner *plan
 		}
 		if (service)
 			plan_append(run, "recovering",
-			       json_pack("{s:s, s:s, s:s, s:I}", "region",
-					 conf->regions[region].name, "service", service, "state",
-					 recovery_state(&longest), "left_ms",
-					 (json_int_t)recovery_total_ms(&longest)));
+				    json_pack("{s:s, s:s, s:s, s:I}", "region",
+					      conf->regions[region].name, "service", service,
+					      "state", recovery_state(&longest), "left_ms",
+					      (json_int_t)recovery_total_ms(&longest)));
 	}
 }
 
 static bool read_what_if(struct admin_request *request, const struct view *view,
-			     struct what_if *what_if)
+			 struct what_if *what_if)
 {
 	what_if->members = admin_query(request, "members");
 	what_if->regions = admin_query(request, "region");

@@ -47,8 +47,8 @@ static void serve_lease_take(const struct drills_request *req)
 	if (!req->allows_drills)
 		admin_fail(req->request, 403,
 			   "this GTM does not allow drills; set drills.allow to true and reload");
-	else if (!span_to_u64(span_str(drills_param(req, "for_ms")), DRILL_MAX_MS, &for_ms) || !for_ms ||
-		 !drill.texts[DRILL_NAME][0])
+	else if (!span_to_u64(span_str(drills_param(req, "for_ms")), DRILL_MAX_MS, &for_ms) ||
+		 !for_ms || !drill.texts[DRILL_NAME][0])
 		admin_fail(req->request, 400,
 			   "expected the parameters name and for_ms (1 to 86400000)");
 	else if (!drills_take_lease(req->registry, &drill, (int64_t)for_ms, req->moment))

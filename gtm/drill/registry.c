@@ -62,12 +62,13 @@ static void extend_drill_lease(struct drill_lease *drill, const char *phase, mon
 	LOG_INFO("drill.phase", KV_DRILL(drill), kv_str("phase", drill->texts[DRILL_PHASE]));
 }
 
-bool drills_take_lease(struct drill_registry *registry, const struct drill_lease *drill, int64_t for_ms,
-		struct steer_time moment)
+bool drills_take_lease(struct drill_registry *registry, const struct drill_lease *drill,
+		       int64_t for_ms, struct steer_time moment)
 {
-	struct drill_lease local = { .began_at_ms = MAX(moment.wall_ms, registry->drills[0].began_at_ms + 1),
-			      .is_local = true,
-			      .ends_at = mono_add_ms(moment.now, for_ms) };
+	struct drill_lease local = { .began_at_ms = MAX(moment.wall_ms,
+							registry->drills[0].began_at_ms + 1),
+				     .is_local = true,
+				     .ends_at = mono_add_ms(moment.now, for_ms) };
 
 	if (registry->incident.is_open || drills_running(registry, moment.now))
 		return false;
@@ -85,7 +86,8 @@ bool drill_renew(struct drill_lease *drill, const char *phase, mono_t now)
 	return true;
 }
 
-static void set_drill_end(struct drill_lease *drill, const char *outcome, const char *reason, int64_t at_ms)
+static void set_drill_end(struct drill_lease *drill, const char *outcome, const char *reason,
+			  int64_t at_ms)
 {
 	drill_text_set(drill->texts[DRILL_OUTCOME], outcome);
 	drill_text_set(drill->texts[DRILL_REASON], reason);
@@ -95,7 +97,8 @@ static void set_drill_end(struct drill_lease *drill, const char *outcome, const 
 	drill->ended_at_ms = at_ms;
 }
 
-void drill_end(struct drill_lease *drill, const char *outcome, const char *reason, struct steer_time moment)
+void drill_end(struct drill_lease *drill, const char *outcome, const char *reason,
+	       struct steer_time moment)
 {
 	if (!drill->ended_at_ms)
 		set_drill_end(drill, outcome, reason, MAX(moment.wall_ms, drill->began_at_ms));
@@ -110,11 +113,12 @@ int64_t drill_fault_lease_ms(const struct drill_lease *drill, mono_t now)
 }
 
 /* Of two drills that start at once, one or both end: no GTM waits for the other to yield. */
-static const char *why_abort(const struct drill_registry *registry, const struct drill_lease *local, mono_t now)
+static const char *why_abort(const struct drill_registry *registry, const struct drill_lease *local,
+			     mono_t now)
 {
 	if (!drill_is_running(local, now))
 		return mono_before(now, local->ends_at) ? "its lease was not renewed"
-						       : "its maximum duration has ended";
+							: "its maximum duration has ended";
 	for (size_t i = 0; i < registry->n_drills; i++) {
 		if (&registry->drills[i] != local && drill_is_running(&registry->drills[i], now))
 			return "another drill started at the same time";
@@ -124,8 +128,8 @@ static const char *why_abort(const struct drill_registry *registry, const struct
 
 void drills_abort_due(struct drill_registry *registry, struct steer_time moment)
 {
-	for (struct drill_lease *drill = registry->drills; drill < registry->drills + registry->n_drills;
-	     drill++) {
+	for (struct drill_lease *drill = registry->drills;
+	     drill < registry->drills + registry->n_drills; drill++) {
 		const char *why = drill->is_local ? why_abort(registry, drill, moment.now) : NULL;
 
 		if (why)
@@ -134,8 +138,8 @@ void drills_abort_due(struct drill_registry *registry, struct steer_time moment)
 }
 
 /* `sender` is NULL unless it is another live GTM. Of two reported ends, the earlier wins. */
-static void drills_merge_drill(struct drill_registry *registry, const struct drill_lease *report, const char *sender,
-			     mono_t now)
+static void drills_merge_drill(struct drill_registry *registry, const struct drill_lease *report,
+			       const char *sender, mono_t now)
 {
 	struct drill_lease *known = drills_find(registry, report->texts[DRILL_ID]), added = *report;
 
@@ -151,7 +155,7 @@ static void drills_merge_drill(struct drill_registry *registry, const struct dri
 	} else if (!known->ended_at_ms || report->ended_at_ms < known->ended_at_ms) {
 		drill_text_set(known->texts[DRILL_PHASE], report->texts[DRILL_PHASE]);
 		set_drill_end(known, report->texts[DRILL_OUTCOME], report->texts[DRILL_REASON],
-			report->ended_at_ms);
+			      report->ended_at_ms);
 	}
 }
 
@@ -170,7 +174,8 @@ static void drills_merge_incident(struct drill_registry *registry, const struct 
 	registry->incident = *report;
 }
 
-void drills_set_incident(struct drill_registry *registry, struct incident incident, struct steer_time moment)
+void drills_set_incident(struct drill_registry *registry, struct incident incident,
+			 struct steer_time moment)
 {
 	incident.at_ms = MAX(moment.wall_ms, registry->incident.at_ms + 1);
 	drills_merge_incident(registry, &incident);
@@ -181,7 +186,8 @@ void drills_set_incident(struct drill_registry *registry, struct incident incide
 const char *const drill_text_keys[N_DRILL_TEXTS] = { "id",    "name", "owner",   "target", "fault",
 						     "phase", "gtm",  "outcome", "reason" };
 
-_Static_assert((REGISTRY_DRILLS + 1) * (N_DRILL_TEXTS + 2) * (DRILL_TEXT_BYTES + 16) < GOSSIP_RECORD_MAX_BYTES,
+_Static_assert((REGISTRY_DRILLS + 1) * (N_DRILL_TEXTS + 2) * (DRILL_TEXT_BYTES + 16) <
+		       GOSSIP_RECORD_MAX_BYTES,
 	       "a board fits a note, since no text has anything that JSON would escape");
 
 void drill_text_set(char *ret_text, const char *text)
@@ -231,7 +237,7 @@ void drills_pack(const struct drill_registry *registry, struct buf *out)
 	}
 	CLEANUP(json_drop)
 	json_t *record = json_pack("{s:o, s:o}", "drills", drills, "incident",
-				 incident_to_json(&registry->incident));
+				   incident_to_json(&registry->incident));
 	json_into(out, record);
 }
 
@@ -278,12 +284,13 @@ static void read_drill_text(const json_t *json, const char *key, char *ret_text)
 }
 
 /* A non-zero `lost_at_ms` ends the unfinished drills at that time. */
-static void merge_drills_record(struct drill_registry *registry, struct span record, const char *sender, mono_t now,
-		      int64_t lost_at_ms)
+static void merge_drills_record(struct drill_registry *registry, struct span record,
+				const char *sender, mono_t now, int64_t lost_at_ms)
 {
 	char error[160];
 	CLEANUP(json_drop)
-	json_t *root = record.len ? json_from(record, GOSSIP_RECORD_MAX_BYTES, error, sizeof(error)) : NULL;
+	json_t *root = record.len ? json_from(record, GOSSIP_RECORD_MAX_BYTES, error, sizeof(error))
+				  : NULL;
 	const json_t *drills = json_object_get(root, "drills"),
 		     *flag = json_object_get(root, "incident");
 	struct incident incident = { .is_open = json_is_true(json_object_get(flag, "open")),
@@ -296,7 +303,7 @@ static void merge_drills_record(struct drill_registry *registry, struct span rec
 	for (size_t i = 0; i < REGISTRY_DRILLS && i < json_array_size(drills); i++) {
 		const json_t *json = json_array_get(drills, i);
 		struct drill_lease drill = { .began_at_ms = read_drill_time(json, "began_at_ms"),
-				       .ended_at_ms = read_drill_time(json, "ended_at_ms") };
+					     .ended_at_ms = read_drill_time(json, "ended_at_ms") };
 
 		for (size_t k = 0; k < N_DRILL_TEXTS; k++)
 			read_drill_text(json, drill_text_keys[k], drill.texts[k]);
@@ -310,7 +317,8 @@ static void merge_drills_record(struct drill_registry *registry, struct span rec
 	}
 }
 
-void drills_merge(struct drill_registry *registry, struct span record, const char *sender, mono_t now)
+void drills_merge(struct drill_registry *registry, struct span record, const char *sender,
+		  mono_t now)
 {
 	merge_drills_record(registry, record, sender, now, 0);
 }

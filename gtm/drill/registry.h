@@ -52,23 +52,26 @@ struct drill_lease *drills_find(struct drill_registry *registry, const char *id)
 struct drill_lease *drills_running(struct drill_registry *registry, mono_t now);
 
 /* Uses only the texts of `drill`. Returns false if another drill runs or an incident is open. */
-bool drills_take_lease(struct drill_registry *registry, const struct drill_lease *drill, int64_t for_ms,
-		struct steer_time moment);
+bool drills_take_lease(struct drill_registry *registry, const struct drill_lease *drill,
+		       int64_t for_ms, struct steer_time moment);
 /* A NULL `phase` keeps the phase. Returns false unless the drill is local and running. */
 bool drill_renew(struct drill_lease *drill, const char *phase, mono_t now);
 /* Does nothing if the drill has already ended. */
-void drill_end(struct drill_lease *drill, const char *outcome, const char *reason, struct steer_time moment);
+void drill_end(struct drill_lease *drill, const char *outcome, const char *reason,
+	       struct steer_time moment);
 /* Returns the remaining lease of the drill's faults, or 0. Accepts NULL. */
 int64_t drill_fault_lease_ms(const struct drill_lease *drill, mono_t now);
 
-void drills_set_incident(struct drill_registry *registry, struct incident incident, struct steer_time moment);
+void drills_set_incident(struct drill_registry *registry, struct incident incident,
+			 struct steer_time moment);
 /* Aborts a local drill that must end. Call it periodically and after any change. */
 void drills_abort_due(struct drill_registry *registry, struct steer_time moment);
 
 /* Appends the registry to `out`. The result fits in a gossip record. */
 void drills_pack(const struct drill_registry *registry, struct buf *out);
 /* Merges the valid parts of a record. `sender` names another live GTM, or is NULL. */
-void drills_merge(struct drill_registry *registry, struct span record, const char *sender, mono_t now);
+void drills_merge(struct drill_registry *registry, struct span record, const char *sender,
+		  mono_t now);
 /* Merges the previous process's record. Leases end with their process, so drills are aborted. */
 void drills_restore(struct drill_registry *registry, struct span record, struct steer_time moment);
 /* {"drill":…, "incident":…, "history":[…]}. Owned by the caller. */

@@ -27,7 +27,7 @@ struct ds_check {
 	uint32_t kind;
 	struct loop *loop;
 	struct loop_timer timer;
-	struct gtm_config *config;       /* a reference; initially NULL */
+	struct gtm_config *config;   /* a reference; initially NULL */
 	struct resolver **resolvers; /* owned */
 	size_t n_resolvers;
 	LIST_HEAD(, ds_query) queries;
@@ -56,15 +56,14 @@ static void on_ds_answer(const struct resolved_message *answer, void *arg)
 {
 	struct ds_query *query = arg;
 
-	query->is_known &=
-		answer->r == 0 && wire_has_answer(answer->message, DNS_TYPE_DS,
-					       span_of(query->ds, sizeof(query->ds)));
+	query->is_known &= answer->r == 0 && wire_has_answer(answer->message, DNS_TYPE_DS,
+							     span_of(query->ds, sizeof(query->ds)));
 	if (--query->n_left == 0)
 		finish_ds_query(query);
 }
 
-static void start_ds_query(struct ds_check *check, const struct gtm_zone_conf *zone, const struct dnskey *key,
-		struct span name)
+static void start_ds_query(struct ds_check *check, const struct gtm_zone_conf *zone,
+			   const struct dnskey *key, struct span name)
 {
 	struct ds_query *query = calloc(1, sizeof(*query));
 
@@ -75,7 +74,7 @@ static void start_ds_query(struct ds_check *check, const struct gtm_zone_conf *z
 	LIST_INSERT_HEAD(&check->queries, query, link);
 	for (size_t i = 0; i < check->n_resolvers; i++) {
 		int r = resolver_query_raw(check->resolvers[i], zone->name, DNS_TYPE_DS,
-					     on_ds_answer, query);
+					   on_ds_answer, query);
 		query->n_left += r == 0;
 		query->is_known &= r == 0;
 	}

@@ -28,14 +28,14 @@ struct resigner {
 struct resign_pass {
 	struct job job;
 	struct resigner *resigner;
-	struct gtm_config *config;  /* a reference */
-	struct zone_set *zones; /* a reference; the zones at the start of the pass */
+	struct gtm_config *config; /* a reference */
+	struct zone_set *zones;    /* a reference; the zones at the start of the pass */
 	const _Atomic bool *stopping;
 	int64_t now_s;
-	bool is_first;        /* for this configuration */
-	bool with_signatures; /* scan all signatures too */
-	struct zone **updated;  /* owned, with the zones */
-	int64_t *until_s;     /* owned; per zone, set if with_signatures */
+	bool is_first;         /* for this configuration */
+	bool with_signatures;  /* scan all signatures too */
+	struct zone **updated; /* owned, with the zones */
+	int64_t *until_s;      /* owned; per zone, set if with_signatures */
 };
 
 int64_t resign_period_s(uint32_t validity_s)
@@ -61,7 +61,7 @@ int64_t resign_until_s(int64_t now_s, uint32_t validity_s)
 /* ---- pool thread ---- */
 
 static void renew_signatures(const struct resign_pass *pass, const struct zone *zone,
-			       struct zone **ret_updated)
+			     struct zone **ret_updated)
 {
 	struct zone_signer signer = gtm_signing_of(zone)->signer;
 	char text[1024];
@@ -187,8 +187,9 @@ static void on_resign_pass_done(struct mail *mail, bool dropped)
 		}
 		resigner->setup.on_pass(pass->config, pass->updated, resigner->setup.arg);
 		memset(pass->updated, 0, zone_set_n_zones(pass->zones) * sizeof(struct zone *));
-		schedule_resign_pass(resigner,
-			pass->config == resigner->config ? next_pass_wait_s(resigner, pass) : 0);
+		schedule_resign_pass(resigner, pass->config == resigner->config
+						       ? next_pass_wait_s(resigner, pass)
+						       : 0);
 	}
 	free_resign_pass(pass);
 }
@@ -207,13 +208,14 @@ static int start_resign_pass(struct resigner *resigner, int64_t now_s)
 		.stopping = resigner->setup.stopping,
 		.now_s = now_s,
 		.with_signatures = resign_scan_is_due(resigner->signatures_at_s, now_s,
-						   signatures_period_s(resigner->config->zones)),
+						      signatures_period_s(resigner->config->zones)),
 		.is_first = resigner->signatures_at_s == 0,
 	};
 	pass->updated = calloc(zone_set_n_zones(pass->zones) + 1, sizeof(struct zone *));
 	pass->until_s = calloc(zone_set_n_zones(pass->zones) + 1, sizeof(*pass->until_s));
-	int r = pass->updated && pass->until_s ? thread_pool_submit(resigner->setup.pool, &pass->job)
-					     : err_new(-ENOMEM);
+	int r = pass->updated && pass->until_s
+			? thread_pool_submit(resigner->setup.pool, &pass->job)
+			: err_new(-ENOMEM);
 	if (r < 0)
 		free_resign_pass(pass);
 	return err_pass(r);

@@ -59,7 +59,7 @@ struct target_state {
 	UT_hash_handle hh;
 	uint64_t key;
 	struct probed_target *candidate; /* NULL outside an update */
-	bool has_worked;             /* and no vantage point was blocked at the time */
+	bool has_worked;                 /* and no vantage point was blocked at the time */
 	bool is_out, is_warned;
 	uint16_t n_failing, n_voters; /* at its last failure */
 	enum reach_outcome outcome;
@@ -71,7 +71,7 @@ struct address_probes {
 	struct target_state *entries;
 	struct address_summary summary;
 	uint64_t fingerprint; /* of summary.unreachable */
-	bool is_capped; /* REACH_MAX_CHECK_TARGETS has been logged */
+	bool is_capped;       /* REACH_MAX_CHECK_TARGETS has been logged */
 };
 
 struct probes_update {
@@ -86,8 +86,8 @@ struct probes_update {
 	struct target_group *groups;
 	const struct view_member *voter;
 	uint64_t voter_region;
-	struct buf failing; /* of struct unreachable_address */
-	uint64_t fingerprint;     /* of these */
+	struct buf failing;   /* of struct unreachable_address */
+	uint64_t fingerprint; /* of these */
 	mono_t update_at;
 	bool is_out_of_memory;
 };
@@ -121,12 +121,11 @@ static void target_state_free(struct address_probes *probes, struct target_state
 {
 	probes->summary.memory_revision += entry->has_worked;
 	/* The analyzer believes that a table which is not empty may have no first item. */
-	TABLE_DELETE(probes->entries,
-		     entry); /* NOLINT(clang-analyzer-core.NullDereference) */
+	TABLE_DELETE(probes->entries, entry); /* NOLINT(clang-analyzer-core.NullDereference) */
 	free(entry);
 }
 
-/* ---- targets and votes ---------------------------------------------------------------------- */
+/* ---- targets and votes ---- */
 
 static const char *probed_service(const struct probed_target *candidate)
 {
@@ -195,11 +194,12 @@ static void count_votes(struct probes_update *update)
 	for (size_t i = 0; i < view->n_members; i++) {
 		const struct view_member *member = &view->members[i];
 		bool in_contact = member_id_equal(&member->id, &view->self) ||
-				(member_is_known_live(member) && !view->is_isolated);
+				  (member_is_known_live(member) && !view->is_isolated);
 		struct reach_record record;
 
 		arena_reset(&arena);
-		if (!in_contact || !reach_record_read(member->records[RECORD_REACH], &arena, &record))
+		if (!in_contact ||
+		    !reach_record_read(member->records[RECORD_REACH], &arena, &record))
 			continue;
 		update->voter = member;
 		update->voter_region = UINT64_C(1) << hash_fixed(span_str(member->region), 0) % 64;
@@ -207,7 +207,7 @@ static void count_votes(struct probes_update *update)
 	}
 }
 
-/* ---- groups --------------------------------------------------------------------------------- */
+/* ---- groups ---- */
 
 static struct target_group *target_group_new(struct probes_update *update, uint64_t key)
 {
@@ -219,7 +219,8 @@ static struct target_group *target_group_new(struct probes_update *update, uint6
 	return TABLE_ADD(update->groups, span_of(&group->key, sizeof(key)), group) ? group : NULL;
 }
 
-static struct target_group *join_target_group(struct probes_update *update, const struct probed_target *candidate, uint64_t key)
+static struct target_group *join_target_group(struct probes_update *update,
+					      const struct probed_target *candidate, uint64_t key)
 {
 	struct target_group *group;
 
@@ -239,8 +240,10 @@ static bool join_groups(struct probes_update *update, struct probed_target *cand
 	struct span service = span_str(probed_service(candidate) ?: "");
 
 	candidate->address = join_target_group(update, candidate, hash_keyed(addr_ip(addr)));
-	candidate->port = join_target_group(update, candidate, hash_fixed(service, addr_port(addr)));
-	candidate->family = join_target_group(update, candidate, hash_fixed(service, addr_ip(addr).len << 16));
+	candidate->port =
+		join_target_group(update, candidate, hash_fixed(service, addr_port(addr)));
+	candidate->family =
+		join_target_group(update, candidate, hash_fixed(service, addr_ip(addr).len << 16));
 	if (candidate->address)
 		candidate->address->is_address = true;
 	return candidate->address && candidate->port && candidate->family;
@@ -262,11 +265,12 @@ static bool fails_everywhere(const struct probed_target *candidate)
 	return fails_in_many_regions(candidate->port) && candidate->address->any_ok;
 }
 
-/* ---- one target ----------------------------------------------------------------------------- */
+/* ---- one target ---- */
 
 enum probe_evidence { EVIDENCE_NONE, EVIDENCE_WORKS, EVIDENCE_WEAK_FAILURE, EVIDENCE_FAILURE };
 
-static enum probe_evidence weigh_votes(const struct probes_update *update, const struct probed_target *candidate)
+static enum probe_evidence weigh_votes(const struct probes_update *update,
+				       const struct probed_target *candidate)
 {
 	const struct target_votes *votes = &candidate->votes;
 
@@ -298,7 +302,7 @@ static bool is_probe_deadline_due(struct probes_update *update, mono_t at)
 }
 
 static struct unreachable_address describe_address(const struct probed_target *candidate,
-					   enum unreachable_state state)
+						   enum unreachable_state state)
 {
 	const struct target_state *entry = candidate->entry;
 
@@ -317,7 +321,8 @@ static struct unreachable_address describe_address(const struct probed_target *c
 #define KV_CANDIDATE(candidate)                                                                    \
 	kv_addr("address", &(candidate)->target.addr), kv_str("region", (candidate)->region)
 
-static void remove_address(const struct probes_update *update, const struct probed_target *candidate)
+static void remove_address(const struct probes_update *update,
+			   const struct probed_target *candidate)
 {
 	const struct unreachable_address address = describe_address(candidate, UNREACHABLE_REMOVED);
 	struct target_state *entry = candidate->entry;
@@ -334,8 +339,8 @@ static void remove_address(const struct probes_update *update, const struct prob
 		 kv_str("msg", unreachable_text(&address, text)));
 }
 
-static void restore_address(const struct probes_update *update, const struct probed_target *candidate,
-		       const char *reason)
+static void restore_address(const struct probes_update *update,
+			    const struct probed_target *candidate, const char *reason)
 {
 	update->probes->summary.memory_revision += candidate->entry->is_out;
 	if (candidate->entry->is_out)
@@ -343,7 +348,8 @@ static void restore_address(const struct probes_update *update, const struct pro
 	candidate->entry->is_out = false;
 }
 
-static void apply_evidence(struct probes_update *update, const struct probed_target *candidate, enum probe_evidence evidence)
+static void apply_evidence(struct probes_update *update, const struct probed_target *candidate,
+			   enum probe_evidence evidence)
 {
 	const struct view_member *edge = candidate->target.edge;
 	struct target_state *entry = candidate->entry;
@@ -354,11 +360,12 @@ static void apply_evidence(struct probes_update *update, const struct probed_tar
 		if (!entry->is_out)
 			return;
 		bool works = evidence == EVIDENCE_WORKS;
-		if (is_probe_deadline_due(update, mono_add_ms(entry->failed_at,
-						 works ? (int64_t)wait_ms : NO_EVIDENCE_MS)))
+		if (is_probe_deadline_due(update,
+					  mono_add_ms(entry->failed_at,
+						      works ? (int64_t)wait_ms : NO_EVIDENCE_MS)))
 			restore_address(update, candidate,
-				   works ? "it passes its probe"
-					 : "no vantage point reports a failure any more");
+					works ? "it passes its probe"
+					      : "no vantage point reports a failure any more");
 		return;
 	}
 	entry->failing_since = mono_min(entry->failing_since, update->now);
@@ -372,7 +379,8 @@ static void apply_evidence(struct probes_update *update, const struct probed_tar
 
 /* A target that is not probed keeps its state. But if its edge has fallen silent, the failed probes
  * may have been the start of a partition, and a GTM that fails static must answer as before it. */
-static void hold_unprobed_target(const struct probes_update *update, const struct probed_target *candidate)
+static void hold_unprobed_target(const struct probes_update *update,
+				 const struct probed_target *candidate)
 {
 	const struct view_member *edge = candidate->target.edge;
 	struct target_state *entry = candidate->entry;
@@ -382,12 +390,12 @@ static void hold_unprobed_target(const struct probes_update *update, const struc
 	    mono_diff_ms(update->now, entry->removed_at) < SAME_OUTAGE_MS) {
 		entry->penalty--;
 		restore_address(update, candidate,
-			   "its edge has stopped responding, so gossip decides its health");
+				"its edge has stopped responding, so gossip decides its health");
 	}
 }
 
 static void list_failing(struct probes_update *update, const struct probed_target *candidate,
-		 enum unreachable_state state)
+			 enum unreachable_state state)
 {
 	const struct unreachable_address address = describe_address(candidate, state);
 	const uint64_t numbers[] = { candidate->entry->key, state, address.outcome,
@@ -396,7 +404,7 @@ static void list_failing(struct probes_update *update, const struct probed_targe
 
 	buf_add(&update->failing, span_of(&address, sizeof(address)));
 	update->fingerprint += hash_fixed(span_of(numbers, sizeof(numbers)),
-				    hash_fixed(span_str(address.edge ?: address.region), 0));
+					  hash_fixed(span_str(address.edge ?: address.region), 0));
 	if (state < UNREACHABLE_NEVER_WORKED || candidate->entry->is_warned)
 		return;
 	candidate->entry->is_warned = true;
@@ -422,7 +430,8 @@ static void remember_votes(struct probes_update *update, const struct probed_tar
 	}
 }
 
-static enum address_state evaluate_target(struct probes_update *update, const struct probed_target *candidate)
+static enum address_state evaluate_target(struct probes_update *update,
+					  const struct probed_target *candidate)
 {
 	const struct target_votes *votes = &candidate->votes;
 	struct target_state *entry = candidate->entry;
@@ -441,7 +450,7 @@ static enum address_state evaluate_target(struct probes_update *update, const st
 	apply_evidence(update, candidate, evidence);
 	if (entry->is_out) {
 		list_failing(update, candidate,
-		     evidence == EVIDENCE_WORKS ? UNREACHABLE_DAMPED : UNREACHABLE_REMOVED);
+			     evidence == EVIDENCE_WORKS ? UNREACHABLE_DAMPED : UNREACHABLE_REMOVED);
 		return ADDRESS_UNREACHABLE;
 	}
 	if (votes->n_ok)
@@ -452,7 +461,7 @@ static enum address_state evaluate_target(struct probes_update *update, const st
 	return votes->n_new || votes->n_failed ? ADDRESS_UNVERIFIED : ADDRESS_UNKNOWN;
 }
 
-/* ---- an update ------------------------------------------------------------------------------ */
+/* ---- an update ---- */
 
 static void evaluate_targets(struct probes_update *update)
 {
@@ -487,8 +496,7 @@ static int summarize_addresses(struct probes_update *update)
 		return err_new(-ENOMEM);
 	if (update->fingerprint == probes->fingerprint)
 		return 0;
-	int r = n ? unreachable_new((void *)update->failing.at, n, update->request, &failed)
-		  : 0;
+	int r = n ? unreachable_new((void *)update->failing.at, n, update->request, &failed) : 0;
 	if (r < 0)
 		return err_pass(r);
 	unreachable_unref(summary->unreachable);
@@ -503,8 +511,8 @@ static void expire_targets(const struct probes_update *update)
 	struct target_state *entry, *next;
 
 	TABLE_FOREACH (probes->entries, entry, next) {
-		bool is_full = TABLE_COUNT(probes->entries) >
-			       update->n_candidates + MAX_IDLE_ENTRIES;
+		bool is_full =
+			TABLE_COUNT(probes->entries) > update->n_candidates + MAX_IDLE_ENTRIES;
 
 		if (!TAKE(entry->candidate) &&
 		    (is_full || mono_diff_ms(update->now, entry->listed_at) > FORGET_MS))
@@ -513,7 +521,7 @@ static void expire_targets(const struct probes_update *update)
 }
 
 int address_probes_update(struct address_probes *probes, const struct reach_request *request,
-			const struct view *view, const struct failover_conf *conf, mono_t now)
+			  const struct view *view, const struct failover_conf *conf, mono_t now)
 {
 	struct probes_update update = { probes, request, view, conf, now, .update_at = MONO_NEVER };
 

@@ -18,7 +18,7 @@ void address_probes_free(struct address_probes *probes);
 
 /* Call for each view and request. Keeps no argument. Errors: -ENOMEM; the last summary stays. */
 int address_probes_update(struct address_probes *probes, const struct reach_request *request,
-			const struct view *view, const struct failover_conf *conf, mono_t now);
+			  const struct view *view, const struct failover_conf *conf, mono_t now);
 
 enum address_state {
 	ADDRESS_UNKNOWN,    /* no vantage point has a result */

@@ -13,13 +13,13 @@
 struct site_status {
 	struct admit_shares admits;
 	bool is_up;
-	bool is_out;       /* by an operator override */
-	bool is_forced;    /* up regardless of edge health: all edges are answered */
+	bool is_out;          /* by an operator override */
+	bool is_forced;       /* up regardless of edge health: all edges are answered */
 	bool uses_last_known; /* use the edges of `intact` */
-	bool has_stopped;    /* its edges are known to have stopped */
-	bool has_headroom;     /* enough for latency exploration */
+	bool has_stopped;     /* its edges are known to have stopped */
+	bool has_headroom;    /* enough for latency exploration */
 	enum finding finding;
-	const char *why;       /* why it is up or down; static text */
+	const char *why;         /* why it is up or down; static text */
 	const char *why_limited; /* why it admits only some clients; NULL: it admits all */
 	uint16_t n_live, n_works, share_pct; /* as in struct edge_health */
 	uint16_t n_voters, n_failing;
@@ -32,16 +32,14 @@ struct site_status {
 /* `why` or `why_limited`, with the numbers if the reason is failed requests. */
 static inline const char *site_why(const struct site_status *status, char text[ERROR_TEXT_MAX])
 {
-	return status->is_error_limited && !status->is_up
-		       ? error_status_text(&status->errors, text)
-		       : status->why;
+	return status->is_error_limited && !status->is_up ? error_status_text(&status->errors, text)
+							  : status->why;
 }
 static inline const char *site_why_limited(const struct site_status *status,
-					     char text[ERROR_TEXT_MAX])
+					   char text[ERROR_TEXT_MAX])
 {
-	return status->is_error_limited && status->is_up
-		       ? error_status_text(&status->errors, text)
-		       : status->why_limited;
+	return status->is_error_limited && status->is_up ? error_status_text(&status->errors, text)
+							 : status->why_limited;
 }
 
 struct decision {
@@ -56,7 +54,8 @@ struct decision {
 	struct site_status statuses[]; /* indexed by service, then by region */
 };
 
-static inline const struct site_status *decision_sites(const struct decision *decision, size_t service)
+static inline const struct site_status *decision_sites(const struct decision *decision,
+						       size_t service)
 {
 	return decision->statuses + service * decision->conf->n_regions;
 }

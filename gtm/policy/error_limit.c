@@ -49,10 +49,10 @@ struct error_evidence error_evidence_of(const struct error_rate *rate,
 	};
 }
 
-/* ---- cuts ----------------------------------------------------------------------------------- */
+/* ---- cuts ---- */
 
 static void lower_kept_share(struct error_limit *limit, const struct error_limit_input *input,
-			 double ratio)
+			     double ratio)
 {
 	double works = limit->cut_from_permille * (1 - ratio);
 	unsigned share = (unsigned)(works * (1 - ratio) * HEADROOM / SHARE_UNIT) * SHARE_UNIT;
@@ -89,7 +89,8 @@ static void begin_cut(struct error_limit *limit, const struct error_limit_input 
 	schedule_return_step(limit, input->conf);
 }
 
-static void cut_share(struct error_limit *limit, const struct error_limit_input *input, bool is_weak)
+static void cut_share(struct error_limit *limit, const struct error_limit_input *input,
+		      bool is_weak)
 {
 	double ratio = error_mean_ratio(input->rate->recent);
 	bool is_no_overload =
@@ -130,7 +131,7 @@ static bool fails_weakly(const struct error_limit *limit, const struct error_rat
 	       2 * error_mean_ratio(limit->raw_since_step) > limit->ratio;
 }
 
-/* ---- steps ---------------------------------------------------------------------------------- */
+/* ---- steps ---- */
 
 static unsigned next_share(const struct error_limit *limit, unsigned share)
 {
@@ -145,7 +146,7 @@ static unsigned next_share(const struct error_limit *limit, unsigned share)
 
 /* A fault shows with the first new clients, an overload only when all have arrived. */
 static int64_t return_step_ms(const struct error_limit *limit, const struct errors_conf *conf,
-		       uint32_t ttl_s, unsigned share)
+			      uint32_t ttl_s, unsigned share)
 {
 	int64_t follow_ms = (int64_t)ttl_s * MS_PER_S / (share < limit->careful_permille ? 1 : 2);
 
@@ -159,8 +160,8 @@ static bool is_slightly_overloaded(const struct error_limit *limit,
 	double expected = fmax(limit->settled_ratio, error_mean_ratio(baseline->working));
 
 	return kept_permille(limit) >= limit->cut_to_permille + CAREFUL_STEP &&
-	       kept_permille(limit) < limit->careful_permille + CAREFUL_STEP && !limit->is_on_trial &&
-	       limit->since_step.failures >= 1.5 &&
+	       kept_permille(limit) < limit->careful_permille + CAREFUL_STEP &&
+	       !limit->is_on_trial && limit->since_step.failures >= 1.5 &&
 	       error_mean_ratio(limit->since_step) > CLEAN_RATIO + 2 * expected;
 }
 
@@ -186,7 +187,8 @@ static void raise_share(struct error_limit *limit, const struct error_limit_inpu
 	limit->is_returning = true;
 	limit->since_step = limit->raw_since_step = (struct error_mean){ 0 };
 	limit->step_cost = 0;
-	limit->step_at = mono_add_ms(input->now, return_step_ms(limit, input->conf, input->ttl_s, share));
+	limit->step_at =
+		mono_add_ms(input->now, return_step_ms(limit, input->conf, input->ttl_s, share));
 }
 
 int64_t error_limit_return_ms(const struct error_limit *limit, const struct errors_conf *conf,
@@ -208,7 +210,7 @@ int64_t error_limit_return_ms(const struct error_limit *limit, const struct erro
 }
 
 static void count_since_step(struct error_limit *limit, const struct error_rate *rate,
-			   double elapsed_s)
+			     double elapsed_s)
 {
 	limit->since_step.requests += rate->window.requests * elapsed_s / ERROR_WINDOW_S;
 	limit->since_step.failures += rate->window.failures * elapsed_s / ERROR_WINDOW_S;

@@ -21,7 +21,7 @@
 #define FORGOTTEN_PATHS 0.01
 
 static void error_mean_add(struct error_mean *mean, struct error_mean window, double elapsed_s,
-		   double memory_s)
+			   double memory_s)
 {
 	double decay = exp(-elapsed_s / memory_s);
 	double weight = fmin(elapsed_s, memory_s) / ERROR_WINDOW_S;
@@ -73,8 +73,9 @@ static struct error_mean as_one_request(struct error_ratio count)
 static void track_paths(struct error_rate *rate, double elapsed_s)
 {
 	error_mean_add(&rate->worst_path, as_one_request(rate->counts.worst_path.count), elapsed_s,
-	       PATHS_S);
-	error_mean_add(&rate->other_paths, as_one_request(rate->counts.other_paths), elapsed_s, PATHS_S);
+		       PATHS_S);
+	error_mean_add(&rate->other_paths, as_one_request(rate->counts.other_paths), elapsed_s,
+		       PATHS_S);
 	if (rate->other_paths.requests < FORGOTTEN_PATHS || !rate->counts.all.failures)
 		rate->other_paths = (struct error_mean){ 0 };
 	rate->is_one_path =
@@ -116,8 +117,9 @@ void error_rate_update(struct error_rate *rate, const struct errors_conf *conf,
 	rate->window.requests += unlisted;
 	error_mean_add(&rate->recent, rate->window, elapsed_s, RECENT_S);
 	/* A single network proves neither that its region fails nor that it works. */
-	error_mean_add(&rate->history, rate->window.requests > 0 ? rate->window : error_mean_of(counts->all),
-	       elapsed_s, HISTORY_S);
+	error_mean_add(&rate->history,
+		       rate->window.requests > 0 ? rate->window : error_mean_of(counts->all),
+		       elapsed_s, HISTORY_S);
 	rate->score_ms += rate->score > 0 ? elapsed_ms : 0;
 	track_score(rate, conf, elapsed_s);
 }
@@ -135,7 +137,7 @@ void error_rate_restart(struct error_rate *rate)
 	rate->is_failing = false;
 }
 
-/* ---- the other regions ---------------------------------------------------------------------- */
+/* ---- the other regions ---- */
 
 void error_baseline_add(struct error_baseline *baseline, const struct error_rate *rate,
 			const struct error_rate *other, bool is_limited)

@@ -69,7 +69,8 @@ int unreachable_new(const struct unreachable_address *all, size_t n,
 
 		*to = all[set->n];
 		set->n_left_out += is_left_out(to);
-		ok = copy_set_string(set, &to->region) && copy_set_string(set, &to->edge) && copy_set_string(set, &to->service);
+		ok = copy_set_string(set, &to->region) && copy_set_string(set, &to->edge) &&
+		     copy_set_string(set, &to->service);
 	}
 	for (size_t i = 0; ok && i < request->n_checks; i++) {
 		set->probed_services[set->n_probed_services++] = request->checks[i].service;
@@ -80,7 +81,8 @@ int unreachable_new(const struct unreachable_address *all, size_t n,
 		return err_new(-ENOMEM);
 	}
 	qsort(set->all, n, sizeof(*all), compare_failed_addresses);
-	qsort(set->probed_services, set->n_probed_services, sizeof(char *), compare_probed_services);
+	qsort(set->probed_services, set->n_probed_services, sizeof(char *),
+	      compare_probed_services);
 	*ret_set = set;
 	return 0;
 }

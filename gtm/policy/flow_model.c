@@ -36,7 +36,7 @@ static void count_network(const struct rtt_network *network, void *arg)
 }
 
 void client_mix_count(struct client_mix *mix, const struct geo_baseline *baseline,
-		     const struct rtt_store *rtts)
+		      const struct rtt_store *rtts)
 {
 	struct mix_counter counting = { .mix = mix, .n_regions = baseline->n_regions };
 
@@ -55,8 +55,8 @@ static uint8_t *append_ranking(uint8_t *next, region_set *left, struct span orde
 	return next;
 }
 
-static void add_flow_class(struct flow_model *flow, region_set regions, struct span first, struct span then,
-		     double weight)
+static void add_flow_class(struct flow_model *flow, region_set regions, struct span first,
+			   struct span then, double weight)
 {
 	struct flow_class *class = &flow->classes[flow->n_classes++];
 
@@ -67,23 +67,24 @@ static void add_flow_class(struct flow_model *flow, region_set regions, struct s
 
 /* Adds the rankings that the policy predicts for a region's unmeasured clients. */
 static void add_expected_classes(struct flow_model *flow, const struct steer_conf *conf,
-			 const struct steer_name_conf *name, region_set regions, uint8_t home)
+				 const struct steer_name_conf *name, region_set regions,
+				 uint8_t home)
 {
 	const struct span configured = span_of(name->regions, name->n_regions);
 	region_set seconds = name->policy == STEER_WEIGHTED ? regions & ~region_bit(home) : 0;
 
 	if (!seconds)
 		add_flow_class(flow, regions, span_of(&home, 1),
-			 name->policy != STEER_FAILOVER
-				 ? span_of(conf->baseline->neighbours[home], conf->n_regions)
-				 : configured,
-			 1);
+			       name->policy != STEER_FAILOVER
+				       ? span_of(conf->baseline->neighbours[home], conf->n_regions)
+				       : configured,
+			       1);
 	for (size_t i = 0; seconds && i < name->n_regions; i++) {
 		const uint8_t two[] = { home, name->regions[i] };
 
 		if (seconds & region_bit(two[1])) /* weight 0 counts if there is no other */
 			add_flow_class(flow, regions, span_of(two, 2), configured,
-				 MAX((double)name->weights[i], 1e-6));
+				       MAX((double)name->weights[i], 1e-6));
 		seconds &= ~region_bit(two[1]);
 	}
 }
@@ -103,11 +104,11 @@ void flow_init(struct flow_model *flow, const struct steer_conf *conf,
 
 		if (its && (known & region_bit(home)))
 			add_expected_classes(flow, conf, its, known & steer_name_regions(its),
-				     (uint8_t)home);
+					     (uint8_t)home);
 	}
 	for (size_t i = 0; regions && steer_is_by_distance(name) && i < mix->n; i++)
 		add_flow_class(flow, regions, span_of(mix->classes[i].order, conf->n_regions),
-			 SPAN_NONE, mix->classes[i].weight);
+			       SPAN_NONE, mix->classes[i].weight);
 	for (size_t i = 0; i < flow->n_classes; i++)
 		of_home[flow->classes[i].order[0]] += flow->classes[i].share;
 	for (size_t i = 0; i < flow->n_classes; i++)
@@ -118,8 +119,8 @@ struct span flow_order_of(const struct flow_model *flow, uint8_t home)
 {
 	const struct flow_class *most = NULL;
 
-	for (const struct flow_class *class = flow->classes; class < flow->classes + flow->n_classes;
-	     class++) {
+	for (const struct flow_class *class = flow->classes;
+	     class < flow->classes + flow->n_classes; class ++) {
 		if (class->order[0] == home && (!most || class->share > most->share))
 			most = class;
 	}
@@ -128,8 +129,8 @@ struct span flow_order_of(const struct flow_model *flow, uint8_t home)
 
 /* ---- routing ---- */
 
-static void route_class(const struct flow_class *class, const struct admit_shares *admits, double amount,
-		 double *into)
+static void route_class(const struct flow_class *class, const struct admit_shares *admits,
+			double amount, double *into)
 {
 	uint8_t takes_rest = class->order[0];
 
@@ -145,17 +146,21 @@ static void route_class(const struct flow_class *class, const struct admit_share
 	into[takes_rest] += amount;
 }
 
-void flow_add_shares(const struct flow_model *flow, const struct admit_shares *admits, double weight,
-		     double *shares)
+void flow_add_shares(const struct flow_model *flow, const struct admit_shares *admits,
+		     double weight, double *shares)
 {
-	for (const struct flow_class *class = flow->classes; class < flow->classes + flow->n_classes; class++)
-		route_class(class, admits, weight * class->share, shares + class->order[0] * flow->n_regions);
+	for (const struct flow_class *class = flow->classes;
+	     class < flow->classes + flow->n_classes; class ++)
+		route_class(class, admits, weight * class->share,
+			    shares + class->order[0] * flow->n_regions);
 }
 
-void flow_loads(const struct flow_model *flow, const struct admit_shares *admits, const double *demand_rps,
-		double *ret_loads_rps)
+void flow_loads(const struct flow_model *flow, const struct admit_shares *admits,
+		const double *demand_rps, double *ret_loads_rps)
 {
 	memset(ret_loads_rps, 0, flow->n_regions * sizeof(*ret_loads_rps));
-	for (const struct flow_class *class = flow->classes; class < flow->classes + flow->n_classes; class++)
-		route_class(class, admits, demand_rps[class->order[0]] * class->share, ret_loads_rps);
+	for (const struct flow_class *class = flow->classes;
+	     class < flow->classes + flow->n_classes; class ++)
+		route_class(class, admits, demand_rps[class->order[0]] * class->share,
+			    ret_loads_rps);
 }

@@ -27,7 +27,7 @@ struct client_mix {
 	size_t n;
 };
 void client_mix_count(struct client_mix *mix, const struct geo_baseline *baseline,
-		     const struct rtt_store *rtts);
+		      const struct rtt_store *rtts);
 
 struct flow_model {
 	struct flow_class {
@@ -46,8 +46,8 @@ struct span flow_order_of(const struct flow_model *flow, uint8_t home);
 
 /* Adds each region's share of each home's clients, times `weight`, to shares[home * n_regions +
  * region]. */
-void flow_add_shares(const struct flow_model *flow, const struct admit_shares *admits, double weight,
-		     double *shares);
+void flow_add_shares(const struct flow_model *flow, const struct admit_shares *admits,
+		     double weight, double *shares);
 /* The load that reaches each region, given the demand of each home. */
-void flow_loads(const struct flow_model *flow, const struct admit_shares *admits, const double *demand_rps,
-		double *ret_loads_rps);
+void flow_loads(const struct flow_model *flow, const struct admit_shares *admits,
+		const double *demand_rps, double *ret_loads_rps);

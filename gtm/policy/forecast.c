@@ -28,8 +28,8 @@ static void add_even_shares(const struct spillover *spill, double weight, double
 		shares[i] += weight * capacity_if_up(&spill->sites[i % spill->n_sites]) / all_rps;
 }
 
-static void add_forecast_shares(struct planner *clone, const struct planner_service *service, double weight,
-		       double *shares)
+static void add_forecast_shares(struct planner *clone, const struct planner_service *service,
+				double weight, double *shares)
 {
 	struct admit_shares admits[STEER_MAX_REGIONS] = { 0 };
 
@@ -44,7 +44,7 @@ static void add_forecast_shares(struct planner *clone, const struct planner_serv
 /* `gains` is each region's change in its share of that home's clients. A region's loss is split
  * among the gaining regions in proportion to their gains. */
 static void report_moves(const struct forecast *forecast, struct forecast_move move,
-		       double demand_rps, const double *gains, size_t n)
+			 double demand_rps, const double *gains, size_t n)
 {
 	double moved = 0;
 
@@ -68,8 +68,8 @@ static void raise_utilization(struct forecast_region *region, double load_rps, d
 	region->full = fmax(region->full, load_rps / capacity_rps);
 }
 
-static void forecast_site(struct forecast_region *region, const struct spill_site *site, double more_rps,
-		     bool counts)
+static void forecast_site(struct forecast_region *region, const struct spill_site *site,
+			  double more_rps, bool counts)
 {
 	region->is_up |= counts && site->ceiling_permille;
 	region->usage.load_rps += more_rps;
@@ -79,7 +79,7 @@ static void forecast_site(struct forecast_region *region, const struct spill_sit
 static void forecast_service(struct forecast *forecast, struct planner *const *clones, size_t at)
 {
 	const struct planner_service *now = &clones[FORECAST_NOW]->services[at],
-				   *after = &clones[FORECAST_AFTER]->services[at];
+				     *after = &clones[FORECAST_AFTER]->services[at];
 	double gains[STEER_MAX_REGIONS * STEER_MAX_REGIONS] = { 0 };
 	double more_rps[STEER_MAX_REGIONS] = { 0 };
 	bool counts = !forecast->service[0] || strcmp(forecast->service, now->conf->name) == 0;
@@ -99,8 +99,8 @@ static void forecast_service(struct forecast *forecast, struct planner *const *c
 	}
 	for (size_t i = 0; i < n; i++) {
 		forecast_site(&forecast->regions[FORECAST_NOW][i], &now->spill.sites[i], 0, counts);
-		forecast_site(&forecast->regions[FORECAST_AFTER][i], &after->spill.sites[i], more_rps[i],
-			 counts);
+		forecast_site(&forecast->regions[FORECAST_AFTER][i], &after->spill.sites[i],
+			      more_rps[i], counts);
 	}
 }
 
@@ -115,14 +115,16 @@ static void forecast_totals(struct forecast_region *regions, const struct planne
 	}
 }
 
-int forecast_make(struct forecast *forecast, const struct planner *planner, struct steer_time moment)
+int forecast_make(struct forecast *forecast, const struct planner *planner,
+		  struct steer_time moment)
 {
 	struct planner *clones[N_FORECAST_TIMES] = { NULL };
-	int r = planner_clone(planner, forecast->views[FORECAST_NOW], moment, &clones[FORECAST_NOW]);
+	int r = planner_clone(planner, forecast->views[FORECAST_NOW], moment,
+			      &clones[FORECAST_NOW]);
 
 	if (r == 0)
 		r = planner_clone(clones[FORECAST_NOW], forecast->views[FORECAST_AFTER], moment,
-			       &clones[FORECAST_AFTER]);
+				  &clones[FORECAST_AFTER]);
 	for (size_t i = 0; r == 0 && i < planner->conf->n_services; i++) {
 		if (planner->conf->services[i].lead)
 			forecast_service(forecast, clones, i);

@@ -31,4 +31,5 @@ struct forecast {
 };
 
 /* Errors: -ENOMEM. */
-int forecast_make(struct forecast *forecast, const struct planner *planner, struct steer_time moment);
+int forecast_make(struct forecast *forecast, const struct planner *planner,
+		  struct steer_time moment);

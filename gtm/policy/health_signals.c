@@ -13,7 +13,7 @@
 enum {
 	FULL_SHARE_PCT = 72,     /* of its origins, with which an edge keeps its full capacity */
 	DEGRADED_SHARE_PCT = 50, /* assumed if a region summary reports only "degraded" */
-	MIN_BUSY_PERMILLE = 400,  /* an edge may be less busy than this without any request */
+	MIN_BUSY_PERMILLE = 400, /* an edge may be less busy than this without any request */
 };
 
 /* ---- edge reports ---- */
@@ -42,11 +42,12 @@ static double edge_capacity_rps(const struct view_member *edge)
 
 	if (edge->busy_permille < MIN_BUSY_PERMILLE)
 		return declared;
-	return fmin(declared, (edge->load_rps + idle_load_rps(edge)) * 1000.0 / edge->busy_permille);
+	return fmin(declared,
+		    (edge->load_rps + idle_load_rps(edge)) * 1000.0 / edge->busy_permille);
 }
 
 static double edge_service_capacity_rps(const struct view_member *edge,
-				   const struct view_service *service)
+					const struct view_service *service)
 {
 	double rps = fmin(edge_capacity_rps(edge),
 			  service->capacity_rps ? service->capacity_rps : NO_LIMIT_RPS);
@@ -83,8 +84,8 @@ static double total_capacity_rps(const struct capacities *sum)
 				       sum->other_load_rps * 1000 / MIN_BUSY_PERMILLE);
 }
 
-static size_t count_static(const struct steer_region_conf *region,
-			   const struct unreachable *failed, const char *service)
+static size_t count_static(const struct steer_region_conf *region, const struct unreachable *failed,
+			   const char *service)
 {
 	size_t n = 0;
 
@@ -94,8 +95,9 @@ static size_t count_static(const struct steer_region_conf *region,
 }
 
 /* An edge without an address of its own gets its clients through the static addresses. */
-static bool edge_is_reachable(const struct view_member *edge, const struct steer_region_conf *region,
-			 const struct unreachable *failed, const char *service)
+static bool edge_is_reachable(const struct view_member *edge,
+			      const struct steer_region_conf *region,
+			      const struct unreachable *failed, const char *service)
 {
 	bool has_address = false;
 
@@ -113,8 +115,8 @@ static bool edge_is_reachable(const struct view_member *edge, const struct steer
 }
 
 struct edge_health signals_of_edges(const struct edge_set *edge_set, const char *service_name,
-			   const struct steer_region_conf *region,
-			   const struct unreachable *failed)
+				    const struct steer_region_conf *region,
+				    const struct unreachable *failed)
 {
 	struct edge_health health = { .n_static = count_static(region, failed, service_name) };
 	struct capacities sum = { 0 };
@@ -149,9 +151,9 @@ struct edge_health signals_of_edges(const struct edge_set *edge_set, const char 
 			continue;
 		health.n_works++;
 		working += signals_weight(edge);
-		add_capacity(
-			&sum, edge,
-			(struct usage){ service->load_rps, edge_service_capacity_rps(edge, service) });
+		add_capacity(&sum, edge,
+			     (struct usage){ service->load_rps,
+					     edge_service_capacity_rps(edge, service) });
 	}
 	health.share_pct = (uint8_t)(live ? working * 100 / live : 0);
 	health.unreachable_pct = (uint8_t)(live ? healthy * 100 / live - health.share_pct : 0);
@@ -161,7 +163,7 @@ struct edge_health signals_of_edges(const struct edge_set *edge_set, const char 
 }
 
 struct usage signals_usage(const struct edge_set *edge_set, const struct steer_region_conf *region,
-			 const struct unreachable *failed)
+			   const struct unreachable *failed)
 {
 	struct capacities sum = { 0 };
 	double load_rps = 0;
@@ -198,7 +200,8 @@ static void on_voter_result(const struct probe_result *result, void *arg)
 	size_t service = steer_conf_service(voter->conf, result->service);
 	uint8_t region = baseline_region(voter->conf->baseline, span_str(result->region));
 
-	if (service == voter->conf->n_services || region == NO_REGION || region == voter->own_region)
+	if (service == voter->conf->n_services || region == NO_REGION ||
+	    region == voter->own_region)
 		return;
 	voter->probed |= region_bit(region);
 	voter->reached |= result->n_failed ? 0 : region_bit(region);
@@ -217,8 +220,8 @@ static bool voter_is_blind(const struct probe_voter *voter, region_set region)
 	       2 * __builtin_popcountll(voter->reached & ~region) < n_others;
 }
 
-static void count_voter(const struct probe_voter *voter, const struct service_probes *seen, uint64_t place,
-		  struct probe_health *regions)
+static void count_voter(const struct probe_voter *voter, const struct service_probes *seen,
+			uint64_t place, struct probe_health *regions)
 {
 	for (size_t i = 0; seen->probed && i < voter->conf->n_regions; i++) {
 		bool fails = seen->failing[0] & region_bit(i);
@@ -249,7 +252,8 @@ static void ignore_broken_probe(struct probe_health *regions, size_t n_regions)
 		n_probed += regions[i].n_voters || regions[i].n_blind;
 	}
 	for (size_t i = 0; n_probed > 1 && i < n_regions; i++)
-		regions[i] = (struct probe_health){ .n_blind = regions[i].n_blind + regions[i].n_voters };
+		regions[i] = (struct probe_health){ .n_blind = regions[i].n_blind +
+							       regions[i].n_voters };
 }
 
 static bool voter_is_current(const struct view *view, const struct view_member *member)
@@ -259,20 +263,24 @@ static bool voter_is_current(const struct view *view, const struct view_member *
 	return member_is_known_live(member) && !view->is_isolated;
 }
 
-int signals_of_probes(const struct steer_conf *conf, const struct view *view, struct probe_health *ret_all)
+int signals_of_probes(const struct steer_conf *conf, const struct view *view,
+		      struct probe_health *ret_all)
 {
-	CLEANUP(free_drop) struct service_probes *seen = calloc(conf->n_services + 1, sizeof(*seen));
+	CLEANUP(free_drop)
+	struct service_probes *seen = calloc(conf->n_services + 1, sizeof(*seen));
 
 	if (!seen)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; view && i < view->n_members; i++) {
 		const struct view_member *member = &view->members[i];
 
-		if (member->records[RECORD_PROBE_RESULTS].len == 0 || !voter_is_current(view, member))
+		if (member->records[RECORD_PROBE_RESULTS].len == 0 ||
+		    !voter_is_current(view, member))
 			continue;
 		uint8_t region = baseline_region(conf->baseline, span_str(member->region));
 		struct probe_voter voter = { conf, member->roles & ROLE_EDGE ? region : NO_REGION,
-				   member_id_equal(&member->id, &view->self), .seen = seen };
+					     member_id_equal(&member->id, &view->self),
+					     .seen = seen };
 		size_t place = region != NO_REGION
 				       ? region
 				       : hash_fixed(span_str(member->region), 0) % PROX_MAX_REGIONS;
@@ -280,7 +288,8 @@ int signals_of_probes(const struct steer_conf *conf, const struct view *view, st
 		memset(seen, 0, conf->n_services * sizeof(*seen));
 		probe_results_read(member->records[RECORD_PROBE_RESULTS], on_voter_result, &voter);
 		for (size_t k = 0; k < conf->n_services; k++)
-			count_voter(&voter, &seen[k], region_bit(place), ret_all + k * conf->n_regions);
+			count_voter(&voter, &seen[k], region_bit(place),
+				    ret_all + k * conf->n_regions);
 	}
 	for (size_t k = 0; k < conf->n_services; k++)
 		ignore_broken_probe(ret_all + k * conf->n_regions, conf->n_regions);

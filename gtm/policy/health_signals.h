@@ -21,7 +21,7 @@ struct edge_health {
 	bool known;                 /* an edge there has reported the service */
 	uint16_t n_live;            /* live, non-draining edges that have it */
 	uint16_t n_works;           /* of these, the ones where it works */
-	uint16_t n_draining;         /* live edges that are draining */
+	uint16_t n_draining;        /* live edges that are draining */
 	bool any_starts, any_fails; /* a live edge has no result yet; reports it down */
 	bool any_stale;             /* a live edge counts as down because its report is stale */
 	uint8_t share_pct;          /* of the live capacity that works */
@@ -32,11 +32,11 @@ struct edge_health {
 };
 /* An edge whose addresses are all in `failed` does not work, and has no capacity. */
 struct edge_health signals_of_edges(const struct edge_set *edge_set, const char *service,
-			   const struct steer_region_conf *region,
-			   const struct unreachable *failed);
+				    const struct steer_region_conf *region,
+				    const struct unreachable *failed);
 /* Of all services together. */
 struct usage signals_usage(const struct edge_set *edge_set, const struct steer_region_conf *region,
-			 const struct unreachable *failed);
+			   const struct unreachable *failed);
 
 static inline uint32_t signals_weight(const struct view_member *edge)
 {
@@ -53,7 +53,8 @@ struct probe_health {
 	uint64_t voter_regions, failing_regions; /* a bit for each region that has such a voter */
 };
 /* Fills a zeroed array, indexed by service and then region. `view` may be NULL. Errors: -ENOMEM. */
-int signals_of_probes(const struct steer_conf *conf, const struct view *view, struct probe_health *ret_all);
+int signals_of_probes(const struct steer_conf *conf, const struct view *view,
+		      struct probe_health *ret_all);
 /* True if most voters have failed `n_times` in a row, from two regions if voters are in several. */
 bool probes_fail(const struct probe_health *probes, unsigned n_times);
 /* True if most voters have succeeded with their last probe or the one before. */

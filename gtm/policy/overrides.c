@@ -43,8 +43,10 @@ static uint32_t ramp_permille(uint32_t from, uint32_t to, uint32_t since_s, uint
 
 static uint32_t override_permille(const struct region_override *entry, mono_t now)
 {
-	uint32_t age = override_age_s(entry, now), there_s = entry->duration_s ? MIN(age, entry->duration_s) : age;
-	uint32_t there = ramp_permille(entry->from_permille, entry->to_permille, there_s, entry->ramp_s);
+	uint32_t age = override_age_s(entry, now),
+		 there_s = entry->duration_s ? MIN(age, entry->duration_s) : age;
+	uint32_t there =
+		ramp_permille(entry->from_permille, entry->to_permille, there_s, entry->ramp_s);
 
 	if (!entry->duration_s || age < entry->duration_s)
 		return there;
@@ -56,8 +58,8 @@ static bool override_expired(const struct region_override *entry, mono_t now)
 	return !override_is_active(entry, now) && override_permille(entry, now) == ALL_PERMILLE;
 }
 
-struct override_effect overrides_for(const struct overrides *set, const char *service, const char *region,
-			  mono_t now)
+struct override_effect overrides_for(const struct overrides *set, const char *service,
+				     const char *region, mono_t now)
 {
 	struct override_effect effect = { .permille = ALL_PERMILLE };
 
@@ -74,7 +76,8 @@ struct override_effect overrides_for(const struct overrides *set, const char *se
 /* ---- the set ---- */
 
 /* The slot with the same region and service, a free one, or the oldest expired one; else NULL. */
-static struct region_override *override_slot(struct overrides *set, const struct region_override *entry, mono_t now)
+static struct region_override *override_slot(struct overrides *set,
+					     const struct region_override *entry, mono_t now)
 {
 	struct region_override *oldest = NULL;
 
@@ -92,7 +95,8 @@ static struct region_override *override_slot(struct overrides *set, const struct
 }
 
 /* The wall clock only orders concurrent overrides from different GTMs. */
-static void replace_override(struct region_override *old, struct region_override entry, struct steer_time moment)
+static void replace_override(struct region_override *old, struct region_override entry,
+			     struct steer_time moment)
 {
 	entry.number = MAX(old->number + 1, (uint64_t)MAX(moment.wall_ms, 0));
 	entry.from_permille = entry.kind == OVERRIDE_DOWN ? 0 : override_permille(old, moment.now);
@@ -100,7 +104,8 @@ static void replace_override(struct region_override *old, struct region_override
 	*old = entry;
 }
 
-int overrides_add(struct overrides *set, const struct region_override *entry, struct steer_time moment)
+int overrides_add(struct overrides *set, const struct region_override *entry,
+		  struct steer_time moment)
 {
 	bool clears_all = entry->kind == OVERRIDE_CLEAR && !entry->service[0];
 
@@ -137,15 +142,16 @@ json_t *overrides_to_json(const struct overrides *set, mono_t now)
 
 		if (override_expired(entry, now))
 			continue;
-		json_t *one = json_pack("{s:s, s:s?, s:s, s:i, s:i, s:s}", "region", entry->region,
-					"service", entry->service[0] ? entry->service : NULL,
-					"kind", override_kind_name(in_force ? entry->kind : OVERRIDE_CLEAR),
-					"keeps_pct", (int)override_permille(entry, now) / 10,
-					"will_keep_pct", in_force ? (int)entry->to_permille / 10 : 100,
-					"reason", entry->reason);
+		json_t *one = json_pack(
+			"{s:s, s:s?, s:s, s:i, s:i, s:s}", "region", entry->region, "service",
+			entry->service[0] ? entry->service : NULL, "kind",
+			override_kind_name(in_force ? entry->kind : OVERRIDE_CLEAR), "keeps_pct",
+			(int)override_permille(entry, now) / 10, "will_keep_pct",
+			in_force ? (int)entry->to_permille / 10 : 100, "reason", entry->reason);
 		if (in_force && entry->duration_s)
-			json_object_set_new(one, "left_s",
-					    json_integer(entry->duration_s - override_age_s(entry, now)));
+			json_object_set_new(
+				one, "left_s",
+				json_integer(entry->duration_s - override_age_s(entry, now)));
 		json_array_append_new(list, one);
 	}
 	return list;
@@ -179,7 +185,8 @@ int overrides_pack(const struct overrides *set, mono_t now, struct buf *out)
 	return err_pass(pb_pack_record(&record.base, out));
 }
 
-static bool read_override(const Meridian__Order *row, mono_t packed_at, struct region_override *ret_entry)
+static bool read_override(const Meridian__Order *row, mono_t packed_at,
+			  struct region_override *ret_entry)
 {
 	if (row->kind >= N_OVERRIDE_KINDS ||
 	    MAX(row->from_permille, row->to_permille) > ALL_PERMILLE ||
@@ -220,17 +227,18 @@ void overrides_merge(struct overrides *set, struct span record, mono_t packed_at
 	pb_decoder_init(&decoder, GOSSIP_RECORD_MAX_BYTES);
 	const Meridian__OrdersNote *from =
 		record.len ? (void *)pb_unpack(&decoder, &meridian__orders_note__descriptor, record)
-			 : NULL;
+			   : NULL;
 	for (size_t i = 0; from && i < from->n_orders; i++) {
 		struct region_override *slot = read_override(from->orders[i], packed_at, &entry)
-					      ? override_slot(set, &entry, packed_at)
-					      : NULL;
+						       ? override_slot(set, &entry, packed_at)
+						       : NULL;
 
 		if (slot && override_is_newer(&entry, slot)) {
 			*slot = entry;
 			set->revision++;
 		} else if (slot &&
-			   !override_is_newer(slot, &entry)) { /* transit time only makes it seem younger */
+			   !override_is_newer(
+				   slot, &entry)) { /* transit time only makes it seem younger */
 			slot->issued_at = mono_min(slot->issued_at, entry.issued_at);
 		}
 	}

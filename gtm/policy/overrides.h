@@ -22,7 +22,7 @@ struct region_override {
 	char reason[OVERRIDE_REASON_MAX];
 	enum override_kind kind;
 	uint32_t to_permille; /* of its clients that the region keeps */
-	uint32_t duration_s;     /* 0: until it is cleared */
+	uint32_t duration_s;  /* 0: until it is cleared */
 	uint32_t ramp_s;      /* to reach that share (except for OVERRIDE_DOWN), and to return */
 	/* Set by overrides_add(): */
 	uint64_t number;
@@ -37,7 +37,8 @@ struct overrides { /* zero-initialized */
 };
 
 /* Clearing all services also clears each single one. Errors: -ENOBUFS if the set is full. */
-int overrides_add(struct overrides *set, const struct region_override *entry, struct steer_time moment);
+int overrides_add(struct overrides *set, const struct region_override *entry,
+		  struct steer_time moment);
 /* True if an override exists for the region of `like`, and for its service if it names one. */
 bool overrides_have(const struct overrides *set, const struct region_override *like);
 
@@ -45,8 +46,8 @@ struct override_effect {
 	uint16_t permille; /* that the region keeps now */
 	bool is_forced_up;
 };
-struct override_effect overrides_for(const struct overrides *set, const char *service, const char *region,
-			  mono_t now);
+struct override_effect overrides_for(const struct overrides *set, const char *service,
+				     const char *region, mono_t now);
 
 /* Appends to `out`. Errors: -ENOMEM. */
 int overrides_pack(const struct overrides *set, mono_t now, struct buf *out);

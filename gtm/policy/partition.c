@@ -54,7 +54,8 @@ static bool is_edge_of(const struct view_member *member, const struct steer_regi
 static struct edge_set *edge_set_new(struct view *view, const struct steer_region_conf *region)
 {
 	size_t n_members = view ? view->n_members : 0;
-	struct edge_set *edge_set = malloc(sizeof(*edge_set) + n_members * sizeof(struct view_member *));
+	struct edge_set *edge_set =
+		malloc(sizeof(*edge_set) + n_members * sizeof(struct view_member *));
 
 	if (!edge_set)
 		return NULL;
@@ -85,7 +86,8 @@ static void edge_set_assign(struct edge_set **place, struct edge_set *edge_set)
 	*place = edge_set;
 }
 
-static int update_edge_sets(struct partition *partition, const struct steer_conf *conf, struct view *view)
+static int update_edge_sets(struct partition *partition, const struct steer_conf *conf,
+			    struct view *view)
 {
 	struct edge_set *edge_sets[PROX_MAX_REGIONS];
 	size_t n = conf->n_regions;
@@ -95,8 +97,8 @@ static int update_edge_sets(struct partition *partition, const struct steer_conf
 		struct edge_set *had = partition->regions[i].now;
 
 		edge_sets[i] = partition->has_edge_sets && had->view == view
-				   ? edge_set_ref(had)
-				   : edge_set_new(view, &conf->regions[i]);
+				       ? edge_set_ref(had)
+				       : edge_set_new(view, &conf->regions[i]);
 		has_all &= edge_sets[i] != NULL;
 	}
 	for (size_t i = 0; i < n; i++) {
@@ -108,11 +110,11 @@ static int update_edge_sets(struct partition *partition, const struct steer_conf
 	return has_all ? 0 : err_new(-ENOMEM);
 }
 
-/* ---- one region ----------------------------------------------------------------------------- */
+/* ---- one region ---- */
 
 struct edge_counts {
-	size_t n_live, n_cached; /* among the current edges */
-	size_t n_silent, n_refused;   /* among the live edges of `intact` */
+	size_t n_live, n_cached;    /* among the current edges */
+	size_t n_silent, n_refused; /* among the live edges of `intact` */
 };
 
 static struct edge_counts count_region_edges(const struct region_contact *region)
@@ -137,7 +139,8 @@ static struct edge_counts count_region_edges(const struct region_contact *region
 	return counts;
 }
 
-static enum contact_state contact_state_of(const struct region_contact *region, const struct edge_counts *counts)
+static enum contact_state contact_state_of(const struct region_contact *region,
+					   const struct edge_counts *counts)
 {
 	if (counts->n_live)
 		return CONTACT_LIVE;
@@ -161,8 +164,8 @@ static bool update_contact(struct region_contact *region, bool is_deaf, mono_t n
 	region->is_held = state == CONTACT_SILENT && (region->is_held || counts.n_cached);
 	region->first_loss_at = counts.n_silent ? mono_min(region->first_loss_at, now) : MONO_NEVER;
 
-	bool loss_is_old = state == CONTACT_LIVE &&
-			  mono_diff_ms(now, region->first_loss_at) > LOSS_WINDOW_MS;
+	bool loss_is_old =
+		state == CONTACT_LIVE && mono_diff_ms(now, region->first_loss_at) > LOSS_WINDOW_MS;
 	if (counts.n_live + counts.n_cached > 0 && (!counts.n_silent || loss_is_old))
 		edge_set_assign(&region->intact, region->now);
 	return counts.n_live > 0;
@@ -190,8 +193,8 @@ struct peer_gtms {
 	size_t n_unexplained; /* silent, and not located in a silent region */
 };
 
-static struct peer_gtms count_peer_gtms(const struct partition *partition, const struct steer_conf *conf,
-				const struct view *view)
+static struct peer_gtms count_peer_gtms(const struct partition *partition,
+					const struct steer_conf *conf, const struct view *view)
 {
 	struct peer_gtms peers = { 0 };
 
@@ -230,7 +233,8 @@ static bool has_witness(const struct partition *partition, const struct steer_co
 
 /* While the GTM is deaf but has not declared every region dead, regions that it had lost earlier
  * stay out: a short gap in gossip must not bring a failed region back. */
-static void hold_regions(struct partition *partition, size_t n_regions, bool holds_earlier, mono_t now)
+static void hold_regions(struct partition *partition, size_t n_regions, bool holds_earlier,
+			 mono_t now)
 {
 	for (size_t i = 0; i < n_regions; i++) {
 		struct region_contact *region = &partition->regions[i];
@@ -245,10 +249,11 @@ static void hold_regions(struct partition *partition, size_t n_regions, bool hol
 }
 
 int partition_update(struct partition *partition, const struct steer_conf *conf, struct view *view,
-		 mono_t now)
+		     mono_t now)
 {
 	size_t n_lost = 0, n_live = 0;
-	bool is_deaf = view && view->is_isolated, may_be_isolated = is_deaf || partition->is_cut_off;
+	bool is_deaf = view && view->is_isolated,
+	     may_be_isolated = is_deaf || partition->is_cut_off;
 	bool any_live = false;
 	int r = update_edge_sets(partition, conf, view);
 

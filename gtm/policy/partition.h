@@ -37,11 +37,11 @@ struct partition {
 	struct region_contact {
 		struct edge_set *now, *intact; /* references; `intact` is from before any silence */
 		enum contact_state state;
-		mono_t since;     /* when `state` last changed */
+		mono_t since;         /* when `state` last changed */
 		mono_t first_loss_at; /* when an edge of `intact` fell silent; or MONO_NEVER */
-		bool is_held;     /* silent, most likely because this GTM is cut off */
+		bool is_held;         /* silent, most likely because this GTM is cut off */
 	} regions[PROX_MAX_REGIONS];
-	bool has_edge_sets;       /* `now` was built from the present configuration */
+	bool has_edge_sets;   /* `now` was built from the present configuration */
 	bool had_witness;     /* in the previous step: see has_witness() */
 	size_t n_silent_gtms; /* also in the previous step */
 	bool is_cut_off;
@@ -50,7 +50,7 @@ struct partition {
 
 /* The struct starts zeroed, for one `conf`. `view` may be NULL. Errors: -ENOMEM, with no change. */
 int partition_update(struct partition *partition, const struct steer_conf *conf, struct view *view,
-		 mono_t now);
+		     mono_t now);
 /* True if no edge has fallen silent recently, so no partition can be starting. */
 bool partition_is_calm(const struct partition *partition, size_t n_regions, mono_t now);
 void partition_fini(struct partition *partition);

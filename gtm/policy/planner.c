@@ -21,8 +21,9 @@ static int alloc_planner_services(struct planner *planner)
 	EACH_SERVICE (planner, service) {
 		service->conf = &planner->conf->services[service - planner->services];
 		service->sites = calloc(n + 1, sizeof(*service->sites));
-		service->spill = (struct spillover){ .sites = calloc(n + 1, sizeof(struct spill_site)),
-					       .n_sites = n };
+		service->spill =
+			(struct spillover){ .sites = calloc(n + 1, sizeof(struct spill_site)),
+					    .n_sites = n };
 		if (!service->sites || !service->spill.sites)
 			return err_new(-ENOMEM);
 	}
@@ -59,8 +60,8 @@ static void inherit_planner(struct planner *planner, const struct planner *befor
 	planner->partition.is_cut_off = before->partition.is_cut_off;
 	planner->partition.cut_off_at = before->partition.cut_off_at;
 	for (size_t i = 0; i < planner->conf->n_regions; i++) {
-		was[i] =
-			baseline_region(before->conf->baseline, span_str(planner->conf->regions[i].name));
+		was[i] = baseline_region(before->conf->baseline,
+					 span_str(planner->conf->regions[i].name));
 		if (was[i] == NO_REGION)
 			continue;
 		planner->partition.regions[i] = before->partition.regions[was[i]];
@@ -76,7 +77,8 @@ static void inherit_planner(struct planner *planner, const struct planner *befor
 }
 
 /* If the baseline has changed, the measurements are saved and loaded again, as in a restart. */
-static int open_rtt_store(struct planner *planner, const struct planner *before, struct steer_time moment)
+static int open_rtt_store(struct planner *planner, const struct planner *before,
+			  struct steer_time moment)
 {
 	CLEANUP(buf_fini) struct buf saved;
 
@@ -93,8 +95,8 @@ static int open_rtt_store(struct planner *planner, const struct planner *before,
 	return err_pass(r);
 }
 
-int planner_new(const struct steer_conf *conf, const struct planner *before, struct steer_time moment,
-	      struct planner **ret_planner)
+int planner_new(const struct steer_conf *conf, const struct planner *before,
+		struct steer_time moment, struct planner **ret_planner)
 {
 	struct planner *planner = calloc(1, sizeof(*planner));
 
@@ -166,12 +168,12 @@ struct span planner_record(const struct planner *planner, enum record_kind recor
 /* ---- input from other members ---- */
 
 size_t planner_add_rtts(struct planner *planner, const char *region, const struct member_id *from,
-		  const struct digest_row *rows, size_t n, mono_t now)
+			const struct digest_row *rows, size_t n, mono_t now)
 {
 	const struct rtt_report report = {
 		.region = baseline_region(planner->conf->baseline, span_str(region)),
 		.reporter = (uint16_t)(1 + hash_fixed(span_of(from->bytes, MEMBER_ID_BYTES), 0) %
-						 UINT16_MAX),
+						   UINT16_MAX),
 		.rows = rows,
 		.n_rows = n,
 	};
@@ -195,15 +197,15 @@ static void merge_peer_records(struct planner *planner, const struct view *view,
 	}
 }
 
-/* ---- health --------------------------------------------------------------------------------- */
+/* ---- health ---- */
 
 static const struct edge_set *last_known_edges(const struct region_contact *contact)
 {
 	return contact->state != CONTACT_LIVE && contact->intact ? contact->intact : contact->now;
 }
 
-static void collect_findings(struct planner *planner, struct planner_service *service, const struct probe_health *probes,
-		 mono_t now)
+static void collect_findings(struct planner *planner, struct planner_service *service,
+			     const struct probe_health *probes, mono_t now)
 {
 	for (size_t i = 0; i < planner->conf->n_regions; i++) {
 		const struct steer_region_conf *region = &planner->conf->regions[i];
@@ -211,14 +213,16 @@ static void collect_findings(struct planner *planner, struct planner_service *se
 
 		site->signals = (struct health_signals){
 			.contact = &planner->partition.regions[i],
-			.edges = signals_of_edges(last_known_edges(&planner->partition.regions[i]),
-					       service->conf->name, region, planner->unreachable),
+			.edges =
+				signals_of_edges(last_known_edges(&planner->partition.regions[i]),
+						 service->conf->name, region, planner->unreachable),
 			.probes = probes[i],
 		};
 		site->signals.has_static = site->signals.edges.n_static > 0;
 		site->finding = health_finding(&site->health, &planner->conf->rules->health,
-					     &site->signals, now);
-		site->override = overrides_for(&planner->overrides, service->conf->name, region->name, now);
+					       &site->signals, now);
+		site->override =
+			overrides_for(&planner->overrides, service->conf->name, region->name, now);
 	}
 }
 
@@ -283,14 +287,15 @@ static void find_needed(struct planner *planner)
 	}
 }
 
-static void update_service_health(struct planner *planner, struct planner_service *service, mono_t now)
+static void update_service_health(struct planner *planner, struct planner_service *service,
+				  mono_t now)
 {
 	for (size_t i = 0; i < planner->conf->n_regions; i++) {
 		struct planner_site *site = &service->sites[i];
 		struct spill_site *spill = &service->spill.sites[i];
 
 		health_follow(&site->health, &planner->conf->rules->health, site->finding,
-			       service->needed & region_bit(i), now);
+			      service->needed & region_bit(i), now);
 		if (!site->override.permille) /* failures during maintenance are expected */
 			site->health.penalty = 0;
 		uint16_t permille =
@@ -323,7 +328,7 @@ static int update_all_health(struct planner *planner, const struct view *view, m
 		return err_pass(r);
 	for (size_t i = 0; i < conf->n_regions; i++) {
 		planner->usages[i] = signals_usage(last_known_edges(&planner->partition.regions[i]),
-					       &conf->regions[i], planner->unreachable);
+						   &conf->regions[i], planner->unreachable);
 		if (conf->regions[i].n_static_addresses)
 			planner->usages[i].capacity_rps = NO_LIMIT_RPS;
 	}
@@ -366,7 +371,7 @@ static bool record_admission(struct planner *planner, mono_t now)
 		if (service->conf->lead && service->known)
 			has_changed |=
 				spill_record(&service->spill,
-					    steer_name_ttl_s(service->conf->lead, any_down), now);
+					     steer_name_ttl_s(service->conf->lead, any_down), now);
 	}
 	return has_changed;
 }
@@ -377,7 +382,7 @@ static void plan_spillover(struct planner *planner, mono_t now)
 
 	for (size_t i = 0; i < planner->conf->n_regions; i++)
 		planner->totals[i] = (struct spill_total){ planner->usages[i].capacity_rps,
-							planner->usages[i].load_rps, 0 };
+							   planner->usages[i].load_rps, 0 };
 	EACH_SERVICE (planner, service) {
 		if (can_spill(service) && planner_model(planner, service))
 			spill_expect(&service->spill, conf, &planner->flow, planner->totals, now);
@@ -413,7 +418,8 @@ static void roll_back_admission(struct planner *planner)
 	EACH_SERVICE (planner, service) {
 		service->spill.round = service->saved_rounds[CHECKPOINT_CALM];
 		for (size_t i = 0; i < planner->conf->n_regions; i++)
-			service->spill.sites[i].closed = service->sites[i].saved_closed[CHECKPOINT_CALM];
+			service->spill.sites[i].closed =
+				service->sites[i].saved_closed[CHECKPOINT_CALM];
 	}
 }
 
@@ -441,14 +447,16 @@ static region_set explorable_regions(const struct planner *planner)
 	const struct steer_conf *conf = planner->conf;
 	region_set open = 0;
 
-	for (size_t n = 0; planner->decision && !planner->partition.is_cut_off && n < conf->n_names; n++) {
+	for (size_t n = 0; planner->decision && !planner->partition.is_cut_off && n < conf->n_names;
+	     n++) {
 		const struct steer_name_conf *name = &conf->names[n];
 		const struct site_status *statuses =
 			decision_sites(planner->decision, steer_conf_service(conf, name->service));
 
 		for (size_t i = 0; name->explores && i < name->n_regions; i++)
-			open |= statuses[name->regions[i]].has_headroom ? region_bit(name->regions[i])
-								     : 0;
+			open |= statuses[name->regions[i]].has_headroom
+					? region_bit(name->regions[i])
+					: 0;
 	}
 	return open;
 }
@@ -456,7 +464,8 @@ static region_set explorable_regions(const struct planner *planner)
 /* A failure to build the map must not prevent failover. */
 static void review_distances(struct planner *planner, struct steer_time moment)
 {
-	int r = rtt_store_review(planner->rtts, planner->conf->baseline, moment, explorable_regions(planner));
+	int r = rtt_store_review(planner->rtts, planner->conf->baseline, moment,
+				 explorable_regions(planner));
 
 	if (r < 0)
 		LOG_ERROR("steer.map", kv_err(r),
@@ -467,9 +476,10 @@ static void review_distances(struct planner *planner, struct steer_time moment)
 	client_mix_count(&planner->mix, planner->conf->baseline, planner->rtts);
 }
 
-/* ---- a step --------------------------------------------------------------------------------- */
+/* ---- a step ---- */
 
-void planner_warn_full(struct planner *planner, enum record_kind record, size_t n_left_out, const char *msg)
+void planner_warn_full(struct planner *planner, enum record_kind record, size_t n_left_out,
+		       const char *msg)
 {
 	if (n_left_out > 0 && !planner->is_record_full[record])
 		LOG_WARN("steer.note_full", kv_str("msg", msg), kv_uint("left_out", n_left_out),
@@ -499,7 +509,7 @@ static void write_planner_records(struct planner *planner, mono_t now)
 }
 
 int planner_clone(const struct planner *planner, struct view *view, struct steer_time moment,
-	       struct planner **ret_clone)
+		  struct planner **ret_clone)
 {
 	int r = planner_new(planner->conf, planner, moment, ret_clone);
 	struct planner *clone = *ret_clone;

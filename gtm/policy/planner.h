@@ -18,13 +18,13 @@ struct planner;
 
 /* `conf` must outlive the planner and its decisions. The planner continues from `before`, which may
  * be NULL and is not modified; only one of the two may be stepped. Errors: -ENOMEM. */
-int planner_new(const struct steer_conf *conf, const struct planner *before, struct steer_time moment,
-	      struct planner **ret_planner);
+int planner_new(const struct steer_conf *conf, const struct planner *before,
+		struct steer_time moment, struct planner **ret_planner);
 void planner_free(struct planner *planner);
 
 /* Returns the number of rows dropped for lack of space. Unconfigured regions are ignored. */
 size_t planner_add_rtts(struct planner *planner, const char *region, const struct member_id *from,
-		  const struct digest_row *rows, size_t n, mono_t now);
+			const struct digest_row *rows, size_t n, mono_t now);
 /* Borrowed; the caller may modify it. */
 struct overrides *planner_overrides(struct planner *planner);
 /* The addresses to leave out from the next step on. Takes a reference; NULL: none. */
@@ -37,7 +37,8 @@ int planner_step(struct planner *planner, struct view *view, struct steer_time m
 /* Both exist after the first step, and are borrowed until the next. */
 struct decision *planner_decision(const struct planner *planner);
 struct span planner_record(const struct planner *planner, enum record_kind record);
-static const enum record_kind planner_records[] = { RECORD_OVERRIDES, RECORD_ADMISSION, RECORD_RESCUE_TARGETS };
+static const enum record_kind planner_records[] = { RECORD_OVERRIDES, RECORD_ADMISSION,
+						    RECORD_RESCUE_TARGETS };
 /* Adds where the decision sends a service's clients, in the format of flow_add_shares(). */
 void planner_add_shares(struct planner *planner, size_t service, double *shares);
 
@@ -46,6 +47,6 @@ enum saved_part { SAVED_OVERRIDES, SAVED_ADMISSION, SAVED_LATENCY, N_SAVED_PARTS
 enum { SAVED_MAX_BYTES = 1024 * 1024 * 1024 };
 /* Appends to `out`. Errors: -ENOMEM. */
 int planner_save(const struct planner *planner, enum saved_part part, struct steer_time moment,
-		struct buf *out);
+		 struct buf *out);
 /* Loads any part, before the first step. Returns false if the data is invalid. */
 bool planner_load(struct planner *planner, struct span bytes, struct steer_time moment);

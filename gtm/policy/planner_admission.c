@@ -31,7 +31,8 @@ static bool has_admission_state(const struct spillover *spill)
 /* Rows that tie keep their order. */
 static int busiest_first(const void *left, const void *right)
 {
-	const struct admission_row *a = *(const void *const *)left, *b = *(const void *const *)right;
+	const struct admission_row *a = *(const void *const *)left,
+				   *b = *(const void *const *)right;
 
 	if (a->load_rps != b->load_rps)
 		return a->load_rps > b->load_rps ? -1 : 1;
@@ -50,9 +51,10 @@ static int pack_busiest(struct planner *planner, Meridian__GatesNote *record, st
 		record->n_services -= 1 + record->n_services / 8;
 		r = pb_pack_record(&record->base, out);
 	}
-	planner_warn_full(planner, RECORD_ADMISSION, n - record->n_services,
-			"too many services spill over to share them all with other GTMs; each GTM "
-			"moves the clients of the least busy ones independently");
+	planner_warn_full(
+		planner, RECORD_ADMISSION, n - record->n_services,
+		"too many services spill over to share them all with other GTMs; each GTM "
+		"moves the clients of the least busy ones independently");
 	return err_pass(r);
 }
 
@@ -93,7 +95,7 @@ int planner_pack_admission(struct planner *planner, struct buf *out)
 		for (size_t i = 0; i < conf->n_regions; i++) {
 			entry->closed[i] = service->spill.sites[i].closed;
 			entry->load_rps += fmax(service->spill.sites[i].usage.load_rps,
-					       service->sites[i].errors.usual_rps);
+						service->sites[i].errors.usual_rps);
 		}
 		rows[record.n_services++] = &entry->row;
 	}
@@ -101,8 +103,8 @@ int planner_pack_admission(struct planner *planner, struct buf *out)
 }
 
 /* `regions` maps the record's region indexes to the local ones. */
-static void merge_admission_row(struct planner *planner, const Meridian__ServiceGates *row, const uint8_t *regions,
-		  mono_t now)
+static void merge_admission_row(struct planner *planner, const Meridian__ServiceGates *row,
+				const uint8_t *regions, mono_t now)
 {
 	char name[FACT_NAME_MAX + 1];
 	size_t index = pb_read_text(row->service, name, sizeof(name))
@@ -114,7 +116,7 @@ static void merge_admission_row(struct planner *planner, const Meridian__Service
 	for (size_t i = 0; i < MIN(row->n_shed_for_errors, row->n_closed); i++) {
 		if (regions[i] != NO_REGION)
 			planner_adopt_errors(planner, &planner->services[index].sites[regions[i]],
-					   row->shed_for_errors[i], now);
+					     row->shed_for_errors[i], now);
 	}
 	struct spillover *spill = &planner->services[index].spill;
 	for (size_t i = 0; row->round >= spill->round && i < row->n_closed; i++) {
@@ -124,11 +126,12 @@ static void merge_admission_row(struct planner *planner, const Meridian__Service
 		/* The peer acted first; stale local loads would make its move seem too small. */
 		if (row->round > spill->round &&
 		    row->closed[i] > MAX(site->closed, (uint32_t)CLOSED_TO_SPILL) && spill->n_past)
-			site->peer_until = mono_add_ms(
-				now, PEER_MOVE_TTLS * MS_PER_S * spill->epochs[spill->n_past - 1].ttl_s);
+			site->peer_until =
+				mono_add_ms(now, PEER_MOVE_TTLS * MS_PER_S *
+							 spill->epochs[spill->n_past - 1].ttl_s);
 		if (row->round > spill->round || row->closed[i] > site->closed)
 			spill_set_limit(site, &planner->conf->rules->room, (uint16_t)row->closed[i],
-				       now);
+					now);
 	}
 	spill->round = MAX(spill->round, row->round);
 }
@@ -141,7 +144,7 @@ void planner_merge_admission(struct planner *planner, struct span record, mono_t
 	pb_decoder_init(&decoder, GOSSIP_RECORD_MAX_BYTES);
 	const Meridian__GatesNote *from =
 		record.len ? (void *)pb_unpack(&decoder, &meridian__gates_note__descriptor, record)
-			 : NULL;
+			   : NULL;
 	if (!from || from->n_regions > STEER_MAX_REGIONS)
 		return;
 	for (size_t i = 0; i < from->n_regions; i++)

@@ -51,7 +51,7 @@ static const char *limit_reason(const struct planner_site *site, struct admit_sh
 	if (admits.rest == site->override.permille)
 		return "limited by an operator override";
 	return site->health.is_flapping ? "flap damping after repeated failures"
-					 : "slow start after failback";
+					: "slow start after failback";
 }
 
 static uint32_t utilization_pct(double load_rps, double capacity_rps)
@@ -61,8 +61,8 @@ static uint32_t utilization_pct(double load_rps, double capacity_rps)
 		       : 0;
 }
 
-static void fill_site_status(const struct planner *planner, const struct planner_service *service, size_t region,
-		     struct site_status *status)
+static void fill_site_status(const struct planner *planner, const struct planner_service *service,
+			     size_t region, struct site_status *status)
 {
 	const struct planner_site *site = &service->sites[region];
 	const struct spill_site *spill = &service->spill.sites[region];
@@ -72,7 +72,8 @@ static void fill_site_status(const struct planner *planner, const struct planner
 	status->admits = spill_admits(spill);
 	status->is_up = spill->ceiling_permille > 0;
 	status->is_out = !site->override.permille;
-	status->uses_last_known = site->finding == FINDING_LAST_KNOWN || site->finding == FINDING_PROBES_ONLY;
+	status->uses_last_known =
+		site->finding == FINDING_LAST_KNOWN || site->finding == FINDING_PROBES_ONLY;
 	status->has_stopped = site->signals.contact->state == CONTACT_GONE;
 	status->finding = site->finding;
 	status->why = site_reason(site);
@@ -88,17 +89,17 @@ static void fill_site_status(const struct planner *planner, const struct planner
 		status->share_pct = site->signals.edges.share_pct;
 		status->has_capacity =
 			fmin(spill->usage.capacity_rps, total->capacity_rps) < NO_LIMIT_RPS;
-		status->full_pct = MAX(utilization_pct(spill->usage.load_rps, spill->usage.capacity_rps),
-					 utilization_pct(total->load_rps, total->capacity_rps));
-		status->expected_pct =
-			MAX(utilization_pct(spill->expected_rps, spill->usage.capacity_rps),
-			    utilization_pct(planner->totals[region].expected_rps, total->capacity_rps));
+		status->full_pct =
+			MAX(utilization_pct(spill->usage.load_rps, spill->usage.capacity_rps),
+			    utilization_pct(total->load_rps, total->capacity_rps));
+		status->expected_pct = MAX(
+			utilization_pct(spill->expected_rps, spill->usage.capacity_rps),
+			utilization_pct(planner->totals[region].expected_rps, total->capacity_rps));
 	}
-	status->is_forced =
-		site->finding == FINDING_STARTING ||
-		(status->is_up && !status->n_works && !finding_works(site->finding));
+	status->is_forced = site->finding == FINDING_STARTING ||
+			    (status->is_up && !status->n_works && !finding_works(site->finding));
 	status->has_headroom = in_contact && status->admits.spill_permille == ALL_PERMILLE &&
-			     status->expected_pct < planner->conf->rules->room.target_pct;
+			       status->expected_pct < planner->conf->rules->room.target_pct;
 }
 
 int planner_decide(struct planner *planner)
@@ -117,15 +118,16 @@ int planner_decide(struct planner *planner)
 	decision->unreachable = unreachable_ref(planner->unreachable);
 	decision->is_cut_off = planner->partition.is_cut_off;
 	for (size_t i = 0; i < conf->n_regions; i++)
-		decision->edge_sets[i] =
-			(struct decision_edges){ edge_set_ref(planner->partition.regions[i].now),
-					       edge_set_ref(planner->partition.regions[i].intact) };
+		decision->edge_sets[i] = (struct decision_edges){
+			edge_set_ref(planner->partition.regions[i].now),
+			edge_set_ref(planner->partition.regions[i].intact)
+		};
 	for (size_t i = 0; i < n; i++)
-		fill_site_status(planner, &planner->services[i / conf->n_regions], i % conf->n_regions,
-			 &decision->statuses[i]);
+		fill_site_status(planner, &planner->services[i / conf->n_regions],
+				 i % conf->n_regions, &decision->statuses[i]);
 
-	bool is_same = before &&
-		       memcmp((uint8_t *)before + from, (uint8_t *)decision + from, len - from) == 0;
+	bool is_same = before && memcmp((uint8_t *)before + from, (uint8_t *)decision + from,
+					len - from) == 0;
 	planner->decision = is_same ? before : decision;
 	if (before)
 		snapshot_unref(is_same ? &decision->snapshot : &before->snapshot);

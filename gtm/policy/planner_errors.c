@@ -23,7 +23,8 @@ static bool site_is_up(const struct planner_service *service, size_t region)
 	return service->spill.sites[region].ceiling_permille > 0;
 }
 
-static void measure_error_rate(const struct errors_step *step, struct planner_service *service, size_t region)
+static void measure_error_rate(const struct errors_step *step, struct planner_service *service,
+			       size_t region)
 {
 	struct planner_site *site = &service->sites[region];
 	const struct error_report *report = &step->reports[region];
@@ -44,7 +45,8 @@ static void measure_error_rate(const struct errors_step *step, struct planner_se
 				  site->signals.edges.usage.load_rps, step->elapsed_ms);
 }
 
-static struct error_baseline error_baseline_for(const struct planner_service *service, size_t region)
+static struct error_baseline error_baseline_for(const struct planner_service *service,
+						size_t region)
 {
 	struct error_baseline baseline = { 0 };
 	const struct planner_site *site = &service->sites[region];
@@ -75,7 +77,7 @@ static bool is_over_capacity(const struct planner *planner, const struct planner
 }
 
 static enum error_state error_state_of(const struct error_limit *limit,
-				 const struct error_limit_input *input)
+				       const struct error_limit_input *input)
 {
 	const struct error_rate *rate = input->rate;
 	const struct error_ratio all = rate->counts.all;
@@ -94,7 +96,8 @@ static enum error_state error_state_of(const struct error_limit *limit,
 		       : ERRORS_ONE_NETWORK;
 }
 
-static void decide_error_limit(const struct errors_step *step, struct planner_service *service, size_t region)
+static void decide_error_limit(const struct errors_step *step, struct planner_service *service,
+			       size_t region)
 {
 	struct planner_site *site = &service->sites[region];
 	const struct error_baseline baseline = error_baseline_for(service, region);
@@ -120,7 +123,7 @@ static void decide_error_limit(const struct errors_step *step, struct planner_se
 						      : error_evidence_of(input.rate, &baseline);
 }
 
-/* ---- the cap -------------------------------------------------------------------------------- */
+/* ---- the cap ---- */
 
 static unsigned wanted_shed(const struct planner_site *site)
 {
@@ -187,7 +190,7 @@ static void apply_error_limits(struct planner *planner, struct planner_service *
 	}
 }
 
-/* ---- a step --------------------------------------------------------------------------------- */
+/* ---- a step ---- */
 
 /* A report that has stopped changing would count again in every step. */
 static bool has_fresh_report(const struct view_member *edge)
@@ -195,7 +198,8 @@ static bool has_fresh_report(const struct view_member *edge)
 	return member_is_known_live(edge) && edge->staleness == REPORT_FRESH;
 }
 
-static void gather_error_reports(const struct planner *planner, const struct view *view, struct error_report *reports)
+static void gather_error_reports(const struct planner *planner, const struct view *view,
+				 struct error_report *reports)
 {
 	for (size_t i = 0; view && i < view->n_members; i++) {
 		const struct view_member *edge = &view->members[i];
@@ -234,8 +238,8 @@ int planner_limit_errors(struct planner *planner, const struct view *view, mono_
 	return 0;
 }
 
-void planner_adopt_errors(struct planner *planner, struct planner_site *site, uint32_t shed_permille,
-			mono_t now)
+void planner_adopt_errors(struct planner *planner, struct planner_site *site,
+			  uint32_t shed_permille, mono_t now)
 {
 	if (shed_permille > site->errors.shed_permille && shed_permille <= ALL_PERMILLE &&
 	    mono_diff_ms(now, planner->started_at) < ADOPT_MS)

@@ -38,25 +38,25 @@ struct planner {
 	struct rtt_store *rtts; /* a reference */
 	struct partition partition;
 	struct overrides overrides;
-	struct unreachable *unreachable; /* a reference, or NULL */
-	struct planner_service *services;  /* owned */
+	struct unreachable *unreachable;  /* a reference, or NULL */
+	struct planner_service *services; /* owned */
 	struct usage usages[STEER_MAX_REGIONS];
 	struct spill_total totals[STEER_MAX_REGIONS];
 	struct decision *decision; /* a reference */
 	struct buf records[N_RECORD_KINDS];
-	mono_t period_at, mix_at; /* when each is next due */
-	mono_t checkpoint_at;                 /* when CHECKPOINT_NEXT was taken */
-	mono_t started_at, errors_at;   /* errors_at: the last planner_limit_errors() */
-	bool has_new_forward;           /* since the records were written */
-	bool is_record_full[N_RECORD_KINDS];     /* rows were left out of the last one */
-	int64_t slot;                   /* of exploration, at the last review */
-	uint64_t overrides_sent;           /* the revision in the last record */
+	mono_t period_at, mix_at;            /* when each is next due */
+	mono_t checkpoint_at;                /* when CHECKPOINT_NEXT was taken */
+	mono_t started_at, errors_at;        /* errors_at: the last planner_limit_errors() */
+	bool has_new_forward;                /* since the records were written */
+	bool is_record_full[N_RECORD_KINDS]; /* rows were left out of the last one */
+	int64_t slot;                        /* of exploration, at the last review */
+	uint64_t overrides_sent;             /* the revision in the last record */
 	struct client_mix mix;
 	struct flow_model flow; /* of the current service */
 };
 
-#define EACH_SERVICE(planner, service)                                                               \
-	for (struct planner_service * (service) = (planner)->services;                                 \
+#define EACH_SERVICE(planner, service)                                                             \
+	for (struct planner_service * (service) = (planner)->services;                             \
 	     (service) < (planner)->services + (planner)->conf->n_services; (service)++)
 
 /* Builds planner->flow for the service. Returns false if it has no steered name. */
@@ -65,7 +65,7 @@ bool planner_model(struct planner *planner, const struct planner_service *servic
 /* Makes a copy that has evaluated health and spillover for `view`. It has no decision, and leaves
  * the shared RTT store unchanged. Errors: -ENOMEM; the caller must free the copy then too. */
 int planner_clone(const struct planner *planner, struct view *view, struct steer_time moment,
-	       struct planner **ret_clone);
+		  struct planner **ret_clone);
 
 /* Returns enum planner_outcome. Errors: -ENOMEM. */
 int planner_decide(struct planner *planner);
@@ -73,8 +73,8 @@ int planner_decide(struct planner *planner);
 /* Lowers the ceilings of regions whose requests fail. `view` may be NULL. Errors: -ENOMEM. */
 int planner_limit_errors(struct planner *planner, const struct view *view, mono_t now);
 /* Adopts a site's error limit from a record, but only if this GTM has just started. */
-void planner_adopt_errors(struct planner *planner, struct planner_site *site, uint32_t shed_permille,
-			mono_t now);
+void planner_adopt_errors(struct planner *planner, struct planner_site *site,
+			  uint32_t shed_permille, mono_t now);
 
 /* Errors of both: -ENOMEM, -EMSGSIZE. */
 int planner_pack_rescue(struct planner *planner, struct buf *out);
@@ -82,4 +82,5 @@ int planner_pack_admission(struct planner *planner, struct buf *out);
 /* Adopts the admission limits that are newer in the record. */
 void planner_merge_admission(struct planner *planner, struct span record, mono_t now);
 /* Logs a warning when a record begins to leave rows out. `msg` names the consequence. */
-void planner_warn_full(struct planner *planner, enum record_kind record, size_t n_left_out, const char *msg);
+void planner_warn_full(struct planner *planner, enum record_kind record, size_t n_left_out,
+		       const char *msg);

@@ -20,7 +20,7 @@ struct rescue_source {
 
 /* Uses the measured load: the traffic still moving to the target is what it would be rescuing. */
 static double spare_rps(const struct planner *planner, const struct planner_service *service,
-		       size_t region)
+			size_t region)
 {
 	const struct usage *its = &service->spill.sites[region].usage,
 			   *total = &planner->usages[region];
@@ -28,7 +28,8 @@ static double spare_rps(const struct planner *planner, const struct planner_serv
 	return fmin(its->capacity_rps - its->load_rps, total->capacity_rps - total->load_rps);
 }
 
-static bool can_rescue(const struct planner *planner, const struct planner_service *service, size_t region)
+static bool can_rescue(const struct planner *planner, const struct planner_service *service,
+		       size_t region)
 {
 	return service->sites[region].finding == FINDING_UP &&
 	       service->spill.sites[region].ceiling_permille &&
@@ -37,8 +38,8 @@ static bool can_rescue(const struct planner *planner, const struct planner_servi
 }
 
 /* `order` is the ranking of the region's clients, which starts with the region itself. */
-static void choose_rescue_targets(const struct planner *planner, struct span order, struct rescue_source *source,
-		   struct rescue_row *row)
+static void choose_rescue_targets(const struct planner *planner, struct span order,
+				  struct rescue_source *source, struct rescue_row *row)
 {
 	const struct planner_service *service = source->service;
 	const struct spill_site *site = &service->spill.sites[order.at[0]];
@@ -47,7 +48,7 @@ static void choose_rescue_targets(const struct planner *planner, struct span ord
 	source->weight = site->usage.load_rps + 1;
 	row->forward = service->sites[order.at[0]].forward;
 	source->is_in_need = site->is_measured && (!site->ceiling_permille || row->forward ||
-						  spare_rps(planner, service, order.at[0]) < 0);
+						   spare_rps(planner, service, order.at[0]) < 0);
 	row->service = service->conf->name;
 	row->region = planner->conf->regions[order.at[0]].name;
 	row->is_drained = !service->sites[order.at[0]].override.permille;
@@ -65,7 +66,7 @@ static uint32_t quantize_rps(double rps)
 }
 
 static void split_spare_capacity(const struct planner *planner, const struct rescue_source *sources,
-		      struct rescue_row *rows, size_t n)
+				 struct rescue_row *rows, size_t n)
 {
 	double needed[STEER_MAX_REGIONS] = { 0 };
 
@@ -103,7 +104,8 @@ static int by_urgency(const void *left, const void *right)
 }
 
 /* Packs as many rows as fit in a record: those in need first, then the busiest. */
-static int pack_urgent(struct rescue_source *sources, size_t n, struct buf *out, size_t *ret_n_unserved)
+static int pack_urgent(struct rescue_source *sources, size_t n, struct buf *out,
+		       size_t *ret_n_unserved)
 {
 	CLEANUP(free_drop) struct rescue_row *rows = calloc(n, sizeof(*rows));
 	int r;
@@ -149,8 +151,9 @@ int planner_pack_rescue(struct planner *planner, struct buf *out)
 	size_t n_unserved = 0;
 	if (r == -EMSGSIZE)
 		r = pack_urgent(sources, n, out, &n_unserved);
-	planner_warn_full(planner, RECORD_RESCUE_TARGETS, n_unserved,
-			"too many services need rescue at once; the least busy ones get no rescue "
-			"targets, and their requests fail until DNS has moved their clients");
+	planner_warn_full(
+		planner, RECORD_RESCUE_TARGETS, n_unserved,
+		"too many services need rescue at once; the least busy ones get no rescue "
+		"targets, and their requests fail until DNS has moved their clients");
 	return err_pass(r);
 }

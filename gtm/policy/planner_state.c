@@ -10,7 +10,7 @@
 
 enum { ADMISSION_MAX_AGE_S = 3600 };
 
-/* ---- writing -------------------------------------------------------------------------------- */
+/* ---- writing ---- */
 
 /* Concatenated protobuf messages decode as one. */
 static int append_saved(Meridian__Logbook *saved, struct steer_time moment, struct buf *out)
@@ -37,7 +37,8 @@ static int save_overrides(const struct planner *planner, struct steer_time momen
 	return err_pass(r < 0 ? r : append_saved(&saved, moment, out));
 }
 
-static int save_admission_limits(const struct planner *planner, struct steer_time moment, struct buf *out)
+static int save_admission_limits(const struct planner *planner, struct steer_time moment,
+				 struct buf *out)
 {
 	Meridian__Logbook saved = MERIDIAN__LOGBOOK__INIT;
 
@@ -65,8 +66,8 @@ static void flush_rtt_batch(struct rtt_writer *writer, size_t region)
 
 	buf_init(&digest, DIGEST_MAX_BYTES);
 	if (writer->r == 0)
-		writer->r =
-			digest_pack(writer->batches[region].rows, writer->batches[region].n, &digest);
+		writer->r = digest_pack(writer->batches[region].rows, writer->batches[region].n,
+					&digest);
 	writer->batches[region].n = 0;
 	page.region = pb_borrow(span_str(writer->baseline->names[region]));
 	page.digest = pb_borrow(buf_span(&digest));
@@ -102,7 +103,8 @@ static int save_rtts(const struct planner *planner, struct steer_time moment, st
 
 	if (!writer)
 		return err_new(-ENOMEM);
-	*writer = (struct rtt_writer){ planner->conf->baseline, moment, out, append_saved(&header, moment, out) };
+	*writer = (struct rtt_writer){ planner->conf->baseline, moment, out,
+				       append_saved(&header, moment, out) };
 	rtt_store_each(planner->rtts, save_network, writer);
 	for (size_t i = 0; i < n; i++) {
 		if (writer->batches[i].n)
@@ -112,23 +114,24 @@ static int save_rtts(const struct planner *planner, struct steer_time moment, st
 }
 
 int planner_save(const struct planner *planner, enum saved_part part, struct steer_time moment,
-		struct buf *out)
+		 struct buf *out)
 {
 	if (part == SAVED_ADMISSION)
 		return err_pass(save_admission_limits(planner, moment, out));
 	return err_pass(part == SAVED_OVERRIDES ? save_overrides(planner, moment, out)
-					       : save_rtts(planner, moment, out));
+						: save_rtts(planner, moment, out));
 }
 
-/* ---- reading -------------------------------------------------------------------------------- */
+/* ---- reading ---- */
 
-static bool load_rtt_batch(struct planner *planner, const Meridian__LogbookPage *page, mono_t written_at)
+static bool load_rtt_batch(struct planner *planner, const Meridian__LogbookPage *page,
+			   mono_t written_at)
 {
 	struct digest_row rows[DIGEST_MAX_ROWS];
 	struct rtt_report report = { .region = baseline_region(planner->conf->baseline,
-							    pb_span(&page->region)),
-				    .reporter = REPORTER_SAVED,
-				    .rows = rows };
+							       pb_span(&page->region)),
+				     .reporter = REPORTER_SAVED,
+				     .rows = rows };
 
 	if (!digest_unpack(pb_span(&page->digest), rows, &report.n_rows))
 		return false;
@@ -144,7 +147,8 @@ static void load_admission(struct planner *planner, struct span record, mono_t n
 	EACH_SERVICE (planner, service) {
 		service->spill.round = 0;
 		for (size_t i = 0; i < planner->conf->n_regions; i++)
-			service->sites[i].saved_closed[CHECKPOINT_CALM] = service->spill.sites[i].closed;
+			service->sites[i].saved_closed[CHECKPOINT_CALM] =
+				service->spill.sites[i].closed;
 	}
 }
 

@@ -19,7 +19,7 @@ const char *recovery_state(const struct recovery *recovery)
 }
 
 struct recovery recovery_of_health(struct region_health health, const struct failover_conf *conf,
-				    bool fails_now, mono_t now)
+				   bool fails_now, mono_t now)
 {
 	struct recovery recovery = { 0 };
 
@@ -44,7 +44,8 @@ struct recovery recovery_of_health(struct region_health health, const struct fai
 	return recovery;
 }
 
-struct recovery recovery_left(const struct planner *planner, size_t service, size_t region, mono_t now)
+struct recovery recovery_left(const struct planner *planner, size_t service, size_t region,
+			      mono_t now)
 {
 	const struct planner_site *site = &planner->services[service].sites[region];
 
@@ -67,5 +68,5 @@ struct recovery recovery_after_failure(const struct planner *planner, size_t ser
 				       mono_t now)
 {
 	return recovery_of_health(planner->services[service].sites[region].health,
-				   &planner->conf->rules->health, true, now);
+				  &planner->conf->rules->health, true, now);
 }

@@ -23,10 +23,11 @@ static inline int64_t recovery_total_ms(const struct recovery *recovery)
 const char *recovery_state(const struct recovery *recovery);
 
 /* What is left of a recovery. All zeros if there is none, or the service does not work there. */
-struct recovery recovery_left(const struct planner *planner, size_t service, size_t region, mono_t now);
+struct recovery recovery_left(const struct planner *planner, size_t service, size_t region,
+			      mono_t now);
 /* The recovery that would follow if the region failed now and worked again immediately. */
 struct recovery recovery_after_failure(const struct planner *planner, size_t service, size_t region,
 				       mono_t now);
 /* Either of the two, for one health state. */
 struct recovery recovery_of_health(struct region_health health, const struct failover_conf *conf,
-				    bool fails_now, mono_t now);
+				   bool fails_now, mono_t now);

@@ -9,14 +9,14 @@
 #include "core/base/obj.h"
 
 enum {
-	WEAK_MS = 5000,           /* too few healthy edges are tolerated this long if probes pass */
+	WEAK_MS = 5000,       /* too few healthy edges are tolerated this long if probes pass */
 	PROBE_LAG_MS = 15000, /* how long probe results may lag after edges stop */
-	STARTING_MS = 15000,      /* the time allowed for a new process's first health checks */
-	NEW_MS = 120000, /* a region that first works later than this was down, not starting */
+	STARTING_MS = 15000,  /* the time allowed for a new process's first health checks */
+	NEW_MS = 120000,      /* a region that first works later than this was down, not starting */
 };
-#define FLAPPING_FROM  2.5
-#define FLAPPING_UNTIL 1.0
-#define MAX_FLAP_PENALTY   8.0
+#define FLAPPING_FROM    2.5
+#define FLAPPING_UNTIL   1.0
+#define MAX_FLAP_PENALTY 8.0
 
 static const struct {
 	bool works;
@@ -37,11 +37,11 @@ const char *finding_text(enum finding finding)
 	return findings[finding].text;
 }
 
-/* ---- at one moment -------------------------------------------------------------------------- */
+/* ---- at one moment ---- */
 
 /* Blind vantage points take no region out, but their going blind brings none back either. */
-static bool region_is_unreachable(const struct region_health *health, const struct probe_health *probes,
-			   unsigned min_voters)
+static bool region_is_unreachable(const struct region_health *health,
+				  const struct probe_health *probes, unsigned min_voters)
 {
 	if (health->finding == FINDING_UNREACHABLE && probes->n_blind &&
 	    probes->n_failing[0] == probes->n_voters)
@@ -49,22 +49,24 @@ static bool region_is_unreachable(const struct region_health *health, const stru
 	return probes->n_voters >= min_voters && probes_fail(probes, 3);
 }
 
-static enum finding finding_in_contact(const struct region_health *health, const struct health_signals *signals, mono_t now)
+static enum finding finding_in_contact(const struct region_health *health,
+				       const struct health_signals *signals, mono_t now)
 {
 	int64_t weak_ms = mono_diff_ms(now, health->healthy_at);
 	bool is_tolerated = health->is_up && signals->edges.n_works &&
-			     probes_pass(&signals->probes) && weak_ms < WEAK_MS;
+			    probes_pass(&signals->probes) && weak_ms < WEAK_MS;
 
 	if (!signals->edges.n_live)
 		return signals->edges.n_draining ? FINDING_DRAINING : FINDING_GONE;
 	if (mono_before(health->healthy_at, now) && !is_tolerated)
 		return signals->edges.any_stale ? FINDING_STALE : FINDING_UNHEALTHY;
 	/* One vantage point does not outweigh a region's own reports. */
-	return region_is_unreachable(health, &signals->probes, 2) ? FINDING_UNREACHABLE : FINDING_UP;
+	return region_is_unreachable(health, &signals->probes, 2) ? FINDING_UNREACHABLE
+								  : FINDING_UP;
 }
 
-static enum finding finding_no_contact(const struct region_health *health, const struct health_signals *signals,
-				 mono_t now)
+static enum finding finding_no_contact(const struct region_health *health,
+				       const struct health_signals *signals, mono_t now)
 {
 	const struct region_contact *contact = signals->contact;
 	bool is_silent = contact->state == CONTACT_SILENT;
@@ -82,7 +84,8 @@ static enum finding finding_no_contact(const struct region_health *health, const
 }
 
 /* A binary upgrade does not count as a failure. */
-static bool region_is_starting(const struct region_health *health, const struct health_signals *signals, mono_t now)
+static bool region_is_starting(const struct region_health *health,
+			       const struct health_signals *signals, mono_t now)
 {
 	return health->is_up && signals->contact->state == CONTACT_LIVE &&
 	       signals->edges.any_starts && !signals->edges.any_fails &&
@@ -91,7 +94,7 @@ static bool region_is_starting(const struct region_health *health, const struct 
 }
 
 enum finding health_finding(struct region_health *health, const struct failover_conf *conf,
-			  const struct health_signals *signals, mono_t now)
+			    const struct health_signals *signals, mono_t now)
 {
 	enum finding finding = FINDING_UNKNOWN;
 
@@ -115,29 +118,30 @@ enum finding health_finding(struct region_health *health, const struct failover_
 	return signals->has_static ? FINDING_STATIC : FINDING_ADDRESSES_FAIL;
 }
 
-/* ---- over time ------------------------------------------------------------------------------ */
+/* ---- over time ---- */
 
-static double flap_penalty(const struct region_health *health, const struct failover_conf *conf, mono_t now)
+static double flap_penalty(const struct region_health *health, const struct failover_conf *conf,
+			   mono_t now)
 {
 	if (conf->flap_half_life_ms == 0 || health->penalty <= 0)
 		return 0;
 	return health->penalty * exp2((double)mono_diff_ms(health->penalty_at, now) /
-				       (double)conf->flap_half_life_ms);
+				      (double)conf->flap_half_life_ms);
 }
 
 /* Draining adds no flap penalty. */
-static void mark_region_down(struct region_health *health, const struct failover_conf *conf, enum finding finding,
-		 mono_t now)
+static void mark_region_down(struct region_health *health, const struct failover_conf *conf,
+			     enum finding finding, mono_t now)
 {
 	health->is_up = false;
 	health->failed_by_silence = finding == FINDING_NO_LIVE_EDGE;
-	health->penalty =
-		fmin(flap_penalty(health, conf, now) + (finding != FINDING_DRAINING), MAX_FLAP_PENALTY);
+	health->penalty = fmin(flap_penalty(health, conf, now) + (finding != FINDING_DRAINING),
+			       MAX_FLAP_PENALTY);
 	health->penalty_at = now;
 }
 
-static void try_failback(struct region_health *health, const struct failover_conf *conf, bool is_needed,
-			mono_t now)
+static void try_failback(struct region_health *health, const struct failover_conf *conf,
+			 bool is_needed, mono_t now)
 {
 	bool was_false_alarm = health->failed_by_silence && health->finding == FINDING_LAST_KNOWN;
 	bool is_new = !health->was_ever_up && mono_diff_ms(now, health->known_since) < NEW_MS;
@@ -152,8 +156,8 @@ static void try_failback(struct region_health *health, const struct failover_con
 	}
 }
 
-static uint16_t health_permille(const struct region_health *health, const struct failover_conf *conf,
-			    mono_t now)
+static uint16_t health_permille(const struct region_health *health,
+				const struct failover_conf *conf, mono_t now)
 {
 	static const uint16_t by_thirds_left[] = { 500, 250, 100 };
 	int64_t left_ms = MIN(mono_diff_ms(health->starts_until, now), conf->slow_start_ms);
@@ -165,8 +169,8 @@ static uint16_t health_permille(const struct region_health *health, const struct
 	return health->is_flapping ? ALL_PERMILLE / 2 : ALL_PERMILLE;
 }
 
-void health_follow(struct region_health *health, const struct failover_conf *conf, enum finding finding,
-		    bool is_needed, mono_t now)
+void health_follow(struct region_health *health, const struct failover_conf *conf,
+		   enum finding finding, bool is_needed, mono_t now)
 {
 	if (health->finding == FINDING_UNKNOWN)
 		health->known_since = now;
@@ -178,6 +182,6 @@ void health_follow(struct region_health *health, const struct failover_conf *con
 	else if (!health->is_up && finding_works(finding))
 		try_failback(health, conf, is_needed, now);
 	health->is_flapping = flap_penalty(health, conf, now) >
-			       (health->is_flapping ? FLAPPING_UNTIL : FLAPPING_FROM);
+			      (health->is_flapping ? FLAPPING_UNTIL : FLAPPING_FROM);
 	health->permille = health_permille(health, conf, now);
 }

@@ -36,7 +36,7 @@ struct region_health { /* zero-initialized */
 };
 
 enum finding health_finding(struct region_health *health, const struct failover_conf *conf,
-			  const struct health_signals *signals, mono_t now);
+			    const struct health_signals *signals, mono_t now);
 /* `is_needed`: most regions are down, so this one returns without delay. */
-void health_follow(struct region_health *health, const struct failover_conf *conf, enum finding finding,
-		    bool is_needed, mono_t now);
+void health_follow(struct region_health *health, const struct failover_conf *conf,
+		   enum finding finding, bool is_needed, mono_t now);

@@ -11,8 +11,8 @@
 #include "core/base/obj.h"
 
 enum { MAX_ROUNDS = 24, MAX_REVERTS = 5, REVERT_HOLDS = 4, LEAST_STEP = 5 };
-#define SLACK      0.01 /* of a capacity: too little to move clients for */
-#define CAUTION    0.1
+#define SLACK           0.01 /* of a capacity: too little to move clients for */
+#define CAUTION         0.1
 #define MAX_UTILIZATION 0.97
 
 enum {
@@ -21,10 +21,10 @@ enum {
 	N_PASSES = 4,
 };
 #define STRETCHING_SHARE 0.05
-#define MIN_HOME_SHARE    0.25 /* of its own clients: with fewer, load reveals little demand */
+#define MIN_HOME_SHARE   0.25 /* of its own clients: with fewer, load reveals little demand */
 #define LEAST_SHARE      0.01
-#define MAX_OVERESTIMATE     4.0
-#define DEMAND_DECAY           0.95 /* in each pass */
+#define MAX_OVERESTIMATE 4.0
+#define DEMAND_DECAY     0.95 /* in each pass */
 
 /* ---- load in flight ---- */
 
@@ -57,7 +57,8 @@ static void drop_epoch(struct spillover *spill, mono_t now)
 		least = fmin(least, worth);
 	}
 	size_t n_behind = --spill->n_past - gone;
-	memmove(&spill->epochs[gone], &spill->epochs[gone + 1], n_behind * sizeof(spill->epochs[0]));
+	memmove(&spill->epochs[gone], &spill->epochs[gone + 1],
+		n_behind * sizeof(spill->epochs[0]));
 	for (struct spill_site *site = spill->sites; site < spill->sites + spill->n_sites; site++)
 		memmove(&site->past[gone], &site->past[gone + 1], n_behind * sizeof(site->past[0]));
 }
@@ -69,8 +70,8 @@ bool spill_record(struct spillover *spill, uint32_t ttl_s, mono_t now)
 	for (size_t i = 0; is_same && i < spill->n_sites; i++) {
 		const struct admit_shares admits = spill_admits(&spill->sites[i]);
 
-		is_same = memcmp(&admits, &spill->sites[i].past[spill->n_past - 1], sizeof(admits)) ==
-			  0;
+		is_same = memcmp(&admits, &spill->sites[i].past[spill->n_past - 1],
+				 sizeof(admits)) == 0;
 	}
 	if (is_same)
 		return false;
@@ -83,8 +84,8 @@ bool spill_record(struct spillover *spill, uint32_t ttl_s, mono_t now)
 }
 
 /* The share of clients that have left an epoch, as far as the reported loads can show it. */
-static double share_moved_on(const struct spillover *spill, const struct spill_conf *conf, size_t epoch,
-		       mono_t now)
+static double share_moved_on(const struct spillover *spill, const struct spill_conf *conf,
+			     size_t epoch, mono_t now)
 {
 	if (epoch + 1 == spill->n_past)
 		return 0;
@@ -149,8 +150,8 @@ static void learn_demand(struct spillover *spill, const double *shares)
 	}
 }
 
-void spill_expect(struct spillover *spill, const struct spill_conf *conf, const struct flow_model *flow,
-		 struct spill_total *totals, mono_t now)
+void spill_expect(struct spillover *spill, const struct spill_conf *conf,
+		  const struct flow_model *flow, struct spill_total *totals, mono_t now)
 {
 	double shares[STEER_MAX_REGIONS * STEER_MAX_REGIONS];
 	double demand_rps[STEER_MAX_REGIONS] = { 0 }, loads_rps[STEER_MAX_REGIONS];
@@ -188,8 +189,8 @@ struct spill_draft { /* tentative admission limits */
 static void try_limit(struct spill_draft *draft, size_t region, int closed)
 {
 	const struct spill_site site = { .ceiling_permille =
-						draft->spill->sites[region].ceiling_permille,
-					.closed = (uint16_t)closed };
+						 draft->spill->sites[region].ceiling_permille,
+					 .closed = (uint16_t)closed };
 
 	draft->closed[region] = site.closed;
 	draft->admits[region] = spill_admits(&site);
@@ -201,7 +202,7 @@ static void try_limit(struct spill_draft *draft, size_t region, int closed)
 
 /* Binary search for the widest limit in the range that admits at most `most_rps`. */
 static void search_limit(struct spill_draft *draft, size_t region, int widest, int narrowest,
-		     double most_rps)
+			 double most_rps)
 {
 	while (widest < narrowest) {
 		int middle = (widest + narrowest) / 2;
@@ -259,7 +260,7 @@ static void find_thresholds(struct spill_draft *draft, const struct spill_conf *
 	draft->high = fmin(draft->high, fmax(conf->high_pct / 100.0, (level + 1) / 2));
 }
 
-/* ---- closing and opening -------------------------------------------------------------------- */
+/* ---- closing and opening ---- */
 
 static bool site_can_spill(const struct spill_site *site)
 {
@@ -277,12 +278,11 @@ static bool is_above_level(const struct spill_draft *draft, size_t region, doubl
 static double target_level(const struct spill_draft *draft, size_t region)
 {
 	const struct spill_site *site = &draft->spill->sites[region];
-	double too_much =
-		site->expected_rps / fmax(1, allowed_rps(draft, region, draft->high)) - 1;
+	double too_much = site->expected_rps / fmax(1, allowed_rps(draft, region, draft->high)) - 1;
 	double band = draft->high - draft->target;
 
 	return draft->target + fmax(site->closed > CLOSED_TO_SPILL ? band / 2 : 0,
-				     fmin(CAUTION * too_much, band - SLACK));
+				    fmin(CAUTION * too_much, band - SLACK));
 }
 
 /* Closes only as far as it helps: clients that no other region admits arrive anyway. */
@@ -293,8 +293,8 @@ static bool close_limit(struct spill_draft *draft, size_t region)
 
 	try_limit(draft, region, CLOSED_TO_ALL);
 	search_limit(draft, region, closed, CLOSED_TO_ALL,
-		 fmax(allowed_rps(draft, region, target_level(draft, region)),
-		      draft->loads_rps[region] + SLACK * load_rps));
+		     fmax(allowed_rps(draft, region, target_level(draft, region)),
+			  draft->loads_rps[region] + SLACK * load_rps));
 	return draft->closed[region] != closed;
 }
 
@@ -306,14 +306,14 @@ static void close_limits(struct spill_draft *draft, mono_t now)
 		has_moved = false;
 		for (size_t i = 0; i < draft->spill->n_sites; i++) {
 			/* A region that gains load now is filled to the target, not to `high`. */
-			bool is_moving =
-				draft->closed[i] != draft->spill->sites[i].closed ||
-				draft->loads_rps[i] >
-					draft->spill->sites[i].expected_rps * (1 + 3 * SLACK);
+			bool is_moving = draft->closed[i] != draft->spill->sites[i].closed ||
+					 draft->loads_rps[i] > draft->spill->sites[i].expected_rps *
+								       (1 + 3 * SLACK);
 
 			if (!is_moving && mono_before(now, draft->spill->sites[i].peer_until))
 				continue;
-			if (is_above_level(draft, i,
+			if (is_above_level(
+				    draft, i,
 				    is_moving ? fmin(target_level(draft, i) + SLACK, draft->high)
 					      : draft->high))
 				has_moved |= close_limit(draft, i);
@@ -376,12 +376,12 @@ static void open_limits(struct spill_draft *draft, const struct spill_conf *conf
 		    mono_before(now, site->opens_at) || is_above_level(draft, i, draft->low))
 			continue;
 		search_limit(draft, i, MAX(0, site->closed - (int)(step * CLOSED_TO_ALL)),
-			 MAX(0, site->closed - LEAST_STEP), wanted_rps(draft, i, step));
+			     MAX(0, site->closed - LEAST_STEP), wanted_rps(draft, i, step));
 	}
 }
 
 void spill_set_limit(struct spill_site *site, const struct spill_conf *conf, uint16_t closed,
-		    mono_t now)
+		     mono_t now)
 {
 	if (closed < site->closed) {
 		site->opened_at = now;
@@ -399,8 +399,8 @@ void spill_set_limit(struct spill_site *site, const struct spill_conf *conf, uin
 	site->closed = closed;
 }
 
-void spill_settle(struct spillover *spill, const struct spill_conf *conf, const struct flow_model *flow,
-		 struct spill_total *totals, mono_t now)
+void spill_settle(struct spillover *spill, const struct spill_conf *conf,
+		  const struct flow_model *flow, struct spill_total *totals, mono_t now)
 {
 	struct spill_draft draft = { .spill = spill, .flow = flow, .totals = totals };
 	bool has_moved = false;

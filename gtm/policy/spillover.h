@@ -23,14 +23,14 @@ struct spill_site { /* zero-initialized */
 	uint16_t closed;   /* the admission limit: 0 to CLOSED_TO_ALL */
 	uint8_t n_reverts; /* consecutive openings that had to be reverted */
 	mono_t opened_at, opens_at;
-	mono_t peer_until;   /* until then, the GTM that closed it is in charge */
+	mono_t peer_until;     /* until then, the GTM that closed it is in charge */
 	double demand_rps;     /* of the clients with this home, wherever they go */
 	double unmodelled_rps; /* the measured load minus the modelled load */
 	double expected_rps;
 	struct admit_shares past[SPILL_HISTORY];
 };
 
-struct spillover {                    /* one service; zero-initialized except for `sites` */
+struct spillover {                /* one service; zero-initialized except for `sites` */
 	struct spill_site *sites; /* one for each region */
 	size_t n_sites;
 	uint64_t round; /* incremented whenever any GTM changes a limit */
@@ -51,11 +51,11 @@ struct admit_shares spill_admits(const struct spill_site *site);
 /* Records the shares that are admitted from now on. Returns true if they have changed. */
 bool spill_record(struct spillover *spill, uint32_t ttl_s, mono_t now);
 void spill_set_limit(struct spill_site *site, const struct spill_conf *conf, uint16_t closed,
-		    mono_t now);
+		     mono_t now);
 
 /* First pass, for each service: computes the load in flight, and adds it to `totals`. */
-void spill_expect(struct spillover *spill, const struct spill_conf *conf, const struct flow_model *flow,
-		 struct spill_total *totals, mono_t now);
+void spill_expect(struct spillover *spill, const struct spill_conf *conf,
+		  const struct flow_model *flow, struct spill_total *totals, mono_t now);
 /* Second pass: adjusts the limits, and updates `totals` for the next service. */
-void spill_settle(struct spillover *spill, const struct spill_conf *conf, const struct flow_model *flow,
-		 struct spill_total *totals, mono_t now);
+void spill_settle(struct spillover *spill, const struct spill_conf *conf,
+		  const struct flow_model *flow, struct spill_total *totals, mono_t now);

@@ -128,8 +128,8 @@ size_t steer_conf_service(const struct steer_conf *conf, const char *name)
 }
 
 /* Inserts the service in name order, unless it is already there. */
-static struct steer_service_conf *add_steered_service(struct steer_conf *steer,
-					      struct steer_service_conf *services, const char *name)
+static struct steer_service_conf *
+add_steered_service(struct steer_conf *steer, struct steer_service_conf *services, const char *name)
 {
 	size_t at = steer_conf_service(steer, name);
 
@@ -143,7 +143,7 @@ static struct steer_service_conf *add_steered_service(struct steer_conf *steer,
 
 /* Returns the name whose clients can spill over to more regions. `first` may be NULL. */
 static const struct steer_name_conf *wider_name(const struct steer_name_conf *first,
-					   const struct steer_name_conf *next)
+						const struct steer_name_conf *next)
 {
 	if (!first)
 		return next;
@@ -165,7 +165,8 @@ int steer_conf_gather_services(struct conf *conf, struct steer_conf *steer)
 	steer->n_services = 0;
 	for (const struct steer_name_conf *name = steer->names;
 	     name < steer->names + steer->n_names; name++) {
-		struct steer_service_conf *service = add_steered_service(steer, services, name->service);
+		struct steer_service_conf *service =
+			add_steered_service(steer, services, name->service);
 
 		service->lead = wider_name(service->lead, name);
 		for (size_t i = 0; i < name->n_regions; i++) {

@@ -45,8 +45,8 @@ struct geo_place place_of_continent(const char code[3])
 		{ "NA", { 35, -93, true } },  { "OC", { -32, 150, true } },
 		{ "SA", { -15, -58, true } },
 	};
-	const struct country *found =
-		bsearch(code, continents, ARRAY_LEN(continents), sizeof(*continents), compare_country_code);
+	const struct country *found = bsearch(code, continents, ARRAY_LEN(continents),
+					      sizeof(*continents), compare_country_code);
 
 	return found ? found->place : (struct geo_place){ 0 };
 }
@@ -62,7 +62,8 @@ double place_distance_km(struct geo_place a, struct geo_place b)
 	MUST(a.known && b.known);
 	double dlat = sin(to_radians(b.latitude - a.latitude) / 2);
 	double dlon = sin(to_radians(b.longitude - a.longitude) / 2);
-	double h = dlat * dlat + cos(to_radians(a.latitude)) * cos(to_radians(b.latitude)) * dlon * dlon;
+	double h = dlat * dlat +
+		   cos(to_radians(a.latitude)) * cos(to_radians(b.latitude)) * dlon * dlon;
 
 	return 2 * earth_radius_km * asin(fmin(1.0, sqrt(h)));
 }

@@ -24,21 +24,22 @@ static void rank_neighbours(struct geo_baseline *baseline, size_t from)
 
 static uint64_t baseline_fingerprint(const struct geo_baseline *baseline)
 {
-	uint64_t fingerprint =
-		(baseline->geo ? geo_trees(baseline->geo).fingerprint : 0) + baseline->ranks_by_latency;
+	uint64_t fingerprint = (baseline->geo ? geo_trees(baseline->geo).fingerprint : 0) +
+			       baseline->ranks_by_latency;
 
 	fingerprint = hash_fixed(span_of(baseline->conf, sizeof(*baseline->conf)), fingerprint);
 	for (size_t i = 0; i < baseline->n_regions; i++) {
-		const double place[] = { baseline->places[i].latitude, baseline->places[i].longitude };
+		const double place[] = { baseline->places[i].latitude,
+					 baseline->places[i].longitude };
 
 		fingerprint = hash_fixed(span_str(baseline->names[i]), fingerprint);
-		fingerprint = hash_fixed(span_of(place, baseline->places[i].known ? sizeof(place) : 0),
-				   fingerprint);
+		fingerprint = hash_fixed(
+			span_of(place, baseline->places[i].known ? sizeof(place) : 0), fingerprint);
 	}
-	for (const struct prox_pin *pin = baseline->pins; pin && pin < baseline->pins + baseline->n_pins;
-	     pin++)
-		fingerprint = hash_fixed(span_of(pin->clients, pin->n_clients * sizeof(*pin->clients)),
-				   fingerprint);
+	for (const struct prox_pin *pin = baseline->pins;
+	     pin && pin < baseline->pins + baseline->n_pins; pin++)
+		fingerprint = hash_fixed(
+			span_of(pin->clients, pin->n_clients * sizeof(*pin->clients)), fingerprint);
 	return fingerprint;
 }
 
@@ -47,8 +48,8 @@ int baseline_init(struct geo_baseline *baseline)
 	for (size_t i = 0; i < baseline->n_regions; i++)
 		rank_neighbours(baseline, i);
 	baseline->fingerprint = baseline_fingerprint(baseline);
-	return err_pass(prox_map_new(baseline->geo, baseline->n_regions, baseline->pins, baseline->n_pins,
-				     &baseline->map));
+	return err_pass(prox_map_new(baseline->geo, baseline->n_regions, baseline->pins,
+				     baseline->n_pins, &baseline->map));
 }
 
 void baseline_fini(struct geo_baseline *baseline)

@@ -26,9 +26,9 @@ struct geo_baseline {
 	bool ranks_by_latency;         /* a name uses RANK_BY_LATENCY */
 
 	/* Set by baseline_init(). */
-	float km[PROX_MAX_REGIONS][PROX_MAX_REGIONS];       /* between regions; < 0: unknown */
+	float km[PROX_MAX_REGIONS][PROX_MAX_REGIONS];           /* between regions; < 0: unknown */
 	uint8_t neighbours[PROX_MAX_REGIONS][PROX_MAX_REGIONS]; /* itself, then the nearest first */
-	struct prox_map *map;                               /* a reference */
+	struct prox_map *map;                                   /* a reference */
 	uint64_t fingerprint; /* equal for baselines that can share measurements */
 };
 

@@ -31,7 +31,7 @@ struct geo_ranking {
 	uint64_t fingerprint;
 	struct geo_db *db;           /* owned: for geo_locate() */
 	struct prefix_tree *v4, *v6; /* owned */
-	uint8_t *rankings;             /* owned; n_places bytes each */
+	uint8_t *rankings;           /* owned; n_places bytes each */
 	size_t n_rankings, cap_rankings;
 	struct ranking_entry *by_bytes; /* empty once built */
 	size_t n_records[N_PRECISIONS];
@@ -49,7 +49,8 @@ static int append_geo_ranking(struct geo_ranking *ranking, const uint8_t *region
 		ranking->rankings = rankings;
 		ranking->cap_rankings = cap;
 	}
-	memcpy(ranking->rankings + ranking->n_rankings * ranking->n_places, regions, ranking->n_places);
+	memcpy(ranking->rankings + ranking->n_rankings * ranking->n_places, regions,
+	       ranking->n_places);
 	ranking->n_rankings++;
 	return 0;
 }
@@ -75,7 +76,8 @@ static int add_geo_ranking(struct geo_ranking *ranking, const uint8_t *regions, 
 }
 
 /* The most precise location that the record gives. */
-static struct geo_place geo_record_place(const struct geo_record *record, enum precision *ret_precision)
+static struct geo_place geo_record_place(const struct geo_record *record,
+					 enum precision *ret_precision)
 {
 	struct geo_place country = place_of_country(span_str(record->country));
 
@@ -126,7 +128,8 @@ static int compile_geoip(struct geo_ranking *ranking, const struct geo_conf *con
 
 	ranking->fingerprint = hash_file_stamp(conf->database, 0);
 	for (size_t i = 0; conf->country_path && conf->country_path[i]; i++)
-		ranking->fingerprint = hash_fixed(span_str(conf->country_path[i]), ranking->fingerprint);
+		ranking->fingerprint =
+			hash_fixed(span_str(conf->country_path[i]), ranking->fingerprint);
 	int r = geo_db_open(conf->database, conf->country_path, &ranking->db, &why);
 	if (r == 0)
 		r = geo_db_to_tree(ranking->db, true, on_geoip_record, ranking, &ranking->v4);
@@ -195,7 +198,7 @@ void geo_ranking_free(struct geo_ranking *ranking)
 struct geo_trees geo_trees(const struct geo_ranking *ranking)
 {
 	return (struct geo_trees){ ranking->v4, ranking->v6, ranking->rankings, ranking->n_rankings,
-				    ranking->fingerprint };
+				   ranking->fingerprint };
 }
 
 void geo_locate(const struct geo_ranking *ranking, const struct client_net *client,

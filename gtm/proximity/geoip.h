@@ -33,7 +33,7 @@ void geo_ranking_free(struct geo_ranking *ranking);
 /* Borrowed from the ranking. */
 struct geo_trees {
 	const struct prefix_tree *v4, *v6; /* a leaf's value is the index of a ranking */
-	const uint8_t *rankings;             /* each has all region indexes, the nearest first */
+	const uint8_t *rankings;           /* each has all region indexes, the nearest first */
 	size_t n_rankings;
 	uint64_t fingerprint; /* of the file and the country path */
 };

@@ -86,7 +86,7 @@ void prox_map_unref(struct prox_map *map)
 		snapshot_unref(&map->snapshot);
 }
 
-/* ---- drafts --------------------------------------------------------------------------------- */
+/* ---- drafts ---- */
 
 static struct prox_draft *prox_draft_alloc(size_t n_regions)
 {
@@ -152,12 +152,12 @@ static uint32_t leaf_index(struct prox_draft *draft, const struct prox_leaf *lea
 typedef uint32_t (*leaf_map_fn)(uint32_t number, void *draft);
 
 static void draft_copy_tree(struct prox_draft *draft, size_t family, const struct prefix_tree *from,
-		 leaf_map_fn fn)
+			    leaf_map_fn fn)
 {
 	if (draft->r == 0)
-		draft_set_error(draft,
-		     prefix_tree_copy(draft->map->trees[family], from,
-				      (struct prefix_mapper){ fn, draft }, &draft->roots[family]));
+		draft_set_error(draft, prefix_tree_copy(draft->map->trees[family], from,
+							(struct prefix_mapper){ fn, draft },
+							&draft->roots[family]));
 }
 
 static void draft_map_prefix(struct prox_draft *draft, const struct prefix *where, leaf_map_fn fn)
@@ -166,8 +166,9 @@ static void draft_map_prefix(struct prox_draft *draft, const struct prefix *wher
 
 	if (draft->r == 0)
 		draft_set_error(draft,
-		     prefix_tree_update(draft->map->trees[family], &draft->roots[family], where->ip,
-				       where->bits, (struct prefix_mapper){ fn, draft }));
+				prefix_tree_update(draft->map->trees[family], &draft->roots[family],
+						   where->ip, where->bits,
+						   (struct prefix_mapper){ fn, draft }));
 }
 
 static uint32_t leaf_as_before(uint32_t number, void *arg)
@@ -218,7 +219,7 @@ static uint32_t leaf_as_measured(uint32_t number, void *arg)
 }
 
 void prox_draft_set(struct prox_draft *draft, const struct prefix *where, const uint8_t *rankings,
-		      uint8_t exploring)
+		    uint8_t exploring)
 {
 	draft->rankings = rankings;
 	draft->exploring = exploring;
@@ -241,7 +242,7 @@ int prox_draft_end(struct prox_draft *draft, struct prox_map **ret_map)
 	return err_pass(r);
 }
 
-/* ---- the first map -------------------------------------------------------------------------- */
+/* ---- the first map ---- */
 
 /* NULL: the configured order. */
 static void add_base_leaf(struct prox_draft *draft, const uint8_t *order)

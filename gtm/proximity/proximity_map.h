@@ -28,10 +28,10 @@ struct prox_pin {
 };
 
 struct prox_leaf {
-	uint32_t base;    /* the index of the leaf that would be here without measurements */
-	uint16_t pin;     /* 1 + the index of the first matching pin; 0: none */
-	uint8_t exploring;    /* the region that its clients are exploring; or NO_REGION */
-	bool is_known;    /* the database locates it, or it is a measured private network */
+	uint32_t base;      /* the index of the leaf that would be here without measurements */
+	uint16_t pin;       /* 1 + the index of the first matching pin; 0: none */
+	uint8_t exploring;  /* the region that its clients are exploring; or NO_REGION */
+	bool is_known;      /* the database locates it, or it is a measured private network */
 	uint8_t rankings[]; /* all regions, the best first, once for each enum rank_mode */
 };
 
@@ -58,6 +58,6 @@ int prox_draft_new(const struct prox_map *before, struct prox_draft **ret_draft)
 /* Reverts a prefix to its ranking without measurements. */
 void prox_draft_clear(struct prox_draft *draft, const struct prefix *where);
 void prox_draft_set(struct prox_draft *draft, const struct prefix *where, const uint8_t *rankings,
-		      uint8_t exploring);
+		    uint8_t exploring);
 /* Frees the draft. Errors: -ENOMEM, -ENOBUFS (the tree is too large). */
 int prox_draft_end(struct prox_draft *draft, struct prox_map **ret_map);

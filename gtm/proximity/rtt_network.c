@@ -30,7 +30,8 @@ static const uint8_t *baseline_rankings(const struct geo_baseline *baseline, net
 
 struct rtt_network *rtt_network_new(const struct geo_baseline *baseline, net_key key)
 {
-	struct rtt_network *network = calloc(1, sizeof(*network) + N_RANK_MODES * baseline->n_regions);
+	struct rtt_network *network =
+		calloc(1, sizeof(*network) + N_RANK_MODES * baseline->n_regions);
 	const struct prefix prefix = net_prefix(key);
 	const struct addr addr = addr_from_ip(span_of(prefix.ip, prefix.len), 0);
 	const struct client_net client = client_net_of_addr(&addr);
@@ -42,7 +43,8 @@ struct rtt_network *rtt_network_new(const struct geo_baseline *baseline, net_key
 	network->exploring = NO_REGION;
 	for (size_t mode = 0; mode < N_RANK_MODES; mode++)
 		network->challenged_at[mode] = MONO_NEVER;
-	memcpy(network->rankings, baseline_rankings(baseline, key), N_RANK_MODES * baseline->n_regions);
+	memcpy(network->rankings, baseline_rankings(baseline, key),
+	       N_RANK_MODES * baseline->n_regions);
 	if (baseline->geo) {
 		geo_locate(baseline->geo, &client, &origin);
 		network->place = origin.place;
@@ -56,10 +58,11 @@ void rtt_network_free(struct rtt_network *network)
 	free(network);
 }
 
-/* ---- readings ------------------------------------------------------------------------------- */
+/* ---- readings ---- */
 
 /* The slot of the same reporter, a new one, or the oldest. NULL: out of memory. */
-static struct rtt_reading *reading_slot(struct rtt_network *network, const struct rtt_reading *reading)
+static struct rtt_reading *reading_slot(struct rtt_network *network,
+					const struct rtt_reading *reading)
 {
 	struct rtt_reading *oldest = network->readings;
 
@@ -83,7 +86,7 @@ static struct rtt_reading *reading_slot(struct rtt_network *network, const struc
 }
 
 int rtt_network_add(struct rtt_network *network, const struct latency_conf *conf,
-		 const struct rtt_reading *reading)
+		    const struct rtt_reading *reading)
 {
 	struct rtt_reading *place = reading_slot(network, reading);
 
@@ -116,8 +119,8 @@ static void expire_readings(struct rtt_network *network, int64_t max_age_ms, mon
 	}
 }
 
-static struct digest_row merge_readings(const struct rtt_network *network, const struct rtt_reading *newest,
-			       mono_t now)
+static struct digest_row merge_readings(const struct rtt_network *network,
+					const struct rtt_reading *newest, mono_t now)
 {
 	double weight = 0, rtt_us = 0, spread_us = 0, n = 0;
 
@@ -142,7 +145,8 @@ static struct digest_row merge_readings(const struct rtt_network *network, const
 	};
 }
 
-region_set rtt_network_rows(const struct rtt_network *network, mono_t now, struct digest_row *ret_rows)
+region_set rtt_network_rows(const struct rtt_network *network, mono_t now,
+			    struct digest_row *ret_rows)
 {
 	const struct rtt_reading *newest[PROX_MAX_REGIONS] = { NULL };
 	region_set reported = 0;
@@ -164,8 +168,8 @@ region_set rtt_network_rows(const struct rtt_network *network, mono_t now, struc
 	return reported;
 }
 
-void rtt_network_evidence(const struct rtt_network *network, const struct geo_baseline *baseline, mono_t now,
-		      struct rtt_evidence *ret_evidence)
+void rtt_network_evidence(const struct rtt_network *network, const struct geo_baseline *baseline,
+			  mono_t now, struct rtt_evidence *ret_evidence)
 {
 	struct digest_row rows[PROX_MAX_REGIONS] = { 0 };
 
@@ -201,7 +205,7 @@ static bool is_from_saved_state(const struct rtt_network *network)
 }
 
 static bool review_ranking(struct rtt_network *network, const struct geo_baseline *baseline,
-			 const struct rtt_evidence *evidence, enum rank_mode mode, mono_t now)
+			   const struct rtt_evidence *evidence, enum rank_mode mode, mono_t now)
 {
 	size_t n = baseline->n_regions;
 	uint8_t *order = network->rankings + mode * n, better[PROX_MAX_REGIONS];
@@ -214,7 +218,8 @@ static bool review_ranking(struct rtt_network *network, const struct geo_baselin
 		network->challenged_at[mode] = MONO_NEVER;
 		return false;
 	}
-	if (mono_before(now, network->challenged_at[mode]) || network->challenger[mode] != better[0])
+	if (mono_before(now, network->challenged_at[mode]) ||
+	    network->challenger[mode] != better[0])
 		network->challenged_at[mode] = now;
 	network->challenger[mode] = better[0];
 
@@ -230,19 +235,21 @@ static bool review_ranking(struct rtt_network *network, const struct geo_baselin
 
 /* ---- exploration ---- */
 
-static bool may_explore_today(struct rtt_network *network, const struct latency_conf *conf, mono_t now)
+static bool may_explore_today(struct rtt_network *network, const struct latency_conf *conf,
+			      mono_t now)
 {
 	if (!mono_before(now, network->day_ends)) {
 		network->day_ends = mono_add_ms(now, DAY_MS);
 		network->n_explorations = network->n_fruitless = 0;
 	}
 	return network->n_fruitless < MAX_FRUITLESS &&
-	       (double)((network->n_explorations + 1) * conf->trial_ms) <= DAY_MS * conf->trial_pct / 100;
+	       (double)((network->n_explorations + 1) * conf->trial_ms) <=
+		       DAY_MS * conf->trial_pct / 100;
 }
 
 /* A change that lasts less than the hold time does not restart exploration. */
 static bool wants_exploration(struct rtt_network *network, const struct geo_baseline *baseline,
-			const struct rtt_evidence *evidence, mono_t now)
+			      const struct rtt_evidence *evidence, mono_t now)
 {
 	if (rtt_candidate(baseline, evidence, ~(region_set)0) == NO_REGION) {
 		network->explore_from = MONO_NEVER;
@@ -265,7 +272,8 @@ static int64_t slots_to_wait(net_key key, enum geo_trust trust, int64_t slot)
 }
 
 static uint8_t review_exploration(struct rtt_network *network, const struct geo_baseline *baseline,
-			    const struct rtt_evidence *evidence, struct steer_time moment, region_set open)
+				  const struct rtt_evidence *evidence, struct steer_time moment,
+				  region_set open)
 {
 	int64_t slot_ms = baseline->conf->trial_ms, slot = moment.wall_ms / slot_ms;
 	mono_t began = mono_add_ms(moment.now, -(moment.wall_ms % slot_ms));
@@ -276,8 +284,8 @@ static uint8_t review_exploration(struct rtt_network *network, const struct geo_
 	}
 	/* No client came: its resolver may query less often than the TTL, and miss every slot. If
 	 * the GeoIP location is in doubt, the network moves to the next slot from now on. */
-	if (network->exploring != NO_REGION && evidence->measured && evidence->trust != TRUST_HIGH &&
-	    !evidence->of[network->exploring].n_samples)
+	if (network->exploring != NO_REGION && evidence->measured &&
+	    evidence->trust != TRUST_HIGH && !evidence->of[network->exploring].n_samples)
 		network->slot_shift++;
 	if (!evidence->measured || !wants_exploration(network, baseline, evidence, moment.now))
 		return NO_REGION;
@@ -298,8 +306,8 @@ static uint8_t review_exploration(struct rtt_network *network, const struct geo_
 	return candidate;
 }
 
-bool rtt_network_review(struct rtt_network *network, const struct geo_baseline *baseline, struct steer_time moment,
-		    region_set open)
+bool rtt_network_review(struct rtt_network *network, const struct geo_baseline *baseline,
+			struct steer_time moment, region_set open)
 {
 	struct rtt_evidence evidence;
 
@@ -309,7 +317,8 @@ bool rtt_network_review(struct rtt_network *network, const struct geo_baseline *
 
 	bool changed = review_ranking(network, baseline, &evidence, RANK_BY_ALL, moment.now);
 	if (baseline->ranks_by_latency)
-		changed |= review_ranking(network, baseline, &evidence, RANK_BY_LATENCY, moment.now);
+		changed |=
+			review_ranking(network, baseline, &evidence, RANK_BY_LATENCY, moment.now);
 
 	uint8_t n_measured = (uint8_t)__builtin_popcountll(evidence.measured);
 	changed |= !n_measured != !network->n_measured;

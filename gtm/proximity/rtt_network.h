@@ -26,20 +26,21 @@ enum { REPORTER_SAVED = 0 }; /* loaded from this GTM's saved state */
 
 struct rtt_network {
 	net_key key;
-	mono_t due_at;            /* for rtt_network_review() */
+	mono_t due_at;                /* for rtt_network_review() */
 	struct rtt_reading *readings; /* owned */
 	struct geo_place place;
-	mono_t challenged_at[N_RANK_MODES]; /* since when another ranking is better; or MONO_NEVER */
+	mono_t challenged_at[N_RANK_MODES]; /* since when another ranking is better; or MONO_NEVER
+					     */
 	mono_t explore_from;                /* MONO_NEVER: no region is worth exploring */
-	mono_t day_ends;    /* the end of the day in which explorations are counted */
+	mono_t day_ends;      /* the end of the day in which explorations are counted */
 	int64_t explore_slot; /* of the last exploration */
-	uint32_t weight;    /* samples; 0: too few in any region */
+	uint32_t weight;      /* samples; 0: too few in any region */
 	uint16_t n_explorations, slot_shift;
 	uint8_t n_fruitless; /* explorations since another region was last measured */
 	uint8_t n_measured;
 	uint8_t n_readings;
 	uint8_t challenger[N_RANK_MODES]; /* the first region of that better ranking */
-	uint8_t exploring;                   /* this and `rankings` are as in struct prox_leaf */
+	uint8_t exploring;                /* this and `rankings` are as in struct prox_leaf */
 	uint8_t rankings[];
 };
 
@@ -49,13 +50,14 @@ void rtt_network_free(struct rtt_network *network);
 
 /* Errors: -ENOMEM. */
 int rtt_network_add(struct rtt_network *network, const struct latency_conf *conf,
-		 const struct rtt_reading *reading);
+		    const struct rtt_reading *reading);
 /* Merges the readings into one row for each region. Returns the regions that have any. */
-region_set rtt_network_rows(const struct rtt_network *network, mono_t now, struct digest_row *ret_rows);
+region_set rtt_network_rows(const struct rtt_network *network, mono_t now,
+			    struct digest_row *ret_rows);
 /* The same as evidence, which is assessed if any region is measured. */
-void rtt_network_evidence(const struct rtt_network *network, const struct geo_baseline *baseline, mono_t now,
-		      struct rtt_evidence *ret_evidence);
+void rtt_network_evidence(const struct rtt_network *network, const struct geo_baseline *baseline,
+			  mono_t now, struct rtt_evidence *ret_evidence);
 /* Expires old readings, ranks the regions, and starts or ends an exploration of a region in `open`.
  * Returns true if the map must change. */
-bool rtt_network_review(struct rtt_network *network, const struct geo_baseline *baseline, struct steer_time moment,
-		    region_set open);
+bool rtt_network_review(struct rtt_network *network, const struct geo_baseline *baseline,
+			struct steer_time moment, region_set open);

@@ -54,8 +54,8 @@ void rtt_assess(const struct geo_baseline *baseline, struct rtt_evidence *eviden
 
 /* Estimates an unmeasured region's RTT from how much farther it is than the best measured one.
  * Without a location, the path is assumed to lead through that one. */
-static double estimate_rtt_ms(const struct geo_baseline *baseline, const struct rtt_evidence *evidence, size_t region,
-		       bool has_place)
+static double estimate_rtt_ms(const struct geo_baseline *baseline,
+			      const struct rtt_evidence *evidence, size_t region, bool has_place)
 {
 	double km = has_place ? evidence->km[region] : baseline->km[evidence->best][region];
 
@@ -78,8 +78,8 @@ static void move_up(uint8_t *order, size_t from, size_t to)
 	order[to] = region;
 }
 
-void rtt_rank(const struct geo_baseline *baseline, const struct rtt_evidence *evidence, enum rank_mode mode,
-		   uint8_t *order)
+void rtt_rank(const struct geo_baseline *baseline, const struct rtt_evidence *evidence,
+	      enum rank_mode mode, uint8_t *order)
 {
 	enum geo_trust trust = mode == RANK_BY_ALL ? evidence->trust : TRUST_NONE;
 	double at_worst_ms[PROX_MAX_REGIONS] = { 0 }, to_beat_ms[PROX_MAX_REGIONS] = { 0 };
@@ -115,7 +115,8 @@ void rtt_rank(const struct geo_baseline *baseline, const struct rtt_evidence *ev
 
 /* True if light from the network's location would take longer than the best RTT. If the location is
  * in doubt, the bound is the RTT to the nearest measured region. */
-static bool cannot_be_faster(const struct geo_baseline *baseline, const struct rtt_evidence *evidence, size_t region)
+static bool cannot_be_faster(const struct geo_baseline *baseline,
+			     const struct rtt_evidence *evidence, size_t region)
 {
 	double best_ms = evidence->of[evidence->best].rtt_ms;
 
@@ -130,7 +131,8 @@ static bool cannot_be_faster(const struct geo_baseline *baseline, const struct r
 }
 
 /* How badly the measurements fit a network that is located at this region. */
-static double location_error(const struct geo_baseline *baseline, const struct rtt_evidence *evidence, size_t region)
+static double location_error(const struct geo_baseline *baseline,
+			     const struct rtt_evidence *evidence, size_t region)
 {
 	double sum = 0;
 
@@ -145,13 +147,13 @@ static double location_error(const struct geo_baseline *baseline, const struct r
 }
 
 /* The region with the lowest cost is explored first. */
-static double exploration_cost(const struct geo_baseline *baseline, const struct rtt_evidence *evidence,
-			 size_t region)
+static double exploration_cost(const struct geo_baseline *baseline,
+			       const struct rtt_evidence *evidence, size_t region)
 {
 	if (!baseline->places[region].known)
 		return UNKNOWN_MS;
 	return evidence->trust == TRUST_HIGH ? evidence->km[region]
-					       : location_error(baseline, evidence, region);
+					     : location_error(baseline, evidence, region);
 }
 
 /* The nearest region may have recovered long ago, and no client goes there to measure it. */
@@ -166,7 +168,7 @@ static bool deserves_retry(const struct geo_baseline *baseline, const struct rtt
 }
 
 uint8_t rtt_candidate(const struct geo_baseline *baseline, const struct rtt_evidence *evidence,
-			   region_set open)
+		      region_set open)
 {
 	int most = evidence->trust == TRUST_HIGH ? MOST_MEASURED : MOST_SEARCHED;
 	uint8_t candidate = NO_REGION;
@@ -178,7 +180,8 @@ uint8_t rtt_candidate(const struct geo_baseline *baseline, const struct rtt_evid
 	    evidence->of[evidence->best].rtt_ms <= (double)baseline->conf->margin_ms)
 		return NO_REGION;
 	for (size_t i = 0; i < baseline->n_regions; i++) {
-		if (!(open & ~evidence->measured & region_bit(i)) || cannot_be_faster(baseline, evidence, i))
+		if (!(open & ~evidence->measured & region_bit(i)) ||
+		    cannot_be_faster(baseline, evidence, i))
 			continue;
 		double value = exploration_cost(baseline, evidence, i);
 		if (value < least) {

@@ -10,8 +10,8 @@
 /* How well a network's GeoIP location agrees with its measurements. */
 enum geo_trust {
 	TRUST_HIGH,
-	TRUST_LOW, /* the nearest region is much slower than its distance explains */
-	TRUST_NONE,    /* no location, or an RTT below the speed-of-light bound */
+	TRUST_LOW,  /* the nearest region is much slower than its distance explains */
+	TRUST_NONE, /* no location, or an RTT below the speed-of-light bound */
 };
 
 struct rtt_evidence {
@@ -30,8 +30,8 @@ struct rtt_evidence {
 /* All three need a measured region. */
 void rtt_assess(const struct geo_baseline *baseline, struct rtt_evidence *evidence);
 /* Moves regions up in `order` as far as they are clearly better than those before them. */
-void rtt_rank(const struct geo_baseline *baseline, const struct rtt_evidence *evidence, enum rank_mode mode,
-		   uint8_t *order);
+void rtt_rank(const struct geo_baseline *baseline, const struct rtt_evidence *evidence,
+	      enum rank_mode mode, uint8_t *order);
 /* The region in `open` that most likely beats the best, or NO_REGION if none can. */
 uint8_t rtt_candidate(const struct geo_baseline *baseline, const struct rtt_evidence *evidence,
-			   region_set open);
+		      region_set open);

@@ -118,8 +118,8 @@ static bool is_one_location(const struct geo_baseline *baseline, net_key key)
 }
 
 /* The network that ranks all of `key`: itself or, for NET_WIDE, the first measured one inside. */
-static const struct rtt_network *ranking_source(const struct rtt_block *block, const struct geo_baseline *baseline,
-					net_key key)
+static const struct rtt_network *ranking_source(const struct rtt_block *block,
+						const struct geo_baseline *baseline, net_key key)
 {
 	if (net_width_of(key) != NET_WIDE) {
 		const struct rtt_network *itself = find_network(block, key);
@@ -133,8 +133,8 @@ static const struct rtt_network *ranking_source(const struct rtt_block *block, c
 	return NULL;
 }
 
-const struct rtt_network *rtt_store_find(const struct rtt_store *rtts, const struct geo_baseline *baseline,
-				  struct span ip)
+const struct rtt_network *rtt_store_find(const struct rtt_store *rtts,
+					 const struct geo_baseline *baseline, struct span ip)
 {
 	const struct rtt_block *block = find_block(rtts, net_of_ip(ip));
 	const struct rtt_network *found = NULL;
@@ -144,8 +144,8 @@ const struct rtt_network *rtt_store_find(const struct rtt_store *rtts, const str
 	return found;
 }
 
-void rtt_store_each(const struct rtt_store *rtts, void (*fn)(const struct rtt_network *network, void *arg),
-		 void *arg)
+void rtt_store_each(const struct rtt_store *rtts,
+		    void (*fn)(const struct rtt_network *network, void *arg), void *arg)
 {
 	struct rtt_block *block, *next;
 
@@ -179,7 +179,8 @@ static struct rtt_block *add_block(struct rtt_store *rtts, net_key net)
 	return block;
 }
 
-static struct rtt_network *add_network(struct rtt_block *block, const struct geo_baseline *baseline, net_key key)
+static struct rtt_network *add_network(struct rtt_block *block, const struct geo_baseline *baseline,
+				       net_key key)
 {
 	struct rtt_network **networks =
 		reallocarray(block->networks, block->n + 1, sizeof(struct rtt_network *));
@@ -198,14 +199,14 @@ static struct rtt_network *add_network(struct rtt_block *block, const struct geo
 
 /* The second half of `max_networks` is reserved for networks with enough samples to be ranked. */
 static bool can_add_network(const struct rtt_store *rtts, const struct latency_conf *conf,
-		     const struct rtt_reading *reading)
+			    const struct rtt_reading *reading)
 {
 	return rtts->counts.n_networks <
 	       conf->max_networks / (reading->n_samples < conf->min_samples ? 2 : 1);
 }
 
 static bool add_reading(struct rtt_store *rtts, const struct geo_baseline *baseline, net_key key,
-		 const struct rtt_reading *reading)
+			const struct rtt_reading *reading)
 {
 	struct rtt_block *block = find_block(rtts, key);
 	struct rtt_network *network = block ? find_network(block, key) : NULL;
@@ -222,7 +223,7 @@ static bool add_reading(struct rtt_store *rtts, const struct geo_baseline *basel
 }
 
 size_t rtt_store_add(struct rtt_store *rtts, const struct geo_baseline *baseline,
-		   const struct rtt_report *report, mono_t now)
+		     const struct rtt_report *report, mono_t now)
 {
 	size_t n_dropped = 0;
 
@@ -246,8 +247,9 @@ size_t rtt_store_add(struct rtt_store *rtts, const struct geo_baseline *baseline
 
 /* ---- review ---- */
 
-static void review_block(struct rtt_store *rtts, struct rtt_block *block, const struct geo_baseline *baseline,
-			 struct steer_time moment, region_set open)
+static void review_block(struct rtt_store *rtts, struct rtt_block *block,
+			 const struct geo_baseline *baseline, struct steer_time moment,
+			 region_set open)
 {
 	size_t n = 0;
 
@@ -271,9 +273,10 @@ static void review_block(struct rtt_store *rtts, struct rtt_block *block, const 
 }
 
 /* `under` is the network that ranks `key` so far, or NULL. Returns the one that does now. */
-static const struct rtt_network *write_ranking(struct prox_draft *draft, const struct geo_baseline *baseline,
-				   net_key key, const struct rtt_network *source,
-				   const struct rtt_network *under)
+static const struct rtt_network *write_ranking(struct prox_draft *draft,
+					       const struct geo_baseline *baseline, net_key key,
+					       const struct rtt_network *source,
+					       const struct rtt_network *under)
 {
 	const struct prefix where = net_prefix(key);
 
@@ -286,21 +289,22 @@ static const struct rtt_network *write_ranking(struct prox_draft *draft, const s
 }
 
 static void write_block_to_map(struct prox_draft *draft, const struct rtt_block *block,
-			const struct geo_baseline *baseline)
+			       const struct geo_baseline *baseline)
 {
 	const struct prefix prefix = net_prefix(block->key);
 	const struct rtt_network *of_block, *of_wide = NULL;
 	net_key wide = 0;
 
 	prox_draft_clear(draft, &prefix);
-	of_block = write_ranking(draft, baseline, block->key, ranking_source(block, baseline, block->key), NULL);
+	of_block = write_ranking(draft, baseline, block->key,
+				 ranking_source(block, baseline, block->key), NULL);
 	for (size_t i = 0; i < block->n; i++) {
 		const struct rtt_network *network = block->networks[i];
 
 		if (wide != net_widen(network->key, NET_WIDE)) {
 			wide = net_widen(network->key, NET_WIDE);
-			of_wide = write_ranking(draft, baseline, wide, ranking_source(block, baseline, wide),
-					of_block);
+			of_wide = write_ranking(draft, baseline, wide,
+						ranking_source(block, baseline, wide), of_block);
 		}
 		if (network->weight && net_width_of(network->key) == NET_NARROW)
 			(void)write_ranking(draft, baseline, network->key, network, of_wide);
@@ -330,8 +334,8 @@ static int rebuild_prox_map(struct rtt_store *rtts, const struct geo_baseline *b
 	return 0;
 }
 
-int rtt_store_review(struct rtt_store *rtts, const struct geo_baseline *baseline, struct steer_time moment,
-		  region_set open)
+int rtt_store_review(struct rtt_store *rtts, const struct geo_baseline *baseline,
+		     struct steer_time moment, region_set open)
 {
 	struct rtt_block *block, *next;
 	bool is_changed = false;

@@ -24,20 +24,20 @@ struct rtt_report {
 };
 /* Returns the number of rows dropped for lack of space. */
 size_t rtt_store_add(struct rtt_store *rtts, const struct geo_baseline *baseline,
-		   const struct rtt_report *report, mono_t now);
+		     const struct rtt_report *report, mono_t now);
 
 /* Reviews the networks that are due, and rebuilds the map if needed. `open` has the regions that
  * may be explored. Errors: as prox_draft_end(); the last map stays, and the next call retries. */
-int rtt_store_review(struct rtt_store *rtts, const struct geo_baseline *baseline, struct steer_time moment,
-		  region_set open);
+int rtt_store_review(struct rtt_store *rtts, const struct geo_baseline *baseline,
+		     struct steer_time moment, region_set open);
 /* Borrowed until the next review. */
 struct prox_map *rtt_store_map(const struct rtt_store *rtts);
 
 /* The network whose ranking the map uses for this address, or NULL. Valid until the next review. */
-const struct rtt_network *rtt_store_find(const struct rtt_store *rtts, const struct geo_baseline *baseline,
-				  struct span ip);
-void rtt_store_each(const struct rtt_store *rtts, void (*fn)(const struct rtt_network *network, void *arg),
-		 void *arg);
+const struct rtt_network *rtt_store_find(const struct rtt_store *rtts,
+					 const struct geo_baseline *baseline, struct span ip);
+void rtt_store_each(const struct rtt_store *rtts,
+		    void (*fn)(const struct rtt_network *network, void *arg), void *arg);
 
 struct rtt_counts {
 	size_t n_networks, n_explorations;

@@ -10,7 +10,7 @@
 enum { MAX_PROBE_STEPS = 20 };
 
 __attribute__((format(printf, 3, 4))) static void add_explain_step(json_t *steps, const char *step,
-							   const char *fmt, ...)
+								   const char *fmt, ...)
 {
 	char text[2048];
 	va_list args;
@@ -32,17 +32,20 @@ static void explain_client(json_t *steps, const struct client_net *client,
 	const char *country = origin->country[0] ? origin->country : "an unknown country";
 	if (origin->place.known && !origin->country[0] && origin->continent[0])
 		add_explain_step(steps, "client",
-			 "%s/%u is on the continent %s (GeoIP location %.2f, %.2f)", text, bits,
-			 origin->continent, origin->place.latitude, origin->place.longitude);
+				 "%s/%u is on the continent %s (GeoIP location %.2f, %.2f)", text,
+				 bits, origin->continent, origin->place.latitude,
+				 origin->place.longitude);
 	else if (origin->place.known)
-		add_explain_step(steps, "client", "%s/%u is in %s (GeoIP location %.2f, %.2f)", text, bits,
-			 country, origin->place.latitude, origin->place.longitude);
+		add_explain_step(steps, "client", "%s/%u is in %s (GeoIP location %.2f, %.2f)",
+				 text, bits, country, origin->place.latitude,
+				 origin->place.longitude);
 	else
 		add_explain_step(steps, "client", "%s/%u has no GeoIP location", text, bits);
 	if (client->reserved_bits && !origin->place.known)
-		add_explain_step(steps, "client",
-			 "the subnet is not routable: unless an override, a pin or a measurement "
-			 "covers it, the resolver's address decides; run explain for that address");
+		add_explain_step(
+			steps, "client",
+			"the subnet is not routable: unless an override, a pin or a measurement "
+			"covers it, the resolver's address decides; run explain for that address");
 }
 
 static const char *site_name(const struct steer_table *table, int site)
@@ -71,30 +74,34 @@ static void explain_measured(json_t *steps, const struct geo_baseline *baseline,
 		const struct region_rtt *of = &evidence.of[i];
 
 		if (of->n_samples)
-			add_explain_step(steps, "latency",
-				 "%s to %s: %.1f ms +/- %.1f, from %u samples%s, last sampled %u s "
-				 "ago",
-				 text, baseline->names[i], of->rtt_ms, of->error_ms, of->n_samples,
-				 evidence.measured & region_bit(i) ? "" : " (too few)", of->age_s);
+			add_explain_step(
+				steps, "latency",
+				"%s to %s: %.1f ms +/- %.1f, from %u samples%s, last sampled %u s "
+				"ago",
+				text, baseline->names[i], of->rtt_ms, of->error_ms, of->n_samples,
+				evidence.measured & region_bit(i) ? "" : " (too few)", of->age_s);
 	}
 	if (!evidence.measured)
 		return;
 	uint8_t candidate = rtt_candidate(baseline, &evidence, ~(region_set)0);
-	add_explain_step(steps, "latency", "%s; next region to explore: %s (explorations today: %u)",
-		 trust_texts[evidence.trust],
-		 candidate == NO_REGION ? "none" : baseline->names[candidate], network->n_explorations);
+	add_explain_step(steps, "latency",
+			 "%s; next region to explore: %s (explorations today: %u)",
+			 trust_texts[evidence.trust],
+			 candidate == NO_REGION ? "none" : baseline->names[candidate],
+			 network->n_explorations);
 	if (!mono_before(now, network->challenged_at[RANK_BY_ALL]))
-		add_explain_step(steps, "latency",
-			 "a ranking with %s first has been faster for %lld s, and applies after "
-			 "%lld s",
-			 baseline->names[network->challenger[RANK_BY_ALL]],
-			 (long long)(mono_diff_ms(now, network->challenged_at[RANK_BY_ALL]) /
-				     MS_PER_S),
-			 (long long)(baseline->conf->hold_ms / MS_PER_S));
+		add_explain_step(
+			steps, "latency",
+			"a ranking with %s first has been faster for %lld s, and applies after "
+			"%lld s",
+			baseline->names[network->challenger[RANK_BY_ALL]],
+			(long long)(mono_diff_ms(now, network->challenged_at[RANK_BY_ALL]) /
+				    MS_PER_S),
+			(long long)(baseline->conf->hold_ms / MS_PER_S));
 }
 
 static const char *ranking_reason(const struct steer_route *route, enum steer_policy policy,
-			  bool is_measured, bool is_located)
+				  bool is_measured, bool is_located)
 {
 	static const char *const exceptions[] = {
 		[STEER_BY_OVERRIDE] = "by the name's overrides",
@@ -129,7 +136,7 @@ static void explain_order(json_t *steps, const struct steer_table *table, const 
 			buf_printf(&text, " (%.0f km)", origin->km[order.at[i]]);
 	}
 	add_explain_step(steps, "rank", "%s: %.*s", why, (int)text.len,
-		 text.len ? (const char *)text.at : "");
+			 text.len ? (const char *)text.at : "");
 }
 
 static const char *selection_text(const struct site_status *status, unsigned hash_permille)
@@ -143,34 +150,38 @@ static const char *selection_text(const struct site_status *status, unsigned has
 
 /* `client` is NULL if no admission limit applies to it. */
 static void explain_site(json_t *steps, const struct steer_region_conf *region,
-			     const struct site_status *status, const struct client_net *client)
+			 const struct site_status *status, const struct client_net *client)
 {
 	char text[ERROR_TEXT_MAX];
 
 	if (status->why == finding_text(FINDING_UP))
-		add_explain_step(steps, "health",
-			 "%s is up: %u of %u live edges are healthy (%u%% of the live edges' "
-			 "capacity)",
-			 region->name, status->n_works, status->n_live, status->share_pct);
+		add_explain_step(
+			steps, "health",
+			"%s is up: %u of %u live edges are healthy (%u%% of the live edges' "
+			"capacity)",
+			region->name, status->n_works, status->n_live, status->share_pct);
 	else
 		add_explain_step(steps, "health", "%s is %s: %s", region->name,
-			 status->is_up ? "up" : "down", status->why);
+				 status->is_up ? "up" : "down", status->why);
 	if (status->errors.state != ERRORS_NONE)
 		add_explain_step(steps, "errors", "%s: %s", region->name,
-			 error_status_text(&status->errors, text));
+				 error_status_text(&status->errors, text));
 	if (status->n_voters)
-		add_explain_step(steps, "outside", "%s passes the probe from %d of %u vantage points",
-			 region->name, status->n_voters - status->n_failing, status->n_voters);
+		add_explain_step(steps, "outside",
+				 "%s passes the probe from %d of %u vantage points", region->name,
+				 status->n_voters - status->n_failing, status->n_voters);
 	if (status->is_up && status->has_capacity)
-		add_explain_step(steps, "room", "%s is at %u%% utilization; projected after the TTL: %u%%",
-			 region->name, status->full_pct, status->expected_pct);
-	if (status->why_limited && client)
 		add_explain_step(steps, "room",
-			 "%s admits %.1f%% of its own clients and %.1f%% of spillover (%s); "
-			 "a hash of the subnet selects them, and this client is %s",
-			 region->name, status->admits.own_permille / 10.0,
-			 status->admits.spill_permille / 10.0, status->why_limited,
-			 selection_text(status, steer_admit_hash(steer_hash(client), region)));
+				 "%s is at %u%% utilization; projected after the TTL: %u%%",
+				 region->name, status->full_pct, status->expected_pct);
+	if (status->why_limited && client)
+		add_explain_step(
+			steps, "room",
+			"%s admits %.1f%% of its own clients and %.1f%% of spillover (%s); "
+			"a hash of the subnet selects them, and this client is %s",
+			region->name, status->admits.own_permille / 10.0,
+			status->admits.spill_permille / 10.0, status->why_limited,
+			selection_text(status, steer_admit_hash(steer_hash(client), region)));
 }
 
 static void explain_unreachable(json_t *steps, const struct steer_table *table, size_t name)
@@ -201,14 +212,15 @@ static void explain_sites(json_t *steps, const struct steer_table *table, size_t
 
 	for (size_t i = 0; i < conf->n_regions; i++)
 		explain_site(steps, &table->conf->regions[conf->regions[i]],
-				 &row->statuses[conf->regions[i]], is_limited ? client : NULL);
+			     &row->statuses[conf->regions[i]], is_limited ? client : NULL);
 	explain_unreachable(steps, table, name);
 	if (table->decision->is_cut_off)
-		add_explain_step(steps, "fail-static",
-			 "this GTM is cut off from most regions, and uses their last known state");
+		add_explain_step(
+			steps, "fail-static",
+			"this GTM is cut off from most regions, and uses their last known state");
 	if (row->fail_open)
 		add_explain_step(steps, "fail-open",
-			 "no region is up, so unhealthy regions are answered too");
+				 "no region is up, so unhealthy regions are answered too");
 }
 
 static const char *why_skipped(const struct steer_table *table, size_t name,
@@ -240,11 +252,11 @@ static void explain_choice(json_t *steps, const struct steer_table *table, size_
 			   why_skipped(table, name, family, route->order.at[i]));
 	if (skipped.len)
 		add_explain_step(steps, "choice", "%s, after skipping %.*s",
-			 site_name(table, route->region), (int)skipped.len,
-			 (const char *)skipped.at);
+				 site_name(table, route->region), (int)skipped.len,
+				 (const char *)skipped.at);
 	else
 		add_explain_step(steps, "choice", "%s, the first in the ranking",
-			 site_name(table, route->region));
+				 site_name(table, route->region));
 }
 
 /* A region that is returning from a high error rate has a shorter TTL than its name. */
@@ -265,9 +277,10 @@ static json_t *explain_fallback(json_t *steps, const struct steer_name_conf *nam
 	for (size_t i = 0; i < name->n_fallback; i++)
 		json_array_append_new(addresses,
 				      json_string(addr_ip_text(&name->fallback[i], text)));
-	add_explain_step(steps, "fallback",
-		 "no edge with a usable address reports the service '%s', so the answer is %s",
-		 name->service, name->n_fallback ? "the configured fallback" : "SERVFAIL");
+	add_explain_step(
+		steps, "fallback",
+		"no edge with a usable address reports the service '%s', so the answer is %s",
+		name->service, name->n_fallback ? "the configured fallback" : "SERVFAIL");
 	return json_pack("{s:n, s:o, s:i, s:i}", "region", "addresses", addresses, "ttl_s",
 			 (int)name->ttl_s, "scope", 0);
 }
@@ -287,13 +300,14 @@ static json_t *explain_answer(json_t *steps, const struct steer_table *table, si
 
 		if (site && !site->n_edges && steer_has_family(table, &table->rows[name], family))
 			add_explain_step(steps, "family",
-				 "%s: NODATA, because %s has no working IPv%d address", type,
-				 site_name(table, region), family == STEER_A ? 4 : 6);
+					 "%s: NODATA, because %s has no working IPv%d address",
+					 type, site_name(table, region), family == STEER_A ? 4 : 6);
 		else if (site && region != route->region)
-			add_explain_step(steps, "family",
-				 "%s: from %s, because IPv4 and IPv6 are not available in the same "
-				 "regions",
-				 type, site_name(table, region));
+			add_explain_step(
+				steps, "family",
+				"%s: from %s, because IPv4 and IPv6 are not available in the same "
+				"regions",
+				type, site_name(table, region));
 		for (size_t i = 0; site && i < site->n_picks; i++) {
 			const struct steer_edge *edge =
 				&site->edges[site->buckets[steer_bucket(client) * site->n_picks +
@@ -319,9 +333,10 @@ json_t *steer_explain(const struct steer_table *table, size_t name, const struct
 	const struct steer_name_conf *conf = &table->conf->names[name];
 	const struct geo_baseline *baseline = table->conf->baseline;
 	const struct steer_row *row = &table->rows[name];
-	const struct rtt_network *network = rtts && steer_is_by_distance(conf)
-						? rtt_store_find(rtts, baseline, client_net_ip(client))
-						: NULL;
+	const struct rtt_network *network =
+		rtts && steer_is_by_distance(conf)
+			? rtt_store_find(rtts, baseline, client_net_ip(client))
+			: NULL;
 	struct geo_origin origin = { 0 };
 	json_t *steps = json_array(), *answer;
 

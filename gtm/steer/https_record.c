@@ -18,7 +18,7 @@ enum { /* SvcParamKeys, RFC 9460 14.3.2 */
        MAX_RDATA = 3 + 3 * PARAM_HEAD + STEER_MAX_ALPN + 2 + PARAM_HEAD + 20 * STEER_MAX_ANSWERS,
 };
 
-/* ---- one record ----------------------------------------------------------------------------- */
+/* ---- one record ---- */
 
 static uint8_t *put_param(uint8_t *at, uint16_t key, size_t len)
 {
@@ -46,7 +46,7 @@ struct hint_addresses {
 
 /* The caller frees the result with free(). NULL: out of memory. */
 static struct rrset_wire *make_https_record(const struct steer_https_conf *https, uint32_t ttl_s,
-				    const struct hint_addresses *addresses)
+					    const struct hint_addresses *addresses)
 {
 	uint8_t rdata[MAX_RDATA] = { 0, 1, 0 }; /* priority 1, the name itself */
 	uint8_t *at = rdata + 3;
@@ -69,8 +69,8 @@ static struct rrset_wire *make_https_record(const struct steer_https_conf *https
 	if (!wire)
 		return NULL;
 	*wire = (struct rrset_wire){ .type = DNS_TYPE_HTTPS,
-				    .n_records = 1,
-				    .len = (uint16_t)(WIRE_RECORD_HEAD + len) };
+				     .n_records = 1,
+				     .len = (uint16_t)(WIRE_RECORD_HEAD + len) };
 	wire_put_head(wire->bytes, DNS_TYPE_HTTPS, ttl_s, len);
 	memcpy(wire->bytes + WIRE_RECORD_HEAD, rdata, len);
 	return wire;
@@ -107,7 +107,8 @@ static uint16_t intern_https_record(struct steer_hints *hints, struct rrset_wire
 	return (uint16_t)hints->n++;
 }
 
-static int make_site_hints(struct steer_site *site, const struct steer_https_conf *https, uint32_t ttl_s)
+static int make_site_hints(struct steer_site *site, const struct steer_https_conf *https,
+			   uint32_t ttl_s)
 {
 	struct steer_hints *hints = &site->hints;
 

@@ -58,7 +58,7 @@ static bool can_answer(const struct steer_query *query, enum steer_by by, uint8_
 }
 
 static bool select_first(const struct steer_query *query, enum steer_by by, struct span order,
-		       struct steer_route *route)
+			 struct steer_route *route)
 {
 	route->by = by;
 	route->order = order;
@@ -73,7 +73,7 @@ static bool select_first(const struct steer_query *query, enum steer_by by, stru
 
 /* gtm/policy/flow_model.c models this function, and must match it. */
 static void select_admitting(const struct steer_query *query, struct span order,
-			   struct steer_route *route)
+			     struct steer_route *route)
 {
 	const struct site_status *statuses = query->row->statuses;
 
@@ -98,13 +98,14 @@ static void select_admitting(const struct steer_query *query, struct span order,
 	}
 }
 
-static struct prox_match match_proximity(const struct steer_query *query, const struct client_net *client)
+static struct prox_match match_proximity(const struct steer_query *query,
+					 const struct client_net *client)
 {
 	return prox_map_match(query->table->decision->map, client_net_ip(client));
 }
 
 static bool select_by_pin(const struct steer_query *query, const struct prox_leaf *leaf,
-		     struct steer_route *route)
+			  struct steer_route *route)
 {
 	const struct prox_pin *pin =
 		leaf->pin ? &query->table->conf->baseline->pins[leaf->pin - 1] : NULL;
@@ -119,7 +120,8 @@ static void limit_to_reserved(const struct steer_query *query, struct steer_rout
 	route->scope_bits = MAX(route->scope_bits, query->client->reserved_bits);
 }
 
-static void select_nearest(const struct steer_query *query, enum rank_mode mode, struct steer_route *route)
+static void select_nearest(const struct steer_query *query, enum rank_mode mode,
+			   struct steer_route *route)
 {
 	const struct steer_conf *conf = query->table->conf;
 	const struct prox_match match = match_proximity(query, query->client);
@@ -142,12 +144,12 @@ static void select_nearest(const struct steer_query *query, enum rank_mode mode,
 	    select_first(query, STEER_BY_EXPLORATION, span_of(&leaf->exploring, 1), route))
 		return;
 	select_admitting(query, span_of(leaf->rankings + mode * conf->n_regions, conf->n_regions),
-		       route);
+			 route);
 }
 
 /* For an unroutable subnet that no static route matches. A pin that matches takes precedence. */
 static const struct static_route *resolver_static_route(const struct steer_query *query,
-							 struct steer_route *route)
+							struct steer_route *route)
 {
 	const struct client_net resolver = client_net_resolver(query->client);
 	uint8_t depth;
@@ -172,14 +174,14 @@ static bool select_static_route(const struct steer_query *query, struct steer_ro
 	if (!override && query->client->reserved_bits)
 		override = resolver_static_route(query, route);
 	return override && select_first(query, STEER_BY_OVERRIDE,
-				      span_of(override->regions, override->n_regions), route);
+					span_of(override->regions, override->n_regions), route);
 }
 
 struct steer_route steer_route(const struct steer_table *table, size_t name,
 			       enum steer_family family, const struct client_net *client)
 {
-	const struct steer_query query = { table, &table->conf->names[name], &table->rows[name], family,
-				       client };
+	const struct steer_query query = { table, &table->conf->names[name], &table->rows[name],
+					   family, client };
 	struct steer_route route = { .region = -1 };
 	size_t n = query.name->n_regions;
 
@@ -197,10 +199,10 @@ struct steer_route steer_route(const struct steer_table *table, size_t name,
 		break;
 	case STEER_WEIGHTED:
 		select_admitting(&query,
-			       span_of(query.row->rankings +
-					       hash_client(&query, &route) % STEER_BUCKETS * n,
-				       n),
-			       &route);
+				 span_of(query.row->rankings +
+						 hash_client(&query, &route) % STEER_BUCKETS * n,
+					 n),
+				 &route);
 		break;
 	case STEER_ALL:
 		(void)select_first(&query, STEER_BY_POLICY, span_of(&table->everywhere, 1), &route);

@@ -22,7 +22,7 @@ struct static_routes {
 	struct prefix_tree *v4, *v6; /* owned */
 };
 
-/* ---- the trees ------------------------------------------------------------------------------ */
+/* ---- the trees ---- */
 
 static bool bit_at(const struct prefix *prefix, unsigned depth)
 {
@@ -45,8 +45,8 @@ static size_t split_by_bit(struct route_prefix *rules, size_t n, unsigned depth)
 }
 
 /* All rules share their first `depth` bits. `best` is the first route that covers that prefix. */
-static int build_route_subtree(struct prefix_tree *tree, struct route_prefix *rules, size_t n, unsigned depth,
-		 uint32_t best, prefix_part *ret_part)
+static int build_route_subtree(struct prefix_tree *tree, struct route_prefix *rules, size_t n,
+			       unsigned depth, uint32_t best, prefix_part *ret_part)
 {
 	prefix_part zero, one;
 	size_t deeper = 0;
@@ -64,12 +64,13 @@ static int build_route_subtree(struct prefix_tree *tree, struct route_prefix *ru
 	size_t n_zeros = split_by_bit(rules, deeper, depth);
 	int r = build_route_subtree(tree, rules, n_zeros, depth + 1, best, &zero);
 	if (r == 0)
-		r = build_route_subtree(tree, rules + n_zeros, deeper - n_zeros, depth + 1, best, &one);
+		r = build_route_subtree(tree, rules + n_zeros, deeper - n_zeros, depth + 1, best,
+					&one);
 	return r == 0 ? err_pass(prefix_tree_join(tree, zero, one, ret_part)) : err_pass(r);
 }
 
-static int build_route_tree(const struct static_routes *overrides, uint8_t ip_len, struct route_prefix *rules,
-		     struct prefix_tree **ret_tree)
+static int build_route_tree(const struct static_routes *overrides, uint8_t ip_len,
+			    struct route_prefix *rules, struct prefix_tree **ret_tree)
 {
 	prefix_part root;
 	size_t n = 0;
@@ -78,7 +79,8 @@ static int build_route_tree(const struct static_routes *overrides, uint8_t ip_le
 		const struct static_route *override = &overrides->list[i];
 		for (size_t k = 0; k < override->n_clients; k++) {
 			if (override->clients[k].len == ip_len)
-				rules[n++] = (struct route_prefix){ override->clients[k], (uint32_t)i };
+				rules[n++] =
+					(struct route_prefix){ override->clients[k], (uint32_t)i };
 		}
 	}
 	int r = prefix_tree_new(MAX_NODES, ret_tree);
@@ -88,7 +90,7 @@ static int build_route_tree(const struct static_routes *overrides, uint8_t ip_le
 }
 
 int static_routes_new(const struct static_route *list, size_t n,
-			const struct country_map *countries, struct static_routes **ret_overrides)
+		      const struct country_map *countries, struct static_routes **ret_overrides)
 {
 	struct static_routes *overrides = calloc(1, sizeof(*overrides));
 	size_t n_clients = 0;
@@ -141,8 +143,7 @@ static size_t first_of_country(const struct static_routes *overrides, country_co
 }
 
 const struct static_route *static_routes_find(const struct static_routes *overrides,
-						  const struct client_net *client,
-						  uint8_t *ret_depth)
+					      const struct client_net *client, uint8_t *ret_depth)
 {
 	struct span ip = client->is_v4 ? span_of(client->key + 12, 4) : span_of(client->key, 16);
 	const struct prefix_tree *tree = client->is_v4 ? overrides->v4 : overrides->v6;

@@ -21,13 +21,11 @@ struct static_routes;
 
 /* `list` and `countries` (NULL: no database) must outlive the result. Errors: -ENOMEM. */
 int static_routes_new(const struct static_route *list, size_t n,
-			const struct country_map *countries,
-			struct static_routes **ret_overrides);
+		      const struct country_map *countries, struct static_routes **ret_overrides);
 void static_routes_free(struct static_routes *overrides);
 const struct static_route *static_routes_list(const struct static_routes *overrides);
 
 /* Returns the first route that matches the client, or NULL. `ret_depth` is the shortest prefix
  * length (at most 32 for IPv4) within which all clients get the same result. */
 const struct static_route *static_routes_find(const struct static_routes *overrides,
-						  const struct client_net *client,
-						  uint8_t *ret_depth);
+					      const struct client_net *client, uint8_t *ret_depth);

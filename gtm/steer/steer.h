@@ -51,7 +51,7 @@ struct steer_answer {
 	const struct rrset_wire *records[STEER_MAX_ANSWERS]; /* borrowed from the table */
 	size_t n_records;
 	const struct rrset_wire *signatures; /* of the whole RRset; NULL: the zone is not signed */
-	const struct zone_node *denier;    /* proves NODATA; NULL: use the zone's proof */
+	const struct zone_node *denier;      /* proves NODATA; NULL: use the zone's proof */
 	uint32_t ttl_s; /* limits a NODATA too; UINT32_MAX if the name can never have the type */
 	uint8_t scope_bits; /* ECS scope, at most 32 for IPv4 (RFC 7871 7.2.1) */
 	int region;         /* index in the configuration; n_regions: all regions; -1: fallback */

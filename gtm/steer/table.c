@@ -51,7 +51,7 @@ static bool is_in_tier(const struct site_status *region, enum answer_tier tier)
 enum edge_grade { GRADE_NONE, GRADE_DEAD, GRADE_LIVE, GRADE_SERVING };
 
 static enum edge_grade edge_grade_of(const struct view_member *member, const char *service_name,
-			       enum answer_tier tier)
+				     enum answer_tier tier)
 {
 	const struct view_service *service = view_service_by_name(member, service_name);
 
@@ -63,7 +63,8 @@ static enum edge_grade edge_grade_of(const struct view_member *member, const cha
 }
 
 /* For when health is ignored. Dead edges stay in views for days, and count only if none is live. */
-static enum edge_grade min_edge_grade(const struct edge_set *edge_set, const char *service, enum answer_tier tier)
+static enum edge_grade min_edge_grade(const struct edge_set *edge_set, const char *service,
+				      enum answer_tier tier)
 {
 	for (size_t i = 0; i < edge_set->n; i++) {
 		if (edge_grade_of(edge_set->edges[i], service, tier) >= GRADE_LIVE)
@@ -72,7 +73,7 @@ static enum edge_grade min_edge_grade(const struct edge_set *edge_set, const cha
 	return GRADE_DEAD;
 }
 
-/* ---- one site ------------------------------------------------------------------------------ */
+/* ---- one site ---- */
 
 /* One pass over a name's regions. */
 struct fill_options {
@@ -85,7 +86,7 @@ struct fill_options {
 };
 
 static int add_site_edge(struct steer_site *site, const struct steer_edge *edge,
-		    const struct fill_options *opts)
+			 const struct fill_options *opts)
 {
 	bool v4 = addr_ip(&edge->addr).len == 4;
 	struct steer_site_family *family = &site->families[v4 ? STEER_A : STEER_AAAA];
@@ -106,7 +107,7 @@ static int add_site_edge(struct steer_site *site, const struct steer_edge *edge,
 }
 
 static int add_site_member(struct steer_site *site, const struct steer_region_conf *region,
-		      const struct view_member *member, const struct fill_options *opts)
+			   const struct view_member *member, const struct fill_options *opts)
 {
 	struct steer_edge edge = {
 		.name = member->name,
@@ -146,7 +147,7 @@ static int add_static(struct steer_site *site, const struct steer_region_conf *r
 }
 
 static int fill_site(struct steer_table *table, size_t name, uint8_t region,
-		const struct fill_options *opts)
+		     const struct fill_options *opts)
 {
 	enum answer_tier tier = opts->tier;
 	const struct steer_name_conf *conf = &table->conf->names[name];
@@ -154,7 +155,8 @@ static int fill_site(struct steer_table *table, size_t name, uint8_t region,
 	struct steer_site *site = &row->sites[opts->is_pooled ? table->everywhere : region];
 	const struct site_status *status = &row->statuses[region];
 	const struct decision_edges *edge_sets = &table->decision->edge_sets[region];
-	const struct edge_set *edge_set = status->uses_last_known ? edge_sets->intact : edge_sets->now;
+	const struct edge_set *edge_set =
+		status->uses_last_known ? edge_sets->intact : edge_sets->now;
 
 	if (!is_in_tier(status, tier))
 		return 0;
@@ -165,12 +167,13 @@ static int fill_site(struct steer_table *table, size_t name, uint8_t region,
 		opts = &on_trial;
 	site->n_refused = opts->is_pooled ? site->n_refused : 0;
 	enum edge_grade least = tier == TIER_UP && !status->is_forced
-				     ? GRADE_SERVING
-				     : min_edge_grade(edge_set, conf->service, tier);
+					? GRADE_SERVING
+					: min_edge_grade(edge_set, conf->service, tier);
 	for (size_t i = 0; i < edge_set->n; i++) {
 		if (edge_grade_of(edge_set->edges[i], conf->service, tier) < least)
 			continue;
-		int r = add_site_member(site, &table->conf->regions[region], edge_set->edges[i], opts);
+		int r = add_site_member(site, &table->conf->regions[region], edge_set->edges[i],
+					opts);
 		if (r < 0)
 			return err_pass(r);
 	}
@@ -218,9 +221,9 @@ static int fill_tier(struct steer_table *table, size_t name, enum answer_tier ti
 {
 	struct steer_row *row = &table->rows[name];
 	struct fill_options opts = { .tier = tier,
-				   .unreachable = table->decision->unreachable,
-				   .service = table->conf->names[name].service,
-				   .ttl_s = row->ttl_s };
+				     .unreachable = table->decision->unreachable,
+				     .service = table->conf->names[name].service,
+				     .ttl_s = row->ttl_s };
 	int r = fill_regions(table, name, &opts);
 
 	if (r < 0 || !opts.unreachable || steer_has_family(table, row, STEER_A))
@@ -249,7 +252,8 @@ static void fill_bucket(struct steer_site_family *family, unsigned bucket)
 	size_t n = 0;
 
 	for (size_t i = 0; i < family->n_edges; i++) {
-		double value = rendezvous_score(family->edges[i].weight, family->edges[i].id_hash, bucket);
+		double value =
+			rendezvous_score(family->edges[i].weight, family->edges[i].id_hash, bucket);
 		size_t at = n;
 		while (at > 0 && best[at - 1] < value)
 			at--;
@@ -298,14 +302,14 @@ static int make_buckets(struct steer_site_family *family, unsigned n_answers,
 /* The share of a region that is down goes to the others in proportion to their weights. Regions of
  * weight 0 get negative scores: they come last, and share their clients equally. */
 static void fill_weighted_ranking(const struct steer_conf *conf, const struct steer_name_conf *name,
-		       unsigned bucket, uint8_t *order)
+				  unsigned bucket, uint8_t *order)
 {
 	double scores[STEER_MAX_REGIONS];
 
 	for (size_t i = 0; i < name->n_regions; i++) {
 		uint64_t hash = conf->regions[name->regions[i]].name_hash;
 		double value = name->weights[i] ? rendezvous_score(name->weights[i], hash, bucket)
-					       : -rendezvous_score(1, hash, bucket);
+						: -rendezvous_score(1, hash, bucket);
 		size_t at = i;
 		for (; at > 0 && scores[at - 1] < value; at--) {
 			scores[at] = scores[at - 1];
@@ -330,7 +334,7 @@ bool steer_weight_has_clients(const struct steer_conf *conf, const struct steer_
 }
 
 static int make_weighted_rankings(const struct steer_conf *conf, const struct steer_name_conf *name,
-		       struct steer_row *row)
+				  struct steer_row *row)
 {
 	if (name->policy != STEER_WEIGHTED)
 		return 0;
@@ -342,7 +346,7 @@ static int make_weighted_rankings(const struct steer_conf *conf, const struct st
 	return 0;
 }
 
-/* ---- rows and the table -------------------------------------------------------------------- */
+/* ---- rows and the table ---- */
 
 static int make_fallback(struct steer_row *row, const struct steer_name_conf *name)
 {
@@ -365,7 +369,8 @@ static bool row_is_empty(const struct steer_table *table, const struct steer_row
 }
 
 /* Counts the addresses of excluded edges, which fill_site() does not see. */
-static void count_excluded(struct steer_site *site, const struct edge_set *edge_set, const char *service)
+static void count_excluded(struct steer_site *site, const struct edge_set *edge_set,
+			   const char *service)
 {
 	for (size_t i = edge_set->n; i < edge_set->n + edge_set->n_excluded; i++) {
 		if (edge_grade_of(edge_set->edges[i], service, TIER_UP) >= GRADE_LIVE)
@@ -435,7 +440,7 @@ static int fill_sites(struct steer_table *table, size_t name, const struct steer
 }
 
 static void summarize_row(const struct steer_table *table, struct steer_row *row,
-		   const struct steer_name_conf *name)
+			  const struct steer_name_conf *name)
 {
 	bool any_down = false;
 

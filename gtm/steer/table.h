@@ -18,7 +18,7 @@ struct steer_edge {
 	struct addr addr;
 	uint32_t weight; /* its capacity; 1 if it declares none */
 	uint64_t id_hash;
-	struct rrset_wire *wire;            /* owned */
+	struct rrset_wire *wire;             /* owned */
 	const struct rrset_wire *signatures; /* of this record alone; belongs to `owner` */
 };
 
@@ -31,7 +31,7 @@ struct steer_site_family {
 };
 
 struct steer_signed {
-	struct rrset_wire *wire;            /* owned */
+	struct rrset_wire *wire;             /* owned */
 	const struct rrset_wire *signatures; /* belongs to the table's `owner` */
 };
 
@@ -50,7 +50,7 @@ struct steer_site {
 
 struct steer_row {                /* one steered name */
 	struct steer_site *sites; /* owned; one for each region, then a pooled one (STEER_ALL) */
-	uint8_t *rankings;          /* owned; a ranking of regions for each bucket (STEER_WEIGHTED) */
+	uint8_t *rankings;        /* owned; a ranking of regions for each bucket (STEER_WEIGHTED) */
 	const struct site_status *statuses; /* in the decision; one for each region */
 	uint32_t ttl_s;
 	struct rrset_wire *fallback[STEER_N_FAMILIES][STEER_MAX_ANSWERS]; /* owned */
@@ -68,10 +68,10 @@ struct steer_table {
 	struct snapshot snapshot;
 	uint32_t kind;
 	const struct steer_conf *conf;
-	struct decision *decision;   /* a reference */
-	struct snapshot *owner; /* a reference that keeps the signatures alive; or NULL */
-	uint8_t everywhere;      /* the index of the pooled site */
-	struct steer_row *rows;  /* owned; conf->n_names */
+	struct decision *decision; /* a reference */
+	struct snapshot *owner;    /* a reference that keeps the signatures alive; or NULL */
+	uint8_t everywhere;        /* the index of the pooled site */
+	struct steer_row *rows;    /* owned; conf->n_names */
 };
 
 #define STEER_TABLE_KIND OBJ_KIND('s', 't', 'e', 'r')

@@ -72,7 +72,8 @@ static bool is_denied(const struct steer_table *table, const struct steer_row *r
 	return !has_family(table, row, family);
 }
 
-static int sign_https_record(const struct steer_signer *signer, size_t name, struct steer_signed *record)
+static int sign_https_record(const struct steer_signer *signer, size_t name,
+			     struct steer_signed *record)
 {
 	const struct rrset_wire *wire = record->wire;
 

@@ -10,15 +10,15 @@ static json_t *site_to_json(const struct steer_table *table, const struct steer_
 {
 	const struct site_status *status = &row->statuses[region];
 	char why[ERROR_TEXT_MAX], why_limited[ERROR_TEXT_MAX];
-	json_t *site = json_pack(
-		"{s:s, s:b, s:s, s:i, s:i, s:i, s:i, s:i, s:i, s:i, s:i, s:s?}", "region",
-		table->conf->regions[region].name, "up", status->is_up, "why",
-		site_why(status, why), "live_edges", status->n_live, "working_edges",
-		status->n_works, "share_pct", status->share_pct, "refused_addresses",
-		row->sites[region].n_refused, "eyes", status->n_voters, "eyes_failing",
-		status->n_failing, "admits_own_pct", status->admits.own_permille / 10,
-		"admits_guests_pct", status->admits.spill_permille / 10, "why_fewer",
-		site_why_limited(status, why_limited));
+	json_t *site =
+		json_pack("{s:s, s:b, s:s, s:i, s:i, s:i, s:i, s:i, s:i, s:i, s:i, s:s?}", "region",
+			  table->conf->regions[region].name, "up", status->is_up, "why",
+			  site_why(status, why), "live_edges", status->n_live, "working_edges",
+			  status->n_works, "share_pct", status->share_pct, "refused_addresses",
+			  row->sites[region].n_refused, "eyes", status->n_voters, "eyes_failing",
+			  status->n_failing, "admits_own_pct", status->admits.own_permille / 10,
+			  "admits_guests_pct", status->admits.spill_permille / 10, "why_fewer",
+			  site_why_limited(status, why_limited));
 
 	if (status->errors.state != ERRORS_NONE)
 		json_object_set_new(site, "errors", error_status_to_json(&status->errors));
@@ -66,7 +66,7 @@ static json_t *brief_region_json(const struct steer_table *table, size_t name, u
 	return json_pack(
 		"{s:b, s:s?, s:i, s:i, s:i, s:i, s:i, s:I, s:I}", "up", status->is_up, "why",
 		status->is_up && status->why_limited ? site_why_limited(status, text)
-						       : site_why(status, text),
+						     : site_why(status, text),
 		"admits_pct", status->is_up ? status->admits.own_permille / 10 : 0, "edges",
 		status->n_works, "eyes", status->n_voters, "eyes_failing", status->n_failing,
 		"load_rps", 0, "names_down", (json_int_t)n_down, "full_pct", (json_int_t)full_pct);
@@ -140,10 +140,10 @@ json_t *steer_owners(const struct steer_conf *conf, const struct view *view)
 	return owners;
 }
 
-/* ---- what changed --------------------------------------------------------------------------- */
+/* ---- what changed ---- */
 
 static void log_site_change(const char *name, const char *region, const struct site_status *old,
-			 const struct site_status *now)
+			    const struct site_status *now)
 {
 	char text[ERROR_TEXT_MAX];
 
@@ -153,16 +153,16 @@ static void log_site_change(const char *name, const char *region, const struct s
 			 kv_uint("share_pct", now->share_pct));
 	if (!now->is_up && old->is_up)
 		LOG_WARN("steer.region_down", kv_str("name", name), kv_str("region", region),
-			 kv_str("reason", site_why(now, text)),
-			 kv_uint("live_edges", now->n_live), kv_uint("share_pct", now->share_pct),
-			 kv_uint("eyes", now->n_voters), kv_uint("eyes_failing", now->n_failing));
+			 kv_str("reason", site_why(now, text)), kv_uint("live_edges", now->n_live),
+			 kv_uint("share_pct", now->share_pct), kv_uint("eyes", now->n_voters),
+			 kv_uint("eyes_failing", now->n_failing));
 	if (now->is_up && (now->why_limited || old->why_limited) &&
 	    memcmp(&old->admits, &now->admits, sizeof(now->admits)) != 0)
 		LOG_INFO("steer.admits", kv_str("name", name), kv_str("region", region),
 			 kv_uint("own_pct", now->admits.own_permille / 10),
 			 kv_uint("guests_pct", now->admits.spill_permille / 10),
 			 kv_str("reason", now->why_limited ? site_why_limited(now, text)
-							 : "it admits all clients again"),
+							   : "it admits all clients again"),
 			 kv_uint("full_pct", now->full_pct));
 }
 
@@ -178,7 +178,7 @@ static void log_row(const struct steer_conf *conf, const struct steer_name_conf 
 		const char *region = conf->regions[index].name;
 
 		log_site_change(name->name, region, old ? &old->statuses[index] : &nothing,
-			     &now->statuses[index]);
+				&now->statuses[index]);
 		if (now->sites[index].n_refused > (old ? old->sites[index].n_refused : 0))
 			LOG_WARN("steer.address_refused", kv_str("name", name->name),
 				 kv_str("region", region),

@@ -25,7 +25,8 @@ static bool count_warning(struct warning_list *report)
 	return ++report->n_found <= STEER_MAX_WARNINGS;
 }
 
-__attribute__((format(printf, 2, 3))) static void add_steer_warning(struct warning_list *report, const char *fmt, ...)
+__attribute__((format(printf, 2, 3))) static void add_steer_warning(struct warning_list *report,
+								    const char *fmt, ...)
 {
 	va_list args;
 
@@ -37,11 +38,13 @@ __attribute__((format(printf, 2, 3))) static void add_steer_warning(struct warni
 static void end_warning_kind(struct warning_list *report, const char *what)
 {
 	if (report->n_found > STEER_MAX_WARNINGS)
-		add_steer_warning(report, "%zu more %s.", report->n_found - STEER_MAX_WARNINGS, what);
+		add_steer_warning(report, "%zu more %s.", report->n_found - STEER_MAX_WARNINGS,
+				  what);
 	report->n_found = 0;
 }
 
-static const char *spelling_hint(const char *name, const char *const *names, size_t n, char out[HINT_BYTES])
+static const char *spelling_hint(const char *name, const char *const *names, size_t n,
+				 char out[HINT_BYTES])
 {
 	const char *nearest = conf_nearest(name, names, n);
 
@@ -56,7 +59,7 @@ static bool is_live_edge(const struct view_member *member)
 	return (member->roles & ROLE_EDGE) && member_is_live(member->state);
 }
 
-/* ---- regions and addresses ------------------------------------------------------------------ */
+/* ---- regions and addresses ---- */
 
 static void check_region(struct warning_list *report, const struct view_member *edge)
 {
@@ -64,12 +67,14 @@ static void check_region(struct warning_list *report, const struct view_member *
 	char text[HINT_BYTES];
 
 	if (baseline_region(baseline, span_str(edge->region)) == NO_REGION && count_warning(report))
-		add_steer_warning(report,
-		    "Edge %s is in region \"%s\", which is missing from the GTM's `regions`, so "
-		    "DNS "
-		    "never answers with it. Add the region or correct its name.%s",
-		    edge->name, edge->region,
-		    spelling_hint(edge->region, baseline->names, baseline->n_regions, text));
+		add_steer_warning(
+			report,
+			"Edge %s is in region \"%s\", which is missing from the GTM's `regions`, "
+			"so "
+			"DNS "
+			"never answers with it. Add the region or correct its name.%s",
+			edge->name, edge->region,
+			spelling_hint(edge->region, baseline->names, baseline->n_regions, text));
 }
 
 static void check_addresses(struct warning_list *report, const struct view_member *edge)
@@ -92,18 +97,22 @@ static void check_addresses(struct warning_list *report, const struct view_membe
 	/* Without `addresses`, the region is meant to answer with its static addresses only. */
 	if (len && region->n_addresses && count_warning(report))
 		add_steer_warning(report,
-		    "Edge %s publishes %s, which `regions[].addresses` of %s does not allow, so "
-		    "DNS "
-		    "never answers with %s. Correct `node.addresses` on the edge or "
-		    "`regions[].addresses` on the GTM.",
-		    edge->name, refused, region->name,
-		    is_excluded ? "this edge and it does not count as capacity" : "that");
+				  "Edge %s publishes %s, which `regions[].addresses` of %s does "
+				  "not allow, so "
+				  "DNS "
+				  "never answers with %s. Correct `node.addresses` on the edge or "
+				  "`regions[].addresses` on the GTM.",
+				  edge->name, refused, region->name,
+				  is_excluded ? "this edge and it does not count as capacity"
+					      : "that");
 	if (!len && is_excluded && count_warning(report))
-		add_steer_warning(report,
-		    "Edge %s in region %s has no `node.addresses`, so DNS never answers with it "
-		    "and "
-		    "it does not count as capacity. Set `node.addresses` on the edge.",
-		    edge->name, region->name);
+		add_steer_warning(
+			report,
+			"Edge %s in region %s has no `node.addresses`, so DNS never answers with "
+			"it "
+			"and "
+			"it does not count as capacity. Set `node.addresses` on the edge.",
+			edge->name, region->name);
 }
 
 static void check_edges(struct warning_list *report,
@@ -117,7 +126,7 @@ static void check_edges(struct warning_list *report,
 	end_warning_kind(report, what);
 }
 
-/* ---- services ------------------------------------------------------------------------------- */
+/* ---- services ---- */
 
 /* A service whose regions all have static addresses works without any edge. */
 static bool needs_edges(const struct steer_conf *conf, const struct steer_service_conf *service)
@@ -174,10 +183,12 @@ static void check_steered_services(struct warning_list *report, const char **nam
 			return;
 		if (count_warning(report))
 			add_steer_warning(report,
-			    "No edge reports the service \"%s\", which %s needs. It must match a "
-			    "`services[].name` on the edges.%s",
-			    service->name, service->lead ? service->lead->name : "a steered name",
-			    spelling_hint(service->name, names, n_names, text));
+					  "No edge reports the service \"%s\", which %s needs. It "
+					  "must match a "
+					  "`services[].name` on the edges.%s",
+					  service->name,
+					  service->lead ? service->lead->name : "a steered name",
+					  spelling_hint(service->name, names, n_names, text));
 	}
 	end_warning_kind(report, "steered services are reported by no edge");
 }
@@ -213,9 +224,10 @@ static void check_edge_services(struct warning_list *report, const char **names)
 			if (!nearest || !is_reported(report->view, nearest))
 				continue;
 			add_steer_warning(report,
-			    "Edge %s reports no steered service, so DNS never answers with it. It "
-			    "has the service \"%s\". Did you mean \"%s\"?",
-			    edge->name, edge->services[k].name, nearest);
+					  "Edge %s reports no steered service, so DNS never "
+					  "answers with it. It "
+					  "has the service \"%s\". Did you mean \"%s\"?",
+					  edge->name, edge->services[k].name, nearest);
 			break;
 		}
 	}

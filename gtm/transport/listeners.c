@@ -42,7 +42,8 @@ static void on_dns_drain_timer(void *arg)
 	struct dns_listeners *set = listener->set;
 	mono_t now = loop_now(set->site.loop);
 
-	if (listener->tcp && tcp_server_n_conns(listener->tcp) && mono_before(now, listener->drain_deadline)) {
+	if (listener->tcp && tcp_server_n_conns(listener->tcp) &&
+	    mono_before(now, listener->drain_deadline)) {
 		loop_timer_set(&listener->drain_timer, mono_add_ms(now, DRAIN_POLL_MS));
 		return;
 	}
@@ -79,7 +80,8 @@ static int dns_listener_open(struct dns_listeners *set, const struct dns_socket 
 		r = udp_server_new(site->loop, socket->fd, &socket->addr, site->ctx,
 				   &listener->udp);
 	else
-		r = tcp_server_new(site, socket->fd, socket->transport == DNS_SOCKET_TLS, &listener->tcp);
+		r = tcp_server_new(site, socket->fd, socket->transport == DNS_SOCKET_TLS,
+				   &listener->tcp);
 	if (r < 0)
 		dns_listener_free(listener);
 	return err_pass(r);
@@ -95,7 +97,8 @@ static bool is_socket_served(const struct dns_listeners *set, int fd)
 	return false;
 }
 
-static void drain_unless_wanted(struct dns_listener *listener, const struct dns_socket *sockets, size_t n)
+static void drain_unless_wanted(struct dns_listener *listener, const struct dns_socket *sockets,
+				size_t n)
 {
 	size_t i = 0;
 
@@ -163,7 +166,8 @@ void dns_listeners_drain(struct dns_listeners *set, bool has_successor, struct m
 	loop_io_stop(&set->handover_io);
 	LIST_FOREACH (listener, &set->all, link)
 		if (!listener->is_draining)
-			dns_listener_drain(listener, has_successor ? set->handover_fd : HANDOVER_NONE);
+			dns_listener_drain(listener,
+					   has_successor ? set->handover_fd : HANDOVER_NONE);
 	set->drained = drained;
 	post_if_drained(set);
 }

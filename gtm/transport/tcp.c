@@ -33,7 +33,7 @@ struct tcp_client {
 	struct buf in, out;
 	size_t sent; /* bytes of `out` */
 	bool has_queried;
-	bool ended;                /* EOF was read */
+	bool ended;               /* EOF was read */
 	struct xfr_out *transfer; /* owned; NULL: none in progress */
 };
 LIST_HEAD(tcp_client_list, tcp_client);
@@ -143,9 +143,9 @@ static bool answer_tcp_query(struct tcp_client *client, struct span packet, uint
 			return true;
 		}
 	}
-	commit_message(client,
-		    answer_write(ctx, &question, from,
-				 client->server->tls ? ANSWER_TLS : ANSWER_TCP, out, ANSWER_MAX));
+	commit_message(client, answer_write(ctx, &question, from,
+					    client->server->tls ? ANSWER_TLS : ANSWER_TCP, out,
+					    ANSWER_MAX));
 	return true;
 }
 
@@ -362,7 +362,7 @@ static void count_release(_Atomic uint32_t *count)
 
 /* `fd` is moved. `count` (may be NULL) already includes this connection. */
 static void dns_client_new(struct tcp_server *server, int fd, const struct addr *from,
-		       _Atomic uint32_t *count)
+			   _Atomic uint32_t *count)
 {
 	struct tls_context *tls = server->tls ? server->shared.ctx->tls : NULL;
 	struct tcp_client *client = OBJ_NEW(struct tcp_client, CLIENT_KIND);
@@ -394,7 +394,7 @@ static void dns_client_new(struct tcp_server *server, int fd, const struct addr 
 
 /* Counts the connection until count_release(*ret_count). Returns false if a limit refuses it. */
 static bool dns_client_admit(struct tcp_server *server, const struct addr *from,
-			 _Atomic uint32_t **ret_count)
+			     _Atomic uint32_t **ret_count)
 {
 	enum { V6_BITS = 64 };
 	const struct dns_tcp_limits *limits = server->shared.ctx->tcp;
@@ -458,7 +458,8 @@ static void on_dns_acceptable(void *arg)
 	}
 }
 
-int tcp_server_new(const struct tcp_shared *shared, int fd, bool tls, struct tcp_server **ret_server)
+int tcp_server_new(const struct tcp_shared *shared, int fd, bool tls,
+		   struct tcp_server **ret_server)
 {
 	struct tcp_server *server = OBJ_NEW(struct tcp_server, TCP_KIND);
 

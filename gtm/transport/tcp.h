@@ -21,7 +21,8 @@ struct tcp_shared {
 
 /* The socket registry owns `fd`. With `tls`, each connection uses the context's current TLS
  * settings, and is refused while they are NULL. Errors: -ENOMEM. */
-int tcp_server_new(const struct tcp_shared *shared, int fd, bool tls, struct tcp_server **ret_server);
+int tcp_server_new(const struct tcp_shared *shared, int fd, bool tls,
+		   struct tcp_server **ret_server);
 /* Serves a connection accepted by this process or the previous one. `fd` is moved. */
 void tcp_server_admit(struct tcp_server *server, int fd, const struct addr *from);
 /* Stops accepting, and no longer uses the listening socket. Connections are handed over between two

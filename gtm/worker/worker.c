@@ -15,7 +15,7 @@
 struct gtm_worker {
 	uint32_t kind;
 	struct worker_thread base;
-	int cpu;                 /* that the thread is pinned to, or PIN_NONE */
+	int cpu;                        /* that the thread is pinned to, or PIN_NONE */
 	struct gtm_worker_config *data; /* a reference */
 	struct answer_context serving;
 	struct dns_listeners ports;
@@ -78,7 +78,8 @@ static void on_serving_data_mail(struct snapshot *snapshot, void *arg)
 {
 	struct gtm_worker *worker = OBJ_CAST(struct gtm_worker, arg, WORKER_KIND);
 
-	int r = gtm_worker_apply_data(worker, CONTAINER_OF(snapshot, struct gtm_worker_config, snapshot));
+	int r = gtm_worker_apply_data(worker,
+				      CONTAINER_OF(snapshot, struct gtm_worker_config, snapshot));
 
 	if (r < 0)
 		LOG_ERROR("worker.world", kv_err(r),
@@ -127,7 +128,7 @@ int gtm_worker_set_sockets(struct worker_thread *base, const struct dns_socket *
 	return 0;
 }
 
-/* ---- life cycle ------------------------------------------------------------------------------ */
+/* ---- life cycle ---- */
 
 /* Queries that the kernel has queued are still answered. A TCP connection is closed after its last
  * answer, or passed to the successor. */

@@ -10,10 +10,10 @@
 #include "gtm/transport/listeners.h"
 
 struct gtm_worker_setup {
-	bool is_pinned;           /* to one CPU */
-	int handover_fd;          /* the registry's, or HANDOVER_NONE */
+	bool is_pinned;                      /* to one CPU */
+	int handover_fd;                     /* the registry's, or HANDOVER_NONE */
 	struct notify_wakeup *notify_wakeup; /* borrowed; signalled when a NOTIFY arrives */
-	struct gtm_worker_config *data;  /* a reference is taken */
+	struct gtm_worker_config *data;      /* a reference is taken */
 };
 
 /* Adds a worker to the daemon, without starting it. Errors: -ENOMEM, those of the kernel. */

@@ -33,8 +33,8 @@ struct notice {
 struct notifier {
 	uint32_t kind;
 	struct loop *loop;
-	struct gtm_config *config;  /* a reference: notices borrow from it */
-	struct notice *notices; /* space for one per secondary of each zone */
+	struct gtm_config *config; /* a reference: notices borrow from it */
+	struct notice *notices;    /* space for one per secondary of each zone */
 	size_t n;
 	struct rng rng;
 	struct loop_timer timer;
@@ -69,7 +69,8 @@ static void log_notify_refused(const struct notice *notice, unsigned rcode)
 			"key, or set dns.notify_source"));
 }
 
-static void on_notify_response(struct notifier *notifier, const struct addr *from, const uint8_t *header)
+static void on_notify_response(struct notifier *notifier, const struct addr *from,
+			       const uint8_t *header)
 {
 	uint16_t id = wire_get_u16(header);
 	unsigned rcode = header[3] & 15;
@@ -133,19 +134,20 @@ static int notify_socket_for(struct notifier *notifier, const struct addr *to)
 		LOG_ERROR("notify.socket", kv_err(-errno));
 		return -1;
 	}
-	loop_io_init(&sock->io, notifier->loop, sock->fd, family == AF_INET ? on_notify_v4 : on_notify_v6, NULL,
-		     notifier);
+	loop_io_init(&sock->io, notifier->loop, sock->fd,
+		     family == AF_INET ? on_notify_v4 : on_notify_v6, NULL, notifier);
 	(void)loop_io_want(&sock->io, true, false);
 	return sock->fd;
 }
 
-static size_t build_notify(const struct notifier *notifier, const struct notice *notice, uint8_t *out)
+static size_t build_notify(const struct notifier *notifier, const struct notice *notice,
+			   uint8_t *out)
 {
 	size_t len = wire_put_query(out, notice->id, FLAGS, notice->zone, DNS_TYPE_SOA);
 	struct tsig_session session;
 
 	return notice->peer->key ? tsig_sign_query(&session, notice->peer->key, out, len,
-					    loop_wall_s(notifier->loop))
+						   loop_wall_s(notifier->loop))
 				 : len;
 }
 
@@ -280,7 +282,7 @@ static void on_notify_timer(void *arg)
 /* ---- zone changes ---- */
 
 static bool has_new_serial(const struct gtm_config *config, const struct gtm_config *old_config,
-			struct span name)
+			   struct span name)
 {
 	const struct zone *zone = zone_set_find(config->zones, name);
 	const struct zone *old = old_config ? zone_set_find(old_config->zones, name) : NULL;
@@ -311,7 +313,7 @@ static size_t count_secondaries(const struct xfr_rules *rules)
 
 /* Appends a notice for each secondary after the first `n`, and returns the new count. */
 static size_t queue_notifies(struct notifier *notifier, const struct xfr_rule *rule,
-			  struct notice *notices, size_t n)
+			     struct notice *notices, size_t n)
 {
 	for (size_t i = 0; i < rule->n_peers; i++)
 		notices[n++] = (struct notice){
@@ -324,7 +326,7 @@ static size_t queue_notifies(struct notifier *notifier, const struct xfr_rule *r
 }
 
 void notifier_update(struct notifier *notifier, struct gtm_config *config,
-		   const struct gtm_config *old_config)
+		     const struct gtm_config *old_config)
 {
 	const struct xfr_rules *rules = &config->transfers.out;
 	struct notice *notices = calloc(count_secondaries(rules) + 1, sizeof(*notices));
@@ -336,7 +338,8 @@ void notifier_update(struct notifier *notifier, struct gtm_config *config,
 	}
 	for (size_t i = 0; i < rules->n; i++) {
 		const struct xfr_rule *rule = &rules->rules[i];
-		if (has_new_serial(config, old_config, rule->zone) || is_unacknowledged(notifier, rule->zone))
+		if (has_new_serial(config, old_config, rule->zone) ||
+		    is_unacknowledged(notifier, rule->zone))
 			n = queue_notifies(notifier, rule, notices, n);
 	}
 	free(notifier->notices);

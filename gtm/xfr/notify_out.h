@@ -14,6 +14,6 @@ int notifier_new(struct loop *loop, struct notifier **ret_notifier);
 void notifier_free(struct notifier *notifier); /* NULL is fine */
 /* Notifies for the zones that are new since `old_config` (NULL: none), or have another serial. */
 void notifier_update(struct notifier *notifier, struct gtm_config *config,
-		   const struct gtm_config *old_config);
+		     const struct gtm_config *old_config);
 /* Notifies for one changed zone of the configuration that was last passed in. */
 void notifier_zone_changed(struct notifier *notifier, struct span zone);

@@ -45,8 +45,8 @@ struct secondary_zone {
 	bool is_loaded; /* the zone has data, and these SOA values: */
 	uint32_t serial, refresh_s, retry_s, expire_s;
 	int64_t confirmed_s; /* Unix time */
-	struct xfr_in *xfr;   /* NULL: none in progress */
-	bool wants_axfr;    /* IXFR failed */
+	struct xfr_in *xfr;  /* NULL: none in progress */
+	bool wants_axfr;     /* IXFR failed */
 	/* Set while the zone waits for a primary, is transferred or is loaded; else NULL. */
 	struct primary_lane *lane;
 	struct loop_timer timer;
@@ -56,7 +56,7 @@ struct zone_refresh {
 	uint32_t kind;
 	struct zone_refresh_setup setup;
 	struct notify_wakeup wakeup;
-	struct gtm_config *config;  /* a reference: rules and names are borrowed from it */
+	struct gtm_config *config;    /* a reference: rules and names are borrowed from it */
 	struct secondary_zone *zones; /* owned */
 	size_t n;
 	struct primary_lane lanes[N_LANES];
@@ -131,7 +131,8 @@ static void read_soa_timers(struct secondary_zone *zone, const struct zone *load
 static void confirm_zone(struct secondary_zone *zone)
 {
 	zone->confirmed_s = refresh_now_s(zone);
-	schedule_refresh(zone, *zone->rule->n_notifies == zone->n_notifies ? zone->refresh_s : MIN_WAIT_S);
+	schedule_refresh(zone, *zone->rule->n_notifies == zone->n_notifies ? zone->refresh_s
+									   : MIN_WAIT_S);
 }
 
 static void expire_zone_if_due(struct secondary_zone *zone)
@@ -146,20 +147,20 @@ static void expire_zone_if_due(struct secondary_zone *zone)
 		  kv_str("then", "queries get SERVFAIL until a primary answers"));
 	zone->is_loaded = false;
 	zone->refresh->setup.on_zone(zone->refresh->config, zone->rule->zone_index, absent,
-				      zone->refresh->setup.arg);
+				     zone->refresh->setup.arg);
 }
 
 /* ---- loading a transferred zone ---- */
 
 /* A zone may be large, so a thread pool job writes it to its file and loads it. */
 struct xfr_load {
-	struct job job;  /* the submitter sets mail.fn, and gets the job back */
-	void *arg;             /* the submitter's */
+	struct job job;            /* the submitter sets mail.fn, and gets the job back */
+	void *arg;                 /* the submitter's */
 	struct gtm_config *config; /* a reference: the next two are borrowed from it */
 	const struct xfr_rule *rule;
 	const struct gtm_zone_conf *conf;
-	const _Atomic bool *ending; /* the process is stopping: cancels the job */
-	enum xfr_in_outcome outcome;  /* what `text` is */
+	const _Atomic bool *ending;  /* the process is stopping: cancels the job */
+	enum xfr_in_outcome outcome; /* what `text` is */
 	struct buf text;
 	/* The result: */
 	int r;             /* negative: the file is unchanged, and `errors` may say why */
@@ -228,7 +229,7 @@ static void run_xfr_load(struct job *job)
 
 /* Moves the text out of `result`. Errors: -ENOMEM. */
 static int xfr_load_new(struct gtm_config *config, const struct xfr_rule *rule,
-		       const struct xfr_in_result *result, struct xfr_load **ret_load)
+			const struct xfr_in_result *result, struct xfr_load **ret_load)
 {
 	struct xfr_load *load = calloc(1, sizeof(*load));
 
@@ -260,7 +261,7 @@ static void xfr_load_free(struct xfr_load *load)
 /* A reload may have happened meanwhile, and read either version of the file. Returns NULL if the
  * zone no longer has primaries, or uses another file. */
 static struct secondary_zone *find_secondary(const struct zone_refresh *refresh,
-				      const struct xfr_load *load)
+					     const struct xfr_load *load)
 {
 	const struct xfr_rules *rules = &refresh->config->transfers.in;
 	const struct xfr_rule *rule = xfr_rule_find(rules, load->rule->zone);
@@ -273,8 +274,8 @@ static void fall_back_to_axfr(struct secondary_zone *zone, struct span why)
 {
 	char name[ZONE_MAX_NAME * 4];
 
-	LOG_WARN("zone.difference", kv_str("zone", secondary_name(zone, name)), kv_span("reason", why),
-		 kv_str("then", "a full transfer follows"));
+	LOG_WARN("zone.difference", kv_str("zone", secondary_name(zone, name)),
+		 kv_span("reason", why), kv_str("then", "a full transfer follows"));
 	zone->wants_axfr = true;
 	schedule_refresh(zone, MIN_WAIT_S);
 }
@@ -284,15 +285,17 @@ static void try_next_primary(struct secondary_zone *zone)
 	zone->next_primary = (zone->next_primary + 1) % zone->rule->n_peers;
 	expire_zone_if_due(zone);
 	/* Tries all primaries in a row, then waits for the retry interval. */
-	schedule_refresh(zone, zone->next_primary ? MIN_WAIT_S : zone->is_loaded ? zone->retry_s : RETRY_S);
+	schedule_refresh(zone, zone->next_primary ? MIN_WAIT_S
+			       : zone->is_loaded  ? zone->retry_s
+						  : RETRY_S);
 }
 
 static void reject_transfer(struct secondary_zone *zone, int r, struct span why)
 {
 	char name[ZONE_MAX_NAME * 4];
 
-	LOG_ERROR("zone.pull", kv_str("zone", secondary_name(zone, name)), kv_str("file", zone->file),
-		  kv_err(r), kv_span("reason", why),
+	LOG_ERROR("zone.pull", kv_str("zone", secondary_name(zone, name)),
+		  kv_str("file", zone->file), kv_err(r), kv_span("reason", why),
 		  kv_str("then", "the previous version stays in use"));
 	try_next_primary(zone);
 }
@@ -309,8 +312,7 @@ static void accept_transfer(struct secondary_zone *zone, struct xfr_load *load)
 	zone->wants_axfr = false;
 	read_soa_timers(zone, loaded);
 	confirm_zone(zone);
-	refresh->setup.on_zone(refresh->config, zone->rule->zone_index, loaded,
-				refresh->setup.arg);
+	refresh->setup.on_zone(refresh->config, zone->rule->zone_index, loaded, refresh->setup.arg);
 }
 
 static void on_xfr_loaded(struct mail *mail, bool dropped)
@@ -401,7 +403,8 @@ static void query_primary(void *arg)
 	zone->n_notifies = *zone->rule->n_notifies;
 	int r = xfr_in_start(&conf, on_xfr_end, zone, &zone->xfr);
 	if (r < 0) {
-		const struct xfr_in_result failed = { .outcome = XFR_IN_FAILED, .why = err_text(r) };
+		const struct xfr_in_result failed = { .outcome = XFR_IN_FAILED,
+						      .why = err_text(r) };
 		on_xfr_end(&failed, zone);
 	}
 }
@@ -440,14 +443,14 @@ static void drop_secondaries(struct zone_refresh *refresh)
 }
 
 static void init_secondary(struct zone_refresh *refresh, struct secondary_zone *zone,
-		  const struct xfr_rule *rule)
+			   const struct xfr_rule *rule)
 {
 	const struct gtm_config *config = refresh->config;
 	struct stat file;
 
 	*zone = (struct secondary_zone){ .refresh = refresh,
-				   .rule = rule,
-				   .file = config->gtm->dns.zones[rule->zone_index].file };
+					 .rule = rule,
+					 .file = config->gtm->dns.zones[rule->zone_index].file };
 	loop_timer_init(&zone->timer, refresh->setup.loop, query_primary, zone);
 	read_soa_timers(zone, zone_set_at(config->zones, rule->zone_index));
 	if (stat(zone->file, &file) == 0)

@@ -14,7 +14,7 @@ struct zone_refresh;
 struct zone_refresh_setup {
 	struct loop *loop;
 	struct mailbox *mailbox;    /* the control thread's */
-	struct thread_pool *pool;       /* loads transferred zones */
+	struct thread_pool *pool;   /* loads transferred zones */
 	const _Atomic bool *ending; /* the process is stopping */
 	/* Delivers a new version of the i-th zone; moved. */
 	void (*on_zone)(const struct gtm_config *config, size_t i, struct zone *zone, void *arg);

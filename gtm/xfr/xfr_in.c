@@ -57,10 +57,10 @@ void xfr_in_cancel(struct xfr_in *xfr)
 static void finish_xfr(struct xfr_in *xfr, enum xfr_in_outcome outcome, const char *why)
 {
 	const struct xfr_in_result result = { .outcome = outcome,
-					    .serial = xfr->parser.new_serial,
-					    .why = why,
-					    .text = &xfr->parser.text,
-					    .was_ixfr = xfr->query_type == DNS_TYPE_IXFR };
+					      .serial = xfr->parser.new_serial,
+					      .why = why,
+					      .text = &xfr->parser.text,
+					      .was_ixfr = xfr->query_type == DNS_TYPE_IXFR };
 
 	xfr->on_end(&result, xfr->arg);
 	xfr_in_cancel(xfr);
@@ -92,7 +92,7 @@ static void build_xfr_query(struct xfr_in *xfr, uint16_t type)
 		len = add_ixfr_soa(xfr, message, len);
 	if (xfr->conf.key)
 		len = tsig_sign_query(&xfr->session, xfr->conf.key, message, len,
-			       loop_wall_s(xfr->conf.loop));
+				      loop_wall_s(xfr->conf.loop));
 	wire_put_u16(xfr->query, (uint32_t)len);
 	xfr->query_len = LENGTH_BYTES + len;
 	xfr->sent = 0;
@@ -148,7 +148,8 @@ static bool on_soa_response(struct xfr_in *xfr, struct span message)
 		finish_xfr(xfr, XFR_IN_SAME, NULL);
 		return false;
 	}
-	return start_xfr_query(xfr, xfr->conf.has_zone && !xfr->conf.force_axfr ? DNS_TYPE_IXFR : DNS_TYPE_AXFR);
+	return start_xfr_query(xfr, xfr->conf.has_zone && !xfr->conf.force_axfr ? DNS_TYPE_IXFR
+										: DNS_TYPE_AXFR);
 }
 
 static bool on_xfr_response(struct xfr_in *xfr, struct span message)
@@ -176,7 +177,7 @@ static const char *verify_xfr_message(struct xfr_in *xfr, struct span message)
 	    !(message.at[2] & FLAG_QR_BYTE))
 		return "the response does not match the query";
 	if (xfr->conf.key && !tsig_verify_response(&xfr->session, message, &xfr->unsigned_before,
-						 loop_wall_s(xfr->conf.loop)))
+						   loop_wall_s(xfr->conf.loop)))
 		return "the TSIG signature is invalid; check the key and both clocks";
 	return NULL;
 }
@@ -195,7 +196,8 @@ static bool on_xfr_message(struct xfr_in *xfr, struct span message)
 		finish_xfr(xfr, XFR_IN_FAILED, why);
 		return false;
 	}
-	return xfr->query_type == DNS_TYPE_SOA ? on_soa_response(xfr, message) : on_xfr_response(xfr, message);
+	return xfr->query_type == DNS_TYPE_SOA ? on_soa_response(xfr, message)
+					       : on_xfr_response(xfr, message);
 }
 
 static void on_xfr_readable(struct conn *conn, void *arg)
@@ -240,7 +242,7 @@ static void on_xfr_timeout(struct conn *conn, void *arg)
 {
 	(void)conn;
 	finish_xfr(OBJ_CAST(struct xfr_in, arg, XFR_IN_KIND), XFR_IN_FAILED,
-	    "the primary did not respond in time");
+		   "the primary did not respond in time");
 }
 
 static const struct conn_events events = {
@@ -252,8 +254,8 @@ static const struct conn_events events = {
 };
 
 int xfr_in_start(const struct xfr_in_conf *conf,
-	       void (*on_end)(const struct xfr_in_result *result, void *arg), void *arg,
-	       struct xfr_in **ret_xfr)
+		 void (*on_end)(const struct xfr_in_result *result, void *arg), void *arg,
+		 struct xfr_in **ret_xfr)
 {
 	struct xfr_in *xfr = OBJ_NEW(struct xfr_in, XFR_IN_KIND);
 	const struct conn_target target = { .addr = conf->primary };

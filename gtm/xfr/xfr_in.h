@@ -18,27 +18,27 @@ struct xfr_in_conf {
 	const struct tsig_key *key; /* NULL: no TSIG */
 	bool has_zone;
 	uint32_t serial; /* of the local copy */
-	bool force_axfr;      /* skips IXFR, which has failed before */
+	bool force_axfr; /* skips IXFR, which has failed before */
 };
 
 enum xfr_in_outcome {
-	XFR_IN_FULL,     /* `text` is the zone file */
-	XFR_IN_DIFF, /* `text` is a patch for the local zone file */
-	XFR_IN_SAME,    /* the local copy is current */
-	XFR_IN_FAILED,  /* `why` has the reason */
+	XFR_IN_FULL,   /* `text` is the zone file */
+	XFR_IN_DIFF,   /* `text` is a patch for the local zone file */
+	XFR_IN_SAME,   /* the local copy is current */
+	XFR_IN_FAILED, /* `why` has the reason */
 };
 struct xfr_in_result {
 	enum xfr_in_outcome outcome;
-	uint32_t serial;    /* the primary's */
-	const char *why;    /* static */
-	struct buf *text;   /* may be moved out, leaving an empty buffer */
-	bool was_ixfr; /* the last request was IXFR */
+	uint32_t serial;  /* the primary's */
+	const char *why;  /* static */
+	struct buf *text; /* may be moved out, leaving an empty buffer */
+	bool was_ixfr;    /* the last request was IXFR */
 };
 
 struct xfr_in;
 
 /* Calls `on_end` once, and then frees the transfer. Errors: -ENOMEM, those of connect(). */
 int xfr_in_start(const struct xfr_in_conf *conf,
-	       void (*on_end)(const struct xfr_in_result *result, void *arg), void *arg,
-	       struct xfr_in **ret_xfr);
+		 void (*on_end)(const struct xfr_in_result *result, void *arg), void *arg,
+		 struct xfr_in **ret_xfr);
 void xfr_in_cancel(struct xfr_in *xfr); /* NULL is fine; no on_end */

@@ -79,7 +79,7 @@ static bool print_rdata_fields(struct xfr_parser *parser, const ldns_rr *rr)
 }
 
 static bool rdata_round_trips(struct zone_rdata *reader, const ldns_rr *rr, struct span fields,
-		     struct span data)
+			      struct span data)
 {
 	char text[ZONE_TYPE_TEXT];
 	struct span type = span_str(zone_type_text((uint16_t)ldns_rr_get_type(rr), text));
@@ -140,10 +140,10 @@ static bool read_serial(const ldns_rr *rr, uint32_t *ret_serial)
 
 /* The second record distinguishes IXFR from a full zone. */
 static const char *parse_second_rr(struct xfr_parser *parser, const ldns_rr *rr, uint32_t serial,
-			       bool is_soa)
+				   bool is_soa)
 {
 	parser->is_diff = parser->is_ixfr && is_soa && serial == parser->local_serial &&
-				  serial != parser->new_serial;
+			  serial != parser->new_serial;
 	if (!parser->is_diff && is_soa)
 		return "the response is not a complete zone";
 	parser->part = parser->is_diff ? XFR_PARSE_REMOVED : XFR_PARSE_ZONE;
@@ -223,7 +223,7 @@ bool xfr_parse_serial(struct span message, uint32_t *ret_serial)
 		return false;
 	const ldns_rr_list *records = ldns_pkt_answer(packet);
 	bool has_soa = ldns_rr_list_rr_count(records) > 0 &&
-		     read_serial(ldns_rr_list_rr(records, 0), ret_serial);
+		       read_serial(ldns_rr_list_rr(records, 0), ret_serial);
 	ldns_pkt_free(packet);
 	return has_soa;
 }

@@ -18,9 +18,9 @@ enum xfr_parse_part {
 
 struct xfr_parser {
 	enum xfr_parse_part part;
-	bool is_diff;  /* `text` is a patch, not a zone file */
-	bool is_ixfr;       /* IXFR was requested... */
-	uint32_t local_serial;       /* ...from this serial */
+	bool is_diff;            /* `text` is a patch, not a zone file */
+	bool is_ixfr;            /* IXFR was requested... */
+	uint32_t local_serial;   /* ...from this serial */
 	uint32_t new_serial, at; /* the primary's serial, and the one reached so far */
 	struct buf text;
 	struct ldns_struct_buffer *scratch; /* owned; ldns_buffer */

@@ -14,7 +14,7 @@ struct zone_changes {
 	void (*on_zones)(struct zone_set *zones, void *arg);
 	void *arg;
 	struct gtm_config *config; /* a reference; NULL: none yet */
-	struct zone **changed; /* owned; one for each zone; NULL: unchanged */
+	struct zone **changed;     /* owned; one for each zone; NULL: unchanged */
 	size_t n;
 };
 

@@ -12,7 +12,7 @@
 struct ixfr_change {
 	UT_hash_handle hh;
 	struct span line;
-	bool is_new;    /* otherwise removed */
+	bool is_new;     /* otherwise removed */
 	bool is_in_file; /* found in the file */
 };
 

@@ -43,8 +43,8 @@ struct rrset_wire *rrset_address(const struct addr *addr, uint32_t ttl_s)
 	if (!rrset)
 		return NULL;
 	*rrset = (struct rrset_wire){ .type = ip.len == 4 ? TYPE_A : TYPE_AAAA,
-				    .n_records = 1,
-				    .len = (uint16_t)(WIRE_RECORD_HEAD + ip.len) };
+				      .n_records = 1,
+				      .len = (uint16_t)(WIRE_RECORD_HEAD + ip.len) };
 	wire_put_head(rrset->bytes, rrset->type, ttl_s, ip.len);
 	memcpy(rrset->bytes + WIRE_RECORD_HEAD, ip.at, ip.len);
 	return rrset;
@@ -58,8 +58,7 @@ void rrset_read_begin(struct rrset_reader *reader, struct span zone, const struc
 
 	*reader = (struct rrset_reader){ .set = set, .packet = packet, .start = start };
 	memcpy(packet + WIRE_QUESTION_AT, zone.at, zone.len);
-	rrset_put(set,
-		  &(struct rrset_dest){ packet, start, WIRE_QUESTION_AT, WIRE_QUESTION_AT });
+	rrset_put(set, &(struct rrset_dest){ packet, start, WIRE_QUESTION_AT, WIRE_QUESTION_AT });
 }
 
 bool rrset_read_next(struct rrset_reader *reader, uint8_t *rdata, size_t *ret_len)

@@ -114,7 +114,8 @@ static struct name_suffix find_suffix(const struct rrset_encoder *encoder, struc
 static void encode_name(struct rrset_encoder *encoder, struct span name, bool compress)
 {
 	struct rrset_name entry = { .at = (uint16_t)(encoder->out->len - encoder->start) };
-	struct name_suffix suffix = compress ? find_suffix(encoder, name) : (struct name_suffix){ .skip = name.len };
+	struct name_suffix suffix =
+		compress ? find_suffix(encoder, name) : (struct name_suffix){ .skip = name.len };
 	uint8_t pointer[2];
 
 	buf_add(encoder->out, span_first(name, suffix.skip));
@@ -125,12 +126,14 @@ static void encode_name(struct rrset_encoder *encoder, struct span name, bool co
 		buf_add(encoder->out, span_of(pointer, 2));
 	}
 	if (compress && encoder->n_seen < MAX_SEEN && entry.at < MAX_TARGET && suffix.skip > 0)
-		encoder->seen[encoder->n_seen++] = (struct pointer_target){ name, entry.at, suffix.skip };
+		encoder->seen[encoder->n_seen++] =
+			(struct pointer_target){ name, entry.at, suffix.skip };
 	if (entry.pointer_at || rrset_wants_addresses(encoder->source->type))
 		buf_add(&encoder->names, span_of(&entry, sizeof(entry)));
 }
 
-static int encode_rdata(struct rrset_encoder *encoder, const struct rdata_layout *layout, struct span rdata)
+static int encode_rdata(struct rrset_encoder *encoder, const struct rdata_layout *layout,
+			struct span rdata)
 {
 	if (!layout) {
 		buf_add(encoder->out, rdata);
@@ -149,7 +152,8 @@ static int encode_rdata(struct rrset_encoder *encoder, const struct rdata_layout
 	return 0;
 }
 
-static int encode_record(struct rrset_encoder *encoder, const struct rdata_layout *layout, struct span rdata)
+static int encode_record(struct rrset_encoder *encoder, const struct rdata_layout *layout,
+			 struct span rdata)
 {
 	struct buf *out = encoder->out;
 	size_t head = out->len;

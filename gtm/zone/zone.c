@@ -136,7 +136,7 @@ const struct rrset_wire *zone_node_rrset(const struct zone_node *node, uint16_t 
 }
 
 const struct rrset_wire *zone_node_signatures(const struct zone_node *node,
-					    const struct rrset_wire *set)
+					      const struct rrset_wire *set)
 {
 	const struct rrset_wire *rrset = zone_first_rrset(node);
 

@@ -39,19 +39,19 @@ enum { /* the types that the code refers to (RFC 1035, 3596, 4034, 6672) */
 };
 
 enum zone_node_flag {
-	ZONE_CUT = 1,      /* a delegation: NS below the apex */
-	ZONE_DNAME = 2,    /* names below it are redirected (RFC 6672) */
-	ZONE_OCCLUDED = 4,   /* occluded by a delegation or DNAME; usable only as glue */
-	ZONE_WILDCARD = 8, /* has a "*" child */
-	ZONE_NSEC3_OWNER = 16,    /* an NSEC3 owner, which queries cannot find (RFC 5155 7.2.8) */
+	ZONE_CUT = 1,          /* a delegation: NS below the apex */
+	ZONE_DNAME = 2,        /* names below it are redirected (RFC 6672) */
+	ZONE_OCCLUDED = 4,     /* occluded by a delegation or DNAME; usable only as glue */
+	ZONE_WILDCARD = 8,     /* has a "*" child */
+	ZONE_NSEC3_OWNER = 16, /* an NSEC3 owner, which queries cannot find (RFC 5155 7.2.8) */
 };
 
 struct zone_node {
 	uint8_t flags;
 	uint8_t name_len;
 	uint16_t n_rrsets; /* including RRSIG RRsets; 0: an empty non-terminal */
-	int32_t steer;   /* index of the steered name, or ZONE_NO_STEER */
-	uint8_t name[];  /* labels relative to the apex */
+	int32_t steer;     /* index of the steered name, or ZONE_NO_STEER */
+	uint8_t name[];    /* labels relative to the apex */
 };
 
 struct zone;
@@ -99,7 +99,7 @@ enum zone_outcome {
 /* Always sets *ret_node to a node. */
 int zone_lookup(const struct zone_seek *seek, const struct zone_node **ret_node);
 
-/* ---- nodes --------------------------------------------------------------------------------- */
+/* ---- nodes ---- */
 
 /* Returns the node of exactly this name, even if it is occluded, or NULL. */
 const struct zone_node *zone_exact(const struct zone *zone, struct span name);
@@ -117,13 +117,14 @@ struct span zone_node_name(const struct zone *zone, const struct zone_node *node
 static inline const struct rrset_wire *zone_first_rrset(const struct zone_node *node)
 {
 	return (const struct rrset_wire *)(const void *)((const uint8_t *)node +
-						       rrset_align(sizeof(*node) + node->name_len));
+							 rrset_align(sizeof(*node) +
+								     node->name_len));
 }
 /* Returns NULL if the node lacks the type. */
 const struct rrset_wire *zone_node_rrset(const struct zone_node *node, uint16_t type);
 /* Returns the RRSIGs of one of the node's RRsets, or NULL if it is unsigned. */
 const struct rrset_wire *zone_node_signatures(const struct zone_node *node,
-					    const struct rrset_wire *set);
+					      const struct rrset_wire *set);
 
 /* ---- authenticated denial (RFC 4035 3.1.3, 5155 7.2) ---- */
 
@@ -131,11 +132,12 @@ const struct rrset_wire *zone_node_signatures(const struct zone_node *node,
 uint16_t zone_denial_type(const struct zone *zone);
 /* Returns the node whose NSEC or NSEC3 matches (*ret_exact) or covers the name. Returns NULL if the
  * zone is unsigned or the name is too long. */
-const struct zone_node *zone_nsec_node(const struct zone *zone, struct span labels, bool *ret_exact);
+const struct zone_node *zone_nsec_node(const struct zone *zone, struct span labels,
+				       bool *ret_exact);
 /* Returns the node with this name, which may be an NSEC3 owner, or NULL. */
 const struct zone_node *zone_signed_node(const struct zone *zone, struct span labels);
 
-/* ---- building ------------------------------------------------------------------------------ */
+/* ---- building ---- */
 
 struct zone_builder;
 

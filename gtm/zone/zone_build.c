@@ -271,8 +271,7 @@ static int compare_folded_items(const void *left, const void *right)
 {
 	const struct zone_item *a = left, *b = right;
 
-	return compare_folded(a, b)
-		       ?: (a->pos.line > b->pos.line) - (a->pos.line < b->pos.line);
+	return compare_folded(a, b) ?: (a->pos.line > b->pos.line) - (a->pos.line < b->pos.line);
 }
 
 /* Records that differ only in the case of a name are duplicates (RFC 4343 3). They all get the
@@ -292,7 +291,8 @@ static void unify_case(struct zone_item *set, size_t n)
 const struct zone_item *zone_builder_sort(struct zone_builder *builder, size_t *ret_n)
 {
 	if (builder->n_items)
-		qsort(builder->items, builder->n_items, sizeof(*builder->items), compare_zone_items);
+		qsort(builder->items, builder->n_items, sizeof(*builder->items),
+		      compare_zone_items);
 	for (size_t i = 0, len; i < builder->n_items; i += len) {
 		len = rrset_run_len(builder->items + i, builder->n_items - i);
 		unify_case(builder->items + i, len);
@@ -398,8 +398,7 @@ static int copy_rrset(struct zone_copier *copier, struct span name, const struct
 	rrset_read_begin(&reader, zone_name(copier->zone), set, copier->packet);
 	while (r == 0 && rrset_read_next(&reader, copier->rdata, &len)) {
 		record.rdata = span_of(copier->rdata, len);
-		if (!copier->skip ||
-		    !copier->skip(record.type, record.rdata, copier->arg))
+		if (!copier->skip || !copier->skip(record.type, record.rdata, copier->arg))
 			r = zone_builder_add(copier->builder, &record);
 	}
 	return err_pass(r);
@@ -417,8 +416,8 @@ static int copy_node(struct zone_copier *copier, const struct zone_node *node)
 	return err_pass(r);
 }
 
-int zone_builder_add_zone(struct zone_builder *builder, const struct zone *zone,
-			  zone_skip_fn skip, void *arg)
+int zone_builder_add_zone(struct zone_builder *builder, const struct zone *zone, zone_skip_fn skip,
+			  void *arg)
 {
 	struct zone_copier *copier = calloc(1, sizeof(*copier));
 	int r = 0;

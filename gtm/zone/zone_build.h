@@ -48,8 +48,8 @@ void zone_builder_warn_by(struct zone_builder *builder, zone_error_fn warn);
 bool zone_type_is_generated(uint16_t type);
 /* Adds another zone's records, without steering. The filter is optional. Errors: -ENOMEM. */
 typedef bool (*zone_skip_fn)(uint16_t type, struct span rdata, void *arg);
-int zone_builder_add_zone(struct zone_builder *builder, const struct zone *zone,
-			  zone_skip_fn skip, void *arg);
+int zone_builder_add_zone(struct zone_builder *builder, const struct zone *zone, zone_skip_fn skip,
+			  void *arg);
 
 struct zone_errors {
 	zone_error_fn fn;
@@ -60,7 +60,7 @@ void zone_error(struct zone_errors *errors, const struct zone_item *item, const 
 
 /* Builds zone->nodes from sorted items. Reports invalid data to `errors`. Errors: -ENOMEM. */
 int zone_build_nodes(struct zone *zone, const struct zone_item *items, size_t n_items,
-		    struct zone_errors *errors);
+		     struct zone_errors *errors);
 /* Builds zone->slots and the links between nodes. Errors: -ENOMEM. */
 int zone_build_table(struct zone *zone);
 /* Builds zone->chain if the zone is signed. Errors: -ENOMEM. */

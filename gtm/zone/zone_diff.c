@@ -20,8 +20,8 @@ struct diff_builder {
 	uint8_t packet[RRSET_READ_BYTES], rdata[UINT16_MAX];
 };
 
-static void pack_rrset(struct diff_builder *builder, const struct zone *zone, const struct zone_node *node,
-		     const struct rrset_wire *set, struct buf *out)
+static void pack_rrset(struct diff_builder *builder, const struct zone *zone,
+		       const struct zone_node *node, const struct rrset_wire *set, struct buf *out)
 {
 	struct rrset_reader reader;
 	uint8_t head[PACKED_HEAD];
@@ -60,8 +60,9 @@ static bool is_same_rrset(const struct rrset_wire *a, const struct rrset_wire *b
 }
 
 /* Skips the SOA, which is packed first. */
-static void pack_unless_soa(struct diff_builder *builder, const struct zone *zone, const struct zone_node *node,
-		 const struct rrset_wire *set, struct buf *out)
+static void pack_unless_soa(struct diff_builder *builder, const struct zone *zone,
+			    const struct zone_node *node, const struct rrset_wire *set,
+			    struct buf *out)
 {
 	if (set && set->type != DNS_TYPE_SOA)
 		pack_rrset(builder, zone, node, set, out);
@@ -77,11 +78,13 @@ static void pack_missing(struct diff_builder *builder, const struct zone *zone,
 	for (unsigned i = 0; i < node->n_rrsets; i++, set = rrset_next(set)) {
 		if (set->type == DNS_TYPE_RRSIG)
 			continue;
-		const struct rrset_wire *other_set = other ? zone_node_rrset(other, set->type) : NULL;
+		const struct rrset_wire *other_set =
+			other ? zone_node_rrset(other, set->type) : NULL;
 		const struct rrset_wire *signatures = zone_node_signatures(node, set);
 		if (!is_same_rrset(set, other_set))
 			pack_unless_soa(builder, zone, node, set, out);
-		if (!is_same_rrset(signatures, other_set ? zone_node_signatures(other, other_set) : NULL))
+		if (!is_same_rrset(signatures,
+				   other_set ? zone_node_signatures(other, other_set) : NULL))
 			pack_unless_soa(builder, zone, node, signatures, out);
 	}
 }
@@ -98,7 +101,8 @@ static int compare_nodes(const struct zone_node *a, const struct zone_node *b)
 
 static void diff_nodes(struct diff_builder *builder)
 {
-	const struct zone_node *a = zone_first(builder->old_zone), *b = zone_first(builder->new_zone);
+	const struct zone_node *a = zone_first(builder->old_zone),
+			       *b = zone_first(builder->new_zone);
 
 	while (a || b) {
 		int r = compare_nodes(a, b);

@@ -64,7 +64,7 @@ static void join_tokens(struct field_parser *parser)
 	parser->token = parser->scratch.len ? buf_span(&parser->scratch) : SPAN_NONE;
 }
 
-/* ---- numbers ------------------------------------------------------------------------------- */
+/* ---- numbers ---- */
 
 static bool add_rdata_integer(struct field_parser *parser, uint64_t value, size_t n_bytes)
 {
@@ -156,7 +156,7 @@ static bool add_rr_type(struct field_parser *parser)
 	return parse_rr_type(parser, &type) && add_rdata_integer(parser, type, 2);
 }
 
-/* ---- addresses, names and strings ---------------------------------------------------------- */
+/* ---- addresses, names and strings ---- */
 
 bool field_add_ipv4(struct field_parser *parser)
 {
@@ -240,7 +240,7 @@ static bool add_caa_tag(struct field_parser *parser)
 			: field_expected(parser, "letters and digits, such as issue");
 }
 
-/* ---- binary data --------------------------------------------------------------------------- */
+/* ---- binary data ---- */
 
 /* Dots between the digits are skipped if `has_dots`. */
 static bool add_hex_digits(struct field_parser *parser, struct span text, bool has_dots)
@@ -383,7 +383,7 @@ static bool add_apl_item(struct field_parser *parser)
 	return true;
 }
 
-/* ---- bitmaps ------------------------------------------------------------------------------- */
+/* ---- bitmaps ---- */
 
 static struct span trim_zeros(const uint8_t *bitmap, size_t len)
 {
@@ -452,7 +452,7 @@ static bool read_wks_services(struct field_parser *parser)
 	return true;
 }
 
-/* ---- LOC (RFC 1876 3) ---------------------------------------------------------------------- */
+/* ---- LOC (RFC 1876 3) ---- */
 
 /* Reads "12.5" as 1250 if `scale` is 100. */
 static bool parse_loc_decimal(struct span text, uint64_t scale, uint64_t max, uint64_t *ret_value)
@@ -541,7 +541,7 @@ static bool read_loc(struct field_parser *parser)
 	return add_rdata_integer(parser, is_below ? BASE_CM - cm : BASE_CM + cm, 4);
 }
 
-/* ---- fields that depend on each other ------------------------------------------------------ */
+/* ---- fields that depend on each other ---- */
 
 static bool read_rdata_gateway(struct field_parser *parser, const char *name, uint64_t type)
 {
@@ -572,7 +572,8 @@ static bool read_amt_relay(struct field_parser *parser)
 
 	return field_number(parser, NULL, 1, &flag) &&
 	       field_number(parser, "relay type", 3, &type) &&
-	       add_rdata_integer(parser, flag << 7 | type, 1) && read_rdata_gateway(parser, "relay", type);
+	       add_rdata_integer(parser, flag << 7 | type, 1) &&
+	       read_rdata_gateway(parser, "relay", type);
 }
 
 /* RFC 8005 5 and 6: both lengths come first. */
@@ -599,7 +600,7 @@ static bool read_hip(struct field_parser *parser)
 	return true;
 }
 
-/* ---- any field ----------------------------------------------------------------------------- */
+/* ---- any field ---- */
 
 static bool read_field_value(struct field_parser *parser, const struct zone_field *field)
 {

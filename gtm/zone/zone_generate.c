@@ -75,7 +75,8 @@ static void write_nibbles(uint64_t value, const struct generate_modifier *mod, s
 	} while (!out->failed && (value || out->len - start < mod->width));
 }
 
-static bool write_generate_number(int64_t value, const struct generate_modifier *mod, struct buf *out)
+static bool write_generate_number(int64_t value, const struct generate_modifier *mod,
+				  struct buf *out)
 {
 	int width = (int)mod->width;
 

@@ -322,7 +322,7 @@ static const char name_too_long[] = "a name of at most 255 bytes, including the 
 
 /* Reads labels up to the end or the final dot. Returns like zone_text_parse_name(). */
 static const char *read_name_labels(struct span word, uint8_t name[WIRE_MAX_NAME], size_t *len,
-			       bool *absolute)
+				    bool *absolute)
 {
 	size_t label = 0; /* offset of the current label's length byte */
 

@@ -83,15 +83,16 @@ static void load_error_at(struct zone_pos pos, const char *reason, void *arg)
 	if (loader->n_errors++ >= MAX_ERRORS || (loader->is_dry_run && !loader->is_oversized))
 		return;
 	if (pos.line)
-		buf_printf(loader->errors, "%s:%u: %s\n", loader->files[pos.file].path,
-			   pos.line, reason);
+		buf_printf(loader->errors, "%s:%u: %s\n", loader->files[pos.file].path, pos.line,
+			   reason);
 	else
 		buf_printf(loader->errors, "%s: %s\n", loader->files[pos.file].path, reason);
 }
 
 static const char *misread_line(const struct zone_entry *entry);
 
-__attribute__((format(printf, 2, 3))) static void load_error(struct zone_loader *loader, const char *fmt, ...)
+__attribute__((format(printf, 2, 3))) static void load_error(struct zone_loader *loader,
+							     const char *fmt, ...)
 {
 	const char *cause = loader->entry ? misread_line(loader->entry) : NULL;
 	char text[MAX_MESSAGE];
@@ -116,7 +117,8 @@ static void load_warn_at(struct zone_pos pos, const char *reason, void *arg)
 			   : "further warnings about this zone are not shown");
 }
 
-__attribute__((format(printf, 2, 3))) static void load_warn(struct zone_loader *loader, const char *fmt, ...)
+__attribute__((format(printf, 2, 3))) static void load_warn(struct zone_loader *loader,
+							    const char *fmt, ...)
 {
 	char text[MAX_MESSAGE];
 	va_list args;
@@ -129,14 +131,14 @@ __attribute__((format(printf, 2, 3))) static void load_warn(struct zone_loader *
 }
 
 /* Returns true if `value` is over `max`, and reports that as "WHAT more than MAX UNIT". */
-static bool exceeds_limit(struct zone_loader *loader, uint64_t value, unsigned max, const char *what,
-		    const char *unit)
+static bool exceeds_limit(struct zone_loader *loader, uint64_t value, unsigned max,
+			  const char *what, const char *unit)
 {
 	if (value <= max)
 		return false;
 	loader->is_oversized = true;
 	load_error(loader, "%s more than %u %s, the limit for one zone; split the zone", what, max,
-	      unit);
+		   unit);
 	return true;
 }
 
@@ -151,7 +153,8 @@ static struct span name_span(const struct owner_name *name)
 }
 
 /* `field` names it in messages. */
-static bool read_zone_name(struct zone_loader *loader, const char *field, struct span word, struct owner_name *name)
+static bool read_zone_name(struct zone_loader *loader, const char *field, struct span word,
+			   struct owner_name *name)
 {
 	struct span text = word.len > 2 ? zone_text_unquote(word) : word;
 	const char *warning = zone_text_name_warning(text);
@@ -161,8 +164,8 @@ static bool read_zone_name(struct zone_loader *loader, const char *field, struct
 
 	if (len == 0) {
 		load_error(loader, "%s: expected %s, found %s", field,
-		      zone_text_parse_name(text, name_span(&loader->origin), wire, &len),
-		      zone_text_show(text, shown));
+			   zone_text_parse_name(text, name_span(&loader->origin), wire, &len),
+			   zone_text_show(text, shown));
 		return false;
 	}
 	if (warning)
@@ -181,7 +184,7 @@ static uint32_t limit_ttl(struct zone_loader *loader, uint32_t ttl_s)
 	return 0;
 }
 
-/* ---- records ------------------------------------------------------------------------------- */
+/* ---- records ---- */
 
 struct record_head {
 	struct span type;
@@ -255,18 +258,20 @@ static bool read_rr_head(struct zone_loader *loader, struct span *rest, struct r
 		}
 		if (class != NO_CLASS)
 			load_error(loader, "only class IN is served, found %s; remove the record",
-			      zone_text_show(word, shown));
+				   zone_text_show(word, shown));
 		else if (word.at[0] == '$')
 			load_error(loader, "the directive %s must start in the first column",
-			      zone_text_show(word, shown));
+				   zone_text_show(word, shown));
 		else
 			load_error(loader, "expected %s, found %s",
-			      head->has_ttl ? "a type" : "a TTL (such as 3600 or 1h) or a type",
-			      zone_text_show(word, shown));
+				   head->has_ttl ? "a type"
+						 : "a TTL (such as 3600 or 1h) or a type",
+				   zone_text_show(word, shown));
 		return false;
 	}
-	load_error(loader, "expected a type, found the end of the record; a record that spans lines "
-		      "needs parentheses");
+	load_error(loader,
+		   "expected a type, found the end of the record; a record that spans lines "
+		   "needs parentheses");
 	return false;
 }
 
@@ -285,10 +290,11 @@ static uint32_t default_ttl(struct zone_loader *loader)
 	if (loader->has_ttl)
 		ttl_s = loader->ttl_s;
 	if (!loader->is_ttl_settled && ttl_s != FALLBACK_TTL_S) {
-		load_warn(loader,
-		     "the record has no TTL and there is no $TTL, so it gets %u from %s; add a "
-		     "$TTL line",
-		     ttl_s, loader->has_ttl ? "the SOA minimum" : "the previous record");
+		load_warn(
+			loader,
+			"the record has no TTL and there is no $TTL, so it gets %u from %s; add a "
+			"$TTL line",
+			ttl_s, loader->has_ttl ? "the SOA minimum" : "the previous record");
 		loader->is_ttl_settled = true;
 	}
 	return ttl_s;
@@ -312,11 +318,12 @@ static void report_stray_soa(struct zone_loader *loader)
 	char name[ZONE_MAX_NAME + 1], apex[ZONE_MAX_NAME + 1];
 
 	loader->pos = loader->stray_soa.pos;
-	load_error(loader,
-	      "this line puts the SOA at %s, but the zone is %s; a name without a final dot is "
-	      "relative to the origin: add a final dot, or correct the name",
-	      zone_name_to_text(name_span(&loader->stray_soa.name), name, sizeof(name)),
-	      zone_name_to_text(zone_builder_apex(loader->builder), apex, sizeof(apex)));
+	load_error(
+		loader,
+		"this line puts the SOA at %s, but the zone is %s; a name without a final dot is "
+		"relative to the origin: add a final dot, or correct the name",
+		zone_name_to_text(name_span(&loader->stray_soa.name), name, sizeof(name)),
+		zone_name_to_text(zone_builder_apex(loader->builder), apex, sizeof(apex)));
 }
 
 static int add_loaded_record(struct zone_loader *loader, uint32_t ttl_s)
@@ -338,21 +345,23 @@ static int add_loaded_record(struct zone_loader *loader, uint32_t ttl_s)
 	const char *apex_text =
 		zone_name_to_text(zone_builder_apex(loader->builder), apex, sizeof(apex));
 	if (record.type == DNS_TYPE_SOA && !loader->has_soa)
-		load_error(loader,
-		      "the SOA is for %s, but the zone is %s; check the zone's name and $ORIGIN",
-		      name_text, apex_text);
+		load_error(
+			loader,
+			"the SOA is for %s, but the zone is %s; check the zone's name and $ORIGIN",
+			name_text, apex_text);
 	else
-		load_warn(loader,
-		     "%s is not in the zone %s and is ignored; remove the out-of-zone record or "
-		     "correct its name",
-		     name_text, apex_text);
+		load_warn(
+			loader,
+			"%s is not in the zone %s and is ignored; remove the out-of-zone record or "
+			"correct its name",
+			name_text, apex_text);
 	return 0;
 }
 
 /* In $GENERATE, BIND takes quotes around the data as grouping, and \" inside them as a quote.
  * Returns the data without that layer, in `scratch`. */
 static struct span unquote_generate(struct zone_loader *loader, struct span type, struct span data,
-			   struct buf *scratch)
+				    struct buf *scratch)
 {
 	struct span rest = data, word, other;
 
@@ -366,9 +375,10 @@ static struct span unquote_generate(struct zone_loader *loader, struct span type
 	    span_find(inner, '"') == inner.len) {
 		if (!loader->has_warned_of_text &&
 		    MIN(span_find(inner, ' '), span_find(inner, ';')) < inner.len)
-			load_warn(loader, "$GENERATE: the quoted text is one string here, but BIND "
-				     "splits it at spaces and ends it at \";\"; for one string in "
-				     "both, write \"\\\"some text\\\"\"");
+			load_warn(loader,
+				  "$GENERATE: the quoted text is one string here, but BIND "
+				  "splits it at spaces and ends it at \";\"; for one string in "
+				  "both, write \"\\\"some text\\\"\"");
 		loader->has_warned_of_text = true;
 		return data;
 	}
@@ -382,33 +392,35 @@ static struct span unquote_generate(struct zone_loader *loader, struct span type
 }
 
 /* `scratch` is for a record from $GENERATE, and NULL for any other. */
-static int read_zone_record(struct zone_loader *loader, struct span rest, bool has_owner, struct buf *scratch)
+static int read_zone_record(struct zone_loader *loader, struct span rest, bool has_owner,
+			    struct buf *scratch)
 {
 	struct record_head head = { 0 };
 	struct span word;
 	char shown[ZONE_TEXT_SHOWN];
 
-	if (has_owner &&
-	    (!zone_text_word(&rest, &word) || !read_zone_name(loader, "owner", word, &loader->owner)))
+	if (has_owner && (!zone_text_word(&rest, &word) ||
+			  !read_zone_name(loader, "owner", word, &loader->owner)))
 		return 0;
 	if (!read_rr_head(loader, &rest, &head))
 		return 0;
 	if (loader->owner.len == 0) {
-		load_error(loader, "the first record has no name; start the line with a name or \"@\", "
-			      "without indentation");
+		load_error(loader,
+			   "the first record has no name; start the line with a name or \"@\", "
+			   "without indentation");
 		return 0;
 	}
 	if (scratch)
 		rest = unquote_generate(loader, head.type, rest, scratch);
 	int r = scratch && scratch->failed ? err_new(-ENOMEM)
-				     : zone_rdata_read(loader->rdata, head.type, rest,
-						       name_span(&loader->origin));
+					   : zone_rdata_read(loader->rdata, head.type, rest,
+							     name_span(&loader->origin));
 	if (r < 0)
 		return err_pass(r);
 	if (r != ZONE_RDATA_READ) {
 		struct span type = zone_text_unquote(span_str(zone_text_show(head.type, shown)));
-		(r == ZONE_RDATA_INVALID ? load_error : load_warn)(loader, "%.*s: %s", SPAN_FMT(type),
-						       zone_rdata_message(loader->rdata));
+		(r == ZONE_RDATA_INVALID ? load_error : load_warn)(
+			loader, "%.*s: %s", SPAN_FMT(type), zone_rdata_message(loader->rdata));
 	}
 	if (r == ZONE_RDATA_INVALID)
 		return 0;
@@ -417,7 +429,7 @@ static int read_zone_record(struct zone_loader *loader, struct span rest, bool h
 	return err_pass(add_loaded_record(loader, loader->last_ttl_s));
 }
 
-/* ---- directives ---------------------------------------------------------------------------- */
+/* ---- directives ---- */
 
 static int read_zone_file(struct zone_loader *loader, const char *path);
 
@@ -428,9 +440,10 @@ static void warn_trailing_text(struct zone_loader *loader, const char *directive
 
 	if (zone_text_word(&rest, &word))
 		load_warn(loader,
-		     "%s: unexpected %s after the value is ignored; remove it, or the space before "
-		     "it",
-		     directive, zone_text_show(word, shown));
+			  "%s: unexpected %s after the value is ignored; remove it, or the space "
+			  "before "
+			  "it",
+			  directive, zone_text_show(word, shown));
 }
 
 /* A relative path starts from the directory of the including file. */
@@ -477,16 +490,19 @@ static int read_include(struct zone_loader *loader, struct span rest)
 		return 0;
 	}
 	if (loader->depth == MAX_DEPTH) {
-		load_error(loader, "$INCLUDE: nested deeper than the limit of %d levels", MAX_DEPTH);
+		load_error(loader, "$INCLUDE: nested deeper than the limit of %d levels",
+			   MAX_DEPTH);
 		return 0;
 	}
 	if (is_being_read(loader, path)) {
-		load_error(loader, "$INCLUDE: files include each other: %s is already being read", path);
+		load_error(loader, "$INCLUDE: files include each other: %s is already being read",
+			   path);
 		return 0;
 	}
 	if (exceeds_limit(loader, loader->n_files + 1, MAX_FILES, "$INCLUDE: reads", "files"))
 		return 0;
-	if (zone_text_word(&rest, &word) && !read_zone_name(loader, "$INCLUDE", word, &loader->origin))
+	if (zone_text_word(&rest, &word) &&
+	    !read_zone_name(loader, "$INCLUDE", word, &loader->origin))
 		return 0;
 	warn_trailing_text(loader, "$INCLUDE", rest);
 	if (loader->included)
@@ -505,18 +521,18 @@ static int read_include(struct zone_loader *loader, struct span rest)
 }
 
 /* Adds a range to the zone's totals. False: a limit is exceeded. `line` is scratch space. */
-static bool count_generated(struct zone_loader *loader, struct zone_range range, struct span template,
-			    struct buf *line)
+static bool count_generated(struct zone_loader *loader, struct zone_range range,
+			    struct span template, struct buf *line)
 {
 	uint64_t n = (range.last - range.first) / range.step + 1;
 
 	(void)zone_generate(template, range.last, line); /* the longest record */
 	loader->n_generated += n;
 	loader->generated_bytes += n * MAX(template.len, line->len);
-	return !exceeds_limit(loader, loader->n_generated, MAX_GENERATED_RECORDS, "$GENERATE: expands to",
-			"records") &&
+	return !exceeds_limit(loader, loader->n_generated, MAX_GENERATED_RECORDS,
+			      "$GENERATE: expands to", "records") &&
 	       !exceeds_limit(loader, mib_of(loader->generated_bytes), MAX_GENERATED_MIB,
-			"$GENERATE: expands to", "MiB of text");
+			      "$GENERATE: expands to", "MiB of text");
 }
 
 static int read_generate(struct zone_loader *loader, struct span rest)
@@ -546,10 +562,12 @@ static int read_generate(struct zone_loader *loader, struct span rest)
 		buf_reset(&line);
 		if (!zone_generate(rest, (uint32_t)i, &line) || line.failed)
 			load_error(loader,
-			      "$GENERATE: expected $ or ${offset,width,base} with a result of 0 or "
-			      "more, a width up to 64 and a base of d, o, x, X, n or N, in at most "
-			      "64 KiB of text; found %s",
-			      zone_text_show(rest, shown));
+				   "$GENERATE: expected $ or ${offset,width,base} with a result of "
+				   "0 or "
+				   "more, a width up to 64 and a base of d, o, x, X, n or N, in at "
+				   "most "
+				   "64 KiB of text; found %s",
+				   zone_text_show(rest, shown));
 		else
 			r = read_zone_record(loader, buf_span(&line), true, &scratch);
 	}
@@ -571,8 +589,9 @@ static int read_directive(struct zone_loader *loader, struct span rest)
 	bool is_ttl = span_ieq(name, SPAN_LIT("$TTL"));
 	const char *directive = is_ttl ? "$TTL" : "$ORIGIN";
 	if (!span_ieq(name, span_str(directive))) {
-		load_error(loader, "unknown directive %s; expected $ORIGIN, $TTL, $INCLUDE or $GENERATE",
-		      zone_text_show(name, shown));
+		load_error(loader,
+			   "unknown directive %s; expected $ORIGIN, $TTL, $INCLUDE or $GENERATE",
+			   zone_text_show(name, shown));
 	} else if (!zone_text_word(&rest, &word)) {
 		load_error(loader, "%s: expected a value", directive);
 	} else if (!is_ttl) {
@@ -585,14 +604,14 @@ static int read_directive(struct zone_loader *loader, struct span rest)
 		loader->has_ttl = loader->is_ttl_settled = true;
 	} else {
 		load_error(loader, "$TTL: expected seconds, such as 3600 or 1h, found %s",
-		      zone_text_show(word, shown));
+			   zone_text_show(word, shown));
 	}
 	if (loader->n_errors == n_before)
 		warn_trailing_text(loader, directive, rest);
 	return 0;
 }
 
-/* ---- files --------------------------------------------------------------------------------- */
+/* ---- files ---- */
 
 static int read_record_entry(struct zone_loader *loader, const struct zone_entry *entry)
 {
@@ -653,9 +672,9 @@ static bool count_zone_file(struct zone_loader *loader, const struct stat *st)
 		}
 	}
 	return !exceeds_limit(loader, mib_of((uint64_t)st->st_size), MAX_FILE_MIB, "the file has",
-			"MiB") &&
+			      "MiB") &&
 	       !exceeds_limit(loader, mib_of(loader->repeated_bytes), MAX_REPEATED_MIB,
-			"$INCLUDE: files that are included repeatedly add up to", "MiB");
+			      "$INCLUDE: files that are included repeatedly add up to", "MiB");
 }
 
 /* False if the text has neither $GENERATE nor $INCLUDE. */
@@ -676,8 +695,9 @@ static struct span normalize_zone_text(struct zone_loader *loader, struct buf *f
 
 	if (span_starts(text, SPAN_LIT("\xff\xfe")) || span_starts(text, SPAN_LIT("\xfe\xff")) ||
 	    span_find(span_first(text, 2), 0) < MIN(text.len, 2)) {
-		load_error(loader, "the file is UTF-16 or binary; save it as ASCII or UTF-8 text, or "
-			      "convert BIND's raw format with named-compilezone");
+		load_error(loader,
+			   "the file is UTF-16 or binary; save it as ASCII or UTF-8 text, or "
+			   "convert BIND's raw format with named-compilezone");
 		return SPAN_NONE;
 	}
 	if (span_find(text, '\n') == text.len) {
@@ -717,7 +737,8 @@ static int add_steered_names(struct zone_loader *loader, const struct zone_sourc
 	return 0;
 }
 
-static int load_and_build_zone(struct zone_loader *loader, const struct zone_source *source, struct zone **ret_zone)
+static int load_and_build_zone(struct zone_loader *loader, const struct zone_source *source,
+			       struct zone **ret_zone)
 {
 	int r = zone_builder_new(name_span(&loader->origin), &loader->builder);
 
@@ -739,7 +760,8 @@ static int load_and_build_zone(struct zone_loader *loader, const struct zone_sou
 	zone_builder_warn_by(loader->builder, load_warn_at);
 	if (loader->n_errors)
 		return err_new(-EINVAL);
-	return err_pass(zone_builder_finish(TAKE(loader->builder), load_error_at, loader, ret_zone));
+	return err_pass(
+		zone_builder_finish(TAKE(loader->builder), load_error_at, loader, ret_zone));
 }
 
 static struct zone_loader *zone_loader_new(const struct zone_source *source, struct buf *errors)

@@ -76,7 +76,8 @@ const char *zone_name_to_text(struct span name, char *text, size_t text_len)
 	text[0] = '\0';
 	while (name.len > 1 && name.at[0] > 0 && name.at[0] < name.len) {
 		for (size_t i = 1; i <= name.at[0]; i++) {
-			bool is_literal = isgraph(name.at[i]) && name.at[i] != '.' && name.at[i] != '\\';
+			bool is_literal =
+				isgraph(name.at[i]) && name.at[i] != '.' && name.at[i] != '\\';
 			int n = snprintf(text + used, text_len - used, is_literal ? "%c" : "\\%03u",
 					 name.at[i]);
 			if (n < 0 || (size_t)n >= text_len - used)

@@ -13,7 +13,7 @@ enum { SOA_TAIL = 20, SERIAL_AT = 0, MINIMUM_AT = 16, MAX_RECORDS = 4096 };
 struct node_pass {
 	struct zone *zone;
 	struct zone_errors *errors;
-	struct buf out;          /* becomes zone->nodes */
+	struct buf out;             /* becomes zone->nodes */
 	struct span last, occluder; /* sort keys: the previous name; the last cut or DNAME */
 	bool has_occluder;
 	struct span rdata[MAX_RECORDS]; /* of the current RRset */
@@ -21,7 +21,8 @@ struct node_pass {
 
 /* ---- validation (RFC 1034 3.6.2, 2181 5.2 and 10.1, 6672 2.4) ---- */
 
-static const struct zone_item *find_item_of_type(const struct zone_item *run, size_t n, uint16_t type)
+static const struct zone_item *find_item_of_type(const struct zone_item *run, size_t n,
+						 uint16_t type)
 {
 	for (size_t i = 0; i < n; i++) {
 		if (run[i].type == type)
@@ -41,7 +42,8 @@ static bool rdata_differs(const struct zone_item *a, const struct zone_item *b)
 }
 
 /* Reports "NAME problem". A steered name's own item has no line. */
-static void report_name_error(struct node_pass *pass, const struct zone_item *item, const char *problem)
+static void report_name_error(struct node_pass *pass, const struct zone_item *item,
+			      const char *problem)
 {
 	uint8_t wire[ZONE_MAX_NAME];
 	char name[ZONE_MAX_NAME + 1], text[2 * sizeof(name)];
@@ -96,19 +98,21 @@ static void check_name_records(struct node_pass *pass, const struct zone_item *r
 		address = find_item_of_type(run, n, DNS_TYPE_AAAA);
 	if (address)
 		report_name_error(pass, address,
-			      "is steered and cannot have A or AAAA records in the zone file; "
-			      "move the addresses to `static_addresses` or `fallback`");
+				  "is steered and cannot have A or AAAA records in the zone file; "
+				  "move the addresses to `static_addresses` or `fallback`");
 	struct zone_steered steered;
 	memcpy(&steered, run[0].rdata, sizeof(steered));
 	const struct zone_item *https = find_item_of_type(run, n, DNS_TYPE_HTTPS);
 	if (https && steered.has_https)
-		report_name_error(pass, https,
-			      "is steered with `https` and has an HTTPS record in the zone file; "
-			      "remove one of the two");
+		report_name_error(
+			pass, https,
+			"is steered with `https` and has an HTTPS record in the zone file; "
+			"remove one of the two");
 	if (pass->has_occluder && zone_key_is_below(zone_item_key(run), pass->occluder))
-		report_name_error(pass, run,
-			      "is below a delegation or a DNAME and cannot be steered; remove that "
-			      "NS or DNAME record, or the name from `steer`");
+		report_name_error(
+			pass, run,
+			"is below a delegation or a DNAME and cannot be steered; remove that "
+			"NS or DNAME record, or the name from `steer`");
 }
 
 static void check_apex(struct node_pass *pass, const struct zone_item *run, size_t n)
@@ -149,7 +153,8 @@ static size_t type_run_len(const struct zone_item *items, size_t n)
 }
 
 /* Removes duplicates (RFC 2181 5), and gives all records the lowest TTL (RFC 2181 5.2). */
-static int build_rrset(struct node_pass *pass, const struct zone_item *items, size_t n, uint32_t max_ttl_s)
+static int build_rrset(struct node_pass *pass, const struct zone_item *items, size_t n,
+		       uint32_t max_ttl_s)
 {
 	struct rrset_source source = { .type = items[0].type,
 				       .ttl_s = max_ttl_s,
@@ -301,7 +306,7 @@ static int build_all_nodes(struct node_pass *pass, const struct zone_item *items
 }
 
 int zone_build_nodes(struct zone *zone, const struct zone_item *items, size_t n_items,
-		    struct zone_errors *errors)
+		     struct zone_errors *errors)
 {
 	struct node_pass *pass = calloc(1, sizeof(*pass));
 
@@ -378,7 +383,8 @@ static void link_rrset(struct zone *zone, const struct rrset_wire *rrset, struct
 			continue;
 		const struct zone_node *node = zone_exact(zone, name);
 		if (node && node_has_address(node))
-			names[i].node = (uint32_t)(offset_in_zone(zone, node) / ZONE_UNIT) & INT32_MAX;
+			names[i].node =
+				(uint32_t)(offset_in_zone(zone, node) / ZONE_UNIT) & INT32_MAX;
 	}
 }
 

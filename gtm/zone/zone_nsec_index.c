@@ -53,10 +53,12 @@ static int compare_chain_entry(const struct zone *zone, size_t i, uint64_t first
 
 	if (zone->chain.first[i] != first)
 		return zone->chain.first[i] < first ? -1 : 1;
-	return zone_key_compare(node_sort_key(zone_node_at(zone, zone->chain.at[i]), entry_key), key);
+	return zone_key_compare(node_sort_key(zone_node_at(zone, zone->chain.at[i]), entry_key),
+				key);
 }
 
-static const struct zone_node *search_nsec_chain(const struct zone *zone, struct span labels, bool *ret_exact)
+static const struct zone_node *search_nsec_chain(const struct zone *zone, struct span labels,
+						 bool *ret_exact)
 {
 	const struct zone_chain *chain = &zone->chain;
 	uint8_t bytes[ZONE_KEY_MAX];

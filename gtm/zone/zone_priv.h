@@ -35,7 +35,7 @@ struct zone {
 	size_t len, negative_soa_at;
 	size_t n_nodes;
 	struct zone_chain chain;
-	struct zone *static_zone;        /* owned; NULL: the zone itself */
+	struct zone *static_zone;  /* owned; NULL: the zone itself */
 	struct snapshot *attached; /* a reference, or NULL */
 	uint32_t serial;
 	uint32_t index; /* the same in every set that holds it */

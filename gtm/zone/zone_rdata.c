@@ -112,7 +112,7 @@ static const char *unknown_type_problem(struct span type)
 }
 
 static bool read_rdata_strict(struct zone_rdata *reader, struct span type, struct span text,
-			  struct span origin)
+			      struct span origin)
 {
 	struct field_parser *parser = &reader->parser;
 
@@ -182,7 +182,8 @@ static bool ldns_altered_data(const ldns_rr *rr, struct span text)
 		ldns_rdf_type type = ldns_rdf_get_type(rdf);
 		if (span_eq(word, SPAN_LIT("\\#")))
 			return false;
-		if (is_number_field(rdf) && !isalpha(word.at[0]) && !is_in_range(word, ldns_rdf_size(rdf)))
+		if (is_number_field(rdf) && !isalpha(word.at[0]) &&
+		    !is_in_range(word, ldns_rdf_size(rdf)))
 			return true;
 		if (type == LDNS_RDF_TYPE_SVCPARAMS && !is_suffix_in_range(SPAN_LIT("port="), word))
 			return true;
@@ -248,7 +249,7 @@ static bool append_ldns_rdata(const ldns_rr *rr, struct buf *out, uint16_t *ret_
 
 /* Appends the wire form to `out`. Returns 1 on success, 0 if ldns rejects the text, or -ENOMEM. */
 static int read_rdata_lenient(struct span type, struct span text, struct span origin,
-			     struct buf *out, uint16_t *ret_type)
+			      struct buf *out, uint16_t *ret_type)
 {
 	static const char head[] = ". 0 IN ";
 	CLEANUP(buf_fini) struct buf record;

@@ -13,7 +13,7 @@ void zone_rdata_free(struct zone_rdata *reader); /* accepts NULL */
 
 enum zone_rdata_outcome {
 	ZONE_RDATA_READ = 0,
-	ZONE_RDATA_INVALID = 1,   /* zone_rdata_message() has the message; borrowed like the data */
+	ZONE_RDATA_INVALID = 1, /* zone_rdata_message() has the message; borrowed like the data */
 	ZONE_RDATA_WARNING = 2, /* there is both data and a message */
 };
 /* `type` is as written ("MX", "TYPE731"), and `text` follows it. Names are relative to `origin`

@@ -96,7 +96,8 @@ static bool add_svcb_key(struct field_parser *parser)
 	return true;
 }
 
-static bool add_svcb_value(struct field_parser *parser, const struct svcb_key *key, struct span value)
+static bool add_svcb_value(struct field_parser *parser, const struct svcb_key *key,
+			   struct span value)
 {
 	for (size_t len = 0;; value = span_from(value, len + 1)) {
 		for (len = 0; len < value.len && !(key->is_list && value.at[len] == ',');)
@@ -195,7 +196,7 @@ static bool add_svcb_param(struct field_parser *parser, struct span word, size_t
 	buf_reset(&parser->scratch);
 	if (!field_unescape(parser, &parser->scratch) ||
 	    !add_svcb_value(parser, key,
-		       parser->scratch.len ? buf_span(&parser->scratch) : SPAN_LIT("")) ||
+			    parser->scratch.len ? buf_span(&parser->scratch) : SPAN_LIT("")) ||
 	    out->failed)
 		return false;
 	size_t len = out->len - start - PARAM_HEAD;

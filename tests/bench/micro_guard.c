@@ -49,9 +49,9 @@ static void *bench_run(void *arg)
 			struct addr client = addr_from_ip(span_of(&ip, sizeof(ip)), 1);
 			struct request_info facts = { .client = &client };
 			struct guard_request visit = { .chain = bench->chain,
-						     .worker = &site,
-						     .info = &facts,
-						     .arena = &arena };
+						       .worker = &site,
+						       .info = &facts,
+						       .arena = &arena };
 			if (bench->chain) {
 				(void)guard_admit(&visit);
 				guard_finish(&visit);

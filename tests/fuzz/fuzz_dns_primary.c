@@ -82,8 +82,8 @@ static void hear(struct primary *primary)
 	primary->id = query.id;
 	primary->is_asked = true;
 	if (primary->keys.n) {
-		MUST(tsig_verify_query(&primary->keys, packet, query.signature_at, loop_wall_s(loop),
-			       &primary->session));
+		MUST(tsig_verify_query(&primary->keys, packet, query.signature_at,
+				       loop_wall_s(loop), &primary->session));
 		MUST(!primary->session.error);
 		primary->session.algorithm = primary->session.key->algorithm->name;
 	}
@@ -175,12 +175,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	open_once();
 	bool is_signed = data[0] & HOW_SIGNED;
 	const struct xfr_in_conf conf = { .loop = loop,
-					.zone = zone_name_wire,
-					.primary = address,
-					.key = is_signed ? &key : NULL,
-					.has_zone = data[0] & HOW_HAS_ZONE,
-					.force_axfr = data[0] & HOW_WHOLE,
-					.serial = OUR_SERIAL };
+					  .zone = zone_name_wire,
+					  .primary = address,
+					  .key = is_signed ? &key : NULL,
+					  .has_zone = data[0] & HOW_HAS_ZONE,
+					  .force_axfr = data[0] & HOW_WHOLE,
+					  .serial = OUR_SERIAL };
 	struct primary primary = { .fd = -1,
 				   .keys = { &key, is_signed },
 				   .script = span_of(data + 1, size - 1) };

@@ -36,7 +36,8 @@ static const char *word_of(const void *json, const char *key)
 static void as_order(struct span text)
 {
 	char wrong[160];
-	CLEANUP(json_drop) json_t *json = json_from(text, GOSSIP_RECORD_MAX_BYTES, wrong, sizeof(wrong));
+	CLEANUP(json_drop)
+	json_t *json = json_from(text, GOSSIP_RECORD_MAX_BYTES, wrong, sizeof(wrong));
 	struct fault_spec order;
 
 	if (fault_spec_parse(word_of, json, &order))

@@ -57,10 +57,10 @@ static void on_rejected(void *arg, const struct addr *from, enum reject why)
 static void fuzz_links(struct span packet)
 {
 	static const struct udp_sessions_ops out = { .send = on_send,
-					      .deliver = on_deliver,
-					      .established = on_met,
-					      .refused = on_refused,
-					      .rejected = on_rejected };
+						     .deliver = on_deliver,
+						     .established = on_met,
+						     .refused = on_refused,
+						     .rejected = on_rejected };
 	static struct udp_sessions *links;
 	struct addr from;
 

@@ -52,10 +52,10 @@ static void on_rejected(void *arg, const struct addr *from, enum reject why)
 }
 
 static const struct udp_sessions_ops out = { .send = on_send,
-				      .deliver = on_deliver,
-				      .established = on_met,
-				      .refused = on_refused,
-				      .rejected = on_rejected };
+					     .deliver = on_deliver,
+					     .established = on_met,
+					     .refused = on_refused,
+					     .rejected = on_rejected };
 
 /* A packet of that kind, as long as such a one must be; 0: there is none of that kind. */
 static size_t seal(const struct handshake_self *self, enum envelope_kind kind, struct span content,
@@ -63,7 +63,8 @@ static size_t seal(const struct handshake_self *self, enum envelope_kind kind, s
 {
 	uint8_t plain[ENVELOPE_MAX_PLAIN_BYTES] = { 0 };
 	struct envelope_header header = { .kind = kind, .key_id = 1, .sender = { { 9 } } };
-	size_t len = kind == ENVELOPE_RESET ? content.len : HANDSHAKE_BYTES - ENVELOPE_OVERHEAD_BYTES;
+	size_t len =
+		kind == ENVELOPE_RESET ? content.len : HANDSHAKE_BYTES - ENVELOPE_OVERHEAD_BYTES;
 
 	if (kind != ENVELOPE_HELLO && kind != ENVELOPE_WELCOME && kind != ENVELOPE_RESET)
 		return 0;
@@ -93,8 +94,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		MUST(udp_sessions_new(self, &out, NULL, &links) == 0);
 		MUST(handshake_begin(self, 0, &greeting) == 0);
 	}
-	size_t len =
-		seal(self, (enum envelope_kind)data[0], span_of(data + 1, size - 1), &greeting, packet);
+	size_t len = seal(self, (enum envelope_kind)data[0], span_of(data + 1, size - 1), &greeting,
+			  packet);
 	if (len == 0)
 		return 0;
 	sent_bytes = 0;

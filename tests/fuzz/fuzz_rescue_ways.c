@@ -11,7 +11,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	const struct target_source source = { .routes = span_of(data, size) };
-	struct target_snapshot *chart = target_snapshot_new(&source, &(struct member_id){ { 0 } }, "home");
+	struct target_snapshot *chart =
+		target_snapshot_new(&source, &(struct member_id){ { 0 } }, "home");
 	struct rescue_row *rows;
 	struct buf again;
 	size_t n;
@@ -21,7 +22,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	    rescue_unpack(buf_span(&again), "home", &chart->arena, &rows, &n))
 		MUST(n == chart->routes.n_rows);
 	for (size_t i = 0; chart && i < chart->routes.n_regions; i++)
-		MUST(target_snapshot_region(chart, chart->routes.regions[i].name)->n_edges <= TARGET_MAX_EDGES);
+		MUST(target_snapshot_region(chart, chart->routes.regions[i].name)->n_edges <=
+		     TARGET_MAX_EDGES);
 	buf_fini(&again);
 	target_snapshot_unref(chart);
 	return 0;

@@ -59,7 +59,8 @@ static void rewrites_check(const struct http_head *request, struct request_info 
 		MUST(span_find(to.path, '?') == to.path.len);
 		MUST(to.target.len == to.path.len + to.query.len + (to.query.len > 0));
 		if (rewrites[i].path || rewrites[i].prefix)
-			MUST(!span_starts(to.path, SPAN_LIT("//")) && !uri_path_has_dotdot(to.path));
+			MUST(!span_starts(to.path, SPAN_LIT("//")) &&
+			     !uri_path_has_dotdot(to.path));
 	}
 }
 
@@ -67,12 +68,13 @@ static void redirects_check(const struct http_head *request, struct request_info
 			    struct arena *arena)
 {
 	const struct redirect_base from = { .scheme = SPAN_LIT("http"),
-					  .authority = SPAN_LIT("a.example"),
-					  .target = request->target };
+					    .authority = SPAN_LIT("a.example"),
+					    .target = request->target };
 
 	for (size_t i = 0; i < ARRAY_LEN(redirects); i++) {
 		struct span location;
-		if (direct_response_location(answer[i], &from, facts, arena, &location) != REDIRECT_OK)
+		if (direct_response_location(answer[i], &from, facts, arena, &location) !=
+		    REDIRECT_OK)
 			continue;
 		for (size_t at = 0; at < location.len; at++)
 			MUST(location.at[at] > ' ' && location.at[at] < 0x7f);
@@ -85,9 +87,9 @@ static void turned_check(struct span location, struct arena *arena)
 {
 	static const char *const instead[] = { "/", "/in/" };
 	struct location_mapping way = { .scheme = SPAN_LIT("https"),
-				 .authority = SPAN_LIT("a.example"),
-				 .sent = SPAN_LIT("b"),
-				 .prefix = SPAN_LIT("/a/") };
+					.authority = SPAN_LIT("a.example"),
+					.sent = SPAN_LIT("b"),
+					.prefix = SPAN_LIT("/a/") };
 
 	for (size_t i = 0; i < ARRAY_LEN(instead); i++) {
 		way.replacement = span_str(instead[i]);

@@ -60,7 +60,8 @@ static const struct route *look_at_all(struct match_request *request)
 
 	for (size_t i = 0; i < table.n_routes; i++) {
 		const struct route *one = &table.routes[i];
-		if (route_matches_path(one, request) && match_evaluate(one->match, request, groups) &&
+		if (route_matches_path(one, request) &&
+		    match_evaluate(one->match, request, groups) &&
 		    (!best || route_is_before(one, best)))
 			best = one;
 	}

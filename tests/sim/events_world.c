@@ -306,7 +306,8 @@ static struct events_member seen_by(const struct world *world, size_t observer, 
 	const struct host *host = &world->hosts[i];
 	struct events_member member = { .id = host->id,
 					.is_live = lives_for(world, observer, i),
-					.is_remote = host->region != world->hosts[observer].region };
+					.is_remote =
+						host->region != world->hosts[observer].region };
 	size_t n_ahead = 0;
 
 	if (world->n_hosts <= (size_t)REGIONS * GROUPS_GATEWAYS)
@@ -315,9 +316,9 @@ static struct events_member seen_by(const struct world *world, size_t observer, 
 		if (lives_for(world, observer, k) && n_ahead++ == 0)
 			member.reporter = world->hosts[k].id;
 	}
-	member.role = n_ahead < GROUPS_REPORTERS          ? GOSSIP_REPORTER
+	member.role = n_ahead < GROUPS_REPORTERS  ? GOSSIP_REPORTER
 		      : n_ahead < GROUPS_GATEWAYS ? GOSSIP_GATEWAY
-							 : GOSSIP_LOCAL;
+						  : GOSSIP_LOCAL;
 	member.is_indirect = member.is_remote && member.role == GOSSIP_LOCAL;
 	return member;
 }
@@ -332,8 +333,8 @@ static void see_members(struct world *world, size_t i)
 
 	for (size_t m = 0; m < world->n_hosts; m++) {
 		members[event.n_members] = seen_by(world, i, m);
-		event.n_members +=
-			m != i && (event.role != GOSSIP_LOCAL || !members[event.n_members].is_remote);
+		event.n_members += m != i && (event.role != GOSSIP_LOCAL ||
+					      !members[event.n_members].is_remote);
 	}
 	step(world, i, &event);
 }
@@ -489,7 +490,8 @@ void world_start(struct world *world, size_t i)
 	}
 	size_t first = host->n_journal - MIN(host->n_journal, world->conf.max_events);
 	for (size_t n = first; n < host->n_journal; n++)
-		MUST(events_restore_local(host->events, &world->issued[host->journal[n]].event) == 0);
+		MUST(events_restore_local(host->events, &world->issued[host->journal[n]].event) ==
+		     0);
 	host->env = env;
 	host->life++;
 	host->timer_at = MONO_ZERO;

@@ -85,8 +85,7 @@ void run_succession(struct world *world, struct samples *samples)
 		if (groups_role(world->hosts[i].groups) < GOSSIP_GATEWAY)
 			continue;
 		world_kill(world, i);
-		for (; n_representatives(world) < GROUPS_GATEWAYS && ms <= bound_ms;
-		     ms += LOOK_MS)
+		for (; n_representatives(world) < GROUPS_GATEWAYS && ms <= bound_ms; ms += LOOK_MS)
 			keep_sight(world, i, LOOK_MS);
 		if (ms > bound_ms)
 			violate(world, WRONG_POSTS, "nobody follows host %zu", i);
@@ -164,7 +163,8 @@ static void print_costs(const struct world *world)
 		n[groups_role(world->hosts[i].groups)]++;
 	}
 	for (enum gossip_role post = 0; world->n_regions > 0 && post <= GOSSIP_REPORTER; post++)
-		printf("%s sends %.0f bytes\n", post == GOSSIP_WAN_ONLY ? "gtm" : gossip_role_name(post),
+		printf("%s sends %.0f bytes\n",
+		       post == GOSSIP_WAN_ONLY ? "gtm" : gossip_role_name(post),
 		       bytes[post] / s / MAX(n[post], 1.0));
 	costs_print(world->n_false_deaths, s * (double)world->n_hosts, world->n_bytes,
 		    world->n_datagrams + world->n_streams);

@@ -132,8 +132,7 @@ static bool read_options(struct options *options, int argc, char **argv)
 		if (!read_option(options, argv, &i))
 			return false;
 	if (options->n_regions > 0
-		    ? options->n_members <
-			      N_GTMS + options->n_regions * (GROUPS_GATEWAYS + 1)
+		    ? options->n_members < N_GTMS + options->n_regions * (GROUPS_GATEWAYS + 1)
 		    : options->scenario && options->scenario->fits == FITS_REGIONS) {
 		fprintf(stderr, "that needs --regions with six edges each, and two GTMs\n");
 		return false;

@@ -241,8 +241,7 @@ static void report_services(struct world *world, size_t i)
 	for (size_t k = 0; k < ARRAY_LEN(services); k++)
 		services[k] =
 			(struct view_service){ .name = service_names[k], .health = HEALTH_UP };
-	publish(world, i, FACT_DRAIN,
-		span_of(bytes, fact_pack_drain(false, REPORT_FRESH, bytes)));
+	publish(world, i, FACT_DRAIN, span_of(bytes, fact_pack_drain(false, REPORT_FRESH, bytes)));
 	publish(world, i, FACT_SERVICES,
 		span_of(bytes, fact_pack_services(services, ARRAY_LEN(services), bytes)));
 }

@@ -365,7 +365,7 @@ int disk_drop_older(struct disk *disk, uint64_t seq, disk_drop_fn done, void *ar
 	return 0;
 }
 
-/* ---- the segment table ----------------------------------------------------------------------- */
+/* ---- the segment table ---- */
 
 static void update_segment_metrics(struct disk *disk)
 {

@@ -184,7 +184,7 @@ static void body_cursor_copy(struct body_cursor *body, uint8_t *to, size_t len)
 }
 
 static int disk_log_stage_body(struct disk *disk, const struct disk_record *record,
-		    const struct disk_entry *entry, uint64_t seed)
+			       const struct disk_entry *entry, uint64_t seed)
 {
 	struct body_cursor body = { .spans = record->body };
 	size_t len;
@@ -202,7 +202,7 @@ static int disk_log_stage_body(struct disk *disk, const struct disk_record *reco
 
 /* Writes the header, head, body and padding at the position in `entry`. */
 static int disk_log_stage_record(struct disk *disk, const struct disk_record *record,
-		     const struct disk_entry *entry)
+				 const struct disk_entry *entry)
 {
 	uint64_t seed = disk_seed(disk->salt, entry->segment, entry->offset);
 	uint64_t end = entry->offset + disk_record_bytes(entry->head_bytes, entry->body_bytes);
@@ -224,10 +224,12 @@ static int disk_log_stage_record(struct disk *disk, const struct disk_record *re
 	return err_pass(r);
 }
 
-static int disk_log_append(struct disk *disk, const struct disk_record *record, struct disk_entry *entry)
+static int disk_log_append(struct disk *disk, const struct disk_record *record,
+			   struct disk_entry *entry)
 {
 	struct disk_log *log = &disk->log;
-	int r = disk_log_ensure_space(disk, disk_record_bytes(entry->head_bytes, entry->body_bytes));
+	int r = disk_log_ensure_space(disk,
+				      disk_record_bytes(entry->head_bytes, entry->body_bytes));
 
 	if (r != 0)
 		return r < 0 ? err_pass(r) : r;

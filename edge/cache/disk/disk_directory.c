@@ -239,7 +239,8 @@ static int store_file_open(struct disk *disk, struct segment_list *segments)
 }
 
 /* Counts the oldest segments that precede a gap or exceed max_bytes. */
-static int count_unusable_segments(struct disk *disk, const struct segment_list *segments, size_t *ret_n)
+static int count_unusable_segments(struct disk *disk, const struct segment_list *segments,
+				   size_t *ret_n)
 {
 	uint64_t capacity = disk->conf.max_bytes - disk->conf.segment_bytes / 4;
 	char name[DISK_NAME_BYTES];
@@ -259,7 +260,8 @@ static int count_unusable_segments(struct disk *disk, const struct segment_list 
 	return 0;
 }
 
-static void index_summary_entries(struct disk *disk, const struct disk_summary *summary, uint32_t number)
+static void index_summary_entries(struct disk *disk, const struct disk_summary *summary,
+				  uint32_t number)
 {
 	struct disk_entry entries[DECODE_BATCH];
 	uint64_t floor = atomic_load(&disk->floor);
@@ -292,7 +294,7 @@ static bool segment_is_resumable(const struct disk *disk, const struct disk_summ
 }
 
 static int disk_log_resume(struct disk *disk, int *fd, struct disk_segment *segment,
-		      struct disk_summary *summary)
+			   struct disk_summary *summary)
 {
 	struct disk_log *log = &disk->log;
 

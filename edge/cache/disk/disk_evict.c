@@ -105,7 +105,7 @@ void disk_evict_drop(struct disk *disk, struct disk_victims *victims)
 
 /* Splits a record's body into spans between its checksums. Returns false on a mismatch. */
 static bool split_verified_body(const uint8_t *bytes, const struct disk_entry *entry, uint64_t seed,
-		       struct span *spans, size_t *ret_n)
+				struct span *spans, size_t *ret_n)
 {
 	size_t len, n = 0;
 
@@ -169,14 +169,15 @@ static bool gets_second_chance(struct disk *disk, const struct disk_entry *entry
 }
 
 static bool summary_entry_at(const struct disk_summary *summary, size_t i, uint32_t segment,
-		     struct disk_entry *ret_entry)
+			     struct disk_entry *ret_entry)
 {
 	return disk_entry_read(summary->entries.at + i * DISK_ENTRY_BYTES, segment,
 			       summary->records_end, ret_entry);
 }
 
 static int copy_used_records(struct disk *disk, const struct disk_victim *victim,
-		     const struct disk_summary *summary, uint64_t *budget, struct buf *moves)
+			     const struct disk_summary *summary, uint64_t *budget,
+			     struct buf *moves)
 {
 	for (size_t i = 0; i < disk_summary_n(summary); i++) {
 		struct record_move move;
@@ -213,7 +214,7 @@ static void publish_moves(struct disk *disk, const struct buf *moves)
 }
 
 static int finish_victim(struct disk *disk, const struct disk_victim *victim,
-		   struct disk_summary *summary, uint64_t *budget)
+			 struct disk_summary *summary, uint64_t *budget)
 {
 	struct disk_entry entry;
 	struct buf moves;

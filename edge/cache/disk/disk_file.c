@@ -58,7 +58,7 @@ void disk_summary_fini(struct disk_summary *summary)
 
 /* Returns 1 if there is no valid trailer. */
 static int read_segment_trailer(int fd, uint64_t salt, uint32_t segment, uint64_t file_bytes,
-			struct disk_trailer *ret_trailer)
+				struct disk_trailer *ret_trailer)
 {
 	uint8_t tail[DISK_TRAILER_BYTES];
 
@@ -83,7 +83,7 @@ void disk_summary_prefetch(int fd, uint64_t salt, uint32_t segment)
 
 /* Returns 1 if there is no valid summary. */
 static int read_sealed_summary(int fd, uint64_t salt, uint32_t segment, uint64_t file_bytes,
-		       struct disk_summary *summary)
+			       struct disk_summary *summary)
 {
 	struct disk_trailer trailer;
 	int r = read_segment_trailer(fd, salt, segment, file_bytes, &trailer);
@@ -105,7 +105,8 @@ static int read_sealed_summary(int fd, uint64_t salt, uint32_t segment, uint64_t
 	return 0;
 }
 
-static int scan_segment_file(int fd, struct disk_scan *scan, uint8_t window[WINDOW_BYTES], struct buf *entries)
+static int scan_segment_file(int fd, struct disk_scan *scan, uint8_t window[WINDOW_BYTES],
+			     struct buf *entries)
 {
 	struct span bytes = SPAN_NONE;
 	struct disk_entry entry;

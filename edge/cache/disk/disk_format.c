@@ -146,7 +146,7 @@ void disk_entry_write(struct buf *to, const struct disk_entry *entry)
 	memcpy(at, entry->id.bytes, DISK_ID_BYTES);
 	disk_put_le64(at + 16, entry->seq);
 	disk_put_le64(at + 24, entry->body_bytes | (uint64_t)entry->head_bytes << BODY_BITS |
-				 (uint64_t)entry->is_tombstone << (BODY_BITS + HEAD_BITS));
+				       (uint64_t)entry->is_tombstone << (BODY_BITS + HEAD_BITS));
 	disk_put_le64(at + 32, entry->offset);
 	buf_grew(to, DISK_ENTRY_BYTES);
 }
@@ -186,7 +186,8 @@ void disk_trailer_write(uint8_t to[DISK_TRAILER_BYTES], const struct disk_traile
 	disk_put_le64(to + 8, trailer->entries_at);
 	disk_put_le64(to + 16, trailer->entries_sum);
 	disk_put_le32(to + 24, trailer->n_entries);
-	disk_put_le64(to + 56, hash_fixed(span_of(to, 56), disk_seed(salt, segment, UINT64_MAX - 1)));
+	disk_put_le64(to + 56,
+		      hash_fixed(span_of(to, 56), disk_seed(salt, segment, UINT64_MAX - 1)));
 }
 
 bool disk_trailer_read(struct span bytes, uint64_t salt, uint32_t segment, uint64_t file_bytes,
@@ -227,7 +228,8 @@ bool disk_store_read(struct span bytes, struct disk_store *ret_store)
 
 	if (bytes.len != DISK_STORE_BYTES || memcmp(at, store_magic, sizeof(store_magic)) != 0)
 		return false;
-	struct disk_store store = { .salt = disk_get_le64(at + 8), .floor = disk_get_le64(at + 16) };
+	struct disk_store store = { .salt = disk_get_le64(at + 8),
+				    .floor = disk_get_le64(at + 16) };
 	if (disk_get_le64(at + 32) != hash_fixed(span_of(at, 32), store.salt))
 		return false;
 	*ret_store = store;

@@ -28,7 +28,7 @@ struct disk_slot {
 	uint64_t lengths; /* body, head << 40, used << 63 */
 	uint32_t segment;
 	uint32_t offset_units; /* offset / 16 */
-	uint32_t next;  /* number + 1 of the next slot in its chain or the free list */
+	uint32_t next;         /* number + 1 of the next slot in its chain or the free list */
 } __attribute__((packed, aligned(4)));
 _Static_assert(sizeof(struct disk_slot) == 36, "docs/internals/cache.md states this size");
 
@@ -147,7 +147,7 @@ static bool slot_is_at(const struct disk_slot *slot, const struct disk_entry *en
 }
 
 static bool disk_index_put_locked(struct disk_index *index, const struct index_pos *pos,
-		       const struct disk_entry *entry)
+				  const struct disk_entry *entry)
 {
 	struct disk_shard *shard = pos->shard;
 	uint32_t *link = disk_index_link(pos);
@@ -191,7 +191,7 @@ bool disk_index_put(struct disk_index *index, const struct disk_entry *entry)
 }
 
 static bool disk_index_load_entry(struct disk_index *index, const struct index_pos *pos,
-		     const struct disk_entry *entry)
+				  const struct disk_entry *entry)
 {
 	bool all_fit = true;
 
@@ -240,7 +240,7 @@ bool disk_index_has_space(struct disk_index *index, const struct disk_id *id, ui
 }
 
 static bool disk_index_lookup(struct disk_index *index, const struct disk_id *id, bool use,
-		 struct disk_entry *ret_entry)
+			      struct disk_entry *ret_entry)
 {
 	struct index_pos pos = disk_index_locate(index, id);
 
@@ -281,7 +281,7 @@ bool disk_index_use(struct disk_index *index, const struct disk_id *id,
 }
 
 static bool disk_index_remove_if(struct disk_index *index, const struct disk_id *id,
-		      const struct disk_entry *at)
+				 const struct disk_entry *at)
 {
 	struct index_pos pos = disk_index_locate(index, id);
 

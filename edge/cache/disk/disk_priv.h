@@ -54,7 +54,7 @@ struct disk_op {
 	LIST_ENTRY(disk_op) pending; /* lists puts by id */
 	enum disk_op_type type;
 	bool cancelled;            /* a put that a drop cancelled; under disk->lock */
-	bool needs_tombstone;                 /* a drop that needs a tombstone */
+	bool needs_tombstone;      /* a drop that needs a tombstone */
 	struct disk_record record; /* a drop uses only `id`, and a floor only `seq` */
 	uint64_t body_bytes, charge;
 	disk_drop_fn on_drop;
@@ -91,7 +91,7 @@ struct disk {
 	int reason;
 	int error;              /* -errno: the writer must turn the store off */
 	const char *error_step; /* the operation that failed */
-	bool releasing;             /* the directory is being released; nothing more is written */
+	bool releasing;         /* the directory is being released; nothing more is written */
 	bool stopping;
 	bool index_overflowed; /* the disk has records that are not in the index */
 	uint32_t epoch;        /* changes whenever the store turns on or off */

@@ -17,7 +17,7 @@
 
 enum read_phase {
 	READ_IDLE,     /* owned by the receiver */
-	READ_PENDING,    /* with the reader threads, or in the mailbox */
+	READ_PENDING,  /* with the reader threads, or in the mailbox */
 	READ_ABANDONED /* pending, but cancelled */
 };
 

@@ -360,8 +360,8 @@ void *disk_writer_run(void *arg)
 		disk_cancel_ops(disk, DISK_PUT_FAILED, false);
 		if (on_ms >= STABLE_UPTIME_MS || r == -EWOULDBLOCK)
 			n_doublings = 0;
-		if (disk_writer_sleep(disk,
-			    r == -EWOULDBLOCK ? LOCK_RETRY_MS : disk->conf.retry_ms << n_doublings))
+		if (disk_writer_sleep(disk, r == -EWOULDBLOCK ? LOCK_RETRY_MS
+							      : disk->conf.retry_ms << n_doublings))
 			break;
 		n_doublings = MIN(n_doublings + 1, (unsigned)RETRY_DOUBLINGS);
 	}

@@ -22,7 +22,8 @@ static void fill_free(struct fill *fill)
 		lookup_fill_ended(fill->leader);
 	if (fill->wakeup)
 		wakeup_release(fill->wakeup,
-			  fill->inflight && inflight_unpause(fill->inflight, &fill->wakeup->waiter));
+			       fill->inflight &&
+				       inflight_unpause(fill->inflight, &fill->wakeup->waiter));
 	fetch_leave(fill->fetch);
 	cache_writer_fini(&fill->writer);
 	inflight_unref(fill->inflight);
@@ -46,7 +47,8 @@ static void on_fill_task(void *arg)
 void fill_release(struct fill *fill)
 {
 	if (fill->wakeup)
-		wakeup_release(fill->wakeup, inflight_unpause(fill->inflight, &fill->wakeup->waiter));
+		wakeup_release(fill->wakeup,
+			       inflight_unpause(fill->inflight, &fill->wakeup->waiter));
 	fill->wakeup = NULL;
 	inflight_unref(TAKE(fill->inflight));
 	loop_defer_soon(fill->ctx->loop, &fill->task);
@@ -137,7 +139,7 @@ static int fill_add_conditions(struct fill *fill)
 /* Adds Range, and copies the slice to the arena. There is no If-Range, because the origin would
  * then send the whole of a changed representation. One slice of it is enough to show the change. */
 static int fill_slice_request(const struct fill_slice *slice, struct arena *arena,
-			  struct http_head *request, struct fill_slice *ret_slice)
+			      struct http_head *request, struct fill_slice *ret_slice)
 {
 	uint64_t from = slice->index * slice->bytes;
 	struct fill_slice copy = *slice;

@@ -10,26 +10,27 @@
 #include "edge/exchange/cache/fill_priv.h"
 #include "edge/exchange/cache/lookup.h"
 
-/* ---- slices ---------------------------------------------------------------------------------- */
+/* ---- slices ---- */
 
 enum { UNSLICEABLE_S = 60 }; /* before an origin without ranges is sent a Range again */
 
 /* Marks the URL as hit-for-pass. */
 static void fill_slice_mark_pass(const struct fill_slice *slice, const struct cache_rules *rules,
-			    int64_t now_s, const struct http_head *head)
+				 int64_t now_s, const struct http_head *head)
 {
 	if (head->status < 500) /* an error does not predict the next response */
 		cache_mark_pass(cache_rules_store(rules), &slice->url_key,
 				cache_rules_pass_until_s(rules, now_s));
 }
 
-static void mark_unsliceable(const struct fill_slice *slice, const struct cache_rules *rules, int64_t now_s)
+static void mark_unsliceable(const struct fill_slice *slice, const struct cache_rules *rules,
+			     int64_t now_s)
 {
 	cache_slices_refuse(cache_rules_store(rules), &slice->url_key, now_s + UNSLICEABLE_S);
 }
 
 static bool accept_slice_head(const struct fill_slice *slice, const struct cache_rules *rules,
-		      int64_t now_s, struct http_head *head)
+			      int64_t now_s, struct http_head *head)
 {
 	struct cache_part part;
 	bool is_part = cache_part_read(head, &part);
@@ -52,7 +53,7 @@ static bool accept_slice_head(const struct fill_slice *slice, const struct cache
 /* Returns false if the response is neither the slice nor a response for the whole URL, which an
  * origin without ranges sends. For a slice, it sets the head's length. */
 static bool fill_slice_check(const struct fill_slice *slice, const struct cache_rules *rules,
-			    int64_t now_s, struct http_head *head)
+			     int64_t now_s, struct http_head *head)
 {
 	switch (head->status) {
 	case 206:
@@ -69,7 +70,7 @@ static bool fill_slice_check(const struct fill_slice *slice, const struct cache_
 /* Records the representation that the URL's slices now belong to, or that there are no slices.
  * Variants differ from each other, so a response with Vary does not count as a change. */
 static void fill_slice_record(const struct fill_slice *slice, const struct cache_rules *rules,
-			     int64_t now_s, const struct http_head *head, bool varies)
+			      int64_t now_s, const struct http_head *head, bool varies)
 {
 	struct cache_part part;
 
@@ -84,7 +85,7 @@ static void fill_slice_record(const struct fill_slice *slice, const struct cache
 /* The Cache-Control directives of the leader's request, or NULL if the route ignores them. Waiters
  * check their own in lookup_try_stale(). */
 static const struct cache_control *leader_directives(const struct fill *fill,
-					      struct cache_control *control)
+						     struct cache_control *control)
 {
 	reuse_read_request(&fill->cache_req, control);
 	return cache_rules_conf(fill->rules)->requests ? control : NULL;
@@ -133,7 +134,7 @@ static void fill_pass_response(struct fill *fill, struct http_head *head, bool e
 		lookup_fill_ended(leader);
 }
 
-/* ---- the object ------------------------------------------------------------------------------ */
+/* ---- the object ---- */
 
 /* Records the headers that this URL's responses vary by, and extends the key to the variant's. */
 static int fill_learn_vary(struct fill *fill, const struct http_head *head, struct span *ret_vary)
@@ -144,13 +145,14 @@ static int fill_learn_vary(struct fill *fill, const struct http_head *head, stru
 	int r = cache_vary_extend(cache_rules_store(fill->rules), &fill->key,
 				  ignored ? &empty : head, &fill->arena, ret_vary);
 	if (r == 0 && ret_vary->len)
-		r = cache_key_vary(&fill->key, *ret_vary, &fill->cache_req, &fill->arena, &fill->key);
+		r = cache_key_vary(&fill->key, *ret_vary, &fill->cache_req, &fill->arena,
+				   &fill->key);
 	return err_pass(r);
 }
 
 /* Creates the in-flight object. `body_of`: an existing object whose body it shares, or NULL. */
-static int fill_begin_object(struct fill *fill, struct http_head *head, const struct reuse_expiry *lifetime,
-			struct cache_object *body_of)
+static int fill_begin_object(struct fill *fill, struct http_head *head,
+			     const struct reuse_expiry *lifetime, struct cache_object *body_of)
 {
 	struct cache_object_setup setup = {
 		.purge_seq = inflight_purge_seq(fill->inflight),
@@ -201,7 +203,7 @@ static int fill_begin_object(struct fill *fill, struct http_head *head, const st
 	return 0;
 }
 
-/* ---- 304 ------------------------------------------------------------------------------------- */
+/* ---- 304 ---- */
 
 /* The edge adds these headers after the cache lookup, so a variant's key cannot hold them. */
 static bool varies_by_client(const struct fill *fill, const struct http_head *head)
@@ -231,19 +233,21 @@ static bool varies_by_client(const struct fill *fill, const struct http_head *he
 /* A response that is not shareable is revalidated by ETag only: see fill_add_conditions(). */
 static bool can_be_reused(const struct http_head *head, const struct reuse_expiry *lifetime)
 {
-	return reuse_is_shareable(lifetime) || lifetime->sie_s > 0 || http_head_find(head, HTTP_NAME_ETAG);
+	return reuse_is_shareable(lifetime) || lifetime->sie_s > 0 ||
+	       http_head_find(head, HTTP_NAME_ETAG);
 }
 
 /* A slice is cacheable if the whole response would be. */
 static enum storable fill_check_storable(const struct fill *fill, const struct http_head *head,
-			   struct reuse_expiry *ret_lifetime)
+					 struct reuse_expiry *ret_lifetime)
 {
 	struct http_head full = *head;
 
 	if (fill_is_slice(fill, head))
 		full.status = 200;
-	enum storable verdict = cache_rules_evaluate(fill->rules, &fill->cache_req, &full,
-						  fill->requested_s, fill_now_s(fill), ret_lifetime);
+	enum storable verdict =
+		cache_rules_evaluate(fill->rules, &fill->cache_req, &full, fill->requested_s,
+				     fill_now_s(fill), ret_lifetime);
 	if (verdict != STORABLE)
 		return verdict;
 	if (varies_by_client(fill, head))
@@ -331,7 +335,7 @@ void fill_on_failure(struct fill *fill, enum close_reason reason)
 
 /* Returns false if the response is not stored. It has then been passed on. */
 static bool fill_admit(struct fill *fill, struct http_head *head, bool end,
-		    struct reuse_expiry *ret_lifetime)
+		       struct reuse_expiry *ret_lifetime)
 {
 	if (fill->slice.bytes &&
 	    !fill_slice_check(&fill->slice, fill->rules, fill_now_s(fill), head)) {

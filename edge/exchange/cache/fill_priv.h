@@ -32,7 +32,7 @@ struct fill {
 	bool filling;
 	/* the object is only for the client that requested it, and is not stored */
 	bool is_private;
-	bool is_oversized;       /* too large to store; only the current readers get the rest */
+	bool is_oversized;   /* too large to store; only the current readers get the rest */
 	uint64_t window_end; /* the offset at which to wait for those readers */
 	uint64_t length;     /* of a slice whose memory could not be reserved, or 0 */
 	uint64_t reserved;

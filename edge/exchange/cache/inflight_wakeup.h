@@ -17,8 +17,8 @@ struct wakeup {
 	struct loop_task task;   /* defers the callback if the fill is on this thread */
 	void (*fn)(void *arg);
 	void *arg;
-	bool pending; /* lent out, or its mail or task is queued */
-	bool is_released;    /* the owner has released it */
+	bool pending;     /* lent out, or its mail or task is queued */
+	bool is_released; /* the owner has released it */
 };
 
 /* `fn` runs on the mailbox's thread, once for each wait. Returns NULL without memory. */

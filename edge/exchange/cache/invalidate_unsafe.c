@@ -32,7 +32,7 @@ static const struct route *find_caching_route(struct exchange *x, const struct h
 }
 
 static void invalidate_for_pool(struct exchange *x, const struct route *route, uint32_t pool_at,
-			      const struct http_head *stored)
+				const struct http_head *stored)
 {
 	const struct cache_rules *rules = route->cache;
 	struct cache_key key;
@@ -99,7 +99,8 @@ static bool differs_from_stored(struct exchange *x, const struct http_head *resp
 	    packed_read(cache_object_head(stored), &head) < 0)
 		return false;
 	return (response->has_length && response->body_length != stored->length) ||
-	       !span_eq(header_value_by_id(response, HTTP_NAME_ETAG), header_value_by_id(&head, HTTP_NAME_ETAG)) ||
+	       !span_eq(header_value_by_id(response, HTTP_NAME_ETAG),
+			header_value_by_id(&head, HTTP_NAME_ETAG)) ||
 	       !span_eq(header_value_by_id(response, HTTP_NAME_LAST_MODIFIED),
 			header_value_by_id(&head, HTTP_NAME_LAST_MODIFIED));
 }

@@ -29,7 +29,7 @@ bool lookup_applies(const struct http_head *request)
 	       request->body == HTTP_BODY_NONE && !request->upgrade.len;
 }
 
-/* ---- what a client may receive --------------------------------------------------------------- */
+/* ---- what a client may receive ---- */
 
 /* Such an object was stored under `set_cookie: explicit`: by another route, or before a reload or a
  * restart. */
@@ -64,7 +64,7 @@ bool lookup_may_reuse(const struct exchange *x, const struct cache_object *objec
 	return reuse_check(&lifetime, lookup_now_s(x), lookup->directives) != REUSE_REVALIDATE;
 }
 
-/* ---- waiting --------------------------------------------------------------------------------- */
+/* ---- waiting ---- */
 
 static void on_lookup_wakeup(void *arg)
 {
@@ -90,7 +90,7 @@ int lookup_wait(struct exchange *x, enum inflight_state state, uint64_t filled)
 	return LOOKUP_CHANGED;
 }
 
-/* ---- leaving --------------------------------------------------------------------------------- */
+/* ---- leaving ---- */
 
 void lookup_leave(struct exchange *x)
 {
@@ -99,7 +99,8 @@ void lookup_leave(struct exchange *x)
 	if (!lookup->inflight)
 		return;
 	if (lookup->wakeup)
-		wakeup_release(lookup->wakeup, inflight_unwait(lookup->inflight, &lookup->wakeup->waiter));
+		wakeup_release(lookup->wakeup,
+			       inflight_unwait(lookup->inflight, &lookup->wakeup->waiter));
 	lookup->wakeup = NULL;
 	if (lookup->is_reader)
 		inflight_remove_reader(lookup->inflight);
@@ -219,7 +220,8 @@ static int strip_unkeyed_input(struct exchange *x, struct http_head *upstream, s
 }
 
 /* Builds the origin request for a shared response. Its host is normalized as in the key. */
-static int build_shared_request(struct exchange *x, struct arena *arena, struct http_head *ret_upstream)
+static int build_shared_request(struct exchange *x, struct arena *arena,
+				struct http_head *ret_upstream)
 {
 	struct http_head normalized = *x->request;
 	int r = x->upstream ? 0 : relay_make_upstream(x);
@@ -310,7 +312,8 @@ static bool intercept_cached_error(struct exchange *x, const struct cache_object
 {
 	struct http_head head;
 
-	if (object->status < 400 || !x->config->error_pages || http_head_init(&head, x->arena) < 0 ||
+	if (object->status < 400 || !x->config->error_pages ||
+	    http_head_init(&head, x->arena) < 0 ||
 	    packed_read(cache_object_head(object), &head) < 0)
 		return false;
 	head.status = object->status;
@@ -385,11 +388,11 @@ static enum exchange_step lookup_miss(struct exchange *x, bool pass)
 	struct cache_lookup *lookup = x->lookup;
 	struct cache *store = cache_rules_store(lookup->rules);
 	uint32_t min_uses = cache_rules_conf(lookup->rules)->min_uses;
-	bool bypass =
-		lookup->bypass || (lookup->directives && cache_control_has(lookup->directives, CACHE_NO_CACHE));
+	bool bypass = lookup->bypass ||
+		      (lookup->directives && cache_control_has(lookup->directives, CACHE_NO_CACHE));
 
-	bool no_store = lookup->no_store ||
-			(lookup->directives && cache_control_has(lookup->directives, CACHE_NO_STORE));
+	bool no_store = lookup->no_store || (lookup->directives &&
+					     cache_control_has(lookup->directives, CACHE_NO_STORE));
 	/* A stored response is revalidated even where waiting for another client is pointless. */
 	bool solo = bypass || lookup->solo || (pass && lookup->stored);
 	bool on_disk = !lookup->stored && !solo && cache_load_possible(store, &lookup->key);
@@ -462,7 +465,8 @@ static bool is_own_variant(struct exchange *x, const struct cache_object *object
 
 	if (lookup->is_leader)
 		return true;
-	if (cache_select_variant(cache_rules_store(lookup->rules), &lookup->key, x->cache_req, x->arena) < 0)
+	if (cache_select_variant(cache_rules_store(lookup->rules), &lookup->key, x->cache_req,
+				 x->arena) < 0)
 		return false;
 	return span_eq(lookup->key.text, cache_item_key(&object->item));
 }
@@ -580,8 +584,9 @@ void lookup_on_response(struct exchange *x, const struct fetch *fetch)
 int lookup_keep_private(struct exchange *x, const struct http_head *headers)
 {
 	x->lookup->private_headers = ARENA_NEW(x->arena, struct http_head);
-	return x->lookup->private_headers ? err_pass(http_head_copy(headers, x->arena, x->lookup->private_headers))
-			      : err_new(-ENOBUFS);
+	return x->lookup->private_headers
+		       ? err_pass(http_head_copy(headers, x->arena, x->lookup->private_headers))
+		       : err_new(-ENOBUFS);
 }
 
 void lookup_hand_over(struct exchange *x, struct fetch *fetch, struct http_head *head, bool end)
@@ -596,7 +601,7 @@ void lookup_fill_ended(struct exchange *x)
 	x->lookup->fill = NULL;
 }
 
-/* ---- reporting ------------------------------------------------------------------------------- */
+/* ---- reporting ---- */
 
 bool lookup_is_hit(const struct exchange *x)
 {

@@ -37,25 +37,25 @@ struct slices;
 struct cache_lookup {
 	const struct cache_rules *rules;
 	struct cache_key key;
-	struct cache_control control;    /* the request's */
+	struct cache_control control;           /* the request's */
 	const struct cache_control *directives; /* &control; NULL if the route ignores it */
 	enum lookup_outcome outcome;
 	bool bypass, no_store;
-	bool solo;                    /* it joins no fetch, because another client's was unusable */
-	struct cache_object *stored;  /* a reference; too stale to serve */
-	struct cache_inflight *inflight;  /* a reference */
-	bool is_leader;                   /* this exchange started `inflight` */
-	struct fill *fill;            /* NULL: none, or it has ended */
-	struct wakeup *wakeup;            /* owned; waits for `inflight` */
-	struct cache_reader reader;   /* valid once an object is selected */
-	struct chain body;            /* read, but not yet sent */
-	struct http_head *private_headers;        /* for this client only; in the arena, or NULL */
-	struct selected_parts *parts; /* in the arena; NULL: a single range */
-	struct slices *slices;        /* in the arena; NULL: not sliced */
-	bool served;                  /* the response comes from `reader` */
-	bool is_reader;                   /* it is registered as a reader of `inflight` */
-	bool trailers_sent;                 /* also set if there are none */
-	struct addr origin;           /* of the fill; len 0: none */
+	bool solo;                   /* it joins no fetch, because another client's was unusable */
+	struct cache_object *stored; /* a reference; too stale to serve */
+	struct cache_inflight *inflight;   /* a reference */
+	bool is_leader;                    /* this exchange started `inflight` */
+	struct fill *fill;                 /* NULL: none, or it has ended */
+	struct wakeup *wakeup;             /* owned; waits for `inflight` */
+	struct cache_reader reader;        /* valid once an object is selected */
+	struct chain body;                 /* read, but not yet sent */
+	struct http_head *private_headers; /* for this client only; in the arena, or NULL */
+	struct selected_parts *parts;      /* in the arena; NULL: a single range */
+	struct slices *slices;             /* in the arena; NULL: not sliced */
+	bool served;                       /* the response comes from `reader` */
+	bool is_reader;                    /* it is registered as a reader of `inflight` */
+	bool trailers_sent;                /* also set if there are none */
+	struct addr origin;                /* of the fill; len 0: none */
 	uint32_t n_tries;
 	unsigned n_rounds;
 	struct exchange_cleanup cleanup;

@@ -16,7 +16,8 @@ bool serve_begin(struct exchange *x, struct cache_object *object)
 	struct cache_lookup *lookup = x->lookup;
 
 	if (lookup->inflight) {
-		lookup->is_reader = inflight_add_reader(lookup->inflight, &lookup->reader, 0, UINT64_MAX);
+		lookup->is_reader =
+			inflight_add_reader(lookup->inflight, &lookup->reader, 0, UINT64_MAX);
 		lookup->served = lookup->is_reader;
 		return lookup->is_reader;
 	}
@@ -25,7 +26,7 @@ bool serve_begin(struct exchange *x, struct cache_object *object)
 	return true;
 }
 
-/* ---- the head -------------------------------------------------------------------------------- */
+/* ---- the head ---- */
 
 enum { MAX_DIGITS = 20 };
 
@@ -64,7 +65,8 @@ int serve_add_cache_status(struct exchange *x, struct http_head *head)
 	return err_pass(http_head_add(head, HTTP_NAME_CACHE_STATUS, texts[lookup->outcome]));
 }
 
-static int add_age_header(struct exchange *x, const struct cache_object *object, struct http_head *head)
+static int add_age_header(struct exchange *x, const struct cache_object *object,
+			  struct http_head *head)
 {
 	struct reuse_expiry lifetime;
 	int64_t now_s = loop_wall_s(x->ctx->loop);
@@ -88,7 +90,7 @@ static void chunk_for_trailers(const struct http_head *request, struct http_head
 }
 
 int serve_build_head(struct exchange *x, const struct cache_object *object,
-		  struct http_head **ret_head)
+		     struct http_head **ret_head)
 {
 	struct slices *slices = x->lookup->slices;
 	struct http_head *head = ARENA_NEW(x->arena, struct http_head);
@@ -103,7 +105,8 @@ int serve_build_head(struct exchange *x, const struct cache_object *object,
 	head->version_minor = 1;
 	/* Read the state first: the length is final only once the body is complete. */
 	bool is_complete = cache_object_body(object) == CACHE_BODY_COMPLETE;
-	head->has_length = (object->has_length || is_complete) && http_status_has_body(object->status);
+	head->has_length =
+		(object->has_length || is_complete) && http_status_has_body(object->status);
 	head->body_length = head->has_length ? object->length : 0;
 	if (x->request->method == HTTP_METHOD_HEAD || !http_status_has_body(object->status))
 		head->body = HTTP_BODY_NONE;
@@ -126,7 +129,7 @@ int serve_build_head(struct exchange *x, const struct cache_object *object,
 	return err_pass(r);
 }
 
-/* ---- the body -------------------------------------------------------------------------------- */
+/* ---- the body ---- */
 
 /* RFC 9110 6.5.1: a client that has not announced support may not expect trailers. */
 static bool takes_trailers(const struct http_head *request)
@@ -141,10 +144,12 @@ static int send_cached_trailers(struct exchange *x)
 	const struct cache_object *object = lookup->reader.object;
 	struct http_head *trailers;
 
-	if (lookup->trailers_sent || lookup->reader.end != UINT64_MAX || !takes_trailers(x->request))
+	if (lookup->trailers_sent || lookup->reader.end != UINT64_MAX ||
+	    !takes_trailers(x->request))
 		return 0;
 	lookup->trailers_sent = true;
-	const struct cache_trailers *stored = (object->body_owner ? object->body_owner : object)->trailers;
+	const struct cache_trailers *stored =
+		(object->body_owner ? object->body_owner : object)->trailers;
 	if (!stored)
 		return 0;
 	trailers = ARENA_NEW(x->arena, struct http_head);
@@ -235,7 +240,8 @@ static void pump_cached(struct exchange *x)
 }
 
 /* Selects the compressed copy of a complete cached body, which is made only once. */
-static enum encoded_copy serve_encoded_copy(struct exchange *x, enum coding coding, struct http_head *head)
+static enum encoded_copy serve_encoded_copy(struct exchange *x, enum coding coding,
+					    struct http_head *head)
 {
 	struct cache_lookup *lookup = x->lookup;
 	struct cache_encoded *encoded = NULL;
@@ -259,4 +265,5 @@ static enum encoded_copy serve_encoded_copy(struct exchange *x, enum coding codi
 	return ENCODED_COPY_READY;
 }
 
-const struct response_source cache_source = { .pump = pump_cached, .use_encoded = serve_encoded_copy };
+const struct response_source cache_source = { .pump = pump_cached,
+					      .use_encoded = serve_encoded_copy };

@@ -12,7 +12,7 @@ bool serve_begin(struct exchange *x, struct cache_object *object);
 extern const struct response_source cache_source;
 /* Builds the response head from the object's. Errors: -ENOBUFS. */
 int serve_build_head(struct exchange *x, const struct cache_object *object,
-		  struct http_head **ret_head);
+		     struct http_head **ret_head);
 /* Sends what was read. Returns false if the client has no more space, or the exchange has ended. */
 bool serve_push(struct exchange *x, bool end);
 /* Waits until the object has more than `seen` bytes. Returns false if it already has. */

@@ -27,13 +27,14 @@ static uint64_t first_slice_index(const struct exchange *x)
 	return ranges.ranges[0].first / x->lookup->slices->bytes;
 }
 
-/* ---- LOOKUP ---------------------------------------------------------------------------------- */
+/* ---- LOOKUP ---- */
 
 int slices_begin(struct exchange *x)
 {
 	struct cache_lookup *lookup = x->lookup;
 
-	if (lookup->no_store || (lookup->directives && cache_control_has(lookup->directives, CACHE_NO_STORE)))
+	if (lookup->no_store ||
+	    (lookup->directives && cache_control_has(lookup->directives, CACHE_NO_STORE)))
 		return 0;
 	struct slices *slices = ARENA_NEW(x->arena, struct slices);
 	if (!slices)
@@ -85,11 +86,12 @@ static enum exchange_step slices_pass(struct exchange *x)
 
 /* Is the whole response stored, or is the origin known not to serve ranges of it? */
 static bool is_served_unsliced(struct exchange *x, const struct cache_key *key,
-		       const struct cache_found *found)
+			       const struct cache_found *found)
 {
 	struct reuse_expiry lifetime;
 
-	if (found->slices.unsliced_until_s > lookup_now_s(x) || cache_load_possible(slices_store(x), key))
+	if (found->slices.unsliced_until_s > lookup_now_s(x) ||
+	    cache_load_possible(slices_store(x), key))
 		return true;
 	if (!found->object)
 		return false;
@@ -172,7 +174,7 @@ static enum exchange_step on_slice_found(struct exchange *x, struct cache_object
 			(void)serve_next_part(x); /* selects the first range */
 		/* A response that has begun cannot be rescued, so provoke the failure now. */
 		may_need_rescue = x->config->rescue_targets && x->service->conf->rescue &&
-			      x->config->pools[x->pool].is_failing;
+				  x->config->pools[x->pool].is_failing;
 	}
 	uint64_t needed = may_need_rescue ? slices_first_missing(x) : slices->at / slices->bytes;
 	if (needed != slices->index) {
@@ -191,9 +193,9 @@ static enum exchange_step on_unsliced_response(struct exchange *x, struct cache_
 {
 	struct cache_lookup *lookup = x->lookup;
 	struct cache_key key = lookup->slices->url_key;
-	bool is_variant =
-		lookup->is_leader || (cache_select_variant(slices_store(x), &key, x->cache_req, x->arena) == 0 &&
-				  span_eq(key.text, cache_item_key(&object->item)));
+	bool is_variant = lookup->is_leader || (cache_select_variant(slices_store(x), &key,
+								     x->cache_req, x->arena) == 0 &&
+						span_eq(key.text, cache_item_key(&object->item)));
 	enum lookup_outcome outcome = lookup->slices->outcome;
 
 	lookup->parts = NULL;
@@ -248,7 +250,7 @@ enum exchange_step slices_step(struct exchange *x)
 	return step;
 }
 
-/* ---- the head -------------------------------------------------------------------------------- */
+/* ---- the head ---- */
 
 struct http_head *slices_head(const struct slices *slices)
 {
@@ -283,7 +285,7 @@ void slices_make_full_head(struct slices *slices, struct http_head *head)
 	slices_set_range(slices, &all);
 }
 
-/* ---- DELIVER --------------------------------------------------------------------------------- */
+/* ---- DELIVER ---- */
 
 /* Opens the next slice. Returns false if the exchange has to wait, or has ended. */
 static bool slice_begin(struct exchange *x)

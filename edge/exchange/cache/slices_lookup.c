@@ -12,7 +12,8 @@ enum { MAX_TRIES = 8, MAX_SLICES_CHECKED = 4096 };
 
 bool slices_bypass_cache(const struct cache_lookup *lookup)
 {
-	return lookup->bypass || (lookup->directives && cache_control_has(lookup->directives, CACHE_NO_CACHE));
+	return lookup->bypass ||
+	       (lookup->directives && cache_control_has(lookup->directives, CACHE_NO_CACHE));
 }
 
 bool slices_part(const struct slices *slices, uint64_t index, const struct cache_object *object,
@@ -23,10 +24,10 @@ bool slices_part(const struct slices *slices, uint64_t index, const struct cache
 
 	arena_init(&arena, HTTP_ARENA_BYTES);
 	bool matches = object->status == 206 && http_head_init(&head, &arena) == 0 &&
-		  packed_read(cache_object_head(object), &head) == 0 &&
-		  cache_part_read(&head, ret_part) && ret_part->version &&
-		  cache_part_is_slice(ret_part, index, slices->bytes) &&
-		  (!object->has_length || object->length == ret_part->end - ret_part->first);
+		       packed_read(cache_object_head(object), &head) == 0 &&
+		       cache_part_read(&head, ret_part) && ret_part->version &&
+		       cache_part_is_slice(ret_part, index, slices->bytes) &&
+		       (!object->has_length || object->length == ret_part->end - ret_part->first);
 	arena_fini(&arena);
 	return matches;
 }
@@ -39,14 +40,15 @@ static bool slice_is_current(const struct slices *slices, const struct cache_par
 	return !wanted || part->version == wanted;
 }
 
-static bool slice_is_usable(const struct slices *slices, uint64_t index, const struct cache_object *object)
+static bool slice_is_usable(const struct slices *slices, uint64_t index,
+			    const struct cache_object *object)
 {
 	struct cache_part part;
 
 	return slices_part(slices, index, object, &part) && slice_is_current(slices, &part);
 }
 
-/* ---- one slice ------------------------------------------------------------------------------- */
+/* ---- one slice ---- */
 
 /* Builds the key of the slice `index`, and looks it up. */
 static int slice_find(struct exchange *x, uint64_t index, struct cache_found *ret_found)
@@ -66,7 +68,8 @@ static int slice_find(struct exchange *x, uint64_t index, struct cache_found *re
 
 /* Fills the slice from the origin or from disk. `is_leader`: the exchange waits for it. After an
  * error, the in-flight fetch has failed. */
-static int slice_start_fill(struct exchange *x, struct cache_inflight *inflight, uint64_t index, bool is_leader)
+static int slice_start_fill(struct exchange *x, struct cache_inflight *inflight, uint64_t index,
+			    bool is_leader)
 {
 	struct cache_lookup *lookup = x->lookup;
 	struct slices *slices = lookup->slices;
@@ -87,7 +90,8 @@ static int slice_start_fill(struct exchange *x, struct cache_inflight *inflight,
 	bool same_size = lookup->stored && slices_part(slices, index, lookup->stored, &part);
 	lookup->is_leader = is_leader;
 	inflight_ref(inflight); /* for the fill */
-	return err_pass(lookup_fill_start(x, inflight, is_leader, same_size ? lookup->stored : NULL, &slice));
+	return err_pass(lookup_fill_start(x, inflight, is_leader, same_size ? lookup->stored : NULL,
+					  &slice));
 }
 
 static enum slice_result slice_miss(struct exchange *x, bool pass)
@@ -97,7 +101,8 @@ static enum slice_result slice_miss(struct exchange *x, bool pass)
 	uint32_t min_uses = cache_rules_conf(lookup->rules)->min_uses;
 	bool bypass = slices_bypass_cache(lookup), first = slices->version == 0;
 	bool solo = bypass || lookup->solo;
-	bool on_disk = !lookup->stored && !solo && cache_load_possible(slices_store(x), &lookup->key);
+	bool on_disk =
+		!lookup->stored && !solo && cache_load_possible(slices_store(x), &lookup->key);
 
 	slices->reason = REASON_NOT_CACHED;
 	if (first && !on_disk && lookup->directives &&
@@ -125,7 +130,8 @@ static enum slice_result slice_miss(struct exchange *x, bool pass)
 		return SLICE_AGAIN;
 	if (!bypass)
 		slices->outcome = r == CACHE_JOIN_LEAD ? LOOKUP_MISS : LOOKUP_COLLAPSED;
-	if (r == CACHE_JOIN_LEAD && slice_start_fill(x, lookup->inflight, slices->index, true) < 0) {
+	if (r == CACHE_JOIN_LEAD &&
+	    slice_start_fill(x, lookup->inflight, slices->index, true) < 0) {
 		lookup_leave(x);
 		return SLICE_FAILED;
 	}
@@ -156,7 +162,8 @@ static enum slice_result slice_lookup(struct exchange *x, struct cache_object **
 		slices->reason = REASON_MEMORY;
 		return SLICE_FAILED;
 	}
-	if (!found.object || lookup->bypass || !slice_is_usable(slices, slices->index, found.object))
+	if (!found.object || lookup->bypass ||
+	    !slice_is_usable(slices, slices->index, found.object))
 		return slice_miss(x, found.pass);
 	cache_object_expiry(found.object, &lifetime);
 	switch (reuse_check(&lifetime, lookup_now_s(x), lookup->directives)) {
@@ -195,11 +202,13 @@ static enum slice_result slice_wait(struct exchange *x, enum inflight_state stat
 	}
 }
 
-static bool slice_is_own_variant(struct exchange *x, struct cache_key *key, const struct cache_object *object)
+static bool slice_is_own_variant(struct exchange *x, struct cache_key *key,
+				 const struct cache_object *object)
 {
 	if (x->lookup->is_leader)
 		return true;
-	return cache_select_variant(slices_store(x), key, x->cache_req, &x->lookup->slices->arena) == 0 &&
+	return cache_select_variant(slices_store(x), key, x->cache_req,
+				    &x->lookup->slices->arena) == 0 &&
 	       span_eq(key->text, cache_item_key(&object->item));
 }
 
@@ -219,7 +228,7 @@ static bool slice_fetch_is_own(const struct cache_lookup *lookup)
 	const struct slices *slices = lookup->slices;
 
 	return lookup->is_leader || (slices->was_prefetched && slices->started_prefetch &&
-				 !inflight_is_from_disk(lookup->inflight));
+				     !inflight_is_from_disk(lookup->inflight));
 }
 
 static enum slice_result slice_on_object(struct exchange *x, const struct cache_object *object)
@@ -234,7 +243,8 @@ static enum slice_result slice_on_object(struct exchange *x, const struct cache_
 	}
 	if (object->status != 206)
 		return SLICE_UNSLICED;
-	if (!slice_is_own_variant(x, &lookup->key, object) || !slices_part(slices, slices->index, object, &part))
+	if (!slice_is_own_variant(x, &lookup->key, object) ||
+	    !slices_part(slices, slices->index, object, &part))
 		return slice_restart_lookup(x);
 	if (!slice_is_current(slices, &part) && inflight_is_from_disk(lookup->inflight))
 		return slice_wait_for_load(x, object);
@@ -249,7 +259,7 @@ static enum slice_result slice_on_object(struct exchange *x, const struct cache_
 
 /* The origin has failed, so the stored slice may be served stale. */
 static enum slice_result slice_on_failure(struct exchange *x, enum close_reason reason,
-				     struct cache_object **ret_object)
+					  struct cache_object **ret_object)
 {
 	struct cache_lookup *lookup = x->lookup;
 	struct slices *slices = lookup->slices;
@@ -322,7 +332,8 @@ enum slice_result slices_get(struct exchange *x, struct cache_object **ret_objec
 			result = slice_poll(x, ret_object);
 			continue;
 		}
-		slices->was_prefetched = slices->prefetch && slices->prefetch_index == slices->index;
+		slices->was_prefetched =
+			slices->prefetch && slices->prefetch_index == slices->index;
 		if (slices->was_prefetched)
 			lookup->inflight = TAKE(slices->prefetch);
 		else
@@ -354,7 +365,8 @@ uint64_t slices_first_missing(struct exchange *x)
 	const struct slices *slices = x->lookup->slices;
 	uint64_t next = slices->at / slices->bytes;
 
-	for (uint64_t i = next; i < next + MAX_SLICES_CHECKED && i * slices->bytes < slices->end; i++) {
+	for (uint64_t i = next; i < next + MAX_SLICES_CHECKED && i * slices->bytes < slices->end;
+	     i++) {
 		if (i != slices->index && slice_needs_origin(x, i))
 			return i;
 	}
@@ -378,7 +390,8 @@ static void slice_prefetch(struct exchange *x)
 	bool is_stored = slice_find(x, index, &found) < 0;
 	if (!is_stored && found.object && slice_is_usable(slices, index, found.object)) {
 		cache_object_expiry(found.object, &lifetime);
-		is_stored = reuse_check(&lifetime, lookup_now_s(x), lookup->directives) != REUSE_REVALIDATE;
+		is_stored = reuse_check(&lifetime, lookup_now_s(x), lookup->directives) !=
+			    REUSE_REVALIDATE;
 	}
 	if (is_stored)
 		return;
@@ -403,7 +416,8 @@ bool slices_open(struct exchange *x, struct cache_object *object)
 
 	cache_reader_fini(&lookup->reader);
 	if (lookup->inflight) {
-		lookup->is_reader = inflight_add_reader(lookup->inflight, &lookup->reader, from, end);
+		lookup->is_reader =
+			inflight_add_reader(lookup->inflight, &lookup->reader, from, end);
 		if (!lookup->is_reader)
 			return false;
 	} else {

@@ -10,34 +10,34 @@
 struct slices {
 	uint64_t bytes; /* of each slice */
 	struct cache_key url_key;
-	uint64_t latest_version;       /* the origin's latest representation; 0: unknown */
-	uint64_t version;            /* the representation being served; 0: no slice yet */
-	uint64_t total_bytes;      /* its length */
-	uint64_t index;         /* the slice being looked up or read */
-	uint64_t at, end;       /* the unread range of the representation */
-	struct http_head *head; /* in the exchange's arena */
-	bool in_lookup;             /* the lookup of slice `index` is in progress */
-	bool is_reading;             /* slice `index` is being read */
-	bool retried;           /* it was truncated, and is being fetched again */
-	bool was_prefetched;         /* its fetch was a prefetch */
-	bool started_prefetch;      /* this exchange started `prefetch` */
+	uint64_t latest_version; /* the origin's latest representation; 0: unknown */
+	uint64_t version;        /* the representation being served; 0: no slice yet */
+	uint64_t total_bytes;    /* its length */
+	uint64_t index;          /* the slice being looked up or read */
+	uint64_t at, end;        /* the unread range of the representation */
+	struct http_head *head;  /* in the exchange's arena */
+	bool in_lookup;          /* the lookup of slice `index` is in progress */
+	bool is_reading;         /* slice `index` is being read */
+	bool retried;            /* it was truncated, and is being fetched again */
+	bool was_prefetched;     /* its fetch was a prefetch */
+	bool started_prefetch;   /* this exchange started `prefetch` */
 	unsigned n_tries, n_rounds;
-	enum lookup_outcome outcome; /* of the slice's lookup */
-	enum close_reason reason;    /* why that failed */
-	struct cache_inflight *prefetch;  /* a reference, or NULL */
+	enum lookup_outcome outcome;     /* of the slice's lookup */
+	enum close_reason reason;        /* why that failed */
+	struct cache_inflight *prefetch; /* a reference, or NULL */
 	uint64_t prefetch_index;
 	struct arena arena;
 };
 
 /* The result of a slice lookup. */
 enum slice_result {
-	SLICE_FOUND,   /* it is stored or in flight */
-	SLICE_WAIT,    /* an event will resume the exchange */
-	SLICE_AGAIN,   /* only inside slices_get() */
-	SLICE_UNSLICED,   /* the origin sent a shared response that is not a slice */
-	SLICE_CHANGED, /* a slice of another representation */
-	SLICE_PASSED,  /* the response is not shared */
-	SLICE_FAILED,  /* see `reason` */
+	SLICE_FOUND,    /* it is stored or in flight */
+	SLICE_WAIT,     /* an event will resume the exchange */
+	SLICE_AGAIN,    /* only inside slices_get() */
+	SLICE_UNSLICED, /* the origin sent a shared response that is not a slice */
+	SLICE_CHANGED,  /* a slice of another representation */
+	SLICE_PASSED,   /* the response is not shared */
+	SLICE_FAILED,   /* see `reason` */
 };
 
 static inline struct cache *slices_store(const struct exchange *x)

@@ -25,7 +25,7 @@ enum {
 	RETRY_MS = 10,
 };
 
-/* ---- the head -------------------------------------------------------------------------------- */
+/* ---- the head ---- */
 
 static int file_add_expires(struct exchange *x, struct http_head *head)
 {
@@ -45,7 +45,8 @@ static int file_select_encoding(struct exchange *x, struct http_head *head)
 {
 	struct file_send *sender = x->file;
 	struct span coding;
-	struct file *encoded = files_precompressed(x->route->files, sender->file, x->request, &coding);
+	struct file *encoded =
+		files_precompressed(x->route->files, sender->file, x->request, &coding);
 	int r = sender->file->has_encoded
 			? http_head_add(head, HTTP_NAME_VARY, SPAN_LIT("Accept-Encoding"))
 			: 0;
@@ -156,7 +157,8 @@ static void readahead_run(struct job *job)
 	ssize_t n = 1;
 
 	while (n > 0 && at < readahead->end) {
-		n = pread(readahead->file->fd, bytes, MIN(readahead->end - at, sizeof(bytes)), (off_t)at);
+		n = pread(readahead->file->fd, bytes, MIN(readahead->end - at, sizeof(bytes)),
+			  (off_t)at);
 		at += (uint64_t)MAX(n, 0);
 	}
 }
@@ -199,7 +201,7 @@ enum file_chunk_status { CHUNK_READ, CHUNK_WAITS };
 
 /* Returns -EAGAIN instead of blocking, unless the range was just read ahead. */
 static ssize_t file_preadv(const struct file_send *sender, const struct iovec *iov, int n_iov,
-			  size_t len)
+			   size_t len)
 {
 	bool readahead = sender->at + len <= sender->readahead_end;
 	ssize_t n = preadv2(sender->body_file->fd, iov, n_iov, (off_t)sender->at,
@@ -220,8 +222,8 @@ static ssize_t file_read_blocks(struct exchange *x)
 	size_t max = slab_is_tight(slab) ? 1 : CHUNK_BLOCKS, len = 0;
 	int n_blocks = 0;
 
-	while ((size_t)n_blocks < max && len < sender->end - sender->at &&
-	       !slab_is_scarce(slab) && (blocks[n_blocks] = slab_take(slab))) {
+	while ((size_t)n_blocks < max && len < sender->end - sender->at && !slab_is_scarce(slab) &&
+	       (blocks[n_blocks] = slab_take(slab))) {
 		size_t part = MIN(sender->end - sender->at - len, (uint64_t)BLOCK_BYTES);
 		iov[n_blocks] = (struct iovec){ blocks[n_blocks]->bytes, part };
 		len += part;
@@ -248,8 +250,9 @@ static ssize_t file_fill_pipe(const struct file_send *sender, struct splice_pipe
 	off64_t at = (off64_t)sender->at;
 
 	last.at += len - 1;
-	if (sender->at + len > sender->readahead_end && (file_preadv(&last, &iov, 1, 1) == -EAGAIN ||
-						      file_preadv(sender, &iov, 1, 1) == -EAGAIN))
+	if (sender->at + len > sender->readahead_end &&
+	    (file_preadv(&last, &iov, 1, 1) == -EAGAIN ||
+	     file_preadv(sender, &iov, 1, 1) == -EAGAIN))
 		return -EAGAIN;
 	ssize_t n = splice(sender->body_file->fd, &at, pipe->in, NULL, len,
 			   SPLICE_F_NONBLOCK | SPLICE_F_MOVE);
@@ -275,7 +278,7 @@ static ssize_t file_append_chunk(struct exchange *x)
 	if (file->bytes) {
 		size_t len = sender->end - sender->at;
 		chain_push(&sender->body, (struct slice){ file->bytes + sender->at, (uint32_t)len,
-							   &file_ref(file)->owner });
+							  &file_ref(file)->owner });
 		return (ssize_t)len;
 	}
 	return file_read_blocks(x);
@@ -327,7 +330,7 @@ static enum file_chunk_status file_read_chunk(struct exchange *x)
 	return !pipe || exchange_send_pipe(x, pipe) ? CHUNK_READ : CHUNK_WAITS;
 }
 
-/* ---- the body -------------------------------------------------------------------------------- */
+/* ---- the body ---- */
 
 static void file_begin_part(struct file_send *sender)
 {

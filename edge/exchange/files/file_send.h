@@ -13,11 +13,11 @@ struct file_job;
 struct file_send {
 	struct span path;             /* the request's, normalized; empty: names no file */
 	struct span name;             /* the file to find: `path`, or the result of `rewrite` */
-	struct file_job *job;   /* a pending disk access, or NULL */
+	struct file_job *job;         /* a pending disk access, or NULL */
 	struct file *file;            /* a reference; NULL: none was found */
-	struct file *body_file;         /* `file`, or its precompressed copy */
+	struct file *body_file;       /* `file`, or its precompressed copy */
 	uint64_t at, end;             /* the unsent part of the current range */
-	uint64_t readahead_end;            /* the end of the last read-ahead */
+	uint64_t readahead_end;       /* the end of the last read-ahead */
 	struct selected_parts *parts; /* in the arena; NULL: a single range */
 	struct chain body;            /* read, but not yet sent */
 	bool ended;                   /* the responder has all of it */

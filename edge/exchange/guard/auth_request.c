@@ -19,7 +19,7 @@ struct auth_request {
 	struct guard_request *req;
 	guard_response_fn on_response;
 	struct http_head request;
-	struct fetch *fetch;            /* a reference */
+	struct fetch *fetch;              /* a reference */
 	const struct http_head *response; /* in the fetch's arena; NULL: none */
 	uint64_t response_bytes;
 	struct loop_task task;
@@ -184,17 +184,17 @@ static uint32_t auth_find_pool(const struct worker_config *config, const char *n
 }
 
 int auth_request_begin(struct exchange *x, struct guard_request *req,
-		  const struct guard_subrequest *subrequest, struct auth_request **ret_auth)
+		       const struct guard_subrequest *subrequest, struct auth_request **ret_auth)
 {
 	struct auth_request *auth = ARENA_NEW(x->arena, struct auth_request);
 
 	if (!auth)
 		return err_new(-ENOBUFS);
 	*auth = (struct auth_request){ .kind = AUTH_REQUEST_KIND,
-				     .ctx = x->ctx,
-				     .req = req,
-				     .on_response = subrequest->on_response,
-				     .task = { .fn = on_auth_task, .arg = auth } };
+				       .ctx = x->ctx,
+				       .req = req,
+				       .on_response = subrequest->on_response,
+				       .task = { .fn = on_auth_task, .arg = auth } };
 	int r = auth_build_request(x, subrequest->target, &auth->request);
 	if (r < 0)
 		return err_pass(r);

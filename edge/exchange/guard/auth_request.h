@@ -12,5 +12,5 @@ struct auth_request;
 /* Allocates it in the exchange's arena. Unless it is stopped, a later loop iteration calls the
  * guard's response callback and then guard_resume(). Errors: -ENOBUFS, -ENOMEM. */
 int auth_request_begin(struct exchange *x, struct guard_request *req,
-		  const struct guard_subrequest *subrequest, struct auth_request **ret_auth);
+		       const struct guard_subrequest *subrequest, struct auth_request **ret_auth);
 void auth_request_stop(struct auth_request *auth);

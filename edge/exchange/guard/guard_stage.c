@@ -19,7 +19,8 @@ struct exchange_guards {
 	bool is_pending; /* not every rule has run */
 };
 
-static enum exchange_step guard_stage_refuse(struct exchange *x, const struct guard_refusal *refusal)
+static enum exchange_step guard_stage_refuse(struct exchange *x,
+					     const struct guard_refusal *refusal)
 {
 	unsigned status = refusal->status ? refusal->status : reason_status(refusal->reason);
 
@@ -148,8 +149,8 @@ int guard_stage_begin(struct exchange *x)
 		skip_passed_guards(x, &guards->req);
 	guards->info.identity = &guards->req.identity;
 	guards->cleanup = (struct exchange_cleanup){ .release = release_guards,
-							.cancel = cancel_guards,
-							.arg = &guards->req };
+						     .cancel = cancel_guards,
+						     .arg = &guards->req };
 	exchange_add_cleanup(x, &guards->cleanup);
 	x->guards = guards;
 	return 0;

@@ -23,7 +23,8 @@ struct exchange {
 	const struct conn_info *conn; /* the client's; lives as long as the responder */
 	struct client client;
 	const struct edge_peer *from_edge; /* the edge that forwarded it; lives as long as `conn` */
-	const struct rescue_header *rescue_header;   /* that edge's Meridian-Rescue header, if it is trusted */
+	const struct rescue_header
+		*rescue_header; /* that edge's Meridian-Rescue header, if it is trusted */
 	mono_t began_at;
 	int64_t first_byte_us;
 	uint64_t response_bytes; /* of the body, as passed to the responder */
@@ -35,23 +36,23 @@ struct exchange {
 	uint32_t pool;        /* an index into `config` */
 	uint32_t split_point; /* selects the pool, on a route that splits its traffic */
 
-	struct http_head *request;        /* as received */
-	const struct http_head *cache_req;    /* with the header rules applied; for the cache */
-	struct http_head *upstream;       /* as sent to the origin */
-	struct span authority;            /* the origin's Host header; empty: the client's */
+	struct http_head *request;         /* as received */
+	const struct http_head *cache_req; /* with the header rules applied; for the cache */
+	struct http_head *upstream;        /* as sent to the origin */
+	struct span authority;             /* the origin's Host header; empty: the client's */
 	struct url_target url;             /* the origin's URL; .at NULL: the client's */
-	struct span upgrade;              /* the protocol that is requested from the origin */
-	struct body_buffer *buffer;       /* the request body, if it is buffered */
-	const struct http_head *trailers; /* of a buffered request */
-	struct fetch *fetch;              /* a reference; NULL also while the cache fetches */
+	struct span upgrade;               /* the protocol that is requested from the origin */
+	struct body_buffer *buffer;        /* the request body, if it is buffered */
+	const struct http_head *trailers;  /* of a buffered request */
+	struct fetch *fetch;               /* a reference; NULL also while the cache fetches */
 
 	bool split_is_new;   /* the client has no cookie for `split_point` yet */
-	bool is_buffered;        /* the whole request body is in the buffer */
+	bool is_buffered;    /* the whole request body is in the buffer */
 	bool needs_origin;   /* it has waited for an origin of this region */
 	bool is_rescued_out; /* the fetch goes to another region's edge */
-	bool is_local;            /* the edge generated the response itself */
+	bool is_local;       /* the edge generated the response itself */
 	bool is_head_only;   /* the response has no body; valid from exchange_send_head() on */
-	bool head_sent;          /* the response head has been sent */
+	bool head_sent;      /* the response head has been sent */
 
 	/* Each feature's private state. */
 	struct exchange_guards *guards;
@@ -64,7 +65,7 @@ struct exchange {
 	struct trace_context *trace;
 };
 
-/* ---- the request ----------------------------------------------------------------------------- */
+/* ---- the request ---- */
 
 static inline size_t exchange_service_at(const struct exchange *x)
 {
@@ -92,7 +93,7 @@ struct match_request exchange_match_request(const struct exchange *x);
 /* The current values for variables and logs, borrowed from the exchange. */
 void exchange_info(const struct exchange *x, struct request_info *ret_info);
 
-/* ---- stages ---------------------------------------------------------------------------------- */
+/* ---- stages ---- */
 
 enum exchange_step {
 	STEP_WAIT,  /* an event will resume the exchange, or it has ended */
@@ -111,7 +112,7 @@ void exchange_want_body(struct exchange *x);
 /* Takes over the reference to a fetch that the cache started, and leaves the LOOKUP state. */
 void exchange_adopt_fetch(struct exchange *x, struct fetch *fetch);
 
-/* ---- the clean-up list ----------------------------------------------------------------------- */
+/* ---- the clean-up list ---- */
 
 /* Embedded in a feature's state. Entries run in reverse order of registration, after the access log
  * is written and while the fetch, the request body and the configuration are still valid. */
@@ -126,12 +127,12 @@ void exchange_add_cleanup(struct exchange *x, struct exchange_cleanup *cleanup);
 /* For state that is freed before the exchange ends. The entry must be on the list. */
 void exchange_remove_cleanup(struct exchange *x, struct exchange_cleanup *cleanup);
 
-/* ---- local responses ------------------------------------------------------------------------- */
+/* ---- local responses ---- */
 
 /* Each of these prepares a response of the edge's own, which is sent at the end of the loop
  * iteration. Later events of the fetch are ignored. They return STEP_WAIT. */
 enum exchange_step exchange_respond(struct exchange *x, unsigned status, struct span content_type,
-				   struct span body);
+				    struct span body);
 enum exchange_step exchange_redirect(struct exchange *x, unsigned status, struct span location);
 /* The configured error page, or else a line of text that names the reason. */
 enum exchange_step exchange_refuse(struct exchange *x, enum close_reason reason);
@@ -146,7 +147,7 @@ enum exchange_step exchange_fail(struct exchange *x, enum close_reason reason);
 /* Returns true if an error page with `intercept` has replaced this origin response. */
 bool exchange_intercept(struct exchange *x, const struct http_head *head);
 
-/* ---- response sources ------------------------------------------------------------------------ */
+/* ---- response sources ---- */
 
 enum encoded_copy {
 	ENCODED_COPY_NONE,    /* the source has no compressed copy, or not yet */
@@ -160,7 +161,7 @@ struct response_source {
 	void (*pump)(struct exchange *x);
 	/* Switches to a stored compressed copy of the whole body, if there is one. May be NULL. */
 	enum encoded_copy (*use_encoded)(struct exchange *x, enum coding coding,
-					struct http_head *head);
+					 struct http_head *head);
 };
 
 /* Selects the source, and pumps it at the end of the loop iteration. Returns STEP_WAIT. */
@@ -168,7 +169,7 @@ enum exchange_step exchange_deliver(struct exchange *x, const struct response_so
 /* Selects x->fetch as the source. The caller sends its head at once. */
 void exchange_relay(struct exchange *x, const struct response_source *source, bool is_tunnel);
 enum encoded_copy exchange_use_encoded(struct exchange *x, enum coding coding,
-				      struct http_head *head);
+				       struct http_head *head);
 /* Resumes the body filters and then the source. It can end the exchange. */
 void exchange_pump(struct exchange *x);
 
@@ -187,7 +188,7 @@ bool exchange_can_splice(const struct exchange *x);
  * pumped later, or the exchange has ended. */
 bool exchange_send_pipe(struct exchange *x, struct splice_pipe *pipe);
 
-/* ---- body filters ---------------------------------------------------------------------------- */
+/* ---- body filters ---- */
 
 enum body_filter_status {
 	FILTER_READY = 0, /* the filter takes more input */

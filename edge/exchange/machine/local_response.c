@@ -54,7 +54,7 @@ static int add_retry_after(struct exchange *x, struct http_head *head)
 }
 
 static int build_local_head(struct exchange *x, unsigned status, struct span content_type,
-			 struct span body, struct http_head **ret_head)
+			    struct span body, struct http_head **ret_head)
 {
 	bool has_body = http_status_has_body(status);
 	struct http_head *head = ARENA_NEW(x->arena, struct http_head);
@@ -83,7 +83,7 @@ static int build_local_head(struct exchange *x, unsigned status, struct span con
 
 /* `r` is the result of building the head. After an error the client gets no response. */
 static enum exchange_step deliver_local_head(struct exchange *x, int r, struct http_head *head,
-					struct span body)
+					     struct span body)
 {
 	struct exchange_machine *m = machine_of(x);
 	struct exchange_cleanup *cleanup;
@@ -103,7 +103,7 @@ static enum exchange_step deliver_local_head(struct exchange *x, int r, struct h
 }
 
 enum exchange_step exchange_respond(struct exchange *x, unsigned status, struct span content_type,
-				   struct span body)
+				    struct span body)
 {
 	struct http_head *head = NULL;
 	int r = build_local_head(x, status, content_type, body, &head);
@@ -136,7 +136,7 @@ static enum exchange_step refuse_grpc_call(struct exchange *x, enum close_reason
 	return deliver_local_head(x, r, head, SPAN_NONE);
 }
 
-/* ---- error pages ----------------------------------------------------------------------------- */
+/* ---- error pages ---- */
 
 static const struct error_page *find_error_page(const struct exchange *x, unsigned status)
 {
@@ -173,7 +173,7 @@ static int copy_required_headers(struct http_head *head, const struct http_head 
 
 /* Returns false without a page, or without space for it. `replaced`: the origin's head, or NULL. */
 static bool send_error_page(struct exchange *x, const struct error_page *page,
-			const struct http_head *replaced)
+			    const struct http_head *replaced)
 {
 	struct http_head *head = NULL;
 	struct request_info info;
@@ -197,7 +197,8 @@ static bool send_error_page(struct exchange *x, const struct error_page *page,
  * origin connection would close if the response were not read to its end. */
 bool exchange_intercept(struct exchange *x, const struct http_head *head)
 {
-	const struct error_page *page = head->status >= 400 ? find_error_page(x, head->status) : NULL;
+	const struct error_page *page =
+		head->status >= 400 ? find_error_page(x, head->status) : NULL;
 
 	return page && page->intercept && !http_head_is_grpc(x->request) &&
 	       connection_auth_in_response(head) != CONNECTION_AUTH_CONTINUED &&
@@ -221,7 +222,7 @@ enum exchange_step exchange_refuse_as(struct exchange *x, enum close_reason reas
 	if (send_error_page(x, find_error_page(x, status), NULL))
 		return STEP_WAIT;
 	return exchange_respond(x, status, SPAN_LIT("text/plain; charset=utf-8"),
-			       page ? span_str(page) : SPAN_NONE);
+				page ? span_str(page) : SPAN_NONE);
 }
 
 enum exchange_step exchange_drop(struct exchange *x, enum close_reason reason)

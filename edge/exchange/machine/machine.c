@@ -7,7 +7,7 @@
 #include "core/base/obj.h"
 #include "edge/http/connection_auth.h"
 
-/* ---- states ---------------------------------------------------------------------------------- */
+/* ---- states ---- */
 
 #define TO(NAME) (1u << EXCHANGE_##NAME)
 /* clang-format off */
@@ -110,7 +110,7 @@ enum exchange_step exchange_fail(struct exchange *x, enum close_reason reason)
 	return STEP_WAIT;
 }
 
-/* ---- the clean-up list ----------------------------------------------------------------------- */
+/* ---- the clean-up list ---- */
 
 void exchange_add_cleanup(struct exchange *x, struct exchange_cleanup *cleanup)
 {
@@ -134,7 +134,7 @@ void machine_run_cleanups(struct exchange *x)
 	}
 }
 
-/* ---- the request ----------------------------------------------------------------------------- */
+/* ---- the request ---- */
 
 struct pin_client exchange_pin_client(const struct exchange *x)
 {

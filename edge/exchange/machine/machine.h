@@ -49,11 +49,11 @@ struct exchange_machine {
 	struct body_filter *body_filters;     /* the one nearest to the source comes first */
 	SLIST_HEAD(, exchange_cleanup) cleanups;
 	struct http_head *response; /* NULL: none yet */
-	struct span local_body;       /* the unsent part; static, or in the arena */
+	struct span local_body;     /* the unsent part; static, or in the arena */
 	struct splice_pipe *pipe;   /* owned, and lent to the responder; NULL: none */
 	uint64_t max_body_bytes;    /* of the request; 0: no limit */
 	uint64_t request_bytes, piped_bytes;
-	struct loop_task task;   /* resumes the exchange */
+	struct loop_task task;     /* resumes the exchange */
 	struct loop_timer timeout; /* the total timeout; in TUNNEL, the idle timeout */
 	SLIST_ENTRY(exchange_machine) free_link;
 };

@@ -9,7 +9,7 @@
 #include "edge/exchange/machine/machine.h"
 #include "edge/http/edge_metrics.h"
 
-/* ---- sources --------------------------------------------------------------------------------- */
+/* ---- sources ---- */
 
 enum exchange_step exchange_deliver(struct exchange *x, const struct response_source *source)
 {
@@ -27,7 +27,7 @@ void exchange_relay(struct exchange *x, const struct response_source *source, bo
 }
 
 enum encoded_copy exchange_use_encoded(struct exchange *x, enum coding coding,
-				      struct http_head *head)
+				       struct http_head *head)
 {
 	const struct response_source *source = machine_of(x)->source;
 
@@ -64,7 +64,7 @@ void exchange_pump(struct exchange *x)
 		m->source->pump(x);
 }
 
-/* ---- the head -------------------------------------------------------------------------------- */
+/* ---- the head ---- */
 
 void exchange_send_interim(struct exchange *x, const struct http_head *head)
 {
@@ -111,7 +111,7 @@ int exchange_send_head(struct exchange *x, struct http_head *head, bool end)
 	return 0;
 }
 
-/* ---- the body -------------------------------------------------------------------------------- */
+/* ---- the body ---- */
 
 void exchange_add_body_filter(struct exchange *x, struct body_filter *filter)
 {
@@ -160,7 +160,7 @@ void exchange_send_trailers(struct exchange *x, const struct http_head *trailers
 	responder->ops->set_trailers(responder, trailers);
 }
 
-/* ---- pipes ----------------------------------------------------------------------------------- */
+/* ---- pipes ---- */
 
 bool exchange_can_splice(const struct exchange *x)
 {

@@ -55,7 +55,8 @@ static int bandwidth_on_body(struct body_filter *filter, struct chain *body, boo
 	int r = 0;
 
 	while (r == 0 && limiter->timer.at.ns == MONO_NEVER.ns) {
-		if (!limiter->granted && !chain_empty(body) && !bandwidth_reserve(limiter, body->bytes))
+		if (!limiter->granted && !chain_empty(body) &&
+		    !bandwidth_reserve(limiter, body->bytes))
 			break;
 		r = bandwidth_send_granted(limiter, body, end);
 		if (limiter->granted || chain_empty(body))
@@ -74,7 +75,8 @@ int bandwidth_limit_begin(struct exchange *x, struct guard_throttle *limits)
 	x->bandwidth = ARENA_NEW(x->arena, struct bandwidth_filter);
 	if (!x->bandwidth)
 		return err_new(-ENOBUFS);
-	x->bandwidth->filter = (struct body_filter){ .body = bandwidth_on_body, .release = bandwidth_release };
+	x->bandwidth->filter =
+		(struct body_filter){ .body = bandwidth_on_body, .release = bandwidth_release };
 	x->bandwidth->limits = limits;
 	loop_timer_init(&x->bandwidth->timer, x->ctx->loop, on_bandwidth_timer, x->bandwidth);
 	return 0;

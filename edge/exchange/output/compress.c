@@ -18,21 +18,21 @@ enum {
 
 struct compress_filter {
 	struct body_filter filter;
-	struct encoder *encoder;    /* owned; NULL: it has ended */
-	enum encoder_op op;   /* its current operation */
-	struct chain out;       /* output that has not been sent */
-	struct block *block;    /* a reference, or NULL; receives more output */
+	struct encoder *encoder; /* owned; NULL: it has ended */
+	enum encoder_op op;      /* its current operation */
+	struct chain out;        /* output that has not been sent */
+	struct block *block;     /* a reference, or NULL; receives more output */
 	struct loop_timer timer; /* flushes pending output, or retries */
-	bool is_events;            /* an event stream: flush at once */
-	bool unflushed;              /* the encoder has input that the client cannot decode yet */
-	bool flush_due;         /* that input is to be flushed */
-	bool out_due;           /* send `out`, however small it is */
-	bool source_waits;             /* the source must be pumped when there is space */
-	bool input_ended;             /* the source is not pumped any more */
-	bool ended;             /* the encoder has finished, and `out` is the rest */
+	bool is_events;          /* an event stream: flush at once */
+	bool unflushed;          /* the encoder has input that the client cannot decode yet */
+	bool flush_due;          /* that input is to be flushed */
+	bool out_due;            /* send `out`, however small it is */
+	bool source_waits;       /* the source must be pumped when there is space */
+	bool input_ended;        /* the source is not pumped any more */
+	bool ended;              /* the encoder has finished, and `out` is the rest */
 };
 
-/* ---- the head -------------------------------------------------------------------------------- */
+/* ---- the head ---- */
 
 /* "x" becomes W/"x": the content is equivalent, but the bytes differ (RFC 9110 8.8.1). */
 static int etag_weaken(struct http_head *head)
@@ -69,7 +69,7 @@ static int set_content_encoding(struct http_head *head, enum coding coding)
 	return r < 0 ? err_pass(r) : err_pass(etag_weaken(head));
 }
 
-/* ---- the pump -------------------------------------------------------------------------------- */
+/* ---- the pump ---- */
 
 /* Returns FILTER_BUSY if the client could not take all of it. */
 static int compress_push_output(struct exchange *x, struct compress_filter *comp)
@@ -143,7 +143,8 @@ static int compress_flush(struct compress_filter *comp)
 		return 0;
 	if (comp->op == ENCODER_END) {
 		comp->ended = true;
-		encoder_pool_release(TAKE(comp->encoder)); /* a slow client must not hold on to it */
+		encoder_pool_release(
+			TAKE(comp->encoder)); /* a slow client must not hold on to it */
 	}
 	comp->op = ENCODER_WRITE;
 	comp->unflushed = comp->flush_due = false;
@@ -170,7 +171,7 @@ static bool compress_next_op(struct compress_filter *comp, const struct chain *b
 }
 
 static int compress_step(struct exchange *x, struct compress_filter *comp, struct chain *body,
-		      size_t *left)
+			 size_t *left)
 {
 	bool takes = comp->op == ENCODER_WRITE;
 
@@ -182,7 +183,8 @@ static int compress_step(struct exchange *x, struct compress_filter *comp, struc
 }
 
 /* Returns FILTER_BUSY if input or output is left, or if the body has ended. */
-static int compress_pump(struct exchange *x, struct compress_filter *comp, struct chain *body, bool end)
+static int compress_pump(struct exchange *x, struct compress_filter *comp, struct chain *body,
+			 bool end)
 {
 	size_t left = MAX_INPUT_BYTES;
 	int r = FILTER_READY;
@@ -222,8 +224,8 @@ static int compress_resume(struct body_filter *filter)
 {
 	struct chain none = { 0 };
 
-	return err_pass(
-		compress_pump(filter->x, CONTAINER_OF(filter, struct compress_filter, filter), &none, false));
+	return err_pass(compress_pump(
+		filter->x, CONTAINER_OF(filter, struct compress_filter, filter), &none, false));
 }
 
 static void on_compress_timer(void *arg)
@@ -259,14 +261,14 @@ static int compress_begin(struct exchange *x, struct http_head *head, enum codin
 	if (!comp)
 		return err_new(-ENOBUFS);
 	comp->encoder = encoder_pool_acquire(x->ctx->encoders, coding,
-				       compress_level(&x->route->conf->compress, coding));
+					     compress_level(&x->route->conf->compress, coding));
 	if (!comp->encoder) {
 		metric_add(x->ctx->metrics, EDGE_METRIC_COMPRESS_FULL, 1);
 		return FILTER_BUSY;
 	}
 	comp->filter = (struct body_filter){ .body = compress_on_body,
-					      .resume = compress_resume,
-					      .release = compress_release };
+					     .resume = compress_resume,
+					     .release = compress_release };
 	comp->is_events = compress_is_event_stream(type->value);
 	loop_timer_init(&comp->timer, x->ctx->loop, on_compress_timer, comp);
 	exchange_add_body_filter(x, &comp->filter);
@@ -310,7 +312,8 @@ static int negotiate_encoding(struct exchange *x, struct http_head *head)
 
 int compress_on_head(struct exchange *x, struct http_head *head)
 {
-	bool applies = x->route && x->route->conf->compress.set && (x->is_local || !x->is_rescued_out);
+	bool applies =
+		x->route && x->route->conf->compress.set && (x->is_local || !x->is_rescued_out);
 
 	return applies ? err_pass(negotiate_encoding(x, head)) : 0;
 }

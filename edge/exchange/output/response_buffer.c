@@ -72,8 +72,9 @@ int response_buffer_on_head(struct exchange *x, const struct http_head *head)
 	if (!max_bytes || x->is_head_only || head->body == HTTP_BODY_TUNNEL ||
 	    !(buf = ARENA_NEW(x->arena, struct response_buffer)))
 		return 0;
-	buf->filter =
-		(struct body_filter){ .body = response_buffer_on_body, .resume = response_buffer_resume, .release = response_buffer_release };
+	buf->filter = (struct body_filter){ .body = response_buffer_on_body,
+					    .resume = response_buffer_resume,
+					    .release = response_buffer_release };
 	buf->max_bytes = max_bytes;
 	body_buffer_init(&buf->buffer, x->ctx->slab, UINT64_MAX);
 	exchange_add_body_filter(x, &buf->filter);

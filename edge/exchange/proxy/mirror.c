@@ -18,7 +18,7 @@ enum { MAX_RESPONSE_BYTES = 1 << 20, TOTAL_MS = 60 * 1000 };
 
 enum mirror_state {
 	MIRROR_COPYING, /* the request is still arriving */
-	MIRROR_READY,  /* it is ready to be sent */
+	MIRROR_READY,   /* it is ready to be sent */
 	MIRROR_SENT,
 	MIRROR_ENDED,
 };
@@ -199,11 +199,12 @@ static void on_mirror_timeout(void *arg)
 {
 	struct mirror *mirror = OBJ_CAST(struct mirror, arg, MIRROR_KIND);
 
-	mirror_count(mirror, mirror->fetch ? EDGE_METRIC_MIRRORS_FAILED : EDGE_METRIC_MIRRORS_DROPPED);
+	mirror_count(mirror,
+		     mirror->fetch ? EDGE_METRIC_MIRRORS_FAILED : EDGE_METRIC_MIRRORS_DROPPED);
 	mirror_free(mirror);
 }
 
-/* ---- copying --------------------------------------------------------------------------------- */
+/* ---- copying ---- */
 
 static void mirror_drop(struct mirror *mirror)
 {
@@ -251,7 +252,7 @@ void mirror_body(struct exchange *x, const struct chain *body, uint64_t at, bool
 	MUST(mirror->kind == MIRROR_KIND && at <= mirror->body.n_bytes);
 	struct chain uncopied = mirror_new_bytes(body, mirror->body.n_bytes - at);
 	bool copied = !slab_is_tight(mirror->ctx->slab) &&
-		    body_buffer_append(&mirror->body, &uncopied) == BODY_BUFFER_OK;
+		      body_buffer_append(&mirror->body, &uncopied) == BODY_BUFFER_OK;
 	chain_clear(&uncopied);
 	if (!copied)
 		mirror_drop(mirror);

@@ -14,7 +14,7 @@
 #include "edge/exchange/route/sticky.h"
 #include "edge/exchange/telemetry/outcome_sample.h"
 
-/* ---- the response ---------------------------------------------------------------------------- */
+/* ---- the response ---- */
 
 static void pump_fetch(struct exchange *x)
 {
@@ -48,7 +48,8 @@ static void on_relay_head(void *arg, struct http_head *head, bool end)
 		return;
 	x->first_byte_us = exchange_elapsed_us(x);
 	int r = x->upgrade.len || head->body == HTTP_BODY_TUNNEL
-			? tunnel_check_response(x->request, x->upstream, head, fetch_arena(x->fetch))
+			? tunnel_check_response(x->request, x->upstream, head,
+						fetch_arena(x->fetch))
 			: TUNNEL_NONE;
 	if (r == TUNNEL_BROKEN)
 		log_invalid_handshake(x, head);
@@ -104,11 +105,12 @@ static void on_relay_ready(void *arg)
 }
 
 static bool on_relay_stuck(void *arg, enum close_reason reason, bool untouched,
-		     struct fetch_fallback *ret_detour)
+			   struct fetch_fallback *ret_detour)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 
-	return !x->is_local && x->config->rescue_targets && rescue_out_on_stuck(x, reason, untouched, ret_detour);
+	return !x->is_local && x->config->rescue_targets &&
+	       rescue_out_on_stuck(x, reason, untouched, ret_detour);
 }
 
 static void on_relay_failed(void *arg, enum close_reason reason)
@@ -137,7 +139,7 @@ void relay_adopt(struct exchange *x, struct fetch *fetch, struct http_head *head
 	on_relay_head(x, head, end);
 }
 
-/* ---- the request ----------------------------------------------------------------------------- */
+/* ---- the request ---- */
 
 /* A fully buffered body gets a Content-Length, so that the origin need not decode chunks. */
 static void set_buffered_length(const struct exchange *x, struct http_head *upstream)

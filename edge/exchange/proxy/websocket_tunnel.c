@@ -37,7 +37,8 @@ static bool upgrade_is_allowed(const struct route_proxy_conf *proxy, struct span
 	return false;
 }
 
-struct span tunnel_select_protocol(const struct route_proxy_conf *proxy, const struct http_head *request)
+struct span tunnel_select_protocol(const struct route_proxy_conf *proxy,
+				   const struct http_head *request)
 {
 	struct span rest = request->upgrade, part;
 
@@ -75,7 +76,8 @@ int tunnel_request_upgrade(struct http_head *upstream, struct span protocol, str
 }
 
 /* RFC 6455 4.2.2. Returns false without a key, or if OpenSSL fails. */
-static bool websocket_make_accept(struct span key, char ret_text[CRYPTO_BASE64_BYTES(CRYPTO_SHA1_BYTES)])
+static bool websocket_make_accept(struct span key,
+				  char ret_text[CRYPTO_BASE64_BYTES(CRYPTO_SHA1_BYTES)])
 {
 	static const char guid[] = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 	uint8_t bytes[MAX_KEY_TEXT + sizeof(guid)], hash[CRYPTO_SHA1_BYTES];
@@ -91,7 +93,8 @@ static bool websocket_make_accept(struct span key, char ret_text[CRYPTO_BASE64_B
 }
 
 /* HTTP/2 has no key to check. */
-static bool websocket_is_accepted(const struct http_head *upstream, const struct http_head *response)
+static bool websocket_is_accepted(const struct http_head *upstream,
+				  const struct http_head *response)
 {
 	char expected[CRYPTO_BASE64_BYTES(CRYPTO_SHA1_BYTES)];
 
@@ -103,7 +106,7 @@ static bool websocket_is_accepted(const struct http_head *upstream, const struct
 
 /* Replaces the origin's Sec-WebSocket-Accept with one for the client's key, if it sent one. */
 static int websocket_set_accept(const struct http_head *request, struct http_head *response,
-			struct arena *arena)
+				struct arena *arena)
 {
 	char text[CRYPTO_BASE64_BYTES(CRYPTO_SHA1_BYTES)];
 
@@ -116,7 +119,7 @@ static int websocket_set_accept(const struct http_head *request, struct http_hea
 }
 
 int tunnel_check_response(const struct http_head *request, const struct http_head *upstream,
-		 struct http_head *response, struct arena *arena)
+			  struct http_head *response, struct arena *arena)
 {
 	if (response->body != HTTP_BODY_TUNNEL) {
 		/* A client of extended CONNECT would take any 2xx for an open tunnel. */

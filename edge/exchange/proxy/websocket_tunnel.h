@@ -15,7 +15,8 @@ enum { TUNNEL_MAX_PROTOCOL = 64 };
 
 /* Returns the first requested protocol that the route allows. If there is none, or the request has
  * a body, the result is empty and the request continues without an upgrade. */
-struct span tunnel_select_protocol(const struct route_proxy_conf *proxy, const struct http_head *request);
+struct span tunnel_select_protocol(const struct route_proxy_conf *proxy,
+				   const struct http_head *request);
 /* Adds the upgrade to the origin request. Errors: -ENOBUFS, -EIO (no random numbers). */
 int tunnel_request_upgrade(struct http_head *upstream, struct span protocol, struct arena *arena);
 
@@ -27,4 +28,4 @@ enum tunnel_outcome {
 /* Classifies the origin's response to `upstream`. A response that opens a tunnel is adapted to the
  * client's handshake. Errors: -ENOBUFS, -EIO. */
 int tunnel_check_response(const struct http_head *request, const struct http_head *upstream,
-		 struct http_head *response, struct arena *arena);
+			  struct http_head *response, struct arena *arena);

@@ -41,23 +41,25 @@ enum close_reason rescue_in_accept(struct exchange *x)
 	x->client.addr = conn_info_remote_addr(x->conn);
 	if (!targets)
 		return REASON_RESCUE_DECLINED;
-	if (rescue_targets_trust(targets, x->from_edge) && x->request->method != HTTP_METHOD_CONNECT)
+	if (rescue_targets_trust(targets, x->from_edge) &&
+	    x->request->method != HTTP_METHOD_CONNECT)
 		x->rescue_header = take_rescue_header(x);
 	if (!x->rescue_header)
 		return REASON_RESCUE_UNTRUSTED;
 	adopt_rescued_client(x);
 	x->service = service_find(x->config->services, x->request->host);
 	bool is_accepted = x->service && x->service->conf->rescue &&
-			span_eq(span_str(x->service->conf->name), x->rescue_header->service) &&
-			rescue_targets_accept(targets, exchange_service_at(x));
+			   span_eq(span_str(x->service->conf->name), x->rescue_header->service) &&
+			   rescue_targets_accept(targets, exchange_service_at(x));
 	return is_accepted ? REASON_DONE : REASON_RESCUE_DECLINED;
 }
 
 /* Declining means that the request is safe to repeat, and that another edge may do better. */
 static bool rescue_is_declined(const struct exchange *x)
 {
-	return !x->rescue_header || x->reason == REASON_RESCUE_DECLINED || x->reason == REASON_NO_ROUTE ||
-	       x->reason == REASON_OVERLOADED || retry_was_unsent(x->reason);
+	return !x->rescue_header || x->reason == REASON_RESCUE_DECLINED ||
+	       x->reason == REASON_NO_ROUTE || x->reason == REASON_OVERLOADED ||
+	       retry_was_unsent(x->reason);
 }
 
 int rescue_in_on_head(const struct exchange *x, struct http_head *head)
@@ -75,7 +77,8 @@ void rescue_in_count(const struct exchange *x)
 {
 	if (x->from_edge)
 		metric_add(x->ctx->metrics,
-			   rescue_is_declined(x) ? EDGE_METRIC_RESCUE_DECLINED : EDGE_METRIC_RESCUE_TAKEN,
+			   rescue_is_declined(x) ? EDGE_METRIC_RESCUE_DECLINED
+						 : EDGE_METRIC_RESCUE_TAKEN,
 			   1);
 }
 

@@ -12,13 +12,18 @@
 #include "edge/rescue/targets.h"
 
 /* In the order of their metrics. */
-enum rescue_cause { RESCUE_OUT_NO_ORIGIN, RESCUE_OUT_DRAINED, RESCUE_OUT_EXCESS, RESCUE_OUT_ERRORS };
+enum rescue_cause {
+	RESCUE_OUT_NO_ORIGIN,
+	RESCUE_OUT_DRAINED,
+	RESCUE_OUT_EXCESS,
+	RESCUE_OUT_ERRORS
+};
 
 struct rescue_out {
 	enum rescue_cause cause;
 	enum close_reason local_failure; /* REASON_DONE: the local origins were not tried */
-	struct rescue_target *target;       /* NULL: this region */
-	bool is_answered;          /* by the target */
+	struct rescue_target *target;    /* NULL: this region */
+	bool is_answered;                /* by the target */
 	struct rescue_tried tried;
 	struct fetch_fallback detour; /* its request is NULL until it is built */
 };
@@ -98,8 +103,9 @@ static bool rescue_out_begin(struct exchange *x, enum rescue_cause cause)
 static void try_next_target(struct exchange *x)
 {
 	struct rescue_out *rescue = x->rescue;
-	struct rescue_target *target = rescue_targets_next(x->config->rescue_targets, exchange_service_at(x),
-					  rescue->local_failure != REASON_DONE, &rescue->tried);
+	struct rescue_target *target =
+		rescue_targets_next(x->config->rescue_targets, exchange_service_at(x),
+				    rescue->local_failure != REASON_DONE, &rescue->tried);
 
 	if (target && !rescue->detour.request)
 		rescue->detour.request = build_rescue_request(x);
@@ -112,7 +118,7 @@ static void try_next_target(struct exchange *x)
 static bool rescue_may_retry(const struct exchange *x, enum close_reason reason, bool untouched)
 {
 	const struct retry_attempt what = { .cause = retry_cause_of(reason, untouched),
-					 .method = x->request->method };
+					    .method = x->request->method };
 
 	return retry_was_unsent(reason) || what.cause == RETRY_REFUSED_STREAM ||
 	       retry_decide(&x->config->pools[x->pool].retry, &what) != RETRY_DENIED;
@@ -122,7 +128,8 @@ static bool rescue_may_retry(const struct exchange *x, enum close_reason reason,
 
 void rescue_out_if_drained(struct exchange *x)
 {
-	if (rescue_targets_is_drained(x->config->rescue_targets, exchange_service_at(x)) && rescue_out_begin(x, RESCUE_OUT_DRAINED))
+	if (rescue_targets_is_drained(x->config->rescue_targets, exchange_service_at(x)) &&
+	    rescue_out_begin(x, RESCUE_OUT_DRAINED))
 		try_next_target(x);
 }
 
@@ -134,10 +141,12 @@ static bool has_session(const struct exchange *x)
 
 void rescue_out_if_failing(struct exchange *x)
 {
-	uint32_t forward = rescue_targets_forward(x->config->rescue_targets, exchange_service_at(x));
+	uint32_t forward =
+		rescue_targets_forward(x->config->rescue_targets, exchange_service_at(x));
 
 	if (forward && !x->rescue && rng_below(&x->ctx->rng, RESCUE_FORWARD_ALL) < forward &&
-	    (forward == RESCUE_FORWARD_ALL || !has_session(x)) && rescue_out_begin(x, RESCUE_OUT_ERRORS))
+	    (forward == RESCUE_FORWARD_ALL || !has_session(x)) &&
+	    rescue_out_begin(x, RESCUE_OUT_ERRORS))
 		try_next_target(x);
 }
 
@@ -166,7 +175,7 @@ bool rescue_out_if_failed(struct exchange *x, enum close_reason reason, bool unt
 }
 
 bool rescue_out_on_stuck(struct exchange *x, enum close_reason reason, bool untouched,
-	      struct fetch_fallback *ret_detour)
+			 struct fetch_fallback *ret_detour)
 {
 	if (!rescue_may_retry(x, reason, untouched))
 		return false;
@@ -227,8 +236,8 @@ void rescue_out_count(const struct exchange *x)
 	if (!x->rescue)
 		return;
 	if (x->rescue->is_answered)
-		metric_add(x->ctx->metrics, (size_t)EDGE_METRIC_RESCUED_NO_ORIGIN + x->rescue->cause,
-			   1);
+		metric_add(x->ctx->metrics,
+			   (size_t)EDGE_METRIC_RESCUED_NO_ORIGIN + x->rescue->cause, 1);
 	else
 		metric_add(x->ctx->metrics, EDGE_METRIC_RESCUE_MISSED, 1);
 }

@@ -18,7 +18,7 @@ void rescue_out_if_excess(struct exchange *x);
 bool rescue_out_if_failed(struct exchange *x, enum close_reason reason, bool untouched);
 /* Implements fetch_events.on_stuck. */
 bool rescue_out_on_stuck(struct exchange *x, enum close_reason reason, bool untouched,
-	      struct fetch_fallback *ret_detour);
+			 struct fetch_fallback *ret_detour);
 
 /* For fetch_setup.detour. */
 const struct fetch_fallback *rescue_out_detour(const struct exchange *x);

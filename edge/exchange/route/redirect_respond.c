@@ -25,7 +25,7 @@ enum exchange_step respond_by_route(struct exchange *x)
 }
 
 static enum exchange_step send_redirect(struct exchange *x, const struct direct_response *response,
-					 unsigned status)
+					unsigned status)
 {
 	const struct http_head *request = x->request;
 	struct span target = x->url.target.at ? x->url.target : request->target;

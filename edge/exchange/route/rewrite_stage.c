@@ -10,7 +10,7 @@
 #include "edge/http/host.h"
 #include "edge/route/location_rewrite.h"
 
-/* ---- the request ----------------------------------------------------------------------------- */
+/* ---- the request ---- */
 
 static bool has_request_rules(const struct exchange *x)
 {
@@ -30,7 +30,8 @@ static int apply_request_rules(const struct exchange *x, struct http_head *head)
 
 	info_with_pool(x, &info);
 	int r = header_rules_apply(x->service->request_rules, &info, head);
-	return r < 0 ? err_pass(r) : err_pass(header_rules_apply(x->route->request_rules, &info, head));
+	return r < 0 ? err_pass(r)
+		     : err_pass(header_rules_apply(x->route->request_rules, &info, head));
 }
 
 /* Expands a configured Host header. An empty result keeps the client's. */
@@ -118,7 +119,7 @@ void rewrite_apply_url(const struct exchange *x, struct http_head *head)
 }
 
 static int key_add_template(const struct var_template *template, struct request_info *info,
-			struct arena *arena, struct cache_key *key)
+			    struct arena *arena, struct cache_key *key)
 {
 	if (!template)
 		return 0;
@@ -136,7 +137,7 @@ static int key_add_pool(const struct exchange *x, uint32_t pool_at, struct cache
 }
 
 int rewrite_cache_key(const struct exchange *x, const struct route *route, uint32_t pool_at,
-	      const struct http_head *request, struct cache_key *ret_key)
+		      const struct http_head *request, struct cache_key *ret_key)
 {
 	const struct cache_key_conf *conf = &cache_rules_conf(route->cache)->key;
 	struct http_head known = *request;
@@ -175,7 +176,7 @@ int rewrite_for_origin(struct exchange *x, struct http_head *ret_head)
 	return err_pass(rewrite_request_headers(x, ret_head));
 }
 
-/* ---- the response ---------------------------------------------------------------------------- */
+/* ---- the response ---- */
 
 static bool is_public_host(const struct exchange *x, struct span host)
 {
@@ -219,7 +220,8 @@ static bool names_origin(const struct exchange *x, struct span url, struct span 
 }
 
 /* Returns the URL for the client; .at is NULL if the arena is full. */
-static struct span rewrite_redirect_url(const struct exchange *x, struct span url, struct arena *arena)
+static struct span rewrite_redirect_url(const struct exchange *x, struct span url,
+					struct arena *arena)
 {
 	struct location_mapping rule = {
 		.scheme = x->client.secure ? SPAN_LIT("https") : SPAN_LIT("http"),
@@ -255,7 +257,8 @@ static int rewrite_redirect_headers(const struct exchange *x, struct http_head *
 		size_t at = is_location ? 0 : location_refresh_offset(header->value);
 		if (at == header->value.len)
 			continue;
-		struct span url = rewrite_redirect_url(x, span_from(header->value, at), head->arena);
+		struct span url =
+			rewrite_redirect_url(x, span_from(header->value, at), head->arena);
 		if (url.at && at)
 			url = span_str(arena_printf(head->arena, "%.*s%.*s",
 						    SPAN_FMT(span_first(header->value, at)),

@@ -22,7 +22,7 @@ int rewrite_stage_begin(struct exchange *x);
 void rewrite_apply_url(const struct exchange *x, struct http_head *head);
 /* Builds the cache key of `request` for a caching route and one of its pools. Errors: -ENOBUFS. */
 int rewrite_cache_key(const struct exchange *x, const struct route *route, uint32_t pool_at,
-	      const struct http_head *request, struct cache_key *ret_key);
+		      const struct http_head *request, struct cache_key *ret_key);
 /* Applies the header rules to the origin request, after the proxy headers. Errors: -ENOBUFS. */
 int rewrite_request_headers(const struct exchange *x, struct http_head *upstream);
 /* The request as an origin receives it. It borrows from the client's head. Errors: -ENOBUFS. */

@@ -21,7 +21,7 @@ static const struct pool_sticky_conf split_cookie = {
 	.same_site = SAME_SITE_LAX,
 };
 
-/* ---- the key --------------------------------------------------------------------------------- */
+/* ---- the key ---- */
 
 static uint64_t hash_balance_key(struct span key)
 {
@@ -33,12 +33,13 @@ uint64_t sticky_client_hash(const struct addr *client)
 	return hash_balance_key(addr_ip(client));
 }
 
-uint64_t sticky_key_hash(const struct worker_pool *pool, struct request_info *info, struct arena *arena)
+uint64_t sticky_key_hash(const struct worker_pool *pool, struct request_info *info,
+			 struct arena *arena)
 {
 	return pool->hash_key ? hash_balance_key(var_expand(pool->hash_key, info, arena)) : 0;
 }
 
-/* ---- the cookie ------------------------------------------------------------------------------ */
+/* ---- the cookie ---- */
 
 static uint64_t sticky_read(const struct http_head *request, const struct pool_sticky_conf *conf)
 {
@@ -75,7 +76,7 @@ static const char *same_site_text(const struct pool_sticky_conf *conf)
 
 /* `pair` is "name=value". */
 static int sticky_write_cookie(const struct exchange *x, const struct pool_sticky_conf *conf,
-			const char *pair, struct http_head *head)
+			       const char *pair, struct http_head *head)
 {
 	bool secure = conf->secure || conn_info_is_tls(x->conn);
 	struct buf text;
@@ -92,7 +93,7 @@ static int sticky_write_cookie(const struct exchange *x, const struct pool_stick
 			: err_new(-ENOBUFS);
 }
 
-/* ---- the pool -------------------------------------------------------------------------------- */
+/* ---- the pool ---- */
 
 /* The hash is seeded per service. Otherwise the same clients would get every canary. */
 static int split_point_make(struct exchange *x)
@@ -142,7 +143,7 @@ int sticky_add_split_cookie(const struct exchange *x, struct http_head *head)
 	return err_pass(sticky_write_cookie(x, &split_cookie, pair, head));
 }
 
-/* ---- the origin ------------------------------------------------------------------------------ */
+/* ---- the origin ---- */
 
 struct pool_request sticky_pool_request(struct exchange *x, uint32_t pool_at)
 {
@@ -152,8 +153,8 @@ struct pool_request sticky_pool_request(struct exchange *x, uint32_t pool_at)
 	struct request_info info;
 
 	if (conf->balance == POOL_CLIENT_HASH) {
-		pool_req.key_hash =
-			sticky_client_hash(x->client.addr ? x->client.addr : conn_info_remote_addr(x->conn));
+		pool_req.key_hash = sticky_client_hash(
+			x->client.addr ? x->client.addr : conn_info_remote_addr(x->conn));
 	} else if (conf->balance == POOL_HASH) {
 		exchange_info(x, &info);
 		pool_req.key_hash = sticky_key_hash(pool, &info, x->arena);

@@ -27,7 +27,7 @@ struct outcome_tracker {
 	bool has_stalled, is_recorded, client_closed;
 };
 
-/* ---- the keys of a sample ------------------------------------------------------------------- */
+/* ---- the keys of a sample ---- */
 
 static bool has_digit(struct span text)
 {
@@ -51,7 +51,8 @@ static uint64_t hash_parts(struct span text, uint8_t separator, uint64_t hash)
 	return hash;
 }
 
-static struct outcome_sample build_outcome_sample(const struct exchange *x, enum outcome_class class)
+static struct outcome_sample build_outcome_sample(const struct exchange *x,
+						  enum outcome_class class)
 {
 	const struct http_head *request = x->request;
 	struct span ip = addr_ip(x->client.addr);
@@ -80,7 +81,7 @@ static bool is_sampled(struct exchange *x, enum outcome_class class)
 	       !exchange_is_probe(x);
 }
 
-/* ---- results -------------------------------------------------------------------------------- */
+/* ---- results ---- */
 
 /* 501 and 505 reject the request itself. */
 static bool is_failure_status(unsigned status)
@@ -159,7 +160,7 @@ static bool may_stall(const struct exchange *x)
 	return x->service->conf->stall_timeout_ms && !expects_to_wait(x->request);
 }
 
-/* ---- events --------------------------------------------------------------------------------- */
+/* ---- events ---- */
 
 /* A path that was never answered may be a long poll: it fails only when its client gives up. */
 static void begin_waiting(struct exchange *x)
@@ -179,7 +180,8 @@ void outcome_on_origin(struct exchange *x)
 	if (x->needs_origin || x->is_rescued_out)
 		return;
 	x->needs_origin = true;
-	if (!is_sampled(x, OUTCOME_ORIGIN) || !(x->outcome = ARENA_NEW(x->arena, struct outcome_tracker)))
+	if (!is_sampled(x, OUTCOME_ORIGIN) ||
+	    !(x->outcome = ARENA_NEW(x->arena, struct outcome_tracker)))
 		return;
 	x->outcome->sample = build_outcome_sample(x, OUTCOME_ORIGIN);
 	x->outcome->waits_since = MONO_NEVER;
@@ -252,6 +254,7 @@ void outcome_on_finish(struct exchange *x)
 	if (x->outcome->awaits_body && is_failure_status(reason_status(x->reason)))
 		record_outcome(x, true);
 	else if (x->outcome->awaits_body && !outcome_is_waiting(x)) /* any stall was in the body */
-		record_success(x, x->outcome->has_stalled ? outcome_waited_ms(x) : x->outcome->header_ms);
+		record_success(x, x->outcome->has_stalled ? outcome_waited_ms(x)
+							  : x->outcome->header_ms);
 	loop_timer_stop(&x->outcome->stall);
 }

@@ -12,7 +12,7 @@ void trace_span_begin(struct exchange *x)
 {
 	const struct trace_conf *conf = x->config->tracer->conf;
 	bool is_trusted = x->rescue_header || conf->accept == TRACE_ACCEPT_ALWAYS ||
-			   (conf->accept == TRACE_ACCEPT_TRUSTED && x->client.trusted);
+			  (conf->accept == TRACE_ACCEPT_TRUSTED && x->client.trusted);
 
 	x->trace = ARENA_NEW(x->arena, struct trace_context);
 	if (x->trace)

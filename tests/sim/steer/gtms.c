@@ -14,7 +14,7 @@ enum { DEAF_S = 2, BURIAL_S = 2 /* who is cut off finds one dead after the other
 static struct steer_time moment_of(const struct world_traffic *traffic, const struct gtm *gtm)
 {
 	return (struct steer_time){ traffic_now(traffic),
-				EPOCH_MS + traffic->now_s * MS_PER_S + gtm->clock_ms };
+				    EPOCH_MS + traffic->now_s * MS_PER_S + gtm->clock_ms };
 }
 
 static void write_conf(const struct world_traffic *traffic, const char *rules, const char *database,
@@ -124,7 +124,8 @@ static struct span sights_of(const struct world_traffic *traffic, size_t from, s
 		size_t region = (from + 1 + i * N_PLACES / N_EYES) % N_PLACES;
 
 		sights[i] = (struct probe_result){ "web", places[region].name,
-					    is_seen_dark(traffic, region) ? PROBE_MAX_FAILED : 0 };
+						   is_seen_dark(traffic, region) ? PROBE_MAX_FAILED
+										 : 0 };
 	}
 	MUST(probe_results_pack(sights, N_EYES, &note) == 0);
 	return view_bytes(view, buf_span(&note));
@@ -190,7 +191,8 @@ static struct view *view_of(const struct world_traffic *traffic, const struct gt
 	for (size_t i = 0; i < view->n_members; i++)
 		view->members[i].id.bytes[0] = (uint8_t)i;
 	view->self.bytes[0] = (uint8_t)(N_PLACES + (gtm - traffic->gtms));
-	view->is_isolated = gtm->unheard == ALL_REGIONS && traffic->now_s >= gtm->unheard_s + DEAF_S;
+	view->is_isolated =
+		gtm->unheard == ALL_REGIONS && traffic->now_s >= gtm->unheard_s + DEAF_S;
 	for (size_t i = 0; i < N_PLACES; i++)
 		tell_edge(traffic, gtm, i, view);
 	for (size_t i = 0; i < N_GTMS; i++) {
@@ -214,8 +216,8 @@ static void tell_latency(struct world_traffic *traffic, size_t region)
 	while (rtt_table_next_change(traffic->regions[region].rtts, traffic_now(traffic), &row)) {
 		for (struct gtm *gtm = traffic->gtms; gtm < traffic->gtms + N_GTMS; gtm++) {
 			if (!(gtm->unheard & region_bit(region)))
-				MUST(planner_add_rtts(gtm->pilot, places[region].name, &from, &row, 1,
-						traffic_now(traffic)) == 0);
+				MUST(planner_add_rtts(gtm->pilot, places[region].name, &from, &row,
+						      1, traffic_now(traffic)) == 0);
 		}
 	}
 }
@@ -233,7 +235,7 @@ void gtms_catch_up(struct world_traffic *traffic, struct gtm *gtm)
 						  traffic_now(traffic), DIGEST_MAX_ROWS, rows);
 
 			MUST(planner_add_rtts(gtm->pilot, places[i].name, &from, rows, n,
-					traffic_now(traffic)) == 0);
+					      traffic_now(traffic)) == 0);
 		}
 	}
 }

@@ -140,12 +140,14 @@ static void wrong_clocks(struct world_traffic *traffic, int at_s)
 
 static void drain(struct world_traffic *traffic, int at_s)
 {
-	struct region_override order = { .kind = OVERRIDE_DRAIN, .duration_s = FAULT_S, .ramp_s = MINUTE_S };
+	struct region_override order = { .kind = OVERRIDE_DRAIN,
+					 .duration_s = FAULT_S,
+					 .ramp_s = MINUTE_S };
 
 	snprintf(order.region, sizeof(order.region), "%s", places[VICTIM].name);
 	if (at_s == 0)
 		MUST(overrides_add(planner_overrides(traffic->gtms[0].pilot), &order,
-				 (struct steer_time){ traffic_now(traffic), 0 }) == 0);
+				   (struct steer_time){ traffic_now(traffic), 0 }) == 0);
 }
 
 static void origin_errors(struct world_traffic *traffic, int at_s)

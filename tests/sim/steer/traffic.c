@@ -119,8 +119,9 @@ static void report_load(const struct world_traffic *traffic, struct region *regi
 	for (size_t at = (size_t)traffic->now_s;
 	     at < (size_t)traffic->now_s + (size_t)traffic->step_s; at++)
 		region->told_rps[(at + 1) % n] =
-			region->is_dark ? region->told_rps[at % n]
-					: request_rate_smooth(region->told_rps[at % n], region->load_rps);
+			region->is_dark
+				? region->told_rps[at % n]
+				: request_rate_smooth(region->told_rps[at % n], region->load_rps);
 }
 
 static void step(struct world_traffic *traffic)

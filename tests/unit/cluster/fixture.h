@@ -70,10 +70,9 @@ static inline struct keyring fixture_authority(const char *folder, const char *n
 	struct keyring keyring;
 
 	assert_int_equal(ca_init(fixture_path(folder, name), reterr), 0);
-	assert_int_equal(
-		keyring_load(fixture_path(fixture_path(folder, name), CA_KEYRING_FILE),
-			     &keyring, reterr),
-		0);
+	assert_int_equal(keyring_load(fixture_path(fixture_path(folder, name), CA_KEYRING_FILE),
+				      &keyring, reterr),
+			 0);
 	return keyring;
 }
 
@@ -82,14 +81,14 @@ static inline void fixture_admit(const char *folder, const char *authority, cons
 {
 	char reterr[IDENTITY_ERROR_MAX] = "";
 	struct cert_request admission = { .name = name,
-				       .region = "eu-west",
-				       .roles = roles,
-				       .not_before_s = FIXTURE_NOW_S,
-				       .days = FIXTURE_DAYS };
+					  .region = "eu-west",
+					  .roles = roles,
+					  .not_before_s = FIXTURE_NOW_S,
+					  .days = FIXTURE_DAYS };
 	struct member_id id;
 
-	if (ca_admit(fixture_path(folder, authority), fixture_path(folder, name), &admission,
-			    &id, reterr) != 0)
+	if (ca_admit(fixture_path(folder, authority), fixture_path(folder, name), &admission, &id,
+		     reterr) != 0)
 		fail_msg("%s", reterr);
 }
 

@@ -104,16 +104,17 @@ static uint64_t own(struct node *node)
 static int node_try(struct node *node)
 {
 	const struct cluster_event_handler doer = { .mailbox = &node->world->mailbox,
-					   .fn = on_todo,
-					   .arg = node,
-					   .positions = node->done,
-					   .n_positions = node->n_done,
-					   .keep_ms = 3600000 };
+						    .fn = on_todo,
+						    .arg = node,
+						    .positions = node->done,
+						    .n_positions = node->n_done,
+						    .keep_ms = 3600000 };
 	const struct cluster_start start = { .node = &node->conf,
 					     .cluster = &node->cluster_conf,
 					     .role = node->role,
 					     .socks = node->socks,
-					     .event_handler = node->role == ROLE_EDGE ? &doer : NULL };
+					     .event_handler =
+						     node->role == ROLE_EDGE ? &doer : NULL };
 
 	return cluster_start(&start, &node->cluster);
 }

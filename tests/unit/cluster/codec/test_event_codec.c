@@ -61,8 +61,8 @@ static void every_message_comes_back_and_fits(void **state)
 		const struct signed_event *event = &came.events[i];
 
 		assert_memory_equal(&event->issuer, &events[i].issuer, MEMBER_ID_BYTES);
-		assert_true(event->number == events[i].number && event->previous == events[i].previous &&
-			    event->kind == events[i].kind);
+		assert_true(event->number == events[i].number &&
+			    event->previous == events[i].previous && event->kind == events[i].kind);
 		assert_true(span_eq(event->bytes, events[i].bytes));
 		assert_memory_equal(event->signature, events[i].signature, EVENT_SIGNATURE_BYTES);
 	}

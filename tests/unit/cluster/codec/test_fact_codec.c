@@ -28,12 +28,12 @@ static int door_drop(void **state)
 static void node_comes_back(void **state)
 {
 	struct node_fact node = { .has_location = true,
-				     .latitude = 53.35,
-				     .longitude = -6.26,
-				     .n_addresses = 2,
-				     .capacity_rps = 20000,
-				     .version = "0.1.0" },
-			    back;
+				  .latitude = 53.35,
+				  .longitude = -6.26,
+				  .n_addresses = 2,
+				  .capacity_rps = 20000,
+				  .version = "0.1.0" },
+			 back;
 	uint8_t bytes[FACT_MAX_BYTES];
 
 	assert_true(addr_parse_ip(SPAN_LIT("203.0.113.10"), &node.addresses[0]));
@@ -52,20 +52,17 @@ static void node_that_makes_no_sense_is_refused(void **state)
 	struct node_fact node = { .has_location = true, .latitude = NAN }, back;
 	uint8_t bytes[FACT_MAX_BYTES];
 
-	assert_false(fact_unpack_node(*state, span_of(bytes, fact_pack_node(&node, bytes)),
-					 &back));
+	assert_false(fact_unpack_node(*state, span_of(bytes, fact_pack_node(&node, bytes)), &back));
 	node.latitude = 91;
-	assert_false(fact_unpack_node(*state, span_of(bytes, fact_pack_node(&node, bytes)),
-					 &back));
+	assert_false(fact_unpack_node(*state, span_of(bytes, fact_pack_node(&node, bytes)), &back));
 	node.latitude = 0;
 	snprintf(node.version, sizeof(node.version), "1\n2");
-	assert_false(fact_unpack_node(*state, span_of(bytes, fact_pack_node(&node, bytes)),
-					 &back));
+	assert_false(fact_unpack_node(*state, span_of(bytes, fact_pack_node(&node, bytes)), &back));
 	/* An address of three bytes; a latitude alone. */
 	assert_false(fact_unpack_node(*state,
-					 SPAN_LIT("\x1a\x03"
-						  "abc"),
-					 &back));
+				      SPAN_LIT("\x1a\x03"
+					       "abc"),
+				      &back));
 	assert_false(fact_unpack_node(*state, SPAN_LIT("\x09\0\0\0\0\0\0\0\0"), &back));
 }
 
@@ -212,8 +209,7 @@ static void the_busiest_services_have_their_load_told_and_summed(void **state)
 		load_fact_add_service(&load, name, rps * 37 % 101);
 	}
 	pb_decoder_init(&door, FACT_MAX_BYTES);
-	assert_true(
-		fact_unpack_load(&door, span_of(bytes, fact_pack_load(&load, bytes)), &sum));
+	assert_true(fact_unpack_load(&door, span_of(bytes, fact_pack_load(&load, bytes)), &sum));
 	pb_decoder_fini(&door);
 	load_fact_add(&sum, &load);
 	assert_int_equal(load_fact_find_service(&sum, "s36"), FACT_LOAD_SERVICES);

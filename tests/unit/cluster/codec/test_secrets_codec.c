@@ -26,7 +26,8 @@ static void ring_comes_back(void **state)
 	assert_true(came.version == ring.version);
 	assert_memory_equal(&came.generator, &ring.generator, MEMBER_ID_BYTES);
 	assert_memory_equal(came.keys, ring.keys, sizeof(ring.keys));
-	assert_int_equal(secrets_decode(&door, span_of(at, len - 1), &role, &came), CODEC_MALFORMED);
+	assert_int_equal(secrets_decode(&door, span_of(at, len - 1), &role, &came),
+			 CODEC_MALFORMED);
 	len = secrets_encode(ROLE_EDGE | ROLE_GTM, &ring, at, sizeof(at));
 	assert_int_equal(secrets_decode(&door, span_of(at, len), &role, &came), CODEC_MALFORMED);
 	len = swim_encode(&door, &ping, at, sizeof(at));

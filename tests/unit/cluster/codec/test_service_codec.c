@@ -58,7 +58,7 @@ static void assert_plain_rows(struct pb_decoder *door, const struct facts *facts
 
 	for (size_t i = 0; i < facts->n; i++) {
 		assert_true(fact_unpack_services(door, facts->all[i]->record.bytes, view, rows,
-						    &n_rows));
+						 &n_rows));
 		for (size_t k = 0; k < n_rows; k++)
 			assert_string_equal(rows[k].name, services[n_read++].name);
 	}

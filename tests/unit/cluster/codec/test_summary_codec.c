@@ -15,11 +15,11 @@ struct page {
 static bool comes_back(struct page page)
 {
 	struct summary_row row = { .id = { { 7 } },
-				  .state = MEMBER_DEAD,
-				  .draining = true,
-				  .node = SPAN_LIT("node"),
-				  .health = page.health,
-				  .secrets = { { { 1, 2, 3, 4 } }, 1 } };
+				   .state = MEMBER_DEAD,
+				   .draining = true,
+				   .node = SPAN_LIT("node"),
+				   .health = page.health,
+				   .secrets = { { { 1, 2, 3, 4 } }, 1 } };
 	struct summary_fact roster = { page.services, 2, &row, 1, FACT_SUMMARY + 5, NULL };
 	uint8_t bytes[256];
 	struct arena arena;

@@ -417,7 +417,9 @@ static void whoever_purged_is_answered_in_doubt_too(void **state)
 
 static void a_strict_ward_is_sure_as_long_as_its_representatives_hear_of_others(void **state)
 {
-	const struct events_member speaker = { .id = third, .is_live = true, .role = GOSSIP_REPORTER };
+	const struct events_member speaker = { .id = third,
+					       .is_live = true,
+					       .role = GOSSIP_REPORTER };
 	struct events_message word = { .kind = EVENTS_POSITIONS, .remote_silence_ms = 100 };
 	struct stage stage;
 	size_t n_doubts = 0;

@@ -161,10 +161,10 @@ static void a_regions_load_is_whole_at_gtms_and_wards(void **state)
 	start(0, EAST);
 	for (uint32_t i = 0; i < SIZE; i++)
 		publish(WEST + i, FACT_LOAD,
-			span_of(bytes, fact_pack_load(
-					       &(struct load_fact){
-						       .requests_per_second = 1u << i,
-						       .traffic.counts[TRAFFIC_HITS] = 1u << i },
+			span_of(bytes,
+				fact_pack_load(&(struct load_fact){ .requests_per_second = 1u << i,
+								    .traffic.counts[TRAFFIC_HITS] =
+									    1u << i },
 					       bytes)));
 	world_run(&world, 4000);
 	for (size_t at = 0; at < EAST; at++) {
@@ -292,13 +292,14 @@ static void say_of_all(size_t liar, enum member_state said)
 
 	for (size_t i = 0; i < N_HOSTS; i++)
 		rows[i] = (struct summary_row){ .id = world.hosts[i].id,
-					       .name = "x",
-					       .state = said,
-					       .gossip_addr = world.hosts[liar].addr };
+						.name = "x",
+						.state = said,
+						.gossip_addr = world.hosts[liar].addr };
 	publish(liar, FACT_SUMMARY,
-		span_of(bytes, summary_pack(&world.door,
-					   &(struct summary_fact){ .rows = rows, .n_rows = N_HOSTS },
-					   bytes, sizeof(bytes))));
+		span_of(bytes,
+			summary_pack(&world.door,
+				     &(struct summary_fact){ .rows = rows, .n_rows = N_HOSTS },
+				     bytes, sizeof(bytes))));
 	world_run(&world, 3000);
 }
 
@@ -355,8 +356,8 @@ static void wards_have_not_left_because_their_speakers_have(void **state)
 	start(0, N_HOSTS);
 	size_t ward = with_post(WEST, GOSSIP_LOCAL);
 	for (size_t i = WEST; i < EAST; i++)
-		(groups_role(world.hosts[i].groups) == GOSSIP_LOCAL ? world_stop : world_leave)(&world,
-											     i);
+		(groups_role(world.hosts[i].groups) == GOSSIP_LOCAL ? world_stop
+								    : world_leave)(&world, i);
 	world_run(&world, 1000);
 	assert_int_equal(sight_of(&world, GTM, ward).state, MEMBER_DEAD);
 }

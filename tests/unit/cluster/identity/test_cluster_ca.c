@@ -46,7 +46,9 @@ static void wrong_admission_is_refused(void **state)
 {
 	char *folder = fixture_folder();
 	char reterr[IDENTITY_ERROR_MAX] = "";
-	struct cert_request admission = { .name = "Bad Name", .region = "r", .roles = 1, .days = 1 };
+	struct cert_request admission = {
+		.name = "Bad Name", .region = "r", .roles = 1, .days = 1
+	};
 	struct member_id id;
 
 	(void)state;

@@ -26,7 +26,7 @@ static void message_goes_out_and_comes_in(void **state)
 		assert_non_null(in);
 		assert_true(span_eq(pb_span(&in->signature), SPAN_LIT("signature")));
 		assert_null(pb_unpack(&door, &meridian__certificate__descriptor,
-					span_of(bytes, len - 1)));
+				      span_of(bytes, len - 1)));
 	}
 	pb_decoder_fini(&door);
 }

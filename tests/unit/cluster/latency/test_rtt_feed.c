@@ -34,7 +34,8 @@ static void on_send(void *arg, const struct member_id *to, const struct rtt_feed
 
 	one->bytes_to[to->bytes[0]] += RTT_FEED_OVERHEAD_BYTES + message->rows.len;
 	if (rng_below(&rng, 100) >= loss_pct)
-		assert_true(rtt_feed_receive(all[to->bytes[0]].feed, &one->member.id, message, now));
+		assert_true(
+			rtt_feed_receive(all[to->bytes[0]].feed, &one->member.id, message, now));
 }
 
 static void on_take(void *arg, const struct member_id *from, const struct digest_row *rows,
@@ -69,7 +70,7 @@ static void begin(struct one *one)
 	if (one->member.roles == ROLE_EDGE)
 		assert_int_equal(rtt_table_new(1 << 20, rng_u64(&rng), &one->table), 0);
 	const struct rtt_feed_conf conf = { one->table, rng_u64(&rng), BUDGET, takes_part,
-					on_send,    on_take,       one };
+					    on_send,    on_take,       one };
 
 	assert_int_equal(rtt_feed_new(&conf, &one->feed), 0);
 }
@@ -114,8 +115,8 @@ static int set_up(void **state)
 			.region = i < SPEAKER ? "small" : "large",
 			.roles = i < LONE ? ROLE_GTM : ROLE_EDGE,
 			.gossip_role = i < SPEAKER ? GOSSIP_WAN_ONLY
-				: i < WARD  ? GOSSIP_REPORTER
-					    : GOSSIP_LOCAL,
+				       : i < WARD  ? GOSSIP_REPORTER
+						   : GOSSIP_LOCAL,
 		};
 		begin(&all[i]);
 	}

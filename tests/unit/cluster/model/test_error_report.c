@@ -74,14 +74,12 @@ static void sums_stay_consistent_ordered_and_survive_the_wire(void **state)
 	const struct error_counts one_more = random_counts(&rng, ERROR_MAX_SERVICES);
 	error_report_add_row(&load.errors, &one_more);
 	assert_null(error_report_find(&load.errors, ERROR_MAX_SERVICES));
-	assert_true(
-		fact_unpack_load(&door, span_of(bytes, fact_pack_load(&load, bytes)), &back));
+	assert_true(fact_unpack_load(&door, span_of(bytes, fact_pack_load(&load, bytes)), &back));
 	assert_true(back.errors.is_present && back.errors.is_truncated);
 	assert_memory_equal(back.errors.rows, load.errors.rows, sizeof(load.errors.rows));
 
 	load.errors.rows[0].all.requests = 0;
-	assert_false(
-		fact_unpack_load(&door, span_of(bytes, fact_pack_load(&load, bytes)), &back));
+	assert_false(fact_unpack_load(&door, span_of(bytes, fact_pack_load(&load, bytes)), &back));
 }
 
 int main(void)

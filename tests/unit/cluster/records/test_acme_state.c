@@ -16,11 +16,12 @@ static void living_edges_are_heard_as_far_as_they_make_sense(void **state)
 	(void)state;
 	static const uint8_t lock[32];
 	const struct acme_status standings[] = { { .id = 9, .n_failures = 1, .problem = "no" },
-						   { .id = 3, .version = 5 } };
+						 { .id = 3, .version = 5 } };
 	const struct acme_challenge challenges[] = { { .host = "a.test", .answer = "x" },
 						     { .host = "a..test", .answer = "x" },
 						     { .host = "a.test", .answer = "<x>" } };
-	const struct acme_record note = { span_of(lock, sizeof(lock)), standings, 2, challenges, 3 };
+	const struct acme_record note = { span_of(lock, sizeof(lock)), standings, 2, challenges,
+					  3 };
 	CLEANUP(acme_registry_fini) struct acme_registry board = { 0 };
 	CLEANUP(buf_fini) struct buf bytes;
 	struct view *view = view_new(3); /* we, an edge, a GTM */

@@ -54,7 +54,7 @@ static void many_services_in_twenty_regions_fit_a_note(void **state)
 	ask.ca_pem = span_of(pem, sizeof(pem));
 	for (size_t i = 0; i < ARRAY_LEN(targets); i++) {
 		targets[i] = (struct probe_target){ .region = "ap-southeast",
-						  .n_addresses = PROBE_MAX_ADDRESSES };
+						    .n_addresses = PROBE_MAX_ADDRESSES };
 		for (size_t k = 0; k < PROBE_MAX_ADDRESSES; k++) {
 			const uint8_t ip[16] = { 32, (uint8_t)i, (uint8_t)k };
 

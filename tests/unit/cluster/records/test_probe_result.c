@@ -21,10 +21,10 @@ static void a_member_has_one_voice(void **state)
 {
 	(void)state;
 	const struct probe_result sights[] = { { "web", "us", 2 },
-					{ "api", "eu", 0 },
-					{ "web", "us", 2 },
-					{ "web", "eu", 99 },
-					{ "\033[2J", "eu", 1 } };
+					       { "api", "eu", 0 },
+					       { "web", "us", 2 },
+					       { "web", "eu", 99 },
+					       { "\033[2J", "eu", 1 } };
 	CLEANUP(buf_fini) struct buf note, text;
 
 	buf_init(&note, GOSSIP_RECORD_MAX_BYTES);

@@ -113,7 +113,8 @@ static void a_ward_hears_a_speaker_and_can_follow_him(void **state)
 	(void)state;
 	assert_string_equal(first_target(), "near");
 	members[SIBLING].records[RECORD_RESCUE_ROUTES] = view_bytes(t.view, buf_span(&t.out));
-	members[GTM_1].records[RECORD_RESCUE_TARGETS] = members[GTM_2].records[RECORD_RESCUE_TARGETS] = SPAN_NONE;
+	members[GTM_1].records[RECORD_RESCUE_TARGETS] =
+		members[GTM_2].records[RECORD_RESCUE_TARGETS] = SPAN_NONE;
 	buf_reset(&t.heard);
 	t.view->is_regional = true;
 	assert_string_equal(first_target(), "untold");

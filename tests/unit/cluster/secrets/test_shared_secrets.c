@@ -183,7 +183,9 @@ static void usual_change_does_not_spare_the_thief(void **state)
 		begin(&w, i);
 	pass(&w, 3000);
 	struct secrets_ring known = *ring(&w, 0);
-	struct secrets_ring next = { .version = 2, .generator = id_of(2), .keys = { { 0 }, { 1 } } };
+	struct secrets_ring next = { .version = 2,
+				     .generator = id_of(2),
+				     .keys = { { 0 }, { 1 } } };
 	const struct secrets_event heard = { .kind = SECRETS_RECEIVED,
 					     .from = { .id = id_of(2) },
 					     .ring = &next };
@@ -202,7 +204,9 @@ static void usual_change_does_not_spare_the_thief(void **state)
 /* A member that was broken into wants its keys to stay for ever. */
 static void numbers_cannot_be_used_up(void **state)
 {
-	struct secrets_ring last = { .version = INT64_MAX, .generator = id_of(2), .keys = { { 1 } } };
+	struct secrets_ring last = { .version = INT64_MAX,
+				     .generator = id_of(2),
+				     .keys = { { 1 } } };
 	const struct secrets_event heard = { .kind = SECRETS_RECEIVED,
 					     .from = { .id = id_of(2) },
 					     .ring = &last };

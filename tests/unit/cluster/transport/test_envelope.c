@@ -138,7 +138,8 @@ static void group_packets_need_group_and_secret(void **state)
 {
 	struct keyring ours = { .n_secrets = 1, .secrets = { { .id = 1, .bytes = { 1 } } } };
 	struct keyring other_secret = ours, other_id = ours, other_group = ours;
-	struct envelope_header header = { .kind = ENVELOPE_HELLO, .key_id = 1, .sender = alice }, seen;
+	struct envelope_header header = { .kind = ENVELOPE_HELLO, .key_id = 1, .sender = alice },
+			       seen;
 	uint8_t packet[64], plain[64];
 	struct span sealed = span_of(packet, ENVELOPE_OVERHEAD_BYTES + 2);
 
@@ -150,7 +151,8 @@ static void group_packets_need_group_and_secret(void **state)
 	assert_int_equal(envelope_read_header(sealed, &seen), ENVELOPE_OK);
 	assert_int_equal(envelope_decrypt(&other_secret, &seen, sealed, plain), ENVELOPE_BROKEN);
 	assert_int_equal(envelope_decrypt(&other_id, &seen, sealed, plain), ENVELOPE_NO_SECRET);
-	assert_int_equal(envelope_decrypt(&other_group, &seen, sealed, plain), ENVELOPE_OTHER_GROUP);
+	assert_int_equal(envelope_decrypt(&other_group, &seen, sealed, plain),
+			 ENVELOPE_OTHER_GROUP);
 	assert_int_equal(envelope_decrypt(&ours, &seen, sealed, plain), ENVELOPE_OK);
 	/* A packet of one kind is not taken for another. */
 	packet[0] = (uint8_t)(ENVELOPE_VERSION << 4 | ENVELOPE_RESET);
@@ -175,7 +177,8 @@ static void other_versions_and_kinds_are_told_apart(void **state)
 	packet[0] = ENVELOPE_VERSION << 4 | ENVELOPE_HINT;
 	assert_int_equal(envelope_read_header(span_of(packet, sizeof(packet)), &header),
 			 ENVELOPE_MALFORMED);
-	assert_int_equal(envelope_read_header(span_of(packet, ENVELOPE_HEADER_BYTES), &header), ENVELOPE_OK);
+	assert_int_equal(envelope_read_header(span_of(packet, ENVELOPE_HEADER_BYTES), &header),
+			 ENVELOPE_OK);
 }
 
 int main(void)

@@ -105,7 +105,8 @@ static void rewrite_versions(const struct keyring *keyring, uint8_t *hello, uint
 	assert_int_equal(end[-3], ENVELOPE_VERSION);
 	end[-3] = min;
 	end[-1] = max;
-	assert_int_equal(envelope_encrypt(keyring, &header, span_of(plain, sizeof(plain)), hello), 0);
+	assert_int_equal(envelope_encrypt(keyring, &header, span_of(plain, sizeof(plain)), hello),
+			 0);
 }
 
 static void versions_must_have_one_in_common(void **state)

@@ -72,7 +72,8 @@ static void datagrams_arrive_with_their_sender(void **state)
 	assert_int_equal(loop_new("test", &loop), 0);
 	end_make(&a, loop);
 	end_make(&b, loop);
-	assert_int_equal(cluster_udp_send(a.udp, &b.addr, span_of(big, ENVELOPE_MAX_DATAGRAM_BYTES)), 0);
+	assert_int_equal(
+		cluster_udp_send(a.udp, &b.addr, span_of(big, ENVELOPE_MAX_DATAGRAM_BYTES)), 0);
 	turn_until(&b, 1);
 	assert_int_equal(b.last_len, ENVELOPE_MAX_DATAGRAM_BYTES);
 	assert_true(addr_eq(&b.last_from, &a.addr));

@@ -144,7 +144,7 @@ static void put(struct world *w, const struct flight *flight)
 
 	if (to)
 		udp_sessions_receive(to->links, w->now, FIXTURE_NOW_S + 1, &flight->from->addr,
-			      span_of(flight->bytes, flight->len));
+				     span_of(flight->bytes, flight->len));
 }
 
 /* All packets arrive, and what they cause, too. */
@@ -162,7 +162,8 @@ static void carry(struct world *w)
 static int say(struct end *from, struct end *to, bool by_id, const char *text)
 {
 	return udp_sessions_send(from->links, from->world->now,
-			  by_id ? &to->identity->certificate.id : NULL, &to->addr, span_str(text));
+				 by_id ? &to->identity->certificate.id : NULL, &to->addr,
+				 span_str(text));
 }
 
 static void only_a_hello_is_ever_overdue(void **state)
@@ -429,8 +430,9 @@ static void message_for_one_is_not_said_to_another(void **state)
 	struct member_id stranger = { { 1, 2, 3 } };
 
 	(void)state;
-	assert_int_equal(udp_sessions_send(w->a.links, w->now, &stranger, &w->b.addr, SPAN_LIT("secret")),
-			 UDP_QUEUED);
+	assert_int_equal(
+		udp_sessions_send(w->a.links, w->now, &stranger, &w->b.addr, SPAN_LIT("secret")),
+		UDP_QUEUED);
 	carry(w);
 	assert_int_equal(w->a.n_met, 1);
 	assert_int_equal(w->b.n_texts, 0);
@@ -446,8 +448,8 @@ static void strangers_make_nothing_grow_without_end(void **state)
 	(void)state;
 	for (int i = 0; i < UDP_MAX_HANDSHAKES + 20; i++) {
 		addr_set_port(&addr, (uint16_t)(1000 + i));
-		n_dropped +=
-			udp_sessions_send(w->a.links, w->now, NULL, &addr, SPAN_LIT("x")) == UDP_DROPPED;
+		n_dropped += udp_sessions_send(w->a.links, w->now, NULL, &addr, SPAN_LIT("x")) ==
+			     UDP_DROPPED;
 		w->n_flights = 0;
 	}
 	assert_int_equal(n_dropped, 20);

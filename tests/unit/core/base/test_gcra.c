@@ -35,8 +35,7 @@ static void test_requests_pass_at_their_rate_and_a_burst_before_their_time(void 
 	int64_t full_at_ns = 0;
 
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-		struct gcra_result verdict =
-			gcra_take(&rate, at_ms(rows[i].at_ms), &full_at_ns);
+		struct gcra_result verdict = gcra_take(&rate, at_ms(rows[i].at_ms), &full_at_ns);
 		assert_int_equal(verdict.passes, rows[i].passes);
 		assert_int_equal(verdict.ns, rows[i].ms * NS_PER_MS);
 		assert_int_equal(gcra_remaining(&rate, at_ms(rows[i].at_ms), full_at_ns),
@@ -52,7 +51,7 @@ static void test_it_is_a_bucket_of_tokens(void **state)
 	rng_seed(&rng, 1);
 	for (int round = 0; round < 200; round++) {
 		const struct gcra_rate rate = { 1 + (int64_t)rng_below(&rng, 1000000),
-						 (uint32_t)rng_below(&rng, 20) };
+						(uint32_t)rng_below(&rng, 20) };
 		int64_t whole_ns = rate.interval_ns * ((int64_t)rate.burst + 1);
 		int64_t full_at_ns = 0, tokens_ns = whole_ns;
 		mono_t now = at_ms(0);

@@ -29,7 +29,7 @@ static int registry_drop(void **state)
 }
 
 static struct sock_request wish_of(const char *purpose, enum sock_type type, const char *addr,
-				unsigned slot)
+				   unsigned slot)
 {
 	struct sock_request wish = { .purpose = purpose, .type = type, .slot = slot };
 

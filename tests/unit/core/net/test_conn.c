@@ -241,8 +241,8 @@ static void tls_conns_move_bytes_both_ways(void **state)
 	exchange_words(bench, true);
 	assert_true(conn_has_tls(bench->server.conn));
 	assert_string_equal(conn_info_tls_version(conn_get_info(bench->server.conn)), "TLSv1.3");
-	assert_true(
-		span_eq(conn_info_server_name(conn_get_info(bench->server.conn)), SPAN_LIT("a.test")));
+	assert_true(span_eq(conn_info_server_name(conn_get_info(bench->server.conn)),
+			    SPAN_LIT("a.test")));
 	assert_string_equal(conn_info_tls_cipher(conn_get_info(bench->client.conn)),
 			    "TLS_AES_128_GCM_SHA256");
 }

@@ -159,9 +159,9 @@ static const char ok_answer[] =
 static struct http_call_request request_to(const struct bench *bench)
 {
 	return (struct http_call_request){ .url = "http://name.test/path?x=1",
-				       .connect_to = &bench->server.addr,
-				       .timeout_ms = 5000,
-				       .max_body_bytes = 100 };
+					   .connect_to = &bench->server.addr,
+					   .timeout_ms = 5000,
+					   .max_body_bytes = 100 };
 }
 
 static void response_is_told_with_status_and_body(void **state)

@@ -80,16 +80,17 @@ static inline void stage_visit(struct stage *stage, size_t observer, uint8_t cli
 			       enum request_outcome fate)
 {
 	struct synthetic_request visit = { .at = mono_add_ms(MONO_ZERO, stage->now_ms),
-			       .took_us = stage->took_us,
-			       .client = client,
-			       .outcome = fate };
+					   .took_us = stage->took_us,
+					   .client = client,
+					   .outcome = fate };
 
 	snprintf(visit.ip, sizeof(visit.ip), "%s", ip);
 	record_request(&stage->record, observer, &visit, stage->now_ms);
 }
 
 /* So many of the near clients go to `eu`, and meet that fate. All others are served by `us`. */
-static inline void stage_seconds(struct stage *stage, int n_seconds, int n_at_eu, enum request_outcome fate)
+static inline void stage_seconds(struct stage *stage, int n_seconds, int n_at_eu,
+				 enum request_outcome fate)
 {
 	for (int i = 0; i < 10 * n_seconds; i++, stage->now_ms += 100) {
 		const uint8_t client = (uint8_t)(i % 10);

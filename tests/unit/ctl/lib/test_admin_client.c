@@ -60,7 +60,8 @@ static int ask_server(struct server *server, bool post, json_t **ret_json, char 
 	struct api_response answer;
 
 	api_send(&(struct api_endpoint){ .admin = addr_text(&server->addr, text) },
-		  &(struct api_request){ .path = "/status", .method = post ? "POST" : NULL }, &answer);
+		 &(struct api_request){ .path = "/status", .method = post ? "POST" : NULL },
+		 &answer);
 	server_end(server);
 	memcpy(reterr, answer.error, API_ERROR_MAX);
 	json_decref(*ret_json);
@@ -123,8 +124,8 @@ static void nobody_there_is_said_with_the_address(void **state)
 	struct api_response answer;
 
 	(void)state;
-	api_send(&(struct api_endpoint){ .admin = "127.0.0.1:1" }, &(struct api_request){ .path = "/status" },
-		  &answer);
+	api_send(&(struct api_endpoint){ .admin = "127.0.0.1:1" },
+		 &(struct api_request){ .path = "/status" }, &answer);
 	assert_int_equal(answer.r, -EHOSTUNREACH);
 	assert_non_null(strstr(answer.error, "127.0.0.1:1: "));
 }

@@ -55,9 +55,9 @@ static void no_fault_outlives_its_lease_or_its_time_or_comes_back(void **state)
 	for (unsigned i = 0; i < 700; i++) {
 		const struct fault fault =
 			confirmed((struct fault_spec){ .kind = i % N_FAULT_KINDS,
-							.for_ms = 60000,
-							.level.error_pct = 5,
-							.cut.drops_inbound = true });
+						       .for_ms = 60000,
+						       .level.error_pct = 5,
+						       .cut.drops_inbound = true });
 
 		assert_false(is_well(fault_effect(&fault, at(DRILL_LEASE_MS - 1))));
 		live_through(fault, &rng);
@@ -78,10 +78,10 @@ static void one_that_is_renewed_holds_to_its_end(void **state)
 static void a_ramp_raises_a_dose_and_delays_a_stop(void **state)
 {
 	struct fault fault = confirmed((struct fault_spec){ .kind = FAULT_BROWNOUT,
-							     .for_ms = 7000,
-							     .ramp_ms = 2000,
-							     .notice_ms = 1000,
-							     .level.latency_ms = 400 });
+							    .for_ms = 7000,
+							    .ramp_ms = 2000,
+							    .notice_ms = 1000,
+							    .level.latency_ms = 400 });
 
 	(void)state;
 	assert_int_equal(fault_effect(&fault, at(500)).level.latency_ms, 100);

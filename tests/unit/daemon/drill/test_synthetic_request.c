@@ -27,12 +27,15 @@ static void each_response_has_its_fate(void **state)
 
 	(void)state;
 	for (enum request_outcome fate = 0; fate < ARRAY_LEN(responses); fate++)
-		assert_true(fate == OUTCOME_DNS || outcome_of_response(&script, &responses[fate]) == fate);
+		assert_true(fate == OUTCOME_DNS ||
+			    outcome_of_response(&script, &responses[fate]) == fate);
 }
 
 static void it_is_as_old_by_another_clock(void **state)
 {
-	struct synthetic_request visit = { .at = MONO_ZERO, .outcome = OUTCOME_STALE, .error = "a\nb" };
+	struct synthetic_request visit = { .at = MONO_ZERO,
+					   .outcome = OUTCOME_STALE,
+					   .error = "a\nb" };
 	CLEANUP(json_drop) json_t *json = synthetic_to_json(&visit, mono_add_ms(MONO_ZERO, 300));
 
 	(void)state;

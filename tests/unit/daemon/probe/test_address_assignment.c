@@ -61,7 +61,8 @@ static struct view *make_view(void)
 			continue;
 		member->roles = ROLE_EDGE;
 		member->region = regions[i % N_REGIONS];
-		member->gossip_role = member->records[RECORD_REACH].len ? GOSSIP_GATEWAY : GOSSIP_LOCAL;
+		member->gossip_role =
+			member->records[RECORD_REACH].len ? GOSSIP_GATEWAY : GOSSIP_LOCAL;
 		member->addresses[0] = addr_from_ip(span_of((uint8_t[]){ 10, 0, high, low }, 4), 0);
 		member->addresses[1] =
 			addr_from_ip(span_of((uint8_t[16]){ 0xfd, 0, high, low }, 16), 0);
@@ -102,7 +103,8 @@ static void every_address_is_probed_within_the_limits_of_each_member(void **stat
 		view->self = self->id;
 		arena_reset(&arena);
 		assert_int_equal(assignment_make(view, &arena, &assignment), 0);
-		assert_true(assignment.n <= (self->gossip_role == GOSSIP_LOCAL ? 0 : REACH_MAX_RESULTS));
+		assert_true(assignment.n <=
+			    (self->gossip_role == GOSSIP_LOCAL ? 0 : REACH_MAX_RESULTS));
 		if (assignment.n > 0)
 			assert_results_fit(&assignment);
 		for (size_t k = 0; k < assignment.n; k++) {

@@ -25,7 +25,7 @@ static void all_stand(uint32_t n_failures, int64_t retry_at_s)
 	for (size_t i = 0; i < N; i++) {
 		members[i] = (struct view_member){ .id = { { (uint8_t)i } }, .region = "eu" };
 		all[i] = (struct acme_status){ ID, validity.from_s, n_failures, retry_at_s,
-						 .member = &members[i] };
+					       .member = &members[i] };
 	}
 }
 

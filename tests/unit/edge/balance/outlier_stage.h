@@ -84,7 +84,7 @@ static inline void outlier_stage_look(struct outlier_stage *stage)
 		member->counts.n_requests = stage->n_requests[i];
 		member->counts.n_failed = stage->n_failed[i];
 		member->trial_done = stage->outliers[i].state == ORIGIN_HALF_OPEN &&
-				origin_half_open_result(&stage->records[i], &member->trial);
+				     origin_half_open_result(&stage->records[i], &member->trial);
 	}
 	outlier_evaluate(&stage->conf, &stage->pool, stage->members, stage->n, stage->now);
 	for (size_t i = 0; i < stage->n; i++) {

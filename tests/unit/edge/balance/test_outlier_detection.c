@@ -44,7 +44,8 @@ static void rows_eject_as_configured(void **state)
 		stage.conf.outliers.consecutive_unanswered = rows[i].by_unanswered;
 		outlier_stage_run(&stage, 1, rows[i].results);
 		outlier_stage_look(&stage);
-		assert_int_equal(standing(&stage, 1), rows[i].ejected ? ORIGIN_EJECTED : ORIGIN_ACTIVE);
+		assert_int_equal(standing(&stage, 1),
+				 rows[i].ejected ? ORIGIN_EJECTED : ORIGIN_ACTIVE);
 		assert_int_equal(standing(&stage, 0), ORIGIN_ACTIVE);
 		if (rows[i].ejected)
 			assert_int_equal(stage.outliers[1].cause, rows[i].cause);
@@ -256,7 +257,8 @@ static void failure_rate_is_compared_with_the_median(void **state)
 		}
 		outlier_stage_wait(&stage, 10000);
 		assert_int_equal(n_out(&stage), rows[i].ejected);
-		assert_int_equal(standing(&stage, 0), rows[i].ejected ? ORIGIN_EJECTED : ORIGIN_ACTIVE);
+		assert_int_equal(standing(&stage, 0),
+				 rows[i].ejected ? ORIGIN_EJECTED : ORIGIN_ACTIVE);
 	}
 }
 

@@ -97,7 +97,7 @@ static void what_came_of_a_try_is_counted_once(void **state)
 		unsigned n_requests, n_failed;
 	} rows[] = {
 		{ 200, POOL_OK, 1, 0 },        { 503, POOL_STATUS, 1, 1 },
-		{ 200, POOL_CANCELLED, 1, 0 },      { 0, POOL_BROKEN, 1, 1 },
+		{ 200, POOL_CANCELLED, 1, 0 }, { 0, POOL_BROKEN, 1, 1 },
 		{ 0, POOL_UNREACHABLE, 1, 1 }, { 0, POOL_CANCELLED, 0, 0 },
 		{ 0, POOL_STATUS, 1, 1 },      { 0, POOL_OK, 1, 0 },
 		{ 200, POOL_BROKEN, 2, 1 }, /* an answer begun, and broken off: that is news */

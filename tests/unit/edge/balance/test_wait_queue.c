@@ -59,7 +59,8 @@ static void open_scene(struct scene *scene, uint32_t max, int64_t timeout_ms)
 		struct worker *worker = &scene->workers[i];
 		assert_int_equal(loop_new("w", &worker->loop), 0);
 		assert_int_equal(mailbox_open(&worker->mailbox, worker->loop), 0);
-		const struct wait_queue_setup setup = { scene->hall, &worker->mailbox, max, timeout_ms };
+		const struct wait_queue_setup setup = { scene->hall, &worker->mailbox, max,
+							timeout_ms };
 		assert_int_equal(wait_queue_new(&setup, &worker->queue), 0);
 	}
 }

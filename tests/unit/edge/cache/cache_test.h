@@ -25,7 +25,7 @@ static inline struct http_head head_of_lines(struct arena *arena, const char *co
 		size_t colon = span_find(line, ':');
 		struct span name = span_first(line, colon);
 		struct http_header field = { name, span_trim(span_from(line, colon + 1)),
-					    (uint16_t)http_name_lookup(name) };
+					     (uint16_t)http_name_lookup(name) };
 		assert_int_equal(http_head_append(&head, field), 0);
 	}
 	return head;

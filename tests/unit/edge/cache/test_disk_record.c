@@ -27,7 +27,11 @@ static struct cache_object *object_make(struct arena *arena, bool with_trailers)
 		.tags = tags,
 		.n_tags = ARRAY_LEN(tags),
 		.has_length = true,
-		.expiry = { .generated_s = -5, .stale_at_s = 60, .swr_s = 7, .sie_s = 8, .flags = 9 },
+		.expiry = { .generated_s = -5,
+			    .stale_at_s = 60,
+			    .swr_s = 7,
+			    .sie_s = 8,
+			    .flags = 9 },
 	};
 	assert_int_equal(cache_object_new(&setup, &object), 0);
 	cache_writer_init(&writer, object);

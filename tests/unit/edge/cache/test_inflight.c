@@ -36,7 +36,8 @@ static void on_wake(struct cache_waiter *waiter)
 	CONTAINER_OF(waiter, struct sleeper, waiter)->n_wakes++;
 }
 
-static int join(const char *path, const struct cache_object *seen, struct cache_inflight **ret_flight)
+static int join(const char *path, const struct cache_object *seen,
+		struct cache_inflight **ret_flight)
 {
 	struct cache_key key = stage_key(&stage, path);
 

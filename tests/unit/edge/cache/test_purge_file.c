@@ -221,8 +221,9 @@ static void what_sources_were_heard_of_is_known_in_the_next_life(void **state)
 	(void)state;
 	stage_begin(&stage);
 	for (uint64_t number = 1; number <= 3; number++)
-		assert_int_equal(purge_file_update_source(stage.file, stage.log, SPAN_LIT("cms"), number),
-				 0);
+		assert_int_equal(
+			purge_file_update_source(stage.file, stage.log, SPAN_LIT("cms"), number),
+			0);
 	assert_int_equal(purge_file_update_source(stage.file, stage.log, SPAN_LIT("shop"), 70), 0);
 	assert_int_equal(purge_file_update_source(stage.file, stage.log, SPAN_NONE, 1), -EINVAL);
 	for (int life = 0; life < 2; life++) {

@@ -16,11 +16,11 @@ static void each_number_has_its_turn(void **state)
 		uint64_t number;
 		enum purge_order turn;
 	} rows[] = {
-		{ "a", 1, PURGE_ORDER_NEXT },  { "a", 1, PURGE_ORDER_DUPLICATE },
-		{ "a", 3, PURGE_ORDER_GAP },   { "a", 2, PURGE_ORDER_NEXT },
+		{ "a", 1, PURGE_ORDER_NEXT },      { "a", 1, PURGE_ORDER_DUPLICATE },
+		{ "a", 3, PURGE_ORDER_GAP },       { "a", 2, PURGE_ORDER_NEXT },
 		{ "a", 1, PURGE_ORDER_DUPLICATE }, { "a", 3, PURGE_ORDER_NEXT },
-		{ "b", 2, PURGE_ORDER_GAP },   { "b", 1, PURGE_ORDER_NEXT },
-		{ "a", 4, PURGE_ORDER_NEXT },  { "a", UINT64_MAX, PURGE_ORDER_GAP },
+		{ "b", 2, PURGE_ORDER_GAP },       { "b", 1, PURGE_ORDER_NEXT },
+		{ "a", 4, PURGE_ORDER_NEXT },      { "a", UINT64_MAX, PURGE_ORDER_GAP },
 	};
 	struct purge_sources sources = { .n = 0 };
 

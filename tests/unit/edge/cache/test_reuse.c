@@ -68,7 +68,7 @@ static void stored_ones_are_reused_as_the_clauses_say(void **state)
 		const struct reuse_grace grace = { rows[i].grace_s, rows[i].grace_s };
 		struct reuse_expiry life;
 		reuse_expiry_init(&fresh, freshness_lifetime_s(&fresh, &none, &source), &grace,
-				CAME_AT_S, CAME_AT_S, &life);
+				  CAME_AT_S, CAME_AT_S, &life);
 		int64_t now_s = CAME_AT_S + rows[i].age_s;
 		const struct cache_control *say = rows[i].request ? &request : NULL;
 		enum reuse reuse = reuse_check(&life, now_s, say);
@@ -104,7 +104,7 @@ static void a_life_begins_before_the_response_came(void **state)
 		struct reuse_expiry life;
 		cache_control_init(&fresh.control);
 		reuse_expiry_init(&fresh, 60, &none, CAME_AT_S + rows[i].asked_at_s, CAME_AT_S,
-				&life);
+				  &life);
 		if (life.generated_s - CAME_AT_S != rows[i].born_s ||
 		    life.stale_at_s != life.generated_s + 60)
 			fail_msg("%s, row %zu: %lld", rows[i].clause, i,
@@ -159,9 +159,9 @@ static void an_unmarked_record_without_a_lifetime_loses_the_default_grace(void *
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		struct http_head head = head_of_lines(&arena, &rows[i].line, 1);
 		struct reuse_expiry life = { .generated_s = CAME_AT_S,
-					   .stale_at_s = CAME_AT_S + rows[i].lifetime_s,
-					   .sie_s = 3600,
-					   .flags = rows[i].says };
+					     .stale_at_s = CAME_AT_S + rows[i].lifetime_s,
+					     .sie_s = 3600,
+					     .flags = rows[i].says };
 		reuse_expiry_restore(&life, &head, rows[i].configured);
 		assert_int_equal(reuse_after_failure(&life, CAME_AT_S + 10, NULL),
 				 rows[i].after_failure);

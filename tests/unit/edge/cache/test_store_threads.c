@@ -122,7 +122,8 @@ static void fill_body(struct thread *thread, struct cache_inflight *flight,
 }
 
 /* The reference is given back. */
-static void fill(struct thread *thread, size_t path, const char *line, struct cache_inflight *flight)
+static void fill(struct thread *thread, size_t path, const char *line,
+		 struct cache_inflight *flight)
 {
 	struct cache_writer writer;
 	struct sleeper sleeper;
@@ -159,8 +160,8 @@ static void fill(struct thread *thread, size_t path, const char *line, struct ca
  */
 
 /* Waits for something new, or thinks better of it. */
-static void follow_wait(struct thread *thread, struct cache_inflight *flight, struct sleeper *sleeper,
-			enum inflight_state state, uint64_t seen)
+static void follow_wait(struct thread *thread, struct cache_inflight *flight,
+			struct sleeper *sleeper, enum inflight_state state, uint64_t seen)
 {
 	if (!inflight_wait(flight, &sleeper->waiter, state, seen))
 		return;
@@ -169,7 +170,8 @@ static void follow_wait(struct thread *thread, struct cache_inflight *flight, st
 	sleep_once(sleeper);
 }
 
-static void follow_read(struct thread *thread, struct cache_inflight *flight, struct sleeper *sleeper)
+static void follow_read(struct thread *thread, struct cache_inflight *flight,
+			struct sleeper *sleeper)
 {
 	struct cache_reader reader;
 	enum cache_read r = CACHE_READ_WAIT;

@@ -35,10 +35,11 @@ static inline void ask(struct control_stage *stage, const char *method, const ch
 	snprintf(url, sizeof(url), "http://%s%s",
 		 addr_text(admin_addr(stage->control->daemon.admin), where), path);
 	const struct http_call_request request = { .url = url,
-					       .method = method,
-					       .unix_socket = changing ? stage->admin_socket : NULL,
-					       .timeout_ms = 5000,
-					       .max_body_bytes = 65535 };
+						   .method = method,
+						   .unix_socket =
+							   changing ? stage->admin_socket : NULL,
+						   .timeout_ms = 5000,
+						   .max_body_bytes = 65535 };
 	assert_int_equal(http_client_new(stage->loop, &fetcher), 0);
 	assert_int_equal(http_call_start(fetcher, &request, on_answer, ret_answer, &fetch), 0);
 	EDGE_LOOP_UNTIL(stage->loop, ret_answer->done);

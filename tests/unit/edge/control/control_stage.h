@@ -97,9 +97,11 @@ static inline void control_stage_close(struct control_stage *stage)
 /* Where the first worker's first listener is. */
 static inline struct addr control_stage_addr(const struct control_stage *stage)
 {
-	const struct sock_request wish = { .purpose = "http",
-					.type = SOCK_TYPE_STREAM,
-					.addr = stage->control->config->edge->listeners[0].address };
+	const struct sock_request wish = {
+		.purpose = "http",
+		.type = SOCK_TYPE_STREAM,
+		.addr = stage->control->config->edge->listeners[0].address
+	};
 	struct addr addr;
 	int fd;
 

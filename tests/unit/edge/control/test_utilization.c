@@ -20,7 +20,7 @@ static uint32_t after(struct utilization *busy, const struct node_capacity *capa
 
 	while (seconds-- > 0) {
 		const struct utilization_sample now = { mono_add_ms(busy->last.at, 1000), n_open,
-						 busy->last.cpu_ns + cpu_ms * NS_PER_MS };
+							busy->last.cpu_ns + cpu_ms * NS_PER_MS };
 
 		permille = utilization_update(busy, capacity, &now);
 	}

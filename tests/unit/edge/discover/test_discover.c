@@ -78,8 +78,7 @@ static void short_list_changes_nothing_while_a_longer_one_is_known(void **state)
 		discover_publish(stage.discover, servers, rows[i].n_told);
 		discover_servers(stage.discover, &n);
 		assert_int_equal(n, rows[i].n_now);
-		assert_int_equal(discover_report(stage.discover).error[0] != '\0',
-				 rows[i].trouble);
+		assert_int_equal(discover_report(stage.discover).error[0] != '\0', rows[i].trouble);
 		discover_stage_close(&stage);
 	}
 }

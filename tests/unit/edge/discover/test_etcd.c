@@ -74,7 +74,8 @@ static void list_is_followed_from_its_revision(void **state)
 			      "\",\"mod_revision\":\"52\"}}]}}"),
 			 REGISTRY_CHANGED);
 	book_is(&book, "10.0.0.2:80*3");
-	assert_int_equal(hear("{\"result\":{\"header\":{\"revision\":\"70\"}}}"), REGISTRY_UNCHANGED);
+	assert_int_equal(hear("{\"result\":{\"header\":{\"revision\":\"70\"}}}"),
+			 REGISTRY_UNCHANGED);
 	etcd_relist(&etcd);
 	asks("/v3/kv/range", "", false);
 }

@@ -418,20 +418,20 @@ static inline void stage_open_world(struct stage *stage, const struct cache_rule
 	assert_int_equal(service_map_new(&stage->service, 1, &names, &stage->services), 0);
 	stage->forward = (struct forward_conf){ .via = "edge" };
 	stage->world = (struct worker_config){ .n_refs = 1,
-						.free = stage_world_free,
-						.services = stage->services,
-						.forward = &stage->forward,
-						.pools = &stage->pool,
-						.n_pools = 1,
-						.tunnel_idle_ms = 60000 };
+					       .free = stage_world_free,
+					       .services = stage->services,
+					       .forward = &stage->forward,
+					       .pools = &stage->pool,
+					       .n_pools = 1,
+					       .tunnel_idle_ms = 60000 };
 	stage->env = (struct worker_context){ .loop = stage->loop,
-					    .slab = stage->slab,
-					    .metrics = stage->metrics,
-					    .begin_requester = stage_begin_requester,
-					    .node = "n",
-					    .region = "r",
-					    .mailbox = rules ? &stage->mailbox : NULL,
-					    .config = &stage->world };
+					      .slab = stage->slab,
+					      .metrics = stage->metrics,
+					      .begin_requester = stage_begin_requester,
+					      .node = "n",
+					      .region = "r",
+					      .mailbox = rules ? &stage->mailbox : NULL,
+					      .config = &stage->world };
 	if (rules)
 		rng_seed_os(&stage->env.rng);
 }

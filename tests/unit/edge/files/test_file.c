@@ -10,10 +10,10 @@ static int opened(const struct folder *folder, const char *name, enum file_symli
 		  struct file **ret_file)
 {
 	const struct file_request place = { .dir_fd = folder->fd,
-					  .name = name,
-					  .links = links,
-					  .may_block = true,
-					  .key = span_str(name) };
+					    .name = name,
+					    .links = links,
+					    .may_block = true,
+					    .key = span_str(name) };
 
 	*ret_file = NULL;
 	return file_open(&place, ret_file);

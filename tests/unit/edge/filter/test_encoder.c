@@ -141,7 +141,7 @@ static void coder_begins_anew_wherever_the_last_body_stood(void **state)
 		assert_int_equal(encoder_new((enum coding)coding, 1, &bench.coder), 0);
 		for (int i = 0; i < N_BODIES; i++) {
 			struct encoder_io io = { span_of(bench.body, body_make(&bench)),
-					       bench.out_end - 64, 64 };
+						 bench.out_end - 64, 64 };
 			assert_int_equal(encoder_begin(bench.coder), 0);
 			assert_true(encoder_run(bench.coder, &io, ENCODER_WRITE) >= 0);
 			body_run(&bench, (enum coding)coding);

@@ -8,8 +8,9 @@
 
 static const char *star[] = { "*" };
 
-static void assert_polished(const struct header_policy_conf *service, const struct header_policy_conf *route,
-			    unsigned status, const char *came, const char *goes)
+static void assert_polished(const struct header_policy_conf *service,
+			    const struct header_policy_conf *route, unsigned status,
+			    const char *came, const char *goes)
 {
 	struct header_policy *polish;
 	struct arena arena;
@@ -38,13 +39,14 @@ static void a_set_leaves_what_an_origin_says(void **state)
 static void a_route_says_it_otherwise(void **state)
 {
 	const struct header_policy_conf service = { .security_headers = SECURITY_HEADERS_BASIC,
-					     .hide_server = true,
-					     .cookies = { .set = true, .http_only = true } },
-				 silent = { 0 },
-				 bare = { .security_headers = SECURITY_HEADERS_NONE,
-					  .cookies = { .set = true },
-					  .cors = {
-						  .set = true, .origins = star, .n_origins = 1 } };
+						    .hide_server = true,
+						    .cookies = { .set = true, .http_only = true } },
+					silent = { 0 },
+					bare = { .security_headers = SECURITY_HEADERS_NONE,
+						 .cookies = { .set = true },
+						 .cors = { .set = true,
+							   .origins = star,
+							   .n_origins = 1 } };
 
 	(void)state;
 	assert_polished(&service, &silent, 200, "Server: x\nx-powered-by: y\nSet-Cookie: a=1\n",

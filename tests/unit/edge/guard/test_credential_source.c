@@ -98,7 +98,8 @@ static void a_file_is_followed_as_long_as_it_is_good(void **state)
 	unlink(path);
 	assert_int_equal(cred_source_new(&setup, kept, &next, reterr), -EINVAL);
 	assert_int_equal(mkfifo(path, 0600), 0);
-	assert_int_equal(cred_source_new(&setup, kept, &next, reterr), -EINVAL); /* and does not wait */
+	assert_int_equal(cred_source_new(&setup, kept, &next, reterr),
+			 -EINVAL); /* and does not wait */
 	unlink(path);
 	cred_source_unref(kept);
 	file_watch_free(care.watch);

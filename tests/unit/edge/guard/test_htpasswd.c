@@ -38,7 +38,8 @@ static void right_passwords_alone_are_right(void **state)
 	assert_int_equal(check(users, "apr1", "of apr1"), HTPASSWD_MATCH);
 	assert_int_equal(check(users, "bcrypt", "of apr1"), HTPASSWD_MISMATCH);
 	assert_int_equal(check(users, "bcrypt", ""), HTPASSWD_MISMATCH);
-	assert_int_equal(htpasswd_check(users, SPAN_LIT("apr1"), SPAN_LIT("of apr1\0x")), HTPASSWD_MISMATCH);
+	assert_int_equal(htpasswd_check(users, SPAN_LIT("apr1"), SPAN_LIT("of apr1\0x")),
+			 HTPASSWD_MISMATCH);
 	/* Compared with somebody's hash, and wrong even with his password. */
 	for (const char *const *name = (const char *const[]){ "a", "b", "c", "d", "", NULL }; *name;
 	     name++) {
@@ -54,8 +55,10 @@ static void who_is_known_stays_so_as_long_as_his_line(void **state)
 	struct cred_data *other = read_users("b:$apr1$b$2\na:$apr1$a$1:new");
 
 	(void)state;
-	assert_int_equal(htpasswd_version(one, SPAN_LIT("a")), htpasswd_version(other, SPAN_LIT("a")));
-	assert_int_not_equal(htpasswd_version(one, SPAN_LIT("b")), htpasswd_version(other, SPAN_LIT("b")));
+	assert_int_equal(htpasswd_version(one, SPAN_LIT("a")),
+			 htpasswd_version(other, SPAN_LIT("a")));
+	assert_int_not_equal(htpasswd_version(one, SPAN_LIT("b")),
+			     htpasswd_version(other, SPAN_LIT("b")));
 	assert_int_equal(htpasswd_version(one, SPAN_LIT("c")), 0);
 	snapshot_unref(&one->snapshot);
 	snapshot_unref(&other->snapshot);

@@ -34,7 +34,7 @@ static void play_turns(struct play *play, int n, int64_t lag_us)
 			enum load_shed_priority priority = i % LOAD_SHED_N_PRIORITIES;
 			play->let_in[priority] +=
 				load_shed_admits(&play->overload, priority, lag_us, MAX_LAG_US,
-						play->now, &play->rng);
+						 play->now, &play->rng);
 		}
 	}
 }
@@ -110,8 +110,8 @@ static void who_comes_alone_is_let_in(void **state)
 	play_turns(&play, 200, 2 * MAX_LAG_US);
 	for (int i = 0; i < 100; i++) {
 		play.now = mono_add_ms(play.now, 25);
-		bool in = load_shed_admits(&play.overload, LOAD_SHED_LOW, 2 * MAX_LAG_US, MAX_LAG_US,
-					  play.now, &play.rng);
+		bool in = load_shed_admits(&play.overload, LOAD_SHED_LOW, 2 * MAX_LAG_US,
+					   MAX_LAG_US, play.now, &play.rng);
 		assert_true(in || i < 8);
 	}
 }

@@ -49,8 +49,8 @@ static void test_places_hold_no_values(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++)
-		assert_true(
-			span_eq(waf_match_variable(span_str(rows[i].data)), span_str(rows[i].place)));
+		assert_true(span_eq(waf_match_variable(span_str(rows[i].data)),
+				    span_str(rows[i].place)));
 }
 
 static void test_words_are_found_in_any_case(void **state)

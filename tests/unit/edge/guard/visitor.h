@@ -67,12 +67,12 @@ static inline enum guard_outcome visitor_comes(struct visitor *visitor, const ch
 		.request = &visitor->request, .client = &visitor->client, .node = "", .region = ""
 	};
 	visitor->visit = (struct guard_request){ .chain = visitor->chain,
-					       .worker = site,
-					       .info = &visitor->facts,
-					       .request = &visitor->request,
-					       .arena = &visitor->arena,
-					       .scratch = visitor->scratch,
-					       .decided = visitor_hears };
+						 .worker = site,
+						 .info = &visitor->facts,
+						 .request = &visitor->request,
+						 .arena = &visitor->arena,
+						 .scratch = visitor->scratch,
+						 .decided = visitor_hears };
 	return guard_admit(&visitor->visit);
 }
 

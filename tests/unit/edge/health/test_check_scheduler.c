@@ -30,16 +30,16 @@ static void on_checked(bool passed, void *arg)
 static void probe_start(struct stage *stage)
 {
 	const struct check_scheduler_setup setup = { .target = { .loop = stage->loop,
-							      .fetcher = stage->fetcher,
-							      .conf = &stage->conf,
-							      .server = "origin.test:80",
-							      .addr = stage->stub.addr },
-						  .server_name = SPAN_LIT("origin.test"),
-						  .pool = "app",
-						  .rng = &stage->rng,
-						  .on_change = on_change,
-						  .on_checked = on_checked,
-						  .arg = stage };
+								 .fetcher = stage->fetcher,
+								 .conf = &stage->conf,
+								 .server = "origin.test:80",
+								 .addr = stage->stub.addr },
+						     .server_name = SPAN_LIT("origin.test"),
+						     .pool = "app",
+						     .rng = &stage->rng,
+						     .on_change = on_change,
+						     .on_checked = on_checked,
+						     .arg = stage };
 
 	assert_int_equal(check_scheduler_start(&setup, &stage->probe), 0);
 }

@@ -15,7 +15,7 @@ static struct http_head head_with(struct arena *arena, const char *name, const c
 	assert_int_equal(http_head_init(&head, arena), 0);
 	for (size_t i = 0; i < ARRAY_LEN(values); i++) {
 		const struct http_header field = { span_str(name), span_str(values[i]),
-						  (uint16_t)http_name_lookup(span_str(name)) };
+						   (uint16_t)http_name_lookup(span_str(name)) };
 		assert_int_equal(http_head_append(&head, field), 0);
 	}
 	return head;

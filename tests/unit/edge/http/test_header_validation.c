@@ -175,7 +175,7 @@ static void fields_of_a_connection_are_refused(void **state)
 	for (size_t i = 0; i < ARRAY_LEN(connection_rows); i++) {
 		struct span name = span_str(connection_rows[i].name);
 		if (http2_header_is_hop_by_hop(http_name_lookup(name), name,
-						       span_str(connection_rows[i].value)) !=
+					       span_str(connection_rows[i].value)) !=
 		    connection_rows[i].refused)
 			fail_msg("%s", connection_rows[i].clause);
 	}
@@ -186,8 +186,7 @@ static void trailers_say_nothing_that_should_have_been_said_before(void **state)
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(trailer_rows); i++) {
 		struct span name = span_str(trailer_rows[i].name);
-		if (http_trailer_is_barred(http_name_lookup(name), name) !=
-		    trailer_rows[i].barred)
+		if (http_trailer_is_barred(http_name_lookup(name), name) != trailer_rows[i].barred)
 			fail_msg("%s: %s", trailer_rows[i].clause, trailer_rows[i].name);
 	}
 }

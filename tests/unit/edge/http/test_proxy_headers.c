@@ -229,7 +229,7 @@ static void claims_of_strangers_go_whatever_we_write(void **state)
 		struct stage stage;
 		struct span name = span_str(rows[i].name);
 		const struct http_header field = { name, SPAN_LIT("1.1.1.1"),
-						  (uint16_t)http_name_lookup(name) };
+						   (uint16_t)http_name_lookup(name) };
 		stage_open(&stage);
 		assert_int_equal(http_head_append(&stage.request, field), 0);
 		forward(&stage, &silent);

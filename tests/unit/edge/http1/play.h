@@ -190,10 +190,10 @@ static struct play *play_new(void)
 	wire_init(&play->wire);
 	assert_int_equal(edge_metrics_new(&play->metrics), 0);
 	play->maker = (struct exchange_factory){ .begin = play_begin,
-					       .arg = play,
-					       .slab = play->wire.slab,
-					       .loop = play->wire.loop,
-					       .metrics = play->metrics };
+						 .arg = play,
+						 .slab = play->wire.slab,
+						 .loop = play->wire.loop,
+						 .metrics = play->metrics };
 	h1_servers_init(&play->servers, &play->maker, &h1_server_default_limits);
 	play->servers.limits.linger_ms = 20;
 	play->servers.on_closed = play_on_closed;

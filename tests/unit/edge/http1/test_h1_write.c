@@ -113,8 +113,8 @@ static void responses_are_framed_for_their_client(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-		const struct h1_response_opts answer = { (enum http_method)cases[i].method, cases[i].minor,
-						  cases[i].keep, SPAN_NONE };
+		const struct h1_response_opts answer = { (enum http_method)cases[i].method,
+							 cases[i].minor, cases[i].keep, SPAN_NONE };
 		char text[200];
 		head.status = (uint16_t)cases[i].status;
 		head.reason = SPAN_LIT("R");

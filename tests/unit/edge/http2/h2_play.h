@@ -228,8 +228,8 @@ static inline struct h2_play *h2_play_new(const struct h2_limits *limits)
 	assert_non_null(play);
 	wire_init(&play->wire);
 	assert_int_equal(edge_metrics_new(&play->metrics), 0);
-	play->maker = (struct exchange_factory){ visit_begin, play, play->wire.slab, play->wire.loop,
-					       play->metrics };
+	play->maker = (struct exchange_factory){ visit_begin, play, play->wire.slab,
+						 play->wire.loop, play->metrics };
 	h2_servers_init(&play->servers, &play->maker, limits);
 	play->servers.on_closed = play_on_closed;
 	play->servers.on_closed_arg = play;

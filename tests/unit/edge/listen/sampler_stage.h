@@ -32,8 +32,8 @@ static inline void stage_open(struct sampler_stage *stage, rtt_sampler_fn fn)
 	struct rtt_sampler_setup *setup = &stage->setup;
 
 	*setup = (struct rtt_sampler_setup){ .conn_set = &stage->crowd,
-					 .mailbox = &stage->mailbox,
-					 .fn = fn };
+					     .mailbox = &stage->mailbox,
+					     .fn = fn };
 	conn_set_init(&stage->crowd);
 	rng_seed(&stage->crowd.rng, 1);
 	MUST(loop_new("stage", &setup->loop) == 0 && edge_metrics_new(&setup->metrics) == 0);

@@ -105,10 +105,10 @@ static int setup(void **state)
 	assert_int_equal(slab_new(64, &world->slab), 0);
 	assert_int_equal(edge_metrics_new(&world->metrics), 0);
 	world->maker = (struct exchange_factory){ .begin = begin,
-						.arg = world,
-						.slab = world->slab,
-						.loop = world->loop,
-						.metrics = world->metrics };
+						  .arg = world,
+						  .slab = world->slab,
+						  .loop = world->loop,
+						  .metrics = world->metrics };
 	world->conf = (struct listener_conf){ .http1 = h1_server_default_limits,
 					      .handshake_timeout_ms = 5000,
 					      .max_conns = 10 };

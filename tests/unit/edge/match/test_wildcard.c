@@ -22,7 +22,8 @@ static void test_a_star_stands_for_anything_between(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-		bool fits = wildcard_match(span_str(rows[i].text), span_str(rows[i].pattern), &star);
+		bool fits =
+			wildcard_match(span_str(rows[i].text), span_str(rows[i].pattern), &star);
 		assert_int_equal(fits, rows[i].star != NULL);
 		if (fits)
 			assert_true(span_eq(star, span_str(rows[i].star)));

@@ -135,7 +135,8 @@ static void failure_is_told_and_the_next_may_lead(void **state)
 	origin_http2_connect_done(stage.origin, REASON_ORIGIN_CONNECT);
 	assert_int_equal(a.n_told, 1);
 	assert_int_equal(a.reason, REASON_ORIGIN_CONNECT);
-	origin_http2_connect_done(stage.origin, REASON_ORIGIN_CONNECT); /* of the one that a leads */
+	origin_http2_connect_done(stage.origin,
+				  REASON_ORIGIN_CONNECT); /* of the one that a leads */
 	stage_close(&stage);
 }
 

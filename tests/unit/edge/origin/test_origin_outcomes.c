@@ -12,11 +12,16 @@ static void status_says_how_bad_it_is(void **state)
 		unsigned status;
 		enum origin_result fault;
 	} rows[] = {
-		{ 200, ORIGIN_OK },          { 404, ORIGIN_OK },
-		{ 499, ORIGIN_OK },          { 500, ORIGIN_ERROR },
-		{ 501, ORIGIN_ERROR },         { 502, ORIGIN_GATEWAY_ERROR },
-		{ 503, ORIGIN_GATEWAY_ERROR }, { 504, ORIGIN_GATEWAY_ERROR },
-		{ 505, ORIGIN_ERROR },         { 599, ORIGIN_ERROR },
+		{ 200, ORIGIN_OK },
+		{ 404, ORIGIN_OK },
+		{ 499, ORIGIN_OK },
+		{ 500, ORIGIN_ERROR },
+		{ 501, ORIGIN_ERROR },
+		{ 502, ORIGIN_GATEWAY_ERROR },
+		{ 503, ORIGIN_GATEWAY_ERROR },
+		{ 504, ORIGIN_GATEWAY_ERROR },
+		{ 505, ORIGIN_ERROR },
+		{ 599, ORIGIN_ERROR },
 	};
 
 	(void)state;

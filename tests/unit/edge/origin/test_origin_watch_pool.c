@@ -81,7 +81,7 @@ static void tell(struct stage *stage, const char *a, const char *b)
 					       { .address = b, .weight = 1 } };
 
 	discover_publish(stage->watch->pools[0].discover, servers,
-		      (size_t)((a != NULL) + (b != NULL)));
+			 (size_t)((a != NULL) + (b != NULL)));
 }
 
 static const struct origin_info *fact_of(const struct stage *stage, const char *server)

@@ -43,7 +43,7 @@ static inline void facts_sample_make(struct facts_sample *sample)
 		0);
 	sample->conn = conn;
 	sample->fields[0] = (struct http_header){ SPAN_LIT("User-Agent"), SPAN_LIT("a \"b\""),
-						 HTTP_NAME_USER_AGENT };
+						  HTTP_NAME_USER_AGENT };
 	sample->fields[1] =
 		(struct http_header){ SPAN_LIT("X-Empty"), SPAN_LIT(""), HTTP_NAME_OTHER };
 	sample->fields[2] =

@@ -10,7 +10,7 @@ static const struct route_respond_conf no_text;
 static const struct route_redirect_conf no_redirect;
 
 static struct direct_response *made(const struct route_respond_conf *respond,
-			   const struct route_redirect_conf *redirect)
+				    const struct route_redirect_conf *redirect)
 {
 	struct direct_response *answer = NULL;
 	char reterr[DIRECT_ERROR_TEXT];
@@ -87,8 +87,8 @@ static void clients_are_sent_where_it_says(void **state)
 	arena_init(&arena, 65536);
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		const struct redirect_base from = { .scheme = SPAN_LIT("http"),
-						  .authority = span_str(rows[i].authority),
-						  .target = span_str(rows[i].target) };
+						    .authority = span_str(rows[i].authority),
+						    .target = span_str(rows[i].target) };
 		struct route_redirect_conf conf = rows[i].conf;
 		conf.set = true;
 		struct direct_response *answer = made(&no_text, &conf);

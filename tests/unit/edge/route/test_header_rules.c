@@ -12,13 +12,13 @@ static struct header_conf set[] = { { "X-Region", "$region" }, { "Vary", "" } };
 static struct header_conf append[] = { { "Link", "</b>" }, { "X-New", "$header_user_agent" } };
 static struct header_conf add[] = { { "Set-Cookie", "r=$region" }, { "X-None", "$cookie_none" } };
 static const struct header_rules_conf all = { .remove = removed,
-					.n_remove = 2,
-					.set = set,
-					.n_set = 2,
-					.append = append,
-					.n_append = 2,
-					.add = add,
-					.n_add = 2 };
+					      .n_remove = 2,
+					      .set = set,
+					      .n_set = 2,
+					      .append = append,
+					      .n_append = 2,
+					      .add = add,
+					      .n_add = 2 };
 
 struct stage {
 	struct facts_sample sample;
@@ -95,7 +95,9 @@ static void name_with_an_underscore_does_not_stay_beside_ours(void **state)
 {
 	static struct header_conf user[] = { { "X-User", "$region" } };
 	static const char *gone[] = { "X-Real-IP", "X-Auth-*" };
-	const struct header_rules_conf conf = { .set = user, .n_set = 1, .remove = gone, .n_remove = 2 };
+	const struct header_rules_conf conf = {
+		.set = user, .n_set = 1, .remove = gone, .n_remove = 2
+	};
 	static const char *const names[] = { "x_user", "X-USER", "X_Real-IP", "x_auth_name",
 					     "x_users" };
 	struct header_rules *fields = made(&conf);
@@ -169,7 +171,8 @@ static void host_is_kept_apart(void **state)
 static void what_is_wrong_is_said_and_nothing_is_nothing(void **state)
 {
 	static struct header_conf wrong[] = { { "A", "b" }, { "B", "$nosuch" } };
-	static const struct header_rules_conf conf = { .add = wrong, .n_add = 2 }, none = { .n_add = 0 };
+	static const struct header_rules_conf conf = { .add = wrong, .n_add = 2 },
+					      none = { .n_add = 0 };
 	char reterr[HEADER_RULES_TEXT];
 	struct header_rules *fields;
 	const void *place;

@@ -12,13 +12,13 @@
 		.authority = { (const uint8_t *)"www.example", 11 },                               \
 		.sent = { (const uint8_t *)"app.internal:81", 15 },                                \
 		.prefix = { (const uint8_t *)(prefix_), sizeof(prefix_) - 1 },                     \
-		.replacement = { (const uint8_t *)(instead_), sizeof(instead_) - 1 },                  \
+		.replacement = { (const uint8_t *)(instead_), sizeof(instead_) - 1 },              \
 	}
 
 static void the_way_there_is_turned_round(void **state)
 {
 	static const struct location_mapping strip = WAY("/api/", "/"), add = WAY("/", "/app"),
-				      swap = WAY("/a", "/b/");
+					     swap = WAY("/a", "/b/");
 	static const struct {
 		const struct location_mapping *way;
 		const char *said, *read;

@@ -63,7 +63,8 @@ static void answers_are_believed_when_signed_for_it_and_in_time(void **state)
 		struct buf answer;
 		buf_init(&answer, OCSP_MAX_BYTES);
 		authority_answer(&folder, &cases[i].answer, &answer);
-		enum ocsp_outcome outcome = ocsp_verify(a, mid, buf_span(&answer), now_s, &validity);
+		enum ocsp_outcome outcome =
+			ocsp_verify(a, mid, buf_span(&answer), now_s, &validity);
 		if (outcome != cases[i].expected)
 			fail_msg("case %zu: %d", i, outcome);
 		if (outcome != OCSP_INVALID)
@@ -86,8 +87,9 @@ static void damaged_answers_are_useless(void **state)
 	buf_init(&answer, OCSP_MAX_BYTES);
 	authority_answer(&folder, &right, &answer);
 	for (size_t len = 0; len < answer.len; len++)
-		assert_int_equal(ocsp_verify(a, mid, span_of(answer.at, len), time(NULL), &validity),
-				 OCSP_INVALID);
+		assert_int_equal(
+			ocsp_verify(a, mid, span_of(answer.at, len), time(NULL), &validity),
+			OCSP_INVALID);
 	answer.at[answer.len - 1] ^= 1; /* of the signature */
 	assert_int_equal(ocsp_verify(a, mid, buf_span(&answer), time(NULL), &validity),
 			 OCSP_INVALID);

@@ -126,15 +126,15 @@ struct stage *stage_new(void)
 	void *rules;
 	MUST(conf_read_text(SPAN_LIT("{}"), "rules", &steer_rules_section, &stage->file, &rules) ==
 	     0);
-	stage->conf =
-		(struct steer_conf){ stage->regions,          2, stage->names, 2, .rules = rules,
-				     .baseline = &stage->ground };
+	stage->conf = (struct steer_conf){ stage->regions, 2,
+					   stage->names,   2,
+					   .rules = rules, .baseline = &stage->ground };
 	MUST(geo_ranking_new(&geo, places, 2, &stage->geo) == 0);
 	stage->ground = (struct geo_baseline){ &stage->conf.rules->latency,
-					 { "eu", "us" },
-					 { places[0], places[1] },
-					 2,
-					 .geo = stage->geo };
+					       { "eu", "us" },
+					       { places[0], places[1] },
+					       2,
+					       .geo = stage->geo };
 	MUST(baseline_init(&stage->ground) == 0 &&
 	     steer_conf_gather_services(stage->file, &stage->conf) == 0);
 	MUST(steer_table_first(&stage->conf, NULL, &stage->steer) == 0);
@@ -144,8 +144,8 @@ struct stage *stage_new(void)
 	stage->serving.zones = stage->zones;
 	stage->serving.steer = stage->steer;
 	stage->self = (struct server_identity){ .nsid = SPAN_LIT("gtm-1"),
-					    .identity = SPAN_LIT("host-1"),
-					    .cookies = { .n = 1 } };
+						.identity = SPAN_LIT("host-1"),
+						.cookies = { .n = 1 } };
 	stage->serving.self = &stage->self;
 	stage->key = (struct tsig_key){ SPAN_LIT("\3key\4test\0"), &tsig_algorithms[2],
 					SPAN_LIT("secret") };

@@ -80,7 +80,7 @@ static void a_cookie_comes_back_with_ours(void **state)
 	assert_int_equal(reply.options_len, 4 + COOKIE_BYTES);
 	assert_memory_equal(reply.options, "\0\x0a\0\x18\1\2\3\4\5\6\7\10\1", 13);
 	assert_true(cookie_is_valid(&stage->self.cookies, span_of(reply.options + 4, COOKIE_BYTES),
-				   &stage->resolver, loop_wall_s(stage->loop)));
+				    &stage->resolver, loop_wall_s(stage->loop)));
 }
 
 static void a_cookie_of_a_wrong_length_is_formerr(void **state)

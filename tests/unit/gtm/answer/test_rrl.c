@@ -31,8 +31,8 @@ static struct rrl *limit_new(double rate_per_s, uint32_t slip)
 }
 
 /* Of n answers at the same moment; ret_cut: those that were cut. */
-static unsigned leave_of(struct rrl *limit, const char *to, struct span alike,
-			 int64_t now_ms, unsigned n, unsigned *ret_cut)
+static unsigned leave_of(struct rrl *limit, const char *to, struct span alike, int64_t now_ms,
+			 unsigned n, unsigned *ret_cut)
 {
 	struct addr addr = ip(to);
 	unsigned left = 0;

@@ -45,7 +45,7 @@ static uint16_t error_of(const struct stage *stage, const struct message *messag
 	struct tsig_session session;
 
 	assert_true(tsig_verify_query(&stage->keys, span_of(message->bytes, message->len),
-			      message->signature_at, now_s, &session));
+				      message->signature_at, now_s, &session));
 	return session.error;
 }
 
@@ -81,8 +81,8 @@ static void a_packet_cut_anywhere_is_no_signature(void **state)
 	struct message good = ask(&stage->key, NOW_S, &session);
 
 	for (size_t len = good.signature_at; len < good.len; len++)
-		assert_false(tsig_verify_query(&stage->keys, span_of(good.bytes, len), good.signature_at,
-				       NOW_S, &session));
+		assert_false(tsig_verify_query(&stage->keys, span_of(good.bytes, len),
+					       good.signature_at, NOW_S, &session));
 }
 
 static void shorten_mac(struct message *message, size_t key_name_len, size_t mac_len)
@@ -106,8 +106,8 @@ static void half_a_signature_is_enough_and_less_is_none(void **state)
 	shorten_mac(&half, stage->key.name.len, 16);
 	assert_int_equal(error_of(stage, &half, NOW_S), 0);
 	shorten_mac(&less, stage->key.name.len, 15);
-	assert_false(tsig_verify_query(&stage->keys, span_of(less.bytes, less.len), less.signature_at,
-			       NOW_S, &session));
+	assert_false(tsig_verify_query(&stage->keys, span_of(less.bytes, less.len),
+				       less.signature_at, NOW_S, &session));
 }
 
 static struct reply reply_to(const struct stage *stage, const struct message *message)

@@ -51,8 +51,8 @@ static void a_zone_comes_between_two_soas_and_steered_names_with_their_fallback(
 		};
 	}
 	assert_int_equal(
-		zone_build_static(stage->zone,
-				&(struct zone_static_source){ .records = records, .n_records = 2 }),
+		zone_build_static(stage->zone, &(struct zone_static_source){ .records = records,
+									     .n_records = 2 }),
 		0);
 	assert_int_equal(begin(stage, "example.test", packet, &transfer), 0);
 	int len = xfr_out_write(transfer, out);

@@ -58,9 +58,9 @@ static void other_keys_sign_the_same_zone(void **state)
 					      .now_s = KEY_NOW_S,
 					      .validity_s = 80000 };
 		struct zone *old = key_folder_sign(folder, zone_text, &signer);
-		assert_int_equal(
-			dnskey_generate(DNSKEY_ED25519, 256, SPAN_LIT("\7example\3com\0"), &both[1]),
-			0);
+		assert_int_equal(dnskey_generate(DNSKEY_ED25519, 256, SPAN_LIT("\7example\3com\0"),
+						 &both[1]),
+				 0);
 		both[0].signs_data = both[0].is_for_parent = false;
 		both[1].signs_data = both[1].is_published = true;
 		signer.keys = &keys;

@@ -115,7 +115,7 @@ static void a_zone_that_others_have_is_another_version_each_time(void **state)
 }
 
 static const struct rrset_wire *signatures_of(const struct zone *zone, struct span name,
-					    uint16_t type)
+					      uint16_t type)
 {
 	const struct zone_node *node = zone_exact(zone, name);
 

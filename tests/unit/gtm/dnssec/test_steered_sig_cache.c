@@ -138,7 +138,8 @@ static void what_the_zone_does_not_claim_needs_no_other_denial(void **state)
 
 	s->whom.name = SPAN_LIT("\2ns\7example\3com\0");
 	assert_int_equal(
-		sig_cache_nsec(s->book, &s->whom, (struct missing_types){ .aaaa = true }, &denier), 0);
+		sig_cache_nsec(s->book, &s->whom, (struct missing_types){ .aaaa = true }, &denier),
+		0);
 	assert_null(denier);
 	scene_free(s);
 }

@@ -20,7 +20,8 @@ static bool take(struct drill_registry *board, const char *gtm, const char *id, 
 	return drills_take_lease(board, &drill, 30000, at(ms));
 }
 
-static void tell(const struct drill_registry *from, const char *teller, struct drill_registry *to, int64_t ms)
+static void tell(const struct drill_registry *from, const char *teller, struct drill_registry *to,
+		 int64_t ms)
 {
 	CLEANUP(buf_fini) struct buf note;
 

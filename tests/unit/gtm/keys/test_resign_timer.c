@@ -28,9 +28,9 @@ static void live(uint32_t validity_s, unsigned *ret_n_runs, int64_t *ret_least_s
 		first_s = INT64_MAX;
 		for (uint32_t i = 0; i < N_NAMES; i++) {
 			if (now_s == 0 || ends_s[i] < until_s)
-				ends_s[i] =
-					zone_signer_params(&signer, &key, zone, span_of(&i, sizeof(i)))
-						.ends_s;
+				ends_s[i] = zone_signer_params(&signer, &key, zone,
+							       span_of(&i, sizeof(i)))
+						    .ends_s;
 			first_s = MIN(first_s, ends_s[i]);
 		}
 		(*ret_n_runs)++;

@@ -118,7 +118,8 @@ void bridge_reload(struct bridge *bridge, const char *top, const char *www)
 	     conf_read_text(span_str(text), "gtm.yaml", &gtm_section, &bridge->file, &root) == 0);
 	MUST(gtm_steering_read(bridge->file, root, bridge->steering) == 0 &&
 	     conf_n_errors(bridge->file) == 0);
-	MUST(planner_new(&bridge->steering->conf, before.pilot, bridge->moment, &bridge->pilot) == 0);
+	MUST(planner_new(&bridge->steering->conf, before.pilot, bridge->moment, &bridge->pilot) ==
+	     0);
 	step(bridge);
 	retire(&before);
 }
@@ -144,7 +145,7 @@ void bridge_restart(struct bridge *bridge, int64_t later_s)
 		MUST(planner_save(bridge->pilot, part, bridge->moment, &file) == 0);
 	planner_free(bridge->pilot);
 	bridge->moment = (struct steer_time){ mono_add_ms(MONO_ZERO, 1),
-					  bridge->moment.wall_ms + later_s * MS_PER_S };
+					      bridge->moment.wall_ms + later_s * MS_PER_S };
 	MUST(planner_new(&bridge->steering->conf, NULL, bridge->moment, &bridge->pilot) == 0);
 	MUST(planner_load(bridge->pilot, buf_span(&file), bridge->moment));
 	step(bridge);
@@ -164,8 +165,8 @@ void bridge_measure(struct bridge *bridge, uint32_t ip, int region, uint32_t rtt
 	const struct digest_row row = { net_of_ip(span_of(&bytes, 4)), rtt_ms * 1000, 500,
 					n_samples, 0 };
 
-	(void)planner_add_rtts(bridge->pilot, regions[region], &(struct member_id){ { 1 } }, &row, 1,
-			 bridge->moment.now);
+	(void)planner_add_rtts(bridge->pilot, regions[region], &(struct member_id){ { 1 } }, &row,
+			       1, bridge->moment.now);
 }
 
 void bridge_order(struct bridge *bridge, struct region_override order)

@@ -59,8 +59,8 @@ static void publish(const struct stage *stage, struct view *view, size_t i,
 
 	buf_init(&note, GOSSIP_RECORD_MAX_BYTES);
 	assert_int_equal(reach_record_pack(!(stage->without_ipv6 >> i & 1),
-					 i >= GTM ? buf_span(&stage->request) : SPAN_NONE, results,
-					 n, &note),
+					   i >= GTM ? buf_span(&stage->request) : SPAN_NONE,
+					   results, n, &note),
 			 0);
 	if (!(stage->released >> i & 1))
 		view->members[i].records[RECORD_REACH] = view_bytes(view, buf_span(&note));
@@ -147,12 +147,13 @@ static void pass(struct stage *stage, int seconds)
 	for (; seconds > 0; seconds -= step_s) {
 		stage->now = mono_add_ms(stage->now, step_s * MS_PER_S);
 		assert_int_equal(address_probes_update(stage->reachability, request, view,
-						     &stage->steering.conf.rules->health,
-						     stage->now),
+						       &stage->steering.conf.rules->health,
+						       stage->now),
 				 0);
 		planner_set_unreachable(stage->pilot,
-				      address_probes_summary(stage->reachability)->unreachable);
-		assert_true(planner_step(stage->pilot, view, (struct steer_time){ stage->now, 0 }) >= 0);
+					address_probes_summary(stage->reachability)->unreachable);
+		assert_true(planner_step(stage->pilot, view,
+					 (struct steer_time){ stage->now, 0 }) >= 0);
 	}
 	view_unref(view);
 	if (stage->table)
@@ -181,7 +182,7 @@ static int setup(void **state)
 	assert_int_equal(probe_requests_pack_addresses(gtm, &stage->request), 0);
 	assert_int_equal(address_probes_new(&stage->reachability), 0);
 	return planner_new(&stage->steering.conf, NULL, (struct steer_time){ stage->now, 0 },
-			 &stage->pilot);
+			   &stage->pilot);
 }
 
 static int teardown(void **state)
@@ -466,14 +467,17 @@ static void a_gtm_that_is_cut_off_answers_as_before(void **state)
 static void an_operator_can_force_an_unreachable_region_up(void **state)
 {
 	struct stage *stage = *state;
-	const struct region_override up = { .region = "a", .kind = OVERRIDE_UP, .to_permille = 1000 };
+	const struct region_override up = { .region = "a",
+					    .kind = OVERRIDE_UP,
+					    .to_permille = 1000 };
 
 	pass(stage, 1);
 	block_both(stage, A, ALL);
 	pass(stage, DECISION_S);
 	assert_int_equal(answered(stage, V4), B | C);
-	assert_int_equal(
-		overrides_add(planner_overrides(stage->pilot), &up, (struct steer_time){ stage->now, 0 }), 0);
+	assert_int_equal(overrides_add(planner_overrides(stage->pilot), &up,
+				       (struct steer_time){ stage->now, 0 }),
+			 0);
 	pass(stage, 1);
 	assert_int_equal(answered(stage, V4), ALL_EDGES);
 }

@@ -14,8 +14,8 @@ static void a_drain_ramps_there_ends_by_itself_and_ramps_back(void **state)
 	BRIDGE b = bridge_new("", "");
 	static const int shares_pct[] = { 70, 40, 40, 40, 70, 100 };
 
-	bridge_order(b, (struct region_override){ "dublin", "web", "", OVERRIDE_DRAIN, 400, .duration_s = 120,
-					.ramp_s = 60 });
+	bridge_order(b, (struct region_override){ "dublin", "web", "", OVERRIDE_DRAIN, 400,
+						  .duration_s = 120, .ramp_s = 60 });
 	for (size_t i = 0; i < ARRAY_LEN(shares_pct); i++) {
 		bridge_pass(b, 20);
 		bridge_restart(b, 10);
@@ -37,7 +37,8 @@ static void the_later_order_holds_whatever_the_clocks_say(void **state)
 	bridge_order(a, (struct region_override){ "dublin", "web", .kind = OVERRIDE_DOWN });
 	bridge_pass(b, 1);
 	assert_int_equal(bridge_region(b, NOWHERE), PARIS);
-	bridge_order(b, (struct region_override){ "dublin", .kind = OVERRIDE_CLEAR, .to_permille = 1000 });
+	bridge_order(b, (struct region_override){ "dublin", .kind = OVERRIDE_CLEAR,
+						  .to_permille = 1000 });
 	bridge_pass(a, 1);
 	assert_int_equal(bridge_region(a, NOWHERE), DUBLIN);
 	assert_int_equal(bridge_region(b, NOWHERE), DUBLIN);
@@ -52,7 +53,8 @@ static void up_is_up_and_what_was_taken_out_stays_out_when_all_fail(void **state
 		b->edges[i].health[WEB] = HEALTH_DOWN;
 	bridge_order(b, (struct region_override){ "dublin", .kind = OVERRIDE_DOWN });
 	assert_int_equal(bridge_region(b, NOWHERE), PARIS);
-	bridge_order(b, (struct region_override){ "virginia", .kind = OVERRIDE_UP, .to_permille = 1000 });
+	bridge_order(b, (struct region_override){ "virginia", .kind = OVERRIDE_UP,
+						  .to_permille = 1000 });
 	assert_int_equal(bridge_region(b, NOWHERE), VIRGINIA);
 }
 
@@ -60,7 +62,9 @@ static void as_many_as_there_may_be_fit_a_note(void **state)
 {
 	(void)state;
 	static struct overrides orders;
-	struct region_override order = { .kind = OVERRIDE_DOWN, .duration_s = OVERRIDE_MAX_S, .ramp_s = OVERRIDE_MAX_S };
+	struct region_override order = { .kind = OVERRIDE_DOWN,
+					 .duration_s = OVERRIDE_MAX_S,
+					 .ramp_s = OVERRIDE_MAX_S };
 	CLEANUP(buf_fini) struct buf note;
 
 	buf_init(&note, GOSSIP_RECORD_MAX_BYTES);
@@ -86,7 +90,8 @@ static void up_and_failing_open_answer_no_dead_edge_beside_a_live_one(void **sta
 	for (int i = 0; i < N_REGIONS; i++)
 		b->edges[i].health[WEB] = HEALTH_DOWN;
 	for (enum override_kind kind = OVERRIDE_CLEAR; kind <= OVERRIDE_UP; kind++) {
-		bridge_order(b, (struct region_override){ "dublin", .kind = kind, .to_permille = 1000 });
+		bridge_order(
+			b, (struct region_override){ "dublin", .kind = kind, .to_permille = 1000 });
 		for (uint8_t i = 0; i < 50; i++) {
 			const struct rrset_wire *record =
 				bridge_ask(b, WEB, span_of((uint8_t[]){ 10, 0, i }, 3)).records[0];
@@ -103,7 +108,8 @@ static void explain_tells_of_no_lot_where_none_is_drawn(void **state)
 	const struct client_net client =
 		client_net_of_ecs(1, 8, span_of((uint8_t[]){ 10 }, 1), NULL);
 
-	bridge_order(b, (struct region_override){ "dublin", .kind = OVERRIDE_DRAIN, .to_permille = 500 });
+	bridge_order(b, (struct region_override){ "dublin", .kind = OVERRIDE_DRAIN,
+						  .to_permille = 500 });
 	for (size_t name = API; name <= WEB; name++) {
 		CLEANUP(json_drop)
 		json_t *told = steer_explain(b->table, name, &client, NULL, b->moment.now);

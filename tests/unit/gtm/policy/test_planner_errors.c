@@ -322,14 +322,14 @@ static void edges_are_told_to_forward_what_still_arrives(void **state)
 	WORLD w = world_new(1);
 	w->fails[DUBLIN] = 1;
 	pass(w, 8);
-	assert_true(rescue_unpack(planner_record(w->bridge->pilot, RECORD_RESCUE_TARGETS), "dublin", &arena,
-				  &rows, &n));
+	assert_true(rescue_unpack(planner_record(w->bridge->pilot, RECORD_RESCUE_TARGETS), "dublin",
+				  &arena, &rows, &n));
 	assert_int_equal(rows[API].forward, 0);
 	assert_int_equal(rows[WEB].forward, RESCUE_FORWARD_ALL);
 	assert_false(rows[WEB].is_drained);
 	assert_string_equal(rows[WEB].targets[0].region, "paris");
-	assert_true(rescue_unpack(planner_record(w->bridge->pilot, RECORD_RESCUE_TARGETS), "paris", &arena, &rows,
-				  &n));
+	assert_true(rescue_unpack(planner_record(w->bridge->pilot, RECORD_RESCUE_TARGETS), "paris",
+				  &arena, &rows, &n));
 	assert_string_equal(rows[WEB].targets[0].region, "virginia");
 }
 
@@ -356,7 +356,7 @@ static void an_operator_can_force_the_region_up(void **state)
 	w->fails[DUBLIN] = 1;
 	pass(w, 15);
 	bridge_order(w->bridge, (struct region_override){ "dublin", "web", .kind = OVERRIDE_UP,
-						.to_permille = ALL_PERMILLE });
+							  .to_permille = ALL_PERMILLE });
 	pass(w, 70);
 	assert_int_equal(bridge_share_pct(w->bridge, WEB, DUBLIN), 100);
 }

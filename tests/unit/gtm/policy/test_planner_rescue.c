@@ -17,7 +17,8 @@ static struct rescue_row advice(const struct bridge *b, const char *region, cons
 	size_t n;
 
 	arena_init(&arena, 1 << 20);
-	assert_true(rescue_unpack(planner_record(b->pilot, RECORD_RESCUE_TARGETS), region, &arena, &rows, &n));
+	assert_true(rescue_unpack(planner_record(b->pilot, RECORD_RESCUE_TARGETS), region, &arena,
+				  &rows, &n));
 	for (size_t i = 0; i < n; i++) {
 		if (strcmp(rows[i].service, service) == 0)
 			return rows[i];

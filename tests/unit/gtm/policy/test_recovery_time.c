@@ -10,8 +10,8 @@
 #include <cmocka.h>
 
 static const struct failover_conf defaults = { .return_after_ms = 30000,
-					      .slow_start_ms = 90000,
-					      .flap_half_life_ms = 300000 };
+					       .slow_start_ms = 90000,
+					       .flap_half_life_ms = 300000 };
 
 static mono_t at(int64_t s)
 {

@@ -189,7 +189,8 @@ static void falls_during_maintenance_are_not_held_against_it(void **state)
 	(void)state;
 	BRIDGE b = bridge_new("", "");
 
-	bridge_order(b, (struct region_override){ "dublin", .kind = OVERRIDE_DOWN, .duration_s = 700 });
+	bridge_order(
+		b, (struct region_override){ "dublin", .kind = OVERRIDE_DOWN, .duration_s = 700 });
 	for (int i = 0; i < 6; i++) {
 		fail_for(b, 1);
 		bridge_pass(b, 110);

@@ -33,8 +33,8 @@ static void measure_some(struct bridge *b, struct rng *rng)
 		};
 
 		(void)planner_add_rtts(b->pilot,
-				 b->steering->conf.regions[rng_below(rng, N_REGIONS)].name,
-				 &(struct member_id){ { 1 } }, &row, 1, b->moment.now);
+				       b->steering->conf.regions[rng_below(rng, N_REGIONS)].name,
+				       &(struct member_id){ { 1 } }, &row, 1, b->moment.now);
 	}
 }
 
@@ -69,8 +69,10 @@ static void check_painting(const struct bridge *b, struct rng *rng)
 	for (int i = 0; i < 500; i++) {
 		const struct prefix client = draw_client(rng);
 		const struct span ip = span_of(client.ip, client.len);
-		const struct rtt_network *network = rtt_store_find(planner_rtts(b->pilot), ground, ip);
-		const struct prox_leaf *leaf = prox_map_match(planner_decision(b->pilot)->map, ip).leaf;
+		const struct rtt_network *network =
+			rtt_store_find(planner_rtts(b->pilot), ground, ip);
+		const struct prox_leaf *leaf =
+			prox_map_match(planner_decision(b->pilot)->map, ip).leaf;
 		const struct prox_leaf *base = prox_map_match(ground->map, ip).leaf;
 
 		assert_memory_equal(leaf->rankings, network ? network->rankings : base->rankings,

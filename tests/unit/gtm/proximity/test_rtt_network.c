@@ -57,7 +57,7 @@ static int minutes_at(struct bridge *b, int region, int n_minutes)
 
 	for (int i = 0; i < n_minutes; i++) {
 		b->moment = (struct steer_time){ mono_add_ms(b->moment.now, 59000),
-					     b->moment.wall_ms + 59000 };
+						 b->moment.wall_ms + 59000 };
 		bridge_pass(b, 1);
 		int its = bridge_ask(b, API, SPAN_LIT("\xc1\x01\x00")).region;
 		assert_true(its == region || its == DUBLIN);

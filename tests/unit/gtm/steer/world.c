@@ -62,8 +62,9 @@ struct world *world_new(void)
 					    .n_answers = 1 };
 	MUST(conf_read_text(SPAN_LIT("{}"), "rules", &steer_rules_section, &w->file, &rules) == 0);
 	w->rules = rules;
-	w->conf = (struct steer_conf){ w->regions,          3, &w->name, 1, .rules = rules,
-				       .baseline = &w->ground };
+	w->conf = (struct steer_conf){ w->regions,     3,
+				       &w->name,       1,
+				       .rules = rules, .baseline = &w->ground };
 	struct geo_conf geo = { .database = "deploy/geo/country.mmdb" };
 	MUST(geo_ranking_new(&geo, w->ground.places, 3, &w->geo) == 0);
 	w->ground.conf = &w->rules->latency;

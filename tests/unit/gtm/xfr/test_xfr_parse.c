@@ -58,7 +58,7 @@ static void take(struct xfr_parser *incoming, const struct fact *fact, bool in_o
 	xfr_parse_begin(incoming, &ours);
 	if (in_one)
 		why = xfr_parse_message(incoming,
-				    span_of(message, message_of(fact->records, ALL, message)));
+					span_of(message, message_of(fact->records, ALL, message)));
 	for (size_t i = 0; !in_one && !why && (len = message_of(fact->records, i, message)); i++)
 		why = xfr_parse_message(incoming, span_of(message, len));
 	if (!fact->text) {
@@ -109,8 +109,8 @@ static void a_message_says_which_version_there_is(void **state)
 	uint32_t serial = 0;
 
 	(void)state;
-	assert_true(xfr_parse_serial(span_of(message, message_of(SOA("7"), ALL, message)),
-					 &serial));
+	assert_true(
+		xfr_parse_serial(span_of(message, message_of(SOA("7"), ALL, message)), &serial));
 	assert_int_equal(serial, 7);
 	assert_false(xfr_parse_serial(span_of(message, message_of(NS, ALL, message)), &serial));
 	assert_false(xfr_parse_serial(span_of(without_data, sizeof(without_data)), &serial));

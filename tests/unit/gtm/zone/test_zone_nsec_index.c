@@ -43,7 +43,8 @@ static void a_name_is_denied_by_the_one_before_it(void **state)
 	assert_int_equal(zone_denial_type(zone), DNS_TYPE_NSEC);
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		bool own;
-		const struct zone_node *node = zone_nsec_node(zone, labels(rows[i].name, name), &own);
+		const struct zone_node *node =
+			zone_nsec_node(zone, labels(rows[i].name, name), &own);
 		struct span expected =
 			rows[i].denier[0] ? labels(rows[i].denier, denier) : SPAN_NONE;
 		print_message("%s\n", rows[i].name);

@@ -132,7 +132,8 @@ static void messages_name_the_field_the_value_and_the_remedy(void **state)
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
 		int r = zone_rdata_read(reader, span_str(cases[i].type), span_str(cases[i].text),
 					SPAN_LIT("\4test\0"));
-		print_message("%s %s: %s\n", cases[i].type, cases[i].text, zone_rdata_message(reader));
+		print_message("%s %s: %s\n", cases[i].type, cases[i].text,
+			      zone_rdata_message(reader));
 		assert_int_equal(r, cases[i].hex ? ZONE_RDATA_WARNING : ZONE_RDATA_INVALID);
 		assert_non_null(strstr(zone_rdata_message(reader), cases[i].message));
 		if (cases[i].hex) {

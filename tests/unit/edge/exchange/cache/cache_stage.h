@@ -56,7 +56,7 @@ static inline void guest_init(struct guest *guest, struct stage *stage, const ch
 static inline void guest_says(struct guest *guest, const char *name, const char *value)
 {
 	const struct http_header field = { span_str(name), span_str(value),
-					  (uint16_t)http_name_lookup(span_str(name)) };
+					   (uint16_t)http_name_lookup(span_str(name)) };
 
 	assert_int_equal(http_head_append(&guest->head, field), 0);
 }
@@ -165,7 +165,7 @@ static inline void origin_heads(struct stage_origin *origin, unsigned status, co
 		size_t colon = span_find(line, ':');
 		struct span name = span_first(line, colon);
 		struct http_header field = { name, span_trim(span_from(line, colon + 1)),
-					    (uint16_t)http_name_lookup(name) };
+					     (uint16_t)http_name_lookup(name) };
 		if (span_ieq(name, SPAN_LIT("Content-Length"))) {
 			assert_true(span_to_u64(field.value, UINT64_MAX, &head->body_length));
 			head->has_length = true;

@@ -120,7 +120,8 @@ static void owner_that_goes_is_not_woken(void **state)
 	wake_up_elsewhere(home.wake);
 	wakeup_release(home.wake, false);
 
-	struct wakeup *late = wakeup_new(&home.mailbox, on_woken, &home); /* it is about to be woken */
+	struct wakeup *late =
+		wakeup_new(&home.mailbox, on_woken, &home); /* it is about to be woken */
 	late->pending = true;
 	wakeup_release(late, false);
 	wake_up_elsewhere(late);

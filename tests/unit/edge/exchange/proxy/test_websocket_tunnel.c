@@ -58,7 +58,8 @@ static struct span value_of(const struct http_head *head, const char *name)
 
 static int judge(struct heads *heads)
 {
-	return tunnel_check_response(&heads->request, &heads->upstream, &heads->response, &heads->arena);
+	return tunnel_check_response(&heads->request, &heads->upstream, &heads->response,
+				     &heads->arena);
 }
 
 static void route_decides_which_protocols_pass(void **state)
@@ -98,15 +99,18 @@ static void key_of_the_client_goes_on_and_another_is_made_when_there_is_none(voi
 {
 	struct heads *heads = *state;
 
-	assert_int_equal(tunnel_request_upgrade(&heads->upstream, SPAN_LIT("websocket"), &heads->arena), 0);
+	assert_int_equal(
+		tunnel_request_upgrade(&heads->upstream, SPAN_LIT("websocket"), &heads->arena), 0);
 	assert_int_equal(value_of(&heads->upstream, "sec-websocket-key").len, 24);
 	assert_int_equal(http_head_init(&heads->upstream, &heads->arena), 0);
 	add(&heads->upstream, "Sec-WebSocket-Key", KEY);
-	assert_int_equal(tunnel_request_upgrade(&heads->upstream, SPAN_LIT("websocket"), &heads->arena), 0);
+	assert_int_equal(
+		tunnel_request_upgrade(&heads->upstream, SPAN_LIT("websocket"), &heads->arena), 0);
 	assert_int_equal(heads->upstream.n_headers, 1);
 	assert_true(span_eq(heads->upstream.upgrade, SPAN_LIT("websocket")));
 	assert_int_equal(http_head_init(&heads->upstream, &heads->arena), 0);
-	assert_int_equal(tunnel_request_upgrade(&heads->upstream, SPAN_LIT("chat/2"), &heads->arena), 0);
+	assert_int_equal(
+		tunnel_request_upgrade(&heads->upstream, SPAN_LIT("chat/2"), &heads->arena), 0);
 	assert_int_equal(heads->upstream.n_headers, 0);
 }
 
