@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * event_codec: encodes and decodes event messages (cluster/events/event.h). Each codec reports the
- * message kinds of the others as CODEC_UNKNOWN. One thread at a time.
+ * event_codec: encodes and decodes event messages (cluster/events/event_message.h). Each codec
+ * reports the message kinds of the others as CODEC_UNKNOWN. One thread at a time.
  */
 #pragma once
 
 #include "cluster/codec/swim_codec.h"
-#include "cluster/events/event.h"
+#include "cluster/events/event_message.h"
 
 /* Returns enum codec_outcome. The message and its spans are valid until the decoder's next use. */
 int events_decode(struct pb_decoder *decoder, struct span bytes,

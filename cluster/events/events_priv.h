@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "cluster/events/event_log.h"
+#include "cluster/events/event_store.h"
 #include "cluster/events/events.h"
 #include "core/base/arena.h"
 #include "core/base/obj.h"

@@ -13,7 +13,7 @@
  */
 #pragma once
 
-#include "cluster/swim/member.h"
+#include "cluster/swim/member_table.h"
 #include "cluster/swim/message.h"
 #include "cluster/swim/swim_conf.h"
 #include "core/base/clock.h"

@@ -140,7 +140,7 @@ static inline bool swim_is_bulk(const struct swim *swim, uint32_t key)
 	return swim->env->is_bulk && swim->env->is_bulk(key);
 }
 
-/* member_list.c: changes to the member table. */
+/* member_changes.c: changes to the member table. */
 struct member *member_list_add(struct swim *swim, const struct member_id *id);
 void member_list_set_state(struct swim *swim, struct member *member, enum member_state to,
 			   mono_t since);
@@ -189,7 +189,7 @@ void local_member_on_claim(struct swim *swim, const struct swim_claim *claim);
 void local_member_on_fact(struct swim *swim, const struct swim_fact *fact);
 bool swim_sign_claim(struct swim *swim, struct swim_claim *claim);
 
-/* facts.c: other members' facts. */
+/* fact_receive.c: other members' facts. */
 void facts_apply(struct swim *swim, const struct swim_fact *fact);
 void facts_queue(struct swim *swim, struct member *member, struct fact *fact);
 bool facts_verify(struct swim *swim, const struct member *owner, const struct swim_fact *fact);

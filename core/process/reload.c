@@ -24,7 +24,7 @@
 #include "core/log/log.h"
 #include "core/metrics/metrics.h"
 #include "core/process/process.h"
-#include "core/process/upgrade.h"
+#include "core/process/reload_command.h"
 
 enum {
 	LOGGED_KEYS_BYTES = 500,

@@ -9,7 +9,7 @@
 
 #include "core/admin/admin.h"
 #include "core/conf/conf.h"
-#include "core/event/file_settle.h"
+#include "core/process/config_watch.h"
 
 /* The suffix of a staged file, which is tried before it replaces the real one. */
 #define RELOAD_STAGED ".next"

@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "ctl/drill/plan.h"
+#include "ctl/drill/safety_checks.h"
 
 /* Sets every value of the drill that is `auto`, from the plan's "settings". Adds to the plan:
  *

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "ctl/drill/plan.h"
+#include "ctl/drill/safety_checks.h"
 #include "daemon/drill/synthetic_request.h"
 
 enum stamp {

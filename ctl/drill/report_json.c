@@ -4,7 +4,7 @@
  */
 #include "ctl/drill/report_json.h"
 
-#include "ctl/drill/evaluate.h"
+#include "ctl/drill/verdict.h"
 
 enum { MAX_STEPS = 180 };
 

@@ -7,10 +7,10 @@
 #include <signal.h>
 
 #include "ctl/drill/abort_rules.h"
-#include "ctl/drill/evaluate.h"
 #include "ctl/drill/observers.h"
 #include "ctl/drill/report_json.h"
 #include "ctl/drill/report_text.h"
+#include "ctl/drill/verdict.h"
 
 enum {
 	LOOP_WAIT_MS = 20,

@@ -12,7 +12,7 @@
 #include "core/process/cli.h"
 #include "core/process/reload.h"
 #include "core/process/watchdog.h"
-#include "daemon/admin/admin_keyring.h"
+#include "daemon/admin/keyring_rotation.h"
 #include "daemon/drill/fault_injection.h"
 
 enum daemon_phase {

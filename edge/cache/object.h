@@ -9,9 +9,9 @@
 #pragma once
 
 #include "core/base/chain.h"
-#include "edge/cache/encoded.h"
-#include "edge/cache/evict.h"
-#include "edge/cache/reuse.h"
+#include "edge/cache/compressed_copy.h"
+#include "edge/cache/fresh_or_stale.h"
+#include "edge/cache/memory_evict.h"
 
 /* An entry of a store's index: an object, or a key's metadata (vary_index.c). */
 enum cache_item_kind { CACHE_ITEM_OBJECT, CACHE_ITEM_META };

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * store_priv: the internals that the store's files and inflight.c share.
+ * store_priv: the internals that the store's files and request_collapsing.c share.
  *
  * Lock order: one shard's lock, never two, then the eviction lock. A dropped item is unlinked under
  * the first, dequeued under the second, and unreferenced under neither.
@@ -167,11 +167,11 @@ void cache_disk_invalidate(struct cache *cache, struct span url, uint64_t seq);
 bool cache_disk_is_invalidated(struct cache *cache, const struct cache_object *object);
 void cache_disk_drop(struct cache *cache, struct span key);
 
-/* ---- encoder_thread.c ---- */
+/* ---- compress_thread.c ---- */
 
 void cache_encoder_stop(struct cache *cache);
 
-/* ---- inflight.c: under the shard's lock ---- */
+/* ---- request_collapsing.c: under the shard's lock ---- */
 
 /* Prevents the URL's in-flight fetches from being stored or joined. */
 void inflight_invalidate_url(struct cache_shard *shard, uint64_t url_hash);

@@ -7,7 +7,7 @@
 
 #include "core/event/snapshot.h"
 #include "edge/conf/edge_conf.h"
-#include "edge/tls/certs.h"
+#include "edge/tls/sni_certs.h"
 
 struct edge_certs {
 	struct snapshot snapshot;

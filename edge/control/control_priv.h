@@ -7,12 +7,12 @@
 
 #include "core/base/crypto.h"
 #include "daemon/probe/region_prober.h"
-#include "edge/balance/outlier_ejector.h"
+#include "edge/balance/outlier_timer.h"
 #include "edge/conf/compiled.h"
 #include "edge/control/control.h"
 #include "edge/control/loader.h"
 #include "edge/control/purge_request.h"
-#include "edge/control/region_share.h"
+#include "edge/control/region_limit_share.h"
 #include "edge/control/utilization.h"
 #include "edge/origin/origin_watch.h"
 #include "edge/worker/worker.h"
@@ -32,7 +32,7 @@ struct edge_control {
 	/* Origins: reload.c. */
 	uint8_t secret[CRYPTO_KEY_BYTES]; /* for cookies, unless one is configured */
 	struct origin_stats_table *stats; /* outlives reloads */
-	struct origin_edits *edits;       /* outlives reloads; origin_edits.c */
+	struct origin_edits *edits;       /* outlives reloads; pool_changes.c */
 	uint64_t addresses_hash;          /* hash of the addresses last saved */
 	struct origin_watch *watch;
 	struct origin_view *previous_origins; /* a reference; `watch` borrows it */
@@ -137,7 +137,7 @@ int edge_tracing_prepare(struct edge_control *control, struct edge_config *confi
 /* Points the exporter at the current configuration's collector. */
 void edge_tracing_apply(struct edge_control *control);
 
-/* ---- origin_edits.c ---- */
+/* ---- pool_changes.c ---- */
 
 /* An operator's change to a pool at run time. */
 enum origin_change { ORIGIN_ADD, ORIGIN_SET, ORIGIN_RESET, ORIGIN_REMOVE };

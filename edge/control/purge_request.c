@@ -10,10 +10,10 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "edge/guard/url_signature.h"
+#include "edge/guard/signed_url_parse.h"
 #include "edge/http/host.h"
 #include "edge/http/query_cookies.h"
-#include "edge/route/service.h"
+#include "edge/route/virtual_hosts.h"
 
 enum { ARENA_MAX_BYTES = 1024 * 1024 };
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * exchange: the order of the stages, routing, the client's events, and the start and end of an
- * exchange. The response's path is in output_filters.c and machine/send.c.
+ * exchange. The response's path is in output_filters.c and edge/exchange/state_machine/send.c.
  */
 #include "edge/exchange/exchange.h"
 
@@ -10,16 +10,16 @@
 #include "edge/exchange/cache/lookup.h"
 #include "edge/exchange/files/file_send.h"
 #include "edge/exchange/guard/guard_stage.h"
-#include "edge/exchange/machine/machine.h"
 #include "edge/exchange/output_filters.h"
 #include "edge/exchange/proxy/mirror.h"
 #include "edge/exchange/proxy/relay.h"
-#include "edge/exchange/proxy/websocket_tunnel.h"
+#include "edge/exchange/proxy/websocket_handshake.h"
 #include "edge/exchange/rescue/rescue_in.h"
 #include "edge/exchange/rescue/rescue_out.h"
 #include "edge/exchange/route/drill_brownout.h"
 #include "edge/exchange/route/redirect_respond.h"
 #include "edge/exchange/route/rewrite_stage.h"
+#include "edge/exchange/state_machine/machine.h"
 #include "edge/exchange/telemetry/outcome_sample.h"
 #include "edge/exchange/telemetry/trace_span.h"
 #include "edge/http/edge_metrics.h"

@@ -4,8 +4,8 @@
  * complete request head. It routes the request, selects the source of the response and moves both
  * bodies, which do not wait for each other.
  *
- * docs/internals/fsm/exchange.dot shows the states, and machine/api.h is the interface for
- * features. Everything runs on the worker's thread.
+ * docs/internals/fsm/exchange.dot shows the states, and edge/exchange/state_machine/api.h is the
+ * interface for features. Everything runs on the worker's thread.
  */
 #pragma once
 

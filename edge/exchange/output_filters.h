@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "edge/exchange/machine/api.h"
+#include "edge/exchange/state_machine/api.h"
 
 /* Runs the head hooks for `points`, a set of enum filter_point. Errors: -ENOBUFS. */
 int output_filters_head(struct exchange *x, struct http_head *head, unsigned points);

@@ -10,8 +10,8 @@
 
 #include "core/base/clock.h"
 #include "core/conf/status_set.h"
+#include "edge/http/close_reasons.h"
 #include "edge/http/message.h"
-#include "edge/http/reasons.h"
 #include "edge/origin/pool_conf.h"
 
 /* clang-format off */

@@ -18,13 +18,13 @@
 #include "edge/filter/encoder_pool.h"
 #include "edge/guard/guard.h"
 #include "edge/guard/load_shed.h"
-#include "edge/http/proxy_headers.h"
+#include "edge/http/forwarded_headers.h"
 #include "edge/log/access_log.h"
 #include "edge/log/request_rate.h"
 #include "edge/origin/origin.h"
 #include "edge/origin/pool_conf.h"
 #include "edge/route/map.h"
-#include "edge/route/service.h"
+#include "edge/route/virtual_hosts.h"
 
 #include <bsd/sys/queue.h>
 

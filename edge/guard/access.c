@@ -11,7 +11,7 @@
 #include "core/base/prefix_set.h"
 #include "core/geo/country_map.h"
 #include "core/net/conn_info.h"
-#include "edge/guard/client_list.h"
+#include "edge/guard/ip_list_file.h"
 #include "edge/guard/rule.h"
 #include "edge/http/edge_metrics.h"
 #include "edge/match/wildcard.h"

@@ -6,7 +6,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "edge/guard/credentials.h"
-#include "edge/guard/jwt_keys.h"
+#include "edge/guard/jwks.h"
 #include "edge/http/query_cookies.h"
 
 /* These limit slow signature checks; fast ones run inline. */

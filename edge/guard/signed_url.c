@@ -6,7 +6,7 @@
 #include "core/base/obj.h"
 #include "edge/guard/rule.h"
 #include "edge/guard/secrets_file.h"
-#include "edge/guard/url_signature.h"
+#include "edge/guard/signed_url_parse.h"
 
 enum { MAX_FILE_BYTES = 1 << 20, MIN_SECRET_BYTES = 16 };
 

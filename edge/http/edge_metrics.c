@@ -13,7 +13,7 @@ static const struct metric_def defs[EDGE_METRIC_N] = {
 #undef X
 #define X(ID, word, status, help) \
 	{ "meridian_edge_ended_total{reason=\"" word "\"}", METRIC_COUNTER, "Counts finished requests, and connections that closed without a request, by the reason that the access log uses." },
-#include "edge/http/reasons.def"
+#include "edge/http/close_reasons.def"
 #undef X
 };
 /* clang-format on */

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * edge_metrics: a worker's metrics, one for each row of edge_metrics.def and of reasons.def. Each
- * worker updates only its own block: metric_add(block, EDGE_METRIC_REQUESTS, 1).
+ * edge_metrics: a worker's metrics, one for each row of edge_metrics.def and of close_reasons.def.
+ * Each worker updates only its own block: metric_add(block, EDGE_METRIC_REQUESTS, 1).
  */
 #pragma once
 
 #include "core/metrics/metrics.h"
-#include "edge/http/reasons.h"
+#include "edge/http/close_reasons.h"
 
 /* clang-format off */
 enum edge_metric {

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "core/base/span.h"
-#include "edge/http/reasons.h"
+#include "edge/http/close_reasons.h"
 
 struct conn;
 struct requester_setup;

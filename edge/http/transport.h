@@ -25,8 +25,8 @@
 
 #include "core/base/chain.h"
 #include "core/net/conn.h"
+#include "edge/http/close_reasons.h"
 #include "edge/http/message.h"
-#include "edge/http/reasons.h"
 
 struct responder;
 struct requester;

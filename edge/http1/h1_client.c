@@ -10,11 +10,11 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "edge/http1/h1_in.h"
 #include "edge/http1/h1_parse.h"
-#include "edge/http1/h1_repair.h"
+#include "edge/http1/h1_read_buffer.h"
+#include "edge/http1/h1_repair_response.h"
+#include "edge/http1/h1_serialize.h"
 #include "edge/http1/h1_trailers.h"
-#include "edge/http1/h1_write.h"
 
 enum {
 	MAX_READS = 4,

@@ -6,9 +6,9 @@
  */
 #pragma once
 
+#include "edge/http/close_reasons.h"
 #include "edge/http/message.h"
 #include "edge/http/protocol_error.h"
-#include "edge/http/reasons.h"
 
 enum h1_outcome {
 	H1_PARSED = 0,

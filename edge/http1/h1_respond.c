@@ -5,8 +5,8 @@
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "edge/http1/h1_serialize.h"
 #include "edge/http1/h1_server_priv.h"
-#include "edge/http1/h1_write.h"
 
 static struct h1_request *h1_request_of(struct responder *responder)
 {

@@ -13,9 +13,9 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "edge/http/edge_metrics.h"
+#include "edge/http1/h1_serialize.h"
 #include "edge/http1/h1_server_priv.h"
 #include "edge/http1/h1_trailers.h"
-#include "edge/http1/h1_write.h"
 
 enum {
 	/* Per event and per loop iteration, so that a fast client does not starve others. */

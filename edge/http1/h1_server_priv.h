@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h1_server_priv: shared by h1_server.c, h1_servers.c, h1_respond.c and h1_disconnect.c.
+ * h1_server_priv: shared by h1_server.c, h1_server_shared.c, h1_respond.c and h1_disconnect.c.
  */
 #pragma once
 
-#include "edge/http1/h1_in.h"
-#include "edge/http1/h1_out.h"
 #include "edge/http1/h1_parse.h"
+#include "edge/http1/h1_read_buffer.h"
 #include "edge/http1/h1_server.h"
+#include "edge/http1/h1_write_queue.h"
 
 /* clang-format off */
 #define H1_SERVER_STATES(X) \

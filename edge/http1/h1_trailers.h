@@ -4,8 +4,8 @@
  */
 #pragma once
 
-#include "edge/http1/h1_in.h"
 #include "edge/http1/h1_parse.h"
+#include "edge/http1/h1_read_buffer.h"
 
 /* Removes the trailer section from `in` and parses it into the arena, as strictly as headers.
  * Forbidden trailers (RFC 9110 6.5.1) are dropped; *ret_trailers is NULL if none remain. Outcomes:

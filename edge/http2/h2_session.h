@@ -12,8 +12,8 @@
 #include <bsd/sys/queue.h>
 
 #include "core/metrics/metrics.h"
+#include "edge/http/close_reasons.h"
 #include "edge/http/progress_timeout.h"
-#include "edge/http/reasons.h"
 #include "edge/http/send_queue.h"
 #include "edge/http2/h2_frame.h"
 #include "edge/http2/h2_priority.h"

@@ -13,7 +13,7 @@
 #include "edge/http2/h2_server.h"
 #include "edge/listen/rtt_sampler.h"
 #include "edge/tcp/tcp_relay.h"
-#include "edge/tls/certs.h"
+#include "edge/tls/sni_certs.h"
 
 struct listener;
 

@@ -6,8 +6,8 @@
 #pragma once
 
 #include "core/net/conn_info.h"
+#include "edge/http/close_reasons.h"
 #include "edge/http/message.h"
-#include "edge/http/reasons.h"
 #include "edge/log/redact.h"
 
 /* How untrusted bytes are escaped when variables are expanded. */

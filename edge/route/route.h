@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "edge/cache/rules.h"
+#include "edge/cache/route_rules.h"
 #include "edge/files/document_root.h"
 #include "edge/filter/compress_rules.h"
 #include "edge/filter/security_headers.h"

@@ -9,7 +9,7 @@
 #pragma once
 
 #include "core/metrics/metrics.h"
-#include "edge/http/reasons.h"
+#include "edge/http/close_reasons.h"
 #include "edge/tcp/tcp_pump.h"
 
 struct tcp_direction {

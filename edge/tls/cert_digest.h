@@ -7,7 +7,7 @@
 #pragma once
 
 #include "core/base/crypto.h"
-#include "edge/tls/certs.h"
+#include "edge/tls/sni_certs.h"
 
 struct cert_digest {
 	bool is_valid; /* false: a file could not be read */

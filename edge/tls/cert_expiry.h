@@ -6,7 +6,7 @@
 #pragma once
 
 #include "core/base/json.h"
-#include "edge/tls/certs.h"
+#include "edge/tls/sni_certs.h"
 
 struct validity {
 	int64_t from_s, until_s; /* Unix time; 0: unreadable */

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "cluster/records/acme_state.h"
-#include "gtm/answer/overlay.h"
+#include "gtm/answer/acme_txt_overlay.h"
 #include "gtm/conf/gtm_conf.h"
 
 /* Adds an error to `conf` for each `acme` host that the zones of `dns` cannot answer for. */

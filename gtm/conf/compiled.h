@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "gtm/answer/overlay.h"
+#include "gtm/answer/acme_txt_overlay.h"
 #include "gtm/conf/dnssec.h"
 #include "gtm/conf/gtm_conf.h"
 #include "gtm/conf/steering.h"

@@ -94,7 +94,7 @@ static const struct {
 	const char *code, *countries;
 } continents[] = {
 #define CONTINENT(code, countries) { code, countries },
-#include "gtm/proximity/continents.def"
+#include "gtm/proximity/country_continents.def"
 #undef CONTINENT
 };
 

@@ -13,8 +13,8 @@
 #include "daemon/drill/gossip_times.h"
 #include "gtm/control/control.h"
 #include "gtm/policy/error_limit.h"
-#include "gtm/policy/recovery_time.h"
-#include "gtm/steer/subnets.h"
+#include "gtm/policy/recovery_forecast.h"
+#include "gtm/steer/drill_subnets.h"
 
 enum { STEER_STEP_MS = 1000 }; /* steering runs once a second */
 

@@ -13,7 +13,7 @@
 #include "core/base/obj.h"
 #include "daemon/drill/fault_injection.h"
 #include "gtm/policy/forecast.h"
-#include "gtm/policy/recovery_time.h"
+#include "gtm/policy/recovery_forecast.h"
 
 struct what_if {
 	struct fault_spec spec;

@@ -6,8 +6,8 @@
 #pragma once
 
 #include "gtm/policy/error_limit.h"
+#include "gtm/policy/failover_failback.h"
 #include "gtm/policy/flow_model.h"
-#include "gtm/policy/region_health.h"
 
 /* One service in one region. */
 struct site_status {

@@ -9,7 +9,7 @@
 #include <stdio.h>
 
 #include "core/base/obj.h"
-#include "gtm/policy/region_health.h"
+#include "gtm/policy/failover_failback.h"
 
 enum {
 	SHARE_UNIT = 50, /* thousandths; GTMs with slightly different numbers then agree */

@@ -5,7 +5,7 @@
 #include "gtm/policy/flow_model.h"
 
 #include "core/base/obj.h"
-#include "gtm/policy/region_health.h"
+#include "gtm/policy/failover_failback.h"
 
 /* ---- classes of clients ---- */
 

@@ -6,7 +6,7 @@
 #include "gtm/policy/overrides.h"
 
 #include "core/base/error.h"
-#include "gtm/policy/region_health.h"
+#include "gtm/policy/failover_failback.h"
 #include "proto/steering.pb-c.h"
 
 enum { RAMP_STEPS = 20 };

@@ -9,8 +9,8 @@
  */
 #pragma once
 
+#include "gtm/policy/failover_failback.h"
 #include "gtm/policy/flow_model.h"
-#include "gtm/policy/region_health.h"
 
 enum { CLOSED_TO_SPILL = ALL_PERMILLE, CLOSED_TO_ALL = 2 * ALL_PERMILLE, SPILL_HISTORY = 16 };
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * coordinates: the locations of the countries are in countries.def.
+ * coordinates: the locations of the countries are in country_coordinates.def.
  */
 #include "gtm/proximity/coordinates.h"
 
@@ -18,7 +18,7 @@ struct country {
 
 static const struct country countries[] = {
 #define COUNTRY(code, latitude, longitude) { code, { latitude, longitude, true } },
-#include "gtm/proximity/countries.def"
+#include "gtm/proximity/country_coordinates.def"
 #undef COUNTRY
 };
 

@@ -12,7 +12,7 @@
 #include "core/base/arena.h"
 #include "core/base/must.h"
 #include "core/base/rng.h"
-#include "edge/route/service.h"
+#include "edge/route/virtual_hosts.h"
 
 enum { ROUNDS = 20, REQUESTS = 100000, TEXT_BYTES = 64 };
 

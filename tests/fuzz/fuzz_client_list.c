@@ -4,7 +4,7 @@
  * says where.
  */
 #include "core/base/must.h"
-#include "edge/guard/client_list.h"
+#include "edge/guard/ip_list_file.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -7,7 +7,7 @@
 #include "core/base/obj.h"
 #include "edge/http/http_char.h"
 #include "edge/http1/h1_parse.h"
-#include "edge/http1/h1_write.h"
+#include "edge/http1/h1_serialize.h"
 #include "edge/http2/hpack_decode.h"
 #include "edge/http2/hpack_encode.h"
 

@@ -4,7 +4,7 @@
  * a token that nobody has signed.
  */
 #include "core/base/obj.h"
-#include "edge/guard/jwt_keys.h"
+#include "edge/guard/jwks.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

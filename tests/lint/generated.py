@@ -87,7 +87,7 @@ def with_advice(message: str, arguments: str) -> str:
 
 
 def reasons() -> str:
-    text = pathlib.Path("edge/http/reasons.def").read_text()
+    text = pathlib.Path("edge/http/close_reasons.def").read_text()
     rows = re.findall(r'^X\(\w+, +"([\w-]+)", +(\d+), +"(.*)"\)\n(?:  /\* (.*) \*/)?', text, re.M)
     assert len(rows) == text.count("\nX("), "a row of reasons.def has an unexpected form"
     return table(["Reason", "Status", "Meaning", "What to check"],

@@ -14,9 +14,9 @@ LINE = re.compile(r"^(\w+) \((.*)\):(.*(?:\n\t.*)*)", re.M)
 
 # A library's headers or a private header, and the path prefixes that may include them.
 WRAPPERS = {
-    r"edge/exchange/machine/machine\.h": ["edge/exchange/machine/", "edge/exchange/exchange.c"],
+    r"edge/exchange/state_machine/machine\.h": ["edge/exchange/state_machine/", "edge/exchange/exchange.c"],
     r"event2/|event\.h": ["core/event/loop.", "core/admin/admin"],
-    r"openssl/": ["core/base/crypto.", "core/tls/", "core/net/", "edge/tls/", "edge/guard/jwt_key.c", "edge/acme/cert_bundle.c",
+    r"openssl/": ["core/base/crypto.", "core/tls/", "core/net/", "edge/tls/", "edge/guard/jwt_signature.c", "edge/acme/cert_bundle.c",
                   "edge/acme/jws.c"],
     r"curl/": ["core/net/http_client.c"],
     r"ares": ["core/net/resolver.c", "core/net/srv_record.c"],

@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "edge/cache/rules.h"
+#include "edge/cache/route_rules.h"
 #include "edge/cache/store.h"
 #include "edge/fetch/fetch.h"
 

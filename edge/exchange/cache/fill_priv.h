@@ -10,7 +10,7 @@
 #include "edge/cache/body.h"
 #include "edge/exchange/cache/fill.h"
 #include "edge/exchange/cache/inflight_wakeup.h"
-#include "edge/exchange/machine/api.h"
+#include "edge/exchange/state_machine/api.h"
 
 #define FILL_KIND OBJ_KIND('f', 'i', 'l', 'l')
 

@@ -6,11 +6,11 @@
 #pragma once
 
 #include "edge/cache/disk_load.h"
-#include "edge/cache/rules.h"
+#include "edge/cache/route_rules.h"
 #include "edge/cache/store.h"
 #include "edge/exchange/cache/fill.h"
 #include "edge/exchange/cache/inflight_wakeup.h"
-#include "edge/exchange/machine/api.h"
+#include "edge/exchange/state_machine/api.h"
 
 /* The result, for Cache-Status (RFC 9211), the log and the metrics. */
 /* clang-format off */

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "edge/exchange/machine/api.h"
+#include "edge/exchange/state_machine/api.h"
 
 struct auth_request;
 

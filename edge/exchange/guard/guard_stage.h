@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "edge/exchange/machine/api.h"
+#include "edge/exchange/state_machine/api.h"
 
 /* For a route with guards. Errors: -ENOBUFS. */
 int guard_stage_begin(struct exchange *x);

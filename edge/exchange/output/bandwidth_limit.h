@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "edge/exchange/machine/api.h"
+#include "edge/exchange/state_machine/api.h"
 
 /* Applies every limit in the list to the response body. Errors: -ENOBUFS. */
 int bandwidth_limit_begin(struct exchange *x, struct guard_throttle *limits);

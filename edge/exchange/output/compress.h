@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "edge/exchange/machine/api.h"
+#include "edge/exchange/state_machine/api.h"
 
 /* Compresses the response if the route, the response and the client allow it. Another region's edge
  * has already done so for a rescued request. Errors: -ENOBUFS. */

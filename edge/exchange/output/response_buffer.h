@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "edge/exchange/machine/api.h"
+#include "edge/exchange/state_machine/api.h"
 
 /* Buffers the body if the route sets a size for that. Without memory it does not. Returns 0. */
 int response_buffer_on_head(struct exchange *x, const struct http_head *head);

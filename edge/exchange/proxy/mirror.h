@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "edge/exchange/machine/api.h"
+#include "edge/exchange/state_machine/api.h"
 
 /* Per worker. Further requests are not copied. */
 enum { MIRROR_MAX_OPEN = 1024 };

@@ -8,7 +8,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/log/log.h"
-#include "edge/exchange/proxy/websocket_tunnel.h"
+#include "edge/exchange/proxy/websocket_handshake.h"
 #include "edge/exchange/rescue/rescue_out.h"
 #include "edge/exchange/route/rewrite_stage.h"
 #include "edge/exchange/route/sticky.h"

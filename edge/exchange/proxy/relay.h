@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "edge/exchange/machine/api.h"
+#include "edge/exchange/state_machine/api.h"
 
 enum exchange_step step_fetch(struct exchange *x);
 /* Builds x->upstream. Errors: -ENOBUFS. */

@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "edge/exchange/machine/api.h"
+#include "edge/exchange/state_machine/api.h"
 #include "edge/rescue/rescue_header.h"
 
 /* Identifies the client and the service, and replaces x->conn with the original client's

@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "edge/exchange/machine/api.h"
+#include "edge/exchange/state_machine/api.h"
 
 /* The checks before the fetch, one for each cause. Each may set x->is_rescued_out. */
 void rescue_out_if_drained(struct exchange *x);

@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "edge/exchange/machine/api.h"
+#include "edge/exchange/state_machine/api.h"
 
 /* Per service. The control thread writes and workers read, with relaxed ordering. */
 struct brownout {

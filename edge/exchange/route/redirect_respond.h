@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "edge/exchange/machine/api.h"
+#include "edge/exchange/state_machine/api.h"
 
 /* Answers a known ACME HTTP-01 challenge, regardless of services, routes and guards. */
 bool respond_to_challenge(struct exchange *x);

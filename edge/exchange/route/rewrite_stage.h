@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * rewrite_stage: applies a service's and a route's URL rewrites, header rules and Location
- * rewriting. The headers that every proxy must set are in proxy_headers.h.
+ * rewriting. The headers that every proxy must set are in forwarded_headers.h.
  *
  * The cache sees the request after the header rules, so that Vary refers to what the origin saw. It
  * stores the response before them.
  */
 #pragma once
 
-#include "edge/exchange/machine/api.h"
+#include "edge/exchange/state_machine/api.h"
 
 enum rewrite_stage_result {
 	REWRITE_STAGE_OK = 0,

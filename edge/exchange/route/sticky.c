@@ -8,7 +8,7 @@
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
-#include "edge/exchange/machine/api.h"
+#include "edge/exchange/state_machine/api.h"
 #include "edge/http/query_cookies.h"
 
 enum { STICKY_DIGITS = 16, COOKIE_BYTES = 512 };

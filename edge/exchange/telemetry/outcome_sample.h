@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "edge/exchange/machine/api.h"
+#include "edge/exchange/state_machine/api.h"
 
 /* The request waits for an origin of this region. It may be called more than once. */
 void outcome_on_origin(struct exchange *x);

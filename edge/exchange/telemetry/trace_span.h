@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "edge/exchange/machine/api.h"
+#include "edge/exchange/state_machine/api.h"
 #include "edge/trace/traceparent.h"
 
 /* Needs a tracer and a known client. Sets x->trace, unless the arena is full. */

@@ -12,7 +12,7 @@
 #include "core/base/hash.h"
 #include "core/base/must.h"
 #include "core/base/obj.h"
-#include "edge/cache/evict.h"
+#include "edge/cache/memory_evict.h"
 
 struct policy_tuning policy_tuning;
 

@@ -4,7 +4,7 @@
  */
 #include "tests/unit/edge/exchange/stage.h"
 
-#include "edge/exchange/machine/machine.h"
+#include "edge/exchange/state_machine/machine.h"
 #include "tests/unit/edge/fsm.h"
 
 static void drawing_and_code_agree(void **state)

@@ -4,7 +4,7 @@
  */
 #include "tests/unit/edge/exchange/stage.h"
 
-#include "edge/exchange/machine/api.h"
+#include "edge/exchange/state_machine/api.h"
 
 static char calls[16]; /* one letter for each call of a hook */
 

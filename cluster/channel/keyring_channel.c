@@ -1,0 +1,427 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * keyring_channel: replicates the gossip keyring and the eviction list. Each member publishes its
+ * own as facts, and adopts any newer one that it sees. One fact thus both offers and confirms a
+ * change, whichever member the operator contacted and whichever members were down. Adopted state is
+ * saved in the identity directory, because the configured keyring file may belong to root.
+ */
+#include "cluster/agent/channel.h"
+#include "cluster/agent/fact_signature.h"
+#include "cluster/codec/fact_codec.h"
+#include "core/base/error.h"
+#include "core/base/hash.h"
+#include "core/base/small_file.h"
+#include "core/event/file_watch.h"
+#include "core/log/log.h"
+#include "core/state/state_file.h"
+
+enum {
+	/* No member misses this many changes; such a jump tries to exhaust the revisions. */
+	MAX_REVISIONS_AHEAD = 65536,
+	SECONDS_PER_DAY = 86400,
+	EXPIRY_WARNING_S = 14 * SECONDS_PER_DAY,
+};
+
+extern const struct cluster_channel key_channel;
+struct key_channel {
+	struct file_stamps keyring_age; /* of the configured file */
+	int64_t keyring_saves_ns;       /* the rate limiter's state */
+	bool keyring_unsaved;
+	mono_t expiry_log_at;
+};
+
+static void save_identity_file(const struct agent *agent, const char *name, struct span bytes)
+{
+	char path[SMALL_FILE_PATH_MAX];
+	int r = small_file_path(agent->conf->identity, name, path);
+
+	if (r == 0)
+		r = state_file_save(identity_file_kind(name), path, bytes);
+	if (r < 0)
+		LOG_ERROR("cluster.keys_unsaved", kv_str("file", name),
+			  kv_str("folder", agent->conf->identity), kv_err(r));
+}
+
+static void save_keyring(const struct agent *agent)
+{
+	struct buf text;
+
+	buf_init(&text, KEYRING_MAX_BYTES);
+	keyring_print(&agent->keyring, &text);
+	save_identity_file(agent, IDENTITY_KEYRING_FILE, buf_span(&text));
+	crypto_wipe(text.at, text.len);
+	buf_fini(&text);
+}
+
+/* ---- the keyring ---- */
+
+static void publish_keyring(struct agent *agent)
+{
+	uint8_t bytes[FACT_MAX_BYTES];
+	size_t len = fact_pack_keyring(&agent->keyring, bytes);
+
+	agent_publish(agent, FACT_KEYRING, span_of(bytes, len));
+}
+
+static void adopt_keyring(struct agent *agent, const struct keyring *newer, const char *from)
+{
+	struct keyring *local = &agent->keyring;
+
+	memcpy(local->secrets, newer->secrets, sizeof(local->secrets));
+	local->n_secrets = newer->n_secrets;
+	local->in_use = newer->in_use;
+	local->revision = newer->revision;
+	LOG_INFO("cluster.keyring", kv_uint("revision", local->revision),
+		 kv_uint("secrets", local->n_secrets), kv_uint("in_use", keyring_nth(local, 0)->id),
+		 kv_str("from", from));
+}
+
+/* Saves at once, so that a member that is killed now does not restart with a removed secret. Only a
+ * flood of keyring changes is delayed. */
+static void save_keyring_soon(struct agent *agent)
+{
+	struct key_channel *channel = CHANNEL_STATE(agent, key_channel);
+	static const struct gcra_rate rate = { .interval_ns = 1000000000, .burst = 20 };
+
+	channel->keyring_unsaved =
+		!gcra_take(&rate, loop_now(agent->loop), &channel->keyring_saves_ns).passes;
+	if (!channel->keyring_unsaved)
+		save_keyring(agent);
+}
+
+static void change_keyring(struct agent *agent, const struct keyring *newer, const char *from)
+{
+	adopt_keyring(agent, newer, from);
+	save_keyring_soon(agent);
+	publish_keyring(agent);
+}
+
+/* A file that was edited by hand keeps the previous revision, which is then raised here. */
+static bool keyring_file_is_newer(const struct keyring *local, struct keyring *file)
+{
+	if (file->revision == local->revision && keyring_compare(local, file) != 0)
+		file->revision++;
+	return keyring_compare(local, file) < 0;
+}
+
+static void reload_keyring_file(struct agent *agent)
+{
+	char reterr[KEYRING_ERROR_MAX] = "";
+	struct keyring file;
+	const char *path = agent->conf->keyring;
+
+	if (keyring_load(path, &file, reterr) < 0) {
+		LOG_WARN("cluster.keyring_unusable", kv_str("file", path), kv_str("reason", reterr),
+			 kv_str("do", "correct the file"));
+		return;
+	}
+	if (memcmp(file.cluster_public, agent->keyring.cluster_public, CRYPTO_KEY_BYTES) != 0)
+		LOG_WARN(
+			"cluster.keyring_unusable", kv_str("file", path),
+			kv_str("reason",
+			       "it belongs to another cluster; changing clusters needs a restart"));
+	else if (keyring_file_is_newer(&agent->keyring, &file))
+		change_keyring(agent, &file, path);
+	else if (keyring_compare(&agent->keyring, &file) != 0)
+		LOG_WARN(
+			"cluster.keyring_old", kv_str("file", path),
+			kv_uint("its_revision", file.revision),
+			kv_uint("revision", agent->keyring.revision),
+			kv_str("do", "use meridianctl keyring, or raise the revision in the file"));
+	crypto_wipe(&file, sizeof(file));
+}
+
+/* Returns the member's fact, or an empty span if it is missing or equals this member's. */
+static struct span differing_fact(const struct agent *agent, const struct member *member,
+				  uint32_t key)
+{
+	struct span remote = facts_bytes(&member->facts, key);
+
+	return span_eq(remote, facts_bytes(&groups_me(agent->groups)->facts, key)) ? SPAN_NONE
+										   : remote;
+}
+
+static void check_peer_keyring(struct agent *agent, const struct member *member)
+{
+	struct span fact = differing_fact(agent, member, FACT_KEYRING);
+	struct keyring remote;
+
+	if (fact.len == 0 || !fact_unpack_keyring(&agent->in, fact, &remote) ||
+	    keyring_compare(&agent->keyring, &remote) >= 0)
+		return;
+	if (remote.revision - agent->keyring.revision <= MAX_REVISIONS_AHEAD)
+		change_keyring(agent, &remote, fact_key_certificate(member->key)->name);
+}
+
+/* ---- evictions ---- */
+
+static void publish_evictions(struct agent *agent)
+{
+	if (agent->evictions.number > 0)
+		agent_publish(agent, FACT_EVICTIONS, evictions_bytes(&agent->evictions));
+}
+
+static void disconnect_evicted(struct agent *agent, const struct member_id *id)
+{
+	const struct certificate *certificate = agent_certificate(agent, id);
+
+	if (member_id_equal(id, &agent->identity->certificate.id)) {
+		LOG_ERROR("cluster.evicted_ourselves", kv_str("identity", agent->conf->identity),
+			  kv_str("do",
+				 "run meridianctl cluster admit with a new identity directory"));
+		return;
+	}
+	agent_disconnect(agent, id);
+	LOG_WARN("cluster.evicted", kv_str("member", certificate ? certificate->name : "unknown"));
+}
+
+static void adopt_evictions(struct agent *agent, const struct evictions *newer)
+{
+	struct evictions before = agent->evictions;
+
+	MUST(newer->number > before.number); /* the list never goes back */
+	agent->evictions = *newer;
+	save_identity_file(agent, IDENTITY_EVICTIONS_FILE, evictions_bytes(newer));
+	for (size_t i = 0; i < newer->n; i++) {
+		if (!evictions_has(&before, &newer->ids[i]))
+			disconnect_evicted(agent, &newer->ids[i]);
+	}
+	publish_evictions(agent);
+	agent_evictions_changed(agent);
+}
+
+static void check_peer_evictions(struct agent *agent, const struct member *member)
+{
+	struct span fact = differing_fact(agent, member, FACT_EVICTIONS);
+	struct evictions remote;
+
+	if (fact.len > 0 &&
+	    evictions_read(agent->identity->ca, fact, agent->evictions.number, &remote))
+		adopt_evictions(agent, &remote);
+}
+
+/* ---- hooks ---- */
+
+static void load_learned_keyring(struct agent *agent)
+{
+	char path[SMALL_FILE_PATH_MAX], reterr[KEYRING_ERROR_MAX] = "";
+	struct keyring learned, *file = &agent->keyring;
+	int r = small_file_path(agent->conf->identity, IDENTITY_KEYRING_FILE, path);
+
+	if (r == 0)
+		r = keyring_load(path, &learned, reterr);
+	if (r < 0 && r != -ENOENT)
+		LOG_WARN("cluster.keyring_unusable", kv_str("file", path),
+			 kv_str("reason", reterr));
+	if (r == 0 && memcmp(learned.cluster_public, file->cluster_public, CRYPTO_KEY_BYTES) == 0 &&
+	    !keyring_file_is_newer(&learned, file))
+		adopt_keyring(agent, &learned, path);
+	else
+		save_keyring(agent);
+}
+
+static int load_evictions(struct agent *agent)
+{
+	char path[SMALL_FILE_PATH_MAX];
+	struct buf bytes;
+	int r = small_file_path(agent->conf->identity, IDENTITY_EVICTIONS_FILE, path);
+
+	buf_init(&bytes, EVICTIONS_MAX_BYTES);
+	if (r == 0)
+		r = state_file_load(&state_plain, path, &bytes);
+	/* Another cluster's list is ignored; the other members will supply the right one. */
+	if (r == 0 && !evictions_read(agent->identity->ca, buf_span(&bytes), 0, &agent->evictions))
+		LOG_WARN("cluster.evictions_unusable", kv_str("file", path));
+	buf_fini(&bytes);
+	if (r == 0 || r == -ENOENT)
+		return 0;
+	LOG_ERROR("cluster.evictions_unusable", kv_str("file", path), kv_err(r),
+		  kv_str("msg", "cannot read the eviction list in cluster.identity"));
+	return err_pass(r);
+}
+
+static int key_channel_load(struct agent *agent)
+{
+	struct file_stamps *age = &CHANNEL_STATE(agent, key_channel)->keyring_age;
+
+	age->loaded = age->seen = hash_file_stamp(agent->conf->keyring, 0);
+	load_learned_keyring(agent);
+	return err_pass(load_evictions(agent));
+}
+
+static int key_channel_start(struct agent *agent, const struct cluster_start *start)
+{
+	(void)start;
+	publish_keyring(agent);
+	publish_evictions(agent);
+	return 0;
+}
+
+/* Adopting a fact publishes it, which may change the member list, so the list is fetched each time.
+ */
+static void check_all_peers(struct agent *agent, enum group_level level,
+			    void (*check)(struct agent *agent, const struct member *member))
+{
+	for (size_t i = 0;; i++) {
+		const struct swim *swim = groups_swim(agent->groups, level);
+		size_t n = 0;
+		const struct member *const *members = swim ? swim_members(swim, &n) : NULL;
+
+		if (i >= n)
+			return;
+		if (!members[i]->is_self && !evictions_has(&agent->evictions, &members[i]->id))
+			check(agent, members[i]);
+	}
+}
+
+static void key_channel_before_view(struct agent *agent)
+{
+	for (enum group_level level = 0; level < N_LEVELS; level++) {
+		check_all_peers(agent, level, check_peer_evictions);
+		check_all_peers(agent, level, check_peer_keyring);
+	}
+}
+
+static void key_channel_fill_view(struct agent *agent, struct view *view)
+{
+	const struct keyring *keyring = &agent->keyring;
+	uint8_t hash[CRYPTO_HASH_BYTES] = { 0 };
+
+	_Static_assert((int)VIEW_MAX_SECRETS == (int)KEYRING_MAX_SECRETS, "a view shows all");
+	view->keyring_revision = keyring->revision;
+	view->n_secrets = keyring->n_secrets;
+	for (size_t i = 0; i < keyring->n_secrets; i++) {
+		const struct keyring_secret *secret = &keyring->secrets[i];
+
+		(void)crypto_sha256(span_of(secret->bytes, CRYPTO_KEY_BYTES), hash);
+		view->secrets[i].id = secret->id;
+		view->secrets[i].in_use = i == keyring->in_use;
+		hex_write(span_of(hash, 4), view->secrets[i].fingerprint);
+	}
+}
+
+/* All sessions end when the certificate expires, so the operator is warned in advance. */
+static void check_member_cert_expiry(struct agent *agent, struct key_channel *channel)
+{
+	mono_t now = loop_now(agent->loop);
+	int64_t left_s = agent->identity->certificate.not_after_s - loop_wall_s(agent->loop);
+
+	left_s = MAX(left_s, INT64_C(0));
+	metric_set(agent->metrics.block, CLUSTER_METRIC_CERT_EXPIRY,
+		   agent->identity->certificate.not_after_s);
+	if (left_s > EXPIRY_WARNING_S || mono_before(now, channel->expiry_log_at))
+		return;
+	channel->expiry_log_at = mono_add_ms(now, (int64_t)SECONDS_PER_DAY * 1000);
+	LOG_WARN("cluster.certificate_ends", kv_str("identity", agent->conf->identity),
+		 kv_uint("days_left", (uint64_t)left_s / SECONDS_PER_DAY),
+		 kv_str("do", "run meridianctl cluster admit with the same directory, then restart "
+			      "this member"));
+}
+
+static void key_channel_every_second(struct agent *agent)
+{
+	struct key_channel *channel = CHANNEL_STATE(agent, key_channel);
+	struct file_stamps *age = &channel->keyring_age;
+
+	check_member_cert_expiry(agent, channel);
+	if (channel->keyring_unsaved)
+		save_keyring_soon(agent);
+	if (file_change_of(age, hash_file_stamp(agent->conf->keyring, 0)) != FILE_CHANGED)
+		return;
+	age->loaded = age->seen;
+	reload_keyring_file(agent);
+}
+
+/* ---- operator commands ---- */
+
+struct keyring_command {
+	enum keyring_change change;
+	uint8_t id;
+};
+
+static int apply_keyring_change(struct keyring *keyring, enum keyring_change change, uint8_t id)
+{
+	switch (change) {
+	case KEYRING_INSTALL:
+		return keyring_install(keyring, id);
+	case KEYRING_USE:
+		return keyring_use(keyring, id);
+	case KEYRING_REMOVE:
+		return keyring_remove(keyring, id);
+	}
+	UNREACHABLE();
+}
+
+static const char *keyring_change_error(int r)
+{
+	switch (-r) {
+	case ENOSPC:
+		return "the keyring is full";
+	case EEXIST:
+		return "a secret has this number";
+	case ENOENT:
+		return "no secret has this number";
+	case EBUSY:
+		return "the secret is in use";
+	case EINVAL:
+		return "the number is out of range";
+	default:
+		return err_text(r);
+	}
+}
+
+static void on_keyring_command(struct agent *agent, const void *args, struct span bytes)
+{
+	const struct keyring_command *command = args;
+	struct keyring changed = agent->keyring;
+	int r = apply_keyring_change(&changed, command->change, command->id);
+
+	(void)bytes;
+	if (r == 0)
+		change_keyring(agent, &changed, "an operator");
+	else
+		LOG_WARN("cluster.keyring_unchanged", kv_uint("secret", command->id),
+			 kv_str("error", keyring_change_error(r)),
+			 kv_str("msg", "the keyring was not changed; see meridianctl keyring"));
+	crypto_wipe(&changed, sizeof(changed));
+}
+
+int cluster_change_keyring(struct cluster *cluster, enum keyring_change change, uint8_t id)
+{
+	const struct keyring_command command = { change, id };
+
+	return err_pass(agent_post(cluster, on_keyring_command, AGENT_ARGS(command), SPAN_NONE));
+}
+
+/* An older list means that the CA directory was restored from a backup. */
+static void on_eviction_list(struct agent *agent, const void *args, struct span bytes)
+{
+	const struct evictions *list = args;
+
+	(void)bytes;
+	if (list->number > agent->evictions.number)
+		adopt_evictions(agent, list);
+	else if (!span_eq(evictions_bytes(list), evictions_bytes(&agent->evictions)))
+		LOG_ERROR("cluster.evictions_old", kv_uint("number", list->number),
+			  kv_uint("ours", agent->evictions.number),
+			  kv_str("do", "copy `evictions` from this member's identity directory to "
+				       "the CA directory, and evict again"));
+}
+
+int cluster_evict(struct cluster *cluster, struct span list)
+{
+	struct evictions evictions = { .n = 0 };
+
+	if (!evictions_read(cluster_agent(cluster)->identity->ca, list, 0, &evictions))
+		return err_new(-EINVAL);
+	return err_pass(agent_post(cluster, on_eviction_list, AGENT_ARGS(evictions), SPAN_NONE));
+}
+
+const struct cluster_channel key_channel = {
+	.state_size = sizeof(struct key_channel),
+	.load = key_channel_load,
+	.start = key_channel_start,
+	.every_second = key_channel_every_second,
+	.before_view = key_channel_before_view,
+	.fill_view = key_channel_fill_view,
+};

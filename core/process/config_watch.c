@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * config_watch: unlike core/event/file_watch.h, it waits without a time limit, because half of a
+ * configuration may be valid.
+ */
+#include "core/process/config_watch.h"
+
+#include <sys/inotify.h>
+
+#include "core/base/hash.h"
+#include "core/base/obj.h"
+
+void file_settle_init(struct file_settle *settle)
+{
+	*settle = (struct file_settle){ .notify_fd = -1 };
+}
+
+void file_settle_fini(struct file_settle *settle)
+{
+	fd_drop(&settle->notify_fd);
+}
+
+/* Returns n_written if the watch is not listed. */
+static size_t find_written(const struct file_settle *settle, int watch)
+{
+	size_t i = 0;
+
+	while (i < settle->n_written && settle->written[i] != watch)
+		i++;
+	return i;
+}
+
+static void track_inotify_event(struct file_settle *settle, const struct inotify_event *event)
+{
+	size_t i = find_written(settle, event->wd);
+
+	if (i < settle->n_written)
+		settle->written[i] = settle->written[--settle->n_written];
+	if (event->mask & IN_Q_OVERFLOW)
+		settle->n_written = 0;
+	else if (event->mask & IN_MODIFY && settle->n_written < SETTLE_MAX_WRITERS)
+		settle->written[settle->n_written++] = event->wd;
+}
+
+void file_settle_begin(struct file_settle *settle)
+{
+	struct inotify_event event; /* for a file, no name follows */
+
+	if (settle->notify_fd < 0)
+		settle->notify_fd = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
+	while (read(settle->notify_fd, &event, sizeof(event)) > 0)
+		track_inotify_event(settle, &event);
+	settle->stamp_before = settle->stamp;
+	settle->stamp = 0;
+}
+
+void file_settle_add(struct file_settle *settle, const char *path)
+{
+	int watch = inotify_add_watch(settle->notify_fd, path, IN_MODIFY | IN_CLOSE_WRITE);
+
+	if (find_written(settle, watch) < settle->n_written)
+		settle->n_same = 0;
+	settle->stamp = hash_file_stamp(path, settle->stamp);
+}
+
+bool file_settle_changed(struct file_settle *settle)
+{
+	settle->n_same = settle->stamp == settle->stamp_before ? settle->n_same + 1 : 0;
+	return settle->n_same >= SETTLE_POLLS && settle->stamp != settle->stamp_accepted;
+}
+
+void file_settle_accept(struct file_settle *settle)
+{
+	settle->stamp_accepted = settle->stamp;
+}

@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * config_watch: detects that files have changed and are completely written: no writer still has one
+ * open, and they were unchanged for SETTLE_POLLS polls. Each poll follows symlinks again, so a
+ * rename over a file and a symlink swap in its path count as changes.
+ */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+enum { SETTLE_POLL_MS = 250, SETTLE_POLLS = 4, SETTLE_MAX_WRITERS = 32 };
+
+struct file_settle {
+	int notify_fd;                   /* -1: no inotify, so only polling applies */
+	int written[SETTLE_MAX_WRITERS]; /* watches of files written but not yet closed */
+	size_t n_written;
+	uint64_t stamp, stamp_before, stamp_accepted;
+	unsigned n_same; /* polls without a change */
+};
+
+void file_settle_init(struct file_settle *settle);
+void file_settle_fini(struct file_settle *settle);
+
+/* One poll: file_settle_begin(), file_settle_add() for each file, then one of the last two. */
+void file_settle_begin(struct file_settle *settle);
+void file_settle_add(struct file_settle *settle, const char *path);
+bool file_settle_changed(struct file_settle *settle);
+void file_settle_accept(struct file_settle *settle); /* makes the current state the baseline */

@@ -1,0 +1,459 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * verdict: traffic is tracked per client, because each caches its own DNS answer. Stamps thus need
+ * no averaging window, and are late by at most the 1 s between two requests.
+ */
+#include "ctl/drill/verdict.h"
+
+#include <math.h>
+#include <stdio.h>
+
+#include "ctl/drill/gtm_status.h"
+#include "ctl/drill/objectives.h"
+
+enum {
+	MAX_CLIENTS = DRILL_MAX_OBSERVERS * SCRIPT_MAX_CLIENTS,
+	BASELINE_MAX_FAILED_PCT = 10,
+	STEADY_PCT = 5,
+	LAST_SECOND_MS = 1000,
+	REPORT_DELAY_MS = 2000, /* from the end of one request until the next is reported */
+};
+
+bool evaluate_baseline(struct record *record)
+{
+	const char *error = json_object_iter_key(json_object_iter(record->errors));
+	struct window window = record_baseline(record);
+	uint32_t n_at_target = 0;
+
+	for (size_t i = 0; i < record->drill->n_observers; i++) {
+		window.observer = &record->drill->observers[i];
+		const struct drill_stats stats = record_stats(record, window);
+
+		n_at_target += stats.n_at_target;
+		if (stats.n_requests > 0 &&
+		    stats_pct(&stats, stats.n_failed) <= BASELINE_MAX_FAILED_PCT)
+			continue;
+		snprintf(record->inconclusive, sizeof(record->inconclusive),
+			 "only %u of %u baseline requests from %s succeeded%s%s; check the URL %s, "
+			 "or give another with --url",
+			 stats.by_outcome[OUTCOME_SERVED], stats.n_requests, window.observer->name,
+			 error ? "; the first error: " : "", error ? error : "",
+			 record->drill->clients.url);
+		return false;
+	}
+	if (n_at_target > 0 || !plan_targets_edges(record->plan))
+		return true;
+	snprintf(record->inconclusive, sizeof(record->inconclusive),
+		 "no synthetic client uses the target, so the fault cannot be measured; add an "
+		 "observer near the target");
+	return false;
+}
+
+/* Returns NULL if the fault ran in full. A process that was really killed has no history. */
+static const char *why_fault_incomplete(const struct drill *drill, const char *id,
+					const json_t *last)
+{
+	if (strcmp(string_at(last, "id"), id) != 0)
+		return drill->fault.real ? NULL : "the member was restarted or upgraded";
+	if (!flag_at(last, "began"))
+		return "the fault never started; check that the member can connect to the "
+		       "coordinating GTM";
+	return drill->fault.real ? "the process did not exit"
+				 : json_string_value(json_object_get(last, "cut_short"));
+}
+
+void evaluate_target_fault(struct record *record, const char *id, const json_t *response)
+{
+	const char *why =
+		why_fault_incomplete(record->drill, id, json_object_get(response, "last"));
+
+	if (why && !record->inconclusive[0])
+		snprintf(record->inconclusive, sizeof(record->inconclusive),
+			 "the fault did not run to completion on %s: %s",
+			 string_at(response, "member"), why);
+}
+
+static size_t client_index(const struct drill_entry *entry)
+{
+	return (size_t)entry->observer * SCRIPT_MAX_CLIENTS + entry->client;
+}
+
+/* Counts each client's last request in the window, or its last successful one. */
+static struct drill_stats last_requests(const struct record *record, struct window window,
+					bool only_served)
+{
+	bool is_counted[MAX_CLIENTS] = { false };
+	struct drill_stats stats = { 0 };
+
+	for (size_t i = record->n_entries; i-- > 0;) {
+		const struct drill_entry *entry = &record->entries[i];
+		const bool is_served = entry->outcome == OUTCOME_SERVED;
+
+		if (is_counted[client_index(entry)] || entry->at_ms < window.from_ms ||
+		    entry->at_ms >= window.until_ms || (only_served && !is_served))
+			continue;
+		is_counted[client_index(entry)] = true;
+		stats.n_requests++;
+		stats.n_failed += !is_served;
+		stats.by_region[entry->region] += is_served;
+	}
+	return stats;
+}
+
+bool evaluate_recovered(const struct record *record, int64_t now_ms)
+{
+	const struct window recent = {
+		.from_ms = MAX(now_ms - record->drill->clients.timeout_ms - REPORT_DELAY_MS,
+			       record->stamps_ms[STAMP_RESTORED]),
+		.until_ms = NEVER_MS,
+	};
+	const struct drill_stats before = last_requests(record, record_baseline(record), true);
+	const struct drill_stats now = last_requests(record, recent, false);
+
+	for (size_t i = 0; i < ARRAY_LEN(now.by_region); i++) {
+		if (now.by_region[i] < before.by_region[i] &&
+		    stats_pct(&before, before.by_region[i] - now.by_region[i]) > STEADY_PCT)
+			return false;
+	}
+	return now.n_requests >= before.n_requests && stats_pct(&now, now.n_failed) <= STEADY_PCT &&
+	       gtm_status_recovered(record);
+}
+
+struct client_move {
+	bool was_at_target;
+	int64_t last_at_target_ms, moved_ms;
+};
+
+/* A client has moved at its first request elsewhere after which it does not return. */
+static void follow_clients(const struct record *record, struct client_move *moves)
+{
+	const struct window fault = record_fault(record);
+
+	for (size_t i = 0; i < record->n_entries; i++) {
+		const struct drill_entry *entry = &record->entries[i];
+		struct client_move *move = &moves[client_index(entry)];
+
+		if (entry->is_at_target && entry->at_ms >= fault.from_ms - MS_PER_S &&
+		    entry->at_ms < fault.until_ms)
+			*move = (struct client_move){ true,
+						      MAX(move->last_at_target_ms, entry->at_ms),
+						      NEVER_MS };
+	}
+	for (size_t i = 0; i < record->n_entries; i++) {
+		const struct drill_entry *entry = &record->entries[i];
+		struct client_move *move = &moves[client_index(entry)];
+
+		if (entry->outcome != OUTCOME_DNS && entry->at_ms > move->last_at_target_ms &&
+		    entry->at_ms >= fault.from_ms && entry->at_ms < fault.until_ms)
+			move->moved_ms = MIN(move->moved_ms, entry->at_ms);
+	}
+}
+
+static int compare_move_times(const void *a, const void *b)
+{
+	const struct client_move *left = a, *right = b;
+
+	return (left->moved_ms > right->moved_ms) - (left->moved_ms < right->moved_ms);
+}
+
+static void stamp_moves(struct record *record)
+{
+	static const size_t pcts[] = { 50, 90, 95, 99 }; /* as in milestones.def */
+	struct client_move moves[MAX_CLIENTS] = { 0 };
+	size_t n = 0;
+
+	follow_clients(record, moves);
+	for (size_t i = 0; i < ARRAY_LEN(moves); i++) {
+		if (moves[i].was_at_target)
+			moves[n++] = moves[i];
+	}
+	if (n == 0)
+		return;
+	qsort(moves, n, sizeof(*moves), compare_move_times);
+	record_stamp(record, STAMP_ANSWER, moves[0].moved_ms);
+	for (unsigned i = 0; i < ARRAY_LEN(pcts); i++)
+		record_stamp(record, STAMP_MOVED_50 + i,
+			     moves[percentile_index(n, pcts[i])].moved_ms);
+}
+
+void evaluate_stamps(struct record *record)
+{
+	int64_t last_error_ms = -1;
+
+	stamp_moves(record);
+	for (size_t i = 0; i < record->n_entries; i++) {
+		if (record->entries[i].outcome != OUTCOME_SERVED)
+			last_error_ms = MAX(last_error_ms, record->entries[i].at_ms);
+	}
+	if (last_error_ms >= record->stamps_ms[STAMP_INJECTED])
+		record_stamp(record, STAMP_LAST_ERROR, last_error_ms);
+}
+
+double evaluate_outage_ms(const struct record *record)
+{
+	const struct window since = { .from_ms = record->stamps_ms[STAMP_INJECTED],
+				      .until_ms = NEVER_MS };
+	double requests_per_ms = 0;
+
+	for (size_t i = 0; i < record->drill->n_observers; i++)
+		requests_per_ms += record->drill->observers[i].clients / 1e3;
+	return record_stats(record, since).n_failed / requests_per_ms;
+}
+
+static struct human_text since_fault(const struct record *record, enum stamp stamp)
+{
+	return human_ms((double)(record->stamps_ms[stamp] - record->stamps_ms[STAMP_INJECTED]));
+}
+
+static void explain_decided(struct buf *out, const struct record *record)
+{
+	const char *gtm;
+	json_t *status;
+
+	if (record->stamps_ms[STAMP_EVIDENCE] == NEVER_MS)
+		buf_add_str(out, "; no GTM saw a sign of the fault");
+	else
+		buf_printf(out, "; a GTM saw the first sign after %s",
+			   since_fault(record, STAMP_EVIDENCE).text);
+	json_object_foreach (record->gtms, gtm, status) {
+		if (!json_object_get(record->decided, gtm))
+			buf_printf(out, "; %s did not steer away", gtm);
+		else
+			buf_printf(out, "; %s steered away after %s", gtm,
+				   human_ms((double)(number_at(record->decided, gtm) -
+						     record->stamps_ms[STAMP_INJECTED]))
+					   .text);
+	}
+}
+
+static void explain_steering(struct buf *out, const struct record *record)
+{
+	if (record->stamps_ms[STAMP_ALL_DECIDED] == NEVER_MS)
+		explain_decided(out, record);
+	else
+		buf_printf(out, "; all GTMs had steered away after %s, and the TTL is %lld s",
+			   since_fault(record, STAMP_ALL_DECIDED).text,
+			   number_at(record->plan, "ttl_s"));
+}
+
+static void explain_moved(struct buf *out, const struct record *record)
+{
+	struct window last = record_fault(record);
+
+	last.from_ms = last.until_ms - LAST_SECOND_MS;
+	const struct drill_stats stats = record_stats(record, last);
+	if (stats.n_at_target)
+		buf_printf(
+			out,
+			"; %u of %u requests in the fault's last second still went to the target",
+			stats.n_at_target, stats.n_requests);
+	explain_steering(out, record);
+}
+
+static void add_failures(struct buf *out, const struct drill_stats *stats, const char *when)
+{
+	buf_printf(out, "; %u of %u requests failed %s the fault", stats->n_failed,
+		   stats->n_requests, when);
+	for (enum request_outcome outcome = OUTCOME_SERVED + 1; outcome < N_OUTCOMES; outcome++) {
+		if (stats->by_outcome[outcome])
+			buf_printf(out, ", %s: %u", outcome_text(outcome),
+				   stats->by_outcome[outcome]);
+	}
+}
+
+static void explain_failures(struct buf *out, const struct record *record)
+{
+	const struct window recovery = { .from_ms = record->stamps_ms[STAMP_RESTORED],
+					 .until_ms = NEVER_MS };
+	const struct drill_stats during = record_stats(record, record_fault(record));
+	const struct drill_stats after = record_stats(record, recovery);
+
+	add_failures(out, &during, "during");
+	if (after.n_failed)
+		add_failures(out, &after, "after");
+	if (plan_targets_edges(record->plan))
+		explain_steering(out, record);
+}
+
+static void explain_latency(struct buf *out, const struct record *record)
+{
+	const struct drill_stats stats = record_stats(record, record_fault(record));
+
+	buf_printf(out, "; %u requests were served, with a p50 of %s; the baseline's p99 was %s",
+		   stats.by_outcome[OUTCOME_SERVED], human_ms(stats.p50_ms).text,
+		   human_ms(record_stats(record, record_baseline(record)).p99_ms).text);
+}
+
+/* Names the first GTM that still gives this region fewer clients than before the fault. */
+static void explain_admitted(struct buf *out, const struct record *record, const char *region)
+{
+	const char *gtm;
+	json_t *status;
+
+	json_object_foreach (record->gtms, gtm, status) {
+		const json_t *now = gtm_region(record->gtms, gtm, region);
+
+		if (number_at(now, "admits_pct") >=
+		    number_at(gtm_region(record->gtms_before, gtm, region), "admits_pct"))
+			continue;
+		buf_printf(out, "; %s gave %s only %lld%% of its clients (%s)", gtm, region,
+			   number_at(now, "admits_pct"), string_at(now, "why"));
+		return;
+	}
+}
+
+static void explain_recovery(struct buf *out, const struct record *record)
+{
+	const char *gtm = string_at(record->plan, "gtm");
+	json_t *unhealthy = json_object_get(json_object_get(record->gtms, gtm), "unwell");
+	const int64_t until_ms = record->end_ms - record->drill->clients.timeout_ms;
+	const struct drill_stats before = record_stats(record, record_baseline(record));
+	const struct drill_stats last =
+		record_stats(record, (struct window){ .from_ms = until_ms - LAST_SECOND_MS,
+						      .until_ms = until_ms });
+	const char *member;
+	json_t *state;
+
+	if (record->stamps_ms[STAMP_BACK] == NEVER_MS)
+		buf_add_str(out, "; not all targets confirmed the end of the fault");
+	for (size_t i = 0; i < record_n_regions(record); i++)
+		explain_admitted(out, record, record_region_name(record, i));
+	json_object_foreach (unhealthy, member, state) {
+		if (plan_targets(record->plan, member)) {
+			buf_printf(out, "; %s was still %s", member, string_at(unhealthy, member));
+			break;
+		}
+	}
+	buf_printf(
+		out,
+		"; at the end %s of the requests went to the target (baseline: %s) and %s failed",
+		human_pct(stats_pct(&last, last.n_at_target)).text,
+		human_pct(stats_pct(&before, before.n_at_target)).text,
+		human_pct(stats_pct(&last, last.n_failed)).text);
+}
+
+static void explain_distance(struct buf *out, const struct record *record, const json_t *objective,
+			     const json_t *measures)
+{
+	const char *measure = string_at(objective, "measure");
+	const double over = real_at(measures, measure) - real_at(objective, "wanted");
+	const bool is_recovery = strcmp(measure, "recovered_ms") == 0;
+	const int64_t *at_ms = record->stamps_ms;
+
+	if (!has_number_at(measures, measure))
+		buf_printf(out, "not reached %s %s",
+			   is_recovery ? "after waiting for" : "during a fault of",
+			   human_ms((double)(is_recovery ? record->end_ms - at_ms[STAMP_RESTORED]
+							 : at_ms[STAMP_RESTORED] -
+								   at_ms[STAMP_INJECTED]))
+				   .text);
+	else if (over < 0)
+		buf_printf(out, "measured %s, %.2f points under the limit",
+			   human_at(measures, measure).text, -over);
+	else
+		buf_printf(out, "measured %s, %s over the limit", human_at(measures, measure).text,
+			   human_ms(over).text);
+	if (real_at(objective, "derived_value") > real_at(objective, "wanted"))
+		buf_printf(out, "; the cluster's settings allow up to %s",
+			   human_ms(real_at(objective, "derived_value")).text);
+}
+
+/* Explains a missed objective: its distance from the limit, then the cause. NULL: no memory. */
+static json_t *explain_objective(const struct record *record, const json_t *objective,
+				 const json_t *measures)
+{
+	static const struct {
+		const char *measure;
+		void (*explain)(struct buf *out, const struct record *record);
+	} causes[] = {
+		{ "decided_ms", explain_decided },     { "moved_ms", explain_moved },
+		{ "errors_end_ms", explain_failures }, { "availability_pct", explain_failures },
+		{ "p99_ms", explain_latency },         { "recovered_ms", explain_recovery },
+	};
+	CLEANUP(buf_fini) struct buf text;
+
+	buf_init(&text, COMMAND_MAX_OUTPUT_BYTES);
+	if (record->stamps_ms[STAMP_RESTORED] == NEVER_MS)
+		return json_string("no fault was injected");
+	explain_distance(&text, record, objective, measures);
+	for (size_t i = 0; i < ARRAY_LEN(causes); i++) {
+		if (strcmp(causes[i].measure, string_at(objective, "measure")) == 0)
+			causes[i].explain(&text, record);
+	}
+	return json_string(buf_text(&text));
+}
+
+/* Returns NAN, which meets no objective, if either stamp is unset. */
+static double between_ms(const struct record *record, enum stamp from, enum stamp to)
+{
+	const int64_t *at_ms = record->stamps_ms;
+
+	return at_ms[from] == NEVER_MS || at_ms[to] == NEVER_MS ? NAN
+								: (double)(at_ms[to] - at_ms[from]);
+}
+
+/* json_real() returns NULL for NAN. */
+static json_t *measures_json(const struct record *record)
+{
+	const struct drill_stats stats = record_stats(record, record_fault(record));
+	const uint32_t n_served = stats.by_outcome[OUTCOME_SERVED];
+	const bool is_clean =
+		stats.n_requests > 0 && record->stamps_ms[STAMP_LAST_ERROR] == NEVER_MS;
+
+	return json_pack(
+		"{s:o?, s:o?, s:o?, s:o?, s:o?, s:o?}", "decided_ms",
+		json_real(between_ms(record, STAMP_INJECTED, STAMP_ALL_DECIDED)), "moved_ms",
+		json_real(between_ms(record, STAMP_INJECTED, STAMP_MOVED_95)), "errors_end_ms",
+		json_real(is_clean ? 0 : between_ms(record, STAMP_INJECTED, STAMP_LAST_ERROR)),
+		"availability_pct", json_real(stats.n_requests ? stats_pct(&stats, n_served) : NAN),
+		"p99_ms", json_real(n_served ? stats.p99_ms : NAN), "recovered_ms",
+		json_real(between_ms(record, STAMP_RESTORED, STAMP_STEADY)));
+}
+
+static json_t *objectives_json(const struct record *record, const json_t *measures)
+{
+	json_t *objectives = objectives_list(record->drill, record->plan);
+
+	JSON_EACH (objective, objectives) {
+		const char *measure = string_at(objective, "measure");
+		const double found = real_at(measures, measure);
+		const double wanted = real_at(objective, "wanted");
+		const bool is_met = has_number_at(measures, measure) &&
+				    (strcmp(measure, "availability_pct") == 0 ? found >= wanted
+									      : found <= wanted);
+
+		json_object_set_new(objective, "ok", json_boolean(is_met));
+		if (!is_met)
+			json_object_set_new(objective, "why",
+					    explain_objective(record, objective, measures));
+	}
+	return objectives;
+}
+
+static json_t *set_verdict(json_t *verdict, const char *outcome, const char *reason)
+{
+	json_object_set_new(verdict, "outcome", json_string(outcome));
+	json_set_span(verdict, "reason", span_str(reason));
+	return verdict;
+}
+
+json_t *evaluate_verdict(const struct record *record)
+{
+	json_t *measures = measures_json(record);
+	json_t *verdict = json_pack("{s:o, s:o}", "measures", measures, "objectives",
+				    objectives_json(record, measures));
+	char missed[RECORD_REASON_MAX];
+
+	if (record->aborted[0])
+		return set_verdict(verdict, "aborted", record->aborted);
+	if (record->inconclusive[0])
+		return set_verdict(verdict, "inconclusive", record->inconclusive);
+	JSON_EACH (objective, json_object_get(verdict, "objectives")) {
+		if (flag_at(objective, "ok"))
+			continue;
+		snprintf(missed, sizeof(missed), "not met: %s: %s", string_at(objective, "text"),
+			 string_at(objective, "why"));
+		return set_verdict(verdict, "fail", missed);
+	}
+	return set_verdict(verdict, "pass", "all objectives are met");
+}

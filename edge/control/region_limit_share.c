@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * region_limit_share: half of the limit is divided evenly, so that an idle edge can start at once.
+ * The other half is divided by recent load, which predicts where requests will arrive.
+ */
+#include "edge/control/region_limit_share.h"
+
+#include <string.h>
+
+#include "core/base/obj.h"
+
+static bool is_live_edge_in_region(const struct view_member *member, const char *region)
+{
+	return (member->roles & ROLE_EDGE) != 0 && member_is_live(member->state) &&
+	       strcmp(member->region, region) == 0;
+}
+
+uint32_t region_share(const struct view *view)
+{
+	const struct view_member *self = view ? view_member_by_id(view, &view->self) : NULL;
+	uint64_t n = 1, load = self ? self->load_rps : 0;
+
+	if (!self)
+		return REGION_SHARE_ALL;
+	for (size_t i = 0; i < view->n_members; i++) {
+		const struct view_member *member = &view->members[i];
+		if (member == self || !is_live_edge_in_region(member, self->region))
+			continue;
+		n++;
+		load += member->load_rps;
+	}
+	uint64_t evenly = REGION_SHARE_ALL / n;
+	uint64_t by_load = load ? REGION_SHARE_ALL * (uint64_t)self->load_rps / load : evenly;
+	return (uint32_t)MAX((evenly + by_load) / 2, 1);
+}

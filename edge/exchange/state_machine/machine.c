@@ -1,0 +1,204 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * machine: state transitions, the stage driver, the clean-up list and queries about the request.
+ */
+#include "edge/exchange/state_machine/machine.h"
+
+#include "core/base/obj.h"
+#include "edge/http/connection_auth.h"
+
+/* ---- states ---- */
+
+#define TO(NAME) (1u << EXCHANGE_##NAME)
+/* clang-format off */
+const unsigned exchange_transitions[EXCHANGE_N_STATES] = {
+	[EXCHANGE_ROUTE]   = TO(STALL) | TO(GUARD) | TO(FILE) | TO(LOOKUP) | TO(BUFFER) | TO(FETCH) | TO(DELIVER),
+	[EXCHANGE_STALL]   = TO(ROUTE) | TO(DELIVER) | TO(FINISH),
+	[EXCHANGE_GUARD]   = TO(FILE) | TO(LOOKUP) | TO(BUFFER) | TO(FETCH) | TO(DELIVER) | TO(FINISH),
+	[EXCHANGE_FILE]    = TO(LOOKUP) | TO(BUFFER) | TO(FETCH) | TO(DELIVER) | TO(FINISH),
+	[EXCHANGE_LOOKUP]  = TO(FETCH) | TO(DELIVER) | TO(FINISH),
+	[EXCHANGE_BUFFER]  = TO(GUARD) | TO(FETCH) | TO(DELIVER) | TO(FINISH),
+	[EXCHANGE_FETCH]   = TO(DELIVER) | TO(TUNNEL) | TO(FINISH),
+	[EXCHANGE_DELIVER] = TO(FINISH),
+	[EXCHANGE_TUNNEL]  = TO(FINISH),
+	[EXCHANGE_FINISH]  = 0,
+};
+/* clang-format on */
+#undef TO
+
+const char *exchange_state_name(enum exchange_state state)
+{
+	static const char *const names[] = {
+#define X(NAME) #NAME,
+		EXCHANGE_STATES(X)
+#undef X
+	};
+
+	MUST((size_t)state < ARRAY_LEN(names));
+	return names[state];
+}
+
+void machine_goto(struct exchange *x, enum exchange_state next)
+{
+	struct exchange_machine *m = machine_of(x);
+
+	MUST(exchange_transitions[m->state] & (1u << next));
+	m->state = next;
+}
+
+void exchange_resume(struct exchange *x, enum exchange_step step)
+{
+	const struct exchange_machine *m = machine_of(x);
+
+	while (step != STEP_WAIT) {
+		exchange_step_fn stage = step == STEP_NEXT ? m->pipeline->stages[m->state].next
+							   : m->pipeline->stages[m->state].run;
+		MUST(stage);
+		step = stage(x);
+	}
+}
+
+void exchange_yield(struct exchange *x)
+{
+	loop_defer(x->ctx->loop, &machine_of(x)->task);
+}
+
+enum exchange_step exchange_buffer_body(struct exchange *x, uint64_t max_bytes)
+{
+	if (x->request->has_length && x->request->body_length > max_bytes)
+		return exchange_refuse(x, REASON_CLIENT_BODY_LARGE);
+	if (!x->buffer) {
+		x->buffer = ARENA_NEW(x->arena, struct body_buffer);
+		if (!x->buffer)
+			return exchange_refuse(x, REASON_MEMORY);
+		body_buffer_init(x->buffer, x->ctx->slab, max_bytes);
+	}
+	x->buffer->max_bytes = MAX(x->buffer->max_bytes, max_bytes);
+	machine_goto(x, EXCHANGE_BUFFER);
+	/* Deferred, because exchange_begin() must not call the responder. */
+	loop_defer_soon(x->ctx->loop, &machine_of(x)->task);
+	return STEP_WAIT;
+}
+
+void exchange_want_body(struct exchange *x)
+{
+	struct responder *responder = machine_of(x)->responder;
+
+	responder->ops->want_body(responder);
+}
+
+void exchange_adopt_fetch(struct exchange *x, struct fetch *fetch)
+{
+	MUST(machine_of(x)->state == EXCHANGE_LOOKUP && !x->fetch);
+	x->fetch = fetch;
+	machine_goto(x, EXCHANGE_FETCH);
+	loop_undefer(x->ctx->loop, &machine_of(x)->task);
+}
+
+enum exchange_step exchange_fail(struct exchange *x, enum close_reason reason)
+{
+	const struct exchange_machine *m = machine_of(x);
+	struct responder *responder = m->responder;
+
+	if (!m->source)
+		return exchange_refuse(x, reason);
+	/* The abort comes last: it frees the connection, which the access log reads. */
+	x->reason = reason;
+	machine_goto(x, EXCHANGE_FINISH);
+	exchange_resume(x, STEP_AGAIN);
+	responder->ops->abort(responder, reason);
+	return STEP_WAIT;
+}
+
+/* ---- the clean-up list ---- */
+
+void exchange_add_cleanup(struct exchange *x, struct exchange_cleanup *cleanup)
+{
+	MUST(machine_of(x)->state != EXCHANGE_FINISH);
+	SLIST_INSERT_HEAD(&machine_of(x)->cleanups, cleanup, link);
+}
+
+void exchange_remove_cleanup(struct exchange *x, struct exchange_cleanup *cleanup)
+{
+	SLIST_REMOVE(&machine_of(x)->cleanups, cleanup, exchange_cleanup, link);
+}
+
+void machine_run_cleanups(struct exchange *x)
+{
+	struct exchange_machine *m = machine_of(x);
+	struct exchange_cleanup *cleanup;
+
+	while ((cleanup = SLIST_FIRST(&m->cleanups))) {
+		SLIST_REMOVE_HEAD(&m->cleanups, link);
+		cleanup->release(cleanup->arg);
+	}
+}
+
+/* ---- the request ---- */
+
+struct pin_client exchange_pin_client(const struct exchange *x)
+{
+	struct responder *responder = machine_of_const(x)->responder;
+
+	return (struct pin_client){ responder->ops->conn(responder), x->client.addr };
+}
+
+bool exchange_has_connection_auth(const struct exchange *x)
+{
+	const struct pin_client client = exchange_pin_client(x);
+
+	return pins_exist(&client) || connection_auth_in_request(x->cache_req);
+}
+
+bool exchange_is_probe(const struct exchange *x)
+{
+	for (size_t i = 0; i < x->request->n_headers; i++) {
+		if (span_ieq(x->request->headers[i].name, SPAN_LIT("Meridian-Probe")))
+			return true;
+	}
+	return false;
+}
+
+struct match_request exchange_match_request(const struct exchange *x)
+{
+	/* "OPTIONS *" asks about the whole server. */
+	bool has_path = span_starts(x->request->path, SPAN_LIT("/"));
+
+	return (struct match_request){
+		.head = x->request,
+		.path = has_path ? x->request->path : SPAN_LIT("/"),
+		.client = x->client.addr,
+		.secure = x->client.secure,
+		.scratch = x->config->scratch,
+		.arena = x->arena,
+	};
+}
+
+void exchange_info(const struct exchange *x, struct request_info *ret_info)
+{
+	const struct exchange_machine *m = machine_of_const(x);
+	const struct demo_origin *origin = x->fetch ? fetch_origin(x->fetch) : NULL;
+
+	*ret_info = (struct request_info){
+		.request = x->request,
+		.response = x->head_sent ? m->response : NULL,
+		.conn = x->conn,
+		.client = x->client.addr ? x->client.addr : conn_info_remote_addr(x->conn),
+		.request_id = x->client.id,
+		.node = x->ctx->node,
+		.region = x->ctx->region,
+		.service = x->service ? x->service->conf->name : NULL,
+		.captures = &x->captures,
+		.maps = x->maps ? &x->maps->maps : NULL,
+		.pool = x->fetch && x->route ? x->config->pools[x->pool].conf->name : NULL,
+		.origin = origin ? origin_addr(origin) : NULL,
+		.status = x->head_sent ? m->response->status : 0,
+		.request_body_bytes = m->request_bytes,
+		.response_body_bytes = x->response_bytes,
+		.wall_s = loop_wall_s(x->ctx->loop),
+		.first_byte_us = x->first_byte_us,
+		.n_tries = x->fetch ? fetch_n_tries(x->fetch) : 0,
+		.reason = x->reason,
+	};
+	m->pipeline->describe(x, ret_info);
+}

@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * machine: the whole state of an exchange. Only this directory and exchange.c include it; features
+ * use api.h. The code here knows no feature, and reaches them through `struct exchange_pipeline`.
+ */
+#pragma once
+
+#include "edge/exchange/state_machine/api.h"
+
+/* clang-format off */
+#define EXCHANGE_STATES(X) \
+	X(ROUTE)   /* finds the service and the route                    */ \
+	X(STALL)   /* a drill delays or fails the request                */ \
+	X(GUARD)   /* guards allow or refuse it, some asynchronously     */ \
+	X(FILE)    /* looks for a static file                            */ \
+	X(LOOKUP)  /* queries the cache, or waits for an in-flight fetch */ \
+	X(BUFFER)  /* reads the whole request body                       */ \
+	X(FETCH)   /* waits for an origin's response head                */ \
+	X(DELIVER) /* sends the response                                 */ \
+	X(TUNNEL)  /* relays bytes both ways, as for WebSocket           */ \
+	X(FINISH)  /* logs, counts and releases everything               */
+/* clang-format on */
+
+enum exchange_state {
+#define X(NAME) EXCHANGE_##NAME,
+	EXCHANGE_STATES(X)
+#undef X
+};
+enum { EXCHANGE_N_STATES = EXCHANGE_FINISH + 1 };
+const char *exchange_state_name(enum exchange_state state);
+extern const unsigned exchange_transitions[EXCHANGE_N_STATES]; /* bits: 1 << state */
+
+typedef enum exchange_step (*exchange_step_fn)(struct exchange *x);
+
+struct exchange_pipeline {
+	struct {
+		exchange_step_fn run, next; /* `next` follows when `run` returns STEP_NEXT */
+	} stages[EXCHANGE_N_STATES];
+	int (*filter_head)(struct exchange *x, struct http_head *head, unsigned points);
+	void (*describe)(const struct exchange *x, struct request_info *info);
+};
+
+struct exchange_machine {
+	struct exchange x;
+	enum exchange_state state;
+	const struct exchange_pipeline *pipeline;
+	struct responder *responder;
+	const struct response_source *source; /* NULL before DELIVER and TUNNEL */
+	struct body_filter *body_filters;     /* the one nearest to the source comes first */
+	SLIST_HEAD(, exchange_cleanup) cleanups;
+	struct http_head *response; /* NULL: none yet */
+	struct span local_body;     /* the unsent part; static, or in the arena */
+	struct splice_pipe *pipe;   /* owned, and lent to the responder; NULL: none */
+	uint64_t max_body_bytes;    /* of the request; 0: no limit */
+	uint64_t request_bytes, piped_bytes;
+	struct loop_task task;     /* resumes the exchange */
+	struct loop_timer timeout; /* the total timeout; in TUNNEL, the idle timeout */
+	SLIST_ENTRY(exchange_machine) free_link;
+};
+
+static inline struct exchange_machine *machine_of(struct exchange *x)
+{
+	return (struct exchange_machine *)x; /* the first member */
+}
+static inline const struct exchange_machine *machine_of_const(const struct exchange *x)
+{
+	return (const struct exchange_machine *)x;
+}
+
+void machine_goto(struct exchange *x, enum exchange_state next);
+void machine_run_cleanups(struct exchange *x);
+/* The DELIVER stage. */
+enum exchange_step machine_deliver(struct exchange *x);
+/* Restarts a tunnel's idle timeout. Does nothing in other states. */
+void machine_touch_tunnel(struct exchange *x);
+/* Releases the pipe, if there is one. Bytes that are still in it count as unsent. */
+void machine_drop_pipe(struct exchange *x);

@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * virtual_hosts: selects the service (virtual host) for a host name: an exact name, else the
+ * longest wildcard, else "*". `*.example.com` matches names at any depth below example.com, but not
+ * example.com itself. As in nginx, `.example.com` matches both and `_` means "*"; explicit hosts
+ * take precedence over these two. A map is immutable once built; any thread.
+ */
+#pragma once
+
+#include "edge/route/error_page.h"
+#include "edge/route/route.h"
+
+struct hsts_conf {
+	bool set;
+	int64_t max_age_ms;
+	bool include_subdomains, preload;
+};
+
+struct service_conf {
+	const char *name; /* GTMs steer by this name */
+	const char **hosts;
+	size_t n_hosts;
+	struct route_conf *routes;
+	size_t n_routes;
+	const char **pools; /* for `tcp` listeners; hosts and routes are then optional */
+	size_t n_pools;
+	uint64_t max_body_bytes; /* of a request; 0: no limit */
+	bool trace;              /* TRACE requests are forwarded */
+	bool access_log;         /* the default for its routes */
+	const char **guards;     /* names; they apply to all routes */
+	size_t n_guards;
+	struct hsts_conf hsts; /* RFC 6797 */
+	bool https_only;
+	bool ignore_client_abort; /* an HTTP/1 client's FIN never cancels its origin request */
+	struct service_capacity {
+		uint32_t requests_per_second; /* 0: only the edge's limit applies */
+	} capacity;
+	bool rescue;              /* requests may be forwarded to and from other edges */
+	bool error_steering;      /* its failed requests are reported to the cluster */
+	int64_t stall_timeout_ms; /* 0: a stall is not a failure */
+	bool stall_timeout_set, degraded_below_set;
+	struct header_rules_conf request_headers, response_headers; /* before its routes' */
+	struct header_policy_conf security;                         /* the default for its routes */
+	struct error_page_conf *error_pages;
+	size_t n_error_pages;
+	uint32_t degraded_below_pct, down_below_pct; /* of the capacity of its origins */
+};
+
+struct service {
+	const struct service_conf *conf;                     /* borrowed */
+	struct span hsts;                                    /* the header's value; empty: none */
+	struct header_rules *request_rules, *response_rules; /* owned; NULL: none */
+	struct var_template *key_vars;                       /* owned; as in struct route */
+	struct header_policy *security; /* owned; for requests that match no route */
+	struct route_table routes;
+};
+
+struct service_map;
+
+/* Borrows a checked configuration. Errors: -ENOMEM, -EINVAL. */
+int service_map_new(const struct service_conf *confs, size_t n_confs,
+		    const struct route_pools *pools, struct service_map **ret_map);
+void service_map_free(struct service_map *map); /* accepts NULL */
+/* In configuration order; NULL past the end. */
+const struct service *service_at(const struct service_map *map, size_t i);
+/* `host` is in lower case, without port or trailing dot, and may be empty. NULL: no match. */
+const struct service *service_find(const struct service_map *map, struct span host);

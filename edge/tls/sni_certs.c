@@ -1,0 +1,452 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * sni_certs: a table from names to TLS contexts. A wildcard is stored without its asterisk
+ * (".example.com"), so a lookup tries the name, and then the name without its first label.
+ *
+ * A context that is shared with an earlier set is in use, and is never changed. The first context
+ * of a set is never shared, because its SNI callback points to the set.
+ */
+#include "edge/tls/sni_certs.h"
+
+#include <stdatomic.h>
+#include <stdio.h>
+
+#include "core/base/error.h"
+#include "core/base/hash_table.h"
+#include "core/base/obj.h"
+#include "edge/tls/cert_digest.h"
+
+#define CERT_SET_KIND OBJ_KIND('c', 'e', 'r', 't')
+
+struct cert_name {
+	UT_hash_handle hh;
+	const struct cert_context *context;
+	size_t len;
+	uint8_t text[];
+};
+
+/* One certificate with its key. */
+struct cert_source {
+	UT_hash_handle hh;
+	struct cert_digest digest;
+	const char *certificate_file, *key_file; /* borrowed while the set is built */
+	enum tls_key_type key_type;
+	struct cert_context *context;
+};
+
+/* One certificate, or two with different keys for the same names. */
+struct cert_context {
+	UT_hash_handle hh;
+	struct tls_context *tls; /* a reference */
+	uint64_t names_hash;     /* of all its names, whatever their order */
+	struct cert_source sources[2];
+	size_t n_sources;
+	bool has_own_name;                 /* one that no earlier context has */
+	const struct cert_context *shared; /* while the set is built: the earlier owner of `tls` */
+};
+
+struct cert_set {
+	uint32_t kind;
+	_Atomic uint32_t n_refs;
+	struct cert_set_conf conf;
+	struct cert_digest settings;
+	struct cert_context **contexts; /* owned; in the order of addition */
+	size_t n_contexts, max_contexts, n_loaded;
+	struct cert_name *names;
+	struct cert_source *sources;   /* by digest: those that a later set may share */
+	struct cert_context *unpaired; /* by names_hash */
+	const struct cert_set *before; /* while the set is built; NULL: nothing is shared */
+};
+
+static void cert_set_free(struct cert_set *set)
+{
+	struct cert_name *name, *next;
+
+	TABLE_FOREACH (set->names, name, next) {
+		TABLE_DELETE(set->names, name);
+		free(name);
+	}
+	TABLE_CLEAR(set->sources);
+	TABLE_CLEAR(set->unpaired);
+	for (size_t i = 0; i < set->n_contexts; i++) {
+		tls_unref(set->contexts[i]->tls);
+		free(set->contexts[i]);
+	}
+	free(set->contexts);
+	OBJ_FREE(set);
+}
+
+int cert_set_new(const struct cert_set_conf *conf, struct cert_set **ret_set)
+{
+	struct cert_set *set = OBJ_NEW(struct cert_set, CERT_SET_KIND);
+
+	if (!set)
+		return err_new(-ENOMEM);
+	set->n_refs = 1;
+	set->conf = *conf;
+	if (!conf->server.min_version)
+		set->conf.server.min_version = 0x0303;
+	if (!conf->server.max_version)
+		set->conf.server.max_version = 0x0304;
+	set->settings = cert_digest_of_settings(&set->conf);
+	*ret_set = set;
+	return 0;
+}
+
+struct cert_set *cert_set_ref(struct cert_set *set)
+{
+	MUST(set->kind == CERT_SET_KIND);
+	atomic_fetch_add_explicit(&set->n_refs, 1, memory_order_relaxed);
+	return set;
+}
+
+void cert_set_unref(struct cert_set *set)
+{
+	if (!set)
+		return;
+	MUST(set->kind == CERT_SET_KIND);
+	if (atomic_fetch_sub_explicit(&set->n_refs, 1, memory_order_acq_rel) == 1)
+		cert_set_free(set);
+}
+
+/* ---- building ---- */
+
+struct name_indexer {
+	struct cert_set *set;
+	struct cert_context *context;
+	bool failed;
+};
+
+static struct cert_name *cert_name_find(const struct cert_set *set, struct span text)
+{
+	struct cert_name *name;
+
+	TABLE_FIND(set->names, text, name);
+	return name;
+}
+
+/* An asterisk is valid only as the entire first label (RFC 6125 6.4.3). */
+static void cert_name_add(struct span text, void *arg)
+{
+	struct name_indexer *indexer = arg;
+
+	if (span_starts(text, SPAN_LIT("*.")))
+		text = span_from(text, 1);
+	if (indexer->failed || text.len == 0 || span_find(text, '*') < text.len ||
+	    cert_name_find(indexer->set, text))
+		return;
+	struct cert_name *name = calloc(1, sizeof(*name) + text.len);
+	if (!name) {
+		indexer->failed = true;
+		return;
+	}
+	name->context = indexer->context;
+	indexer->context->has_own_name = true;
+	name->len = text.len;
+	memcpy(name->text, text.at, text.len);
+	if (!TABLE_ADD(indexer->set->names, span_of(name->text, name->len), name)) {
+		free(name);
+		indexer->failed = true;
+	}
+}
+
+static void cert_names_remove(struct cert_set *set, const struct cert_context *context)
+{
+	struct cert_name *name, *next;
+
+	TABLE_FOREACH (set->names, name, next) {
+		if (name->context != context)
+			continue;
+		TABLE_DELETE(set->names, name);
+		free(name);
+	}
+}
+
+static struct tls_context *on_sni(struct span name, void *arg)
+{
+	return cert_set_find(OBJ_CAST(struct cert_set, arg, CERT_SET_KIND), name);
+}
+
+static void hash_cert_name(struct span name, void *arg)
+{
+	uint64_t *hash = arg;
+
+	*hash += hash_fixed(name, 0);
+}
+
+static uint64_t names_hash(const struct tls_context *tls)
+{
+	uint64_t hash = 0;
+
+	tls_server_names(tls, hash_cert_name, &hash);
+	return hash;
+}
+
+static bool contexts_grow(struct cert_set *set)
+{
+	size_t max = 2 * set->max_contexts + 1;
+
+	if (set->n_contexts < set->max_contexts)
+		return true;
+	struct cert_context **contexts =
+		reallocarray(set->contexts, max, sizeof(struct cert_context *));
+	if (!contexts)
+		return false;
+	set->contexts = contexts;
+	set->max_contexts = max;
+	return true;
+}
+
+static struct cert_context *unpaired_find(const struct cert_set *set, uint64_t hash)
+{
+	struct cert_context *context;
+
+	TABLE_FIND(set->unpaired, span_of(&hash, sizeof(hash)), context);
+	return context;
+}
+
+/* Returns a context with the same names and no key of this type, or NULL. */
+static struct cert_context *partner_find(const struct cert_set *set, uint64_t hash,
+					 enum tls_key_type key_type)
+{
+	struct cert_context *context = unpaired_find(set, hash);
+
+	return context && context->sources[0].key_type != key_type ? context : NULL;
+}
+
+static void cert_source_add(struct cert_set *set, struct cert_context *context,
+			    const struct cert_source *source)
+{
+	MUST(context->n_sources < ARRAY_LEN(context->sources));
+	context->sources[context->n_sources] = *source;
+	context->sources[context->n_sources++].context = context;
+	if (context->n_sources == ARRAY_LEN(context->sources))
+		TABLE_DELETE(set->unpaired, context);
+}
+
+static bool cert_context_index(struct cert_set *set, struct cert_context *context)
+{
+	struct name_indexer indexer = { .set = set, .context = context };
+	struct span hash = span_of(&context->names_hash, sizeof(context->names_hash));
+
+	tls_server_names(context->tls, cert_name_add, &indexer);
+	if (!indexer.failed &&
+	    (unpaired_find(set, context->names_hash) || TABLE_ADD(set->unpaired, hash, context)))
+		return true;
+	cert_names_remove(set, context);
+	return false;
+}
+
+/* Takes over the reference to draft->tls. */
+static int cert_context_add(struct cert_set *set, const struct cert_context *draft,
+			    const struct cert_source *source, char *reterr)
+{
+	struct cert_context *context = contexts_grow(set) ? malloc(sizeof(*context)) : NULL;
+
+	if (context)
+		*context = *draft;
+	if (!context || !cert_context_index(set, context)) {
+		free(context);
+		tls_unref(draft->tls);
+		snprintf(reterr, CERT_ERROR_TEXT, "%s", err_text(-ENOMEM));
+		return err_new(-ENOMEM);
+	}
+	cert_source_add(set, context, source);
+	set->contexts[set->n_contexts++] = context;
+	if (set->n_contexts == 1)
+		tls_server_set_sni(context->tls, on_sni, set);
+	return 0;
+}
+
+/* Files that changed while they were loaded must not be shared under their old digest. */
+static void cert_source_verify(struct cert_source *source)
+{
+	struct cert_digest now = cert_digest_of_files(source->certificate_file, source->key_file);
+
+	source->digest.is_valid = cert_digest_equal(&now, &source->digest);
+}
+
+static int cert_source_load(struct cert_set *set, struct cert_source *source,
+			    struct tls_context **ret_tls, char *reterr)
+{
+	struct tls_server_conf conf = set->conf.server;
+
+	conf.certificate_file = source->certificate_file;
+	conf.key_file = source->key_file;
+	int r = tls_server_new(&conf, ret_tls, reterr);
+	if (r < 0)
+		return err_pass(r);
+	source->key_type = conf.certificate_file ? tls_server_key_type(*ret_tls) : TLS_KEY_OTHER;
+	cert_source_verify(source);
+	set->n_loaded++;
+	return 0;
+}
+
+/* Replaces a shared context by a private one with only the first certificate. */
+static int unshare_context(struct cert_set *set, struct cert_context *context, char *reterr)
+{
+	struct tls_context *tls;
+	int r = cert_source_load(set, &context->sources[0], &tls, reterr);
+
+	if (r < 0)
+		return err_pass(r);
+	tls_unref(context->tls);
+	context->tls = tls;
+	context->shared = NULL;
+	return 0;
+}
+
+static int cert_set_load(struct cert_set *set, struct cert_source *source, char *reterr)
+{
+	struct cert_context draft = { .tls = NULL };
+	int r = cert_source_load(set, source, &draft.tls, reterr);
+
+	if (r < 0)
+		return err_pass(r);
+	draft.names_hash = names_hash(draft.tls);
+	struct cert_context *partner = partner_find(set, draft.names_hash, source->key_type);
+	if (!partner)
+		return err_pass(cert_context_add(set, &draft, source, reterr));
+	tls_unref(draft.tls);
+	r = partner->shared ? unshare_context(set, partner, reterr) : 0;
+	if (r == 0)
+		r = tls_server_add(partner->tls, source->certificate_file, source->key_file,
+				   reterr);
+	if (r < 0)
+		return err_pass(r);
+	cert_source_verify(source);
+	cert_source_add(set, partner, source);
+	return 0;
+}
+
+static const struct cert_source *cert_source_find(const struct cert_set *set,
+						  const struct cert_digest *digest)
+{
+	struct cert_source *source = NULL;
+
+	if (set && digest->is_valid)
+		TABLE_FIND(set->sources, span_of(digest->bytes, sizeof(digest->bytes)), source);
+	return source;
+}
+
+int cert_set_add(struct cert_set *set, const char *certificate_file, const char *key_file,
+		 char *reterr)
+{
+	struct cert_source source = { .digest = cert_digest_of_files(certificate_file, key_file),
+				      .certificate_file = certificate_file,
+				      .key_file = key_file };
+
+	MUST(set->kind == CERT_SET_KIND);
+	const struct cert_source *old = cert_source_find(set->before, &source.digest);
+	if (!old || set->n_contexts == 0)
+		return err_pass(cert_set_load(set, &source, reterr));
+	const struct cert_context *shared = old->context;
+	struct cert_context *partner = partner_find(set, shared->names_hash, old->key_type);
+	source.key_type = old->key_type;
+	if (partner && partner->shared == shared) {
+		cert_source_add(set, partner, &source);
+		return 0;
+	}
+	if (partner || old != &shared->sources[0])
+		return err_pass(cert_set_load(set, &source, reterr));
+	const struct cert_context draft = { .tls = tls_ref(shared->tls),
+					    .names_hash = shared->names_hash,
+					    .shared = shared };
+	return err_pass(cert_context_add(set, &draft, &source, reterr));
+}
+
+void cert_set_reuse(struct cert_set *set, const struct cert_set *before)
+{
+	if (before && cert_digest_equal(&set->settings, &before->settings))
+		set->before = before;
+}
+
+/* Without memory, a later set loads the certificates again. */
+static void index_cert_sources(struct cert_set *set, struct cert_context *context)
+{
+	for (size_t i = 0; i < context->n_sources; i++) {
+		struct cert_source *source = &context->sources[i];
+		struct span key = span_of(source->digest.bytes, sizeof(source->digest.bytes));
+
+		if (source->digest.is_valid && !cert_source_find(set, &source->digest))
+			(void)TABLE_ADD(set->sources, key, source);
+	}
+}
+
+int cert_set_finish(struct cert_set *set, char *reterr)
+{
+	for (size_t i = 1; i < set->n_contexts; i++) {
+		struct cert_context *context = set->contexts[i];
+		bool lost_partner =
+			context->shared && context->shared->n_sources > context->n_sources;
+		int r = lost_partner ? unshare_context(set, context, reterr) : 0;
+
+		if (r < 0)
+			return err_pass(r);
+		context->shared = NULL;
+		index_cert_sources(set, context);
+	}
+	/* The files for client certificates may have changed meanwhile. */
+	const struct cert_digest settings = cert_digest_of_settings(&set->conf);
+	set->settings.is_valid = cert_digest_equal(&settings, &set->settings);
+	set->before = NULL;
+	return 0;
+}
+
+/* ---- lookup ---- */
+
+size_t cert_set_n_loaded(const struct cert_set *set)
+{
+	return set->n_loaded;
+}
+
+size_t cert_set_count(const struct cert_set *set)
+{
+	return set->n_contexts;
+}
+
+struct tls_context *cert_set_at(const struct cert_set *set, size_t i)
+{
+	MUST(i < set->n_contexts);
+	return set->contexts[i]->tls;
+}
+
+struct tls_context *cert_set_context(const struct cert_set *set)
+{
+	return set->n_contexts ? set->contexts[0]->tls : NULL;
+}
+
+const char *cert_set_unused_file(const struct cert_set *set, size_t i)
+{
+	MUST(i < set->n_contexts);
+	const struct cert_context *context = set->contexts[i];
+	return i == 0 || context->has_own_name ? NULL : context->sources[0].certificate_file;
+}
+
+static const struct cert_name *cert_name_match(const struct cert_set *set, struct span text)
+{
+	struct cert_name *name = NULL;
+
+	if (text.len && text.at[text.len - 1] == '.')
+		text.len--;
+	if (text.len && text.at[0] != '.')
+		name = cert_name_find(set, text);
+	size_t dot = span_find(text, '.');
+	if (!name && dot > 0 && dot < text.len)
+		name = cert_name_find(set, span_from(text, dot));
+	return name;
+}
+
+bool cert_set_covers(const struct cert_set *set, struct span name)
+{
+	return cert_name_match(set, name) != NULL;
+}
+
+struct tls_context *cert_set_find(const struct cert_set *set, struct span text)
+{
+	const struct cert_name *name = cert_name_match(set, text);
+
+	if (name)
+		return name->context->tls;
+	return set->conf.strict_sni ? NULL : cert_set_context(set);
+}

@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * sni_certs: the certificates of one listener, and their selection by SNI.
+ *
+ * A set is built from files while a configuration is loaded. It is then immutable,
+ * reference-counted and shared by all workers. A reload builds a new set, which shares the
+ * unchanged certificates.
+ */
+#pragma once
+
+#include "core/tls/tls.h"
+
+enum { CERT_ERROR_TEXT = 256 };
+
+struct cert_set;
+
+/* Strings are borrowed until the set is complete. The certificate in `server` is ignored. */
+struct cert_set_conf {
+	struct tls_server_conf server; /* versions of 0: TLS 1.2 and 1.3 */
+	bool strict_sni;               /* reject unknown names and clients without SNI */
+	bool staples; /* the caller staples OCSP responses, which a shared context keeps */
+};
+
+/* Copies `conf`. The caller owns one reference. Errors: -ENOMEM. */
+int cert_set_new(const struct cert_set_conf *conf, struct cert_set **ret_set);
+/* Adds a certificate from PEM files, on one thread and before the set is used. If `key_file` is
+ * NULL, the key is in the certificate's file. The certificate serves those of its names (exact, or
+ * `*.` for one label) that no earlier one has. The first is the default for a missing or unknown
+ * name. One with the same names as an earlier one and another key type is paired with it, and
+ * clients get the one that they support. If the only certificate has no files, all handshakes fail.
+ * Errors, described in `reterr` (CERT_ERROR_TEXT), leave the set unchanged: -EINVAL, -ENOENT,
+ * -EACCES, -ENOMEM. */
+int cert_set_add(struct cert_set *set, const char *certificate_file, const char *key_file,
+		 char *reterr);
+/* Before the first cert_set_add(): if `before` has the same settings, certificates whose files have
+ * the same content are shared with it instead of loaded. The first certificate is always loaded.
+ * `before` and the names of files are borrowed until cert_set_finish(). */
+void cert_set_reuse(struct cert_set *set, const struct cert_set *before);
+/* After the last cert_set_add(); needed for reuse, in either role. Errors: as cert_set_add(), but
+ * the set must not be used then. */
+int cert_set_finish(struct cert_set *set, char *reterr);
+size_t cert_set_n_loaded(const struct cert_set *set); /* certificates that were not shared */
+
+/* Any thread. */
+struct cert_set *cert_set_ref(struct cert_set *set);
+void cert_set_unref(struct cert_set *set); /* accepts NULL */
+size_t cert_set_count(const struct cert_set *set);
+struct tls_context *cert_set_at(const struct cert_set *set, size_t i); /* borrowed from the set */
+
+/* Returns the context for conn_accept(), or NULL if the set is empty. The set must outlive the
+ * handshakes that use it. */
+struct tls_context *cert_set_context(const struct cert_set *set);
+/* Whether a certificate has this name or a wildcard for it. `name` is in lower case. */
+bool cert_set_covers(const struct cert_set *set, struct span name);
+/* Returns the `certificate_file` of context i if no client can select that context, else NULL. */
+const char *cert_set_unused_file(const struct cert_set *set, size_t i);
+/* `name` is in lower case, or empty without SNI. Returns NULL to reject the handshake. */
+struct tls_context *cert_set_find(const struct cert_set *set, struct span name);

@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * failover_failback: failover, failback, slow start and flap damping for one service in one region.
+ * A *finding* is what the signals show at one moment. The state follows it down at once, and up
+ * slowly. Pure. One thread at a time.
+ */
+#pragma once
+
+#include "gtm/policy/health_signals.h"
+
+enum finding {
+#define FINDING(name, works, text) FINDING_##name,
+#include "gtm/policy/health_findings.def"
+#undef FINDING
+};
+bool finding_works(enum finding finding);
+const char *finding_text(enum finding finding);
+
+struct health_signals {
+	const struct region_contact *contact;
+	struct edge_health edges; /* the last known, if the region is silent */
+	struct probe_health probes;
+	bool has_static;
+};
+
+enum { ALL_PERMILLE = 1000 };
+
+struct region_health { /* zero-initialized */
+	enum finding finding;
+	bool is_up, was_ever_up, is_flapping;
+	uint16_t permille; /* of its clients that it may get */
+	mono_t known_since, works_since, starts_until, healthy_at;
+	double penalty; /* 1 for each failure, as of penalty_at */
+	mono_t penalty_at;
+	bool failed_by_silence;
+};
+
+enum finding health_finding(struct region_health *health, const struct failover_conf *conf,
+			    const struct health_signals *signals, mono_t now);
+/* `is_needed`: most regions are down, so this one returns without delay. */
+void health_follow(struct region_health *health, const struct failover_conf *conf,
+		   enum finding finding, bool is_needed, mono_t now);

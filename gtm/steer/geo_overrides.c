@@ -1,0 +1,161 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * geo_overrides: a prefix tree holds the first route for each network; countries are scanned.
+ */
+#include "gtm/steer/geo_overrides.h"
+
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/base/prefix_tree.h"
+
+enum { MAX_NODES = 1 << 24 };
+
+struct route_prefix { /* a network, and the index of its route */
+	struct prefix prefix;
+	uint32_t index;
+};
+
+struct static_routes {
+	const struct static_route *list;
+	size_t n;
+	const struct country_map *countries;
+	struct prefix_tree *v4, *v6; /* owned */
+};
+
+/* ---- the trees ---- */
+
+static bool bit_at(const struct prefix *prefix, unsigned depth)
+{
+	return prefix->ip[depth / 8] >> (7 - depth % 8) & 1;
+}
+
+/* Moves the rules with a 1 at bit `depth` to the end, and returns the index of the first. */
+static size_t split_by_bit(struct route_prefix *rules, size_t n, unsigned depth)
+{
+	size_t n_zeros = 0;
+
+	for (size_t i = 0; i < n; i++) {
+		if (bit_at(&rules[i].prefix, depth))
+			continue;
+		struct route_prefix rule = rules[i];
+		rules[i] = rules[n_zeros];
+		rules[n_zeros++] = rule;
+	}
+	return n_zeros;
+}
+
+/* All rules share their first `depth` bits. `best` is the first route that covers that prefix. */
+static int build_route_subtree(struct prefix_tree *tree, struct route_prefix *rules, size_t n,
+			       unsigned depth, uint32_t best, prefix_part *ret_part)
+{
+	prefix_part zero, one;
+	size_t deeper = 0;
+
+	for (size_t i = 0; i < n; i++) {
+		if (rules[i].prefix.bits == depth)
+			best = MIN(best, rules[i].index);
+		else
+			rules[deeper++] = rules[i];
+	}
+	if (deeper == 0) {
+		*ret_part = prefix_tree_leaf(best);
+		return 0;
+	}
+	size_t n_zeros = split_by_bit(rules, deeper, depth);
+	int r = build_route_subtree(tree, rules, n_zeros, depth + 1, best, &zero);
+	if (r == 0)
+		r = build_route_subtree(tree, rules + n_zeros, deeper - n_zeros, depth + 1, best,
+					&one);
+	return r == 0 ? err_pass(prefix_tree_join(tree, zero, one, ret_part)) : err_pass(r);
+}
+
+static int build_route_tree(const struct static_routes *overrides, uint8_t ip_len,
+			    struct route_prefix *rules, struct prefix_tree **ret_tree)
+{
+	prefix_part root;
+	size_t n = 0;
+
+	for (size_t i = 0; i < overrides->n; i++) {
+		const struct static_route *override = &overrides->list[i];
+		for (size_t k = 0; k < override->n_clients; k++) {
+			if (override->clients[k].len == ip_len)
+				rules[n++] =
+					(struct route_prefix){ override->clients[k], (uint32_t)i };
+		}
+	}
+	int r = prefix_tree_new(MAX_NODES, ret_tree);
+	if (r == 0)
+		r = build_route_subtree(*ret_tree, rules, n, 0, PREFIX_TREE_NONE, &root);
+	return r == 0 ? err_pass(prefix_tree_finish(*ret_tree, root)) : err_pass(r);
+}
+
+int static_routes_new(const struct static_route *list, size_t n,
+		      const struct country_map *countries, struct static_routes **ret_overrides)
+{
+	struct static_routes *overrides = calloc(1, sizeof(*overrides));
+	size_t n_clients = 0;
+
+	for (size_t i = 0; i < n; i++)
+		n_clients += list[i].n_clients;
+	CLEANUP(free_drop) struct route_prefix *rules = calloc(n_clients + 1, sizeof(*rules));
+	if (!overrides || !rules) {
+		free(overrides);
+		return err_new(-ENOMEM);
+	}
+	*overrides = (struct static_routes){ .list = list, .n = n, .countries = countries };
+	int r = build_route_tree(overrides, 4, rules, &overrides->v4);
+	if (r == 0)
+		r = build_route_tree(overrides, 16, rules, &overrides->v6);
+	if (r < 0) {
+		static_routes_free(overrides);
+		return err_pass(r);
+	}
+	*ret_overrides = overrides;
+	return 0;
+}
+
+void static_routes_free(struct static_routes *overrides)
+{
+	if (!overrides)
+		return;
+	prefix_tree_free(overrides->v4);
+	prefix_tree_free(overrides->v6);
+	free(overrides);
+}
+
+const struct static_route *static_routes_list(const struct static_routes *overrides)
+{
+	return overrides->list;
+}
+
+/* ---- lookup ---- */
+
+static size_t first_of_country(const struct static_routes *overrides, country_code country)
+{
+	for (size_t i = 0; country != COUNTRY_UNKNOWN && i < overrides->n; i++) {
+		const struct static_route *override = &overrides->list[i];
+		for (size_t k = 0; k < override->n_countries; k++) {
+			if (override->countries[k] == country)
+				return i;
+		}
+	}
+	return overrides->n;
+}
+
+const struct static_route *static_routes_find(const struct static_routes *overrides,
+					      const struct client_net *client, uint8_t *ret_depth)
+{
+	struct span ip = client->is_v4 ? span_of(client->key + 12, 4) : span_of(client->key, 16);
+	const struct prefix_tree *tree = client->is_v4 ? overrides->v4 : overrides->v6;
+	struct prefix_match match = prefix_tree_match(tree, ip.at, (unsigned)ip.len * 8);
+	size_t found = MIN(match.value, overrides->n);
+
+	*ret_depth = match.depth;
+	if (overrides->countries) {
+		uint8_t depth;
+		country_code country = country_map_match(overrides->countries, ip, &depth);
+		found = MIN(found, first_of_country(overrides, country));
+		*ret_depth = MAX(match.depth, depth);
+	}
+	return found < overrides->n ? &overrides->list[found] : NULL;
+}

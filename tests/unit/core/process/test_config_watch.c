@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "core/process/config_watch.h"
+
+static bool news_within(struct file_settle *quiet, const char *path, int n_looks)
+{
+	bool any = false;
+
+	while (n_looks--) {
+		file_settle_begin(quiet);
+		file_settle_add(quiet, path);
+		any |= file_settle_changed(quiet);
+	}
+	return any;
+}
+
+static void a_file_is_news_when_its_writer_is_done(void **state)
+{
+	char path[] = "/tmp/meridian-quiet-XXXXXX";
+	int fd = mkstemp(path);
+	struct file_settle quiet;
+
+	(void)state;
+	file_settle_init(&quiet);
+	assert_false(news_within(&quiet, path, 1));
+	file_settle_accept(&quiet);
+	assert_false(news_within(&quiet, path, 100));
+	assert_int_equal(write(fd, "half", 4), 4);
+	assert_false(news_within(&quiet, path, 100));
+	assert_int_equal(write(fd, "rest", 4), 4);
+	close(fd);
+	assert_false(news_within(&quiet, path, SETTLE_POLLS));
+	assert_true(news_within(&quiet, path, 1));
+	file_settle_accept(&quiet);
+	assert_false(news_within(&quiet, path, 100));
+	file_settle_fini(&quiet);
+	unlink(path);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_file_is_news_when_its_writer_is_done),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

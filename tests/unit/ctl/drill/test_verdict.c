@@ -1,0 +1,174 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * judge: stamps and outcomes of drills whose every visit is known.
+ */
+#include "tests/unit/ctl/drill/stage.h"
+
+#include "ctl/drill/verdict.h"
+
+static void assert_verdict(const struct stage *stage, const char *outcome, const char *reason)
+{
+	CLEANUP(json_drop) json_t *verdict = evaluate_verdict(&stage->record);
+
+	assert_string_equal(string_at(verdict, "outcome"), outcome);
+	assert_says(string_at(verdict, "reason"), reason);
+}
+
+/* From second 10 to 20; from 11 on two clients leave in each. 30 of 200 visits fail. */
+static void fail_over(struct stage *stage)
+{
+	stage_inject(stage);
+	for (int i = 0; i < 10; i++)
+		stage_seconds(stage, 1, 10 - 2 * i, OUTCOME_CONNECT);
+	stage_stamp(stage, STAMP_RESTORED);
+	evaluate_stamps(&stage->record);
+}
+
+static void clients_are_followed_one_by_one(void **state)
+{
+	struct stage *stage = *state;
+	const int64_t *at_ms = stage->record.stamps_ms;
+
+	fail_over(stage);
+	assert_int_equal(at_ms[STAMP_ANSWER], 11800);
+	assert_int_equal(at_ms[STAMP_MOVED_50], 13400);
+	assert_int_equal(at_ms[STAMP_MOVED_90], 15000);
+	assert_int_equal(at_ms[STAMP_MOVED_99], 15100);
+	assert_int_equal(at_ms[STAMP_LAST_ERROR], 14100);
+	assert_int_equal((int)(evaluate_outage_ms(&stage->record) + 0.5), 1500);
+}
+
+static void who_comes_back_or_has_no_answer_has_not_moved(void **state)
+{
+	struct stage *stage = *state;
+
+	stage_inject(stage);
+	stage_seconds(stage, 3, 0, OUTCOME_SERVED);
+	stage_seconds(stage, 1, 1, OUTCOME_SERVED);
+	stage_visit(stage, NEAR, 0, "", OUTCOME_DNS);
+	evaluate_stamps(&stage->record);
+	assert_int_equal(stage->record.stamps_ms[STAMP_MOVED_90], 10900);
+	assert_true(stage->record.stamps_ms[STAMP_MOVED_95] == NEVER_MS);
+}
+
+static void each_objective_counts(void **state)
+{
+	struct stage *stage = *state;
+	struct drill_objectives *stated = &stage->drill->objectives;
+
+	fail_over(stage);
+	assert_verdict(stage, "fail", "returns to the baseline");
+	stage_stamp(stage, STAMP_STEADY);
+	*stated = (struct drill_objectives){
+		.moved_ms = 5100, .errors_end_ms = 4100, .availability = 85, .p99_ms = 80
+	};
+	assert_verdict(stage, "pass", "");
+	stated->p99_ms--;
+	assert_verdict(stage, "fail", "p99");
+	stated->availability += 0.1;
+	assert_verdict(stage, "fail", "availability");
+	stated->errors_end_ms--;
+	assert_verdict(stage, "fail", "errors end");
+	stated->moved_ms--;
+	assert_verdict(stage, "fail", "traffic moves");
+	stated->decided_ms = 9000;
+	assert_verdict(stage, "fail", "steer away");
+	stage->record.aborted[0] = '!';
+	assert_verdict(stage, "aborted", "!");
+}
+
+static void a_missed_objective_is_explained_with_its_numbers(void **state)
+{
+	struct stage *stage = *state;
+	struct drill_objectives *stated = &stage->drill->objectives;
+
+	fail_over(stage);
+	stage_stamp(stage, STAMP_BACK);
+	stage_seconds(stage, 90, 5, OUTCOME_SERVED);
+	stage_sight(stage, "g2",
+		    "{'regions': {'eu': {'admits_pct': 50, 'why': 'it is starting slowly'}}}");
+	assert_verdict(stage, "fail",
+		       "not reached after waiting for 90 s; g2 gave eu only 50% of its clients (it "
+		       "is starting slowly)");
+	assert_verdict(stage, "fail", "25% of the requests went to the target (baseline: 50%)");
+	stated->p99_ms = 50;
+	assert_verdict(stage, "fail", "measured 80 ms, 30 ms over the limit");
+	stated->availability = 99;
+	assert_verdict(stage, "fail", "measured 85%, 14.00 points under the limit; 30 of 200");
+	stated->moved_ms = 4000;
+	assert_verdict(stage, "fail", "measured 5.1 s, 1.1 s over the limit");
+	stated->decided_ms = 9000;
+	assert_verdict(stage, "fail", "no GTM saw a sign of the fault; g1 did not steer away");
+}
+
+static void steady_is_when_the_clients_are_back_and_served(void **state)
+{
+	struct stage *stage = *state;
+
+	fail_over(stage);
+	stage_seconds(stage, 3, 8, OUTCOME_SERVED);
+	assert_false(evaluate_recovered(&stage->record, stage->now_ms));
+	stage_seconds(stage, 3, 10, OUTCOME_SERVER_ERROR);
+	assert_false(evaluate_recovered(&stage->record, stage->now_ms));
+	stage_seconds(stage, 3, 9, OUTCOME_SERVED);
+	assert_true(evaluate_recovered(&stage->record, stage->now_ms));
+	assert_false(evaluate_recovered(&stage->record, stage->now_ms + 5000));
+}
+
+static void a_baseline_that_could_show_nothing_is_inconclusive(void **state)
+{
+	struct stage *stage = *state;
+
+	assert_false(evaluate_baseline(&stage->record));
+	stage_seconds(stage, 1, 0, OUTCOME_SERVED);
+	assert_false(evaluate_baseline(&stage->record));
+	assert_verdict(stage, "inconclusive", "no synthetic client uses the target");
+	stage_seconds(stage, 1, 3, OUTCOME_TIMEOUT);
+	assert_false(evaluate_baseline(&stage->record));
+	assert_verdict(stage, "inconclusive", "17 of 20 baseline requests from near");
+	stage_seconds(stage, 1, 10, OUTCOME_SERVED);
+	assert_true(evaluate_baseline(&stage->record));
+}
+
+static void a_fault_that_has_not_held_proves_nothing(void **state)
+{
+	static const struct {
+		bool is_real;
+		const char *said, *outcome, *reason;
+	} rows[] = {
+		{ false, "{'last': {'id': 'a', 'began': true, 'cut_short': null}}", "pass", "" },
+		{ false, "{'last': {'id': 'a', 'began': true, 'cut_short': '!'}}", "inconclusive",
+		  "!" },
+		{ false, "{'last': {'id': 'a', 'began': false}}", "inconclusive", "never started" },
+		{ false, "{'last': null}", "inconclusive", "restarted" },
+		{ true, "{'last': null}", "pass", "" },
+		{ true, "{'last': {'id': 'a', 'began': true}}", "inconclusive", "did not exit" },
+	};
+	struct stage *stage = *state;
+
+	fail_over(stage);
+	stage_stamp(stage, STAMP_STEADY);
+	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+		CLEANUP(json_drop) json_t *said = json_of(rows[i].said);
+
+		stage->record.inconclusive[0] = '\0';
+		stage->drill->fault.real = rows[i].is_real;
+		evaluate_target_fault(&stage->record, "a", said);
+		assert_verdict(stage, rows[i].outcome, rows[i].reason);
+	}
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		STAGED(clients_are_followed_one_by_one),
+		STAGED(who_comes_back_or_has_no_answer_has_not_moved),
+		STAGED(a_fault_that_has_not_held_proves_nothing),
+		STAGED(each_objective_counts),
+		STAGED(a_missed_objective_is_explained_with_its_numbers),
+		STAGED(steady_is_when_the_clients_are_back_and_served),
+		STAGED(a_baseline_that_could_show_nothing_is_inconclusive),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,141 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests of edge/route/shadow: which routes no request can reach.
+ */
+#include "tests/unit/edge/edge_test.h"
+
+#include "edge/route/shadowed_routes.h"
+
+struct told {
+	size_t n;
+	enum route_shadow shadow;
+	const void *place;
+};
+
+static void on_shadow(void *arg, enum route_shadow shadow, const void *place,
+		      const struct route *by)
+{
+	struct told *told = arg;
+
+	told->n++;
+	told->shadow = shadow;
+	told->place = place;
+	assert_int_equal(by != NULL, shadow == ROUTE_SHADOW_COVERED);
+}
+
+static struct told look(const struct route_conf *confs, size_t n)
+{
+	static const struct route_pools no_pools = { .n = 0 };
+	struct told told = { 0 };
+	struct regex_scratch *scratch;
+	struct route_table table;
+
+	assert_int_equal(route_table_init(&table, confs, n, &no_pools), 0);
+	assert_int_equal(regex_scratch_new(REGEX_MAX_STEPS, &scratch), 0);
+	route_shadows_find(&table, scratch, on_shadow, &told);
+	regex_scratch_free(scratch);
+	route_table_fini(&table);
+	return told;
+}
+
+#define ANSWERS .respond = { .set = true, .status = 200 }
+
+/* The second of each is out of reach, by the first. */
+static void route_behind_one_that_takes_all_is_told(void **state)
+{
+	static const struct route_path_conf rows[][2] = {
+		{ { .exact = "/a" }, { .exact = "/a" } },
+		{ { .prefix = "/a" }, { .prefix = "/a" } },
+		{ { .prefix = "/a", .before_regex = true }, { .prefix = "/a" } },
+		{ { .prefix = "/a", .before_regex = true }, { .prefix = "/a/b" } },
+		{ { .prefix = "/a", .before_regex = true }, { .prefix = "/a/", .regex = "b" } },
+		{ { .prefix = "/", .before_regex = true }, { .regex = "b" } },
+		{ { .regex = "^/(.*)$" }, { .prefix = "/a" } },
+		{ { .regex = "" }, { .regex = "b" } },
+		{ { .regex = "b" }, { .prefix = "/a", .regex = "b" } },
+	};
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+		const struct route_conf confs[] = { { .path = rows[i][0], ANSWERS },
+						    { .path = rows[i][1], ANSWERS } };
+		struct told told = look(confs, 2);
+		assert_int_equal(told.n, 1);
+		assert_int_equal(told.shadow, ROUTE_SHADOW_COVERED);
+		assert_in_range((uintptr_t)told.place, (uintptr_t)&confs[1].path,
+				(uintptr_t)&confs[1].path.regex);
+	}
+}
+
+static void routes_that_can_be_reached_are_not_told(void **state)
+{
+	static const struct route_path_conf rows[][2] = {
+		{ { .prefix = "/a" }, { .exact = "/a" } },
+		{ { .prefix = "/a" }, { .prefix = "/a/b" } },
+		{ { .prefix = "/a/b" }, { .prefix = "/a" } },
+		{ { .regex = "^/b" }, { .prefix = "/a" } },
+		{ { .regex = "^/$" }, { .prefix = "/" } },
+		{ { .regex = "a" }, { .regex = "b" } },
+		{ { .prefix = "/a", .regex = "b" }, { .regex = "b" } },
+		{ { .prefix = "/a", .before_regex = true }, { .regex = "^/ab" } },
+		{ { .regex = "^/(.*)$" }, { .exact = "/a" } },
+	};
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+		const struct route_conf confs[] = { { .path = rows[i][0], ANSWERS },
+						    { .path = rows[i][1], ANSWERS } };
+		assert_int_equal(look(confs, 2).n, 0);
+	}
+}
+
+static void conditions_have_a_say(void **state)
+{
+	struct match_value_conf there = { .name = "a" }, one = { .name = "a", .value = "1" };
+	struct route_conf confs[] = { { .path = { .exact = "/a" }, ANSWERS },
+				      { .path = { .exact = "/a" }, ANSWERS } };
+
+	(void)state;
+	/* The one with more conditions is asked first, wherever it stands. */
+	confs[1].match = (struct match_conf){ .headers = &one, .n_headers = 1 };
+	assert_int_equal(look(confs, 2).n, 0);
+	confs[0].match = (struct match_conf){ .headers = &there, .n_headers = 1 };
+	assert_int_equal(look(confs, 2).n, 1);
+	confs[0].match.headers = &one;
+	confs[1].match.headers = &there;
+	assert_int_equal(look(confs, 2).n, 0);
+}
+
+static void route_that_contradicts_itself_is_told(void **state)
+{
+	struct match_value_conf headers[] = { { .name = "a", .value = "1" },
+					      { .name = "a", .invert = true } };
+	const struct route_conf contradicts = { .path = { .exact = "/a" },
+						.match = { .headers = headers, .n_headers = 2 },
+						ANSWERS };
+	const struct route_conf elsewhere = { .path = { .regex = "^a" }, ANSWERS };
+	const struct route_conf outside = { .path = { .prefix = "/a/", .regex = "^/b" }, ANSWERS };
+
+	(void)state;
+	struct told told = look(&contradicts, 1);
+	assert_int_equal(told.n, 1);
+	assert_int_equal(told.shadow, ROUTE_SHADOW_CONTRADICTION);
+	assert_ptr_equal(told.place, &headers[1]);
+	told = look(&elsewhere, 1);
+	assert_int_equal(told.n, 1);
+	assert_int_equal(told.shadow, ROUTE_SHADOW_NO_PATH);
+	assert_ptr_equal(told.place, &elsewhere.path.regex);
+	assert_int_equal(look(&outside, 1).shadow, ROUTE_SHADOW_NO_PATH);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(route_behind_one_that_takes_all_is_told),
+		cmocka_unit_test(routes_that_can_be_reached_are_not_told),
+		cmocka_unit_test(conditions_have_a_say),
+		cmocka_unit_test(route_that_contradicts_itself_is_told),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
