@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * table: the layout of a steer table, private to gtm/steer.
+ * table: the layout of a steer table.
  *
  * A *site* is one region for one steered name. It has a list of edges for each family (A, AAAA),
  * and a table of buckets that maps the hash of a client prefix to edges. Buckets are filled at
@@ -83,6 +83,14 @@ static inline size_t steer_site_n_edges(const struct steer_site *site)
 
 /* True if the configuration gives the region an address of that family, or allows its edges one. */
 bool steer_region_may_have(const struct steer_region_conf *region, enum steer_family family);
+
+/* Selects the edges of each bucket. `before` is this site in the previous table or row, or NULL;
+ * its buckets are reused if it has the same edges. Errors: -ENOMEM. */
+int steer_weigh_edges(struct steer_site_family *family, unsigned n_answers,
+		      const struct steer_site_family *before);
+/* Ranks the regions of each bucket, if the name's policy is `weighted`. Errors: -ENOMEM. */
+int steer_weigh_regions(const struct steer_conf *conf, const struct steer_name_conf *name,
+			struct steer_row *row);
 
 /* Builds the HTTPS records of a row whose sites are filled. Errors: -ENOMEM. */
 int steer_hints_make(const struct steer_table *table, size_t name);
