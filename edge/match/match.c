@@ -153,15 +153,6 @@ void match_vary_key(const struct match *match, struct buf *out)
 	buf_fini(&text);
 }
 
-bool match_has_regex(const struct match *match)
-{
-	for (size_t i = 0; match && i < match->n_conditions; i++) {
-		if (match->conditions[i].regex)
-			return true;
-	}
-	return false;
-}
-
 /* ---- evaluation ---- */
 
 static bool match_method(const struct match *match, const struct http_head *head)

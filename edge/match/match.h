@@ -54,7 +54,6 @@ uint32_t match_groups(const struct match *match, struct span *ret_names);
 /* Appends template text that distinguishes matching requests from others with the same URL. Appends
  * nothing for NULL, or if only the method is tested. */
 void match_vary_key(const struct match *match, struct buf *out);
-bool match_has_regex(const struct match *match);
 
 /* Returns true if all conditions are met, and then fills the match_groups() entries of `groups`. */
 bool match_evaluate(const struct match *match, struct match_request *request, struct span *groups);

@@ -177,7 +177,6 @@ static void groups_of_all_expressions_stand_in_a_row(void **state)
 	struct match *match = made(&conf);
 
 	assert_int_equal(match_groups(match, names), 4);
-	assert_true(match_has_regex(match));
 	assert_true(span_eq(names[1], SPAN_LIT("first")));
 	assert_true(span_eq(names[3], SPAN_LIT("second")));
 	assert_int_equal(http_head_add_other(&stage->head, SPAN_LIT("a"), SPAN_LIT("12")), 0);
