@@ -62,10 +62,10 @@ void agent_send_unfiltered(struct agent *agent, const struct member_id *to, cons
 	struct span plain = span_of(agent->send_buf, len);
 
 	MUST(len <= SWIM_MAX_STREAM_BYTES);
-	int r = len == 0 ? err_new(-EMSGSIZE)
-		: via == SWIM_UDP
-			? udp_sessions_send(cluster->links, loop_now(agent->loop), to, addr, plain)
-			: tcp_send(cluster->tcp, to, addr, plain);
+	int r = len == 0          ? err_new(-EMSGSIZE)
+		: via == SWIM_UDP ? udp_sessions_send(cluster->sessions, loop_now(agent->loop), to,
+						      addr, plain)
+				  : tcp_send(cluster->tcp, to, addr, plain);
 	if (r < 0 || r == UDP_DROPPED)
 		agent_count(cluster, CLUSTER_METRIC_SEND_FAILURES, 1);
 	else
@@ -115,7 +115,7 @@ const struct certificate *agent_tcp_certificate(struct agent *agent, const struc
 
 void agent_disconnect(struct agent *agent, const struct member_id *id)
 {
-	udp_sessions_forget(cluster_of(agent)->links, id);
+	udp_sessions_forget(cluster_of(agent)->sessions, id);
 	tcp_forget(cluster_of(agent)->tcp, id);
 }
 
@@ -127,7 +127,7 @@ static void on_member_change(struct cluster *cluster, uint32_t group,
 
 	/* A member that comes back has lost the session, so the next packet starts a handshake. */
 	if (!member || !member_is_live(member->state))
-		udp_sessions_forget(cluster->links, &change->id);
+		udp_sessions_forget(cluster->sessions, &change->id);
 	/* TCP backoff would keep the connection silent for minutes after a partition heals. */
 	if (member && member->state == MEMBER_DEAD && change->from != MEMBER_DEAD &&
 	    !change->is_new)
@@ -407,7 +407,7 @@ static void on_gossip_datagram(void *arg, const struct addr *from, struct span p
 		on_gossip_rejected(cluster, from, REJECT_BUSY);
 		return;
 	}
-	udp_sessions_receive(cluster->links, loop_now(cluster->thread.loop),
+	udp_sessions_receive(cluster->sessions, loop_now(cluster->thread.loop),
 			     loop_wall_s(cluster->thread.loop), from, packet);
 }
 
@@ -541,7 +541,7 @@ static void on_transport_tick(void *arg)
 
 	loop_timer_set(&cluster->tick_timer, mono_add_ms(now, UDP_SESSION_TICK_MS));
 	cluster->isolated_in_ms -= UDP_SESSION_TICK_MS;
-	udp_sessions_tick(cluster->links, now);
+	udp_sessions_tick(cluster->sessions, now);
 	tcp_tick(cluster->tcp);
 }
 
@@ -682,7 +682,7 @@ static int start_transport(struct cluster *cluster)
 	int r = cluster_udp_new(loop, cluster->udp_fd, &udp_out, cluster, &cluster->udp);
 
 	if (r == 0)
-		r = udp_sessions_new(&cluster->self, &links_out, cluster, &cluster->links);
+		r = udp_sessions_new(&cluster->self, &links_out, cluster, &cluster->sessions);
 	if (r == 0)
 		r = cluster_tcp_new(loop, &cluster->self, cluster->tcp_fd, &tcp_out, cluster,
 				    &cluster->tcp);
@@ -740,7 +740,7 @@ void agent_stop(struct cluster *cluster)
 	CHANNELS_CALL(cluster, stop);
 	seeds_free(cluster->seeds);
 	cluster_tcp_free(cluster->tcp);
-	udp_sessions_free(cluster->links);
+	udp_sessions_free(cluster->sessions);
 	cluster_udp_free(cluster->udp);
 	CHANNELS_CALL(cluster, finish);
 	groups_free(cluster->agent.groups);

@@ -63,7 +63,7 @@ struct cluster {
 	enum gossip_role gossip_role; /* as last logged */
 	size_t n_omitted;             /* as last logged */
 	struct cluster_udp *udp;
-	struct udp_sessions *links;
+	struct udp_sessions *sessions;
 	struct cluster_tcp *tcp;
 	struct seeds *seeds;
 

@@ -5,16 +5,16 @@
  */
 #include "cluster/agent/channel.h"
 
-extern const struct cluster_channel report_channel, stale_channel, key_channel, member_cache,
-	event_channel, secrets_channel, latency_channel, direct_channel;
+extern const struct cluster_channel health_load_channel, drain_stale_channel, keyring_channel,
+	member_cache, event_channel, secrets_channel, latency_channel, direct_channel;
 
 const struct cluster_channel *const cluster_channels[CLUSTER_MAX_CHANNELS + 1] = {
-	&report_channel,  /* facts: addresses, service health, load and records */
-	&stale_channel,   /* facts: drain state, and whether the control thread has stalled */
-	&key_channel,     /* facts: the keyring and evictions */
-	&member_cache,    /* on disk: the members, for the next start */
-	&event_channel,   /* messages: purges */
-	&secrets_channel, /* messages: secrets that the members of one role share */
-	&latency_channel, /* messages: round-trip times of clients */
-	&direct_channel,  /* messages: from one member to another, for RPC */
+	&health_load_channel, /* facts: addresses, service health, load and records */
+	&drain_stale_channel, /* facts: drain state, and whether the control thread has stalled */
+	&keyring_channel,     /* facts: the keyring and evictions */
+	&member_cache,        /* on disk: the members, for the next start */
+	&event_channel,       /* messages: purges */
+	&secrets_channel,     /* messages: secrets that the members of one role share */
+	&latency_channel,     /* messages: round-trip times of clients */
+	&direct_channel,      /* messages: from one member to another, for RPC */
 };

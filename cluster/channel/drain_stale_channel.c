@@ -16,8 +16,8 @@ struct heartbeat {
 	atomic_bool is_pending;
 };
 
-extern const struct cluster_channel stale_channel;
-struct stale_channel {
+extern const struct cluster_channel drain_stale_channel;
+struct drain_stale_channel {
 	bool is_draining;
 	struct mailbox *control; /* the control thread's; NULL: it is not watched */
 	struct stale_watch watch;
@@ -27,7 +27,7 @@ struct stale_channel {
 
 static void publish_drain_fact(struct agent *agent)
 {
-	struct stale_channel *channel = CHANNEL_STATE(agent, stale_channel);
+	struct drain_stale_channel *channel = CHANNEL_STATE(agent, drain_stale_channel);
 	uint8_t bytes[FACT_MAX_BYTES];
 	enum staleness staleness = channel->watch.staleness;
 
@@ -44,7 +44,7 @@ static void publish_drain_fact(struct agent *agent)
 static void on_drain_change(struct agent *agent, const void *args, struct span bytes)
 {
 	(void)bytes;
-	CHANNEL_STATE(agent, stale_channel)->is_draining = *(const bool *)args;
+	CHANNEL_STATE(agent, drain_stale_channel)->is_draining = *(const bool *)args;
 	publish_drain_fact(agent);
 }
 
@@ -68,7 +68,7 @@ static void on_heartbeat(struct snapshot *snapshot, void *arg)
 }
 
 /* Returns false if the previous heartbeat is still unanswered. */
-static bool heartbeat_send(struct stale_channel *channel)
+static bool heartbeat_send(struct drain_stale_channel *channel)
 {
 	if (!channel->heartbeat) {
 		channel->heartbeat = calloc(1, sizeof(*channel->heartbeat));
@@ -85,9 +85,9 @@ static bool heartbeat_send(struct stale_channel *channel)
 	return true;
 }
 
-static void stale_channel_every_second(struct agent *agent)
+static void drain_stale_channel_every_second(struct agent *agent)
 {
-	struct stale_channel *channel = CHANNEL_STATE(agent, stale_channel);
+	struct drain_stale_channel *channel = CHANNEL_STATE(agent, drain_stale_channel);
 	const struct view *view = agent->view;
 	enum staleness before = channel->watch.staleness;
 
@@ -101,9 +101,9 @@ static void stale_channel_every_second(struct agent *agent)
 		publish_drain_fact(agent);
 }
 
-static int stale_channel_start(struct agent *agent, const struct cluster_start *start)
+static int drain_stale_channel_start(struct agent *agent, const struct cluster_start *start)
 {
-	struct stale_channel *channel = CHANNEL_STATE(agent, stale_channel);
+	struct drain_stale_channel *channel = CHANNEL_STATE(agent, drain_stale_channel);
 
 	channel->is_draining = start->is_draining;
 	channel->control = start->direct_handler.fn ? start->direct_handler.mailbox : NULL;
@@ -111,9 +111,9 @@ static int stale_channel_start(struct agent *agent, const struct cluster_start *
 	return 0;
 }
 
-static void stale_channel_stop(struct agent *agent)
+static void drain_stale_channel_stop(struct agent *agent)
 {
-	struct stale_channel *channel = CHANNEL_STATE(agent, stale_channel);
+	struct drain_stale_channel *channel = CHANNEL_STATE(agent, drain_stale_channel);
 
 	if (channel->heartbeat)
 		snapshot_unref(&TAKE(channel->heartbeat)->snapshot);
@@ -137,9 +137,9 @@ static void log_staleness_change(const struct view_member *member, const struct 
 			 kv_str("region", member->region));
 }
 
-static void stale_channel_fill_view(struct agent *agent, struct view *view)
+static void drain_stale_channel_fill_view(struct agent *agent, struct view *view)
 {
-	struct stale_channel *channel = CHANNEL_STATE(agent, stale_channel);
+	struct drain_stale_channel *channel = CHANNEL_STATE(agent, drain_stale_channel);
 	int64_t n_stale = 0;
 
 	stale_apply(view);
@@ -154,10 +154,10 @@ static void stale_channel_fill_view(struct agent *agent, struct view *view)
 	metric_set(agent->metrics.block, CLUSTER_METRIC_MEMBERS_STALE, n_stale);
 }
 
-const struct cluster_channel stale_channel = {
-	.state_size = sizeof(struct stale_channel),
-	.start = stale_channel_start,
-	.stop = stale_channel_stop,
-	.every_second = stale_channel_every_second,
-	.fill_view = stale_channel_fill_view,
+const struct cluster_channel drain_stale_channel = {
+	.state_size = sizeof(struct drain_stale_channel),
+	.start = drain_stale_channel_start,
+	.stop = drain_stale_channel_stop,
+	.every_second = drain_stale_channel_every_second,
+	.fill_view = drain_stale_channel_fill_view,
 };

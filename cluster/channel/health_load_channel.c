@@ -7,8 +7,8 @@
 #include "cluster/codec/service_codec.h"
 #include "core/base/error.h"
 
-extern const struct cluster_channel report_channel;
-struct report_channel {
+extern const struct cluster_channel health_load_channel;
+struct health_load_channel {
 	struct addr rescue_addr; /* constant */
 	unsigned n_service_pages;
 };
@@ -20,7 +20,7 @@ struct fact_report {
 
 static void on_fact_report(struct agent *agent, const void *args, struct span bytes)
 {
-	struct report_channel *channel = CHANNEL_STATE(agent, report_channel);
+	struct health_load_channel *channel = CHANNEL_STATE(agent, health_load_channel);
 	const struct fact_report *report = args;
 
 	if (agent->leaving)
@@ -51,7 +51,8 @@ static struct span pack_node_fact(const struct agent *agent, const struct public
 				  .latitude = conf->location.latitude,
 				  .longitude = conf->location.longitude,
 				  .capacity_rps = conf->capacity.requests_per_second,
-				  .rescue_addr = CHANNEL_STATE(agent, report_channel)->rescue_addr,
+				  .rescue_addr =
+					  CHANNEL_STATE(agent, health_load_channel)->rescue_addr,
 				  .ports = *ports,
 				  .version = MERIDIAN_VERSION };
 
@@ -116,16 +117,16 @@ int cluster_report_record(struct cluster *cluster, enum record_kind kind, struct
 	return send_fact_report(cluster, FACT_RECORDS + kind, bytes, 0);
 }
 
-static int report_channel_start(struct agent *agent, const struct cluster_start *start)
+static int health_load_channel_start(struct agent *agent, const struct cluster_start *start)
 {
 	uint8_t bytes[FACT_MAX_BYTES];
 
-	CHANNEL_STATE(agent, report_channel)->rescue_addr = start->rescue_addr;
+	CHANNEL_STATE(agent, health_load_channel)->rescue_addr = start->rescue_addr;
 	agent_publish(agent, FACT_NODE, pack_node_fact(agent, &start->ports, bytes));
 	return 0;
 }
 
-const struct cluster_channel report_channel = {
-	.state_size = sizeof(struct report_channel),
-	.start = report_channel_start,
+const struct cluster_channel health_load_channel = {
+	.state_size = sizeof(struct health_load_channel),
+	.start = health_load_channel_start,
 };

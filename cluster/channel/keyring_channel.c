@@ -22,8 +22,8 @@ enum {
 	EXPIRY_WARNING_S = 14 * SECONDS_PER_DAY,
 };
 
-extern const struct cluster_channel key_channel;
-struct key_channel {
+extern const struct cluster_channel keyring_channel;
+struct keyring_channel {
 	struct file_stamps keyring_age; /* of the configured file */
 	int64_t keyring_saves_ns;       /* the rate limiter's state */
 	bool keyring_unsaved;
@@ -80,7 +80,7 @@ static void adopt_keyring(struct agent *agent, const struct keyring *newer, cons
  * flood of keyring changes is delayed. */
 static void save_keyring_soon(struct agent *agent)
 {
-	struct key_channel *channel = CHANNEL_STATE(agent, key_channel);
+	struct keyring_channel *channel = CHANNEL_STATE(agent, keyring_channel);
 	static const struct gcra_rate rate = { .interval_ns = 1000000000, .burst = 20 };
 
 	channel->keyring_unsaved =
@@ -240,16 +240,16 @@ static int load_evictions(struct agent *agent)
 	return err_pass(r);
 }
 
-static int key_channel_load(struct agent *agent)
+static int keyring_channel_load(struct agent *agent)
 {
-	struct file_stamps *age = &CHANNEL_STATE(agent, key_channel)->keyring_age;
+	struct file_stamps *age = &CHANNEL_STATE(agent, keyring_channel)->keyring_age;
 
 	age->loaded = age->seen = hash_file_stamp(agent->conf->keyring, 0);
 	load_learned_keyring(agent);
 	return err_pass(load_evictions(agent));
 }
 
-static int key_channel_start(struct agent *agent, const struct cluster_start *start)
+static int keyring_channel_start(struct agent *agent, const struct cluster_start *start)
 {
 	(void)start;
 	publish_keyring(agent);
@@ -274,7 +274,7 @@ static void check_all_peers(struct agent *agent, enum group_level level,
 	}
 }
 
-static void key_channel_before_view(struct agent *agent)
+static void keyring_channel_before_view(struct agent *agent)
 {
 	for (enum group_level level = 0; level < N_LEVELS; level++) {
 		check_all_peers(agent, level, check_peer_evictions);
@@ -282,7 +282,7 @@ static void key_channel_before_view(struct agent *agent)
 	}
 }
 
-static void key_channel_fill_view(struct agent *agent, struct view *view)
+static void keyring_channel_fill_view(struct agent *agent, struct view *view)
 {
 	const struct keyring *keyring = &agent->keyring;
 	uint8_t hash[CRYPTO_HASH_BYTES] = { 0 };
@@ -301,7 +301,7 @@ static void key_channel_fill_view(struct agent *agent, struct view *view)
 }
 
 /* All sessions end when the certificate expires, so the operator is warned in advance. */
-static void check_member_cert_expiry(struct agent *agent, struct key_channel *channel)
+static void check_member_cert_expiry(struct agent *agent, struct keyring_channel *channel)
 {
 	mono_t now = loop_now(agent->loop);
 	int64_t left_s = agent->identity->certificate.not_after_s - loop_wall_s(agent->loop);
@@ -318,9 +318,9 @@ static void check_member_cert_expiry(struct agent *agent, struct key_channel *ch
 			      "this member"));
 }
 
-static void key_channel_every_second(struct agent *agent)
+static void keyring_channel_every_second(struct agent *agent)
 {
-	struct key_channel *channel = CHANNEL_STATE(agent, key_channel);
+	struct keyring_channel *channel = CHANNEL_STATE(agent, keyring_channel);
 	struct file_stamps *age = &channel->keyring_age;
 
 	check_member_cert_expiry(agent, channel);
@@ -417,11 +417,11 @@ int cluster_evict(struct cluster *cluster, struct span list)
 	return err_pass(agent_post(cluster, on_eviction_list, AGENT_ARGS(evictions), SPAN_NONE));
 }
 
-const struct cluster_channel key_channel = {
-	.state_size = sizeof(struct key_channel),
-	.load = key_channel_load,
-	.start = key_channel_start,
-	.every_second = key_channel_every_second,
-	.before_view = key_channel_before_view,
-	.fill_view = key_channel_fill_view,
+const struct cluster_channel keyring_channel = {
+	.state_size = sizeof(struct keyring_channel),
+	.load = keyring_channel_load,
+	.start = keyring_channel_start,
+	.every_second = keyring_channel_every_second,
+	.before_view = keyring_channel_before_view,
+	.fill_view = keyring_channel_fill_view,
 };

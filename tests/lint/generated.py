@@ -89,7 +89,7 @@ def with_advice(message: str, arguments: str) -> str:
 def reasons() -> str:
     text = pathlib.Path("edge/http/close_reasons.def").read_text()
     rows = re.findall(r'^X\(\w+, +"([\w-]+)", +(\d+), +"(.*)"\)\n(?:  /\* (.*) \*/)?', text, re.M)
-    assert len(rows) == text.count("\nX("), "a row of reasons.def has an unexpected form"
+    assert len(rows) == text.count("\nX("), "a row of close_reasons.def has an unexpected form"
     return table(["Reason", "Status", "Meaning", "What to check"],
                  ([f"`{word}`", "none" if status == "0" else status, sentence(meaning), check]
                   for word, status, meaning, check in rows))
