@@ -29,7 +29,7 @@ static bool step_events(struct agent *agent, const struct events_event *event);
 
 struct task_mail {
 	struct mail mail;
-	const struct cluster_event_handler *handler;
+	struct cluster_event_handler handler; /* a copy: the cluster may have ended meanwhile */
 	struct cluster_task task;
 	uint8_t bytes[];
 };
@@ -39,7 +39,7 @@ static void on_task_mail(struct mail *mail, bool dropped)
 	struct task_mail *task_mail = CONTAINER_OF(mail, struct task_mail, mail);
 
 	if (!dropped)
-		task_mail->handler->fn(&task_mail->task, task_mail->handler->arg);
+		task_mail->handler.fn(&task_mail->task, task_mail->handler.arg);
 	free(task_mail);
 }
 
@@ -50,7 +50,7 @@ static int queue_handler_task(struct agent *agent, const struct cluster_task *ta
 
 	if (!mail)
 		return err_new(-ENOMEM);
-	*mail = (struct task_mail){ .mail.fn = on_task_mail, .handler = handler, .task = *task };
+	*mail = (struct task_mail){ .mail.fn = on_task_mail, .handler = *handler, .task = *task };
 	if (task->bytes.len)
 		memcpy(mail->bytes, task->bytes.at, task->bytes.len);
 	mail->task.bytes = span_of(mail->bytes, task->bytes.len);

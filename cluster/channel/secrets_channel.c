@@ -18,7 +18,7 @@ struct secrets_channel {
 
 struct ring_mail {
 	struct mail mail;
-	const struct secrets_subscriber *subscriber;
+	struct secrets_subscriber subscriber; /* a copy: the cluster may have ended meanwhile */
 	struct cluster_secrets secrets;
 };
 
@@ -27,7 +27,7 @@ static void on_secrets_mail(struct mail *mail, bool dropped)
 	struct ring_mail *ring_mail = CONTAINER_OF(mail, struct ring_mail, mail);
 
 	if (!dropped)
-		ring_mail->subscriber->fn(&ring_mail->secrets, ring_mail->subscriber->arg);
+		ring_mail->subscriber.fn(&ring_mail->secrets, ring_mail->subscriber.arg);
 	crypto_wipe(&ring_mail->secrets, sizeof(ring_mail->secrets));
 	free(ring_mail);
 }
@@ -44,7 +44,7 @@ static void deliver_secrets(const struct agent *agent, const struct secrets_chan
 	if (!mail)
 		return; /* the subscriber gets the next ring */
 	mail->mail.fn = on_secrets_mail;
-	mail->subscriber = &channel->subscriber;
+	mail->subscriber = channel->subscriber;
 	memcpy(mail->secrets.keys, ring->keys, sizeof(ring->keys));
 	mailbox_post(channel->subscriber.mailbox, &mail->mail);
 }

@@ -4,6 +4,7 @@
  * its own: they find each other, tell each other how they are, and notice who has gone.
  */
 #include <arpa/inet.h>
+#include <poll.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -554,6 +555,40 @@ static void saved_state_keeps_the_services_of_an_edge_during_its_upgrade(void **
 	world_drop(w);
 }
 
+static void count_task(const struct cluster_task *task, void *n_tasks)
+{
+	(void)task;
+	++*(unsigned *)n_tasks;
+}
+
+static void queued_purge_is_delivered_after_the_hand_over(void **state)
+{
+	struct world *w = world_make();
+	struct node *a = node_add(w, "a", "c", ROLE_EDGE);
+	struct mailbox tasks;
+	unsigned n_tasks = 0;
+	const struct cluster_event_handler handler = {
+		.mailbox = &tasks, .fn = count_task, .arg = &n_tasks, .keep_ms = 3600000
+	};
+
+	(void)state;
+	assert_int_equal(mailbox_open(&tasks, w->loop), 0);
+	assert_int_equal(sock_registry_new(&a->socks), 0);
+	const struct cluster_start start = { .node = &a->conf,
+					     .cluster = &a->cluster_conf,
+					     .role = a->role,
+					     .socks = a->socks,
+					     .event_handler = &handler };
+	assert_int_equal(cluster_start(&start, &a->cluster), 0);
+	assert_int_equal(cluster_issue(a->cluster, CLUSTER_PURGE, SPAN_LIT("one"), NULL), 0);
+	struct pollfd queued = { .fd = tasks.fd, .events = POLLIN };
+	assert_int_equal(poll(&queued, 1, DEADLINE_MS), 1);
+	node_end(a, cluster_hand_over);
+	UNTIL(w, n_tasks == 1);
+	mailbox_close(&tasks);
+	world_drop(w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -568,6 +603,7 @@ int main(void)
 		cmocka_unit_test(what_does_not_fit_does_not_start),
 		cmocka_unit_test(port_that_only_udp_has_free_is_not_taken),
 		cmocka_unit_test(what_one_says_all_do_also_who_was_away),
+		cmocka_unit_test(queued_purge_is_delivered_after_the_hand_over),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, metrics_forget);
