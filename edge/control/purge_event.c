@@ -8,8 +8,7 @@
 
 enum { HEAD_BYTES = 2 };
 
-/* Indexed by enum purge_kind and purge_how. Journals and the wire hold them, so they never change.
- */
+/* Indexed by purge_kind and purge_mode. Journals and the wire hold them, so they never change. */
 static const char kinds[] = "upta", hows[] = "gsd";
 
 void purge_event_put(struct buf *out, const struct edge_purge *purge)

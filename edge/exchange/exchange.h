@@ -11,7 +11,7 @@
 
 #include "edge/fetch/worker_context.h"
 
-/* Implements exchange_maker.begin for a struct worker_context. It never calls the responder. */
+/* Implements exchange_factory.begin for a struct worker_context. It never calls the responder. */
 void *exchange_begin(void *ctx, struct responder *responder, struct http_head *head,
 		     enum close_reason protocol_error, struct arena *arena,
 		     const struct request_events **ret_events);

@@ -38,7 +38,7 @@ struct cred_source {
 	uint64_t hash; /* of the text that `current` was parsed from */
 
 	/* Only the control thread uses these. */
-	bool is_reading; /* a read_job is in flight */
+	bool is_reading; /* a cred_read_job is in flight */
 	mono_t next_at;  /* the next fetch of the URL */
 };
 

@@ -21,7 +21,7 @@ enum h2_block {
 enum h2_decoded {
 	H2_DECODED = 0,
 	H2_DECODED_MALFORMED = 1,   /* RFC 9113 8.1.1: a stream error */
-	H2_DECODED_LARGE = 2,       /* over max_bytes or max_fields: 431 */
+	H2_DECODED_LARGE = 2,       /* over max_bytes or max_headers: 431 */
 	H2_DECODED_CODING = 3,      /* a connection error: COMPRESSION_ERROR */
 	H2_DECODED_BOMB = 4,        /* far over max_bytes: ENHANCE_YOUR_CALM, of the connection */
 	H2_DECODED_EXPECTATION = 5, /* not 100-continue: 417 */

@@ -57,7 +57,7 @@ struct zone_loader {
 		char *path;
 		dev_t device;
 		ino_t inode;
-	} * files; /* owned; indexed by zone_place.file */
+	} * files; /* owned; indexed by zone_pos.file */
 	size_t n_files;
 	unsigned depth;                   /* of $INCLUDE */
 	size_t open_files[MAX_DEPTH + 1]; /* in `files`, by depth */
