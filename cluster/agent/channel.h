@@ -4,6 +4,10 @@
  * channels, which replicate one kind of state each (cluster/channel/). A channel is one file with
  * private state, and one row in cluster/channel/channel_table.c.
  *
+ * Small state that every member needs goes in a fact, which gossip spreads and keeps. Its key and
+ * the roles that may publish it are in cluster/codec/fact_codec.h, and receivers read it from the
+ * view. Anything large, ordered or secret goes in messages, whose kinds are in proto/cluster.proto.
+ *
  * Hooks and functions run in the cluster thread, or in the caller of cluster_start() before that
  * thread starts, unless they say "any thread".
  */

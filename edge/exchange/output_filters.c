@@ -4,7 +4,11 @@
  *
  * A filter that needs the body attaches its body hook from its head hook, with
  * exchange_add_body_filter(). The body therefore passes only the filters that are active, in table
- * order: response buffering, compression, the bandwidth limit.
+ * order: response buffering, compression, the bandwidth limit. An active one rules out splice(2).
+ *
+ * Each hook has the signature of its column's function in output_filters.h, without `points`.
+ * `when` applies only to the head hook. The other two always run, and find their state through a
+ * pointer in struct exchange.
  */
 #include "edge/exchange/output_filters.h"
 

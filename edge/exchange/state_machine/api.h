@@ -201,7 +201,7 @@ struct body_filter {
 	int (*body)(struct body_filter *filter, struct chain *body, bool end);
 	/* Passes on what it holds. Returns a body_filter_status or an error. May be NULL. */
 	int (*resume)(struct body_filter *filter);
-	void (*release)(void *filter); /* goes on the clean-up list */
+	void (*release)(void *filter); /* required; goes on the clean-up list */
 	struct exchange *x;            /* this and the rest are set by exchange_add_body_filter() */
 	struct body_filter *next;
 	struct exchange_cleanup cleanup;

@@ -114,7 +114,7 @@ enum exchange_step exchange_fail(struct exchange *x, enum close_reason reason)
 
 void exchange_add_cleanup(struct exchange *x, struct exchange_cleanup *cleanup)
 {
-	MUST(machine_of(x)->state != EXCHANGE_FINISH);
+	MUST(cleanup->release && machine_of(x)->state != EXCHANGE_FINISH);
 	SLIST_INSERT_HEAD(&machine_of(x)->cleanups, cleanup, link);
 }
 
