@@ -241,10 +241,10 @@ static const char *why_skipped(const struct steer_table *table, size_t name,
 static void explain_choice(json_t *steps, const struct steer_table *table, size_t name,
 			   enum steer_family family, const struct steer_route *route)
 {
-	CLEANUP(buf_fini) struct buf skipped;
-
 	if (route->region < 0 || route->region == table->everywhere)
 		return;
+	CLEANUP(buf_fini) struct buf skipped;
+
 	buf_init(&skipped, (size_t)STEER_MAX_REGIONS * 2 * VIEW_NAME_MAX);
 	for (size_t i = 0; i < route->order.len && route->order.at[i] != route->region; i++)
 		buf_printf(&skipped, "%s%s (%s)", i ? ", " : "",

@@ -31,6 +31,13 @@ def code_only(text: str) -> str:
     return re.sub(r'"(\\.|[^"\\])*"', '""', text)
 
 
+def early_exits(path: str, text: str) -> list[str]:
+    """Finds CLEANUP variables without an initializer whose scope can end before they are first used."""
+    return [f"{path}:{text.count(chr(10), 0, found.start()) + 1}: {found[1]}: initialize it before any jump, or its clean-up frees garbage"
+            for found in re.finditer(r"CLEANUP\(\w+\)[\w\s*]*?(\w+);(?=((?s:.*?))\b\1\b)", text)
+            if re.search(r"\b(return|goto|continue|break)\b", found[2])]
+
+
 def main() -> int:
     faults = []
     for path in subprocess.run(["git", "ls-files", "*.c", "*.h", "*.py"], capture_output=True, text=True,
@@ -40,7 +47,10 @@ def main() -> int:
         rules = BANNED if not path.endswith(".py") else BANNED[2:] + (PY_BANNED if path not in MAY_SLEEP else [])
         if not path.endswith(".py") and not path.startswith(MAY_REPLACE_FILES):
             rules = rules + STATE_BANNED
-        for number, line in enumerate(pathlib.Path(path).read_text().splitlines(), 1):
+        text = pathlib.Path(path).read_text()
+        if not path.endswith(".py"):
+            faults += early_exits(path, text)
+        for number, line in enumerate(text.splitlines(), 1):
             for pattern, why in rules:
                 match = pattern.search(code_only(line))
                 if match:
