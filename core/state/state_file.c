@@ -258,20 +258,25 @@ static void *state_writer_thread(void *arg)
 	return NULL;
 }
 
+/* With the lock held. Returns NULL if no write of that path is queued. */
+static struct state_write *dequeue_write(const char *path)
+{
+	struct state_write *write;
+
+	TABLE_FIND(writer.queue, span_str(path), write);
+	if (write)
+		TABLE_DELETE(writer.queue, write);
+	return write;
+}
+
 /* With the lock held. *ret_older is the queued write that `write` replaces, if there is one. */
 static bool enqueue_write(struct state_write *write, struct state_write **ret_older)
 {
-	struct state_write *older;
-
 	if (!writer.has_thread && pthread_create(&writer.thread, NULL, state_writer_thread, NULL))
 		return false;
 	writer.has_thread = true;
-	TABLE_FIND(writer.queue, span_str(write->path), older);
-	if (older) {
-		TABLE_DELETE(writer.queue, older);
-		write->must_sync |= older->must_sync;
-	}
-	*ret_older = older;
+	*ret_older = dequeue_write(write->path);
+	write->must_sync |= *ret_older && (*ret_older)->must_sync;
 	pthread_cond_broadcast(&writer.changed);
 	return TABLE_ADD(writer.queue, span_str(write->path), write);
 }

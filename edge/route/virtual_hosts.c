@@ -43,6 +43,11 @@ static struct span service_copy_host(struct service_map *map, struct span name)
 	return span_of(copy, copy ? name.len : 0);
 }
 
+static int service_table_add(struct service_host **table, struct service_host *host)
+{
+	return TABLE_ADD(*table, host->name, host) ? 0 : err_new(-ENOMEM);
+}
+
 /* A name that the table has already changes its service only if `replaces`. */
 static int service_add_name(struct service_map *map, struct service_host **table, struct span name,
 			    const struct service *service, bool replaces)
@@ -58,7 +63,7 @@ static int service_add_name(struct service_map *map, struct service_host **table
 	TABLE_FIND(*table, host->name, known);
 	if (known && replaces)
 		known->service = service;
-	return known || TABLE_ADD(*table, host->name, host) ? 0 : err_new(-ENOMEM);
+	return known ? 0 : err_pass(service_table_add(table, host));
 }
 
 static int service_add_host(struct service_map *map, struct span name,

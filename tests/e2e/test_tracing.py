@@ -203,5 +203,5 @@ def test_mistakes_are_named(tmp_path, tracing, words):
 
 
 def test_each_attribute_is_documented():
-    keys = re.findall(r'add_\w+\([^,]+, "([\w.]+)"', (ROOT / "edge/trace/otlp.c").read_text())
+    keys = re.findall(r'otlp_\w+\([^,]+, "([\w.]+)"', (ROOT / "edge/trace/otlp.c").read_text())
     assert keys and not [key for key in keys if f"`{key}`" not in (ROOT / "docs/guides/operations/tracing.md").read_text()]
