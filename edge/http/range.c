@@ -230,3 +230,243 @@ int content_range_compose(const struct range *range, uint64_t complete, struct a
 	*ret_value = span_str(value);
 	return 0;
 }
+
+/* ---- multipart ---- */
+
+/* There are at most RANGE_MAX short texts, so all are formatted to find the length. */
+
+static bool add_length(uint64_t *sum, uint64_t n)
+{
+	return !__builtin_add_overflow(*sum, n, sum);
+}
+
+static int text_or_enobufs(const char *text, struct span *ret_text)
+{
+	if (!text)
+		return err_new(-ENOBUFS);
+	*ret_text = span_str(text);
+	return 0;
+}
+
+/* Builds the text that all parts share. The first part omits the leading CRLF. */
+static int part_head_compose(const char *boundary, struct span content_type, struct arena *arena,
+			     struct span *ret_text)
+{
+	const char *text = arena_printf(arena, "\r\n--%s\r\n", boundary);
+
+	if (text && content_type.len)
+		text = arena_printf(arena, "%sContent-Type: %.*s\r\n", text,
+				    SPAN_FMT(content_type));
+	return text_or_enobufs(text, ret_text);
+}
+
+static int parts_compose(const struct range_set *set, uint64_t complete, struct span part_head,
+			 struct arena *arena, struct multipart *multipart)
+{
+	for (size_t i = 0; i < set->n; i++) {
+		struct span content_range = SPAN_NONE;
+		int r = content_range_compose(&set->ranges[i], complete, arena, &content_range);
+		if (r < 0)
+			return err_pass(r);
+		r = text_or_enobufs(arena_printf(arena, "%.*sContent-Range: %.*s\r\n\r\n",
+						 SPAN_FMT(part_head), SPAN_FMT(content_range)),
+				    &multipart->before[i]);
+		if (r < 0)
+			return err_pass(r);
+		if (i == 0)
+			multipart->before[0] = span_from(multipart->before[0], 2);
+		if (!add_length(&multipart->length, multipart->before[i].len) ||
+		    !add_length(&multipart->length, range_bytes(set->ranges[i])))
+			return err_new(-EOVERFLOW);
+	}
+	return 0;
+}
+
+int multipart_compose(const struct range_set *set, struct span content_type, uint64_t complete,
+		      struct rng *rng, struct arena *arena, struct multipart *ret_multipart)
+{
+	struct multipart multipart = { .length = 0 };
+	uint64_t high = rng_u64(rng), low = rng_u64(rng);
+	const char *boundary = arena_printf(arena, "%016" PRIx64 "%016" PRIx64, high, low);
+	struct span part_head = SPAN_NONE;
+
+	if (!boundary)
+		return err_new(-ENOBUFS);
+	int r = part_head_compose(boundary, content_type, arena, &part_head);
+	if (r >= 0)
+		r = parts_compose(set, complete, part_head, arena, &multipart);
+	if (r >= 0)
+		r = text_or_enobufs(arena_printf(arena, "\r\n--%s--\r\n", boundary),
+				    &multipart.closing);
+	if (r >= 0)
+		r = text_or_enobufs(
+			arena_printf(arena, "multipart/byteranges; boundary=%s", boundary),
+			&multipart.content_type);
+	if (r < 0)
+		return err_pass(r);
+	if (!add_length(&multipart.length, multipart.closing.len))
+		return err_new(-EOVERFLOW);
+	*ret_multipart = multipart;
+	return 0;
+}
+
+/* ---- the response ---- */
+
+/* Only a 200 response is subject to selection. */
+
+/* Removes the headers that describe a body that is not sent (RFC 9110 15.4.5). */
+static void remove_content_headers(struct http_head *head, bool all)
+{
+	uint16_t n = 0;
+
+	for (uint16_t i = 0; i < head->n_headers; i++) {
+		const struct http_header *header = &head->headers[i];
+		bool content = span_ieq(span_first(header->name, 8), SPAN_LIT("Content-"));
+		bool keep = header->id == HTTP_NAME_DATE || header->id == HTTP_NAME_VIA ||
+			    header->id == HTTP_NAME_CACHE_STATUS || header->id == HTTP_NAME_AGE;
+		if ((all && !keep) || (content && header->id != HTTP_NAME_CONTENT_LOCATION))
+			continue;
+		head->headers[n++] = *header;
+	}
+	head->n_headers = n;
+}
+
+static void set_bodyless_status(struct http_head *head, uint16_t status, bool all)
+{
+	remove_content_headers(head, all);
+	head->status = status;
+	head->reason = http_status_reason(status);
+	head->body = HTTP_BODY_NONE;
+	head->has_length = false;
+	head->body_length = 0;
+}
+
+static int set_unsatisfiable(const struct selection_setup *setup, struct http_head *head)
+{
+	struct span value;
+	int r = content_range_compose(NULL, head->body_length, setup->arena, &value);
+
+	if (r < 0)
+		return err_pass(r);
+	set_bodyless_status(head, 416, true);
+	return err_pass(http_head_add(head, HTTP_NAME_CONTENT_RANGE, value));
+}
+
+static void set_partial_status(struct http_head *head, uint64_t length)
+{
+	head->status = 206;
+	head->reason = http_status_reason(206);
+	head->body = HTTP_BODY_LENGTH;
+	head->body_length = length;
+}
+
+static int select_single_range(const struct selection_setup *setup, struct http_head *head,
+			       const struct range *range, struct selection *selection)
+{
+	struct span value;
+	int r = content_range_compose(range, head->body_length, setup->arena, &value);
+
+	if (r < 0)
+		return err_pass(r);
+	set_partial_status(head, range_bytes(*range));
+	selection->kind = SELECTION_RANGE;
+	selection->range = *range;
+	return err_pass(http_head_add(head, HTTP_NAME_CONTENT_RANGE, value));
+}
+
+static int select_multipart(const struct selection_setup *setup, struct http_head *head,
+			    const struct range_set *ranges, struct selection *selection)
+{
+	const struct http_header *type = http_head_find(head, HTTP_NAME_CONTENT_TYPE);
+	struct selected_parts *parts = ARENA_NEW(setup->arena, struct selected_parts);
+
+	if (!parts)
+		return 0; /* fall back to the full response */
+	parts->ranges = *ranges;
+	if (multipart_compose(ranges, type ? type->value : SPAN_NONE, head->body_length, setup->rng,
+			      setup->arena, &parts->text) < 0)
+		return 0;
+	selection->kind = SELECTION_RANGES;
+	selection->parts = parts;
+	set_partial_status(head, parts->text.length);
+	return err_pass(http_head_set(head, HTTP_NAME_CONTENT_TYPE, parts->text.content_type));
+}
+
+static int range_select(const struct selection_setup *setup, struct http_head *head,
+			const struct validators *validators, struct selection *selection)
+{
+	struct range_set ranges;
+
+	if (!head->has_length || !http_head_find(setup->request, HTTP_NAME_RANGE) ||
+	    !precondition_allows_range(setup->request, validators, setup->now_s))
+		return 0;
+	switch (range_of_request(setup->request, head->body_length, &ranges)) {
+	case RANGE_IGNORED:
+		return 0;
+	case RANGE_UNSATISFIABLE:
+		selection->kind = SELECTION_EMPTY;
+		return err_pass(set_unsatisfiable(setup, head));
+	case RANGE_OK:
+		if (ranges.n == 1)
+			return err_pass(
+				select_single_range(setup, head, &ranges.ranges[0], selection));
+		if (!ranges.ascending && !setup->seekable)
+			return 0;
+		return err_pass(select_multipart(setup, head, &ranges, selection));
+	}
+	UNREACHABLE();
+}
+
+bool selection_is_requested(const struct http_head *request)
+{
+	for (uint16_t i = 0; i < request->n_headers; i++) {
+		switch ((unsigned)request->headers[i].id) {
+		case HTTP_NAME_RANGE:
+		case HTTP_NAME_IF_MATCH:
+		case HTTP_NAME_IF_NONE_MATCH:
+		case HTTP_NAME_IF_MODIFIED_SINCE:
+		case HTTP_NAME_IF_UNMODIFIED_SINCE:
+			return true;
+		default:
+			break;
+		}
+	}
+	return false;
+}
+
+int selection_apply(const struct selection_setup *setup, struct http_head *head,
+		    struct selection *ret_selection)
+{
+	struct selection selection = { .kind = SELECTION_FULL };
+	struct validators validators;
+	int r = 0;
+
+	MUST(head->status == 200);
+	validators_read(head, setup->now_s, &validators);
+	switch (precondition_evaluate(setup->request, &validators, setup->role, setup->now_s)) {
+	case PRECONDITION_NOT_MODIFIED:
+		selection.kind = SELECTION_EMPTY;
+		set_bodyless_status(head, 304, false);
+		break;
+	case PRECONDITION_FAILED:
+		selection.kind = SELECTION_EMPTY;
+		set_bodyless_status(head, 412, true);
+		break;
+	case PRECONDITION_PASSED:
+		r = range_select(setup, head, &validators, &selection);
+		break;
+	}
+	*ret_selection = selection;
+	return err_pass(r);
+}
+
+bool selection_next(struct selected_parts *parts, struct span *ret_text,
+		    const struct range **ret_range)
+{
+	if (parts->ended)
+		return false;
+	parts->ended = parts->next == parts->ranges.n;
+	*ret_text = parts->ended ? parts->text.closing : parts->text.before[parts->next];
+	*ret_range = parts->ended ? NULL : &parts->ranges.ranges[parts->next++];
+	return true;
+}

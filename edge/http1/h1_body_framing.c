@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h1_body_framing: a state machine that reads chunk framing byte by byte, and data in whole pieces.
+ * h1_body_framing: checks Content-Length and Transfer-Encoding. A state machine then reads chunk
+ * framing byte by byte, and data in whole pieces.
  *
  *     chunk = size [ ";" extension ] CRLF data CRLF
  *     last = "0" [ ";" extension ] CRLF *( trailer CRLF ) CRLF
@@ -13,6 +14,7 @@
 
 #include "core/base/obj.h"
 #include "edge/http/http_char.h"
+#include "edge/http1/h1_headers.h"
 
 /* clang-format off */
 #define H1_BODY_STATES(X) \
@@ -39,6 +41,47 @@ enum h1_body_state {
 	H1_BODY_STATES(X)
 #undef X
 };
+
+/* Only `chunked` is supported. An invalid list, or one that does not end in a single chunked, is a
+ * 400 (RFC 9112 6.3); an unknown coding before it is a 501 (6.1). */
+static int parse_transfer_coding(struct span value)
+{
+	const struct span chunked = SPAN_LIT("chunked");
+	bool unknown = false, before_was_chunked = false;
+	struct span part;
+
+	if (span_ieq(value, chunked))
+		return H1_PARSED;
+	if (value.len == 0)
+		return H1_MALFORMED;
+	while (span_cut(&value, ',', &part)) {
+		struct span coding = span_trim(part);
+		if (before_was_chunked || !http_is_token(coding))
+			return H1_MALFORMED;
+		before_was_chunked = span_ieq(coding, chunked);
+		unknown |= !before_was_chunked;
+	}
+	return unknown && before_was_chunked ? H1_CODING_UNKNOWN : H1_MALFORMED;
+}
+
+int h1_framing_parse(const struct h1_special *special, struct http_head *head, bool *ret_chunked)
+{
+	*ret_chunked = false;
+	if (special->n_codings) {
+		/* With a length or in HTTP/1.0, hops may disagree (RFC 9112 6.1). */
+		if (special->n_lengths || special->n_codings > 1 || head->version_minor == 0)
+			return H1_MALFORMED;
+		head->body = HTTP_BODY_STREAM;
+		*ret_chunked = true;
+		return parse_transfer_coding(special->coding);
+	}
+	if (special->n_lengths > 1 ||
+	    (special->n_lengths && !span_to_u64(special->length, INT64_MAX, &head->body_length)))
+		return H1_MALFORMED;
+	head->has_length = special->n_lengths != 0;
+	head->body = head->body_length ? HTTP_BODY_LENGTH : HTTP_BODY_NONE;
+	return H1_PARSED;
+}
 
 void h1_body_init(struct h1_body *body, enum http_body kind, uint64_t length)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h1_headers: header lines (RFC 9112 5), Connection (RFC 9110 7.6.1), framing (RFC 9112 6).
+ * h1_headers: header lines (RFC 9112 5) and Connection (RFC 9110 7.6.1).
  */
 #include "edge/http1/h1_headers.h"
 
@@ -168,45 +168,4 @@ int h1_headers_parse(struct span bytes, const struct h1_limits *limits, struct h
 	}
 	MUST(at + 2 == bytes.len);
 	return special->n_connections ? apply_connection(head, special) : H1_PARSED;
-}
-
-/* Only `chunked` is supported. An invalid list, or one that does not end in a single chunked, is a
- * 400 (RFC 9112 6.3); an unknown coding before it is a 501 (6.1). */
-static int parse_transfer_coding(struct span value)
-{
-	const struct span chunked = SPAN_LIT("chunked");
-	bool unknown = false, before_was_chunked = false;
-	struct span part;
-
-	if (span_ieq(value, chunked))
-		return H1_PARSED;
-	if (value.len == 0)
-		return H1_MALFORMED;
-	while (span_cut(&value, ',', &part)) {
-		struct span coding = span_trim(part);
-		if (before_was_chunked || !http_is_token(coding))
-			return H1_MALFORMED;
-		before_was_chunked = span_ieq(coding, chunked);
-		unknown |= !before_was_chunked;
-	}
-	return unknown && before_was_chunked ? H1_CODING_UNKNOWN : H1_MALFORMED;
-}
-
-int h1_framing_parse(const struct h1_special *special, struct http_head *head, bool *ret_chunked)
-{
-	*ret_chunked = false;
-	if (special->n_codings) {
-		/* With a length or in HTTP/1.0, hops may disagree (RFC 9112 6.1). */
-		if (special->n_lengths || special->n_codings > 1 || head->version_minor == 0)
-			return H1_MALFORMED;
-		head->body = HTTP_BODY_STREAM;
-		*ret_chunked = true;
-		return parse_transfer_coding(special->coding);
-	}
-	if (special->n_lengths > 1 ||
-	    (special->n_lengths && !span_to_u64(special->length, INT64_MAX, &head->body_length)))
-		return H1_MALFORMED;
-	head->has_length = special->n_lengths != 0;
-	head->body = head->body_length ? HTTP_BODY_LENGTH : HTTP_BODY_NONE;
-	return H1_PARSED;
 }

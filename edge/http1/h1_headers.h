@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h1_headers: parses header lines, Connection and the framing headers. Internal to http1/.
+ * h1_headers: parses header lines and removes hop-by-hop headers. Internal to http1/.
  */
 #pragma once
 
+#include "edge/http1/h1_body_framing.h"
 #include "edge/http1/h1_parse.h"
 
 enum { H1_MAX_CONNECTION_LINES = 8, H1_MAX_CONNECTION_OPTIONS = 32 };
@@ -25,7 +26,3 @@ struct h1_special {
  * Outcomes: H1_PARSED (fills `special`), H1_MALFORMED, H1_HEAD_LARGE. Errors: -ENOBUFS. */
 int h1_headers_parse(struct span bytes, const struct h1_limits *limits, struct http_head *head,
 		     struct h1_special *special);
-/* Content-Length and Transfer-Encoding into head->body, body_length and has_length (RFC 9112 6.3,
- * without the cases that depend on method and status). Outcomes: H1_PARSED, H1_MALFORMED,
- * H1_CODING_UNKNOWN. */
-int h1_framing_parse(const struct h1_special *special, struct http_head *head, bool *ret_chunked);

@@ -37,38 +37,19 @@ static enum http_error_kind h2_error_kind(enum h2_error error)
 	return error == H2_FLOW_CONTROL_ERROR ? HTTP_ERROR_H2_FLOW_CONTROL : HTTP_ERROR_H2_FRAME;
 }
 
-static void h2_conn_error(struct h2_session *session, enum h2_error error)
+void h2_conn_error(struct h2_session *session, enum h2_error error)
 {
 	bool is_first = session->state == H2_SESSION_SETTINGS;
 
 	h2_session_reject(session, error, is_first ? HTTP_ERROR_H2_PREFACE : h2_error_kind(error));
 }
 
-static void h2_stream_error(struct h2_stream *stream, enum h2_error error)
+void h2_stream_error(struct h2_stream *stream, enum h2_error error)
 {
 	h2_stream_reject(stream, error, h2_error_kind(error));
 }
 
 /* ---- DATA ---- */
-
-/* The whole frame counts, even padding and discarded data (RFC 9113 6.9). It is credited at once,
- * because the stream windows already bound what a connection can buffer. */
-static bool charge_conn_window(struct h2_session *session, uint32_t n)
-{
-	session->receive_window -= n;
-	if (session->receive_window < 0) {
-		h2_conn_error(session, H2_FLOW_CONTROL_ERROR);
-		return false;
-	}
-	session->uncredited += n;
-	if (session->uncredited >= H2_WINDOW_DEFAULT / 2) {
-		h2_put_window_update(&session->out, 0, session->uncredited);
-		session->receive_window += session->uncredited;
-		session->uncredited = 0;
-		h2_session_run_later(session);
-	}
-	return true;
-}
 
 static void begin_data_frame(struct h2_session *session)
 {
@@ -241,31 +222,6 @@ static void on_goaway_frame(struct h2_session *session, struct span payload)
 	h2_session_run_later(session);
 }
 
-static void on_window_update(struct h2_session *session, struct span payload)
-{
-	uint32_t id = session->frame.header.stream_id;
-	uint32_t by = h2_u32(payload.at) & H2_STREAM_MAX;
-	struct h2_stream *stream = id ? h2_streams_find(session, id) : NULL;
-
-	if (!h2_session_spend(session))
-		return;
-	if (id == 0) {
-		session->send_window += by;
-		if (by == 0 || session->send_window > H2_WINDOW_MAX)
-			h2_conn_error(session, by ? H2_FLOW_CONTROL_ERROR : H2_PROTOCOL_ERROR);
-		else if (session->n_ready)
-			h2_session_run_later(session);
-	} else if (stream) {
-		stream->send_window += by;
-		if (by == 0 || stream->send_window > H2_WINDOW_MAX)
-			h2_stream_error(stream, by ? H2_FLOW_CONTROL_ERROR : H2_PROTOCOL_ERROR);
-		else
-			h2_ready_add(stream);
-	} else if (h2_streams_is_idle(session, id)) {
-		h2_conn_error(session, H2_PROTOCOL_ERROR);
-	}
-}
-
 static void on_priority_update(struct h2_session *session, struct span payload)
 {
 	uint32_t id = h2_u32(payload.at) & H2_STREAM_MAX;
@@ -381,18 +337,6 @@ static bool read_frame_prefix(struct h2_session *session)
 	h2_consume(session, n);
 	frame->prefix_read = true;
 	return true;
-}
-
-/* Padding counts against the stream's window too, but is never delivered. */
-static void padding_credit(struct h2_session *session, const struct h2_incoming *frame)
-{
-	size_t n = frame->header.type == H2_DATA && (frame->header.flags & H2_FLAG_PADDED)
-			   ? (size_t)frame->pad + 1
-			   : 0;
-	struct h2_stream *stream = n ? h2_streams_find(session, frame->header.stream_id) : NULL;
-
-	if (stream)
-		h2_stream_credit(stream, n);
 }
 
 /* This and the next three functions return false if more input is needed. */

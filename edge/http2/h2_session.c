@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h2_session: the life cycle of an HTTP/2 connection: start, I/O, timeouts, errors and close.
+ * h2_session: the life cycle of an HTTP/2 connection: start, I/O, errors, GOAWAY and close.
  */
 #include "edge/http2/h2_session.h"
 
@@ -23,11 +23,6 @@ enum {
 	ASSUMED_STREAMS = 100,
 	/* Retry interval when no block was available. */
 	BLOCK_RETRY_MS = 50,
-	/* Silence is counted in timer ticks, so that a local stall counts only once. After these
-	 * numbers of ticks, the session sends a PING, stops opening streams, and fails. */
-	TICKS_PING = 2,
-	TICKS_SUSPECT = 4,
-	TICKS_DEAD = 10,
 };
 
 const struct h2_limits h2_default_limits = {
@@ -85,23 +80,9 @@ mono_t h2_in_ms(const struct h2_session *session, int64_t ms)
 	return mono_add_ms(loop_now(session->shared->loop), ms);
 }
 
-void h2_session_arm_write(struct h2_session *session, mono_t until)
-{
-	h2_session_arm(session,
-		       mono_min(until, h2_in_ms(session, session->shared->limits.pressure_ms)));
-}
-
 void h2_session_run_later(struct h2_session *session)
 {
 	loop_defer(session->shared->loop, &session->task);
-}
-
-void h2_session_arm(struct h2_session *session, mono_t at)
-{
-	if (!mono_before(at, session->wake_at))
-		return;
-	session->wake_at = at;
-	conn_set_deadline(session->conn, at);
 }
 
 static bool h2_spend_token(struct h2_session *session, struct h2_budget *budget,
@@ -217,19 +198,6 @@ void h2_session_set_owner_ref(struct h2_session *session, struct h2_owner_ref ow
 	session->owner_ref = owner_ref;
 }
 
-/* Both work on a copy, which outlives the session. */
-static void h2_ref_owner(const struct h2_owner_ref *owner_ref)
-{
-	if (owner_ref->ref)
-		owner_ref->ref(owner_ref->arg);
-}
-
-static void h2_unref_owner(const struct h2_owner_ref *owner_ref)
-{
-	if (owner_ref->ref)
-		owner_ref->unref(owner_ref->arg);
-}
-
 static void h2_close_lingering(struct h2_session *session)
 {
 	if (session->eof)
@@ -297,24 +265,6 @@ static bool h2_flush(struct h2_session *session)
 		h2_notify_writable(session);
 	}
 	return true;
-}
-
-/* Arms the deadlines for unsent bytes, and for streams blocked by the connection's window. */
-static void h2_arm_stall_timers(struct h2_session *session)
-{
-	bool shut = session->n_ready && session->send_window <= 0;
-
-	if (sendq_empty(&session->out))
-		session->write.until = MONO_NEVER;
-	else
-		h2_session_arm_write(session, session->write.until);
-	if (!shut)
-		session->window.until = MONO_NEVER;
-	else if (session->window.until.ns == MONO_NEVER.ns)
-		progress_begin(&session->window, loop_now(session->shared->loop),
-			       session->shared->limits.write);
-	if (shut)
-		h2_session_arm_write(session, session->window.until);
 }
 
 /* Whether no new streams can start. */
@@ -487,132 +437,6 @@ static void h2_on_writable(struct conn *conn, void *arg)
 {
 	(void)conn;
 	h2_session_run(arg);
-}
-
-/* ---- deadlines ---- */
-
-static bool h2_is_due(const struct h2_session *session, mono_t at)
-{
-	return !mono_before(loop_now(session->shared->loop), at);
-}
-
-/* A write timeout shrinks to pressure_ms while blocks are scarce. */
-static bool h2_write_expired(const struct h2_session *session, mono_t at, bool low_memory)
-{
-	const struct h2_limits *limits = &session->shared->limits;
-	int64_t less_ms = low_memory ? limits->write.timeout_ms - limits->pressure_ms : 0;
-
-	return at.ns != MONO_NEVER.ns && h2_is_due(session, mono_add_ms(at, -less_ms));
-}
-
-static void h2_expire_stream(struct h2_session *session, struct h2_stream *stream, bool low_memory)
-{
-	if (h2_write_expired(session, stream->stall.until, low_memory)) {
-		h2_stream_refuse(stream, H2_CANCEL);
-		session->role->on_reset(stream, session->role->write_timeout, false);
-	} else if (h2_is_due(session, stream->wake_at)) {
-		stream->wake_at = MONO_NEVER;
-		session->role->on_timeout(stream);
-	}
-}
-
-/* Resets every stalled stream, not only enough to end the shortage for a moment. */
-static void h2_expire_streams(struct h2_session *session, bool low_memory)
-{
-	for (size_t i = 0; i < session->n_streams; i++) {
-		if (!session->slots[i].stream->closed)
-			h2_expire_stream(session, session->slots[i].stream, low_memory);
-	}
-}
-
-static void h2_send_ping(struct h2_session *session)
-{
-	h2_put_ping(&session->out, (const uint8_t[8]){ 0 }, false);
-	h2_session_run_later(session);
-}
-
-static void h2_arm_silence_timer(struct h2_session *session)
-{
-	int64_t silence_ms = session->shared->limits.silence_ms;
-
-	if (!silence_ms || session->check_at.ns != MONO_NEVER.ns)
-		return;
-	session->check_at = h2_in_ms(session, silence_ms / TICKS_DEAD);
-	h2_session_arm(session, session->check_at);
-}
-
-/* Once a silence has begun, it is tracked even after the last stream has ended. */
-static void h2_on_silence_tick(struct h2_session *session)
-{
-	session->check_at = MONO_NEVER;
-	if (session->state == H2_SESSION_CLOSING || (!session->n_streams && !session->n_silent))
-		return;
-	if (++session->n_silent == TICKS_PING)
-		h2_send_ping(session);
-	if (session->n_silent == TICKS_DEAD)
-		h2_session_fail(session, H2_NO_ERROR, session->role->gone);
-	else
-		h2_arm_silence_timer(session);
-}
-
-static void h2_rearm_timer(struct h2_session *session)
-{
-	mono_t at = mono_min(mono_min(session->head_at, session->idle_at),
-			     mono_min(session->drain_at, session->read_at));
-	mono_t wait = mono_min(session->write.until, session->window.until);
-
-	for (size_t i = 0; i < session->n_streams; i++) {
-		const struct h2_stream *stream = session->slots[i].stream;
-		if (stream->closed)
-			continue;
-		at = mono_min(at, stream->wake_at);
-		wait = mono_min(wait, stream->stall.until);
-	}
-	session->wake_at = MONO_NEVER;
-	conn_set_deadline(session->conn, MONO_NEVER);
-	h2_session_arm(session, mono_min(at, session->check_at));
-	if (wait.ns != MONO_NEVER.ns)
-		h2_session_arm_write(session, wait);
-}
-
-static void h2_send_final_goaway(struct h2_session *session)
-{
-	session->drain_at = MONO_NEVER;
-	session->goaway_id = session->last_peer_id;
-	h2_put_goaway(&session->out, session->goaway_id, H2_NO_ERROR);
-	h2_session_run_later(session);
-}
-
-static void h2_on_deadline(struct conn *conn, void *arg)
-{
-	struct h2_session *session = OBJ_CAST(struct h2_session, arg, H2_SESSION_KIND);
-	CLEANUP(h2_unref_owner) struct h2_owner_ref owner_ref = session->owner_ref;
-	bool low_memory = slab_ran_short(session->shared->slab);
-
-	h2_ref_owner(&owner_ref);
-	MUST(session->conn == conn);
-	if (session->state == H2_SESSION_CLOSING && h2_is_due(session, session->write.until)) {
-		h2_session_end(session, session->reason);
-		return;
-	}
-	if (h2_is_due(session, session->read_at)) {
-		session->read_at = MONO_NEVER;
-		h2_session_run_later(session);
-	}
-	if (h2_is_due(session, session->check_at))
-		h2_on_silence_tick(session);
-	if (h2_is_due(session, session->drain_at))
-		h2_send_final_goaway(session);
-	if (h2_is_due(session, session->head_at))
-		h2_session_fail(session, H2_NO_ERROR, REASON_CLIENT_HEAD_TIMEOUT);
-	else if (session->n_streams == 0 && h2_is_due(session, session->idle_at))
-		h2_session_fail(session, H2_NO_ERROR, session->role->idle);
-	else if (h2_write_expired(session, session->write.until, low_memory) ||
-		 h2_write_expired(session, session->window.until, low_memory))
-		h2_session_fail(session, H2_NO_ERROR, session->role->write_timeout);
-	else
-		h2_expire_streams(session, low_memory);
-	h2_rearm_timer(session);
 }
 
 /* The GOAWAY tells the client that a request in transit was not processed. */

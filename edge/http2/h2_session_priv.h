@@ -24,6 +24,14 @@ enum h2_session_state {
 extern const unsigned h2_session_transitions[];
 extern const char *const h2_session_state_names[];
 
+enum {
+	/* Silence is counted in timer ticks, so that a local stall counts only once. After these
+	 * numbers of ticks, the session sends a PING, stops opening streams, and fails. */
+	TICKS_PING = 2,
+	TICKS_SUSPECT = 4,
+	TICKS_DEAD = 10,
+};
+
 /* The frame that is being received. */
 struct h2_incoming {
 	struct h2_header header;
@@ -104,6 +112,19 @@ struct h2_session {
 #define H2_SESSION_KIND OBJ_KIND('h', '2', 's', 'e')
 #define H2_STREAM_KIND  OBJ_KIND('h', '2', 's', 't')
 
+/* Both work on a copy, which outlives the session. */
+static inline void h2_ref_owner(const struct h2_owner_ref *owner_ref)
+{
+	if (owner_ref->ref)
+		owner_ref->ref(owner_ref->arg);
+}
+
+static inline void h2_unref_owner(const struct h2_owner_ref *owner_ref)
+{
+	if (owner_ref->ref)
+		owner_ref->unref(owner_ref->arg);
+}
+
 /* h2_session.c */
 void h2_session_state_set(struct h2_session *session, enum h2_session_state next);
 mono_t h2_in_ms(const struct h2_session *session, int64_t ms);
@@ -113,15 +134,34 @@ void h2_session_fail(struct h2_session *session, enum h2_error error, enum close
 void h2_session_reject(struct h2_session *session, enum h2_error error, enum http_error_kind kind);
 /* A violation that ends only this stream. */
 void h2_stream_reject(struct h2_stream *stream, enum h2_error error, enum http_error_kind kind);
-void h2_session_arm(struct h2_session *session, mono_t at);
-/* Arms the timer for a write deadline, or sooner, to check whether blocks are scarce. */
-void h2_session_arm_write(struct h2_session *session, mono_t until);
 /* Count a control frame, or a reset that the peer caused. False: the session has failed. */
 bool h2_session_spend(struct h2_session *session);
 bool h2_session_spend_reset(struct h2_session *session);
 
-/* h2_read.c: handles all buffered input. */
+/* h2_timeouts.c */
+void h2_session_arm(struct h2_session *session, mono_t at);
+/* Arms the timer for a write deadline, or sooner, to check whether blocks are scarce. */
+void h2_session_arm_write(struct h2_session *session, mono_t until);
+/* Arms the deadlines for unsent bytes, and for streams blocked by the connection's window. */
+void h2_arm_stall_timers(struct h2_session *session);
+void h2_arm_silence_timer(struct h2_session *session);
+void h2_send_ping(struct h2_session *session);
+void h2_on_deadline(struct conn *conn, void *arg);
+
+/* h2_read.c */
+/* Handles all buffered input. */
 void h2_read_frames(struct h2_session *session);
+void h2_conn_error(struct h2_session *session, enum h2_error error);
+void h2_stream_error(struct h2_stream *stream, enum h2_error error);
+
+/* h2_flow_control.c */
+bool charge_conn_window(struct h2_session *session, uint32_t n);
+void padding_credit(struct h2_session *session, const struct h2_incoming *frame);
+void on_window_update(struct h2_session *session, struct span payload);
+/* Returns n delivered bytes to the stream's receive window. */
+void h2_stream_credit(struct h2_stream *stream, size_t n);
+/* Applies the peer's new initial window size. Returns false if a window overflows. */
+bool h2_streams_set_window(struct h2_session *session, uint32_t window);
 
 /* h2_headers.c: the parts of a HEADERS or CONTINUATION frame. */
 void h2_headers_begin(struct h2_session *session, const struct h2_header *header);
@@ -139,12 +179,8 @@ bool h2_streams_is_ignored(const struct h2_session *session, uint32_t id);
 void h2_streams_record_reset(struct h2_session *session, uint32_t id);
 /* Whether the stream was never opened. */
 bool h2_streams_is_idle(const struct h2_session *session, uint32_t id);
-/* Returns n delivered bytes to the stream's receive window. */
-void h2_stream_credit(struct h2_stream *stream, size_t n);
 void h2_streams_reset_all(struct h2_session *session, enum close_reason reason, uint32_t above,
 			  bool refused);
-/* Applies the peer's new initial window size. Returns false if a window overflows. */
-bool h2_streams_set_window(struct h2_session *session, uint32_t window);
 
 /* h2_write.c */
 void h2_ready_add(struct h2_stream *stream); /* if it has something to send */

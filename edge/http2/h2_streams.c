@@ -168,36 +168,6 @@ void h2_streams_reset_all(struct h2_session *session, enum close_reason reason, 
 	}
 }
 
-bool h2_streams_set_window(struct h2_session *session, uint32_t window)
-{
-	int64_t by = (int64_t)window - session->peer_window;
-
-	session->peer_window = window;
-	for (size_t i = 0; i < session->n_streams; i++) {
-		struct h2_stream *stream = session->slots[i].stream;
-		stream->send_window += by;
-		if (stream->send_window > H2_WINDOW_MAX)
-			return false;
-		if (!stream->closed)
-			h2_ready_add(stream);
-	}
-	return true;
-}
-
-void h2_stream_credit(struct h2_stream *stream, size_t n)
-{
-	struct h2_session *session = stream->session;
-
-	stream->uncredited += (uint32_t)n;
-	if (stream->closed || stream->in_ended ||
-	    stream->uncredited < session->shared->limits.window_bytes / 2)
-		return;
-	h2_put_window_update(&session->out, stream->id, stream->uncredited);
-	stream->receive_window += stream->uncredited;
-	stream->uncredited = 0;
-	h2_session_run_later(session);
-}
-
 void h2_stream_set_timer(struct h2_stream *stream, mono_t at)
 {
 	stream->wake_at = at;

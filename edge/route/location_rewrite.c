@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * location_rewrite: "scheme://authority" is rewritten, if present, and then the path.
+ * location_rewrite: decides whether a URL names the origin. "scheme://authority" is rewritten, if
+ * present, and then the path.
  */
 #include "edge/route/location_rewrite.h"
 
+#include "core/base/error.h"
+#include "edge/exchange/state_machine/api.h"
+#include "edge/http/host.h"
 #include "edge/http/uri_escape.h"
 
 static struct span trim_trailing_slashes(struct span text)
@@ -104,4 +108,95 @@ struct span location_rewrite(const struct location_mapping *mapping, struct span
 	return span_str(arena_printf(arena, "%.*s://%.*s%.*s%s%.*s", SPAN_FMT(scheme),
 				     SPAN_FMT(mapping->authority), SPAN_FMT(prefix), slash,
 				     SPAN_FMT(path)));
+}
+
+static bool is_public_host(const struct exchange *x, struct span host)
+{
+	const struct service_conf *service = x->service->conf;
+
+	for (size_t i = 0; i < service->n_hosts; i++) {
+		if (span_ieq(host, span_str(service->hosts[i])))
+			return true;
+	}
+	return span_eq(host, x->request->host);
+}
+
+/* Does the URL name an origin of the pool? Any of them, since a cached response does not record its
+ * origin. */
+static bool names_origin(const struct exchange *x, struct span url, struct span sent)
+{
+	const struct origin_set *origins = x->config->pools[x->pool].origins;
+	struct span authority = location_authority(url);
+	struct http_host named, requested;
+
+	if (!authority.len || span_ieq(authority, x->request->authority) ||
+	    http_host_parse(authority, x->arena, &named) != HTTP_HOST_OK)
+		return false;
+	bool is_https = span_find(url, ':') == strlen("https");
+	uint16_t port = named.port ? named.port : is_https ? 443 : 80;
+	bool is_usual_port = port == 80 || port == 443;
+	struct span host = named.host;
+
+	/* An origin may have the site's public name in split-horizon DNS. */
+	if (is_usual_port && is_public_host(x, host))
+		return false;
+	if (host.at[0] == '[')
+		host = span_of(host.at + 1, host.len - 2);
+	if (origin_set_has(origins, host, port))
+		return true;
+	/* Many servers add their own port to the Host header. But a redirect from HTTP to HTTPS may
+	 * mean a listener of the edge that has the same number. */
+	return !is_usual_port && (x->client.secure || !is_https) &&
+	       http_host_parse(sent, x->arena, &requested) == HTTP_HOST_OK &&
+	       span_eq(requested.host, named.host) && origin_set_has(origins, SPAN_NONE, port);
+}
+
+/* Returns the URL for the client; .at is NULL if the arena is full. */
+static struct span rewrite_redirect_url(const struct exchange *x, struct span url,
+					struct arena *arena)
+{
+	struct location_mapping rule = {
+		.scheme = x->client.secure ? SPAN_LIT("https") : SPAN_LIT("http"),
+		.authority = x->request->authority,
+		.sent = x->authority.len ? x->authority : x->request->authority,
+		.prefix = x->route->path,
+		.replacement = x->url.replacement,
+	};
+	bool lacks_scheme = span_starts(url, SPAN_LIT("//"));
+	const char *scheme = pool_uses_tls(x->config->pools[x->pool].conf) ? "https" : "http";
+	struct span full = lacks_scheme
+				   ? span_str(arena_printf(arena, "%s:%.*s", scheme, SPAN_FMT(url)))
+				   : url;
+
+	if (!full.at)
+		return full;
+	if (names_origin(x, full, rule.sent))
+		rule.sent = location_authority(full);
+	else if (lacks_scheme ? !x->authority.len || !span_ieq(location_authority(full), rule.sent)
+			      : !x->authority.len && !x->url.replacement.at)
+		return url;
+	return location_rewrite(&rule, full, arena);
+}
+
+int rewrite_redirect_headers(const struct exchange *x, struct http_head *head)
+{
+	for (uint16_t i = 0; i < head->n_headers; i++) {
+		struct http_header *header = &head->headers[i];
+		bool is_location = header->id == HTTP_NAME_LOCATION;
+		if (!is_location && !span_ieq(header->name, SPAN_LIT("Refresh")))
+			continue;
+		size_t at = is_location ? 0 : location_refresh_offset(header->value);
+		if (at == header->value.len)
+			continue;
+		struct span url =
+			rewrite_redirect_url(x, span_from(header->value, at), head->arena);
+		if (url.at && at)
+			url = span_str(arena_printf(head->arena, "%.*s%.*s",
+						    SPAN_FMT(span_first(header->value, at)),
+						    SPAN_FMT(url)));
+		if (!url.at)
+			return err_new(-ENOBUFS);
+		header->value = url;
+	}
+	return 0;
 }

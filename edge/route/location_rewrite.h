@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * location_rewrite: maps the origin's host and path in a Location or Refresh header back to those
- * that the client uses, like nginx's proxy_redirect. Pure.
+ * that the client uses, like nginx's proxy_redirect. Only rewrite_redirect_headers() needs an
+ * exchange; the other functions are pure.
  */
 #pragma once
 
@@ -23,3 +24,9 @@ size_t location_refresh_offset(struct span refresh);
  * the client's form. .at is NULL if the arena is full. */
 struct span location_rewrite(const struct location_mapping *mapping, struct span location,
 			     struct arena *arena);
+
+struct exchange;
+struct http_head;
+
+/* Location and Refresh, like nginx's `proxy_redirect default`. Errors: -ENOBUFS. */
+int rewrite_redirect_headers(const struct exchange *x, struct http_head *head);

@@ -75,3 +75,10 @@ enum exchange_step machine_deliver(struct exchange *x);
 void machine_touch_tunnel(struct exchange *x);
 /* Releases the pipe, if there is one. Bytes that are still in it count as unsent. */
 void machine_drop_pipe(struct exchange *x);
+
+/* local_response.c */
+int build_local_head(struct exchange *x, unsigned status, struct span content_type,
+		     struct span body, struct http_head **ret_head);
+/* `r` is the result of building the head. After an error the client gets no response. */
+enum exchange_step deliver_local_head(struct exchange *x, int r, struct http_head *head,
+				      struct span body);

@@ -1,0 +1,92 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * h2_flow_control: sends and handles WINDOW_UPDATE for a connection and its streams (RFC 9113 6.9).
+ * h2_write.c spends the send windows.
+ */
+#include "edge/http2/h2_session_priv.h"
+
+/* The whole frame counts, even padding and discarded data (RFC 9113 6.9). It is credited at once,
+ * because the stream windows already bound what a connection can buffer. */
+bool charge_conn_window(struct h2_session *session, uint32_t n)
+{
+	session->receive_window -= n;
+	if (session->receive_window < 0) {
+		h2_conn_error(session, H2_FLOW_CONTROL_ERROR);
+		return false;
+	}
+	session->uncredited += n;
+	if (session->uncredited >= H2_WINDOW_DEFAULT / 2) {
+		h2_put_window_update(&session->out, 0, session->uncredited);
+		session->receive_window += session->uncredited;
+		session->uncredited = 0;
+		h2_session_run_later(session);
+	}
+	return true;
+}
+
+void h2_stream_credit(struct h2_stream *stream, size_t n)
+{
+	struct h2_session *session = stream->session;
+
+	stream->uncredited += (uint32_t)n;
+	if (stream->closed || stream->in_ended ||
+	    stream->uncredited < session->shared->limits.window_bytes / 2)
+		return;
+	h2_put_window_update(&session->out, stream->id, stream->uncredited);
+	stream->receive_window += stream->uncredited;
+	stream->uncredited = 0;
+	h2_session_run_later(session);
+}
+
+/* Padding counts against the stream's window too, but is never delivered. */
+void padding_credit(struct h2_session *session, const struct h2_incoming *frame)
+{
+	size_t n = frame->header.type == H2_DATA && (frame->header.flags & H2_FLAG_PADDED)
+			   ? (size_t)frame->pad + 1
+			   : 0;
+	struct h2_stream *stream = n ? h2_streams_find(session, frame->header.stream_id) : NULL;
+
+	if (stream)
+		h2_stream_credit(stream, n);
+}
+
+void on_window_update(struct h2_session *session, struct span payload)
+{
+	uint32_t id = session->frame.header.stream_id;
+	uint32_t by = h2_u32(payload.at) & H2_STREAM_MAX;
+	struct h2_stream *stream = id ? h2_streams_find(session, id) : NULL;
+
+	if (!h2_session_spend(session))
+		return;
+	if (id == 0) {
+		session->send_window += by;
+		if (by == 0 || session->send_window > H2_WINDOW_MAX)
+			h2_conn_error(session, by ? H2_FLOW_CONTROL_ERROR : H2_PROTOCOL_ERROR);
+		else if (session->n_ready)
+			h2_session_run_later(session);
+	} else if (stream) {
+		stream->send_window += by;
+		if (by == 0 || stream->send_window > H2_WINDOW_MAX)
+			h2_stream_error(stream, by ? H2_FLOW_CONTROL_ERROR : H2_PROTOCOL_ERROR);
+		else
+			h2_ready_add(stream);
+	} else if (h2_streams_is_idle(session, id)) {
+		h2_conn_error(session, H2_PROTOCOL_ERROR);
+	}
+}
+
+bool h2_streams_set_window(struct h2_session *session, uint32_t window)
+{
+	int64_t by = (int64_t)window - session->peer_window;
+
+	session->peer_window = window;
+	for (size_t i = 0; i < session->n_streams; i++) {
+		struct h2_stream *stream = session->slots[i].stream;
+		stream->send_window += by;
+		if (stream->send_window > H2_WINDOW_MAX)
+			return false;
+		if (!stream->closed)
+			h2_ready_add(stream);
+	}
+	return true;
+}
