@@ -2,11 +2,17 @@
  *
  * compressed_copy: a compressed copy of a cached body, made once and stored with the object. It is
  * immutable and atomically reference-counted, so any thread may use it.
+ *
+ * Each store compresses on one background thread. The first request queues the job and is served
+ * without its result, so no worker waits.
  */
 #pragma once
 
 #include "core/base/chain.h"
 #include "edge/filter/encoder.h"
+
+struct cache;
+struct cache_object;
 
 struct cache_encoded {
 	struct slice_owner owner;
@@ -23,3 +29,13 @@ static inline void cache_encoded_unref(struct cache_encoded *encoded) /* accepts
 	if (encoded)
 		slice_owner_unref(&encoded->owner);
 }
+
+enum cache_encoded_outcome {
+	CACHE_ENCODED_READY = 0,
+	CACHE_ENCODED_NONE = 1,    /* not ready; a job is queued unless the queue is full */
+	CACHE_ENCODED_USELESS = 2, /* compression would not save enough */
+};
+/* The caller owns one reference to the result. The object must be complete. Any thread. */
+enum cache_encoded_outcome cache_encoded_get(struct cache *cache, struct cache_object *object,
+					     enum coding coding,
+					     struct cache_encoded **ret_encoded);

@@ -10,24 +10,15 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "edge/cache/purge.h"
-#include "edge/http/accept_encoding.h"
 
-enum { MAX_VARY_NAMES = 32 };
-
-/* The first pass measures the text, and the second writes it into memory of that size. */
-struct key_writer {
-	uint8_t *at; /* NULL in the first pass */
-	size_t len;
-};
-
-static void key_append(struct key_writer *writer, struct span bytes)
+void key_append(struct key_writer *writer, struct span bytes)
 {
 	if (writer->at && bytes.len)
 		memcpy(writer->at + writer->len, bytes.at, bytes.len);
 	writer->len += bytes.len;
 }
 
-static void key_append_lower(struct key_writer *writer, struct span bytes)
+void key_append_lower(struct key_writer *writer, struct span bytes)
 {
 	for (size_t i = 0; i < bytes.len; i++) {
 		uint8_t c = (uint8_t)tolower(bytes.at[i]);
@@ -35,10 +26,7 @@ static void key_append_lower(struct key_writer *writer, struct span bytes)
 	}
 }
 
-typedef void (*write_fn)(struct key_writer *writer, const void *what);
-
-static int key_build_text(write_fn write, const void *what, struct arena *arena,
-			  struct span *ret_text)
+int key_build_text(write_fn write, const void *what, struct arena *arena, struct span *ret_text)
 {
 	struct key_writer writer = { 0 };
 
@@ -181,8 +169,7 @@ int cache_key_target(const struct cache_key_conf *conf, const struct http_head *
 /* ---- configured headers and cookies ---- */
 
 /* Writes all headers of that name as one list (RFC 9110 5.3), without spaces around commas. */
-static void key_put_values(struct key_writer *writer, const struct http_head *request,
-			   struct span name)
+void key_put_values(struct key_writer *writer, const struct http_head *request, struct span name)
 {
 	bool any = false;
 
@@ -206,7 +193,7 @@ static void key_put_values(struct key_writer *writer, const struct http_head *re
 	}
 }
 
-static bool key_has_header(const struct http_head *request, struct span name)
+bool key_has_header(const struct http_head *request, struct span name)
 {
 	for (uint16_t i = 0; i < request->n_headers; i++) {
 		if (span_ieq(request->headers[i].name, name))
@@ -282,111 +269,7 @@ int cache_key_make(const struct cache_key_conf *conf, const struct http_head *re
 	return 0;
 }
 
-/* ---- variants ---- */
-
-/* Case and spaces are insignificant in these headers (RFC 9110 12.5). */
-static bool is_preference_header(struct span name)
-{
-	return span_eq(name, SPAN_LIT("accept")) || span_eq(name, SPAN_LIT("accept-language")) ||
-	       span_eq(name, SPAN_LIT("accept-charset"));
-}
-
-static int span_compare(struct span a, struct span b)
-{
-	int order = memcmp(a.at, b.at, MIN(a.len, b.len));
-
-	return order ? order : (a.len > b.len) - (a.len < b.len);
-}
-
-/* Returns false if the array is full. */
-static bool vary_insert_sorted(struct span *members, size_t *n, size_t max, struct span member)
-{
-	size_t at = *n;
-
-	if (*n == max)
-		return false;
-	while (at && span_compare(members[at - 1], member) > 0) {
-		members[at] = members[at - 1];
-		at--;
-	}
-	members[at] = member;
-	(*n)++;
-	return true;
-}
-
-/* Keeps the order, because some origins choose the first whatever the weights (RFC 9110 12.5.4). */
-static void key_put_preference(struct key_writer *writer, const struct http_head *request,
-			       struct span name)
-{
-	bool any = false;
-
-	for (uint16_t i = 0; i < request->n_headers; i++) {
-		struct span rest = request->headers[i].value, member;
-		if (!span_ieq(request->headers[i].name, name))
-			continue;
-		while (span_cut(&rest, ',', &member)) {
-			member = span_trim(member);
-			if (member.len == 0)
-				continue;
-			key_append(writer, any ? SPAN_LIT(",") : SPAN_NONE);
-			for (struct span part; span_cut(&member, ' ', &part);)
-				key_append_lower(writer, part);
-			any = true;
-		}
-	}
-}
-
-/* Writes the set of accepted codings in a canonical form. */
-static void key_put_encodings(struct key_writer *writer, const struct http_head *request)
-{
-	char text[ACCEPT_ENCODING_TEXT_BYTES];
-	struct accept_encoding accept;
-
-	accept_encoding_read(request, &accept);
-	key_append(writer, accept_encoding_text(&accept, HTTP_CODINGS_ALL, text));
-}
-
-struct key_variant {
-	const struct cache_key *key;
-	const struct http_head *request;
-	struct span vary;
-};
-
-static void key_put_variant(struct key_writer *writer, const void *what)
-{
-	const struct key_variant *variant = what;
-	struct span rest = variant->vary, name;
-
-	key_append(writer, span_first(variant->key->text, variant->key->base_len));
-	while (span_cut(&rest, ',', &name)) {
-		key_append(writer, SPAN_LIT("\nv"));
-		key_append(writer, name);
-		if (!key_has_header(variant->request, name))
-			continue;
-		key_append(writer, SPAN_LIT(":"));
-		if (span_eq(name, SPAN_LIT("accept-encoding")))
-			key_put_encodings(writer, variant->request);
-		else if (is_preference_header(name))
-			key_put_preference(writer, variant->request, name);
-		else
-			key_put_values(writer, variant->request, name);
-	}
-}
-
-int cache_key_vary(const struct cache_key *key, struct span vary, const struct http_head *request,
-		   struct arena *arena, struct cache_key *ret_key)
-{
-	const struct key_variant variant = { key, request, vary };
-	struct span text = SPAN_NONE;
-
-	int r = key_build_text(key_put_variant, &variant, arena, &text);
-	if (r < 0)
-		return err_pass(r);
-	*ret_key = *key;
-	ret_key->text = text;
-	ret_key->hash = purge_url_hash(text);
-	return 0;
-}
+/* ---- suffixes ---- */
 
 struct key_suffix {
 	struct span base, more;
@@ -423,64 +306,4 @@ int cache_key_slice(const struct cache_key *key, uint64_t index, struct arena *a
 	int len = snprintf(text, sizeof(text), "\ns%llu", (unsigned long long)index);
 
 	return err_pass(cache_key_add(key, span_of(text, (size_t)len), arena, ret_key));
-}
-
-struct vary_names {
-	struct span names[MAX_VARY_NAMES];
-	size_t n;
-	bool full;
-};
-
-static void vary_add_name(struct vary_names *names, struct span name, struct arena *arena)
-{
-	uint8_t *copy = arena_take_bytes(arena, name.len);
-
-	for (size_t i = 0; copy && i < name.len; i++)
-		copy[i] = (uint8_t)tolower(name.at[i]);
-	struct span lower = span_of(copy, name.len);
-	for (size_t i = 0; copy && i < names->n; i++) {
-		if (span_eq(names->names[i], lower))
-			return;
-	}
-	names->full |= !copy || !vary_insert_sorted(names->names, &names->n, MAX_VARY_NAMES, lower);
-}
-
-static void vary_add_list(struct vary_names *names, struct span list, struct arena *arena)
-{
-	struct span name;
-
-	while (span_cut(&list, ',', &name)) {
-		name = span_trim(name);
-		if (name.len)
-			vary_add_name(names, name, arena);
-	}
-}
-
-static void vary_put_names(struct key_writer *writer, const void *what)
-{
-	const struct vary_names *names = what;
-
-	for (size_t i = 0; i < names->n; i++) {
-		key_append(writer, i ? SPAN_LIT(",") : SPAN_NONE);
-		key_append(writer, names->names[i]);
-	}
-}
-
-int cache_vary_names(const struct http_head *response, struct span with, struct arena *arena,
-		     struct span *ret_names)
-{
-	struct vary_names names = { .n = 0 };
-
-	vary_add_list(&names, with, arena);
-	for (uint16_t i = 0; i < response->n_headers; i++) {
-		if (response->headers[i].id == HTTP_NAME_VARY)
-			vary_add_list(&names, response->headers[i].value, arena);
-	}
-	if (names.full)
-		return err_new(-ENOBUFS);
-	if (names.n == 0) {
-		*ret_names = SPAN_NONE;
-		return 0;
-	}
-	return err_pass(key_build_text(vary_put_names, &names, arena, ret_names));
 }

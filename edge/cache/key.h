@@ -54,3 +54,19 @@ int cache_vary_names(const struct http_head *response, struct span with, struct 
 /* Returns only the URL part of the key, for a purge. Errors: -ENOBUFS. */
 int cache_key_url(const struct cache_key_conf *conf, const struct http_head *request,
 		  struct arena *arena, struct span *ret_url);
+
+/* ---- key.c, for vary.c ---- */
+
+/* The first pass measures the text, and the second writes it into memory of that size. */
+struct key_writer {
+	uint8_t *at; /* NULL in the first pass */
+	size_t len;
+};
+
+typedef void (*write_fn)(struct key_writer *writer, const void *what);
+
+void key_append(struct key_writer *writer, struct span bytes);
+void key_append_lower(struct key_writer *writer, struct span bytes);
+int key_build_text(write_fn write, const void *what, struct arena *arena, struct span *ret_text);
+void key_put_values(struct key_writer *writer, const struct http_head *request, struct span name);
+bool key_has_header(const struct http_head *request, struct span name);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * purge: a ring of records, which are matched by hash where possible.
+ * purge: a ring of records, which are matched by hash where possible. Also parses a response's tags
+ * (Surrogate-Key and Cache-Tag).
  */
 #include "edge/cache/purge.h"
 
@@ -208,4 +209,43 @@ enum purge_verdict purge_check(struct purge_log *log, const struct purge_subject
 	}
 	pthread_rwlock_unlock(&log->lock);
 	return verdict;
+}
+
+/* ---- tags in a response ---- */
+
+enum { MAX_TAGS = 65535 /* stored in 16 bits */ };
+
+bool is_tag_header(struct span name)
+{
+	return span_ieq(name, SPAN_LIT("Surrogate-Key")) || span_ieq(name, SPAN_LIT("Cache-Tag"));
+}
+
+/* Surrogate-Key separates tags by spaces, and Cache-Tag by commas. A tag contains neither. */
+void surrogate_keys_read(struct surrogate_keys *tags, struct span list)
+{
+	struct span rest = list, part, tag;
+
+	while (span_cut(&rest, ',', &part)) {
+		while (span_cut(&part, ' ', &tag)) {
+			tag = span_trim(tag);
+			if (tag.len && tags->hashes)
+				tags->hashes[tags->n] = purge_tag_hash(tag);
+			tags->n += tag.len > 0;
+		}
+	}
+}
+
+int surrogate_keys_init(struct surrogate_keys *tags, const struct http_head *response,
+			struct arena *arena)
+{
+	struct surrogate_keys counted = { 0 };
+
+	for (size_t i = 0; i < response->n_headers; i++) {
+		if (is_tag_header(response->headers[i].name))
+			surrogate_keys_read(&counted, response->headers[i].value);
+	}
+	*tags = (struct surrogate_keys){ 0 };
+	if (counted.n <= MAX_TAGS)
+		tags->hashes = arena_take(arena, counted.n * sizeof(uint32_t) + 1);
+	return tags->hashes ? 0 : err_new(-ENOBUFS);
 }

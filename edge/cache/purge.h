@@ -11,6 +11,7 @@
 #pragma once
 
 #include "edge/cache/purge_sources.h"
+#include "edge/http/message.h"
 
 enum { PURGE_LOG_SIZE = 4096, PURGE_MAX_BYTES = 4096 };
 
@@ -71,3 +72,16 @@ enum purge_verdict purge_check(struct purge_log *log, const struct purge_subject
 
 uint64_t purge_url_hash(struct span url);
 uint32_t purge_tag_hash(struct span tag);
+
+/* ---- tags in a response ---- */
+
+struct surrogate_keys {
+	uint32_t *hashes; /* NULL: only count them */
+	size_t n;
+};
+
+bool is_tag_header(struct span name);
+void surrogate_keys_read(struct surrogate_keys *tags, struct span list);
+/* Allocates for every tag, because a purge would miss a dropped one. Errors: -ENOBUFS. */
+int surrogate_keys_init(struct surrogate_keys *tags, const struct http_head *response,
+			struct arena *arena);

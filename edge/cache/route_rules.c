@@ -12,7 +12,97 @@
 #include "edge/cache/store.h"
 #include "edge/log/variables.h"
 
-enum { MAX_TAGS = 65535 /* stored in 16 bits */, RETERR_BYTES = 160 };
+/* ---- what a shared cache may store ---- */
+
+/* Checks the conditions of RFC 9111 3, the cheapest first. All must be met. */
+
+const char *storable_name(enum storable verdict)
+{
+	static const char *const names[] = {
+#define X(ID, word) word,
+		STORABLE_VERDICTS(X)
+#undef X
+	};
+
+	MUST((size_t)verdict < ARRAY_LEN(names));
+	return names[verdict];
+}
+
+/* The statuses whose caching rules are implemented (RFC 9111 3, 5.2.2.3). */
+static bool status_is_understood(uint16_t status)
+{
+	return freshness_status_is_heuristic(status) || status == 302 || status == 303 ||
+	       status == 307 || status == 400 || status == 403 || (status >= 500 && status <= 504);
+}
+
+/* With must-understand, no-store is only for caches that lack it (RFC 9111 5.2.2.3). */
+static bool response_has_no_store(const struct freshness *fresh)
+{
+	return cache_control_has(&fresh->control, CACHE_NO_STORE) &&
+	       !(cache_control_has(&fresh->control, CACHE_MUST_UNDERSTAND) &&
+		 status_is_understood(fresh->status));
+}
+
+static bool request_has_no_store(const struct http_head *request)
+{
+	struct cache_control control;
+
+	cache_control_of(request, &control);
+	return cache_control_has(&control, CACHE_NO_STORE);
+}
+
+/* May the response to a request with credentials be shared (RFC 9111 3.5)? */
+static bool storable_with_credentials(const struct freshness *fresh)
+{
+	return cache_control_has(&fresh->control, CACHE_PUBLIC) ||
+	       cache_control_has(&fresh->control, CACHE_MUST_REVALIDATE) ||
+	       fresh->control.times_s[CACHE_S_MAXAGE] != CACHE_UNSET;
+}
+
+static bool has_vary_star(const struct http_head *response)
+{
+	for (uint16_t i = 0; i < response->n_headers; i++) {
+		if (response->headers[i].id == HTTP_NAME_VARY &&
+		    cache_control_lists(response->headers[i].value, SPAN_LIT("*")))
+			return true;
+	}
+	return false;
+}
+
+/* Storing needs a lifetime, `public`, or a heuristically cacheable status. */
+static bool storing_is_allowed(const struct freshness *fresh)
+{
+	return fresh->control.times_s[CACHE_S_MAXAGE] != CACHE_UNSET ||
+	       fresh->control.times_s[CACHE_MAX_AGE] != CACHE_UNSET || fresh->has_expires ||
+	       cache_control_has(&fresh->control, CACHE_PUBLIC) ||
+	       freshness_status_is_heuristic(fresh->status);
+}
+
+enum storable storable_check(const struct http_head *request, const struct http_head *response,
+			     const struct freshness *fresh)
+{
+	if (request->method != HTTP_METHOD_GET && request->method != HTTP_METHOD_HEAD)
+		return STORABLE_NOT_METHOD;
+	if (fresh->status < 200 || fresh->status == 206 || fresh->status == 304 ||
+	    (cache_control_has(&fresh->control, CACHE_MUST_UNDERSTAND) &&
+	     !status_is_understood(fresh->status)))
+		return STORABLE_NOT_STATUS;
+	if (response_has_no_store(fresh))
+		return STORABLE_NOT_NO_STORE;
+	if (cache_control_has(&fresh->control, CACHE_PRIVATE))
+		return STORABLE_NOT_PRIVATE;
+	if (http_head_find(request, HTTP_NAME_AUTHORIZATION) && !storable_with_credentials(fresh))
+		return STORABLE_NOT_AUTHORIZED;
+	if (has_vary_star(response))
+		return STORABLE_NOT_VARY;
+	if (!storing_is_allowed(fresh))
+		return STORABLE_NOT_ALLOWED;
+	return request_has_no_store(request) ? STORABLE_NOT_REQUEST : STORABLE;
+}
+
+/* ---- a route's configuration ---- */
+
+enum { RETERR_BYTES = 160 };
 
 struct status_ttl {
 	uint16_t from, to; /* an inclusive range of statuses */
@@ -307,47 +397,6 @@ enum storable cache_rules_evaluate(const struct cache_rules *rules, const struct
 	    (ret_expiry->stale_at_s <= now_s || (ret_expiry->flags & 1u << CACHE_NO_CACHE)))
 		return STORABLE_NOT_ALLOWED;
 	return verdict;
-}
-
-static bool is_tag_header(struct span name)
-{
-	return span_ieq(name, SPAN_LIT("Surrogate-Key")) || span_ieq(name, SPAN_LIT("Cache-Tag"));
-}
-
-struct surrogate_keys {
-	uint32_t *hashes; /* NULL: only count them */
-	size_t n;
-};
-
-/* Surrogate-Key separates tags by spaces, and Cache-Tag by commas. A tag contains neither. */
-static void surrogate_keys_read(struct surrogate_keys *tags, struct span list)
-{
-	struct span rest = list, part, tag;
-
-	while (span_cut(&rest, ',', &part)) {
-		while (span_cut(&part, ' ', &tag)) {
-			tag = span_trim(tag);
-			if (tag.len && tags->hashes)
-				tags->hashes[tags->n] = purge_tag_hash(tag);
-			tags->n += tag.len > 0;
-		}
-	}
-}
-
-/* Allocates for every tag, because a purge would miss a dropped one. Errors: -ENOBUFS. */
-static int surrogate_keys_init(struct surrogate_keys *tags, const struct http_head *response,
-			       struct arena *arena)
-{
-	struct surrogate_keys counted = { 0 };
-
-	for (size_t i = 0; i < response->n_headers; i++) {
-		if (is_tag_header(response->headers[i].name))
-			surrogate_keys_read(&counted, response->headers[i].value);
-	}
-	*tags = (struct surrogate_keys){ 0 };
-	if (counted.n <= MAX_TAGS)
-		tags->hashes = arena_take(arena, counted.n * sizeof(uint32_t) + 1);
-	return tags->hashes ? 0 : err_new(-ENOBUFS);
 }
 
 bool cache_rules_share_cookies(const struct cache_rules *rules)

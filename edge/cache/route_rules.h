@@ -1,14 +1,43 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * route_rules: applies a route's cache configuration, to decide whether and for how long a response
- * is cached. Rules are compiled once, and are then read-only for any thread.
+ * route_rules: decides whether and for how long a response is cached, by RFC 9111 3 and a route's
+ * cache configuration. Rules are compiled once, and are then read-only for any thread.
  */
 #pragma once
 
 #include "core/conf/variables.h"
-#include "edge/cache/fresh_or_stale.h"
+#include "edge/cache/freshness.h"
 #include "edge/cache/key.h"
-#include "edge/cache/storable.h"
+
+/* ---- what a shared cache may store (RFC 9111 3); pure ---- */
+
+/* The reasons for not storing, for Cache-Status and counters. */
+/* clang-format off */
+#define STORABLE_VERDICTS(X) \
+	X(STORABLE,               "") \
+	X(STORABLE_NOT_METHOD,    "method")        /* neither GET nor HEAD */ \
+	X(STORABLE_NOT_STATUS,    "status")        /* partial, interim or not understood */ \
+	X(STORABLE_NOT_NO_STORE,  "no-store") \
+	X(STORABLE_NOT_PRIVATE,   "private") \
+	X(STORABLE_NOT_AUTHORIZED, "authorization") /* RFC 9111 3.5 */ \
+	X(STORABLE_NOT_VARY,      "vary")          /* Vary: * */ \
+	X(STORABLE_NOT_COOKIE,    "set-cookie")    /* RFC 9111 7.3 */ \
+	X(STORABLE_NOT_ALLOWED,   "unsaid")        /* nothing allows storing it */ \
+	X(STORABLE_NOT_REQUEST,   "request-no-store") /* only the request forbids it (RFC 9111 5.2.1.5) */
+/* clang-format on */
+enum storable {
+#define X(ID, word) ID,
+	STORABLE_VERDICTS(X)
+#undef X
+};
+const char *storable_name(enum storable verdict);
+
+/* `request` is the request as received, with its Cache-Control; `fresh` describes the response. The
+ * store checks the body's size and completeness. */
+enum storable storable_check(const struct http_head *request, const struct http_head *response,
+			     const struct freshness *fresh);
+
+/* ---- a route's configuration ---- */
 
 enum { CACHE_SLICE_MIN_BYTES = 64 << 10, CACHE_SLICE_MAX_BYTES = 64 << 20 };
 

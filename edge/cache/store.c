@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * store: cache lookup, insertion, invalidation, purging and sweeping.
+ * store: cache lookup, insertion, invalidation and purging.
  */
 #include "edge/cache/store.h"
 
@@ -14,7 +14,6 @@
 enum {
 	TYPICAL_OBJECT_BYTES = 4096, /* assumed object size, for sizing the index */
 	MIN_BUCKETS = 64,
-	SWEEP_BUCKETS = 512,
 	SEQS_PER_S_BITS = 20,  /* keeps the sequence numbers of different runs apart */
 	GENERATION_BYTES = 32, /* maximum length of a generation's text */
 };
@@ -52,60 +51,6 @@ void cache_invalidate_parts(struct cache *cache, const struct cache_key *key)
 }
 
 /* ---- lookup ---- */
-
-int cache_vary(struct cache *cache, const struct cache_key *key, struct arena *arena,
-	       struct span *ret_vary)
-{
-	struct cache_shard *shard = cache_shard_of(cache, key->url_hash);
-	int r = 0;
-
-	*ret_vary = SPAN_NONE;
-	pthread_mutex_lock(&shard->lock);
-	struct cache_meta *meta =
-		cache_meta_of(cache_index_find(cache, shard, CACHE_ITEM_META, key->base_hash,
-					       span_first(key->text, key->base_len)));
-	if (meta && meta->vary_len) {
-		evict_touch(&meta->item.evict);
-		*ret_vary = arena_copy(arena, cache_meta_vary(meta));
-		r = ret_vary->at ? 0 : err_new(-ENOBUFS);
-	}
-	pthread_mutex_unlock(&shard->lock);
-	return r;
-}
-
-int cache_select_variant(struct cache *cache, struct cache_key *key,
-			 const struct http_head *request, struct arena *arena)
-{
-	struct span vary;
-	int r = cache_vary(cache, key, arena, &vary);
-
-	if (r < 0 || vary.len == 0)
-		return err_pass(r);
-	return err_pass(cache_key_vary(key, vary, request, arena, key));
-}
-
-int cache_vary_extend(struct cache *cache, const struct cache_key *key,
-		      const struct http_head *response, struct arena *arena, struct span *ret_vary)
-{
-	struct span known = SPAN_NONE, names = SPAN_NONE;
-
-	int r = cache_vary(cache, key, arena, &known);
-	if (r == 0)
-		r = cache_vary_names(response, known, arena, &names);
-	if (r < 0)
-		return err_pass(r);
-	if (names.len > CACHE_MAX_VARY_BYTES)
-		return err_new(-ENOBUFS);
-	if (names.len && !span_starts(names, SPAN_LIT("#"))) {
-		names = span_str(arena_printf(arena, "#%llu,%.*s",
-					      (unsigned long long)cache_next_seq(cache),
-					      SPAN_FMT(names)));
-		if (!names.at)
-			return err_new(-ENOBUFS);
-	}
-	*ret_vary = names;
-	return 0;
-}
 
 /* Finds the object and metadata of exactly this key. Returns true if its responses vary. */
 static bool cache_find_exact(struct cache *cache, const struct cache_key *key, int64_t now_s,
@@ -291,7 +236,7 @@ void cache_invalidate(struct cache *cache, const struct cache_key *key)
 		cache_invalidate_parts(cache, key);
 }
 
-/* ---- purging and sweeping ---- */
+/* ---- purging ---- */
 
 int cache_purge(struct cache *cache, const struct purge *purge, uint64_t *ret_number)
 {
@@ -323,61 +268,6 @@ bool cache_purge_sync(struct cache *cache, struct purge_sync *sync)
 	if (cache->purge_file)
 		purge_file_sync(cache->purge_file, sync);
 	return cache->purge_file != NULL;
-}
-
-static bool object_is_inactive(const struct cache *cache, const struct cache_object *object,
-			       int64_t now_s)
-{
-	int64_t inactive_s = (__atomic_load_n(&cache->inactive_ms, __ATOMIC_RELAXED) + 999) / 1000;
-	uint32_t used_at_s = __atomic_load_n(&object->used_at_s, __ATOMIC_RELAXED);
-
-	return inactive_s && now_s - (int64_t)used_at_s > inactive_s;
-}
-
-static void bucket_sweep(struct cache *cache, struct cache_bucket *bucket, int64_t now_s,
-			 struct cache_dropped *dropped)
-{
-	struct cache_item *item, *next;
-
-	LIST_FOREACH_SAFE (item, bucket, chain, next) {
-		if (item->kind != CACHE_ITEM_OBJECT)
-			continue;
-		bool purged = cache_check_purges(cache, cache_object_of(item), now_s) == PURGE_HARD;
-		if (purged)
-			__atomic_add_fetch(&cache->n_purged, 1, __ATOMIC_RELAXED);
-		if (purged || object_is_inactive(cache, cache_object_of(item), now_s))
-			cache_index_unlink(cache, item, dropped);
-	}
-}
-
-/* Otherwise the next request would load the inactive object from disk. */
-static void drop_inactive_from_disk(struct cache *cache, struct cache_dropped *dropped,
-				    int64_t now_s)
-{
-	struct evict_item *link;
-
-	TAILQ_FOREACH (link, dropped, link) {
-		struct cache_item *item = CONTAINER_OF(link, struct cache_item, evict);
-		if (object_is_inactive(cache, cache_object_of(item), now_s))
-			cache_disk_drop(cache, cache_item_key(item));
-	}
-}
-
-bool cache_sweep(struct cache *cache, int64_t now_s)
-{
-	struct cache_dropped dropped = TAILQ_HEAD_INITIALIZER(dropped);
-	struct cache_shard *shard = &cache->shards[cache->swept / cache->n_buckets];
-	size_t from = cache->swept % cache->n_buckets;
-	size_t to = MIN(from + SWEEP_BUCKETS, cache->n_buckets);
-
-	pthread_mutex_lock(&shard->lock);
-	for (size_t i = from; i < to; i++)
-		bucket_sweep(cache, &shard->buckets[i], now_s, &dropped);
-	pthread_mutex_unlock(&shard->lock);
-	drop_inactive_from_disk(cache, &dropped, now_s);
-	cache_drop(cache, &dropped);
-	cache->swept = (cache->swept + to - from) % (cache->n_buckets * CACHE_SHARDS);
-	return cache->swept == 0;
 }
 
 void cache_stats(struct cache *cache, struct cache_stats *ret_stats)

@@ -167,7 +167,7 @@ void cache_disk_invalidate(struct cache *cache, struct span url, uint64_t seq);
 bool cache_disk_is_invalidated(struct cache *cache, const struct cache_object *object);
 void cache_disk_drop(struct cache *cache, struct span key);
 
-/* ---- compress_thread.c ---- */
+/* ---- compressed_copy.c ---- */
 
 void cache_encoder_stop(struct cache *cache);
 

@@ -150,17 +150,12 @@ void disk_segment_resize(struct disk *disk, struct disk_segment *segment, uint64
 void disk_segment_retire(struct disk *disk, struct disk_segment *segment, bool deleted);
 void disk_segment_unpin(struct disk *disk, struct disk_segment *segment);
 
-/* disk_append.c: on the writer's thread. */
+/* disk_writer.c: on the writer's thread. */
 enum { DISK_LOG_FULL = 1 };
 /* Appends a record, which disk_log_flush() writes to the file. Errors: -errno; DISK_LOG_FULL. */
 int disk_log_put(struct disk *disk, const struct disk_record *record, uint64_t body_bytes,
 		 struct disk_entry *ret_entry);
-int disk_log_tombstone(struct disk *disk, const struct disk_id *id, uint64_t seq);
 int disk_log_flush(struct disk *disk);
-int disk_log_sync(struct disk *disk);
-int disk_log_seal(struct disk *disk); /* flushes; no-op without a segment */
-/* Starts a segment with space for a record of `need` bytes. Evicts at least `n_evict` segments. */
-int disk_log_roll(struct disk *disk, uint64_t need, unsigned n_evict);
 void disk_log_close(struct disk *disk); /* discards unwritten bytes */
 
 /* disk_evict.c: on the writer's thread. Victims are the oldest segments, retired to free space. */

@@ -97,6 +97,11 @@ bool lookup_load_start(struct exchange *x, struct cache_inflight *inflight);
 /* Stops waiting for the in-flight fetch, and releases it. */
 void lookup_leave(struct exchange *x);
 
+/* ---- poisoning_defense.c ---- */
+
+/* Builds the origin request for a shared response. Its host is normalized as in the key. */
+int build_shared_request(struct exchange *x, struct arena *arena, struct http_head *ret_upstream);
+
 /* ---- calls from the fill to its leader ---- */
 
 /* An origin has responded. */

@@ -7,7 +7,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "edge/cache/compress_thread.h"
+#include "edge/cache/compressed_copy.h"
 #include "edge/cache/packed_headers.h"
 #include "edge/exchange/cache/slices.h"
 
