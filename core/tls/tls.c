@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tls: loads certificates and keys, creates client contexts, and sets the common OpenSSL options.
+ * tls: loads certificates and keys, sets the common OpenSSL options, and creates a connection's TLS
+ * state.
  *
  * A tls_context is ex_data of its SSL_CTX, and uses OpenSSL's reference count. A connection whose
  * context a reload replaces during the handshake therefore keeps its ALPN list and SNI callback.
@@ -208,41 +209,6 @@ int tls_certificate_load(SSL_CTX *ctx, const char *certificate_file, const char 
 	    SSL_CTX_check_private_key(ctx) != 1 || SSL_CTX_get0_certificate(ctx) != leaf)
 		return tls_key_error(reterr, certificate_file, key);
 	tls_diagnose_dates(leaf, certificate_file);
-	return 0;
-}
-
-int tls_client_new(const struct tls_client_conf *conf, struct tls_context **ret_tls, char *reterr)
-{
-	CLEANUP(tls_ctx_drop) SSL_CTX *ctx = NULL;
-	const char *source = conf->ca_file ? conf->ca_file : "system's certificates";
-
-	int r = tls_context_new(TLS_client_method(), SPAN_NONE, &ctx);
-	if (r < 0)
-		return tls_error(reterr, source, err_text(r), r);
-	SSL_CTX_set_min_proto_version(ctx, conf->min_version ? conf->min_version : TLS1_2_VERSION);
-	if (conf->max_version)
-		SSL_CTX_set_max_proto_version(ctx, conf->max_version);
-	tls_resume_allow(ctx);
-	if (conf->alpn_len &&
-	    SSL_CTX_set_alpn_protos(ctx, conf->alpn, (unsigned)conf->alpn_len) != 0)
-		return tls_error(reterr, source, err_text(-ENOMEM), err_new(-ENOMEM));
-	SSL_CTX_set_verify(ctx, conf->insecure ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, NULL);
-	if (conf->ca_file) {
-		r = tls_file_check(conf->ca_file, reterr);
-		if (r < 0)
-			return err_pass(r);
-		if (SSL_CTX_load_verify_file(ctx, conf->ca_file) != 1)
-			return tls_error_from_ssl(reterr, conf->ca_file,
-						  "no certificates in PEM form");
-	} else if (!conf->insecure && SSL_CTX_set_default_verify_paths(ctx) != 1) {
-		return tls_error_from_ssl(reterr, source, "not found");
-	}
-	if (conf->certificate_file) {
-		r = tls_certificate_load(ctx, conf->certificate_file, conf->key_file, reterr);
-		if (r < 0)
-			return err_pass(r);
-	}
-	*ret_tls = tls_context_of(TAKE(ctx));
 	return 0;
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tls_peer: reads the peer's certificate, which is expensive and done only on demand, and checks a
- * request's host against SNI and the server certificate.
+ * tls_peer: makes a server verify client certificates (mTLS) against a CA and a CRL. Also reads the
+ * peer's certificate, which is expensive and done only on demand.
  */
 #include "core/tls/tls_priv.h"
 
@@ -9,6 +9,45 @@
 #include <openssl/x509.h>
 
 #include "core/base/crypto.h"
+#include "core/base/error.h"
+
+static int crl_load(SSL_CTX *ctx, const char *file, char *reterr)
+{
+	X509_STORE *store = SSL_CTX_get_cert_store(ctx);
+	X509_LOOKUP *lookup = X509_STORE_add_lookup(store, X509_LOOKUP_file());
+	int r = tls_file_check(file, reterr);
+
+	if (r < 0)
+		return err_pass(r);
+	if (!lookup || X509_load_crl_file(lookup, file, X509_FILETYPE_PEM) < 1)
+		return tls_error_from_ssl(reterr, file, "no revocation list in PEM form");
+	X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK);
+	return 0;
+}
+
+int client_auth_configure(SSL_CTX *ctx, const struct tls_server_conf *conf, char *reterr)
+{
+	int mode = SSL_VERIFY_PEER | (conf->client_required ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0);
+
+	if (!conf->client_ca_file)
+		return 0;
+	int r = tls_file_check(conf->client_ca_file, reterr);
+	if (r < 0)
+		return err_pass(r);
+	STACK_OF(X509_NAME) *names = SSL_load_client_CA_file(conf->client_ca_file);
+	if (!names || SSL_CTX_load_verify_file(ctx, conf->client_ca_file) != 1) {
+		sk_X509_NAME_pop_free(names, X509_NAME_free);
+		return tls_error_from_ssl(reterr, conf->client_ca_file,
+					  "no certificates in PEM form");
+	}
+	SSL_CTX_set_client_CA_list(ctx, names);
+	SSL_CTX_set_verify(ctx, mode, NULL);
+	if (conf->client_depth)
+		SSL_CTX_set_verify_depth(ctx, conf->client_depth);
+	return conf->client_crl_file ? err_pass(crl_load(ctx, conf->client_crl_file, reterr)) : 0;
+}
+
+/* ---- the peer's certificate ---- */
 
 static struct span x509_name_text(const X509_NAME *name, struct arena *arena)
 {
@@ -82,31 +121,4 @@ int64_t tls_peer_expiry_s(const SSL *ssl)
 	if (!certificate || ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &tm) != 1)
 		return 0;
 	return MAX(timegm(&tm), 1);
-}
-
-/* A client without SNI got the default certificate, and may request any host. */
-bool tls_ssl_sni_matches(const SSL *ssl, struct span host)
-{
-	const char *sni = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
-
-	return !sni || host.len == 0 || span_ieq(span_str(sni), host);
-}
-
-/* A client whose SNI name no certificate covers also got the default certificate, and may request
- * any host. */
-bool tls_ssl_covers(const SSL *ssl, struct span host)
-{
-	const struct tls_context *tls = tls_context_of(SSL_get_SSL_CTX(ssl));
-	const char *sni = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
-	char name[TLS_NAME_MAX + 1];
-
-	if (!sni || !tls_server_covers(tls, sni))
-		return true;
-	if (host.len > 2 && host.at[0] == '[') /* an IPv6 literal */
-		host = span_of(host.at + 1, host.len - 2);
-	if (host.len > TLS_NAME_MAX || span_find(host, 0) < host.len)
-		return false;
-	memcpy(name, host.at, host.len);
-	name[host.len] = '\0';
-	return tls_server_covers(tls, name);
 }

@@ -55,6 +55,12 @@ static inline void tls_ctx_drop(SSL_CTX **ctx)
 	SSL_CTX_free(*ctx);
 }
 
+/* Steps of tls_server_new(). */
+int tls_ciphers_set(SSL_CTX *ctx, const struct tls_server_conf *conf, char *reterr);
+void tls_sessions_configure(SSL_CTX *ctx, const struct tls_server_conf *conf);
+int client_auth_configure(SSL_CTX *ctx, const struct tls_server_conf *conf, char *reterr);
+int session_id_context_set(const struct tls_context *tls, const struct tls_server_conf *conf);
+
 /* Creates a connection's state in the context's role, ready for the handshake. A client verifies
  * `server_name`, and sends it as SNI unless it is an IP address. NULL: out of memory. */
 SSL *tls_ssl_new(struct tls_context *tls, const char *server_name);
@@ -70,8 +76,6 @@ int64_t tls_peer_expiry_s(const SSL *ssl);
 /* The two steps of conn_info_covers_host(): a cheap SNI comparison, then the certificate. */
 bool tls_ssl_sni_matches(const SSL *ssl, struct span host);
 bool tls_ssl_covers(const SSL *ssl, struct span host);
-/* Makes a client context store each session in the tls_resume of its connection. */
-void tls_resume_allow(SSL_CTX *ctx);
 /* Call it before the handshake. `resume` must outlive `ssl`. */
 void tls_resume_use(struct tls_resume *resume, SSL *ssl);
 /* Returns the cause of the last failure as static text, and clears OpenSSL's error queue. */

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tls_resume: keeps a server's newest session and reuses it for many connections. An observer can
+ * tls_resume: client TLS contexts, such as those for origins, and their session resumption.
+ *
+ * A tls_resume keeps a server's newest session and reuses it for many connections. An observer can
  * link these connections (RFC 8446 C.4), which reveals nothing between two servers.
  */
 #include "core/tls/tls_priv.h"
@@ -62,7 +64,8 @@ static int on_new_tls_session(SSL *ssl, SSL_SESSION *session)
 	return 1;
 }
 
-void tls_resume_allow(SSL_CTX *ctx)
+/* Makes a client context store each session in the tls_resume of its connection. */
+static void tls_resume_allow(SSL_CTX *ctx)
 {
 	SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_CLIENT | SSL_SESS_CACHE_NO_INTERNAL);
 	SSL_CTX_sess_set_new_cb(ctx, on_new_tls_session);
@@ -75,4 +78,39 @@ void tls_resume_use(struct tls_resume *resume, SSL *ssl)
 	/* If the session is unusable, a full handshake follows. */
 	if (tls_resume_has(resume))
 		SSL_set_session(ssl, resume->session);
+}
+
+int tls_client_new(const struct tls_client_conf *conf, struct tls_context **ret_tls, char *reterr)
+{
+	CLEANUP(tls_ctx_drop) SSL_CTX *ctx = NULL;
+	const char *source = conf->ca_file ? conf->ca_file : "system's certificates";
+
+	int r = tls_context_new(TLS_client_method(), SPAN_NONE, &ctx);
+	if (r < 0)
+		return tls_error(reterr, source, err_text(r), r);
+	SSL_CTX_set_min_proto_version(ctx, conf->min_version ? conf->min_version : TLS1_2_VERSION);
+	if (conf->max_version)
+		SSL_CTX_set_max_proto_version(ctx, conf->max_version);
+	tls_resume_allow(ctx);
+	if (conf->alpn_len &&
+	    SSL_CTX_set_alpn_protos(ctx, conf->alpn, (unsigned)conf->alpn_len) != 0)
+		return tls_error(reterr, source, err_text(-ENOMEM), err_new(-ENOMEM));
+	SSL_CTX_set_verify(ctx, conf->insecure ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, NULL);
+	if (conf->ca_file) {
+		r = tls_file_check(conf->ca_file, reterr);
+		if (r < 0)
+			return err_pass(r);
+		if (SSL_CTX_load_verify_file(ctx, conf->ca_file) != 1)
+			return tls_error_from_ssl(reterr, conf->ca_file,
+						  "no certificates in PEM form");
+	} else if (!conf->insecure && SSL_CTX_set_default_verify_paths(ctx) != 1) {
+		return tls_error_from_ssl(reterr, source, "not found");
+	}
+	if (conf->certificate_file) {
+		r = tls_certificate_load(ctx, conf->certificate_file, conf->key_file, reterr);
+		if (r < 0)
+			return err_pass(r);
+	}
+	*ret_tls = tls_context_of(TAKE(ctx));
+	return 0;
 }

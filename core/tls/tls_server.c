@@ -1,40 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tls_server: server TLS contexts: certificates, ciphers, session tickets, client certificates,
- * OCSP stapling, and selection by SNI.
+ * tls_server: server TLS contexts: certificates, ALPN, sending OCSP staples, selection by SNI, and
+ * the check of a request's host against SNI and the certificate.
  */
-#include <openssl/core_names.h>
-#include <openssl/err.h>
 #include <openssl/x509v3.h>
 
 #include <ctype.h>
-#include <stdio.h>
 #include <time.h>
 
-#include "core/base/buf.h"
-#include "core/base/crypto.h"
 #include "core/base/cursor.h"
 #include "core/base/error.h"
 #include "core/tls/tls_priv.h"
-
-enum {
-	TLS_CACHED_SESSIONS = 20000,
-	TLS_SESSION_TIMEOUT_S = 7200,
-	READ_BYTES = 4096,
-	MAX_POLICY_BYTES = 64 << 20, /* CRLs can be large */
-};
-
-/* Mozilla's intermediate list, version 5.7: only forward secrecy and AEAD. */
-static const char intermediate_ciphers[] =
-	"ECDHE-ECDSA-AES128-GCM-SHA256:ECDHE-RSA-AES128-GCM-SHA256:"
-	"ECDHE-ECDSA-AES256-GCM-SHA384:ECDHE-RSA-AES256-GCM-SHA384:"
-	"ECDHE-ECDSA-CHACHA20-POLY1305:ECDHE-RSA-CHACHA20-POLY1305:"
-	"DHE-RSA-AES128-GCM-SHA256:DHE-RSA-AES256-GCM-SHA384:DHE-RSA-CHACHA20-POLY1305";
-
-/* AES-128 is the cheapest with hardware support. A client without it lists ChaCha20 first and gets
- * that (SSL_OP_PRIORITIZE_CHACHA), so the server can keep its own order. */
-static const char default_suites[] =
-	"TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256";
 
 /* RFC 7301 3.2: no common protocol is a fatal no_application_protocol. The context is looked up
  * from the connection: SNI may have changed it. */
@@ -50,148 +26,6 @@ int tls_alpn_select(SSL *ssl, const uint8_t **ret_out, uint8_t *ret_len, const u
 		return SSL_TLSEXT_ERR_ALERT_FATAL;
 	*ret_out = out;
 	return SSL_TLSEXT_ERR_OK;
-}
-
-/* ---- tickets ---- */
-
-static int ticket_cipher_init(EVP_CIPHER_CTX *cipher, EVP_MAC_CTX *mac,
-			      const struct tls_ticket_key *key, const uint8_t *iv, int encrypt)
-{
-	char digest[] = "SHA256";
-	union {
-		const uint8_t *in;
-		uint8_t *out; /* it is only read */
-	} secret = { .in = key->hmac };
-	const OSSL_PARAM params[] = {
-		OSSL_PARAM_construct_octet_string(OSSL_MAC_PARAM_KEY, secret.out,
-						  sizeof(key->hmac)),
-		OSSL_PARAM_construct_utf8_string(OSSL_MAC_PARAM_DIGEST, digest, 0),
-		OSSL_PARAM_construct_end(),
-	};
-
-	return EVP_CipherInit_ex(cipher, EVP_aes_256_cbc(), NULL, key->aes, iv, encrypt) == 1 &&
-	       EVP_MAC_CTX_set_params(mac, params) == 1;
-}
-
-/* Returns, as OpenSSL requires: 0 unknown key, -1 error, 1 success, 2 success and renew the ticket.
- */
-static int on_session_ticket(SSL *ssl, uint8_t *name, uint8_t *iv, EVP_CIPHER_CTX *cipher,
-			     EVP_MAC_CTX *mac, int encrypt)
-{
-	const struct tls_context *tls = tls_context_of(SSL_get_SSL_CTX(ssl));
-	struct tls_ticket_key key;
-	bool old = false;
-
-	if (!tls->tickets || !tls_tickets_find(tls->tickets, encrypt ? NULL : name, &key, &old))
-		return 0;
-	if (encrypt) {
-		memcpy(name, key.name, sizeof(key.name));
-		if (crypto_random(iv, EVP_MAX_IV_LENGTH) < 0)
-			return -1;
-	}
-	int done = ticket_cipher_init(cipher, mac, &key, iv, encrypt);
-	crypto_wipe(&key, sizeof(key));
-	if (!done)
-		return -1;
-	/* TLS 1.3 clients use a ticket only once, so each resumption issues a new one. */
-	return old || SSL_version(ssl) == TLS1_3_VERSION ? 2 : 1;
-}
-
-static void policy_add_file(struct buf *text, const char *file)
-{
-	BIO *bio = file ? BIO_new_file(file, "r") : NULL;
-	uint8_t *space;
-	int n;
-
-	buf_add_byte(text, '|');
-	while (bio && (space = buf_reserve(text, READ_BYTES)) &&
-	       (n = BIO_read(bio, space, READ_BYTES)) > 0)
-		buf_grew(text, (size_t)n);
-	BIO_free(bio);
-}
-
-static void policy_add_name(struct span name, void *arg)
-{
-	struct buf *text = arg;
-
-	buf_add_byte(text, '|');
-	buf_add(text, name);
-}
-
-/* Sets the session ID context, which must match for OpenSSL to resume a session. A resumed session
- * is not verified again, so the digest covers everything that verified it. */
-static int session_id_context_set(const struct tls_context *tls, const struct tls_server_conf *conf)
-{
-	uint8_t digest[CRYPTO_HASH_BYTES];
-	struct buf text;
-
-	buf_init(&text, MAX_POLICY_BYTES);
-	buf_printf(&text, "%s|%d|%d", conf->policy ? conf->policy : "", conf->client_required,
-		   conf->client_depth);
-	policy_add_file(&text, conf->client_ca_file);
-	policy_add_file(&text, conf->client_crl_file);
-	tls_server_names(tls, policy_add_name, &text);
-	int r = text.failed ? err_new(-ENOMEM) : crypto_sha256(buf_span(&text), digest);
-	buf_fini(&text);
-	if (r == 0 && SSL_CTX_set_session_id_context(tls->ctx, digest, sizeof(digest)) != 1)
-		r = err_new(-EIO);
-	return err_pass(r);
-}
-
-static void tls_sessions_configure(SSL_CTX *ctx, const struct tls_server_conf *conf)
-{
-	struct tls_context *tls = tls_context_of(ctx);
-	int64_t timeout_s =
-		conf->session_timeout_s ? conf->session_timeout_s : TLS_SESSION_TIMEOUT_S;
-
-	/* The cache is for TLS 1.2 clients without ticket support. */
-	SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_SERVER | SSL_SESS_CACHE_NO_AUTO_CLEAR);
-	SSL_CTX_sess_set_cache_size(ctx, TLS_CACHED_SESSIONS);
-	SSL_CTX_set_timeout(ctx, timeout_s);
-	/* One ticket per full handshake. OpenSSL's default of two costs a second encryption. */
-	SSL_CTX_set_num_tickets(ctx, 1);
-	if (!conf->tickets)
-		return;
-	tls->tickets = tls_tickets_ref(conf->tickets);
-	SSL_CTX_set_tlsext_ticket_key_evp_cb(ctx, on_session_ticket);
-}
-
-/* ---- client certificates ---- */
-
-static int crl_load(SSL_CTX *ctx, const char *file, char *reterr)
-{
-	X509_STORE *store = SSL_CTX_get_cert_store(ctx);
-	X509_LOOKUP *lookup = X509_STORE_add_lookup(store, X509_LOOKUP_file());
-	int r = tls_file_check(file, reterr);
-
-	if (r < 0)
-		return err_pass(r);
-	if (!lookup || X509_load_crl_file(lookup, file, X509_FILETYPE_PEM) < 1)
-		return tls_error_from_ssl(reterr, file, "no revocation list in PEM form");
-	X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK);
-	return 0;
-}
-
-static int client_auth_configure(SSL_CTX *ctx, const struct tls_server_conf *conf, char *reterr)
-{
-	int mode = SSL_VERIFY_PEER | (conf->client_required ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0);
-
-	if (!conf->client_ca_file)
-		return 0;
-	int r = tls_file_check(conf->client_ca_file, reterr);
-	if (r < 0)
-		return err_pass(r);
-	STACK_OF(X509_NAME) *names = SSL_load_client_CA_file(conf->client_ca_file);
-	if (!names || SSL_CTX_load_verify_file(ctx, conf->client_ca_file) != 1) {
-		sk_X509_NAME_pop_free(names, X509_NAME_free);
-		return tls_error_from_ssl(reterr, conf->client_ca_file,
-					  "no certificates in PEM form");
-	}
-	SSL_CTX_set_client_CA_list(ctx, names);
-	SSL_CTX_set_verify(ctx, mode, NULL);
-	if (conf->client_depth)
-		SSL_CTX_set_verify_depth(ctx, conf->client_depth);
-	return conf->client_crl_file ? err_pass(crl_load(ctx, conf->client_crl_file, reterr)) : 0;
 }
 
 /* ---- OCSP stapling ---- */
@@ -232,62 +66,6 @@ static int on_ocsp_status(SSL *ssl, void *arg)
 }
 
 /* ---- contexts ---- */
-
-/* OpenSSL accepts "NULL" and "aNULL" in a list, and applies its security level only later, in each
- * handshake. */
-static bool has_weak_cipher(const SSL_CTX *ctx)
-{
-	const STACK_OF(SSL_CIPHER) *ciphers = SSL_CTX_get_ciphers(ctx);
-
-	for (int i = 0; i < sk_SSL_CIPHER_num(ciphers); i++) {
-		const SSL_CIPHER *cipher = sk_SSL_CIPHER_value(ciphers, i);
-		if (SSL_CIPHER_get_auth_nid(cipher) == NID_auth_null ||
-		    SSL_CIPHER_get_cipher_nid(cipher) == NID_undef)
-			return true;
-	}
-	return false;
-}
-
-#define CLASSICAL_GROUPS "X25519:P-256:P-384"
-
-/* False if this OpenSSL does not have one of the groups. */
-static bool tls_groups_set(SSL_CTX *ctx, const char *groups)
-{
-	char list[256];
-
-	snprintf(list, sizeof(list), "%s", groups); /* OpenSSL's macro wants it writable */
-	if (SSL_CTX_set1_groups_list(ctx, list) == 1)
-		return true;
-	ERR_clear_error();
-	return false;
-}
-
-static int tls_ciphers_set(SSL_CTX *ctx, const struct tls_server_conf *conf, char *reterr)
-{
-	const char *ciphers = conf->ciphers ? conf->ciphers : intermediate_ciphers;
-	const char *suites = conf->cipher_suites ? conf->cipher_suites : default_suites;
-	const char *groups = conf->groups ? conf->groups : CLASSICAL_GROUPS;
-
-	if (SSL_CTX_set_min_proto_version(ctx, conf->min_version) != 1 ||
-	    SSL_CTX_set_max_proto_version(ctx, conf->max_version) != 1)
-		return tls_error(reterr, conf->certificate_file, "no such TLS version", -EINVAL);
-	if (SSL_CTX_set_cipher_list(ctx, ciphers) != 1) {
-		ERR_clear_error();
-		return tls_error(reterr, ciphers, "no usable cipher in this list", -EINVAL);
-	}
-	if (has_weak_cipher(ctx))
-		return tls_error(reterr, ciphers,
-				 "has a cipher without encryption or authentication", -EINVAL);
-	if (SSL_CTX_set_ciphersuites(ctx, suites) != 1) {
-		ERR_clear_error();
-		return tls_error(reterr, suites, "not cipher suites of TLS 1.3", -EINVAL);
-	}
-	if (!conf->groups && tls_groups_set(ctx, "X25519MLKEM768:" CLASSICAL_GROUPS))
-		return 0;
-	if (!tls_groups_set(ctx, groups))
-		return tls_error(reterr, groups, "not a list of groups", -EINVAL);
-	return 0;
-}
 
 /* Acknowledging SNI also stores the name in a TLS 1.2 session, so that a resumed connection still
  * has it. */
@@ -544,4 +322,33 @@ void tls_server_names(const struct tls_context *tls, void (*fn)(struct span name
 		cert_name_emit(
 			asn1_span(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at))), fn,
 			arg);
+}
+
+/* ---- a request's host ---- */
+
+/* A client without SNI got the default certificate, and may request any host. */
+bool tls_ssl_sni_matches(const SSL *ssl, struct span host)
+{
+	const char *sni = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
+
+	return !sni || host.len == 0 || span_ieq(span_str(sni), host);
+}
+
+/* A client whose SNI name no certificate covers also got the default certificate, and may request
+ * any host. */
+bool tls_ssl_covers(const SSL *ssl, struct span host)
+{
+	const struct tls_context *tls = tls_context_of(SSL_get_SSL_CTX(ssl));
+	const char *sni = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
+	char name[TLS_NAME_MAX + 1];
+
+	if (!sni || !tls_server_covers(tls, sni))
+		return true;
+	if (host.len > 2 && host.at[0] == '[') /* an IPv6 literal */
+		host = span_of(host.at + 1, host.len - 2);
+	if (host.len > TLS_NAME_MAX || span_find(host, 0) < host.len)
+		return false;
+	memcpy(name, host.at, host.len);
+	name[host.len] = '\0';
+	return tls_server_covers(tls, name);
 }

@@ -6,16 +6,8 @@
 
 #include "core/base/clock.h"
 #include "core/base/hash.h"
-#include "core/base/obj.h"
 
-enum {
-	MAX_DOUBLINGS = 8,
-	MAX_BACKOFF_S = 18 * 3600,
-	MAX_AHEAD_S = 86400, /* a version further in the future could never be superseded */
-	SHORT_LIFETIME_S = 10 * 86400,
-	MIN_POLL_S = 60, /* RFC 9773 4.3 */
-	DEFAULT_POLL_S = 6 * 3600,
-};
+enum { MAX_AHEAD_S = 86400 }; /* a version further in the future could never be superseded */
 
 const struct acme_status *acme_peers_next(const struct acme_peers *peers,
 					  const struct acme_status *before)
@@ -82,65 +74,4 @@ int acme_peers_position(const struct acme_peers *peers, const struct member_id *
 			election_rank(&peer->member->id, own->id) < election_rank(self, own->id);
 	}
 	return (int)((n_before + n_all - own->n_failures % n_all) % n_all);
-}
-
-static int64_t lifetime_s(struct validity validity)
-{
-	return MAX(validity.until_s - validity.from_s, 0);
-}
-
-static int64_t jitter_up_to(int64_t max, uint64_t seed)
-{
-	return (int64_t)(seed % ((uint64_t)max + 1));
-}
-
-static uint64_t renewal_seed(uint64_t id, struct validity validity)
-{
-	return hash_fixed(SPAN_LIT("renewal"), id + (uint64_t)validity.from_s);
-}
-
-int64_t acme_renew_at_s(uint64_t id, struct validity validity)
-{
-	int64_t lifetime = lifetime_s(validity),
-		left_s = lifetime / (lifetime < SHORT_LIFETIME_S ? 2 : 3);
-
-	return validity.until_s - left_s - jitter_up_to(lifetime / 15, renewal_seed(id, validity));
-}
-
-int64_t acme_renew_in_window_s(uint64_t id, struct validity validity, struct acme_window window)
-{
-	int64_t latest_s = acme_overdue_at_s(validity) - lifetime_s(validity) / 30;
-	int64_t start_s = MIN(window.start_s, latest_s), end_s = MIN(window.end_s, latest_s);
-
-	return start_s + jitter_up_to(end_s - start_s, renewal_seed(id, validity));
-}
-
-int64_t acme_poll_delay_s(int64_t first_s, int64_t retry_after_s, uint32_t n_transient,
-			  struct validity validity)
-{
-	int64_t delay_s = MIN(lifetime_s(validity) / 30, DEFAULT_POLL_S);
-
-	if (retry_after_s)
-		delay_s = retry_after_s;
-	else if (n_transient)
-		delay_s = MIN(acme_backoff_s(first_s, n_transient, validity, 0), delay_s);
-	return MAX(delay_s, MIN(first_s, MIN_POLL_S));
-}
-
-int64_t acme_overdue_at_s(struct validity validity)
-{
-	return validity.until_s - lifetime_s(validity) / 4;
-}
-
-int64_t acme_backoff_s(int64_t first_s, uint32_t n_failures, struct validity validity,
-		       uint64_t seed)
-{
-	MUST(n_failures > 0);
-	int64_t delay_s =
-		MIN(first_s << MIN(n_failures - 1, (uint32_t)MAX_DOUBLINGS), MAX_BACKOFF_S);
-
-	if (lifetime_s(validity)) /* even a short lifetime allows several attempts */
-		delay_s = MIN(delay_s, lifetime_s(validity) / 30);
-	delay_s = MAX(delay_s, first_s);
-	return delay_s + jitter_up_to(delay_s / 4, seed);
 }

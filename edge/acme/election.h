@@ -30,6 +30,8 @@ const struct acme_status *acme_peers_most_failed(const struct acme_peers *peers,
 int acme_peers_position(const struct acme_peers *peers, const struct member_id *self,
 			const struct acme_status *own);
 
+/* ---- manager_renewal.c ---- */
+
 /* Returns a time between 60% and two thirds of the lifetime (43% and half if that is under 10
  * days). It is the same on all edges, and differs between certificates. */
 int64_t acme_renew_at_s(uint64_t id, struct validity validity);

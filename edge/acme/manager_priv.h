@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * manager_priv: the state and functions that the manager*.c files share.
+ * manager_priv: the state and functions that the files of the ACME manager share.
  */
 #pragma once
 

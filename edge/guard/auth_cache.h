@@ -9,6 +9,8 @@
  */
 #pragma once
 
+#include "core/base/arena.h"
+#include "core/base/crypto.h"
 #include "edge/guard/rule.h"
 
 enum auth_verdict { /* or negative: -ENOMEM, -ENOBUFS */
@@ -60,3 +62,19 @@ struct span auth_cache_credentials(const struct guard_request *req);
 void auth_cache_cancel(struct guard_request *req);
 /* Sets the request's user and claims. */
 void auth_set_identity(const struct auth_result *result, struct guard_request *req);
+
+/* A fixed-size LRU table of authentication results, keyed by a digest of the
+ * credentials. Failures have their own slots, so guesses cannot evict valid users. Any thread.
+ */
+
+struct auth_table;
+
+struct auth_table *auth_table_new(void);        /* NULL: no memory */
+void auth_table_free(struct auth_table *table); /* NULL is fine */
+/* Returns false on a miss. Copies the identity into the arena; if that is full, the verdict is
+ * -ENOBUFS. */
+bool auth_table_find(struct auth_table *table, const uint8_t digest[CRYPTO_HASH_BYTES],
+		     struct arena *arena, struct auth_result *ret_result);
+/* Stores nothing if there is no memory. */
+void auth_table_put(struct auth_table *table, const uint8_t digest[CRYPTO_HASH_BYTES],
+		    const struct auth_result *result);

@@ -1,11 +1,40 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * htpasswd: checks passwords against an htpasswd file. It accepts the strong hashes of crypt(5),
- * and Apache's $apr1$. Any thread.
+ * htpasswd: parses an htpasswd file, and checks passwords against it. It accepts the strong hashes
+ * of crypt(5), and Apache's $apr1$. Any thread.
  */
 #pragma once
 
 #include "edge/guard/credential_source.h"
+
+/* ---- the file format, which the keys of signed URLs also use ---- */
+
+/* Parses a file of NAME:SECRET[:REMARK] lines, as `htpasswd` writes it. It ignores
+ * empty lines, # comments, byte order marks, and blanks around a name or a secret. Immutable; any
+ * thread.
+ */
+
+struct secret_entry {
+	struct span name;
+	struct span secret;   /* without the blanks around it */
+	struct span verbatim; /* the secret with those blanks */
+	bool has_remark;
+};
+
+/* Each returns a static text that does not show the secret, or NULL. */
+struct secret_checks {
+	const char *(*error)(const struct secret_entry *line); /* the file is refused */
+	const char *(*warning)(
+		const struct secret_entry *line); /* the line will not work as meant */
+};
+
+/* For a cred_setup's read(). */
+int secrets_file_read(struct span text, const struct secret_checks *checks,
+		      struct cred_data **ret_data, char *reterr);
+/* The entry is borrowed from the data. Returns NULL for an unknown name. */
+const struct secret_entry *secrets_file_find(struct cred_data *data, struct span name);
+
+/* ---- passwords ---- */
 
 enum { HTPASSWD_MAX_PASSWORD = 512 }; /* bytes of name and password together */
 
