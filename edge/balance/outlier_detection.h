@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * outlier_detection: passive health checks. Decides which origins of a pool are ejected and when
- * they return. Pure: counters, active health and the time are inputs.
+ * they return. The outlier_*() functions are pure: counters, active health and the time are inputs.
+ * The ejector runs them on a timer.
  *
  * An origin is ejected for consecutive failures, for too many requests without a response within a
  * period, or for a failure rate or latency far above the pool's median. After the ejection time it
@@ -11,7 +12,9 @@
 #pragma once
 
 #include "core/base/clock.h"
+#include "core/event/loop.h"
 #include "edge/origin/origin_outcomes.h"
+#include "edge/origin/origin_view.h"
 #include "edge/origin/pool_conf.h"
 
 enum { OUTLIER_REASON_BYTES = 112, OUTLIER_SLICES = 8 };
@@ -68,3 +71,30 @@ void outlier_init(struct outlier *outlier, const struct origin_counts *counts);
 /* Call this several times a second. */
 void outlier_evaluate(const struct pool_conf *conf, struct outlier_pool *pool,
 		      struct outlier_member *members, size_t n_members, mono_t now);
+
+/* ---- ejector ---- */
+
+/* Runs outlier detection several times a second on all workers' counters, and
+ * reports ejections in the log, the metrics and each origin's record. One per edge, on the control
+ * thread; workers see the result in the next origin view.
+ */
+
+struct ejector;
+
+struct ejector_setup {
+	struct loop *loop;
+	/* An origin's ejection state changed: pass a new view to ejector_set(). */
+	void (*on_change)(void *arg);
+	/* Returns when the origin's last passed health check began, or zero. */
+	mono_t (*passed_at)(uint64_t id, void *arg);
+	void *arg;
+};
+
+int ejector_new(const struct ejector_setup *setup, struct ejector **ret_ejector);
+void ejector_free(struct ejector *ejector); /* accepts NULL */
+/* Sets the pools (borrowed until the next call) and their origins (referenced), in the same order.
+ * An origin keeps its state while its pool has outlier detection. Errors: -ENOMEM, and new origins
+ * are not evaluated until the next call. */
+int ejector_set(struct ejector *ejector, const struct pool_conf *pools, struct origin_view *view);
+/* The result is valid for this loop iteration. NULL: the origin's pool has no outlier detection. */
+const struct outlier *ejector_find(const struct ejector *ejector, uint64_t id);

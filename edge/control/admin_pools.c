@@ -127,6 +127,74 @@ json_t *edge_pools_json(const struct edge_control *control)
 
 /* ---- changes ---- */
 
+const char *origin_change_name(enum origin_change change)
+{
+	static const char *const names[] = { "add", "set", "reset", "remove" };
+
+	MUST((size_t)change < ARRAY_LEN(names));
+	return names[change];
+}
+
+bool edge_has_pool(const struct edge_control *control, const char *name)
+{
+	const struct edge_conf *edge = control->config->edge;
+
+	for (size_t i = 0; i < edge->n_pools; i++) {
+		if (strcmp(edge->pools[i].name, name) == 0)
+			return true;
+	}
+	return false;
+}
+
+/* Returns the server's edit after the change. `lister` is the source that lists it now, or NULL. */
+static struct origin_edit next_origin_edit(enum origin_change change,
+					   const struct origin_edit *before,
+					   const struct origin_edit *edit, const char *source)
+{
+	const struct origin_edit empty = { .pool = edit->pool, .address = edit->address };
+	struct origin_edit next = before ? *before : empty;
+
+	switch (change) {
+	case ORIGIN_ADD:
+		next = origin_edit_merge(&empty, edit);
+		next.added = true;
+		return next;
+	case ORIGIN_SET:
+		return origin_edit_merge(&next, edit);
+	case ORIGIN_RESET:
+		next = empty;
+		next.added = before && before->added;
+		return next;
+	case ORIGIN_REMOVE:
+		next = empty;
+		next.removed = strcmp(source, "operator") != 0;
+		return next;
+	}
+	UNREACHABLE();
+}
+
+int edge_change_origin(struct edge_control *control, enum origin_change change,
+		       const struct origin_edit *edit)
+{
+	if (!edge_has_pool(control, edit->pool))
+		return ORIGIN_NO_POOL;
+	const char *source = origin_watch_listed_by(control->watch, edit->pool, edit->address);
+	if (change == ORIGIN_ADD && source)
+		return ORIGIN_EXISTS;
+	const struct origin_edit *before =
+		origin_edits_find(control->edits, edit->pool, edit->address);
+	if (change != ORIGIN_ADD && !source && !(change == ORIGIN_RESET && before))
+		return ORIGIN_NO_SERVER;
+	struct origin_edit next = next_origin_edit(change, before, edit, source);
+	next.draining = next.has[ORIGIN_DRAINING] =
+		before && before->draining; /* until undrained */
+	int r = origin_edits_put(control->edits, &next);
+	if (r < 0)
+		return err_pass(r);
+	origin_watch_edited(control->watch, edit->pool);
+	return ORIGIN_CHANGED;
+}
+
 /* Converts the query to JSON, so that the configuration parser can validate it. */
 static void query_to_origin_edit(const struct admin_request *request, struct buf *text)
 {

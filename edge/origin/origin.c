@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * origin: origins and their sets. An update builds a new array and reuses the origins that stay.
+ * origin: a worker's origins and their sets, and new connections to an origin. An update builds a
+ * new array and reuses the origins that stay.
  */
 #include "edge/origin/origin.h"
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "edge/http/edge_metrics.h"
 #include "edge/origin/origin_priv.h"
 #include "edge/origin/resolve.h"
 
@@ -291,4 +293,32 @@ const struct addr *origin_addr(const struct demo_origin *origin)
 bool origin_is_tls(const struct demo_origin *origin)
 {
 	return origin->shared->setup.tls != NULL;
+}
+
+int origin_connect(struct demo_origin *origin, struct span preamble,
+		   const struct conn_events *events, void *arg, struct conn **ret_conn)
+{
+	const struct origin_setup *setup = &origin->shared->setup;
+	const struct conn_target target = {
+		.addr = origin->addr,
+		.tls = setup->tls,
+		.server_name = origin->server_name,
+		.preamble = preamble,
+		.resume = origin->resume,
+		.count = &origin->stats->n_connections,
+		.max_fd = setup->max_fd,
+	};
+
+	MUST(origin->kind == ORIGIN_KIND);
+	/* A retry can outlast the origin's removal, and the address may be reused by then. */
+	if (origin->retired || (origin->parent && origin->parent->retired))
+		return err_new(-ECONNREFUSED);
+	metric_add(setup->metrics, EDGE_METRIC_ORIGIN_CONNECTS, 1);
+	if (origin_stats_drill_down(origin->stats))
+		return err_new(-ECONNREFUSED);
+	int r = conn_connect(setup->loop, &target, events, arg, ret_conn);
+	if (r < 0)
+		return err_pass(r);
+	conn_set_deadline(*ret_conn, mono_add_ms(loop_now(setup->loop), setup->connect_timeout_ms));
+	return 0;
 }
