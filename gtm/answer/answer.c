@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * answer: header, rcode, rate limiting, TSIG and logging. See docs/internals/dns.md.
+ * answer: header, rcode, TSIG and logging. See docs/internals/dns.md.
  */
 #include "gtm/answer/answer.h"
 
@@ -75,7 +75,7 @@ void answer_seek(const struct dns_request *question)
 
 /* ---- header and rcode ---- */
 
-static void add_question(struct dns_response *a)
+void add_question(struct dns_response *a)
 {
 	const struct query *q = &a->question->query;
 	uint8_t *at = a->out + DNS_HEAD;
@@ -193,51 +193,6 @@ static void answer_question(struct dns_response *a)
 		break;
 	}
 	UNREACHABLE();
-}
-
-/* ---- response rate limiting ---- */
-
-/* An attacker must not get new counters by varying the name, so nonexistent names and wildcard
- * matches count under their zone. */
-static enum rrl_action check_rrl(const struct dns_response *a)
-{
-	const struct query *q = &a->question->query;
-	const struct zone *zone = a->question->seek.zone;
-	uint8_t similar[1 + ZONE_MAX_NAME] = { a->rcode };
-	struct span name = zone ? zone_name(zone) : SPAN_NONE;
-
-	if (a->rcode == RCODE_NOERROR && a->n_records[SECTION_ANSWER] && !a->by_wildcard)
-		name = span_of(q->name, q->name_len);
-	if (name.len)
-		memcpy(similar + 1, name.at, name.len);
-	return rrl_check(a->ctx->limit, a->from, span_of(similar, 1 + name.len),
-			 loop_now(a->ctx->loop));
-}
-
-/* A valid server cookie proves that the source address is not spoofed. */
-static bool has_valid_cookie(const struct dns_response *a)
-{
-	struct span cookie = a->question->query.cookie;
-
-	return cookie.len && cookie_is_valid(server_cookies(a->ctx->self), cookie, a->from,
-					     loop_wall_s(a->ctx->loop));
-}
-
-/* Returns false if the response is dropped. */
-static bool apply_rrl(struct dns_response *a)
-{
-	enum rrl_action action = check_rrl(a);
-
-	if (action == RRL_SEND || has_valid_cookie(a))
-		return true;
-	metric_add(a->ctx->metrics, GTM_METRIC_LIMITED, 1);
-	if (action == RRL_DROP)
-		return false;
-	memset(a->n_records, 0, sizeof(a->n_records));
-	a->len = DNS_HEAD;
-	add_question(a);
-	a->truncated = true;
-	return true;
 }
 
 struct query_source {

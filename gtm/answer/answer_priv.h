@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * answer_priv: a response under construction, shared by the answer*.c files.
+ * answer_priv: a response under construction, shared by the answer*.c files and rrl.c.
  */
 #pragma once
 
@@ -41,6 +41,10 @@ bool answer_put(struct dns_response *a, enum section section, const struct rrset
 /* As answer_put(), but truncates the response if the RRset does not fit (RFC 2181 9). */
 bool answer_add(struct dns_response *a, enum section section, const struct rrset_wire *rrset,
 		size_t owner_at);
+
+void add_question(struct dns_response *a);
+/* Response rate limiting. Returns false if the response is dropped. */
+bool apply_rrl(struct dns_response *a);
 
 void answer_from_zone(struct dns_response *a);
 /* Answers class CH queries for the server's identity; REFUSED if the value is not configured. */

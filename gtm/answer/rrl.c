@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rrl: a GCRA (core/base/gcra.h) with a burst of one second, in a core/base/rate_table.h.
+ * rrl: decides which responses share a counter, and drops or truncates those over the limit. A
+ * counter is a GCRA (core/base/gcra.h) with a burst of one second, in a core/base/rate_table.h.
  */
 #include "gtm/answer/rrl.h"
 
@@ -11,6 +12,8 @@
 #include "core/base/obj.h"
 #include "core/base/prefix_set.h"
 #include "core/base/rate_table.h"
+#include "gtm/answer/answer_priv.h"
+#include "gtm/answer/gtm_metrics.h"
 
 enum {
 	V4_BITS = 24, /* spoofing any address of a network floods all of it */
@@ -74,4 +77,46 @@ enum rrl_action rrl_check(struct rrl *limit, const struct addr *to, struct span 
 		return RRL_SEND;
 	uint32_t n = atomic_fetch_add_explicit(&limit->n_limited, 1, memory_order_relaxed) + 1;
 	return limit->slip && n % limit->slip == 0 ? RRL_SLIP : RRL_DROP;
+}
+
+/* An attacker must not get new counters by varying the name, so nonexistent names and wildcard
+ * matches count under their zone. */
+static enum rrl_action check_rrl(const struct dns_response *a)
+{
+	const struct query *q = &a->question->query;
+	const struct zone *zone = a->question->seek.zone;
+	uint8_t similar[1 + ZONE_MAX_NAME] = { a->rcode };
+	struct span name = zone ? zone_name(zone) : SPAN_NONE;
+
+	if (a->rcode == RCODE_NOERROR && a->n_records[SECTION_ANSWER] && !a->by_wildcard)
+		name = span_of(q->name, q->name_len);
+	if (name.len)
+		memcpy(similar + 1, name.at, name.len);
+	return rrl_check(a->ctx->limit, a->from, span_of(similar, 1 + name.len),
+			 loop_now(a->ctx->loop));
+}
+
+/* A valid server cookie proves that the source address is not spoofed. */
+static bool has_valid_cookie(const struct dns_response *a)
+{
+	struct span cookie = a->question->query.cookie;
+
+	return cookie.len && cookie_is_valid(server_cookies(a->ctx->self), cookie, a->from,
+					     loop_wall_s(a->ctx->loop));
+}
+
+bool apply_rrl(struct dns_response *a)
+{
+	enum rrl_action action = check_rrl(a);
+
+	if (action == RRL_SEND || has_valid_cookie(a))
+		return true;
+	metric_add(a->ctx->metrics, GTM_METRIC_LIMITED, 1);
+	if (action == RRL_DROP)
+		return false;
+	memset(a->n_records, 0, sizeof(a->n_records));
+	a->len = DNS_HEAD;
+	add_question(a);
+	a->truncated = true;
+	return true;
 }

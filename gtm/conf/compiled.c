@@ -10,17 +10,13 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
-#include "core/log/log.h"
 #include "core/tls/tls.h"
 #include "gtm/conf/acme_dns01.h"
 #include "gtm/conf/unsign_check.h"
 #include "gtm/conf/warnings.h"
 #include "gtm/conf/zone_checks.h"
-#include "gtm/dnssec/sig_store.h"
-#include "gtm/zone/wire.h"
-#include "gtm/zone/zone_load.h"
 
-enum { MAX_ERROR_BYTES = 256 * 1024, MAX_IDENTITY_BYTES = 255, MAX_SECRETS_BYTES = 4096 };
+enum { MAX_IDENTITY_BYTES = 255, MAX_SECRETS_BYTES = 4096 };
 
 static void gtm_config_free(struct snapshot *snapshot)
 {
@@ -190,181 +186,6 @@ int gtm_config_presign(const struct gtm_config *config, const struct zone_set *z
 		return err_pass(r);
 	r = sign_steer_table(&context, table);
 	snapshot_unref(steer_table_snapshot(table));
-	return err_pass(r);
-}
-
-/* ---- zones ---- */
-
-/* A secondary zone can be transferred again, so a missing or corrupt file (after a power cut, for
- * example) does not keep the other zones from being served. */
-static int make_absent_zone(const struct gtm_zone_conf *zone, int error, struct span why,
-			    struct zone **ret_zone)
-{
-	uint8_t name[ZONE_MAX_NAME];
-
-	if (error != -ENOENT)
-		LOG_WARN("zone.spoiled", kv_str("file", zone->file), kv_err(error),
-			 kv_span("reason", why), kv_str("then", "the zone is transferred again"));
-	return err_pass(
-		zone_new_absent(span_of(name, zone_name_from_text(zone->name, name)), ret_zone));
-}
-
-/* True for an error that is not caused by the zone file. */
-static bool is_fatal_load_error(int r)
-{
-	return r == -ENOMEM || r == -ECANCELED;
-}
-
-/* `signing` may be NULL. */
-static int finish_zone(struct gtm_config *config, const struct gtm_zone_conf *conf,
-		       struct gtm_signing *signing, struct buf *zone_errors, struct zone **zone)
-{
-	int r = signing ? gtm_signing_set_serial(signing, zone) : 0;
-
-	if (r == 0)
-		r = gtm_transfers_make_static(config->gtm, conf, signing, zone_errors, *zone);
-	if (r < 0)
-		return err_pass(r);
-	if (signing)
-		zone_attach(*zone, snapshot_ref(&signing->snapshot));
-	return 0;
-}
-
-/* Reuses the signatures of unchanged RRsets, from this process or an earlier one. */
-static void load_old_signatures(const struct gtm_config *config, const char *zone,
-				struct gtm_signing *signing)
-{
-	uint8_t name[ZONE_MAX_NAME];
-
-	signing->signer.ret_n_made = &signing->n_made;
-	if (!signing->signer.old && config->gtm->state_folder)
-		signing->signer.store = sig_store_load(
-			config->gtm->state_folder, span_of(name, zone_name_from_text(zone, name)));
-}
-
-static void drop_old_signatures(struct gtm_signing *signing)
-{
-	sig_store_free(signing->signer.store);
-	signing->signer.store = NULL;
-	signing->signer.old = NULL;
-	signing->signer.ret_n_made = NULL;
-}
-
-static void report_zone_warnings(struct conf *conf, const struct gtm_zone_conf *zone,
-				 struct span lines)
-{
-	struct span line;
-
-	while (span_cut(&lines, '\n', &line)) {
-		if (line.len)
-			conf_warn(conf, &zone->file, "%.*s", SPAN_FMT(line));
-	}
-}
-
-/* Errors: as zone_load(). */
-static int sign_and_load(struct gtm_config *config, size_t i,
-			 const struct gtm_config_served *served, struct gtm_signing *signing,
-			 struct buf *zone_errors, struct zone **ret_zone)
-{
-	const struct gtm_zone_conf *zone = &config->gtm->dns.zones[i];
-	CLEANUP(free_drop) struct zone_steer_name *steer = gtm_signing_steered(config->gtm, i);
-	CLEANUP(buf_fini) struct buf warnings;
-	const struct zone_source source = {
-		.path = zone->file,
-		.origin = zone->name,
-		.steer = steer,
-		.n_steer = zone->n_steer,
-		.sign = signing ? zone_sign : NULL,
-		.signer = signing ? &signing->signer : NULL,
-		.stop = served->ending,
-		.included = zone->n_primaries ? NULL : &config->included,
-		.warnings = &warnings,
-	};
-	struct zone *loaded;
-
-	buf_init(&warnings, MAX_ERROR_BYTES);
-	if (!steer)
-		return err_new(-ENOMEM);
-	if (signing) {
-		signing->signer.stop = served->ending;
-		load_old_signatures(config, zone->name, signing);
-	}
-	int r = zone_load(&source, zone_errors, &loaded);
-	if (signing)
-		drop_old_signatures(signing);
-	report_zone_warnings(config->conf, zone, buf_span(&warnings));
-	if (r < 0)
-		return err_pass(r);
-	r = finish_zone(config, zone, signing, zone_errors, &loaded);
-	if (signing)
-		signing->signer.stop = NULL;
-	if (r < 0)
-		zone_free(loaded);
-	else
-		*ret_zone = loaded;
-	return err_pass(r);
-}
-
-static int load_zone(struct gtm_config *config, size_t i, const struct gtm_config_served *served,
-		     struct buf *zone_errors)
-{
-	const struct gtm_zone_conf *zone = &config->gtm->dns.zones[i];
-	struct gtm_signing *signing = NULL;
-	struct zone *loaded = NULL;
-	int r = zone->dnssec.set ? gtm_signing_read(zone, served->zones, zone_errors, &signing) : 0;
-
-	if (r < 0)
-		return r == -EINVAL ? 0 : err_pass(r); /* -EINVAL is already reported */
-	size_t before = zone_errors->len;
-	r = sign_and_load(config, i, served, signing, zone_errors, &loaded);
-	gtm_signing_unref(signing);
-	if (r < 0 && !is_fatal_load_error(r) && zone->n_primaries) {
-		r = make_absent_zone(zone, r, span_from(buf_span(zone_errors), before), &loaded);
-		zone_errors->len = before;
-	}
-	if (r == 0)
-		return err_pass(zone_set_add(config->zones, loaded));
-	if (is_fatal_load_error(r))
-		return err_pass(r);
-	if (r != -EINVAL) { /* the file is unreadable: reported at its key */
-		zone_errors->len = before;
-		conf_error(config->conf, &zone->file, "%s cannot be read: %s", zone->file,
-			   err_text(r));
-	}
-	return 0;
-}
-
-/* gtm_conf_check() has already reported why a zone is not loadable. */
-static bool is_loadable(const struct gtm_zone_conf *zone)
-{
-	uint8_t apex[ZONE_MAX_NAME], wire[ZONE_MAX_NAME];
-	size_t apex_len = zone->name ? zone_name_from_text(zone->name, apex) : 0;
-	bool is_valid = apex_len && zone->file && (!zone->dnssec.set || zone->dnssec.keys);
-
-	for (size_t i = 0; is_valid && i < zone->n_steer; i++) {
-		const char *name = zone->steer[i].name;
-		size_t len = name ? zone_name_from_text(name, wire) : 0;
-
-		is_valid = len && wire_is_below(span_of(wire, len), span_of(apex, apex_len));
-	}
-	return is_valid;
-}
-
-static int load_zones(struct gtm_config *config, const struct gtm_config_served *served,
-		      struct buf *zone_errors)
-{
-	int r = zone_set_new(&config->zones);
-
-	for (size_t i = 0; r == 0 && i < config->gtm->dns.n_zones; i++) {
-		const struct gtm_zone_conf *zone = &config->gtm->dns.zones[i];
-		if (is_loadable(zone))
-			r = load_zone(config, i, served, zone_errors);
-		if (r == -EEXIST)
-			conf_error(config->conf, &zone->name,
-				   "zone \"%s\" is defined twice: remove one", zone->name);
-		if (r == -EEXIST)
-			r = 0;
-	}
 	return err_pass(r);
 }
 

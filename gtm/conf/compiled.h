@@ -69,6 +69,12 @@ void gtm_config_set_sig_cache(struct gtm_config *config, struct sig_cache *cache
 int gtm_config_presign(const struct gtm_config *config, const struct zone_set *zones,
 		       struct view *view, struct sig_cache *cache);
 
+enum { MAX_ERROR_BYTES = 256 * 1024 };
+/* A step of compiling: sets config->zones, and adds problems to conf's errors or to `zone_errors`.
+ * Errors: -ENOMEM, -ECANCELED. */
+int load_zones(struct gtm_config *config, const struct gtm_config_served *served,
+	       struct buf *zone_errors);
+
 struct gtm_worker_config {
 	struct snapshot snapshot;
 	struct gtm_config *config; /* a reference */

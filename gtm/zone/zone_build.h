@@ -65,3 +65,21 @@ int zone_build_nodes(struct zone *zone, const struct zone_item *items, size_t n_
 int zone_build_table(struct zone *zone);
 /* Builds zone->chain if the zone is signed. Errors: -ENOMEM. */
 int zone_build_chain(struct zone *zone);
+
+/* ---- shared by zone_nodes.c and semantic_checks.c ---- */
+
+enum { SOA_TAIL = 20, MAX_RECORDS = 4096 };
+
+struct node_pass {
+	struct zone *zone;
+	struct zone_errors *errors;
+	struct buf out;             /* becomes zone->nodes */
+	struct span last, occluder; /* sort keys: the previous name; the last cut or DNAME */
+	bool has_occluder;
+	struct span rdata[MAX_RECORDS]; /* of the current RRset */
+};
+
+/* `run` has the sorted items of one name. The checks report to pass->errors. */
+const struct zone_item *find_item_of_type(const struct zone_item *run, size_t n, uint16_t type);
+void check_name_records(struct node_pass *pass, const struct zone_item *run, size_t n);
+void check_apex(struct node_pass *pass, const struct zone_item *run, size_t n);
