@@ -40,21 +40,6 @@ struct error_limit {
 	unsigned n_weak_failures; /* consecutive cuts on too few networks for an alarm */
 };
 
-struct error_limit_input {
-	const struct errors_conf *conf;
-	struct error_rate *rate;
-	const struct error_baseline *baseline;
-	bool is_over_capacity; /* enough to explain its failures; spillover relieves it */
-	uint32_t ttl_s;
-	mono_t now;
-	int64_t elapsed_ms;
-};
-void error_limit_update(struct error_limit *limit, const struct error_limit_input *input);
-/* Continues from the share that another GTM, or this one before its restart, had reached. */
-void error_limit_adopt(struct error_limit *limit, const struct errors_conf *conf,
-		       uint16_t shed_permille, mono_t now);
-struct error_evidence error_evidence_of(const struct error_rate *rate,
-					const struct error_baseline *baseline);
 /* The time until the region has all its clients again, if no more requests fail. With `limit` NULL:
  * from the moment when all were moved, with the longest wait. */
 int64_t error_limit_return_ms(const struct error_limit *limit, const struct errors_conf *conf,

@@ -70,6 +70,9 @@ int planner_clone(const struct planner *planner, struct view *view, struct steer
 /* Returns enum planner_outcome. Errors: -ENOMEM. */
 int planner_decide(struct planner *planner);
 
+/* Sets the health and the ceiling of every site. `view` may be NULL. Errors: -ENOMEM. */
+int update_all_health(struct planner *planner, const struct view *view, mono_t now);
+
 /* Lowers the ceilings of regions whose requests fail. `view` may be NULL. Errors: -ENOMEM. */
 int planner_limit_errors(struct planner *planner, const struct view *view, mono_t now);
 /* Adopts a site's error limit from a record, but only if this GTM has just started. */

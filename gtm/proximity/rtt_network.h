@@ -1,13 +1,38 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * rtt_network: one client network's RTT measurements, its current ranking of regions, and its
- * latency exploration. Pure. One thread at a time.
+ * latency exploration. Pure. One thread at a time. docs/internals/steering.md has the reasons.
  */
 #pragma once
 
 #include "cluster/latency/rtt_digest.h"
 #include "core/base/clock.h"
-#include "gtm/proximity/rtt_rank.h"
+#include "gtm/proximity/geo_baseline.h"
+
+/* How well a network's GeoIP location agrees with its measurements. */
+enum geo_trust {
+	TRUST_HIGH,
+	TRUST_LOW,  /* the nearest region is much slower than its distance explains */
+	TRUST_NONE, /* no location, or an RTT below the speed-of-light bound */
+};
+
+struct rtt_evidence {
+	region_set measured; /* with enough samples */
+	struct region_rtt {
+		double rtt_ms, error_ms;
+		uint32_t n_samples, age_s; /* 0 samples: nothing is known */
+	} of[PROX_MAX_REGIONS];
+	double km[PROX_MAX_REGIONS]; /* by geography; < 0: unknown */
+
+	/* Set by rtt_assess(). */
+	uint8_t best, home; /* among the measured: the fastest, and the nearest by geography */
+	enum geo_trust trust;
+};
+
+/* The region in `open` that most likely beats the best, or NO_REGION if none can. Needs a
+ * measured region. */
+uint8_t rtt_candidate(const struct geo_baseline *baseline, const struct rtt_evidence *evidence,
+		      region_set open);
 
 /* The wall clock lets GTMs explore the same network in the same time slot. */
 struct steer_time {

@@ -84,6 +84,10 @@ static inline size_t steer_site_n_edges(const struct steer_site *site)
 /* True if the configuration gives the region an address of that family, or allows its edges one. */
 bool steer_region_may_have(const struct steer_region_conf *region, enum steer_family family);
 
+/* Fills the sites of a summarized row. `before` is a row whose buckets may be reused, or NULL.
+ * Errors: -ENOMEM. */
+int fill_sites(struct steer_table *table, size_t name, const struct steer_row *before);
+
 /* Selects the edges of each bucket. `before` is this site in the previous table or row, or NULL;
  * its buckets are reused if it has the same edges. Errors: -ENOMEM. */
 int steer_weigh_edges(struct steer_site_family *family, unsigned n_answers,
