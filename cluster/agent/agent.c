@@ -11,18 +11,8 @@
 enum {
 	WORK_US = 2000, /* the inbox's time budget in one loop iteration */
 	LATE_US = 5000, /* a longer iteration is counted as late */
-	REFUSED_LOG_MS = 5000,
-	REJECT_LOG_MS = 10000,
-	REJECT_MANY = 100, /* routine rejections in that time that cause a log line */
-	ALONE_FIRST_MS = 10000,
-	ALONE_LOG_MS = 60000,
 	SECOND_MS = 1000,
 };
-
-static void agent_count(struct cluster *cluster, enum cluster_metric which, uint64_t n)
-{
-	metric_add(cluster->agent.metrics.block, which, n);
-}
 
 /* ---- timing of loop iterations ---- */
 
@@ -38,7 +28,7 @@ static void on_agent_iteration_end(void *arg)
 		agent_count(cluster, CLUSTER_METRIC_SLOW_ITERATIONS, 1);
 }
 
-static struct cluster *cluster_enter(void *arg)
+struct cluster *cluster_enter(void *arg)
 {
 	struct cluster *cluster = OBJ_CAST(struct cluster, arg, CLUSTER_KIND);
 
@@ -139,55 +129,6 @@ static void on_member_change(struct cluster *cluster, uint32_t group,
 		 kv_str("group", group == SWIM_WAN ? "wan" : "region"));
 }
 
-static void log_identity_clash(struct cluster *cluster)
-{
-	LOG_ERROR("cluster.identity_clash", kv_str("identity", cluster->agent.conf->identity),
-		  kv_str("do",
-			 "stop one of the processes, and admit it with a new identity directory"));
-}
-
-static void publish_view(struct cluster *cluster)
-{
-	const struct view_subscriber *subscriber;
-
-	CHANNELS_CALL(cluster, before_view);
-	struct view *view = view_build(cluster);
-	if (!view)
-		return; /* the next change tries again */
-	CHANNELS_CALL(cluster, fill_view, view);
-	view_unref(cluster->agent.view);
-	cluster->agent.view = view;
-	cluster->view_due = false;
-	CHANNELS_CALL(cluster, members_changed);
-	agent_count(cluster, CLUSTER_METRIC_VIEWS, 1);
-	SLIST_FOREACH(subscriber, &cluster->subscribers, entry)
-	(void)view_post(view, subscriber);
-}
-
-static void on_view_timer(void *arg)
-{
-	struct cluster *cluster = cluster_enter(arg);
-	size_t n_members = cluster->agent.view ? cluster->agent.view->n_members : 0;
-
-	loop_timer_set(&cluster->view_timer,
-		       mono_add_ms(loop_now(cluster->thread.loop),
-				   CLUSTER_VIEW_MS + (int64_t)n_members / 10));
-	if (cluster->view_due)
-		publish_view(cluster);
-	else
-		loop_timer_stop(&cluster->view_timer);
-}
-
-/* The first change is published at once, and later ones are batched. */
-void agent_view_changed(struct agent *agent)
-{
-	struct cluster *cluster = cluster_of(agent);
-
-	cluster->view_due = true;
-	if (cluster->view_timer.at.ns == MONO_NEVER.ns)
-		loop_timer_set(&cluster->view_timer, loop_now(cluster->thread.loop));
-}
-
 void agent_evictions_changed(struct agent *agent)
 {
 	CHANNELS_CALL(cluster_of(agent), evictions_changed);
@@ -250,67 +191,6 @@ void agent_publish(struct agent *agent, uint32_t key, struct span bytes)
 }
 
 /* ---- receiving ---- */
-
-/* Networks duplicate packets and members restart, so these are logged only in large numbers. */
-static bool reject_is_routine(enum reject reason)
-{
-	return reason == REJECT_REPLAYED || reason == REJECT_NO_SESSION ||
-	       reason == REJECT_UNSOLICITED || reason == REJECT_OWN_ID;
-}
-
-/* Allows one log line for each reason in each interval. */
-static bool should_log_reject(struct cluster *cluster, enum reject reason)
-{
-	struct rejections *seen = &cluster->rejections[reason];
-	mono_t now = loop_now(cluster->thread.loop);
-
-	if (!mono_before(now, seen->until))
-		*seen = (struct rejections){ .until = mono_add_ms(now, REJECT_LOG_MS) };
-	return ++seen->n == (reject_is_routine(reason) ? REJECT_MANY : 1);
-}
-
-static void on_gossip_rejected(void *arg, const struct addr *from, enum reject reason)
-{
-	struct cluster *cluster = cluster_enter(arg);
-
-	cluster_metrics_rejected(&cluster->agent.metrics, reason);
-	if (should_log_reject(cluster, reason))
-		LOG_WARN("cluster.rejected", kv_addr("from", from),
-			 kv_str("reason", reject_name(reason)));
-}
-
-static const char *refusal_text(enum envelope_hint reason)
-{
-	switch (reason) {
-	case ENVELOPE_HINT_GROUP:
-		return "it belongs to another cluster: copy that cluster's cluster.keys here, and "
-		       "admit this member to it";
-	case ENVELOPE_HINT_SECRET:
-		return "the keyrings share no secret: replace this member's keyring with "
-		       "cluster.keys from a working member's identity directory (no restart is "
-		       "needed)";
-	case ENVELOPE_HINT_VERSION:
-		return "the members share no protocol version: upgrade the older one, one release "
-		       "at a time";
-	case ENVELOPE_HINT_CERTIFICATE:
-		return "this member's certificate is invalid or evicted: check both clocks, then "
-		       "admit the member again with meridianctl cluster admit";
-	}
-	UNREACHABLE();
-}
-
-static void on_handshake_refused(void *arg, const struct addr *by, enum envelope_hint reason)
-{
-	struct cluster *cluster = cluster_enter(arg);
-	mono_t now = loop_now(cluster->thread.loop);
-
-	if (mono_before(now, cluster->refused_log_at))
-		return;
-	cluster->refused_log_at = mono_add_ms(now, REFUSED_LOG_MS);
-	LOG_ERROR("cluster.refused", kv_addr("by", by),
-		  kv_str("keyring", cluster->agent.conf->keyring),
-		  kv_str("do", refusal_text(reason)));
-}
 
 static void on_gossip_session(void *arg, const struct verified_member *other,
 			      const struct addr *addr)
@@ -572,20 +452,6 @@ static void log_gossip_role(struct cluster *cluster)
 	cluster->n_omitted = n_omitted;
 }
 
-static void warn_if_alone(struct cluster *cluster)
-{
-	mono_t now = loop_now(cluster->thread.loop);
-
-	if (cluster->had_session || cluster->agent.conf->n_join == 0 ||
-	    mono_diff_ms(now, cluster->started_at) < ALONE_FIRST_MS ||
-	    mono_before(now, cluster->alone_log_at))
-		return;
-	cluster->alone_log_at = mono_add_ms(now, ALONE_LOG_MS);
-	LOG_WARN("cluster.alone", kv_uint("seeds", cluster->agent.conf->n_join),
-		 kv_str("first", cluster->agent.conf->join[0]),
-		 kv_str("do", "check cluster.join, the firewall (UDP and TCP) and the keyring"));
-}
-
 static void on_agent_second(void *arg)
 {
 	struct cluster *cluster = cluster_enter(arg);
@@ -596,6 +462,7 @@ static void on_agent_second(void *arg)
 	log_gossip_role(cluster);
 	update_member_gauges(cluster);
 	warn_if_alone(cluster);
+	check_member_cert_expiry(cluster);
 	CHANNELS_CALL(cluster, every_second);
 	if (cluster->agent.view && cluster->agent.view->is_isolated != agent_is_isolated(cluster))
 		agent_view_changed(&cluster->agent);

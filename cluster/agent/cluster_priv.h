@@ -80,7 +80,7 @@ struct cluster {
 	bool view_due;
 	bool has_warned_of_old_members;
 
-	mono_t started_at, refused_log_at, alone_log_at;
+	mono_t started_at, refused_log_at, alone_log_at, expiry_log_at;
 	int64_t isolated_in_ms; /* running time left until silence counts as isolation */
 	struct rejections {
 		mono_t until; /* the count restarts then */
@@ -99,6 +99,11 @@ static inline struct cluster *cluster_of(struct agent *agent)
 	return cluster;
 }
 
+static inline void agent_count(struct cluster *cluster, enum cluster_metric which, uint64_t n)
+{
+	metric_add(cluster->agent.metrics.block, which, n);
+}
+
 /* Calls a hook of each started channel that has it. */
 #define CHANNELS_CALL(cluster, hook, ...)                                                          \
 	do {                                                                                       \
@@ -112,12 +117,21 @@ static inline struct cluster *cluster_of(struct agent *agent)
  * follow, also after an error. Errors: -ENOMEM, -EIO, -EINVAL, and those of the channels. */
 int agent_start(struct cluster *cluster, const struct cluster_start *start);
 void agent_stop(struct cluster *cluster);
+/* Like agent_enter(), for a callback whose `arg` is the cluster. */
+struct cluster *cluster_enter(void *arg);
 /* Whether no member has sent a SWIM message for several probe periods. */
 bool agent_is_isolated(const struct cluster *cluster);
 /* An unknown or NULL member counts as being on the far side of the partition. */
 bool agent_is_partitioned_from(const struct cluster *cluster, const struct member_id *id);
 
-/* Returns NULL when out of memory. */
-struct view *view_build(struct cluster *cluster);
+void publish_view(struct cluster *cluster);
+void on_view_timer(void *arg);
 /* Posts a new reference to one subscriber. Errors: -ENOMEM. */
 int view_post(struct view *view, const struct view_subscriber *to);
+
+/* join_cert_warnings.c */
+void log_identity_clash(struct cluster *cluster);
+void on_gossip_rejected(void *arg, const struct addr *from, enum reject reason);
+void on_handshake_refused(void *arg, const struct addr *by, enum envelope_hint reason);
+void warn_if_alone(struct cluster *cluster);
+void check_member_cert_expiry(struct cluster *cluster);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * view_build: builds a view from the membership state, and posts it to subscribers.
+ * view_build: builds a view from the membership state when that has changed, at a limited rate, and
+ * posts it to subscribers. Gaps in an edge's reports are filled from the previous view.
  */
 #include "cluster/agent/cluster_priv.h"
 #include "cluster/codec/fact_codec.h"
@@ -93,7 +94,8 @@ static void warn_of_old_members(struct cluster *cluster, const struct view *view
 	cluster->has_warned_of_old_members = old != NULL;
 }
 
-struct view *view_build(struct cluster *cluster)
+/* Returns NULL when out of memory. */
+static struct view *view_build(struct cluster *cluster)
 {
 	const struct agent *agent = &cluster->agent;
 	struct view *view = groups_view(agent->groups, agent->cached_members);
@@ -148,4 +150,46 @@ int view_post(struct view *view, const struct view_subscriber *to)
 	mail->arg = to->arg;
 	mailbox_post(to->mailbox, &mail->mail);
 	return 0;
+}
+
+void publish_view(struct cluster *cluster)
+{
+	const struct view_subscriber *subscriber;
+
+	CHANNELS_CALL(cluster, before_view);
+	struct view *view = view_build(cluster);
+	if (!view)
+		return; /* the next change tries again */
+	CHANNELS_CALL(cluster, fill_view, view);
+	view_unref(cluster->agent.view);
+	cluster->agent.view = view;
+	cluster->view_due = false;
+	CHANNELS_CALL(cluster, members_changed);
+	agent_count(cluster, CLUSTER_METRIC_VIEWS, 1);
+	SLIST_FOREACH(subscriber, &cluster->subscribers, entry)
+	(void)view_post(view, subscriber);
+}
+
+void on_view_timer(void *arg)
+{
+	struct cluster *cluster = cluster_enter(arg);
+	size_t n_members = cluster->agent.view ? cluster->agent.view->n_members : 0;
+
+	loop_timer_set(&cluster->view_timer,
+		       mono_add_ms(loop_now(cluster->thread.loop),
+				   CLUSTER_VIEW_MS + (int64_t)n_members / 10));
+	if (cluster->view_due)
+		publish_view(cluster);
+	else
+		loop_timer_stop(&cluster->view_timer);
+}
+
+/* The first change is published at once, and later ones are batched. */
+void agent_view_changed(struct agent *agent)
+{
+	struct cluster *cluster = cluster_of(agent);
+
+	cluster->view_due = true;
+	if (cluster->view_timer.at.ns == MONO_NEVER.ns)
+		loop_timer_set(&cluster->view_timer, loop_now(cluster->thread.loop));
 }

@@ -18,8 +18,6 @@
 enum {
 	/* No member misses this many changes; such a jump tries to exhaust the revisions. */
 	MAX_REVISIONS_AHEAD = 65536,
-	SECONDS_PER_DAY = 86400,
-	EXPIRY_WARNING_S = 14 * SECONDS_PER_DAY,
 };
 
 extern const struct cluster_channel keyring_channel;
@@ -27,7 +25,6 @@ struct keyring_channel {
 	struct file_stamps keyring_age; /* of the configured file */
 	int64_t keyring_saves_ns;       /* the rate limiter's state */
 	bool keyring_unsaved;
-	mono_t expiry_log_at;
 };
 
 static void save_identity_file(const struct agent *agent, const char *name, struct span bytes)
@@ -300,30 +297,11 @@ static void keyring_channel_fill_view(struct agent *agent, struct view *view)
 	}
 }
 
-/* All sessions end when the certificate expires, so the operator is warned in advance. */
-static void check_member_cert_expiry(struct agent *agent, struct keyring_channel *channel)
-{
-	mono_t now = loop_now(agent->loop);
-	int64_t left_s = agent->identity->certificate.not_after_s - loop_wall_s(agent->loop);
-
-	left_s = MAX(left_s, INT64_C(0));
-	metric_set(agent->metrics.block, CLUSTER_METRIC_CERT_EXPIRY,
-		   agent->identity->certificate.not_after_s);
-	if (left_s > EXPIRY_WARNING_S || mono_before(now, channel->expiry_log_at))
-		return;
-	channel->expiry_log_at = mono_add_ms(now, (int64_t)SECONDS_PER_DAY * 1000);
-	LOG_WARN("cluster.certificate_ends", kv_str("identity", agent->conf->identity),
-		 kv_uint("days_left", (uint64_t)left_s / SECONDS_PER_DAY),
-		 kv_str("do", "run meridianctl cluster admit with the same directory, then restart "
-			      "this member"));
-}
-
 static void keyring_channel_every_second(struct agent *agent)
 {
 	struct keyring_channel *channel = CHANNEL_STATE(agent, keyring_channel);
 	struct file_stamps *age = &channel->keyring_age;
 
-	check_member_cert_expiry(agent, channel);
 	if (channel->keyring_unsaved)
 		save_keyring_soon(agent);
 	if (file_change_of(age, hash_file_stamp(agent->conf->keyring, 0)) != FILE_CHANGED)

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * probe_request: the gossip record in which a GTM requests HTTP probes of regions
- * (RECORD_PROBE_REQUESTS). Vantage points need no configuration or file. Pure; any thread.
+ * probe_request: the gossip records of HTTP probes of regions. GTMs request probes
+ * (RECORD_PROBE_REQUESTS), a few members in other regions run them, and GTMs count the results
+ * (RECORD_PROBE_RESULTS). Vantage points need no configuration or file. Pure; any thread.
  */
 #pragma once
 
@@ -51,3 +52,20 @@ int probe_requests_pack(const struct probe_request *requests, size_t n, struct b
  * full. */
 typedef void (*probe_request_fn)(const struct probe_request *request, void *arg);
 void probe_requests_read(struct span record, struct arena *arena, probe_request_fn fn, void *arg);
+
+/* ---- results ---- */
+
+enum { PROBE_MAX_FAILED = 3 };
+
+struct probe_result {
+	const char *service, *region;
+	uint32_t n_failed; /* consecutive failures, at most PROBE_MAX_FAILED; 0: passing */
+};
+
+/* Appends a member's record to `out`. Errors: -ENOMEM, -EMSGSIZE. */
+int probe_results_pack(const struct probe_result *results, size_t n, struct buf *out);
+
+/* Calls fn for each result; an invalid record has none. Duplicates of a service and region are
+ * dropped, so a member has one vote. The strings are valid during the call. */
+typedef void (*probe_result_fn)(const struct probe_result *result, void *arg);
+void probe_results_read(struct span record, probe_result_fn fn, void *arg);

@@ -140,7 +140,7 @@ static inline bool swim_is_bulk(const struct swim *swim, uint32_t key)
 	return swim->env->is_bulk && swim->env->is_bulk(key);
 }
 
-/* member_changes.c: changes to the member table. */
+/* member_table.c: changes to the member table. */
 struct member *member_list_add(struct swim *swim, const struct member_id *id);
 void member_list_set_state(struct swim *swim, struct member *member, enum member_state to,
 			   mono_t since);
