@@ -59,7 +59,7 @@ struct sock_entry *sock_activated_find(const struct sock_registry *registry, enu
 				       const struct addr *addr);
 void sock_activated_warn_unused(const struct sock_registry *registry);
 
-/* ---- sock_upgrade_codec.c: a message is one packet of a SOCK_SEQPACKET socket ---- */
+/* ---- sock_upgrade.c: a message is one packet of a SOCK_SEQPACKET socket ---- */
 
 enum sock_message {
 	SOCK_MESSAGE_REQUEST = 1, /* new process: requests the next batch */
@@ -68,7 +68,6 @@ enum sock_message {
 };
 /* Reads the message header. Returns false for another protocol or version. */
 bool sock_message_read(struct cursor *c, enum sock_message *ret_type);
-void sock_message_write(struct buf *out, enum sock_message type);
 
 struct sock_batch {
 	unsigned n; /* <= SOCK_BATCH_MAX */

@@ -11,10 +11,13 @@
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "core/log/log.h"
+#include "core/process/process_conf.h"
 
 enum { PASSWD_BYTES = 16 * 1024 };
 
@@ -82,4 +85,44 @@ void privileges_set_core_dumps(bool allowed)
 	MUST(getrlimit(RLIMIT_CORE, &limit) == 0);
 	limit.rlim_cur = allowed ? limit.rlim_max : 0;
 	MUST(setrlimit(RLIMIT_CORE, &limit) == 0);
+}
+
+int find_process_user(const struct process_section *section, struct process_user *ret_user)
+{
+	int r = privileges_user_find(section->user, ret_user);
+
+	if (r < 0)
+		LOG_ERROR("process.user", kv_str("user", section->user),
+			  kv_str("error", r == -ENOENT ? "no such user" : err_text(r)));
+	return err_pass(r);
+}
+
+int become_process_user(const struct process_section *section)
+{
+	struct process_user user;
+	int r = find_process_user(section, &user);
+
+	if (r < 0)
+		return err_pass(r);
+	r = log_chown_file(user.uid, user.gid);
+	if (r == 0)
+		r = privileges_drop(&user);
+	if (r < 0)
+		LOG_ERROR("process.user", kv_str("user", section->user), kv_err(r));
+	else if (user.uid == 0)
+		LOG_WARN("process.root", kv_str("advice", "set process.user to drop privileges"));
+	return err_pass(r);
+}
+
+void warn_if_unreadable(const char *path)
+{
+	struct stat stat_;
+	int r = stat(path, &stat_);
+
+	if (r == 0 && (S_ISREG(stat_.st_mode) || S_ISDIR(stat_.st_mode)))
+		r = access(path, R_OK);
+	if (r < 0 && errno == EACCES)
+		LOG_WARN("process.unreadable", kv_str("file", path),
+			 kv_str("advice", "give it to the group of process.user, and chmod 640 "
+					  "(750 for a directory)"));
 }

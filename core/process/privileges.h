@@ -21,3 +21,10 @@ int privileges_drop(const struct process_user *user);
 /* Allows or forbids core dumps, which would expose keys. Forbidding them also blocks ptrace by the
  * same user. Call it again after privileges_drop(). */
 void privileges_set_core_dumps(bool allowed);
+
+/* These look up process.user, and switch to it. Both log their failures. */
+struct process_section; /* core/process/process_conf.h */
+int find_process_user(const struct process_section *section, struct process_user *ret_user);
+int become_process_user(const struct process_section *section);
+/* Runs after privileges are dropped. A missing file is not reported. */
+void warn_if_unreadable(const char *path);

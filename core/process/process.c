@@ -1,20 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * process: handles signals through a signalfd, so no handler interrupts other code. It speaks the
- * sd_notify datagram protocol directly, to avoid linking libsystemd for one call.
+ * process: handles signals through a signalfd, so no handler interrupts other code. It also
+ * writes the PID file, sets the file and worker limits, and orders the steps of confinement.
  */
 #include "core/process/process.h"
 
 #include <fcntl.h>
 #include <signal.h>
-#include <stddef.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
-#include <sys/socket.h>
-#include <sys/stat.h>
-#include <sys/un.h>
 
 #include "core/base/cpu_count.h"
 #include "core/base/error.h"
@@ -26,7 +22,7 @@
 #include "core/process/seccomp.h"
 #include "core/state/state_file.h"
 
-enum { PID_TEXT_BYTES = 32, PID_FILE_MODE = 0644 };
+enum { PID_FILE_MODE = 0644 };
 
 enum { METRIC_REFUSED_CALLS, N_METRICS };
 static const struct metric_def metric_defs[N_METRICS] = {
@@ -185,7 +181,7 @@ void process_free(struct process *process)
 	OBJ_FREE(process);
 }
 
-/* ---- supervisor notification and PID file ---- */
+/* ---- open file limit and PID file ---- */
 
 uint64_t process_raise_fd_limit(void)
 {
@@ -197,66 +193,6 @@ uint64_t process_raise_fd_limit(void)
 	if (setrlimit(RLIMIT_NOFILE, &limit) < 0)
 		return before;
 	return limit.rlim_cur;
-}
-
-/* NOTIFY_SOCKET is a path, or an abstract name with '@' for its NUL. False: neither. */
-static bool notify_addr(const char *name, struct sockaddr_un *ret_addr, socklen_t *ret_len)
-{
-	struct sockaddr_un addr = { .sun_family = AF_UNIX };
-	size_t len = strlen(name);
-
-	if ((name[0] != '/' && name[0] != '@') || len < 2 || len >= sizeof(addr.sun_path))
-		return false;
-	memcpy(addr.sun_path, name, len);
-	if (name[0] == '@')
-		addr.sun_path[0] = 0;
-	*ret_addr = addr;
-	*ret_len = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + len);
-	return true;
-}
-
-void process_notify(const char *state)
-{
-	const char *name = getenv("NOTIFY_SOCKET");
-	struct sockaddr_un addr;
-	socklen_t len;
-
-	if (!name || !*name)
-		return;
-	if (!notify_addr(name, &addr, &len)) {
-		LOG_WARN("process.notify_failed", kv_str("socket", name),
-			 kv_str("error", "NOTIFY_SOCKET must be an absolute path or start with @"));
-		return;
-	}
-	CLEANUP(fd_drop) int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-	if (fd < 0 || sendto(fd, state, strlen(state), MSG_NOSIGNAL | MSG_DONTWAIT,
-			     (const struct sockaddr *)&addr, len) < 0)
-		LOG_WARN("process.notify_failed", kv_str("socket", name), kv_err(-errno));
-}
-
-void process_finish_upgrade(struct sock_successor *successor)
-{
-	char state[PID_TEXT_BYTES];
-
-	if (!successor)
-		return;
-	snprintf(state, sizeof(state), "MAINPID=%d", (int)getpid());
-	process_notify(state);
-	sock_successor_ready(successor);
-}
-
-void process_ready(int ready_fd)
-{
-	static const char line[] = "ready\n";
-	char state[64];
-
-	snprintf(state, sizeof(state), "READY=1\nMAINPID=%d", (int)getpid());
-	process_notify(state);
-	if (ready_fd < 0)
-		return;
-	if (write(ready_fd, line, sizeof(line) - 1) < 0)
-		LOG_WARN("process.ready_fd_failed", kv_err(-errno));
-	close(ready_fd);
 }
 
 /* A stale file names the wrong process, and removing it may free the space for the new one. */
@@ -290,17 +226,7 @@ int process_pid_file(struct process *process, const char *path)
 	return 0;
 }
 
-/* ---- sockets and privileges ---- */
-
-static int find_process_user(const struct process_section *section, struct process_user *ret_user)
-{
-	int r = privileges_user_find(section->user, ret_user);
-
-	if (r < 0)
-		LOG_ERROR("process.user", kv_str("user", section->user),
-			  kv_str("error", r == -ENOENT ? "no such user" : err_text(r)));
-	return err_pass(r);
-}
+/* ---- sockets, confinement and workers ---- */
 
 int process_sockets(const struct process_section *section, struct sock_registry **ret_socks,
 		    struct sock_successor **ret_successor)
@@ -334,37 +260,6 @@ static int sandbox_start(struct process *process, const struct process_section *
 	loop_io_init(&process->refused, process->loop, sandbox_fd(), on_sandbox_readable, NULL,
 		     process);
 	return err_pass(loop_io_want(&process->refused, true, false));
-}
-
-static int become_process_user(const struct process_section *section)
-{
-	struct process_user user;
-	int r = find_process_user(section, &user);
-
-	if (r < 0)
-		return err_pass(r);
-	r = log_chown_file(user.uid, user.gid);
-	if (r == 0)
-		r = privileges_drop(&user);
-	if (r < 0)
-		LOG_ERROR("process.user", kv_str("user", section->user), kv_err(r));
-	else if (user.uid == 0)
-		LOG_WARN("process.root", kv_str("advice", "set process.user to drop privileges"));
-	return err_pass(r);
-}
-
-/* Runs after privileges are dropped. A missing file is not reported. */
-static void warn_if_unreadable(const char *path)
-{
-	struct stat stat_;
-	int r = stat(path, &stat_);
-
-	if (r == 0 && (S_ISREG(stat_.st_mode) || S_ISDIR(stat_.st_mode)))
-		r = access(path, R_OK);
-	if (r < 0 && errno == EACCES)
-		LOG_WARN("process.unreadable", kv_str("file", path),
-			 kv_str("advice", "give it to the group of process.user, and chmod 640 "
-					  "(750 for a directory)"));
 }
 
 int process_confine(struct process *process, const struct process_section *section,

@@ -15,6 +15,8 @@
 #include "core/listen/sock.h"
 #include "core/process/process_conf.h"
 
+enum { PID_TEXT_BYTES = 32 };
+
 enum process_exit {
 	PROCESS_EXIT_OK = 0,
 	PROCESS_EXIT_FAILED = 1,

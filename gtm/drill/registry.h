@@ -2,11 +2,13 @@
  *
  * registry: a GTM's running drill, drill history and incident flag. Each GTM gossips its registry
  * and merges the others. Only a drill's own GTM can report it as running; any GTM can report its
- * end, which is final. Pure, except for logging. One thread at a time.
+ * end, which is final. Pure, except for logging and the handler of POST /drill. One thread at a
+ * time.
  */
 #pragma once
 
 #include "cluster/model/view.h"
+#include "core/admin/admin.h"
 #include "core/base/json.h"
 #include "daemon/drill/fault_lease.h"
 #include "gtm/proximity/rtt_store.h"
@@ -76,3 +78,16 @@ void drills_merge(struct drill_registry *registry, struct span record, const cha
 void drills_restore(struct drill_registry *registry, struct span record, struct steer_time moment);
 /* {"drill":…, "incident":…, "history":[…]}. Owned by the caller. */
 json_t *drills_to_json(struct drill_registry *registry, mono_t now);
+
+/* ---- POST /drill: leases, aborts and incidents (docs/internals/drills.md) ---- */
+
+struct drills_request {
+	struct admin_request *request;
+	struct drill_registry *registry;
+	const char *gtm; /* this GTM's name */
+	bool allows_drills;
+	struct steer_time moment;
+};
+
+/* Answers the request only if it is refused. */
+void drills_serve_post(const struct drills_request *req);
