@@ -10,7 +10,7 @@
 
 #include "core/base/chain.h"
 #include "edge/cache/compressed_copy.h"
-#include "edge/cache/fresh_or_stale.h"
+#include "edge/cache/freshness.h"
 #include "edge/cache/memory_evict.h"
 
 /* An entry of a store's index: an object, or a key's metadata (vary_index.c). */

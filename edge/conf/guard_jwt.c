@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "edge/conf/conf_priv.h"
-#include "edge/guard/jwt_parse.h"
+#include "edge/guard/jwt.h"
 
 /* clang-format off */
 static const struct conf_choice algorithms[] = {

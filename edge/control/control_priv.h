@@ -7,7 +7,7 @@
 
 #include "core/base/crypto.h"
 #include "daemon/probe/region_prober.h"
-#include "edge/balance/outlier_timer.h"
+#include "edge/balance/outlier_detection.h"
 #include "edge/conf/compiled.h"
 #include "edge/control/control.h"
 #include "edge/control/loader.h"

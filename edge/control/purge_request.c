@@ -10,7 +10,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "edge/guard/signed_url_parse.h"
+#include "edge/guard/signed_url.h"
 #include "edge/http/host.h"
 #include "edge/http/query_cookies.h"
 #include "edge/route/virtual_hosts.h"

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "edge/guard/jwt_parse.h"
+#include "edge/guard/jwt.h"
 
 struct jwt_key {
 	enum jwt_alg alg;

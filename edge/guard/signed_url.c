@@ -9,8 +9,8 @@
 #include "core/base/buf.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "edge/guard/htpasswd.h"
 #include "edge/guard/rule.h"
-#include "edge/guard/secrets_file.h"
 #include "edge/http/http_char.h"
 
 /* One pass over the query separates the signature's parameters from signed ones. */

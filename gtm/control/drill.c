@@ -10,7 +10,7 @@
 #include "core/state/state_file.h"
 #include "gtm/control/control_priv.h"
 #include "gtm/drill/admin_plan.h"
-#include "gtm/drill/admin_registry.h"
+#include "gtm/drill/registry.h"
 
 struct gtm_drill {
 	struct drill_registry registry;

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "cluster/records/probe_result.h"
+#include "cluster/records/probe_request.h"
 #include "gtm/policy/failed_addresses.h"
 #include "gtm/policy/partition.h"
 #include "gtm/policy/steer_conf.h"

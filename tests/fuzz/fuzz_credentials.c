@@ -5,7 +5,7 @@
  */
 #include "core/base/obj.h"
 #include "edge/guard/credentials.h"
-#include "edge/guard/signed_url_parse.h"
+#include "edge/guard/signed_url.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -6,7 +6,7 @@
  */
 #include "core/base/crypto.h"
 #include "core/base/obj.h"
-#include "edge/guard/jwt_parse.h"
+#include "edge/guard/jwt.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

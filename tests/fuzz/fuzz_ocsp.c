@@ -5,7 +5,7 @@
 #include <openssl/pem.h>
 
 #include "core/base/must.h"
-#include "edge/tls/ocsp.h"
+#include "edge/tls/ocsp_stapling.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -4,7 +4,6 @@
  */
 #include "cluster/records/address_probe_result.h"
 #include "cluster/records/probe_request.h"
-#include "cluster/records/probe_result.h"
 #include "core/base/obj.h"
 #include "core/conf/status_set.h"
 

@@ -5,7 +5,7 @@
 #include "core/base/error.h"
 #include "edge/exchange/cache/serve.h"
 #include "edge/exchange/cache/slices.h"
-#include "edge/http/conditional_range.h"
+#include "edge/http/range.h"
 
 /* A range before the current segment reopens the reader. The start of the body then still exists.
  */

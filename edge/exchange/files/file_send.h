@@ -6,7 +6,7 @@
 #pragma once
 
 #include "edge/exchange/state_machine/api.h"
-#include "edge/http/conditional_range.h"
+#include "edge/http/range.h"
 
 struct file_job;
 

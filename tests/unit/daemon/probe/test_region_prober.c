@@ -11,7 +11,6 @@
 #include <cmocka.h>
 
 #include "cluster/records/probe_request.h"
-#include "cluster/records/probe_result.h"
 #include "core/metrics/metrics.h"
 
 #include <sys/resource.h>

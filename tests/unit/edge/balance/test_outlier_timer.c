@@ -5,7 +5,7 @@
 #include "tests/unit/edge/edge_test.h"
 
 #include "core/metrics/metrics.h"
-#include "edge/balance/outlier_timer.h"
+#include "edge/balance/outlier_detection.h"
 
 enum { N_ORIGINS = 3 };
 

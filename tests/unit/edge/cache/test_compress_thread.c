@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "core/base/clock.h"
-#include "edge/cache/compress_thread.h"
+#include "edge/cache/compressed_copy.h"
 #include "edge/cache/store.h"
 
 enum { BODY_BYTES = 20000, DEADLINE_MS = 20000 };

@@ -4,7 +4,7 @@
  */
 #include "tests/unit/edge/edge_test.h"
 
-#include "edge/http/conditional_range.h"
+#include "edge/http/range.h"
 
 enum { LENGTH = 1000, NOW_S = 1000000000 };
 

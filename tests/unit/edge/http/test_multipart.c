@@ -2,7 +2,7 @@
  *
  * Tests of edge/http/multipart: RFC 9110 14.6.
  */
-#include "edge/http/multipart.h"
+#include "edge/http/range.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

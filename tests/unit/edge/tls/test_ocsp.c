@@ -2,7 +2,7 @@
  *
  * Tests of edge/tls/ocsp: which answers are believed.
  */
-#include "edge/tls/ocsp.h"
+#include "edge/tls/ocsp_stapling.h"
 
 #include "tests/unit/edge/tls/authority.h"
 

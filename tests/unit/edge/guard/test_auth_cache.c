@@ -4,7 +4,7 @@
  */
 #include "tests/unit/edge/edge_test.h"
 
-#include "edge/guard/auth_cache_table.h"
+#include "edge/guard/auth_cache.h"
 
 static void digest_make(uint8_t *digest, uint32_t number)
 {

@@ -5,7 +5,7 @@
 #include "tests/unit/edge/edge_test.h"
 
 #include "core/base/crypto.h"
-#include "edge/guard/jwt_parse.h"
+#include "edge/guard/jwt.h"
 
 static void url64(const char *text, struct buf *out)
 {

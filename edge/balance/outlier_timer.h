@@ -1,2 +1,0 @@
-#pragma once
-#include "edge/balance/outlier_detection.h"

@@ -1,2 +1,0 @@
-#pragma once
-#include "edge/cache/compressed_copy.h"

@@ -1,2 +1,0 @@
-#pragma once
-#include "edge/control/cluster_purge.h"

@@ -1,2 +1,0 @@
-#pragma once
-#include "edge/guard/auth_cache.h"

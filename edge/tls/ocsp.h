@@ -1,2 +1,0 @@
-#pragma once
-#include "edge/tls/ocsp_stapling.h"

@@ -1,2 +1,0 @@
-#pragma once
-#include "gtm/proximity/rtt_network.h"
