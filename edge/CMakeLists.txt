@@ -2,7 +2,7 @@
 if(MERIDIAN_WAF AND MODSECURITY_FOUND)
 	meridian_library(edge-lib guard/waf_engine_none.c)
 else()
-	meridian_library(edge-lib guard/waf_engine.c guard/waf_lib.c guard/waf_ruleset.c)
+	meridian_library(edge-lib guard/waf_engine.c guard/waf_dlopen.c guard/waf_rule_files.c)
 endif()
 target_link_libraries(edge-lib PUBLIC daemon PkgConfig::NGHTTP2 PkgConfig::ZLIB PkgConfig::ISAL PkgConfig::BROTLI PkgConfig::ZSTD PkgConfig::PCRE2 PkgConfig::CRYPT)
 

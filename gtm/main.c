@@ -6,7 +6,7 @@
 #include "core/process/cli.h"
 #include "gtm/conf/compiled.h"
 #include "gtm/control/control.h"
-#include "gtm/steer/warnings.h"
+#include "gtm/steer/edge_mismatch_warnings.h"
 
 enum { DNSTAP_END_MS = 2000 };
 

@@ -50,7 +50,7 @@ struct cluster_event_handler {
 
 /* ---- secrets that the members of one role share ---- */
 
-/* The current, next and previous key. See cluster/secrets/shared_secrets.h. */
+/* The current, next and previous key. See cluster/secrets/ticket_cookie_keys.h. */
 enum { CLUSTER_SECRETS = 3, CLUSTER_SECRET_BYTES = 32 };
 struct cluster_secrets {
 	uint8_t keys[CLUSTER_SECRETS][CLUSTER_SECRET_BYTES];
@@ -158,8 +158,8 @@ int cluster_report_rtts(struct cluster *cluster, const struct rtt_sample *sample
  * thread applies it is only logged. Any thread. Errors: -ENOMEM. */
 enum keyring_change { KEYRING_INSTALL, KEYRING_USE, KEYRING_REMOVE };
 int cluster_change_keyring(struct cluster *cluster, enum keyring_change change, uint8_t id);
-/* Distributes an eviction list (cluster/identity/evictions.h). Any thread. Errors: -EINVAL (it is
- * not a list signed by this cluster's CA), -ENOMEM. */
+/* Distributes an eviction list (cluster/identity/eviction_list.h). Any thread. Errors: -EINVAL (it
+ * is not a list signed by this cluster's CA), -ENOMEM. */
 int cluster_evict(struct cluster *cluster, struct span list);
 
 /* Every event handler gets the event once and in order, even after an outage. The local one gets it

@@ -8,7 +8,7 @@
 #include "cluster/agent/channel.h"
 #include "cluster/agent/fact_signature.h"
 #include "cluster/model/partition.h"
-#include "cluster/transport/seeds.h"
+#include "cluster/transport/seed_resolve.h"
 #include "cluster/transport/tcp.h"
 #include "cluster/transport/udp.h"
 #include "cluster/transport/udp_session.h"

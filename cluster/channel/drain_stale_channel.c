@@ -6,7 +6,7 @@
  */
 #include "cluster/agent/channel.h"
 #include "cluster/codec/fact_codec.h"
-#include "cluster/model/stale.h"
+#include "cluster/model/stale_member.h"
 #include "core/base/error.h"
 #include "core/log/log.h"
 

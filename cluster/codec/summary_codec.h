@@ -42,7 +42,7 @@ struct summary_group {
 	uint32_t *capacities_rps; /* as in a row */
 };
 
-/* Some of the region's services, at all of its edges (cluster/groups/summary_shards.c). */
+/* Some of the region's services, at all of its edges (cluster/groups/region_summary_shards.c). */
 struct summary_slice {
 	const char **services; /* in ascending order */
 	size_t n_services;

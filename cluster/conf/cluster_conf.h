@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "cluster/conf/timing.h"
+#include "cluster/conf/timing_keys.h"
 #include "cluster/model/view.h"
 #include "core/conf/conf.h"
 

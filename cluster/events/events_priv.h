@@ -120,7 +120,7 @@ struct event_issuer *events_issuer_add(struct events *events, const struct membe
 struct stored_event *events_store(struct events *events, struct event_issuer *issuer,
 				  const struct signed_event *event);
 
-/* events_sync.c: the messages between members. */
+/* purge_sync.c: the messages between members. */
 /* Whatever `message` points to must stay valid until the next step. */
 void events_send_to(struct events *events, const struct event_peer *to, bool by_tcp,
 		    const struct events_message *message);
@@ -134,7 +134,7 @@ void events_fetch(struct events *events, const struct event_peer *peer,
 /* Sends acks, and syncs with lagging peers and with one random peer. */
 mono_t events_sync_run(struct events *events);
 
-/* events_acks.c: acks from members that share no group with the issuer. */
+/* purge_remote_acks.c: acks from members that share no group with the issuer. */
 void acks_on_poll(struct events *events, const struct event_peer *from,
 		  const struct events_message *message);
 void acks_on_reply(struct events *events, const struct event_peer *from,
@@ -145,7 +145,7 @@ void acks_clear(struct events *events); /* the peer list has changed */
 void acks_poll_soon(struct events *events);
 mono_t acks_run(struct events *events);
 
-/* events_apply.c: dispatch, and repair of gaps. */
+/* purge_apply.c: dispatch, and repair of gaps. */
 /* Checks for contact with other regions in strict mode. It runs before the step's input, which may
  * date from before a pause of this process. */
 mono_t events_check_isolation(struct events *events);

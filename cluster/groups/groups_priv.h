@@ -68,7 +68,7 @@ struct groups {
 	size_t n_first;
 	struct swim_claim leave_claim; /* for the WAN group; incarnation 0: none */
 
-	/* summary.c */
+	/* region_summary.c */
 	bool region_changed;
 	mono_t summary_at;
 	struct summary_page_state {
@@ -76,7 +76,7 @@ struct groups {
 		uint32_t next_key;
 		size_t n_omitted;
 	} pages[FACT_SUMMARY_PAGES];
-	bool is_sliced;       /* the pages carry slices (summary_shards.c) */
+	bool is_sliced;       /* the pages carry slices (region_summary_shards.c) */
 	bool has_old_readers; /* when the pages were drafted */
 
 	/* service_push.c */
@@ -86,7 +86,7 @@ struct groups {
 	/* member_view.c */
 	struct cached_services *service_cache;
 
-	/* load_report.c */
+	/* region_load_report.c */
 	struct load_fact load; /* this member's */
 	struct load_entry *loads, *totals;
 	mono_t load_at, sums_from;
@@ -146,15 +146,15 @@ const struct member *gateway_first_reporter(const struct groups *groups);
 void gateway_review_soon(struct groups *groups);
 mono_t gateway_role_run(struct groups *groups);
 
-/* summary.c: publishes the region's summary. */
+/* region_summary.c: publishes the region's summary. */
 mono_t summary_run(struct groups *groups);
 
 /* service_push.c. Call service_push_mark() before a fact is published. */
 void service_push_mark(struct groups *groups, uint32_t key, struct span bytes);
 mono_t service_push_run(struct groups *groups);
 
-/* summary_shards.c: service health in the summary of a region with many services. False: out of
- * memory. */
+/* region_summary_shards.c: service health in the summary of a region with many services. False: out
+ * of memory. */
 enum { SLICES_MAX_EDGES = 1024 };
 /* The slices borrow names from `edges`. `ret_n_truncated`: live edges whose report did not fit. */
 bool slices_build(const struct view *edges, struct arena *arena,
@@ -170,7 +170,7 @@ bool slices_index(struct slice_index *index, struct arena *arena, struct view *v
 /* Sets the services of the edge `out->id`. */
 bool slices_describe(const struct slice_index *index, struct view *view, struct view_member *out);
 
-/* load_report.c: the load of a large region. */
+/* region_load_report.c: the load of a large region. */
 void load_report_publish(struct groups *groups, struct span bytes);
 void load_report_on_load(struct groups *groups, const struct swim_event *event);
 void load_report_on_total(struct groups *groups, const struct swim_event *event);

@@ -12,7 +12,7 @@
  */
 #pragma once
 
-#include "cluster/identity/evictions.h"
+#include "cluster/identity/eviction_list.h"
 #include "cluster/identity/identity.h"
 
 #define CA_KEY_FILE       "cluster.key"

@@ -44,7 +44,8 @@ bool member_ids_contain(struct span ids, const struct member_id *id); /* packed 
 enum health_state { HEALTH_UNKNOWN, HEALTH_UP, HEALTH_DEGRADED, HEALTH_DOWN };
 const char *health_state_name(enum health_state state);
 
-/* Whether a member's control thread keeps its reports current (cluster/model/stale.h). On the wire.
+/* Whether a member's control thread keeps its reports current (cluster/model/stale_member.h). On
+ * the wire.
  */
 enum staleness {
 	REPORT_FRESH = 0,

@@ -2,7 +2,7 @@
  *
  * rescue_routes: views are sorted by ID, so all members pick the same first live GTM or reporter.
  *
- *     routes   u8 n, n regions, a record of rescue_targets.h
+ *     routes   u8 n, n regions, a record of rescue_record.h
  *     region   its name and a NUL, u16 n, n edges
  *     edge     its ID, u8 n, n bytes of address, u16 port
  */

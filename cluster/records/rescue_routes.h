@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * rescue_routes: what a region's edges need to forward requests to other regions: their rows of a
- * GTM's record (rescue_targets.h), minus targets that are down, and the edges to contact. A member
+ * GTM's record (rescue_record.h), minus targets that are down, and the edges to contact. A member
  * with a full view computes them; a local member gets them from a reporter. Pure; any thread.
  */
 #pragma once
 
-#include "cluster/records/rescue_targets.h"
+#include "cluster/records/rescue_record.h"
 
 struct rescue_edge {
 	struct member_id id;

@@ -171,7 +171,7 @@ void packet_send(struct swim_packet *packet, const struct member_id *to, const s
 void packet_send_full(struct swim_packet *packet, const struct member *to);
 void packet_fill(struct swim_packet *packet);
 
-/* membership.c: claims about other members. */
+/* alive_suspect_dead.c: claims about other members. */
 void claims_apply(struct swim *swim, const struct swim_event *event,
 		  const struct swim_claim *claim);
 /* Adds this member's accusation, unless it is already there. */
@@ -231,7 +231,7 @@ void sync_on_open(struct swim *swim, const struct swim_event *event);
 void sync_on_data(struct swim *swim, const struct swim_event *event);
 mono_t sync_run(struct swim *swim);
 
-/* reconnect.c: seeds and dead members. */
+/* join_reconnect.c: seeds and dead members. */
 void reconnect_set_seeds(struct swim *swim, const struct addr *seeds, size_t n);
 void reconnect_join(struct swim *swim, const struct addr *addr);
 void reconnect_sooner(struct swim *swim); /* a member has died or left */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conf_diff: compares two configurations in JSON form (core/conf/conf_json.h). Pure.
+ * conf_diff: compares two configurations in JSON form (core/conf/conf_redacted_json.h). Pure.
  */
 #pragma once
 

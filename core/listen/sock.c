@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * sock: binds, finds and closes the listening sockets. The binary upgrade is in sock_upgrade.c.
+ * sock: binds, finds and closes the listening sockets. The binary upgrade is in
+ * sock_binary_upgrade.c.
  */
 #include "core/listen/sock.h"
 

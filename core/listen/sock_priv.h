@@ -59,7 +59,7 @@ struct sock_entry *sock_activated_find(const struct sock_registry *registry, enu
 				       const struct addr *addr);
 void sock_activated_warn_unused(const struct sock_registry *registry);
 
-/* ---- sock_upgrade.c: a message is one packet of a SOCK_SEQPACKET socket ---- */
+/* ---- sock_binary_upgrade.c: a message is one packet of a SOCK_SEQPACKET socket ---- */
 
 enum sock_message {
 	SOCK_MESSAGE_REQUEST = 1, /* new process: requests the next batch */
@@ -78,7 +78,7 @@ void sock_desc_write(struct buf *out, const struct sock_desc *desc);
 /* Parses a whole message; `descs` holds SOCK_BATCH_MAX entries. Returns false if it is invalid. */
 bool sock_batch_read(struct span message, struct sock_batch *ret_batch, struct sock_desc *descs);
 
-/* ---- sock_fault.c ---- */
+/* ---- sock_drill_fault.c ---- */
 
 /* Errors: as sock_fault_set(). */
 int sock_fault_clear(const struct sock_entry *entry);

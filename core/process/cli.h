@@ -10,8 +10,8 @@
  */
 #pragma once
 
-#include "core/conf/common_conf.h"
-#include "core/conf/variables.h"
+#include "core/conf/log_admin_geo_conf.h"
+#include "core/conf/variable_template.h"
 #include "core/process/process.h"
 
 struct program_start {

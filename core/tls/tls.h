@@ -6,7 +6,7 @@
 #pragma once
 
 #include "core/base/arena.h"
-#include "core/tls/tls_tickets.h"
+#include "core/tls/tls_session_tickets.h"
 
 struct tls_context; /* refcounted; any thread */
 

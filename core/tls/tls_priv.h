@@ -81,8 +81,8 @@ void tls_resume_use(struct tls_resume *resume, SSL *ssl);
 /* Returns the cause of the last failure as static text, and clears OpenSSL's error queue. */
 const char *tls_failure_text(const SSL *ssl);
 
-/* tls_diagnose.c: why OpenSSL rejected a file. Any thread; the functions read the files again.
- * Texts are static. */
+/* tls_cert_file_errors.c: why OpenSSL rejected a file. Any thread; the functions read the files
+ * again. Texts are static. */
 
 /* For a file that holds no PEM certificate, key or CRL. NULL: the cause is unknown. */
 const char *tls_diagnose_encoding(const char *file);

@@ -9,7 +9,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
-#include "ctl/lib/suggest.h"
+#include "ctl/lib/did_you_mean.h"
 
 /* Takes ownership of `json`. */
 static int print_result(struct ctl *ctl, json_t *json)

@@ -17,7 +17,7 @@
 #include "core/base/small_file.h"
 #include "core/conf/conf_diff.h"
 #include "core/conf/conf_text.h"
-#include "core/process/reload.h"
+#include "core/process/config_reload.h"
 #include "ctl/lib/command.h"
 
 enum { MAX_FILE_BYTES = 8 << 20 };

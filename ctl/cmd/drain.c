@@ -5,7 +5,7 @@
  */
 #include "core/base/error.h"
 #include "ctl/cmd/override.h"
-#include "ctl/lib/suggest.h"
+#include "ctl/lib/did_you_mean.h"
 #include "ctl/lib/table.h"
 
 struct drain_args {

@@ -2,7 +2,7 @@
  *
  * help: `meridianctl help` and `manual` print the commands' descriptions as text or as a man page.
  */
-#include "ctl/lib/suggest.h"
+#include "ctl/lib/did_you_mean.h"
 
 enum { WIDTH = 72 };
 

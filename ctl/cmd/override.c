@@ -6,7 +6,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "ctl/lib/suggest.h"
+#include "ctl/lib/did_you_mean.h"
 #include "ctl/lib/table.h"
 
 const char *override_state(const json_t *override)

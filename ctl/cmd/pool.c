@@ -3,7 +3,7 @@
  * pool: `meridianctl pool` lists the origins of an edge's pools, and changes them at run time.
  */
 #include "core/base/error.h"
-#include "ctl/lib/suggest.h"
+#include "ctl/lib/did_you_mean.h"
 #include "ctl/lib/table.h"
 
 struct pool_args {

@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-#include "ctl/drill/gtm_status.h"
+#include "ctl/drill/gtm_decision_tracker.h"
 
 enum { N_SAMPLES = 5, N_TOO_MANY = 3 };
 

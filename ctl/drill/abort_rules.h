@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "ctl/drill/record.h"
+#include "ctl/drill/measurements.h"
 
 enum { ABORT_SAMPLE_MS = 1000, ABORT_N_CONDITIONS = 4 };
 

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "ctl/drill/record.h"
+#include "ctl/drill/measurements.h"
 
 struct coordinator {
 	const struct api_endpoint *endpoint;

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "core/conf/conf.h"
-#include "daemon/drill/client_script.h"
+#include "daemon/drill/synthetic_settings.h"
 
 enum { DRILL_MAX_OBSERVERS = 16, DRILL_TEXT_MAX = 120 };
 
@@ -97,7 +97,7 @@ const char *drill_kind_name(const struct drill *drill);
 const char *drill_direction_name(const struct drill *drill);
 
 /* Adds cross-key errors to `conf`, and sets the derived fields. Values to be discovered from the
- * cluster stay empty; call it again once they are filled in (defaults.h). */
+ * cluster stay empty; call it again once they are filled in (discover_defaults.h). */
 void drill_check(struct conf *conf, struct drill *drill);
 
 /* Append "fault=…&…" and "&region=…" to an admin query (docs/internals/drills.md). */

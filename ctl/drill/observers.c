@@ -5,7 +5,7 @@
 #include "ctl/drill/observers.h"
 
 #include "core/base/error.h"
-#include "ctl/drill/gtm_status.h"
+#include "ctl/drill/gtm_decision_tracker.h"
 
 enum { RESULTS_POLL_MS = 250, STATUS_POLL_MS = 100 };
 

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "ctl/drill/record.h"
+#include "ctl/drill/measurements.h"
 
 enum { REPORT_VERSION = 1, REPORT_MAX_BYTES = 16 * 1024 * 1024 };
 

@@ -8,8 +8,8 @@
 #include <math.h>
 #include <stdio.h>
 
-#include "ctl/drill/gtm_status.h"
-#include "ctl/drill/objectives.h"
+#include "ctl/drill/gtm_decision_tracker.h"
+#include "ctl/drill/objective_limits.h"
 
 enum {
 	MAX_CLIENTS = DRILL_MAX_OBSERVERS * SCRIPT_MAX_CLIENTS,

@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "ctl/drill/record.h"
+#include "ctl/drill/measurements.h"
 
 /* The last pre-check: each observer's clients must be served, and some by the target. Otherwise it
  * marks the record inconclusive. */

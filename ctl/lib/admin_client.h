@@ -6,7 +6,7 @@
 
 #include "core/base/json.h"
 #include "core/net/http_client.h"
-#include "ctl/lib/local_admin.h"
+#include "ctl/lib/default_admin_address.h"
 
 enum { API_TIMEOUT_MS = 10000, API_MAX_BYTES = 32 * 1024 * 1024, API_ERROR_MAX = 512 };
 

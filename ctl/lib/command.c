@@ -13,7 +13,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/conf/conf.h"
-#include "ctl/lib/suggest.h"
+#include "ctl/lib/did_you_mean.h"
 #include "ctl/lib/table.h"
 
 enum {

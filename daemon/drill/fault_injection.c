@@ -11,7 +11,7 @@
 #include "core/base/error.h"
 #include "core/log/log.h"
 #include "core/metrics/metrics.h"
-#include "daemon/drill/admin_clients.h"
+#include "daemon/drill/remote_observer.h"
 
 #define INJECTOR_KIND OBJ_KIND('f', 'l', 't', 'p')
 

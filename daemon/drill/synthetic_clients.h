@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "daemon/drill/synthetic_request.h"
+#include "daemon/drill/synthetic_result.h"
 
 struct synthetic_clients;
 typedef void (*clients_fn)(const struct synthetic_request *req, void *arg);

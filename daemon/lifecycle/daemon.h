@@ -10,7 +10,7 @@
 
 #include "core/metrics/metrics.h"
 #include "core/process/cli.h"
-#include "core/process/reload.h"
+#include "core/process/config_reload.h"
 #include "core/process/watchdog.h"
 #include "daemon/admin/keyring_rotation.h"
 #include "daemon/drill/fault_injection.h"

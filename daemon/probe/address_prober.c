@@ -12,7 +12,7 @@
 #include "core/base/rng.h"
 #include "core/log/log.h"
 #include "core/metrics/metrics.h"
-#include "daemon/probe/address_assignment.h"
+#include "daemon/probe/address_vantage_points.h"
 #include "daemon/probe/http_probe.h"
 #include "daemon/probe/tcp_probe.h"
 

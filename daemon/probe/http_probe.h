@@ -5,8 +5,8 @@
  */
 #pragma once
 
-#include "cluster/records/address_probe_result.h"
-#include "cluster/records/probe_request.h"
+#include "cluster/records/address_probe_record.h"
+#include "cluster/records/region_probe_record.h"
 #include "core/net/http_client.h"
 
 /* Among several addresses, the earliest outcome in this order wins. */

@@ -9,7 +9,7 @@
  */
 #include "daemon/probe/region_prober.h"
 
-#include "cluster/records/probe_request.h"
+#include "cluster/records/region_probe_record.h"
 #include "core/base/error.h"
 #include "core/base/hash_table.h"
 #include "core/base/rng.h"

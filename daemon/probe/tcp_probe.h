@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "cluster/records/address_probe_result.h"
+#include "cluster/records/address_probe_record.h"
 #include "core/event/loop.h"
 
 /* Receives an enum reach_outcome, or -errno for a local error such as a lack of descriptors. */

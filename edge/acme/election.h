@@ -5,9 +5,9 @@
  */
 #pragma once
 
-#include "cluster/records/acme_state.h"
+#include "cluster/records/acme_record.h"
 #include "edge/acme/acme_conf.h"
-#include "edge/acme/objects.h"
+#include "edge/acme/ca_json_parse.h"
 #include "edge/tls/cert_expiry.h"
 
 /* The other edges that serve a certificate. */
@@ -30,7 +30,7 @@ const struct acme_status *acme_peers_most_failed(const struct acme_peers *peers,
 int acme_peers_position(const struct acme_peers *peers, const struct member_id *self,
 			const struct acme_status *own);
 
-/* ---- manager_renewal.c ---- */
+/* ---- renewal_and_ari.c ---- */
 
 /* Returns a time between 60% and two thirds of the lifetime (43% and half if that is under 10
  * days). It is the same on all edges, and differs between certificates. */

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cluster/records/acme_state.h"
+#include "cluster/records/acme_record.h"
 
 struct acme_tokens {
 	struct snapshot snapshot;

@@ -3,8 +3,8 @@
  * manager: a timer polls the gossiped state, the order and each certificate several times a second.
  * Nothing is urgent, so no event needs to wake the manager.
  */
+#include "edge/acme/ca_json_parse.h"
 #include "edge/acme/manager_priv.h"
-#include "edge/acme/objects.h"
 
 enum {
 	TICK_MS = 250,

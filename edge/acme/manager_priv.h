@@ -9,11 +9,11 @@
 #include "core/base/rng.h"
 #include "core/log/log.h"
 #include "core/metrics/metrics.h"
-#include "edge/acme/cert_state.h"
-#include "edge/acme/client.h"
+#include "edge/acme/ca_http_client.h"
+#include "edge/acme/cert_storage.h"
 #include "edge/acme/election.h"
 #include "edge/acme/manager.h"
-#include "edge/acme/order.h"
+#include "edge/acme/order_protocol.h"
 
 #define ACME_MANAGER_KIND OBJ_KIND('a', 'c', 'k', 'p')
 
@@ -103,12 +103,12 @@ bool manager_has_waited(const struct acme_manager *mgr, mono_t *since, int64_t w
 bool manager_install(struct acme_manager *mgr, struct acme_cert *cert, struct span bundle,
 		     int64_t version, char *reterr);
 
-/* manager_order.c */
+/* order_attempts.c */
 void manager_order_start(struct acme_manager *mgr, struct acme_cert *cert);
 void manager_order_poll(struct acme_manager *mgr);
 void manager_order_stop(struct acme_manager *mgr); /* safe without an order */
 
-/* manager_renewal.c */
+/* renewal_and_ari.c */
 /* When the next order is due, in seconds since 1970. */
 int64_t manager_next_order_at_s(const struct acme_manager *mgr, const struct acme_cert *cert);
 /* Call when the certificate has a new version; `age_s` is the age of the one that it replaces. */
@@ -116,12 +116,12 @@ void manager_renewal_reset(const struct acme_manager *mgr, struct acme_cert *cer
 void manager_renewal_poll(struct acme_manager *mgr);
 void manager_renewal_stop(struct acme_manager *mgr); /* safe when idle */
 
-/* manager_share.c */
+/* cert_transfer.c */
 /* Fetches a newer version when due. Returns true if one exists and may still be obtained. */
 bool manager_fetch(struct acme_manager *mgr, struct acme_cert *cert);
 void manager_fetch_stop(struct acme_manager *mgr); /* safe when idle */
 
-/* manager_gossip.c */
+/* challenge_publish.c */
 /* Publishes changes to the workers and the cluster. */
 void manager_publish(struct acme_manager *mgr);
 enum acme_readiness { READY_ALL, READY_NOT_YET, READY_REFUSED };
@@ -129,7 +129,7 @@ enum acme_readiness { READY_ALL, READY_NOT_YET, READY_REFUSED };
  * `reterr` (ACME_PROBLEM_TEXT) names one that does not. */
 enum acme_readiness manager_readiness(const struct acme_manager *mgr, char *reterr);
 
-/* manager_report.c */
+/* status_and_metrics.c */
 int manager_metrics_new(struct acme_cert *cert); /* Errors: -ENOMEM. */
 void manager_report(const struct acme_manager *mgr, struct acme_cert *cert);
 void manager_report_failure(const struct acme_manager *mgr, struct acme_cert *cert, const char *why,

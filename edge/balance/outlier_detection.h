@@ -13,8 +13,8 @@
 
 #include "core/base/clock.h"
 #include "core/event/loop.h"
-#include "edge/origin/origin_outcomes.h"
 #include "edge/origin/origin_view.h"
+#include "edge/origin/outlier_counters.h"
 #include "edge/origin/pool_conf.h"
 
 enum { OUTLIER_REASON_BYTES = 112, OUTLIER_SLICES = 8 };

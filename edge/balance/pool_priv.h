@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * pool_priv: the pool as the policies see it. Each pick_*.c proposes a slot in a few steps,
- * whatever the pool's size, or gives up; pool_tier.c then scans for any eligible slot.
+ * whatever the pool's size, or gives up; zone_backup_tiers.c then scans for any eligible slot.
  */
 #pragma once
 
 #include "core/base/obj.h"
 #include "core/base/rng.h"
-#include "edge/balance/consistent_hash.h"
+#include "edge/balance/pick_consistent_hash.h"
 #include "edge/balance/pool.h"
 
 /* A member and its balancing state. */
@@ -65,7 +65,7 @@ static inline bool pool_slot_usable(const struct pick_ctx *ctx, const struct poo
 /* Returns the effective share of the weight: 100, or from 10 during slow start. */
 uint32_t pool_slot_ramp_pct(const struct pick_ctx *ctx, const struct pool_slot *slot);
 
-/* ---- pool_tier.c ---- */
+/* ---- zone_backup_tiers.c ---- */
 
 /* Sorts pool->slots into tiers, reusing hash tables of the `old` pool. Errors: -ENOMEM. */
 int pool_tiers_build(struct pool *pool, struct pool *old);
@@ -73,7 +73,7 @@ void pool_tiers_free(struct pool *pool);
 /* Scans all slots round robin for an eligible one, after a policy gave up. NULL: there is none. */
 struct pool_slot *pool_tier_scan(const struct pick_ctx *ctx);
 
-/* ---- server_heap.c ---- */
+/* ---- server_weight_heap.c ---- */
 
 void server_heap_build(struct pool_tier *tier);
 /* Call this after the slot's load or virtual time changed. */

@@ -10,10 +10,10 @@
 
 #include "core/base/chain.h"
 #include "edge/cache/compressed_copy.h"
+#include "edge/cache/evict_s3fifo.h"
 #include "edge/cache/freshness.h"
-#include "edge/cache/memory_evict.h"
 
-/* An entry of a store's index: an object, or a key's metadata (vary_index.c). */
+/* An entry of a store's index: an object, or a key's metadata (key_metadata.c). */
 enum cache_item_kind { CACHE_ITEM_OBJECT, CACHE_ITEM_META };
 enum cache_item_state { CACHE_ITEM_OUT, CACHE_ITEM_QUEUED, CACHE_ITEM_GONE };
 

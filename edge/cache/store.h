@@ -4,7 +4,7 @@
  * such as Vary names and hit-for-pass marks. Any thread may call it, and waits only for short
  * locks.
  *
- * The index is sharded by URL, so one lock covers everything of a URL. Eviction (memory_evict.h) is
+ * The index is sharded by URL, so one lock covers everything of a URL. Eviction (evict_s3fifo.h) is
  * global to the store, and runs on insertion, never on a hit.
  */
 #pragma once
@@ -45,7 +45,7 @@ const char *cache_name(const struct cache *cache);
 
 /* The state of a URL that is fetched in slices. It is stored under the base key, not a slice's. */
 struct cache_slices {
-	uint64_t version;         /* the representation of its slices (slice_range.h); 0: unknown */
+	uint64_t version; /* the representation of its slices (slice_validators.h); 0: unknown */
 	int64_t unsliced_until_s; /* it is fetched without slicing until this time */
 };
 

@@ -10,7 +10,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/log/log.h"
-#include "edge/cache/disk_record.h"
+#include "edge/cache/object_serialize.h"
 #include "edge/cache/store_priv.h"
 
 enum {

@@ -11,7 +11,7 @@
 
 #include "core/event/loop_thread.h"
 #include "edge/cache/disk/disk.h"
-#include "edge/cache/purge_file.h"
+#include "edge/cache/purge_log_file.h"
 #include "edge/cache/store.h"
 
 #define CACHE_KIND OBJ_KIND('c', 'a', 'c', 'h')
@@ -113,7 +113,7 @@ static inline struct cache_bucket *cache_bucket_of(const struct cache *cache,
 	return &shard->buckets[hash & (cache->n_buckets - 1)];
 }
 
-/* ---- store_index.c: under the shard's lock ---- */
+/* ---- store_index_evict.c: under the shard's lock ---- */
 
 struct cache_item *cache_index_find(const struct cache *cache, const struct cache_shard *shard,
 				    enum cache_item_kind kind, uint64_t hash, struct span key);
@@ -124,7 +124,7 @@ void cache_index_link(const struct cache *cache, struct cache_shard *shard,
 void cache_index_unlink(struct cache *cache, struct cache_item *item,
 			struct cache_dropped *dropped);
 
-/* ---- store_index.c: under no lock ---- */
+/* ---- store_index_evict.c: under no lock ---- */
 
 /* Adds the item to the eviction queue, and evicts to make space. The caller holds a reference. */
 void cache_admit(struct cache *cache, struct cache_item *item, uint64_t bytes);
@@ -133,7 +133,7 @@ void cache_item_grow(struct cache *cache, struct cache_item *item, uint64_t byte
 void cache_set_max(struct cache *cache, uint64_t max_bytes);
 void cache_drop(struct cache *cache, struct cache_dropped *dropped);
 
-/* ---- vary_index.c ---- */
+/* ---- key_metadata.c ---- */
 
 /* Sets the Vary names of this key's URL, and drops the object under its base key. The shard's lock
  * must be held. Returns a reference for cache_vary_done(), or NULL on no change or no memory. */

@@ -5,12 +5,12 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "cluster/records/acme_state.h"
+#include "cluster/records/acme_record.h"
 #include "core/base/clock.h"
 #include "core/base/error.h"
 #include "core/base/hash.h"
+#include "edge/acme/ca_json_parse.h"
 #include "edge/acme/eab_key.h"
-#include "edge/acme/objects.h"
 #include "edge/conf/conf_priv.h"
 
 /* clang-format off */

@@ -4,9 +4,9 @@
  */
 #include "core/conf/status_set.h"
 #include "edge/conf/conf_priv.h"
-#include "edge/health/grpc_health.h"
+#include "edge/health/grpc_protobuf.h"
 #include "edge/http/http_char.h"
-#include "edge/origin/resolve.h"
+#include "edge/origin/resolve_hostname.h"
 
 /* clang-format off */
 static const struct conf_key check_header_keys[] = {

@@ -10,10 +10,10 @@
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
+#include "core/tls/tls_ciphers.h"
 #include "edge/conf/conf_priv.h"
 #include "edge/listen/listener.h"
 #include "edge/tcp/client_hello.h"
-#include "edge/tls/cipher_names.h"
 
 enum { ALPN_MAX_BYTES = UINT16_MAX }; /* RFC 7301 3.1 */
 

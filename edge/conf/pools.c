@@ -5,9 +5,9 @@
 #include "core/base/obj.h"
 #include "edge/balance/pool.h"
 #include "edge/conf/conf_priv.h"
-#include "edge/fetch/retry.h"
+#include "edge/fetch/retry_rules_budget.h"
 #include "edge/http/proxy_protocol.h"
-#include "edge/origin/resolve.h"
+#include "edge/origin/resolve_hostname.h"
 
 /* clang-format off */
 static const struct conf_choice proxy_versions[] = { { "off", PROXY_OFF }, { "v1", PROXY_V1 }, { "v2", PROXY_V2 }, { NULL, 0 } };

@@ -9,11 +9,11 @@
 #include "daemon/probe/region_prober.h"
 #include "edge/balance/outlier_detection.h"
 #include "edge/conf/compiled.h"
+#include "edge/control/capacity_utilization.h"
 #include "edge/control/control.h"
 #include "edge/control/loader.h"
 #include "edge/control/purge_request.h"
 #include "edge/control/region_limit_share.h"
-#include "edge/control/utilization.h"
 #include "edge/origin/origin_watch.h"
 #include "edge/worker/worker.h"
 
@@ -32,7 +32,7 @@ struct edge_control {
 	/* Origins: reload.c. */
 	uint8_t secret[CRYPTO_KEY_BYTES]; /* for cookies, unless one is configured */
 	struct origin_stats_table *stats; /* outlives reloads */
-	struct origin_edits *edits;       /* outlives reloads; pool_changes.c */
+	struct origin_edits *edits;       /* outlives reloads; origin_state_files.c */
 	uint64_t addresses_hash;          /* hash of the addresses last saved */
 	struct origin_watch *watch;
 	struct origin_view *previous_origins; /* a reference; `watch` borrows it */
@@ -50,14 +50,14 @@ struct edge_control {
 	struct utilization utilization;
 	uint32_t busy_permille;
 
-	struct access_log_writer **logs; /* access_logs.c */
+	struct access_log_writer **logs; /* access_log_reopen.c */
 	size_t n_logs;
-	struct trace_exporter *exporter; /* tracing.c; NULL until needed */
+	struct trace_exporter *exporter; /* tracing_start.c; NULL until needed */
 	_Atomic int64_t n_open;          /* client connections of all workers */
 
-	struct loop_timer sweep;                   /* cache.c */
+	struct loop_timer sweep;                   /* cache_stores.c */
 	LIST_HEAD(, pending_purge) pending_purges; /* cluster_purge.c */
-	TAILQ_HEAD(, purge_wait) purge_waits;      /* oldest first; purge.c */
+	TAILQ_HEAD(, purge_wait) purge_waits;      /* oldest first; local_purge_sync.c */
 
 	/* drain.c. */
 	json_t *drains;
@@ -69,17 +69,17 @@ struct edge_control {
 		struct origin_view *marked; /* a reference, while origins have a fault */
 	} drill;
 
-	/* rescue.c. */
+	/* rescue_publish.c. */
 	struct edge_rescue {
 		struct buf scratch;              /* scratch for finding the routes */
 		struct target_snapshot *targets; /* a reference; the workers have it too */
 		bool is_reporter;                /* this edge publishes the routes for its region */
 	} rescue;
 
-	/* Refreshes the guards' files and URLs: guards.c. */
+	/* Refreshes the guards' files and URLs: guard_refresh_start.c. */
 	struct cred_updater guard_refresh;
 
-	/* TLS: cert_reload.c. */
+	/* TLS: cert_and_ticket_reload.c. */
 	struct loop_timer certs_timer, tickets_timer;
 	bool tickets_shared;     /* the cluster supplies and rotates the ticket keys */
 	struct stapler *stapler; /* NULL: out of memory */
@@ -122,7 +122,7 @@ int edge_drill_add_route(struct edge_control *control);
 json_t *edge_pools_json(const struct edge_control *control); /* owned by the caller */
 void edge_write_gauges(struct metric_scrape *sheet, void *control);
 
-/* ---- access_logs.c ---- */
+/* ---- access_log_reopen.c ---- */
 
 /* Gives each access log a writer, reusing open ones. Errors are logged. */
 int edge_logs_open(struct edge_control *control, struct edge_config *config);
@@ -130,14 +130,14 @@ void edge_logs_reopen(void *control); /* SIGUSR1 */
 /* Flushes and closes the writers, after the workers have stopped. */
 void edge_logs_close(struct edge_control *control);
 
-/* ---- tracing.c ---- */
+/* ---- tracing_start.c ---- */
 
 /* Fills in config->tracer. Errors: those of trace_exporter_new(). */
 int edge_tracing_prepare(struct edge_control *control, struct edge_config *config);
 /* Points the exporter at the current configuration's collector. */
 void edge_tracing_apply(struct edge_control *control);
 
-/* ---- pool_changes.c ---- */
+/* ---- origin_state_files.c ---- */
 
 /* An operator's change to a pool at run time. */
 enum origin_change { ORIGIN_ADD, ORIGIN_SET, ORIGIN_RESET, ORIGIN_REMOVE };
@@ -175,7 +175,7 @@ static inline bool edge_is_draining(const struct edge_control *control)
 int edge_drains_start(struct edge_control *control);
 void edge_drains_stop(struct edge_control *control);
 
-/* ---- cert_reload.c ---- */
+/* ---- cert_and_ticket_reload.c ---- */
 
 /* Call after control->config has changed. */
 void cert_reload_apply(struct edge_control *control);
@@ -186,7 +186,7 @@ void cert_reload_stop(struct edge_control *control);
 /* Reads the certificate files as soon as the loader is free. */
 void cert_reload_now(struct edge_control *control);
 
-/* ---- acme.c ---- */
+/* ---- acme_start_and_admin.c ---- */
 
 /* Expiry dates and ACME state. Owned by the caller. */
 json_t *edge_certificates_json(const struct edge_control *control);
@@ -195,7 +195,7 @@ int edge_acme_add_routes(struct edge_control *control);
 int edge_acme_start(struct edge_control *control);
 void edge_acme_stop(struct edge_control *control);
 
-/* ---- guards.c ---- */
+/* ---- guard_refresh_start.c ---- */
 
 /* Starts refreshing the guards' files and URLs. Errors: -ENOMEM. */
 int edge_guards_start(struct edge_control *control);
@@ -203,7 +203,7 @@ void edge_guards_stop(struct edge_control *control);
 /* Sets this edge's share of region-wide rate limits from the current view. */
 void edge_guards_set_share(const struct edge_control *control);
 
-/* ---- rescue.c ---- */
+/* ---- rescue_publish.c ---- */
 
 /* Owned by the caller. JSON null if rescue is off. */
 json_t *edge_rescue_json(const struct edge_control *control);
@@ -225,14 +225,14 @@ uint32_t edge_drill_capacity_rps(const struct edge_control *control,
 /* Utilization of the edge's capacity as reduced by a drill; 0 if it is not reduced. */
 uint32_t edge_drill_busy_permille(const struct edge_control *control);
 
-/* ---- cache.c ---- */
+/* ---- cache_stores.c ---- */
 
 void edge_cache_start(struct edge_control *control);
 void edge_cache_hand_over(struct edge_control *control); /* releases the disks */
 /* Applies the current configuration's store sizes, and opens new disks. */
 void edge_cache_apply(struct edge_control *control);
 
-/* ---- purge.c ---- */
+/* ---- local_purge_sync.c ---- */
 
 struct purge_result {
 	unsigned n_records; /* as from edge_purge() */

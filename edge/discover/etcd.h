@@ -2,11 +2,11 @@
  *
  * etcd: service discovery through the JSON gateway of etcd v3. Each key under a prefix holds a
  * server: "10.0.0.11:8080", or an object with the keys of pools[].origins[]. These functions do no
- * I/O; registry.h has their contracts.
+ * I/O; registry_watch.h has their contracts.
  */
 #pragma once
 
-#include "edge/discover/registry.h"
+#include "edge/discover/registry_watch.h"
 
 enum etcd_phase { ETCD_LOG_IN, ETCD_LIST, ETCD_WATCH };
 enum { ETCD_TOKEN_BYTES = 4096 };

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * kubernetes: service discovery from the EndpointSlices of a Service (discovery.k8s.io/v1).
- * registry.h has the contracts. The token file is read for each request, because the kubelet
+ * registry_watch.h has the contracts. The token file is read for each request, because the kubelet
  * rotates it; the functions do no network I/O.
  */
 #pragma once
 
-#include "edge/discover/registry.h"
+#include "edge/discover/registry_watch.h"
 
 enum { KUBERNETES_VERSION_BYTES = 64, KUBERNETES_NAME_BYTES = 254 };
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * exchange: the order of the stages, routing, the client's events, and the start and end of an
- * exchange. The response's path is in output_filters.c and edge/exchange/state_machine/send.c.
+ * exchange. The response's path is in output_filters.c and
+ * edge/exchange/state_machine/send_response.c.
  */
 #include "edge/exchange/exchange.h"
 
@@ -17,13 +18,13 @@
 #include "edge/exchange/rescue/rescue_in.h"
 #include "edge/exchange/rescue/rescue_out.h"
 #include "edge/exchange/route/drill_brownout.h"
-#include "edge/exchange/route/redirect_respond.h"
+#include "edge/exchange/route/redirect_respond_stage.h"
 #include "edge/exchange/route/rewrite_stage.h"
 #include "edge/exchange/state_machine/machine.h"
-#include "edge/exchange/telemetry/outcome_sample.h"
+#include "edge/exchange/telemetry/error_steering_sample.h"
 #include "edge/exchange/telemetry/trace_span.h"
 #include "edge/http/edge_metrics.h"
-#include "edge/http/path.h"
+#include "edge/http/path_normalize.h"
 
 enum { MAX_FREE_EXCHANGES = 256 };
 

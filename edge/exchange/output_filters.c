@@ -16,13 +16,13 @@
 #include "edge/exchange/cache/serve.h"
 #include "edge/exchange/guard/guard_stage.h"
 #include "edge/exchange/output/bandwidth_limit.h"
-#include "edge/exchange/output/compress.h"
+#include "edge/exchange/output/compress_response.h"
 #include "edge/exchange/output/response_buffer.h"
 #include "edge/exchange/rescue/rescue_in.h"
 #include "edge/exchange/rescue/rescue_out.h"
 #include "edge/exchange/route/rewrite_stage.h"
-#include "edge/exchange/route/sticky.h"
-#include "edge/exchange/telemetry/outcome_sample.h"
+#include "edge/exchange/route/sticky_and_canary.h"
+#include "edge/exchange/telemetry/error_steering_sample.h"
 #include "edge/exchange/telemetry/trace_span.h"
 
 enum {

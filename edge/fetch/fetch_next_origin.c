@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * fetch_next_origin: picks the origin for each try, and queues the fetch while all are full. After
- * a failure, a listed status or a timeout, an untried origin is next, if retry.h allows it. A
- * response is discarded only once another origin has been picked.
+ * a failure, a listed status or a timeout, an untried origin is next, if retry_rules_budget.h
+ * allows it. A response is discarded only once another origin has been picked.
  *
  * A stale keep-alive connection is not the origin's fault: the try repeats on a new connection.
  */
 #include "core/base/error.h"
 #include "edge/fetch/fetch_priv.h"
-#include "edge/http/connection_auth.h"
 #include "edge/http/edge_metrics.h"
+#include "edge/http/ntlm_negotiate.h"
 
 static void on_fetch_try_timer(void *arg);
 static void fetch_dispatch(struct fetch_try *try, enum pool_outcome outcome);

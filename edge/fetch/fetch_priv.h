@@ -151,7 +151,7 @@ void fetch_hedge_resolve(struct fetch_try *try);
  * timeout. The real origin receives nothing. Errors: -ENOBUFS. */
 int fetch_drill_begin(struct fetch_try *try);
 
-/* ---- fetch_body.c ---- */
+/* ---- fetch_request_body.c ---- */
 
 void fetch_body_begin(struct fetch *fetch, const struct fetch_setup *setup);
 /* Buffers the body from now on, up to the pool's limit, unless a part was already streamed. */

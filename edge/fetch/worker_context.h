@@ -7,13 +7,13 @@
  */
 #pragma once
 
-#include "core/conf/variables.h"
+#include "core/conf/variable_template.h"
 #include "core/event/thread_pool.h"
-#include "edge/balance/latency_histogram.h"
 #include "edge/balance/pool.h"
 #include "edge/balance/wait_queue.h"
-#include "edge/cache/disk_load.h"
-#include "edge/fetch/retry.h"
+#include "edge/cache/load_from_disk.h"
+#include "edge/fetch/hedge_histogram.h"
+#include "edge/fetch/retry_rules_budget.h"
 #include "edge/files/open_file_cache.h"
 #include "edge/filter/encoder_pool.h"
 #include "edge/guard/guard.h"
@@ -38,7 +38,7 @@ struct worker_pool {
 	const struct var_template *hash_key; /* of edge_vars; NULL: none */
 	struct origin_set *origins;
 	bool is_failing;        /* no origin was up or reachable, and none has responded since */
-	bool origins_are_edges; /* they may decline a request: edge/rescue/targets.h */
+	bool origins_are_edges; /* they may decline a request: edge/rescue/target_selection.h */
 };
 /* Replaces the pool's origins. Errors: -ENOMEM. */
 int worker_pool_set(struct worker_pool *pool, const struct origin_pool_info *pool_info);

@@ -11,7 +11,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/log/log.h"
-#include "edge/http/path.h"
+#include "edge/http/path_normalize.h"
 
 /* An entry of `try`: the text before and after the request path. */
 struct try_entry {

@@ -4,7 +4,7 @@
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "edge/guard/credentials.h"
+#include "edge/guard/authorization_header.h"
 #include "edge/guard/htpasswd.h"
 
 enum {

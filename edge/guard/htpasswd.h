@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "edge/guard/credential_source.h"
+#include "edge/guard/file_and_jwks_reload.h"
 
 /* ---- the file format, which the keys of signed URLs also use ---- */
 

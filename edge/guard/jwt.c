@@ -12,7 +12,7 @@
 #include "core/base/crypto.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "edge/guard/credentials.h"
+#include "edge/guard/authorization_header.h"
 #include "edge/guard/jwks.h"
 #include "edge/http/query_cookies.h"
 #include "edge/log/request_info.h"

@@ -9,9 +9,9 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "edge/guard/waf_lib.h"
-#include "edge/guard/waf_match.h"
-#include "edge/guard/waf_ruleset.h"
+#include "edge/guard/waf_dlopen.h"
+#include "edge/guard/waf_match_log_parse.h"
+#include "edge/guard/waf_rule_files.h"
 #include "edge/log/redact.h"
 
 #define WAF_ENGINE_KIND OBJ_KIND('w', 'a', 'f', 'r')

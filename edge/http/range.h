@@ -12,8 +12,8 @@
 
 #include "core/base/arena.h"
 #include "core/base/rng.h"
+#include "edge/http/conditional_request.h"
 #include "edge/http/message.h"
-#include "edge/http/precondition.h"
 
 enum {
 	RANGE_MAX = 16,

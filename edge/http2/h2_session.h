@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * h2_session: one HTTP/2 connection (RFC 9113), client or server: frames, streams, flow control,
- * settings and rate limits. It reports stream events to a role (h2_server.c, h2_client.c).
+ * settings and rate limits. It reports stream events to a role (h2_server.c, h2_origin_client.c).
  *
  * The session handles a whole read, then runs the role's deferred work, and writes once at the end
  * of the loop iteration. A role's callbacks may call any function here: h2_stream_close() stops a
@@ -15,9 +15,9 @@
 #include "edge/http/close_reasons.h"
 #include "edge/http/progress_timeout.h"
 #include "edge/http/send_queue.h"
+#include "edge/http2/h2_flood_limit.h"
 #include "edge/http2/h2_frame.h"
 #include "edge/http2/h2_priority.h"
-#include "edge/http2/h2_rate_limit.h"
 #include "edge/http2/hpack_decode.h"
 
 enum { H2_MAX_STREAMS = 256, H2_RESET_RING = 64 };

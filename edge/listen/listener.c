@@ -13,7 +13,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "core/listen/sock_fault.h"
+#include "core/listen/sock_drill_fault.h"
 #include "core/log/log.h"
 #include "edge/http/edge_metrics.h"
 #include "edge/http/proxy_protocol.h"

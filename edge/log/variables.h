@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "core/conf/variables.h"
+#include "core/conf/variable_template.h"
 #include "edge/log/request_info.h"
 
 extern const struct var_def edge_vars[]; /* ends with .name NULL */

@@ -9,7 +9,7 @@
 #include "core/base/obj.h"
 #include "edge/http/edge_metrics.h"
 #include "edge/origin/origin_priv.h"
-#include "edge/origin/resolve.h"
+#include "edge/origin/resolve_hostname.h"
 
 enum { ORIGIN_BUDGET = 1000 * 1000 };
 

@@ -9,7 +9,7 @@
 
 #include "core/metrics/metrics.h"
 #include "edge/http/transport.h"
-#include "edge/http2/h2_client.h"
+#include "edge/http2/h2_origin_client.h"
 #include "edge/origin/origin_view.h"
 #include "edge/origin/pool_conf.h"
 

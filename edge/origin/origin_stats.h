@@ -14,7 +14,7 @@
 #include <stddef.h>
 
 #include "core/base/clock.h"
-#include "edge/origin/origin_outcomes.h"
+#include "edge/origin/outlier_counters.h"
 
 enum { ORIGIN_STATS_LINE = 64 };
 

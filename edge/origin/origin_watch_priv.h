@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * origin_watch_priv: what origin_watch.c and origin_watch_pool.c share.
+ * origin_watch_priv: what origin_watch.c and pool_membership.c share.
  */
 #pragma once
 
 #include "core/base/hash_table.h"
 #include "edge/discover/discover.h"
 #include "edge/origin/origin_watch.h"
-#include "edge/origin/resolve.h"
+#include "edge/origin/resolve_hostname.h"
 
 #define WATCH_KIND  OBJ_KIND('o', 'w', 't', 'c')
 #define POOL_KIND   OBJ_KIND('o', 'w', 'p', 'l')

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "cluster/records/rescue_targets.h"
+#include "cluster/records/rescue_record.h"
 #include "core/base/clock.h"
 
 enum { BUDGET_SCALE = 1000 };

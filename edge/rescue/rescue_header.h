@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * rescue_header: encodes the Meridian-Rescue header, which describes the client to the edge that
- * serves its request. It is trusted only on connections from edges (cluster/agent/edge_tls.h).
- * Pure.
+ * serves its request. It is trusted only on connections from edges
+ * (cluster/agent/rescue_edge_tls.h). Pure.
  */
 #pragma once
 
-#include "edge/http/client_address.h"
+#include "edge/http/client_ip_request_id.h"
 #include "edge/log/request_info.h"
 
 enum { RESCUE_HEADER_MAX_BYTES = 24 * 1024 }; /* encoded */

@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "core/conf/variables.h"
+#include "core/conf/variable_template.h"
 #include "edge/http/message.h"
 #include "edge/log/request_info.h"
 

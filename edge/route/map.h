@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "core/conf/variables.h"
+#include "core/conf/variable_template.h"
 #include "core/metrics/metrics.h"
 #include "edge/log/request_info.h"
 #include "edge/match/regex.h"

@@ -8,7 +8,7 @@
 #pragma once
 
 #include "core/base/buf.h"
-#include "core/conf/variables.h"
+#include "core/conf/variable_template.h"
 #include "edge/http/message.h"
 #include "edge/log/request_info.h"
 
@@ -25,7 +25,7 @@ struct rewrite_conf {
 		struct parameter_conf *set;
 		size_t n_set;
 	} query;
-	bool redirects; /* rewrite the origin's Location (location_rewrite.h) */
+	bool redirects; /* rewrite the origin's Location (proxy_redirect.h) */
 };
 
 enum { REWRITE_TEXT = 160 }; /* the size of an error message */

@@ -15,7 +15,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "edge/cache/store.h"
-#include "edge/http/path.h"
+#include "edge/http/path_normalize.h"
 #include "edge/http/uri_escape.h"
 #include "edge/log/variables.h"
 

@@ -6,16 +6,16 @@
  */
 #pragma once
 
-#include "edge/cache/route_rules.h"
+#include "edge/cache/cacheability_rules.h"
 #include "edge/files/document_root.h"
-#include "edge/filter/compress_rules.h"
+#include "edge/filter/compress_eligibility.h"
 #include "edge/filter/security_headers.h"
 #include "edge/guard/guard.h"
 #include "edge/match/match.h"
-#include "edge/route/direct_response.h"
 #include "edge/route/header_rules.h"
+#include "edge/route/redirect_and_respond.h"
 #include "edge/route/rewrite.h"
-#include "edge/route/traffic_split.h"
+#include "edge/route/traffic_split_weights.h"
 
 struct route_proxy_conf {
 	bool set;

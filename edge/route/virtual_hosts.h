@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "edge/route/error_page.h"
+#include "edge/route/error_page_load.h"
 #include "edge/route/route.h"
 
 struct hsts_conf {

@@ -14,7 +14,7 @@
 #include "core/base/error.h"
 #include "core/base/hash_table.h"
 #include "core/base/obj.h"
-#include "edge/tls/cert_digest.h"
+#include "edge/tls/cert_reuse_digest.h"
 
 #define CERT_SET_KIND OBJ_KIND('c', 'e', 'r', 't')
 

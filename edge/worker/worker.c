@@ -11,9 +11,9 @@
 #include "core/base/obj.h"
 #include "edge/exchange/exchange.h"
 #include "edge/http/edge_metrics.h"
-#include "edge/http1/h1_client.h"
+#include "edge/http1/h1_origin_client.h"
 #include "edge/listen/listener.h"
-#include "edge/rescue/targets.h"
+#include "edge/rescue/target_selection.h"
 #include "edge/worker/worker_config.h"
 
 #define WORKER_KIND OBJ_KIND('w', 'r', 'k', 'r')

@@ -7,7 +7,7 @@
 #include "core/base/obj.h"
 #include "gtm/answer/answer_priv.h"
 #include "gtm/answer/gtm_metrics.h"
-#include "gtm/answer/notify_in.h"
+#include "gtm/answer/notify_wakeup.h"
 #include "gtm/answer/xfr_out.h"
 
 bool answer_put(struct dns_response *a, enum section section, const struct rrset_wire *rrset,

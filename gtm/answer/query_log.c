@@ -7,7 +7,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/log/log.h"
-#include "gtm/zone/zone_rdata.h"
+#include "gtm/zone/rdata_parse.h"
 
 struct query_log {
 	uint32_t one_in;

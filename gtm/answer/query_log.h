@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "gtm/answer/query.h"
+#include "gtm/answer/query_parse.h"
 
 struct query_log_conf {
 	bool set;

@@ -9,7 +9,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "gtm/answer/gtm_metrics.h"
-#include "gtm/answer/query.h"
+#include "gtm/answer/query_parse.h"
 
 enum { ZONE_QUERIES, ZONE_NXDOMAINS, ZONE_SERVFAILS, ZONE_N };
 /* clang-format off */

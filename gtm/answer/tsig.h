@@ -47,8 +47,8 @@ struct tsig_session {
 	struct span algorithm; /* borrowed from the packet, or the key's own */
 };
 
-/* Verifies a query that query.c has parsed, whose TSIG record is at `signature_at`. Returns false
- * (FORMERR) if the record is malformed or its MAC length is impossible. Otherwise
+/* Verifies a query that query_parse.c has parsed, whose TSIG record is at `signature_at`. Returns
+ * false (FORMERR) if the record is malformed or its MAC length is impossible. Otherwise
  * ret_session->error says whether the signature is valid. */
 bool tsig_verify_query(const struct tsig_keys *keys, struct span packet, size_t signature_at,
 		       int64_t now_s, struct tsig_session *ret_session);

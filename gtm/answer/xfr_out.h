@@ -6,7 +6,7 @@
 #pragma once
 
 #include "gtm/answer/answer.h"
-#include "gtm/zone/zone_diff.h"
+#include "gtm/zone/ixfr_diff.h"
 
 /* A secondary or a primary of a zone. */
 struct xfr_peer {

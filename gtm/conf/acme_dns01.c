@@ -8,7 +8,7 @@
 #include <stdio.h>
 
 #include "core/base/error.h"
-#include "gtm/conf/dnssec.h"
+#include "gtm/conf/signer_setup.h"
 
 #define LABEL "_acme-challenge."
 

@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "cluster/records/acme_state.h"
+#include "cluster/records/acme_record.h"
 #include "gtm/answer/acme_txt_overlay.h"
 #include "gtm/conf/gtm_conf.h"
 

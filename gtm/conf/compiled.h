@@ -6,8 +6,8 @@
 #pragma once
 
 #include "gtm/answer/acme_txt_overlay.h"
-#include "gtm/conf/dnssec.h"
 #include "gtm/conf/gtm_conf.h"
+#include "gtm/conf/signer_setup.h"
 #include "gtm/conf/steering.h"
 #include "gtm/conf/transfers.h"
 #include "gtm/dnssec/steered_sig_cache.h"

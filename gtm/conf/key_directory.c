@@ -8,8 +8,8 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/log/log.h"
-#include "gtm/dnssec/key_files.h"
 #include "gtm/dnssec/key_roles.h"
+#include "gtm/dnssec/keygen.h"
 #include "gtm/zone/zone.h"
 
 enum { MAX_ERROR_BYTES = 16384, MAX_PERIOD_S = 60, NS_PER_S = 1000000000, TICK_S = 1 };

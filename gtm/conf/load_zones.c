@@ -8,7 +8,7 @@
 #include "gtm/conf/compiled.h"
 #include "gtm/dnssec/sig_store.h"
 #include "gtm/zone/wire.h"
-#include "gtm/zone/zone_load.h"
+#include "gtm/zone/zone_file_parse.h"
 
 /* A secondary zone can be transferred again, so a missing or corrupt file (after a power cut, for
  * example) does not keep the other zones from being served. */

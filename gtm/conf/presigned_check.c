@@ -5,11 +5,11 @@
 #include <stdio.h>
 #include <time.h>
 
-#include "gtm/conf/unsign_check.h"
-#include "gtm/conf/zone_checks.h"
+#include "gtm/conf/dnssec_safety_checks.h"
+#include "gtm/conf/serial_steer_checks.h"
 #include "gtm/dnssec/rrsig.h"
+#include "gtm/zone/rdata_parse.h"
 #include "gtm/zone/wire.h"
-#include "gtm/zone/zone_rdata.h"
 
 /* From worst to best: the best signature of an RRset counts. */
 enum signed_state { UNSIGNED, EXPIRED, NOT_YET_VALID, VALID };

@@ -6,8 +6,8 @@
  */
 #include "gtm/conf/probe_requests.h"
 
-#include "cluster/records/address_probe_result.h"
-#include "cluster/records/probe_request.h"
+#include "cluster/records/address_probe_record.h"
+#include "cluster/records/region_probe_record.h"
 #include "core/base/error.h"
 #include "core/base/hash.h"
 

@@ -13,6 +13,6 @@
 int probe_requests_pack_regions(const struct gtm_conf *gtm, const struct view *view,
 				struct buf *out, size_t *ret_n_left_out);
 
-/* The request for per-address probes (cluster/records/address_probe_result.h), appended to `out`;
+/* The request for per-address probes (cluster/records/address_probe_record.h), appended to `out`;
  * nothing if no address is to be probed. Errors: -ENOMEM, -EMSGSIZE. */
 int probe_requests_pack_addresses(const struct gtm_conf *gtm, struct buf *out);

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "gtm/answer/xfr_out.h"
-#include "gtm/conf/dnssec.h"
+#include "gtm/conf/signer_setup.h"
 
 struct gtm_transfers {
 	struct tsig_keys keys;

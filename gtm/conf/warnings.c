@@ -5,7 +5,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "gtm/conf/dnssec.h"
+#include "gtm/conf/signer_setup.h"
 #include "gtm/steer/table.h"
 
 enum { MAX_DNSTAP_IDENTITY = 255, SAFE_WEIGHT_SHARE = 25 /* a weight above 1/25 has clients */ };

@@ -7,9 +7,9 @@
 #include <stdio.h>
 
 #include "core/base/error.h"
-#include "gtm/control/address_health.h"
+#include "gtm/control/address_health_status.h"
+#include "gtm/steer/edge_mismatch_warnings.h"
 #include "gtm/steer/steer.h"
-#include "gtm/steer/warnings.h"
 
 static json_t *zone_list_json(const struct zone_set *zones)
 {

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "cluster/records/acme_state.h"
+#include "cluster/records/acme_record.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/event/thread_pool.h"
@@ -18,7 +18,7 @@
 #include "gtm/worker/worker.h"
 #include "gtm/xfr/notify_out.h"
 #include "gtm/xfr/secondary_refresh.h"
-#include "gtm/xfr/zone_changes.h"
+#include "gtm/xfr/zone_update_batch.h"
 
 enum gtm_control_metric {
 	METRIC_TABLES,
@@ -65,7 +65,7 @@ struct gtm_control {
 
 #define CONTROL_KIND OBJ_KIND('g', 'c', 't', 'l')
 
-/* ---- zones.c ---- */
+/* ---- zone_publish.c ---- */
 
 /* Rebuilds the steering table, and sends it and the zones to the workers. Errors: -ENOMEM, -EIO. */
 int gtm_publish_table(struct gtm_control *control);
@@ -74,7 +74,7 @@ int gtm_zones_open(struct gtm_control *control);
 /* Points re-signing, zone transfers, DS checks and probes at the current configuration. */
 void gtm_zones_watch(struct gtm_control *control);
 
-/* ---- steering.c ---- */
+/* ---- steering_loop.c ---- */
 
 struct steer_time gtm_now(const struct gtm_control *control);
 /* Runs the planner now, updates the answers and publishes the results. */
@@ -86,7 +86,7 @@ void gtm_view_changed(void *control);
 void gtm_on_rtt_digest(const char *region, const struct member_id *from,
 		       const struct digest_row *rows, size_t n, void *arg);
 
-/* ---- admin*.c, overview.c, gauges.c ---- */
+/* ---- admin*.c, dashboard_overview.c, gauges.c ---- */
 
 /* These three register routes. Errors: those of admin_route_add(). */
 int gtm_admin_add_routes(struct admin *admin, struct gtm_control *control);
@@ -108,7 +108,7 @@ void gtm_state_save_due(struct gtm_control *control);
 /* Writes all parts, and waits for the disk. */
 void gtm_state_save_all(struct gtm_control *control);
 
-/* ---- steered_signing.c ---- */
+/* ---- steered_sig_renewal.c ---- */
 
 /* Starts re-signing the steered names if that is due. The answers change when it has finished. */
 void gtm_resign_steered(struct gtm_control *control);
@@ -121,7 +121,7 @@ int gtm_drills_open(struct gtm_control *control); /* Errors: -ENOMEM. */
 /* Call with each view, and once a second. */
 void gtm_drills_update(struct gtm_control *control);
 
-/* ---- acme.c ---- */
+/* ---- acme_dns01.c ---- */
 
 /* Call with each view. The next steering step serves the changes. */
 void gtm_challenges_update(struct gtm_control *control);
@@ -129,7 +129,7 @@ void gtm_challenges_update(struct gtm_control *control);
 struct overlay *gtm_challenges_overlay(struct gtm_control *control);
 void gtm_challenges_close(struct gtm_control *control);
 
-/* ---- probes.c ---- */
+/* ---- probe_setup.c ---- */
 
 /* This member's probe results. Owned by the caller. */
 json_t *gtm_probes_json(const struct gtm_control *control);

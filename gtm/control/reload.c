@@ -5,7 +5,7 @@
  */
 #include "gtm/control/control_priv.h"
 
-#include "gtm/steer/warnings.h"
+#include "gtm/steer/edge_mismatch_warnings.h"
 
 enum { MAX_ERRORS_BYTES = 64 * 1024 };
 

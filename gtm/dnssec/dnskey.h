@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "gtm/dnssec/key_times.h"
+#include "gtm/dnssec/key_times_parse.h"
 
 enum { DNSKEYS_MAX = 16 /* per zone */ };
 enum { /* RFC 6605, 8080: both algorithms have 64-byte signatures */

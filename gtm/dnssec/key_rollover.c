@@ -6,7 +6,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "gtm/dnssec/key_files.h"
+#include "gtm/dnssec/keygen.h"
 
 enum { FLAG_ZONE = 256 };
 

@@ -6,7 +6,7 @@
 
 #include "gtm/dnssec/parallel.h"
 #include "gtm/dnssec/zone_sign.h"
-#include "gtm/zone/zone_load.h"
+#include "gtm/zone/zone_file_parse.h"
 
 /* Returns the RRset's canonical RDATA, in the scratch arena, or NULL if memory runs out. */
 struct span *resign_read_rrset(struct span zone, const struct rrset_wire *set,

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "gtm/policy/error_limit.h"
+#include "gtm/policy/error_steering.h"
 #include "gtm/policy/failover_failback.h"
 #include "gtm/policy/flow_model.h"
 

@@ -12,7 +12,7 @@
 #pragma once
 
 #include "gtm/policy/decision.h"
-#include "gtm/policy/overrides.h"
+#include "gtm/policy/manual_overrides.h"
 
 struct planner;
 

@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "cluster/records/rescue_targets.h"
+#include "cluster/records/rescue_record.h"
 #include "core/base/error.h"
 #include "gtm/policy/planner.h"
 #include "gtm/policy/spillover.h"

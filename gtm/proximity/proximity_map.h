@@ -7,7 +7,7 @@
 #pragma once
 
 #include "core/event/snapshot.h"
-#include "gtm/proximity/geoip.h"
+#include "gtm/proximity/geoip_ranking.h"
 
 enum { PROX_MAX_REGIONS = GEO_MAX_REGIONS, NO_REGION = UINT8_MAX };
 

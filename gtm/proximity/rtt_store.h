@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "gtm/proximity/rtt_network.h"
+#include "gtm/proximity/rtt_rank_exploration.h"
 
 struct rtt_store;
 

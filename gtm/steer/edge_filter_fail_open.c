@@ -7,7 +7,7 @@
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
-#include "gtm/policy/health_signals.h"
+#include "gtm/policy/edge_health_capacity.h"
 #include "gtm/steer/table.h"
 
 /* ---- eligible edges ---- */

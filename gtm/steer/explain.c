@@ -4,7 +4,7 @@
  * answers queries, and reads the MMDB only for the location and the distances.
  */
 #include "core/base/obj.h"
-#include "gtm/policy/error_limit.h"
+#include "gtm/policy/error_steering.h"
 #include "gtm/steer/table.h"
 
 enum { MAX_PROBE_STEPS = 20 };

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "core/listen/sock.h"
-#include "gtm/transport/tcp.h"
+#include "gtm/transport/tcp_tls.h"
 
 struct dns_socket {
 	int fd; /* owned by the socket registry */

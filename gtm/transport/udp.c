@@ -10,7 +10,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "gtm/answer/gtm_metrics.h"
-#include "gtm/answer/query.h"
+#include "gtm/answer/query_parse.h"
 
 enum {
 	BATCH = 64,

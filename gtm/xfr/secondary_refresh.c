@@ -18,7 +18,7 @@
 #include "gtm/xfr/xfr_in.h"
 #include "gtm/zone/ixfr_apply.h"
 #include "gtm/zone/wire.h"
-#include "gtm/zone/zone_load.h"
+#include "gtm/zone/zone_file_parse.h"
 
 enum {
 	MIN_WAIT_S = 2,

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "core/event/thread_pool.h"
-#include "gtm/answer/notify_in.h"
+#include "gtm/answer/notify_wakeup.h"
 #include "gtm/conf/compiled.h"
 
 struct zone_refresh;

@@ -11,8 +11,8 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "gtm/zone/rdata_parse.h"
 #include "gtm/zone/zone.h"
-#include "gtm/zone/zone_rdata.h"
 
 enum { SOA_FIELDS = 7, SOA_SERIAL = 2 };
 

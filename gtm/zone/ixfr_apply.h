@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * ixfr_apply: applies an incremental transfer (RFC 1995) to a zone file; the inverse of
- * zone_diff.h. It works on the file's lines, because only the file survives a restart. Any thread.
+ * ixfr_diff.h. It works on the file's lines, because only the file survives a restart. Any thread.
  */
 #pragma once
 

@@ -8,7 +8,7 @@
 #include <sys/mman.h>
 
 #include "core/base/arena.h"
-#include "gtm/zone/zone_types.h"
+#include "gtm/zone/record_types.h"
 
 enum { FIRST_ITEMS = 64 };
 

@@ -7,7 +7,7 @@
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
-#include "gtm/zone/nsec3.h"
+#include "gtm/zone/nsec3_hash.h"
 #include "gtm/zone/wire.h"
 #include "gtm/zone/zone.h"
 

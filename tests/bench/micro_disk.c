@@ -16,7 +16,7 @@
 #include "core/base/obj.h"
 #include "core/base/rng.h"
 #include "edge/cache/disk/disk.h"
-#include "edge/cache/disk/disk_file.h"
+#include "edge/cache/disk/disk_segment_io.h"
 
 #define GIB (UINT64_C(1) << 30)
 

@@ -19,7 +19,7 @@ from program import NotReady, Program, run_tool
 from wait import until
 
 REQUEST = b"GET /load HTTP/1.1\r\nHost: " + WWW.encode() + b"\r\n\r\n"
-ASK_FOR_SOCKETS = b"MSCK\x01\x01"  # core/listen/sock_upgrade.c
+ASK_FOR_SOCKETS = b"MSCK\x01\x01"  # core/listen/sock_binary_upgrade.c
 
 
 @pytest.fixture

@@ -3,9 +3,9 @@
  * fuzz: what members say of certificates, what an authority answers, and what is sent as a bundle.
  */
 #include "core/base/crypto.h"
+#include "edge/acme/ca_json_parse.h"
 #include "edge/acme/cert_bundle.h"
 #include "edge/acme/eab_key.h"
-#include "edge/acme/objects.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -4,7 +4,7 @@
  * inside its ranges.
  */
 #include "core/conf/conf_diff.h"
-#include "core/conf/conf_json.h"
+#include "core/conf/conf_redacted_json.h"
 #include "tests/unit/core/conf/conf_sample.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

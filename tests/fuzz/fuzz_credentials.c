@@ -4,7 +4,7 @@
  * cookies, and as a URL that may be signed. What is taken out is gone, and the rest is what it was.
  */
 #include "core/base/obj.h"
-#include "edge/guard/credentials.h"
+#include "edge/guard/authorization_header.h"
 #include "edge/guard/signed_url.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

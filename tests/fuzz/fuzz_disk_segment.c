@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 
 #include "core/base/obj.h"
-#include "edge/cache/disk/disk_file.h"
+#include "edge/cache/disk/disk_segment_io.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

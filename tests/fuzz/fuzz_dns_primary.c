@@ -11,11 +11,11 @@
 #include <unistd.h>
 
 #include "core/base/obj.h"
-#include "gtm/answer/query.h"
+#include "gtm/answer/query_parse.h"
 #include "gtm/xfr/xfr_in.h"
 #include "gtm/zone/ixfr_apply.h"
 #include "gtm/zone/wire.h"
-#include "gtm/zone/zone_load.h"
+#include "gtm/zone/zone_file_parse.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -4,7 +4,7 @@
  * than the asker takes.
  */
 #include "core/base/obj.h"
-#include "gtm/answer/query.h"
+#include "gtm/answer/query_parse.h"
 #include "tests/unit/gtm/answer/dns_stage.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

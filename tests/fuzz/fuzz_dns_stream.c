@@ -13,7 +13,7 @@
 
 #include "core/base/obj.h"
 #include "core/tls/tls_priv.h"
-#include "gtm/transport/tcp.h"
+#include "gtm/transport/tcp_tls.h"
 #include "gtm/zone/wire.h"
 #include "tests/unit/gtm/answer/dns_stage.h"
 

@@ -3,7 +3,7 @@
  * fuzz_grpc_health: what an origin answers to a health check of gRPC.
  */
 #include "core/base/must.h"
-#include "edge/health/grpc_health.h"
+#include "edge/health/grpc_protobuf.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

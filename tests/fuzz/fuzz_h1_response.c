@@ -2,7 +2,7 @@
  *
  * fuzz_h1_response: heads of responses, to GET and to HEAD, read strictly and after repair.
  */
-#include "edge/http1/h1_repair_response.h"
+#include "edge/http1/h1_invalid_response.h"
 #include "tests/fuzz/h1_pieces.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -7,7 +7,7 @@
 #include "core/base/buf.h"
 #include "core/base/obj.h"
 #include "edge/http/accept_encoding.h"
-#include "edge/http/precondition.h"
+#include "edge/http/conditional_request.h"
 #include "edge/http/range.h"
 
 #include <inttypes.h>

@@ -3,7 +3,7 @@
  * fuzz: a journal as a broken disk may give it back. Checksums keep random bytes out, so a second
  * look is taken at them as the text of a record whose checksum is right.
  */
-#include "cluster/channel/event_journal.h"
+#include "cluster/channel/purge_journal.h"
 
 #include "core/base/hash.h"
 #include "core/base/must.h"

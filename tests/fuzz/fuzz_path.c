@@ -4,7 +4,7 @@
  * a folder, stays as it is, and survives being written as a URL.
  */
 #include "core/base/must.h"
-#include "edge/http/path.h"
+#include "edge/http/path_normalize.h"
 #include "edge/http/uri_escape.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -2,8 +2,8 @@
  *
  * fuzz: what GTMs ask to have looked at, and what members say they have seen.
  */
-#include "cluster/records/address_probe_result.h"
-#include "cluster/records/probe_request.h"
+#include "cluster/records/address_probe_record.h"
+#include "cluster/records/region_probe_record.h"
 #include "core/base/obj.h"
 #include "core/conf/status_set.h"
 

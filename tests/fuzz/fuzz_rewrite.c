@@ -6,11 +6,11 @@
 #include "core/base/arena.h"
 #include "core/base/must.h"
 #include "core/base/obj.h"
+#include "edge/exchange/route/proxy_redirect.h"
 #include "edge/http/header_validation.h"
 #include "edge/http/http_char.h"
 #include "edge/http/uri_escape.h"
-#include "edge/route/direct_response.h"
-#include "edge/route/location_rewrite.h"
+#include "edge/route/redirect_and_respond.h"
 #include "edge/route/rewrite.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -2,7 +2,7 @@
  *
  * fuzz_var: a template that compiles expands alike both ways, and never to more than its parts.
  */
-#include "core/conf/variables.h"
+#include "core/conf/variable_template.h"
 
 #include "core/base/must.h"
 

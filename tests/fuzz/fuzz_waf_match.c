@@ -3,7 +3,7 @@
  * fuzz_waf_match: lines of which a client has made parts.
  */
 #include "core/base/must.h"
-#include "edge/guard/waf_match.h"
+#include "edge/guard/waf_match_log_parse.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

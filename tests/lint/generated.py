@@ -21,23 +21,23 @@ EVENT = r'"(\w+\.[\w.-]+)"'
 LEVELS = ["error", "warn", "info", "debug"]
 FIXED_TIMEOUTS = [
     ("core/net/http_client.c", "CONNECT_TIMEOUT_MS", "Connecting to an ACME CA, an OCSP responder, a JWKS URL, a trace collector, etcd or Kubernetes"),
-    ("edge/acme/client.c", "TIMEOUT_MS", "One request to an ACME CA"),
-    ("edge/acme/manager_order.c", "ORDER_TIMEOUT_MS", "A whole ACME order"),
+    ("edge/acme/ca_http_client.c", "TIMEOUT_MS", "One request to an ACME CA"),
+    ("edge/acme/order_attempts.c", "ORDER_TIMEOUT_MS", "A whole ACME order"),
     ("edge/tls/ocsp_stapling.c", "FETCH_TIMEOUT_MS", "Fetching an OCSP response"),
-    ("edge/guard/credential_source.c", "FETCH_TIMEOUT_MS", "Fetching a JWKS"),
-    ("edge/discover/registry.c", "SILENCE_MS", "A watch of etcd or Kubernetes that sends nothing"),
+    ("edge/guard/file_and_jwks_reload.c", "FETCH_TIMEOUT_MS", "Fetching a JWKS"),
+    ("edge/discover/registry_watch.c", "SILENCE_MS", "A watch of etcd or Kubernetes that sends nothing"),
     ("edge/control/control.c", "RESOLVE_WAIT_MS", "Resolving and checking origins at start, before the edge serves without them"),
-    ("edge/rescue/targets.c", "CONNECT_MS", "Connecting to another region's edge for rescue"),
-    ("edge/rescue/targets.h", "RESCUE_IDLE_MS", "An idle rescue connection"),
+    ("edge/rescue/target_selection.c", "CONNECT_MS", "Connecting to another region's edge for rescue"),
+    ("edge/rescue/target_selection.h", "RESCUE_IDLE_MS", "An idle rescue connection"),
     ("core/log/syslog.h", "SYSLOG_TIMEOUT_MS", "A syslog server or log pipe that accepts no data"),
-    ("cluster/records/address_probe_result.h", "REACH_TIMEOUT_MS", "The default TCP probe of another region"),
+    ("cluster/records/address_probe_record.h", "REACH_TIMEOUT_MS", "The default TCP probe of another region"),
     ("gtm/xfr/xfr_in.c", "TIMEOUT_MS", "A primary that sends nothing during a zone transfer"),
     ("gtm/keys/ds_check.c", "DS_TIMEOUT_MS", "One query for the parent zone's DS record"),
     ("core/admin/admin.c", "IDLE_S", "An idle connection to the admin API"),
     ("cluster/rpc/rpc_client.h", "RPC_TIMEOUT_MS", "An admin request that is relayed to another member (`--at`)"),
-    ("core/listen/sock_upgrade.c", "READY_MS", "The new process of a binary upgrade becoming ready, after it has received the sockets"),
+    ("core/listen/sock_binary_upgrade.c", "READY_MS", "The new process of a binary upgrade becoming ready, after it has received the sockets"),
     ("ctl/lib/admin_client.h", "API_TIMEOUT_MS", "One request of meridianctl"),
-    ("core/process/reload.h", "RELOAD_TIMEOUT_MS", "`--reload` or `meridianctl config` waiting for a reload"),
+    ("core/process/config_reload.h", "RELOAD_TIMEOUT_MS", "`--reload` or `meridianctl config` waiting for a reload"),
 ]
 
 

@@ -16,8 +16,8 @@
 #include "core/base/hash_table.h"
 #include "core/metrics/metrics.h"
 #include "edge/cache/disk/disk.h"
-#include "edge/cache/disk/disk_file.h"
 #include "edge/cache/disk/disk_index.h"
+#include "edge/cache/disk/disk_segment_io.h"
 
 #define DISK_KIND      OBJ_KIND('d', 'i', 's', 'k')
 #define DISK_READ_KIND OBJ_KIND('d', 'r', 'e', 'a')
@@ -131,7 +131,7 @@ void disk_queue_drop(struct disk *disk, struct disk_op *op);
 /* disk_writer.c */
 void *disk_writer_run(void *arg);
 
-/* disk_directory.c: all on the writer's thread. */
+/* disk_open_recover.c: all on the writer's thread. */
 /* Locks the directory, reads or creates the `store` file, loads the segments and prepares the log.
  * Errors, after which it must still be closed: -errno; -EWOULDBLOCK if locked; -ECANCELED. */
 int disk_dir_open(struct disk *disk);

@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "edge/cache/route_rules.h"
+#include "edge/cache/cacheability_rules.h"
 #include "edge/cache/store.h"
 #include "edge/fetch/fetch.h"
 

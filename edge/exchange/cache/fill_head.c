@@ -6,7 +6,7 @@
 #include "core/base/error.h"
 #include "edge/cache/packed_headers.h"
 #include "edge/cache/revalidate.h"
-#include "edge/cache/slice_range.h"
+#include "edge/cache/slice_validators.h"
 #include "edge/exchange/cache/fill_priv.h"
 #include "edge/exchange/cache/lookup.h"
 

@@ -5,8 +5,8 @@
  */
 #pragma once
 
-#include "edge/cache/disk_load.h"
-#include "edge/cache/route_rules.h"
+#include "edge/cache/cacheability_rules.h"
+#include "edge/cache/load_from_disk.h"
 #include "edge/cache/store.h"
 #include "edge/exchange/cache/fill.h"
 #include "edge/exchange/cache/inflight_wakeup.h"

@@ -18,7 +18,7 @@ bool serve_push(struct exchange *x, bool end);
 /* Waits until the object has more than `seen` bytes. Returns false if it already has. */
 bool serve_wait(struct exchange *x, uint64_t seen);
 
-/* ---- serve_range.c ---- */
+/* ---- serve_range_conditional.c ---- */
 
 /* Applies conditions and Range to the full head, which may become a 304, 412, 206 or 416, and
  * positions the reader. Errors: -ENOBUFS. */

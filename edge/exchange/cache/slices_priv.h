@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "edge/cache/slice_range.h"
+#include "edge/cache/slice_validators.h"
 #include "edge/exchange/cache/slices.h"
 
 struct slices {

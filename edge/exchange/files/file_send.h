@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * file_send: serves a static file from a route's directory. file_find.c finds it and file_send.c
+ * file_send: serves a static file from a route's directory. file_stage.c finds it and file_send.c
  * sends it. An exchange on such a route has one struct file_send, in its arena.
  */
 #pragma once

@@ -6,7 +6,7 @@
 
 #include "core/base/error.h"
 #include "edge/http/edge_metrics.h"
-#include "edge/rescue/targets.h"
+#include "edge/rescue/target_selection.h"
 
 /* Removes and parses the header. Returns NULL if it is missing, invalid or repeated (a second hop).
  */

@@ -9,7 +9,7 @@
 #include "edge/exchange/guard/guard_stage.h"
 #include "edge/http/edge_metrics.h"
 #include "edge/rescue/rescue_header.h"
-#include "edge/rescue/targets.h"
+#include "edge/rescue/target_selection.h"
 
 /* In the order of their metrics. */
 enum rescue_cause {

@@ -6,9 +6,9 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "edge/exchange/route/sticky.h"
+#include "edge/exchange/route/proxy_redirect.h"
+#include "edge/exchange/route/sticky_and_canary.h"
 #include "edge/http/host.h"
-#include "edge/route/location_rewrite.h"
 
 /* ---- the request ---- */
 

@@ -6,8 +6,8 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "edge/exchange/state_machine/machine.h"
-#include "edge/http/connection_auth.h"
 #include "edge/http/grpc_status.h"
+#include "edge/http/ntlm_negotiate.h"
 
 static const struct error_page *find_error_page(const struct exchange *x, unsigned status)
 {

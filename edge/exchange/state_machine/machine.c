@@ -5,7 +5,7 @@
 #include "edge/exchange/state_machine/machine.h"
 
 #include "core/base/obj.h"
-#include "edge/http/connection_auth.h"
+#include "edge/http/ntlm_negotiate.h"
 
 /* ---- states ---- */
 

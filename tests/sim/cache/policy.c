@@ -12,7 +12,7 @@
 #include "core/base/hash.h"
 #include "core/base/must.h"
 #include "core/base/obj.h"
-#include "edge/cache/memory_evict.h"
+#include "edge/cache/evict_s3fifo.h"
 
 struct policy_tuning policy_tuning;
 

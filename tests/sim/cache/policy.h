@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * policy: what decides who has to go, as the simulator sees it. S3-FIFO is the one that ships
- * (edge/cache/memory_evict.h), linked; the others are here to be compared with.
+ * (edge/cache/evict_s3fifo.h), linked; the others are here to be compared with.
  */
 #pragma once
 

@@ -2,7 +2,7 @@
  *
  * sights: what a member has seen counts once.
  */
-#include "cluster/records/probe_request.h"
+#include "cluster/records/region_probe_record.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

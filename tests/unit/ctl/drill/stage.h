@@ -6,7 +6,7 @@
 
 #include "tests/unit/ctl/cmd/fixture.h"
 
-#include "ctl/drill/gtm_status.h"
+#include "ctl/drill/gtm_decision_tracker.h"
 
 #define STAGE_HEAD "name: n\nowner: o\nhypothesis: <script>h\n"
 #define STAGE_KILL "target: {region: eu}\nfault: {kind: kill}\n"

@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "cluster/records/probe_request.h"
+#include "cluster/records/region_probe_record.h"
 #include "core/metrics/metrics.h"
 
 #include <sys/resource.h>

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "cluster/records/acme_state.h"
+#include "cluster/records/acme_record.h"
 
 static void only_the_very_challenge_is_answered(void **state)
 {

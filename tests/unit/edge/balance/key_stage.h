@@ -12,7 +12,7 @@
 
 #include "core/base/hash.h"
 #include "core/base/obj.h"
-#include "edge/balance/consistent_hash.h"
+#include "edge/balance/pick_consistent_hash.h"
 
 enum { KEY_STAGE_KEYS = 100000, KEY_STAGE_MAX = 100 };
 

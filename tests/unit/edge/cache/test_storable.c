@@ -4,7 +4,7 @@
  */
 #include "tests/unit/edge/cache/cache_test.h"
 
-#include "edge/cache/route_rules.h"
+#include "edge/cache/cacheability_rules.h"
 
 enum { LINES = 4 };
 

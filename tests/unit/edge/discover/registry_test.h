@@ -13,7 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "edge/discover/registry.h"
+#include "edge/discover/registry_watch.h"
 
 /* "10.0.0.1:80*3 10.0.0.2:80" */
 static inline void book_is(const struct registry_entries *book, const char *expected)

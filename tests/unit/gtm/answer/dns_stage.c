@@ -11,7 +11,7 @@
 #include "core/base/cursor.h"
 #include "core/base/obj.h"
 #include "gtm/answer/gtm_metrics.h"
-#include "gtm/zone/zone_load.h"
+#include "gtm/zone/zone_file_parse.h"
 
 static const char zone_text[] =
 	"$TTL 3600\n"

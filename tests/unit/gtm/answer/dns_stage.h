@@ -7,10 +7,10 @@
 
 #include "core/base/buf.h"
 #include "gtm/answer/answer.h"
-#include "gtm/answer/notify_in.h"
+#include "gtm/answer/notify_wakeup.h"
 #include "gtm/answer/xfr_out.h"
-#include "gtm/proximity/geoip.h"
-#include "gtm/zone/zone_load.h"
+#include "gtm/proximity/geoip_ranking.h"
+#include "gtm/zone/zone_file_parse.h"
 
 struct stage {
 	struct zone_set *zones;

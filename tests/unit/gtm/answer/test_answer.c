@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "core/base/obj.h"
-#include "gtm/answer/query.h"
+#include "gtm/answer/query_parse.h"
 #include "tests/unit/gtm/answer/dns_stage.h"
 
 #define SOA "n:example.test 6 ns1.example.test"

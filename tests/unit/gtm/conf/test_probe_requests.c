@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "cluster/records/probe_request.h"
+#include "cluster/records/region_probe_record.h"
 
 static const char config[] = "node: {name: gtm-1, region: eu}\n"
 			     "dns:\n  listen: ['127.0.0.1:5353']\n  zones:\n"

@@ -11,7 +11,7 @@
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
 #include "gtm/dnssec/key_roles.h"
-#include "gtm/zone/zone_load.h"
+#include "gtm/zone/zone_file_parse.h"
 
 struct key_folder *key_folder_new(void)
 {

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "core/base/obj.h"
-#include "gtm/dnssec/key_files.h"
+#include "gtm/dnssec/keygen.h"
 #include "tests/unit/gtm/dnssec/sign_stage.h"
 
 static const char zone_text[] =

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "cluster/records/rescue_targets.h"
+#include "cluster/records/rescue_record.h"
 
 /* What the edges of a region read. Its names live until the next step. */
 static struct rescue_row advice(const struct bridge *b, const char *region, const char *service)

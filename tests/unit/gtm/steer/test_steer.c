@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "gtm/proximity/geoip.h"
+#include "gtm/proximity/geoip_ranking.h"
 #include "tests/unit/gtm/steer/world.h"
 
 static void the_nearest_region_answers(void **state)

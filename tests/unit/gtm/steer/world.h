@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "gtm/proximity/geoip.h"
+#include "gtm/proximity/geoip_ranking.h"
 #include "gtm/steer/steer.h"
 
 enum { WORLD_MAX_MEMBERS = 32 };

@@ -1,0 +1,195 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * view_publish: builds a view from the membership state when that has changed, at a limited rate,
+ * and posts it to subscribers. Gaps in an edge's reports are filled from the previous view.
+ */
+#include "cluster/agent/cluster_priv.h"
+#include "cluster/codec/fact_codec.h"
+#include "core/base/error.h"
+#include "core/log/log.h"
+
+static void keep_node_fact(struct view_member *edge, const struct view_member *before)
+{
+	memcpy(edge->addresses, before->addresses, sizeof(edge->addresses));
+	edge->n_addresses = before->n_addresses;
+	edge->ports = before->ports;
+	edge->rescue_addr = before->rescue_addr;
+	edge->capacity_rps = before->capacity_rps;
+}
+
+/* While an edge's report is incomplete, the services that it lacks keep their previous state. */
+static void keep_missing_services(const struct view *last, struct view *view,
+				  struct view_member *edge)
+{
+	if (!edge->services_incomplete || !member_is_known_live(edge))
+		return;
+	const struct view_member *before = view_member_by_id(last, &edge->id);
+	if (!before || !member_is_live(before->state))
+		return;
+	struct view_service *all = view_services(view, edge->n_services + before->n_services);
+	size_t n = 0, next = 0;
+
+	if (!all)
+		return;
+	for (size_t i = 0; i < before->n_services; i++) {
+		struct view_service service = before->services[i];
+
+		while (next < edge->n_services &&
+		       strcmp(edge->services[next].name, service.name) <= 0)
+			all[n++] = edge->services[next++];
+		if (n > 0 && strcmp(all[n - 1].name, service.name) == 0)
+			continue;
+		service.name = view_str(view, service.name);
+		if (service.name)
+			all[n++] = service;
+	}
+	while (next < edge->n_services)
+		all[n++] = edge->services[next++];
+	edge->services = all;
+	edge->n_services = n;
+}
+
+/* The first fact of an edge's new process invalidates all its earlier facts, and their replacements
+ * arrive one by one. Until then the previous view's values apply, as the edge is still serving. */
+static void keep_facts_across_upgrade(const struct agent *agent, struct view_member *edge)
+{
+	if (!(edge->roles & ROLE_EDGE) || edge->is_indirect || !member_is_known_live(edge))
+		return;
+	const struct view_member *before = view_member_by_id(agent->view, &edge->id);
+	const struct member *member = groups_member(agent->groups, &edge->id);
+	if (!member || !before || before->is_indirect || !member_is_known_live(before))
+		return;
+	if (!facts_find(&member->facts, FACT_NODE))
+		keep_node_fact(edge, before);
+	if (!facts_find(&member->facts, FACT_DRAIN))
+		edge->draining = before->draining;
+}
+
+/* Logs once whenever the cluster gets both a large report and a member that cannot read it. */
+static void warn_of_old_members(struct cluster *cluster, const struct view *view)
+{
+	const struct view_member *large = NULL, *old = NULL;
+
+	for (size_t i = 0; !large && i < view->n_members; i++) {
+		if (member_is_known_live(&view->members[i]) &&
+		    view->members[i].n_services > FACT_MAX_SERVICES)
+			large = &view->members[i];
+	}
+	for (size_t i = 0; large && !old && i < view->n_members; i++) {
+		const struct member *member =
+			groups_member(cluster->agent.groups, &view->members[i].id);
+
+		if (member && member_is_live(member->state) &&
+		    member->alive.protocol_max < SWIM_PROTOCOL_LARGE_REPORTS)
+			old = &view->members[i];
+	}
+	if (old && !cluster->has_warned_of_old_members)
+		LOG_WARN("cluster.services_truncated",
+			 kv_str("msg",
+				"a member runs a release that reads only `limit` services of "
+				"an edge and cannot steer the others; upgrade that member"),
+			 kv_str("member", old->name), kv_str("edge", large->name),
+			 kv_uint("services", large->n_services),
+			 kv_uint("limit", FACT_MAX_SERVICES));
+	cluster->has_warned_of_old_members = old != NULL;
+}
+
+/* Returns NULL when out of memory. */
+static struct view *view_build(struct cluster *cluster)
+{
+	const struct agent *agent = &cluster->agent;
+	struct view *view = groups_view(agent->groups, agent->cached_members);
+
+	if (!view)
+		return NULL;
+	view->evicted = view_bytes(
+		view, span_of(agent->evictions.ids, agent->evictions.n * MEMBER_ID_BYTES));
+	if (agent->evictions.n && !view->evicted.len) {
+		view_unref(view);
+		return NULL;
+	}
+	for (size_t i = 0; agent->view && i < view->n_members; i++) {
+		keep_facts_across_upgrade(agent, &view->members[i]);
+		keep_missing_services(agent->view, view, &view->members[i]);
+	}
+	warn_of_old_members(cluster, view);
+	if ((agent->conf->n_join == 0 || cluster->is_only_seed) && groups_alone(agent->groups))
+		view->is_joining = false; /* there is no other member to join */
+	view->is_isolated = agent_is_isolated(cluster);
+	view->number = ++cluster->view_number;
+	return view;
+}
+
+struct view_mail {
+	struct mail mail;
+	struct view *view; /* one reference */
+	cluster_view_fn fn;
+	void *arg;
+};
+
+static void on_cluster_view_mail(struct mail *mail, bool dropped)
+{
+	struct view_mail *view_mail = CONTAINER_OF(mail, struct view_mail, mail);
+
+	if (dropped)
+		view_unref(view_mail->view);
+	else
+		view_mail->fn(view_mail->view, view_mail->arg);
+	free(view_mail);
+}
+
+int view_post(struct view *view, const struct view_subscriber *to)
+{
+	struct view_mail *mail = calloc(1, sizeof(*mail));
+
+	if (!mail)
+		return err_new(-ENOMEM);
+	mail->mail.fn = on_cluster_view_mail;
+	mail->view = view_ref(view);
+	mail->fn = to->fn;
+	mail->arg = to->arg;
+	mailbox_post(to->mailbox, &mail->mail);
+	return 0;
+}
+
+void publish_view(struct cluster *cluster)
+{
+	const struct view_subscriber *subscriber;
+
+	CHANNELS_CALL(cluster, before_view);
+	struct view *view = view_build(cluster);
+	if (!view)
+		return; /* the next change tries again */
+	CHANNELS_CALL(cluster, fill_view, view);
+	view_unref(cluster->agent.view);
+	cluster->agent.view = view;
+	cluster->view_due = false;
+	CHANNELS_CALL(cluster, members_changed);
+	agent_count(cluster, CLUSTER_METRIC_VIEWS, 1);
+	SLIST_FOREACH(subscriber, &cluster->subscribers, entry)
+	(void)view_post(view, subscriber);
+}
+
+void on_view_timer(void *arg)
+{
+	struct cluster *cluster = cluster_enter(arg);
+	size_t n_members = cluster->agent.view ? cluster->agent.view->n_members : 0;
+
+	loop_timer_set(&cluster->view_timer,
+		       mono_add_ms(loop_now(cluster->thread.loop),
+				   CLUSTER_VIEW_MS + (int64_t)n_members / 10));
+	if (cluster->view_due)
+		publish_view(cluster);
+	else
+		loop_timer_stop(&cluster->view_timer);
+}
+
+/* The first change is published at once, and later ones are batched. */
+void agent_view_changed(struct agent *agent)
+{
+	struct cluster *cluster = cluster_of(agent);
+
+	cluster->view_due = true;
+	if (cluster->view_timer.at.ns == MONO_NEVER.ns)
+		loop_timer_set(&cluster->view_timer, loop_now(cluster->thread.loop));
+}

@@ -1,0 +1,123 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * address_probe_record: the gossip record of per-address probes (RECORD_REACH), and the targets
+ * that a request implies. A GTM publishes a request. Vantage points expand it with the edges in
+ * their own view, so its size does not depend on the number of edges. They publish one result for
+ * each target that they probe. Pure; any thread.
+ */
+#pragma once
+
+#include "cluster/model/view.h"
+#include "core/base/arena.h"
+#include "core/base/buf.h"
+
+enum {
+	REACH_MAX_REGIONS = 64,
+	REACH_MAX_CHECKS = 256,
+	REACH_MAX_REQUEST_BYTES = 24 * 1024,
+	REACH_ARENA_BYTES = 1024 * 1024, /* holds any request once it is read */
+	REACH_MAX_RESULTS = 4096,        /* per member */
+	REACH_MAX_CHECK_TARGETS = 32768, /* of all explicit probes together */
+};
+
+enum {
+	REACH_INTERVAL_MS = 1000, /* of the default probe */
+	REACH_TIMEOUT_MS = 1500, /* of the default probe; the kernel repeats a lost SYN after 1 s */
+	REACH_FALL = 3,          /* failures in a row until a target fails */
+	REACH_RISE = 2,          /* successes in a row until it passes again */
+};
+
+/* ---- the request ---- */
+
+struct reach_region {
+	const char *name;
+	const struct prefix *prefixes; /* an edge's other addresses are never probed */
+	size_t n_prefixes;
+	const struct addr *static_addresses;
+	size_t n_static_addresses;
+	bool has_default_static_probe; /* some service here has no explicit probe */
+};
+
+/* A service's explicit `probe`. */
+struct reach_check {
+	const char *service;
+	uint16_t port;
+	bool is_http; /* the HTTP request is in the GTM's RECORD_PROBE_REQUESTS */
+	uint32_t interval_ms, timeout_ms, n_vantage_points;
+	uint64_t regions; /* bit i: the request's i-th region */
+};
+
+struct reach_request {
+	struct reach_region regions[REACH_MAX_REGIONS];
+	size_t n_regions;
+	/* For static addresses, and edges that publish no ports. None: the default probe is off. */
+	uint16_t default_ports[MAX_PUBLIC_PORTS];
+	size_t n_default_ports;
+	struct reach_check checks[REACH_MAX_CHECKS];
+	size_t n_checks;
+};
+
+/* Appends to `out`. Errors: -ENOMEM, -EMSGSIZE (over REACH_MAX_REQUEST_BYTES). */
+int reach_request_pack(const struct reach_request *request, struct buf *out);
+/* The result is in `arena`. NULL: the bytes are empty or invalid, or the arena is full. */
+const struct reach_request *reach_request_read(struct span bytes, struct arena *arena);
+
+/* ---- targets ---- */
+
+struct reach_target {
+	uint64_t key;                    /* names it in results */
+	struct addr addr;                /* with the port */
+	size_t region;                   /* index in the request */
+	const struct view_member *edge;  /* NULL: a static address */
+	const struct reach_check *check; /* NULL: the default probe */
+	bool is_first_port;              /* of the default probe at this address */
+	bool has_default_probe;          /* of a check: the default probe covers its edge's port */
+	bool is_probed; /* false: the edge is dead or draining, or the check's service is down */
+};
+
+/* Calls fn for each target: static addresses first, then the edges from the view's member `first`
+ * on, wrapping around. A key repeats when edges share an address. Returns false if targets of
+ * explicit probes were left out because of REACH_MAX_CHECK_TARGETS. */
+typedef void (*reach_target_fn)(const struct reach_target *target, void *arg);
+bool reach_targets_each(const struct reach_request *request, const struct view *view, size_t first,
+			reach_target_fn fn, void *arg);
+/* A 40-bit hash. `service` is NULL for the default probe. */
+uint64_t reach_key(const struct addr *addr, const char *service);
+
+/* ---- the record ---- */
+
+/* The number is on the wire. */
+enum reach_outcome {
+	REACH_OK = 0,
+	REACH_TIMEOUT = 1,
+	REACH_REFUSED = 2,
+	REACH_NO_ROUTE = 3,
+	REACH_HTTP_FAILED = 4, /* no valid response */
+	REACH_BAD_STATUS = 5,
+	N_REACH_OUTCOMES
+};
+const char *reach_outcome_text(enum reach_outcome outcome);
+
+struct reach_result {
+	uint64_t key;
+	enum reach_outcome outcome;
+	bool has_worked; /* from this vantage point, at some time */
+	/* While the target was failing, the same kind of probe passed at another address of the
+	 * family. The vantage point's own network is therefore working. */
+	bool is_confirmed;
+};
+
+struct reach_record {
+	bool has_ipv6;
+	struct span request, results;
+};
+
+/* Appends to `out`. Results that do not fit beside the request are left out, the last first; the
+ * others are sorted in place. Returns the number left out. Errors: -ENOMEM. */
+int reach_record_pack(bool has_ipv6, struct span request, struct reach_result *results, size_t n,
+		      struct buf *out);
+/* The spans are in `arena`. False: the member has no valid record, and so runs no such probes. */
+bool reach_record_read(struct span bytes, struct arena *arena, struct reach_record *ret_record);
+/* Calls fn for each result of a record. No key repeats: a member has one vote. */
+typedef void (*reach_result_fn)(const struct reach_result *result, void *arg);
+void reach_results_each(struct span results, reach_result_fn fn, void *arg);

@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * rescue_record: the gossip record in which GTMs list where each region forwards the requests that
+ * it cannot serve (RECORD_RESCUE_TARGETS). It is published before any failure. Pure; any thread.
+ */
+#pragma once
+
+#include "cluster/model/view.h"
+#include "core/base/arena.h"
+#include "core/base/buf.h"
+
+enum { RESCUE_MAX_TARGETS = 3, RESCUE_FORWARD_ALL = 31 };
+#define RESCUE_ANY_RPS UINT32_MAX
+
+struct rescue_row {
+	const char *service, *region;
+	bool is_drained; /* an operator drained the region, so it must serve no request itself */
+	struct rescue_row_target {
+		const char *region;
+		uint32_t spare_rps;    /* shared by all edges of the forwarding region */
+	} targets[RESCUE_MAX_TARGETS]; /* best first */
+	size_t n_targets;
+	/* While requests fail: forward this many of RESCUE_FORWARD_ALL without trying an origin. */
+	uint8_t forward;
+};
+
+/* Appends a GTM's record to `out`: each name once, 4 bytes per row and 3 per target. A capacity
+ * above 4,095 is rounded down to 12 significant bits. Errors: -ENOMEM, -EMSGSIZE (over
+ * GOSSIP_RECORD_MAX_BYTES or 255 regions). */
+int rescue_pack(const struct rescue_row *rows, size_t n, struct buf *out);
+/* Decodes one region's rows into `arena`; their names point into the record. Returns false if the
+ * record is invalid or the arena is full. */
+bool rescue_unpack(struct span record, const char *region, struct arena *arena,
+		   struct rescue_row **ret_rows, size_t *ret_n);

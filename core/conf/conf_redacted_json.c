@@ -1,0 +1,175 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * conf_redacted_json: parses the text again, and walks it along the key tables. Binding has already
+ * validated its shape, depth and size. The bound structs are not used, because checks modify them.
+ */
+#include "core/conf/conf_redacted_json.h"
+
+#include "core/base/url_userinfo.h"
+#include "core/conf/conf_priv.h"
+
+struct json_walk {
+	yaml_document_t *document;
+	const uint8_t *salt;
+	bool is_secret; /* strings in this subtree are hidden */
+};
+
+static json_t *value_to_json(struct json_walk walk, const struct conf_key *key,
+			     const yaml_node_t *node);
+
+/* Matches by name, so that a new key is safe by default. Headers, queries and the payload of a
+ * health check can carry credentials. */
+static bool holds_secrets(const char *name)
+{
+	static const char *const ends[] = { "secret",  "password", "token", "headers",
+					    "cookies", "query",    "send" };
+
+	for (size_t i = 0; i < ARRAY_LEN(ends); i++)
+		if (span_ends(span_str(name), span_str(ends[i])))
+			return strcmp(name, "response_headers") != 0;
+	return false;
+}
+
+/* For URLs that the daemon itself requests: key sets, a collector, a health check. */
+static bool has_url_query(const char *name, struct span text)
+{
+	return (span_ends(span_str(name), SPAN_LIT("url")) || strcmp(name, "endpoint") == 0 ||
+		strcmp(name, "path") == 0) &&
+	       text.len && memchr(text.at, '?', text.len);
+}
+
+static bool has_url_user(const char *text)
+{
+	while ((text = strstr(text, "://"))) {
+		text += strlen("://");
+		if (url_userinfo_len(span_str(text)))
+			return true;
+	}
+	return false;
+}
+
+static json_t *scalar_to_json(struct json_walk walk, const struct conf_key *key,
+			      const yaml_node_t *node)
+{
+	enum conf_type type = key->type == CONF_TYPE_LIST ? key->item : key->type;
+	struct span text = conf_node_text(node);
+	uint32_t count;
+	bool yes;
+
+	if (type == CONF_TYPE_BOOL && conf_scalar_parse(NULL, key, type, text, &yes))
+		return json_boolean(yes);
+	if (type == CONF_TYPE_COUNT && conf_scalar_parse(NULL, key, type, text, &count))
+		return json_integer(count);
+	if (type == CONF_TYPE_STRING && (walk.is_secret || has_url_user((const char *)text.at)))
+		return json_sprintf(CONF_HIDDEN "%08x)", (unsigned)siphash(walk.salt, text));
+	return json_stringn((const char *)text.at, text.len);
+}
+
+static const yaml_node_t *walk_node(struct json_walk walk, int index)
+{
+	return yaml_document_get_node(walk.document, index);
+}
+
+/* Searches the mapping and those that it merges. NULL: absent. */
+static const yaml_node_t *mapping_lookup(struct json_walk walk, const yaml_node_t *mapping,
+					 const char *name, const char *alias)
+{
+	while (mapping && mapping->type == YAML_MAPPING_NODE) {
+		const yaml_node_t *merged = NULL;
+		for (const yaml_node_pair_t *pair = mapping->data.mapping.pairs.start;
+		     pair < mapping->data.mapping.pairs.top; pair++) {
+			struct span key = conf_node_text(walk_node(walk, pair->key));
+			if (span_eq(key, span_str(name)) || span_eq(key, span_str(alias)))
+				return walk_node(walk, pair->value);
+			if (span_eq(key, SPAN_LIT("<<")))
+				merged = walk_node(walk, pair->value);
+		}
+		mapping = merged;
+	}
+	return NULL;
+}
+
+static json_t *section_to_json(struct json_walk walk, const struct conf_section *section,
+			       const yaml_node_t *node)
+{
+	const struct conf_key *key = conf_direct_key(section, node);
+
+	if (key && key->name[0])
+		return json_pack("{so}", key->name, value_to_json(walk, key, node));
+	if (key)
+		return value_to_json(walk, key, node);
+	CLEANUP(json_drop) json_t *tree = json_object();
+	for (key = section->keys; key->type != CONF_TYPE_END; key++) {
+		const yaml_node_t *value =
+			mapping_lookup(walk, node, key->name, conf_key_name(section, key));
+		if (value &&
+		    json_object_set_new(tree, key->name, value_to_json(walk, key, value)) < 0)
+			return NULL;
+	}
+	return TAKE(tree);
+}
+
+static json_t *item_to_json(struct json_walk walk, const struct conf_key *key,
+			    const yaml_node_t *node)
+{
+	walk.is_secret &= key->item == CONF_TYPE_SECTION; /* scalar lists hold only names */
+	return key->item == CONF_TYPE_SECTION ? section_to_json(walk, key->section, node)
+					      : scalar_to_json(walk, key, node);
+}
+
+static json_t *list_to_json(struct json_walk walk, const struct conf_key *key,
+			    const yaml_node_t *node)
+{
+	if (node->type != YAML_SEQUENCE_NODE)
+		return json_pack("[o]", item_to_json(walk, key, node));
+	CLEANUP(json_drop) json_t *tree = json_array();
+	for (const yaml_node_item_t *at = node->data.sequence.items.start;
+	     at < node->data.sequence.items.top; at++) {
+		if (json_array_append_new(tree, item_to_json(walk, key, walk_node(walk, *at))) < 0)
+			return NULL;
+	}
+	return TAKE(tree);
+}
+
+static json_t *map_to_json(struct json_walk walk, const struct conf_key *key,
+			   const yaml_node_t *node)
+{
+	CLEANUP(json_drop) json_t *tree = json_object();
+
+	for (const yaml_node_pair_t *pair = node->data.mapping.pairs.start;
+	     pair < node->data.mapping.pairs.top; pair++) {
+		const char *name = (const char *)walk_node(walk, pair->key)->data.scalar.value;
+		json_t *item = section_to_json(walk, key->section, walk_node(walk, pair->value));
+		if (json_object_set_new(tree, name, item) < 0)
+			return NULL;
+	}
+	return TAKE(tree);
+}
+
+static json_t *value_to_json(struct json_walk walk, const struct conf_key *key,
+			     const yaml_node_t *node)
+{
+	walk.is_secret =
+		holds_secrets(key->name) || (walk.is_secret && strcmp(key->name, "name") != 0);
+	if (key->type == CONF_TYPE_SECTION)
+		return section_to_json(walk, key->section, node);
+	if (key->type == CONF_TYPE_LIST)
+		return list_to_json(walk, key, node);
+	if (key->type == CONF_TYPE_MAP)
+		return map_to_json(walk, key, node);
+	walk.is_secret |= has_url_query(key->name, conf_node_text(node));
+	return scalar_to_json(walk, key, node);
+}
+
+json_t *conf_to_json(const struct conf *conf, const uint8_t salt[SIPHASH_KEY_BYTES])
+{
+	CLEANUP(conf_yaml_fini) struct conf_yaml yaml;
+	const struct json_walk walk = { .document = &yaml.document, .salt = salt };
+
+	MUST(conf_n_errors(conf) == 0);
+	if (!conf_yaml_load(&yaml, conf->text))
+		return NULL;
+	const yaml_node_t *root = yaml_document_get_root_node(&yaml.document);
+
+	return root ? section_to_json(walk, conf->section, root) : json_object();
+}

@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * conf_redacted_json: converts a configuration to JSON, for display and comparison. It holds the
+ * keys that the file sets, in the order of the reference, with aliases and merges expanded.
+ */
+#pragma once
+
+#include "core/base/json.h"
+#include "core/base/siphash.h"
+#include "core/conf/conf.h"
+
+/* `conf` must have no errors. A possible secret is replaced by a short hash under `salt`, so that a
+ * change still shows. The caller owns the result. NULL: out of memory. */
+json_t *conf_to_json(const struct conf *conf, const uint8_t salt[SIPHASH_KEY_BYTES]);

@@ -1,0 +1,622 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * config_reload: queues and runs configuration reloads. Keys that need a restart are compared with
+ * the startup configuration, so each reload reports them until a restart or until they are
+ * reverted.
+ *
+ * Reading, parsing and comparing run on another thread. Only one attempt is in flight, so the trees
+ * that it is compared with do not change meanwhile.
+ */
+#include "core/process/config_reload.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "core/base/crypto.h"
+#include "core/base/env.h"
+#include "core/base/error.h"
+#include "core/base/hash.h"
+#include "core/base/small_file.h"
+#include "core/conf/conf_diff.h"
+#include "core/conf/conf_redacted_json.h"
+#include "core/conf/log_admin_geo_conf.h"
+#include "core/event/thread_pool.h"
+#include "core/log/log.h"
+#include "core/metrics/metrics.h"
+#include "core/process/cli_reload_upgrade.h"
+#include "core/process/process.h"
+
+enum {
+	LOGGED_KEYS_BYTES = 500,
+	MAX_MESSAGE_BYTES = 64 * 1024,
+	NS_PER_USEC = 1000,
+	MAX_WAITING = 16
+};
+
+/* One reload or dry run, from the request to the result. */
+struct reload_attempt {
+	STAILQ_ENTRY(reload_attempt) link;
+	char file[PATH_MAX];
+	struct buf text;   /* the request body; empty: `file` is read */
+	struct conf *conf; /* owned until the program gets it */
+	struct job job;    /* reads, parses and compares it */
+	struct reload *reload;
+	bool is_reading; /* the job owns it */
+	int read_r;
+	bool is_dry_run;
+	bool is_remote;                  /* a dry run for a client without access to local files */
+	struct admin_deferred *deferred; /* NULL: no client waits */
+	/* Owned; NULL until it is read, or if it is invalid: */
+	json_t *tree, *changes;
+	json_t *restart; /* the keys that would need a restart */
+	/* From reload_end(): */
+	int r;
+	struct span messages;
+};
+
+struct reload {
+	struct loop *loop;
+	const struct reload_program *program;
+	void *arg;
+	char path[PATH_MAX - sizeof(RELOAD_STAGED)]; /* absolute */
+	uint64_t exe_version;                        /* of the running executable */
+	uint8_t salt[SIPHASH_KEY_BYTES];
+	const struct conf *first, *running;  /* borrowed from the compiled configurations */
+	json_t *first_tree, *tree, *restart; /* owned */
+	enum { RELOAD_EARLY, RELOAD_OPEN, RELOAD_STOPPED } phase;
+	struct reload_attempt *current; /* owned; NULL: none */
+	STAILQ_HEAD(, reload_attempt) waiting;
+	size_t n_waiting;
+	struct loop_timer next_timer, poll_timer;
+	struct file_settle settle;
+	struct mailbox mailbox;
+	struct thread_pool *reader;
+	struct metric_block *metrics;
+};
+
+enum { METRIC_APPLIED, METRIC_FAILED, METRIC_LAST, METRIC_RESTART, N_METRICS };
+/* clang-format off */
+static const struct metric_def metric_defs[N_METRICS] = {
+	[METRIC_APPLIED]   = { "meridian_config_reloads_total",          METRIC_COUNTER, "Counts successful configuration reloads." },
+	[METRIC_FAILED]  = { "meridian_config_reloads_failed_total",   METRIC_COUNTER, "Counts configuration reloads that failed." },
+	[METRIC_LAST]    = { "meridian_config_last_reload_successful", METRIC_GAUGE,   "Is 0 if the last reload failed and the previous configuration is still in use, otherwise 1." },
+	[METRIC_RESTART] = { "meridian_config_restart_needed",         METRIC_GAUGE,   "Reports the number of changed configuration keys that take effect only after a restart or a binary upgrade." },
+};
+/* clang-format on */
+
+/* ---- comparing ---- */
+
+static bool is_under_any(const char *key, const char *const *patterns)
+{
+	while (*patterns && !conf_diff_key_is_under(key, *patterns))
+		patterns++;
+	return *patterns != NULL;
+}
+
+static bool key_needs_restart(const struct reload *reload, const char *key)
+{
+	static const char *const fixed[] = { "node", "cluster",      "admin", "process",
+					     "log",  "state_folder", NULL };
+	static const char *const exceptions[] = { "node.capacity.connections",
+						  "node.capacity.cpu",
+						  "node.capacity.metric",
+						  "node.zone",
+						  "process.watch",
+						  "log.level",
+						  NULL };
+
+	return is_under_any(key, reload->program->restart_keys) ||
+	       (is_under_any(key, fixed) && !is_under_any(key, exceptions));
+}
+
+static const char *change_key(const json_t *change)
+{
+	return json_string_value(json_object_get(change, "key"));
+}
+
+static json_t *list_restart_keys(const struct reload *reload, const struct reload_attempt *attempt)
+{
+	CLEANUP(json_drop) json_t *changes = conf_diff(reload->first_tree, attempt->tree);
+	json_t *keys = changes ? json_array() : NULL, *change;
+	const char *one_more = NULL;
+	size_t i;
+
+	json_array_foreach(changes, i, change)
+	{
+		if (key_needs_restart(reload, change_key(change)))
+			json_array_append_new(keys, json_string(change_key(change)));
+	}
+	if (reload->program->restart_key)
+		one_more = reload->program->restart_key(conf_root(reload->first),
+							conf_root(attempt->conf));
+	if (one_more)
+		json_array_append_new(keys, json_string(one_more));
+	return keys;
+}
+
+static int read_attempt_conf(const struct reload *reload, struct reload_attempt *attempt)
+{
+	const struct conf_section *section = reload->program->section;
+	void *root;
+
+	if (attempt->text.failed)
+		return err_new(-ENOMEM);
+	if (attempt->text.len)
+		return err_pass(conf_read_text(buf_span(&attempt->text), reload->path, section,
+					       &attempt->conf, &root));
+	if (small_file_check_regular(attempt->file) < 0) /* a FIFO would block all later reloads */
+		return err_new(-ESPIPE);
+	return err_pass(conf_read_file(attempt->file, section, &attempt->conf, &root));
+}
+
+static int read_and_compare(const struct reload *reload, struct reload_attempt *attempt)
+{
+	int r = read_attempt_conf(reload, attempt);
+
+	if (r < 0 || conf_n_errors(attempt->conf))
+		return err_pass(r);
+	attempt->tree = conf_to_json(attempt->conf, reload->salt);
+	if (!attempt->tree)
+		return err_new(-ENOMEM);
+	attempt->changes = conf_diff(reload->tree, attempt->tree);
+	attempt->restart = list_restart_keys(reload, attempt);
+	return attempt->changes && attempt->restart ? 0 : err_new(-ENOMEM);
+}
+
+/* ---- watching files ---- */
+
+/* Samples the files, and schedules the next poll. False: process.watch is off. */
+static bool poll_config_files(struct reload *reload)
+{
+	const struct process_section *process = conf_section_get(reload->running, &process_section);
+
+	if (!process->watch)
+		return false;
+	file_settle_begin(&reload->settle);
+	file_settle_add(&reload->settle, reload->path);
+	if (reload->program->watch_files)
+		reload->program->watch_files(&reload->settle, reload->arg);
+	loop_timer_set(&reload->poll_timer, mono_add_ms(loop_now(reload->loop), SETTLE_POLL_MS));
+	return true;
+}
+
+static void on_config_poll(void *arg)
+{
+	struct reload *reload = arg;
+
+	if (poll_config_files(reload) && file_settle_changed(&reload->settle) && !reload->current)
+		reload_request(reload);
+}
+
+/* ---- reporting the result ---- */
+
+static const char *reload_reason(int r)
+{
+	if (r == -EBUSY)
+		return "a binary upgrade is in progress; try again";
+	if (r == -ESPIPE)
+		return "it is a directory, pipe or device; a reload needs a regular file";
+	if (r == -ECANCELED)
+		return "the process is stopping, or has been replaced by a binary upgrade";
+	return r > 0 ? "the file has errors" : err_text(r);
+}
+
+/* "FILE: 2 errors", which ends a list of errors. */
+static bool is_count_line(struct span line, const char *file)
+{
+	struct span rest = span_from(line, strlen(file));
+
+	return span_starts(line, span_str(file)) && span_starts(rest, SPAN_LIT(": ")) &&
+	       rest.len > 2 && isdigit(rest.at[2]);
+}
+
+static void log_reload_messages(const struct reload_attempt *attempt)
+{
+	static const char warning[] = ": warning: ";
+	struct span rest = attempt->messages, line;
+
+	while (span_cut(&rest, '\n', &line)) {
+		if (!line.len || (!rest.len && is_count_line(line, attempt->file)))
+			continue;
+		if (attempt->r != 0 && !memmem(line.at, line.len, warning, strlen(warning)))
+			LOG_ERROR("config.wrong", kv_span("at", line));
+		else
+			LOG_WARN("config.odd", kv_span("at", line));
+	}
+}
+
+/* Logs only keys, because the log has a wider audience than the file. Several share a line, because
+ * lines are rate-limited. */
+static void log_changed_keys(const json_t *changes)
+{
+	struct buf keys;
+	json_t *change;
+	size_t i;
+
+	buf_init(&keys, 2 * (size_t)LOGGED_KEYS_BYTES + 4);
+	json_array_foreach(changes, i, change)
+	{
+		buf_printf(&keys, " %c%.*s", conf_diff_sign(change), LOGGED_KEYS_BYTES,
+			   change_key(change));
+		if (keys.len < LOGGED_KEYS_BYTES && i + 1 < json_array_size(changes))
+			continue;
+		LOG_INFO("config.changed", kv_span("keys", span_trim(buf_span(&keys))));
+		buf_reset(&keys);
+	}
+	buf_fini(&keys);
+}
+
+static void commit_reload(struct reload *reload, const struct reload_attempt *attempt)
+{
+	const struct log_section *log = conf_section_get(attempt->conf, &log_section);
+	json_t *key;
+	size_t i;
+
+	reload->running = attempt->conf;
+	json_decref(reload->tree);
+	json_decref(reload->restart);
+	reload->tree = json_incref(attempt->tree);
+	reload->restart = json_incref(attempt->restart);
+	log_set_level((enum log_level)log->level);
+	log_changed_keys(attempt->changes);
+	json_array_foreach(reload->restart, i, key)
+	{
+		LOG_WARN("config.restart-needed", kv_str("key", json_string_value(key)));
+	}
+	LOG_INFO("config.loaded", kv_str("file", reload->path),
+		 kv_uint("changes", json_array_size(attempt->changes)));
+	metric_add(reload->metrics, METRIC_APPLIED, 1);
+	metric_set(reload->metrics, METRIC_LAST, 1);
+	metric_set(reload->metrics, METRIC_RESTART, (int64_t)json_array_size(reload->restart));
+	process_notify("READY=1\nSTATUS=");
+	loop_timer_set(&reload->poll_timer, loop_now(reload->loop));
+}
+
+static void report_reload_failure(struct reload *reload, const struct reload_attempt *attempt)
+{
+	LOG_ERROR("config.kept", kv_str("file", attempt->file),
+		  kv_str("reason", reload_reason(attempt->r)),
+		  kv_str("then", "the previous configuration stays in use"));
+	metric_add(reload->metrics, METRIC_FAILED, 1);
+	if (strcmp(attempt->file, reload->path) !=
+	    0) { /* a staged file; the real one is unaffected */
+		process_notify("READY=1");
+		return;
+	}
+	metric_set(reload->metrics, METRIC_LAST, 0);
+	process_notify(
+		"READY=1\nSTATUS=The last reload failed; the previous configuration is in use");
+}
+
+static void write_reload_result(struct admin_request *request, void *arg)
+{
+	const struct reload_attempt *attempt = arg;
+	json_t *result = json_pack("{s:s, s:b}", "file", attempt->file, "ok", attempt->r == 0);
+
+	json_set_span(result, "messages", attempt->messages);
+	if (attempt->r == 0) {
+		json_object_set(result, "changes", attempt->changes);
+		json_object_set(result, "restart_needed", attempt->restart);
+	} else {
+		json_object_set_new(result, "error", json_string(reload_reason(attempt->r)));
+		request->status = attempt->r > 0 ? RELOAD_STATUS_INVALID : RELOAD_STATUS_FAILED;
+	}
+	admin_reply_json(request, result);
+}
+
+static void finish_reload_attempt(struct reload_attempt *attempt)
+{
+	if (attempt->deferred)
+		admin_complete(TAKE(attempt->deferred), write_reload_result, attempt);
+	if (attempt->is_reading) /* on_config_read() frees it */
+		return;
+	buf_fini(&attempt->text);
+	json_decref(attempt->tree);
+	json_decref(attempt->changes);
+	json_decref(attempt->restart);
+	free(attempt);
+}
+
+void reload_end(struct reload *reload, int r, struct span messages)
+{
+	struct reload_attempt *attempt = TAKE(reload->current);
+
+	if (!attempt) /* reload_stop() has ended it */
+		return;
+	attempt->r = r;
+	attempt->messages = messages;
+	if (!attempt->is_dry_run) {
+		log_reload_messages(attempt);
+		if (r == 0)
+			commit_reload(reload, attempt);
+		else
+			report_reload_failure(reload, attempt);
+	}
+	finish_reload_attempt(attempt);
+	loop_timer_set(&reload->next_timer, loop_now(reload->loop));
+}
+
+/* ---- the queue ---- */
+
+static struct reload_attempt *reload_dequeue(struct reload *reload)
+{
+	struct reload_attempt *attempt = STAILQ_FIRST(&reload->waiting);
+
+	STAILQ_REMOVE_HEAD(&reload->waiting, link);
+	reload->n_waiting--;
+	return attempt;
+}
+
+static void notify_reloading(struct reload *reload)
+{
+	char state[64];
+
+	snprintf(state, sizeof(state), "RELOADING=1\nMONOTONIC_USEC=%" PRId64,
+		 mono_read().ns / NS_PER_USEC);
+	process_notify(state);
+	if (poll_config_files(reload))
+		file_settle_accept(&reload->settle);
+}
+
+/* Compiling would open any file that the text names, and errors would quote its contents. */
+static void end_syntax_check(struct reload *reload, struct conf *conf)
+{
+	CLEANUP(buf_fini) struct buf messages;
+
+	buf_init(&messages, MAX_MESSAGE_BYTES);
+	if (conf_n_errors(conf))
+		conf_print_errors(conf, &messages);
+	else
+		buf_add_str(&messages,
+			    "only the syntax was checked; a full check needs the member's "
+			    "admin socket\n");
+	reload_end(reload, conf_n_errors(conf) > 0, buf_span(&messages));
+	conf_free(conf);
+}
+
+static void run_config_read(struct job *job)
+{
+	struct reload_attempt *attempt = CONTAINER_OF(job, struct reload_attempt, job);
+
+	attempt->read_r = read_and_compare(attempt->reload, attempt);
+}
+
+static void on_config_read(struct mail *mail, bool dropped)
+{
+	struct reload_attempt *attempt = CONTAINER_OF(mail, struct reload_attempt, job.mail);
+	struct reload *reload = attempt->reload;
+
+	attempt->is_reading = false;
+	if (dropped || reload->phase == RELOAD_STOPPED) {
+		conf_free(attempt->conf);
+		finish_reload_attempt(attempt);
+	} else if (attempt->read_r < 0) {
+		conf_free(TAKE(attempt->conf));
+		reload_end(reload, attempt->read_r, SPAN_NONE);
+	} else if (attempt->is_remote) {
+		end_syntax_check(reload, attempt->conf);
+	} else {
+		reload->program->begin(attempt->conf, attempt->is_dry_run, reload->arg);
+	}
+}
+
+static void begin_next_reload(void *arg)
+{
+	struct reload *reload = arg;
+
+	if (reload->phase != RELOAD_OPEN || reload->current || !reload->n_waiting)
+		return;
+	struct reload_attempt *attempt = reload->current = reload_dequeue(reload);
+	if (!attempt->is_dry_run)
+		notify_reloading(reload);
+	attempt->job = (struct job){ .run = run_config_read, .mail = { .fn = on_config_read } };
+	attempt->reload = reload;
+	int r = thread_pool_submit(reload->reader, &attempt->job);
+	attempt->is_reading = r == 0;
+	if (r < 0)
+		reload_end(reload, r, SPAN_NONE);
+}
+
+/* Queues a reload of the file's path plus `suffix`, for a later iteration. NULL: out of memory. */
+static struct reload_attempt *reload_enqueue(struct reload *reload, const char *suffix)
+{
+	struct reload_attempt *attempt = calloc(1, sizeof(*attempt));
+
+	if (!attempt)
+		return NULL;
+	snprintf(attempt->file, sizeof(attempt->file), "%s%s", reload->path, suffix);
+	STAILQ_INSERT_TAIL(&reload->waiting, attempt, link);
+	reload->n_waiting++;
+	loop_timer_set(&reload->next_timer, loop_now(reload->loop));
+	return attempt;
+}
+
+void reload_request(struct reload *reload)
+{
+	const struct reload_attempt *attempt;
+
+	STAILQ_FOREACH (attempt, &reload->waiting, link)
+		if (!attempt->deferred) /* it will read the current file anyway */
+			return;
+	if (reload->phase != RELOAD_STOPPED && !reload_enqueue(reload, ""))
+		LOG_ERROR("config.kept", kv_str("file", reload->path), kv_err(-ENOMEM));
+	begin_next_reload(reload);
+}
+
+/* ---- admin routes ---- */
+
+/* Even reading needs write permission, and other members have no access. A configuration in a
+ * request is only checked: a reload always reads this host's disk. */
+
+static void serve_config(struct admin_request *request, void *arg)
+{
+	const struct reload *reload = arg;
+
+	if (!request->caller.may_change) {
+		admin_fail(request, 403,
+			   "reading the configuration needs write permission: use the admin "
+			   "socket, a token or a client certificate");
+		return;
+	}
+	admin_reply_json(request,
+			 json_pack("{s:s, s:I, s:I, s:I, s:O, s:O*}", "file", reload->path,
+				   "file_stamp", (json_int_t)hash_file_stamp(reload->path, 0),
+				   "program_stamp", (json_int_t)reload->exe_version,
+				   "watchdog_usec", (json_int_t)env_number("WATCHDOG_USEC"),
+				   "restart_needed", reload->restart, "config",
+				   admin_query(request, "brief") ? NULL : reload->tree));
+}
+
+/* NULL: an error response has been written. */
+static struct reload_attempt *enqueue_for_request(struct reload *reload,
+						  struct admin_request *request, const char *suffix,
+						  bool is_dry_run)
+{
+	if (reload->phase == RELOAD_STOPPED || reload->n_waiting >= MAX_WAITING) {
+		admin_fail(request, 503,
+			   reload->n_waiting ? "too many reloads are queued; try again"
+					     : reload_reason(-ECANCELED));
+		return NULL;
+	}
+	struct reload_attempt *attempt = reload_enqueue(reload, suffix);
+	if (attempt) {
+		attempt->deferred = admin_defer(request);
+		attempt->is_dry_run = is_dry_run || !attempt->deferred;
+	}
+	if (attempt && attempt->deferred)
+		return attempt;
+	admin_reply_json(request, NULL);
+	return NULL;
+}
+
+static void serve_config_check(struct admin_request *request, void *arg)
+{
+	struct reload *reload = arg;
+	struct reload_attempt *attempt;
+
+	request->skips_audit = true;
+	attempt = enqueue_for_request(reload, request, "", true);
+	if (!attempt || !request->body.len)
+		return;
+	buf_init(&attempt->text, request->body.len);
+	buf_add(&attempt->text, request->body);
+	attempt->is_remote = !request->caller.is_at_socket;
+}
+
+static void serve_config_apply(struct admin_request *request, void *arg)
+{
+	if (request->body.len)
+		admin_fail(request, 400,
+			   "a reload does not accept a configuration in the request; edit the "
+			   "member's file");
+	else
+		(void)enqueue_for_request(
+			arg, request, admin_query(request, "staged") ? RELOAD_STAGED : "", false);
+}
+
+int reload_add_routes(struct reload *reload, struct admin *admin)
+{
+	int r = admin_route_add(admin, "/config", ADMIN_GET, serve_config, reload,
+				"the running configuration, with secrets hidden");
+
+	if (r == 0)
+		r = admin_route_add(
+			admin, "/config/check", ADMIN_POST, serve_config_check, reload,
+			"the changes that a reload would make, from the request body or the "
+			"member's file");
+	if (r == 0)
+		r = admin_route_add(
+			admin, "/config/apply", ADMIN_POST, serve_config_apply, reload,
+			"reloads and returns the result; ?staged=1: from FILE" RELOAD_STAGED);
+	return err_pass(r);
+}
+
+/* ---- setup and teardown ---- */
+
+/* Symbolic links are not resolved, because their targets may change. */
+static void reload_set_path(struct reload *reload, const char *path)
+{
+	CLEANUP(free_drop) char *dir = path[0] == '/' ? NULL : getcwd(NULL, 0);
+
+	snprintf(reload->path, sizeof(reload->path), "%s%s%s", dir ? dir : "", dir ? "/" : "",
+		 path);
+}
+
+int reload_new(struct loop *loop, const struct reload_program *program, const char *path,
+	       const struct conf *first, void *arg, struct reload **ret_reload)
+{
+	struct reload *reload = calloc(1, sizeof(*reload));
+
+	if (!reload)
+		return err_new(-ENOMEM);
+	reload->loop = loop;
+	reload->program = program;
+	reload->arg = arg;
+	reload->first = reload->running = first;
+	reload->exe_version = upgrade_exe_version();
+	reload_set_path(reload, path);
+	STAILQ_INIT(&reload->waiting);
+	loop_timer_init(&reload->next_timer, loop, begin_next_reload, reload);
+	loop_timer_init(&reload->poll_timer, loop, on_config_poll, reload);
+	file_settle_init(&reload->settle);
+	reload->mailbox.fd = -1;
+	int r = mailbox_open(&reload->mailbox, loop);
+	if (r == 0)
+		r = thread_pool_new(&reload->mailbox, &reload->reader);
+	if (r == 0)
+		r = crypto_random(reload->salt, sizeof(reload->salt));
+	if (r == 0)
+		r = metric_block_new(metric_defs, N_METRICS, NULL, &reload->metrics);
+	reload->first_tree = conf_to_json(first, reload->salt);
+	reload->tree = json_incref(reload->first_tree);
+	reload->restart = json_array();
+	if (r < 0 || !reload->tree || !reload->restart) {
+		reload_free(reload);
+		return r < 0 ? err_pass(r) : err_new(-ENOMEM);
+	}
+	metric_set(reload->metrics, METRIC_LAST, 1);
+	if (poll_config_files(reload))
+		file_settle_accept(&reload->settle);
+	*ret_reload = reload;
+	return 0;
+}
+
+void reload_start(struct reload *reload)
+{
+	reload->phase = RELOAD_OPEN;
+	loop_timer_set(&reload->next_timer, loop_now(reload->loop));
+}
+
+static void cancel_reload(struct reload_attempt *attempt)
+{
+	attempt->r = -ECANCELED;
+	finish_reload_attempt(attempt);
+}
+
+void reload_stop(struct reload *reload)
+{
+	reload->phase = RELOAD_STOPPED;
+	loop_timer_stop(&reload->next_timer);
+	loop_timer_stop(&reload->poll_timer);
+	if (reload->current)
+		cancel_reload(TAKE(reload->current));
+	while (reload->n_waiting)
+		cancel_reload(reload_dequeue(reload));
+}
+
+void reload_free(struct reload *reload)
+{
+	if (!reload)
+		return;
+	reload_stop(reload);
+	thread_pool_free(reload->reader);
+	if (reload->mailbox.fd >= 0)
+		mailbox_close(&reload->mailbox);
+	file_settle_fini(&reload->settle);
+	metric_block_free(reload->metrics);
+	json_decref(reload->first_tree);
+	json_decref(reload->tree);
+	json_decref(reload->restart);
+	free(reload);
+}

@@ -1,0 +1,359 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * discover_defaults: a value in the file or on the command line always overrides a discovered one.
+ */
+#include "ctl/drill/discover_defaults.h"
+
+#include <ctype.h>
+#include <stdio.h>
+
+enum {
+	TARGET_CLIENTS = 10,
+	OTHER_CLIENTS = 10, /* shared by the other regions, with at least one each */
+	MAX_RESOLVERS = 3,
+	MAX_TEXT_BYTES = 320,
+};
+/* For a name whose answer does not depend on the client's location (RFC 2544). */
+#define ANY_SUBNET "198.18.0.0/20"
+
+struct defaults {
+	struct ctl *ctl;
+	struct conf *conf;
+	struct drill *drill;
+	const char *gtm;
+	json_t *settings;
+	bool is_out_of_memory;
+};
+
+static void *defaults_alloc(struct defaults *ctx, size_t bytes)
+{
+	void *memory = conf_alloc(ctx->conf, bytes);
+
+	ctx->is_out_of_memory |= !memory;
+	return memory;
+}
+
+static char *defaults_strdup(struct defaults *ctx, const char *text)
+{
+	char *copy = defaults_alloc(ctx, strlen(text) + 1);
+
+	return copy ? memcpy(copy, text, strlen(text) + 1) : NULL;
+}
+
+/* Returns NULL if the member does not answer. */
+static json_t *get_drill_settings(struct ctl *ctl, const char *member, const char *key,
+				  const char *value, struct api_response *ret_answer)
+{
+	CLEANUP(buf_fini) struct buf path;
+
+	buf_init(&path, COMMAND_MAX_PATH_BYTES);
+	buf_add_str(&path, "/drill/settings");
+	path_add(&path, key, value);
+	*ret_answer = (struct api_response){ .r = -E2BIG, .error = "the name is too long" };
+	if (buf_text(&path))
+		ctl->send(&ctl->api, &(struct api_request){ .path = buf_text(&path), .at = member },
+			  ret_answer);
+	return ret_answer->r == 0 ? TAKE(ret_answer->json) : NULL;
+}
+
+static json_t *get_member_settings(const struct defaults *ctx, const char *member, const char *key,
+				   const char *value)
+{
+	struct api_response answer;
+	json_t *settings = get_drill_settings(ctx->ctl, member, key, value, &answer);
+
+	json_decref(answer.json);
+	return settings;
+}
+
+static bool is_target_region(const struct drill *drill, const json_t *region)
+{
+	return span_eq(span_str(drill->target.region), span_str(string_at(region, "region")));
+}
+
+static void set_target(struct defaults *ctx, const char *name, bool is_member)
+{
+	struct drill_target *target = &ctx->drill->target;
+
+	target->region = is_member ? NULL : defaults_strdup(ctx, name);
+	target->members = is_member ? defaults_alloc(ctx, sizeof(*target->members)) : NULL;
+	target->n_members = target->members ? 1 : 0;
+	if (target->members)
+		target->members[0] = defaults_strdup(ctx, name);
+}
+
+static int pick_region(struct defaults *ctx)
+{
+	const json_t *regions = json_object_get(ctx->settings, "regions");
+	const char *name = NULL;
+
+	JSON_EACH (region, regions) {
+		if (!json_object_get(region, "edge"))
+			continue;
+		if (json_object_get(region, "subnet")) {
+			name = string_at(region, "region");
+			break;
+		}
+		name = name ? name : string_at(region, "region");
+	}
+	if (!name)
+		return command_fail(ctx->ctl, COMMAND_FAILED,
+				    "no live edge has the service %s, so there is no region to "
+				    "pick; see `meridianctl status`",
+				    string_at(ctx->settings, "service"));
+	set_target(ctx, name, false);
+	return COMMAND_OK;
+}
+
+static int pick_gtm(struct defaults *ctx)
+{
+	json_t *gtms = json_object_get(ctx->settings, "gtms");
+	const char *first = NULL;
+	const char *name;
+	json_t *value;
+
+	json_object_foreach (gtms, name, value) {
+		if (strcmp(name, ctx->gtm) != 0 && (!first || strcmp(name, first) < 0))
+			first = name;
+	}
+	if (!first)
+		return command_fail(ctx->ctl, COMMAND_FAILED,
+				    "%s is the only live GTM, and this drill needs a second one",
+				    ctx->gtm);
+	set_target(ctx, first, true);
+	return COMMAND_OK;
+}
+
+static void cut_from_all_others(struct defaults *ctx)
+{
+	json_t *regions = json_object_get(ctx->settings, "member_regions");
+	struct drill_fault *fault = &ctx->drill->fault;
+	const char *name;
+	json_t *value;
+
+	fault->from = defaults_alloc(ctx, (json_object_size(regions) + 1) * sizeof(*fault->from));
+	json_object_foreach (regions, name, value) {
+		if (fault->from && !span_eq(span_str(name), span_str(ctx->drill->target.region)))
+			fault->from[fault->n_from++] = defaults_strdup(ctx, name);
+	}
+}
+
+static int fill_target(struct defaults *ctx)
+{
+	struct drill *drill = ctx->drill;
+	int status = COMMAND_OK;
+
+	if (!drill->target.pick)
+		return COMMAND_OK;
+	if (!drill->target.region && !drill->target.n_members)
+		status = drill->target.pick == DRILL_PICK_GTM ? pick_gtm(ctx) : pick_region(ctx);
+	drill->target.pick = DRILL_PICK_NONE;
+	if (drill_hits_origins(drill) && !drill->target.service)
+		drill->target.service = defaults_strdup(ctx, string_at(ctx->settings, "service"));
+	if (drill->fault.kind == DRILL_PARTITION && !drill->fault.n_from)
+		cut_from_all_others(ctx);
+	return status;
+}
+
+/* Prefers an edge of the target region. */
+static json_t *get_edge_settings(const struct defaults *ctx)
+{
+	const char *service = ctx->drill->target.service;
+	json_t *edge = NULL;
+
+	for (int pass = 0; pass < 2; pass++) {
+		JSON_EACH (region, json_object_get(ctx->settings, "regions")) {
+			if (!edge && json_object_get(region, "edge") &&
+			    is_target_region(ctx->drill, region) == (pass == 0))
+				edge = get_member_settings(
+					ctx, string_at(region, "edge"), "service",
+					service ? service : string_at(ctx->settings, "service"));
+		}
+	}
+	return edge;
+}
+
+static int fill_url(struct defaults *ctx)
+{
+	const json_t *edge = json_object_get(ctx->settings, "edge");
+	struct drill_clients *clients = &ctx->drill->clients;
+	const bool is_tls = strcmp(string_at(edge, "scheme"), "https") == 0;
+	char url[MAX_TEXT_BYTES];
+	char port[32] = "";
+
+	if (!has_number_at(edge, "port"))
+		return command_fail(ctx->ctl, COMMAND_FAILED,
+				    "no edge has reported a public HTTP listener for %s; give the "
+				    "URL with --url",
+				    string_at(ctx->settings, "name"));
+	if (number_at(edge, "port") != (is_tls ? 443 : 80))
+		snprintf(port, sizeof(port), ":%lld", number_at(edge, "port"));
+	snprintf(url, sizeof(url), "%s://%s%s/", is_tls ? "https" : "http",
+		 string_at(ctx->settings, "name"), port);
+	clients->url = defaults_strdup(ctx, url);
+	clients->skip_verify = is_tls && !clients->ca;
+	return COMMAND_OK;
+}
+
+static bool is_target_member(const struct drill *drill, const char *name)
+{
+	for (size_t i = 0; i < drill->target.n_members; i++) {
+		if (span_eq(span_str(drill->target.members[i]), span_str(name)))
+			return true;
+	}
+	return false;
+}
+
+/* Adds the GTMs that are targets, or the others. One slot is reserved for the others. */
+static void add_resolvers(struct defaults *ctx, bool are_targets)
+{
+	json_t *gtms = json_object_get(ctx->settings, "gtms");
+	struct drill_clients *clients = &ctx->drill->clients;
+	const char *name;
+	json_t *value;
+
+	json_object_foreach (gtms, name, value) {
+		if (is_target_member(ctx->drill, name) != are_targets ||
+		    clients->n_resolvers + are_targets >= MAX_RESOLVERS)
+			continue;
+		CLEANUP(json_drop)
+		json_t *remote =
+			get_member_settings(ctx, name, "name", string_at(ctx->settings, "name"));
+		clients->n_resolvers += addr_parse(span_str(string_at(remote, "dns")),
+						   &clients->resolvers[clients->n_resolvers]);
+	}
+}
+
+/* A targeted GTM comes first, because otherwise no client would notice its failure. */
+static int fill_resolvers(struct defaults *ctx)
+{
+	struct drill_clients *clients = &ctx->drill->clients;
+
+	clients->resolvers = defaults_alloc(ctx, MAX_RESOLVERS * sizeof(*clients->resolvers));
+	if (!clients->resolvers)
+		return COMMAND_OK;
+	add_resolvers(ctx, true);
+	add_resolvers(ctx, false);
+	if (clients->n_resolvers == 0)
+		return command_fail(
+			ctx->ctl, COMMAND_FAILED,
+			"no GTM has reported its DNS address; set `clients.resolvers` in the file");
+	return COMMAND_OK;
+}
+
+static void add_observer(struct defaults *ctx, const char *region, const char *subnet,
+			 uint32_t n_clients)
+{
+	struct drill *drill = ctx->drill;
+	char *name = defaults_strdup(ctx, region);
+
+	if (!name || drill->n_observers == DRILL_MAX_OBSERVERS)
+		return;
+	for (char *at = name; *at; at++) {
+		if (!isalnum((unsigned char)*at))
+			*at = '-';
+	}
+	struct drill_observer *observer = &drill->observers[drill->n_observers++];
+	*observer = (struct drill_observer){ .name = name,
+					     .clients = n_clients,
+					     .ipv6 = flag_at(ctx->settings, "ipv6") };
+	(void)prefix_parse(span_str(subnet), &observer->subnet);
+}
+
+static void fill_observers(struct defaults *ctx)
+{
+	const json_t *regions = json_object_get(ctx->settings, "regions");
+	struct drill *drill = ctx->drill;
+	uint32_t n_others = 0;
+	uint32_t n_other_clients = 0;
+
+	drill->observers = defaults_alloc(ctx, DRILL_MAX_OBSERVERS * sizeof(*drill->observers));
+	if (!drill->observers)
+		return;
+	JSON_EACH (region, regions) {
+		if (!json_object_get(region, "subnet"))
+			continue;
+		if (is_target_region(drill, region))
+			add_observer(ctx, drill->target.region, string_at(region, "subnet"),
+				     TARGET_CLIENTS);
+		else
+			n_others++;
+	}
+	const size_t n_at_target = drill->n_observers;
+	JSON_EACH (region, regions) {
+		if (json_object_get(region, "subnet") && !is_target_region(drill, region))
+			add_observer(ctx, string_at(region, "region"), string_at(region, "subnet"),
+				     (OTHER_CLIENTS + n_others - 1) / MAX(n_others, 1U));
+	}
+	for (size_t i = n_at_target; i < drill->n_observers; i++)
+		n_other_clients += drill->observers[i].clients;
+	if (n_at_target)
+		drill->other_clients_pct =
+			100 * n_other_clients / (n_other_clients + TARGET_CLIENTS);
+	if (drill->n_observers == 0)
+		add_observer(ctx, "anywhere", ANY_SUBNET, TARGET_CLIENTS);
+}
+
+static int fill_defaults(struct defaults *ctx)
+{
+	struct drill *drill = ctx->drill;
+	int status = fill_target(ctx);
+
+	if (status != COMMAND_OK)
+		return status;
+	json_object_set_new(ctx->settings, "edge", get_edge_settings(ctx));
+	if (drill->fault.kind == DRILL_ORIGINS && drill_has_auto(drill) &&
+	    !json_object_get(ctx->settings, "edge"))
+		return command_fail(ctx->ctl, COMMAND_FAILED,
+				    "no edge has reported its health check settings; upgrade the "
+				    "edges, or replace `auto` with numbers");
+	if (!drill->clients.url)
+		status = fill_url(ctx);
+	if (status != COMMAND_OK || drill->n_observers)
+		return status;
+	fill_observers(ctx);
+	return drill->clients.n_resolvers ? COMMAND_OK : fill_resolvers(ctx);
+}
+
+static int fail_without_settings(const struct defaults *ctx, const struct api_response *answer)
+{
+	static const char too_old[] = "it is too old to report them; upgrade it, or state the "
+				      "target, clients, observers and objectives in the file";
+
+	return command_fail(ctx->ctl, COMMAND_FAILED,
+			    "cannot read the cluster's settings from %s: %s", ctx->gtm,
+			    answer->status == 404 ? too_old : error_text_of(answer));
+}
+
+int defaults_discover(struct ctl *ctl, const struct discovery *discovery, json_t **ret_settings)
+{
+	struct drill *drill = discovery->drill;
+	const bool needs_settings = drill->target.pick || !drill->clients.url ||
+				    !drill->n_observers || drill_has_auto(drill);
+	struct api_response answer;
+	CLEANUP(json_drop)
+	json_t *settings =
+		get_drill_settings(ctl, NULL, "name", drill->clients.steered_name, &answer);
+	struct defaults ctx = { ctl, discovery->conf, drill, discovery->gtm, settings, false };
+	int status =
+		!settings && needs_settings ? fail_without_settings(&ctx, &answer) : COMMAND_OK;
+
+	json_decref(answer.json);
+	if (status != COMMAND_OK)
+		return status;
+	if (discovery->target)
+		set_target(&ctx, discovery->target,
+			   drill->target.n_members || drill->target.pick == DRILL_PICK_GTM);
+	status = settings ? fill_defaults(&ctx) : COMMAND_OK;
+	if (status != COMMAND_OK)
+		return status;
+	if (ctx.is_out_of_memory)
+		return command_fail(ctl, COMMAND_FAILED, "out of memory");
+	drill_check(discovery->conf, drill);
+	if (conf_n_errors(discovery->conf) > 0) {
+		conf_print_errors(discovery->conf, &ctl->err);
+		return COMMAND_CONFIG;
+	}
+	*ret_settings = TAKE(settings);
+	return COMMAND_OK;
+}

@@ -1,0 +1,188 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * measurements: every request is stored, for exact percentiles: 20 bytes each, at most 58 MB per
+ * hour.
+ */
+#include "ctl/drill/measurements.h"
+
+#include <stdio.h>
+
+enum { FIRST_ENTRIES = 4096, MAX_ERROR_KINDS = 16 };
+
+void record_init(struct record *record, const struct drill *drill, json_t *plan,
+		 const json_t *addresses)
+{
+	*record = (struct record){
+		.drill = drill,
+		.plan = plan,
+		.addresses = addresses,
+		.errors = json_object(),
+		.gtms = json_object(),
+		.gtms_before = json_object(),
+		.decided = json_object(),
+		.events = json_array(),
+		.loads = json_array(),
+	};
+	for (size_t i = 0; i < N_STAMPS; i++)
+		record->stamps_ms[i] = NEVER_MS;
+}
+
+void record_fini(struct record *record)
+{
+	free(record->entries);
+	free(record->scratch);
+	json_decref(record->errors);
+	json_decref(record->gtms);
+	json_decref(record->gtms_before);
+	json_decref(record->decided);
+	json_decref(record->events);
+	json_decref(record->loads);
+}
+
+size_t record_n_regions(const struct record *record)
+{
+	return MIN(json_array_size(json_object_get(record->plan, "regions")), REGION_ELSEWHERE);
+}
+
+const char *record_region_name(const struct record *record, size_t region)
+{
+	if (region == REGION_ELSEWHERE)
+		return "elsewhere";
+	return string_at(json_array_get(json_object_get(record->plan, "regions"), region),
+			 "region");
+}
+
+static uint8_t record_find_region(const struct record *record, const char *name)
+{
+	for (size_t i = 0; i < record_n_regions(record); i++) {
+		if (strcmp(record_region_name(record, i), name) == 0)
+			return (uint8_t)i;
+	}
+	return REGION_ELSEWHERE;
+}
+
+static bool observer_allows(const struct drill_observer *observer, const char *region)
+{
+	for (size_t i = 0; i < observer->n_regions; i++) {
+		if (strcmp(observer->regions[i], region) == 0)
+			return true;
+	}
+	return observer->n_regions == 0;
+}
+
+static bool record_grow(struct record *record)
+{
+	const size_t n = MAX(2 * record->max_entries, FIRST_ENTRIES);
+	struct drill_entry *entries = reallocarray(record->entries, n, sizeof(*entries));
+
+	if (!entries)
+		return false;
+	record->entries = entries;
+	uint32_t *scratch = reallocarray(record->scratch, n, sizeof(*scratch));
+	if (!scratch)
+		return false;
+	record->scratch = scratch;
+	record->max_entries = n;
+	return true;
+}
+
+static void record_error(struct record *record, const struct drill_entry *entry,
+			 const struct synthetic_request *req)
+{
+	char text[320];
+
+	snprintf(text, sizeof(text), "%s%s%s%s%s", outcome_text(entry->outcome),
+		 req->ip[0] ? " at " : "", req->ip, req->error[0] ? ": " : "", req->error);
+	const long long n = number_at(record->errors, text);
+	if (n > 0 || json_object_size(record->errors) < MAX_ERROR_KINDS)
+		json_object_set_new(record->errors, text, json_integer(n + 1));
+}
+
+void record_request(struct record *record, size_t observer, const struct synthetic_request *req,
+		    int64_t now_ms)
+{
+	const json_t *owner = json_object_get(record->addresses, req->ip);
+	const char *region = string_at(owner, "region");
+	struct drill_entry entry = {
+		.at_ms = (int32_t)MAX(mono_diff_ms(req->at, MONO_ZERO), 0),
+		.took_us = req->took_us,
+		.observer = (uint8_t)observer,
+		.client = req->client,
+		.region = record_find_region(record, region),
+		.outcome = (uint8_t)req->outcome,
+		.is_at_target = plan_targets(record->plan, string_at(owner, "member")),
+	};
+
+	MUST(observer < record->drill->n_observers && req->client < SCRIPT_MAX_CLIENTS);
+	if (record->n_entries == record->max_entries && !record_grow(record))
+		return;
+	if (entry.outcome == OUTCOME_SERVED &&
+	    !observer_allows(&record->drill->observers[observer], region))
+		entry.outcome = OUTCOME_WRONG_REGION;
+	if (entry.outcome != OUTCOME_SERVED)
+		record_error(record, &entry, req);
+	/* A failed request that was in flight at injection counts toward the fault. */
+	const int64_t injected_ms = record->stamps_ms[STAMP_INJECTED];
+	if (entry.outcome != OUTCOME_SERVED &&
+	    entry.at_ms + (int64_t)entry.took_us / 1000 >= injected_ms)
+		entry.at_ms = (int32_t)MAX(entry.at_ms, injected_ms);
+	record->entries[record->n_entries++] = entry;
+	record->received_ms[observer] = now_ms;
+}
+
+void record_stamp(struct record *record, enum stamp stamp, int64_t at_ms)
+{
+	record->stamps_ms[stamp] = MIN(record->stamps_ms[stamp], at_ms);
+}
+
+struct window record_baseline(const struct record *record)
+{
+	return (struct window){ .until_ms = record->stamps_ms[STAMP_INJECTED] };
+}
+
+struct window record_fault(const struct record *record)
+{
+	return (struct window){ .from_ms = record->stamps_ms[STAMP_INJECTED],
+				.until_ms = record->stamps_ms[STAMP_RESTORED] };
+}
+
+static int compare_latencies(const void *a, const void *b)
+{
+	const uint32_t *left = a, *right = b;
+
+	return (*left > *right) - (*left < *right);
+}
+
+struct drill_stats record_stats(const struct record *record, struct window window)
+{
+	struct drill_stats stats = { 0 };
+	size_t n_served = 0;
+
+	for (size_t i = window.first_entry; i < record->n_entries; i++) {
+		const struct drill_entry *entry = &record->entries[i];
+
+		if (entry->at_ms < window.from_ms || entry->at_ms >= window.until_ms ||
+		    (window.observer &&
+		     window.observer != &record->drill->observers[entry->observer]))
+			continue;
+		stats.n_requests++;
+		stats.n_at_target += entry->is_at_target;
+		stats.by_outcome[entry->outcome]++;
+		if (entry->outcome == OUTCOME_SERVED) {
+			stats.by_region[entry->region]++;
+			record->scratch[n_served++] = entry->took_us;
+		}
+	}
+	stats.n_failed = stats.n_requests - stats.by_outcome[OUTCOME_SERVED];
+	if (n_served > 0) {
+		qsort(record->scratch, n_served, sizeof(*record->scratch), compare_latencies);
+		stats.p50_ms = record->scratch[percentile_index(n_served, 50)] / 1e3;
+		stats.p99_ms = record->scratch[percentile_index(n_served, 99)] / 1e3;
+	}
+	return stats;
+}
+
+double stats_pct(const struct drill_stats *stats, uint32_t n)
+{
+	return stats->n_requests ? 100.0 * n / stats->n_requests : 0;
+}

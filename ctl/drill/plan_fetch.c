@@ -1,0 +1,174 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * plan_fetch: no response from the coordinating GTM is an error; from another member, a finding.
+ */
+#include "ctl/drill/plan_fetch.h"
+
+#include "ctl/drill/discover_defaults.h"
+#include "ctl/drill/objective_limits.h"
+
+enum { MAX_REFUSALS = 8 }; /* each may cost a timeout, and more add no information */
+
+/* On failure, returns NULL and stores the reason in `findings` under the member's name. */
+static json_t *query_member(struct ctl *ctl, const struct api_request *request, json_t *findings)
+{
+	struct api_response answer;
+
+	if (json_object_size(findings) >= MAX_REFUSALS)
+		return NULL;
+	ctl->send(&ctl->api, request, &answer);
+	if (answer.r == 0)
+		return answer.json;
+	json_set_span(findings, request->at, span_str(error_text_of(&answer)));
+	json_decref(answer.json);
+	return NULL;
+}
+
+static json_t *find_dissent(struct ctl *ctl, const json_t *plan, const char *path)
+{
+	json_t *dissent = json_object();
+
+	JSON_EACH (gtm, json_object_get(plan, "gtms")) {
+		const struct api_request request = { .path = path, .at = json_string_value(gtm) };
+		CLEANUP(json_drop) json_t *remote = query_member(ctl, &request, dissent);
+
+		if (remote && strcmp(string_at(remote, "digest"), string_at(plan, "digest")) != 0)
+			json_object_set_new(
+				dissent, request.at,
+				json_sprintf("it disagrees with %s about which regions are up",
+					     string_at(plan, "gtm")));
+	}
+	return dissent;
+}
+
+static json_t *find_refusals(struct ctl *ctl, const struct drill *drill, const json_t *plan,
+			     const char *check_path)
+{
+	json_t *refusals = json_object();
+
+	JSON_EACH (member, json_object_get(plan, "members")) {
+		const struct api_request request = { .path = check_path,
+						     .method = "POST",
+						     .at = string_at(member, "name") };
+
+		if (strcmp(request.at, string_at(plan, "gtm")) == 0)
+			json_object_set_new(refusals, request.at,
+					    json_string("the coordinating GTM cannot be a target; "
+							"select another GTM with --admin"));
+		else
+			json_decref(query_member(ctl, &request, refusals));
+	}
+	for (size_t i = 0; i < drill->n_observers; i++) {
+		const struct api_request request = { .path = "/drill/clients",
+						     .at = drill->observers[i].member };
+
+		if (request.at)
+			json_decref(query_member(ctl, &request, refusals));
+	}
+	return refusals;
+}
+
+static int get_drill_lease(struct ctl *ctl, json_t **ret_lease)
+{
+	CLEANUP(json_drop) json_t *endpoint = NULL;
+	int status = command_send(ctl, &(struct api_request){ .path = "/drill/fault" }, &endpoint);
+
+	if (status == COMMAND_OK)
+		status = command_send(ctl, &(struct api_request){ .path = "/drill", .at = "@gtm" },
+				      ret_lease);
+	if (status != COMMAND_OK)
+		return status;
+	if (ctl->api.at || strcmp(string_at(endpoint, "member"), string_at(*ret_lease, "gtm")) != 0)
+		return command_fail(ctl, COMMAND_USAGE,
+				    "a drill needs a direct connection to a GTM's admin endpoint; "
+				    "select a GTM with --admin, and do not use --at");
+	json_object_del(*ret_lease, "history");
+	return COMMAND_OK;
+}
+
+static int get_gtm_status(struct ctl *ctl, const struct drill *drill, json_t **ret_status)
+{
+	CLEANUP(buf_fini) struct buf path;
+
+	buf_init(&path, COMMAND_MAX_PATH_BYTES);
+	buf_add_str(&path, "/drill/sight?addresses=1");
+	path_add(&path, "name", drill->clients.steered_name);
+	return command_send(ctl, &(struct api_request){ .path = buf_text(&path) }, ret_status);
+}
+
+static int get_drill_plan(struct ctl *ctl, const struct drill *drill, json_t **ret_plan)
+{
+	CLEANUP(buf_fini) struct buf path, check_path;
+
+	buf_init(&path, COMMAND_MAX_PATH_BYTES);
+	buf_add_str(&path, "/drill/plan?");
+	drill_add_fault_query(drill, &path);
+	drill_add_target_query(drill, &path);
+	buf_init(&check_path, COMMAND_MAX_PATH_BYTES);
+	buf_printf(&check_path, "/drill/fault?check=1&for_ms=%lld&",
+		   (long long)drill_fault_ms(drill));
+	drill_add_fault_query(drill, &check_path);
+	int status = command_send(
+		ctl,
+		&(struct api_request){ .path = buf_text(&check_path) ? buf_text(&path) : NULL },
+		ret_plan);
+	if (status != COMMAND_OK)
+		return status;
+	json_t *plan = *ret_plan;
+	json_object_set_new(plan, "dissent", find_dissent(ctl, plan, buf_text(&path)));
+	json_object_set_new(plan, "refusals",
+			    find_refusals(ctl, drill, plan, buf_text(&check_path)));
+	return COMMAND_OK;
+}
+
+static json_t *clients_json(const struct drill *drill)
+{
+	json_t *observers = json_array();
+
+	for (size_t i = 0; i < drill->n_observers; i++) {
+		const struct script *script = &drill->observers[i].script;
+		char subnet[PREFIX_TEXT_MAX];
+
+		json_array_append_new(
+			observers,
+			json_pack("{s:s, s:i, s:s*, s:s*}", "name", drill->observers[i].name,
+				  "clients", (int)script->n_clients, "subnet",
+				  script->subnet.len ? prefix_text(&script->subnet, subnet) : NULL,
+				  "resolvers", script->resolvers));
+	}
+	return json_pack("{s:s, s:b, s:o}", "url", drill->clients.url, "skip_verify",
+			 drill->clients.skip_verify, "observers", observers);
+}
+
+int precheck_run(struct ctl *ctl, struct conf *conf, struct drill *drill, const char *target,
+		 struct precheck *precheck)
+{
+	CLEANUP(json_drop) json_t *lease = NULL, *brief = NULL, *settings = NULL;
+	int status = get_drill_lease(ctl, &lease);
+
+	*precheck = (struct precheck){ 0 };
+	if (status == COMMAND_OK)
+		status = defaults_discover(
+			ctl, &(struct discovery){ conf, drill, string_at(lease, "gtm"), target },
+			&settings);
+	if (status == COMMAND_OK)
+		status = get_gtm_status(ctl, drill, &brief);
+	if (status == COMMAND_OK)
+		status = get_drill_plan(ctl, drill, &precheck->plan);
+	if (status != COMMAND_OK)
+		return status;
+	json_object_set(precheck->plan, "lease", lease);
+	json_object_set(precheck->plan, "ttl_s", json_object_get(brief, "ttl_s"));
+	json_object_set(precheck->plan, "settings", settings);
+	json_object_set_new(precheck->plan, "clients", clients_json(drill));
+	objectives_derive(drill, precheck->plan);
+	precheck->addresses = json_incref(json_object_get(brief, "addresses"));
+	precheck->passed = plan_check(precheck->plan, drill, time(NULL));
+	return COMMAND_OK;
+}
+
+void precheck_fini(struct precheck *precheck)
+{
+	json_decref(precheck->plan);
+	json_decref(precheck->addresses);
+}

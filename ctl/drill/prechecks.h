@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * prechecks: a drill's pre-checks and blast radius limits. Pure. A plan is a GTM's /drill/plan
+ * response (docs/internals/drills.md), extended by objective_limits.h and, in plan_fetch.c, by:
+ * "lease" the response of /drill "ttl_s"     the TTL of the name that the clients resolve "dissent"
+ * {GTM: reason} for GTMs that disagree about which regions are up "refusals"  {member: reason} for
+ * targets and observers that refuse the drill "settings"  the response of /drill/settings, with
+ * that of one edge as "edge" "clients"   the URL and the observers
+ */
+#pragma once
+
+#include "ctl/drill/drill_file.h"
+#include "ctl/drill/json_read.h"
+
+bool plan_targets(const json_t *plan, const char *member);
+bool plan_targets_edges(const json_t *plan);
+int64_t plan_baseline_ms(const json_t *plan, const struct drill *drill);
+
+/* Adds "checks": [{"check", "ok", "text"}]. Returns true if all pass. */
+bool plan_check(json_t *plan, const struct drill *drill, int64_t wall_s);
+/* Runs the checks that need only the GTM's dry run. Returns the first failure's text, or NULL. */
+const char *plan_recheck(json_t *plan, const struct drill *drill, int64_t wall_s);

@@ -1,0 +1,263 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * ca_http_client: every request is sent from the timer, which first fetches the directory or a
+ * nonce if one is missing. Setting the timer therefore repeats a request.
+ */
+#include "edge/acme/ca_http_client.h"
+
+#include <stdio.h>
+
+#include "core/base/error.h"
+#include "edge/acme/ca_json_parse.h"
+
+#define SESSION_KIND OBJ_KIND('a', 'c', 's', 'e')
+
+enum {
+	TIMEOUT_MS = 30000,
+	MAX_BODY_BYTES = 256 * 1024,
+	MAX_BAD_NONCES = 20, /* per request, like MAX_REPEATS */
+	MAX_REPEATS = 2,
+	MAX_RETRY_AFTER_S = 60, /* a longer Retry-After fails the request */
+};
+enum { HDR_NONCE, HDR_LOCATION, HDR_RETRY_AFTER };
+
+enum acme_phase { PHASE_DIRECTORY, PHASE_NONCE, PHASE_POST, PHASE_GET };
+
+struct acme_session {
+	uint32_t kind;
+	struct acme_session_setup setup;
+	struct http_client *fetcher;
+	struct loop_timer timer;
+	json_t *directory;
+	char account[HTTP_CALL_HEADER_TEXT], nonce[HTTP_CALL_HEADER_TEXT]; /* "": none */
+
+	enum acme_phase phase; /* in flight */
+	char url[HTTP_CALL_HEADER_TEXT];
+	json_t *payload;
+	bool is_get, is_idempotent;
+	unsigned n_bad_nonces, n_repeats;
+};
+
+static void acme_send_after(struct acme_session *session, int64_t wait_s)
+{
+	loop_timer_set(&session->timer,
+		       mono_add_ms(loop_now(session->setup.loop), wait_s * MS_PER_S));
+}
+
+static const char *acme_phase_url(const struct acme_session *session)
+{
+	if (session->phase == PHASE_DIRECTORY)
+		return session->setup.conf->directory;
+	return session->phase == PHASE_NONCE ? acme_session_url(session, "newNonce") : session->url;
+}
+
+/* `refusal` is NULL if the request did not fail at the HTTP level. */
+static void acme_request_fail(struct acme_session *session, const char *why,
+			      const struct acme_reply *failure)
+{
+	char problem[ACME_PROBLEM_TEXT];
+	struct acme_reply reply = failure ? *failure : (struct acme_reply){ .location = "" };
+
+	reply.problem = problem;
+	snprintf(problem, sizeof(problem), "%.290s (at \"%.100s\")", why, acme_phase_url(session));
+	session->setup.fn(&reply, session->setup.arg);
+}
+
+static void handle_acme_error(struct acme_session *session,
+			      const struct http_call_response *response,
+			      const struct acme_reply *reply)
+{
+	const char *type = acme_problem_type(reply->json);
+	bool may_retry = reply->is_transient
+				 ? session->is_idempotent || session->phase != PHASE_POST
+				 : reply->status == 429 && reply->retry_after_s;
+	char why[ACME_PROBLEM_TEXT];
+
+	if (strcmp(type, "badNonce") == 0 && session->n_bad_nonces++ < MAX_BAD_NONCES) {
+		acme_send_after(session, 0);
+	} else if (may_retry && reply->retry_after_s <= MAX_RETRY_AFTER_S &&
+		   session->n_repeats++ < MAX_REPEATS) {
+		acme_send_after(session, MAX(reply->retry_after_s, (int64_t)session->n_repeats));
+	} else {
+		snprintf(why, sizeof(why), "%ld %s: %s", response->status, type,
+			 acme_text(reply->json, "detail"));
+		acme_request_fail(session, response->r < 0 ? response->error : why, reply);
+	}
+}
+
+static void handle_acme_success(struct acme_session *session, const struct acme_reply *reply)
+{
+	switch (session->phase) {
+	case PHASE_DIRECTORY:
+		if (!acme_is_url(acme_text(reply->json, "newNonce"))) {
+			acme_request_fail(
+				session,
+				"the response is not an ACME directory; check acme.directory",
+				NULL);
+			return;
+		}
+		session->directory = json_incref(reply->json);
+		break;
+	case PHASE_NONCE:
+		if (session->nonce[0])
+			acme_send_after(session, 0);
+		else
+			acme_request_fail(session, "the CA returned no nonce", NULL);
+		return;
+	case PHASE_POST:
+	case PHASE_GET:
+		break;
+	}
+	session->setup.fn(reply, session->setup.arg);
+}
+
+static void on_acme_response(const struct http_call_response *response, void *arg)
+{
+	struct acme_session *session = OBJ_CAST(struct acme_session, arg, SESSION_KIND);
+	const char *const *headers = response->headers;
+	char parse_error[ACME_PROBLEM_TEXT];
+	CLEANUP(json_drop)
+	json_t *json = json_from(response->body, MAX_BODY_BYTES, parse_error, sizeof(parse_error));
+	const struct acme_reply reply = {
+		.json = json,
+		.body = response->body,
+		.location = acme_is_url(headers[HDR_LOCATION]) ? headers[HDR_LOCATION] : "",
+		.retry_after_s = acme_retry_after_s(headers[HDR_RETRY_AFTER],
+						    loop_wall_s(session->setup.loop)),
+		.status = response->status,
+		.is_transient =
+			response->r < 0 || response->status >= 500 || response->status == 408,
+	};
+
+	snprintf(session->nonce, sizeof(session->nonce), "%s",
+		 headers[HDR_NONCE] ? headers[HDR_NONCE] : "");
+	if (response->r == 0 && response->status / 100 == 2)
+		handle_acme_success(session, &reply);
+	else
+		handle_acme_error(session, response, &reply);
+}
+
+static int acme_phase_start(struct acme_session *session)
+{
+	static const char *const methods[] = { [PHASE_DIRECTORY] = "GET",
+					       [PHASE_NONCE] = "HEAD",
+					       [PHASE_POST] = "POST",
+					       [PHASE_GET] = "GET" };
+	static const char *const headers[] = { "Content-Type: application/jose+json", NULL };
+	const struct jws_message message = { session->url, session->nonce, session->account,
+					     session->payload };
+	CLEANUP(buf_fini) struct buf body;
+	struct http_call *fetch; /* freed with the fetcher */
+
+	buf_init(&body, MAX_BODY_BYTES);
+	int r = session->phase == PHASE_POST ? jws_sign(session->setup.key, &message, &body) : 0;
+	if (r < 0)
+		return err_pass(r);
+	const struct http_call_request request = {
+		.url = acme_phase_url(session),
+		.method = methods[session->phase],
+		.headers = body.len ? headers : NULL,
+		.body = buf_span(&body),
+		.response_headers = { [HDR_NONCE] = "Replay-Nonce",
+				      [HDR_LOCATION] = "Location",
+				      [HDR_RETRY_AFTER] = "Retry-After" },
+		.ca_file = session->setup.conf->directory_ca,
+		.timeout_ms = TIMEOUT_MS,
+		.max_body_bytes = MAX_BODY_BYTES,
+	};
+	return err_pass(
+		http_call_start(session->fetcher, &request, on_acme_response, session, &fetch));
+}
+
+static void on_acme_send_timer(void *arg)
+{
+	struct acme_session *session = OBJ_CAST(struct acme_session, arg, SESSION_KIND);
+
+	if (session->is_get)
+		session->phase = PHASE_GET;
+	else if (session->directory)
+		session->phase = session->nonce[0] ? PHASE_POST : PHASE_NONCE;
+	if (!acme_is_url(acme_phase_url(session))) {
+		acme_request_fail(session, "the CA returned no https:// URL for the next step",
+				  NULL);
+		return;
+	}
+	int r = acme_phase_start(session);
+	if (r < 0)
+		acme_request_fail(session, err_text(r), NULL);
+}
+
+int acme_session_new(const struct acme_session_setup *setup, struct acme_session **ret_session)
+{
+	struct acme_session *session = OBJ_NEW(struct acme_session, SESSION_KIND);
+
+	if (!session)
+		return err_new(-ENOMEM);
+	int r = http_client_new(setup->loop, &session->fetcher);
+	if (r < 0) {
+		OBJ_FREE(session);
+		return err_pass(r);
+	}
+	session->setup = *setup;
+	session->phase = PHASE_DIRECTORY;
+	loop_timer_init(&session->timer, setup->loop, on_acme_send_timer, session);
+	acme_send_after(session, 0);
+	*ret_session = session;
+	return 0;
+}
+
+void acme_session_free(struct acme_session *session)
+{
+	if (!session)
+		return;
+	loop_timer_stop(&session->timer);
+	http_client_free(session->fetcher);
+	json_decref(session->directory);
+	json_decref(session->payload);
+	OBJ_FREE(session);
+}
+
+const char *acme_session_url(const struct acme_session *session, const char *name)
+{
+	return acme_text(session->directory, name);
+}
+
+const json_t *acme_session_meta(const struct acme_session *session)
+{
+	return json_object_get(session->directory, "meta");
+}
+
+void acme_session_set_account(struct acme_session *session, const char *url)
+{
+	snprintf(session->account, sizeof(session->account), "%s", url);
+}
+
+void acme_session_post(struct acme_session *session, const char *url, json_t *payload,
+		       int64_t wait_s)
+{
+	MUST(session->kind == SESSION_KIND && session->directory);
+	snprintf(session->url, sizeof(session->url), "%s", url ? url : "");
+	json_decref(session->payload);
+	session->payload = payload;
+	session->is_get = false;
+	session->is_idempotent = true;
+	acme_session_retry(session, wait_s);
+}
+
+void acme_session_retry(struct acme_session *session, int64_t wait_s)
+{
+	session->n_bad_nonces = session->n_repeats = 0;
+	acme_send_after(session, wait_s);
+}
+
+void acme_session_post_once(struct acme_session *session, const char *url, json_t *payload)
+{
+	acme_session_post(session, url, payload, 0);
+	session->is_idempotent = false;
+}
+
+void acme_session_get(struct acme_session *session, const char *url)
+{
+	acme_session_post(session, url, NULL, 0);
+	session->is_get = true;
+}

@@ -1,0 +1,202 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * cert_storage: the bundle is written before the state. After a crash between the two, the edge may
+ * fetch a certificate again, but never announces one that it lacks.
+ */
+#include "edge/acme/cert_storage.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <sys/stat.h>
+
+#include "core/base/error.h"
+#include "core/base/hash.h"
+#include "core/conf/conf.h"
+#include "core/log/log.h"
+#include "core/state/state_file.h"
+
+enum {
+	CLOCK_SLACK_S = 300,
+	SAME_AGE_S = 3600, /* of two concurrent orders, the one issued first may finish last */
+	ID_TEXT = 17,
+};
+
+struct saved_cert_state {
+	const char *id, *problem;
+	double edition;
+	uint32_t failures, retry_at;
+};
+
+/* clang-format off */
+static const struct conf_key state_keys[] = {
+	CONF_STRING(struct saved_cert_state, id,      CONF_REQUIRED, CONF_NO_INITIAL, "of the hosts and the authority"),
+	CONF_REAL  (struct saved_cert_state, edition, CONF_OPTIONAL, 0, 1e15, "0", "of the certificate beside this file"),
+	CONF_COUNT (struct saved_cert_state, failures, 0, ACME_MAX_FAILURES, "0", "of orders for the next"),
+	CONF_COUNT (struct saved_cert_state, retry_at, 0, UINT32_MAX,        "0", "since 1970"),
+	CONF_STRING(struct saved_cert_state, problem, CONF_OPTIONAL, CONF_NO_INITIAL, "of the last failure"),
+	CONF_END
+};
+static const struct conf_section state_section = { .name = "acme", .struct_size = sizeof(struct saved_cert_state), .keys = state_keys };
+/* clang-format on */
+
+static const char *format_cert_id(uint64_t id, char text[ID_TEXT])
+{
+	snprintf(text, ID_TEXT, "%016llx", (unsigned long long)id);
+	return text;
+}
+
+static const struct state_file bundle_file = { .format = &format_plain,
+					       .mode = 0600,
+					       .no_retry = true };
+
+static void cert_state_load(struct cert_state *state)
+{
+	struct conf *conf = NULL;
+	char id[ID_TEXT];
+	void *root;
+
+	if (state_file_load_json(state->spec->state_file, &state_section, &conf, &root) < 0 ||
+	    !conf)
+		return;
+	const struct saved_cert_state *saved = root;
+	if (strcmp(saved->id, format_cert_id(state->spec->id, id)) == 0) {
+		state->status.version = (int64_t)saved->edition;
+		state->status.n_failures = saved->failures;
+		state->status.retry_at_s = saved->retry_at;
+		cert_state_set_problem(state, "%s", saved->problem ? saved->problem : "");
+	}
+	conf_free(conf);
+}
+
+void cert_state_init(struct cert_state *state, const struct acme_certificate_conf *spec)
+{
+	*state = (struct cert_state){ .spec = spec,
+				      .status = { .id = spec->id, .problem = state->problem },
+				      .file_stamp = hash_file_stamp(spec->file, 0) };
+	bundle_init(&state->bundle);
+	cert_state_load(state);
+	if (state->status.version == 0)
+		return;
+	int r = state_file_load(&bundle_file, spec->file, &state->bundle);
+	const char *error = r < 0 ? err_text(r)
+				  : bundle_check(buf_span(&state->bundle), spec, &state->validity);
+	if (!error)
+		return;
+	if (r != -FORMAT_ENEWER)
+		LOG_WARN("acme.damaged", kv_str("file", spec->file), kv_str("reason", error),
+			 kv_str("then", "a replacement is fetched or ordered"));
+	state->status.version = 0;
+	if (state->status.n_failures == 0)
+		state->status.retry_at_s = 0;
+}
+
+void cert_state_fini(struct cert_state *state)
+{
+	bundle_fini(&state->bundle);
+}
+
+void cert_state_set_problem(struct cert_state *state, const char *fmt, ...)
+{
+	va_list args;
+
+	va_start(args, fmt);
+	vsnprintf(state->problem, sizeof(state->problem), fmt, args);
+	va_end(args);
+	for (char *at = state->problem; *at; at++) {
+		if (*at < ' ' || *at > '~')
+			*at = '?';
+	}
+}
+
+/* The bundle and its state belong together: neither is written if one has a newer format. That
+ * also stops an order before it uses up the CA's rate limit. */
+static int prepare_cert_dir(const struct cert_state *state)
+{
+	int r = format_check(&format_json, state->spec->state_file);
+
+	if (r == 0)
+		r = format_check(&format_plain, state->spec->file);
+	if (r < 0)
+		return err_pass(r);
+	return mkdir(state->spec->dir, 0700) < 0 && errno != EEXIST ? err_new(-errno) : 0;
+}
+
+int cert_state_save(const struct cert_state *state, const struct acme_status *status)
+{
+	const char *file = state->spec->state_file;
+	char id[ID_TEXT];
+	CLEANUP(json_drop)
+	json_t *root = json_pack("{s:s, s:I, s:I, s:I, s:s*}", "id", format_cert_id(status->id, id),
+				 "edition", (json_int_t)status->version, "failures",
+				 (json_int_t)status->n_failures, "retry_at",
+				 (json_int_t)status->retry_at_s, "problem",
+				 status->n_failures ? status->problem : NULL);
+	int r = root ? prepare_cert_dir(state) : err_new(-ENOMEM);
+
+	if (r == 0)
+		r = state_file_save_json(&state_json, file, root);
+	if (r < 0)
+		LOG_ERROR("acme.unsaved", kv_str("file", file), kv_err(r));
+	return err_pass(r);
+}
+
+static int bundle_write(struct cert_state *state, struct span bundle)
+{
+	int r = prepare_cert_dir(state);
+
+	if (r == 0)
+		r = state_file_save(&bundle_file, state->spec->file, bundle);
+	if (r == 0)
+		state->file_stamp = hash_file_stamp(state->spec->file, 0);
+	return err_pass(r);
+}
+
+static bool reject_bundle(char *reterr, const char *what, const char *why)
+{
+	snprintf(reterr, ACME_PROBLEM_TEXT, "%s: %s", what, why);
+	return false;
+}
+
+bool cert_state_install(struct cert_state *state, struct span bundle, int64_t version,
+			const char *roots, int64_t now_s, char *reterr)
+{
+	struct validity validity;
+	const char *error = bundle_check(bundle, state->spec, &validity);
+
+	if (!error && validity.from_s + SAME_AGE_S < state->validity.from_s)
+		error = "it is older than the one in use";
+	if (error)
+		return reject_bundle(reterr, "the certificate is refused", error);
+	bool is_early = validity.from_s > now_s && validity.from_s <= now_s + CLOCK_SLACK_S;
+	error = bundle_verify(bundle, roots, is_early ? validity.from_s : now_s);
+	if (error)
+		return reject_bundle(
+			reterr,
+			"the certificate does not verify; check acme.roots and this host's clock",
+			error);
+	int r = bundle_write(state, bundle);
+	if (r < 0)
+		return reject_bundle(reterr, state->spec->file, err_text(r));
+	buf_reset(&state->bundle);
+	buf_add(&state->bundle, bundle);
+	state->validity = validity;
+	state->status.version = version;
+	state->status.n_failures = 0;
+	state->status.retry_at_s = 0;
+	state->problem[0] = '\0';
+	cert_state_save(state, &state->status);
+	return true;
+}
+
+void cert_state_restore(struct cert_state *state)
+{
+	const char *file = state->spec->file;
+
+	if (state->status.version == 0 || hash_file_stamp(file, 0) == state->file_stamp)
+		return;
+	int r = bundle_write(state, buf_span(&state->bundle));
+	if (r < 0)
+		LOG_ERROR("acme.unsaved", kv_str("file", file), kv_err(r));
+	else if (cert_state_save(state, &state->status) == 0)
+		LOG_WARN("acme.restored", kv_str("file", file));
+}

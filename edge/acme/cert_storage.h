@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * cert_storage: the state of one ACME certificate on this edge, in memory and on disk. Listeners
+ * serve NAME.pem. NAME.json keeps a restart from ordering again or forgetting a backoff. Control
+ * thread; blocks on disk I/O.
+ */
+#pragma once
+
+#include "cluster/records/acme_record.h"
+#include "edge/acme/cert_bundle.h"
+
+struct cert_state {
+	const struct acme_certificate_conf *spec; /* borrowed */
+	struct acme_status status;
+	struct buf bundle;        /* of status.version */
+	struct validity validity; /* of the bundle; zeroes: there never was one */
+	uint64_t file_stamp;
+	char problem[ACME_PROBLEM_TEXT];
+};
+
+/* Loads the files. Files that are damaged, or are for other hosts or another CA, count as missing.
+ * The struct must not move afterwards. */
+void cert_state_init(struct cert_state *state, const struct acme_certificate_conf *spec);
+void cert_state_fini(struct cert_state *state);
+/* Unprintable characters are replaced. */
+__attribute__((format(printf, 2, 3))) void cert_state_set_problem(struct cert_state *state,
+								  const char *fmt, ...);
+/* Saves the status that the next process starts with. Errors: -errno, logged. */
+int cert_state_save(const struct cert_state *state, const struct acme_status *status);
+/* Validates and stores a bundle from the CA or another edge, and resets the failure count. Returns
+ * false, with the reason in `reterr` (ACME_PROBLEM_TEXT), if nothing was changed. */
+bool cert_state_install(struct cert_state *state, struct span bundle, int64_t version,
+			const char *roots, int64_t now_s, char *reterr);
+/* Writes NAME.pem again if it has been changed or removed. */
+void cert_state_restore(struct cert_state *state);

@@ -1,0 +1,198 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * order_attempts: runs this edge's orders, one at a time. An order is saved as failed before it
+ * starts, so that a process that keeps crashing on it backs off as after any other failure.
+ */
+#include <stdio.h>
+
+#include "core/base/small_file.h"
+#include "core/state/state_file.h"
+#include "edge/acme/manager_priv.h"
+
+enum { READY_TIMEOUT_MS = 60000, ORDER_TIMEOUT_MS = 15 * 60000 };
+
+static int64_t order_backoff_s(struct acme_manager *mgr, const struct cert_state *state,
+			       uint32_t n_failures)
+{
+	return acme_backoff_s(manager_retry_s(mgr), n_failures, state->validity,
+			      rng_u64(&mgr->rng));
+}
+
+static struct acme_status status_after_failure(struct acme_manager *mgr,
+					       const struct cert_state *state, int64_t min_delay_s)
+{
+	struct acme_status failed = state->status;
+
+	failed.n_failures += failed.n_failures < ACME_MAX_FAILURES;
+	int64_t delay_s = order_backoff_s(mgr, state, failed.n_failures);
+	failed.retry_at_s = manager_wall_s(mgr) + MAX(delay_s, min_delay_s);
+	return failed;
+}
+
+void manager_order_stop(struct acme_manager *mgr)
+{
+	struct acme_ordering *ordering = &mgr->ordering;
+
+	if (!ordering->cert)
+		return;
+	ordering->cert->state.status.is_ordering = false;
+	acme_order_free(ordering->order);
+	snapshot_unref(ordering->owner);
+	*ordering = (struct acme_ordering){ 0 };
+}
+
+static void manager_order_fail(struct acme_manager *mgr, const char *why, int64_t min_delay_s)
+{
+	struct acme_cert *cert = mgr->ordering.cert;
+	struct cert_state *state = &cert->state;
+
+	state->status = status_after_failure(mgr, state, min_delay_s);
+	manager_report_failure(mgr, cert, why, state->status.retry_at_s - manager_wall_s(mgr));
+	cert_state_save(state, &state->status);
+	manager_order_stop(mgr);
+}
+
+static int order_open(struct acme_manager *mgr, const struct cert_state *state)
+{
+	const struct acme_certificate_conf *spec = state->spec;
+	const struct acme_conf *conf = mgr->conf;
+	char replaces[BUNDLE_CERT_ID_TEXT] = "";
+	CLEANUP(bundle_fini) struct buf key;
+
+	bundle_init(&key);
+	int r = state_file_load(&state_plain, spec->account_file, &key);
+	if (r == -ENOENT) {
+		r = bundle_add_key(&key);
+		if (r == 0)
+			r = state_file_create(&state_plain, spec->account_file, buf_span(&key));
+	}
+	if (state->status.version)
+		bundle_cert_id(buf_span(&state->bundle), replaces);
+	if (r == 0)
+		r = acme_order_new(mgr->setup.loop, conf, spec, buf_span(&key), replaces,
+				   &mgr->ordering.order);
+	return err_pass(r);
+}
+
+void manager_order_start(struct acme_manager *mgr, struct acme_cert *cert)
+{
+	struct cert_state *state = &cert->state;
+	struct acme_status on_crash = status_after_failure(mgr, state, 0);
+	const char *file = state->spec->state_file;
+	char why[ACME_PROBLEM_TEXT];
+
+	MUST(!mgr->ordering.cert);
+	mgr->ordering = (struct acme_ordering){ .cert = cert,
+						.owner = snapshot_ref(mgr->owner),
+						.began_at = manager_now(mgr),
+						.paused_at = MONO_NEVER,
+						.answered_at = MONO_NEVER };
+	state->status.is_ordering = true;
+	cert->elected_at = MONO_NEVER;
+	LOG_INFO("acme.ordering", kv_cert(cert), kv_str("directory", mgr->conf->directory));
+
+	snprintf(why, sizeof(why), "%s: the edge stopped during the order", mgr->setup.node);
+	on_crash.problem = why;
+	int r = cert_state_save(state, &on_crash);
+	if (r == 0) {
+		file = state->spec->account_file;
+		r = order_open(mgr, state);
+	}
+	if (r < 0) {
+		snprintf(why, sizeof(why), "%s: %s", file,
+			 r == -EINVAL ? "not a P-256 key; remove the file to create a new account"
+				      : err_text(r));
+		manager_order_fail(mgr, why, 0);
+	}
+}
+
+void acme_manager_renew(struct acme_manager *mgr, struct admin_request *request)
+{
+	struct span name = span_str(admin_query(request, "name"));
+	struct acme_cert *cert = NULL;
+
+	for (size_t i = 0; i < mgr->n_certs; i++) {
+		if (span_eq(span_str(mgr->certs[i]->state.spec->name), name))
+			cert = mgr->certs[i];
+	}
+	if (!cert) {
+		admin_fail(request, 404, "this edge has no such name in acme.certificates");
+	} else if (manager_is_local(mgr)) {
+		admin_fail(request, 409,
+			   "this edge is not a gateway of its region, and only gateways order "
+			   "certificates; select one with --at");
+	} else if (mgr->ordering.cert) {
+		admin_fail(request, 409,
+			   "an order is already in progress at this edge; try again when it has "
+			   "finished");
+	} else {
+		manager_order_start(mgr, cert);
+		admin_reply_json(request, json_pack("{s:s}", "node", mgr->setup.node));
+	}
+}
+
+/* The CA rate-limits failed validations, so none is requested before the challenges have
+ * propagated. Local members do not acknowledge them; acme.settle covers their delay. */
+static void await_challenges(struct acme_manager *mgr)
+{
+	struct acme_ordering *ordering = &mgr->ordering;
+	int64_t settle_ms = mgr->setup.cluster ? mgr->conf->settle_ms : 1; /* one tick */
+	char why[ACME_PROBLEM_TEXT];
+	enum acme_readiness readiness = manager_readiness(mgr, why);
+
+	if (readiness == READY_ALL) {
+		if (manager_has_waited(mgr, &ordering->answered_at, settle_ms))
+			acme_order_resume(ordering->order);
+	} else if (readiness == READY_REFUSED ||
+		   manager_has_waited(mgr, &ordering->paused_at, READY_TIMEOUT_MS)) {
+		manager_order_fail(mgr, why, 0);
+	}
+}
+
+/* CAs limit issuance most strictly. The longest backoff therefore follows an unusable certificate,
+ * and also applies to one that is due for renewal as soon as it is issued. */
+static void install_issued_cert(struct acme_manager *mgr, struct span bundle)
+{
+	struct acme_cert *cert = mgr->ordering.cert;
+	struct cert_state *state = &cert->state;
+	int64_t now_ms = wall_read_us() / 1000, now_s = manager_wall_s(mgr);
+	char why[ACME_PROBLEM_TEXT];
+	bool installed =
+		manager_install(mgr, cert, bundle, MAX(now_ms, state->status.version + 1), why);
+	int64_t longest_s = order_backoff_s(mgr, state, ACME_MAX_FAILURES);
+
+	if (!installed) {
+		manager_order_fail(mgr, why, longest_s);
+		return;
+	}
+	state->status.retry_at_s = now_s + longest_s;
+	cert_state_save(state, &state->status);
+	LOG_INFO("acme.issued", kv_cert(cert),
+		 kv_int("expires_in_s", state->validity.until_s - now_s),
+		 kv_int("took_ms", mono_diff_ms(manager_now(mgr), mgr->ordering.began_at)));
+	manager_order_stop(mgr);
+}
+
+void manager_order_poll(struct acme_manager *mgr)
+{
+	const struct acme_progress *progress = acme_order_progress(mgr->ordering.order);
+
+	switch (progress->state) {
+	case ACME_ORDER_BUSY:
+		if (manager_has_waited(mgr, &mgr->ordering.began_at, ORDER_TIMEOUT_MS))
+			manager_order_fail(mgr,
+					   "the CA did not complete the order within 15 minutes",
+					   progress->retry_after_s);
+		return;
+	case ACME_ORDER_PAUSED:
+		await_challenges(mgr);
+		return;
+	case ACME_ORDER_ISSUED:
+		install_issued_cert(mgr, buf_span(&progress->bundle));
+		return;
+	case ACME_ORDER_FAILED:
+		manager_order_fail(mgr, progress->problem, progress->retry_after_s);
+		return;
+	}
+	UNREACHABLE();
+}

@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * order_protocol: one ACME order, from the account to the chain (RFC 8555 7). It pauses once, until
+ * its owner has published the challenges. It has no callback or deadline: the owner polls. Control
+ * thread.
+ */
+#pragma once
+
+#include "cluster/records/acme_record.h"
+#include "core/event/loop.h"
+#include "edge/acme/acme_conf.h"
+
+struct acme_order;
+
+enum acme_order_state { ACME_ORDER_BUSY, ACME_ORDER_PAUSED, ACME_ORDER_ISSUED, ACME_ORDER_FAILED };
+
+struct acme_progress {
+	enum acme_order_state state;
+	struct acme_challenge challenges[ACME_MAX_HOSTS]; /* to answer until the order ends */
+	size_t n_challenges;
+	struct buf bundle;               /* ISSUED; not yet validated */
+	char problem[ACME_PROBLEM_TEXT]; /* FAILED */
+	int64_t retry_after_s;           /* the CA's last Retry-After; 0: none */
+};
+
+/* Borrows both configurations for the order's lifetime. `replaces` is the bundle_cert_id() of the
+ * current certificate, or empty; it is copied. Errors: -EINVAL (the key), -ENOMEM, -EIO. */
+int acme_order_new(struct loop *loop, const struct acme_conf *conf,
+		   const struct acme_certificate_conf *spec, struct span account_key,
+		   const char *replaces, struct acme_order **ret_order);
+void acme_order_free(struct acme_order *order); /* in any state; accepts NULL */
+const struct acme_progress *acme_order_progress(const struct acme_order *order);
+/* Lets the CA validate the challenges of a paused order. */
+void acme_order_resume(struct acme_order *order);

@@ -1,0 +1,224 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * load_from_disk: requests each block after the previous one has been copied.
+ */
+#include "edge/cache/load_from_disk.h"
+
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "edge/cache/object_serialize.h"
+#include "edge/cache/packed_headers.h"
+#include "edge/cache/store_priv.h"
+
+#define LOAD_KIND OBJ_KIND('l', 'o', 'a', 'd')
+
+struct cache_load {
+	uint32_t kind;
+	LIST_ENTRY(cache_load) link;
+	struct cache *cache; /* borrowed from `inflight` */
+	struct cache_inflight *inflight;
+	struct cache_key key;
+	struct loop *loop;
+	struct disk_read *read;      /* owned */
+	struct cache_object *object; /* a reference; NULL until the head has been read */
+	struct cache_writer writer;
+	bool sie_is_configured;
+	bool published; /* the waiters have been given the object */
+	uint8_t text[];
+};
+
+bool cache_load_possible(struct cache *cache, const struct cache_key *key)
+{
+	const struct disk_id id = cache_record_id(key->text);
+	struct disk_found found;
+
+	return cache->disk && disk_find(cache->disk, &id, &found);
+}
+
+static void cache_load_free(struct cache_load *load)
+{
+	LIST_REMOVE(load, link);
+	disk_read_free(load->read);
+	cache_writer_fini(&load->writer);
+	cache_object_unref(load->object);
+	inflight_unref(load->inflight);
+	OBJ_FREE(load);
+}
+
+/* Makes the waiters repeat their lookup. `drop` also deletes the record from the disk. */
+static void cache_load_fail(struct cache_load *load, bool drop)
+{
+	const struct disk_id id = cache_record_id(load->key.text);
+
+	if (drop)
+		(void)disk_drop(load->cache->disk, &id, NULL, NULL);
+	if (load->published) {
+		cache_writer_abort(&load->writer);
+		inflight_finish(load->inflight, false, 0);
+	} else {
+		inflight_retry(load->inflight);
+	}
+	cache_load_free(load);
+}
+
+static void cache_load_finish(struct cache_load *load)
+{
+	int64_t now_s = loop_wall_s(load->loop);
+
+	if (!cache_writer_end(&load->writer)) {
+		cache_load_fail(load, true);
+		return;
+	}
+	if (load->published) {
+		inflight_finish(load->inflight, true, now_s);
+	} else {
+		(void)cache_store_unless(load->cache, load->object, now_s,
+					 &load->inflight->invalidated);
+		inflight_retry(load->inflight);
+	}
+	cache_load_free(load);
+}
+
+static int cache_load_object(struct cache_load *load, const struct cache_record *record,
+			     const struct disk_block *block)
+{
+	struct cache_object_setup setup = {
+		.key = record->key,
+		.url_len = record->url_len,
+		.hash = load->key.hash,
+		.url_hash = load->key.url_hash,
+		.purge_seq = block->seq,
+		/* The cap keeps it older than new fetches even if the clock was set back. */
+		.fetch_seq = MIN(record->fetch_seq, cache_next_seq(load->cache)),
+		.n_tags = record->n_tags,
+		.expiry = record->expiry,
+		.has_length = true,
+		.length = block->body_bytes,
+	};
+	struct http_head head, trailers;
+	struct arena arena;
+
+	if (!packed_is_valid(record->head) || !packed_is_valid(record->trailers))
+		return err_new(-EBADMSG);
+	arena_init(&arena, HTTP_ARENA_BYTES);
+	uint32_t *tags = arena_take(&arena, record->tags.len + 1);
+	if (!tags) {
+		arena_fini(&arena);
+		return err_new(-ENOBUFS);
+	}
+	int r = http_head_init(&head, &arena);
+	if (r == 0)
+		r = packed_read(record->head, &head);
+	if (r == 0) {
+		memcpy(tags, record->tags.at, record->tags.len);
+		head.status = record->status;
+		setup.tags = tags;
+		setup.head = &head;
+		reuse_expiry_restore(&setup.expiry, &head, load->sie_is_configured);
+		r = cache_object_new(&setup, &load->object);
+	}
+	if (r == 0) {
+		cache_writer_init(&load->writer, load->object);
+		r = http_head_init(&trailers, &arena);
+	}
+	if (r == 0)
+		r = packed_read(record->trailers, &trailers);
+	if (r == 0)
+		r = cache_writer_trailers(&load->writer, &trailers);
+	arena_fini(&arena);
+	return err_pass(r);
+}
+
+/* Returns false if the load has failed and been freed. */
+static bool cache_load_head(struct cache_load *load, const struct disk_block *block)
+{
+	struct cache_record record;
+
+	if (!cache_record_read(block->head, &record) || !span_eq(record.key, load->key.text)) {
+		cache_load_fail(load, true);
+		return false;
+	}
+	if (record.status == 0) {
+		cache_vary_learn(load->inflight, record.head);
+		cache_load_fail(load, false);
+		return false;
+	}
+	if (record.url_len != load->key.url_len) {
+		cache_load_fail(load, true);
+		return false;
+	}
+	if (!inflight_reserve(load->inflight, block->body_bytes) ||
+	    cache_load_object(load, &record, block) < 0) {
+		cache_load_fail(load, true); /* the next load would fail too */
+		return false;
+	}
+	if (cache_check_purges(load->cache, load->object, loop_wall_s(load->loop)) == PURGE_HARD ||
+	    cache_disk_is_invalidated(load->cache, load->object)) {
+		cache_load_fail(load, true);
+		return false;
+	}
+	struct reuse_expiry expiry;
+	cache_object_expiry(load->object, &expiry);
+	load->published = reuse_check(&expiry, loop_wall_s(load->loop), NULL) == REUSE_FRESH;
+	if (load->published)
+		inflight_publish(load->inflight, load->object, &load->key, SPAN_NONE);
+	return true;
+}
+
+static void on_disk_block(void *arg, const struct disk_block *block)
+{
+	struct cache_load *load = OBJ_CAST(struct cache_load, arg, LOAD_KIND);
+
+	if (block->result != DISK_READ_OK) {
+		cache_load_fail(load, false); /* the disk store drops corrupt records itself */
+		return;
+	}
+	if (!load->object && !cache_load_head(load, block))
+		return;
+	if (cache_writer_add(&load->writer, block->bytes) < 0) {
+		cache_load_fail(load, true);
+		return;
+	}
+	uint64_t filled = cache_body_filled(load->object);
+	if (filled >= block->body_bytes) {
+		cache_load_finish(load);
+		return;
+	}
+	if (load->published)
+		inflight_notify(load->inflight);
+	disk_read_more(load->read, filled);
+}
+
+bool cache_load_begin(const struct cache_load_setup *setup)
+{
+	struct cache *cache = setup->inflight->cache;
+	const struct disk_id id = cache_record_id(setup->key.text);
+	struct cache_load *load = calloc(1, sizeof(*load) + setup->key.text.len);
+
+	if (!load)
+		return false;
+	load->kind = LOAD_KIND;
+	load->cache = cache;
+	load->loop = setup->loop;
+	load->sie_is_configured = setup->sie_is_configured;
+	load->key = setup->key;
+	load->key.text = span_of(load->text, setup->key.text.len);
+	memcpy(load->text, setup->key.text.at, setup->key.text.len);
+	const struct disk_reader reader = { setup->mailbox, on_disk_block, load };
+	if (disk_get(cache->disk, &id, &reader, &load->read) != DISK_GET_STARTED) {
+		free(load);
+		return false;
+	}
+	load->inflight = setup->inflight;
+	load->inflight->from_disk = true;
+	LIST_INSERT_HEAD(setup->loads, load, link);
+	return true;
+}
+
+void cache_loads_stop(struct cache_loads *loads)
+{
+	struct cache_load *load;
+
+	while ((load = LIST_FIRST(loads)))
+		cache_load_fail(load, false);
+}

@@ -1,0 +1,200 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * rescue_publish: derives the workers' rescue targets from cluster views, and their budget from the
+ * load. An edge without rescue computes the routes too, because it may publish them for its region.
+ */
+#include "cluster/agent/rescue_edge_tls.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "edge/control/control_priv.h"
+#include "edge/rescue/budget.h"
+
+void edge_rescue_init(struct edge_control *control)
+{
+	buf_init(&control->rescue.scratch, GOSSIP_RECORD_MAX_BYTES);
+}
+
+void edge_rescue_fini(struct edge_control *control)
+{
+	buf_fini(&control->rescue.scratch);
+	target_snapshot_unref(control->rescue.targets);
+}
+
+/* ---- the budget ---- */
+
+static void update_rescue_budget(const struct edge_control *control,
+				 const struct edge_config *config)
+{
+	const struct view *view = control->daemon.view;
+	const struct view_member *self = view ? view_member_by_id(view, &view->self) : NULL;
+	const struct budget_load load = {
+		.load_rps = (uint32_t)control->requests_per_s,
+		.capacity_rps = config->edge->node.capacity.requests_per_second,
+		.is_full = self && self->busy_permille >= BUDGET_SCALE,
+		.metric_permille =
+			(uint32_t)(control->utilization.shares[CAPACITY_METRIC] * BUDGET_SCALE),
+	};
+
+	_Static_assert((int)REGION_SHARE_ALL == (int)BUDGET_SCALE, "thousandths");
+	budget_set_edge(config->rescue.budget, load, region_share(view));
+}
+
+void edge_rescue_set_load(struct edge_control *control, const struct service_load *loads, size_t n)
+{
+	const struct edge_config *config = control->config;
+
+	if (!config->rescue.budget)
+		return;
+	update_rescue_budget(control, config);
+	for (size_t i = 0; i < n; i++) {
+		const struct budget_load load = {
+			.load_rps = loads[i].requests_per_second,
+			.capacity_rps = config->edge->services[i].capacity.requests_per_second,
+		};
+
+		budget_set_service(config->rescue.budget, i, load);
+	}
+}
+
+int edge_rescue_prepare(struct edge_control *control, struct edge_config *config)
+{
+	if (edge_conf_rescue_addr(config->edge).len == 0)
+		return 0;
+	if (!control->daemon.cluster) {
+		LOG_ERROR("rescue.no-cluster",
+			  kv_str("do", "restart the edge, which started without `cluster`"));
+		return err_new(-EINVAL);
+	}
+	int r = edge_tls_new(control->daemon.cluster, true, &config->rescue.server);
+	if (r == 0)
+		r = edge_tls_new(control->daemon.cluster, false, &config->rescue.client);
+	if (r == 0)
+		r = budget_new(config->edge->n_services, &config->rescue.budget);
+	if (r == 0)
+		update_rescue_budget(control, config);
+	return err_pass(r);
+}
+
+/* ---- the targets ---- */
+
+/* If a worker cannot be sent the snapshot, it is rebuilt with the next view. */
+static int update_rescue_targets(struct edge_control *control, struct span routes)
+{
+	struct edge_rescue *rescue = &control->rescue;
+	const struct target_source source = {
+		.routes = !routes.len && rescue->targets ? rescue->targets->source.routes : routes,
+		.evicted = control->daemon.view->evicted,
+		.is_drained = (control->drain_causes & ~(unsigned)DRAIN_TO_STOP) != 0,
+	};
+
+	if (rescue->targets && target_snapshot_matches(rescue->targets, &source))
+		return 0;
+	struct target_snapshot *snapshot = target_snapshot_new(&source, &control->daemon.view->self,
+							       control->initial->edge->node.region);
+	int r = snapshot ? 0 : err_new(-ENOMEM);
+	for (size_t i = 0; r == 0 && i < control->daemon.n_workers; i++)
+		r = edge_worker_set_targets(control->daemon.workers[i], snapshot);
+	target_snapshot_unref(r < 0 ? snapshot : rescue->targets);
+	if (r == 0)
+		rescue->targets = snapshot;
+	return err_pass(r);
+}
+
+static bool region_has_rescue(const struct view *view, const char *region)
+{
+	for (size_t i = 0; i < view->n_members; i++) {
+		if (view->members[i].rescue_addr.len &&
+		    strcmp(view->members[i].region, region) == 0)
+			return true;
+	}
+	return false;
+}
+
+static int publish_rescue_routes(struct edge_control *control, struct span routes)
+{
+	const struct view_member *self =
+		view_member_by_id(control->daemon.view, &control->daemon.view->self);
+	bool is_reporter = self && self->gossip_role == GOSSIP_REPORTER &&
+			   region_has_rescue(control->daemon.view, self->region);
+	bool was_reporter = control->rescue.is_reporter;
+
+	control->rescue.is_reporter = is_reporter;
+	if (!is_reporter && !was_reporter)
+		return 0;
+	return err_pass(cluster_report_record(control->daemon.cluster, RECORD_RESCUE_ROUTES,
+					      is_reporter ? routes : SPAN_NONE));
+}
+
+void edge_rescue_update(struct edge_control *control)
+{
+	struct buf routes;
+
+	if (!control->daemon.cluster || !control->daemon.view)
+		return;
+	buf_init(&routes, GOSSIP_RECORD_MAX_BYTES);
+	int found = rescue_routes_find(control->daemon.view, &control->rescue.scratch, &routes);
+	int r = update_rescue_targets(control, found < 0 ? SPAN_NONE : buf_span(&routes));
+	if (r == 0)
+		r = found < 0 ? found : publish_rescue_routes(control, buf_span(&routes));
+	buf_fini(&routes);
+	if (r < 0)
+		LOG_WARN("rescue.ways", kv_err(r));
+}
+
+/* ---- /status ---- */
+
+static json_t *rescue_targets_json(const struct target_snapshot *snapshot,
+				   const struct rescue_row *row)
+{
+	json_t *targets = json_array();
+
+	for (size_t i = 0; row && i < row->n_targets; i++) {
+		const struct rescue_row_target *target = &row->targets[i];
+		const struct rescue_region *region =
+			target_snapshot_region(snapshot, target->region);
+
+		json_array_append_new(
+			targets, json_pack("{s:s, s:o, s:i}", "region", target->region, "room_rps",
+					   target->spare_rps == RESCUE_ANY_RPS
+						   ? json_null()
+						   : json_integer(target->spare_rps),
+					   "edges", region ? (int)region->n_edges : 0));
+	}
+	return targets;
+}
+
+json_t *edge_rescue_json(const struct edge_control *control)
+{
+	static const char *const counts[][3] = {
+		{ "no_origin", "meridian_edge_rescued_total", "cause=\"no-origin\"" },
+		{ "drained", "meridian_edge_rescued_total", "cause=\"drained\"" },
+		{ "excess", "meridian_edge_rescued_total", "cause=\"excess\"" },
+		{ "errors", "meridian_edge_rescued_total", "cause=\"errors\"" },
+		{ "missed", "meridian_edge_rescue_missed_total" },
+		{ "taken", "meridian_edge_rescue_taken_total" },
+		{ "declined", "meridian_edge_rescue_declined_total" },
+	};
+	const struct edge_config *config = control->config;
+	const struct target_snapshot *snapshot = control->rescue.targets;
+
+	if (!config->rescue.budget)
+		return json_null();
+	json_t *services = json_array(), *requests = json_object();
+	for (size_t i = 0; i < ARRAY_LEN(counts); i++)
+		json_object_set_new(requests, counts[i][0],
+				    json_integer(metric_read(counts[i][1], counts[i][2])));
+	for (size_t i = 0; snapshot && i < config->edge->n_services; i++) {
+		const struct service_conf *service = &config->edge->services[i];
+		const struct rescue_row *row = target_snapshot_row(snapshot, service->name);
+
+		if (service->rescue)
+			json_array_append_new(
+				services,
+				json_pack("{s:s, s:b, s:i, s:o}", "name", service->name, "drained",
+					  snapshot->source.is_drained || (row && row->is_drained),
+					  "excess_permille",
+					  (int)budget_excess(config->rescue.budget, i), "targets",
+					  rescue_targets_json(snapshot, row)));
+	}
+	return json_pack("{s:o, s:o}", "requests", requests, "services", services);
+}

@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * error_steering_sample: decides whether a sampled request succeeded, failed or stalled, for
+ * steering by error rate (docs/guides/dns/error-steering.md). The exchange reports each of these
+ * events; all are cheap for a request that is not sampled.
+ */
+#pragma once
+
+#include "edge/exchange/state_machine/api.h"
+
+/* The request waits for an origin of this region. It may be called more than once. */
+void outcome_on_origin(struct exchange *x);
+/* The request's body has arrived in full. */
+void outcome_on_request_end(struct exchange *x);
+/* The client has closed its side of the connection. */
+void outcome_on_client_close(struct exchange *x);
+/* The response head is about to be sent. Returns 0. */
+int outcome_on_head(struct exchange *x, const struct http_head *head);
+void outcome_on_finish(struct exchange *x);

@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * conditional_request: evaluates conditional requests such as If-None-Match (RFC 9110 13), and
+ * selects the stored responses that a 304 updates (RFC 9111 4.3.4). Pure.
+ */
+#pragma once
+
+#include "edge/http/etag.h"
+#include "edge/http/message.h"
+
+/* The spans are borrowed from the response's head. */
+struct validators {
+	uint16_t status;
+	bool has_etag, has_date, has_last_modified;
+	struct entity_tag etag;
+	int64_t date_s; /* Date, or the time of receipt without one */
+	int64_t last_modified_s;
+};
+void validators_read(const struct http_head *response, int64_t received_s,
+		     struct validators *ret_validators);
+
+enum precondition {
+	PRECONDITION_PASSED = 0,
+	PRECONDITION_NOT_MODIFIED = 1, /* 304 */
+	PRECONDITION_FAILED = 2,       /* 412 */
+};
+
+/* A cache must ignore If-Match and If-Unmodified-Since, so it never returns 412. It uses Date if
+ * Last-Modified is missing (RFC 9111 4.3.2). */
+enum precondition_role { PRECONDITION_BY_CACHE, PRECONDITION_BY_ORIGIN };
+
+/* Follows the order of RFC 9110 13.2.2. A response other than 2xx always passes (13.2.1). */
+enum precondition precondition_evaluate(const struct http_head *request,
+					const struct validators *stored,
+					enum precondition_role role, int64_t now_s);
+/* Returns true if If-Range is absent or matches. A date must be equal and strong: Date is at least
+ * a second after Last-Modified (RFC 9110 13.1.5, 8.8.2.2). */
+bool precondition_allows_range(const struct http_head *request, const struct validators *stored,
+			       int64_t now_s);
+
+enum { PRECONDITION_MAX_STORED = 64 };
+/* Returns a bit mask of the stored responses that a 304 updates; 0: none, so fetch unconditionally.
+ * `stored` lists exactly those named in the conditional request, at most PRECONDITION_MAX_STORED.
+ * There are two deviations from RFC 9111 4.3.4. Different entity tags outweigh an equal
+ * Last-Modified, because variants often date from the same second. A 304 without validators, which
+ * many origins send, selects a sole stored response. */
+uint64_t validators_selected(const struct validators *response, const struct validators *stored,
+			     size_t n_stored);

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * h2_origin_client: HTTP/2 connections to origins, with one stream per request. An origin keeps its
+ * connections, and a request uses any that can open a stream. Worker thread only.
+ */
+#pragma once
+
+#include "edge/http/transport.h"
+#include "edge/http2/h2_session.h"
+
+struct h2_client;
+struct h2_client_stream;
+SLIST_HEAD(h2_client_free_list, h2_client_stream);
+
+/* What the connections to the origins of a pool share. */
+struct h2_clients {
+	struct h2_shared shared;
+	struct h2_client_free_list spare; /* free list: no malloc in steady state */
+	size_t n_spare;
+};
+void h2_clients_init(struct h2_clients *clients, struct loop *loop, struct slab *slab,
+		     struct metric_block *metrics, const struct h2_limits *limits);
+void h2_clients_fini(struct h2_clients *clients); /* all connections must have ended */
+
+/* The open `conn` is moved, also on failure. After `on_closed`, which h2_client_close() also calls,
+ * the client must not be used. Errors: -ENOMEM. */
+int h2_client_new(struct h2_clients *clients, struct conn *conn,
+		  void (*on_closed)(struct h2_client *client, void *arg), void *arg,
+		  struct h2_client **ret_client);
+void h2_client_set_owner_ref(struct h2_client *client, struct h2_owner_ref owner_ref);
+bool h2_client_can_open(const struct h2_client *client);
+/* As requester_begin_fn, but the setup's connection and keep-alive are unused. Errors: -ENOMEM. */
+int h2_client_begin(struct h2_client *client, const struct requester_setup *setup,
+		    struct requester **ret_requester);
+/* Closes the connection after its last stream. */
+void h2_client_drain(struct h2_client *client);
+/* Closes now; requests in flight fail with REASON_SHUTDOWN. */
+void h2_client_close(struct h2_client *client);

@@ -1,0 +1,210 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * resolve_hostname: name servers rotate their answers, so addresses are sorted before they are
+ * compared.
+ */
+#include "edge/origin/resolve_hostname.h"
+
+#include <stdio.h>
+
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/log/log.h"
+
+#define RESOLVE_KIND OBJ_KIND('r', 's', 'l', 'e')
+
+enum { RETRY_MS = 2000, HOST_BYTES = 256 };
+
+struct resolve {
+	uint32_t kind;
+	struct resolve_setup setup;
+	struct loop_timer timer;
+	mono_t due_at; /* of the next query, if the addresses work until then */
+	char host[HOST_BYTES];
+	uint16_t port;
+	bool answered, failing;
+	bool is_truncated; /* the last answer had too many addresses */
+	struct addr *addrs;
+	size_t n_addrs;
+};
+
+bool resolve_split(struct span server, struct span *ret_host, uint16_t *ret_port)
+{
+	size_t colon = server.len;
+	uint64_t port;
+
+	while (colon > 0 && server.at[colon - 1] != ':')
+		colon--;
+	if (colon < 2 || !span_to_u64(span_from(server, colon), UINT16_MAX, &port) || port == 0)
+		return false;
+	struct span host = span_first(server, colon - 1);
+	if (host.len > 2 && host.at[0] == '[' && host.at[host.len - 1] == ']')
+		host = span_of(host.at + 1, host.len - 2);
+	if (host.len >= HOST_BYTES)
+		return false;
+	*ret_host = host;
+	*ret_port = (uint16_t)port;
+	return true;
+}
+
+struct span resolve_host_name(const char *server, const char *server_name)
+{
+	struct span host = span_str(server_name);
+	uint16_t port;
+
+	if (!server_name && !resolve_split(span_str(server), &host, &port))
+		return SPAN_NONE;
+	return span_ends(host, SPAN_LIT(".")) ? span_first(host, host.len - 1) : host;
+}
+
+/* Returns 1 if the set differs from the previous one, else 0. Errors: -ENOMEM. */
+static int replace_addrs(struct resolve *resolve, const struct addr *from, size_t n)
+{
+	CLEANUP(free_drop) struct addr *addrs = calloc(MAX(n, (size_t)1), sizeof(*addrs));
+	size_t n_distinct = 0;
+
+	if (!addrs)
+		return err_new(-ENOMEM);
+	for (size_t i = 0; i < n; i++) {
+		addrs[i] = from[i];
+		addr_set_port(&addrs[i], resolve->port);
+	}
+	qsort(addrs, n, sizeof(*addrs), resolver_compare_addrs);
+	for (size_t i = 0; i < n; i++) { /* Consul answers an AAAA query with the A record */
+		if (!n_distinct || !addr_eq(&addrs[i], &addrs[n_distinct - 1]))
+			addrs[n_distinct++] = addrs[i];
+	}
+	n = n_distinct;
+	bool same = n == resolve->n_addrs;
+	for (size_t i = 0; same && i < n; i++)
+		same = addr_eq(&addrs[i], &resolve->addrs[i]);
+	if (same)
+		return 0;
+	free(resolve->addrs);
+	resolve->addrs = TAKE(addrs);
+	resolve->n_addrs = n;
+	return 1;
+}
+
+static void arm_resolve_timer(struct resolve *resolve)
+{
+	mono_t soon = mono_add_ms(loop_now(resolve->setup.loop), RETRY_MS);
+
+	loop_timer_set(&resolve->timer, mono_min(resolve->due_at, soon));
+}
+
+static void schedule_resolve(struct resolve *resolve, int64_t delay_ms)
+{
+	resolve->due_at = mono_add_ms(loop_now(resolve->setup.loop), delay_ms);
+	arm_resolve_timer(resolve);
+}
+
+static void log_unresolved(struct resolve *resolve, int r)
+{
+	if (!resolve->failing)
+		LOG_WARN("origin.unresolved", kv_str("server", resolve->setup.server),
+			 kv_uint("known_addresses", resolve->n_addrs),
+			 kv_str("error",
+				r == -ENOENT ? "no such name, or no address" : err_text(r)));
+	resolve->failing = true;
+}
+
+static void log_too_many_addrs(struct resolve *resolve, const struct resolved *resolved)
+{
+	if (resolved->n_dropped > 0 && !resolve->is_truncated)
+		LOG_WARN("origin.too_many_addresses",
+			 kv_str("msg", "the name has more addresses than the limit, so only the "
+				       "lowest are used; split it into several names, or use "
+				       "`discover`"),
+			 kv_str("server", resolve->setup.server),
+			 kv_uint("addresses", resolved->n_addrs + resolved->n_dropped),
+			 kv_uint("limit", RESOLVER_MAX_ADDRS));
+	resolve->is_truncated = resolved->n_dropped > 0;
+}
+
+static void on_origin_resolved(const struct resolved *resolved, void *arg)
+{
+	struct resolve *resolve = OBJ_CAST(struct resolve, arg, RESOLVE_KIND);
+	bool first = !resolve->answered;
+	int r = resolved->r < 0 ? resolved->r
+				: replace_addrs(resolve, resolved->addrs, resolved->n_addrs);
+
+	resolve->answered = true;
+	if (r < 0) {
+		log_unresolved(resolve, r);
+		schedule_resolve(resolve, RETRY_MS);
+	} else {
+		resolve->failing = false;
+		log_too_many_addrs(resolve, resolved);
+		schedule_resolve(resolve,
+				 resolver_ttl_ms(resolved->ttl_s, resolve->setup.max_ttl_ms));
+	}
+	if (first || r > 0)
+		resolve->setup.on_change(resolve->setup.arg);
+}
+
+static void on_resolve_timer(void *arg)
+{
+	struct resolve *resolve = OBJ_CAST(struct resolve, arg, RESOLVE_KIND);
+	const struct resolve_setup *setup = &resolve->setup;
+
+	if (mono_before(loop_now(setup->loop), resolve->due_at) &&
+	    !(setup->all_fail && setup->all_fail(setup->arg))) {
+		arm_resolve_timer(resolve);
+		return;
+	}
+	int r = resolver_query(setup->resolver, resolve->host, on_origin_resolved, resolve);
+	if (r < 0) {
+		log_unresolved(resolve, r);
+		schedule_resolve(resolve, RETRY_MS);
+	}
+}
+
+int resolve_start(const struct resolve_setup *setup, struct resolve **ret_resolve)
+{
+	struct resolve *resolve = OBJ_NEW(struct resolve, RESOLVE_KIND);
+	struct addr literal;
+	struct span host;
+
+	if (!resolve)
+		return err_new(-ENOMEM);
+	if (!resolve_split(span_str(setup->server), &host, &resolve->port)) {
+		OBJ_FREE(resolve);
+		return err_new(-EINVAL);
+	}
+	snprintf(resolve->host, HOST_BYTES, "%.*s", SPAN_FMT(host));
+	resolve->setup = *setup;
+	resolve->answered = addr_parse_ip(host, &literal);
+	int r = resolve->answered ? replace_addrs(resolve, &literal, 1)
+				  : replace_addrs(resolve, setup->known, setup->n_known);
+	if (r < 0) {
+		OBJ_FREE(resolve);
+		return err_pass(r);
+	}
+	loop_timer_init(&resolve->timer, setup->loop, on_resolve_timer, resolve);
+	if (!resolve->answered)
+		on_resolve_timer(resolve);
+	*ret_resolve = resolve;
+	return 0;
+}
+
+void resolve_free(struct resolve *resolve)
+{
+	if (!resolve)
+		return;
+	loop_timer_stop(&resolve->timer);
+	resolver_cancel(resolve->setup.resolver, resolve);
+	free(resolve->addrs);
+	OBJ_FREE(resolve);
+}
+
+const struct addr *resolve_addrs(const struct resolve *resolve, size_t *ret_n)
+{
+	*ret_n = resolve->n_addrs;
+	return resolve->addrs;
+}
+
+bool resolve_answered(const struct resolve *resolve)
+{
+	return resolve->answered;
+}

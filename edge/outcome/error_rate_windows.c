@@ -1,0 +1,209 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * error_rate_windows: each service has an array of samples, in a hash table.
+ */
+#include "edge/outcome/error_rate_windows.h"
+
+#include "core/base/hash_table.h"
+#include "core/base/obj.h"
+
+enum { MAX_SAMPLES = 4096, RECENT_S = 10, PATTERN_BITS = 4096 };
+
+struct outcome_window {
+	UT_hash_handle hh;
+	uint32_t service, last_second;
+	uint32_t ignores_stalls_until; /* a second */
+	struct window_sample {
+		uint32_t second;
+		enum outcome_class class;
+		struct error_sample request;
+		enum outcome_evidence evidence;
+		uint32_t pool;
+	} * samples; /* owned; the oldest first */
+	size_t n, max;
+	/* The last two paths that succeeded and have not failed since. They stand for "other paths"
+	 * when the window has none: those may be rare, or served from the cache. */
+	struct window_sample successes[2];
+};
+
+static struct outcome_window *outcome_window_find(struct outcome_windows *windows, uint32_t service)
+{
+	struct outcome_window *window;
+
+	TABLE_FIND(windows->table, span_of(&service, sizeof(service)), window);
+	return window;
+}
+
+static struct outcome_window *outcome_window_get(struct outcome_windows *windows, uint32_t service)
+{
+	struct outcome_window *window = outcome_window_find(windows, service);
+
+	if (window)
+		return window;
+	window = calloc(1, sizeof(*window));
+	if (!window)
+		return NULL;
+	window->service = service;
+	if (TABLE_ADD(windows->table, span_of(&window->service, sizeof(service)), window))
+		return window;
+	free(window);
+	return NULL;
+}
+
+static void track_successes(struct outcome_window *window, const struct window_sample *sample)
+{
+	struct window_sample *last = window->successes;
+
+	for (size_t i = 0; sample->request.failed && i < ARRAY_LEN(window->successes); i++) {
+		if (last[i].request.path == sample->request.path)
+			last[i].request.path = 0;
+	}
+	if (sample->request.failed || !sample->request.path)
+		return;
+	if (last[0].request.path && last[0].request.path != sample->request.path)
+		last[1] = last[0];
+	last[0] = *sample;
+}
+
+static void outcome_window_append(struct outcome_window *window, const struct window_sample *sample)
+{
+	if (window->n == window->max) {
+		size_t max = MAX(2 * window->max, (size_t)8);
+		struct window_sample *more =
+			max <= MAX_SAMPLES ? realloc(window->samples, max * sizeof(*more)) : NULL;
+
+		if (!more)
+			return;
+		window->samples = more;
+		window->max = max;
+	}
+	window->samples[window->n++] = *sample;
+}
+
+void outcome_windows_add(struct outcome_windows *windows, const struct outcome_sample *samples,
+			 size_t n)
+{
+	for (size_t i = 0; i < n; i++) {
+		struct outcome_window *window = outcome_window_get(windows, samples[i].service);
+		const struct window_sample sample = { windows->second, samples[i].class,
+						      samples[i].request, samples[i].evidence,
+						      samples[i].pool };
+
+		if (!window)
+			continue;
+		window->last_second = windows->second;
+		track_successes(window, &sample);
+		outcome_window_append(window, &sample);
+	}
+}
+
+/* True if, while requests stall, their pools answer mostly other paths. A hung origin stalls all
+ * paths alike. Only the last two seconds count: older responses may precede the hang. */
+static bool stalls_are_selective(const struct outcome_window *window, uint32_t second)
+{
+	uint64_t patterns[PATTERN_BITS / 64] = { 0 }, pools = 0;
+	int balance = 0;
+
+	for (size_t i = 0; i < window->n; i++) {
+		const struct window_sample *sample = &window->samples[i];
+		uint32_t bit = sample->request.pattern % PATTERN_BITS;
+
+		if (sample->evidence != OUTCOME_STALL)
+			continue;
+		patterns[bit / 64] |= UINT64_C(1) << bit % 64;
+		pools |= UINT64_C(1) << sample->pool % 64;
+	}
+	for (size_t i = 0; pools && i < window->n; i++) {
+		const struct window_sample *sample = &window->samples[i];
+		uint32_t bit = sample->request.pattern % PATTERN_BITS;
+
+		if (sample->class == OUTCOME_ORIGIN && !sample->request.failed &&
+		    sample->evidence == OUTCOME_FINAL && second - sample->second < 2 &&
+		    (pools >> sample->pool % 64 & 1))
+			balance += patterns[bit / 64] >> bit % 64 & 1 ? -1 : 1;
+	}
+	return balance > 0;
+}
+
+static struct error_counts count_class(const struct outcome_window *window,
+				       enum outcome_class class, enum outcome_evidence ignored)
+{
+	struct error_sample samples[MAX_SAMPLES];
+	size_t n = 0;
+
+	for (size_t i = 0; i < window->n; i++) {
+		if (window->samples[i].class == class && window->samples[i].evidence != ignored)
+			samples[n++] = window->samples[i].request;
+	}
+	return error_counts_of(samples, n);
+}
+
+static double failure_ratio(const struct error_counts *counts)
+{
+	return (double)counts->all.failures / MAX(counts->all.requests, 1U);
+}
+
+bool outcome_windows_count(struct outcome_windows *windows, const char *service,
+			   struct error_counts *ret_counts)
+{
+	struct outcome_window *window = outcome_window_find(windows, error_service_key(service));
+
+	if (!window)
+		return false;
+	if (stalls_are_selective(window, windows->second))
+		window->ignores_stalls_until = windows->second + RECENT_S;
+	enum outcome_evidence ignored = windows->second < window->ignores_stalls_until
+						? OUTCOME_STALL
+						: OUTCOME_AFTER_STALL;
+	const struct error_counts origin = count_class(window, OUTCOME_ORIGIN, ignored),
+				  edge = count_class(window, OUTCOME_EDGE, ignored);
+	struct error_counts counts = failure_ratio(&edge) > failure_ratio(&origin) ? edge : origin;
+	if (!counts.all.failures)
+		return false;
+	for (size_t i = 0; i < ARRAY_LEN(window->successes) && !counts.other_paths.requests; i++) {
+		const struct window_sample *success = &window->successes[i];
+
+		counts.other_paths.requests = success->request.path &&
+					      success->request.path != counts.worst_path.key &&
+					      windows->second - success->second < RECENT_S;
+	}
+	counts.service = window->service;
+	*ret_counts = counts;
+	return true;
+}
+
+static void outcome_window_free(struct outcome_windows *windows, struct outcome_window *window)
+{
+	/* The analyzer assumes that a table that is not empty may have no first item. */
+	TABLE_DELETE(windows->table, window); /* NOLINT(clang-analyzer-*) */
+	free(window->samples);
+	free(window);
+}
+
+void outcome_windows_advance(struct outcome_windows *windows)
+{
+	struct outcome_window *window, *next;
+
+	windows->second++;
+	TABLE_FOREACH (windows->table, window, next) {
+		size_t n_old = 0;
+
+		while (n_old < window->n &&
+		       windows->second - window->samples[n_old].second >= ERROR_WINDOW_S)
+			n_old++;
+		window->n -= n_old;
+		if (n_old)
+			memmove(window->samples, window->samples + n_old,
+				window->n * sizeof(*window->samples));
+		if (windows->second - window->last_second >= RECENT_S)
+			outcome_window_free(windows, window);
+	}
+}
+
+void outcome_windows_fini(struct outcome_windows *windows)
+{
+	struct outcome_window *window, *next;
+
+	TABLE_FOREACH (windows->table, window, next)
+		outcome_window_free(windows, window);
+}

@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * error_rate_windows: the sampled requests of the last ERROR_WINDOW_S seconds, for each service
+ * that had any. Services are known by name, so a reload loses nothing. The control thread.
+ */
+#pragma once
+
+#include "cluster/model/error_report.h"
+
+/* The two are sampled separately, so that cache hits do not hide failing origins. */
+enum outcome_class {
+	OUTCOME_ORIGIN, /* requests that needed an origin, and their failures */
+	OUTCOME_EDGE,   /* all requests, and the 5xx responses that involved no origin */
+	N_OUTCOME_CLASSES,
+};
+
+/* Waiting is weak evidence: a long poll that has so far answered at once looks the same. */
+enum outcome_evidence {
+	OUTCOME_FINAL,
+	OUTCOME_STALL,       /* counts unless other paths of its pool are being answered */
+	OUTCOME_AFTER_STALL, /* the final result of such a request; counts if stalls do not */
+};
+
+struct outcome_sample {
+	uint32_t service; /* error_service_key() */
+	enum outcome_class class;
+	struct error_sample request;
+	enum outcome_evidence evidence;
+	uint32_t pool; /* its index */
+};
+
+struct outcome_windows { /* starts zeroed */
+	struct outcome_window *table;
+	uint32_t second;
+};
+
+/* Without memory, samples are dropped. */
+void outcome_windows_add(struct outcome_windows *windows, const struct outcome_sample *samples,
+			 size_t n);
+/* Returns false if the service had no failure. */
+bool outcome_windows_count(struct outcome_windows *windows, const char *service,
+			   struct error_counts *ret_counts);
+/* Once a second, after counting. */
+void outcome_windows_advance(struct outcome_windows *windows);
+void outcome_windows_fini(struct outcome_windows *windows);

@@ -1,0 +1,271 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * target_selection: a region that disappears from the snapshot keeps its pool, without edges,
+ * because fetches may still be using it.
+ */
+#include "edge/rescue/target_selection.h"
+
+#include <stdio.h>
+
+#include "core/base/error.h"
+#include "core/base/obj.h"
+
+enum {
+	MAX_REGIONS = 256,
+	CONNECT_MS = 2000, /* intercontinental TCP and TLS handshakes with one lost packet */
+	SILENCE_MS = 5000, /* an intercontinental PING that is lost three times */
+	BACKOFF_MS = 5000,
+	/* An edge that declines a request has read none of its body, so at most a stream's window
+	 * and queue have been sent. */
+	HELD_BODY_BYTES = 1024 * 1024,
+};
+
+struct rescue_targets {
+	struct rescue_targets_setup setup;
+	struct requester_limits limits;
+	struct target_snapshot *snap; /* a reference; NULL: none yet */
+	SLIST_HEAD(, rescue_target) all;
+	size_t n;
+	const struct rescue_row *rows[]; /* per service, in the snapshot; NULL: none */
+};
+
+/* The other edge has the same origin timeouts as this one, and must time out first. */
+static struct requester_limits rescue_limits(const struct rescue_targets_setup *setup)
+{
+	int64_t head_ms = 0, send_ms = 0, read_ms = 0;
+
+	for (size_t i = 0; i < setup->config->n_pools; i++) {
+		const struct pool_conf *pool = setup->config->pools[i].conf;
+		int64_t before_ms = pool->queue.timeout_ms + pool->connect_timeout_ms;
+
+		head_ms = MAX(head_ms, before_ms + pool->first_byte_timeout_ms);
+		send_ms = MAX(send_ms, before_ms + pool->send_timeout_ms);
+		read_ms = MAX(read_ms, pool->read_timeout_ms);
+	}
+	return (struct requester_limits){
+		.send_timeout_ms = send_ms + CONNECT_MS,
+		.first_byte_timeout_ms = head_ms + CONNECT_MS,
+		.read_timeout_ms = read_ms + CONNECT_MS,
+		.max_head_bytes = setup->max_head_bytes + RESCUE_EXTRA_HEAD_BYTES,
+	};
+}
+
+int rescue_targets_new(const struct rescue_targets_setup *setup,
+		       struct rescue_targets **ret_targets)
+{
+	struct rescue_targets *targets =
+		calloc(1, sizeof(*targets) + setup->n_services * sizeof(const struct rescue_row *));
+
+	if (!targets)
+		return err_new(-ENOMEM);
+	targets->setup = *setup;
+	targets->limits = rescue_limits(setup);
+	*ret_targets = targets;
+	return 0;
+}
+
+static void rescue_target_free(struct rescue_target *target)
+{
+	pool_free(target->pool.pool);
+	origin_set_free(target->pool.origins);
+	free(target);
+}
+
+void rescue_targets_free(struct rescue_targets *targets)
+{
+	struct rescue_target *target, *next;
+
+	if (!targets)
+		return;
+	SLIST_FOREACH_SAFE(target, &targets->all, link, next)
+	rescue_target_free(target);
+	target_snapshot_unref(targets->snap);
+	free(targets);
+}
+
+static struct rescue_target *rescue_target_find(const struct rescue_targets *targets,
+						const char *region)
+{
+	struct rescue_target *target;
+
+	SLIST_FOREACH(target, &targets->all, link)
+	{
+		if (strcmp(target->region, region) == 0)
+			break;
+	}
+	return target;
+}
+
+static int rescue_target_add(struct rescue_targets *targets, const char *region)
+{
+	const struct worker_context *ctx = targets->setup.ctx;
+	const struct pool_setup balance = { .policy = POOL_LEAST_CONNECTIONS };
+	const struct origin_setup origins = {
+		.loop = ctx->loop,
+		.slab = ctx->slab,
+		.metrics = ctx->metrics,
+		.protocol = POOL_HTTP2,
+		.tls = targets->setup.tls,
+		.limits = targets->limits,
+		.connect_timeout_ms = CONNECT_MS,
+		.idle_timeout_ms = RESCUE_IDLE_MS,
+		.silence_ms = SILENCE_MS,
+		.max_fd = ctx->origin_max_fd,
+	};
+	struct rescue_target *target = targets->n < MAX_REGIONS ? calloc(1, sizeof(*target)) : NULL;
+
+	if (!target)
+		return err_new(-ENOMEM);
+	snprintf(target->region, sizeof(target->region), "%s", region);
+	snprintf(target->name, sizeof(target->name), "rescue:%s", region);
+	target->conf = (struct pool_conf){ .name = target->name,
+					   .retries = 1,
+					   .retry.max_body_bytes = HELD_BODY_BYTES };
+	target->pool = (struct worker_pool){ .conf = &target->conf,
+					     .retry = retry_rules_of(&target->conf),
+					     .origins_are_edges = true };
+	int r = pool_new(&balance, &target->pool.pool);
+	if (r == 0)
+		r = origin_set_new(&origins, &target->pool.origins);
+	if (r < 0) {
+		rescue_target_free(target);
+		return err_pass(r);
+	}
+	SLIST_INSERT_HEAD(&targets->all, target, link);
+	targets->n++;
+	return 0;
+}
+
+/* A NULL `region` removes all edges. */
+static int rescue_target_set_edges(struct rescue_target *target, const struct rescue_region *region)
+{
+	char name[EDGE_TLS_NAME_MAX], servers[TARGET_MAX_EDGES][sizeof(name) + sizeof(":65535")];
+	struct origin_info edges[TARGET_MAX_EDGES];
+	const struct origin_pool_info descs = { .origins = edges,
+						.n_origins = region ? region->n_edges : 0 };
+
+	MUST(descs.n_origins <= TARGET_MAX_EDGES);
+	for (size_t i = 0; i < descs.n_origins; i++) {
+		const struct rescue_edge *edge = &region->edges[i];
+
+		edge_tls_name(&edge->id, target->region, name);
+		snprintf(servers[i], sizeof(servers[i]), "%s:%u", name, addr_port(&edge->addr));
+		edges[i] = (struct origin_info){ .id = origin_id(target->name, name, &edge->addr),
+						 .server = servers[i],
+						 .addr = edge->addr,
+						 .weight = 1,
+						 .state = ORIGIN_UP,
+						 .ejection = ORIGIN_ACTIVE };
+	}
+	return err_pass(worker_pool_set(&target->pool, &descs));
+}
+
+int rescue_targets_update(struct rescue_targets *targets, struct target_snapshot *snap)
+{
+	struct rescue_target *target;
+	bool failed = false;
+
+	snapshot_ref(&snap->snapshot);
+	target_snapshot_unref(targets->snap);
+	targets->snap = snap;
+	for (size_t i = 0; i < targets->setup.n_services; i++)
+		targets->rows[i] =
+			target_snapshot_row(snap, targets->setup.config->service_confs[i].name);
+	for (size_t i = 0; i < snap->routes.n_regions; i++) {
+		const struct rescue_region *region = &snap->routes.regions[i];
+
+		if (region->n_edges && !rescue_target_find(targets, region->name))
+			failed |= rescue_target_add(targets, region->name) < 0;
+	}
+	SLIST_FOREACH(target, &targets->all, link)
+	failed |= rescue_target_set_edges(target, target_snapshot_region(snap, target->region)) < 0;
+	return failed ? err_new(-ENOMEM) : 0;
+}
+
+/* ---- sending ---- */
+
+static bool own_region_is_drained(const struct rescue_targets *targets, size_t service)
+{
+	return targets->rows[service] && targets->rows[service]->is_drained;
+}
+
+bool rescue_targets_is_drained(const struct rescue_targets *targets, size_t service)
+{
+	return (targets->snap && targets->snap->source.is_drained) ||
+	       own_region_is_drained(targets, service);
+}
+
+uint32_t rescue_targets_excess(const struct rescue_targets *targets, size_t service)
+{
+	return budget_excess(targets->setup.budget, service);
+}
+
+uint32_t rescue_targets_forward(const struct rescue_targets *targets, size_t service)
+{
+	return targets->rows[service] ? targets->rows[service]->forward : 0;
+}
+
+static bool target_is_usable(const struct rescue_target *target, const struct rescue_tried *tried,
+			     mono_t at)
+{
+	for (size_t i = 0; i < tried->n; i++) {
+		if (tried->at[i] == target)
+			return false;
+	}
+	return target && origin_set_count(target->pool.origins) &&
+	       !mono_before(at, target->backoff_until);
+}
+
+/* Skips targets that are in backoff at time `at`. */
+static struct rescue_target *best_rescue_target(struct rescue_targets *targets, size_t service,
+						const struct rescue_tried *tried, mono_t at)
+{
+	const struct worker_context *ctx = targets->setup.ctx;
+	const struct rescue_row *row = targets->rows[service];
+	struct rescue_target *target = rescue_target_find(targets, ctx->region);
+
+	if (targets->snap->source.is_drained && !own_region_is_drained(targets, service) &&
+	    target_is_usable(target, tried, at))
+		return target;
+	for (size_t i = 0; row && i < row->n_targets; i++) {
+		target = rescue_target_find(targets, row->targets[i].region);
+		if (target_is_usable(target, tried, at) &&
+		    budget_send(targets->setup.budget, service, row, i, loop_now(ctx->loop)))
+			return target;
+	}
+	return NULL;
+}
+
+struct rescue_target *rescue_targets_next(struct rescue_targets *targets, size_t service,
+					  bool is_last_resort, struct rescue_tried *tried)
+{
+	if (!targets->snap || tried->n == ARRAY_LEN(tried->at))
+		return NULL;
+	struct rescue_target *target =
+		best_rescue_target(targets, service, tried, loop_now(targets->setup.ctx->loop));
+	if (!target && is_last_resort)
+		target = best_rescue_target(targets, service, tried, MONO_NEVER);
+	if (target)
+		tried->at[tried->n++] = target;
+	return target;
+}
+
+void rescue_target_back_off(struct rescue_target *target, mono_t now)
+{
+	target->backoff_until = mono_add_ms(now, BACKOFF_MS);
+}
+
+/* ---- receiving ---- */
+
+bool rescue_targets_trust(const struct rescue_targets *targets, const struct edge_peer *peer)
+{
+	return targets->snap && edge_tls_peer_is_valid(peer, targets->snap->source.evicted,
+						       loop_wall_s(targets->setup.ctx->loop));
+}
+
+bool rescue_targets_accept(struct rescue_targets *targets, size_t service)
+{
+	return !rescue_targets_is_drained(targets, service) &&
+	       !rescue_targets_forward(targets, service) &&
+	       budget_accept(targets->setup.budget, service, loop_now(targets->setup.ctx->loop));
+}

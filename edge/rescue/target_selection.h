@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * target_selection: the regions that one worker forwards requests to. Each is a pool whose origins
+ * are that region's edges, so fetches need no special case. Part of a worker_config; the worker's
+ * thread.
+ */
+#pragma once
+
+#include "cluster/agent/rescue_edge_tls.h"
+#include "edge/fetch/worker_context.h"
+#include "edge/rescue/budget.h"
+#include "edge/rescue/target_snapshot.h"
+
+/* How much a head may grow when it is forwarded to another edge. */
+enum { RESCUE_EXTRA_HEAD_BYTES = 32 * 1024 };
+/* The keep-alive timeout, shorter than that of firewalls between regions. */
+enum { RESCUE_IDLE_MS = 2 * 60 * 1000 };
+
+struct rescue_targets;
+
+/* Lives as long as the worker_config. */
+struct rescue_target {
+	SLIST_ENTRY(rescue_target) link;
+	char region[VIEW_NAME_MAX];
+	char name[sizeof("rescue:") + VIEW_NAME_MAX];
+	struct pool_conf conf;
+	struct worker_pool pool;
+	mono_t backoff_until;
+};
+
+struct rescue_targets_setup {
+	const struct worker_context *ctx;
+	const struct worker_config *config; /* its pools must be set up */
+	size_t n_services;
+	size_t max_head_bytes; /* of an origin's response */
+	struct tls_context *tls;
+	struct budget *budget;
+};
+/* Borrows everything in `setup`. Errors: -ENOMEM. */
+int rescue_targets_new(const struct rescue_targets_setup *setup,
+		       struct rescue_targets **ret_targets);
+void rescue_targets_free(struct rescue_targets *targets); /* accepts NULL */
+/* Takes a reference. Errors: -ENOMEM (some regions are then not used). */
+int rescue_targets_update(struct rescue_targets *targets, struct target_snapshot *snap);
+
+/* ---- sending; `service` is an index into the configuration ---- */
+
+bool rescue_targets_is_drained(const struct rescue_targets *targets,
+			       size_t service); /* the edge, or its region */
+uint32_t rescue_targets_excess(const struct rescue_targets *targets,
+			       size_t service); /* as budget_excess() */
+uint32_t rescue_targets_forward(const struct rescue_targets *targets,
+				size_t service); /* as rescue_row.forward */
+
+struct rescue_tried {
+	struct rescue_target *at[RESCUE_MAX_TARGETS + 1];
+	size_t n;
+};
+/* Returns the best untried target with spare capacity, or NULL, and adds it to `tried`. An edge
+ * that is drained individually prefers its own region. A target that was recently unreachable is
+ * returned only if `is_last_resort`. */
+struct rescue_target *rescue_targets_next(struct rescue_targets *targets, size_t service,
+					  bool is_last_resort, struct rescue_tried *tried);
+void rescue_target_back_off(struct rescue_target *target, mono_t now); /* it was unreachable */
+
+/* ---- receiving ---- */
+
+bool rescue_targets_trust(const struct rescue_targets *targets, const struct edge_peer *peer);
+/* Returns true, and takes a token, if this edge accepts one more rescued request. */
+bool rescue_targets_accept(struct rescue_targets *targets, size_t service);

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * error_page_load: custom bodies for the edge's error responses and, with `intercept`, for an
+ * origin's. Immutable once built; any thread.
+ */
+#pragma once
+
+#include "core/conf/variable_template.h"
+
+struct error_page_conf {
+	uint32_t *status;
+	size_t n_status;
+	const char *file, *body; /* exactly one; both may contain variables */
+	const char *content_type;
+	bool intercept; /* also replaces an origin's error body */
+};
+
+struct error_page {
+	uint16_t status;
+	bool intercept;
+	const char *content_type;  /* borrowed from the configuration */
+	struct var_template *body; /* owned by the error_pages */
+};
+
+struct error_pages; /* of the edge, or of a service */
+
+/* Reads the files and borrows the configuration. `reterr` (ERROR_PAGE_TEXT) describes the error in
+ * item *ret_item. Errors: -EINVAL, -ENOENT, -EFBIG, -ENOMEM, those of open(). */
+enum {
+	ERROR_PAGE_TEXT = 256,
+	ERROR_PAGE_MAX_BYTES = 64 * 1024,
+	/* A page with variables is expanded in the exchange's arena. */
+	ERROR_PAGE_MAX_VARIABLE_BYTES = 24 * 1024,
+};
+int error_pages_new(const struct error_page_conf *confs, size_t n_confs,
+		    struct error_pages **ret_pages, size_t *ret_item, char *reterr);
+void error_pages_free(struct error_pages *pages); /* accepts NULL */
+/* Returns NULL if `pages` is NULL or has no page for this status. */
+const struct error_page *error_pages_find(const struct error_pages *pages, unsigned status);

@@ -1,0 +1,293 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * query_parse: one pass with a cursor. The question name cannot be compressed, as no name precedes
+ * it.
+ */
+#include "gtm/answer/query_parse.h"
+
+#include "core/base/cursor.h"
+#include "core/base/obj.h"
+#include "gtm/answer/cookie.h"
+#include "gtm/zone/wire.h"
+
+enum {
+	OPCODE_SHIFT = 11,
+	OPCODE_NOTIFY = 4,
+	MAX_ADDITIONAL = 8,
+	QUESTION_TAIL = 4, /* type, class */
+	RECORD_HEAD = 10,  /* type, class, TTL, length */
+	OPTION_HEAD = 4,   /* code, length */
+};
+
+typedef uint8_t byte_vector __attribute__((vector_size(16)));
+
+/* Label lengths are below 'A', so a name can be lowercased in wire form. */
+static void lower_block(uint8_t *to, const uint8_t *from)
+{
+	byte_vector block;
+
+	memcpy(&block, from, sizeof(block));
+	block |= (byte_vector)(block - 'A' <= 'Z' - 'A') & ('a' - 'A');
+	memcpy(to, &block, sizeof(block));
+}
+
+/* The last block may overlap the one before. Reading back the output in differently aligned pieces
+ * instead would stall on store forwarding. */
+static void copy_lowered(uint8_t *to, const uint8_t *name, size_t len)
+{
+	const size_t lookup = sizeof(byte_vector);
+
+	if (len < lookup) {
+		memcpy(to, name, len);
+		lower_block(to, to);
+		return;
+	}
+	for (size_t i = 0; i + lookup < len; i += lookup)
+		lower_block(to + i, name + i);
+	lower_block(to + len - lookup, name + len - lookup);
+}
+
+/* Skips the name at the cursor and returns its length; 0 if it is invalid. */
+static size_t skip_name(struct cursor *c)
+{
+	size_t len = wire_name_len(c->rest);
+
+	cursor_skip(c, len);
+	c->failed |= len == 0;
+	return len;
+}
+
+static bool read_question(struct cursor *c, struct query *query)
+{
+	const uint8_t *name = c->rest.at;
+	size_t len = skip_name(c);
+	struct span kind = cursor_bytes(c, QUESTION_TAIL);
+
+	if (c->failed)
+		return false;
+	query->name_len = (uint8_t)len;
+	query->raw_name = span_of(name, len);
+	query->type = wire_get_u16(kind.at);
+	query->class = wire_get_u16(kind.at + 2);
+	copy_lowered(query->name, name, len);
+	return true;
+}
+
+/* RFC 7871 6: the address has exactly the bytes that its prefix needs, and no bits beyond it. */
+static bool read_ecs(struct span option, struct query *query)
+{
+	enum { FAMILY = 0, SOURCE = 2, SCOPE = 3, HEAD = 4 };
+
+	if (option.len < HEAD || option.at[SCOPE] != 0)
+		return false;
+	query->ecs_family = wire_get_u16(option.at + FAMILY);
+	query->ecs_source_bits = option.at[SOURCE];
+	query->ecs_bytes = span_from(option, HEAD);
+	unsigned max_bits = query->ecs_family == 1 ? 32 : query->ecs_family == 2 ? 128 : 0;
+	unsigned bits = query->ecs_source_bits;
+	if (max_bits == 0 || bits > max_bits || query->ecs_bytes.len != (bits + 7) / 8)
+		return false;
+	if (bits % 8 && query->ecs_bytes.at[bits / 8] & (0xff >> bits % 8))
+		return false;
+	query->has_ecs = true;
+	return true;
+}
+
+/* RFC 7873 5.2.2: a client cookie of 8 bytes, and optionally a server cookie of 8 to 32. */
+static bool read_cookie(struct span option, struct query *query)
+{
+	if (query->cookie.len == 0) /* a second one is ignored */
+		query->cookie = option;
+	return option.len == COOKIE_CLIENT_BYTES ||
+	       (option.len >= (size_t)2 * COOKIE_CLIENT_BYTES && option.len <= COOKIE_MAX_BYTES);
+}
+
+static bool read_option(uint16_t code, struct span option, struct query *query)
+{
+	switch (code) {
+	case OPTION_ECS:
+		return !query->has_ecs && read_ecs(option, query);
+	case OPTION_COOKIE:
+		return read_cookie(option, query);
+	case OPTION_NSID:
+		query->wants_nsid = true;
+		return true;
+	case OPTION_KEEPALIVE:
+		query->wants_keepalive = true;
+		return true;
+	case OPTION_PADDING:
+		query->wants_padding = true;
+		return true;
+	default:
+		return true; /* RFC 6891 6.1.2: unknown options are ignored */
+	}
+}
+
+static bool read_options(struct span rdata, struct query *query)
+{
+	struct cursor c = cursor_over(rdata);
+
+	while (c.rest.len) {
+		struct span head = cursor_bytes(&c, OPTION_HEAD);
+		if (c.failed)
+			return false;
+		struct span option = cursor_bytes(&c, wire_get_u16(head.at + 2));
+		if (c.failed || !read_option(wire_get_u16(head.at), option, query))
+			return false;
+	}
+	return true;
+}
+
+/* Parses OPT, leaves TSIG to tsig.c, and skips other additional records such as SIG(0). */
+static enum query_outcome read_additional(struct cursor *c, struct query *query)
+{
+	size_t at = cursor_offset(c);
+	size_t owner_len = skip_name(c);
+	struct span head = cursor_bytes(c, RECORD_HEAD);
+	if (c->failed)
+		return QUERY_FORMERR;
+	uint16_t type = wire_get_u16(head.at), class = wire_get_u16(head.at + 2);
+	uint32_t ttl = wire_get_u32(head.at + 4);
+	struct span rdata = cursor_bytes(c, wire_get_u16(head.at + 8));
+	if (c->failed)
+		return QUERY_FORMERR;
+	if (query->signature_at)
+		return QUERY_FORMERR; /* RFC 8945 5.1: TSIG must be last */
+	if (type == DNS_TYPE_TSIG)
+		query->signature_at = (uint16_t)at;
+	if (type != DNS_TYPE_OPT)
+		return QUERY_OK;
+	if (query->has_edns || owner_len != 1)
+		return QUERY_FORMERR;
+	query->has_edns = true;
+	query->udp_bytes = (uint16_t)MIN(MAX(class, (uint16_t)DNS_MIN_UDP), DNS_MAX_UDP);
+	query->wants_dnssec = ttl & FLAG_DO;
+	query->compact_ok = ttl & FLAG_CO;
+	if (ttl >> 16 & 0xff)
+		return QUERY_BADVERS;
+	return read_options(rdata, query) ? QUERY_OK : QUERY_FORMERR;
+}
+
+/* RFC 1995 3: an IXFR query carries the SOA of the client's version. */
+static bool read_ixfr_soa(struct cursor *c, struct query *query)
+{
+	enum { NUMBERS_BYTES = 20 };
+
+	wire_skip_name(c);
+	uint16_t type = cursor_u16(c);
+	cursor_skip(c, 6);
+	struct span rdata = cursor_bytes(c, cursor_u16(c));
+	if (c->failed || type != DNS_TYPE_SOA || rdata.len < NUMBERS_BYTES)
+		return false;
+	query->ixfr_serial = wire_get_u32(rdata.at + rdata.len - NUMBERS_BYTES);
+	return true;
+}
+
+static enum query_outcome read_additionals(struct cursor *c, struct query *query, unsigned n)
+{
+	if (n > MAX_ADDITIONAL)
+		return QUERY_FORMERR;
+	for (; n > 0; n--) {
+		enum query_outcome outcome = read_additional(c, query);
+		if (outcome != QUERY_OK)
+			return outcome;
+	}
+	return c->rest.len ? QUERY_FORMERR : QUERY_OK;
+}
+
+static enum query_outcome read_cookie_only(struct cursor *c, struct query *query, unsigned n)
+{
+	enum query_outcome outcome = read_additionals(c, query, n);
+
+	if (outcome != QUERY_OK)
+		return outcome;
+	return query->cookie.len ? QUERY_COOKIE_ONLY : QUERY_FORMERR;
+}
+
+static void skip_records(struct cursor *c, unsigned n)
+{
+	for (; n > 0 && !c->failed; n--) {
+		wire_skip_name(c);
+		cursor_skip(c, 8);
+		cursor_skip(c, cursor_u16(c));
+	}
+}
+
+/* An unsupported opcode, such as UPDATE (RFC 2136). Most have the same layout, and a client that
+ * uses TSIG or EDNS expects them in the NOTIMP response too. */
+static enum query_outcome read_unsupported(struct cursor *c, struct query *query,
+					   unsigned n_questions, unsigned n_records,
+					   unsigned n_additionals)
+{
+	for (; n_questions > 0 && !c->failed; n_questions--) {
+		wire_skip_name(c);
+		cursor_skip(c, 4);
+	}
+	skip_records(c, n_records);
+	if (c->failed || read_additionals(c, query, n_additionals) != QUERY_OK) {
+		query->has_edns = false;
+		query->signature_at = 0;
+	}
+	return QUERY_NOTIMP;
+}
+
+/* The answer section may carry the new SOA. It is an untrusted hint (RFC 1996 3.7). */
+static enum query_outcome read_notify(struct cursor *c, struct query *query, unsigned n_answers,
+				      unsigned n_additionals)
+{
+	bool has_question = read_question(c, query);
+
+	skip_records(c, n_answers);
+	if (!has_question || c->failed || query->type != DNS_TYPE_SOA)
+		return QUERY_FORMERR;
+	enum query_outcome outcome = read_additionals(c, query, n_additionals);
+	return outcome == QUERY_OK ? QUERY_NOTIFY : outcome;
+}
+
+enum query_outcome query_parse(struct span packet, struct query *ret_query)
+{
+	struct cursor c = cursor_over(packet);
+	struct query *query = ret_query;
+
+	if (packet.len < DNS_HEAD)
+		return QUERY_IGNORE;
+	const uint8_t *head = cursor_bytes(&c, DNS_HEAD).at;
+	query->id = wire_get_u16(head);
+	uint16_t flags = wire_get_u16(head + 2);
+	uint16_t n_questions = wire_get_u16(head + 4);
+	uint16_t n_answers = wire_get_u16(head + 6);
+	uint16_t n_authorities = wire_get_u16(head + 8);
+	uint16_t n_additionals = wire_get_u16(head + 10);
+	if (flags & FLAG_QR)
+		return QUERY_IGNORE;
+
+	query->opcode = flags >> OPCODE_SHIFT & 15;
+	query->recursion_desired = flags & FLAG_RD;
+	query->name_len = 0;
+	query->type = query->class = 0;
+	query->has_edns = query->has_ecs = query->wants_dnssec = query->wants_nsid = false;
+	query->wants_padding = query->wants_keepalive = query->compact_ok = false;
+	query->is_closing = false;
+	query->cookie = SPAN_NONE;
+	query->packet = packet;
+	query->signature_at = 0;
+	query->udp_bytes = DNS_MIN_UDP;
+	if (query->opcode == OPCODE_NOTIFY)
+		return n_questions == 1 ? read_notify(&c, query, n_answers, n_additionals)
+					: QUERY_FORMERR;
+	if (query->opcode != 0)
+		return read_unsupported(&c, query, n_questions, (unsigned)n_answers + n_authorities,
+					n_additionals);
+	if (n_questions > 1 || n_answers || n_authorities > n_questions)
+		return QUERY_FORMERR;
+	if (n_questions == 0)
+		return read_cookie_only(&c, query, n_additionals);
+	if (!read_question(&c, query))
+		return QUERY_FORMERR;
+	if (n_authorities != (query->type == DNS_TYPE_IXFR) ||
+	    (n_authorities && !read_ixfr_soa(&c, query)))
+		return QUERY_FORMERR;
+	enum query_outcome outcome = read_additionals(&c, query, n_additionals);
+	/* RFC 9824 3.5 */
+	return outcome == QUERY_OK && query->type == DNS_TYPE_NXNAME ? QUERY_FORMERR : outcome;
+}

@@ -1,0 +1,219 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * address_health_status: the request is read back from its own bytes, so this GTM lists exactly the
+ * targets that the vantage points do.
+ */
+#include "gtm/control/address_health_status.h"
+
+#include "core/base/error.h"
+#include "core/base/hash.h"
+#include "core/base/obj.h"
+#include "core/log/log.h"
+#include "core/metrics/metrics.h"
+#include "core/state/state_file.h"
+#include "daemon/probe/address_vantage_points.h"
+#include "gtm/conf/probe_requests.h"
+
+enum { MAX_LISTED = 100, MAX_WARNINGS = 10, REFRESH_MS = 60000 };
+
+struct address_health {
+	struct address_probes *reachability;
+	struct failover_conf conf;
+	struct buf bytes;
+	struct arena arena;
+	const struct reach_request *request; /* in the arena; NULL: nothing is probed */
+	uint64_t view_hash;                  /* of the last update's view */
+	mono_t refresh_at;                   /* the next update, even if the hash is the same */
+	uint64_t saved_revision;
+	struct metric_source gauges;
+};
+
+static const char *const state_names[N_ADDRESS_STATES] = {
+	[ADDRESS_UNKNOWN] = "unknown",
+	[ADDRESS_UNVERIFIED] = "unverified",
+	[ADDRESS_REACHABLE] = "reachable",
+	[ADDRESS_UNREACHABLE] = "unreachable",
+};
+
+enum { ADDRESSES, ADDRESS_DOWN };
+/* clang-format off */
+static const struct metric_def defs[] = {
+	[ADDRESSES]    = { "meridian_gtm_addresses",    METRIC_GAUGE, "Reports the number of probed edge addresses by state. The states are reachable, unreachable (removed from DNS answers), unverified (failing, but still in answers) and unknown (no probe result)." },
+	[ADDRESS_DOWN] = { "meridian_gtm_address_down", METRIC_GAUGE, "Is 1 for an address and port whose failed probes have removed the address from DNS answers. At most 100 series are exported." },
+};
+/* clang-format on */
+
+static const char *unreachable_reason(const struct unreachable_address *address)
+{
+	return address->state == UNREACHABLE_DAMPED ? "flapping"
+						    : reach_outcome_text(address->outcome);
+}
+
+static void write_address_gauges(struct metric_scrape *sheet, void *arg)
+{
+	const struct address_summary *summary = address_health_summary(arg);
+	const struct unreachable *set = summary->unreachable;
+	char text[ADDR_TEXT_MAX];
+
+	for (size_t i = 0; i < N_ADDRESS_STATES; i++)
+		metric_emit(sheet, &defs[ADDRESSES], METRIC_LABELS("state", state_names[i]),
+			    (double)summary->n_addresses[i]);
+	for (size_t i = 0; set && i < MIN(set->n_left_out, (size_t)MAX_LISTED); i++) {
+		const struct unreachable_address *address = &set->all[i];
+
+		metric_emit(sheet, &defs[ADDRESS_DOWN],
+			    METRIC_LABELS("region", address->region, "address",
+					  addr_text(&address->addr, text), "service",
+					  address->service ?: "", "reason",
+					  unreachable_reason(address)),
+			    1);
+	}
+}
+
+json_t *address_health_to_json(const struct address_health *health)
+{
+	const struct address_summary *summary = address_health_summary(health);
+	const struct unreachable *set = summary->unreachable;
+	json_t *failing = json_array(), *root = json_pack("{s:o}", "failing", failing);
+	char addr[ADDR_TEXT_MAX], text[UNREACHABLE_TEXT_MAX];
+
+	for (size_t i = 0; i < N_ADDRESS_STATES; i++)
+		json_object_set_new(root, state_names[i],
+				    json_integer((json_int_t)summary->n_addresses[i]));
+	for (size_t i = 0; root && set && i < MIN(set->n, (size_t)MAX_LISTED); i++) {
+		const struct unreachable_address *address = &set->all[i];
+
+		json_array_append_new(failing,
+				      json_pack("{s:s, s:s, s:s?, s:s?, s:b, s:s, s:s}", "address",
+						addr_text(&address->addr, addr), "region",
+						address->region, "edge", address->edge, "service",
+						address->service, "in_dns", i >= set->n_left_out,
+						"reason", unreachable_reason(address), "message",
+						unreachable_text(address, text)));
+	}
+	return root;
+}
+
+void address_health_warn(const struct unreachable *set, json_t *object)
+{
+	json_t *warnings = json_object_get(object, "warnings");
+	size_t n = set ? set->n : 0;
+	char text[UNREACHABLE_TEXT_MAX];
+
+	for (size_t i = 0; i < MIN(n, (size_t)MAX_WARNINGS); i++)
+		json_array_append_new(warnings, json_string(unreachable_text(&set->all[i], text)));
+	if (n > MAX_WARNINGS)
+		json_array_append_new(
+			warnings,
+			json_sprintf("%zu more probes fail: see `addresses` in a GTM's /status",
+				     n - MAX_WARNINGS));
+}
+
+int address_health_configure(struct address_health *health, const struct gtm_conf *gtm)
+{
+	buf_reset(&health->bytes);
+	arena_reset(&health->arena);
+	health->refresh_at = MONO_ZERO;
+	health->conf = gtm->steering.health;
+	int r = probe_requests_pack_addresses(gtm, &health->bytes);
+	health->request = reach_request_read(buf_span(&health->bytes), &health->arena);
+	/* The configuration check has warned of a request that is too large. */
+	return r == -EMSGSIZE ? 0 : err_pass(r);
+}
+
+struct span address_health_request(const struct address_health *health)
+{
+	return buf_span(&health->bytes);
+}
+
+/* Most views differ only in load, which does not change this. */
+static uint64_t probe_results_hash(const struct view *view)
+{
+	uint64_t hash = assignment_hash(view) + view->is_isolated;
+
+	for (size_t i = 0; i < view->n_members; i++)
+		hash = hash_fixed(view->members[i].records[RECORD_REACH],
+				  hash + view->members[i].state);
+	return hash;
+}
+
+int address_health_update(struct address_health *health, const struct view *view, mono_t now)
+{
+	static const struct reach_request nothing;
+	uint64_t hash = probe_results_hash(view);
+
+	if (hash == health->view_hash && mono_before(now, health->refresh_at))
+		return 0;
+	int r = address_probes_update(health->reachability, health->request ?: &nothing, view,
+				      &health->conf, now);
+	if (r < 0)
+		return err_pass(r);
+	health->view_hash = hash;
+	health->refresh_at =
+		mono_min(address_health_summary(health)->update_at, mono_add_ms(now, REFRESH_MS));
+	return 0;
+}
+
+const struct address_summary *address_health_summary(const struct address_health *health)
+{
+	return address_probes_summary(health->reachability);
+}
+
+void address_health_save(struct address_health *health, const char *path)
+{
+	uint64_t revision = address_health_summary(health)->memory_revision;
+	CLEANUP(buf_fini) struct buf file;
+
+	buf_init(&file, ADDRESS_PROBES_MAX_SAVED_BYTES);
+	if (revision == health->saved_revision)
+		return;
+	health->saved_revision = revision;
+	address_probes_save(health->reachability, &file);
+	int r = file.failed ? -ENOMEM : state_file_save(&state_plain_cache, path, buf_span(&file));
+	if (r < 0)
+		LOG_WARN("steer.unsaved", kv_str("file", path), kv_err(r),
+			 kv_str("then", "after a restart, earlier probe results are fetched from "
+					"other members"));
+}
+
+static void address_health_load(struct address_health *health, const char *path, mono_t now)
+{
+	CLEANUP(buf_fini) struct buf file;
+
+	buf_init(&file, ADDRESS_PROBES_MAX_SAVED_BYTES);
+	int r = state_file_load(&state_plain_cache, path, &file);
+	if (r == 0)
+		address_probes_load(health->reachability, buf_span(&file), now);
+	else if (r != -ENOENT)
+		LOG_WARN("steer.unread", kv_str("file", path), kv_err(r),
+			 kv_str("then", "the state is rebuilt from probe results"));
+}
+
+int address_health_new(const char *path, mono_t now, struct address_health **ret_health)
+{
+	struct address_health *health = calloc(1, sizeof(*health));
+
+	if (!health || address_probes_new(&health->reachability) < 0) {
+		free(health);
+		return err_new(-ENOMEM);
+	}
+	buf_init(&health->bytes, REACH_MAX_REQUEST_BYTES);
+	arena_init(&health->arena, REACH_ARENA_BYTES);
+	health->gauges = (struct metric_source){ .fn = write_address_gauges, .arg = health };
+	metric_source_add(&health->gauges);
+	if (path)
+		address_health_load(health, path, now);
+	*ret_health = health;
+	return 0;
+}
+
+void address_health_free(struct address_health *health)
+{
+	if (!health)
+		return;
+	metric_source_remove(&health->gauges);
+	address_probes_free(health->reachability);
+	buf_fini(&health->bytes);
+	arena_fini(&health->arena);
+	free(health);
+}

@@ -1,0 +1,193 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * admin_drill_settings: the GTM's admin route /drill/settings (docs/internals/drills.md). It
+ * supplies the names, addresses and time limits that a drill file omits. Times are upper bounds
+ * without packet loss.
+ */
+#include "gtm/control/control_priv.h"
+
+#include <math.h>
+#include <stdio.h>
+
+#include "cluster/records/address_probe_record.h"
+#include "daemon/drill/gossip_time_bounds.h"
+#include "gtm/control/control.h"
+#include "gtm/policy/error_steering.h"
+#include "gtm/policy/recovery_forecast.h"
+#include "gtm/steer/drill_subnets.h"
+
+enum { STEER_STEP_MS = 1000 }; /* steering runs once a second */
+
+/* NULL selects the first name. Returns n_names if there is no such name. */
+static size_t find_drill_name(const struct steer_conf *steer, const char *name)
+{
+	struct span wanted = span_str(name);
+	size_t i = 0;
+
+	wanted.len -= span_ends(wanted, SPAN_LIT("."));
+	while (name && i < steer->n_names && !span_ieq(wanted, span_str(steer->names[i].name)))
+		i++;
+	return i;
+}
+
+/* The address on which this GTM answers DNS. A wildcard is replaced by the gossip address. */
+static json_t *dns_address_json(const struct gtm_dns_conf *dns, const struct view *view)
+{
+	const struct view_member *self = view_member_by_id(view, &view->self);
+	const struct addr *listen = &dns->listen[0];
+	char text[ADDR_TEXT_MAX];
+
+	if (!self || !dns->n_listen)
+		return json_null();
+	for (size_t i = 0; i < dns->n_listen; i++) {
+		if (addr_is_any(&dns->listen[i]) &&
+		    dns->listen[i].any.sa_family == self->gossip_addr.any.sa_family) {
+			struct addr addr = self->gossip_addr;
+
+			addr_set_port(&addr, addr_port(&dns->listen[i]));
+			return json_string(addr_text(&addr, text));
+		}
+		if (addr_is_loopback(listen) || addr_is_any(listen))
+			listen = &dns->listen[i];
+	}
+	return json_string(addr_text(listen, text));
+}
+
+/* The time that probes need to detect an address that drops all packets. */
+static int64_t probe_detection_ms(const struct gtm_conf *gtm, const char *service)
+{
+	for (size_t i = 0; i < gtm->dns.n_zones; i++) {
+		for (size_t k = 0; k < gtm->dns.zones[i].n_steer; k++) {
+			const struct gtm_steer_conf *name = &gtm->dns.zones[i].steer[k];
+
+			if (name->probe.set && strcmp(name->service, service) == 0)
+				return REACH_FALL *
+				       (name->probe.interval_ms + name->probe.timeout_ms);
+		}
+	}
+	return (int64_t)REACH_FALL * (REACH_INTERVAL_MS + REACH_TIMEOUT_MS);
+}
+
+static json_t *drill_timings_json(const struct gtm_conf *gtm, const char *service)
+{
+	const struct gossip_times gossip = gossip_times_of(&gtm->cluster.conf.timing);
+
+	return json_pack("{s:I, s:I, s:I, s:I, s:I}", "gossip_ms",
+			 (json_int_t)gossip.spread_ms + STEER_STEP_MS, "failure_detection_ms",
+			 (json_int_t)gossip.failure_detection_ms, "rejoin_ms",
+			 (json_int_t)gossip.rejoin_ms, "probe_ms",
+			 (json_int_t)probe_detection_ms(gtm, service), "error_detection_ms",
+			 (json_int_t)ERROR_DETECTION_MS);
+}
+
+/* The timing of a region's return after error steering has moved all of its clients. */
+static json_t *error_return_json(const struct steer_conf *steer, const char *service)
+{
+	const struct errors_conf *conf = &steer->rules->errors;
+	const uint32_t ttl_s = steer->services[steer_conf_service(steer, service)].lead->ttl_s;
+	const struct error_limit due = { .shed_permille = ALL_PERMILLE, .usual_rps = INFINITY };
+	const json_int_t steps_ms = error_limit_return_ms(&due, conf, ttl_s, due.step_at);
+	const json_int_t longest_ms = error_limit_return_ms(NULL, conf, ttl_s, due.step_at);
+
+	return json_pack("{s:I, s:I, s:I}", "hold_ms", (json_int_t)conf->hold_ms, "longest_hold_ms",
+			 longest_ms - steps_ms, "steps_ms", steps_ms);
+}
+
+/* A live edge of that region that has the service, or NULL. */
+static const char *find_service_edge(const struct view *view, const char *region,
+				     const char *service)
+{
+	for (size_t i = 0; i < view->n_members; i++) {
+		const struct view_member *member = &view->members[i];
+
+		if (member_is_known_live(member) && strcmp(member->region, region) == 0 &&
+		    view_service_by_name(member, service))
+			return member->name;
+	}
+	return NULL;
+}
+
+static json_t *drill_regions_json(struct gtm_control *control, size_t index)
+{
+	const struct steer_conf *steer = &control->config->steering.conf;
+	const struct steer_name_conf *name = &steer->names[index];
+	struct prefix subnets[STEER_MAX_REGIONS];
+	char text[PREFIX_TEXT_MAX];
+	json_t *regions = json_array();
+
+	steer_find_subnets(control->data->steer, index, subnets);
+	for (size_t i = 0; i < name->n_regions; i++) {
+		const uint8_t at = name->regions[i];
+		const char *region = steer->regions[at].name;
+		const struct recovery recovery = recovery_after_failure(
+			control->planner, steer_conf_service(steer, name->service), at,
+			gtm_now(control).now);
+		const json_int_t return_after_ms =
+			MIN(steer->rules->health.return_after_ms, recovery.wait_ms);
+
+		json_array_append_new(
+			regions,
+			json_pack("{s:s, s:s*, s:s*, s:I, s:I, s:I}", "region", region, "subnet",
+				  subnets[at].len ? prefix_text(&subnets[at], text) : NULL, "edge",
+				  find_service_edge(control->daemon.view, region, name->service),
+				  "return_after_ms", return_after_ms, "slow_start_ms",
+				  (json_int_t)recovery.slow_start_ms, "flap_penalty_ms",
+				  recovery.wait_ms - return_after_ms + recovery.damping_ms));
+	}
+	return regions;
+}
+
+/* The live GTMs, and the regions of all live members, each as a set. */
+static void add_drill_members(json_t *root, const struct view *view)
+{
+	json_t *gtms = json_object();
+	json_t *regions = json_object();
+
+	for (size_t i = 0; i < view->n_members; i++) {
+		const struct view_member *member = &view->members[i];
+
+		if (!member_is_known_live(member))
+			continue;
+		json_object_set_new(regions, member->region, json_true());
+		if ((member->roles & ROLE_GTM) && !member->n_services)
+			json_object_set_new(gtms, member->name, json_true());
+	}
+	json_object_set_new(root, "gtms", gtms);
+	json_object_set_new(root, "member_regions", regions);
+}
+
+void on_gtm_drill_settings_route(struct admin_request *request, void *arg)
+{
+	struct gtm_control *control = arg;
+	const struct gtm_config *config = control->config;
+	const struct steer_conf *steer = &config->steering.conf;
+	const struct view *view = control->daemon.view;
+	const char *wanted = admin_query(request, "name");
+	const size_t index = find_drill_name(steer, wanted);
+	char why[256];
+
+	if (!view) {
+		admin_fail(request, 400, "this GTM is not in a cluster, so it cannot run drills");
+		return;
+	}
+	if (index == steer->n_names) {
+		snprintf(why, sizeof(why),
+			 "\"%.128s\" is not a steered name; see dns.zones[].steer",
+			 wanted ? wanted : "");
+		admin_fail(request, 400,
+			   wanted ? why : "this GTM has no steered name; see dns.zones[].steer");
+		return;
+	}
+	const struct steer_name_conf *name = &steer->names[index];
+	json_t *root =
+		json_pack("{s:s, s:s, s:I, s:b, s:o, s:o, s:o}", "name", name->name, "service",
+			  name->service, "ttl_ms", (json_int_t)name->ttl_s * MS_PER_S, "ipv6",
+			  steer_is_ipv6_only(control->data->steer, index), "dns",
+			  dns_address_json(&config->gtm->dns, view), "timings",
+			  drill_timings_json(config->gtm, name->service), "regions",
+			  drill_regions_json(control, index));
+
+	json_object_set_new(root, "error_return", error_return_json(steer, name->service));
+	add_drill_members(root, view);
+	admin_reply_json(request, root);
+}

@@ -1,0 +1,169 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * dashboard_overview: the GTM's part of the dashboard (daemon/dashboard/overview.h): regions, the
+ * state of each site, the resulting client flows, overrides and drills.
+ */
+#include "gtm/control/control_priv.h"
+
+#include <math.h>
+
+#include "daemon/dashboard/overview.h"
+#include "gtm/control/address_health_status.h"
+#include "gtm/steer/edge_mismatch_warnings.h"
+
+enum { MAX_NAMES = 4 /* shown for each service */ };
+
+/* An empty object means that the GTM adds nothing to what the edges report. */
+static json_t *site_condition_json(const struct site_status *site)
+{
+	char text[ERROR_TEXT_MAX];
+
+	if (site->is_out || (!site->is_up && site->finding == FINDING_DRAINING))
+		return condition_to_json(CONDITION_DRAINED, site->why);
+	if (!site->is_up)
+		return condition_to_json(CONDITION_DOWN, site_why(site, text));
+	if (site->why_limited)
+		return condition_to_json(CONDITION_DEGRADED, site_why_limited(site, text));
+	if (site->finding == FINDING_UP)
+		return json_object();
+	return condition_to_json(
+		site->finding == FINDING_STATIC ? CONDITION_UP : CONDITION_DEGRADED, site->why);
+}
+
+static bool has_excluded_edge(const struct edge_set *edges, const char *service)
+{
+	for (size_t i = edges->n; i < edges->n + edges->n_excluded; i++) {
+		if (view_service_by_name(edges->edges[i], service))
+			return true;
+	}
+	return false;
+}
+
+/* The regions that have clients of their own. */
+static region_set home_regions(const struct steer_name_conf *name, region_set known)
+{
+	for (size_t i = 0; name->policy == STEER_FAILOVER && i < name->n_regions; i++) {
+		if (known & region_bit(name->regions[i]))
+			return region_bit(name->regions[i]);
+	}
+	return name->policy == STEER_ALL ? 0 : known;
+}
+
+static json_t *flows_json(struct planner *planner, size_t service, region_set homes)
+{
+	const struct steer_conf *conf = planner_decision(planner)->conf;
+	size_t n = conf->n_regions;
+	CLEANUP(free_drop) double *shares = calloc(n * n + 1, sizeof(*shares));
+
+	if (!shares)
+		return NULL;
+	json_t *flows = json_array();
+	planner_add_shares(planner, service, shares);
+	for (size_t i = 0; i < n * n; i++) {
+		int share_pct = (int)lround(100 * shares[i]);
+
+		if (share_pct > 0 && (homes & region_bit(i / n)))
+			json_array_append_new(flows, json_pack("{s:s, s:s, s:i}", "from",
+							       conf->regions[i / n].name, "to",
+							       conf->regions[i % n].name,
+							       "share_pct", share_pct));
+	}
+	return flows;
+}
+
+/* The service must have a steered name. */
+static json_t *steered_service_json(struct planner *planner, size_t index)
+{
+	const struct decision *decision = planner_decision(planner);
+	const struct steer_service_conf *service = &decision->conf->services[index];
+	const struct site_status *states = decision_sites(decision, index);
+	json_t *sites = json_object();
+	region_set known = 0;
+	bool is_any_up = false;
+
+	for (size_t i = 0; i < decision->conf->n_regions; i++) {
+		bool is_known = states[i].finding != FINDING_UNKNOWN;
+
+		if (!(service->regions & region_bit(i)) ||
+		    (!is_known && !has_excluded_edge(decision->edge_sets[i].now, service->name)))
+			continue;
+		known |= is_known ? region_bit(i) : 0;
+		is_any_up |= states[i].is_up;
+		json_object_set_new(sites, decision->conf->regions[i].name,
+				    site_condition_json(&states[i]));
+	}
+	return json_pack(
+		"{s:[], s:b, s:b, s:o, s:o}", "names", "by_distance",
+		steer_is_by_distance(service->lead), "fail_open", known && !is_any_up, "regions",
+		sites, "flows",
+		flows_json(planner, index, is_any_up ? home_regions(service->lead, known) : 0));
+}
+
+static json_t *steered_services_json(struct planner *planner)
+{
+	const struct steer_conf *conf = planner_decision(planner)->conf;
+	json_t *services = json_object();
+
+	for (size_t i = 0; i < conf->n_services; i++) {
+		if (conf->services[i].lead)
+			json_object_set_new(services, conf->services[i].name,
+					    steered_service_json(planner, i));
+	}
+	for (size_t i = 0; i < conf->n_names; i++) {
+		json_t *names =
+			json_object_get(json_object_get(services, conf->names[i].service), "names");
+
+		if (json_array_size(names) < MAX_NAMES)
+			json_array_append_new(names, json_string(conf->names[i].name));
+	}
+	return services;
+}
+
+/* NULL if no edge is excluded: the overview's own sum over all live edges is then correct. */
+static json_t *region_capacity_json(const struct edge_set *edges)
+{
+	json_int_t rps = 0;
+
+	for (size_t i = 0; i < edges->n; i++)
+		rps += member_is_live(edges->edges[i]->state) ? edges->edges[i]->capacity_rps : 0;
+	return edges->n_excluded ? json_integer(rps) : NULL;
+}
+
+static json_t *steered_regions_json(const struct decision *decision)
+{
+	const struct geo_baseline *baseline = decision->conf->baseline;
+	json_t *regions = json_object();
+
+	for (size_t i = 0; i < baseline->n_regions; i++) {
+		const struct geo_place *place = &baseline->places[i];
+		json_t *location = place->known
+					   ? json_pack("{s:f, s:f}", "latitude", place->latitude,
+						       "longitude", place->longitude)
+					   : NULL;
+
+		json_object_set_new(regions, baseline->names[i],
+				    json_pack("{s:o*, s:o*}", "location", location, "capacity_rps",
+					      region_capacity_json(decision->edge_sets[i].now)));
+	}
+	return regions;
+}
+
+json_t *gtm_overview(void *arg)
+{
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+	struct planner *planner = control->planner;
+	const struct decision *decision = planner_decision(planner);
+	json_t *decided = json_pack(
+		"{s:s, s:o, s:o, s:o, s:o}", "steered_by", control->config->gtm->node.name,
+		"regions", steered_regions_json(decision), "services",
+		steered_services_json(planner), "overrides",
+		overrides_to_json(planner_overrides(planner), gtm_now(control).now), "warnings",
+		steer_warnings(decision->conf, control->daemon.view));
+
+	address_health_warn(decision->unreachable, decided);
+	json_object_set_new(decided, "drills", gtm_drills_json(control));
+	if (decision->is_cut_off)
+		overview_warn(decided, "The GTM has lost contact with most regions, and answers "
+				       "from their last known state (fail static).");
+	return decided;
+}

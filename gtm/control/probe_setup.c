@@ -1,0 +1,204 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * probe_setup: publishes this GTM's probe requests, and runs probes like any other member. Its own
+ * records return to it in views. Without a cluster it builds one-member views itself, so that
+ * static addresses are probed and evaluated by the same code.
+ */
+#include "core/base/small_file.h"
+#include "daemon/probe/region_prober.h"
+#include "gtm/conf/probe_requests.h"
+#include "gtm/control/address_health_status.h"
+#include "gtm/control/control_priv.h"
+
+enum { REVIEW_MS = 250, SAVE_MS = 1000 };
+
+struct gtm_probes {
+	struct prober *prober;
+	struct address_health *addresses;
+	struct gtm_config *config; /* a reference; `addresses` is configured for it */
+	struct loop_timer review, save;
+	size_t n_left_out;
+};
+
+static int publish_to_local_view(struct gtm_control *control, enum record_kind record,
+				 struct span bytes)
+{
+	const struct node_conf *node = &control->initial->gtm->node;
+	struct span records[N_RECORD_KINDS] = { 0 };
+
+	if (control->daemon.view)
+		memcpy(records, control->daemon.view->members[0].records, sizeof(records));
+	records[record] = bytes;
+	struct view *view = view_new(1);
+	if (!view)
+		return err_new(-ENOMEM);
+	struct view_member *self = &view->members[0];
+	*self = (struct view_member){ .name = view_str(view, node->name),
+				      .region = view_str(view, node->region),
+				      .roles = ROLE_GTM,
+				      .version = MERIDIAN_VERSION };
+	bool ok = self->name && self->region;
+	for (size_t i = 0; ok && i < N_RECORD_KINDS; i++) {
+		self->records[i] = view_bytes(view, records[i]);
+		ok = self->records[i].len == records[i].len;
+	}
+	if (!ok) {
+		view_unref(view);
+		return err_new(-ENOMEM);
+	}
+	view->number = control->daemon.view ? control->daemon.view->number + 1 : 1;
+	daemon_set_view(view, &control->daemon);
+	return 0;
+}
+
+static int publish_probe_record(struct gtm_control *control, enum record_kind record,
+				struct span bytes)
+{
+	if (!control->initial->gtm->cluster.set)
+		return err_pass(publish_to_local_view(control, record, bytes));
+	return control->daemon.cluster
+		       ? err_pass(cluster_report_record(control->daemon.cluster, record, bytes))
+		       : 0;
+}
+
+static int on_gtm_probe_record(enum record_kind record, struct span bytes, void *arg)
+{
+	return err_pass(publish_probe_record(OBJ_CAST(struct gtm_control, arg, CONTROL_KIND),
+					     record, bytes));
+}
+
+/* `path` has SMALL_FILE_PATH_MAX bytes. NULL: this process keeps no state on disk. */
+static const char *reachability_path(const struct gtm_control *control, char *path)
+{
+	return gtm_state_path(control, "steering.reachable", path) ? path : NULL;
+}
+
+static void on_reachability_save_timer(void *arg)
+{
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+	char path[SMALL_FILE_PATH_MAX];
+
+	if (reachability_path(control, path))
+		address_health_save(control->probes->addresses, path);
+}
+
+static int request_address_probes(struct gtm_control *control)
+{
+	struct gtm_probes *probes = control->probes;
+
+	if (probes->config != control->config) {
+		int r = address_health_configure(probes->addresses, control->config->gtm);
+
+		if (r < 0)
+			return err_pass(r);
+		gtm_config_unref(probes->config);
+		probes->config = gtm_config_ref(control->config);
+	}
+	if (control->initial->gtm->cluster.set && !control->daemon.cluster)
+		return 0; /* the first view triggers another review */
+	return err_pass(
+		prober_set_request(probes->prober, address_health_request(probes->addresses)));
+}
+
+static int update_address_health(struct gtm_control *control)
+{
+	struct gtm_probes *probes = control->probes;
+	const struct address_summary *summary = address_health_summary(probes->addresses);
+	uint64_t revision = summary->memory_revision;
+	mono_t now = loop_now(control->loop);
+	int r = address_health_update(probes->addresses, control->daemon.view, now);
+
+	if (r < 0)
+		return err_pass(r);
+	loop_timer_set(&probes->review, mono_min(probes->review.at, summary->update_at));
+	if (revision != summary->memory_revision)
+		loop_timer_set(&probes->save, mono_min(probes->save.at, mono_add_ms(now, SAVE_MS)));
+	if (summary->unreachable != planner_decision(control->planner)->unreachable) {
+		planner_set_unreachable(control->planner, summary->unreachable);
+		loop_defer_soon(control->loop, &control->steer_task);
+	}
+	return 0;
+}
+
+static void on_probes_timer(void *arg)
+{
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+	const struct view *view = control->daemon.view;
+	const struct view_member *self = view ? view_member_by_id(view, &view->self) : NULL;
+	CLEANUP(buf_fini) struct buf requests;
+	size_t n_left_out = 0;
+
+	buf_init(&requests, GOSSIP_RECORD_MAX_BYTES);
+	if (view)
+		prober_set_view(control->probes->prober, view);
+	int r = probe_requests_pack_regions(control->config->gtm, view, &requests, &n_left_out);
+	if (r == 0 &&
+	    !span_eq(buf_span(&requests), self ? self->records[RECORD_PROBE_REQUESTS] : SPAN_NONE))
+		r = publish_probe_record(control, RECORD_PROBE_REQUESTS, buf_span(&requests));
+	if (r == 0)
+		r = request_address_probes(control);
+	if (r == 0 && control->daemon.view)
+		r = update_address_health(control);
+	if (r < 0) {
+		LOG_WARN("probe.report", kv_err(r));
+		gtm_probes_schedule(control);
+	}
+	if (n_left_out > control->probes->n_left_out)
+		LOG_ERROR("probe.too_many", kv_uint("left_out", n_left_out),
+			  kv_str("then", "the last services of the configuration are not probed"));
+	control->probes->n_left_out = n_left_out;
+}
+
+void gtm_probes_update(struct gtm_control *control)
+{
+	on_probes_timer(control);
+}
+
+void gtm_probes_schedule(struct gtm_control *control)
+{
+	struct loop_timer *review = &control->probes->review;
+
+	loop_timer_set(review,
+		       mono_min(review->at, mono_add_ms(loop_now(control->loop), REVIEW_MS)));
+}
+
+int gtm_probes_open(struct gtm_control *control)
+{
+	char path[SMALL_FILE_PATH_MAX];
+
+	control->probes = calloc(1, sizeof(*control->probes));
+	if (!control->probes)
+		return err_new(-ENOMEM);
+	loop_timer_init(&control->probes->review, control->loop, on_probes_timer, control);
+	loop_timer_init(&control->probes->save, control->loop, on_reachability_save_timer, control);
+	int r = address_health_new(reachability_path(control, path), loop_now(control->loop),
+				   &control->probes->addresses);
+	if (r == 0)
+		r = prober_new(control->loop, on_gtm_probe_record, control,
+			       &control->probes->prober);
+	return err_pass(r);
+}
+
+void gtm_probes_close(struct gtm_control *control)
+{
+	if (!control->probes)
+		return;
+	loop_timer_stop(&control->probes->review);
+	loop_timer_stop(&control->probes->save);
+	if (control->probes->addresses)
+		on_reachability_save_timer(control);
+	prober_free(control->probes->prober);
+	address_health_free(control->probes->addresses);
+	gtm_config_unref(control->probes->config);
+	free(TAKE(control->probes));
+}
+
+json_t *gtm_probes_json(const struct gtm_control *control)
+{
+	return prober_to_json(control->probes->prober);
+}
+
+json_t *gtm_addresses_json(const struct gtm_control *control)
+{
+	return address_health_to_json(control->probes->addresses);
+}

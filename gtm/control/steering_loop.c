@@ -1,0 +1,149 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * steering_loop: runs the steering planner. Its inputs are views, RTT digests and the time; its
+ * outputs are tables for the workers and records for the cluster.
+ */
+#include "gtm/control/control_priv.h"
+
+#include "gtm/steer/edge_mismatch_warnings.h"
+
+enum { WARNINGS_MS = 2000 };
+
+struct steer_time gtm_now(const struct gtm_control *control)
+{
+	return (struct steer_time){ loop_now(control->loop), wall_read_us() / 1000 };
+}
+
+static void update_steering_metrics(struct gtm_control *control)
+{
+	const struct decision *decision = planner_decision(control->planner);
+	const struct rtt_counts rtts = rtt_store_counts(planner_rtts(control->planner));
+	int64_t n_down = 0, n_spilled = 0;
+
+	for (size_t i = 0; i < decision->conf->n_services * decision->conf->n_regions; i++) {
+		const struct site_status *site = &decision->statuses[i];
+		region_set steered =
+			decision->conf->services[i / decision->conf->n_regions].regions;
+
+		n_down += (steered & region_bit(i % decision->conf->n_regions)) &&
+			  site->finding != FINDING_UNKNOWN && !site->is_up;
+		n_spilled += site->why_limited != NULL;
+	}
+	metric_set(control->daemon.metrics, METRIC_FAIL_STATIC, decision->is_cut_off);
+	metric_set(control->daemon.metrics, METRIC_SITES_DOWN, n_down);
+	metric_set(control->daemon.metrics, METRIC_SITES_SPILLED, n_spilled);
+	metric_set(control->daemon.metrics, METRIC_NETWORKS, (int64_t)rtts.n_networks);
+	metric_set(control->daemon.metrics, METRIC_TRIALS, (int64_t)rtts.n_explorations);
+}
+
+static void publish_planner_records(struct gtm_control *control)
+{
+	for (size_t i = 0; control->daemon.cluster && i < ARRAY_LEN(planner_records); i++) {
+		int r = cluster_report_record(control->daemon.cluster, planner_records[i],
+					      planner_record(control->planner, planner_records[i]));
+
+		if (r < 0)
+			LOG_WARN("cluster.report", kv_err(r));
+	}
+}
+
+void gtm_steer(struct gtm_control *control)
+{
+	int r = planner_step(control->planner, control->daemon.view, gtm_now(control));
+
+	if (r == PLANNER_CHANGED || control->table_is_stale) {
+		r = gtm_publish_table(control);
+		control->table_is_stale = r < 0;
+	}
+	if (r < 0)
+		LOG_ERROR("steer.table", kv_err(r),
+			  kv_str("then", "the previous table stays in use"));
+	publish_planner_records(control);
+	update_steering_metrics(control);
+	gtm_state_save_due(control);
+}
+
+/* Logs each steering warning once, when two checks in a row have found it. A mismatch that lasts
+ * only while members join is not logged. */
+static void log_steering_warnings(struct gtm_control *control)
+{
+	mono_t now = loop_now(control->loop);
+	const json_t *item;
+	size_t i;
+
+	if (mono_before(now, control->warnings_at))
+		return;
+	control->warnings_at = mono_add_ms(now, WARNINGS_MS);
+	CLEANUP(json_drop)
+	json_t *messages = steer_warnings(&control->config->steering.conf, control->daemon.view);
+	json_t *found = json_object();
+
+	json_array_foreach(messages, i, item)
+	{
+		const char *message = json_string_value(item);
+		const json_t *is_logged = json_object_get(control->warnings, message);
+
+		if (json_is_false(is_logged))
+			LOG_WARN("steer.misconfigured", kv_str("msg", message));
+		json_object_set_new(found, message, json_boolean(is_logged != NULL));
+	}
+	json_decref(control->warnings);
+	control->warnings = found;
+}
+
+static void on_steer_timer(void *arg)
+{
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+
+	loop_timer_set(&control->steer_timer, mono_add_ms(loop_now(control->loop), MS_PER_S));
+	gtm_steer(control);
+	gtm_drills_update(control);
+	log_steering_warnings(control);
+}
+
+/* Steering is deferred, so that views that arrive while a large table is built are coalesced. */
+void gtm_view_changed(void *arg)
+{
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+
+	gtm_probes_schedule(control);
+	gtm_challenges_update(control);
+	loop_defer_soon(control->loop, &control->steer_task);
+}
+
+void gtm_on_rtt_digest(const char *region, const struct member_id *from,
+		       const struct digest_row *rows, size_t n, void *arg)
+{
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+
+	metric_add(
+		control->daemon.metrics, METRIC_ROWS_DROPPED,
+		planner_add_rtts(control->planner, region, from, rows, n, loop_now(control->loop)));
+}
+
+static void start_steering(struct gtm_control *control)
+{
+	control->steer_task = (struct loop_task){ .fn = on_steer_timer, .arg = control };
+	loop_timer_init(&control->steer_timer, control->loop, on_steer_timer, control);
+	loop_timer_set(&control->steer_timer, mono_add_ms(loop_now(control->loop), MS_PER_S));
+	gtm_state_load(control);
+}
+
+int gtm_replace_planner(struct gtm_control *control)
+{
+	struct planner *before = control->planner;
+	int r = planner_new(&control->config->steering.conf, before, gtm_now(control),
+			    &control->planner);
+
+	if (r < 0)
+		return err_pass(r);
+	if (!before)
+		start_steering(control);
+	r = planner_step(control->planner, control->daemon.view, gtm_now(control));
+	if (r >= 0)
+		r = gtm_publish_table(control);
+	planner_free(r < 0 ? control->planner : before);
+	if (r < 0)
+		control->planner = before;
+	return err_pass(r);
+}

@@ -1,0 +1,123 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * zone_publish: publishes the zones and the steering table to the workers, after a zone transfer, a
+ * re-signing or a new steering decision.
+ */
+#include "gtm/control/control_priv.h"
+
+#include "gtm/conf/dnssec_safety_checks.h"
+
+int gtm_publish_table(struct gtm_control *control)
+{
+	struct gtm_worker_config *data;
+	int r = gtm_worker_config_new(control->config, planner_decision(control->planner),
+				      control->data, &data);
+
+	if (r < 0)
+		return err_pass(r);
+	data->overlay = gtm_challenges_overlay(control);
+	steer_table_log_changes(control->data ? control->data->steer : NULL, data->steer);
+	gtm_worker_config_unref(control->data);
+	control->data = data;
+	metric_add(control->daemon.metrics, METRIC_TABLES, 1);
+	for (size_t i = 0; r == 0 && i < control->daemon.n_workers; i++)
+		r = gtm_worker_set_data(control->daemon.workers[i], data);
+	return err_pass(r);
+}
+
+/* ---- zone changes ---- */
+
+static void notify_changed_zones(struct gtm_control *control, const struct zone_set *old)
+{
+	const struct zone_set *now = control->config->zones;
+
+	for (size_t i = 0; i < zone_set_n_zones(now); i++) {
+		const struct zone *zone = zone_set_at(now, i);
+		if (!zone_is_absent(zone) && zone_serial(zone) != zone_serial(zone_set_at(old, i)))
+			notifier_zone_changed(control->notifier, zone_name(zone));
+	}
+}
+
+static void on_zones_changed(struct zone_set *zones, void *arg)
+{
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+	struct snapshot *old = snapshot_ref(zone_set_snapshot(control->config->zones));
+
+	gtm_config_set_zones(control->config, zones);
+	int r = gtm_publish_table(control);
+	if (r < 0)
+		LOG_ERROR("zone.change", kv_err(r),
+			  kv_str("then", "the previous zone versions stay in use"));
+	else
+		notify_changed_zones(control, zone_set_of(old));
+	signed_zones_save(control->initial->gtm, control->config); /* a KSK may have rolled over */
+	snapshot_unref(old);
+}
+
+static void on_zone_transferred(const struct gtm_config *config, size_t i, struct zone *zone,
+				void *arg)
+{
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+
+	zone_changes_add(control->changes, config, i, zone);
+}
+
+static void on_zones_resigned(const struct gtm_config *config, struct zone **resigned, void *arg)
+{
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+
+	for (size_t i = 0; i < config->gtm->dns.n_zones; i++) {
+		if (resigned[i])
+			zone_changes_add(control->changes, config, i, resigned[i]);
+	}
+	gtm_resign_steered(control);
+}
+
+/* ---- set-up ---- */
+
+int gtm_zones_open(struct gtm_control *control)
+{
+	const struct resigner_setup resigner = {
+		.loop = control->loop,
+		.pool = control->background,
+		.stopping = &control->is_stopping,
+		.on_pass = on_zones_resigned,
+		.arg = control,
+	};
+	const struct zone_refresh_setup secondary = {
+		.loop = control->loop,
+		.mailbox = &control->daemon.mailbox,
+		.pool = control->background,
+		.ending = &control->is_stopping,
+		.on_zone = on_zone_transferred,
+		.arg = control,
+	};
+	int r = zone_changes_new(control->loop, on_zones_changed, control, &control->changes);
+
+	if (r == 0)
+		r = resigner_new(&resigner, &control->resigner);
+	if (r == 0)
+		r = zone_refresh_new(&secondary, &control->secondary);
+	if (r == 0)
+		r = ds_check_new(control->loop, &control->ds_check);
+	return err_pass(r);
+}
+
+void gtm_zones_watch(struct gtm_control *control)
+{
+	/* All three run even if one fails, because the previous configuration has no zones left. */
+	const int results[] = {
+		zone_changes_watch(control->changes, control->config),
+		zone_refresh_watch(control->secondary, control->config),
+		ds_check_watch(control->ds_check, control->config),
+	};
+
+	signed_zones_save(control->initial->gtm, control->config);
+	gtm_probes_schedule(control);
+	resigner_watch(control->resigner, control->config);
+	for (size_t i = 0; i < ARRAY_LEN(results); i++) {
+		if (results[i] < 0)
+			LOG_ERROR("zone.watch", kv_err(results[i]),
+				  kv_str("then", "zones stay as they are until the next reload"));
+	}
+}

@@ -1,0 +1,617 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * address_probe_votes: an update lists the targets, counts the votes on each, sums them up by
+ * address, port and family, and then evaluates each target.
+ */
+#include "gtm/policy/address_probe_votes.h"
+
+#include <math.h>
+
+#include "core/base/cursor.h"
+#include "core/base/error.h"
+#include "core/base/hash_table.h"
+#include "core/base/obj.h"
+#include "core/log/log.h"
+
+enum {
+	/* Weak evidence must last this long, so that the other vantage points can report. */
+	CONFIRM_MS = 1500,
+	/* A removal this shortly before an edge fell silent was part of the same outage. */
+	SAME_OUTAGE_MS = 30000,
+	NO_EVIDENCE_MS = 5 * 60 * 1000, /* a removed address returns after this */
+	FORGET_MS = 24 * 3600 * 1000,
+	MAX_IDLE_ENTRIES = 65536, /* remembered, but not among the present targets */
+	SCRATCH_BYTES = 256 * 1024 * 1024,
+};
+#define MAX_PENALTY 8.0
+enum { SAVED_HAS_WORKED = 0x80, SAVED_IS_OUT = 0x40, SAVED_OUTCOME = 0x0f };
+
+struct target_votes {
+	uint16_t n_ok;
+	uint16_t n_failed;    /* from vantage points whose failure counts in any case */
+	uint16_t n_confirmed; /* of these */
+	uint16_t n_new;       /* failures from vantage points that have never reached the target */
+	bool is_new_confirmed;
+	uint64_t ok_regions, confirmed_regions; /* the voters' regions, as hashed bits */
+	enum reach_outcome outcome;             /* of a failure */
+};
+
+/* What several targets have in common: an IP address, or a probe's port or family. */
+struct target_group {
+	UT_hash_handle hh;
+	uint64_t key;
+	bool any_ok, is_address;
+	uint64_t regions; /* with targets that are expected to work */
+	enum address_state state;
+};
+
+struct probed_target {
+	struct probed_target *next;
+	struct target_state *entry;
+	struct reach_target target;
+	const char *region;
+	struct target_votes votes;
+	struct target_group *address, *port, *family;
+};
+
+/* The state of a target that lasts between updates. */
+struct target_state {
+	UT_hash_handle hh;
+	uint64_t key;
+	struct probed_target *candidate; /* NULL outside an update */
+	bool has_worked;                 /* and no vantage point was blocked at the time */
+	bool is_out, is_warned;
+	uint16_t n_failing, n_voters; /* at its last failure */
+	enum reach_outcome outcome;
+	double penalty; /* 1 for each removal, as of removed_at */
+	mono_t listed_at, failing_since, failed_at, removed_at;
+};
+
+struct address_probes {
+	struct target_state *entries;
+	struct address_summary summary;
+	uint64_t fingerprint; /* of summary.unreachable */
+	bool is_capped;       /* REACH_MAX_CHECK_TARGETS has been logged */
+};
+
+struct probes_update {
+	struct address_probes *probes;
+	const struct reach_request *request;
+	const struct view *view;
+	const struct failover_conf *conf;
+	mono_t now;
+	struct arena arena;
+	struct probed_target *candidates, **last;
+	size_t n_candidates;
+	struct target_group *groups;
+	const struct view_member *voter;
+	uint64_t voter_region;
+	struct buf failing;   /* of struct unreachable_address */
+	uint64_t fingerprint; /* of these */
+	mono_t update_at;
+	bool is_out_of_memory;
+};
+
+static struct target_state *target_state_find(const struct address_probes *probes, uint64_t key)
+{
+	struct target_state *entry;
+
+	TABLE_FIND(probes->entries, span_of(&key, sizeof(key)), entry);
+	return entry;
+}
+
+static struct target_state *target_state_get(struct address_probes *probes, uint64_t key)
+{
+	struct target_state *entry = target_state_find(probes, key);
+
+	if (entry)
+		return entry;
+	entry = calloc(1, sizeof(*entry));
+	if (!entry)
+		return NULL;
+	entry->key = key;
+	entry->failing_since = MONO_NEVER;
+	if (TABLE_ADD(probes->entries, span_of(&entry->key, sizeof(key)), entry))
+		return entry;
+	free(entry);
+	return NULL;
+}
+
+static void target_state_free(struct address_probes *probes, struct target_state *entry)
+{
+	probes->summary.memory_revision += entry->has_worked;
+	/* The analyzer believes that a table which is not empty may have no first item. */
+	TABLE_DELETE(probes->entries, entry); /* NOLINT(clang-analyzer-core.NullDereference) */
+	free(entry);
+}
+
+/* ---- targets and votes ---- */
+
+static const char *probed_service(const struct probed_target *candidate)
+{
+	return candidate->target.check ? candidate->target.check->service : NULL;
+}
+
+static void on_probe_target(const struct reach_target *target, void *arg)
+{
+	struct probes_update *update = arg;
+	struct target_state *entry = target_state_get(update->probes, target->key);
+
+	if (entry && !entry->candidate) {
+		entry->candidate = ARENA_NEW(&update->arena, struct probed_target);
+		if (entry->candidate) {
+			*update->last = entry->candidate;
+			update->last = &entry->candidate->next;
+			update->n_candidates++;
+		}
+	}
+	if (!entry || !entry->candidate) {
+		update->is_out_of_memory = true;
+		return;
+	}
+	if (entry->candidate->target.is_probed) /* another edge has the same address */
+		return;
+	entry->listed_at = update->now;
+	entry->candidate->entry = entry;
+	entry->candidate->target = *target;
+	entry->candidate->target.is_probed &= !target->edge || !update->view->is_isolated;
+	entry->candidate->region = update->request->regions[target->region].name;
+}
+
+static void on_probe_vote(const struct reach_result *result, void *arg)
+{
+	struct probes_update *update = arg;
+	const struct target_state *entry = target_state_find(update->probes, result->key);
+	struct probed_target *candidate = entry ? entry->candidate : NULL;
+
+	if (!candidate || !candidate->target.is_probed ||
+	    ((update->voter->roles & ROLE_EDGE) &&
+	     strcmp(update->voter->region, candidate->region) == 0))
+		return;
+	struct target_votes *votes = &candidate->votes;
+	if (result->outcome == REACH_OK) {
+		votes->n_ok++;
+		votes->ok_regions |= update->voter_region;
+		return;
+	}
+	votes->outcome = MAX(votes->outcome, result->outcome);
+	if (!result->has_worked && !candidate->target.check) {
+		votes->n_new++;
+		votes->is_new_confirmed |= result->is_confirmed;
+		return;
+	}
+	votes->n_failed++;
+	votes->n_confirmed += result->is_confirmed;
+	votes->confirmed_regions |= result->is_confirmed ? update->voter_region : 0;
+}
+
+static void count_votes(struct probes_update *update)
+{
+	const struct view *view = update->view;
+	CLEANUP(arena_fini) struct arena arena;
+
+	arena_init(&arena, REACH_ARENA_BYTES);
+	for (size_t i = 0; i < view->n_members; i++) {
+		const struct view_member *member = &view->members[i];
+		bool in_contact = member_id_equal(&member->id, &view->self) ||
+				  (member_is_known_live(member) && !view->is_isolated);
+		struct reach_record record;
+
+		arena_reset(&arena);
+		if (!in_contact ||
+		    !reach_record_read(member->records[RECORD_REACH], &arena, &record))
+			continue;
+		update->voter = member;
+		update->voter_region = UINT64_C(1) << hash_fixed(span_str(member->region), 0) % 64;
+		reach_results_each(record.results, on_probe_vote, update);
+	}
+}
+
+/* ---- groups ---- */
+
+static struct target_group *target_group_new(struct probes_update *update, uint64_t key)
+{
+	struct target_group *group = ARENA_NEW(&update->arena, struct target_group);
+
+	if (!group)
+		return NULL;
+	group->key = key;
+	return TABLE_ADD(update->groups, span_of(&group->key, sizeof(key)), group) ? group : NULL;
+}
+
+static struct target_group *join_target_group(struct probes_update *update,
+					      const struct probed_target *candidate, uint64_t key)
+{
+	struct target_group *group;
+
+	TABLE_FIND(update->groups, span_of(&key, sizeof(key)), group);
+	group = group ?: target_group_new(update, key);
+	if (!group)
+		return NULL;
+	group->any_ok |= candidate->votes.n_ok > 0;
+	if (candidate->target.check || candidate->entry->has_worked || candidate->votes.n_failed)
+		group->regions |= UINT64_C(1) << candidate->target.region;
+	return group;
+}
+
+static bool join_groups(struct probes_update *update, struct probed_target *candidate)
+{
+	const struct addr *addr = &candidate->target.addr;
+	struct span service = span_str(probed_service(candidate) ?: "");
+
+	candidate->address = join_target_group(update, candidate, hash_keyed(addr_ip(addr)));
+	candidate->port =
+		join_target_group(update, candidate, hash_fixed(service, addr_port(addr)));
+	candidate->family =
+		join_target_group(update, candidate, hash_fixed(service, addr_ip(addr).len << 16));
+	if (candidate->address)
+		candidate->address->is_address = true;
+	return candidate->address && candidate->port && candidate->family;
+}
+
+static bool fails_in_many_regions(const struct target_group *group)
+{
+	return !group->any_ok && __builtin_popcountll(group->regions) > 1;
+}
+
+/* A probe that passes nowhere cannot distinguish addresses. It is more likely misconfigured, or its
+ * port has been closed on purpose, or the vantage points have lost that address family. */
+static bool fails_everywhere(const struct probed_target *candidate)
+{
+	if (fails_in_many_regions(candidate->family))
+		return true;
+	if (candidate->target.check)
+		return !candidate->port->any_ok;
+	return fails_in_many_regions(candidate->port) && candidate->address->any_ok;
+}
+
+/* ---- one target ---- */
+
+enum probe_evidence { EVIDENCE_NONE, EVIDENCE_WORKS, EVIDENCE_WEAK_FAILURE, EVIDENCE_FAILURE };
+
+static enum probe_evidence weigh_votes(const struct probes_update *update,
+				       const struct probed_target *candidate)
+{
+	const struct target_votes *votes = &candidate->votes;
+
+	if (votes->n_ok) {
+		int n_regions = __builtin_popcountll(votes->ok_regions | votes->confirmed_regions);
+		bool is_outvoted =
+			votes->n_confirmed > votes->n_ok &&
+			__builtin_popcountll(votes->confirmed_regions) >= MIN(2, n_regions);
+
+		return is_outvoted ? EVIDENCE_FAILURE : EVIDENCE_WORKS;
+	}
+	bool has_worked = candidate->entry->has_worked;
+	unsigned n_failed = votes->n_failed + (has_worked ? votes->n_new : 0U);
+	if (votes->n_confirmed || (has_worked && votes->is_new_confirmed))
+		return n_failed > 1 || update->view->n_members == 1 ? EVIDENCE_FAILURE
+								    : EVIDENCE_WEAK_FAILURE;
+	/* A reply from the target shows that the vantage point's network works. */
+	bool has_replied = votes->outcome == REACH_REFUSED || votes->outcome == REACH_BAD_STATUS;
+	return n_failed >= (has_replied ? 1U : 2U) ? EVIDENCE_WEAK_FAILURE : EVIDENCE_NONE;
+}
+
+/* True if `at` has come; otherwise an update is scheduled for then. */
+static bool is_probe_deadline_due(struct probes_update *update, mono_t at)
+{
+	if (!mono_before(update->now, at))
+		return true;
+	update->update_at = mono_min(update->update_at, at);
+	return false;
+}
+
+static struct unreachable_address describe_address(const struct probed_target *candidate,
+						   enum unreachable_state state)
+{
+	const struct target_state *entry = candidate->entry;
+
+	return (struct unreachable_address){
+		.addr = candidate->target.addr,
+		.region = candidate->region,
+		.edge = candidate->target.edge ? candidate->target.edge->name : NULL,
+		.service = probed_service(candidate),
+		.state = state,
+		.outcome = entry->outcome,
+		.n_failing = entry->n_failing,
+		.n_vantage_points = entry->n_voters,
+	};
+}
+
+#define KV_CANDIDATE(candidate)                                                                    \
+	kv_addr("address", &(candidate)->target.addr), kv_str("region", (candidate)->region)
+
+static void remove_address(const struct probes_update *update,
+			   const struct probed_target *candidate)
+{
+	const struct unreachable_address address = describe_address(candidate, UNREACHABLE_REMOVED);
+	struct target_state *entry = candidate->entry;
+	double half_life_ms = (double)update->conf->flap_half_life_ms;
+	double age_ms = (double)mono_diff_ms(update->now, entry->removed_at);
+	double left = half_life_ms > 0 ? entry->penalty * exp2(-age_ms / half_life_ms) : 0;
+	char text[UNREACHABLE_TEXT_MAX];
+
+	entry->is_out = true;
+	update->probes->summary.memory_revision++;
+	entry->penalty = fmin(left + 1, MAX_PENALTY);
+	entry->removed_at = update->now;
+	LOG_WARN("steer.address_down", KV_CANDIDATE(candidate),
+		 kv_str("msg", unreachable_text(&address, text)));
+}
+
+static void restore_address(const struct probes_update *update,
+			    const struct probed_target *candidate, const char *reason)
+{
+	update->probes->summary.memory_revision += candidate->entry->is_out;
+	if (candidate->entry->is_out)
+		LOG_INFO("steer.address_up", KV_CANDIDATE(candidate), kv_str("reason", reason));
+	candidate->entry->is_out = false;
+}
+
+static void apply_evidence(struct probes_update *update, const struct probed_target *candidate,
+			   enum probe_evidence evidence)
+{
+	const struct view_member *edge = candidate->target.edge;
+	struct target_state *entry = candidate->entry;
+	double wait_ms = (double)update->conf->return_after_ms * fmax(0, entry->penalty - 1);
+
+	if (evidence < EVIDENCE_WEAK_FAILURE) {
+		entry->failing_since = MONO_NEVER;
+		if (!entry->is_out)
+			return;
+		bool works = evidence == EVIDENCE_WORKS;
+		if (is_probe_deadline_due(update,
+					  mono_add_ms(entry->failed_at,
+						      works ? (int64_t)wait_ms : NO_EVIDENCE_MS)))
+			restore_address(update, candidate,
+					works ? "it passes its probe"
+					      : "no vantage point reports a failure any more");
+		return;
+	}
+	entry->failing_since = mono_min(entry->failing_since, update->now);
+	/* Gossip decides the health of a suspect edge: this GTM may be the one cut off. */
+	if (entry->is_out || (edge && edge->state == MEMBER_SUSPECT))
+		return;
+	if (evidence == EVIDENCE_FAILURE ||
+	    is_probe_deadline_due(update, mono_add_ms(entry->failing_since, CONFIRM_MS)))
+		remove_address(update, candidate);
+}
+
+/* A target that is not probed keeps its state. But if its edge has fallen silent, the failed probes
+ * may have been the start of a partition, and a GTM that fails static must answer as before it. */
+static void hold_unprobed_target(const struct probes_update *update,
+				 const struct probed_target *candidate)
+{
+	const struct view_member *edge = candidate->target.edge;
+	struct target_state *entry = candidate->entry;
+
+	entry->failing_since = MONO_NEVER;
+	if (entry->is_out && (edge->state == MEMBER_DEAD || update->view->is_isolated) &&
+	    mono_diff_ms(update->now, entry->removed_at) < SAME_OUTAGE_MS) {
+		entry->penalty--;
+		restore_address(update, candidate,
+				"its edge has stopped responding, so gossip decides its health");
+	}
+}
+
+static void list_failing(struct probes_update *update, const struct probed_target *candidate,
+			 enum unreachable_state state)
+{
+	const struct unreachable_address address = describe_address(candidate, state);
+	const uint64_t numbers[] = { candidate->entry->key, state, address.outcome,
+				     address.n_failing, address.n_vantage_points };
+	char text[UNREACHABLE_TEXT_MAX];
+
+	buf_add(&update->failing, span_of(&address, sizeof(address)));
+	update->fingerprint += hash_fixed(span_of(numbers, sizeof(numbers)),
+					  hash_fixed(span_str(address.edge ?: address.region), 0));
+	if (state < UNREACHABLE_NEVER_WORKED || candidate->entry->is_warned)
+		return;
+	candidate->entry->is_warned = true;
+	LOG_WARN("steer.address_unverified", KV_CANDIDATE(candidate),
+		 kv_str("msg", unreachable_text(&address, text)));
+}
+
+static void remember_votes(struct probes_update *update, const struct probed_target *candidate)
+{
+	const struct target_votes *votes = &candidate->votes;
+	struct target_state *entry = candidate->entry;
+
+	/* If a firewall admits only some vantage points, a new one's failure proves nothing. */
+	if (votes->n_ok && !candidate->target.check && entry->has_worked != !votes->n_new) {
+		entry->has_worked = !votes->n_new;
+		update->probes->summary.memory_revision++;
+	}
+	entry->is_warned &= !votes->n_ok;
+	if (votes->n_failed + votes->n_new > votes->n_ok) {
+		entry->outcome = votes->outcome;
+		entry->n_failing = (uint16_t)(votes->n_failed + votes->n_new);
+		entry->n_voters = (uint16_t)(entry->n_failing + votes->n_ok);
+	}
+}
+
+static enum address_state evaluate_target(struct probes_update *update,
+					  const struct probed_target *candidate)
+{
+	const struct target_votes *votes = &candidate->votes;
+	struct target_state *entry = candidate->entry;
+
+	remember_votes(update, candidate);
+	enum probe_evidence evidence = weigh_votes(update, candidate);
+	/* Also in the update that first sees the failure's end. */
+	if (evidence >= EVIDENCE_WEAK_FAILURE || entry->failing_since.ns != MONO_NEVER.ns)
+		entry->failed_at = update->now;
+	if (evidence >= EVIDENCE_WEAK_FAILURE && fails_everywhere(candidate)) {
+		entry->failing_since = MONO_NEVER;
+		restore_address(update, candidate, "the probe fails everywhere");
+		list_failing(update, candidate, UNREACHABLE_EVERYWHERE);
+		return ADDRESS_UNVERIFIED;
+	}
+	apply_evidence(update, candidate, evidence);
+	if (entry->is_out) {
+		list_failing(update, candidate,
+			     evidence == EVIDENCE_WORKS ? UNREACHABLE_DAMPED : UNREACHABLE_REMOVED);
+		return ADDRESS_UNREACHABLE;
+	}
+	if (votes->n_ok)
+		return ADDRESS_REACHABLE;
+	if (votes->n_new && !votes->n_failed && !entry->has_worked &&
+	    candidate->target.is_first_port && !candidate->address->any_ok)
+		list_failing(update, candidate, UNREACHABLE_NEVER_WORKED);
+	return votes->n_new || votes->n_failed ? ADDRESS_UNVERIFIED : ADDRESS_UNKNOWN;
+}
+
+/* ---- an update ---- */
+
+static void evaluate_targets(struct probes_update *update)
+{
+	for (const struct probed_target *at = update->candidates; at; at = at->next) {
+		if (at->target.is_probed) {
+			enum address_state state = evaluate_target(update, at);
+
+			at->address->state = MAX(at->address->state, state);
+			continue;
+		}
+		hold_unprobed_target(update, at);
+		if (at->entry->is_out)
+			list_failing(update, at, UNREACHABLE_REMOVED);
+	}
+}
+
+static int summarize_addresses(struct probes_update *update)
+{
+	struct address_probes *probes = update->probes;
+	struct address_summary *summary = &probes->summary;
+	size_t n = update->failing.len / sizeof(struct unreachable_address);
+	struct unreachable *failed = NULL;
+	struct target_group *group, *next;
+
+	memset(summary->n_addresses, 0, sizeof(summary->n_addresses));
+	TABLE_FOREACH (update->groups, group, next)
+		summary->n_addresses[group->state] += group->is_address;
+	summary->update_at = update->update_at;
+	for (size_t i = 0; n > 0 && i < update->request->n_checks; i++)
+		update->fingerprint += hash_fixed(span_str(update->request->checks[i].service), 0);
+	if (update->failing.failed)
+		return err_new(-ENOMEM);
+	if (update->fingerprint == probes->fingerprint)
+		return 0;
+	int r = n ? unreachable_new((void *)update->failing.at, n, update->request, &failed) : 0;
+	if (r < 0)
+		return err_pass(r);
+	unreachable_unref(summary->unreachable);
+	summary->unreachable = failed;
+	probes->fingerprint = update->fingerprint;
+	return 0;
+}
+
+static void expire_targets(const struct probes_update *update)
+{
+	struct address_probes *probes = update->probes;
+	struct target_state *entry, *next;
+
+	TABLE_FOREACH (probes->entries, entry, next) {
+		bool is_full =
+			TABLE_COUNT(probes->entries) > update->n_candidates + MAX_IDLE_ENTRIES;
+
+		if (!TAKE(entry->candidate) &&
+		    (is_full || mono_diff_ms(update->now, entry->listed_at) > FORGET_MS))
+			target_state_free(probes, entry);
+	}
+}
+
+int address_probes_update(struct address_probes *probes, const struct reach_request *request,
+			  const struct view *view, const struct failover_conf *conf, mono_t now)
+{
+	struct probes_update update = { probes, request, view, conf, now, .update_at = MONO_NEVER };
+
+	update.last = &update.candidates;
+	arena_init(&update.arena, SCRATCH_BYTES);
+	buf_init(&update.failing, SCRATCH_BYTES);
+	if (!reach_targets_each(request, view, 0, on_probe_target, &update) && !probes->is_capped) {
+		probes->is_capped = true;
+		LOG_WARN("probe.too_many", kv_uint("limit", REACH_MAX_CHECK_TARGETS),
+			 kv_str("msg",
+				"services with a `probe` have more addresses than the limit; "
+				"the rest get only the default probe"));
+	}
+	count_votes(&update);
+	for (struct probed_target *at = update.candidates; at; at = at->next)
+		update.is_out_of_memory |= at->target.is_probed && !join_groups(&update, at);
+
+	int r = update.is_out_of_memory ? err_new(-ENOMEM) : 0;
+	if (r == 0) {
+		evaluate_targets(&update);
+		r = summarize_addresses(&update);
+	}
+	expire_targets(&update);
+	TABLE_CLEAR(update.groups);
+	buf_fini(&update.failing);
+	arena_fini(&update.arena);
+	return err_pass(r);
+}
+
+/* ---- life cycle ---- */
+
+int address_probes_new(struct address_probes **ret_probes)
+{
+	struct address_probes *probes = calloc(1, sizeof(*probes));
+
+	if (!probes)
+		return err_new(-ENOMEM);
+	probes->summary.update_at = MONO_NEVER;
+	*ret_probes = probes;
+	return 0;
+}
+
+void address_probes_free(struct address_probes *probes)
+{
+	struct target_state *entry, *next;
+
+	if (!probes)
+		return;
+	TABLE_FOREACH (probes->entries, entry, next)
+		target_state_free(probes, entry);
+	unreachable_unref(probes->summary.unreachable);
+	free(probes);
+}
+
+const struct address_summary *address_probes_summary(const struct address_probes *probes)
+{
+	return &probes->summary;
+}
+
+/* Each key as 8 bytes, big-endian, and a byte of SAVED_ bits. */
+void address_probes_save(const struct address_probes *probes, struct buf *out)
+{
+	struct target_state *entry, *next;
+
+	TABLE_FOREACH (probes->entries, entry, next) {
+		if (!entry->has_worked && !entry->is_out)
+			continue;
+		for (int shift = 56; shift >= 0; shift -= 8)
+			buf_add_byte(out, (uint8_t)(entry->key >> shift));
+		buf_add_byte(out, (uint8_t)((entry->has_worked ? SAVED_HAS_WORKED : 0) |
+					    (entry->is_out ? SAVED_IS_OUT | entry->outcome : 0)));
+	}
+}
+
+void address_probes_load(struct address_probes *probes, struct span bytes, mono_t now)
+{
+	struct cursor cursor = cursor_over(bytes);
+
+	for (;;) {
+		uint64_t key = cursor_u64(&cursor);
+		uint8_t bits = cursor_u8(&cursor);
+		struct target_state *entry = cursor.failed ? NULL : target_state_get(probes, key);
+
+		if (!entry)
+			return;
+		entry->has_worked = bits & SAVED_HAS_WORKED;
+		entry->is_out = (bits & SAVED_IS_OUT) && (bits & SAVED_OUTCOME) < N_REACH_OUTCOMES;
+		entry->outcome =
+			entry->is_out ? (enum reach_outcome)(bits & SAVED_OUTCOME) : REACH_OK;
+		entry->listed_at = entry->failed_at = now;
+		entry->removed_at = mono_add_ms(now, -SAME_OUTAGE_MS);
+	}
+}

@@ -1,0 +1,245 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * manual_overrides: an expired override stays as a tombstone until its slot is needed, so that a
+ * GTM that was away cannot bring an older one back.
+ */
+#include "gtm/policy/manual_overrides.h"
+
+#include "core/base/error.h"
+#include "gtm/policy/failover_failback.h"
+#include "proto/steering.pb-c.h"
+
+enum { RAMP_STEPS = 20 };
+
+const char *override_kind_name(enum override_kind kind)
+{
+	static const char *const names[N_OVERRIDE_KINDS] = { "clear", "up", "down", "drain" };
+
+	return names[kind];
+}
+
+/* ---- one override over time ---- */
+
+/* The age stops growing once nothing depends on it. */
+static uint32_t override_age_s(const struct region_override *entry, mono_t now)
+{
+	int64_t age = MAX(mono_diff_ms(now, entry->issued_at), 0) / MS_PER_S;
+
+	return (uint32_t)MIN(age, (int64_t)entry->duration_s + entry->ramp_s);
+}
+
+static bool override_is_active(const struct region_override *entry, mono_t now)
+{
+	return entry->kind != OVERRIDE_CLEAR &&
+	       (!entry->duration_s || override_age_s(entry, now) < entry->duration_s);
+}
+
+static uint32_t ramp_permille(uint32_t from, uint32_t to, uint32_t since_s, uint32_t ramp_s)
+{
+	uint32_t step = since_s >= ramp_s ? RAMP_STEPS : since_s * RAMP_STEPS / ramp_s;
+
+	return (from * (RAMP_STEPS - step) + to * step) / RAMP_STEPS;
+}
+
+static uint32_t override_permille(const struct region_override *entry, mono_t now)
+{
+	uint32_t age = override_age_s(entry, now),
+		 there_s = entry->duration_s ? MIN(age, entry->duration_s) : age;
+	uint32_t there =
+		ramp_permille(entry->from_permille, entry->to_permille, there_s, entry->ramp_s);
+
+	if (!entry->duration_s || age < entry->duration_s)
+		return there;
+	return ramp_permille(there, ALL_PERMILLE, age - entry->duration_s, entry->ramp_s);
+}
+
+static bool override_expired(const struct region_override *entry, mono_t now)
+{
+	return !override_is_active(entry, now) && override_permille(entry, now) == ALL_PERMILLE;
+}
+
+struct override_effect overrides_for(const struct overrides *set, const char *service,
+				     const char *region, mono_t now)
+{
+	struct override_effect effect = { .permille = ALL_PERMILLE };
+
+	for (const struct region_override *entry = set->all; entry < set->all + set->n; entry++) {
+		if (strcmp(entry->region, region) != 0 ||
+		    (entry->service[0] && strcmp(entry->service, service) != 0))
+			continue;
+		effect.permille = (uint16_t)MIN(effect.permille, override_permille(entry, now));
+		effect.is_forced_up |= entry->kind == OVERRIDE_UP && override_is_active(entry, now);
+	}
+	return effect;
+}
+
+/* ---- the set ---- */
+
+/* The slot with the same region and service, a free one, or the oldest expired one; else NULL. */
+static struct region_override *override_slot(struct overrides *set,
+					     const struct region_override *entry, mono_t now)
+{
+	struct region_override *oldest = NULL;
+
+	for (struct region_override *old = set->all; old < set->all + set->n; old++) {
+		if (strcmp(old->region, entry->region) == 0 &&
+		    strcmp(old->service, entry->service) == 0)
+			return old;
+		if (override_expired(old, now) && (!oldest || old->number < oldest->number))
+			oldest = old;
+	}
+	if (set->n == MAX_OVERRIDES)
+		return oldest;
+	set->all[set->n] = (struct region_override){ .to_permille = ALL_PERMILLE };
+	return &set->all[set->n++];
+}
+
+/* The wall clock only orders concurrent overrides from different GTMs. */
+static void replace_override(struct region_override *old, struct region_override entry,
+			     struct steer_time moment)
+{
+	entry.number = MAX(old->number + 1, (uint64_t)MAX(moment.wall_ms, 0));
+	entry.from_permille = entry.kind == OVERRIDE_DOWN ? 0 : override_permille(old, moment.now);
+	entry.issued_at = moment.now;
+	*old = entry;
+}
+
+int overrides_add(struct overrides *set, const struct region_override *entry,
+		  struct steer_time moment)
+{
+	bool clears_all = entry->kind == OVERRIDE_CLEAR && !entry->service[0];
+
+	set->revision++;
+	for (struct region_override *old = set->all; clears_all && old < set->all + set->n; old++) {
+		struct region_override its = *entry;
+
+		memcpy(its.service, old->service, sizeof(its.service));
+		if (strcmp(old->region, entry->region) == 0)
+			replace_override(old, its, moment);
+	}
+	struct region_override *slot = override_slot(set, entry, moment.now);
+	if (slot)
+		replace_override(slot, *entry, moment);
+	return slot || entry->kind == OVERRIDE_CLEAR ? 0 : err_new(-ENOBUFS);
+}
+
+bool overrides_have(const struct overrides *set, const struct region_override *like)
+{
+	for (const struct region_override *entry = set->all; entry < set->all + set->n; entry++) {
+		if (strcmp(entry->region, like->region) == 0 &&
+		    (!like->service[0] || strcmp(entry->service, like->service) == 0))
+			return true;
+	}
+	return false;
+}
+
+json_t *overrides_to_json(const struct overrides *set, mono_t now)
+{
+	json_t *list = json_array();
+
+	for (const struct region_override *entry = set->all; entry < set->all + set->n; entry++) {
+		bool in_force = override_is_active(entry, now);
+
+		if (override_expired(entry, now))
+			continue;
+		json_t *one = json_pack(
+			"{s:s, s:s?, s:s, s:i, s:i, s:s}", "region", entry->region, "service",
+			entry->service[0] ? entry->service : NULL, "kind",
+			override_kind_name(in_force ? entry->kind : OVERRIDE_CLEAR), "keeps_pct",
+			(int)override_permille(entry, now) / 10, "will_keep_pct",
+			in_force ? (int)entry->to_permille / 10 : 100, "reason", entry->reason);
+		if (in_force && entry->duration_s)
+			json_object_set_new(
+				one, "left_s",
+				json_integer(entry->duration_s - override_age_s(entry, now)));
+		json_array_append_new(list, one);
+	}
+	return list;
+}
+
+/* ---- the gossiped record ---- */
+
+int overrides_pack(const struct overrides *set, mono_t now, struct buf *out)
+{
+	Meridian__OrdersNote record = MERIDIAN__ORDERS_NOTE__INIT;
+	Meridian__Order rows[MAX_OVERRIDES], *pointers[MAX_OVERRIDES];
+
+	for (size_t i = 0; i < set->n; i++) {
+		const struct region_override *entry = &set->all[i];
+
+		meridian__order__init(&rows[i]);
+		rows[i].region = pb_borrow(span_of(entry->region, strlen(entry->region)));
+		rows[i].service = pb_borrow(span_of(entry->service, strlen(entry->service)));
+		rows[i].reason = pb_borrow(span_of(entry->reason, strlen(entry->reason)));
+		rows[i].number = entry->number;
+		rows[i].kind = entry->kind;
+		rows[i].from_permille = entry->from_permille;
+		rows[i].to_permille = entry->to_permille;
+		rows[i].age_s = override_age_s(entry, now);
+		rows[i].lasts_s = entry->duration_s;
+		rows[i].ramp_s = entry->ramp_s;
+		pointers[i] = &rows[i];
+	}
+	record.orders = pointers;
+	record.n_orders = set->n;
+	return err_pass(pb_pack_record(&record.base, out));
+}
+
+static bool read_override(const Meridian__Order *row, mono_t packed_at,
+			  struct region_override *ret_entry)
+{
+	if (row->kind >= N_OVERRIDE_KINDS ||
+	    MAX(row->from_permille, row->to_permille) > ALL_PERMILLE ||
+	    MAX(row->lasts_s, row->ramp_s) > OVERRIDE_MAX_S || row->age_s > 2 * OVERRIDE_MAX_S ||
+	    row->number == 0 || row->number > INT64_MAX)
+		return false;
+	*ret_entry = (struct region_override){
+		.kind = (enum override_kind)row->kind,
+		.to_permille = row->to_permille,
+		.duration_s = row->lasts_s,
+		.ramp_s = row->ramp_s,
+		.number = row->number,
+		.from_permille = row->from_permille,
+		.issued_at = mono_add_ms(packed_at, -MS_PER_S * row->age_s),
+	};
+	return pb_read_text(row->region, ret_entry->region, sizeof(ret_entry->region)) &&
+	       pb_read_text(row->service, ret_entry->service, sizeof(ret_entry->service)) &&
+	       pb_read_text(row->reason, ret_entry->reason, sizeof(ret_entry->reason));
+}
+
+/* Equal numbers can arise on two sides of a partition; all GTMs break the tie alike. */
+static bool override_is_newer(const struct region_override *a, const struct region_override *b)
+{
+	const uint64_t of_a[] = { a->number, a->kind, a->to_permille, a->duration_s };
+	const uint64_t of_b[] = { b->number, b->kind, b->to_permille, b->duration_s };
+	size_t at = 0;
+
+	while (at + 1 < ARRAY_LEN(of_a) && of_a[at] == of_b[at])
+		at++;
+	return of_a[at] > of_b[at];
+}
+
+void overrides_merge(struct overrides *set, struct span record, mono_t packed_at)
+{
+	CLEANUP(pb_decoder_fini) struct pb_decoder decoder;
+	struct region_override entry;
+
+	pb_decoder_init(&decoder, GOSSIP_RECORD_MAX_BYTES);
+	const Meridian__OrdersNote *from =
+		record.len ? (void *)pb_unpack(&decoder, &meridian__orders_note__descriptor, record)
+			   : NULL;
+	for (size_t i = 0; from && i < from->n_orders; i++) {
+		struct region_override *slot = read_override(from->orders[i], packed_at, &entry)
+						       ? override_slot(set, &entry, packed_at)
+						       : NULL;
+
+		if (slot && override_is_newer(&entry, slot)) {
+			*slot = entry;
+			set->revision++;
+		} else if (slot &&
+			   !override_is_newer(
+				   slot, &entry)) { /* transit time only makes it seem younger */
+			slot->issued_at = mono_min(slot->issued_at, entry.issued_at);
+		}
+	}
+}

@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * manual_overrides: operator commands that set a region up, down or drained (`meridianctl
+ * override`). Each GTM gossips all that it knows, and for one region and service the highest number
+ * wins, so an override outlives the GTM that accepted it. Times are sent as ages, so clocks need
+ * not agree. Pure. One thread at a time.
+ */
+#pragma once
+
+#include "cluster/codec/fact_codec.h"
+#include "core/base/json.h"
+#include "gtm/proximity/rtt_rank_exploration.h"
+
+enum { MAX_OVERRIDES = 96, OVERRIDE_REASON_MAX = 96, OVERRIDE_MAX_S = 366 * 86400 };
+
+enum override_kind { OVERRIDE_CLEAR, OVERRIDE_UP, OVERRIDE_DOWN, OVERRIDE_DRAIN, N_OVERRIDE_KINDS };
+const char *override_kind_name(enum override_kind kind);
+
+struct region_override {
+	char region[VIEW_NAME_MAX];
+	char service[FACT_NAME_MAX + 1]; /* "": all */
+	char reason[OVERRIDE_REASON_MAX];
+	enum override_kind kind;
+	uint32_t to_permille; /* of its clients that the region keeps */
+	uint32_t duration_s;  /* 0: until it is cleared */
+	uint32_t ramp_s;      /* to reach that share (except for OVERRIDE_DOWN), and to return */
+	/* Set by overrides_add(): */
+	uint64_t number;
+	uint32_t from_permille;
+	mono_t issued_at;
+};
+
+struct overrides { /* zero-initialized */
+	struct region_override all[MAX_OVERRIDES];
+	size_t n;
+	uint64_t revision; /* incremented for each new override */
+};
+
+/* Clearing all services also clears each single one. Errors: -ENOBUFS if the set is full. */
+int overrides_add(struct overrides *set, const struct region_override *entry,
+		  struct steer_time moment);
+/* True if an override exists for the region of `like`, and for its service if it names one. */
+bool overrides_have(const struct overrides *set, const struct region_override *like);
+
+struct override_effect {
+	uint16_t permille; /* that the region keeps now */
+	bool is_forced_up;
+};
+struct override_effect overrides_for(const struct overrides *set, const char *service,
+				     const char *region, mono_t now);
+
+/* Appends to `out`. Errors: -ENOMEM. */
+int overrides_pack(const struct overrides *set, mono_t now, struct buf *out);
+/* Merges the newer overrides from a record that was packed at `packed_at`. Ignores invalid data. */
+void overrides_merge(struct overrides *set, struct span record, mono_t packed_at);
+/* Lists the overrides that still have an effect. Owned by the caller. */
+json_t *overrides_to_json(const struct overrides *set, mono_t now);

@@ -1,0 +1,139 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * what_if_forecast: one clone of the planner gets the current view, and a second the hypothetical
+ * one. The difference between their flows is the traffic that moves; it is added to the measured
+ * loads.
+ */
+#include "gtm/policy/what_if_forecast.h"
+
+#include <math.h>
+
+#include "core/base/obj.h"
+#include "gtm/policy/planner_priv.h"
+
+#define LEAST_SHARE 0.005
+
+static double capacity_if_up(const struct spill_site *site)
+{
+	return site->ceiling_permille ? site->usage.capacity_rps : 0;
+}
+
+/* With `policy: all`, clients spread in proportion to capacity. */
+static void add_even_shares(const struct spillover *spill, double weight, double *shares)
+{
+	double all_rps = 0;
+
+	for (size_t i = 0; i < spill->n_sites; i++)
+		all_rps += capacity_if_up(&spill->sites[i]);
+	for (size_t i = 0; all_rps > 0 && i < spill->n_sites * spill->n_sites; i++)
+		shares[i] += weight * capacity_if_up(&spill->sites[i % spill->n_sites]) / all_rps;
+}
+
+static void add_forecast_shares(struct planner *clone, const struct planner_service *service,
+				double weight, double *shares)
+{
+	struct admit_shares admits[STEER_MAX_REGIONS] = { 0 };
+
+	for (size_t i = 0; i < service->spill.n_sites; i++)
+		admits[i] = spill_admits(&service->spill.sites[i]);
+	if (service->conf->lead->policy == STEER_ALL)
+		add_even_shares(&service->spill, weight, shares);
+	else if (planner_model(clone, service))
+		flow_add_shares(&clone->flow, admits, weight, shares);
+}
+
+/* `gains` is each region's change in its share of that home's clients. A region's loss is split
+ * among the gaining regions in proportion to their gains. */
+static void report_moves(const struct forecast *forecast, struct forecast_move move,
+			 double demand_rps, const double *gains, size_t n)
+{
+	double moved = 0;
+
+	for (size_t i = 0; i < n; i++)
+		moved += fmax(0, gains[i]);
+	for (size_t i = 0; moved > 0 && i < n * n; i++) {
+		move.from = i / n;
+		move.to = i % n;
+		move.share = fmax(0, -gains[move.from]) * fmax(0, gains[move.to]) / moved;
+		move.rps = move.share * demand_rps;
+		if (move.share >= LEAST_SHARE)
+			forecast->on_move(&move, forecast->arg);
+	}
+}
+
+static void raise_utilization(struct forecast_region *region, double load_rps, double capacity_rps)
+{
+	if (capacity_rps <= 0 || capacity_rps >= NO_LIMIT_RPS)
+		return;
+	region->has_limit = true;
+	region->full = fmax(region->full, load_rps / capacity_rps);
+}
+
+static void forecast_site(struct forecast_region *region, const struct spill_site *site,
+			  double more_rps, bool counts)
+{
+	region->is_up |= counts && site->ceiling_permille;
+	region->usage.load_rps += more_rps;
+	raise_utilization(region, site->usage.load_rps + more_rps, capacity_if_up(site));
+}
+
+static void forecast_service(struct forecast *forecast, struct planner *const *clones, size_t at)
+{
+	const struct planner_service *now = &clones[FORECAST_NOW]->services[at],
+				     *after = &clones[FORECAST_AFTER]->services[at];
+	double gains[STEER_MAX_REGIONS * STEER_MAX_REGIONS] = { 0 };
+	double more_rps[STEER_MAX_REGIONS] = { 0 };
+	bool counts = !forecast->service[0] || strcmp(forecast->service, now->conf->name) == 0;
+	size_t n = now->spill.n_sites;
+
+	add_forecast_shares(clones[FORECAST_NOW], now, -1, gains);
+	add_forecast_shares(clones[FORECAST_AFTER], after, 1, gains);
+	for (size_t home = 0; home < n; home++) {
+		const struct spill_site *site = &now->spill.sites[home];
+		const struct forecast_move move = { .service = now->conf->name, .home = home };
+		double demand_rps = now->conf->lead->policy == STEER_ALL ? site->usage.load_rps
+									 : site->demand_rps;
+
+		report_moves(forecast, move, demand_rps, gains + home * n, n);
+		for (size_t i = 0; i < n; i++)
+			more_rps[i] += demand_rps * gains[home * n + i];
+	}
+	for (size_t i = 0; i < n; i++) {
+		forecast_site(&forecast->regions[FORECAST_NOW][i], &now->spill.sites[i], 0, counts);
+		forecast_site(&forecast->regions[FORECAST_AFTER][i], &after->spill.sites[i],
+			      more_rps[i], counts);
+	}
+}
+
+static void forecast_totals(struct forecast_region *regions, const struct planner *clone)
+{
+	for (size_t i = 0; i < clone->conf->n_regions; i++) {
+		struct usage *usage = &regions[i].usage;
+
+		usage->load_rps = fmax(0, usage->load_rps + clone->usages[i].load_rps);
+		usage->capacity_rps = clone->usages[i].capacity_rps;
+		raise_utilization(&regions[i], usage->load_rps, usage->capacity_rps);
+	}
+}
+
+int forecast_make(struct forecast *forecast, const struct planner *planner,
+		  struct steer_time moment)
+{
+	struct planner *clones[N_FORECAST_TIMES] = { NULL };
+	int r = planner_clone(planner, forecast->views[FORECAST_NOW], moment,
+			      &clones[FORECAST_NOW]);
+
+	if (r == 0)
+		r = planner_clone(clones[FORECAST_NOW], forecast->views[FORECAST_AFTER], moment,
+				  &clones[FORECAST_AFTER]);
+	for (size_t i = 0; r == 0 && i < planner->conf->n_services; i++) {
+		if (planner->conf->services[i].lead)
+			forecast_service(forecast, clones, i);
+	}
+	for (size_t i = 0; i < N_FORECAST_TIMES; i++) {
+		if (r == 0)
+			forecast_totals(forecast->regions[i], clones[i]);
+		planner_free(clones[i]);
+	}
+	return err_pass(r);
+}

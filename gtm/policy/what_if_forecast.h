@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * what_if_forecast: predicts where clients would go after the TTL if the cluster's state changed
+ * (what-if). The planner is not modified. Pure. One thread at a time.
+ */
+#pragma once
+
+#include "gtm/policy/planner.h"
+
+enum forecast_time { FORECAST_NOW, FORECAST_AFTER, N_FORECAST_TIMES };
+
+struct forecast_move {
+	const char *service;
+	size_t home, from, to; /* regions */
+	double share, rps;     /* of the clients of `home` */
+};
+
+struct forecast {
+	/* Set by the caller. */
+	struct view *views[N_FORECAST_TIMES]; /* with the same loads */
+	const char *service;                  /* that `is_up` refers to; "": any */
+	void (*on_move)(const struct forecast_move *move, void *arg);
+	void *arg;
+
+	struct forecast_region { /* zero-initialized */
+		bool is_up;
+		struct usage usage; /* of all services */
+		double full;        /* of `usage` or of its fullest service; 1 is 100% */
+		bool has_limit;
+	} regions[N_FORECAST_TIMES][STEER_MAX_REGIONS];
+};
+
+/* Errors: -ENOMEM. */
+int forecast_make(struct forecast *forecast, const struct planner *planner,
+		  struct steer_time moment);

@@ -1,0 +1,111 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "gtm/xfr/zone_update_batch.h"
+
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/log/log.h"
+
+enum { GATHER_MS = 100 };
+
+struct zone_changes {
+	uint32_t kind;
+	struct loop *loop;
+	struct loop_timer timer;
+	void (*on_zones)(struct zone_set *zones, void *arg);
+	void *arg;
+	struct gtm_config *config; /* a reference; NULL: none yet */
+	struct zone **changed;     /* owned; one for each zone; NULL: unchanged */
+	size_t n;
+};
+
+#define CHANGES_KIND OBJ_KIND('z', 'c', 'h', 'g')
+
+/* Moves the changed zones into the new set. */
+static int build_changed_set(struct zone_changes *changes, struct zone_set **ret_zones)
+{
+	const struct zone_set *old = changes->config->zones;
+	struct zone_set *zones;
+	int r = zone_set_new(&zones);
+
+	if (r < 0)
+		return err_pass(r);
+	for (size_t i = 0; r == 0 && i < changes->n; i++)
+		r = changes->changed[i] ? zone_set_add(zones, TAKE(changes->changed[i]))
+					: zone_set_share(zones, old, i);
+	if (r < 0)
+		snapshot_unref(zone_set_snapshot(zones));
+	else
+		*ret_zones = zones;
+	return err_pass(r);
+}
+
+static void on_zone_changes_timer(void *arg)
+{
+	struct zone_changes *changes = OBJ_CAST(struct zone_changes, arg, CHANGES_KIND);
+	struct zone_set *zones = NULL;
+	int r = build_changed_set(changes, &zones);
+
+	if (r < 0)
+		LOG_ERROR("zone.change", kv_err(r),
+			  kv_str("then", "the previous zone versions stay in use"));
+	else
+		changes->on_zones(zones, changes->arg);
+}
+
+static void drop_zone_changes(struct zone_changes *changes)
+{
+	loop_timer_stop(&changes->timer);
+	for (size_t i = 0; i < changes->n; i++)
+		zone_free(changes->changed[i]);
+	free(TAKE(changes->changed));
+	gtm_config_unref(TAKE(changes->config));
+	changes->n = 0;
+}
+
+int zone_changes_watch(struct zone_changes *changes, struct gtm_config *config)
+{
+	drop_zone_changes(changes);
+	changes->changed = calloc(config->gtm->dns.n_zones + 1, sizeof(struct zone *));
+	if (!changes->changed)
+		return err_new(-ENOMEM);
+	changes->n = config->gtm->dns.n_zones;
+	changes->config = gtm_config_ref(config);
+	return 0;
+}
+
+void zone_changes_add(struct zone_changes *changes, const struct gtm_config *config, size_t i,
+		      struct zone *zone)
+{
+	if (config != changes->config) {
+		zone_free(zone);
+		return;
+	}
+	MUST(i < changes->n);
+	zone_free(changes->changed[i]);
+	changes->changed[i] = zone;
+	loop_timer_set(&changes->timer, mono_min(changes->timer.at,
+						 mono_add_ms(loop_now(changes->loop), GATHER_MS)));
+}
+
+int zone_changes_new(struct loop *loop, void (*on_zones)(struct zone_set *zones, void *arg),
+		     void *arg, struct zone_changes **ret_changes)
+{
+	struct zone_changes *changes = OBJ_NEW(struct zone_changes, CHANGES_KIND);
+
+	if (!changes)
+		return err_new(-ENOMEM);
+	changes->loop = loop;
+	changes->on_zones = on_zones;
+	changes->arg = arg;
+	loop_timer_init(&changes->timer, loop, on_zone_changes_timer, changes);
+	*ret_changes = changes;
+	return 0;
+}
+
+void zone_changes_free(struct zone_changes *changes)
+{
+	if (!changes)
+		return;
+	drop_zone_changes(changes);
+	OBJ_FREE(changes);
+}

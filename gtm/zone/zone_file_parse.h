@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * zone_file_parse: reads a zone file (RFC 1035 5) with $ORIGIN, $TTL, $INCLUDE and $GENERATE. It
+ * blocks, so call it on the control thread or a thread pool.
+ */
+#pragma once
+
+#include "core/base/buf.h"
+#include "gtm/zone/zone.h"
+
+struct zone_steer_name {
+	const char *name;
+	struct zone_steered steered;
+};
+struct zone_source {
+	const char *path, *origin;
+	const struct zone_steer_name *steer;
+	size_t n_steer;
+	zone_sign_fn sign; /* NULL: do not sign */
+	const void *signer;
+	const _Atomic bool *stop; /* optional; true cancels the load */
+	/* Optional outputs, which are appended to even if the load fails. */
+	struct buf
+		*included; /* each $INCLUDE path, readable or not, with a NUL; paths may repeat */
+	struct buf *warnings; /* lines of "file:line: text" */
+};
+
+/* Errors: -EINVAL, with "file:line: text" lines appended to `errors`; -ENOENT or another -errno if
+ * the file is unreadable (also appended); -ENOMEM; -ECANCELED. */
+int zone_load(const struct zone_source *source, struct buf *errors, struct zone **ret_zone);

@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * acme_board: who is heard, and what of it.
+ */
+#include "cluster/records/acme_record.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+#include "core/base/obj.h"
+
+static void living_edges_are_heard_as_far_as_they_make_sense(void **state)
+{
+	(void)state;
+	static const uint8_t lock[32];
+	const struct acme_status standings[] = { { .id = 9, .n_failures = 1, .problem = "no" },
+						 { .id = 3, .version = 5 } };
+	const struct acme_challenge challenges[] = { { .host = "a.test", .answer = "x" },
+						     { .host = "a..test", .answer = "x" },
+						     { .host = "a.test", .answer = "<x>" } };
+	const struct acme_record note = { span_of(lock, sizeof(lock)), standings, 2, challenges,
+					  3 };
+	CLEANUP(acme_registry_fini) struct acme_registry board = { 0 };
+	CLEANUP(buf_fini) struct buf bytes;
+	struct view *view = view_new(3); /* we, an edge, a GTM */
+
+	buf_init(&bytes, GOSSIP_RECORD_MAX_BYTES);
+	assert_int_equal(acme_record_pack(&note, &bytes), 0);
+	for (uint8_t i = 0; i < 3; i++)
+		view->members[i] = (struct view_member){ .id = { { i } },
+							 .roles = i < 2 ? ROLE_EDGE : ROLE_GTM,
+							 .records[RECORD_ACME] = buf_span(&bytes) };
+	assert_true(acme_registry_read(&board, view));
+	assert_false(acme_registry_read(&board, view));
+	assert_int_equal(board.n_statuses, 2);
+	assert_int_equal(board.statuses[acme_registry_find(&board, 3)].version, 5);
+	assert_string_equal(board.statuses[acme_registry_find(&board, 9)].problem, "no");
+	assert_int_equal(board.n_challenges, 1);
+
+	view->members[1].state = MEMBER_DEAD;
+	assert_true(acme_registry_read(&board, view));
+	assert_int_equal(board.n_statuses + board.n_challenges, 0);
+	view_unref(view);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(living_edges_are_heard_as_far_as_they_make_sense),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
