@@ -13,8 +13,8 @@
 #include "core/base/error.h"
 #include "core/log/log.h"
 
-extern const struct cluster_channel event_channel;
-struct event_channel {
+extern const struct cluster_channel purge_channel;
+struct purge_channel {
 	struct cluster_event_handler handler; /* constant; fn NULL: this member handles no events */
 	struct events *events;                /* NULL without a handler */
 	struct events_conf conf;
@@ -45,7 +45,7 @@ static void on_task_mail(struct mail *mail, bool dropped)
 
 static int queue_handler_task(struct agent *agent, const struct cluster_task *task)
 {
-	const struct cluster_event_handler *handler = &CHANNEL_STATE(agent, event_channel)->handler;
+	const struct cluster_event_handler *handler = &CHANNEL_STATE(agent, purge_channel)->handler;
 	struct task_mail *mail = calloc(1, sizeof(*mail) + task->bytes.len);
 
 	if (!mail)
@@ -102,7 +102,7 @@ static void deliver_tasks(struct agent *agent, const struct events_actions *acti
 /* `issued` NULL: rewrites the whole journal. */
 static void journal_own_events(struct agent *agent, const struct signed_event *issued)
 {
-	struct event_channel *channel = CHANNEL_STATE(agent, event_channel);
+	struct purge_channel *channel = CHANNEL_STATE(agent, purge_channel);
 	uint64_t number = issued ? issued->number : events_newest(channel->events);
 	bool is_rewrite = !issued || journal_needs_rewrite(channel->journal);
 	const struct signed_event *event;
@@ -118,9 +118,9 @@ static void journal_own_events(struct agent *agent, const struct signed_event *i
 		LOG_ERROR("cluster.event_unsaved", kv_uint("number", number));
 }
 
-static void event_channel_every_second(struct agent *agent)
+static void purge_channel_every_second(struct agent *agent)
 {
-	struct event_channel *channel = CHANNEL_STATE(agent, event_channel);
+	struct purge_channel *channel = CHANNEL_STATE(agent, purge_channel);
 
 	if (channel->journal && journal_can_recover(channel->journal))
 		journal_own_events(agent, NULL);
@@ -139,7 +139,7 @@ static void send_events_message(struct agent *agent, const struct events_send *s
 /* Returns false if the event was EVENTS_ISSUE and nothing was issued. */
 static bool step_events(struct agent *agent, const struct events_event *event)
 {
-	struct event_channel *channel = CHANNEL_STATE(agent, event_channel);
+	struct purge_channel *channel = CHANNEL_STATE(agent, purge_channel);
 	struct events_actions actions;
 
 	MUST(channel->events);
@@ -156,10 +156,10 @@ static bool step_events(struct agent *agent, const struct events_event *event)
 	return issued;
 }
 
-static bool event_channel_receive(struct agent *agent, const struct member_id *from,
+static bool purge_channel_receive(struct agent *agent, const struct member_id *from,
 				  const struct addr *addr, struct span plain)
 {
-	struct event_channel *channel = CHANNEL_STATE(agent, event_channel);
+	struct purge_channel *channel = CHANNEL_STATE(agent, purge_channel);
 	struct events_message message;
 
 	if (!channel->events || events_decode(&agent->in, plain, &message) != CODEC_OK)
@@ -207,7 +207,7 @@ int cluster_issue(struct cluster *cluster, enum cluster_event kind, struct span 
 
 	_Static_assert((int)CLUSTER_EVENT_BYTES == (int)EVENT_MAX_BYTES, "the core takes them");
 	MUST(bytes.len <= CLUSTER_EVENT_BYTES);
-	MUST(CHANNEL_STATE(cluster_agent(cluster), event_channel)->handler.fn);
+	MUST(CHANNEL_STATE(cluster_agent(cluster), purge_channel)->handler.fn);
 	return err_pass(agent_post(cluster, on_posted_event, AGENT_ARGS(event), bytes));
 }
 
@@ -217,7 +217,7 @@ int cluster_done(struct cluster *cluster, const struct member_id *issuer, uint64
 					    .issuer = *issuer,
 					    .number = number };
 
-	MUST(CHANNEL_STATE(cluster_agent(cluster), event_channel)->handler.fn);
+	MUST(CHANNEL_STATE(cluster_agent(cluster), purge_channel)->handler.fn);
 	return err_pass(agent_post(cluster, on_posted_event, AGENT_ARGS(event), SPAN_NONE));
 }
 
@@ -232,9 +232,9 @@ static bool member_is_disputed(const struct view *view, size_t i)
 	       (i + 1 < view->n_members && member_id_equal(&view->members[i + 1].id, id));
 }
 
-static void event_channel_members_changed(struct agent *agent)
+static void purge_channel_members_changed(struct agent *agent)
 {
-	struct event_channel *channel = CHANNEL_STATE(agent, event_channel);
+	struct purge_channel *channel = CHANNEL_STATE(agent, purge_channel);
 	const struct view *view = agent->view;
 	struct events_event event = { .kind = EVENTS_MEMBERS,
 				      .role = groups_role(agent->groups),
@@ -264,9 +264,9 @@ static void event_channel_members_changed(struct agent *agent)
 	step_events(agent, &event);
 }
 
-static void event_channel_fill_view(struct agent *agent, struct view *view)
+static void purge_channel_fill_view(struct agent *agent, struct view *view)
 {
-	const struct events *events = CHANNEL_STATE(agent, event_channel)->events;
+	const struct events *events = CHANNEL_STATE(agent, purge_channel)->events;
 
 	if (!events)
 		return;
@@ -321,10 +321,10 @@ static void on_journal_event(void *arg, const struct signed_event *event)
 
 	/* The directory may have held another identity before, whose events are ignored. */
 	if (member_id_equal(&event->issuer, &agent->identity->certificate.id))
-		(void)events_restore_local(CHANNEL_STATE(agent, event_channel)->events, event);
+		(void)events_restore_local(CHANNEL_STATE(agent, purge_channel)->events, event);
 }
 
-static int start_events(struct agent *agent, struct event_channel *channel)
+static int start_events(struct agent *agent, struct purge_channel *channel)
 {
 	const struct events_self self = { .id = agent->identity->certificate.id,
 					  .min_number = (uint64_t)wall_read_us(),
@@ -346,9 +346,9 @@ static int start_events(struct agent *agent, struct event_channel *channel)
 	return err_pass(r);
 }
 
-static int event_channel_start(struct agent *agent, const struct cluster_start *start)
+static int purge_channel_start(struct agent *agent, const struct cluster_start *start)
 {
-	struct event_channel *channel = CHANNEL_STATE(agent, event_channel);
+	struct purge_channel *channel = CHANNEL_STATE(agent, purge_channel);
 	const struct journal_out out = { .mailbox = agent->mailbox,
 					 .written = on_journal_written,
 					 .arg = agent };
@@ -366,21 +366,21 @@ static int event_channel_start(struct agent *agent, const struct cluster_start *
 	return err_pass(r);
 }
 
-static void event_channel_stop(struct agent *agent)
+static void purge_channel_stop(struct agent *agent)
 {
-	struct event_channel *channel = CHANNEL_STATE(agent, event_channel);
+	struct purge_channel *channel = CHANNEL_STATE(agent, purge_channel);
 
 	loop_timer_stop(&channel->timer);
 	journal_close(TAKE(channel->journal));
 	events_free(TAKE(channel->events));
 }
 
-const struct cluster_channel event_channel = {
-	.state_size = sizeof(struct event_channel),
-	.start = event_channel_start,
-	.stop = event_channel_stop,
-	.receive = event_channel_receive,
-	.every_second = event_channel_every_second,
-	.fill_view = event_channel_fill_view,
-	.members_changed = event_channel_members_changed,
+const struct cluster_channel purge_channel = {
+	.state_size = sizeof(struct purge_channel),
+	.start = purge_channel_start,
+	.stop = purge_channel_stop,
+	.receive = purge_channel_receive,
+	.every_second = purge_channel_every_second,
+	.fill_view = purge_channel_fill_view,
+	.members_changed = purge_channel_members_changed,
 };

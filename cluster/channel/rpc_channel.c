@@ -13,8 +13,8 @@ enum { MAX_UNREAD_BYTES = 8 << 20 };
 /* Process-wide, because a queued message may outlive its cluster. */
 static atomic_size_t unread_bytes;
 
-extern const struct cluster_channel direct_channel;
-struct direct_channel {
+extern const struct cluster_channel rpc_channel;
+struct rpc_channel {
 	struct direct_msg_handler handler;
 };
 
@@ -49,10 +49,10 @@ static void on_direct_mail(struct mail *mail, bool dropped)
 	free(in);
 }
 
-static bool direct_channel_receive(struct agent *agent, const struct member_id *from,
-				   const struct addr *addr, struct span plain)
+static bool rpc_channel_receive(struct agent *agent, const struct member_id *from,
+				const struct addr *addr, struct span plain)
 {
-	struct direct_channel *channel = CHANNEL_STATE(agent, direct_channel);
+	struct rpc_channel *channel = CHANNEL_STATE(agent, rpc_channel);
 	const struct certificate *certificate = agent_tcp_certificate(agent, from);
 	struct direct_msg msg = { .peer = *from, .addr = *addr };
 
@@ -76,15 +76,15 @@ static bool direct_channel_receive(struct agent *agent, const struct member_id *
 	return true;
 }
 
-static int direct_channel_start(struct agent *agent, const struct cluster_start *start)
+static int rpc_channel_start(struct agent *agent, const struct cluster_start *start)
 {
-	CHANNEL_STATE(agent, direct_channel)->handler = start->direct_handler;
+	CHANNEL_STATE(agent, rpc_channel)->handler = start->direct_handler;
 	return 0;
 }
 
-const struct cluster_channel direct_channel = {
-	.state_size = sizeof(struct direct_channel),
-	.start = direct_channel_start,
-	.receive = direct_channel_receive,
+const struct cluster_channel rpc_channel = {
+	.state_size = sizeof(struct rpc_channel),
+	.start = rpc_channel_start,
+	.receive = rpc_channel_receive,
 	.ignores_partition = true, /* an RPC ends the drill */
 };

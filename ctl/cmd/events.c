@@ -187,8 +187,7 @@ static int cmd_events(struct ctl *ctl, int argc, char **argv)
 	int64_t now_ms = wall_read_us() / US_PER_MS;
 	if (since && since_ms < now_ms)
 		reader.since_us = (now_ms - since_ms) * US_PER_MS;
-	return follows ? crash_watch_run(ctl,
-					 &(struct watch){ .round = show_events, .arg = &reader })
+	return follows ? ctl_watch(ctl, &(struct watch){ .round = show_events, .arg = &reader })
 		       : show_events(ctl, &reader);
 }
 

@@ -319,7 +319,7 @@ static int cmd_status(struct ctl *ctl, int argc, char **argv)
 		return COMMAND_USAGE;
 	if (argc != 1)
 		return command_usage(ctl);
-	return watches || watch.every || watch.count ? crash_watch_run(ctl, &watch)
+	return watches || watch.every || watch.count ? ctl_watch(ctl, &watch)
 						     : show_status(ctl, &shows_all);
 }
 

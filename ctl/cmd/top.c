@@ -50,7 +50,7 @@ static int cmd_top(struct ctl *ctl, int argc, char **argv)
 
 	if (command_options(ctl, options, &argc, argv) != COMMAND_OK)
 		return COMMAND_USAGE;
-	return argc == 1 ? crash_watch_run(ctl, &watch) : command_usage(ctl);
+	return argc == 1 ? ctl_watch(ctl, &watch) : command_usage(ctl);
 }
 
 /* clang-format off */

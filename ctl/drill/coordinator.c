@@ -86,8 +86,8 @@ void drill_call_fini(struct drill_call *call)
 	buf_fini(&call->body);
 }
 
-void events_sync_with(struct drill_call *call, drill_call_fn fn, const char *method,
-		      const char *path_fmt, ...)
+void drill_call_send(struct drill_call *call, drill_call_fn fn, const char *method,
+		     const char *path_fmt, ...)
 {
 	char path[COMMAND_MAX_PATH_BYTES];
 	va_list args;

@@ -39,8 +39,8 @@ void drill_call_init(struct drill_call *call, struct coordinator *coord,
 		     const char *member);      /* A NULL member is the coordinating GTM. */
 void drill_call_fini(struct drill_call *call); /* accepts a zeroed call */
 /* Cancels the current request, and sends this one in the next loop iteration. fn may be NULL. */
-__attribute__((format(printf, 4, 5))) void events_sync_with(struct drill_call *call,
-							    drill_call_fn fn, const char *method,
-							    const char *path_fmt, ...);
+__attribute__((format(printf, 4, 5))) void drill_call_send(struct drill_call *call,
+							   drill_call_fn fn, const char *method,
+							   const char *path_fmt, ...);
 /* Sends the last request after `pause_ms`, which either repeats or delays it. */
 void drill_call_after(struct drill_call *call, int64_t pause_ms);

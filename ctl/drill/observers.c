@@ -26,8 +26,8 @@ static const struct drill_observer *observer_of(const struct observer_state *sta
 
 static void observer_call(struct observer_state *state, drill_call_fn fn, const char *method)
 {
-	events_sync_with(&state->call, fn, method, "/drill/clients?observer=%s.%s",
-			 state->call.coord->id, observer_of(state)->name);
+	drill_call_send(&state->call, fn, method, "/drill/clients?observer=%s.%s",
+			state->call.coord->id, observer_of(state)->name);
 }
 
 /* The response with the shortest transit time gives the best estimate of the clock offset. */
@@ -99,7 +99,7 @@ static void on_gtm_status(struct drill_call *call, const struct api_response *an
 static void watch_gtm(struct drill_call *call, struct coordinator *coord, const char *gtm)
 {
 	drill_call_init(call, coord, gtm);
-	events_sync_with(call, on_gtm_status, "GET", "/drill/sight");
+	drill_call_send(call, on_gtm_status, "GET", "/drill/sight");
 	path_add(&call->path, "name", coord->record.drill->clients.steered_name);
 }
 

@@ -152,8 +152,8 @@ static void on_lease_renewed(struct drill_call *call, const struct api_response 
 static void enter_phase(struct drill_runner *run, const char *phase, const char *subject,
 			const char *text)
 {
-	events_sync_with(&run->lease, on_lease_renewed, "POST", "/drill?do=renew&id=%s&phase=%s",
-			 run->coord.id, phase);
+	drill_call_send(&run->lease, on_lease_renewed, "POST", "/drill?do=renew&id=%s&phase=%s",
+			run->coord.id, phase);
 	print_progress(run, phase, "%s %s", subject, text);
 }
 
@@ -162,9 +162,9 @@ static void release_lease(struct drill_runner *run)
 	CLEANUP(json_drop) json_t *verdict = evaluate_verdict(run->record);
 	const int64_t until_ms = run_now_ms(run) + RELEASE_WAIT_MS;
 
-	events_sync_with(&run->lease, NULL, "POST",
-			 "/drill?do=release&id=%s&outcome=%s&reason=", run->coord.id,
-			 string_at(verdict, "outcome"));
+	drill_call_send(&run->lease, NULL, "POST",
+			"/drill?do=release&id=%s&outcome=%s&reason=", run->coord.id,
+			string_at(verdict, "outcome"));
 	buf_add_percent(&run->lease.path,
 			span_first(span_str(string_at(verdict, "reason")), DRILL_TEXT_MAX - 1));
 	while ((run->lease.is_busy || !observers_are_closed(&run->observers)) &&
@@ -216,7 +216,7 @@ static bool prechecks_still_pass(struct drill_runner *run)
 	CLEANUP(drill_call_fini) struct drill_call call;
 
 	drill_call_init(&call, &run->coord, NULL);
-	events_sync_with(&call, on_recheck_plan, "GET", "/drill/plan?");
+	drill_call_send(&call, on_recheck_plan, "GET", "/drill/plan?");
 	drill_add_fault_query(record->drill, &call.path);
 	drill_add_target_query(record->drill, &call.path);
 	while (call.is_busy && !record->aborted[0] &&
@@ -247,9 +247,9 @@ static void phase_inject(struct drill_runner *run)
 			ramp_ms = ramp_ms * (long long)i / (long long)MAX(run->n_targets - 1, 1);
 		drill_call_init(call, &run->coord, string_at(json_array_get(members, i), "name"));
 		call->can_queue = true;
-		events_sync_with(call, on_fault_injected, "POST",
-				 "/drill/fault?id=%s&for_ms=%lld&ramp_ms=%lld&", run->coord.id,
-				 (long long)drill_fault_ms(drill), ramp_ms);
+		drill_call_send(call, on_fault_injected, "POST",
+				"/drill/fault?id=%s&for_ms=%lld&ramp_ms=%lld&", run->coord.id,
+				(long long)drill_fault_ms(drill), ramp_ms);
 		drill_add_fault_query(drill, &call->path);
 	}
 }
@@ -308,7 +308,7 @@ static bool phase_restore(struct drill_runner *run)
 		    record->aborted[0] ? record->aborted : "its duration has ended");
 	record_stamp(record, STAMP_RESTORED, began_ms);
 	for (size_t i = 0; i < run->n_targets; i++)
-		events_sync_with(&run->targets[i], on_restore_poll, "GET", "/drill/fault");
+		drill_call_send(&run->targets[i], on_restore_poll, "GET", "/drill/fault");
 	for (const char *member; (member = busy_target(run)); run_loop_once(run)) {
 		if (run_now_ms(run) - began_ms >
 		    (run->is_cut_short ? RESTORE_WAIT_MS : timeout_ms)) {

@@ -363,7 +363,7 @@ int command_show_done(struct ctl *ctl, const struct api_request *req,
 	return status;
 }
 
-int crash_watch_run(struct ctl *ctl, const struct watch *watch)
+int ctl_watch(struct ctl *ctl, const struct watch *watch)
 {
 	bool is_terminal = ctl->out_file && isatty(fileno(ctl->out_file));
 	int64_t every_ms = DEFAULT_EVERY_MS;

@@ -109,7 +109,7 @@ struct watch {
 
 /* Repeats `round` until interrupted. Only the first round's failure is fatal: members may restart.
  * Returns the last status. Terminal modes are not changed, so a signal needs no cleanup. */
-int crash_watch_run(struct ctl *ctl, const struct watch *watch);
+int ctl_watch(struct ctl *ctl, const struct watch *watch);
 
 /* Declares `item` and loops over `array`. A value that is not an array has no items. */
 /* NOLINTBEGIN(bugprone-macro-parentheses): a name that is declared */

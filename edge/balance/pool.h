@@ -16,7 +16,7 @@
 
 #include "edge/origin/origin_stats.h"
 
-struct demo_origin; /* edge/origin/origin.h; opaque here */
+struct origin; /* edge/origin/origin.h; opaque here */
 struct pool;
 
 enum pool_policy {
@@ -50,7 +50,7 @@ struct pool_member {
 	bool backup;
 	bool remote;                /* in another zone */
 	uint64_t sticky;            /* its sticky cookie value; 0: none */
-	struct demo_origin *origin; /* borrowed while it is a member */
+	struct origin *origin;      /* borrowed while it is a member */
 	struct origin_stats *stats; /* borrowed like `origin` */
 };
 
@@ -79,7 +79,7 @@ struct pool_request {
  * borrowed: the pick's holder must keep the origin alive. */
 struct pool_pick {
 	struct pool *pool; /* NULL: not outstanding */
-	struct demo_origin *origin;
+	struct origin *origin;
 	struct origin_stats *stats;
 	uint64_t id;
 	uint64_t sticky; /* the cookie value to set; 0: unchanged or none */

@@ -93,7 +93,7 @@ static int edge_listen(void *arg, size_t n_workers)
 	divide_descriptors(&setup.client_max_fd, &setup.origin_max_fd);
 	control->outcomes.n_workers = n_workers;
 	for (size_t i = 0; r == 0 && i < n_workers; i++)
-		r = gtm_worker_new(&control->daemon, &setup);
+		r = edge_worker_new(&control->daemon, &setup);
 	return err_pass(r < 0 ? r : edge_bind_sockets(control, control->initial, &sockets));
 }
 

@@ -137,7 +137,7 @@ int edge_tracing_prepare(struct edge_control *control, struct edge_config *confi
 /* Points the exporter at the current configuration's collector. */
 void edge_tracing_apply(struct edge_control *control);
 
-/* ---- origin_state_files.c ---- */
+/* ---- admin_pools.c ---- */
 
 /* An operator's change to a pool at run time. */
 enum origin_change { ORIGIN_ADD, ORIGIN_SET, ORIGIN_RESET, ORIGIN_REMOVE };
@@ -151,11 +151,14 @@ enum origin_change_result {
 /* Errors: those of origin_edits_put(). */
 int edge_change_origin(struct edge_control *control, enum origin_change change,
 		       const struct origin_edit *edit);
+bool edge_has_pool(const struct edge_control *control, const char *name);
+
+/* ---- origin_state_files.c ---- */
+
 /* Saves the changes for the next process. Errors: -ENOENT (no state directory), -errno. */
 int edge_save_origin_edits(const struct edge_control *control);
 /* Loads saved changes and addresses, before the first watch. Errors: -ENOMEM, -ENAMETOOLONG. */
 int edge_restore_origins(struct edge_control *control);
-bool edge_has_pool(const struct edge_control *control, const char *name);
 /* Saves the resolved addresses if they have changed. */
 void edge_save_addresses(struct edge_control *control);
 /* Saves addresses and health for a starting successor, which serves before it has checked. */

@@ -381,7 +381,7 @@ struct arena *fetch_arena(struct fetch *fetch)
 	return &fetch->arena;
 }
 
-const struct demo_origin *fetch_origin(const struct fetch *fetch)
+const struct origin *fetch_origin(const struct fetch *fetch)
 {
 	return fetch->try->origin;
 }

@@ -110,8 +110,8 @@ void fetch_use_pipes(struct fetch *fetch, struct splice_pool *pool);
 /* Ends the detached fetches and empties the free list, for worker_context_fini(). */
 void fetch_free_all(struct worker_context *ctx);
 
-struct arena *fetch_arena(struct fetch *fetch);                    /* holds the response head */
-const struct demo_origin *fetch_origin(const struct fetch *fetch); /* the last one tried, or NULL */
+struct arena *fetch_arena(struct fetch *fetch);               /* holds the response head */
+const struct origin *fetch_origin(const struct fetch *fetch); /* the last one tried, or NULL */
 /* Returns the sticky cookie value to set for that origin; 0: unchanged or none. */
 uint64_t fetch_sticky(const struct fetch *fetch);
 bool fetch_has_ended(const struct fetch *fetch); /* it no longer occupies or awaits an origin */

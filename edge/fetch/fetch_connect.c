@@ -326,8 +326,7 @@ static enum close_reason try_get_connection(struct fetch_try *try)
 bool fetch_try_pin(struct fetch_try *try)
 {
 	struct fetch *fetch = try->fetch;
-	struct demo_origin *copy =
-		pins_acquire(&fetch->client, fetch->pool->conf->name, try->origin);
+	struct origin *copy = pins_acquire(&fetch->client, fetch->pool->conf->name, try->origin);
 
 	if (!copy)
 		return false;

@@ -35,7 +35,7 @@ struct fetch_try {
 	enum fetch_try_state state;
 	struct fetch *fetch;
 	struct pool_pick pick;       /* outstanding while the try is active */
-	struct demo_origin *origin;  /* a reference; outlives the try, for fetch_origin() */
+	struct origin *origin;       /* a reference; outlives the try, for fetch_origin() */
 	struct conn *conn;           /* CONNECT: owned; NULL while another fetch connects */
 	struct origin_wait wait;     /* CONNECT: for another fetch's connection */
 	struct requester *requester; /* HEAD, BODY: until it has failed or is done */

@@ -13,7 +13,7 @@ enum { MAX_PINS = 32 };
 struct pin {
 	TAILQ_ENTRY(pin) link;
 	struct addr client;
-	struct demo_origin *origin; /* a private copy; a reference */
+	struct origin *origin; /* a private copy; a reference */
 	char pool[];
 };
 
@@ -93,7 +93,7 @@ static struct pins *pins_new(struct conn_info *conn)
 
 /* `replaced` (NULL: none) is freed, unless this fails. */
 static struct pin *pin_add(struct pins *pins, const struct addr *client, const char *pool,
-			   struct demo_origin *origin, struct pin *replaced)
+			   struct origin *origin, struct pin *replaced)
 {
 	size_t pool_bytes = strlen(pool) + 1;
 	struct pin *pin = calloc(1, sizeof(*pin) + pool_bytes);
@@ -117,8 +117,8 @@ static struct pin *pin_add(struct pins *pins, const struct addr *client, const c
 	return pin;
 }
 
-struct demo_origin *pins_acquire(const struct pin_client *client, const char *pool,
-				 struct demo_origin *origin)
+struct origin *pins_acquire(const struct pin_client *client, const char *pool,
+			    struct origin *origin)
 {
 	if (!client->conn)
 		return origin_private_new(origin);

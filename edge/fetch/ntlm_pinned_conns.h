@@ -22,5 +22,5 @@ bool pins_exist(const struct pin_client *client);
 uint64_t pins_origin_id(const struct pin_client *client, const char *pool);
 /* Pins the client to `origin`, replacing its pin in this pool, and returns a reference to the
  * private copy. Without a client connection the copy serves one request. NULL: out of memory. */
-struct demo_origin *pins_acquire(const struct pin_client *client, const char *pool,
-				 struct demo_origin *origin);
+struct origin *pins_acquire(const struct pin_client *client, const char *pool,
+			    struct origin *origin);

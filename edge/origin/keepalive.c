@@ -17,7 +17,7 @@ enum { IDLE_MARGIN_MS = 1000 };
 /* Removes it from its origin. The caller owns the connection. */
 static struct conn *idle_conn_remove(struct idle_conn *idle)
 {
-	struct demo_origin *origin = idle->origin;
+	struct origin *origin = idle->origin;
 	struct conn *conn = idle->conn;
 
 	LIST_REMOVE(idle, link);
@@ -54,7 +54,7 @@ static struct idle_conn *idle_conn_new(struct origin_shared *shared)
 
 /* The time counts from the header: the origin's timer starts when it has written the body, which
  * may be long before a slow client has read it. A private connection holds a login, and is kept. */
-mono_t origin_reusable_until(const struct demo_origin *origin, const struct http_head *response)
+mono_t origin_reusable_until(const struct origin *origin, const struct http_head *response)
 {
 	int64_t timeout_ms = (int64_t)response->idle_timeout_s * MS_PER_S;
 
@@ -66,10 +66,10 @@ mono_t origin_reusable_until(const struct demo_origin *origin, const struct http
 
 void origin_keep(struct conn *conn, void *arg)
 {
-	origin_keep_until(conn, OBJ_CAST(struct demo_origin, arg, ORIGIN_KIND), MONO_NEVER);
+	origin_keep_until(conn, OBJ_CAST(struct origin, arg, ORIGIN_KIND), MONO_NEVER);
 }
 
-void origin_keep_until(struct conn *conn, struct demo_origin *origin, mono_t until)
+void origin_keep_until(struct conn *conn, struct origin *origin, mono_t until)
 {
 	struct origin_shared *shared = origin->shared;
 	mono_t now = loop_now(shared->setup.loop);
@@ -90,7 +90,7 @@ void origin_keep_until(struct conn *conn, struct demo_origin *origin, mono_t unt
 	conn_want(conn, true, false);
 }
 
-struct conn *origin_take_idle(struct demo_origin *origin)
+struct conn *origin_take_idle(struct origin *origin)
 {
 	struct idle_conn *idle = LIST_FIRST(&origin->idle);
 
@@ -101,7 +101,7 @@ struct conn *origin_take_idle(struct demo_origin *origin)
 	return idle_conn_remove(idle);
 }
 
-bool origin_replace_idle(struct demo_origin *origin)
+bool origin_replace_idle(struct origin *origin)
 {
 	mono_t now = loop_now(origin->shared->setup.loop);
 
@@ -116,7 +116,7 @@ bool origin_replace_idle(struct demo_origin *origin)
 	return true;
 }
 
-void origin_private_inherit(struct demo_origin *copy, struct demo_origin *older)
+void origin_private_inherit(struct origin *copy, struct origin *older)
 {
 	struct conn *conns[MAX_PRIVATE_IDLE];
 	size_t n = 0;
@@ -132,7 +132,7 @@ void origin_private_inherit(struct demo_origin *copy, struct demo_origin *older)
 		origin_keep(conns[--n], copy);
 }
 
-void origin_close_idle(struct demo_origin *origin)
+void origin_close_idle(struct origin *origin)
 {
 	struct idle_conn *idle;
 

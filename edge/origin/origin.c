@@ -18,7 +18,7 @@ enum { ORIGIN_BUDGET = 1000 * 1000 };
 struct origin_set {
 	uint32_t kind;
 	struct origin_shared *shared;
-	struct demo_origin **origins; /* owned; a reference to each */
+	struct origin **origins; /* owned; a reference to each */
 	size_t n_origins;
 	uint32_t round; /* counts updates */
 };
@@ -39,14 +39,14 @@ static void origin_shared_unref(struct origin_shared *shared)
 	free(shared);
 }
 
-struct demo_origin *origin_ref(struct demo_origin *origin)
+struct origin *origin_ref(struct origin *origin)
 {
 	MUST(origin->kind == ORIGIN_KIND && origin->n_refs > 0);
 	origin->n_refs++;
 	return origin;
 }
 
-static void origin_free(struct demo_origin *origin)
+static void origin_free(struct origin *origin)
 {
 	tls_resume_unref(origin->resume);
 	origin_stats_unref(origin->stats);
@@ -55,10 +55,10 @@ static void origin_free(struct demo_origin *origin)
 	OBJ_FREE(origin);
 }
 
-void origin_unref(struct demo_origin *origin)
+void origin_unref(struct origin *origin)
 {
 	while (origin) {
-		struct demo_origin *parent = origin->parent;
+		struct origin *parent = origin->parent;
 
 		MUST(origin->kind == ORIGIN_KIND && origin->n_refs > 0);
 		if (--origin->n_refs > 0)
@@ -78,7 +78,7 @@ static char *host_name_new(const char *server, const char *instead)
 	return host.len ? strndup((const char *)host.at, host.len) : strdup("");
 }
 
-static void origin_init(struct demo_origin *origin, uint64_t id, const struct addr *addr)
+static void origin_init(struct origin *origin, uint64_t id, const struct addr *addr)
 {
 	origin->n_refs = 1;
 	origin->id = id;
@@ -88,9 +88,9 @@ static void origin_init(struct demo_origin *origin, uint64_t id, const struct ad
 	TAILQ_INIT(&origin->waiting);
 }
 
-static struct demo_origin *origin_new(struct origin_shared *shared, const struct origin_info *info)
+static struct origin *origin_new(struct origin_shared *shared, const struct origin_info *info)
 {
-	struct demo_origin *origin = OBJ_NEW(struct demo_origin, ORIGIN_KIND);
+	struct origin *origin = OBJ_NEW(struct origin, ORIGIN_KIND);
 
 	if (!origin)
 		return NULL;
@@ -112,9 +112,9 @@ static struct demo_origin *origin_new(struct origin_shared *shared, const struct
 	return origin;
 }
 
-struct demo_origin *origin_private_new(struct demo_origin *origin)
+struct origin *origin_private_new(struct origin *origin)
 {
-	struct demo_origin *copy = OBJ_NEW(struct demo_origin, ORIGIN_KIND);
+	struct origin *copy = OBJ_NEW(struct origin, ORIGIN_KIND);
 
 	MUST(!origin->parent);
 	if (!copy)
@@ -133,12 +133,12 @@ struct demo_origin *origin_private_new(struct demo_origin *origin)
 	return copy;
 }
 
-bool origin_is_copy_of(const struct demo_origin *copy, const struct demo_origin *origin)
+bool origin_is_copy_of(const struct origin *copy, const struct origin *origin)
 {
 	return copy->parent == origin;
 }
 
-static void origins_free(struct demo_origin **origins, size_t n_origins)
+static void origins_free(struct origin **origins, size_t n_origins)
 {
 	for (size_t i = 0; i < n_origins; i++)
 		origin_unref(origins[i]);
@@ -183,7 +183,7 @@ int origin_set_new(const struct origin_setup *setup, struct origin_set **ret_set
 	return 0;
 }
 
-void origin_retire(struct demo_origin *origin)
+void origin_retire(struct origin *origin)
 {
 	origin->retired = true;
 	origin_close_idle(origin);
@@ -202,7 +202,7 @@ void origin_set_free(struct origin_set *set)
 }
 
 /* Most origins keep their order, so the search starts after the previous match (*from). */
-static struct demo_origin *origin_find(const struct origin_set *set, uint64_t id, size_t *from)
+static struct origin *origin_find(const struct origin_set *set, uint64_t id, size_t *from)
 {
 	for (size_t i = 0; i < set->n_origins; i++) {
 		size_t at = (*from + i) % set->n_origins;
@@ -216,14 +216,14 @@ static struct demo_origin *origin_find(const struct origin_set *set, uint64_t id
 
 int origin_set_update(struct origin_set *set, const struct origin_info *infos, size_t n_infos)
 {
-	struct demo_origin **origins = calloc(n_infos + 1, sizeof(struct demo_origin *));
+	struct origin **origins = calloc(n_infos + 1, sizeof(struct origin *));
 	size_t from = 0;
 
 	MUST(set->kind == SET_KIND);
 	if (!origins)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; i < n_infos; i++) {
-		struct demo_origin *known = origin_find(set, infos[i].id, &from);
+		struct origin *known = origin_find(set, infos[i].id, &from);
 		origins[i] = known ? origin_ref(known) : origin_new(set->shared, &infos[i]);
 		if (!origins[i]) {
 			origins_free(origins, i);
@@ -248,7 +248,7 @@ size_t origin_set_count(const struct origin_set *set)
 	return set->n_origins;
 }
 
-struct demo_origin *origin_set_at(const struct origin_set *set, size_t i)
+struct origin *origin_set_at(const struct origin_set *set, size_t i)
 {
 	MUST(i < set->n_origins);
 	return set->origins[i];
@@ -260,7 +260,7 @@ bool origin_set_has(const struct origin_set *set, struct span host, uint16_t por
 	bool is_ip = addr_parse_ip(host, &ip);
 
 	for (size_t i = 0; i < set->n_origins; i++) {
-		const struct demo_origin *origin = set->origins[i];
+		const struct origin *origin = set->origins[i];
 		if (addr_port(&origin->addr) != port)
 			continue;
 		if (is_ip ? span_eq(addr_ip(&ip), addr_ip(&origin->addr))
@@ -270,33 +270,33 @@ bool origin_set_has(const struct origin_set *set, struct span host, uint16_t por
 	return false;
 }
 
-const struct requester_limits *origin_limits(const struct demo_origin *origin)
+const struct requester_limits *origin_limits(const struct origin *origin)
 {
 	return &origin->shared->setup.limits;
 }
 
-uint64_t origin_get_id(const struct demo_origin *origin)
+uint64_t origin_get_id(const struct origin *origin)
 {
 	return origin->id;
 }
 
-struct origin_stats *origin_get_stats(const struct demo_origin *origin)
+struct origin_stats *origin_get_stats(const struct origin *origin)
 {
 	return origin->stats;
 }
 
-const struct addr *origin_addr(const struct demo_origin *origin)
+const struct addr *origin_addr(const struct origin *origin)
 {
 	return &origin->addr;
 }
 
-bool origin_is_tls(const struct demo_origin *origin)
+bool origin_is_tls(const struct origin *origin)
 {
 	return origin->shared->setup.tls != NULL;
 }
 
-int origin_connect(struct demo_origin *origin, struct span preamble,
-		   const struct conn_events *events, void *arg, struct conn **ret_conn)
+int origin_connect(struct origin *origin, struct span preamble, const struct conn_events *events,
+		   void *arg, struct conn **ret_conn)
 {
 	const struct origin_setup *setup = &origin->shared->setup;
 	const struct conn_target target = {

@@ -13,7 +13,7 @@
 #include "edge/origin/origin_view.h"
 #include "edge/origin/pool_conf.h"
 
-struct demo_origin;
+struct origin;
 struct origin_set;
 
 /* Shared by all origins of a pool. */
@@ -38,48 +38,48 @@ void origin_set_free(struct origin_set *set);
 /* Sets the origins, in order. Those that stay keep their connections. -ENOMEM changes nothing. */
 int origin_set_update(struct origin_set *set, const struct origin_info *infos, size_t n_infos);
 size_t origin_set_count(const struct origin_set *set);
-struct demo_origin *origin_set_at(const struct origin_set *set, size_t i); /* borrowed */
+struct origin *origin_set_at(const struct origin_set *set, size_t i); /* borrowed */
 /* Does an origin have this port and, unless `host` is empty, this IP address or configured name?
  * `host` has no brackets and no final dot. */
 bool origin_set_has(const struct origin_set *set, struct span host, uint16_t port);
-const struct requester_limits *origin_limits(const struct demo_origin *origin);
+const struct requester_limits *origin_limits(const struct origin *origin);
 
-struct demo_origin *origin_ref(struct demo_origin *origin);
-void origin_unref(struct demo_origin *origin); /* accepts NULL */
-uint64_t origin_get_id(const struct demo_origin *origin);
-struct origin_stats *origin_get_stats(const struct demo_origin *origin); /* borrowed */
-const struct addr *origin_addr(const struct demo_origin *origin);
-bool origin_is_tls(const struct demo_origin *origin);
+struct origin *origin_ref(struct origin *origin);
+void origin_unref(struct origin *origin); /* accepts NULL */
+uint64_t origin_get_id(const struct origin *origin);
+struct origin_stats *origin_get_stats(const struct origin *origin); /* borrowed */
+const struct addr *origin_addr(const struct origin *origin);
+bool origin_is_tls(const struct origin *origin);
 /* Closes idle connections now, and the others when their requests end. A fetch may hold it. */
-void origin_retire(struct demo_origin *origin);
+void origin_retire(struct origin *origin);
 
 /* A private copy has the origin's address, settings and counters, but connections of its own, which
  * only the holders of the copy use. One reference is the caller's. NULL: out of memory. */
-struct demo_origin *origin_private_new(struct demo_origin *origin);
-bool origin_is_copy_of(const struct demo_origin *copy, const struct demo_origin *origin);
+struct origin *origin_private_new(struct origin *origin);
+bool origin_is_copy_of(const struct origin *copy, const struct origin *origin);
 /* Takes over the idle HTTP/1 connections of an older copy, if both reach the same server in the
  * same way. That is the case after most reloads. */
-void origin_private_inherit(struct demo_origin *copy, struct demo_origin *older);
+void origin_private_inherit(struct origin *copy, struct origin *older);
 
 /* ---- HTTP/1 connections: keepalive.c ---- */
 
 /* Returns the most recently used idle connection, or NULL. The caller owns it. */
-struct conn *origin_take_idle(struct demo_origin *origin);
+struct conn *origin_take_idle(struct origin *origin);
 /* The deadline is the connect timeout. `preamble` may be empty. Errors: as conn_connect(). */
-int origin_connect(struct demo_origin *origin, struct span preamble,
-		   const struct conn_events *events, void *arg, struct conn **ret_conn);
+int origin_connect(struct origin *origin, struct span preamble, const struct conn_events *events,
+		   void *arg, struct conn **ret_conn);
 /* For requester_setup.keep: takes `conn`, and keeps it idle, or closes it if enough are. */
 void origin_keep(struct conn *conn, void *origin);
 /* Like origin_keep(), but closes it at `until` if that is before the pool's idle timeout. */
-void origin_keep_until(struct conn *conn, struct demo_origin *origin, mono_t until);
+void origin_keep_until(struct conn *conn, struct origin *origin, mono_t until);
 /* Until when the connection on which this response is arriving may be reused: a margin before the
  * timeout in its Keep-Alive header. MONO_NEVER: it has none. */
-mono_t origin_reusable_until(const struct demo_origin *origin, const struct http_head *response);
+mono_t origin_reusable_until(const struct origin *origin, const struct http_head *response);
 /* Closes one idle connection, so that the caller can open a new one in its place. False: there is
  * none, or ORIGIN_MAX_REPLACED_PER_S were replaced in this second. At that rate of requests the
  * most recently used connection is far from any idle timeout. */
 enum { ORIGIN_MAX_REPLACED_PER_S = 8 };
-bool origin_replace_idle(struct demo_origin *origin);
+bool origin_replace_idle(struct origin *origin);
 
 /* ---- shared HTTP/2 connections: origin_http2.c ---- */
 
@@ -88,24 +88,24 @@ enum origin_protocol {
 	ORIGIN_PROTO_HTTP2,
 	ORIGIN_PROTO_MISMATCH, /* HTTP/2 is required, but ALPN did not select it */
 };
-enum origin_protocol origin_conn_protocol(struct demo_origin *origin, const struct conn *conn);
+enum origin_protocol origin_conn_protocol(struct origin *origin, const struct conn *conn);
 /* A connection that can take another stream, or NULL. Borrowed. */
-struct h2_client *origin_http2(struct demo_origin *origin);
+struct h2_client *origin_http2(struct origin *origin);
 /* Adds a new HTTP/2 connection. Takes `conn`, even on failure. Errors: -ENOMEM. */
-int origin_http2_add(struct demo_origin *origin, struct conn *conn, struct h2_client **ret_client);
+int origin_http2_add(struct origin *origin, struct conn *conn, struct h2_client **ret_client);
 
 /* A request that waits for the connection that another request is opening. */
 struct origin_wait {
 	TAILQ_ENTRY(origin_wait) link;
-	struct demo_origin *origin; /* NULL: not waiting */
+	struct origin *origin; /* NULL: not waiting */
 	/* A connection may be available. Any `reason` but REASON_DONE: connecting failed. */
 	void (*fn)(void *arg, enum close_reason reason);
 	void *arg;
 };
 /* Is a connection being opened? If not, and the origin is known to use HTTP/2, sets *ret_lead: the
  * caller must connect, and then call origin_http2_connect_done() once. */
-bool origin_http2_is_connecting(struct demo_origin *origin, bool *ret_lead);
-void origin_http2_wait(struct demo_origin *origin, struct origin_wait *wait);
+bool origin_http2_is_connecting(struct origin *origin, bool *ret_lead);
+void origin_http2_wait(struct origin *origin, struct origin_wait *wait);
 void origin_http2_unwait(struct origin_wait *wait); /* does nothing if it is not waiting */
 /* Wakes the waiting requests. */
-void origin_http2_connect_done(struct demo_origin *origin, enum close_reason reason);
+void origin_http2_connect_done(struct origin *origin, enum close_reason reason);

@@ -8,7 +8,7 @@
 #include "edge/http/edge_metrics.h"
 #include "edge/origin/origin_priv.h"
 
-enum origin_protocol origin_conn_protocol(struct demo_origin *origin, const struct conn *conn)
+enum origin_protocol origin_conn_protocol(struct origin *origin, const struct conn *conn)
 {
 	bool demanded = origin->shared->setup.protocol == POOL_HTTP2;
 	bool agreed =
@@ -29,7 +29,7 @@ static void on_origin_h2_closed(struct h2_client *client, void *arg)
 	free(entry);
 }
 
-struct h2_client *origin_http2(struct demo_origin *origin)
+struct h2_client *origin_http2(struct origin *origin)
 {
 	struct origin_client *entry;
 
@@ -53,7 +53,7 @@ static void origin_unref_cb(void *origin)
 	origin_unref(origin);
 }
 
-int origin_http2_add(struct demo_origin *origin, struct conn *conn, struct h2_client **ret_client)
+int origin_http2_add(struct origin *origin, struct conn *conn, struct h2_client **ret_client)
 {
 	struct origin_client *entry = calloc(1, sizeof(*entry));
 
@@ -75,7 +75,7 @@ int origin_http2_add(struct demo_origin *origin, struct conn *conn, struct h2_cl
 	return 0;
 }
 
-bool origin_http2_is_connecting(struct demo_origin *origin, bool *ret_lead)
+bool origin_http2_is_connecting(struct origin *origin, bool *ret_lead)
 {
 	*ret_lead = origin->http2_known && !origin->http2_connecting;
 	if (*ret_lead)
@@ -83,7 +83,7 @@ bool origin_http2_is_connecting(struct demo_origin *origin, bool *ret_lead)
 	return origin->http2_connecting && !*ret_lead;
 }
 
-void origin_http2_wait(struct demo_origin *origin, struct origin_wait *wait)
+void origin_http2_wait(struct origin *origin, struct origin_wait *wait)
 {
 	MUST(!wait->origin && origin->http2_connecting);
 	wait->origin = origin;
@@ -92,13 +92,13 @@ void origin_http2_wait(struct demo_origin *origin, struct origin_wait *wait)
 
 void origin_http2_unwait(struct origin_wait *wait)
 {
-	struct demo_origin *origin = TAKE(wait->origin);
+	struct origin *origin = TAKE(wait->origin);
 
 	if (origin)
 		TAILQ_REMOVE(&origin->waiting, wait, link);
 }
 
-void origin_http2_connect_done(struct demo_origin *origin, enum close_reason reason)
+void origin_http2_connect_done(struct origin *origin, enum close_reason reason)
 {
 	struct origin_wait *wait;
 	size_t n = 0;
@@ -114,7 +114,7 @@ void origin_http2_connect_done(struct demo_origin *origin, enum close_reason rea
 	}
 }
 
-void origin_http2_retire(struct demo_origin *origin)
+void origin_http2_retire(struct origin *origin)
 {
 	struct origin_client *entry;
 
@@ -122,7 +122,7 @@ void origin_http2_retire(struct demo_origin *origin)
 		h2_client_drain(entry->client);
 }
 
-void origin_http2_close(struct demo_origin *origin)
+void origin_http2_close(struct origin *origin)
 {
 	struct origin_client *entry;
 

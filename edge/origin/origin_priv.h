@@ -11,14 +11,14 @@
 /* The struct is recycled through a free list, so keeping a connection allocates nothing. */
 struct idle_conn {
 	LIST_ENTRY(idle_conn) link;
-	struct demo_origin *origin;
+	struct origin *origin;
 	struct conn *conn; /* owned */
 };
 LIST_HEAD(idle_conn_list, idle_conn);
 
 struct origin_client {
 	LIST_ENTRY(origin_client) link;
-	struct demo_origin *origin;
+	struct origin *origin;
 	struct h2_client *client; /* owned until its close callback */
 };
 LIST_HEAD(origin_client_list, origin_client);
@@ -32,11 +32,11 @@ struct origin_shared {
 	struct h2_clients http2;
 };
 
-struct demo_origin {
+struct origin {
 	uint32_t kind;
 	uint32_t n_refs;
 	struct origin_shared *shared;
-	struct demo_origin *parent; /* of a private copy: a reference; else NULL */
+	struct origin *parent; /* of a private copy: a reference; else NULL */
 	uint64_t id;
 	struct addr addr;
 	struct origin_stats *stats; /* a reference */
@@ -56,7 +56,6 @@ struct demo_origin {
 };
 #define ORIGIN_KIND OBJ_KIND('o', 'r', 'i', 'g')
 
-void origin_close_idle(struct demo_origin *origin);
-void origin_http2_retire(
-	struct demo_origin *origin); /* connections close after their last request */
-void origin_http2_close(struct demo_origin *origin); /* at once */
+void origin_close_idle(struct origin *origin);
+void origin_http2_retire(struct origin *origin); /* connections close after their last request */
+void origin_http2_close(struct origin *origin);  /* at once */

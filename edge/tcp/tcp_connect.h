@@ -19,9 +19,9 @@ struct tcp_dial {
 	/* Private. */
 	struct pool_pick pick;
 	struct pool_tried tried;
-	struct demo_origin *origin; /* a reference to the last one tried; NULL: none */
-	struct conn *conn;          /* owned while connecting */
-	mono_t begun_at;            /* of this attempt */
+	struct origin *origin; /* a reference to the last one tried; NULL: none */
+	struct conn *conn;     /* owned while connecting */
+	mono_t begun_at;       /* of this attempt */
 	uint32_t n_tries;
 	enum close_reason reason;      /* of the last failure */
 	struct wait_queue_entry place; /* while `waits` */

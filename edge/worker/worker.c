@@ -576,7 +576,7 @@ static void edge_worker_destroy(void *arg)
 	OBJ_FREE(worker);
 }
 
-int gtm_worker_new(struct daemon *daemon, const struct edge_worker_setup *setup)
+int edge_worker_new(struct daemon *daemon, const struct edge_worker_setup *setup)
 {
 	static const struct worker_ops ops = { edge_worker_drain, edge_worker_end,
 					       edge_worker_destroy };

@@ -21,7 +21,7 @@ struct edge_worker_setup {
 };
 
 /* Adds a worker to the daemon, without starting it. Errors: -ENOMEM, those of the kernel. */
-int gtm_worker_new(struct daemon *daemon, const struct edge_worker_setup *setup);
+int edge_worker_new(struct daemon *daemon, const struct edge_worker_setup *setup);
 
 struct worker_socket {
 	int fd;

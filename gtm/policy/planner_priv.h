@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * planner_priv: the state that the planner*.c files share.
+ * planner_priv: the state that the planner's files share.
  */
 #pragma once
 

@@ -467,7 +467,7 @@ enum exchange_step step_lookup(struct exchange *x)
 
 void lookup_on_response(struct exchange *x, const struct fetch *fetch)
 {
-	const struct demo_origin *origin = fetch_origin(fetch);
+	const struct origin *origin = fetch_origin(fetch);
 
 	if (!x->head_sent)
 		x->first_byte_us = exchange_elapsed_us(x);

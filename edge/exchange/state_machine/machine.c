@@ -177,7 +177,7 @@ struct match_request exchange_match_request(const struct exchange *x)
 void exchange_info(const struct exchange *x, struct request_info *ret_info)
 {
 	const struct exchange_machine *m = machine_of_const(x);
-	const struct demo_origin *origin = x->fetch ? fetch_origin(x->fetch) : NULL;
+	const struct origin *origin = x->fetch ? fetch_origin(x->fetch) : NULL;
 
 	*ret_info = (struct request_info){
 		.request = x->request,

@@ -43,7 +43,7 @@ static inline void pool_stage_open(struct pool_stage *stage, const struct pool_s
 			.id = i + 1,
 			.weight = 1,
 			.up = true,
-			.origin = (struct demo_origin *)(void *)&places[i],
+			.origin = (struct origin *)(void *)&places[i],
 			.stats = origin_stats_new(i + 1),
 		};
 		assert_non_null(stage->members[i].stats);

@@ -13,7 +13,7 @@ struct stage {
 	struct loop *loop;
 	struct metric_block *metrics;
 	struct origin_set *set;
-	struct demo_origin *origin;
+	struct origin *origin;
 	int fd;
 	unsigned n_open, n_failed;
 };
@@ -199,7 +199,7 @@ static void nothing_is_kept_for_an_origin_that_has_gone(void **state)
 	(void)state;
 	stage_open(&stage, 60000);
 	struct conn *conn = connect_one(&stage, &peer);
-	struct demo_origin *held = origin_ref(stage.origin);
+	struct origin *held = origin_ref(stage.origin);
 	assert_int_equal(origin_set_update(stage.set, NULL, 0), 0);
 	origin_keep(conn, held);
 	assert_int_equal(read(peer, &byte, 1), 0);

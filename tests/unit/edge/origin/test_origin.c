@@ -49,7 +49,7 @@ static void who_stays_is_the_same_object(void **state)
 	(void)state;
 	stage_open(&stage);
 	assert_int_equal(origin_set_update(stage.set, facts, 2), 0);
-	const struct demo_origin *second = origin_set_at(stage.set, 1);
+	const struct origin *second = origin_set_at(stage.set, 1);
 	facts[0] = fact(2);
 	facts[1] = fact(3);
 	assert_int_equal(origin_set_update(stage.set, facts, 2), 0);
@@ -68,7 +68,7 @@ static void held_origin_outlives_its_set(void **state)
 	(void)state;
 	stage_open(&stage);
 	assert_int_equal(origin_set_update(stage.set, facts, 1), 0);
-	struct demo_origin *held = origin_ref(origin_set_at(stage.set, 0));
+	struct origin *held = origin_ref(origin_set_at(stage.set, 0));
 	origin_set_free(stage.set);
 	stage.set = NULL;
 	assert_int_equal(origin_get_id(held), 1);

@@ -12,7 +12,7 @@ struct stage {
 	struct slab *slab;
 	struct metric_block *metrics;
 	struct origin_set *set;
-	struct demo_origin *origin;
+	struct origin *origin;
 	int fd, peer;
 	bool opened;
 };
@@ -21,7 +21,7 @@ struct waiter {
 	struct origin_wait wait;
 	unsigned n_told;
 	enum close_reason reason;
-	struct demo_origin *again; /* waits once more when told */
+	struct origin *again; /* waits once more when told */
 };
 
 static void on_wire(struct conn *conn, void *arg)
