@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * privileges: changes the user and capabilities by raw system calls, to avoid linking libcap.
+ * privileges: switches to `process.user`, controls core dumps, and warns of unreadable files.
+ * Capabilities are set by raw system calls, to avoid linking libcap.
  */
 #include "core/process/privileges.h"
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tls_ciphers: a server's TLS versions, ciphers and key exchange groups, and their defaults.
+ * tls_ciphers: sets a server's TLS versions, ciphers and key exchange groups, with their defaults,
+ * and finds unknown entries in a cipher list.
  */
 #include "core/tls/tls_ciphers.h"
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * compressed_copy: the level costs about 10 ms per megabyte, which is paid only once per body.
+ * compressed_copy: compresses cached bodies on a background thread. This costs about 10 ms per
+ * megabyte, once per body.
  */
 #include "edge/cache/compressed_copy.h"
 

@@ -3,7 +3,7 @@
  * purge: the numbered log of cache purges. A purge does not search the cache. Each object records
  * the log position up to which it was checked, and is checked against newer entries before use. A
  * purge therefore applies as soon as it is numbered, to objects in memory, in flight and on disk.
- * Without new purges, the check costs one comparison.
+ * Without new purges, the check costs one comparison. This module also parses a response's tags.
  *
  * The log keeps the last PURGE_LOG_SIZE entries. An object that was last checked before those is
  * revalidated. Any thread.

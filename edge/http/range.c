@@ -310,9 +310,7 @@ int multipart_compose(const struct range_set *set, struct span content_type, uin
 	return 0;
 }
 
-/* ---- the response ---- */
-
-/* Only a 200 response is subject to selection. */
+/* ---- the response: conditions and ranges apply only to a 200 ---- */
 
 /* Removes the headers that describe a body that is not sent (RFC 9110 15.4.5). */
 static void remove_content_headers(struct http_head *head, bool all)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * range: range requests. Parses Range (RFC 9110 14.1.2, 14.2) and Content-Range (14.4), and builds
- * the head and the multipart delimiters of the partial response. Pure.
+ * range: range requests. Parses Range (RFC 9110 14.1.2, 14.2) and Content-Range (14.4), applies a
+ * request's conditions and ranges to a response head, and builds the multipart delimiters. Pure.
  *
  * An expensive or malformed Range is ignored, and the client gets the full response, as RFC 9110
  * 14.2 and 17.15 allow. The limits are RANGE_MAX ranges (Apache: 200; Varnish: 1) and two

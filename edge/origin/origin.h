@@ -61,7 +61,7 @@ bool origin_is_copy_of(const struct origin *copy, const struct origin *origin);
  * same way. That is the case after most reloads. */
 void origin_private_inherit(struct origin *copy, struct origin *older);
 
-/* ---- HTTP/1 connections: keepalive.c ---- */
+/* ---- HTTP/1 connections: origin.c, keepalive.c ---- */
 
 /* Returns the most recently used idle connection, or NULL. The caller owns it. */
 struct conn *origin_take_idle(struct origin *origin);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * serial_steer_checks: compares loaded zones with their configuration, and with the zones they
- * replace.
+ * replace. Also declares the signature checks of presigned_check.c.
  */
 #pragma once
 

@@ -145,7 +145,7 @@ static bool fails_weakly(const struct error_limit *limit, const struct error_rat
 	       2 * error_mean_ratio(limit->raw_since_step) > limit->ratio;
 }
 
-/* ---- steps ---- */
+/* ---- adjusting one site's share ---- */
 
 static unsigned next_share(const struct error_limit *limit, unsigned share)
 {
@@ -541,7 +541,7 @@ static void apply_error_limits(struct planner *planner, struct planner_service *
 	}
 }
 
-/* ---- a step ---- */
+/* ---- the planner's stage ---- */
 
 /* A report that has stopped changing would count again in every step. */
 static bool has_fresh_report(const struct view_member *edge)

@@ -17,6 +17,8 @@ int serve_build_head(struct exchange *x, const struct cache_object *object,
 bool serve_push(struct exchange *x, bool end);
 /* Waits until the object has more than `seen` bytes. Returns false if it already has. */
 bool serve_wait(struct exchange *x, uint64_t seen);
+/* Adds Cache-Status (RFC 9211) if the route enables it. Errors: -ENOBUFS. */
+int serve_add_cache_status(struct exchange *x, struct http_head *head);
 
 /* ---- serve_range_conditional.c ---- */
 
@@ -26,6 +28,3 @@ int serve_select(struct exchange *x, struct http_head *head);
 /* At the end of a part, appends the next multipart delimiter to the chain, which must not be full.
  * Returns false if nothing is left. An error shows as a truncated body. */
 bool serve_next_part(struct exchange *x);
-
-/* Adds Cache-Status (RFC 9211) if the route enables it. Errors: -ENOBUFS. */
-int serve_add_cache_status(struct exchange *x, struct http_head *head);
