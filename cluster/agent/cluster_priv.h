@@ -129,7 +129,7 @@ void on_view_timer(void *arg);
 /* Posts a new reference to one subscriber. Errors: -ENOMEM. */
 int view_post(struct view *view, const struct view_subscriber *to);
 
-/* join_cert_warnings.c */
+/* join_warnings.c */
 void log_identity_clash(struct cluster *cluster);
 void on_gossip_rejected(void *arg, const struct addr *from, enum reject reason);
 void on_handshake_refused(void *arg, const struct addr *by, enum envelope_hint reason);

@@ -171,7 +171,7 @@ void packet_send(struct swim_packet *packet, const struct member_id *to, const s
 void packet_send_full(struct swim_packet *packet, const struct member *to);
 void packet_fill(struct swim_packet *packet);
 
-/* alive_suspect_dead.c: claims about other members. */
+/* membership.c: claims about other members. */
 void claims_apply(struct swim *swim, const struct swim_event *event,
 		  const struct swim_claim *claim);
 /* Adds this member's accusation, unless it is already there. */

@@ -16,7 +16,7 @@
 
 struct admin;
 
-struct admin_section; /* core/conf/log_admin_geo_conf.h */
+struct admin_section; /* core/conf/common_conf.h */
 
 /* Serves /metrics, /healthz, /audit and the index itself. What `conf` points to is borrowed until
  * admin_close(). Failures are logged. Errors: those of binding a socket or reading a configured

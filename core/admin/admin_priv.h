@@ -11,7 +11,7 @@
 #include "core/admin/admin.h"
 #include "core/admin/audit_log.h"
 #include "core/base/obj.h"
-#include "core/conf/log_admin_geo_conf.h"
+#include "core/conf/common_conf.h"
 
 #define ADMIN_KIND OBJ_KIND('a', 'd', 'm', 'n')
 

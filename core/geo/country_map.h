@@ -6,7 +6,7 @@
 #pragma once
 
 #include "core/base/addr.h"
-#include "core/conf/log_admin_geo_conf.h"
+#include "core/conf/common_conf.h"
 
 struct country_map;
 

@@ -10,8 +10,8 @@
 #include "core/base/obj.h"
 #include "core/log/timeline.h"
 #include "core/metrics/process_metrics.h"
-#include "core/process/cli_reload_upgrade.h"
 #include "core/process/privileges.h"
+#include "core/process/reload_command.h"
 #include "core/process/watchdog.h"
 
 enum { MAX_TEXT_BYTES = 4 << 20, MAX_FD = 1 << 20 };

@@ -10,7 +10,7 @@
  */
 #pragma once
 
-#include "core/conf/log_admin_geo_conf.h"
+#include "core/conf/common_conf.h"
 #include "core/conf/variable_template.h"
 #include "core/process/process.h"
 

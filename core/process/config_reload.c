@@ -18,14 +18,14 @@
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/small_file.h"
+#include "core/conf/common_conf.h"
 #include "core/conf/conf_diff.h"
 #include "core/conf/conf_redacted_json.h"
-#include "core/conf/log_admin_geo_conf.h"
 #include "core/event/thread_pool.h"
 #include "core/log/log.h"
 #include "core/metrics/metrics.h"
-#include "core/process/cli_reload_upgrade.h"
 #include "core/process/process.h"
+#include "core/process/reload_command.h"
 
 enum {
 	LOGGED_KEYS_BYTES = 500,

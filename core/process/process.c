@@ -15,7 +15,7 @@
 #include "core/base/cpu_count.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "core/conf/log_admin_geo_conf.h"
+#include "core/conf/common_conf.h"
 #include "core/log/log.h"
 #include "core/metrics/metrics.h"
 #include "core/process/privileges.h"

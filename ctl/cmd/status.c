@@ -4,8 +4,8 @@
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "ctl/cmd/overview_tables.h"
 #include "ctl/cmd/status_problems.h"
-#include "ctl/cmd/status_top_tables.h"
 #include "ctl/lib/command.h"
 
 static bool is_online(const json_t *member)

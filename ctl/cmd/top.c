@@ -3,8 +3,8 @@
  * top: `meridianctl top` shows live traffic, errors and latency for each region.
  */
 #include "core/base/error.h"
+#include "ctl/cmd/overview_tables.h"
 #include "ctl/cmd/status_problems.h"
-#include "ctl/cmd/status_top_tables.h"
 #include "ctl/lib/command.h"
 
 static bool is_standalone(const json_t *overview)

@@ -8,7 +8,7 @@
 #include "cluster/conf/cluster_conf.h"
 #include "cluster/rpc/rpc_client.h"
 #include "core/admin/admin.h"
-#include "daemon/drill/fault_effect_lease.h"
+#include "daemon/drill/fault_lease.h"
 
 struct fault_injector;
 

@@ -30,7 +30,7 @@ const struct acme_status *acme_peers_most_failed(const struct acme_peers *peers,
 int acme_peers_position(const struct acme_peers *peers, const struct member_id *self,
 			const struct acme_status *own);
 
-/* ---- renewal_and_ari.c ---- */
+/* ---- renewal.c ---- */
 
 /* Returns a time between 60% and two thirds of the lifetime (43% and half if that is under 10
  * days). It is the same on all edges, and differs between certificates. */

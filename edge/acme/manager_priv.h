@@ -108,7 +108,7 @@ void manager_order_start(struct acme_manager *mgr, struct acme_cert *cert);
 void manager_order_poll(struct acme_manager *mgr);
 void manager_order_stop(struct acme_manager *mgr); /* safe without an order */
 
-/* renewal_and_ari.c */
+/* renewal.c */
 /* When the next order is due, in seconds since 1970. */
 int64_t manager_next_order_at_s(const struct acme_manager *mgr, const struct acme_cert *cert);
 /* Call when the certificate has a new version; `age_s` is the age of the one that it replaces. */
@@ -129,7 +129,7 @@ enum acme_readiness { READY_ALL, READY_NOT_YET, READY_REFUSED };
  * `reterr` (ACME_PROBLEM_TEXT) names one that does not. */
 enum acme_readiness manager_readiness(const struct acme_manager *mgr, char *reterr);
 
-/* status_and_metrics.c */
+/* status.c */
 int manager_metrics_new(struct acme_cert *cert); /* Errors: -ENOMEM. */
 void manager_report(const struct acme_manager *mgr, struct acme_cert *cert);
 void manager_report_failure(const struct acme_manager *mgr, struct acme_cert *cert, const char *why,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * pool_priv: the pool as the policies see it. Each pick_*.c proposes a slot in a few steps,
- * whatever the pool's size, or gives up; zone_backup_tiers.c then scans for any eligible slot.
+ * whatever the pool's size, or gives up; pool_tiers.c then scans for any eligible slot.
  */
 #pragma once
 
@@ -65,7 +65,7 @@ static inline bool pool_slot_usable(const struct pick_ctx *ctx, const struct poo
 /* Returns the effective share of the weight: 100, or from 10 during slow start. */
 uint32_t pool_slot_ramp_pct(const struct pick_ctx *ctx, const struct pool_slot *slot);
 
-/* ---- zone_backup_tiers.c ---- */
+/* ---- pool_tiers.c ---- */
 
 /* Sorts pool->slots into tiers, reusing hash tables of the `old` pool. Errors: -ENOMEM. */
 int pool_tiers_build(struct pool *pool, struct pool *old);

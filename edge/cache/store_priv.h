@@ -113,7 +113,7 @@ static inline struct cache_bucket *cache_bucket_of(const struct cache *cache,
 	return &shard->buckets[hash & (cache->n_buckets - 1)];
 }
 
-/* ---- store_index_evict.c: under the shard's lock ---- */
+/* ---- store_index.c: under the shard's lock ---- */
 
 struct cache_item *cache_index_find(const struct cache *cache, const struct cache_shard *shard,
 				    enum cache_item_kind kind, uint64_t hash, struct span key);
@@ -124,7 +124,7 @@ void cache_index_link(const struct cache *cache, struct cache_shard *shard,
 void cache_index_unlink(struct cache *cache, struct cache_item *item,
 			struct cache_dropped *dropped);
 
-/* ---- store_index_evict.c: under no lock ---- */
+/* ---- store_index.c: under no lock ---- */
 
 /* Adds the item to the eviction queue, and evicts to make space. The caller holds a reference. */
 void cache_admit(struct cache *cache, struct cache_item *item, uint64_t bytes);

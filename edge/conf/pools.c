@@ -5,7 +5,7 @@
 #include "core/base/obj.h"
 #include "edge/balance/pool.h"
 #include "edge/conf/conf_priv.h"
-#include "edge/fetch/retry_rules_budget.h"
+#include "edge/fetch/retry.h"
 #include "edge/http/proxy_protocol.h"
 #include "edge/origin/resolve_hostname.h"
 

@@ -2,8 +2,8 @@
  *
  * retry: keys and validation of a pool's `retry`, `hedge`, `queue` and `circuit_breaker`.
  */
+#include "edge/fetch/retry.h"
 #include "edge/conf/conf_priv.h"
-#include "edge/fetch/retry_rules_budget.h"
 
 /* clang-format off */
 static const struct conf_key queue_keys[] = {

@@ -50,14 +50,14 @@ struct edge_control {
 	struct utilization utilization;
 	uint32_t busy_permille;
 
-	struct access_log_writer **logs; /* access_log_reopen.c */
+	struct access_log_writer **logs; /* access_logs.c */
 	size_t n_logs;
-	struct trace_exporter *exporter; /* tracing_start.c; NULL until needed */
+	struct trace_exporter *exporter; /* tracing.c; NULL until needed */
 	_Atomic int64_t n_open;          /* client connections of all workers */
 
 	struct loop_timer sweep;                   /* cache_stores.c */
 	LIST_HEAD(, pending_purge) pending_purges; /* cluster_purge.c */
-	TAILQ_HEAD(, purge_wait) purge_waits;      /* oldest first; local_purge_sync.c */
+	TAILQ_HEAD(, purge_wait) purge_waits;      /* oldest first; local_purge.c */
 
 	/* drain.c. */
 	json_t *drains;
@@ -76,10 +76,10 @@ struct edge_control {
 		bool is_reporter;                /* this edge publishes the routes for its region */
 	} rescue;
 
-	/* Refreshes the guards' files and URLs: guard_refresh_start.c. */
+	/* Refreshes the guards' files and URLs: guards.c. */
 	struct cred_updater guard_refresh;
 
-	/* TLS: cert_and_ticket_reload.c. */
+	/* TLS: tls_reload.c. */
 	struct loop_timer certs_timer, tickets_timer;
 	bool tickets_shared;     /* the cluster supplies and rotates the ticket keys */
 	struct stapler *stapler; /* NULL: out of memory */
@@ -122,7 +122,7 @@ int edge_drill_add_route(struct edge_control *control);
 json_t *edge_pools_json(const struct edge_control *control); /* owned by the caller */
 void edge_write_gauges(struct metric_scrape *sheet, void *control);
 
-/* ---- access_log_reopen.c ---- */
+/* ---- access_logs.c ---- */
 
 /* Gives each access log a writer, reusing open ones. Errors are logged. */
 int edge_logs_open(struct edge_control *control, struct edge_config *config);
@@ -130,7 +130,7 @@ void edge_logs_reopen(void *control); /* SIGUSR1 */
 /* Flushes and closes the writers, after the workers have stopped. */
 void edge_logs_close(struct edge_control *control);
 
-/* ---- tracing_start.c ---- */
+/* ---- tracing.c ---- */
 
 /* Fills in config->tracer. Errors: those of trace_exporter_new(). */
 int edge_tracing_prepare(struct edge_control *control, struct edge_config *config);
@@ -178,7 +178,7 @@ static inline bool edge_is_draining(const struct edge_control *control)
 int edge_drains_start(struct edge_control *control);
 void edge_drains_stop(struct edge_control *control);
 
-/* ---- cert_and_ticket_reload.c ---- */
+/* ---- tls_reload.c ---- */
 
 /* Call after control->config has changed. */
 void cert_reload_apply(struct edge_control *control);
@@ -189,7 +189,7 @@ void cert_reload_stop(struct edge_control *control);
 /* Reads the certificate files as soon as the loader is free. */
 void cert_reload_now(struct edge_control *control);
 
-/* ---- acme_start_and_admin.c ---- */
+/* ---- acme.c ---- */
 
 /* Expiry dates and ACME state. Owned by the caller. */
 json_t *edge_certificates_json(const struct edge_control *control);
@@ -198,7 +198,7 @@ int edge_acme_add_routes(struct edge_control *control);
 int edge_acme_start(struct edge_control *control);
 void edge_acme_stop(struct edge_control *control);
 
-/* ---- guard_refresh_start.c ---- */
+/* ---- guards.c ---- */
 
 /* Starts refreshing the guards' files and URLs. Errors: -ENOMEM. */
 int edge_guards_start(struct edge_control *control);
@@ -235,7 +235,7 @@ void edge_cache_hand_over(struct edge_control *control); /* releases the disks *
 /* Applies the current configuration's store sizes, and opens new disks. */
 void edge_cache_apply(struct edge_control *control);
 
-/* ---- local_purge_sync.c ---- */
+/* ---- local_purge.c ---- */
 
 struct purge_result {
 	unsigned n_records; /* as from edge_purge() */

@@ -21,7 +21,7 @@
 #include "edge/exchange/rescue/rescue_in.h"
 #include "edge/exchange/rescue/rescue_out.h"
 #include "edge/exchange/route/rewrite_stage.h"
-#include "edge/exchange/route/sticky_and_canary.h"
+#include "edge/exchange/route/sticky.h"
 #include "edge/exchange/telemetry/error_steering_sample.h"
 #include "edge/exchange/telemetry/trace_span.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * fetch_next_origin: picks the origin for each try, and queues the fetch while all are full. After
- * a failure, a listed status or a timeout, an untried origin is next, if retry_rules_budget.h
+ * a failure, a listed status or a timeout, an untried origin is next, if retry.h
  * allows it. A response is discarded only once another origin has been picked.
  *
  * A stale keep-alive connection is not the origin's fault: the try repeats on a new connection.

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "core/event/loop.h"
-#include "edge/files/file_open_etag.h"
+#include "edge/files/open_file.h"
 
 enum { FILE_CACHE_MS = 1000, FILE_CACHE_MAX = 512 };
 

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "edge/guard/file_and_jwks_reload.h"
+#include "edge/guard/credential_reload.h"
 
 /* ---- the file format, which the keys of signed URLs also use ---- */
 

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "core/base/addr.h"
-#include "edge/guard/file_and_jwks_reload.h"
+#include "edge/guard/credential_reload.h"
 
 /* A cred_setup's read(). The error message names the first invalid line. */
 int client_list_read(struct span text, int arg, struct cred_data **ret_data, char *reterr);

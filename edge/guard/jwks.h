@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "edge/guard/file_and_jwks_reload.h"
+#include "edge/guard/credential_reload.h"
 #include "edge/guard/jwt_signature.h"
 
 enum { JWT_KEYS_MAX_BYTES = 1 << 20, JWT_KEYS_MAX = 256 };

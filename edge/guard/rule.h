@@ -14,7 +14,7 @@
 #include "core/event/mailbox.h"
 #include "core/event/thread_pool.h"
 #include "core/metrics/metrics.h"
-#include "edge/guard/file_and_jwks_reload.h"
+#include "edge/guard/credential_reload.h"
 #include "edge/guard/guard_conf.h"
 #include "edge/http/request_body_buffer.h"
 #include "edge/log/request_info.h"

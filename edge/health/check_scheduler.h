@@ -5,8 +5,8 @@
 #pragma once
 
 #include "core/base/rng.h"
-#include "edge/health/check_dispatch.h"
-#include "edge/health/rise_fall_interval.h"
+#include "edge/health/check.h"
+#include "edge/health/rise_fall.h"
 
 struct check_scheduler;
 

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "core/net/conn_info.h"
-#include "edge/http/client_ip_request_id.h"
+#include "edge/http/client_address.h"
 
 enum forward_for { FORWARD_FOR_APPEND, FORWARD_FOR_REPLACE, FORWARD_FOR_OFF };
 

@@ -9,7 +9,7 @@
 #pragma once
 
 #include "core/metrics/metrics.h"
-#include "edge/log/log_format_sampling.h"
+#include "edge/log/access_log_rules.h"
 
 struct access_logs; /* the logs of one configuration in one worker */
 

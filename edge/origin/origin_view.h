@@ -7,7 +7,7 @@
 #include "core/base/addr.h"
 #include "core/base/arena.h"
 #include "core/event/snapshot.h"
-#include "edge/health/rise_fall_interval.h"
+#include "edge/health/rise_fall.h"
 #include "edge/origin/origin_stats.h"
 
 /* One address of one server. */

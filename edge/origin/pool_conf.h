@@ -48,7 +48,7 @@ struct pool_queue_conf {
 };
 
 struct pool_retry_conf {
-	const char **on; /* conditions (edge/fetch/retry_rules_budget.h) and statuses; none: the
+	const char **on; /* conditions (edge/fetch/retry.h) and statuses; none: the
 			    defaults */
 	size_t n_on;
 	const char **methods; /* none: the idempotent ones */

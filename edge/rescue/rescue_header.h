@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "edge/http/client_ip_request_id.h"
+#include "edge/http/client_address.h"
 #include "edge/log/request_info.h"
 
 enum { RESCUE_HEADER_MAX_BYTES = 24 * 1024 }; /* encoded */

@@ -13,9 +13,9 @@
 #include "edge/guard/guard.h"
 #include "edge/match/match.h"
 #include "edge/route/header_rules.h"
-#include "edge/route/redirect_and_respond.h"
+#include "edge/route/redirect_respond.h"
 #include "edge/route/rewrite.h"
-#include "edge/route/traffic_split_weights.h"
+#include "edge/route/traffic_split.h"
 
 struct route_proxy_conf {
 	bool set;

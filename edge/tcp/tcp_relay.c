@@ -8,11 +8,11 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "edge/exchange/route/sticky_and_canary.h"
+#include "edge/exchange/route/sticky.h"
 #include "edge/http/edge_metrics.h"
 #include "edge/tcp/client_hello.h"
 #include "edge/tcp/tcp_connect.h"
-#include "edge/tcp/tcp_idle_half_close.h"
+#include "edge/tcp/tcp_duplex.h"
 
 #define RELAY_KIND OBJ_KIND('r', 'e', 'l', 'y')
 

@@ -13,8 +13,8 @@
 #include "core/tls/tls.h"
 #include "gtm/conf/acme_dns01.h"
 #include "gtm/conf/dnssec_safety_checks.h"
-#include "gtm/conf/serial_steer_checks.h"
 #include "gtm/conf/warnings.h"
+#include "gtm/conf/zone_checks.h"
 
 enum { MAX_IDENTITY_BYTES = 255, MAX_SECRETS_BYTES = 4096 };
 

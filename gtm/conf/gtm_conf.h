@@ -6,7 +6,7 @@
 
 #include "cluster/agent/cluster.h"
 #include "cluster/conf/cluster_conf.h"
-#include "core/conf/log_admin_geo_conf.h"
+#include "core/conf/common_conf.h"
 #include "core/process/process_conf.h"
 #include "gtm/answer/answer.h"
 #include "gtm/conf/probe.h"

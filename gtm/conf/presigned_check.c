@@ -6,7 +6,7 @@
 #include <time.h>
 
 #include "gtm/conf/dnssec_safety_checks.h"
-#include "gtm/conf/serial_steer_checks.h"
+#include "gtm/conf/zone_checks.h"
 #include "gtm/dnssec/rrsig.h"
 #include "gtm/zone/rdata_parse.h"
 #include "gtm/zone/wire.h"

@@ -9,8 +9,8 @@
 #include "core/base/small_file.h"
 #include "core/state/state_file.h"
 #include "gtm/control/control_priv.h"
-#include "gtm/drill/lease_incident_registry.h"
 #include "gtm/drill/plan_forecast.h"
+#include "gtm/drill/registry.h"
 
 struct gtm_drill {
 	struct drill_registry registry;

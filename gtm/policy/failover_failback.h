@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "gtm/policy/edge_health_capacity.h"
+#include "gtm/policy/health_signals.h"
 
 enum finding {
 #define FINDING(name, works, text) FINDING_##name,

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "gtm/proximity/rtt_rank_exploration.h"
+#include "gtm/proximity/rtt_ranking.h"
 
 struct rtt_store;
 

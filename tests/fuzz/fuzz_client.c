@@ -5,7 +5,7 @@
  */
 #include "core/base/must.h"
 #include "core/base/obj.h"
-#include "edge/http/client_ip_request_id.h"
+#include "edge/http/client_address.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -4,7 +4,7 @@
  * parameters, which are a JSON object here, ends.
  */
 #include "core/base/must.h"
-#include "gtm/drill/lease_incident_registry.h"
+#include "gtm/drill/registry.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

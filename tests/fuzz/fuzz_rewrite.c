@@ -10,7 +10,7 @@
 #include "edge/http/header_validation.h"
 #include "edge/http/http_char.h"
 #include "edge/http/uri_escape.h"
-#include "edge/route/redirect_and_respond.h"
+#include "edge/route/redirect_respond.h"
 #include "edge/route/rewrite.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -131,7 +131,7 @@ void disk_queue_drop(struct disk *disk, struct disk_op *op);
 /* disk_writer.c */
 void *disk_writer_run(void *arg);
 
-/* disk_open_recover.c: all on the writer's thread. */
+/* disk_recovery.c: all on the writer's thread. */
 /* Locks the directory, reads or creates the `store` file, loads the segments and prepares the log.
  * Errors, after which it must still be closed: -errno; -EWOULDBLOCK if locked; -ECANCELED. */
 int disk_dir_open(struct disk *disk);

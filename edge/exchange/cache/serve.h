@@ -20,7 +20,7 @@ bool serve_wait(struct exchange *x, uint64_t seen);
 /* Adds Cache-Status (RFC 9211) if the route enables it. Errors: -ENOBUFS. */
 int serve_add_cache_status(struct exchange *x, struct http_head *head);
 
-/* ---- serve_range_conditional.c ---- */
+/* ---- serve_range.c ---- */
 
 /* Applies conditions and Range to the full head, which may become a 304, 412, 206 or 416, and
  * positions the reader. Errors: -ENOBUFS. */

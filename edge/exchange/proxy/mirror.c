@@ -9,7 +9,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "edge/exchange/route/rewrite_stage.h"
-#include "edge/exchange/route/sticky_and_canary.h"
+#include "edge/exchange/route/sticky.h"
 #include "edge/http/edge_metrics.h"
 
 #define MIRROR_KIND OBJ_KIND('m', 'i', 'r', 'r')

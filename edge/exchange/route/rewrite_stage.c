@@ -7,7 +7,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "edge/exchange/route/proxy_redirect.h"
-#include "edge/exchange/route/sticky_and_canary.h"
+#include "edge/exchange/route/sticky.h"
 #include "edge/http/host.h"
 
 /* ---- the request ---- */

@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "core/admin/admin.h"
-#include "core/conf/log_admin_geo_conf.h"
+#include "core/conf/common_conf.h"
 
 #include <fcntl.h>
 #include <stdio.h>

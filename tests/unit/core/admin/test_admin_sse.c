@@ -11,7 +11,7 @@
 
 #include "core/admin/admin_sse.h"
 
-#include "core/conf/log_admin_geo_conf.h"
+#include "core/conf/common_conf.h"
 
 enum { PATIENCE_MS = 20000, EVENT_BYTES = 8192 };
 

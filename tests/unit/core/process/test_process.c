@@ -22,7 +22,7 @@
 #include <unistd.h>
 
 #include "core/base/obj.h"
-#include "core/conf/log_admin_geo_conf.h"
+#include "core/conf/common_conf.h"
 #include "core/metrics/metrics.h"
 #include "core/process/seccomp.h"
 #include "tests/unit/core/process/apart.h"

@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "core/base/obj.h"
-#include "core/conf/log_admin_geo_conf.h"
+#include "core/conf/common_conf.h"
 #include "tests/unit/gtm/steer/world.h"
 
 enum { EU, US, AP };

@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * open_file: an open regular file, with its size, ETag and Last-Modified at the time of
+ * opening.
+ *
+ * A small file is held in memory. For a large one the descriptor stays open, and data read from it
+ * is valid only while file_is_unchanged(). The kernel confines path resolution to the given
+ * directory (openat2(2), Linux 5.6).
+ *
+ * Any thread may open a file. Its references are not atomic, and belong to one worker.
+ */
+#pragma once
+
+#include <sys/stat.h>
+
+#include <bsd/sys/queue.h>
+
+#include "core/base/chain.h"
+#include "core/base/clock.h"
+#include "core/base/hash_table.h"
+#include "edge/http/accept_encoding.h"
+#include "edge/http/date.h"
+
+enum {
+	FILE_IN_MEMORY_BYTES = BLOCK_BYTES, /* at most */
+	FILE_ETAG_BYTES = 64,
+};
+
+struct file {
+	struct slice_owner owner; /* reference count; slices of its bytes also count */
+	int fd;                   /* -1: the content is in `bytes` */
+	const uint8_t *bytes;     /* NULL: not in memory */
+	uint64_t size;
+	struct timespec modified;
+	char etag[FILE_ETAG_BYTES];
+	char last_modified[HTTP_DATE_BYTES + 1]; /* "": no meaningful modification time */
+	struct span type;                        /* borrowed: Content-Type; empty: none */
+	struct file *encoded[HTTP_N_CODINGS];    /* references: precompressed variants */
+	bool has_encoded;                        /* at least one variant exists */
+	/* ---- for open_file_cache.c ---- */
+	UT_hash_handle hh;
+	TAILQ_ENTRY(file) link;
+	mono_t cached_at;
+	struct span key; /* in the same allocation */
+};
+
+enum file_outcome {
+	FILE_OPEN = 0,
+	FILE_NOT_FOUND = 1,
+	FILE_IS_DIR = 2,
+	FILE_FORBIDDEN = 3,   /* no permission, a forbidden symlink, or a special file */
+	FILE_WOULD_BLOCK = 4, /* opening would block on the disk */
+};
+
+enum file_symlinks { FILE_LINKS_INSIDE, FILE_LINKS_NONE, FILE_LINKS_ANYWHERE };
+
+struct file_request {
+	int dir_fd;
+	const char *name; /* relative to the directory, without ".." */
+	enum file_symlinks links;
+	bool may_block; /* false: return FILE_WOULD_BLOCK instead */
+	struct span key;
+};
+
+/* Errors: -EMFILE, -ENOMEM, -EIO and similar. */
+int file_open(const struct file_request *request, struct file **ret_file);
+/* Opens a directory to search in. The result has only a descriptor. */
+int file_open_dir(const char *path, bool may_block, struct span key, struct file **ret_dir);
+/* Tests whether openat2(2) works. A container's seccomp profile may block it on a new kernel. */
+bool file_can_open(void);
+
+static inline struct file *file_ref(struct file *file)
+{
+	slice_owner_ref(&file->owner);
+	return file;
+}
+static inline void file_unref(struct file *file) /* NULL is fine */
+{
+	if (file)
+		slice_owner_unref(&file->owner);
+}
+
+/* For a file with a descriptor: true if it is unchanged or, with `may_grow`, has not shrunk. Data
+ * read before the call is then valid. */
+bool file_is_unchanged(const struct file *file, bool may_grow);

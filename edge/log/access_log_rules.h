@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * access_log_rules: the compiled configuration of one access log: its format, service filter,
+ * sampling and redaction. It is immutable, so any thread may read it.
+ */
+#pragma once
+
+#include "core/conf/status_set.h"
+#include "core/conf/variable_template.h"
+#include "edge/log/access_log_writer.h"
+#include "edge/log/request_info.h"
+
+enum access_log_format { ACCESS_LOG_TEXT, ACCESS_LOG_COMBINED, ACCESS_LOG_JSON };
+
+struct access_log_conf {
+	struct access_log_target target;
+	int format;           /* enum access_log_format */
+	const char *template; /* NULL: the format's default line */
+	const char **services;
+	size_t n_services; /* 0: all */
+	struct access_log_sample_conf {
+		uint32_t one_in; /* 1: all; 0: none */
+		const char **always;
+		size_t n_always;
+		bool always_set;        /* not set: "5xx" */
+		int64_t slower_than_ms; /* 0: disabled */
+	} sample;
+	struct redact_conf redact;
+};
+
+struct access_log_rules {
+	const struct access_log_conf *conf; /* borrowed */
+	struct var_template *template;      /* owned; compiled with edge_vars */
+	enum value_escape escape;
+	struct status_set always;
+	struct redact redact;
+	struct access_log_writer *writer; /* a reference; NULL until the log is opened */
+};
+
+/* `reterr` holds 160 bytes. Errors: -EINVAL (invalid template), -ENOMEM. */
+int access_log_rules_init(struct access_log_rules *rules, const struct access_log_conf *conf,
+			  char *reterr);
+void access_log_rules_fini(struct access_log_rules *rules); /* accepts a zeroed struct */
+/* Returns true if the log is sampled, but its template has no $log_weight. */
+bool access_log_rules_lack_weight(const struct access_log_rules *rules);
+
+/* Returns how many requests this request's line represents, or 0 if it is not logged. `draw` is a
+ * random number; logs that get the same one sample the same requests. */
+uint32_t access_log_weight(const struct access_log_rules *rules, const struct request_info *info,
+			   uint64_t draw);

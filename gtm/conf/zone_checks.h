@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * zone_checks: compares loaded zones with their configuration, and with the zones they
+ * replace. Also declares the signature checks of presigned_check.c.
+ */
+#pragma once
+
+#include "gtm/conf/compiled.h"
+
+/* Adds errors and warnings to config->conf. All its zones must be loaded. */
+void zone_checks_run(const struct gtm_config *config, const struct gtm_config_served *served);
+
+/* Also true for a zone whose SOA has lost its signature. */
+bool is_presigned(const struct gtm_zone_conf *conf, const struct zone *zone);
+void check_signatures(struct conf *conf, const struct gtm_zone_conf *zone_conf,
+		      const struct zone *zone);

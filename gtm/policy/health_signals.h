@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * health_signals: extracts the health and load of one service in one region from a view: the
+ * reports of its own edges, and the results of probes from other regions. Pure; any thread.
+ */
+#pragma once
+
+#include "cluster/records/region_probe_record.h"
+#include "gtm/policy/failed_address_set.h"
+#include "gtm/policy/partition.h"
+#include "gtm/policy/steer_conf.h"
+
+#define NO_LIMIT_RPS 1e12
+
+/* Any limit of an edge is expressed as the request rate that it could serve. */
+struct usage {
+	double load_rps, capacity_rps;
+};
+
+struct edge_health {
+	bool known;                 /* an edge there has reported the service */
+	uint16_t n_live;            /* live, non-draining edges that have it */
+	uint16_t n_works;           /* of these, the ones where it works */
+	uint16_t n_draining;        /* live edges that are draining */
+	bool any_starts, any_fails; /* a live edge has no result yet; reports it down */
+	bool any_stale;             /* a live edge counts as down because its report is stale */
+	uint8_t share_pct;          /* of the live capacity that works */
+	uint8_t unreachable_pct;    /* a further share that is healthy, but fails its probes */
+	bool all_static_fail;       /* the region has static addresses, and all fail their probes */
+	size_t n_static;            /* static addresses that DNS may answer with */
+	struct usage usage;
+};
+/* An edge whose addresses are all in `failed` does not work, and has no capacity. */
+struct edge_health signals_of_edges(const struct edge_set *edge_set, const char *service,
+				    const struct steer_region_conf *region,
+				    const struct unreachable *failed);
+/* Of all services together. */
+struct usage signals_usage(const struct edge_set *edge_set, const struct steer_region_conf *region,
+			   const struct unreachable *failed);
+
+static inline uint32_t signals_weight(const struct view_member *edge)
+{
+	return edge->capacity_rps ? edge->capacity_rps : 1;
+}
+/* True if the edge is live and not draining, and the service works there. */
+bool signals_serves(const struct view_member *edge, const struct view_service *service);
+
+struct probe_health {
+	uint16_t n_blind; /* vantage points that fail here and at most other regions */
+	uint16_t n_voters;
+	/* [i]: voters with at least i + 1 failures in a row */
+	uint16_t n_failing[PROBE_MAX_FAILED];
+	uint64_t voter_regions, failing_regions; /* a bit for each region that has such a voter */
+};
+/* Fills a zeroed array, indexed by service and then region. `view` may be NULL. Errors: -ENOMEM. */
+int signals_of_probes(const struct steer_conf *conf, const struct view *view,
+		      struct probe_health *ret_all);
+/* True if most voters have failed `n_times` in a row, from two regions if voters are in several. */
+bool probes_fail(const struct probe_health *probes, unsigned n_times);
+/* True if most voters have succeeded with their last probe or the one before. */
+bool probes_pass(const struct probe_health *probes);

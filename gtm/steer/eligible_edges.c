@@ -1,0 +1,309 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * eligible_edges: lists the addresses that DNS may answer with. For each name and each
+ * region that is up, these are the allowed addresses of working edges that pass their probes. If no
+ * region is up, it fails open, because an answer that may fail is better than none.
+ */
+#include "core/base/error.h"
+#include "core/base/hash.h"
+#include "core/base/obj.h"
+#include "gtm/policy/health_signals.h"
+#include "gtm/steer/table.h"
+
+/* ---- eligible edges ---- */
+
+static bool region_allows(const struct steer_region_conf *region, const struct addr *addr)
+{
+	return prefixes_have(region->addresses, region->n_addresses, addr);
+}
+
+bool steer_region_may_have(const struct steer_region_conf *region, enum steer_family family)
+{
+	size_t len = family == STEER_A ? 4 : 16;
+	bool has = false;
+
+	for (size_t i = 0; !has && i < region->n_addresses; i++)
+		has = region->addresses[i].len == len;
+	for (size_t i = 0; !has && i < region->n_static_addresses; i++)
+		has = addr_ip(&region->static_addresses[i]).len == len;
+	return has;
+}
+
+/* Which regions are answered. Each tier is tried if the previous one yields no address. */
+enum answer_tier {
+	TIER_UP,
+	TIER_RUNNING, /* like the next, without regions whose edges are known to have stopped */
+	TIER_ENABLED, /* all that were not taken out by an operator */
+	TIER_ALL,
+};
+
+static bool is_in_tier(const struct site_status *region, enum answer_tier tier)
+{
+	if (tier == TIER_UP)
+		return region->is_up;
+	return tier == TIER_ALL ||
+	       (!region->is_out && (tier == TIER_ENABLED || !region->has_stopped));
+}
+
+enum edge_grade { GRADE_NONE, GRADE_DEAD, GRADE_LIVE, GRADE_SERVING };
+
+static enum edge_grade edge_grade_of(const struct view_member *member, const char *service_name,
+				     enum answer_tier tier)
+{
+	const struct view_service *service = view_service_by_name(member, service_name);
+
+	if (!service || member->state == MEMBER_LEFT || (member->draining && tier != TIER_ALL))
+		return GRADE_NONE;
+	if (signals_serves(member, service))
+		return GRADE_SERVING;
+	return member_is_live(member->state) ? GRADE_LIVE : GRADE_DEAD;
+}
+
+/* For when health is ignored. Dead edges stay in views for days, and count only if none is live. */
+static enum edge_grade min_edge_grade(const struct edge_set *edge_set, const char *service,
+				      enum answer_tier tier)
+{
+	for (size_t i = 0; i < edge_set->n; i++) {
+		if (edge_grade_of(edge_set->edges[i], service, tier) >= GRADE_LIVE)
+			return GRADE_LIVE;
+	}
+	return GRADE_DEAD;
+}
+
+/* ---- one site ---- */
+
+/* One pass over a name's regions. */
+struct fill_options {
+	enum answer_tier tier;
+	const struct unreachable *unreachable; /* left out; NULL: probes are ignored */
+	bool is_ipv4_only;
+	bool is_pooled; /* into the site of all regions */
+	const char *service;
+	uint32_t ttl_s;
+};
+
+static int add_site_edge(struct steer_site *site, const struct steer_edge *edge,
+			 const struct fill_options *opts)
+{
+	bool v4 = addr_ip(&edge->addr).len == 4;
+	struct steer_site_family *family = &site->families[v4 ? STEER_A : STEER_AAAA];
+
+	if (family->n_edges == STEER_MAX_EDGES || (opts->is_ipv4_only && !v4) ||
+	    unreachable_has(opts->unreachable, &edge->addr, opts->service))
+		return 0;
+	struct steer_edge *edges = reallocarray(family->edges, family->n_edges + 1, sizeof(*edges));
+	if (!edges)
+		return err_new(-ENOMEM);
+	family->edges = edges;
+	edges[family->n_edges] = *edge;
+	edges[family->n_edges].wire = rrset_address(&edge->addr, opts->ttl_s);
+	if (!edges[family->n_edges].wire)
+		return err_new(-ENOMEM);
+	family->n_edges++;
+	return 0;
+}
+
+static int add_site_member(struct steer_site *site, const struct steer_region_conf *region,
+			   const struct view_member *member, const struct fill_options *opts)
+{
+	struct steer_edge edge = {
+		.name = member->name,
+		.weight = signals_weight(member),
+		.id_hash = hash_fixed(span_of(member->id.bytes, MEMBER_ID_BYTES), 0),
+	};
+
+	for (size_t i = 0; i < member->n_addresses; i++) {
+		edge.addr = member->addresses[i];
+		if (!region_allows(region, &edge.addr)) {
+			site->n_refused++;
+			continue;
+		}
+		int r = add_site_edge(site, &edge, opts);
+		if (r < 0)
+			return err_pass(r);
+	}
+	return 0;
+}
+
+static int add_static(struct steer_site *site, const struct steer_region_conf *region,
+		      const struct fill_options *opts)
+{
+	for (size_t i = 0; i < region->n_static_addresses; i++) {
+		const struct addr *addr = &region->static_addresses[i];
+		struct steer_edge edge = {
+			.name = "static",
+			.addr = *addr,
+			.weight = 1,
+			.id_hash = hash_fixed(addr_ip(addr), 0),
+		};
+		int r = add_site_edge(site, &edge, opts);
+		if (r < 0)
+			return err_pass(r);
+	}
+	return 0;
+}
+
+static int fill_site(struct steer_table *table, size_t name, uint8_t region,
+		     const struct fill_options *opts)
+{
+	enum answer_tier tier = opts->tier;
+	const struct steer_name_conf *conf = &table->conf->names[name];
+	struct steer_row *row = &table->rows[name];
+	struct steer_site *site = &row->sites[opts->is_pooled ? table->everywhere : region];
+	const struct site_status *status = &row->statuses[region];
+	const struct decision_edges *edge_sets = &table->decision->edge_sets[region];
+	const struct edge_set *edge_set =
+		status->uses_last_known ? edge_sets->intact : edge_sets->now;
+
+	if (!is_in_tier(status, tier))
+		return 0;
+	struct fill_options on_trial = *opts;
+	on_trial.ttl_s = MIN(opts->ttl_s, (uint32_t)ERROR_TRIAL_TTL_S);
+	/* The records of one answer must have the same TTL. */
+	if (status->errors.is_on_trial && !opts->is_pooled)
+		opts = &on_trial;
+	site->n_refused = opts->is_pooled ? site->n_refused : 0;
+	enum edge_grade least = tier == TIER_UP && !status->is_forced
+					? GRADE_SERVING
+					: min_edge_grade(edge_set, conf->service, tier);
+	for (size_t i = 0; i < edge_set->n; i++) {
+		if (edge_grade_of(edge_set->edges[i], conf->service, tier) < least)
+			continue;
+		int r = add_site_member(site, &table->conf->regions[region], edge_set->edges[i],
+					opts);
+		if (r < 0)
+			return err_pass(r);
+	}
+	return err_pass(add_static(site, &table->conf->regions[region], opts));
+}
+
+/* A region that an operator has forced up is answered even if all its addresses fail. */
+static int fill_pass(struct steer_table *table, size_t name, const struct fill_options *opts)
+{
+	const struct steer_name_conf *conf = &table->conf->names[name];
+	struct steer_row *row = &table->rows[name];
+	struct fill_options forced = *opts;
+	int r = 0;
+
+	forced.unreachable = NULL;
+	row->sites[table->everywhere].n_refused = 0;
+	for (size_t i = 0; r == 0 && i < conf->n_regions; i++) {
+		uint8_t region = conf->regions[i];
+		const struct steer_site *site =
+			&row->sites[opts->is_pooled ? table->everywhere : region];
+		size_t n_before = steer_site_n_edges(site);
+
+		r = fill_site(table, name, region, opts);
+		if (r == 0 && opts->unreachable && row->statuses[region].is_forced &&
+		    steer_site_n_edges(site) == n_before)
+			r = fill_site(table, name, region, &forced);
+	}
+	return err_pass(r);
+}
+
+/* With `policy: all`, only overrides need a site for each region. */
+static int fill_regions(struct steer_table *table, size_t name, const struct fill_options *opts)
+{
+	const struct steer_name_conf *conf = &table->conf->names[name];
+	struct fill_options pooled = *opts;
+	int r = conf->policy != STEER_ALL || conf->overrides ? fill_pass(table, name, opts) : 0;
+
+	pooled.is_pooled = true;
+	return err_pass(r == 0 && conf->policy == STEER_ALL ? fill_pass(table, name, &pooled) : r);
+}
+
+/* Probes never leave a name without an address, nor without an IPv4 address if it has one. They may
+ * leave it without IPv6: clients then use IPv4. */
+static int fill_tier(struct steer_table *table, size_t name, enum answer_tier tier)
+{
+	struct steer_row *row = &table->rows[name];
+	struct fill_options opts = { .tier = tier,
+				     .unreachable = table->decision->unreachable,
+				     .service = table->conf->names[name].service,
+				     .ttl_s = row->ttl_s };
+	int r = fill_regions(table, name, &opts);
+
+	if (r < 0 || !opts.unreachable || steer_has_family(table, row, STEER_A))
+		return err_pass(r);
+	opts.unreachable = NULL;
+	opts.is_ipv4_only = steer_has_family(table, row, STEER_AAAA);
+	return err_pass(fill_regions(table, name, &opts));
+}
+
+/* ---- one name ---- */
+
+static bool row_is_empty(const struct steer_table *table, const struct steer_row *row)
+{
+	return !steer_has_family(table, row, STEER_A) && !steer_has_family(table, row, STEER_AAAA);
+}
+
+/* Counts the addresses of excluded edges, which fill_site() does not see. */
+static void count_excluded(struct steer_site *site, const struct edge_set *edge_set,
+			   const char *service)
+{
+	for (size_t i = edge_set->n; i < edge_set->n + edge_set->n_excluded; i++) {
+		if (edge_grade_of(edge_set->edges[i], service, TIER_UP) >= GRADE_LIVE)
+			site->n_refused += (uint16_t)edge_set->edges[i]->n_addresses;
+	}
+}
+
+static bool any_is_ipv4(const struct addr *addresses, size_t n,
+			const struct steer_region_conf *allowed_by)
+{
+	for (size_t i = 0; i < n; i++) {
+		if (addr_ip(&addresses[i]).len == 4 &&
+		    (!allowed_by || region_allows(allowed_by, &addresses[i])))
+			return true;
+	}
+	return false;
+}
+
+/* Distinguishes a region whose IPv4 addresses have failed from one that never had any. */
+static void mark_lost_ipv4(const struct steer_table *table, size_t name, uint8_t index)
+{
+	struct steer_site *site = &table->rows[name].sites[index];
+	const struct steer_region_conf *region = &table->conf->regions[index];
+	const struct edge_set *edge_set = table->decision->edge_sets[index].now;
+
+	if (site->families[STEER_A].n_edges || !site->families[STEER_AAAA].n_edges)
+		return;
+	site->has_lost_ipv4 =
+		any_is_ipv4(region->static_addresses, region->n_static_addresses, NULL);
+	for (size_t i = 0; !site->has_lost_ipv4 && i < edge_set->n; i++) {
+		const struct view_member *edge = edge_set->edges[i];
+
+		site->has_lost_ipv4 =
+			view_service_by_name(edge, table->conf->names[name].service) &&
+			any_is_ipv4(edge->addresses, edge->n_addresses, region);
+	}
+}
+
+int fill_sites(struct steer_table *table, size_t name, const struct steer_row *before)
+{
+	const struct steer_name_conf *conf = &table->conf->names[name];
+	struct steer_row *row = &table->rows[name];
+	int r = 0;
+
+	for (enum answer_tier tier = 0;
+	     r == 0 && row->known && tier <= TIER_ALL && row_is_empty(table, row); tier++) {
+		row->fail_open = tier > TIER_UP;
+		r = fill_tier(table, name, tier);
+	}
+	for (size_t i = 0; i < conf->n_regions; i++) {
+		count_excluded(&row->sites[conf->regions[i]],
+			       table->decision->edge_sets[conf->regions[i]].now, conf->service);
+		mark_lost_ipv4(table, name, conf->regions[i]);
+	}
+	if (row_is_empty(table, row)) { /* resolvers would cache NODATA for too long */
+		row->known = 0;
+		row->fail_open = false;
+	}
+	row->is_spilled &= !row->fail_open;
+	for (size_t i = 0; r == 0 && i < (table->conf->n_regions + 1) * STEER_N_FAMILIES; i++) {
+		size_t site = i / STEER_N_FAMILIES, family = i % STEER_N_FAMILIES;
+
+		r = steer_weigh_edges(&row->sites[site].families[family], conf->n_answers,
+				      before ? &before->sites[site].families[family] : NULL);
+	}
+	return err_pass(r);
+}
