@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * access_log: formats and buffers access log lines in a worker. Worker thread only.
+ * access_log: selects the requests to log, and formats and buffers their lines.
  *
  * A worker collects each log's lines in a chunk, and passes it to the log's writer thread when it
  * is full or 500 ms old. If the writer holds all of the worker's chunks, lines are dropped and
@@ -8,8 +8,53 @@
  */
 #pragma once
 
+#include "core/conf/status_set.h"
+#include "core/conf/variable_template.h"
 #include "core/metrics/metrics.h"
-#include "edge/log/access_log_rules.h"
+#include "edge/log/access_log_writer.h"
+#include "edge/log/request_info.h"
+
+enum access_log_format { ACCESS_LOG_TEXT, ACCESS_LOG_COMBINED, ACCESS_LOG_JSON };
+
+struct access_log_conf {
+	struct access_log_target target;
+	int format;           /* enum access_log_format */
+	const char *template; /* NULL: the format's default line */
+	const char **services;
+	size_t n_services; /* 0: all */
+	struct access_log_sample_conf {
+		uint32_t one_in; /* 1: all; 0: none */
+		const char **always;
+		size_t n_always;
+		bool always_set;        /* not set: "5xx" */
+		int64_t slower_than_ms; /* 0: disabled */
+	} sample;
+	struct redact_conf redact;
+};
+
+/* One log's compiled format, service filter, sampling and redaction. Immutable; any thread. */
+struct access_log_rules {
+	const struct access_log_conf *conf; /* borrowed */
+	struct var_template *template;      /* owned; compiled with edge_vars */
+	enum value_escape escape;
+	struct status_set always;
+	struct redact redact;
+	struct access_log_writer *writer; /* a reference; NULL until the log is opened */
+};
+
+/* `reterr` holds 160 bytes. Errors: -EINVAL (invalid template), -ENOMEM. */
+int access_log_rules_init(struct access_log_rules *rules, const struct access_log_conf *conf,
+			  char *reterr);
+void access_log_rules_fini(struct access_log_rules *rules); /* accepts a zeroed struct */
+/* Returns true if the log is sampled, but its template has no $log_weight. */
+bool access_log_rules_lack_weight(const struct access_log_rules *rules);
+
+/* Returns how many requests this request's line represents, or 0 if it is not logged. `draw` is a
+ * random number; logs that get the same one sample the same requests. */
+uint32_t access_log_weight(const struct access_log_rules *rules, const struct request_info *info,
+			   uint64_t draw);
+
+/* ---- worker thread only ---- */
 
 struct access_logs; /* the logs of one configuration in one worker */
 

@@ -10,6 +10,9 @@
 
 extern const struct var_def edge_vars[]; /* ends with .name NULL */
 
+/* variable_escape.c: redacts, truncates and escapes an untrusted value, as `info` specifies. */
+struct span sanitize_value(const struct request_info *info, struct span value, struct arena *arena);
+
 /* Appends, as one template line each, the variables of `template` that the URL does not determine
  * and on which an origin's response may depend: headers, cookies and the certificate's identity.
  * Addresses and values that are the same for all requests are omitted. */
