@@ -38,3 +38,7 @@ bool client_is_trusted(const struct client_conf *conf, const struct addr *addr);
 int client_find(const struct client_conf *conf, const struct http_head *request,
 		const struct addr *peer, struct rng *rng, struct arena *arena,
 		struct client *ret_client);
+
+/* request_id.c: sets client->id, for client_find(). Errors: -ENOBUFS. */
+int assign_request_id(const struct client_conf *conf, const struct http_head *request,
+		      struct rng *rng, struct arena *arena, struct client *client);
