@@ -342,63 +342,6 @@ static int parse_status_line(struct span *bytes, struct http_head *head)
 	return parse_http_version(line.at, head) == H1_PARSED ? H1_PARSED : H1_MALFORMED;
 }
 
-/* RFC 9112 6.3: a body that is not chunked lasts until the close, so nothing after it can be
- * misread. An unknown token therefore counts as no coding. A known coding does not: it would reach
- * the client undecoded and undeclared. Nor does a token that looks like a mistyped chunked. */
-static bool is_unknown_coding(const struct h1_special *special)
-{
-	static const char *const known[] = { "gzip", "x-gzip", "compress", "x-compress",
-					     "deflate" };
-	const struct span chunked = SPAN_LIT("chunked");
-	struct span coding = special->coding;
-
-	if (special->n_codings != 1 || special->n_lengths || !http_is_token(coding))
-		return false;
-	for (size_t i = 0; i < ARRAY_LEN(known); i++) {
-		if (span_ieq(coding, span_str(known[i])))
-			return false;
-	}
-	for (size_t i = 0; i + chunked.len <= coding.len; i++) {
-		if (span_ieq(span_first(span_from(coding, i), chunked.len), chunked))
-			return false;
-	}
-	return true;
-}
-
-/* RFC 9112 6.3. Invalid framing is rejected even if the response has no body. */
-static int parse_response_framing(const struct h1_special *special, enum http_method method,
-				  struct http_head *head, struct h1_parsed *parsed)
-{
-	bool until_close = is_unknown_coding(special);
-
-	parsed->chunked = false;
-	int r = until_close ? H1_PARSED : h1_framing_parse(special, head, &parsed->chunked);
-	bool declares_body = until_close || head->body != HTTP_BODY_NONE;
-
-	if (r != H1_PARSED) {
-		parsed->error = !special->n_codings  ? HTTP_ERROR_LENGTH
-				: special->n_lengths ? HTTP_ERROR_LENGTH_AND_CODING
-						     : HTTP_ERROR_CODING;
-		return H1_MALFORMED;
-	}
-	/* 1xx and 204 cannot have a body (RFC 9112 6.1, RFC 9110 8.6). An origin that declares one
-	 * may send it, and it would be read as the next response. */
-	if (head->status < 200 && declares_body) {
-		parsed->error = HTTP_ERROR_INTERIM;
-		return H1_MALFORMED;
-	}
-	parsed->keep_alive &= !until_close && !(head->status == 204 && declares_body);
-	if (!http_status_has_body(head->status) || method == HTTP_METHOD_HEAD) {
-		head->body = HTTP_BODY_NONE;
-		parsed->chunked = false;
-		head->has_length &= head->status >= 200 && head->status != 204;
-	} else if (!parsed->chunked && !head->has_length) {
-		head->body = HTTP_BODY_UNTIL_CLOSE;
-		parsed->keep_alive = false;
-	}
-	return H1_PARSED;
-}
-
 int h1_parse_response(struct span bytes, enum http_method method, const struct h1_limits *limits,
 		      struct arena *arena, struct http_head *head, struct h1_parsed *parsed)
 {

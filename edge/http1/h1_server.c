@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h1_server: the state machine and timeouts of one HTTP/1.1 client connection.
+ * h1_server: the state machine of one HTTP/1.1 client connection.
  *
  *     IDLE -> HEAD -> EXCHANGE -> (DRAIN ->) IDLE or HEAD again, or CLOSING
  *
@@ -24,26 +24,10 @@ enum {
 	/* Largest request body that is discarded after the response; beyond it, closing is cheaper.
 	 */
 	MAX_DROP_BYTES = 64 * 1024,
-	/* A placeholder deadline: moving a deadline costs less than setting one. */
-	FAR_MS = 3600 * 1000,
-	/* Retry interval when no block was available. */
-	BLOCK_RETRY_MS = 20,
-	/* A client that reads less than this in limits.pressure_ms counts as stalled. */
-	STALL_BYTES = 4096,
 };
 
 static const struct span http2_preface = { (const uint8_t *)"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n",
 					   24 };
-
-static struct loop *h1s_loop(const struct h1_server *server)
-{
-	return server->servers->factory->loop;
-}
-
-static mono_t h1s_in_ms(const struct h1_server *server, int64_t ms)
-{
-	return mono_add_ms(loop_now(h1s_loop(server)), ms);
-}
 
 const unsigned h1_server_transitions[] = {
 	[H1_SERVER_IDLE] = 1 << H1_SERVER_HEAD,
@@ -65,45 +49,7 @@ static void h1s_set_state(struct h1_server *server, enum h1_server_state next)
 	server->state = (uint8_t)next;
 }
 
-static bool h1s_can_read(const struct h1_server *server);
-
-static void h1s_set_deadline(struct h1_server *server)
-{
-	const struct h1_server_limits *limits = &server->servers->limits;
-	struct h1_request *request = server->request;
-	mono_t at = h1s_in_ms(server, FAR_MS);
-
-	switch ((enum h1_server_state)server->state) {
-	case H1_SERVER_IDLE:
-		at = h1s_in_ms(server,
-			       server->used ? limits->idle_timeout_ms : limits->head_timeout_ms);
-		if (server->used && server->servers->draining)
-			at = h1s_in_ms(server,
-				       MIN(limits->drain_grace_ms, limits->idle_timeout_ms));
-		break;
-	case H1_SERVER_HEAD:
-		at = request->read.until;
-		break;
-	case H1_SERVER_EXCHANGE:
-		if (request->wants_body && !request->tunnel) /* a tunnel may idle */
-			at = mono_min(at, request->read.until);
-		if (!h1_out_empty(&request->out))
-			at = mono_min(at, mono_min(request->write.until, request->check_at));
-		at = mono_min(at, h1_disconnect_check_at(request, h1s_can_read(server)));
-		break;
-	case H1_SERVER_DRAIN:
-		at = request->read.until;
-		break;
-	case H1_SERVER_CLOSING:
-		at = request->write.until;
-		break;
-	}
-	if (server->no_block)
-		at = mono_min(at, h1s_in_ms(server, BLOCK_RETRY_MS));
-	conn_set_deadline(server->conn, at);
-}
-
-static bool h1s_can_read(const struct h1_server *server)
+bool h1s_can_read(const struct h1_server *server)
 {
 	const struct h1_request *request = server->request;
 
@@ -126,7 +72,7 @@ static bool h1s_can_read(const struct h1_server *server)
 
 /* Callers leave read interest on during a pause until bytes arrive. Reading usually resumes before
  * that, which saves two system calls. */
-static void h1s_update_interest(struct h1_server *server, bool read)
+void h1s_update_interest(struct h1_server *server, bool read)
 {
 	bool blocked = server->request && !h1_out_empty(&server->request->out);
 
@@ -177,7 +123,7 @@ void h1_server_end(struct h1_server *server, enum close_reason reason, bool noti
 	h1s_free(server, notify);
 }
 
-static void h1s_close_lingering(struct h1_server *server)
+void h1s_close_lingering(struct h1_server *server)
 {
 	if (server->eof)
 		conn_close(server->conn);
@@ -203,7 +149,7 @@ static void h1s_respond_no_memory(struct h1_server *server)
 
 /* The client disconnected or broke the protocol during its exchange. If the response has not
  * started, the client gets the reason's status. */
-static bool h1s_fail_exchange(struct h1_server *server, enum close_reason reason)
+bool h1s_fail_exchange(struct h1_server *server, enum close_reason reason)
 {
 	struct h1_request *request = server->request;
 
@@ -259,7 +205,7 @@ static void h1s_begin_exchange(struct h1_server *server, enum close_reason error
 
 /* Input after an invalid head is not read. Only the request line is kept, so that no header can
  * influence a decision. */
-static void h1s_reject(struct h1_server *server, enum close_reason reason)
+void h1s_reject(struct h1_server *server, enum close_reason reason)
 {
 	struct h1_request *request = server->request;
 	const struct http_head seen = request->head;
@@ -549,24 +495,6 @@ static bool h1s_is_last(const struct h1_server *server)
 	       request->out.framing != HTTP_BODY_TUNNEL;
 }
 
-static void h1s_arm_stall_check(struct h1_server *server)
-{
-	struct h1_request *request = server->request;
-
-	request->checked_bytes = request->out.queue.n_written;
-	request->check_at = h1s_in_ms(server, server->servers->limits.pressure_ms);
-}
-
-/* Blocks ran short, and this client holds some while reading almost nothing. */
-static bool h1s_is_stalled(const struct h1_server *server)
-{
-	const struct h1_request *request = server->request;
-
-	return slab_ran_short(server->servers->factory->slab) &&
-	       !sendq_empty(&request->out.queue) &&
-	       request->out.queue.n_written - request->checked_bytes < STALL_BYTES;
-}
-
 /* Writes, and lets the exchange refill the queue. */
 static bool h1s_flush(struct h1_server *server)
 {
@@ -729,67 +657,6 @@ static void h1s_on_writable(struct conn *conn, void *arg)
 		h1_server_run(server->request);
 }
 
-static void h1s_on_stall_check(struct h1_server *server)
-{
-	if (h1s_is_stalled(server)) {
-		h1s_fail_exchange(server, REASON_CLIENT_WRITE_TIMEOUT);
-		return;
-	}
-	h1s_arm_stall_check(server);
-	h1s_set_deadline(server);
-}
-
-static void h1s_on_exchange_deadline(struct h1_server *server)
-{
-	struct h1_request *request = server->request;
-	mono_t now = loop_now(h1s_loop(server));
-
-	if (request->wants_body && !request->tunnel && !mono_before(now, request->read.until))
-		h1s_fail_exchange(server, REASON_CLIENT_BODY_TIMEOUT);
-	else if (!h1_out_empty(&request->out) && !mono_before(now, request->write.until))
-		h1s_fail_exchange(server, REASON_CLIENT_WRITE_TIMEOUT);
-	else if (!h1_out_empty(&request->out) && !mono_before(now, request->check_at))
-		h1s_on_stall_check(server);
-	else if (h1_disconnect_check(request, h1s_can_read(server)))
-		h1s_fail_exchange(server, REASON_CLIENT_GONE);
-	else
-		h1s_set_deadline(server);
-}
-
-static void h1s_on_deadline(struct conn *conn, void *arg)
-{
-	struct h1_server *server = OBJ_CAST(struct h1_server, arg, H1_SERVER_KIND);
-
-	MUST(server->conn == conn);
-	if (server->no_block) {
-		server->no_block = false;
-		h1s_set_deadline(server);
-		h1s_update_interest(server, h1s_can_read(server));
-		if (server->request)
-			h1_server_run_later(server->request);
-		return;
-	}
-	switch ((enum h1_server_state)server->state) {
-	case H1_SERVER_IDLE:
-		h1_server_end(server,
-			      server->used ? REASON_CLIENT_IDLE : REASON_CLIENT_HEAD_TIMEOUT, true);
-		return;
-	case H1_SERVER_HEAD:
-		h1s_reject(server, REASON_CLIENT_HEAD_TIMEOUT);
-		return;
-	case H1_SERVER_EXCHANGE:
-		h1s_on_exchange_deadline(server);
-		return;
-	case H1_SERVER_DRAIN:
-		h1s_close_lingering(server);
-		return;
-	case H1_SERVER_CLOSING:
-		h1_server_end(server, REASON_DONE, true);
-		return;
-	}
-	UNREACHABLE();
-}
-
 /* An incomplete request has not been acted on, so the client can safely send it again. */
 static enum conn_evictability h1s_on_evict(struct conn *conn, void *arg, bool evict)
 {
@@ -827,10 +694,4 @@ int h1_server_begin(struct h1_servers *servers, struct conn *conn)
 	h1s_update_interest(server, true);
 	h1s_set_deadline(server);
 	return 0;
-}
-
-void h1_server_stop_idle(struct h1_server *server)
-{
-	if (server->state == H1_SERVER_IDLE)
-		h1s_set_deadline(server);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h1_server_priv: shared by h1_server.c, h1_server_shared.c, h1_respond.c and h1_disconnect.c.
+ * h1_server_priv: shared by the files that serve an HTTP/1.1 client connection.
  */
 #pragma once
 
@@ -79,6 +79,16 @@ struct h1_request {
 };
 #define H1_REQUEST_KIND OBJ_KIND('h', '1', 'r', 'q')
 
+static inline struct loop *h1s_loop(const struct h1_server *server)
+{
+	return server->servers->factory->loop;
+}
+
+static inline mono_t h1s_in_ms(const struct h1_server *server, int64_t ms)
+{
+	return mono_add_ms(loop_now(h1s_loop(server)), ms);
+}
+
 extern const struct responder_ops h1_responder_ops;
 
 struct h1_request *h1_request_new(struct h1_server *server); /* NULL: out of memory */
@@ -99,6 +109,17 @@ mono_t h1_disconnect_check_at(const struct h1_request *request, bool is_reading)
 void h1_request_wrote(struct h1_request *request, bool was_empty, uint64_t n);
 void h1_server_run(void *arg); /* the deferred task */
 void h1_server_run_later(struct h1_request *request);
-void h1_server_stop_idle(struct h1_server *server); /* in a drain */
 /* Closes the connection. An active exchange gets on_gone. With `notify`, on_closed is called. */
 void h1_server_end(struct h1_server *server, enum close_reason reason, bool notify);
+
+bool h1s_can_read(const struct h1_server *server);
+void h1s_update_interest(struct h1_server *server, bool read);
+void h1s_reject(struct h1_server *server, enum close_reason reason);
+bool h1s_fail_exchange(struct h1_server *server, enum close_reason reason); /* false: freed */
+void h1s_close_lingering(struct h1_server *server);
+
+/* h1_timeouts.c */
+void h1s_set_deadline(struct h1_server *server);
+void h1s_arm_stall_check(struct h1_server *server);
+void h1s_on_deadline(struct conn *conn, void *arg);
+void h1_server_stop_idle(struct h1_server *server); /* in a drain */

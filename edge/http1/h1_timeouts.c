@@ -1,0 +1,137 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * h1_timeouts: the timeouts of an HTTP/1.1 client connection: keep-alive, headers, body and write.
+ * The connection has one deadline, which is the earliest of those that apply in its state.
+ */
+#include "core/base/obj.h"
+#include "edge/http1/h1_server_priv.h"
+
+enum {
+	/* A placeholder deadline: moving a deadline costs less than setting one. */
+	FAR_MS = 3600 * 1000,
+	/* Retry interval when no block was available. */
+	BLOCK_RETRY_MS = 20,
+	/* A client that reads less than this in limits.pressure_ms counts as stalled. */
+	STALL_BYTES = 4096,
+};
+
+void h1s_set_deadline(struct h1_server *server)
+{
+	const struct h1_server_limits *limits = &server->servers->limits;
+	struct h1_request *request = server->request;
+	mono_t at = h1s_in_ms(server, FAR_MS);
+
+	switch ((enum h1_server_state)server->state) {
+	case H1_SERVER_IDLE:
+		at = h1s_in_ms(server,
+			       server->used ? limits->idle_timeout_ms : limits->head_timeout_ms);
+		if (server->used && server->servers->draining)
+			at = h1s_in_ms(server,
+				       MIN(limits->drain_grace_ms, limits->idle_timeout_ms));
+		break;
+	case H1_SERVER_HEAD:
+		at = request->read.until;
+		break;
+	case H1_SERVER_EXCHANGE:
+		if (request->wants_body && !request->tunnel) /* a tunnel may idle */
+			at = mono_min(at, request->read.until);
+		if (!h1_out_empty(&request->out))
+			at = mono_min(at, mono_min(request->write.until, request->check_at));
+		at = mono_min(at, h1_disconnect_check_at(request, h1s_can_read(server)));
+		break;
+	case H1_SERVER_DRAIN:
+		at = request->read.until;
+		break;
+	case H1_SERVER_CLOSING:
+		at = request->write.until;
+		break;
+	}
+	if (server->no_block)
+		at = mono_min(at, h1s_in_ms(server, BLOCK_RETRY_MS));
+	conn_set_deadline(server->conn, at);
+}
+
+void h1s_arm_stall_check(struct h1_server *server)
+{
+	struct h1_request *request = server->request;
+
+	request->checked_bytes = request->out.queue.n_written;
+	request->check_at = h1s_in_ms(server, server->servers->limits.pressure_ms);
+}
+
+/* Blocks ran short, and this client holds some while reading almost nothing. */
+static bool h1s_is_stalled(const struct h1_server *server)
+{
+	const struct h1_request *request = server->request;
+
+	return slab_ran_short(server->servers->factory->slab) &&
+	       !sendq_empty(&request->out.queue) &&
+	       request->out.queue.n_written - request->checked_bytes < STALL_BYTES;
+}
+
+static void h1s_on_stall_check(struct h1_server *server)
+{
+	if (h1s_is_stalled(server)) {
+		h1s_fail_exchange(server, REASON_CLIENT_WRITE_TIMEOUT);
+		return;
+	}
+	h1s_arm_stall_check(server);
+	h1s_set_deadline(server);
+}
+
+static void h1s_on_exchange_deadline(struct h1_server *server)
+{
+	struct h1_request *request = server->request;
+	mono_t now = loop_now(h1s_loop(server));
+
+	if (request->wants_body && !request->tunnel && !mono_before(now, request->read.until))
+		h1s_fail_exchange(server, REASON_CLIENT_BODY_TIMEOUT);
+	else if (!h1_out_empty(&request->out) && !mono_before(now, request->write.until))
+		h1s_fail_exchange(server, REASON_CLIENT_WRITE_TIMEOUT);
+	else if (!h1_out_empty(&request->out) && !mono_before(now, request->check_at))
+		h1s_on_stall_check(server);
+	else if (h1_disconnect_check(request, h1s_can_read(server)))
+		h1s_fail_exchange(server, REASON_CLIENT_GONE);
+	else
+		h1s_set_deadline(server);
+}
+
+void h1s_on_deadline(struct conn *conn, void *arg)
+{
+	struct h1_server *server = OBJ_CAST(struct h1_server, arg, H1_SERVER_KIND);
+
+	MUST(server->conn == conn);
+	if (server->no_block) {
+		server->no_block = false;
+		h1s_set_deadline(server);
+		h1s_update_interest(server, h1s_can_read(server));
+		if (server->request)
+			h1_server_run_later(server->request);
+		return;
+	}
+	switch ((enum h1_server_state)server->state) {
+	case H1_SERVER_IDLE:
+		h1_server_end(server,
+			      server->used ? REASON_CLIENT_IDLE : REASON_CLIENT_HEAD_TIMEOUT, true);
+		return;
+	case H1_SERVER_HEAD:
+		h1s_reject(server, REASON_CLIENT_HEAD_TIMEOUT);
+		return;
+	case H1_SERVER_EXCHANGE:
+		h1s_on_exchange_deadline(server);
+		return;
+	case H1_SERVER_DRAIN:
+		h1s_close_lingering(server);
+		return;
+	case H1_SERVER_CLOSING:
+		h1_server_end(server, REASON_DONE, true);
+		return;
+	}
+	UNREACHABLE();
+}
+
+void h1_server_stop_idle(struct h1_server *server)
+{
+	if (server->state == H1_SERVER_IDLE)
+		h1s_set_deadline(server);
+}
