@@ -119,19 +119,6 @@ static void on_data_piece(struct h2_session *session, struct span piece, bool la
 
 /* ---- control frames ---- */
 
-static void on_priority_frame(struct h2_session *session, struct span payload)
-{
-	uint32_t id = session->frame.header.stream_id;
-	struct h2_stream *stream = h2_streams_find(session, id);
-
-	if (!h2_session_spend(session) || (h2_u32(payload.at) & H2_STREAM_MAX) != id)
-		return; /* RFC 9113 5.3.2: otherwise ignored */
-	if (stream)
-		h2_stream_error(stream, H2_PROTOCOL_ERROR);
-	else
-		h2_conn_error(session, H2_PROTOCOL_ERROR);
-}
-
 static void on_rst_stream(struct h2_session *session, struct span payload)
 {
 	struct h2_stream *stream = h2_streams_find(session, session->frame.header.stream_id);
@@ -220,23 +207,6 @@ static void on_goaway_frame(struct h2_session *session, struct span payload)
 		h2_streams_reset_all(session, session->role->gone, last_id, true);
 	session->role->on_change(session);
 	h2_session_run_later(session);
-}
-
-static void on_priority_update(struct h2_session *session, struct span payload)
-{
-	uint32_t id = h2_u32(payload.at) & H2_STREAM_MAX;
-	struct h2_stream *stream = h2_streams_find(session, id);
-
-	if (!session->role->is_server || id == 0) {
-		h2_conn_error(session, H2_PROTOCOL_ERROR);
-		return;
-	}
-	if (!h2_session_spend(session) || !stream)
-		return;
-	h2_ready_remove(stream);
-	stream->priority = H2_PRIORITY_DEFAULT;
-	h2_priority_parse(span_from(payload, 4), &stream->priority);
-	h2_ready_add(stream);
 }
 
 typedef void (*frame_handler_fn)(struct h2_session *session, struct span payload);

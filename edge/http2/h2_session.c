@@ -85,27 +85,6 @@ void h2_session_run_later(struct h2_session *session)
 	loop_defer(session->shared->loop, &session->task);
 }
 
-static bool h2_spend_token(struct h2_session *session, struct h2_budget *budget,
-			   const struct h2_budget_conf *conf)
-{
-	if (session->state == H2_SESSION_CLOSING)
-		return false;
-	if (h2_budget_spend(budget, conf, loop_now(session->shared->loop)))
-		return true;
-	h2_session_fail(session, H2_ENHANCE_YOUR_CALM, session->role->abuse);
-	return false;
-}
-
-bool h2_session_spend(struct h2_session *session)
-{
-	return h2_spend_token(session, &session->controls, &session->shared->limits.controls);
-}
-
-bool h2_session_spend_reset(struct h2_session *session)
-{
-	return h2_spend_token(session, &session->resets, &session->shared->limits.resets);
-}
-
 /* ---- closing ---- */
 
 void h2_session_fail(struct h2_session *session, enum h2_error error, enum close_reason reason)

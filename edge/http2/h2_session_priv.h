@@ -134,6 +134,8 @@ void h2_session_fail(struct h2_session *session, enum h2_error error, enum close
 void h2_session_reject(struct h2_session *session, enum h2_error error, enum http_error_kind kind);
 /* A violation that ends only this stream. */
 void h2_stream_reject(struct h2_stream *stream, enum h2_error error, enum http_error_kind kind);
+
+/* h2_flood_limit.c */
 /* Count a control frame, or a reset that the peer caused. False: the session has failed. */
 bool h2_session_spend(struct h2_session *session);
 bool h2_session_spend_reset(struct h2_session *session);
@@ -162,6 +164,10 @@ void on_window_update(struct h2_session *session, struct span payload);
 void h2_stream_credit(struct h2_stream *stream, size_t n);
 /* Applies the peer's new initial window size. Returns false if a window overflows. */
 bool h2_streams_set_window(struct h2_session *session, uint32_t window);
+
+/* h2_priority.c */
+void on_priority_frame(struct h2_session *session, struct span payload);
+void on_priority_update(struct h2_session *session, struct span payload);
 
 /* h2_headers.c: the parts of a HEADERS or CONTINUATION frame. */
 void h2_headers_begin(struct h2_session *session, const struct h2_header *header);
