@@ -11,15 +11,7 @@
 #include "edge/exchange/state_machine/api.h"
 #include "edge/http/query_cookies.h"
 
-enum { STICKY_DIGITS = 16, COOKIE_BYTES = 512 };
-
-/* The attributes of the cookie that records a route's pool. */
-static const struct pool_sticky_conf split_cookie = {
-	.path = "/",
-	.ttl_ms = 30LL * 86400 * MS_PER_S,
-	.http_only = true,
-	.same_site = SAME_SITE_LAX,
-};
+enum { STICKY_DIGITS = 16 };
 
 /* ---- the key ---- */
 
@@ -74,9 +66,8 @@ static const char *same_site_text(const struct pool_sticky_conf *conf)
 	UNREACHABLE();
 }
 
-/* `pair` is "name=value". */
-static int sticky_write_cookie(const struct exchange *x, const struct pool_sticky_conf *conf,
-			       const char *pair, struct http_head *head)
+int sticky_write_cookie(const struct exchange *x, const struct pool_sticky_conf *conf,
+			const char *pair, struct http_head *head)
 {
 	bool secure = conf->secure || conn_info_is_tls(x->conn);
 	struct buf text;
@@ -91,56 +82,6 @@ static int sticky_write_cookie(const struct exchange *x, const struct pool_stick
 	buf_fini(&text);
 	return value.at ? err_pass(http_head_add(head, HTTP_NAME_SET_COOKIE, value))
 			: err_new(-ENOBUFS);
-}
-
-/* ---- the pool ---- */
-
-/* The hash is seeded per service. Otherwise the same clients would get every canary. */
-static int split_point_make(struct exchange *x)
-{
-	uint64_t seed = hash_fixed(span_str(x->service->conf->name), 0);
-	struct span key = SPAN_LIT("");
-	struct request_info info;
-
-	if (x->route->split_by) {
-		exchange_info(x, &info);
-		key = var_expand(x->route->split_by, &info, x->arena);
-	}
-	if (!key.at)
-		return err_new(-ENOBUFS);
-	x->split_point = split_point_of(key.len ? key : addr_ip(x->client.addr), seed);
-	return 0;
-}
-
-int sticky_select_pool(struct exchange *x)
-{
-	const struct split_conf *split = &x->route->conf->proxy.split;
-	struct span value;
-	int r = 0;
-
-	x->pool = x->route->pool;
-	if (!x->route->split_pools)
-		return 0;
-	if (!split->cookie ||
-	    !http_pairs_find(http_cookie_pairs(x->request), span_str(split->cookie), &value) ||
-	    !split_point_parse(value, &x->split_point)) {
-		x->split_is_new = split->cookie != NULL;
-		r = split_point_make(x);
-	}
-	if (r == 0)
-		x->pool = x->route->split_pools[split_choose(split, x->split_point)];
-	return err_pass(r);
-}
-
-int sticky_add_split_cookie(const struct exchange *x, struct http_head *head)
-{
-	char pair[COOKIE_BYTES];
-
-	if (!x->split_is_new)
-		return 0;
-	snprintf(pair, sizeof(pair), "%s=%0*u", x->route->conf->proxy.split.cookie, SPLIT_DIGITS,
-		 x->split_point);
-	return err_pass(sticky_write_cookie(x, &split_cookie, pair, head));
 }
 
 /* ---- the origin ---- */
