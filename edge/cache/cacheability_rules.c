@@ -331,6 +331,12 @@ static bool set_cookie_is_storable(const struct cache_rules *rules,
 	return rules->conf->set_cookie == CACHE_COOKIE_EXPLICIT && source >= FRESHNESS_EXPIRES;
 }
 
+bool is_request_specific(uint16_t status, enum storable verdict)
+{
+	return cache_rules_is_request_error(status) || verdict == STORABLE_NOT_AUTHORIZED ||
+	       verdict == STORABLE_NOT_REQUEST;
+}
+
 int64_t cache_rules_pass_until_s(const struct cache_rules *rules, int64_t now_s)
 {
 	int64_t pass_ms = rules->conf->pass_ms;
@@ -397,6 +403,13 @@ enum storable cache_rules_evaluate(const struct cache_rules *rules, const struct
 	    (ret_expiry->stale_at_s <= now_s || (ret_expiry->flags & 1u << CACHE_NO_CACHE)))
 		return STORABLE_NOT_ALLOWED;
 	return verdict;
+}
+
+/* A response that is not shareable is revalidated by ETag only: see fill_add_conditions(). */
+bool can_be_reused(const struct http_head *head, const struct reuse_expiry *lifetime)
+{
+	return reuse_is_shareable(lifetime) || lifetime->sie_s > 0 ||
+	       http_head_find(head, HTTP_NAME_ETAG);
 }
 
 bool cache_rules_share_cookies(const struct cache_rules *rules)

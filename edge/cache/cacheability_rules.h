@@ -100,7 +100,11 @@ bool cache_rules_is_request_error(uint16_t status);
 enum storable cache_rules_evaluate(const struct cache_rules *rules, const struct http_head *request,
 				   const struct http_head *response, int64_t sent_at_s,
 				   int64_t now_s, struct reuse_expiry *ret_expiry);
+/* True if a later request could use the stored response: fresh, stale or after revalidation. */
+bool can_be_reused(const struct http_head *head, const struct reuse_expiry *lifetime);
 
+/* A response that is uncacheable because of one request must not cause hit-for-pass. */
+bool is_request_specific(uint16_t status, enum storable verdict);
 /* When a hit-for-pass mark that is made now expires. It lasts at least as long as `pass`. */
 int64_t cache_rules_pass_until_s(const struct cache_rules *rules, int64_t now_s);
 

@@ -240,6 +240,11 @@ enum reuse reuse_check(const struct reuse_expiry *expiry, int64_t now_s,
 	return !has_limits && staleness < expiry->swr_s ? REUSE_STALE : REUSE_REVALIDATE;
 }
 
+bool allows_stale_if_error(unsigned status) /* RFC 5861 4 */
+{
+	return status == 500 || (status >= 502 && status <= 504);
+}
+
 bool reuse_after_failure(const struct reuse_expiry *expiry, int64_t now_s,
 			 const struct cache_control *request)
 {

@@ -93,6 +93,8 @@ int64_t reuse_age_s(const struct reuse_expiry *expiry, int64_t now_s);
 /* `request` is the request's Cache-Control, or NULL if the configuration ignores it. */
 enum reuse reuse_check(const struct reuse_expiry *expiry, int64_t now_s,
 		       const struct cache_control *request);
+/* True if stale-if-error treats this status as an origin error. */
+bool allows_stale_if_error(unsigned status);
 /* True if the response may be served stale after an origin error (RFC 5861 4, RFC 9111 4.2.4). */
 bool reuse_after_failure(const struct reuse_expiry *expiry, int64_t now_s,
 			 const struct cache_control *request);

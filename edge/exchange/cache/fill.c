@@ -13,6 +13,7 @@
 #include "edge/cache/revalidate.h"
 #include "edge/exchange/cache/fill_priv.h"
 #include "edge/exchange/cache/lookup.h"
+#include "edge/exchange/cache/slices.h"
 
 static void fill_free(struct fill *fill)
 {
@@ -134,23 +135,6 @@ static int fill_add_conditions(struct fill *fill)
 	if (!cache_object_is_shareable(fill->stored))
 		http_head_remove(&fill->request, HTTP_NAME_IF_MODIFIED_SINCE);
 	return err_pass(r);
-}
-
-/* Adds Range, and copies the slice to the arena. There is no If-Range, because the origin would
- * then send the whole of a changed representation. One slice of it is enough to show the change. */
-static int fill_slice_request(const struct fill_slice *slice, struct arena *arena,
-			      struct http_head *request, struct fill_slice *ret_slice)
-{
-	uint64_t from = slice->index * slice->bytes;
-	struct fill_slice copy = *slice;
-	const char *range = arena_printf(arena, "bytes=%llu-%llu", (unsigned long long)from,
-					 (unsigned long long)(from + slice->bytes - 1));
-
-	copy.url_key.text = arena_copy(arena, slice->url_key.text);
-	if (!range || !copy.url_key.text.at)
-		return err_new(-ENOBUFS);
-	*ret_slice = copy;
-	return err_pass(http_head_add(request, HTTP_NAME_RANGE, span_str(range)));
 }
 
 static int fill_copy_request(struct fill *fill, const struct fill_setup *setup)

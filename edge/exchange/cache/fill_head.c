@@ -6,79 +6,9 @@
 #include "core/base/error.h"
 #include "edge/cache/packed_headers.h"
 #include "edge/cache/revalidate.h"
-#include "edge/cache/slice_validators.h"
 #include "edge/exchange/cache/fill_priv.h"
 #include "edge/exchange/cache/lookup.h"
-
-/* ---- slices ---- */
-
-enum { UNSLICEABLE_S = 60 }; /* before an origin without ranges is sent a Range again */
-
-/* Marks the URL as hit-for-pass. */
-static void fill_slice_mark_pass(const struct fill_slice *slice, const struct cache_rules *rules,
-				 int64_t now_s, const struct http_head *head)
-{
-	if (head->status < 500) /* an error does not predict the next response */
-		cache_mark_pass(cache_rules_store(rules), &slice->url_key,
-				cache_rules_pass_until_s(rules, now_s));
-}
-
-static void mark_unsliceable(const struct fill_slice *slice, const struct cache_rules *rules,
-			     int64_t now_s)
-{
-	cache_slices_refuse(cache_rules_store(rules), &slice->url_key, now_s + UNSLICEABLE_S);
-}
-
-static bool accept_slice_head(const struct fill_slice *slice, const struct cache_rules *rules,
-			      int64_t now_s, struct http_head *head)
-{
-	struct cache_part part;
-	bool is_part = cache_part_read(head, &part);
-	uint64_t length = is_part ? part.end - part.first : 0;
-
-	if (is_part && part.complete > cache_rules_conf(rules)->max_object_bytes) {
-		fill_slice_mark_pass(slice, rules, now_s, head);
-		return false;
-	}
-	if (!is_part || !part.version || !cache_part_is_slice(&part, slice->index, slice->bytes) ||
-	    (head->body == HTTP_BODY_LENGTH && head->body_length != length)) {
-		mark_unsliceable(slice, rules, now_s);
-		return false;
-	}
-	head->body = HTTP_BODY_LENGTH;
-	head->body_length = length;
-	return true;
-}
-
-/* Returns false if the response is neither the slice nor a response for the whole URL, which an
- * origin without ranges sends. For a slice, it sets the head's length. */
-static bool fill_slice_check(const struct fill_slice *slice, const struct cache_rules *rules,
-			     int64_t now_s, struct http_head *head)
-{
-	switch (head->status) {
-	case 206:
-		return accept_slice_head(slice, rules, now_s, head);
-	case 416:
-		if (slice->index == 0) /* the resource is empty */
-			mark_unsliceable(slice, rules, now_s);
-		return false;
-	default:
-		return true;
-	}
-}
-
-/* Records the representation that the URL's slices now belong to, or that there are no slices.
- * Variants differ from each other, so a response with Vary does not count as a change. */
-static void fill_slice_record(const struct fill_slice *slice, const struct cache_rules *rules,
-			      int64_t now_s, const struct http_head *head, bool varies)
-{
-	struct cache_part part;
-
-	if (head->status == 200)
-		mark_unsliceable(slice, rules, now_s);
-	else if (head->status == 206 && !varies && cache_part_read(head, &part))
-		cache_slices_set_version(cache_rules_store(rules), &slice->url_key, part.version);
-}
+#include "edge/exchange/cache/slices.h"
 
 /* ---- responses that are not stored ---- */
 
@@ -230,13 +160,6 @@ static bool varies_by_client(const struct fill *fill, const struct http_head *he
 	return false;
 }
 
-/* A response that is not shareable is revalidated by ETag only: see fill_add_conditions(). */
-static bool can_be_reused(const struct http_head *head, const struct reuse_expiry *lifetime)
-{
-	return reuse_is_shareable(lifetime) || lifetime->sie_s > 0 ||
-	       http_head_find(head, HTTP_NAME_ETAG);
-}
-
 /* A slice is cacheable if the whole response would be. */
 static enum storable fill_check_storable(const struct fill *fill, const struct http_head *head,
 					 struct reuse_expiry *ret_lifetime)
@@ -298,11 +221,6 @@ static int fill_revalidate(struct fill *fill, const struct http_head *update)
 
 /* ---- fetch events ---- */
 
-static bool allows_stale_if_error(unsigned status) /* RFC 5861 4 */
-{
-	return status == 500 || (status >= 502 && status <= 504);
-}
-
 /* Returns true if stale-if-error hides the failure, from all clients or only from the leader. */
 static bool fill_hide_failure(struct fill *fill)
 {
@@ -316,13 +234,6 @@ static bool fill_hide_failure(struct fill *fill)
 	inflight_pass(fill->inflight, fill_now_s(fill));
 	fill_release(fill);
 	return true;
-}
-
-/* A response that is uncacheable because of one request must not cause hit-for-pass. */
-static bool is_request_specific(uint16_t status, enum storable verdict)
-{
-	return cache_rules_is_request_error(status) || verdict == STORABLE_NOT_AUTHORIZED ||
-	       verdict == STORABLE_NOT_REQUEST;
 }
 
 void fill_on_failure(struct fill *fill, enum close_reason reason)

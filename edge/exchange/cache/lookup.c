@@ -7,7 +7,6 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "edge/cache/packed_headers.h"
 #include "edge/exchange/cache/serve.h"
 #include "edge/exchange/cache/slices.h"
 #include "edge/exchange/proxy/relay.h"
@@ -200,32 +199,6 @@ static int lookup_create(struct exchange *x)
 	if (r == 0 && cache_rules_conf(rules)->slice_bytes)
 		r = slices_begin(x);
 	return err_pass(r);
-}
-
-/* Returns true if an error page has replaced this stored or in-flight error response. */
-static bool intercept_cached_error(struct exchange *x, const struct cache_object *object)
-{
-	struct http_head head;
-
-	if (object->status < 400 || !x->config->error_pages ||
-	    http_head_init(&head, x->arena) < 0 ||
-	    packed_read(cache_object_head(object), &head) < 0)
-		return false;
-	head.status = object->status;
-	return exchange_intercept(x, &head);
-}
-
-enum exchange_step lookup_serve(struct exchange *x, struct cache_object *object,
-				enum lookup_outcome outcome)
-{
-	if (intercept_cached_error(x, object)) {
-		x->lookup->outcome = outcome;
-		return STEP_WAIT;
-	}
-	if (!serve_begin(x, object)) /* the start of the body was already discarded */
-		return lookup_pass(x, LOOKUP_PASS);
-	x->lookup->outcome = outcome;
-	return exchange_deliver(x, &cache_source);
 }
 
 /* stale-while-revalidate: one request whose response may be stored starts a background fill. */

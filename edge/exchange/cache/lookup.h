@@ -84,9 +84,6 @@ enum lookup_wait { LOOKUP_WAITS, LOOKUP_CHANGED };
 int lookup_wait(struct exchange *x, enum inflight_state state, uint64_t filled);
 /* Leaves the cache stage, so that the exchange fetches for this client only. */
 enum exchange_step lookup_pass(struct exchange *x, enum lookup_outcome outcome);
-/* Serves a stored or in-flight object. */
-enum exchange_step lookup_serve(struct exchange *x, struct cache_object *object,
-				enum lookup_outcome outcome);
 /* Starts the fill for `inflight`, and takes over that reference. `leader`: this exchange waits for
  * it. `stored`: the object to revalidate, or NULL. `slice`: NULL for the whole response. Errors:
  * -ENOMEM, -ENOBUFS; the in-flight fetch has then failed. */

@@ -11,7 +11,9 @@
 #include "edge/cache/packed_headers.h"
 #include "edge/exchange/cache/slices.h"
 
-bool serve_begin(struct exchange *x, struct cache_object *object)
+/* Opens the reader on `object`, or on the in-flight fetch that still fills it. Returns false if the
+ * start of the body was already discarded. */
+static bool serve_begin(struct exchange *x, struct cache_object *object)
 {
 	struct cache_lookup *lookup = x->lookup;
 
@@ -24,6 +26,32 @@ bool serve_begin(struct exchange *x, struct cache_object *object)
 	lookup->served = true;
 	cache_reader_init(&lookup->reader, object, 0, UINT64_MAX);
 	return true;
+}
+
+/* Returns true if an error page has replaced this stored or in-flight error response. */
+static bool intercept_cached_error(struct exchange *x, const struct cache_object *object)
+{
+	struct http_head head;
+
+	if (object->status < 400 || !x->config->error_pages ||
+	    http_head_init(&head, x->arena) < 0 ||
+	    packed_read(cache_object_head(object), &head) < 0)
+		return false;
+	head.status = object->status;
+	return exchange_intercept(x, &head);
+}
+
+enum exchange_step lookup_serve(struct exchange *x, struct cache_object *object,
+				enum lookup_outcome outcome)
+{
+	if (intercept_cached_error(x, object)) {
+		x->lookup->outcome = outcome;
+		return STEP_WAIT;
+	}
+	if (!serve_begin(x, object)) /* the start of the body was already discarded */
+		return lookup_pass(x, LOOKUP_PASS);
+	x->lookup->outcome = outcome;
+	return exchange_deliver(x, &cache_source);
 }
 
 /* ---- the head ---- */

@@ -6,9 +6,9 @@
 
 #include "edge/exchange/cache/lookup.h"
 
-/* Opens the reader on `object`, or on the in-flight fetch that still fills it. Returns false if the
- * start of the body was already discarded. */
-bool serve_begin(struct exchange *x, struct cache_object *object);
+/* Serves a stored or in-flight object. */
+enum exchange_step lookup_serve(struct exchange *x, struct cache_object *object,
+				enum lookup_outcome outcome);
 extern const struct response_source cache_source;
 /* Builds the response head from the object's. Errors: -ENOBUFS. */
 int serve_build_head(struct exchange *x, const struct cache_object *object,

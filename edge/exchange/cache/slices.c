@@ -3,9 +3,12 @@
  * slices: finds the first slice, sends the head, and then sends slice after slice. Before the head
  * is sent, a changed representation restarts the lookup, and a response that is not a slice is
  * handled as usual. Afterwards, both abort the response.
+ *
+ * It also adds Range to the origin request for a slice, and checks that the response is that slice.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "edge/cache/slice_validators.h"
 #include "edge/exchange/cache/serve.h"
 #include "edge/exchange/cache/slices_priv.h"
 #include "edge/exchange/rescue/rescue_out.h"
@@ -397,4 +400,84 @@ void slices_pump(struct exchange *x)
 			}
 		}
 	}
+}
+
+/* ---- the origin's request and response for one slice ---- */
+
+enum { UNSLICEABLE_S = 60 }; /* before an origin without ranges is sent a Range again */
+
+int fill_slice_request(const struct fill_slice *slice, struct arena *arena,
+		       struct http_head *request, struct fill_slice *ret_slice)
+{
+	uint64_t from = slice->index * slice->bytes;
+	struct fill_slice copy = *slice;
+	const char *range = arena_printf(arena, "bytes=%llu-%llu", (unsigned long long)from,
+					 (unsigned long long)(from + slice->bytes - 1));
+
+	copy.url_key.text = arena_copy(arena, slice->url_key.text);
+	if (!range || !copy.url_key.text.at)
+		return err_new(-ENOBUFS);
+	*ret_slice = copy;
+	return err_pass(http_head_add(request, HTTP_NAME_RANGE, span_str(range)));
+}
+
+void fill_slice_mark_pass(const struct fill_slice *slice, const struct cache_rules *rules,
+			  int64_t now_s, const struct http_head *head)
+{
+	if (head->status < 500) /* an error does not predict the next response */
+		cache_mark_pass(cache_rules_store(rules), &slice->url_key,
+				cache_rules_pass_until_s(rules, now_s));
+}
+
+static void mark_unsliceable(const struct fill_slice *slice, const struct cache_rules *rules,
+			     int64_t now_s)
+{
+	cache_slices_refuse(cache_rules_store(rules), &slice->url_key, now_s + UNSLICEABLE_S);
+}
+
+static bool accept_slice_head(const struct fill_slice *slice, const struct cache_rules *rules,
+			      int64_t now_s, struct http_head *head)
+{
+	struct cache_part part;
+	bool is_part = cache_part_read(head, &part);
+	uint64_t length = is_part ? part.end - part.first : 0;
+
+	if (is_part && part.complete > cache_rules_conf(rules)->max_object_bytes) {
+		fill_slice_mark_pass(slice, rules, now_s, head);
+		return false;
+	}
+	if (!is_part || !part.version || !cache_part_is_slice(&part, slice->index, slice->bytes) ||
+	    (head->body == HTTP_BODY_LENGTH && head->body_length != length)) {
+		mark_unsliceable(slice, rules, now_s);
+		return false;
+	}
+	head->body = HTTP_BODY_LENGTH;
+	head->body_length = length;
+	return true;
+}
+
+bool fill_slice_check(const struct fill_slice *slice, const struct cache_rules *rules,
+		      int64_t now_s, struct http_head *head)
+{
+	switch (head->status) {
+	case 206:
+		return accept_slice_head(slice, rules, now_s, head);
+	case 416:
+		if (slice->index == 0) /* the resource is empty */
+			mark_unsliceable(slice, rules, now_s);
+		return false;
+	default:
+		return true;
+	}
+}
+
+void fill_slice_record(const struct fill_slice *slice, const struct cache_rules *rules,
+		       int64_t now_s, const struct http_head *head, bool varies)
+{
+	struct cache_part part;
+
+	if (head->status == 200)
+		mark_unsliceable(slice, rules, now_s);
+	else if (head->status == 206 && !varies && cache_part_read(head, &part))
+		cache_slices_set_version(cache_rules_store(rules), &slice->url_key, part.version);
 }
