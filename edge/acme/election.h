@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * election: decides which edge orders an ACME certificate, and when. All edges compute the same
- * result from the gossiped statuses, so no vote is needed. Pure. docs/internals/acme.md
+ * result from the gossiped statuses, so no vote is needed. These functions are pure.
+ * docs/internals/acme.md
  */
 #pragma once
 
@@ -43,6 +44,9 @@ int64_t acme_poll_delay_s(int64_t first_s, int64_t retry_after_s, uint32_t n_tra
 			  struct validity validity);
 /* A certificate is overdue after three quarters of its lifetime. */
 int64_t acme_overdue_at_s(struct validity validity);
+
+/* ---- order_attempts.c ---- */
+
 /* The backoff after consecutive failures. `validity` is the current certificate's, or zeroes. */
 int64_t acme_backoff_s(int64_t first_s, uint32_t n_failures, struct validity validity,
 		       uint64_t seed);

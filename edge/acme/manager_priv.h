@@ -94,6 +94,14 @@ static inline struct log_field kv_cert(const struct acme_cert *cert)
 {
 	return kv_str("name", cert->state.spec->name);
 }
+static inline int64_t lifetime_s(struct validity validity)
+{
+	return MAX(validity.until_s - validity.from_s, 0);
+}
+static inline int64_t jitter_up_to(int64_t max, uint64_t seed)
+{
+	return (int64_t)(seed % ((uint64_t)max + 1));
+}
 
 /* manager.c */
 struct acme_cert *manager_find(const struct acme_manager *mgr, uint64_t id); /* NULL: none */
@@ -102,6 +110,12 @@ bool manager_has_waited(const struct acme_manager *mgr, mono_t *since, int64_t w
 /* Calls cert_state_install(), and has the listeners reload. */
 bool manager_install(struct acme_manager *mgr, struct acme_cert *cert, struct span bundle,
 		     int64_t version, char *reterr);
+
+/* election.c */
+/* Reads the gossiped statuses. Gaining or losing all peers restarts the wait before an order. */
+void manager_read_view(struct acme_manager *mgr);
+/* Fetches a newer version, or starts an order if this edge is elected. */
+void acme_cert_tick(struct acme_manager *mgr, struct acme_cert *cert);
 
 /* order_attempts.c */
 void manager_order_start(struct acme_manager *mgr, struct acme_cert *cert);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * order_attempts: runs this edge's orders, one at a time. An order is saved as failed before it
- * starts, so that a process that keeps crashing on it backs off as after any other failure.
+ * order_attempts: runs this edge's orders, one at a time, and backs off after failures. An order is
+ * saved as failed before it starts, so that a process that keeps crashing on it backs off too.
  */
 #include <stdio.h>
 
@@ -10,6 +10,20 @@
 #include "edge/acme/manager_priv.h"
 
 enum { READY_TIMEOUT_MS = 60000, ORDER_TIMEOUT_MS = 15 * 60000 };
+enum { MAX_DOUBLINGS = 8, MAX_BACKOFF_S = 18 * 3600 };
+
+int64_t acme_backoff_s(int64_t first_s, uint32_t n_failures, struct validity validity,
+		       uint64_t seed)
+{
+	MUST(n_failures > 0);
+	int64_t delay_s =
+		MIN(first_s << MIN(n_failures - 1, (uint32_t)MAX_DOUBLINGS), MAX_BACKOFF_S);
+
+	if (lifetime_s(validity)) /* even a short lifetime allows several attempts */
+		delay_s = MIN(delay_s, lifetime_s(validity) / 30);
+	delay_s = MAX(delay_s, first_s);
+	return delay_s + jitter_up_to(delay_s / 4, seed);
+}
 
 static int64_t order_backoff_s(struct acme_manager *mgr, const struct cert_state *state,
 			       uint32_t n_failures)

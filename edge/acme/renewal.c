@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * renewal: when to renew or retry, and ACME Renewal Information (ARI, RFC 9773). Every edge
+ * renewal: when to renew, and ACME Renewal Information (ARI, RFC 9773). Every edge
  * that may order polls the CA itself and derives the same time from the same window. So nothing is
  * added to gossip or to the stored state. One session serves all certificates that are due, one at
  * a time.
@@ -11,22 +11,10 @@
 #include "edge/acme/manager_priv.h"
 
 enum {
-	MAX_DOUBLINGS = 8,
-	MAX_BACKOFF_S = 18 * 3600,
 	SHORT_LIFETIME_S = 10 * 86400,
 	MIN_POLL_S = 60, /* RFC 9773 4.3 */
 	DEFAULT_POLL_S = 6 * 3600,
 };
-
-static int64_t lifetime_s(struct validity validity)
-{
-	return MAX(validity.until_s - validity.from_s, 0);
-}
-
-static int64_t jitter_up_to(int64_t max, uint64_t seed)
-{
-	return (int64_t)(seed % ((uint64_t)max + 1));
-}
 
 static uint64_t renewal_seed(uint64_t id, struct validity validity)
 {
@@ -64,19 +52,6 @@ int64_t acme_poll_delay_s(int64_t first_s, int64_t retry_after_s, uint32_t n_tra
 int64_t acme_overdue_at_s(struct validity validity)
 {
 	return validity.until_s - lifetime_s(validity) / 4;
-}
-
-int64_t acme_backoff_s(int64_t first_s, uint32_t n_failures, struct validity validity,
-		       uint64_t seed)
-{
-	MUST(n_failures > 0);
-	int64_t delay_s =
-		MIN(first_s << MIN(n_failures - 1, (uint32_t)MAX_DOUBLINGS), MAX_BACKOFF_S);
-
-	if (lifetime_s(validity)) /* even a short lifetime allows several attempts */
-		delay_s = MIN(delay_s, lifetime_s(validity) / 30);
-	delay_s = MAX(delay_s, first_s);
-	return delay_s + jitter_up_to(delay_s / 4, seed);
 }
 
 /* ---- the manager's schedule and ARI polls ---- */
