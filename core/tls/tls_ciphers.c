@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tls_ciphers: sets a server's TLS versions, ciphers and key exchange groups, with their defaults,
- * and finds unknown entries in a cipher list.
+ * tls_ciphers: sets a server's ciphers and key exchange groups, with their defaults and order of
+ * preference, and finds unknown entries in a cipher list.
  */
 #include "core/tls/tls_ciphers.h"
 
@@ -60,9 +60,9 @@ int tls_ciphers_set(SSL_CTX *ctx, const struct tls_server_conf *conf, char *rete
 	const char *suites = conf->cipher_suites ? conf->cipher_suites : default_suites;
 	const char *groups = conf->groups ? conf->groups : CLASSICAL_GROUPS;
 
-	if (SSL_CTX_set_min_proto_version(ctx, conf->min_version) != 1 ||
-	    SSL_CTX_set_max_proto_version(ctx, conf->max_version) != 1)
-		return tls_error(reterr, conf->certificate_file, "no such TLS version", -EINVAL);
+	SSL_CTX_set_options(ctx, SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
+	/* DHE uses a group that matches the key's strength. ECDHE is preferred. */
+	SSL_CTX_set_dh_auto(ctx, 1);
 	if (SSL_CTX_set_cipher_list(ctx, ciphers) != 1) {
 		ERR_clear_error();
 		return tls_error(reterr, ciphers, "no usable cipher in this list", -EINVAL);

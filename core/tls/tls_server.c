@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tls_server: server TLS contexts: certificates, ALPN, sending OCSP staples, selection by SNI, and
- * the check of a request's host against SNI and the certificate.
+ * tls_server: server TLS contexts: TLS versions, certificates, ALPN, sending OCSP staples,
+ * selection by SNI, and the check of a request's host against SNI and the certificate.
  */
 #include <openssl/x509v3.h>
 
@@ -79,14 +79,13 @@ static int on_server_name(SSL *ssl, int *ret_alert, void *arg)
 
 static int tls_server_configure(SSL_CTX *ctx, const struct tls_server_conf *conf, char *reterr)
 {
+	if (SSL_CTX_set_min_proto_version(ctx, conf->min_version) != 1 ||
+	    SSL_CTX_set_max_proto_version(ctx, conf->max_version) != 1)
+		return tls_error(reterr, conf->certificate_file, "no such TLS version", -EINVAL);
 	int r = tls_ciphers_set(ctx, conf, reterr);
-
 	if (r < 0)
 		return err_pass(r);
 	tls_sessions_configure(ctx, conf);
-	SSL_CTX_set_options(ctx, SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
-	/* DHE uses a group that matches the key's strength. ECDHE is preferred. */
-	SSL_CTX_set_dh_auto(ctx, 1);
 	SSL_CTX_set_max_early_data(ctx, 0);
 	SSL_CTX_set_tlsext_servername_callback(ctx, on_server_name);
 	SSL_CTX_set_tlsext_status_cb(ctx, on_ocsp_status);
