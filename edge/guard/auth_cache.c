@@ -456,6 +456,30 @@ void auth_cache_cancel(struct guard_request *req)
 		loop_timer_stop(&waiter->timer);
 }
 
+static enum close_reason retry_later_reason(int verdict)
+{
+	switch (verdict) {
+	case AUTH_CLIENT_BUSY:
+		return REASON_GUARD_BACKLOG;
+	case AUTH_BUSY:
+		return REASON_GUARD_BUSY;
+	case AUTH_NO_DATA:
+		return REASON_GUARD_NO_KEYS;
+	default:
+		return verdict == -ENOBUFS ? REASON_CLIENT_HEAD_LARGE : REASON_MEMORY;
+	}
+}
+
+enum guard_outcome credentials_retry_later(struct guard_request *req,
+					   const struct guard_label *label, int verdict)
+{
+	enum guard_outcome outcome = guard_refuse(req, label, retry_later_reason(verdict));
+
+	if (outcome == GUARD_REFUSED)
+		(void)guard_set_header(req, SPAN_LIT("Retry-After"), SPAN_LIT("1"));
+	return outcome;
+}
+
 void auth_set_identity(const struct auth_result *result, struct guard_request *req)
 {
 	struct span rest = result->identity;

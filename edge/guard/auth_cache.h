@@ -60,6 +60,9 @@ bool auth_cache_verify(struct auth_cache *cache, struct guard_rule *rule, struct
 struct span auth_cache_credentials(const struct guard_request *req);
 /* Only for a request that is waiting. */
 void auth_cache_cancel(struct guard_request *req);
+/* Rejects with Retry-After, for a verdict that means the credentials could not be checked. */
+enum guard_outcome credentials_retry_later(struct guard_request *req,
+					   const struct guard_label *label, int verdict);
 /* Sets the request's user and claims. */
 void auth_set_identity(const struct auth_result *result, struct guard_request *req);
 

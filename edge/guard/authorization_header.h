@@ -20,6 +20,3 @@ int credentials_basic(struct span text, struct arena *arena, struct span *ret_pa
 /* Rejects with 401, or 431 on an error. The challenge must live as long as the arena. */
 enum guard_outcome credentials_refuse(struct guard_request *req, const struct guard_label *label,
 				      enum close_reason reason, struct span challenge);
-/* Rejects with Retry-After, for a verdict that means the credentials could not be checked. */
-enum guard_outcome credentials_retry_later(struct guard_request *req,
-					   const struct guard_label *label, int verdict);
