@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * pool: what all policies share: slots, eligibility, the order of tiers and result accounting.
+ * pool: what all policies share: slots, eligibility, slow start and result accounting.
  */
 #include "edge/balance/pool.h"
 
@@ -211,23 +211,6 @@ uint32_t pool_slot_ramp_pct(const struct pick_ctx *ctx, const struct pool_slot *
 	return (uint32_t)MAX(RAMP_MIN_PCT, up_ms * 100 / slow_start_ms);
 }
 
-static enum pool_outcome pick_failure_reason(const struct pick_ctx *ctx, bool with_backups)
-{
-	const struct pool *pool = ctx->pool;
-	enum pool_outcome reason = POOL_ALL_DOWN;
-
-	for (size_t i = 0; i < pool->n_slots; i++) {
-		const struct pool_slot *slot = &pool->slots[i];
-		if (!slot->member.up || slot->tier == N_TIERS ||
-		    (slot->tier == TIER_BACKUP && !with_backups))
-			continue;
-		if (!pool_slot_tried(ctx, slot))
-			return POOL_ALL_BUSY;
-		reason = POOL_ALL_TRIED;
-	}
-	return reason;
-}
-
 /* ---- picking ---- */
 
 static struct pool_slot *pick_by_policy(const struct pick_ctx *ctx)
@@ -272,7 +255,7 @@ static bool pool_slot_acquire(const struct pool_slot *slot)
 }
 
 /* Repeats the pick if another worker fills the origin between the check and the increment. */
-static struct pool_slot *acquire_by_policy(const struct pick_ctx *ctx)
+struct pool_slot *acquire_by_policy(const struct pick_ctx *ctx)
 {
 	struct pool_slot *slot = NULL;
 	bool entered = false;
@@ -289,39 +272,6 @@ static struct pool_slot *acquire_by_policy(const struct pick_ctx *ctx)
 		return NULL;
 	policy_on_acquired(ctx, slot);
 	return slot;
-}
-
-static struct pool_slot *acquire_in_tier(struct pick_ctx *ctx, size_t i)
-{
-	ctx->tier = &ctx->pool->tiers[i];
-	return ctx->tier->n_up ? acquire_by_policy(ctx) : NULL;
-}
-
-static bool prefers_local_tier(const struct pick_ctx *ctx)
-{
-	struct pool *pool = ctx->pool;
-
-	if (pool->local_pct == 0 || pool->local_pct == 100)
-		return pool->local_pct > 0;
-	uint64_t key = ctx->request->key_hash;
-	return (key ? key % 100 : rng_below(&pool->rng, 100)) < pool->local_pct;
-}
-
-static enum pool_outcome acquire_balanced(struct pick_ctx *ctx, struct pool_slot **ret_slot)
-{
-	bool local = prefers_local_tier(ctx);
-	struct pool_slot *slot = acquire_in_tier(ctx, local ? TIER_LOCAL : TIER_REMOTE);
-
-	if (!slot)
-		slot = acquire_in_tier(ctx, local ? TIER_REMOTE : TIER_LOCAL);
-	if (!slot && pick_failure_reason(ctx, false) == POOL_ALL_BUSY)
-		return POOL_ALL_BUSY;
-	if (!slot)
-		slot = acquire_in_tier(ctx, TIER_BACKUP);
-	if (!slot)
-		return pick_failure_reason(ctx, true);
-	*ret_slot = slot;
-	return POOL_PICKED;
 }
 
 /* Makes this the trial request of a half-open origin, unless it is a retry. */

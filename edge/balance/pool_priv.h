@@ -64,12 +64,16 @@ static inline bool pool_slot_usable(const struct pick_ctx *ctx, const struct poo
 }
 /* Returns the effective share of the weight: 100, or from 10 during slow start. */
 uint32_t pool_slot_ramp_pct(const struct pick_ctx *ctx, const struct pool_slot *slot);
+/* Picks a slot of ctx->tier, and counts the request on it. NULL: none is eligible. */
+struct pool_slot *acquire_by_policy(const struct pick_ctx *ctx);
 
 /* ---- pool_tiers.c ---- */
 
 /* Sorts pool->slots into tiers, reusing hash tables of the `old` pool. Errors: -ENOMEM. */
 int pool_tiers_build(struct pool *pool, struct pool *old);
 void pool_tiers_free(struct pool *pool);
+/* Tries the tiers in order. Sets *ret_slot if it returns POOL_PICKED. */
+enum pool_outcome acquire_balanced(struct pick_ctx *ctx, struct pool_slot **ret_slot);
 /* Scans all slots round robin for an eligible one, after a policy gave up. NULL: there is none. */
 struct pool_slot *pool_tier_scan(const struct pick_ctx *ctx);
 

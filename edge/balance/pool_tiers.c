@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * pool_tiers: builds the local, remote and backup tiers for each new view, ahead of any
- * pick.
+ * pool_tiers: zone-aware routing and backup servers. Builds the local, remote and backup tiers for
+ * each new view, and decides in which order a pick tries them.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -181,6 +181,8 @@ int pool_tiers_build(struct pool *pool, struct pool *old)
 	return 0;
 }
 
+/* ---- picking ---- */
+
 struct pool_slot *pool_tier_scan(const struct pick_ctx *ctx)
 {
 	struct pool_tier *tier = ctx->tier;
@@ -191,4 +193,54 @@ struct pool_slot *pool_tier_scan(const struct pick_ctx *ctx)
 			return tier->slots[tier->cursor];
 	}
 	return NULL;
+}
+
+static enum pool_outcome pick_failure_reason(const struct pick_ctx *ctx, bool with_backups)
+{
+	const struct pool *pool = ctx->pool;
+	enum pool_outcome reason = POOL_ALL_DOWN;
+
+	for (size_t i = 0; i < pool->n_slots; i++) {
+		const struct pool_slot *slot = &pool->slots[i];
+		if (!slot->member.up || slot->tier == N_TIERS ||
+		    (slot->tier == TIER_BACKUP && !with_backups))
+			continue;
+		if (!pool_slot_tried(ctx, slot))
+			return POOL_ALL_BUSY;
+		reason = POOL_ALL_TRIED;
+	}
+	return reason;
+}
+
+static struct pool_slot *acquire_in_tier(struct pick_ctx *ctx, size_t i)
+{
+	ctx->tier = &ctx->pool->tiers[i];
+	return ctx->tier->n_up ? acquire_by_policy(ctx) : NULL;
+}
+
+static bool prefers_local_tier(const struct pick_ctx *ctx)
+{
+	struct pool *pool = ctx->pool;
+
+	if (pool->local_pct == 0 || pool->local_pct == 100)
+		return pool->local_pct > 0;
+	uint64_t key = ctx->request->key_hash;
+	return (key ? key % 100 : rng_below(&pool->rng, 100)) < pool->local_pct;
+}
+
+enum pool_outcome acquire_balanced(struct pick_ctx *ctx, struct pool_slot **ret_slot)
+{
+	bool local = prefers_local_tier(ctx);
+	struct pool_slot *slot = acquire_in_tier(ctx, local ? TIER_LOCAL : TIER_REMOTE);
+
+	if (!slot)
+		slot = acquire_in_tier(ctx, local ? TIER_REMOTE : TIER_LOCAL);
+	if (!slot && pick_failure_reason(ctx, false) == POOL_ALL_BUSY)
+		return POOL_ALL_BUSY;
+	if (!slot)
+		slot = acquire_in_tier(ctx, TIER_BACKUP);
+	if (!slot)
+		return pick_failure_reason(ctx, true);
+	*ret_slot = slot;
+	return POOL_PICKED;
 }
