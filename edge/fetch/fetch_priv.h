@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * fetch_priv: the state and functions that the fetch*.c files share.
+ * fetch_priv: the state and functions that retry.c and the fetch*.c files share.
  */
 #pragma once
 
@@ -117,12 +117,6 @@ void fetch_try_goto(struct fetch_try *try, enum fetch_try_state next);
 
 /* IDLE: starts the first try, queues the fetch, or schedules its failure. */
 void fetch_start_tries(struct fetch *fetch);
-/* The try failed before a response head. `untouched`: as in response_events.on_failed. */
-void fetch_try_failed(struct fetch_try *try, enum close_reason reason, bool untouched);
-/* Returns true if this response is discarded in favour of another origin's. */
-bool fetch_retry_status(struct fetch_try *try, unsigned status);
-/* The origin is another edge, and has declined the rescue request. */
-void fetch_try_declined(struct fetch_try *try);
 /* IDLE: as fetch_start_tries(), in another pool. */
 void fetch_fall_back(struct fetch *fetch, const struct fetch_fallback *fallback);
 void fetch_dequeue(struct fetch *fetch); /* QUEUE: leaves the queue, and records the wait */
@@ -131,6 +125,21 @@ struct fetch_try *fetch_unused_try(struct fetch *fetch);
 enum pool_outcome fetch_pick(struct fetch_try *try);
 /* Ends a try that failed with fetch->reason, and excludes its origin from retries. */
 void fetch_try_end_failed(struct fetch_try *try);
+/* IDLE: starts the try, queues the fetch or fails it, depending on the pick's outcome. */
+void fetch_dispatch(struct fetch_try *try, enum pool_outcome outcome);
+
+/* ---- retry.c ---- */
+
+/* The try failed before a response head. `untouched`: as in response_events.on_failed. */
+void fetch_try_failed(struct fetch_try *try, enum close_reason reason, bool untouched);
+/* Returns true if this response is discarded in favour of another origin's. */
+bool fetch_retry_status(struct fetch_try *try, unsigned status);
+/* The origin is another edge, and has declined the rescue request. */
+void fetch_try_declined(struct fetch_try *try);
+enum retry_verdict fetch_retry_verdict(const struct fetch *fetch, enum retry_cause cause,
+				       unsigned status);
+/* Arms the hedge delay or the per-try timeout. */
+void fetch_arm_timer(struct fetch *fetch, bool may_hedge);
 /* Checks the circuit breaker and charges the retry budget for a picked retry. False: denied. */
 bool fetch_admit_retry(const struct fetch_try *try, enum retry_verdict verdict);
 

@@ -1,12 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * retry: bit sets of causes and methods, and two counters that are halved after each
- * window.
+ * retry: the retry rules and budget, and their use by a fetch. After a failure, a listed status or
+ * a timeout, an untried origin is next, if the rules allow it. A response is discarded only once
+ * another origin has been picked.
+ *
+ * A stale keep-alive connection is not the origin's fault: the try repeats on a new connection.
  */
 #include "edge/fetch/retry.h"
 
 #include "core/base/must.h"
 #include "core/base/obj.h"
+#include "edge/fetch/fetch_priv.h"
+#include "edge/http/edge_metrics.h"
 
 #define CAUSE(ID) (1u << RETRY_##ID)
 
@@ -132,7 +137,7 @@ int retry_decide(const struct retry_rules *rules, const struct retry_attempt *at
 	return rules->methods & 1u << attempt->method ? RETRY_BUDGETED : RETRY_DENIED;
 }
 
-/* ---- the budget ---- */
+/* ---- the budget: two counters that are halved after each window ---- */
 
 static void retry_budget_decay(struct retry_budget *budget, mono_t now)
 {
@@ -161,4 +166,148 @@ bool retry_budget_charge(struct retry_budget *budget, const struct retry_rules *
 		return false;
 	budget->n_retries++;
 	return true;
+}
+
+/* ---- retrying a fetch ---- */
+
+enum retry_verdict fetch_retry_verdict(const struct fetch *fetch, enum retry_cause cause,
+				       unsigned status)
+{
+	const struct retry_attempt attempt = { .cause = cause,
+					       .status = status,
+					       .method = fetch->request->method,
+					       .n_tries = fetch->n_tries,
+					       .body_lost = fetch->body.lost };
+
+	return (enum retry_verdict)retry_decide(&fetch->pool->retry, &attempt);
+}
+
+bool fetch_admit_retry(const struct fetch_try *try, enum retry_verdict verdict)
+{
+	struct fetch *fetch = try->fetch;
+	struct worker_pool *pool = fetch->pool;
+
+	if (!fetch_breaker_allows(try, true))
+		return false;
+	if (verdict != RETRY_BUDGETED ||
+	    retry_budget_charge(&pool->budget, &pool->retry, loop_now(fetch->ctx->loop)))
+		return true;
+	metric_add(fetch->ctx->metrics, EDGE_METRIC_RETRIES_OVER_BUDGET, 1);
+	return false;
+}
+
+/* Replaces an active try by one at another origin. False: there is none, or no retry is allowed. */
+static bool fetch_replace_try(struct fetch_try *try, enum retry_cause cause, unsigned status)
+{
+	struct fetch *fetch = try->fetch;
+	struct fetch_try *next = fetch_unused_try(fetch);
+	enum retry_verdict verdict = fetch_retry_verdict(fetch, cause, status);
+
+	if (verdict == RETRY_DENIED || fetch->sent_interim)
+		return false;
+	if (fetch->pool_req.pinned && !fetch->has_conn_auth)
+		return false; /* the login is on this connection: another origin would answer 401 */
+	pool_tried_add(&fetch->tried, origin_get_id(try->origin));
+	if (fetch_pick(next) != POOL_PICKED)
+		return false;
+	if (!fetch_admit_retry(next, verdict)) {
+		fetch_try_end(next, POOL_CANCELLED);
+		return false;
+	}
+	fetch_try_cancel(try, cause == RETRY_TIMEOUT ? POOL_BROKEN : POOL_CANCELLED);
+	fetch_goto(fetch, FETCH_IDLE);
+	fetch_body_retain(fetch); /* as after a failed try */
+	fetch_dispatch(next, POOL_PICKED);
+	return true;
+}
+
+bool fetch_retry_status(struct fetch_try *try, unsigned status)
+{
+	if (fetch_other_try(try))
+		return fetch_hedge_discard(try, status);
+	return fetch_replace_try(try, RETRY_STATUS, status);
+}
+
+static void on_fetch_try_timer(void *arg)
+{
+	struct fetch *fetch = OBJ_CAST(struct fetch, arg, FETCH_KIND);
+
+	if (fetch->state != FETCH_TRY || fetch_other_try(fetch->try))
+		return;
+	if (fetch->hedges) {
+		fetch_hedge(fetch);
+		fetch_arm_timer(fetch, false);
+	} else if (fetch->body.buffer && !fetch->body.complete) {
+		fetch_arm_timer(fetch, false); /* the client is slow, not the origin */
+	} else {
+		(void)fetch_replace_try(fetch->try, RETRY_TIMEOUT, 0);
+	}
+}
+
+void fetch_arm_timer(struct fetch *fetch, bool may_hedge)
+{
+	const struct retry_rules *rules = &fetch->pool->retry;
+	struct loop *loop = fetch->ctx->loop;
+	int64_t hedge_us = may_hedge ? fetch_hedge_delay_us(fetch) : 0;
+	bool may_repeat = rules->try_timeout_ms && fetch->n_tries < rules->max_tries;
+
+	fetch->hedges = hedge_us > 0;
+	if (!fetch->hedges && !may_repeat)
+		return;
+	if (!fetch->timer.loop)
+		loop_timer_init(&fetch->timer, loop, on_fetch_try_timer, fetch);
+	loop_timer_set(&fetch->timer, fetch->hedges
+					      ? mono_add_us(loop_now(loop), hedge_us)
+					      : mono_add_ms(loop_now(loop), rules->try_timeout_ms));
+}
+
+/* Repeats the try if its keep-alive connection was stale, which is not the origin's fault. */
+static bool retry_stale_conn(struct fetch_try *try, enum retry_cause cause)
+{
+	struct fetch *fetch = try->fetch;
+
+	if (!try->reused || cause != RETRY_REFUSED_STREAM || fetch->body.lost)
+		return false;
+	metric_add(fetch->ctx->metrics, EDGE_METRIC_ORIGIN_RETRIES, 1);
+	fetch_body_rewind(fetch);
+	fetch->reason = fetch_try_repeat(try);
+	return fetch->reason == REASON_DONE;
+}
+
+void fetch_try_failed(struct fetch_try *try, enum close_reason reason, bool untouched)
+{
+	struct fetch *fetch = try->fetch;
+	enum retry_cause cause = retry_cause_of(reason, untouched);
+
+	fetch->reason = reason;
+	fetch->touched = !untouched;
+	fetch_body_retain(fetch); /* requested body may arrive between two tries */
+	if (retry_stale_conn(try, cause))
+		return;
+	struct fetch_try *other = fetch_other_try(try);
+	fetch_try_end_failed(try);
+	if (other) { /* the other try supplies the response */
+		fetch->try = other;
+		return;
+	}
+	fetch_goto(fetch, FETCH_IDLE);
+	enum retry_verdict verdict =
+		fetch->sent_interim ? RETRY_DENIED : fetch_retry_verdict(fetch, cause, 0);
+	enum pool_outcome outcome = verdict == RETRY_DENIED ? POOL_ALL_TRIED : fetch_pick(try);
+	if (outcome == POOL_PICKED && !fetch_admit_retry(try, verdict)) {
+		fetch_try_end(try, POOL_CANCELLED);
+		outcome = POOL_ALL_TRIED;
+	} else if (outcome == POOL_ALL_BUSY && verdict == RETRY_BUDGETED) {
+		outcome = POOL_ALL_TRIED; /* a full pool gets no duplicate work */
+	}
+	fetch_dispatch(try, outcome);
+}
+
+void fetch_try_declined(struct fetch_try *try)
+{
+	struct requester *requester = TAKE(try->requester);
+
+	requester->ops->cancel(requester);
+	try->reused = false; /* the connection was not stale */
+	fetch_try_failed(try, REASON_RESCUE_DECLINED, true);
 }
