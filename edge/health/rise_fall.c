@@ -35,21 +35,3 @@ bool health_update(struct health *health, bool passed, uint32_t rise, uint32_t f
 	*health = (struct health){ .state = observed };
 	return true;
 }
-
-static int64_t check_interval_ms(const struct health *health, const struct health_check_conf *conf)
-{
-	if (health->streak && conf->fast_interval_ms)
-		return conf->fast_interval_ms;
-	if (health->state == ORIGIN_DOWN && conf->down_interval_ms)
-		return conf->down_interval_ms;
-	return conf->interval_ms;
-}
-
-int64_t health_delay_ms(const struct health *health, const struct health_check_conf *conf,
-			struct rng *rng)
-{
-	int64_t base_ms = check_interval_ms(health, conf);
-	int64_t jitter_ms = base_ms * conf->jitter_pct / 100;
-
-	return base_ms - jitter_ms + (int64_t)rng_below(rng, (uint64_t)(2 * jitter_ms + 1));
-}

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rise_fall: turns check results into "up" or "down", and computes the check interval.
- * Pure.
+ * rise_fall: turns check results into "up" or "down". Pure.
  */
 #pragma once
 
@@ -23,7 +22,3 @@ struct health {
 /* The first result sets the state. After that, `rise` consecutive passes make it up, and `fall`
  * failures down. Returns true if the state has changed. */
 bool health_update(struct health *health, bool passed, uint32_t rise, uint32_t fall);
-/* The time from the end of one check to the next, with jitter so that edges do not synchronize. The
- * fast interval applies while results contradict the state. */
-int64_t health_delay_ms(const struct health *health, const struct health_check_conf *conf,
-			struct rng *rng);
