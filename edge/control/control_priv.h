@@ -29,7 +29,7 @@ struct edge_control {
 	struct edge_config *initial; /* for settings that need a restart */
 	struct edge_config *config;
 
-	/* Origins: reload.c. */
+	/* Origins: origin_publish.c. */
 	uint8_t secret[CRYPTO_KEY_BYTES]; /* for cookies, unless one is configured */
 	struct origin_stats_table *stats; /* outlives reloads */
 	struct origin_edits *edits;       /* outlives reloads; origin_state_files.c */
@@ -106,12 +106,15 @@ enum edge_control_metric {
  * registry keeps the descriptors. Errors: those of sock_get(), which are logged. */
 int edge_bind_sockets(struct edge_control *control, const struct edge_config *config,
 		      struct worker_socket **ret_sockets);
+extern const struct reload_program edge_reload_program;
+
+/* ---- origin_publish.c ---- */
+
 /* Starts resolving and health-checking the origins, in place of the previous watch. */
 int edge_watch_origins(struct edge_control *control, const struct edge_config *config);
 int edge_start_ejector(struct edge_control *control);
 /* Call after control->config or control->origins has changed. */
 void edge_origins_changed(struct edge_control *control);
-extern const struct reload_program edge_reload_program;
 
 /* ---- admin*.c, gauges.c ---- */
 
@@ -119,7 +122,8 @@ extern const struct reload_program edge_reload_program;
 int edge_admin_add_routes(struct admin *admin, struct edge_control *control);
 int edge_pools_add_routes(struct admin *admin, struct edge_control *control);
 int edge_drill_add_route(struct edge_control *control);
-json_t *edge_pools_json(const struct edge_control *control); /* owned by the caller */
+void on_purge_route(struct admin_request *request, void *arg); /* `arg`: the edge_control */
+json_t *edge_pools_json(const struct edge_control *control);   /* owned by the caller */
 void edge_write_gauges(struct metric_scrape *sheet, void *control);
 
 /* ---- access_logs.c ---- */

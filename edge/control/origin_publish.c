@@ -1,0 +1,123 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * origin_publish: starts the origin watch and the ejector, and passes each new view of the origins
+ * to the workers, the saved addresses and the services' health.
+ */
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "edge/control/control_priv.h"
+
+enum { SERVERS_BYTES = 4096 };
+
+static void on_origins_change(void *arg)
+{
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+	struct origin_view *view;
+	int r = origin_watch_view(control->watch, &view);
+
+	if (r < 0) {
+		LOG_ERROR("origins.view", kv_err(r));
+		return;
+	}
+	origin_view_unref(control->origins);
+	control->origins = view;
+	edge_origins_changed(control);
+	if (control->daemon.phase == DAEMON_STARTING) {
+		if (origin_watch_answered(control->watch))
+			daemon_serve(&control->daemon);
+		return;
+	}
+	for (size_t i = 0; i < control->daemon.n_workers; i++) {
+		r = edge_worker_set_origins(control->daemon.workers[i], view);
+		if (r < 0)
+			LOG_ERROR("origins.send", kv_err(r));
+	}
+}
+
+static mono_t origin_passed_at(uint64_t id, void *arg)
+{
+	const struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+	struct check_report report;
+
+	return origin_watch_report(control->watch, id, &report) ? report.passed_at : MONO_ZERO;
+}
+
+int edge_start_ejector(struct edge_control *control)
+{
+	const struct ejector_setup setup = {
+		.loop = control->loop,
+		.on_change = on_origins_change,
+		.passed_at = origin_passed_at,
+		.arg = control,
+	};
+
+	return err_pass(ejector_new(&setup, &control->ejector));
+}
+
+void edge_origins_changed(struct edge_control *control)
+{
+	int r = ejector_set(control->ejector, control->config->edge->pools, control->origins);
+
+	if (r < 0)
+		LOG_ERROR("origins.judge", kv_err(r));
+	edge_save_addresses(control);
+	edge_report_services(control);
+}
+
+/* Returns "127.0.0.1:53,[::1]:53", or NULL for the system's resolvers. */
+static const char *resolver_servers_text(const struct resolver_section *resolver, struct buf *text)
+{
+	char addr[ADDR_TEXT_MAX];
+
+	if (resolver->n_servers == 0)
+		return NULL;
+	for (size_t i = 0; i < resolver->n_servers; i++)
+		buf_printf(text, "%s%s", i ? "," : "", addr_text(&resolver->servers[i], addr));
+	return buf_text(text);
+}
+
+int edge_watch_origins(struct edge_control *control, const struct edge_config *config)
+{
+	const struct resolver_section *resolver = &config->edge->resolver;
+	struct origin_watch *watch;
+	struct origin_view *view = NULL;
+	struct buf text;
+
+	buf_init(&text, SERVERS_BYTES);
+	const struct origin_watch_setup setup = {
+		.loop = control->loop,
+		.pools = config->edge->pools,
+		.n_pools = config->edge->n_pools,
+		.pool_tls = config->pool_tls,
+		.resolver = { .servers = resolver_servers_text(resolver, &text),
+			      .timeout_ms = resolver->timeout_ms,
+			      .tries = (int)resolver->tries },
+		.max_ttl_ms = resolver->max_ttl_ms,
+		.stats = control->stats,
+		.edits = control->edits,
+		.zone = config->edge->node.zone,
+		.state_dir = config->edge->state_folder,
+		.readers = control->readers,
+		.secret = span_of(control->secret, sizeof(control->secret)),
+		.before = control->origins,
+		.previous = control->watch,
+		.is_upgrade = control->daemon.predecessor && !control->watch,
+		.on_change = on_origins_change,
+		.arg = control,
+	};
+	int r = origin_watch_new(&setup, &watch);
+	buf_fini(&text);
+	if (r < 0)
+		return err_pass(r);
+	r = origin_watch_view(watch, &view);
+	if (r < 0) {
+		origin_watch_free(watch);
+		return err_pass(r);
+	}
+	origin_watch_free(control->watch);
+	origin_view_unref(control->previous_origins);
+	control->watch = watch;
+	control->previous_origins = control->origins; /* the reference moves */
+	control->origins = view;
+	return 0;
+}
