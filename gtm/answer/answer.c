@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * answer: header, rcode, TSIG and logging. See docs/internals/dns.md.
+ * answer: zone selection, header, rcode, incoming NOTIFY and TSIG. See docs/internals/dns.md.
  */
 #include "gtm/answer/answer.h"
 
@@ -99,31 +99,6 @@ static void write_dns_header(struct dns_response *a)
 	wire_put_u16(a->out + 4, q->name_len > 0);
 	for (size_t i = 0; i < N_SECTIONS; i++)
 		wire_put_u16(a->out + 6 + 2 * i, a->n_records[i]);
-}
-
-static void count_response(const struct dns_response *a)
-{
-	static const enum gtm_metric by_transport[] = {
-		[ANSWER_UDP] = GTM_METRIC_QUERIES_UDP,
-		[ANSWER_TCP] = GTM_METRIC_QUERIES_TCP,
-		[ANSWER_TLS] = GTM_METRIC_QUERIES_TLS,
-	};
-	static const enum gtm_metric by_rcode[] = {
-		[RCODE_NOERROR] = GTM_METRIC_NOERROR,   [RCODE_FORMERR] = GTM_METRIC_FORMERR,
-		[RCODE_SERVFAIL] = GTM_METRIC_SERVFAIL, [RCODE_NXDOMAIN] = GTM_METRIC_NXDOMAIN,
-		[RCODE_NOTIMP] = GTM_METRIC_OTHER,      [RCODE_REFUSED] = GTM_METRIC_REFUSED,
-	};
-	struct metric_block *metrics = a->ctx->metrics;
-
-	metric_add(metrics, by_transport[a->transport], 1);
-	metric_add(metrics, a->rcode < ARRAY_LEN(by_rcode) ? by_rcode[a->rcode] : GTM_METRIC_OTHER,
-		   1);
-	query_stats_answer(a->ctx->stats, a->question->seek.zone, a->question->query.type,
-			   a->rcode);
-	if (a->truncated)
-		metric_add(metrics, GTM_METRIC_TRUNCATED, 1);
-	if (a->question->query.has_ecs)
-		metric_add(metrics, GTM_METRIC_WITH_ECS, 1);
 }
 
 /* RFC 1996 3.10: accepted only from a primary of the zone, with its TSIG key if it has one. */
@@ -259,38 +234,7 @@ static size_t answer_signed(const struct answer_context *ctx, const struct dns_r
 	return len ? tsig_sign(&session, out, len, now_s) : 0;
 }
 
-/* ---- query log and dnstap ---- */
-
-/* The rcode's upper bits are in the OPT. Of the rcodes sent, only BADVERS has any. */
-static unsigned response_rcode(const struct dns_request *question, struct span answer)
-{
-	if (question->outcome == QUERY_BADVERS)
-		return RCODE_BADVERS;
-	return answer.len ? answer.at[3] & 15 : RCODE_NOERROR;
-}
-
-static void log_query(const struct answer_context *ctx, const struct dns_request *question,
-		      const struct addr *from, enum answer_transport transport, struct span answer)
-{
-	static const struct {
-		enum dnstap_transport transport;
-		const char *text;
-	} over[] = { [ANSWER_UDP] = { DNSTAP_UDP, "udp" },
-		     [ANSWER_TCP] = { DNSTAP_TCP, "tcp" },
-		     [ANSWER_TLS] = { DNSTAP_TLS, "tls" } };
-	const struct query_sinks *sinks = ctx->sinks;
-	const struct query_line line = { .query = &question->query,
-					 .from = from,
-					 .transport = over[transport].text,
-					 .rcode = response_rcode(question, answer),
-					 .answer_bytes = answer.len };
-
-	if (sinks->log)
-		query_log_write(sinks->log, &line);
-	if (sinks->tap && !dnstap_log(sinks->tap, from, over[transport].transport,
-				      question->query.packet, answer))
-		metric_add(ctx->metrics, GTM_METRIC_TAP_LOST, 1);
-}
+/* ---- entry points ---- */
 
 size_t answer_write(const struct answer_context *ctx, const struct dns_request *question,
 		    const struct addr *from, enum answer_transport transport, uint8_t *out,

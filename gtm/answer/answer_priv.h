@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * answer_priv: a response under construction, shared by the answer*.c files and rrl.c.
+ * answer_priv: a response under construction, shared by the files that build, limit and count it.
  */
 #pragma once
 
@@ -45,6 +45,10 @@ bool answer_add(struct dns_response *a, enum section section, const struct rrset
 void add_question(struct dns_response *a);
 /* Response rate limiting. Returns false if the response is dropped. */
 bool apply_rrl(struct dns_response *a);
+void count_response(const struct dns_response *a);
+/* Writes to ctx->sinks, which must be set. `answer` is empty if the response was dropped. */
+void log_query(const struct answer_context *ctx, const struct dns_request *question,
+	       const struct addr *from, enum answer_transport transport, struct span answer);
 
 void answer_from_zone(struct dns_response *a);
 /* Answers class CH queries for the server's identity; REFUSED if the value is not configured. */

@@ -17,11 +17,3 @@ struct query_log;
 /* Errors: -ENOMEM. */
 int query_log_new(const struct query_log_conf *conf, struct query_log **ret_log);
 void query_log_free(struct query_log *log); /* NULL is fine */
-struct query_line {
-	const struct query *query;
-	const struct addr *from;
-	const char *transport; /* "udp" */
-	unsigned rcode;
-	size_t answer_bytes; /* 0: dropped */
-};
-void query_log_write(struct query_log *log, const struct query_line *line);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * query_stats: each zone, type and region has its own metric block, labelled with its name.
+ * query_stats: counts responses by transport and rcode in the worker's metric block. Each zone,
+ * type and region has its own block, labelled with its name.
  */
 #include "gtm/answer/query_stats.h"
 
@@ -8,6 +9,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "gtm/answer/answer_priv.h"
 #include "gtm/answer/gtm_metrics.h"
 #include "gtm/answer/query_parse.h"
 
@@ -114,8 +116,9 @@ void query_stats_free(struct query_stats *stats)
 	free(stats);
 }
 
-void query_stats_answer(struct query_stats *stats, const struct zone *zone, uint16_t type,
-			unsigned rcode)
+/* `zone` is NULL for a name outside all zones. */
+static void query_stats_answer(struct query_stats *stats, const struct zone *zone, uint16_t type,
+			       unsigned rcode)
 {
 	metric_add(stats->types[type <= MAX_TYPE ? stats->type_index[type] : OTHER_TYPES], 0, 1);
 	if (!zone)
@@ -126,6 +129,31 @@ void query_stats_answer(struct query_stats *stats, const struct zone *zone, uint
 		metric_add(block, ZONE_NXDOMAINS, 1);
 	if (rcode == RCODE_SERVFAIL)
 		metric_add(block, ZONE_SERVFAILS, 1);
+}
+
+void count_response(const struct dns_response *a)
+{
+	static const enum gtm_metric by_transport[] = {
+		[ANSWER_UDP] = GTM_METRIC_QUERIES_UDP,
+		[ANSWER_TCP] = GTM_METRIC_QUERIES_TCP,
+		[ANSWER_TLS] = GTM_METRIC_QUERIES_TLS,
+	};
+	static const enum gtm_metric by_rcode[] = {
+		[RCODE_NOERROR] = GTM_METRIC_NOERROR,   [RCODE_FORMERR] = GTM_METRIC_FORMERR,
+		[RCODE_SERVFAIL] = GTM_METRIC_SERVFAIL, [RCODE_NXDOMAIN] = GTM_METRIC_NXDOMAIN,
+		[RCODE_NOTIMP] = GTM_METRIC_OTHER,      [RCODE_REFUSED] = GTM_METRIC_REFUSED,
+	};
+	struct metric_block *metrics = a->ctx->metrics;
+
+	metric_add(metrics, by_transport[a->transport], 1);
+	metric_add(metrics, a->rcode < ARRAY_LEN(by_rcode) ? by_rcode[a->rcode] : GTM_METRIC_OTHER,
+		   1);
+	query_stats_answer(a->ctx->stats, a->question->seek.zone, a->question->query.type,
+			   a->rcode);
+	if (a->truncated)
+		metric_add(metrics, GTM_METRIC_TRUNCATED, 1);
+	if (a->question->query.has_ecs)
+		metric_add(metrics, GTM_METRIC_WITH_ECS, 1);
 }
 
 void query_stats_region(struct query_stats *stats, int region)

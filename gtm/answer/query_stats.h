@@ -14,8 +14,5 @@ int query_stats_new(const struct zone_set *zones, const struct steer_conf *steer
 		    struct query_stats **ret_stats);
 void query_stats_free(struct query_stats *stats); /* NULL is fine; the totals keep its counts */
 
-/* `zone` is NULL for a name outside all zones. */
-void query_stats_answer(struct query_stats *stats, const struct zone *zone, uint16_t type,
-			unsigned rcode);
 /* `region` as in struct steer_answer. */
 void query_stats_region(struct query_stats *stats, int region);
