@@ -9,7 +9,6 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "gtm/zone/wire.h"
 
 enum { MAX_ENTRY_BYTES = 1 << 20 };
 
@@ -284,8 +283,7 @@ bool zone_text_seconds(struct span word, uint32_t *ret_seconds)
 	return word.len > 0 && isdigit(word.at[0]);
 }
 
-/* Decodes one escape. Returns the bytes consumed, or 0 if it is invalid. */
-static size_t read_zone_escape(struct span text, uint8_t *ret_byte)
+size_t read_zone_escape(struct span text, uint8_t *ret_byte)
 {
 	unsigned value = 0;
 
@@ -316,81 +314,4 @@ bool zone_text_unescape(struct span text, struct buf *out)
 	}
 	buf_add(out, text);
 	return true;
-}
-
-static const char name_too_long[] = "a name of at most 255 bytes, including the origin";
-
-/* Reads labels up to the end or the final dot. Returns like zone_text_parse_name(). */
-static const char *read_name_labels(struct span word, uint8_t name[WIRE_MAX_NAME], size_t *len,
-				    bool *absolute)
-{
-	size_t label = 0; /* offset of the current label's length byte */
-
-	*len = 1;
-	*absolute = false;
-	for (size_t i = 0, used; i < word.len; i += used) {
-		uint8_t byte = word.at[i];
-		if (*len >= WIRE_MAX_NAME)
-			return name_too_long;
-		used = byte == '\\' ? read_zone_escape(span_from(word, i), &byte) : 1;
-		if (used == 0)
-			return "a name whose escapes are \\X or \\000 to \\255";
-		if (used == 1 && byte == '.') {
-			if (*len == label + 1)
-				return "a name without an empty label (remove the extra dot)";
-			*absolute = i + 1 == word.len;
-			name[label] = (uint8_t)(*len - label - 1);
-			label = (*len)++;
-		} else {
-			name[(*len)++] = byte;
-		}
-		if (*len - label > WIRE_MAX_LABEL + 1)
-			return "a name with at most 63 bytes in each label";
-	}
-	name[label] = (uint8_t)(*len - label - 1);
-	return NULL;
-}
-
-const char *zone_text_parse_name(struct span word, struct span origin, uint8_t name[WIRE_MAX_NAME],
-				 size_t *ret_len)
-{
-	size_t len = 0;
-	bool absolute = false;
-
-	if (word.len == 0)
-		return "a domain name";
-	if (span_eq(word, SPAN_LIT("."))) {
-		origin = SPAN_LIT("\0");
-	} else if (!span_eq(word, SPAN_LIT("@"))) {
-		const char *expected = read_name_labels(word, name, &len, &absolute);
-		if (expected)
-			return expected;
-	}
-	if (!absolute) {
-		if (len + origin.len > WIRE_MAX_NAME)
-			return name_too_long;
-		memcpy(name + len, origin.at, origin.len);
-		len += origin.len;
-	}
-	*ret_len = len;
-	return NULL;
-}
-
-size_t zone_text_name(struct span word, struct span origin, uint8_t name[WIRE_MAX_NAME])
-{
-	size_t len;
-
-	if (zone_text_parse_name(word, origin, name, &len))
-		return 0;
-	for (size_t i = 0; i < len; i++)
-		name[i] = wire_lower(name[i]);
-	return len;
-}
-
-const char *zone_text_name_warning(struct span word)
-{
-	if (!span_starts(word, SPAN_LIT("@.")) && !span_ends(word, SPAN_LIT(".@")))
-		return NULL;
-	return "has \"@\" as a literal label, because \"@\" means the origin only on its own; "
-	       "remove it, or write \\@";
 }

@@ -37,6 +37,8 @@ bool zone_text_word(struct span *rest, struct span *ret_word);
 bool zone_text_token(struct span *rest, struct span *ret_token);
 /* Removes the quotes from a word that is enclosed in them. */
 struct span zone_text_unquote(struct span word);
+/* Decodes one escape. Returns the bytes consumed, or 0 if it is invalid. */
+size_t read_zone_escape(struct span text, uint8_t *ret_byte);
 /* Appends the text with \X and \DDD decoded. False: an escape is invalid. */
 bool zone_text_unescape(struct span text, struct buf *out);
 
@@ -46,6 +48,8 @@ const char *zone_text_show(struct span text, char shown[ZONE_TEXT_SHOWN]);
 
 /* Seconds up to 2^32 - 1, as a number or with units: 1h30m. */
 bool zone_text_seconds(struct span word, uint32_t *ret_seconds);
+
+/* ---- names (zone_name.c) ---- */
 
 /* Converts a name to wire form and keeps its case. A relative name gets `origin` (wire form), and
  * "@" is the origin. Returns NULL, or what was expected instead (static). */
