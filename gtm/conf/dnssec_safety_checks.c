@@ -279,3 +279,21 @@ void signed_zones_save(const struct gtm_conf *first, const struct gtm_config *co
 				"whether a zone loses its signatures; make the directory "
 				"writable for process.user"));
 }
+
+void log_lost_ksks(const char *zone, const struct dnskeys *before, const struct dnskeys *now)
+{
+	for (size_t i = 0; i < now->n; i++) {
+		const struct dnskey *old = dnskeys_find(before, &now->keys[i]);
+		if (old && old->signs_keys && now->keys[i].signs_keys)
+			return;
+	}
+	for (size_t i = 0; i < before->n; i++) {
+		if (before->keys[i].signs_keys)
+			LOG_WARN("dnssec.ksk_lost", kv_str("zone", zone),
+				 kv_uint("key", before->keys[i].tag),
+				 kv_str("msg",
+					"every KSK was replaced at once, which breaks the zone "
+					"while the parent's DS record points to this key; "
+					"restore it, or replace the DS"));
+	}
+}

@@ -21,3 +21,6 @@ bool zone_is_signed(const struct zone *zone);
 void signed_zones_check(const struct gtm_config *config, const struct gtm_config_served *served);
 /* Writes the file, if it changes, where `first` keeps state. A failure is logged. */
 void signed_zones_save(const struct gtm_conf *first, const struct gtm_config *config);
+
+/* For key files that change without a reload: logs `dnssec.ksk_lost` if no KSK keeps signing. */
+void log_lost_ksks(const char *zone, const struct dnskeys *before, const struct dnskeys *now);

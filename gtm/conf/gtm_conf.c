@@ -1,17 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * gtm_conf: the key tables, and the checks that they cannot express.
+ * gtm_conf: the key tables, and the checks that they cannot express. Those of a zone are in
+ * zone_checks.c.
  */
 #include "gtm/conf/gtm_conf.h"
 
 #include <ctype.h>
-#include <sys/stat.h>
 
 #include "core/base/obj.h"
-#include "core/process/privileges.h"
+#include "gtm/conf/zone_checks.h"
 #include "gtm/dnssec/dnskey.h"
 #include "gtm/steer/table.h"
-#include "gtm/zone/wire.h"
 #include "gtm/zone/zone.h"
 
 /* clang-format off */
@@ -311,16 +310,6 @@ const struct conf_section gtm_section = {
 
 /* ---- checks ---- */
 
-/* Returns the wire form of a configured name. Reports an error if it is invalid. */
-static struct span check_domain_name(struct conf *conf, const char *const *name, uint8_t *wire)
-{
-	size_t len = *name ? zone_name_from_text(*name, wire) : 0;
-
-	if (*name && len == 0)
-		conf_error(conf, name, "expected a domain name, found \"%s\"", *name);
-	return span_of(wire, len);
-}
-
 /* An invalid name stays as it is, for the message. */
 static void normalize_name(struct conf *conf, const char **name)
 {
@@ -386,94 +375,6 @@ const struct gtm_fallback_conf *gtm_fallback_of(const struct gtm_conf *gtm, cons
 			return &gtm->fallback[i];
 	}
 	return NULL;
-}
-
-/* A key must live long enough to reach resolver caches, to sign, and to expire from them. */
-static void check_lifetimes(struct conf *conf, const struct gtm_dnssec_conf *dnssec)
-{
-	int64_t least_ms =
-		2 * (MAX(dnssec->dnskey_ttl_ms, dnssec->max_zone_ttl_ms) + dnssec->propagation_ms);
-	const int64_t *lifetimes_ms[] = { &dnssec->ksk_lifetime_ms, &dnssec->zsk_lifetime_ms };
-
-	for (size_t i = 0; dnssec->set && i < ARRAY_LEN(lifetimes_ms); i++) {
-		if (*lifetimes_ms[i] && *lifetimes_ms[i] < least_ms)
-			conf_error(
-				conf, lifetimes_ms[i],
-				"the key lifetime is too short for a rollover: expected at least "
-				"%lld s, which is 2 x (the longest TTL + `propagation_delay`)",
-				(long long)(least_ms / S));
-	}
-}
-
-/* Checks for `process.user`, because new keys are created after privileges are dropped. */
-static void check_key_dir(struct conf *conf, const struct gtm_conf *gtm,
-			  const struct gtm_dnssec_conf *dnssec)
-{
-	struct process_user user;
-	struct stat dir;
-
-	if (!dnssec->keys || dnssec->policy == GTM_POLICY_FILES ||
-	    privileges_user_find(gtm->process.user, &user) < 0 || user.uid == 0 ||
-	    stat(dnssec->keys, &dir) < 0)
-		return;
-	if (!(dir.st_uid == user.uid && dir.st_mode & S_IWUSR) &&
-	    !(dir.st_gid == user.gid && dir.st_mode & S_IWGRP))
-		conf_warn(conf, &dnssec->keys,
-			  "%s: `policy` creates keys in this directory, but %s cannot write to it: "
-			  "chown it to that user, and chmod 750",
-			  dnssec->keys, gtm->process.user ? gtm->process.user : "the current user");
-}
-
-/* False: the name is missing, invalid or outside the zone. */
-static bool check_steered_name(struct conf *conf, const struct gtm_conf *gtm,
-			       const struct gtm_zone_conf *zone, struct span apex,
-			       const char *const *text)
-{
-	uint8_t wire[ZONE_MAX_NAME];
-	struct span name = check_domain_name(conf, text, wire);
-
-	if (!name.len)
-		return false;
-	if (apex.len && !wire_is_below(name, apex)) {
-		conf_error(conf, text,
-			   "\"%s\" is not in the zone \"%s\": write the full name, such as "
-			   "\"%.*s.%s\"",
-			   *text, zone->name, (int)strcspn(*text, "."), *text, zone->name);
-		return false;
-	}
-	if (zone->n_secondaries && !gtm_fallback_of(gtm, *text))
-		conf_warn(conf, text,
-			  "\"%s\" has no address at the zone's secondaries, which cannot steer: "
-			  "add the name to `fallback`",
-			  *text);
-	return true;
-}
-
-/* False: one of its steered names is invalid. */
-static bool check_zone(struct conf *conf, const struct gtm_conf *gtm, size_t i)
-{
-	const struct gtm_zone_conf *zone = &gtm->dns.zones[i];
-	uint8_t apex_wire[ZONE_MAX_NAME];
-	bool has_valid_names = true;
-	struct span apex = check_domain_name(conf, &zone->name, apex_wire);
-
-	check_lifetimes(conf, &zone->dnssec);
-	check_key_dir(conf, gtm, &zone->dnssec);
-	for (size_t k = 0; k < zone->n_steer; k++)
-		has_valid_names &= check_steered_name(conf, gtm, zone, apex, &zone->steer[k].name);
-	if (zone->dnssec.denial >= GTM_DENIAL_MINIMAL && zone->n_secondaries)
-		conf_error(conf, &zone->dnssec.denial,
-			   "a zone with `secondaries` needs `denial: nsec` or `nsec3`: secondaries "
-			   "have no private key to sign negative answers");
-	if (zone->n_primaries && (zone->n_steer || zone->dnssec.set))
-		conf_error(conf, &zone->name,
-			   "a zone with `primaries` is served unchanged and cannot be signed or "
-			   "steered: remove `dnssec` and `steer`");
-	if (zone->n_steer > 0 && gtm->n_regions == 0)
-		conf_error(
-			conf, &zone->name,
-			"the zone has steered names, but there are no `regions`: add at least one");
-	return has_valid_names;
 }
 
 static void check_regions(struct conf *conf, const struct gtm_conf *gtm)

@@ -8,6 +8,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/log/log.h"
+#include "core/process/privileges.h"
 #include "gtm/dnssec/key_roles.h"
 #include "gtm/dnssec/keygen.h"
 #include "gtm/zone/zone.h"
@@ -17,6 +18,25 @@ enum { MAX_ERROR_BYTES = 16384, MAX_PERIOD_S = 60, NS_PER_S = 1000000000, TICK_S
 static uint32_t ms_to_whole_s(int64_t ms)
 {
 	return (uint32_t)(ms / MS_PER_S);
+}
+
+/* Checks for `process.user`, because new keys are created after privileges are dropped. */
+void check_key_dir(struct conf *conf, const struct gtm_conf *gtm,
+		   const struct gtm_dnssec_conf *dnssec)
+{
+	struct process_user user;
+	struct stat dir;
+
+	if (!dnssec->keys || dnssec->policy == GTM_POLICY_FILES ||
+	    privileges_user_find(gtm->process.user, &user) < 0 || user.uid == 0 ||
+	    stat(dnssec->keys, &dir) < 0)
+		return;
+	if (!(dir.st_uid == user.uid && dir.st_mode & S_IWUSR) &&
+	    !(dir.st_gid == user.gid && dir.st_mode & S_IWGRP))
+		conf_warn(conf, &dnssec->keys,
+			  "%s: `policy` creates keys in this directory, but %s cannot write to it: "
+			  "chown it to that user, and chmod 750",
+			  dnssec->keys, gtm->process.user ? gtm->process.user : "the current user");
 }
 
 struct key_policy gtm_keys_policy(const struct gtm_dnssec_conf *conf)

@@ -15,6 +15,9 @@ struct gtm_keys {
 	_Atomic int64_t next_s, dir_mtime_ns;
 };
 
+/* Warns if the policy cannot create keys in the directory. */
+void check_key_dir(struct conf *conf, const struct gtm_conf *gtm,
+		   const struct gtm_dnssec_conf *dnssec);
 struct key_policy gtm_keys_policy(const struct gtm_dnssec_conf *conf);
 
 /* Reads the keys of a zone that is about to be loaded. `before` has the keys in use, or is NULL if

@@ -6,6 +6,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/log/log.h"
+#include "gtm/conf/dnssec_safety_checks.h"
 #include "gtm/dnssec/resign.h"
 
 static void free_signing(struct snapshot *snapshot)
@@ -146,24 +147,6 @@ static void log_key_changes(const char *zone, const struct dnskeys *before,
 		if (!dnskeys_find(now, &before->keys[i]))
 			LOG_INFO("dnssec.key", kv_str("zone", zone),
 				 kv_uint("key", before->keys[i].tag), kv_str("is", "gone"));
-	}
-}
-
-static void log_lost_ksks(const char *zone, const struct dnskeys *before, const struct dnskeys *now)
-{
-	for (size_t i = 0; i < now->n; i++) {
-		const struct dnskey *old = dnskeys_find(before, &now->keys[i]);
-		if (old && old->signs_keys && now->keys[i].signs_keys)
-			return;
-	}
-	for (size_t i = 0; i < before->n; i++) {
-		if (before->keys[i].signs_keys)
-			LOG_WARN("dnssec.ksk_lost", kv_str("zone", zone),
-				 kv_uint("key", before->keys[i].tag),
-				 kv_str("msg",
-					"every KSK was replaced at once, which breaks the zone "
-					"while the parent's DS record points to this key; "
-					"restore it, or replace the DS"));
 	}
 }
 

@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * zone_checks: compares loaded zones with their configuration, and with the zones they
- * replace. Also declares the signature checks of presigned_check.c.
+ * zone_checks: checks each zone's settings. After loading, compares the zones with their
+ * configuration, and with the zones they replace. Also declares the signature checks of
+ * presigned_check.c.
  */
 #pragma once
 
 #include "gtm/conf/compiled.h"
 
+/* Checks the settings of the i-th zone. False: one of its steered names is invalid. */
+bool check_zone(struct conf *conf, const struct gtm_conf *gtm, size_t i);
 /* Adds errors and warnings to config->conf. All its zones must be loaded. */
 void zone_checks_run(const struct gtm_config *config, const struct gtm_config_served *served);
 
