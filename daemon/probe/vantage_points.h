@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * vantage_points: selects the members that probe a service in a region. Each member computes this
- * from its view, and equal views agree. No region gets a second vantage point before every region
- * has one. Pure; any thread.
+ * vantage_points: selects the members that probe a service in a region, or a single address. Each
+ * member computes this from its view, and equal views agree. No region gets a second vantage point
+ * before every region has one. Pure; any thread.
  */
 #pragma once
 
 #include "cluster/model/view.h"
+#include "cluster/records/address_probe_record.h"
+#include "cluster/records/region_probe_record.h"
 
 /* Returns true if the member receives probe requests, and this member receives its results. */
 bool vantage_is_eligible(const struct view *view, const struct view_member *member);
@@ -14,14 +16,37 @@ bool vantage_is_eligible(const struct view *view, const struct view_member *memb
 /* The set of eligible members. The view is borrowed. Errors: -ENOMEM. */
 struct vantage;
 int vantage_new(const struct view *view, struct vantage **ret_vantage);
-/* Like vantage_new(), but limited to the members for which `is_able` is true. */
-int vantage_new_among(const struct view *view, bool (*is_able)(const struct view_member *member),
-		      struct vantage **ret_vantage);
 void vantage_free(struct vantage *vantage); /* accepts NULL */
 
 /* Returns true if this member is among the first `n_points`. An edge of the probed region never is,
  * and a GTM there only for lack of others. */
 bool vantage_is_selected(struct vantage *vantage, const char *service, const char *region,
 			 uint32_t n_points);
-/* Returns how many members rank before this one, or SIZE_MAX if it is never chosen. */
-size_t vantage_rank(struct vantage *vantage, const char *service, const char *region);
+
+/* ---- address probes ---- */
+
+/* The per-address probes that one member runs. */
+
+enum {
+	DEFAULT_PROBE_VANTAGE_POINTS = 3,
+	ASSIGNMENT_MAX_HTTP = 1024, /* of REACH_MAX_RESULTS */
+};
+
+struct assigned {
+	struct reach_target target;          /* its `edge` is borrowed from the view */
+	const struct probe_request *request; /* the HTTP request; NULL: a TCP probe */
+};
+
+struct assignment {
+	struct assigned *all; /* the most important first; a key may repeat */
+	size_t n, n_left_out;
+	bool is_requested; /* some GTM wants probes, and this member may run them */
+	/* IPv6 targets of any member, one for each region that has some. */
+	struct addr ipv6_samples[REACH_MAX_REGIONS];
+	size_t n_ipv6_samples;
+};
+
+/* Allocates the result in `arena`. Errors: -ENOMEM. */
+int assignment_make(const struct view *view, struct arena *arena, struct assignment *assignment);
+/* Changes whenever the assignment may have changed. */
+uint64_t assignment_hash(const struct view *view);
