@@ -2,7 +2,8 @@
  *
  * proximity_map: pins, measured latency and geography in one prefix tree, so that a query costs one
  * match. An immutable snapshot; any thread. The first map has pins and geography; each later one is
- * a copy of the previous one with some networks overwritten.
+ * a copy of the previous one with some networks overwritten. The *baseline* holds the first map and
+ * the distances between regions.
  */
 #pragma once
 
@@ -37,9 +38,6 @@ struct prox_leaf {
 
 struct prox_map;
 
-/* With `geo` NULL, all clients get the configured order. Keeps no argument. Errors: -ENOMEM. */
-int prox_map_new(const struct geo_ranking *geo, size_t n_regions, const struct prox_pin *pins,
-		 size_t n_pins, struct prox_map **ret_map);
 struct prox_map *prox_map_ref(struct prox_map *map);
 void prox_map_unref(struct prox_map *map); /* accepts NULL */
 
@@ -61,3 +59,40 @@ void prox_draft_set(struct prox_draft *draft, const struct prefix *where, const 
 		    uint8_t exploring);
 /* Frees the draft. Errors: -ENOMEM, -ENOBUFS (the tree is too large). */
 int prox_draft_end(struct prox_draft *draft, struct prox_map **ret_map);
+
+/* ---- the baseline ---- */
+
+/* The distances and rankings that are known before any latency is measured. Built
+ * with a configuration, then read-only; any thread.
+ */
+
+/* `steering.latency` */
+struct latency_conf {
+	uint32_t min_samples, margin_pct, max_networks;
+	int64_t margin_ms, hold_ms, max_age_ms, trial_ms;
+	double trial_pct;
+};
+
+struct geo_baseline {
+	/* Set by the caller; borrowed. */
+	const struct latency_conf *conf;
+	const char *names[PROX_MAX_REGIONS];
+	struct geo_place places[PROX_MAX_REGIONS];
+	size_t n_regions;
+	const struct prox_pin *pins;
+	size_t n_pins;
+	const struct geo_ranking *geo; /* NULL: none */
+	bool ranks_by_latency;         /* a name uses RANK_BY_LATENCY */
+
+	/* Set by baseline_init(). */
+	float km[PROX_MAX_REGIONS][PROX_MAX_REGIONS];           /* between regions; < 0: unknown */
+	uint8_t neighbours[PROX_MAX_REGIONS][PROX_MAX_REGIONS]; /* itself, then the nearest first */
+	struct prox_map *map;                                   /* a reference */
+	uint64_t fingerprint; /* equal for baselines that can share measurements */
+};
+
+/* Errors: -ENOMEM. */
+int baseline_init(struct geo_baseline *baseline);
+void baseline_fini(struct geo_baseline *baseline);
+/* Returns the region's index, or NO_REGION. */
+uint8_t baseline_region(const struct geo_baseline *baseline, struct span name);
