@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * eligible_edges: lists the addresses that DNS may answer with. For each name and each
- * region that is up, these are the allowed addresses of working edges that pass their probes. If no
+ * eligible_edges: selects the addresses that DNS answers with. For each name and each region that
+ * is up, the candidates are the allowed addresses of working edges that pass their probes. If no
  * region is up, it fails open, because an answer that may fail is better than none.
+ *
+ * Client networks are shared among the candidates by capacity. The choice is computed in advance
+ * for each hash bucket of client networks.
  */
 #include "core/base/error.h"
 #include "core/base/hash.h"
@@ -228,6 +231,61 @@ static int fill_tier(struct steer_table *table, size_t name, enum answer_tier ti
 	opts.unreachable = NULL;
 	opts.is_ipv4_only = steer_has_family(table, row, STEER_AAAA);
 	return err_pass(fill_regions(table, name, &opts));
+}
+
+/* ---- the edges of each bucket ---- */
+
+static void fill_bucket(struct steer_site_family *family, unsigned bucket)
+{
+	double best[STEER_MAX_ANSWERS];
+	uint16_t *picks = family->buckets + bucket * family->n_picks;
+	size_t n = 0;
+
+	for (size_t i = 0; i < family->n_edges; i++) {
+		double value =
+			rendezvous_score(family->edges[i].weight, family->edges[i].id_hash, bucket);
+		size_t at = n;
+		while (at > 0 && best[at - 1] < value)
+			at--;
+		if (at == family->n_picks)
+			continue;
+		n = MIN(n + 1, family->n_picks);
+		memmove(best + at + 1, best + at, (n - at - 1) * sizeof(*best));
+		memmove(picks + at + 1, picks + at, (n - at - 1) * sizeof(*picks));
+		best[at] = value;
+		picks[at] = (uint16_t)i;
+	}
+}
+
+static bool has_same_buckets(const struct steer_site_family *a, const struct steer_site_family *b)
+{
+	bool alike = a->n_edges == b->n_edges && a->n_picks == b->n_picks;
+
+	for (size_t i = 0; alike && i < a->n_edges; i++)
+		alike = a->edges[i].id_hash == b->edges[i].id_hash &&
+			a->edges[i].weight == b->edges[i].weight;
+	return alike;
+}
+
+/* Selects the edges of each bucket. `before` is this site in the previous table or row, or NULL;
+ * its buckets are reused if it has the same edges. Errors: -ENOMEM. */
+static int steer_weigh_edges(struct steer_site_family *family, unsigned n_answers,
+			     const struct steer_site_family *before)
+{
+	if (family->n_edges == 0)
+		return 0;
+	family->n_picks = MIN(MIN(n_answers, (unsigned)STEER_MAX_ANSWERS), family->n_edges);
+	family->buckets = calloc(STEER_BUCKETS * family->n_picks, sizeof(*family->buckets));
+	if (!family->buckets)
+		return err_new(-ENOMEM);
+	if (before && has_same_buckets(family, before)) {
+		memcpy(family->buckets, before->buckets,
+		       STEER_BUCKETS * family->n_picks * sizeof(*family->buckets));
+		return 0;
+	}
+	for (unsigned i = 0; family->n_edges > 1 && i < STEER_BUCKETS; i++)
+		fill_bucket(family, i);
+	return 0;
 }
 
 /* ---- one name ---- */

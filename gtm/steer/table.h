@@ -88,10 +88,8 @@ bool steer_region_may_have(const struct steer_region_conf *region, enum steer_fa
  * Errors: -ENOMEM. */
 int fill_sites(struct steer_table *table, size_t name, const struct steer_row *before);
 
-/* Selects the edges of each bucket. `before` is this site in the previous table or row, or NULL;
- * its buckets are reused if it has the same edges. Errors: -ENOMEM. */
-int steer_weigh_edges(struct steer_site_family *family, unsigned n_answers,
-		      const struct steer_site_family *before);
+/* Weighted rendezvous (highest random weight): -w / ln(u), where u hashes the ID and bucket. */
+double rendezvous_score(uint32_t weight, uint64_t id_hash, unsigned bucket);
 /* Ranks the regions of each bucket, if the name's policy is `weighted`. Errors: -ENOMEM. */
 int steer_weigh_regions(const struct steer_conf *conf, const struct steer_name_conf *name,
 			struct steer_row *row);
