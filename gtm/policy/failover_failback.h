@@ -7,6 +7,7 @@
 #pragma once
 
 #include "gtm/policy/health_signals.h"
+#include "gtm/policy/region_probe_votes.h"
 
 enum finding {
 #define FINDING(name, works, text) FINDING_##name,
@@ -35,8 +36,6 @@ struct region_health { /* zero-initialized */
 	bool failed_by_silence;
 };
 
-enum finding health_finding(struct region_health *health, const struct failover_conf *conf,
-			    const struct health_signals *signals, mono_t now);
 /* `is_needed`: most regions are down, so this one returns without delay. */
 void health_follow(struct region_health *health, const struct failover_conf *conf,
 		   enum finding finding, bool is_needed, mono_t now);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * health_signals: sums up the health, load and capacity that a region's edges report.
+ * health_signals: sums up the capacity, load and health that a region's edges report.
  */
 #include "gtm/policy/health_signals.h"
 

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * health_signals: extracts the health and load of one service in one region from a view: the
- * reports of its own edges, and the results of probes from other regions. Pure; any thread.
+ * health_signals: the capacity and load of one service in one region, and the share of that
+ * capacity that works, from the reports of the region's edges. Pure; any thread.
  */
 #pragma once
 
-#include "cluster/records/region_probe_record.h"
 #include "gtm/policy/failed_address_set.h"
 #include "gtm/policy/partition.h"
 #include "gtm/policy/steer_conf.h"
@@ -44,18 +43,3 @@ static inline uint32_t signals_weight(const struct view_member *edge)
 }
 /* True if the edge is live and not draining, and the service works there. */
 bool signals_serves(const struct view_member *edge, const struct view_service *service);
-
-struct probe_health {
-	uint16_t n_blind; /* vantage points that fail here and at most other regions */
-	uint16_t n_voters;
-	/* [i]: voters with at least i + 1 failures in a row */
-	uint16_t n_failing[PROBE_MAX_FAILED];
-	uint64_t voter_regions, failing_regions; /* a bit for each region that has such a voter */
-};
-/* Fills a zeroed array, indexed by service and then region. `view` may be NULL. Errors: -ENOMEM. */
-int signals_of_probes(const struct steer_conf *conf, const struct view *view,
-		      struct probe_health *ret_all);
-/* True if most voters have failed `n_times` in a row, from two regions if voters are in several. */
-bool probes_fail(const struct probe_health *probes, unsigned n_times);
-/* True if most voters have succeeded with their last probe or the one before. */
-bool probes_pass(const struct probe_health *probes);

@@ -79,6 +79,11 @@ int planner_limit_errors(struct planner *planner, const struct view *view, mono_
 void planner_adopt_errors(struct planner *planner, struct planner_site *site,
 			  uint32_t shed_permille, mono_t now);
 
+/* Returns true if the admitted shares of any service have changed. */
+bool record_admission(struct planner *planner, mono_t now);
+void plan_spillover(struct planner *planner, mono_t now);
+void update_checkpoints(struct planner *planner, bool was_cut_off, mono_t now);
+
 /* Errors of both: -ENOMEM, -EMSGSIZE. */
 int planner_pack_rescue(struct planner *planner, struct buf *out);
 int planner_pack_admission(struct planner *planner, struct buf *out);

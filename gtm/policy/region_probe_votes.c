@@ -3,7 +3,7 @@
  * region_probe_votes: counts the vantage points' votes on each region's HTTP probe. It discounts a
  * vantage point that is at fault itself, and a probe that fails everywhere.
  */
-#include "gtm/policy/health_signals.h"
+#include "gtm/policy/region_probe_votes.h"
 
 #include "core/base/error.h"
 #include "core/base/hash.h"

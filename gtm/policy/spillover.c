@@ -9,6 +9,7 @@
 #include <math.h>
 
 #include "core/base/obj.h"
+#include "gtm/policy/planner_priv.h"
 
 enum { MAX_ROUNDS = 24, MAX_REVERTS = 5, REVERT_HOLDS = 4, LEAST_STEP = 5 };
 #define SLACK           0.01 /* of a capacity: too little to move clients for */
@@ -63,7 +64,8 @@ static void drop_epoch(struct spillover *spill, mono_t now)
 		memmove(&site->past[gone], &site->past[gone + 1], n_behind * sizeof(site->past[0]));
 }
 
-bool spill_record(struct spillover *spill, uint32_t ttl_s, mono_t now)
+/* Records the shares that are admitted from now on. Returns true if they have changed. */
+static bool spill_record(struct spillover *spill, uint32_t ttl_s, mono_t now)
 {
 	bool is_same = spill->n_past > 0;
 
@@ -150,8 +152,9 @@ static void learn_demand(struct spillover *spill, const double *shares)
 	}
 }
 
-void spill_expect(struct spillover *spill, const struct spill_conf *conf,
-		  const struct flow_model *flow, struct spill_total *totals, mono_t now)
+/* First pass, for each service: computes the load in flight, and adds it to `totals`. */
+static void spill_expect(struct spillover *spill, const struct spill_conf *conf,
+			 const struct flow_model *flow, struct spill_total *totals, mono_t now)
 {
 	double shares[STEER_MAX_REGIONS * STEER_MAX_REGIONS];
 	double demand_rps[STEER_MAX_REGIONS] = { 0 }, loads_rps[STEER_MAX_REGIONS];
@@ -399,8 +402,9 @@ void spill_set_limit(struct spill_site *site, const struct spill_conf *conf, uin
 	site->closed = closed;
 }
 
-void spill_settle(struct spillover *spill, const struct spill_conf *conf,
-		  const struct flow_model *flow, struct spill_total *totals, mono_t now)
+/* Second pass: adjusts the limits, and updates `totals` for the next service. */
+static void spill_settle(struct spillover *spill, const struct spill_conf *conf,
+			 const struct flow_model *flow, struct spill_total *totals, mono_t now)
 {
 	struct spill_draft draft = { .spill = spill, .flow = flow, .totals = totals };
 	bool has_moved = false;
@@ -426,4 +430,103 @@ void spill_settle(struct spillover *spill, const struct spill_conf *conf,
 		site->expected_rps = draft.loads_rps[i];
 	}
 	spill->round += has_moved;
+}
+
+/* ---- all services ---- */
+
+bool planner_model(struct planner *planner, const struct planner_service *service)
+{
+	if (service->conf->lead)
+		flow_init(&planner->flow, planner->conf, service->conf, service->known,
+			  &planner->mix);
+	return service->conf->lead;
+}
+
+static bool can_spill(const struct planner_service *service)
+{
+	return service->conf->lead && service->conf->lead->policy != STEER_ALL;
+}
+
+bool record_admission(struct planner *planner, mono_t now)
+{
+	bool has_changed = false;
+
+	EACH_SERVICE (planner, service) {
+		bool any_down = false;
+
+		for (size_t i = 0; i < planner->conf->n_regions; i++)
+			any_down |= (service->known & region_bit(i)) &&
+				    !service->spill.sites[i].ceiling_permille;
+		if (service->conf->lead && service->known)
+			has_changed |=
+				spill_record(&service->spill,
+					     steer_name_ttl_s(service->conf->lead, any_down), now);
+	}
+	return has_changed;
+}
+
+void plan_spillover(struct planner *planner, mono_t now)
+{
+	const struct spill_conf *conf = &planner->conf->rules->room;
+
+	for (size_t i = 0; i < planner->conf->n_regions; i++)
+		planner->totals[i] = (struct spill_total){ planner->usages[i].capacity_rps,
+							   planner->usages[i].load_rps, 0 };
+	EACH_SERVICE (planner, service) {
+		if (can_spill(service) && planner_model(planner, service))
+			spill_expect(&service->spill, conf, &planner->flow, planner->totals, now);
+	}
+	EACH_SERVICE (planner, service) {
+		if (can_spill(service) && planner_model(planner, service))
+			spill_settle(&service->spill, conf, &planner->flow, planner->totals, now);
+	}
+	(void)record_admission(planner, now);
+}
+
+/* ---- rollback after a partition ---- */
+
+static void checkpoint_admission(struct planner *planner, enum checkpoint as)
+{
+	EACH_SERVICE (planner, service) {
+		service->saved_rounds[as] = service->spill.round;
+		for (size_t i = 0; i < planner->conf->n_regions; i++)
+			service->sites[i].saved_closed[as] = service->spill.sites[i].closed;
+	}
+}
+
+static void rotate_checkpoints(struct planner *planner)
+{
+	EACH_SERVICE (planner, service) {
+		service->saved_rounds[CHECKPOINT_CALM] = service->saved_rounds[CHECKPOINT_NEXT];
+		for (struct planner_site *site = service->sites;
+		     site < service->sites + planner->conf->n_regions; site++)
+			site->saved_closed[CHECKPOINT_CALM] = site->saved_closed[CHECKPOINT_NEXT];
+	}
+}
+
+static void roll_back_admission(struct planner *planner)
+{
+	EACH_SERVICE (planner, service) {
+		service->spill.round = service->saved_rounds[CHECKPOINT_CALM];
+		for (size_t i = 0; i < planner->conf->n_regions; i++)
+			service->spill.sites[i].closed =
+				service->sites[i].saved_closed[CHECKPOINT_CALM];
+	}
+}
+
+/* Before it detects a partition, the GTM takes regions for failed and moves load for their clients,
+ * so it then rolls admission back. A large cluster is never calm; there, a checkpoint older than
+ * the loss window is used. */
+void update_checkpoints(struct planner *planner, bool was_cut_off, mono_t now)
+{
+	if (planner->partition.is_cut_off && !was_cut_off)
+		roll_back_admission(planner);
+	else if (partition_is_calm(&planner->partition, planner->conf->n_regions, now))
+		checkpoint_admission(planner, CHECKPOINT_CALM);
+	else if (mono_diff_ms(now, planner->checkpoint_at) > LOSS_WINDOW_MS)
+		rotate_checkpoints(planner);
+	else
+		return;
+	checkpoint_admission(planner, CHECKPOINT_NEXT);
+	planner->checkpoint_at = now;
 }

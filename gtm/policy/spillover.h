@@ -48,14 +48,5 @@ struct spill_total {
 };
 
 struct admit_shares spill_admits(const struct spill_site *site);
-/* Records the shares that are admitted from now on. Returns true if they have changed. */
-bool spill_record(struct spillover *spill, uint32_t ttl_s, mono_t now);
 void spill_set_limit(struct spill_site *site, const struct spill_conf *conf, uint16_t closed,
 		     mono_t now);
-
-/* First pass, for each service: computes the load in flight, and adds it to `totals`. */
-void spill_expect(struct spillover *spill, const struct spill_conf *conf,
-		  const struct flow_model *flow, struct spill_total *totals, mono_t now);
-/* Second pass: adjusts the limits, and updates `totals` for the next service. */
-void spill_settle(struct spillover *spill, const struct spill_conf *conf,
-		  const struct flow_model *flow, struct spill_total *totals, mono_t now);
