@@ -37,6 +37,15 @@ void sync_request(struct swim *swim, const struct member_id *with, const struct 
 	open_sync(swim, with, addr);
 }
 
+uint32_t swim_sync_period_ms(const struct swim_conf *conf, size_t n)
+{
+	uint32_t doublings = 0;
+
+	for (size_t at = 32; at < n; at *= 2)
+		doublings++;
+	return conf->sync_period_ms * (1 + doublings);
+}
+
 static uint32_t fast_sync_period_ms(const struct swim *swim)
 {
 	return swim->conf->sync_again_ms + swim_lag_margin_ms(swim);

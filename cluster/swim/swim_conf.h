@@ -26,6 +26,8 @@ extern const struct swim_conf swim_conf_wan;
 /* Returns the key of the first invalid setting, or NULL. */
 const char *swim_conf_invalid_key(const struct swim_conf *conf);
 
+/* The next three are in suspicion.c and anti_entropy.c, with the rest of their algorithms. */
+
 /* Scales with the member's RTT and with the share of unanswered pings (0 to 1). */
 uint32_t swim_suspicion_min_ms(const struct swim_conf *conf, uint32_t srtt_us, double loss_ratio);
 /* Returns Lifeguard's suspicion timeout. It is `max_ms` for a single accuser, which may itself be

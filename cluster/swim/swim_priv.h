@@ -174,6 +174,15 @@ void packet_fill(struct swim_packet *packet);
 /* membership.c: claims about other members. */
 void claims_apply(struct swim *swim, const struct swim_event *event,
 		  const struct swim_claim *claim);
+void broadcast_state_change(struct swim *swim, struct member *member);
+void skip_broadcast(struct swim *swim, struct member *member);
+
+/* suspicion.c: accusations against other members. */
+void apply_accusation(struct swim *swim, const struct swim_event *event,
+		      const struct swim_claim *claim);
+bool claim_is_expired(const struct swim *swim, const struct swim_claim *claim);
+void distrust_accusers(struct swim *swim, const struct member *member);
+void mark_returned(struct swim *swim, struct member *member);
 /* Adds this member's accusation, unless it is already there. */
 void claims_accuse(struct swim *swim, struct member *member, bool refused);
 void claims_declare_dead(struct swim *swim, struct member *member); /* its final probe failed */
@@ -189,7 +198,7 @@ void local_member_on_claim(struct swim *swim, const struct swim_claim *claim);
 void local_member_on_fact(struct swim *swim, const struct swim_fact *fact);
 bool swim_sign_claim(struct swim *swim, struct swim_claim *claim);
 
-/* fact_receive.c: other members' facts. */
+/* fact_table.c: other members' facts. */
 void facts_apply(struct swim *swim, const struct swim_fact *fact);
 void facts_queue(struct swim *swim, struct member *member, struct fact *fact);
 bool facts_verify(struct swim *swim, const struct member *owner, const struct swim_fact *fact);
