@@ -10,23 +10,10 @@
 
 enum {
 	WORK_US = 2000, /* the inbox's time budget in one loop iteration */
-	LATE_US = 5000, /* a longer iteration is counted as late */
 	SECOND_MS = 1000,
 };
 
 /* ---- timing of loop iterations ---- */
-
-static void on_agent_iteration_end(void *arg)
-{
-	struct cluster *cluster = OBJ_CAST(struct cluster, arg, CLUSTER_KIND);
-	int64_t took_us = mono_diff_us(mono_read(), loop_now(cluster->thread.loop));
-
-	cluster->is_timing = false;
-	metric_observe_us(cluster->agent.metrics.block, CLUSTER_METRIC_ITERATION_TIME,
-			  (uint64_t)MAX(took_us, INT64_C(0)));
-	if (took_us > LATE_US)
-		agent_count(cluster, CLUSTER_METRIC_SLOW_ITERATIONS, 1);
-}
 
 struct cluster *cluster_enter(void *arg)
 {
@@ -423,18 +410,6 @@ static void on_transport_tick(void *arg)
 	cluster->isolated_in_ms -= UDP_SESSION_TICK_MS;
 	udp_sessions_tick(cluster->sessions, now);
 	tcp_tick(cluster->tcp);
-}
-
-static void update_member_gauges(struct cluster *cluster)
-{
-	int64_t n[MEMBER_LEFT + 1] = { 0 };
-	const struct view *view = cluster->agent.view;
-
-	for (size_t i = 0; view && i < view->n_members; i++)
-		n[view->members[i].state] += !view->members[i].is_cached;
-	for (int state = MEMBER_ALIVE; state <= MEMBER_LEFT; state++)
-		metric_set(cluster->agent.metrics.block,
-			   (size_t)CLUSTER_METRIC_MEMBERS_ALIVE + (size_t)state, n[state]);
 }
 
 static void log_gossip_role(struct cluster *cluster)

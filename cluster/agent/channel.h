@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * channel: the interface between the agent, which runs membership and the transports, and the
- * channels, which replicate one kind of state each (cluster/channel/). A channel is one file with
+ * channels, which replicate one kind of state each (cluster/channel/). A channel is a file with
  * private state, and one row in cluster/channel/channel_table.c.
  *
  * Small state that every member needs goes in a fact, which gossip spreads and keeps. Its key and
@@ -126,3 +126,11 @@ const struct certificate *agent_certificate(const struct agent *agent, const str
 const struct certificate *agent_tcp_certificate(struct agent *agent, const struct member_id *id);
 /* Creates a separate, empty WAN group for this member. Errors: those of swim_new(). */
 int agent_new_swim(struct agent *agent, const struct swim_env *env, struct swim **ret_swim);
+
+/* ---- shared by keyring_channel.c and member_eviction.c ---- */
+
+void save_identity_file(const struct agent *agent, const char *name, struct span bytes);
+struct span differing_fact(const struct agent *agent, const struct member *member, uint32_t key);
+int load_evictions(struct agent *agent);
+void publish_evictions(struct agent *agent);
+void check_peer_evictions(struct agent *agent, const struct member *member);

@@ -177,7 +177,7 @@ int cluster_start(const struct cluster_start *start, struct cluster **ret_cluste
 	return 0;
 }
 
-/* ---- stop, and subscriptions ---- */
+/* ---- stop ---- */
 
 struct cluster_stop_request {
 	struct mail mail;
@@ -232,35 +232,6 @@ void cluster_stop(struct cluster *cluster)
 void cluster_hand_over(struct cluster *cluster)
 {
 	end_cluster_thread(cluster, false);
-}
-
-static void on_subscribe_mail(struct mail *mail, bool dropped)
-{
-	struct view_subscriber *subscriber = CONTAINER_OF(mail, struct view_subscriber, mail);
-	struct cluster *cluster = subscriber->cluster;
-
-	if (dropped) {
-		free(subscriber);
-		return;
-	}
-	SLIST_INSERT_HEAD(&cluster->subscribers, subscriber, entry);
-	if (cluster->agent.view)
-		(void)view_post(cluster->agent.view, subscriber);
-}
-
-int cluster_subscribe(struct cluster *cluster, struct mailbox *mailbox, cluster_view_fn fn,
-		      void *arg)
-{
-	struct view_subscriber *subscriber = malloc(sizeof(*subscriber));
-
-	if (!subscriber)
-		return err_new(-ENOMEM);
-	*subscriber = (struct view_subscriber){
-		.cluster = cluster, .mailbox = mailbox, .fn = fn, .arg = arg
-	};
-	subscriber->mail.fn = on_subscribe_mail;
-	mailbox_post(&cluster->thread.mailbox, &subscriber->mail);
-	return 0;
 }
 
 /* ---- for channels ---- */

@@ -1,13 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * cluster_metrics: one metric block without labels, and one for each rejection reason.
+ * cluster_metrics: one metric block without labels, and one for each rejection reason. Also counts
+ * the members and times the loop iterations.
  */
 #include "cluster/agent/cluster_metrics.h"
 
 #include <stdio.h>
 
+#include "cluster/agent/cluster_priv.h"
 #include "core/base/error.h"
 #include "core/log/log.h"
+
+enum {
+	LATE_US = 5000, /* a longer iteration is counted as late */
+};
 
 /* clang-format off */
 static const struct metric_def defs[CLUSTER_METRIC_N] = {
@@ -83,4 +89,28 @@ void cluster_metrics_add_swim(struct cluster_metrics *metrics, const struct grou
 			warn_of_first_drop((enum swim_counter)i);
 		metrics->swim_seen[i] = now;
 	}
+}
+
+void update_member_gauges(struct cluster *cluster)
+{
+	int64_t n[MEMBER_LEFT + 1] = { 0 };
+	const struct view *view = cluster->agent.view;
+
+	for (size_t i = 0; view && i < view->n_members; i++)
+		n[view->members[i].state] += !view->members[i].is_cached;
+	for (int state = MEMBER_ALIVE; state <= MEMBER_LEFT; state++)
+		metric_set(cluster->agent.metrics.block,
+			   (size_t)CLUSTER_METRIC_MEMBERS_ALIVE + (size_t)state, n[state]);
+}
+
+void on_agent_iteration_end(void *arg)
+{
+	struct cluster *cluster = OBJ_CAST(struct cluster, arg, CLUSTER_KIND);
+	int64_t took_us = mono_diff_us(mono_read(), loop_now(cluster->thread.loop));
+
+	cluster->is_timing = false;
+	metric_observe_us(cluster->agent.metrics.block, CLUSTER_METRIC_ITERATION_TIME,
+			  (uint64_t)MAX(took_us, INT64_C(0)));
+	if (took_us > LATE_US)
+		agent_count(cluster, CLUSTER_METRIC_SLOW_ITERATIONS, 1);
 }

@@ -126,8 +126,10 @@ bool agent_is_partitioned_from(const struct cluster *cluster, const struct membe
 
 void publish_view(struct cluster *cluster);
 void on_view_timer(void *arg);
-/* Posts a new reference to one subscriber. Errors: -ENOMEM. */
-int view_post(struct view *view, const struct view_subscriber *to);
+
+/* cluster_metrics.c */
+void update_member_gauges(struct cluster *cluster);
+void on_agent_iteration_end(void *arg);
 
 /* join_warnings.c */
 void log_identity_clash(struct cluster *cluster);

@@ -138,7 +138,8 @@ static void on_cluster_view_mail(struct mail *mail, bool dropped)
 	free(view_mail);
 }
 
-int view_post(struct view *view, const struct view_subscriber *to)
+/* Posts a new reference to one subscriber. Errors: -ENOMEM. */
+static int view_post(struct view *view, const struct view_subscriber *to)
 {
 	struct view_mail *mail = calloc(1, sizeof(*mail));
 
@@ -192,4 +193,33 @@ void agent_view_changed(struct agent *agent)
 	cluster->view_due = true;
 	if (cluster->view_timer.at.ns == MONO_NEVER.ns)
 		loop_timer_set(&cluster->view_timer, loop_now(cluster->thread.loop));
+}
+
+static void on_subscribe_mail(struct mail *mail, bool dropped)
+{
+	struct view_subscriber *subscriber = CONTAINER_OF(mail, struct view_subscriber, mail);
+	struct cluster *cluster = subscriber->cluster;
+
+	if (dropped) {
+		free(subscriber);
+		return;
+	}
+	SLIST_INSERT_HEAD(&cluster->subscribers, subscriber, entry);
+	if (cluster->agent.view)
+		(void)view_post(cluster->agent.view, subscriber);
+}
+
+int cluster_subscribe(struct cluster *cluster, struct mailbox *mailbox, cluster_view_fn fn,
+		      void *arg)
+{
+	struct view_subscriber *subscriber = malloc(sizeof(*subscriber));
+
+	if (!subscriber)
+		return err_new(-ENOMEM);
+	*subscriber = (struct view_subscriber){
+		.cluster = cluster, .mailbox = mailbox, .fn = fn, .arg = arg
+	};
+	subscriber->mail.fn = on_subscribe_mail;
+	mailbox_post(&cluster->thread.mailbox, &subscriber->mail);
+	return 0;
 }

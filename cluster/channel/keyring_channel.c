@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * keyring_channel: replicates the gossip keyring and the eviction list. Each member publishes its
- * own as facts, and adopts any newer one that it sees. One fact thus both offers and confirms a
- * change, whichever member the operator contacted and whichever members were down. Adopted state is
- * saved in the identity directory, because the configured keyring file may belong to root.
+ * keyring_channel: replicates the gossip keyring and, with member_eviction.c, the eviction list.
+ * Each member publishes its own as facts, and adopts any newer one that it sees. One fact thus both
+ * offers and confirms a change, whichever member the operator contacted and whichever members were
+ * down. Adopted state is saved in the identity directory, because the configured keyring file may
+ * belong to root.
  */
 #include "cluster/agent/channel.h"
 #include "cluster/agent/fact_signature.h"
@@ -27,7 +28,7 @@ struct keyring_channel {
 	bool keyring_unsaved;
 };
 
-static void save_identity_file(const struct agent *agent, const char *name, struct span bytes)
+void save_identity_file(const struct agent *agent, const char *name, struct span bytes)
 {
 	char path[SMALL_FILE_PATH_MAX];
 	int r = small_file_path(agent->conf->identity, name, path);
@@ -129,8 +130,7 @@ static void reload_keyring_file(struct agent *agent)
 }
 
 /* Returns the member's fact, or an empty span if it is missing or equals this member's. */
-static struct span differing_fact(const struct agent *agent, const struct member *member,
-				  uint32_t key)
+struct span differing_fact(const struct agent *agent, const struct member *member, uint32_t key)
 {
 	struct span remote = facts_bytes(&member->facts, key);
 
@@ -148,53 +148,6 @@ static void check_peer_keyring(struct agent *agent, const struct member *member)
 		return;
 	if (remote.revision - agent->keyring.revision <= MAX_REVISIONS_AHEAD)
 		change_keyring(agent, &remote, fact_key_certificate(member->key)->name);
-}
-
-/* ---- evictions ---- */
-
-static void publish_evictions(struct agent *agent)
-{
-	if (agent->evictions.number > 0)
-		agent_publish(agent, FACT_EVICTIONS, evictions_bytes(&agent->evictions));
-}
-
-static void disconnect_evicted(struct agent *agent, const struct member_id *id)
-{
-	const struct certificate *certificate = agent_certificate(agent, id);
-
-	if (member_id_equal(id, &agent->identity->certificate.id)) {
-		LOG_ERROR("cluster.evicted_ourselves", kv_str("identity", agent->conf->identity),
-			  kv_str("do",
-				 "run meridianctl cluster admit with a new identity directory"));
-		return;
-	}
-	agent_disconnect(agent, id);
-	LOG_WARN("cluster.evicted", kv_str("member", certificate ? certificate->name : "unknown"));
-}
-
-static void adopt_evictions(struct agent *agent, const struct evictions *newer)
-{
-	struct evictions before = agent->evictions;
-
-	MUST(newer->number > before.number); /* the list never goes back */
-	agent->evictions = *newer;
-	save_identity_file(agent, IDENTITY_EVICTIONS_FILE, evictions_bytes(newer));
-	for (size_t i = 0; i < newer->n; i++) {
-		if (!evictions_has(&before, &newer->ids[i]))
-			disconnect_evicted(agent, &newer->ids[i]);
-	}
-	publish_evictions(agent);
-	agent_evictions_changed(agent);
-}
-
-static void check_peer_evictions(struct agent *agent, const struct member *member)
-{
-	struct span fact = differing_fact(agent, member, FACT_EVICTIONS);
-	struct evictions remote;
-
-	if (fact.len > 0 &&
-	    evictions_read(agent->identity->ca, fact, agent->evictions.number, &remote))
-		adopt_evictions(agent, &remote);
 }
 
 /* ---- hooks ---- */
@@ -215,26 +168,6 @@ static void load_learned_keyring(struct agent *agent)
 		adopt_keyring(agent, &learned, path);
 	else
 		save_keyring(agent);
-}
-
-static int load_evictions(struct agent *agent)
-{
-	char path[SMALL_FILE_PATH_MAX];
-	struct buf bytes;
-	int r = small_file_path(agent->conf->identity, IDENTITY_EVICTIONS_FILE, path);
-
-	buf_init(&bytes, EVICTIONS_MAX_BYTES);
-	if (r == 0)
-		r = state_file_load(&state_plain, path, &bytes);
-	/* Another cluster's list is ignored; the other members will supply the right one. */
-	if (r == 0 && !evictions_read(agent->identity->ca, buf_span(&bytes), 0, &agent->evictions))
-		LOG_WARN("cluster.evictions_unusable", kv_str("file", path));
-	buf_fini(&bytes);
-	if (r == 0 || r == -ENOENT)
-		return 0;
-	LOG_ERROR("cluster.evictions_unusable", kv_str("file", path), kv_err(r),
-		  kv_str("msg", "cannot read the eviction list in cluster.identity"));
-	return err_pass(r);
 }
 
 static int keyring_channel_load(struct agent *agent)
@@ -369,30 +302,6 @@ int cluster_change_keyring(struct cluster *cluster, enum keyring_change change, 
 	const struct keyring_command command = { change, id };
 
 	return err_pass(agent_post(cluster, on_keyring_command, AGENT_ARGS(command), SPAN_NONE));
-}
-
-/* An older list means that the CA directory was restored from a backup. */
-static void on_eviction_list(struct agent *agent, const void *args, struct span bytes)
-{
-	const struct evictions *list = args;
-
-	(void)bytes;
-	if (list->number > agent->evictions.number)
-		adopt_evictions(agent, list);
-	else if (!span_eq(evictions_bytes(list), evictions_bytes(&agent->evictions)))
-		LOG_ERROR("cluster.evictions_old", kv_uint("number", list->number),
-			  kv_uint("ours", agent->evictions.number),
-			  kv_str("do", "copy `evictions` from this member's identity directory to "
-				       "the CA directory, and evict again"));
-}
-
-int cluster_evict(struct cluster *cluster, struct span list)
-{
-	struct evictions evictions = { .n = 0 };
-
-	if (!evictions_read(cluster_agent(cluster)->identity->ca, list, 0, &evictions))
-		return err_new(-EINVAL);
-	return err_pass(agent_post(cluster, on_eviction_list, AGENT_ARGS(evictions), SPAN_NONE));
 }
 
 const struct cluster_channel keyring_channel = {

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * event_store: a sorted array. Events mostly arrive and expire in order, which takes constant time.
+ * event_store: keeps each issuer's events in a sorted array, and drops them by age and size. Events
+ * mostly arrive and expire in order, which takes constant time.
  */
 #include "cluster/events/event_store.h"
 
+#include "cluster/events/events_priv.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
 
@@ -120,4 +122,40 @@ void event_log_drop_oldest(struct event_log *log)
 	struct stored_event *stored = log->all[log->first++];
 	log->n_bytes -= stored_event_bytes(stored);
 	free(stored);
+}
+
+/* The newest event is kept regardless of age, because it proves the issuer's position. */
+static void drop_oldest_event(struct events *events, struct event_issuer *issuer)
+{
+	size_t before = issuer->log.n_bytes;
+
+	if (event_log_oldest(&issuer->log)->event.number > issuer->dispatched)
+		issuer->contiguous = issuer->dispatched; /* there is a gap now */
+	event_log_drop_oldest(&issuer->log);
+	events->stored_bytes -= before - issuer->log.n_bytes;
+}
+
+/* An unapplied event does not expire, because it cannot be fetched again. When memory is short,
+ * issuers above their fair share lose events. */
+void trim_event_logs(struct events *events)
+{
+	const struct events_conf *conf = events->conf;
+	size_t fair_bytes = conf->max_bytes / events->n_issuers;
+
+	for (size_t i = 0; i < events->n_issuers; i++) {
+		struct event_issuer *issuer = &events->issuers[i];
+
+		while (event_log_count(&issuer->log) > 1) {
+			const struct stored_event *oldest = event_log_oldest(&issuer->log);
+			bool full = event_log_count(&issuer->log) > conf->max_events ||
+				    (events->stored_bytes > conf->max_bytes &&
+				     issuer->log.n_bytes > fair_bytes);
+			bool old = mono_diff_ms(events->now, oldest->stored_at) > conf->window_ms &&
+				   oldest->event.number <= issuer->done;
+
+			if (!full && !old)
+				break;
+			drop_oldest_event(events, issuer);
+		}
+	}
 }

@@ -152,3 +152,6 @@ mono_t events_check_isolation(struct events *events);
 mono_t events_apply_run(struct events *events);
 void events_on_done(struct events *events, const struct events_event *event);
 void events_on_failed(struct events *events, const struct events_event *event);
+
+/* event_store.c */
+void trim_event_logs(struct events *events);
