@@ -25,7 +25,6 @@ enum {
 	MAX_OVERHEAD_BYTES = 64 << 10,
 	IDLE_S = 30,
 	SWEEP_MS = 500,
-	TLS_RELOAD_MS = 10000,
 };
 
 /* ---- connections ---- */
@@ -91,32 +90,6 @@ static void admin_conn_admit(struct admin_listener *listener)
 static void on_admin_admit(void *arg)
 {
 	admin_conn_admit(arg);
-}
-
-/* Rereads the TLS files periodically, so a renewed certificate or CRL needs no reload. */
-static int admin_tls_reload(struct admin *admin)
-{
-	const struct admin_tls_conf *conf = &admin->conf.tls;
-	const struct tls_server_conf server = { .certificate_file = conf->certificate,
-						.key_file = conf->key,
-						.client_ca_file = conf->client_ca,
-						.client_crl_file = conf->client_crl,
-						.min_version = TLS1_2_VERSION,
-						.max_version = TLS1_3_VERSION };
-	char reterr[TLS_ERROR_TEXT] = "";
-	struct tls_context *tls;
-
-	if (mono_before(loop_now(admin->loop), admin->tls_reload_at))
-		return 0;
-	admin->tls_reload_at = mono_add_ms(loop_now(admin->loop), TLS_RELOAD_MS);
-	int r = tls_server_new(&server, &tls, reterr);
-	if (r < 0) {
-		LOG_ERROR("admin.tls", kv_str("reason", reterr));
-		return err_pass(r);
-	}
-	tls_unref(admin->tls);
-	admin->tls = tls;
-	return 0;
 }
 
 static struct bufferevent *admin_tls_accept(struct admin *admin, struct event_base *base)

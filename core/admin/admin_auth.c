@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * admin_auth: authenticates admin API clients, and grants read or write permission.
+ * admin_auth: loads the admin API's token and TLS files, authenticates clients, and grants read or
+ * write permission.
  */
 #include "core/admin/admin_priv.h"
 
@@ -13,7 +14,7 @@
 #include "core/log/log.h"
 #include "core/tls/tls_priv.h"
 
-enum { MIN_TOKEN_BYTES = 16, MAX_PEER_BYTES = 128 << 10 };
+enum { MIN_TOKEN_BYTES = 16, MAX_PEER_BYTES = 128 << 10, TLS_RELOAD_MS = 10000 };
 
 int admin_token_read(struct admin *admin, const char *path)
 {
@@ -41,6 +42,31 @@ int admin_token_read(struct admin *admin, const char *path)
 	}
 	memcpy(admin->token, token.at, token.len);
 	admin->token_len = token.len;
+	return 0;
+}
+
+int admin_tls_reload(struct admin *admin)
+{
+	const struct admin_tls_conf *conf = &admin->conf.tls;
+	const struct tls_server_conf server = { .certificate_file = conf->certificate,
+						.key_file = conf->key,
+						.client_ca_file = conf->client_ca,
+						.client_crl_file = conf->client_crl,
+						.min_version = TLS1_2_VERSION,
+						.max_version = TLS1_3_VERSION };
+	char reterr[TLS_ERROR_TEXT] = "";
+	struct tls_context *tls;
+
+	if (mono_before(loop_now(admin->loop), admin->tls_reload_at))
+		return 0;
+	admin->tls_reload_at = mono_add_ms(loop_now(admin->loop), TLS_RELOAD_MS);
+	int r = tls_server_new(&server, &tls, reterr);
+	if (r < 0) {
+		LOG_ERROR("admin.tls", kv_str("reason", reterr));
+		return err_pass(r);
+	}
+	tls_unref(admin->tls);
+	admin->tls = tls;
 	return 0;
 }
 

@@ -52,6 +52,8 @@ struct admin {
 
 /* Errors: those of reading the file; -EINVAL if the token is too short or too long. */
 int admin_token_read(struct admin *admin, const char *path);
+/* Rereads the TLS files periodically, so a renewed certificate or CRL needs no reload. */
+int admin_tls_reload(struct admin *admin);
 /* Fills in request->caller, using `who` as storage. Returns NULL, or the reason to refuse. */
 const char *admin_authorize(const struct admin_listener *listener, struct admin_request *request,
 			    char actor[ADMIN_ACTOR_MAX]);

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "core/conf/conf.h"
+#include "core/conf/path_check.h"
 #include "core/log/log.h"
 
 extern const struct conf_section syslog_section; /* struct syslog_conf */
@@ -19,9 +20,6 @@ struct log_section {
 	} syslog;
 	bool truncate_addresses;
 };
-/* Warns if a secret's file is world-readable or writable by others. NULL or missing: no warning. */
-void secret_file_check(struct conf *conf, const char *const *path);
-
 extern const struct conf_section log_section;
 void log_section_check(struct conf *conf, const struct log_section *log);
 int log_section_open(const struct log_section *log, const char *program);
@@ -38,7 +36,7 @@ struct admin_section {
 		const char *certificate, *key, *client_ca, *client_crl;
 	} tls;
 };
-extern const struct conf_section admin_section;
+extern const struct conf_section admin_section; /* core/admin/admin_conf.c */
 void admin_section_check(struct conf *conf, const struct admin_section *admin);
 
 /* The GeoIP database, in MaxMind format (core/geo/geo_db.h). */

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * path_check: warns about missing directories. These are not errors, because --check may run before
- * the directories are created, or on another host.
+ * path_check: warns about missing directories, keywords in place of paths, and secrets with unsafe
+ * permissions. A missing directory is not an error, because --check may run before the directories
+ * are created, or on another host.
  */
 #include "core/conf/path_check.h"
 
@@ -103,4 +104,13 @@ void path_output_warn(struct conf *conf, const char *const *path, const char *ke
 			  word, *path);
 	else
 		path_parent_warn(conf, path, *path);
+}
+
+void secret_file_check(struct conf *conf, const char *const *path)
+{
+	if (*path && small_file_check_private(*path) == -EPERM)
+		conf_warn(conf, path,
+			  "the secret in %s is world-readable or writable by others: give it to "
+			  "the group of process.user, and chmod 640",
+			  *path);
 }
