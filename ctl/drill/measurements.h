@@ -6,7 +6,7 @@
 #pragma once
 
 #include "ctl/drill/prechecks.h"
-#include "daemon/drill/synthetic_result.h"
+#include "daemon/drill/synthetic_clients.h"
 
 enum stamp {
 #define STAMP(name, word, side, text) STAMP_##name,

@@ -12,9 +12,9 @@
 #include "core/base/rng.h"
 #include "core/log/log.h"
 #include "core/metrics/metrics.h"
-#include "daemon/probe/address_vantage_points.h"
 #include "daemon/probe/http_probe.h"
 #include "daemon/probe/tcp_probe.h"
+#include "daemon/probe/vantage_points.h"
 
 #define PROBER_KIND OBJ_KIND('a', 'p', 'r', 'b')
 #define TARGET_KIND OBJ_KIND('a', 'p', 't', 'g')

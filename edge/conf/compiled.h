@@ -8,7 +8,7 @@
 #include "core/event/snapshot.h"
 #include "edge/balance/wait_queue.h"
 #include "edge/conf/listener_certs.h"
-#include "edge/log/access_log_rules.h"
+#include "edge/log/access_log.h"
 #include "edge/log/request_rate.h"
 #include "edge/tcp/sni_routes.h"
 

@@ -12,7 +12,7 @@
 #include "edge/acme/acme_conf.h"
 #include "edge/cache/store.h"
 #include "edge/http/forwarded_headers.h"
-#include "edge/log/access_log_rules.h"
+#include "edge/log/access_log.h"
 #include "edge/origin/pool_conf.h"
 #include "edge/route/map.h"
 #include "edge/route/shadowed_routes.h"

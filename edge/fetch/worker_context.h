@@ -12,7 +12,7 @@
 #include "edge/balance/pool.h"
 #include "edge/balance/wait_queue.h"
 #include "edge/cache/load_from_disk.h"
-#include "edge/fetch/hedge_histogram.h"
+#include "edge/fetch/fetch_hedge.h"
 #include "edge/fetch/retry.h"
 #include "edge/files/open_file_cache.h"
 #include "edge/filter/encoder_pool.h"

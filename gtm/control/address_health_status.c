@@ -11,7 +11,7 @@
 #include "core/log/log.h"
 #include "core/metrics/metrics.h"
 #include "core/state/state_file.h"
-#include "daemon/probe/address_vantage_points.h"
+#include "daemon/probe/vantage_points.h"
 #include "gtm/conf/probe_requests.h"
 
 enum { MAX_LISTED = 100, MAX_WARNINGS = 10, REFRESH_MS = 60000 };

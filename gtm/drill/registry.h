@@ -10,7 +10,7 @@
 #include "cluster/model/view.h"
 #include "core/admin/admin.h"
 #include "core/base/json.h"
-#include "daemon/drill/fault_lease.h"
+#include "daemon/drill/fault_injection.h"
 #include "gtm/proximity/rtt_store.h"
 
 enum { REGISTRY_DRILLS = 16, DRILL_TEXT_BYTES = 121 };

@@ -7,7 +7,7 @@
 
 #include "cluster/latency/rtt_digest.h"
 #include "core/base/clock.h"
-#include "gtm/proximity/geo_baseline.h"
+#include "gtm/proximity/proximity_map.h"
 
 /* How well a network's GeoIP location agrees with its measurements. */
 enum geo_trust {

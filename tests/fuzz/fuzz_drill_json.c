@@ -4,7 +4,7 @@
  */
 #include "ctl/drill/report_html.h"
 #include "ctl/drill/report_text.h"
-#include "daemon/drill/synthetic_result.h"
+#include "daemon/drill/synthetic_clients.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,7 +2,7 @@
  *
  * assignment: the cost per member at 10,000 edges with 5,000 services.
  */
-#include "daemon/probe/address_vantage_points.h"
+#include "daemon/probe/vantage_points.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

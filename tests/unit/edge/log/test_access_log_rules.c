@@ -5,7 +5,7 @@
 #include "tests/unit/edge/edge_test.h"
 
 #include "core/base/error.h"
-#include "edge/log/access_log_rules.h"
+#include "edge/log/access_log.h"
 
 static const char *services[] = { "api", "www" };
 static const char *refused[] = { "4xx", "503" };

@@ -12,7 +12,7 @@
 #include <cmocka.h>
 
 #include "core/base/obj.h"
-#include "daemon/probe/address_vantage_points.h"
+#include "daemon/probe/vantage_points.h"
 #include "gtm/conf/probe_requests.h"
 #include "gtm/conf/steering.h"
 #include "gtm/policy/planner.h"

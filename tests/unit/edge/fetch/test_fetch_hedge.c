@@ -4,7 +4,7 @@
  */
 #include "tests/unit/edge/edge_test.h"
 
-#include "edge/fetch/hedge_histogram.h"
+#include "edge/fetch/fetch_hedge.h"
 
 static void percentile_is_at_most_a_quarter_too_high(void **state)
 {

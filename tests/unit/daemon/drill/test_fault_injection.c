@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "daemon/drill/fault_lease.h"
+#include "daemon/drill/fault_injection.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -4,7 +4,7 @@
  */
 #include "tests/unit/edge/origin/http_stub.h"
 
-#include "edge/health/check_scheduler.h"
+#include "edge/health/check.h"
 
 struct stage {
 	struct loop *loop;

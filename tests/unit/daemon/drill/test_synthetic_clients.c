@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "core/base/error.h"
-#include "daemon/drill/synthetic_result.h"
+#include "daemon/drill/synthetic_clients.h"
 
 static void each_response_has_its_fate(void **state)
 {

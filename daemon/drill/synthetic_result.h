@@ -1,2 +1,0 @@
-#pragma once
-#include "daemon/drill/synthetic_clients.h"

@@ -1,2 +1,0 @@
-#pragma once
-#include "daemon/probe/vantage_points.h"

@@ -1,2 +1,0 @@
-#pragma once
-#include "edge/fetch/fetch_hedge.h"

@@ -1,2 +1,0 @@
-#pragma once
-#include "edge/health/check.h"

@@ -1,2 +1,0 @@
-#pragma once
-#include "edge/log/access_log.h"

@@ -1,2 +1,0 @@
-#pragma once
-#include "edge/tcp/tcp_relay.h"
