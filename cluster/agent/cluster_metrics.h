@@ -5,7 +5,7 @@
 #pragma once
 
 #include "cluster/groups/groups.h"
-#include "cluster/transport/reject.h"
+#include "cluster/transport/reject_reasons.h"
 #include "core/metrics/metrics.h"
 
 /* clang-format off */

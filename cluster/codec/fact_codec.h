@@ -15,7 +15,7 @@
  */
 #pragma once
 
-#include "cluster/identity/keyring_file.h"
+#include "cluster/identity/keyring_format.h"
 #include "cluster/identity/pb_decode.h"
 #include "cluster/model/error_report.h"
 #include "cluster/model/view.h"

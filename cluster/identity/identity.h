@@ -14,7 +14,7 @@
 #pragma once
 
 #include "cluster/identity/certificate.h"
-#include "cluster/identity/keyring_file.h"
+#include "cluster/identity/keyring_format.h"
 
 enum {
 	IDENTITY_ERROR_MAX = 512,

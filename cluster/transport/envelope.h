@@ -11,7 +11,7 @@
  */
 #pragma once
 
-#include "cluster/identity/keyring_file.h"
+#include "cluster/identity/keyring_format.h"
 #include "cluster/model/view.h"
 
 enum {

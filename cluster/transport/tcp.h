@@ -10,7 +10,7 @@
 #pragma once
 
 #include "cluster/swim/message.h"
-#include "cluster/transport/reject.h"
+#include "cluster/transport/reject_reasons.h"
 #include "core/event/loop.h"
 
 enum {

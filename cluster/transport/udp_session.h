@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "cluster/transport/reject.h"
+#include "cluster/transport/reject_reasons.h"
 #include "core/base/addr.h"
 #include "core/base/clock.h"
 

@@ -113,7 +113,7 @@ enum pool_result fetch_try_result(enum close_reason reason);
 bool fetch_breaker_allows(const struct fetch_try *try, bool is_retry);
 void fetch_try_goto(struct fetch_try *try, enum fetch_try_state next);
 
-/* ---- fetch_next_origin.c ---- */
+/* ---- fetch_pick_origin.c ---- */
 
 /* IDLE: starts the first try, queues the fetch, or schedules its failure. */
 void fetch_start_tries(struct fetch *fetch);

@@ -17,8 +17,8 @@
 #include "edge/http/send_queue.h"
 #include "edge/http2/h2_flood_limit.h"
 #include "edge/http2/h2_frame.h"
+#include "edge/http2/h2_header_decode.h"
 #include "edge/http2/h2_priority.h"
-#include "edge/http2/hpack_decode.h"
 
 enum { H2_MAX_STREAMS = 256, H2_RESET_RING = 64 };
 

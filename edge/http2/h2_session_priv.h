@@ -169,7 +169,7 @@ bool h2_streams_set_window(struct h2_session *session, uint32_t window);
 void on_priority_frame(struct h2_session *session, struct span payload);
 void on_priority_update(struct h2_session *session, struct span payload);
 
-/* h2_headers.c: the parts of a HEADERS or CONTINUATION frame. */
+/* h2_header_frames.c: the parts of a HEADERS or CONTINUATION frame. */
 void h2_headers_begin(struct h2_session *session, const struct h2_header *header);
 void h2_headers_priority(struct h2_session *session, uint32_t depends_on);
 void h2_headers_piece(struct h2_session *session, struct span piece, bool last_of_frame);

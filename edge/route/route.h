@@ -7,7 +7,7 @@
 #pragma once
 
 #include "edge/cache/cacheability_rules.h"
-#include "edge/files/document_root.h"
+#include "edge/files/file_lookup.h"
 #include "edge/filter/compress_eligibility.h"
 #include "edge/filter/security_headers.h"
 #include "edge/guard/guard.h"

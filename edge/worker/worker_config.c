@@ -8,7 +8,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "edge/http/edge_metrics.h"
-#include "edge/outcome/request_sampler.h"
+#include "edge/outcome/sampling_rate.h"
 #include "edge/rescue/target_selection.h"
 
 #define CONFIG_NODE_KIND OBJ_KIND('w', 'r', 'l', 'd')

@@ -17,7 +17,7 @@
 #include "gtm/policy/planner.h"
 #include "gtm/worker/worker.h"
 #include "gtm/xfr/notify_out.h"
-#include "gtm/xfr/secondary_refresh.h"
+#include "gtm/xfr/secondary_zone.h"
 #include "gtm/xfr/zone_update_batch.h"
 
 enum gtm_control_metric {

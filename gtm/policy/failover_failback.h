@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "gtm/policy/health_signals.h"
+#include "gtm/policy/capacity_signals.h"
 #include "gtm/policy/region_probe_votes.h"
 
 enum finding {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * table: builds a steer table from a decision: one row for each steered name, with its TTL and its
- * `fallback` addresses. eligible_edges.c lists the addresses of each region.
+ * `fallback` addresses. edge_select.c lists the addresses of each region.
  */
 #include "gtm/steer/table.h"
 

@@ -8,7 +8,7 @@
 #include "edge/http/http_char.h"
 #include "edge/http1/h1_parse.h"
 #include "edge/http1/h1_serialize.h"
-#include "edge/http2/hpack_decode.h"
+#include "edge/http2/h2_header_decode.h"
 #include "edge/http2/hpack_encode.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

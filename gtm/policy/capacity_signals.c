@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * health_signals: sums up the capacity, load and health that a region's edges report.
+ * capacity_signals: sums up the capacity, load and health that a region's edges report.
  */
-#include "gtm/policy/health_signals.h"
+#include "gtm/policy/capacity_signals.h"
 
 #include <math.h>
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * fetch_next_origin: picks the origin for each try, and queues the fetch while all are full.
+ * fetch_pick_origin: picks the origin for each try, and queues the fetch while all are full.
  */
 #include "core/base/error.h"
 #include "edge/fetch/fetch_priv.h"

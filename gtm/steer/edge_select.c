@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * eligible_edges: selects the addresses that DNS answers with. For each name and each region that
+ * edge_select: selects the addresses that DNS answers with. For each name and each region that
  * is up, the candidates are the allowed addresses of working edges that pass their probes. If no
  * region is up, it fails open, because an answer that may fail is better than none.
  *
@@ -10,7 +10,7 @@
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
-#include "gtm/policy/health_signals.h"
+#include "gtm/policy/capacity_signals.h"
 #include "gtm/steer/table.h"
 
 /* ---- eligible edges ---- */

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * keyring_file: the parser stops at the first error, because a tool writes the file.
+ * keyring_format: the parser stops at the first error, because a tool writes the file.
  */
-#include "cluster/identity/keyring_file.h"
+#include "cluster/identity/keyring_format.h"
 
 #include <stdio.h>
 

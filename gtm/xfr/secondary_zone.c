@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * secondary_refresh: a zone file's mtime is the last confirmation by a primary, so it survives a
+ * secondary_zone: a zone file's mtime is the last confirmation by a primary, so it survives a
  * restart.
  */
-#include "gtm/xfr/secondary_refresh.h"
+#include "gtm/xfr/secondary_zone.h"
 
 #include <fcntl.h>
 #include <stdio.h>

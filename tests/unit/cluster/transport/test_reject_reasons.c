@@ -4,7 +4,7 @@
  */
 #include "tests/unit/cluster/fixture.h"
 
-#include "cluster/transport/reject.h"
+#include "cluster/transport/reject_reasons.h"
 
 static void every_outcome_has_a_reason(void **state)
 {

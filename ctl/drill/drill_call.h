@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * coordinator: the record, clock and admin requests of a running drill. The requests are
+ * drill_call: the record, clock and admin requests of a running drill. The requests are
  * independent, so a member that hangs delays neither other members nor the lease renewal.
  */
 #pragma once

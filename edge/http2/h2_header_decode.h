@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * hpack_decode: decodes header blocks (RFC 7541) into a struct http_head with nghttp2's inflater,
- * and validates them (RFC 9113 8). An invalid header is a stream error and leaves the inflater
- * usable; invalid HPACK is a connection error.
+ * h2_header_decode: decodes header blocks (RFC 7541) into a struct http_head with nghttp2's
+ * inflater, and validates them (RFC 9113 8). An invalid header is a stream error and leaves the
+ * inflater usable; invalid HPACK is a connection error.
  */
 #pragma once
 

@@ -4,7 +4,7 @@
  */
 #include "tests/unit/edge/files/folder.h"
 
-#include "edge/files/document_root.h"
+#include "edge/files/file_lookup.h"
 
 struct site {
 	struct folder folder;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * coordinator: a request that cannot be started gets the same callback as one that failed.
+ * drill_call: a request that cannot be started gets the same callback as one that failed.
  */
-#include "ctl/drill/coordinator.h"
+#include "ctl/drill/drill_call.h"
 
 #include "core/base/error.h"
 

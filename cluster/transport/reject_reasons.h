@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * reject: the reasons for dropping a packet or connection, as used in metrics and logs.
+ * reject_reasons: the reasons for dropping a packet or connection, as used in metrics and logs.
  */
 #pragma once
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * request_sampler: selects the requests whose outcome is reported, and sends the samples to the
+ * sampling_rate: selects the requests whose outcome is reported, and sends the samples to the
  * control thread in batches. One per worker; the worker's thread.
  */
 #pragma once
@@ -8,7 +8,7 @@
 #include "core/base/rng.h"
 #include "core/event/mailbox.h"
 #include "edge/outcome/error_rate_windows.h"
-#include "edge/outcome/long_poll_times.h"
+#include "edge/outcome/path_response_times.h"
 
 enum {
 	OUTCOME_SAMPLES_PER_S = 128, /* for each service and class, by all workers together */

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * request_sampler: sampling follows the previous second's request count, so that samples spread
+ * sampling_rate: sampling follows the previous second's request count, so that samples spread
  * evenly.
  */
-#include "edge/outcome/request_sampler.h"
+#include "edge/outcome/sampling_rate.h"
 
 #include <string.h>
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * document_root: maps a request path to a static file (root, index, try). Built once per route,
+ * file_lookup: maps a request path to a static file (root, index, try). Built once per route,
  * then read by any thread. A worker searches without blocking on the disk; if that fails, a thread
  * of thread_pool.h repeats the search and may block.
  */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * keyring_file: the file that every member shares. It holds the CA's public key, which verifies
+ * keyring_format: the file that every member shares. It holds the CA's public key, which verifies
  * certificates, and the group secrets, which reject outsiders before any signature is checked.
  * Plain values; any thread. The file has one entry per line, and `#` begins a comment:
  *

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h2_headers: matches incoming header blocks to streams, and checks that the stream's state allows
- * them. Even a rejected block is decoded, because the HPACK table belongs to the connection.
+ * h2_header_frames: matches incoming header blocks to streams, and checks that the stream's state
+ * allows them. Even a rejected block is decoded, because the HPACK table belongs to the connection.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * hpack_decode: validates each header as the inflater emits it. After a block's first error, its
- * headers are skipped but still inflated, because the dynamic table belongs to the connection.
+ * h2_header_decode: validates each header as the inflater emits it. After a block's first error,
+ * its headers are skipped but still inflated, because the dynamic table belongs to the connection.
  */
-#include "edge/http2/hpack_decode.h"
+#include "edge/http2/h2_header_decode.h"
 
 #include "core/base/error.h"
 #include "core/base/obj.h"

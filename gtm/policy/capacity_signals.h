@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * health_signals: the capacity and load of one service in one region, and the share of that
+ * capacity_signals: the capacity and load of one service in one region, and the share of that
  * capacity that works, from the reports of the region's edges. Pure; any thread.
  */
 #pragma once

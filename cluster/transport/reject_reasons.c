@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cluster/transport/reject.h"
+#include "cluster/transport/reject_reasons.h"
 
 #include "core/base/must.h"
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * document_root: tries the configured paths in order until one names a file.
+ * file_lookup: tries the configured paths in order until one names a file.
  */
-#include "edge/files/document_root.h"
+#include "edge/files/file_lookup.h"
 
 #include <fcntl.h>
 #include <limits.h>

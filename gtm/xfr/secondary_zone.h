@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * secondary_refresh: keeps secondary zones up to date (RFC 1034 4.3.5). It queries the primaries on
+ * secondary_zone: keeps secondary zones up to date (RFC 1034 4.3.5). It queries the primaries on
  * NOTIFY and by the SOA timers, and expires a zone that none confirms in time. The control
  * thread's.
  */

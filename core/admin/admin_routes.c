@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * admin_handler: routes a local or forwarded admin request to its handler, and responds.
+ * admin_routes: routes a local or forwarded admin request to its handler, and responds.
  */
 #include "core/admin/admin_priv.h"
 
