@@ -115,34 +115,6 @@ static bool check_body_limit(struct exchange *x)
 	return !max_bytes || !x->request->has_length || x->request->body_length <= max_bytes;
 }
 
-static bool has_same_guards(const struct route_conf *a, const struct route_conf *b)
-{
-	bool same = a->n_guards == b->n_guards;
-
-	for (size_t i = 0; same && i < a->n_guards; i++)
-		same = strcmp(a->guards[i], b->guards[i]) == 0;
-	return same;
-}
-
-/* Routes match the path as received, and it is forwarded unchanged. Most origins read /%61dmin as
- * /admin, so such a path could bypass the guards of /admin. */
-static bool evades_guards(const struct exchange *x, struct match_request *request)
-{
-	const struct route *other;
-	struct request_captures captures;
-	struct span normalized;
-
-	if (!x->service->routes.guarded)
-		return false;
-	if (path_resolve_lenient(request->path, x->arena, &normalized) < 0)
-		return true;
-	if (normalized.at == request->path.at)
-		return false;
-	request->path = normalized;
-	int r = route_find(&x->service->routes, request, &other, &captures);
-	return r < 0 || (r == ROUTE_FOUND && !has_same_guards(x->route->conf, other->conf));
-}
-
 /* Returns false if the request was refused or redirected. */
 static bool select_route(struct exchange *x)
 {
@@ -161,7 +133,7 @@ static bool select_route(struct exchange *x)
 			r = route_find(&x->service->routes, &request, &x->route, &x->captures);
 		}
 	}
-	bool evades = r == ROUTE_FOUND && evades_guards(x, &request);
+	bool evades = r == ROUTE_FOUND && guard_stage_is_evaded(x, &request);
 	if (request.n_limits)
 		metric_add(x->ctx->metrics, EDGE_METRIC_REGEX_LIMITS, request.n_limits);
 	if (r != ROUTE_FOUND)

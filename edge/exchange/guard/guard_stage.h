@@ -7,6 +7,9 @@
 
 #include "edge/exchange/state_machine/api.h"
 
+/* Routes match the path as received, and it is forwarded unchanged. Most origins read /%61dmin as
+ * /admin, so such a path could bypass the guards of /admin. */
+bool guard_stage_is_evaded(const struct exchange *x, struct match_request *request);
 /* For a route with guards. Errors: -ENOBUFS. */
 int guard_stage_begin(struct exchange *x);
 enum exchange_step step_guard(struct exchange *x);
