@@ -112,6 +112,7 @@ void h1_server_run_later(struct h1_request *request);
 /* Closes the connection. An active exchange gets on_gone. With `notify`, on_closed is called. */
 void h1_server_end(struct h1_server *server, enum close_reason reason, bool notify);
 
+/* h1_server.c */
 bool h1s_can_read(const struct h1_server *server);
 void h1s_update_interest(struct h1_server *server, bool read);
 void h1s_reject(struct h1_server *server, enum close_reason reason);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tcp_relay: the states, timeouts and half-close of a TCP connection.
+ * tcp_relay: routes a TCP connection to an origin and relays its data in both directions, with
+ * timeouts and half-close.
  *
  * The states are HELLO (only with routes), CONNECT and OPEN. The ClientHello is the first data that
  * the origin gets. Once data may have flowed, a failure resets the remaining side, so that it

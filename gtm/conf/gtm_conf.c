@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * gtm_conf: the key tables, and the checks that they cannot express. Those of a zone are in
- * zone_checks.c.
+ * gtm_conf: the key tables, and the checks that they cannot express. A zone's checks are in
+ * zone_checks.c and key_directory.c.
  */
 #include "gtm/conf/gtm_conf.h"
 

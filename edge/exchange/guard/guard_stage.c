@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * guard_stage: keeps the request's state in the guard chain until the exchange ends.
+ * guard_stage: keeps the request's state in the guard chain until the exchange ends. Also detects
+ * a path that an origin could resolve to a route with different guards.
  */
 #include "edge/exchange/guard/guard_stage.h"
 

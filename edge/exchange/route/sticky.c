@@ -72,7 +72,7 @@ int sticky_write_cookie(const struct exchange *x, const struct pool_sticky_conf 
 	bool secure = conf->secure || conn_info_is_tls(x->conn);
 	struct buf text;
 
-	buf_init(&text, COOKIE_BYTES);
+	buf_init(&text, STICKY_COOKIE_BYTES);
 	buf_printf(&text, "%s; Path=%s", pair, conf->path);
 	if (conf->ttl_ms) /* rounded up: Max-Age=0 would delete the cookie */
 		buf_printf(&text, "; Max-Age=%" PRId64, (conf->ttl_ms + MS_PER_S - 1) / MS_PER_S);
@@ -109,7 +109,7 @@ int sticky_add_cookie(const struct exchange *x, struct http_head *head)
 {
 	const struct pool_conf *conf = x->config->pools[x->pool].conf;
 	uint64_t sticky = fetch_sticky(x->fetch);
-	char pair[COOKIE_BYTES];
+	char pair[STICKY_COOKIE_BYTES];
 
 	if (!conf->sticky.set || sticky == 0)
 		return 0;

@@ -10,7 +10,7 @@
 
 struct exchange;
 
-enum { COOKIE_BYTES = 512 };
+enum { STICKY_COOKIE_BYTES = 512 };
 
 /* The hashes for `client_hash` and `hash`, equal on all edges. 0 means no key, and the origin is
  * then selected at random. The key is expanded in the arena. */

@@ -56,7 +56,7 @@ int sticky_select_pool(struct exchange *x)
 
 int sticky_add_split_cookie(const struct exchange *x, struct http_head *head)
 {
-	char pair[COOKIE_BYTES];
+	char pair[STICKY_COOKIE_BYTES];
 
 	if (!x->split_is_new)
 		return 0;
