@@ -13,7 +13,7 @@ BANNED = [
     (re.compile(r"\b(TODO|FIXME|XXX|HACK)\b"), "nothing is left open without an issue"),
 ]
 # The daemons save whole files through core/state/state_file.h, except for these.
-STATE_BANNED = [(re.compile(r"\b(small_file_(write|write_soon|create)|rename|renameat)\((?!\))"),
+STATE_BANNED = [(re.compile(r"\b(small_file_(write\w*|create)|rename|renameat)\((?!\))"),
                  "use core/state/state_file.h")]
 MAY_REPLACE_FILES = (
     "tests/", "ctl/", "core/state/", "core/base/small_file.",
