@@ -325,11 +325,6 @@ static const struct exchange_pipeline pipeline = {
 };
 /* clang-format on */
 
-static void on_exchange_task(void *arg)
-{
-	exchange_resume(OBJ_CAST(struct exchange, arg, EXCHANGE_KIND), STEP_AGAIN);
-}
-
 static void on_exchange_timeout(void *arg)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
@@ -484,7 +479,7 @@ void *exchange_begin(void *arg, struct responder *responder, struct http_head *h
 		.state = EXCHANGE_ROUTE,
 		.pipeline = &pipeline,
 		.responder = responder,
-		.task = { .fn = on_exchange_task, .arg = x },
+		.task = { .fn = exchange_on_wakeup, .arg = x },
 	};
 	if (x->config->maps && (x->maps = ARENA_NEW(arena, struct map_view)))
 		*x->maps = map_view_of(x->config->maps, x->config->scratch, ctx->metrics, arena);

@@ -62,11 +62,6 @@ bool lookup_may_reuse(const struct exchange *x, const struct cache_object *objec
 
 /* ---- waiting ---- */
 
-static void on_lookup_wakeup(void *arg)
-{
-	exchange_resume(OBJ_CAST(struct exchange, arg, EXCHANGE_KIND), STEP_AGAIN);
-}
-
 int lookup_wait(struct exchange *x, enum inflight_state state, uint64_t filled)
 {
 	struct cache_lookup *lookup = x->lookup;
@@ -74,7 +69,7 @@ int lookup_wait(struct exchange *x, enum inflight_state state, uint64_t filled)
 	if (state == INFLIGHT_PENDING && lookup->outcome != LOOKUP_HIT && !x->head_sent)
 		outcome_on_origin(x);
 	if (!lookup->wakeup)
-		lookup->wakeup = wakeup_new(x->ctx->mailbox, on_lookup_wakeup, x);
+		lookup->wakeup = wakeup_new(x->ctx->mailbox, exchange_on_wakeup, x);
 	if (!lookup->wakeup)
 		return err_new(-ENOMEM);
 	if (lookup->wakeup->pending)

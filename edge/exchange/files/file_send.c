@@ -284,11 +284,6 @@ static ssize_t file_append_chunk(struct exchange *x)
 	return file_read_blocks(x);
 }
 
-static void on_file_retry(void *arg)
-{
-	exchange_resume(OBJ_CAST(struct exchange, arg, EXCHANGE_KIND), STEP_AGAIN);
-}
-
 static enum file_chunk_status file_wait_chunk(struct exchange *x, ssize_t n)
 {
 	struct file_send *sender = x->file;
@@ -297,7 +292,7 @@ static enum file_chunk_status file_wait_chunk(struct exchange *x, ssize_t n)
 		n = -ENOMEM;
 	if (n == -EAGAIN)
 		return CHUNK_WAITS;
-	loop_timer_init(&sender->retry, x->ctx->loop, on_file_retry, x);
+	loop_timer_init(&sender->retry, x->ctx->loop, exchange_on_wakeup, x);
 	loop_timer_set(&sender->retry, mono_add_ms(loop_now(x->ctx->loop), RETRY_MS));
 	return CHUNK_WAITS;
 }

@@ -103,6 +103,8 @@ enum exchange_step {
 
 /* Continues after an event, as if the stage had returned `step`. It can end the exchange. */
 void exchange_resume(struct exchange *x, enum exchange_step step);
+/* A timer or task callback whose argument is the exchange. It resumes with STEP_AGAIN. */
+void exchange_on_wakeup(void *arg);
 /* Runs the current stage again in the loop's next iteration. */
 void exchange_yield(struct exchange *x);
 /* Buffers the whole request body first. A larger body is refused, unless a guard accepts it. */

@@ -58,6 +58,11 @@ void exchange_resume(struct exchange *x, enum exchange_step step)
 	}
 }
 
+void exchange_on_wakeup(void *arg)
+{
+	exchange_resume(OBJ_CAST(struct exchange, arg, EXCHANGE_KIND), STEP_AGAIN);
+}
+
 void exchange_yield(struct exchange *x)
 {
 	loop_defer(x->ctx->loop, &machine_of(x)->task);
