@@ -1,6 +1,8 @@
 # proto: generates C from the protobuf schemas of gossip, dnstap and OTLP.
 set(generated)
-foreach(name acme cluster dnstap otlp probes steering)
+file(GLOB schemas CONFIGURE_DEPENDS *.proto)
+foreach(schema ${schemas})
+	cmake_path(GET schema STEM name)
 	set(made ${CMAKE_CURRENT_BINARY_DIR}/${name}.pb-c.c ${CMAKE_CURRENT_BINARY_DIR}/${name}.pb-c.h)
 	add_custom_command(
 		OUTPUT ${made}

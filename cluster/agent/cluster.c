@@ -177,6 +177,16 @@ int cluster_start(const struct cluster_start *start, struct cluster **ret_cluste
 	return 0;
 }
 
+const uint8_t *cluster_ca_public(const struct cluster *cluster)
+{
+	return cluster->ca_key;
+}
+
+const struct sign_key *cluster_member_key(const struct cluster *cluster)
+{
+	return cluster->agent.identity->key;
+}
+
 /* ---- stop ---- */
 
 struct cluster_stop_request {

@@ -9,6 +9,7 @@
 #include "cluster/latency/rtt_digest.h"
 #include "cluster/model/view.h"
 #include "core/base/buf.h"
+#include "core/base/crypto.h"
 #include "core/base/json.h"
 #include "core/listen/sock.h"
 
@@ -117,6 +118,10 @@ int cluster_start(const struct cluster_start *start, struct cluster **ret_cluste
 void cluster_stop(struct cluster *cluster);
 /* Stops without leaving: after a binary upgrade, the new process continues as the same member. */
 void cluster_hand_over(struct cluster *cluster);
+
+/* The CA's public key, and this member's private key. Any thread; valid until cluster_stop(). */
+const uint8_t *cluster_ca_public(const struct cluster *cluster); /* CRYPTO_KEY_BYTES */
+const struct sign_key *cluster_member_key(const struct cluster *cluster);
 
 /* fn runs in the mailbox's thread with the current view and each new one, and owns that reference.
  * Any thread. The mailbox must stay open until cluster_stop() has returned. */

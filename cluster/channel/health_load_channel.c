@@ -114,7 +114,7 @@ int cluster_report_record(struct cluster *cluster, enum record_kind kind, struct
 {
 	if (bytes.len > GOSSIP_RECORD_MAX_BYTES)
 		return err_new(-EINVAL);
-	return send_fact_report(cluster, FACT_RECORDS + kind, bytes, 0);
+	return send_fact_report(cluster, fact_record_key(kind), bytes, 0);
 }
 
 static int health_load_channel_start(struct agent *agent, const struct cluster_start *start)

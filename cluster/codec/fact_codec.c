@@ -15,7 +15,7 @@ bool fact_is_urgent(uint32_t key)
 	return key == FACT_DRAIN || key == FACT_ROLE || fact_is_services(key) ||
 	       key == FACT_RECORDS + RECORD_PROBE_RESULTS ||
 	       key == FACT_RECORDS + RECORD_OVERRIDES || key == FACT_RECORDS + RECORD_DRILLS ||
-	       key == FACT_RECORDS + RECORD_REACH;
+	       key == FACT_RECORDS + RECORD_REACH || key == fact_record_key(RECORD_ROLLOUT);
 }
 
 bool fact_is_allowed(uint32_t key, unsigned roles)
@@ -23,7 +23,9 @@ bool fact_is_allowed(uint32_t key, unsigned roles)
 	bool is_edge_only = key == FACT_LOAD || key == FACT_ROLE || fact_is_services(key) ||
 			    fact_is_summary(key);
 
-	if (key == FACT_RECORDS + RECORD_ACME || key == FACT_RECORDS + RECORD_REACH)
+	if (key == FACT_RECORDS + RECORD_ACME || key == FACT_RECORDS + RECORD_REACH ||
+	    key == fact_record_key(RECORD_CONFIG) || key == fact_record_key(RECORD_ROLLOUT) ||
+	    key == fact_record_key(RECORD_FORGOTTEN))
 		return true;
 	if (key == FACT_RECORDS + RECORD_RESCUE_ROUTES)
 		return (roles & ROLE_EDGE) != 0;

@@ -39,13 +39,20 @@ enum fact_key {
 	FACT_KEYRING = 4,
 	FACT_EVICTIONS = 5,
 	FACT_ROLE = 6,
-	FACT_RECORDS = 7,   /* plus enum record_kind */
-	FACT_SERVICES = 16, /* plus the page index */
-	FACT_SUMMARY = 32,  /* plus the page index */
+	FACT_RECORDS = 7,       /* see fact_record_key() */
+	FACT_SERVICES = 16,     /* plus the page index */
+	FACT_SUMMARY = 32,      /* plus the page index */
+	FACT_MORE_RECORDS = 64, /* those from RECORD_CONFIG on */
 };
+static inline uint32_t fact_record_key(enum record_kind kind)
+{
+	return kind < RECORD_CONFIG ? FACT_RECORDS + kind
+				    : FACT_MORE_RECORDS + (kind - RECORD_CONFIG);
+}
 static inline bool fact_is_record(uint32_t key)
 {
-	return key >= FACT_RECORDS && key < FACT_RECORDS + N_RECORD_KINDS;
+	return (key >= FACT_RECORDS && key < FACT_SERVICES) ||
+	       (key >= FACT_MORE_RECORDS && key < fact_record_key(N_RECORD_KINDS));
 }
 static inline bool fact_is_services(uint32_t key)
 {

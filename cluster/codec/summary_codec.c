@@ -23,6 +23,10 @@ static Meridian__RosterRow *encode_summary_row(const struct summary_row *row, si
 	to->staleness = row->staleness;
 	to->addr = pb_borrow_addr(&row->gossip_addr, storage->addr);
 	to->node = pb_borrow(row->node);
+	to->has_config = row->config.len > 0;
+	to->config = pb_borrow(row->config);
+	to->has_rollout = row->rollout.len > 0;
+	to->rollout = pb_borrow(row->rollout);
 	to->health = pb_borrow(span_of(row->health, n_services));
 	to->capacities_rps = row->capacities_rps;
 	to->n_capacities_rps = row->capacities_rps ? n_services : 0;
@@ -111,6 +115,15 @@ static bool decode_capacities(const uint32_t *from, size_t n, size_t n_services,
 	return true;
 }
 
+static struct span copy_summary_record(ProtobufCBinaryData from, struct arena *arena)
+{
+	struct span copy = from.len > 0 && from.len <= SUMMARY_RECORD_MAX_BYTES
+				   ? arena_copy(arena, pb_span(&from))
+				   : SPAN_NONE;
+
+	return copy.at ? copy : SPAN_NONE;
+}
+
 static bool decode_summary_row(const Meridian__RosterRow *from, size_t n_services,
 			       struct arena *arena, struct summary_row *row)
 {
@@ -123,6 +136,8 @@ static bool decode_summary_row(const Meridian__RosterRow *from, size_t n_service
 		.draining = from->draining,
 		.staleness = from->staleness > REPORT_WITHDRAWN ? REPORT_STALE : from->staleness,
 		.node = arena_copy(arena, pb_span(&from->node)),
+		.config = copy_summary_record(from->config, arena),
+		.rollout = copy_summary_record(from->rollout, arena),
 		.health = arena_copy(arena, pb_span(&from->health)).at,
 		.secrets.n = from->secrets.len / sizeof(row->secrets.fingerprints[0]),
 	};

@@ -27,7 +27,8 @@ struct summary_row {
 	bool draining;
 	enum staleness staleness;
 	struct addr gossip_addr;
-	struct span node; /* its encoded node fact */
+	struct span node;            /* its encoded node fact */
+	struct span config, rollout; /* its records; empty: none */
 	const uint8_t
 		*health; /* per service of the page: enum health_state or SUMMARY_NO_SERVICE */
 	uint32_t *capacities_rps; /* per service; NULL: none has a capacity */

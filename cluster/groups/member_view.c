@@ -141,10 +141,10 @@ static void decode_load_fact(struct groups *groups, const struct member *member,
 static void copy_member_records(const struct member *member, struct view *view,
 				struct view_member *out)
 {
-	for (uint32_t record = 0; record < N_RECORD_KINDS; record++) {
-		if (fact_is_allowed(FACT_RECORDS + record, out->roles))
+	for (enum record_kind record = 0; record < N_RECORD_KINDS; record++) {
+		if (fact_is_allowed(fact_record_key(record), out->roles))
 			out->records[record] = view_bytes(
-				view, facts_bytes(&member->facts, FACT_RECORDS + record));
+				view, facts_bytes(&member->facts, fact_record_key(record)));
 	}
 }
 
@@ -180,6 +180,8 @@ bool member_view_from_row(struct groups *groups, const struct summary_fact *summ
 	out->roles = ROLE_EDGE;
 	out->draining = row->draining;
 	out->staleness = row->staleness;
+	out->records[RECORD_CONFIG] = view_bytes(view, row->config);
+	out->records[RECORD_ROLLOUT] = view_bytes(view, row->rollout);
 	decode_node_fact(&groups->decoder, row->node, view, out);
 	out->services = view_services(view, summary->n_services);
 	for (size_t i = 0; out->services && i < summary->n_services; i++) {

@@ -65,6 +65,13 @@ static bool collect_page_services(const struct summary_page *page, struct summar
 }
 
 /* A suspect is reported as alive, because suspicion is temporary. */
+static struct span summary_record(const struct member *member, enum record_kind kind)
+{
+	struct span bytes = facts_bytes(&member->facts, fact_record_key(kind));
+
+	return bytes.len <= SUMMARY_RECORD_MAX_BYTES ? bytes : SPAN_NONE;
+}
+
 static bool fill_summary_row(struct groups *groups, const struct summary_page *page, size_t i,
 			     struct summary_fact *summary)
 {
@@ -93,6 +100,8 @@ static bool fill_summary_row(struct groups *groups, const struct summary_page *p
 		.staleness = described->staleness,
 		.gossip_addr = member->alive.addr,
 		.node = node.len <= SUMMARY_MAX_NODE_BYTES ? node : SPAN_NONE,
+		.config = summary_record(member, RECORD_CONFIG),
+		.rollout = summary_record(member, RECORD_ROLLOUT),
 		.health = health,
 		.capacities_rps = has_capacity ? capacities_rps : NULL,
 		.secrets = member_view_secrets(groups, member),

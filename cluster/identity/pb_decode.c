@@ -66,12 +66,10 @@ size_t pb_pack(const ProtobufCMessage *message, uint8_t *at, size_t max)
 	return len > max ? 0 : protobuf_c_message_pack(message, at);
 }
 
-int pb_pack_record(const ProtobufCMessage *message, struct buf *out)
+int pb_pack_into(const ProtobufCMessage *message, struct buf *out)
 {
 	size_t len = protobuf_c_message_get_packed_size(message);
 
-	if (len > GOSSIP_RECORD_MAX_BYTES || len > out->max_bytes - out->len)
-		return -EMSGSIZE;
 	if (len == 0)
 		return 0;
 	uint8_t *at = buf_reserve(out, len);
@@ -79,6 +77,15 @@ int pb_pack_record(const ProtobufCMessage *message, struct buf *out)
 		return err_new(-ENOMEM);
 	buf_grew(out, protobuf_c_message_pack(message, at));
 	return 0;
+}
+
+int pb_pack_record(const ProtobufCMessage *message, struct buf *out)
+{
+	size_t len = protobuf_c_message_get_packed_size(message);
+
+	if (len > GOSSIP_RECORD_MAX_BYTES || len > out->max_bytes - out->len)
+		return -EMSGSIZE;
+	return err_pass(pb_pack_into(message, out));
 }
 
 ProtobufCBinaryData pb_borrow_addr(const struct addr *addr, uint8_t *at)

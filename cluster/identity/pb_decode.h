@@ -33,6 +33,8 @@ void pb_reset(struct pb_decoder *decoder);
 
 /* Returns the packed size, or 0 without writing anything if it exceeds `max`. */
 size_t pb_pack(const ProtobufCMessage *message, uint8_t *at, size_t max);
+/* Appends to `out`. Errors: -ENOMEM, also at the limit of `out`. */
+int pb_pack_into(const ProtobufCMessage *message, struct buf *out);
 /* Appends to `out`. Errors: -ENOMEM, -EMSGSIZE (too large for `out` or for a record). */
 int pb_pack_record(const ProtobufCMessage *message, struct buf *out);
 

@@ -77,9 +77,17 @@ enum record_kind {
 	RECORD_DRILLS,         /* drills, and the incident flag */
 	RECORD_ACME,           /* any member's: wanted and held certificates, and challenges */
 	RECORD_REACH,          /* any member's: per-address probes; a GTM's also requests them */
+	RECORD_CONFIG,         /* any member's: hashes of its configuration and zones */
+	RECORD_ROLLOUT,        /* any member's: its revision, and its part in a rollout */
+	RECORD_TOKENS,         /* join tokens, without their secrets */
+	RECORD_FORGOTTEN,      /* any member's: dead members that an operator has removed */
 	N_RECORD_KINDS,
 };
-enum { GOSSIP_RECORD_MAX_BYTES = 32 * 1024 };
+enum {
+	GOSSIP_RECORD_MAX_BYTES = 32 * 1024,
+	/* An edge's RECORD_CONFIG and RECORD_ROLLOUT reach its region's summary up to this size. */
+	SUMMARY_RECORD_MAX_BYTES = 64,
+};
 
 /* Identifies a group secret to operators. A view never contains the secret itself. */
 struct view_secret {

@@ -141,6 +141,7 @@ static void on_upgrade_complete(void *arg)
 
 	MUST(daemon->phase != DAEMON_STARTING && !daemon->has_successor);
 	fault_injector_close(daemon->faults);
+	features_close(&daemon->features);
 	if (daemon->cluster)
 		cluster_hand_over(TAKE(daemon->cluster));
 	reload_stop(daemon->reload);
@@ -162,6 +163,7 @@ void daemon_set_view(struct view *view, void *arg)
 	view_unref(daemon->view);
 	daemon->view = view;
 	daemon->ops->view_changed(daemon->arg);
+	features_view_changed(&daemon->features);
 }
 
 int daemon_join_cluster(struct daemon *daemon, struct cluster_start start)
@@ -179,6 +181,8 @@ int daemon_join_cluster(struct daemon *daemon, struct cluster_start start)
 	int r = cluster_start(&start, &daemon->cluster);
 	if (r == 0)
 		r = daemon->ops->joined(daemon->arg);
+	if (r == 0)
+		r = features_joined(&daemon->features);
 	if (r == 0)
 		r = cluster_subscribe(daemon->cluster, &daemon->mailbox, daemon_set_view, daemon);
 	return err_pass(r);
@@ -305,6 +309,28 @@ static int open_admin_port(struct daemon *daemon)
 	return err_pass(r < 0 ? r : keyring_add_routes(daemon->admin, &daemon->keyring));
 }
 
+static int open_features(struct daemon *daemon)
+{
+	daemon->features.env = (struct feature_env){
+		.loop = daemon->start.loop,
+		.mailbox = &daemon->mailbox,
+		.admin = daemon->admin,
+		.rpc = daemon->rpc,
+		.reload = daemon->reload,
+		.role = daemon->ops->role,
+		.conf = daemon->conf.file,
+		.node = daemon->conf.node,
+		.cluster_conf = daemon->conf.cluster,
+		.state_dir = daemon->conf.state_dir,
+		.is_upgrade = daemon->predecessor != NULL,
+		.cluster = &daemon->cluster,
+		.view = &daemon->view,
+		.hooks = daemon->ops->feature_hooks,
+		.arg = daemon->arg,
+	};
+	return err_pass(features_open(&daemon->features));
+}
+
 static int daemon_start(struct daemon *daemon)
 {
 	int r = init_process(daemon);
@@ -315,6 +341,8 @@ static int daemon_start(struct daemon *daemon)
 		r = open_admin_port(daemon);
 	if (r == 0) /* drops privileges and enters the sandbox */
 		r = process_confine(daemon->process, daemon->conf.process, daemon->conf.file);
+	if (r == 0)
+		r = open_features(daemon);
 	if (r == 0 && daemon->ops->prepare)
 		r = daemon->ops->prepare(daemon->arg);
 	if (r < 0)
@@ -365,6 +393,7 @@ void daemon_free(struct daemon *daemon)
 {
 	loop_timer_stop(&daemon->phase_timer);
 	fault_injector_close(daemon->faults);
+	features_close(&daemon->features);
 	daemon->ops->stop(daemon->arg);
 	cluster_stop(TAKE(daemon->cluster));
 	sock_offer_close(TAKE(daemon->offer));

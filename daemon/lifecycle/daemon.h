@@ -14,6 +14,7 @@
 #include "core/process/watchdog.h"
 #include "daemon/admin/keyring_rotation.h"
 #include "daemon/drill/fault_injection.h"
+#include "daemon/lifecycle/feature_table.h"
 
 enum daemon_phase {
 	DAEMON_STARTING, /* the sockets are bound, but no worker runs */
@@ -33,6 +34,7 @@ struct daemon_conf {
 	const struct admin_section *admin;
 	const struct process_section *process;
 	const struct cluster_conf *cluster; /* NULL: no cluster */
+	const char *state_dir;              /* NULL: none */
 	uint32_t n_workers;                 /* 0: one for each CPU */
 };
 
@@ -60,6 +62,7 @@ struct daemon {
 	struct rpc *rpc;
 	struct dashboard *dashboard;
 	struct keyring_routes keyring;
+	struct features features;
 	struct fault_injector *faults; /* created by add_routes() */
 	struct cluster *cluster;       /* NULL: none, not joined yet, or handed over */
 	struct view *view;             /* the latest; NULL: none yet */
@@ -78,6 +81,8 @@ struct daemon_ops {
 	size_t n_metrics;
 	void (*gauges)(struct metric_scrape *sheet, void *arg);
 	json_t *(*overview)(void *arg); /* optional; the GTM's part of the dashboard */
+
+	const struct feature_hooks *feature_hooks;
 
 	/* Start-up, in this order. create() returns a zeroed daemon with `arg` and `conf` set, or
 	 * NULL without memory. */

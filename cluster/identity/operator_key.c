@@ -1,0 +1,166 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * operator_key: the certificate has its own signature domain, so it never passes as a member's.
+ */
+#include "cluster/identity/operator_key.h"
+
+#include <stdio.h>
+#include <time.h>
+
+#include "cluster/identity/pb_decode.h"
+#include "cluster/identity/signed_bytes.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/state/state_file.h"
+#include "proto/rollout.pb-c.h"
+
+static const char operator_domain[] = "meridian operator 1";
+
+enum certificate_outcome operator_cert_check(const uint8_t ca_public[CRYPTO_KEY_BYTES],
+					     struct span bytes, int64_t wall_s,
+					     struct operator_cert *ret_cert)
+{
+	CLEANUP(pb_decoder_fini) struct pb_decoder decoder;
+	struct span packed;
+
+	pb_decoder_init(&decoder, OPERATOR_CERT_MAX_BYTES);
+	if (bytes.len > OPERATOR_CERT_MAX_BYTES)
+		return CERTIFICATE_MALFORMED;
+	if (!signed_bytes_open(ca_public, operator_domain, bytes, &packed))
+		return CERTIFICATE_FORGED;
+	const Meridian__OperatorBody *body =
+		(void *)pb_unpack(&decoder, &meridian__operator_body__descriptor, packed);
+	if (!body || body->public_key.len != CRYPTO_KEY_BYTES ||
+	    !pb_read_text(body->name, ret_cert->name, sizeof(ret_cert->name)) ||
+	    member_id_of(body->public_key.data, &ret_cert->id) < 0)
+		return CERTIFICATE_MALFORMED;
+	memcpy(ret_cert->public_key, body->public_key.data, CRYPTO_KEY_BYTES);
+	ret_cert->not_after_s = body->not_after_s;
+	return wall_s > body->not_after_s ? CERTIFICATE_EXPIRED : CERTIFICATE_OK;
+}
+
+static void add_hex_line(struct buf *text, const char *keyword, struct span value)
+{
+	char hex[2 * OPERATOR_CERT_MAX_BYTES + 1];
+
+	hex_write(value, hex);
+	buf_printf(text, "%s %s\n", keyword, hex);
+	crypto_wipe(hex, sizeof(hex));
+}
+
+static int issue_operator_cert(const struct sign_key *ca, const uint8_t seed[CRYPTO_KEY_BYTES],
+			       const char *name, int64_t not_after_s, struct buf *cert)
+{
+	Meridian__OperatorBody body = MERIDIAN__OPERATOR_BODY__INIT;
+	uint8_t public_key[CRYPTO_KEY_BYTES], packed[OPERATOR_CERT_MAX_BYTES];
+	struct sign_key *key;
+	int r = sign_key_new(seed, &key);
+
+	if (r < 0)
+		return err_pass(r);
+	sign_key_public(key, public_key);
+	sign_key_free(key);
+	body.public_key = pb_borrow(span_of(public_key, sizeof(public_key)));
+	body.name = pb_borrow(span_str(name));
+	body.not_after_s = not_after_s;
+	size_t len = pb_pack(&body.base, packed, sizeof(packed));
+	return err_pass(signed_bytes_pack(ca, operator_domain, span_of(packed, len), cert));
+}
+
+int operator_key_generate(const struct sign_key *ca, const char *name, int64_t not_after_s,
+			  struct buf *text)
+{
+	uint8_t seed[CRYPTO_KEY_BYTES], ca_public[CRYPTO_KEY_BYTES];
+	CLEANUP(buf_fini) struct buf cert;
+
+	buf_init(&cert, OPERATOR_CERT_MAX_BYTES);
+	if (!certificate_name_ok(span_str(name)))
+		return err_new(-EINVAL);
+	int r = sign_key_generate(seed);
+	if (r == 0)
+		r = issue_operator_cert(ca, seed, name, not_after_s, &cert);
+	if (r == 0) {
+		sign_key_public(ca, ca_public);
+		buf_printf(text, "# The Meridian operator key of %s. Keep it secret.\n", name);
+		add_hex_line(text, "cluster", span_of(ca_public, sizeof(ca_public)));
+		add_hex_line(text, "key", span_of(seed, sizeof(seed)));
+		add_hex_line(text, "certificate", buf_span(&cert));
+	}
+	crypto_wipe(seed, sizeof(seed));
+	return r == 0 && text->failed ? err_new(-ENOMEM) : err_pass(r);
+}
+
+/* The value of the last line with this keyword; empty: there is none. */
+static struct span keyword_value(struct span text, const char *keyword)
+{
+	struct span rest = span_skip_bom(text), line, value = SPAN_NONE;
+
+	while (span_cut(&rest, '\n', &line)) {
+		struct span word, after = span_trim(span_first(line, span_find(line, '\r')));
+
+		if (span_cut(&after, ' ', &word) && span_eq(word, span_str(keyword)))
+			value = span_trim(after);
+	}
+	return value;
+}
+
+static int operator_key_error(char *reterr, const char *text)
+{
+	snprintf(reterr, IDENTITY_ERROR_MAX, "%s; create a key with meridianctl cluster operator",
+		 text);
+	return err_new(-EINVAL);
+}
+
+int operator_key_parse(struct span text, int64_t wall_s, struct operator_key *ret_key, char *reterr)
+{
+	uint8_t seed[CRYPTO_KEY_BYTES], public_key[CRYPTO_KEY_BYTES];
+	struct span cert = keyword_value(text, "certificate");
+
+	*ret_key = (struct operator_key){ .cert_len = cert.len / 2 };
+	bool is_read =
+		ret_key->cert_len <= OPERATOR_CERT_MAX_BYTES &&
+		hex_read(cert, ret_key->cert_bytes, ret_key->cert_len) &&
+		hex_read(keyword_value(text, "cluster"), ret_key->ca_public, CRYPTO_KEY_BYTES) &&
+		hex_read(keyword_value(text, "key"), seed, sizeof(seed)) &&
+		sign_key_new(seed, &ret_key->key) == 0;
+	crypto_wipe(seed, sizeof(seed));
+	if (!is_read)
+		return operator_key_error(reterr, "this is not an operator key");
+	sign_key_public(ret_key->key, public_key);
+	enum certificate_outcome outcome = operator_cert_check(
+		ret_key->ca_public, operator_key_cert(ret_key), wall_s, &ret_key->cert);
+	if (outcome == CERTIFICATE_EXPIRED)
+		return operator_key_error(reterr, "the operator key has expired");
+	if (outcome != CERTIFICATE_OK ||
+	    memcmp(public_key, ret_key->cert.public_key, CRYPTO_KEY_BYTES) != 0)
+		return operator_key_error(reterr, "the operator key is damaged");
+	return 0;
+}
+
+int operator_key_load(const char *path, struct operator_key *ret_key, char *reterr)
+{
+	char cause[IDENTITY_ERROR_MAX];
+	struct buf text;
+
+	*ret_key = (struct operator_key){ .key = NULL };
+	buf_init(&text, OPERATOR_FILE_MAX_BYTES);
+	int r = small_file_check_private(path);
+	if (r == 0)
+		r = state_file_load(&state_plain, path, &text);
+	if (r == 0)
+		r = operator_key_parse(buf_span(&text), time(NULL), ret_key, cause);
+	else
+		snprintf(cause, sizeof(cause), "%s",
+			 r == -EPERM ? SMALL_FILE_NOT_PRIVATE : err_text(r));
+	if (r < 0)
+		snprintf(reterr, IDENTITY_ERROR_MAX, "%.300s: %.200s", path, cause);
+	if (text.len > 0)
+		crypto_wipe(text.at, text.len);
+	buf_fini(&text);
+	return err_pass(r);
+}
+
+void operator_key_fini(struct operator_key *key)
+{
+	sign_key_free(TAKE(key->key));
+}

@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * feature_table: lists the shared features. They open in this order, and close in reverse.
+ */
+#include "daemon/lifecycle/feature_table.h"
+
+#include "core/base/error.h"
+#include "core/base/obj.h"
+
+static const struct feature *const all_features[MAX_FEATURES + 1] = {
+	NULL,
+};
+
+int features_open(struct features *features)
+{
+	int r = 0;
+
+	for (size_t i = 0; r == 0 && all_features[i]; i++)
+		r = all_features[i]->open(&features->env, &features->states[i]);
+	return err_pass(r);
+}
+
+int features_joined(struct features *features)
+{
+	int r = 0;
+
+	for (size_t i = 0; r == 0 && all_features[i]; i++) {
+		if (features->states[i] && all_features[i]->joined)
+			r = all_features[i]->joined(features->states[i]);
+	}
+	return err_pass(r);
+}
+
+void features_view_changed(struct features *features)
+{
+	for (size_t i = 0; all_features[i]; i++) {
+		if (features->states[i] && all_features[i]->view_changed)
+			all_features[i]->view_changed(features->states[i]);
+	}
+}
+
+void features_close(struct features *features)
+{
+	for (size_t i = MAX_FEATURES; i-- > 0;) {
+		if (features->states[i])
+			all_features[i]->close(TAKE(features->states[i]));
+	}
+}

@@ -1,0 +1,263 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * bundle_store: the files are unpacked and synced before the bundle itself is saved, so a saved
+ * bundle always has all its files.
+ */
+#include "daemon/rollout/bundle_store.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <ftw.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <sys/stat.h>
+
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/state/state_file.h"
+
+enum { WALK_FDS = 16 };
+
+/* STATE/rollout/KIND/HASH, or STATE/rollout/KIND without an ID. */
+static int store_path(const char *state_dir, const char *kind, const struct bundle_id *id,
+		      char *ret_path)
+{
+	char hash[BUNDLE_HASH_TEXT] = "";
+
+	if (id)
+		hex_write(span_of(id->hash, sizeof(id->hash)), hash);
+	int n = snprintf(ret_path, SMALL_FILE_PATH_MAX, "%s/rollout/%s%s%s", state_dir, kind,
+			 id ? "/" : "", hash);
+	return n < SMALL_FILE_PATH_MAX ? 0 : err_new(-ENAMETOOLONG);
+}
+
+int bundle_store_files_dir(const char *state_dir, const struct bundle_id *id, char *ret_dir)
+{
+	return err_pass(store_path(state_dir, "files", id, ret_dir));
+}
+
+/* Creates the directories of `path` that end after `from` bytes. */
+static int make_parent_dirs(char *path, size_t from)
+{
+	for (char *slash = strchr(path + from, '/'); slash; slash = strchr(slash + 1, '/')) {
+		*slash = '\0';
+		int r = mkdir(path, 0700) < 0 && errno != EEXIST ? -errno : 0;
+		*slash = '/';
+		if (r < 0)
+			return err_new(r);
+	}
+	return 0;
+}
+
+static int remove_tree_entry(const char *path, const struct stat *st, int type, struct FTW *walk)
+{
+	(void)st;
+	(void)type;
+	(void)walk;
+	(void)remove(path);
+	return 0;
+}
+
+static void remove_tree(const char *dir)
+{
+	(void)nftw(dir, remove_tree_entry, WALK_FDS, FTW_DEPTH | FTW_PHYS);
+}
+
+static int write_bundle_file(const char *dir, size_t from, const struct bundle_file *file)
+{
+	char path[SMALL_FILE_PATH_MAX + BUNDLE_PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s/%s", dir, file->path);
+	int r = make_parent_dirs(path, from);
+	if (r < 0)
+		return err_pass(r);
+	CLEANUP(fd_drop) int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	if (fd < 0)
+		return err_new(-errno);
+	r = fd_write_all(fd, file->content);
+	return r == 0 && fdatasync(fd) < 0 ? err_new(-errno) : err_pass(r);
+}
+
+static int sync_dir(const char *dir)
+{
+	CLEANUP(fd_drop) int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+	return fd < 0 || fsync(fd) < 0 ? err_new(-errno) : 0;
+}
+
+static int save_bundle(const char *state_dir, const struct bundle_id *id,
+		       const struct bundle *bundle, struct span bytes)
+{
+	const struct state_file file = { .format = state_plain.format,
+					 .mode = 0600,
+					 .no_retry = true };
+	char dir[SMALL_FILE_PATH_MAX], path[SMALL_FILE_PATH_MAX];
+	int r = bundle_store_files_dir(state_dir, id, dir);
+
+	if (r == 0)
+		r = store_path(state_dir, "bundles", id, path);
+	if (r < 0)
+		return err_pass(r);
+	remove_tree(dir); /* an interrupted attempt */
+	for (size_t i = 0; r == 0 && i < bundle->n_files; i++)
+		r = write_bundle_file(dir, strlen(state_dir), &bundle->files[i]);
+	if (r == 0)
+		r = sync_dir(dir);
+	if (r == 0)
+		r = make_parent_dirs(path, strlen(state_dir));
+	if (r == 0)
+		r = state_file_save(&file, path, bytes);
+	if (r < 0)
+		remove_tree(dir);
+	return err_pass(r);
+}
+
+int bundle_store_add(const char *state_dir, const struct bundle_id *id, struct span bytes,
+		     char *reterr)
+{
+	static pthread_mutex_t lock =
+		PTHREAD_MUTEX_INITIALIZER; /* an upload may race with a fetch */
+	struct bundle_id actual;
+	struct bundle bundle;
+
+	if (bundle_id_of(bytes, &actual) < 0 || !bundle_id_equal(&actual, id)) {
+		snprintf(reterr, ROLLOUT_ERROR_MAX,
+			 "the bundle does not match its hash: it is forged or damaged");
+		return err_new(-EBADMSG);
+	}
+	int r = bundle_parse(bytes, &bundle, reterr);
+	pthread_mutex_lock(&lock);
+	if (r == 0 && !bundle_store_has(state_dir, id) &&
+	    (r = save_bundle(state_dir, id, &bundle, bytes)) < 0)
+		snprintf(reterr, ROLLOUT_ERROR_MAX,
+			 "cannot save the bundle in %.800s/rollout: %s; check the free space and "
+			 "the permissions",
+			 state_dir, err_text(r));
+	pthread_mutex_unlock(&lock);
+	bundle_fini(&bundle);
+	return err_pass(r);
+}
+
+bool bundle_store_has(const char *state_dir, const struct bundle_id *id)
+{
+	char path[SMALL_FILE_PATH_MAX];
+	struct stat st;
+
+	return store_path(state_dir, "bundles", id, path) == 0 && stat(path, &st) == 0 &&
+	       st.st_size == id->n_bytes && bundle_store_files_dir(state_dir, id, path) == 0 &&
+	       stat(path, &st) == 0;
+}
+
+int bundle_store_read(const char *state_dir, const struct bundle_id *id, size_t offset,
+		      size_t max_bytes, struct buf *out)
+{
+	char path[SMALL_FILE_PATH_MAX];
+	size_t len = offset < id->n_bytes ? MIN(max_bytes, id->n_bytes - offset) : 0;
+	int r = store_path(state_dir, "bundles", id, path);
+
+	if (r < 0)
+		return err_pass(r);
+	CLEANUP(fd_drop) int fd = open(path, O_RDONLY | O_CLOEXEC);
+	if (fd < 0)
+		return err_new(-errno);
+	if (len == 0)
+		return 0;
+	uint8_t *at = buf_reserve(out, len);
+	if (!at)
+		return err_new(-ENOMEM);
+	ssize_t n = pread(fd, at, len, (off_t)offset);
+	if (n != (ssize_t)len)
+		return err_new(n < 0 ? -errno : -EIO);
+	buf_grew(out, len);
+	return 0;
+}
+
+static void prune_store_dir(const char *state_dir, const char *kind, const struct bundle_id *keep,
+			    size_t n_keep)
+{
+	char path[SMALL_FILE_PATH_MAX];
+	DIR *dir = store_path(state_dir, kind, NULL, path) == 0 ? opendir(path) : NULL;
+	struct bundle_id id;
+
+	if (!dir)
+		return;
+	for (const struct dirent *entry; (entry = readdir(dir));) {
+		bool is_unused = hex_read(span_str(entry->d_name), id.hash, sizeof(id.hash));
+
+		for (size_t i = 0; is_unused && i < n_keep; i++)
+			is_unused = memcmp(keep[i].hash, id.hash, sizeof(id.hash)) != 0;
+		if (is_unused && store_path(state_dir, kind, &id, path) == 0)
+			remove_tree(path);
+	}
+	closedir(dir);
+}
+
+void bundle_store_prune(const char *state_dir, const struct bundle_id *keep, size_t n_keep)
+{
+	prune_store_dir(state_dir, "bundles", keep, n_keep);
+	prune_store_dir(state_dir, "files", keep, n_keep);
+}
+
+int bundle_store_set_current(const char *state_dir, const struct bundle_id *id)
+{
+	char link[SMALL_FILE_PATH_MAX], next[SMALL_FILE_PATH_MAX], dir[SMALL_FILE_PATH_MAX];
+	int r = bundle_store_files_dir(state_dir, id, dir); /* the longest of the paths */
+
+	if (r < 0)
+		return err_pass(r);
+	(void)store_path(state_dir, "current", NULL, link);
+	(void)store_path(state_dir, "current.next", NULL, next);
+	(void)unlink(next);
+	if (symlink(dir + strlen(state_dir) + strlen("/rollout/"), next) < 0 ||
+	    rename(next, link) < 0)
+		return err_new(-errno);
+	(void)store_path(state_dir, "", NULL, dir);
+	return err_pass(sync_dir(dir));
+}
+
+bool bundle_store_identify(const char *state_dir, const char *files_dir, struct bundle_id *ret_id)
+{
+	const char *slash = files_dir ? strrchr(files_dir, '/') : NULL;
+	char path[SMALL_FILE_PATH_MAX];
+	struct bundle_id id;
+	struct stat st;
+
+	if (!slash || !hex_read(span_str(slash + 1), id.hash, sizeof(id.hash)) ||
+	    store_path(state_dir, "bundles", &id, path) < 0 || stat(path, &st) < 0)
+		return false;
+	id.n_bytes = (uint32_t)st.st_size;
+	*ret_id = id;
+	return true;
+}
+
+int bundle_store_load_log(const char *state_dir, struct rollout_log *log, char *reterr)
+{
+	char path[SMALL_FILE_PATH_MAX];
+	CLEANUP(buf_fini) struct buf bytes;
+
+	buf_init(&bytes, ROLLOUT_LOG_MAX_BYTES);
+	int r = store_path(state_dir, "log", NULL, path);
+	if (r == 0)
+		r = state_file_load(&state_plain, path, &bytes);
+	if (r < 0) {
+		snprintf(reterr, ROLLOUT_ERROR_MAX, "%s", err_text(r));
+		return r == -ENOENT ? 0 : err_pass(r);
+	}
+	(void)rollout_log_merge(log, &(struct rollout_context){ .now = MONO_ZERO },
+				buf_span(&bytes), reterr);
+	return reterr[0] ? err_new(-EINVAL) : 0;
+}
+
+int bundle_store_save_log(const char *state_dir, const struct rollout_log *log)
+{
+	char path[SMALL_FILE_PATH_MAX];
+	CLEANUP(buf_fini) struct buf bytes;
+
+	buf_init(&bytes, ROLLOUT_LOG_MAX_BYTES);
+	int r = store_path(state_dir, "log", NULL, path);
+	if (r == 0)
+		r = make_parent_dirs(path, strlen(state_dir));
+	if (r == 0)
+		r = rollout_log_pack(log, SPAN_NONE, MONO_NEVER, &bytes);
+	return err_pass(r < 0 ? r : state_file_save(&state_plain, path, buf_span(&bytes)));
+}

@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * bundle_store: a managed member's files, in STATE/rollout:
+ *
+ *     log             the rollout log
+ *     bundles/HASH    a bundle, for other members and for an undo
+ *     files/HASH/     its files
+ *     current         a symbolic link to the files of the last good revision
+ *
+ * `state_dir` is the member's state_directory. Calls block on the disk. Any thread.
+ */
+#pragma once
+
+#include "cluster/rollout/rollout_log.h"
+#include "core/base/small_file.h"
+
+/* Checks that `bytes` are the valid bundle `id`, and saves and unpacks it. Errors, with `reterr`:
+ * -EBADMSG (other bytes), -EINVAL (as bundle_parse()), those of the disk. */
+int bundle_store_add(const char *state_dir, const struct bundle_id *id, struct span bytes,
+		     char *reterr);
+/* Whether bundle_store_add() has succeeded. */
+bool bundle_store_has(const char *state_dir, const struct bundle_id *id);
+/* Appends up to `max_bytes` of the bundle. Errors: -ENOENT, -ENOMEM, … */
+int bundle_store_read(const char *state_dir, const struct bundle_id *id, size_t offset,
+		      size_t max_bytes, struct buf *out);
+/* Writes the path of the bundle's files to `ret_dir` (SMALL_FILE_PATH_MAX). Errors: -ENAMETOOLONG.
+ */
+int bundle_store_files_dir(const char *state_dir, const struct bundle_id *id, char *ret_dir);
+/* Removes all bundles except `keep`. */
+void bundle_store_prune(const char *state_dir, const struct bundle_id *keep, size_t n_keep);
+
+/* Sets the files that the next start uses. Errors: those of the disk. */
+int bundle_store_set_current(const char *state_dir, const struct bundle_id *id);
+/* Identifies the bundle whose files are in `files_dir`. False: NULL, or not in the store. */
+bool bundle_store_identify(const char *state_dir, const char *files_dir, struct bundle_id *ret_id);
+
+/* Merges the saved log, if any. Errors: -EINVAL with `reterr`, -FORMAT_ENEWER, those of the disk.
+ */
+int bundle_store_load_log(const char *state_dir, struct rollout_log *log, char *reterr);
+int bundle_store_save_log(const char *state_dir, const struct rollout_log *log);
