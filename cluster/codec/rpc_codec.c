@@ -34,6 +34,21 @@ int direct_msg_decode(struct pb_decoder *decoder, struct span bytes, struct span
 	return CODEC_OK;
 }
 
+static void encode_rpc_signature(const struct rpc_message *message, Meridian__Call *to)
+{
+	if (!message->signature.input)
+		return;
+	to->has_signature_input = to->has_signature = to->has_recipient = true;
+	to->signature_input = pb_borrow(span_str(message->signature.input));
+	to->signature = pb_borrow(span_str(message->signature.signature));
+	to->recipient = pb_borrow(span_str(message->signature.recipient));
+	to->has_change_onward = message->method != ADMIN_GET && to->onward.len > 0;
+	if (to->has_change_onward) {
+		to->change_onward = to->onward;
+		to->onward.len = 0;
+	}
+}
+
 int rpc_encode(const struct rpc_message *message, struct buf *payload)
 {
 	uLongf n_deflated = MIN(compressBound(message->body.len), (uLong)DIRECT_MSG_MAX_BYTES);
@@ -61,6 +76,7 @@ int rpc_encode(const struct rpc_message *message, struct buf *payload)
 	to.is_routine = message->is_routine;
 	to.body_bytes = (uint32_t)message->body.len;
 	to.body = pb_borrow(span_of(deflated, n_deflated));
+	encode_rpc_signature(message, &to);
 
 	size_t len = meridian__call__get_packed_size(&to);
 	uint8_t *at = buf_reserve(payload, len);
@@ -76,6 +92,15 @@ static const char *decode_rpc_text(struct pb_decoder *decoder, ProtobufCBinaryDa
 	char *text = pb_alloc(decoder, size, 1);
 
 	return text && pb_read_text(from, text, size) ? text : NULL;
+}
+
+static bool decode_rpc_signature(struct pb_decoder *decoder, const Meridian__Call *from,
+				 struct signature_headers *headers)
+{
+	headers->input = decode_rpc_text(decoder, from->signature_input, SIGNATURE_HEADER_MAX);
+	headers->signature = decode_rpc_text(decoder, from->signature, SIGNATURE_HEADER_MAX);
+	headers->recipient = decode_rpc_text(decoder, from->recipient, SIGNATURE_RECIPIENT_MAX);
+	return headers->input && headers->signature && headers->recipient;
 }
 
 static bool rpc_kind_ok(const Meridian__Call *call)
@@ -103,13 +128,18 @@ bool rpc_decode(struct pb_decoder *decoder, struct span payload, struct rpc_mess
 		.body = span_of(body, len),
 		.method = (enum admin_method)from->method,
 		.target = decode_rpc_text(decoder, from->target, RPC_TARGET_MAX),
-		.forward_to = decode_rpc_text(decoder, from->onward, VIEW_NAME_MAX),
+		.forward_to = decode_rpc_text(
+			decoder, from->has_change_onward ? from->change_onward : from->onward,
+			VIEW_NAME_MAX),
 		.actor = decode_rpc_text(decoder, from->who, ADMIN_ACTOR_MAX),
 		.may_change = from->may_change,
 		.status = (int)from->status,
 		.is_json = from->is_json,
 		.is_routine = from->is_routine,
 	};
+	if (from->has_signature_input &&
+	    !decode_rpc_signature(decoder, from, &ret_message->signature))
+		return false;
 	if (from->has_sender && !pb_read_addr(from->sender, &ret_message->sender))
 		return false;
 	return ret_message->target && ret_message->forward_to && ret_message->actor;

@@ -28,6 +28,7 @@ struct rpc_message {
 	const char *actor;      /* the user on whose behalf it is sent; empty: the sender */
 	bool may_change;        /* that user may make changes */
 	struct addr sender;     /* the address for calling back; len 0: unset */
+	struct signature_headers signature; /* the operator's; it is verified by the receiver */
 
 	int status;
 	bool is_json, is_routine;

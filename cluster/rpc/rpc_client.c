@@ -6,6 +6,7 @@
 
 #include "cluster/rpc/rpc_priv.h"
 #include "core/base/error.h"
+#include "core/tls/tls.h"
 
 enum { MAX_PENDING = 4096 };
 
@@ -80,8 +81,10 @@ static const char *rpc_route_request(const struct rpc *rpc, const struct rpc_req
 	}
 	const struct view_member *to = rpc_find_target(view, at);
 	if (!to && view->is_regional) {
-		if (message->method != ADMIN_GET)
-			return "is outside this edge's region; connect to a GTM";
+		if (message->method != ADMIN_GET && !message->signature.input)
+			return "is outside this edge's region; connect to a GTM, or use "
+			       "--operator-key";
+		message->may_change = false; /* a 0.1.0 reporter must not apply it to itself */
 		message->forward_to = at;
 		to = rpc_find_target(view, NULL);
 	}
@@ -162,7 +165,8 @@ static int rpc_call_send(struct rpc_call *call, const struct rpc_request *reques
 				       .target = request->target,
 				       .body = request->body,
 				       .actor = caller->actor,
-				       .may_change = caller->may_change };
+				       .may_change = caller->may_change,
+				       .signature = caller->signature };
 	struct direct_msg msg = { .bytes = SPAN_NONE };
 	CLEANUP(buf_fini) struct buf bytes;
 
@@ -185,7 +189,8 @@ static int rpc_call_new(struct rpc *rpc, const struct rpc_request *request,
 			struct rpc_call **ret_call)
 {
 	MUST(rpc->kind == RPC_KIND && request->method);
-	if (rpc->n_pending >= (caller->may_change ? MAX_PENDING : MAX_PENDING / 2))
+	if (rpc->n_pending >=
+	    (caller->may_change || caller->operator_name ? MAX_PENDING : MAX_PENDING / 2))
 		return err_new(-EBUSY);
 	struct rpc_call *call = malloc(sizeof(*call));
 	if (!call)
@@ -271,6 +276,11 @@ int rpc_new(const struct rpc_conf *conf, struct rpc **ret_rpc)
 	snprintf(rpc->self.name, sizeof(rpc->self.name), "%s", conf->node->name);
 	snprintf(rpc->self.region, sizeof(rpc->self.region), "%s", conf->node->region);
 	LIST_INIT(&rpc->pending);
+	r = rpc_operator_init(rpc);
+	if (r < 0) {
+		OBJ_FREE(rpc);
+		return err_pass(r);
+	}
 	admin_set_relay(conf->admin, &(struct admin_relay){ rpc_relay, rpc_on_admin_close, rpc });
 	admin_route_share(conf->admin, "/metrics", 0);
 	admin_route_share(conf->admin, "/audit", ROLE_GTM);
@@ -292,5 +302,6 @@ void rpc_free(struct rpc *rpc)
 	MUST(!rpc->conf.admin);
 	LIST_FOREACH_SAFE (call, &rpc->pending, link, next)
 		rpc_call_cancel(call);
+	tls_unref(rpc->tls);
 	OBJ_FREE(rpc);
 }

@@ -3,6 +3,7 @@
  * rpc_client: calls an admin route of another member, by direct message, for this member or for an
  * operator who passed `at=MEMBER`. One admin port thus reaches the whole cluster, and none has to
  * be exposed to the network. Each route declares which roles may call it (admin_route_share()).
+ * A request that an operator has signed may call any route, and its receiver verifies it.
  * Requests are not retried, and an unanswered change may have been applied. Control thread only.
  */
 #pragma once

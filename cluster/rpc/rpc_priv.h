@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rpc_priv: the state that rpc_client.c and rpc_server.c share.
+ * rpc_priv: the state that the files of this directory share.
  */
 #pragma once
 
 #include "cluster/codec/rpc_codec.h"
 #include "cluster/identity/certificate.h"
+#include "cluster/rpc/operator_auth.h"
 #include "cluster/rpc/rpc_client.h"
 
 #define RPC_KIND OBJ_KIND('c', 'a', 'l', 'l')
@@ -24,8 +25,14 @@ struct rpc {
 		struct member_id id;
 		mono_t debt_until; /* the same, for all messages of this member */
 	} debts[RPC_MAX_DEBTS];    /* the members that used the most time */
+
+	struct tls_context *tls; /* of the cluster TLS endpoint; a reference, or NULL */
+	uint8_t tls_cert[CERTIFICATE_MAX_BYTES]; /* the member certificate in it */
+	size_t tls_cert_len;
+	struct operator_auth operator_auth;
 };
 
+int rpc_operator_init(struct rpc *rpc); /* Errors: -EIO. */
 bool rpc_targets_self(const struct rpc *rpc, const char *at);
 /* Like rpc_call_start(), for another caller. fn always runs, at the latest in rpc_on_admin_close().
  */

@@ -127,12 +127,14 @@ static void rpc_serve(struct rpc_return_route *route, const struct certificate *
 	snprintf(caller_name, sizeof(caller_name), "%.180s%s%s", message->actor,
 		 for_itself ? "" : " through ", from->name);
 	if (message->forward_to[0]) { /* it gets none of this member's permissions */
+		bool is_signed = message->signature.input != NULL;
 		const struct rpc_request call = { .at = message->forward_to,
-						  .method = ADMIN_GET,
-						  .target = message->target };
-		int r = rpc_call_forward(route->rpc, &call,
-					 &(struct admin_caller){ .actor = caller_name },
-					 rpc_respond, route);
+						  .method = is_signed ? message->method : ADMIN_GET,
+						  .target = message->target,
+						  .body = is_signed ? message->body : SPAN_NONE };
+		const struct admin_caller caller = { .actor = caller_name,
+						     .signature = message->signature };
+		int r = rpc_call_forward(route->rpc, &call, &caller, rpc_respond, route);
 
 		if (r < 0)
 			rpc_respond(rpc_error_response(r), route);
@@ -146,7 +148,8 @@ static void rpc_serve(struct rpc_return_route *route, const struct certificate *
 			    .roles = from->roles,
 			    .peer = peer.addr.len ? &peer : NULL,
 			    .member = for_itself ? from->name : NULL,
-			    .region = for_itself ? from->region : NULL },
+			    .region = for_itself ? from->region : NULL,
+			    .signature = message->signature },
 		.method = message->method,
 		.target = message->target,
 		.body = message->body,

@@ -25,6 +25,8 @@ enum {
 	MAX_OVERHEAD_BYTES = 64 << 10,
 	IDLE_S = 30,
 	SWEEP_MS = 500,
+	JOIN_POLL_MS = 50,
+	PUBLIC_LOG_MS = 60000,
 };
 
 /* ---- connections ---- */
@@ -49,8 +51,8 @@ static void admin_conns_sweep(struct admin_listener *listener)
 	unsigned n = 0;
 
 	for (unsigned i = 0; i < listener->n_conns; i++) {
-		if (admin_conn_is_closed(listener->conns[i]))
-			bufferevent_decref(listener->conns[i]);
+		if (admin_conn_is_closed(listener->conns[i].bev))
+			bufferevent_decref(listener->conns[i].bev);
 		else
 			listener->conns[n++] = listener->conns[i];
 	}
@@ -65,6 +67,29 @@ static void on_admin_sweep(void *arg)
 	admin_conns_sweep(arg);
 }
 
+bool admin_may_log_public(struct admin *admin)
+{
+	if (mono_before(loop_now(admin->loop), admin->quiet_until))
+		return false;
+	admin->quiet_until = mono_add_ms(loop_now(admin->loop), PUBLIC_LOG_MS);
+	return true;
+}
+
+/* Idle clients without a key must not lock operators out, so the oldest one makes room. */
+static void admin_conns_shed(struct admin_listener *listener)
+{
+	for (unsigned i = 0; i < listener->n_conns; i++) {
+		struct admin_conn *conn = &listener->conns[i];
+
+		if (!conn->is_unverified)
+			continue;
+		shutdown(bufferevent_getfd(conn->bev), SHUT_RDWR);
+		bufferevent_decref(conn->bev);
+		memmove(conn, conn + 1, (--listener->n_conns - i) * sizeof(*conn));
+		return;
+	}
+}
+
 /* Counts the last accepted connection, which has its socket by now. Over the limit it is shut down,
  * so that evhttp reads EOF in the next iteration and closes it. */
 static void admin_conn_admit(struct admin_listener *listener)
@@ -77,13 +102,17 @@ static void admin_conn_admit(struct admin_listener *listener)
 		admin_conns_sweep(listener);
 	if (admin_conn_is_closed(bev))
 		return;
+	if (listener->n_conns == ADMIN_MAX_CONNS)
+		admin_conns_shed(listener);
 	if (listener->n_conns < ADMIN_MAX_CONNS) {
-		listener->conns[listener->n_conns++] = TAKE(bev);
+		listener->conns[listener->n_conns++] =
+			(struct admin_conn){ TAKE(bev), listener->kind == ADMIN_VIA_CLUSTER };
 		loop_timer_set(&listener->sweep,
 			       mono_add_ms(loop_now(listener->admin->loop), SWEEP_MS));
 		return;
 	}
-	LOG_WARN("admin.full", kv_uint("connections", listener->n_conns));
+	if (listener->kind != ADMIN_VIA_CLUSTER || admin_may_log_public(listener->admin))
+		LOG_WARN("admin.full", kv_uint("connections", listener->n_conns));
 	shutdown(bufferevent_getfd(bev), SHUT_RDWR);
 }
 
@@ -92,15 +121,48 @@ static void on_admin_admit(void *arg)
 	admin_conn_admit(arg);
 }
 
-static struct bufferevent *admin_tls_accept(struct admin *admin, struct event_base *base)
+static struct bufferevent *admin_tls_accept(struct tls_context *tls, struct event_base *base)
 {
-	(void)admin_tls_reload(admin); /* on failure the old context stays */
-	SSL *ssl = tls_ssl_new(admin->tls, NULL);
+	SSL *ssl = tls ? tls_ssl_new(tls, NULL) : NULL;
+
 	if (!ssl)
 		return NULL;
 	SSL_set_read_ahead(ssl, 0); /* libevent would wait for data that is already read */
 	return bufferevent_openssl_socket_new(base, -1, ssl, BUFFEREVENT_SSL_ACCEPTING,
 					      BEV_OPT_CLOSE_ON_FREE);
+}
+
+static struct tls_context *admin_member_tls(const struct admin *admin)
+{
+	return admin->cluster.member_tls ? admin->cluster.member_tls(admin->cluster.arg) : NULL;
+}
+
+/* New connections wait in the kernel's queue, or go to the old process in a binary upgrade. */
+static void admin_pause_accepts(struct admin *admin, mono_t until)
+{
+	evconnlistener_disable(admin->listeners[ADMIN_VIA_CLUSTER].acceptor);
+	loop_timer_set(&admin->accept_timer, until);
+}
+
+static void on_admin_accept_timer(void *arg)
+{
+	struct admin *admin = OBJ_CAST(struct admin, arg, ADMIN_KIND);
+
+	if (admin_member_tls(admin))
+		evconnlistener_enable(admin->listeners[ADMIN_VIA_CLUSTER].acceptor);
+	else
+		admin_pause_accepts(admin, mono_add_ms(loop_now(admin->loop), JOIN_POLL_MS));
+}
+
+/* Handshakes use the control thread, which also runs health checks or steering. */
+static void admin_count_handshake(struct admin *admin)
+{
+	if (!mono_before(loop_now(admin->loop), admin->handshakes_until)) {
+		admin->handshakes_until = mono_add_ms(loop_now(admin->loop), MS_PER_S);
+		admin->n_handshakes = 0;
+	}
+	if (++admin->n_handshakes >= ADMIN_MAX_HANDSHAKES_PER_S)
+		admin_pause_accepts(admin, admin->handshakes_until);
 }
 
 /* evhttp keeps reading while a response is pending, and buffers a chunk-size line without limit.
@@ -128,6 +190,55 @@ static void on_admin_socket_input(struct evbuffer *input, const struct evbuffer_
 	admin_limit_input(input, info, bev, ADMIN_MAX_SOCKET_BODY_BYTES);
 }
 
+static void on_admin_unverified_input(struct evbuffer *input, const struct evbuffer_cb_info *info,
+				      void *bev)
+{
+	admin_limit_input(input, info, bev, ADMIN_MAX_UNSIGNED_BODY_BYTES);
+}
+
+void admin_conn_trust(const struct admin_request *request)
+{
+	struct admin_listener *listener = &request->admin->listeners[ADMIN_VIA_CLUSTER];
+	struct evhttp_connection *conn = evhttp_request_get_connection(request->http);
+	struct bufferevent *bev = evhttp_connection_get_bufferevent(conn);
+
+	evhttp_remove_header(evhttp_request_get_output_headers(request->http), "Connection");
+	for (unsigned i = 0; i < listener->n_conns; i++) {
+		if (listener->conns[i].bev != bev || !listener->conns[i].is_unverified ||
+		    !evbuffer_add_cb(bufferevent_get_input(bev), on_admin_port_input, bev))
+			continue;
+		evbuffer_remove_cb(bufferevent_get_input(bev), on_admin_unverified_input, bev);
+		evhttp_connection_set_max_body_size(conn, ADMIN_MAX_BODY_BYTES);
+		listener->conns[i].is_unverified = false;
+	}
+}
+
+static const struct admin_input_limit {
+	evbuffer_cb_func on_input;
+	ev_ssize_t max_body_bytes;
+} input_limits[ADMIN_N_LISTENERS] = {
+	[ADMIN_VIA_SOCKET] = { on_admin_socket_input, ADMIN_MAX_SOCKET_BODY_BYTES },
+	[ADMIN_VIA_PLAIN] = { on_admin_port_input, ADMIN_MAX_BODY_BYTES },
+	[ADMIN_VIA_TLS] = { on_admin_port_input, ADMIN_MAX_BODY_BYTES },
+	[ADMIN_VIA_CLUSTER] = { on_admin_unverified_input, ADMIN_MAX_UNSIGNED_BODY_BYTES },
+};
+
+static struct bufferevent *admin_bufferevent_new(const struct admin_listener *listener,
+						 struct event_base *base)
+{
+	struct admin *admin = listener->admin;
+
+	if (listener->kind == ADMIN_VIA_CLUSTER) {
+		admin_count_handshake(admin);
+		return admin_tls_accept(admin_member_tls(admin), base);
+	}
+	if (listener->kind == ADMIN_VIA_TLS) {
+		(void)admin_tls_reload(admin); /* on failure the old context stays */
+		return admin_tls_accept(admin->tls, base);
+	}
+	return bufferevent_socket_new(base, -1, BEV_OPT_CLOSE_ON_FREE);
+}
+
 /* Creates the bufferevent of an accepted connection. evhttp sets its socket after this returns, so
  * a reference is held until then. NULL (out of memory) makes evhttp create its own, which is not
  * counted. */
@@ -136,14 +247,10 @@ static struct bufferevent *on_admin_accepted(struct event_base *base, void *arg)
 	struct admin_listener *listener = arg;
 
 	admin_conn_admit(listener);
-	listener->accepted = listener->kind == ADMIN_VIA_TLS
-				     ? admin_tls_accept(listener->admin, base)
-				     : bufferevent_socket_new(base, -1, BEV_OPT_CLOSE_ON_FREE);
+	listener->accepted = admin_bufferevent_new(listener, base);
 	if (listener->accepted) {
 		evbuffer_add_cb(bufferevent_get_input(listener->accepted),
-				listener->kind == ADMIN_VIA_SOCKET ? on_admin_socket_input
-								   : on_admin_port_input,
-				listener->accepted);
+				input_limits[listener->kind].on_input, listener->accepted);
 		bufferevent_incref(listener->accepted);
 		loop_defer(listener->admin->loop, &listener->admit_task);
 	}
@@ -225,6 +332,7 @@ static void on_admin_request(struct evhttp_request *req, void *arg)
 		.target = evhttp_request_get_uri(req),
 		.body = span_of(len ? evbuffer_pullup(body, -1) : (uint8_t *)"", len),
 		.http = req,
+		.is_public = listener->kind == ADMIN_VIA_CLUSTER,
 		.admin = OBJ_CAST(struct admin, listener->admin, ADMIN_KIND),
 		.reply = send_admin_response,
 		.reply_arg = req,
@@ -261,6 +369,9 @@ static int admin_listener_bind(struct admin_listener *listener, struct event_bas
 		evconnlistener_free(evlistener);
 		return err_new(-ENOMEM);
 	}
+	listener->acceptor = evlistener;
+	if (listener->kind == ADMIN_VIA_CLUSTER) /* until the member has its certificate */
+		admin_pause_accepts(listener->admin, loop_now(listener->admin->loop));
 	return 0;
 }
 
@@ -292,9 +403,7 @@ static int admin_listener_open(struct admin_listener *listener, struct sock_regi
 	if (!listener->http)
 		return err_new(-ENOMEM);
 	evhttp_set_max_headers_size(listener->http, MAX_HEADER_BYTES);
-	evhttp_set_max_body_size(listener->http, listener->kind == ADMIN_VIA_SOCKET
-							 ? ADMIN_MAX_SOCKET_BODY_BYTES
-							 : ADMIN_MAX_BODY_BYTES);
+	evhttp_set_max_body_size(listener->http, input_limits[listener->kind].max_body_bytes);
 	evhttp_set_timeout(listener->http, IDLE_S);
 	evhttp_set_allowed_methods(listener->http, EVHTTP_REQ_GET | EVHTTP_REQ_HEAD |
 							   EVHTTP_REQ_POST | EVHTTP_REQ_PUT |
@@ -362,6 +471,7 @@ int admin_open(struct loop *loop, struct sock_registry *socks, const struct admi
 	admin->conf = *conf;
 	admin->socks = socks;
 	loop_timer_init(&admin->socket_retry, loop, on_admin_socket_retry, admin);
+	loop_timer_init(&admin->accept_timer, loop, on_admin_accept_timer, admin);
 	for (int kind = 0; kind < ADMIN_N_LISTENERS; kind++) {
 		struct admin_listener *listener = &admin->listeners[kind];
 
@@ -378,6 +488,9 @@ int admin_open(struct loop *loop, struct sock_registry *socks, const struct admi
 		r = admin_listener_open(&admin->listeners[ADMIN_VIA_PLAIN], socks, &conf->listen);
 	if (r == 0 && conf->tls.set)
 		r = admin_listener_open(&admin->listeners[ADMIN_VIA_TLS], socks, &conf->tls.listen);
+	if (r == 0 && conf->cluster_listen.len)
+		r = admin_listener_open(&admin->listeners[ADMIN_VIA_CLUSTER], socks,
+					&conf->cluster_listen);
 	if (r == 0 && conf->socket)
 		r = admin_socket_open(admin, socks, conf->socket);
 	if (r < 0)
@@ -392,6 +505,7 @@ void admin_close(struct admin *admin)
 		return;
 	MUST(admin->kind == ADMIN_KIND);
 	loop_timer_stop(&admin->socket_retry);
+	loop_timer_stop(&admin->accept_timer);
 	admin_routes_close(admin);
 	for (size_t i = 0; i < ADMIN_N_LISTENERS; i++)
 		admin_listener_close(&admin->listeners[i]);

@@ -2,13 +2,15 @@
  *
  * admin: the admin API's HTTP server, on the control thread (docs/reference/admin-api.md). It
  * listens on a Unix socket for root and the daemon's user, a plain port and a TLS port. On the
- * ports, this host and `admin.allow` may read; the token or a client certificate also allows
- * changes. Each change is written to the audit log.
+ * ports, this host and `admin.allow` may read; the token, a client certificate or an operator's
+ * signature also allows changes. A fourth listener, the cluster TLS endpoint, needs the signature.
+ * Each change is written to the audit log.
  *
  * Limits: 8 KiB of headers, 1 MiB of body, 64 connections per listener, 30 s idle.
  */
 #pragma once
 
+#include "core/admin/request_signature.h"
 #include "core/base/buf.h"
 #include "core/base/json.h"
 #include "core/event/loop.h"
@@ -29,9 +31,13 @@ const struct addr *admin_addr(const struct admin *admin);
 
 enum admin_method { ADMIN_GET = 1, ADMIN_POST = 2, ADMIN_PUT = 4, ADMIN_DELETE = 8 };
 
-enum { ADMIN_ACTOR_MAX = 256 };
+const char *admin_method_name(unsigned method);
+
+enum { ADMIN_ACTOR_MAX = 256, ADMIN_OPERATOR_MAX = 64, ADMIN_CLUSTER_PORT = 7948 };
 /* Only the owner reaches the Unix socket, so it accepts a whole configuration file. */
 enum { ADMIN_MAX_BODY_BYTES = 1 << 20, ADMIN_MAX_SOCKET_BODY_BYTES = 8 << 20 };
+/* At the cluster TLS endpoint, until a request on the connection has had a valid signature. */
+enum { ADMIN_MAX_UNSIGNED_BODY_BYTES = 16 << 10 };
 
 struct admin_caller {
 	const char *actor; /* for logs: "uid 0 (says alice) through gtm-1"; printable ASCII */
@@ -43,6 +49,8 @@ struct admin_caller {
 	/* The member that sent a change, for an RPC back to it, or NULL. Borrowed while the handler
 	 * runs. */
 	const struct rpc_peer *peer;
+	const char *operator_name;          /* from a verified signature; NULL: there is none */
+	struct signature_headers signature; /* as received, for forwarding */
 };
 
 struct admin_request;
@@ -60,6 +68,7 @@ struct admin_request {
 	bool skips_audit;         /* set by the handler to keep a change out of the audit log */
 	struct admin_deferred *deferred; /* set by admin_defer() */
 	struct evhttp_request *http;     /* NULL: not from a local listener */
+	bool is_public;                  /* it arrived at the cluster TLS endpoint */
 	struct admin *admin;
 	admin_fn reply; /* receives the response, once */
 	void *reply_arg;
@@ -72,6 +81,13 @@ int admin_route_add(struct admin *admin, const char *path, unsigned methods, adm
 		    const char *help);
 /* Lets other members read the route. Those with one of `roles` may also make changes. */
 void admin_route_share(struct admin *admin, const char *path, unsigned roles);
+/* The cluster TLS endpoint, and only it, serves the route without a signature, for all of its
+ * methods. The handler must authenticate the client itself. Such a request has `may_change` false,
+ * is never forwarded, and is audited only if the handler sets `may_change`. */
+void admin_route_allow_anonymous(struct admin *admin, const char *path);
+/* Appends an audit entry for a change that no request made. `action` is its method: "ROLLOUT". */
+void admin_audit_event(struct admin *admin, const char *actor, const char *action,
+		       const char *target, int status);
 /* Returns a request header's value, or NULL if it is absent. */
 const char *admin_header(const struct admin_request *request, const char *name);
 /* Responds with `json`, and takes ownership of it. NULL gives a 500 (out of memory). */
@@ -101,3 +117,26 @@ void admin_set_relay(struct admin *admin, const struct admin_relay *relay); /* c
 /* Serves a request whose caller, target, method, body and reply are set. They are borrowed for the
  * call. `reply` runs now, later, or in admin_close(). */
 void admin_serve(struct admin *admin, const struct admin_request *original);
+
+/* ---- operators' signatures and the cluster TLS endpoint ---- */
+
+struct admin_verdict {
+	char problem[320]; /* why the request is refused; "": it is valid */
+	char operator_name[ADMIN_OPERATOR_MAX];
+	const char *recipient; /* the right one, if only the recipient is wrong; else NULL */
+};
+
+struct tls_context;
+struct admin_cluster {
+	/* While this is false, signatures are ignored. */
+	bool (*can_verify)(void *arg);
+	bool (*is_self)(const char *at, void *arg);
+	/* `is_recipient` is false if this member only forwards the request. */
+	void (*verify)(const struct admin_request *request, bool is_recipient,
+		       struct admin_verdict *ret_verdict, void *arg);
+	/* Borrowed until the next call. While it is NULL, the endpoint accepts no connection. */
+	struct tls_context *(*member_tls)(void *arg);
+	void *arg;
+};
+/* Copied. It needs admin_set_relay() too. */
+void admin_set_cluster(struct admin *admin, const struct admin_cluster *cluster);

@@ -104,6 +104,20 @@ static struct bufferevent *request_bufferevent(const struct admin_request *reque
 	return evhttp_connection_get_bufferevent(evhttp_request_get_connection(request->http));
 }
 
+/* True if the request has a signature that the member can verify. admin_serve() does so. */
+static bool adopt_signature(struct admin_request *request)
+{
+	const char *input = admin_header(request, "Signature-Input");
+
+	if (!span_starts(span_str(input), SPAN_LIT(SIGNATURE_LABEL)) ||
+	    !admin_can_verify(request->admin))
+		return false;
+	request->caller.signature =
+		(struct signature_headers){ input, admin_header(request, "Signature"),
+					    admin_header(request, "Meridian-Recipient") };
+	return true;
+}
+
 static const char *authorize_at_socket(struct admin_request *request, struct buf *actor)
 {
 	struct ucred peer = { .uid = (uid_t)-1 };
@@ -112,6 +126,7 @@ static const char *authorize_at_socket(struct admin_request *request, struct buf
 	(void)getsockopt(bufferevent_getfd(request_bufferevent(request)), SOL_SOCKET, SO_PEERCRED,
 			 &peer, &len);
 	buf_printf(actor, "uid %u", (unsigned)peer.uid);
+	(void)adopt_signature(request);
 	request->caller.is_at_socket = true;
 	request->caller.may_change = peer.uid == 0 || peer.uid == geteuid();
 	return request->caller.may_change
@@ -162,6 +177,9 @@ static const char *authorize_at_port(struct admin_request *request, struct buf *
 	request->caller.may_change =
 		by_token || (by_certificate && !admin_header(request, "Origin"));
 
+	/* On an unencrypted connection from another host, the signature would expose secrets. */
+	if ((ssl || is_local) && adopt_signature(request))
+		return NULL;
 	if (!by_token && !by_certificate && !is_local &&
 	    !prefixes_have(conf->allow, conf->n_allow, &from))
 		return "this address is not in admin.allow";
@@ -170,9 +188,27 @@ static const char *authorize_at_port(struct admin_request *request, struct buf *
 		return "the Host header must be an IP address or localhost";
 	if (request->method == ADMIN_GET || request->caller.may_change)
 		return NULL;
-	return ssl || is_local
-		       ? "changes need the unix socket, the token or a client certificate"
-		       : "changes from other hosts need TLS; connect to the admin.tls endpoint";
+	return ssl || is_local ? "changes need the unix socket, the token or a client certificate, "
+				 "or an operator key"
+			       : "changes from other hosts need TLS; connect to the admin.tls "
+				 "endpoint, or with an operator key to admin.cluster_listen";
+}
+
+/* Only a signature counts here, even from this host. admin_serve() refuses what has none. */
+static const char *authorize_at_cluster_port(struct admin_request *request, struct buf *actor)
+{
+	struct addr from = { .len = sizeof(from.v6) };
+	char text[ADDR_TEXT_MAX];
+
+	/* One request per handshake, unless admin_conn_trust() removes this header. */
+	evhttp_add_header(evhttp_request_get_output_headers(request->http), "Connection", "close");
+	if (getpeername(bufferevent_getfd(request_bufferevent(request)), &from.any, &from.len) < 0)
+		return "the connection was closed";
+	buf_printf(actor, "anybody at %s", addr_text(&from, text));
+	if (!bufferevent_openssl_get_ssl(request_bufferevent(request)))
+		return "the member cannot set up TLS; try again";
+	(void)adopt_signature(request);
+	return NULL;
 }
 
 const char *admin_authorize(const struct admin_listener *listener, struct admin_request *request,
@@ -183,8 +219,9 @@ const char *admin_authorize(const struct admin_listener *listener, struct admin_
 
 	buf_init(&text, ADMIN_ACTOR_MAX - 1);
 	const char *refusal =
-		(listener->kind == ADMIN_VIA_SOCKET ? authorize_at_socket
-						    : authorize_at_port)(request, &text);
+		(listener->kind == ADMIN_VIA_SOCKET    ? authorize_at_socket
+		 : listener->kind == ADMIN_VIA_CLUSTER ? authorize_at_cluster_port
+						       : authorize_at_port)(request, &text);
 	if (claimed)
 		buf_printf(&text, " (says %.32s)", claimed);
 	for (size_t i = 0; i < text.len; i++)

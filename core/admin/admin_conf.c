@@ -6,6 +6,7 @@
 
 #include <errno.h>
 
+#include "core/admin/admin.h"
 #include "core/base/obj.h"
 #include "core/conf/path_check.h"
 
@@ -29,6 +30,7 @@ static const struct conf_key admin_keys[] = {
 	CONF_PATH  (struct admin_section, socket, CONF_OPTIONAL, CONF_NO_INITIAL, "The path of a Unix socket that gives root and the program's own user read and write access."),
 	CONF_PATH  (struct admin_section, token_file, CONF_OPTIONAL, CONF_NO_INITIAL, "A file with a token of at least 16 bytes. A request that sends it as `Authorization: Bearer` gets write access: at `admin.tls` from any host, and at `admin.listen` only from this host."),
 	CONF_SECTION_OPTIONAL(struct admin_section, tls, &admin_tls_section, "An HTTPS endpoint for remote operators."),
+	{ .name = "cluster_listen", .type = CONF_TYPE_LISTEN, CONF_AT(struct admin_section, cluster_listen), .default_port = ADMIN_CLUSTER_PORT, .help = "The listen address of the cluster TLS endpoint, which meridianctl addresses as `cluster://HOST`. The port defaults to 7948. It presents the member's certificate and requires an operator key, so it may be reachable from the internet." },
 	CONF_PATH  (struct admin_section, audit_log, CONF_OPTIONAL, CONF_NO_INITIAL, "The audit log: an append-only, hash-chained file that records each change and its author."),
 	CONF_END
 };
@@ -69,6 +71,14 @@ static void admin_files_check(struct conf *conf, const struct admin_section *adm
 	secret_file_check(conf, &admin->tls.key);
 }
 
+void admin_cluster_check(struct conf *conf, const struct admin_section *admin, bool has_cluster)
+{
+	if (admin->cluster_listen.len && !has_cluster)
+		conf_error(conf, &admin->cluster_listen,
+			   "`cluster_listen` needs the member certificate of a `cluster` section; "
+			   "use `tls` on a standalone member");
+}
+
 void admin_section_check(struct conf *conf, const struct admin_section *admin)
 {
 	enum { MAX_PATH_BYTES = sizeof(admin->listen.un.sun_path) - 1 };
@@ -79,7 +89,9 @@ void admin_section_check(struct conf *conf, const struct admin_section *admin)
 		admin_listen_check(conf, &admin->listen, admin->n_allow > 0);
 	if (admin->tls.listen.len)
 		admin_listen_check(conf, &admin->tls.listen, true);
-	if (!admin->listen.len && !admin->socket && !admin->tls.set)
+	if (admin->cluster_listen.len)
+		admin_listen_check(conf, &admin->cluster_listen, true);
+	if (!admin->listen.len && !admin->socket && !admin->tls.set && !admin->cluster_listen.len)
 		conf_error(conf, admin, "neither \"listen\" nor \"socket\" is given");
 	if (admin->socket && strlen(admin->socket) > MAX_PATH_BYTES)
 		conf_error(conf, &admin->socket,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * admin_priv: declarations shared by admin.c (listeners), admin_auth.c (access control) and
- * admin_routes.c (routes).
+ * admin_priv: declarations shared by admin.c (listeners), admin_auth.c (access control),
+ * admin_operator.c (signed requests) and admin_routes.c (routes).
  */
 #pragma once
 
@@ -15,8 +15,14 @@
 
 #define ADMIN_KIND OBJ_KIND('a', 'd', 'm', 'n')
 
-enum { ADMIN_MAX_CONNS = 64, ADMIN_MAX_TOKEN_BYTES = 512 };
-enum admin_listener_kind { ADMIN_VIA_SOCKET, ADMIN_VIA_PLAIN, ADMIN_VIA_TLS, ADMIN_N_LISTENERS };
+enum { ADMIN_MAX_CONNS = 64, ADMIN_MAX_TOKEN_BYTES = 512, ADMIN_MAX_HANDSHAKES_PER_S = 200 };
+enum admin_listener_kind {
+	ADMIN_VIA_SOCKET,
+	ADMIN_VIA_PLAIN,
+	ADMIN_VIA_TLS,
+	ADMIN_VIA_CLUSTER,
+	ADMIN_N_LISTENERS
+};
 
 /* Each has its own connection limit, so a flood on a port cannot lock the operator out. */
 struct admin_listener {
@@ -24,7 +30,11 @@ struct admin_listener {
 	enum admin_listener_kind kind;
 	struct evhttp *http; /* owned; NULL: not configured */
 	struct addr addr;
-	struct bufferevent *conns[ADMIN_MAX_CONNS]; /* references; some may be closed */
+	struct evconnlistener *acceptor; /* owned by `http` */
+	struct admin_conn {
+		struct bufferevent *bev; /* a reference */
+		bool is_unverified;      /* at the cluster TLS endpoint: no valid signature yet */
+	} conns[ADMIN_MAX_CONNS];        /* oldest first; some may be closed */
 	unsigned n_conns;
 	struct bufferevent *accepted; /* a reference; not yet in conns */
 	struct loop_task admit_task;
@@ -48,6 +58,13 @@ struct admin {
 	struct loop_timer socket_retry; /* while the disk of admin.socket is unwritable */
 	struct audit *audit;
 	char *unhealthy; /* owned; NULL: healthy */
+
+	/* The cluster TLS endpoint. */
+	struct admin_cluster cluster;   /* can_verify NULL: none */
+	struct loop_timer accept_timer; /* runs while it does not accept */
+	mono_t handshakes_until;        /* the end of the second that n_handshakes counts */
+	unsigned n_handshakes;
+	mono_t quiet_until; /* it logs no refusal before this */
 };
 
 /* Errors: those of reading the file; -EINVAL if the token is too short or too long. */
@@ -57,6 +74,23 @@ int admin_tls_reload(struct admin *admin);
 /* Fills in request->caller, using `who` as storage. Returns NULL, or the reason to refuse. */
 const char *admin_authorize(const struct admin_listener *listener, struct admin_request *request,
 			    char actor[ADMIN_ACTOR_MAX]);
+
+/* Lifts the limits of unverified clients from the request's connection. */
+void admin_conn_trust(const struct admin_request *request);
+/* True at most once a minute, because anyone can connect to the cluster TLS endpoint. */
+bool admin_may_log_public(struct admin *admin);
+void admin_log_refusal(const struct admin_request *request);
+
+/* Storage for a request's caller. */
+struct admin_signer {
+	struct admin_verdict verdict;
+	char actor[ADMIN_ACTOR_MAX];
+};
+bool admin_can_verify(const struct admin *admin);
+/* True: serve the signed request here. False: it has been refused or forwarded. */
+bool admin_operator_accept(struct admin_request *request, struct admin_signer *signer);
+/* For any other request: drops its signature, and marks a claim to be an operator as unverified. */
+void admin_operator_disown(struct admin_caller *caller, struct admin_signer *signer);
 
 /* Adds the headers of every response. `content_type` NULL: plain text. */
 void admin_add_headers(struct evhttp_request *req, const char *content_type);

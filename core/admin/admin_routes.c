@@ -16,7 +16,7 @@ struct admin_route {
 	TAILQ_ENTRY(admin_route) link;
 	char *path, *help; /* owned */
 	unsigned methods;
-	bool is_shared;
+	bool is_shared, allows_anonymous;
 	unsigned roles; /* of members that may make changes */
 	admin_fn fn;
 	void *arg;
@@ -25,11 +25,11 @@ struct admin_route {
 struct admin_deferred {
 	LIST_ENTRY(admin_deferred) link;
 	struct admin_request request; /* what the response and the audit log need */
-	char actor[ADMIN_ACTOR_MAX];
+	char actor[ADMIN_ACTOR_MAX], operator_name[ADMIN_OPERATOR_MAX];
 	char target[];
 };
 
-static const char *admin_method_name(unsigned method)
+const char *admin_method_name(unsigned method)
 {
 	return method == ADMIN_GET    ? "GET"
 	       : method == ADMIN_POST ? "POST"
@@ -100,6 +100,19 @@ void admin_route_share(struct admin *admin, const char *path, unsigned roles)
 	route->roles = roles;
 }
 
+void admin_route_allow_anonymous(struct admin *admin, const char *path)
+{
+	struct admin_route *route = admin_route_find(admin, span_str(path));
+
+	MUST(route);
+	route->allows_anonymous = true;
+}
+
+void admin_set_cluster(struct admin *admin, const struct admin_cluster *cluster)
+{
+	admin->cluster = *cluster;
+}
+
 void admin_set_relay(struct admin *admin, const struct admin_relay *relay)
 {
 	admin->relay = *relay;
@@ -135,6 +148,16 @@ void admin_reply_json(struct admin_request *request, json_t *json)
 	json_decref(json);
 }
 
+void admin_audit_event(struct admin *admin, const char *actor, const char *action,
+		       const char *target, int status)
+{
+	audit_add(admin->audit, &(struct audit_entry){ .at_s = loop_wall_s(admin->loop),
+						       .actor = actor,
+						       .method = action,
+						       .target = target,
+						       .status = status });
+}
+
 /* Calls `fn`, then audits and sends the response, unless `fn` has deferred it. */
 static void run_admin_handler(const struct admin_request *original, admin_fn fn, void *arg)
 {
@@ -150,23 +173,28 @@ static void run_admin_handler(const struct admin_request *original, admin_fn fn,
 	if (out.failed)
 		admin_fail(&request, 500,
 			   "the response is too large, or the member is out of memory");
-	if (request.method != ADMIN_GET && request.caller.may_change && !request.skips_audit)
-		audit_add(request.admin->audit,
-			  &(struct audit_entry){ .at_s = loop_wall_s(request.admin->loop),
-						 .actor = request.caller.actor,
-						 .method = admin_method_name(request.method),
-						 .target = request.target,
-						 .status = request.status });
+	if (request.method != ADMIN_GET && !request.skips_audit &&
+	    (request.caller.may_change || request.caller.operator_name))
+		admin_audit_event(request.admin, request.caller.actor,
+				  admin_method_name(request.method), request.target,
+				  request.status);
 	request.reply(&request, request.reply_arg);
 }
 
 /* Refusals go to the rate-limited log. In the audit log, any client could fill the disk. */
-static void admin_forbid(struct admin_request *request, const char *reason)
+void admin_log_refusal(const struct admin_request *request)
 {
+	if (request->is_public && !admin_may_log_public(request->admin))
+		return;
 	LOG_WARN("admin.refused", kv_str("who", request->caller.actor),
 		 kv_str("method", admin_method_name(request->method)),
 		 kv_span("path",
 			 span_first(span_str(request->target), strcspn(request->target, "?"))));
+}
+
+static void admin_forbid(struct admin_request *request, const char *reason)
+{
+	admin_log_refusal(request);
 	admin_fail(request, 403, reason);
 }
 
@@ -182,44 +210,63 @@ void admin_refuse(const struct admin_request *original, const char *reason)
 
 static void admin_route_serve(const struct admin_route *route, struct admin_request *request)
 {
-	static const char not_shared[] = "this request cannot be forwarded between members; "
-					 "connect to that member's own admin endpoint";
-	static const char not_by_role[] =
-		"the connected member's role may not make this change; connect to a GTM for "
-		"steering, drains and drills, or to an edge for purges";
+	static const char not_shared[] =
+		"this request cannot be forwarded between members without an operator key; use "
+		"--operator-key, or connect to that member's own admin endpoint";
+	static const char not_by_role[] = "the connected member's role may not make this change; "
+					  "use --operator-key, or connect to a GTM for "
+					  "steering, drains and drills, or to an edge for purges";
 
 	if (!route)
 		admin_fail(request, 404, "no such route; GET / lists the routes");
 	else if (!(route->methods & request->method))
 		admin_fail(request, 405,
 			   "method not allowed; GET / lists the routes and their methods");
-	else if (request->caller.roles && !route->is_shared)
+	else if (request->caller.roles && !route->is_shared && !request->caller.operator_name)
 		admin_forbid(request, not_shared);
-	else if (request->method != ADMIN_GET && !request->caller.may_change)
+	else if (request->method != ADMIN_GET && !request->caller.may_change && !request->is_public)
 		admin_forbid(request, not_by_role);
 	else
 		route->fn(request, route->arg);
 }
 
-static void admin_dispatch(struct admin_request *request, void *arg)
+/* True: serve the unsigned request here. False: it has been refused or forwarded. */
+static bool admin_unsigned_accept(const struct admin_route *route, struct admin_request *request)
 {
-	struct admin *admin = OBJ_CAST(struct admin, arg, ADMIN_KIND);
+	const struct admin_relay *relay = &request->admin->relay;
+	const char *at = request->http && relay->forward ? admin_query(request, "at") : NULL;
+
+	if (!request->is_public)
+		return !at || !relay->forward(request, at, relay->arg);
+	if (route && route->allows_anonymous && !at)
+		return true;
+	admin_forbid(request, "this endpoint serves only requests that are signed with an operator "
+			      "key; use meridianctl --operator-key");
+	return false;
+}
+
+static void admin_dispatch(struct admin_request *request, void *signer)
+{
 	size_t path_len = strcspn(request->target, "?");
 	const struct admin_route *route =
-		admin_route_find(admin, span_of(request->target, path_len));
+		admin_route_find(request->admin, span_of(request->target, path_len));
 	struct evkeyvalq pairs = { 0 };
+	bool is_signed = request->caller.signature.input && admin_can_verify(request->admin);
 
-	request->admin = admin;
-	if (request->caller.roles && !(route && (route->roles & request->caller.roles)))
+	if (!is_signed)
+		admin_operator_disown(&request->caller, signer);
+	if (request->caller.roles && !(route && (route->roles & request->caller.roles))) {
 		request->caller.may_change = false;
+		request->caller.peer = NULL; /* a signature does not vouch for the forwarder */
+	}
 	if (request->target[path_len] &&
 	    evhttp_parse_query_str(request->target + path_len + 1, &pairs) < 0) {
 		admin_fail(request, 400, "the query string is malformed");
 		return;
 	}
 	request->query = &pairs;
-	const char *at = request->http && admin->relay.forward ? admin_query(request, "at") : NULL;
-	if (!at || !admin->relay.forward(request, at, admin->relay.arg))
+	if (is_signed ? admin_operator_accept(request, signer)
+		      : admin_unsigned_accept(route, request))
 		admin_route_serve(route, request);
 	request->query = NULL;
 	evhttp_clear_headers(&pairs);
@@ -227,7 +274,11 @@ static void admin_dispatch(struct admin_request *request, void *arg)
 
 void admin_serve(struct admin *admin, const struct admin_request *original)
 {
-	run_admin_handler(original, admin_dispatch, admin);
+	struct admin_request request = *original;
+	struct admin_signer signer;
+
+	request.admin = OBJ_CAST(struct admin, admin, ADMIN_KIND);
+	run_admin_handler(&request, admin_dispatch, &signer);
 }
 
 struct admin_deferred *admin_defer(struct admin_request *request)
@@ -249,6 +300,10 @@ struct admin_deferred *admin_defer(struct admin_request *request)
 		.reply = request->reply,
 		.reply_arg = request->reply_arg,
 	};
+	if (request->caller.operator_name)
+		deferred->request.caller.operator_name =
+			memcpy(deferred->operator_name, request->caller.operator_name,
+			       strnlen(request->caller.operator_name, ADMIN_OPERATOR_MAX - 1));
 	LIST_INSERT_HEAD(&request->admin->deferred, deferred, link);
 	request->deferred = deferred;
 	return deferred;
@@ -307,7 +362,7 @@ static void serve_audit(struct admin_request *request, void *arg)
 	if (!request->caller.may_change)
 		admin_fail(request, 403,
 			   "reading the audit log needs the unix socket, the token or a client "
-			   "certificate");
+			   "certificate, or an operator key");
 	else if (!admin->conf.audit_log)
 		admin_fail(request, 404,
 			   "admin.audit_log is not set; look for admin.change events in the log");

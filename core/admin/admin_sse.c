@@ -87,7 +87,11 @@ static void sse_reader_start(struct admin_request *request, void *arg)
 
 void admin_sse_join(struct admin_sse *stream, struct admin_request *request)
 {
-	MUST(request->http);
+	if (!request->http) {
+		admin_fail(request, 400,
+			   "a stream cannot be forwarded; connect to that member's own endpoint");
+		return;
+	}
 	request->content_type = "text/event-stream";
 	if (evhttp_request_get_command(request->http) == EVHTTP_REQ_HEAD)
 		return;

@@ -23,7 +23,7 @@ void admin_sse_init(struct admin_sse *stream, struct loop *loop);
 /* Disconnects all readers. Call it before admin_close(); nothing else needs freeing. */
 void admin_sse_disconnect(struct admin_sse *stream);
 
-/* Adds the client as a reader, or responds with 503. Only for routes that are not shared. */
+/* Adds the client as a reader, or responds with 503, or with 400 to a forwarded request. */
 void admin_sse_join(struct admin_sse *stream, struct admin_request *request);
 bool admin_sse_has_readers(const struct admin_sse *stream);
 /* Sends one event. `data` must be a single line. */

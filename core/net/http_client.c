@@ -12,6 +12,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "core/tls/tls_member.h"
 
 #define HTTP_CLIENT_KIND OBJ_KIND('f', 't', 'c', 'r')
 #define HTTP_CALL_KIND   OBJ_KIND('h', 'f', 't', 'c')
@@ -33,6 +34,7 @@ struct http_call {
 	struct buf body;
 	char response_headers[HTTP_CALL_MAX_HEADERS][HEADER_NAME_TEXT]; /* names; "": unused */
 	http_call_chunk_fn on_chunk; /* NULL: the body is buffered */
+	http_call_member_fn verify_member;
 	http_call_fn fn;
 	void *arg;
 	CURLcode code; /* when finished */
@@ -416,16 +418,39 @@ static bool http_call_set_method(CURL *easy, const struct http_call_request *req
 	return ok;
 }
 
+/* NOLINTNEXTLINE(readability-non-const-parameter): libcurl's type */
+static int on_curl_connected(void *arg, char *ip, char *local_ip, int port, int local_port)
+{
+	struct http_call *call = OBJ_CAST(struct http_call, arg, HTTP_CALL_KIND);
+	struct curl_tlssessioninfo *tls = NULL;
+	struct tls_member_peer server;
+
+	(void)ip, (void)local_ip, (void)port, (void)local_port;
+	bool is_member = curl_easy_getinfo(call->easy, CURLINFO_TLS_SSL_PTR, &tls) == CURLE_OK &&
+			 tls->backend == CURLSSLBACKEND_OPENSSL && tls->internals &&
+			 tls_member_peer_of(tls->internals, &server);
+	return call->verify_member(is_member ? &server : NULL, call->arg) ? CURL_PREREQFUNC_OK
+									  : CURL_PREREQFUNC_ABORT;
+}
+
+static bool http_call_set_member_check(struct http_call *call)
+{
+	return !call->verify_member ||
+	       (curl_easy_setopt(call->easy, CURLOPT_PREREQDATA, (void *)call) == CURLE_OK &&
+		curl_easy_setopt(call->easy, CURLOPT_PREREQFUNCTION, on_curl_connected) ==
+			CURLE_OK);
+}
+
 static bool http_call_set_tls(CURL *easy, const struct http_call_request *request)
 {
-	long verify_host = request->insecure ? 0 : 2;
+	bool skips_x509 = request->insecure || request->verify_member;
 	/* NOLINTNEXTLINE(performance-no-int-to-ptr): it only drops the const */
 	struct curl_blob pem = { .data = (void *)(uintptr_t)request->ca_pem.at,
 				 .len = request->ca_pem.len,
 				 .flags = CURL_BLOB_COPY };
 
-	curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, request->insecure ? 0L : 1L);
-	curl_easy_setopt(easy, CURLOPT_SSL_VERIFYHOST, verify_host);
+	curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, skips_x509 ? 0L : 1L);
+	curl_easy_setopt(easy, CURLOPT_SSL_VERIFYHOST, skips_x509 ? 0L : 2L);
 	if (request->tls_version)
 		curl_easy_setopt(easy, CURLOPT_SSLVERSION,
 				 request->tls_version == 0x0304
@@ -486,7 +511,7 @@ static bool http_call_configure(struct http_call *call, const struct http_call_r
 	       curl_easy_setopt(easy, CURLOPT_USERAGENT, "meridian/" MERIDIAN_VERSION) ==
 		       CURLE_OK &&
 	       http_call_set_method(easy, request) && http_call_set_tls(easy, request) &&
-	       http_call_set_headers(call, request->headers) &&
+	       http_call_set_member_check(call) && http_call_set_headers(call, request->headers) &&
 	       http_call_set_address(call, request);
 }
 
@@ -503,6 +528,7 @@ int http_call_start(struct http_client *client, const struct http_call_request *
 	call->arg = arg;
 	call->truncate_body = request->truncate_body;
 	call->on_chunk = request->on_chunk;
+	call->verify_member = request->verify_member;
 	buf_init(&call->body, request->max_body_bytes);
 	for (size_t i = 0; i < HTTP_CALL_MAX_HEADERS && request->response_headers[i]; i++)
 		snprintf(call->response_headers[i], HEADER_NAME_TEXT, "%s",

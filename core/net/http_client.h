@@ -19,6 +19,11 @@ void http_client_free(struct http_client *client); /* aborts requests, without c
  * not start or cancel a request. */
 typedef bool (*http_call_chunk_fn)(long status, struct span chunk, void *arg);
 
+/* Authenticates a cluster member (core/tls/tls_member.h) before each request is sent, also on a
+ * reused connection. `server` is NULL if it has no member certificate. False fails the request. */
+struct tls_member_peer;
+typedef bool (*http_call_member_fn)(const struct tls_member_peer *server, void *arg);
+
 enum { HTTP_CALL_MAX_HEADERS = 3, HTTP_CALL_HEADER_TEXT = 1024 };
 
 struct http_call_request {
@@ -35,9 +40,10 @@ struct http_call_request {
 	/* Without either: reads the system's CA bundle once a day, not for each connection. */
 	bool cache_ca_bundle;
 	bool insecure;
-	int tls_version;              /* use only this one, 0x0303 or 0x0304; 0: either */
-	const char *certificate_file; /* client certificate, PEM; NULL: none */
-	const char *key_file;         /* NULL: the key is in certificate_file */
+	http_call_member_fn verify_member; /* replaces X.509 verification; may be NULL */
+	int tls_version;                   /* use only this one, 0x0303 or 0x0304; 0: either */
+	const char *certificate_file;      /* client certificate, PEM; NULL: none */
+	const char *key_file;              /* NULL: the key is in certificate_file */
 	int64_t timeout_ms; /* total, > 0; with on_chunk an idle timeout, in whole seconds */
 	http_call_chunk_fn on_chunk; /* streams the body; NULL: fn gets all of it */
 	size_t max_body_bytes;

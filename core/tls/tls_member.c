@@ -47,6 +47,14 @@ static bool member_peer_read(X509 *certificate, struct tls_member_peer *peer)
 	return true;
 }
 
+bool tls_member_peer_of(const SSL *ssl, struct tls_member_peer *ret_peer)
+{
+	X509 *certificate = SSL_get0_peer_certificate(ssl);
+
+	*ret_peer = (struct tls_member_peer){ .ca_key = NULL };
+	return certificate && member_peer_read(certificate, ret_peer);
+}
+
 static int on_member_verify(X509_STORE_CTX *store, void *arg)
 {
 	const struct tls_context *tls = OBJ_CAST(struct tls_context, arg, TLS_KIND);
@@ -96,9 +104,10 @@ static bool self_signed_cert_use(SSL_CTX *ctx, EVP_PKEY *key, struct span member
 int tls_member_new(const struct tls_member_conf *conf, struct tls_context **ret_tls)
 {
 	static pthread_once_t once = PTHREAD_ONCE_INIT;
-	const struct span alpn = SPAN_LIT("\x02h2");
+	const struct span alpn = conf->verify ? SPAN_LIT("\x02h2") : SPAN_LIT("\x08http/1.1");
 	CLEANUP(tls_ctx_drop) SSL_CTX *ctx = NULL;
 
+	MUST(conf->verify || conf->is_server);
 	pthread_once(&once, member_ex_index_init);
 	int r = tls_context_new(conf->is_server ? TLS_server_method() : TLS_client_method(), alpn,
 				&ctx);
@@ -108,7 +117,8 @@ int tls_member_new(const struct tls_member_conf *conf, struct tls_context **ret_
 	tls->is_server = conf->is_server;
 	tls->verify = conf->verify;
 	memcpy(tls->ca_key, conf->ca_key, sizeof(tls->ca_key));
-	SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
+	if (conf->verify)
+		SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
 	SSL_CTX_set_cert_verify_callback(ctx, on_member_verify, tls);
 	SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
 	SSL_CTX_set_num_tickets(ctx, 0);

@@ -71,7 +71,10 @@ static int send_ds_seen(struct ctl *ctl, const char *zone, const char *key)
 	buf_add_str(&path, "/dnssec/ds-seen");
 	path_add(&path, "zone", zone);
 	path_add(&path, "key", key);
-	return command_do(ctl, &(struct api_request){ .path = buf_text(&path), .method = "POST" },
+	return command_do(ctl,
+			  &(struct api_request){ .path = buf_text(&path),
+						 .method = "POST",
+						 .at = command_role(ctl, "@gtm") },
 			  "confirmed: the old key is retired once its DS record has expired from "
 			  "resolvers' caches");
 }

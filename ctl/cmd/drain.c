@@ -92,7 +92,7 @@ static bool runs_as_edge(const json_t *member)
 static int send_to_region(struct ctl *ctl, const struct drain_args *args)
 {
 	CLEANUP(json_drop) json_t *root = NULL;
-	int status = command_send(ctl, &(struct api_request){ .path = "/status" }, &root);
+	int status = command_get_members(ctl, &root);
 	const json_t *members = json_object_get(json_object_get(root, "view"), "members");
 	CLEANUP(buf_fini) struct buf failed;
 	size_t n_sent = 0;
@@ -141,6 +141,8 @@ static int send_drain(struct ctl *ctl, const struct drain_args *args, const char
 			"use `pool set --weight` for an origin, or node.capacity for an edge");
 	if (!edge && !args->spec.region && !ctl->api.at)
 		command_prefer(ctl, LOCAL_EDGE);
+	if (!edge && !args->on) /* any edge may be listed, but a change must select one */
+		edge = command_role(ctl, "@edge");
 	return args->spec.region ? send_to_region(ctl, args) : send_to_edge(ctl, args, edge);
 }
 
@@ -226,7 +228,7 @@ const struct command command_drain = {
 	.options = COMMAND_FORMS(
 		{ "--region REGION",
 		  "For a service, the region to drain. For origin and list, runs the command on every "
-		  "edge of this region; a change then has to go through a GTM." },
+		  "edge of this region; a change then needs an operator key or a GTM." },
 		{ "--share PERCENT",
 		  "The percentage of clients that a drain moves away, from 1 to 100. The default is "
 		  "100." },
@@ -257,7 +259,7 @@ const struct command command_undrain = {
 	.options = COMMAND_FORMS(
 		{ "--region REGION",
 		  "For a service, the region to undrain. For an origin, runs the command on every edge "
-		  "of this region, through a GTM." },
+		  "of this region, with an operator key or through a GTM." },
 		{ "--ramp DURATION",
 		  "The time over which DNS moves the clients. The default is 60s; 0s moves them at "
 		  "once." },

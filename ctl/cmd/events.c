@@ -57,7 +57,7 @@ static void query_member_events(struct ctl *ctl, struct event_reader *reader, co
 static int query_all_events(struct ctl *ctl, struct event_reader *reader, const char *first)
 {
 	CLEANUP(json_drop) json_t *root = NULL;
-	int status = command_send(ctl, &(struct api_request){ .path = "/status" }, &root);
+	int status = command_get_members(ctl, &root);
 	const json_t *members = json_object_get(json_object_get(root, "view"), "members");
 
 	if (json_array_size(members) > MAX_MEMBERS)

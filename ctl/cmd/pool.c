@@ -111,7 +111,9 @@ static void print_discovery_errors(struct buf *out, const json_t *pools)
 static int list_pools(struct ctl *ctl, const char *pool)
 {
 	CLEANUP(json_drop) json_t *pools = NULL;
-	int status = command_send(ctl, &(struct api_request){ .path = "/pools" }, &pools);
+	int status = command_send(
+		ctl, &(struct api_request){ .path = "/pools", .at = command_role(ctl, "@edge") },
+		&pools);
 
 	if (status != COMMAND_OK)
 		return status;
@@ -189,7 +191,7 @@ const struct command command_pool = {
 		  "Lists the origins, with their source, health and requests in flight." },
 		{ "add|set POOL SERVER [--weight N] [--max-connections N] [--zone ZONE] [--backup]",
 		  "Adds an origin to a pool, or changes one. SERVER is a host and port. Changes need "
-		  "the edge's own admin endpoint, and survive a reload." },
+		  "the edge's own admin endpoint, or an operator key and --at. They survive a reload." },
 		{ "remove|reset POOL SERVER",
 		  "With remove, takes an origin out of the pool, even if the configuration or service "
 		  "discovery lists it. With reset, discards the manual changes to it." },

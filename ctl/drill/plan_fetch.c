@@ -54,7 +54,8 @@ static json_t *find_refusals(struct ctl *ctl, const struct drill *drill, const j
 		if (strcmp(request.at, string_at(plan, "gtm")) == 0)
 			json_object_set_new(refusals, request.at,
 					    json_string("the coordinating GTM cannot be a target; "
-							"select another GTM with --admin"));
+							"select another GTM with --admin, or with "
+							"an operator key and --at"));
 		else
 			json_decref(query_member(ctl, &request, refusals));
 	}
@@ -78,10 +79,17 @@ static int get_drill_lease(struct ctl *ctl, json_t **ret_lease)
 				      ret_lease);
 	if (status != COMMAND_OK)
 		return status;
-	if (ctl->api.at || strcmp(string_at(endpoint, "member"), string_at(*ret_lease, "gtm")) != 0)
-		return command_fail(ctl, COMMAND_USAGE,
-				    "a drill needs a direct connection to a GTM's admin endpoint; "
-				    "select a GTM with --admin, and do not use --at");
+	const char *gtm = string_at(*ret_lease, "gtm");
+	bool is_direct = !ctl->api.at && strcmp(string_at(endpoint, "member"), gtm) == 0;
+	if (!is_direct && !ctl->api.signer)
+		return command_fail(
+			ctl, COMMAND_USAGE,
+			"a drill needs a direct connection to a GTM's admin endpoint; "
+			"select a GTM with --admin, and do not use --at; or use --operator-key");
+	if (!is_direct) { /* a member gets its lease from the GTM that forwarded the fault */
+		command_pin(ctl, gtm);
+		ctl->api.via = ctl->api.at;
+	}
 	json_object_del(*ret_lease, "history");
 	return COMMAND_OK;
 }

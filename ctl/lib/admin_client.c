@@ -1,13 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * admin_client: builds admin API requests, and turns failures into error messages.
+ *
+ * A signed request takes two attempts. The first names no recipient, and the member that would
+ * serve it responds with its own. Only the second is valid, so no member can obtain two signatures.
+ * A member that ignores signatures serves the first attempt, as it would an unsigned request.
  */
 #include "ctl/lib/admin_client.h"
 
 #include <stdio.h>
+#include <time.h>
 
+#include "core/admin/request_signature.h"
 #include "core/base/error.h"
+#include "core/base/obj.h"
 #include "core/base/small_file.h"
+#include "ctl/lib/cluster_endpoint.h"
 
 enum { MAX_URL_BYTES = 8000, MAX_HEADER_BYTES = 1024 };
 
@@ -17,7 +25,30 @@ struct api_call {
 	api_done_fn fn;
 	void *arg;
 	bool wants_text;
+
+	struct http_client *client;
+	struct buf url, body, token; /* the token is a header line */
+	size_t target_offset;        /* in `url` */
+	char method[8];
+	mono_t deadline;
+	bool is_forwarded;
+	bool has_recipient; /* this is the second attempt */
+
+	struct certificate server; /* of a cluster TLS endpoint */
+	char server_problem[CLUSTER_ENDPOINT_PROBLEM_MAX];
 };
+
+static void api_call_drop(struct api_call **call)
+{
+	if (!*call)
+		return;
+	buf_fini(&(*call)->url);
+	buf_fini(&(*call)->body);
+	buf_fini(&(*call)->token);
+	free(*call);
+}
+
+static int api_call_attempt(struct api_call *call, const char *recipient);
 
 const char *api_address(const struct api_endpoint *endpoint)
 {
@@ -68,7 +99,10 @@ static void set_connect_error(struct api_response *resp, const struct api_endpoi
 	const char *path = unix_socket_of(endpoint);
 	const char *cause = response->error ? response->error : err_text(response->r);
 	const char *remedy =
-		endpoint->local && !path
+		is_cluster_endpoint(api_address(endpoint))
+			? "check that the member is running, has admin.cluster_listen set, and "
+			  "that no firewall blocks the port"
+		: endpoint->local && !path
 			? "check that the member is running and has admin.socket or admin.listen "
 			  "set, and pass that address with --admin or MERIDIAN_ADMIN"
 			: "check that the member is running, and --admin or MERIDIAN_ADMIN";
@@ -94,19 +128,63 @@ static void add_socket_hint(struct api_response *resp, const struct local_admin 
 		snprintf(resp->error + len, API_ERROR_MAX - len, ". %s", local->hint);
 }
 
+static void add_signature_hint(struct api_response *resp, const struct api_call *call)
+{
+	size_t len = strlen(resp->error);
+
+	if (call->endpoint->signer && !call->has_recipient && resp->status == 403 &&
+	    !json_object_get(resp->json, "signature"))
+		snprintf(resp->error + len, API_ERROR_MAX - len,
+			 ". The operator key was ignored: from another host it needs a cluster:// "
+			 "or "
+			 "https:// endpoint, and standalone members and release 0.1.0 do not "
+			 "accept it");
+}
+
+/* Returns the recipient for the second attempt, or NULL if there is to be none. */
+static const char *requested_recipient(struct api_call *call, const struct api_response *resp)
+{
+	const char *recipient = json_string_value(json_object_get(resp->json, "recipient"));
+
+	if (resp->status != SIGNATURE_STATUS_MISDIRECTED || !call->endpoint->signer ||
+	    call->has_recipient || !signature_recipient_ok(recipient))
+		return NULL;
+	/* Without `at`, only the certificate shows which member the request is meant for. */
+	if (call->is_forwarded || !call->server.name[0] ||
+	    span_eq(span_of(recipient, strcspn(recipient, "/")), span_str(call->server.name)))
+		return recipient;
+	snprintf(call->server_problem, sizeof(call->server_problem),
+		 "%s asked for a signature for another member; it may be compromised",
+		 call->server.name);
+	return NULL;
+}
+
 static void on_api_response(const struct http_call_response *response, void *arg)
 {
-	CLEANUP(free_drop) struct api_call *call = arg;
+	struct api_call *call = arg;
 	const char *admin = api_address(call->endpoint);
 	struct api_response resp = { .status = response->status };
 	char why[160];
 
 	if (response->r == 0 && response->body.len)
-		resp.json = call->wants_text
+		resp.json = call->wants_text && response->status != SIGNATURE_STATUS_MISDIRECTED
 				    ? json_stringn_nocheck((const char *)response->body.at,
 							   response->body.len)
 				    : json_from(response->body, API_MAX_BYTES, why, sizeof(why));
-	if (response->r < 0)
+	const char *recipient = requested_recipient(call, &resp);
+	if (recipient) {
+		call->has_recipient = true;
+		resp.r = api_call_attempt(call, recipient);
+	}
+	if (recipient && resp.r == 0) {
+		json_decref(resp.json);
+		return;
+	}
+	if (resp.r < 0)
+		api_set_error(&resp, -EIO, admin, err_text(resp.r));
+	else if (call->server_problem[0])
+		api_set_error(&resp, -EACCES, admin, call->server_problem);
+	else if (response->r < 0)
 		set_connect_error(&resp, call->endpoint, response);
 	else if (response->status != 200)
 		set_status_error(&resp, admin);
@@ -116,24 +194,34 @@ static void on_api_response(const struct http_call_response *response, void *arg
 			"the response is not JSON; check that this is a Meridian admin endpoint");
 	if (resp.r < 0)
 		add_socket_hint(&resp, call->endpoint->local);
+	add_signature_hint(&resp, call);
 	call->fn(&resp, call->arg);
 	json_decref(resp.json);
+	api_call_drop(&call);
 }
 
 /* ---- the request ---- */
 
-static void build_admin_url(const struct api_endpoint *endpoint, const struct api_request *req,
-			    struct buf *url)
+static void build_admin_url(struct api_call *call, const struct api_request *req)
 {
+	const struct api_endpoint *endpoint = call->endpoint;
+	const char *address = api_address(endpoint);
 	bool is_named = req->at && req->at[0] != '@';
+	const char *at = endpoint->at && !is_named ? endpoint->at : req->at;
+	struct buf *url = &call->url;
 
 	if (unix_socket_of(endpoint))
 		buf_add_str(url, "http://localhost");
+	else if (is_cluster_endpoint(address))
+		cluster_endpoint_add_url(url, address);
 	else
-		buf_printf(url, "%s%s", strstr(api_address(endpoint), "://") ? "" : "http://",
-			   api_address(endpoint));
-	buf_add_str(url, req->path + span_ends(buf_span(url), SPAN_LIT("/")));
-	path_add(url, "at", endpoint->at && !is_named ? endpoint->at : req->at);
+		buf_printf(url, "%s%s", strstr(address, "://") ? "" : "http://", address);
+	url->len -= span_ends(buf_span(url), SPAN_LIT("/"));
+	call->target_offset = url->len;
+	buf_add_str(url, req->path);
+	path_add(url, "at", at);
+	path_add(url, "via", is_named ? endpoint->via : NULL);
+	call->is_forwarded = at != NULL;
 }
 
 /* The token must never cross a network unencrypted. */
@@ -170,41 +258,103 @@ static const char *build_from_header(char header[MAX_HEADER_BYTES])
 	return header;
 }
 
-int api_start(struct http_client *client, const struct api_endpoint *endpoint,
-	      const struct api_request *req, api_done_fn fn, void *arg, struct api_call **ret_call)
+static const uint8_t *pinned_ca_of(const struct api_endpoint *endpoint)
 {
-	CLEANUP(free_drop) struct api_call *call = malloc(sizeof(*call));
-	CLEANUP(buf_fini) struct buf url;
-	CLEANUP(buf_fini) struct buf token;
-	char from[MAX_HEADER_BYTES];
+	return endpoint->ca_public || !endpoint->signer ? endpoint->ca_public
+							: endpoint->signer->ca_public;
+}
 
-	buf_init(&url, MAX_URL_BYTES);
-	buf_init(&token, MAX_HEADER_BYTES);
-	if (!call)
-		return err_new(-ENOMEM);
-	*call = (struct api_call){
-		.endpoint = endpoint, .fn = fn, .arg = arg, .wants_text = req->wants_text
-	};
-	build_admin_url(endpoint, req, &url);
-	int r = buf_text(&url) ? build_token_header(endpoint, &token) : err_new(-E2BIG);
+/* Returns NULL, or why no request can be sent. */
+static const char *api_key_problem(const struct api_endpoint *endpoint)
+{
+	if (endpoint->signer_error)
+		return endpoint->signer_error;
+	if (is_cluster_endpoint(api_address(endpoint)) && !pinned_ca_of(endpoint))
+		return "a cluster:// endpoint needs an operator key; pass --operator-key or set "
+		       "MERIDIAN_OPERATOR_KEY";
+	return NULL;
+}
+
+static bool on_api_server(const struct tls_member_peer *server, void *arg)
+{
+	struct api_call *call = arg;
+
+	return cluster_endpoint_verify(server, pinned_ca_of(call->endpoint),
+				       call->endpoint->server_roles, time(NULL), &call->server,
+				       call->server_problem);
+}
+
+static int api_call_attempt(struct api_call *call, const char *recipient)
+{
+	const struct api_endpoint *endpoint = call->endpoint;
+	const struct operator_key *signer = endpoint->signer;
+	const char *url = buf_text(&call->url);
+	bool is_cluster = is_cluster_endpoint(api_address(endpoint));
+	/* That endpoint takes large bodies only after a signature, on the same connection. */
+	bool omits_body = is_cluster && signer && !call->has_recipient;
+	const struct signed_request part = { call->method, url + call->target_offset,
+					     omits_body ? SPAN_NONE : buf_span(&call->body),
+					     recipient };
+	char from[MAX_HEADER_BYTES];
+	const char *headers[SIGNATURE_N_LINES + 3] = { build_from_header(from) };
+	struct signature_lines signature;
+	size_t n = 1;
+
+	int r = signer ? request_signature_create(&part, signer->key, operator_key_cert(signer),
+						  time(NULL), &signature)
+		       : 0;
 	if (r < 0)
 		return err_pass(r);
-	const char *const headers[] = { build_from_header(from),
-					token.len ? buf_text(&token) : NULL, NULL };
+	for (size_t i = 0; signer && i < SIGNATURE_N_LINES; i++)
+		headers[n++] = signature.lines[i];
+	headers[n] = call->token.len ? buf_text(&call->token) : NULL;
 	const struct http_call_request request = {
-		.url = buf_text(&url),
-		.method = req->method,
+		.url = url,
+		.method = call->method,
 		.headers = headers,
-		.body = req->body,
+		.body = part.body,
 		.unix_socket = unix_socket_of(endpoint),
 		.ca_file = endpoint->ca,
 		.certificate_file = endpoint->certificate,
 		.key_file = endpoint->key,
-		.timeout_ms = req->timeout_ms ? req->timeout_ms : API_TIMEOUT_MS,
+		.verify_member = is_cluster ? on_api_server : NULL,
+		.tls_version = is_cluster ? 0x0304 : 0,
+		.timeout_ms = MAX(mono_diff_ms(call->deadline, mono_read()), (int64_t)1),
 		.max_body_bytes = API_MAX_BYTES,
-		.fresh_connection = true,
+		.fresh_connection = !is_cluster,
 	};
-	r = http_call_start(client, &request, on_api_response, call, &call->fetch);
+	return err_pass(
+		http_call_start(call->client, &request, on_api_response, call, &call->fetch));
+}
+
+int api_start(struct http_client *client, const struct api_endpoint *endpoint,
+	      const struct api_request *req, api_done_fn fn, void *arg, struct api_call **ret_call)
+{
+	if (api_key_problem(endpoint))
+		return err_new(-EACCES);
+	CLEANUP(api_call_drop) struct api_call *call = malloc(sizeof(*call));
+	if (!call)
+		return err_new(-ENOMEM);
+	*call = (struct api_call){
+		.endpoint = endpoint,
+		.fn = fn,
+		.arg = arg,
+		.wants_text = req->wants_text,
+		.client = client,
+		.deadline = mono_add_ms(mono_read(),
+					req->timeout_ms ? req->timeout_ms : API_TIMEOUT_MS),
+	};
+	snprintf(call->method, sizeof(call->method), "%.7s", req->method ? req->method : "GET");
+	buf_init(&call->url, MAX_URL_BYTES);
+	buf_init(&call->token, MAX_HEADER_BYTES);
+	buf_init(&call->body, API_MAX_BYTES);
+	buf_add(&call->body, req->body);
+	build_admin_url(call, req);
+	int r = buf_text(&call->url) && !call->body.failed
+			? build_token_header(endpoint, &call->token)
+			: err_new(-E2BIG);
+	if (r == 0)
+		r = api_call_attempt(call, SIGNATURE_NO_RECIPIENT);
 	if (r == 0)
 		*ret_call = TAKE(call);
 	return err_pass(r);
@@ -214,7 +364,7 @@ void api_cancel(struct api_call *call)
 {
 	if (call)
 		http_call_cancel(call->fetch);
-	free(call);
+	api_call_drop(&call);
 }
 
 /* ---- blocking requests, each on a temporary loop ---- */
@@ -249,7 +399,9 @@ void api_send(const struct api_endpoint *endpoint, const struct api_request *req
 		r = api_start(client, endpoint, req, on_blocking_call_done, &waiter, &waiter.call);
 	if (r == 0)
 		r = loop_run(waiter.loop);
-	if (r < 0)
+	if (r < 0 && api_key_problem(endpoint))
+		api_set_error(ret_resp, -EACCES, api_address(endpoint), api_key_problem(endpoint));
+	else if (r < 0)
 		api_set_error(ret_resp, -EIO, api_address(endpoint), err_text(r));
 	api_cancel(waiter.call);
 	if (client)

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * admin_client: sends one HTTP request to a member's admin API, and parses the response.
+ * admin_client: sends one request to a member's admin API, and parses the response.
  */
 #pragma once
 
+#include "cluster/identity/operator_key.h"
 #include "core/base/json.h"
 #include "core/net/http_client.h"
 #include "ctl/lib/default_admin_address.h"
@@ -16,6 +17,17 @@ struct api_endpoint {
 	const char *at;    /* --at: the member to forward requests to */
 	const char *token_file, *ca, *certificate, *key;
 	struct local_admin *local; /* set if `admin` is only the default: it chooses the endpoint */
+
+	const char *operator_key; /* the file, from which command_run() sets the next two */
+	const struct operator_key *signer; /* signs each request */
+	const char *signer_error;          /* why the file is unusable; every request then fails */
+	/* A member through which signed requests for other named members travel. */
+	const char *via;
+	/* For "cluster://HOST[:PORT]". Nothing is sent unless the server has a certificate from
+	 * this CA (CRYPTO_KEY_BYTES; NULL: the signer's), with all of these roles (enum
+	 * member_role). */
+	const uint8_t *ca_public;
+	unsigned server_roles;
 };
 
 const char *api_address(const struct api_endpoint *endpoint); /* the address in use */
@@ -32,7 +44,7 @@ struct api_request {
 };
 
 struct api_response {
-	int r; /* 0; -EHOSTUNREACH: no response; -EACCES: forbidden; -EIO: any other failure */
+	int r; /* 0; -EHOSTUNREACH: no response; -EACCES: forbidden or untrusted; -EIO: other */
 	long status;
 	json_t *json; /* also set for HTTP errors; NULL: the body is empty or not JSON */
 	char error[API_ERROR_MAX]; /* the address, then the member's message or the cause */
@@ -45,7 +57,8 @@ void api_send(const struct api_endpoint *endpoint, const struct api_request *req
 	      struct api_response *ret_resp);
 
 /* Runs on the HTTP client's loop. Unless cancelled, `fn` runs once, in a later iteration, and
- * borrows the response. `endpoint` must live until then. Errors: -ENOMEM, -E2BIG, file errors. */
+ * borrows the response. `endpoint` must live until then. Errors: -ENOMEM, -E2BIG, -EACCES (no
+ * usable operator key), file errors. */
 struct api_call;
 typedef void (*api_done_fn)(const struct api_response *resp, void *arg);
 int api_start(struct http_client *client, const struct api_endpoint *endpoint,

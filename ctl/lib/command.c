@@ -229,6 +229,36 @@ static bool consume_short_help(int *argc, char **argv)
 	return false;
 }
 
+/* An unusable key fails only the commands that need it, and not those that create a new one. */
+static int run_with_operator_key(struct ctl *ctl, int argc, char **argv)
+{
+	CLEANUP(operator_key_fini) struct operator_key key = { .key = NULL };
+	char cause[IDENTITY_ERROR_MAX], error[API_ERROR_MAX];
+
+	if (ctl->api.operator_key && operator_key_load(ctl->api.operator_key, &key, cause) == 0) {
+		ctl->api.signer = &key;
+	} else if (ctl->api.operator_key) {
+		snprintf(error, sizeof(error), "cannot use the operator key %.440s", cause);
+		ctl->api.signer_error = error;
+	}
+	int status = ctl->command->run(ctl, argc, argv);
+	ctl->api.signer = NULL;
+	ctl->api.signer_error = NULL;
+	return status;
+}
+
+const struct operator_key *command_operator_key(struct ctl *ctl)
+{
+	if (!ctl->api.signer)
+		command_warn(ctl, "%s",
+			     ctl->api.signer_error
+				     ? ctl->api.signer_error
+				     : "this command needs an operator key; pass --operator-key or "
+				       "set MERIDIAN_OPERATOR_KEY. `meridianctl cluster operator` "
+				       "creates one");
+	return ctl->api.signer;
+}
+
 int command_run(struct ctl *ctl, int argc, char **argv)
 {
 	bool help = false, version = false;
@@ -259,10 +289,15 @@ int command_run(struct ctl *ctl, int argc, char **argv)
 	ctl->words = argv + 2;
 	ctl->n_words = (size_t)argc - 2;
 	command_prefer(ctl, ctl->command->local);
-	return ctl->command->run(ctl, argc - 1, argv + 1);
+	return run_with_operator_key(ctl, argc - 1, argv + 1);
 }
 
 /* ---- requests ---- */
+
+static bool needs_whole_view(const struct api_response *answer)
+{
+	return answer->status == 409 && strstr(answer->error, "knows only its own region");
+}
 
 int command_send(struct ctl *ctl, const struct api_request *req, json_t **ret_json)
 {
@@ -272,6 +307,13 @@ int command_send(struct ctl *ctl, const struct api_request *req, json_t **ret_js
 		return command_fail(ctl, COMMAND_USAGE,
 				    "the arguments are too long for one request");
 	ctl->send(&ctl->api, req, &answer);
+	if (ctl->api.signer && !ctl->api.at && !req->at && needs_whole_view(&answer)) {
+		struct api_request again = *req;
+
+		again.at = "@gtm";
+		json_decref(answer.json);
+		ctl->send(&ctl->api, &again, &answer);
+	}
 	if (answer.r == 0) {
 		*ret_json = answer.json;
 		return COMMAND_OK;
@@ -289,6 +331,46 @@ json_t *command_try_get(struct ctl *ctl, struct api_request req)
 	if (answer.r < 0)
 		json_decref(TAKE(answer.json));
 	return answer.json;
+}
+
+const char *command_role(const struct ctl *ctl, const char *role)
+{
+	return ctl->api.signer ? role : NULL;
+}
+
+void command_pin(struct ctl *ctl, const char *member)
+{
+	snprintf(ctl->pinned, sizeof(ctl->pinned), "%.63s", member);
+	ctl->api.at = ctl->pinned;
+}
+
+/* Every release lets any member read /events, and this query matches no event. */
+bool command_resolve(struct ctl *ctl, const char *at, char ret_name[VIEW_NAME_MAX])
+{
+	const struct api_request req = { .path = "/events?after=9223372036854775807", .at = at };
+	struct api_response answer;
+
+	ctl->send(&ctl->api, &req, &answer);
+	snprintf(ret_name, VIEW_NAME_MAX, "%.63s", string_at(answer.json, "member"));
+	json_decref(answer.json);
+	return answer.r == 0 && certificate_name_ok(span_str(ret_name));
+}
+
+int command_get_members(struct ctl *ctl, json_t **ret_status)
+{
+	int status = command_send(ctl, &(struct api_request){ .path = "/status" }, ret_status);
+	struct api_response answer;
+
+	if (status != COMMAND_OK || !ctl->api.signer || ctl->api.at ||
+	    !flag_at(json_object_get(*ret_status, "view"), "regional"))
+		return status;
+	ctl->send(&ctl->api, &(struct api_request){ .path = "/status", .at = "@gtm" }, &answer);
+	if (answer.r == 0) {
+		json_decref(*ret_status);
+		*ret_status = TAKE(answer.json);
+	}
+	json_decref(answer.json);
+	return COMMAND_OK;
 }
 
 bool is_standalone_error(const struct api_response *answer)

@@ -26,7 +26,8 @@ struct ctl {
 	struct api_endpoint api;
 	bool as_json;
 	api_send_fn send;
-	int64_t wait_ms; /* how long to wait for other members to confirm */
+	int64_t wait_ms;            /* how long to wait for other members to confirm */
+	char pinned[VIEW_NAME_MAX]; /* storage for api.at; see command_pin() */
 };
 
 /* One way to call a command. Help, the manual page and completion are generated from these. */
@@ -78,6 +79,18 @@ int command_options(struct ctl *ctl, const struct command_option *options, int *
 /* Sends a request and prints any error. A NULL path is reported as too long. The caller owns the
  * JSON. Returns enum command_exit. */
 int command_send(struct ctl *ctl, const struct api_request *req, json_t **ret_json);
+/* The key of --operator-key, valid while the command runs. NULL after printing why there is none;
+ * the exit status is then COMMAND_FORBIDDEN. */
+const struct operator_key *command_operator_key(struct ctl *ctl);
+/* Returns `role` ("@gtm" or "@edge") with an operator key, else NULL: for api_request.at. */
+const char *command_role(const struct ctl *ctl, const char *role);
+/* Sends all later requests that name no member to this one, as --at does. The name is copied. */
+void command_pin(struct ctl *ctl, const char *member);
+/* Finds the member that serves requests for `at`, which may be NULL. False: none answered. */
+bool command_resolve(struct ctl *ctl, const char *at, char ret_name[VIEW_NAME_MAX]);
+/* Like command_send() for /status. With an operator key, an edge that knows only its own region is
+ * replaced by a GTM, if one answers. */
+int command_get_members(struct ctl *ctl, json_t **ret_status);
 /* For optional details: a GET with a short timeout. NULL on failure, which is not reported. */
 json_t *command_try_get(struct ctl *ctl, struct api_request req);
 /* Whether the request failed because it needs a cluster and the member is standalone. */

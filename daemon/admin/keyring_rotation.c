@@ -195,7 +195,7 @@ static void on_keyring_route(struct admin_request *request, void *arg)
 	if (view->is_regional) {
 		admin_fail(request, 409,
 			   "this edge knows only its own region, so it cannot check which members "
-			   "have a secret: run the command on a GTM");
+			   "have a secret: run the command on a GTM, or use --operator-key");
 		return;
 	}
 	if (request->method == ADMIN_GET) {
