@@ -6,6 +6,7 @@
 #pragma once
 
 #include "cluster/conf/cluster_conf.h"
+#include "cluster/identity/certificate.h"
 #include "cluster/latency/rtt_digest.h"
 #include "cluster/model/view.h"
 #include "core/base/buf.h"
@@ -122,6 +123,7 @@ void cluster_hand_over(struct cluster *cluster);
 /* The CA's public key, and this member's private key. Any thread; valid until cluster_stop(). */
 const uint8_t *cluster_ca_public(const struct cluster *cluster); /* CRYPTO_KEY_BYTES */
 const struct sign_key *cluster_member_key(const struct cluster *cluster);
+size_t cluster_certificate_copy(const struct cluster *cluster, uint8_t at[CERTIFICATE_MAX_BYTES]);
 
 /* fn runs in the mailbox's thread with the current view and each new one, and owns that reference.
  * Any thread. The mailbox must stay open until cluster_stop() has returned. */

@@ -26,7 +26,7 @@ int log_section_open(const struct log_section *log, const char *program);
 
 struct admin_section {
 	bool set;
-	struct addr listen;                          /* len 0: none */
+	struct addr listen, cluster_listen;          /* len 0: none */
 	const char *socket, *token_file, *audit_log; /* NULL: none */
 	struct prefix *allow;
 	size_t n_allow;
@@ -38,6 +38,7 @@ struct admin_section {
 };
 extern const struct conf_section admin_section; /* core/admin/admin_conf.c */
 void admin_section_check(struct conf *conf, const struct admin_section *admin);
+void admin_cluster_check(struct conf *conf, const struct admin_section *admin, bool has_cluster);
 
 /* The GeoIP database, in MaxMind format (core/geo/geo_db.h). */
 struct geography_conf {

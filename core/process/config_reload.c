@@ -456,7 +456,7 @@ static void serve_config(struct admin_request *request, void *arg)
 	if (!request->caller.may_change) {
 		admin_fail(request, 403,
 			   "reading the configuration needs write permission: use the admin "
-			   "socket, a token or a client certificate");
+			   "socket, a token or a client certificate, or an operator key");
 		return;
 	}
 	admin_reply_json(request,

@@ -130,7 +130,7 @@ static int resolve_member_id(struct ctl *ctl, const char *name, struct member_id
 
 	if (hex_read(span_str(name), ret_id->bytes, MEMBER_ID_BYTES))
 		return COMMAND_OK;
-	int result = command_send(ctl, &(struct api_request){ .path = "/status" }, &status);
+	int result = command_get_members(ctl, &status);
 	if (result != COMMAND_OK)
 		return result;
 	buf_init(&ids, 4096);
@@ -139,7 +139,8 @@ static int resolve_member_id(struct ctl *ctl, const char *name, struct member_id
 	CLEANUP(json_drop) json_t *names = names_in(json_object_get(view, "members"), "name");
 	if (n == 0 && (flag_at(view, "regional") || !suggest_if_near(ctl, "member", name, names)))
 		(void)command_fail(ctl, COMMAND_FAILED,
-				   "%s knows no member '%s'; connect to a GTM, or give the id that "
+				   "%s knows no member '%s'; connect to a GTM, use --operator-key, "
+				   "or give the id that "
 				   "`cluster admit` printed",
 				   api_address(&ctl->api), name);
 	else if (n > 1)

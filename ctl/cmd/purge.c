@@ -131,6 +131,26 @@ static void print_purge_outcome(struct ctl *ctl, const struct purge_args *args,
 	buf_add_byte(&ctl->out, '\n');
 }
 
+/* An operator key lets a GTM forward the purge. Its number is valid only on the edge that issued
+ * it, and a purge of one edge must not go to an arbitrary one. */
+static int select_purge_edge(struct ctl *ctl, const struct purge_args *args)
+{
+	bool is_for_one = args->here || args->source;
+	char edge[VIEW_NAME_MAX], connected[VIEW_NAME_MAX];
+
+	if (!ctl->api.signer || ctl->api.at || !(is_for_one || args->wait))
+		return COMMAND_OK;
+	bool is_resolved = command_resolve(ctl, "@edge", edge);
+	if (is_resolved && !is_for_one)
+		command_pin(ctl, edge);
+	else if (is_resolved &&
+		 !(command_resolve(ctl, NULL, connected) && strcmp(edge, connected) == 0))
+		return command_fail(ctl, COMMAND_USAGE,
+				    "--here and --source purge one edge, but the connected member "
+				    "is a GTM; select the edge with --at");
+	return COMMAND_OK;
+}
+
 static int send_purge(struct ctl *ctl, const struct purge_args *args)
 {
 	CLEANUP(json_drop) json_t *answer = NULL;
@@ -192,7 +212,8 @@ static int cmd_purge(struct ctl *ctl, int argc, char **argv)
 	if (argc > 2 || n_selectors(&args) != 1 || !args.source != !args.number ||
 	    args.wait + args.here + (args.source != NULL) > 1)
 		return command_usage(ctl);
-	return send_purge(ctl, &args);
+	int status = select_purge_edge(ctl, &args);
+	return status == COMMAND_OK ? send_purge(ctl, &args) : status;
 }
 
 /* clang-format off */
@@ -201,7 +222,8 @@ const struct command command_purge = {
 	.summary = "invalidate cached responses on all edges",
 	.forms = COMMAND_FORMS(
 		{ "URL | --prefix URL | --tag TAG | --all [--soft] [--wait | --here | --source NAME --number N]",
-		  "Removes cached responses on all edges. Connect to an edge, which tells the others. "
+		  "Removes cached responses on all edges. Connect to an edge, which tells the others, "
+		  "or to any member with an operator key. "
 		  "Write a URL with its scheme, or as //host/path for both http and https. A URL that "
 		  "ends in * is a prefix." }),
 	.options = COMMAND_FORMS(

@@ -224,6 +224,7 @@ void edge_conf_check(struct conf *conf, const struct edge_conf *edge)
 				  "a name server needs an IP address, and a port other than 0");
 	}
 	admin_section_check(conf, &edge->admin);
+	admin_cluster_check(conf, &edge->admin, edge->cluster.set);
 	log_section_check(conf, &edge->log);
 	process_section_check(conf, &edge->process);
 	path_dir_warn(conf, &edge->state_folder);

@@ -453,6 +453,7 @@ void gtm_conf_check(struct conf *conf, const struct gtm_conf *gtm)
 	drills_section_check(conf, &gtm->drills, gtm->cluster.set);
 	log_section_check(conf, &gtm->log);
 	admin_section_check(conf, &gtm->admin);
+	admin_cluster_check(conf, &gtm->admin, gtm->cluster.set);
 	secret_file_check(conf, gtm->dns.tls.key ? &gtm->dns.tls.key : &gtm->dns.tls.certificate);
 	process_section_check(conf, &gtm->process);
 	if (gtm->dns.query_log.set && gtm->log.level < LOG_LEVEL_INFO)
