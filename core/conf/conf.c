@@ -10,17 +10,16 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "core/conf/conf_layers.h"
 
-enum { ARENA_BYTES = 512 << 20, READ_BYTES = 64 << 10 };
+enum { ARENA_BYTES = 512 << 20 };
 
 static void conf_drop(struct conf **conf)
 {
 	conf_free(*conf);
 }
 
-/* The absolute directory, with no final slash except for the root. If it cannot be resolved, it is
- * returned as given. NULL: out of memory. */
-static char *absolute_dir_of(const char *path)
+char *conf_dir_of(const char *path)
 {
 	char given[PATH_MAX];
 	const char *slash = strrchr(path, '/');
@@ -38,10 +37,12 @@ static int conf_new(const char *name, const struct conf_section *section, struct
 
 	if (!conf)
 		return err_new(-ENOMEM);
+	conf->n_refs = 1;
 	arena_init(&conf->arena, ARENA_BYTES);
+	arena_init(&conf->yaml.arena, SIZE_MAX);
 	snprintf(conf->file, sizeof(conf->file), "%s", name);
 	conf->section = section;
-	conf->dir = absolute_dir_of(name);
+	conf->dir = conf_dir_of(name);
 	conf->root = conf_alloc(conf, section->struct_size);
 	if (!conf->dir || !conf->root)
 		return err_new(-ENOMEM);
@@ -53,11 +54,21 @@ static int conf_new(const char *name, const struct conf_section *section, struct
 	return 0;
 }
 
+struct conf *conf_ref(struct conf *conf)
+{
+	conf->n_refs++;
+	return conf;
+}
+
 void conf_free(struct conf *conf)
 {
 	if (!conf)
 		return;
 	MUST(conf->kind == CONF_KIND);
+	if (--conf->n_refs)
+		return;
+	conf_yaml_fini(&conf->yaml);
+	json_decref(conf->used_files);
 	arena_fini(&conf->arena);
 	free(conf->positions);
 	free(conf->dir);
@@ -96,63 +107,70 @@ void *conf_alloc(struct conf *conf, size_t len)
 	return at;
 }
 
-static void conf_parse(struct conf *conf, struct span text, const struct conf_section *section,
-		       void *root)
+const char *conf_path_join(struct conf *conf, const char *dir, struct span path)
 {
+	const char *joined =
+		span_starts(path, SPAN_LIT("/"))
+			? arena_copy_str(&conf->arena, path)
+			: arena_printf(&conf->arena, "%s%s%.*s", dir, dir[1] ? "/" : "",
+				       SPAN_FMT(path.len ? path : SPAN_LIT("")));
+
+	conf->no_memory |= !joined;
+	return joined ? joined : "/";
+}
+
+void conf_path_push(struct conf *conf, struct conf_path **list, const char *path)
+{
+	struct conf_path *item = conf_alloc(conf, sizeof(*item));
+
+	if (!item)
+		return;
+	*item = (struct conf_path){ .next = *list, .path = path };
+	*list = item;
+}
+
+int conf_parse_yaml(struct conf *conf, struct span text, size_t file_index)
+{
+	struct conf_yaml *yaml = &conf->yaml;
+	struct conf_pos pos = { .file_index = (uint16_t)file_index };
+	ptrdiff_t n_before = yaml->document.nodes.top - yaml->document.nodes.start;
+
 	if (text.len > CONF_MAX_BYTES) {
-		conf_error_add(conf, 0, 0, "larger than 8MiB");
+		conf_report(conf, &conf->errors, pos, "larger than 8MiB");
 		conf->is_unbound = true;
-		return;
+		return 0;
 	}
-	conf->text = span_of(arena_copy_str(&conf->arena, text), text.len);
-	if (!conf->text.at) {
-		conf->no_memory = true;
-		return;
+	bool is_loaded = conf_yaml_append(yaml, text, file_index);
+
+	conf->is_unbound |= !is_loaded;
+	conf->no_memory |= yaml->error.no_memory;
+	pos.line = yaml->error.line;
+	pos.column = yaml->error.column;
+	if (yaml->error.text[0])
+		conf_report(conf, &conf->errors, pos, "%s", yaml->error.text);
+	return is_loaded && yaml->document.nodes.top - yaml->document.nodes.start > n_before
+		       ? (int)n_before + 1
+		       : 0;
+}
+
+static void conf_parse(struct conf *conf, const struct conf_source *source, struct span text)
+{
+	conf->root_node = conf_parse_yaml(conf, text, 0);
+	if (conf->root_node && conf->section->layers)
+		conf->root_node = conf_compose(conf, source, conf->root_node);
+	if (!conf->is_unbound && !conf->files) {
+		conf->text = span_of(arena_copy_str(&conf->arena, text), text.len);
+		conf->no_memory |= !conf->text.at;
 	}
-	CLEANUP(conf_yaml_fini) struct conf_yaml yaml;
-
-	if (conf_yaml_load(&yaml, conf->text))
-		conf_bind_document(conf, &yaml.document, section, root);
-	else
-		conf->is_unbound = true;
-	conf->no_memory |= yaml.error.no_memory;
-	if (yaml.error.text[0])
-		conf_error_add(conf, yaml.error.line, yaml.error.column, "%s", yaml.error.text);
+	if (!conf->is_unbound)
+		conf_bind_document(conf);
+	if (!conf->files) {
+		conf_yaml_fini(&conf->yaml);
+		conf->yaml = (struct conf_yaml){ 0 };
+	}
 }
 
-static int parse_conf_text(struct span text, const char *name, const struct conf_section *section,
-			   bool skips_unknown_keys, struct conf **ret_conf, void **ret_root)
-{
-	CLEANUP(conf_drop) struct conf *conf = NULL;
-	void *root = NULL;
-	int r = conf_new(name, section, &conf, &root);
-
-	if (r < 0)
-		return err_pass(r);
-	MUST(conf);
-	conf->skips_unknown_keys = skips_unknown_keys;
-	conf_parse(conf, text, section, root);
-	if (conf->no_memory)
-		return err_new(-ENOMEM);
-	*ret_root = root;
-	*ret_conf = TAKE(conf);
-	return 0;
-}
-
-int conf_read_text(struct span text, const char *name, const struct conf_section *section,
-		   struct conf **ret_conf, void **ret_root)
-{
-	return err_pass(parse_conf_text(text, name, section, false, ret_conf, ret_root));
-}
-
-int conf_read_saved(struct span text, const char *name, const struct conf_section *section,
-		    struct conf **ret_conf, void **ret_root)
-{
-	return err_pass(parse_conf_text(text, name, section, true, ret_conf, ret_root));
-}
-
-/* Reads until EOF, or until the file is known to be too large. Errors: those of open and read. */
-static int read_conf_bytes(const char *path, struct buf *text)
+int conf_read_bytes(const char *path, struct buf *text)
 {
 	CLEANUP(fd_drop) int fd = open(path, O_RDONLY | O_CLOEXEC);
 	ssize_t n;
@@ -160,38 +178,71 @@ static int read_conf_bytes(const char *path, struct buf *text)
 	if (fd < 0)
 		return -errno;
 	do {
-		uint8_t *space = buf_reserve(text, READ_BYTES);
+		uint8_t *space = buf_reserve(text, CONF_READ_BYTES);
 		if (!space)
 			return -ENOMEM;
-		n = read(fd, space, READ_BYTES);
+		n = read(fd, space, CONF_READ_BYTES);
 		if (n > 0)
 			buf_grew(text, (size_t)n);
 	} while ((n > 0 && text->len <= CONF_MAX_BYTES) || (n < 0 && errno == EINTR));
 	return n < 0 ? -errno : 0;
 }
 
+static int read_conf_source(const struct conf_source *source, const struct conf_section *section,
+			    bool skips_unknown_keys, struct conf **ret_conf, void **ret_root)
+{
+	CLEANUP(conf_drop) struct conf *conf = NULL;
+	CLEANUP(buf_fini) struct buf text;
+	bool is_file = !source->text.at && !source->is_sealed;
+	void *root = NULL;
+
+	buf_init(&text, CONF_MAX_READ_BYTES);
+	int r = conf_new(source->path, section, &conf, &root);
+	if (r < 0)
+		return err_pass(r);
+	MUST(conf);
+	conf->skips_unknown_keys = skips_unknown_keys;
+	r = is_file ? conf_read_bytes(source->path, &text) : 0;
+	if (r < 0) {
+		conf_report(conf, &conf->errors, (struct conf_pos){ 0 }, "cannot be read: %s",
+			    err_text(r));
+		conf->is_unbound = true;
+	} else {
+		conf_parse(conf, source, is_file ? buf_span(&text) : source->text);
+	}
+	if (conf->no_memory || r == -ENOMEM)
+		return err_new(-ENOMEM);
+	*ret_root = root;
+	*ret_conf = TAKE(conf);
+	return 0;
+}
+
+int conf_read(const struct conf_source *source, const struct conf_section *section,
+	      struct conf **ret_conf, void **ret_root)
+{
+	return err_pass(read_conf_source(source, section, false, ret_conf, ret_root));
+}
+
+int conf_read_text(struct span text, const char *name, const struct conf_section *section,
+		   struct conf **ret_conf, void **ret_root)
+{
+	const struct conf_source source = { .path = name, .text = text, .is_sealed = true };
+
+	return err_pass(conf_read(&source, section, ret_conf, ret_root));
+}
+
+int conf_read_saved(struct span text, const char *name, const struct conf_section *section,
+		    struct conf **ret_conf, void **ret_root)
+{
+	const struct conf_source source = { .path = name, .text = text, .is_sealed = true };
+
+	return err_pass(read_conf_source(&source, section, true, ret_conf, ret_root));
+}
+
 int conf_read_file(const char *path, const struct conf_section *section, struct conf **ret_conf,
 		   void **ret_root)
 {
-	struct buf text;
-	int r;
+	const struct conf_source source = { .path = path };
 
-	buf_init(&text, CONF_MAX_BYTES + 2 * READ_BYTES);
-	r = read_conf_bytes(path, &text);
-	if (r == -ENOMEM) {
-		r = err_new(-ENOMEM);
-	} else if (r < 0) {
-		struct conf *conf = NULL;
-		const char *reason = err_text(r);
-		r = conf_new(path, section, &conf, ret_root);
-		if (r == 0) {
-			conf_error_add(conf, 0, 0, "cannot be read: %s", reason);
-			conf->is_unbound = true;
-			*ret_conf = conf;
-		}
-	} else {
-		r = conf_read_text(buf_span(&text), path, section, ret_conf, ret_root);
-	}
-	buf_fini(&text);
-	return r;
+	return err_pass(conf_read(&source, section, ret_conf, ret_root));
 }

@@ -55,6 +55,7 @@ struct conf_alias {
 };
 
 struct conf_section;
+struct conf_layers; /* conf_layers.h */
 
 struct conf_key {
 	const char *name;
@@ -74,6 +75,9 @@ struct conf_key {
 	size_t set_offset;   /* of a bool that is set when the key was given; 0: none */
 	uint32_t max_items;  /* LIST, MAP; 0: 65536 */
 	bool allows_single;  /* LIST: a mapping is one item, even if it has no known key */
+	bool merges_by_name; /* LIST: layers merge its items by `name`, and do not replace it */
+	bool is_template;    /* STRING: it has request variables, so a substituted `$` is escaped */
+	bool is_output;      /* PATH: the daemon writes there, so it cannot be in a revision */
 	const char *help;
 };
 
@@ -83,6 +87,7 @@ struct conf_section {
 	const struct conf_key *keys;      /* ends with CONF_TYPE_END */
 	const struct conf_alias *aliases; /* CONF_ALIASES(), or NULL */
 	size_t key_offset; /* in a MAP's item: of the const char * that receives the key */
+	const struct conf_layers *layers; /* of a daemon's root; NULL: a single, literal file */
 	const char *help;
 };
 
@@ -92,6 +97,10 @@ struct conf_section {
 	{ .name = #field_, .type = CONF_TYPE_STRING, CONF_AT(type_, field_), .required = (required_), .initial = (initial_), .help = (help_) }
 #define CONF_PATH(type_, field_, required_, initial_, help_) \
 	{ .name = #field_, .type = CONF_TYPE_PATH, CONF_AT(type_, field_), .required = (required_), .initial = (initial_), .help = (help_) }
+#define CONF_TEMPLATE(type_, field_, required_, initial_, help_) \
+	{ .name = #field_, .type = CONF_TYPE_STRING, CONF_AT(type_, field_), .required = (required_), .initial = (initial_), .is_template = true, .help = (help_) }
+#define CONF_OUTPUT_PATH(type_, field_, required_, initial_, help_) \
+	{ .name = #field_, .type = CONF_TYPE_PATH, CONF_AT(type_, field_), .required = (required_), .initial = (initial_), .is_output = true, .help = (help_) }
 #define CONF_BOOL(type_, field_, initial_, help_) \
 	{ .name = #field_, .type = CONF_TYPE_BOOL, CONF_AT(type_, field_), .initial = (initial_), .help = (help_) }
 #define CONF_COUNT(type_, field_, min_, max_, initial_, help_) \
@@ -116,6 +125,8 @@ struct conf_section {
 	{ .name = #field_, .type = CONF_TYPE_SECTION, CONF_AT(type_, field_), .section = (section_), .set_offset = offsetof(type_, field_.set), .help = (help_) }
 #define CONF_LIST(type_, field_, count_, section_, required_, help_) \
 	{ .name = #field_, .type = CONF_TYPE_LIST, CONF_AT(type_, field_), .n_offset = offsetof(type_, count_), .item = CONF_TYPE_SECTION, .section = (section_), .required = (required_), .help = (help_) }
+#define CONF_NAMED_LIST(type_, field_, count_, section_, required_, help_) \
+	{ .name = #field_, .type = CONF_TYPE_LIST, CONF_AT(type_, field_), .n_offset = offsetof(type_, count_), .item = CONF_TYPE_SECTION, .section = (section_), .required = (required_), .merges_by_name = true, .help = (help_) }
 #define CONF_LIST_OF(type_, field_, count_, item_, required_, help_) \
 	{ .name = #field_, .type = CONF_TYPE_LIST, CONF_AT(type_, field_), .n_offset = offsetof(type_, count_), .item = (item_), .required = (required_), .help = (help_) }
 /* {name: …}: section_'s struct receives the name; its key named "" receives a value that is not a mapping. */
@@ -134,19 +145,25 @@ struct conf_section {
  * Errors: -ENOMEM. */
 int conf_read_file(const char *path, const struct conf_section *section, struct conf **ret_conf,
 		   void **ret_root);
-/* As conf_read_file(), from at most 8 MiB of memory. `name` is the file name in errors. */
+/* As conf_read_file(), from at most 8 MiB of memory. `name` is the file name in errors. It opens
+ * no file and reads no environment variable. */
 int conf_read_text(struct span text, const char *name, const struct conf_section *section,
 		   struct conf **ret_conf, void **ret_root);
-void conf_free(struct conf *conf); /* NULL is fine; frees all bound values */
+/* Adds a reference, which conf_free() drops. Any thread. */
+struct conf *conf_ref(struct conf *conf);
+void conf_free(struct conf *conf); /* NULL is fine; the last reference frees all bound values */
+/* Whether the local file has a `rollout` section. */
+bool conf_is_managed(const struct conf *conf);
 
 struct conf_error {
 	char file[256];
+	size_t file_index;     /* in the order of reading; 0: the main file */
 	unsigned line, column; /* from 1; 0: the file as a whole */
 	char text[512];
 };
 enum { CONF_MAX_ERRORS = 100 };
 size_t conf_n_errors(const struct conf *conf);
-/* Sorted by line. NULL past the end. */
+/* Sorted by file and line. NULL past the end. */
 const struct conf_error *conf_error_at(const struct conf *conf, size_t i);
 /* Both functions ignore a finding about a section with an unknown key or an invalid value, which
  * would only be a consequence of that error.

@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #include "core/base/obj.h"
+#include "core/conf/conf_confine.h"
 
 /* A node and the position for its errors. A container is reported at its key. */
 struct node_ref {
@@ -20,8 +21,7 @@ struct node_ref {
 static void bind_value(struct conf *conf, const struct conf_key *key, struct node_ref ref,
 		       void *base);
 
-/* YAML's null: an unquoted empty value, ~ or null. */
-static bool node_is_null(const yaml_node_t *node)
+bool conf_node_is_null(const yaml_node_t *node)
 {
 	struct span text;
 
@@ -36,7 +36,7 @@ static bool node_is_null(const yaml_node_t *node)
 /* Describes the node for an error message. `out` has CONF_QUOTE_BYTES. */
 static const char *describe_node(const yaml_node_t *node, char *out)
 {
-	if (node_is_null(node))
+	if (conf_node_is_null(node))
 		return "nothing";
 	if (node->type == YAML_SEQUENCE_NODE)
 		return "a list";
@@ -54,7 +54,7 @@ __attribute__((format(printf, 3, 4))) static void bind_error(struct conf *conf, 
 	va_start(args, fmt);
 	vsnprintf(text, sizeof(text), fmt, args);
 	va_end(args);
-	conf_error_add(conf, (unsigned)mark.line + 1, (unsigned)mark.column + 1, "%s", text);
+	conf_report(conf, &conf->errors, conf_pos_at(mark), "%s", text);
 	if (conf->n_damaged < ARRAY_LEN(conf->damaged))
 		conf->damaged[conf->n_damaged++] = conf->current;
 }
@@ -174,6 +174,27 @@ static void report_bad_scalar(struct conf *conf, const struct conf_key *key, enu
 		report_wrong_type(conf, ref, type);
 }
 
+/* Returns false after reporting a path or a Unix socket that a bundle may not name. */
+static bool confine_bound_value(struct conf *conf, const struct conf_key *key, enum conf_type type,
+				yaml_mark_t mark, const void *value)
+{
+	const struct addr *addr = value;
+	bool is_socket = (type == CONF_TYPE_ADDRESS || type == CONF_TYPE_LISTEN ||
+			  type == CONF_TYPE_NAME_SERVER) &&
+			 addr->any.sa_family == AF_UNIX;
+
+	if (!conf->files || !conf->files[mark.index]->is_bundle ||
+	    (type != CONF_TYPE_PATH && !is_socket))
+		return true;
+	const char *path = is_socket ? addr->un.sun_path : *(const char *const *)value;
+	const char *refusal = conf_confine_path(
+		conf, path, is_socket || key->is_output ? CONF_ACCESS_WRITE : CONF_ACCESS_READ);
+
+	if (refusal)
+		bind_error(conf, mark, "%s %s", path, refusal);
+	return !refusal;
+}
+
 /* Returns false after reporting an invalid value, and leaves `at` unchanged. */
 static bool bind_scalar(struct conf *conf, const struct conf_key *key, enum conf_type type,
 			struct node_ref ref, void *at)
@@ -187,7 +208,7 @@ static bool bind_scalar(struct conf *conf, const struct conf_key *key, enum conf
 	} value = { .text = NULL };
 
 	memset(&value, 0, sizeof(value));
-	if (ref.node->type != YAML_SCALAR_NODE || node_is_null(ref.node)) {
+	if (ref.node->type != YAML_SCALAR_NODE || conf_node_is_null(ref.node)) {
 		report_bad_scalar(conf, key, type, ref);
 		return false;
 	}
@@ -202,18 +223,36 @@ static bool bind_scalar(struct conf *conf, const struct conf_key *key, enum conf
 			"this is the placeholder for a hidden secret; replace it with the secret");
 		return false;
 	}
-	if (!conf_scalar_parse(conf, key, type, text, &value)) {
-		report_bad_scalar(conf, key, type, ref);
+	bool has_reference =
+		conf->section->layers && !conf->files && conf_has_reference(text, key->is_template);
+
+	conf->path_dir = conf->files ? conf->files[ref.mark.index]->dir : NULL;
+	bool is_valid = conf_scalar_parse(conf, key, type, text, &value);
+
+	conf->path_dir = NULL;
+	if (!is_valid) {
+		if (has_reference)
+			bind_error(conf, ref.mark, CONF_INTERPOLATE_HINT);
+		else
+			report_bad_scalar(conf, key, type, ref);
 		return false;
 	}
+	if (!confine_bound_value(conf, key, type, ref.mark, &value))
+		return false;
 	if (!conf_scalar_in_range(key, type, &value)) {
 		report_out_of_range(conf, key, type, ref);
 		return false;
 	}
 	memcpy(at, &value, conf_scalar_size(type));
 	conf_pos_add(conf, at, 1, ref.mark);
-	if (!conf->no_memory)
+	if (!conf->no_memory) {
 		conf->positions[conf->n_positions - 1].is_path = type == CONF_TYPE_PATH;
+		conf->positions[conf->n_positions - 1].has_reference = has_reference;
+	}
+	if (has_reference)
+		conf_report(conf, &conf->warnings, conf_pos_at(ref.mark),
+			    CONF_INTERPOLATE_HINT
+			    "; `interpolate: false` confirms the literal text");
 	return true;
 }
 
@@ -226,8 +265,7 @@ const char *conf_key_name(const struct conf_section *section, const struct conf_
 	return key->name;
 }
 
-/* The key with this name or alias, or NULL. */
-static const struct conf_key *conf_key_find(const struct conf_section *section, struct span name)
+const struct conf_key *conf_key_find(const struct conf_section *section, struct span name)
 {
 	for (const struct conf_key *key = section->keys; key->type != CONF_TYPE_END; key++) {
 		if (key->name[0] && (span_eq(span_str(key->name), name) ||
@@ -380,6 +418,13 @@ static const yaml_node_pair_t *bind_pairs(struct conf *conf, struct section_bind
 	return merge;
 }
 
+/* The listeners, the zones and their section come with the first revision. */
+static bool awaits_revision(const struct conf *conf, const struct conf_key *key)
+{
+	return conf->is_idle && conf->depth <= 2 && type_is_container(key->type) &&
+	       strcmp(key->name, "node") != 0;
+}
+
 /* A key that the section does not have. If it was misspelt and others refer to it, its value is
  * bound anyway, so that they can be checked. */
 static void bind_absent(struct conf *conf, struct section_binding *binding,
@@ -391,7 +436,7 @@ static void bind_absent(struct conf *conf, struct section_binding *binding,
 		yaml_node_t *node = doc_node(conf, misspelt->value);
 
 		bind_value(conf, key, (struct node_ref){ node, node->start_mark }, binding->at);
-	} else if (!misspelt && key->required) {
+	} else if (!misspelt && key->required && !awaits_revision(conf, key)) {
 		const struct conf_pos section = conf->current;
 
 		/* The keys that are present can still be checked. */
@@ -509,7 +554,7 @@ static bool is_single_item(struct conf *conf, const struct conf_key *key, const 
 	if (node->type == YAML_SCALAR_NODE) {
 		struct span text = conf_node_text(node);
 
-		return !node_is_null(node) && text.len &&
+		return !conf_node_is_null(node) && text.len &&
 		       !strpbrk((const char *)text.at, ", \t\n") &&
 		       (!key->section || conf_direct_key(key->section, node));
 	}
@@ -595,7 +640,9 @@ static int map_name_compare(const void *one, const void *two)
 	if (order == 0)
 		order = (a->name.len > b->name.len) - (a->name.len < b->name.len);
 	if (order == 0)
-		order = (a->mark.index > b->mark.index) - (a->mark.index < b->mark.index);
+		order = (a->mark.line > b->mark.line) - (a->mark.line < b->mark.line);
+	if (order == 0)
+		order = (a->mark.column > b->mark.column) - (a->mark.column < b->mark.column);
 	return order;
 }
 
@@ -680,14 +727,16 @@ static void bind_value(struct conf *conf, const struct conf_key *key, struct nod
 		(void)bind_scalar(conf, key, key->type, ref, at);
 }
 
-void conf_bind_document(struct conf *conf, yaml_document_t *document,
-			const struct conf_section *section, void *root)
+void conf_bind_document(struct conf *conf)
 {
+	const struct conf_section *section = conf->section;
+	yaml_document_t *document = &conf->yaml.document;
+	void *root = conf->root;
 	yaml_node_t nothing = { .type = YAML_MAPPING_NODE };
-	yaml_node_t *node = yaml_document_get_root_node(document);
+	yaml_node_t *node = yaml_document_get_node(document, conf->root_node);
 
 	conf->document = document;
-	if (!node || node_is_null(node))
+	if (!node || conf_node_is_null(node))
 		node = &nothing; /* an empty file: every required key is missing */
 	struct node_ref ref = { .node = node, .mark = node->start_mark };
 	bind_struct(conf, section, ref, root);

@@ -12,44 +12,63 @@
 
 #include "core/base/obj.h"
 #include "core/base/url_userinfo.h"
+#include "core/conf/conf_layers.h"
 
 enum { MAX_WORD = 64, SWAP_ROWS = 3 };
+
+static bool error_is_after(const struct conf_error *error, const struct conf_pos *pos)
+{
+	if (error->file_index != pos->file_index)
+		return error->file_index > pos->file_index;
+	return error->line != pos->line ? error->line > pos->line : error->column > pos->column;
+}
 
 __attribute__((format(printf, 4, 0))) static void insert_conf_error(const struct conf *conf,
 								    struct conf_errors *errors,
 								    const struct conf_pos *pos,
 								    const char *fmt, va_list args)
 {
-	unsigned line = pos ? pos->line : 0, column = pos ? pos->column : 0;
+	static const struct conf_pos whole_file;
 	size_t i = errors->n;
 
 	if (errors->n == CONF_MAX_ERRORS) {
 		errors->more = true;
 		return;
 	}
-	while (i > 0 && (errors->at[i - 1].line > line ||
-			 (errors->at[i - 1].line == line && errors->at[i - 1].column > column))) {
+	pos = pos ? pos : &whole_file;
+	for (; i > 0 && error_is_after(&errors->at[i - 1], pos); i--)
 		errors->at[i] = errors->at[i - 1];
-		i--;
-	}
 	struct conf_error *error = &errors->at[i];
-	*error = (struct conf_error){ .line = line, .column = column };
-	snprintf(error->file, sizeof(error->file), "%s", conf->file);
-	int len = vsnprintf(error->text, sizeof(error->text), fmt, args);
+	*error = (struct conf_error){ .file_index = pos->file_index,
+				      .line = pos->line,
+				      .column = pos->column };
+	snprintf(error->file, sizeof(error->file), "%.255s",
+		 pos->file_index ? conf->files[pos->file_index]->name : conf->file);
+	bool is_cut =
+		vsnprintf(error->text, sizeof(error->text), fmt, args) >= (int)sizeof(error->text);
 	/* Hides URL credentials, because errors have a wider audience than the file. */
-	bool is_cut = len >= (int)sizeof(error->text);
-	error->text[url_userinfo_redact(error->text, strlen(error->text), is_cut)] = 0;
+	size_t len = url_userinfo_redact(error->text, strlen(error->text), is_cut);
+	len = conf_shorten_paths(conf, error->text, len);
+	snprintf(error->text + len, sizeof(error->text) - len, "%s",
+		 pos->has_reference && errors == &conf->errors ? "; " CONF_INTERPOLATE_HINT : "");
 	errors->n++;
 }
 
-void conf_error_add(struct conf *conf, unsigned line, unsigned column, const char *fmt, ...)
+void conf_report(struct conf *conf, struct conf_errors *list, struct conf_pos pos, const char *fmt,
+		 ...)
 {
-	const struct conf_pos pos = { .line = line, .column = column };
 	va_list args;
 
 	va_start(args, fmt);
-	insert_conf_error(conf, &conf->errors, &pos, fmt, args);
+	insert_conf_error(conf, list, &pos, fmt, args);
 	va_end(args);
+}
+
+struct conf_pos conf_pos_at(yaml_mark_t mark)
+{
+	return (struct conf_pos){ .file_index = (uint16_t)mark.index,
+				  .line = (unsigned)mark.line + 1,
+				  .column = (unsigned)mark.column + 1 };
 }
 
 void conf_pos_add(struct conf *conf, const void *at, size_t len, yaml_mark_t mark)
@@ -64,16 +83,15 @@ void conf_pos_add(struct conf *conf, const void *at, size_t len, yaml_mark_t mar
 		conf->positions = positions;
 		conf->cap_positions = cap;
 	}
-	conf->positions[conf->n_positions++] = (struct conf_pos){
-		.at = at,
-		.len = len,
-		.line = (unsigned)mark.line + 1,
-		.column = (unsigned)mark.column + 1,
-	};
+	struct conf_pos *pos = &conf->positions[conf->n_positions++];
+
+	*pos = conf_pos_at(mark);
+	pos->at = at;
+	pos->len = len;
 }
 
 /* The smallest range that contains the address. On a tie the later, inner one wins. */
-static const struct conf_pos *conf_pos_find(const struct conf *conf, const uint8_t *at)
+const struct conf_pos *conf_pos_find(const struct conf *conf, const uint8_t *at)
 {
 	const struct conf_pos *best = NULL;
 

@@ -4,6 +4,9 @@
  */
 #pragma once
 
+#include <sys/types.h>
+
+#include "core/base/json.h"
 #include "core/conf/conf.h"
 #include "core/conf/conf_yaml.h"
 
@@ -11,9 +14,17 @@
 
 /* The prefix of the placeholder that conf_to_json() writes for a secret. */
 #define CONF_HIDDEN "(hidden secret "
+#define CONF_NEEDS_SOCKET                                                                          \
+	"reads the member's host, so this configuration can be checked only at its admin socket"
+#define CONF_INTERPOLATE_HINT "${...} is substituted only if the file has `interpolate: true`"
+
+struct conf_source;
+struct conf_include;
 
 enum {
 	CONF_MAX_BYTES = 8 << 20,
+	CONF_READ_BYTES = 64 << 10,
+	CONF_MAX_READ_BYTES = CONF_MAX_BYTES + 2 * CONF_READ_BYTES,
 	CONF_MAX_BOUND_BYTES = 96 << 20, /* of the text and the structs that it is bound to */
 	CONF_MAX_DEPTH = 32,
 	CONF_MAX_KEYS = 256, /* of one section's table */
@@ -25,7 +36,22 @@ struct conf_pos {
 	const uint8_t *at;
 	size_t len;
 	unsigned line, column;
+	uint16_t file_index;
 	bool is_path;
+	bool has_reference; /* that was not substituted */
+};
+
+/* One of the files of a composed configuration. */
+struct conf_file {
+	const char *path, *dir; /* absolute */
+	const char *name;       /* for messages */
+	const char *shown_dir;  /* `dir` from the revision or the main file, if it is below them */
+	bool is_bundle, interpolates;
+	int root;                                              /* its YAML node; 0: empty */
+	struct conf_file *parent, *first_child, *next_sibling; /* by `include` */
+	unsigned depth;
+	dev_t device;
+	ino_t inode;
 };
 
 struct conf_path {
@@ -41,6 +67,7 @@ struct conf_errors {
 
 struct conf {
 	uint32_t kind;
+	_Atomic unsigned n_refs;
 	struct arena arena;
 	void *root;                         /* the bound struct */
 	const struct conf_section *section; /* the root's table */
@@ -57,7 +84,18 @@ struct conf {
 	bool lacks_names; /* a referenced name may be missing: only findings about paths count */
 	struct conf_pos damaged[CONF_MAX_ERRORS]; /* sections with an error from binding */
 	size_t n_damaged;
+	/* Of a composed configuration: */
+	struct conf_yaml yaml; /* otherwise it is freed after binding */
+	int root_node;
+	struct conf_file **files; /* by the `index` of a mark; NULL: not composed */
+	size_t n_files;
+	const struct conf_include *includes, *local_includes;
+	bool is_managed, is_idle;
+	const char *revision_dir;
+	struct conf_path *allowed_dirs, *protected_paths;
+	json_t *used_files; /* a set */
 	/* While binding: */
+	const char *path_dir; /* of the file with the current value; NULL: `dir` */
 	yaml_document_t *document;
 	unsigned depth;
 	struct conf_pos current; /* the innermost section */
@@ -68,10 +106,41 @@ struct conf {
 /* As conf_read_text(), but unknown keys are skipped: a later release may have written the text. */
 int conf_read_saved(struct span text, const char *name, const struct conf_section *section,
 		    struct conf **ret_conf, void **ret_root);
+/* The absolute directory, with no final slash except for the root. If it cannot be resolved, it is
+ * returned as given. The caller frees it. NULL: out of memory. */
+char *conf_dir_of(const char *path);
+/* Reads until EOF, or until the file is known to be too large. `text` must allow
+ * CONF_MAX_READ_BYTES. Errors: those of open and read. */
+int conf_read_bytes(const char *path, struct buf *text);
+/* Adds a file to conf->yaml, and returns its root node. 0: it is empty, or an error was reported.
+ */
+int conf_parse_yaml(struct conf *conf, struct span text, size_t file_index);
+/* A copy of `path`, below `dir` unless it is absolute. "/" if memory runs out. */
+const char *conf_path_join(struct conf *conf, const char *dir, struct span path);
+void conf_path_push(struct conf *conf, struct conf_path **list, const char *path);
+
+/* conf_layers.c */
+/* Returns the root of the composed document, or `root` itself for a file that needs no composing.
+ * Sets `is_unbound` after an error. */
+int conf_compose(struct conf *conf, const struct conf_source *source, int root);
+
+/* conf_interpolate.c */
+bool conf_has_reference(struct span text, bool is_template);
+
+/* conf_confine.c */
+/* The rest of `path` below `dir`, or "" for `dir` itself. NULL: it is elsewhere. */
+const char *conf_path_below(const char *path, const char *dir);
+/* No bundle may name this absolute path, which is borrowed. */
+void conf_protect(struct conf *conf, const char *path);
+/* Call it once `protected_paths` and `allowed_dirs` are complete. */
+void conf_confine_begin(struct conf *conf);
 
 /* conf_errors.c */
-__attribute__((format(printf, 4, 5))) void conf_error_add(struct conf *conf, unsigned line,
-							  unsigned column, const char *fmt, ...);
+struct conf_pos conf_pos_at(yaml_mark_t mark);
+/* The position of a bound value. NULL: none. */
+const struct conf_pos *conf_pos_find(const struct conf *conf, const uint8_t *at);
+__attribute__((format(printf, 4, 5))) void conf_report(struct conf *conf, struct conf_errors *list,
+						       struct conf_pos pos, const char *fmt, ...);
 void conf_pos_add(struct conf *conf, const void *at, size_t len, yaml_mark_t mark);
 /* Writes `text` quoted, shortened and escaped to `out` (CONF_QUOTE_BYTES), and returns `out`. */
 const char *conf_quote(struct span text, char *out);
@@ -101,6 +170,10 @@ bool conf_parse_number(struct span text, double *ret_value);
 void conf_quantity_print(enum conf_type type, uint64_t value, struct buf *out);
 
 /* conf_bind.c */
+/* YAML's null: an unquoted empty value, ~ or null. */
+bool conf_node_is_null(const yaml_node_t *node);
+/* The key with this name or alias, or NULL. */
+const struct conf_key *conf_key_find(const struct conf_section *section, struct span name);
 /* The key that takes a value which is written without keys: the one named "", or the `address` of
  * a section that requires nothing else. NULL: the node must be a mapping. */
 const struct conf_key *conf_direct_key(const struct conf_section *section, const yaml_node_t *node);
@@ -109,6 +182,5 @@ static inline struct span conf_node_text(const yaml_node_t *node)
 	return span_of(node->data.scalar.value, node->data.scalar.length);
 }
 void conf_bind_defaults(struct conf *conf, const struct conf_section *section, void *at);
-/* Binds the document to the root struct, whose defaults must already be set. */
-void conf_bind_document(struct conf *conf, yaml_document_t *document,
-			const struct conf_section *section, void *root);
+/* Binds `root_node` to the root struct, whose defaults must already be set. */
+void conf_bind_document(struct conf *conf);

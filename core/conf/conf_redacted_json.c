@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conf_redacted_json: parses the text again, and walks it along the key tables. Binding has already
- * validated its shape, depth and size. The bound structs are not used, because checks modify them.
+ * conf_redacted_json: walks the composed tree, or the text parsed again, along the key tables.
+ * Binding has already validated its shape, depth and size. The bound structs are not used, because
+ * checks modify them.
  */
 #include "core/conf/conf_redacted_json.h"
 
@@ -9,7 +10,8 @@
 #include "core/conf/conf_priv.h"
 
 struct json_walk {
-	yaml_document_t *document;
+	const yaml_document_t *document;
+	struct conf_file *const *files; /* NULL: one file */
 	const uint8_t *salt;
 	bool is_secret; /* strings in this subtree are hidden */
 };
@@ -62,12 +64,17 @@ static json_t *scalar_to_json(struct json_walk walk, const struct conf_key *key,
 		return json_integer(count);
 	if (type == CONF_TYPE_STRING && (walk.is_secret || has_url_user((const char *)text.at)))
 		return json_sprintf(CONF_HIDDEN "%08x)", (unsigned)siphash(walk.salt, text));
-	return json_stringn((const char *)text.at, text.len);
+	const char *dir = walk.files ? walk.files[node->start_mark.index]->shown_dir : "";
+	json_t *path = type == CONF_TYPE_PATH && *dir && text.at[0] != '/'
+			       ? json_sprintf("%s/%.*s", dir, SPAN_FMT(text))
+			       : NULL;
+
+	return path ? path : json_stringn((const char *)text.at, text.len);
 }
 
 static const yaml_node_t *walk_node(struct json_walk walk, int index)
 {
-	return yaml_document_get_node(walk.document, index);
+	return &walk.document->nodes.start[index - 1];
 }
 
 /* Searches the mapping and those that it merges. NULL: absent. */
@@ -163,10 +170,14 @@ static json_t *value_to_json(struct json_walk walk, const struct conf_key *key,
 
 json_t *conf_to_json(const struct conf *conf, const uint8_t salt[SIPHASH_KEY_BYTES])
 {
-	CLEANUP(conf_yaml_fini) struct conf_yaml yaml;
-	const struct json_walk walk = { .document = &yaml.document, .salt = salt };
+	struct json_walk walk = { &conf->yaml.document, conf->files, salt, false };
 
 	MUST(conf_n_errors(conf) == 0);
+	if (conf->files)
+		return section_to_json(walk, conf->section, walk_node(walk, conf->root_node));
+	CLEANUP(conf_yaml_fini) struct conf_yaml yaml;
+
+	walk.document = &yaml.document;
 	if (!conf_yaml_load(&yaml, conf->text))
 		return NULL;
 	const yaml_node_t *root = yaml_document_get_root_node(&yaml.document);

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * conf_redacted_json: converts a configuration to JSON, for display and comparison. It holds the
- * keys that the file sets, in the order of the reference, with aliases and merges expanded.
+ * keys that the file sets, in the order of the reference, with aliases and merges expanded. Layers
+ * are merged and references substituted. A relative path starts at the main file or at the
+ * revision.
  */
 #pragma once
 

@@ -236,21 +236,10 @@ static bool store_conf_string(struct conf *conf, struct span text, const char **
 
 static bool store_conf_path(struct conf *conf, struct span text, const char **ret_path)
 {
-	struct conf_path *item = arena_take(&conf->arena, sizeof(*item));
-
 	if (text.len == 0)
 		return false;
-	if (text.at[0] == '/')
-		store_conf_string(conf, text, ret_path);
-	else
-		*ret_path = arena_printf(&conf->arena, "%s%s%.*s", conf->dir,
-					 conf->dir[1] ? "/" : "", SPAN_FMT(text));
-	if (!*ret_path || !item) {
-		conf->no_memory = true;
-		return true;
-	}
-	*item = (struct conf_path){ .next = conf->paths, .path = *ret_path };
-	conf->paths = item;
+	*ret_path = conf_path_join(conf, conf->path_dir ? conf->path_dir : conf->dir, text);
+	conf_path_push(conf, &conf->paths, *ret_path);
 	return true;
 }
 

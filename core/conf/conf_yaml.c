@@ -60,11 +60,11 @@ static bool line_matches_glob(struct span line, const char *pattern)
 }
 
 /* The remedy for the usual causes of a syntax error on a line. */
-static const char *syntax_advice(struct span text, size_t line_index)
+static const char *syntax_advice(struct span text, yaml_mark_t mark)
 {
 	struct span line = SPAN_NONE;
 
-	for (size_t i = 0; i <= line_index; i++) {
+	for (size_t i = 0; i <= mark.line; i++) {
 		if (!span_cut(&text, '\n', &line))
 			return "";
 	}
@@ -75,6 +75,9 @@ static const char *syntax_advice(struct span text, size_t line_index)
 		return "; replace the non-breaking spaces on this line with plain ones";
 	if (line_matches_glob(line, "```*"))
 		return "; remove the Markdown fence";
+	if (mark.column && span_starts(span_from(line, mark.column - 1), SPAN_LIT("${")))
+		return "; inside {} or [], put a value with ${...} in quotes, as in "
+		       "\"${env.NAME}\"";
 	if (line_matches_glob(line, "*[[ ,]\\*[!a-zA-Z]*") || line_matches_glob(line, "* \\*"))
 		return "; put a value that begins with * in quotes, as in \"*.example.com\"";
 	if (line_matches_glob(line, "*[[ ,]:[0-9]*") ||
@@ -97,7 +100,7 @@ static bool fail_yaml_parser(struct conf_yaml_reader *reader)
 		return false;
 	if (parser->error == YAML_MEMORY_ERROR)
 		return fail_yaml_memory(reader);
-	const char *advice = syntax_advice(reader->text, mark.line);
+	const char *advice = syntax_advice(reader->text, mark);
 
 	if (!parser->context)
 		return fail_yaml(reader, &mark, "YAML syntax error: %s%s", problem, advice);
@@ -214,6 +217,7 @@ struct tree_anchor {
 
 struct tree_builder {
 	struct conf_yaml *yaml;
+	size_t file_index;
 	struct conf_yaml_reader reader;
 	struct tree_anchor *anchors; /* the items are in the arena */
 	struct expanded_size size;
@@ -275,10 +279,9 @@ static bool tree_add_child(struct tree_builder *builder, int index, struct expan
 	return true;
 }
 
-/* Returns its index, from 1. 0: out of memory. */
-static int tree_add_node(struct tree_builder *builder, yaml_node_type_t type)
+int conf_yaml_add_node(struct conf_yaml *yaml, yaml_node_t node)
 {
-	yaml_document_t *document = &builder->yaml->document;
+	yaml_document_t *document = &yaml->document;
 	size_t n = (size_t)(document->nodes.top - document->nodes.start);
 
 	if (document->nodes.top == document->nodes.end) {
@@ -286,14 +289,24 @@ static int tree_add_node(struct tree_builder *builder, yaml_node_type_t type)
 		yaml_node_t *nodes = reallocarray(document->nodes.start, cap, sizeof(*nodes));
 
 		if (!nodes)
-			return fail_yaml_memory(&builder->reader);
+			return 0;
 		document->nodes.start = nodes;
 		document->nodes.top = nodes + n;
 		document->nodes.end = nodes + cap;
 	}
-	*document->nodes.top++ =
-		(yaml_node_t){ .type = type, .start_mark = builder->reader.event.start_mark };
+	*document->nodes.top++ = node;
 	return (int)n + 1;
+}
+
+/* Returns its index, from 1. 0: out of memory. */
+static int tree_add_node(struct tree_builder *builder, yaml_node_type_t type)
+{
+	yaml_node_t node = { .type = type, .start_mark = builder->reader.event.start_mark };
+
+	node.start_mark.index = builder->file_index;
+	int index = conf_yaml_add_node(builder->yaml, node);
+
+	return index ? index : fail_yaml_memory(&builder->reader);
 }
 
 static struct tree_anchor *find_anchor(const struct tree_builder *builder, const char *name)
@@ -474,11 +487,16 @@ static bool build_document(struct tree_builder *builder)
 
 bool conf_yaml_load(struct conf_yaml *yaml, struct span text)
 {
-	struct tree_builder builder = { .yaml = yaml };
-	struct conf_yaml_reader *reader = &builder.reader;
-
 	*yaml = (struct conf_yaml){ 0 };
 	arena_init(&yaml->arena, SIZE_MAX);
+	return conf_yaml_append(yaml, text, 0);
+}
+
+bool conf_yaml_append(struct conf_yaml *yaml, struct span text, size_t file_index)
+{
+	struct tree_builder builder = { .yaml = yaml, .file_index = file_index };
+	struct conf_yaml_reader *reader = &builder.reader;
+
 	conf_yaml_reader_init(reader, text);
 	bool is_loaded = build_document(&builder);
 

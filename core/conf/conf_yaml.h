@@ -51,4 +51,9 @@ struct conf_yaml {
 /* Reads the first document. On false, `error` has the reason. On true, `error` is set if something
  * follows the document. Call conf_yaml_fini() in either case. */
 bool conf_yaml_load(struct conf_yaml *yaml, struct span text);
+/* As conf_yaml_load(), but adds the nodes to a loaded document, with `file_index` as the `index` of
+ * their marks. The first new node is the root. */
+bool conf_yaml_append(struct conf_yaml *yaml, struct span text, size_t file_index);
+/* Returns the node's index, from 1. 0: out of memory. Other nodes may move. */
+int conf_yaml_add_node(struct conf_yaml *yaml, yaml_node_t node);
 void conf_yaml_fini(struct conf_yaml *yaml);

@@ -72,18 +72,20 @@ void path_dir_warn(struct conf *conf, const char *const *path)
 }
 
 /* A relative path as it was written; else the whole path. */
-static const char *as_written(const struct conf *conf, const char *path)
+static const char *as_written(const struct conf *conf, const char *const *path)
 {
-	size_t len = without_final_slashes(span_str(conf->dir)).len;
+	const struct conf_pos *pos = conf->files ? conf_pos_find(conf, (const void *)path) : NULL;
+	const char *below =
+		conf_path_below(*path, pos ? conf->files[pos->file_index]->dir : conf->dir);
 
-	return strncmp(path, conf->dir, len) == 0 && path[len] == '/' ? path + len + 1 : path;
+	return below ? below : *path;
 }
 
 void path_output_warn(struct conf *conf, const char *const *path, const char *key)
 {
 	if (!*path)
 		return;
-	const char *word = as_written(conf, *path);
+	const char *word = as_written(conf, path);
 	if (word_means_off(word))
 		conf_warn(conf, path,
 			  "\"%s\" is not a keyword here, but the file %s: remove `%s` to turn this "

@@ -10,6 +10,7 @@
 #include "core/process/config_reload.h"
 
 #include <ctype.h>
+#include <glob.h>
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -19,7 +20,9 @@
 #include "core/base/hash.h"
 #include "core/base/small_file.h"
 #include "core/conf/common_conf.h"
+#include "core/conf/conf_confine.h"
 #include "core/conf/conf_diff.h"
+#include "core/conf/conf_layers.h"
 #include "core/conf/conf_redacted_json.h"
 #include "core/event/thread_pool.h"
 #include "core/log/log.h"
@@ -39,7 +42,7 @@ struct reload_attempt {
 	STAILQ_ENTRY(reload_attempt) link;
 	char file[PATH_MAX];
 	struct buf text;   /* the request body; empty: `file` is read */
-	struct conf *conf; /* owned until the program gets it */
+	struct conf *conf; /* a reference; the program gets another */
 	struct job job;    /* reads, parses and compares it */
 	struct reload *reload;
 	bool is_reading; /* the job owns it */
@@ -47,6 +50,11 @@ struct reload_attempt {
 	bool is_dry_run;
 	bool is_remote;                  /* a dry run for a client without access to local files */
 	struct admin_deferred *deferred; /* NULL: no client waits */
+	bool is_revision;                /* from reload_revision() */
+	bool has_revision;               /* false: the one that a start would use */
+	char revision_dir[PATH_MAX];     /* empty: none */
+	reload_done_fn done;             /* NULL: none */
+	void *done_arg;
 	/* Owned; NULL until it is read, or if it is invalid: */
 	json_t *tree, *changes;
 	json_t *restart; /* the keys that would need a restart */
@@ -64,6 +72,8 @@ struct reload {
 	uint8_t salt[SIPHASH_KEY_BYTES];
 	const struct conf *first, *running;  /* borrowed from the compiled configurations */
 	json_t *first_tree, *tree, *restart; /* owned */
+	struct conf *refused; /* a reference, if the last reload of the local file failed */
+	uint64_t generation;
 	enum { RELOAD_EARLY, RELOAD_OPEN, RELOAD_STOPPED } phase;
 	struct reload_attempt *current; /* owned; NULL: none */
 	STAILQ_HEAD(, reload_attempt) waiting;
@@ -127,6 +137,8 @@ static json_t *list_restart_keys(const struct reload *reload, const struct reloa
 		if (key_needs_restart(reload, change_key(change)))
 			json_array_append_new(keys, json_string(change_key(change)));
 	}
+	if (conf_is_managed(reload->first) != conf_is_managed(attempt->conf))
+		json_array_append_new(keys, json_string("rollout"));
 	if (reload->program->restart_key)
 		one_more = reload->program->restart_key(conf_root(reload->first),
 							conf_root(attempt->conf));
@@ -137,23 +149,30 @@ static json_t *list_restart_keys(const struct reload *reload, const struct reloa
 
 static int read_attempt_conf(const struct reload *reload, struct reload_attempt *attempt)
 {
-	const struct conf_section *section = reload->program->section;
+	const struct conf_source source = {
+		.path = attempt->file,
+		.text = buf_span(&attempt->text),
+		.is_sealed = attempt->is_remote,
+		.has_revision = attempt->has_revision,
+		.revision_dir = attempt->revision_dir[0] ? attempt->revision_dir : NULL,
+	};
 	void *root;
 
 	if (attempt->text.failed)
 		return err_new(-ENOMEM);
-	if (attempt->text.len)
-		return err_pass(conf_read_text(buf_span(&attempt->text), reload->path, section,
-					       &attempt->conf, &root));
-	if (small_file_check_regular(attempt->file) < 0) /* a FIFO would block all later reloads */
+	/* A FIFO would block all later reloads. */
+	if (!attempt->text.len && small_file_check_regular(attempt->file) < 0)
 		return err_new(-ESPIPE);
-	return err_pass(conf_read_file(attempt->file, section, &attempt->conf, &root));
+	return err_pass(conf_read(&source, reload->program->section, &attempt->conf, &root));
 }
 
 static int read_and_compare(const struct reload *reload, struct reload_attempt *attempt)
 {
 	int r = read_attempt_conf(reload, attempt);
 
+	if (r == 0 && attempt->is_revision && !conf_is_managed(attempt->conf))
+		conf_error(attempt->conf, conf_root(attempt->conf),
+			   "the file has no `rollout` section, so this member takes no revisions");
 	if (r < 0 || conf_n_errors(attempt->conf))
 		return err_pass(r);
 	attempt->tree = conf_to_json(attempt->conf, reload->salt);
@@ -166,6 +185,32 @@ static int read_and_compare(const struct reload *reload, struct reload_attempt *
 
 /* ---- watching files ---- */
 
+static bool has_include_pattern(const struct conf *conf, const char *pattern)
+{
+	const struct conf_include *item = conf ? conf_includes(conf) : NULL;
+
+	while (item && strcmp(item->pattern, pattern) != 0)
+		item = item->next;
+	return item != NULL;
+}
+
+/* Expands the patterns at each poll, so that a new or deleted file counts as a change. */
+static void watch_includes(struct reload *reload, const struct conf *conf,
+			   const struct conf *except)
+{
+	for (const struct conf_include *item = conf_includes(conf); item; item = item->next) {
+		glob_t matches = { 0 };
+
+		if (!has_include_pattern(except, item->pattern))
+			(void)glob(item->pattern, GLOB_MARK, NULL, &matches);
+		for (size_t i = 0; i < matches.gl_pathc; i++) {
+			if (!span_ends(span_str(matches.gl_pathv[i]), SPAN_LIT("/")))
+				file_settle_add(&reload->settle, matches.gl_pathv[i]);
+		}
+		globfree(&matches);
+	}
+}
+
 /* Samples the files, and schedules the next poll. False: process.watch is off. */
 static bool poll_config_files(struct reload *reload)
 {
@@ -175,6 +220,9 @@ static bool poll_config_files(struct reload *reload)
 		return false;
 	file_settle_begin(&reload->settle);
 	file_settle_add(&reload->settle, reload->path);
+	watch_includes(reload, reload->running, NULL);
+	if (reload->refused)
+		watch_includes(reload, reload->refused, reload->running);
 	if (reload->program->watch_files)
 		reload->program->watch_files(&reload->settle, reload->arg);
 	loop_timer_set(&reload->poll_timer, mono_add_ms(loop_now(reload->loop), SETTLE_POLL_MS));
@@ -254,6 +302,8 @@ static void commit_reload(struct reload *reload, const struct reload_attempt *at
 	size_t i;
 
 	reload->running = attempt->conf;
+	reload->generation++;
+	conf_free(TAKE(reload->refused));
 	json_decref(reload->tree);
 	json_decref(reload->restart);
 	reload->tree = json_incref(attempt->tree);
@@ -279,11 +329,13 @@ static void report_reload_failure(struct reload *reload, const struct reload_att
 		  kv_str("reason", reload_reason(attempt->r)),
 		  kv_str("then", "the previous configuration stays in use"));
 	metric_add(reload->metrics, METRIC_FAILED, 1);
-	if (strcmp(attempt->file, reload->path) !=
-	    0) { /* a staged file; the real one is unaffected */
+	/* A rejected revision or staged file does not affect the next start. */
+	if (attempt->is_revision || strcmp(attempt->file, reload->path) != 0) {
 		process_notify("READY=1");
 		return;
 	}
+	conf_free(reload->refused);
+	reload->refused = attempt->conf ? conf_ref(attempt->conf) : NULL;
 	metric_set(reload->metrics, METRIC_LAST, 0);
 	process_notify(
 		"READY=1\nSTATUS=The last reload failed; the previous configuration is in use");
@@ -305,12 +357,33 @@ static void write_reload_result(struct admin_request *request, void *arg)
 	admin_reply_json(request, result);
 }
 
+static void report_revision_outcome(struct reload_attempt *attempt)
+{
+	struct reload_outcome outcome = { .r = attempt->r, .messages = attempt->messages };
+	reload_done_fn done = TAKE(attempt->done);
+	CLEANUP(buf_fini) struct buf used;
+
+	buf_init(&used, SIZE_MAX);
+	if (attempt->r == 0) {
+		conf_used_files(attempt->conf, &used);
+		outcome.changes = attempt->changes;
+		outcome.restart_needed = attempt->restart;
+		outcome.used_files = buf_span(&used);
+	} else if (!outcome.messages.len) {
+		outcome.messages = span_str(reload_reason(attempt->r));
+	}
+	done(&outcome, attempt->done_arg);
+}
+
 static void finish_reload_attempt(struct reload_attempt *attempt)
 {
+	if (attempt->done)
+		report_revision_outcome(attempt);
 	if (attempt->deferred)
 		admin_complete(TAKE(attempt->deferred), write_reload_result, attempt);
 	if (attempt->is_reading) /* on_config_read() frees it */
 		return;
+	conf_free(attempt->conf);
 	buf_fini(&attempt->text);
 	json_decref(attempt->tree);
 	json_decref(attempt->changes);
@@ -324,6 +397,15 @@ void reload_end(struct reload *reload, int r, struct span messages)
 
 	if (!attempt) /* reload_stop() has ended it */
 		return;
+	/* Errors in zone files and rule files also get bundle-relative names. */
+	CLEANUP(free_drop)
+	char *shortened = attempt->conf && messages.len ? malloc(messages.len) : NULL;
+
+	if (shortened) {
+		memcpy(shortened, messages.at, messages.len);
+		messages = span_of(shortened,
+				   conf_shorten_paths(attempt->conf, shortened, messages.len));
+	}
 	attempt->r = r;
 	attempt->messages = messages;
 	if (!attempt->is_dry_run) {
@@ -348,15 +430,13 @@ static struct reload_attempt *reload_dequeue(struct reload *reload)
 	return attempt;
 }
 
-static void notify_reloading(struct reload *reload)
+static void notify_reloading(void)
 {
 	char state[64];
 
 	snprintf(state, sizeof(state), "RELOADING=1\nMONOTONIC_USEC=%" PRId64,
 		 mono_read().ns / NS_PER_USEC);
 	process_notify(state);
-	if (poll_config_files(reload))
-		file_settle_accept(&reload->settle);
 }
 
 /* Compiling would open any file that the text names, and errors would quote its contents. */
@@ -372,7 +452,6 @@ static void end_syntax_check(struct reload *reload, struct conf *conf)
 			    "only the syntax was checked; a full check needs the member's "
 			    "admin socket\n");
 	reload_end(reload, conf_n_errors(conf) > 0, buf_span(&messages));
-	conf_free(conf);
 }
 
 static void run_config_read(struct job *job)
@@ -389,7 +468,6 @@ static void on_config_read(struct mail *mail, bool dropped)
 
 	attempt->is_reading = false;
 	if (dropped || reload->phase == RELOAD_STOPPED) {
-		conf_free(attempt->conf);
 		finish_reload_attempt(attempt);
 	} else if (attempt->read_r < 0) {
 		conf_free(TAKE(attempt->conf));
@@ -397,8 +475,14 @@ static void on_config_read(struct mail *mail, bool dropped)
 	} else if (attempt->is_remote) {
 		end_syntax_check(reload, attempt->conf);
 	} else {
-		reload->program->begin(attempt->conf, attempt->is_dry_run, reload->arg);
+		reload->program->begin(conf_ref(attempt->conf), attempt->is_dry_run, reload->arg);
 	}
+}
+
+static void set_attempt_revision(struct reload_attempt *attempt, bool has_revision, const char *dir)
+{
+	attempt->has_revision = has_revision;
+	snprintf(attempt->revision_dir, sizeof(attempt->revision_dir), "%s", dir ? dir : "");
 }
 
 static void begin_next_reload(void *arg)
@@ -409,7 +493,13 @@ static void begin_next_reload(void *arg)
 		return;
 	struct reload_attempt *attempt = reload->current = reload_dequeue(reload);
 	if (!attempt->is_dry_run)
-		notify_reloading(reload);
+		notify_reloading();
+	/* If a revision fails, an edit of the local file must still cause its own reload. */
+	if (!attempt->is_dry_run && !attempt->is_revision && poll_config_files(reload))
+		file_settle_accept(&reload->settle);
+	if (!attempt->is_revision)
+		set_attempt_revision(attempt, conf_is_managed(reload->running),
+				     reload_revision_dir(reload));
 	attempt->job = (struct job){ .run = run_config_read, .mail = { .fn = on_config_read } };
 	attempt->reload = reload;
 	int r = thread_pool_submit(reload->reader, &attempt->job);
@@ -437,11 +527,66 @@ void reload_request(struct reload *reload)
 	const struct reload_attempt *attempt;
 
 	STAILQ_FOREACH (attempt, &reload->waiting, link)
-		if (!attempt->deferred) /* it will read the current file anyway */
+		if (!attempt->deferred &&
+		    !attempt->is_revision) /* it will read the current file anyway */
 			return;
 	if (reload->phase != RELOAD_STOPPED && !reload_enqueue(reload, ""))
 		LOG_ERROR("config.kept", kv_str("file", reload->path), kv_err(-ENOMEM));
 	begin_next_reload(reload);
+}
+
+int reload_revision(struct reload *reload, const char *files_dir, bool is_dry_run,
+		    reload_done_fn fn, void *arg)
+{
+	if (reload->phase == RELOAD_STOPPED)
+		return err_new(-ECANCELED);
+	struct reload_attempt *attempt = reload_enqueue(reload, "");
+	if (!attempt)
+		return err_new(-ENOMEM);
+	attempt->is_revision = true;
+	attempt->is_dry_run = is_dry_run;
+	attempt->done = fn;
+	attempt->done_arg = arg;
+	set_attempt_revision(attempt, true, files_dir);
+	return 0;
+}
+
+void reload_forget(struct reload *reload, void *arg)
+{
+	struct reload_attempt *attempt;
+
+	if (reload->current && reload->current->done_arg == arg)
+		reload->current->done = NULL;
+	STAILQ_FOREACH (attempt, &reload->waiting, link)
+		if (attempt->done_arg == arg)
+			attempt->done = NULL;
+}
+
+/* ---- the running configuration ---- */
+
+const char *reload_revision_dir(const struct reload *reload)
+{
+	return conf_revision_dir(reload->running);
+}
+
+size_t reload_n_restart_keys(const struct reload *reload)
+{
+	return json_array_size(reload->restart);
+}
+
+const struct conf *reload_running_conf(const struct reload *reload)
+{
+	return reload->running;
+}
+
+const json_t *reload_running_tree(const struct reload *reload)
+{
+	return reload->tree;
+}
+
+uint64_t reload_generation(const struct reload *reload)
+{
+	return reload->generation;
 }
 
 /* ---- admin routes ---- */
@@ -614,6 +759,7 @@ void reload_free(struct reload *reload)
 	if (reload->mailbox.fd >= 0)
 		mailbox_close(&reload->mailbox);
 	file_settle_fini(&reload->settle);
+	conf_free(reload->refused);
 	metric_block_free(reload->metrics);
 	json_decref(reload->first_tree);
 	json_decref(reload->tree);

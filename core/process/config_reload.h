@@ -48,6 +48,31 @@ void reload_start(struct reload *reload);
 /* Cancels the pending reloads, and refuses new ones. Call it before admin_close(). */
 void reload_stop(struct reload *reload);
 
+struct reload_outcome {
+	int r; /* as for reload_end() */
+	struct span messages;
+	const json_t *changes, *restart_needed; /* NULL on failure */
+	/* NUL-terminated bundle-relative paths of the files and directories that this configuration
+	 * names, including zone and WAF includes, but not the YAML layers and includes themselves.
+	 * "." is the whole revision. Empty on failure. */
+	struct span used_files;
+};
+/* `outcome` is valid only during the call. */
+typedef void (*reload_done_fn)(const struct reload_outcome *outcome, void *arg);
+/* Queues a reload or dry run with the revision in files_dir (NULL: none). fn runs once in a later
+ * iteration; with -ECANCELED from reload_stop(). Errors: -ENOMEM, -ECANCELED. */
+int reload_revision(struct reload *reload, const char *files_dir, bool is_dry_run,
+		    reload_done_fn fn, void *arg);
+void reload_forget(struct reload *reload, void *arg); /* no callback with this arg runs any more */
+
+/* These describe the running configuration. Pointers are valid until the next successful reload. */
+const char *reload_revision_dir(const struct reload *reload); /* a real path; NULL: none */
+size_t reload_n_restart_keys(const struct reload *reload);
+const struct conf *reload_running_conf(const struct reload *reload);
+/* As conf_to_json(), with a salt that differs between processes. */
+const json_t *reload_running_tree(const struct reload *reload);
+uint64_t reload_generation(const struct reload *reload); /* rises with each successful reload */
+
 void reload_request(struct reload *reload); /* SIGHUP */
 /* `r` is 0, positive for an invalid configuration, -EBUSY during a binary upgrade, or another
  * -errno. `messages` has the errors and warnings, one per line. */

@@ -16,6 +16,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/conf/common_conf.h"
+#include "core/conf/conf_layers.h"
 #include "core/log/log.h"
 #include "core/metrics/metrics.h"
 #include "core/process/privileges.h"
@@ -275,6 +276,7 @@ int process_confine(struct process *process, const struct process_section *secti
 	if (r < 0)
 		return err_pass(r);
 	conf_each_path(conf, warn_if_unreadable);
+	conf_each_layer(conf, warn_if_unreadable);
 	privileges_set_core_dumps(section->core_dumps);
 	return err_pass(sandbox_start(process, section));
 }

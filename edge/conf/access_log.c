@@ -24,11 +24,11 @@ static const struct conf_section sample_section = {
 };
 
 static const struct conf_key access_log_keys[] = {
-	{ .name = "file", .type = CONF_TYPE_PATH, .offset = offsetof(struct access_log_conf, target.file), .help = "The log file, which SIGUSR1 reopens for log rotation. Without `file` or `syslog`, lines go to standard error." },
+	{ .name = "file", .type = CONF_TYPE_PATH, .offset = offsetof(struct access_log_conf, target.file), .is_output = true, .help = "The log file, which SIGUSR1 reopens for log rotation. Without `file` or `syslog`, lines go to standard error." },
 	{ .name = "syslog", .type = CONF_TYPE_SECTION, .offset = offsetof(struct access_log_conf, target.syslog), .section = &syslog_section,
 	  .set_offset = offsetof(struct access_log_conf, target.to_syslog), .help = "Sends each line to a syslog server instead of a file. `{}` selects the local syslog socket." },
 	CONF_CHOICE (struct access_log_conf, format, formats, "text", "The log format. `combined` is the nginx and Apache format, `text` appends `key=value` fields to it, and `json` writes one object per line."),
-	CONF_STRING (struct access_log_conf, template, CONF_OPTIONAL, CONF_NO_INITIAL, "A custom log format with variables, like nginx's `log_format`: `$client_address \"$method $target\" $status`. `format` then selects only how values are escaped."),
+	CONF_TEMPLATE(struct access_log_conf, template, CONF_OPTIONAL, CONF_NO_INITIAL, "A custom log format with variables, like nginx's `log_format`: `$client_address \"$method $target\" $status`. `format` then selects only how values are escaped."),
 	CONF_LIST_OF(struct access_log_conf, services, n_services, CONF_TYPE_STRING, CONF_OPTIONAL, "Logs only the requests of these services. Without it, all requests are logged, including those that match no service."),
 	CONF_SECTION(struct access_log_conf, sample, &sample_section, CONF_OPTIONAL, "Logs only a sample of the requests."),
 	{ .name = "truncate_addresses", .type = CONF_TYPE_BOOL, .offset = offsetof(struct access_log_conf, redact.truncate_addresses), .initial = "false", .help = "Anonymizes client IP addresses to their /24 (IPv4) or /48 (IPv6) network, also in headers such as `X-Forwarded-For`." },

@@ -14,7 +14,7 @@ static const struct conf_choice hash_tables[] = { { "ring", POOL_RING }, { "magl
 static const struct conf_choice same_sites[] = { { "lax", SAME_SITE_LAX }, { "strict", SAME_SITE_STRICT }, { "none", SAME_SITE_NONE }, { NULL, 0 } };
 
 static const struct conf_key hash_keys[] = {
-	CONF_STRING(struct pool_hash_conf, key, CONF_OPTIONAL, CONF_NO_INITIAL, "The text that `balance: hash` hashes, with variables, such as `$header_x_user` or `$host$path`. A request with an empty key is balanced as by `random_two`."),
+	CONF_TEMPLATE(struct pool_hash_conf, key, CONF_OPTIONAL, CONF_NO_INITIAL, "The text that `balance: hash` hashes, with variables, such as `$header_x_user` or `$host$path`. A request with an empty key is balanced as by `random_two`."),
 	CONF_CHOICE(struct pool_hash_conf, table, hash_tables, "ring", "The consistent hash algorithm. With `ring`, only the keys of a removed origin move. `maglev` distributes keys more evenly, but also moves a few other keys."),
 	CONF_COUNT (struct pool_hash_conf, load_factor, 0, 1000, "125", "Bounds an origin's requests in flight to this percentage of its fair share. The excess goes to other origins. Use a value above 100, or 0 for no bound."),
 	CONF_COUNT (struct pool_hash_conf, load_floor, 0, 100000, "16", "The number of requests in flight that an origin may have before `load_factor` applies. Set 0 for slow or small origins, to apply the bound from the first request."),

@@ -8,7 +8,7 @@
 
 /* clang-format off */
 static const struct conf_key store_disk_keys[] = {
-	CONF_PATH (struct cache_disk_conf, path, CONF_REQUIRED, CONF_NO_INITIAL, "The directory of this disk cache, used by one store and one process at a time. It is created if its parent exists."),
+	CONF_OUTPUT_PATH(struct cache_disk_conf, path, CONF_REQUIRED, CONF_NO_INITIAL, "The directory of this disk cache, used by one store and one process at a time. It is created if its parent exists."),
 	CONF_SIZE (struct cache_disk_conf, "size", size_bytes, 64ULL << 20, 1ULL << 46, "10GiB", "The cache size on disk: the maximum total size of the disk cache's files."),
 	CONF_COUNT(struct cache_disk_conf, readers, 1, 64, "4", "The number of threads that read from the disk cache."),
 	CONF_END
@@ -61,8 +61,8 @@ static const struct conf_key cache_keys[] = {
 	CONF_STRING  (struct cache_rules_conf, store, CONF_REQUIRED, CONF_NO_INITIAL, "The name of the cache store in `stores` that this route uses."),
 	CONF_MAP     (struct cache_rules_conf, valid, n_valid, &cache_valid_section, "The cache TTL of responses that state no lifetime, by status: `{\"200\": 60m, \"404\": 1m, any: 10s}`. `any` and `4xx` do not match the statuses that one bad request can cause: 400, 406, 408, 411 to 417 and 421 to 431."),
 	CONF_SECTION (struct cache_rules_conf, key, &cache_key_section, CONF_OPTIONAL, "Which parts of a request form the cache key."),
-	CONF_LIST_OF (struct cache_rules_conf, bypass, n_bypass, CONF_TYPE_STRING, CONF_OPTIONAL, "Cache bypass conditions, such as `[$header_x_refresh]`. If one expands to anything but an empty string or `0`, the request goes to the origin. The response may still be stored."),
-	CONF_LIST_OF (struct cache_rules_conf, no_store, n_no_store, CONF_TYPE_STRING, CONF_OPTIONAL, "Conditions in the format of `bypass`. If one is true, the origin's response is not stored. The request may still be served from the cache."),
+	{ .name = "bypass", .type = CONF_TYPE_LIST, CONF_AT(struct cache_rules_conf, bypass), .n_offset = offsetof(struct cache_rules_conf, n_bypass), .item = CONF_TYPE_STRING, .is_template = true, .help = "Cache bypass conditions, such as `[$header_x_refresh]`. If one expands to anything but an empty string or `0`, the request goes to the origin. The response may still be stored." },
+	{ .name = "no_store", .type = CONF_TYPE_LIST, CONF_AT(struct cache_rules_conf, no_store), .n_offset = offsetof(struct cache_rules_conf, n_no_store), .item = CONF_TYPE_STRING, .is_template = true, .help = "Conditions in the format of `bypass`. If one is true, the origin's response is not stored. The request may still be served from the cache." },
 	CONF_LIST_OF (struct cache_rules_conf, ignore, n_ignore, CONF_TYPE_STRING, CONF_OPTIONAL, "Response headers that the cache ignores: `Cache-Control`, `Expires`, `Age` or `Vary`. Ignoring `Cache-Control` also ignores `private` and `no-store`, so personal responses may be shared."),
 	{ .name = "targets", .type = CONF_TYPE_LIST, .offset = offsetof(struct cache_rules_conf, targets), .n_offset = offsetof(struct cache_rules_conf, n_targets), .item = CONF_TYPE_STRING,
 	  .set_offset = offsetof(struct cache_rules_conf, targets_set), .max_items = 8, .help = "Response headers that give caching directives to the edge rather than to browsers (RFC 9213). The first one present in a response replaces `Cache-Control` and `Expires`. The default is `[CDN-Cache-Control]`." },

@@ -130,13 +130,13 @@ static const struct conf_key edge_keys[] = {
 	CONF_SECTION(struct edge_conf, log,     &log_section,     CONF_OPTIONAL, "The program's own log. Requests are logged by `access_log`."),
 	CONF_SECTION(struct edge_conf, process, &process_section, CONF_OPTIONAL, "Process settings, such as the user, the PID file and binary upgrades."),
 	CONF_COUNT  (struct edge_conf, workers, 0, 512, "auto", "Number of worker threads. `auto` or 0 starts one for each CPU that the affinity mask and the cgroup's CPU quota allow. A change needs a restart."),
-	CONF_LIST   (struct edge_conf, listeners, n_listeners, &listener_section, CONF_REQUIRED, "The addresses and ports on which clients connect."),
+	CONF_NAMED_LIST(struct edge_conf, listeners, n_listeners, &listener_section, CONF_REQUIRED, "The addresses and ports on which clients connect."),
 	CONF_SECTION_OPTIONAL(struct edge_conf, acme, &acme_section, "Automatic certificates from an ACME CA, such as Let's Encrypt."),
-	CONF_LIST   (struct edge_conf, pools,     n_pools,     &pool_section,     CONF_OPTIONAL, "Groups of origins to balance requests over (nginx `upstream`, HAProxy `backend`)."),
-	CONF_LIST   (struct edge_conf, stores,    n_stores,    &store_section,    CONF_OPTIONAL, "Cache stores, which hold cached responses in memory and on disk."),
-	CONF_LIST   (struct edge_conf, guards,    n_guards,    &guard_section,    CONF_OPTIONAL, "Named sets of access control, rate limiting, authentication and WAF rules."),
-	CONF_LIST   (struct edge_conf, maps,      n_maps,      &map_section,      CONF_OPTIONAL, "Lookup tables that define custom variables (nginx `map`)."),
-	CONF_LIST   (struct edge_conf, services,  n_services,  &service_section,  CONF_OPTIONAL, "Virtual hosts, each with its host names and routes."),
+	CONF_NAMED_LIST(struct edge_conf, pools,     n_pools,     &pool_section,     CONF_OPTIONAL, "Groups of origins to balance requests over (nginx `upstream`, HAProxy `backend`)."),
+	CONF_NAMED_LIST(struct edge_conf, stores,    n_stores,    &store_section,    CONF_OPTIONAL, "Cache stores, which hold cached responses in memory and on disk."),
+	CONF_NAMED_LIST(struct edge_conf, guards,    n_guards,    &guard_section,    CONF_OPTIONAL, "Named sets of access control, rate limiting, authentication and WAF rules."),
+	CONF_NAMED_LIST(struct edge_conf, maps,      n_maps,      &map_section,      CONF_OPTIONAL, "Lookup tables that define custom variables (nginx `map`)."),
+	CONF_NAMED_LIST(struct edge_conf, services,  n_services,  &service_section,  CONF_OPTIONAL, "Virtual hosts, each with its host names and routes."),
 	CONF_SECTION(struct edge_conf, purge,     &purge_section,     CONF_OPTIONAL, "How an edge catches up on cache purges that it missed while down or disconnected."),
 	CONF_SECTION(struct edge_conf, timeouts,  &timeouts_section,  CONF_OPTIONAL, "Timeouts for clients and for shutdown."),
 	CONF_SECTION(struct edge_conf, limits,    &limits_section,    CONF_OPTIONAL, "Limits on header sizes, client connections, queueing and memory."),
@@ -150,10 +150,16 @@ static const struct conf_key edge_keys[] = {
 	CONF_SECTION(struct edge_conf, geography, &geography_section, CONF_OPTIONAL, "The GeoIP database that maps client addresses to countries."),
 	CONF_SECTION(struct edge_conf, resolver,  &resolver_section,  CONF_OPTIONAL, "The DNS resolver for the host names of origins."),
 	CONF_PATH   (struct edge_conf, state_folder, CONF_OPTIONAL, CONF_NO_INITIAL, "Directory for state that survives a restart: ACME certificates, discovered origins, their resolved addresses, and saved runtime changes. A change needs a restart."),
+	CONF_LAYER_KEYS(struct edge_conf),
 	CONF_END
 };
+static const struct conf_layers edge_layers = {
+	.file_name = "edge.yaml", .listen_key = "listeners",
+	.content_keys = (const char *const[]){ "services", "pools", NULL },
+	.idle_keys = (const char *const[]){ "workers", "purge", "limits", "tls", "timeouts", NULL },
+};
 const struct conf_section edge_section = {
-	.name = "meridian-edge", .struct_size = sizeof(struct edge_conf), .keys = edge_keys,
+	.name = "meridian-edge", .struct_size = sizeof(struct edge_conf), .keys = edge_keys, .layers = &edge_layers,
 	.aliases = CONF_ALIASES({ "state_folder", "state_directory" }),
 	.help = "The configuration file of meridian-edge.",
 };

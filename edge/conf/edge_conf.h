@@ -8,6 +8,7 @@
 #include "cluster/agent/cluster.h"
 #include "cluster/conf/cluster_conf.h"
 #include "core/conf/common_conf.h"
+#include "core/conf/conf_layers.h"
 #include "core/process/process_conf.h"
 #include "edge/acme/acme_conf.h"
 #include "edge/cache/store.h"
@@ -139,6 +140,7 @@ struct edge_conf {
 	size_t n_error_pages;
 	struct resolver_section resolver;
 	struct geography_conf geography;
+	struct conf_layer_keys layers;
 	const char *state_folder; /* may be NULL */
 };
 

@@ -11,7 +11,7 @@ static const struct conf_choice limit_announces[] = {
 static const struct conf_choice limit_scopes[] = { { "edge", LIMIT_SCOPE_EDGE }, { "region", LIMIT_SCOPE_REGION }, { NULL, 0 } };
 static const struct conf_key limit_keys[] = {
 	CONF_STRING(struct limit_conf, name, CONF_REQUIRED, CONF_NO_INITIAL, "The limit's name in the access log, in metrics and in the `RateLimit` headers."),
-	CONF_STRING(struct limit_conf, key, CONF_OPTIONAL, CONF_NO_INITIAL, "A template of variables, such as `$client_subscriber` or `$header_x_api_key`. Requests with the same value share one limit. A request whose key is empty is not limited."),
+	CONF_TEMPLATE(struct limit_conf, key, CONF_OPTIONAL, CONF_NO_INITIAL, "A template of variables, such as `$client_subscriber` or `$header_x_api_key`. Requests with the same value share one limit. A request whose key is empty is not limited."),
 	{ .name = "rate", .type = CONF_TYPE_RATE, .offset = offsetof(struct limit_conf, rate_per_s), .has_range = true, .min = 0.0001, .max = 1e6, .help = "The sustained request rate per key, such as `10/s` or `30/m`. Set exactly one of `rate`, `concurrent` and `bandwidth`." },
 	CONF_COUNT (struct limit_conf, burst, 0, 1000000, "0", "How many extra requests may arrive at once, above `rate`."),
 	{ .name = "delay_after", .type = CONF_TYPE_COUNT, .offset = offsetof(struct limit_conf, delay_after), .has_range = true, .min = 0, .max = 1000000,

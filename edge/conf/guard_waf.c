@@ -25,7 +25,7 @@ static const struct conf_key waf_keys[] = {
 	CONF_CHOICE (struct waf_conf, large_body, overflow_choices, "refuse", "What happens to a request whose body exceeds `max_body`. `refuse` responds with 413, and `pass` inspects only the URL and the headers."),
 	CONF_COUNT  (struct waf_conf, max_waiting, 1, 100000, "256", "The maximum number of requests that are being inspected or are queued for inspection."),
 	CONF_CHOICE (struct waf_conf, when_busy, overflow_choices, "refuse", "What happens to a request beyond `max_waiting`. `refuse` responds with 503 (fail closed), and `pass` skips inspection (fail open)."),
-	CONF_PATH   (struct waf_conf, audit_log, CONF_OPTIONAL, CONF_NO_INITIAL, "A file that receives one JSON line for each request that matched a rule."),
+	CONF_OUTPUT_PATH(struct waf_conf, audit_log, CONF_OPTIONAL, CONF_NO_INITIAL, "A file that receives one JSON line for each request that matched a rule."),
 	CONF_LIST_OF(struct waf_conf, masked, n_masked, CONF_TYPE_STRING, CONF_OPTIONAL, "The audit log masks matched data if the data or its parameter name contains one of these words. Built-in words such as `pass`, `token` and `cookie` always apply."),
 	CONF_END
 };

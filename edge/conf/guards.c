@@ -44,7 +44,7 @@ static const struct conf_section signed_section = {
 static const struct conf_key guard_keys[] = {
 	CONF_STRING(struct guard_conf, name, CONF_REQUIRED, CONF_NO_INITIAL, "The name by which listeners, services and routes refer to this guard."),
 	CONF_LIST  (struct guard_conf, access, n_access, &guard_access_section, CONF_OPTIONAL, "Access rules that allow or deny clients by IP address, country, header or client certificate."),
-	CONF_LIST  (struct guard_conf, limits, n_limits, &limit_section, CONF_OPTIONAL, "Rate limits, concurrency limits and bandwidth limits."),
+	CONF_NAMED_LIST(struct guard_conf, limits, n_limits, &limit_section, CONF_OPTIONAL, "Rate limits, concurrency limits and bandwidth limits."),
 	CONF_SECTION_OPTIONAL(struct guard_conf, basic, &basic_section, "Requires HTTP basic authentication against an htpasswd file."),
 	CONF_SECTION_OPTIONAL(struct guard_conf, jwt, &jwt_section, "Requires a valid JSON Web Token (JWT)."),
 	CONF_SECTION_OPTIONAL(struct guard_conf, signed_url, &signed_section, "Requires a signed URL that has not expired."),

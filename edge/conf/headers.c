@@ -9,7 +9,7 @@
 
 /* clang-format off */
 static const struct conf_key header_keys[] = {
-	{ .name = "", .type = CONF_TYPE_STRING, .offset = offsetof(struct header_conf, value), .help = "Header value, with variables. A header whose value is empty is not sent." },
+	{ .name = "", .type = CONF_TYPE_STRING, .offset = offsetof(struct header_conf, value), .is_template = true, .help = "Header value, with variables. A header whose value is empty is not sent." },
 	CONF_END
 };
 static const struct conf_section header_section = {

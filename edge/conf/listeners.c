@@ -186,7 +186,7 @@ void listeners_check(struct conf *conf, const struct edge_conf *edge)
 				   "expected at least one certificate");
 	}
 	public_ports_check(conf, edge);
-	if (edge->n_listeners == 0)
+	if (edge->n_listeners == 0 && !conf_is_idle(conf))
 		conf_error(conf, &edge->listeners, "expected at least one listener");
 }
 

@@ -12,8 +12,8 @@ const struct conf_choice schemes[] = { { "any", SCHEME_ANY }, { "http", SCHEME_H
 static const struct conf_key redirect_keys[] = {
 	CONF_CHOICE(struct route_redirect_conf, status, statuses, "302", "Redirect status. 301 and 308 are permanent; 302 and 307 are temporary. 307 and 308 preserve the method, and 303 changes it to GET."),
 	CONF_CHOICE(struct route_redirect_conf, scheme, schemes, "any", "Redirects to the request's URL with this scheme and its default port. `any` keeps the client's scheme."),
-	CONF_STRING(struct route_redirect_conf, host, CONF_OPTIONAL, CONF_NO_INITIAL, "Redirects to the request's URL on this host, with an optional port: `www.example.com` or `$host:8443`."),
-	CONF_STRING(struct route_redirect_conf, location, CONF_OPTIONAL, CONF_NO_INITIAL, "The whole target URL or path, with variables, such as `https://example.com/u/$capture_1`. It cannot be combined with `scheme`, `host` or `rewrite`."),
+	CONF_TEMPLATE(struct route_redirect_conf, host, CONF_OPTIONAL, CONF_NO_INITIAL, "Redirects to the request's URL on this host, with an optional port: `www.example.com` or `$host:8443`."),
+	CONF_TEMPLATE(struct route_redirect_conf, location, CONF_OPTIONAL, CONF_NO_INITIAL, "The whole target URL or path, with variables, such as `https://example.com/u/$capture_1`. It cannot be combined with `scheme`, `host` or `rewrite`."),
 	CONF_END
 };
 const struct conf_section redirect_section = {

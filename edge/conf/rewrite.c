@@ -7,7 +7,7 @@
 
 /* clang-format off */
 static const struct conf_key parameter_keys[] = {
-	{ .name = "", .type = CONF_TYPE_STRING, .offset = offsetof(struct parameter_conf, value), .help = "Parameter value, with variables. A parameter whose value is empty is not sent." },
+	{ .name = "", .type = CONF_TYPE_STRING, .offset = offsetof(struct parameter_conf, value), .is_template = true, .help = "Parameter value, with variables. A parameter whose value is empty is not sent." },
 	CONF_END
 };
 static const struct conf_section parameter_section = {
@@ -25,8 +25,8 @@ static const struct conf_section query_section = {
 };
 
 static const struct conf_key rewrite_keys[] = {
-	CONF_STRING (struct rewrite_conf, prefix, CONF_OPTIONAL, CONF_NO_INITIAL, "Replaces the route's `path.prefix` in the path. `/` strips the prefix. On a route for `/`, `/app/` prepends that text."),
-	CONF_STRING (struct rewrite_conf, path, CONF_OPTIONAL, CONF_NO_INITIAL, "Replaces the whole path. It may use variables and captured groups, such as `/items/$capture_1`."),
+	CONF_TEMPLATE(struct rewrite_conf, prefix, CONF_OPTIONAL, CONF_NO_INITIAL, "Replaces the route's `path.prefix` in the path. `/` strips the prefix. On a route for `/`, `/app/` prepends that text."),
+	CONF_TEMPLATE(struct rewrite_conf, path, CONF_OPTIONAL, CONF_NO_INITIAL, "Replaces the whole path. It may use variables and captured groups, such as `/items/$capture_1`."),
 	CONF_SECTION(struct rewrite_conf, query, &query_section, CONF_OPTIONAL, "Removes or sets query parameters."),
 	CONF_BOOL   (struct rewrite_conf, redirects, "true", "Rewrites an origin's `Location` and `Refresh` headers to the public URL. This applies if they contain the origin's address, or a prefix or Host that the route has changed. Like nginx's `proxy_redirect default`."),
 	CONF_END

@@ -61,7 +61,7 @@ static const struct conf_key proxy_keys[] = {
 	CONF_STRING(struct route_proxy_conf, pool, CONF_OPTIONAL, CONF_NO_INITIAL, "Name of the pool that receives the requests. Set either this or `split`."),
 	{ .name = "split", .type = CONF_TYPE_MAP, .offset = offsetof(struct route_proxy_conf, split.parts), .n_offset = offsetof(struct route_proxy_conf, split.n_parts), .section = &split_section,
 	  .help = "Splits traffic between pools by weight, such as `{app: 95, app-next: 5}`, for canary releases. A client gets the same pool on all edges. See docs/guides/proxy/canary.md." },
-	{ .name = "split_by", .type = CONF_TYPE_STRING, .offset = offsetof(struct route_proxy_conf, split.by), .help = "Text with variables, such as `$cookie_user`, whose hash selects the pool of a `split`. If it is absent or empty, the client's address is used." },
+	{ .name = "split_by", .type = CONF_TYPE_STRING, .offset = offsetof(struct route_proxy_conf, split.by), .is_template = true, .help = "Text with variables, such as `$cookie_user`, whose hash selects the pool of a `split`. If it is absent or empty, the client's address is used." },
 	{ .name = "split_cookie", .type = CONF_TYPE_STRING, .offset = offsetof(struct route_proxy_conf, split.cookie), .help = "Name of a cookie that keeps a client in its pool of the `split` for 30 days. The cookie holds a six-digit number: `000000` selects the first pool with a non-zero weight, and `999999` the last." },
 	{ .name = "upgrade", .type = CONF_TYPE_LIST, .offset = offsetof(struct route_proxy_conf, upgrade), .n_offset = offsetof(struct route_proxy_conf, n_upgrade), .item = CONF_TYPE_STRING,
 	  .set_offset = offsetof(struct route_proxy_conf, upgrade_set), .max_items = 16, .help = "Protocols that clients may switch to with Upgrade or HTTP/2 extended CONNECT. The default is `websocket`. `[]` allows none." },
@@ -76,7 +76,7 @@ static const struct conf_section proxy_section = {
 
 static const struct conf_key respond_keys[] = {
 	CONF_COUNT (struct route_respond_conf, status, 200, 599, "200", "HTTP status code of the response."),
-	CONF_STRING(struct route_respond_conf, body, CONF_OPTIONAL, "", "Response body, with variables. Their values are escaped if `content_type` is HTML, XML, JSON or JavaScript."),
+	CONF_TEMPLATE(struct route_respond_conf, body, CONF_OPTIONAL, "", "Response body, with variables. Their values are escaped if `content_type` is HTML, XML, JSON or JavaScript."),
 	CONF_STRING(struct route_respond_conf, content_type, CONF_OPTIONAL, "text/plain; charset=utf-8", "Content-Type header of the response."),
 	CONF_END
 };

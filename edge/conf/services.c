@@ -33,7 +33,7 @@ static const struct conf_key error_page_keys[] = {
 	{ .name = "status", .type = CONF_TYPE_LIST, .offset = offsetof(struct error_page_conf, status), .n_offset = offsetof(struct error_page_conf, n_status),
 	  .item = CONF_TYPE_COUNT, .has_range = true, .min = 400, .max = 599, .max_items = 64, .required = true, .help = "The HTTP status codes that use this page." },
 	CONF_PATH  (struct error_page_conf, file, CONF_OPTIONAL, CONF_NO_INITIAL, "File with the page, read at start and at each reload. Variables in it are expanded and HTML-escaped. Write `$$` for a dollar sign."),
-	CONF_STRING(struct error_page_conf, body, CONF_OPTIONAL, CONF_NO_INITIAL, "Text of the page, with variables, as an alternative to `file`."),
+	CONF_TEMPLATE(struct error_page_conf, body, CONF_OPTIONAL, CONF_NO_INITIAL, "Text of the page, with variables, as an alternative to `file`."),
 	CONF_STRING(struct error_page_conf, content_type, CONF_OPTIONAL, "text/html; charset=utf-8", "Content-Type header of the page."),
 	CONF_BOOL  (struct error_page_conf, intercept, "false", "Also replaces an origin's response with this status, except for gRPC (nginx `proxy_intercept_errors`). The origin's WWW-Authenticate, Allow and Retry-After headers are kept."),
 	CONF_END

@@ -8,6 +8,7 @@
 #include <ctype.h>
 
 #include "core/base/obj.h"
+#include "core/conf/conf_confine.h"
 #include "gtm/conf/zone_checks.h"
 #include "gtm/dnssec/dnskey.h"
 #include "gtm/steer/table.h"
@@ -90,7 +91,7 @@ static const struct conf_choice key_policies[] = {
 static const struct conf_choice key_algorithms[] = { { "ecdsap256sha256", DNSKEY_ECDSA_P256 }, { "ed25519", DNSKEY_ED25519 }, { "13", DNSKEY_ECDSA_P256 }, { "15", DNSKEY_ED25519 }, { NULL, 0 } };
 
 static const struct conf_key dnssec_keys[] = {
-	CONF_PATH    (struct gtm_dnssec_conf, keys,   CONF_REQUIRED, CONF_NO_INITIAL, "The directory of the zone's keys, with BIND's file names: `Kexample.com.+013+12345.key` and `.private`. With an automatic `policy`, `process.user` must be able to write to it."),
+	CONF_OUTPUT_PATH(struct gtm_dnssec_conf, keys,   CONF_REQUIRED, CONF_NO_INITIAL, "The directory of the zone's keys, with BIND's file names: `Kexample.com.+013+12345.key` and `.private`. With an automatic `policy`, `process.user` must be able to write to it."),
 	CONF_CHOICE  (struct gtm_dnssec_conf, denial, denials, "nsec", "The method for denial of existence. `nsec` and `nsec3` are signed in advance. `minimal` (RFC 4470) and `compact` (RFC 9824) are signed per query and prevent zone walking."),
 	CONF_DURATION(struct gtm_dnssec_conf, "validity", validity_ms, 10 * S, 90 * DAY_MS, "14d", "How long a signature (RRSIG) is valid. The GTM renews it after half of this time."),
 	CONF_CHOICE  (struct gtm_dnssec_conf, policy, key_policies, "files", "How keys are managed. `files` uses keys that you create. `csk` creates and rolls one combined signing key. `ksk-and-zsk` creates and rolls a separate KSK and ZSK."),
@@ -160,7 +161,7 @@ static const struct conf_key zone_keys[] = {
 	CONF_BOOL  (struct gtm_zone_conf, allow_unsigned, "false", "Allows a signed zone to become unsigned, which a reload, restart or upgrade otherwise refuses. Set it only after the parent's DS record is removed and its TTL has passed."),
 	CONF_LIST  (struct gtm_zone_conf, primaries, n_primaries, &primary_section, CONF_OPTIONAL, "Makes the GTM a secondary that transfers the zone from these name servers. `file` need not exist yet."),
 	CONF_LIST  (struct gtm_zone_conf, secondaries, n_secondaries, &secondary_section, CONF_OPTIONAL, "The name servers that receive NOTIFY and may transfer the zone. Without it, all zone transfers are refused."),
-	CONF_LIST  (struct gtm_zone_conf, steer, n_steer, &steer_section, CONF_OPTIONAL, "The steered names of this zone, whose addresses are chosen for each client."),
+	CONF_NAMED_LIST(struct gtm_zone_conf, steer, n_steer, &steer_section, CONF_OPTIONAL, "The steered names of this zone, whose addresses are chosen for each client."),
 	CONF_LIST  (struct gtm_zone_conf, acme, n_acme, &acme_section, CONF_OPTIONAL, "The host names for which edges may obtain certificates with ACME dns-01 challenges."),
 	CONF_END
 };
@@ -241,10 +242,10 @@ static const struct conf_key dns_keys[] = {
 	CONF_STRING  (struct gtm_dns_conf, identity, CONF_OPTIONAL, CONF_NO_INITIAL, "The answer to CH TXT queries for `id.server` and `hostname.bind` (RFC 4892). Without it, these queries are refused."),
 	CONF_STRING  (struct gtm_dns_conf, version,  CONF_OPTIONAL, CONF_NO_INITIAL, "The answer to CH TXT queries for `version.server` and `version.bind`. Without it, these queries are refused."),
 	CONF_PATH    (struct gtm_dns_conf, cookie_secrets, CONF_OPTIONAL, CONF_NO_INITIAL, "A file of up to 4 DNS cookie secrets (RFC 9018), each a line of 32 hexadecimal digits. The first creates cookies. Without it, the cluster's GTMs share a secret and rotate it daily."),
-	CONF_LIST    (struct gtm_dns_conf, keys, n_keys, &key_section, CONF_OPTIONAL, "The TSIG keys that `primaries` and `secondaries` refer to."),
+	CONF_NAMED_LIST(struct gtm_dns_conf, keys, n_keys, &key_section, CONF_OPTIONAL, "The TSIG keys that `primaries` and `secondaries` refer to."),
 	CONF_LIST_OF (struct gtm_dns_conf, ds_resolvers, n_ds_resolvers, CONF_TYPE_NAME_SERVER, CONF_OPTIONAL, "Resolvers that the GTM queries for the new DS record during a KSK rollover. The rollover continues when all of them return the record. Without them, confirm the record with `meridianctl dnssec ds-seen`."),
 	CONF_LIST_OF (struct gtm_dns_conf, notify_source, n_notify_source, CONF_TYPE_IP, CONF_OPTIONAL, "The source addresses of NOTIFY messages, one for IPv4 and one for IPv6. Without it, an address from `listen` is used. `0.0.0.0` and `::` leave the choice to the kernel."),
-	CONF_LIST    (struct gtm_dns_conf, zones, n_zones, &zone_section, CONF_REQUIRED, "The zones that the GTM serves. Queries for other zones are refused."),
+	CONF_NAMED_LIST(struct gtm_dns_conf, zones, n_zones, &zone_section, CONF_REQUIRED, "The zones that the GTM serves. Queries for other zones are refused."),
 	CONF_END
 };
 static const struct conf_section dns_section = {
@@ -294,15 +295,21 @@ static const struct conf_key gtm_keys[] = {
 	CONF_SECTION(struct gtm_conf, log,       &log_section,       CONF_OPTIONAL, "The level, format and destination of the log."),
 	CONF_SECTION(struct gtm_conf, process,   &process_section,   CONF_OPTIONAL, "Process settings: the user, the sandbox, binary upgrades and automatic reloads."),
 	CONF_SECTION(struct gtm_conf, dns,       &dns_section,       CONF_REQUIRED, "The DNS listeners, the zones and their steered names."),
-	CONF_LIST   (struct gtm_conf, regions,   n_regions, &region_section, CONF_OPTIONAL, "The regions that clients can be steered to."),
+	CONF_NAMED_LIST(struct gtm_conf, regions,   n_regions, &region_section, CONF_OPTIONAL, "The regions that clients can be steered to."),
 	CONF_MAP    (struct gtm_conf, fallback,  n_fallback, &fallback_section, "The fallback addresses of steered names, keyed by name."),
 	CONF_SECTION(struct gtm_conf, geography, &geography_section, CONF_OPTIONAL, "The GeoIP database that locates clients."),
 	CONF_SECTION(struct gtm_conf, steering,  &steer_rules_section, CONF_OPTIONAL, "The settings for failover, failback, spillover, error steering and latency measurement."),
 	CONF_PATH   (struct gtm_conf, state_folder, CONF_OPTIONAL, CONF_NO_INITIAL, "The directory for state that survives a restart: DNSSEC signatures, overrides and measured latency. Without it, zones are signed again at each start and the other state is kept in the `cluster.identity` directory. A change needs a restart."),
+	CONF_LAYER_KEYS(struct gtm_conf),
 	CONF_END
 };
+static const struct conf_layers gtm_layers = {
+	.file_name = "gtm.yaml", .listen_key = "dns.listen",
+	.content_keys = (const char *const[]){ "dns.zones", NULL },
+	.idle_keys = (const char *const[]){ "dns.workers", "dns.pin_workers", NULL },
+};
 const struct conf_section gtm_section = {
-	.name = "meridian-gtm", .struct_size = sizeof(struct gtm_conf), .keys = gtm_keys,
+	.name = "meridian-gtm", .struct_size = sizeof(struct gtm_conf), .keys = gtm_keys, .layers = &gtm_layers,
 	.aliases = CONF_ALIASES({ "state_folder", "state_directory" }),
 	.help = "The configuration file of meridian-gtm.",
 };
@@ -439,11 +446,27 @@ static void check_listeners(struct conf *conf, const struct addr *listen, size_t
 	}
 }
 
+/* A refused file is unset, so that the zone is not loaded. */
+static void confine_secondary_files(struct conf *conf, const struct gtm_dns_conf *dns)
+{
+	for (size_t i = 0; i < dns->n_zones; i++) {
+		const char **file = &dns->zones[i].file;
+
+		if (!dns->zones[i].n_primaries || !*file || !conf_is_from_bundle(conf, file))
+			continue;
+		const char *refusal = conf_confine_path(conf, *file, CONF_ACCESS_WRITE);
+
+		if (refusal)
+			conf_error(conf, file, "%s %s", TAKE(*file), refusal);
+	}
+}
+
 void gtm_conf_check(struct conf *conf, const struct gtm_conf *gtm)
 {
 	bool has_valid_names = true;
 
 	normalize_names(conf, gtm);
+	confine_secondary_files(conf, &gtm->dns);
 	node_section_check(conf, &gtm->node);
 	if (gtm->cluster.set) {
 		cluster_section_check(conf, &gtm->cluster.conf);

@@ -7,6 +7,7 @@
 #include "cluster/agent/cluster.h"
 #include "cluster/conf/cluster_conf.h"
 #include "core/conf/common_conf.h"
+#include "core/conf/conf_layers.h"
 #include "core/process/process_conf.h"
 #include "gtm/answer/answer.h"
 #include "gtm/conf/probe.h"
@@ -159,6 +160,7 @@ struct gtm_conf {
 	size_t n_fallback;
 	struct geography_conf geography;
 	struct steer_rules steering;
+	struct conf_layer_keys layers;
 	const char *state_folder; /* NULL: none */
 };
 

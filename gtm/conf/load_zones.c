@@ -4,6 +4,7 @@
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "core/conf/conf_confine.h"
 #include "core/log/log.h"
 #include "gtm/conf/compiled.h"
 #include "gtm/dnssec/sig_store.h"
@@ -22,6 +23,11 @@ static int make_absent_zone(const struct gtm_zone_conf *zone, int error, struct 
 			 kv_span("reason", why), kv_str("then", "the zone is transferred again"));
 	return err_pass(
 		zone_new_absent(span_of(name, zone_name_from_text(zone->name, name)), ret_zone));
+}
+
+static const char *confine_zone_include(const char *path, void *conf)
+{
+	return conf_confine_path(conf, path, CONF_ACCESS_READ);
 }
 
 /* True for an error that is not caused by the zone file. */
@@ -94,6 +100,10 @@ static int sign_and_load(struct gtm_config *config, size_t i,
 		.stop = served->ending,
 		.included = zone->n_primaries ? NULL : &config->included,
 		.warnings = &warnings,
+		.refuse_include = conf_is_from_bundle(config->conf, &zone->file)
+					  ? confine_zone_include
+					  : NULL,
+		.refuse_arg = config->conf,
 	};
 	struct zone *loaded;
 

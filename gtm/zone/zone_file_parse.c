@@ -49,6 +49,8 @@ struct zone_loader {
 	struct buf *errors;
 	struct buf *included, *warnings; /* NULL: not wanted */
 	const _Atomic bool *stop;
+	const char *(*refuse_include)(const char *path, void *arg);
+	void *refuse_arg;
 	unsigned n_errors, n_warnings;
 	bool is_dry_run;   /* records are skipped, and only exceeded limits are reported */
 	bool is_oversized; /* a limit is exceeded: reading stops */
@@ -489,6 +491,12 @@ static int read_include(struct zone_loader *loader, struct span rest)
 		load_error(loader, "$INCLUDE: expected a file");
 		return 0;
 	}
+	const char *refusal =
+		loader->refuse_include ? loader->refuse_include(path, loader->refuse_arg) : NULL;
+	if (refusal) {
+		load_error(loader, "$INCLUDE: %s %s", path, refusal);
+		return 0;
+	}
 	if (loader->depth == MAX_DEPTH) {
 		load_error(loader, "$INCLUDE: nested deeper than the limit of %d levels",
 			   MAX_DEPTH);
@@ -772,6 +780,8 @@ static struct zone_loader *zone_loader_new(const struct zone_source *source, str
 		return NULL;
 	loader->errors = errors;
 	loader->stop = source->stop;
+	loader->refuse_include = source->refuse_include;
+	loader->refuse_arg = source->refuse_arg;
 	loader->origin.len = zone_name_from_text(source->origin, loader->origin.at);
 	MUST(loader->origin.len > 0);
 	return loader;

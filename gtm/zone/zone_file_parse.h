@@ -19,6 +19,9 @@ struct zone_source {
 	zone_sign_fn sign; /* NULL: do not sign */
 	const void *signer;
 	const _Atomic bool *stop; /* optional; true cancels the load */
+	/* Optional. Returns why an $INCLUDE of this path is refused, or NULL. */
+	const char *(*refuse_include)(const char *path, void *arg);
+	void *refuse_arg;
 	/* Optional outputs, which are appended to even if the load fails. */
 	struct buf
 		*included; /* each $INCLUDE path, readable or not, with a NUL; paths may repeat */

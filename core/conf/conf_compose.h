@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * conf_compose: the state shared by conf_layers.c, conf_merge.c and conf_interpolate.c. All files
+ * are in one YAML document. A node is known by its index, because adding one moves the others; 0 is
+ * no node. Private to conf.
+ */
+#pragma once
+
+#include "core/conf/conf_priv.h"
+
+enum {
+	CONF_MAX_FILES = 1000,
+	CONF_MAX_INCLUDE_DEPTH = 8,
+	CONF_MAX_COMPOSED_BYTES = 256 << 20,
+	CONF_MAX_REFERENCES = 1000000,
+	CONF_N_LAYERS = 4,
+};
+
+struct composer {
+	struct conf *conf;
+	const struct conf_source *source;
+	/* By priority: the local file, then those for the node, the region and the cluster. */
+	struct conf_file *layers[CONF_N_LAYERS];
+	int environment; /* rollout.environment */
+	unsigned reference_depth;
+	size_t n_references;
+	bool is_too_large;
+};
+
+/* conf_merge.c */
+yaml_node_t compose_node(const struct composer *c, int index);
+const struct conf_file *compose_file_of(const struct composer *c, int index);
+/* An error at a node. A repeated one is dropped. */
+__attribute__((format(printf, 3, 4))) void compose_error(struct composer *c, int index,
+							 const char *fmt, ...);
+/* False, after an error at the node, if the document has outgrown its limit. */
+bool compose_has_space(struct composer *c, int index);
+/* The value of a key such as "node.name" below a root node. */
+int compose_find(const struct composer *c, int root, const char *path);
+/* The i-th item of a list. Another node is a list of one. 0 past the end. */
+int compose_item(const struct composer *c, int list, size_t i);
+/* Whether only local files may set the key, given as "node.name". */
+bool compose_key_is_local(const char *path);
+/* Merges a file with its includes, and substitutes references. 0: they set nothing. */
+int compose_flatten(struct composer *c, const struct conf_file *file);
+/* Merges two flattened roots. */
+int compose_override(struct composer *c, int low, int high);
+/* Drops the keys that an idle member does not use. Returns the first one's node. */
+int compose_keep_idle_keys(struct composer *c, int root);
+
+/* conf_interpolate.c */
+/* Appends a scalar's text with its references substituted. False: an error was reported. */
+bool compose_substitute(struct composer *c, int index, bool is_template, struct buf *out);
