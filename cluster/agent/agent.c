@@ -85,6 +85,18 @@ const struct certificate *agent_certificate(const struct agent *agent, const str
 	return member ? fact_key_certificate(member->key) : NULL;
 }
 
+bool agent_is_evicted(const struct agent *agent, const struct member_id *id)
+{
+	if (agent->evictions.n == 0)
+		return false;
+	const struct member *member = groups_member(agent->groups, id);
+	if (!member && agent->cached_members)
+		member = swim_member(agent->cached_members, id);
+	return member ? certificate_is_evicted(fact_key_certificate(member->key),
+					       evictions_ids(&agent->evictions))
+		      : evictions_has(&agent->evictions, id);
+}
+
 const struct certificate *agent_tcp_certificate(struct agent *agent, const struct member_id *id)
 {
 	return tcp_certificate(cluster_of(agent)->tcp, id);
@@ -92,7 +104,7 @@ const struct certificate *agent_tcp_certificate(struct agent *agent, const struc
 
 void agent_disconnect(struct agent *agent, const struct member_id *id)
 {
-	udp_sessions_forget(cluster_of(agent)->sessions, id);
+	udp_sessions_evict(cluster_of(agent)->sessions, id);
 	tcp_forget(cluster_of(agent)->tcp, id);
 }
 
@@ -493,7 +505,7 @@ int agent_new_swim(struct agent *agent, const struct swim_env *env, struct swim 
 
 static bool agent_has_evicted(void *arg, const struct member_id *id)
 {
-	return evictions_has(&OBJ_CAST(struct cluster, arg, CLUSTER_KIND)->agent.evictions, id);
+	return agent_is_evicted(&OBJ_CAST(struct cluster, arg, CLUSTER_KIND)->agent, id);
 }
 
 static int start_membership(struct cluster *cluster)

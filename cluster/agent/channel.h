@@ -118,7 +118,9 @@ void agent_step(struct agent *agent, const struct swim_event *event);
 void agent_view_changed(struct agent *agent);
 /* Notifies all channels of a new agent->evictions, and schedules a new view. */
 void agent_evictions_changed(struct agent *agent);
-/* Drops the UDP session and the TCP connection with a member. */
+/* Whether the member is evicted, or the issuer of its certificate, if that is known here. */
+bool agent_is_evicted(const struct agent *agent, const struct member_id *id);
+/* Drops the UDP sessions and TCP connections with a member, or with all members of an issuer. */
 void agent_disconnect(struct agent *agent, const struct member_id *id);
 /* Returns NULL if the member is in none of this member's gossip groups. */
 const struct certificate *agent_certificate(const struct agent *agent, const struct member_id *id);

@@ -40,7 +40,10 @@ static void *verify_edge_peer(const struct tls_member_peer *presented)
 	struct edge_peer *peer = malloc(sizeof(*peer));
 	if (!peer)
 		return NULL;
-	*peer = (struct edge_peer){ .id = seen.id, .until_s = seen.not_after_s };
+	*peer = (struct edge_peer){ .id = seen.id,
+				    .has_issuer = seen.has_issuer,
+				    .issuer = seen.issuer,
+				    .until_s = seen.not_after_s };
 	memcpy(peer->name, seen.name, sizeof(peer->name));
 	return peer;
 }

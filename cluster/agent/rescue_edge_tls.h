@@ -12,6 +12,8 @@
 /* The authenticated peer of such a connection. */
 struct edge_peer {
 	struct member_id id;
+	bool has_issuer;
+	struct member_id issuer;
 	char name[VIEW_NAME_MAX];
 	int64_t until_s;
 };
@@ -26,5 +28,6 @@ void edge_tls_name(const struct member_id *id, const char *region,
 static inline bool edge_tls_peer_is_valid(const struct edge_peer *peer, struct span evicted,
 					  int64_t wall_s)
 {
-	return wall_s <= peer->until_s && !member_ids_contain(evicted, &peer->id);
+	return wall_s <= peer->until_s && !member_ids_contain(evicted, &peer->id) &&
+	       !(peer->has_issuer && member_ids_contain(evicted, &peer->issuer));
 }

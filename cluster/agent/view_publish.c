@@ -94,6 +94,30 @@ static void warn_of_old_members(struct cluster *cluster, const struct view *view
 	cluster->has_warned_of_old_members = old != NULL;
 }
 
+/* Adds the known members of evicted issuers to the eviction list. False: out of memory. */
+static bool fill_evicted_ids(const struct agent *agent, struct view *view)
+{
+	CLEANUP(buf_fini) struct buf ids;
+
+	buf_init(&ids, SIZE_MAX);
+	buf_add(&ids, evictions_ids(&agent->evictions));
+	for (enum group_level level = 0; ids.len > 0 && level < N_LEVELS; level++) {
+		const struct swim *swim = groups_swim(agent->groups, level);
+		size_t n = 0;
+		const struct member *const *all = swim ? swim_members(swim, &n) : NULL;
+
+		for (size_t i = 0; i < n; i++) {
+			const struct certificate *certificate = fact_key_certificate(all[i]->key);
+
+			if (certificate->has_issuer &&
+			    evictions_has(&agent->evictions, &certificate->issuer))
+				buf_add(&ids, span_of(all[i]->id.bytes, MEMBER_ID_BYTES));
+		}
+	}
+	view->evicted = view_bytes(view, buf_span(&ids));
+	return !ids.failed && view->evicted.len == ids.len;
+}
+
 /* Returns NULL when out of memory. */
 static struct view *view_build(struct cluster *cluster)
 {
@@ -102,9 +126,7 @@ static struct view *view_build(struct cluster *cluster)
 
 	if (!view)
 		return NULL;
-	view->evicted = view_bytes(
-		view, span_of(agent->evictions.ids, agent->evictions.n * MEMBER_ID_BYTES));
-	if (agent->evictions.n && !view->evicted.len) {
+	if (!fill_evicted_ids(agent, view)) {
 		view_unref(view);
 		return NULL;
 	}

@@ -199,7 +199,9 @@ static void check_all_peers(struct agent *agent, enum group_level level,
 
 		if (i >= n)
 			return;
-		if (!members[i]->is_self && !evictions_has(&agent->evictions, &members[i]->id))
+		if (!members[i]->is_self &&
+		    !certificate_is_evicted(fact_key_certificate(members[i]->key),
+					    evictions_ids(&agent->evictions)))
 			check(agent, members[i]);
 	}
 }

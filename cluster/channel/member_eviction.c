@@ -21,13 +21,16 @@ static void disconnect_evicted(struct agent *agent, const struct member_id *id)
 {
 	const struct certificate *certificate = agent_certificate(agent, id);
 
-	if (member_id_equal(id, &agent->identity->certificate.id)) {
+	agent_disconnect(agent, id);
+	if (certificate_depends_on(&agent->identity->certificate, id)) {
 		LOG_ERROR("cluster.evicted_ourselves", kv_str("identity", agent->conf->identity),
-			  kv_str("do",
-				 "run meridianctl cluster admit with a new identity directory"));
+			  kv_str("do", agent->identity->certificate.has_issuer
+					       ? "run meridianctl join with a new token and "
+						 "identity directory"
+					       : "run meridianctl cluster admit with a new "
+						 "identity directory"));
 		return;
 	}
-	agent_disconnect(agent, id);
 	LOG_WARN("cluster.evicted", kv_str("member", certificate ? certificate->name : "unknown"));
 }
 

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "cluster/identity/issuer_cert.h"
 #include "cluster/identity/pb_decode.h"
 #include "core/base/error.h"
 #include "core/base/hash.h"
@@ -45,6 +46,28 @@ bool certificate_name_ok(struct span name)
 	return true;
 }
 
+bool certificate_is_evicted(const struct certificate *certificate, struct span evicted)
+{
+	return member_ids_contain(evicted, &certificate->id) ||
+	       (certificate->has_issuer && member_ids_contain(evicted, &certificate->issuer));
+}
+
+int64_t certificate_renewal_s(const struct certificate *certificate)
+{
+	if (!certificate->has_issuer)
+		return 0;
+	return certificate->not_before_s +
+	       (certificate->not_after_s - certificate->not_before_s) / 2;
+}
+
+bool certificate_renews(const struct certificate *renewed, const struct certificate *old)
+{
+	return renewed->has_issuer && old->has_issuer && renewed->not_after_s > old->not_after_s &&
+	       memcmp(renewed->public_key, old->public_key, CRYPTO_KEY_BYTES) == 0 &&
+	       strcmp(renewed->name, old->name) == 0 && strcmp(renewed->region, old->region) == 0 &&
+	       renewed->roles == old->roles && renewed->forget_after_s == old->forget_after_s;
+}
+
 static bool roles_ok(unsigned roles)
 {
 	return roles != 0 && (roles & ~(unsigned)(ROLE_EDGE | ROLE_GTM)) == 0;
@@ -61,8 +84,9 @@ static struct span cert_signing_input(struct span body, uint8_t at[SIGNED_MAX_BY
 	return span_of(at, n + body.len);
 }
 
-int certificate_issue(const struct sign_key *ca, const struct certificate *certificate,
-		      uint8_t ret_bytes[CERTIFICATE_MAX_BYTES], size_t *ret_len)
+int certificate_sign(const struct sign_key *key, struct span issuer_cert,
+		     const struct certificate *certificate,
+		     uint8_t ret_bytes[CERTIFICATE_MAX_BYTES], size_t *ret_len)
 {
 	Meridian__CertificateBody body = MERIDIAN__CERTIFICATE_BODY__INIT;
 	Meridian__Certificate outer = MERIDIAN__CERTIFICATE__INIT;
@@ -79,19 +103,29 @@ int certificate_issue(const struct sign_key *ca, const struct certificate *certi
 	body.not_before_s = certificate->not_before_s;
 	body.not_after_s = certificate->not_after_s;
 	body.serial = certificate->serial;
+	body.has_forget_after_s = certificate->forget_after_s > 0;
+	body.forget_after_s = certificate->forget_after_s;
 	size_t body_len = pb_pack(&body.base, packed, sizeof(packed));
 	if (body_len == 0)
 		return err_new(-EINVAL);
-	int r = crypto_sign(ca, cert_signing_input(span_of(packed, body_len), to_sign), signature);
+	int r = crypto_sign(key, cert_signing_input(span_of(packed, body_len), to_sign), signature);
 	if (r < 0)
 		return err_pass(r);
 	outer.body = pb_borrow(span_of(packed, body_len));
 	outer.signature = pb_borrow(span_of(signature, sizeof(signature)));
+	outer.has_issuer = issuer_cert.len > 0;
+	outer.issuer = pb_borrow(issuer_cert);
 	size_t len = pb_pack(&outer.base, ret_bytes, CERTIFICATE_MAX_BYTES);
 	if (len == 0)
 		return err_new(-EINVAL);
 	*ret_len = len;
 	return 0;
+}
+
+int certificate_issue(const struct sign_key *ca, const struct certificate *certificate,
+		      uint8_t ret_bytes[CERTIFICATE_MAX_BYTES], size_t *ret_len)
+{
+	return err_pass(certificate_sign(ca, SPAN_NONE, certificate, ret_bytes, ret_len));
 }
 
 const char *certificate_outcome_text(enum certificate_outcome outcome)
@@ -139,9 +173,12 @@ const char *certificate_problem(enum certificate_outcome outcome,
 	else if (outcome == CERTIFICATE_EXPIRED)
 		snprintf(ret_text, CERTIFICATE_PROBLEM_BYTES,
 			 "the member certificate expired at %s, and this host's clock says %s; "
-			 "check NTP, or renew the certificate with meridianctl cluster admit",
+			 "check NTP, or %s",
 			 format_cert_time(certificate->not_after_s, limit),
-			 format_cert_time(wall_s, now));
+			 format_cert_time(wall_s, now),
+			 certificate->has_issuer
+				 ? "join again with a new token (meridianctl join)"
+				 : "renew the certificate with meridianctl cluster admit");
 	else
 		snprintf(ret_text, CERTIFICATE_PROBLEM_BYTES,
 			 "the member certificate is %s; check cluster.keyring, or issue a new "
@@ -174,6 +211,7 @@ static bool decode_cert_body(const Meridian__CertificateBody *body, struct certi
 		.not_before_s = body->not_before_s,
 		.not_after_s = body->not_after_s,
 		.serial = body->serial,
+		.forget_after_s = body->forget_after_s,
 	};
 	memcpy(certificate->public_key, body->public_key.data, CRYPTO_KEY_BYTES);
 	memcpy(certificate->name, name.at, name.len);
@@ -191,6 +229,28 @@ static int check_cert_dates(const struct certificate *certificate, int64_t wall_
 	return CERTIFICATE_OK;
 }
 
+static bool is_signed_by_issuer(const struct issuer_cert *issuer, struct span input,
+				struct span signature)
+{
+	struct verify_key *key;
+
+	if (verify_key_new(issuer->public_key, &key) < 0)
+		return false;
+	bool is_valid = crypto_verify(key, input, signature);
+	verify_key_free(key);
+	return is_valid;
+}
+
+static int apply_cert_issuer(struct certificate *certificate, const struct issuer_cert *issuer)
+{
+	if (certificate->not_before_s < 0 || certificate->not_after_s < certificate->not_before_s)
+		return CERTIFICATE_MALFORMED;
+	certificate->has_issuer = true;
+	certificate->lifetime_s = certificate->not_after_s - certificate->not_before_s;
+	certificate->not_after_s = MIN(certificate->not_after_s, issuer->not_after_s);
+	return err_pass(member_id_of(issuer->public_key, &certificate->issuer));
+}
+
 static int verify_cert_bytes(struct pb_decoder *decoder, const struct verify_key *ca,
 			     struct span bytes, struct certificate *certificate)
 {
@@ -202,13 +262,20 @@ static int verify_cert_bytes(struct pb_decoder *decoder, const struct verify_key
 		return CERTIFICATE_MALFORMED;
 	struct span body_bytes = span_of(packed, outer->body.len);
 	memcpy(packed, outer->body.data, outer->body.len);
-	if (!crypto_verify(ca, cert_signing_input(body_bytes, to_sign), pb_span(&outer->signature)))
+	struct span input = cert_signing_input(body_bytes, to_sign);
+	struct span signature = pb_span(&outer->signature);
+	bool has_issuer = outer->has_issuer;
+	struct issuer_cert issuer = { .not_after_s = 0 };
+	bool is_signed = has_issuer ? issuer_cert_read(ca, pb_span(&outer->issuer), &issuer) &&
+					      is_signed_by_issuer(&issuer, input, signature)
+				    : crypto_verify(ca, input, signature);
+	if (!is_signed)
 		return CERTIFICATE_FORGED;
 	const Meridian__CertificateBody *body =
 		(void *)pb_unpack(decoder, &meridian__certificate_body__descriptor, body_bytes);
 	if (!body || !decode_cert_body(body, certificate))
 		return CERTIFICATE_MALFORMED;
-	return CERTIFICATE_OK;
+	return has_issuer ? apply_cert_issuer(certificate, &issuer) : CERTIFICATE_OK;
 }
 
 int certificate_check(const struct verify_key *ca, struct span bytes, int64_t wall_s,

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * certificate: member certificates. The CA key signs a member's public key, name, region, roles and
- * validity period. The result is a protobuf message that fits in one datagram. Any thread.
+ * certificate: member certificates. The CA key or an issuer key (issuer_key.h) signs a member's
+ * public key, name, region, roles and validity period. The result is a protobuf message that fits
+ * in one datagram. Any thread.
  */
 #pragma once
 
@@ -24,7 +25,28 @@ struct certificate {
 	unsigned roles;                    /* enum member_role bits; at least one */
 	int64_t not_before_s, not_after_s; /* wall time */
 	uint64_t serial;
+	uint32_t forget_after_s; /* the cluster forgets the member once dead this long; 0: never */
+
+	/* certificate_check() sets these, and limits not_after_s to the issuer's expiry. */
+	bool has_issuer; /* false: signed by the CA key */
+	struct member_id issuer;
+	int64_t lifetime_s; /* with an issuer: as signed, without that limit */
 };
+
+/* Whether evicting `id` revokes the certificate: it is the member's ID or its issuer's. */
+static inline bool certificate_depends_on(const struct certificate *certificate,
+					  const struct member_id *id)
+{
+	return member_id_equal(&certificate->id, id) ||
+	       (certificate->has_issuer && member_id_equal(&certificate->issuer, id));
+}
+/* `evicted`: packed IDs. */
+bool certificate_is_evicted(const struct certificate *certificate, struct span evicted);
+
+/* When automatic renewal starts: halfway through the validity period. 0: never. */
+int64_t certificate_renewal_s(const struct certificate *certificate);
+/* Whether `renewed` is from an issuer, certifies the same member as `old`, and expires later. */
+bool certificate_renews(const struct certificate *renewed, const struct certificate *old);
 
 /* A member ID is the start of the public key's SHA-256. Errors: -EIO. */
 int member_id_of(const uint8_t public_key[CRYPTO_KEY_BYTES], struct member_id *ret_id);
@@ -35,11 +57,15 @@ bool certificate_name_ok(struct span name);
 /* Encodes and signs. Errors: -EINVAL (invalid name, region or roles). */
 int certificate_issue(const struct sign_key *ca, const struct certificate *certificate,
 		      uint8_t ret_bytes[CERTIFICATE_MAX_BYTES], size_t *ret_len);
+/* The same with an issuer's key and certificate, for issuer_key_issue(). */
+int certificate_sign(const struct sign_key *key, struct span issuer_cert,
+		     const struct certificate *certificate,
+		     uint8_t ret_bytes[CERTIFICATE_MAX_BYTES], size_t *ret_len);
 
 enum certificate_outcome {
 	CERTIFICATE_OK = 0,
 	CERTIFICATE_MALFORMED = 1,
-	CERTIFICATE_FORGED = 2, /* not signed by this CA key */
+	CERTIFICATE_FORGED = 2, /* not signed by this CA key or one of its issuers */
 	CERTIFICATE_EXPIRED = 3,
 	CERTIFICATE_EARLY = 4, /* not valid yet, probably because of clock skew */
 };

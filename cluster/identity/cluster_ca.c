@@ -8,6 +8,8 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "cluster/identity/bootstrap_token.h"
+#include "cluster/identity/operator_key.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
@@ -15,7 +17,6 @@
 
 enum {
 	SECONDS_PER_DAY = 86400,
-	MAX_DAYS = 36500,
 	BACKDATE_S =
 		3600, /* for slow clocks; release 0.1.0 tolerates only five minutes by itself */
 };
@@ -180,7 +181,7 @@ static int check_cert_request(const struct cert_request *request, char *reterr)
 		text = "a name is 1 to 63 of a-z, 0-9, '-', '_' and '.'";
 	else if (!certificate_name_ok(span_str(request->region)))
 		text = "a region is 1 to 63 of a-z, 0-9, '-', '_' and '.'";
-	else if (request->days < 1 || request->days > MAX_DAYS)
+	else if (request->days < 1 || request->days > CA_MAX_DAYS)
 		text = "a certificate must be valid for 1 to 36500 days";
 	if (!text)
 		return 0;
@@ -260,6 +261,139 @@ int ca_admit(const char *dir, const char *member_dir, const struct cert_request 
 		return err_pass(r);
 	return member_id_of(certificate.public_key, ret_id);
 }
+
+/* ---- operator and issuer keys ---- */
+
+static int save_operator_key(const char *path, struct span text, struct member_id *ret_id,
+			     char *reterr)
+{
+	struct operator_key key;
+	int r = operator_key_parse(text, 0, &key, reterr);
+
+	*ret_id = key.cert.id;
+	operator_key_fini(&key);
+	if (r == 0)
+		r = state_file_create(&state_plain, path, text);
+	if (r < 0)
+		snprintf(reterr, IDENTITY_ERROR_MAX, "cannot create %.300s: %s", path,
+			 r == -EEXIST ? "the file exists, and a key is never overwritten"
+				      : err_text(r));
+	return err_pass(r);
+}
+
+int ca_create_operator(const char *dir, const char *name, int64_t not_after_s, const char *path,
+		       struct member_id *ret_id, char *reterr)
+{
+	CLEANUP(secret_buf_fini) struct buf text;
+	struct sign_key *ca = NULL;
+
+	buf_init(&text, KEY_FILE_MAX_BYTES);
+	int r = load_ca_key(dir, &ca, reterr);
+	if (r < 0)
+		return err_pass(r);
+	r = operator_key_generate(ca, name, not_after_s, &text);
+	sign_key_free(ca);
+	if (r == 0)
+		return err_pass(save_operator_key(path, buf_span(&text), ret_id, reterr));
+	snprintf(reterr, IDENTITY_ERROR_MAX, "cannot create the operator key: %s",
+		 r == -EINVAL ? "a name is 1 to 63 of a-z, 0-9, '-', '_' and '.'" : err_text(r));
+	return err_pass(r);
+}
+
+/* Keeps the key under another name, because its ID may still have to be evicted. */
+static int retire_issuer_file(const char *dir, const char *path, bool may_replace,
+			      struct ca_issuer_result *result, char *reterr)
+{
+	char id[2 * MEMBER_ID_BYTES + 1], retired[SMALL_FILE_PATH_MAX + sizeof(id) + 1];
+	CLEANUP(issuer_key_wipe) struct issuer_key old;
+	int r = issuer_key_load(dir, &old, reterr);
+
+	if (r == -EINVAL)
+		snprintf(reterr, IDENTITY_ERROR_MAX,
+			 "%.300s is not a valid issuer key; move it away, and repeat the command",
+			 path);
+	if (r < 0)
+		return r == -ENOENT ? 0 : err_pass(r);
+	hex_write(span_of(old.id.bytes, MEMBER_ID_BYTES), id);
+	if (!may_replace) {
+		snprintf(reterr, IDENTITY_ERROR_MAX,
+			 "%.300s already holds the issuer %s; add --replace to create another",
+			 path, id);
+		return err_new(-EEXIST);
+	}
+	snprintf(retired, sizeof(retired), "%s.%s", path, id);
+	if (rename(path, retired) < 0)
+		return ca_file_error(reterr, dir, ISSUER_KEY_FILE, err_new(-errno));
+	result->has_replaced = true;
+	result->replaced = old.id;
+	return 0;
+}
+
+static int make_bootstrap_token(const char *dir, const struct issuer_key *issuer, struct buf *token,
+				char *reterr)
+{
+	char path[SMALL_FILE_PATH_MAX], cause[KEYRING_ERROR_MAX] = "the path is too long";
+	struct keyring keyring;
+	int r = small_file_path(dir, CA_KEYRING_FILE, path);
+
+	if (r == 0)
+		r = keyring_load(path, &keyring, cause);
+	if (r < 0) {
+		snprintf(reterr, IDENTITY_ERROR_MAX, "%.200s/" CA_KEYRING_FILE ": %s", dir, cause);
+		return err_pass(r);
+	}
+	if (memcmp(keyring.cluster_public, issuer->file.ca_public, CRYPTO_KEY_BYTES) != 0)
+		r = ca_file_error(reterr, dir, CA_KEYRING_FILE, err_new(-EINVAL));
+	bootstrap_token_print(&keyring, issuer, token);
+	buf_add_byte(token, '\n');
+	crypto_wipe(&keyring, sizeof(keyring));
+	return err_pass(r);
+}
+
+static int save_issuer_key(const char *dir, const struct issuer_key *issuer, bool may_replace,
+			   struct ca_issuer_result *result, char *reterr)
+{
+	CLEANUP(secret_buf_fini) struct buf text;
+	char path[SMALL_FILE_PATH_MAX];
+
+	buf_init(&text, KEY_FILE_MAX_BYTES);
+	issuer_key_print(issuer, &text);
+	int r = text.failed ? err_new(-ENOMEM) : small_file_path(dir, ISSUER_KEY_FILE, path);
+	if (r < 0)
+		return ca_file_error(reterr, dir, ISSUER_KEY_FILE, err_pass(r));
+	r = retire_issuer_file(dir, path, may_replace, result, reterr);
+	if (r < 0)
+		return err_pass(r);
+	r = state_file_create(&state_plain, path, buf_span(&text));
+	return r < 0 ? ca_file_error(reterr, dir, ISSUER_KEY_FILE, err_pass(r)) : 0;
+}
+
+int ca_create_issuer(const char *dir, int64_t not_after_s, bool may_replace,
+		     struct ca_issuer_result *ret_result, char *reterr)
+{
+	CLEANUP(issuer_key_wipe) struct issuer_key issuer = { .not_after_s = 0 };
+	CLEANUP(secret_buf_fini) struct buf token;
+	struct sign_key *ca = NULL;
+
+	buf_init(&token, BOOTSTRAP_TOKEN_MAX_BYTES);
+	snprintf(reterr, IDENTITY_ERROR_MAX, "cannot create the issuer key: out of memory");
+	int r = load_ca_key(dir, &ca, reterr);
+	if (r == 0)
+		r = issuer_key_generate(ca, not_after_s, &issuer);
+	sign_key_free(ca);
+	*ret_result = (struct ca_issuer_result){ .id = issuer.id };
+	if (r == 0)
+		r = make_bootstrap_token(dir, &issuer, &token, reterr);
+	if (r == 0 && token.failed)
+		r = err_new(-ENOMEM);
+	if (r == 0)
+		r = save_issuer_key(dir, &issuer, may_replace, ret_result, reterr);
+	if (r == 0)
+		r = write_ca_file(dir, CA_BOOTSTRAP_FILE, buf_span(&token), 0600, reterr);
+	return err_pass(r);
+}
+
+/* ---- evictions ---- */
 
 static int load_ca_evictions(const char *dir, const struct sign_key *key,
 			     struct evictions *ret_evictions, char *reterr)

@@ -7,6 +7,9 @@
  *     cluster.keys   the keyring, to be copied to every member; mode 0600
  *     serial         the number of certificates issued
  *     evictions      the signed eviction list, to be sent to any member
+ *     operator.key   the first operator's key (operator_key.h); mode 0600
+ *     issuer.key     the issuer key, for GTMs (issuer_key.h); mode 0600
+ *     bootstrap.token  the first GTM's token (bootstrap_token.h); mode 0600
  *
  * Used by meridianctl and tests. `reterr` has IDENTITY_ERROR_MAX bytes.
  */
@@ -19,11 +22,27 @@
 #define CA_KEYRING_FILE   "cluster.keys"
 #define CA_SERIAL_FILE    "serial"
 #define CA_EVICTIONS_FILE "evictions"
+#define CA_OPERATOR_FILE  "operator.key"
+#define CA_BOOTSTRAP_FILE "bootstrap.token"
 
-enum { CA_DEFAULT_DAYS = 3650 };
+enum { CA_DEFAULT_DAYS = 3650, CA_OPERATOR_DAYS = 365, CA_MAX_DAYS = 36500 };
 
 /* Creates a CA, and its directory if needed. Returns -EEXIST if that already holds a CA key. */
 int ca_init(const char *dir, char *reterr);
+
+/* Creates an operator key in the file `path`. Errors: -EEXIST, -EINVAL (the name), -ENOENT, … */
+int ca_create_operator(const char *dir, const char *name, int64_t not_after_s, const char *path,
+		       struct member_id *ret_id, char *reterr);
+
+struct ca_issuer_result {
+	struct member_id id;
+	bool has_replaced;
+	struct member_id replaced; /* that key is now in issuer.key.ID */
+};
+/* Creates the issuer key and its bootstrap token. Errors: -EEXIST (there is an issuer key, and
+ * `may_replace` is false), -ENOENT, -EACCES, … */
+int ca_create_issuer(const char *dir, int64_t not_after_s, bool may_replace,
+		     struct ca_issuer_result *ret_result, char *reterr);
 
 struct cert_request {
 	const char *name;

@@ -14,7 +14,7 @@ enum { SIGNED_MAX_BYTES = sizeof(evictions_domain) - 1 + EVICTIONS_MAX_BYTES };
 
 bool evictions_has(const struct evictions *evictions, const struct member_id *id)
 {
-	return member_ids_contain(span_of(evictions->ids, evictions->n * MEMBER_ID_BYTES), id);
+	return member_ids_contain(evictions_ids(evictions), id);
 }
 
 static struct span evictions_signing_input(struct span body, uint8_t at[SIGNED_MAX_BYTES])
@@ -35,7 +35,7 @@ static int sign_evictions(struct evictions *evictions, const struct sign_key *ca
 	uint8_t signature[CRYPTO_SIGNATURE_BYTES];
 
 	body.number = evictions->number;
-	body.members = pb_borrow(span_of(evictions->ids, evictions->n * MEMBER_ID_BYTES));
+	body.members = pb_borrow(evictions_ids(evictions));
 	struct span bytes = span_of(packed, pb_pack(&body.base, packed, sizeof(packed)));
 	int r = crypto_sign(ca, evictions_signing_input(bytes, to_sign), signature);
 	if (r < 0)

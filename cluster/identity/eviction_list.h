@@ -2,7 +2,8 @@
  *
  * eviction_list: the revocation list for members with unexpired certificates, such as a stolen
  * machine. The CA signs the list, which only grows; members gossip it and keep it on disk. An
- * evicted host can only rejoin with a new key, as a new member. Any thread.
+ * evicted host can only rejoin with a new key, as a new member. An issuer's ID on the list revokes
+ * all its certificates; see certificate_is_evicted(). Any thread.
  */
 #pragma once
 
@@ -24,6 +25,10 @@ struct evictions {
 static inline struct span evictions_bytes(const struct evictions *evictions)
 {
 	return span_of(evictions->bytes, evictions->len);
+}
+static inline struct span evictions_ids(const struct evictions *evictions)
+{
+	return span_of(evictions->ids, evictions->n * MEMBER_ID_BYTES);
 }
 bool evictions_has(const struct evictions *evictions, const struct member_id *id);
 /* Adds a member and signs the list again. Errors: -EEXIST, -ENOSPC, -EIO, -ENOMEM. */

@@ -4,7 +4,8 @@
  * is stored so that members can recognise a restart. The identity directory holds:
  *
  *     member.key     the private key: 64 hexadecimal digits; mode 0600
- *     member.crt     the certificate, signed by the CA key
+ *     member.crt     the certificate, signed by the CA key or an issuer key
+ *     issuer.key     on a GTM that enrols members and renews certificates; mode 0600
  *     incarnation    a number; created at the first start
  *     cluster.keys   the cluster's current keyring; created at the first start; mode 0600
  *     evictions      the eviction list, if there is one

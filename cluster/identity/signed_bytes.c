@@ -29,19 +29,26 @@ int signed_bytes_pack(const struct sign_key *key, const char *domain, struct spa
 	return out->failed ? err_new(-ENOMEM) : 0;
 }
 
-bool signed_bytes_open(const uint8_t public_key[CRYPTO_KEY_BYTES], const char *domain,
-		       struct span bytes, struct span *ret_body)
+bool signed_bytes_verify(const struct verify_key *key, const char *domain, struct span bytes,
+			 struct span *ret_body)
 {
 	CLEANUP(buf_fini) struct buf input;
-	struct verify_key *key;
 
 	*ret_body = span_from(bytes, CRYPTO_SIGNATURE_BYTES);
 	init_signing_input(&input, domain, *ret_body);
-	if (bytes.len < CRYPTO_SIGNATURE_BYTES || input.failed ||
-	    verify_key_new(public_key, &key) < 0)
+	return bytes.len >= CRYPTO_SIGNATURE_BYTES && !input.failed &&
+	       crypto_verify(key, buf_span(&input), span_first(bytes, CRYPTO_SIGNATURE_BYTES));
+}
+
+bool signed_bytes_open(const uint8_t public_key[CRYPTO_KEY_BYTES], const char *domain,
+		       struct span bytes, struct span *ret_body)
+{
+	struct verify_key *key;
+
+	*ret_body = span_from(bytes, CRYPTO_SIGNATURE_BYTES);
+	if (verify_key_new(public_key, &key) < 0)
 		return false;
-	bool is_valid =
-		crypto_verify(key, buf_span(&input), span_first(bytes, CRYPTO_SIGNATURE_BYTES));
+	bool is_valid = signed_bytes_verify(key, domain, bytes, ret_body);
 	verify_key_free(key);
 	return is_valid;
 }

@@ -14,3 +14,5 @@ int signed_bytes_pack(const struct sign_key *key, const char *domain, struct spa
 /* False if the signature is invalid. *ret_body points into `bytes`. */
 bool signed_bytes_open(const uint8_t public_key[CRYPTO_KEY_BYTES], const char *domain,
 		       struct span bytes, struct span *ret_body);
+bool signed_bytes_verify(const struct verify_key *key, const char *domain, struct span bytes,
+			 struct span *ret_body);

@@ -111,7 +111,8 @@ static int verify_handshake_peer(const struct handshake_self *self,
 	certificate_warn_of_dates(r, &peer->certificate, in->wall_s);
 	if (r != CERTIFICATE_OK)
 		return r < 0 ? err_pass(r) : HANDSHAKE_CERTIFICATE;
-	if (self->evictions && evictions_has(self->evictions, &peer->certificate.id))
+	if (self->evictions &&
+	    certificate_is_evicted(&peer->certificate, evictions_ids(self->evictions)))
 		return HANDSHAKE_EVICTED;
 	memcpy(peer->certificate_bytes, bytes.at, bytes.len);
 	peer->certificate_len = bytes.len;

@@ -262,7 +262,9 @@ void tcp_forget(struct cluster_tcp *tcp, const struct member_id *member)
 	struct tcp_conn *conn, *next;
 
 	TAILQ_FOREACH_SAFE (conn, &tcp->conns, entry, next) {
-		if (member_id_equal(&conn->id, member))
+		if (member_id_equal(&conn->id, member) ||
+		    (conn->certificate.has_issuer &&
+		     member_id_equal(&conn->certificate.issuer, member)))
 			tcp_conn_close(conn);
 	}
 }

@@ -67,7 +67,7 @@ struct tcp_watch {
 };
 /* Replaces the set of watched members (at most TCP_MAX_WATCHED). */
 void tcp_set_watched(struct cluster_tcp *tcp, const struct tcp_watch *peers, size_t n);
-/* Closes all connections to the member, without callbacks. */
+/* Closes all connections to the member, or to all members of that issuer, without callbacks. */
 void tcp_forget(struct cluster_tcp *tcp, const struct member_id *member);
 /* True closes all connections without callbacks, and watches none until a call with false. */
 void tcp_set_offline(struct cluster_tcp *tcp, bool is_offline);

@@ -280,6 +280,7 @@ static void on_tcp_hello(struct tcp_conn *conn, const struct envelope_header *he
 	hello_cache_add(&tcp->hello_cache, header->session);
 	conn->state = TCP_AWAIT_DATA;
 	conn->id = conn->peer->certificate.id;
+	conn->certificate = conn->peer->certificate;
 	add_tcp_frame(&conn->output, span_of(welcome, sizeof(welcome)));
 	tcp_conn_flush(conn);
 }

@@ -33,7 +33,7 @@ struct tcp_conn {
 	bool knows_id; /* `id` is authenticated or expected */
 	bool is_watched;
 	struct member_id id;            /* zeros: unknown */
-	struct certificate certificate; /* the peer's, once open */
+	struct certificate certificate; /* the peer's, after its HELLO or WELCOME */
 	struct handshake handshake;     /* outgoing only, until open */
 	size_t nth_secret;              /* the secret that the HELLO uses */
 	struct cluster_session session;

@@ -62,7 +62,7 @@ struct udp_session {
 	struct member_id id;
 	struct addr addr;                         /* of the last send or handshake */
 	struct cluster_session current, previous; /* `previous` is zeroed if there is none */
-	int64_t not_after_s;
+	struct certificate certificate;
 	mono_t used_at;
 	struct addr last_source; /* the last packet's source and session */
 	uint8_t last_session[ENVELOPE_SESSION_BYTES];
@@ -203,7 +203,7 @@ static struct udp_session *udp_session_adopt(struct udp_sessions *sessions, mono
 	peer->current = *session;
 	*session = (struct cluster_session){ .key_id = 0 };
 	peer->addr = *addr;
-	peer->not_after_s = member->certificate.not_after_s;
+	peer->certificate = member->certificate;
 	peer->used_at = now;
 	sessions->ops->established(sessions->arg, member, addr);
 	return peer;
@@ -622,7 +622,7 @@ static void on_udp_data(struct udp_sessions *sessions, mono_t now, int64_t wall_
 	uint8_t plain[ENVELOPE_MAX_PLAIN_BYTES];
 	int r;
 
-	if (peer && wall_s > peer->not_after_s) {
+	if (peer && wall_s > peer->certificate.not_after_s) {
 		udp_reject(sessions, from, REJECT_CERTIFICATE);
 		udp_session_drop(sessions, peer);
 		return;
@@ -723,6 +723,21 @@ void udp_sessions_forget(struct udp_sessions *sessions, const struct member_id *
 		udp_session_drop(sessions, peer);
 	TAILQ_FOREACH_SAFE (pending, &sessions->pending, entry, next) {
 		if (member_id_equal(&pending->session.peer, member))
+			pending_session_drop(sessions, pending);
+	}
+}
+
+void udp_sessions_evict(struct udp_sessions *sessions, const struct member_id *id)
+{
+	struct udp_session *peer, *next_peer;
+	struct pending_session *pending, *next;
+
+	TABLE_FOREACH (sessions->by_id, peer, next_peer) {
+		if (certificate_depends_on(&peer->certificate, id))
+			udp_session_drop(sessions, peer);
+	}
+	TAILQ_FOREACH_SAFE (pending, &sessions->pending, entry, next) {
+		if (certificate_depends_on(&pending->peer.certificate, id))
 			pending_session_drop(sessions, pending);
 	}
 }

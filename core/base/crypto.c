@@ -131,6 +131,16 @@ void crypto_base64(struct span bytes, char *ret_text)
 	EVP_EncodeBlock((unsigned char *)ret_text, bytes.at, (int)bytes.len);
 }
 
+size_t crypto_base64url(struct span bytes, char *ret_text)
+{
+	crypto_base64(bytes, ret_text);
+	size_t len = strcspn(ret_text, "=");
+	ret_text[len] = '\0';
+	for (char *at = ret_text; (at = strpbrk(at, "+/")); at++)
+		*at = *at == '+' ? '-' : '_';
+	return len;
+}
+
 bool crypto_from_base64(struct span text, uint8_t *ret_bytes, size_t *ret_len)
 {
 	size_t n_padding = 0;

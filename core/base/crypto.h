@@ -29,6 +29,8 @@ int crypto_md5(const struct span *parts, size_t n_parts, uint8_t ret_hash[CRYPTO
 /* RFC 4648 4, with padding and a NUL. `ret_text` needs CRYPTO_BASE64_BYTES(bytes.len). */
 void crypto_base64(struct span bytes, char *ret_text);
 #define CRYPTO_BASE64_BYTES(len) (((len) + 2) / 3 * 4 + 1)
+/* RFC 4648 5, without padding. `ret_text` needs as much space as above. Returns the length. */
+size_t crypto_base64url(struct span bytes, char *ret_text);
 /* `ret_bytes` needs text.len / 4 * 3 bytes. False if the text is invalid. */
 bool crypto_from_base64(struct span text, uint8_t *ret_bytes, size_t *ret_len);
 /* Decodes RFC 4648 5 without padding, as in tokens and URLs. `ret_bytes` needs text.len bytes. */

@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * cluster: `meridianctl cluster` creates the CA, issues member certificates and evicts members.
+ * cluster: `meridianctl cluster` creates the CA, issues certificates and revokes them.
  */
 #include <stdio.h>
+#include <stdlib.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "cluster/identity/cluster_ca.h"
+#include "cluster/identity/issuer_key.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
@@ -19,24 +22,177 @@ static int print_result(struct ctl *ctl, json_t *json)
 	return COMMAND_OK;
 }
 
+enum { ID_TEXT_BYTES = 2 * MEMBER_ID_BYTES + 1 };
+
+static const char *key_id_text(const struct member_id *id, char text[ID_TEXT_BYTES])
+{
+	hex_write(span_of(id->bytes, MEMBER_ID_BYTES), text);
+	return text;
+}
+
+/* NULL keeps the default in *days. */
+static int parse_days_option(struct ctl *ctl, const char *text, int64_t *days)
+{
+	uint64_t n;
+
+	if (!text)
+		return COMMAND_OK;
+	if (!span_to_u64(span_str(text), CA_MAX_DAYS, &n) || n == 0)
+		return command_fail(ctl, COMMAND_USAGE, "--days: expected 1 to 36500");
+	*days = (int64_t)n;
+	return COMMAND_OK;
+}
+
+static int64_t days_from_now_s(int64_t days)
+{
+	return time(NULL) + days * 86400;
+}
+
+/* Runs before anything is written, so that a refusal leaves no incomplete CA. */
+static int check_no_keys_in(struct ctl *ctl, const char *dir)
+{
+	static const char *const names[] = { CA_KEY_FILE, CA_OPERATOR_FILE, ISSUER_KEY_FILE,
+					     CA_BOOTSTRAP_FILE };
+	char path[SMALL_FILE_PATH_MAX];
+
+	for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+		if (small_file_path(dir, names[i], path) < 0)
+			return command_fail(ctl, COMMAND_FAILED, "the directory name is too long");
+		if (access(path, F_OK) == 0)
+			return command_fail(ctl, COMMAND_FAILED,
+					    "%s: the file exists, and a key is never overwritten; "
+					    "choose another directory",
+					    path);
+	}
+	return COMMAND_OK;
+}
+
+static int print_new_cluster(struct ctl *ctl, const char *dir, const char *name,
+			     const struct member_id *operator_id, const struct member_id *issuer_id)
+{
+	char operator_text[ID_TEXT_BYTES], issuer_text[ID_TEXT_BYTES];
+
+	key_id_text(operator_id, operator_text);
+	key_id_text(issuer_id, issuer_text);
+	if (ctl->as_json)
+		return print_result(ctl, json_pack("{s:s+, s:s+, s:s+, s:s, s:s, s:s+, s:s, s:s+}",
+						   "key", dir, "/" CA_KEY_FILE, "keyring", dir,
+						   "/" CA_KEYRING_FILE, "operator_key", dir,
+						   "/" CA_OPERATOR_FILE, "operator", name,
+						   "operator_id", operator_text, "issuer_key", dir,
+						   "/" ISSUER_KEY_FILE, "issuer_id", issuer_text,
+						   "bootstrap_token", dir, "/" CA_BOOTSTRAP_FILE));
+	buf_printf(&ctl->out, "%s/%-16s the cluster key: keep it off the members, and back it up\n",
+		   dir, CA_KEY_FILE);
+	buf_printf(&ctl->out, "%s/%-16s the keyring: copy it to every member, with mode 0600\n",
+		   dir, CA_KEYRING_FILE);
+	buf_printf(&ctl->out, "%s/%-16s the operator key of %s (ID %s): keep it secret\n", dir,
+		   CA_OPERATOR_FILE, name, operator_text);
+	buf_printf(&ctl->out, "%s/%-16s the issuer key (ID %s): GTMs enrol members with it\n", dir,
+		   ISSUER_KEY_FILE, issuer_text);
+	buf_printf(&ctl->out, "%s/%-16s the token of the first GTM: as secret as the issuer key\n",
+		   dir, CA_BOOTSTRAP_FILE);
+	return COMMAND_OK;
+}
+
 static int cmd_cluster_init(struct ctl *ctl, int argc, char **argv)
 {
-	char error[IDENTITY_ERROR_MAX] = "";
+	char error[IDENTITY_ERROR_MAX] = "", path[SMALL_FILE_PATH_MAX];
+	const char *user = getenv("USER");
+	const char *name = user && certificate_name_ok(span_str(user)) ? user : "admin";
+	int64_t not_after_s = days_from_now_s(CA_DEFAULT_DAYS);
+	struct ca_issuer_result issuer;
+	struct member_id id;
 
 	if (command_options(ctl, command_no_options, &argc, argv) != COMMAND_OK)
 		return COMMAND_USAGE;
+	int status = argc == 2 ? check_no_keys_in(ctl, argv[1]) : command_usage(ctl);
+	if (status != COMMAND_OK)
+		return status;
+	if (ca_init(argv[1], error) < 0 || small_file_path(argv[1], CA_OPERATOR_FILE, path) < 0 ||
+	    ca_create_operator(argv[1], name, not_after_s, path, &id, error) < 0 ||
+	    ca_create_issuer(argv[1], not_after_s, false, &issuer, error) < 0)
+		return command_fail(ctl, COMMAND_FAILED, "%s", error);
+	return print_new_cluster(ctl, argv[1], name, &id, &issuer.id);
+}
+
+static int cmd_cluster_operator(struct ctl *ctl, int argc, char **argv)
+{
+	char error[IDENTITY_ERROR_MAX] = "", id_text[ID_TEXT_BYTES];
+	const char *name = NULL, *out = NULL, *days_text = NULL;
+	const struct command_option options[] = {
+		{ "name", &name, NULL },
+		{ "out", &out, NULL },
+		{ "days", &days_text, NULL },
+		{ .name = NULL },
+	};
+	int64_t days = CA_OPERATOR_DAYS;
+	struct member_id id;
+
+	if (command_options(ctl, options, &argc, argv) != COMMAND_OK ||
+	    parse_days_option(ctl, days_text, &days) != COMMAND_OK)
+		return COMMAND_USAGE;
+	if (argc != 2 || !name || !out)
+		return command_usage(ctl);
+	if (ca_create_operator(argv[1], name, days_from_now_s(days), out, &id, error) < 0)
+		return command_fail(ctl, COMMAND_FAILED, "%s", error);
+	key_id_text(&id, id_text);
+	if (ctl->as_json)
+		return print_result(ctl, json_pack("{s:s, s:s, s:I, s:s}", "id", id_text, "name",
+						   name, "days", (json_int_t)days, "key", out));
+	buf_printf(&ctl->out,
+		   "%s is the operator %s for %lld days: %s\n"
+		   "To revoke the key: meridianctl cluster evict %s %s\n",
+		   id_text, name, (long long)days, out, argv[1], id_text);
+	return COMMAND_OK;
+}
+
+static int print_new_issuer(struct ctl *ctl, const char *dir, const struct ca_issuer_result *issuer,
+			    int64_t days)
+{
+	char id_text[ID_TEXT_BYTES], old_text[ID_TEXT_BYTES];
+	const char *old = issuer->has_replaced ? key_id_text(&issuer->replaced, old_text) : NULL;
+
+	key_id_text(&issuer->id, id_text);
+	if (ctl->as_json)
+		return print_result(ctl, json_pack("{s:s, s:I, s:s+, s:s+, s:s?}", "id", id_text,
+						   "days", (json_int_t)days, "issuer_key", dir,
+						   "/" ISSUER_KEY_FILE, "bootstrap_token", dir,
+						   "/" CA_BOOTSTRAP_FILE, "replaced", old));
+	buf_printf(&ctl->out,
+		   "%s is the issuer for %lld days: %s/" ISSUER_KEY_FILE "\n"
+		   "Copy it into the identity directory of each GTM, with mode 0600. No restart is "
+		   "needed.\n",
+		   id_text, (long long)days, dir);
+	if (old)
+		buf_printf(&ctl->out,
+			   "The previous key is now %s/" ISSUER_KEY_FILE ".%s. Unless it is "
+			   "evicted, it and its certificates stay valid.\n",
+			   dir, old);
+	return COMMAND_OK;
+}
+
+static int cmd_cluster_issuer(struct ctl *ctl, int argc, char **argv)
+{
+	char error[IDENTITY_ERROR_MAX] = "";
+	const char *days_text = NULL;
+	bool may_replace = false;
+	const struct command_option options[] = {
+		{ "days", &days_text, NULL },
+		{ "replace", NULL, &may_replace },
+		{ .name = NULL },
+	};
+	int64_t days = CA_DEFAULT_DAYS;
+	struct ca_issuer_result issuer;
+
+	if (command_options(ctl, options, &argc, argv) != COMMAND_OK ||
+	    parse_days_option(ctl, days_text, &days) != COMMAND_OK)
+		return COMMAND_USAGE;
 	if (argc != 2)
 		return command_usage(ctl);
-	if (ca_init(argv[1], error) < 0)
+	if (ca_create_issuer(argv[1], days_from_now_s(days), may_replace, &issuer, error) < 0)
 		return command_fail(ctl, COMMAND_FAILED, "%s", error);
-	if (ctl->as_json)
-		return print_result(ctl, json_pack("{s:s+, s:s+}", "key", argv[1], "/" CA_KEY_FILE,
-						   "keyring", argv[1], "/" CA_KEYRING_FILE));
-	buf_printf(&ctl->out,
-		   "%s/" CA_KEY_FILE "   the cluster key: keep it off the members, and back it up\n"
-		   "%s/" CA_KEYRING_FILE "  the keyring: copy it to every member, with mode 0600\n",
-		   argv[1], argv[1]);
-	return COMMAND_OK;
+	return print_new_issuer(ctl, argv[1], &issuer, days);
 }
 
 /* Parses "edge", "gtm", or both with a comma. Returns 0 for anything else. */
@@ -59,12 +215,12 @@ static unsigned parse_role_list(const char *text)
 static int admit_member(struct ctl *ctl, const char *dir, const char *out,
 			const struct cert_request *request)
 {
-	char error[IDENTITY_ERROR_MAX] = "", id_text[2 * MEMBER_ID_BYTES + 1];
+	char error[IDENTITY_ERROR_MAX] = "", id_text[ID_TEXT_BYTES];
 	struct member_id id;
 
 	if (ca_admit(dir, out, request, &id, error) < 0)
 		return command_fail(ctl, COMMAND_FAILED, "%s", error);
-	hex_write(span_of(id.bytes, MEMBER_ID_BYTES), id_text);
+	key_id_text(&id, id_text);
 	if (ctl->as_json)
 		return print_result(ctl,
 				    json_pack("{s:s, s:s, s:s, s:I, s:s}", "id", id_text, "name",
@@ -84,7 +240,6 @@ static int cmd_cluster_admit(struct ctl *ctl, int argc, char **argv)
 		{ "role", &role, NULL },         { "out", &out, NULL },
 		{ "days", &days, NULL },         { .name = NULL },
 	};
-	uint64_t n_days;
 
 	if (command_options(ctl, options, &argc, argv) != COMMAND_OK)
 		return COMMAND_USAGE;
@@ -94,11 +249,8 @@ static int cmd_cluster_admit(struct ctl *ctl, int argc, char **argv)
 	if (request.roles == 0)
 		return command_fail(ctl, COMMAND_USAGE, "unknown role '%s'; expected edge or gtm",
 				    role);
-	if (days) {
-		if (!span_to_u64(span_str(days), 36500, &n_days) || n_days == 0)
-			return command_fail(ctl, COMMAND_USAGE, "--days: expected 1 to 36500");
-		request.days = (int64_t)n_days;
-	}
+	if (parse_days_option(ctl, days, &request.days) != COMMAND_OK)
+		return COMMAND_USAGE;
 	return admit_member(ctl, argv[1], out, &request);
 }
 
@@ -188,6 +340,10 @@ static int cmd_cluster(struct ctl *ctl, int argc, char **argv)
 		return cmd_cluster_init(ctl, argc - 1, argv + 1);
 	if (strcmp(what, "admit") == 0)
 		return cmd_cluster_admit(ctl, argc - 1, argv + 1);
+	if (strcmp(what, "operator") == 0)
+		return cmd_cluster_operator(ctl, argc - 1, argv + 1);
+	if (strcmp(what, "issuer") == 0)
+		return cmd_cluster_issuer(ctl, argc - 1, argv + 1);
 	if (strcmp(what, "evict") == 0)
 		return cmd_cluster_evict(ctl, argc - 1, argv + 1);
 	return command_usage(ctl);
@@ -201,25 +357,38 @@ const struct command command_cluster = {
 		{ "init DIRECTORY",
 		  "Creates the keys of a new cluster. The file cluster.key signs member certificates "
 		  "and stays with the operator. The file cluster.keys is the keyring, which every "
-		  "member needs. An existing cluster key is never overwritten." },
+		  "member needs. Also creates operator.key (named after $USER), issuer.key, and "
+		  "bootstrap.token for the first GTM, all valid for 3650 days. An existing key is "
+		  "never overwritten." },
 		{ "admit DIRECTORY --name NAME --region REGION --role edge|gtm --out DIRECTORY [--days N]",
 		  "Creates a member's key and certificate, signed by the cluster key in DIRECTORY. "
 		  "Running it again with the same --out renews the certificate and keeps the key." },
+		{ "operator DIRECTORY --name NAME --out FILE [--days N]",
+		  "Creates an operator key, signed by the cluster key in DIRECTORY, and prints its id. "
+		  "An existing file is never overwritten." },
+		{ "issuer DIRECTORY [--replace] [--days N]",
+		  "Creates issuer.key, the intermediate CA with which GTMs enrol members and renew "
+		  "their certificates, and a bootstrap.token for it. Copy issuer.key into the identity "
+		  "directory of each GTM; no restart is needed." },
 		{ "evict DIRECTORY MEMBER",
-		  "Revokes a member, by name or id, so that all other members ignore it. Needs the "
+		  "Revokes a member, by name or id, so that all other members ignore it. The id of an "
+		  "operator revokes that key, and the id of an issuer every member that it signed. Needs the "
 		  "cluster key in DIRECTORY and a connection to any member." }),
 	.options = COMMAND_FORMS(
 		{ "--name NAME",
-		  "The member's node.name." },
+		  "The member's node.name, or the operator's name." },
 		{ "--region REGION",
 		  "The member's node.region." },
 		{ "--role edge|gtm",
 		  "The daemon that the member runs." },
 		{ "--out DIRECTORY",
 		  "Where to write the key and certificate. Set the member's cluster.identity to a copy "
-		  "of this directory." },
+		  "of this directory. For an operator key, the file to create." },
+		{ "--replace",
+		  "Creates a new issuer although one exists. The previous key is kept as issuer.key.ID." },
 		{ "--days N",
-		  "How long the certificate is valid, from 1 to 36500 days. The default is 3650." }),
+		  "How long the certificate is valid, from 1 to 36500 days. The default is 3650, "
+		  "or 365 for an operator key." }),
 	.run = cmd_cluster,
 };
 /* clang-format on */

@@ -21,23 +21,12 @@ struct jws_key {
 	char thumbprint[JWS_DIGEST_TEXT];
 };
 
-/* `text` needs as much space as for crypto_base64(). Returns the length. */
-static size_t base64url_write(struct span bytes, char *text)
-{
-	crypto_base64(bytes, text);
-	size_t len = strcspn(text, "=");
-	text[len] = '\0';
-	for (char *at = text; (at = strpbrk(at, "+/")); at++)
-		*at = *at == '+' ? '-' : '_';
-	return len;
-}
-
 void jws_add_base64url(struct buf *out, struct span bytes)
 {
 	uint8_t *space = buf_reserve(out, CRYPTO_BASE64_BYTES(bytes.len));
 
 	if (space)
-		buf_grew(out, base64url_write(bytes, (char *)space));
+		buf_grew(out, crypto_base64url(bytes, (char *)space));
 }
 
 int jws_digest(struct span bytes, char ret_text[JWS_DIGEST_TEXT])
@@ -46,7 +35,7 @@ int jws_digest(struct span bytes, char ret_text[JWS_DIGEST_TEXT])
 	int r = crypto_sha256(bytes, hash);
 
 	if (r == 0)
-		base64url_write(span_of(hash, sizeof(hash)), ret_text);
+		crypto_base64url(span_of(hash, sizeof(hash)), ret_text);
 	return err_pass(r);
 }
 
@@ -59,7 +48,7 @@ static bool jwk_write_coordinate(const EVP_PKEY *pkey, const char *name, char *r
 
 	BN_free(number);
 	if (ok)
-		base64url_write(span_of(bytes, sizeof(bytes)), ret_text);
+		crypto_base64url(span_of(bytes, sizeof(bytes)), ret_text);
 	return ok;
 }
 
