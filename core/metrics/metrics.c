@@ -388,6 +388,27 @@ int64_t metric_read(const char *name, const char *labels)
 	return (int64_t)sum;
 }
 
+void metric_read_each(const char *name, const char *labels,
+		      void (*fn)(struct span label, uint64_t n, void *arg), void *arg)
+{
+	struct metric_group *group, *next;
+
+	pthread_mutex_lock(&registry.lock);
+	TABLE_FOREACH (registry.groups, group, next) {
+		const char *quote = strchr(group->labels, '"');
+
+		for (size_t i = 0; i < group->n_defs; i++) {
+			if (!series_matches(group, i, name, span_str(labels)))
+				continue;
+			uint64_t cells[HISTOGRAM_CELLS] = { 0 };
+			series_add(group, i, cells);
+			fn(quote ? span_of(quote + 1, strlen(quote) - 2) : SPAN_NONE, cells[0],
+			   arg);
+		}
+	}
+	pthread_mutex_unlock(&registry.lock);
+}
+
 void metric_read_buckets(const char *name, const uint64_t *bounds_us, size_t n_bounds,
 			 uint32_t *counts)
 {

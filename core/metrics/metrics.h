@@ -81,6 +81,10 @@ void metric_emit(struct metric_scrape *scrape, const struct metric_def *def,
 /* The sum over all series of this name whose labels include `labels`, in this order (NULL: any).
  * For a histogram, the number of observations. Sources are not included. Any thread. */
 int64_t metric_read(const char *name, const char *labels);
+/* Calls `fn` for each counter that metric_read() would sum, with the escaped value of its block's
+ * only label, which is empty if it has none. `fn` runs under the registry's lock. Any thread. */
+void metric_read_each(const char *name, const char *labels,
+		      void (*fn)(struct span label, uint64_t n, void *arg), void *arg);
 /* Adds a histogram's observations, under any labels, to `counts`: one count per ascending bound,
  * and one for larger values. The bounds should be among its own. Counts may wrap. Any thread. */
 void metric_read_buckets(const char *name, const uint64_t *bounds_us, size_t n_bounds,

@@ -70,6 +70,8 @@ static void on_edge_status_route(struct admin_request *request, void *arg)
 				 edge_pools_json(control), "services", edge_services_json(control));
 
 	if (root) {
+		json_object_set_new(root, "catching_up",
+				    json_boolean(control->drain_causes & DRAIN_TO_CATCH_UP));
 		json_object_set_new(root, "stores", stores_json(control));
 		json_object_set_new(root, "probes", prober_to_json(control->prober));
 		json_object_set_new(root, "drill_fault",

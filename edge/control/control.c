@@ -328,6 +328,7 @@ const struct daemon_ops edge_daemon_ops = {
 	.metric_defs = metric_defs,
 	.n_metrics = CONTROL_METRIC_N,
 	.gauges = edge_write_gauges,
+	.feature_hooks = &edge_feature_hooks,
 	.create = edge_create,
 	.init = edge_init,
 	.listen = edge_listen,

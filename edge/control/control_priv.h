@@ -6,6 +6,7 @@
 #pragma once
 
 #include "core/base/crypto.h"
+#include "daemon/feature/feature_hooks.h"
 #include "daemon/probe/region_prober.h"
 #include "edge/balance/outlier_detection.h"
 #include "edge/conf/compiled.h"
@@ -41,7 +42,7 @@ struct edge_control {
 
 	/* The cluster: load_report.c. */
 	struct prober *prober; /* NULL without a cluster */
-	unsigned drain_causes; /* requests are rescued for any cause but DRAIN_TO_STOP */
+	unsigned drain_causes; /* bits of enum drain_cause */
 	struct loop_timer report;
 	uint64_t n_requests; /* at the last report */
 	double requests_per_s;
@@ -171,16 +172,28 @@ void edge_save_for_successor(const struct edge_control *control);
 /* ---- drain.c ---- */
 
 /* The edge drains while any cause is set. */
-enum drain_cause { DRAIN_BY_OPERATOR = 1, DRAIN_TO_STOP = 2, DRAIN_FOR_DRILL = 4 };
+enum drain_cause {
+	DRAIN_BY_OPERATOR = 1,
+	DRAIN_TO_STOP = 2,
+	DRAIN_FOR_DRILL = 4,
+	DRAIN_TO_CATCH_UP = 8, /* with the cluster's revision; /healthz still passes */
+	DRAINS_WITH_RESCUE = DRAIN_BY_OPERATOR | DRAIN_FOR_DRILL, /* they forward what arrives */
+};
 void edge_set_drain(struct edge_control *control, enum drain_cause cause, bool is_set);
 static inline bool edge_is_draining(const struct edge_control *control)
 {
 	return control->drain_causes != 0;
 }
 
+/* Call after control->config has changed. */
+void edge_update_healthz(struct edge_control *control);
 /* Adds /drain and restores the saved drains, before the first watch. Errors: -ENOMEM. */
 int edge_drains_start(struct edge_control *control);
 void edge_drains_stop(struct edge_control *control);
+
+/* ---- rollout_hooks.c ---- */
+
+extern const struct feature_hooks edge_feature_hooks;
 
 /* ---- tls_reload.c ---- */
 

@@ -10,15 +10,27 @@
 
 enum { MAX_FILE_BYTES = 8 << 20, MAX_REASON_BYTES = 200, EXPIRY_CHECK_MS = 1000 };
 
+void edge_update_healthz(struct edge_control *control)
+{
+	const char *problem = NULL;
+
+	if (control->drain_causes & ~(unsigned)DRAIN_TO_CATCH_UP)
+		problem = "draining";
+	else if (control->config->edge->n_listeners == 0)
+		problem = "no listeners: waiting for the cluster's configuration";
+	if (control->daemon.admin)
+		admin_set_unhealthy(control->daemon.admin, problem);
+}
+
 void edge_set_drain(struct edge_control *control, enum drain_cause cause, bool is_set)
 {
 	if (is_set == ((control->drain_causes & cause) != 0))
 		return;
 	control->drain_causes ^= cause;
 	bool draining = edge_is_draining(control);
-	LOG_INFO("edge.drain", kv_bool("draining", draining));
-	if (control->daemon.admin)
-		admin_set_unhealthy(control->daemon.admin, draining ? "draining" : NULL);
+	LOG_INFO("edge.drain", kv_bool("draining", draining),
+		 kv_bool("catching_up", (control->drain_causes & DRAIN_TO_CATCH_UP) != 0));
+	edge_update_healthz(control);
 	edge_rescue_update(control);
 	int r = control->daemon.cluster ? cluster_report_drain(control->daemon.cluster, draining)
 					: 0;
@@ -219,6 +231,10 @@ static void on_edge_drain_route(struct admin_request *request, void *arg)
 				drain, "left_s",
 				json_integer(MAX(drain_left_s(control, drain), INT64_C(0))));
 	}
+	if (control->drain_causes & DRAIN_TO_CATCH_UP)
+		json_array_append_new(drains, json_pack("{s:s}", "reason",
+							"it is catching up with the cluster's "
+							"configuration; this ends automatically"));
 	admin_reply_json(request, json_pack("{s:s, s:b, s:o, s:o*}", "node",
 					    control->initial->edge->node.name, "draining",
 					    edge_is_draining(control), "drains", drains, "unsaved",
@@ -235,6 +251,7 @@ int edge_drains_start(struct edge_control *control)
 	if (r < 0)
 		return err_pass(r);
 	admin_route_share(control->daemon.admin, "/drain", ROLE_GTM);
+	edge_update_healthz(control);
 	control->drains = load_drains(control);
 	if (!control->drains)
 		return err_new(-ENOMEM);

@@ -408,6 +408,14 @@ static void relay_on_done(void *arg, enum close_reason reason)
 	relay_end(OBJ_CAST(struct tcp_relay, arg, RELAY_KIND), reason);
 }
 
+static void relay_on_dial_failed(void *arg, enum close_reason reason)
+{
+	struct tcp_relay *relay = OBJ_CAST(struct tcp_relay, arg, RELAY_KIND);
+
+	metric_add(relay->relays->ctx->metrics, EDGE_METRIC_TCP_FAILURES, 1);
+	relay_end(relay, reason);
+}
+
 static void relay_on_origin_open(void *arg, struct conn *origin)
 {
 	struct tcp_relay *relay = OBJ_CAST(struct tcp_relay, arg, RELAY_KIND);
@@ -468,7 +476,7 @@ static void relay_connect(struct tcp_relay *relay, uint32_t pool)
 	dial->client = relay->client;
 	dial->request.key_hash = relay_hash(relay);
 	dial->on_open = relay_on_origin_open;
-	dial->on_failed = relay_on_done;
+	dial->on_failed = relay_on_dial_failed;
 	dial->arg = relay;
 	tcp_dial_begin(dial);
 }
@@ -482,6 +490,8 @@ static void relay_reject(struct tcp_relay *relay, enum close_reason reason, uint
 	const struct iovec record = { alert, sizeof(alert) };
 	size_t n;
 
+	metric_add(relay->relays->ctx->metrics, EDGE_METRIC_TCP_FAILURES,
+		   reason == REASON_NO_ROUTE);
 	relay->alerted = relay->hello && relay->hello->bytes[0] == TLS_HANDSHAKE &&
 			 conn_writev(relay->client, &record, 1, &n) == CONN_OK;
 	relay_end(relay, reason);

@@ -203,6 +203,7 @@ const struct daemon_ops gtm_daemon_ops = {
 	.n_metrics = CONTROL_METRIC_N,
 	.gauges = gtm_write_gauges,
 	.overview = gtm_overview,
+	.feature_hooks = &gtm_feature_hooks,
 	.create = gtm_create,
 	.init = gtm_init,
 	.listen = gtm_listen,

@@ -10,6 +10,7 @@
 #include "core/base/obj.h"
 #include "core/event/thread_pool.h"
 #include "core/log/log.h"
+#include "daemon/feature/feature_hooks.h"
 #include "gtm/conf/compiled.h"
 #include "gtm/control/control.h"
 #include "gtm/keys/ds_check.h"
@@ -43,6 +44,7 @@ struct gtm_control {
 	struct loop_task steer_task;   /* runs it after a new view */
 	struct loop_timer steer_timer; /* and once a second */
 	bool table_is_stale;           /* the table must be rebuilt */
+	bool is_catching_up;           /* with the cluster's revision: no query is answered */
 	json_t *warnings;              /* owned; of the last check: message -> is logged */
 	mono_t warnings_at;            /* the next check */
 	uint64_t overrides_saved;      /* revision last saved */
@@ -153,6 +155,10 @@ int gtm_bind_sockets(struct gtm_control *control, const struct gtm_config *confi
 int gtm_bind_handover(struct gtm_control *control, int *ret_fd);
 /* Gives each worker its sockets. Errors: those of gtm_worker_set_sockets(). */
 int gtm_assign_sockets(struct gtm_control *control, const struct dns_socket *sockets);
+
+/* ---- rollout_hooks.c ---- */
+
+extern const struct feature_hooks gtm_feature_hooks;
 
 /* ---- reload.c ---- */
 

@@ -240,4 +240,7 @@ void rescue_out_count(const struct exchange *x)
 			   (size_t)EDGE_METRIC_RESCUED_NO_ORIGIN + x->rescue->cause, 1);
 	else
 		metric_add(x->ctx->metrics, EDGE_METRIC_RESCUE_MISSED, 1);
+	if (x->rescue->is_answered &&
+	    (x->rescue->cause == RESCUE_OUT_NO_ORIGIN || x->rescue->cause == RESCUE_OUT_ERRORS))
+		metric_add(exchange_service_metrics(x), EDGE_METRIC_RESCUED_FAILURES, 1);
 }

@@ -1,0 +1,78 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * health_sample: the counters and health states by which a rollout judges one member, and their
+ * JSON form (docs/internals/rollout-health.md). Pure.
+ */
+#pragma once
+
+#include "cluster/model/view.h"
+#include "core/base/json.h"
+
+enum {
+	HEALTH_MAX_ROWS = 640,
+	HEALTH_MAX_ROWS_OF_KIND =
+		256,            /* services, pools, zones or steered names that are sampled */
+	HEALTH_NAME_BYTES = 64, /* with its NUL; a longer name ends in a hash */
+	HEALTH_N_CLASSES = 4,
+	HEALTH_REPORT_MAX_BYTES = 256 * 1024,
+};
+
+enum health_row_kind {
+	ROW_SERVICE, /* responses, by enum http_failure */
+	ROW_POOL,
+	ROW_ZONE, /* answers, by enum dns_failure */
+	ROW_STEERED_NAME,
+	ROW_PORT,
+	/* These have no name. */
+	ROW_HTTP, /* all responses; its failures are only those that no service's row has */
+	ROW_TLS,  /* handshakes with clients; class 0 */
+	ROW_TCP,  /* proxied connections; class 0 */
+	ROW_DNS,  /* all answers */
+	N_HEALTH_ROW_KINDS,
+};
+
+/* Classes of failures. A request that moves to a later class has not become worse. */
+enum http_failure { FAILED_5XX, FAILED_RESCUED, FAILED_4XX, FAILED_3XX };
+enum dns_failure { FAILED_REFUSED, FAILED_SERVFAIL, FAILED_NXDOMAIN };
+
+struct health_counts {
+	uint64_t total, failed[HEALTH_N_CLASSES];
+};
+
+struct health_row {
+	enum health_row_kind kind;
+	char name[HEALTH_NAME_BYTES]; /* printable ASCII */
+	enum health_state health;
+	enum health_state worst; /* if all origins that are unchecked or failing turn out down */
+	struct health_counts counts;
+};
+
+/* Starts as zeros. The counts are since the start of the process, or those of a period. */
+struct health_sample {
+	uint64_t ms; /* the member's monotonic clock, or the length of the period */
+	bool is_draining;
+	bool is_incomplete;      /* a row was lost, for lack of memory */
+	struct health_row *rows; /* owned; sorted by kind and name */
+	size_t n_rows;
+};
+void health_sample_fini(struct health_sample *sample); /* leaves zeros */
+
+/* Returns the row, which is new and up unless it existed. It is valid until the next call. NULL:
+ * the sample is full, or memory ran out. */
+struct health_row *health_sample_add(struct health_sample *sample, enum health_row_kind kind,
+				     struct span name);
+struct health_row *health_sample_find(const struct health_sample *sample, enum health_row_kind kind,
+				      struct span name);
+/* Adds a ROW_PORT. */
+void health_sample_add_port(struct health_sample *sample, uint16_t port);
+
+/* The states of `now`, with the counts since `base`. Counters that went back count from zero.
+ * Errors: -ENOMEM. */
+int health_sample_since(const struct health_sample *now, const struct health_sample *base,
+			struct health_sample *ret_period);
+
+/* The body of GET /rollout/health. NULL: out of memory. */
+json_t *health_report_json(const struct health_sample *before, const struct health_sample *now);
+/* False: the text is invalid, or memory ran out. Otherwise the caller owns both samples. */
+bool health_report_parse(struct span text, struct health_sample *ret_before,
+			 struct health_sample *ret_now);

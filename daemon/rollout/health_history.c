@@ -1,0 +1,159 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * health_history: keeps one sample for each of the last 60 seconds.
+ */
+#include "daemon/rollout/health_history.h"
+
+#include "cluster/rollout/stage_health.h"
+#include "core/base/error.h"
+#include "core/metrics/metrics.h"
+#include "daemon/feature/feature_hooks.h"
+
+#define HEALTH_HISTORY_KIND OBJ_KIND('h', 'h', 's', 't')
+
+enum { N_SAMPLES = 60, N_RECENT = 3, SAMPLE_MS = 1000 };
+
+struct health_history {
+	uint32_t kind;
+	const struct feature_env *env;
+	struct loop_timer timer;
+	struct health_sample samples[N_SAMPLES]; /* the newest first */
+	size_t n_samples;
+	struct health_sample before; /* frozen by the mark */
+	struct view *marked_view;    /* a reference, or NULL */
+	int64_t rollback_reloads;    /* the reload count that means the trial was undone; 0: none */
+};
+
+static int64_t count_reloads(void)
+{
+	return metric_read("meridian_config_reloads_total", NULL);
+}
+
+/* False: memory ran out. The caller owns the sample in either case. */
+static bool take_health_sample(const struct health_history *history, struct health_sample *sample)
+{
+	const struct feature_env *env = history->env;
+
+	env->hooks->sample_health(env->arg, sample);
+	sample->ms = (uint64_t)mono_diff_ms(loop_now(env->loop), MONO_ZERO);
+	return !sample->is_incomplete;
+}
+
+static void trim_health_history(struct health_history *history, size_t n)
+{
+	while (history->n_samples > n)
+		health_sample_fini(&history->samples[--history->n_samples]);
+}
+
+/* The failures of a revision that was rolled back must not excuse those of the next one. */
+static void forget_undone_trial(struct health_history *history)
+{
+	if (!history->rollback_reloads || count_reloads() < history->rollback_reloads)
+		return;
+	history->rollback_reloads = 0;
+	trim_health_history(history, 0);
+}
+
+static void on_health_history_timer(void *arg)
+{
+	struct health_history *history = OBJ_CAST(struct health_history, arg, HEALTH_HISTORY_KIND);
+	struct health_sample sample = { 0 };
+
+	loop_timer_set(&history->timer, mono_add_ms(loop_now(history->env->loop), SAMPLE_MS));
+	forget_undone_trial(history);
+	if (!take_health_sample(history, &sample)) {
+		health_sample_fini(&sample);
+		return;
+	}
+	trim_health_history(history, N_SAMPLES - 1);
+	memmove(&history->samples[1], history->samples, history->n_samples++ * sizeof(sample));
+	history->samples[0] = sample;
+}
+
+/* Without memory there is no baseline, and only the unchanged members are compared. */
+void health_history_mark(struct health_history *history)
+{
+	CLEANUP(health_sample_fini) struct health_sample now = { 0 };
+	struct view *view = *history->env->view;
+
+	forget_undone_trial(history);
+	history->rollback_reloads = count_reloads() + 2;
+	view_unref(history->marked_view);
+	history->marked_view = view ? view_ref(view) : NULL;
+	health_sample_fini(&history->before);
+	if (!take_health_sample(history, &now))
+		return;
+	size_t n = history->n_samples;
+	(void)stage_health_baseline(n ? &history->samples[n - 1] : &now,
+				    n ? &history->samples[MIN(n, (size_t)N_RECENT) - 1] : &now,
+				    &now, &history->before);
+}
+
+/* A sample has only the first services of a large configuration. The view has the health of all. */
+static void add_unsampled_services(struct health_history *history, struct health_sample *now)
+{
+	const struct view *view = *history->env->view, *marked = history->marked_view;
+	const struct view_member *self = view ? view_member_by_id(view, &view->self) : NULL;
+	const struct view_member *old = marked ? view_member_by_id(marked, &marked->self) : NULL;
+
+	if (!self || self->n_services <= HEALTH_MAX_ROWS_OF_KIND)
+		return;
+	for (size_t i = 0; i < self->n_services; i++) {
+		const struct view_service *service = &self->services[i];
+		const struct view_service *was =
+			old ? view_service_by_name(old, service->name) : NULL;
+		struct span name = span_str(service->name);
+
+		if (service->health <= HEALTH_UP || health_sample_find(now, ROW_SERVICE, name))
+			continue;
+		struct health_row *row = health_sample_add(now, ROW_SERVICE, name);
+		if (!row)
+			return;
+		row->health = row->worst = service->health;
+		row = was ? health_sample_add(&history->before, ROW_SERVICE, name) : NULL;
+		if (row)
+			row->health = row->worst = was->health;
+	}
+}
+
+static void on_rollout_health_route(struct admin_request *request, void *arg)
+{
+	struct health_history *history = OBJ_CAST(struct health_history, arg, HEALTH_HISTORY_KIND);
+	CLEANUP(health_sample_fini) struct health_sample now = { 0 };
+	bool is_complete = take_health_sample(history, &now);
+
+	add_unsampled_services(history, &now);
+	admin_reply_json(request, is_complete ? health_report_json(&history->before, &now) : NULL);
+}
+
+int health_history_new(const struct feature_env *env, struct health_history **ret_history)
+{
+	struct health_history *history = OBJ_NEW(struct health_history, HEALTH_HISTORY_KIND);
+
+	if (!history)
+		return err_new(-ENOMEM);
+	int r = admin_route_add(env->admin, "/rollout/health", ADMIN_GET, on_rollout_health_route,
+				history,
+				"the counters and health states by which a rollout is judged");
+	if (r < 0) {
+		health_history_free(history);
+		return err_pass(r);
+	}
+	admin_route_share(env->admin, "/rollout/health", 0);
+	history->env = env;
+	loop_timer_init(&history->timer, env->loop, on_health_history_timer, history);
+	loop_timer_set(&history->timer, loop_now(env->loop));
+	*ret_history = history;
+	return 0;
+}
+
+void health_history_free(struct health_history *history)
+{
+	if (!history)
+		return;
+	loop_timer_stop(&history->timer);
+	trim_health_history(history, 0);
+	health_sample_fini(&history->before);
+	view_unref(history->marked_view);
+	OBJ_FREE(history);
+}

@@ -1,0 +1,194 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * rollout_hooks: the edge's part in a rollout: the sample by which it is judged, and the drain
+ * while it catches up. The counts come from the metrics, which keep a service's counts across a
+ * reload.
+ */
+#include "cluster/rollout/health_sample.h"
+#include "edge/control/control_priv.h"
+#include "edge/http/edge_metrics.h"
+
+_Static_assert((int)HEALTH_MAX_ROWS_OF_KIND == (int)EDGE_METRICS_MAX_SERVICES,
+	       "each service with counters of its own has a row");
+
+/* ---- health ---- */
+
+/* An origin keeps its state across a reload, so the state may predate the current health check. */
+static bool origin_is_in_doubt(const struct edge_control *control, const struct origin_info *origin)
+{
+	struct check_report report;
+
+	return origin->state != ORIGIN_DOWN &&
+	       origin_watch_report(control->watch, origin->id, &report) && !report.passed;
+}
+
+/* The share of a pool that stays healthy if every origin in doubt goes down; -1: none is in doubt.
+ */
+static int pool_worst_pct(const struct edge_control *control, const struct origin_pool_info *pool)
+{
+	struct origin_share share = { .weight = pool->unresolved_weight };
+	bool has_doubt = false;
+
+	for (size_t i = 0; pool->checked && i < pool->n_origins; i++) {
+		const struct origin_info *origin = &pool->origins[i];
+		bool is_in_doubt = origin_is_in_doubt(control, origin);
+
+		has_doubt |= is_in_doubt;
+		share.weight += origin->weight;
+		if (!is_in_doubt && origin_usable(origin))
+			share.weight_up += origin->weight;
+	}
+	return has_doubt ? origin_share_pct(&share) : -1;
+}
+
+/* Lowers the worst case of the services that use the pool. Returns false if none does. */
+static bool mark_pool_services(const struct edge_control *control, struct health_sample *sample,
+			       const char *pool, int worst_pct)
+{
+	const struct edge_conf *edge = control->config->edge;
+	bool is_used = false;
+
+	for (size_t i = 0; i < MIN(edge->n_services, (size_t)HEALTH_MAX_ROWS_OF_KIND); i++) {
+		const struct service_conf *service = &edge->services[i];
+
+		if (!service_uses_pool(service, pool))
+			continue;
+		is_used = true;
+		struct health_row *row =
+			health_sample_find(sample, ROW_SERVICE, span_str(service->name));
+		if (!row || worst_pct < 0)
+			continue;
+		if (worst_pct < (int)service->down_below_pct)
+			row->worst = HEALTH_DOWN;
+		else if (worst_pct < (int)service->degraded_below_pct && row->worst != HEALTH_DOWN)
+			row->worst = HEALTH_DEGRADED;
+	}
+	return is_used;
+}
+
+/* A service can stay up although the pool of one of its routes is down. */
+static void sample_pool_health(const struct edge_control *control, struct health_sample *sample,
+			       const struct origin_pool_info *pool)
+{
+	struct origin_share share = { 0 };
+	int worst_pct = pool_worst_pct(control, pool);
+
+	origin_share_add(&share, pool);
+	if ((share.n_up == 0 || worst_pct >= 0) &&
+	    !mark_pool_services(control, sample, pool->name, worst_pct))
+		return;
+	struct health_row *row = health_sample_add(sample, ROW_POOL, span_str(pool->name));
+	if (!row)
+		return;
+	row->health = share.n_up ? HEALTH_UP : HEALTH_DOWN;
+	row->worst = worst_pct == 0 ? HEALTH_DOWN : row->health;
+}
+
+static void sample_origin_health(const struct edge_control *control, struct health_sample *sample)
+{
+	for (size_t i = 0;
+	     i < MIN(control->config->edge->n_services, (size_t)HEALTH_MAX_ROWS_OF_KIND); i++) {
+		const struct service_report report = edge_service_report(control, i);
+		struct health_row *row =
+			health_sample_add(sample, ROW_SERVICE, span_str(report.name));
+
+		if (row)
+			row->health = row->worst = report.health;
+	}
+	for (size_t i = 0; i < MIN(control->origins->n_pools, (size_t)HEALTH_MAX_ROWS_OF_KIND); i++)
+		sample_pool_health(control, sample, &control->origins->pools[i]);
+}
+
+/* A server counts as down until its name is resolved. */
+static void excuse_pending_names(const struct edge_control *control, struct health_sample *sample)
+{
+	if (origin_watch_answered(control->watch))
+		return;
+	for (size_t i = 0; i < sample->n_rows; i++) {
+		if (sample->rows[i].health > HEALTH_UP)
+			sample->rows[i].health = HEALTH_UNKNOWN;
+	}
+}
+
+/* ---- counters ---- */
+
+struct response_counter {
+	const char *metric, *labels;
+	int failure; /* enum http_failure; -1: none */
+	struct health_sample *sample;
+};
+
+static void add_response_count(struct span service, uint64_t n, void *arg)
+{
+	const struct response_counter *counter = arg;
+	struct health_row *all = health_sample_find(counter->sample, ROW_HTTP, SPAN_NONE);
+	struct health_row *own = health_sample_find(counter->sample, ROW_SERVICE, service);
+	struct health_row *blamed = service.len ? own : all;
+	/* A rescued request also has a response. */
+	uint64_t n_responses = counter->failure == FAILED_RESCUED ? 0 : n;
+
+	if (all)
+		all->counts.total += n_responses;
+	if (own)
+		own->counts.total += n_responses;
+	if (blamed && counter->failure >= 0)
+		blamed->counts.failed[counter->failure] += n;
+}
+
+static void sample_response_counts(struct health_sample *sample)
+{
+	struct response_counter counters[] = {
+		{ "meridian_edge_responses_total", "class=\"2xx\"", -1, sample },
+		{ "meridian_edge_responses_total", "class=\"3xx\"", FAILED_3XX, sample },
+		{ "meridian_edge_responses_total", "class=\"4xx\"", FAILED_4XX, sample },
+		{ "meridian_edge_responses_total", "class=\"5xx\"", FAILED_5XX, sample },
+		{ "meridian_edge_rescued_failures_total", NULL, FAILED_RESCUED, sample },
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(counters); i++)
+		metric_read_each(counters[i].metric, counters[i].labels, add_response_count,
+				 &counters[i]);
+}
+
+static void add_connection_row(struct health_sample *sample, enum health_row_kind kind,
+			       int64_t total, int64_t failed)
+{
+	struct health_row *row = health_sample_add(sample, kind, SPAN_NONE);
+
+	if (row)
+		row->counts = (struct health_counts){ (uint64_t)total, { (uint64_t)failed } };
+}
+
+static void edge_sample_health(void *arg, struct health_sample *sample)
+{
+	const struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+	const struct public_ports ports = edge_conf_public_ports(control->config->edge);
+	int64_t n_tls_failed = metric_read("meridian_edge_tls_handshake_failures_total", NULL);
+
+	sample->is_draining = edge_is_draining(control);
+	for (size_t i = 0; i < ports.n; i++)
+		health_sample_add_port(sample, ports.at[i].port);
+	(void)health_sample_add(sample, ROW_HTTP, SPAN_NONE);
+	add_connection_row(sample, ROW_TLS,
+			   metric_read("meridian_edge_tls_handshakes_total", NULL) + n_tls_failed,
+			   n_tls_failed);
+	add_connection_row(sample, ROW_TCP,
+			   metric_read("meridian_edge_tcp_connections_total", NULL),
+			   metric_read("meridian_edge_tcp_failures_total", NULL));
+	if (!control->origins) /* before prepare() */
+		return;
+	sample_origin_health(control, sample);
+	excuse_pending_names(control, sample);
+	sample_response_counts(sample);
+}
+
+static void edge_set_catching_up(void *arg, bool is_catching_up)
+{
+	edge_set_drain(OBJ_CAST(struct edge_control, arg, CONTROL_KIND), DRAIN_TO_CATCH_UP,
+		       is_catching_up);
+}
+
+const struct feature_hooks edge_feature_hooks = {
+	.sample_health = edge_sample_health,
+	.set_catching_up = edge_set_catching_up,
+};

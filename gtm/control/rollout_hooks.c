@@ -1,0 +1,114 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * rollout_hooks: the GTM's part in a rollout: the sample by which it is judged, and its silence
+ * while it catches up. The counts come from the metrics, which keep a zone's counts across a
+ * reload.
+ */
+#include "cluster/rollout/health_sample.h"
+#include "gtm/control/control_priv.h"
+#include "gtm/steer/table.h"
+
+/* Degraded: the answers are the fallback addresses, or regions that are down. */
+static enum health_state steered_name_health(const struct steer_table *table,
+					     const struct steer_row *row)
+{
+	if (!row->known)
+		return row->n_fallback[STEER_A] + row->n_fallback[STEER_AAAA] ? HEALTH_DEGRADED
+									      : HEALTH_DOWN;
+	if (!steer_has_family(table, row, STEER_A) && !steer_has_family(table, row, STEER_AAAA))
+		return HEALTH_DOWN;
+	return row->fail_open ? HEALTH_DEGRADED : HEALTH_UP;
+}
+
+static void add_state_row(struct health_sample *sample, enum health_row_kind kind, const char *name,
+			  enum health_state health)
+{
+	struct health_row *row = health_sample_add(sample, kind, span_str(name));
+
+	if (row)
+		row->health = row->worst = health;
+}
+
+static void sample_name_health(const struct gtm_worker_config *data, struct health_sample *sample)
+{
+	const struct steer_table *table = data->steer;
+	char name[ZONE_MAX_NAME * 4];
+
+	for (size_t i = 0; i < MIN(zone_set_n_zones(data->zones), (size_t)HEALTH_MAX_ROWS_OF_KIND);
+	     i++) {
+		const struct zone *zone = zone_set_at(data->zones, i);
+
+		add_state_row(sample, ROW_ZONE,
+			      zone_name_to_text(zone_name(zone), name, sizeof(name)),
+			      zone_is_absent(zone) ? HEALTH_DOWN : HEALTH_UP);
+	}
+	for (size_t i = 0; i < MIN(table->conf->n_names, (size_t)HEALTH_MAX_ROWS_OF_KIND); i++)
+		add_state_row(sample, ROW_STEERED_NAME, table->conf->names[i].name,
+			      steered_name_health(table, &table->rows[i]));
+}
+
+struct zone_counter {
+	const char *metric;
+	int failure; /* enum dns_failure; -1: it counts all answers */
+	struct health_sample *sample;
+};
+
+static void add_zone_count(struct span zone, uint64_t n, void *arg)
+{
+	const struct zone_counter *counter = arg;
+	struct health_row *row = health_sample_find(counter->sample, ROW_ZONE, zone);
+
+	if (row && counter->failure < 0)
+		row->counts.total += n;
+	else if (row)
+		row->counts.failed[counter->failure] += n;
+}
+
+static uint64_t count_dns_answers(const char *labels)
+{
+	return (uint64_t)metric_read("meridian_gtm_answers_total", labels);
+}
+
+static void gtm_sample_health(void *arg, struct health_sample *sample)
+{
+	const struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+	const struct gtm_dns_conf *dns = &control->config->gtm->dns;
+	struct zone_counter counters[] = {
+		{ "meridian_gtm_zone_servfail_total", FAILED_SERVFAIL, sample },
+		{ "meridian_gtm_zone_nxdomain_total", FAILED_NXDOMAIN, sample },
+		{ "meridian_gtm_zone_queries_total", -1, sample },
+	};
+	struct health_row *all = health_sample_add(sample, ROW_DNS, SPAN_NONE);
+
+	if (all) {
+		all->counts.failed[FAILED_REFUSED] = count_dns_answers("rcode=\"REFUSED\"");
+		all->counts.failed[FAILED_SERVFAIL] = count_dns_answers("rcode=\"SERVFAIL\"");
+		all->counts.failed[FAILED_NXDOMAIN] = count_dns_answers("rcode=\"NXDOMAIN\"");
+		all->counts.total = count_dns_answers(NULL);
+	}
+	sample->is_draining = control->is_catching_up;
+	for (size_t i = 0; i < dns->n_listen; i++)
+		health_sample_add_port(sample, addr_port(&dns->listen[i]));
+	for (size_t i = 0; i < dns->tls.n_listen; i++)
+		health_sample_add_port(sample, addr_port(&dns->tls.listen[i]));
+	sample_name_health(control->data, sample);
+	for (size_t i = 0; i < ARRAY_LEN(counters); i++)
+		metric_read_each(counters[i].metric, NULL, add_zone_count, &counters[i]);
+}
+
+static void gtm_set_catching_up(void *arg, bool is_catching_up)
+{
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+
+	if (control->is_catching_up == is_catching_up)
+		return;
+	control->is_catching_up = is_catching_up;
+	LOG_INFO("gtm.catching-up", kv_bool("silent", is_catching_up));
+	if (gtm_publish_table(control) < 0) /* the next steering step tries again, and logs */
+		control->table_is_stale = true;
+}
+
+const struct feature_hooks gtm_feature_hooks = {
+	.sample_health = gtm_sample_health,
+	.set_catching_up = gtm_set_catching_up,
+};
