@@ -31,6 +31,7 @@ struct rollout_record {
 	bool is_catching_up;                     /* it stays out of DNS meanwhile */
 	bool needs_restart;                      /* a changed key waits for a new process */
 	bool cannot_load_head;
+	bool is_gtm;
 };
 
 /* Writes at most SUMMARY_RECORD_MAX_BYTES to `at`. */

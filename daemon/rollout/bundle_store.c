@@ -18,6 +18,9 @@
 
 enum { WALK_FDS = 16 };
 
+/* An upload, a fetch and the pruning run on different threads. */
+static pthread_mutex_t store_lock = PTHREAD_MUTEX_INITIALIZER;
+
 /* STATE/rollout/KIND/HASH, or STATE/rollout/KIND without an ID. */
 static int store_path(const char *state_dir, const char *kind, const struct bundle_id *id,
 		      char *ret_path)
@@ -115,8 +118,6 @@ static int save_bundle(const char *state_dir, const struct bundle_id *id,
 int bundle_store_add(const char *state_dir, const struct bundle_id *id, struct span bytes,
 		     char *reterr)
 {
-	static pthread_mutex_t lock =
-		PTHREAD_MUTEX_INITIALIZER; /* an upload may race with a fetch */
 	struct bundle_id actual;
 	struct bundle bundle;
 
@@ -126,14 +127,14 @@ int bundle_store_add(const char *state_dir, const struct bundle_id *id, struct s
 		return err_new(-EBADMSG);
 	}
 	int r = bundle_parse(bytes, &bundle, reterr);
-	pthread_mutex_lock(&lock);
+	pthread_mutex_lock(&store_lock);
 	if (r == 0 && !bundle_store_has(state_dir, id) &&
 	    (r = save_bundle(state_dir, id, &bundle, bytes)) < 0)
 		snprintf(reterr, ROLLOUT_ERROR_MAX,
 			 "cannot save the bundle in %.800s/rollout: %s; check the free space and "
 			 "the permissions",
 			 state_dir, err_text(r));
-	pthread_mutex_unlock(&lock);
+	pthread_mutex_unlock(&store_lock);
 	bundle_fini(&bundle);
 	return err_pass(r);
 }
@@ -194,8 +195,10 @@ static void prune_store_dir(const char *state_dir, const char *kind, const struc
 
 void bundle_store_prune(const char *state_dir, const struct bundle_id *keep, size_t n_keep)
 {
+	pthread_mutex_lock(&store_lock);
 	prune_store_dir(state_dir, "bundles", keep, n_keep);
 	prune_store_dir(state_dir, "files", keep, n_keep);
+	pthread_mutex_unlock(&store_lock);
 }
 
 int bundle_store_set_current(const char *state_dir, const struct bundle_id *id)

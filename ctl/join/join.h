@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * join: the steps of `meridianctl join`. Each returns enum command_exit, after printing any error.
+ */
+#pragma once
+
+#include "cluster/identity/join_token.h"
+#include "core/base/small_file.h"
+#include "ctl/lib/command.h"
+
+struct join {
+	struct ctl *ctl;
+	struct span token_text;
+	struct join_token token; /* from a bootstrap token: only the role */
+	bool is_bootstrap;
+	char gtm[300];  /* "cluster://HOST:PORT" */
+	char name[VIEW_NAME_MAX], region[VIEW_NAME_MAX];
+	struct addr address, listen; /* public, and on this host */
+	bool is_packaged;            /* the package's user, directories and systemd unit are used */
+	char state_dir[SMALL_FILE_PATH_MAX / 2], identity[SMALL_FILE_PATH_MAX / 2 + 16], file[SMALL_FILE_PATH_MAX];
+	bool has_local_file; /* `file` is from an earlier join */
+	json_t *seeds;     /* owned */
+	uint32_t revision; /* 0: the cluster has none yet */
+};
+
+/* enrol_client.c: fills the state directory with an identity and the cluster's revision. */
+int join_enrol(struct join *join);
+
+/* local_file.c */
+/* Whether an earlier join has finished here, and its certificate is still valid. */
+bool join_is_done(struct join *join);
+/* Appends the member's local configuration file. */
+void join_print_local_file(const struct join *join, struct buf *out);

@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * local_file: the small file that sets a joined member's identity, privileges and admin access.
+ * Every value from outside is written as a JSON string, which is also a YAML string.
+ */
+#include <time.h>
+
+#include "cluster/identity/identity.h"
+#include "core/admin/admin.h"
+#include "ctl/join/join.h"
+
+#define LOCAL_FILE_MARK "# Written by meridianctl join."
+
+enum { GOSSIP_PORT = 7946, ADMIN_PORT = 9101, MAX_LOCAL_FILE_BYTES = 1 << 20 };
+
+bool join_is_done(struct join *join)
+{
+	char path[SMALL_FILE_PATH_MAX], error[IDENTITY_ERROR_MAX];
+	CLEANUP(buf_fini) struct buf text;
+	struct certificate certificate;
+	struct keyring keyring;
+
+	buf_init(&text, MAX_LOCAL_FILE_BYTES);
+	join->has_local_file = small_file_read(join->file, &text) == 0 && span_starts(span_skip_bom(buf_span(&text)), SPAN_LIT(LOCAL_FILE_MARK));
+	bool is_done = join->has_local_file && small_file_path(join->identity, IDENTITY_KEYRING_FILE, path) == 0 && keyring_load(path, &keyring, error) == 0 &&
+		       (join->is_bootstrap || memcmp(keyring.cluster_public, join->token.ca_public, CRYPTO_KEY_BYTES) == 0) &&
+		       identity_check(join->identity, &keyring, time(NULL), &certificate, error) == 0;
+	crypto_wipe(&keyring, sizeof(keyring));
+	if (is_done) {
+		memcpy(join->name, certificate.name, sizeof(join->name));
+		memcpy(join->region, certificate.region, sizeof(join->region));
+	}
+	return is_done;
+}
+
+static void add_path_line(struct buf *out, const char *prefix, const char *dir, const char *name)
+{
+	CLEANUP(json_drop) json_t *path = json_sprintf("%s%s", dir, name);
+	CLEANUP(free_drop) char *quoted = json_dumps(path, JSON_ENCODE_ANY);
+
+	out->failed |= !quoted;
+	buf_printf(out, "%s%s\n", prefix, quoted ? quoted : "");
+}
+
+static void add_address_line(struct buf *out, const char *prefix, struct addr addr, uint16_t port)
+{
+	char text[ADDR_TEXT_MAX];
+
+	addr_set_port(&addr, port);
+	buf_printf(out, "%s\"%s\"\n", prefix, addr_text(&addr, text));
+}
+
+static void add_cluster_section(const struct join *join, struct buf *out)
+{
+	struct addr seed;
+
+	add_address_line(out, "cluster:\n  listen: ", join->listen, GOSSIP_PORT);
+	if (!addr_ip_eq(&join->listen, &join->address))
+		add_address_line(out, "  advertise: ", join->address, GOSSIP_PORT);
+	buf_add_str(out, json_array_size(join->seeds) ? "  join:\n" : "");
+	JSON_EACH (item, join->seeds) {
+		if (addr_parse(span_str(json_string_value(item)), &seed) && addr_port(&seed))
+			add_address_line(out, "    - ", seed, addr_port(&seed));
+	}
+	add_path_line(out, "  keyring: ", join->identity, "/" IDENTITY_KEYRING_FILE);
+	add_path_line(out, "  identity: ", join->identity, "");
+}
+
+void join_print_local_file(const struct join *join, struct buf *out)
+{
+	const char *role = join_role_name(join->token.role);
+	char run_dir[sizeof(join->state_dir)], ip[IP_TEXT_MAX];
+	struct addr loopback = join->listen;
+
+	if (!addr_is_loopback(&loopback))
+		MUST(addr_parse_ip(SPAN_LIT("127.0.0.1"), &loopback));
+	if (join->is_packaged)
+		snprintf(run_dir, sizeof(run_dir), "/run/meridian-%s", role);
+	else
+		snprintf(run_dir, sizeof(run_dir), "%s", join->state_dir);
+	buf_printf(out, LOCAL_FILE_MARK " It sets only this host's identity and privileges.\n# All other settings come from the cluster: see meridianctl help rollout.\n"
+		   "node:\n  name: \"%s\"\n  region: \"%s\"\n  addresses: [\"%s\"]\n", join->name, join->region, addr_ip_text(&join->address, ip));
+	add_cluster_section(join, out);
+	add_address_line(out, "admin:\n  listen: ", loopback, ADMIN_PORT);
+	if (join->token.role == ROLE_GTM)
+		add_address_line(out, "  cluster_listen: ", join->listen, ADMIN_CLUSTER_PORT);
+	add_path_line(out, "  socket: ", run_dir, "/admin.sock");
+	add_path_line(out, "  audit_log: ", join->state_dir, "/audit.log");
+	add_path_line(out, "process:\n  upgrade_socket: ", run_dir, "/takeover.sock");
+	add_path_line(out, "state_directory: ", join->state_dir, "");
+	buf_add_str(out, "rollout:\n  directories: # where the cluster's configuration may name files\n    - /usr/share/meridian\n");
+	add_path_line(out, "    - ", join->state_dir, "/data");
+	if (join->is_packaged)
+		buf_printf(out, "    - /etc/meridian/tls\n    - /var/log/meridian-%s\n%s", role, join->token.role == ROLE_EDGE ? "    - /var/cache/meridian-edge\n" : "");
+}

@@ -1,0 +1,561 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * coordinator: runs one rollout. It waits until every live member has checked the revision, and
+ * then widens the trial stage by stage. Members learn each step from its signed statuses, and
+ * answer in their gossiped records.
+ *
+ * Nothing here is saved. If this process stops, the lease runs out and the rollout is abandoned, so
+ * a coordinator never signs two different outcomes.
+ */
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "core/base/error.h"
+#include "core/log/log.h"
+#include "daemon/rollout/rollout_priv.h"
+#include "daemon/rollout/stage_watch.h"
+
+/* Another gateway's summary may briefly show an older record. */
+enum { REGRESS_GRACE_MS = 5000 };
+
+/* A live member whose configuration the revision changes. */
+struct participant {
+	struct member_id id;
+	char name[VIEW_NAME_MAX], region[VIEW_NAME_MAX];
+	enum member_role role;
+	unsigned stage;    /* in which it was told to load the revision; 0: not yet */
+	bool is_gone;      /* it has left the cluster, or was down at its stage */
+	mono_t applied_at; /* when it was last seen to run the revision; MONO_NEVER: never */
+};
+
+struct coordinator {
+	struct rollout *rollout;
+	struct revision revision;
+	struct buf signed_revision;
+	struct rollout_status status;
+	mono_t stage_began_at, heartbeat_at;
+	mono_t wait_began_at;             /* MONO_NEVER: the stage's members are still loading */
+	bool has_passed;                  /* the watch has found the stage no worse */
+	unsigned stage;                   /* counts from 1 */
+	struct participant *participants; /* in the order of their IDs */
+	size_t n_participants;
+	struct stage_watch *watch;
+	struct rpc_call *report_call; /* for a failed member's error; the rollout then ends */
+	char failure[ROLLOUT_REASON_MAX];
+};
+
+static const struct view *coordinator_view(const struct coordinator *coordinator)
+{
+	return *coordinator->rollout->env->view;
+}
+
+void coordinator_free(struct coordinator *coordinator)
+{
+	if (!coordinator)
+		return;
+	coordinator->rollout->coordinator = NULL;
+	stage_watch_free(coordinator->watch);
+	rpc_call_cancel(coordinator->report_call);
+	buf_fini(&coordinator->signed_revision);
+	free(coordinator->participants);
+	free(coordinator);
+}
+
+/* ---- statuses ---- */
+
+static int publish_status(struct coordinator *coordinator)
+{
+	struct rollout *rollout = coordinator->rollout;
+	const struct rollout_context context = { .now = rollout_now(rollout),
+						 .wall_s = loop_wall_s(rollout->env->loop) };
+	char error[ROLLOUT_ERROR_MAX];
+	CLEANUP(buf_fini) struct buf bytes;
+
+	buf_init(&bytes, REVISION_MAX_BYTES);
+	coordinator->status.step++;
+	coordinator->status.at_s = context.wall_s;
+	coordinator->heartbeat_at = mono_add_ms(context.now, ROLLOUT_HEARTBEAT_MS);
+	rollout_step_soon(rollout);
+	int r = rollout_status_sign(&coordinator->status, &coordinator->revision,
+				    cluster_member_key(*rollout->env->cluster), &bytes);
+	if (r == 0)
+		r = rollout_log_add(&rollout->log, &context,
+				    buf_span(&coordinator->signed_revision), buf_span(&bytes),
+				    ROLLOUT_LEASE_MS, error);
+	return r < 0 ? err_pass(r) : r == ROLLOUT_MERGE_CHANGED ? 0 : err_new(-EIO);
+}
+
+static void log_outcome(const struct coordinator *coordinator)
+{
+	const struct revision *revision = &coordinator->revision;
+	enum rollout_phase phase = coordinator->status.phase;
+
+	if (phase == ROLLOUT_COMPLETE)
+		LOG_INFO("rollout.complete", kv_uint("revision", revision->number));
+	else if (phase == ROLLOUT_REFUSED)
+		LOG_WARN("rollout.refused", kv_uint("revision", revision->number),
+			 kv_str("reason", coordinator->status.reason),
+			 kv_str("msg", "the revision failed its check, and no member has changed"));
+	else
+		LOG_WARN("rollout.rolled_back", kv_uint("revision", revision->number),
+			 kv_str("reason", coordinator->status.reason),
+			 kv_str("msg", "the rollout was stopped, and its members return to the "
+				       "previous revision"));
+	rollout_audit(coordinator->rollout, revision, rollout_phase_name(phase),
+		      phase == ROLLOUT_COMPLETE ? 200 : 409);
+}
+
+static void end_rollout(struct coordinator *coordinator, enum rollout_phase phase)
+{
+	coordinator->status.phase = phase;
+	if (publish_status(coordinator) == 0 && !coordinator->revision.plan_serial)
+		log_outcome(coordinator);
+	coordinator_free(coordinator);
+}
+
+void coordinator_abort(struct coordinator *coordinator, const char *fmt, ...)
+{
+	char *reason = coordinator->status.reason;
+	va_list args;
+
+	va_start(args, fmt);
+	vsnprintf(reason, ROLLOUT_REASON_MAX, fmt, args);
+	va_end(args);
+	for (; *reason; reason++)
+		*reason = (char)(*reason >= ' ' && *reason <= '~' ? *reason : '?');
+	end_rollout(coordinator, coordinator->status.phase == ROLLOUT_CHECKING
+					 ? ROLLOUT_REFUSED
+					 : ROLLOUT_ROLLED_BACK);
+}
+
+/* The first line that is not a warning. */
+static struct span first_error_line(struct span messages)
+{
+	struct span line;
+
+	while (span_cut(&messages, '\n', &line)) {
+		if (line.len && !memmem(line.at, line.len, ": warning: ", strlen(": warning: ")))
+			return line;
+	}
+	return SPAN_LIT("see its log");
+}
+
+static void on_member_report(const struct rpc_response *response, void *arg)
+{
+	struct coordinator *coordinator = arg;
+	char why[160];
+	CLEANUP(json_drop)
+	json_t *report = json_from(response->body, response->body.len, why, sizeof(why));
+	struct span line =
+		first_error_line(span_str(json_string_value(json_object_get(report, "messages"))));
+
+	coordinator->report_call = NULL;
+	coordinator_abort(coordinator, "%s: %.*s", coordinator->failure, SPAN_FMT(line));
+}
+
+static void abort_with_report(struct coordinator *coordinator, const char *name, const char *what)
+{
+	const struct rpc_request request = { .at = name,
+					     .method = ADMIN_GET,
+					     .target = "/rollout/check" };
+
+	stage_watch_free(TAKE(coordinator->watch));
+	snprintf(coordinator->failure, sizeof(coordinator->failure), "%s %s", name, what);
+	if (rpc_call_start(coordinator->rollout->env->rpc, &request, on_member_report, coordinator,
+			   &coordinator->report_call) < 0)
+		coordinator_abort(coordinator, "%s", coordinator->failure);
+}
+
+/* ---- choosing stages ---- */
+
+/* False: the member is not live, or is managed by plain files. */
+static bool read_member_result(const struct coordinator *coordinator,
+			       const struct view_member *member, enum rollout_result *ret_result)
+{
+	struct rollout_record record;
+
+	if (!member || !member_is_known_live(member) || !rollout_record_read(member, &record))
+		return false;
+	*ret_result = record.attempt == coordinator->revision.id ? record.result : RESULT_PENDING;
+	return true;
+}
+
+static const struct view_member *live_participant(const struct coordinator *coordinator,
+						  const struct participant *participant)
+{
+	const struct view_member *member =
+		view_member_by_id(coordinator_view(coordinator), &participant->id);
+
+	return member && member_is_known_live(member) ? member : NULL;
+}
+
+/* The busiest edge shows errors soonest, and a drained one shows none. */
+static bool is_better_canary(const struct view_member *edge, const struct view_member *best)
+{
+	if (!best || edge->draining != best->draining)
+		return !best || best->draining;
+	return edge->load_rps != best->load_rps ? edge->load_rps > best->load_rps
+						: strcmp(edge->name, best->name) < 0;
+}
+
+/* Returns the member that the next stage is named after, or NULL if all have had their stage. */
+static const struct view_member *choose_next_stage(const struct coordinator *coordinator,
+						   enum rollout_phase *ret_phase)
+{
+	const struct view_member *edge = NULL, *neighbour = NULL, *gtm = NULL;
+	enum rollout_phase phase = coordinator->status.phase;
+
+	for (size_t i = 0; i < coordinator->n_participants; i++) {
+		const struct participant *participant = &coordinator->participants[i];
+		const struct view_member *member = live_participant(coordinator, participant);
+
+		if (participant->stage || !member)
+			continue;
+		if (participant->role == ROLE_GTM) {
+			gtm = gtm ? gtm : member;
+			continue;
+		}
+		if (phase == ROLLOUT_CHECKING && coordinator->revision.canary[0]
+			    ? strcmp(member->name, coordinator->revision.canary) == 0
+			    : is_better_canary(member, edge))
+			edge = member;
+		if (strcmp(member->region, coordinator->status.region) == 0)
+			neighbour = member;
+	}
+	*ret_phase = !edge                                  ? ROLLOUT_GTMS
+		     : phase == ROLLOUT_CHECKING            ? ROLLOUT_CANARY
+		     : phase == ROLLOUT_CANARY && neighbour ? ROLLOUT_REGION
+							    : ROLLOUT_EDGES;
+	return edge ? edge : gtm;
+}
+
+static void begin_next_stage(struct coordinator *coordinator)
+{
+	struct rollout_status *status = &coordinator->status;
+	enum rollout_phase phase;
+	const struct view_member *first = choose_next_stage(coordinator, &phase);
+
+	if (status->phase == ROLLOUT_CHECKING && coordinator->revision.canary[0] &&
+	    phase != ROLLOUT_CANARY) {
+		coordinator_abort(coordinator,
+				  "the canary %s is not a live edge that this revision changes; "
+				  "choose another",
+				  coordinator->revision.canary);
+		return;
+	}
+	if (!first || coordinator->revision.plan_serial) {
+		end_rollout(coordinator, ROLLOUT_COMPLETE);
+		return;
+	}
+	status->phase = phase;
+	if (phase == ROLLOUT_CANARY || phase == ROLLOUT_GTMS) {
+		status->member = first->id;
+		snprintf(status->member_name, sizeof(status->member_name), "%s", first->name);
+	}
+	if (phase == ROLLOUT_CANARY)
+		snprintf(status->region, sizeof(status->region), "%s", first->region);
+	coordinator->stage++;
+	for (size_t i = 0; i < coordinator->n_participants; i++) {
+		struct participant *participant = &coordinator->participants[i];
+
+		if (!participant->stage &&
+		    rollout_status_includes(status, &participant->id, participant->region,
+					    participant->role)) {
+			participant->stage = coordinator->stage;
+			participant->is_gone = !live_participant(coordinator, participant);
+		}
+	}
+	coordinator->stage_began_at = rollout_now(coordinator->rollout);
+	coordinator->wait_began_at = MONO_NEVER;
+	LOG_INFO("rollout.stage", kv_uint("revision", coordinator->revision.number),
+		 kv_str("stage", rollout_phase_name(phase)),
+		 kv_str("members", phase == ROLLOUT_EDGES    ? "all edges"
+				   : phase == ROLLOUT_REGION ? status->region
+							     : status->member_name));
+	(void)publish_status(coordinator); /* the next heartbeat tries again */
+}
+
+/* ---- the check ---- */
+
+static bool stage_has_timed_out(const struct coordinator *coordinator)
+{
+	return mono_diff_ms(rollout_now(coordinator->rollout), coordinator->stage_began_at) >
+	       coordinator->revision.timeout_ms;
+}
+
+static bool list_participants(struct coordinator *coordinator)
+{
+	const struct view *view = coordinator_view(coordinator);
+	enum rollout_result result;
+
+	coordinator->participants = calloc(view->n_members + 1, sizeof(struct participant));
+	for (size_t i = 0; coordinator->participants && i < view->n_members; i++) {
+		const struct view_member *member = &view->members[i];
+		struct participant *participant =
+			&coordinator->participants[coordinator->n_participants];
+
+		if (!read_member_result(coordinator, member, &result) || result != RESULT_CHECKED)
+			continue;
+		*participant = (struct participant){ .id = member->id,
+						     .role = rollout_member_role(member),
+						     .applied_at = MONO_NEVER };
+		snprintf(participant->name, sizeof(participant->name), "%s", member->name);
+		snprintf(participant->region, sizeof(participant->region), "%s", member->region);
+		coordinator->n_participants++;
+	}
+	return coordinator->participants != NULL;
+}
+
+static void step_check(struct coordinator *coordinator)
+{
+	const struct view *view = coordinator_view(coordinator);
+	const struct view_member *pending = NULL, *invalid = NULL;
+	enum rollout_result result;
+
+	for (size_t i = 0; i < view->n_members; i++) {
+		if (!read_member_result(coordinator, &view->members[i], &result))
+			continue;
+		if (result == RESULT_PENDING)
+			pending = &view->members[i];
+		else if (result == RESULT_INVALID)
+			invalid = &view->members[i];
+	}
+	if ((pending || view->is_incomplete) && !stage_has_timed_out(coordinator))
+		return;
+	if (invalid)
+		abort_with_report(coordinator, invalid->name, "rejects the configuration");
+	else if (pending || view->is_incomplete)
+		coordinator_abort(coordinator,
+				  "%s did not finish the check within %" PRIu32
+				  " s; see its log, or raise the timeout",
+				  pending ? pending->name : "a large region",
+				  coordinator->revision.timeout_ms / 1000);
+	else if (!list_participants(coordinator))
+		coordinator_abort(coordinator, "the coordinator is out of memory");
+	else
+		begin_next_stage(coordinator);
+}
+
+/* ---- the trial ---- */
+
+static void on_stage_judged(const char *worse, void *arg)
+{
+	struct coordinator *coordinator = arg;
+
+	if (worse) {
+		coordinator_abort(coordinator, "%s", worse);
+		return;
+	}
+	stage_watch_free(TAKE(coordinator->watch));
+	coordinator->has_passed = true;
+	rollout_step_soon(coordinator->rollout);
+}
+
+static size_t list_stage_ids(const struct coordinator *coordinator, enum member_role role,
+			     bool is_current, struct member_id *ids)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < coordinator->n_participants; i++) {
+		const struct participant *participant = &coordinator->participants[i];
+
+		if (participant->stage && !participant->is_gone && participant->role == role &&
+		    (participant->stage == coordinator->stage) == is_current)
+			ids[n++] = participant->id;
+	}
+	return n;
+}
+
+static int start_stage_watch(struct coordinator *coordinator)
+{
+	const struct view *view = coordinator_view(coordinator);
+	enum member_role role = coordinator->status.phase == ROLLOUT_GTMS ? ROLE_GTM : ROLE_EDGE;
+	CLEANUP(free_drop)
+	struct member_id *changed = calloc(coordinator->n_participants + 1, sizeof(*changed));
+	CLEANUP(free_drop)
+	struct member_id *unchanged = calloc(view->n_members + 1, sizeof(*unchanged));
+	struct stage_setup setup = { .changed = changed,
+				     .unchanged = unchanged,
+				     .wait_ms = coordinator->revision.wait_ms,
+				     .tolerance_permille =
+					     coordinator->revision.tolerance_permille };
+	enum rollout_result result;
+
+	if (!changed || !unchanged)
+		return err_new(-ENOMEM);
+	setup.n_stage = list_stage_ids(coordinator, role, true, changed);
+	setup.n_changed =
+		setup.n_stage + list_stage_ids(coordinator, role, false, changed + setup.n_stage);
+	for (size_t i = 0; i < view->n_members; i++) {
+		const struct view_member *member = &view->members[i];
+
+		if (read_member_result(coordinator, member, &result) &&
+		    rollout_member_role(member) == role &&
+		    !rollout_status_includes(&coordinator->status, &member->id, member->region,
+					     role))
+			unchanged[setup.n_unchanged++] = member->id;
+	}
+	return err_pass(stage_watch_start(coordinator->rollout->env, &setup, on_stage_judged,
+					  coordinator, &coordinator->watch));
+}
+
+/* Follows a member that was told to load the revision. False: the rollout is ending. */
+static bool follow_participant(struct coordinator *coordinator, struct participant *participant)
+{
+	const struct view *view = coordinator_view(coordinator);
+	const struct view_member *member = view_member_by_id(view, &participant->id);
+	mono_t now = rollout_now(coordinator->rollout);
+	enum rollout_result result = RESULT_PENDING;
+	bool has_applied = mono_before(participant->applied_at, MONO_NEVER);
+	const char *problem = NULL;
+
+	(void)read_member_result(coordinator, member, &result);
+	if (result == RESULT_FAILED) {
+		abort_with_report(coordinator, participant->name,
+				  "could not load the configuration");
+		return false;
+	}
+	if (result == RESULT_APPLIED)
+		participant->applied_at = now;
+	else if (member ? member->state == MEMBER_LEFT : !view->is_incomplete)
+		participant->is_gone = true;
+	else if (member && member->state == MEMBER_DEAD)
+		problem = "crashed or became unreachable during its trial of the revision";
+	else if (has_applied && mono_diff_ms(now, participant->applied_at) > REGRESS_GRACE_MS)
+		problem = "restarted during its trial of the revision";
+	else if (!has_applied && stage_has_timed_out(coordinator))
+		problem = "did not load the configuration within the timeout; see its log";
+	if (problem && !coordinator->revision.is_forced) {
+		coordinator_abort(coordinator, "%s %s", participant->name, problem);
+		return false;
+	}
+	participant->is_gone |= problem != NULL;
+	return true;
+}
+
+static void count_stage(const struct coordinator *coordinator, size_t *ret_n_members,
+			size_t *ret_n_applied)
+{
+	*ret_n_members = *ret_n_applied = 0;
+	for (size_t i = 0; i < coordinator->n_participants; i++) {
+		const struct participant *participant = &coordinator->participants[i];
+
+		if (participant->stage == coordinator->stage && !participant->is_gone) {
+			++*ret_n_members;
+			*ret_n_applied += mono_before(participant->applied_at, MONO_NEVER);
+		}
+	}
+}
+
+static void step_trial(struct coordinator *coordinator)
+{
+	const struct revision *revision = &coordinator->revision;
+	mono_t now = rollout_now(coordinator->rollout);
+	size_t n_members, n_applied;
+
+	for (size_t i = 0; i < coordinator->n_participants; i++) {
+		struct participant *participant = &coordinator->participants[i];
+
+		if (participant->stage && !participant->is_gone &&
+		    !follow_participant(coordinator, participant))
+			return;
+	}
+	count_stage(coordinator, &n_members, &n_applied);
+	if (n_members == 0 && !revision->is_forced) {
+		coordinator_abort(
+			coordinator,
+			"all members of the stage left the cluster before it could be judged");
+		return;
+	}
+	if (n_applied < n_members)
+		return;
+	if (!mono_before(coordinator->wait_began_at, MONO_NEVER)) {
+		coordinator->wait_began_at = now;
+		coordinator->has_passed = false;
+		if (!revision->is_forced && start_stage_watch(coordinator) < 0) {
+			coordinator_abort(coordinator, "the coordinator is out of memory");
+			return;
+		}
+	}
+	if (revision->is_forced ? mono_diff_ms(now, coordinator->wait_began_at) >= revision->wait_ms
+				: coordinator->has_passed)
+		begin_next_stage(coordinator);
+}
+
+/* ---- public functions ---- */
+
+void coordinator_step(struct coordinator *coordinator)
+{
+	struct rollout *rollout = coordinator->rollout;
+	const struct rollout_entry *own = rollout_log_find(&rollout->log, coordinator->revision.id);
+
+	if (own != rollout_log_active(&rollout->log, rollout_now(rollout)) || !own) {
+		coordinator_abort(
+			coordinator, "%s",
+			own && !mono_before(rollout_now(rollout), own->lease_ends_at)
+				? "the coordinator was stalled for longer than its lease"
+				: "another rollout with the same parent has taken precedence");
+		return;
+	}
+	if (member_ids_contain(coordinator_view(coordinator)->evicted,
+			       &coordinator->revision.author.id)) {
+		coordinator_abort(coordinator, "the operator's key was revoked");
+		return;
+	}
+	if (!mono_before(rollout_now(rollout), coordinator->heartbeat_at))
+		(void)publish_status(coordinator);
+	if (coordinator->report_call)
+		return;
+	if (coordinator->status.phase == ROLLOUT_CHECKING)
+		step_check(coordinator);
+	else
+		step_trial(coordinator);
+}
+
+int coordinator_start(struct rollout *rollout, const struct revision *revision,
+		      struct span signed_revision)
+{
+	struct coordinator *coordinator = calloc(1, sizeof(*coordinator));
+
+	MUST(!rollout->coordinator);
+	if (!coordinator)
+		return err_new(-ENOMEM);
+	rollout->coordinator = coordinator;
+	coordinator->rollout = rollout;
+	coordinator->revision = *revision;
+	coordinator->stage_began_at = rollout_now(rollout);
+	coordinator->wait_began_at = MONO_NEVER;
+	buf_init(&coordinator->signed_revision, REVISION_MAX_BYTES);
+	buf_add(&coordinator->signed_revision, signed_revision);
+	int r = publish_status(coordinator);
+	if (r < 0)
+		coordinator_free(coordinator);
+	else if (!revision->plan_serial)
+		LOG_INFO("rollout.started", kv_uint("revision", revision->number),
+			 kv_str("author", revision->author.name));
+	return err_pass(r);
+}
+
+const struct revision *coordinator_revision(const struct coordinator *coordinator)
+{
+	return &coordinator->revision;
+}
+
+json_t *coordinator_json(const struct coordinator *coordinator)
+{
+	bool is_waiting = mono_before(coordinator->wait_began_at, MONO_NEVER);
+	json_t *json = coordinator->watch ? stage_watch_json(coordinator->watch) : json_object();
+	size_t n_members, n_applied;
+
+	count_stage(coordinator, &n_members, &n_applied);
+	json_object_update_new(
+		json,
+		json_pack("{s:i, s:I, s:I, s:b, s:I, s:I}", "stage", (int)coordinator->stage,
+			  "members", (json_int_t)n_members, "applied", (json_int_t)n_applied,
+			  "waiting", is_waiting, "wait_ms",
+			  (json_int_t)coordinator->revision.wait_ms, "waited_ms",
+			  (json_int_t)(is_waiting ? mono_diff_ms(rollout_now(coordinator->rollout),
+								 coordinator->wait_began_at)
+						  : 0)));
+	return json;
+}

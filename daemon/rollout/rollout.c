@@ -1,0 +1,306 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * rollout: the feature of a member whose configuration comes from the cluster. Every event leads to
+ * one step, which derives from the log and the view what the member does and publishes.
+ */
+#include <stdio.h>
+
+#include "core/base/error.h"
+#include "core/log/log.h"
+#include "daemon/feature/feature_hooks.h"
+#include "daemon/rollout/health_history.h"
+#include "daemon/rollout/replication.h"
+#include "daemon/rollout/rollout_priv.h"
+
+enum {
+	STEP_MS = 250,
+	/* A silent GTM is worse than an outdated one if no other answers, so its wait is limited.
+	 */
+	GTM_ALONE_MS = 2000,
+	GTM_CATCH_UP_MS = 10000,
+};
+
+void rollout_step_soon(struct rollout *rollout)
+{
+	loop_timer_set(&rollout->timer, rollout_now(rollout));
+}
+
+void rollout_audit(const struct rollout *rollout, const struct revision *revision, const char *what,
+		   int status)
+{
+	char actor[ADMIN_ACTOR_MAX], target[128];
+
+	snprintf(actor, sizeof(actor), "operator %s", revision->author.name);
+	snprintf(target, sizeof(target),
+		 "/rollout?revision=%" PRIu32 "&id=" REVISION_ID_FMT "&state=%s", revision->number,
+		 revision->id, what);
+	admin_audit_event(rollout->env->admin, actor, "ROLLOUT", target, status);
+}
+
+/* ---- catching up ---- */
+
+/* Whether the records of the other members have arrived. */
+static bool has_met_cluster(const struct view *view)
+{
+	for (size_t i = 0; i < view->n_members; i++) {
+		const struct view_member *member = &view->members[i];
+
+		if (member_is_known_live(member) && !member_id_equal(&member->id, &view->self) &&
+		    (member->records[RECORD_ROLLOUT].len > 0 || !view->is_joining))
+			return true;
+	}
+	return false;
+}
+
+/* A member that has checked the head took part in its rollout, and is about to load it. */
+static bool has_missed_head(const struct rollout *rollout)
+{
+	const struct rollout_entry *head = rollout_log_head(&rollout->log);
+	const struct local_revision *local = &rollout->local;
+
+	return head && !bundle_id_equal(&local->saved, &head->revision.bundle) &&
+	       !bundle_id_equal(&local->running, &head->revision.bundle) &&
+	       (rollout->is_catching_up ||
+		(local->attempt != head->revision.id && local->result != RESULT_APPLIED));
+}
+
+static void update_catching_up(struct rollout *rollout, const struct view *view)
+{
+	const struct feature_env *env = rollout->env;
+	bool has_met = has_met_cluster(view);
+	int64_t waited_ms = mono_diff_ms(rollout_now(rollout), rollout->catching_up_since);
+
+	if ((has_met && replication_is_synced(rollout->replication)) ||
+	    (env->role == ROLE_GTM && waited_ms >= (has_met ? GTM_CATCH_UP_MS : GTM_ALONE_MS)))
+		rollout->is_starting = false;
+	bool is_behind = rollout->is_starting || has_missed_head(rollout);
+	if (is_behind && !rollout->is_catching_up) {
+		rollout->catching_up_since = rollout_now(rollout);
+		waited_ms = 0;
+	}
+	rollout->is_catching_up = is_behind;
+	bool is_held = is_behind && (env->role == ROLE_EDGE ||
+				     (waited_ms < GTM_CATCH_UP_MS && !rollout->local.failed_head));
+	if (is_held != rollout->is_out_of_dns)
+		env->hooks->set_catching_up(env->arg, is_held);
+	rollout->is_out_of_dns = is_held;
+}
+
+/* ---- reporting ---- */
+
+static void publish_rollout_record(struct rollout *rollout)
+{
+	const struct local_revision *local = &rollout->local;
+	struct rollout_record record = {
+		.log_digest = rollout_log_digest(&rollout->log),
+		.running = local->running_id,
+		.running_number = local->running_number,
+		.attempt = local->attempt,
+		.result = local->result,
+		.is_gtm = rollout->env->role == ROLE_GTM,
+		.is_catching_up = rollout->is_catching_up,
+		.needs_restart = reload_n_restart_keys(rollout->env->reload) > 0,
+		.cannot_load_head = local->failed_head != 0,
+	};
+	uint8_t at[SUMMARY_RECORD_MAX_BYTES];
+
+	for (size_t i = 0; i < ROLLOUT_RECORD_BUNDLES; i++)
+		record.bundles[i] =
+			local->offered[i].n_bytes ? bundle_id_short(&local->offered[i]) : 0;
+	struct span bytes = rollout_record_pack(&record, at);
+	if (!span_eq(bytes, span_of(rollout->record, rollout->record_len)) &&
+	    cluster_report_record(*rollout->env->cluster, RECORD_ROLLOUT, bytes) == 0) {
+		memcpy(rollout->record, at, bytes.len);
+		rollout->record_len = bytes.len;
+	}
+}
+
+static void report_conflicts(struct rollout *rollout)
+{
+	const struct rollout_log *log = &rollout->log;
+	const struct rollout_entry *lost = NULL;
+	size_t n = 0;
+
+	for (size_t i = log->n_entries; i-- > 0;) {
+		if (rollout_log_is_conflict(log, log->entries[i])) {
+			lost = log->entries[i];
+			n++;
+		}
+	}
+	if (lost && n > rollout->n_conflicts)
+		LOG_ERROR("rollout.conflict", kv_uint("lost", lost->revision.number),
+			  kv_str("author", lost->revision.author.name),
+			  kv_uint("revision", rollout_log_head(log)->revision.number),
+			  kv_str("msg", "two rollouts completed on different sides of a partition, "
+					"and the changes of one are lost; merge both in the "
+					"directory and run meridianctl rollout apply"));
+	rollout->n_conflicts = n;
+}
+
+static void report_abandoned(struct rollout *rollout, const struct rollout_entry *active)
+{
+	const struct rollout_entry *last = rollout_log_find(&rollout->log, rollout->last_active);
+
+	if (last && last != active && !last->revision.plan_serial &&
+	    !rollout_phase_is_final(last->status.phase)) {
+		LOG_WARN("rollout.abandoned", kv_uint("revision", last->revision.number),
+			 kv_str("msg", "the rollout's coordinator has stopped or is unreachable; "
+				       "this member runs the previous revision; check meridianctl "
+				       "rollout status"));
+		rollout_audit(rollout, &last->revision, "abandoned", 504);
+	}
+	rollout->last_active = active ? active->revision.id : 0;
+}
+
+/* The later statuses of a running rollout are not saved, because a new process gets no lease. */
+static void on_log_digest(struct rollout *rollout, const struct rollout_entry *active)
+{
+	uint64_t digest = rollout_log_digest(&rollout->log);
+
+	if (digest == rollout->saved_digest ||
+	    (active && active->revision.id == rollout->last_active))
+		return;
+	rollout->saved_digest = digest;
+	report_conflicts(rollout);
+	int r = bundle_store_save_log(rollout->env->state_dir, &rollout->log);
+	if (r < 0)
+		LOG_WARN("rollout.log_unsaved", kv_str("directory", rollout->env->state_dir),
+			 kv_err(r),
+			 kv_str("msg", "cannot save the rollout log; after a restart, this member "
+				       "gets it from the others"));
+}
+
+enum { GAUGE_REVISION, GAUGE_ACTIVE, GAUGE_LAST, GAUGE_CONFLICTS, N_GAUGES };
+/* clang-format off */
+static const struct metric_def gauge_defs[N_GAUGES] = {
+	[GAUGE_REVISION]  = { "meridian_rollout_revision",        METRIC_GAUGE, "Reports the number of the revision that this member runs, or 0 for none." },
+	[GAUGE_ACTIVE]    = { "meridian_rollout_in_progress",     METRIC_GAUGE, "Is 1 while a rollout is in progress, otherwise 0." },
+	[GAUGE_LAST]      = { "meridian_rollout_last_successful", METRIC_GAUGE, "Is 0 if the latest rollout was rolled back or abandoned, otherwise 1." },
+	[GAUGE_CONFLICTS] = { "meridian_rollout_conflicts",       METRIC_GAUGE, "Reports the number of revisions that completed during a partition and lost to another one. The next complete rollout resets it." },
+};
+/* clang-format on */
+
+static void write_rollout_gauges(struct metric_scrape *scrape, void *arg)
+{
+	const struct rollout *rollout = arg;
+	const struct rollout_log *log = &rollout->log;
+	const struct rollout_entry *active = rollout_log_active(log, rollout_now(rollout)),
+				   *last = NULL;
+
+	for (size_t i = 0; i < log->n_entries && !last; i++) {
+		const struct rollout_entry *entry = log->entries[i];
+
+		if (entry != active && !entry->revision.plan_serial &&
+		    entry->status.phase != ROLLOUT_REFUSED)
+			last = entry;
+	}
+	metric_emit(scrape, &gauge_defs[GAUGE_REVISION], NULL, rollout->local.running_number);
+	metric_emit(scrape, &gauge_defs[GAUGE_ACTIVE], NULL,
+		    active && !active->revision.plan_serial);
+	metric_emit(scrape, &gauge_defs[GAUGE_LAST], NULL,
+		    !last || last->status.phase == ROLLOUT_COMPLETE);
+	metric_emit(scrape, &gauge_defs[GAUGE_CONFLICTS], NULL, (double)rollout->n_conflicts);
+}
+
+/* ---- the feature ---- */
+
+static void on_rollout_timer(void *arg)
+{
+	struct rollout *rollout = arg;
+	const struct view *view = *rollout->env->view;
+
+	if (!rollout->is_joined)
+		return;
+	loop_timer_set(&rollout->timer, mono_add_ms(rollout_now(rollout), STEP_MS));
+	if (!view)
+		return;
+	if (rollout->coordinator)
+		coordinator_step(rollout->coordinator);
+	replication_update(rollout->replication);
+	const struct rollout_entry *active =
+		rollout_log_active(&rollout->log, rollout_now(rollout));
+	on_log_digest(rollout, active);
+	report_abandoned(rollout, active);
+	local_revision_step(rollout);
+	update_catching_up(rollout, view);
+	publish_rollout_record(rollout);
+}
+
+static void on_rollout_event(void *arg)
+{
+	rollout_step_soon(arg);
+}
+
+static int rollout_joined(void *arg)
+{
+	struct rollout *rollout = arg;
+	char error[ROLLOUT_ERROR_MAX];
+
+	rollout_log_init(&rollout->log, cluster_ca_public(*rollout->env->cluster));
+	if (bundle_store_load_log(rollout->env->state_dir, &rollout->log, error) < 0)
+		LOG_WARN("rollout.log_unusable", kv_str("directory", rollout->env->state_dir),
+			 kv_str("reason", error),
+			 kv_str("msg", "cannot read the saved rollout log; this member gets it "
+				       "from the others"));
+	rollout->is_joined = true;
+	rollout->saved_digest = rollout_log_digest(&rollout->log);
+	rollout->catching_up_since = rollout_now(rollout);
+	report_conflicts(rollout);
+	local_revision_identify(rollout);
+	publish_rollout_record(rollout);
+	rollout_step_soon(rollout);
+	return 0;
+}
+
+static void rollout_close(void *arg)
+{
+	struct rollout *rollout = arg;
+
+	loop_timer_stop(&rollout->timer);
+	metric_source_remove(&rollout->gauges);
+	reload_forget(rollout->env->reload, rollout);
+	coordinator_free(rollout->coordinator);
+	bundle_job_cancel(rollout);
+	thread_pool_free(rollout->disk);
+	replication_free(rollout->replication);
+	health_history_free(rollout->history);
+	rollout_log_fini(&rollout->log);
+	json_decref(rollout->local.report);
+	free(rollout);
+}
+
+static int rollout_open(const struct feature_env *env, void **ret_state)
+{
+	if (!conf_is_managed(env->conf))
+		return err_pass(rollout_add_unmanaged_route(env));
+	struct rollout *rollout = *ret_state = calloc(1, sizeof(*rollout));
+	if (!rollout)
+		return err_new(-ENOMEM);
+	rollout->env = env;
+	loop_timer_init(&rollout->timer, env->loop, on_rollout_timer, rollout);
+	rollout->gauges = (struct metric_source){ .fn = write_rollout_gauges, .arg = rollout };
+	metric_source_add(&rollout->gauges);
+	local_revision_init(rollout);
+	/* A binary upgrade continues a member that is in DNS already. */
+	rollout->is_starting = rollout->is_catching_up = rollout->is_out_of_dns = !env->is_upgrade;
+	env->hooks->set_catching_up(env->arg, rollout->is_out_of_dns);
+	const struct replication_setup setup = { .env = env,
+						 .log = &rollout->log,
+						 .log_changed = on_rollout_event,
+						 .bundle_done = local_revision_on_bundle,
+						 .arg = rollout };
+	int r = thread_pool_new(env->mailbox, &rollout->disk);
+	if (r == 0)
+		r = replication_new(&setup, &rollout->replication);
+	if (r == 0)
+		r = health_history_new(env, &rollout->history);
+	return err_pass(r < 0 ? r : rollout_add_routes(rollout));
+}
+
+extern const struct feature rollout_feature;
+const struct feature rollout_feature = {
+	.open = rollout_open,
+	.joined = rollout_joined,
+	.view_changed = on_rollout_event,
+	.close = rollout_close,
+};

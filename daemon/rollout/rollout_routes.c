@@ -1,0 +1,294 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * rollout_routes: the admin routes that show, start and abort rollouts. A submitted revision is
+ * checked here against the log, so that the operator learns why it is refused. Other members do not
+ * rely on these checks.
+ */
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "core/base/error.h"
+#include "daemon/rollout/replication.h"
+#include "daemon/rollout/rollout_priv.h"
+
+enum { MAX_REVISION_AGE_S = 7 * 86400, BRIEF_MESSAGE_BYTES = 4096 };
+
+static const char state_help[] =
+	"rollouts and each member's revision; POST submits a signed revision";
+
+/* Always returns false. */
+__attribute__((format(printf, 3, 4))) static bool refuse_request(struct admin_request *request,
+								 int status, const char *fmt, ...)
+{
+	char text[ROLLOUT_ERROR_MAX];
+	va_list args;
+
+	va_start(args, fmt);
+	vsnprintf(text, sizeof(text), fmt, args);
+	va_end(args);
+	admin_fail(request, status, text);
+	return false;
+}
+
+static bool require_view(const struct feature_env *env, struct admin_request *request)
+{
+	return (*env->cluster && *env->view) ||
+	       refuse_request(request, 503, "this member is starting; try again");
+}
+
+static uint64_t query_revision_id(const struct admin_request *request)
+{
+	uint64_t id;
+
+	return hex_read(span_str(admin_query(request, "id")), (uint8_t *)&id, sizeof(id))
+		       ? be64toh(id)
+		       : 0;
+}
+
+/* ---- submitting ---- */
+
+static bool check_author(const struct rollout *rollout, struct admin_request *request,
+			 const struct revision *revision)
+{
+	int64_t wall_s = loop_wall_s(rollout->env->loop);
+
+	if (member_ids_contain((*rollout->env->view)->evicted, &revision->author.id))
+		return refuse_request(request, 403, "the key of operator %s has been revoked",
+				      revision->author.name);
+	if (wall_s > revision->author.not_after_s)
+		return refuse_request(request, 403, "the key of operator %s has expired",
+				      revision->author.name);
+	return true;
+}
+
+static bool check_chain(const struct rollout *rollout, struct admin_request *request,
+			const struct revision *revision)
+{
+	const struct rollout_log *log = &rollout->log;
+	const struct rollout_entry *known = rollout_log_find(log, revision->id),
+				   *head = rollout_log_head(log);
+	const struct rollout_entry *active = rollout_log_active(log, rollout_now(rollout)),
+				   *plan = rollout_log_plan(log);
+
+	if (known)
+		return refuse_request(
+			request, 409,
+			"revision %" PRIu32
+			" is a replay: it was already submitted, and its state is %s; to return to "
+			"it, use rollout undo or apply its directory again",
+			revision->number, rollout_log_state(log, known, rollout_now(rollout)));
+	if (active && !active->revision.plan_serial)
+		return refuse_request(
+			request, 409,
+			"the rollout of revision %" PRIu32
+			" by %s is in progress; wait for it, or stop it with rollout undo",
+			active->revision.number, active->revision.author.name);
+	if (revision->parent != (head ? head->revision.id : 0))
+		return refuse_request(request, 409,
+				      "the revision has a stale parent, so it is outdated or a "
+				      "replay: the cluster now runs revision %" PRIu32
+				      "; update the directory and apply it again",
+				      head ? head->revision.number : 0);
+	if (revision->number != rollout_log_next_number(log))
+		return refuse_request(request, 409,
+				      "revision %" PRIu32
+				      " is outdated or a replay: the next number is %" PRIu32
+				      "; apply the directory again",
+				      revision->number, rollout_log_next_number(log));
+	if (loop_wall_s(rollout->env->loop) - revision->created_s > MAX_REVISION_AGE_S)
+		return refuse_request(request, 409,
+				      "the revision was signed more than 7 days ago; check the "
+				      "clocks, and apply the directory again");
+	if (rollout->coordinator ||
+	    (revision->plan_serial && plan && plan->revision.number == revision->number &&
+	     plan->revision.plan_serial >= revision->plan_serial))
+		return refuse_request(request, 503,
+				      "the members are checking another plan; try again");
+	return true;
+}
+
+/* Members that miss a rollout load it later all at once, so some edge must try it first. */
+static bool check_reach(const struct rollout *rollout, struct admin_request *request,
+			const struct revision *revision)
+{
+	const struct view *view = *rollout->env->view;
+	bool is_unsure = view->is_incomplete ||
+			 (rollout->is_starting && rollout->env->role == ROLE_GTM) ||
+			 !replication_is_synced(rollout->replication);
+	size_t n_live = 0, n_dead = 0;
+
+	for (size_t i = 0; i < view->n_members; i++) {
+		const struct view_member *member = &view->members[i];
+
+		is_unsure |=
+			member->is_cached && member_is_live(member->state) && !revision->is_forced;
+		if (rollout_member_role(member) == ROLE_EDGE &&
+		    member->records[RECORD_ROLLOUT].len > 0) {
+			n_live += member_is_known_live(member);
+			n_dead += member->state == MEMBER_DEAD;
+		}
+	}
+	if (view->is_regional)
+		return refuse_request(
+			request, 409,
+			"this edge knows only its own region, so it cannot coordinate a rollout");
+	if (is_unsure)
+		return refuse_request(request, 503,
+				      "%s is still learning the state of the cluster; try again",
+				      rollout->env->node->name);
+	if (n_live == 0 && n_dead > 0 && !revision->is_forced && !revision->plan_serial)
+		return refuse_request(
+			request, 409,
+			"none of the %zu edges is reachable from %s, so they would all load the "
+			"revision untried when they return; wait for them, or use --force",
+			n_dead, rollout->env->node->name);
+	return true;
+}
+
+static bool check_recipient(const struct rollout *rollout, struct admin_request *request,
+			    const struct revision *revision)
+{
+	uint8_t key[CRYPTO_KEY_BYTES];
+
+	sign_key_public(cluster_member_key(*rollout->env->cluster), key);
+	if (memcmp(key, revision->coordinator_key, sizeof(key)) != 0)
+		return refuse_request(request, 409,
+				      "the revision names another member than %s as its "
+				      "coordinator; apply the directory again",
+				      rollout->env->node->name);
+	if (!bundle_store_has(rollout->env->state_dir, &revision->bundle))
+		return refuse_request(
+			request, 422,
+			"the bundle that the revision names has not been uploaded; if one was, it "
+			"does not match the signed hash, and is forged or damaged");
+	return true;
+}
+
+static void submit_revision(struct rollout *rollout, struct admin_request *request)
+{
+	char error[ROLLOUT_ERROR_MAX];
+	struct revision revision;
+
+	if (!revision_open(rollout->log.ca_public, request->body, &revision, error)) {
+		admin_fail(request, 422, error);
+		return;
+	}
+	bool is_accepted = check_author(rollout, request, &revision) &&
+			   check_chain(rollout, request, &revision) &&
+			   check_reach(rollout, request, &revision) &&
+			   check_recipient(rollout, request, &revision);
+	request->skips_audit = revision.plan_serial != 0 || request->status == 503;
+	if (!is_accepted)
+		return;
+	int r = coordinator_start(rollout, &revision, request->body);
+	if (r < 0)
+		(void)refuse_request(request, 500, "cannot start the rollout: %s", err_text(r));
+	else
+		admin_reply_json(
+			request,
+			rollout_entry_json(rollout, rollout_log_find(&rollout->log, revision.id)));
+}
+
+/* ---- routes ---- */
+
+static void serve_rollout(struct admin_request *request, void *arg)
+{
+	struct rollout *rollout = arg;
+
+	if (!require_view(rollout->env, request))
+		return;
+	if (request->method == ADMIN_POST) {
+		submit_revision(rollout, request);
+		return;
+	}
+	json_t *json = rollout_state_json(rollout, admin_query(request, "history") != NULL);
+	if (admin_query(request, "id"))
+		json_object_set_new(
+			json, "rollout",
+			rollout_entry_json(rollout, rollout_log_find(&rollout->log,
+								     query_revision_id(request))));
+	admin_reply_json(request, json);
+}
+
+static void serve_rollout_abort(struct admin_request *request, void *arg)
+{
+	struct rollout *rollout = arg;
+	uint64_t id = query_revision_id(request);
+
+	if (!rollout->coordinator || coordinator_revision(rollout->coordinator)->id != id) {
+		admin_fail(request, 409,
+			   "this member is not running that rollout; it has ended, or will be "
+			   "abandoned within 30 s");
+		return;
+	}
+	coordinator_abort(rollout->coordinator, "stopped by %s", request->caller.actor);
+	admin_reply_json(request, rollout_entry_json(rollout, rollout_log_find(&rollout->log, id)));
+}
+
+/* The report quotes the configuration. Other members have the bundle anyway. */
+static void serve_rollout_check(struct admin_request *request, void *arg)
+{
+	const struct local_revision *local = &((const struct rollout *)arg)->local;
+
+	if (!request->caller.may_change && !request->caller.member) {
+		admin_fail(
+			request, 403,
+			"reading a check's report needs write permission, such as an operator key");
+		return;
+	}
+	json_t *json =
+		json_pack("{s:o, s:s}", "attempt", json_sprintf(REVISION_ID_FMT, local->attempt),
+			  "result", rollout_result_name(local->result));
+	if (request->caller.member)
+		json_set_span(json, "messages",
+			      span_first(span_str(json_string_value(
+						 json_object_get(local->report, "messages"))),
+					 BRIEF_MESSAGE_BYTES));
+	else
+		json_object_update(json, local->report);
+	admin_reply_json(request, json);
+}
+
+int rollout_add_routes(struct rollout *rollout)
+{
+	struct admin *admin = rollout->env->admin;
+	int r = admin_route_add(admin, "/rollout", ADMIN_GET | ADMIN_POST, serve_rollout, rollout,
+				state_help);
+
+	if (r == 0)
+		r = admin_route_add(admin, "/rollout/abort", ADMIN_POST, serve_rollout_abort,
+				    rollout, "rolls back the running rollout ?id=");
+	if (r == 0)
+		r = admin_route_add(admin, "/rollout/check", ADMIN_GET, serve_rollout_check,
+				    rollout,
+				    "this member's errors and changes for the latest revision");
+	if (r < 0)
+		return err_pass(r);
+	admin_route_share(admin, "/rollout", 0);
+	admin_route_share(admin, "/rollout/check", 0);
+	return 0;
+}
+
+static void serve_unmanaged_rollout(struct admin_request *request, void *arg)
+{
+	const struct feature_env *env = arg;
+
+	if (!env->cluster_conf)
+		admin_fail(request, 409, "rollouts need a cluster, and this member is standalone");
+	else if (request->method == ADMIN_POST)
+		admin_fail(
+			request, 409,
+			"this member is managed by plain files; its file has no `rollout` section");
+	else if (require_view(env, request))
+		admin_reply_json(request, rollout_view_json(env));
+}
+
+int rollout_add_unmanaged_route(const struct feature_env *env)
+{
+	int r = admin_route_add(env->admin, "/rollout", ADMIN_GET | ADMIN_POST,
+				serve_unmanaged_rollout, (void *)(uintptr_t)env, state_help);
+
+	if (r == 0)
+		admin_route_share(env->admin, "/rollout", 0);
+	return err_pass(r);
+}
