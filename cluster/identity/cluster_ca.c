@@ -189,12 +189,14 @@ static int check_cert_request(const struct cert_request *request, char *reterr)
 	return err_new(-EINVAL);
 }
 
-static int member_public_key(const char *dir, uint8_t ret_public[CRYPTO_KEY_BYTES], char *reterr)
+int member_key_ensure(const char *dir, uint8_t ret_public[CRYPTO_KEY_BYTES], char *reterr)
 {
 	uint8_t seed[CRYPTO_KEY_BYTES] = { 0 };
 	struct sign_key *key = NULL;
-	int r = create_key_file(dir, IDENTITY_KEY_FILE, seed, reterr);
+	int r = ca_mkdir_parents(dir, reterr);
 
+	if (r == 0)
+		r = create_key_file(dir, IDENTITY_KEY_FILE, seed, reterr);
 	if (r == -EEXIST)
 		r = read_key_file(dir, IDENTITY_KEY_FILE, seed, reterr);
 	if (r == 0)
@@ -252,9 +254,7 @@ int ca_admit(const char *dir, const char *member_dir, const struct cert_request 
 	snprintf(certificate.region, sizeof(certificate.region), "%s", request->region);
 	r = next_serial(dir, &certificate.serial, reterr);
 	if (r == 0)
-		r = ca_mkdir_parents(member_dir, reterr);
-	if (r == 0)
-		r = member_public_key(member_dir, certificate.public_key, reterr);
+		r = member_key_ensure(member_dir, certificate.public_key, reterr);
 	if (r == 0)
 		r = issue_member_cert(dir, member_dir, &certificate, reterr);
 	if (r < 0)

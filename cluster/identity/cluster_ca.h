@@ -56,6 +56,9 @@ struct cert_request {
 int ca_admit(const char *dir, const char *member_dir, const struct cert_request *request,
 	     struct member_id *ret_id, char *reterr);
 
+/* Creates the identity directory and the member's key, unless they exist. Errors: -EACCES, … */
+int member_key_ensure(const char *dir, uint8_t ret_public[CRYPTO_KEY_BYTES], char *reterr);
+
 /* Adds the member to the eviction list and returns the list. A member that is already on it is no
  * error, so that an undelivered list can be sent again. Errors: -ENOSPC, -ENOENT, -EACCES, … */
 int ca_evict(const char *dir, const struct member_id *id, struct evictions *ret_evictions,

@@ -20,7 +20,8 @@ void join_token_print(const struct join_token *token, struct buf *out)
 
 bool join_token_parse(struct span text, struct join_token *ret_token)
 {
-	const struct span edge = SPAN_LIT("meridian-join-edge-"), gtm = SPAN_LIT("meridian-join-gtm-");
+	const struct span edge = SPAN_LIT("meridian-join-edge-"),
+			  gtm = SPAN_LIT("meridian-join-gtm-");
 	const size_t pin_len = 2UL * CRYPTO_KEY_BYTES;
 
 	text = span_skip_bom(text);

@@ -5,6 +5,7 @@
  */
 #include <fcntl.h>
 #include <libgen.h>
+#include <limits.h>
 #include <netdb.h>
 #include <pwd.h>
 #include <spawn.h>
@@ -29,7 +30,8 @@ static int read_join_token(struct join *join, const char *option, struct buf *te
 	int r = 0;
 
 	if (!given)
-		return command_fail(join->ctl, COMMAND_USAGE, "no token; pass --token, or set MERIDIAN_JOIN_TOKEN");
+		return command_fail(join->ctl, COMMAND_USAGE,
+				    "no token; pass --token, or set MERIDIAN_JOIN_TOKEN");
 	if (strcmp(given, "-") == 0) {
 		for (int c; !text->failed && (c = getchar()) != EOF;)
 			buf_add_byte(text, (uint8_t)c);
@@ -39,12 +41,16 @@ static int read_join_token(struct join *join, const char *option, struct buf *te
 		buf_add_str(text, given);
 	}
 	if (r < 0)
-		return command_fail(join->ctl, COMMAND_FAILED, "cannot read the token from %s: %s", given + 1, err_text(r));
+		return command_fail(join->ctl, COMMAND_FAILED, "cannot read the token from %s: %s",
+				    given + 1, err_text(r));
 	join->token_text = buf_span(text);
 	join->token.role = ROLE_GTM;
-	join->is_bootstrap = text->len && memmem(text->at, text->len, BOOTSTRAP_TOKEN_PREFIX, strlen(BOOTSTRAP_TOKEN_PREFIX));
+	join->is_bootstrap = text->len && memmem(text->at, text->len, BOOTSTRAP_TOKEN_PREFIX,
+						 strlen(BOOTSTRAP_TOKEN_PREFIX));
 	if (!join->is_bootstrap && !join_token_parse(join->token_text, &join->token))
-		return command_fail(join->ctl, COMMAND_USAGE, "this is not a complete join token; pass the output of meridianctl token create, or @FILE");
+		return command_fail(join->ctl, COMMAND_USAGE,
+				    "this is not a complete join token; pass the output of "
+				    "meridianctl token create, or @FILE");
 	return COMMAND_OK;
 }
 
@@ -57,9 +63,15 @@ static int read_join_names(struct join *join, const struct join_options *options
 	for (char *c = host; *c; c++)
 		*c = (char)(*c >= 'A' && *c <= 'Z' ? *c - 'A' + 'a' : *c);
 	const char *name = options->name ? options->name : host;
-	const char *region = options->region ? options->region : join->is_bootstrap ? "control" : "";
-	if (!certificate_name_ok(span_str(name)) || (region[0] && !certificate_name_ok(span_str(region))))
-		return command_fail(join->ctl, COMMAND_USAGE, "--name and --region take 1 to 63 of a-z, 0-9, '-', '_' and '.'; found '%s' and '%s'", name, region);
+	const char *region = options->region      ? options->region
+			     : join->is_bootstrap ? "control"
+						  : "";
+	if (!certificate_name_ok(span_str(name)) ||
+	    (region[0] && !certificate_name_ok(span_str(region))))
+		return command_fail(join->ctl, COMMAND_USAGE,
+				    "--name and --region take 1 to 63 of a-z, 0-9, '-', '_' and "
+				    "'.'; found '%s' and '%s'",
+				    name, region);
 	snprintf(join->name, sizeof(join->name), "%.63s", name);
 	snprintf(join->region, sizeof(join->region), "%.63s", region);
 	return COMMAND_OK;
@@ -75,7 +87,8 @@ static bool find_source_address(const char *host, struct addr *ret_addr)
 		return false;
 	CLEANUP(fd_drop) int fd = socket(found->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	*ret_addr = (struct addr){ .len = sizeof(ret_addr->v6) };
-	bool is_found = fd >= 0 && connect(fd, found->ai_addr, found->ai_addrlen) == 0 && getsockname(fd, &ret_addr->any, &ret_addr->len) == 0;
+	bool is_found = fd >= 0 && connect(fd, found->ai_addr, found->ai_addrlen) == 0 &&
+			getsockname(fd, &ret_addr->any, &ret_addr->len) == 0;
 	freeaddrinfo(found);
 	return is_found;
 }
@@ -87,23 +100,34 @@ static bool address_is_local(const struct addr *addr)
 	return fd >= 0 && bind(fd, &addr->any, addr->len) == 0;
 }
 
-static int read_join_addresses(struct join *join, const char *gtm, const struct join_options *options)
+static int read_join_addresses(struct join *join, const char *gtm,
+			       const struct join_options *options)
 {
 	char host[NI_MAXHOST];
 	struct addr parsed;
 
 	gtm += span_starts(span_str(gtm), SPAN_LIT("cluster://")) ? strlen("cluster://") : 0;
-	bool is_bare_v6 = addr_parse_ip(span_str(gtm), &parsed) && strchr(gtm, ':') && gtm[0] != '[';
-	snprintf(join->gtm, sizeof(join->gtm), "cluster://%s%.256s%s", is_bare_v6 ? "[" : "", gtm, is_bare_v6 ? "]" : "");
-	snprintf(host, sizeof(host), "%.*s", (int)strcspn(gtm + (gtm[0] == '['), is_bare_v6 || gtm[0] == '[' ? "]" : ":"), gtm + (gtm[0] == '['));
-	const char *address = options->address ? options->address : join->is_bootstrap ? host : NULL;
-	if ((address && (!addr_parse_ip(span_str(address), &join->address) || addr_is_any(&join->address))) ||
+	bool is_bare_v6 =
+		addr_parse_ip(span_str(gtm), &parsed) && strchr(gtm, ':') && gtm[0] != '[';
+	snprintf(join->gtm, sizeof(join->gtm), "cluster://%s%.256s%s", is_bare_v6 ? "[" : "", gtm,
+		 is_bare_v6 ? "]" : "");
+	snprintf(host, sizeof(host), "%.*s",
+		 (int)strcspn(gtm + (gtm[0] == '['), is_bare_v6 || gtm[0] == '[' ? "]" : ":"),
+		 gtm + (gtm[0] == '['));
+	const char *address = options->address     ? options->address
+			      : join->is_bootstrap ? host
+						   : NULL;
+	if ((address &&
+	     (!addr_parse_ip(span_str(address), &join->address) || addr_is_any(&join->address))) ||
 	    (options->listen && !addr_parse_ip(span_str(options->listen), &join->listen)))
-		return command_fail(join->ctl, COMMAND_USAGE, "--address, --listen and the first GTM's own address must be IP addresses");
+		return command_fail(
+			join->ctl, COMMAND_USAGE,
+			"--address, --listen and the first GTM's own address must be IP addresses");
 	if (!options->listen && address && address_is_local(&join->address))
 		join->listen = join->address;
 	else if (!options->listen && !find_source_address(host, &join->listen))
-		return command_fail(join->ctl, COMMAND_UNREACHABLE, "cannot resolve %s, or there is no route to it", host);
+		return command_fail(join->ctl, COMMAND_UNREACHABLE,
+				    "cannot resolve %s, or there is no route to it", host);
 	if (!address)
 		join->address = join->listen;
 	return COMMAND_OK;
@@ -116,14 +140,18 @@ static int choose_join_paths(struct join *join, const char *directory)
 	join->is_packaged = !directory;
 	if (!directory) {
 		if (geteuid() != 0 || access("/run/systemd/system", F_OK) != 0)
-			return command_fail(join->ctl, COMMAND_FAILED, "setting up the service needs root and systemd; without them, pass --directory");
+			return command_fail(join->ctl, COMMAND_FAILED,
+					    "setting up the service needs root and systemd; "
+					    "without them, pass --directory");
 		snprintf(join->state_dir, sizeof(join->state_dir), "/var/lib/meridian-%s", role);
 		snprintf(join->file, sizeof(join->file), "/etc/meridian/%s.yaml", role);
 	} else {
 		(void)mkdir(directory, 0700);
 		CLEANUP(free_drop) char *real = realpath(directory, NULL);
 		if (!real || strlen(real) >= sizeof(join->state_dir))
-			return command_fail(join->ctl, COMMAND_FAILED, "cannot use the directory %s: %s", directory, err_text(real ? -ENAMETOOLONG : -errno));
+			return command_fail(join->ctl, COMMAND_FAILED,
+					    "cannot use the directory %s: %s", directory,
+					    err_text(real ? -ENAMETOOLONG : -errno));
 		memcpy(join->state_dir, real, strlen(real) + 1);
 		snprintf(join->file, sizeof(join->file), "%s/%s.yaml", join->state_dir, role);
 	}
@@ -146,8 +174,11 @@ static bool run_quietly(union program_words words)
 	pid_t pid = 0;
 
 	posix_spawn_file_actions_init(&actions);
-	bool has_run = posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, "/dev/null", O_WRONLY, 0) == 0 &&
-		       posix_spawnp(&pid, words.argv[0], &actions, NULL, words.argv, environ) == 0 && waitpid(pid, &status, 0) == pid;
+	bool has_run =
+		posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, "/dev/null", O_WRONLY,
+						 0) == 0 &&
+		posix_spawnp(&pid, words.argv[0], &actions, NULL, words.argv, environ) == 0 &&
+		waitpid(pid, &status, 0) == pid;
 	posix_spawn_file_actions_destroy(&actions);
 	return has_run && status == 0;
 }
@@ -158,7 +189,8 @@ static int enrol_as_user(struct join *join, const struct passwd *user)
 	char data[SMALL_FILE_PATH_MAX];
 
 	if (user && (setegid(user->pw_gid) < 0 || seteuid(user->pw_uid) < 0))
-		return command_fail(join->ctl, COMMAND_FAILED, "cannot become the user %s", user->pw_name);
+		return command_fail(join->ctl, COMMAND_FAILED, "cannot become the user %s",
+				    user->pw_name);
 	int status = join_enrol(join);
 	if (small_file_path(join->state_dir, "data", data) == 0)
 		(void)mkdir(data, 0750);
@@ -183,11 +215,18 @@ static int install_local_file(struct join *join, const char *program, const stru
 		r = -errno;
 	if (r == 0 && !run_quietly((union program_words){ { program, "--check", next } })) {
 		(void)unlink(next);
-		return command_fail(join->ctl, COMMAND_CONFIG, "%s rejects the cluster's configuration on this host; correct the errors above, and run this command again", program);
+		return command_fail(join->ctl, COMMAND_CONFIG,
+				    "%s rejects the cluster's configuration on this host; correct "
+				    "the errors above, and run this command again",
+				    program);
 	}
-	if (r == 0 && ((link(join->file, old) < 0 && errno != ENOENT) || rename(next, join->file) < 0))
+	if (r == 0 &&
+	    ((link(join->file, old) < 0 && errno != ENOENT) || rename(next, join->file) < 0))
 		r = -errno;
-	return r < 0 ? command_fail(join->ctl, COMMAND_FAILED, "cannot write %s, or keep the existing file as %s: %s", join->file, old, err_text(r)) : COMMAND_OK;
+	return r < 0 ? command_fail(join->ctl, COMMAND_FAILED,
+				    "cannot write %s, or keep the existing file as %s: %s",
+				    join->file, old, err_text(r))
+		     : COMMAND_OK;
 }
 
 static void print_joined(const struct join *join, bool was_done)
@@ -197,13 +236,23 @@ static void print_joined(const struct join *join, bool was_done)
 	char ip[IP_TEXT_MAX];
 
 	if (ctl->as_json) {
-		CLEANUP(json_drop) json_t *json = json_pack("{s:s, s:s, s:s, s:s, s:b}", "name", join->name, "region", join->region, "role", role, "file", join->file, "enrolled", !was_done);
+		CLEANUP(json_drop)
+		json_t *json = json_pack("{s:s, s:s, s:s, s:s, s:b}", "name", join->name, "region",
+					 join->region, "role", role, "file", join->file, "enrolled",
+					 !was_done);
 		command_print_json(ctl, json);
 	} else if (was_done) {
-		buf_printf(&ctl->out, "%s is already a member; its local file is %s\n", join->name, join->file);
+		buf_printf(&ctl->out, "%s is already a member; its local file is %s\n", join->name,
+			   join->file);
 	} else {
-		buf_printf(&ctl->out, "%s has joined as %s in %s, with the address %s; its local file is %s\n%s", join->name, role, join->region, addr_ip_text(&join->address, ip), join->file,
-			   join->revision ? "" : "The cluster has no configuration yet: run meridianctl rollout apply.\n");
+		buf_printf(
+			&ctl->out,
+			"%s has joined as %s in %s, with the address %s; its local file is %s\n%s",
+			join->name, role, join->region, addr_ip_text(&join->address, ip),
+			join->file,
+			join->revision ? ""
+				       : "The cluster has no configuration yet: run meridianctl "
+					 "rollout apply.\n");
 	}
 	(void)command_flush(ctl);
 }
@@ -218,7 +267,10 @@ static int set_up_and_start(struct join *join, bool no_start)
 		snprintf(program, sizeof(program), "%s", unit);
 	const struct passwd *user = join->is_packaged ? getpwnam(unit) : NULL;
 	if (join->is_packaged && !user)
-		return command_fail(join->ctl, COMMAND_FAILED, "the user %s does not exist; install the package, or pass --directory", unit);
+		return command_fail(
+			join->ctl, COMMAND_FAILED,
+			"the user %s does not exist; install the package, or pass --directory",
+			unit);
 	bool was_done = join_is_done(join);
 	int status = was_done ? COMMAND_OK : enrol_as_user(join, user);
 	if (status == COMMAND_OK)
@@ -233,11 +285,14 @@ static int set_up_and_start(struct join *join, bool no_start)
 
 		unsetenv("MERIDIAN_JOIN_TOKEN");
 		execvp(program, words.argv);
-		return command_fail(join->ctl, COMMAND_FAILED, "cannot run %s: %s", program, err_text(-errno));
+		return command_fail(join->ctl, COMMAND_FAILED, "cannot run %s: %s", program,
+				    err_text(-errno));
 	}
 	if (!run_quietly((union program_words){ { "systemctl", "enable", "--quiet", unit } }) ||
-	    !run_quietly((union program_words){ { "systemctl", was_done ? "start" : "restart", unit } }))
-		return command_fail(join->ctl, COMMAND_FAILED, "%s did not start; see journalctl -u %s", unit, unit);
+	    !run_quietly(
+		    (union program_words){ { "systemctl", was_done ? "start" : "restart", unit } }))
+		return command_fail(join->ctl, COMMAND_FAILED,
+				    "%s did not start; see journalctl -u %s", unit, unit);
 	return COMMAND_OK;
 }
 
@@ -245,8 +300,10 @@ static int cmd_join(struct ctl *ctl, int argc, char **argv)
 {
 	struct join_options given = { .token = NULL };
 	const struct command_option options[] = {
-		{ "token", &given.token, NULL }, { "name", &given.name, NULL }, { "region", &given.region, NULL }, { "address", &given.address, NULL },
-		{ "listen", &given.listen, NULL }, { "directory", &given.directory, NULL }, { "no-start", NULL, &given.no_start }, { .name = NULL },
+		{ "token", &given.token, NULL },       { "name", &given.name, NULL },
+		{ "region", &given.region, NULL },     { "address", &given.address, NULL },
+		{ "listen", &given.listen, NULL },     { "directory", &given.directory, NULL },
+		{ "no-start", NULL, &given.no_start }, { .name = NULL },
 	};
 	CLEANUP(secret_buf_fini) struct buf token;
 	struct join join = { .ctl = ctl };

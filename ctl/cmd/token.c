@@ -28,7 +28,8 @@ static int print_new_token(struct ctl *ctl, struct join_token *token, json_t *an
 
 	buf_init(&text, 256);
 	if (!hex_read(span_str(string_at(answer, "cluster")), token->ca_public, CRYPTO_KEY_BYTES))
-		return command_fail(ctl, COMMAND_FAILED, "the GTM's answer does not name its cluster");
+		return command_fail(ctl, COMMAND_FAILED,
+				    "the GTM's answer does not name its cluster");
 	if (ctl->api.signer) /* a member that relays the answer cannot replace the pin */
 		memcpy(token->ca_public, ctl->api.signer->ca_public, CRYPTO_KEY_BYTES);
 	join_token_print(token, &text);
@@ -43,7 +44,11 @@ static int print_new_token(struct ctl *ctl, struct join_token *token, json_t *an
 static int cmd_token_create(struct ctl *ctl, int argc, char **argv)
 {
 	const char *role = NULL, *region = NULL, *ttl = "24h", *forget = NULL;
-	const struct command_option options[] = { { "role", &role, NULL }, { "region", &region, NULL }, { "ttl", &ttl, NULL }, { "forget-after", &forget, NULL }, { .name = NULL } };
+	const struct command_option options[] = { { "role", &role, NULL },
+						  { "region", &region, NULL },
+						  { "ttl", &ttl, NULL },
+						  { "forget-after", &forget, NULL },
+						  { .name = NULL } };
 	CLEANUP(json_drop) json_t *answer = NULL;
 	CLEANUP(buf_fini) struct buf path;
 	char hash[JOIN_HASH_TEXT];
@@ -56,13 +61,21 @@ static int cmd_token_create(struct ctl *ctl, int argc, char **argv)
 	struct join_token token = { .role = strcasecmp(role, "gtm") == 0 ? ROLE_GTM : ROLE_EDGE };
 	if (strcasecmp(role, join_role_name(token.role)) != 0)
 		return command_fail(ctl, COMMAND_USAGE, "--role: expected edge or gtm");
-	if (crypto_random(token.secret, sizeof(token.secret)) < 0 || join_secret_hash(token.secret, hash) < 0)
+	if (crypto_random(token.secret, sizeof(token.secret)) < 0 ||
+	    join_secret_hash(token.secret, hash) < 0)
 		return command_fail(ctl, COMMAND_FAILED, "cannot generate a secret");
 	buf_printf(&path, "/tokens?role=%s&hash=%s", join_role_name(token.role), hash);
 	path_add(&path, "region", region);
-	if (!add_seconds(&path, "ttl_s", ttl) || !add_seconds(&path, "forget_after_s", forget ? forget : token.role == ROLE_GTM ? "24h" : "5m"))
-		return command_fail(ctl, COMMAND_USAGE, "--ttl and --forget-after take a duration, such as 10m or 24h");
-	int status = command_send(ctl, &(struct api_request){ .path = buf_text(&path), .method = "POST", .at = "@gtm" }, &answer);
+	if (!add_seconds(&path, "ttl_s", ttl) || !add_seconds(&path, "forget_after_s",
+							      forget                   ? forget
+							      : token.role == ROLE_GTM ? "24h"
+										       : "5m"))
+		return command_fail(ctl, COMMAND_USAGE,
+				    "--ttl and --forget-after take a duration, such as 10m or 24h");
+	int status = command_send(
+		ctl,
+		&(struct api_request){ .path = buf_text(&path), .method = "POST", .at = "@gtm" },
+		&answer);
 	return status == COMMAND_OK ? print_new_token(ctl, &token, answer) : status;
 }
 
@@ -98,12 +111,16 @@ static int revoke_join_token(struct ctl *ctl, const char *id)
 	if (join_token_parse(span_str(id), &token) && join_secret_hash(token.secret, hash) == 0)
 		id = hash;
 	else if (strlen(id) != JOIN_ID_DIGITS)
-		return command_fail(ctl, COMMAND_USAGE, "expected a token, or its ID from meridianctl token list");
+		return command_fail(ctl, COMMAND_USAGE,
+				    "expected a token, or its ID from meridianctl token list");
 	buf_init(&path, COMMAND_MAX_PATH_BYTES);
 	buf_add_str(&path, "/tokens");
 	path_add(&path, "id", id);
-	return command_do(ctl, &(struct api_request){ .path = buf_text(&path), .method = "DELETE", .at = "@gtm" },
-			  "token %.*s is revoked; members that joined with it stay in the cluster", JOIN_ID_DIGITS, id);
+	return command_do(
+		ctl,
+		&(struct api_request){ .path = buf_text(&path), .method = "DELETE", .at = "@gtm" },
+		"token %.*s is revoked; members that joined with it stay in the cluster",
+		JOIN_ID_DIGITS, id);
 }
 
 static int cmd_token(struct ctl *ctl, int argc, char **argv)
@@ -115,8 +132,10 @@ static int cmd_token(struct ctl *ctl, int argc, char **argv)
 	if (command_options(ctl, command_no_options, &argc, argv) != COMMAND_OK)
 		return COMMAND_USAGE;
 	if (argc == 2 && strcmp(argv[1], "list") == 0)
-		return command_show(ctl, &(struct api_request){ .path = "/tokens", .at = "@gtm" }, &view);
-	return argc == 3 && strcmp(argv[1], "revoke") == 0 ? revoke_join_token(ctl, argv[2]) : command_usage(ctl);
+		return command_show(ctl, &(struct api_request){ .path = "/tokens", .at = "@gtm" },
+				    &view);
+	return argc == 3 && strcmp(argv[1], "revoke") == 0 ? revoke_join_token(ctl, argv[2])
+							   : command_usage(ctl);
 }
 
 /* clang-format off */

@@ -20,7 +20,9 @@ enum { RETRY_MS = 500, UNREACHABLE_MS = 30000, UNKNOWN_TOKEN_MS = 3000 };
 /* Takes ownership of `body`. */
 static int post_enrol(struct join *join, json_t *body, json_t **ret_answer)
 {
-	const struct api_endpoint endpoint = { .admin = join->gtm, .ca_public = join->token.ca_public, .server_roles = ROLE_GTM };
+	const struct api_endpoint endpoint = { .admin = join->gtm,
+					       .ca_public = join->token.ca_public,
+					       .server_roles = ROLE_GTM };
 	char secret[2 * JOIN_SECRET_BYTES + 1];
 	CLEANUP(secret_buf_fini) struct buf text;
 	struct api_response answer;
@@ -31,7 +33,9 @@ static int post_enrol(struct join *join, json_t *body, json_t **ret_answer)
 	buf_init(&text, SMALL_FILE_PATH_MAX);
 	json_into(&text, body);
 	json_decref(body);
-	const struct api_request request = { .path = "/enrol", .method = "POST", .body = buf_span(&text) };
+	const struct api_request request = { .path = "/enrol",
+					     .method = "POST",
+					     .body = buf_span(&text) };
 	for (;;) {
 		join->ctl->send(&endpoint, &request, &answer);
 		if (answer.r == 0) {
@@ -39,12 +43,19 @@ static int post_enrol(struct join *join, json_t *body, json_t **ret_answer)
 			return COMMAND_OK;
 		}
 		json_decref(answer.json);
-		int64_t patience_ms = answer.r == -EHOSTUNREACH || answer.status == 503 ? UNREACHABLE_MS : answer.status == 404 ? UNKNOWN_TOKEN_MS : 0;
+		int64_t patience_ms = answer.r == -EHOSTUNREACH || answer.status == 503
+					      ? UNREACHABLE_MS
+				      : answer.status == 404 ? UNKNOWN_TOKEN_MS
+							     : 0;
 		if (mono_diff_ms(mono_read(), began) >= patience_ms)
 			break;
 		nanosleep(&(struct timespec){ .tv_nsec = RETRY_MS * NS_PER_MS }, NULL);
 	}
-	return command_fail(join->ctl, answer.r == -EHOSTUNREACH ? COMMAND_UNREACHABLE : answer.r == -EACCES || answer.status == 404 ? COMMAND_FORBIDDEN : COMMAND_FAILED, "%s", answer.error);
+	return command_fail(join->ctl,
+			    answer.r == -EHOSTUNREACH                     ? COMMAND_UNREACHABLE
+			    : answer.r == -EACCES || answer.status == 404 ? COMMAND_FORBIDDEN
+									  : COMMAND_FAILED,
+			    "%s", answer.error);
 }
 
 static bool add_base64_field(struct buf *out, const json_t *answer, const char *key)
@@ -66,13 +77,17 @@ static int save_identity_part(struct join *join, const char *name, struct span b
 
 	if (r == 0)
 		r = state_file_save(identity_file_kind(name), path, bytes);
-	return r < 0 ? command_fail(join->ctl, COMMAND_FAILED, "cannot write %s/%s: %s", join->identity, name, err_text(r)) : COMMAND_OK;
+	return r < 0 ? command_fail(join->ctl, COMMAND_FAILED, "cannot write %s/%s: %s",
+				    join->identity, name, err_text(r))
+		     : COMMAND_OK;
 }
 
 static int save_answer_parts(struct join *join, const json_t *answer)
 {
-	static const char *const parts[][2] = { { "certificate", IDENTITY_CERTIFICATE_FILE }, { "keyring", IDENTITY_KEYRING_FILE },
-						{ "evictions", IDENTITY_EVICTIONS_FILE }, { "issuer", ISSUER_KEY_FILE } };
+	static const char *const parts[][2] = { { "certificate", IDENTITY_CERTIFICATE_FILE },
+						{ "keyring", IDENTITY_KEYRING_FILE },
+						{ "evictions", IDENTITY_EVICTIONS_FILE },
+						{ "issuer", ISSUER_KEY_FILE } };
 	int status = COMMAND_OK;
 
 	for (size_t i = 0; status == COMMAND_OK && i < ARRAY_LEN(parts); i++) {
@@ -93,12 +108,17 @@ static int download_head(struct join *join, const struct bundle_id *id, struct b
 	while (bytes->len < id->n_bytes) {
 		CLEANUP(json_drop) json_t *answer = NULL;
 		size_t offset = bytes->len;
-		int status = post_enrol(join, json_pack("{s:s, s:I, s:I}", "bundle", hash, "size", (json_int_t)id->n_bytes, "offset", (json_int_t)offset), &answer);
+		int status =
+			post_enrol(join,
+				   json_pack("{s:s, s:I, s:I}", "bundle", hash, "size",
+					     (json_int_t)id->n_bytes, "offset", (json_int_t)offset),
+				   &answer);
 
 		if (status != COMMAND_OK)
 			return status;
 		if (!add_base64_field(bytes, answer, "data") || bytes->len == offset)
-			return command_fail(join->ctl, COMMAND_FAILED, "the GTM sent an invalid part of the configuration");
+			return command_fail(join->ctl, COMMAND_FAILED,
+					    "the GTM sent an invalid part of the configuration");
 	}
 	return COMMAND_OK;
 }
@@ -112,9 +132,11 @@ static int install_head(struct join *join, const json_t *answer)
 	rollout_log_init(&log, join->token.ca_public);
 	buf_init(&bytes, (size_t)BUNDLE_MAX_BYTES + 4);
 	if (add_base64_field(&bytes, answer, "log"))
-		(void)rollout_log_merge(&log, &(struct rollout_context){ .now = MONO_ZERO }, buf_span(&bytes), error);
+		(void)rollout_log_merge(&log, &(struct rollout_context){ .now = MONO_ZERO },
+					buf_span(&bytes), error);
 	if (error[0])
-		return command_fail(join->ctl, COMMAND_FAILED, "the GTM sent an invalid configuration: %s", error);
+		return command_fail(join->ctl, COMMAND_FAILED,
+				    "the GTM sent an invalid configuration: %s", error);
 	const struct rollout_entry *head = rollout_log_head(&log);
 	if (!head)
 		return COMMAND_OK;
@@ -128,7 +150,9 @@ static int install_head(struct join *join, const json_t *answer)
 	if (r == 0)
 		r = bundle_store_set_current(join->state_dir, &head->revision.bundle);
 	join->revision = head->revision.number;
-	return r < 0 ? command_fail(join->ctl, COMMAND_FAILED, "cannot write to %s: %s", join->state_dir, err_text(r)) : COMMAND_OK;
+	return r < 0 ? command_fail(join->ctl, COMMAND_FAILED, "cannot write to %s: %s",
+				    join->state_dir, err_text(r))
+		     : COMMAND_OK;
 }
 
 static int enrol_at_gtm(struct join *join, const uint8_t public_key[CRYPTO_KEY_BYTES])
@@ -137,7 +161,11 @@ static int enrol_at_gtm(struct join *join, const uint8_t public_key[CRYPTO_KEY_B
 	char key[2 * CRYPTO_KEY_BYTES + 1];
 
 	hex_write(span_of(public_key, CRYPTO_KEY_BYTES), key);
-	int status = post_enrol(join, json_pack("{s:s, s:s, s:s, s:s}", "role", join_role_name(join->token.role), "name", join->name, "region", join->region, "public_key", key), &answer);
+	int status = post_enrol(join,
+				json_pack("{s:s, s:s, s:s, s:s}", "role",
+					  join_role_name(join->token.role), "name", join->name,
+					  "region", join->region, "public_key", key),
+				&answer);
 	if (status != COMMAND_OK)
 		return status;
 	if (!certificate_name_ok(span_str(string_at(answer, "region"))))
@@ -171,10 +199,14 @@ static int enrol_first_gtm(struct join *join, const uint8_t public_key[CRYPTO_KE
 		r = issuer_key_issue(&issuer, &wanted, time(NULL), bytes, &len, error);
 	}
 	crypto_wipe(&keyring, sizeof(keyring));
-	int status = r < 0 ? command_fail(join->ctl, COMMAND_FAILED, "%s", error) : save_identity_part(join, IDENTITY_KEYRING_FILE, buf_span(&keyring_text));
+	int status =
+		r < 0 ? command_fail(join->ctl, COMMAND_FAILED, "%s", error)
+		      : save_identity_part(join, IDENTITY_KEYRING_FILE, buf_span(&keyring_text));
 	if (status == COMMAND_OK)
 		status = save_identity_part(join, ISSUER_KEY_FILE, buf_span(&issuer_text));
-	return status == COMMAND_OK ? save_identity_part(join, IDENTITY_CERTIFICATE_FILE, span_of(bytes, len)) : status;
+	return status == COMMAND_OK
+		       ? save_identity_part(join, IDENTITY_CERTIFICATE_FILE, span_of(bytes, len))
+		       : status;
 }
 
 int join_enrol(struct join *join)
@@ -184,5 +216,6 @@ int join_enrol(struct join *join)
 
 	if (member_key_ensure(join->identity, public_key, error) < 0)
 		return command_fail(join->ctl, COMMAND_FAILED, "%s", error);
-	return join->is_bootstrap ? enrol_first_gtm(join, public_key) : enrol_at_gtm(join, public_key);
+	return join->is_bootstrap ? enrol_first_gtm(join, public_key)
+				  : enrol_at_gtm(join, public_key);
 }

@@ -13,14 +13,15 @@ struct join {
 	struct span token_text;
 	struct join_token token; /* from a bootstrap token: only the role */
 	bool is_bootstrap;
-	char gtm[300];  /* "cluster://HOST:PORT" */
+	char gtm[300]; /* "cluster://HOST:PORT" */
 	char name[VIEW_NAME_MAX], region[VIEW_NAME_MAX];
 	struct addr address, listen; /* public, and on this host */
 	bool is_packaged;            /* the package's user, directories and systemd unit are used */
-	char state_dir[SMALL_FILE_PATH_MAX / 2], identity[SMALL_FILE_PATH_MAX / 2 + 16], file[SMALL_FILE_PATH_MAX];
+	char state_dir[SMALL_FILE_PATH_MAX / 2], identity[SMALL_FILE_PATH_MAX / 2 + 16],
+		file[SMALL_FILE_PATH_MAX];
 	bool has_local_file; /* `file` is from an earlier join */
-	json_t *seeds;     /* owned */
-	uint32_t revision; /* 0: the cluster has none yet */
+	json_t *seeds;       /* owned */
+	uint32_t revision;   /* 0: the cluster has none yet */
 };
 
 /* enrol_client.c: fills the state directory with an identity and the cluster's revision. */

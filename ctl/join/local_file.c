@@ -21,10 +21,16 @@ bool join_is_done(struct join *join)
 	struct keyring keyring;
 
 	buf_init(&text, MAX_LOCAL_FILE_BYTES);
-	join->has_local_file = small_file_read(join->file, &text) == 0 && span_starts(span_skip_bom(buf_span(&text)), SPAN_LIT(LOCAL_FILE_MARK));
-	bool is_done = join->has_local_file && small_file_path(join->identity, IDENTITY_KEYRING_FILE, path) == 0 && keyring_load(path, &keyring, error) == 0 &&
-		       (join->is_bootstrap || memcmp(keyring.cluster_public, join->token.ca_public, CRYPTO_KEY_BYTES) == 0) &&
-		       identity_check(join->identity, &keyring, time(NULL), &certificate, error) == 0;
+	join->has_local_file =
+		small_file_read(join->file, &text) == 0 &&
+		span_starts(span_skip_bom(buf_span(&text)), SPAN_LIT(LOCAL_FILE_MARK));
+	bool is_done =
+		join->has_local_file &&
+		small_file_path(join->identity, IDENTITY_KEYRING_FILE, path) == 0 &&
+		keyring_load(path, &keyring, error) == 0 &&
+		(join->is_bootstrap ||
+		 memcmp(keyring.cluster_public, join->token.ca_public, CRYPTO_KEY_BYTES) == 0) &&
+		identity_check(join->identity, &keyring, time(NULL), &certificate, error) == 0;
 	crypto_wipe(&keyring, sizeof(keyring));
 	if (is_done) {
 		memcpy(join->name, certificate.name, sizeof(join->name));
@@ -78,8 +84,12 @@ void join_print_local_file(const struct join *join, struct buf *out)
 		snprintf(run_dir, sizeof(run_dir), "/run/meridian-%s", role);
 	else
 		snprintf(run_dir, sizeof(run_dir), "%s", join->state_dir);
-	buf_printf(out, LOCAL_FILE_MARK " It sets only this host's identity and privileges.\n# All other settings come from the cluster: see meridianctl help rollout.\n"
-		   "node:\n  name: \"%s\"\n  region: \"%s\"\n  addresses: [\"%s\"]\n", join->name, join->region, addr_ip_text(&join->address, ip));
+	buf_printf(out,
+		   LOCAL_FILE_MARK
+		   " It sets only this host's identity and privileges.\n# All other settings come "
+		   "from the cluster: see meridianctl help rollout.\n"
+		   "node:\n  name: \"%s\"\n  region: \"%s\"\n  addresses: [\"%s\"]\n",
+		   join->name, join->region, addr_ip_text(&join->address, ip));
 	add_cluster_section(join, out);
 	add_address_line(out, "admin:\n  listen: ", loopback, ADMIN_PORT);
 	if (join->token.role == ROLE_GTM)
@@ -88,8 +98,10 @@ void join_print_local_file(const struct join *join, struct buf *out)
 	add_path_line(out, "  audit_log: ", join->state_dir, "/audit.log");
 	add_path_line(out, "process:\n  upgrade_socket: ", run_dir, "/takeover.sock");
 	add_path_line(out, "state_directory: ", join->state_dir, "");
-	buf_add_str(out, "rollout:\n  directories: # where the cluster's configuration may name files\n    - /usr/share/meridian\n");
+	buf_add_str(out, "rollout:\n  directories: # where the cluster's configuration may name "
+			 "files\n    - /usr/share/meridian\n");
 	add_path_line(out, "    - ", join->state_dir, "/data");
 	if (join->is_packaged)
-		buf_printf(out, "    - /etc/meridian/tls\n    - /var/log/meridian-%s\n%s", role, join->token.role == ROLE_EDGE ? "    - /var/cache/meridian-edge\n" : "");
+		buf_printf(out, "    - /etc/meridian/tls\n    - /var/log/meridian-%s\n%s", role,
+			   join->token.role == ROLE_EDGE ? "    - /var/cache/meridian-edge\n" : "");
 }

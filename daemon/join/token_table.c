@@ -26,32 +26,38 @@ enum {
 
 bool token_scope_read(json_t *entry, struct token_scope *ret_scope)
 {
-	return json_unpack(entry, "{s:s, s:s, s:I, s:I, s:b}", "role", &ret_scope->role, "regions", &ret_scope->regions, "expires_s", &ret_scope->expires_s,
-			   "forget_after_s", &ret_scope->forget_after_s, "revoked", &ret_scope->is_revoked) == 0 &&
+	return json_unpack(entry, "{s:s, s:s, s:I, s:I, s:b}", "role", &ret_scope->role, "regions",
+			   &ret_scope->regions, "expires_s", &ret_scope->expires_s,
+			   "forget_after_s", &ret_scope->forget_after_s, "revoked",
+			   &ret_scope->is_revoked) == 0 &&
 	       ret_scope->forget_after_s >= 0 && ret_scope->forget_after_s <= MAX_FORGET_S;
 }
 
-static bool token_is_kept(const struct token_table *table, json_t *entry, struct token_scope *ret_scope)
+static bool token_is_kept(const struct token_table *table, json_t *entry,
+			  struct token_scope *ret_scope)
 {
-	return token_scope_read(entry, ret_scope) && ret_scope->expires_s > loop_wall_s(table->env->loop) - EXPIRED_KEPT_S;
+	return token_scope_read(entry, ret_scope) &&
+	       ret_scope->expires_s > loop_wall_s(table->env->loop) - EXPIRED_KEPT_S;
 }
 
 /* Returns whether the table has changed. */
 static bool merge_tokens(struct token_table *table, struct span text)
 {
 	char why[160];
-	CLEANUP(json_drop) json_t *other = text.len ? json_from(text, GOSSIP_RECORD_MAX_BYTES, why, sizeof(why)) : NULL;
+	CLEANUP(json_drop)
+	json_t *other =
+		text.len ? json_from(text, GOSSIP_RECORD_MAX_BYTES, why, sizeof(why)) : NULL;
 	struct token_scope scope;
 	bool has_changed = false;
 	const char *hash;
 	json_t *entry;
 
-	json_object_foreach(json_object_get(other, "tokens"), hash, entry)
-	{
+	json_object_foreach (json_object_get(other, "tokens"), hash, entry) {
 		const json_t *known = json_object_get(table->tokens, hash);
 
 		if (strlen(hash) == JOIN_HASH_TEXT - 1 && token_is_kept(table, entry, &scope) &&
-		    (!known || (scope.is_revoked && !json_is_true(json_object_get(known, "revoked")))))
+		    (!known ||
+		     (scope.is_revoked && !json_is_true(json_object_get(known, "revoked")))))
 			has_changed |= json_object_set(table->tokens, hash, entry) == 0;
 	}
 	return has_changed;
@@ -64,8 +70,7 @@ static void pack_tokens(struct token_table *table, struct buf *text)
 	json_t *entry;
 	void *next;
 
-	json_object_foreach_safe(table->tokens, next, hash, entry)
-	{
+	json_object_foreach_safe (table->tokens, next, hash, entry) {
 		if (!token_is_kept(table, entry, &scope))
 			json_object_del(table->tokens, hash);
 	}
@@ -80,13 +85,17 @@ static void publish_tokens(struct token_table *table)
 
 	buf_init(&text, GOSSIP_RECORD_MAX_BYTES);
 	pack_tokens(table, &text);
-	int r = text.failed ? -EMSGSIZE : cluster_report_record(*table->env->cluster, RECORD_TOKENS, buf_span(&text));
+	int r = text.failed ? -EMSGSIZE
+			    : cluster_report_record(*table->env->cluster, RECORD_TOKENS,
+						    buf_span(&text));
 	if (r == 0)
 		r = small_file_path(table->env->cluster_conf->identity, TOKENS_FILE, path);
 	if (r == 0)
 		r = state_file_save(&state_json, path, buf_span(&text));
 	if (r < 0)
-		LOG_ERROR("token.unsaved", kv_err(r), kv_str("msg", "cannot publish or save the join tokens; check meridianctl token list on each GTM"));
+		LOG_ERROR("token.unsaved", kv_err(r),
+			  kv_str("msg", "cannot publish or save the join tokens; check meridianctl "
+					"token list on each GTM"));
 }
 
 /* ---- the admin route ---- */
@@ -97,7 +106,8 @@ static json_t *token_json(const struct token_table *table, const char *hash, jso
 	char pin[2 * CRYPTO_KEY_BYTES + 1];
 
 	hex_write(span_of(cluster_ca_public(*table->env->cluster), CRYPTO_KEY_BYTES), pin);
-	json_object_update_new(json, json_pack("{s:s#, s:s}", "id", hash, (int)JOIN_ID_DIGITS, "cluster", pin));
+	json_object_update_new(
+		json, json_pack("{s:s#, s:s}", "id", hash, (int)JOIN_ID_DIGITS, "cluster", pin));
 	return json;
 }
 
@@ -113,7 +123,8 @@ static bool regions_are_valid(struct span regions)
 }
 
 /* Returns NULL, or what is wrong with the request. */
-static const char *read_token_request(const struct admin_request *request, uint64_t *ret_ttl_s, uint64_t *ret_forget_s)
+static const char *read_token_request(const struct admin_request *request, uint64_t *ret_ttl_s,
+				      uint64_t *ret_forget_s)
 {
 	struct span role = span_str(admin_query(request, "role"));
 	uint8_t hash[CRYPTO_HASH_BYTES];
@@ -123,10 +134,13 @@ static const char *read_token_request(const struct admin_request *request, uint6
 	if (!span_eq(role, SPAN_LIT("edge")) && !span_eq(role, SPAN_LIT("gtm")))
 		return "role: expected edge or gtm";
 	if (!regions_are_valid(span_str(admin_query(request, "region"))))
-		return "region: expected names of a-z, 0-9, '-', '_' and '.', separated by commas, with at most 1,024 bytes";
-	if (!span_to_u64(span_str(admin_query(request, "ttl_s")), MAX_TTL_S, ret_ttl_s) || *ret_ttl_s == 0)
+		return "region: expected names of a-z, 0-9, '-', '_' and '.', separated by commas, "
+		       "with at most 1,024 bytes";
+	if (!span_to_u64(span_str(admin_query(request, "ttl_s")), MAX_TTL_S, ret_ttl_s) ||
+	    *ret_ttl_s == 0)
 		return "ttl: expected 1s to 3650d";
-	if (!span_to_u64(span_str(admin_query(request, "forget_after_s")), MAX_FORGET_S, ret_forget_s))
+	if (!span_to_u64(span_str(admin_query(request, "forget_after_s")), MAX_FORGET_S,
+			 ret_forget_s))
 		return "forget-after: expected 0s to 72h";
 	return NULL;
 }
@@ -141,12 +155,21 @@ static void create_token(struct token_table *table, struct admin_request *reques
 	buf_init(&text, MAX_TABLE_BYTES);
 	pack_tokens(table, &text);
 	if (problem || text.failed || json_object_get(table->tokens, hash)) {
-		admin_fail(request, problem ? 400 : 409, problem ? problem : text.failed ? "the list of tokens is full (16 KiB, about 90 tokens); wait until some expire; one token serves any number of hosts" : "this token exists already");
+		admin_fail(request, problem ? 400 : 409,
+			   problem ? problem
+			   : text.failed
+				   ? "the list of tokens is full (16 KiB, about 90 tokens); wait "
+				     "until some expire; one token serves any number of hosts"
+				   : "this token exists already");
 		return;
 	}
-	json_t *entry = json_pack("{s:s, s:s, s:I, s:I, s:b}", "role", admin_query(request, "role"), "regions", admin_query(request, "region"),
-				  "expires_s", (json_int_t)(loop_wall_s(table->env->loop) + (int64_t)ttl_s), "forget_after_s", (json_int_t)forget_s, "revoked", false);
-	admin_reply_json(request, json_object_set_new(table->tokens, hash, entry) == 0 ? token_json(table, hash, entry) : NULL);
+	json_t *entry = json_pack("{s:s, s:s, s:I, s:I, s:b}", "role", admin_query(request, "role"),
+				  "regions", admin_query(request, "region"), "expires_s",
+				  (json_int_t)(loop_wall_s(table->env->loop) + (int64_t)ttl_s),
+				  "forget_after_s", (json_int_t)forget_s, "revoked", false);
+	admin_reply_json(request, json_object_set_new(table->tokens, hash, entry) == 0
+					  ? token_json(table, hash, entry)
+					  : NULL);
 	publish_tokens(table);
 }
 
@@ -156,8 +179,7 @@ static void revoke_token(struct token_table *table, struct admin_request *reques
 	const char *hash;
 	json_t *entry;
 
-	json_object_foreach(table->tokens, hash, entry)
-	{
+	json_object_foreach (table->tokens, hash, entry) {
 		if (id.len < JOIN_ID_DIGITS || !span_starts(span_str(hash), id))
 			continue;
 		json_object_set_new(entry, "revoked", json_true());
@@ -183,8 +205,7 @@ static void serve_tokens(struct admin_request *request, void *arg)
 	} else {
 		json_t *list = json_array();
 
-		json_object_foreach(table->tokens, hash, entry)
-		{
+		json_object_foreach (table->tokens, hash, entry) {
 			json_array_append_new(list, token_json(table, hash, entry));
 		}
 		admin_reply_json(request, json_pack("{s:o}", "tokens", list));
@@ -232,7 +253,8 @@ static int tokens_open(const struct feature_env *env, void **ret_state)
 	if (!table || !(table->tokens = json_object()))
 		return err_new(-ENOMEM);
 	table->env = env;
-	int r = admin_route_add(env->admin, "/tokens", ADMIN_GET | ADMIN_POST | ADMIN_DELETE, serve_tokens, table, "lists, creates or revokes join tokens");
+	int r = admin_route_add(env->admin, "/tokens", ADMIN_GET | ADMIN_POST | ADMIN_DELETE,
+				serve_tokens, table, "lists, creates or revokes join tokens");
 	if (r < 0)
 		return err_pass(r);
 	admin_route_share(env->admin, "/tokens", ROLE_GTM);

@@ -7,8 +7,11 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 
+extern const struct feature rollout_feature, tokens_feature;
+
 static const struct feature *const all_features[MAX_FEATURES + 1] = {
-	NULL,
+	&rollout_feature,
+	&tokens_feature,
 };
 
 int features_open(struct features *features)

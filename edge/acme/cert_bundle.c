@@ -21,7 +21,7 @@ void bundle_init(struct buf *bundle)
 	buf_reserve(bundle, BUNDLE_MAX_BYTES - 1); /* so that it is never reallocated */
 }
 
-void bundle_fini(struct buf *bundle)
+void cert_bundle_fini(struct buf *bundle)
 {
 	if (bundle->at)
 		crypto_wipe(bundle->at, bundle->cap);

@@ -13,7 +13,7 @@ enum { BUNDLE_MAX_BYTES = 64 * 1024, BUNDLE_CERT_ID_TEXT = 256 };
 
 /* The buffer never moves and is wiped at the end, so no copy of the key remains. */
 void bundle_init(struct buf *bundle);
-void bundle_fini(struct buf *bundle);
+void cert_bundle_fini(struct buf *bundle);
 
 /* Appends a new P-256 key. Errors: -EIO, -ENOMEM. */
 int bundle_add_key(struct buf *bundle);

@@ -92,7 +92,7 @@ void cert_state_init(struct cert_state *state, const struct acme_certificate_con
 
 void cert_state_fini(struct cert_state *state)
 {
-	bundle_fini(&state->bundle);
+	cert_bundle_fini(&state->bundle);
 }
 
 void cert_state_set_problem(struct cert_state *state, const char *fmt, ...)

@@ -35,7 +35,7 @@ static void on_bundle_reply(const struct rpc_response *answer, void *arg)
 	struct acme_fetching *fetching = &mgr->fetching;
 	struct acme_cert *cert = TAKE(fetching->cert);
 	char why[ACME_PROBLEM_TEXT];
-	CLEANUP(bundle_fini) struct buf bundle;
+	CLEANUP(cert_bundle_fini) struct buf bundle;
 
 	bundle_init(&bundle);
 	fetching->call = NULL;

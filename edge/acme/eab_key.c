@@ -37,7 +37,7 @@ bool eab_key_parse(struct span text, struct eab_key *ret_key)
 
 const char *eab_key_read(const char *path, struct eab_key *ret_key)
 {
-	CLEANUP(bundle_fini) struct buf text;
+	CLEANUP(cert_bundle_fini) struct buf text;
 
 	bundle_init(&text);
 	int r = small_file_check_regular(path);

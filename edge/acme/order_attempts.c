@@ -71,7 +71,7 @@ static int order_open(struct acme_manager *mgr, const struct cert_state *state)
 	const struct acme_certificate_conf *spec = state->spec;
 	const struct acme_conf *conf = mgr->conf;
 	char replaces[BUNDLE_CERT_ID_TEXT] = "";
-	CLEANUP(bundle_fini) struct buf key;
+	CLEANUP(cert_bundle_fini) struct buf key;
 
 	bundle_init(&key);
 	int r = state_file_load(&state_plain, spec->account_file, &key);

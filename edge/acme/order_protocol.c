@@ -564,7 +564,7 @@ void acme_order_free(struct acme_order *order)
 	json_decref(order->csr);
 	for (size_t i = 0; i < order->n_tasks; i++)
 		json_decref(order->tasks[i].json);
-	bundle_fini(&order->progress.bundle);
+	cert_bundle_fini(&order->progress.bundle);
 	OBJ_FREE(order);
 }
 

@@ -48,7 +48,7 @@ static void as_answer(struct span bytes)
 static void as_sealed(struct span bytes)
 {
 	static const uint8_t key[CRYPTO_KEY_BYTES] = { 1 };
-	CLEANUP(bundle_fini) struct buf bundle;
+	CLEANUP(cert_bundle_fini) struct buf bundle;
 
 	bundle_init(&bundle);
 	MUST(!bundle_decrypt(bytes, key, &bundle) && bundle.len == 0);

@@ -15,8 +15,7 @@
 static void a_full_report_with_long_names_survives_json(void **state)
 {
 	CLEANUP(health_sample_fini)
-	struct health_sample sample = { 0 },
-			     before = { 0 }, now = { 0 };
+	struct health_sample sample = { 0 }, before = { 0 }, now = { 0 };
 	CLEANUP(buf_fini) struct buf text;
 	const uint64_t many = UINT64_C(999999999999);
 	char name[128];

@@ -39,7 +39,7 @@ static const char *judged(const char *names, bool is_own_key, const char *tail)
 {
 	const char *hosts[] = { "a.test", "*.a.test" };
 	const struct acme_certificate_conf wanted = { .hosts = hosts, .n_hosts = 2 };
-	CLEANUP(bundle_fini) struct buf bundle, other;
+	CLEANUP(cert_bundle_fini) struct buf bundle, other;
 	struct validity validity = { 0 };
 
 	bundle_init(&bundle);
@@ -69,7 +69,7 @@ static void it_opens_for_one_and_only_whole(void **state)
 {
 	(void)state;
 	uint8_t key[CRYPTO_KEY_BYTES], other[CRYPTO_KEY_BYTES], lock[CRYPTO_KEY_BYTES];
-	CLEANUP(bundle_fini) struct buf sealed, opened;
+	CLEANUP(cert_bundle_fini) struct buf sealed, opened;
 
 	bundle_init(&sealed);
 	bundle_init(&opened);
