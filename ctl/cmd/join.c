@@ -204,9 +204,9 @@ static int install_local_file(struct join *join, const char *program, const stru
 	char next[sizeof(join->file) + 16], old[sizeof(next)];
 	CLEANUP(buf_fini) struct buf text;
 
+	buf_init(&text, 16 * (size_t)SMALL_FILE_PATH_MAX);
 	if (join->has_local_file)
 		return COMMAND_OK;
-	buf_init(&text, 16 * (size_t)SMALL_FILE_PATH_MAX);
 	join_print_local_file(join, &text);
 	snprintf(next, sizeof(next), "%s.joining", join->file);
 	snprintf(old, sizeof(old), "%s.before-join", join->file);

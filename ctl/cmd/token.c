@@ -108,12 +108,12 @@ static int revoke_join_token(struct ctl *ctl, const char *id)
 	char hash[JOIN_HASH_TEXT];
 	struct join_token token;
 
+	buf_init(&path, COMMAND_MAX_PATH_BYTES);
 	if (join_token_parse(span_str(id), &token) && join_secret_hash(token.secret, hash) == 0)
 		id = hash;
 	else if (strlen(id) != JOIN_ID_DIGITS)
 		return command_fail(ctl, COMMAND_USAGE,
 				    "expected a token, or its ID from meridianctl token list");
-	buf_init(&path, COMMAND_MAX_PATH_BYTES);
 	buf_add_str(&path, "/tokens");
 	path_add(&path, "id", id);
 	return command_do(

@@ -20,6 +20,7 @@ MAY_REPLACE_FILES = (
     "core/process/", "core/listen/",  # the PID file and the upgrade socket
     "cluster/channel/purge_journal.c", "edge/cache/",  # append-only logs and the disk cache
     "gtm/xfr/secondary_zone.c",  # parses the new zone file before it renames it
+    "daemon/rollout/bundle_store.c",  # replaces a symbolic link
 )
 PY_BANNED = [(re.compile(r"\btime\.sleep\("), "wait for a condition with a deadline (tests/e2e/wait.py)")]
 # The helper that waits may sleep, and a measurement of what happens in a given time.

@@ -27,7 +27,8 @@ WRAPPERS = {
     r"jansson\.h": ["core/base/json."],
     r"xxhash\.h": ["core/base/hash.c"],
     r"uthash\.h": ["core/base/hash_table.h"],
-    r"protobuf-c/|proto/": ["cluster/codec/", "cluster/identity/", "cluster/records/", "cluster/transport/", "edge/trace/otlp.c",
+    r"protobuf-c/|proto/": ["cluster/codec/", "cluster/identity/", "cluster/records/", "cluster/rollout/",
+                            "cluster/transport/", "edge/trace/otlp.c",
                             "gtm/answer/dnstap.c", "gtm/policy/manual_overrides.c", "gtm/policy/spillover_gossip.c",
                             "gtm/policy/saved_state_format.c"],
 }
