@@ -1,0 +1,230 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * rollout: `meridianctl rollout` changes the configuration of a managed cluster in stages. This
+ * file has the command line; the work is in ctl/rollout/.
+ */
+#include <sys/stat.h>
+
+#include "core/base/error.h"
+#include "ctl/rollout/rollout_change.h"
+#include "ctl/rollout/rollout_settings.h"
+#include "ctl/rollout/rollout_tables.h"
+
+struct rollout_args {
+	struct change_options change;
+	const char *stage_wait, *parent, *to;
+};
+
+static int show_rollout_state(struct rollout_client *client, const char *path,
+			      int (*print)(struct buf *out, const json_t *state))
+{
+	int status = rollout_client_connect(client, path, true);
+
+	if (status != COMMAND_OK)
+		return status;
+	json_object_update(client->result, client->state);
+	if (!client->ctl->as_json && print(&client->ctl->out, client->state) < 0)
+		return command_fail(client->ctl, COMMAND_FAILED, "out of memory");
+	return COMMAND_OK;
+}
+
+static int show_rollout_status(struct rollout_client *client, const struct change_options *options)
+{
+	(void)options;
+	return show_rollout_state(client, "/rollout", rollout_print_status);
+}
+
+static int show_rollout_history(struct rollout_client *client, const struct change_options *options)
+{
+	(void)options;
+	return show_rollout_state(client, "/rollout?history=1", rollout_print_history);
+}
+
+/* clang-format off */
+static const struct rollout_form {
+	const char *verb, *name;
+	int n_words;
+	const char *options; /* those that have an effect, each between spaces */
+	int (*run)(struct rollout_client *client, const struct change_options *options);
+} rollout_forms[] = {
+	/* Where a verb has two forms, is_second_form() chooses. */
+	{ "plan",    "plan without --out", 1, " canary parent ", rollout_change_plan },
+	{ "plan",    "plan",               1, " out message stage-wait canary parent force ", rollout_change_plan },
+	{ "apply",   "apply",              1, " wait message stage-wait canary parent force reset-pointer ", rollout_change_apply_dir },
+	{ "apply",   "apply with a saved plan, which is already signed", 1, " wait reset-pointer ", rollout_change_apply_file },
+	{ "undo",    "undo",               0, " to wait etcd reset-pointer ", rollout_change_undo },
+	{ "status",  "status",             0, "", show_rollout_status },
+	{ "history", "history",            0, "", show_rollout_history },
+};
+/* clang-format on */
+
+static bool is_second_form(const char *verb, const struct change_options *options)
+{
+	struct stat st;
+
+	if (strcmp(verb, "plan") == 0)
+		return options->out != NULL;
+	return strcmp(verb, "apply") == 0 && stat(options->path, &st) == 0 && !S_ISDIR(st.st_mode);
+}
+
+static int refuse_unused_options(struct ctl *ctl, const struct rollout_form *form,
+				 const struct command_option *options)
+{
+	char word[32];
+
+	for (; options->name; options++) {
+		snprintf(word, sizeof(word), " %.24s ", options->name);
+		if ((options->flag ? *options->flag : *options->value != NULL) &&
+		    !strstr(form->options, word))
+			return command_fail(ctl, COMMAND_USAGE, "--%s does not apply to rollout %s",
+					    options->name, form->name);
+	}
+	return COMMAND_OK;
+}
+
+static bool revision_message_ok(const char *text)
+{
+	CLEANUP(json_drop) json_t *utf8 = json_string(text);
+
+	for (const char *at = text; *at; at++) {
+		if ((uint8_t)*at < ' ' || *at == 0x7f)
+			return false;
+	}
+	return utf8 && strlen(text) < REVISION_MESSAGE_MAX;
+}
+
+/* Returns NULL, or what is wrong. */
+static const char *parse_rollout_values(struct rollout_args *args)
+{
+	struct change_options *change = &args->change;
+	uint64_t parent = 0, to = 0;
+
+	if (args->stage_wait &&
+	    (!conf_parse_duration_ms(span_str(args->stage_wait), &change->stage_wait_ms) ||
+	     change->stage_wait_ms > ROLLOUT_MAX_WAIT_MS))
+		return "--stage-wait: expected a duration with a unit, such as 30s, of at most 24h";
+	if (args->parent && !span_to_u64(span_str(args->parent), UINT32_MAX, &parent))
+		return "--parent: expected the number of a revision, or 0 for none";
+	if (args->to && (!span_to_u64(span_str(args->to), UINT32_MAX, &to) || to == 0))
+		return "--to: expected the number of a revision; see `meridianctl rollout history`";
+	if (change->message && !revision_message_ok(change->message))
+		return "--message: expected one line of at most 199 bytes of UTF-8";
+	if (change->canary && !certificate_name_ok(span_str(change->canary)))
+		return "--canary: expected the name of an edge";
+	if (change->etcd && strcmp(change->etcd, "off") != 0 && !pointer_endpoint_ok(change->etcd))
+		return "--etcd: expected a URL such as https://etcd-1.example.net:2379, or off";
+	change->parent = args->parent ? (int64_t)parent : -1;
+	change->to = (uint32_t)to;
+	return NULL;
+}
+
+static int run_rollout_form(struct ctl *ctl, const struct rollout_form *form,
+			    struct rollout_args *args)
+{
+	CLEANUP(rollout_client_fini)
+	struct rollout_client client = { .ctl = ctl, .result = json_object() };
+	const char *problem = parse_rollout_values(args);
+
+	if (problem)
+		return command_fail(ctl, COMMAND_USAGE, "%s", problem);
+	int status = form->run(&client, &args->change);
+	if (ctl->as_json && json_object_size(client.result) > 0)
+		command_print_json(ctl, client.result);
+	return status;
+}
+
+static int cmd_rollout(struct ctl *ctl, int argc, char **argv)
+{
+	static char long_message[] = "--message";
+	struct rollout_args args = { .change.stage_wait_ms = -1 };
+	const struct command_option options[] = {
+		{ "out", &args.change.out, NULL },
+		{ "wait", NULL, &args.change.wait },
+		{ "message", &args.change.message, NULL },
+		{ "stage-wait", &args.stage_wait, NULL },
+		{ "canary", &args.change.canary, NULL },
+		{ "parent", &args.parent, NULL },
+		{ "force", NULL, &args.change.force },
+		{ "to", &args.to, NULL },
+		{ "etcd", &args.change.etcd, NULL },
+		{ "reset-pointer", NULL, &args.change.reset_pointer },
+		{ .name = NULL },
+	};
+
+	for (int i = 1; i < argc; i++) {
+		if (strcmp(argv[i], "-m") == 0 && strcmp(argv[i - 1], long_message) != 0)
+			argv[i] = long_message;
+	}
+	if (command_options(ctl, options, &argc, argv) != COMMAND_OK)
+		return COMMAND_USAGE;
+	const char *verb = argc > 1 ? argv[1] : "status";
+	args.change.path = argc > 2 ? argv[2] : "";
+	for (size_t i = 0; i < ARRAY_LEN(rollout_forms); i++) {
+		const struct rollout_form *form = &rollout_forms[i];
+
+		if (strcmp(verb, form->verb) != 0 || MAX(argc - 2, 0) != form->n_words)
+			continue;
+		form += is_second_form(verb, &args.change);
+		int status = refuse_unused_options(ctl, form, options);
+		return status == COMMAND_OK ? run_rollout_form(ctl, form, &args) : status;
+	}
+	return command_usage(ctl);
+}
+
+/* clang-format off */
+const struct command command_rollout = {
+	.name = "rollout",
+	.summary = "change the cluster's configuration in stages, or undo a change",
+	.forms = COMMAND_FORMS(
+		{ "plan DIR [--out FILE]",
+		  "Shows how DIR differs from the cluster's revision, and has every live member check "
+		  "it. Nothing changes. Exits with 78 if the configuration is invalid. With --out, it "
+		  "takes the options --message, --stage-wait, --canary, --parent and --force of apply." },
+		{ "apply DIR [--wait] [--message TEXT] [--stage-wait DURATION] [--canary MEMBER] [--parent N] [--force] [--reset-pointer]",
+		  "Has every live member check DIR, and then rolls it out to one edge, its region, all "
+		  "edges, and one GTM at a time. If errors or health get worse, the cluster rolls back. "
+		  "Exits with 78, and changes nothing, if the configuration is invalid. The cluster runs "
+		  "the rollout, so killing meridianctl does not stop it; undo does. Hidden files, *~ and "
+		  "README* are left out." },
+		{ "apply FILE [--wait] [--reset-pointer]",
+		  "Rolls out a plan that --out saved. It is refused after 7 days, or if another revision "
+		  "has been submitted since." },
+		{ "undo [--to N] [--wait] [--etcd URL] [--reset-pointer]",
+		  "Stops and rolls back the running rollout. If none is running, rolls out the files of "
+		  "the previous revision, without waiting at the stages. Each further undo goes back one "
+		  "more revision." },
+		{ "[status]",
+		  "Shows the current revision, any rollout or conflict, and what each member runs. It "
+		  "needs no operator key." },
+		{ "history",
+		  "Lists the last 64 revisions and their outcomes. It needs no operator key." }),
+	.options = COMMAND_FORMS(
+		{ "--out FILE",
+		  "Saves the signed revision and its files, if they are valid." },
+		{ "--wait",
+		  "Shows each stage, and returns when every live member runs the result. Exits with 2 if "
+		  "the rollout is rolled back or abandoned. Without it, the command returns after the "
+		  "check." },
+		{ "--message TEXT",
+		  "Describes the revision in the history, in at most 199 bytes. The short form is -m." },
+		{ "--stage-wait DURATION",
+		  "How long each stage is observed. The default is wait in rollout.yaml, or 30s." },
+		{ "--canary MEMBER",
+		  "The edge that changes first. The default is canary in rollout.yaml, or the busiest "
+		  "edge." },
+		{ "--parent N",
+		  "Refuses the change unless the cluster runs revision N. With 0, it must have none." },
+		{ "--force",
+		  "Continues even if errors or health get worse, or no edge is reachable. The "
+		  "configuration must still pass its check." },
+		{ "--to N",
+		  "Restores the files of revision N. Members keep those of the last 10 revisions." },
+		{ "--etcd URL",
+		  "Uses this etcd endpoint in place of those in the current revision's rollout.yaml. With "
+		  "off, the undo bypasses etcd, and is not protected against other writers." },
+		{ "--reset-pointer",
+		  "Replaces a pointer in etcd that names a revision unknown to the cluster, as a killed "
+		  "writer leaves it. Do not use it during a partition." }),
+	.run = cmd_rollout,
+};
+/* clang-format on */

@@ -1,0 +1,206 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * check_report: each member's verdict comes from gossip. Its messages take a request, so only a
+ * sample is asked: first the members that reject the revision, then one per role and region.
+ */
+#include "ctl/rollout/check_report.h"
+
+#include "ctl/lib/table.h"
+
+enum { MAX_NAMES_SHOWN = 3 };
+
+static const char *check_verdict(const json_t *member, uint64_t id)
+{
+	if (!member_takes_part(member) || revision_id_at(member, "attempt") != id ||
+	    has_text(member, "result", "pending"))
+		return "not_checked";
+	if (has_text(member, "result", "invalid"))
+		return "invalid";
+	return has_text(member, "result", "unchanged") ? "unchanged" : "changes";
+}
+
+static int compare_checks(const void *a, const void *b)
+{
+	return strcmp(string_at(*(json_t *const *)a, "name"),
+		      string_at(*(json_t *const *)b, "name"));
+}
+
+static json_t *list_checks(const json_t *members, uint64_t id)
+{
+	CLEANUP(json_drop) json_t *checks = json_array();
+
+	JSON_EACH (member, members) {
+		const char *verdict = check_verdict(member, id);
+		const char *why = strcmp(verdict, "not_checked") != 0 ? NULL
+				  : !flag_at(member, "live")          ? "down"
+				  : !flag_at(member, "managed")       ? "unmanaged"
+								      : "no result";
+
+		json_array_append_new(checks, json_pack("{s:s, s:s, s:s, s:s, s:s*}", "name",
+							string_at(member, "name"), "role",
+							string_at(member, "role"), "region",
+							string_at(member, "region"), "result",
+							verdict, "reason", why));
+	}
+	return list_sorted(checks, compare_checks);
+}
+
+/* `findings` is a list of {text, members}. */
+static void add_check_finding(json_t *findings, const char *text, const char *member)
+{
+	JSON_EACH (finding, findings) {
+		if (has_text(finding, "text", text)) {
+			json_array_append_new(json_object_get(finding, "members"),
+					      json_string(member));
+			return;
+		}
+	}
+	json_array_append_new(findings, json_pack("{s:s, s:[s]}", "text", text, "members", member));
+}
+
+/* Removes STATE/rollout/files/HASH/ from paths, so that they name the operator's files. */
+static void add_without_store_paths(struct buf *out, struct span line)
+{
+	static const char marker[] = "/rollout/files/";
+
+	for (const uint8_t *at; (at = memmem(line.at, line.len, marker, strlen(marker)));) {
+		size_t start = (size_t)(at - line.at),
+		       end = start + strlen(marker) + BUNDLE_HASH_TEXT;
+
+		if (end > line.len || line.at[end - 1] != '/')
+			break;
+		while (start > 0 && !strchr(" '\"`(", line.at[start - 1]))
+			start--;
+		buf_add(out, span_first(line, start));
+		line = span_from(line, end);
+	}
+	buf_add(out, line);
+}
+
+static void fetch_member_check(struct rollout_client *client, json_t *check, uint64_t id)
+{
+	const char *name = string_at(check, "name");
+	const struct api_request req = { .path = "/rollout/check", .at = name };
+	CLEANUP(json_drop) json_t *report = command_try_get(client->ctl, req);
+	struct span rest = span_str(json_string_value(json_object_get(report, "messages")));
+	bool is_current = revision_id_at(report, "attempt") == id;
+	CLEANUP(buf_fini) struct buf text;
+
+	buf_init(&text, API_MAX_BYTES);
+	json_object_set_new(check, "reported", json_boolean(is_current));
+	if (!is_current)
+		return;
+	json_object_set(check, "changes", json_object_get(report, "changes"));
+	for (struct span line; rest.len > 0 && span_cut(&rest, '\n', &line); buf_reset(&text)) {
+		add_without_store_paths(&text, line);
+		if (text.len > 0 && buf_text(&text))
+			add_check_finding(json_object_get(client->result, "messages"),
+					  buf_text(&text), name);
+	}
+	JSON_EACH (key, json_object_get(report, "restart_needed")) {
+		if (json_is_string(key))
+			add_check_finding(json_object_get(client->result, "restart_needed"),
+					  json_string_value(key), name);
+	}
+}
+
+static bool has_reporting_peer(const json_t *asked, const json_t *check)
+{
+	JSON_EACH (peer, asked) {
+		if (has_text(peer, "role", string_at(check, "role")) &&
+		    has_text(peer, "region", string_at(check, "region")))
+			return true;
+	}
+	return false;
+}
+
+static void fetch_check_sample(struct rollout_client *client, const json_t *checks, uint64_t id)
+{
+	CLEANUP(json_drop) json_t *asked = json_array();
+
+	for (unsigned pass = 0; pass < 4; pass++) {
+		JSON_EACH (check, checks) {
+			if (json_array_size(asked) == CHECK_MAX_REPORTS ||
+			    json_object_get(check, "reported") ||
+			    json_object_get(check, "reason") ||
+			    (pass < 2 && !has_text(check, "result", "invalid")) ||
+			    (pass % 2 == 0 && has_reporting_peer(asked, check)))
+				continue;
+			fetch_member_check(client, check, id);
+			json_array_append(asked, check);
+		}
+	}
+}
+
+static void print_check_table(struct buf *out, const json_t *checks)
+{
+	static const char *const headings[] = { "MEMBER", "ROLE", "REGION", "CHECK" };
+	struct grid *table;
+
+	if (grid_new(headings, ARRAY_LEN(headings), &table) < 0)
+		return;
+	JSON_EACH (check, checks) {
+		grid_cell(table, "%s", string_at(check, "name"));
+		grid_cell(table, "%s", string_at(check, "role"));
+		grid_cell(table, "%s", string_at(check, "region"));
+		if (json_object_get(check, "reason"))
+			grid_cell(table, "not checked (%s)", string_at(check, "reason"));
+		else
+			grid_cell(table, "%s%s",
+				  has_text(check, "result", "invalid") ? "" : "valid, ",
+				  string_at(check, "result"));
+	}
+	buf_add_byte(out, '\n');
+	(void)grid_finish(table, out);
+}
+
+static void print_check_findings(struct buf *out, const char *prefix, const json_t *findings)
+{
+	JSON_EACH (finding, findings) {
+		const json_t *members = json_object_get(finding, "members");
+		size_t n = json_array_size(members);
+
+		text_add_after(out, prefix, string_at(finding, "text"));
+		for (size_t i = 0; i < MIN(n, (size_t)MAX_NAMES_SHOWN); i++)
+			text_add_after(out, i ? ", " : " [",
+				       json_string_value(json_array_get(members, i)));
+		buf_add_str(out, n > MAX_NAMES_SHOWN ? " and others]\n" : "]\n");
+	}
+}
+
+static void warn_if_role_unchecked(struct ctl *ctl, const json_t *checks,
+				   const struct bundle *bundle, const char *role, const char *file)
+{
+	JSON_EACH (check, checks) {
+		if (has_text(check, "role", role) && !json_object_get(check, "reason"))
+			return;
+	}
+	if (bundle_find(bundle, file))
+		command_warn(ctl,
+			     "warning: %s was not checked, because no live managed %s reported",
+			     file, role);
+}
+
+bool check_report_show(struct rollout_client *client, const struct bundle *bundle, bool with_table)
+{
+	const json_t *entry = json_object_get(client->state, "rollout");
+	uint64_t id = revision_id_at(entry, "id");
+	CLEANUP(json_drop)
+	json_t *checks = list_checks(json_object_get(client->state, "members"), id);
+	/* A later plan may have replaced the members' results. */
+	bool is_invalid = strstr(string_at(entry, "reason"), " rejects the configuration") != NULL;
+	struct ctl *ctl = client->ctl;
+
+	json_object_update_new(client->result, json_pack("{s:O, s:[], s:[]}", "checks", checks,
+							 "messages", "restart_needed"));
+	fetch_check_sample(client, checks, id);
+	if (with_table && !ctl->as_json)
+		print_check_table(&ctl->out, checks);
+	print_check_findings(&ctl->err, "", json_object_get(client->result, "messages"));
+	print_check_findings(&ctl->err, "takes effect only after a restart: ",
+			     json_object_get(client->result, "restart_needed"));
+	warn_if_role_unchecked(ctl, checks, bundle, "edge", "edge.yaml");
+	warn_if_role_unchecked(ctl, checks, bundle, "gtm", "gtm.yaml");
+	(void)command_flush(ctl);
+	return is_invalid;
+}

@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * check_report: what the members found when they checked a revision.
+ */
+#pragma once
+
+#include "ctl/rollout/rollout_client.h"
+
+enum { CHECK_MAX_REPORTS = 16 }; /* members that are asked for their messages */
+
+/* Reports on the rollout in the client's state, whose check has ended. Sets "checks", "messages"
+ * and "restart_needed" in the client's result, and prints them; the table of members only
+ * `with_table`. Returns whether a member rejects the configuration. */
+bool check_report_show(struct rollout_client *client, const struct bundle *bundle, bool with_table);

@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * source_dir: packs a configuration directory into a bundle.
+ */
+#pragma once
+
+#include "cluster/rollout/bundle.h"
+#include "ctl/lib/command.h"
+
+/* Appends the bundle. Hidden files, backups (*~) and README* are left out. Prints any error, and
+ * returns enum command_exit. */
+int source_dir_pack(struct ctl *ctl, const char *dir, struct buf *out);
+/* Warns about overlays that apply to none of `members`, a list from GET /rollout. */
+void source_dir_check_overlays(struct ctl *ctl, const struct bundle *bundle, const json_t *members);
