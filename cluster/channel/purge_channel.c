@@ -232,6 +232,16 @@ static bool member_is_disputed(const struct view *view, size_t i)
 	       (i + 1 < view->n_members && member_id_equal(&view->members[i + 1].id, id));
 }
 
+static int compare_events_members(const void *a, const void *b)
+{
+	const struct events_member *x = a, *y = b;
+	int order = memcmp(x->id.bytes, y->id.bytes, MEMBER_ID_BYTES);
+
+	return order != 0 ? order : x->has_left - y->has_left;
+}
+
+/* A forgotten edge counts as having left, so that an edge that was down still fetches its purges.
+ */
 static void purge_channel_members_changed(struct agent *agent)
 {
 	struct purge_channel *channel = CHANNEL_STATE(agent, purge_channel);
@@ -240,11 +250,12 @@ static void purge_channel_members_changed(struct agent *agent)
 				      .role = groups_role(agent->groups),
 				      .is_incomplete = view->is_incomplete || view->is_joining };
 	CLEANUP(free_drop)
-	struct events_member *members = calloc(view->n_members + 1, sizeof(*members));
+	struct events_member *members =
+		calloc(view->n_members + view->n_forgotten + 1, sizeof(*members));
 
 	if (!channel->events || !members)
 		return; /* the next view tries again */
-	for (size_t i = 0; i < view->n_members; i++) {
+	for (size_t i = 0; i < view->n_members + view->n_forgotten; i++) {
 		const struct view_member *member = &view->members[i];
 
 		if (!(member->roles & ROLE_EDGE) || member_id_equal(&member->id, &view->self))
@@ -253,13 +264,15 @@ static void purge_channel_members_changed(struct agent *agent)
 			.id = member->id,
 			.addr = member->gossip_addr,
 			.is_live = member_is_live(member->state),
-			.has_left = member->state == MEMBER_LEFT,
+			.has_left = member->state == MEMBER_LEFT || i >= view->n_members,
 			.is_remote = strcmp(member->region, agent->node->region) != 0,
 			.role = member->gossip_role,
 			.is_indirect = member->is_indirect,
 			.reporter = member_is_disputed(view, i) ? member->id : member->reporter,
 		};
 	}
+	if (view->n_forgotten > 0)
+		qsort(members, event.n_members, sizeof(*members), compare_events_members);
 	event.members = members;
 	step_events(agent, &event);
 }

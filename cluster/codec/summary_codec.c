@@ -18,6 +18,9 @@ static Meridian__RosterRow *encode_summary_row(const struct summary_row *row, si
 	to->id = pb_borrow_id(&row->id);
 	to->name = pb_borrow(span_str(row->name));
 	to->state = row->state;
+	to->has_incarnation = row->incarnation != 0;
+	to->incarnation = row->incarnation;
+	to->has_forgotten = to->forgotten = row->is_forgotten;
 	to->draining = row->draining;
 	to->has_staleness = row->staleness != REPORT_FRESH;
 	to->staleness = row->staleness;
@@ -133,6 +136,8 @@ static bool decode_summary_row(const Meridian__RosterRow *from, size_t n_service
 		return false;
 	*row = (struct summary_row){
 		.state = (enum member_state)from->state,
+		.incarnation = from->incarnation,
+		.is_forgotten = from->forgotten,
 		.draining = from->draining,
 		.staleness = from->staleness > REPORT_WITHDRAWN ? REPORT_STALE : from->staleness,
 		.node = arena_copy(arena, pb_span(&from->node)),

@@ -24,6 +24,8 @@ struct summary_row {
 	struct member_id id;
 	char name[VIEW_NAME_MAX];
 	enum member_state state;
+	uint64_t incarnation; /* 0 while it is live */
+	bool is_forgotten;
 	bool draining;
 	enum staleness staleness;
 	struct addr gossip_addr;

@@ -53,7 +53,7 @@ int events_new(const struct events_conf *conf, const struct events_env *env,
 		events_free(events);
 		return err_new(-ENOMEM);
 	}
-	(void)events_issuer_add(events, &self->id);
+	(void)events_issuer_add(events, &self->id, UINT64_MAX);
 	*ret_events = events;
 	return 0;
 }
@@ -111,10 +111,17 @@ struct event_issuer *events_issuer(const struct events *events, const struct mem
 	return NULL;
 }
 
-/* A full table evicts the non-member with the lowest position: first one that was only advertised,
- * then the one that started earliest. If it returns, the gap in its events causes a revalidation.
- */
-static struct event_issuer *issuer_slot(struct events *events)
+static bool issuer_is_live(const struct events *events, const struct member_id *id)
+{
+	const struct event_peer *peer = events_peer(events, id);
+
+	return peer && peer->member.is_live;
+}
+
+/* A full table evicts the issuer with the lowest position below `number` that is not a live member:
+ * first one that was only advertised, then the one that started earliest. If it returns, the gap in
+ * its events causes a revalidation. */
+static struct event_issuer *issuer_slot(struct events *events, uint64_t number)
 {
 	struct event_issuer *victim = NULL;
 
@@ -123,8 +130,8 @@ static struct event_issuer *issuer_slot(struct events *events)
 	for (size_t i = 1; i < events->n_issuers; i++) {
 		struct event_issuer *issuer = &events->issuers[i];
 
-		if (!events_peer(events, &issuer->id) && issuer->n_dispatched == 0 &&
-		    (!victim || issuer->done < victim->done))
+		if (!issuer_is_live(events, &issuer->id) && issuer->n_dispatched == 0 &&
+		    issuer->done < (victim ? victim->done : number))
 			victim = issuer;
 	}
 	if (!victim)
@@ -135,13 +142,14 @@ static struct event_issuer *issuer_slot(struct events *events)
 	return victim;
 }
 
-struct event_issuer *events_issuer_add(struct events *events, const struct member_id *id)
+struct event_issuer *events_issuer_add(struct events *events, const struct member_id *id,
+				       uint64_t number)
 {
 	struct event_issuer *issuer = events_issuer(events, id);
 
 	if (issuer)
 		return issuer;
-	issuer = issuer_slot(events);
+	issuer = issuer_slot(events, issuer_is_live(events, id) ? UINT64_MAX : number);
 	if (issuer)
 		*issuer = (struct event_issuer){ .id = *id, .behind_since = MONO_NEVER };
 	return issuer;
@@ -149,7 +157,7 @@ struct event_issuer *events_issuer_add(struct events *events, const struct membe
 
 int events_restore(struct events *events, const struct member_id *id, uint64_t done)
 {
-	struct event_issuer *issuer = events_issuer_add(events, id);
+	struct event_issuer *issuer = events_issuer_add(events, id, UINT64_MAX);
 
 	if (!issuer)
 		return err_new(-ENOMEM);

@@ -114,8 +114,10 @@ struct event_peer *events_random_peer(struct events *events,
 				      bool (*filter)(const struct event_peer *peer));
 struct event_peer *events_peer(const struct events *events, const struct member_id *id);
 struct event_issuer *events_issuer(const struct events *events, const struct member_id *id);
-/* NULL: out of memory, or the table is full. */
-struct event_issuer *events_issuer_add(struct events *events, const struct member_id *id);
+/* An issuer that is not live replaces only one whose position is below `number`, or more issuers
+ * than fit would replace each other forever. NULL: the table is full. */
+struct event_issuer *events_issuer_add(struct events *events, const struct member_id *id,
+				       uint64_t number);
 /* Adds the event to the issuer's log. The caller has verified it. */
 struct stored_event *events_store(struct events *events, struct event_issuer *issuer,
 				  const struct signed_event *event);

@@ -168,7 +168,7 @@ static void receive_event(struct events *events, const struct signed_event *even
 	size_t len = event_signed_bytes(event, at);
 	if (!events->env->verify(events->env->arg, event, span_of(at, len)))
 		return;
-	struct event_issuer *issuer = events_issuer_add(events, &event->issuer);
+	struct event_issuer *issuer = events_issuer_add(events, &event->issuer, UINT64_MAX);
 	const struct stored_event *stored = issuer ? events_store(events, issuer, event) : NULL;
 	if (stored)
 		relay_event(events, &stored->event);
@@ -216,7 +216,7 @@ static void receive_position(struct events *events, const struct events_event *e
 	bool is_from_gateway = events->role == GOSSIP_LOCAL && from && peer_is_gateway(from);
 	if (row->number == 0 || (!is_from_gateway && !events_peer(events, &row->issuer)))
 		return;
-	struct event_issuer *issuer = events_issuer_add(events, &row->issuer);
+	struct event_issuer *issuer = events_issuer_add(events, &row->issuer, row->number);
 	if (issuer && row->number > issuer->advertised) {
 		issuer->advertised = row->number;
 		issuer->advertiser = event->from;

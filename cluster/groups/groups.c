@@ -317,6 +317,7 @@ int groups_new(const struct groups_conf *conf, const struct swim_self *self, uin
 						.verify = region_verify,
 						.is_urgent = conf->env->is_urgent };
 	rng_seed(&groups->rng, seed);
+	forgotten_init(&groups->forgotten);
 	pb_decoder_init(&groups->decoder, SWIM_MAX_FACT_BYTES);
 	int r = group_begin(groups, LEVEL_WAN);
 	if (r < 0) {
@@ -337,9 +338,22 @@ void groups_free(struct groups *groups)
 	for (enum group_level level = 0; level < N_LEVELS; level++)
 		swim_free(groups->in[level].swim);
 	load_report_fini(groups);
+	forgotten_fini(&groups->forgotten);
 	service_cache_sweep(groups, true);
 	pb_decoder_fini(&groups->decoder);
 	OBJ_FREE(groups);
+}
+
+bool groups_set_forgotten(struct groups *groups, struct forgotten *list)
+{
+	struct forgotten before = groups->forgotten;
+
+	if (span_eq(buf_span(&before.bytes), buf_span(&list->bytes)))
+		return false;
+	groups->forgotten = *list;
+	*list = before;
+	groups->region_changed = true;
+	return true;
 }
 
 const struct swim *groups_swim(const struct groups *groups, enum group_level level)

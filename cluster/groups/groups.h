@@ -15,6 +15,7 @@
 #pragma once
 
 #include "cluster/identity/certificate.h"
+#include "cluster/model/forgotten.h"
 #include "cluster/swim/swim.h"
 
 enum {
@@ -52,6 +53,9 @@ mono_t groups_step(struct groups *groups, mono_t now, const struct swim_event *e
  * NULL, or a saved WAN group that supplies the members not seen since the start. The caller owns
  * the result. NULL: out of memory. */
 struct view *groups_view(struct groups *groups, const struct swim *cached);
+/* Replaces the members that views and summaries treat as forgotten, by swapping lists with the
+ * caller. `list` is sorted. True: it differs, so a step and a new view are due. */
+bool groups_set_forgotten(struct groups *groups, struct forgotten *list);
 /* Whether the edge's current process has reported its addresses, drain state and services. */
 bool groups_edge_has_reported(const struct member *member);
 

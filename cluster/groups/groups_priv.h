@@ -48,6 +48,7 @@ struct groups {
 	bool leaving;
 	uint64_t past_counters[SWIM_N_COUNTERS];
 	struct pb_decoder decoder;
+	struct forgotten forgotten;
 
 	/* merged_view.c */
 	mono_t view_ends_at; /* when the last view expires */
@@ -105,6 +106,14 @@ static inline const struct certificate *member_certificate(const struct groups *
 static inline bool groups_is_evicted(const struct groups *groups, const struct member_id *id)
 {
 	return groups->conf->is_evicted && groups->conf->is_evicted(groups->conf->arg, id);
+}
+/* Returns enum forget_cause bits; 0: the member is live, or not forgotten. */
+static inline unsigned groups_forget_causes(const struct groups *groups,
+					    const struct member *member)
+{
+	return member_is_live(member->state)
+		       ? 0
+		       : forgotten_causes(&groups->forgotten, &member->id, member->incarnation);
 }
 static inline uint32_t region_group_id(const char *region)
 {

@@ -175,6 +175,7 @@ bool member_view_from_row(struct groups *groups, const struct summary_fact *summ
 			  const struct summary_row *row, struct view *view, struct view_member *out)
 {
 	out->id = row->id;
+	out->incarnation = row->incarnation;
 	out->gossip_addr = row->gossip_addr;
 	out->name = view_str(view, row->name);
 	out->roles = ROLE_EDGE;

@@ -191,6 +191,9 @@ static void add_summary_sources(struct view_merge *merge, const struct swim *wan
 	if (groups_is_evicted(groups, &reporter->id) &&
 	    !(awaits_summary && member_is_live(reporter->state)))
 		return;
+	/* The region has outlived this reporter, so its summary only lists former edges. */
+	if (rank == SUMMARY_EXPIRED && (groups_forget_causes(groups, reporter) & FORGET_EXPIRED))
+		return;
 	struct slice_index *slices = ARENA_NEW(&merge->arena, struct slice_index);
 	for (uint32_t key = FACT_SUMMARY; fact_is_summary(key); key++) {
 		struct span bytes = facts_bytes(&reporter->facts, key);
@@ -348,15 +351,21 @@ static bool index_slices(struct view_merge *merge, const struct member *reporter
 	return slices_index(index, &merge->arena, view);
 }
 
+static enum member_state view_source_state(const struct view_source *source)
+{
+	if (!source->row)
+		return source->member->state;
+	bool is_orphan = source->rank == SUMMARY_EXPIRED && member_is_live(source->row->state);
+	return is_orphan ? MEMBER_DEAD : source->row->state;
+}
+
 static bool fill_from_summary(struct view_merge *merge, const struct view_source *source,
 			      struct view *view, struct view_member *out)
 {
-	bool is_orphan = source->rank == SUMMARY_EXPIRED && member_is_live(source->row->state);
-
 	if (!source->page->region && !copy_summary_names(source->page, source->region, view))
 		return false;
 	out->region = source->page->region;
-	out->state = is_orphan ? MEMBER_DEAD : source->row->state;
+	out->state = view_source_state(source);
 	out->gossip_role = GOSSIP_LOCAL;
 	out->is_indirect = true;
 	out->reporter = source->member->id;
@@ -370,16 +379,54 @@ static bool fill_from_summary(struct view_merge *merge, const struct view_source
 	       slices_describe(slices, view, out);
 }
 
+/* Only its reporter knows when an edge of a summary expires. */
+static bool source_is_forgotten(const struct groups *groups, const struct view_source *source)
+{
+	const struct summary_row *row = source->row;
+
+	if (member_is_live(view_source_state(source)))
+		return false;
+	if (!row)
+		return groups_forget_causes(groups, source->member) != 0;
+	return row->is_forgotten ||
+	       (forgotten_causes(&groups->forgotten, &row->id, row->incarnation) &
+		FORGET_BY_OPERATOR);
+}
+
+static bool fill_forgotten(struct view_merge *merge, const struct view_source *source,
+			   struct view *view, struct view_member *out)
+{
+	const struct certificate *certificate = member_certificate(merge->groups, source->member);
+	const struct summary_row *row = source->row;
+
+	out->id = source->id;
+	out->name = view_str(view, row ? row->name : certificate->name);
+	out->region = view_str(view, source->region);
+	out->roles = row ? ROLE_EDGE : certificate->roles;
+	out->state = view_source_state(source);
+	out->incarnation = row ? row->incarnation : source->member->incarnation;
+	out->gossip_addr = row ? row->gossip_addr : source->member->alive.addr;
+	return out->name && out->region;
+}
+
 static struct view *build_merged_view(struct view_merge *merge)
 {
 	struct view_source *sources = (void *)merge->sources.at;
 	size_t n = keep_best_sources(sources, merge->sources.len / sizeof(*sources));
 	struct view *view = view_new(n);
 
+	for (size_t i = 0; view && i < n; i++)
+		view->n_members -= source_is_forgotten(merge->groups, &sources[i]);
 	for (size_t i = 0; view && i < n; i++) {
-		view->members[i].is_cached = sources[i].is_cached;
-		if (!(sources[i].page ? fill_from_summary : fill_from_facts)(
-			    merge, &sources[i], view, &view->members[i]))
+		bool is_forgotten = source_is_forgotten(merge->groups, &sources[i]);
+		struct view_member *out =
+			&view->members[is_forgotten ? view->n_members + view->n_forgotten++
+						    : i - view->n_forgotten];
+
+		out->is_cached = sources[i].is_cached;
+		if (!(is_forgotten      ? fill_forgotten
+		      : sources[i].page ? fill_from_summary
+					: fill_from_facts)(merge, &sources[i], view, out))
 			view_unref(TAKE(view));
 	}
 	return view;

@@ -7,11 +7,16 @@
  */
 #include "cluster/groups/groups_priv.h"
 
-enum { SPACING_MS = 50 };
+enum {
+	SPACING_MS = 50,
+	/* For each page. A forgotten edge keeps a short row: it overrides the summaries of former
+	 * reporters, and lets edges that were down fetch its purges. */
+	MAX_FORGOTTEN_ROWS = 32,
+};
 
 struct summary_page {
-	const struct member **members; /* live members first, then by id */
-	size_t n;
+	const struct member **members; /* live members first, then by id; forgotten ones last */
+	size_t n, n_listed;            /* all; those that are not forgotten */
 	uint32_t next_key;
 	const struct summary_slice *slice; /* NULL: the region is not sliced */
 	size_t max_services;               /* the rows list only this many, by name */
@@ -33,6 +38,33 @@ static int compare_live_first(const void *a, const void *b)
 	return order != 0 ? order : memcmp(x->id.bytes, y->id.bytes, MEMBER_ID_BYTES);
 }
 
+static int compare_newest_first(const void *a, const void *b)
+{
+	const struct member *x = *(const struct member *const *)a,
+			    *y = *(const struct member *const *)b;
+
+	return mono_before(x->since, y->since) - mono_before(y->since, x->since);
+}
+
+/* Returns the number of the other members. */
+static size_t move_forgotten_last(const struct groups *groups, const struct member **members,
+				  size_t n)
+{
+	size_t n_listed = 0;
+
+	for (size_t i = 0; i < n; i++) {
+		const struct member *member = members[i];
+
+		if (groups_forget_causes(groups, member))
+			continue;
+		members[i] = members[n_listed];
+		members[n_listed++] = member;
+	}
+	qsort(members + n_listed, n - n_listed, sizeof(const struct member *),
+	      compare_newest_first);
+	return n_listed;
+}
+
 static int compare_page_services(const void *a, const void *b)
 {
 	return strcmp(*(const char *const *)a, *(const char *const *)b);
@@ -42,14 +74,14 @@ static int compare_page_services(const void *a, const void *b)
 
 static bool collect_page_services(const struct summary_page *page, struct summary_fact *summary)
 {
-	size_t n = 0;
+	size_t n = 0, n_listed = MIN(summary->n_rows, page->n_listed);
 
-	for (size_t i = 0; i < summary->n_rows; i++)
+	for (size_t i = 0; i < n_listed; i++)
 		n += MIN(page->view->members[i].n_services, page->max_services);
 	const char **names = arena_take(page->arena, (n + 1) * sizeof(*names));
 	if (!names)
 		return false;
-	for (size_t i = 0, at = 0; i < summary->n_rows; i++) {
+	for (size_t i = 0, at = 0; i < n_listed; i++) {
 		const struct view_member *member = &page->view->members[i];
 
 		for (size_t k = 0; k < MIN(member->n_services, page->max_services); k++)
@@ -76,8 +108,10 @@ static bool fill_summary_row(struct groups *groups, const struct summary_page *p
 			     struct summary_fact *summary)
 {
 	const struct member *member = page->members[i];
-	const struct view_member *described = &page->view->members[i];
-	struct span node = facts_bytes(&member->facts, FACT_NODE);
+	static const struct view_member undescribed;
+	bool is_forgotten = i >= page->n_listed;
+	const struct view_member *described = is_forgotten ? &undescribed : &page->view->members[i];
+	struct span node = is_forgotten ? SPAN_NONE : facts_bytes(&member->facts, FACT_NODE);
 	uint8_t *health = arena_take_bytes(page->arena, summary->n_services + 1);
 	uint32_t *capacities_rps =
 		arena_take(page->arena, (summary->n_services + 1) * sizeof(uint32_t));
@@ -96,12 +130,14 @@ static bool fill_summary_row(struct groups *groups, const struct summary_page *p
 	summary->rows[i] = (struct summary_row){
 		.id = member->id,
 		.state = member_is_live(member->state) ? MEMBER_ALIVE : member->state,
+		.incarnation = member_is_live(member->state) ? 0 : member->incarnation,
+		.is_forgotten = is_forgotten,
 		.draining = described->draining,
 		.staleness = described->staleness,
 		.gossip_addr = member->alive.addr,
 		.node = node.len <= SUMMARY_MAX_NODE_BYTES ? node : SPAN_NONE,
-		.config = summary_record(member, RECORD_CONFIG),
-		.rollout = summary_record(member, RECORD_ROLLOUT),
+		.config = is_forgotten ? SPAN_NONE : summary_record(member, RECORD_CONFIG),
+		.rollout = is_forgotten ? SPAN_NONE : summary_record(member, RECORD_ROLLOUT),
 		.health = health,
 		.capacities_rps = has_capacity ? capacities_rps : NULL,
 		.secrets = member_view_secrets(groups, member),
@@ -148,10 +184,13 @@ static struct view *decode_first_members(struct groups *groups, const struct mem
 static bool pack_summary_page(struct groups *groups, struct summary_page *page,
 			      struct span *ret_bytes, size_t *ret_n_omitted)
 {
-	page->view = decode_first_members(groups, page->members, page->n, SUMMARY_MAX_ROWS);
+	page->n_listed = move_forgotten_last(groups, page->members, page->n);
+	page->view = decode_first_members(groups, page->members, page->n_listed, SUMMARY_MAX_ROWS);
 	if (!page->view)
 		return false;
-	size_t n_rows = page->view->n_members;
+	size_t n_rows = MIN(page->n, page->n_listed + MAX_FORGOTTEN_ROWS);
+
+	n_rows = MIN(n_rows, (size_t)SUMMARY_MAX_ROWS);
 
 	/* Without a slice, one service too many makes the encoder fail. */
 	page->max_services = FACT_MAX_SERVICES + !page->slice;
@@ -162,6 +201,8 @@ static bool pack_summary_page(struct groups *groups, struct summary_page *page,
 	       (*ret_bytes = pack_first_rows(groups, page, n_rows)).len == 0 && n_rows > 0) {
 		if (page->slice && page->max_services > 0)
 			page->max_services /= 2;
+		else if (n_rows > page->n_listed)
+			n_rows = page->n_listed;
 		else
 			n_rows -= 1 + n_rows / 8;
 	}
@@ -294,6 +335,7 @@ static bool draft_sliced(struct groups *groups, struct summary_draft *drafts)
 	if (!members)
 		return false;
 	memcpy(members, all, n * sizeof(const struct member *));
+	n = move_forgotten_last(groups, members, n);
 	struct view *edges = decode_first_members(groups, members, n, SLICES_MAX_EDGES);
 	if (!edges)
 		return false;
@@ -336,9 +378,10 @@ static bool drafts_init(const struct groups *groups, struct summary_draft *draft
 	size_t n;
 	const struct member *const *all = group_members(groups, LEVEL_REGION, &n);
 
+	/* An expiring tombstone's hash is 0. */
 	for (size_t i = 0; groups->role == GOSSIP_REPORTER && i < n; i++)
 		sums[summary_page_of(all[i])] +=
-			all[i]->hash + 1; /* an expiring tombstone's hash is 0 */
+			all[i]->hash + (groups_forget_causes(groups, all[i]) ? 2 : 1);
 	for (uint32_t number = 0; number < FACT_SUMMARY_PAGES; number++) {
 		const struct summary_page_state *page = &groups->pages[number];
 		uint32_t next_key = next_key_of(sums, number);

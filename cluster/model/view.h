@@ -108,8 +108,8 @@ struct view_member {
 	bool was_refused; /* dead because its host refused connections, not by timeout */
 	bool is_cached;   /* from the member cache, and not confirmed by gossip yet */
 	enum gossip_role gossip_role;
-	/* The member is known only from the region summary of `reporter`. It has no incarnation,
-	 * and its services have only health, load and capacity. */
+	/* The member is known only from the region summary of `reporter`. It has no incarnation
+	 * while it is live, and its services have only health, load and capacity. */
 	bool is_indirect;
 	struct member_id reporter;
 	uint64_t incarnation;
@@ -170,6 +170,9 @@ struct view {
 	struct member_id self;
 	struct view_member *members; /* sorted by id; includes tombstones */
 	size_t n_members;
+	/* Forgotten members follow the others in `members`, also sorted by id. They have only an
+	 * id, name, region, roles, state, incarnation and gossip address. */
+	size_t n_forgotten;
 	bool is_regional;   /* a local member's view: it lists only the edges of its region */
 	bool is_incomplete; /* a large region's summary has not fully arrived */
 	bool is_joining;    /* this member is new in the WAN group, or alone: more may exist */

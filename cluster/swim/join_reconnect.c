@@ -64,6 +64,17 @@ static void ping_dead_member(struct swim *swim, struct member *member)
 	swim_count(swim, SWIM_N_RECONNECTS);
 }
 
+/* Autoscaling leaves thousands of members that never return. Half of the attempts then go to the
+ * latest deaths, so that a recent partition still heals quickly. */
+static size_t pick_dead_member(struct swim *swim, size_t n)
+{
+	enum { N_RECENT = 32 };
+
+	if (n > (size_t)4 * N_RECENT && rng_below(&swim->rng, 2))
+		n = N_RECENT;
+	return rng_below(&swim->rng, MAX(n, (size_t)1));
+}
+
 static mono_t retry_dead_members(struct swim *swim)
 {
 	struct member *member;
@@ -72,7 +83,7 @@ static mono_t retry_dead_members(struct swim *swim)
 		return MONO_NEVER;
 	if (!swim_is_due(swim, swim->redial_at))
 		return swim->redial_at;
-	size_t n = count_dead_members(swim), pick = rng_below(&swim->rng, MAX(n, (size_t)1));
+	size_t n = count_dead_members(swim), pick = pick_dead_member(swim, n);
 	LIST_FOREACH (member, &swim->members.gone, by_state)
 		if (member->state == MEMBER_DEAD && pick-- == 0)
 			ping_dead_member(swim, member);

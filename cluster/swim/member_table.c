@@ -310,9 +310,21 @@ void member_list_remove(struct swim *swim, struct member *member)
 	members_remove(&swim->members, member);
 }
 
+/* Whether the table or the facts exceed `pct` percent of their limit. */
+static bool exceeds_member_limits(const struct swim *swim, size_t n, uint64_t n_bytes, unsigned pct)
+{
+	return n * 100 > (size_t)SWIM_MAX_MEMBERS * pct ||
+	       n_bytes * 100 > swim->conf->max_state_bytes * pct;
+}
+
+/* Tombstones must not crowd out new members. In a table that is filling up, the oldest are removed
+ * early, until the others take half of it. */
 mono_t member_list_run(struct swim *swim)
 {
 	struct member *member, *next;
+	bool is_crowded = exceeds_member_limits(swim, swim->members.n_all, swim->state_bytes, 75);
+	size_t n_gone = 0;
+	uint64_t gone_bytes = 0;
 	int64_t keep_ms = swim->conf->tombstone_ms;
 
 	if (!swim_is_due(swim, swim->sweep_at))
@@ -320,7 +332,9 @@ mono_t member_list_run(struct swim *swim)
 	LIST_FOREACH_SAFE (member, &swim->members.gone, by_state, next) {
 		if (member->is_self)
 			continue;
-		if (mono_diff_ms(swim->now, member->since) > keep_ms)
+		gone_bytes += member->facts.n_bytes;
+		if (mono_diff_ms(swim->now, member->since) > keep_ms ||
+		    (is_crowded && exceeds_member_limits(swim, ++n_gone, gone_bytes, 50)))
 			member_list_remove(swim, member);
 		else if (member->hash && member_list_is_expiring(swim, member))
 			member_list_rehash(swim, member);

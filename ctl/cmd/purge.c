@@ -151,6 +151,18 @@ static int select_purge_edge(struct ctl *ctl, const struct purge_args *args)
 	return COMMAND_OK;
 }
 
+static void suggest_forget(struct ctl *ctl, const json_t *answer)
+{
+	JSON_EACH (edge, json_object_get(answer, "edges")) {
+		if (flag_at(edge, "confirmed") || !has_text(edge, "state", "dead"))
+			continue;
+		command_warn(ctl,
+			     "if a dead edge will not return, remove it: meridianctl forget %s",
+			     string_at(edge, "name"));
+		return;
+	}
+}
+
 static int send_purge(struct ctl *ctl, const struct purge_args *args)
 {
 	CLEANUP(json_drop) json_t *answer = NULL;
@@ -170,6 +182,8 @@ static int send_purge(struct ctl *ctl, const struct purge_args *args)
 		command_print_json(ctl, answer);
 	else
 		print_purge_outcome(ctl, args, answer);
+	if (status == COMMAND_FAILED && !ctl->as_json)
+		suggest_forget(ctl, answer);
 	return status;
 }
 

@@ -441,9 +441,42 @@ static void a_strict_ward_is_sure_as_long_as_its_representatives_hear_of_others(
 	events_free(stage.events);
 }
 
+static struct member_id former_issuer(unsigned n)
+{
+	return (struct member_id){ { 9, (uint8_t)(n >> 8), (uint8_t)n } };
+}
+
+static void former_issuers_do_not_crowd_out_a_live_one(void **state)
+{
+	enum { N_FORMER = 1100 };
+	static struct events_member members[1 + N_FORMER];
+	struct stage stage;
+
+	(void)state;
+	stage_open(&stage, 0, 0);
+	members[0] = (struct events_member){ .id = third, .is_live = true };
+	for (unsigned i = 1; i <= N_FORMER; i++)
+		members[i] = (struct events_member){ .id = former_issuer(i), .has_left = true };
+	step(&stage, &(struct events_event){ .kind = EVENTS_MEMBERS,
+					     .members = members,
+					     .n_members = ARRAY_LEN(members) });
+	for (unsigned i = 1; i <= N_FORMER; i++) {
+		push_of(&stage, &members[i].id, 5000 + i, 0);
+		done(&stage, &members[i].id, 5000 + i, true);
+	}
+	push_of(&stage, &third, 9000, 0);
+	expect_todo(&stage, 9000, 0, EVENTS_NO_GAP);
+	/* An evicted issuer that a peer still advertises does not evict a later one. */
+	row(&stage, &third, EVENTS_POSITIONS, &members[1].id, 5001);
+	for (unsigned i = N_FORMER - 1021; i <= N_FORMER; i++)
+		assert_int_equal(events_done(stage.events, &members[i].id), 5000 + i);
+	events_free(stage.events);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(former_issuers_do_not_crowd_out_a_live_one),
 		cmocka_unit_test(
 			a_strict_ward_is_sure_as_long_as_its_representatives_hear_of_others),
 		cmocka_unit_test(ours_is_told_when_it_is_written),

@@ -16,6 +16,34 @@ static void the_gone_are_forgotten_in_the_end(void **state)
 	core_free(&core);
 }
 
+static void the_oldest_tombstones_make_space_in_a_full_table(void **state)
+{
+	(void)state;
+	enum { N = 90, N_FACTS = 20 }; /* 55 of the 64 MiB */
+	static char text[32001];
+	struct core core = core_in_group(N);
+
+	memset(text, 'x', sizeof(text) - 1);
+	for (unsigned i = 1; i <= N; i++) {
+		struct swim_claim left = core_left(i, 1);
+
+		for (uint32_t key = 1; key <= N_FACTS; key++) {
+			const struct swim_fact fact = core_fact(i, key, 1, 1, text);
+
+			core_receive(&core, i,
+				     (struct swim_message){ .kind = SWIM_SYNC_DATA,
+							    .facts = &fact,
+							    .n_facts = 1 });
+		}
+		left.age_s = 100 * i;
+		core_hear(&core, i, left);
+	}
+	core_run(&core, 61000, 0);
+	assert_non_null(core_member(&core, 52));
+	assert_null(core_member(&core, 53));
+	core_free(&core);
+}
+
 static void fading_tombstones_are_not_told(void **state)
 {
 	(void)state;
@@ -51,6 +79,7 @@ static void every_member_is_probed_in_a_round(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(the_oldest_tombstones_make_space_in_a_full_table),
 		cmocka_unit_test(the_gone_are_forgotten_in_the_end),
 		cmocka_unit_test(fading_tombstones_are_not_told),
 		cmocka_unit_test(every_member_is_probed_in_a_round),

@@ -1,0 +1,273 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * forget_channel: tells cluster/groups which members are forgotten: those in any member's
+ * RECORD_FORGOTTEN, and those that have expired. An entry is published only by the member that took
+ * the operator's command, and by the reporters of the forgotten member's region, which carry it
+ * between the two groups. A tombstone keeps its facts, so an entry outlives its publisher. The file
+ * `forgotten` of the identity directory restores it after a restart.
+ */
+#include "cluster/channel/forget_channel.h"
+
+#include "cluster/agent/channel.h"
+#include "cluster/agent/fact_signature.h"
+#include "cluster/codec/fact_codec.h"
+#include "cluster/model/member_expiry.h"
+#include "core/base/error.h"
+#include "core/base/small_file.h"
+#include "core/log/log.h"
+#include "core/state/state_file.h"
+
+enum { KEEP_MARGIN_S = 300 /* members remove a tombstone at slightly different times */ };
+
+static const char forgotten_file[] = "forgotten";
+
+extern const struct cluster_channel forget_channel;
+struct forget_channel {
+	struct forgotten own; /* from commands at this member, oldest first */
+	int64_t keep_s;
+};
+
+static const struct member *const *members_at_level(const struct agent *agent,
+						    enum group_level level, size_t *ret_n)
+{
+	const struct swim *swim = groups_swim(agent->groups, level);
+
+	*ret_n = 0;
+	return swim ? swim_members(swim, ret_n) : NULL;
+}
+
+/* A gateway has an incarnation in each group, and an entry must cover both. */
+static uint64_t last_incarnation(const struct agent *agent, const struct member_id *id,
+				 uint64_t at_least)
+{
+	for (enum group_level level = 0; level < N_LEVELS; level++) {
+		const struct swim *swim = groups_swim(agent->groups, level);
+		const struct member *member = swim ? swim_member(swim, id) : NULL;
+
+		if (member && !member_is_live(member->state))
+			at_least = MAX(at_least, member->incarnation);
+	}
+	return at_least;
+}
+
+static void append_forgotten(struct forgotten *to, const struct forgotten *from)
+{
+	buf_add(&to->bytes, buf_span(&from->bytes));
+}
+
+/* ---- the current list ---- */
+
+static void collect_expired(const struct agent *agent, struct forgotten *list)
+{
+	CLEANUP(buf_fini) struct buf members;
+
+	buf_init(&members, sizeof(struct expiry_member) * N_LEVELS * SWIM_MAX_MEMBERS);
+	for (enum group_level level = 0; level < N_LEVELS; level++) {
+		size_t n;
+		const struct member *const *all = members_at_level(agent, level, &n);
+
+		for (size_t i = 0; i < n; i++) {
+			const struct certificate *certificate = fact_key_certificate(all[i]->key);
+
+			if (groups_member(agent->groups, &all[i]->id) != all[i])
+				continue;
+			const struct expiry_member member = {
+				.id = all[i]->id,
+				.name = certificate->name,
+				.region = certificate->region,
+				.roles = certificate->roles,
+				.forget_after_s = certificate->forget_after_s,
+				.state = all[i]->state,
+				.since = all[i]->since,
+				.incarnation = last_incarnation(agent, &all[i]->id, 0),
+				.is_self = all[i]->is_self,
+			};
+			buf_add(&members, span_of(&member, sizeof(member)));
+		}
+	}
+	if (!members.failed)
+		member_expiry_collect((void *)members.at,
+				      members.len / sizeof(struct expiry_member),
+				      loop_now(agent->loop), list);
+}
+
+static void collect_published(const struct agent *agent, struct forgotten *list)
+{
+	for (enum group_level level = 0; level < N_LEVELS; level++) {
+		size_t n;
+		const struct member *const *all = members_at_level(agent, level, &n);
+
+		for (size_t i = 0; i < n; i++) {
+			struct span record =
+				facts_bytes(&all[i]->facts, fact_record_key(RECORD_FORGOTTEN));
+
+			if (record.len > 0 && !all[i]->is_self &&
+			    !evictions_has(&agent->evictions, &all[i]->id))
+				(void)forgotten_unpack(record, list);
+		}
+	}
+}
+
+/* A copy lasts as long as the tombstone in the regional group. */
+static void copy_regional_entries(const struct agent *agent, const struct forgotten *list,
+				  struct forgotten *copies)
+{
+	const struct swim *region = groups_swim(agent->groups, LEVEL_REGION);
+	size_t n;
+	const struct forgotten_entry *all = forgotten_entries(list, &n);
+
+	for (size_t i = 0; region && i < n; i++) {
+		const struct member *member = swim_member(region, &all[i].id);
+		struct forgotten_entry copy = all[i];
+
+		if (copy.cause != FORGET_BY_OPERATOR || !member || member_is_live(member->state) ||
+		    member->incarnation > copy.incarnation)
+			continue;
+		copy.incarnation = last_incarnation(agent, &copy.id, 0);
+		forgotten_add(copies, &copy);
+	}
+}
+
+static void update_forgotten(struct agent *agent)
+{
+	const struct forgotten *own = &CHANNEL_STATE(agent, forget_channel)->own;
+	const uint32_t key = fact_record_key(RECORD_FORGOTTEN);
+	CLEANUP(forgotten_fini) struct forgotten list, published;
+	CLEANUP(buf_fini) struct buf record;
+
+	forgotten_init(&list);
+	forgotten_init(&published);
+	buf_init(&record, GOSSIP_RECORD_MAX_BYTES);
+	append_forgotten(&list, own);
+	collect_expired(agent, &list);
+	collect_published(agent, &list);
+	forgotten_sort(&list);
+	if (groups_role(agent->groups) == GOSSIP_REPORTER)
+		copy_regional_entries(agent, &list, &published);
+	append_forgotten(&published, own);
+	forgotten_pack(&published, &record);
+	if (groups_set_forgotten(agent->groups, &list)) {
+		agent_step(agent, &(struct swim_event){ .kind = SWIM_TICK });
+		agent_view_changed(agent);
+	}
+	if (!record.failed && !agent->leaving &&
+	    !span_eq(buf_span(&record), facts_bytes(&groups_me(agent->groups)->facts, key)))
+		agent_publish(agent, key, buf_span(&record));
+}
+
+/* ---- this member's own entries ---- */
+
+static void save_own_entries(struct agent *agent)
+{
+	CLEANUP(buf_fini) struct buf record;
+
+	buf_init(&record, GOSSIP_RECORD_MAX_BYTES);
+	forgotten_pack(&CHANNEL_STATE(agent, forget_channel)->own, &record);
+	if (!record.failed)
+		save_identity_file(agent, forgotten_file, buf_span(&record));
+}
+
+/* A new member may briefly see a dead one as alive, but then with the same incarnation. */
+static bool forgotten_has_returned(const struct view *view, const struct forgotten_entry *entry)
+{
+	const struct view_member *member = view ? view_member_by_id(view, &entry->id) : NULL;
+
+	return member && member_is_known_live(member) &&
+	       (member->is_indirect || member->incarnation != entry->incarnation);
+}
+
+/* Drops the entries that are too old or too many, or whose member has returned. True: some were. */
+static bool prune_own_entries(struct agent *agent)
+{
+	struct forget_channel *channel = CHANNEL_STATE(agent, forget_channel);
+	size_t n, n_kept = 0;
+	struct forgotten_entry *all = forgotten_entries(&channel->own, &n);
+
+	for (size_t i = n - MIN(n, (size_t)FORGOTTEN_RECORD_MAX_ENTRIES); i < n; i++) {
+		if (loop_wall_s(agent->loop) - all[i].at_s <= channel->keep_s &&
+		    !forgotten_has_returned(agent->view, &all[i]))
+			all[n_kept++] = all[i];
+	}
+	channel->own.bytes.len = n_kept * sizeof(*all);
+	return n_kept < n;
+}
+
+static void on_forget_command(struct agent *agent, const void *args, struct span bytes)
+{
+	struct forgotten *own = &CHANNEL_STATE(agent, forget_channel)->own;
+	struct forgotten_entry entry;
+
+	(void)args;
+	for (; bytes.len >= sizeof(entry); bytes = span_from(bytes, sizeof(entry))) {
+		size_t n, n_kept = 0;
+		struct forgotten_entry *all = forgotten_entries(own, &n);
+
+		memcpy(&entry, bytes.at, sizeof(entry));
+		for (size_t i = 0; i < n; i++) {
+			if (!member_id_equal(&all[i].id, &entry.id))
+				all[n_kept++] = all[i];
+		}
+		own->bytes.len = n_kept * sizeof(entry);
+		entry.incarnation = last_incarnation(agent, &entry.id, entry.incarnation);
+		entry.at_s = (uint32_t)loop_wall_s(agent->loop);
+		entry.cause = FORGET_BY_OPERATOR;
+		forgotten_add(own, &entry);
+	}
+	(void)prune_own_entries(agent);
+	update_forgotten(agent);
+	save_own_entries(agent);
+}
+
+int cluster_forget(struct cluster *cluster, const struct forgotten *members)
+{
+	if (members->bytes.failed)
+		return err_new(-ENOMEM);
+	return err_pass(
+		agent_post(cluster, on_forget_command, SPAN_NONE, buf_span(&members->bytes)));
+}
+
+/* ---- hooks ---- */
+
+/* An unusable file is not an error: the members in it are only listed again. */
+static int forget_channel_start(struct agent *agent, const struct cluster_start *start)
+{
+	struct forget_channel *channel = CHANNEL_STATE(agent, forget_channel);
+	char path[SMALL_FILE_PATH_MAX];
+	CLEANUP(buf_fini) struct buf file;
+	struct swim_conf timing;
+
+	(void)start;
+	forgotten_init(&channel->own);
+	buf_init(&file, GOSSIP_RECORD_MAX_BYTES);
+	if (timing_resolve(&agent->conf->timing, &timing))
+		return err_new(-EINVAL);
+	channel->keep_s = timing.tombstone_ms / MS_PER_S + KEEP_MARGIN_S;
+	int r = small_file_path(agent->conf->identity, forgotten_file, path);
+	if (r == 0)
+		r = state_file_load(&state_plain, path, &file);
+	if (r != -ENOENT && (r < 0 || !forgotten_unpack(buf_span(&file), &channel->own)))
+		LOG_WARN("cluster.forgotten_unusable", kv_str("identity", agent->conf->identity),
+			 kv_str("msg", "cannot read the file `forgotten`; run meridianctl forget "
+				       "again for dead members that reappear"));
+	return 0;
+}
+
+static void forget_channel_every_second(struct agent *agent)
+{
+	if (prune_own_entries(agent))
+		save_own_entries(agent);
+	update_forgotten(agent);
+}
+
+static void forget_channel_finish(struct agent *agent)
+{
+	forgotten_fini(&CHANNEL_STATE(agent, forget_channel)->own);
+}
+
+const struct cluster_channel forget_channel = {
+	.state_size = sizeof(struct forget_channel),
+	.start = forget_channel_start,
+	.finish = forget_channel_finish,
+	.every_second = forget_channel_every_second,
+	.before_view = update_forgotten,
+};
