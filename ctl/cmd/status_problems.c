@@ -147,7 +147,7 @@ static const char *member_problem(const json_t *member)
 	if (has_text(member, "state", "left"))
 		return NULL;
 	if (has_text(member, "state", "dead"))
-		return "is dead";
+		return "is dead; if it will not return, remove it with meridianctl forget";
 	if (has_text(member, "state", "suspect"))
 		return "is suspect: it has stopped answering gossip";
 	if (flag_at(member, "stale"))

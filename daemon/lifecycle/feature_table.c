@@ -7,11 +7,12 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 
-extern const struct feature rollout_feature, tokens_feature;
+extern const struct feature rollout_feature, tokens_feature, forget_feature;
 
 static const struct feature *const all_features[MAX_FEATURES + 1] = {
 	&rollout_feature,
 	&tokens_feature,
+	&forget_feature,
 };
 
 int features_open(struct features *features)

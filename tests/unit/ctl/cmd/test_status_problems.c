@@ -82,7 +82,7 @@ static void members_are_named(void **state)
 	       "{'gtms':{'g':'dead','h':'alive'}}",
 	       "ATTENTION: 5 problems\n"
 	       "! GTM g is dead\n"
-	       "! Edge a in eu is dead\n"
+	       "! Edge a in eu is dead; if it will not return, remove it with meridianctl forget\n"
 	       "! Edge b in eu is stale: its health reports have stopped\n"
 	       "! Edge c reports service web down, with 2 of 2 origins down (2 services affected)\n"
 	       "! Edge d reports service web up, with 1 of 3 origins down\n");
@@ -118,10 +118,14 @@ static void a_long_list_is_cut_unless_all_is_wanted(void **state)
 	buf_init(&out, COMMAND_MAX_OUTPUT_BYTES);
 	problems_print(&out, status, overview, false);
 	assert_non_null(strstr(buf_text(&out), "ATTENTION: 25 problems\n"));
-	assert_non_null(strstr(buf_text(&out), "m9 in - is dead\n! ... and 15 more about members"));
+	assert_non_null(
+		strstr(buf_text(&out), "m9 in - is dead; if it will not return, remove it with "
+				       "meridianctl forget\n! ... and 15 more about members"));
 	buf_reset(&out);
 	problems_print(&out, status, overview, true);
-	assert_non_null(strstr(buf_text(&out), "m24 in - is dead\n"));
+	assert_non_null(strstr(
+		buf_text(&out),
+		"m24 in - is dead; if it will not return, remove it with meridianctl forget\n"));
 }
 
 static void failed_reloads_are_listed_until_one_succeeds(void **state)
