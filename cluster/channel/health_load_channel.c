@@ -9,7 +9,6 @@
 
 extern const struct cluster_channel health_load_channel;
 struct health_load_channel {
-	struct addr rescue_addr; /* constant */
 	unsigned n_service_pages;
 };
 
@@ -44,15 +43,14 @@ static int send_fact_report(struct cluster *cluster, uint32_t key, struct span b
 
 /* Writes at most FACT_MAX_BYTES to `at`. Any thread. */
 static struct span pack_node_fact(const struct agent *agent, const struct public_ports *ports,
-				  uint8_t *at)
+				  const struct addr *rescue_addr, uint8_t *at)
 {
 	const struct node_conf *conf = agent->node;
 	struct node_fact node = { .has_location = conf->location.set,
 				  .latitude = conf->location.latitude,
 				  .longitude = conf->location.longitude,
 				  .capacity_rps = conf->capacity.requests_per_second,
-				  .rescue_addr =
-					  CHANNEL_STATE(agent, health_load_channel)->rescue_addr,
+				  .rescue_addr = *rescue_addr,
 				  .ports = *ports,
 				  .version = MERIDIAN_VERSION };
 
@@ -102,12 +100,14 @@ int cluster_report_load(struct cluster *cluster, const struct load_report *all,
 				0);
 }
 
-int cluster_report_ports(struct cluster *cluster, const struct public_ports *ports)
+int cluster_report_ports(struct cluster *cluster, const struct public_ports *ports,
+			 const struct addr *rescue_addr)
 {
 	uint8_t bytes[FACT_MAX_BYTES];
 
 	return send_fact_report(cluster, FACT_NODE,
-				pack_node_fact(cluster_agent(cluster), ports, bytes), 0);
+				pack_node_fact(cluster_agent(cluster), ports, rescue_addr, bytes),
+				0);
 }
 
 int cluster_report_record(struct cluster *cluster, enum record_kind kind, struct span bytes)
@@ -121,8 +121,8 @@ static int health_load_channel_start(struct agent *agent, const struct cluster_s
 {
 	uint8_t bytes[FACT_MAX_BYTES];
 
-	CHANNEL_STATE(agent, health_load_channel)->rescue_addr = start->rescue_addr;
-	agent_publish(agent, FACT_NODE, pack_node_fact(agent, &start->ports, bytes));
+	agent_publish(agent, FACT_NODE,
+		      pack_node_fact(agent, &start->ports, &start->rescue_addr, bytes));
 	return 0;
 }
 

@@ -27,9 +27,14 @@ struct config_input {
 	struct buf text;
 };
 
+/* Where both keys come from an included file or a revision, the file's name decides. */
 static bool is_for_gtm(const struct config_input *input)
 {
-	return conf_text_has_key(buf_span(&input->text), "dns");
+	const struct span text = buf_span(&input->text);
+	const char *slash = strrchr(input->path, '/');
+
+	return conf_text_has_key(text, "dns") || (!conf_text_has_key(text, "listeners") &&
+						  strstr(slash ? slash : input->path, "gtm"));
 }
 
 static void print_config_change(struct buf *out, const json_t *change)
@@ -64,7 +69,8 @@ static void print_check_messages(struct buf *err, const json_t *result,
 	struct span file = span_str(string_at(result, "file"));
 
 	while (span_cut(&rest, '\n', &line)) {
-		if (input->path && span_starts(line, file))
+		if (input->path && span_starts(line, file) &&
+		    span_starts(span_from(line, file.len), SPAN_LIT(":")))
 			buf_printf(err, "%s%.*s\n", input->path,
 				   SPAN_FMT(span_from(line, file.len)));
 		else if (line.len)
@@ -290,7 +296,8 @@ static bool is_member_config(const char *file)
 
 	buf_init(&text, COMMAND_MAX_OUTPUT_BYTES);
 	return small_file_check_regular(file) == 0 && small_file_read(file, &text) == 0 &&
-	       conf_text_has_key(buf_span(&text), "node");
+	       (conf_text_has_key(buf_span(&text), "node") ||
+		conf_text_has_key(buf_span(&text), "include"));
 }
 
 static int apply_config_file(struct ctl *ctl, const struct config_input *input)

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "core/base/error.h"
+#include "core/conf/conf_confine.h"
 #include "edge/conf/conf_priv.h"
 
 /* clang-format off */
@@ -106,6 +107,11 @@ void files_check(struct conf *conf, const struct route_conf *route)
 	if (!files->set)
 		return;
 	files_root_check(conf, files);
+	if (files->symlinks == FILE_LINKS_ANYWHERE && conf_is_from_bundle(conf, &files->symlinks))
+		conf_error(
+			conf, &files->symlinks,
+			"a bundle cannot set `symlinks: anywhere`, because a link could lead out "
+			"of `rollout.directories`: use `inside`");
 	index_names_check(conf, files->index, files->n_index);
 	precompressed_check(conf, files);
 	file_types_check(conf, files);

@@ -4,6 +4,7 @@
  */
 #include "core/conf/path_check.h"
 #include "edge/conf/conf_priv.h"
+#include "edge/conf/waf_confine.h"
 
 /* clang-format off */
 static const struct conf_choice modes[] = {
@@ -58,6 +59,7 @@ void guard_waf_check(struct conf *conf, const struct waf_conf *waf, struct name_
 	if (waf->mode == WAF_OFF)
 		return;
 	waf_ignored_warn(conf, waf);
+	waf_confine(conf, waf);
 	if (!waf->core_rules && !waf->n_rules)
 		conf_error(conf, waf, "with `core_rules: false` the WAF has no rules: set `rules`");
 	for (size_t i = 0; i < waf->n_masked; i++) {

@@ -49,13 +49,14 @@ int edge_bind_sockets(struct edge_control *control, const struct edge_config *co
 
 /* ---- reload ---- */
 
-/* The rescue address is published only when the edge joins, so a change needs a restart. */
+/* The edge keeps publishing the rescue address that it started with, unless it had no listeners. */
 static const char *changed_rescue_key(const void *first, const void *next)
 {
 	const struct addr published = edge_conf_rescue_addr(first),
 			  wanted = edge_conf_rescue_addr(next);
+	const struct edge_conf *started = first;
 
-	return addr_eq(&published, &wanted) ? NULL : "listeners[].rescue";
+	return !started->n_listeners || addr_eq(&published, &wanted) ? NULL : "listeners[].rescue";
 }
 
 static int edge_apply_config(struct edge_control *control, struct edge_config *config)

@@ -126,9 +126,13 @@ void edge_report_services(struct edge_control *control)
 			edge_drill_capacity_rps(control, &control->config->edge->services[i]);
 	}
 	const struct public_ports ports = edge_conf_public_ports(control->config->edge);
+	/* An edge that started without a revision had no listeners, and gains its address later. */
+	const struct addr rescue_addr =
+		edge_conf_rescue_addr(control->initial->edge->n_listeners ? control->initial->edge
+									  : control->config->edge);
 	int r = cluster_report_services(control->daemon.cluster, reports, n);
 	if (r == 0) /* a reload may have changed the listeners */
-		r = cluster_report_ports(control->daemon.cluster, &ports);
+		r = cluster_report_ports(control->daemon.cluster, &ports, &rescue_addr);
 	if (r < 0)
 		LOG_WARN("cluster.report", kv_err(r));
 }
