@@ -234,7 +234,7 @@ static bool judge_round(struct stage_watch *watch)
 		if (polled->n_silent_rounds > MAX_SILENT_ROUNDS) {
 			snprintf(reason, sizeof(reason),
 				 "%s has not answered a poll of its health for %d s", polled->name,
-				 (int)(MAX_SILENT_ROUNDS * ROUND_MS / MS_PER_S));
+				 MAX_SILENT_ROUNDS);
 			finish_stage_watch(watch, reason);
 			return true;
 		}
