@@ -10,9 +10,8 @@
 
 enum {
 	HEALTH_MAX_ROWS = 640,
-	HEALTH_MAX_ROWS_OF_KIND =
-		256,            /* services, pools, zones or steered names that are sampled */
-	HEALTH_NAME_BYTES = 64, /* with its NUL; a longer name ends in a hash */
+	HEALTH_MAX_ROWS_OF_KIND = 256, /* services, pools, zones or steered names */
+	HEALTH_NAME_BYTES = 64,        /* with its NUL; a longer name ends in a hash */
 	HEALTH_N_CLASSES = 4,
 	HEALTH_REPORT_MAX_BYTES = 256 * 1024,
 };
