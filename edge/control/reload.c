@@ -78,6 +78,7 @@ static int edge_apply_config(struct edge_control *control, struct edge_config *c
 		return err_pass(r);
 	edge_config_unref(control->config);
 	control->config = edge_config_ref(config);
+	edge_update_healthz(control);
 	cert_reload_apply(control);
 	edge_cache_apply(control);
 	edge_tracing_apply(control);

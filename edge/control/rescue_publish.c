@@ -84,7 +84,7 @@ static int update_rescue_targets(struct edge_control *control, struct span route
 	const struct target_source source = {
 		.routes = !routes.len && rescue->targets ? rescue->targets->source.routes : routes,
 		.evicted = control->daemon.view->evicted,
-		.is_drained = (control->drain_causes & ~(unsigned)DRAIN_TO_STOP) != 0,
+		.is_drained = (control->drain_causes & DRAINS_WITH_RESCUE) != 0,
 	};
 
 	if (rescue->targets && target_snapshot_matches(rescue->targets, &source))
