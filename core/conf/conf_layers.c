@@ -319,11 +319,9 @@ static int compose_revision(struct composer *c, int local)
 static bool serves_without_revision(const struct composer *c, int local)
 {
 	const struct conf_layers *layers = c->conf->section->layers;
-	const char *const *key = layers->content_keys;
 
-	while (*key && !compose_find(c, local, *key))
-		key++;
-	return *key && compose_find(c, local, layers->listen_key);
+	return compose_find(c, local, layers->listen_key) &&
+	       compose_find(c, local, layers->content_key);
 }
 
 static int compose_managed(struct composer *c, int local, int rollout)

@@ -8,13 +8,13 @@
 
 #include "core/conf/conf.h"
 
-/* Keys are paths such as "dns.listen". Each list ends with NULL. */
+/* Keys are paths such as "dns.listen". */
 struct conf_layers {
 	const char *file_name; /* in a revision: "edge.yaml" */
 	/* A managed member without a revision is idle, unless its local files have `listen_key` and
-	 * one of `content_keys`. It then uses only `node`, the local-only keys and `idle_keys`. */
-	const char *listen_key;
-	const char *const *content_keys, *const *idle_keys;
+	 * `content_key`. It then uses only `node`, the local-only keys and `idle_keys`. */
+	const char *listen_key, *content_key;
+	const char *const *idle_keys; /* ends with NULL */
 };
 
 struct conf_layer_keys {

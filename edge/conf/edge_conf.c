@@ -154,8 +154,7 @@ static const struct conf_key edge_keys[] = {
 	CONF_END
 };
 static const struct conf_layers edge_layers = {
-	.file_name = "edge.yaml", .listen_key = "listeners",
-	.content_keys = (const char *const[]){ "services", "pools", NULL },
+	.file_name = "edge.yaml", .listen_key = "listeners", .content_key = "services",
 	.idle_keys = (const char *const[]){ "workers", "purge", "limits", "tls", "timeouts", NULL },
 };
 const struct conf_section edge_section = {

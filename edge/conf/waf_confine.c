@@ -23,6 +23,8 @@ struct rule_scan {
 	void *arg;
 	size_t line;
 	bool is_stopped;
+	bool awaits_include, awaits_data; /* the next word is such a path */
+	unsigned n_variable_words;        /* of the next words, which may list variables */
 };
 
 static bool begins_with_name(struct span text, const char *name)
@@ -113,14 +115,33 @@ static size_t rule_word_len(struct span text, bool is_quoted)
 	return len;
 }
 
+/* Scans the word at the start of `text`, and returns its length with any quotes. */
+static size_t scan_next_word(struct rule_scan *scan, struct span text)
+{
+	bool is_quoted = text.at[0] == '"';
+	struct span word = span_from(text, is_quoted);
+
+	word.len = rule_word_len(word, is_quoted);
+	if (scan->awaits_include)
+		report_rule_use(scan, (struct waf_use){ .kind = WAF_USE_INCLUDE, .text = word });
+	if (scan->awaits_data)
+		report_rule_use(scan, (struct waf_use){ .kind = WAF_USE_DATA, .text = word });
+	scan->awaits_data = scan_rule_word(scan, word, scan->n_variable_words > 0);
+	scan->awaits_include =
+		!is_quoted && word.len >= strlen("Include") &&
+		begins_with_name(span_from(word, word.len - strlen("Include")), "Include");
+	scan->n_variable_words -= scan->n_variable_words > 0;
+	if (!is_quoted && begins_with_name(word, "SecRule"))
+		scan->n_variable_words = word.len == strlen("SecRule") ? 1 : 2;
+	return MIN(word.len + (is_quoted ? 2 : 0), text.len);
+}
+
 void waf_find_uses(struct span text, bool (*fn)(const struct waf_use *use, void *arg), void *arg)
 {
 	struct rule_scan scan = { .fn = fn, .arg = arg, .line = 1 };
-	bool is_line_start = true, is_include = false, is_data = false;
-	unsigned n_variable_words = 0;
+	bool is_line_start = true;
 
 	for (text = span_skip_bom(text); text.len && !scan.is_stopped;) {
-		bool is_quoted = text.at[0] == '"';
 		size_t len = 1;
 
 		if (is_line_start && text.at[0] == '#') {
@@ -128,22 +149,7 @@ void waf_find_uses(struct span text, bool (*fn)(const struct waf_use *use, void 
 		} else if (is_rule_space(text, 0)) {
 			is_line_start |= text.at[0] == '\n';
 		} else {
-			struct span word = span_from(text, is_quoted);
-
-			word.len = rule_word_len(word, is_quoted);
-			len = MIN(word.len + (is_quoted ? 2 : 0), text.len);
-			if (is_include || is_data)
-				report_rule_use(&scan, (struct waf_use){
-							       .kind = is_include ? WAF_USE_INCLUDE
-										  : WAF_USE_DATA,
-							       .text = word });
-			is_data = scan_rule_word(&scan, word, n_variable_words > 0);
-			is_include = !is_quoted && word.len >= strlen("Include") &&
-				     begins_with_name(span_from(word, word.len - strlen("Include")),
-						      "Include");
-			n_variable_words -= n_variable_words > 0;
-			if (!is_quoted && begins_with_name(word, "SecRule"))
-				n_variable_words = word.len == strlen("SecRule") ? 1 : 2;
+			len = scan_next_word(&scan, text);
 			is_line_start = false;
 		}
 		for (size_t i = 0; i < len; i++)

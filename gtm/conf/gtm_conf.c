@@ -304,8 +304,7 @@ static const struct conf_key gtm_keys[] = {
 	CONF_END
 };
 static const struct conf_layers gtm_layers = {
-	.file_name = "gtm.yaml", .listen_key = "dns.listen",
-	.content_keys = (const char *const[]){ "dns.zones", NULL },
+	.file_name = "gtm.yaml", .listen_key = "dns.listen", .content_key = "dns.zones",
 	.idle_keys = (const char *const[]){ "dns.workers", "dns.pin_workers", NULL },
 };
 const struct conf_section gtm_section = {

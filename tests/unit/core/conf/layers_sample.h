@@ -75,8 +75,7 @@ static const struct conf_key layered_keys[] = {
 	CONF_END
 };
 static const struct conf_layers layered_layers = {
-	.file_name = "edge.yaml", .listen_key = "note",
-	.content_keys = (const char *const[]){ "services", NULL },
+	.file_name = "edge.yaml", .listen_key = "note", .content_key = "services",
 	.idle_keys = (const char *const[]){ "workers", NULL },
 };
 static const struct conf_section layered_section = {

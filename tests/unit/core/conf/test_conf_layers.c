@@ -61,8 +61,7 @@ static void includes_that_multiply_are_stopped(void **state)
 static void sealed_text_reads_nothing_from_the_host(void **state)
 {
 	static const char *const texts[] = { "include: a.yaml", "<<: {include: a.yaml}",
-					     LAYERED_LOCAL "rollout: {}",
-					     "interpolate: true\nnote: ${env.PATH}",
+					     "rollout: {}", "interpolate: true\nnote: ${env.PATH}",
 					     "interpolate: true\nnote: ${hostname}" };
 
 	(void)state;
