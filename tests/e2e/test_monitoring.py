@@ -60,7 +60,8 @@ def demo():
         with demo.inside():
             demo.collector = Collector()
         demo.run("mkdir keys && cd keys && ldns-keygen -a ED25519 -k meridian.example")
-        demo.change("state/demo/gtm-1/gtm.yaml", lambda gtm: gtm["dns"]["zones"][0].update(dnssec={"keys": str(demo.root / "keys")}))
+        demo.change("state/demo/gtm-1/gtm.yaml", lambda gtm: gtm["dns"].update(
+            zones=[{"name": "meridian.example", "dnssec": {"keys": str(demo.root / "keys")}}]))
         demo.change("state/demo/eu-west-1/edge.yaml", lambda edge: edge.update(
             tracing={"endpoint": demo.collector.url, "one_in": 1, "exemplars": True}))
         for member in ("gtm-1", "eu-west-1"):
