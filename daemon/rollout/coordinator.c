@@ -229,6 +229,15 @@ static const struct view_member *choose_next_stage(const struct coordinator *coo
 	return edge ? edge : gtm;
 }
 
+static bool changes_any_edge(const struct coordinator *coordinator)
+{
+	for (size_t i = 0; i < coordinator->n_participants; i++) {
+		if (coordinator->participants[i].role == ROLE_EDGE)
+			return true;
+	}
+	return false;
+}
+
 static void begin_next_stage(struct coordinator *coordinator)
 {
 	struct rollout_status *status = &coordinator->status;
@@ -236,10 +245,10 @@ static void begin_next_stage(struct coordinator *coordinator)
 	const struct view_member *first = choose_next_stage(coordinator, &phase);
 
 	if (status->phase == ROLLOUT_CHECKING && coordinator->revision.canary[0] &&
-	    phase != ROLLOUT_CANARY) {
+	    phase != ROLLOUT_CANARY && changes_any_edge(coordinator)) {
 		coordinator_abort(coordinator,
 				  "the canary %s is not a live edge that this revision changes; "
-				  "choose another",
+				  "choose another with --canary",
 				  coordinator->revision.canary);
 		return;
 	}
