@@ -40,6 +40,16 @@ static int show_rollout_history(struct rollout_client *client, const struct chan
 	return show_rollout_state(client, "/rollout?history=1", rollout_print_history);
 }
 
+static int show_rollout_reference(struct rollout_client *client,
+				  const struct change_options *options)
+{
+	(void)options;
+	if (client->ctl->as_json)
+		return command_fail(client->ctl, COMMAND_USAGE, "rollout reference has no --json");
+	conf_print_reference(&rollout_settings_section, &client->ctl->out);
+	return COMMAND_OK;
+}
+
 /* clang-format off */
 static const struct rollout_form {
 	const char *verb, *name;
@@ -55,6 +65,7 @@ static const struct rollout_form {
 	{ "undo",    "undo",               0, " to wait etcd reset-pointer ", rollout_change_undo },
 	{ "status",  "status",             0, "", show_rollout_status },
 	{ "history", "history",            0, "", show_rollout_history },
+	{ "reference", "reference",        0, "", show_rollout_reference },
 };
 /* clang-format on */
 
@@ -197,7 +208,9 @@ const struct command command_rollout = {
 		  "Shows the current revision, any rollout or conflict, and what each member runs. It "
 		  "needs no operator key." },
 		{ "history",
-		  "Lists the last 64 revisions and their outcomes. It needs no operator key." }),
+		  "Lists the last 64 revisions and their outcomes. It needs no operator key." },
+		{ "reference",
+		  "Prints the keys of DIR/rollout.yaml, as Markdown." }),
 	.options = COMMAND_FORMS(
 		{ "--out FILE",
 		  "Saves the signed revision and its files, if they are valid." },

@@ -5,6 +5,8 @@
  */
 #include "ctl/rollout/check_report.h"
 
+#include <fnmatch.h>
+
 #include "ctl/lib/table.h"
 
 enum { MAX_NAMES_SHOWN = 3 };
@@ -77,6 +79,13 @@ static void add_without_store_paths(struct buf *out, struct span line)
 	buf_add(out, line);
 }
 
+/* The last line of a member's errors, which names its local file and so differs for each member. */
+static bool is_error_count(const char *line)
+{
+	return fnmatch("*: [0-9]* error", line, 0) == 0 ||
+	       fnmatch("*: [0-9]* errors", line, 0) == 0;
+}
+
 static void fetch_member_check(struct rollout_client *client, json_t *check, uint64_t id)
 {
 	const char *name = string_at(check, "name");
@@ -93,7 +102,7 @@ static void fetch_member_check(struct rollout_client *client, json_t *check, uin
 	json_object_set(check, "changes", json_object_get(report, "changes"));
 	for (struct span line; rest.len > 0 && span_cut(&rest, '\n', &line); buf_reset(&text)) {
 		add_without_store_paths(&text, line);
-		if (text.len > 0 && buf_text(&text))
+		if (text.len > 0 && buf_text(&text) && !is_error_count(buf_text(&text)))
 			add_check_finding(json_object_get(client->result, "messages"),
 					  buf_text(&text), name);
 	}
@@ -152,6 +161,7 @@ static void print_check_table(struct buf *out, const json_t *checks)
 	}
 	buf_add_byte(out, '\n');
 	(void)grid_finish(table, out);
+	buf_add_byte(out, '\n');
 }
 
 static void print_check_findings(struct buf *out, const char *prefix, const json_t *findings)

@@ -269,7 +269,7 @@ static int run_plan(struct change *change)
 	json_object_set_new(client->result, "valid", json_boolean(is_valid));
 	if (!is_valid)
 		return report_failed_rollout(change, is_invalid);
-	rollout_say(change->ctl, "\nthe configuration is valid; nothing has changed");
+	rollout_say(change->ctl, "the configuration is valid; nothing has changed");
 	return change->options->out ? save_plan(change, buf_span(&saved)) : COMMAND_OK;
 }
 
@@ -403,6 +403,20 @@ static int load_revision_bundle(struct change *change, const struct revision *re
 		revision->number);
 }
 
+/* An undo needs only their `etcd` section. */
+static int read_head_settings(struct change *change, const struct revision *head)
+{
+	if (change->options->etcd && strcmp(change->options->etcd, "off") == 0)
+		return COMMAND_OK;
+	int status = load_revision_bundle(change, head);
+	if (status == COMMAND_OK)
+		status = settings_file_read_bundle(change->ctl, &change->bundle, &change->file);
+	if (status != COMMAND_OK)
+		command_warn(change->ctl,
+			     "to undo without the current revision's rollout.yaml, use --etcd off");
+	return status;
+}
+
 static int run_undo(struct change *change)
 {
 	struct revision head = { .id = 0 }, target = { .id = 0 }, *revision = &change->revision;
@@ -415,9 +429,7 @@ static int run_undo(struct change *change)
 		return stop_running_rollout(change, running_rollout_of(client->state));
 	status = undo_target_find(client, change->key, change->options->to, &head, &target);
 	if (status == COMMAND_OK)
-		status = load_revision_bundle(change, &head);
-	if (status == COMMAND_OK)
-		status = settings_file_read_bundle(change->ctl, &change->bundle, &change->file);
+		status = read_head_settings(change, &head);
 	if (status == COMMAND_OK)
 		status = load_revision_bundle(change, &target);
 	if (status != COMMAND_OK)

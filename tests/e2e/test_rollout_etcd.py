@@ -1,0 +1,138 @@
+# SPDX-License-Identifier: Apache-2.0
+"""With the revision pointer in a real etcd, only one of several writers changes the cluster."""
+import shutil
+
+import pytest
+
+from etcd import Etcd
+from managed_cluster import COMMAND_S, ManagedCluster
+from ports import free_port
+
+KEY = "/meridian/revision"
+
+
+@pytest.fixture(scope="module")
+def etcd(tmp_path_factory):
+    etcd = Etcd(tmp_path_factory.mktemp("etcd"))
+    try:
+        yield etcd.start()
+    finally:
+        etcd.kill()
+
+
+def build(folder, etcd: Etcd, keys_of: ManagedCluster | None = None) -> ManagedCluster:
+    cluster = ManagedCluster(folder)
+    if keys_of:
+        shutil.rmtree(cluster.keys)
+        shutil.copytree(keys_of.keys, cluster.keys)
+    cluster.add_region("eu-west", 1)
+    cluster.add_gtm("gtm-1")
+    cluster.files["rollout.yaml"] = {"wait": "0s", "etcd": {"endpoints": [f"http://127.0.0.1:{free_port()}", etcd.url]}}
+    return cluster
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory, etcd):
+    cluster = build(tmp_path_factory.mktemp("cluster"), etcd)
+    try:
+        yield cluster.deploy()
+    finally:
+        cluster.stop()
+
+
+def pointer(etcd: Etcd, key: str = KEY) -> str:
+    return etcd.ctl("get", key, "--print-value-only").strip()
+
+
+def race(writers: list[tuple[ManagedCluster, list]]) -> int:
+    """Runs `rollout apply` for all at once, and returns the index of the only one that succeeds."""
+    processes = [cluster.spawn_ctl("gtm-1", "rollout", "apply", "--wait", *words) for cluster, words in writers]
+    try:
+        outputs = [process.communicate(timeout=COMMAND_S) for process in processes]
+    finally:
+        for process in processes:
+            process.kill()
+    statuses = [process.returncode for process in processes]
+    assert sorted(statuses) == [0] + [1] * (len(writers) - 1), outputs
+    return statuses.index(0)
+
+
+def test_the_pointer_follows_apply_and_undo(cluster, etcd):
+    assert pointer(etcd) == cluster.rollouts()["head"]["id"]
+    cluster.set_version("2")
+    cluster.apply()
+    applied = pointer(etcd)
+    assert applied == cluster.rollouts()["head"]["id"]
+    cluster.rollout("undo", "--wait")
+    assert pointer(etcd) == cluster.rollouts()["head"]["id"] != applied
+
+
+def test_one_of_several_concurrent_writers_wins(cluster, etcd, tmp_path):
+    parent = cluster.rollouts()["head"]["number"]
+    writers = []
+    for number in range(4):
+        cluster.set_version(f"writer-{number}")
+        writers.append((cluster, [shutil.copytree(cluster.write_directory(), tmp_path / str(number)), "--parent", parent]))
+    winner = race(writers)
+    assert cluster.versions() == {f"writer-{winner}"}
+    assert pointer(etcd) == cluster.rollouts()["head"]["id"]
+
+
+def test_a_refused_submission_moves_the_pointer_back(cluster, etcd, tmp_path):
+    cluster.set_version("planned")
+    cluster.rollout("plan", cluster.write_directory(), "--out", tmp_path / "plan")
+    cluster.set_version("overtaking")
+    cluster.apply()
+    before = pointer(etcd)
+    assert "stale parent" in cluster.rollout("apply", tmp_path / "plan", status=1)
+    assert pointer(etcd) == before
+    etcd.ctl("del", KEY)
+    assert "stale parent" in cluster.rollout("apply", tmp_path / "plan", status=1)
+    assert etcd.ctl("get", KEY) == ""
+
+
+def test_the_pointer_of_a_killed_writer_needs_a_reset(cluster, etcd):
+    etcd.ctl("put", KEY, "0123456789abcdef")
+    cluster.set_version("reset")
+    assert "--reset-pointer" in cluster.apply(status=1)
+    assert cluster.versions() != {"reset"}
+    cluster.apply("--reset-pointer")
+    assert pointer(etcd) == cluster.rollouts()["head"]["id"]
+
+
+def test_a_key_with_other_data_is_never_overwritten(cluster, etcd):
+    etcd.ctl("put", KEY, "some other data")
+    assert "something other than a revision ID" in cluster.apply("--reset-pointer", status=1)
+    assert pointer(etcd) == "some other data"
+    etcd.ctl("del", KEY)
+
+
+def test_nothing_changes_without_etcd(cluster, etcd):
+    latest = cluster.rollouts()["latest"]["id"]
+    etcd.kill()
+    try:
+        cluster.set_version("no etcd")
+        assert "cannot use etcd" in cluster.apply(status=69)
+        assert "cannot use etcd" in cluster.rollout("undo", status=69)
+        assert cluster.rollouts()["latest"]["id"] == latest
+        cluster.rollout("undo", "--etcd", "off", "--wait")
+        assert cluster.rollouts()["head"]["id"] != latest
+    finally:
+        etcd.start()
+
+
+def test_one_writer_wins_when_two_halves_cannot_see_each_other(etcd, tmp_path):
+    halves = [build(tmp_path / "a", etcd)]
+    halves.append(build(tmp_path / "b", etcd, keys_of=halves[0]))
+    try:
+        for half in halves:
+            half.files["rollout.yaml"]["etcd"]["key"] = "/split"
+            half.start().await_members(half.managed)
+        winner = race([(half, [half.write_directory()]) for half in halves])
+        loser = halves[1 - winner]
+        assert pointer(etcd, "/split") == halves[winner].rollouts()["head"]["id"]
+        assert "partitioned" in loser.apply(status=1)
+        assert loser.rollouts()["latest"] is None
+    finally:
+        for half in halves:
+            half.stop()
