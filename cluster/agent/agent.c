@@ -492,6 +492,8 @@ static struct swim_self agent_swim_self(const struct cluster *cluster)
 		.addr = cluster->addr,
 		.certificate = identity_certificate(cluster->agent.identity),
 		.incarnation = cluster->agent.identity->incarnation,
+		.accepted_from_protocol =
+			cluster->agent.identity->certificate.has_issuer ? SWIM_PROTOCOL_ISSUERS : 0,
 	};
 }
 

@@ -31,7 +31,7 @@ struct agent {
 	const struct node_conf *node;
 	const struct cluster_conf *conf;
 	enum member_role role;
-	struct identity *identity; /* except for its incarnation */
+	struct identity *identity; /* except for its incarnation and certificate */
 	struct loop *loop;
 	struct mailbox *mailbox;
 	const struct swim_env *signer; /* signs as this member, and verifies other members */
@@ -80,6 +80,7 @@ struct cluster_channel {
 	/* agent->view is the new view. Subscribers get it after this. */
 	void (*members_changed)(struct agent *agent);
 	void (*evictions_changed)(struct agent *agent);
+	void (*certificate_renewed)(struct agent *agent); /* this member's */
 };
 
 /* Ends with NULL. */

@@ -66,7 +66,8 @@ static const char *refusal_text(enum envelope_hint reason)
 		       "at a time";
 	case ENVELOPE_HINT_CERTIFICATE:
 		return "this member's certificate is invalid or evicted: check both clocks, then "
-		       "admit the member again with meridianctl cluster admit";
+		       "admit the member again with meridianctl cluster admit, or join again with "
+		       "a new token; release 0.1.0 refuses all members that joined with a token";
 	}
 	UNREACHABLE();
 }
@@ -98,21 +99,26 @@ void warn_if_alone(struct cluster *cluster)
 		 kv_str("do", "check cluster.join, the firewall (UDP and TCP) and the keyring"));
 }
 
-/* All sessions end when the certificate expires, so the operator is warned in advance. */
+/* All sessions end when the certificate expires, so the operator is warned in advance. A
+ * certificate from an issuer gets the warning only when its renewal is long overdue. */
 void check_member_cert_expiry(struct cluster *cluster)
 {
 	struct agent *agent = &cluster->agent;
+	const struct certificate *certificate = &agent->identity->certificate;
 	mono_t now = loop_now(agent->loop);
-	int64_t left_s = agent->identity->certificate.not_after_s - loop_wall_s(agent->loop);
+	int64_t left_s = MAX(certificate->not_after_s - loop_wall_s(agent->loop), INT64_C(0));
+	int64_t renewal_s = certificate_renewal_s(certificate);
 
-	left_s = MAX(left_s, INT64_C(0));
-	metric_set(agent->metrics.block, CLUSTER_METRIC_CERT_EXPIRY,
-		   agent->identity->certificate.not_after_s);
-	if (left_s > EXPIRY_WARNING_S || mono_before(now, cluster->expiry_log_at))
+	metric_set(agent->metrics.block, CLUSTER_METRIC_CERT_EXPIRY, certificate->not_after_s);
+	metric_set(agent->metrics.block, CLUSTER_METRIC_CERT_RENEWAL, renewal_s);
+	if (left_s > EXPIRY_WARNING_S || left_s > (certificate->not_after_s - renewal_s) / 2 ||
+	    mono_before(now, cluster->expiry_log_at))
 		return;
 	cluster->expiry_log_at = mono_add_ms(now, (int64_t)SECONDS_PER_DAY * 1000);
 	LOG_WARN("cluster.certificate_ends", kv_str("identity", agent->conf->identity),
 		 kv_uint("days_left", (uint64_t)left_s / SECONDS_PER_DAY),
-		 kv_str("do", "run meridianctl cluster admit with the same directory, then restart "
-			      "this member"));
+		 kv_str("do", certificate->has_issuer
+				      ? "see cluster.renewal_failed for why it was not renewed"
+				      : "run meridianctl cluster admit with the same directory, "
+					"then restart this member"));
 }

@@ -50,10 +50,11 @@ static void *verify_edge_peer(const struct tls_member_peer *presented)
 
 int edge_tls_new(const struct cluster *cluster, bool is_server, struct tls_context **ret_tls)
 {
+	uint8_t certificate[CERTIFICATE_MAX_BYTES];
 	const struct tls_member_conf conf = {
 		.is_server = is_server,
 		.key = cluster->agent.identity->key,
-		.member_cert = identity_certificate(cluster->agent.identity),
+		.member_cert = span_of(certificate, cluster_certificate_copy(cluster, certificate)),
 		.ca_key = cluster->ca_key,
 		.verify = verify_edge_peer,
 	};

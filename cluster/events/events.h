@@ -53,6 +53,8 @@ struct events;
 int events_new(const struct events_conf *conf, const struct events_env *env,
 	       const struct events_self *self, uint64_t seed, struct events **ret_events);
 void events_free(struct events *events); /* accepts NULL */
+/* Replaces events_self.certificate, for the events issued from now on. */
+void events_set_certificate(struct events *events, struct span certificate);
 /* Before the first step, these restore an issuer's saved position and a local event from the
  * journal. Errors: -ENOMEM. */
 int events_restore(struct events *events, const struct member_id *issuer, uint64_t done);

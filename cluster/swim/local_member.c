@@ -2,7 +2,7 @@
  *
  * local_member: this member's own claims and facts, and refutation. The incarnation rises only on
  * signed evidence: an accusation of the current incarnation, or this member's signature from
- * another process. No other member can therefore inflate it.
+ * another process. No other member can therefore inflate it. A renewed certificate also raises it.
  */
 #include "cluster/swim/swim_priv.h"
 
@@ -56,6 +56,7 @@ int local_member_init(struct swim *swim, const struct swim_self *self)
 	    self->incarnation > INT64_MAX)
 		return err_new(-EINVAL);
 	swim->me = me;
+	swim->accepted_from_protocol = self->accepted_from_protocol;
 	me->is_self = true;
 	memcpy(me->certificate, self->certificate.at, self->certificate.len);
 	me->alive = (struct swim_claim){
@@ -237,6 +238,23 @@ void local_member_publish(struct swim *swim, uint32_t key, struct span bytes)
 	}
 	facts_queue(swim, me, fact);
 	member_list_rehash(swim, me);
+}
+
+void local_member_renew(struct swim *swim, struct span certificate)
+{
+	struct member *me = swim->me;
+
+	if (swim->leaving || certificate.len > SWIM_MAX_CERTIFICATE_BYTES)
+		return;
+	void *key = swim->env->key_open(swim->env->arg, &me->id, certificate);
+	if (!key)
+		return;
+	swim->env->key_close(swim->env->arg, me->key);
+	me->key = key;
+	memcpy(me->certificate, certificate.at, certificate.len);
+	me->alive.certificate = span_of(me->certificate, certificate.len);
+	/* By 2 in all, because adding 1 would look like a refutation. */
+	raise_incarnation(swim, me->incarnation + 1);
 }
 
 void local_member_leave(struct swim *swim)

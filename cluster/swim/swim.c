@@ -181,6 +181,9 @@ static void swim_handle_event(struct swim *swim, const struct swim_event *event)
 	case SWIM_LEAVE:
 		local_member_leave(swim);
 		return;
+	case SWIM_RENEW:
+		local_member_renew(swim, event->bytes);
+		return;
 	}
 	UNREACHABLE();
 }

@@ -25,6 +25,7 @@ enum {
 	SWIM_PROTOCOL_GROUPS = 2,        /* regions may have their own groups */
 	SWIM_PROTOCOL_FEED = 3,          /* edges answer requests for their latency data */
 	SWIM_PROTOCOL_LARGE_REPORTS = 4, /* an edge may report more than 768 services */
+	SWIM_PROTOCOL_ISSUERS = 4,       /* certificates from an issuer key are accepted */
 	SWIM_PROTOCOL_MAX = 4,
 };
 
@@ -54,6 +55,9 @@ struct swim_self {
 	struct span certificate;
 	uint64_t incarnation; /* higher than any that this identity has used; at least 1 */
 	uint32_t group;
+	/* Members below this protocol version reject the certificate. They could not refute this
+	 * member's accusations, so it makes none against them. */
+	uint32_t accepted_from_protocol;
 };
 
 struct swim;
@@ -74,6 +78,7 @@ enum swim_event_kind {
 	SWIM_SEEDS,    /* replaces the list of seeds */
 	SWIM_JOIN,     /* contacts `addr` once, unless a live member has that address */
 	SWIM_LEAVE,    /* announces a leave; keep stepping for up to a second, then free */
+	SWIM_RENEW,    /* replaces this member's certificate with `bytes`, which has the same key */
 };
 
 enum swim_evidence {
@@ -90,7 +95,7 @@ struct swim_event {
 	bool more;                   /* RECEIVED: further pieces follow (swim_message_piece()) */
 	enum swim_evidence evidence; /* EVIDENCE */
 	uint32_t key;                /* PUBLISH */
-	struct span bytes;           /* PUBLISH */
+	struct span bytes;           /* PUBLISH, RENEW */
 	const struct addr *seeds;    /* SEEDS: at most SWIM_MAX_SEEDS; may include this member */
 	size_t n_seeds;
 	bool as_newcomer; /* SEEDS: seeds may redirect this member to its regional group */

@@ -68,6 +68,7 @@ struct swim {
 	mono_t now, due_at; /* due_at: the requested time of the next step */
 	struct members members;
 	struct member *me;
+	uint32_t accepted_from_protocol; /* see struct swim_self */
 	bool started, leaving;
 	uint64_t n_steps;
 	uint64_t generation; /* of the local facts */
@@ -192,6 +193,7 @@ mono_t claims_run(struct swim *swim);
 int local_member_init(struct swim *swim, const struct swim_self *self);
 bool swim_verify_claim(struct swim *swim, void *key, const struct swim_claim *claim);
 void local_member_leave(struct swim *swim);
+void local_member_renew(struct swim *swim, struct span certificate);
 void local_member_publish(struct swim *swim, uint32_t key, struct span bytes);
 /* These handle a received claim or fact about this member. */
 void local_member_on_claim(struct swim *swim, const struct swim_claim *claim);

@@ -30,6 +30,12 @@ struct handshake_self {
 	const struct evictions *evictions; /* NULL: no evictions */
 };
 
+/* When the certificate in a new HELLO or WELCOME expires. Each renewal raises it. */
+static inline int64_t handshake_self_until_s(const struct handshake_self *self)
+{
+	return self->identity->certificate.not_after_s;
+}
+
 /* The initiator's state while it waits for the WELCOME. */
 struct handshake {
 	uint8_t session[ENVELOPE_SESSION_BYTES];

@@ -255,6 +255,8 @@ static void tcp_conn_tick(struct tcp_conn *conn)
 		tcp_conn_close(conn);
 	else if (conn->is_watched && mono_diff_ms(now, conn->sent_at) > KEEPALIVE_MS)
 		(void)tcp_conn_send(conn, SPAN_NONE);
+	else
+		tcp_conn_present_renewal(conn);
 }
 
 void tcp_forget(struct cluster_tcp *tcp, const struct member_id *member)

@@ -26,6 +26,9 @@ enum {
 	RECONNECT_MAX_MS = 5000,
 };
 
+/* Precedes a renewed certificate in a data frame. No protobuf message starts with a zero byte. */
+static const uint8_t renewal_prefix[] = { 0, 'c', 'r', 't' };
+
 /* ---- life cycle ---- */
 
 struct tcp_conn *tcp_conn_new(struct cluster_tcp *tcp, const struct addr *addr)
@@ -36,6 +39,7 @@ struct tcp_conn *tcp_conn_new(struct cluster_tcp *tcp, const struct addr *addr)
 		return NULL;
 	conn->tcp = tcp;
 	conn->addr = *addr;
+	conn->presented_until_s = handshake_self_until_s(tcp->self);
 	conn->sent_at = conn->received_at = conn->frame_at = loop_now(tcp->loop);
 	buf_init(&conn->input, FRAME_PREFIX_BYTES + FRAME_MAX_BYTES + READ_BYTES);
 	buf_init(&conn->output, OUT_MAX_BYTES);
@@ -183,6 +187,20 @@ int tcp_conn_send(struct tcp_conn *conn, struct span plain)
 	if (r == 0 && conn->state == TCP_OPEN)
 		tcp_conn_flush(conn);
 	return r < 0 ? err_pass(r) : 0;
+}
+
+void tcp_conn_present_renewal(struct tcp_conn *conn)
+{
+	const struct handshake_self *self = conn->tcp->self;
+	const struct span certificate = identity_certificate(self->identity);
+	uint8_t plain[sizeof(renewal_prefix) + CERTIFICATE_MAX_BYTES];
+
+	if (conn->presented_until_s == handshake_self_until_s(self))
+		return;
+	memcpy(plain, renewal_prefix, sizeof(renewal_prefix));
+	memcpy(plain + sizeof(renewal_prefix), certificate.at, certificate.len);
+	if (tcp_conn_send(conn, span_of(plain, sizeof(renewal_prefix) + certificate.len)) == 0)
+		conn->presented_until_s = handshake_self_until_s(self);
 }
 
 /* Closes a member's oldest connection beyond its limit, so that it cannot take all slots. */
@@ -337,10 +355,37 @@ static void on_tcp_hint(struct tcp_conn *conn, const struct envelope_header *hea
 	tcp_conn_end(conn, TCP_REJECTED);
 }
 
+/* The session has already proved that the peer holds the key, which a renewal keeps. The handshake
+ * may have carried the same certificate. */
+static void on_tcp_renewal(struct tcp_conn *conn, struct span bytes)
+{
+	struct cluster_tcp *tcp = conn->tcp;
+	const struct evictions *evictions = tcp->self->evictions;
+	struct certificate renewed;
+
+	if (!gcra_take(&handshake_rate, loop_now(tcp->loop), &tcp->answers_ns).passes)
+		tcp_conn_reject(conn, REJECT_BUSY);
+	else if (certificate_check(tcp->self->identity->ca, bytes, loop_wall_s(tcp->loop),
+				   &renewed) != CERTIFICATE_OK ||
+		 (evictions && certificate_is_evicted(&renewed, evictions_ids(evictions))))
+		tcp_conn_reject(conn, REJECT_CERTIFICATE);
+	else if (certificate_renews(&renewed, &conn->certificate))
+		conn->certificate = renewed;
+}
+
+static void on_tcp_plaintext(struct tcp_conn *conn, struct span plain)
+{
+	const struct span prefix = span_of(renewal_prefix, sizeof(renewal_prefix));
+
+	if (span_starts(plain, prefix))
+		on_tcp_renewal(conn, span_from(plain, prefix.len));
+	else if (plain.len > 0) /* an empty frame is a keep-alive */
+		conn->tcp->ops->deliver(conn->tcp->arg, &conn->id, &conn->addr, plain);
+}
+
 static void on_tcp_data(struct tcp_conn *conn, const struct envelope_header *header,
 			struct span packet)
 {
-	struct cluster_tcp *tcp = conn->tcp;
 	size_t len = packet.len - ENVELOPE_OVERHEAD_BYTES;
 
 	if (!member_id_equal(&header->sender, &conn->id) ||
@@ -358,8 +403,8 @@ static void on_tcp_data(struct tcp_conn *conn, const struct envelope_header *hea
 		tcp_conn_established(conn, conn->peer);
 	if (r != ENVELOPE_OK)
 		tcp_conn_reject(conn, reject_of_envelope(r));
-	else if (len > 0) /* an empty frame is a keep-alive */
-		tcp->ops->deliver(tcp->arg, &conn->id, &conn->addr, span_of(plain, len));
+	else
+		on_tcp_plaintext(conn, span_of(plain, len));
 	free(plain);
 }
 

@@ -34,8 +34,10 @@ struct tcp_conn {
 	bool is_watched;
 	struct member_id id;            /* zeros: unknown */
 	struct certificate certificate; /* the peer's, after its HELLO or WELCOME */
-	struct handshake handshake;     /* outgoing only, until open */
-	size_t nth_secret;              /* the secret that the HELLO uses */
+	int64_t presented_until_s;  /* the expiry of this member's certificate, as the peer knows it
+				     */
+	struct handshake handshake; /* outgoing only, until open */
+	size_t nth_secret;          /* the secret that the HELLO uses */
 	struct cluster_session session;
 	struct verified_member *peer; /* owned; the peer, not trusted before its first data frame */
 	struct buf input, output;
@@ -88,5 +90,7 @@ void tcp_conn_reject(struct tcp_conn *conn, enum reject reason);
 void tcp_conn_end(struct tcp_conn *conn, enum tcp_loss reason);
 /* Sends, or queues until the connection is open. Errors: -EBUSY, -EIO. */
 int tcp_conn_send(struct tcp_conn *conn, struct span plain);
+/* Sends this member's certificate on an open connection, if it was renewed since the last time. */
+void tcp_conn_present_renewal(struct tcp_conn *conn);
 void tcp_conn_set_deadline(struct tcp_conn *conn);
 extern const struct conn_events tcp_conn_events;

@@ -43,6 +43,7 @@ struct udp_handshake {
 	bool was_refused; /* `refused` was called, which happens only once */
 	struct handshake handshake;
 	size_t nth_secret; /* the secret that the HELLO uses */
+	int64_t presented_until_s;
 	unsigned n_tries;
 	mono_t next_at;
 	STAILQ_HEAD(, queued_message) queue;
@@ -54,6 +55,7 @@ struct pending_session {
 	struct cluster_session session;
 	struct verified_member peer;
 	uint8_t welcome[HANDSHAKE_BYTES];
+	int64_t presented_until_s;
 	mono_t until;
 };
 
@@ -63,6 +65,8 @@ struct udp_session {
 	struct addr addr;                         /* of the last send or handshake */
 	struct cluster_session current, previous; /* `previous` is zeroed if there is none */
 	struct certificate certificate;
+	int64_t presented_until_s; /* the expiry of this member's certificate, as the peer knows it
+				    */
 	mono_t used_at;
 	struct addr last_source; /* the last packet's source and session */
 	uint8_t last_session[ENVELOPE_SESSION_BYTES];
@@ -181,7 +185,7 @@ static void evict_lru_session(struct udp_sessions *sessions)
 static struct udp_session *udp_session_adopt(struct udp_sessions *sessions, mono_t now,
 					     struct cluster_session *session,
 					     const struct verified_member *member,
-					     const struct addr *addr)
+					     const struct addr *addr, int64_t presented_until_s)
 {
 	struct udp_session *peer = udp_session_find(sessions, &session->peer);
 
@@ -204,6 +208,7 @@ static struct udp_session *udp_session_adopt(struct udp_sessions *sessions, mono
 	*session = (struct cluster_session){ .key_id = 0 };
 	peer->addr = *addr;
 	peer->certificate = member->certificate;
+	peer->presented_until_s = presented_until_s;
 	peer->used_at = now;
 	sessions->ops->established(sessions->arg, member, addr);
 	return peer;
@@ -265,6 +270,7 @@ static int udp_handshake_start(struct udp_sessions *sessions, mono_t now,
 		return err_new(-ENOMEM);
 	STAILQ_INIT(&attempt->queue);
 	attempt->addr = *addr;
+	attempt->presented_until_s = handshake_self_until_s(sessions->self);
 	attempt->expects = to != NULL;
 	if (to)
 		attempt->expected = *to;
@@ -280,6 +286,17 @@ static int udp_handshake_start(struct udp_sessions *sessions, mono_t now,
 	send_udp_hello(sessions, attempt, now);
 	*ret_attempt = attempt;
 	return 0;
+}
+
+/* Starts a handshake that will replace the session, which stays in use until then. */
+static void udp_session_rekey(struct udp_sessions *sessions, mono_t now,
+			      const struct udp_session *peer)
+{
+	struct udp_handshake *attempt;
+
+	if (!udp_handshake_find(sessions, &peer->addr) &&
+	    TABLE_COUNT(sessions->handshakes) < UDP_MAX_HANDSHAKES)
+		(void)udp_handshake_start(sessions, now, &peer->id, &peer->addr, &attempt);
 }
 
 static int queue_udp_message(struct udp_handshake *attempt, mono_t now, struct span plain)
@@ -307,6 +324,9 @@ int udp_sessions_send(struct udp_sessions *sessions, mono_t now, const struct me
 	if (peer) {
 		peer->used_at = now;
 		peer->addr = *addr;
+		/* The peer ends the session when the certificate that it has seen expires. */
+		if (peer->presented_until_s != handshake_self_until_s(sessions->self))
+			udp_session_rekey(sessions, now, peer);
 		int r = udp_session_send(sessions, peer, addr, plain);
 		if (r != -EOVERFLOW)
 			return r < 0 ? err_pass(r) : UDP_SENT;
@@ -377,8 +397,8 @@ static void on_udp_welcome(struct udp_sessions *sessions, mono_t now, int64_t wa
 			udp_reject(sessions, from, reject_of_handshake(r));
 		return;
 	}
-	struct udp_session *peer =
-		udp_session_adopt(sessions, now, &session, &member, &attempt->addr);
+	struct udp_session *peer = udp_session_adopt(sessions, now, &session, &member,
+						     &attempt->addr, attempt->presented_until_s);
 	if (peer)
 		flush_udp_queue(sessions, attempt, peer, now);
 	udp_handshake_drop(sessions, attempt);
@@ -433,7 +453,6 @@ static void on_udp_reset(struct udp_sessions *sessions, mono_t now, const struct
 {
 	struct udp_session *peer = udp_session_find(sessions, &header->sender);
 	uint8_t plain[RESET_PLAIN_BYTES];
-	struct udp_handshake *attempt;
 
 	if (packet.len != RESET_BYTES || !peer) {
 		udp_reject(sessions, from,
@@ -452,9 +471,7 @@ static void on_udp_reset(struct udp_sessions *sessions, mono_t now, const struct
 	}
 	/* Uses the known address, not the packet's source, because any host could have relayed it.
 	 */
-	if (!udp_handshake_find(sessions, &peer->addr) &&
-	    TABLE_COUNT(sessions->handshakes) < UDP_MAX_HANDSHAKES)
-		(void)udp_handshake_start(sessions, now, &peer->id, &peer->addr, &attempt);
+	udp_session_rekey(sessions, now, peer);
 }
 
 /* ---- incoming handshakes ---- */
@@ -528,6 +545,7 @@ static struct pending_session *pending_session_new(struct udp_sessions *sessions
 	hello_cache_add(&sessions->hello_cache, header->session);
 	if (sessions->n_pending == UDP_MAX_PENDING)
 		pending_session_drop(sessions, TAILQ_FIRST(&sessions->pending));
+	pending->presented_until_s = handshake_self_until_s(sessions->self);
 	pending->until = mono_add_ms(now, PENDING_MS);
 	TAILQ_INSERT_TAIL(&sessions->pending, pending, entry);
 	sessions->n_pending++;
@@ -595,7 +613,8 @@ static int decrypt_pending(struct udp_sessions *sessions, mono_t now, const stru
 		return -ENOENT;
 	int r = session_decrypt(&pending->session, header, packet, plain);
 	if (r == ENVELOPE_OK) {
-		(void)udp_session_adopt(sessions, now, &pending->session, &pending->peer, from);
+		(void)udp_session_adopt(sessions, now, &pending->session, &pending->peer, from,
+					pending->presented_until_s);
 		pending_session_drop(sessions, pending);
 	}
 	return r;

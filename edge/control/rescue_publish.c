@@ -5,7 +5,9 @@
  */
 #include "cluster/agent/rescue_edge_tls.h"
 #include "core/base/error.h"
+#include "core/base/hash.h"
 #include "core/base/obj.h"
+#include "core/tls/tls_member.h"
 #include "edge/control/control_priv.h"
 #include "edge/rescue/budget.h"
 
@@ -77,21 +79,34 @@ int edge_rescue_prepare(struct edge_control *control, struct edge_config *config
 
 /* ---- the targets ---- */
 
+static int update_rescue_certificate(const struct edge_config *config, struct span certificate)
+{
+	if (!config->rescue.server)
+		return 0;
+	int r = tls_member_renew(config->rescue.server, certificate);
+	return err_pass(r == 0 ? tls_member_renew(config->rescue.client, certificate) : r);
+}
+
 /* If a worker cannot be sent the snapshot, it is rebuilt with the next view. */
 static int update_rescue_targets(struct edge_control *control, struct span routes)
 {
 	struct edge_rescue *rescue = &control->rescue;
+	uint8_t bytes[CERTIFICATE_MAX_BYTES];
+	const struct span certificate =
+		span_of(bytes, cluster_certificate_copy(control->daemon.cluster, bytes));
 	const struct target_source source = {
 		.routes = !routes.len && rescue->targets ? rescue->targets->source.routes : routes,
 		.evicted = control->daemon.view->evicted,
 		.is_drained = (control->drain_causes & DRAINS_WITH_RESCUE) != 0,
+		.certificate_hash = hash_fixed(certificate, 0),
 	};
+	int r = update_rescue_certificate(control->config, certificate);
 
-	if (rescue->targets && target_snapshot_matches(rescue->targets, &source))
-		return 0;
+	if (r < 0 || (rescue->targets && target_snapshot_matches(rescue->targets, &source)))
+		return err_pass(r);
 	struct target_snapshot *snapshot = target_snapshot_new(&source, &control->daemon.view->self,
 							       control->initial->edge->node.region);
-	int r = snapshot ? 0 : err_new(-ENOMEM);
+	r = snapshot ? 0 : err_new(-ENOMEM);
 	for (size_t i = 0; r == 0 && i < control->daemon.n_workers; i++)
 		r = edge_worker_set_targets(control->daemon.workers[i], snapshot);
 	target_snapshot_unref(r < 0 ? snapshot : rescue->targets);

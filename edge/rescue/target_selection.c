@@ -136,8 +136,10 @@ static int rescue_target_add(struct rescue_targets *targets, const char *region)
 	return 0;
 }
 
-/* A NULL `region` removes all edges. */
-static int rescue_target_set_edges(struct rescue_target *target, const struct rescue_region *region)
+/* A NULL `region` removes all edges. A peer trusts a connection only until the certificate of its
+ * handshake expires, so a renewal changes the origins' IDs, which replaces their connections. */
+static int rescue_target_set_edges(struct rescue_target *target, const struct rescue_region *region,
+				   uint64_t certificate_hash)
 {
 	char name[EDGE_TLS_NAME_MAX], servers[TARGET_MAX_EDGES][sizeof(name) + sizeof(":65535")];
 	struct origin_info edges[TARGET_MAX_EDGES];
@@ -150,7 +152,8 @@ static int rescue_target_set_edges(struct rescue_target *target, const struct re
 
 		edge_tls_name(&edge->id, target->region, name);
 		snprintf(servers[i], sizeof(servers[i]), "%s:%u", name, addr_port(&edge->addr));
-		edges[i] = (struct origin_info){ .id = origin_id(target->name, name, &edge->addr),
+		edges[i] = (struct origin_info){ .id = origin_id(target->name, name, &edge->addr) ^
+						       certificate_hash,
 						 .server = servers[i],
 						 .addr = edge->addr,
 						 .weight = 1,
@@ -178,7 +181,8 @@ int rescue_targets_update(struct rescue_targets *targets, struct target_snapshot
 			failed |= rescue_target_add(targets, region->name) < 0;
 	}
 	SLIST_FOREACH(target, &targets->all, link)
-	failed |= rescue_target_set_edges(target, target_snapshot_region(snap, target->region)) < 0;
+	failed |= rescue_target_set_edges(target, target_snapshot_region(snap, target->region),
+					  snap->source.certificate_hash) < 0;
 	return failed ? err_new(-ENOMEM) : 0;
 }
 

@@ -12,7 +12,8 @@ enum { TARGET_MAX_EDGES = 16 }; /* per region; each worker connects to each */
 struct target_source {
 	struct span routes; /* packed; empty: none are known */
 	struct span evicted;
-	bool is_drained; /* this edge */
+	bool is_drained;           /* this edge */
+	uint64_t certificate_hash; /* of this edge's member certificate */
 };
 
 struct target_snapshot {

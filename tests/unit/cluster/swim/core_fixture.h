@@ -58,11 +58,11 @@ static inline int core_env_sign(void *arg, struct span bytes, uint8_t ret[SWIM_S
 	return 0;
 }
 
-/* A certificate is the id, a second time. */
+/* A certificate starts with the id. */
 static inline void *core_env_key_open(void *arg, const struct member_id *id, struct span bytes)
 {
 	(void)arg;
-	if (!span_eq(bytes, span_of(id->bytes, MEMBER_ID_BYTES)))
+	if (!span_starts(bytes, span_of(id->bytes, MEMBER_ID_BYTES)))
 		return NULL;
 	struct member_id *key = malloc(sizeof(*key));
 	if (key)
@@ -105,7 +105,7 @@ static inline void core_step(struct core *core, const struct swim_event *event)
 	swim_step(core->swim, core->now, event, &core->did);
 }
 
-static inline struct core core_new(void)
+static inline struct core core_new_accepted_from(uint32_t protocol)
 {
 	static struct member_id id;
 	struct core core = { .now = { 1000000000 } };
@@ -116,10 +116,16 @@ static inline struct core core_new(void)
 		.addr = core_addr(CORE_SELF),
 		.certificate = span_of(id.bytes, MEMBER_ID_BYTES),
 		.incarnation = 5,
+		.accepted_from_protocol = protocol,
 	};
 	assert_int_equal(swim_new(&swim_conf_lan, &core_env, &self, 1, &core.swim), 0);
 	core_step(&core, &(struct swim_event){ .kind = SWIM_TICK });
 	return core;
+}
+
+static inline struct core core_new(void)
+{
+	return core_new_accepted_from(0);
 }
 
 static inline void core_free(struct core *core)

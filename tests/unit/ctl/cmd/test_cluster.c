@@ -2,6 +2,7 @@
  *
  * cmd_cluster: a cluster is made and a member admitted, from the command line.
  */
+#include "cluster/identity/issuer_key.h"
 #include "tests/unit/cluster/fixture.h"
 #include "tests/unit/ctl/cmd/fixture.h"
 
@@ -29,6 +30,34 @@ static void cluster_is_made_and_member_admitted(void **state)
 	assert_int_equal(identity->certificate.roles, ROLE_EDGE | ROLE_GTM);
 	identity_close(identity);
 	fixture_folder_free(folder);
+}
+
+static void operator_and_issuer_keys_are_never_overwritten(void **state)
+{
+	char *dir = fixture_folder();
+	char line[1024], reterr[IDENTITY_ERROR_MAX];
+	struct issuer_key first, second;
+
+	(void)state;
+	assert_int_equal(setenv("USER", "Not Valid", 1), 0);
+	snprintf(line, sizeof(line), "cluster init %s", dir);
+	EXPECT(line, COMMAND_OK, "operator key of admin", "issuer.key", "bootstrap.token");
+	snprintf(line, sizeof(line), "cluster operator %s --name ana --out %s/ana.key", dir, dir);
+	EXPECT(line, COMMAND_OK, "the operator ana for 365 days", "cluster evict");
+	EXPECT(line, COMMAND_FAILED, "never overwritten");
+	snprintf(line, sizeof(line), "cluster operator %s --name Ana --out %s/b.key", dir, dir);
+	EXPECT(line, COMMAND_FAILED, "a name is");
+	assert_int_equal(issuer_key_load(dir, &first, reterr), 0);
+	snprintf(line, sizeof(line), "cluster issuer %s", dir);
+	EXPECT(line, COMMAND_FAILED, "--replace");
+	snprintf(line, sizeof(line), "cluster issuer %s --replace --days 9", dir);
+	EXPECT(line, COMMAND_OK, "is the issuer for 9 days", "The previous key");
+	assert_int_equal(issuer_key_load(dir, &second, reterr), 0);
+	assert_false(member_id_equal(&first.id, &second.id));
+	assert_int_equal(unlink(fixture_path(dir, CA_KEY_FILE)), 0);
+	snprintf(line, sizeof(line), "cluster init %s", dir);
+	EXPECT(line, COMMAND_FAILED, "operator.key: the file exists");
+	fixture_folder_free(dir);
 }
 
 static void member_is_evicted_by_name_or_id(void **state)
@@ -73,6 +102,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(cluster_is_made_and_member_admitted),
+		cmocka_unit_test(operator_and_issuer_keys_are_never_overwritten),
 		cmocka_unit_test(member_is_evicted_by_name_or_id),
 		cmocka_unit_test(wrong_words_are_named),
 	};

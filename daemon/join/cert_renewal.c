@@ -1,0 +1,221 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * cert_renewal: an attempt makes two calls. The first gets the name of the next GTM, from this
+ * member or, as a local member of a large region knows no GTM, from its reporter. The second asks
+ * that GTM for the certificate.
+ */
+#include "daemon/join/cert_renewal.h"
+
+#include <stdio.h>
+
+#include "core/base/error.h"
+#include "core/base/hash.h"
+#include "core/base/obj.h"
+#include "core/log/log.h"
+#include "core/log/log_message.h"
+#include "daemon/join/renewal_request.h"
+#include "daemon/join/renewal_routes.h"
+
+#define RENEWAL_KIND OBJ_KIND('r', 'n', 'w', 'l')
+
+enum {
+	CLOCK_CHECK_S = 60, /* the wall clock may step during a wait */
+	FIRST_RETRY_MS = 250,
+	MAX_RETRY_MS = 10 * 60 * 1000,
+	QUIET_FAILURES = 3, /* usual after a start, or if only some GTMs have the issuer key */
+};
+
+struct cert_renewal {
+	uint32_t kind;
+	struct renewal_routes routes;
+	struct certificate certificate;
+	struct loop_timer timer;
+	struct rpc_call *call;
+	char asked[VIEW_NAME_MAX]; /* the target of the last call */
+	uint64_t turn;             /* selects the GTM; it advances after a failure */
+	unsigned n_failures;
+};
+
+static void set_renewal_timer(struct cert_renewal *renewal, int64_t ms)
+{
+	loop_timer_set(&renewal->timer, mono_add_ms(loop_now(renewal->routes.env->loop), ms));
+}
+
+/* Backs off exponentially, but leaves time for several more attempts before the expiry. */
+static void retry_renewal(struct cert_renewal *renewal, const char *reason)
+{
+	int64_t left_s = renewal->certificate.not_after_s - loop_wall_s(renewal->routes.env->loop);
+	int64_t max_ms =
+		MIN(MAX(left_s * 1000 / 8, (int64_t)FIRST_RETRY_MS), (int64_t)MAX_RETRY_MS);
+	int64_t wait_ms = MIN((int64_t)FIRST_RETRY_MS << MIN(renewal->n_failures, 20u), max_ms);
+
+	renewal->turn++;
+	if (++renewal->n_failures > QUIET_FAILURES &&
+	    log_reminder_is_due(hash_fixed(span_str(reason), RENEWAL_KIND)))
+		LOG_WARN("cluster.renewal_failed", kv_str("asked", renewal->asked),
+			 kv_str("reason", reason), kv_int("valid_s", left_s));
+	set_renewal_timer(renewal, wait_ms);
+}
+
+/* Ends the call. False: it has failed, and a retry is scheduled. */
+static bool renewal_call_succeeded(struct cert_renewal *renewal,
+				   const struct rpc_response *response)
+{
+	renewal->call = NULL;
+	if (response->status == 200)
+		return true;
+	CLEANUP(json_drop)
+	json_t *json = json_loadb((const char *)response->body.at, response->body.len, 0, NULL);
+	retry_renewal(renewal,
+		      json_string_value(json_object_get(json, "error")) ?: "the request failed");
+	return false;
+}
+
+static void start_renewal_call(struct cert_renewal *renewal, const char *target, rpc_fn fn)
+{
+	const struct rpc_request request = { .at = renewal->asked,
+					     .method = ADMIN_GET,
+					     .target = target };
+	int r = rpc_call_start(renewal->routes.env->rpc, &request, fn, renewal, &renewal->call);
+
+	if (r < 0)
+		retry_renewal(renewal, err_text(r));
+}
+
+static void on_renewal_response(const struct rpc_response *response, void *arg)
+{
+	struct cert_renewal *renewal = OBJ_CAST(struct cert_renewal, arg, RENEWAL_KIND);
+	const struct feature_env *env = renewal->routes.env;
+	struct certificate renewed;
+
+	if (!renewal_call_succeeded(renewal, response))
+		return;
+	if (certificate_check(renewal->routes.ca, response->body, loop_wall_s(env->loop),
+			      &renewed) != CERTIFICATE_OK ||
+	    !certificate_renews(&renewed, &renewal->certificate) ||
+	    certificate_is_evicted(&renewed, (*env->view)->evicted)) {
+		retry_renewal(renewal, "the new certificate is not usable; check both clocks");
+		return;
+	}
+	int r = cluster_renew_certificate(*env->cluster, response->body);
+	if (r < 0) {
+		retry_renewal(renewal, err_text(r));
+		return;
+	}
+	renewal->certificate = renewed;
+	renewal->n_failures = 0;
+	set_renewal_timer(renewal, FIRST_RETRY_MS);
+}
+
+static void on_renewer_response(const struct rpc_response *response, void *arg)
+{
+	struct cert_renewal *renewal = OBJ_CAST(struct cert_renewal, arg, RENEWAL_KIND);
+	const struct cluster *cluster = *renewal->routes.env->cluster;
+	char request[RENEWAL_REQUEST_BYTES], target[sizeof(request) + 64];
+	uint8_t bytes[CERTIFICATE_MAX_BYTES];
+
+	if (!renewal_call_succeeded(renewal, response))
+		return;
+	if (!certificate_name_ok(response->body)) {
+		retry_renewal(renewal, "the response is not the name of a GTM");
+		return;
+	}
+	memcpy(renewal->asked, response->body.at, response->body.len);
+	renewal->asked[response->body.len] = '\0';
+	int r = renewal_request_sign(cluster_member_key(cluster),
+				     span_of(bytes, cluster_certificate_copy(cluster, bytes)),
+				     request);
+	if (r < 0) {
+		retry_renewal(renewal, err_text(r));
+		return;
+	}
+	snprintf(target, sizeof(target), RENEWAL_PATH "?request=%s", request);
+	start_renewal_call(renewal, target, on_renewal_response);
+}
+
+static const char *member_that_knows_gtms(const struct feature_env *env)
+{
+	const struct view *view = *env->view;
+
+	for (size_t i = 0; view && view->is_regional && i < view->n_members; i++) {
+		if (view->members[i].gossip_role == GOSSIP_REPORTER &&
+		    view->members[i].state == MEMBER_ALIVE)
+			return view->members[i].name;
+	}
+	return env->node->name;
+}
+
+static void on_renewal_timer(void *arg)
+{
+	struct cert_renewal *renewal = OBJ_CAST(struct cert_renewal, arg, RENEWAL_KIND);
+	const struct feature_env *env = renewal->routes.env;
+	const struct certificate *certificate = &renewal->certificate;
+	int64_t wall_s = loop_wall_s(env->loop);
+	int64_t due_in_s = certificate_renewal_s(certificate) - wall_s;
+	char text[CERTIFICATE_PROBLEM_BYTES];
+
+	if (due_in_s > 0) {
+		set_renewal_timer(renewal, 1000 * MIN(due_in_s, (int64_t)CLOCK_CHECK_S));
+	} else if (wall_s > certificate->not_after_s) {
+		LOG_ERROR("cluster.certificate_expired",
+			  kv_str("msg", certificate_problem(CERTIFICATE_EXPIRED, certificate,
+							    wall_s, text)));
+		set_renewal_timer(renewal, MAX_RETRY_MS); /* the clock may be wrong */
+	} else {
+		snprintf(renewal->asked, sizeof(renewal->asked), "%s", member_that_knows_gtms(env));
+		snprintf(text, sizeof(text), RENEWER_PATH "?turn=%llu",
+			 (unsigned long long)renewal->turn);
+		start_renewal_call(renewal, text, on_renewer_response);
+	}
+}
+
+/* ---- the feature ---- */
+
+static int cert_renewal_open(const struct feature_env *env, void **ret_state)
+{
+	*ret_state = NULL;
+	if (!env->cluster_conf)
+		return 0;
+	struct cert_renewal *renewal = OBJ_NEW(struct cert_renewal, RENEWAL_KIND);
+	if (!renewal)
+		return err_new(-ENOMEM);
+	renewal->routes.env = env;
+	loop_timer_init(&renewal->timer, env->loop, on_renewal_timer, renewal);
+	*ret_state = renewal;
+	return err_pass(renewal_routes_add(&renewal->routes));
+}
+
+static int cert_renewal_joined(void *state)
+{
+	struct cert_renewal *renewal = OBJ_CAST(struct cert_renewal, state, RENEWAL_KIND);
+	const struct cluster *cluster = *renewal->routes.env->cluster;
+	uint8_t bytes[CERTIFICATE_MAX_BYTES];
+	int r = verify_key_new(cluster_ca_public(cluster), &renewal->routes.ca);
+
+	if (r == 0) /* cluster_start() has checked the dates */
+		r = certificate_check(renewal->routes.ca,
+				      span_of(bytes, cluster_certificate_copy(cluster, bytes)), 0,
+				      &renewal->certificate);
+	if (r < 0)
+		return err_pass(r);
+	renewal->turn = renewal->certificate.id.bytes[0]; /* spreads the members over the GTMs */
+	if (renewal->certificate.has_issuer)
+		set_renewal_timer(renewal, FIRST_RETRY_MS);
+	return 0;
+}
+
+static void cert_renewal_close(void *state)
+{
+	struct cert_renewal *renewal = OBJ_CAST(struct cert_renewal, state, RENEWAL_KIND);
+
+	rpc_call_cancel(renewal->call);
+	loop_timer_stop(&renewal->timer);
+	verify_key_free(renewal->routes.ca);
+	OBJ_FREE(renewal);
+}
+
+const struct feature cert_renewal_feature = {
+	.open = cert_renewal_open,
+	.joined = cert_renewal_joined,
+	.close = cert_renewal_close,
+};

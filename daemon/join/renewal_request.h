@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * renewal_request: a member's request for a new certificate: its current one, signed with its key,
+ * in base64url. It authenticates itself, so any member may relay it. A replay only yields another
+ * certificate for the same key, and only until the current one expires. Any thread.
+ */
+#pragma once
+
+#include "cluster/identity/identity.h"
+
+enum {
+	RENEWAL_REQUEST_BYTES = CRYPTO_BASE64_BYTES(CRYPTO_SIGNATURE_BYTES + CERTIFICATE_MAX_BYTES),
+};
+
+/* Errors: -ENOMEM, -EIO. */
+int renewal_request_sign(const struct sign_key *key, struct span certificate,
+			 char ret_text[RENEWAL_REQUEST_BYTES]);
+/* Returns why the request is refused, as static text, or NULL. `evicted`: packed IDs. */
+const char *renewal_request_check(const struct verify_key *ca, struct span text,
+				  struct span evicted, int64_t wall_s,
+				  struct certificate *ret_certificate);
