@@ -79,19 +79,49 @@ int load_evictions(struct agent *agent)
 	return err_pass(r);
 }
 
+/* After the eviction of an issuer, most of this member's gossip may go to evicted members. The
+ * others therefore get the list directly. */
+static void push_evictions(struct agent *agent, const struct swim *swim)
+{
+	const struct fact *fact = facts_find(&swim_me(swim)->facts, FACT_EVICTIONS);
+	bool is_issuer_evicted = false;
+	size_t n;
+	const struct member *const *all = swim_members(swim, &n);
+
+	for (size_t i = 0; i < n; i++)
+		is_issuer_evicted |= member_is_live(all[i]->state) &&
+				     agent_is_evicted(agent, &all[i]->id) &&
+				     !evictions_has(&agent->evictions, &all[i]->id);
+	if (!fact || !is_issuer_evicted)
+		return;
+	const struct swim_message message = { .kind = SWIM_GOSSIP,
+					      .facts = &fact->record,
+					      .n_facts = 1 };
+	for (size_t i = 0; i < n; i++) {
+		if (!all[i]->is_self && member_is_live(all[i]->state) &&
+		    !agent_is_evicted(agent, &all[i]->id))
+			agent_send(agent, &all[i]->id, &all[i]->alive.addr, SWIM_TCP,
+				   swim_encode(&agent->out, &message, agent->send_buf,
+					       SWIM_MAX_STREAM_BYTES));
+	}
+}
+
 /* An older list means that the CA directory was restored from a backup. */
 static void on_eviction_list(struct agent *agent, const void *args, struct span bytes)
 {
 	const struct evictions *list = args;
 
 	(void)bytes;
-	if (list->number > agent->evictions.number)
+	if (list->number > agent->evictions.number) {
 		adopt_evictions(agent, list);
-	else if (!span_eq(evictions_bytes(list), evictions_bytes(&agent->evictions)))
+		if (groups_swim(agent->groups, LEVEL_WAN))
+			push_evictions(agent, groups_swim(agent->groups, LEVEL_WAN));
+	} else if (!span_eq(evictions_bytes(list), evictions_bytes(&agent->evictions))) {
 		LOG_ERROR("cluster.evictions_old", kv_uint("number", list->number),
 			  kv_uint("ours", agent->evictions.number),
 			  kv_str("do", "copy `evictions` from this member's identity directory to "
 				       "the CA directory, and evict again"));
+	}
 }
 
 int cluster_evict(struct cluster *cluster, struct span list)

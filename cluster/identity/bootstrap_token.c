@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * bootstrap_token: after the prefix comes base64url of a version byte, the CA's public key, the
- * issuer's private key and certificate, the keyring's revision (8 bytes), the number of secrets,
- * and each secret behind its ID. The secret in use is first.
+ * issuer's private key and certificate, the keyring's revision (8 bytes), the index of the secret
+ * in use, the number of secrets, and each secret behind its ID.
  */
 #include "cluster/identity/bootstrap_token.h"
 
@@ -27,10 +27,11 @@ void bootstrap_token_print(const struct keyring *keyring, const struct issuer_ke
 	buf_add(&bytes, span_of(issuer->file.cert, ISSUER_CERT_BYTES));
 	for (int shift = 56; shift >= 0; shift -= 8)
 		buf_add_byte(&bytes, (uint8_t)(keyring->revision >> shift));
+	buf_add_byte(&bytes, (uint8_t)keyring->in_use);
 	buf_add_byte(&bytes, (uint8_t)keyring->n_secrets);
 	for (size_t i = 0; i < keyring->n_secrets; i++) {
-		buf_add_byte(&bytes, keyring_nth(keyring, i)->id);
-		buf_add(&bytes, span_of(keyring_nth(keyring, i)->bytes, CRYPTO_KEY_BYTES));
+		buf_add_byte(&bytes, keyring->secrets[i].id);
+		buf_add(&bytes, span_of(keyring->secrets[i].bytes, CRYPTO_KEY_BYTES));
 	}
 	crypto_base64url(buf_span(&bytes), base64);
 	buf_printf(text, BOOTSTRAP_TOKEN_PREFIX "%s", base64);
@@ -57,8 +58,9 @@ static bool read_token_fields(struct span bytes, struct keyring *keyring, struct
 	copy_token_field(&cursor, file->cert, ISSUER_CERT_BYTES);
 	*keyring = (struct keyring){ .revision = cursor_u64(&cursor) };
 	memcpy(keyring->cluster_public, file->ca_public, CRYPTO_KEY_BYTES);
+	keyring->in_use = cursor_u8(&cursor);
 	size_t n = cursor_u8(&cursor);
-	if (n == 0 || n > KEYRING_MAX_SECRETS || keyring->revision > INT64_MAX)
+	if (keyring->in_use >= n || n > KEYRING_MAX_SECRETS || keyring->revision > INT64_MAX)
 		return false;
 	for (; keyring->n_secrets < n; keyring->n_secrets++) {
 		struct keyring_secret *secret = &keyring->secrets[keyring->n_secrets];

@@ -108,7 +108,7 @@ def test_a_large_region_renews_at_the_one_gtm_with_the_key_and_is_evicted_with_i
 
         cluster.ctl("gtm-1", "cluster", "evict", cluster.keys, issuer.id)
         for name in cluster.gtms:
-            until(lambda: alive_at(cluster, name) == set(cluster.gtms), f"{name} lists no member of the issuer", 90)
+            until(lambda: alive_at(cluster, name) == set(cluster.gtms), f"{name} lists no member of the issuer")
     finally:
         cluster.stop()
 
