@@ -187,14 +187,6 @@ const struct sign_key *cluster_member_key(const struct cluster *cluster)
 	return cluster->agent.identity->key;
 }
 
-size_t cluster_certificate_copy(const struct cluster *cluster, uint8_t at[CERTIFICATE_MAX_BYTES])
-{
-	const struct span bytes = identity_certificate(cluster->agent.identity);
-
-	memcpy(at, bytes.at, bytes.len);
-	return bytes.len;
-}
-
 /* ---- stop ---- */
 
 struct cluster_stop_request {

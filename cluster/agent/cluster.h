@@ -85,7 +85,6 @@ struct direct_msg {
 	struct addr addr;
 	struct span bytes;
 };
-struct certificate; /* cluster/identity/certificate.h */
 struct direct_msg_handler {
 	struct mailbox *mailbox; /* open until cluster_stop() has returned */
 	/* Runs in the mailbox's thread, with borrowed arguments. */
@@ -123,7 +122,11 @@ void cluster_hand_over(struct cluster *cluster);
 /* The CA's public key, and this member's private key. Any thread; valid until cluster_stop(). */
 const uint8_t *cluster_ca_public(const struct cluster *cluster); /* CRYPTO_KEY_BYTES */
 const struct sign_key *cluster_member_key(const struct cluster *cluster);
+/* Returns the length of this member's current certificate, which a renewal replaces. Any thread. */
 size_t cluster_certificate_copy(const struct cluster *cluster, uint8_t at[CERTIFICATE_MAX_BYTES]);
+/* Saves and uses a certificate, if it is valid and certificate_renews() the current one. A view
+ * follows. Any thread. Errors: -ENOMEM. */
+int cluster_renew_certificate(struct cluster *cluster, struct span certificate);
 
 /* fn runs in the mailbox's thread with the current view and each new one, and owns that reference.
  * Any thread. The mailbox must stay open until cluster_stop() has returned. */

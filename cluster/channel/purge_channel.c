@@ -294,7 +294,9 @@ static bool verify_event(void *arg, const struct signed_event *event, struct spa
 	struct agent *agent = OBJ_CAST(struct agent, arg, AGENT_KIND);
 	const struct swim_env *env = agent->signer;
 	const struct member *issuer = groups_member(agent->groups, &event->issuer);
+	/* The event may carry a certificate that has been renewed and has expired since. */
 	bool is_known = issuer && (event->certificate.len == 0 ||
+				   fact_key_certificate(issuer->key)->has_issuer ||
 				   span_eq(event->certificate, issuer->alive.certificate));
 	void *key = is_known ? issuer->key
 			     : env->key_open(env->arg, &event->issuer, event->certificate);
@@ -302,7 +304,8 @@ static bool verify_event(void *arg, const struct signed_event *event, struct spa
 	if (!key)
 		return false;
 	bool is_valid = (fact_key_certificate(key)->roles & ROLE_EDGE) != 0 &&
-			!evictions_has(&agent->evictions, &event->issuer) &&
+			!certificate_is_evicted(fact_key_certificate(key),
+						evictions_ids(&agent->evictions)) &&
 			env->verify(env->arg, key, bytes, event->signature);
 	if (!is_known)
 		env->key_close(env->arg, key);
@@ -388,6 +391,14 @@ static void purge_channel_stop(struct agent *agent)
 	events_free(TAKE(channel->events));
 }
 
+static void purge_channel_certificate_renewed(struct agent *agent)
+{
+	struct events *events = CHANNEL_STATE(agent, purge_channel)->events;
+
+	if (events)
+		events_set_certificate(events, identity_certificate(agent->identity));
+}
+
 const struct cluster_channel purge_channel = {
 	.state_size = sizeof(struct purge_channel),
 	.start = purge_channel_start,
@@ -396,4 +407,5 @@ const struct cluster_channel purge_channel = {
 	.every_second = purge_channel_every_second,
 	.fill_view = purge_channel_fill_view,
 	.members_changed = purge_channel_members_changed,
+	.certificate_renewed = purge_channel_certificate_renewed,
 };

@@ -58,6 +58,11 @@ int events_new(const struct events_conf *conf, const struct events_env *env,
 	return 0;
 }
 
+void events_set_certificate(struct events *events, struct span certificate)
+{
+	events->certificate = certificate;
+}
+
 void events_free(struct events *events)
 {
 	if (!events)

@@ -259,6 +259,10 @@ static void groups_handle_event(struct groups *groups, const struct swim_event *
 		groups->leaving = true;
 		step_both_groups(groups, event);
 		return;
+	case SWIM_RENEW:
+		groups->self.certificate = event->bytes; /* borrowed, like the first one */
+		step_both_groups(groups, event);
+		return;
 	case SWIM_EVIDENCE:
 	case SWIM_JOIN:
 		step_both_groups(groups, event);

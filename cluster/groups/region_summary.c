@@ -301,7 +301,7 @@ static bool draft_page(struct groups *groups, uint32_t number, const struct summ
 				     .slice = slice,
 				     .arena = &arena };
 	for (size_t i = 0; page.members && groups->role == GOSSIP_REPORTER && i < n; i++) {
-		if (summary_page_of(all[i]) == number)
+		if (summary_page_of(all[i]) == number && !groups_is_evicted(groups, &all[i]->id))
 			page.members[page.n++] = all[i];
 	}
 	if (!page.members || !pack_summary_page(groups, &page, &bytes, &draft->state.n_omitted))
@@ -378,10 +378,12 @@ static bool drafts_init(const struct groups *groups, struct summary_draft *draft
 	size_t n;
 	const struct member *const *all = group_members(groups, LEVEL_REGION, &n);
 
-	/* An expiring tombstone's hash is 0. */
-	for (size_t i = 0; groups->role == GOSSIP_REPORTER && i < n; i++)
-		sums[summary_page_of(all[i])] +=
-			all[i]->hash + (groups_forget_causes(groups, all[i]) ? 2 : 1);
+	for (size_t i = 0; groups->role == GOSSIP_REPORTER && i < n; i++) {
+		/* Other regions cannot tell which listed edges an evicted issuer has signed. */
+		if (!groups_is_evicted(groups, &all[i]->id))
+			sums[summary_page_of(all[i])] +=
+				all[i]->hash + (groups_forget_causes(groups, all[i]) ? 2 : 1); /* an expiring tombstone's hash is 0 */
+	}
 	for (uint32_t number = 0; number < FACT_SUMMARY_PAGES; number++) {
 		const struct summary_page_state *page = &groups->pages[number];
 		uint32_t next_key = next_key_of(sums, number);

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "cluster/identity/key_file.h"
 #include "cluster/identity/pb_decode.h"
 #include "cluster/identity/signed_bytes.h"
 #include "core/base/error.h"
@@ -39,15 +40,6 @@ enum certificate_outcome operator_cert_check(const uint8_t ca_public[CRYPTO_KEY_
 	return wall_s > body->not_after_s ? CERTIFICATE_EXPIRED : CERTIFICATE_OK;
 }
 
-static void add_hex_line(struct buf *text, const char *keyword, struct span value)
-{
-	char hex[2 * OPERATOR_CERT_MAX_BYTES + 1];
-
-	hex_write(value, hex);
-	buf_printf(text, "%s %s\n", keyword, hex);
-	crypto_wipe(hex, sizeof(hex));
-}
-
 static int issue_operator_cert(const struct sign_key *ca, const uint8_t seed[CRYPTO_KEY_BYTES],
 			       const char *name, int64_t not_after_s, struct buf *cert)
 {
@@ -70,38 +62,24 @@ static int issue_operator_cert(const struct sign_key *ca, const uint8_t seed[CRY
 int operator_key_generate(const struct sign_key *ca, const char *name, int64_t not_after_s,
 			  struct buf *text)
 {
-	uint8_t seed[CRYPTO_KEY_BYTES], ca_public[CRYPTO_KEY_BYTES];
+	struct key_file file;
 	CLEANUP(buf_fini) struct buf cert;
 
 	buf_init(&cert, OPERATOR_CERT_MAX_BYTES);
 	if (!certificate_name_ok(span_str(name)))
 		return err_new(-EINVAL);
-	int r = sign_key_generate(seed);
+	int r = sign_key_generate(file.seed);
 	if (r == 0)
-		r = issue_operator_cert(ca, seed, name, not_after_s, &cert);
+		r = issue_operator_cert(ca, file.seed, name, not_after_s, &cert);
 	if (r == 0) {
-		sign_key_public(ca, ca_public);
+		sign_key_public(ca, file.ca_public);
+		memcpy(file.cert, cert.at, cert.len);
+		file.cert_len = cert.len;
 		buf_printf(text, "# The Meridian operator key of %s. Keep it secret.\n", name);
-		add_hex_line(text, "cluster", span_of(ca_public, sizeof(ca_public)));
-		add_hex_line(text, "key", span_of(seed, sizeof(seed)));
-		add_hex_line(text, "certificate", buf_span(&cert));
+		key_file_print(&file, text);
 	}
-	crypto_wipe(seed, sizeof(seed));
+	crypto_wipe(&file, sizeof(file));
 	return r == 0 && text->failed ? err_new(-ENOMEM) : err_pass(r);
-}
-
-/* The value of the last line with this keyword; empty: there is none. */
-static struct span keyword_value(struct span text, const char *keyword)
-{
-	struct span rest = span_skip_bom(text), line, value = SPAN_NONE;
-
-	while (span_cut(&rest, '\n', &line)) {
-		struct span word, after = span_trim(span_first(line, span_find(line, '\r')));
-
-		if (span_cut(&after, ' ', &word) && span_eq(word, span_str(keyword)))
-			value = span_trim(after);
-	}
-	return value;
 }
 
 static int operator_key_error(char *reterr, const char *text)
@@ -113,17 +91,18 @@ static int operator_key_error(char *reterr, const char *text)
 
 int operator_key_parse(struct span text, int64_t wall_s, struct operator_key *ret_key, char *reterr)
 {
-	uint8_t seed[CRYPTO_KEY_BYTES], public_key[CRYPTO_KEY_BYTES];
-	struct span cert = keyword_value(text, "certificate");
+	uint8_t public_key[CRYPTO_KEY_BYTES];
+	struct key_file file;
 
-	*ret_key = (struct operator_key){ .cert_len = cert.len / 2 };
-	bool is_read =
-		ret_key->cert_len <= OPERATOR_CERT_MAX_BYTES &&
-		hex_read(cert, ret_key->cert_bytes, ret_key->cert_len) &&
-		hex_read(keyword_value(text, "cluster"), ret_key->ca_public, CRYPTO_KEY_BYTES) &&
-		hex_read(keyword_value(text, "key"), seed, sizeof(seed)) &&
-		sign_key_new(seed, &ret_key->key) == 0;
-	crypto_wipe(seed, sizeof(seed));
+	_Static_assert(sizeof(file.cert) == sizeof(ret_key->cert_bytes), "either fits the other");
+	*ret_key = (struct operator_key){ .key = NULL };
+	bool is_read = key_file_parse(text, &file) && sign_key_new(file.seed, &ret_key->key) == 0;
+	if (is_read) {
+		memcpy(ret_key->ca_public, file.ca_public, CRYPTO_KEY_BYTES);
+		memcpy(ret_key->cert_bytes, file.cert, file.cert_len);
+		ret_key->cert_len = file.cert_len;
+	}
+	crypto_wipe(&file, sizeof(file));
 	if (!is_read)
 		return operator_key_error(reterr, "this is not an operator key");
 	sign_key_public(ret_key->key, public_key);

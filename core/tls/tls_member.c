@@ -86,7 +86,7 @@ static bool x509_add_member_cert(X509 *certificate, struct span member_cert)
 	return done;
 }
 
-static bool self_signed_cert_use(SSL_CTX *ctx, EVP_PKEY *key, struct span member_cert)
+static X509 *self_signed_cert_new(EVP_PKEY *key, struct span member_cert)
 {
 	X509 *certificate = X509_new();
 	bool done = certificate && X509_set_version(certificate, X509_VERSION_3) == 1 &&
@@ -94,11 +94,51 @@ static bool self_signed_cert_use(SSL_CTX *ctx, EVP_PKEY *key, struct span member
 		    ASN1_TIME_set(X509_getm_notAfter(certificate), 0) &&
 		    X509_set_pubkey(certificate, key) == 1 &&
 		    x509_add_member_cert(certificate, member_cert) &&
-		    X509_sign(certificate, key, NULL) > 0 &&
-		    SSL_CTX_use_cert_and_key(ctx, certificate, key, NULL, 1) == 1;
+		    X509_sign(certificate, key, NULL) > 0;
 
-	X509_free(certificate);
-	return done;
+	if (!done)
+		X509_free(TAKE(certificate));
+	return certificate;
+}
+
+/* An SSL_CTX must not change while it is in use, so each handshake fetches the current one. */
+static int on_member_cert_wanted(SSL *ssl, void *arg)
+{
+	struct tls_context *tls = OBJ_CAST(struct tls_context, arg, TLS_KIND);
+
+	pthread_mutex_lock(&tls->lock);
+	int result = SSL_use_certificate(ssl, tls->certificates[0].leaf);
+	pthread_mutex_unlock(&tls->lock);
+	return result;
+}
+
+static bool self_signed_cert_use(SSL_CTX *ctx, EVP_PKEY *key, struct span member_cert)
+{
+	struct tls_context *tls = tls_context_of(ctx);
+	X509 *certificate = self_signed_cert_new(key, member_cert);
+
+	tls->certificates[tls->n_certificates++].leaf = certificate;
+	SSL_CTX_set_cert_cb(ctx, on_member_cert_wanted, tls);
+	return certificate && SSL_CTX_use_cert_and_key(ctx, certificate, key, NULL, 1) == 1;
+}
+
+int tls_member_renew(struct tls_context *tls, struct span member_cert)
+{
+	X509 *old = tls->certificates[0].leaf;
+	struct tls_member_peer current;
+
+	if (member_peer_read(old, &current) && span_eq(current.member_cert, member_cert))
+		return 0;
+	X509 *renewed = self_signed_cert_new(SSL_CTX_get0_privatekey(tls->ctx), member_cert);
+	if (!renewed) {
+		ERR_clear_error();
+		return err_new(-EIO);
+	}
+	pthread_mutex_lock(&tls->lock);
+	tls->certificates[0].leaf = renewed;
+	pthread_mutex_unlock(&tls->lock);
+	X509_free(old);
+	return 0;
 }
 
 int tls_member_new(const struct tls_member_conf *conf, struct tls_context **ret_tls)

@@ -26,6 +26,10 @@ struct tls_member_conf {
 	const uint8_t *ca_key;       /* CRYPTO_KEY_BYTES, for `verify` */
 	tls_member_verify_fn verify; /* NULL: an HTTP/1.1 server that accepts any client */
 };
+/* Makes new handshakes present this member certificate, which has the same key. It is cheap if the
+ * certificate is unchanged. One thread at a time, while others use the context. Errors: -EIO. */
+int tls_member_renew(struct tls_context *tls, struct span member_cert);
+
 /* Nothing is borrowed. Errors: -ENOMEM, -EIO. */
 int tls_member_new(const struct tls_member_conf *conf, struct tls_context **ret_tls);
 

@@ -6,6 +6,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "daemon/join/cert_renewal.h"
 
 extern const struct feature rollout_feature, tokens_feature, forget_feature;
 
@@ -13,6 +14,7 @@ static const struct feature *const all_features[MAX_FEATURES + 1] = {
 	&rollout_feature,
 	&tokens_feature,
 	&forget_feature,
+	&cert_renewal_feature,
 };
 
 int features_open(struct features *features)

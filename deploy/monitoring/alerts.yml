@@ -268,13 +268,24 @@ groups:
           runbook: runbooks.md#meridianacmeoverdue
 
       - alert: MeridianMemberCertificateExpiring
-        expr: meridian_cluster_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        expr: >
+          meridian_cluster_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+          unless meridian_cluster_certificate_renewal_timestamp_seconds > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "The cluster certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          description: "Member certificates are not renewed automatically. The cluster rejects a member whose certificate has expired."
+          description: "A certificate from `cluster admit` is not renewed automatically. The cluster rejects a member whose certificate has expired."
           runbook: runbooks.md#meridianmembercertificateexpiring
+
+      - alert: MeridianMemberCertificateNotRenewed
+        expr: time() - (meridian_cluster_certificate_renewal_timestamp_seconds > 0) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The renewal of the cluster certificate of {{ $labels.instance }} is {{ $value | humanizeDuration }} overdue"
+          description: "No GTM renews the certificate. Once it expires, the member must join again with a new token."
+          runbook: runbooks.md#meridianmembercertificatenotrenewed
 
   - name: meridian-members
     rules:

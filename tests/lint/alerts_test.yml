@@ -288,6 +288,16 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'meridian_cluster_certificate_renewal_timestamp_seconds{instance="bad"}', values: 60+0x90}
+      - {series: 'meridian_cluster_certificate_renewal_timestamp_seconds{instance="good"}', values: 86400+0x90}
+      - {series: 'meridian_cluster_certificate_renewal_timestamp_seconds{instance="manual"}', values: 0+0x90}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianMemberCertificateNotRenewed",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{instance="bad"}', value: 1}]
+
+  - interval: 1m
+    input_series:
       - {series: 'up{instance="bad",job="meridian-edge"}', values: 0+0x90}
       - {series: 'up{instance="good",job="meridian-edge"}', values: 1+0x90}
     promql_expr_test:
