@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "cluster/agent/cluster.h"
+#include "cluster/records/config_drift.h"
 #include "core/base/obj.h"
 
 enum { ID_TEXT_MAX = 2 * MEMBER_ID_BYTES + 1 };
@@ -103,10 +104,17 @@ static json_t *member_json(const struct view_member *member)
 json_t *view_to_json(const struct view *view)
 {
 	char id[ID_TEXT_MAX];
-	json_t *members = json_array();
+	CLEANUP(drift_report_fini) struct drift_report drift = { 0 };
 
-	for (size_t i = 0; i < view->n_members; i++)
-		json_array_append_new(members, member_json(&view->members[i]));
+	if (drift_compare(view, &drift) < 0)
+		return NULL;
+	json_t *members = json_array();
+	for (size_t i = 0; i < view->n_members; i++) {
+		json_t *member = member_json(&view->members[i]);
+
+		drift_describe_member(&view->members[i], drift.kinds[i], member);
+		json_array_append_new(members, member);
+	}
 	return json_pack("{s:s, s:I, s:b, s:o}", "self", view_id_text(&view->self, id), "number",
 			 (json_int_t)view->number, "regional", view->is_regional, "members",
 			 members);

@@ -33,11 +33,24 @@ static void count_cell(struct grid *table, const json_t *member, long long n)
 		grid_cell(table, "-");
 }
 
+static void config_cell(struct grid *table, const json_t *member)
+{
+	const char *drift = json_object_get(member, "drift") ? ", drift" : "";
+
+	if (json_object_get(member, "revision"))
+		grid_cell(table, "revision %lld%s", number_at(member, "revision"), drift);
+	else if (json_object_get(member, "config_hash"))
+		grid_cell(table, "%.8s%s", string_at(member, "config_hash"), drift);
+	else
+		grid_cell(table, "-");
+}
+
 static int print_members(struct buf *out, const json_t *members, const char *self)
 {
 	static const char *const headings[] = { "MEMBER",       "REGION",         "ROLE",
 						"STATE",        "GOSSIP ADDRESS", ">REQ/S",
-						">UTILIZATION", ">CONNECTIONS",   "VERSION" };
+						">UTILIZATION", ">CONNECTIONS",   "VERSION",
+						"CONFIG" };
 	struct grid *table;
 	int r = grid_new(headings, ARRAY_LEN(headings), &table);
 
@@ -59,6 +72,7 @@ static int print_members(struct buf *out, const json_t *members, const char *sel
 			  is_online(member) ? number_at(member, "capacity_rps") : 0);
 		count_cell(table, member, number_at(member, "open_connections"));
 		grid_cell(table, "%.16s", string_at(member, "version"));
+		config_cell(table, member);
 	}
 	return grid_finish(table, out);
 }
@@ -335,7 +349,8 @@ const struct command command_status = {
 		  "place of regions. Problems do not change the exit status." }),
 	.options = COMMAND_FORMS(
 		{ "--all",
-		  "Lists every problem, and adds the tables of members, services and steering. HEALTHY "
+		  "Lists every problem, and adds the tables of members, services and steering. CONFIG "
+		  "is a member's revision, or the hash of its configuration. HEALTHY "
 		  "WEIGHT is the share of the origins' weight that is up. OWN CLIENTS KEPT and "
 		  "SPILLOVER ACCEPTED are the shares of a region's own clients and of other regions' "
 		  "clients that DNS sends to it. A ~ marks an estimate from the region's total." },

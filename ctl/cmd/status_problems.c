@@ -51,6 +51,17 @@ static void report_override(struct problems *problems, const json_t *override)
 	add_problem(problems, "%.*s", SPAN_FMT(buf_span(&text)));
 }
 
+static void report_drift(struct problems *problems, const json_t *overview)
+{
+	JSON_EACH (finding, json_object_get(overview, "drift"))
+		add_problem(problems, "%s", string_at(finding, "text"));
+	end_problem_kind(problems, "drift");
+	if (number_at(overview, "drift_left_out") > 0)
+		add_problem(problems, "Drift: %lld more findings are not listed",
+			    number_at(overview, "drift_left_out"));
+	end_problem_kind(problems, "drift");
+}
+
 static void report_notices(struct problems *problems, const json_t *overview)
 {
 	const json_t *drills = json_object_get(overview, "drills"), *item;
@@ -84,6 +95,7 @@ static void report_notices(struct problems *problems, const json_t *overview)
 			add_problem(problems, "%s", json_string_value(item));
 	}
 	end_problem_kind(problems, "the cluster");
+	report_drift(problems, overview);
 }
 
 static const json_t *service_in_region(const json_t *service, const char *region)

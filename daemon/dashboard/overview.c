@@ -7,6 +7,7 @@
 
 #include <stdio.h>
 
+#include "cluster/records/config_drift.h"
 #include "core/base/arena.h"
 #include "core/base/hash_table.h"
 
@@ -397,6 +398,19 @@ static void warn_of_stale(json_t *overview, const struct view *view)
 	overview_warn(overview, text);
 }
 
+/* Returns false without memory. */
+static bool add_drift_overview(json_t *overview, const struct view *view)
+{
+	CLEANUP(drift_report_fini) struct drift_report report = { 0 };
+
+	if (drift_compare(view, &report) < 0)
+		return false;
+	size_t n_left_out = report.n_findings - json_array_size(report.findings);
+	return json_object_update_new(overview,
+				      json_pack("{s:O, s:I}", "drift", report.findings,
+						"drift_left_out", (json_int_t)n_left_out)) == 0;
+}
+
 json_t *overview_new(const struct view *view, json_t *decided)
 {
 	CLEANUP(json_drop)
@@ -405,6 +419,7 @@ json_t *overview_new(const struct view *view, json_t *decided)
 
 	if (!add_member_overview(overview, view ? view->members : NULL,
 				 view ? view->n_members : 0) ||
+	    (view && !add_drift_overview(overview, view)) ||
 	    (decided && json_object_update_recursive(overview, decided) < 0))
 		return NULL;
 	overview_finish(overview);

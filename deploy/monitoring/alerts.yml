@@ -351,6 +351,15 @@ groups:
           description: "The changed keys take effect at the next restart or binary upgrade."
           runbook: runbooks.md#meridianrestartneeded
 
+      - alert: MeridianConfigDrift
+        expr: max by (kind) (meridian_cluster_drifted_members) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} members differ from their peers (kind: {{ $labels.kind }})"
+          description: "Clients get different answers from different members. meridianctl status names the members and what differs."
+          runbook: runbooks.md#meridianconfigdrift
+
       - alert: MeridianAuditFailing
         expr: increase(meridian_audit_failures_total[1h]) > 0
         labels: {severity: warning}

@@ -9,6 +9,7 @@
 
 #include "core/base/arena.h"
 #include "gtm/zone/record_types.h"
+#include "gtm/zone/zone_digest.h"
 
 enum { FIRST_ITEMS = 64 };
 
@@ -369,8 +370,10 @@ int zone_builder_finish(struct zone_builder *builder, zone_error_fn on_error, vo
 		r = zone_build_table(builder->zone);
 	if (r == 0)
 		r = zone_build_chain(builder->zone);
-	if (r == 0)
+	if (r == 0) {
+		builder->zone->digest = zone_digest_items(items, n_items);
 		*ret_zone = TAKE(builder->zone);
+	}
 	zone_builder_free(builder);
 	return err_pass(r);
 }

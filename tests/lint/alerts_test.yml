@@ -378,3 +378,13 @@ tests:
       - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianSandboxRefused",alertstate="firing"})
         eval_time: 80m
         exp_samples: [{labels: '{instance="bad"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'meridian_cluster_drifted_members{instance="gtm-1",kind="zone"}', values: 2+0x90}
+      - {series: 'meridian_cluster_drifted_members{instance="edge-1",kind="zone"}', values: 0+0x90}
+      - {series: 'meridian_cluster_drifted_members{instance="gtm-1",kind="section"}', values: 0+0x70 3+0x19}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianConfigDrift",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{kind="zone"}', value: 1}]

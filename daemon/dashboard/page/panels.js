@@ -5,6 +5,7 @@ import { canAnswer, originsOf } from "./origins.js";
 import { byName, count, duration, moment, percent, sentence } from "./words.js";
 
 export const PAST_S = 120;
+const MAX_DRIFT = 5;
 const OUTCOMES = { pass: "up", fail: "down", aborted: "degraded" };
 
 const COLOURS = {
@@ -46,13 +47,16 @@ export function headline(overview) {
   ];
 }
 
-export function notices({ warnings, services, drills: { drill, incident } = {} }) {
+export function notices({ warnings, services, drift = [], drift_left_out = 0, drills: { drill, incident } = {} }) {
   const failing = byName(services).filter(([, service]) => service.fail_open).map(([name]) => name);
+  const moreDrift = drift.length + drift_left_out - MAX_DRIFT;
   return [
     failing.length > 0 && notice("down", `No region is up for ${failing.join(", ")}: DNS answers as if all were up (fail open).`),
     incident && notice("down", `An incident is open: ${incident.reason} (${incident.by}, ${moment(incident.at_ms)} UTC)`),
     drill && notice("drill", `This is a drill: ${drill.name}, by ${drill.owner}. Fault: ${drill.fault} of ${drill.target}. Phase: ${drill.phase}.`),
     warnings.map((text) => notice("degraded", text)),
+    drift.slice(0, MAX_DRIFT).map(({ text }) => notice("degraded", `${text}.`)),
+    moreDrift > 0 && notice("degraded", `Drift: ${count(moreDrift)} more findings. See meridianctl status --all.`),
   ];
 }
 
