@@ -73,7 +73,7 @@ static const struct drift_wording {
 	[ASPECT_KEYS]        = { DRIFT_DNSSEC,   "keys",          "zone ",     " has other DNSSEC keys on ",   " than on " },
 	[ASPECT_UNLISTED]    = { DRIFT_ZONE,     "unlisted",      "",          "more zones than can be listed differ between ", " and " },
 	[ASPECT_BEHIND]      = { DRIFT_REVISION, "behind",        "",          "an outdated revision runs on ", ", and the current one on " },
-	[ASPECT_CATCHING_UP] = { DRIFT_REVISION, "catching_up",   "",          "DNS does not use a member that is still catching up with the current revision: ", "" },
+	[ASPECT_CATCHING_UP] = { DRIFT_REVISION, "catching_up",   "",          "the current revision is still being fetched by ", "" },
 	[ASPECT_CANNOT_LOAD] = { DRIFT_REVISION, "cannot_load",   "",          "the current revision cannot be loaded on ", "" },
 	[ASPECT_RESTART]     = { DRIFT_REVISION, "needs_restart", "",          "the running revision needs a restart or a binary upgrade on ", "" },
 };
@@ -365,11 +365,6 @@ static void compare_zones(struct drift_poll *poll, struct drift_peer *peers, siz
 
 /* ---- revisions ---- */
 
-static bool runs_on_trial(const struct rollout_record *record)
-{
-	return record->attempt != 0 && record->attempt == record->running;
-}
-
 /* Members that run a revision on trial, or that have a finding of their own, do not vote. The
  * highest number is current, whatever the majority runs. */
 static void compare_revisions(struct drift_poll *poll, const struct drift_peer *peers, size_t n)
@@ -379,7 +374,7 @@ static void compare_revisions(struct drift_poll *poll, const struct drift_peer *
 	for (const struct drift_peer *peer = peers; peer < peers + n; peer++) {
 		const struct rollout_record *record = &peer->rollout;
 
-		if (peer->is_managed && !runs_on_trial(record) && !record->is_catching_up &&
+		if (peer->is_managed && !record->is_on_trial && !record->is_catching_up &&
 		    !record->cannot_load_head)
 			cast_drift_vote(poll, peer,
 					(uint64_t)record->running_number << 32 |

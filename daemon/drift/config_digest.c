@@ -116,6 +116,7 @@ struct digest_file {
 /* Passed down by value. */
 struct digest_walk {
 	struct config_digest *digest;
+	const struct conf *conf;
 	const struct node_conf *node;
 	bool *ret_failed;
 	const char *path; /* as in digest_rules */
@@ -135,6 +136,8 @@ static uint64_t hash_number(uint64_t number, uint64_t seed)
 
 static void add_to_digest(struct digest_walk walk, uint64_t hash)
 {
+	if (walk.flags & PER_HOST)
+		return;
 	if (walk.zone) {
 		*walk.zone += (uint32_t)hash;
 		return;
@@ -260,8 +263,15 @@ static size_t digest_scalar(struct digest_walk walk, const struct conf_key *key,
 {
 	enum conf_type type = key->type == CONF_TYPE_LIST ? key->item : key->type;
 	const char *const *string = at;
+	const char *template = type == CONF_TYPE_PATH && !(walk.flags & BASE_NAME)
+				       ? NULL
+				       : conf_template(walk.conf, at);
 	char text[ADDR_TEXT_MAX];
 
+	if (template) { /* a substituted value belongs to the host, so only the text counts */
+		digest_text(walk, template);
+		walk.flags |= PER_HOST;
+	}
 	switch (type) {
 	case CONF_TYPE_PATH:
 		if (*string)
@@ -422,6 +432,7 @@ int config_digest_init(struct config_digest *digest, const struct conf *conf,
 	const struct drift_conf *drift = conf_section_get(conf, &drift_section);
 	bool failed = false;
 	const struct digest_walk walk = { .digest = digest,
+					  .conf = conf,
 					  .node = conf_section_get(conf, &node_section),
 					  .ret_failed = &failed,
 					  .path = "" };

@@ -2,12 +2,11 @@
 """Members that differ where they should not are reported, and per-host differences are not."""
 import copy
 import json
-import pathlib
 
 import pytest
 
 from clients import admin_get
-from cluster import ZONE_NAME, Cluster
+from cluster import WWW, ZONE_NAME, Cluster
 from program import run_tool
 from wait import until
 
@@ -181,7 +180,7 @@ def test_a_transferred_zone_follows_its_primary(site, change):
 
 def test_dnssec_keys(site, change):
     def sign(gtm, keys, policy):
-        pathlib.Path(keys).mkdir(exist_ok=True)
+        keys.mkdir(exist_ok=True)
         change(gtm, lambda config: zone_of(config).update(dnssec={"keys": str(keys), "policy": policy}))
 
     for gtm in site.gtms:
@@ -199,3 +198,14 @@ def test_an_unknown_section_cannot_be_ignored(site):
     path.write_text(json.dumps({**site.edges["eu-west-1"].config, "drift": {"ignore": ["routes"]}}))
     assert '"routes" is not compared between members: expected one of listeners' in run_tool(
         "meridian-edge", "--check", path, status=78)
+
+
+def test_a_substituted_value_is_compared_as_written(site, change):
+    def host(text):
+        return lambda config: (config.update(interpolate=True), config["services"][0].update(hosts=[WWW, text]))
+
+    change("us-east-1", host("${node.name}.example.net"))
+    for name in EDGES[:2]:
+        change(name, host("${node.name}.example.com"))
+    until(lambda: [(each["members"], each["others"]) for each in findings(site)] == [(["us-east-1"], EDGES[:2])]
+          and len({members(site)[name]["config_hash"] for name in EDGES}) == 2, "only the other text differs")

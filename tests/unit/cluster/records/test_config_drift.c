@@ -121,7 +121,8 @@ static void managed_members_are_compared_by_revision(void **state)
 		publish_section(view, i, "services", i + 1);
 		publish_rollout(view, i, (struct rollout_record){ .running_number = 4 });
 	}
-	publish_rollout(view, 0, (struct rollout_record){ .running_number = 5, .attempt = 1005 });
+	publish_rollout(view, 0,
+			(struct rollout_record){ .running_number = 5, .is_on_trial = true });
 	expect_drift(view, NULL, "");
 	publish_rollout(view, 0, (struct rollout_record){ .running_number = 5 });
 	expect_drift(view,
