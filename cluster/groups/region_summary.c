@@ -382,7 +382,10 @@ static bool drafts_init(const struct groups *groups, struct summary_draft *draft
 		/* Other regions cannot tell which listed edges an evicted issuer has signed. */
 		if (!groups_is_evicted(groups, &all[i]->id))
 			sums[summary_page_of(all[i])] +=
-				all[i]->hash + (groups_forget_causes(groups, all[i]) ? 2 : 1); /* an expiring tombstone's hash is 0 */
+				all[i]->hash +
+				(groups_forget_causes(groups, all[i])
+					 ? 2
+					 : 1); /* an expiring tombstone's hash is 0 */
 	}
 	for (uint32_t number = 0; number < FACT_SUMMARY_PAGES; number++) {
 		const struct summary_page_state *page = &groups->pages[number];

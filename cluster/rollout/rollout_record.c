@@ -7,7 +7,14 @@
 
 #include "core/base/obj.h"
 
-enum { RECORD_BYTES = 46, CATCHING_UP = 1, NEEDS_RESTART = 2, CANNOT_LOAD_HEAD = 4, IS_GTM = 8 };
+enum {
+	RECORD_BYTES = 46,
+	CATCHING_UP = 1,
+	NEEDS_RESTART = 2,
+	CANNOT_LOAD_HEAD = 4,
+	IS_GTM = 8,
+	ON_TRIAL = 16
+};
 _Static_assert((int)RECORD_BYTES <= (int)SUMMARY_RECORD_MAX_BYTES,
 	       "it must reach region summaries");
 
@@ -50,7 +57,8 @@ struct span rollout_record_pack(const struct rollout_record *record, uint8_t *at
 			 (record->is_catching_up ? CATCHING_UP : 0u) |
 				 (record->needs_restart ? NEEDS_RESTART : 0u) |
 				 (record->cannot_load_head ? CANNOT_LOAD_HEAD : 0u) |
-				 (record->is_gtm ? IS_GTM : 0u),
+				 (record->is_gtm ? IS_GTM : 0u) |
+				 (record->is_on_trial ? ON_TRIAL : 0u),
 			 1);
 	MUST(end - at == RECORD_BYTES);
 	return span_of(at, RECORD_BYTES);
@@ -75,6 +83,7 @@ bool rollout_record_read(const struct view_member *member, struct rollout_record
 	ret_record->needs_restart = flags & NEEDS_RESTART;
 	ret_record->cannot_load_head = flags & CANNOT_LOAD_HEAD;
 	ret_record->is_gtm = flags & IS_GTM;
+	ret_record->is_on_trial = flags & ON_TRIAL;
 	return true;
 }
 

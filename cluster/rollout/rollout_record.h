@@ -32,6 +32,7 @@ struct rollout_record {
 	bool needs_restart;                      /* a changed key waits for a new process */
 	bool cannot_load_head;
 	bool is_gtm;
+	bool is_on_trial; /* `running` is newer than the head */
 };
 
 /* Writes at most SUMMARY_RECORD_MAX_BYTES to `at`. */

@@ -69,6 +69,7 @@ void conf_free(struct conf *conf)
 		return;
 	conf_yaml_fini(&conf->yaml);
 	json_decref(conf->used_files);
+	json_decref(conf->templates);
 	arena_fini(&conf->arena);
 	free(conf->positions);
 	free(conf->dir);

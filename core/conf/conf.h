@@ -177,6 +177,8 @@ __attribute__((format(printf, 3, 4))) void conf_warn(struct conf *conf, const vo
 						     const char *fmt, ...);
 /* The line of a bound value; 0: not in the file. */
 unsigned conf_line(const struct conf *conf, const void *value);
+/* The text of a bound scalar before ${...} was substituted. NULL: nothing was. */
+const char *conf_template(const struct conf *conf, const void *value);
 /* Whether the file sets this scalar or list. False for a default. */
 bool conf_is_set(const struct conf *conf, const void *value);
 /* All errors as "file:line:column: text" lines, and a last line that counts them. */

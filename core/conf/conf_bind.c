@@ -195,6 +195,30 @@ static bool confine_bound_value(struct conf *conf, const struct conf_key *key, e
 	return !refusal;
 }
 
+enum { TEMPLATE_KEY_BYTES = 24 };
+
+static void remember_template(struct conf *conf, const yaml_node_t *node, const void *at)
+{
+	const char *text = (const char *)node->tag;
+	char key[TEMPLATE_KEY_BYTES];
+
+	if (!text || !strstr(text, "${"))
+		return;
+	snprintf(key, sizeof(key), "%p", at);
+	conf->templates = conf->templates ? conf->templates : json_object();
+	conf->no_memory |= json_object_set_new(conf->templates, key, json_string_nocheck(text)) < 0;
+}
+
+const char *conf_template(const struct conf *conf, const void *value)
+{
+	char key[TEMPLATE_KEY_BYTES];
+
+	if (!conf->templates)
+		return NULL;
+	snprintf(key, sizeof(key), "%p", value);
+	return json_string_value(json_object_get(conf->templates, key));
+}
+
 /* Returns false after reporting an invalid value, and leaves `at` unchanged. */
 static bool bind_scalar(struct conf *conf, const struct conf_key *key, enum conf_type type,
 			struct node_ref ref, void *at)
@@ -244,6 +268,7 @@ static bool bind_scalar(struct conf *conf, const struct conf_key *key, enum conf
 		return false;
 	}
 	memcpy(at, &value, conf_scalar_size(type));
+	remember_template(conf, ref.node, at);
 	conf_pos_add(conf, at, 1, ref.mark);
 	if (!conf->no_memory) {
 		conf->positions[conf->n_positions - 1].is_path = type == CONF_TYPE_PATH;

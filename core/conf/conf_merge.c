@@ -204,6 +204,8 @@ static int substitute_scalar(struct composer *c, const struct conf_key *key, int
 	node.data.scalar.value =
 		(yaml_char_t *)arena_copy_str(&c->conf->yaml.arena, buf_span(&out));
 	node.data.scalar.length = out.len;
+	node.tag = (yaml_char_t *)arena_copy_str(&c->conf->yaml.arena,
+						 span_str(text)); /* for conf_template() */
 	node.data.scalar.style = YAML_DOUBLE_QUOTED_SCALAR_STYLE; /* so "null" stays a string */
 	c->conf->no_memory |= !node.data.scalar.value;
 	return c->conf->no_memory ? 0 : add_composed_node(c, node);

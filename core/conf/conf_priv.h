@@ -93,6 +93,7 @@ struct conf {
 	bool is_managed, is_idle;
 	const char *revision_dir;
 	struct conf_path *allowed_dirs, *protected_paths;
+	json_t *templates;  /* conf_template(), by the address of the bound value */
 	json_t *used_files; /* a set */
 	/* While binding: */
 	const char *path_dir; /* of the file with the current value; NULL: `dir` */

@@ -209,8 +209,8 @@ static void serve_stream(struct admin_request *request, void *arg)
 }
 
 extern const struct span page_index_html, page_style_css, page_main_js, page_dom_js, page_map_js,
-	page_origins_js, page_panels_js, page_stream_js, page_words_js, page_land_svg,
-	page_icon_svg;
+	page_origins_js, page_panels_js, page_rollouts_js, page_stream_js, page_words_js,
+	page_land_svg, page_icon_svg;
 
 /* Read-only, but a handler's argument cannot be const. CMakeLists.txt generates the symbols. */
 static struct dashboard_file {
@@ -223,6 +223,7 @@ static struct dashboard_file {
 	{ "/dashboard/dom.js", "text/javascript", &page_dom_js },
 	{ "/dashboard/map.js", "text/javascript", &page_map_js },
 	{ "/dashboard/origins.js", "text/javascript", &page_origins_js },
+	{ "/dashboard/rollouts.js", "text/javascript", &page_rollouts_js },
 	{ "/dashboard/panels.js", "text/javascript", &page_panels_js },
 	{ "/dashboard/stream.js", "text/javascript", &page_stream_js },
 	{ "/dashboard/words.js", "text/javascript", &page_words_js },

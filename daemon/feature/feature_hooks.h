@@ -5,7 +5,11 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
 
+struct conf_section;
+struct zone_summary;  /* cluster/records/config_record.h */
 struct health_sample; /* cluster/rollout/stage_health.h */
 
 struct feature_hooks {
@@ -14,4 +18,9 @@ struct feature_hooks {
 	/* Keeps the member out of DNS until it runs the cluster's revision. The first call comes
 	 * before the member joins the cluster. */
 	void (*set_catching_up)(void *arg, bool is_catching_up);
+	const struct conf_section *root_section; /* of the configuration file */
+	/* Only a GTM has these. The version changes with every change of a zone between reloads. */
+	uint64_t (*zones_version)(void *arg);
+	/* Fills in all but `name` and `steering` for dns.zones[i]. `ret_name` has 256 bytes. */
+	void (*describe_zone)(void *arg, size_t i, struct zone_summary *summary, char *ret_name);
 };

@@ -91,6 +91,7 @@ static void update_catching_up(struct rollout *rollout, const struct view *view)
 static void publish_rollout_record(struct rollout *rollout)
 {
 	const struct local_revision *local = &rollout->local;
+	const struct rollout_entry *head = rollout_log_head(&rollout->log);
 	struct rollout_record record = {
 		.log_digest = rollout_log_digest(&rollout->log),
 		.running = local->running_id,
@@ -98,6 +99,7 @@ static void publish_rollout_record(struct rollout *rollout)
 		.attempt = local->attempt,
 		.result = local->result,
 		.is_gtm = rollout->env->role == ROLE_GTM,
+		.is_on_trial = local->running_number > (head ? head->revision.number : 0),
 		.is_catching_up = rollout->is_catching_up,
 		.needs_restart = reload_n_restart_keys(rollout->env->reload) > 0,
 		.cannot_load_head = local->failed_head != 0,

@@ -360,6 +360,23 @@ groups:
           description: "Clients get different answers from different members. meridianctl status names the members and what differs."
           runbook: runbooks.md#meridianconfigdrift
 
+      - alert: MeridianRolloutFailed
+        expr: min(meridian_rollout_last_successful) == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The latest rollout was rolled back or abandoned"
+          description: "The cluster runs the previous revision. meridianctl rollout status gives the reason."
+          runbook: runbooks.md#meridianrolloutfailed
+
+      - alert: MeridianRolloutConflict
+        expr: max(meridian_rollout_conflicts) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Two rollouts completed on different sides of a partition"
+          description: "All members have chosen one revision, and the changes of the other are lost."
+          runbook: runbooks.md#meridianrolloutconflict
+
       - alert: MeridianAuditFailing
         expr: increase(meridian_audit_failures_total[1h]) > 0
         labels: {severity: warning}

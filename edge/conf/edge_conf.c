@@ -125,6 +125,7 @@ static const struct conf_key edge_keys[] = {
 	CONF_SECTION(struct edge_conf, node, &node_section, CONF_REQUIRED, "The name, region and public addresses of this edge."),
 	{ .name = "cluster", .type = CONF_TYPE_SECTION, .offset = offsetof(struct edge_conf, cluster.conf), .section = &cluster_section,
 	  .set_offset = offsetof(struct edge_conf, cluster.set), .help = "Cluster membership. Without this section, the edge runs as a standalone reverse proxy." },
+	CONF_SECTION(struct edge_conf, drift, &drift_section, CONF_OPTIONAL, "Intentional differences from other members, which are not reported as drift."),
 	CONF_SECTION(struct edge_conf, drills, &drills_section, CONF_OPTIONAL, "Whether and how this edge takes part in failure drills."),
 	CONF_SECTION_OPTIONAL(struct edge_conf, admin, &admin_section, "The admin API, which also serves metrics and the dashboard."),
 	CONF_SECTION(struct edge_conf, log,     &log_section,     CONF_OPTIONAL, "The program's own log. Requests are logged by `access_log`."),
@@ -222,6 +223,7 @@ void edge_conf_check(struct conf *conf, const struct edge_conf *edge)
 		cluster_credentials_check(conf, &edge->node, &edge->cluster.conf, ROLE_EDGE);
 		node_addresses_warn(conf, &edge->node);
 	}
+	drift_section_check(conf, &edge->drift, ROLE_EDGE, edge->cluster.set);
 	drills_section_check(conf, &edge->drills, edge->cluster.set);
 	for (size_t i = 0; i < edge->resolver.n_servers; i++) {
 		if (!addr_port(&edge->resolver.servers[i]))

@@ -10,6 +10,7 @@
 #include "core/conf/common_conf.h"
 #include "core/conf/conf_layers.h"
 #include "core/process/process_conf.h"
+#include "daemon/drift/drift_conf.h"
 #include "edge/acme/acme_conf.h"
 #include "edge/cache/store.h"
 #include "edge/http/forwarded_headers.h"
@@ -106,6 +107,7 @@ struct resolver_section {
 struct edge_conf {
 	struct node_conf node;
 	struct drills_conf drills;
+	struct drift_conf drift;
 	struct cluster_section_conf {
 		bool set;
 		struct cluster_conf conf;

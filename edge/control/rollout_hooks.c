@@ -191,4 +191,5 @@ static void edge_set_catching_up(void *arg, bool is_catching_up)
 const struct feature_hooks edge_feature_hooks = {
 	.sample_health = edge_sample_health,
 	.set_catching_up = edge_set_catching_up,
+	.root_section = &edge_section,
 };

@@ -290,6 +290,7 @@ static const struct conf_key gtm_keys[] = {
 	CONF_SECTION(struct gtm_conf, node, &node_section, CONF_REQUIRED, "The name and region of this GTM."),
 	{ .name = "cluster", .type = CONF_TYPE_SECTION, .offset = offsetof(struct gtm_conf, cluster.conf), .section = &cluster_section,
 	  .set_offset = offsetof(struct gtm_conf, cluster.set), .help = "Joins the cluster whose edges this GTM steers clients to. Without it, steered names get only the addresses in `regions[].static_addresses` and `fallback`." },
+	CONF_SECTION(struct gtm_conf, drift, &drift_section, CONF_OPTIONAL, "Intentional differences from other members, which are not reported as drift."),
 	CONF_SECTION(struct gtm_conf, drills, &drills_section, CONF_OPTIONAL, "Controls whether this GTM takes part in failover drills."),
 	CONF_SECTION_OPTIONAL(struct gtm_conf, admin, &admin_section, "The admin API: status, metrics, the dashboard and the commands of meridianctl."),
 	CONF_SECTION(struct gtm_conf, log,       &log_section,       CONF_OPTIONAL, "The level, format and destination of the log."),
@@ -472,6 +473,7 @@ void gtm_conf_check(struct conf *conf, const struct gtm_conf *gtm)
 		cluster_credentials_check(conf, &gtm->node, &gtm->cluster.conf, ROLE_GTM);
 	}
 	check_listeners(conf, gtm->dns.listen, gtm->dns.n_listen);
+	drift_section_check(conf, &gtm->drift, ROLE_GTM, gtm->cluster.set);
 	drills_section_check(conf, &gtm->drills, gtm->cluster.set);
 	log_section_check(conf, &gtm->log);
 	admin_section_check(conf, &gtm->admin);

@@ -9,6 +9,7 @@
 #include "core/conf/common_conf.h"
 #include "core/conf/conf_layers.h"
 #include "core/process/process_conf.h"
+#include "daemon/drift/drift_conf.h"
 #include "gtm/answer/answer.h"
 #include "gtm/conf/probe.h"
 #include "gtm/steer/steer.h"
@@ -146,6 +147,7 @@ struct gtm_fallback_conf {
 struct gtm_conf {
 	struct node_conf node;
 	struct drills_conf drills;
+	struct drift_conf drift;
 	struct gtm_cluster_part {
 		bool set;
 		struct cluster_conf conf;

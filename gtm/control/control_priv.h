@@ -55,6 +55,7 @@ struct gtm_control {
 	struct thread_pool *background;
 	_Atomic bool is_stopping;       /* the running job should give up */
 	struct zone_changes *changes;   /* owned */
+	uint64_t n_zone_changes;        /* by transfers and signing, not by reloads */
 	struct resigner *resigner;      /* owned */
 	struct notifier *notifier;      /* owned */
 	struct zone_refresh *secondary; /* owned */
@@ -75,6 +76,12 @@ int gtm_publish_table(struct gtm_control *control);
 int gtm_zones_open(struct gtm_control *control);
 /* Points re-signing, zone transfers, DS checks and probes at the current configuration. */
 void gtm_zones_watch(struct gtm_control *control);
+
+/* ---- zone_summary.c: see daemon/feature/feature_hooks.h ---- */
+
+struct zone_summary;
+uint64_t gtm_zones_version(void *control);
+void gtm_describe_zone(void *control, size_t i, struct zone_summary *summary, char *ret_name);
 
 /* ---- steering_loop.c ---- */
 

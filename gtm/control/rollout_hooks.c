@@ -111,4 +111,7 @@ static void gtm_set_catching_up(void *arg, bool is_catching_up)
 const struct feature_hooks gtm_feature_hooks = {
 	.sample_health = gtm_sample_health,
 	.set_catching_up = gtm_set_catching_up,
+	.root_section = &gtm_section,
+	.zones_version = gtm_zones_version,
+	.describe_zone = gtm_describe_zone,
 };

@@ -45,6 +45,7 @@ static void on_zones_changed(struct zone_set *zones, void *arg)
 	struct snapshot *old = snapshot_ref(zone_set_snapshot(control->config->zones));
 
 	gtm_config_set_zones(control->config, zones);
+	control->n_zone_changes++;
 	int r = gtm_publish_table(control);
 	if (r < 0)
 		LOG_ERROR("zone.change", kv_err(r),

@@ -388,3 +388,18 @@ tests:
       - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianConfigDrift",alertstate="firing"})
         eval_time: 80m
         exp_samples: [{labels: '{kind="zone"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'meridian_rollout_last_successful{instance="gtm-1"}', values: 1+0x70 0+0x19}
+      - {series: 'meridian_rollout_conflicts{instance="gtm-1"}', values: 0+0x70 1+0x19}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname=~"MeridianRolloutFailed|MeridianRolloutConflict",alertstate="firing"})
+        eval_time: 60m
+        exp_samples: []
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianRolloutFailed",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianRolloutConflict",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{}', value: 1}]

@@ -4,6 +4,7 @@ import { $, html, patch } from "./dom.js";
 import { legend, map } from "./map.js";
 import { chooseEdge, pollOrigins } from "./origins.js";
 import * as panels from "./panels.js";
+import { pollRollouts, rolloutList, rolloutNotices } from "./rollouts.js";
 import { follow, refusal } from "./stream.js";
 import { byName, moment } from "./words.js";
 
@@ -27,7 +28,7 @@ function draw() {
   patch($("#lock"), token ? "Lock" : "Unlock");
   patch($("#line"), lost ? "disconnected" : overview && `live from ${overview.member}`);
   patch($("#notices"), lost ? panels.notice("down", `No data from this member since ${moment(lost.since)} UTC: ${lost.why}. Reconnecting.`)
-    : overview && panels.notices(overview));
+    : overview && [panels.notices(overview), rolloutNotices()]);
   if (!overview) return;
   document.title = `${lost ? "Disconnected" : panels.verdict(overview)[1]} · Meridian`;
   const steers = overview.steered_by === overview.member; // an edge has no right to
@@ -35,6 +36,8 @@ function draw() {
   $("main").hidden = false;
   for (const part of ["headline", "figures", "services", "events", "drills"]) patch($(`#${part}`), panels[part](overview, past));
   patch($("#regions"), panels.regions(overview, Boolean(token && steers && !lost)));
+  $(".rollouts").hidden = rolloutList().length === 0;
+  patch($("#rollouts"), rolloutList());
   drawMap();
 }
 
@@ -106,6 +109,7 @@ setInterval(() => {
 }, 1000);
 
 pollOrigins(() => (overview && !lost ? overview.regions : {}), draw);
+pollRollouts(() => !lost && overview && (overview.steered_by ?? overview.member), draw);
 
 follow("overview/stream", (news) => {
   [overview, lost] = [news, null];

@@ -155,7 +155,7 @@ export function services(overview) {
   ];
 }
 
-function entry(ms, member, state, title, detail) {
+export function entry(ms, member, state, title, detail) {
   return html("li", { "data-state": state },
     html("time.quiet", { title: `UTC, by the clock of ${member}` }, moment(ms)),
     html("div", {}, title, detail && html("small", {}, detail)));

@@ -118,9 +118,9 @@ static void a_long_list_is_cut_unless_all_is_wanted(void **state)
 	buf_init(&out, COMMAND_MAX_OUTPUT_BYTES);
 	problems_print(&out, status, overview, false);
 	assert_non_null(strstr(buf_text(&out), "ATTENTION: 25 problems\n"));
-	assert_non_null(
-		strstr(buf_text(&out), "m9 in - is dead; if it will not return, remove it with "
-				       "meridianctl forget\n! ... and 15 more about members"));
+	assert_non_null(strstr(buf_text(&out),
+			       "m9 in - is dead; if it will not return, remove it with "
+			       "meridianctl forget\n! ... and 15 more about members"));
 	buf_reset(&out);
 	problems_print(&out, status, overview, true);
 	assert_non_null(strstr(
