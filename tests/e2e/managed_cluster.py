@@ -13,7 +13,7 @@ import subprocess
 import yaml
 
 from clients import admin_get, dig
-from cluster import PLACES, WWW, Cluster
+from cluster import CLIENTS, WWW, Cluster
 from origin import Origin
 from program import BIN, Program
 from wait import until
@@ -63,11 +63,14 @@ class ManagedCluster(Cluster):
     def add_gtm(self, name: str) -> Program:
         gtm = super().add_gtm(name)
         dns = gtm.config["dns"]
-        dns["zones"][0]["steer"][0]["answers"] = 8
+        del gtm.config["geography"]  # each check and load would index the database, which is slow
+        dns["zones"][0]["steer"][0].update(answers=8, overrides=[
+            {"clients": [CLIENTS[region]], "regions": [region, *(other for other in self.regions if other != region)]}
+            for region in self.regions])
         if name in self.plain:
             gtm.write_config()
             return gtm
-        shared = self._make_local(gtm, directories=[str(pathlib.Path(gtm.config["geography"]["database"]).parent)])
+        shared = self._make_local(gtm)
         del dns["workers"]
         gtm.config["dns"] = {"workers": 1}
         gtm.write_config()
@@ -166,7 +169,7 @@ class ManagedCluster(Cluster):
 
     def in_dns(self, region: str, gtm: str = "gtm-1") -> set[str]:
         """The edges with which the GTM answers a client in the region."""
-        addresses = dig(self.dns(gtm), WWW, subnet=PLACES[region][2]).addresses
+        addresses = dig(self.dns(gtm), WWW, subnet=CLIENTS[region]).addresses
         return {name for name in self.edges if self.address[name] in addresses}
 
     def audit(self, member: str) -> list[dict]:

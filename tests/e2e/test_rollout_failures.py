@@ -153,7 +153,7 @@ def test_a_rollout_is_abandoned_when_its_coordinator_is_killed(cluster):
             out, err = process.communicate(timeout=120)
         finally:
             process.kill()
-    assert process.returncode == 2 and "abandoned" in out + err, out + err
+    assert process.returncode == 2 and f"stage: canary {WEST}" in out and "was abandoned" in err, out + err
     assert cluster.versions() == {"1"} and "rollout.loaded revision=2" not in cluster.edges[EAST].log()
     assert "abandoned: its coordinator stopped" in cluster.rollout("status", at=EAST)
     until(lambda: cluster.metric(WEST, "meridian_rollout_last_successful") == 0, "the metric shows the failure")
