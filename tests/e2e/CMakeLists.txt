@@ -6,7 +6,7 @@ set(main
 	acme admin alter balance cache cache_disk cache_purge cache_sharing client_isolation cluster_purge compress
 	config config_input connection_auth ctl discover discover_recycled dns_reload dns_transfer dnssec edge failover
 	faults files formats grpc guard guard_access guard_ask guard_basic guard_jwt guard_limit harness header_limits
-	headers health http1 http2 isolation life logs operator_key overview rescue retry rollout_ctl rollout_etcd routing steering tcp tls tracing waf
+	headers health http1 http2 isolation life logs operator_key overview rescue retry rollout routing steering tcp tls tracing waf
 	websocket)
 # `tests/run --long`: soaks and packaging.
 set(long chain delivery dns_soak drill_defaults kube_apiserver platforms scale soak)
@@ -19,7 +19,8 @@ set(needs_network delivery kube_apiserver node platforms quickstart)
 # These keep a CPU busy, so each takes the place of three files.
 set(cpu_heavy capacity change docs drill_ready graders idle)
 # Started first, because they take longest.
-set(slow acme acme_cluster acme_protocol change docs drill_ready drill_run error_steering failover faults graders idle quickstart)
+set(slow acme acme_cluster acme_protocol change docs drill_ready drill_run error_steering failover faults graders idle quickstart
+	rollout rollout_failures)
 
 file(GLOB_RECURSE parts RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS test_*.py)
 list(TRANSFORM parts REPLACE "test_([a-z0-9_]+)[.]py$" "\\1")
