@@ -306,6 +306,9 @@ static int retire_issuer_file(const char *dir, const char *path, bool may_replac
 {
 	char id[2 * MEMBER_ID_BYTES + 1], retired[SMALL_FILE_PATH_MAX + sizeof(id) + 1];
 	CLEANUP(issuer_key_wipe) struct issuer_key old;
+	CLEANUP(secret_buf_fini) struct buf text;
+
+	buf_init(&text, KEY_FILE_MAX_BYTES);
 	int r = issuer_key_load(dir, &old, reterr);
 
 	if (r == -EINVAL)
@@ -322,8 +325,13 @@ static int retire_issuer_file(const char *dir, const char *path, bool may_replac
 		return err_new(-EEXIST);
 	}
 	snprintf(retired, sizeof(retired), "%s.%s", path, id);
-	if (rename(path, retired) < 0)
-		return ca_file_error(reterr, dir, ISSUER_KEY_FILE, err_new(-errno));
+	issuer_key_print(&old, &text);
+	r = text.failed ? err_new(-ENOMEM)
+			: state_file_save(&state_plain, retired, buf_span(&text));
+	if (r == 0)
+		r = state_file_remove(&state_plain, path);
+	if (r < 0)
+		return ca_file_error(reterr, dir, ISSUER_KEY_FILE, err_pass(r));
 	result->has_replaced = true;
 	result->replaced = old.id;
 	return 0;

@@ -62,9 +62,8 @@ def test_sessions_and_rescue_outlive_the_first_certificates(cluster):
 
     def served_until_after_expiry() -> set:
         results = set()
-        while time.time() < first[EU][NOT_AFTER] + 3:
-            results.add(cluster.served_by("/page"))
-            time.sleep(0.02)
+        until(lambda: results.add(cluster.served_by("/page")) or time.time() > first[EU][NOT_AFTER] + 3,
+              "the first certificates have expired", 60, pause_s=0.02)
         return results
 
     with concurrent.futures.ThreadPoolExecutor() as pool:
@@ -98,7 +97,7 @@ def test_a_large_region_renews_at_the_one_gtm_with_the_key_and_is_evicted_with_i
         for name in ("gtm-1", "gtm-2"):
             cluster.add_gtm(name).start()
         root_signed = certificate_body(identity(cluster, "gtm-2"))
-        first = start_with(cluster, issuer, 600, *cluster.edges)
+        first = start_with(cluster, issuer, 160, *cluster.edges)
         until(lambda: any(cluster.status(name)["view"]["regional"] for name in cluster.edges),
               "an edge gossips only in its region", 90)
         issuer.install(identity(cluster, "gtm-2"))
