@@ -15,9 +15,11 @@ static int pack_files(struct bundle_file *files, size_t n_files)
 
 static int parse_bytes(struct span bytes)
 {
-	CLEANUP(bundle_fini) struct bundle bundle;
+	struct bundle bundle;
+	int r = bundle_parse(bytes, &bundle, error);
 
-	return bundle_parse(bytes, &bundle, error);
+	bundle_fini(&bundle);
+	return r;
 }
 
 static void the_order_of_files_does_not_change_the_bundle(void **state)
