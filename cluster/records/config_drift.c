@@ -204,7 +204,7 @@ static bool take_drift_side(struct drift_side *rest, struct drift_side *ret_side
 static bool count_drift_votes(struct drift_poll *poll, enum drift_aspect aspect,
 			      struct span subject)
 {
-	struct drift_side all = close_drift_poll(poll), rest, side, largest = { 0 };
+	struct drift_side all = close_drift_poll(poll), rest, side, largest = { all.votes, 0 };
 	bool is_tie = false;
 
 	for (rest = all; take_drift_side(&rest, &side);) {

@@ -4,7 +4,6 @@
  * zones. A background job then reads the files and packs the record. The job owns that state until
  * it returns.
  */
-#include "daemon/drift/drift.h"
 
 #include <ctype.h>
 
@@ -14,6 +13,7 @@
 #include "core/metrics/metrics.h"
 #include "daemon/drift/config_digest.h"
 #include "daemon/drift/drift_conf.h"
+#include "daemon/feature/feature.h"
 #include "daemon/feature/feature_hooks.h"
 
 #define DRIFT_KIND OBJ_KIND('d', 'r', 'f', 't')
@@ -246,6 +246,7 @@ static void drift_close(void *state)
 		drift_free(drift);
 }
 
+extern const struct feature drift_feature;
 const struct feature drift_feature = {
 	.open = drift_open,
 	.joined = drift_joined,
