@@ -365,17 +365,30 @@ static void compare_zones(struct drift_poll *poll, struct drift_peer *peers, siz
 
 /* ---- revisions ---- */
 
-/* Members that run a revision on trial, or that have a finding of their own, do not vote. The
+/* Whether the member has accepted `head` in its rollout, and is about to load it. */
+static bool is_about_to_load(const struct rollout_record *record, uint64_t head)
+{
+	return record->running != head && record->attempt == head &&
+	       (record->result == RESULT_UNCHANGED || record->result == RESULT_CHECKED);
+}
+
+/* Members that take part in a rollout, or that have a finding of their own, do not vote. The
  * highest number is current, whatever the majority runs. */
 static void compare_revisions(struct drift_poll *poll, const struct drift_peer *peers, size_t n)
 {
 	struct drift_side rest, side, newest = { 0 };
+	struct rollout_record head = { 0 };
 
+	for (const struct drift_peer *peer = peers; peer < peers + n; peer++) {
+		if (!peer->rollout.is_on_trial &&
+		    peer->rollout.running_number > head.running_number)
+			head = peer->rollout;
+	}
 	for (const struct drift_peer *peer = peers; peer < peers + n; peer++) {
 		const struct rollout_record *record = &peer->rollout;
 
 		if (peer->is_managed && !record->is_on_trial && !record->is_catching_up &&
-		    !record->cannot_load_head)
+		    !record->cannot_load_head && !is_about_to_load(record, head.running))
 			cast_drift_vote(poll, peer,
 					(uint64_t)record->running_number << 32 |
 						(uint32_t)record->running);

@@ -129,6 +129,13 @@ static void managed_members_are_compared_by_revision(void **state)
 		     "Drift: an outdated revision runs on b, c (revision 4), and the current one "
 		     "on a (revision 5)",
 		     "bc");
+	publish_rollout(view, 1,
+			(struct rollout_record){
+				.running_number = 4, .attempt = 1005, .result = RESULT_UNCHANGED });
+	expect_drift(view,
+		     "Drift: an outdated revision runs on c (revision 4), and the current one on a "
+		     "(revision 5)",
+		     "c");
 	publish_rollout(view, 0,
 			(struct rollout_record){ .running_number = 3, .cannot_load_head = true });
 	expect_drift(view, "Drift: the current revision cannot be loaded on a", "a");
