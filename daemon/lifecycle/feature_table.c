@@ -6,10 +6,9 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "daemon/drift/drift.h"
 #include "daemon/join/cert_renewal.h"
 
-extern const struct feature rollout_feature, tokens_feature, forget_feature;
+extern const struct feature rollout_feature, tokens_feature, forget_feature, drift_feature;
 
 static const struct feature *const all_features[MAX_FEATURES + 1] = {
 	&rollout_feature, &tokens_feature, &forget_feature, &cert_renewal_feature, &drift_feature,
