@@ -198,6 +198,16 @@ static uint32_t status_rank(const struct rollout_status *status)
 						     : MIN(status->step, UINT32_MAX - 1);
 }
 
+/* A revision that the log already trusts vouches for its parent, whoever signed that. */
+static bool log_has_successor(const struct rollout_log *log, uint64_t id)
+{
+	for (size_t i = 0; i < log->n_entries; i++) {
+		if (revision_follows(&log->entries[i]->revision, id))
+			return true;
+	}
+	return false;
+}
+
 int rollout_log_add(struct rollout_log *log, const struct rollout_context *context,
 		    struct span revision, struct span status, uint32_t lease_ms, char *reterr)
 {
@@ -217,7 +227,8 @@ int rollout_log_add(struct rollout_log *log, const struct rollout_context *conte
 		if (log->entries[i]->revision.id == opened.id)
 			entry = log->entries[i];
 	}
-	if (!entry && member_ids_contain(context->evicted, &opened.author.id))
+	if (!entry && member_ids_contain(context->evicted, &opened.author.id) &&
+	    !log_has_successor(log, opened.id))
 		return ROLLOUT_MERGE_KNOWN;
 	if (!rollout_status_open(&opened, status, &next)) {
 		snprintf(reterr, ROLLOUT_ERROR_MAX,

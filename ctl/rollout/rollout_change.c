@@ -111,14 +111,16 @@ static int prepare_from_dir(struct change *change)
 	return COMMAND_OK;
 }
 
-/* With --reset-pointer, a revision is needed to which the pointer can move. */
+/* With --reset-pointer, a revision is needed to which the pointer can move. With --force, one may
+ * be needed to replace an evicted operator's. */
 static bool report_if_unchanged(const struct change *change)
 {
 	const json_t *head = change_state_at(change, "head");
 	struct bundle_id running = entry_bundle_id(head);
 
 	if (!bundle_id_equal(&running, &change->revision.bundle) || change->revision.n_resolves ||
-	    running_rollout_of(change->client->state) || change->options->reset_pointer)
+	    running_rollout_of(change->client->state) || change->options->reset_pointer ||
+	    change->options->force)
 		return false;
 	json_object_update_new(change->client->result,
 			       json_pack("{s:b, s:O}", "submitted", false, "rollout", head));

@@ -32,6 +32,7 @@ struct coordinator {
 	struct rollout *rollout;
 	struct revision revision;
 	struct buf signed_revision;
+	struct buf live_at_start; /* packed IDs of the managed members */
 	struct rollout_status status;
 	mono_t stage_began_at, heartbeat_at;
 	mono_t wait_began_at;             /* MONO_NEVER: the stage's members are still loading */
@@ -57,6 +58,7 @@ void coordinator_free(struct coordinator *coordinator)
 	stage_watch_free(coordinator->watch);
 	rpc_call_cancel(coordinator->report_call);
 	buf_fini(&coordinator->signed_revision);
+	buf_fini(&coordinator->live_at_start);
 	free(coordinator->participants);
 	free(coordinator);
 }
@@ -292,6 +294,19 @@ static bool stage_has_timed_out(const struct coordinator *coordinator)
 	       coordinator->revision.timeout_ms;
 }
 
+static void list_live_members(struct coordinator *coordinator)
+{
+	const struct view *view = coordinator_view(coordinator);
+	enum rollout_result result;
+
+	buf_init(&coordinator->live_at_start, SIZE_MAX);
+	for (size_t i = 0; i < view->n_members; i++) {
+		if (read_member_result(coordinator, &view->members[i], &result))
+			buf_add(&coordinator->live_at_start,
+				span_of(view->members[i].id.bytes, MEMBER_ID_BYTES));
+	}
+}
+
 static bool list_participants(struct coordinator *coordinator)
 {
 	const struct view *view = coordinator_view(coordinator);
@@ -318,10 +333,14 @@ static bool list_participants(struct coordinator *coordinator)
 static void step_check(struct coordinator *coordinator)
 {
 	const struct view *view = coordinator_view(coordinator);
-	const struct view_member *pending = NULL, *invalid = NULL;
+	const struct view_member *pending = NULL, *invalid = NULL, *lost = NULL;
+	bool is_forced = coordinator->revision.is_forced;
 	enum rollout_result result;
 
 	for (size_t i = 0; i < view->n_members; i++) {
+		if (view->members[i].state == MEMBER_DEAD &&
+		    member_ids_contain(buf_span(&coordinator->live_at_start), &view->members[i].id))
+			lost = &view->members[i];
 		if (!read_member_result(coordinator, &view->members[i], &result))
 			continue;
 		if (result == RESULT_PENDING)
@@ -333,7 +352,12 @@ static void step_check(struct coordinator *coordinator)
 		return;
 	if (invalid)
 		abort_with_report(coordinator, invalid->name, "rejects the configuration");
-	else if (pending || view->is_incomplete)
+	else if (lost && !is_forced && !coordinator->revision.plan_serial)
+		coordinator_abort(coordinator,
+				  "%s crashed or became unreachable during the check; see its log, "
+				  "and apply again",
+				  lost->name);
+	else if ((pending || view->is_incomplete) && !is_forced)
 		coordinator_abort(coordinator,
 				  "%s did not finish the check within %" PRIu32
 				  " s; see its log, or raise the timeout",
@@ -536,7 +560,8 @@ int coordinator_start(struct rollout *rollout, const struct revision *revision,
 	coordinator->wait_began_at = MONO_NEVER;
 	buf_init(&coordinator->signed_revision, REVISION_MAX_BYTES);
 	buf_add(&coordinator->signed_revision, signed_revision);
-	int r = publish_status(coordinator);
+	list_live_members(coordinator);
+	int r = coordinator->live_at_start.failed ? err_new(-ENOMEM) : publish_status(coordinator);
 	if (r < 0)
 		coordinator_free(coordinator);
 	else if (!revision->plan_serial)

@@ -10,7 +10,7 @@
 #include "daemon/rollout/replication.h"
 #include "daemon/rollout/rollout_priv.h"
 
-enum { LOAD_RETRY_MS = 10000, OFFER_HEAD = 0, OFFER_ACTIVE = 1 };
+enum { OFFER_HEAD = 0, OFFER_ACTIVE = 1 };
 
 void local_revision_init(struct rollout *rollout)
 {
@@ -27,7 +27,7 @@ static void set_running_revision(struct local_revision *local, const struct revi
 	local->running_number = revision ? revision->number : 0;
 }
 
-void local_revision_identify(struct rollout *rollout)
+static void identify_running_revision(struct rollout *rollout)
 {
 	const struct rollout_log *log = &rollout->log;
 
@@ -63,6 +63,32 @@ static void set_local_report(struct local_revision *local, const struct reload_o
 	json_set_span(local->report, "messages",
 		      outcome->r < 0 && outcome->messages.len == 0 ? span_str(err_text(outcome->r))
 								   : outcome->messages);
+}
+
+/* The revision may be why the previous process ended, so its trial is not repeated. */
+void local_revision_resume(struct rollout *rollout)
+{
+	const struct feature_env *env = rollout->env;
+	uint8_t key[CRYPTO_KEY_BYTES];
+	struct member_id self;
+
+	identify_running_revision(rollout);
+	sign_key_public(cluster_member_key(*env->cluster), key);
+	if (member_id_of(key, &self) < 0)
+		return;
+	for (size_t i = rollout->log.n_entries; i-- > 0;) {
+		const struct rollout_entry *entry = rollout->log.entries[i];
+
+		if (!rollout_status_includes(&entry->status, &self, env->node->region, env->role))
+			continue;
+		rollout->local.attempt = entry->revision.id;
+		rollout->local.result = RESULT_FAILED;
+		set_local_report(&rollout->local,
+				 &(struct reload_outcome){
+					 .r = 1,
+					 .messages = SPAN_LIT("it crashed or restarted during its "
+							      "trial of the revision") });
+	}
 }
 
 static void fail_head(struct rollout *rollout, const struct revision *head)
@@ -159,7 +185,7 @@ static void on_revision_loaded(const struct reload_outcome *outcome, void *arg)
 			local->result = RESULT_FAILED;
 		return;
 	}
-	local->load_retry_at = mono_add_ms(rollout_now(rollout), LOAD_RETRY_MS);
+	local->load_retry_at = mono_add_ms(rollout_now(rollout), ROLLOUT_RETRY_MS);
 	const struct rollout_entry *head = rollout_log_head(&rollout->log);
 	if (head)
 		fail_head(rollout, &head->revision);
@@ -200,7 +226,9 @@ static void save_as_last_good(struct rollout *rollout)
 {
 	struct local_revision *local = &rollout->local;
 
+	/* With an older log, the next process would go back to that log's head. */
 	if (bundle_id_equal(&local->saved, &local->running) ||
+	    rollout->saved_digest != rollout_log_digest(&rollout->log) ||
 	    mono_before(rollout_now(rollout), local->save_retry_at))
 		return;
 	int r = bundle_store_set_current(rollout->env->state_dir, &local->running);
@@ -208,7 +236,7 @@ static void save_as_last_good(struct rollout *rollout)
 		local->saved = local->running;
 		return;
 	}
-	local->save_retry_at = mono_add_ms(rollout_now(rollout), LOAD_RETRY_MS);
+	local->save_retry_at = mono_add_ms(rollout_now(rollout), ROLLOUT_RETRY_MS);
 	LOG_ERROR("rollout.unsaved", kv_str("directory", rollout->env->state_dir), kv_err(r),
 		  kv_str("msg", "cannot record the running revision; after a restart, this member "
 				"begins with the previous one"));
@@ -237,7 +265,7 @@ static void run_head(struct rollout *rollout, const struct rollout_entry *head)
 		(void)load_revision(rollout, &head->revision, false);
 	} else if (!mono_before(rollout_now(rollout), local->restore_retry_at) &&
 		   load_revision(rollout, &(struct revision){ .bundle = local->saved }, false)) {
-		local_revision_identify(rollout);
+		identify_running_revision(rollout);
 	}
 }
 
@@ -286,6 +314,8 @@ void local_revision_step(struct rollout *rollout)
 	const struct bundle_id *lacks_head = update_offer(rollout, OFFER_HEAD, head);
 	const struct bundle_id *lacks_active = update_offer(rollout, OFFER_ACTIVE, active);
 
+	if (head && head->revision.id == local->attempt)
+		local->checked_head = local->attempt;
 	if (active && active->revision.id != local->attempt) {
 		local->attempt = active->revision.id;
 		local->result = RESULT_PENDING;

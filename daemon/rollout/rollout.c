@@ -60,8 +60,7 @@ static bool has_missed_head(const struct rollout *rollout)
 
 	return head && !bundle_id_equal(&local->saved, &head->revision.bundle) &&
 	       !bundle_id_equal(&local->running, &head->revision.bundle) &&
-	       (rollout->is_catching_up ||
-		(local->attempt != head->revision.id && local->result != RESULT_APPLIED));
+	       (rollout->is_catching_up || local->checked_head != head->revision.id);
 }
 
 static void update_catching_up(struct rollout *rollout, const struct view *view)
@@ -154,22 +153,24 @@ static void report_abandoned(struct rollout *rollout, const struct rollout_entry
 	rollout->last_active = active ? active->revision.id : 0;
 }
 
-/* The later statuses of a running rollout are not saved, because a new process gets no lease. */
-static void on_log_digest(struct rollout *rollout, const struct rollout_entry *active)
+static void save_changed_log(struct rollout *rollout)
 {
 	uint64_t digest = rollout_log_digest(&rollout->log);
 
-	if (digest == rollout->saved_digest ||
-	    (active && active->revision.id == rollout->last_active))
+	if (digest == rollout->saved_digest)
 		return;
-	rollout->saved_digest = digest;
 	report_conflicts(rollout);
+	if (mono_before(rollout_now(rollout), rollout->save_retry_at))
+		return;
 	int r = bundle_store_save_log(rollout->env->state_dir, &rollout->log);
-	if (r < 0)
-		LOG_WARN("rollout.log_unsaved", kv_str("directory", rollout->env->state_dir),
-			 kv_err(r),
-			 kv_str("msg", "cannot save the rollout log; after a restart, this member "
-				       "gets it from the others"));
+	if (r == 0) {
+		rollout->saved_digest = digest;
+		return;
+	}
+	rollout->save_retry_at = mono_add_ms(rollout_now(rollout), ROLLOUT_RETRY_MS);
+	LOG_WARN("rollout.log_unsaved", kv_str("directory", rollout->env->state_dir), kv_err(r),
+		 kv_str("msg", "cannot save the rollout log; after a restart, this member "
+			       "gets it from the others"));
 }
 
 enum { GAUGE_REVISION, GAUGE_ACTIVE, GAUGE_LAST, GAUGE_CONFLICTS, N_GAUGES };
@@ -221,7 +222,7 @@ static void on_rollout_timer(void *arg)
 	replication_update(rollout->replication);
 	const struct rollout_entry *active =
 		rollout_log_active(&rollout->log, rollout_now(rollout));
-	on_log_digest(rollout, active);
+	save_changed_log(rollout);
 	report_abandoned(rollout, active);
 	local_revision_step(rollout);
 	update_catching_up(rollout, view);
@@ -248,7 +249,7 @@ static int rollout_joined(void *arg)
 	rollout->saved_digest = rollout_log_digest(&rollout->log);
 	rollout->catching_up_since = rollout_now(rollout);
 	report_conflicts(rollout);
-	local_revision_identify(rollout);
+	local_revision_resume(rollout);
 	publish_rollout_record(rollout);
 	rollout_step_soon(rollout);
 	return 0;

@@ -11,7 +11,7 @@
 #include "daemon/feature/feature.h"
 #include "daemon/rollout/bundle_store.h"
 
-enum { ROLLOUT_RECENT_BUNDLES = 4 };
+enum { ROLLOUT_RECENT_BUNDLES = 4, ROLLOUT_RETRY_MS = 10000 };
 
 /* The configuration that this member runs, and its progress with the active rollout. */
 struct local_revision {
@@ -28,7 +28,8 @@ struct local_revision {
 
 	uint64_t attempt; /* the revision that `result` and `report` are about */
 	enum rollout_result result;
-	json_t *report; /* owned; messages, changes and restart_needed; may be NULL */
+	uint64_t checked_head; /* the latest head in whose rollout this member took part */
+	json_t *report;        /* owned; messages, changes and restart_needed; may be NULL */
 
 	bool is_busy;            /* a check, a reload or a job is running */
 	struct revision subject; /* of the check or the reload; ID 0: the saved bundle */
@@ -56,6 +57,7 @@ struct rollout {
 	bool is_out_of_dns;  /* for that reason */
 	mono_t catching_up_since;
 	uint64_t saved_digest, last_active;
+	mono_t save_retry_at; /* of the log */
 	size_t n_conflicts;
 	uint8_t record[SUMMARY_RECORD_MAX_BYTES]; /* as last published */
 	size_t record_len;
@@ -83,8 +85,8 @@ void rollout_audit(const struct rollout *rollout, const struct revision *revisio
 
 /* local_revision.c */
 void local_revision_init(struct rollout *rollout);
-/* Finds the running bundle's revision in the log. */
-void local_revision_identify(struct rollout *rollout);
+/* Call it once, after loading the saved log. */
+void local_revision_resume(struct rollout *rollout);
 void local_revision_step(struct rollout *rollout);
 void local_revision_on_bundle(const struct bundle_id *id, const char *error, void *rollout);
 

@@ -175,6 +175,18 @@ def test_a_canary_that_crashes_stops_the_rollout(cluster):
     assert cluster.settle().versions() == {"1"}
 
 
+def test_a_canary_that_restarts_at_once_does_not_try_the_revision_again(cluster):
+    with start_trial(cluster, "1h") as process:
+        process.kill()
+    canary = cluster.edges[WEST]
+    n_trials = canary.log().count("on_trial=true")
+    canary.kill()
+    canary.start()
+    rollout = cluster.await_end()
+    assert rollout["state"] == "rolled_back" and WEST in rollout["reason"]
+    assert canary.log().count("on_trial=true") == n_trials > 0
+
+
 def test_rollouts_on_both_sides_of_a_partition_resolve_alike(cluster):
     sides = {"west": ["gtm-1", WEST], "east": ["gtm-2", EAST]}
     members = {member.name: member for member in cluster.programs}

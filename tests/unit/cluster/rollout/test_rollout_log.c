@@ -137,6 +137,22 @@ static void refuses_forged_entries_and_ignores_evicted_operators(void **state)
 	assert_int_equal(ours.n_entries, 0);
 }
 
+static void an_evicted_operators_revision_is_accepted_as_a_parent(void **state)
+{
+	const struct revision first = { .number = 1 };
+	const struct signed_entry entry = fixture_entry(&signers, first, 1, ROLLOUT_COMPLETE);
+	const struct rollout_context evicted = { .evicted = { signers.operator_key.cert.id.bytes,
+							      MEMBER_ID_BYTES } };
+	const struct revision second = {
+		.number = 2, .parent = fixture_add(&theirs, &signers, first, 1, ROLLOUT_COMPLETE)
+	};
+
+	(void)state;
+	(void)fixture_add(&ours, &signers, second, 1, ROLLOUT_CHECKING);
+	assert_int_equal(fixture_add_in(&ours, &evicted, &entry), ROLLOUT_MERGE_CHANGED);
+	assert_int_equal(rollout_log_head(&ours)->revision.id, second.parent);
+}
+
 static void the_head_outlives_many_failed_rollouts(void **state)
 {
 	(void)state;
@@ -243,6 +259,7 @@ int main(void)
 		CASE(only_a_child_of_the_head_is_active_and_a_plan_yields),
 		CASE(a_conflict_lasts_until_a_revision_resolves_it),
 		CASE(refuses_forged_entries_and_ignores_evicted_operators),
+		CASE(an_evicted_operators_revision_is_accepted_as_a_parent),
 		CASE(the_head_outlives_many_failed_rollouts),
 		CASE(the_merge_order_does_not_matter),
 	};
