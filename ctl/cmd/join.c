@@ -24,6 +24,19 @@ struct join_options {
 
 /* ---- reading the command line ---- */
 
+static int read_bootstrap_pin(struct join *join)
+{
+	CLEANUP(issuer_key_wipe) struct issuer_key issuer = { .not_after_s = 0 };
+	char error[IDENTITY_ERROR_MAX] = "";
+	struct keyring keyring;
+	int r = bootstrap_token_parse(join->token_text, &keyring, &issuer, error);
+
+	if (r == 0)
+		memcpy(join->token.ca_public, keyring.cluster_public, CRYPTO_KEY_BYTES);
+	crypto_wipe(&keyring, sizeof(keyring));
+	return r < 0 ? command_fail(join->ctl, COMMAND_USAGE, "%s", error) : COMMAND_OK;
+}
+
 static int read_join_token(struct join *join, const char *option, struct buf *text)
 {
 	const char *given = option ? option : getenv("MERIDIAN_JOIN_TOKEN");
@@ -47,7 +60,9 @@ static int read_join_token(struct join *join, const char *option, struct buf *te
 	join->token.role = ROLE_GTM;
 	join->is_bootstrap = text->len && memmem(text->at, text->len, BOOTSTRAP_TOKEN_PREFIX,
 						 strlen(BOOTSTRAP_TOKEN_PREFIX));
-	if (!join->is_bootstrap && !join_token_parse(join->token_text, &join->token))
+	if (join->is_bootstrap)
+		return read_bootstrap_pin(join);
+	if (!join_token_parse(join->token_text, &join->token))
 		return command_fail(join->ctl, COMMAND_USAGE,
 				    "this is not a complete join token; pass the output of "
 				    "meridianctl token create, or @FILE");
@@ -229,7 +244,7 @@ static int install_local_file(struct join *join, const char *program, const stru
 		     : COMMAND_OK;
 }
 
-static void print_joined(const struct join *join, bool was_done)
+static void print_joined(const struct join *join)
 {
 	const char *role = join_role_name(join->token.role);
 	struct ctl *ctl = join->ctl;
@@ -239,11 +254,11 @@ static void print_joined(const struct join *join, bool was_done)
 		CLEANUP(json_drop)
 		json_t *json = json_pack("{s:s, s:s, s:s, s:s, s:b}", "name", join->name, "region",
 					 join->region, "role", role, "file", join->file, "enrolled",
-					 !was_done);
+					 !join->was_member);
 		command_print_json(ctl, json);
-	} else if (was_done) {
-		buf_printf(&ctl->out, "%s is already a member; its local file is %s\n", join->name,
-			   join->file);
+	} else if (join->was_member) {
+		buf_printf(&ctl->out, "%s is already a member; its local file %s is unchanged\n",
+			   join->name, join->file);
 	} else {
 		buf_printf(
 			&ctl->out,
@@ -257,7 +272,19 @@ static void print_joined(const struct join *join, bool was_done)
 	(void)command_flush(ctl);
 }
 
-static int set_up_and_start(struct join *join, bool no_start)
+static int check_same_member(const struct join *join, const struct join_options *options)
+{
+	if ((options->name && strcmp(options->name, join->name) != 0) ||
+	    (options->region && strcmp(options->region, join->region) != 0))
+		return command_fail(
+			join->ctl, COMMAND_FAILED,
+			"this host has joined as %s in %s; to change that, stop the daemon, "
+			"and delete %s and %s",
+			join->name, join->region, join->file, join->identity);
+	return COMMAND_OK;
+}
+
+static int set_up_and_start(struct join *join, const struct join_options *options)
 {
 	char unit[32], program[SMALL_FILE_PATH_MAX];
 	CLEANUP(free_drop) char *self = realpath("/proc/self/exe", NULL);
@@ -271,14 +298,16 @@ static int set_up_and_start(struct join *join, bool no_start)
 			join->ctl, COMMAND_FAILED,
 			"the user %s does not exist; install the package, or pass --directory",
 			unit);
-	bool was_done = join_is_done(join);
-	int status = was_done ? COMMAND_OK : enrol_as_user(join, user);
+	int status = join_inspect_host(join);
+	if (status == COMMAND_OK)
+		status = join->was_member ? check_same_member(join, options)
+					  : enrol_as_user(join, user);
 	if (status == COMMAND_OK)
 		status = install_local_file(join, program, user);
 	if (status != COMMAND_OK)
 		return status;
-	print_joined(join, was_done);
-	if (no_start)
+	print_joined(join);
+	if (options->no_start)
 		return COMMAND_OK;
 	if (!join->is_packaged) {
 		const union program_words words = { { program, join->file } };
@@ -289,8 +318,8 @@ static int set_up_and_start(struct join *join, bool no_start)
 				    err_text(-errno));
 	}
 	if (!run_quietly((union program_words){ { "systemctl", "enable", "--quiet", unit } }) ||
-	    !run_quietly(
-		    (union program_words){ { "systemctl", was_done ? "start" : "restart", unit } }))
+	    !run_quietly((union program_words){
+		    { "systemctl", join->was_member ? "start" : "restart", unit } }))
 		return command_fail(join->ctl, COMMAND_FAILED,
 				    "%s did not start; see journalctl -u %s", unit, unit);
 	return COMMAND_OK;
@@ -319,7 +348,7 @@ static int cmd_join(struct ctl *ctl, int argc, char **argv)
 	if (status == COMMAND_OK)
 		status = choose_join_paths(&join, given.directory);
 	if (status == COMMAND_OK)
-		status = set_up_and_start(&join, given.no_start);
+		status = set_up_and_start(&join, &given);
 	json_decref(join.seeds);
 	return status;
 }

@@ -65,7 +65,7 @@ static int cmd_token_create(struct ctl *ctl, int argc, char **argv)
 	    join_secret_hash(token.secret, hash) < 0)
 		return command_fail(ctl, COMMAND_FAILED, "cannot generate a secret");
 	buf_printf(&path, "/tokens?role=%s&hash=%s", join_role_name(token.role), hash);
-	path_add(&path, "region", region);
+	path_add(&path, "regions", region);
 	if (!add_seconds(&path, "ttl_s", ttl) || !add_seconds(&path, "forget_after_s",
 							      forget                   ? forget
 							      : token.role == ROLE_GTM ? "24h"

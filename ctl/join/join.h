@@ -11,7 +11,7 @@
 struct join {
 	struct ctl *ctl;
 	struct span token_text;
-	struct join_token token; /* from a bootstrap token: only the role */
+	struct join_token token; /* from a bootstrap token: no secret */
 	bool is_bootstrap;
 	char gtm[300]; /* "cluster://HOST:PORT" */
 	char name[VIEW_NAME_MAX], region[VIEW_NAME_MAX];
@@ -20,6 +20,7 @@ struct join {
 	char state_dir[SMALL_FILE_PATH_MAX / 2], identity[SMALL_FILE_PATH_MAX / 2 + 16],
 		file[SMALL_FILE_PATH_MAX];
 	bool has_local_file; /* `file` is from an earlier join */
+	bool was_member;     /* that join has finished, and its certificate is still valid */
 	json_t *seeds;       /* owned */
 	uint32_t revision;   /* 0: the cluster has none yet */
 };
@@ -28,7 +29,8 @@ struct join {
 int join_enrol(struct join *join);
 
 /* local_file.c */
-/* Whether an earlier join has finished here, and its certificate is still valid. */
-bool join_is_done(struct join *join);
+/* Sets has_local_file and was_member, and a member's name and region. It refuses a host that
+ * belongs to another cluster. */
+int join_inspect_host(struct join *join);
 /* Appends the member's local configuration file. */
 void join_print_local_file(const struct join *join, struct buf *out);

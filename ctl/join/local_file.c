@@ -13,7 +13,7 @@
 
 enum { GOSSIP_PORT = 7946, ADMIN_PORT = 9101, MAX_LOCAL_FILE_BYTES = 1 << 20 };
 
-bool join_is_done(struct join *join)
+int join_inspect_host(struct join *join)
 {
 	char path[SMALL_FILE_PATH_MAX], error[IDENTITY_ERROR_MAX];
 	CLEANUP(buf_fini) struct buf text;
@@ -24,19 +24,25 @@ bool join_is_done(struct join *join)
 	join->has_local_file =
 		small_file_read(join->file, &text) == 0 &&
 		span_starts(span_skip_bom(buf_span(&text)), SPAN_LIT(LOCAL_FILE_MARK));
-	bool is_done =
-		join->has_local_file &&
-		small_file_path(join->identity, IDENTITY_KEYRING_FILE, path) == 0 &&
-		keyring_load(path, &keyring, error) == 0 &&
-		(join->is_bootstrap ||
-		 memcmp(keyring.cluster_public, join->token.ca_public, CRYPTO_KEY_BYTES) == 0) &&
+	bool has_keyring = small_file_path(join->identity, IDENTITY_KEYRING_FILE, path) == 0 &&
+			   keyring_load(path, &keyring, error) == 0;
+	bool is_foreign = has_keyring && memcmp(keyring.cluster_public, join->token.ca_public,
+						CRYPTO_KEY_BYTES) != 0;
+	join->was_member =
+		join->has_local_file && has_keyring &&
 		identity_check(join->identity, &keyring, time(NULL), &certificate, error) == 0;
 	crypto_wipe(&keyring, sizeof(keyring));
-	if (is_done) {
+	if (is_foreign)
+		return command_fail(
+			join->ctl, COMMAND_FAILED,
+			"this host is a member of another cluster; to move it, stop the "
+			"daemon, and delete %s and the contents of %s",
+			join->file, join->state_dir);
+	if (join->was_member) {
 		memcpy(join->name, certificate.name, sizeof(join->name));
 		memcpy(join->region, certificate.region, sizeof(join->region));
 	}
-	return is_done;
+	return COMMAND_OK;
 }
 
 static void add_path_line(struct buf *out, const char *prefix, const char *dir, const char *name)
@@ -88,8 +94,10 @@ void join_print_local_file(const struct join *join, struct buf *out)
 		   LOCAL_FILE_MARK
 		   " It sets only this host's identity and privileges.\n# All other settings come "
 		   "from the cluster: see meridianctl help rollout.\n"
-		   "node:\n  name: \"%s\"\n  region: \"%s\"\n  addresses: [\"%s\"]\n",
-		   join->name, join->region, addr_ip_text(&join->address, ip));
+		   "node:\n  name: \"%s\"\n  region: \"%s\"\n",
+		   join->name, join->region);
+	if (join->token.role == ROLE_EDGE)
+		buf_printf(out, "  addresses: [\"%s\"]\n", addr_ip_text(&join->address, ip));
 	add_cluster_section(join, out);
 	add_address_line(out, "admin:\n  listen: ", loopback, ADMIN_PORT);
 	if (join->token.role == ROLE_GTM)

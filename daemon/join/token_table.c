@@ -133,7 +133,7 @@ static const char *read_token_request(const struct admin_request *request, uint6
 		return "hash: expected the SHA-256 of the token's secret";
 	if (!span_eq(role, SPAN_LIT("edge")) && !span_eq(role, SPAN_LIT("gtm")))
 		return "role: expected edge or gtm";
-	if (!regions_are_valid(span_str(admin_query(request, "region"))))
+	if (!regions_are_valid(span_str(admin_query(request, "regions"))))
 		return "region: expected names of a-z, 0-9, '-', '_' and '.', separated by commas, "
 		       "with at most 1,024 bytes";
 	if (!span_to_u64(span_str(admin_query(request, "ttl_s")), MAX_TTL_S, ret_ttl_s) ||
@@ -164,7 +164,7 @@ static void create_token(struct token_table *table, struct admin_request *reques
 		return;
 	}
 	json_t *entry = json_pack("{s:s, s:s, s:I, s:I, s:b}", "role", admin_query(request, "role"),
-				  "regions", admin_query(request, "region"), "expires_s",
+				  "regions", admin_query(request, "regions"), "expires_s",
 				  (json_int_t)(loop_wall_s(table->env->loop) + (int64_t)ttl_s),
 				  "forget_after_s", (json_int_t)forget_s, "revoked", false);
 	admin_reply_json(request, json_object_set_new(table->tokens, hash, entry) == 0

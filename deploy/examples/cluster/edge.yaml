@@ -1,0 +1,27 @@
+# The configuration of all edges (reverse proxies), for `meridianctl rollout apply`. The manual is in
+# /usr/share/doc/meridian: tutorials/multi-region.md sets up the cluster, and reference/edge.md describes every key.
+# Settings for one region go into regions/REGION/edge.yaml, and those for one edge into nodes/NAME/edge.yaml.
+node:
+  capacity: {requests_per_second: 20000}
+access_log: {file: /var/log/meridian-edge/access.log}
+listeners:
+  - {name: http, address: "0.0.0.0:80"}
+  - {name: http6, address: "[::]:80"}
+  # - {name: https, address: "0.0.0.0:443", tls: &tls {certificates: [{certificate: /etc/meridian/tls/api.crt, key: /etc/meridian/tls/api.key}]}}
+  # - {name: https6, address: "[::]:443", tls: *tls}
+  - name: rescue   # requests from other regions' edges
+    address: ${node.listen_address}:7947
+    advertise: ${node.address}:7947
+    rescue: true
+stores:
+  - {name: main, memory: 256MiB, disk: {path: /var/cache/meridian-edge, size: 1GiB}}
+pools:
+  - name: app
+    origins:
+      - {address: "app.internal:8080"}
+    health_check: {http: {path: /health}, interval: 2s}
+services:
+  - name: api
+    hosts: [api.example.com]
+    routes:
+      - {path: {prefix: /}, proxy: {pool: app}, cache: {store: main}}
