@@ -287,5 +287,6 @@ def test_removing_keeps_the_identity_and_purging_only_what_is_the_operators(host
     host.run(f"dpkg --remove meridian; ls /var/lib/{name}/identity/member.key /etc/meridian/{program}.yaml")
     host.run(f"ps -u {name}", status=1)
     host.run("dpkg --purge meridian")
-    assert host.run("find /etc /usr /var -name '*meridian*'") == "/etc/meridian"
-    assert host.run("ls /etc/meridian").split() == {"edge": ["api.crt", "api.key"], "gtm": ["keys"]}[program]
+    assert host.run("find /etc /usr /var -name '*meridian*'") == {"edge": "/etc/meridian", "gtm": ""}[program]
+    if program == "edge":
+        assert host.run("cd /etc/meridian; find . -type f | sort").split() == ["./tls/api.crt", "./tls/api.key"]
