@@ -121,7 +121,8 @@ static int read_join_addresses(struct join *join, const char *gtm,
 	char host[NI_MAXHOST];
 	struct addr parsed;
 
-	gtm += span_starts(span_str(gtm), SPAN_LIT("cluster://")) ? strlen("cluster://") : 0;
+	if (strncmp(gtm, "cluster://", strlen("cluster://")) == 0)
+		gtm += strlen("cluster://");
 	bool is_bare_v6 =
 		addr_parse_ip(span_str(gtm), &parsed) && strchr(gtm, ':') && gtm[0] != '[';
 	snprintf(join->gtm, sizeof(join->gtm), "cluster://%s%.256s%s", is_bare_v6 ? "[" : "", gtm,

@@ -16,13 +16,14 @@
 
 enum {
 	/* Half a record, so that the tables of two sides of a partition fit together. */
-	MAX_TABLE_BYTES = GOSSIP_RECORD_MAX_BYTES / 2,
+	MAX_TABLE_BYTES = 16 * 1024,
 	MAX_TTL_S = 3650 * 86400,
 	MAX_FORGET_S = 72 * 3600,
 	MAX_REGIONS_BYTES = 1024,
 	/* An expired token stays listed for this long, so that its user learns why it fails. */
 	EXPIRED_KEPT_S = 3600,
 };
+_Static_assert(2 * MAX_TABLE_BYTES <= GOSSIP_RECORD_MAX_BYTES, "two tables fit in one record");
 
 bool token_scope_read(json_t *entry, struct token_scope *ret_scope)
 {
@@ -165,7 +166,7 @@ static void create_token(struct token_table *table, struct admin_request *reques
 	}
 	json_t *entry = json_pack("{s:s, s:s, s:I, s:I, s:b}", "role", admin_query(request, "role"),
 				  "regions", admin_query(request, "regions"), "expires_s",
-				  (json_int_t)(loop_wall_s(table->env->loop) + (int64_t)ttl_s),
+				  (json_int_t)ttl_s + loop_wall_s(table->env->loop),
 				  "forget_after_s", (json_int_t)forget_s, "revoked", false);
 	admin_reply_json(request, json_object_set_new(table->tokens, hash, entry) == 0
 					  ? token_json(table, hash, entry)

@@ -7,6 +7,7 @@ import shutil
 import subprocess
 
 import pytest
+import yaml
 
 from clients import curl, dig
 from crashes import Child
@@ -148,6 +149,18 @@ def test_a_route_change_and_its_rollback_are_one_command_each(site):
     assert page("127.1.0.1", "/ping") == "pong"
     site.ctl("rollout", "undo", "--wait")
     assert page("127.1.0.1", "/ping") != "pong"
+
+
+def test_a_host_behind_nat_advertises_its_public_address_and_can_enrol_again(site):
+    token, directory = site.token(), site.folder / "192.0.2.7.d"
+    site.join("nat", "192.0.2.7", token, "--listen", "127.1.0.7")
+    local = yaml.safe_load((directory / "edge.yaml").read_text())
+    assert local["node"]["addresses"] == ["192.0.2.7"]
+    assert (local["cluster"]["listen"], local["cluster"]["advertise"]) == ("127.1.0.7:7946", "192.0.2.7:7946")
+    assert sorted(local["cluster"]["join"]) == [f"{GTM_1}:7946", f"{GTM_2}:7946"]
+    (directory / "identity/member.crt").unlink()
+    assert "nat has joined" in site.join("nat", "192.0.2.7", token)
+    assert (directory / "identity/member.crt").exists()
 
 
 def test_an_expired_token_is_refused(site):
