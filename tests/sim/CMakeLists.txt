@@ -3,9 +3,9 @@ if(MERIDIAN_FUZZ)
 	return()
 endif()
 
-add_library(sim-world STATIC world.c net.c rtt.c forge.c sight.c check.c)
+add_library(sim-world STATIC world.c net.c links.c rtt.c forge.c sight.c check.c)
 target_link_libraries(sim-world PUBLIC cluster meridian-flags)
-add_executable(meridian-sim sim.c watch.c scenario.c scenario_large.c)
+add_executable(meridian-sim sim.c watch.c scenario.c scenario_large.c scenario_rollout.c replicas.c)
 target_link_libraries(meridian-sim PRIVATE sim-world)
 set_target_properties(meridian-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 
@@ -45,6 +45,13 @@ foreach(scenario succession rolling blackout storm split chaos)
 	meridian_sim_test(large.${scenario} ${scenario} ${large} --seeds 1)
 endforeach()
 
+# A bundle reaches all members in 10 s, and does not delay failure detection.
+meridian_sim_test(rollout rollout --members 62 --regions 3 --net 60 --loss 2 --seed 1)
+if(NOT MERIDIAN_SANITIZE)
+	meridian_sim_test(rollout_world rollout --members 120 --net world --loss 2 --seed 1)
+	set_tests_properties(sim.rollout_world PROPERTIES LABELS "sim;seeds")
+endif()
+
 # Each seed draws a scenario, a net, its loss (0 to 30%) and a size: tests/sim/run any --seed N --trace
 if(MERIDIAN_SANITIZE)
 	meridian_sim_test(any any --seeds 50)
@@ -71,7 +78,9 @@ add_test(NAME sim.long.peace CONFIGURATIONS long
 	COMMAND meridian-sim peace --members 32 --net 100 --loss 2 --hours 10000 --first 1000 --lasts 36000)
 add_test(NAME sim.long.survey CONFIGURATIONS long # it found wards that were dead for the WAN group
 	COMMAND meridian-sim survey --members 1002 --regions 20 --net world --seed 5000)
-set_tests_properties(sim.long.any sim.long.peace sim.long.survey PROPERTIES TIMEOUT 3600 LABELS sim-long)
+add_test(NAME sim.long.rollout CONFIGURATIONS long
+	COMMAND meridian-sim rollout --members 1002 --regions 20 --net world --loss 2 --seed 1 --trials 4)
+set_tests_properties(sim.long.any sim.long.peace sim.long.survey sim.long.rollout PROPERTIES TIMEOUT 3600 LABELS sim-long)
 
 # Each invariant is broken on purpose, and must be seen to be.
 meridian_sim_break(refutations split not_healed)

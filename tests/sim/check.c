@@ -31,6 +31,7 @@ const char *invariant_name(enum invariant invariant)
 		[LATE_NEWS] = "late_news",
 		[LOST_SIGHT] = "lost_sight",
 		[WRONG_POSTS] = "wrong_posts",
+		[LATE_ROLLOUT] = "late_rollout",
 	};
 
 	return names[invariant];

@@ -11,6 +11,7 @@
 #include "cluster/transport/handshake.h"
 #include "core/base/must.h"
 #include "core/base/obj.h"
+#include "links.h"
 
 enum { SESSION_MS = 600000, LINE_MS = 180000 }; /* idle for so long, they end */
 
@@ -340,6 +341,19 @@ static void corrupt(struct world *world, size_t from, size_t to, const struct sw
 		cluster_session_fini(&ends[i]);
 }
 
+/* An upper bound, without encoding it. */
+static size_t message_bytes(const struct swim_message *message)
+{
+	size_t n = message->load.len +
+		   (message->kind == SWIM_SYNC_OPEN ? SWIM_OPEN_BYTES : SWIM_HEAD_BYTES);
+
+	for (size_t i = 0; i < message->n_claims; i++)
+		n += swim_claim_bytes(&message->claims[i]);
+	for (size_t i = 0; i < message->n_facts; i++)
+		n += swim_fact_bytes(&message->facts[i]);
+	return n;
+}
+
 static void send_datagram(struct world *world, size_t from, size_t to, const struct swim_send *send)
 {
 	size_t n_copies = 1 + (rng_unit(&world->rng) < world->doubling);
@@ -351,6 +365,8 @@ static void send_datagram(struct world *world, size_t from, size_t to, const str
 	for (size_t i = 0; i < n_copies; i++) {
 		int64_t delay_us = ways * net_delay_us(world, from, to);
 
+		if (world->links)
+			delay_us += links_queue_us(world, from, to, message_bytes(&send->message));
 		if (rng_unit(&world->rng) < world->loss)
 			continue;
 		if (world->corruption > 0 && rng_unit(&world->rng) < world->corruption) {
@@ -366,7 +382,7 @@ static void send_datagram(struct world *world, size_t from, size_t to, const str
 /* Until TCP sends again. Linux reckons a round trip and 200 ms, but its longer timers are coarse.
  * Measured at 100 ms, where it decides whether a probe fails
  * (docs/internals/cluster-simulation.md). */
-static int64_t resend_us(int64_t way_us)
+int64_t net_resend_us(int64_t way_us)
 {
 	enum { LEAST_US = 200000, COARSE_FROM_US = 256000, LATE_US = 35000 };
 	int64_t us = LEAST_US + 2 * way_us;
@@ -383,8 +399,15 @@ static void send_stream(struct world *world, size_t from, size_t to, const struc
 		return;
 	}
 	int64_t delay_us = n_ways(world, from, to, SWIM_TCP) * way_us;
+	if (world->links) {
+		mono_t at = links_stream(world, from, to, message_bytes(&send->message));
+
+		if (at.ns != MONO_NEVER.ns)
+			deliver(world, from, to, send, mono_diff_us(at, world->now));
+		return;
+	}
 	while (rng_unit(&world->rng) < world->loss && delay_us < 3000000)
-		delay_us += resend_us(way_us);
+		delay_us += net_resend_us(way_us);
 	deliver(world, from, to, send, delay_us);
 }
 
@@ -470,6 +493,6 @@ void net_line_lost(struct world *world, size_t at, size_t lost)
 	};
 
 	while (rng_unit(&world->rng) < world->loss) /* the FIN is sent again */
-		coming.at = mono_add_us(coming.at, resend_us(net_delay_us(world, at, lost)));
+		coming.at = mono_add_us(coming.at, net_resend_us(net_delay_us(world, at, lost)));
 	net_push(world, &coming);
 }

@@ -535,5 +535,7 @@ const struct scenario scenarios[] = {
 	{ "island", "the same, and they hear each other meanwhile", run_island, FITS_BY_NAME },
 	{ "outage", "--silent N members go silent at once; ms until two others know of all",
 	  run_outage, FITS_BY_NAME },
+	{ "rollout", "a 1 MiB bundle spreads among 32 or more members, --trials N times",
+	  run_rollout, FITS_BY_NAME },
 };
 const size_t n_scenarios = ARRAY_LEN(scenarios);

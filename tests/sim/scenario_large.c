@@ -207,7 +207,7 @@ static void survey_deaths(struct world *world, void (*end)(struct world *world, 
 }
 
 /* Till hardly anybody talks of the beginning any more. */
-static void come_to_rest(struct world *world)
+void scenario_come_to_rest(struct world *world)
 {
 	enum { WHILE_MS = 5000, MOST_MS = 900000 };
 
@@ -231,7 +231,7 @@ void run_survey(struct world *world, struct samples *samples)
 		world_run(world, JOIN_MS / (int64_t)world->n_hosts);
 	}
 	check_until_agreed(world, AGREE_BOUND_MS, DISAGREEMENT);
-	come_to_rest(world);
+	scenario_come_to_rest(world);
 	for (size_t i = 0; i < ARRAY_LEN(losses_pct) && world->violated == KEPT; i++) {
 		world->loss = losses_pct[i] / 100.0;
 		world->lossless = losses_pct[i] == 0;

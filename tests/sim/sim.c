@@ -5,7 +5,7 @@
  *     meridian-sim [SCENARIO] [--members N] [--seeds N] [--first K | --seed K] [--trace]
  *                  [--net lan|world|RTT_MS] [--loss PERCENT] [--lasts SECONDS] [--weigh]
  *                  [--regions N] [--hours MEMBER_HOURS] [--break WHAT --expect INVARIANT]
- *                  [--silent N]
+ *                  [--silent N] [--trials N]
  *
  * The scenario `any`, or none, lets each seed draw another one, and net, loss, size and regions.
  * With --regions two members are GTMs, and the others the edges of so many regions. --hours runs
@@ -28,7 +28,8 @@
 struct options {
 	const struct scenario *scenario; /* NULL: any */
 	bool chosen;
-	uint64_t n_members, n_regions, n_seeds, n_silent, hours, first, loss_pct, lasts_s, rtt_ms;
+	uint64_t n_members, n_regions, n_seeds, n_silent, n_trials, hours, first, loss_pct, lasts_s,
+		rtt_ms;
 	enum net_kind net;
 	enum breakage breakage;
 	const char *expect;
@@ -47,7 +48,7 @@ static int usage(void)
 		"usage: meridian-sim [SCENARIO] [--members N] [--seeds N] [--first K | --seed K]\n"
 		"       [--trace] [--net lan|world|RTT_MS] [--loss PERCENT] [--lasts SECONDS]\n"
 		"       [--regions N] [--hours N] [--weigh] [--break WHAT --expect INVARIANT]\n"
-		"       [--silent N]\n");
+		"       [--silent N] [--trials N]\n");
 	for (size_t i = 0; i < n_scenarios; i++)
 		fprintf(stderr, "  %-10s %s\n", scenarios[i].name, scenarios[i].what);
 	return 64;
@@ -95,6 +96,8 @@ static bool read_option(struct options *options, char **argv, int *i)
 		return read_number(value, &options->n_regions);
 	if (strcmp(word, "--silent") == 0)
 		return read_number(value, &options->n_silent);
+	if (strcmp(word, "--trials") == 0)
+		return read_number(value, &options->n_trials) && options->n_trials > 0;
 	if (strcmp(word, "--hours") == 0)
 		return read_number(value, &options->hours);
 	if (strcmp(word, "--seeds") == 0)
@@ -186,6 +189,7 @@ static void run_seed(const struct options *given, uint64_t seed, struct samples 
 		       (unsigned long long)options->loss_pct);
 	world_init(&world, seed, options->n_members, options->n_regions, options->breakage);
 	world.n_silent = MIN(options->n_silent, options->n_members - 1);
+	world.n_trials = options->n_trials;
 	world.trace = options->trace;
 	world.weigh = options->weigh;
 	world.net = options->net;
@@ -219,7 +223,9 @@ static void run_seed(const struct options *given, uint64_t seed, struct samples 
 
 int main(int argc, char **argv)
 {
-	struct options options = { .n_members = 8, .n_seeds = 10, .n_silent = 1, .first = 1 };
+	struct options options = {
+		.n_members = 8, .n_seeds = 10, .n_silent = 1, .n_trials = 2, .first = 1
+	};
 	struct totals totals = { 0 };
 
 	struct samples samples = { 0 };

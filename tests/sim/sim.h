@@ -10,6 +10,7 @@
  * check.c: what must always be true, and what must be true in the end.
  * watch.c: how long it takes until all know something.
  * scenario.c: what happens in a run; scenario_large.c: in one of large regions. sim.c: the program.
+ * scenario_rollout.c, replicas.c, links.c: the spread of a revision, over links with bandwidth.
  */
 #pragma once
 
@@ -70,7 +71,8 @@ enum invariant {
 	OUT_OF_BOUNDS,  /* a packet, a queue or a table is larger than it may be */
 	LATE_NEWS,  /* an urgent fact was not known to all within the bound, and nothing was lost */
 	LOST_SIGHT, /* a GTM does not know an edge for alive to which nothing has happened */
-	WRONG_POSTS, /* a region has too few representatives for too long, or too many for ever */
+	WRONG_POSTS,  /* a region has too few representatives for too long, or too many for ever */
+	LATE_ROLLOUT, /* a bundle has not reached all members within the bound */
 };
 const char *invariant_name(enum invariant invariant);
 
@@ -131,6 +133,13 @@ struct recorded { /* by somebody who listens */
 	struct swim_message *message; /* owned */
 };
 
+/* A call that a scenario has scheduled. It runs only if the host is up. */
+struct script {
+	void (*fn)(struct world *world, size_t host, const struct script *script);
+	size_t peer, slot;
+	uint64_t serial, value;
+};
+
 enum coming_kind { COMING_TIMER, COMING_EVENT, COMING_SCRIPT };
 struct coming {
 	mono_t at;
@@ -138,7 +147,10 @@ struct coming {
 	enum coming_kind kind;
 	size_t host;
 	uint32_t life; /* of a process that has ended: not delivered; 0: any */
-	struct swim_event event;
+	union {
+		struct swim_event event;
+		struct script script;
+	};
 	struct swim_message *message; /* owned */
 };
 
@@ -171,6 +183,11 @@ struct world {
 	bool cut_one_way; /* … and only what goes to side 1 */
 	bool weigh;       /* encodes all that is sent, to count its bytes */
 	struct pb_decoder door;
+	struct links *links; /* links.h; NULL: bandwidth is unlimited */
+
+	struct replicas *replicas;                              /* replicas.h */
+	void (*view_changed)(struct world *world, size_t host); /* may be NULL; must not step */
+	size_t n_trials;
 
 	bool all_know_the_dead; /* RISEN is checked */
 	mono_t suspected_at;    /* somebody who is gone was, first; zero: not yet */
@@ -227,6 +244,7 @@ void net_dial(struct world *world, size_t from, const struct swim_watched *line)
 void net_line_lost(struct world *world, size_t at, size_t lost); /* if there was one */
 struct swim_message *message_copy(const struct swim_message *message);
 int64_t net_delay_us(struct world *world, size_t from, size_t to);
+int64_t net_resend_us(int64_t way_us); /* TCP's retransmission timeout */
 
 /* forge.c */
 void forge_identity(struct host *host); /* its certificate, and how it signs and checks */
@@ -274,7 +292,8 @@ struct samples {
 	struct series unsuspected, suspected; /* the two parts of `first`, of a death */
 };
 void series_add(struct series *series, int64_t ms);
-void series_print(const char *name, struct series *series); /* and forgets it */
+int64_t series_percentile(struct series *series, size_t pct); /* it must not be empty */
+void series_print(const char *name, struct series *series);   /* and forgets it */
 void costs_print(uint64_t n_false_deaths, double member_s, uint64_t n_bytes, uint64_t n_packets);
 /* Both run until all know whom it concerns, and add the time of each. Later than the bound: the
  * first violates, the second gives up and adds the bound. */
@@ -286,6 +305,10 @@ void run_succession(struct world *world, struct samples *samples);
 void run_rolling(struct world *world, struct samples *samples);
 void run_blackout(struct world *world, struct samples *samples);
 void run_survey(struct world *world, struct samples *samples);
+void scenario_come_to_rest(struct world *world);
+
+/* scenario_rollout.c */
+void run_rollout(struct world *world, struct samples *samples);
 
 /* scenario.c */
 enum { AGREE_BOUND_MS = 90000 /* after faults have stopped */ };

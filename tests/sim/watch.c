@@ -31,16 +31,22 @@ static int compare_ms(const void *a, const void *b)
 	return x < y ? -1 : x > y;
 }
 
+int64_t series_percentile(struct series *series, size_t pct)
+{
+	MUST(series->n > 0);
+	qsort(series->ms, series->n, sizeof(series->ms[0]), compare_ms);
+	return series->ms[MIN(series->n * pct / 100, series->n - 1)];
+}
+
 void series_print(const char *name, struct series *series)
 {
 	size_t n = series->n;
 
 	if (n == 0)
 		return;
-	qsort(series->ms, n, sizeof(series->ms[0]), compare_ms);
 	printf("%s: p50 %lld ms, p99 %lld ms, most %lld ms, of %zu\n", name,
-	       (long long)series->ms[n / 2], (long long)series->ms[n * 99 / 100],
-	       (long long)series->ms[n - 1], n);
+	       (long long)series_percentile(series, 50), (long long)series_percentile(series, 99),
+	       (long long)series_percentile(series, 100), n);
 	free(series->ms);
 	*series = (struct series){ 0 };
 }

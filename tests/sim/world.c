@@ -173,6 +173,8 @@ static void on_act(void *arg, const struct swim_actions *actions)
 		host->top_incarnation = MAX(host->top_incarnation, actions->incarnation);
 	if (actions->view_changed)
 		view_unref(TAKE(host->view));
+	if (actions->view_changed && world->view_changed)
+		world->view_changed(world, i);
 	check_step(world, i, actions);
 	for (size_t s = 0; s < actions->n_sends; s++)
 		net_send(world, i, &actions->sends[s]);
@@ -418,6 +420,11 @@ static void arrive(struct world *world, struct coming *coming)
 
 	if (!host->running || ended) {
 		free(coming->message);
+		return;
+	}
+	if (coming->kind == COMING_SCRIPT) {
+		if (host_up(host))
+			coming->script.fn(world, coming->host, &coming->script);
 		return;
 	}
 	if (coming->kind == COMING_TIMER) {

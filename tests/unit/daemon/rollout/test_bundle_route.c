@@ -126,12 +126,12 @@ static void refuses_forged_and_oversized_uploads(void **state)
 static void a_further_upload_replaces_the_idlest(void **state)
 {
 	(void)state;
-	for (uint8_t i = 0; i <= BUNDLE_MAX_UPLOADS; i++) {
-		id.hash[0] = i;
+	for (int i = 0; i <= BUNDLE_MAX_UPLOADS; i++) {
+		id.hash[0] = (uint8_t)i;
 		assert_int_equal(post_chunk(&writer, 0, 1), 200);
 	}
-	for (uint8_t i = 0; i <= BUNDLE_MAX_UPLOADS; i++) {
-		id.hash[0] = i;
+	for (int i = 0; i <= BUNDLE_MAX_UPLOADS; i++) {
+		id.hash[0] = (uint8_t)i;
 		assert_int_equal(post_chunk(&writer, 1, 1), i == 0 ? 409 : 200);
 	}
 }
