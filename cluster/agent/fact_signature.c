@@ -73,6 +73,7 @@ void fact_signer_init(struct fact_signer *signer, const struct identity *identit
 					 .key_close = member_key_close,
 					 .verify = verify_member_signature,
 					 .is_urgent = fact_is_urgent,
+					 .is_progress = fact_is_progress,
 					 .is_bulk = fact_is_summary };
 }
 

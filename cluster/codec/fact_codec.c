@@ -15,7 +15,12 @@ bool fact_is_urgent(uint32_t key)
 	return key == FACT_DRAIN || key == FACT_ROLE || fact_is_services(key) ||
 	       key == FACT_RECORDS + RECORD_PROBE_RESULTS ||
 	       key == FACT_RECORDS + RECORD_OVERRIDES || key == FACT_RECORDS + RECORD_DRILLS ||
-	       key == FACT_RECORDS + RECORD_REACH || key == fact_record_key(RECORD_ROLLOUT);
+	       key == FACT_RECORDS + RECORD_REACH;
+}
+
+bool fact_is_progress(uint32_t key)
+{
+	return key == fact_record_key(RECORD_ROLLOUT);
 }
 
 bool fact_is_allowed(uint32_t key, unsigned roles)

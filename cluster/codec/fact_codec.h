@@ -64,6 +64,8 @@ static inline bool fact_is_summary(uint32_t key)
 }
 /* True for the facts that steer clients: health and drains, but not load. */
 bool fact_is_urgent(uint32_t key);
+/* True for the facts that a rollout waits for. All members change them at once. */
+bool fact_is_progress(uint32_t key);
 /* True if a member with these roles may publish the key. Unknown keys are allowed and forwarded. */
 bool fact_is_allowed(uint32_t key, unsigned roles);
 

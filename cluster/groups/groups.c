@@ -319,7 +319,8 @@ int groups_new(const struct groups_conf *conf, const struct swim_self *self, uin
 						.key_open = region_key_open,
 						.key_close = region_key_close,
 						.verify = region_verify,
-						.is_urgent = conf->env->is_urgent };
+						.is_urgent = conf->env->is_urgent,
+						.is_progress = conf->env->is_progress };
 	rng_seed(&groups->rng, seed);
 	forgotten_init(&groups->forgotten);
 	pb_decoder_init(&groups->decoder, SWIM_MAX_FACT_BYTES);

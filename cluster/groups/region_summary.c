@@ -226,6 +226,27 @@ static const struct facts *local_wan_facts(const struct groups *groups)
 	return &swim_me(groups->in[LEVEL_WAN].swim)->facts;
 }
 
+/* A rollout changes all pages at once. A page with a health change must not wait in TCP behind the
+ * others, so every page that fits a datagram is sent in one. */
+static void send_summary_datagrams(struct groups *groups, const struct member *to,
+				   const struct swim_fact *facts, size_t n_facts)
+{
+	for (size_t first = 0, n; first < n_facts; first += MAX(n, (size_t)1)) {
+		size_t n_bytes = SWIM_HEAD_BYTES;
+
+		for (n = 0; first + n < n_facts; n++) {
+			n_bytes += swim_fact_bytes(&facts[first + n]);
+			if (n_bytes > SWIM_MAX_DATAGRAM_BYTES)
+				break;
+		}
+		if (n > 0)
+			groups_send(groups, &to->id, &to->alive.addr, SWIM_UDP,
+				    &(struct swim_message){ .kind = SWIM_GOSSIP,
+							    .facts = facts + first,
+							    .n_facts = n });
+	}
+}
+
 /* Uses both transports: UDP is faster, while TCP may have to connect but is reliable. */
 static void push_summary_to_gtms(struct groups *groups, struct summary_changes *changes)
 {
@@ -244,8 +265,7 @@ static void push_summary_to_gtms(struct groups *groups, struct summary_changes *
 		if (all[i]->is_self || !member_is_live(all[i]->state) ||
 		    !(member_certificate(groups, all[i])->roles & ROLE_GTM))
 			continue;
-		if (SWIM_HEAD_BYTES + changes->n_bytes <= SWIM_MAX_DATAGRAM_BYTES)
-			groups_send(groups, &all[i]->id, &all[i]->alive.addr, SWIM_UDP, &message);
+		send_summary_datagrams(groups, all[i], facts, message.n_facts);
 		groups_send(groups, &all[i]->id, &all[i]->alive.addr, SWIM_TCP, &message);
 	}
 	changes->n = changes->n_bytes = 0;

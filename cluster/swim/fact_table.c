@@ -151,13 +151,15 @@ void facts_queue(struct swim *swim, struct member *member, struct fact *fact)
 	size_t max_bytes = SWIM_MAX_DATAGRAM_BYTES - SWIM_HEAD_BYTES;
 	bool big = swim_fact_bytes(&fact->record) > max_bytes;
 	bool urgent = swim->env->is_urgent(fact->record.key);
+	bool is_progress = swim->env->is_progress && swim->env->is_progress(fact->record.key);
 
 	fact->item.owner = member;
 	fact->item.key = fact->record.key;
 	fact->item.is_fact = true;
-	broadcast_add(big      ? &swim->tcp_queue
-		      : urgent ? &swim->urgent_queue
-			       : &swim->queue,
+	broadcast_add(big           ? &swim->tcp_queue
+		      : urgent      ? &swim->urgent_queue
+		      : is_progress ? &swim->progress_queue
+				    : &swim->queue,
 		      &fact->item);
 	if (swim_is_bulk(swim, fact->record.key)) {
 		uint32_t n_transmits = swim_retransmit_limit(swim->conf, swim_n_live(swim));
@@ -165,7 +167,7 @@ void facts_queue(struct swim *swim, struct member *member, struct fact *fact)
 		broadcast_skip(&fact->item,
 			       n_transmits - MIN(n_transmits, (uint32_t)BULK_TRANSMITS));
 	}
-	if (urgent)
+	if (urgent || is_progress)
 		gossip_soon(swim);
 }
 

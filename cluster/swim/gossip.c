@@ -89,7 +89,7 @@ static void gossip_large_facts(struct swim *swim)
 
 static size_t n_udp_broadcasts(const struct swim *swim)
 {
-	return swim->urgent_queue.n + swim->queue.n;
+	return swim->urgent_queue.n + swim->progress_queue.n + swim->queue.n;
 }
 
 /* Random selection sometimes misses a member, so an update also goes to the ring successor. */

@@ -158,10 +158,15 @@ void packet_fill(struct swim_packet *packet)
 {
 	struct swim *swim = packet->swim;
 	uint32_t n_transmits = swim_retransmit_limit(swim->conf, swim_n_live(swim));
+	/* One packet in four prefers ordinary facts, so that a rollout cannot starve load reports.
+	 */
+	bool yields = swim->progress_queue.n > 0 && rng_below(&swim->rng, 4) == 0;
+	struct broadcast_queue *queues[] = { &swim->urgent_queue,
+					     yields ? &swim->queue : &swim->progress_queue,
+					     yields ? &swim->progress_queue : &swim->queue };
 
-	broadcast_select(&swim->urgent_queue, n_transmits, MAX_SCANNED, piggyback_broadcast,
-			 packet);
-	broadcast_select(&swim->queue, n_transmits, MAX_SCANNED, piggyback_broadcast, packet);
+	for (size_t i = 0; i < ARRAY_LEN(queues); i++)
+		broadcast_select(queues[i], n_transmits, MAX_SCANNED, piggyback_broadcast, packet);
 }
 
 void packet_send_full(struct swim_packet *packet, const struct member *to)

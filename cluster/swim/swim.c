@@ -50,6 +50,7 @@ int swim_new(const struct swim_conf *conf, const struct swim_env *env, const str
 	rng_seed(&swim->rng, seed);
 	members_init(&swim->members);
 	broadcast_init(&swim->urgent_queue);
+	broadcast_init(&swim->progress_queue);
 	broadcast_init(&swim->queue);
 	broadcast_init(&swim->tcp_queue);
 	arena_init(&swim->arena, STEP_MAX_BYTES);

@@ -44,6 +44,9 @@ struct swim_env {
 		       const uint8_t signature[SWIM_SIGNATURE_BYTES]);
 	/* Urgent facts are gossiped immediately and before all others. */
 	bool (*is_urgent)(uint32_t key);
+	/* Progress facts are gossiped immediately too, but after urgent ones. NULL: there are none.
+	 */
+	bool (*is_progress)(uint32_t key);
 	/* Bulk facts are gossiped only a few times, after all others. NULL: there are none. */
 	bool (*is_bulk)(uint32_t key);
 };

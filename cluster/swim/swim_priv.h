@@ -75,7 +75,7 @@ struct swim {
 	uint64_t hashes[SWIM_BUCKETS];
 	uint64_t state_bytes; /* of other members' facts */
 	/* Broadcasts: claims and urgent facts; other facts; facts that fit no datagram. */
-	struct broadcast_queue urgent_queue, queue, tcp_queue;
+	struct broadcast_queue urgent_queue, progress_queue, queue, tcp_queue;
 	uint64_t counters[SWIM_N_COUNTERS];
 
 	struct swim_probe probes[MAX_PROBES];

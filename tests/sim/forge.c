@@ -75,6 +75,7 @@ void forge_identity(struct host *host)
 				       .key_close = env_key_close,
 				       .verify = env_verify,
 				       .is_urgent = env_is_urgent,
+				       .is_progress = fact_is_progress,
 				       .is_bulk = fact_is_summary };
 	host->conf.env = &host->env;
 	host->conf.certificate = certificate_of;

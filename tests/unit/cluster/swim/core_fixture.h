@@ -92,12 +92,18 @@ static inline bool core_env_is_urgent(uint32_t key)
 	return key / 10 == 5;
 }
 
+static inline bool core_env_is_progress(uint32_t key)
+{
+	return key == 77;
+}
+
 static const struct swim_env core_env = {
 	.sign = core_env_sign,
 	.key_open = core_env_key_open,
 	.key_close = core_env_key_close,
 	.verify = core_env_verify,
 	.is_urgent = core_env_is_urgent,
+	.is_progress = core_env_is_progress,
 };
 
 static inline void core_step(struct core *core, const struct swim_event *event)

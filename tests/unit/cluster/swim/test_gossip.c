@@ -80,6 +80,22 @@ static void urgent_fact_goes_first_and_at_once(void **state)
 	core_free(&core);
 }
 
+static void progress_fact_goes_at_once_but_after_urgent_ones(void **state)
+{
+	(void)state;
+	struct core core = core_in_group(9);
+
+	core_run(&core, 3000, 0);
+	core_hear_fact(&core, 1, core_fact(1, 50, 1, 1, "down"));
+	core_run(&core, 30, 0);
+	core_hear_fact(&core, 2, core_fact(2, 77, 1, 1, "checked"));
+	const struct swim_send *told = core_sent(&core, SWIM_GOSSIP, 0);
+	assert_non_null(told);
+	assert_int_equal(told->message.n_facts, 2);
+	assert_int_equal(told->message.facts[0].key, 50);
+	core_free(&core);
+}
+
 static void alone_there_is_nothing_to_do(void **state)
 {
 	(void)state;
@@ -96,6 +112,7 @@ int main(void)
 		cmocka_unit_test(large_fact_goes_by_tcp),
 		cmocka_unit_test(large_facts_keep_to_their_share),
 		cmocka_unit_test(urgent_fact_goes_first_and_at_once),
+		cmocka_unit_test(progress_fact_goes_at_once_but_after_urgent_ones),
 		cmocka_unit_test(alone_there_is_nothing_to_do),
 	};
 
