@@ -88,7 +88,8 @@ static bool runs_as_edge(const json_t *member)
 	return has_role(member, "edge");
 }
 
-/* A failure on one edge does not stop the requests to the others. */
+/* Without a region, it sends to all live edges. A failure on one edge does not stop the requests to
+ * the others. */
 static int send_to_region(struct ctl *ctl, const struct drain_args *args)
 {
 	CLEANUP(json_drop) json_t *root = NULL;
@@ -102,7 +103,9 @@ static int send_to_region(struct ctl *ctl, const struct drain_args *args)
 		const json_t *member = json_array_get(members, i);
 		const char *name = string_at(member, "name");
 
-		if (!has_text(member, "region", args->spec.region) || !runs_as_edge(member))
+		if (!runs_as_edge(member) ||
+		    !(args->spec.region ? has_text(member, "region", args->spec.region)
+					: has_text(member, "state", "alive")))
 			continue;
 		if (has_text(member, "state", "left")) {
 			command_warn(ctl,
@@ -124,6 +127,8 @@ static int send_to_region(struct ctl *ctl, const struct drain_args *args)
 		command_warn(ctl, "the command failed on %.*s", SPAN_FMT(buf_span(&failed)));
 	if (status != COMMAND_OK || n_sent > 0)
 		return status;
+	if (!args->spec.region) /* a standalone edge */
+		return send_to_edge(ctl, args, NULL);
 	CLEANUP(json_drop) json_t *regions = names_in(members, "region");
 	if (flag_at(json_object_get(root, "view"), "regional") ||
 	    !suggest_if_near(ctl, "region", args->spec.region, regions))
@@ -141,6 +146,8 @@ static int send_drain(struct ctl *ctl, const struct drain_args *args, const char
 			"use `pool set --weight` for an origin, or node.capacity for an edge");
 	if (!edge && !args->spec.region && !ctl->api.at)
 		command_prefer(ctl, LOCAL_EDGE);
+	if (!edge && !args->on && ctl->api.signer && !ctl->api.at && !ctl->as_json)
+		return send_to_region(ctl, args);
 	if (!edge && !args->on) /* any edge may be listed, but a change must select one */
 		edge = command_role(ctl, "@edge");
 	return args->spec.region ? send_to_region(ctl, args) : send_to_edge(ctl, args, edge);

@@ -18,7 +18,7 @@
 #include "ctl/join/join.h"
 
 struct join_options {
-	const char *token, *name, *region, *address, *listen, *directory;
+	const char *token, *name, *region, *address, *listen, *directory, *allow;
 	bool no_start;
 };
 
@@ -221,6 +221,10 @@ static int install_local_file(struct join *join, const char *program, const stru
 	CLEANUP(buf_fini) struct buf text;
 
 	buf_init(&text, 16 * (size_t)SMALL_FILE_PATH_MAX);
+	if (join->has_local_file && join->allowed_dir)
+		command_warn(join->ctl,
+			     "%s is kept; --allow-directory applies only to the first join",
+			     join->file);
 	if (join->has_local_file)
 		return COMMAND_OK;
 	join_print_local_file(join, &text);
@@ -233,7 +237,8 @@ static int install_local_file(struct join *join, const char *program, const stru
 		(void)unlink(next);
 		return command_fail(join->ctl, COMMAND_CONFIG,
 				    "%s rejects the cluster's configuration on this host; correct "
-				    "the errors above, and run this command again",
+				    "the errors above, and run this command again; "
+				    "--allow-directory adds to rollout.directories",
 				    program);
 	}
 	if (r == 0 &&
@@ -330,10 +335,15 @@ static int cmd_join(struct ctl *ctl, int argc, char **argv)
 {
 	struct join_options given = { .token = NULL };
 	const struct command_option options[] = {
-		{ "token", &given.token, NULL },       { "name", &given.name, NULL },
-		{ "region", &given.region, NULL },     { "address", &given.address, NULL },
-		{ "listen", &given.listen, NULL },     { "directory", &given.directory, NULL },
-		{ "no-start", NULL, &given.no_start }, { .name = NULL },
+		{ "token", &given.token, NULL },
+		{ "name", &given.name, NULL },
+		{ "region", &given.region, NULL },
+		{ "address", &given.address, NULL },
+		{ "listen", &given.listen, NULL },
+		{ "directory", &given.directory, NULL },
+		{ "allow-directory", &given.allow, NULL },
+		{ "no-start", NULL, &given.no_start },
+		{ .name = NULL },
 	};
 	CLEANUP(secret_buf_fini) struct buf token;
 	struct join join = { .ctl = ctl };
@@ -348,6 +358,11 @@ static int cmd_join(struct ctl *ctl, int argc, char **argv)
 		status = read_join_addresses(&join, argv[1], &given);
 	if (status == COMMAND_OK)
 		status = choose_join_paths(&join, given.directory);
+	CLEANUP(free_drop) char *allowed = given.allow ? realpath(given.allow, NULL) : NULL;
+	join.allowed_dir = allowed;
+	if (status == COMMAND_OK && given.allow && !allowed)
+		status = command_fail(ctl, COMMAND_USAGE, "--allow-directory: cannot use %s: %s",
+				      given.allow, err_text(-errno));
 	if (status == COMMAND_OK)
 		status = set_up_and_start(&join, &given);
 	json_decref(join.seeds);
@@ -359,7 +374,7 @@ const struct command command_join = {
 	.name = "join",
 	.summary = "enrol this host with a token, and start serving",
 	.forms = COMMAND_FORMS(
-		{ "GTM [--token TOKEN] [--name NAME] [--region REGION] [--address IP] [--listen IP] [--directory DIRECTORY] [--no-start]",
+		{ "GTM [--token TOKEN] [--name NAME] [--region REGION] [--address IP] [--listen IP] [--directory DIRECTORY] [--allow-directory DIRECTORY] [--no-start]",
 		  "Gets a certificate and the configuration from the GTM at HOST[:PORT], writes the local "
 		  "file, and starts the daemon. The first GTM passes its own IP address and the bootstrap "
 		  "token from cluster init. On a host that has joined, it only starts the daemon." }),
@@ -378,6 +393,8 @@ const struct command command_join = {
 		{ "--directory DIRECTORY",
 		  "Keeps all files there, and runs the daemon in the foreground instead of under "
 		  "systemd, as in a container." },
+		{ "--allow-directory DIRECTORY",
+		  "One more directory in which the cluster's configuration may name files, such as TLS keys." },
 		{ "--no-start",
 		  "Sets the member up without starting the daemon." }),
 	.run = cmd_join,

@@ -111,6 +111,13 @@ static void print_discovery_errors(struct buf *out, const json_t *pools)
 static int list_pools(struct ctl *ctl, const char *pool)
 {
 	CLEANUP(json_drop) json_t *pools = NULL;
+	char edge[VIEW_NAME_MAX];
+
+	if (ctl->api.signer && !ctl->api.at && !ctl->as_json &&
+	    command_resolve(ctl, "@edge", edge)) {
+		command_pin(ctl, edge);
+		command_warn(ctl, "these are the pools of %s; select another edge with --at", edge);
+	}
 	int status = command_send(
 		ctl, &(struct api_request){ .path = "/pools", .at = command_role(ctl, "@edge") },
 		&pools);

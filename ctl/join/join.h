@@ -19,10 +19,11 @@ struct join {
 	bool is_packaged;            /* the package's user, directories and systemd unit are used */
 	char state_dir[SMALL_FILE_PATH_MAX / 2], identity[SMALL_FILE_PATH_MAX / 2 + 16],
 		file[SMALL_FILE_PATH_MAX];
-	bool has_local_file; /* `file` is from an earlier join */
-	bool was_member;     /* that join has finished, and its certificate is still valid */
-	json_t *seeds;       /* owned */
-	uint32_t revision;   /* 0: the cluster has none yet */
+	bool has_local_file;     /* `file` is from an earlier join */
+	bool was_member;         /* that join has finished, and its certificate is still valid */
+	const char *allowed_dir; /* absolute; for rollout.directories; NULL: none */
+	json_t *seeds;           /* owned */
+	uint32_t revision;       /* 0: the cluster has none yet */
 };
 
 /* enrol_client.c: fills the state directory with an identity and the cluster's revision. */

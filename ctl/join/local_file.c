@@ -109,6 +109,8 @@ void join_print_local_file(const struct join *join, struct buf *out)
 	buf_add_str(out, "rollout:\n  directories: # where the cluster's configuration may name "
 			 "files\n    - /usr/share/meridian\n");
 	add_path_line(out, "    - ", join->state_dir, "/data");
+	if (join->allowed_dir)
+		add_path_line(out, "    - ", join->allowed_dir, "");
 	if (join->is_packaged)
 		buf_printf(out, "    - /etc/meridian/tls\n    - /var/log/meridian-%s\n%s", role,
 			   join->token.role == ROLE_EDGE ? "    - /var/cache/meridian-edge\n" : "");

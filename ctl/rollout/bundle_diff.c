@@ -73,7 +73,8 @@ static int run_diff_program(const char *dir, struct buf *out)
 	pid_t pid = fork();
 	if (pid == 0) {
 		if (chdir(dir) == 0 && dup2(ends[1], STDOUT_FILENO) >= 0)
-			execlp("diff", "diff", "-ruN", "a", "b", (char *)NULL);
+			execlp("diff", "diff", "-ruN", "--strip-trailing-cr", "a", "b",
+			       (char *)NULL);
 		_exit(EXEC_FAILED);
 	}
 	int r = pid < 0 ? err_new(-errno) : 0;

@@ -143,6 +143,11 @@ static int list_source_files(struct source_walk *walk)
 	char prefix[BUNDLE_PATH_MAX] = "";
 	int status = list_source_dir(walk, prefix);
 
+	if (status == COMMAND_OK && !walk->has_main_file)
+		return command_fail(walk->ctl, COMMAND_CONFIG,
+				    "%s has neither edge.yaml nor gtm.yaml; check that it is the "
+				    "configuration directory",
+				    walk->dir);
 	for (size_t at = 0; status == COMMAND_OK && at < walk->dirs.len; at += strlen(prefix) + 1) {
 		snprintf(prefix, sizeof(prefix), "%.511s", (const char *)walk->dirs.at + at);
 		status = list_source_dir(walk, prefix);
@@ -151,11 +156,7 @@ static int list_source_files(struct source_walk *walk)
 		return status;
 	if (walk->paths.failed || walk->dirs.failed)
 		return command_fail(walk->ctl, COMMAND_FAILED, "out of memory");
-	return walk->has_main_file ? COMMAND_OK
-				   : command_fail(walk->ctl, COMMAND_CONFIG,
-						  "%s has neither edge.yaml nor gtm.yaml; check "
-						  "that it is the configuration directory",
-						  walk->dir);
+	return COMMAND_OK;
 }
 
 static int pack_source_files(const struct source_walk *walk, struct buf *out)

@@ -78,7 +78,7 @@ static int write_bundle_file(const char *dir, size_t from, const struct bundle_f
 	if (fd < 0)
 		return err_new(-errno);
 	r = fd_write_all(fd, file->content);
-	return r == 0 && fdatasync(fd) < 0 ? err_new(-errno) : err_pass(r);
+	return err_pass(r);
 }
 
 static int sync_dir(const char *dir)
@@ -86,6 +86,23 @@ static int sync_dir(const char *dir)
 	CLEANUP(fd_drop) int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
 	return fd < 0 || fsync(fd) < 0 ? err_new(-errno) : 0;
+}
+
+static int sync_tree_entry(const char *path, const struct stat *st, int type, struct FTW *walk)
+{
+	CLEANUP(fd_drop) int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+	(void)st;
+	(void)type;
+	(void)walk;
+	return fd < 0 || fsync(fd) < 0 ? errno : 0;
+}
+
+static int sync_tree(const char *dir)
+{
+	int r = nftw(dir, sync_tree_entry, WALK_FDS, FTW_DEPTH | FTW_PHYS);
+
+	return r == 0 ? 0 : err_new(r < 0 ? -errno : -r);
 }
 
 static int save_bundle(const char *state_dir, const struct bundle_id *id,
@@ -105,7 +122,7 @@ static int save_bundle(const char *state_dir, const struct bundle_id *id,
 	for (size_t i = 0; r == 0 && i < bundle->n_files; i++)
 		r = write_bundle_file(dir, strlen(state_dir), &bundle->files[i]);
 	if (r == 0)
-		r = sync_dir(dir);
+		r = sync_tree(dir);
 	if (r == 0)
 		r = make_parent_dirs(path, strlen(state_dir));
 	if (r == 0)

@@ -104,6 +104,7 @@ def test_every_command_works_through_any_member(site, member):
         ("override", f"via-{member}"),
         ("undrain service web --region us-east --ramp 0s", ""),
         (f"drain origin app {origin} --region us-east", "is drained, by operator alice"),
+        ("drain list", "is drained, by operator alice"),
         (f"undrain origin app {origin} --region us-east", "no edge or origin drains"),
         (f"undrain edge {site.local}", f"undrained {site.local}"),
         ("drain list", "no edge or origin drains"),
