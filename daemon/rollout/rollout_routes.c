@@ -32,8 +32,10 @@ __attribute__((format(printf, 3, 4))) static bool refuse_request(struct admin_re
 
 static bool require_view(const struct feature_env *env, struct admin_request *request)
 {
-	return (*env->cluster && *env->view) ||
-	       refuse_request(request, 503, "this member is starting; try again");
+	if (*env->cluster && *env->view)
+		return true;
+	admin_fail(request, 503, "this member is starting; try again");
+	return false;
 }
 
 static uint64_t query_revision_id(const struct admin_request *request)
@@ -285,8 +287,12 @@ static void serve_unmanaged_rollout(struct admin_request *request, void *arg)
 
 int rollout_add_unmanaged_route(const struct feature_env *env)
 {
+	const union {
+		const void *readonly;
+		void *writable; /* the handler does not write to it */
+	} arg = { env };
 	int r = admin_route_add(env->admin, "/rollout", ADMIN_GET | ADMIN_POST,
-				serve_unmanaged_rollout, (void *)(uintptr_t)env, state_help);
+				serve_unmanaged_rollout, arg.writable, state_help);
 
 	if (r == 0)
 		admin_route_share(env->admin, "/rollout", 0);
