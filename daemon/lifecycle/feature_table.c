@@ -45,7 +45,7 @@ void features_view_changed(struct features *features)
 void features_close(struct features *features)
 {
 	for (size_t i = MAX_FEATURES; i-- > 0;) {
-		if (features->states[i])
+		if (all_features[i] && features->states[i])
 			all_features[i]->close(TAKE(features->states[i]));
 	}
 }

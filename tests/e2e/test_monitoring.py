@@ -54,17 +54,18 @@ class Watched(Demo):
 
 @pytest.fixture(scope="module")
 def demo():
-    """One of its edges traces, and one of its GTMs signs."""
+    """One of its edges traces, and its GTMs sign."""
     node.install("otlp")  # where there is a network
     with Watched(restart_after_s=3600) as demo:
         with demo.inside():
             demo.collector = Collector()
         demo.run("mkdir keys && cd keys && ldns-keygen -a ED25519 -k meridian.example")
-        demo.change("state/demo/gtm-1/gtm.yaml", lambda gtm: gtm["dns"].update(
-            zones=[{"name": "meridian.example", "dnssec": {"keys": str(demo.root / "keys")}}]))
+        for name in ("gtm-1", "gtm-2"):
+            demo.change(f"state/demo/{name}/gtm.yaml", lambda gtm: gtm["dns"].update(
+                zones=[{"name": "meridian.example", "dnssec": {"keys": str(demo.root / "keys")}}]))
         demo.change("state/demo/eu-west-1/edge.yaml", lambda edge: edge.update(
             tracing={"endpoint": demo.collector.url, "one_in": 1, "exemplars": True}))
-        for member in ("gtm-1", "eu-west-1"):
+        for member in ("gtm-1", "gtm-2", "eu-west-1"):
             os.kill(demo.pid(member), signal.SIGHUP)
         demo.change("deploy/monitoring/prometheus.yml", lambda config: config["global"].update(
             scrape_interval="2s", evaluation_interval="2s"))
