@@ -33,10 +33,10 @@ struct row_words {
 #define DNS_CLASSES  { " with REFUSED", " with SERVFAIL", " with NXDOMAIN" }
 static const struct row_words row_words[N_HEALTH_ROW_KINDS] = {
 	[ROW_SERVICE]      = { "service", "answered", "requests", HTTP_CLASSES, 1 << FAILED_5XX | 1 << FAILED_RESCUED },
-	[ROW_POOL]         = { "pool" },
+	[ROW_POOL]         = { .noun = "pool" },
 	[ROW_ZONE]         = { "zone", "answered", "queries", DNS_CLASSES, 1 << FAILED_SERVFAIL },
-	[ROW_STEERED_NAME] = { "steered name" },
-	[ROW_PORT]         = { "port" },
+	[ROW_STEERED_NAME] = { .noun = "steered name" },
+	[ROW_PORT]         = { .noun = "port" },
 	[ROW_HTTP]         = { NULL, "answered", "requests", HTTP_CLASSES, 1 << FAILED_5XX | 1 << FAILED_RESCUED },
 	[ROW_TLS]          = { NULL, "failed", "TLS handshakes", { "" }, 0 },
 	[ROW_TCP]          = { NULL, "failed to proxy", "TCP connections", { "" }, 1 },

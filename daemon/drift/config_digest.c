@@ -316,8 +316,7 @@ static size_t digest_scalar(struct digest_walk walk, const struct conf_key *key,
 	case CONF_TYPE_MAP:
 		break;
 	}
-	MUST(!"a scalar type");
-	return 0;
+	UNREACHABLE();
 }
 
 /* ---- containers ---- */
