@@ -18,7 +18,7 @@
 #include "core/base/small_file.h"
 #include "daemon/drift/drift_conf.h"
 
-enum { MAX_FILE_BYTES = 256 << 20, KEY_PATH_BYTES = 256, SECTION_MASK = 0xffffff };
+enum { MAX_FILE_BYTES = 256 << 20, SECTION_MASK = 0xffffff };
 
 enum digest_flag {
 	PER_HOST = 1,
@@ -114,13 +114,22 @@ struct digest_file {
 };
 
 /* Passed down by value. */
+/* One key of the schema. Its rules are looked up once, because a list may have thousands of items.
+ */
+struct key_rules {
+	const char *path; /* as in digest_rules */
+	unsigned flags;
+	const char *section;        /* NULL: that of the parent */
+	struct key_rules *children; /* one for each key of its section; NULL: none was visited */
+};
+
 struct digest_walk {
 	struct config_digest *digest;
 	const struct conf *conf;
 	const struct node_conf *node;
 	bool *ret_failed;
-	const char *path; /* as in digest_rules */
-	uint64_t place;   /* a hash of the path with its indexes and names */
+	struct key_rules *rules;
+	uint64_t place; /* a hash of the path with its indexes and names */
 	unsigned flags;
 	int section;
 	uint32_t *zone; /* receives the values in place of the section; may be NULL */
@@ -371,35 +380,58 @@ static void digest_items(struct digest_walk walk, const struct conf_key *key, co
 	}
 }
 
-static void apply_digest_rules(struct digest_walk *walk)
+static void look_up_rules(struct key_rules *rules, const struct conf_key *key)
 {
+	rules->flags = may_hold_secret(key->name) ? SECRET : 0u;
 	for (const struct digest_rule *rule = digest_rules;
 	     rule < digest_rules + ARRAY_LEN(digest_rules); rule++) {
-		if (rule->key[0] == '.' ? !span_ends(span_str(walk->path), span_str(rule->key))
-					: strcmp(walk->path, rule->key) != 0)
+		if (rule->key[0] == '.' ? !span_ends(span_str(rules->path), span_str(rule->key))
+					: strcmp(rules->path, rule->key) != 0)
 			continue;
-		walk->flags |= rule->flags;
+		rules->flags |= rule->flags;
 		if (rule->section)
-			walk->section = config_section_index(walk->digest->role, rule->section);
+			rules->section = rule->section;
 	}
+}
+
+/* NULL: out of memory. */
+static struct key_rules *child_rules(struct digest_walk walk, const struct conf_section *section)
+{
+	struct key_rules *parent = walk.rules;
+	size_t n = 0;
+
+	if (parent->children)
+		return parent->children;
+	while (section->keys[n].type != CONF_TYPE_END)
+		n++;
+	struct key_rules *children = arena_take(&walk.digest->arena, (n + 1) * sizeof(*children));
+	for (size_t i = 0; children && i < n; i++) {
+		children[i] = (struct key_rules){
+			.path = arena_printf(&walk.digest->arena, "%s%s%s", parent->path,
+					     parent->path[0] ? "." : "", section->keys[i].name)
+		};
+		if (children[i].path)
+			look_up_rules(&children[i], &section->keys[i]);
+		else
+			children = NULL;
+	}
+	*walk.ret_failed |= !children;
+	parent->children = children;
+	return children;
 }
 
 static void digest_key(struct digest_walk walk, const struct conf_key *key, const uint8_t *base)
 {
 	bool is_list = key->type == CONF_TYPE_LIST || key->type == CONF_TYPE_MAP;
 	bool is_optional = key->type == CONF_TYPE_SECTION && key->set_offset;
-	char path[KEY_PATH_BYTES];
 
 	if ((is_optional && !*(const bool *)(base + key->set_offset)) ||
 	    (is_list && *(const size_t *)(const void *)(base + key->n_offset) == 0))
 		return;
-	snprintf(path, sizeof(path), "%.180s%s%.64s", walk.path, walk.path[0] ? "." : "",
-		 key->name);
-	walk.path = path;
 	walk.place = hash_fixed(span_str(key->name), walk.place);
-	walk.flags =
-		(walk.flags & (NAMES_HOST | SECRET)) | (may_hold_secret(key->name) ? SECRET : 0u);
-	apply_digest_rules(&walk);
+	walk.flags = (walk.flags & (NAMES_HOST | SECRET)) | walk.rules->flags;
+	if (walk.rules->section)
+		walk.section = config_section_index(walk.digest->role, walk.rules->section);
 	if (walk.flags & PER_HOST)
 		return;
 	if (is_optional)
@@ -415,9 +447,12 @@ static void digest_key(struct digest_walk walk, const struct conf_key *key, cons
 static void digest_struct(struct digest_walk walk, const struct conf_section *section,
 			  const uint8_t *base)
 {
-	bool is_root = !walk.path[0];
+	bool is_root = !walk.rules->path[0];
+	struct key_rules *children = child_rules(walk, section);
 
-	for (const struct conf_key *key = section->keys; key->type != CONF_TYPE_END; key++) {
+	for (const struct conf_key *key = section->keys; children && key->type != CONF_TYPE_END;
+	     key++) {
+		walk.rules = &children[key - section->keys];
 		if (is_root)
 			walk.section = config_section_index(walk.digest->role, key->name);
 		if (walk.section >= 0)
@@ -434,7 +469,7 @@ int config_digest_init(struct config_digest *digest, const struct conf *conf,
 					  .conf = conf,
 					  .node = conf_section_get(conf, &node_section),
 					  .ret_failed = &failed,
-					  .path = "" };
+					  .rules = &(struct key_rules){ .path = "" } };
 
 	*digest = (struct config_digest){ .role = role };
 	arena_init(&digest->arena, SIZE_MAX / 2);

@@ -15,6 +15,7 @@ NAME, KIND, HELP = r'"(?P<name>\w+)(?:\{(?P<label>.*?)\})?"', "(?P<kind>COUNTER|
 DEFINITIONS = (rf"{NAME},\s+(?:\.kind = )?METRIC_{KIND},\s+(?:\.help = )?{HELP}", rf"{KIND},\s+{NAME},\s+{HELP}")
 # Labels that are given at run time, by what a name holds. tests/e2e/test_monitoring.py compares them with real ones.
 LABELS = {
+    "_rescued_failures": "service",
     "_drifted_members": "kind",
     "_acme_": "name",
     "_build_info": "program version",
