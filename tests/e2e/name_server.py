@@ -38,19 +38,17 @@ class NameServer:
         found = self.records.get((name, dns.rdatatype.to_text(question.rdtype)))
         if found:
             answer.answer.append(dns.rrset.from_text(question.name, self.ttl, "IN", question.rdtype, *found))
-        elif not any(known == name for known, _ in self.records):
+        elif not any(known == name for known, _ in list(self.records)):
             answer.set_rcode(dns.rcode.NXDOMAIN)
         return answer
 
     def _run(self) -> None:
-        while True:
-            try:
+        with contextlib.suppress(OSError):  # stop() may close the socket during either call
+            while True:
                 data, client = self._sock.recvfrom(4096)
-            except OSError:
-                return
-            self.asked += 1
-            if not self.silent:
-                self._sock.sendto(self._datagram(dns.message.from_wire(data)), client)
+                self.asked += 1
+                if not self.silent:
+                    self._sock.sendto(self._datagram(dns.message.from_wire(data)), client)
 
     def _datagram(self, query: dns.message.Message) -> bytes:
         try:

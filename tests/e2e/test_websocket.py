@@ -2,6 +2,7 @@
 """Tunnels: WebSocket through the edge with a real client, and what may not become one."""
 import asyncio
 import contextlib
+import contextlib
 import os
 import signal
 import socket
@@ -61,15 +62,13 @@ class Echo:
             server.sendall(seen.raw_head + peer.left)
 
             def pump(to, frm):
-                while data := frm.recv(65536):
-                    to.sendall(data)
-                to.shutdown(socket.SHUT_WR)
+                with contextlib.suppress(OSError):
+                    while data := frm.recv(65536):
+                        to.sendall(data)
+                    to.shutdown(socket.SHUT_WR)
             back = threading.Thread(target=pump, args=(peer.sock, server), daemon=True)
             back.start()
-            try:
-                pump(server, peer.sock)
-            except OSError:
-                pass
+            pump(server, peer.sock)
             back.join(10)
         raise EOFError
 
