@@ -30,34 +30,17 @@ static int ca_file_error(char *reterr, const char *dir, const char *name, int r)
 	return r;
 }
 
+/* Also creates the parent directories. */
 static int ca_mkdir(const char *dir, char *reterr)
 {
-	if (mkdir(dir, 0700) < 0 && errno != EEXIST) {
-		int r = -errno;
-
-		snprintf(reterr, IDENTITY_ERROR_MAX, "%.400s: %s", dir, err_text(r));
-		return err_new(r);
-	}
-	return 0;
-}
-
-/* Also creates the parent directories. */
-static int ca_mkdir_parents(const char *dir, char *reterr)
-{
 	char path[SMALL_FILE_PATH_MAX];
+	int r = small_file_path(dir, "", path);
 
-	if (strlen(dir) >= sizeof(path))
-		return err_new(-ENAMETOOLONG);
-	for (size_t i = 1; dir[0] != '\0' && dir[i] != '\0'; i++) {
-		if (dir[i] != '/' || dir[i - 1] == '/')
-			continue;
-		memcpy(path, dir, i);
-		path[i] = '\0';
-		int r = ca_mkdir(path, reterr);
-		if (r < 0)
-			return err_pass(r);
-	}
-	return ca_mkdir(dir, reterr);
+	if (r == 0)
+		r = dir[0] ? make_parent_dirs(path, 0, 0700) : err_new(-ENOENT);
+	if (r < 0)
+		snprintf(reterr, IDENTITY_ERROR_MAX, "%.400s: %s", path, err_text(r));
+	return err_pass(r);
 }
 
 static int write_ca_file(const char *dir, const char *name, struct span bytes, mode_t mode,
@@ -139,7 +122,7 @@ static int create_keyring_file(const char *dir, const uint8_t seed[CRYPTO_KEY_BY
 int ca_init(const char *dir, char *reterr)
 {
 	uint8_t seed[CRYPTO_KEY_BYTES] = { 0 };
-	int r = ca_mkdir_parents(dir, reterr);
+	int r = ca_mkdir(dir, reterr);
 
 	if (r == 0)
 		r = create_key_file(dir, CA_KEY_FILE, seed, reterr);
@@ -193,7 +176,7 @@ int member_key_ensure(const char *dir, uint8_t ret_public[CRYPTO_KEY_BYTES], cha
 {
 	uint8_t seed[CRYPTO_KEY_BYTES] = { 0 };
 	struct sign_key *key = NULL;
-	int r = ca_mkdir_parents(dir, reterr);
+	int r = ca_mkdir(dir, reterr);
 
 	if (r == 0)
 		r = create_key_file(dir, IDENTITY_KEY_FILE, seed, reterr);

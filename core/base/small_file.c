@@ -136,6 +136,19 @@ int small_file_check_private(const char *path)
 	return (st.st_mode & 027) != 0 ? err_new(-EPERM) : 0;
 }
 
+int make_parent_dirs(char *path, size_t from, mode_t mode)
+{
+	for (char *slash = strchr(path + from, '/'); slash; slash = strchr(slash + 1, '/')) {
+		if (slash == path)
+			continue;
+		*slash = '\0';
+		if (mkdir(path, mode) < 0 && errno != EEXIST)
+			return err_new(-errno);
+		*slash = '/';
+	}
+	return 0;
+}
+
 int small_file_path(const char *dir, const char *name, char *ret_path)
 {
 	int n = snprintf(ret_path, SMALL_FILE_PATH_MAX, "%s/%s", dir, name);

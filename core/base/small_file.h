@@ -31,6 +31,9 @@ int small_file_check_private(const char *path);
 enum { SMALL_FILE_PATH_MAX = 1024 };
 /* Writes "dir/name" into `ret_path` (SMALL_FILE_PATH_MAX). Errors: -ENAMETOOLONG. */
 int small_file_path(const char *dir, const char *name, char *ret_path);
+/* Creates the missing directories above `path`, except those in its first `from` bytes. After an
+ * error, `path` names the directory that could not be created. */
+int make_parent_dirs(char *path, size_t from, mode_t mode);
 /* False if statvfs() shows that the file system for `path` is full or read-only. The directory need
  * not exist yet. */
 bool storage_has_space(const char *path);

@@ -7,9 +7,7 @@
 #include <fcntl.h>
 #include <libgen.h>
 #include <signal.h>
-#include <spawn.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 
 #include "core/admin/admin.h"
 #include "core/base/error.h"
@@ -19,6 +17,7 @@
 #include "core/conf/conf_text.h"
 #include "core/process/config_reload.h"
 #include "ctl/lib/command.h"
+#include "ctl/lib/spawn.h"
 
 enum { MAX_FILE_BYTES = 8 << 20 };
 
@@ -132,56 +131,13 @@ static int config_show(struct ctl *ctl, const struct config_input *input)
 			   : command_show(ctl, &(struct api_request){ .path = "/config" }, &view);
 }
 
-static int spawn_config_check(const char *program, const char *path, int err_fd, pid_t *ret_pid)
-{
-	CLEANUP(free_drop) char *self = realpath("/proc/self/exe", NULL);
-	char sibling[SMALL_FILE_PATH_MAX];
-	posix_spawn_file_actions_t actions;
-
-	if (self && small_file_path(dirname(self), program, sibling) == 0 &&
-	    access(sibling, X_OK) == 0)
-		program = sibling;
-	const union {
-		const char *readonly[5];
-		char *argv[5]; /* posix_spawnp() does not write to it */
-	} args = { { program, "--check", "--", path, NULL } };
-	posix_spawn_file_actions_init(&actions);
-	int r = -posix_spawn_file_actions_adddup2(&actions, err_fd, STDERR_FILENO);
-	if (r == 0)
-		r = -posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, "/dev/null",
-						      O_WRONLY, 0);
-	if (r == 0)
-		r = -posix_spawnp(ret_pid, program, &actions, NULL, args.argv, environ);
-	posix_spawn_file_actions_destroy(&actions);
-	return r < 0 ? err_new(r) : 0;
-}
-
-/* Runs `program --check path`, from meridianctl's directory or else from PATH. Returns its exit
- * status, and appends its standard error to `output`. Errors: -ENOENT and other spawn errors.
- * meridianctl thus links neither daemon, and cannot disagree with them. */
-static int run_daemon_check(const char *program, const char *path, struct buf *output)
-{
-	char piece[4096];
-	int ends[2], status;
-	pid_t pid = 0;
-
-	if (pipe2(ends, O_CLOEXEC) < 0)
-		return err_new(-errno);
-	int r = spawn_config_check(program, path, ends[1], &pid);
-	close(ends[1]);
-	for (ssize_t n; (n = read(ends[0], piece, sizeof(piece))) > 0;)
-		buf_add(output, span_of(piece, (size_t)n));
-	close(ends[0]);
-	if (r < 0)
-		return err_pass(r);
-	return waitpid(pid, &status, 0) == pid && WIFEXITED(status) ? WEXITSTATUS(status)
-								    : EXIT_FAILURE;
-}
-
 static int check_config_locally(struct ctl *ctl, const struct config_input *input)
 {
 	const char *program = is_for_gtm(input) ? "meridian-gtm" : "meridian-edge";
-	int status = run_daemon_check(program, input->path, &ctl->err);
+	char path[SMALL_FILE_PATH_MAX];
+	const union program_words words = { { sibling_program(program, path), "--check", "--",
+					      input->path } };
+	int status = spawn_and_wait(words, &ctl->err);
 
 	if (status < 0)
 		return command_fail(ctl, COMMAND_FAILED, "cannot run %s to check the file: %s",

@@ -3,19 +3,16 @@
  * join: `meridianctl join` turns a new host into a member. Repeating it only starts the daemon, so
  * it can run at every boot.
  */
-#include <fcntl.h>
-#include <libgen.h>
 #include <limits.h>
 #include <netdb.h>
 #include <pwd.h>
-#include <spawn.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 
 #include "cluster/identity/bootstrap_token.h"
 #include "core/admin/admin.h"
 #include "core/base/error.h"
 #include "ctl/join/join.h"
+#include "ctl/lib/spawn.h"
 
 struct join_options {
 	const char *token, *name, *region, *address, *listen, *directory, *allow;
@@ -177,26 +174,9 @@ static int choose_join_paths(struct join *join, const char *directory)
 
 /* ---- setting up ---- */
 
-union program_words {
-	const char *readonly[5];
-	char *argv[5]; /* neither exec nor spawn writes to it */
-};
-
-/* Its standard output is discarded. */
 static bool run_quietly(union program_words words)
 {
-	posix_spawn_file_actions_t actions;
-	int status = 0;
-	pid_t pid = 0;
-
-	posix_spawn_file_actions_init(&actions);
-	bool has_run =
-		posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, "/dev/null", O_WRONLY,
-						 0) == 0 &&
-		posix_spawnp(&pid, words.argv[0], &actions, NULL, words.argv, environ) == 0 &&
-		waitpid(pid, &status, 0) == pid;
-	posix_spawn_file_actions_destroy(&actions);
-	return has_run && status == 0;
+	return spawn_and_wait(words, NULL) == 0;
 }
 
 /* The state directory belongs to the daemon's user, so root does not follow links in it. */
@@ -292,12 +272,10 @@ static int check_same_member(const struct join *join, const struct join_options 
 
 static int set_up_and_start(struct join *join, const struct join_options *options)
 {
-	char unit[32], program[SMALL_FILE_PATH_MAX];
-	CLEANUP(free_drop) char *self = realpath("/proc/self/exe", NULL);
+	char unit[32], path[SMALL_FILE_PATH_MAX];
 
 	snprintf(unit, sizeof(unit), "meridian-%s", join_role_name(join->token.role));
-	if (!self || small_file_path(dirname(self), unit, program) < 0 || access(program, X_OK) < 0)
-		snprintf(program, sizeof(program), "%s", unit);
+	const char *program = sibling_program(unit, path);
 	const struct passwd *user = join->is_packaged ? getpwnam(unit) : NULL;
 	if (join->is_packaged && !user)
 		return command_fail(

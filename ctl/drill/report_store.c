@@ -20,14 +20,10 @@ int report_store_prepare(const char *dir)
 	char path[SMALL_FILE_PATH_MAX];
 	int r = dir[0] ? small_file_path(dir, "", path) : err_new(-ENOENT);
 
+	if (r == 0)
+		r = make_parent_dirs(path, 0, 0777);
 	if (r < 0)
 		return err_pass(r);
-	for (char *slash = strchr(path + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
-		*slash = '\0';
-		if (mkdir(path, 0777) < 0 && errno != EEXIST)
-			return err_new(-errno);
-		*slash = '/';
-	}
 	return access(path, W_OK | X_OK) < 0 ? err_new(-errno) : 0;
 }
 

@@ -31,12 +31,9 @@ int temp_tree_add(const struct temp_tree *tree, const char *subdir, const struct
 	char path[PATH_MAX];
 
 	snprintf(path, sizeof(path), "%s/%.63s/%.511s", tree->dir, subdir, file->path);
-	for (char *slash = path + strlen(tree->dir); (slash = strchr(slash + 1, '/'));) {
-		*slash = '\0';
-		if (mkdir(path, 0700) < 0 && errno != EEXIST)
-			return err_new(-errno);
-		*slash = '/';
-	}
+	int r = make_parent_dirs(path, strlen(tree->dir) + 1, 0700);
+	if (r < 0)
+		return err_pass(r);
 	CLEANUP(fd_drop) int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	return fd < 0 ? err_new(-errno) : err_pass(fd_write_all(fd, file->content));
 }

@@ -39,19 +39,6 @@ int bundle_store_files_dir(const char *state_dir, const struct bundle_id *id, ch
 	return err_pass(store_path(state_dir, "files", id, ret_dir));
 }
 
-/* Creates the directories of `path` that end after `from` bytes. */
-static int make_parent_dirs(char *path, size_t from)
-{
-	for (char *slash = strchr(path + from, '/'); slash; slash = strchr(slash + 1, '/')) {
-		*slash = '\0';
-		int r = mkdir(path, 0700) < 0 && errno != EEXIST ? -errno : 0;
-		*slash = '/';
-		if (r < 0)
-			return err_new(r);
-	}
-	return 0;
-}
-
 static int remove_tree_entry(const char *path, const struct stat *st, int type, struct FTW *walk)
 {
 	(void)st;
@@ -71,7 +58,7 @@ static int write_bundle_file(const char *dir, size_t from, const struct bundle_f
 	char path[SMALL_FILE_PATH_MAX + BUNDLE_PATH_MAX];
 
 	snprintf(path, sizeof(path), "%s/%s", dir, file->path);
-	int r = make_parent_dirs(path, from);
+	int r = make_parent_dirs(path, from, 0700);
 	if (r < 0)
 		return err_pass(r);
 	CLEANUP(fd_drop) int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
@@ -124,7 +111,7 @@ static int save_bundle(const char *state_dir, const struct bundle_id *id,
 	if (r == 0)
 		r = sync_tree(dir);
 	if (r == 0)
-		r = make_parent_dirs(path, strlen(state_dir));
+		r = make_parent_dirs(path, strlen(state_dir), 0700);
 	if (r == 0)
 		r = state_file_save(&file, path, bytes);
 	if (r < 0)
@@ -276,7 +263,7 @@ int bundle_store_save_log(const char *state_dir, const struct rollout_log *log)
 	buf_init(&bytes, ROLLOUT_LOG_MAX_BYTES);
 	int r = store_path(state_dir, "log", NULL, path);
 	if (r == 0)
-		r = make_parent_dirs(path, strlen(state_dir));
+		r = make_parent_dirs(path, strlen(state_dir), 0700);
 	if (r == 0)
 		r = rollout_log_pack(log, SPAN_NONE, MONO_NEVER, &bytes);
 	return err_pass(r < 0 ? r : state_file_save(&state_plain, path, buf_span(&bytes)));

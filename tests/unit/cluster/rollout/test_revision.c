@@ -3,7 +3,7 @@
 
 #include "tests/unit/cluster/rollout/signer_fixture.h"
 
-static struct signers signers, strangers;
+static struct signers signers, other_cluster;
 static char error[ROLLOUT_ERROR_MAX];
 
 static bool sign_and_open(const struct signers *by, struct revision *revision)
@@ -49,7 +49,7 @@ static void refuses_another_ca_an_expired_key_and_invalid_fields(void **state)
 	struct revision revision = good;
 
 	(void)state;
-	assert_false(sign_and_open(&strangers, &revision));
+	assert_false(sign_and_open(&other_cluster, &revision));
 	assert_non_null(strstr(error, "another CA"));
 	revision.created_s = signers.operator_key.cert.not_after_s + 1;
 	assert_false(sign_and_open(&signers, &revision));
@@ -141,9 +141,9 @@ int main(void)
 	};
 
 	signers = fixture_signers(1);
-	strangers = fixture_signers(2);
+	other_cluster = fixture_signers(2);
 	int n_failed = cmocka_run_group_tests(tests, NULL, NULL);
 	fixture_signers_fini(&signers);
-	fixture_signers_fini(&strangers);
+	fixture_signers_fini(&other_cluster);
 	return n_failed;
 }

@@ -21,6 +21,20 @@ static void written_bytes_come_back(void **state)
 	fixture_folder_free(folder);
 }
 
+static void parent_directories_are_created(void **state)
+{
+	char *dir = fixture_folder(), path[SMALL_FILE_PATH_MAX];
+
+	(void)state;
+	assert_int_equal(small_file_path(dir, "a//b/file", path), 0);
+	assert_int_equal(make_parent_dirs(path, 0, 0700), 0);
+	assert_int_equal(small_file_write(path, SPAN_LIT("x"), 0600), 0);
+	assert_int_equal(small_file_path(dir, "a/b/file/c/d/e", path), 0);
+	assert_int_equal(make_parent_dirs(path, strlen(dir), 0700), -ENOTDIR);
+	assert_string_equal(path, fixture_path(dir, "a/b/file/c"));
+	fixture_folder_free(dir);
+}
+
 static void too_long_a_file_is_refused(void **state)
 {
 	char *folder = fixture_folder();
@@ -96,6 +110,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(written_bytes_come_back),
+		cmocka_unit_test(parent_directories_are_created),
 		cmocka_unit_test(too_long_a_file_is_refused),
 		cmocka_unit_test(create_never_overwrites),
 		cmocka_unit_test(a_link_in_the_way_is_not_followed),
