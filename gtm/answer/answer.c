@@ -57,7 +57,7 @@ void answer_read(const struct answer_context *ctx, struct span packet, struct dn
 
 	question->seek.zone = NULL;
 	question->is_absent = false;
-	question->outcome = ctx->is_silent ? QUERY_IGNORE : query_parse(packet, &question->query);
+	question->outcome = query_parse(packet, &question->query);
 	if (question->outcome != QUERY_OK || query->class != CLASS_IN ||
 	    query->type == DNS_TYPE_AXFR)
 		return;
@@ -241,7 +241,7 @@ size_t answer_write(const struct answer_context *ctx, const struct dns_request *
 		    size_t out_len)
 {
 	if (question->outcome == QUERY_IGNORE) {
-		metric_add(ctx->metrics, GTM_METRIC_IGNORED, !ctx->is_silent);
+		metric_add(ctx->metrics, GTM_METRIC_IGNORED, 1);
 		return 0;
 	}
 	const struct query_source source = { from, transport, NULL };

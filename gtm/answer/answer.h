@@ -67,7 +67,6 @@ struct answer_context {
 	const struct loop *loop; /* for the time */
 	struct metric_block *metrics;
 	struct query_stats *stats;
-	bool is_silent; /* the zones may be outdated, so resolvers should try another name server */
 };
 
 enum answer_transport { ANSWER_UDP, ANSWER_TCP, ANSWER_TLS };

@@ -81,7 +81,7 @@ struct gtm_worker_config {
 	struct zone_set *zones;    /* a reference; the configuration's zones at creation */
 	struct steer_table *steer; /* a reference */
 	struct overlay *overlay;   /* a reference, added before workers see it; NULL: none */
-	bool is_silent;            /* as in struct answer_context; also set before workers see it */
+	bool holds_queries;        /* see dns_listeners_hold(); also set before workers see it */
 };
 /* `decision` must belong to `config`. `before` (may be NULL) saves work. Errors: -ENOMEM. */
 int gtm_worker_config_new(struct gtm_config *config, struct decision *decision,

@@ -44,13 +44,13 @@ struct gtm_control {
 	struct loop_task steer_task;   /* runs it after a new view */
 	struct loop_timer steer_timer; /* and once a second */
 	bool table_is_stale;           /* the table must be rebuilt */
-	bool is_catching_up;           /* with the cluster's revision: no query is answered */
-	json_t *warnings;              /* owned; of the last check: message -> is logged */
-	mono_t warnings_at;            /* the next check */
-	uint64_t overrides_saved;      /* revision last saved */
-	uint64_t admission_saved;      /* hash last saved */
-	mono_t admission_at;           /* the next comparison */
-	mono_t save_at;                /* the next full save */
+	bool is_catching_up;      /* with the cluster's revision: queries wait in the sockets */
+	json_t *warnings;         /* owned; of the last check: message -> is logged */
+	mono_t warnings_at;       /* the next check */
+	uint64_t overrides_saved; /* revision last saved */
+	uint64_t admission_saved; /* hash last saved */
+	mono_t admission_at;      /* the next comparison */
+	mono_t save_at;           /* the next full save */
 	/* Owned. One thread for slow jobs: reloads, loading transferred zones, signing. */
 	struct thread_pool *background;
 	_Atomic bool is_stopping;       /* the running job should give up */

@@ -16,7 +16,7 @@ int gtm_publish_table(struct gtm_control *control)
 	if (r < 0)
 		return err_pass(r);
 	data->overlay = gtm_challenges_overlay(control);
-	data->is_silent = control->is_catching_up;
+	data->holds_queries = control->is_catching_up;
 	steer_table_log_changes(control->data ? control->data->steer : NULL, data->steer);
 	gtm_worker_config_unref(control->data);
 	control->data = data;

@@ -64,6 +64,26 @@ static void dns_listener_drain(struct dns_listener *listener, int handover_fd)
 	loop_timer_set(&listener->drain_timer, now);
 }
 
+static void dns_listener_hold(struct dns_listener *listener, bool is_held)
+{
+	if (listener->udp)
+		udp_server_hold(listener->udp, is_held);
+	else
+		tcp_server_hold(listener->tcp, is_held);
+}
+
+void dns_listeners_hold(struct dns_listeners *set, bool is_held)
+{
+	struct dns_listener *listener;
+
+	if (set->is_held == is_held)
+		return;
+	set->is_held = is_held;
+	LIST_FOREACH (listener, &set->all, link)
+		if (!listener->is_draining)
+			dns_listener_hold(listener, is_held);
+}
+
 static int dns_listener_open(struct dns_listeners *set, const struct dns_socket *socket)
 {
 	const struct tcp_shared *site = &set->site;
@@ -84,6 +104,8 @@ static int dns_listener_open(struct dns_listeners *set, const struct dns_socket 
 				   &listener->tcp);
 	if (r < 0)
 		dns_listener_free(listener);
+	else if (set->is_held)
+		dns_listener_hold(listener, true);
 	return err_pass(r);
 }
 

@@ -23,10 +23,13 @@ struct dns_listeners {
 	LIST_HEAD(, dns_listener) all;
 	struct loop_io handover_io;
 	struct mail *drained; /* NULL: not draining */
+	bool is_held;
 };
 
 /* Serves exactly these sockets. Errors, which leave some unserved: -ENOMEM, the kernel's. */
 int dns_listeners_set(struct dns_listeners *set, const struct dns_socket *sockets, size_t n);
+/* While held, UDP queries and new connections wait in the kernel's queues. */
+void dns_listeners_hold(struct dns_listeners *set, bool is_held);
 /* Starts to accept the connections that the previous process hands over. Errors: the kernel's. */
 int dns_listeners_inherit(struct dns_listeners *set);
 /* Drains all servers, then posts `drained` to `control`. A successor gets the movable clients. */

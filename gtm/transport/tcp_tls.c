@@ -49,7 +49,7 @@ struct tcp_server {
 	struct conn_set conn_limit;
 	size_t n_clients;
 	struct buf spare_out; /* empty but allocated; a client borrows it while it has output */
-	bool stopping;
+	bool is_held, stopping;
 	int handover_fd; /* while it is stopping */
 };
 
@@ -482,13 +482,22 @@ int tcp_server_new(const struct tcp_shared *shared, int fd, bool tls,
 	return 0;
 }
 
+void tcp_server_hold(struct tcp_server *server, bool is_held)
+{
+	server->is_held = is_held;
+	loop_io_stop(&server->io);
+	loop_timer_stop(&server->pause_timer);
+	if (!is_held)
+		resume_dns_accept(server);
+}
+
 void tcp_server_stop(struct tcp_server *server, int handover_fd)
 {
 	struct tcp_client *client, *next;
 
-	on_dns_acceptable(server); /* empties the accept queue */
-	loop_io_stop(&server->io);
-	loop_timer_stop(&server->pause_timer);
+	if (!server->is_held)
+		on_dns_acceptable(server); /* empties the accept queue */
+	tcp_server_hold(server, true);
 	server->stopping = true;
 	server->handover_fd = server->tls ? HANDOVER_NONE : handover_fd;
 	LIST_FOREACH_SAFE (client, &server->clients, link, next)

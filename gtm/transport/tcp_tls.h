@@ -25,6 +25,8 @@ int tcp_server_new(const struct tcp_shared *shared, int fd, bool tls,
 		   struct tcp_server **ret_server);
 /* Serves a connection accepted by this process or the previous one. `fd` is moved. */
 void tcp_server_admit(struct tcp_server *server, int fd, const struct addr *from);
+/* Stops or resumes accepting. Open connections are still served. */
+void tcp_server_hold(struct tcp_server *server, bool is_held);
 /* Stops accepting, and no longer uses the listening socket. Connections are handed over between two
  * queries. With TLS or HANDOVER_NONE, they are served until they go idle. */
 void tcp_server_stop(struct tcp_server *server, int handover_fd);

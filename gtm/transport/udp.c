@@ -33,7 +33,7 @@ struct udp_slot {
 struct udp_server {
 	uint32_t kind;
 	int fd;
-	bool any_address;
+	bool any_address, is_held;
 	const struct answer_context *ctx;
 	struct loop_io io;
 	struct loop_timer listen_timer;
@@ -242,10 +242,20 @@ static void stop_udp_polling(struct udp_server *server)
 	loop_io_stop(&server->io);
 }
 
+void udp_server_hold(struct udp_server *server, bool is_held)
+{
+	server->is_held = is_held;
+	if (is_held)
+		stop_udp_polling(server);
+	else
+		poll_udp_socket(server);
+}
+
 void udp_server_stop(struct udp_server *server)
 {
 	stop_udp_polling(server);
-	serve_udp_batches(server);
+	if (!server->is_held)
+		serve_udp_batches(server);
 }
 
 void udp_server_free(struct udp_server *server)

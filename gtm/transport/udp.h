@@ -14,6 +14,8 @@ struct udp_server;
  * those of setsockopt(). */
 int udp_server_new(struct loop *loop, int fd, const struct addr *listen,
 		   const struct answer_context *ctx, struct udp_server **ret_server);
-/* Answers what the kernel has queued, then reads no more. */
+/* Stops or resumes reading. */
+void udp_server_hold(struct udp_server *server, bool is_held);
+/* Answers what the kernel has queued, unless it is held, and then reads no more. */
 void udp_server_stop(struct udp_server *server);
 void udp_server_free(struct udp_server *server); /* NULL is fine */

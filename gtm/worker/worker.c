@@ -61,7 +61,6 @@ static int gtm_worker_apply_data(struct gtm_worker *worker, struct gtm_worker_co
 	worker->serving.zones = data->zones;
 	worker->serving.steer = data->steer;
 	worker->serving.overlay = data->overlay;
-	worker->serving.is_silent = data->is_silent;
 	worker->serving.snapshot = &data->snapshot;
 	worker->serving.keys = &data->config->transfers.keys;
 	worker->serving.transfers = &data->config->transfers.out;
@@ -71,6 +70,7 @@ static int gtm_worker_apply_data(struct gtm_worker *worker, struct gtm_worker_co
 	worker->serving.limit = data->config->limit;
 	worker->serving.tcp = &data->config->gtm->dns.tcp;
 	worker->serving.tls = data->config->tls;
+	dns_listeners_hold(&worker->ports, data->holds_queries);
 	gtm_worker_config_unref(old);
 	return 0;
 }

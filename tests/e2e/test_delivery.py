@@ -264,8 +264,7 @@ def test_an_upgrade_that_cannot_start_leaves_the_old_one_serving(hosts):
 def test_with_sockets_of_systemd_who_comes_meanwhile_is_served(hosts, program):
     """docs/guides/operations/install.md has switched them on."""
     hosts[HOST_OF[program]].run(f"systemctl stop meridian-{program}.service")
-    # A managed GTM drops the query that has started it, so a resolver's retry is needed.
-    hosts["desk"].run(ASK[program].replace("+tries=1 +time=30", "+tries=10 +time=2"))
+    hosts["desk"].run(ASK[program])
 
 
 @both

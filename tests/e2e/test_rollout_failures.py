@@ -4,6 +4,8 @@ import json
 import signal
 import socket
 
+import dns.message
+import dns.query
 import pytest
 
 from clients import curl, dig
@@ -60,6 +62,16 @@ def test_members_that_were_down_catch_up_before_they_serve(cluster):
     gtm.start()
     first = until(lambda: dig(cluster.dns("gtm-2"), f"new.{ZONE_NAME}"), "the GTM answers", 60, 0)
     assert first.addresses == ["192.0.2.7"]
+
+
+@pytest.mark.parametrize("send", [dns.query.udp, dns.query.tcp], ids=["udp", "tcp"])
+def test_a_query_that_arrives_while_a_gtm_catches_up_is_answered(empty_cluster, send):
+    empty_cluster.add_region("eu-west", 1)
+    gtm = empty_cluster.add_gtm("gtm-1")
+    shut_down(empty_cluster.deploy().programs)
+    gtm.start()  # alone, so it waits 2 s for the other members
+    host, port = empty_cluster.dns("gtm-1").rsplit(":", 1)
+    assert send(dns.message.make_query(ZONE_NAME, "SOA"), host, port=int(port), timeout=30).answer
 
 
 def test_a_new_member_fetches_a_bundle_of_many_chunks(cluster):
