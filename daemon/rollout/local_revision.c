@@ -6,6 +6,7 @@
  */
 #include "core/base/error.h"
 #include "core/log/log.h"
+#include "daemon/feature/feature_hooks.h"
 #include "daemon/rollout/health_history.h"
 #include "daemon/rollout/replication.h"
 #include "daemon/rollout/rollout_priv.h"
@@ -209,6 +210,14 @@ static void start_local_reload(struct rollout *rollout, const struct revision *s
 		fn(&(struct reload_outcome){ .r = r }, rollout);
 }
 
+static void mark_provisional(const struct rollout *rollout, bool is_provisional)
+{
+	const struct feature_env *env = rollout->env;
+
+	if (env->hooks->set_provisional)
+		env->hooks->set_provisional(env->arg, is_provisional);
+}
+
 /* True if the member already runs the revision's bundle. */
 static bool load_revision(struct rollout *rollout, const struct revision *revision,
 			  bool is_on_trial)
@@ -218,6 +227,7 @@ static bool load_revision(struct rollout *rollout, const struct revision *revisi
 	if (is_on_trial)
 		health_history_mark(rollout->history);
 	rollout->local.is_subject_on_trial = is_on_trial;
+	mark_provisional(rollout, true);
 	start_local_reload(rollout, revision, on_revision_loaded);
 	return false;
 }
@@ -330,6 +340,8 @@ void local_revision_step(struct rollout *rollout)
 		run_head(rollout, head);
 	if (local->is_busy)
 		return;
+	if (bundle_id_equal(&local->running, &local->saved))
+		mark_provisional(rollout, false);
 	if (active && !lacks_active && local->result == RESULT_PENDING) {
 		start_local_reload(rollout, &active->revision, on_revision_checked);
 	} else if (!active && !lacks_head && local->needs_prune) {

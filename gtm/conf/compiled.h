@@ -40,6 +40,7 @@ struct gtm_config_served {
 	const struct zone_set *zones; /* their signatures may be reused */
 	const _Atomic bool *ending;   /* the process is stopping: cancels the work */
 	bool has_geography;
+	bool is_provisional;                 /* a rollout may return to the last good revision */
 	const struct xfr_rules *secondaries; /* of `zones`; may be NULL */
 	struct buf *ret_included; /* gets `included` of an invalid configuration; may be NULL */
 };

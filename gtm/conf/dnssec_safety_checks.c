@@ -242,11 +242,11 @@ void signed_zones_check(const struct gtm_config *config, const struct gtm_config
 	CLEANUP(buf_fini) struct buf list;
 
 	buf_init(&list, MAX_FILE_BYTES);
-	if (served->zones)
+	if (served->zones && !served->is_provisional)
 		check_served(config, served);
 	else if (signed_list_path(config->gtm, path) && read_signed_list(path, &list) == 0)
 		check_signed_list(config, buf_span(&list));
-	else
+	else if (!served->zones)
 		check_stored_signatures(config);
 }
 

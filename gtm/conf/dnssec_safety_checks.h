@@ -7,7 +7,8 @@
  *
  * A reload compares with the zones being served. A new process (restart, binary upgrade, --check)
  * compares with a file that lists the signed zones: each line has a name and the tags of its KSKs.
- * The functions block.
+ * So does a reload during a rollout, which may have to undo the signing of a zone. The functions
+ * block.
  */
 #pragma once
 

@@ -45,6 +45,7 @@ struct gtm_control {
 	struct loop_timer steer_timer; /* and once a second */
 	bool table_is_stale;           /* the table must be rebuilt */
 	bool is_catching_up;      /* with the cluster's revision: queries wait in the sockets */
+	bool is_provisional;      /* `config` may be rolled back; see feature_hooks.h */
 	json_t *warnings;         /* owned; of the last check: message -> is logged */
 	mono_t warnings_at;       /* the next check */
 	uint64_t overrides_saved; /* revision last saved */
@@ -72,6 +73,8 @@ struct gtm_control {
 
 /* Rebuilds the steering table, and sends it and the zones to the workers. Errors: -ENOMEM, -EIO. */
 int gtm_publish_table(struct gtm_control *control);
+/* Records which zones are signed, unless the configuration is provisional. */
+void gtm_save_signed_zones(const struct gtm_control *control);
 /* Errors: -ENOMEM. */
 int gtm_zones_open(struct gtm_control *control);
 /* Points re-signing, zone transfers, DS checks and probes at the current configuration. */

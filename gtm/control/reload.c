@@ -13,7 +13,7 @@ struct gtm_reload_job {
 	struct job job;
 	struct gtm_control *control; /* the job may read only `is_stopping` and the path */
 	struct conf *conf;           /* owned until it is compiled */
-	bool is_dry_run;
+	bool is_dry_run, is_provisional;
 	/* References to what was in use when the reload began. */
 	struct gtm_config *before;
 	struct zone_set *zones_before;
@@ -36,6 +36,7 @@ static void gtm_reload_run(struct job *base)
 		.zones = reload->zones_before,
 		.ending = &reload->control->is_stopping,
 		.has_geography = before->steering.geo != NULL,
+		.is_provisional = reload->is_provisional,
 		.secondaries = &before->transfers.out,
 		.ret_included = &reload->included,
 	};
@@ -153,6 +154,7 @@ static void gtm_reload_begin(struct conf *conf, bool is_dry_run, void *arg)
 		.control = control,
 		.conf = conf,
 		.is_dry_run = is_dry_run,
+		.is_provisional = control->is_provisional,
 		.before = gtm_config_ref(control->config),
 		.zones_before =
 			zone_set_of(snapshot_ref(zone_set_snapshot(control->config->zones))),

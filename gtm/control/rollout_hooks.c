@@ -108,10 +108,21 @@ static void gtm_set_catching_up(void *arg, bool is_catching_up)
 		control->table_is_stale = true;
 }
 
+static void gtm_set_provisional(void *arg, bool is_provisional)
+{
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+
+	if (control->is_provisional == is_provisional)
+		return;
+	control->is_provisional = is_provisional;
+	gtm_save_signed_zones(control);
+}
+
 const struct feature_hooks gtm_feature_hooks = {
 	.sample_health = gtm_sample_health,
 	.set_catching_up = gtm_set_catching_up,
 	.root_section = &gtm_section,
+	.set_provisional = gtm_set_provisional,
 	.zones_version = gtm_zones_version,
 	.describe_zone = gtm_describe_zone,
 };

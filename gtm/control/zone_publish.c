@@ -28,6 +28,12 @@ int gtm_publish_table(struct gtm_control *control)
 
 /* ---- zone changes ---- */
 
+void gtm_save_signed_zones(const struct gtm_control *control)
+{
+	if (!control->is_provisional)
+		signed_zones_save(control->initial->gtm, control->config);
+}
+
 static void notify_changed_zones(struct gtm_control *control, const struct zone_set *old)
 {
 	const struct zone_set *now = control->config->zones;
@@ -52,7 +58,7 @@ static void on_zones_changed(struct zone_set *zones, void *arg)
 			  kv_str("then", "the previous zone versions stay in use"));
 	else
 		notify_changed_zones(control, zone_set_of(old));
-	signed_zones_save(control->initial->gtm, control->config); /* a KSK may have rolled over */
+	gtm_save_signed_zones(control); /* a KSK may have rolled over */
 	snapshot_unref(old);
 }
 
@@ -114,7 +120,7 @@ void gtm_zones_watch(struct gtm_control *control)
 		ds_check_watch(control->ds_check, control->config),
 	};
 
-	signed_zones_save(control->initial->gtm, control->config);
+	gtm_save_signed_zones(control);
 	gtm_probes_schedule(control);
 	resigner_watch(control->resigner, control->config);
 	for (size_t i = 0; i < ARRAY_LEN(results); i++) {

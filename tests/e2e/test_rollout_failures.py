@@ -177,6 +177,40 @@ def test_a_rollout_is_abandoned_when_its_coordinator_is_killed(cluster):
     assert [entry["state"] for entry in cluster.rollouts()["history"]] == ["complete", "abandoned", "complete"]
 
 
+def test_signing_a_zone_can_be_rolled_back_until_the_rollout_is_complete(empty_cluster):
+    def is_signed() -> bool:
+        return "RRSIG" in dig(cluster.dns("gtm-1"), ZONE_NAME, "SOA", "+dnssec", "+time=15").text
+
+    def start_signing() -> None:
+        cluster.rollout("apply", cluster.write_directory(), "--stage-wait", "1h")
+        until(is_signed, "the GTM tries the revision", 60)
+
+    cluster = empty_cluster
+    cluster.add_region("eu-west", 1)
+    gtm, keys = cluster.add_gtm("gtm-1"), cluster.folder / "dnssec"
+    keys.mkdir()
+    gtm.config["rollout"] = {"directories": [str(keys)]}
+    gtm.write_config()
+    cluster.deploy()
+    cluster.files["gtm.yaml"]["dns"]["zones"][0]["dnssec"] = {"keys": str(keys), "policy": "csk"}
+
+    start_signing()
+    cluster.rollout("undo", "--wait")
+    until(lambda: not is_signed(), "the zone is unsigned again", 60)
+
+    start_signing()
+    gtm.kill()
+    gtm.start()
+    assert not is_signed()
+
+    cluster.await_members(cluster.managed)
+    cluster.await_end()
+    cluster.apply("--stage-wait", "0s")
+    until(lambda: ZONE_NAME in (gtm.folder / "state/signed-zones").read_text(), "the GTM records the signed zone")
+    assert "was signed and would become unsigned" in cluster.rollout("undo", "--wait", status=78)
+    assert is_signed()
+
+
 def test_a_canary_that_crashes_stops_the_rollout(cluster):
     with start_trial(cluster, "1h") as process:
         process.kill()
