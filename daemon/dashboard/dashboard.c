@@ -35,7 +35,8 @@ struct dashboard {
 	mono_t next_round_at;
 };
 
-/* A change's author and query need permission to read the audit log. */
+/* A change's author and query need permission to read the audit log. The query of a rollout's step
+ * has only its revision and state, which the dashboard shows anyway. */
 static void hide_author(json_t *event)
 {
 	json_t *fields = json_object_get(event, "fields");
@@ -46,7 +47,9 @@ static void hide_author(json_t *event)
 		return;
 	json_object_del(fields, "who");
 	json_object_del(fields, "hash");
-	json_set_span(fields, "target", span_first(target, span_find(target, '?')));
+	if (!span_eq(span_str(json_string_value(json_object_get(fields, "method"))),
+		     SPAN_LIT("ROLLOUT")))
+		json_set_span(fields, "target", span_first(target, span_find(target, '?')));
 }
 
 static json_t *local_events(const struct dashboard *dashboard, int64_t after_us, size_t max,

@@ -22,5 +22,6 @@ def test_a_rollout_is_announced_and_remembered(tmp_path):
         until(lambda: "Revision 2: rolled back" in page.textContent("#rollouts"), "the outcome is listed")
         assert MARKUP in page.textContent("#rollouts") and "Revision 1: complete" in page.textContent("#rollouts")
         assert page.isVisible("#rollouts") and "Rollout of" not in page.textContent("#notices")
+        until(lambda: "Revision 2: rolled back" in page.textContent("#events"), "the timeline shows the rollback")
         page.screenshot(dict(path=str(tmp_path / "dashboard.png"), fullPage=True))
     cluster.stop()

@@ -27,6 +27,11 @@ const joined = (...parts) => parts.filter(Boolean).join(" · ");
 const MEMBER_STATES = { alive: "up", suspect: "degraded", dead: "down", left: "drained" };
 const LEVELS = { error: "down", warn: "degraded" };
 
+function rolloutStep({ target, status }, member) {
+  const query = new URLSearchParams(target.split("?")[1]);
+  return [status >= 400 ? "degraded" : null, `Revision ${query.get("revision")}: ${query.get("state")?.replace("_", " ")}`, member];
+}
+
 // From an event's fields: its colour, its headline, and what else is worth a line.
 const SENTENCES = new Map(Object.entries({
   "cluster.member": (f) => [MEMBER_STATES[f.to], `${f.member} ${f.to === "left" ? "has" : "is"} ${f.to}`],
@@ -34,7 +39,7 @@ const SENTENCES = new Map(Object.entries({
   "steer.region_up": (f) => ["up", `${f.region} was added to DNS`, joined(f.reason !== "up" && f.reason, f.name)],
   "steer.admits": (f) => [f.own_pct < 100 ? "degraded" : "up", `${f.region} keeps ${f.own_pct}% of its clients`, joined(f.reason, f.name)],
   "steer.override": (f) => ["drained", `Override: ${f.kind} ${f.region}`, joined(f.reason, f.service)],
-  "admin.change": (f, times) => [f.status >= 400 ? "degraded" : null, f.status >= 400 ? "Admin change refused" : "Admin change", `${f.method} ${f.target}${times}`],
+  "admin.change": (f, times, member) => f.method === "ROLLOUT" ? rolloutStep(f, member) : [f.status >= 400 ? "degraded" : null, f.status >= 400 ? "Admin change refused" : "Admin change", `${f.method} ${f.target}${times}`],
   "origin.down": (f, times, member) => ["down", `Origin ${f.server} is down`, joined(f.reason, `pool ${f.pool}`, member)],
   "origin.up": (f, times, member) => ["up", `Origin ${f.server} is up`, joined(`pool ${f.pool}`, member)],
   "cluster.started": (f, times, member) => [null, `${member} started`],
