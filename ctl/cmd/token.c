@@ -10,6 +10,7 @@
 #include "core/base/small_file.h"
 #include "core/conf/conf.h"
 #include "ctl/lib/command.h"
+#include "ctl/lib/did_you_mean.h"
 #include "ctl/lib/table.h"
 
 static bool add_seconds(struct buf *path, const char *key, const char *duration)
@@ -39,6 +40,26 @@ static int print_new_token(struct ctl *ctl, struct join_token *token, json_t *an
 	else
 		buf_printf(&ctl->out, "%.*s\n", SPAN_FMT(buf_span(&text)));
 	return COMMAND_OK;
+}
+
+/* Only a warning, because the token may be for the first member of a new region. */
+static void suggest_token_regions(struct ctl *ctl, const char *list)
+{
+	CLEANUP(json_drop)
+	json_t *status =
+		command_try_get(ctl, (struct api_request){ .path = "/status", .at = "@gtm" });
+	CLEANUP(json_drop)
+	json_t *known =
+		names_in(json_object_get(json_object_get(status, "view"), "members"), "region");
+	char name[64];
+
+	JSON_EACH (steered, json_object_get(status, "steering"))
+		json_object_update_new(known,
+				       names_in(json_object_get(steered, "regions"), "region"));
+	for (struct span rest = span_str(list), region; span_cut(&rest, ',', &region);) {
+		snprintf(name, sizeof(name), "%.*s", SPAN_FMT(region));
+		(void)suggest_if_near(ctl, "region", name, known);
+	}
 }
 
 static int cmd_token_create(struct ctl *ctl, int argc, char **argv)
@@ -76,7 +97,10 @@ static int cmd_token_create(struct ctl *ctl, int argc, char **argv)
 		ctl,
 		&(struct api_request){ .path = buf_text(&path), .method = "POST", .at = "@gtm" },
 		&answer);
-	return status == COMMAND_OK ? print_new_token(ctl, &token, answer) : status;
+	if (status != COMMAND_OK)
+		return status;
+	suggest_token_regions(ctl, region);
+	return print_new_token(ctl, &token, answer);
 }
 
 static int print_tokens(struct buf *out, const json_t *root)

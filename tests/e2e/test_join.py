@@ -163,6 +163,11 @@ def test_a_host_behind_nat_advertises_its_public_address_and_can_enrol_again(sit
     assert (directory / "identity/member.crt").exists()
 
 
+def test_a_misspelt_region_gets_a_warning(site):
+    assert "unknown region 'eu-wset'; did you mean 'eu-west'?" in site.token("edge", "us-east,eu-wset")
+    assert "unknown" not in site.token("edge", "us-east,antarctica")
+
+
 def test_an_expired_token_is_refused(site):
     token = site.token("edge", "brief", "--ttl", "1s")
     until(lambda: "expired" in site.ctl("token", "list"), "the token expires", pause_s=0.3)
