@@ -50,6 +50,19 @@ void edge_cache_start(struct edge_control *control)
 		on_cache_sweep_timer(control);
 }
 
+void edge_cache_release_removed(struct edge_control *control, const struct edge_config *next)
+{
+	for (size_t i = 0; i < control->config->edge->n_stores; i++) {
+		struct cache *cache = control->config->caches[i];
+		bool is_kept = false;
+
+		for (size_t k = 0; k < next->edge->n_stores; k++)
+			is_kept |= next->caches[k] == cache;
+		if (!is_kept)
+			cache_release_disk(cache);
+	}
+}
+
 void edge_cache_apply(struct edge_control *control)
 {
 	const struct edge_config *config = control->config;

@@ -251,6 +251,8 @@ void edge_cache_start(struct edge_control *control);
 void edge_cache_hand_over(struct edge_control *control); /* releases the disks */
 /* Applies the current configuration's store sizes, and opens new disks. */
 void edge_cache_apply(struct edge_control *control);
+/* Unlocks the disks of the stores that `next` lacks, so that a later store can use them. */
+void edge_cache_release_removed(struct edge_control *control, const struct edge_config *next);
 
 /* ---- local_purge.c ---- */
 

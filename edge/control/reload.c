@@ -76,6 +76,7 @@ static int edge_apply_config(struct edge_control *control, struct edge_config *c
 	sock_reload_end(control->daemon.socks, r == 0);
 	if (r < 0)
 		return err_pass(r);
+	edge_cache_release_removed(control, config);
 	edge_config_unref(control->config);
 	control->config = edge_config_ref(config);
 	edge_update_healthz(control);

@@ -87,6 +87,24 @@ def edge(tmp_path):
     edge.stop()
 
 
+def test_a_store_that_is_removed_and_added_again_gets_its_disk_back(edge):
+    def reload_with(name: str) -> None:
+        edge.program.config["stores"][0]["name"] = name
+        for route in edge.program.config["services"][0]["routes"][1:]:
+            route["cache"]["store"] = name
+        edge.program.write_config()
+        n_opened = edge.program.log().count("disk.on")
+        run_tool("meridianctl", "config", "apply", "--admin", f"unix:{edge.socket}")
+        until(lambda: edge.program.log().count("disk.on") > n_opened, f"{name} has opened the disk")
+        edge.disk_is_on()
+
+    assert not edge.is_hit("/c/a/1")
+    edge.written(1)
+    reload_with("renamed")
+    reload_with("main")
+    assert edge.is_hit("/c/a/1")
+
+
 def test_what_was_stored_is_found_after_a_stop_and_after_a_kill(edge):
     paths = [f"/c/a/{i}" for i in range(len(SIZES))]
     assert not any(edge.is_hit(path) for path in paths)

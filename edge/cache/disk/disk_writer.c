@@ -598,6 +598,7 @@ static int disk_open_and_run(struct disk *disk, const char **ret_step, int64_t *
 /* Unlocks the directory for another process. Readers continue until the store is closed. */
 static void disk_writer_standby(struct disk *disk)
 {
+	metric_set(disk->metrics, DISK_METRIC_ON, 0);
 	fd_drop(&disk->lock_fd);
 	pthread_mutex_lock(&disk->lock);
 	while (!disk->stopping) {
