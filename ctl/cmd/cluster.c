@@ -290,11 +290,12 @@ static int resolve_member_id(struct ctl *ctl, const char *name, struct member_id
 	const json_t *view = json_object_get(status, "view");
 	CLEANUP(json_drop) json_t *names = names_in(json_object_get(view, "members"), "name");
 	if (n == 0 && (flag_at(view, "regional") || !suggest_if_near(ctl, "member", name, names)))
-		(void)command_fail(ctl, COMMAND_FAILED,
-				   "%s knows no member '%s'; connect to a GTM, use --operator-key, "
-				   "or give the id that "
-				   "`cluster admit` printed",
-				   api_address(&ctl->api), name);
+		(void)command_fail(
+			ctl, COMMAND_FAILED,
+			"%s knows no member '%s'; connect to a GTM, use --operator-key, "
+			"or give the id that "
+			"`cluster admit` printed or that the GTM logged in cluster.enrolled",
+			api_address(&ctl->api), name);
 	else if (n > 1)
 		(void)command_fail(ctl, COMMAND_FAILED,
 				   "%zu members are named '%s'; give one of these ids:%s", n, name,

@@ -136,6 +136,8 @@ static int read_join_addresses(struct join *join, const char *gtm,
 		return command_fail(
 			join->ctl, COMMAND_USAGE,
 			"--address, --listen and the first GTM's own address must be IP addresses");
+	if (join->has_local_file) /* it has the addresses, and the host must start without DNS */
+		return COMMAND_OK;
 	if (!options->listen && address && address_is_local(&join->address))
 		join->listen = join->address;
 	else if (!options->listen && !find_source_address(host, &join->listen))
@@ -245,6 +247,9 @@ static void print_joined(const struct join *join)
 	} else if (join->was_member) {
 		buf_printf(&ctl->out, "%s is already a member; its local file %s is unchanged\n",
 			   join->name, join->file);
+	} else if (join->has_local_file) {
+		buf_printf(&ctl->out, "%s has joined again; its local file %s is unchanged\n",
+			   join->name, join->file);
 	} else {
 		buf_printf(
 			&ctl->out,
@@ -282,10 +287,9 @@ static int set_up_and_start(struct join *join, const struct join_options *option
 			join->ctl, COMMAND_FAILED,
 			"the user %s does not exist; install the package, or pass --directory",
 			unit);
-	int status = join_inspect_host(join);
-	if (status == COMMAND_OK)
-		status = join->was_member ? check_same_member(join, options)
-					  : enrol_as_user(join, user);
+	int status = join->has_local_file ? check_same_member(join, options) : COMMAND_OK;
+	if (status == COMMAND_OK && !join->was_member)
+		status = enrol_as_user(join, user);
 	if (status == COMMAND_OK)
 		status = install_local_file(join, program, user);
 	if (status != COMMAND_OK)
@@ -333,9 +337,11 @@ static int cmd_join(struct ctl *ctl, int argc, char **argv)
 	if (status == COMMAND_OK)
 		status = read_join_names(&join, &given);
 	if (status == COMMAND_OK)
-		status = read_join_addresses(&join, argv[1], &given);
-	if (status == COMMAND_OK)
 		status = choose_join_paths(&join, given.directory);
+	if (status == COMMAND_OK)
+		status = join_inspect_host(&join);
+	if (status == COMMAND_OK)
+		status = read_join_addresses(&join, argv[1], &given);
 	CLEANUP(free_drop) char *allowed = given.allow ? realpath(given.allow, NULL) : NULL;
 	join.allowed_dir = allowed;
 	if (status == COMMAND_OK && given.allow && !allowed)

@@ -176,7 +176,20 @@ static int enrol_at_gtm(struct join *join, const uint8_t public_key[CRYPTO_KEY_B
 	return status == COMMAND_OK ? install_head(join, answer) : status;
 }
 
-/* The first GTM has nobody to ask, so it issues its own certificate. */
+/* The issuer key may have been replaced since the bootstrap token was written. */
+static void prefer_installed_issuer(const struct join *join, struct issuer_key *issuer)
+{
+	CLEANUP(issuer_key_wipe) struct issuer_key installed = { .not_after_s = 0 };
+	char error[IDENTITY_ERROR_MAX];
+
+	if (issuer_key_load(join->identity, &installed, error) == 0 &&
+	    issuer_key_check(&installed, join->token.ca_public, SPAN_NONE, error) == 0 &&
+	    installed.not_after_s > time(NULL))
+		*issuer = installed;
+}
+
+/* The first GTM issues its own certificate. If it joins again, it keeps its keyring, which may have
+ * been rotated. */
 static int enrol_first_gtm(struct join *join, const uint8_t public_key[CRYPTO_KEY_BYTES])
 {
 	CLEANUP(issuer_key_wipe) struct issuer_key issuer = { .not_after_s = 0 };
@@ -194,14 +207,15 @@ static int enrol_first_gtm(struct join *join, const uint8_t public_key[CRYPTO_KE
 	memcpy(wanted.region, join->region, sizeof(wanted.region));
 	int r = bootstrap_token_parse(join->token_text, &keyring, &issuer, error);
 	if (r == 0) {
+		prefer_installed_issuer(join, &issuer);
 		keyring_print(&keyring, &keyring_text);
 		issuer_key_print(&issuer, &issuer_text);
 		r = issuer_key_issue(&issuer, &wanted, time(NULL), bytes, &len, error);
 	}
 	crypto_wipe(&keyring, sizeof(keyring));
-	int status =
-		r < 0 ? command_fail(join->ctl, COMMAND_FAILED, "%s", error)
-		      : save_identity_part(join, IDENTITY_KEYRING_FILE, buf_span(&keyring_text));
+	int status = r < 0 ? command_fail(join->ctl, COMMAND_FAILED, "%s", error) : COMMAND_OK;
+	if (status == COMMAND_OK && !join->has_keyring)
+		status = save_identity_part(join, IDENTITY_KEYRING_FILE, buf_span(&keyring_text));
 	if (status == COMMAND_OK)
 		status = save_identity_part(join, ISSUER_KEY_FILE, buf_span(&issuer_text));
 	return status == COMMAND_OK

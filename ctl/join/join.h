@@ -19,7 +19,8 @@ struct join {
 	bool is_packaged;            /* the package's user, directories and systemd unit are used */
 	char state_dir[SMALL_FILE_PATH_MAX / 2], identity[SMALL_FILE_PATH_MAX / 2 + 16],
 		file[SMALL_FILE_PATH_MAX];
-	bool has_local_file;     /* `file` is from an earlier join */
+	bool has_local_file; /* `file` is from an earlier join */
+	bool has_keyring;
 	bool was_member;         /* that join has finished, and its certificate is still valid */
 	const char *allowed_dir; /* absolute; for rollout.directories; NULL: none */
 	json_t *seeds;           /* owned */
@@ -30,8 +31,8 @@ struct join {
 int join_enrol(struct join *join);
 
 /* local_file.c */
-/* Sets has_local_file and was_member, and a member's name and region. It refuses a host that
- * belongs to another cluster. */
+/* Sets has_local_file, has_keyring and was_member, and the name and region of an earlier join. It
+ * refuses a host that belongs to another cluster or was evicted. */
 int join_inspect_host(struct join *join);
 /* Appends the member's local configuration file. */
 void join_print_local_file(const struct join *join, struct buf *out);

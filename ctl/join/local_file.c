@@ -3,15 +3,45 @@
  * local_file: the small file that sets a joined member's identity, privileges and admin access.
  * Every value from outside is written as a JSON string, which is also a YAML string.
  */
+#include <stdio.h>
 #include <time.h>
 
+#include "cluster/identity/eviction_list.h"
 #include "cluster/identity/identity.h"
 #include "core/admin/admin.h"
+#include "core/state/state_file.h"
 #include "ctl/join/join.h"
 
 #define LOCAL_FILE_MARK "# Written by meridianctl join."
 
 enum { GOSSIP_PORT = 7946, ADMIN_PORT = 9101, MAX_LOCAL_FILE_BYTES = 1 << 20 };
+
+/* Reads a name from the first line that starts with `key`, as join_print_local_file() writes it. */
+static void read_local_name(const char *text, const char *key, char ret_name[VIEW_NAME_MAX])
+{
+	const char *line = text ? strstr(text, key) : NULL;
+	char name[VIEW_NAME_MAX];
+
+	if (line && sscanf(line + strlen(key), "%*[ \"']%63[-a-z0-9_.]", name) == 1)
+		memcpy(ret_name, name, strlen(name) + 1);
+}
+
+static bool host_is_evicted(const struct join *join, const struct certificate *certificate)
+{
+	char path[SMALL_FILE_PATH_MAX];
+	CLEANUP(buf_fini) struct buf bytes;
+	struct verify_key *ca = NULL;
+	struct evictions evictions;
+
+	buf_init(&bytes, EVICTIONS_MAX_BYTES);
+	bool is_evicted = small_file_path(join->identity, IDENTITY_EVICTIONS_FILE, path) == 0 &&
+			  state_file_load(&state_plain, path, &bytes) == 0 &&
+			  verify_key_new(join->token.ca_public, &ca) == 0 &&
+			  evictions_read(ca, buf_span(&bytes), 0, &evictions) &&
+			  certificate_is_evicted(certificate, evictions_ids(&evictions));
+	verify_key_free(ca);
+	return is_evicted;
+}
 
 int join_inspect_host(struct join *join)
 {
@@ -24,12 +54,12 @@ int join_inspect_host(struct join *join)
 	join->has_local_file =
 		small_file_read(join->file, &text) == 0 &&
 		span_starts(span_skip_bom(buf_span(&text)), SPAN_LIT(LOCAL_FILE_MARK));
-	bool has_keyring = small_file_path(join->identity, IDENTITY_KEYRING_FILE, path) == 0 &&
-			   keyring_load(path, &keyring, error) == 0;
-	bool is_foreign = has_keyring && memcmp(keyring.cluster_public, join->token.ca_public,
-						CRYPTO_KEY_BYTES) != 0;
+	join->has_keyring = small_file_path(join->identity, IDENTITY_KEYRING_FILE, path) == 0 &&
+			    keyring_load(path, &keyring, error) == 0;
+	bool is_foreign = join->has_keyring && memcmp(keyring.cluster_public, join->token.ca_public,
+						      CRYPTO_KEY_BYTES) != 0;
 	join->was_member =
-		join->has_local_file && has_keyring &&
+		join->has_local_file && join->has_keyring &&
 		identity_check(join->identity, &keyring, time(NULL), &certificate, error) == 0;
 	crypto_wipe(&keyring, sizeof(keyring));
 	if (is_foreign)
@@ -38,6 +68,15 @@ int join_inspect_host(struct join *join)
 			"this host is a member of another cluster; to move it, stop the "
 			"daemon, and delete %s and the contents of %s",
 			join->file, join->state_dir);
+	if (join->was_member && host_is_evicted(join, &certificate))
+		return command_fail(join->ctl, COMMAND_FORBIDDEN,
+				    "this member or its issuer was evicted; to join with a new "
+				    "key, stop the daemon, and delete %s",
+				    join->identity);
+	if (join->has_local_file) {
+		read_local_name(buf_text(&text), "\n  name:", join->name);
+		read_local_name(buf_text(&text), "\n  region:", join->region);
+	}
 	if (join->was_member) {
 		memcpy(join->name, certificate.name, sizeof(join->name));
 		memcpy(join->region, certificate.region, sizeof(join->region));

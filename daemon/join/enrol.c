@@ -144,7 +144,9 @@ static void enrol_member(const struct feature_env *env, struct admin_request *re
 	const char *identity = env->cluster_conf->identity;
 	char error[IDENTITY_ERROR_MAX] = "", actor[ADMIN_ACTOR_MAX], target[256];
 	uint8_t bytes[CERTIFICATE_MAX_BYTES];
+	char id_text[2 * MEMBER_ID_BYTES + 1] = "";
 	struct certificate wanted;
+	struct member_id id;
 	size_t len = 0;
 	int status = read_enrolment(*env->view, body, scope, &wanted, error);
 
@@ -156,11 +158,13 @@ static void enrol_member(const struct feature_env *env, struct admin_request *re
 	}
 	snprintf(actor, sizeof(actor), "join token %.*s, %.180s", JOIN_ID_DIGITS, hash,
 		 request->caller.actor);
-	snprintf(target, sizeof(target), "/enrol?name=%s&region=%s&role=%.8s", wanted.name,
-		 wanted.region, scope->role);
+	if (member_id_of(wanted.public_key, &id) == 0)
+		hex_write(span_of(id.bytes, MEMBER_ID_BYTES), id_text);
+	snprintf(target, sizeof(target), "/enrol?name=%s&region=%s&role=%.8s&id=%s", wanted.name,
+		 wanted.region, scope->role, id_text);
 	admin_audit_event(env->admin, actor, "POST", target, 200);
 	LOG_INFO("cluster.enrolled", kv_str("member", wanted.name), kv_str("region", wanted.region),
-		 kv_str("role", scope->role));
+		 kv_str("role", scope->role), kv_str("id", id_text));
 	admin_reply_json(request,
 			 json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:o}", "region", wanted.region,
 				   "certificate", base64_json(span_of(bytes, len)), "keyring",

@@ -41,6 +41,16 @@ static bool token_is_kept(const struct token_table *table, json_t *entry,
 	       ret_scope->expires_s > loop_wall_s(table->env->loop) - EXPIRED_KEPT_S;
 }
 
+/* A table that outgrew its record could no longer publish revocations. */
+static bool token_fits(const struct token_table *table, const json_t *entry)
+{
+	enum { KEY_AND_ENVELOPE_BYTES = 128 };
+
+	return json_dumpb(table->tokens, NULL, 0, JSON_COMPACT) +
+		       json_dumpb(entry, NULL, 0, JSON_COMPACT) + KEY_AND_ENVELOPE_BYTES <=
+	       GOSSIP_RECORD_MAX_BYTES;
+}
+
 /* Returns whether the table has changed. */
 static bool merge_tokens(struct token_table *table, struct span text)
 {
@@ -54,12 +64,15 @@ static bool merge_tokens(struct token_table *table, struct span text)
 	json_t *entry;
 
 	json_object_foreach (json_object_get(other, "tokens"), hash, entry) {
-		const json_t *known = json_object_get(table->tokens, hash);
+		json_t *known = json_object_get(table->tokens, hash);
 
-		if (strlen(hash) == JOIN_HASH_TEXT - 1 && token_is_kept(table, entry, &scope) &&
-		    (!known ||
-		     (scope.is_revoked && !json_is_true(json_object_get(known, "revoked")))))
+		if (strlen(hash) != JOIN_HASH_TEXT - 1 || !token_is_kept(table, entry, &scope))
+			continue;
+		if (!known && token_fits(table, entry))
 			has_changed |= json_object_set(table->tokens, hash, entry) == 0;
+		else if (known && scope.is_revoked &&
+			 !json_is_true(json_object_get(known, "revoked")))
+			has_changed |= json_object_set_new(known, "revoked", json_true()) == 0;
 	}
 	return has_changed;
 }

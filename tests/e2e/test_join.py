@@ -122,6 +122,8 @@ def test_repeating_join_changes_nothing_and_needs_no_gtm(site):
     files = [site.folder / "127.1.0.1.d" / name for name in ("edge.yaml", "identity/member.crt")]
     before = [file.read_bytes() for file in files]
     assert "eu-west-1 is already a member" in site.join("eu-west-1", "127.1.0.1", site.token(), gtm="127.0.53.9")
+    assert "is already a member" in run_tool("meridianctl", "join", "gone.invalid", "--token", site.token(), "--no-start",
+                                             "--directory", site.folder / "127.1.0.1.d")
     assert "gtm-1 is already a member" in site.join("gtm-1", GTM_1, f"@{site.ca}/bootstrap.token")
     assert "has joined as eu-west-1 in eu-west" in site.join("renamed", "127.1.0.1", site.token(), status=FAILED)
     run_tool("meridianctl", "cluster", "init", site.folder / "other")
@@ -159,7 +161,9 @@ def test_a_host_behind_nat_advertises_its_public_address_and_can_enrol_again(sit
     assert (local["cluster"]["listen"], local["cluster"]["advertise"]) == ("127.1.0.7:7946", "192.0.2.7:7946")
     assert sorted(local["cluster"]["join"]) == [f"{GTM_1}:7946", f"{GTM_2}:7946"]
     (directory / "identity/member.crt").unlink()
-    assert "nat has joined" in site.join("nat", "192.0.2.7", token)
+    assert "has joined as nat in eu-west" in site.join("other", "192.0.2.7", token, status=FAILED)
+    assert "nat has joined again" in run_tool("meridianctl", "join", GTM_1, "--token", token, "--directory", directory,
+                                              "--no-start")
     assert (directory / "identity/member.crt").exists()
 
 
@@ -217,6 +221,28 @@ def test_the_token_is_not_sent_to_another_cluster(site, tmp_path):
     assert "another cluster" in site.refusal(token, gtm=address)
     assert not gtm.says("cluster.enrolled")
     gtm.shut_down()
+
+
+def test_the_first_gtm_keeps_newer_keys_when_it_joins_again_unless_it_is_evicted(tmp_path):
+    other, address = Site(tmp_path), "127.0.54.2"
+    other.origin.stop()
+    token, identity = (other.ca / "bootstrap.token").read_text().strip(), tmp_path / f"{address}.d/identity"
+    gtm = other.add("gtm-1", address, token, gtm=address)
+    other.ctl("keyring", "install", at=address)
+    gtm.shut_down()
+    run_tool("meridianctl", "cluster", "issuer", other.ca, "--replace")
+    shutil.copy(other.ca / "issuer.key", identity)
+    keys = {name: (identity / name).read_bytes() for name in ("cluster.keys", "issuer.key")}
+    assert keys["cluster.keys"] != (other.ca / "cluster.keys").read_bytes()
+    (identity / "member.crt").unlink()
+    assert "has joined again" in other.join("gtm-1", address, token, gtm=address)
+    assert {name: (identity / name).read_bytes() for name in keys} == keys
+
+    gtm.start()
+    other.ctl("cluster", "evict", other.ca, "gtm-1", at=address)
+    until((identity / "evictions").exists, "the GTM has saved the list")
+    gtm.shut_down()
+    assert "was evicted" in other.join("gtm-1", address, token, gtm=address, status=FORBIDDEN)
 
 
 def test_the_first_gtm_finds_the_cluster_again_without_seeds(site):
