@@ -65,6 +65,7 @@ static const struct digest_rule {
 	{ "guards.jwt.keys",                  FILE_BYTES | WATCHED | SECRET, NULL },
 	{ "guards.signed_url.keys",           FILE_BYTES | WATCHED | SECRET, NULL },
 	{ "guards.waf.rules",                 FILE_BYTES, NULL },
+	{ "guards.waf.crs_setup",             FILE_BYTES, NULL },
 	{ "guards.waf.settings",              FILE_BYTES, NULL },
 	{ "guards.waf.audit_log",             PER_HOST, NULL },
 	{ "maps",                             ANY_ORDER, NULL },
@@ -178,14 +179,22 @@ static size_t leading_word_len(const char *text, const char *word)
 	return strncmp(text, word, len) == 0 && !isalnum((unsigned char)text[len]) ? len : 0;
 }
 
+/* A file that all regions share may name one of them in a host name, such as eu-west.example.com.
+ */
+static bool continues_host_name(const char *text)
+{
+	return (text[0] == '.' || text[0] == '-') && isalnum((unsigned char)text[1]);
+}
+
 /* The length of the member's name, region or address if `text` starts with it, else 0. */
 static size_t own_word_len(const struct node_conf *node, const char *text)
 {
 	size_t len = leading_word_len(text, node->name);
 	char ip[IP_TEXT_MAX];
 
-	if (!len && node->region)
-		len = leading_word_len(text, node->region);
+	if (!len && node->region && leading_word_len(text, node->region) &&
+	    !continues_host_name(text + strlen(node->region)))
+		len = strlen(node->region);
 	for (size_t i = 0; !len && i < node->n_addresses; i++)
 		len = leading_word_len(text, addr_ip_text(&node->addresses[i], ip));
 	return len;

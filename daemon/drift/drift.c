@@ -100,7 +100,8 @@ static int collect_zone_summaries(struct drift *drift, const struct conf *conf)
 	int r = 0;
 
 	arena_reset(&drift->names);
-	drift->zones = arena_take(&drift->names, (n + settings->n_ignore) * sizeof(*drift->zones));
+	drift->zones =
+		arena_take(&drift->names, (n + settings->n_ignore + 1) * sizeof(*drift->zones));
 	if (!drift->zones)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; i < n; i++) {
@@ -137,7 +138,7 @@ static int refresh_drift_inputs(struct drift *drift)
 		config_digest_fini(&drift->digest);
 		r = config_digest_init(&drift->digest, conf, env->hooks->root_section, env->role);
 	}
-	if (r == 0 && drift->digest.n_zones > 0)
+	if (r == 0 && env->role == ROLE_GTM)
 		r = collect_zone_summaries(drift, conf);
 	drift->generation = generation;
 	drift->zones_version = version;

@@ -90,6 +90,15 @@ def test_per_host_values_are_not_drift(site):
     assert site.metric("gtm-1", "meridian_cluster_drifted_members") == 0
 
 
+def test_a_shared_header_that_names_one_region_is_not_drift(site, change):
+    before = {name: members(site)[name]["config_hash"] for name in EDGES}
+    for name in EDGES:
+        change(name, lambda config: config["services"][0]["response_headers"]["set"].update(
+            Link="<https://eu-west.example.com/>; rel=preconnect"))
+    until(lambda: all(members(site)[name]["config_hash"] != before[name] for name in EDGES), "all have published")
+    expect(site)
+
+
 def test_a_route_of_a_regions_only_edge(site, change):
     def restyle(config):
         config["timeouts"].update(drain="10000ms", client_body="1m")
