@@ -73,6 +73,24 @@ void conf_confine_begin(struct conf *conf)
 	conf->no_memory |= !conf->used_files;
 }
 
+/* The pattern may reach the file's directory through `.`, `..` or a symbolic link. */
+static bool pattern_matches_real_path(const char *pattern, const char *real)
+{
+	const char *name_pattern = basename(pattern), *name = basename(real);
+	bool is_match = fnmatch(pattern, real, FNM_PATHNAME) == 0;
+	char dir[PATH_MAX], resolved[PATH_MAX];
+	glob_t dirs = { 0 };
+
+	snprintf(dir, sizeof(dir), "%.*s", (int)(name_pattern - pattern), pattern);
+	if (fnmatch(name_pattern, name, 0) == 0)
+		(void)glob(dir, 0, NULL, &dirs);
+	for (size_t i = 0; i < dirs.gl_pathc; i++)
+		is_match |= realpath(dirs.gl_pathv[i], resolved) &&
+			    conf_path_below(real, resolved) == name;
+	globfree(&dirs);
+	return is_match;
+}
+
 /* A directory that contains a protected path would expose it, for example as a document root. */
 static bool is_protected_path(const struct conf *conf, const char *real)
 {
@@ -81,7 +99,7 @@ static bool is_protected_path(const struct conf *conf, const char *real)
 			return true;
 	}
 	for (const struct conf_include *item = conf->local_includes; item; item = item->next) {
-		if (fnmatch(item->pattern, real, FNM_PATHNAME) == 0)
+		if (pattern_matches_real_path(item->pattern, real))
 			return true;
 	}
 	return false;

@@ -173,6 +173,10 @@ static int read_and_compare(const struct reload *reload, struct reload_attempt *
 	if (r == 0 && attempt->is_revision && !conf_is_managed(attempt->conf))
 		conf_error(attempt->conf, conf_root(attempt->conf),
 			   "the file has no `rollout` section, so this member takes no revisions");
+	if (r == 0 && conf_is_idle(attempt->conf) && !conf_is_managed(reload->first))
+		conf_error(attempt->conf, conf_root(attempt->conf),
+			   "the member would serve nothing, because a new `rollout` section takes "
+			   "effect only at a restart: restart it, or keep its listeners");
 	if (r < 0 || conf_n_errors(attempt->conf))
 		return err_pass(r);
 	attempt->tree = conf_to_json(attempt->conf, reload->salt);

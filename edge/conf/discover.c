@@ -152,10 +152,11 @@ static void kubernetes_check(struct conf *conf, const struct kubernetes_conf *ku
 	kubernetes_name_check(conf, &kubernetes->service);
 	kubernetes_name_check(conf, &kubernetes->name_space);
 	registry_url_check(conf, &kubernetes->server);
-	if (kubernetes->server && !kubernetes->token_file &&
-	    conf_is_from_bundle(conf, &kubernetes->server))
+	if (kubernetes->server && conf_is_from_bundle(conf, &kubernetes->server) &&
+	    !(kubernetes->token_file && conf_is_from_bundle(conf, &kubernetes->token_file)))
 		conf_error(conf, &kubernetes->server,
-			   "in a bundle, `server` needs `token_file`, because it would otherwise "
+			   "in a bundle, `server` needs `token_file` in the bundle too, because it "
+			   "would otherwise "
 			   "receive the pod's service account token");
 	if (kubernetes->service && strchr(kubernetes->service, '.'))
 		conf_warn(

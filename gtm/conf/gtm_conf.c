@@ -452,7 +452,9 @@ static void confine_secondary_files(struct conf *conf, const struct gtm_dns_conf
 	for (size_t i = 0; i < dns->n_zones; i++) {
 		const char **file = &dns->zones[i].file;
 
-		if (!dns->zones[i].n_primaries || !*file || !conf_is_from_bundle(conf, file))
+		if (!dns->zones[i].n_primaries || !*file ||
+		    (!conf_is_from_bundle(conf, file) &&
+		     !conf_is_from_bundle(conf, dns->zones[i].primaries)))
 			continue;
 		const char *refusal = conf_confine_path(conf, *file, CONF_ACCESS_WRITE);
 

@@ -172,6 +172,19 @@ def test_a_bundle_stays_within_its_zone_files(managed):
     for keys in ({"primaries": ["127.0.0.1:1"]}, {"dnssec": {"keys": "zones", "policy": "csk"}}):
         write(managed.revision / "nodes/gtm-1/gtm.yaml", {"dns": {"zones": [{"name": ZONE_NAME, **keys}]}})
         assert "is written by the daemon" in managed.check(managed.gtm)
+    write(managed.revision / "nodes/gtm-1/gtm.yaml", {"dns": {"zones": [{"name": ZONE_NAME, "primaries": ["127.0.0.1:1"]}]}})
+    managed.gtm.config["dns"] = {"zones": [{"name": ZONE_NAME, "file": str(managed.cluster.folder / "zone")}]}
+    managed.gtm.write_config()
+    assert "is outside" in managed.check(managed.gtm)
+
+
+def test_a_reload_does_not_make_a_member_idle_by_adding_rollout(managed):
+    edge, managed_file = managed.edge, managed.edge.path.read_text()
+    write(edge.path, {**{key: edge.config[key] for key in LOCAL_KEYS}, **managed.shared["edge"]})
+    edge.start()
+    write(edge.path, managed_file)
+    assert "takes effect only at a restart" in config_tool(edge, "apply", status=78)
+    assert not refuses(managed.cluster.http("eu-west-1"))
 
 
 def test_a_bundle_cannot_reach_the_host_through_an_edge(managed):

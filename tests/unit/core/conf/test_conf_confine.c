@@ -71,6 +71,16 @@ static void includes_are_confined_and_stay_part_of_the_bundle(void **state)
 	expect_error("a bundle cannot set `cluster`");
 }
 
+static void a_local_include_is_protected_however_it_is_spelt(void **state)
+{
+	(void)state;
+	put("host/conf.d/README", "");
+	put("rev/edge.yaml", "services: [{name: a, log: @/host/conf.d/x.yaml}]\n");
+	load(LAYERED_LOCAL
+	     "include: ./host/../host/conf.d/*.yaml\nrollout: {directories: [@/host]}\n");
+	expect_error("can never name");
+}
+
 static void used_files_are_listed_once(void **state)
 {
 	CLEANUP(buf_fini) struct buf used;
@@ -94,6 +104,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		STAGED_TEST(paths_are_confined),
 		STAGED_TEST(includes_are_confined_and_stay_part_of_the_bundle),
+		STAGED_TEST(a_local_include_is_protected_however_it_is_spelt),
 		STAGED_TEST(used_files_are_listed_once),
 	};
 
