@@ -60,8 +60,8 @@ static const struct rollout_form {
 	/* Where a verb has two forms, is_second_form() chooses. */
 	{ "plan",    "plan without --out", 1, " canary parent ", rollout_change_plan },
 	{ "plan",    "plan",               1, " out message stage-wait canary parent force ", rollout_change_plan },
-	{ "apply",   "apply",              1, " wait message stage-wait canary parent force reset-pointer ", rollout_change_apply_dir },
-	{ "apply",   "apply with a saved plan, which is already signed", 1, " wait reset-pointer ", rollout_change_apply_file },
+	{ "apply",   "apply",              1, " wait message stage-wait canary parent force etcd reset-pointer ", rollout_change_apply_dir },
+	{ "apply",   "apply with a saved plan, which is already signed", 1, " wait etcd reset-pointer ", rollout_change_apply_file },
 	{ "undo",    "undo",               0, " to wait etcd reset-pointer ", rollout_change_undo },
 	{ "status",  "status",             0, "", show_rollout_status },
 	{ "history", "history",            0, "", show_rollout_history },
@@ -191,13 +191,13 @@ const struct command command_rollout = {
 		  "Shows how DIR differs from the cluster's revision, and has every live member check "
 		  "it. Nothing changes. Exits with 78 if the configuration is invalid. With --out, it "
 		  "takes the options --message, --stage-wait, --canary, --parent and --force of apply." },
-		{ "apply DIR [--wait] [--message TEXT] [--stage-wait DURATION] [--canary MEMBER] [--parent N] [--force] [--reset-pointer]",
+		{ "apply DIR [--wait] [--message TEXT] [--stage-wait DURATION] [--canary MEMBER] [--parent N] [--force] [--etcd URL] [--reset-pointer]",
 		  "Has every live member check DIR, and then rolls it out to one edge, its region, all "
 		  "edges, and one GTM at a time. If errors or health get worse, the cluster rolls back. "
 		  "Exits with 78, and changes nothing, if the configuration is invalid. The cluster runs "
 		  "the rollout, so killing meridianctl does not stop it; undo does. Hidden files, *~ and "
 		  "README* are left out." },
-		{ "apply FILE [--wait] [--reset-pointer]",
+		{ "apply FILE [--wait] [--etcd URL] [--reset-pointer]",
 		  "Rolls out a plan that --out saved. It is refused after 7 days, or if another revision "
 		  "has been submitted since." },
 		{ "undo [--to N] [--wait] [--etcd URL] [--reset-pointer]",
@@ -233,8 +233,8 @@ const struct command command_rollout = {
 		{ "--to N",
 		  "Restores the files of revision N. Members keep those of the last 10 revisions." },
 		{ "--etcd URL",
-		  "Uses this etcd endpoint in place of those in the current revision's rollout.yaml. With "
-		  "off, the undo bypasses etcd, and is not protected against other writers." },
+		  "Uses this etcd endpoint in place of those in rollout.yaml. With "
+		  "off, the command bypasses etcd, and is not protected against other writers." },
 		{ "--reset-pointer",
 		  "Replaces a pointer in etcd that names a revision unknown to the cluster, as a killed "
 		  "writer leaves it. Do not use it during a partition." }),

@@ -117,6 +117,8 @@ def test_nothing_changes_without_etcd(cluster, etcd):
         assert cluster.rollouts()["latest"]["id"] == latest
         cluster.rollout("undo", "--etcd", "off", "--wait")
         assert cluster.rollouts()["head"]["id"] != latest
+        cluster.apply("--etcd", "off")
+        assert cluster.versions() == {"no etcd"}
     finally:
         etcd.start()
 
