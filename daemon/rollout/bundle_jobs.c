@@ -64,6 +64,17 @@ static bool bundle_path_is_used(struct span used_files, const char *path)
 	return false;
 }
 
+/* `used_files` lists only the new revision's files, but a pattern may have matched a removed one.
+ */
+static bool has_removed_file(const struct bundle *before, const struct bundle *after)
+{
+	for (size_t i = 0; i < before->n_files; i++) {
+		if (!bundle_find(after, before->files[i].path))
+			return true;
+	}
+	return false;
+}
+
 /* Whether `one` has a used file that `other` lacks, or has with other content. */
 static bool has_other_used_file(const struct bundle *one, const struct bundle *other,
 				struct span used_files)
@@ -101,7 +112,7 @@ static void run_bundle_compare(struct job *base)
 
 	job->differs = !has_before || !has_after ||
 		       has_other_used_file(&after, &before, used_files) ||
-		       has_other_used_file(&before, &after, used_files);
+		       has_removed_file(&before, &after);
 }
 
 void bundle_job_compare(struct rollout *rollout, const struct bundle_id *before,

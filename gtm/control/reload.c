@@ -35,7 +35,7 @@ static void gtm_reload_run(struct job *base)
 		.gtm = before->gtm,
 		.zones = reload->zones_before,
 		.ending = &reload->control->is_stopping,
-		.has_geography = before->steering.geo != NULL,
+		.has_geography = before->steering.geo != NULL && !reload->is_provisional,
 		.is_provisional = reload->is_provisional,
 		.secondaries = &before->transfers.out,
 		.ret_included = &reload->included,
@@ -75,7 +75,7 @@ static int gtm_apply_config(struct gtm_control *control, struct gtm_config *conf
 		gtm_config_unref(config);
 		return err_pass(r);
 	}
-	notifier_update(control->notifier, config, old);
+	notifier_update(control->notifier, config, control->is_provisional ? config : old);
 	gtm_zones_watch(control);
 	gtm_config_retire(old);
 	gtm_config_unref(old);

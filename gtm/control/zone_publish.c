@@ -56,7 +56,7 @@ static void on_zones_changed(struct zone_set *zones, void *arg)
 	if (r < 0)
 		LOG_ERROR("zone.change", kv_err(r),
 			  kv_str("then", "the previous zone versions stay in use"));
-	else
+	else if (!control->is_provisional)
 		notify_changed_zones(control, zone_set_of(old));
 	gtm_save_signed_zones(control); /* a KSK may have rolled over */
 	snapshot_unref(old);

@@ -1,8 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Rollouts when members are down, processes are killed or the cluster is partitioned, and in a large region."""
 import json
+import re
+import select
 import signal
 import socket
+import time
 
 import dns.message
 import dns.query
@@ -209,6 +212,51 @@ def test_signing_a_zone_can_be_rolled_back_until_the_rollout_is_complete(empty_c
     until(lambda: ZONE_NAME in (gtm.folder / "state/signed-zones").read_text(), "the GTM records the signed zone")
     assert "was signed and would become unsigned" in cluster.rollout("undo", "--wait", status=78)
     assert is_signed()
+
+
+def test_secondaries_are_notified_only_of_a_complete_rollout(empty_cluster):
+    def notified_serial() -> int:
+        """Acknowledges the next NOTIFY, and returns the serial that a secondary would then see."""
+        notify, _, gtm = dns.query.receive_udp(secondary, expiration=time.time() + 60)
+        secondary.sendto(dns.message.make_response(notify).to_wire(), gtm)
+        return serial()
+
+    def serial() -> int:
+        return int(dig(cluster.dns("gtm-1"), ZONE_NAME, "SOA").text.split("SOA\t")[-1].split()[2])
+
+    cluster = empty_cluster
+    cluster.add_region("eu-west", 1)
+    cluster.add_gtm("gtm-1")
+    with socket.socket(type=socket.SOCK_DGRAM) as secondary:
+        secondary.bind(("127.0.0.1", 0))
+        secondary.setblocking(False)
+        cluster.files["gtm.yaml"]["dns"]["zones"][0]["secondaries"] = ["%s:%d" % secondary.getsockname()]
+        cluster.deploy()
+        first = notified_serial()
+        cluster.rollouts()  # the GTM has read the acknowledgement, so it repeats the NOTIFY no more
+        while select.select([secondary], [], [], 0)[0]:
+            secondary.recv(512)
+        zone = cluster.files["zones/main.zone"]
+        cluster.files["zones/main.zone"] = re.sub(rf"(SOA\s+\S+\s+\S+[\s(]+){first}", rf"\g<1>{first + 1}", zone)
+        cluster.rollout("apply", cluster.write_directory(), "--stage-wait", "1h")
+        until(lambda: serial() == first + 1, "the GTM tries the revision", 60)
+        cluster.rollouts()
+        assert not select.select([secondary], [], [], 0)[0]
+        cluster.rollout("undo", "--wait")
+        until(lambda: serial() == first, "the GTM has rolled back", 60)
+        cluster.apply()
+        until(lambda: notified_serial() == first + 1, "the complete rollout is notified", 60)
+
+
+def test_removing_a_file_that_a_pattern_matched_gets_a_stage(empty_cluster):
+    cluster = empty_cluster
+    cluster.add_region("eu-west", 1)
+    cluster.add_gtm("gtm-1")
+    cluster.files["edge.yaml"]["guards"] = [{"name": "waf", "waf": {"core_rules": False, "rules": ["waf/*.conf"]}}]
+    cluster.files |= {f"waf/{n}.conf": f'SecRule ARGS "@contains plum{n}" "id:{n},deny"\n' for n in (1, 2)}
+    cluster.deploy()
+    del cluster.files["waf/2.conf"]
+    assert f"canary {WEST}" in cluster.apply()
 
 
 def test_a_canary_that_crashes_stops_the_rollout(cluster):
