@@ -28,9 +28,24 @@ static void proc_dir_drop(DIR **dir)
 		closedir(*dir);
 }
 
+/* The kernel prints an address as 32-bit words in host byte order. */
+static bool proc_net_ip_conflicts(const char *hex, size_t len, const struct addr *wanted)
+{
+	uint32_t words[4] = { 0 };
+	size_t n = len == 8 ? 1 : ARRAY_LEN(words);
+	char word[9] = "";
+
+	for (size_t i = 0; i < MIN(n, len / 8); i++)
+		words[i] = (uint32_t)strtoul(memcpy(word, hex + 8 * i, 8), NULL, 16);
+	const struct addr bound = addr_from_ip(span_of(words, n * sizeof(*words)), 0);
+	return addr_is_any(&bound) || addr_is_any(wanted) ||
+	       span_eq(addr_ip(&bound), addr_ip(wanted));
+}
+
 /* A line is `sl local:port remote:port state tx:rx tr:when retrans uid timeout inode …`, in hex
- * except for uid, timeout and inode. Returns false for another port or a non-listening socket. */
-static bool proc_net_line_matches(char *line, unsigned port, bool is_stream,
+ * except for uid, timeout and inode. Returns false for another address or a non-listening socket.
+ */
+static bool proc_net_line_matches(char *line, const struct addr *addr, bool is_stream,
 				  unsigned long *ret_inode)
 {
 	char *words[10], *rest = line, *word;
@@ -42,7 +57,8 @@ static bool proc_net_line_matches(char *line, unsigned port, bool is_stream,
 	if (n < ARRAY_LEN(words))
 		return false;
 	const char *colon = strchr(words[1], ':');
-	if (!colon || strtoul(colon + 1, NULL, 16) != port)
+	if (!colon || strtoul(colon + 1, NULL, 16) != addr_port(addr) ||
+	    !proc_net_ip_conflicts(words[1], (size_t)(colon - words[1]), addr))
 		return false;
 	if (is_stream && strtoul(words[3], NULL, 16) != TCP_LISTENING)
 		return false;
@@ -50,7 +66,7 @@ static bool proc_net_line_matches(char *line, unsigned port, bool is_stream,
 	return *ret_inode != 0;
 }
 
-static bool proc_net_find_inode(const char *path, unsigned port, bool is_stream,
+static bool proc_net_find_inode(const char *path, const struct addr *addr, bool is_stream,
 				unsigned long *ret_inode)
 {
 	char line[512];
@@ -59,7 +75,7 @@ static bool proc_net_find_inode(const char *path, unsigned port, bool is_stream,
 	if (!file)
 		return false;
 	for (unsigned i = 0; i < MAX_TABLE_LINES && fgets(line, sizeof(line), file); i++)
-		if (proc_net_line_matches(line, port, is_stream, ret_inode))
+		if (proc_net_line_matches(line, addr, is_stream, ret_inode))
 			return true;
 	return false;
 }
@@ -143,7 +159,7 @@ bool port_owner_find(const struct addr *addr, enum sock_type type, struct port_o
 	if (addr->any.sa_family == AF_UNIX)
 		return is_stream && port_owner_of_unix(addr, ret_owner);
 	for (size_t i = 0; i < 2; i++)
-		if (proc_net_find_inode(tables[type][i], addr_port(addr), is_stream, &inode) &&
+		if (proc_net_find_inode(tables[type][i], addr, is_stream, &inode) &&
 		    port_owner_by_inode(inode, ret_owner))
 			return true;
 	return false;

@@ -34,6 +34,10 @@ static void holder_of_a_port_is_found(void **state)
 		assert_true(port_owner_find(&addr, (enum sock_type)type, &holder));
 		assert_int_equal(holder.pid, getpid());
 		assert_true(strncmp(holder.name, "unit.core.lis", 13) == 0);
+		struct addr other = addr_from_ip(SPAN_LIT("\x7f\0\0\2"), addr_port(&addr));
+		assert_false(port_owner_find(&other, (enum sock_type)type, &holder));
+		other = addr_from_ip(SPAN_LIT("\0\0\0\0"), addr_port(&addr));
+		assert_true(port_owner_find(&other, (enum sock_type)type, &holder));
 		close(fd);
 		assert_false(port_owner_find(&addr, (enum sock_type)type, &holder));
 	}
