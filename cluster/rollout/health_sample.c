@@ -14,9 +14,10 @@ enum { ROWS_STEP = 16, NAME_HASH_BYTES = 10 /* "~", 8 digits and the NUL */ };
 #define MAX_COUNT (INT64_C(1) << 53)
 
 static const char *const kind_names[N_HEALTH_ROW_KINDS] = {
-	[ROW_SERVICE] = "service",   [ROW_POOL] = "pool", [ROW_ZONE] = "zone",
-	[ROW_STEERED_NAME] = "name", [ROW_PORT] = "port", [ROW_HTTP] = "http",
-	[ROW_TLS] = "tls",           [ROW_TCP] = "tcp",   [ROW_DNS] = "dns",
+	[ROW_SERVICE] = "service",   [ROW_POOL] = "pool",     [ROW_ZONE] = "zone",
+	[ROW_STEERED_NAME] = "name", [ROW_REGION] = "region", [ROW_PORT] = "port",
+	[ROW_HTTP] = "http",         [ROW_TLS] = "tls",       [ROW_TCP] = "tcp",
+	[ROW_DNS] = "dns",
 };
 
 void health_sample_fini(struct health_sample *sample)

@@ -21,6 +21,7 @@ enum health_row_kind {
 	ROW_POOL,
 	ROW_ZONE, /* answers, by enum dns_failure */
 	ROW_STEERED_NAME,
+	ROW_REGION, /* as a GTM sees it */
 	ROW_PORT,
 	/* These have no name. */
 	ROW_HTTP, /* all responses; its failures are only those that no service's row has */

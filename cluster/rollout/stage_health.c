@@ -36,6 +36,7 @@ static const struct row_words row_words[N_HEALTH_ROW_KINDS] = {
 	[ROW_POOL]         = { .noun = "pool" },
 	[ROW_ZONE]         = { "zone", "answered", "queries", DNS_CLASSES, 1 << FAILED_SERVFAIL },
 	[ROW_STEERED_NAME] = { .noun = "steered name" },
+	[ROW_REGION]       = { .noun = "region" },
 	[ROW_PORT]         = { .noun = "port" },
 	[ROW_HTTP]         = { NULL, "answered", "requests", HTTP_CLASSES, 1 << FAILED_5XX | 1 << FAILED_RESCUED },
 	[ROW_TLS]          = { NULL, "failed", "TLS handshakes", { "" }, 0 },

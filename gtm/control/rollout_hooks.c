@@ -47,6 +47,28 @@ static void sample_name_health(const struct gtm_worker_config *data, struct heal
 			      steered_name_health(table, &table->rows[i]));
 }
 
+/* A region is down if it is down for every steered name that may use it. A drain is intended. */
+static void sample_region_health(const struct steer_table *table, struct health_sample *sample)
+{
+	const struct steer_conf *conf = table->conf;
+	enum health_state states[STEER_MAX_REGIONS] = { HEALTH_UNKNOWN };
+
+	for (size_t i = 0; i < conf->n_names; i++) {
+		for (size_t k = 0; k < conf->names[i].n_regions; k++) {
+			size_t region = conf->names[i].regions[k];
+			const struct site_status *site = &table->rows[i].statuses[region];
+
+			if (states[region] != HEALTH_UP)
+				states[region] =
+					site->is_up || site->is_out ? HEALTH_UP : HEALTH_DOWN;
+		}
+	}
+	for (size_t i = 0; i < conf->n_regions; i++) {
+		if (states[i] != HEALTH_UNKNOWN)
+			add_state_row(sample, ROW_REGION, conf->regions[i].name, states[i]);
+	}
+}
+
 struct zone_counter {
 	const char *metric;
 	int failure; /* enum dns_failure; -1: it counts all answers */
@@ -92,6 +114,7 @@ static void gtm_sample_health(void *arg, struct health_sample *sample)
 	for (size_t i = 0; i < dns->tls.n_listen; i++)
 		health_sample_add_port(sample, addr_port(&dns->tls.listen[i]));
 	sample_name_health(control->data, sample);
+	sample_region_health(control->data->steer, sample);
 	for (size_t i = 0; i < ARRAY_LEN(counters); i++)
 		metric_read_each(counters[i].metric, NULL, add_zone_count, &counters[i]);
 }

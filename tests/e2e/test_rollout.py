@@ -174,6 +174,14 @@ def test_a_zone_that_breaks_answers_is_rolled_back_at_the_first_gtm(cluster):
     assert all(dig(cluster.dns(gtm), f"mail.{ZONE_NAME}").addresses == ["192.0.2.25"] for gtm in GTMS)
 
 
+def test_a_change_that_takes_a_region_out_of_dns_is_rolled_back(cluster):
+    cluster.set_version(cluster.versions().pop())
+    region = next(region for region in cluster.files["gtm.yaml"]["regions"] if region["name"] == "us-east")
+    region["addresses"] = ["192.0.2.0/24"]
+    assert "reports region us-east as down" in cluster.apply("--stage-wait", "30s", status=ROLLED_BACK)
+    cluster.settle()
+
+
 # ---- a valid change ----
 
 def test_a_valid_rollout_goes_in_stages_and_loses_no_request(cluster):
