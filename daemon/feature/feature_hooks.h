@@ -18,11 +18,11 @@ struct feature_hooks {
 	/* Keeps the member out of DNS until it runs the cluster's revision. The first call comes
 	 * before the member joins the cluster. */
 	void (*set_catching_up)(void *arg, bool is_catching_up);
-	const struct conf_section *root_section; /* of the configuration file */
-	/* Only a GTM has the rest. A provisional configuration is not the last good revision, so it
+	/* A provisional configuration is not the last good revision, so it
 	 * must leave no state behind that would prevent a return to that revision. */
 	void (*set_provisional)(void *arg, bool is_provisional);
-	/* The version changes with every change of a zone between reloads. */
+	const struct conf_section *root_section; /* of the configuration file */
+	/* Only a GTM has these. The version changes with every change of a zone between reloads. */
 	uint64_t (*zones_version)(void *arg);
 	/* Fills in all but `name` and `steering` for dns.zones[i]. `ret_name` has 256 bytes. */
 	void (*describe_zone)(void *arg, size_t i, struct zone_summary *summary, char *ret_name);

@@ -212,10 +212,7 @@ static void start_local_reload(struct rollout *rollout, const struct revision *s
 
 static void mark_provisional(const struct rollout *rollout, bool is_provisional)
 {
-	const struct feature_env *env = rollout->env;
-
-	if (env->hooks->set_provisional)
-		env->hooks->set_provisional(env->arg, is_provisional);
+	rollout->env->hooks->set_provisional(rollout->env->arg, is_provisional);
 }
 
 /* True if the member already runs the revision's bundle. */

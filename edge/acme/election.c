@@ -130,6 +130,8 @@ static int queue_position(const struct acme_manager *mgr, const struct acme_cert
 	const struct member_id self = view ? view->self : (struct member_id){ 0 };
 	const struct acme_status *own = &cert->state.status;
 
+	if (mgr->setup.is_provisional && *mgr->setup.is_provisional)
+		return -1;
 	if (manager_is_local(mgr) || peers.now_s < manager_next_order_at_s(mgr, cert))
 		return -1;
 	int position = acme_peers_position(&peers, &self, own);

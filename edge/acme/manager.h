@@ -19,6 +19,8 @@ struct acme_manager_setup { /* borrowed for the manager's lifetime */
 	struct cluster *cluster;  /* NULL: a standalone edge */
 	struct view *const *view; /* points to the daemon's view, which may be NULL */
 	struct rpc *calls;
+	/* While true, no order starts: other members may lack the configuration to answer it. */
+	const bool *is_provisional;  /* may be NULL */
 	void (*on_files)(void *arg); /* a certificate file has changed */
 	void (*on_tokens)(struct snapshot *tokens,
 			  void *arg); /* edge/acme/http01_tokens.h; borrowed */

@@ -32,6 +32,7 @@ int edge_acme_start(struct edge_control *control)
 		.cluster = control->daemon.cluster,
 		.view = &control->daemon.view,
 		.calls = control->daemon.rpc,
+		.is_provisional = &control->is_provisional,
 		.on_files = on_acme_files,
 		.on_tokens = on_acme_tokens,
 		.arg = control,

@@ -86,6 +86,7 @@ struct edge_control {
 	struct stapler *stapler; /* NULL: out of memory */
 	struct cert_expiry *expiries;
 	struct acme_manager *acme; /* NULL before serving, and after a binary upgrade */
+	bool is_provisional;       /* a rollout of `config` is not complete */
 };
 
 enum edge_control_metric {

@@ -188,8 +188,14 @@ static void edge_set_catching_up(void *arg, bool is_catching_up)
 		       is_catching_up);
 }
 
+static void edge_set_provisional(void *arg, bool is_provisional)
+{
+	OBJ_CAST(struct edge_control, arg, CONTROL_KIND)->is_provisional = is_provisional;
+}
+
 const struct feature_hooks edge_feature_hooks = {
 	.sample_health = edge_sample_health,
 	.set_catching_up = edge_set_catching_up,
+	.set_provisional = edge_set_provisional,
 	.root_section = &edge_section,
 };

@@ -259,6 +259,20 @@ def test_removing_a_file_that_a_pattern_matched_gets_a_stage(empty_cluster):
     assert f"canary {WEST}" in cluster.apply()
 
 
+def test_a_certificate_is_ordered_only_when_every_member_can_answer_its_challenge(cluster):
+    def time_of(words: str, programs) -> str:
+        lines = [line for program in programs for line in program.log().splitlines() if words in line]
+        return min((line.split()[0] for line in lines), default="")
+
+    edge = cluster.files["edge.yaml"]
+    edge["acme"] = {"directory": f"https://127.0.0.1:{free_port()}/dir", "agree_to_terms": True, "settle": "1s",
+                    "certificates": [{"name": "www", "hosts": [f"www.{ZONE_NAME}"]}]}
+    edge["listeners"][1]["tls"]["certificates"].append({"acme": "www"})
+    cluster.apply("--stage-wait", "4s")
+    ordered_at = until(lambda: time_of("acme.ordering", cluster.edges.values()), "an edge orders", 90)
+    assert all(ordered_at > time_of("rollout.loaded revision=2", [edge]) > "" for edge in cluster.edges.values())
+
+
 def test_a_canary_that_crashes_stops_the_rollout(cluster):
     with start_trial(cluster, "1h") as process:
         process.kill()
