@@ -196,6 +196,25 @@ static int enrol_as_user(struct join *join, const struct passwd *user)
 	return status;
 }
 
+/* UDP gossip needs the cluster's address family, whatever address the edge publishes in DNS. */
+static int match_gossip_family(struct join *join, bool has_listen_option)
+{
+	char ip[IP_TEXT_MAX];
+	struct addr seed = { .len = 0 };
+
+	JSON_EACH (item, join->seeds) {
+		if (addr_parse(span_str(json_string_value(item)), &seed) &&
+		    seed.any.sa_family == join->listen.any.sa_family)
+			return COMMAND_OK;
+	}
+	if (!seed.len ||
+	    (!has_listen_option && find_source_address(addr_ip_text(&seed, ip), &join->listen)))
+		return COMMAND_OK;
+	return command_fail(join->ctl, COMMAND_USAGE,
+			    "the cluster gossips over IPv%d; pass such an address with --listen",
+			    seed.any.sa_family == AF_INET ? 4 : 6);
+}
+
 /* A file from an earlier join is kept, because the operator may have edited it. */
 static int install_local_file(struct join *join, const char *program, const struct passwd *user)
 {
@@ -290,6 +309,8 @@ static int set_up_and_start(struct join *join, const struct join_options *option
 	int status = join->has_local_file ? check_same_member(join, options) : COMMAND_OK;
 	if (status == COMMAND_OK && !join->was_member)
 		status = enrol_as_user(join, user);
+	if (status == COMMAND_OK && !join->has_local_file)
+		status = match_gossip_family(join, options->listen != NULL);
 	if (status == COMMAND_OK)
 		status = install_local_file(join, program, user);
 	if (status != COMMAND_OK)

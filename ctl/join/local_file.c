@@ -106,7 +106,8 @@ static void add_cluster_section(const struct join *join, struct buf *out)
 	struct addr seed;
 
 	add_address_line(out, "cluster:\n  listen: ", join->listen, GOSSIP_PORT);
-	if (!addr_ip_eq(&join->listen, &join->address))
+	if (join->listen.any.sa_family == join->address.any.sa_family &&
+	    !addr_ip_eq(&join->listen, &join->address))
 		add_address_line(out, "  advertise: ", join->address, GOSSIP_PORT);
 	buf_add_str(out, json_array_size(join->seeds) ? "  join:\n" : "");
 	JSON_EACH (item, join->seeds) {

@@ -167,6 +167,14 @@ def test_a_host_behind_nat_advertises_its_public_address_and_can_enrol_again(sit
     assert (directory / "identity/member.crt").exists()
 
 
+def test_an_ipv6_edge_gossips_over_the_ipv4_of_its_cluster(site):
+    assert "gossips over IPv4" in site.join("six", "::1", site.token(), "--listen", "::1", status=64)
+    site.join("six", "::1", site.token())
+    local = yaml.safe_load((site.folder / "::1.d/edge.yaml").read_text())
+    assert local["node"]["addresses"] == ["::1"]
+    assert local["cluster"]["listen"].startswith("127.") and "advertise" not in local["cluster"]
+
+
 def test_a_misspelt_region_gets_a_warning(site):
     assert "unknown region 'eu-wset'; did you mean 'eu-west'?" in site.token("edge", "us-east,eu-wset")
     assert "unknown" not in site.token("edge", "us-east,antarctica")
