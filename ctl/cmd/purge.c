@@ -153,14 +153,17 @@ static int select_purge_edge(struct ctl *ctl, const struct purge_args *args)
 
 static void suggest_forget(struct ctl *ctl, const json_t *answer)
 {
+	CLEANUP(buf_fini) struct buf names;
+
+	buf_init(&names, COMMAND_MAX_OUTPUT_BYTES);
 	JSON_EACH (edge, json_object_get(answer, "edges")) {
-		if (flag_at(edge, "confirmed") || !has_text(edge, "state", "dead"))
-			continue;
-		command_warn(ctl,
-			     "if a dead edge will not return, remove it: meridianctl forget %s",
-			     string_at(edge, "name"));
-		return;
+		if (!flag_at(edge, "confirmed") && has_text(edge, "state", "dead"))
+			buf_printf(&names, " %s", string_at(edge, "name"));
 	}
+	if (names.len)
+		command_warn(ctl,
+			     "if a dead edge will not return, remove it: meridianctl forget%.*s",
+			     SPAN_FMT(buf_span(&names)));
 }
 
 static int send_purge(struct ctl *ctl, const struct purge_args *args)

@@ -193,10 +193,16 @@ static int pack_source_files(const struct source_walk *walk, struct buf *out)
 int source_dir_pack(struct ctl *ctl, const char *dir, struct buf *out)
 {
 	struct source_walk walk = { .ctl = ctl, .dir = dir };
+	struct stat st;
 
 	if (!realpath(dir, walk.root))
 		return command_fail(ctl, COMMAND_CONFIG, "cannot read %s: %s", dir,
 				    err_text(-errno));
+	if (stat(walk.root, &st) == 0 && !S_ISDIR(st.st_mode))
+		return command_fail(
+			ctl, COMMAND_CONFIG,
+			"%s is a file; pass the directory that contains edge.yaml and gtm.yaml",
+			dir);
 	buf_init(&walk.paths, COMMAND_MAX_OUTPUT_BYTES);
 	buf_init(&walk.dirs, COMMAND_MAX_OUTPUT_BYTES);
 	int status = list_source_files(&walk);
@@ -222,8 +228,29 @@ static bool overlay_has_member(const char *path, const json_t *members)
 	return false;
 }
 
+static void warn_of_missing_file(struct ctl *ctl, const struct bundle *bundle,
+				 const json_t *members, const char *role)
+{
+	char name[16];
+
+	snprintf(name, sizeof(name), "%s.yaml", role);
+	if (bundle_find(bundle, name))
+		return;
+	JSON_EACH (member, members) {
+		if (flag_at(member, "managed") && strcmp(string_at(member, "role"), role) == 0) {
+			command_warn(ctl,
+				     "warning: the directory has no %s, so members such as %s may "
+				     "serve nothing",
+				     name, string_at(member, "name"));
+			return;
+		}
+	}
+}
+
 void source_dir_check_overlays(struct ctl *ctl, const struct bundle *bundle, const json_t *members)
 {
+	warn_of_missing_file(ctl, bundle, members, "edge");
+	warn_of_missing_file(ctl, bundle, members, "gtm");
 	for (size_t i = 0; i < bundle->n_files; i++) {
 		const char *path = bundle->files[i].path;
 

@@ -10,5 +10,6 @@
 /* Appends the bundle. Hidden files, backups (*~) and README* are left out. Prints any error, and
  * returns enum command_exit. */
 int source_dir_pack(struct ctl *ctl, const char *dir, struct buf *out);
-/* Warns about overlays that apply to none of `members`, a list from GET /rollout. */
+/* Warns about a missing edge.yaml or gtm.yaml, and about overlays that apply to none of `members`,
+ * a list from GET /rollout. */
 void source_dir_check_overlays(struct ctl *ctl, const struct bundle *bundle, const json_t *members);

@@ -58,11 +58,17 @@ def test_bad_command_lines_are_refused(cluster, tmp_path):
     directory = cluster.write_directory()
     assert "neither edge.yaml nor gtm.yaml" in cluster.rollout("plan", tmp_path, status=78)
     assert "not a saved plan" in cluster.rollout("apply", directory / "edge.yaml", status=78)
+    assert "pass the directory" in cluster.rollout("plan", directory / "edge.yaml", status=78)
     assert "does not apply" in cluster.rollout("plan", directory, "--wait", status=64)
     assert "already signed" in cluster.rollout("apply", directory / "edge.yaml", "--force", status=64)
     assert "one line" in cluster.rollout("apply", directory, "-m", "two\nlines", status=64)
     assert "stale parent" in cluster.rollout("apply", directory, "--parent", 999, status=1)
     assert "needs an operator key" in run_tool("meridianctl", "rollout", "undo", "--admin", cluster.admin(EDGE), status=77)
+
+
+def test_plan_warns_of_a_missing_main_file(cluster):
+    del cluster.files["gtm.yaml"]
+    assert "the directory has no gtm.yaml" in cluster.rollout("plan", cluster.write_directory())
 
 
 def test_plan_shows_the_diff_and_each_verdict(cluster):
