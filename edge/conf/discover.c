@@ -156,8 +156,7 @@ static void kubernetes_check(struct conf *conf, const struct kubernetes_conf *ku
 	    !(kubernetes->token_file && conf_is_from_bundle(conf, &kubernetes->token_file)))
 		conf_error(conf, &kubernetes->server,
 			   "in a bundle, `server` needs `token_file` in the bundle too, because it "
-			   "would otherwise "
-			   "receive the pod's service account token");
+			   "would otherwise receive a token that the bundle may not read");
 	if (kubernetes->service && strchr(kubernetes->service, '.'))
 		conf_warn(
 			conf, &kubernetes->service,

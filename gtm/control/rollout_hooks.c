@@ -139,8 +139,8 @@ static void gtm_set_provisional(void *arg, bool is_provisional)
 		return;
 	control->is_provisional = is_provisional;
 	gtm_save_signed_zones(control);
-	if (!is_provisional) /* not earlier, because a secondary does not return to a lower serial
-			      */
+	/* NOTIFY waits until now, because a secondary does not return to a lower serial. */
+	if (!is_provisional)
 		notifier_update(control->notifier, control->config, NULL);
 }
 
