@@ -82,3 +82,7 @@ def pytest_runtest_makereport(item, call):
     if report.failed and cluster:
         for program in cluster.programs:
             report.sections.append((f"log of {program.name}", program.log()[-3000:]))
+    elif report.failed:  # also in a fixture's set-up
+        for program in Program.all[-8:]:
+            if program.log_path.exists():
+                report.sections.append((f"log of {program.name}", program.log()[-3000:]))
