@@ -25,7 +25,8 @@ def host_of(service: str) -> str:
 
 
 class Site(Cluster):
-    """Each service has its own origin in each region. Steering has its default settings."""
+    """Each service has its own origin in each region. Error steering has its default settings. Failback is immediate,
+    because one failed health check during the start would otherwise keep a region's clients away for two minutes."""
 
     def __init__(self, folder, services: dict[str, dict], edges: int = 1, gtms: int = 1, rescue: bool = False):
         super().__init__(folder)
@@ -46,7 +47,6 @@ class Site(Cluster):
                 config["listeners"].append(
                     {"name": "rescue", "address": f"{self.address[name]}:{rescue_port}", "rescue": True})
         for gtm in self.gtms.values():
-            del gtm.config["steering"]
             gtm.config["dns"]["zones"][0]["steer"] += [
                 {"name": host_of(service), "service": service, "ttl": "5s", "explore": False} for service in services]
 

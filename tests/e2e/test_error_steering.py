@@ -28,7 +28,7 @@ def site(tmp_path_factory):
     site = Site(tmp_path_factory.mktemp("errors"), SERVICES, rescue=True)
     for edge in site.edges.values():
         edge.config["stores"] = [{"name": "main"}]
-    site.gtms["gtm-1"].config["steering"] = {"errors": {"hold": "20s", "step": "1s"}}
+    site.gtms["gtm-1"].config["steering"]["errors"] = {"hold": "20s", "step": "1s"}
     try:
         yield site.start()
     finally:
