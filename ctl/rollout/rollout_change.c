@@ -107,7 +107,7 @@ static int prepare_from_dir(struct change *change)
 	if (bundle_id_of(buf_span(&change->bytes), &change->revision.bundle) < 0)
 		return command_fail(change->ctl, COMMAND_FAILED, "cannot hash the bundle");
 	set_revision_policy(change);
-	source_dir_check_overlays(change->ctl, &change->bundle, change_state_at(change, "members"));
+	source_dir_check_members(change->ctl, &change->bundle, change_state_at(change, "members"));
 	return COMMAND_OK;
 }
 

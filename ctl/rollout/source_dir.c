@@ -247,7 +247,7 @@ static void warn_of_missing_file(struct ctl *ctl, const struct bundle *bundle,
 	}
 }
 
-void source_dir_check_overlays(struct ctl *ctl, const struct bundle *bundle, const json_t *members)
+void source_dir_check_members(struct ctl *ctl, const struct bundle *bundle, const json_t *members)
 {
 	warn_of_missing_file(ctl, bundle, members, "edge");
 	warn_of_missing_file(ctl, bundle, members, "gtm");

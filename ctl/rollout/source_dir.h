@@ -12,4 +12,4 @@
 int source_dir_pack(struct ctl *ctl, const char *dir, struct buf *out);
 /* Warns about a missing edge.yaml or gtm.yaml, and about overlays that apply to none of `members`,
  * a list from GET /rollout. */
-void source_dir_check_overlays(struct ctl *ctl, const struct bundle *bundle, const json_t *members);
+void source_dir_check_members(struct ctl *ctl, const struct bundle *bundle, const json_t *members);
