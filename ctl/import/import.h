@@ -17,7 +17,7 @@ enum {
 	IMPORT_MAX_DEPTH = 32, /* of blocks and included files together */
 	IMPORT_MAX_WORD_BYTES = 64 << 10,
 	IMPORT_MAX_ROUTES = 50000,
-	IMPORT_MAX_STEPS = 5000000,
+	IMPORT_MAX_STEPS = 20000000,
 	IMPORT_MAX_MEMORY_BYTES = 256 << 20, /* for directives and strings */
 	IMPORT_MAX_OUTPUT_BYTES = 8 << 20,   /* as for any configuration file */
 };

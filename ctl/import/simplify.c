@@ -244,11 +244,66 @@ static void shorten_origins(json_t *origins)
 		(void)json_array_set(origins, i, tree_get(json_array_get(origins, i), "address"));
 }
 
+/* ---- listeners ---- */
+
+static size_t index_of_text(const json_t *list, const json_t *text)
+{
+	size_t i = 0;
+
+	while (i < json_array_size(list) && !json_equal(json_array_get(list, i), text))
+		i++;
+	return i;
+}
+
+static bool are_twin_listeners(struct import *import, json_t *v4, json_t *v6)
+{
+	CLEANUP(json_drop) json_t *copy = json_copy(v6);
+
+	tree_set(copy, "name", json_incref(tree_get(v4, "name")));
+	tree_set(copy, "address", json_incref(tree_get(v4, "address")));
+	JSON_EACH (service, tree_get(import->config, "services")) {
+		const json_t *names = tree_get(service, "listeners");
+		size_t n = json_array_size(names);
+		if ((index_of_text(names, tree_get(v4, "name")) < n) !=
+		    (index_of_text(names, tree_get(v6, "name")) < n))
+			return false;
+	}
+	return strcmp(tree_flow(import, v4), tree_flow(import, copy)) == 0;
+}
+
+/* Writes 0.0.0.0:80 and [::]:80 as :80, if nothing else differs. */
+static void merge_address_families(struct import *import, json_t *v4)
+{
+	json_t *listeners = tree_get(import->config, "listeners");
+	struct span address = span_str(tree_text(v4, "address"));
+
+	if (!span_starts(address, SPAN_LIT("0.0.0.0:")))
+		return;
+	const char *port = import_copy(import, span_from(address, strlen("0.0.0.0")));
+	const char *twin = import_printf(import, "[::]%s", port);
+	for (size_t i = 0; i < json_array_size(listeners) && import_step(import, 1); i++) {
+		json_t *v6 = json_array_get(listeners, i);
+		if (strcmp(tree_text(v6, "address"), twin) != 0 ||
+		    !are_twin_listeners(import, v4, v6))
+			continue;
+		JSON_EACH (service, tree_get(import->config, "services")) {
+			json_t *names = tree_get(service, "listeners");
+			(void)json_array_remove(names, index_of_text(names, tree_get(v6, "name")));
+		}
+		tree_set_text(v4, "address", port);
+		(void)json_array_remove(listeners, i);
+		return;
+	}
+}
+
 void import_simplify(struct import *import)
 {
 	json_t *config = import->config;
 	size_t n_http_listeners = 0;
+	CLEANUP(json_drop) json_t *listeners = json_copy(json_object_get(config, "listeners"));
 
+	JSON_EACH (listener, listeners)
+		merge_address_families(import, listener);
 	JSON_EACH (listener, json_object_get(config, "listeners"))
 		n_http_listeners += !json_object_get(listener, "tcp");
 	JSON_EACH (pool, json_object_get(config, "pools"))

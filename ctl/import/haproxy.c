@@ -1,0 +1,2 @@
+#include "ctl/import/import.h"
+const struct importer haproxy_importer = { .name = "haproxy" };

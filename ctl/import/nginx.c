@@ -1,0 +1,78 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * nginx: the entry points of the nginx importer.
+ */
+#include "ctl/import/nginx.h"
+
+/* A site's file includes others relative to nginx.conf, which is one directory up. */
+static const char *nginx_conf_directory(struct import *import)
+{
+	const char *slash = import->directory ? strrchr(import->directory, '/') : NULL;
+
+	if (!slash || !word_list_has("sites-available sites-enabled conf.d http.d", slash + 1))
+		return import->directory;
+	return import_copy(import, span_of(import->directory, (size_t)(slash - import->directory)));
+}
+
+static void translate_nginx(struct import *import, const char *file, struct span text)
+{
+	CLEANUP(json_drop) json_t *maps = json_object(), *logs = json_object();
+	CLEANUP(json_drop)
+	json_t *pages = json_object(),
+	       *zones = json_object(), *certificates = json_object();
+	struct nginx nginx = { .import = import,
+			       .maps = maps,
+			       .logs = logs,
+			       .pages = pages,
+			       .zones = zones,
+			       .certificates = certificates };
+
+	import->directory = nginx_conf_directory(import);
+	nginx.root = nginx_parse(import, file, text);
+	if (!nginx.root)
+		return;
+	nginx_index(&nginx);
+	tree_set_text(import->config, "process.user", nginx_value(nginx.root, "user", NULL));
+	nginx_apply(&nginx, nginx.root, NGINX_TO_ROOT, import->config);
+	nginx_error_log(&nginx);
+	if (nginx.is_fragment)
+		nginx_http(&nginx, nginx.root);
+	NGINX_EACH(http, nginx_own(nginx.root, "http"))
+	nginx_http(&nginx, http);
+	NGINX_EACH(stream, nginx_own(nginx.root, "stream"))
+	nginx_stream(&nginx, stream);
+	tree_set_text(import->config, "forwarded.request_id",
+		      nginx.needs_request_id ? "true" : NULL);
+	if (tree_get(import->config, "listeners"))
+		nginx_report_unused(&nginx, nginx.root);
+	else
+		import_report(import, nginx.root, FINDING_ERROR,
+			      "no server block is translated; import nginx.conf or a site's file, "
+			      "and put single locations into `server { ... }`");
+	TABLE_CLEAR(nginx.definitions);
+}
+
+static void print_nginx_directives(struct buf *out, enum finding_kind kind, bool translated)
+{
+	static const char *const sections[] = { [NGINX_TO_TLS] = "listeners[].tls.",
+						[NGINX_TO_POOL_TLS] = "pools[].",
+						[NGINX_TO_TCP] = "listeners[]." };
+	CLEANUP(buf_fini) struct buf keys;
+
+	(void)translated;
+	buf_init(&keys, IMPORT_MAX_WORD_BYTES);
+	for (const struct nginx_rule *rule = nginx_rules; rule->names; rule++) {
+		struct span rest = span_str(rule->text), key;
+		const char *section = sections[rule->group] ? sections[rule->group] : "";
+		buf_reset(&keys);
+		while (rule->group && span_cut(&rest, ' ', &key))
+			buf_printf(&keys, "%s`%s%.*s`", keys.len ? ", " : "", section,
+				   SPAN_FMT(key));
+		if (rule->kind == kind)
+			import_print_row(out, rule->names, keys.len ? buf_text(&keys) : rule->text);
+	}
+}
+
+const struct importer nginx_importer = { .name = "nginx",
+					 .translate = translate_nginx,
+					 .print_directives = print_nginx_directives };

@@ -1,0 +1,145 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * nginx_cache: proxy_cache and its zones.
+ */
+#include "core/conf/conf.h"
+#include "ctl/import/nginx.h"
+
+enum { MIN_DISK_BYTES = 64 << 20 };
+
+static const char *add_cache_store(struct nginx *nginx, struct directive *zone, const char *name)
+{
+	json_t *store = import_node(nginx->import, zone);
+	const char *size = nginx_convert(nginx, zone, NGINX_SIZE, nginx_option(zone, "max_size"));
+	const char *inactive = nginx_option(zone, "inactive");
+	struct span path = span_str(import_absolute_path(nginx->import, zone->args[0]));
+	uint64_t bytes;
+
+	path.len -= span_ends(path, SPAN_LIT("/"));
+	/* The formats differ, and nginx may still be running. */
+	tree_set_text(store, "disk.path",
+		      import_printf(nginx->import, "%.*s-meridian", SPAN_FMT(path)));
+	if (size && conf_parse_size(span_str(size), &bytes) && bytes < MIN_DISK_BYTES) {
+		size = import_size(nginx->import, MIN_DISK_BYTES);
+		NGINX_WARN(nginx, zone, "max_size is raised to the edge's minimum, %s", size);
+	}
+	tree_set_text(store, "disk.size", size);
+	tree_set_text(store, "inactive",
+		      nginx_convert(nginx, zone, NGINX_TIME, inactive ? inactive : "10m"));
+	return import_add_named(nginx->import, "stores", name, store);
+}
+
+static void add_cache_lifetimes(struct nginx *nginx, struct directive *valid, json_t *route)
+{
+	static const char *const usual[] = { "200", "301", "302" };
+	const char *time = nginx_convert(nginx, valid, NGINX_TIME, valid->args[valid->n_args - 1]);
+	const char *const *statuses = valid->n_args > 1 ? valid->args : usual;
+
+	for (size_t i = 0; i < (valid->n_args > 1 ? valid->n_args - 1 : ARRAY_LEN(usual)); i++) {
+		if (!json_object_get(tree_get(route, "cache.valid"), statuses[i]))
+			tree_set_entry(route, "cache.valid", statuses[i], time);
+	}
+}
+
+/* The edge's key always has the scheme, host, path and query, so only other parts are added. */
+static bool add_cache_key(struct nginx *nginx, struct directive *key, json_t *route)
+{
+	static const char implied[] =
+		"scheme host http_host proxy_host server_name server_port uri request_uri "
+		"document_uri args query_string is_args request_method";
+	const char *at = key->args[0], *name;
+
+	while ((name = nginx_next_variable(nginx, &at))) {
+		if (word_list_has(implied, name) || strncmp(name, "arg_", strlen("arg_")) == 0)
+			continue;
+		if (strncmp(name, "http_", strlen("http_")) == 0)
+			tree_append_text(route, "cache.key.headers",
+					 nginx_header_name(nginx, name + strlen("http_")));
+		else if (strncmp(name, "cookie_", strlen("cookie_")) == 0)
+			tree_append_text(route, "cache.key.cookies", name + strlen("cookie_"));
+		else
+			return nginx_refuse(
+				nginx, key,
+				"$%s cannot be part of `cache.key`; use a header or a cookie",
+				name);
+	}
+	if (!strstr(key->args[0], "request_uri") && !strstr(key->args[0], "args") &&
+	    !strstr(key->args[0], "query_string"))
+		NGINX_WARN(nginx, key,
+			   "the edge's key also has the whole query; see `cache.key.query`");
+	return true;
+}
+
+static bool add_cache_conditions(struct nginx *nginx, const struct nginx_request *request,
+				 const char *name, const char *key, json_t *route)
+{
+	NGINX_EACH(directive, nginx_find(request->scope, name))
+	{
+		for (size_t i = 0; i < directive->n_args; i++) {
+			const char *template =
+				nginx_template(nginx, request, directive, directive->args[i]);
+			if (!template)
+				return false;
+			if (strncmp(template, "$response_header_", strlen("$response_header_")) ==
+			    0)
+				return nginx_refuse(nginx, directive,
+						    "the edge decides this before the response; "
+						    "let the origin send Cache-Control: no-store");
+			/* The cache never handles an upgrade. */
+			if (template[0] && strcmp(template, "0") != 0 &&
+			    strcmp(template, "$header_upgrade") != 0)
+				tree_append_text(route, key, template);
+		}
+	}
+	return true;
+}
+
+static void add_ignored_headers(struct nginx *nginx, struct directive *ignore, json_t *route)
+{
+	for (size_t i = 0; i < ignore->n_args; i++) {
+		const char *name = ignore->args[i];
+		if (word_list_has("Cache-Control Expires Vary", name))
+			tree_append_text(route, "cache.ignore", name);
+		if (strcasecmp(name, "Set-Cookie") == 0) {
+			tree_set_text(route, "cache.set_cookie", "strip");
+			NGINX_WARN(nginx, ignore,
+				   "a cached response is stored without its Set-Cookie");
+		}
+	}
+}
+
+void nginx_add_cache(struct nginx *nginx, const struct nginx_request *request, json_t *route)
+{
+	struct directive *scope = request->scope, *cache = nginx_find(scope, "proxy_cache");
+
+	if (!cache || strcmp(cache->args[0], "off") == 0)
+		return;
+	struct directive *zone = nginx_definition(nginx, cache, "proxy_cache_path", cache->args[0]);
+	if (!zone) {
+		nginx_refuse(nginx, cache,
+			     "no proxy_cache_path defines the zone %s; import the file that does",
+			     cache->args[0]);
+		return;
+	}
+	tree_set_text(route, "cache.store", add_cache_store(nginx, zone, cache->args[0]));
+	NGINX_EACH(valid, nginx_find(scope, "proxy_cache_valid"))
+	add_cache_lifetimes(nginx, valid, route);
+	NGINX_EACH(ignore, nginx_find(scope, "proxy_ignore_headers"))
+	add_ignored_headers(nginx, ignore, route);
+	nginx_apply(nginx, scope, NGINX_TO_CACHE, route);
+	struct directive *stale = nginx_find(scope, "proxy_cache_use_stale"),
+			 *key = nginx_find(scope, "proxy_cache_key");
+	if (!stale || nginx_option(stale, "off") ||
+	    (stale->n_args == 1 && nginx_option(stale, "updating")))
+		tree_set_text(route, "cache.stale_if_error", "0s");
+	if (nginx_option(stale, "updating"))
+		tree_set_text(route, "cache.stale_while_revalidate", "1m");
+	tree_set_text(route, "cache.client_cache_control", "false");
+	tree_set_text(route, "cache.heuristic_pct", "0");
+	tree_set_text(route, "cache.status_header", "false");
+	/* With a part of its rules missing, the cache could share private responses. */
+	if ((key && !add_cache_key(nginx, key, route)) ||
+	    !add_cache_conditions(nginx, request, "proxy_cache_bypass", "cache.bypass", route) ||
+	    !add_cache_conditions(nginx, request, "proxy_no_cache", "cache.no_store", route))
+		(void)json_object_del(route, "cache");
+}

@@ -1,0 +1,213 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * nginx_content: selects a route's action, and adds what applies to every kind of response:
+ * headers, expiry and compression.
+ */
+#include <inttypes.h>
+
+#include "core/conf/conf.h"
+#include "ctl/import/nginx.h"
+
+#define NGINX_EXPIRES_MAX "3650d"
+
+/* ---- response headers ---- */
+
+static void add_expiry(struct nginx *nginx, struct directive *expires, json_t *route)
+{
+	const char *value = expires->args[0], *control = "no-cache";
+	int64_t ms = 0;
+
+	if (strcmp(value, "off") == 0)
+		return;
+	if (strchr("$@", value[0])) {
+		nginx_refuse(nginx, expires,
+			     "only a fixed period is supported; use one location for each");
+		return;
+	}
+	if (value[0] != '-' && strcmp(value, "epoch") != 0) {
+		value = strcmp(value, "max") == 0 ? NGINX_EXPIRES_MAX
+						  : nginx_convert(nginx, expires, NGINX_TIME,
+								  value + (value[0] == '+'));
+		if (!value || !conf_parse_duration_ms(span_str(value), &ms))
+			return;
+		control = import_printf(nginx->import, "max-age=%" PRId64, ms / 1000);
+	}
+	if (ms && tree_get(route, "files")) {
+		tree_set_text(route, "files.expires", value);
+		tree_set_text(route, "files.cache_control", "");
+		return;
+	}
+	struct tree_header_rule rule = { .op = "remove", .name = "Expires", .skips_errors = true };
+	if (tree_get(route, "proxy"))
+		tree_add_header_rule(route, "response_headers", rule);
+	rule = (struct tree_header_rule){
+		.op = "set", .name = "Cache-Control", .value = control, .skips_errors = true
+	};
+	tree_add_header_rule(route, "response_headers", rule);
+}
+
+static void add_response_header(struct nginx *nginx, const struct nginx_request *request,
+				struct directive *add, json_t *route)
+{
+	const struct tree_header_rule rule = {
+		.op = "add",
+		.name = add->args[0],
+		.value = nginx_template(nginx, request, add, add->args[1]),
+		.skips_errors = add->n_args < 3,
+	};
+
+	nginx_check_options(nginx, add, 2, "always");
+	if (word_list_has("Content-Length Connection Keep-Alive Transfer-Encoding", rule.name))
+		import_report(nginx->import, add, FINDING_IGNORED, "the edge sets %s itself",
+			      rule.name);
+	else if (strcasecmp(rule.name, "Alt-Svc") == 0 && strstr(add->args[1], "h3"))
+		NGINX_WARN(nginx, add, "it is left out, because it advertises nginx's HTTP/3 port");
+	else if (strcasecmp(rule.name, "Content-Type") == 0 && tree_get(route, "respond") &&
+		 !strchr(add->args[1], '$'))
+		tree_set_text(route, "respond.content_type", add->args[1]);
+	else if (rule.value && rule.value[0])
+		tree_add_header_rule(route, "response_headers", rule);
+}
+
+/* ---- compression ---- */
+
+static void add_compressed_types(struct directive *types, json_t *route)
+{
+	for (size_t i = 0; types && i < types->n_args; i++) {
+		const char *type = types->args[i];
+		tree_append_text(route, "compress.types", type);
+		/* This is the built-in type of .js files. */
+		if (strcmp(type, "application/javascript") == 0 && tree_get(route, "files") &&
+		    !tree_get(route, "files.types_file"))
+			tree_append_text(route, "compress.types", "text/javascript");
+	}
+}
+
+static void add_compression(struct nginx *nginx, struct directive *scope, json_t *route)
+{
+	bool has_gzip = nginx_is(scope, "gzip", "on"), has_brotli = nginx_is(scope, "brotli", "on");
+
+	if (!has_gzip && !has_brotli)
+		return;
+	tree_append_text(route, "compress.encodings", has_brotli ? "br" : NULL);
+	tree_append_text(route, "compress.encodings", has_gzip ? "gzip" : NULL);
+	tree_append_text(route, "compress.types", "text/html");
+	NGINX_EACH(types, has_gzip ? nginx_find(scope, "gzip_types") : NULL)
+	add_compressed_types(types, route);
+	NGINX_EACH(types, has_brotli ? nginx_find(scope, "brotli_types") : NULL)
+	add_compressed_types(types, route);
+	struct directive *min = nginx_find(scope, "gzip_min_length");
+	const char *size = min ? nginx_convert(nginx, min, NGINX_SIZE, min->args[0]) : "20B";
+	tree_set_text(route, "compress.min_size", size && strcmp(size, "0") == 0 ? "1B" : size);
+	if (has_gzip)
+		nginx_apply(nginx, scope, NGINX_TO_COMPRESS, route);
+}
+
+/* ---- routes ---- */
+
+static void add_response_settings(struct nginx *nginx, const struct nginx_request *request,
+				  json_t *route)
+{
+	struct directive *scope = request->scope, *expires = nginx_find(scope, "expires");
+
+	if (expires)
+		add_expiry(nginx, expires, route);
+	NGINX_EACH(add, nginx_find(scope, "add_header"))
+	add_response_header(nginx, request, add, route);
+	if (tree_get(route, "proxy") || tree_get(route, "files") || tree_get(route, "respond.body"))
+		add_compression(nginx, scope, route);
+	nginx_apply(nginx, scope, NGINX_TO_ROUTE, route);
+	nginx_add_error_pages(nginx, request, route);
+	nginx_route_access_log(nginx, scope, route);
+}
+
+void nginx_finish_route(struct nginx *nginx, const struct nginx_request *request, json_t *route)
+{
+	bool is_denied = nginx_lost_access(nginx, request->scope);
+
+	if (is_denied || !(tree_get(route, "proxy") || tree_get(route, "files") ||
+			   tree_get(route, "respond") || tree_get(route, "redirect"))) {
+		json_t *bare = TREE_OF(TREE_SOURCE, tree_text(route, TREE_SOURCE));
+		tree_set(bare, "path", json_incref(tree_get(route, "path")));
+		tree_set(bare, "match", json_incref(tree_get(route, "match")));
+		tree_set_text(bare, "respond.status", is_denied ? "403" : "501");
+		tree_set_text(bare, "respond.body", "This route was not translated from nginx.\n");
+		json_decref(route);
+		route = bare;
+	}
+	if (!request->is_subrequest) {
+		add_response_settings(nginx, request, route);
+		nginx->lost_access = false;
+	}
+	(void)json_array_append_new(request->routes, route);
+}
+
+void nginx_add_rewrite(const struct nginx_request *request, json_t *route)
+{
+	if (request->uri && strcmp(request->uri, "$path") != 0)
+		tree_set_text(route, "rewrite.path", request->uri);
+	if (request->query && strcmp(request->query, "$query") != 0)
+		tree_set_text(route, "rewrite.query.replace", request->query);
+}
+
+/* `return 418` with `error_page 418 = @other` is nginx's way to continue in another location. */
+static bool continues_at_error_page(struct nginx *nginx, const struct nginx_request *request,
+				    const char *status)
+{
+	struct directive *page = nginx_error_page(request->scope, status);
+
+	if (!page || !nginx_option(page, "") || nginx_option(page, "")[0] ||
+	    nginx_lost_access(nginx, request->scope))
+		return false;
+	CLEANUP(json_drop)
+	json_t *routes = nginx_redirect(nginx, *request, page, page->args[page->n_args - 1]);
+	return json_array_size(routes) && json_array_extend(request->routes, routes) == 0;
+}
+
+void nginx_add_return(struct nginx *nginx, const struct nginx_request *request,
+		      struct directive *source, const char *status, const char *template)
+{
+	if (!template && continues_at_error_page(nginx, request, status))
+		return;
+	json_t *route = nginx_route_new(nginx, request, source);
+	if (template && word_list_has("301 302 303 307 308", status)) {
+		tree_set(route, "redirect", TREE_OF("status", status, "location", template));
+	} else if (strcmp(status, "444") == 0) {
+		json_t *guard = import_node(nginx->import, source);
+		tree_append(guard, "access", TREE_OF("name", "all", "action", "drop"));
+		tree_append_text(route, "guards",
+				 import_add_named(nginx->import, "guards", "drop", guard));
+		tree_set_text(route, "respond.status", "403");
+	} else {
+		tree_set_text(route, "respond.status", status);
+		if (template && template[0] && !word_list_has("204 304", status))
+			tree_set_text(route, "respond.body", template);
+		if (!word_list_has("204 304", status) && (template || status[0] == '2'))
+			tree_set_text(route, "respond.content_type",
+				      nginx_content_type(nginx, request));
+	}
+	nginx_finish_route(nginx, request, route);
+}
+
+void nginx_content(struct nginx *nginx, struct nginx_request request)
+{
+	struct directive *location = nginx_enclosing(request.scope, "location"), *pass = NULL;
+
+	request.is_after_auth = !request.is_subrequest;
+	/* Nested locations do not inherit these; `if` and limit_except blocks do. */
+	for (struct directive *block = request.scope;
+	     location && !pass && block != location->parent; block = block->parent) {
+		pass = nginx_own(block, "proxy_pass");
+		pass = pass ? pass : nginx_own(block, "grpc_pass");
+	}
+	if (!pass) {
+		nginx_files(nginx, request);
+		return;
+	}
+	struct directive *try_files = nginx_own(request.scope, "try_files");
+	if (try_files)
+		nginx_refuse(nginx, try_files,
+			     "it is not supported beside %s; move that into a named location",
+			     pass->name);
+	nginx_proxy(nginx, request, pass);
+}

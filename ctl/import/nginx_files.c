@@ -1,0 +1,318 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * nginx_files: static files, and try_files with its fallback.
+ */
+#include "ctl/import/nginx.h"
+#include "ctl/lib/command.h"
+
+/* ---- content types ---- */
+
+static const char *type_of_extension(struct nginx *nginx, struct directive *scope, const char *path)
+{
+	const char *dot = strrchr(path, '.');
+
+	NGINX_EACH(types, dot ? nginx_find(scope, "types") : NULL)
+	{
+		for (struct directive *entry = types->children;
+		     entry && import_step(nginx->import, 1); entry = entry->next) {
+			if (nginx_option(entry, dot + 1))
+				return entry->name;
+		}
+	}
+	return dot && strcmp(dot, ".html") == 0 ? "text/html" : NULL;
+}
+
+const char *nginx_content_type(struct nginx *nginx, const struct nginx_request *request)
+{
+	const char *path = request->uri     ? request->uri
+			   : request->exact ? request->exact
+					    : request->prefix;
+	const char *type = type_of_extension(nginx, request->scope, path);
+	const char *charset = nginx_value(request->scope, "charset", "off");
+
+	type = type ? type : nginx_value(request->scope, "default_type", "text/plain");
+	if (strcmp(charset, "off") == 0 ||
+	    !word_list_has(
+		    "text/html text/xml text/plain application/javascript application/rss+xml",
+		    type))
+		return type;
+	return import_printf(nginx->import, "%s; charset=%s", type, charset);
+}
+
+static void add_file_types(struct nginx *nginx, struct directive *scope, json_t *route)
+{
+	struct directive *first = nginx_find(scope, "types");
+
+	NGINX_EACH(types, first)
+	{
+		const char *path = nginx_of(types)->path;
+		if (span_ends(span_str(path), SPAN_LIT("mime.types"))) {
+			tree_set_text(route, "files.types_file", path);
+			continue;
+		}
+		for (struct directive *entry = types->children; entry; entry = entry->next) {
+			for (size_t i = 0; i < entry->n_args && import_step(nginx->import, 1); i++)
+				tree_set_entry(route, "files.types", entry->args[i], entry->name);
+		}
+	}
+	if (first && !tree_get(route, "files.types_file"))
+		NGINX_WARN(nginx, first,
+			   "other extensions get the edge's built-in types, not default_type");
+	nginx_apply(nginx, scope, NGINX_TO_FILES, route);
+	if (!nginx->is_fragment && !tree_get(route, "files.default_type"))
+		tree_set_text(route, "files.default_type", "text/plain");
+	if (strcmp(tree_text(route, "files.default_type"), "application/octet-stream") == 0)
+		(void)json_object_del(tree_get(route, "files"), "default_type");
+	if (strcmp(tree_text(route, "files.charset"), "off") == 0)
+		(void)json_object_del(tree_get(route, "files"), "charset");
+}
+
+/* ---- the document root ---- */
+
+static struct directive *find_root_or_alias(struct directive *scope)
+{
+	while (scope && !nginx_peek(scope, "root") && !nginx_peek(scope, "alias"))
+		scope = scope->parent;
+	return nginx_peek(scope, "alias") ? nginx_own(scope, "alias") : nginx_own(scope, "root");
+}
+
+/* Makes the directory of the path's fixed start the root, and the rest the URI. */
+static void split_file_path(struct nginx *nginx, struct nginx_request *request,
+			    const char *template, json_t *files)
+{
+	const char *rest, *start = import_absolute_path(
+				  nginx->import, nginx_literal_start(nginx, template, &rest));
+	const char *slash = strrchr(start, '/'), *name = slash ? slash + 1 : start;
+
+	tree_set_text(files, "files.root",
+		      import_copy(nginx->import, span_of(start, (size_t)MAX(name - start - 1, 1))));
+	request->uri = nginx_join(
+		nginx, import_printf(nginx->import, "/%s", import_literal(nginx->import, name)),
+		rest);
+}
+
+static bool add_alias_root(struct nginx *nginx, struct nginx_request *request,
+			   struct directive *alias, const char *template, json_t *files)
+{
+	const char *path = nginx_location_path(alias->parent), *rest = "";
+	const char *root = nginx_literal_start(nginx, template, &rest), *name = strrchr(root, '/');
+	/* Without a final slash, a name with a dot is more likely a file; both forms serve either.
+	 */
+	bool is_directory = !rest[0] && name && !strchr(name, '.');
+
+	if (path && is_directory && !request->uri && !request->exact &&
+	    strcmp(request->prefix, path) == 0) {
+		tree_set_text(files, "files.root", import_absolute_path(nginx->import, root));
+		tree_set_text(files, "files.strip_prefix", path[1] ? "true" : NULL);
+		return true;
+	}
+	rest = path ? nginx_after_location(nginx, request, alias) : "";
+	if (rest && is_directory && path && rest[0])
+		template = import_printf(nginx->import, "%s%s", template, name[1] ? "/" : "");
+	if (rest)
+		split_file_path(nginx, request, nginx_join(nginx, template, rest), files);
+	return rest != NULL;
+}
+
+static bool add_document_root(struct nginx *nginx, struct nginx_request *request,
+			      struct directive *root, json_t *files)
+{
+	const char *template = nginx_template(nginx, request, root, root->args[0]), *rest;
+
+	if (!template)
+		return false;
+	if (strcmp(root->name, "alias") == 0)
+		return add_alias_root(nginx, request, root, template, files);
+	const char *directory = nginx_literal_start(nginx, template, &rest);
+	if (rest[0])
+		split_file_path(nginx, request,
+				nginx_join(nginx, template, nginx_uri(nginx, request)), files);
+	else
+		tree_set_text(files, "files.root", import_absolute_path(nginx->import, directory));
+	return true;
+}
+
+static void add_file_settings(struct nginx *nginx, struct directive *scope, json_t *route)
+{
+	struct directive *index = nginx_find(scope, "index");
+
+	if (index &&
+	    (index->n_args > 1 || nginx_next(index) || strcmp(index->args[0], "index.html") != 0)) {
+		NGINX_EACH(names, index)
+		{
+			for (size_t i = 0; i < names->n_args; i++)
+				tree_append_text(route, "files.index", names->args[i]);
+		}
+	}
+	add_file_types(nginx, scope, route);
+	tree_append_text(route, "files.precompressed",
+			 nginx_is(scope, "brotli_static", "on") ? "br" : NULL);
+	if (strcmp(nginx_value(scope, "gzip_static", "off"), "off") != 0)
+		tree_append_text(route, "files.precompressed", "gzip");
+	tree_set_text(route, "files.symlinks",
+		      strcmp(nginx_value(scope, "disable_symlinks", "off"), "off") == 0 ? "anywhere"
+											: "none");
+	tree_set_text(route, "files.hidden", "true");
+}
+
+/* ---- try_files ---- */
+
+static bool add_tried_files(struct nginx *nginx, struct nginx_request request,
+			    struct directive *try_files, json_t *route)
+{
+	struct directive *root = find_root_or_alias(request.scope);
+	const char *stripped =
+		root && strcmp(root->name, "alias") == 0 ? nginx_location_path(root->parent) : NULL;
+
+	nginx_bind(nginx, &request, "uri", "$path");
+	for (size_t i = 0; i + 1 < try_files->n_args; i++) {
+		const char *name = nginx_template(nginx, &request, try_files, try_files->args[i]);
+		if (!name)
+			return false;
+		if (stripped && strncmp(name, stripped, strlen(stripped)) == 0)
+			name += strlen(stripped);
+		if (strncmp(name, "/$path", strlen("/$path")) == 0)
+			name++;
+		tree_append_text(route, "files.try",
+				 strchr("/$", name[0]) && name[0]
+					 ? name
+					 : import_printf(nginx->import, "/%s", name));
+	}
+	return true;
+}
+
+static void add_sections_from(json_t *merged, const json_t *route, const char *source)
+{
+	JSON_EACH (section, tree_get(route, "response_headers"))
+		tree_set_text(tree_append(merged, "response_headers", json_deep_copy(section)),
+			      "source", source);
+}
+
+/* One route serves the file or else proxies, each with the headers of its own location. */
+static json_t *merge_with_proxy(struct nginx *nginx, struct directive *from, json_t *files,
+				const json_t *proxy)
+{
+	json_t *merged = json_deep_copy(proxy);
+
+	if (!json_equal(tree_get(files, "rewrite.path"), tree_get(proxy, "rewrite.path")) &&
+	    (tree_get(files, "rewrite.path") || tree_get(proxy, "rewrite.path") ||
+	     tree_get(proxy, "rewrite.prefix"))) {
+		json_decref(merged);
+		return nginx_refuse(nginx, from,
+				    "the fallback changes the path; proxy to a named location "
+				    "without a rewrite");
+	}
+	JSON_EACH (guard, tree_get(files, "guards"))
+		tree_append_text(merged, "guards", json_string_value(guard));
+	if (json_array_size(tree_get(merged, "guards")) >
+	    json_array_size(tree_get(files, "guards")))
+		NGINX_WARN(nginx, from,
+			   "the access rules and limits of the fallback also apply to files");
+	tree_set(merged, "files", json_deep_copy(tree_get(files, "files")));
+	tree_set_text(merged, TREE_SOURCE, tree_text(files, TREE_SOURCE));
+	(void)json_object_del(merged, "max_body");
+	tree_set(merged, "max_body", json_incref(tree_get(files, "max_body")));
+	if (!json_equal(tree_get(files, "response_headers"), tree_get(proxy, "response_headers"))) {
+		(void)json_object_del(merged, "response_headers");
+		add_sections_from(merged, files, "edge");
+		add_sections_from(merged, proxy, "origin");
+	}
+	return merged;
+}
+
+static json_t *merge_with_fallback(struct nginx *nginx, struct directive *from, json_t *files,
+				   const json_t *fallback)
+{
+	const char *target = from->args[from->n_args - 1], *rest;
+	const char *path = nginx_literal_start(nginx, tree_text(fallback, "rewrite.path"), &rest);
+
+	if (tree_get(fallback, "proxy") && !(tree_get(fallback, "files") && target[0] == '/'))
+		return merge_with_proxy(nginx, from, files, fallback);
+	json_t *merged = json_deep_copy(files);
+	tree_set(merged, "match", json_incref(tree_get(fallback, "match")));
+	if (tree_get(fallback, "files") && target[0] == '/' && path[0] && !rest[0] &&
+	    !strchr(target, '$')) {
+		tree_set_text(merged, "files.fallback",
+			      import_copy(nginx->import, span_of(target, strcspn(target, "?"))));
+	} else if (tree_text(fallback, "respond.status")[0] >= '4' &&
+		   !tree_get(fallback, "guards")) {
+		if (!tree_get(merged, "files.try"))
+			tree_append_text(merged, "files.try", "$path");
+		tree_append_text(merged, "files.try", tree_text(fallback, "respond.status"));
+	} else {
+		json_decref(merged);
+		return nginx_refuse(
+			nginx, from,
+			"the fallback %s must be a fixed file, a status or a location that proxies",
+			target);
+	}
+	return merged;
+}
+
+/* Replaces the last route, which serves files, by one for each outcome of the fallback. */
+static void add_file_fallback(struct nginx *nginx, struct nginx_request request,
+			      struct directive *from)
+{
+	size_t last = json_array_size(request.routes) - 1;
+	CLEANUP(json_drop) json_t *files = json_incref(json_array_get(request.routes, last));
+	CLEANUP(json_drop) json_t *merged = json_array();
+
+	if (!tree_get(files, "files"))
+		return;
+	request.is_fallback = from->args[from->n_args - 1][0] != '@';
+	CLEANUP(json_drop)
+	json_t *fallbacks = nginx_redirect(nginx, request, from, from->args[from->n_args - 1]);
+	JSON_EACH (fallback, fallbacks) {
+		if (json_array_append_new(merged,
+					  merge_with_fallback(nginx, from, files, fallback)) < 0)
+			return;
+	}
+	if (json_array_size(merged) && json_array_remove(request.routes, last) == 0)
+		(void)json_array_extend(request.routes, merged);
+}
+
+/* The directive whose last argument answers for a missing file, or NULL. */
+static struct directive *find_file_fallback(const struct nginx_request *request,
+					    struct directive *try_files, json_t *route)
+{
+	const char *last = try_files ? try_files->args[try_files->n_args - 1] : "=404";
+
+	if (last[0] != '=')
+		return try_files;
+	if (strcmp(last, "=404") != 0) {
+		tree_append_text(route, "files.try", last + 1);
+		return NULL;
+	}
+	struct directive *page = nginx_error_page(request->scope, "404");
+	return page && nginx_option(page, "") && word_list_has(" 200", nginx_option(page, ""))
+		       ? page
+		       : NULL;
+}
+
+void nginx_files(struct nginx *nginx, struct nginx_request request)
+{
+	struct directive *root = find_root_or_alias(request.scope), *fallback = NULL;
+	struct directive *try_files = request.is_subrequest || request.is_fallback
+					      ? NULL
+					      : nginx_own(request.scope, "try_files");
+	CLEANUP(json_drop) json_t *files = json_object();
+	struct nginx_request mapped = request;
+
+	if (!root && try_files)
+		tree_set_text(files, "files.root", import_absolute_path(nginx->import, "html"));
+	bool ok = root ? add_document_root(nginx, &mapped, root, files) : try_files != NULL;
+	json_t *route = nginx_route_new(nginx, &mapped, request.scope);
+	if (!root && !try_files)
+		tree_set_text(route, "respond.status", "404");
+	if (ok && (!try_files || add_tried_files(nginx, request, try_files, files))) {
+		(void)json_object_update(route, files);
+		mapped.query = NULL;
+		nginx_add_rewrite(&mapped, route);
+		add_file_settings(nginx, request.scope, route);
+		fallback = find_file_fallback(&request, try_files, route);
+	}
+	nginx_add_guards(nginx, &request, route);
+	nginx_finish_route(nginx, &request, route);
+	if (fallback && !request.is_subrequest && !request.is_fallback)
+		add_file_fallback(nginx, request, fallback);
+}

@@ -1,0 +1,290 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * nginx_servers: makes listeners and services from the server blocks of `http`. A server whose
+ * names differ between its addresses, because it is the default on only some, becomes several
+ * services.
+ */
+#include "core/conf/conf.h"
+#include "ctl/import/nginx.h"
+#include "ctl/lib/command.h"
+
+enum { MAX_EDGE_HEADER_BYTES = 64 << 10 };
+
+/* One `listen` directive. */
+struct server_port {
+	struct directive *server;
+	struct nginx_port *port;
+	struct server_port *next;
+};
+
+struct http_section {
+	struct nginx *nginx;
+	struct nginx_port *ports, **last_port;
+	struct server_port *uses, **last_use;
+	json_t *taken; /* "ADDRESS HOST" of each name that a server has claimed */
+};
+
+/* ---- listeners ---- */
+
+static struct nginx_port *port_for_address(struct http_section *http, struct directive *listen,
+					   const char *address)
+{
+	struct import *import = http->nginx->import;
+	struct nginx_port *port = http->ports;
+
+	while (port && import_step(import, 1) &&
+	       strcmp(tree_text(port->listener, "address"), address) != 0)
+		port = port->next;
+	if (port || !(port = import_alloc(import, sizeof(*port))))
+		return port;
+	port->listener = import_node(import, listen);
+	tree_set_text(port->listener, "address", address);
+	*http->last_port = port;
+	http->last_port = &port->next;
+	return port;
+}
+
+/* Without a `listen` directive, `listen` is the server itself. */
+static void add_server_port(struct http_section *http, struct directive *server,
+			    struct directive *listen, const char *address)
+{
+	struct nginx_port *port = address ? port_for_address(http, listen, address) : NULL;
+	struct server_port *use = port ? import_alloc(http->nginx->import, sizeof(*use)) : NULL;
+
+	if (!use)
+		return;
+	if (!port->default_server || nginx_option(listen, "default_server") ||
+	    nginx_option(listen, "default"))
+		port->default_server = server;
+	port->has_tls |= nginx_option(listen, "ssl") || nginx_is(server, "ssl", "on");
+	port->has_http2 |= nginx_option(listen, "http2") || nginx_is(server, "http2", "on");
+	if (nginx_option(listen, "proxy_protocol"))
+		port->proxy_protocol = listen;
+	*use = (struct server_port){ .server = server, .port = port };
+	*http->last_use = use;
+	http->last_use = &use->next;
+}
+
+static void add_http_listeners(struct http_section *http)
+{
+	struct nginx *nginx = http->nginx;
+
+	for (struct nginx_port *port = http->ports; port; port = port->next)
+		nginx_configure_listener(nginx, port->default_server, port);
+	for (const struct server_port *use = http->uses; use; use = use->next) {
+		if (use->server != use->port->default_server)
+			nginx_configure_listener(nginx, use->server, use->port);
+	}
+	for (struct nginx_port *port = http->ports; port; port = port->next) {
+		const char *colon = strrchr(tree_text(port->listener, "address"), ':'),
+			   *scheme = port->has_tls ? "https" : "http";
+		bool is_usual = !colon || strcmp(colon, port->has_tls ? ":443" : ":80") == 0;
+		tree_set_text(port->listener, "http",
+			      port->has_http2 || !port->has_tls ? NULL : "http1");
+		port->name = import_add_named(
+			nginx->import, "listeners",
+			is_usual ? scheme : import_printf(nginx->import, "%s%s", scheme, colon),
+			port->listener);
+	}
+}
+
+/* ---- services ---- */
+
+static bool is_host_pattern(const char *name)
+{
+	return name[0] == '~' ||
+	       (strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789._-*") == strlen(name) &&
+		strpbrk(name, "abcdefghijklmnopqrstuvwxyz0123456789")) ||
+	       (name[0] == '[' && name[strlen(name) - 1] == ']');
+}
+
+static json_t *claim_server_hosts(struct http_section *http, const struct server_port *use)
+{
+	struct nginx *nginx = http->nginx;
+	json_t *hosts = json_array();
+
+	NGINX_EACH(names, nginx_own(use->server, "server_name"))
+	{
+		for (size_t i = 0; i < names->n_args; i++) {
+			const char *name = names->args[i][0] == '~'
+						   ? names->args[i]
+						   : nginx_lower_case(nginx, names->args[i]);
+			const char *key =
+				import_printf(nginx->import, "%s %s", use->port->name, name);
+			if (name[0] == '$')
+				nginx_refuse(nginx, names, "%s depends on the host; write the name",
+					     name);
+			if (!is_host_pattern(name))
+				continue;
+			if (json_object_get(http->taken, key))
+				import_report(nginx->import, names, FINDING_IGNORED,
+					      "an earlier server on this address has %s", name);
+			else
+				(void)json_array_append_new(hosts, json_string_nocheck(name));
+			(void)json_object_set_new_nocheck(http->taken, key, json_true());
+		}
+	}
+	if (use->port->default_server == use->server)
+		(void)json_array_append_new(hosts, json_string("*"));
+	return hosts;
+}
+
+static void add_header_size_limits(struct nginx *nginx, struct directive *buffers)
+{
+	const char *size = nginx_convert(nginx, buffers, NGINX_SIZE, buffers->args[1]);
+	const char *count = nginx_convert(nginx, buffers, NGINX_NUMBER, buffers->args[0]);
+	uint64_t bytes, n;
+
+	if (!size || !count || !conf_parse_size(span_str(size), &bytes) ||
+	    !span_to_u64(span_str(count), UINT32_MAX, &n))
+		return;
+	if (bytes > MAX_EDGE_HEADER_BYTES || bytes * n > MAX_EDGE_HEADER_BYTES)
+		NGINX_WARN(nginx, buffers, "the edge accepts at most 64KiB of request headers");
+	bytes = MIN(bytes, (uint64_t)MAX_EDGE_HEADER_BYTES);
+	tree_set_text(nginx->import->config, "limits.request_line",
+		      import_size(nginx->import, bytes));
+	tree_set_text(nginx->import->config, "limits.request_header_size",
+		      import_size(nginx->import, MIN(bytes * n, (uint64_t)MAX_EDGE_HEADER_BYTES)));
+}
+
+static void add_server_settings(struct nginx *nginx, struct directive *server, json_t *service)
+{
+	struct directive *keep_alive = nginx_find(server, "keepalive_timeout");
+	struct directive *buffers = nginx_find(server, "large_client_header_buffers");
+	const char *idle =
+		keep_alive ? nginx_convert(nginx, keep_alive, NGINX_TIME, keep_alive->args[0])
+			   : NULL;
+	CLEANUP(json_drop) json_t *inherited = json_object();
+
+	nginx_apply(nginx, server, NGINX_TO_ROOT, nginx->import->config);
+	if (idle && strcmp(idle, "0s") == 0)
+		NGINX_WARN(nginx, keep_alive, "the edge always keeps client connections alive");
+	else if (idle)
+		nginx_set_shared(nginx, keep_alive, nginx->import->config, "timeouts.keep_alive",
+				 idle);
+	if (buffers)
+		add_header_size_limits(nginx, buffers);
+	nginx_apply(nginx, server, NGINX_TO_ROUTE, inherited);
+	tree_set_text(service, "normalize_paths", "true");
+	tree_set_text(service, "max_body",
+		      tree_get(inherited, "max_body") ? tree_text(inherited, "max_body") : "1MiB");
+	tree_set_text(service, "ignore_client_abort",
+		      nginx_is(server, "proxy_ignore_client_abort", "on") ? "true" : NULL);
+	if (nginx_is(server, "ssl_verify_client", "on")) {
+		json_t *guard = import_node(nginx->import, nginx_find(server, "ssl_verify_client"));
+		tree_append(guard, "access",
+			    TREE_OF("name", "missing", "action", "deny", "certificate.missing",
+				    "true"));
+		tree_append_text(
+			service, "guards",
+			import_add_named(nginx->import, "guards", "client-certificate", guard));
+	}
+}
+
+/* nginx hides these headers of an origin. */
+static void hide_origin_headers(struct directive *server, json_t *service)
+{
+	static const char *const names[] = { "Server", "X-Accel-*" };
+	bool proxies = false;
+
+	JSON_EACH (route, tree_get(service, "routes"))
+		proxies |= tree_get(route, "proxy") != NULL;
+	for (size_t i = 0; proxies && i < ARRAY_LEN(names); i++) {
+		bool is_passed = false;
+		NGINX_EACH(pass, nginx_find(server, "proxy_pass_header"))
+		is_passed |= strncasecmp(pass->args[0], names[i], strcspn(names[i], "*")) == 0;
+		if (!is_passed)
+			tree_add_header_rule(
+				service, "response_headers",
+				(struct tree_header_rule){ .op = "remove", .name = names[i] });
+	}
+}
+
+/* An internal location that nothing in the file leads to waits for the origin's X-Accel-Redirect.
+ */
+static void refuse_unreached_internal(struct nginx *nginx, struct directive *block)
+{
+	for (struct nginx_directive *location = nginx_peek(block, "location"); location;
+	     location = location->same) {
+		struct nginx_directive *internal = nginx_peek(&location->base, "internal");
+		if (internal && !location->is_redirect_target && location->base.args[0][0] != '@' &&
+		    (nginx_peek(&location->base, "alias") || nginx_peek(&location->base, "root")))
+			import_report(nginx->import, &internal->base, FINDING_ERROR,
+				      "X-Accel-Redirect is not supported; let the application send "
+				      "the files, "
+				      "or use `files` with a `signed_url` guard");
+		refuse_unreached_internal(nginx, &location->base);
+	}
+}
+
+static json_t *translate_server(struct nginx *nginx, struct directive *server)
+{
+	json_t *service = import_node(nginx->import, server);
+	struct nginx_request request = { .scope = server,
+					 .prefix = "/",
+					 .routes = tree_set(service, "routes", json_array()) };
+
+	if (!request.routes)
+		return service;
+	nginx_bind_host_groups(nginx, &request);
+	add_server_settings(nginx, server, service);
+	nginx_run(nginx, request, server);
+	hide_origin_headers(server, service);
+	refuse_unreached_internal(nginx, server);
+	return service;
+}
+
+/* Adds the services for the uses of one server, and returns the first use of the next server. */
+static const struct server_port *add_server_services(struct http_section *http,
+						     const struct server_port *use)
+{
+	struct nginx *nginx = http->nginx;
+	struct directive *server = use->server;
+	CLEANUP(json_drop) json_t *groups = json_object(), *base = NULL;
+	const char *text;
+	json_t *group;
+
+	for (; use && use->server == server; use = use->next) {
+		CLEANUP(json_drop) json_t *hosts = claim_server_hosts(http, use);
+		text = tree_flow(nginx->import, hosts);
+		if (json_array_size(hosts) && !json_object_get(groups, text))
+			(void)json_object_set_new_nocheck(groups, text,
+							  json_pack("{s:O}", "hosts", hosts));
+		tree_append_text(json_object_get(groups, text), "listeners", use->port->name);
+	}
+	nginx_of(server)->is_used = json_object_size(groups) > 0;
+	json_object_foreach (groups, text, group) {
+		base = base ? base : translate_server(nginx, server);
+		json_t *service = json_deep_copy(base);
+		(void)json_object_update(service, group);
+		const char *name = json_string_value(json_array_get(tree_get(group, "hosts"), 0));
+		nginx_access_logs(
+			nginx, server,
+			import_add_named(nginx->import, "services", name ? name : "", service));
+	}
+	return use;
+}
+
+void nginx_http(struct nginx *nginx, struct directive *block)
+{
+	CLEANUP(json_drop) json_t *taken = json_object();
+	struct http_section http = {
+		.nginx = nginx, .last_port = &http.ports, .last_use = &http.uses, .taken = taken
+	};
+
+	NGINX_EACH(server, nginx_own(block, "server"))
+	{
+		if (!nginx_peek(server, "listen"))
+			add_server_port(&http, server, server, "0.0.0.0:80");
+		NGINX_EACH(listen, nginx_own(server, "listen"))
+		add_server_port(&http, server, listen, nginx_listen_address(nginx, listen));
+	}
+	add_http_listeners(&http);
+	for (const struct server_port *use = http.uses; use && !nginx->import->exhausted;)
+		use = add_server_services(&http, use);
+	JSON_EACH (log, tree_get(nginx->import->config, "access_log")) {
+		if (json_array_size(tree_get(log, "services")) ==
+		    json_array_size(tree_get(nginx->import->config, "services")))
+			(void)json_object_del(log, "services");
+	}
+}
