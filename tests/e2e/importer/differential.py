@@ -27,7 +27,7 @@ STREAM_MODULE = pathlib.Path("/usr/lib/nginx/modules/ngx_stream_module.so")
 def nginx_command(placement: Placement) -> list[str]:
     """One process, which writes only to the temporary directory."""
     text = placement.main.read_text()
-    private = "".join(f" {kind}_temp_path {kind}_temp;" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+    private = "".join(f" {kind}_temp_path {kind};" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
     file = placement.write("reference.conf", re.sub(r"(?m)^http\s*\{", "http { access_log off;" + private, text))
     options = "daemon off; master_process off;" + ("" if re.search(r"(?m)^pid\s", text) else " pid nginx.pid;")
     if re.search(r"(?m)^stream\b", text) and STREAM_MODULE.exists():

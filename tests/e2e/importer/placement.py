@@ -106,8 +106,10 @@ class Placement:
             for path in arguments("ssl_certificate", block):
                 names.setdefault(path, []).extend(host for host in hosts if re.fullmatch(r"(\*\.)?\w[\w.-]+", host))
         keys = dict(zip(arguments("ssl_certificate", text), arguments("ssl_certificate_key", text)))
-        for number, (path, hosts) in enumerate({**names, **self.case.certificates}.items()):
-            issued = self.pki.issue(str(number), *dict.fromkeys(hosts or requested), kind="rsa" if "RSA" in text else "ec")
+        names |= {path: list(hosts) for path, hosts in self.case.certificates.items()}
+        kind = "rsa" if "RSA" in text else "ec"  # a cipher list may need it
+        for number, (path, hosts) in enumerate(names.items()):
+            issued = self.pki.issue(str(number), *dict.fromkeys(hosts or requested), kind=kind)
             certificate, key = (pathlib.Path(issued[part]).read_text() for part in ("certificate", "key"))
             self.write(path, certificate if path in keys else certificate + key).chmod(0o600)
             if path in keys:
@@ -117,7 +119,7 @@ class Placement:
         for path in arguments(r"ca-file|\w*ssl_trusted_certificate|ssl_client_certificate", text):
             self.write(path, self.pki.ca.read_text())
         for path in arguments("ssl_dhparam", text):
-            self.write(path, self.pki.openssl("genpkey", "-genparam", "-algorithm", "DH", "-pkeyopt", "group:ffdhe2048"))
+            self.write(path, self.pki.openssl(*"genpkey -genparam -algorithm DH -pkeyopt group:ffdhe2048".split()))
         for path in arguments("auth_basic_user_file", text):
             self.write(path, f"{USER}:{self.pki.openssl('passwd', '-6', PASSWORD)}")
         for path in arguments("access_log|error_log|proxy_cache_path|pid|stats socket", text) + SOCKET.findall(text):

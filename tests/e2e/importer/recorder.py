@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 
 from origin import Origin, Peer, Seen, plain
 from placement import Placement
+from scenario import NO_ANSWER
 from websocket_key import accept_for
 
 Headers = dict[str, list[str]]  # by lower-case name
@@ -45,7 +46,7 @@ def read_proxy_header(sock: socket.socket) -> str:
     start = sock.recv(16, socket.MSG_PEEK)
     if start.startswith(b"PROXY "):
         words = sock.recv(sock.recv(108, socket.MSG_PEEK).index(b"\n") + 1).decode().split()
-        return f"PROXY v1 from {words[2]} to {words[3]}:{words[5]} "
+        return f"PROXY v1 from {words[2]} to {words[3]}:{words[5]} " if len(words) == 6 else "PROXY v1 "
     if start.startswith(PROXY_V2):
         rest = sock.recv(16 + int.from_bytes(start[14:], "big"), socket.MSG_WAITALL)[16:]
         if start[12:14] == b"\x21\x11":
@@ -120,6 +121,8 @@ class Recorder(Origin):
             return False
         answer = case.answers.get(f"{self.name} {path}") or case.answers.get(path) \
             or plain("from the origin\n", Content_Type="text/plain")
+        if answer is NO_ANSWER:
+            return True
         head, _, body = (answer(seen) if callable(answer) else answer).partition(b"\r\n\r\n")
         stays_open = version == "HTTP/1.1" and "close" not in connection
         head = self._placement.place_origins(head.decode()).encode() + (b"" if stays_open else b"\r\nConnection: close")

@@ -58,6 +58,7 @@ class Up:
 
 
 Answer = bytes | Callable[[Seen], bytes]
+NO_ANSWER = b"no answer"  # the origin keeps the connection open and sends nothing
 
 
 @dataclass(frozen=True)

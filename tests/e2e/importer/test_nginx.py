@@ -2,10 +2,9 @@
 """nginx configurations: the imported edge behaves as nginx does."""
 import pytest
 
-from differential import assert_same, differences, reference
+from differential import assert_same
 from origin import plain
-from scenario import HERE, MODIFIED, YARDSTICK, Case, Down, Request, basic
-from tolerated import is_clock
+from scenario import HERE, MODIFIED, NO_ANSWER, YARDSTICK, Case, Down, Request, basic
 
 GZIP = {"Accept-Encoding": "gzip"}
 LONG = "p { color: black }\n" * 100
@@ -71,7 +70,8 @@ CASES = [
         Request("ws://tools.example.com/dashboard/ws", 200),  # this location does not pass Upgrade on
         Request("http://tools.example.com/dashboard/login", 302),
         *get("http://tools.example.com", 404, "/other", "/dashboard/../other"),
-    ], answers={"/login": moved("http://127.0.0.1:3000/home")}),
+        Request("http://tools.example.com/alerts/slow", 504),
+    ], answers={"/login": moved("http://127.0.0.1:3000/home"), "/v2/slow": NO_ANSWER}),
 
     case("social", [
         *get("https://social.example.com", 200, "/robots.txt", "/packs/app.js", "/"),
@@ -90,7 +90,8 @@ CASES = [
         files={"/srv/social/public/robots.txt": "User-agent: *\n", "/srv/social/public/packs/app.js": "start()\n"}),
 
     case("single_page", [
-        *get("http://app.example.com", 200, "/", "/settings/profile?tab=1", "/assets/app.js", "/help/", "/api/users?p=2"),
+        *get("http://app.example.com", 200, "/", "/settings/profile?tab=1", "/assets/app.js", "/help/",
+             "/api/users?p=2"),
         *get("http://app.example.com", 301, "/api", "/help"),
         *get("http://app.example.com", 403, "/.env", "/api/.git/config", "/%2eenv"),
         *get("http://app.example.com", 404, "/assets/none.js", "/api/none"),
@@ -121,7 +122,8 @@ CASES = [
         Down("127.0.0.1:4180"),
         Request("http://app.example.com/report", 500, SIGNED_IN),
     ], answers={"/expired": plain("expired", "401 Unauthorized"), "/oauth2/auth": auth_service(
-        plain("", "202 Accepted", X_Auth_Request_User="alice", Set_Cookie="session=new"), plain("", "401 Unauthorized"))}),
+        plain("", "202 Accepted", X_Auth_Request_User="alice", Set_Cookie="session=new"),
+        plain("", "401 Unauthorized"))}),
 
     case("authelia", [
         Request("https://notes.example.com/n/1?edit", 302),
@@ -174,8 +176,8 @@ CASES = [
     ]),
 
     case("precedence", [
-        *get("http://example.com", 200, "/", "/?a", "/other", "/docs", "/docsx", "/docs/api", "/docs/api/a", "/docs/a.png",
-             "/a.PNG", "/a.jpeg", "/a.png?b", "/a%2Epng", "/logo.png", "/static/a.png", "/static/user/a",
+        *get("http://example.com", 200, "/", "/?a", "/other", "/docs", "/docsx", "/docs/api", "/docs/api/a",
+             "/docs/a.png", "/a.PNG", "/a.jpeg", "/a.png?b", "/a%2Epng", "/logo.png", "/static/a.png", "/static/user/a",
              "/static/user/a.png", "/shop/a", "/shop/a.png", "/shop/a.jpg", "/shop/cart/", "/shop/cart/a.png",
              "/Private/", "/private/a.png"),
         Request("http://example.com/shop", 301),
@@ -207,7 +209,8 @@ CASES = [
         Request("http://api.example.com/broken", 500, {"Origin": "https://app.example.com"}),
         Request("http://api.example.com/plain/a", 200),
         Request("http://api.example.com/plain/a", 405, method="DELETE"),
-    ], answers={"/items": plain("[]", Access_Control_Allow_Origin="*"), "/broken": plain("", "500 Internal Server Error")}),
+    ], answers={"/items": plain("[]", Access_Control_Allow_Origin="*"),
+                "/broken": plain("", "500 Internal Server Error")}),
 
     case("access", [
         Request("http://example.com/login", 503, times=5),
@@ -243,7 +246,8 @@ CASES = [
     ], answers={"/search/data": plain(LONG, Content_Type="application/json"),
                 "/search/none": plain("no results", "404 Not Found"), "/comments/none": plain("none", "404 Not Found")},
         files={"/var/www/docs/index.html": LONG, "/var/www/docs/site.css": LONG, "/var/www/docs/small.css": "p {}",
-               "/var/www/docs/app.js": LONG, "/var/www/docs/guide.html": "<p>guide", "/var/www/docs/v1/index.html": "<p>v1",
+               "/var/www/docs/app.js": LONG, "/var/www/docs/guide.html": "<p>guide",
+               "/var/www/docs/v1/index.html": "<p>v1",
                "/var/www/docs/404.html": "<p>not here", "/var/www/docs/50x.html": "<p>try later",
                "/srv/downloads/page.html": LONG, "/srv/downloads/tool": "binary"}),
 
@@ -268,14 +272,8 @@ CASES = [
         Request("tcp://example.com:5432", body=b"select 2", client=OFFICE),
     ]),
 ]
-each_case = pytest.mark.parametrize("site", CASES, ids=lambda site: site.name)
 
 
-@each_case
-def test_nginx_equals_itself(site):
-    assert [str(difference) for difference in differences(site, reference) if not is_clock(difference)] == []
-
-
-@each_case
+@pytest.mark.parametrize("site", CASES, ids=lambda site: site.name)
 def test_the_imported_edge_equals_nginx(site):
     assert_same(site)

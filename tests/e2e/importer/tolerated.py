@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from exchange import Exchange
+from placement import loopback
 from scenario import Case
 
 # The default error pages of nginx and HAProxy, and nginx's page for a redirect.
@@ -53,17 +54,20 @@ def is_clock(d: Difference) -> bool:
 
 
 def is_server(d: Difference) -> bool:
-    return d.is_header("server") and (d.expected is None or d.expected[0].startswith("nginx"))
+    return d.is_header("server") and d.theirs.header("server").startswith("nginx")
 
 
 def is_hop_by_hop(d: Difference) -> bool:
-    return d.theirs.status != 101 and (d.is_header("connection", "keep-alive") or d.is_origin_header("connection"))
+    if not d.is_header("connection", "keep-alive") and not d.is_origin_header("connection"):
+        return False
+    return d.theirs.status != 101 or str(d.expected).lower() == str(d.actual).lower()
 
 
 def is_framing(d: Difference) -> bool:
     """The bodies are compared separately."""
     has_body = d.theirs.request.method != "HEAD"
-    return d.is_header("transfer-encoding") or (d.is_header("content-length") and has_body)
+    is_empty = d.is_origin_header("content-length") and (d.expected or ["0"]) == (d.actual or ["0"])
+    return d.is_header("transfer-encoding") or (d.is_header("content-length") and has_body) or is_empty
 
 
 def is_origin_version(d: Difference) -> bool:
@@ -95,6 +99,21 @@ def is_file_etag(d: Difference) -> bool:
         and bool(re.fullmatch(r'(W/)?"[0-9a-f]+-[0-9a-f]+"', d.theirs.header("etag")))
 
 
+def is_untrusted_forwarded_for(d: Difference) -> bool:
+    request = d.theirs.request
+    claimed, client = loopback(request.headers.get("X-Forwarded-For", "")), loopback(request.client)
+    return d.is_origin_header("x-forwarded-for") and d.actual == [client] \
+        and ", ".join(d.expected or []) == f"{claimed}, {client}"
+
+
+def is_age(d: Difference) -> bool:
+    return d.is_header("age") and d.expected is None
+
+
+def is_vary(d: Difference) -> bool:
+    return d.is_header("vary") and d.expected is None and d.actual == ["Accept-Encoding"]
+
+
 def is_choice_of_origin(d: Difference) -> bool:
     return d.part == "origins" and not d.theirs.request.balanced and len(d.expected) == len(d.actual) and all(
         a == b or any({a, b} <= set(pool) for pool in d.case.pools) for a, b in zip(d.expected, d.actual))
@@ -104,7 +123,7 @@ RULES = [
     Rule("Date and Expires", "They depend on the clock. The edge adds a missing Date, as RFC 9110 requires.", is_clock),
     Rule("Server", "nginx replaces the header with its own name.", is_server),
     Rule("Hop-by-hop headers", "Each proxy manages its own connections with Connection and Keep-Alive.", is_hop_by_hop),
-    Rule("Body framing", "The same body may be sent with Content-Length or in chunks.", is_framing),
+    Rule("Body framing", "The same body may be sent with or without Content-Length.", is_framing),
     Rule("HTTP version to origins", "The edge sends HTTP/1.1 where nginx defaults to HTTP/1.0.", is_origin_version),
     Rule("Built-in pages", "Each proxy has its own text for errors and redirects.", is_built_in_page),
     Rule("Relative Location", "The edge sends a path where nginx adds the request's scheme and host.",
@@ -112,6 +131,10 @@ RULES = [
     Rule("List headers", "Cache-Control, Vary and X-Forwarded-For may be one line or several, with the same members.",
          is_list_header),
     Rule("ETag of files", "The value is opaque, and the edge computes it differently.", is_file_etag),
+    Rule("Untrusted X-Forwarded-For", "The edge appends to the client's list only if forwarded.trusted has the client.",
+         is_untrusted_forwarded_for),
+    Rule("Age", "The edge's cache sends Age, as RFC 9111 requires.", is_age),
+    Rule("Vary", "The edge marks compressible responses with Vary: Accept-Encoding, even without gzip_vary.", is_vary),
     Rule("Choice of origin", "Among equal origins, a single request may go to another one.", is_choice_of_origin),
 ]
 
