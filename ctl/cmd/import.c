@@ -68,10 +68,13 @@ static void report_check_error(struct import *import, struct span message, const
 		return;
 	}
 	const char *text = import_copy(import, span_trim(message));
+	size_t skipped =
+		strncmp(text, "warning: ", strlen("warning: ")) == 0 ? strlen("warning: ") : 0;
 	if (depends_on_host(text))
-		import_report(import, &place, FINDING_WARNING,
-			      "the edge will not start on this host until this is fixed: %s", text);
-	else if (strncmp(text, "warning:", strlen("warning:")) != 0)
+		import_report(
+			import, &place, FINDING_WARNING, "%s%s",
+			skipped ? "" : "the edge cannot start on this host: ", text + skipped);
+	else if (!skipped)
 		import_report(import, &place, FINDING_ERROR, "the edge refuses the translation: %s",
 			      text);
 }

@@ -10,11 +10,11 @@
 enum { MAX_LINE_BYTES = 110, MIN_ANCHOR_BYTES = 50, INDENT = 2 };
 
 /* The order of keys in the root and in items that have a source. Other keys follow. */
-static const char *const key_order[] = {
-	"name",      "address", "hosts",  "workers", "process",  "log",    "listeners",
-	"forwarded", "pools",   "stores", "path",    "match",    "guards", "maps",
-	"rewrite",   "files",   "proxy",  "respond", "redirect",
-};
+static const char *const key_order[] = { "name",      "address", "hosts",   "workers",  "process",
+					 "log",       "limits",  "http2",   "resolver", "forwarded",
+					 "listeners", "pools",   "stores",  "path",     "match",
+					 "guards",    "maps",    "rewrite", "files",    "proxy",
+					 "respond",   "redirect" };
 static const char LAST_KEYS[] = "routes services";
 static const char ANCHOR_KEYS[] = "request_headers response_headers compress cache files timeouts "
 				  "error_pages routes tls health_check origins access match";
@@ -260,12 +260,14 @@ static void print_block_mapping(struct yaml_printer *printer, json_t *object, in
 {
 	CLEANUP(json_drop) json_t *sorted = in_key_order(object);
 	const json_t *commented = is_item ? object : NULL;
+	bool follows_list = false;
 	const char *key;
 	json_t *value;
 
 	json_object_foreach (sorted, key, value) {
-		if (!indent && json_is_array(value))
+		if (!indent && (follows_list || json_is_array(value)))
 			end_yaml_line(printer, NULL);
+		follows_list = json_is_array(value);
 		buf_printf(printer->out, "%*s", commented ? 1 : indent, "");
 		print_yaml_scalar(printer->out, key);
 		buf_add_byte(printer->out, ':');

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdarg.h>
 
+#include "core/base/addr.h"
 #include "core/base/error.h"
 #include "core/base/small_file.h"
 #include "ctl/import/config_tree.h"
@@ -102,6 +103,22 @@ const char *import_literal(struct import *import, const char *text)
 const char *import_regex_literal(struct import *import, const char *text)
 {
 	return escape_with(import, text, "\\^$.|?*+()[]{}", '\\');
+}
+
+const char *import_network(struct import *import, const char *text)
+{
+	struct span all = span_str(text);
+	size_t slash = span_find(all, '/');
+	char printed[PREFIX_TEXT_MAX];
+	struct addr address;
+	uint64_t bits;
+
+	if (!addr_parse_ip(span_first(all, slash), &address) ||
+	    !span_to_u64(span_from(all, slash + 1), UINT8_MAX, &bits))
+		return text;
+	struct prefix network = prefix_of(&address, (uint8_t)bits);
+	return network.bits == bits ? import_copy(import, span_str(prefix_text(&network, printed)))
+				    : text;
 }
 
 struct import_unit {

@@ -18,8 +18,7 @@ static void translate_nginx(struct import *import, const char *file, struct span
 {
 	CLEANUP(json_drop) json_t *maps = json_object(), *logs = json_object();
 	CLEANUP(json_drop)
-	json_t *pages = json_object(),
-	       *zones = json_object(), *certificates = json_object();
+	json_t *pages = json_object(), *zones = json_object(), *certificates = json_object();
 	struct nginx nginx = { .import = import,
 			       .maps = maps,
 			       .logs = logs,

@@ -159,6 +159,7 @@ enum { NGINX_MAX_FORKS = 64 }; /* conditions and rewrites on the way to one rout
 /* Copied at each fork. */
 struct nginx_request {
 	struct directive *scope;
+	struct directive *auth_scope;       /* in which auth_request has run; may be NULL */
 	json_t *routes;                     /* receives the results */
 	const char *exact, *prefix, *regex; /* of the client's path; `prefix` is never NULL */
 	const struct nginx_condition *conditions;
@@ -170,7 +171,6 @@ struct nginx_request {
 	bool has_break;     /* the location stays, although `uri` changed */
 	bool is_subrequest; /* for authentication or an error page: only the action matters */
 	bool is_fallback;   /* the last entry of try_files, which is assumed to exist */
-	bool is_after_auth; /* the variables of auth_request_set have values */
 };
 
 /* ---- templates (nginx_variables.c) ---- */

@@ -26,6 +26,8 @@ static void add_access_rules(struct nginx *nginx, struct directive *scope, bool 
 				   : import_printf(nginx->import, "%s:%u", rule->file, rule->line));
 		if (strcmp(rule->args[0], "unix:") == 0)
 			continue;
+		if (is_all && strcmp(action, "allow") == 0)
+			return;
 		if (is_all || strcmp(tree_text(last, "action"), action) != 0) {
 			size_t n = json_array_size(tree_get(guard, "access")) + 1;
 			last = tree_append(
@@ -36,7 +38,7 @@ static void add_access_rules(struct nginx *nginx, struct directive *scope, bool 
 		}
 		if (is_all)
 			return;
-		tree_append_text(last, "clients", rule->args[0]);
+		tree_append_text(last, "clients", import_network(nginx->import, rule->args[0]));
 	}
 }
 
@@ -64,12 +66,7 @@ static const char *sign_in_url(struct nginx *nginx, const struct nginx_request *
 
 	if (!strchr("/@", target[0]))
 		return nginx_template(nginx, request, page, target);
-	/* The variables of auth_request_set keep their values in the other location. */
-	NGINX_EACH(set, nginx_find(request->scope, "auth_request_set"))
-	nginx_bind(nginx, &inner, set->args[0] + (set->args[0][0] == '$'),
-		   nginx_template(nginx, request, set, set->args[0]));
 	inner.is_subrequest = true;
-	inner.is_after_auth = false;
 	CLEANUP(json_drop) json_t *routes = nginx_redirect(nginx, inner, page, target);
 	const json_t *route = json_array_size(routes) == 1 ? json_array_get(routes, 0) : NULL;
 	if (tree_get(route, "redirect"))
@@ -94,7 +91,7 @@ static void add_forward_auth(struct nginx *nginx, const struct nginx_request *re
 	struct nginx_request inner = *request;
 
 	inner.is_subrequest = true;
-	inner.is_after_auth = false;
+	inner.auth_scope = NULL;
 	CLEANUP(json_drop) json_t *routes = nginx_redirect(nginx, inner, auth, auth->args[0]);
 	json_t *route = json_array_size(routes) == 1 ? json_array_get(routes, 0) : NULL;
 	if (!tree_get(route, "proxy.pool")) {
@@ -213,12 +210,26 @@ static void add_bandwidth_limit(struct nginx *nginx, struct directive *scope, js
 	add_named_guard(nginx, "bandwidth", guard, node);
 }
 
+static void refuse_real_ip_of_location(struct nginx *nginx, struct directive *scope)
+{
+	static const char *const names[] = { "set_real_ip_from", "real_ip_header" };
+
+	for (size_t i = 0; i < ARRAY_LEN(names) && nginx_find(scope, names[0]); i++) {
+		struct directive *directive = nginx_find(scope, names[i]);
+		if (directive && nginx_enclosing(directive, "location"))
+			nginx_refuse(nginx, directive,
+				     "the edge finds the client before it selects a route; move "
+				     "this to the server block");
+	}
+}
+
 void nginx_add_guards(struct nginx *nginx, const struct nginx_request *request, json_t *node)
 {
 	struct directive *scope = request->scope;
 
 	if (request->is_subrequest)
 		return;
+	refuse_real_ip_of_location(nginx, scope);
 	struct directive *basic =
 		nginx_is(scope, "auth_basic", "off") ? NULL : nginx_find(scope, "auth_basic");
 	struct directive *auth =

@@ -193,7 +193,9 @@ void nginx_content(struct nginx *nginx, struct nginx_request request)
 {
 	struct directive *location = nginx_enclosing(request.scope, "location"), *pass = NULL;
 
-	request.is_after_auth = !request.is_subrequest;
+	if (!request.is_subrequest &&
+	    strcmp(nginx_value(request.scope, "auth_request", "off"), "off") != 0)
+		request.auth_scope = request.scope;
 	/* Nested locations do not inherit these; `if` and limit_except blocks do. */
 	for (struct directive *block = request.scope;
 	     location && !pass && block != location->parent; block = block->parent) {

@@ -140,7 +140,9 @@ static void add_trusted_proxies(struct nginx *nginx, struct directive *server, j
 		return;
 	NGINX_EACH(from, first)
 	tree_append_text(section, "trusted",
-			 strcmp(from->args[0], "unix:") == 0 ? NULL : from->args[0]);
+			 strcmp(from->args[0], "unix:") == 0
+				 ? NULL
+				 : import_network(nginx->import, from->args[0]));
 	if (strcasecmp(header, "X-Forwarded-For") == 0)
 		tree_set_text(section, "client_from", "x_forwarded_for");
 	else if (!is_by_protocol)

@@ -168,10 +168,10 @@ static const char *defined_name(struct nginx *nginx, const struct directive *dir
 {
 	const char *zone = nginx_option(directive, "keys_zone");
 
-	if (word_list_has("upstream log_format geo set auth_request_set", directive->name))
+	if (word_list_has("upstream log_format set auth_request_set", directive->name))
 		return directive->args[0];
-	if (strcmp(directive->name, "map") == 0)
-		return directive->args[1];
+	if (word_list_has("map geo", directive->name))
+		return directive->args[directive->n_args - 1];
 	if (word_list_has("limit_req_zone limit_conn_zone", directive->name))
 		zone = nginx_option(directive, "zone");
 	return zone ? import_copy(nginx->import, span_of(zone, strcspn(zone, ":"))) : NULL;

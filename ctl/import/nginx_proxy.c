@@ -275,8 +275,9 @@ static void add_proxy_route(struct nginx *nginx, struct nginx_request request,
 	if (ok && add_proxy_pool(nginx, &request, url, route)) {
 		struct directive *body = nginx_find(request.scope, "proxy_pass_request_body");
 		if (body && !request.is_subrequest && strcmp(body->args[0], "off") == 0)
-			nginx_refuse(nginx, body,
-				     "the edge forwards request bodies; use `max_body`");
+			NGINX_WARN(nginx, body,
+				   "the edge forwards the body of a client's own request to this "
+				   "location");
 		tree_set_text(route, "rewrite.prefix", prefix);
 		nginx_add_rewrite(&sent, route);
 		nginx_apply(nginx, request.scope, NGINX_TO_PROXY_ROUTE, route);

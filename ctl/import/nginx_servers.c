@@ -21,7 +21,8 @@ struct http_section {
 	struct nginx *nginx;
 	struct nginx_port *ports, **last_port;
 	struct server_port *uses, **last_use;
-	json_t *taken; /* "ADDRESS HOST" of each name that a server has claimed */
+	json_t *taken; /* "ADDRESS HOST" of each name that a server has claimed, and each service's
+			  name */
 };
 
 /* ---- listeners ---- */
@@ -234,6 +235,20 @@ static json_t *translate_server(struct nginx *nginx, struct directive *server)
 	return service;
 }
 
+/* The first host, and the listener too if another service has that name. */
+static const char *service_name(struct http_section *http, const json_t *group)
+{
+	const char *host = json_string_value(json_array_get(tree_get(group, "hosts"), 0));
+	const char *listener = json_string_value(json_array_get(tree_get(group, "listeners"), 0));
+
+	if (!host || !listener)
+		return "";
+	if (json_object_get(http->taken, host))
+		return import_printf(http->nginx->import, "%s-%s", host, listener);
+	(void)json_object_set_new_nocheck(http->taken, host, json_true());
+	return host;
+}
+
 /* Adds the services for the uses of one server, and returns the first use of the next server. */
 static const struct server_port *add_server_services(struct http_section *http,
 						     const struct server_port *use)
@@ -257,10 +272,9 @@ static const struct server_port *add_server_services(struct http_section *http,
 		base = base ? base : translate_server(nginx, server);
 		json_t *service = json_deep_copy(base);
 		(void)json_object_update(service, group);
-		const char *name = json_string_value(json_array_get(tree_get(group, "hosts"), 0));
-		nginx_access_logs(
-			nginx, server,
-			import_add_named(nginx->import, "services", name ? name : "", service));
+		const char *name = service_name(http, group);
+		nginx_access_logs(nginx, server,
+				  import_add_named(nginx->import, "services", name, service));
 	}
 	return use;
 }

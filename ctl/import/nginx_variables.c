@@ -180,7 +180,7 @@ static bool add_map_entry(struct nginx *nginx, json_t *map, struct directive *en
 	if (strcmp(key, "default") == 0)
 		tree_set_text(map, "default", value && value[0] ? value : NULL);
 	else if (is_geo)
-		tree_set_entry(map, "clients", key, value);
+		tree_set_entry(map, "networks", import_network(nginx->import, key), value);
 	else if (key[0] == '~')
 		tree_set_entry(map, "regex",
 			       key[1] == '*' ? import_printf(nginx->import, "(?i)%s", key + 2)
@@ -349,11 +349,8 @@ static const char *auth_variable(struct nginx *nginx, const struct nginx_request
 {
 	struct nginx_request before = *request;
 
-	before.is_after_auth = false;
-	if (!request->is_after_auth || nginx_is(request->scope, "auth_request", "off") ||
-	    !nginx_find(request->scope, "auth_request"))
-		return NULL;
-	NGINX_EACH(set, nginx_find(request->scope, "auth_request_set"))
+	before.auth_scope = NULL;
+	NGINX_EACH(set, nginx_find(request->auth_scope, "auth_request_set"))
 	{
 		if (set->n_args != 2 || strcasecmp(set->args[0], variable) != 0)
 			continue;
@@ -362,6 +359,7 @@ static const char *auth_variable(struct nginx *nginx, const struct nginx_request
 				nginx->import, "$claim_%s",
 				nginx_lower_case(nginx, set->args[1] + strlen(NGINX_AUTH_HEADER)));
 		const char *template = nginx_template(nginx, &before, set, set->args[1]);
+		nginx->lost_access |= !template;
 		return template ? template : "";
 	}
 	return NULL;

@@ -1,0 +1,141 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`meridianctl import nginx`: its messages, exit status, partial results and limits."""
+import subprocess
+
+import pytest
+import yaml
+
+from program import BIN, ROOT, run_tool
+
+PROXY = "proxy_pass http://127.0.0.1:8000;"
+
+
+def run_import(tmp_path, text, *options, name="site.conf"):
+    (tmp_path / name).write_bytes(text if isinstance(text, bytes) else text.encode())
+    return subprocess.run([BIN / "meridianctl", "import", "nginx", tmp_path / name, *options], capture_output=True,
+                          text=True, timeout=100)
+
+
+def server(body):
+    return f"server {{\nlisten 8080;\n{body}\n}}\n"
+
+
+def checked(tmp_path, done):
+    (tmp_path / "edge.yaml").write_text(done.stdout)
+    run_tool("meridian-edge", "--check", tmp_path / "edge.yaml")
+    return yaml.safe_load(done.stdout)
+
+
+def test_the_result_points_to_the_source_and_lists_what_is_ignored(tmp_path):
+    done = run_import(tmp_path, server(f"sendfile on;\nlocation / {{ {PROXY} }}"))
+    assert done.returncode == 0
+    assert checked(tmp_path, done)["services"][0]["routes"][0]["proxy"]["origins"] == ["127.0.0.1:8000"]
+    assert "# site.conf:2\n" in done.stdout and "# site.conf:4\n" in done.stdout
+    assert done.stderr == "site.conf:3: ignored: sendfile: the edge tunes its own I/O\n"
+
+
+def test_a_bom_and_crlf_change_nothing(tmp_path):
+    text = server('# caf\xe9\nlocation / { return 200 "a\nb"; }')
+    clean = run_import(tmp_path, text)
+    assert clean.returncode == 0
+    assert run_import(tmp_path, b"\xef\xbb\xbf" + text.replace("\n", "\r\n").encode()).stdout == clean.stdout
+    assert run_import(tmp_path, text.encode("latin-1")).stdout == clean.stdout
+
+
+@pytest.mark.parametrize("text", ["a: b # c", "- [x]", "null", "*a &b !c", "it's", 'say \\"\\\\', "\u2028\x85é", " "])
+def test_text_stays_text(tmp_path, text):
+    done = run_import(tmp_path, server(f'return 200 "{text}";'))
+    body = checked(tmp_path, done)["services"][0]["routes"][0]["respond"]["body"]
+    assert body == text.replace('\\"', '"').replace("\\\\", "\\")
+
+
+@pytest.mark.parametrize("body, message", [
+    ("location / { fastcgi_pass 127.0.0.1:9000; }", "fastcgi_pass: only HTTP and TCP origins are supported; run"),
+    (f"location / {{ {PROXY} sub_filter a b; }}", "sub_filter: the edge does not change bodies"),
+    ("location / { proxy_pas http://a; }", "proxy_pas: unknown directive"),
+    ("location / { proxy_pass http://$http_x_target; }", "the origin depends on the request"),
+    (f"location / {{ {PROXY} proxy_read_timeout soon; }}", 'expected a time such as 30s, not "soon"'),
+    ("location /files/ { internal; alias /srv/files/; }", "X-Accel-Redirect is not supported"),
+    ("location / { return 200 $nginx_version; }", "$nginx_version has no equivalent"),
+    ("location / { rewrite ^/(.*) /a$1 last; }", "rewritten again and again"),
+    ("location / { content_by_lua_block { ngx.say('x') } }", "scripts are not supported"),
+    ("location / { return 200 a; add_header 'a b' c; }", "the edge refuses the translation"),
+    ("include missing.conf;", "cannot read"),
+])
+def test_an_untranslated_directive_is_reported(tmp_path, body, message):
+    done = run_import(tmp_path, server(body))
+    assert (done.returncode, done.stdout) == (78, "")
+    assert [line for line in done.stderr.splitlines() if line.startswith("site.conf:3: error: ") and message in line]
+
+
+@pytest.mark.parametrize("rule", [
+    "auth_ldap x;", "access_by_lua_file a.lua;", "unknown_module on;", "include missing.conf;", "auth_basic x;",
+    "if (-f /maintenance) { return 503; }", "if ($geoip_country_code = ZZ) { return 403; }", "limit_req zone=none;",
+    "auth_request /nowhere;", "proxy_set_header X-User $ssl_client_escaped_cert;", "deny 10.0.0.1 10.0.0.2;",
+    "limit_except GET { auth_pam x; } deny;",
+])
+def test_a_route_that_lost_an_access_rule_denies_everything(tmp_path, rule):
+    text = server(f"location /admin {{ {rule} {PROXY} location /admin/x {{ {PROXY} }} }}\nlocation /p {{ {PROXY} }}")
+    done = run_import(tmp_path, text, "--partial")
+    assert done.returncode == 78 and done.stdout.startswith("# This translation is incomplete:\n# site.conf:3: error")
+    routes = checked(tmp_path, done)["services"][0]["routes"]
+    admin = [route for route in routes if route["path"]["prefix"] == "/admin"]
+    assert admin and all(route["respond"]["status"] == 403 for route in admin)
+    assert [route["path"]["prefix"] for route in routes if "proxy" in route][-1] == "/p"
+
+
+def test_a_tcp_listener_that_lost_an_access_rule_denies_everything(tmp_path):
+    done = run_import(tmp_path, "stream { server { listen 5432; js_access f; proxy_pass 127.0.0.1:1; } }", "--partial")
+    config = checked(tmp_path, done)
+    assert config["listeners"][0]["guards"] == [config["guards"][0]["name"]]
+    assert config["guards"][0]["access"] == [{"name": "all", "action": "deny"}]
+
+
+@pytest.mark.parametrize("text, message", [
+    ("server {\nlisten 80\n}", 'site.conf:2: error: this directive does not end with ";"'),
+    ("\nserver {\nlisten 80;", 'site.conf:2: error: this block is never closed with "}"'),
+    ("}", 'site.conf:1: error: unexpected "}"'),
+    ("\na 'b;", "site.conf:2: error: this quotation is never closed"),
+    ("a \x1b;", "control character"),
+    ("a {" * 40, "nested more than 32 deep"),
+    ("a " + "b" * 70000 + ";", "longer than 64 KiB"),
+    ("include site.conf;", "includes itself"),
+    ("server {}".encode("utf-16"), "save it as UTF-8"),
+    ("#" * (17 << 20), "exceed 16 MiB"),
+    ("", "no server block"),
+    (f"location / {{ {PROXY} }}", "put single locations into"),
+    (server("".join(f"if ($arg_{i}) {{ set $v{i} 1; }}" for i in range(40))), "too large to import"),
+], ids=lambda value: str(value)[:24])
+def test_bad_input_gets_a_clear_error(tmp_path, text, message):
+    done = run_import(tmp_path, text, "--partial")
+    assert (done.returncode, done.stdout) == (78, "")
+    assert message in done.stderr
+
+
+def test_a_sites_file_includes_from_the_directory_above(tmp_path):
+    (tmp_path / "sites-available").mkdir()
+    (tmp_path / "proxy_params").write_text("proxy_set_header X-A b;")
+    text = server(f"location / {{ include proxy_params; {PROXY} }}")
+    assert "X-A: b" in run_import(tmp_path, text, name="sites-available/app").stdout
+    (tmp_path / "elsewhere").mkdir()
+    assert run_import(tmp_path, text, name="elsewhere/app").returncode == 78
+    assert "X-A: b" in run_import(tmp_path, text, "--prefix", tmp_path, name="elsewhere/app").stdout
+
+
+def test_a_missing_certificate_is_a_warning(tmp_path):
+    done = run_import(tmp_path, server("listen 8443 ssl; ssl_certificate a.crt; ssl_certificate_key a.key;"))
+    assert done.returncode == 0
+    assert "warning: the edge cannot start on this host" in done.stderr and str(tmp_path / "a.crt") in done.stderr
+
+
+def test_a_large_installation(tmp_path):
+    text = "".join(f"upstream u{i} {{ server 127.0.0.1:{1000 + i}; }}\n"
+                   + server(f"server_name s{i}.example.com;\n" + "".join(
+                       f"location /{k}/ {{ proxy_pass http://u{i}; proxy_set_header Host $host; }}\n" for k in range(5)))
+                   for i in range(500))
+    assert len(checked(tmp_path, run_import(tmp_path, text))["services"]) == 500
+
+
+def test_the_guide_has_the_current_tables():
+    page = (ROOT / "docs/guides/proxy/migrating.md").read_text()
+    assert page.endswith(run_tool("meridianctl", "import", "reference")), "run tests/lint/regenerate"
