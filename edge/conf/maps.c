@@ -26,14 +26,16 @@ static const struct conf_key map_keys[] = {
 	  .help = "Entries that match subdomains, such as `{\"*.example.com\": a}`. They are tried after `exact`, and the longest match wins." },
 	{ .name = "prefix", .type = CONF_TYPE_MAP, .offset = offsetof(struct map_conf, prefixes), .n_offset = offsetof(struct map_conf, n_prefixes), .section = &entry_section,
 	  .help = "Entries that match the start of the text. They are tried after `wildcard`, and the longest match wins." },
+	CONF_MAP   (struct map_conf, networks, n_networks, &entry_section, "Entries that match an IP address by CIDR prefix, such as `{10.0.0.0/8: office}`, like nginx's `geo`. They are tried after `prefix`, and the longest match wins."),
 	{ .name = "regex", .type = CONF_TYPE_MAP, .offset = offsetof(struct map_conf, regexes), .n_offset = offsetof(struct map_conf, n_regexes), .section = &entry_section,
 	  .help = "Entries that match by regular expression. They are tried last, in file order." },
 	{ .name = "default", .type = CONF_TYPE_STRING, .offset = offsetof(struct map_conf, otherwise), .is_template = true, .help = "Result when no entry matches, with variables. Without this key, the result is empty." },
+	CONF_BOOL  (struct map_conf, ignore_case, "false", "Ignores ASCII case in `exact`, `wildcard` and `prefix`. A regular expression needs `(?i)`."),
 	CONF_END
 };
 const struct conf_section map_section = {
 	.name = "maps[]", .struct_size = sizeof(struct map_conf), .keys = map_keys,
-	.help = "A case-sensitive lookup table that defines the custom variable `$map_NAME`, like nginx's `map`.",
+	.help = "A lookup table that defines the custom variable `$map_NAME`, like nginx's `map`.",
 };
 /* clang-format on */
 
@@ -71,6 +73,20 @@ static void map_entries_check(struct conf *conf, const struct map_entry_conf *en
 		if (!span_starts(span_str(entries[i].key), begin))
 			conf_error(conf, &entries[i].value,
 				   "expected a name that begins with \"%.*s\"", SPAN_FMT(begin));
+	}
+}
+
+static void map_networks_check(struct conf *conf, const struct map_conf *map)
+{
+	struct prefix network;
+
+	map_entries_check(conf, map->networks, map->n_networks, SPAN_LIT(""));
+	for (size_t i = 0; i < map->n_networks; i++) {
+		if (!prefix_parse(span_str(map->networks[i].key), &network))
+			conf_error(conf, &map->networks[i].value,
+				   "\"%.64s\" is not a CIDR prefix: expected a network such as "
+				   "10.0.0.0/8, without host bits",
+				   map->networks[i].key);
 	}
 }
 
@@ -120,6 +136,7 @@ void maps_check(struct conf *conf, const struct edge_conf *edge)
 		map_entries_check(conf, map->wildcards, map->n_wildcards, SPAN_LIT("*."));
 		map_entries_check(conf, map->prefixes, map->n_prefixes, SPAN_LIT(""));
 		map_entries_check(conf, map->regexes, map->n_regexes, SPAN_LIT(""));
+		map_networks_check(conf, map);
 		map_value_check(conf, &map->otherwise);
 	}
 }

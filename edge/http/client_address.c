@@ -123,7 +123,9 @@ static int find_forwarded_client(const struct client_conf *conf, const struct ht
 	*addr = *client->addr;
 	for (size_t i = request->n_headers; i-- > 0;) {
 		const struct http_header *header = &request->headers[i];
-		if (header->id == id && scan_hops(conf, id, header->value, addr))
+		bool names_client = conf->header ? span_ieq(header->name, span_str(conf->header))
+						 : header->id == id;
+		if (names_client && scan_hops(conf, header->id, header->value, addr))
 			break;
 	}
 	client->addr = addr;

@@ -18,6 +18,7 @@ enum client_from { CLIENT_FROM_ANY, CLIENT_FROM_X_FORWARDED_FOR, CLIENT_FROM_FOR
 
 struct client_conf {
 	int from;               /* enum client_from */
+	const char *header;     /* replaces `from`; may be NULL */
 	struct prefix *trusted; /* proxies in front of the edge */
 	size_t n_trusted;
 	bool request_id;       /* give each request an ID */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * map: a lookup tries three hash tables, then each regular expression. A regex result is cached for
+ * map: a lookup tries four hash tables, then each regular expression. A regex result is cached for
  * the request together with its input, because headers may change and the status is set late.
  */
 #include "edge/route/map.h"
@@ -16,7 +16,7 @@
 
 #define SET_KIND OBJ_KIND('m', 'a', 'p', 's')
 
-enum { ENTRIES_MAX_BYTES = 256 << 20 };
+enum { ENTRIES_MAX_BYTES = 256 << 20, MAX_NETWORK_BITS = 128 };
 
 struct map_entry {
 	UT_hash_handle hh;
@@ -30,6 +30,8 @@ struct map {
 	const struct map_conf *conf;
 	struct var_template *from;                      /* owned */
 	struct map_entry *exact, *wildcards, *prefixes; /* in the set's arena */
+	struct map_entry *networks;                     /* likewise; the key is a struct prefix */
+	bool has_bits[MAX_NETWORK_BITS + 1];            /* the prefix lengths among them */
 	size_t *lengths, n_lengths;                     /* of the prefixes, longest first */
 	struct map_entry *regexes, otherwise;           /* conf->n_regexes, in the set's arena */
 };
@@ -139,17 +141,42 @@ static int map_entry_compile(const struct map_set *set, struct map_entry *entry,
 	return r == -EINVAL ? 0 : err_pass(r);
 }
 
+/* .at is NULL without memory. */
+static struct span map_fold_case(const struct map *map, struct span text, struct arena *arena)
+{
+	if (!map->conf->ignore_case || !text.len)
+		return text;
+	uint8_t *lower = arena_take_bytes(arena, text.len);
+	for (size_t i = 0; lower && i < text.len; i++)
+		lower[i] = (uint8_t)tolower(text.at[i]);
+	return span_of(lower, lower ? text.len : 0);
+}
+
 /* ---- compilation ---- */
+
+/* .at is NULL without memory. */
+static struct span map_network_key(struct map_set *set, struct map *map, struct span text)
+{
+	struct prefix network = { 0 };
+
+	(void)prefix_parse(text, &network);
+	map->has_bits[network.bits] = true;
+	return arena_copy(&set->arena, span_of(&network, sizeof(network)));
+}
 
 static int map_add_entries(struct map_set *set, struct map_entry **table,
 			   const struct map_entry_conf *confs, size_t n, size_t skipped)
 {
+	struct map *map = &set->maps[set->n - 1];
+
 	for (size_t i = 0; i < n; i++) {
 		struct map_entry *entry = ARENA_NEW(&set->arena, struct map_entry);
 		if (!entry)
 			return err_new(-ENOMEM);
-		entry->key = span_from(span_str(confs[i].key), skipped);
-		if (!TABLE_ADD(*table, entry->key, entry))
+		struct span key = span_from(span_str(confs[i].key), skipped);
+		entry->key = table == &map->networks ? map_network_key(set, map, key)
+						     : map_fold_case(map, key, &set->arena);
+		if ((key.len && !entry->key.at) || !TABLE_ADD(*table, entry->key, entry))
 			return err_new(-ENOMEM);
 		int r = map_entry_compile(set, entry, confs[i].value);
 		if (r < 0)
@@ -211,6 +238,8 @@ static int map_compile(struct map_set *set, struct map *map, const void **ret_pl
 	if (r == 0)
 		r = map_add_entries(set, &map->prefixes, conf->prefixes, conf->n_prefixes, 0);
 	if (r == 0)
+		r = map_add_entries(set, &map->networks, conf->networks, conf->n_networks, 0);
+	if (r == 0)
 		r = map_index_prefixes(set, map);
 	if (r == 0)
 		r = map_entry_compile(set, &map->otherwise, conf->otherwise);
@@ -265,6 +294,7 @@ void map_set_free(struct map_set *set)
 		map_table_free(&map->exact);
 		map_table_free(&map->wildcards);
 		map_table_free(&map->prefixes);
+		map_table_free(&map->networks);
 		for (size_t e = 0; map->regexes && e < map->conf->n_regexes; e++) {
 			regex_free(map->regexes[e].regex);
 			var_free(map->regexes[e].template);
@@ -300,6 +330,22 @@ static const struct map_entry *map_find_prefix(const struct map *map, struct spa
 	for (size_t i = 0; !found && i < map->n_lengths; i++) {
 		if (map->lengths[i] <= text.len)
 			TABLE_FIND(map->prefixes, span_first(text, map->lengths[i]), found);
+	}
+	return found;
+}
+
+static const struct map_entry *map_find_network(const struct map *map, struct span text)
+{
+	struct map_entry *found = NULL;
+	struct addr address;
+
+	if (!map->networks || !addr_parse_ip(text, &address))
+		return NULL;
+	for (int bits = prefix_of(&address, MAX_NETWORK_BITS).bits; !found && bits >= 0; bits--) {
+		if (!map->has_bits[bits])
+			continue;
+		const struct prefix network = prefix_of(&address, (uint8_t)bits);
+		TABLE_FIND(map->networks, span_of(&network, sizeof(network)), found);
 	}
 	return found;
 }
@@ -377,10 +423,13 @@ static struct span map_lookup(struct request_maps *maps, struct span name,
 	bare.redact = NULL;
 	bare.max_value_bytes = 0;
 	struct span text = var_expand(map->from, &bare, arena);
-	TABLE_FIND(map->exact, text, exact);
-	const struct map_entry *entry = exact ? exact : map_find_wildcard(map, text);
+	struct span key = map_fold_case(map, text, arena);
+	TABLE_FIND(map->exact, key, exact);
+	const struct map_entry *entry = exact ? exact : map_find_wildcard(map, key);
 	if (!entry)
-		entry = map_find_prefix(map, text);
+		entry = map_find_prefix(map, key);
+	if (!entry)
+		entry = map_find_network(map, text);
 	if (!entry)
 		entry = map->conf->n_regexes ? map_find_regex_cached(view, map, text)
 					     : &map->otherwise;

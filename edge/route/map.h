@@ -18,9 +18,10 @@ struct map_entry_conf {
 struct map_conf {
 	const char *name, *from;
 	const char *otherwise; /* NULL: empty */
-	struct map_entry_conf *exact, *wildcards, *prefixes, *regexes;
-	size_t n_exact, n_wildcards, n_prefixes, n_regexes;
-	bool is_used; /* by a template; set by the configuration check */
+	struct map_entry_conf *exact, *wildcards, *prefixes, *regexes, *networks;
+	size_t n_exact, n_wildcards, n_prefixes, n_regexes, n_networks;
+	bool ignore_case; /* except for `regexes` */
+	bool is_used;     /* by a template; set by the configuration check */
 };
 
 /* Compiles a value of map `at`. `$1` and `$NAME` are groups of the entry's `regex`, which may be
