@@ -6,6 +6,8 @@
 
 #include "core/geo/country_map.h"
 #include "edge/conf/conf_priv.h"
+#include "edge/conf/route_matching.h"
+#include "edge/http/header_validation.h"
 
 /* clang-format off */
 static const struct conf_key certificate_keys[] = {
@@ -29,6 +31,8 @@ static const struct conf_key access_keys[] = {
 	CONF_LIST_OF(struct access_conf, clients, n_clients, CONF_TYPE_PREFIX, CONF_OPTIONAL, "Matches a client whose IP address is in one of these CIDR prefixes, such as `[10.0.0.0/8]`, or in one of the `lists`."),
 	CONF_LIST_OF(struct access_conf, lists, n_lists, CONF_TYPE_PATH, CONF_OPTIONAL, "Allowlist or blocklist files with one IP address or CIDR prefix per line. The edge rereads a file when it changes, and keeps the previous list if the file is invalid."),
 	CONF_LIST_OF(struct access_conf, countries, n_countries, CONF_TYPE_STRING, CONF_OPTIONAL, "Matches clients in one of these countries (geo-blocking), as ISO 3166-1 codes: `[IE, FR]`. `ZZ` matches an unknown location. Requires `geography.database`."),
+	CONF_LIST_OF(struct access_conf, methods, n_methods, CONF_TYPE_STRING, CONF_OPTIONAL, "Matches a request with one of these methods, such as `[PUT, DELETE]`. `GET` does not include `HEAD`."),
+	CONF_LIST   (struct access_conf, variables, n_variables, &match_variables_section, CONF_OPTIONAL, "Matches a request that satisfies all of these conditions on variables."),
 	CONF_LIST   (struct access_conf, headers, n_headers, &match_headers_section, CONF_OPTIONAL, "Matches a request that satisfies all of these header conditions."),
 	CONF_SECTION_OPTIONAL(struct access_conf, certificate, &certificate_section, "Matches the client's TLS certificate (mTLS authorization)."),
 	CONF_DURATION(struct access_conf, "hold", hold_ms, 100, 600 * S, "10s", "How long `action: tarpit` makes a client wait for its 403 response."),
@@ -170,6 +174,19 @@ static bool requests_client_certificates(const struct edge_conf *edge)
 	return false;
 }
 
+static void access_methods_check(struct conf *conf, const struct access_conf *access)
+{
+	spelling_fix_methods(access->methods, access->n_methods);
+	for (size_t i = 0; i < access->n_methods; i++) {
+		const char *const *method = &access->methods[i];
+		if (*method && (!http_token_is_valid(span_str(*method)) || strpbrk(*method, "*|")))
+			conf_error(
+				conf, method,
+				"\"%s\" is not a valid method: list each one, as in [PUT, DELETE]",
+				*method);
+	}
+}
+
 void guard_access_check(struct conf *conf, const struct edge_conf *edge,
 			const struct access_conf *access)
 {
@@ -180,6 +197,10 @@ void guard_access_check(struct conf *conf, const struct edge_conf *edge,
 	access_empty_list_warn(conf, &access->lists, access->n_clients + access->n_lists, "lists");
 	access_empty_list_warn(conf, &access->countries, access->n_countries, "countries");
 	access_empty_list_warn(conf, &access->headers, access->n_headers, "headers");
+	access_empty_list_warn(conf, &access->methods, access->n_methods, "methods");
+	access_empty_list_warn(conf, &access->variables, access->n_variables, "variables");
+	access_methods_check(conf, access);
+	match_variables_check(conf, access->variables, access->n_variables, MATCH_IN_GUARD);
 	access_certificate_check(conf, &access->certificate);
 	if (access->certificate.set && !requests_client_certificates(edge))
 		conf_warn(conf, &access->certificate,

@@ -158,7 +158,8 @@ static void unreachable_rule_warn(struct conf *conf, const struct guard_conf *gu
 		const struct access_conf *rule = &guard->access[i];
 		bool refuses = rule->action != ACCESS_ALLOW && rule->action != ACCESS_EXEMPT;
 		if (rule->n_clients || rule->n_lists || rule->n_countries || rule->n_headers ||
-		    rule->certificate.set || (rule->dry_run && refuses))
+		    rule->n_methods || rule->n_variables || rule->certificate.set ||
+		    (rule->dry_run && refuses))
 			continue;
 		conf_warn(conf, rule + 1,
 			  "this rule is never reached: the rule before it has no conditions and "

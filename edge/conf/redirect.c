@@ -3,6 +3,7 @@
  * redirect: keys and validation of a route's `redirect`, and the redirect loop warning.
  */
 #include "edge/conf/conf_priv.h"
+#include "edge/conf/service_hosts.h"
 #include "edge/http/header_validation.h"
 
 /* clang-format off */
@@ -40,17 +41,9 @@ void redirect_check(struct conf *conf, const struct route_conf *route)
 		conf_error(conf, &redirect->location, "expected a URL, on one line");
 }
 
-static bool has_tls_listener(const struct edge_conf *edge)
-{
-	for (size_t i = 0; i < edge->n_listeners; i++) {
-		if (edge->listeners[i].tls.set)
-			return true;
-	}
-	return false;
-}
-
 /* Whether some requests that match the route already have the target scheme. */
-static bool redirect_keeps_scheme(const struct edge_conf *edge, const struct route_conf *route)
+static bool redirect_keeps_scheme(const struct edge_conf *edge, const struct service_conf *service,
+				  const struct route_conf *route)
 {
 	switch ((enum match_scheme)route->redirect.scheme) {
 	case SCHEME_ANY:
@@ -58,7 +51,8 @@ static bool redirect_keeps_scheme(const struct edge_conf *edge, const struct rou
 	case SCHEME_HTTP:
 		return route->match.scheme != SCHEME_HTTPS;
 	case SCHEME_HTTPS:
-		return route->match.scheme != SCHEME_HTTP && has_tls_listener(edge);
+		return route->match.scheme != SCHEME_HTTP &&
+		       service_has_tls_listener(edge, service);
 	}
 	UNREACHABLE();
 }
@@ -78,9 +72,10 @@ void redirect_warn(struct conf *conf, const struct edge_conf *edge,
 	const struct route_redirect_conf *redirect = &route->redirect;
 
 	if (!redirect->set || redirect->location || route->rewrite.path || route->rewrite.prefix ||
-	    route->match.n_headers)
+	    route->match.n_headers || route->match.n_variables)
 		return;
-	if (redirect_keeps_scheme(edge, route) && redirect_keeps_host(service, redirect->host))
+	if (redirect_keeps_scheme(edge, service, route) &&
+	    redirect_keeps_host(service, redirect->host))
 		conf_warn(conf, redirect,
 			  "redirect loop: some requests are redirected to their own URL%s",
 			  redirect->scheme == SCHEME_HTTPS ? ": add \"match: {scheme: http}\", or "

@@ -12,6 +12,7 @@
 #include "core/base/obj.h"
 #include "edge/guard/signed_url.h"
 #include "edge/http/host.h"
+#include "edge/http/path_normalize.h"
 #include "edge/http/query_cookies.h"
 #include "edge/route/virtual_hosts.h"
 
@@ -269,16 +270,25 @@ static int purge_matching_routes(const struct service *service, const struct edg
 	return err_pass(r);
 }
 
-static int find_purge_service(const struct edge_config *config, const struct edge_purge *purge,
-			      struct arena *arena, struct http_head *ret_head,
-			      const struct service **ret_service, char *reterr)
+/* The host may belong to another service on each listener. Fills `ret_services`, which has space
+ * for one for each listener and a final NULL, without duplicates. */
+static void find_purge_services(const struct edge_config *config,
+				const struct match_request *request,
+				const struct service **ret_services)
 {
-	int r = parse_purge_url(purge->text, arena, ret_head, reterr);
+	size_t n = 0;
 
-	if (r < 0)
-		return err_pass(r);
-	*ret_service = service_find(config->services, ret_head->host);
-	return *ret_service ? 0 : reject_purge(reterr, "no service is configured for this host");
+	for (size_t i = 0; i < config->edge->n_listeners; i++) {
+		const struct service *service =
+			service_find(config->services, request->head->host,
+				     span_str(config->edge->listeners[i].name), request->scratch);
+		size_t at = 0;
+		while (at < n && ret_services[at] != service)
+			at++;
+		if (service && at == n)
+			ret_services[n++] = service;
+	}
+	ret_services[n] = NULL;
 }
 
 /* Guards remove signatures and tokens from the query before the cache sees it. */
@@ -338,26 +348,35 @@ static int purge_each_spelling(const struct edge_config *config, const struct se
 			is_new &= !span_eq(heads[k].target, heads[i].target);
 		spelled.head = &heads[i];
 		spelled.path = heads[i].path;
+		/* An invalid path stays as it is. */
+		if (service->conf->normalize_paths &&
+		    path_resolve(heads[i].path, request->arena, &spelled.path) < 0)
+			return err_new(-ENOBUFS);
 		if (is_new)
 			r = purge_matching_routes(service, purge, &spelled, n);
 	}
 	return err_pass(r);
 }
 
+/* If `n` is NULL, only checks the URL. */
 static int purge_url_or_prefix(const struct edge_config *config, const struct edge_purge *purge,
 			       struct arena *arena, unsigned *n, char *reterr)
 {
+	const struct service **services =
+		arena_take(arena, (config->edge->n_listeners + 1) * sizeof(const struct service *));
 	struct http_head head;
-	const struct service *service;
 	struct match_request request = { .head = &head, .arena = arena };
-	int r = find_purge_service(config, purge, arena, &head, &service, reterr);
+	int r = services ? parse_purge_url(purge->text, arena, &head, reterr) : err_new(-ENOBUFS);
 
-	if (r < 0)
+	if (r == 0)
+		r = regex_scratch_new(REGEX_MAX_STEPS, &request.scratch);
+	if (r != 0)
 		return err_pass(r);
-	r = regex_scratch_new(REGEX_MAX_STEPS, &request.scratch);
-	if (r < 0)
-		return err_pass(r);
-	r = purge_each_spelling(config, service, purge, &request, n);
+	find_purge_services(config, &request, services);
+	if (!services[0])
+		r = reject_purge(reterr, "no service is configured for this host");
+	for (; r == 0 && n && *services; services++)
+		r = purge_each_spelling(config, *services, purge, &request, n);
 	regex_scratch_free(request.scratch);
 	return err_pass(r);
 }
@@ -410,8 +429,6 @@ int edge_purge(const struct edge_config *config, const struct edge_purge *purge,
 
 int edge_purge_check(const struct edge_config *config, const struct edge_purge *purge, char *reterr)
 {
-	struct http_head head;
-	const struct service *service;
 	struct arena arena;
 	int r = 0;
 
@@ -419,7 +436,7 @@ int edge_purge_check(const struct edge_config *config, const struct edge_purge *
 		return reject_purge(reterr, "the URL, prefix or tag is too long");
 	arena_init(&arena, ARENA_MAX_BYTES);
 	if (purge->kind == PURGE_URL || purge->kind == PURGE_PREFIX)
-		r = find_purge_service(config, purge, &arena, &head, &service, reterr);
+		r = purge_url_or_prefix(config, purge, &arena, NULL, reterr);
 	arena_fini(&arena);
 	return err_pass(r);
 }

@@ -18,6 +18,7 @@
 #include "edge/exchange/rescue/rescue_in.h"
 #include "edge/exchange/rescue/rescue_out.h"
 #include "edge/exchange/route/drill_brownout.h"
+#include "edge/exchange/route/normalized_path.h"
 #include "edge/exchange/route/redirect_respond_stage.h"
 #include "edge/exchange/route/rewrite_stage.h"
 #include "edge/exchange/state_machine/machine.h"
@@ -115,25 +116,42 @@ static bool check_body_limit(struct exchange *x)
 	return !max_bytes || !x->request->has_length || x->request->body_length <= max_bytes;
 }
 
-/* Returns false if the request was refused or redirected. */
-static bool select_route(struct exchange *x)
+/* Returns the result of route_find(). */
+static int find_request_route(struct exchange *x, struct match_request *request)
 {
-	struct match_request request = exchange_match_request(x);
+	int r = route_find(&x->service->routes, request, &x->route, &x->captures);
 
-	int r = route_find(&x->service->routes, &request, &x->route, &x->captures);
-	if (r == ROUTE_NONE && redirect_add_slash(x))
-		return false;
 	if (r == ROUTE_FOUND && x->route->files) {
 		struct span path;
 
 		r = file_path_find(x, &path);
 		/* File names are percent-decoded, so match the route again by the file's name. */
-		if (r == 0 && path.len && !span_eq(path, request.path)) {
-			request.path = path;
-			r = route_find(&x->service->routes, &request, &x->route, &x->captures);
+		if (r == 0 && path.len && !span_eq(path, request->path)) {
+			request->path = path;
+			r = route_find(&x->service->routes, request, &x->route, &x->captures);
 		}
 	}
-	bool evades = r == ROUTE_FOUND && guard_stage_is_evaded(x, &request);
+	return r == ROUTE_FOUND && x->path.at ? err_pass(normalized_path_encode_captures(x)) : r;
+}
+
+/* Returns false if the request was refused or redirected. */
+static bool select_route(struct exchange *x)
+{
+	const struct service_conf *service = x->service->conf;
+	enum close_reason reason =
+		service->normalize_paths ? normalized_path_begin(x) : REASON_DONE;
+
+	if (reason != REASON_DONE) {
+		exchange_refuse(x, reason);
+		return false;
+	}
+	struct match_request request = exchange_match_request(x);
+	int r = find_request_route(x, &request);
+	if (r == ROUTE_NONE && !x->file && service->route_order != ROUTE_ORDER_FILE &&
+	    redirect_add_slash(x))
+		return false;
+	bool evades = r == ROUTE_FOUND && (x->path.at ? normalized_path_evades_guard(x, &request)
+						      : guard_stage_is_evaded(x, &request));
 	if (request.n_limits)
 		metric_add(x->ctx->metrics, EDGE_METRIC_REGEX_LIMITS, request.n_limits);
 	if (r != ROUTE_FOUND)
@@ -163,7 +181,8 @@ static enum close_reason identify_client(struct exchange *x)
 		return REASON_METHOD_REFUSED;
 	if (!conn_info_covers_host(x->conn, x->request->host))
 		return REASON_MISDIRECTED;
-	x->service = service_find(x->config->services, x->request->host);
+	x->service = service_find(x->config->services, x->request->host, x->listener,
+				  x->config->scratch);
 	if (!x->service)
 		return REASON_NO_SERVICE;
 	/* Counted on arrival: a request that hangs is load now, not when it times out. */
@@ -459,7 +478,8 @@ void *exchange_begin(void *arg, struct responder *responder, struct http_head *h
 		     enum close_reason protocol_error, struct arena *arena,
 		     const struct request_events **ret_events)
 {
-	struct worker_context *ctx = arg;
+	const struct exchange_source *source = arg;
+	struct worker_context *ctx = source->ctx;
 	struct exchange_machine *m = exchange_new(ctx);
 
 	if (!m)
@@ -474,6 +494,7 @@ void *exchange_begin(void *arg, struct responder *responder, struct http_head *h
 		.x.cache_req = head,
 		.x.arena = arena,
 		.x.conn = responder->ops->conn(responder),
+		.x.listener = source->listener,
 		.x.began_at = loop_now(ctx->loop),
 		.x.first_byte_us = -1,
 		.state = EXCHANGE_ROUTE,

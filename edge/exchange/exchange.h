@@ -11,7 +11,13 @@
 
 #include "edge/fetch/worker_context.h"
 
-/* Implements exchange_factory.begin for a struct worker_context. It never calls the responder. */
-void *exchange_begin(void *ctx, struct responder *responder, struct http_head *head,
+/* Where requests come from. */
+struct exchange_source {
+	struct worker_context *ctx;
+	struct span listener; /* its name, borrowed from ctx->config; empty: it is not in there */
+};
+
+/* Implements exchange_factory.begin for a struct exchange_source. It never calls the responder. */
+void *exchange_begin(void *source, struct responder *responder, struct http_head *head,
 		     enum close_reason protocol_error, struct arena *arena,
 		     const struct request_events **ret_events);

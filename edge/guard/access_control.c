@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * access_control: `guards[].access[]`: allow and deny rules by IP address, country, header and
- * client certificate. The first matching rule decides, and a request that matches none passes.
- * Costly conditions are tested last. A dry-run rejection continues with the next rule.
+ * access_control: `guards[].access[]`: allow and deny rules by IP address, country, method, header,
+ * variable and client certificate. The first matching rule decides, and a request that matches none
+ * passes. Costly conditions are tested last. A dry-run rejection continues with the next rule.
  */
 #include <stdlib.h>
 
@@ -26,7 +26,7 @@ struct access_entry {
 	struct cred_source **lists; /* owned; conf->n_lists references */
 	country_code *countries;    /* owned */
 	struct match_conf match_conf;
-	struct match *match; /* owned; matches the headers; NULL: none configured */
+	struct match *match; /* owned; method, headers and variables; NULL: none */
 	char (*fingerprints)[FINGERPRINT_BYTES + 1]; /* owned */
 	_Atomic uint32_t n_held;                     /* requests in the tarpit */
 };
@@ -86,12 +86,20 @@ static bool access_country_matches(const struct access_entry *entry, struct acce
 	return false;
 }
 
-static bool access_headers_match(const struct access_entry *entry, const struct guard_request *req)
+static void access_describe_request(const void *info, struct request_info *ret_info)
+{
+	*ret_info = *(const struct request_info *)info;
+}
+
+static bool access_request_matches(const struct access_entry *entry,
+				   const struct guard_request *req)
 {
 	struct match_request request = { .head = req->info->request,
 					 .client = req->info->client,
 					 .scratch = req->scratch,
-					 .arena = req->arena };
+					 .arena = req->arena,
+					 .describe = access_describe_request,
+					 .subject = req->info };
 
 	if (!entry->match)
 		return true;
@@ -210,8 +218,8 @@ static enum guard_outcome access_admit(struct guard_rule *rule, struct guard_req
 	for (size_t i = 0; i < access->n; i++) {
 		struct access_entry *entry = &access->entries[i];
 		if (!access_client_matches(entry, req->info->client) ||
-		    !access_country_matches(entry, &lookup) || !access_headers_match(entry, req) ||
-		    !access_cert_matches(entry, &lookup))
+		    !access_country_matches(entry, &lookup) ||
+		    !access_request_matches(entry, req) || !access_cert_matches(entry, &lookup))
 			continue;
 		if (entry->conf->action == ACCESS_ALLOW)
 			return GUARD_PASSED;
@@ -241,8 +249,7 @@ static bool access_runs_on_connect(const struct guard_rule *rule)
 	const struct access *access = (const struct access *)rule;
 
 	for (size_t i = 0; i < access->n; i++) {
-		const struct access_conf *conf = access->entries[i].conf;
-		if (conf->n_headers || conf->certificate.set)
+		if (access->entries[i].match || access->entries[i].conf->certificate.set)
 			return false;
 	}
 	return true;
@@ -327,14 +334,18 @@ static int access_parse_countries(struct guard_builder *builder, struct access *
 	return 0;
 }
 
-static int access_compile_headers(struct guard_builder *builder, struct access_entry *entry)
+static int access_compile_match(struct guard_builder *builder, struct access_entry *entry)
 {
 	const struct access_conf *conf = entry->conf;
 
-	if (!conf->n_headers)
+	entry->match_conf = (struct match_conf){ .methods = conf->methods,
+						 .n_methods = conf->n_methods,
+						 .headers = conf->headers,
+						 .n_headers = conf->n_headers,
+						 .variables = conf->variables,
+						 .n_variables = conf->n_variables };
+	if (match_conf_is_empty(&entry->match_conf))
 		return 0;
-	entry->match_conf =
-		(struct match_conf){ .headers = conf->headers, .n_headers = conf->n_headers };
 	return err_pass(
 		match_new(&entry->match_conf, &entry->match, &builder->place, builder->error));
 }
@@ -371,7 +382,7 @@ static int access_entry_init(struct guard_builder *builder, struct access *acces
 	if (r == 0)
 		r = access_parse_countries(builder, access, entry);
 	if (r == 0)
-		r = access_compile_headers(builder, entry);
+		r = access_compile_match(builder, entry);
 	return r < 0 ? err_pass(r) : err_pass(access_parse_fingerprints(entry));
 }
 

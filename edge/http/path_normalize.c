@@ -5,6 +5,7 @@
 #include "edge/http/path_normalize.h"
 
 #include "core/base/error.h"
+#include "edge/http/uri_escape.h"
 
 static int path_hex_digit(uint8_t byte)
 {
@@ -100,7 +101,8 @@ static bool path_is_unambiguous(struct span path)
 	return true;
 }
 
-static size_t decode_lenient(struct span path, uint8_t *out)
+/* Keeps malformed escapes. `backslash` is written for each backslash. */
+static size_t decode_lenient(struct span path, uint8_t backslash, uint8_t *out)
 {
 	size_t n = 0;
 
@@ -112,13 +114,14 @@ static size_t decode_lenient(struct span path, uint8_t *out)
 			byte = (uint8_t)(high << 4 | low);
 			i += 2;
 		}
-		out[n++] = byte == '\\' ? '/' : byte;
+		out[n++] = byte == '\\' ? backslash : byte;
 	}
 	return n;
 }
 
-/* Works in place, because the output is never longer than the input consumed. */
-static size_t segments_resolve(uint8_t *text, size_t len)
+/* Works in place, because the output is never longer than the input consumed. Unless
+ * `is_lenient`, `;` parameters are kept, and a ".." above the root returns 0. */
+static size_t segments_resolve(uint8_t *text, size_t len, bool is_lenient)
 {
 	size_t n = 0, i = 0;
 
@@ -127,8 +130,11 @@ static size_t segments_resolve(uint8_t *text, size_t len)
 		while (i < len && text[i] != '/')
 			i++;
 		struct span segment = span_of(text + from, i - from);
-		segment = span_first(segment, span_find(segment, ';'));
+		if (is_lenient)
+			segment = span_first(segment, span_find(segment, ';'));
 		bool is_parent = span_eq(segment, SPAN_LIT(".."));
+		if (is_parent && n == 0 && !is_lenient)
+			return 0;
 		while (is_parent && n && text[--n] != '/')
 			;
 		bool keep = segment.len && !is_parent && !span_eq(segment, SPAN_LIT("."));
@@ -150,8 +156,52 @@ int path_resolve_lenient(struct span path, struct arena *arena, struct span *ret
 	uint8_t *text = arena_take_bytes(arena, path.len);
 	if (!text)
 		return err_new(-ENOBUFS);
-	*ret_resolved = span_of(text, segments_resolve(text, decode_lenient(path, text)));
+	*ret_resolved =
+		span_of(text, segments_resolve(text, decode_lenient(path, '/', text), true));
 	return 0;
+}
+
+struct span path_decode(struct span path, struct arena *arena)
+{
+	if (span_find(path, '%') == path.len)
+		return path;
+	uint8_t *text = arena_take_bytes(arena, path.len);
+	return span_of(text, text ? decode_lenient(path, '\\', text) : 0);
+}
+
+int path_resolve(struct span path, struct arena *arena, struct span *ret_resolved)
+{
+	size_t n_escapes = 0;
+
+	if (path.len == 0 || path.at[0] != '/')
+		return PATH_INVALID;
+	if (path_is_normal(path)) {
+		*ret_resolved = path;
+		return PATH_OK;
+	}
+	uint8_t *text = arena_take_bytes(arena, path.len);
+	if (!text)
+		return err_new(-ENOBUFS);
+	for (size_t i = 0; i < path.len; i++)
+		n_escapes += path.at[i] == '%';
+	size_t len = decode_lenient(path, '\\', text);
+	if (len + 2 * n_escapes != path.len || memchr(text, '\0', len))
+		return PATH_INVALID;
+	len = segments_resolve(text, len, false);
+	if (len == 0)
+		return PATH_INVALID;
+	*ret_resolved = span_of(text, len);
+	return PATH_OK;
+}
+
+struct span path_canonical(struct span path, struct arena *arena)
+{
+	struct span resolved = SPAN_NONE;
+	int r = path_resolve(path, arena, &resolved);
+
+	if (r == PATH_INVALID)
+		r = path_resolve_lenient(path, arena, &resolved);
+	return r < 0 ? SPAN_NONE : uri_encode(resolved, URI_DECODED_PATH, arena);
 }
 
 bool path_is_hidden(struct span normal)

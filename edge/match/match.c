@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * match: tests the cheapest conditions first: method, client, headers, query, then cookies.
+ * match: tests the cheapest conditions first: method, client, headers, query, cookies, then
+ * variables.
  */
 #include "edge/match/match.h"
 
@@ -10,18 +11,20 @@
 #include "core/base/hash.h"
 #include "core/base/obj.h"
 #include "edge/http/query_cookies.h"
+#include "edge/log/variables.h"
 
-enum match_source { MATCH_HEADER, MATCH_QUERY, MATCH_COOKIE };
-enum match_test { MATCH_PRESENT, MATCH_EQUAL, MATCH_PREFIX, MATCH_REGEX };
+enum match_source { MATCH_HEADER, MATCH_QUERY, MATCH_COOKIE, MATCH_VARIABLE };
+enum match_test { MATCH_PRESENT, MATCH_EQUAL, MATCH_PREFIX, MATCH_REGEX, MATCH_TRUE };
 
 struct match_condition {
 	const struct match_value_conf *conf; /* borrowed */
 	enum match_source source;
 	enum match_test test;
 	struct span name, text;
-	enum http_name id;    /* MATCH_HEADER */
-	struct regex *regex;  /* owned; MATCH_REGEX */
-	uint32_t first_group; /* the index among all groups */
+	enum http_name id;             /* MATCH_HEADER */
+	struct regex *regex;           /* owned; MATCH_REGEX */
+	struct var_template *template; /* owned; MATCH_VARIABLE */
+	uint32_t first_group;          /* the index among all groups */
 };
 
 struct match {
@@ -34,6 +37,22 @@ struct match {
 
 /* ---- compilation ---- */
 
+static size_t match_conf_n_values(const struct match_conf *conf)
+{
+	return conf->n_headers + conf->n_query + conf->n_cookies + conf->n_variables;
+}
+
+static size_t match_conf_n_conditions(const struct match_conf *conf)
+{
+	return match_conf_n_values(conf) + (conf->n_methods > 0) + (conf->scheme != SCHEME_ANY) +
+	       (conf->n_clients > 0) + (conf->n_except_clients > 0);
+}
+
+bool match_conf_is_empty(const struct match_conf *conf)
+{
+	return match_conf_n_conditions(conf) == 0;
+}
+
 static int compile_condition(struct match *match, const struct match_value_conf *conf,
 			     enum match_source source, char *reterr)
 {
@@ -44,6 +63,12 @@ static int compile_condition(struct match *match, const struct match_value_conf 
 				       .name = span_str(conf->name) };
 	if (source == MATCH_HEADER)
 		c->id = http_name_lookup(c->name);
+	if (source == MATCH_VARIABLE) {
+		c->test = MATCH_TRUE;
+		int r = var_compile(edge_vars, c->name, &c->template, reterr);
+		if (r < 0)
+			return err_pass(r);
+	}
 	if (conf->value) {
 		c->test = MATCH_EQUAL;
 		c->text = span_str(conf->value);
@@ -69,7 +94,7 @@ static int compile_conditions(struct match *match, const struct match_value_conf
 	for (size_t i = 0; i < n; i++) {
 		int r = compile_condition(match, &confs[i], source, reterr);
 		if (r < 0) {
-			*ret_place = &confs[i].regex;
+			*ret_place = confs[i].regex ? &confs[i].regex : &confs[i].name;
 			return err_pass(r);
 		}
 	}
@@ -79,7 +104,7 @@ static int compile_conditions(struct match *match, const struct match_value_conf
 int match_new(const struct match_conf *conf, struct match **ret_match, const void **ret_place,
 	      char *reterr)
 {
-	size_t n = conf->n_headers + conf->n_query + conf->n_cookies;
+	size_t n = match_conf_n_values(conf);
 	struct match *match = calloc(1, sizeof(*match) + n * sizeof(match->conditions[0]));
 
 	if (!match)
@@ -95,6 +120,9 @@ int match_new(const struct match_conf *conf, struct match **ret_match, const voi
 	if (r == 0)
 		r = compile_conditions(match, conf->cookies, conf->n_cookies, MATCH_COOKIE,
 				       ret_place, reterr);
+	if (r == 0)
+		r = compile_conditions(match, conf->variables, conf->n_variables, MATCH_VARIABLE,
+				       ret_place, reterr);
 	if (r < 0) {
 		match_free(match);
 		return err_pass(r);
@@ -107,16 +135,16 @@ void match_free(struct match *match)
 {
 	if (!match)
 		return;
-	for (size_t i = 0; i < match->n_conditions; i++)
+	for (size_t i = 0; i < match->n_conditions; i++) {
 		regex_free(match->conditions[i].regex);
+		var_free(match->conditions[i].template);
+	}
 	free(match);
 }
 
 uint32_t match_n_conditions(const struct match *match)
 {
-	return match ? (uint32_t)match->n_conditions + (match->conf->n_methods > 0) +
-			       (match->conf->scheme != SCHEME_ANY) + (match->conf->n_clients > 0)
-		     : 0;
+	return match ? (uint32_t)match_conf_n_conditions(match->conf) : 0;
 }
 
 uint32_t match_groups(const struct match *match, struct span *ret_names)
@@ -143,6 +171,8 @@ void match_vary_key(const struct match *match, struct buf *out)
 	buf_printf(&text, "%d\n", match->conf->scheme);
 	for (size_t i = 0; i < match->conf->n_clients; i++)
 		buf_printf(&text, "%s\n", prefix_text(&match->conf->clients[i], prefix));
+	for (size_t i = 0; i < match->conf->n_except_clients; i++)
+		buf_printf(&text, "!%s\n", prefix_text(&match->conf->except_clients[i], prefix));
 	for (size_t i = 0; i < match->n_conditions; i++) {
 		const struct match_condition *c = &match->conditions[i];
 		buf_printf(&text, "%d %d %d %zu %.*s%.*s\n", (int)c->source, (int)c->test,
@@ -179,6 +209,9 @@ static bool match_client_scheme(const struct match_conf *conf, bool secure)
 
 static bool match_client(const struct match_conf *conf, const struct addr *client)
 {
+	if (conf->n_except_clients &&
+	    prefixes_have(conf->except_clients, conf->n_except_clients, client))
+		return false;
 	return conf->n_clients == 0 || prefixes_have(conf->clients, conf->n_clients, client);
 }
 
@@ -190,6 +223,8 @@ static bool match_value(const struct match_condition *c, struct span value,
 	switch (c->test) {
 	case MATCH_PRESENT:
 		return true;
+	case MATCH_TRUE:
+		return value.len && !span_eq(value, SPAN_LIT("0"));
 	case MATCH_EQUAL:
 		return span_eq(value, c->text);
 	case MATCH_PREFIX:
@@ -238,6 +273,19 @@ static bool match_any_pair(const struct match_condition *c, struct http_pairs pa
 	return false;
 }
 
+/* A full arena counts as a limit, so that it cannot satisfy an inverted condition. */
+static bool match_variable(const struct match_condition *c, struct match_request *request,
+			   struct span *groups)
+{
+	struct request_info info;
+
+	request->describe(request->subject, &info);
+	info.request = request->head;
+	struct span value = var_expand(c->template, &info, request->arena);
+	request->n_limits += !value.at;
+	return value.at && match_value(c, value, request, groups);
+}
+
 static bool match_one_condition(const struct match_condition *c, struct match_request *request,
 				struct span *groups)
 {
@@ -248,6 +296,8 @@ static bool match_one_condition(const struct match_condition *c, struct match_re
 		return match_any_pair(c, http_query_pairs(request->head->query), request, groups);
 	case MATCH_COOKIE:
 		return match_any_pair(c, http_cookie_pairs(request->head), request, groups);
+	case MATCH_VARIABLE:
+		return match_variable(c, request, groups);
 	}
 	UNREACHABLE();
 }
@@ -319,18 +369,29 @@ static bool scheme_covers(const struct match_conf *wide, const struct match_conf
 	return wide->scheme == SCHEME_ANY || (narrow && narrow->scheme == wide->scheme);
 }
 
-static bool clients_cover(const struct match_conf *wide, const struct match_conf *narrow)
+static bool prefix_lists_cover(const struct prefix *wide, size_t n_wide,
+			       const struct prefix *narrow, size_t n_narrow)
 {
-	if (!wide->n_clients)
-		return true;
-	for (size_t i = 0; narrow && i < narrow->n_clients; i++) {
+	for (size_t i = 0; i < n_narrow; i++) {
 		bool has = false;
-		for (size_t j = 0; j < wide->n_clients; j++)
-			has |= prefix_covers(&wide->clients[j], &narrow->clients[i]);
+		for (size_t j = 0; j < n_wide; j++)
+			has |= prefix_covers(&wide[j], &narrow[i]);
 		if (!has)
 			return false;
 	}
-	return narrow && narrow->n_clients > 0;
+	return true;
+}
+
+static bool clients_cover(const struct match_conf *wide, const struct match_conf *narrow)
+{
+	if (!narrow)
+		return !wide->n_clients && !wide->n_except_clients;
+	if (!prefix_lists_cover(narrow->except_clients, narrow->n_except_clients,
+				wide->except_clients, wide->n_except_clients))
+		return false;
+	return !wide->n_clients ||
+	       (narrow->n_clients && prefix_lists_cover(wide->clients, wide->n_clients,
+							narrow->clients, narrow->n_clients));
 }
 
 bool match_covers(const struct match *wide, const struct match *narrow)
@@ -353,6 +414,14 @@ bool match_covers(const struct match *wide, const struct match *narrow)
 
 bool match_is_contradictory(const struct match *match, const void **ret_place)
 {
+	const struct match_conf *conf = match ? match->conf : NULL;
+
+	if (conf && conf->n_clients &&
+	    prefix_lists_cover(conf->except_clients, conf->n_except_clients, conf->clients,
+			       conf->n_clients)) {
+		*ret_place = &conf->except_clients;
+		return true;
+	}
 	for (size_t i = 0; match && i < match->n_conditions; i++) {
 		for (size_t j = 0; j < match->n_conditions; j++) {
 			const struct match_condition *a = &match->conditions[i];

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * match: a route's conditions other than its path: method, scheme, client address, headers, query
- * parameters and cookies. All must be true. A compiled match is immutable: any thread.
+ * parameters, cookies and variables. All must be true. A compiled match is immutable: any thread.
  */
 #pragma once
 
@@ -11,8 +11,8 @@
 #include "edge/log/request_info.h"
 #include "edge/match/regex.h"
 
-/* At most one of `value`, `prefix` and `regex` is set. With none, the name only has to be present.
- */
+/* At most one of `value`, `prefix` and `regex` is set. With none, the name only has to be present,
+ * or for a variable to expand to neither "" nor "0". */
 struct match_value_conf {
 	const char *name;
 	const char *value, *prefix, *regex;
@@ -25,10 +25,10 @@ struct match_conf {
 	const char **methods;
 	size_t n_methods;
 	int scheme; /* enum match_scheme */
-	struct prefix *clients;
-	size_t n_clients;
-	struct match_value_conf *headers, *query, *cookies;
-	size_t n_headers, n_query, n_cookies;
+	struct prefix *clients, *except_clients;
+	size_t n_clients, n_except_clients;
+	struct match_value_conf *headers, *query, *cookies, *variables;
+	size_t n_headers, n_query, n_cookies, n_variables;
 };
 
 struct match_request {
@@ -39,7 +39,12 @@ struct match_request {
 	struct regex_scratch *scratch; /* NULL if there are no regular expressions */
 	struct arena *arena;           /* for the captures */
 	uint32_t n_limits;             /* incremented when a regular expression exceeds its limit */
+	/* Supplies the values of variables. Called only for a condition that has them. */
+	void (*describe)(const void *subject, struct request_info *ret_info);
+	const void *subject;
 };
+
+bool match_conf_is_empty(const struct match_conf *conf);
 
 struct match;
 

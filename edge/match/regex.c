@@ -41,10 +41,10 @@ static void regex_read_names(struct regex *regex)
 	}
 }
 
-static int regex_compile(struct regex *regex, struct span text, char *reterr)
+static int regex_compile(struct regex *regex, struct span text, uint32_t more, char *reterr)
 {
-	const uint32_t options =
-		PCRE2_NEVER_UTF | PCRE2_NEVER_UCP | PCRE2_NEVER_BACKSLASH_C | PCRE2_DOLLAR_ENDONLY;
+	const uint32_t options = more | PCRE2_NEVER_UTF | PCRE2_NEVER_UCP |
+				 PCRE2_NEVER_BACKSLASH_C | PCRE2_DOLLAR_ENDONLY;
 	unsigned char why[REGEX_ERROR_BYTES - 32];
 	PCRE2_SIZE at;
 	int number;
@@ -75,19 +75,30 @@ static int regex_compile(struct regex *regex, struct span text, char *reterr)
 	return 0;
 }
 
-int regex_new(struct span text, struct regex **ret_regex, char *reterr)
+static int regex_new_with(struct span text, uint32_t options, struct regex **ret_regex,
+			  char *reterr)
 {
 	struct regex *regex = calloc(1, sizeof(*regex));
 
 	if (!regex)
 		return err_new(-ENOMEM);
-	int r = regex_compile(regex, text, reterr);
+	int r = regex_compile(regex, text, options, reterr);
 	if (r < 0) {
 		regex_free(regex);
 		return err_pass(r);
 	}
 	*ret_regex = regex;
 	return 0;
+}
+
+int regex_new(struct span text, struct regex **ret_regex, char *reterr)
+{
+	return err_pass(regex_new_with(text, 0, ret_regex, reterr));
+}
+
+int regex_new_caseless(struct span text, struct regex **ret_regex, char *reterr)
+{
+	return err_pass(regex_new_with(text, PCRE2_CASELESS, ret_regex, reterr));
 }
 
 void regex_free(struct regex *regex)

@@ -18,6 +18,7 @@ struct regex; /* immutable; any thread */
 
 /* The text is copied. `reterr` receives the error and its position. Errors: -EINVAL, -ENOMEM. */
 int regex_new(struct span text, struct regex **ret_regex, char *reterr);
+int regex_new_caseless(struct span text, struct regex **ret_regex, char *reterr);
 void regex_free(struct regex *regex);               /* accepts NULL */
 uint32_t regex_n_groups(const struct regex *regex); /* excluding the entire match */
 /* Groups are numbered from 1. An unnamed group has an empty name. */

@@ -28,6 +28,7 @@ enum rescue_part {
 	PART_DER,
 	PART_TLS_VERSION,
 	PART_TLS_CIPHER,
+	PART_LISTENER, /* any bytes, because it is only compared; earlier versions omit it */
 	N_PARTS,
 };
 enum { IS_TRUSTED = 1, IS_SECURE = 2, IS_HTTP2 = 4, IS_MINOR_1 = 8 };
@@ -84,6 +85,7 @@ struct span rescue_header_write(const struct rescue_header *header, struct arena
 		[PART_DER] = conn->peer.der_base64,
 		[PART_TLS_VERSION] = span_str(conn->tls_version),
 		[PART_TLS_CIPHER] = span_str(conn->tls_cipher),
+		[PART_LISTENER] = header->listener,
 	};
 
 	return rescue_parts_encode(parts, arena);
@@ -111,11 +113,13 @@ static bool rescue_parts_decode(struct span text, struct arena *arena, struct sp
 	if (!bytes || !crypto_from_base64(text, bytes, &len))
 		return false;
 	struct cursor c = cursor_over(span_of(bytes, len));
-	for (enum rescue_part part = 0; part < N_PARTS; part++) {
+	for (enum rescue_part part = 0; part < PART_LISTENER; part++) {
 		parts[part] = cursor_bytes(&c, cursor_u16(&c));
 		c.failed |= !rescue_part_is_valid(part, parts[part]);
 	}
-	return !c.failed && parts[PART_BITS].len > 0;
+	bool is_valid = !c.failed && parts[PART_BITS].len > 0;
+	parts[PART_LISTENER] = cursor_bytes(&c, cursor_u16(&c));
+	return is_valid;
 }
 
 static bool rescue_addr_parse(struct span text, struct addr *addr)
@@ -134,6 +138,7 @@ bool rescue_header_read(struct span text, struct arena *arena, struct rescue_hea
 	uint8_t bits = parts[PART_BITS].at[0];
 	struct rescue_header header = {
 		.service = parts[PART_SERVICE],
+		.listener = parts[PART_LISTENER],
 		.guards = parts[PART_GUARDS],
 		.conn = { .tls_version = arena_copy_str(arena, parts[PART_TLS_VERSION]),
 			  .tls_cipher = arena_copy_str(arena, parts[PART_TLS_CIPHER]),

@@ -13,7 +13,8 @@ enum { RESCUE_HEADER_MAX_BYTES = 24 * 1024 }; /* encoded */
 
 struct rescue_header {
 	struct span service;
-	struct span guards; /* those already passed; each name ends with a NUL */
+	struct span listener; /* the name of the client's; empty: unknown */
+	struct span guards;   /* those already passed; each name ends with a NUL */
 	struct conn_info_fixed conn;
 	struct client client;
 	struct request_identity identity;

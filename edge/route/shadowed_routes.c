@@ -2,6 +2,7 @@
  *
  * shadowed_routes: a route is compared with those of higher precedence that match all its paths:
  * routes of the same path, `before_regex` prefixes, and regular expressions that match everything.
+ * With `route_order: file`, it is compared with all earlier routes.
  */
 #include "edge/route/shadowed_routes.h"
 
@@ -112,6 +113,31 @@ static const struct route *find_covering_route(const struct route_table *table,
 	UNREACHABLE();
 }
 
+/* Tests whether `wide` matches every path that `narrow` may match. */
+static bool route_path_covers(const struct route *wide, const struct route *narrow,
+			      struct regex_scratch *scratch)
+{
+	struct match_request request = { .path = narrow->path.len ? narrow->path : SPAN_LIT("/"),
+					 .scratch = scratch };
+
+	if (narrow->kind == ROUTE_EXACT)
+		return route_matches_path(wide, &request);
+	if (wide->regex)
+		return regex_covers(wide, narrow);
+	return wide->kind != ROUTE_EXACT && route_matches_path(wide, &request);
+}
+
+static const struct route *find_covering_earlier(const struct shadow_search *search,
+						 const struct route *route)
+{
+	for (const struct route *const *at = search->table->order; *at != route; at++) {
+		if (route_path_covers(*at, route, search->scratch) &&
+		    match_covers((*at)->match, route->match))
+			return *at;
+	}
+	return NULL;
+}
+
 const void *route_place(const struct route *route)
 {
 	const struct route_path_conf *path = &route->conf->path;
@@ -132,7 +158,9 @@ static void check_route_reachable(const struct shadow_search *search, const stru
 		search->on_shadow(search->arg, ROUTE_SHADOW_NO_PATH, place, NULL);
 		return;
 	}
-	const struct route *by = find_covering_route(search->table, route);
+	const struct route *by = search->table->in_file_order
+					 ? find_covering_earlier(search, route)
+					 : find_covering_route(search->table, route);
 	if (by)
 		search->on_shadow(search->arg, ROUTE_SHADOW_COVERED, place, by);
 }

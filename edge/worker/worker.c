@@ -35,6 +35,8 @@ struct edge_port {
 	bool is_activated;
 	/* A reference, which keeps what the listener borrows alive after a reload. */
 	struct worker_config *config;
+	struct exchange_source source;
+	struct exchange_factory maker;
 	struct listener *listener;
 	bool leaving; /* removed by a reload */
 	struct loop_timer closing;
@@ -50,7 +52,6 @@ struct edge_worker {
 	struct encoder_pool *encoders;
 	struct metric_block *metrics;
 	struct worker_context ctx;
-	struct exchange_factory maker;
 	struct target_snapshot *targets; /* a reference; NULL: none yet */
 	struct conn_set conns;
 	struct rtt_sampler *sampler; /* NULL: RTTs are not sampled */
@@ -220,13 +221,19 @@ static int edge_port_open(struct edge_worker *worker, const struct edge_config *
 				    .fd = socket.fd,
 				    .is_activated = socket.is_activated,
 				    .config = worker_config_ref(worker->ctx.config) };
+	port->source = (struct exchange_source){ &worker->ctx, span_str(section->name) };
+	port->maker = (struct exchange_factory){ .begin = exchange_begin,
+						 .arg = &port->source,
+						 .slab = worker->slab,
+						 .loop = worker->base.thread.loop,
+						 .metrics = worker->metrics };
 	TAILQ_INSERT_TAIL(&worker->ports, port, link);
 	loop_timer_init(&port->closing, worker->base.thread.loop, on_edge_port_closing, port);
 	const struct listener_setup setup = {
 		.name = port->name,
 		.fds = &port->fd,
 		.n_fds = 1,
-		.maker = &worker->maker,
+		.maker = &port->maker,
 		.ctx = &worker->ctx,
 		.n_open = worker->setup.n_open,
 		.conn_set = &worker->conns,
@@ -255,13 +262,24 @@ static struct edge_port *edge_port_find(struct edge_worker *worker, const struct
 	return NULL;
 }
 
-static bool config_has_listener(const struct edge_config *config, const struct addr *address)
+/* Returns an empty name if no listener has this address. */
+static struct span listener_name_at(const struct edge_config *config, const struct addr *address)
 {
 	for (size_t i = 0; i < config->edge->n_listeners; i++) {
 		if (addr_eq(&config->edge->listeners[i].address, address))
-			return true;
+			return span_str(config->edge->listeners[i].name);
 	}
-	return false;
+	return SPAN_NONE;
+}
+
+/* Open connections, those of draining ports included, send their next request to the new
+ * configuration. Their old name may now belong to another address. */
+static void edge_ports_rename(struct edge_worker *worker, const struct edge_config *config)
+{
+	struct edge_port *port;
+
+	TAILQ_FOREACH (port, &worker->ports, link)
+		port->source.listener = listener_name_at(config, &port->address);
 }
 
 static void edge_port_drain(struct edge_port *port, bool close_socket)
@@ -305,7 +323,7 @@ static void edge_ports_update(struct edge_worker *worker, const struct edge_conf
 				  kv_str("listener", config->edge->listeners[i].name), kv_err(r));
 	}
 	TAILQ_FOREACH_SAFE (port, &worker->ports, link, next) {
-		if (port->leaving || config_has_listener(config, &port->address))
+		if (port->leaving || port->source.listener.at)
 			continue;
 		port->leaving = true;
 		edge_port_drain(port, true);
@@ -359,6 +377,7 @@ static int worker_apply_config(struct edge_worker *worker, const struct config_m
 	}
 	worker_config_unref(worker->ctx.config);
 	worker->ctx.config = instance;
+	edge_ports_rename(worker, msg->config);
 	worker_apply_targets(worker);
 	splice_pool_set_max(worker->pipes, msg->config->edge->limits.splice_pipes);
 	encoder_pool_set_max(worker->encoders, msg->config->edge->limits.compression_bytes);
@@ -553,13 +572,6 @@ static int edge_worker_init(struct edge_worker *worker, struct daemon *daemon)
 		.waf_pool = worker->ctx.inspect_pool,
 		.metrics = worker->ctx.metrics,
 		.rng = &worker->ctx.rng,
-	};
-	worker->maker = (struct exchange_factory){
-		.begin = exchange_begin,
-		.arg = &worker->ctx,
-		.slab = worker->slab,
-		.loop = worker->base.thread.loop,
-		.metrics = worker->metrics,
 	};
 	return 0;
 }

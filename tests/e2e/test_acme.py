@@ -177,3 +177,10 @@ def test_a_gtm_says_what_its_zone_lacks(cluster, tmp_path, host, said):
     config = json.loads(json.dumps(cluster.gtms["gtm-1"].config))
     config["dns"]["zones"][0]["acme"] = [{"hosts": [host]}]
     assert said in run_tool("meridian-gtm", "--check", Program("gtm", "meridian-gtm", config, tmp_path).path, status=78)
+
+
+def test_a_challenge_is_answered_on_a_listener_without_a_service(cluster, edge, monkeypatch):
+    monkeypatch.setitem(edge.config["services"][0], "listeners", ["https"])
+    cluster.want(edge, WEB).start()
+    assert cluster.shared([edge], HOST)
+    assert not edge.says("no service uses")

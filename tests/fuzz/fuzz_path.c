@@ -33,6 +33,20 @@ static void free_reading_check(struct span path, struct arena *arena)
 		MUST(!span_eq(segment, SPAN_LIT(".")) && !span_eq(segment, SPAN_LIT("..")));
 }
 
+/* Encoding a resolved path and resolving it again changes nothing: no byte is decoded twice. */
+static void resolved_path_check(struct span path, struct arena *arena)
+{
+	struct span resolved, again, canonical = path_canonical(path, arena);
+
+	for (size_t i = 0; i < canonical.len; i++)
+		MUST(canonical.at[i] > ' ' && canonical.at[i] < 0x7f && canonical.at[i] != '?');
+	if (!canonical.at || path_resolve(path, arena, &resolved) != PATH_OK)
+		return;
+	segments_check(resolved);
+	int r = path_resolve(canonical, arena, &again);
+	MUST(r < 0 || (r == PATH_OK && span_eq(again, resolved)));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct span normal, again;
@@ -40,6 +54,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	arena_init(&arena, 1 << 20);
 	free_reading_check(span_of(data, size), &arena);
+	resolved_path_check(span_of(data, size), &arena);
 	int r = path_normalize(span_of(data, size), &arena, &normal);
 	MUST(r >= 0 || size > 1000);
 	if (r == PATH_OK) {

@@ -8,22 +8,21 @@
 #include "edge/cache/packed_headers.h"
 #include "edge/exchange/cache/lookup.h"
 #include "edge/exchange/route/rewrite_stage.h"
+#include "edge/http/path_normalize.h"
 
 /* Returns the route that caches a GET of this URL, or NULL. The current route may apply only to
  * this method or URL. */
 static const struct route *find_caching_route(struct exchange *x, const struct http_head *get)
 {
 	struct http_head normalized = *get;
-	struct match_request request = {
-		.head = &normalized,
-		.path = get->path,
-		.client = x->client.addr,
-		.scratch = x->config->scratch,
-		.arena = x->arena,
-	};
+	struct match_request request = exchange_match_request(x);
 	struct request_captures captures;
 	const struct route *route;
 
+	request.head = &normalized;
+	request.path = get->path;
+	if (x->path.at && path_resolve(get->path, x->arena, &request.path) != PATH_OK)
+		return NULL;
 	normalized.headers = x->request->headers; /* routes match the headers as received */
 	normalized.n_headers = x->request->n_headers;
 	if (route_find(&x->service->routes, &request, &route, &captures) != ROUTE_FOUND)

@@ -29,7 +29,8 @@ int file_path_find(struct exchange *x, struct span *ret_path)
 	x->file->cleanup =
 		(struct exchange_cleanup){ .release = release_file_send, .arg = x->file };
 	exchange_add_cleanup(x, &x->file->cleanup);
-	int r = path_normalize(x->request->path, x->arena, &x->file->path);
+	x->file->path = x->path;
+	int r = x->path.at ? 0 : path_normalize(x->request->path, x->arena, &x->file->path);
 	*ret_path = x->file->path;
 	return r < 0 ? err_pass(r) : 0;
 }

@@ -24,6 +24,7 @@ static const struct rescue_header *take_rescue_header(struct exchange *x)
 static void adopt_rescued_client(struct exchange *x)
 {
 	x->conn = &x->rescue_header->conn.info;
+	x->listener = x->rescue_header->listener;
 	x->client = x->rescue_header->client;
 	if (!x->config->forward->client.request_id)
 		x->client.id = SPAN_NONE;
@@ -47,7 +48,8 @@ enum close_reason rescue_in_accept(struct exchange *x)
 	if (!x->rescue_header)
 		return REASON_RESCUE_UNTRUSTED;
 	adopt_rescued_client(x);
-	x->service = service_find(x->config->services, x->request->host);
+	x->service = service_find(x->config->services, x->request->host, x->listener,
+				  x->config->scratch);
 	bool is_accepted = x->service && x->service->conf->rescue &&
 			   span_eq(span_str(x->service->conf->name), x->rescue_header->service) &&
 			   rescue_targets_accept(targets, exchange_service_at(x));

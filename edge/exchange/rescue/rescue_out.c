@@ -34,6 +34,7 @@ static bool add_rescue_header(struct exchange *x, struct http_head *head)
 {
 	struct rescue_header header = {
 		.service = span_str(x->service->conf->name),
+		.listener = x->listener,
 		.guards = guard_stage_names(x),
 		.client = x->client,
 		.version_major = x->request->version_major,

@@ -21,6 +21,7 @@ struct exchange {
 	struct worker_config *config; /* a reference */
 	struct arena *arena;          /* the responder's */
 	const struct conn_info *conn; /* the client's; lives as long as the responder */
+	struct span listener;         /* the name of the client's; empty: a reload has removed it */
 	struct client client;
 	const struct edge_peer *from_edge; /* the edge that forwarded it; lives as long as `conn` */
 	const struct rescue_header
@@ -31,6 +32,8 @@ struct exchange {
 
 	const struct service *service; /* in `config` */
 	const struct route *route;     /* in `config` */
+	struct span
+		path; /* decoded, with `normalize_paths`; .at NULL: routes match the request's */
 	struct request_captures captures;
 	struct map_view *maps;
 	uint32_t pool;        /* an index into `config` */

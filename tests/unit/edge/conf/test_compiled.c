@@ -34,7 +34,8 @@ static void right_file_becomes_a_plan(void **state)
 				   "access_log: {}\n",
 				   &errors, &plan),
 			 EDGE_CONFIG_OK);
-	const struct service *service = service_find(plan->services, SPAN_LIT("a.example"));
+	const struct service *service =
+		service_find(plan->services, SPAN_LIT("a.example"), SPAN_NONE, NULL);
 	assert_non_null(service);
 	assert_non_null(route_path_find(&service->routes, SPAN_LIT("/x")));
 	assert_non_null(plan->logs[0].template);

@@ -327,7 +327,7 @@ static void invalid_host_gets_a_remedy(void **state)
 	(void)state;
 	check(text, "bücher.test", EDGE_CONFIG_INVALID, "Punycode");
 	check(text, "'https://a.test/'", EDGE_CONFIG_INVALID, "only the host name");
-	check(text, "'~^a'", EDGE_CONFIG_INVALID, "regular expressions");
+	check(text, "'~*a'", EDGE_CONFIG_INVALID, "always ignores case");
 	check(text, "a.test b.test", EDGE_CONFIG_INVALID, "as a list");
 	check(text, "a.test, A.test.", EDGE_CONFIG_INVALID, "a host belongs to one service");
 	check(text, "'*.'", EDGE_CONFIG_INVALID, "is not a valid host");

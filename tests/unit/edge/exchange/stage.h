@@ -475,7 +475,8 @@ static inline void stage_open(struct stage *stage)
 
 static inline void stage_begin_with(struct stage *stage, enum close_reason fault)
 {
-	stage->exchange = exchange_begin(&stage->env, &stage->client.responder, &stage->head, fault,
+	stage->exchange = exchange_begin(&(struct exchange_source){ .ctx = &stage->env },
+					 &stage->client.responder, &stage->head, fault,
 					 &stage->arena, &stage->events);
 	assert_non_null(stage->exchange);
 }

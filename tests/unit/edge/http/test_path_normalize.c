@@ -93,6 +93,35 @@ static void path_is_read_as_an_obliging_origin_would(void **state)
 	arena_fini(&arena);
 }
 
+static void path_is_resolved_as_in_nginx(void **state)
+{
+	/* The path, its resolved form (NULL: invalid), and its canonical form. */
+	static const char *const rows[][3] = {
+		{ "/a/b", "/a/b", "/a/b" },
+		{ "//%61/./b/..", "/a/", "/a/" },
+		{ "/a%2F..%2Fb", "/b", "/b" },
+		{ "/%2561%3f%20", "/%61? ", "/%2561%3F%20" },
+		{ "/..;x/\\/[.]", "/..;x/\\/[.]", "/..;x/%5C/[.]" },
+		{ "/a/../..", NULL, "/" },
+		{ "/a%00", NULL, "/a%00" },
+		{ "/%%41", NULL, "/%25A" },
+		{ "*", NULL, "*" },
+	};
+	struct arena arena;
+
+	(void)state;
+	arena_init(&arena, 65536);
+	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+		struct span path = span_str(rows[i][0]), resolved = SPAN_NONE;
+		assert_int_equal(path_resolve(path, &arena, &resolved),
+				 rows[i][1] ? PATH_OK : PATH_INVALID);
+		assert_true(span_eq(resolved, span_str(rows[i][1])));
+		assert_true(span_eq(path_canonical(path, &arena), span_str(rows[i][2])));
+	}
+	assert_true(span_eq(path_decode(SPAN_LIT("//%2e./%z"), &arena), SPAN_LIT("//../%z")));
+	arena_fini(&arena);
+}
+
 static void path_is_coded_again(void **state)
 {
 	static const char *const rows[][2] = {
@@ -152,6 +181,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(path_has_one_normal_form),
 		cmocka_unit_test(path_is_read_as_an_obliging_origin_would),
+		cmocka_unit_test(path_is_resolved_as_in_nginx),
 		cmocka_unit_test(path_is_coded_again),
 		cmocka_unit_test(dot_hides_but_what_is_well_known),
 		cmocka_unit_test(extension_is_behind_the_last_dot),

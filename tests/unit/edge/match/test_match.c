@@ -284,6 +284,58 @@ static void what_must_and_must_not_be_contradicts(void **state)
 	assert_false(match_is_contradictory(NULL, &place));
 }
 
+static void describe_nothing(const void *subject, struct request_info *ret_info)
+{
+	(void)subject;
+	*ret_info = (struct request_info){ 0 };
+}
+
+static void variables_are_expanded_and_tested(void **state)
+{
+	struct stage *stage = *state;
+	static const struct {
+		struct match_value_conf value;
+		bool matches;
+	} rows[] = {
+		{ { .name = "$query_one" }, true },
+		{ { .name = "$query_zero" }, false },
+		{ { .name = "$query_none" }, false },
+		{ { .name = "$query_zero", .invert = true }, true },
+		{ { .name = "$query_none", .value = "" }, true },
+		{ { .name = "$method:$query_zero", .value = "GET:0" }, true },
+		{ { .name = "$query", .prefix = "zero" }, false },
+		{ { .name = "$query", .regex = "o=(0)$" }, true },
+	};
+
+	stage->head.query = SPAN_LIT("one=1&zero=0");
+	stage->request.describe = describe_nothing;
+	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+		struct match_value_conf value = rows[i].value;
+		const struct match_conf conf = { .variables = &value, .n_variables = 1 };
+		assert_int_equal(holds(stage, &conf), rows[i].matches);
+	}
+}
+
+static void excluded_clients_override_included_ones(void **state)
+{
+	struct stage *stage = *state;
+	struct prefix wide = prefix_of(&stage->client, 8), narrow = prefix_of(&stage->client, 24);
+	const struct match_conf conf = {
+		.clients = &wide, .n_clients = 1, .except_clients = &narrow, .n_except_clients = 1
+	};
+	const struct match_conf fewer = { .except_clients = &wide, .n_except_clients = 1 };
+	const struct match_conf more = { .except_clients = &narrow, .n_except_clients = 1 };
+	struct match *few = made(&fewer), *many = made(&more);
+
+	assert_false(holds(stage, &conf));
+	assert_true(addr_parse(SPAN_LIT("10.9.9.9:99"), &stage->client));
+	assert_true(holds(stage, &conf));
+	assert_true(match_covers(many, few));
+	assert_false(match_covers(few, many) || match_covers(many, NULL));
+	match_free(few);
+	match_free(many);
+}
+
 #define STAGED(test) cmocka_unit_test_setup_teardown(test, open_stage, close_stage)
 
 int main(void)
@@ -291,6 +343,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		STAGED(method_is_one_of_several),
 		STAGED(client_is_in_one_of_several_prefixes),
+		STAGED(excluded_clients_override_included_ones),
+		STAGED(variables_are_expanded_and_tested),
 		STAGED(scheme_is_the_clients),
 		STAGED(field_fits_by_one_of_its_lines),
 		STAGED(host_and_upgrade_are_fields_too),

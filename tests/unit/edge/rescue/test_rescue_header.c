@@ -23,6 +23,7 @@ static void what_is_said_is_read(void **state)
 {
 	struct rescue_header read,
 		said = { .conn = { .tls_version = "TLSv1.2", .peer.fingerprint = SPAN_LIT("ab") },
+			 .listener = SPAN_LIT("internal"),
 			 .client.trusted = true,
 			 .identity.claims = SPAN_LIT("a\0b\0"),
 			 .version_major = 1 };
@@ -36,6 +37,7 @@ static void what_is_said_is_read(void **state)
 	assert_true(crosses(said, &arena, &read));
 	assert_true(read.client.trusted && !read.client.secure && read.version_minor == 0);
 	assert_true(span_eq(read.identity.claims, said.identity.claims));
+	assert_true(span_eq(read.listener, said.listener));
 	const struct conn_info *conn = &read.conn.info;
 	assert_true(addr_eq(conn_info_remote_addr(conn), &said.conn.info.remote));
 	assert_int_equal(conn_info_local_addr(conn)->any.sa_family, AF_UNIX);

@@ -260,6 +260,38 @@ static void any_table_answers_as_a_look_at_all_routes(void **state)
 	}
 }
 
+static void file_order_takes_the_first_match(void **state)
+{
+	struct stage *stage = *state;
+	struct route_conf confs[] = { proxy("/\xc3\xbc"), proxy("/a/b"),    proxy(NULL),
+				      proxy("/a"),        proxy("/a/long"), proxy(NULL) };
+	static const struct {
+		const char *path;
+		size_t at;
+	} rows[] = { { "/%C3%BC.php", 0 }, { "/a/b.php", 1 }, { "/a/c.php", 2 }, { "/a/long", 3 } };
+
+	confs[2].path.regex = "\\.php$";
+	confs[5].path.exact = "/a/long";
+	for (size_t i = 0; i < ARRAY_LEN(confs); i++)
+		confs[i].in_file_order = true;
+	assert_int_equal(route_table_init(&stage->table, confs, ARRAY_LEN(confs), &pools), 0);
+	for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+		assert_ptr_equal(found(stage, rows[i].path)->conf, &confs[rows[i].at]);
+	assert_null(found(stage, "/b"));
+	assert_true(route_is_before(&stage->table.routes[3], &stage->table.routes[5]));
+}
+
+static void guards_of_a_regex_route_mark_the_table(void **state)
+{
+	struct stage *stage = *state;
+	struct route_conf conf = proxy(NULL);
+
+	conf.path.regex = "^/admin";
+	conf.n_guards = 1;
+	assert_int_equal(route_table_init(&stage->table, &conf, 1, &pools), 0);
+	assert_true(stage->table.guarded);
+}
+
 #define STAGED(test) cmocka_unit_test_setup_teardown(test, open_stage, close_stage)
 
 int main(void)
@@ -272,6 +304,8 @@ int main(void)
 		STAGED(route_whose_conditions_do_not_hold_leaves_it_to_the_next),
 		STAGED(captures_of_path_and_conditions_come_along),
 		STAGED(expression_at_its_limit_is_counted_and_does_not_fit),
+		STAGED(file_order_takes_the_first_match),
+		STAGED(guards_of_a_regex_route_mark_the_table),
 		STAGED(any_table_answers_as_a_look_at_all_routes),
 	};
 

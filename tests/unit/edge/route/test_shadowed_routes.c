@@ -67,6 +67,31 @@ static void route_behind_one_that_takes_all_is_told(void **state)
 	}
 }
 
+static void file_order_compares_with_earlier_routes(void **state)
+{
+	static const struct {
+		struct route_path_conf first, second;
+		size_t n_shadowed;
+	} rows[] = {
+		{ { .prefix = "/a" }, { .prefix = "/a/b" }, 1 },
+		{ { .prefix = "/a" }, { .exact = "/a" }, 1 },
+		{ { .prefix = "/" }, { .regex = "b" }, 1 },
+		{ { .regex = "b$" }, { .exact = "/b" }, 1 },
+		{ { .regex = "b$" }, { .prefix = "/b" }, 0 },
+		{ { .exact = "/a" }, { .prefix = "/a" }, 0 },
+		{ { .prefix = "/a" }, { .regex = ".*" }, 0 },
+	};
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+		const struct route_conf confs[] = {
+			{ .path = rows[i].first, .in_file_order = true, ANSWERS },
+			{ .path = rows[i].second, .in_file_order = true, ANSWERS },
+		};
+		assert_int_equal(look(confs, 2).n, rows[i].n_shadowed);
+	}
+}
+
 static void routes_that_can_be_reached_are_not_told(void **state)
 {
 	static const struct route_path_conf rows[][2] = {
@@ -132,6 +157,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(route_behind_one_that_takes_all_is_told),
+		cmocka_unit_test(file_order_compares_with_earlier_routes),
 		cmocka_unit_test(routes_that_can_be_reached_are_not_told),
 		cmocka_unit_test(conditions_have_a_say),
 		cmocka_unit_test(route_that_contradicts_itself_is_told),

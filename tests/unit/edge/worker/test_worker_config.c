@@ -120,7 +120,7 @@ static void world_holds_its_plan(void **state)
 	stage.plan = NULL;
 	edge_config_unref(plan); /* a reload: only the world has it now */
 	assert_string_equal(stage.world->pools[0].conf->name, "app");
-	assert_non_null(service_find(stage.world->services, SPAN_LIT("x")));
+	assert_non_null(service_find(stage.world->services, SPAN_LIT("x"), SPAN_NONE, NULL));
 	assert_null(stage.world->logs);
 	stage_close(&stage);
 }

@@ -69,8 +69,9 @@ static inline void guest_method(struct guest *guest, enum http_method method)
 
 static inline void guest_begin(struct guest *guest)
 {
-	guest->exchange = exchange_begin(&guest->stage->env, &guest->client.responder, &guest->head,
-					 REASON_DONE, &guest->arena, &guest->events);
+	guest->exchange = exchange_begin(&(struct exchange_source){ .ctx = &guest->stage->env },
+					 &guest->client.responder, &guest->head, REASON_DONE,
+					 &guest->arena, &guest->events);
 	assert_non_null(guest->exchange);
 }
 

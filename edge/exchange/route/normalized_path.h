@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * normalized_path: what `normalize_paths` adds to routing. Routes match the decoded path.
+ * Everything that is derived from that path is percent-encoded again, so no later step decodes a
+ * byte twice. Only normalized_path_request() may be called for a service without the setting.
+ */
+#pragma once
+
+#include "edge/exchange/state_machine/api.h"
+
+/* Sets x->path. Returns REASON_DONE, or why the request is refused. */
+enum close_reason normalized_path_begin(struct exchange *x);
+/* Percent-encodes the captures of the path, once the route is selected. Errors: -ENOBUFS. */
+int normalized_path_encode_captures(struct exchange *x);
+/* Returns the request that the route's `rewrite` starts from, or NULL if the arena is full. */
+const struct http_head *normalized_path_request(const struct exchange *x);
+/* Tests whether an origin could read the path that it receives as that of a route with a guard that
+ * the selected route lacks. Changes request->path. */
+bool normalized_path_evades_guard(const struct exchange *x, struct match_request *request);
