@@ -57,6 +57,7 @@ static const struct digest_rule {
 	{ "pools.health_check.http.host",     PER_HOST, NULL },
 	{ "pools.health_check.grpc.host",     PER_HOST, NULL },
 	{ "services",                         ANY_ORDER, NULL },
+	{ "services.listeners",               ANY_ORDER, NULL },
 	{ "services.capacity",                PER_HOST, NULL },
 	{ "services.routes.files.root",       BASE_NAME, NULL },
 	{ "guards",                           ANY_ORDER, NULL },

@@ -142,6 +142,9 @@ struct listener_summary {
 	bool may_be_secure; /* a request can count as HTTPS, also behind a trusted proxy */
 };
 struct listener_summary listeners_summarize(const struct edge_conf *edge);
+/* The same for the listeners of one service. NULL: all. */
+struct listener_summary listeners_summarize_for(const struct edge_conf *edge,
+						const struct service_conf *service);
 
 void listeners_warn(struct conf *conf, const struct edge_conf *edge);
 void services_warn_ignored(struct conf *conf, const struct edge_conf *edge);

@@ -11,7 +11,7 @@
 #include "core/base/hash.h"
 #include "core/base/obj.h"
 #include "core/tls/tls_ciphers.h"
-#include "edge/conf/conf_priv.h"
+#include "edge/conf/service_hosts.h"
 #include "edge/listen/listener.h"
 #include "edge/tcp/client_hello.h"
 
@@ -278,7 +278,7 @@ static void uncovered_host_warn(struct conf *conf, const struct edge_certs *cert
 		if (addr_is_loopback(&ip) || ip_has_certificate(edge, certs, &ip))
 			return;
 	} else if (!strcmp(name, "*") || !strcmp(name, "_") || !strcmp(name, "localhost") ||
-		   strchr(name, ':')) {
+		   strchr(name, ':') || host_is_open_ended(name)) {
 		return;
 	} else {
 		if (name[0] == '.') {
@@ -310,6 +310,8 @@ static void uncovered_hosts_warn(struct conf *conf, const struct edge_certs *cer
 		}
 	}
 	for (size_t i = 0; i < edge->n_services; i++) {
+		if (!service_has_tls_listener(edge, &edge->services[i]))
+			continue;
 		for (size_t k = 0; k < edge->services[i].n_hosts; k++)
 			uncovered_host_warn(conf, certs, &acme_hosts, &edge->services[i].hosts[k]);
 	}

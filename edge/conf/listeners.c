@@ -6,6 +6,7 @@
 #include "core/conf/path_check.h"
 #include "edge/conf/conf_priv.h"
 #include "edge/listen/listener.h"
+#include "edge/route/host_table.h"
 
 /* clang-format off */
 const struct conf_choice tls_versions[] = { { "1.2", 0x0303 }, { "1.3", 0x0304 }, { "TLSv1.2", 0x0303 }, { "TLSv1.3", 0x0304 }, { NULL, 0 } };
@@ -199,11 +200,19 @@ enum {
 
 struct listener_summary listeners_summarize(const struct edge_conf *edge)
 {
+	return listeners_summarize_for(edge, NULL);
+}
+
+struct listener_summary listeners_summarize_for(const struct edge_conf *edge,
+						const struct service_conf *service)
+{
 	struct listener_summary all = { .may_be_secure = edge->forwarded.client.n_trusted > 0 };
 
 	for (size_t i = 0; i < edge->n_listeners; i++) {
 		const struct listener_section *listener = &edge->listeners[i];
 
+		if (service && !service_uses_listener(service, span_str(listener->name)))
+			continue;
 		all.has_client_certificates |= listener->tls.client_certificate.set;
 		if (listener->tcp.set)
 			continue;

@@ -6,6 +6,7 @@
 
 #include "core/base/obj.h"
 #include "edge/conf/conf_priv.h"
+#include "edge/conf/route_matching.h"
 #include "edge/guard/load_shed.h"
 #include "edge/http/header_validation.h"
 
@@ -13,7 +14,7 @@
 static const struct conf_key path_keys[] = {
 	CONF_STRING(struct route_path_conf, exact, CONF_OPTIONAL, CONF_NO_INITIAL, "Matches this whole path. `/über` also matches its percent-encoded form."),
 	CONF_STRING(struct route_path_conf, prefix, CONF_OPTIONAL, CONF_NO_INITIAL, "Matches paths that begin with this text. Characters that need percent-encoding, such as `ü`, also match in their encoded form. `/api/*` is the same as `/api/`."),
-	CONF_STRING(struct route_path_conf, regex, CONF_OPTIONAL, CONF_NO_INITIAL, "Matches paths by an unanchored PCRE2 regular expression, without decoding them. `(?i)` ignores case. With `prefix`, both must match. Groups become `$capture_1` and `$capture_NAME`."),
+	CONF_STRING(struct route_path_conf, regex, CONF_OPTIONAL, CONF_NO_INITIAL, "Matches paths by an unanchored PCRE2 regular expression, without decoding them unless the service has `normalize_paths`. `(?i)` ignores case. With `prefix`, both must match. Groups become `$capture_1` and `$capture_NAME`."),
 	CONF_BOOL  (struct route_path_conf, before_regex, "false", "Gives this `prefix` precedence over routes with a `regex`, like nginx's `^~`."),
 	CONF_END
 };
@@ -47,9 +48,11 @@ static const struct conf_key match_keys[] = {
 	CONF_LIST_OF(struct match_conf, methods, n_methods, CONF_TYPE_STRING, CONF_OPTIONAL, "Matches requests with one of these methods, such as `[GET, HEAD]`. Standard methods may be written in lower case."),
 	CONF_CHOICE (struct match_conf, scheme, schemes, "any", "Matches requests by their scheme. Behind a `forwarded.trusted` proxy, X-Forwarded-Proto gives the scheme."),
 	CONF_LIST_OF(struct match_conf, clients, n_clients, CONF_TYPE_PREFIX, CONF_OPTIONAL, "Matches clients in one of these networks, such as `[10.0.0.0/8]`. Behind a `forwarded.trusted` proxy, the real client IP is used."),
+	CONF_LIST_OF(struct match_conf, except_clients, n_except_clients, CONF_TYPE_PREFIX, CONF_OPTIONAL, "Matches clients outside all of these networks. It takes precedence over `clients`."),
 	CONF_LIST   (struct match_conf, headers, n_headers, &match_headers_section, CONF_OPTIONAL, "Conditions on request headers, all of which must match."),
 	CONF_LIST   (struct match_conf, query,   n_query,   &match_query_section,   CONF_OPTIONAL, "Conditions on query parameters, all of which must match."),
 	CONF_LIST   (struct match_conf, cookies, n_cookies, &match_cookies_section, CONF_OPTIONAL, "Conditions on cookies, all of which must match."),
+	CONF_LIST   (struct match_conf, variables, n_variables, &match_variables_section, CONF_OPTIONAL, "Conditions on variables, all of which must match."),
 	CONF_END
 };
 static const struct conf_section match_section = {
@@ -88,7 +91,7 @@ static const struct conf_section respond_section = {
 static const struct conf_choice priorities[] = { { "low", LOAD_SHED_LOW }, { "normal", LOAD_SHED_NORMAL }, { "high", LOAD_SHED_HIGH }, { NULL, 0 } };
 static const struct conf_key route_keys[] = {
 	CONF_SECTION(struct route_conf, path, &path_section, CONF_REQUIRED, "The paths that this route matches."),
-	CONF_SECTION(struct route_conf, match, &match_section, CONF_OPTIONAL, "Further conditions on the method, scheme, client, headers, query or cookies."),
+	CONF_SECTION(struct route_conf, match, &match_section, CONF_OPTIONAL, "Further conditions on the method, scheme, client, headers, query, cookies or variables."),
 	CONF_SECTION_OPTIONAL(struct route_conf, proxy,   &proxy_section,   "Forwards requests to the origins of a pool."),
 	CONF_SECTION_OPTIONAL(struct route_conf, respond, &respond_section, "Sends a fixed response from the edge."),
 	CONF_SECTION_OPTIONAL(struct route_conf, files,   &files_section,   "Serves static files from a directory."),
@@ -188,6 +191,7 @@ static void route_match_check(struct conf *conf, const struct match_conf *match,
 	match_values_check(conf, match->headers, match->n_headers);
 	match_values_check(conf, match->query, match->n_query);
 	match_values_check(conf, match->cookies, match->n_cookies);
+	match_variables_check(conf, match->variables, match->n_variables, MATCH_WHILE_ROUTING);
 	for (size_t i = 0; i < match->n_headers; i++)
 		header_name_check(conf, &match->headers[i].name);
 }
@@ -226,6 +230,7 @@ void routes_check(struct conf *conf, const struct edge_conf *edge,
 		spelling_fix_prefix(conf, &route->path.prefix);
 		spelling_fix_methods(route->match.methods, route->match.n_methods);
 		route_path_check(conf, &route->path);
+		route_matching_derive(conf, service, route);
 		route_match_check(conf, &route->match, service->trace);
 		route_action_check(conf, route);
 		headers_check(conf, &route->request_headers, HEADERS_OF_REQUEST);
@@ -372,7 +377,7 @@ static void route_path_warn(struct conf *conf, const struct service_conf *servic
 			  "\"\\?\" never matches, because the path excludes the query: use "
 			  "`match.query`");
 	/* Paths of files are matched again after decoding. */
-	if (!text_is_ascii(path->regex) && !strchr(path->regex, '%') &&
+	if (!text_is_ascii(path->regex) && !strchr(path->regex, '%') && !service->normalize_paths &&
 	    !service_serves_files(service))
 		conf_warn(conf, &path->regex,
 			  "a regular expression sees the path percent-encoded, as clients send it: "

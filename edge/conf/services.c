@@ -6,6 +6,7 @@
 #include "core/base/clock.h"
 #include "core/base/obj.h"
 #include "edge/conf/conf_priv.h"
+#include "edge/conf/service_hosts.h"
 #include "edge/http/host.h"
 
 /* clang-format off */
@@ -43,9 +44,13 @@ const struct conf_section error_page_section = {
 	.help = "A custom error page. A service's pages take precedence over the top-level ones. Without a page, the body is one line of text.",
 };
 
+static const struct conf_choice route_orders[] = { { "specific", ROUTE_ORDER_SPECIFIC }, { "file", ROUTE_ORDER_FILE }, { NULL, 0 } };
 static const struct conf_key service_keys[] = {
 	CONF_STRING (struct service_conf, name, CONF_REQUIRED, CONF_NO_INITIAL, "Unique name of the service. Use the same name on all edges, because GTMs steer by it."),
-	CONF_LIST_OF(struct service_conf, hosts, n_hosts, CONF_TYPE_STRING, CONF_OPTIONAL, "Host names of the service, without a port. `*.example.com` matches all subdomains, and `.example.com` also the domain itself. `*` or `_` matches all other hosts."),
+	CONF_LIST_OF(struct service_conf, hosts, n_hosts, CONF_TYPE_STRING, CONF_OPTIONAL, "Host names of the service, without a port. `*.example.com` matches all subdomains, and `.example.com` also the domain itself. `www.example.*` matches any ending, and `~` starts a regular expression. `*` or `_` matches all other hosts."),
+	CONF_LIST_OF(struct service_conf, listeners, n_listeners, CONF_TYPE_STRING, CONF_OPTIONAL, "Names of the listeners on which the service is reachable. The default is all. Services on different listeners may have the same host."),
+	CONF_CHOICE (struct service_conf, route_order, route_orders, "specific", "Which of several matching routes wins: the most `specific` one, as in nginx, or the first in the `file`, as in HAProxy."),
+	CONF_BOOL   (struct service_conf, normalize_paths, "false", "Routes match the path after percent-decoding, merging slashes and resolving `.` and `..`, as in nginx. The origin receives the client's spelling, unless the route rewrites the path."),
 	CONF_LIST   (struct service_conf, routes, n_routes, &route_section, CONF_OPTIONAL, "The routes of the service. At least one is required, unless the service only has `pools`."),
 	CONF_LIST_OF(struct service_conf, pools, n_pools, CONF_TYPE_STRING, CONF_OPTIONAL, "Pools of TCP listeners whose health determines this service's health for GTMs. Such a service needs no hosts or routes."),
 	CONF_SECTION(struct service_conf, capacity, &capacity_section, CONF_OPTIONAL, "The request rate that the service can handle. Above it, DNS moves clients to other regions (spillover)."),
@@ -86,30 +91,36 @@ void error_pages_check(struct conf *conf, const struct error_page_conf *pages, s
 	}
 }
 
-/* Accepts a name, an IP address, "*.name" or "*". */
+/* Accepts a name, an IP address, "*.name", "name.*" or "*". */
 static bool is_service_host(struct span host)
 {
+	if (span_ends(host, SPAN_LIT(".*")))
+		return host.at[0] != '.' && host_is_valid(span_first(host, host.len - 2));
 	return span_eq(host, SPAN_LIT("*")) || host_pattern_is_valid(host);
 }
 
 static void service_hosts_check(struct conf *conf, const struct service_conf *service,
-				struct name_set **hosts)
+				struct host_claims *hosts)
 {
 	for (size_t i = 0; i < service->n_hosts; i++) {
 		const char **host = &service->hosts[i];
 		if (!*host)
 			continue;
-		spelling_fix_host(conf, host);
-		if (!is_service_host(span_str(*host)))
+		bool is_regex = (*host)[0] == '~';
+		if (is_regex)
+			host_regex_check(conf, host);
+		else
+			spelling_fix_host(conf, host);
+		if (!is_regex && !is_service_host(span_str(*host)))
 			conf_error(conf, host, "\"%s\" is not a valid host: %s", *host,
 				   spelling_host_advice(*host)
 					   ?: "expected a name without port, \"*.example.com\" or "
 					      "\"*\"");
-		else if (!name_set_add(conf, hosts, span_str(*host)))
-			conf_error(
-				conf, host,
-				"the host \"%s\" is listed already: a host belongs to one service",
-				*host);
+		else if (!host_claims_add(conf, hosts, service, span_str(*host)))
+			conf_error(conf, host,
+				   "the host \"%s\" is listed already: a host belongs to one "
+				   "service, unless the services have different `listeners`",
+				   *host);
 	}
 	if (service->n_hosts == 0 && (service->n_routes || service->n_pools == 0))
 		conf_error(conf, &service->hosts, "expected at least one host");
@@ -159,11 +170,12 @@ static void report_limits_check(struct conf *conf, const struct edge_conf *edge)
 void services_check(struct conf *conf, const struct edge_conf *edge)
 {
 	CLEANUP(name_set_free) struct name_set *names = NULL;
-	CLEANUP(name_set_free) struct name_set *hosts = NULL;
+	CLEANUP(host_claims_fini) struct host_claims hosts = { 0 };
 
 	for (size_t i = 0; i < edge->n_services; i++) {
 		const struct service_conf *service = &edge->services[i];
 		unique_name_check(conf, &names, &service->name, "service");
+		service_listeners_check(conf, edge, service);
 		service_hosts_check(conf, service, &hosts);
 		headers_check(conf, &service->request_headers, HEADERS_OF_REQUEST);
 		headers_check(conf, &service->response_headers, HEADERS_OF_RESPONSE);
@@ -203,12 +215,14 @@ bool authority_is_valid(struct span text, uint16_t *ret_port)
 }
 
 /* `wildcards` has the hosts that begin with an asterisk, without it. */
-static void service_host_warn(struct conf *conf, const char *const *host,
-			      struct name_set *wildcards)
+static void service_host_warn(struct conf *conf, const struct service_conf *service,
+			      const char *const *host, const struct host_claims *wildcards)
 {
 	struct span text = span_str(*host);
 	uint16_t port;
 
+	if (text.at[0] == '~')
+		return;
 	if (!authority_is_valid(span_from(text, text.at[0] == '.'), &port))
 		conf_warn(conf, host,
 			  "the host \"%s\" can never match: write a DNS name, an IPv4 address, or "
@@ -216,14 +230,15 @@ static void service_host_warn(struct conf *conf, const char *const *host,
 			  *host);
 	else if (port || span_ends(text, SPAN_LIT(":")))
 		conf_warn(conf, host,
-			  "the host \"%s\" can never match: hosts are compared without the port, "
-			  "on all listeners; remove the port",
+			  "the host \"%s\" can never match: hosts are compared without the port; "
+			  "remove the port, and select it with `listeners`",
 			  *host);
-	else if (span_eq(text, SPAN_LIT("_")) && name_set_has(wildcards, SPAN_LIT("")))
+	else if (span_eq(text, SPAN_LIT("_")) &&
+		 host_claims_overlap(conf, wildcards, service, SPAN_LIT("")))
 		conf_warn(conf, host,
 			  "the host \"_\" has no effect, because \"*\" takes all other hosts: "
 			  "remove one of them");
-	else if (text.at[0] == '.' && name_set_has(wildcards, text))
+	else if (text.at[0] == '.' && host_claims_overlap(conf, wildcards, service, text))
 		conf_warn(
 			conf, host,
 			"the host \"%s\" matches no subdomain, because \"*%s\" takes them: remove "
@@ -282,6 +297,9 @@ static void http_keys_warn(struct conf *conf, const struct service_conf *service
 		const char *key;
 	} keys[] = {
 		{ service->n_guards, &service->guards, "guards" },
+		{ service->n_listeners, &service->listeners, "listeners" },
+		{ service->route_order, &service->route_order, "route_order" },
+		{ service->normalize_paths, &service->normalize_paths, "normalize_paths" },
 		{ service->max_body_bytes, &service->max_body_bytes, "max_body" },
 		{ service->hsts.set, &service->hsts, "hsts" },
 		{ service->https_only, &service->https_only, "https_only" },
@@ -358,21 +376,26 @@ static void service_warn(struct conf *conf, const struct listener_summary *liste
 
 void services_warn_ignored(struct conf *conf, const struct edge_conf *edge)
 {
-	const struct listener_summary listeners = listeners_summarize(edge);
-	CLEANUP(name_set_free) struct name_set *wildcards = NULL;
+	CLEANUP(host_claims_fini) struct host_claims wildcards = { 0 };
 
 	for (size_t i = 0; i < edge->n_services; i++) {
 		for (size_t k = 0; k < edge->services[i].n_hosts; k++) {
 			const char *host = edge->services[i].hosts[k];
 
 			if (host[0] == '*')
-				(void)name_set_add(conf, &wildcards, span_str(host + 1));
+				(void)host_claims_add(conf, &wildcards, &edge->services[i],
+						      span_str(host + 1));
 		}
 	}
 	for (size_t i = 0; i < edge->n_services; i++) {
+		const struct listener_summary listeners =
+			listeners_summarize_for(edge, &edge->services[i]);
+
 		service_warn(conf, &listeners, &edge->services[i]);
 		for (size_t k = 0; k < edge->services[i].n_hosts; k++)
-			service_host_warn(conf, &edge->services[i].hosts[k], wildcards);
+			service_host_warn(conf, &edge->services[i], &edge->services[i].hosts[k],
+					  &wildcards);
 	}
+	service_listeners_warn(conf, edge);
 	error_pages_warn(conf, edge->error_pages, edge->n_error_pages);
 }

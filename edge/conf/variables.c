@@ -27,7 +27,7 @@ static const struct {
 	{ "server_protocol", "version" },         { "hostname", "node" },
 	{ "http_host", "authority" },             { "request_method", "method" },
 	{ "request_uri", "target" },              { "request", "method $target $version" },
-	{ "uri", "path" },                        { "document_uri", "path" },
+	{ "uri", "normalized_path" },             { "document_uri", "normalized_path" },
 	{ "args", "query" },                      { "time_local", "time_log" },
 	{ "time_iso8601", "time" },               { "request_time", "duration_ms" },
 	{ "body_bytes_sent", "response_body_bytes" }, { "bytes_sent", "response_body_bytes" },
@@ -306,6 +306,7 @@ static bool route_has_group(const struct route_conf *route, struct span name)
 	return !isdigit(name.at[0]) &&
 	       (conditions_have_group(match->headers, match->n_headers, name) ||
 		conditions_have_group(match->query, match->n_query, name) ||
+		conditions_have_group(match->variables, match->n_variables, name) ||
 		conditions_have_group(match->cookies, match->n_cookies, name));
 }
 

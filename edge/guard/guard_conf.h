@@ -36,8 +36,10 @@ struct access_conf {
 	size_t n_lists;
 	const char **countries; /* two capital letters each; "ZZ": unknown */
 	size_t n_countries;
-	struct match_value_conf *headers;
-	size_t n_headers;
+	const char **methods;
+	size_t n_methods;
+	struct match_value_conf *headers, *variables;
+	size_t n_headers, n_variables;
 	struct access_certificate_conf certificate;
 	int64_t hold_ms;   /* ACCESS_TARPIT: the delay */
 	uint32_t max_held; /* concurrent delayed requests; more are rejected at once */

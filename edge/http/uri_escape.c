@@ -24,11 +24,11 @@ static bool uri_allows_byte(struct span text, size_t at, enum uri_part part)
 
 	switch (byte) {
 	case '%':
-		return part != URI_FILE_PATH && is_encoded(text, at);
+		return part != URI_FILE_PATH && part != URI_DECODED_PATH && is_encoded(text, at);
 	case '#':
 		return part == URI_FULL;
 	case '?':
-		return part != URI_PATH && part != URI_FILE_PATH;
+		return part != URI_PATH && part != URI_FILE_PATH && part != URI_DECODED_PATH;
 	case '[':
 	case ']':
 		return part != URI_FILE_PATH;

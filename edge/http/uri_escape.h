@@ -10,8 +10,9 @@
 enum uri_part {
 	URI_FULL, /* a complete URL, with its delimiters */
 	URI_PATH,
-	URI_FILE_PATH, /* a path of raw file names, in which '%' is literal */
-	URI_PARAMETER, /* a name or a value in a query */
+	URI_FILE_PATH,    /* a path of raw file names, in which '%' is literal */
+	URI_DECODED_PATH, /* the same, but brackets are kept, as nginx keeps them */
+	URI_PARAMETER,    /* a name or a value in a query */
 };
 
 /* Encodes the bytes that `part` does not allow (RFC 3986 2.1), and keeps existing escapes. Returns

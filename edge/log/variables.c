@@ -10,6 +10,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "edge/http/path_normalize.h"
 #include "edge/http/query_cookies.h"
 
 /* Defines a getter that returns `value`, an expression of `info`, `rest` and `arena`. */
@@ -137,6 +138,7 @@ GETTER(get_host, sanitize_value(info, info->request->host, arena))
 GETTER(get_authority, sanitize_value(info, info->request->authority, arena))
 GETTER(get_target, sanitize_value(info, info->request->target, arena))
 GETTER(get_path, sanitize_value(info, info->request->path, arena))
+GETTER(get_normalized_path, sanitize_value(info, path_canonical(info->request->path, arena), arena))
 
 static struct span get_query(void *subject, struct span rest, struct arena *arena)
 {
@@ -429,6 +431,7 @@ const struct var_def edge_vars[] = {
 	{ "authority",            get_authority,       "The request's host and port, as the client sent them." },
 	{ "target",               get_target,          "The path and query, as the client sent them (nginx `$request_uri`)." },
 	{ "path",                 get_path,            "The path, as the client sent it, without decoding." },
+	{ "normalized_path",      get_normalized_path, "The path after decoding, merging slashes and resolving `.` and `..` (nginx `$uri`). It is percent-encoded again where a URL requires it, so it is safe in headers and redirects." },
 	{ "query",                get_query,           "The query string, without the question mark." },
 	{ "version",              get_version,         "The client's HTTP version, such as `HTTP/1.1`." },
 	{ "header_*",             get_header,          "The first request header of that name, such as `$header_user_agent`." },

@@ -45,7 +45,8 @@ static int route_init_path(struct route *route)
 		      : path->regex        ? ROUTE_REGEX
 		      : path->before_regex ? ROUTE_PREFIX_FIRST
 					   : ROUTE_PREFIX;
-	route->path = span_str(route->alias ?: path->exact ?: path->prefix);
+	route->url_path = span_str(route->alias ?: path->exact ?: path->prefix);
+	route->path = path->decoded ? span_str(path->decoded) : route->url_path;
 	if (!path->regex)
 		return 0;
 	return err_pass(regex_new(span_str(path->regex), &route->regex, reterr));
@@ -57,8 +58,7 @@ static int route_init_match(struct route *route)
 	const void *place;
 	char reterr[REGEX_ERROR_BYTES];
 
-	if (!conf->n_methods && conf->scheme == SCHEME_ANY && !conf->n_clients &&
-	    !conf->n_headers && !conf->n_query && !conf->n_cookies)
+	if (match_conf_is_empty(conf))
 		return 0;
 	return err_pass(match_new(conf, &route->match, &place, reterr));
 }
@@ -100,7 +100,7 @@ static int route_init_rewrites(struct route *route)
 		r = header_rules_new(&conf->response_headers, &route->response_rules, &place,
 				     reterr);
 	if (r == 0)
-		r = rewrite_new(&conf->rewrite, route->path, &route->rewrite, &place, reterr);
+		r = rewrite_new(&conf->rewrite, route->url_path, &route->rewrite, &place, reterr);
 	if (r < 0)
 		return err_pass(r);
 	match_vary_key(route->match, &text);
@@ -201,6 +201,8 @@ static struct span path_decoded(struct span path, struct arena *arena)
 
 static bool has_aliases(const struct route_conf *conf)
 {
+	if (conf->path.decoded)
+		return false;
 	for (const char *at = conf->path.exact ?: conf->path.prefix; at && *at; at++) {
 		if (!isalnum((unsigned char)*at) && !strchr("/-._~", *at))
 			return true;
@@ -248,7 +250,7 @@ static int compare_spans(struct span a, struct span b)
 /* Regular expressions keep the file's order. A configured spelling precedes an alias. */
 static int compare_positions(const struct route *a, const struct route *b)
 {
-	if (a->kind == ROUTE_REGEX && a->conf != b->conf)
+	if ((a->kind == ROUTE_REGEX || a->conf->in_file_order) && a->conf != b->conf)
 		return a->conf < b->conf ? -1 : 1;
 	return (a > b) - (a < b);
 }
@@ -262,6 +264,8 @@ static int compare_routes(const void *left, const void *right)
 	uint32_t a_n = match_n_conditions(a->match), b_n = match_n_conditions(b->match);
 	int r = 0;
 
+	if (a->conf->in_file_order)
+		return compare_positions(a, b);
 	if (a_regex != b_regex)
 		return a_regex ? 1 : -1;
 	if (!a_regex)
@@ -319,8 +323,6 @@ static void index_route_paths(struct route_table *table)
 		}
 		route_list_add(route_list_for(last, route->kind), &table->order[i]);
 		table->has_first |= route->kind == ROUTE_PREFIX_FIRST;
-		table->caches |= route->cache != NULL;
-		table->guarded |= route->conf->n_guards > 0;
 	}
 }
 
@@ -340,10 +342,14 @@ static int compile_routes(struct route_table *table, const struct route_conf *co
 			return err_pass(r);
 		table->order[i] = route;
 		table->max_captures = MAX(table->max_captures, route->n_captures);
+		table->caches |= route->cache != NULL;
+		table->guarded |= route->conf->n_guards > 0;
+		table->in_file_order = route->conf->in_file_order;
 	}
 	if (table->n_routes)
 		qsort(table->order, table->n_routes, sizeof(const struct route *), compare_routes);
-	index_route_paths(table);
+	if (!table->in_file_order)
+		index_route_paths(table);
 	return 0;
 }
 
@@ -466,6 +472,20 @@ static const struct route *route_table_find(const struct route_table *table,
 	return route ? route : route_find_prefix(path, false, request, groups);
 }
 
+static const struct route *route_find_in_file_order(const struct route_table *table,
+						    struct match_request *request,
+						    struct span *groups)
+{
+	const struct route *route = NULL;
+
+	for (size_t i = 0; !route && i < table->n_routes; i++) {
+		const struct route_list one = { &table->order[i], 1 };
+		if (table->order[i]->regex || route_matches_path(table->order[i], request))
+			route = route_list_find(&one, request, groups);
+	}
+	return route;
+}
+
 int route_find(const struct route_table *table, struct match_request *request,
 	       const struct route **ret_route, struct request_captures *ret_captures)
 {
@@ -476,7 +496,9 @@ int route_find(const struct route_table *table, struct match_request *request,
 		if (!groups)
 			return err_new(-ENOBUFS);
 	}
-	const struct route *route = route_table_find(table, request, groups);
+	const struct route *route = table->in_file_order
+					    ? route_find_in_file_order(table, request, groups)
+					    : route_table_find(table, request, groups);
 	if (!route)
 		return ROUTE_NONE;
 	*ret_route = route;
@@ -505,6 +527,8 @@ bool route_is_before(const struct route *a, const struct route *b)
 {
 	uint32_t a_n = match_n_conditions(a->match), b_n = match_n_conditions(b->match);
 
+	if (a->conf->in_file_order)
+		return compare_positions(a, b) < 0;
 	if (a->kind != b->kind)
 		return a->kind < b->kind;
 	if (a->kind != ROUTE_REGEX && a->path.len != b->path.len)

@@ -2,7 +2,8 @@
  *
  * route: selects a service's route for a request. The most specific match wins: first by path
  * (exact, the longest `before_regex` prefix, a regular expression, the longest prefix), then by the
- * number of conditions, then by position in the file. A table is immutable once built; any thread.
+ * number of conditions, then by position in the file. With `route_order: file`, the first match
+ * wins. A table is immutable once built; any thread.
  */
 #pragma once
 
@@ -39,8 +40,10 @@ struct route_conf {
 	/* Either `exact`, or `prefix`, `regex` or both; a path must then match both. */
 	struct route_path_conf {
 		const char *prefix, *exact, *regex;
-		bool before_regex; /* only with `prefix` alone */
+		bool before_regex;   /* only with `prefix` alone */
+		const char *decoded; /* derived: `exact` or `prefix`, with `normalize_paths` */
 	} path;
+	bool in_file_order; /* derived from the service's `route_order` */
 	struct match_conf match;
 	/* Exactly one is set, except that `proxy` may be the fallback of `files`. */
 	struct route_proxy_conf proxy;
@@ -72,6 +75,7 @@ struct route {
 	const struct route_conf *conf; /* borrowed */
 	enum route_path_kind kind;
 	struct span path;      /* the exact path or the prefix; empty: any */
+	struct span url_path;  /* `path`, but percent-encoded with `normalize_paths` */
 	char *alias;           /* owned; `path` in another percent-encoding; NULL: as configured */
 	struct regex *regex;   /* owned; ROUTE_REGEX */
 	struct match *match;   /* owned; NULL: no other conditions */
@@ -114,9 +118,10 @@ struct route_table {
 	struct route_path *paths;   /* owned, sorted by their text */
 	size_t n_paths;
 	struct route_list regexes;
-	bool has_first; /* some route is ROUTE_PREFIX_FIRST */
-	bool caches;    /* some route has a cache */
-	bool guarded;   /* some route has its own guards */
+	bool in_file_order; /* `order` is then searched from its start */
+	bool has_first;     /* some route is ROUTE_PREFIX_FIRST */
+	bool caches;        /* some route has a cache */
+	bool guarded;       /* some route has its own guards */
 	uint32_t max_captures;
 };
 

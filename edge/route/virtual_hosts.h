@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * virtual_hosts: selects the service (virtual host) for a host name: an exact name, else the
- * longest wildcard, else "*". `*.example.com` matches names at any depth below example.com, but not
- * example.com itself. As in nginx, `.example.com` matches both and `_` means "*"; explicit hosts
- * take precedence over these two. A map is immutable once built; any thread.
+ * virtual_hosts: compiles the services (virtual hosts), and selects one for a host name and a
+ * listener, as host_table.h describes. A map is immutable once built; any thread.
  */
 #pragma once
 
@@ -16,10 +14,16 @@ struct hsts_conf {
 	bool include_subdomains, preload;
 };
 
+enum route_order { ROUTE_ORDER_SPECIFIC, ROUTE_ORDER_FILE };
+
 struct service_conf {
 	const char *name; /* GTMs steer by this name */
 	const char **hosts;
 	size_t n_hosts;
+	const char **listeners; /* names; none: all */
+	size_t n_listeners;
+	int route_order; /* enum route_order */
+	bool normalize_paths;
 	struct route_conf *routes;
 	size_t n_routes;
 	const char **pools; /* for `tcp` listeners; hosts and routes are then optional */
@@ -63,5 +67,7 @@ int service_map_new(const struct service_conf *confs, size_t n_confs,
 void service_map_free(struct service_map *map); /* accepts NULL */
 /* In configuration order; NULL past the end. */
 const struct service *service_at(const struct service_map *map, size_t i);
-/* `host` is in lower case, without port or trailing dot, and may be empty. NULL: no match. */
-const struct service *service_find(const struct service_map *map, struct span host);
+/* `host` is in lower case, without port or trailing dot, and may be empty. `listener` is the
+ * name of the client's listener, or empty if that has been removed. NULL: no match. */
+const struct service *service_find(const struct service_map *map, struct span host,
+				   struct span listener, struct regex_scratch *scratch);

@@ -159,7 +159,7 @@ static struct span rewrite_redirect_url(const struct exchange *x, struct span ur
 		.scheme = x->client.secure ? SPAN_LIT("https") : SPAN_LIT("http"),
 		.authority = x->request->authority,
 		.sent = x->authority.len ? x->authority : x->request->authority,
-		.prefix = x->route->path,
+		.prefix = x->route->url_path,
 		.replacement = x->url.replacement,
 	};
 	bool lacks_scheme = span_starts(url, SPAN_LIT("//"));

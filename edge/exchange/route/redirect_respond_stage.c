@@ -99,6 +99,9 @@ bool redirect_add_slash(struct exchange *x)
 	    route_find(&x->service->routes, &request, &route, &captures) != ROUTE_FOUND ||
 	    route->kind == ROUTE_EXACT || route->direct || !span_eq(route->path, request.path))
 		return false;
+	if (x->path.at) /* the path is decoded */
+		target = span_str(arena_printf(x->arena, "%.*s%.*s", SPAN_FMT(route->url_path),
+					       SPAN_FMT(span_from(target, request.path.len))));
 	target = uri_encode(uri_one_slash(target), URI_FULL, x->arena);
 	if (!target.at)
 		return false;

@@ -6,6 +6,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "edge/exchange/route/normalized_path.h"
 #include "edge/exchange/route/proxy_redirect.h"
 #include "edge/exchange/route/sticky.h"
 #include "edge/http/host.h"
@@ -83,8 +84,11 @@ static int rewrite_request_url(struct exchange *x)
 
 	if (!x->route->rewrite || !span_starts(x->request->path, SPAN_LIT("/")))
 		return REWRITE_STAGE_OK;
+	const struct http_head *request = normalized_path_request(x);
+	if (!request)
+		return err_new(-ENOBUFS);
 	info_with_pool(x, &info);
-	switch (rewrite_target(x->route->rewrite, x->request, &info, x->arena, &x->url)) {
+	switch (rewrite_target(x->route->rewrite, request, &info, x->arena, &x->url)) {
 	case REWRITE_DONE:
 		return REWRITE_STAGE_OK;
 	case REWRITE_TRAVERSAL:

@@ -164,6 +164,11 @@ bool exchange_is_probe(const struct exchange *x)
 	return false;
 }
 
+static void exchange_describe_for_match(const void *x, struct request_info *ret_info)
+{
+	exchange_info(x, ret_info);
+}
+
 struct match_request exchange_match_request(const struct exchange *x)
 {
 	/* "OPTIONS *" asks about the whole server. */
@@ -171,11 +176,15 @@ struct match_request exchange_match_request(const struct exchange *x)
 
 	return (struct match_request){
 		.head = x->request,
-		.path = has_path ? x->request->path : SPAN_LIT("/"),
+		.path = x->path.at ? x->path
+			: has_path ? x->request->path
+				   : SPAN_LIT("/"),
 		.client = x->client.addr,
 		.secure = x->client.secure,
 		.scratch = x->config->scratch,
 		.arena = x->arena,
+		.describe = exchange_describe_for_match,
+		.subject = x,
 	};
 }
 
