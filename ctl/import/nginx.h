@@ -208,6 +208,8 @@ enum nginx_truth { NGINX_NEVER, NGINX_MAYBE, NGINX_ALWAYS };
 /* Adds the condition to what is known, and binds its groups. A NULL subject is the current URI. */
 enum nginx_truth nginx_assume(struct nginx *nginx, struct nginx_request *request,
 			      struct directive *directive, struct nginx_condition condition);
+/* nginx writes paths decoded. This escapes what the edge would read differently. */
+const char *nginx_encoded_path(struct nginx *nginx, const char *path);
 /* A new route for the requests that match what is known. */
 json_t *nginx_route_new(struct nginx *nginx, const struct nginx_request *request,
 			const struct directive *source);

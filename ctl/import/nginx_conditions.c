@@ -265,6 +265,16 @@ enum nginx_truth nginx_assume(struct nginx *nginx, struct nginx_request *request
 	return truth;
 }
 
+const char *nginx_encoded_path(struct nginx *nginx, const char *path)
+{
+	CLEANUP(buf_fini) struct buf encoded;
+
+	buf_init(&encoded, IMPORT_MAX_MEMORY_BYTES);
+	for (; *path; path++)
+		buf_printf(&encoded, strchr(" %?#*", *path) ? "%%%02X" : "%c", *path);
+	return import_copy(nginx->import, buf_span(&encoded));
+}
+
 static void add_match_conditions(json_t *route, const struct nginx_condition *condition)
 {
 	if (!condition)
@@ -288,8 +298,9 @@ json_t *nginx_route_new(struct nginx *nginx, const struct nginx_request *request
 
 	nginx->import->exhausted |= ++nginx->n_routes > IMPORT_MAX_ROUTES;
 	if (!request->exact && (!request->regex || request->prefix[1]))
-		tree_set_text(route, "path.prefix", request->prefix);
-	tree_set_text(route, "path.exact", request->exact);
+		tree_set_text(route, "path.prefix", nginx_encoded_path(nginx, request->prefix));
+	tree_set_text(route, "path.exact",
+		      request->exact ? nginx_encoded_path(nginx, request->exact) : NULL);
 	tree_set_text(route, "path.regex", request->regex);
 	add_match_conditions(route, request->conditions);
 	return route;

@@ -351,6 +351,13 @@ static int compile_error_pages(struct edge_config *config)
 		const struct service_conf *service = &edge->services[i];
 		r = compile_page_list(config, service->error_pages, service->n_error_pages,
 				      &config->error_pages[i + 1]);
+		/* A route loads its own pages. This reports their errors with a position. */
+		for (size_t k = 0; r == 0 && k < service->n_routes; k++) {
+			struct error_pages *pages = NULL;
+			r = compile_page_list(config, service->routes[k].error_pages,
+					      service->routes[k].n_error_pages, &pages);
+			error_pages_free(pages);
+		}
 	}
 	return err_pass(r);
 }

@@ -123,6 +123,7 @@ void guard_waf_check(struct conf *conf, const struct waf_conf *waf, struct name_
 void guard_names_check(struct conf *conf, const struct edge_conf *edge, const char *const *names,
 		       size_t n);
 void services_check(struct conf *conf, const struct edge_conf *edge);
+void error_pages_warn(struct conf *conf, const struct error_page_conf *pages, size_t n);
 void error_pages_check(struct conf *conf, const struct error_page_conf *pages, size_t n);
 
 /* Converts to lower case and removes a final dot. The new string is allocated from `conf`. */

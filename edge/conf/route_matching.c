@@ -110,21 +110,19 @@ static bool variable_is_late(const char *name)
 	return false;
 }
 
-/* `map`: the one that has the template, or NULL. `has_groups`: its captures are its own. */
+/* `map`: the one that has the template, or NULL. */
 static void early_template_check(const struct early_check *check,
-				 const struct var_template *template, const struct map_conf *map,
-				 bool has_groups)
+				 const struct var_template *template, const struct map_conf *map)
 {
 	const struct edge_conf *edge = conf_root(check->conf);
-	bool has_captures = has_groups || check->phase == MATCH_IN_GUARD;
+
 	const struct var_def *def;
 	struct span rest;
 
 	for (size_t i = 0; template && (def = var_at(template, i, &rest)); i++) {
 		for (size_t m = 0; strcmp(def->name, "map_*") == 0 && m < edge->n_maps; m++)
 			check->uses_map[m] |= span_eq(span_str(edge->maps[m].name), rest);
-		if (!variable_is_late(def->name) &&
-		    (has_captures || strcmp(def->name, "capture_*") != 0))
+		if (!variable_is_late(def->name))
 			continue;
 		conf_error(check->conf, check->place,
 			   "$%.*s%.*s%s%s has no value yet when %s: use a variable of the request",
@@ -148,7 +146,7 @@ static void early_map_text_check(const struct early_check *check, size_t at, con
 	    (pattern && regex_new(span_str(pattern), &regex, reterr) < 0))
 		return;
 	if (map_value_compile(edge->maps, at, regex, text, &template, reterr) == 0)
-		early_template_check(check, template, &edge->maps[at], regex != NULL);
+		early_template_check(check, template, &edge->maps[at]);
 	var_free(template);
 	regex_free(regex);
 }
@@ -163,6 +161,8 @@ static void early_map_check(const struct early_check *check, const struct map_co
 		early_map_text_check(check, at, NULL, map->wildcards[i].value);
 	for (size_t i = 0; i < map->n_prefixes; i++)
 		early_map_text_check(check, at, NULL, map->prefixes[i].value);
+	for (size_t i = 0; i < map->n_networks; i++)
+		early_map_text_check(check, at, NULL, map->networks[i].value);
 	for (size_t i = 0; i < map->n_regexes; i++)
 		early_map_text_check(check, at, map->regexes[i].key, map->regexes[i].value);
 }
@@ -183,7 +183,7 @@ static void match_variable_check(struct conf *conf, const char *const *name, enu
 			   "\"%.80s\" has no variable, so the condition is constant: write one "
 			   "with its dollar sign, such as $host",
 			   *name);
-	early_template_check(&check, template, NULL, false);
+	early_template_check(&check, template, NULL);
 	var_free(template);
 	/* A map refers only to earlier ones. */
 	for (size_t i = edge->n_maps; i-- > 0;) {

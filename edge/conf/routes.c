@@ -105,6 +105,7 @@ static const struct conf_key route_keys[] = {
 	CONF_SECTION_OPTIONAL(struct route_conf, mirror,  &mirror_section,  "Sends copies of the proxied requests to another pool."),
 	CONF_SECTION_OPTIONAL(struct route_conf, cache,   &cache_section,   "Caches the responses of `proxy` in a cache store."),
 	CONF_SECTION_OPTIONAL(struct route_conf, compress, &compress_section, "Compresses responses. Give a list of encodings, such as `[zstd, br, gzip]`, or a section with further options."),
+	CONF_LIST   (struct route_conf, error_pages, n_error_pages, &error_page_section, CONF_OPTIONAL, "Custom error pages for this route. For other statuses, the service's pages apply."),
 	CONF_CHOICE (struct route_conf, priority, priorities, "normal", "Load shedding priority of this route. Above `limits.max_queue_delay`, `low` requests are refused first and `high` requests last."),
 	{ .name = "max_body", .type = CONF_TYPE_SIZE, CONF_AT(struct route_conf, max_body_bytes), .has_range = true, .min = 0, .max = 1ULL << 50, .set_offset = offsetof(struct route_conf, max_body_set),
 	  .help = "Maximum request body (upload) size; a larger body gets 413. 0 means no limit. The default is the service's `max_body`." },
@@ -237,6 +238,7 @@ void routes_check(struct conf *conf, const struct edge_conf *edge,
 		headers_check(conf, &route->response_headers, HEADERS_OF_RESPONSE);
 		security_headers_check(conf, &route->security);
 		guard_names_check(conf, edge, route->guards, route->n_guards);
+		error_pages_check(conf, route->error_pages, route->n_error_pages);
 		cache_check(conf, edge, route);
 		files_check(conf, route);
 		mirror_check(conf, edge, route);
@@ -569,6 +571,7 @@ void route_warn(struct conf *conf, const struct listener_summary *listeners,
 	match_scheme_warn(conf, listeners, service, route);
 	redirect_target_warn(conf, &route->redirect);
 	respond_warn(conf, service, route);
+	error_pages_warn(conf, route->error_pages, route->n_error_pages);
 	wildcards_warn(conf, route->rewrite.query.remove, route->rewrite.query.n_remove);
 	headers_warn(conf, &route->request_headers);
 	headers_warn(conf, &route->response_headers);

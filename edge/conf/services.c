@@ -35,13 +35,14 @@ static const struct conf_key error_page_keys[] = {
 	  .item = CONF_TYPE_COUNT, .has_range = true, .min = 400, .max = 599, .max_items = 64, .required = true, .help = "The HTTP status codes that use this page." },
 	CONF_PATH  (struct error_page_conf, file, CONF_OPTIONAL, CONF_NO_INITIAL, "File with the page, read at start and at each reload. Variables in it are expanded and HTML-escaped. Write `$$` for a dollar sign."),
 	CONF_TEMPLATE(struct error_page_conf, body, CONF_OPTIONAL, CONF_NO_INITIAL, "Text of the page, with variables, as an alternative to `file`."),
+	CONF_BOOL  (struct error_page_conf, literal, "false", "Sends `file` as it is, without expanding variables. Use it for a page whose scripts contain `$`."),
 	CONF_STRING(struct error_page_conf, content_type, CONF_OPTIONAL, "text/html; charset=utf-8", "Content-Type header of the page."),
 	CONF_BOOL  (struct error_page_conf, intercept, "false", "Also replaces an origin's response with this status, except for gRPC (nginx `proxy_intercept_errors`). The origin's WWW-Authenticate, Allow and Retry-After headers are kept."),
 	CONF_END
 };
 const struct conf_section error_page_section = {
 	.name = "error_pages[]", .struct_size = sizeof(struct error_page_conf), .keys = error_page_keys,
-	.help = "A custom error page. A service's pages take precedence over the top-level ones. Without a page, the body is one line of text.",
+	.help = "A custom error page. A route's pages take precedence over its service's, and those over the top-level ones. Without a page, the body is one line of text.",
 };
 
 static const struct conf_choice route_orders[] = { { "specific", ROUTE_ORDER_SPECIFIC }, { "file", ROUTE_ORDER_FILE }, { NULL, 0 } };
@@ -86,6 +87,10 @@ void error_pages_check(struct conf *conf, const struct error_page_conf *pages, s
 	for (size_t i = 0; i < n; i++) {
 		if (!pages[i].file == !pages[i].body)
 			conf_error(conf, &pages[i].status, "expected either \"file\" or \"body\"");
+		if (pages[i].literal && !pages[i].file)
+			conf_error(conf, &pages[i].literal,
+				   "`literal` applies only to `file`: in `body`, write \"$$\" for "
+				   "a dollar sign");
 		header_value_check(conf, &pages[i].content_type);
 		template_check(conf, &pages[i].body);
 	}
@@ -246,7 +251,7 @@ static void service_host_warn(struct conf *conf, const struct service_conf *serv
 			*host, *host);
 }
 
-static void error_pages_warn(struct conf *conf, const struct error_page_conf *pages, size_t n)
+void error_pages_warn(struct conf *conf, const struct error_page_conf *pages, size_t n)
 {
 	bool seen[MAX_STATUS + 1] = { false };
 

@@ -53,7 +53,7 @@ static void stores_warn(struct conf *conf, const struct edge_conf *edge, struct 
 static bool has_error_page_file(const struct error_page_conf *pages, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
-		if (pages[i].file)
+		if (pages[i].file && !pages[i].literal)
 			return true;
 	}
 	return false;
@@ -64,9 +64,13 @@ static void maps_unused_warn(struct conf *conf, const struct edge_conf *edge)
 {
 	bool is_unknown = has_error_page_file(edge->error_pages, edge->n_error_pages);
 
-	for (size_t i = 0; i < edge->n_services; i++)
-		is_unknown |= has_error_page_file(edge->services[i].error_pages,
-						  edge->services[i].n_error_pages);
+	for (size_t i = 0; i < edge->n_services; i++) {
+		const struct service_conf *service = &edge->services[i];
+		is_unknown |= has_error_page_file(service->error_pages, service->n_error_pages);
+		for (size_t k = 0; k < service->n_routes; k++)
+			is_unknown |= has_error_page_file(service->routes[k].error_pages,
+							  service->routes[k].n_error_pages);
+	}
 	for (size_t i = 0; !is_unknown && i < edge->n_maps; i++) {
 		if (!edge->maps[i].is_used)
 			conf_warn(conf, &edge->maps[i].name,

@@ -131,7 +131,9 @@ static int find_request_route(struct exchange *x, struct match_request *request)
 			r = route_find(&x->service->routes, request, &x->route, &x->captures);
 		}
 	}
-	return r == ROUTE_FOUND && x->path.at ? err_pass(normalized_path_encode_captures(x)) : r;
+	if (r == ROUTE_FOUND && x->path.at && !captures_encode(&x->captures, x->arena))
+		return err_new(-ENOBUFS);
+	return r;
 }
 
 /* Returns false if the request was refused or redirected. */

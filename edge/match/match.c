@@ -11,6 +11,7 @@
 #include "core/base/hash.h"
 #include "core/base/obj.h"
 #include "edge/http/query_cookies.h"
+#include "edge/http/uri_escape.h"
 #include "edge/log/variables.h"
 
 enum match_source { MATCH_HEADER, MATCH_QUERY, MATCH_COOKIE, MATCH_VARIABLE };
@@ -273,15 +274,37 @@ static bool match_any_pair(const struct match_condition *c, struct http_pairs pa
 	return false;
 }
 
+bool captures_encode(struct request_captures *captures, struct arena *arena)
+{
+	if (captures->n_numbered == 0)
+		return true;
+	struct span *values = arena_take(arena, captures->n * sizeof(*values));
+	for (uint32_t i = 0; values && i < captures->n; i++) {
+		values[i] = captures->values[i];
+		if (i >= captures->n_numbered || values[i].len == 0)
+			continue;
+		values[i] = uri_encode(values[i], URI_DECODED_PATH, arena);
+		if (!values[i].at)
+			return false;
+	}
+	captures->values = values;
+	return values != NULL;
+}
+
 /* A full arena counts as a limit, so that it cannot satisfy an inverted condition. */
 static bool match_variable(const struct match_condition *c, struct match_request *request,
 			   struct span *groups)
 {
+	struct request_captures captures = request->captures;
+	struct span value = SPAN_NONE;
 	struct request_info info;
 
 	request->describe(request->subject, &info);
 	info.request = request->head;
-	struct span value = var_expand(c->template, &info, request->arena);
+	if (captures.n)
+		info.captures = &captures;
+	if (!request->is_decoded || captures_encode(&captures, request->arena))
+		value = var_expand(c->template, &info, request->arena);
 	request->n_limits += !value.at;
 	return value.at && match_value(c, value, request, groups);
 }

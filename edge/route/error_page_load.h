@@ -13,6 +13,7 @@ struct error_page_conf {
 	const char *file, *body; /* exactly one; both may contain variables */
 	const char *content_type;
 	bool intercept; /* also replaces an origin's error body */
+	bool literal;   /* the text has no variables */
 };
 
 struct error_page {
@@ -22,7 +23,7 @@ struct error_page {
 	struct var_template *body; /* owned by the error_pages */
 };
 
-struct error_pages; /* of the edge, or of a service */
+struct error_pages; /* of the edge, a service or a route */
 
 /* Reads the files and borrows the configuration. `reterr` (ERROR_PAGE_TEXT) describes the error in
  * item *ret_item. Errors: -EINVAL, -ENOENT, -EFBIG, -ENOMEM, those of open(). */

@@ -109,6 +109,15 @@ static int route_init_rewrites(struct route *route)
 	return err_pass(edge_vars_vary_key_new(&text, &route->key_vars));
 }
 
+static int route_init_error_pages(struct route *route)
+{
+	char reterr[ERROR_PAGE_TEXT];
+	size_t item;
+
+	return err_pass(error_pages_new(route->conf->error_pages, route->conf->n_error_pages,
+					&route->error_pages, &item, reterr));
+}
+
 static int route_find_pool(const struct route_pools *pools, const char *name, uint32_t *ret_pool)
 {
 	for (size_t i = 0; i < pools->n; i++) {
@@ -168,6 +177,8 @@ static int route_init(struct route *route, const struct route_pools *pools)
 		r = route_init_captures(route);
 	if (r == 0)
 		r = route_init_rewrites(route);
+	if (r == 0 && route->conf->n_error_pages)
+		r = route_init_error_pages(route);
 	return r < 0 ? err_pass(r) : err_pass(route_init_action(route, pools));
 }
 
@@ -380,6 +391,7 @@ void route_table_fini(struct route_table *table)
 		cache_rules_free(route->cache);
 		direct_response_free(route->direct);
 		rewrite_free(route->rewrite);
+		error_pages_free(route->error_pages);
 		free(route->split_pools);
 		var_free(route->split_by);
 		var_free(route->key_vars);
@@ -430,6 +442,24 @@ static bool route_regex_matches(const struct route *route, struct match_request 
 	return outcome == REGEX_MATCH;
 }
 
+static struct request_captures route_captures(const struct route *route, const struct span *groups)
+{
+	return (struct request_captures){ .names = route->captures,
+					  .values = groups,
+					  .n = route->n_captures,
+					  .n_numbered = route->n_path_captures };
+}
+
+/* A condition on a variable sees the groups of the path and of earlier conditions. */
+static bool route_conditions_hold(const struct route *route, struct match_request *request,
+				  struct span *groups)
+{
+	for (uint32_t i = route->n_path_captures; i < route->n_captures; i++)
+		groups[i] = SPAN_NONE;
+	request->captures = route_captures(route, groups);
+	return match_evaluate(route->match, request, groups + route->n_path_captures);
+}
+
 /* Returns the first route whose conditions match, or NULL. */
 static const struct route *route_list_find(const struct route_list *list,
 					   struct match_request *request, struct span *groups)
@@ -438,8 +468,7 @@ static const struct route *route_list_find(const struct route_list *list,
 		const struct route *route = list->at[i];
 		if (route->regex && !route_regex_matches(route, request, groups))
 			continue;
-		if (!route->match ||
-		    match_evaluate(route->match, request, groups + route->n_path_captures))
+		if (!route->match || route_conditions_hold(route, request, groups))
 			return route;
 	}
 	return NULL;
@@ -502,10 +531,7 @@ int route_find(const struct route_table *table, struct match_request *request,
 	if (!route)
 		return ROUTE_NONE;
 	*ret_route = route;
-	*ret_captures = (struct request_captures){ .names = route->captures,
-						   .values = groups,
-						   .n = route->n_captures,
-						   .n_numbered = route->n_path_captures };
+	*ret_captures = route_captures(route, groups);
 	return ROUTE_FOUND;
 }
 

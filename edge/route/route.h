@@ -13,6 +13,7 @@
 #include "edge/filter/security_headers.h"
 #include "edge/guard/guard.h"
 #include "edge/match/match.h"
+#include "edge/route/error_page_load.h"
 #include "edge/route/header_rules.h"
 #include "edge/route/redirect_respond.h"
 #include "edge/route/rewrite.h"
@@ -59,6 +60,8 @@ struct route_conf {
 	struct mirror_conf mirror;     /* with `proxy` */
 	struct cache_rules_conf cache; /* with `proxy` */
 	struct compress_conf compress;
+	struct error_page_conf *error_pages;
+	size_t n_error_pages;
 	uint64_t max_body_bytes; /* of a request; 0: no limit */
 	bool max_body_set;       /* else the service's limit applies */
 	int priority;            /* enum load_shed_priority */
@@ -93,6 +96,7 @@ struct route {
 	struct direct_response *direct; /* owned; with ROUTE_RESPOND and ROUTE_REDIRECT */
 	struct header_rules *request_rules, *response_rules; /* owned; NULL: none */
 	struct rewrite *rewrite;                             /* owned; NULL: none */
+	struct error_pages *error_pages;                     /* owned; NULL: none */
 	/* Owned; NULL: none. The request variables that the route's conditions and rewrites make
 	 * the response depend on. The cache key includes them. */
 	struct var_template *key_vars;

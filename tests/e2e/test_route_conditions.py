@@ -102,7 +102,7 @@ def test_check_warns_of_unreachable_routes(tmp_path, routes, words):
 
 @pytest.mark.parametrize("name, words", [
     *[(name, f"{name} has no value yet") for name in (
-        "$status", "$user", "$claim_a", "$capture_1", "$pool", "$response_header_a", "$duration_ms")],
+        "$status", "$user", "$claim_a",  "$pool", "$response_header_a", "$duration_ms")],
     ("$map_outer", "$user in the map inner has no value yet"), ("host", "has no variable"),
     ("$map_none", 'there is no map "none"'), ("$uri", "use $normalized_path")])
 def test_check_refuses_a_variable_without_a_value(tmp_path, name, words):

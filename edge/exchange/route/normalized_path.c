@@ -17,27 +17,6 @@ enum close_reason normalized_path_begin(struct exchange *x)
 	return r < 0 ? REASON_CLIENT_HEAD_LARGE : REASON_CLIENT_MALFORMED;
 }
 
-int normalized_path_encode_captures(struct exchange *x)
-{
-	struct request_captures *captures = &x->captures;
-
-	if (captures->n_numbered == 0)
-		return 0;
-	struct span *values = arena_take(x->arena, captures->n * sizeof(*values));
-	if (!values)
-		return err_new(-ENOBUFS);
-	for (uint32_t i = 0; i < captures->n; i++) {
-		values[i] = captures->values[i];
-		if (i >= captures->n_numbered || values[i].len == 0)
-			continue;
-		values[i] = uri_encode(values[i], URI_DECODED_PATH, x->arena);
-		if (!values[i].at)
-			return err_new(-ENOBUFS);
-	}
-	captures->values = values;
-	return 0;
-}
-
 /* As with nginx's proxy_pass without a URI. */
 static bool origin_gets_client_path(const struct route_conf *route)
 {

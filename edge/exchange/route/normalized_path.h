@@ -10,8 +10,7 @@
 
 /* Sets x->path. Returns REASON_DONE, or why the request is refused. */
 enum close_reason normalized_path_begin(struct exchange *x);
-/* Percent-encodes the captures of the path, once the route is selected. Errors: -ENOBUFS. */
-int normalized_path_encode_captures(struct exchange *x);
+
 /* Returns the request that the route's `rewrite` starts from, or NULL if the arena is full. */
 const struct http_head *normalized_path_request(const struct exchange *x);
 /* Tests whether an origin could read the path that it receives as that of a route with a guard that

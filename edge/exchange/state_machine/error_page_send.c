@@ -12,10 +12,11 @@
 static const struct error_page *find_error_page(const struct exchange *x, unsigned status)
 {
 	const struct worker_config *config = x->config;
-	const struct error_page *page = NULL;
+	const struct error_page *page =
+		x->route ? error_pages_find(x->route->error_pages, status) : NULL;
 
-	if (!config->error_pages)
-		return NULL;
+	if (page || !config->error_pages)
+		return page;
 	if (x->service)
 		page = error_pages_find(config->error_pages[exchange_service_at(x) + 1], status);
 	return page ? page : error_pages_find(config->error_pages[0], status);

@@ -185,6 +185,7 @@ struct match_request exchange_match_request(const struct exchange *x)
 		.arena = x->arena,
 		.describe = exchange_describe_for_match,
 		.subject = x,
+		.is_decoded = x->path.at != NULL,
 	};
 }
 
