@@ -52,7 +52,8 @@ static bool unix_parse(struct span path, struct addr *ret_addr)
 {
 	struct addr addr = { .len = sizeof(addr.un), .un.sun_family = AF_UNIX };
 
-	if (path.len == 0 || path.len >= sizeof(addr.un.sun_path) || span_find(path, 0) < path.len)
+	_Static_assert(ADDR_UNIX_PATH_MAX < sizeof(addr.un.sun_path), "the NUL fits");
+	if (path.len == 0 || path.len > ADDR_UNIX_PATH_MAX || span_find(path, 0) < path.len)
 		return false;
 	memcpy(addr.un.sun_path, path.at, path.len);
 	*ret_addr = addr;

@@ -22,6 +22,7 @@ struct addr {
 
 /* For "[2001:db8::1]:65535" or "unix:/run/x.sock", and for an IP without a port. */
 enum { ADDR_TEXT_MAX = 128, IP_TEXT_MAX = 64 };
+enum { ADDR_UNIX_PATH_MAX = 107 }; /* sun_path, without its NUL */
 
 /* Parses `192.0.2.1:80`, `[::1]:443` or `unix:/run/x.sock`. The port is required. */
 bool addr_parse(struct span text, struct addr *ret_addr);

@@ -243,6 +243,22 @@ static bool store_conf_path(struct conf *conf, struct span text, const char **re
 	return true;
 }
 
+/* `unix:80` is refused, because it may mean a host. So is `unix:@name`, an abstract socket. */
+static bool store_conf_socket(struct conf *conf, struct span path, const char **ret_text)
+{
+	struct addr addr;
+
+	if (skip_decimal_digits(path, 0) == path.len || path.at[0] == '@')
+		return false;
+	if (span_starts(path, SPAN_LIT("./")))
+		path = span_from(path, 2);
+	const char *full = conf_path_join(conf, conf->path_dir ? conf->path_dir : conf->dir, path);
+
+	*ret_text = arena_printf(&conf->arena, "unix:%s", full);
+	conf->no_memory |= !*ret_text;
+	return full[0] == '/' && addr_parse(span_str(*ret_text), &addr);
+}
+
 static bool parse_conf_choice(const struct conf_choice *choices, struct span text, int *ret_value)
 {
 	for (; choices->word; choices++) {
@@ -288,6 +304,8 @@ bool conf_scalar_parse(struct conf *conf, const struct conf_key *key, enum conf_
 	case CONF_TYPE_PREFIX:
 		return prefix_parse(text, at);
 	case CONF_TYPE_ENDPOINT:
+		if (key->allows_socket && span_starts(text, SPAN_LIT("unix:")))
+			return store_conf_socket(conf, span_from(text, strlen("unix:")), at);
 		return conf_endpoint_is_valid(text) && store_conf_string(conf, text, at);
 	case CONF_TYPE_CHOICE:
 		return parse_conf_choice(key->choices, text, at);

@@ -208,6 +208,23 @@ int conn_connect(struct loop *loop, const struct conn_target *target,
 	return 0;
 }
 
+const char *conn_connect_error(const struct addr *addr, int r)
+{
+	switch (addr->any.sa_family == AF_UNIX ? -r : 0) {
+	case EAGAIN:
+		return "the socket's listen backlog is full; raise it, or add workers to the "
+		       "origin";
+	case ENOENT:
+		return "the socket does not exist; check the path, and that the origin is running";
+	case ECONNREFUSED:
+		return "nothing listens on the socket; check that the origin is running";
+	case EACCES:
+		return "permission denied; give the edge's user write access to the socket";
+	default:
+		return err_text(r);
+	}
+}
+
 static void conn_linger(struct conn *conn, int64_t linger_ms)
 {
 	conn_release_owner(conn);

@@ -75,6 +75,8 @@ struct conn_target {
 /* Errors: -ENOMEM, and the immediate errors of connect() (-ENETUNREACH…). */
 int conn_connect(struct loop *loop, const struct conn_target *target,
 		 const struct conn_events *events, void *arg, struct conn **ret_conn);
+/* Describes an error of conn_connect(), which is where every failure of a Unix socket shows. */
+const char *conn_connect_error(const struct addr *addr, int r);
 /* Closes and frees the conn, after trying close_notify. Data that conn_writev() accepted is still
  * delivered if the peer reads it within a few seconds. NULL is fine. */
 void conn_close(struct conn *conn);

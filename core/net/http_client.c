@@ -266,6 +266,8 @@ static void on_http_call_finished(void *arg)
 		response.error = "the body is longer than allowed";
 	curl_easy_getinfo(call->easy, CURLINFO_RESPONSE_CODE, &response.status);
 	curl_easy_getinfo(call->easy, CURLINFO_TOTAL_TIME_T, &elapsed_us);
+	if (call->code == CURLE_COULDNT_CONNECT)
+		curl_easy_getinfo(call->easy, CURLINFO_OS_ERRNO, &response.connect_errno);
 	response.is_local_error = http_call_is_local_error(call);
 	response.elapsed_us = (uint64_t)elapsed_us;
 	response.cert_expiry_s = http_call_cert_expiry_s(call);
@@ -389,13 +391,15 @@ static bool http_call_set_headers(struct http_call *call, const char *const *hea
 static bool http_call_set_address(struct http_call *call, const struct http_call_request *request)
 {
 	char text[ADDR_TEXT_MAX], rule[ADDR_TEXT_MAX + 4];
+	const struct addr *to = request->connect_to;
+	const char *path =
+		to && to->any.sa_family == AF_UNIX ? to->un.sun_path : request->unix_socket;
 
-	if (request->unix_socket && curl_easy_setopt(call->easy, CURLOPT_UNIX_SOCKET_PATH,
-						     request->unix_socket) != CURLE_OK)
-		return false;
-	if (!request->connect_to)
+	if (path)
+		return curl_easy_setopt(call->easy, CURLOPT_UNIX_SOCKET_PATH, path) == CURLE_OK;
+	if (!to)
 		return true;
-	snprintf(rule, sizeof(rule), "::%s", addr_text(request->connect_to, text));
+	snprintf(rule, sizeof(rule), "::%s", addr_text(to, text));
 	return slist_append(&call->connect_to, rule) &&
 	       curl_easy_setopt(call->easy, CURLOPT_CONNECT_TO, call->connect_to) == CURLE_OK;
 }

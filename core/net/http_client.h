@@ -58,6 +58,7 @@ struct http_call_response {
 	int r; /* 0, or -ETIMEDOUT, -ECONNREFUSED, -EPROTO, -EMSGSIZE (body too long), -EIO */
 	const char *error;   /* libcurl's text when r < 0 */
 	bool is_local_error; /* no descriptor, port, memory or CA file: not the server's fault */
+	long connect_errno;  /* of a failed connect(); otherwise 0 */
 	long status;
 	struct span body; /* this and the headers are valid during the callback */
 	const char *headers[HTTP_CALL_MAX_HEADERS]; /* truncated if long; NULL: absent */

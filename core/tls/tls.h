@@ -21,7 +21,8 @@ struct tls_server_conf {
 	const uint8_t *alpn;       /* wire form, server's preference; NULL: none */
 	size_t alpn_len;
 	struct tls_tickets *tickets; /* a reference is taken; NULL: keys per context */
-	int64_t session_timeout_s;   /* 0: two hours */
+	bool no_tickets; /* none is issued or accepted; TLS 1.2 can resume by session ID */
+	int64_t session_timeout_s; /* 0: two hours */
 	/* A session resumes only on a context with the same policy (a listener's name), the same
 	 * client certificate settings and file contents, and certificates for the same names. NULL:
 	 * any listener. */

@@ -218,7 +218,9 @@ void tls_sessions_configure(SSL_CTX *ctx, const struct tls_server_conf *conf)
 	SSL_CTX_sess_set_cache_size(ctx, TLS_CACHED_SESSIONS);
 	SSL_CTX_set_timeout(ctx, timeout_s);
 	/* One ticket per full handshake. OpenSSL's default of two costs a second encryption. */
-	SSL_CTX_set_num_tickets(ctx, 1);
+	SSL_CTX_set_num_tickets(ctx, conf->no_tickets ? 0 : 1);
+	if (conf->no_tickets) /* alone, this would only make the tickets of TLS 1.3 stateful */
+		SSL_CTX_set_options(ctx, SSL_OP_NO_TICKET);
 	if (!conf->tickets)
 		return;
 	tls->tickets = tls_tickets_ref(conf->tickets);

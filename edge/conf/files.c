@@ -32,7 +32,8 @@ static const struct conf_key files_keys[] = {
 	CONF_CHOICE  (struct files_conf, symlinks, files_symlinks, "inside", "Which symbolic links are followed. `inside` follows relative links that stay below the root, `none` refuses all, and `anywhere` follows all. The root itself may always be a link."),
 	CONF_BOOL    (struct files_conf, hidden, "false", "Serves dotfiles, whose names begin with a dot. `/.well-known/` is always served."),
 	CONF_BOOL    (struct files_conf, growing, "false", "Allows files to grow during a download, as logs do; the client gets the length at the time of its request. Otherwise any change aborts the download."),
-	CONF_MAP     (struct files_conf, types, n_types, &file_type_section, "MIME types by file extension, which take precedence over the built-in table: `{mjs: text/javascript}`."),
+	CONF_MAP     (struct files_conf, types, n_types, &file_type_section, "MIME types by file extension, which take precedence over the built-in table and `types_file`: `{mjs: text/javascript}`."),
+	CONF_PATH    (struct files_conf, types_file, CONF_OPTIONAL, CONF_NO_INITIAL, "A `mime.types` file in nginx's or Apache's format, which replaces the built-in table of MIME types. It is read at start and at each reload."),
 	CONF_STRING  (struct files_conf, default_type, CONF_OPTIONAL, "application/octet-stream", "Content-Type of files with an unknown extension. An empty string sends no Content-Type."),
 	CONF_STRING  (struct files_conf, charset, CONF_OPTIONAL, CONF_NO_INITIAL, "Charset to add to text content types, such as `utf-8`. Without this key, none is added."),
 	CONF_END

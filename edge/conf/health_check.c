@@ -21,7 +21,7 @@ static const struct conf_section check_header_section = {
 static const struct conf_key http_check_keys[] = {
 	CONF_STRING(struct http_check_conf, method, CONF_OPTIONAL, "GET", "The request method of the health check, such as `GET`, `HEAD` or `OPTIONS`."),
 	CONF_STRING(struct http_check_conf, path, CONF_OPTIONAL, "/", "The path that the health check requests, including any query string."),
-	CONF_STRING(struct http_check_conf, host, CONF_OPTIONAL, CONF_NO_INITIAL, "The `Host` header of the health check. Without it, the origin's `address` is sent as written."),
+	CONF_STRING(struct http_check_conf, host, CONF_OPTIONAL, CONF_NO_INITIAL, "The `Host` header of the health check. Without it, the origin's `address` is sent as written, or `localhost` for a Unix socket."),
 	CONF_MAP   (struct http_check_conf, headers, n_headers, &check_header_section, "Additional request headers of the health check, such as `{X-Probe: \"1\"}`."),
 	{ .name = "expect", .type = CONF_TYPE_LIST, .offset = offsetof(struct http_check_conf, expect), .n_offset = offsetof(struct http_check_conf, n_expect),
 	  .item = CONF_TYPE_STRING, .max_items = 64, .help = "The status codes that pass the check, such as `[200, 204, 300-399, 4xx]`. The default is 200 to 399." },
@@ -35,7 +35,7 @@ static const struct conf_section http_check_section = {
 
 static const struct conf_key grpc_check_keys[] = {
 	CONF_STRING(struct grpc_check_conf, service, CONF_OPTIONAL, "", "The gRPC service name to check. An empty name checks the whole server."),
-	CONF_STRING(struct grpc_check_conf, host, CONF_OPTIONAL, CONF_NO_INITIAL, "The `:authority` of the health check. Without it, the origin's `address` is sent as written."),
+	CONF_STRING(struct grpc_check_conf, host, CONF_OPTIONAL, CONF_NO_INITIAL, "The `:authority` of the health check. Without it, the origin's `address` is sent as written, or `localhost` for a Unix socket."),
 	CONF_END
 };
 static const struct conf_section grpc_check_section = {
@@ -176,6 +176,19 @@ static void health_intervals_check(struct conf *conf, const struct health_check_
 			   "\"fast_interval\" must not be longer than \"interval\"");
 }
 
+static void health_address_check(struct conf *conf, const struct pool_conf *pool)
+{
+	const struct health_check_conf *check = &pool->health_check;
+
+	for (size_t i = 0; !check->port != !check->address.len && i < pool->n_origins; i++) {
+		if (origin_socket_path(pool->origins[i].address))
+			conf_error(conf, &pool->origins[i].address,
+				   "%s has no IP address or port: set both `address` and `port` in "
+				   "`health_check`, or neither",
+				   pool->origins[i].address);
+	}
+}
+
 void health_check_check(struct conf *conf, const struct pool_conf *pool)
 {
 	const struct health_check_conf *check = &pool->health_check;
@@ -192,4 +205,5 @@ void health_check_check(struct conf *conf, const struct pool_conf *pool)
 			   "a \"tls\" check needs \"tls\" in the pool: add it, or use a \"tcp\" "
 			   "check");
 	health_intervals_check(conf, check);
+	health_address_check(conf, pool);
 }

@@ -14,8 +14,10 @@
 #include "edge/conf/conf_priv.h"
 #include "edge/listen/listener.h"
 #include "edge/tcp/client_hello.h"
+#include "edge/tls/cert_directory.h"
 
 enum { ALPN_MAX_BYTES = UINT16_MAX }; /* RFC 7301 3.1 */
+enum { PATHS_MAX_BYTES = 1 << 30 };
 
 static void edge_certs_free(struct snapshot *snapshot)
 {
@@ -23,6 +25,7 @@ static void edge_certs_free(struct snapshot *snapshot)
 
 	for (size_t i = 0; i < certs->n_sets; i++)
 		cert_set_unref(certs->sets[i]);
+	arena_fini(&certs->paths);
 	free(certs);
 }
 
@@ -82,6 +85,7 @@ static struct cert_set_conf listener_cert_set_conf(const struct edge_conf *edge,
 			    .alpn = alpn.at,
 			    .alpn_len = alpn.len,
 			    .tickets = tickets,
+			    .no_tickets = !edge->tls.session_tickets,
 			    .session_timeout_s = edge->tls.session_timeout_ms / MS_PER_S,
 			    .policy = listener->name,
 			    .client_ca_file = client->set ? client->ca : NULL,
@@ -97,6 +101,7 @@ struct certs_loader {
 	struct edge_certs_reload reload;
 	edge_certs_error_fn on_error;
 	void *arg;
+	struct arena *paths;
 };
 
 /* Reports a failure at `place`. Only -ENOMEM is passed on to the caller. */
@@ -108,19 +113,90 @@ static int cert_error_report(const struct certs_loader *loader, int r, const voi
 	return r == -ENOMEM ? err_pass(r) : 0;
 }
 
+static bool certs_load_is_cancelled(const struct certs_loader *loader)
+{
+	return loader->reload.is_cancelled && *loader->reload.is_cancelled;
+}
+
+struct directory_loader {
+	const struct certs_loader *loader;
+	const char *const *place;
+	struct cert_set *set;
+	bool has_failed;
+};
+
+static int directory_cert_add(const char *certificate_file, const char *key_file, void *arg)
+{
+	struct directory_loader *dir = arg;
+	enum cert_file_kind kind = cert_file_classify(certificate_file);
+	bool has_key_file = key_file && kind != CERT_FILE_WITH_KEY;
+	char text[CERT_ERROR_TEXT] = "";
+
+	if (certs_load_is_cancelled(dir->loader))
+		return err_new(-ECANCELED);
+	if (kind == CERT_FILE_OTHER)
+		return 0;
+	const char *certificate = arena_copy_str(dir->loader->paths, span_str(certificate_file));
+	const char *key =
+		has_key_file ? arena_copy_str(dir->loader->paths, span_str(key_file)) : NULL;
+
+	if (!certificate || (has_key_file && !key))
+		return err_new(-ENOMEM);
+	int r = cert_set_add(dir->set, certificate, key, text);
+
+	dir->has_failed |= r < 0;
+	return err_pass(cert_error_report(dir->loader, r, dir->place, text));
+}
+
+/* *ret_is_empty: the directory has no certificate, not even an invalid one. */
+static int directory_certs_add(const struct certs_loader *loader, const char *const *path,
+			       struct cert_set *set, bool *ret_is_empty)
+{
+	struct directory_loader dir = { loader, path, set, false };
+	int r = cert_directory_walk(*path, directory_cert_add, &dir);
+	char text[CERT_ERROR_TEXT];
+
+	*ret_is_empty = r == 0 && !dir.has_failed && cert_set_count(set) == 0;
+	if (r == 0 || r == -ECANCELED)
+		return err_pass(r);
+	snprintf(text, sizeof(text),
+		 "cannot list %.120s: %s; `directory` must be a directory that the edge's user can "
+		 "read",
+		 *path, err_text(r));
+	return err_pass(cert_error_report(loader, r, path, text));
+}
+
+static void empty_directory_report(const struct certs_loader *loader, const char *const *path)
+{
+	char text[CERT_ERROR_TEXT];
+
+	snprintf(text, sizeof(text),
+		 "%.120s has no certificate: add a PEM file with a certificate and its key, or "
+		 "NAME.crt with NAME.key",
+		 *path);
+	loader->on_error(loader->arg, path, text);
+}
+
 static int listener_certs_add(const struct certs_loader *loader,
 			      const struct listener_tls_conf *tls, struct cert_set *set)
 {
 	const struct certificate_conf *pending = NULL; /* edge/acme orders it and logs that */
+	const char *const *empty = NULL;               /* a directory */
 	char text[CERT_ERROR_TEXT] = "";
 	int r = 0;
 
 	for (size_t i = 0; r == 0 && i < tls->n_certificates; i++) {
 		const struct certificate_conf *certificate = &tls->certificates[i];
-		if (loader->reload.is_cancelled && *loader->reload.is_cancelled)
+		bool is_empty = false;
+
+		if (certs_load_is_cancelled(loader))
 			return err_new(-ECANCELED);
-		if (!certificate->certificate)
-			continue; /* already reported */
+		if (certificate->directory)
+			r = directory_certs_add(loader, &certificate->directory, set, &is_empty);
+		if (is_empty)
+			empty = &certificate->directory;
+		if (r < 0 || !certificate->certificate)
+			continue;
 		int added = cert_set_add(set, certificate->certificate, certificate->key, text);
 		if (certificate->acme && (added == -ENOENT || added == -EINVAL))
 			pending = certificate;
@@ -130,6 +206,8 @@ static int listener_certs_add(const struct certs_loader *loader,
 	if (r == 0 && pending && cert_set_count(set) == 0)
 		r = cert_error_report(loader, cert_set_add(set, NULL, NULL, text), &pending->acme,
 				      text);
+	if (r == 0 && empty && cert_set_count(set) == 0)
+		empty_directory_report(loader, empty);
 	if (r == 0)
 		r = cert_error_report(loader, cert_set_finish(set, text), &tls->certificates, text);
 	return err_pass(r);
@@ -152,12 +230,14 @@ int edge_certs_new(const struct edge_conf *edge, struct tls_tickets *tickets,
 		   struct edge_certs_reload reload, edge_certs_error_fn on_error, void *arg,
 		   struct edge_certs **ret_certs)
 {
-	const struct certs_loader loader = { reload, on_error, arg };
 	struct edge_certs *certs =
 		calloc(1, sizeof(*certs) + edge->n_listeners * sizeof(struct cert_set *));
 
 	if (!certs)
 		return err_new(-ENOMEM);
+	const struct certs_loader loader = { reload, on_error, arg, &certs->paths };
+
+	arena_init(&certs->paths, PATHS_MAX_BYTES);
 	snapshot_init(&certs->snapshot, edge_certs_free);
 	certs->n_sets = edge->n_listeners;
 	certs->stamp = edge_certs_stamp(edge);
@@ -201,6 +281,16 @@ static uint64_t cert_file_stamp(const char *path, uint64_t seed)
 	return hash_fixed(span_of(values, sizeof(values)), seed);
 }
 
+/* The name counts too, because it decides which certificate is the default. */
+static int directory_cert_stamp(const char *certificate_file, const char *key_file, void *arg)
+{
+	uint64_t *stamp = arg;
+
+	*stamp = cert_file_stamp(certificate_file, hash_fixed(span_str(certificate_file), *stamp));
+	*stamp = cert_file_stamp(key_file, *stamp);
+	return 0;
+}
+
 uint64_t edge_certs_stamp(const struct edge_conf *edge)
 {
 	uint64_t stamp = 0;
@@ -208,6 +298,10 @@ uint64_t edge_certs_stamp(const struct edge_conf *edge)
 	for (size_t i = 0; i < edge->n_listeners; i++) {
 		const struct listener_tls_conf *tls = &edge->listeners[i].tls;
 		for (size_t k = 0; tls->set && k < tls->n_certificates; k++) {
+			const char *dir = tls->certificates[k].directory;
+
+			if (dir && cert_directory_walk(dir, directory_cert_stamp, &stamp) < 0)
+				stamp++;
 			stamp = cert_file_stamp(tls->certificates[k].certificate, stamp);
 			stamp = cert_file_stamp(tls->certificates[k].key, stamp);
 		}
@@ -321,10 +415,18 @@ static void unused_certificate_warn(struct conf *conf, const struct listener_tls
 				    const char *file)
 {
 	for (size_t i = 0; file && i < tls->n_certificates; i++) {
-		if (tls->certificates[i].certificate == file)
-			conf_warn(conf, &tls->certificates[i].certificate,
+		const struct certificate_conf *at = &tls->certificates[i];
+
+		if (at->certificate == file)
+			conf_warn(conf, &at->certificate,
 				  "this certificate is never served, because it has no name that "
 				  "an earlier one lacks: move it up, or remove it");
+		else if (at->directory && span_starts(span_str(file), span_str(at->directory)) &&
+			 file[strlen(at->directory)] == '/')
+			conf_warn(conf, &at->directory,
+				  "%s is never served, because it has no name that an earlier "
+				  "certificate lacks: remove one of them",
+				  file);
 	}
 }
 

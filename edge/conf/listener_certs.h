@@ -5,14 +5,16 @@
  */
 #pragma once
 
+#include "core/base/arena.h"
 #include "core/event/snapshot.h"
 #include "edge/conf/edge_conf.h"
 #include "edge/tls/sni_certs.h"
 
 struct edge_certs {
 	struct snapshot snapshot;
-	uint64_t stamp;  /* edge_certs_stamp(), taken before the files were read */
-	size_t n_loaded; /* certificates that could not be reused */
+	uint64_t stamp;     /* edge_certs_stamp(), taken before the files were read */
+	size_t n_loaded;    /* certificates that could not be reused */
+	struct arena paths; /* of the files that were found in directories */
 	size_t n_sets;
 	struct cert_set *sets[]; /* per listener, in order; NULL: no TLS */
 };

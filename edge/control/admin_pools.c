@@ -233,6 +233,14 @@ static void fail_pools_request(struct admin_request *request, const char *what, 
 static void apply_pools_request(struct admin_request *request, struct edge_control *control,
 				const struct origin_edit *edit)
 {
+	/* Otherwise an admin token would give access to every socket that the edge can open. */
+	if (origin_change_of(request) == ORIGIN_ADD && origin_socket_path(edit->address)) {
+		admin_fail(request, 400,
+			   "a Unix socket cannot be added at runtime: list it in the pool's "
+			   "`origins`, "
+			   "or use `pool reset` to restore one that was removed");
+		return;
+	}
 	int r = edge_change_origin(control, origin_change_of(request), edit);
 
 	if (r < 0) {

@@ -8,13 +8,21 @@
 #include "core/conf/conf.h"
 
 struct origin_conf {
-	const char *address;      /* host:port */
+	const char *address;      /* host:port, or unix:/path */
 	uint32_t weight;          /* 0: gets no new clients */
 	uint32_t max_connections; /* requests in flight on all workers; 0: no limit */
 	const char *zone;         /* NULL: local to every zone */
 	bool backup;
 };
 extern const struct conf_section origin_section;
+extern const struct conf_section discovered_origin_section; /* refuses Unix sockets */
+
+/* The path in an origin's address; NULL: it is no Unix socket, or `address` is NULL. */
+static inline const char *origin_socket_path(const char *address)
+{
+	return span_starts(span_str(address), SPAN_LIT("unix:/")) ? address + strlen("unix:")
+								  : NULL;
+}
 
 /* The contents of a server-list file. */
 struct origin_list_conf {

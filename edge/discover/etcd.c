@@ -135,7 +135,7 @@ static int etcd_put_server(struct registry_entries *entries, struct span key, st
 		buf_printf(&text, "{address: \"%.*s\"}", SPAN_FMT(value));
 	else
 		buf_add(&text, value);
-	int r = conf_read_text(buf_span(&text), "etcd", &origin_section, &conf, &server);
+	int r = conf_read_text(buf_span(&text), "etcd", &discovered_origin_section, &conf, &server);
 	buf_fini(&text);
 	if (r < 0)
 		return err_pass(r);

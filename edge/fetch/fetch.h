@@ -66,6 +66,7 @@ struct fetch_setup {
 	struct worker_config *config; /* a reference is taken */
 	uint32_t pool;                /* index into config->pools */
 	struct pool_request pool_req;
+	const struct request_timeouts *timeouts; /* in `config`; NULL: the pool's */
 	/* Borrowed until the subscriber leaves. */
 	const struct http_head *request;
 	const struct fetch_events *events;

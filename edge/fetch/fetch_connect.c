@@ -76,6 +76,27 @@ static void on_try_conn_reusable(struct conn *conn, void *arg)
 	origin_keep_until(conn, try->origin, try->reusable_until);
 }
 
+struct requester_limits fetch_try_limits(const struct fetch_try *try)
+{
+	const struct request_timeouts *own = try->fetch->timeouts;
+	struct requester_limits limits = *origin_limits(try->origin);
+
+	if (!own)
+		return limits;
+	if (try->fetch->pool->origins_are_edges) {
+		/* The other edge applies the route's timeouts, and must time out first. */
+		limits.send_timeout_ms += own->connect_ms + own->send_ms;
+		limits.first_byte_timeout_ms += own->connect_ms + own->first_byte_ms;
+		limits.read_timeout_ms += own->read_ms;
+	} else {
+		limits.send_timeout_ms = timeout_or(own->send_ms, limits.send_timeout_ms);
+		limits.first_byte_timeout_ms =
+			timeout_or(own->first_byte_ms, limits.first_byte_timeout_ms);
+		limits.read_timeout_ms = timeout_or(own->read_ms, limits.read_timeout_ms);
+	}
+	return limits;
+}
+
 static struct requester_setup try_requester_setup(struct fetch_try *try, struct conn *conn,
 						  bool reused)
 {
@@ -87,7 +108,7 @@ static struct requester_setup try_requester_setup(struct fetch_try *try, struct 
 		.conn = conn,
 		.reused = reused,
 		.arena = &fetch->arena,
-		.limits = *origin_limits(try->origin),
+		.limits = fetch_try_limits(try),
 		.pool_name = fetch->pool->conf->name,
 		.events = &fetch_response_events,
 		.fetch = try,
@@ -162,14 +183,20 @@ static void try_wake_followers(struct fetch_try *try, enum close_reason reason)
 	origin_http2_connect_done(try->origin, reason);
 }
 
-static void try_connect_failed(struct fetch_try *try, enum close_reason reason)
+static void try_log_connect_failure(const struct fetch_try *try, enum close_reason reason,
+				    const char *detail)
 {
-	struct fetch *fetch = try->fetch;
+	const struct fetch *fetch = try->fetch;
 
 	metric_add(fetch->ctx->metrics, EDGE_METRIC_ORIGIN_CONNECT_FAILURES, 1);
 	LOG_WARN("origin.connect", kv_str("pool", fetch->pool->conf->name),
 		 kv_addr("origin", origin_addr(try->origin)), kv_str("reason", reason_name(reason)),
-		 kv_str("detail", conn_reason(try->conn)));
+		 kv_str("detail", detail));
+}
+
+static void try_connect_failed(struct fetch_try *try, enum close_reason reason)
+{
+	try_log_connect_failure(try, reason, conn_reason(try->conn));
 	conn_close(TAKE(try->conn));
 	try_wake_followers(try, reason);
 	fetch_try_failed(try, reason, true);
@@ -263,9 +290,16 @@ static enum close_reason try_open_connection(struct fetch_try *try)
 	    !try_passes_breaker(try, breaker_for_connection(breaker, try->pick.stats)))
 		return REASON_BREAKER_OPEN;
 	int r = origin_connect(try->origin, span_of(header, len), &connect_events, try, &try->conn);
-	if (r < 0) /* a lack of local resources is not the origin's fault */
-		return r == -ENOMEM || r == -EMFILE || r == -ENFILE ? REASON_MEMORY
-								    : REASON_ORIGIN_CONNECT;
+	if (r == -ENOMEM || r == -EMFILE || r == -ENFILE)
+		return REASON_MEMORY; /* a lack of local resources is not the origin's fault */
+	if (r < 0 && origin_addr(try->origin)->any.sa_family == AF_UNIX)
+		try_log_connect_failure(try, REASON_ORIGIN_CONNECT,
+					conn_connect_error(origin_addr(try->origin), r));
+	if (r < 0)
+		return REASON_ORIGIN_CONNECT;
+	if (fetch->timeouts && fetch->timeouts->connect_ms && !fetch->pool->origins_are_edges)
+		conn_set_deadline(try->conn, mono_add_ms(loop_now(fetch->ctx->loop),
+							 fetch->timeouts->connect_ms));
 	try->connecting = breaker->set;
 	if (try->connecting)
 		atomic_fetch_add_explicit(&try->pick.stats->n_connecting, 1, memory_order_relaxed);

@@ -43,9 +43,8 @@ static int simulated_send_head(struct requester *requester, const struct http_he
 {
 	struct simulated_origin *origin = simulated_origin_of(requester);
 	const struct fetch_try *try = origin->try;
-	const int64_t delay_ms = origin->state == SIMULATED_HANGS
-					 ? origin_limits(try->origin)->first_byte_timeout_ms
-					 : 0;
+	const int64_t delay_ms =
+		origin->state == SIMULATED_HANGS ? fetch_try_limits(try).first_byte_timeout_ms : 0;
 
 	(void)head;
 	(void)end;

@@ -73,6 +73,7 @@ struct fetch {
 	const struct addr *from, *to;
 	struct pin_client client;
 	struct pool_request pool_req;
+	const struct request_timeouts *timeouts; /* NULL: the pool's */
 	struct fetch_try tries[FETCH_MAX_TRIES];
 	struct fetch_try *try; /* the latest, or the one that supplies the response */
 	struct fetch_body body;
@@ -101,6 +102,8 @@ static inline bool fetch_is_private(const struct fetch *fetch)
 /* Starts a try at the origin of try->pick. After REASON_DONE, fetch_try_failed() or a response
  * follows. Any other reason means that it did not start, and the pick is still outstanding. */
 enum close_reason fetch_try_begin(struct fetch_try *try);
+/* The limits of the try's origin, with the timeouts of the fetch. */
+struct requester_limits fetch_try_limits(const struct fetch_try *try);
 /* Replaces try->origin by the client's private copy of it. False: out of memory. */
 bool fetch_try_pin(struct fetch_try *try);
 /* Repeats the try at the same origin, on a new connection. */

@@ -163,9 +163,14 @@ int files_new(const struct files_conf *conf, struct span prefix, struct document
 	int r = files_parse_tries(files, ret_place, reterr);
 	if (r == 0)
 		r = files_build_cache_control(files);
-	if (r == 0)
-		r = mime_types_new(conf->types, conf->n_types, conf->charset, conf->default_type,
-				   &files->types);
+	if (r == 0) {
+		const struct mime_types_conf types = { conf->types_file, conf->types, conf->n_types,
+						       conf->charset, conf->default_type };
+
+		r = mime_types_new(&types, &files->types, reterr);
+		if (r == -EINVAL)
+			*ret_place = &conf->types_file;
+	}
 	if (r < 0) {
 		files_free(files);
 		return err_pass(r);

@@ -27,12 +27,13 @@ struct files_conf {
 	bool growing; /* files may grow while they are sent */
 	struct file_type_conf *types;
 	size_t n_types;
+	const char *types_file; /* NULL: the built-in types */
 	const char *default_type, *charset;
 };
 
 struct document_root;
 
-enum { FILES_ERROR_BYTES = 160 };
+enum { FILES_ERROR_BYTES = MIME_TYPES_ERROR_BYTES };
 
 /* Borrows `conf`. `prefix` is stripped from request paths, and may be empty. On error, `reterr`
  * (FILES_ERROR_BYTES) has the message and *ret_place the invalid value. Errors: -EINVAL, -ENOMEM.

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * mime_types: maps a file extension to its Content-Type. Configured types take precedence over the
- * built-in mime_types.def. Built once, then read by any thread.
+ * built-in mime_types.def, or a file that replaces it. Built once, then read by any thread.
  */
 #pragma once
 
@@ -14,10 +14,19 @@ struct file_type_conf {
 
 struct mime_types;
 
-/* `charset`, unless NULL, is appended to text types. `default_type` applies to unknown extensions;
- * with NULL they get no type. Errors: -ENOMEM. */
-int mime_types_new(const struct file_type_conf *confs, size_t n_confs, const char *charset,
-		   const char *default_type, struct mime_types **ret_types);
+struct mime_types_conf {
+	const char *file; /* a mime.types file; NULL: the built-in table */
+	const struct file_type_conf *types;
+	size_t n_types;
+	const char *charset;      /* appended to text types without parameters; may be NULL */
+	const char *default_type; /* for unknown extensions; NULL: they get no type */
+};
+
+enum { MIME_TYPES_ERROR_BYTES = 384 };
+
+/* Blocks while it reads the file. Errors: -ENOMEM, and -EINVAL, which is about the file and is
+ * described in `reterr` (MIME_TYPES_ERROR_BYTES). */
+int mime_types_new(const struct mime_types_conf *conf, struct mime_types **ret_types, char *reterr);
 void mime_types_free(struct mime_types *types); /* NULL is fine */
 /* Case-insensitive. The result is borrowed from `types`. */
 struct span mime_types_find(const struct mime_types *types, struct span extension);

@@ -8,6 +8,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "core/net/conn.h"
 #include "edge/health/check.h"
 #include "edge/health/grpc_protobuf.h"
 
@@ -52,7 +53,11 @@ static void on_check_response(const struct http_call_response *response, void *a
 	char reason[CHECK_REASON_BYTES] = "";
 	struct check_result result = { .reason = reason };
 
-	if (response->r < 0)
+	/* libcurl's text would name localhost and a port. */
+	if (response->connect_errno && check->target->addr.any.sa_family == AF_UNIX)
+		snprintf(reason, sizeof(reason), "%s",
+			 conn_connect_error(&check->target->addr, (int)-response->connect_errno));
+	else if (response->r < 0)
 		snprintf(reason, sizeof(reason), "%s", response->error);
 	else
 		result.passed = check->verify(check->target, response, reason);
@@ -74,18 +79,24 @@ static void fetch_check_cancel(struct health_check *base)
 
 static const struct check_ops ops = { .cancel = fetch_check_cancel };
 
+static const char *check_default_host(const struct check_target *target)
+{
+	return span_starts(span_str(target->server), SPAN_LIT("unix:/")) ? "localhost"
+									 : target->server;
+}
+
 /* With TLS, the URL's host is the name for SNI and verification. */
 static void write_check_url(const struct check_target *target, const char *path, char *url,
 			    size_t len)
 {
+	unsigned port = addr_port(&target->addr) ? addr_port(&target->addr) : 443;
+
 	if (target->tls && strchr(target->server_name, ':'))
-		snprintf(url, len, "https://[%s]:%u%s", target->server_name,
-			 addr_port(&target->addr), path);
+		snprintf(url, len, "https://[%s]:%u%s", target->server_name, port, path);
 	else if (target->tls)
-		snprintf(url, len, "https://%s:%u%s", target->server_name, addr_port(&target->addr),
-			 path);
+		snprintf(url, len, "https://%s:%u%s", target->server_name, port, path);
 	else
-		snprintf(url, len, "http://%s%s", target->server, path);
+		snprintf(url, len, "http://%s%s", check_default_host(target), path);
 }
 
 /* Without the final dot of an absolute name, which virtual hosts often fail to match. */
@@ -106,7 +117,7 @@ static bool write_check_headers(const struct check_target *target, const struct 
 	size_t n = MIN(spec->n_headers, MAX_HEADERS - 2);
 	bool has_agent = false;
 
-	write_check_host(text, spec->host ? spec->host : target->server);
+	write_check_host(text, spec->host ? spec->host : check_default_host(target));
 	for (size_t i = 0; i < n; i++) {
 		const struct check_header_conf *header = &spec->headers[i];
 		has_agent |= span_ieq(span_str(header->name), SPAN_LIT("User-Agent"));

@@ -145,7 +145,7 @@ static void on_check_refused(void *arg)
 {
 	struct check_conn *check = OBJ_CAST(struct check_conn, arg, CHECK_CONN_KIND);
 
-	conn_check_finish(check, err_text(check->refusal));
+	conn_check_finish(check, conn_connect_error(&check->target->addr, check->refusal));
 }
 
 static const struct conn_events events = {

@@ -20,6 +20,16 @@ struct progress_limit {
 	uint64_t min_bytes; /* 0: any byte is progress */
 };
 
+/* The same minimum rate over another timeout. 0 keeps the limit. */
+static inline struct progress_limit progress_limit_with(struct progress_limit limit,
+							int64_t timeout_ms)
+{
+	if (!timeout_ms)
+		return limit;
+	return (struct progress_limit){ timeout_ms, limit.min_bytes * (uint64_t)timeout_ms /
+							    (uint64_t)limit.timeout_ms };
+}
+
 static inline void progress_begin(struct progress_timer *progress, mono_t now,
 				  struct progress_limit limit)
 {

@@ -80,6 +80,9 @@ struct responder_ops {
 	/* The exchange has space for request body bytes. on_body starts after the first call, which
 	 * also sends the 100 for Expect: 100-continue. */
 	void (*want_body)(struct responder *responder);
+	/* Replaces the listener's timeouts for this request's body and response; 0 keeps one. Call
+	 * it before want_body() and send_head(). */
+	void (*set_timeouts)(struct responder *responder, int64_t body_ms, int64_t write_ms);
 	/* Ends a response that cannot be completed, in a way that the client can detect (RFC 9112
 	 * 8: close without the last chunk). on_gone does not follow. */
 	void (*abort)(struct responder *responder, enum close_reason reason);

@@ -94,11 +94,13 @@ void h1_request_wrote(struct h1_request *request, bool was_empty, uint64_t n)
 {
 	struct h1_servers *servers = request->server->servers;
 	mono_t now = loop_now(servers->factory->loop);
+	struct progress_limit limit =
+		progress_limit_with(servers->limits.write, request->write_timeout_ms);
 
 	if (was_empty || request->write.until.ns == MONO_NEVER.ns)
-		progress_begin(&request->write, now, servers->limits.write);
+		progress_begin(&request->write, now, limit);
 	else
-		progress_record(&request->write, now, servers->limits.write, n);
+		progress_record(&request->write, now, limit, n);
 }
 
 /* Writes at once. That usually empties the pipe, which frees it for others and saves changing epoll
@@ -132,7 +134,8 @@ static void h1s_want_body(struct responder *responder)
 	    request->head.body == HTTP_BODY_NONE)
 		return;
 	request->wants_body = true;
-	progress_begin(&request->read, loop_now(servers->factory->loop), servers->limits.body);
+	progress_begin(&request->read, loop_now(servers->factory->loop),
+		       progress_limit_with(servers->limits.body, request->body_timeout_ms));
 	if (request->continue_due && !request->head_sent && h1_in_unread(&request->in).len == 0)
 		h1_out_text(&request->out, SPAN_LIT("HTTP/1.1 100 Continue\r\n\r\n"));
 	request->continue_due &= request->head_sent;
@@ -158,6 +161,14 @@ static void h1s_abort(struct responder *responder, enum close_reason reason)
 	h1_server_run_later(request);
 }
 
+static void h1s_set_timeouts(struct responder *responder, int64_t body_ms, int64_t write_ms)
+{
+	struct h1_request *request = h1_request_of(responder);
+
+	request->body_timeout_ms = body_ms;
+	request->write_timeout_ms = write_ms;
+}
+
 static struct conn_info *h1s_conn_info(struct responder *responder)
 {
 	return conn_get_info(h1_request_of(responder)->server->conn);
@@ -171,6 +182,7 @@ const struct responder_ops h1_responder_ops = {
 	.send_pipe = h1s_send_pipe,
 	.set_trailers = h1s_set_trailers,
 	.want_body = h1s_want_body,
+	.set_timeouts = h1s_set_timeouts,
 	.abort = h1s_abort,
 	.conn = h1s_conn_info,
 };

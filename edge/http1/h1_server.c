@@ -369,7 +369,8 @@ static enum close_reason h1s_decode_body(struct h1_server *server, bool *ret_end
 static void h1s_body_progress(struct h1_request *request, size_t n)
 {
 	struct h1_servers *servers = request->server->servers;
-	struct progress_limit span = servers->limits.body;
+	struct progress_limit span =
+		progress_limit_with(servers->limits.body, request->body_timeout_ms);
 
 	if (request->head_sent)
 		span.min_bytes = 0;

@@ -74,6 +74,7 @@ struct h1_request {
 	mono_t received_at;     /* of the request's latest bytes */
 	mono_t reset_check_at;
 	struct progress_timer read, write;
+	int64_t body_timeout_ms, write_timeout_ms; /* 0: the listener's */
 	mono_t check_at;        /* while output is queued: the next check for a stalled client */
 	uint64_t checked_bytes; /* n_written at the previous check */
 };

@@ -77,13 +77,19 @@ static void h2c_finish(struct h2_client_stream *s)
 	s->setup.events->on_done(s->setup.fetch);
 }
 
+/* The exchange applies a tunnel's idle timeout. */
+static struct progress_limit h2c_body_limit(const struct h2_client_stream *s)
+{
+	bool is_tunnel = s->stream.head.body == HTTP_BODY_TUNNEL;
+
+	return (struct progress_limit){ is_tunnel ? 0 : s->setup.limits.read_timeout_ms, 0 };
+}
+
 static void h2c_deliver_body(struct h2_stream *stream)
 {
 	struct h2_client_stream *s = h2c_stream(stream);
-	const struct h2_body_sink sink = { s->setup.events->on_trailers,
-					   s->setup.events->on_body,
-					   s->setup.fetch,
-					   { s->setup.limits.read_timeout_ms, 0 } };
+	const struct h2_body_sink sink = { s->setup.events->on_trailers, s->setup.events->on_body,
+					   s->setup.fetch, h2c_body_limit(s) };
 
 	if (!s->live || !s->has_response)
 		return;
@@ -342,8 +348,7 @@ static void h2c_want_body(struct requester *requester)
 {
 	struct h2_client_stream *s = h2c_stream_of(requester);
 
-	const struct progress_limit span = { s->setup.limits.read_timeout_ms, 0 };
-	h2_stream_want_body(&s->stream, span);
+	h2_stream_want_body(&s->stream, h2c_body_limit(s));
 }
 
 static void h2c_cancel(struct requester *requester)
@@ -440,6 +445,7 @@ int h2_client_begin(struct h2_client *client, const struct requester_setup *setu
 		return err_new(-ENOMEM);
 	*s = (struct h2_client_stream){ .requester = { &requester_ops }, .setup = *setup };
 	h2_stream_init(&s->stream, client->session);
+	h2_stream_set_write_timeout(&s->stream, setup->limits.send_timeout_ms);
 	int r = http_head_init(&s->stream.head, setup->arena);
 	if (r < 0) {
 		free(s);

@@ -26,6 +26,7 @@ struct h2_server_stream {
 	const struct request_events *events;
 	void *exchange;          /* NULL: not started, or ended */
 	enum close_reason error; /* REASON_DONE: none */
+	int64_t body_timeout_ms; /* 0: the listener's */
 	bool begun;
 	bool broken;       /* the body timed out and is no longer read */
 	bool sent;         /* the response has been written completely */
@@ -66,7 +67,8 @@ static bool h2s_is_tunnel(const struct h2_server_stream *s)
  * response has started) has no minimum rate. */
 static struct progress_limit h2s_body_limit(const struct h2_server_stream *s)
 {
-	struct progress_limit span = h2s_servers(s)->shared.limits.body;
+	struct progress_limit span =
+		progress_limit_with(h2s_servers(s)->shared.limits.body, s->body_timeout_ms);
 
 	if (h2s_is_tunnel(s))
 		return (struct progress_limit){ 0 };
@@ -383,6 +385,14 @@ static void h2s_want_body(struct responder *responder)
 	h2_stream_want_body(&s->stream, h2s_body_limit(s));
 }
 
+static void h2s_set_timeouts(struct responder *responder, int64_t body_ms, int64_t write_ms)
+{
+	struct h2_server_stream *s = h2s_stream_of(responder);
+
+	s->body_timeout_ms = body_ms;
+	h2_stream_set_write_timeout(&s->stream, write_ms);
+}
+
 static void h2s_abort(struct responder *responder, enum close_reason reason)
 {
 	struct h2_server_stream *s = h2s_stream_of(responder);
@@ -403,6 +413,7 @@ static const struct responder_ops responder_ops = {
 	.send_body = h2s_send_body,
 	.set_trailers = h2s_set_trailers,
 	.want_body = h2s_want_body,
+	.set_timeouts = h2s_set_timeouts,
 	.abort = h2s_abort,
 	.conn = h2s_conn_info,
 };

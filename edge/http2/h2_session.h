@@ -107,6 +107,7 @@ struct h2_stream {
 	mono_t wake_at;              /* when on_timeout is due */
 	struct progress_timer body;  /* of the incoming body, while it is wanted */
 	struct progress_timer stall; /* deadline for the peer to open the window, or MONO_NEVER */
+	int64_t write_timeout_ms;    /* 0: that of h2_limits */
 	bool head_read, in_ended;    /* a final head, and END_STREAM, have arrived */
 	bool head_sent, out_closing; /* the head is queued; END_STREAM follows `out` */
 	bool out_ended;              /* END_STREAM is queued */
@@ -187,3 +188,6 @@ void h2_stream_set_timer(struct h2_stream *stream, mono_t at);
 void h2_stream_close(struct h2_stream *stream, enum h2_error error);
 /* As h2_stream_close(), for an error by the peer: it counts against the reset rate limit. */
 void h2_stream_refuse(struct h2_stream *stream, enum h2_error error);
+/* Replaces the write timeout of h2_limits for this stream; 0 keeps it. A connection that accepts no
+ * data is closed after the longest timeout of its streams. */
+void h2_stream_set_write_timeout(struct h2_stream *stream, int64_t timeout_ms);

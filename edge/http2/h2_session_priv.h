@@ -106,8 +106,9 @@ struct h2_session {
 	mono_t read_at; /* when to retry reading after no block was available */
 	mono_t head_at, idle_at, drain_at, wake_at;
 	struct progress_timer write, window;
-	mono_t check_at;   /* the next check for a silent peer */
-	unsigned n_silent; /* since the peer's last bytes */
+	int64_t write_timeout_ms; /* of those two; 0: no stream has ever had its own */
+	mono_t check_at;          /* the next check for a silent peer */
+	unsigned n_silent;        /* since the peer's last bytes */
 };
 #define H2_SESSION_KIND OBJ_KIND('h', '2', 's', 'e')
 #define H2_STREAM_KIND  OBJ_KIND('h', '2', 's', 't')
@@ -141,6 +142,12 @@ bool h2_session_spend(struct h2_session *session);
 bool h2_session_spend_reset(struct h2_session *session);
 
 /* h2_timeouts.c */
+/* `timeout_ms` is the write_timeout_ms of the session or of one of its streams. */
+static inline struct progress_limit h2_write_limit(const struct h2_session *session,
+						   int64_t timeout_ms)
+{
+	return progress_limit_with(session->shared->limits.write, timeout_ms);
+}
 void h2_session_arm(struct h2_session *session, mono_t at);
 /* Arms the timer for a write deadline, or sooner, to check whether blocks are scarce. */
 void h2_session_arm_write(struct h2_session *session, mono_t until);

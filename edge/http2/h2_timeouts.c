@@ -20,10 +20,49 @@ void h2_session_arm_write(struct h2_session *session, mono_t until)
 		       mono_min(until, h2_in_ms(session, session->shared->limits.pressure_ms)));
 }
 
+void h2_stream_set_write_timeout(struct h2_stream *stream, int64_t timeout_ms)
+{
+	struct h2_session *session = stream->session;
+	int64_t usual_ms = session->shared->limits.write.timeout_ms;
+
+	if (!timeout_ms || timeout_ms == usual_ms)
+		return;
+	stream->write_timeout_ms = timeout_ms;
+	if (!session->write_timeout_ms)
+		session->write_timeout_ms = usual_ms;
+}
+
+/* Sets the connection's write timeout to the longest of its streams, and moves its deadlines. */
+static void h2_update_write_timeout(struct h2_session *session)
+{
+	struct progress_timer *const timers[] = { &session->write, &session->window };
+	int64_t longest_ms = 0;
+
+	if (!session->write_timeout_ms || session->state == H2_SESSION_CLOSING)
+		return;
+	for (size_t i = 0; i < session->n_streams; i++) {
+		const struct h2_stream *stream = session->slots[i].stream;
+		int64_t stream_ms = h2_write_limit(session, stream->write_timeout_ms).timeout_ms;
+
+		if (!stream->closed)
+			longest_ms = MAX(longest_ms, stream_ms);
+	}
+	struct progress_limit limit = h2_write_limit(session, longest_ms);
+
+	for (size_t i = 0; i < ARRAY_LEN(timers); i++) {
+		if (timers[i]->until.ns != MONO_NEVER.ns)
+			timers[i]->until = mono_add_ms(
+				timers[i]->until, limit.timeout_ms - session->write_timeout_ms);
+	}
+	session->write_timeout_ms = limit.timeout_ms;
+}
+
 void h2_arm_stall_timers(struct h2_session *session)
 {
 	bool shut = session->n_ready && session->send_window <= 0;
 
+	if (shut || !sendq_empty(&session->out))
+		h2_update_write_timeout(session);
 	if (sendq_empty(&session->out))
 		session->write.until = MONO_NEVER;
 	else
@@ -32,7 +71,7 @@ void h2_arm_stall_timers(struct h2_session *session)
 		session->window.until = MONO_NEVER;
 	else if (session->window.until.ns == MONO_NEVER.ns)
 		progress_begin(&session->window, loop_now(session->shared->loop),
-			       session->shared->limits.write);
+			       h2_write_limit(session, session->write_timeout_ms));
 	if (shut)
 		h2_session_arm_write(session, session->window.until);
 }
@@ -43,17 +82,18 @@ static bool h2_is_due(const struct h2_session *session, mono_t at)
 }
 
 /* A write timeout shrinks to pressure_ms while blocks are scarce. */
-static bool h2_write_expired(const struct h2_session *session, mono_t at, bool low_memory)
+static bool h2_write_expired(const struct h2_session *session, mono_t at, int64_t timeout_ms,
+			     bool low_memory)
 {
-	const struct h2_limits *limits = &session->shared->limits;
-	int64_t less_ms = low_memory ? limits->write.timeout_ms - limits->pressure_ms : 0;
+	int64_t usual_ms = h2_write_limit(session, timeout_ms).timeout_ms;
+	int64_t less_ms = low_memory ? usual_ms - session->shared->limits.pressure_ms : 0;
 
 	return at.ns != MONO_NEVER.ns && h2_is_due(session, mono_add_ms(at, -less_ms));
 }
 
 static void h2_expire_stream(struct h2_session *session, struct h2_stream *stream, bool low_memory)
 {
-	if (h2_write_expired(session, stream->stall.until, low_memory)) {
+	if (h2_write_expired(session, stream->stall.until, stream->write_timeout_ms, low_memory)) {
 		h2_stream_refuse(stream, H2_CANCEL);
 		session->role->on_reset(stream, session->role->write_timeout, false);
 	} else if (h2_is_due(session, stream->wake_at)) {
@@ -141,6 +181,7 @@ void h2_on_deadline(struct conn *conn, void *arg)
 		h2_session_end(session, session->reason);
 		return;
 	}
+	h2_update_write_timeout(session);
 	if (h2_is_due(session, session->read_at)) {
 		session->read_at = MONO_NEVER;
 		h2_session_run_later(session);
@@ -153,8 +194,8 @@ void h2_on_deadline(struct conn *conn, void *arg)
 		h2_session_fail(session, H2_NO_ERROR, REASON_CLIENT_HEAD_TIMEOUT);
 	else if (session->n_streams == 0 && h2_is_due(session, session->idle_at))
 		h2_session_fail(session, H2_NO_ERROR, session->role->idle);
-	else if (h2_write_expired(session, session->write.until, low_memory) ||
-		 h2_write_expired(session, session->window.until, low_memory))
+	else if (h2_write_expired(session, mono_min(session->write.until, session->window.until),
+				  session->write_timeout_ms, low_memory))
 		h2_session_fail(session, H2_NO_ERROR, session->role->write_timeout);
 	else
 		h2_expire_streams(session, low_memory);

@@ -42,7 +42,7 @@ static void h2_arm_stream_stall(struct h2_stream *stream)
 	if (chain_empty(&stream->out) || stream->closed || stream->stall.until.ns != MONO_NEVER.ns)
 		return;
 	progress_begin(&stream->stall, loop_now(session->shared->loop),
-		       session->shared->limits.write);
+		       h2_write_limit(session, stream->write_timeout_ms));
 	h2_session_arm_write(session, stream->stall.until);
 }
 

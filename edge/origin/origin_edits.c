@@ -35,7 +35,7 @@ struct saved_edits {
 	{ .name = #field_, .type = (type_), CONF_AT(struct origin_edit, field_), .set_offset = offsetof(struct origin_edit, has[key_]), .help = "", __VA_ARGS__ }
 static const struct conf_key edit_keys[] = {
 	CONF_STRING(struct origin_edit, pool, CONF_REQUIRED, CONF_NO_INITIAL, "its name"),
-	CONF_SCALAR(struct origin_edit, CONF_TYPE_ENDPOINT, address, CONF_REQUIRED, "host:port"),
+	{ .name = "address", .type = CONF_TYPE_ENDPOINT, CONF_AT(struct origin_edit, address), .required = true, .allows_socket = true, .help = "host:port or unix:PATH" },
 	EDIT_KEY(CONF_TYPE_COUNT,  weight,          ORIGIN_WEIGHT,          .has_range = true, .max = 10000),
 	EDIT_KEY(CONF_TYPE_COUNT,  max_connections, ORIGIN_MAX_CONNECTIONS, .has_range = true, .max = 1000000),
 	EDIT_KEY(CONF_TYPE_BOOL,   backup,          ORIGIN_BACKUP),

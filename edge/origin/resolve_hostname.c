@@ -10,6 +10,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/log/log.h"
+#include "edge/discover/discover_conf.h"
 
 #define RESOLVE_KIND OBJ_KIND('r', 's', 'l', 'e')
 
@@ -52,6 +53,8 @@ struct span resolve_host_name(const char *server, const char *server_name)
 	struct span host = span_str(server_name);
 	uint16_t port;
 
+	if (!server_name && origin_socket_path(server))
+		return SPAN_LIT("localhost");
 	if (!server_name && !resolve_split(span_str(server), &host, &port))
 		return SPAN_NONE;
 	return span_ends(host, SPAN_LIT(".")) ? span_first(host, host.len - 1) : host;
@@ -164,17 +167,19 @@ int resolve_start(const struct resolve_setup *setup, struct resolve **ret_resolv
 {
 	struct resolve *resolve = OBJ_NEW(struct resolve, RESOLVE_KIND);
 	struct addr literal;
-	struct span host;
+	struct span server = span_str(setup->server), host = SPAN_LIT("");
+	bool is_socket = origin_socket_path(setup->server) != NULL;
 
 	if (!resolve)
 		return err_new(-ENOMEM);
-	if (!resolve_split(span_str(setup->server), &host, &resolve->port)) {
+	if (is_socket ? !addr_parse(server, &literal)
+		      : !resolve_split(server, &host, &resolve->port)) {
 		OBJ_FREE(resolve);
 		return err_new(-EINVAL);
 	}
 	snprintf(resolve->host, HOST_BYTES, "%.*s", SPAN_FMT(host));
 	resolve->setup = *setup;
-	resolve->answered = addr_parse_ip(host, &literal);
+	resolve->answered = is_socket || addr_parse_ip(host, &literal);
 	int r = resolve->answered ? replace_addrs(resolve, &literal, 1)
 				  : replace_addrs(resolve, setup->known, setup->n_known);
 	if (r < 0) {

@@ -13,7 +13,7 @@ struct resolve;
 struct resolve_setup {
 	struct loop *loop;
 	struct resolver *resolver; /* borrowed for the resolve's lifetime, as is: */
-	const char *server;        /* host:port */
+	const char *server;        /* host:port, or unix:/path */
 	int64_t max_ttl_ms;
 	const struct addr *known; /* the initial addresses; copied */
 	size_t n_known;
@@ -24,7 +24,8 @@ struct resolve_setup {
 	void *arg;
 };
 
-/* Queries at once. An IP address needs no query. Errors: -ENOMEM, -EINVAL (no host:port). */
+/* Queries at once. An IP address or a Unix socket needs no query. Errors: -ENOMEM, -EINVAL (no
+ * host:port). */
 int resolve_start(const struct resolve_setup *setup, struct resolve **ret_resolve);
 void resolve_free(struct resolve *resolve); /* accepts NULL */
 /* Sorted, and with the port. Borrowed until the next on_change. */
@@ -34,6 +35,7 @@ bool resolve_answered(const struct resolve *resolve); /* at least once; a failur
 /* Splits "host:port" or "[v6]:port". False: it is neither. */
 bool resolve_split(struct span server, struct span *ret_host, uint16_t *ret_port);
 /* The name for SNI and certificate verification: `server_name`, or if that is NULL the host of
- * `server`. Borrowed from them, without a final dot (RFC 6066 3). Empty: `server` is no host:port.
+ * `server`, which is "localhost" for a Unix socket. Borrowed from them, without a final dot (RFC
+ * 6066 3). Empty: `server` is no host:port.
  */
 struct span resolve_host_name(const char *server, const char *server_name);

@@ -67,13 +67,12 @@ static int dial_connect(struct tcp_dial *dial)
 }
 
 /* Excludes the origin from the next pick. */
-static void dial_end_attempt(struct tcp_dial *dial, enum close_reason reason)
+static void dial_end_attempt(struct tcp_dial *dial, enum close_reason reason, const char *detail)
 {
 	metric_add(dial->ctx->metrics, EDGE_METRIC_ORIGIN_CONNECT_FAILURES, 1);
 	LOG_WARN("origin.connect", kv_str("pool", dial->pool->conf->name),
 		 kv_addr("origin", origin_addr(dial->origin)),
-		 kv_str("reason", reason_name(reason)),
-		 kv_str("detail", dial->conn ? conn_reason(dial->conn) : ""));
+		 kv_str("reason", reason_name(reason)), kv_str("detail", detail));
 	conn_close(TAKE(dial->conn));
 	dial_release_slot(dial, reason == REASON_MEMORY ? POOL_CANCELLED : POOL_UNREACHABLE);
 	pool_tried_add(&dial->tried, origin_get_id(dial->origin));
@@ -86,7 +85,8 @@ static void dial_continue(struct tcp_dial *dial, enum pool_outcome outcome)
 		int r = dial_connect(dial);
 		if (r == 0)
 			return;
-		dial_end_attempt(dial, r == -ENOMEM ? REASON_MEMORY : REASON_ORIGIN_CONNECT);
+		dial_end_attempt(dial, r == -ENOMEM ? REASON_MEMORY : REASON_ORIGIN_CONNECT,
+				 conn_connect_error(origin_addr(dial->origin), r));
 		outcome = dial->n_tries <= dial->pool->conf->retries ? dial_pick(dial)
 								     : POOL_ALL_TRIED;
 	}
@@ -98,7 +98,7 @@ static void dial_continue(struct tcp_dial *dial, enum pool_outcome outcome)
 
 static void dial_retry(struct tcp_dial *dial, enum close_reason reason)
 {
-	dial_end_attempt(dial, reason);
+	dial_end_attempt(dial, reason, conn_reason(dial->conn));
 	dial_continue(dial, dial->n_tries <= dial->pool->conf->retries ? dial_pick(dial)
 								       : POOL_ALL_TRIED);
 }

@@ -182,6 +182,7 @@ int fill_begin(const struct fill_setup *setup, struct fill **ret_fill)
 		.config = setup->config,
 		.pool = setup->pool,
 		.pool_req = setup->pool_req,
+		.timeouts = setup->timeouts,
 		.request = &fill->request,
 		.events = &fill_events,
 		.subscriber = fill,

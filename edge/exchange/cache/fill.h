@@ -27,15 +27,16 @@ struct fill_setup {
 	struct worker_config *config; /* a reference is taken */
 	uint32_t pool;
 	struct pool_request pool_req;
-	const struct cache_rules *rules;   /* in `config` */
-	struct cache_inflight *inflight;   /* the reference moves to the fill */
-	const struct cache_key *key;       /* copied */
-	struct cache_object *stored;       /* to revalidate, or NULL; a reference is taken */
-	const struct http_head *cache_req; /* as the cache sees it; copied */
-	const struct http_head *request;   /* for the origin; copied, and made conditional */
-	const struct addr *from, *to;      /* copied; NULL: unknown */
-	const struct fill_slice *slice;    /* copied; NULL: the whole response */
-	struct exchange *leader;           /* NULL for a background fill */
+	const struct request_timeouts *timeouts; /* in `config`; NULL: the pool's */
+	const struct cache_rules *rules;         /* in `config` */
+	struct cache_inflight *inflight;         /* the reference moves to the fill */
+	const struct cache_key *key;             /* copied */
+	struct cache_object *stored;             /* to revalidate, or NULL; a reference is taken */
+	const struct http_head *cache_req;       /* as the cache sees it; copied */
+	const struct http_head *request;         /* for the origin; copied, and made conditional */
+	const struct addr *from, *to;            /* copied; NULL: unknown */
+	const struct fill_slice *slice;          /* copied; NULL: the whole response */
+	struct exchange *leader;                 /* NULL for a background fill */
 };
 
 /* Errors: -ENOMEM, -ENOBUFS; the in-flight fetch has then failed, and its reference is released. */

@@ -179,6 +179,7 @@ enum exchange_step step_fetch(struct exchange *x)
 		.config = x->config,
 		.pool = x->pool,
 		.pool_req = sticky_pool_request(x, x->pool),
+		.timeouts = x->route->conf->merged_timeouts,
 		.request = x->upstream,
 		.events = &relay_events,
 		.subscriber = x,

@@ -77,9 +77,12 @@ void exchange_send_interim(struct exchange *x, const struct http_head *head)
 
 void machine_touch_tunnel(struct exchange *x)
 {
-	if (machine_of(x)->state == EXCHANGE_TUNNEL)
-		loop_timer_set(&machine_of(x)->timeout,
-			       mono_add_ms(loop_now(x->ctx->loop), x->config->tunnel_idle_ms));
+	if (machine_of(x)->state != EXCHANGE_TUNNEL)
+		return;
+	const struct request_timeouts *own = x->route->conf->merged_timeouts;
+	int64_t idle_ms = timeout_or(own ? own->tunnel_idle_ms : 0, x->config->tunnel_idle_ms);
+
+	loop_timer_set(&machine_of(x)->timeout, mono_add_ms(loop_now(x->ctx->loop), idle_ms));
 }
 
 static void open_tunnel(struct exchange *x)

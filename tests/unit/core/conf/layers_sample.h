@@ -13,6 +13,7 @@ struct layered_service {
 	const char **hosts;
 	size_t n_hosts;
 	struct addr address;
+	const char *origin;
 	struct layered_header {
 		const char *name, *value;
 	} * set;
@@ -61,6 +62,7 @@ LAYERED_SECTION(layered_service, struct layered_service,
 	CONF_OUTPUT_PATH(struct layered_service, log, CONF_OPTIONAL, NULL, ""),
 	CONF_LIST_OF(struct layered_service, hosts, n_hosts, CONF_TYPE_STRING, CONF_OPTIONAL, ""),
 	CONF_SCALAR(struct layered_service, CONF_TYPE_ADDRESS, address, CONF_OPTIONAL, ""),
+	{ .name = "origin", .type = CONF_TYPE_ENDPOINT, CONF_AT(struct layered_service, origin), .allows_socket = true, .help = "" },
 	CONF_MAP(struct layered_service, set, n_set, &layered_header, ""));
 static const struct conf_key layered_keys[] = {
 	CONF_SECTION(struct layered_root, node, &layered_node, CONF_OPTIONAL, ""),

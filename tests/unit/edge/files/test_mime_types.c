@@ -24,7 +24,9 @@ static void all_that_are_known_are_found(void **state)
 	struct mime_types *types;
 
 	(void)state;
-	assert_int_equal(mime_types_new(NULL, 0, NULL, "x/y", &types), 0);
+	assert_int_equal(
+		mime_types_new(&(struct mime_types_conf){ .default_type = "x/y" }, &types, NULL),
+		0);
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++)
 		type_is(types, rows[i][0], rows[i][1]);
 	type_is(types, "HTML", "text/html");
@@ -42,7 +44,10 @@ static void configuration_comes_first_and_text_gets_its_charset(void **state)
 	struct mime_types *types;
 
 	(void)state;
-	assert_int_equal(mime_types_new(confs, ARRAY_LEN(confs), "utf-8", "text/plain", &types), 0);
+	const struct mime_types_conf conf = { NULL, confs, ARRAY_LEN(confs), "utf-8",
+					      "text/plain" };
+
+	assert_int_equal(mime_types_new(&conf, &types, NULL), 0);
 	type_is(types, "js", "application/javascript");
 	type_is(types, "page", "text/html; charset=utf-8");
 	type_is(types, "svg", "image/x");
