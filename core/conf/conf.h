@@ -77,6 +77,7 @@ struct conf_key {
 	bool allows_single;  /* LIST: a mapping is one item, even if it has no known key */
 	bool merges_by_name; /* LIST: layers merge its items by `name`, and do not replace it */
 	bool is_template;    /* STRING: it has request variables, so a substituted `$` is escaped */
+	bool allows_socket;  /* ENDPOINT: also unix:PATH, which is stored with an absolute path */
 	bool is_output;      /* PATH: the daemon writes there, so it cannot be in a revision */
 	const char *help;
 };

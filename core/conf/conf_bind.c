@@ -162,6 +162,29 @@ static void report_out_of_range(struct conf *conf, const struct conf_key *key, e
 	buf_fini(&range);
 }
 
+static bool node_names_socket(const yaml_node_t *node)
+{
+	return node->type == YAML_SCALAR_NODE &&
+	       span_starts(conf_node_text(node), SPAN_LIT("unix:"));
+}
+
+static void report_bad_socket(struct conf *conf, const struct conf_key *key, struct node_ref ref)
+{
+	struct span text = span_first(conf_node_text(ref.node), 200);
+
+	if (key->allows_socket)
+		bind_error(
+			conf, ref.mark,
+			"\"%.*s\" is not a valid Unix socket: expected a file whose absolute path "
+			"has at most %d bytes, such as unix:/run/app.sock",
+			SPAN_FMT(text), ADDR_UNIX_PATH_MAX);
+	else
+		bind_error(conf, ref.mark,
+			   "\"%.*s\" is a Unix socket, which only the configuration file can name: "
+			   "expected a host and port",
+			   SPAN_FMT(text));
+}
+
 static void report_bad_scalar(struct conf *conf, const struct conf_key *key, enum conf_type type,
 			      struct node_ref ref)
 {
@@ -170,6 +193,8 @@ static void report_bad_scalar(struct conf *conf, const struct conf_key *key, enu
 		report_bad_choice(conf, key, ref);
 	else if (type == CONF_TYPE_COUNT && key->has_range)
 		report_out_of_range(conf, key, type, ref);
+	else if (type == CONF_TYPE_ENDPOINT && node_names_socket(ref.node))
+		report_bad_socket(conf, key, ref);
 	else
 		report_wrong_type(conf, ref, type);
 }
@@ -178,9 +203,13 @@ static void report_bad_scalar(struct conf *conf, const struct conf_key *key, enu
 static bool confine_bound_value(struct conf *conf, const struct conf_key *key, enum conf_type type,
 				yaml_mark_t mark, const void *value)
 {
-	const struct addr *addr = value;
+	struct addr endpoint = { .len = 0 };
+	const struct addr *addr = key->allows_socket ? &endpoint : value;
+
+	if (key->allows_socket)
+		addr_parse(span_str(*(const char *const *)value), &endpoint);
 	bool is_socket = (type == CONF_TYPE_ADDRESS || type == CONF_TYPE_LISTEN ||
-			  type == CONF_TYPE_NAME_SERVER) &&
+			  type == CONF_TYPE_NAME_SERVER || key->allows_socket) &&
 			 addr->any.sa_family == AF_UNIX;
 
 	if (!conf->files || !conf->files[mark.index]->is_bundle ||

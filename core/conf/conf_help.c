@@ -67,6 +67,8 @@ static void print_value_type(struct buf *out, const struct conf_key *key, enum c
 		return;
 	}
 	buf_add_str(out, conf_type_name(type));
+	if (key->allows_socket)
+		buf_add_str(out, ", or Unix socket");
 	if (!key->has_range)
 		return;
 	buf_add_str(out, ", ");

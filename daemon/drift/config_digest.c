@@ -70,6 +70,7 @@ static const struct digest_rule {
 	{ "guards.waf.audit_log",             PER_HOST, NULL },
 	{ "maps",                             ANY_ORDER, NULL },
 	{ "maps.regex",                       IN_ORDER, NULL },
+	{ "services.routes.files.types_file", FILE_BYTES, NULL },
 	{ "error_pages.file",                 FILE_BYTES, NULL },
 	{ "services.error_pages.file",        FILE_BYTES, NULL },
 	{ "limits.buffers",                   PER_HOST, NULL },

@@ -24,7 +24,7 @@ extern const struct conf_section access_log_section, tracing_section, listener_s
 	guard_section, guard_access_section, limit_section, cors_section, cookies_section,
 	jwt_section, route_section, match_headers_section, forward_auth_section, waf_section,
 	request_headers_section, response_headers_section, rewrite_section, split_section,
-	mirror_section, redirect_section;
+	mirror_section, redirect_section, request_timeouts_section;
 
 /* The keys of a service or route that are bound to its security header settings. */
 /* clang-format off */
@@ -123,6 +123,8 @@ void guard_waf_check(struct conf *conf, const struct waf_conf *waf, struct name_
 void guard_names_check(struct conf *conf, const struct edge_conf *edge, const char *const *names,
 		       size_t n);
 void services_check(struct conf *conf, const struct edge_conf *edge);
+/* Sets each route's `merged_timeouts`, and warns of timeouts that have no effect. */
+void request_timeouts_derive(struct conf *conf, const struct edge_conf *edge);
 void error_pages_check(struct conf *conf, const struct error_page_conf *pages, size_t n);
 
 /* Converts to lower case and removes a final dot. The new string is allocated from `conf`. */

@@ -39,7 +39,7 @@ static const struct conf_key timeouts_keys[] = {
 };
 static const struct conf_section timeouts_section = {
 	.name = "timeouts", .struct_size = sizeof(struct timeouts_conf), .keys = timeouts_keys,
-	.help = "Timeouts for clients and for shutdown. Timeouts for origins are set in `pools[]`.",
+	.help = "Timeouts for clients and for shutdown. Timeouts for origins are set in `pools[]`. Services and routes can override both.",
 };
 
 static const struct conf_key limits_keys[] = {
@@ -252,6 +252,7 @@ void edge_conf_check(struct conf *conf, const struct edge_conf *edge)
 	request_id_check(conf, &edge->forwarded);
 	if (conf_n_errors(conf) > 0)
 		return;
+	request_timeouts_derive(conf, edge);
 	listeners_warn(conf, edge);
 	services_warn_ignored(conf, edge);
 	maps_warn(conf, edge);

@@ -24,6 +24,7 @@
 
 struct certificate_conf {
 	const char *certificate, *key; /* NULL `key`: it is in the certificate file */
+	const char *directory;
 	const char *acme; /* the check then sets `certificate`, which may not exist yet */
 };
 
@@ -32,6 +33,7 @@ enum client_verify { CLIENT_VERIFY_REQUIRED, CLIENT_VERIFY_OPTIONAL };
 /* TLS settings that all listeners share. */
 struct tls_section_conf {
 	int64_t session_timeout_ms, ticket_rotation_ms;
+	bool session_tickets;
 	const char *key_log; /* may be NULL */
 };
 

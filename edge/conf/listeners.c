@@ -13,6 +13,7 @@ const struct conf_choice tls_versions[] = { { "1.2", 0x0303 }, { "1.3", 0x0304 }
 static const struct conf_key certificate_keys[] = {
 	CONF_PATH(struct certificate_conf, certificate, CONF_OPTIONAL, CONF_NO_INITIAL, "PEM file with the server certificate, followed by its intermediate certificates (the chain)."),
 	CONF_PATH(struct certificate_conf, key,         CONF_OPTIONAL, CONF_NO_INITIAL, "PEM file with the private key. Without this key, the private key is read from the `certificate` file."),
+	CONF_PATH(struct certificate_conf, directory,   CONF_OPTIONAL, CONF_NO_INITIAL, "Directory whose certificates are all served, in the order of their file names, like HAProxy's `crt DIR`. It may also be certbot's `live` directory, or hold Kubernetes TLS secrets."),
 	CONF_STRING(struct certificate_conf, acme,      CONF_OPTIONAL, CONF_NO_INITIAL, "Name of an entry in `acme.certificates` to serve instead of certificate files."),
 	CONF_END
 };
@@ -83,6 +84,7 @@ const struct conf_section listener_section = {
 
 static const struct conf_key tls_keys[] = {
 	CONF_DURATION(struct tls_section_conf, "session_timeout", session_timeout_ms, 1 * S, 7 * DAY_MS, "2h", "How long a client may resume a TLS session without a full handshake."),
+	CONF_BOOL    (struct tls_section_conf, session_tickets, "true", "Issues TLS session tickets to clients. With `false`, TLS 1.3 sessions are never resumed, and TLS 1.2 sessions only by session ID."),
 	CONF_DURATION(struct tls_section_conf, "ticket_rotation", ticket_rotation_ms, 1 * S, 7 * DAY_MS, "8h", "Interval at which the session ticket key is replaced. Tickets of the previous key are still accepted. A change needs a restart."),
 	CONF_PATH    (struct tls_section_conf, key_log, CONF_OPTIONAL, CONF_NO_INITIAL, "File that receives the TLS secrets of all connections, for debugging with Wireshark (SSLKEYLOGFILE format). Any reader can decrypt the traffic, so never set it in production. A change needs a restart."),
 	CONF_END
@@ -98,9 +100,11 @@ static void listener_certificates_check(struct conf *conf, const struct edge_con
 {
 	for (size_t i = 0; i < listener->tls.n_certificates; i++) {
 		const struct certificate_conf *at = &listener->tls.certificates[i];
-		if (at->acme ? at->certificate || at->key : !at->certificate)
+		if (!!at->certificate + !!at->acme + !!at->directory != 1 ||
+		    (at->key && !at->certificate))
 			conf_error(conf, &at->certificate,
-				   "expected either \"certificate\" with its \"key\", or \"acme\"");
+				   "expected either \"certificate\" with its \"key\", or \"acme\", "
+				   "or \"directory\"");
 		if (at->acme)
 			acme_name_check(conf, edge, &at->acme);
 		secret_file_check(conf, at->key ? &at->key : &at->certificate);
@@ -321,7 +325,12 @@ void listeners_warn(struct conf *conf, const struct edge_conf *edge)
 	request_limits_warn(conf, &edge->limits);
 	path_output_warn(conf, &edge->tls.key_log, "key_log");
 	whole_seconds_warn(conf, &edge->tls.session_timeout_ms);
-	if (edge->tls.session_timeout_ms > N_TICKET_KEYS * edge->tls.ticket_rotation_ms)
+	if (!edge->tls.session_tickets && conf_is_set(conf, &edge->tls.ticket_rotation_ms))
+		conf_warn(
+			conf, &edge->tls.ticket_rotation_ms,
+			"`ticket_rotation` has no effect with `session_tickets: false`: remove it");
+	if (edge->tls.session_tickets &&
+	    edge->tls.session_timeout_ms > N_TICKET_KEYS * edge->tls.ticket_rotation_ms)
 		conf_warn(conf, &edge->tls.session_timeout_ms,
 			  "session tickets expire before `session_timeout`, after at most %d times "
 			  "`ticket_rotation`: raise that, or lower `session_timeout`",

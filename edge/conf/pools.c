@@ -16,7 +16,7 @@ static const struct conf_choice pool_protocols[] = { { "http1", POOL_HTTP1 }, { 
 static const struct conf_key pool_tls_keys[] = {
 	CONF_BOOL  (struct pool_tls_conf, enabled, "true", "Connects to the origins with TLS. Set `false` to turn TLS off without removing this section."),
 	CONF_PATH  (struct pool_tls_conf, ca, CONF_OPTIONAL, CONF_NO_INITIAL, "PEM file of the CA certificates that verify the origins. Without it, the system's CAs are used."),
-	CONF_STRING(struct pool_tls_conf, server_name, CONF_OPTIONAL, CONF_NO_INITIAL, "The name that is sent as SNI and verified in the origin's certificate. Without it, the host in the origin's `address` is used."),
+	CONF_STRING(struct pool_tls_conf, server_name, CONF_OPTIONAL, CONF_NO_INITIAL, "The name that is sent as SNI and verified in the origin's certificate. Without it, the host in the origin's `address` is used, or `localhost` for a Unix socket."),
 	CONF_BOOL  (struct pool_tls_conf, verify, "true", "Verifies the origin's certificate chain and name. With `false`, any certificate is accepted."),
 	CONF_PATH  (struct pool_tls_conf, certificate, CONF_OPTIONAL, CONF_NO_INITIAL, "PEM file of the client certificate that the edge presents to the origins (mTLS)."),
 	CONF_PATH  (struct pool_tls_conf, key, CONF_OPTIONAL, CONF_NO_INITIAL, "PEM file of the client certificate's private key. Without it, the key is read from the `certificate` file."),
@@ -109,8 +109,7 @@ static struct origin_summary origins_summarize(const struct pool_conf *pool)
 		return (struct origin_summary){ SIZE_MAX, true, true };
 	for (size_t i = 0; i < pool->n_origins; i++) {
 		const struct origin_conf *origin = &pool->origins[i];
-		if (!origin->address ||
-		    !addr_parse_ip(resolve_host_name(origin->address, NULL), &ip))
+		if (!addr_parse(span_str(origin->address), &ip))
 			summary.max_addresses = SIZE_MAX;
 		summary.has_zones |= origin->zone && !origin->backup;
 		summary.has_limits |= origin->max_connections > 0;

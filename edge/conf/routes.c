@@ -102,6 +102,7 @@ static const struct conf_key route_keys[] = {
 	CONF_SECTION_OPTIONAL(struct route_conf, mirror,  &mirror_section,  "Sends copies of the proxied requests to another pool."),
 	CONF_SECTION_OPTIONAL(struct route_conf, cache,   &cache_section,   "Caches the responses of `proxy` in a cache store."),
 	CONF_SECTION_OPTIONAL(struct route_conf, compress, &compress_section, "Compresses responses. Give a list of encodings, such as `[zstd, br, gzip]`, or a section with further options."),
+	CONF_SECTION_OPTIONAL(struct route_conf, timeouts, &request_timeouts_section, "Timeouts for this route. Each overrides the service's, the pool's or the top-level one."),
 	CONF_CHOICE (struct route_conf, priority, priorities, "normal", "Load shedding priority of this route. Above `limits.max_queue_delay`, `low` requests are refused first and `high` requests last."),
 	{ .name = "max_body", .type = CONF_TYPE_SIZE, CONF_AT(struct route_conf, max_body_bytes), .has_range = true, .min = 0, .max = 1ULL << 50, .set_offset = offsetof(struct route_conf, max_body_set),
 	  .help = "Maximum request body (upload) size; a larger body gets 413. 0 means no limit. The default is the service's `max_body`." },

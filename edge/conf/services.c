@@ -50,6 +50,7 @@ static const struct conf_key service_keys[] = {
 	CONF_LIST_OF(struct service_conf, pools, n_pools, CONF_TYPE_STRING, CONF_OPTIONAL, "Pools of TCP listeners whose health determines this service's health for GTMs. Such a service needs no hosts or routes."),
 	CONF_SECTION(struct service_conf, capacity, &capacity_section, CONF_OPTIONAL, "The request rate that the service can handle. Above it, DNS moves clients to other regions (spillover)."),
 	CONF_SIZE   (struct service_conf, "max_body", max_body_bytes, 0, 1ULL << 50, "0", "Maximum request body (upload) size; a larger body gets 413. 0 means no limit. Like nginx's `client_max_body_size`."),
+	CONF_SECTION_OPTIONAL(struct service_conf, timeouts, &request_timeouts_section, "Timeouts for all routes of the service. Each overrides the pool's or the top-level one."),
 	CONF_LIST_OF(struct service_conf, guards, n_guards, CONF_TYPE_STRING, CONF_OPTIONAL, "Names of `guards` that apply to all routes of the service."),
 	CONF_SECTION_OPTIONAL(struct service_conf, hsts, &hsts_section, "Sends the Strict-Transport-Security (HSTS) header over TLS."),
 	CONF_BOOL   (struct service_conf, https_only, "false", "Redirects HTTP requests to the same URL over HTTPS, with status 308. ACME challenges under `/.well-known/acme-challenge/` are exempt."),

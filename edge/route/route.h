@@ -11,6 +11,7 @@
 #include "edge/filter/compress_eligibility.h"
 #include "edge/filter/security_headers.h"
 #include "edge/guard/guard.h"
+#include "edge/http/request_timeouts.h"
 #include "edge/match/match.h"
 #include "edge/route/header_rules.h"
 #include "edge/route/redirect_respond.h"
@@ -56,9 +57,11 @@ struct route_conf {
 	struct mirror_conf mirror;     /* with `proxy` */
 	struct cache_rules_conf cache; /* with `proxy` */
 	struct compress_conf compress;
-	uint64_t max_body_bytes; /* of a request; 0: no limit */
-	bool max_body_set;       /* else the service's limit applies */
-	int priority;            /* enum load_shed_priority */
+	struct request_timeouts timeouts;
+	const struct request_timeouts *merged_timeouts; /* with the service's; NULL: none */
+	uint64_t max_body_bytes;                        /* of a request; 0: no limit */
+	bool max_body_set;                              /* else the service's limit applies */
+	int priority;                                   /* enum load_shed_priority */
 	bool access_log;
 	bool access_log_set; /* else the service's setting applies */
 };

@@ -29,6 +29,7 @@ struct service_conf {
 	bool access_log;         /* the default for its routes */
 	const char **guards;     /* names; they apply to all routes */
 	size_t n_guards;
+	struct request_timeouts timeouts;
 	struct hsts_conf hsts; /* RFC 6797 */
 	bool https_only;
 	bool ignore_client_abort; /* an HTTP/1 client's FIN never cancels its origin request */

@@ -207,3 +207,15 @@ void exchange_info(const struct exchange *x, struct request_info *ret_info)
 	};
 	m->pipeline->describe(x, ret_info);
 }
+
+void machine_set_timeouts(struct exchange *x, const struct request_timeouts *timeouts)
+{
+	struct exchange_machine *m = machine_of(x);
+
+	if (timeouts->total_ms)
+		loop_timer_set(&m->timeout, mono_add_ms(x->began_at, timeouts->total_ms));
+	else if (timeouts->total_set)
+		loop_timer_stop(&m->timeout);
+	m->responder->ops->set_timeouts(m->responder, timeouts->client_body_ms,
+					timeouts->client_write_ms);
+}
