@@ -12,6 +12,7 @@
 #include "edge/filter/compress_eligibility.h"
 #include "edge/filter/security_headers.h"
 #include "edge/guard/guard.h"
+#include "edge/http/request_timeouts.h"
 #include "edge/match/match.h"
 #include "edge/route/error_page_load.h"
 #include "edge/route/header_rules.h"
@@ -62,9 +63,11 @@ struct route_conf {
 	struct compress_conf compress;
 	struct error_page_conf *error_pages;
 	size_t n_error_pages;
-	uint64_t max_body_bytes; /* of a request; 0: no limit */
-	bool max_body_set;       /* else the service's limit applies */
-	int priority;            /* enum load_shed_priority */
+	struct request_timeouts timeouts;
+	const struct request_timeouts *merged_timeouts; /* with the service's; NULL: none */
+	uint64_t max_body_bytes;                        /* of a request; 0: no limit */
+	bool max_body_set;                              /* else the service's limit applies */
+	int priority;                                   /* enum load_shed_priority */
 	bool access_log;
 	bool access_log_set; /* else the service's setting applies */
 };
